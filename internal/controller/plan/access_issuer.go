@@ -25,12 +25,12 @@ const (
 	defaultTokenLifetimeSeconds = 90000
 )
 
-// Issuer is what a pass knows about ServiceAccount tokens.
+// Issuer is what a reconcile knows about ServiceAccount tokens.
 type Issuer struct {
 	KeySetRead
 	// Secret is the cluster's own identity Secret, or nil.
 	Secret *corev1.Secret
-	// WriteError says why this pass could not update the Secret.
+	// WriteError says why this reconcile could not update the Secret.
 	WriteError string
 	// ProviderCA is the CA bundle in spec.access.oidc.caConfigMap, unless CAProblem says why there is none.
 	ProviderCA, CAProblem string
@@ -48,7 +48,7 @@ type KeySetRead struct {
 // UsesIdentity reports whether members verify ServiceAccount tokens. They continue
 // after spec.access is removed, because the store still enforces its rules.
 func (o *Observed) UsesIdentity() bool {
-	return o.Cluster.Spec.Access != nil || recorded(o, v1.AnnotationIdentity) != ""
+	return o.Cluster.Spec.Access != nil || recordedAnnotation(o, v1.AnnotationIdentity) != ""
 }
 
 // KeySetDue reports whether a cluster needs a newer read than the last one.
@@ -62,12 +62,12 @@ func KeySetDue(o *Observed, last KeySetRead) bool {
 			return true
 		}
 	}
-	return age >= keySetInterval || last.ReadError != "" || !dueDrop(o, readKeyring(o.Issuer.Secret)).IsZero()
+	return age >= keySetInterval || last.ReadError != "" || !pendingKeyDropTime(o, readKeyring(o.Issuer.Secret)).IsZero()
 }
 
-// dueDrop returns spec.access.withdrawnKeysDroppedTime if that time has passed and the keys aren't
+// pendingKeyDropTime returns spec.access.withdrawnKeysDroppedTime if that time has passed and the keys aren't
 // dropped yet. Otherwise it returns the zero time.
-func dueDrop(o *Observed, ring keyring) time.Time {
+func pendingKeyDropTime(o *Observed, ring keyring) time.Time {
 	if at := accessSpec(o).WithdrawnKeysDroppedTime; at != nil && !at.After(o.Now) && !ring.Dropped.Equal(at.Time) {
 		return at.UTC()
 	}
@@ -84,6 +84,7 @@ func audience(o *Observed) string {
 
 func defaultAudience(o *Observed) string { return o.Cluster.Name + "." + o.Cluster.Namespace + ".svc" }
 
+// wantedKeyring returns the stored keyring, updated with the latest key set.
 func wantedKeyring(o *Observed) keyring {
 	ring, set := readKeyring(o.Issuer.Secret), o.Issuer.KeySet
 	if len(set.Keys) == 0 {
@@ -91,10 +92,10 @@ func wantedKeyring(o *Observed) keyring {
 	}
 	grace := withdrawnKeyGrace
 	// An older key set may still list the key that the admin wants gone.
-	if at := dueDrop(o, ring); !at.IsZero() && !set.At.Before(at) && o.Now.Sub(set.At) < keySetIntervalMin {
+	if at := pendingKeyDropTime(o, ring); !at.IsZero() && !set.At.Before(at) && o.Now.Sub(set.At) < keySetIntervalMin {
 		grace, ring.Dropped = 0, at
 	}
-	return ring.follow(set, grace, time.Duration(tokenLifetimeSeconds(o))*time.Second)
+	return ring.withKeySet(set, grace, time.Duration(tokenLifetimeSeconds(o))*time.Second)
 }
 
 // isAudienceUnsafe reports whether members would accept tokens that are meant for the API server.
@@ -134,7 +135,7 @@ func IdentityUpdate(o *Observed, plan Plan) (secret *corev1.Secret, stalePods []
 	version = AppliedHash(secret)
 	for _, member := range runningMembers(o, plan) {
 		pod := o.Pods[member.Name]
-		if pod != nil && member.Access != nil && (!ring.isHeldBy(member.Access) || lacksProvider(member, provider)) && pod.Annotations[v1.AnnotationIdentity] != version {
+		if pod != nil && member.Access != nil && (!ring.isLoadedBy(member.Access) || lacksProvider(member, provider)) && pod.Annotations[v1.AnnotationIdentity] != version {
 			stalePods = append(stalePods, pod.Name)
 		}
 	}
@@ -150,7 +151,7 @@ func mustMarshal(value any) []byte {
 }
 
 func identityReady(o *Observed, plan Plan) metav1.Condition {
-	why := identityVerdict(o, plan)
+	why := explainIdentity(o, plan)
 	ready := condition(v1.ConditionIdentityReady, why, v1.ReasonKeysCurrent)
 	switch {
 	case why.Reason == v1.ReasonIdentityUnknown:
@@ -161,31 +162,32 @@ func identityReady(o *Observed, plan Plan) metav1.Condition {
 	return ready
 }
 
-func identityVerdict(o *Observed, plan Plan) verdict {
+// explainIdentity returns the reason and message of IdentityReady.
+func explainIdentity(o *Observed, plan Plan) explanation {
 	ring, members, secret := wantedKeyring(o), runningMembers(o, plan), resources.IdentitySecretName(o.Cluster.Name)
 	switch {
 	case o.Issuer.ReadError != "":
-		return verdictf(v1.ReasonKeysUnavailable, "the operator can't read the signing keys, so members keep those they have: %s", o.Issuer.ReadError)
+		return explainf(v1.ReasonKeysUnavailable, "the operator can't read the signing keys, so members keep those they have: %s", o.Issuer.ReadError)
 	case o.Issuer.WriteError != "":
-		return verdictf(v1.ReasonKeysUnavailable, "the operator can't write Secret %s: %s", secret, o.Issuer.WriteError)
+		return explainf(v1.ReasonKeysUnavailable, "the operator can't write Secret %s: %s", secret, o.Issuer.WriteError)
 	case isAudienceUnsafe(o, ring):
-		return verdictf(v1.ReasonAudienceUnsafe, "spec.access.audience is the API server's audience, so members use %s. Change or remove the field", defaultAudience(o))
+		return explainf(v1.ReasonAudienceUnsafe, "spec.access.audience is the API server's audience, so members use %s. Change or remove the field", defaultAudience(o))
 	case len(members) == 0:
-		return verdictf(v1.ReasonIdentityUnknown, "no running member reports its signing keys")
+		return explainf(v1.ReasonIdentityUnknown, "no running member reports its signing keys")
 	}
 	for _, member := range members {
 		switch {
 		case member.Access == nil:
-			return verdictf(v1.ReasonIdentityUnsupported, "%s runs version %q, which verifies no tokens. Upgrade spec.image", member.Name, member.Version)
+			return explainf(v1.ReasonIdentityUnsupported, "%s runs version %q, which verifies no tokens. Upgrade spec.image", member.Name, member.Version)
 		case member.Access.IdentityError != "":
-			return verdictf(v1.ReasonKeysPending, "%s can't use Secret %s: %s", member.Name, secret, member.Access.IdentityError)
-		case !ring.isHeldBy(member.Access):
-			return verdictf(v1.ReasonKeysPending, "%s hasn't loaded the current signing keys from Secret %s", member.Name, secret)
+			return explainf(v1.ReasonKeysPending, "%s can't use Secret %s: %s", member.Name, secret, member.Access.IdentityError)
+		case !ring.isLoadedBy(member.Access):
+			return explainf(v1.ReasonKeysPending, "%s hasn't loaded the current signing keys from Secret %s", member.Name, secret)
 		}
 	}
-	current := verdictf(v1.ReasonKeysCurrent, "members accept tokens of issuer %s for audience %s; signing keys: %d", o.Issuer.Issuer, audience(o), len(ring.keys))
+	current := explainf(v1.ReasonKeysCurrent, "members accept tokens of issuer %s for audience %s; signing keys: %d", o.Issuer.Issuer, audience(o), len(ring.keys))
 	if spec := accessSpec(o).OIDC; spec != nil {
 		current.Message += "; people sign in at " + spec.Issuer
 	}
-	return cmp.Or(signInTrouble(o, ring, members), current)
+	return cmp.Or(signInProblem(o, ring, members), current)
 }

@@ -34,7 +34,7 @@ func wantedMode(o *Observed) string {
 func initialAccessMode(o *Observed, id identity) string {
 	mode := wantedMode(o)
 	if running := id.bootstrapped && len(identityHolders(o))+len(o.Cluster.Status.Members) > 0; running {
-		before := recorded(o, v1.AnnotationInitialAccessMode)
+		before := recordedAnnotation(o, v1.AnnotationInitialAccessMode)
 		if before == "" {
 			return ""
 		}
@@ -47,15 +47,15 @@ func initialAccessMode(o *Observed, id identity) string {
 }
 
 // planAccess returns the step that spec.access.mode needs now, if any, and the
-// verdict of AccessGuarded.
-func planAccess(o *Observed, plan Plan) (Step, verdict) {
+// reason and message of AccessGuarded.
+func planAccess(o *Observed, plan Plan) (Step, explanation) {
 	leader, mode := plan.view.leader, wantedMode(o)
 	raises := mode != "" && mode != modeOpen
 	switch {
 	case leader == nil:
-		return nil, verdictf(v1.ReasonAccessUnknown, "no leader reports the access modes")
+		return nil, explainf(v1.ReasonAccessUnknown, "no leader reports the access modes")
 	case (leader.Access == nil || leader.Store == nil) && raises:
-		return nil, verdictf(v1.ReasonAccessUnsupported, "the store is open: the leader runs version %q, which has no access control. Upgrade spec.image", leader.Version)
+		return nil, explainf(v1.ReasonAccessUnsupported, "the store is open: the leader runs version %q, which has no access control. Upgrade spec.image", leader.Version)
 	case leader.Access == nil || leader.Store == nil:
 		return nil, describeModes(o, &admin.Access{DefaultMode: modeOpen})
 	}
@@ -69,16 +69,16 @@ func planAccess(o *Observed, plan Plan) (Step, verdict) {
 	lacksKeys := func(status *admin.Status) bool { return status.Access == nil || len(status.Access.KeyIDs) == 0 }
 	switch {
 	case leader.Store.FeatureLevel < accessLevel:
-		return nil, verdictf(v1.ReasonFeatureLevelTooLow, "spec.access.mode has no effect at feature level %d. Set spec.store.featureLevel to %d; older releases then can't run the store",
+		return nil, explainf(v1.ReasonFeatureLevelTooLow, "spec.access.mode has no effect at feature level %d. Set spec.store.featureLevel to %d; older releases then can't run the store",
 			leader.Store.FeatureLevel, accessLevel)
-	case raises && !plan.rollout.done && slices.ContainsFunc(runningMembers(o, plan), lacksKeys):
-		return nil, verdictf(v1.ReasonAccessPending, "spec.access.mode waits for the rollout that gives every member the signing keys")
+	case raises && !plan.update.done && slices.ContainsFunc(runningMembers(o, plan), lacksKeys):
+		return nil, explainf(v1.ReasonAccessPending, "spec.access.mode waits for the rollout that gives every member the signing keys")
 	}
 	change := admin.StoreChange{AccessMode: mode}
-	why := verdictf(v1.ReasonAccessPending, "setting the minimum access mode to %s", mode)
+	why := explainf(v1.ReasonAccessPending, "setting the minimum access mode to %s", mode)
 	if failure := o.AccessFailure; failure.Change == change {
 		if failure.Refusal != "" {
-			why = verdictf(v1.ReasonAccessRefused, "the leader refuses to set the minimum access mode to %s: %s", mode, failure.Refusal)
+			why = explainf(v1.ReasonAccessRefused, "the leader refuses to set the minimum access mode to %s: %s", mode, failure.Refusal)
 		}
 		if o.Now.Sub(failure.At) < storeRetryAfter {
 			return nil, why
@@ -88,21 +88,21 @@ func planAccess(o *Observed, plan Plan) (Step, verdict) {
 }
 
 // describeModes reports the weakest mode in the store.
-func describeModes(o *Observed, access *admin.Access) verdict {
+func describeModes(o *Observed, access *admin.Access) explanation {
 	const remedy = "See docs/access.md, then set spec.access.mode to Enforced"
 	switch {
 	case access.DefaultMode == modeOpen:
-		return verdictf(v1.ReasonAccessOpen, "namespaces are open by default: every client can read and write them. %s", remedy)
+		return explainf(v1.ReasonAccessOpen, "namespaces are open by default: every client can read and write them. %s", remedy)
 	case len(access.OpenNamespaces) > 0:
-		return verdictf(v1.ReasonAccessOpen, "open namespaces include %s. %s", strings.Join(access.OpenNamespaces, ", "), remedy)
+		return explainf(v1.ReasonAccessOpen, "open namespaces include %s. %s", strings.Join(access.OpenNamespaces, ", "), remedy)
 	case access.DefaultMode == modeReport:
-		return verdictf(v1.ReasonAccessReported, "the default mode is report, which refuses no request. %s", remedy)
+		return explainf(v1.ReasonAccessReported, "the default mode is report, which refuses no request. %s", remedy)
 	case len(access.ReportNamespaces) > 0:
-		return verdictf(v1.ReasonAccessReported, "namespaces in report mode include %s. %s", strings.Join(access.ReportNamespaces, ", "), remedy)
+		return explainf(v1.ReasonAccessReported, "namespaces in report mode include %s. %s", strings.Join(access.ReportNamespaces, ", "), remedy)
 	case !o.UsesIdentity():
-		return verdictf(v1.ReasonAccessEnforced, "all namespaces enforce their rules. Set spec.access to accept ServiceAccount tokens")
+		return explainf(v1.ReasonAccessEnforced, "all namespaces enforce their rules. Set spec.access to accept ServiceAccount tokens")
 	}
-	return verdictf(v1.ReasonAccessEnforced, "all namespaces enforce their rules")
+	return explainf(v1.ReasonAccessEnforced, "all namespaces enforce their rules")
 }
 
 // configureAccess adds spec.access.mode to a plan that has no other step.
@@ -113,7 +113,7 @@ func (p Plan) configureAccess(o *Observed) Plan {
 	if step, _ := planAccess(o, p); step != nil {
 		p.Step, p.RequeueAfter = step, RequeueAfterStep
 		if p.Settled {
-			p.Settled, p.Why = false, step.traits(o).why
+			p.Settled, p.Why = false, step.info(o).why
 		}
 	}
 	return p

@@ -28,7 +28,7 @@ func (w *world) expectSetting(name, want string) {
 	}
 }
 
-func TestAnExistingClusterGetsItsFloorThroughTheStore(t *testing.T) {
+func TestExistingClusterGetsMinimumModeThroughStore(t *testing.T) {
 	w := settledWorld(t, 3)
 	w.expectCondition(v1.ConditionAccessGuarded, "False", v1.ReasonAccessOpen)
 	w.upgrade(3)

@@ -44,26 +44,26 @@ func lacksProvider(member *admin.Status, provider *admin.OIDC) bool {
 	return provider != nil && isNewerThan020(member)
 }
 
-// signInTrouble returns why sign-in differs from the spec on some member, or the zero value.
-func signInTrouble(o *Observed, ring keyring, members []*admin.Status) verdict {
+// signInProblem returns why sign-in differs from the spec on some member, or the zero value.
+func signInProblem(o *Observed, ring keyring, members []*admin.Status) explanation {
 	provider, problem := wantedProvider(o, ring)
 	if problem != "" {
-		return verdict{v1.ReasonSignInUnavailable, problem}
+		return explanation{v1.ReasonSignInUnavailable, problem}
 	}
 	for _, member := range members {
 		switch loaded := member.Access.SignIn; {
 		case lacksProvider(member, provider):
-			return verdictf(v1.ReasonKeysPending, "%s hasn't loaded the current spec.access.oidc from Secret %s", member.Name, resources.IdentitySecretName(o.Cluster.Name))
+			return explainf(v1.ReasonKeysPending, "%s hasn't loaded the current spec.access.oidc from Secret %s", member.Name, resources.IdentitySecretName(o.Cluster.Name))
 		case provider == nil:
 		case loaded == nil:
-			return verdictf(v1.ReasonIdentityUnsupported, "%s runs version %q, which ignores spec.access.oidc. Upgrade spec.image to 0.3.0 or later, or remove the field with: "+
+			return explainf(v1.ReasonIdentityUnsupported, "%s runs version %q, which ignores spec.access.oidc. Upgrade spec.image to 0.3.0 or later, or remove the field with: "+
 				`kubectl -n %s patch raftcluster %s --type merge -p '{"spec":{"access":{"oidc":null}}}'`, member.Name, member.Version, o.Cluster.Namespace, o.Cluster.Name)
 		case loaded.Error != "":
-			return verdictf(v1.ReasonSignInUnavailable, "%s can't fetch the provider's signing keys, and holds %d. Check spec.access.oidc, and that the pod may reach the issuer: %s",
+			return explainf(v1.ReasonSignInUnavailable, "%s can't fetch the provider's signing keys, and holds %d. Check spec.access.oidc, and that the pod may reach the issuer: %s",
 				member.Name, loaded.Keys, loaded.Error)
 		case loaded.Keys == 0:
-			return verdictf(v1.ReasonKeysPending, "%s is fetching the signing keys of %s", member.Name, provider.Issuer)
+			return explainf(v1.ReasonKeysPending, "%s is fetching the signing keys of %s", member.Name, provider.Issuer)
 		}
 	}
-	return verdict{}
+	return explanation{}
 }

@@ -58,7 +58,7 @@ func TestIdentityReadyFollowsTheMembersProvider(t *testing.T) {
 	expect := func(reason, message string, stalePods int) {
 		t.Helper()
 		w.publish("https://api.test k1")
-		if why := identityVerdict(w.Observed, w.plan()); why.Reason != reason {
+		if why := explainIdentity(w.Observed, w.plan()); why.Reason != reason {
 			t.Errorf("got %+v, want %s", why, reason)
 		}
 		w.expectMessage(ready, message)

@@ -59,11 +59,12 @@ type keyring struct {
 	provider *admin.OIDC
 	// Withdrawn is when each key was first missing from the key set.
 	Withdrawn map[string]time.Time `json:"withdrawn,omitempty"`
-	// Dropped is the last spec.access.withdrawnKeysDroppedTime that was carried out.
+	// Dropped is the last spec.access.withdrawnKeysDroppedTime that was applied.
 	Dropped time.Time `json:"dropped,omitzero"`
 }
 
-// readKeyring treats a missing or damaged Secret as empty. The next key set repairs it.
+// readKeyring parses the identity Secret. A missing or corrupt Secret counts as empty, and the next key set
+// repairs it.
 func readKeyring(secret *corev1.Secret) keyring {
 	var ring keyring
 	var file admin.IdentityFile
@@ -84,9 +85,9 @@ func readKeyring(secret *corev1.Secret) keyring {
 	return ring
 }
 
-// follow returns the keyring updated with a new key set. It takes the time from the set, so nothing
+// withKeySet returns the keyring updated with a new key set. It takes the time from the set, so nothing
 // expires while reads of the key set fail.
-func (r keyring) follow(set KeySet, keyGrace, issuerGrace time.Duration) keyring {
+func (r keyring) withKeySet(set KeySet, keyGrace, issuerGrace time.Duration) keyring {
 	at := set.At.UTC().Truncate(time.Second)
 	next := keyring{
 		issuers: []admin.Issuer{{Name: set.Issuer}}, keys: map[string]json.RawMessage{},
@@ -110,13 +111,13 @@ func (r keyring) follow(set KeySet, keyGrace, issuerGrace time.Duration) keyring
 			next.keys[id], next.Withdrawn[id] = r.keys[id], since
 		}
 	}
-	next.bind(r.issuers, set)
+	next.assignKeysToIssuers(r.issuers, set)
 	return next
 }
 
-// bind assigns each issuer the remaining keys that were published under its name. A new key thus
+// assignKeysToIssuers assigns each issuer the remaining keys that were published under its name. A new key thus
 // can't sign for a former issuer, nor a former issuer's key for a new one.
-func (r keyring) bind(before []admin.Issuer, set KeySet) {
+func (r keyring) assignKeysToIssuers(before []admin.Issuer, set KeySet) {
 	for i, issuer := range r.issuers {
 		at := slices.IndexFunc(before, func(old admin.Issuer) bool { return old.Name == issuer.Name })
 		r.issuers[i].KeyIDs = slices.DeleteFunc(sortedNames(r.keys), func(id string) bool {
@@ -125,7 +126,7 @@ func (r keyring) bind(before []admin.Issuer, set KeySet) {
 	}
 }
 
-// isHeldBy reports whether a member uses exactly these keys.
-func (r keyring) isHeldBy(member *admin.Access) bool {
+// isLoadedBy reports whether a member uses exactly these keys.
+func (r keyring) isLoadedBy(member *admin.Access) bool {
 	return slices.Equal(member.KeyIDs, sortedNames(r.keys))
 }

@@ -17,7 +17,7 @@ import (
 const backupGrace = 5 * time.Minute
 
 // UsesBackups reports whether the cluster has or needs a CronJob. Other clusters
-// need no rights on CronJobs and Jobs.
+// need no permissions for CronJobs and Jobs.
 func (o *Observed) UsesBackups() bool {
 	return o.Cluster.Spec.Backup != nil || o.Cluster.Status.Backup != nil
 }
@@ -44,7 +44,7 @@ func BackupChange(o *Observed, plan Plan) JobChange {
 		return JobChange{}
 	// Create the CronJob only once the members know its token, and status.backup is set. After
 	// spec.backup is removed, only that status field makes the operator look for the CronJob.
-	case live == nil && (leader == nil || leader.Access == nil || !plan.rollout.done || o.Cluster.Status.Backup == nil):
+	case live == nil && (leader == nil || leader.Access == nil || !plan.update.done || o.Cluster.Status.Backup == nil):
 		return JobChange{}
 	}
 	if changed := changedObjects(o, []Object{resources.BackupCronJob(plan.input)}); len(changed) > 0 {
@@ -53,7 +53,7 @@ func BackupChange(o *Observed, plan Plan) JobChange {
 	return JobChange{}
 }
 
-// backupStatus keeps the last good backup after its pod is gone.
+// backupStatus returns status.backup. It keeps the last good backup after that backup's pod is gone.
 func backupStatus(o *Observed) *v1.BackupStatus {
 	if live, _ := o.cronJob(); o.Cluster.Spec.Backup == nil && live == nil && o.Backups.Error == "" {
 		return nil
@@ -62,9 +62,9 @@ func backupStatus(o *Observed) *v1.BackupStatus {
 }
 
 func backupsCurrent(o *Observed, plan Plan) metav1.Condition {
-	why := backupObstacle(o, plan)
+	why := backupBlocker(o, plan)
 	if why.Reason == "" {
-		why = backupVerdict(o)
+		why = explainBackups(o)
 	}
 	if why.Reason == v1.ReasonNoBackupYet {
 		return withStatus(v1.ConditionBackupsCurrent, why, metav1.ConditionUnknown)
@@ -72,27 +72,27 @@ func backupsCurrent(o *Observed, plan Plan) metav1.Condition {
 	return condition(v1.ConditionBackupsCurrent, why, v1.ReasonBackupSucceeded)
 }
 
-// backupObstacle says why no CronJob takes the backups that the spec asks for.
-func backupObstacle(o *Observed, plan Plan) verdict {
+// backupBlocker explains why no CronJob takes the backups that the spec asks for, or returns the zero value.
+func backupBlocker(o *Observed, plan Plan) explanation {
 	live, foreign := o.cronJob()
 	name, schedule := resources.Backup.Name(o.Cluster.Name), o.Cluster.Spec.Backup.Schedule
 	switch leader := plan.view.leader; {
 	case o.Backups.Error != "":
-		return verdictf(v1.ReasonBackupNotScheduled, "the operator can't maintain CronJob %s: %s", name, o.Backups.Error)
+		return explainf(v1.ReasonBackupNotScheduled, "the operator can't maintain CronJob %s: %s", name, o.Backups.Error)
 	case foreign:
-		return verdictf(v1.ReasonBackupNotScheduled, "CronJob %s doesn't belong to this RaftCluster. Delete or rename it", name)
+		return explainf(v1.ReasonBackupNotScheduled, "CronJob %s doesn't belong to this RaftCluster. Delete or rename it", name)
 	case nextRun(schedule, o.Now).IsZero():
-		return verdictf(v1.ReasonBackupNotScheduled, "spec.backup.schedule %q never runs. Use a schedule such as \"17 3 * * *\"", schedule)
-	case leader != nil && leader.Access == nil && plan.rollout.done: // One version added both backups and access control.
-		return verdictf(v1.ReasonBackupNotScheduled, "the leader runs version %q, which has no backups. Upgrade spec.image", leader.Version)
+		return explainf(v1.ReasonBackupNotScheduled, "spec.backup.schedule %q never runs. Use a schedule such as \"17 3 * * *\"", schedule)
+	case leader != nil && leader.Access == nil && plan.update.done: // One version added both backups and access control.
+		return explainf(v1.ReasonBackupNotScheduled, "the leader runs version %q, which has no backups. Upgrade spec.image", leader.Version)
 	case live == nil:
-		return verdictf(v1.ReasonBackupPending, "the operator creates CronJob %s once Available and MembersUpdated are True", name)
+		return explainf(v1.ReasonBackupPending, "the operator creates CronJob %s once Available and MembersUpdated are True", name)
 	}
-	return verdict{}
+	return explanation{}
 }
 
-// backupVerdict judges the runs of an existing CronJob.
-func backupVerdict(o *Observed) verdict {
+// explainBackups returns the reason and message of BackupsCurrent, from the runs of an existing CronJob.
+func explainBackups(o *Observed) explanation {
 	live, _ := o.cronJob()
 	last, schedule := backupStatus(o), o.Cluster.Spec.Backup.Schedule
 	since := last.Time
@@ -101,19 +101,19 @@ func backupVerdict(o *Observed) verdict {
 	}
 	for _, job := range slices.Backward(o.Backups.Jobs) {
 		if why := o.Backups.failure(&job); why != "" && !job.CreationTimestamp.Before(&since) {
-			return verdict{v1.ReasonBackupFailed, why}
+			return explanation{v1.ReasonBackupFailed, why}
 		}
 	}
-	stamp := since.UTC().Format(time.RFC3339)
+	timestamp := since.UTC().Format(time.RFC3339)
 	switch second := nextRun(schedule, nextRun(schedule, since.Time)); {
 	case o.Now.After(second.Add(backupGrace)):
-		return verdictf(v1.ReasonBackupOverdue, "no backup has succeeded since %s, although two were due. See `kubectl describe cronjob %s`", stamp, live.Name)
+		return explainf(v1.ReasonBackupOverdue, "no backup has succeeded since %s, although two were due. See `kubectl describe cronjob %s`", timestamp, live.Name)
 	case last.Name == "":
-		return verdictf(v1.ReasonNoBackupYet, "no backup has run yet. To take one now, run `kubectl create job --from=cronjob/%s %[1]s-now`", live.Name)
+		return explainf(v1.ReasonNoBackupYet, "no backup has run yet. To take one now, run `kubectl create job --from=cronjob/%s %[1]s-now`", live.Name)
 	case last.Warning != "":
-		return verdictf(v1.ReasonBackupSucceeded, "the last backup was taken at %s, with a warning: %s", stamp, last.Warning)
+		return explainf(v1.ReasonBackupSucceeded, "the last backup was taken at %s, with a warning: %s", timestamp, last.Warning)
 	}
-	return verdictf(v1.ReasonBackupSucceeded, "the last backup was taken at %s", stamp)
+	return explainf(v1.ReasonBackupSucceeded, "the last backup was taken at %s", timestamp)
 }
 
 // nextRun returns a CronJob schedule's first run after a time, or the zero time if the

@@ -16,14 +16,14 @@ import (
 	"github.com/conclave-dev/conclave/internal/controller/resources"
 )
 
-// Jobs is what a pass knows about the backup Jobs or the restore Job.
+// Jobs is what a reconcile knows about the backup Jobs or the restore Job.
 type Jobs struct {
 	// Jobs and Pods are sorted oldest first.
 	Jobs []batchv1.Job
 	Pods []corev1.Pod
 	// Warnings holds the last warning event of Jobs and pods that don't start, by name.
 	Warnings map[string]string
-	// Error says why this pass could not read or write the CronJob or Job.
+	// Error says why this reconcile could not read or write the CronJob or Job.
 	Error string
 }
 
@@ -104,7 +104,7 @@ func (j Jobs) podFailure(pod *corev1.Pod) string {
 		return strings.TrimSpace(fmt.Sprintf("exit code %d (%s) %s", ended.ExitCode, ended.Reason, ended.Message))
 	}
 	if waiting := state.Waiting; waiting != nil && waitingReasons[waiting.Reason] != "" {
-		return "its pod can't start (" + waiting.Reason + ")" + refusedBecause(waiting)
+		return "its pod can't start (" + waiting.Reason + ")" + waitingMessage(waiting)
 	}
 	if pod.Status.Phase == corev1.PodFailed {
 		return cmp.Or(pod.Status.Message, "its pod failed")
@@ -113,7 +113,7 @@ func (j Jobs) podFailure(pod *corev1.Pod) string {
 }
 
 // Stuck returns the newest Job or its pod if it takes too long to start. Only
-// events name the cause, such as a missing claim or ServiceAccount.
+// events name the cause, such as a missing PVC or ServiceAccount.
 func (j Jobs) Stuck(o *Observed) Object {
 	if len(j.Jobs) == 0 {
 		return nil

@@ -32,26 +32,26 @@ type identity struct {
 	members int32
 }
 
-// obstacle ends a pass early. The operator waits, takes the remedy or, if stalled is set, needs a
-// person to act.
-type obstacle struct {
-	verdict
+// blocker ends a reconcile early. The operator waits, executes the remedy or, if stalled is set, needs a person
+// to act.
+type blocker struct {
+	explanation
 	stalled bool
-	// remedy is the step that removes the obstacle, if there is one.
+	// remedy is the step that removes the blocker, if there is one.
 	remedy Step
 }
 
-func stalled(reason, format string, args ...any) *obstacle {
-	return &obstacle{verdict: verdictf(reason, format, args...), stalled: true}
+func stalled(reason, format string, args ...any) *blocker {
+	return &blocker{explanation: explainf(reason, format, args...), stalled: true}
 }
 
-func waiting(reason, format string, args ...any) *obstacle {
-	return &obstacle{verdict: verdictf(reason, format, args...)}
+func waiting(reason, format string, args ...any) *blocker {
+	return &blocker{explanation: explainf(reason, format, args...)}
 }
 
-// checkOwners returns an obstacle unless this RaftCluster controls every object in o.Owned, and none
+// checkOwners returns a blocker unless this RaftCluster controls every object in o.Owned, and none
 // is being deleted.
-func checkOwners(o *Observed) *obstacle {
+func checkOwners(o *Observed) *blocker {
 	var foreign, leaving []string
 	var orphans []Object
 	for _, key := range sortedNames(o.Owned) {
@@ -99,11 +99,11 @@ func Describe(object Object) string {
 	return kind[strings.LastIndex(kind, ".")+1:] + " " + object.GetName()
 }
 
-// identify determines the cluster's identity. An ID on existing objects or volume claims wins, then
+// identify determines the cluster's identity. An ID on existing objects or PVCs wins, then
 // the one in the status. Only a cluster with neither gets a new ID.
 //
-// A new ID is the resource's UID, so two passes that race to create the cluster choose the same one.
-func identify(o *Observed) (identity, *obstacle) {
+// A new ID is the resource's UID, so two reconciles that race to create the cluster choose the same one.
+func identify(o *Observed) (identity, *blocker) {
 	if len(identityHolders(o)) == 0 {
 		if blocked := checkExistingClaims(o); blocked != nil {
 			return identity{}, blocked
@@ -139,7 +139,7 @@ func identify(o *Observed) (identity, *obstacle) {
 const conflictAdvice = "Compare the annotation " + v1.AnnotationClusterID + ` with the file "identity" on each volume, ` +
 	"and correct it. Retain another cluster's volume before you remove its claim; see docs/operate/volumes.md"
 
-// collectIDs maps each cluster ID to the objects and claims that are annotated with it.
+// collectIDs maps each cluster ID to the objects and PVCs that are annotated with it.
 func collectIDs(o *Observed) map[string][]string {
 	idSources := map[string][]string{}
 	note := func(object Object) {
@@ -151,7 +151,7 @@ func collectIDs(o *Observed) map[string][]string {
 		note(object)
 	}
 	for _, name := range sortedNames(o.Claims) {
-		// A claim that is being deleted can't come back, so its ID doesn't count if the ConfigMap or
+		// A PVC that is being deleted can't come back, so its ID doesn't count if the ConfigMap or
 		// the StatefulSet exists.
 		deleting := o.Claims[name].DeletionTimestamp != nil && len(identityHolders(o)) > 0
 		if !isRetained(o.Claims[name]) && !deleting {
@@ -182,8 +182,8 @@ func identityHolders(o *Observed) []Object {
 	return objects
 }
 
-// recorded returns an annotation of the ConfigMap or, failing that, of the StatefulSet.
-func recorded(o *Observed, annotation string) (value string) {
+// recordedAnnotation returns an annotation of the ConfigMap or, failing that, of the StatefulSet.
+func recordedAnnotation(o *Observed, annotation string) (value string) {
 	for _, object := range identityHolders(o) {
 		value = cmp.Or(value, object.GetAnnotations()[annotation])
 	}
@@ -191,13 +191,13 @@ func recorded(o *Observed, annotation string) (value string) {
 }
 
 // wasBootstrapped reports whether anything shows that the cluster has had a leader. Besides the
-// annotation, a cluster ID on a claim and members in the status prove it, because the operator
+// annotation, a cluster ID on a PVC and members in the status prove it, because the operator
 // writes both only after the first leader.
 func wasBootstrapped(o *Observed) bool {
 	for _, object := range identityHolders(o) {
 		// A pending restore has the annotation too, so that an older operator forms no empty cluster.
-		notes := object.GetAnnotations()
-		if notes[v1.AnnotationBootstrapped] == "true" && notes[v1.AnnotationRestore] != string(resources.RestorePending) {
+		annotations := object.GetAnnotations()
+		if annotations[v1.AnnotationBootstrapped] == "true" && annotations[v1.AnnotationRestore] != string(resources.RestorePending) {
 			return true
 		}
 	}
@@ -223,7 +223,7 @@ func recordedMembers(o *Observed) (int32, bool) {
 	return 0, false
 }
 
-// impliedMembers returns the number of pods if no annotation records it: enough for every claim with
+// impliedMembers returns the number of pods if no annotation records it: enough for every PVC with
 // a cluster ID, and for every member in the status. Without either, it is spec.replicas.
 func impliedMembers(o *Observed) int32 {
 	var members int32
@@ -243,7 +243,7 @@ func impliedMembers(o *Observed) int32 {
 // podsOfVoters returns how many pods it takes to run every voter. The voters come from the leader
 // or, without one, from the status. The operator removes a member before its pod, so a lower members
 // annotation must be somebody else's edit.
-func podsOfVoters(o *Observed, v view) int32 {
+func podsOfVoters(o *Observed, v raftView) int32 {
 	var voters []string
 	if v.leader != nil {
 		for _, voter := range v.voters() {
@@ -265,13 +265,13 @@ func podsOfVoters(o *Observed, v view) int32 {
 	return pods
 }
 
-// isRetained tells whether a claim was retained when its member was removed.
+// isRetained reports whether a PVC was retained when its member was removed.
 func isRetained(claim *corev1.PersistentVolumeClaim) bool {
 	return claim.Annotations[v1.AnnotationRemovedMember] != ""
 }
 
-// ownedByStatefulSet reports whether a StatefulSet owns a claim, which is then deleted with it. A
-// StatefulSet from an older operator may own claims until this operator applies it again.
+// ownedByStatefulSet reports whether a StatefulSet owns a PVC, which is then deleted with it. A
+// StatefulSet from an older operator may own PVCs until this operator applies it again.
 func ownedByStatefulSet(claim *corev1.PersistentVolumeClaim) bool {
 	return slices.ContainsFunc(claim.OwnerReferences, func(owner metav1.OwnerReference) bool {
 		return owner.Kind == "StatefulSet" && owner.APIVersion == appsv1.SchemeGroupVersion.String()
@@ -287,7 +287,7 @@ func isOrphan(cluster *v1.RaftCluster, object Object) bool {
 }
 
 // planAdoption adopts all orphans or none.
-func planAdoption(o *Observed, orphans []Object) *obstacle {
+func planAdoption(o *Observed, orphans []Object) *blocker {
 	if problem := adoptionProblem(o); problem != "" {
 		return stalled(v1.ReasonNameConflict,
 			"the operator can't adopt the objects of an earlier cluster: %s. Restore the volume claims that belong to them. %s. "+
@@ -299,8 +299,8 @@ func planAdoption(o *Observed, orphans []Object) *obstacle {
 	return adopting
 }
 
-// adoptionProblem is empty if the volume claims carry one cluster ID and no object
-// carries another. Only the ConfigMap and the StatefulSet have an ID.
+// adoptionProblem explains why the orphans can't be adopted. It returns "" if the PVCs carry one cluster ID and
+// no object carries another. Of the objects, only the ConfigMap and the StatefulSet have an ID.
 func adoptionProblem(o *Observed) string {
 	ids := map[string][]string{}
 	note := func(object Object) {
@@ -325,15 +325,15 @@ func adoptionProblem(o *Observed) string {
 	return ""
 }
 
-// holdCopy stops all membership changes in a cluster whose volumes were copied from
+// blockCopiedCluster stops all membership changes in a cluster whose volumes were copied from
 // another namespace. Its log still holds the original's addresses, so any member
 // that it adds would dial the original. A recovery that the spec asks for goes
 // ahead: it gives the copy a cluster ID and addresses of its own.
-func (p Plan) holdCopy(o *Observed) Plan {
+func (p Plan) blockCopiedCluster(o *Observed) Plan {
 	origin := copiedFrom(o, p.identity.clusterID)
-	recovering := ActiveRecovery(o.Cluster) != nil || p.move.Reason == v1.ReasonRecoveringQuorum || p.move.Reason == v1.ReasonRecoveryBlocked
+	recovering := ActiveRecovery(o.Cluster) != nil || p.membership.Reason == v1.ReasonRecoveringQuorum || p.membership.Reason == v1.ReasonRecoveryBlocked
 	alone := len(p.view.voters()) == 1
-	if origin == "" || recovering || alone && p.move.stable { // a single member dials nobody
+	if origin == "" || recovering || alone && p.membership.stable { // A single member has no peers to dial.
 		return p
 	}
 	remedy := "To make it a separate cluster, set spec.recovery.quorumLoss.survivor to the member with the newest log (see Available) " +
@@ -341,9 +341,9 @@ func (p Plan) holdCopy(o *Observed) Plan {
 	if p.view.leader != nil { // a recovery is refused while there is a leader
 		remedy = "Its membership can't change. Keep spec.replicas as it was, or export the data and import it into a new RaftCluster"
 	}
-	p.move = move{operation: o.Cluster.Status.Operation, stalled: true, verdict: verdictf(v1.ReasonCopiedFromNamespace,
+	p.membership = memberAction{operation: o.Cluster.Status.Operation, stalled: true, explanation: explainf(v1.ReasonCopiedFromNamespace,
 		"the volumes in namespace %s are a copy, and their membership has the addresses of namespace %s. %s", o.Cluster.Namespace, origin, remedy)}
-	p.rollout.handOver = move{}
+	p.update.leaderTransfer = memberAction{}
 	return p
 }
 

@@ -11,7 +11,7 @@ import (
 	"github.com/conclave-dev/conclave/internal/controller/fixture"
 )
 
-func TestRetainedClaimsOfAWholeClusterAreTakenUpAgain(t *testing.T) {
+func TestRetainedPVCsAreReused(t *testing.T) {
 	w := settledWorld(t, 3)
 	w.forget()
 	w.run()
@@ -101,7 +101,7 @@ func TestForeignObjectsDoNotLendTheirIdentity(t *testing.T) {
 
 // Somebody has applied the StatefulSet as a backup had it, from when there was one
 // member. Its controller obeys, and the other voters are away.
-func TestStatefulSetOfEarlierDaysTakesNoMemberItsPod(t *testing.T) {
+func TestRestoredOldStatefulSetKeepsVoterPods(t *testing.T) {
 	for name, hasLeader := range map[string]bool{"before the others have stopped": true, "after that": false} {
 		t.Run(name, func(t *testing.T) {
 			w := settledWorld(t, 3)

@@ -21,7 +21,7 @@
 //
 // Besides the decision that returns it, a step lives in two places:
 //
-//  1. steps.go has its type and its traits: whether live reads must confirm it,
+//  1. steps.go has its type and its stepInfo: whether live reads must confirm it,
 //     and which event reports it.
-//  2. Reconciler.take, in ../act.go, has the case that makes its requests.
+//  2. Reconciler.executeStep, in ../act.go, has the case that makes its requests.
 package plan

@@ -8,7 +8,7 @@ import (
 	"github.com/conclave-dev/conclave/internal/controller/resources"
 )
 
-// limits bound what the model may do beside the operator.
+// limits selects the faults and edits that the model may make.
 type limits struct {
 	sizes  []uint8
 	losses uint8
@@ -90,9 +90,8 @@ func (m model) write(op *v1.Operation) model {
 	return m.canonical()
 }
 
-// change carries out a change of the membership, as far as the leader would. Any
-// change makes one that is still on its way void: it was meant for another
-// membership.
+// change applies a membership change if the leader would accept it. That invalidates any delayed change, which
+// was based on the earlier membership.
 func (m model) change(c change) model {
 	at := &m.places[c.ordinal]
 	all, healthy := m.voters()
@@ -120,7 +119,7 @@ func (m model) change(c change) model {
 	return m.canonical()
 }
 
-// refusesVote tells whether the leader knows better than to give a learner a vote:
+// refusesVote reports whether the leader knows better than to give a learner a vote:
 // one that lags, or whose node hasn't run since its volume broke.
 func (m model) refusesVote(ordinal uint8) bool {
 	return m.slow == ordinal+1 || m.broken && m.down == ordinal+1
@@ -167,8 +166,7 @@ func (m model) roll(back bool) model {
 	return m.canonical()
 }
 
-// reactions are what the world does by itself: each of them has to happen at last
-// where nothing else does. The order is that of a fair world.
+// reactions returns the states after each event that must eventually happen, in the order of a fair schedule.
 func (m model) reactions() []model {
 	var after []model
 	add := func(next model) { after = append(after, next.canonical()) }
@@ -227,8 +225,8 @@ func (m model) reactions() []model {
 	return after
 }
 
-// surprises are what may happen and need not.
-func (m model) surprises(l limits) []model {
+// optionalEvents returns the states after each event that may happen, but need not.
+func (m model) optionalEvents(l limits) []model {
 	var after []model
 	add := func(next model) { after = append(after, next.canonical()) }
 	for _, want := range l.sizes {
@@ -333,8 +331,8 @@ func (m model) help() (model, bool) {
 	return m, false
 }
 
-// wrong says what the operator must never do and does by this step.
-func (m model) wrong(step Step) string {
+// violation returns the safety rule that a step breaks, or "".
+func (m model) violation(step Step) string {
 	all, healthy := m.voters()
 	switch step := step.(type) {
 	case ChangeMembership:
@@ -400,14 +398,14 @@ func (m model) wrong(step Step) string {
 		}
 	case RestartPod:
 		ordinal, _ := resources.PodOrdinal("cfg", step.Name)
-		return m.wrongRestart(int(ordinal))
+		return m.restartViolation(int(ordinal))
 	}
 	return ""
 }
 
-// wrongRestart says why a pod mustn't be replaced. A sole voter has nobody to hand
+// restartViolation says why a pod mustn't be replaced. A sole voter has nobody to hand
 // over to, and what has no quorum has nothing to lose.
-func (m model) wrongRestart(ordinal int) string {
+func (m model) restartViolation(ordinal int) string {
 	all, healthy := m.voters()
 	if m.healthy(ordinal) {
 		healthy--
@@ -434,7 +432,7 @@ func (m *model) learners() int {
 	return count
 }
 
-// settled tells whether everything is as the spec asks, and nothing is left over
+// settled reports whether everything is as the spec asks, and nothing is left over
 // but a claim that was never a member's, which the next one of that name uses.
 func (m model) settled() bool {
 	for i := range m.places {

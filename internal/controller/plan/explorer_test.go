@@ -29,8 +29,8 @@ func (e *explorer) next(m model) Step {
 	return step
 }
 
-// story lists the states up to one.
-func (e *explorer) story(m model) string {
+// trace lists the states up to one.
+func (e *explorer) trace(m model) string {
 	var lines []string
 	for range 60 {
 		lines = append([]string{fmt.Sprintf("%+v -> %T%+v", m, e.next(m), e.next(m))}, lines...)
@@ -43,7 +43,7 @@ func (e *explorer) story(m model) string {
 	return strings.Join(lines, "\n")
 }
 
-// explore finds all states, and complains of the first wrong step.
+// explore finds all states, and fails the test on the first wrong step.
 func (e *explorer) explore(first ...model) {
 	var queue []model
 	reach := func(before, after model) {
@@ -59,8 +59,8 @@ func (e *explorer) explore(first ...model) {
 		m := queue[0]
 		queue = queue[1:]
 		step := e.next(m)
-		if wrong := m.wrong(step); wrong != "" {
-			e.t.Fatalf("the operator %s:\n%s", wrong, e.story(m))
+		if wrong := m.violation(step); wrong != "" {
+			e.t.Fatalf("the operator %s:\n%s", wrong, e.trace(m))
 		}
 		for _, after := range m.steps(step) {
 			reach(m, after)
@@ -71,14 +71,14 @@ func (e *explorer) explore(first ...model) {
 		if write, ok := step.(WriteOperation); ok && e.limits.stale {
 			reach(m, m.delay(write.Operation))
 		}
-		for _, after := range m.surprises(e.limits) {
+		for _, after := range m.optionalEvents(e.limits) {
 			reach(m, after)
 		}
 	}
 }
 
-// fair is the next state of a world in which all that has to happen happens, and
-// the operator's steps are carried out. Where it needs help, it is helped.
+// fair returns the next state under a fair schedule: required events happen, the operator's steps take effect,
+// and a user resolves a stall.
 func (e *explorer) fair(m model) (model, bool) {
 	if after := m.reactions(); len(after) > 0 {
 		return after[0], true
@@ -97,12 +97,12 @@ func (e *explorer) settles(m model) {
 	path := map[model]bool{}
 	for at := m; !e.ends[at]; {
 		if path[at] {
-			e.t.Fatalf("the operator goes round in circles:\n%s", e.story(at))
+			e.t.Fatalf("the operator goes round in circles:\n%s", e.trace(at))
 		}
 		path[at] = true
 		next, more := e.fair(at)
 		if !more && !at.settled() {
-			e.t.Fatalf("the operator stops before everything is as the spec asks:\n%s\nfrom\n%s", e.story(at), e.story(m))
+			e.t.Fatalf("the operator stops before everything is as the spec asks:\n%s\nfrom\n%s", e.trace(at), e.trace(m))
 		}
 		if !more {
 			break
@@ -149,7 +149,7 @@ func TestEveryReachableStateSettlesAndNoStepIsWrong(t *testing.T) {
 			for _, size := range l.sizes {
 				m := model{want: size, recorded: size, leader: 1, seen: true, rolls: l.rolls, stuck: l.stuck}
 				for i := range size {
-					m.places[i] = place{claim: 1, stamped: true, pod: true, voter: 1}
+					m.places[i] = ordinalState{claim: 1, stamped: true, pod: true, voter: 1}
 				}
 				first = append(first, m.canonical())
 			}
@@ -169,7 +169,7 @@ func TestEveryReachableStateSettlesAndNoStepIsWrong(t *testing.T) {
 	}
 }
 
-// rolled complains unless pods were replaced and leaders handed over to that end.
+// rolled fails the test unless pods were replaced and leaders handed over to that end.
 func (e *explorer) rolled() {
 	restarts, handovers := 0, 0
 	for m, step := range e.steps {

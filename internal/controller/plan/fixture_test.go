@@ -25,9 +25,8 @@ import (
 
 var errNoAnswer = errors.New("the member does not answer")
 
-// world is a Kubernetes cluster in memory, as far as a plan can see and change
-// it. Its StatefulSet controller, kubelet and Raft work at once and without
-// fault; what a test wants broken it breaks.
+// world is an in-memory Kubernetes cluster for testing plans. Its StatefulSet controller, kubelet and Raft group
+// react instantly, and fail only where a test breaks them.
 type world struct {
 	t *testing.T
 	*Observed
@@ -40,7 +39,7 @@ type world struct {
 	membership []admin.Member
 	// wanted is the name of the member that leads if it can.
 	wanted string
-	// silent is for how long the leader has had no word from those who don't answer.
+	// silent is how long the leader hasn't heard from the members that don't respond.
 	silent map[string]int64
 	// lags are the names whose learners don't catch up.
 	lags map[string]bool
@@ -170,9 +169,9 @@ func (w *world) takeOnMembers(plan Plan, step Step) {
 			}
 		}
 	case LeaveService:
-		w.leadClients(step.Name, resources.ComponentLeaving, w.Now.Add(-serviceDrainTime).Format(time.RFC3339Nano))
+		w.setServiceLabel(step.Name, resources.ComponentLeaving, w.Now.Add(-serviceDrainTime).Format(time.RFC3339Nano))
 	case RejoinService:
-		w.leadClients(step.Name, resources.ComponentNode, "")
+		w.setServiceLabel(step.Name, resources.ComponentNode, "")
 	case Resize:
 		w.apply(plan.Resized(step))
 		w.steps[len(w.steps)-1] = fmt.Sprintf("resize to %d", step.Pods)

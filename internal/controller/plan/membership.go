@@ -11,58 +11,58 @@ import (
 	"github.com/conclave-dev/conclave/internal/controller/resources"
 )
 
-// move is the next action on the membership: a journal entry, and at most one step.
-type move struct {
-	// verdict is the reason and message of MembershipStable, which is True if stable is set.
-	verdict
+// memberAction is the next action on the membership: an operation to record in the status, and at most one step.
+type memberAction struct {
+	// The embedded reason and message are for MembershipStable, which is True if stable is set.
+	explanation
 	stable bool
 	// stalled means that a person must act first.
 	stalled bool
-	// operation is what the journal, status.operation, must hold before the step is taken. It is nil
-	// if no operation is in progress.
+	// operation must be recorded in status.operation before the step is taken, so that a restarted operator can
+	// resume. It is nil if no operation is in progress.
 	operation *v1.Operation
 	// step is nil if the operator can only wait.
 	step Step
 	// leaving is the number of voters that the step removes.
 	leaving int32
-	// waitsForCleanup is set if the operation only waits for a removed member's pod or claim to
+	// waitsForCleanup is set if the operation only waits for a removed member's pod or PVC to
 	// disappear. That may not happen until its Kubernetes node is back.
 	waitsForCleanup bool
 }
 
-// nextStep returns the step for this pass. If the journal is out of date, that step is to write it,
-// and the move's own step follows in a later pass.
-func (m move) nextStep(journal *v1.Operation) Step {
-	if !SameOperation(m.operation, journal) {
+// nextStep returns the step for this reconcile. If status.operation is out of date, that step is to write it,
+// and the action's own step follows in a later reconcile.
+func (m memberAction) nextStep(recordedOp *v1.Operation) Step {
+	if !SameOperation(m.operation, recordedOp) {
 		return WriteOperation{m.operation}
 	}
 	return m.step
 }
 
-// membershipPlanner chooses the next move. It may abandon an operation between any two steps,
+// membershipPlanner chooses the next action. It may abandon an operation between any two steps,
 // because begin can continue from every state that a step leaves behind.
 type membershipPlanner struct {
 	o  *Observed
 	id identity
-	v  view
-	// want is spec.replicas.
-	want int32
-	// skipped names the removed members whose cleanup is overdue. begin ignores their claims, so
+	v  raftView
+	// replicas is spec.replicas.
+	replicas int32
+	// skipped names the removed members whose cleanup is overdue. begin ignores their PVCs, so
 	// that it finds other work. See awaitCleanup.
 	skipped []string
 }
 
-// planMembership returns the next move towards the membership that the spec asks for. It relies only
-// on the leader's committed membership, the members' own reports, the pods and claims, and the
-// journal.
-func planMembership(o *Observed, id identity, v view) move {
+// planMembership returns the next action towards the membership that the spec asks for. It relies only
+// on the leader's committed membership, the members' own reports, the pods and PVCs, and the
+// recorded operation.
+func planMembership(o *Observed, id identity, v raftView) memberAction {
 	if next, ok := planRecovery(o, id, v); ok {
 		return next
 	}
-	p := membershipPlanner{o: o, id: id, v: v, want: o.Cluster.Spec.Replicas}
+	p := membershipPlanner{o: o, id: id, v: v, replicas: o.Cluster.Spec.Replicas}
 	operation := o.Cluster.Status.Operation
-	if why := v.whyUnsettled(); why != "" {
-		return move{verdict: verdictf(v1.ReasonMembershipUnknown, "%s", why), operation: operation}
+	if why := v.changeBlockedReason(); why != "" {
+		return memberAction{explanation: explainf(v1.ReasonMembershipUnknown, "%s", why), operation: operation}
 	}
 	next := p.next(operation)
 	if change, ok := next.step.(ChangeMembership); ok && change.Kind == admin.Remove && v.isVoter(change.Member.MemberID) {
@@ -71,15 +71,15 @@ func planMembership(o *Observed, id identity, v view) move {
 	return next
 }
 
-// next continues the operation in the journal, or begins a new one.
-func (p membershipPlanner) next(operation *v1.Operation) move {
+// next continues the operation in status.operation, or begins a new one.
+func (p membershipPlanner) next(operation *v1.Operation) memberAction {
 	if operation == nil || operation.Type == v1.OperationRollOut {
 		return p.begin()
 	}
 	op := *operation
 	ordinal, ok := resources.PodOrdinal(p.o.Cluster.Name, op.Target)
 	switch {
-	case !ok || op.Type != v1.OperationScaleIn && ordinal >= p.want:
+	case !ok || op.Type != v1.OperationScaleIn && ordinal >= p.replicas:
 		return p.begin() // The spec no longer wants this member.
 	case op.Type == v1.OperationReplace && op.Step != v1.StepRemoveMember && ordinal >= p.id.members:
 		return p.begin() // The pod is gone, so there is nothing to replace.
@@ -101,7 +101,7 @@ func (p membershipPlanner) next(operation *v1.Operation) move {
 	case v1.StepDeletePod:
 		return p.deletePod(op)
 	default:
-		return move{verdict: verdictf(v1.ReasonMembershipUnknown, "the operation on %s is at step %q, which this operator doesn't know. Run the operator version that started it", op.Target, op.Step),
+		return memberAction{explanation: explainf(v1.ReasonMembershipUnknown, "the operation on %s is at step %q, which this operator doesn't know. Run the operator version that started it", op.Target, op.Step),
 			operation: operation, stalled: true}
 	}
 }
@@ -111,7 +111,7 @@ func (p membershipPlanner) next(operation *v1.Operation) move {
 //
 //   - A scale-in: the removal may be safe only once the lost member is gone.
 //   - A wait for a new member: its pod may never start, or its log never catch up.
-//   - A cleanup of a removed member's claim or pod: its Kubernetes node may never return.
+//   - A cleanup of a removed member's PVC or pod: its Kubernetes node may never return.
 func (p membershipPlanner) yieldsToLost(op v1.Operation) bool {
 	switch op.Step {
 	case v1.StepLeaveService, v1.StepRemoveMember, v1.StepRemovePod:
@@ -119,7 +119,7 @@ func (p membershipPlanner) yieldsToLost(op v1.Operation) bool {
 	case v1.StepDeleteClaim, v1.StepDeletePod:
 		return true
 	case v1.StepAddPod, v1.StepAddLearner, v1.StepPromote:
-		_, waits := p.newcomer(op.Target)
+		_, waits := p.awaitsAdd(op.Target)
 		member, _ := p.member(op.Target)
 		return op.Type == v1.OperationScaleOut || !waits && !member.Promotable && member.Role != roleVoter
 	default:
@@ -133,11 +133,11 @@ func (p membershipPlanner) yieldsToLost(op v1.Operation) bool {
 //  2. Remove a member that is beyond spec.replicas.
 //  3. Make a voter of an existing pod that isn't one.
 //  4. Add a pod.
-func (p membershipPlanner) begin() move {
+func (p membershipPlanner) begin() memberAction {
 	if lost, ordinal, ok := p.firstLost(); ok {
-		op := p.operation(v1.OperationReplace, lost.Name)
+		op := p.newOperation(v1.OperationReplace, lost.Name)
 		op.TargetMemberID = lost.MemberID
-		if lost.Role == roleLearner && !p.podRunsOtherMember(lost) && !p.isJournalled(v1.StepRemoveMember, lost.MemberID) {
+		if lost.Role == roleLearner && !p.podRunsOtherMember(lost) && !p.isAtStep(v1.StepRemoveMember, lost.MemberID) {
 			op.Attempts++
 		}
 		if p.podRunsOtherMember(lost) {
@@ -145,34 +145,34 @@ func (p membershipPlanner) begin() move {
 		}
 		return p.removeMember(op, ordinal)
 	}
-	if top := p.top(); top >= p.want {
+	if top := p.highestOrdinal(); top >= p.replicas {
 		name := resources.PodName(p.o.Cluster.Name, top)
-		return p.removeMember(p.operation(v1.OperationScaleIn, name), top)
+		return p.removeMember(p.newOperation(v1.OperationScaleIn, name), top)
 	}
-	if next, ok := p.unjoined(); ok {
+	if next, ok := p.joinNextPod(); ok {
 		return next
 	}
-	if p.id.members < p.want {
-		return p.addPod(p.operation(v1.OperationScaleOut, resources.PodName(p.o.Cluster.Name, p.id.members)), p.id.members)
+	if p.id.members < p.replicas {
+		return p.addPod(p.newOperation(v1.OperationScaleOut, resources.PodName(p.o.Cluster.Name, p.id.members)), p.id.members)
 	}
-	return move{stable: true, verdict: verdictf(v1.ReasonMembershipComplete, "all %d members are voters", p.want)}
+	return memberAction{stable: true, explanation: explainf(v1.ReasonMembershipComplete, "all %d members are voters", p.replicas)}
 }
 
-// unjoined returns the move that joins the first wanted pod whose member isn't a voter.
-func (p membershipPlanner) unjoined() (move, bool) {
-	for ordinal := range min(p.id.members, p.want) {
+// joinNextPod returns the action that joins the first wanted pod whose member isn't a voter.
+func (p membershipPlanner) joinNextPod() (memberAction, bool) {
+	for ordinal := range min(p.id.members, p.replicas) {
 		name := resources.PodName(p.o.Cluster.Name, ordinal)
 		if member, ok := p.member(name); !ok || member.Role != roleVoter {
-			op := p.operation(v1.OperationReplace, name)
+			op := p.newOperation(v1.OperationReplace, name)
 			op.Step, op.TargetMemberID = v1.StepAddLearner, member.MemberID
 			return p.join(op), true
 		}
 	}
-	return move{}, false
+	return memberAction{}, false
 }
 
-// highestOrdinal returns the highest ordinal of any pod, member, or claim with member data.
-func (p membershipPlanner) top() int32 {
+// highestOrdinal returns the highest ordinal of any pod, member, or PVC with member data.
+func (p membershipPlanner) highestOrdinal() int32 {
 	top := p.id.members - 1
 	for _, member := range p.v.leader.Members {
 		if ordinal, ok := resources.PodOrdinal(p.o.Cluster.Name, member.Name); ok {
@@ -188,13 +188,13 @@ func (p membershipPlanner) top() int32 {
 	return top
 }
 
-// heldMemberData reports whether a claim may hold a member's data and isn't marked as retained.
+// heldMemberData reports whether a PVC may hold a member's data and isn't marked as retained.
 func heldMemberData(claim *corev1.PersistentVolumeClaim) bool {
 	return claim.Annotations[v1.AnnotationClusterID] != "" && !isRetained(claim)
 }
 
-// operation returns a new operation on a member, with the UIDs of its current pod and claim.
-func (p membershipPlanner) operation(kind v1.OperationType, target string) v1.Operation {
+// newOperation returns a new operation on a member, with the UIDs of its current pod and PVC.
+func (p membershipPlanner) newOperation(kind v1.OperationType, target string) v1.Operation {
 	op := v1.Operation{Type: kind, Target: target}
 	if kind != v1.OperationScaleIn {
 		op.Attempts = p.attempts(target)
@@ -202,7 +202,7 @@ func (p membershipPlanner) operation(kind v1.OperationType, target string) v1.Op
 	return p.withUIDs(op)
 }
 
-// withUIDs records the UIDs of the target's current pod and claim.
+// withUIDs records the UIDs of the target's current pod and PVC.
 func (p membershipPlanner) withUIDs(op v1.Operation) v1.Operation {
 	op.PodUID, op.PVCUID = "", ""
 	if pod := p.o.Pods[op.Target]; pod != nil {
@@ -243,30 +243,31 @@ func (p membershipPlanner) reportOf(name string) *admin.Status {
 	return status
 }
 
-// newcomer returns a pod's status, which may be nil, and reports whether its node has an empty
+// awaitsAdd returns a pod's status, which may be nil, and reports whether its node has an empty
 // volume and waits to be added.
-func (p membershipPlanner) newcomer(name string) (*admin.Status, bool) {
+func (p membershipPlanner) awaitsAdd(name string) (*admin.Status, bool) {
 	status, pod := p.reportOf(name), p.o.Pods[name]
 	waits := status != nil && pod != nil && pod.DeletionTimestamp == nil &&
 		status.State == admin.StateAwaitingAdd && !status.Faulty && !p.v.isMember(status.MemberID)
 	return status, waits
 }
 
-// lost returns the member with this name if it must be replaced.
+// lostMember returns the member with this name if it must be replaced.
 //
 // A voter is lost if its pod runs another member, if it has been silent for too long, or if its data
 // is bad. A learner is lost if its pod runs another member. A learner that can't be promoted is also
 // lost if it is silent, has bad data or is overdue, as long as retries remain.
 //
-// A forked member is never lost, because its volume holds the only copy of some writes.
-func (p membershipPlanner) lost(name string) (admin.Member, bool) {
+// A forked member, whose history differs from the leader's, is never lost: its volume holds the only copy of
+// some writes.
+func (p membershipPlanner) lostMember(name string) (admin.Member, bool) {
 	for _, member := range p.v.leader.Members {
 		if member.Name != name || p.o.isForked(name, member.MemberID) {
 			continue
 		}
-		gone := p.podRunsOtherMember(member) || p.silent(member) || p.hasBadData(member)
+		gone := p.podRunsOtherMember(member) || p.isSilentTooLong(member) || p.hasBadData(member)
 		if member.Role == roleLearner {
-			gone = p.podRunsOtherMember(member) || !member.Promotable && p.mayRetry(name) && (p.silent(member) || p.hasBadData(member) || p.overdue(name))
+			gone = p.podRunsOtherMember(member) || !member.Promotable && p.mayRetry(name) && (p.isSilentTooLong(member) || p.hasBadData(member) || p.isJoinOverdue(name))
 		}
 		if gone {
 			return member, true
@@ -278,14 +279,14 @@ func (p membershipPlanner) lost(name string) (admin.Member, bool) {
 // podRunsOtherMember reports whether a member's pod now runs a node with another member ID, which either
 // waits to be added or is already a member.
 func (p membershipPlanner) podRunsOtherMember(member admin.Member) bool {
-	status, waits := p.newcomer(member.Name)
+	status, waits := p.awaitsAdd(member.Name)
 	return status != nil && status.MemberID != member.MemberID && (waits || p.v.isMember(status.MemberID))
 }
 
-// silent reports whether automatic replacement is on, and the leader hasn't heard from a member for
+// isSilentTooLong reports whether automatic replacement is on, and the leader hasn't heard from a member for
 // memberReplacement.afterSeconds. Only the leader can know that. It is false if the member still
 // responds to the operator, or if a new volume would not help.
-func (p membershipPlanner) silent(member admin.Member) bool {
+func (p membershipPlanner) isSilentTooLong(member admin.Member) bool {
 	automatic := p.o.Cluster.Spec.Recovery.MemberReplacement.Mode == v1.ReplacementAutomatic
 	status := p.reportOf(member.Name)
 	responds := member.MemberID == p.v.leader.MemberID || (status != nil && status.MemberID == member.MemberID)
@@ -297,7 +298,7 @@ func (p membershipPlanner) silent(member admin.Member) bool {
 // learner.
 func (p membershipPlanner) firstLost() (member admin.Member, ordinal int32, ok bool) {
 	for n := range int32(v1.MaxReplicas) {
-		lost, found := p.lost(resources.PodName(p.o.Cluster.Name, n))
+		lost, found := p.lostMember(resources.PodName(p.o.Cluster.Name, n))
 		if found && lost.Role == roleVoter {
 			return lost, n, true
 		}
@@ -308,30 +309,30 @@ func (p membershipPlanner) firstLost() (member admin.Member, ordinal int32, ok b
 	return member, ordinal, ok
 }
 
-// wait returns a move that keeps the operation and has no step.
-func (p membershipPlanner) wait(op v1.Operation, format string, args ...any) move {
-	return move{operation: &op, verdict: verdictf(operationReasons[op.Type], format, args...)}
+// wait returns an action that keeps the operation and has no step.
+func (p membershipPlanner) wait(op v1.Operation, format string, args ...any) memberAction {
+	return memberAction{operation: &op, explanation: explainf(operationReasons[op.Type], format, args...)}
 }
 
-// do returns a move with a step.
-func (p membershipPlanner) do(op v1.Operation, step Step, format string, args ...any) move {
+// do returns an action with a step.
+func (p membershipPlanner) do(op v1.Operation, step Step, format string, args ...any) memberAction {
 	next := p.wait(op, format, args...)
 	next.step = step
 	return next
 }
 
-// blocked returns a move that stalls until a person acts.
-func (p membershipPlanner) blocked(op v1.Operation, reason, format string, args ...any) move {
-	return move{operation: &op, verdict: verdictf(reason, format, args...), stalled: true}
+// blocked returns an action that stalls until a person acts.
+func (p membershipPlanner) blocked(op v1.Operation, reason, format string, args ...any) memberAction {
+	return memberAction{operation: &op, explanation: explainf(reason, format, args...), stalled: true}
 }
 
-// waitUntilSafe returns a move that postpones a removal until more voters are healthy. A scale-in
+// waitUntilSafe returns an action that postpones a removal until more voters are healthy. A scale-in
 // first joins a wanted pod that isn't a voter yet, because that vote may be the missing one.
-func (p membershipPlanner) waitUntilSafe(op v1.Operation, format string, args ...any) move {
-	if next, ok := p.unjoined(); ok && op.Type == v1.OperationScaleIn {
+func (p membershipPlanner) waitUntilSafe(op v1.Operation, format string, args ...any) memberAction {
+	if next, ok := p.joinNextPod(); ok && op.Type == v1.OperationScaleIn {
 		return next
 	}
-	return move{operation: &op, verdict: verdictf(v1.ReasonRemovalUnsafe, format, args...)}
+	return memberAction{operation: &op, explanation: explainf(v1.ReasonRemovalUnsafe, format, args...)}
 }
 
 // operationReasons are the reasons of MembershipStable during each type of operation.
@@ -355,7 +356,7 @@ func (p membershipPlanner) successor(leaving string) (admin.Member, bool) {
 	best, found := admin.Member{}, false
 	better := func(a, b admin.Member) bool {
 		stays := func(m admin.Member) int {
-			if ordinal, ok := resources.PodOrdinal(p.o.Cluster.Name, m.Name); ok && ordinal < p.want {
+			if ordinal, ok := resources.PodOrdinal(p.o.Cluster.Name, m.Name); ok && ordinal < p.replicas {
 				return 1
 			}
 			return 0

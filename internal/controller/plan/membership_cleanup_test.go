@@ -7,9 +7,9 @@ import (
 	v1 "github.com/conclave-dev/conclave/api/v1"
 )
 
-// The machine of a removed member is off for good: its pod goes on being deleted until
-// somebody deletes the Node. Who is left doesn't wait for that.
-func TestWhatARemovedMemberLeftOnAMachineThatIsOffHoldsUpNothing(t *testing.T) {
+// A removed member's machine is permanently off, so its pod stays terminating until the Node is deleted. The
+// other members must not wait for that.
+func TestStuckCleanupBlocksNothing(t *testing.T) {
 	for name, test := range map[string]struct {
 		then func(*world)
 		want string
@@ -36,7 +36,7 @@ func TestWhatARemovedMemberLeftOnAMachineThatIsOffHoldsUpNothing(t *testing.T) {
 				t.Errorf("later:\n got %s\nwant %s", got, test.want)
 			}
 			if op := w.Cluster.Status.Operation; w.stuck != nil && (op == nil || op.Target != "cfg-4" || plan.Why.Reason != v1.ReasonScalingIn) {
-				t.Errorf("it ends with %v, and the journal says %+v", plan.Why, op)
+				t.Errorf("it ends with %v, and status.operation = %+v", plan.Why, op)
 			}
 			delete(w.Pods, "cfg-4") // somebody has deleted the Node
 			if w.Cluster.Spec.Replicas == 3 {
@@ -46,7 +46,7 @@ func TestWhatARemovedMemberLeftOnAMachineThatIsOffHoldsUpNothing(t *testing.T) {
 	}
 }
 
-func TestSecondMemberIsReplacedThoughThePodOfTheFirstIsOnAMachineThatIsOff(t *testing.T) {
+func TestReplacementProceedsPastStuckPod(t *testing.T) {
 	w := settledAt(t, 5)
 	w.silent = map[string]int64{"cfg-1": 600_000}
 	w.stuck = map[string]bool{"cfg-1": true}

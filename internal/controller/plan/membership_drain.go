@@ -14,7 +14,7 @@ import (
 // same time.
 const serviceDrainTime = 5 * time.Second
 
-// IsExcluded reports whether a pod is out of the client Service because its member was silent. The
+// IsExcluded reports whether a pod is out of the client Service because the leader lost contact with it. The
 // label counts too, so that the pod still returns if somebody has removed the annotation.
 func IsExcluded(pod *corev1.Pod) bool {
 	labelled := pod.Labels[resources.LabelComponent] == resources.ComponentSilent
@@ -24,10 +24,10 @@ func IsExcluded(pod *corev1.Pod) bool {
 // leaveService takes a member out of the client Service before a scale-in removes it, because a
 // removed member refuses clients. It returns false once the traffic has drained, or if the pod isn't
 // Ready and so gets none.
-func (p membershipPlanner) leaveService(op v1.Operation) (next move, ok bool) {
+func (p membershipPlanner) leaveService(op v1.Operation) (next memberAction, ok bool) {
 	pod := p.o.Pods[op.Target]
 	if op.Type != v1.OperationScaleIn || !PodReady(pod) {
-		return move{}, false
+		return memberAction{}, false
 	}
 	op.Step = v1.StepLeaveService
 	since, err := time.Parse(time.RFC3339Nano, pod.Annotations[v1.AnnotationLeftService])
@@ -37,14 +37,14 @@ func (p membershipPlanner) leaveService(op v1.Operation) (next move, ok bool) {
 	if p.o.Now.Sub(since) < serviceDrainTime {
 		return p.wait(op, "waiting for client traffic to drain from %s", op.Target), true
 	}
-	return move{}, false
+	return memberAction{}, false
 }
 
-// rejoining finds a pod that left the client Service for a scale-in which the spec has since
-// reverted. It ignores the journal, because another operation may have started since. It considers
-// only current members: a removed one serves nobody, and its pod gets replaced.
-func rejoining(o *Observed, v view) (RejoinService, bool) {
-	if v.leader == nil || v.whyUnsettled() != "" {
+// findPodToRejoin finds a pod that left the client Service for a scale-in which the spec has since
+// reverted. It ignores status.operation, because another operation may have started since. It considers
+// only current members: a removed member serves no clients, and its pod gets replaced.
+func findPodToRejoin(o *Observed, v raftView) (RejoinService, bool) {
+	if v.leader == nil || v.changeBlockedReason() != "" {
 		return RejoinService{}, false
 	}
 	for _, member := range v.leader.Members {

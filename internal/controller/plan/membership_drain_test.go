@@ -14,8 +14,8 @@ import (
 	"github.com/conclave-dev/conclave/internal/controller/resources"
 )
 
-// leadClients labels a pod as the reconciler would.
-func (w *world) leadClients(name, component, since string) {
+// setServiceLabel labels a pod as the reconciler would.
+func (w *world) setServiceLabel(name, component, since string) {
 	pod := w.Pods[name].DeepCopy()
 	pod.Labels[resources.LabelComponent] = component
 	pod.Annotations = map[string]string{v1.AnnotationLeftService: since}
@@ -37,9 +37,9 @@ func shrink(t *testing.T, last func(Step) bool) *world {
 
 func leaves(step Step) bool { _, ok := step.(LeaveService); return ok }
 
-func TestVoterIsRemovedOnceClientsAreLedElsewhere(t *testing.T) {
+func TestScaleInDrainsTrafficFirst(t *testing.T) {
 	w := shrink(t, leaves)
-	w.leadClients("cfg-4", resources.ComponentLeaving, noon.Format(time.RFC3339Nano))
+	w.setServiceLabel("cfg-4", resources.ComponentLeaving, noon.Format(time.RFC3339Nano))
 	for _, after := range []time.Duration{0, serviceDrainTime - 1} {
 		w.Now = noon.Add(after)
 		if plan := Decide(w.Observed, fixture.Image); plan.Step != nil || plan.Why.Reason != v1.ReasonScalingIn || plan.RequeueAfter > serviceDrainTime {
@@ -51,18 +51,18 @@ func TestVoterIsRemovedOnceClientsAreLedElsewhere(t *testing.T) {
 		t.Errorf("with a pod that left in an hour: %+v, %v", plan.Step, plan.Why)
 	}
 	w.Now = noon.Add(serviceDrainTime)
-	budget := Decide(w.Observed, fixture.Image)
-	if apply, ok := budget.Step.(ApplyObjects); !ok || len(apply.Objects) != 1 || Describe(apply.Objects[0]) != "PodDisruptionBudget cfg" {
-		t.Errorf("after %v, the disruption budget first: %+v, %v", serviceDrainTime, budget.Step, budget.Why)
+	pdb := Decide(w.Observed, fixture.Image)
+	if apply, ok := pdb.Step.(ApplyObjects); !ok || len(apply.Objects) != 1 || Describe(apply.Objects[0]) != "PodDisruptionBudget cfg" {
+		t.Errorf("after %v, the disruption budget first: %+v, %v", serviceDrainTime, pdb.Step, pdb.Why)
 	}
-	w.take(budget)
+	w.take(pdb)
 	plan := Decide(w.Observed, fixture.Image)
 	if write, ok := plan.Step.(WriteOperation); !ok || write.Operation.Step != v1.StepRemoveMember {
 		t.Errorf("then: %+v, %v", plan.Step, plan.Why)
 	}
 }
 
-func TestPodThatStartsAnewBeforeItsMemberIsRemovedLeavesTheServiceToo(t *testing.T) {
+func TestScaleInDrainsRecreatedPod(t *testing.T) {
 	w := shrink(t, leaves)
 	w.startPod("cfg-4")
 	w.elect()
@@ -71,12 +71,12 @@ func TestPodThatStartsAnewBeforeItsMemberIsRemovedLeavesTheServiceToo(t *testing
 	}
 }
 
-func TestMemberThatStaysAfterAllIsBackInTheService(t *testing.T) {
+func TestRevertedScaleInRejoinsService(t *testing.T) {
 	w := shrink(t, leaves)
 	w.loseVolume("cfg-1") // its replacement comes first, and takes the journal
 	w.take(w.until(isChange(admin.Remove)))
 	if op := w.Cluster.Status.Operation; op == nil || op.Type != v1.OperationReplace {
-		t.Fatalf("the journal says %+v", op)
+		t.Fatalf("status.operation = %+v", op)
 	}
 	w.Cluster.Spec.Replicas = 5
 	w.expectMembers(w.run(), 5)

@@ -29,7 +29,7 @@ func (w *world) until(ok func(Step) bool) Plan {
 	return Plan{}
 }
 
-// isChange tells whether a step is a change of the membership of a kind.
+// isChange reports whether a step is a change of the membership of a kind.
 func isChange(kind admin.ChangeKind) func(Step) bool {
 	return func(step Step) bool {
 		change, ok := step.(ChangeMembership)
@@ -37,7 +37,7 @@ func isChange(kind admin.ChangeKind) func(Step) bool {
 	}
 }
 
-func TestTheAnswerOfAStrangerRemovesNothing(t *testing.T) {
+func TestForeignStatusRemovesNothing(t *testing.T) {
 	for name, disguise := range map[string]func(*admin.Status){
 		"of another cluster": func(s *admin.Status) { s.ClusterID = "ffffffffffffffffffffffffffffffff" },
 		"of another name":    func(s *admin.Status) { s.Name = "cfg-0" },
@@ -61,9 +61,8 @@ func TestTheAnswerOfAStrangerRemovesNothing(t *testing.T) {
 	}
 }
 
-// A newcomer's answers may stay away between any two steps, and the volume that it
-// has is the one that it keeps.
-func TestANewcomerThatMissesAnAnswerKeepsItsVolume(t *testing.T) {
+// A new node may miss a status poll between any two steps, and must keep its volume.
+func TestNewMemberKeepsVolumeAfterMissedPoll(t *testing.T) {
 	for missed := range 12 {
 		w := settledWorld(t, 3)
 		w.loseVolume("cfg-1")
@@ -95,9 +94,8 @@ func TestANewcomerThatMissesAnAnswerKeepsItsVolume(t *testing.T) {
 	}
 }
 
-// A node that answers every other time, and one that the leader won't have, are
-// waited for without a write.
-func TestWaitingForANodeThatComesAndGoesWritesNothing(t *testing.T) {
+// The operator writes nothing while it waits for a flapping node, or for a node that the leader rejects.
+func TestFlappingNewMemberCausesNoWrites(t *testing.T) {
 	w := settledWorld(t, 3)
 	w.Cluster.Spec.Replicas = 5
 	w.until(isChange(admin.AddLearner))
@@ -124,6 +122,6 @@ func TestWaitingForANodeThatComesAndGoesWritesNothing(t *testing.T) {
 	w.Pods["cfg-3"].Status.ContainerStatuses[0].State = corev1.ContainerState{}
 	w.run()
 	if op := w.Cluster.Status.Operation; op == nil || op.Step != v1.StepAddLearner || op.PodUID != "" || op.TargetMemberID != "" {
-		t.Errorf("after another pod came the journal says %+v", op)
+		t.Errorf("after another pod came status.operation = %+v", op)
 	}
 }

@@ -13,7 +13,7 @@ import (
 // This file decides whether an empty volume could bring back a member that is down. A replacement
 // deletes a copy of the data, so an unknown cause forbids it.
 
-// newVolumeMayHelp reports whether replacing a silent member could cure it, and a corrected manifest
+// newVolumeMayHelp reports whether replacing a silent member could repair it, and a corrected manifest
 // could not.
 func (p membershipPlanner) newVolumeMayHelp(name string) bool {
 	pod, claim := p.o.Pods[name], p.o.claimOf(name)
@@ -28,7 +28,7 @@ func (p membershipPlanner) newVolumeMayHelp(name string) bool {
 		return p.isPinnedByVolume(pod)
 	case p.lacksResources(pod) || p.hasUnprovenTemplate(pod) || holdsForeignData(pod):
 		return false
-	case keysLacking(p.o, sortedNames(p.o.Reports)...).Reason != "":
+	case checkEncryptionKeys(p.o, sortedNames(p.o.Reports)...).Reason != "":
 		return false
 	case p.isRecent(latest(pod.CreationTimestamp.Time, startedAt(pod))):
 		// The leader's silence includes the time before the cause was corrected.
@@ -51,7 +51,7 @@ func hasStarted(pod *corev1.Pod) bool {
 	if status == nil {
 		return false
 	}
-	crashLoops := podTrouble(pod).Reason == v1.ReasonCrashLooping
+	crashLoops := podProblem(pod).Reason == v1.ReasonCrashLooping
 	return status.State.Running != nil || lastTermination(status) != nil || crashLoops
 }
 
@@ -150,6 +150,6 @@ func (p membershipPlanner) lacksResources(pod *corev1.Pod) bool {
 	if ended := lastTermination(status); ended != nil && ended.Reason == "OOMKilled" {
 		return !ContainerRuns(pod) || p.o.Now.Sub(startedAt(pod)) < p.replacementTimeout()
 	}
-	reason := podTrouble(pod).Reason
+	reason := podProblem(pod).Reason
 	return reason == v1.ReasonImagePullFailed || reason == v1.ReasonPodRejected
 }

@@ -79,10 +79,10 @@ func TestReplacementOfScheduledPod(t *testing.T) {
 		}, false},
 		"a new image calls its data corrupt": {func(w *world) {
 			w.Cluster.Spec.Image.Reference = "other"
-			w.runBreaking(func(w *world, name string) { w.ends(name, admin.ExitDamaged, "Error", 3) }, "cfg-1")
+			w.runBreaking(func(w *world, name string) { w.setExited(name, admin.ExitDamaged, "Error", 3) }, "cfg-1")
 		}, false},
 		"it has another cluster's volume": {func(w *world) {
-			w.endsSaying("cfg-1", "Error", "node: data directory /var/lib/conclave belongs to cluster a, not to b")
+			w.crashWithMessage("cfg-1", "Error", "node: data directory /var/lib/conclave belongs to cluster a, not to b")
 		}, false},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -30,8 +30,8 @@ func (p membershipPlanner) attempts(name string) int32 {
 	return 0
 }
 
-// isJournalled reports whether the journal is at this step for this member ID.
-func (p membershipPlanner) isJournalled(step v1.OperationStep, memberID string) bool {
+// isAtStep reports whether status.operation is at this step for this member ID.
+func (p membershipPlanner) isAtStep(step v1.OperationStep, memberID string) bool {
 	op := p.o.Cluster.Status.Operation
 	return op != nil && op.Step == step && op.TargetMemberID == memberID
 }
@@ -41,9 +41,9 @@ func (p membershipPlanner) mayRetry(name string) bool {
 	return p.o.Cluster.Spec.Recovery.MemberReplacement.Mode == v1.ReplacementAutomatic && p.attempts(name) < attemptsMax
 }
 
-// overdue reports whether a new member has used up its time to become a voter, and an empty volume
+// isJoinOverdue reports whether a new member has used up its time to become a voter, and an empty volume
 // might help. It would not help a pod that is unscheduled, or lacks its image or memory.
-func (p membershipPlanner) overdue(name string) bool {
+func (p membershipPlanner) isJoinOverdue(name string) bool {
 	op, pod, claim := p.o.Cluster.Status.Operation, p.o.Pods[name], p.o.claimOf(name)
 	if op == nil || op.Target != name || pod == nil || pod.DeletionTimestamp != nil || isMissingOrDeleting(claim) {
 		return false
@@ -54,14 +54,14 @@ func (p membershipPlanner) overdue(name string) bool {
 	if holdsForeignData(pod) {
 		return false
 	}
-	if damaged(pod) {
+	if hasCorruptData(pod) {
 		return true
 	}
 	began := op.StartedTime.Time
 	if claim.CreationTimestamp.After(began) {
 		began = claim.CreationTimestamp.Time
 	}
-	return (ContainerRuns(pod) || crashes(pod)) && p.o.Now.Sub(latest(began, startedAt(pod))) >= p.replacementTimeout()<<op.Attempts
+	return (ContainerRuns(pod) || isCrashing(pod)) && p.o.Now.Sub(latest(began, startedAt(pod))) >= p.replacementTimeout()<<op.Attempts
 }
 
 // replacementTimeout is how long a member may be unusable before the operator replaces it.
@@ -70,7 +70,7 @@ func (p membershipPlanner) replacementTimeout() time.Duration {
 }
 
 // hasBadData reports whether automatic replacement is on and a member's data is unusable. Either its
-// node reports damage at each start, or it has lost entries and has stayed unready for
+// node reports corruption at each start, or it has lost entries and has stayed unready for
 // replacementTimeout while fetching them.
 func (p membershipPlanner) hasBadData(member admin.Member) bool {
 	pod, status := p.o.Pods[member.Name], p.reportOf(member.Name)
@@ -79,7 +79,7 @@ func (p membershipPlanner) hasBadData(member admin.Member) bool {
 		return false
 	}
 	if status == nil {
-		return damaged(pod) && !p.hasUnprovenImage(pod)
+		return hasCorruptData(pod) && !p.hasUnprovenImage(pod)
 	}
 	if status.MemberID != member.MemberID || !status.Faulty {
 		return false
@@ -110,20 +110,20 @@ func (p membershipPlanner) otherLearner(name string) (admin.Member, bool) {
 	return admin.Member{}, false
 }
 
-// clearOtherLearner returns the move when a newcomer waits while another learner exists. Members join one
+// clearOtherLearner returns the action when a new node waits while another learner exists. Members join one
 // at a time, so the other learner normally finishes first. It is removed instead if the spec doesn't
 // want it, or if it lags while a replacement waits: restoring the lost vote is more urgent.
-func (p membershipPlanner) clearOtherLearner(op v1.Operation, other admin.Member) move {
+func (p membershipPlanner) clearOtherLearner(op v1.Operation, other admin.Member) memberAction {
 	ordinal, _ := resources.PodOrdinal(p.o.Cluster.Name, other.Name)
-	if ordinal < min(p.want, p.id.members) && (other.Promotable || op.Type != v1.OperationReplace) {
-		return p.join(p.operation(v1.OperationReplace, other.Name))
+	if ordinal < min(p.replicas, p.id.members) && (other.Promotable || op.Type != v1.OperationReplace) {
+		return p.join(p.newOperation(v1.OperationReplace, other.Name))
 	}
 	return p.do(op, p.change(admin.Remove, admin.NewMember{MemberID: other.MemberID}),
 		"removing learner %s because %s must be added first", other.Name, op.Target)
 }
 
-// withAttempts adds the number of retries to a waiting move's message.
-func (p membershipPlanner) withAttempts(next move) move {
+// withAttempts adds the number of retries to a waiting action's message.
+func (p membershipPlanner) withAttempts(next memberAction) memberAction {
 	switch attempts := next.operation.Attempts; {
 	case attempts >= attemptsMax:
 		next.Reason = v1.ReasonJoinFailing

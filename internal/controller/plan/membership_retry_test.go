@@ -16,9 +16,8 @@ import (
 	"github.com/conclave-dev/conclave/internal/controller/fixture"
 )
 
-// ends lets a pod's program have ended, some times after the first, and wait for its
-// next start.
-func (w *world) ends(name string, code int32, reason string, restarts int32) {
+// setExited makes a pod's container wait for its next start, after the given exit and number of restarts.
+func (w *world) setExited(name string, code int32, reason string, restarts int32) {
 	w.crash(name, "CrashLoopBackOff")
 	status := &w.Pods[name].Status.ContainerStatuses[0]
 	status.RestartCount = restarts
@@ -49,7 +48,7 @@ func (w *world) minutes(count int, step string) (at []int) {
 	return at
 }
 
-func TestLearnerThatDoesNotCatchUpIsBegunAnewThreeTimesWithTwiceThePatienceEach(t *testing.T) {
+func TestLaggingLearnerRetriedWithDoubledTimeout(t *testing.T) {
 	w := settledAt(t, 3)
 	w.lags = map[string]bool{"cfg-3": true}
 	w.Cluster.Spec.Replicas = 5
@@ -60,7 +59,7 @@ func TestLearnerThatDoesNotCatchUpIsBegunAnewThreeTimesWithTwiceThePatienceEach(
 		t.Errorf("steps\n got %s\nwant %s", got, want)
 	}
 	if op := w.Cluster.Status.Operation; op == nil || op.Target != "cfg-3" || op.Attempts != 3 {
-		t.Errorf("the journal says %+v", op)
+		t.Errorf("status.operation = %+v", op)
 	}
 	w.expectCondition(v1.ConditionMembershipStable, metav1.ConditionFalse, v1.ReasonJoinFailing)
 
@@ -70,13 +69,13 @@ func TestLearnerThatDoesNotCatchUpIsBegunAnewThreeTimesWithTwiceThePatienceEach(
 	w.expectMembers(w.run(), 5)
 }
 
-func TestNewMemberIsBegunAnewOnlyWhereAnEmptyVolumeMayHelp(t *testing.T) {
+func TestJoinRetriedOnlyIfNewVolumeMayHelp(t *testing.T) {
 	for name, test := range map[string]struct {
 		breakIt func(*world)
 		wiped   bool
 	}{
-		"it ends again and again":          {func(w *world) { w.ends("cfg-3", 1, "Error", 5) }, true},
-		"it was killed for want of memory": {func(w *world) { w.ends("cfg-3", 137, "OOMKilled", 5) }, false},
+		"it ends again and again":          {func(w *world) { w.setExited("cfg-3", 1, "Error", 5) }, true},
+		"it was killed for want of memory": {func(w *world) { w.setExited("cfg-3", 137, "OOMKilled", 5) }, false},
 		"it has no image":                  {func(w *world) { w.crash("cfg-3", "ErrImagePull") }, false},
 		"it finds no node":                 {func(w *world) { w.crash("cfg-3", "") }, false},
 		"its pod is being deleted":         {func(w *world) { w.Pods["cfg-3"].DeletionTimestamp = &metav1.Time{}; w.Reports["cfg-3"] = Report{} }, false},
@@ -113,7 +112,7 @@ func TestABadTemplateCostsNoMemberItsVolume(t *testing.T) {
 				w.outdate()
 				w.take(Decide(w.Observed, fixture.Image))
 			}
-			w.ends("cfg-1", 1, "Error", 5)
+			w.setExited("cfg-1", 1, "Error", 5)
 			w.silent = map[string]int64{"cfg-1": 3_600_000}
 			w.elect()
 			if got := w.minutes(3, "delete data-cfg-1"); !slices.Equal(got, test.deleted) {
@@ -126,7 +125,7 @@ func TestABadTemplateCostsNoMemberItsVolume(t *testing.T) {
 func TestMemberWhoseDataIsBeyondRepairIsReplacedAtOnce(t *testing.T) {
 	w := settledAt(t, 3)
 	spoilt := w.Claims["data-cfg-1"].UID
-	w.ends("cfg-1", admin.ExitDamaged, "Error", 1)
+	w.setExited("cfg-1", admin.ExitDamaged, "Error", 1)
 	plan := w.run()
 	if got, want := w.memberSteps(), "remove cfg-1, delete data-cfg-1, delete cfg-1, add cfg-1, promote cfg-1"; got != want {
 		t.Errorf("steps %s, want %s", got, want)
@@ -148,7 +147,7 @@ func TestMemberThatLacksItsLogForLongIsReplaced(t *testing.T) {
 	w.expectMembers(w.run(), 3)
 }
 
-func TestMemberHasItsTimeFromWhenItsNodeWasStarted(t *testing.T) {
+func TestReplacementTimeoutCountsFromContainerStart(t *testing.T) {
 	started := func(w *world, name string) {
 		w.runs(name)
 		w.Pods[name].Status.ContainerStatuses[0].State.Running.StartedAt = metav1.NewTime(w.Now)
@@ -178,28 +177,28 @@ func TestMemberHasItsTimeFromWhenItsNodeWasStarted(t *testing.T) {
 
 func TestMemberThatCrashesIsKeptWhileItsDataMayBeGood(t *testing.T) {
 	for name, breakIt := range map[string]func(*world){
-		"it ends with another code":        func(w *world) { w.ends("cfg-1", 1, "Error", 9) },
-		"it was killed for want of memory": func(w *world) { w.ends("cfg-1", admin.ExitDamaged, "OOMKilled", 9) },
-		"it said so once":                  func(w *world) { w.ends("cfg-1", admin.ExitDamaged, "Error", 0) },
+		"it ends with another code":        func(w *world) { w.setExited("cfg-1", 1, "Error", 9) },
+		"it was killed for want of memory": func(w *world) { w.setExited("cfg-1", admin.ExitDamaged, "OOMKilled", 9) },
+		"it said so once":                  func(w *world) { w.setExited("cfg-1", admin.ExitDamaged, "Error", 0) },
 		"its pod is being deleted": func(w *world) {
-			w.ends("cfg-1", admin.ExitDamaged, "Error", 9)
+			w.setExited("cfg-1", admin.ExitDamaged, "Error", 9)
 			w.Pods["cfg-1"].DeletionTimestamp = &metav1.Time{}
 		},
-		"it runs again": func(w *world) { w.ends("cfg-1", admin.ExitDamaged, "Error", 9); w.runs("cfg-1") },
+		"it runs again": func(w *world) { w.setExited("cfg-1", admin.ExitDamaged, "Error", 9); w.runs("cfg-1") },
 		"people are to decide": func(w *world) {
-			w.ends("cfg-1", admin.ExitDamaged, "Error", 9)
+			w.setExited("cfg-1", admin.ExitDamaged, "Error", 9)
 			w.Cluster.Spec.Recovery.MemberReplacement.Mode = v1.ReplacementManual
 		},
 		"the others are no quorum with it": func(w *world) {
-			w.ends("cfg-1", admin.ExitDamaged, "Error", 9)
+			w.setExited("cfg-1", admin.ExitDamaged, "Error", 9)
 			w.Reports["cfg-0"].Status.Members[2].SinceContactMillis = ptr.To[int64](5000)
 		},
 		"the others are none without it": func(w *world) {
-			w.ends("cfg-1", admin.ExitDamaged, "Error", 9)
+			w.setExited("cfg-1", admin.ExitDamaged, "Error", 9)
 			w.Pods["cfg-2"].DeletionTimestamp = &metav1.Time{}
 		},
 		"another has lost its log meanwhile": func(w *world) {
-			w.ends("cfg-1", admin.ExitDamaged, "Error", 9)
+			w.setExited("cfg-1", admin.ExitDamaged, "Error", 9)
 			w.Reports["cfg-2"].Status.Faulty = true
 		},
 	} {

@@ -48,12 +48,12 @@ func (w *world) expectMembers(plan Plan, replicas int32) {
 	}
 	w.expectCondition(v1.ConditionMembershipStable, metav1.ConditionTrue, v1.ReasonMembershipComplete)
 	w.expectCondition(v1.ConditionReady, metav1.ConditionTrue, v1.ReasonAllGood)
-	budget, _ := w.Owned["*v1.PodDisruptionBudget/cfg"].(*policyv1.PodDisruptionBudget)
+	pdb, _ := w.Owned["*v1.PodDisruptionBudget/cfg"].(*policyv1.PodDisruptionBudget)
 	switch {
-	case replicas == 1 && budget != nil:
+	case replicas == 1 && pdb != nil:
 		w.t.Error("a single voter has a disruption budget")
-	case replicas > 1 && (budget == nil || budget.Spec.MinAvailable.IntVal != resources.Quorum(replicas)):
-		w.t.Errorf("the budget of %d voters is %+v", replicas, budget)
+	case replicas > 1 && (pdb == nil || pdb.Spec.MinAvailable.IntVal != resources.Quorum(replicas)):
+		w.t.Errorf("the budget of %d voters is %+v", replicas, pdb)
 	}
 }
 
@@ -70,7 +70,7 @@ func TestScalingInRemovesTheMemberBeforeItsPodAndItsVolume(t *testing.T) {
 	w.scale(3, "resize to 2, add cfg-1, promote cfg-1, resize to 3, add cfg-2, promote cfg-2")
 }
 
-func TestLeaderThatHasToGoHandsOverToOneThatStays(t *testing.T) {
+func TestScaleInTransfersLeadership(t *testing.T) {
 	w := settledWorld(t, 5)
 	w.wanted = "cfg-4"
 	w.elect()
@@ -89,7 +89,7 @@ func TestScalingChangesNoPodTemplate(t *testing.T) {
 }
 
 // The spec changes its mind after each single step.
-func TestScalingConvergesWhenTheSpecChangesItsMindAnywhere(t *testing.T) {
+func TestScalingConvergesAfterSpecChangeAtAnyStep(t *testing.T) {
 	tier.Long(t)
 	all := [][3]int32{{3, 5, 3}, {5, 3, 5}, {1, 3, 1}, {3, 1, 5}, {7, 1, 7}}
 	if testing.Short() {
@@ -276,7 +276,7 @@ func (w *world) silence(name string, millis int64) {
 	w.elect()
 }
 
-func TestMemberOfWhomNobodyHasHeardForLongIsReplaced(t *testing.T) {
+func TestUnreachableMemberIsReplaced(t *testing.T) {
 	w := settledWorld(t, 3)
 	w.silence("cfg-2", 600_000)
 	lost := w.Claims["data-cfg-2"].UID
@@ -307,12 +307,12 @@ func TestMemberIsNotReplacedThatMayComeBack(t *testing.T) {
 		"its settings can't be read": {func(w *world) { w.silence("cfg-2", 900_000); w.crash("cfg-2", "CreateContainerConfigError") }},
 		"it is killed for want of memory": {func(w *world) {
 			w.silence("cfg-2", 900_000)
-			w.ends("cfg-2", 137, "OOMKilled", 5)
+			w.setExited("cfg-2", 137, "OOMKilled", 5)
 		}},
 		"it was killed for want of memory, and runs again": {func(w *world) {
 			w.Now = noon
 			w.silence("cfg-2", 900_000)
-			w.ends("cfg-2", 137, "OOMKilled", 5)
+			w.setExited("cfg-2", 137, "OOMKilled", 5)
 			w.runs("cfg-2")
 			w.Pods["cfg-2"].Status.ContainerStatuses[0].State.Running.StartedAt = metav1.NewTime(noon.Add(-5 * time.Minute))
 		}},
@@ -360,7 +360,7 @@ func TestMemberThatWasRemovedDoesNotComeBackWithItsOldVolume(t *testing.T) {
 	w.expectMembers(plan, 3)
 }
 
-func TestLearnerThatNobodyKnowsIsRemoved(t *testing.T) {
+func TestUnknownLearnerIsRemoved(t *testing.T) {
 	w := settledWorld(t, 3)
 	w.membership = append(w.membership,
 		admin.Member{Name: "cfg-1", MemberID: "00000000000000aa", Role: "Learner"},
@@ -401,8 +401,7 @@ func TestMemberIsNotRemovedWhileThePodOfAnotherIsBeingDeleted(t *testing.T) {
 	w.scale(1, "remove cfg-2, resize to 2, delete data-cfg-2, remove cfg-1, delete PodDisruptionBudget cfg, resize to 1, delete data-cfg-1")
 }
 
-// A member that waits for what may never come holds nothing up that a quorum
-// needs.
+// A join that may never finish must not delay a repair that the quorum needs.
 func TestLostVolumeIsMendedWhileAnotherMemberCannotJoin(t *testing.T) {
 	cases := map[string]struct {
 		hold func(*world)

@@ -12,16 +12,16 @@ import (
 	"github.com/conclave-dev/conclave/internal/controller/resources"
 )
 
-// This file holds the steps of the operations, in their order. Each function returns the move for
+// This file holds the steps of the operations, in their order. Each function returns the action for
 // its step. If that step's effect is already there, it calls the next step's function.
 
-// addPod grows the StatefulSet by one pod. If the pod's claim already exists:
+// addPod grows the StatefulSet by one pod. If the pod's PVC already exists:
 //
-//   - A former member's claim must be deleted first. Its data is obsolete, and a node that
+//   - A former member's PVC must be deleted first. Its data is obsolete, and a node that
 //     started on it would not join as a new member.
-//   - A claim with the cluster's label that no member has used is as good as a new one.
-//   - Any other claim blocks the operation, because a member must not overwrite its data.
-func (p membershipPlanner) addPod(op v1.Operation, ordinal int32) move {
+//   - A PVC with the cluster's label that no member has used is as good as a new one.
+//   - Any other PVC blocks the operation, because a member must not overwrite its data.
+func (p membershipPlanner) addPod(op v1.Operation, ordinal int32) memberAction {
 	op.Step = v1.StepAddPod
 	if p.id.members > ordinal {
 		return p.join(op)
@@ -35,14 +35,14 @@ func (p membershipPlanner) addPod(op v1.Operation, ordinal int32) move {
 	case claim == nil || known:
 	case claim.DeletionTimestamp != nil:
 		return p.wait(op, "%s is waiting for the deletion of its old volume claim %s", op.Target, claim.Name)
-	case heldMemberData(claim): // A scale-in was abandoned before it deleted the claim.
-		return p.deleteClaim(p.operation(v1.OperationScaleIn, op.Target))
+	case heldMemberData(claim): // A scale-in was abandoned before it deleted the PVC.
+		return p.deleteClaim(p.newOperation(v1.OperationScaleIn, op.Target))
 	case isRetained(claim):
 		blocked := p.blocked(op, v1.ReasonVolumeRetained, "the retained volume claim %s of a removed member blocks adding %s. Save its data if you need it, then delete the claim", claim.Name, op.Target)
 		blocked.operation = nil
 		return blocked
-	case !isOurs(p.o.Cluster, claim):
-		blocked := p.blocked(op, v1.ReasonVolumeOwnershipUnknown, "the operator can't add %s: %s", op.Target, notOurs(p.o.Cluster, claim))
+	case !hasClusterLabel(p.o.Cluster, claim):
+		blocked := p.blocked(op, v1.ReasonVolumeOwnershipUnknown, "the operator can't add %s: %s", op.Target, foreignClaimMessage(p.o.Cluster, claim))
 		blocked.operation = nil
 		return blocked
 	}
@@ -50,11 +50,11 @@ func (p membershipPlanner) addPod(op v1.Operation, ordinal int32) move {
 }
 
 // join adds a pod's node to the cluster: first as a learner, and as a voter once it has caught up.
-func (p membershipPlanner) join(op v1.Operation) move {
-	if _, ok := p.lost(op.Target); ok {
+func (p membershipPlanner) join(op v1.Operation) memberAction {
+	if _, ok := p.lostMember(op.Target); ok {
 		return p.begin()
 	}
-	status, waits := p.newcomer(op.Target)
+	status, waits := p.awaitsAdd(op.Target)
 	member, known := p.member(op.Target)
 	switch {
 	case known && member.Role == roleVoter:
@@ -62,7 +62,7 @@ func (p membershipPlanner) join(op v1.Operation) move {
 	case known:
 		return p.promote(op, member)
 	case waits && isMissingOrDeleting(p.o.claimOf(op.Target)):
-		return p.deleteClaim(p.operation(v1.OperationReplace, op.Target)) // It is about to lose its volume.
+		return p.deleteClaim(p.newOperation(v1.OperationReplace, op.Target)) // It is about to lose its volume.
 	case waits:
 		op = p.withUIDs(op)
 		op.Step, op.TargetMemberID = v1.StepAddLearner, status.MemberID
@@ -72,16 +72,16 @@ func (p membershipPlanner) join(op v1.Operation) move {
 		newMember := admin.NewMember{MemberID: status.MemberID, Name: status.Name, Address: status.Address}
 		return p.do(op, p.change(admin.AddLearner, newMember), "adding %s as a learner", op.Target)
 	case status != nil && status.State == admin.StateRemoved && p.o.Pods[op.Target] != nil:
-		op = p.operation(v1.OperationReplace, op.Target)
+		op = p.newOperation(v1.OperationReplace, op.Target)
 		return p.deleteClaim(op) // A removed member ID can't join again.
 	case p.o.Pods[op.Target] != nil && isMissingOrDeleting(p.o.claimOf(op.Target)):
-		return p.deleteClaim(p.operation(v1.OperationReplace, op.Target)) // Its claim is gone or being deleted, and no member uses it.
-	case p.mayRetry(op.Target) && p.overdue(op.Target):
-		op = p.operation(v1.OperationReplace, op.Target)
+		return p.deleteClaim(p.newOperation(v1.OperationReplace, op.Target)) // Its PVC is gone or being deleted, and no member uses it.
+	case p.mayRetry(op.Target) && p.isJoinOverdue(op.Target):
+		op = p.newOperation(v1.OperationReplace, op.Target)
 		op.Attempts++
 		return p.deleteClaim(op)
 	}
-	// If the journal is already at this step for this pod, keep the IDs that it has from an earlier
+	// If status.operation is already at this step for this pod, keep the IDs that it has from an earlier
 	// report of the node.
 	if pod := p.o.Pods[op.Target]; op.Step != v1.StepAddLearner || pod == nil || string(pod.UID) != op.PodUID {
 		op.Step, op.TargetMemberID, op.PodUID, op.PVCUID = v1.StepAddLearner, "", "", ""
@@ -89,9 +89,9 @@ func (p membershipPlanner) join(op v1.Operation) move {
 	return p.withAttempts(p.wait(op, "waiting for %s to start with an empty volume", op.Target))
 }
 
-// promote makes a learner a voter. A voter counts towards the quorum, so a learner whose claim is
+// promote makes a learner a voter. A voter counts towards the quorum, so a learner whose PVC is
 // being deleted is removed instead. If its pod is missing or terminating, the promotion waits.
-func (p membershipPlanner) promote(op v1.Operation, learner admin.Member) move {
+func (p membershipPlanner) promote(op v1.Operation, learner admin.Member) memberAction {
 	op.Step, op.TargetMemberID = v1.StepPromote, learner.MemberID
 	pod := p.o.Pods[op.Target]
 	switch {
@@ -106,8 +106,8 @@ func (p membershipPlanner) promote(op v1.Operation, learner admin.Member) move {
 }
 
 // removeMember removes a member from the Raft membership. A replacement removes the one member ID in
-// the journal. A scale-in removes every member with the target's name.
-func (p membershipPlanner) removeMember(op v1.Operation, ordinal int32) move {
+// status.operation. A scale-in removes every member with the target's name.
+func (p membershipPlanner) removeMember(op v1.Operation, ordinal int32) memberAction {
 	var leaving admin.Member
 	for _, member := range p.v.leader.Members {
 		if member.Name == op.Target && (op.Type == v1.OperationScaleIn || member.MemberID == op.TargetMemberID) {
@@ -121,13 +121,13 @@ func (p membershipPlanner) removeMember(op v1.Operation, ordinal int32) move {
 		}
 		return p.afterRemoval(op, ordinal)
 	}
-	if op.Type == v1.OperationScaleIn && ordinal < p.want {
+	if op.Type == v1.OperationScaleIn && ordinal < p.replicas {
 		return p.begin() // The spec wants this member again.
 	}
 	// A replacement stops if its member is no longer lost. A learner that has timed out is still
 	// removed, unless it has caught up since or is forked.
 	wanted := leaving.Role == roleVoter || leaving.Promotable || p.o.isForked(leaving.Name, leaving.MemberID)
-	if lost, ok := p.lost(op.Target); op.Type == v1.OperationReplace && wanted && (!ok || lost.MemberID != leaving.MemberID) {
+	if lost, ok := p.lostMember(op.Target); op.Type == v1.OperationReplace && wanted && (!ok || lost.MemberID != leaving.MemberID) {
 		return p.begin() // The member has recovered.
 	}
 	op.TargetMemberID = leaving.MemberID
@@ -148,7 +148,7 @@ func (p membershipPlanner) removeMember(op v1.Operation, ordinal int32) move {
 
 // transfer moves leadership away from the member that is to be removed. Raft can remove a leader,
 // but the others would then need an election.
-func (p membershipPlanner) transfer(op v1.Operation) move {
+func (p membershipPlanner) transfer(op v1.Operation) memberAction {
 	op.Step = v1.StepTransferLeadership
 	successor, ok := p.successor(op.TargetMemberID)
 	if !ok {
@@ -158,10 +158,10 @@ func (p membershipPlanner) transfer(op v1.Operation) move {
 }
 
 // removePod shrinks the StatefulSet, which deletes the removed member's pod.
-func (p membershipPlanner) removePod(op v1.Operation, ordinal int32) move {
+func (p membershipPlanner) removePod(op v1.Operation, ordinal int32) memberAction {
 	op.Step = v1.StepRemovePod
 	switch set := p.o.StatefulSet(); {
-	case p.id.members == ordinal+1 && ordinal < p.want:
+	case p.id.members == ordinal+1 && ordinal < p.replicas:
 		return p.begin() // The spec wants the pod again, but it needs a new volume.
 	case p.id.members == ordinal+1:
 		return p.do(op, Resize{ordinal}, "removing the pod of %s", op.Target)
@@ -175,17 +175,17 @@ func (p membershipPlanner) removePod(op v1.Operation, ordinal int32) move {
 	return p.deleteClaim(p.withUIDs(op))
 }
 
-// cleanupTimeout is how long a removed member's pod or claim may take to disappear, after the pod's
+// cleanupTimeout is how long a removed member's pod or PVC may take to disappear, after the pod's
 // grace period.
 const cleanupTimeout = time.Minute
 
-// awaitCleanup returns the move while a removed member's pod or claim is being deleted. After
-// cleanupTimeout, its Kubernetes node may be gone for good. The remaining members don't need the
+// awaitCleanup returns the action while a removed member's pod or PVC is being deleted. After
+// cleanupTimeout, its Kubernetes node may be gone permanently. The remaining members don't need the
 // object, so any other operation then goes first.
-func (p membershipPlanner) awaitCleanup(wait move, remains Object) move {
+func (p membershipPlanner) awaitCleanup(wait memberAction, remains Object) memberAction {
 	ordinal, _ := resources.PodOrdinal(p.o.Cluster.Name, wait.operation.Target)
 	since := remains.GetDeletionTimestamp()
-	if ordinal < p.want || since == nil || p.o.Now.Sub(since.Time) < cleanupTimeout {
+	if ordinal < p.replicas || since == nil || p.o.Now.Sub(since.Time) < cleanupTimeout {
 		return wait // It isn't overdue, or a new member needs this ordinal.
 	}
 	wait.waitsForCleanup = true
@@ -196,36 +196,36 @@ func (p membershipPlanner) awaitCleanup(wait move, remains Object) move {
 	return wait
 }
 
-// isMissingOrDeleting reports whether a claim is missing or being deleted.
+// isMissingOrDeleting reports whether a PVC is missing or being deleted.
 func isMissingOrDeleting(claim *corev1.PersistentVolumeClaim) bool {
 	return claim == nil || claim.DeletionTimestamp != nil
 }
 
 // afterRemoval continues a replacement once the old member is removed. The pod joins if it already
-// has an empty volume. Otherwise its claim is deleted first.
-func (p membershipPlanner) afterRemoval(op v1.Operation, ordinal int32) move {
+// has an empty volume. Otherwise its PVC is deleted first.
+func (p membershipPlanner) afterRemoval(op v1.Operation, ordinal int32) memberAction {
 	if ordinal >= p.id.members {
 		return p.begin()
 	}
-	if _, waits := p.newcomer(op.Target); waits {
+	if _, waits := p.awaitsAdd(op.Target); waits {
 		return p.join(op)
 	}
 	return p.deleteClaim(op)
 }
 
-// deleteClaim deletes the claim whose UID is in the journal. Its member is already removed, and its
+// deleteClaim deletes the PVC whose UID is in status.operation. Its member is already removed, and its
 // pod is gone or will be deleted next.
 //
-// A scale-in retains the claim instead if the spec says so, or if it lacks the cluster's label. A
-// replacement needs a new volume, so it stalls on such an unlabelled claim until a person acts.
-func (p membershipPlanner) deleteClaim(op v1.Operation) move {
+// A scale-in retains the PVC instead if the spec says so, or if it lacks the cluster's label. A
+// replacement needs a new volume, so it stalls on such an unlabelled PVC until a person acts.
+func (p membershipPlanner) deleteClaim(op v1.Operation) memberAction {
 	op.Step = v1.StepDeleteClaim
 	if _, known := p.member(op.Target); known {
-		return p.begin() // A member has this name again, and the claim may be its own.
+		return p.begin() // A member has this name again, and the PVC may be its own.
 	}
 	claim := p.o.claimOf(op.Target)
 	gone := claim == nil || string(claim.UID) != op.PVCUID
-	ours := gone || isOurs(p.o.Cluster, claim)
+	ours := gone || hasClusterLabel(p.o.Cluster, claim)
 	retain := op.Type == v1.OperationScaleIn && (!ours || p.o.Cluster.Spec.Storage.Retention.WhenScaled == v1.RetentionRetain)
 	switch {
 	case op.Type == v1.OperationReplace && (gone || isMissingOrDeleting(claim)):
@@ -237,13 +237,13 @@ func (p membershipPlanner) deleteClaim(op v1.Operation) move {
 	case retain:
 		return p.do(op, MarkClaim{claim.Name, op.PVCUID, cmp.Or(op.TargetMemberID, "unknown")}, "retaining volume claim %s of a removed member", claim.Name)
 	case !ours:
-		return p.blocked(op, v1.ReasonVolumeOwnershipUnknown, "%s needs a new volume, but %s", op.Target, notOurs(p.o.Cluster, claim))
+		return p.blocked(op, v1.ReasonVolumeOwnershipUnknown, "%s needs a new volume, but %s", op.Target, foreignClaimMessage(p.o.Cluster, claim))
 	}
 	return p.do(op, DeleteClaim{claim.Name, op.PVCUID}, "deleting volume claim %s", claim.Name)
 }
 
-// deletePod deletes the pod, so that the StatefulSet recreates it with a new claim.
-func (p membershipPlanner) deletePod(op v1.Operation) move {
+// deletePod deletes the pod, so that the StatefulSet recreates it with a new PVC.
+func (p membershipPlanner) deletePod(op v1.Operation) memberAction {
 	op.Step = v1.StepDeletePod
 	_, known := p.member(op.Target)
 	pod := p.o.Pods[op.Target]

@@ -18,19 +18,17 @@ import (
 	"github.com/conclave-dev/conclave/internal/controller/resources"
 )
 
-// This file checks the planning of the membership in all states of a small model
-// of the world: whatever the spec asks for, whichever write was the operator's
-// last, and whatever happened meanwhile. Each state is a value; the operator's
-// next step is what planMembership makes of it, and planRollout where pods get
-// outdated.
+// This file model-checks membership planning. It covers every state of a small model, for any spec, any last
+// write of the operator, and any events since. Each state is a value. The operator's next step comes from
+// planMembership and, if pods are outdated, planRollingUpdate.
 
 // volume is a generation of a member's volume: what is on it has a member ID of
 // its own. 0 is none. In a state they are numbered anew, ordinal by ordinal, as
 // they are first mentioned, so that there are only so many states.
 type volume uint8
 
-// place is what there is of an ordinal.
-type place struct {
+// ordinalState holds the PVC, the pod and the members of one ordinal.
+type ordinalState struct {
 	// claim is the volume; going is set while it is being deleted and its pod
 	// still has it. stamped is set once the operator has noted the cluster ID on it,
 	// and was once its member has been one. foreign is set while the claim isn't the
@@ -40,18 +38,17 @@ type place struct {
 	// pod is set while there is one, which runs on the claim; outdated while it is of
 	// an older template.
 	pod, outdated bool
-	// clients tells whether any are led to the pod.
-	clients clientsLed
+	// clients says whether client traffic reaches the pod.
+	clients trafficState
 	// voter and learner are the members that bear the name.
 	voter, learner volume
 }
 
-// clientsLed tells whether clients are led to a pod: it is in their Service, it was taken
-// out a moment ago, or everybody has heard of that.
-type clientsLed uint8
+// trafficState says whether a pod is in the client Service, is draining, or has drained.
+type trafficState uint8
 
 const (
-	ledHere clientsLed = iota
+	ledHere trafficState = iota
 	ledHereStill
 	ledElsewhere
 )
@@ -60,7 +57,7 @@ const (
 type model struct {
 	// want is what the spec asks for, recorded the StatefulSet's number of pods.
 	want, recorded uint8
-	places         [v1.MaxReplicas]place
+	places         [v1.MaxReplicas]ordinalState
 	// leader and down are ordinals plus one: who leads, and whose pod neither
 	// answers nor is heard of.
 	leader, down uint8
@@ -80,15 +77,14 @@ type model struct {
 	// StatefulSet's controller has noticed its last change.
 	changing, seen bool
 	journal        journal
-	// stale is a write of the journal that was decided on by what is old by now, and
-	// is still to come.
+	// stale is a delayed write of status.operation, based on an old observation.
 	stale journal
 	// late is a change of the membership on its way to the leader, which the
 	// operator knows nothing of any more.
 	late change
 }
 
-// journal is status.operation; an empty one has no kind. pod tells whether the pod
+// journal is status.operation; an empty one has no kind. pod reports whether the pod
 // is the one that the journal means.
 type journal struct {
 	kind          v1.OperationType
@@ -139,7 +135,7 @@ func init() {
 	}
 }
 
-// healthy tells whether the voter of an ordinal can be counted on.
+// healthy reports whether the voter of an ordinal can be counted on.
 func (m *model) healthy(i int) bool {
 	at := &m.places[i]
 	return at.voter != 0 && at.pod && at.claim == at.voter && int(m.down) != i+1
@@ -306,28 +302,28 @@ func (m *model) status(i int) *admin.Status {
 	return status
 }
 
-// next is what the operator does in a state. It stamps claims and leads clients back to
-// who stays before it looks at the membership and, where pods may be outdated, at these.
+// next returns the operator's step in a state. Annotating PVCs and returning pods to the Service come before
+// membership changes and pod restarts.
 func (m *model) next() Step {
 	o := m.observe()
 	id := identity{clusterID: fixture.ClusterID, bootstrapped: true, members: int32(m.recorded)}
 	in := resources.Input{Cluster: o.Cluster, InitialState: resources.StateExisting, Members: id.members}
-	if unstamped := unstampedClaims(o, in); len(unstamped) > 0 {
+	if unstamped := claimsWithoutID(o, in); len(unstamped) > 0 {
 		return StampClaims{Names: unstamped}
 	}
 	v := deriveView(o, fixture.ClusterID)
-	if stays, ok := rejoining(o, v); ok {
+	if stays, ok := findPodToRejoin(o, v); ok {
 		return stays
 	}
 	next := planMembership(o, id, v)
 	if !m.rolls {
 		return next.nextStep(o.Cluster.Status.Operation)
 	}
-	return decideOnMembers(o, Plan{identity: id, view: v, move: next, rollout: planRollout(o, id, v)}, in).Step
+	return decideOnMembers(o, Plan{identity: id, view: v, membership: next, update: planRollingUpdate(o, id, v)}, in).Step
 }
 
-// canonical numbers the volumes of each ordinal anew, forgets what nobody refers
-// to any more, and takes leadership from who can't lead.
+// canonical normalizes a state: it renumbers each ordinal's volumes, drops unreferenced data, and deposes a
+// leader that can't lead.
 func (m model) canonical() model {
 	for i := range m.places {
 		at := &m.places[i]

@@ -32,8 +32,8 @@ func staticObjects(in resources.Input) []Object {
 	if len(in.Authorities) > 0 {
 		objects = append(objects, resources.AuthorityConfigMap(in))
 	}
-	if budget := resources.PodDisruptionBudget(in); budget != nil {
-		objects = append(objects, budget)
+	if pdb := resources.PodDisruptionBudget(in); pdb != nil {
+		objects = append(objects, pdb)
 	}
 	if policy := resources.NetworkPolicy(in); policy != nil {
 		objects = append(objects, policy)
@@ -46,15 +46,15 @@ func staticObjects(in resources.Input) []Object {
 // a voter.
 //
 // A voter that is about to be removed doesn't count, unless only two are left: a single voter has no
-// budget, and both need protection until the removal. For the same reason, a second voter counts
+// PDB, and both need protection until the removal. For the same reason, a second voter counts
 // just before its promotion.
 func votersToProtect(o *Observed, plan Plan) int32 {
 	if plan.view.leader != nil {
 		voters := int32(len(plan.view.voters()))
-		change, _ := plan.move.step.(ChangeMembership)
+		change, _ := plan.membership.step.(ChangeMembership)
 		switch {
 		case voters > 2:
-			voters -= plan.move.leaving
+			voters -= plan.membership.leaving
 		case voters == 1 && change.Kind == admin.Promote:
 			voters = 2
 		}
@@ -165,7 +165,7 @@ func setAppliedHash(object Object) {
 }
 
 // IsUpToDate reports whether applying the wanted object would change nothing. Asking the API server
-// instead would cost one write request per object and pass.
+// instead would cost one write request per object and reconcile.
 //
 // The hash shows whether the wanted object has changed since the last apply. The comparison shows
 // whether somebody has edited one of its fields. Fields that others added are ignored.
@@ -233,12 +233,12 @@ func missingSecrets(o *Observed) []string {
 	return names
 }
 
-// unstampedClaims returns the members' claims that still need the cluster ID annotation. That
-// annotation means that the volume may hold acknowledged writes, so no claim gets it before the
+// claimsWithoutID returns the members' PVCs that still need the cluster ID annotation. That
+// annotation means that the volume may hold acknowledged writes, so no PVC gets it before the
 // first leader.
-func unstampedClaims(o *Observed, in resources.Input) []string {
+func claimsWithoutID(o *Observed, in resources.Input) []string {
 	if in.InitialState != resources.StateExisting || in.Restore == resources.RestorePending || in.Recovery != (resources.Recovery{}) {
-		return nil // A recovery stamps the survivor's claim itself, and deletes the rest.
+		return nil // A recovery annotates the survivor's PVC itself, and deletes the rest.
 	}
 	var names []string
 	for ordinal := range in.Members {

@@ -26,7 +26,7 @@ func MetadataPatches(o *Observed, plan Plan) []MetadataPatch {
 		}
 	}
 	for _, name := range sortedNames(o.Claims) {
-		if claim := o.Claims[name]; isOurs(o.Cluster, claim) && claim.DeletionTimestamp == nil {
+		if claim := o.Claims[name]; hasClusterLabel(o.Cluster, claim) && claim.DeletionTimestamp == nil {
 			objects = append(objects, claim)
 		}
 	}

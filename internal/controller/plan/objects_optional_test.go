@@ -13,12 +13,12 @@ import (
 )
 
 func (w *world) budget() *policyv1.PodDisruptionBudget {
-	budget, _ := w.Owned[OwnedKey(&policyv1.PodDisruptionBudget{}, "cfg")].(*policyv1.PodDisruptionBudget)
-	return budget
+	pdb, _ := w.Owned[OwnedKey(&policyv1.PodDisruptionBudget{}, "cfg")].(*policyv1.PodDisruptionBudget)
+	return pdb
 }
 
 // The membership is what the leader says, not what the cluster was made with.
-func TestDisruptionBudgetFollowsTheVotersThatTheLeaderTells(t *testing.T) {
+func TestPDBFollowsLeaderMembership(t *testing.T) {
 	w := settledWorld(t, 5)
 	leader := w.Reports["cfg-0"].Status
 	for _, test := range []struct {
@@ -54,14 +54,14 @@ func TestDisruptionBudgetHoldsBeforeAndAfterEachChangeOfTheVoters(t *testing.T) 
 				voters++
 			}
 		}
-		budget := w.budget()
+		pdb := w.budget()
 		if voters <= 1 {
 			return // a single voter has none, or still the one from when there were two
 		}
-		if budget == nil {
+		if pdb == nil {
 			t.Fatalf("%s %T %+v: %d voters and no budget", when, step, step, voters)
 		}
-		if allowed, spare := int32(len(w.Pods))-budget.Spec.MinAvailable.IntVal, voters-resources.Quorum(voters); allowed > spare {
+		if allowed, spare := int32(len(w.Pods))-pdb.Spec.MinAvailable.IntVal, voters-resources.Quorum(voters); allowed > spare {
 			t.Errorf("%s %T %+v: %d pods may go, and %d of %d voters may be missing", when, step, step, allowed, spare, voters)
 		}
 	}
@@ -89,7 +89,7 @@ func TestDisruptionBudgetHoldsBeforeAndAfterEachChangeOfTheVoters(t *testing.T) 
 	}
 }
 
-func TestSingleVoterNeedsNoBudgetAnyMore(t *testing.T) {
+func TestPDBDeletedForSingleVoter(t *testing.T) {
 	w := settledWorld(t, 3)
 	w.Reports["cfg-0"].Status.Members = []admin.Member{w.Reports["cfg-0"].Status.Members[0]}
 	w.react = false
@@ -106,7 +106,7 @@ func TestNetworkPolicyComesAndGoesWithItsMode(t *testing.T) {
 	w.expectSteps("delete NetworkPolicy cfg", "apply NetworkPolicy cfg")
 }
 
-func TestForeignNetworkPolicyIsInTheWayOnlyOfOneOfOurOwn(t *testing.T) {
+func TestForeignNetworkPolicyConflictsOnlyWhenManaged(t *testing.T) {
 	w := settledWorld(t, 3)
 	w.Owned[OwnedKey(&networkingv1.NetworkPolicy{}, "cfg")].SetOwnerReferences(nil)
 	w.Owned[OwnedKey(&networkingv1.NetworkPolicy{}, "cfg")].SetLabels(nil)

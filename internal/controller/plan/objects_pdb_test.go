@@ -16,8 +16,8 @@ import (
 
 // guard applies the eviction guard, as a pass does.
 func (w *world) guard() {
-	if budget := GuardedBudget(w.Observed, w.run()); budget != nil {
-		w.apply(budget)
+	if pdb := GuardedBudget(w.Observed, w.run()); pdb != nil {
+		w.apply(pdb)
 	}
 }
 
@@ -62,7 +62,7 @@ func (w *world) expectEvictable(want string) {
 	}
 }
 
-func TestBudgetStaysShutUntilAnEvictedVoterIsInTouch(t *testing.T) {
+func TestPDBBlocksUntilEvictedVoterReturns(t *testing.T) {
 	w := settledWorld(t, 3)
 	w.guard()
 	w.expectSteps()
@@ -111,7 +111,7 @@ func TestBudgetAdmitsOnlyEvictionsThatKeepTheQuorum(t *testing.T) {
 	}
 }
 
-func TestOperatorThatReachesNobodyDropsTheGuardAfterAGracePeriod(t *testing.T) {
+func TestEvictionGuardDroppedWhenOperatorIsIsolated(t *testing.T) {
 	w := settledWorld(t, 3)
 	w.isolate("cfg-2")
 	w.guard()

@@ -31,7 +31,7 @@ func (p Plan) skipRefusedService(o *Observed, changed []Object) (Plan, []Object)
 	var rest []Object
 	for _, object := range changed {
 		if refused := o.RefusedService; IsClientService(o.Cluster, object) && refused.Hash == AppliedHash(object) {
-			p.refused = refused.Message
+			p.serviceError = refused.Message
 			if o.Now.Sub(refused.At) < RequeueStalled {
 				continue
 			}
@@ -43,11 +43,11 @@ func (p Plan) skipRefusedService(o *Observed, changed []Object) (Plan, []Object)
 
 // reportRefusedService stalls a plan that has no step, if the client Service was refused.
 func (p Plan) reportRefusedService() Plan {
-	if p.refused == "" || p.Step != nil || p.Stalled {
+	if p.serviceError == "" || p.Step != nil || p.Stalled {
 		return p
 	}
-	again := p.RequeueAfter
-	p = p.stall(verdict{v1.ReasonRequestRefused, p.refused})
-	p.Settled, p.RequeueAfter = false, min(p.RequeueAfter, again)
+	requeueAfter := p.RequeueAfter
+	p = p.stall(explanation{v1.ReasonRequestRefused, p.serviceError})
+	p.Settled, p.RequeueAfter = false, min(p.RequeueAfter, requeueAfter)
 	return p
 }

@@ -23,7 +23,7 @@ type Object interface {
 	runtime.Object
 }
 
-// Observed is everything that a reconcile pass has read. The plan and the status depend on nothing
+// Observed is everything that a reconcile has read. The plan and the status depend on nothing
 // else.
 type Observed struct {
 	// Cluster is the resource.
@@ -37,13 +37,13 @@ type Observed struct {
 	Owned map[string]Object
 	// Pods holds the pods that have a member's name, by name.
 	Pods map[string]*corev1.Pod
-	// Claims holds volume claims by name: those with the cluster's label, and any other with a name
+	// Claims holds PVCs by name: those with the cluster's label, and any other with a name
 	// that the StatefulSet uses.
 	Claims map[string]*corev1.PersistentVolumeClaim
-	// Warnings holds the text of the last warning event, by claim or pod name. It covers claims that
+	// Warnings holds the text of the last warning event, by PVC or pod name. It covers PVCs that
 	// are unbound or expanding, and pods that are missing or don't start.
 	Warnings map[string]string
-	// RefusedExpansions holds the API server's last refusal to expand each claim, by claim UID.
+	// RefusedExpansions holds the API server's last refusal to expand each PVC, by PVC UID.
 	RefusedExpansions map[types.UID]RefusedExpansion
 	// ApplyResults holds the result of the last apply, by object UID. It covers the objects that the
 	// API server stored differently than requested, such as after a mutating webhook.
@@ -71,7 +71,7 @@ type Observed struct {
 	Bundles Bundles
 	// Reports holds the status that each running pod's member reported, by pod name.
 	Reports map[string]Report
-	// LeaderSeenLately is set if a recent pass saw a leader with a quorum.
+	// LeaderSeenLately is set if a recent reconcile saw a leader with a quorum.
 	LeaderSeenLately bool
 	// Operator is where the operator itself runs.
 	Operator resources.OperatorPods
@@ -95,7 +95,7 @@ func (o *Observed) ConfigMap() *corev1.ConfigMap {
 	return config
 }
 
-// claimOf returns a member's volume claim, nil when there is none.
+// claimOf returns a member's PVC, nil when there is none.
 func (o *Observed) claimOf(member string) *corev1.PersistentVolumeClaim {
 	if ordinal, ok := resources.PodOrdinal(o.Cluster.Name, member); ok {
 		return o.Claims[resources.ClaimName(o.Cluster.Name, ordinal)]
@@ -103,7 +103,7 @@ func (o *Observed) claimOf(member string) *corev1.PersistentVolumeClaim {
 	return nil
 }
 
-// losesVolume reports whether a member's claim is being deleted. Its volume then disappears as soon
+// losesVolume reports whether a member's PVC is being deleted. Its volume then disappears as soon
 // as its pod does.
 func (o *Observed) losesVolume(member string) bool {
 	claim := o.claimOf(member)

@@ -23,42 +23,41 @@ const (
 	spaceFull   = "full"
 )
 
-// view is the state of the Raft cluster, derived from the members' reports.
-type view struct {
+// raftView is the state of the Raft cluster, derived from the members' reports.
+type raftView struct {
 	// leader is the status of a leader that heard from a quorum of voters within the election
 	// timeout, or nil. If there are several, it is the one with the highest term.
 	leader *admin.Status
-	// claimant is the name of a member that reports itself as leader, but hasn't heard from a
+	// isolatedLeader is the name of a member that reports itself as leader, but hasn't heard from a
 	// quorum.
-	claimant string
-	// followed is the leader that members name, in the highest term that has one.
-	followed string
-	// answers counts the nodes that answered with this cluster's ID. silent counts the other running
-	// pods.
-	answers, silent int
+	isolatedLeader string
+	// followedLeader is the leader that members name, in the highest term that has one.
+	followedLeader string
+	// responding counts the nodes that responded with this cluster's ID. silent counts the other running pods.
+	responding, silent int
 	// healthy holds the IDs of the members that count towards a quorum. See healthyMembers.
 	healthy map[string]bool
 }
 
 // deriveView combines the members' reports. It ignores a report from another cluster, or under
 // another name than its pod's.
-func deriveView(o *Observed, clusterID string) view {
-	var v view
+func deriveView(o *Observed, clusterID string) raftView {
+	var v raftView
 	var followedTerm uint64
 	for _, name := range sortedNames(o.Reports) {
 		status := o.Reports[name].Status
 		if status == nil || status.ClusterID != clusterID || status.Name != name {
 			continue
 		}
-		v.answers++
+		v.responding++
 		if status.Leader != "" && status.Term >= followedTerm {
-			v.followed, followedTerm = status.Leader, status.Term
+			v.followedLeader, followedTerm = status.Leader, status.Term
 		}
 		if status.Role != roleLeader || status.State != admin.StateRunning {
 			continue
 		}
 		if !hasQuorum(status, contactLimit(o, status)) {
-			v.claimant = name
+			v.isolatedLeader = name
 		} else if v.leader == nil || status.Term > v.leader.Term {
 			v.leader = status
 		}
@@ -68,7 +67,7 @@ func deriveView(o *Observed, clusterID string) view {
 			v.silent++
 		}
 	}
-	v.silent = max(0, v.silent-v.answers)
+	v.silent = max(0, v.silent-v.responding)
 	if v.leader != nil {
 		v.healthy = healthyMembers(o, v.leader)
 	}
@@ -79,7 +78,7 @@ func deriveView(o *Observed, clusterID string) view {
 // count: the election timeout that the leader runs with.
 //
 // The spec's timeout is only the fallback for a leader that reports none. It may differ until the
-// leader's pod is replaced, and judging by it could block that very rolling update.
+// leader's pod is replaced, and using it could block that very rolling update.
 func contactLimit(o *Observed, leader *admin.Status) int64 {
 	if leader.ElectionTimeoutMaxMillis > 0 {
 		return leader.ElectionTimeoutMaxMillis
@@ -89,11 +88,11 @@ func contactLimit(o *Observed, leader *admin.Status) int64 {
 
 // couldHaveLeader reports whether enough running pods are silent to form a quorum by themselves. The
 // cluster may then be fine, and only the operator cut off.
-func (v view) couldHaveLeader(members int32) bool {
+func (v raftView) couldHaveLeader(members int32) bool {
 	return int32(v.silent) >= resources.Quorum(members)
 }
 
-// hasQuorum tells whether a leader heard from a quorum of voters in time, itself
+// hasQuorum reports whether a leader heard from a quorum of voters in time, itself
 // included.
 func hasQuorum(leader *admin.Status, limitMillis int64) bool {
 	var voters, heard int32
@@ -102,26 +101,26 @@ func hasQuorum(leader *admin.Status, limitMillis int64) bool {
 			continue
 		}
 		voters++
-		if heardInTime(leader, member, limitMillis) {
+		if isRecentlyActive(leader, member, limitMillis) {
 			heard++
 		}
 	}
 	return voters > 0 && heard >= resources.Quorum(voters)
 }
 
-// outOfTouch returns the names of the voters that a leader hasn't heard from in time.
-func outOfTouch(o *Observed, leader string) []string {
+// unreachableVoters returns the names of the voters that a leader hasn't heard from in time.
+func unreachableVoters(o *Observed, leader string) []string {
 	var names []string
 	status := o.Reports[leader].Status
 	for _, member := range status.Members {
-		if member.Role == roleVoter && !heardInTime(status, member, contactLimit(o, status)) {
+		if member.Role == roleVoter && !isRecentlyActive(status, member, contactLimit(o, status)) {
 			names = append(names, member.Name)
 		}
 	}
 	return names
 }
 
-func heardInTime(leader *admin.Status, member admin.Member, limitMillis int64) bool {
+func isRecentlyActive(leader *admin.Status, member admin.Member, limitMillis int64) bool {
 	if member.MemberID == leader.MemberID {
 		return true
 	}
@@ -143,7 +142,7 @@ func healthyMembers(o *Observed, leader *admin.Status) map[string]bool {
 // canAcknowledge reports whether the leader heard from a member in time, and the member has disk space
 // and isn't impaired.
 func canAcknowledge(o *Observed, leader *admin.Status, member admin.Member) bool {
-	return heardInTime(leader, member, contactLimit(o, leader)) && !member.DiskFull && !impaired(o, member)
+	return isRecentlyActive(leader, member, contactLimit(o, leader)) && !member.DiskFull && !isImpaired(o, member)
 }
 
 // hasCaughtUp reports whether a member's lag is small. It measures time where it can, because a few
@@ -164,16 +163,16 @@ func hasCaughtUp(o *Observed, leader *admin.Status, member admin.Member) bool {
 	}
 }
 
-// impaired reports whether a member must not count as healthy, even if the leader hears from it.
-// That is so if its pod or claim is being deleted, or if its own status shows that it:
+// isImpaired reports whether a member must not count as healthy, even if the leader hears from it.
+// That is so if its pod or PVC is being deleted, or if its own status shows that it:
 //
 //   - has another member ID, or isn't running,
 //   - has lost entries that it acknowledged (faulty),
 //   - can't write (stalled, or its disk is full), or
-//   - is parked or forked, and so never campaigns.
+//   - is parked (quarantined) or forked (its history diverged), and so never campaigns.
 //
-// For a member that doesn't answer the operator, only the leader's view counts.
-func impaired(o *Observed, member admin.Member) bool {
+// For a member that doesn't respond to the operator, only the leader's view counts.
+func isImpaired(o *Observed, member admin.Member) bool {
 	if pod := o.Pods[member.Name]; pod != nil && pod.DeletionTimestamp != nil {
 		return true // It still serves, but is about to stop.
 	}
@@ -185,9 +184,9 @@ func impaired(o *Observed, member admin.Member) bool {
 		status.Faulty || status.Stalled || status.Parked != "" || status.Space == spaceFull)
 }
 
-// whyUnclear explains why the operator can't compute a quorum from the leader's membership. It
+// quorumUnknownReason explains why the operator can't compute a quorum from the leader's membership. It
 // returns "" if it can, or if there is no leader.
-func (v view) whyUnclear() string {
+func (v raftView) quorumUnknownReason() string {
 	if v.leader == nil {
 		return ""
 	}
@@ -202,30 +201,30 @@ func (v view) whyUnclear() string {
 	return ""
 }
 
-// whyUnsettled explains why the membership is no safe basis for a change. It returns "" if a leader
+// changeBlockedReason explains why the membership is no safe basis for a change. It returns "" if a leader
 // reports a committed membership that the operator understands.
-func (v view) whyUnsettled() string {
+func (v raftView) changeBlockedReason() string {
 	switch {
 	case v.leader == nil:
 		return "no leader with a quorum reports the membership"
 	case v.leader.MembershipIndex > v.leader.CommitIndex:
 		return "the membership is being changed"
 	}
-	return v.whyUnclear()
+	return v.quorumUnknownReason()
 }
 
 // isMember reports whether the leader's membership has this ID.
-func (v view) isMember(memberID string) bool {
+func (v raftView) isMember(memberID string) bool {
 	return v.leader != nil && slices.ContainsFunc(v.leader.Members, func(member admin.Member) bool { return member.MemberID == memberID })
 }
 
-func (v view) isVoter(memberID string) bool {
+func (v raftView) isVoter(memberID string) bool {
 	return slices.ContainsFunc(v.voters(), func(member admin.Member) bool { return member.MemberID == memberID })
 }
 
 // voters returns the voters in the leader's membership. During a replacement, two of them may have
 // the same name.
-func (v view) voters() []admin.Member {
+func (v raftView) voters() []admin.Member {
 	var voters []admin.Member
 	if v.leader == nil {
 		return nil
@@ -240,7 +239,7 @@ func (v view) voters() []admin.Member {
 
 // isReadyAndHealthy reports whether a member is healthy and its pod is Ready, so that both the quorum and
 // clients can rely on it.
-func (v view) isReadyAndHealthy(o *Observed, name string) bool {
+func (v raftView) isReadyAndHealthy(o *Observed, name string) bool {
 	if v.leader == nil || !PodReady(o.Pods[name]) {
 		return false
 	}
@@ -250,7 +249,7 @@ func (v view) isReadyAndHealthy(o *Observed, name string) bool {
 }
 
 // countHealthyVoters counts the healthy voters, except those with the given name.
-func (v view) countHealthyVoters(without string) int32 {
+func (v raftView) countHealthyVoters(without string) int32 {
 	var count int32
 	for _, member := range v.voters() {
 		if member.Name != without && v.healthy[member.MemberID] {
@@ -261,7 +260,7 @@ func (v view) countHealthyVoters(without string) int32 {
 }
 
 // unhealthyVoters returns the names of the voters that aren't healthy.
-func (v view) unhealthyVoters() []string {
+func (v raftView) unhealthyVoters() []string {
 	var names []string
 	for _, member := range v.voters() {
 		if !v.healthy[member.MemberID] {
@@ -272,9 +271,9 @@ func (v view) unhealthyVoters() []string {
 }
 
 // members returns status.members: the leader's membership or, without a leader, the previous list. A
-// member that doesn't answer keeps its last known version. It is ready if its pod is Ready and
+// member that doesn't respond keeps its last known version. It is ready if its pod is Ready and
 // mayServe holds.
-func (v view) members(o *Observed) []v1.MemberStatus {
+func (v raftView) members(o *Observed) []v1.MemberStatus {
 	previous := o.Cluster.Status.Members
 	members := slices.Clone(previous)
 	if v.leader != nil {
@@ -301,19 +300,19 @@ func (v view) members(o *Observed) []v1.MemberStatus {
 	return members
 }
 
-// mayServe judges a member that doesn't answer the operator. It reports true if the leader hears
-// from the member, or if there is no leader to ask.
-func (v view) mayServe(o *Observed, memberID string) bool {
+// mayServe estimates whether a member that doesn't respond to the operator serves clients. It reports true if
+// the leader hears from the member, or if there is no leader to ask.
+func (v raftView) mayServe(o *Observed, memberID string) bool {
 	return v.leader == nil || slices.ContainsFunc(v.leader.Members, func(member admin.Member) bool {
-		return member.MemberID == memberID && heardInTime(v.leader, member, contactLimit(o, v.leader))
+		return member.MemberID == memberID && isRecentlyActive(v.leader, member, contactLimit(o, v.leader))
 	})
 }
 
 func membersOf(leader *admin.Status, previous []v1.MemberStatus) []v1.MemberStatus {
 	members := make([]v1.MemberStatus, 0, len(leader.Members))
-	for _, told := range leader.Members {
-		member := v1.MemberStatus{MemberID: told.MemberID, Name: told.Name, Role: v1.MemberLearner}
-		if told.Role == roleVoter {
+	for _, reported := range leader.Members {
+		member := v1.MemberStatus{MemberID: reported.MemberID, Name: reported.Name, Role: v1.MemberLearner}
+		if reported.Role == roleVoter {
 			member.Role = v1.MemberVoter
 		}
 		for _, before := range previous {

@@ -12,9 +12,8 @@ import (
 	"github.com/conclave-dev/conclave/internal/controller/fixture"
 )
 
-// Each test breaks a settled cluster of three, led by cfg-0, and names what
-// people are told.
-func TestConditionsTellWhatIsWrong(t *testing.T) {
+// Each case breaks a settled cluster of three, led by cfg-0, and names the expected conditions.
+func TestConditionsReportFailures(t *testing.T) {
 	const yes, no, unknown = metav1.ConditionTrue, metav1.ConditionFalse, metav1.ConditionUnknown
 	silent := func(w *world) {
 		for name := range w.Reports {
@@ -106,11 +105,11 @@ func TestMemberWhoseVolumeWasLostIsNotReadyUnderItsOldID(t *testing.T) {
 	}}
 	members := deriveView(w.Observed, fixture.ClusterID).members(w.Observed)
 	if got := members[2]; got.MemberID != fixture.MemberID("cfg-2") || got.Ready || got.Version != "1.0.0" {
-		t.Errorf("cfg-2 is told as %+v", got)
+		t.Errorf("cfg-2 is reported as %+v", got)
 	}
 }
 
-func TestMembersThatDoNotAnswerKeepTheirLastWords(t *testing.T) {
+func TestUnresponsiveMembersKeepLastStatus(t *testing.T) {
 	w := settledWorld(t, 3)
 	before := w.Cluster.Status.Members
 	for name := range w.Reports {
@@ -121,26 +120,26 @@ func TestMembersThatDoNotAnswerKeepTheirLastWords(t *testing.T) {
 		t.Errorf("members are told as %+v, want %+v", after.Members, before)
 	}
 	if after.Leader != "" {
-		t.Errorf("%s is told as the leader, and nobody says so", after.Leader)
+		t.Errorf("%s is reported as the leader, and nobody says so", after.Leader)
 	}
 }
 
 // A kubelet that is cut off can't say that its pod isn't ready any more.
-func TestMemberThatNobodyHearsIsNotToldAsReady(t *testing.T) {
+func TestUnreachableMemberIsNotReady(t *testing.T) {
 	w := settledWorld(t, 3)
 	w.silence("cfg-2", 600_000)
 	if got := deriveView(w.Observed, fixture.ClusterID).members(w.Observed)[2]; got.Ready {
-		t.Errorf("cfg-2 is told as %+v", got)
+		t.Errorf("cfg-2 is reported as %+v", got)
 	}
 	w.silence("cfg-2", 40)
 	if got := deriveView(w.Observed, fixture.ClusterID).members(w.Observed)[2]; !got.Ready {
-		t.Errorf("cfg-2, which the leader hears, is told as %+v", got)
+		t.Errorf("cfg-2, which the leader hears, is reported as %+v", got)
 	}
 }
 
 // Somebody has brought in the volume claim of another cluster: the operator stops, and
 // the members don't.
-func TestClusterThatServesIsToldToServeWhileNothingCanBeDoneForIt(t *testing.T) {
+func TestStalledClusterStaysAvailable(t *testing.T) {
 	w := securedWorld(t)
 	w.Claims["data-cfg-2"].Annotations[v1.AnnotationClusterID] = "00000000000000000000000000000000"
 	if plan := w.run(); plan.Why.Reason != v1.ReasonClusterIDConflict {
@@ -155,7 +154,7 @@ func TestClusterThatServesIsToldToServeWhileNothingCanBeDoneForIt(t *testing.T) 
 	}
 }
 
-func TestPausedClusterIsNotToldToRunWhatTheSpecAsksWhileItDoesNot(t *testing.T) {
+func TestPausedClusterReportsPendingUpdate(t *testing.T) {
 	w := settledWorld(t, 3)
 	w.Cluster.Spec.ReconcilePolicy = v1.ReconcilePaused
 	w.expectCondition(v1.ConditionReady, metav1.ConditionTrue, v1.ReasonAllGood)
@@ -166,7 +165,7 @@ func TestPausedClusterIsNotToldToRunWhatTheSpecAsksWhileItDoesNot(t *testing.T) 
 	w.expectCondition(v1.ConditionReady, metav1.ConditionFalse, v1.ReasonRolloutPaused)
 }
 
-func TestPausedClusterOfUnknownIdentityIsNotToldToHaveOutdatedPods(t *testing.T) {
+func TestPausedClusterWithoutIDReportsNoOutdatedPods(t *testing.T) {
 	w := settledWorld(t, 3)
 	w.Cluster.Spec.ReconcilePolicy = v1.ReconcilePaused
 	w.Claims["data-cfg-2"].Annotations[v1.AnnotationClusterID] = "00000000000000000000000000000000"
@@ -175,7 +174,7 @@ func TestPausedClusterOfUnknownIdentityIsNotToldToHaveOutdatedPods(t *testing.T)
 	w.expectCondition(v1.ConditionMembershipStable, metav1.ConditionUnknown, v1.ReasonMembershipUnknown)
 }
 
-func TestPausedClusterIsNotToldToGrow(t *testing.T) {
+func TestPausedClusterReportsNoScaleOut(t *testing.T) {
 	w := settledWorld(t, 3)
 	w.Cluster.Spec.ReconcilePolicy = v1.ReconcilePaused
 	w.Cluster.Spec.Replicas = 5

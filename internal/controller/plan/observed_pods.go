@@ -89,31 +89,31 @@ var waitingReasons = map[string]string{
 	"CrashLoopBackOff":           v1.ReasonCrashLooping,
 }
 
-// podTrouble explains why a pod isn't ready, with a reason of MembersReady. It leaves out text that
+// podProblem explains why a pod isn't ready, with a reason of MembersReady. It leaves out text that
 // keeps changing, such as back-off times, because each change would cause a status write.
-func podTrouble(pod *corev1.Pod) verdict {
+func podProblem(pod *corev1.Pod) explanation {
 	if status := nodeContainerStatus(pod); status != nil && status.State.Waiting != nil {
 		switch reason := waitingReasons[status.State.Waiting.Reason]; reason {
 		case v1.ReasonImagePullFailed:
-			return verdictf(reason, "pod %s can't pull image %q (%s)", pod.Name, podImage(pod), status.State.Waiting.Reason)
+			return explainf(reason, "pod %s can't pull image %q (%s)", pod.Name, podImage(pod), status.State.Waiting.Reason)
 		case v1.ReasonPodRejected:
-			return verdictf(reason, "pod %s can't start its container (%s)%s", pod.Name, status.State.Waiting.Reason, refusedBecause(status.State.Waiting))
+			return explainf(reason, "pod %s can't start its container (%s)%s", pod.Name, status.State.Waiting.Reason, waitingMessage(status.State.Waiting))
 		case v1.ReasonCrashLooping:
-			return verdictf(reason, "pod %s is crash-looping%s", pod.Name, lastExit(status))
+			return explainf(reason, "pod %s is crash-looping%s", pod.Name, lastExit(status))
 		}
 	}
 	if isUnschedulable(pod) {
-		return verdictf(v1.ReasonUnschedulable, "pod %s can't be scheduled: %s", pod.Name, schedulingFailure(pod).Message)
+		return explainf(v1.ReasonUnschedulable, "pod %s can't be scheduled: %s", pod.Name, schedulingFailure(pod).Message)
 	}
 	if pod.DeletionTimestamp != nil {
-		return verdictf(v1.ReasonMemberNotReady, "pod %s is terminating", pod.Name)
+		return explainf(v1.ReasonMemberNotReady, "pod %s is terminating", pod.Name)
 	}
-	return verdictf(v1.ReasonMemberNotReady, "pod %s isn't ready", pod.Name)
+	return explainf(v1.ReasonMemberNotReady, "pod %s isn't ready", pod.Name)
 }
 
-// refusedBecause returns the kubelet's message about a waiting container, as a message suffix. It
-// omits that of CreateContainerError, which differs with each attempt.
-func refusedBecause(waiting *corev1.ContainerStateWaiting) string {
+// waitingMessage returns the kubelet's message about a waiting container, as a message suffix. It
+// omits the message of CreateContainerError, which differs with each attempt.
+func waitingMessage(waiting *corev1.ContainerStateWaiting) string {
 	if waiting.Message == "" || waiting.Reason == "CreateContainerError" {
 		return ""
 	}
@@ -128,9 +128,9 @@ func lastTermination(status *corev1.ContainerStatus) *corev1.ContainerStateTermi
 	return status.LastTerminationState.Terminated
 }
 
-// crashes reports whether the node container is down again after at least one restart. An OOM kill
+// isCrashing reports whether the node container is down again after at least one restart. An OOM kill
 // doesn't count, because it says nothing about the member's data.
-func crashes(pod *corev1.Pod) bool {
+func isCrashing(pod *corev1.Pod) bool {
 	status := nodeContainerStatus(pod)
 	if status == nil || status.State.Running != nil || status.RestartCount < 1 {
 		return false
@@ -139,9 +139,9 @@ func crashes(pod *corev1.Pod) bool {
 	return ended != nil && ended.Reason != "OOMKilled"
 }
 
-// damaged reports whether the node keeps exiting because its data is damaged beyond repair.
-func damaged(pod *corev1.Pod) bool {
-	return crashes(pod) && lastTermination(nodeContainerStatus(pod)).ExitCode == admin.ExitDamaged
+// hasCorruptData reports whether the node keeps exiting because its data is corrupt beyond repair.
+func hasCorruptData(pod *corev1.Pod) bool {
+	return isCrashing(pod) && lastTermination(nodeContainerStatus(pod)).ExitCode == admin.ExitDamaged
 }
 
 // lastExit describes the container's last exit as a message suffix: the kubelet's reason, the exit
@@ -152,8 +152,8 @@ func lastExit(status *corev1.ContainerStatus) string {
 		return ""
 	}
 	text := fmt.Sprintf(" (last: %s, exit code %d)", ended.Reason, ended.ExitCode)
-	if said := terminationMessage(ended); said != "" {
-		text += ": " + said
+	if message := terminationMessage(ended); message != "" {
+		text += ": " + message
 	}
 	return text
 }
@@ -165,13 +165,13 @@ func terminationMessage(ended *corev1.ContainerStateTerminated) string {
 	if ended.Reason == "StartError" || ended.Reason == "ContainerCannotRun" {
 		return strings.TrimSpace(ended.Message)
 	}
-	var said []string
+	var messages []string
 	for line := range strings.Lines(ended.Message) {
-		if words, ok := strings.CutPrefix(strings.TrimSpace(line), "node: "); ok {
-			said = append(said, words)
+		if message, ok := strings.CutPrefix(strings.TrimSpace(line), "node: "); ok {
+			messages = append(messages, message)
 		}
 	}
-	return strings.Join(said, "; ")
+	return strings.Join(messages, "; ")
 }
 
 // startingTime is how long a pod may take to start before the operator looks up its events. Nearly

@@ -12,7 +12,8 @@ import (
 	"github.com/conclave-dev/conclave/internal/admin"
 )
 
-// This file is about members that run, but don't have the cluster's current state: stale and forked ones.
+// This file handles members that run without the cluster's current state. A stale member can't confirm that its
+// state is current. A forked member has a history that differs from the leader's.
 
 // isStale reports whether the named member says that it is stale.
 func (o *Observed) isStale(name string) bool {
@@ -32,7 +33,7 @@ func (o *Observed) isForked(name, memberID string) bool {
 
 // slowVoters returns the names of the voters that are stale but still help to commit: the leader
 // hears from them, and they hold every committed entry.
-func (v view) slowVoters(o *Observed) []string {
+func (v raftView) slowVoters(o *Observed) []string {
 	var names []string
 	for _, voter := range v.voters() {
 		holdsLog := voter.MatchIndex >= v.leader.CommitIndex
@@ -70,46 +71,46 @@ func (o *Observed) wasStaleBeforeUpdate(name string) bool {
 	})
 }
 
-// withForkHold extends the trouble of a forked member that doesn't respond. It says why the operator
-// doesn't replace the member, and how a person can. Any other member's trouble is returned unchanged.
-func withForkHold(o *Observed, name string, trouble verdict) verdict {
+// withForkAdvice extends the problem of a forked member that doesn't respond. It adds why the operator doesn't
+// replace the member, and how a person can. Any other member's problem is returned unchanged.
+func withForkAdvice(o *Observed, name string, problem explanation) explanation {
 	wasForked := slices.ContainsFunc(o.Cluster.Status.Members, func(member v1.MemberStatus) bool {
 		return member.Name == name && member.Forked
 	})
 	if !wasForked || o.Reports[name].Status != nil {
-		return trouble
+		return problem
 	}
-	hold := verdictf(v1.ReasonMemberForked, "%s last had another history than the leader, and doesn't respond. "+
+	hold := explainf(v1.ReasonMemberForked, "%s last had another history than the leader, and doesn't respond. "+
 		"The operator won't replace it, because its volume holds the only copy of some writes. "+
 		"Bring it back, or delete its claim and pod to give up those writes", name)
-	if trouble.Message != "" {
-		hold.Message += "; " + trouble.Message
+	if problem.Message != "" {
+		hold.Message += "; " + problem.Message
 	}
 	return hold
 }
 
-// staleTrouble explains why a running member is forked or stale. It returns the zero verdict if it is
+// staleProblem explains why a running member is forked or stale. It returns the zero value if it is
 // neither. It leaves out the staleness, because each change of the text would cause a status write.
-func staleTrouble(pod *corev1.Pod, status *admin.Status) verdict {
+func staleProblem(pod *corev1.Pod, status *admin.Status) explanation {
 	running := status != nil && status.State == admin.StateRunning
-	var trouble verdict
+	var problem explanation
 	switch {
 	case pod.DeletionTimestamp != nil:
-		return verdict{}
+		return explanation{}
 	case status != nil && status.Forked:
-		return verdictf(v1.ReasonMemberForked, "%s has another history than the leader, and serves nothing until it has saved a backup and repaired itself. Keep its volume, which holds the only copy of some writes", pod.Name)
+		return explainf(v1.ReasonMemberForked, "%s has another history than the leader, and serves nothing until it has saved a backup and repaired itself. Keep its volume, which holds the only copy of some writes", pod.Name)
 	case running && status.Stale:
 		cause := cmp.Or(status.StaleCause, "it can't confirm reads with a leader")
-		trouble = verdictf(v1.ReasonMemberStale, "%s is stale: %s", pod.Name, cause)
+		problem = explainf(v1.ReasonMemberStale, "%s is stale: %s", pod.Name, cause)
 	case IsExcluded(pod) && PodReady(pod):
-		trouble = verdictf(v1.ReasonMemberStale, "%s is stale: the leader doesn't hear from it", pod.Name)
+		problem = explainf(v1.ReasonMemberStale, "%s is stale: the leader doesn't hear from it", pod.Name)
 	default:
-		return verdict{}
+		return explanation{}
 	}
 	if IsExcluded(pod) {
-		trouble.Message += " (the operator took it out of the client Service)"
+		problem.Message += " (the operator took it out of the client Service)"
 	}
-	return trouble
+	return problem
 }
 
 // describeForkBackups returns a message suffix that names each member's newest backup of a fork.

@@ -12,7 +12,7 @@ import (
 	"github.com/conclave-dev/conclave/internal/controller/resources"
 )
 
-// These delays schedule the next reconcile pass. The operator must poll, because a change in the
+// These delays schedule the next reconcile. The operator must poll, because a change in the
 // members, such as a new leader, causes no Kubernetes event.
 const (
 	RequeueAfterStep  = 100 * time.Millisecond
@@ -23,101 +23,104 @@ const (
 	RequeueStalled    = time.Minute
 )
 
-// verdict is the reason and message of a condition. Reason is a constant of package v1.
-type verdict struct {
+// explanation is the reason and message of a condition. Reason is a constant of package v1. The zero value means
+// that there is nothing to report.
+type explanation struct {
 	Reason  string
 	Message string
 }
 
-func verdictf(reason, format string, args ...any) verdict {
-	return verdict{Reason: reason, Message: fmt.Sprintf(format, args...)}
+func explainf(reason, format string, args ...any) explanation {
+	return explanation{Reason: reason, Message: fmt.Sprintf(format, args...)}
 }
 
-// Plan is the decision of one reconcile pass.
+// Plan is the decision of one reconcile.
 type Plan struct {
 	// Step is the change to make, or nil.
 	Step Step
 	// Why explains the step, or why there is none.
-	Why verdict
+	Why explanation
 	// Stalled means that a person must act. Settled means that nothing is left to do. If neither is
 	// set, work is in progress.
 	Stalled, Settled bool
-	// RequeueAfter is the longest time until the next pass.
+	// RequeueAfter is the longest time until the next reconcile.
 	RequeueAfter time.Duration
 
 	// Status reads these intermediate results.
-	identity identity
-	view     view
-	move     move
-	rollout  rollout
-	image    imagePlan
+	identity   identity
+	view       raftView
+	membership memberAction
+	update     rollingUpdate
+	image      imagePlan
 	// input is what the owned objects are built from. It is zero if the plan is paused or blocked.
 	input resources.Input
-	// refused is the API server's reason for refusing the client Service, or empty.
-	refused string
-	// withheld is why the pods don't get the keys of spec.encryption yet, or empty.
-	withheld string
+	// serviceError is the API server's reason for refusing the client Service, or empty.
+	serviceError string
+	// keysWithheldReason is why the pods don't get the keys of spec.encryption yet, or empty.
+	keysWithheldReason string
 }
 
 // Decide returns the single next step. It is pure: the same observation gives the
 // same plan.
 func Decide(o *Observed, defaultImage string) Plan {
 	plan := Plan{identity: identity{members: o.Cluster.Spec.Replicas}}
-	obstacle := checkOwners(o)
-	if id, unknown := identify(o); unknown == nil {
+	blocked := checkOwners(o)
+	if id, identityBlocker := identify(o); identityBlocker == nil {
 		plan.view = deriveView(o, id.clusterID)
 		// A member that follows a leader proves that the cluster has formed, even if that leader
-		// doesn't answer the operator. A recovery proves it too. In both cases, no empty member may
+		// doesn't respond to the operator. A recovery proves it too. In both cases, no empty member may
 		// form the cluster again.
-		id.bootstrapped = id.bootstrapped || plan.view.leader != nil || plan.view.followed != "" || ActiveRecovery(o.Cluster) != nil
+		id.bootstrapped = id.bootstrapped || plan.view.leader != nil || plan.view.followedLeader != "" || ActiveRecovery(o.Cluster) != nil
 		id.members = max(id.members, podsOfVoters(o, plan.view))
 		plan.identity = id
-		plan.move = planMembership(o, id, plan.view)
-		plan.rollout = planRollout(o, id, plan.view)
-		plan = plan.holdCopy(o)
+		plan.membership = planMembership(o, id, plan.view)
+		plan.update = planRollingUpdate(o, id, plan.view)
+		plan = plan.blockCopiedCluster(o)
 	} else {
 		plan.identity, plan.view = lastKnown(o)
-		obstacle = cmp.Or(obstacle, unknown)
+		blocked = cmp.Or(blocked, identityBlocker)
 	}
 	plan.image = planImage(o, plan, defaultImage)
-	plan.withheld = encryptionObstacle(o, plan, defaultImage)
+	plan.keysWithheldReason = encryptionBlocker(o, plan, defaultImage)
 	paused := o.Cluster.Spec.ReconcilePolicy == v1.ReconcilePaused
-	free, why := freeClaim(o)
-	if obstacle == nil && (paused || free != nil) { // Decide returns early, but MembersUpdated needs this.
+	releaseStep, why := freeClaim(o)
+	if blocked == nil && (paused || releaseStep != nil) { // Decide returns early, but MembersUpdated needs this.
 		plan, _ = plan.compareTemplate(o, inputOf(o, plan))
 	}
 	if paused {
-		plan.Why = verdictf(v1.ReasonPausedBySpec, "spec.reconcilePolicy is Paused, so the operator changes nothing")
-		if obstacle != nil {
-			plan.Why.Message += "; it is also blocked: " + obstacle.Message
+		plan.Why = explainf(v1.ReasonPausedBySpec, "spec.reconcilePolicy is Paused, so the operator changes nothing")
+		if blocked != nil {
+			plan.Why.Message += "; it is also blocked: " + blocked.Message
 		}
 		plan.RequeueAfter = RequeueSettled
 		return plan
 	}
-	if free != nil {
-		return plan.do(free, why)
+	// Removing a wrong owner from a PVC comes first, even with an invalid spec, because deleting that owner
+	// would delete the data.
+	if releaseStep != nil {
+		return plan.do(releaseStep, why)
 	}
 	if problems := o.Cluster.Validate(); len(problems) > 0 {
-		return plan.stall(verdictf(v1.ReasonInvalidSpec, "%v", problems.ToAggregate()))
+		return plan.stall(explainf(v1.ReasonInvalidSpec, "%v", problems.ToAggregate()))
 	}
-	if obstacle != nil && obstacle.stalled {
-		return plan.stall(obstacle.verdict)
+	if blocked != nil && blocked.stalled {
+		return plan.stall(blocked.explanation)
 	}
-	if obstacle != nil && obstacle.remedy != nil {
-		return plan.do(obstacle.remedy, obstacle.verdict)
+	if blocked != nil && blocked.remedy != nil {
+		return plan.do(blocked.remedy, blocked.explanation)
 	}
-	if obstacle != nil {
-		return plan.wait(obstacle.verdict, RequeueInProgress)
+	if blocked != nil {
+		return plan.wait(blocked.explanation, RequeueInProgress)
 	}
 	return decideOnObjects(o, plan).reportRefusedService().reportHeldDowngrade()
 }
 
 // lastKnown returns the identity and view that the status uses when identify fails. It assumes the
 // cluster ID in the status, because that cluster may still be serving.
-func lastKnown(o *Observed) (identity, view) {
+func lastKnown(o *Observed) (identity, raftView) {
 	id := identity{clusterID: o.Cluster.Status.ClusterID, members: o.Cluster.Spec.Replicas}
 	if id.clusterID == "" {
-		return id, view{}
+		return id, raftView{}
 	}
 	id.bootstrapped = wasBootstrapped(o)
 	if members, ok := recordedMembers(o); ok {
@@ -142,7 +145,7 @@ func inputOf(o *Observed, plan Plan) resources.Input {
 		Recovery:      recoveryOf(o.Cluster),
 		ClaimTemplate: o.claimTemplate(),
 
-		WithholdKeys:      plan.withheld != "",
+		WithholdKeys:      plan.keysWithheldReason != "",
 		Identity:          o.UsesIdentity(),
 		InitialAccessMode: initialAccessMode(o, plan.identity),
 		Restore:           restorePhase(o, plan),
@@ -160,12 +163,12 @@ func inputOf(o *Observed, plan Plan) resources.Input {
 // rolling update can't count as done: the pods match a template that is about to change.
 func (p Plan) compareTemplate(o *Observed, in resources.Input) (Plan, []Object) {
 	set := changedObjects(o, []Object{p.image.statefulSet(in)})
-	if len(set) > 0 && p.rollout.done {
+	if len(set) > 0 && p.update.done {
 		reason := v1.ReasonNotObserved
 		if o.Cluster.Spec.ReconcilePolicy == v1.ReconcilePaused { // A paused operator won't apply it.
 			reason = v1.ReasonRolloutPaused
 		}
-		p.rollout = rollout{verdict: verdictf(reason, "the StatefulSet's pod template doesn't match the spec yet")}
+		p.update = rollingUpdate{explanation: explainf(reason, "the StatefulSet's pod template doesn't match the spec yet")}
 	}
 	return p, set
 }
@@ -177,10 +180,10 @@ func decideOnObjects(o *Observed, plan Plan) Plan {
 	plan.input = in
 	plan, set := plan.compareTemplate(o, in)
 	if missing := missingSecrets(o); len(missing) > 0 {
-		return plan.do(CreateSecrets{Names: missing, Input: in}, verdictf(v1.ReasonCreatingSecrets, "creating the admin token Secrets"))
+		return plan.do(CreateSecrets{Names: missing, Input: in}, explainf(v1.ReasonCreatingSecrets, "creating the admin token Secrets"))
 	}
 	if CertificatesDue(o, in) {
-		return plan.do(StoreCertificates{in}, verdictf(v1.ReasonRenewingCertificates, "issuing certificates that are missing or due for renewal"))
+		return plan.do(StoreCertificates{in}, explainf(v1.ReasonRenewingCertificates, "issuing certificates that are missing or due for renewal"))
 	}
 	if why, waits := awaitsCA(o, in); waits {
 		return plan.stall(why).wait(why, RequeueDegraded) // The operator doesn't watch Secrets.
@@ -188,10 +191,10 @@ func decideOnObjects(o *Observed, plan Plan) Plan {
 	static := staticObjects(in)
 	plan, changed := plan.skipRefusedService(o, changedObjects(o, static))
 	if len(changed) > 0 {
-		return plan.do(ApplyObjects{changed}, verdictf(v1.ReasonApplyingObjects, "applying %s", describeAll(changed)))
+		return plan.do(ApplyObjects{changed}, explainf(v1.ReasonApplyingObjects, "applying %s", describeAll(changed)))
 	}
 	if unwanted := unwantedObjects(o, static); len(unwanted) > 0 {
-		return plan.do(DeleteObjects{unwanted}, verdictf(v1.ReasonApplyingObjects, "deleting %s", describeAll(unwanted)))
+		return plan.do(DeleteObjects{unwanted}, explainf(v1.ReasonApplyingObjects, "deleting %s", describeAll(unwanted)))
 	}
 	switch step, why := correctClass(o, plan.identity); {
 	case step != nil:
@@ -200,15 +203,15 @@ func decideOnObjects(o *Observed, plan Plan) Plan {
 		return plan.wait(why, RequeueStarting)
 	}
 	if len(set) > 0 {
-		return plan.do(ApplyObjects{set}, verdictf(v1.ReasonApplyingObjects, "applying %s", describeAll(set)))
+		return plan.do(ApplyObjects{set}, explainf(v1.ReasonApplyingObjects, "applying %s", describeAll(set)))
 	}
-	if unstamped := unstampedClaims(o, in); len(unstamped) > 0 {
-		return plan.do(StampClaims{unstamped, in.ClusterID}, verdictf(v1.ReasonStampingVolumes, "annotating the volume claims with the cluster ID"))
+	if names := claimsWithoutID(o, in); len(names) > 0 {
+		return plan.do(StampClaims{names, in.ClusterID}, explainf(v1.ReasonStampingVolumes, "annotating the volume claims with the cluster ID"))
 	}
-	if stays, ok := rejoining(o, plan.view); ok {
-		return plan.do(stays, verdictf(v1.ReasonApplyingObjects, "adding %s back to the client Service because it remains a member", stays.Name))
+	if rejoin, ok := findPodToRejoin(o, plan.view); ok {
+		return plan.do(rejoin, explainf(v1.ReasonApplyingObjects, "adding %s back to the client Service because it remains a member", rejoin.Name))
 	}
-	return decideOnMembers(o, plan, in).expand(o).tieNextClaim(o).configureStore(o).configureAccess(o).takeUpgradeSlot(o)
+	return decideOnMembers(o, plan, in).expand(o).ownNextClaim(o).configureStore(o).configureAccess(o).takeUpgradeSlot(o)
 }
 
 // decideOnMembers chooses between a membership change and a pod restart. The owned objects are up to
@@ -220,29 +223,29 @@ func decideOnObjects(o *Observed, plan Plan) Plan {
 //   - no operation is in progress,
 //   - a new pod can't start (see isBlockedNewPod),
 //   - a removal waits for more healthy voters, or
-//   - the operation only waits for a removed member's pod or claim to disappear.
+//   - the operation only waits for a removed member's pod or PVC to disappear.
 func decideOnMembers(o *Observed, plan Plan, in resources.Input) Plan {
-	restart := plan.rollout.restart()
-	if restart != nil && plan.rollout.idle {
-		return plan.do(restart, plan.rollout.verdict)
+	restart := plan.update.restart()
+	if restart != nil && plan.update.idle {
+		return plan.do(restart, plan.update.explanation)
 	}
-	next := plan.move
+	next := plan.membership
 	needsUpdate := next.Reason == v1.ReasonRemovalUnsafe || plan.waitsForBlockedPod(o, next.operation)
 	waits := next.step == nil && (next.operation == nil || next.waitsForCleanup || needsUpdate)
-	if waits && plan.rollout.handOver.operation != nil {
-		next = plan.rollout.handOver
+	if waits && plan.update.leaderTransfer.operation != nil {
+		next = plan.update.leaderTransfer
 	}
 	if step := next.nextStep(o.Cluster.Status.Operation); step != nil {
-		return plan.do(step, next.verdict)
+		return plan.do(step, next.explanation)
 	}
 	if next.operation != nil && !next.stalled && (restart == nil || !waits) {
-		return plan.wait(next.verdict, RequeueStarting)
+		return plan.wait(next.explanation, RequeueStarting)
 	}
 	if restart != nil {
-		return plan.do(restart, plan.rollout.verdict)
+		return plan.do(restart, plan.update.explanation)
 	}
 	if next.stalled {
-		return plan.stall(next.verdict)
+		return plan.stall(next.explanation)
 	}
 	return decideToWait(o, plan, in)
 }
@@ -251,32 +254,32 @@ func decideOnMembers(o *Observed, plan Plan, in resources.Input) Plan {
 // plan as settled.
 func decideToWait(o *Observed, plan Plan, in resources.Input) Plan {
 	switch ready := membersReady(o, plan.identity); {
-	case plan.rollout.Reason == v1.ReasonNotObserved:
-		return plan.wait(verdict{v1.ReasonWaitingForStatefulSet, plan.rollout.Message}, RequeueInProgress)
+	case plan.update.Reason == v1.ReasonNotObserved:
+		return plan.wait(explanation{v1.ReasonWaitingForStatefulSet, plan.update.Message}, RequeueInProgress)
 	case in.Restore == resources.RestorePending:
 		return plan.awaitRestore(o)
 	case plan.view.leader == nil && in.InitialState == resources.StateInitial:
-		forming := verdictf(v1.ReasonWaitingForLeader, "waiting for the members to form the cluster")
-		if wanted := o.Cluster.Spec.Replicas; wanted != in.Members { // The founding members are already fixed.
+		forming := explainf(v1.ReasonWaitingForLeader, "waiting for the members to form the cluster")
+		if wanted := o.Cluster.Spec.Replicas; wanted != in.Members { // The initial members are already fixed.
 			forming.Message += fmt.Sprintf("; it needs all %d initial members and then scales to %d", in.Members, wanted)
 		}
 		return plan.wait(forming, RequeueStarting)
 	case plan.view.leader == nil:
-		return plan.wait(verdictf(v1.ReasonWaitingForLeader, "waiting for a leader with a quorum"), RequeueDegraded)
+		return plan.wait(explainf(v1.ReasonWaitingForLeader, "waiting for a leader with a quorum"), RequeueDegraded)
 	case plan.HoldsReaders(o):
-		return plan.wait(readersVerdict(o, plan), RequeueStarting)
-	case !plan.rollout.done:
-		return plan.wait(plan.rollout.verdict, RequeueInProgress)
+		return plan.wait(explainReaderHold(o, plan), RequeueStarting)
+	case !plan.update.done:
+		return plan.wait(plan.update.explanation, RequeueInProgress)
 	case ready.Reason != v1.ReasonAllMembersReady:
-		return plan.wait(verdictf(v1.ReasonWaitingForMembers, "%s", ready.Message), RequeueDegraded)
+		return plan.wait(explainf(v1.ReasonWaitingForMembers, "%s", ready.Message), RequeueDegraded)
 	}
 	plan.Settled = true
-	plan.Why = verdictf(v1.ReasonSettled, "the operator has nothing to do")
+	plan.Why = explainf(v1.ReasonSettled, "the operator has nothing to do")
 	plan.RequeueAfter = RequeueSettled
 	return plan
 }
 
-// HasLeader reports whether a leader with a quorum answered.
+// HasLeader reports whether a leader with a quorum responded.
 func (p Plan) HasLeader() bool { return p.view.leader != nil }
 
 // LeaderContacts returns the contacts of the leader with a quorum, or the zero value if none responded.
@@ -301,25 +304,28 @@ func (p Plan) RefusedByLeader(err error) Plan {
 	if _, ofStore := p.Step.(ChangeStore); ofStore {
 		return p // StoreConfigured or AccessGuarded reports it
 	}
-	return p.wait(verdictf(p.Why.Reason, "%s: %v", p.Why.Message, err), RequeueInProgress)
+	return p.wait(explainf(p.Why.Reason, "%s: %v", p.Why.Message, err), RequeueInProgress)
 }
 
 // RefusedByAPIServer returns the plan to report after the API server refused its step.
 func (p Plan) RefusedByAPIServer(err error) Plan {
-	return p.stall(verdict{v1.ReasonRequestRefused, err.Error()})
+	return p.stall(explanation{v1.ReasonRequestRefused, err.Error()})
 }
 
-func (p Plan) do(step Step, why verdict) Plan {
+// do returns the plan with a step to execute.
+func (p Plan) do(step Step, why explanation) Plan {
 	p.Step, p.Why, p.RequeueAfter = step, why, RequeueAfterStep
 	return p
 }
 
-func (p Plan) wait(why verdict, again time.Duration) Plan {
-	p.Why, p.RequeueAfter = why, again
+// wait returns the plan with the reason for waiting, and the delay until the next reconcile.
+func (p Plan) wait(why explanation, requeueAfter time.Duration) Plan {
+	p.Why, p.RequeueAfter = why, requeueAfter
 	return p
 }
 
-func (p Plan) stall(why verdict) Plan {
+// stall returns the plan marked as needing a person's action.
+func (p Plan) stall(why explanation) Plan {
 	p.Why, p.Stalled, p.RequeueAfter = why, true, RequeueStalled
 	return p
 }

@@ -134,7 +134,7 @@ func TestNextStep(t *testing.T) {
 	}
 }
 
-func TestNothingIsNotedAsTheClustersBeforeALeaderIsSeen(t *testing.T) {
+func TestPVCsGetNoClusterIDBeforeFirstLeader(t *testing.T) {
 	w := newWorld(t, 3)
 	for w.StatefulSet() == nil {
 		w.take(Decide(w.Observed, fixture.Image))
@@ -175,7 +175,7 @@ func TestLostObjectsComeBackWithTheSameIdentity(t *testing.T) {
 	}
 }
 
-func TestClusterThatHadALeaderNeverFormsAnew(t *testing.T) {
+func TestClusterNeverBootstrapsTwice(t *testing.T) {
 	w := settledWorld(t, 3)
 	clear(w.Owned)
 	clear(w.Pods)
@@ -191,7 +191,7 @@ func TestClusterThatHadALeaderNeverFormsAnew(t *testing.T) {
 }
 
 // One of three finds no machine, and people ask for a cluster of one instead.
-func TestSizeThatCountsOnlyOnceTheClusterHasFormedIsTold(t *testing.T) {
+func TestResizeDuringBootstrapIsReported(t *testing.T) {
 	w := newWorld(t, 3)
 	w.react = false
 	w.run()
@@ -210,9 +210,9 @@ func TestSizeThatCountsOnlyOnceTheClusterHasFormedIsTold(t *testing.T) {
 	w.expectMembers(w.run(), 1)
 }
 
-// All volumes were lost at once. New ones are there, and nobody forms an empty cluster of
-// them: whether a backup is put back is for people to say.
-func TestClusterWhoseVolumesAreAllGoneIsToldAndNotFormedAnew(t *testing.T) {
+// All volumes were lost at once. The new ones must not form an empty cluster, because the user may want to
+// restore a backup.
+func TestLossOfAllVolumesCausesNoBootstrap(t *testing.T) {
 	w := settledWorld(t, 3)
 	for _, name := range sortedNames(w.Pods) {
 		w.loseVolume(name)

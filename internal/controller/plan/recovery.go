@@ -15,17 +15,17 @@ import (
 	"github.com/conclave-dev/conclave/internal/controller/resources"
 )
 
-// This file recovers a cluster that has lost its quorum for good, from one survivor that a person
+// This file recovers a cluster that has permanently lost its quorum, from one survivor that a person
 // chose:
 //
-//  1. The operator writes the journal, with a new cluster ID. From then on, that is the
+//  1. The operator writes status.operation, with a new cluster ID. From then on, that is the
 //     cluster's ID.
 //  2. The owned objects get the new ID as usual, so no new pod can join the old cluster.
 //  3. The survivor's pod restarts, and recovers its volume at startup.
-//  4. Once the survivor leads, the operator deletes all other claims and pods.
+//  4. Once the survivor leads, the operator deletes all other PVCs and pods.
 //  5. The new pods join like any new member.
 
-// ActiveRecovery returns the journal's operation if it is a recovery, and nil otherwise.
+// ActiveRecovery returns status.operation if it is a quorum recovery, and nil otherwise.
 func ActiveRecovery(cluster *v1.RaftCluster) *v1.Operation {
 	if op := cluster.Status.Operation; op != nil && op.Type == v1.OperationRecoverQuorum {
 		return op
@@ -41,9 +41,9 @@ func recoveryOf(cluster *v1.RaftCluster) resources.Recovery {
 	return resources.Recovery{}
 }
 
-// newClusterID derives the recovered cluster's ID from the old ID and the survivor's claim. Two
-// passes that race to begin a recovery get the same ID. A recovery from another claim, or a later
-// one from the same claim, gets a different ID.
+// newClusterID derives the recovered cluster's ID from the old ID and the survivor's PVC. Two
+// reconciles that race to begin a recovery get the same ID. A recovery from another PVC, or a later
+// one from the same PVC, gets a different ID.
 func newClusterID(from, claimUID string) string {
 	sum := sha256.Sum256([]byte("recover " + from + " from " + claimUID))
 	return hex.EncodeToString(sum[:16])
@@ -51,36 +51,36 @@ func newClusterID(from, claimUID string) string {
 
 // planRecovery continues a recovery, or begins the one that the spec asks for. It returns false if
 // none is in progress or requested. A request is ignored while the cluster has a leader.
-func planRecovery(o *Observed, id identity, v view) (move, bool) {
+func planRecovery(o *Observed, id identity, v raftView) (memberAction, bool) {
 	if op := ActiveRecovery(o.Cluster); op != nil {
-		p := membershipPlanner{o: o, id: id, v: v, want: o.Cluster.Spec.Replicas}
+		p := membershipPlanner{o: o, id: id, v: v, replicas: o.Cluster.Spec.Replicas}
 		return p.resumeRecovery(*op), true
 	}
 	asked := o.Cluster.Spec.Recovery.QuorumLoss
 	if asked.Survivor == "" || asked.ConfirmClusterID != id.clusterID || v.leader != nil {
-		return move{}, false
+		return memberAction{}, false
 	}
 	if why := recoveryBlocker(o, id, v); why != "" {
-		return move{operation: o.Cluster.Status.Operation, stalled: true,
-			verdict: verdictf(v1.ReasonRecoveryBlocked, "the operator can't recover from %s: %s", asked.Survivor, why)}, true
+		return memberAction{operation: o.Cluster.Status.Operation, stalled: true,
+			explanation: explainf(v1.ReasonRecoveryBlocked, "the operator can't recover from %s: %s", asked.Survivor, why)}, true
 	}
-	p := membershipPlanner{o: o, id: id, v: v, want: o.Cluster.Spec.Replicas}
-	op := p.operation(v1.OperationRecoverQuorum, asked.Survivor)
+	p := membershipPlanner{o: o, id: id, v: v, replicas: o.Cluster.Spec.Replicas}
+	op := p.newOperation(v1.OperationRecoverQuorum, asked.Survivor)
 	op.Step, op.FromClusterID = v1.StepRecoverSurvivor, id.clusterID
 	op.ClusterID = newClusterID(id.clusterID, op.PVCUID)
 	op.TargetMemberID, op.PodUID = o.Reports[asked.Survivor].Status.MemberID, ""
 	return p.wait(op, "recovering from the data on %s: cluster %s becomes cluster %s", op.Target, op.FromClusterID, op.ClusterID), true
 }
 
-// resumeRecovery returns the next move of a recovery. Once the survivor leads, the recovery
-// continues even if its claim is deleted: the survivor still has the data, and new members should
+// resumeRecovery returns the next action of a recovery. Once the survivor leads, the recovery
+// continues even if its PVC is deleted: the survivor still has the data, and new members should
 // copy it as soon as possible.
-func (p membershipPlanner) resumeRecovery(op v1.Operation) move {
+func (p membershipPlanner) resumeRecovery(op v1.Operation) memberAction {
 	claim, set := p.o.claimOf(op.Target), p.o.StatefulSet()
-	there := claim != nil && string(claim.UID) == op.PVCUID
+	claimExists := claim != nil && string(claim.UID) == op.PVCUID
 	leads := p.v.leader != nil && p.v.leader.Name == op.Target
 	switch {
-	case !leads && !there:
+	case !leads && !claimExists:
 		return p.blocked(op, v1.ReasonRecoveryBlocked, "the recovery can't continue because the volume claim of survivor %s is gone", op.Target)
 	case !leads && isMissingOrDeleting(claim):
 		return p.blocked(op, v1.ReasonRecoveryBlocked, "the volume claim of survivor %s is being deleted. "+
@@ -89,7 +89,7 @@ func (p membershipPlanner) resumeRecovery(op v1.Operation) move {
 		return p.wait(op, "waiting for the StatefulSet controller to see the new cluster ID")
 	case !leads:
 		return p.recoverSurvivor(op)
-	case there && !isMissingOrDeleting(claim) && claim.Annotations[v1.AnnotationClusterID] != op.ClusterID:
+	case claimExists && !isMissingOrDeleting(claim) && claim.Annotations[v1.AnnotationClusterID] != op.ClusterID:
 		return p.do(op, StampClaims{[]string{claim.Name}, op.ClusterID}, "annotating %s with the new cluster ID", claim.Name)
 	}
 	op.Step = v1.StepDeleteOthers
@@ -97,23 +97,23 @@ func (p membershipPlanner) resumeRecovery(op v1.Operation) move {
 }
 
 // recoverSurvivor restarts the survivor's pod, so that it starts with the recovery settings.
-func (p membershipPlanner) recoverSurvivor(op v1.Operation) move {
-	pod, lacking := p.o.Pods[op.Target], keysLacking(p.o, op.Target)
+func (p membershipPlanner) recoverSurvivor(op v1.Operation) memberAction {
+	pod, lacking := p.o.Pods[op.Target], checkEncryptionKeys(p.o, op.Target)
 	switch {
 	case pod == nil || pod.DeletionTimestamp != nil:
 		return p.wait(op, "waiting for a new pod of %s", op.Target)
 	case !slices.Contains(outdatedPods(p.o, p.id, p.o.StatefulSet()), pod):
-		return p.wait(op, "waiting for %s to lead cluster %s: %s", op.Target, op.ClusterID, cmp.Or(memberTrouble(p.o, op.Target).Message, "it is ready"))
+		return p.wait(op, "waiting for %s to lead cluster %s: %s", op.Target, op.ClusterID, cmp.Or(memberProblem(p.o, op.Target).Message, "it is ready"))
 	case lacking.Reason != "" && ContainerRuns(pod): // It may hold the last copy of a key.
 		return p.blocked(op, v1.ReasonRecoveryBlocked, "the recovery must restart %s, but %s", op.Target, lacking.Message)
 	}
 	return p.do(op, DeletePod{pod.Name, string(pod.UID)}, "restarting pod %s to recover its volume", op.Target)
 }
 
-// deleteOthers deletes the rest of the old cluster. First it deletes each claim that has the old ID,
+// deleteOthers deletes the rest of the old cluster. First it deletes each PVC that has the old ID,
 // or that has no ID and an outdated pod, which may have initialized it for the old cluster. Then it
-// deletes the pods that are outdated or have lost their claim.
-func (p membershipPlanner) deleteOthers(op v1.Operation) move {
+// deletes the pods that are outdated or have lost their PVC.
+func (p membershipPlanner) deleteOthers(op v1.Operation) memberAction {
 	outdated := map[string]bool{}
 	for _, pod := range outdatedPods(p.o, p.id, p.o.StatefulSet()) {
 		outdated[pod.Name] = true
@@ -125,9 +125,9 @@ func (p membershipPlanner) deleteOthers(op v1.Operation) move {
 		if !ok || member == op.Target || isRetained(claim) || isMissingOrDeleting(claim) {
 			continue
 		}
-		if stamp := claim.Annotations[v1.AnnotationClusterID]; stamp == op.FromClusterID || stamp == "" && outdated[member] {
-			if !isOurs(p.o.Cluster, claim) {
-				return p.blocked(op, v1.ReasonVolumeOwnershipUnknown, "%s needs a new volume, but %s", member, notOurs(p.o.Cluster, claim))
+		if clusterID := claim.Annotations[v1.AnnotationClusterID]; clusterID == op.FromClusterID || clusterID == "" && outdated[member] {
+			if !hasClusterLabel(p.o.Cluster, claim) {
+				return p.blocked(op, v1.ReasonVolumeOwnershipUnknown, "%s needs a new volume, but %s", member, foreignClaimMessage(p.o.Cluster, claim))
 			}
 			return p.do(op, DeleteClaim{name, string(claim.UID)}, "deleting volume claim %s of the old cluster", name)
 		}
@@ -138,22 +138,22 @@ func (p membershipPlanner) deleteOthers(op v1.Operation) move {
 			return p.do(op, DeletePod{name, string(pod.UID)}, "deleting pod %s of the old cluster", name)
 		}
 	}
-	return move{verdict: verdictf(v1.ReasonRecoveringQuorum, "%s is now the only member of cluster %s, with its data from cluster %s; the operator adds new members next",
+	return memberAction{explanation: explainf(v1.ReasonRecoveringQuorum, "%s is now the only member of cluster %s, with its data from cluster %s; the operator adds new members next",
 		op.Target, op.ClusterID, op.FromClusterID)}
 }
 
 // recoveryBlocker explains why the requested recovery must not begin, or returns "". One reason is
 // that a quorum of the old voters still has its volumes: they could return with writes that they
 // acknowledged.
-func recoveryBlocker(o *Observed, id identity, v view) string {
+func recoveryBlocker(o *Observed, id identity, v raftView) string {
 	name := o.Cluster.Spec.Recovery.QuorumLoss.Survivor
 	ordinal, ok := resources.PodOrdinal(o.Cluster.Name, name)
 	status, claim := o.Reports[name].Status, o.claimOf(name)
 	switch {
 	case !ok || ordinal >= id.members:
 		return fmt.Sprintf("no pod of the cluster has that name; the %d pods start at %s", id.members, resources.PodName(o.Cluster.Name, 0))
-	case v.followed != "" && v.followed != v.claimant:
-		return "members follow " + v.followed + ", which may have a quorum"
+	case v.followedLeader != "" && v.followedLeader != v.isolatedLeader:
+		return "members follow " + v.followedLeader + ", which may have a quorum"
 	case isMissingOrDeleting(claim) || !isBound(claim):
 		return "its volume claim is missing, unbound or being deleted"
 	case status == nil || status.ClusterID != id.clusterID || status.Name != name:
@@ -167,10 +167,10 @@ func recoveryBlocker(o *Observed, id identity, v view) string {
 	case !reportsLastTerm(status):
 		return fmt.Sprintf("it runs version %q, which doesn't report the term of its last entry and doesn't support this recovery", status.Version)
 	}
-	if lacking := keysLacking(o, name); lacking.Reason != "" {
+	if lacking := checkEncryptionKeys(o, name); lacking.Reason != "" {
 		return "it must restart, but " + lacking.Message
 	}
-	for _, other := range candidates(o, id.clusterID) {
+	for _, other := range survivorCandidates(o, id.clusterID) {
 		switch {
 		case other.Faulty || other.Parked != "":
 		case !reportsLastTerm(other):
@@ -186,18 +186,18 @@ func recoveryBlocker(o *Observed, id identity, v view) string {
 // return to form a quorum, or if one that may return hasn't reported its log. It checks two
 // memberships: the last one in the survivor's log, and the one in the status.
 func oldVotersBlocker(o *Observed, id identity, survivor *admin.Status) string {
-	var held, told []admin.Member
+	var logVoters, statusVoters []admin.Member
 	for _, member := range survivor.Members {
 		if member.Role == roleVoter {
-			held = append(held, member)
+			logVoters = append(logVoters, member)
 		}
 	}
 	for _, member := range o.Cluster.Status.Members {
 		if member.Role == v1.MemberVoter {
-			told = append(told, admin.Member{MemberID: member.MemberID, Name: member.Name})
+			statusVoters = append(statusVoters, admin.Member{MemberID: member.MemberID, Name: member.Name})
 		}
 	}
-	for _, voters := range [][]admin.Member{held, told} {
+	for _, voters := range [][]admin.Member{logVoters, statusVoters} {
 		var left, silent []string
 		for _, voter := range voters {
 			if !mayReturn(o, id, voter) {
@@ -221,8 +221,8 @@ func oldVotersBlocker(o *Observed, id identity, survivor *admin.Status) string {
 }
 
 // mayReturn reports whether a member may still have its log, and so could rejoin. If its pod
-// answers, the IDs in the answer decide. Otherwise it may return if its container runs or its claim
-// is bound. A claim that is being deleted counts until the pod is gone, because the container may
+// responds, the IDs in the response decide. Otherwise it may return if its container runs or its PVC
+// is bound. A PVC that is being deleted counts until the pod is gone, because the container may
 // start once more.
 func mayReturn(o *Observed, id identity, member admin.Member) bool {
 	if status := o.Reports[member.Name].Status; status != nil && status.Name == member.Name {
@@ -255,8 +255,8 @@ func compareLogs(a, b *admin.Status) int {
 	return cmp.Or(cmp.Compare(a.LastTerm, b.LastTerm), cmp.Compare(a.LastIndex, b.LastIndex))
 }
 
-// candidates returns the statuses of the running members, newest log first.
-func candidates(o *Observed, clusterID string) []*admin.Status {
+// survivorCandidates returns the statuses of the running members, newest log first.
+func survivorCandidates(o *Observed, clusterID string) []*admin.Status {
 	var found []*admin.Status
 	for _, name := range sortedNames(o.Reports) {
 		status := o.Reports[name].Status
@@ -270,20 +270,20 @@ func candidates(o *Observed, clusterID string) []*admin.Status {
 
 // describeCandidates returns a message suffix that says where each running member's log ends.
 func describeCandidates(o *Observed, clusterID string) string {
-	var told []string
-	for _, status := range candidates(o, clusterID) {
-		one := fmt.Sprintf("%s up to entry %d of term %d", status.Name, status.LastIndex, status.LastTerm)
+	var descriptions []string
+	for _, status := range survivorCandidates(o, clusterID) {
+		description := fmt.Sprintf("%s up to entry %d of term %d", status.Name, status.LastIndex, status.LastTerm)
 		switch {
 		case status.Faulty:
-			one += " (its disk lost entries)"
+			description += " (its disk lost entries)"
 		case status.Parked != "":
-			one += " (parked)"
+			description += " (parked)"
 		}
-		told = append(told, one)
+		descriptions = append(descriptions, description)
 	}
 	text := ""
-	if len(told) > 0 {
-		text = "; logs: on " + strings.Join(told, ", on ")
+	if len(descriptions) > 0 {
+		text = "; logs: on " + strings.Join(descriptions, ", on ")
 	}
 	if asked := o.Cluster.Spec.Recovery.QuorumLoss; asked.Survivor != "" && asked.ConfirmClusterID != clusterID {
 		text += fmt.Sprintf("; spec.recovery.quorumLoss is about cluster %q, not %s, and isn't acted on", asked.ConfirmClusterID, clusterID)

@@ -9,17 +9,17 @@ import (
 	"github.com/conclave-dev/conclave/internal/pki"
 )
 
-// certified complains if a pod of a cluster that encrypts starts without a certificate
+// checkCertificate fails the test if a pod of a cluster that encrypts starts without a certificate
 // for the cluster that it is told of.
-func (r *ruins) certified(name string) {
+func (r *recoveryWorld) checkCertificate(name string) {
 	r.t.Helper()
 	if !r.UsesTLS() {
 		return
 	}
-	block, _ := pem.Decode(r.Certificates.kept().Leaves[name].Certificate)
+	block, _ := pem.Decode(r.Certificates.state().Leaves[name].Certificate)
 	shown, err := x509.ParseCertificate(block.Bytes)
 	if err == nil {
-		cluster := fixture.Setting(r.told[r.Pods[name].UID], "cluster-id")
+		cluster := fixture.Setting(r.configFiles[r.Pods[name].UID], "cluster-id")
 		err = pki.Names(shown, pki.Identity{Cluster: cluster, Role: pki.RoleNode, Name: name})
 	}
 	if err != nil {
@@ -28,7 +28,7 @@ func (r *ruins) certified(name string) {
 }
 
 func TestMembersOfARecoveredClusterHaveItsCertificates(t *testing.T) {
-	r := ruin(securedWorld(t), nil, nil)
+	r := loseVolumes(securedWorld(t), nil, nil)
 	r.ask("cfg-1")
-	r.recovered(r.rest(), 3)
+	r.expectRecovered(r.runUntilIdle(), 3)
 }

@@ -21,17 +21,17 @@ import (
 // disk is what a node finds on its volume.
 type disk struct {
 	cluster, member string
-	// whole tells that it holds what was acknowledged before the loss.
-	whole bool
+	// intact is set if the volume holds the writes that were acknowledged before the loss.
+	intact bool
 }
 
-// ruins are a world in which nodes keep to what their volume says and what they were
-// told at their start, and clusters to their own members.
-type ruins struct {
+// recoveryWorld is a world in which each node acts on its volume and its startup configuration, and each cluster
+// has its own membership.
+type recoveryWorld struct {
 	*world
 	disks map[types.UID]*disk
-	// told is the configuration file that each pod was started with.
-	told map[types.UID]string
+	// configFiles holds the configuration file that each pod started with.
+	configFiles map[types.UID]string
 	// members are the voters and learners of each cluster, by its ID.
 	members map[string][]admin.Member
 	// away are the pods whose program doesn't run.
@@ -42,31 +42,30 @@ type ruins struct {
 	untold bool
 }
 
-// ruined is a cluster of three or more at rest, of which the volumes of all but
-// member 1 and those that stay were lost.
-func ruined(t *testing.T, replicas int32, stay ...string) *ruins {
+// lostQuorum returns a settled cluster that has lost all volumes except those of member 1 and of stay.
+func lostQuorum(t *testing.T, replicas int32, stay ...string) *recoveryWorld {
 	t.Helper()
-	return ruinedAndAway(t, replicas, nil, stay...)
+	return lostQuorumWithUnhealthy(t, replicas, nil, stay...)
 }
 
-// ruinedAndAway is ruined, with members that don't answer.
-func ruinedAndAway(t *testing.T, replicas int32, away []string, stay ...string) *ruins {
+// lostQuorumWithUnhealthy is lostQuorum with members that don't respond.
+func lostQuorumWithUnhealthy(t *testing.T, replicas int32, unhealthy []string, stay ...string) *recoveryWorld {
 	t.Helper()
-	return ruin(settledWorld(t, replicas), away, stay)
+	return loseVolumes(settledWorld(t, replicas), unhealthy, stay)
 }
 
-// ruin loses the volumes of a cluster at rest.
-func ruin(w *world, away, stay []string) *ruins {
+// loseVolumes loses the volumes of a cluster at rest.
+func loseVolumes(w *world, unhealthy, stay []string) *recoveryWorld {
 	t := w.t
 	t.Helper()
 	w.react = false
-	r := &ruins{world: w, disks: map[types.UID]*disk{}, told: map[types.UID]string{}, away: map[string]bool{},
+	r := &recoveryWorld{world: w, disks: map[types.UID]*disk{}, configFiles: map[types.UID]string{}, away: map[string]bool{},
 		members: map[string][]admin.Member{fixture.ClusterID: w.membership}}
-	for _, name := range away {
+	for _, name := range unhealthy {
 		r.away[name] = true
 	}
 	for name, pod := range w.Pods {
-		r.told[pod.UID] = r.ConfigMap().Data["node.yaml"]
+		r.configFiles[pod.UID] = r.ConfigMap().Data["node.yaml"]
 		r.disks[w.claimOf(name).UID] = &disk{fixture.ClusterID, fixture.MemberID(name), true}
 	}
 	for _, name := range sortedNames(w.Pods) {
@@ -76,31 +75,31 @@ func ruin(w *world, away, stay []string) *ruins {
 			w.startPod(name)
 		}
 	}
-	r.play()
-	r.rest()
+	r.simulate()
+	r.runUntilIdle()
 	return r
 }
 
 // ask fills in the request for a recovery.
-func (r *ruins) ask(survivor string) {
+func (r *recoveryWorld) ask(survivor string) {
 	r.Cluster.Spec.Recovery.QuorumLoss = v1.QuorumLossSpec{Mode: v1.QuorumLossManual, Survivor: survivor, ConfirmClusterID: fixture.ClusterID}
 }
 
-// play lets every node do what it would.
-func (r *ruins) play() {
+// simulate lets every node do what it would.
+func (r *recoveryWorld) simulate() {
 	r.t.Helper()
 	running := map[string]*admin.Status{}
 	for _, name := range sortedNames(r.Pods) {
 		pod, claim := r.Pods[name], r.claimOf(name)
-		if _, ok := r.told[pod.UID]; !ok {
-			r.told[pod.UID] = r.ConfigMap().Data["node.yaml"]
-			r.certified(name)
+		if _, ok := r.configFiles[pod.UID]; !ok {
+			r.configFiles[pod.UID] = r.ConfigMap().Data["node.yaml"]
+			r.checkCertificate(name)
 		}
 		delete(r.Reports, name)
 		if claim == nil {
 			continue
 		}
-		status := r.run(name, r.told[pod.UID], claim.UID)
+		status := r.run(name, r.configFiles[pod.UID], claim.UID)
 		state := corev1.ContainerState{Running: &corev1.ContainerStateRunning{}}
 		if status == nil || r.away[name] {
 			state = corev1.ContainerState{Waiting: &corev1.ContainerStateWaiting{Reason: "CrashLoopBackOff"}}
@@ -117,7 +116,7 @@ func (r *ruins) play() {
 }
 
 // run starts a node on a volume, and returns nil if it refuses.
-func (r *ruins) run(name, file string, claim types.UID) *admin.Status {
+func (r *recoveryWorld) run(name, file string, claim types.UID) *admin.Status {
 	at, cluster := r.disks[claim], fixture.Setting(file, "cluster-id")
 	if at == nil {
 		r.made++
@@ -135,7 +134,7 @@ func (r *ruins) run(name, file string, claim types.UID) *admin.Status {
 	status := &admin.Status{Name: name, ClusterID: at.cluster, MemberID: at.member, Address: name + ":8401", State: admin.StateAwaitingAdd, Ready: true, Term: 5}
 	for _, member := range r.members[at.cluster] {
 		if member.MemberID == at.member {
-			at.whole = at.whole || len(r.members[at.cluster]) > 0 && at.cluster != fixture.ClusterID
+			at.intact = at.intact || len(r.members[at.cluster]) > 0 && at.cluster != fixture.ClusterID
 			status.State, status.Role, status.LastIndex, status.LastTerm = admin.StateRunning, "Follower", 100, 4
 			status.Members = r.members[at.cluster]
 			if r.untold {
@@ -151,7 +150,7 @@ func (r *ruins) run(name, file string, claim types.UID) *admin.Status {
 
 // lead lets the first voter lead a cluster whose voters that run are a quorum, or the
 // one to which the leadership was handed.
-func (r *ruins) lead(cluster string, members []admin.Member, running map[string]*admin.Status) {
+func (r *recoveryWorld) lead(cluster string, members []admin.Member, running map[string]*admin.Status) {
 	r.t.Helper()
 	var here, voters []admin.Member
 	for _, member := range members {
@@ -189,16 +188,15 @@ func (r *ruins) lead(cluster string, members []admin.Member, running map[string]
 	}
 }
 
-// pass is one pass of the operator. What it does is lost, or all but its last word
-// is, as chance has it: the operator was killed there.
-func (r *ruins) pass(random *rand.Rand) Plan {
+// pass runs one reconcile. To simulate a crash, it randomly drops the step or the status update.
+func (r *recoveryWorld) pass(random *rand.Rand) Plan {
 	r.t.Helper()
 	plan := Decide(r.Observed, fixture.Image)
 	if _, ok := plan.Step.(ChangeMembership); ok { // the leader refuses what was meant for another membership
-		r.play()
+		r.simulate()
 		plan = Decide(r.Observed, fixture.Image)
 	}
-	r.allowed(plan.Step)
+	r.checkStep(plan.Step)
 	if random.IntN(4) == 0 {
 		return plan
 	}
@@ -217,8 +215,8 @@ func (r *ruins) pass(random *rand.Rand) Plan {
 	return plan
 }
 
-// allowed complains of a step that could lose what the survivor holds.
-func (r *ruins) allowed(step Step) {
+// checkStep fails the test on a step that could lose what the survivor holds.
+func (r *recoveryWorld) checkStep(step Step) {
 	r.t.Helper()
 	claim, ok := step.(DeleteClaim)
 	op := ActiveRecovery(r.Cluster)
@@ -234,19 +232,19 @@ func (r *ruins) allowed(step Step) {
 	}
 }
 
-// steadyChance is a source of chance with which nothing is lost.
-func steadyChance() *rand.Rand { return rand.New(always{}) }
+// neverDrop returns a random source with which pass drops nothing.
+func neverDrop() *rand.Rand { return rand.New(always{}) }
 
 type always struct{}
 
 func (always) Uint64() uint64 { return 1<<64 - 1 }
 
-// rest runs until nothing is left to do, and the nodes with it.
-func (r *ruins) rest() Plan {
+// runUntilIdle runs until nothing is left to do, and the nodes with it.
+func (r *recoveryWorld) runUntilIdle() Plan {
 	r.t.Helper()
 	for range 200 {
-		plan := r.pass(steadyChance())
-		r.play()
+		plan := r.pass(neverDrop())
+		r.simulate()
 		if plan.Step == nil {
 			return plan
 		}
@@ -255,9 +253,9 @@ func (r *ruins) rest() Plan {
 	return Plan{}
 }
 
-// recovered complains unless everything is well under another ID, with what was
+// expectRecovered fails the test unless everything is well under another ID, with what was
 // acknowledged.
-func (r *ruins) recovered(plan Plan, voters int32) {
+func (r *recoveryWorld) expectRecovered(plan Plan, voters int32) {
 	r.t.Helper()
 	id := plan.identity.clusterID
 	if !plan.Settled || id == fixture.ClusterID || r.Cluster.Status.Operation != nil || r.Cluster.Status.Recovery == nil ||
@@ -265,7 +263,7 @@ func (r *ruins) recovered(plan Plan, voters int32) {
 		r.t.Fatalf("ends with %+v in cluster %s, members %+v, status %+v, after %q", plan.Why, id, r.members[id], r.Cluster.Status, r.steps)
 	}
 	for name, claim := range r.Claims {
-		if at := r.disks[claim.UID]; claim.Annotations[v1.AnnotationClusterID] != id || at.cluster != id || !at.whole {
+		if at := r.disks[claim.UID]; claim.Annotations[v1.AnnotationClusterID] != id || at.cluster != id || !at.intact {
 			r.t.Errorf("claim %s of %v is of %+v", name, claim.Annotations, at)
 		}
 	}
@@ -274,81 +272,81 @@ func (r *ruins) recovered(plan Plan, voters int32) {
 	}
 }
 
-func TestClusterIsRecoveredFromTheSurvivorThatPeopleHaveChosen(t *testing.T) {
-	r := ruined(t, 3)
-	before := r.rest()
+func TestRecoveryFromChosenSurvivor(t *testing.T) {
+	r := lostQuorum(t, 3)
+	before := r.runUntilIdle()
 	condition := available(r.Observed, before)
 	if condition.Reason != v1.ReasonNoLeader || !strings.Contains(condition.Message, "on cfg-1 up to entry 100 of term 4") || len(r.memberSteps()) > 0 {
 		t.Fatalf("before: %+v, steps %s", condition, r.memberSteps())
 	}
 	r.ask("cfg-1")
 	r.steps = nil
-	r.recovered(r.rest(), 3)
+	r.expectRecovered(r.runUntilIdle(), 3)
 	want := "delete cfg-1, delete PodDisruptionBudget cfg, delete data-cfg-0, delete data-cfg-2, delete cfg-0, delete cfg-2, add cfg-0, promote cfg-0, add cfg-2, promote cfg-2"
 	if got := r.memberSteps(); got != want {
 		t.Errorf("steps:\n got %s\nwant %s", got, want)
 	}
 	// The request is still there, and means nothing any more.
 	r.steps = nil
-	if plan := r.rest(); !plan.Settled || len(r.steps) > 0 {
+	if plan := r.runUntilIdle(); !plan.Settled || len(r.steps) > 0 {
 		t.Errorf("after it: %v, %q", plan.Why, r.steps)
 	}
 }
 
-func TestRecoveryIsNotBegunWhile(t *testing.T) {
+func TestRecoveryBlockers(t *testing.T) {
 	for name, test := range map[string]struct {
-		prepare func(*testing.T) *ruins
+		prepare func(*testing.T) *recoveryWorld
 		says    string
 	}{
-		"the cluster ID isn't confirmed": {func(t *testing.T) *ruins {
-			r := ruined(t, 3)
+		"the cluster ID isn't confirmed": {func(t *testing.T) *recoveryWorld {
+			r := lostQuorum(t, 3)
 			r.ask("cfg-1")
 			r.Cluster.Spec.Recovery.QuorumLoss.ConfirmClusterID = strings.Repeat("0", 32)
 			return r
 		}, `is about cluster "00000000000000000000000000000000", not 6f1e2d3c`},
-		"the survivor's name is no member's": {func(t *testing.T) *ruins { r := ruined(t, 3); r.ask("cfg-3"); return r }, "no pod of the cluster has that name; the 3 pods"},
-		"the survivor is empty":              {func(t *testing.T) *ruins { r := ruined(t, 3); r.ask("cfg-0"); return r }, "its volume is empty"},
-		"the survivor doesn't answer": {func(t *testing.T) *ruins {
-			r := ruined(t, 3)
+		"the survivor's name is no member's": {func(t *testing.T) *recoveryWorld { r := lostQuorum(t, 3); r.ask("cfg-3"); return r }, "no pod of the cluster has that name; the 3 pods"},
+		"the survivor is empty":              {func(t *testing.T) *recoveryWorld { r := lostQuorum(t, 3); r.ask("cfg-0"); return r }, "its volume is empty"},
+		"the survivor doesn't answer": {func(t *testing.T) *recoveryWorld {
+			r := lostQuorum(t, 3)
 			r.ask("cfg-1")
 			r.away["cfg-1"] = true
 			return r
 		}, "it doesn't answer"},
-		"the survivor's volume is being deleted": {func(t *testing.T) *ruins {
-			r := ruined(t, 3)
+		"the survivor's volume is being deleted": {func(t *testing.T) *recoveryWorld {
+			r := lostQuorum(t, 3)
 			r.ask("cfg-1")
 			r.Claims["data-cfg-1"].DeletionTimestamp = &r.Cluster.CreationTimestamp
 			return r
 		}, "claim is missing, unbound or being deleted"},
-		"a quorum of volumes is left, though its pods don't answer": {func(t *testing.T) *ruins {
-			r := ruinedAndAway(t, 5, []string{"cfg-2", "cfg-4"}, "cfg-2", "cfg-4")
+		"a quorum of volumes is left, though its pods don't answer": {func(t *testing.T) *recoveryWorld {
+			r := lostQuorumWithUnhealthy(t, 5, []string{"cfg-2", "cfg-4"}, "cfg-2", "cfg-4")
 			r.ask("cfg-1")
 			return r
 		}, "cfg-1, cfg-2, cfg-4 may come back"},
-		"a quorum of pods has yet to give up volumes that are being deleted": {func(t *testing.T) *ruins {
-			r := ruinedAndAway(t, 3, []string{"cfg-0", "cfg-2"}, "cfg-0", "cfg-2")
+		"a quorum of pods has yet to give up volumes that are being deleted": {func(t *testing.T) *recoveryWorld {
+			r := lostQuorumWithUnhealthy(t, 3, []string{"cfg-0", "cfg-2"}, "cfg-0", "cfg-2")
 			r.ask("cfg-1")
 			for _, name := range []string{"data-cfg-0", "data-cfg-2"} {
 				r.Claims[name].DeletionTimestamp = &r.Cluster.CreationTimestamp
 			}
 			return r
 		}, "cfg-0, cfg-1, cfg-2 may come back"},
-		"the survivor is parked": {func(t *testing.T) *ruins { r := ruined(t, 3); r.ask("cfg-1"); r.parked = "cfg-1"; return r }, "its state differs"},
-		"it isn't told which of two holds more": {func(t *testing.T) *ruins {
-			r := ruined(t, 5, "cfg-2")
+		"the survivor is parked": {func(t *testing.T) *recoveryWorld { r := lostQuorum(t, 3); r.ask("cfg-1"); r.parked = "cfg-1"; return r }, "its state differs"},
+		"it isn't told which of two holds more": {func(t *testing.T) *recoveryWorld {
+			r := lostQuorum(t, 5, "cfg-2")
 			r.ask("cfg-1")
 			r.untold = true
 			return r
 		}, "doesn't report the term of its last entry"},
-		"another one holds more": {func(t *testing.T) *ruins {
-			r := ruined(t, 5, "cfg-2")
+		"another one holds more": {func(t *testing.T) *recoveryWorld {
+			r := lostQuorum(t, 5, "cfg-2")
 			r.ask("cfg-1")
 			return r
 		}, "cfg-2 has a newer log, up to entry 101 of term 4"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := test.prepare(t)
-			r.play()
+			r.simulate()
 			if status := r.Reports["cfg-2"].Status; strings.HasPrefix(test.says, "cfg-2") {
 				status.LastIndex++
 			}
@@ -363,11 +361,10 @@ func TestRecoveryIsNotBegunWhile(t *testing.T) {
 	}
 }
 
-// TestClusterThatWasNeverSeenWithALeaderIsRecovered holds that nodes are told of a
-// recovery in a way that they take: by what the operator had seen, they could still
-// form the cluster.
+// The operator has never seen a leader, so the nodes could still bootstrap. The recovery's settings must be
+// valid for them anyway.
 func TestClusterThatWasNeverSeenWithALeaderIsRecovered(t *testing.T) {
-	r := ruined(t, 3)
+	r := lostQuorum(t, 3)
 	for _, object := range identityHolders(r.Observed) {
 		annotations := object.GetAnnotations()
 		delete(annotations, v1.AnnotationBootstrapped)
@@ -377,52 +374,50 @@ func TestClusterThatWasNeverSeenWithALeaderIsRecovered(t *testing.T) {
 		delete(claim.Annotations, v1.AnnotationClusterID)
 	}
 	r.Cluster.Status.Members = nil
-	r.rest()
+	r.runUntilIdle()
 	r.ask("cfg-1")
 	for ActiveRecovery(r.Cluster) == nil {
-		if r.pass(steadyChance()).Step == nil {
+		if r.pass(neverDrop()).Step == nil {
 			t.Fatalf("no recovery is begun: %q", r.steps)
 		}
-		r.play()
+		r.simulate()
 	}
 	for range 10 {
-		r.pass(steadyChance())
+		r.pass(neverDrop())
 		file := r.ConfigMap().Data["node.yaml"]
 		if fixture.Setting(file, "recover-from") != "" && fixture.Setting(file, "initial-state") != string(resources.StateExisting) {
 			t.Fatalf("no node takes this: %s", file)
 		}
-		r.play()
+		r.simulate()
 	}
-	r.recovered(r.rest(), 3)
+	r.expectRecovered(r.runUntilIdle(), 3)
 }
 
 // TestVolumeMadeForTheOldClusterAtTheLastMomentIsReplaced lets a pod start anew after
 // the recovery was begun and before the nodes are told: its volume is of the old
 // cluster, and carries no note of that.
 func TestVolumeMadeForTheOldClusterAtTheLastMomentIsReplaced(t *testing.T) {
-	r := ruined(t, 3)
+	r := lostQuorum(t, 3)
 	r.Cluster.Spec.Recovery.MemberReplacement.Mode = v1.ReplacementManual
 	r.ask("cfg-1")
 	for ActiveRecovery(r.Cluster) == nil {
-		r.pass(steadyChance())
-		r.play()
+		r.pass(neverDrop())
+		r.simulate()
 	}
 	r.deleteClaim("data-cfg-0")
 	r.startPod("cfg-0")
 	for _, name := range []string{"cfg-0", "cfg-2"} { // no node of a cluster without a leader is ready
 		r.Pods[name].Status.Conditions[0].Status = corev1.ConditionFalse
 	}
-	r.play()
-	r.recovered(r.rest(), 3)
+	r.simulate()
+	r.expectRecovered(r.runUntilIdle(), 3)
 }
 
-// TestRecoveryIsNotBegunBesideAVolumeThatNobodyHasLookedInto holds that the volume of a
-// minority that doesn't answer is kept: it may hold what was acknowledged and the
-// survivor doesn't.
-func TestRecoveryIsNotBegunBesideAVolumeThatNobodyHasLookedInto(t *testing.T) {
-	r := ruinedAndAway(t, 5, []string{"cfg-2"}, "cfg-2")
+// An unresponsive member's volume must be kept, because it may hold acknowledged writes that the survivor lacks.
+func TestRecoveryBlockedByUnresponsiveVoter(t *testing.T) {
+	r := lostQuorumWithUnhealthy(t, 5, []string{"cfg-2"}, "cfg-2")
 	r.ask("cfg-1")
-	if plan := r.rest(); ActiveRecovery(r.Cluster) != nil || !strings.Contains(plan.Why.Message, "cfg-2 doesn't answer and may have a newer log") {
+	if plan := r.runUntilIdle(); ActiveRecovery(r.Cluster) != nil || !strings.Contains(plan.Why.Message, "cfg-2 doesn't answer and may have a newer log") {
 		t.Fatalf("ends with %v after %q", plan.Why, r.steps)
 	}
 	// People give it up.
@@ -430,8 +425,8 @@ func TestRecoveryIsNotBegunBesideAVolumeThatNobodyHasLookedInto(t *testing.T) {
 	r.addClaim(2)
 	r.startPod("cfg-2")
 	clear(r.away)
-	r.play()
-	r.recovered(r.rest(), 5)
+	r.simulate()
+	r.expectRecovered(r.runUntilIdle(), 5)
 }
 
 func TestRecoveryIsNotBegunUnderALeader(t *testing.T) {
@@ -442,9 +437,9 @@ func TestRecoveryIsNotBegunUnderALeader(t *testing.T) {
 	}
 }
 
-// TestRecoveryIsCompletedWhateverIsLostOnTheWay kills the operator before and after
+// TestRecoveryCompletesDespiteCrashes kills the operator before and after
 // its steps, restarts nodes, and takes the request back, at random.
-func TestRecoveryIsCompletedWhateverIsLostOnTheWay(t *testing.T) {
+func TestRecoveryCompletesDespiteCrashes(t *testing.T) {
 	tier.Long(t)
 	runs := uint64(300)
 	if testing.Short() {
@@ -453,7 +448,7 @@ func TestRecoveryIsCompletedWhateverIsLostOnTheWay(t *testing.T) {
 	passes := 0
 	for seed := range runs {
 		random := rand.New(rand.NewPCG(seed, 7))
-		r := ruined(t, []int32{3, 5}[seed%2])
+		r := lostQuorum(t, []int32{3, 5}[seed%2])
 		replicas := r.Cluster.Spec.Replicas
 		r.ask("cfg-1")
 		begun := false
@@ -471,22 +466,22 @@ func TestRecoveryIsCompletedWhateverIsLostOnTheWay(t *testing.T) {
 			case 2:
 				name := resources.PodName("cfg", random.Int32N(replicas))
 				if pod := r.Pods[name]; pod != nil && r.claimOf(name) != nil { // its node restarts, and reads the file anew
-					r.told[pod.UID] = r.ConfigMap().Data["node.yaml"]
+					r.configFiles[pod.UID] = r.ConfigMap().Data["node.yaml"]
 				}
 			case 3:
 				if begun && random.IntN(10) == 0 {
 					r.Cluster.Spec.Recovery.QuorumLoss = v1.QuorumLossSpec{Mode: v1.QuorumLossManual}
 				}
 			default:
-				r.play()
+				r.simulate()
 			}
 		}
 		clear(r.away)
-		r.play()
+		r.simulate()
 		if !begun {
 			t.Fatalf("seed %d: no recovery was begun", seed)
 		}
-		r.recovered(r.rest(), replicas)
+		r.expectRecovered(r.runUntilIdle(), replicas)
 	}
 	t.Logf("%d recoveries, %d passes", runs, passes)
 }

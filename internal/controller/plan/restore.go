@@ -17,7 +17,7 @@ import (
 // FromBackup reports whether the cluster starts, or started, from a backup. The spec
 // counts only before the first object exists, so a later edit can't make it start empty.
 func (o *Observed) FromBackup() bool {
-	if recorded(o, v1.AnnotationRestore) != "" || o.Cluster.Status.Restore != nil {
+	if recordedAnnotation(o, v1.AnnotationRestore) != "" || o.Cluster.Status.Restore != nil {
 		return true
 	}
 	return o.Cluster.Spec.Bootstrap.Restore != nil && len(identityHolders(o)) == 0 && !wasBootstrapped(o)
@@ -57,51 +57,51 @@ func RestoreChange(o *Observed, plan Plan) JobChange {
 		return JobChange{}
 	}
 	member := o.Reports[resources.PodName(o.Cluster.Name, 0)].Status
-	if plan.Step != nil || !plan.rollout.done || member == nil || member.State != admin.StateAwaitingRestore {
+	if plan.Step != nil || !plan.update.done || member == nil || member.State != admin.StateAwaitingRestore {
 		return JobChange{}
 	}
 	return JobChange{Apply: wanted}
 }
 
-// restoreVerdict describes a pending restore.
-func restoreVerdict(o *Observed, plan Plan) verdict {
+// explainRestore describes a pending restore.
+func explainRestore(o *Observed, plan Plan) explanation {
 	member, name := resources.PodName(o.Cluster.Name, 0), resources.Restore.Name(o.Cluster.Name)
-	switch trouble := memberTrouble(o, member); {
+	switch problem := memberProblem(o, member); {
 	case o.Cluster.Spec.Bootstrap.Restore == nil:
-		return verdictf(v1.ReasonRestoreFailed, "spec.bootstrap.restore was removed before the restore finished. Set it again, "+
+		return explainf(v1.ReasonRestoreFailed, "spec.bootstrap.restore was removed before the restore finished. Set it again, "+
 			"or delete the RaftCluster and claim %s to start empty", resources.ClaimName(o.Cluster.Name, 0))
 	case o.Restore.Error != "":
-		return verdictf(v1.ReasonRestoreFailed, "the operator can't maintain Job %s: %s", name, o.Restore.Error)
-	case keysLacking(o).Reason != "":
-		return verdictf(v1.ReasonRestoreFailed, "%s can't start without the keys of spec.encryption. A new key will do, because it doesn't encrypt the backup. %s",
-			member, keysLacking(o).Message)
-	case alarming[trouble.Reason] && strings.Contains(trouble.Message, "restore-member"):
-		return verdictf(v1.ReasonRestoreFailed, "%s can't accept a backup; check that spec.image supports restores: %s", member, trouble.Message)
-	case alarming[trouble.Reason]:
-		return verdictf(v1.ReasonRestoreFailed, "%s can't start, so it can't accept a backup: %s", member, trouble.Message)
+		return explainf(v1.ReasonRestoreFailed, "the operator can't maintain Job %s: %s", name, o.Restore.Error)
+	case checkEncryptionKeys(o).Reason != "":
+		return explainf(v1.ReasonRestoreFailed, "%s can't start without the keys of spec.encryption. A new key will do, because it doesn't encrypt the backup. %s",
+			member, checkEncryptionKeys(o).Message)
+	case alarmingReasons[problem.Reason] && strings.Contains(problem.Message, "restore-member"):
+		return explainf(v1.ReasonRestoreFailed, "%s can't accept a backup; check that spec.image supports restores: %s", member, problem.Message)
+	case alarmingReasons[problem.Reason]:
+		return explainf(v1.ReasonRestoreFailed, "%s can't start, so it can't accept a backup: %s", member, problem.Message)
 	case len(o.Restore.Jobs) == 0 || RestoreChange(o, plan).Delete != nil:
-		return verdictf(v1.ReasonRestoring, "the operator starts Job %s once %s waits for the backup", name, member)
+		return explainf(v1.ReasonRestoring, "the operator starts Job %s once %s waits for the backup", name, member)
 	}
 	job := &o.Restore.Jobs[0]
 	if !metav1.IsControlledBy(job, o.Cluster) {
-		return verdictf(v1.ReasonRestoreFailed, "Job %s doesn't belong to this RaftCluster. Delete it", name)
+		return explainf(v1.ReasonRestoreFailed, "Job %s doesn't belong to this RaftCluster. Delete it", name)
 	}
 	if why := o.Restore.failure(job); why != "" {
-		return verdictf(v1.ReasonRestoreFailed, "%s. To retry now, correct the spec or delete the Job", why)
+		return explainf(v1.ReasonRestoreFailed, "%s. To retry now, correct the spec or delete the Job", why)
 	}
-	return verdictf(v1.ReasonRestoring, "Job %s is sending the backup to %s", name, member)
+	return explainf(v1.ReasonRestoring, "Job %s is sending the backup to %s", name, member)
 }
 
 // awaitRestore returns the plan while the first member waits for the backup.
 func (p Plan) awaitRestore(o *Observed) Plan {
-	why := restoreVerdict(o, p)
+	why := explainRestore(o, p)
 	if why.Reason == v1.ReasonRestoreFailed {
 		return p.stall(why).wait(why, RequeueDegraded)
 	}
 	return p.wait(why, RequeueStarting)
 }
 
-// restoreStatus is set from the first pass that acts on the restore.
+// restoreStatus returns status.restore. It is non-nil from the first reconcile that acts on the restore.
 func restoreStatus(o *Observed, plan Plan) *v1.BackupStatus {
 	if plan.input.Restore == "" {
 		return o.Cluster.Status.Restore.DeepCopy()

@@ -43,7 +43,7 @@ func (o *Observed) AwaitsConfigSets() bool {
 }
 
 func restoreUnfinished(o *Observed) bool {
-	phase := resources.RestorePhase(recorded(o, v1.AnnotationRestore))
+	phase := resources.RestorePhase(recordedAnnotation(o, v1.AnnotationRestore))
 	return phase == resources.RestorePending || phase == resources.RestoreCatchingUp
 }
 
@@ -108,10 +108,10 @@ func ReadersToRelease(o *Observed, plan Plan) (members []string) {
 // HoldsReaders reports whether any member refuses readers.
 func (p Plan) HoldsReaders(o *Observed) bool { return len(holdingMembers(o, p)) > 0 }
 
-// readersVerdict says what readers wait for. It is the zero value if they don't wait.
-func readersVerdict(o *Observed, plan Plan) verdict {
+// explainReaderHold says what readers wait for. It is the zero value if they don't wait.
+func explainReaderHold(o *Observed, plan Plan) explanation {
 	if !plan.HoldsReaders(o) {
-		return verdict{}
+		return explanation{}
 	}
 	awaited := "the operator to release them"
 	if catchingUp(o, plan) {
@@ -120,17 +120,17 @@ func readersVerdict(o *Observed, plan Plan) verdict {
 			awaited = "these ConfigSets to catch up: " + nameConfigSets(behind)
 		}
 	}
-	return verdictf(v1.ReasonCatchingUp, "readers of the restored store wait, for a minute at most, for %s", awaited)
+	return explainf(v1.ReasonCatchingUp, "readers of the restored store wait, for a minute at most, for %s", awaited)
 }
 
 // readersServed is the part of Ready that is False while readers wait.
 func readersServed(o *Observed, plan Plan) metav1.Condition {
-	return condition(v1.ConditionReady, readersVerdict(o, plan), "")
+	return condition(v1.ConditionReady, explainReaderHold(o, plan), "")
 }
 
 // waitingReaders returns a suffix for the message of Available while readers wait.
 func waitingReaders(o *Observed, plan Plan) string {
-	if why := readersVerdict(o, plan); why.Reason != "" {
+	if why := explainReaderHold(o, plan); why.Reason != "" {
 		return "; " + why.Message
 	}
 	return ""

@@ -12,8 +12,8 @@ import (
 	"github.com/conclave-dev/conclave/internal/controller/fixture"
 )
 
-// judgedSet is ConfigSet pay/db with a verdict about a cluster.
-func judgedSet(clusterID, reason string) v1.ConfigSet {
+// observedSet is ConfigSet pay/db with a verdict about a cluster.
+func observedSet(clusterID, reason string) v1.ConfigSet {
 	set := v1.ConfigSet{ObjectMeta: metav1.ObjectMeta{Namespace: "pay", Name: "db", Generation: 2}}
 	set.Status.ObservedClusterID = clusterID
 	set.Status.Conditions = []metav1.Condition{{Type: v1.ConditionReady, Reason: reason, ObservedGeneration: 2}}
@@ -49,22 +49,22 @@ func (w *world) expectHold(held bool, message string) {
 }
 
 func TestReadersWaitForAVerdictAboutTheRestoredStore(t *testing.T) {
-	edited, paused := judgedSet(fixture.ClusterID, v1.ReasonSynced), judgedSet("", v1.ReasonClusterMissing)
+	edited, paused := observedSet(fixture.ClusterID, v1.ReasonSynced), observedSet("", v1.ReasonClusterMissing)
 	edited.Generation++
 	paused.Spec.ReconcilePolicy = v1.ReconcilePaused
 	for name, row := range map[string]struct {
 		set  v1.ConfigSet
 		held bool
 	}{
-		"synced with the lost store": {judgedSet("lost", v1.ReasonSynced), true},
-		"failed in the lost store":   {judgedSet("lost", v1.ReasonForbidden), true},
+		"synced with the lost store": {observedSet("lost", v1.ReasonSynced), true},
+		"failed in the lost store":   {observedSet("lost", v1.ReasonForbidden), true},
 		"never reconciled":           {v1.ConfigSet{ObjectMeta: edited.ObjectMeta}, true},
-		"only claimed":               {judgedSet(fixture.ClusterID, v1.ReasonSyncing), true},
-		"awaiting its ConfigMap":     {judgedSet(fixture.ClusterID, v1.ReasonConfigMapMissing), true},
-		"not yet connected":          {judgedSet(fixture.ClusterID, v1.ReasonStoreUnavailable), true},
+		"only claimed":               {observedSet(fixture.ClusterID, v1.ReasonSyncing), true},
+		"awaiting its ConfigMap":     {observedSet(fixture.ClusterID, v1.ReasonConfigMapMissing), true},
+		"not yet connected":          {observedSet(fixture.ClusterID, v1.ReasonStoreUnavailable), true},
 		"edited since":               {edited, true},
-		"synced":                     {judgedSet(fixture.ClusterID, v1.ReasonSynced), false},
-		"failed":                     {judgedSet(fixture.ClusterID, v1.ReasonSchemaViolation), false},
+		"synced":                     {observedSet(fixture.ClusterID, v1.ReasonSynced), false},
+		"failed":                     {observedSet(fixture.ClusterID, v1.ReasonSchemaViolation), false},
 		"paused":                     {paused, false},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -79,8 +79,8 @@ func TestReadersWaitWhileConfigSetsCanNotBeListed(t *testing.T) {
 	w.expectHold(true, "list the ConfigSets")
 }
 
-func TestOneMemberThatStopsHoldingEndsTheRestoreForGood(t *testing.T) {
-	w := holdingWorld(t, judgedSet("lost", v1.ReasonSynced))
+func TestRestoreEndsWhenOneMemberReleasesReaders(t *testing.T) {
+	w := holdingWorld(t, observedSet("lost", v1.ReasonSynced))
 	w.expectHold(true, "pay/db")
 	w.Reports["cfg-0"].Status.HoldsReaders = false // Its minute has passed, or it runs 0.2.0.
 	if events := w.plan().HoldEvents(w.Observed); len(events) != 1 || !strings.Contains(events[0].Message, "pay/db") {

@@ -57,7 +57,7 @@ func TestARestoreScalesOutOnceItsMemberLeads(t *testing.T) {
 func TestAFailedRestoreNeverFormsAnEmptyCluster(t *testing.T) {
 	for want, breakIt := range map[string]func(*world){
 		"no such backup":  func(w *world) { w.Restore.attempt(exited(3, `{"error":"no such backup"}`)) },
-		"unknown setting": func(w *world) { w.endsSaying("cfg-0", "Error", "node: unknown setting restore-member") },
+		"unknown setting": func(w *world) { w.crashWithMessage("cfg-0", "Error", "node: unknown setting restore-member") },
 		"forbidden":       func(w *world) { w.Restore.Error = "forbidden" },
 		"doesn't belong":  func(w *world) { w.Restore.Jobs[0].OwnerReferences = nil },
 		"was removed":     func(w *world) { w.Cluster.Spec.Bootstrap.Restore, w.Cluster.Status = nil, v1.RaftClusterStatus{} },

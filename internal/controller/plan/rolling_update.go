@@ -16,99 +16,102 @@ import (
 	"github.com/conclave-dev/conclave/internal/controller/resources"
 )
 
-// rollout is the state of the rolling update of the cluster's pods.
-type rollout struct {
-	// verdict is the reason and message of MembersUpdated, which is True if done is set.
-	verdict
+// rollingUpdate is the state of the rolling update of the cluster's pods.
+type rollingUpdate struct {
+	// The embedded reason and message are for MembersUpdated, which is True if done is set.
+	explanation
 	done bool
 	// next is the pod to restart now, or nil if none may restart.
 	next *corev1.Pod
 	// idle means that nothing depends on next, so it may restart even during an operation.
 	idle bool
-	// handOver transfers leadership before the leader's pod restarts. Its operation is nil until it
+	// leaderTransfer transfers leadership before the leader's pod restarts. Its operation is nil until it
 	// is the leader's turn.
-	handOver move
+	leaderTransfer memberAction
 }
 
 // restart returns the step that restarts the next pod, or nil.
-func (r rollout) restart() Step {
+func (r rollingUpdate) restart() Step {
 	if r.next == nil {
 		return nil
 	}
 	return RestartPod{r.next.Name, string(r.next.UID)}
 }
 
-// planRollout picks the next outdated pod to restart.
+// planRollingUpdate picks the next outdated pod to restart.
 //
 // Idle pods restart first, without waiting. Nothing depends on them, and a bad image could otherwise
 // block its own fix.
 //
-// The others restart one at a time: unhealthy members, then followers, and last the leader, after a
-// leadership transfer. A pod restarts only if every updated pod is Ready and healthy, and the other
-// voters have a quorum without it. Slow voters count towards that quorum, and one of them may be
-// updated already if it was stale before, because the update may be their fix.
-func planRollout(o *Observed, id identity, v view) rollout {
+// The others restart one at a time: unhealthy members, then followers, and last the leader, after a leadership
+// transfer. A pod restarts only if every updated pod is Ready and healthy, and the other voters have a quorum
+// without it.
+//
+// Slow voters, which are stale but hold every committed entry, count towards that quorum. The update also
+// continues past one updated slow voter that was stale before, because its fix may need the other members'
+// update.
+func planRollingUpdate(o *Observed, id identity, v raftView) rollingUpdate {
 	set := o.StatefulSet()
 	if set == nil || set.Status.ObservedGeneration != set.Generation || set.Status.UpdateRevision == "" {
-		return rollout{verdict: verdictf(v1.ReasonNotObserved, "the StatefulSet controller hasn't observed the latest pod template yet")}
+		return rollingUpdate{explanation: explainf(v1.ReasonNotObserved, "the StatefulSet controller hasn't observed the latest pod template yet")}
 	}
 	outdated := outdatedPods(o, id, set)
 	if len(outdated) == 0 {
 		if missing := missingPods(o, id); len(missing) > 0 {
-			return rollout{verdict: verdictf(v1.ReasonRollingOut, "waiting for the pods of %s", strings.Join(missing, ", "))}
+			return rollingUpdate{explanation: explainf(v1.ReasonRollingOut, "waiting for the pods of %s", strings.Join(missing, ", "))}
 		}
-		return rollout{done: true, verdict: verdictf(v1.ReasonAllMembersUpdated, "all pods match the spec")}
+		return rollingUpdate{done: true, explanation: explainf(v1.ReasonAllMembersUpdated, "all pods match the spec")}
 	}
 	if ActiveRecovery(o.Cluster) != nil {
-		// Leave the outdated pods alone: by them, the recovery recognizes volumes that may have been
+		// Leave the outdated pods alone: the recovery uses them to recognize volumes that may have been
 		// initialized for the old cluster.
-		return rollout{verdict: verdictf(v1.ReasonRollingOut, "outdated pods: %d; the recovery replaces them", len(outdated))}
+		return rollingUpdate{explanation: explainf(v1.ReasonRollingOut, "outdated pods: %d; the recovery replaces them", len(outdated))}
 	}
-	lacking := keysLacking(o, sortedNames(o.Reports)...) // A running member may hold the last copy of a key.
+	lacking := checkEncryptionKeys(o, sortedNames(o.Reports)...) // A running member may hold the last copy of a key.
 	for _, pod := range outdated {
 		if lacking.Reason != "" && ContainerRuns(pod) {
 			continue
 		}
-		if pod.DeletionTimestamp == nil && !o.losesVolume(pod.Name) && isIdle(o, id, v, pod) && !shouldSpare(o, id, pod, outdated) {
-			next := rolling(pod, outdated)
+		if pod.DeletionTimestamp == nil && !o.losesVolume(pod.Name) && isIdle(o, id, v, pod) && !awaitsKubeletRestart(o, id, pod, outdated) {
+			next := restartNext(pod, outdated)
 			next.idle = true
 			return next
 		}
 	}
-	progress := verdictf(v1.ReasonRolloutBlocked, "%d of %d pods are outdated", len(outdated), id.members)
+	progress := explainf(v1.ReasonRolloutBlocked, "%d of %d pods are outdated", len(outdated), id.members)
 	if lacking.Reason != "" {
 		progress.Message += "; the rollout is waiting because " + lacking.Message
-		return rollout{verdict: progress}
+		return rollingUpdate{explanation: progress}
 	}
-	if blockers := rolloutBlockers(o, id, v, outdated); len(blockers) > 0 {
-		return rollout{verdict: describeBlockers(o, blockers, progress)}
+	if blockers := updateBlockers(o, id, v, outdated); len(blockers) > 0 {
+		return rollingUpdate{explanation: describeBlockers(o, blockers, progress)}
 	}
 	if id.members == 1 && !o.losesVolume(outdated[0].Name) {
-		return rolling(outdated[0], outdated)
+		return restartNext(outdated[0], outdated)
 	}
-	if why := v.whyUnsettled(); why != "" {
+	if why := v.changeBlockedReason(); why != "" {
 		progress.Message += "; the rollout is waiting because " + why
-		return rollout{verdict: progress}
+		return rollingUpdate{explanation: progress}
 	}
 	for _, pod := range restartOrder(o, v, outdated) {
 		if !keepsQuorumWithout(o, v, pod.Name) {
 			continue
 		}
 		if pod.Name == v.leader.Name && len(v.voters()) > 1 {
-			return handOver(o, v, pod, progress)
+			return planLeaderTransfer(o, v, pod, progress)
 		}
-		next := rolling(pod, outdated)
+		next := restartNext(pod, outdated)
 		if o.losesVolume(pod.Name) {
 			next.Message += ", whose volume claim was deleted"
 		}
 		return next
 	}
 	progress.Message += describeMissingQuorum(o, v, outdated)
-	return rollout{verdict: progress}
+	return rollingUpdate{explanation: progress}
 }
 
-// describeMissingQuorum returns a message suffix for an update that can't spare any outdated pod.
-func describeMissingQuorum(o *Observed, v view, outdated []*corev1.Pod) string {
+// describeMissingQuorum returns a message suffix for an update that can't restart any outdated pod safely.
+func describeMissingQuorum(o *Observed, v raftView, outdated []*corev1.Pod) string {
 	text := "; restarting any of them would leave no quorum"
 	for _, pod := range outdated {
 		if o.losesVolume(pod.Name) {
@@ -123,7 +126,7 @@ func describeMissingQuorum(o *Observed, v view, outdated []*corev1.Pod) string {
 }
 
 // keepsQuorumWithout reports whether the healthy and the slow voters are a quorum without a member.
-func keepsQuorumWithout(o *Observed, v view, name string) bool {
+func keepsQuorumWithout(o *Observed, v raftView, name string) bool {
 	remaining := v.countHealthyVoters(name)
 	for _, slow := range v.slowVoters(o) {
 		if slow != name {
@@ -133,8 +136,9 @@ func keepsQuorumWithout(o *Observed, v view, name string) bool {
 	return remaining >= resources.Quorum(int32(len(v.voters())))
 }
 
-func rolling(next *corev1.Pod, outdated []*corev1.Pod) rollout {
-	return rollout{next: next, verdict: verdictf(v1.ReasonRollingOut, "outdated pods: %d; replacing %s", len(outdated), next.Name)}
+// restartNext returns the rolling update that restarts the given pod now.
+func restartNext(next *corev1.Pod, outdated []*corev1.Pod) rollingUpdate {
+	return rollingUpdate{next: next, explanation: explainf(v1.ReasonRollingOut, "outdated pods: %d; replacing %s", len(outdated), next.Name)}
 }
 
 // isIdle reports whether neither clients nor the quorum depend on a pod. That is so if its container
@@ -142,27 +146,27 @@ func rolling(next *corev1.Pod, outdated []*corev1.Pod) rollout {
 //
 //   - there is a leader, and it doesn't hear from the pod, or
 //   - there is no leader, and nothing suggests one that the operator can't reach.
-func isIdle(o *Observed, id identity, v view, pod *corev1.Pod) bool {
+func isIdle(o *Observed, id identity, v raftView, pod *corev1.Pod) bool {
 	switch {
 	case !ContainerRuns(pod):
 		return true
 	case PodReady(pod):
 		return false
 	case v.leader == nil:
-		return (v.followed == "" || v.followed == v.claimant) && !v.couldHaveLeader(id.members) && !o.LeaderSeenLately
+		return (v.followedLeader == "" || v.followedLeader == v.isolatedLeader) && !v.couldHaveLeader(id.members) && !o.LeaderSeenLately
 	}
 	limit := contactLimit(o, v.leader)
 	return !slices.ContainsFunc(v.leader.Members, func(member admin.Member) bool {
-		return member.Name == pod.Name && heardInTime(v.leader, member, limit)
+		return member.Name == pod.Name && isRecentlyActive(v.leader, member, limit)
 	})
 }
 
-// shouldSpare reports whether to spare an outdated pod whose container has just exited, because the
+// awaitsKubeletRestart reports whether to keep an outdated pod whose container has just exited, because the
 // kubelet will restart it. That applies while an updated pod isn't running: the new template may be
 // bad, and giving it to this pod too would take two members down.
-func shouldSpare(o *Observed, id identity, pod *corev1.Pod, outdated []*corev1.Pod) bool {
+func awaitsKubeletRestart(o *Observed, id identity, pod *corev1.Pod, outdated []*corev1.Pod) bool {
 	status := nodeContainerStatus(pod)
-	if status == nil || status.State.Running != nil || lastTermination(status) == nil || podTrouble(pod).Reason != v1.ReasonMemberNotReady {
+	if status == nil || status.State.Running != nil || lastTermination(status) == nil || podProblem(pod).Reason != v1.ReasonMemberNotReady {
 		return false
 	}
 	for ordinal := range id.members {
@@ -174,19 +178,19 @@ func shouldSpare(o *Observed, id identity, pod *corev1.Pod, outdated []*corev1.P
 	return false
 }
 
-// describeBlockers extends a verdict with the members that the rolling update waits for. Its reason is
+// describeBlockers extends an explanation with the members that the rolling update waits for. Its reason is
 // alarming only if one of them can't start, or has exceeded memberReadyTimeoutSeconds.
-func describeBlockers(o *Observed, blockers []string, progress verdict) verdict {
+func describeBlockers(o *Observed, blockers []string, progress explanation) explanation {
 	var late []string
 	limit := time.Duration(o.Cluster.Spec.Update.MemberReadyTimeoutSeconds) * time.Second
 	for _, name := range blockers {
-		if pod := o.Pods[name]; pod != nil && pod.DeletionTimestamp == nil && o.Now.Sub(troubleSince(pod)) > limit {
-			why := cmp.Or(memberTrouble(o, name).Message, "pod "+name+" is ready, but its member isn't healthy or hasn't caught up with the leader")
+		if pod := o.Pods[name]; pod != nil && pod.DeletionTimestamp == nil && o.Now.Sub(problemSince(pod)) > limit {
+			why := cmp.Or(memberProblem(o, name).Message, "pod "+name+" is ready, but its member isn't healthy or hasn't caught up with the leader")
 			late = append(late, why)
 		}
 	}
 	progress.Message += "; the rollout is waiting for " + strings.Join(blockers, ", ") + " to become healthy"
-	isStuck := func(name string) bool { return cannotStart(o, name) || alarming[memberTrouble(o, name).Reason] }
+	isStuck := func(name string) bool { return cannotStart(o, name) || alarmingReasons[memberProblem(o, name).Reason] }
 	switch {
 	case len(late) > 0:
 		progress.Reason = v1.ReasonUpdatedMemberNotReady
@@ -197,9 +201,9 @@ func describeBlockers(o *Observed, blockers []string, progress verdict) verdict 
 	return progress
 }
 
-// troubleSince returns the earliest time at which a pod's current trouble can have begun: its creation,
+// problemSince returns the earliest time at which a pod's current problem can have begun: its creation,
 // or the last change of its Ready condition.
-func troubleSince(pod *corev1.Pod) time.Time {
+func problemSince(pod *corev1.Pod) time.Time {
 	since := pod.CreationTimestamp.Time
 	for _, condition := range pod.Status.Conditions {
 		if changed := condition.LastTransitionTime.Time; condition.Type == corev1.PodReady && changed.After(since) {
@@ -210,7 +214,7 @@ func troubleSince(pod *corev1.Pod) time.Time {
 }
 
 // outdatedPods returns the pods that need a restart, by ordinal. These have an older template, or a
-// claim that is being deleted. The latter need a new volume, and the rolling update picks a moment
+// PVC that is being deleted. The latter need a new volume, and the rolling update picks a moment
 // when the quorum can spare them.
 //
 // It skips pods that the StatefulSet doesn't control, which the operator must not delete. It also
@@ -240,9 +244,9 @@ func missingPods(o *Observed, id identity) []string {
 	return names
 }
 
-// rolloutBlockers returns the members that the next restart must wait for: those whose pod is
+// updateBlockers returns the members that the next restart must wait for: those whose pod is
 // missing or terminating, and updated ones that aren't Ready and healthy yet. It skips blocked new pods.
-func rolloutBlockers(o *Observed, id identity, v view, outdated []*corev1.Pod) []string {
+func updateBlockers(o *Observed, id identity, v raftView, outdated []*corev1.Pod) []string {
 	var names []string
 	for ordinal := range id.members {
 		name := resources.PodName(o.Cluster.Name, ordinal)
@@ -265,7 +269,7 @@ func rolloutBlockers(o *Observed, id identity, v view, outdated []*corev1.Pod) [
 }
 
 // restartOrder sorts outdated pods: unready or unhealthy members, then followers, then the leader.
-func restartOrder(o *Observed, v view, outdated []*corev1.Pod) []*corev1.Pod {
+func restartOrder(o *Observed, v raftView, outdated []*corev1.Pod) []*corev1.Pod {
 	rank := func(pod *corev1.Pod) int {
 		switch {
 		case pod.Name == v.leader.Name:
@@ -281,40 +285,40 @@ func restartOrder(o *Observed, v view, outdated []*corev1.Pod) []*corev1.Pod {
 	return order
 }
 
-// handOver transfers leadership before the leader's pod restarts. Deleting a leader's pod would cut
+// leaderTransfer transfers leadership before the leader's pod restarts. Deleting a leader's pod would cut
 // off its requests in flight, and may force an election.
 //
-// The pod stays until another member reports that it leads with a quorum. The journal records when
+// The pod stays until another member reports that it leads with a quorum. status.operation records when
 // the transfer began, so an operator restart doesn't reset the timeout.
-func handOver(o *Observed, v view, pod *corev1.Pod, progress verdict) rollout {
+func planLeaderTransfer(o *Observed, v raftView, pod *corev1.Pod, progress explanation) rollingUpdate {
 	nextLeaders := successors(o, v)
 	if len(nextLeaders) == 0 {
 		progress.Message += "; the next pod is the leader " + pod.Name + ", but no other voter is healthy enough to take over"
-		return rollout{verdict: progress}
+		return rollingUpdate{explanation: progress}
 	}
 	op := &v1.Operation{
 		Type: v1.OperationRollOut, Step: v1.StepTransferLeadership,
 		Target: pod.Name, TargetMemberID: v.leader.MemberID, PodUID: string(pod.UID),
 	}
-	why := verdictf(v1.ReasonRollingOut, "%s is transferring leadership before its pod is replaced", pod.Name)
+	why := explainf(v1.ReasonRollingOut, "%s is transferring leadership before its pod is replaced", pod.Name)
 	// After each timeout, try the next successor.
 	limit := time.Duration(max(1, o.Cluster.Spec.Update.LeaderTransferTimeoutSeconds)) * time.Second
-	turn := 0
-	if journal := o.Cluster.Status.Operation; SameOperation(op, journal) {
-		turn = int(max(0, o.Now.Sub(journal.StartedTime.Time)) / limit)
+	attempt := 0
+	if recordedOp := o.Cluster.Status.Operation; SameOperation(op, recordedOp) {
+		attempt = int(max(0, o.Now.Sub(recordedOp.StartedTime.Time)) / limit)
 	}
-	if turn > 0 {
-		why = verdictf(v1.ReasonLeaderTransferFailed, "%s didn't transfer leadership within %v; the operator keeps its pod and retries", pod.Name, limit)
+	if attempt > 0 {
+		why = explainf(v1.ReasonLeaderTransferFailed, "%s didn't transfer leadership within %v; the operator keeps its pod and retries", pod.Name, limit)
 	}
-	nextLeader := nextLeaders[turn%len(nextLeaders)]
-	return rollout{verdict: why, handOver: move{
-		verdict: why, operation: op, step: TransferLeadership{v.leader.Name, nextLeader.MemberID},
+	nextLeader := nextLeaders[attempt%len(nextLeaders)]
+	return rollingUpdate{explanation: why, leaderTransfer: memberAction{
+		explanation: why, operation: op, step: TransferLeadership{v.leader.Name, nextLeader.MemberID},
 	}}
 }
 
 // successors returns the voters that could take over as leader. It sorts them by match index,
 // highest first, and then by name.
-func successors(o *Observed, v view) []admin.Member {
+func successors(o *Observed, v raftView) []admin.Member {
 	nextLeaders := slices.DeleteFunc(v.voters(), func(voter admin.Member) bool {
 		return voter.MemberID == v.leader.MemberID || !v.healthy[voter.MemberID] || !PodReady(o.Pods[voter.Name])
 	})

@@ -21,13 +21,13 @@ func cannotStart(o *Observed, name string) bool {
 	case pod.DeletionTimestamp != nil || ContainerRuns(pod):
 		return false
 	}
-	return podTrouble(pod).Reason != v1.ReasonMemberNotReady || o.Warnings[name] != ""
+	return podProblem(pod).Reason != v1.ReasonMemberNotReady || o.Warnings[name] != ""
 }
 
 // isBlockedNewPod reports whether a pod hasn't joined the cluster and can't start. A rolling update
 // must not wait for it, because the outdated pods may be the cause: they hold quota and capacity, and
 // the scheduler obeys their anti-affinity.
-func isBlockedNewPod(o *Observed, v view, name string) bool {
+func isBlockedNewPod(o *Observed, v raftView, name string) bool {
 	hasName := func(member admin.Member) bool { return member.Name == name }
 	if v.leader == nil || slices.ContainsFunc(v.leader.Members, hasName) {
 		return false
@@ -37,9 +37,9 @@ func isBlockedNewPod(o *Observed, v view, name string) bool {
 
 // failsOnNewImage reports whether a pod can't pull or run an image that the leader doesn't have yet.
 // The outdated pods aren't the cause then, and updating one would only take a voter down.
-func failsOnNewImage(o *Observed, v view, name string) bool {
+func failsOnNewImage(o *Observed, v raftView, name string) bool {
 	pod, leader := o.Pods[name], o.Pods[v.leader.Name]
-	return pod != nil && leader != nil && podImage(pod) != podImage(leader) && alarming[podTrouble(pod).Reason]
+	return pod != nil && leader != nil && podImage(pod) != podImage(leader) && alarmingReasons[podProblem(pod).Reason]
 }
 
 // waitsForBlockedPod reports whether an operation, which may be nil, lets the rolling update go first.
@@ -54,7 +54,7 @@ func withBlockingCause(o *Observed, id identity, message string) string {
 		if !cannotStart(o, name) {
 			continue
 		}
-		if cause := memberTrouble(o, name).Message; !strings.Contains(message, cause) {
+		if cause := memberProblem(o, name).Message; !strings.Contains(message, cause) {
 			message += "; " + cause
 		}
 		// The scheduler says only that a PVC is unbound. The PVC's events say why.

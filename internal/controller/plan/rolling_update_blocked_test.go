@@ -30,7 +30,7 @@ func (w *world) unschedule(name, reasons string) {
 var startFailures = map[string]func(w *world, name string){
 	"Insufficient memory": func(w *world, name string) { w.unschedule(name, "3 Insufficient memory") },
 	"can't pull image":    func(w *world, name string) { w.crash(name, "ErrImagePull") },
-	"OOMKilled":           func(w *world, name string) { w.ends(name, 137, "OOMKilled", 3) },
+	"OOMKilled":           func(w *world, name string) { w.setExited(name, 137, "OOMKilled", 3) },
 	"exceeded quota": func(w *world, name string) {
 		delete(w.Pods, name)
 		delete(w.Reports, name)

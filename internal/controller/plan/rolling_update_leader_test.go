@@ -44,7 +44,7 @@ func (w *world) pass() Plan {
 	return plan
 }
 
-func TestLeaderHandsOverBeforeItsPodGoes(t *testing.T) {
+func TestRollingUpdateTransfersLeadershipFirst(t *testing.T) {
 	w := leaderLast(t, 3)
 	w.react = false                                   // nobody leads by the operator's word alone
 	w.Reports["cfg-0"].Status.Members[2].MatchIndex++ // cfg-2 knows more than cfg-1
@@ -57,7 +57,7 @@ func TestLeaderHandsOverBeforeItsPodGoes(t *testing.T) {
 		PodUID: string(uid), StartedTime: metav1.NewTime(noon),
 	}
 	if got := *w.Cluster.Status.Operation; got != want {
-		t.Errorf("the journal says %+v, want %+v", got, want)
+		t.Errorf("status.operation = %+v, want %+v", got, want)
 	}
 	if plan := w.pass(); plan.Step != Step(TransferLeadership{"cfg-0", fixture.MemberID("cfg-2")}) {
 		t.Errorf("takes step %T%+v", plan.Step, plan.Step)
@@ -95,7 +95,7 @@ func TestNoPodGoesWhileTheNewLeaderHasNoQuorum(t *testing.T) {
 	w.expectSteps("transfer to cfg-1")
 }
 
-func TestLeaderThatDoesNotHandOverKeepsItsPodAndIsAskedAgain(t *testing.T) {
+func TestLeaderTransferRetriedAfterTimeout(t *testing.T) {
 	w := leaderLast(t, 5)
 	w.react = false
 	var asked []string
@@ -117,8 +117,8 @@ func TestLeaderThatDoesNotHandOverKeepsItsPodAndIsAskedAgain(t *testing.T) {
 	if strings.Contains(strings.Join(w.steps, " "), "restart") {
 		t.Errorf("steps taken: %q", w.steps)
 	}
-	if plan := Decide(w.Observed, fixture.Image); !strings.Contains(plan.rollout.Message, "cfg-0 didn't transfer leadership within 10s") {
-		t.Errorf("the message is %q", plan.rollout.Message)
+	if plan := Decide(w.Observed, fixture.Image); !strings.Contains(plan.update.Message, "cfg-0 didn't transfer leadership within 10s") {
+		t.Errorf("the message is %q", plan.update.Message)
 	}
 	w.react = true
 	if plan := w.run(); !plan.Settled {
@@ -126,7 +126,7 @@ func TestLeaderThatDoesNotHandOverKeepsItsPodAndIsAskedAgain(t *testing.T) {
 	}
 }
 
-func TestLeaderWithoutAnHeirKeepsItsPod(t *testing.T) {
+func TestLeaderWithoutSuccessorKeepsPod(t *testing.T) {
 	w := leaderLast(t, 3)
 	for _, name := range []string{"cfg-1", "cfg-2"} {
 		w.Reports[name].Status.Parked = "its state differs"
@@ -138,13 +138,13 @@ func TestLeaderWithoutAnHeirKeepsItsPod(t *testing.T) {
 	w.expectCondition(v1.ConditionMembersUpdated, metav1.ConditionFalse, v1.ReasonRollingOut)
 }
 
-func TestHandoverGivesWayToWhatTheMembershipNeeds(t *testing.T) {
+func TestLeaderTransferYieldsToMembershipChange(t *testing.T) {
 	w := leaderLast(t, 3)
 	w.pass()
 	w.Cluster.Spec.Replicas = 5
 	w.pass() // the journal
 	if op := w.Cluster.Status.Operation; op == nil || op.Type != v1.OperationScaleOut {
-		t.Fatalf("the journal says %+v", op)
+		t.Fatalf("status.operation = %+v", op)
 	}
 	if plan := w.run(); !plan.Settled {
 		t.Errorf("ends with %v", plan.Why)
@@ -155,7 +155,7 @@ func TestHandoverGivesWayToWhatTheMembershipNeeds(t *testing.T) {
 	}
 }
 
-func TestHandoverThatIsNoLongerNeededLeavesNoJournal(t *testing.T) {
+func TestObsoleteLeaderTransferClearsOperation(t *testing.T) {
 	for name, undo := range map[string]func(*world){
 		"the change is taken back": func(w *world) { w.Cluster.Spec.Image.Reference = "" },
 		"another member leads":     func(w *world) { w.wanted = "cfg-2"; w.elect() },
@@ -172,7 +172,7 @@ func TestHandoverThatIsNoLongerNeededLeavesNoJournal(t *testing.T) {
 	}
 }
 
-func TestReplacedMemberThatDoesNotTakePartInTimeStopsTheRolloutAndIsNamed(t *testing.T) {
+func TestRollingUpdateReportsMemberReadyTimeout(t *testing.T) {
 	for name, test := range map[string]struct {
 		breakIt func(*world)
 		early   string
@@ -200,7 +200,7 @@ func TestReplacedMemberThatDoesNotTakePartInTimeStopsTheRolloutAndIsNamed(t *tes
 				}
 			}
 			w.Now = noon.Add(time.Hour)
-			if told := Decide(w.Observed, fixture.Image).rollout.Message; !strings.Contains(told, test.naming) || !strings.Contains(told, "more than 5m0s") {
+			if told := Decide(w.Observed, fixture.Image).update.Message; !strings.Contains(told, test.naming) || !strings.Contains(told, "more than 5m0s") {
 				t.Errorf("the message is %q", told)
 			}
 			w.react, w.steps = true, nil
@@ -213,7 +213,7 @@ func TestReplacedMemberThatDoesNotTakePartInTimeStopsTheRolloutAndIsNamed(t *tes
 	}
 }
 
-func TestMomentOfAbsenceLongAfterItsRestartIsNoAlarm(t *testing.T) {
+func TestRollingUpdateToleratesBriefUnreadiness(t *testing.T) {
 	w := settledWorld(t, 3)
 	w.Now = noon
 	w.outdate()
@@ -226,7 +226,7 @@ func TestMomentOfAbsenceLongAfterItsRestartIsNoAlarm(t *testing.T) {
 
 // A spec that keeps members from ever forming a cluster, or from joining it, can be
 // put right although their programs run.
-func TestPodsThatRunAndThatNobodyCountsOnAreReplacedAtOnce(t *testing.T) {
+func TestRollingUpdateRestartsIdlePodsAtOnce(t *testing.T) {
 	stuck := func(w *world) {
 		for _, name := range sortedNames(w.Pods) {
 			w.Pods[name].Status.Conditions[0].Status = corev1.ConditionFalse
@@ -263,9 +263,9 @@ func TestPodsThatRunAndThatNobodyCountsOnAreReplacedAtOnce(t *testing.T) {
 	}
 }
 
-// Three of five count: without one of those that have to go, the rest is no quorum
-// until cfg-1 or cfg-2 is mended, and what may mend them is the rollout.
-func TestRolloutMendsWhatAScaleInWaitsFor(t *testing.T) {
+// Three of five voters are healthy. The scale-in is unsafe until cfg-1 or cfg-2 recovers, and the rolling update
+// may be their fix.
+func TestRollingUpdateUnblocksScaleIn(t *testing.T) {
 	for name, breakIt := range map[string]func(w *world, name string){
 		"a program that doesn't run":         func(w *world, name string) { w.crash(name, "CrashLoopBackOff"); w.elect() },
 		"a program that never becomes ready": (*world).unready,

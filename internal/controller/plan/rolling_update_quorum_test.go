@@ -13,9 +13,9 @@ import (
 	"github.com/conclave-dev/conclave/internal/controller/fixture"
 )
 
-// Each test leaves one of the followers of an outdated cluster of three in touch
-// with the leader and unfit for the quorum. The other two must stay.
-func TestRolloutDoesNotCountOnMembersThatAreInTouchAndUnfit(t *testing.T) {
+// In each case, one follower of an outdated cluster of three is reachable but unhealthy. The other two pods must
+// not restart.
+func TestRollingUpdateExcludesImpairedVoters(t *testing.T) {
 	own := func(change func(*admin.Status)) func(*world) {
 		return func(w *world) { change(w.Reports["cfg-2"].Status) }
 	}
@@ -52,7 +52,7 @@ func TestRolloutDoesNotCountOnMembersThatAreInTouchAndUnfit(t *testing.T) {
 	}
 }
 
-func TestRolloutWaitsWhileTheQuorumCannotBeTold(t *testing.T) {
+func TestRollingUpdateWaitsForUnknownQuorum(t *testing.T) {
 	for naming, breakIt := range map[string]func(leader *admin.Status){
 		"being changed":      func(leader *admin.Status) { leader.Joint = true },
 		"is being changed":   func(leader *admin.Status) { leader.MembershipIndex = leader.CommitIndex + 1 },
@@ -64,14 +64,14 @@ func TestRolloutWaitsWhileTheQuorumCannotBeTold(t *testing.T) {
 			breakIt(w.Reports["cfg-0"].Status)
 			w.react = false
 			plan := w.run() // at most the disruption budget follows
-			if strings.Contains(strings.Join(w.steps, ","), "restart") || plan.rollout.Reason != v1.ReasonRolloutBlocked || !strings.Contains(plan.rollout.Message, naming) {
-				t.Errorf("takes steps %q, %s: %s", w.steps, plan.rollout.Reason, plan.rollout.Message)
+			if strings.Contains(strings.Join(w.steps, ","), "restart") || plan.update.Reason != v1.ReasonRolloutBlocked || !strings.Contains(plan.update.Message, naming) {
+				t.Errorf("takes steps %q, %s: %s", w.steps, plan.update.Reason, plan.update.Message)
 			}
 		})
 	}
 }
 
-func TestRolloutLeavesPodsAloneThatAreNoMembersOfOurs(t *testing.T) {
+func TestRollingUpdateIgnoresForeignPods(t *testing.T) {
 	for name, stray := range map[string]func(w *world) (pod string){
 		"beyond the number of members": func(w *world) string {
 			w.startPod("cfg-3")
@@ -103,7 +103,7 @@ func TestRolloutLeavesPodsAloneThatAreNoMembersOfOurs(t *testing.T) {
 	}
 }
 
-func TestMemberThatLostItsLogIsNotTakenForANewcomer(t *testing.T) {
+func TestFaultyMemberIsNotReportedAsNew(t *testing.T) {
 	w := settledWorld(t, 3)
 	w.unready("cfg-2")
 	w.Reports["cfg-2"] = Report{Status: &admin.Status{
@@ -116,7 +116,7 @@ func TestMemberThatLostItsLogIsNotTakenForANewcomer(t *testing.T) {
 	}
 }
 
-func TestStatesOutOfTheOrdinaryAreTold(t *testing.T) {
+func TestUnusualMemberStatesAreReported(t *testing.T) {
 	for state, want := range map[admin.State]struct{ reason, text string }{
 		admin.StateRemoved: {v1.ReasonMemberRemoved, "was removed"},
 		"Invented":         {v1.ReasonMemberNotReady, `the state "Invented", which this operator doesn't know`},
@@ -126,7 +126,7 @@ func TestStatesOutOfTheOrdinaryAreTold(t *testing.T) {
 		w.Reports["cfg-2"] = Report{Status: &admin.Status{Name: "cfg-2", ClusterID: fixture.ClusterID, MemberID: fixture.MemberID("cfg-2"), State: state}}
 		told := membersReady(w.Observed, identity{members: 3})
 		if told.Reason != want.reason || !strings.Contains(told.Message, want.text) {
-			t.Errorf("state %s is told as %s: %s", state, told.Reason, told.Message)
+			t.Errorf("state %s is reported as %s: %s", state, told.Reason, told.Message)
 		}
 		if plan := Decide(w.Observed, fixture.Image); plan.Step != nil {
 			t.Errorf("state %s: takes step %T", state, plan.Step)
@@ -136,7 +136,7 @@ func TestStatesOutOfTheOrdinaryAreTold(t *testing.T) {
 
 // The operator hears from a minority only. The others run, and may well have a
 // leader.
-func TestOperatorBesideAMinorityDoesNotClaimToKnow(t *testing.T) {
+func TestAvailableUnknownOnMinoritySide(t *testing.T) {
 	for name, told := range map[string]func(*admin.Status){
 		"that has no leader":             func(s *admin.Status) { s.Role, s.Leader = "Follower", "" },
 		"with a leader that lost touch":  func(s *admin.Status) { s.Members[1].SinceContactMillis, s.Members[2].SinceContactMillis = nil, nil },
@@ -161,7 +161,7 @@ func TestMajorityThatDoesNotRunHasNoLeader(t *testing.T) {
 	w.expectCondition(v1.ConditionAvailable, metav1.ConditionFalse, v1.ReasonNoLeader)
 }
 
-func TestLeaderOfTheHighestTermCountsMoreThanOneThatLostTouch(t *testing.T) {
+func TestLeaderOfHighestTermWins(t *testing.T) {
 	w := settledWorld(t, 3)
 	old := w.Reports["cfg-0"].Status
 	old.Members[1].SinceContactMillis, old.Members[2].SinceContactMillis = nil, nil
@@ -170,7 +170,7 @@ func TestLeaderOfTheHighestTermCountsMoreThanOneThatLostTouch(t *testing.T) {
 	w.expectCondition(v1.ConditionAvailable, metav1.ConditionUnknown, v1.ReasonLeaderUnreachable)
 }
 
-func TestFollowerOfALeaderEndsTheTimeInWhichAClusterMayForm(t *testing.T) {
+func TestFollowerReportEndsBootstrap(t *testing.T) {
 	w := newWorld(t, 3)
 	for w.StatefulSet() == nil {
 		w.take(Decide(w.Observed, fixture.Image))
@@ -201,7 +201,7 @@ func TestRefusedOperatorSaysSo(t *testing.T) {
 
 // A leader is judged by the election timeout that it runs with, not by the one
 // that its next pod will have.
-func TestContactIsJudgedByTheTimeoutThatTheLeaderRunsWith(t *testing.T) {
+func TestContactLimitUsesLeaderTimeout(t *testing.T) {
 	for _, test := range []struct {
 		runs      int64
 		asks      int32

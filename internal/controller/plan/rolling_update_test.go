@@ -99,7 +99,7 @@ func TestRolloutWaits(t *testing.T) {
 				t.Errorf("takes step %T %v", plan.Step, plan.Why)
 			}
 			w.expectCondition(v1.ConditionMembersUpdated, metav1.ConditionFalse, test.reason)
-			if rollout := Decide(w.Observed, fixture.Image).rollout; !strings.Contains(rollout.Message, test.naming) {
+			if rollout := Decide(w.Observed, fixture.Image).update; !strings.Contains(rollout.Message, test.naming) {
 				t.Errorf("the message doesn't name %s: %s", test.naming, rollout.Message)
 			}
 		})
@@ -114,7 +114,7 @@ func (w *world) unreport(name string) {
 	w.elect()
 }
 
-func TestRolloutReplacesTheMemberThatDoesNotTakePartFirst(t *testing.T) {
+func TestRollingUpdateRestartsUnhealthyMemberFirst(t *testing.T) {
 	w := settledWorld(t, 3)
 	w.outdate()
 	w.unready("cfg-2")
@@ -122,7 +122,7 @@ func TestRolloutReplacesTheMemberThatDoesNotTakePartFirst(t *testing.T) {
 	w.expectSteps("restart cfg-2", "restart cfg-1", "transfer to cfg-1", "restart cfg-0", "apply StatefulSet cfg")
 }
 
-func TestRolloutReplacesWhatIsOutOfTouchAndThenWaits(t *testing.T) {
+func TestRollingUpdateWaitsAfterUnreachableMember(t *testing.T) {
 	w := settledWorld(t, 5)
 	w.outdate()
 	// Two of five are gone for the leader, whatever their pods look like.
@@ -150,8 +150,8 @@ func TestRolloutCountsVotersWithoutAPod(t *testing.T) {
 		admin.Member{Name: "theirs-1", MemberID: fixture.MemberID("theirs-1"), Role: "Voter"})
 	w.elect()
 	plan := Decide(w.Observed, fixture.Image)
-	if plan.rollout.next != nil {
-		t.Errorf("would restart %s", plan.rollout.next.Name)
+	if plan.update.next != nil {
+		t.Errorf("would restart %s", plan.update.next.Name)
 	}
 	w.take(plan)
 	w.expectSteps("apply PodDisruptionBudget cfg")

@@ -31,7 +31,7 @@ func Status(o *Observed, plan Plan) v1.RaftClusterStatus {
 			status.ReadyReplicas++
 		}
 	}
-	status.Leader = plan.view.followed
+	status.Leader = plan.view.followedLeader
 	if plan.view.leader != nil {
 		status.Leader = plan.view.leader.Name
 	}
@@ -83,7 +83,7 @@ func currentVersion(members []v1.MemberStatus) string {
 }
 
 // targetVersion returns the version that the pods with the current template report, because an image
-// name doesn't reveal it. It is empty until the first of them answers. If they all stop answering,
+// name doesn't reveal it. It is empty until the first of them responds. If they all stop responding,
 // it keeps its last value.
 func targetVersion(o *Observed, id identity) string {
 	set := o.StatefulSet()

@@ -35,7 +35,7 @@ func conditionsOf(o *Observed, plan Plan) []metav1.Condition {
 	}
 	secured := tlsReady(o, plan.identity)
 	parts := []metav1.Condition{available, keysPresent(o), readersServed(o, plan), ready, updated, stable}
-	if !alarming[ready.Reason] { // Unready pods are normal during a change, so name the change first.
+	if !alarmingReasons[ready.Reason] { // Unready pods are normal during a change, so name the change first.
 		parts = []metav1.Condition{available, keysPresent(o), readersServed(o, plan), updated, stable, ready}
 	}
 	if o.UsesTLS() {
@@ -44,9 +44,9 @@ func conditionsOf(o *Observed, plan Plan) []metav1.Condition {
 	configured := keep(storeConfigured(o, plan))
 	parts = append(parts, configured)
 	volumes := volumesReady(o, plan.identity)
-	volumes.Message += describeTiedClaims(o)
+	volumes.Message += describeOwnedClaims(o)
 	conditions := []metav1.Condition{
-		summary(stalled, parts...),
+		readyCondition(stalled, parts...),
 		available,
 		ready,
 		updated,
@@ -83,11 +83,11 @@ func conditionsOf(o *Observed, plan Plan) []metav1.Condition {
 
 // membersUpdated derives [v1.ConditionMembersUpdated].
 func membersUpdated(plan Plan) metav1.Condition {
-	why := plan.rollout.verdict
+	why := plan.update.explanation
 	switch {
 	case why.Reason == "": // Decide returned before it checked the pods.
 		why = notChecked(v1.ReasonNotObserved, "pods")
-	case plan.rollout.done && plan.image.delay.Reason != "":
+	case plan.update.done && plan.image.delay.Reason != "":
 		why = plan.image.delay
 	}
 	if why.Reason == v1.ReasonNotObserved {
@@ -123,13 +123,13 @@ func remainingWarnings(conditions []metav1.Condition) (text string) {
 	return text
 }
 
-// condition returns a condition that is True if the verdict's reason equals good.
-func condition(kind string, told verdict, good string) metav1.Condition {
-	return withStatus(kind, told, conditionStatus(told.Reason == good))
+// condition returns a condition that is True if the explanation's reason equals good.
+func condition(kind string, why explanation, good string) metav1.Condition {
+	return withStatus(kind, why, conditionStatus(why.Reason == good))
 }
 
-func withStatus(kind string, told verdict, status metav1.ConditionStatus) metav1.Condition {
-	return metav1.Condition{Type: kind, Status: status, Reason: told.Reason, Message: told.Message}
+func withStatus(kind string, why explanation, status metav1.ConditionStatus) metav1.Condition {
+	return metav1.Condition{Type: kind, Status: status, Reason: why.Reason, Message: why.Message}
 }
 
 func conditionStatus(is bool) metav1.ConditionStatus {
@@ -145,64 +145,64 @@ func whilePaused(c metav1.Condition, reason string) metav1.Condition {
 	if c.Status != metav1.ConditionFalse {
 		return c
 	}
-	return withStatus(c.Type, verdictf(reason, "spec.reconcilePolicy is Paused; pending: %s", c.Message), metav1.ConditionFalse)
+	return withStatus(c.Type, explainf(reason, "spec.reconcilePolicy is Paused; pending: %s", c.Message), metav1.ConditionFalse)
 }
 
-// summary returns the Ready condition. It is True if the operator isn't stalled and all parts are
+// readyCondition returns the Ready condition. It is True if the operator isn't stalled and all parts are
 // True. Otherwise Stalled, or the first part that isn't True, gives the reason. A pending upgrade
 // doesn't count, because a healthy cluster may wait for hours.
-func summary(stalled metav1.Condition, parts ...metav1.Condition) metav1.Condition {
+func readyCondition(stalled metav1.Condition, parts ...metav1.Condition) metav1.Condition {
 	if stalled.Status == metav1.ConditionTrue {
-		return withStatus(v1.ConditionReady, verdict{stalled.Reason, stalled.Message}, metav1.ConditionFalse)
+		return withStatus(v1.ConditionReady, explanation{stalled.Reason, stalled.Message}, metav1.ConditionFalse)
 	}
 	for _, part := range parts {
 		if part.Status != metav1.ConditionTrue && part.Reason != v1.ReasonUpgradePending {
-			return withStatus(v1.ConditionReady, verdict{part.Reason, part.Message}, part.Status)
+			return withStatus(v1.ConditionReady, explanation{part.Reason, part.Message}, part.Status)
 		}
 	}
-	return withStatus(v1.ConditionReady, verdictf(v1.ReasonAllGood, "the members match the spec"), metav1.ConditionTrue)
+	return withStatus(v1.ConditionReady, explainf(v1.ReasonAllGood, "the members match the spec"), metav1.ConditionTrue)
 }
 
 // available derives [v1.ConditionAvailable] from the members' own reports.
 func available(o *Observed, plan Plan) metav1.Condition {
-	told := func(status metav1.ConditionStatus, reason, format string, args ...any) metav1.Condition {
-		return withStatus(v1.ConditionAvailable, verdictf(reason, format, args...), status)
+	conditionf := func(status metav1.ConditionStatus, reason, format string, args ...any) metav1.Condition {
+		return withStatus(v1.ConditionAvailable, explainf(reason, format, args...), status)
 	}
 	running := slices.ContainsFunc(sortedNames(o.Pods), func(name string) bool { return ContainerRuns(o.Pods[name]) })
 	switch v := plan.view; {
 	case v.leader != nil:
-		return told(metav1.ConditionTrue, v1.ReasonLeaderHasQuorum, "%s is the leader and has a quorum%s", v.leader.Name, ignoredRestore(o)+waitingReaders(o, plan))
+		return conditionf(metav1.ConditionTrue, v1.ReasonLeaderHasQuorum, "%s is the leader and has a quorum%s", v.leader.Name, ignoredRestore(o)+waitingReaders(o, plan))
 	case restorePhase(o, plan) == resources.RestorePending:
-		return withStatus(v1.ConditionAvailable, restoreVerdict(o, plan), metav1.ConditionFalse)
-	case !plan.identity.bootstrapped && keysLacking(o).Reason != "":
-		return told(metav1.ConditionFalse, v1.ReasonBootstrapping, "no member can start, because %s", keysLacking(o).Message)
+		return withStatus(v1.ConditionAvailable, explainRestore(o, plan), metav1.ConditionFalse)
+	case !plan.identity.bootstrapped && checkEncryptionKeys(o).Reason != "":
+		return conditionf(metav1.ConditionFalse, v1.ReasonBootstrapping, "no member can start, because %s", checkEncryptionKeys(o).Message)
 	case !plan.identity.bootstrapped:
-		return told(metav1.ConditionFalse, v1.ReasonBootstrapping, "the operator hasn't seen a leader yet%s%s", describeMissingFounders(o, plan.identity.members), describeRefusal(o))
+		return conditionf(metav1.ConditionFalse, v1.ReasonBootstrapping, "the operator hasn't seen a leader yet%s%s", describeMissingInitialMembers(o, plan.identity.members), describePollError(o))
 	case !running && o.Cluster.Spec.ReconcilePolicy == v1.ReconcilePaused:
-		return told(metav1.ConditionFalse, v1.ReasonNoMemberRuns,
+		return conditionf(metav1.ConditionFalse, v1.ReasonNoMemberRuns,
 			"no pod is running, and the operator is paused; set spec.reconcilePolicy to Managed to start the cluster")
 	case !running:
-		return told(metav1.ConditionFalse, v1.ReasonNoMemberRuns, "no pod is running; see the MembersReady condition")
+		return conditionf(metav1.ConditionFalse, v1.ReasonNoMemberRuns, "no pod is running; see the MembersReady condition")
 	case ActiveRecovery(o.Cluster) != nil:
-		return told(metav1.ConditionFalse, v1.ReasonNoLeader, "%s is not yet the leader of the recovered cluster", o.Cluster.Status.Operation.Target)
-	case v.followed != "" && v.followed != v.claimant:
-		return told(metav1.ConditionUnknown, v1.ReasonLeaderUnreachable,
-			"members follow %s, but the operator gets no leader status from it on port %d%s", v.followed, resources.PortOps, describeRefusal(o))
+		return conditionf(metav1.ConditionFalse, v1.ReasonNoLeader, "%s is not yet the leader of the recovered cluster", o.Cluster.Status.Operation.Target)
+	case v.followedLeader != "" && v.followedLeader != v.isolatedLeader:
+		return conditionf(metav1.ConditionUnknown, v1.ReasonLeaderUnreachable,
+			"members follow %s, but the operator gets no leader status from it on port %d%s", v.followedLeader, resources.PortOps, describePollError(o))
 	case v.couldHaveLeader(plan.identity.members):
-		return told(metav1.ConditionUnknown, v1.ReasonMembersUnreachable,
-			"%d pods are running but don't answer the operator on port %d; they may have a leader%s", v.silent, resources.PortOps, describeRefusal(o))
-	case v.claimant != "":
-		return told(metav1.ConditionFalse, v1.ReasonQuorumLost, "leader %s lost contact with %s, so it has no quorum%s",
-			v.claimant, strings.Join(outOfTouch(o, v.claimant), ", "), describeCandidates(o, plan.identity.clusterID))
+		return conditionf(metav1.ConditionUnknown, v1.ReasonMembersUnreachable,
+			"%d pods are running but don't answer the operator on port %d; they may have a leader%s", v.silent, resources.PortOps, describePollError(o))
+	case v.isolatedLeader != "":
+		return conditionf(metav1.ConditionFalse, v1.ReasonQuorumLost, "leader %s lost contact with %s, so it has no quorum%s",
+			v.isolatedLeader, strings.Join(unreachableVoters(o, v.isolatedLeader), ", "), describeCandidates(o, plan.identity.clusterID))
 	default:
-		return told(metav1.ConditionFalse, v1.ReasonNoLeader, "%d members answer, but none has a leader%s", v.answers,
+		return conditionf(metav1.ConditionFalse, v1.ReasonNoLeader, "%d members answer, but none has a leader%s", v.responding,
 			describeCandidates(o, plan.identity.clusterID))
 	}
 }
 
-// describeMissingFounders returns a message suffix that names the members that don't answer yet. The first
+// describeMissingInitialMembers returns a message suffix that names the members that don't respond yet. The first
 // election needs all of them.
-func describeMissingFounders(o *Observed, members int32) string {
+func describeMissingInitialMembers(o *Observed, members int32) string {
 	var silent []string
 	for ordinal := range members {
 		if name := resources.PodName(o.Cluster.Name, ordinal); o.Reports[name].Status == nil {
@@ -215,9 +215,9 @@ func describeMissingFounders(o *Observed, members int32) string {
 	return fmt.Sprintf("; the first election needs all %d members, and the operator gets no answer from %s", members, strings.Join(silent, ", "))
 }
 
-// describeRefusal returns a message suffix that says why a member gave no status. It reports only
-// errors with a stable text, so that the condition doesn't change in every pass.
-func describeRefusal(o *Observed) string {
+// describePollError returns a message suffix that says why a member gave no status. It reports only
+// errors with a stable text, so that the condition doesn't change in every reconcile.
+func describePollError(o *Observed) string {
 	for _, name := range sortedNames(o.Reports) {
 		var problem *admin.Problem
 		var missing NoTokenError
@@ -231,72 +231,72 @@ func describeRefusal(o *Observed) string {
 	return ""
 }
 
-// troubleOrder lists the reasons of MembersReady, most important first.
-var troubleOrder = []string{
+// problemOrder lists the reasons of MembersReady, most important first.
+var problemOrder = []string{
 	v1.ReasonMemberForked, v1.ReasonImagePullFailed, v1.ReasonPodRejected, v1.ReasonCrashLooping, v1.ReasonUnschedulable,
 	v1.ReasonAwaitingAdd, v1.ReasonMemberRemoved, v1.ReasonPodMissing, v1.ReasonMemberNotReady, v1.ReasonMemberStale,
 }
 
 // membersReady returns the most important reason among the unready members, with all their messages.
-func membersReady(o *Observed, id identity) verdict {
+func membersReady(o *Observed, id identity) explanation {
 	var worst string
 	var messages []string
 	for ordinal := range id.members {
 		name := resources.PodName(o.Cluster.Name, ordinal)
-		trouble := withForkHold(o, name, memberTrouble(o, name))
-		if trouble.Reason == "" {
+		problem := withForkAdvice(o, name, memberProblem(o, name))
+		if problem.Reason == "" {
 			continue
 		}
-		messages = append(messages, trouble.Message)
-		if worst == "" || slices.Index(troubleOrder, trouble.Reason) < slices.Index(troubleOrder, worst) {
-			worst = trouble.Reason
+		messages = append(messages, problem.Message)
+		if worst == "" || slices.Index(problemOrder, problem.Reason) < slices.Index(problemOrder, worst) {
+			worst = problem.Reason
 		}
 	}
 	if worst == "" {
-		return verdictf(v1.ReasonAllMembersReady, "the pods of all %d members are ready", id.members)
+		return explainf(v1.ReasonAllMembersReady, "the pods of all %d members are ready", id.members)
 	}
 	if advice := oomAdvice(o); advice != "" {
 		messages = slices.Insert(messages, 0, advice) // first, because a long message is cut
 	}
-	return verdict{worst, strings.Join(messages, "; ")}
+	return explanation{worst, strings.Join(messages, "; ")}
 }
 
-// memberTrouble explains why a member isn't ready. It returns the zero verdict for a ready one.
-func memberTrouble(o *Observed, name string) verdict {
+// memberProblem explains why a member isn't ready. It returns the zero value for a ready one.
+func memberProblem(o *Observed, name string) explanation {
 	pod := o.Pods[name]
 	status := o.Reports[name].Status
 	if pod == nil {
-		return verdictf(v1.ReasonPodMissing, "%s has no pod%s", name, warnings(o, []string{name}))
+		return explainf(v1.ReasonPodMissing, "%s has no pod%s", name, warnings(o, []string{name}))
 	}
-	if stale := staleTrouble(pod, status); stale.Reason != "" {
+	if stale := staleProblem(pod, status); stale.Reason != "" {
 		return stale
 	}
 	if PodReady(pod) {
-		return verdict{}
+		return explanation{}
 	}
-	trouble := podTrouble(pod)
+	problem := podProblem(pod)
 	switch {
-	case trouble.Reason != v1.ReasonMemberNotReady:
-		return trouble
+	case problem.Reason != v1.ReasonMemberNotReady:
+		return problem
 	case status == nil:
-		trouble.Message += warnings(o, []string{name})
-		return trouble
+		problem.Message += warnings(o, []string{name})
+		return problem
 	}
 	switch {
 	case o.isTarget(name) && (status.State == admin.StateAwaitingAdd || status.State == admin.StateRemoved):
-		return verdictf(v1.ReasonMemberNotReady, "%s is being added or removed", name)
+		return explainf(v1.ReasonMemberNotReady, "%s is being added or removed", name)
 	// A faulty member may also wait with an empty log, but it isn't new.
 	case status.State == admin.StateAwaitingAdd && !status.Faulty:
-		return verdictf(v1.ReasonAwaitingAdd, "%s has an empty volume and is waiting to be added to the cluster", name)
+		return explainf(v1.ReasonAwaitingAdd, "%s has an empty volume and is waiting to be added to the cluster", name)
 	case status.State == admin.StateRemoved:
-		return verdictf(v1.ReasonMemberRemoved, "%s was removed from the cluster", name)
+		return explainf(v1.ReasonMemberRemoved, "%s was removed from the cluster", name)
 	case !slices.Contains(knownStates, status.State):
-		trouble.Message += fmt.Sprintf(": it is in the state %q, which this operator doesn't know", status.State)
+		problem.Message += fmt.Sprintf(": it is in the state %q, which this operator doesn't know", status.State)
 	}
 	if status.NotReadyReason != "" {
-		trouble.Message += ": " + status.NotReadyReason
+		problem.Message += ": " + status.NotReadyReason
 	}
-	return trouble
+	return problem
 }
 
 // knownStates are the member states that this operator version knows.
@@ -304,7 +304,8 @@ var knownStates = []admin.State{
 	admin.StateInitial, admin.StateAwaitingAdd, admin.StateAwaitingRestore, admin.StateRunning, admin.StateRemoved, admin.StateStopping,
 }
 
-func volumesReady(o *Observed, id identity) verdict {
+// volumesReady returns the reason and message of VolumesReady.
+func volumesReady(o *Observed, id identity) explanation {
 	var pending, missing, lost, deleting []string
 	for ordinal := range id.members {
 		name := resources.ClaimName(o.Cluster.Name, ordinal)
@@ -322,61 +323,61 @@ func volumesReady(o *Observed, id identity) verdict {
 	late := classUnchangeable(o, id)
 	switch {
 	case len(lost) > 0:
-		return verdictf(v1.ReasonVolumeLost, "claim %s lost its volume. Restore the PersistentVolume if its disk still exists. Otherwise, if the other members have a quorum, delete the claim and its pod to replace the member", strings.Join(lost, ", "))
+		return explainf(v1.ReasonVolumeLost, "claim %s lost its volume. Restore the PersistentVolume if its disk still exists. Otherwise, if the other members have a quorum, delete the claim and its pod to replace the member", strings.Join(lost, ", "))
 	case len(missing) > 0:
-		return verdictf(v1.ReasonVolumeMissing, "volume claim %s doesn't exist", strings.Join(missing, ", "))
+		return explainf(v1.ReasonVolumeMissing, "volume claim %s doesn't exist", strings.Join(missing, ", "))
 	case len(deleting) > 0:
-		return verdictf(v1.ReasonVolumeMissing, "claim %s is being deleted and stays until its pod has stopped", strings.Join(deleting, ", "))
+		return explainf(v1.ReasonVolumeMissing, "claim %s is being deleted and stays until its pod has stopped", strings.Join(deleting, ", "))
 	case late.Reason != "":
 		return late
 	case len(pending) > 0:
-		return verdictf(v1.ReasonVolumePending, "claim %s is waiting for a volume%s%s", strings.Join(pending, ", "), ofClass(o.Cluster.Spec.Storage.StorageClassName), warnings(o, pending))
+		return explainf(v1.ReasonVolumePending, "claim %s is waiting for a volume%s%s", strings.Join(pending, ", "), ofClass(o.Cluster.Spec.Storage.StorageClassName), warnings(o, pending))
 	}
 	if growing := volumesGrowing(o, id.members); growing.Reason != "" {
 		return growing
 	}
-	return verdictf(v1.ReasonAllVolumesBound, "all %d volume claims are bound", id.members)
+	return explainf(v1.ReasonAllVolumesBound, "all %d volume claims are bound", id.members)
 }
 
-// warnings returns the warning events of the named claims or pods, as a message suffix.
+// warnings returns the warning events of the named PVCs or pods, as a message suffix.
 func warnings(o *Observed, names []string) string { return detailsOf(o.Warnings, names) }
 
 // detailsOf joins the distinct texts for the given names into a message suffix.
-func detailsOf(about map[string]string, names []string) string {
-	var words []string
+func detailsOf(byName map[string]string, names []string) string {
+	var details []string
 	for _, name := range names {
-		if told := about[name]; told != "" && !slices.Contains(words, told) {
-			words = append(words, told)
+		if detail := byName[name]; detail != "" && !slices.Contains(details, detail) {
+			details = append(details, detail)
 		}
 	}
-	if len(words) == 0 {
+	if len(details) == 0 {
 		return ""
 	}
-	return ": " + strings.Join(words, "; ")
+	return ": " + strings.Join(details, "; ")
 }
 
 func membershipStable(plan Plan) metav1.Condition {
-	told := plan.move.verdict
-	if told.Reason == "" { // Decide returned before it checked the members.
-		told = notChecked(v1.ReasonMembershipUnknown, "members")
+	why := plan.membership.explanation
+	if why.Reason == "" { // Decide returned before it checked the members.
+		why = notChecked(v1.ReasonMembershipUnknown, "members")
 	}
-	stable := condition(v1.ConditionMembershipStable, told, v1.ReasonMembershipComplete)
-	if told.Reason == v1.ReasonMembershipUnknown {
+	stable := condition(v1.ConditionMembershipStable, why, v1.ReasonMembershipComplete)
+	if why.Reason == v1.ReasonMembershipUnknown {
 		stable.Status = metav1.ConditionUnknown
 	}
 	return stable
 }
 
-// notChecked is the verdict for something that Decide didn't reach.
-func notChecked(reason, what string) verdict {
-	return verdictf(reason, "the operator hasn't checked the %s because it doesn't know the cluster ID; see the Reconciling condition", what)
+// notChecked is the explanation for something that Decide didn't reach.
+func notChecked(reason, what string) explanation {
+	return explainf(reason, "the operator hasn't checked the %s because it doesn't know the cluster ID; see the Reconciling condition", what)
 }
 
 func stalledCondition(plan Plan) metav1.Condition {
 	if plan.Stalled {
 		return withStatus(v1.ConditionStalled, plan.Why, metav1.ConditionTrue)
 	}
-	return withStatus(v1.ConditionStalled, verdictf(v1.ReasonNotStalled, "nothing blocks the operator"), metav1.ConditionFalse)
+	return withStatus(v1.ConditionStalled, explainf(v1.ReasonNotStalled, "nothing blocks the operator"), metav1.ConditionFalse)
 }
 
 func reconcilingCondition(plan Plan) metav1.Condition {
@@ -386,9 +387,9 @@ func reconcilingCondition(plan Plan) metav1.Condition {
 
 func pausedCondition(o *Observed) metav1.Condition {
 	if o.Cluster.Spec.ReconcilePolicy == v1.ReconcilePaused {
-		return withStatus(v1.ConditionPaused, verdictf(v1.ReasonPausedBySpec, "spec.reconcilePolicy is Paused"), metav1.ConditionTrue)
+		return withStatus(v1.ConditionPaused, explainf(v1.ReasonPausedBySpec, "spec.reconcilePolicy is Paused"), metav1.ConditionTrue)
 	}
-	return withStatus(v1.ConditionPaused, verdictf(v1.ReasonManaged, "spec.reconcilePolicy is Managed"), metav1.ConditionFalse)
+	return withStatus(v1.ConditionPaused, explainf(v1.ReasonManaged, "spec.reconcilePolicy is Managed"), metav1.ConditionFalse)
 }
 
 // isBrieflyUnreachable reports whether the operator has only just lost contact with the leader, and nothing
@@ -398,7 +399,7 @@ func isBrieflyUnreachable(o *Observed, plan Plan) bool {
 }
 
 // keepPrevious returns the previous condition if the new one only says that the leader didn't
-// answer. Otherwise one slow answer would make several conditions flap to Unknown and back.
+// respond. Otherwise one slow response would make several conditions flap to Unknown and back.
 func keepPrevious(o *Observed, now metav1.Condition) metav1.Condition {
 	before := meta.FindStatusCondition(o.Cluster.Status.Conditions, now.Type)
 	waits := now.Type == v1.ConditionReconciling && now.Reason == v1.ReasonWaitingForLeader

@@ -51,10 +51,10 @@ var goodStatus = map[string]metav1.ConditionStatus{
 	v1.ConditionStalled:           metav1.ConditionFalse,
 }
 
-// alarming holds the reasons that won't go away by themselves, and so cause an event. Every reason
+// alarmingReasons holds the reasons that won't go away by themselves, and so cause an event. Every reason
 // of Stalled counts too. A missing or unready pod is part of every start and restart, so it shows
 // only in the conditions.
-var alarming = map[string]bool{
+var alarmingReasons = map[string]bool{
 	v1.ReasonNoLeader:                 true,
 	v1.ReasonQuorumLost:               true,
 	v1.ReasonNoMemberRuns:             true,
@@ -112,7 +112,7 @@ type Event struct {
 
 // StepEvents returns the event, if any, to record after the plan's step was taken.
 func (p Plan) StepEvents(o *Observed) []Event {
-	t := p.Step.traits(o)
+	t := p.Step.info(o)
 	reason, message := p.DescribeStep(o)
 	if t.action == "" || t.warnOn != "" && t.warnOn != reason {
 		return nil
@@ -192,5 +192,5 @@ func isAlarming(condition metav1.Condition) bool {
 	if condition.Type == v1.ConditionMembersUpdated && condition.Reason == v1.ReasonUpdatedMemberNotReady {
 		return true // In MembersReady, the same reason is normal at every start.
 	}
-	return alarming[condition.Reason] || condition.Type == v1.ConditionStalled && condition.Status == metav1.ConditionTrue
+	return alarmingReasons[condition.Reason] || condition.Type == v1.ConditionStalled && condition.Status == metav1.ConditionTrue
 }

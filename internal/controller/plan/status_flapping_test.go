@@ -10,18 +10,18 @@ import (
 	"github.com/conclave-dev/conclave/internal/controller/fixture"
 )
 
-// hush makes members not answer, as they do when they are slow.
-func (w *world) hush(names ...string) {
+// makeUnresponsive makes members not answer, as they do when they are slow.
+func (w *world) makeUnresponsive(names ...string) {
 	for _, name := range names {
 		w.Reports[name] = Report{Err: errNoAnswer}
 	}
 }
 
-func TestOneMissedAnswerChangesNothingThatIsTold(t *testing.T) {
+func TestMissedPollLeavesStatusUnchanged(t *testing.T) {
 	for name, silent := range map[string][]string{"of the leader": {"cfg-0"}, "of all": {"cfg-0", "cfg-1", "cfg-2"}} {
 		w := settledWorld(t, 3)
 		before := w.Cluster.Status
-		w.hush(silent...)
+		w.makeUnresponsive(silent...)
 		w.LeaderSeenLately = true
 		w.Cluster.Status = Status(w.Observed, Decide(w.Observed, fixture.Image))
 		if !reflect.DeepEqual(w.Cluster.Status, before) {
@@ -33,8 +33,8 @@ func TestOneMissedAnswerChangesNothingThatIsTold(t *testing.T) {
 	}
 }
 
-// What somebody says is told at once, and so is what the operator has to do.
-func TestBadNewsIsToldWithoutDelay(t *testing.T) {
+// The grace period delays neither a problem that a member reports nor the operator's pending work.
+func TestReportedProblemsSkipGracePeriod(t *testing.T) {
 	for name, test := range map[string]struct {
 		change func(w *world)
 		kind   string
@@ -53,14 +53,14 @@ func TestBadNewsIsToldWithoutDelay(t *testing.T) {
 		}, v1.ConditionAvailable, metav1.ConditionFalse, v1.ReasonNoMemberRuns},
 		"a pod isn't ready": {func(w *world) {
 			w.unready("cfg-1")
-			w.hush("cfg-0")
+			w.makeUnresponsive("cfg-0")
 		}, v1.ConditionMembersReady, metav1.ConditionFalse, v1.ReasonMemberNotReady},
 		"a new spec": {func(w *world) {
-			w.hush("cfg-0")
+			w.makeUnresponsive("cfg-0")
 			w.Cluster.Generation++
 		}, v1.ConditionAvailable, metav1.ConditionUnknown, v1.ReasonLeaderUnreachable},
 		"an invalid spec": {func(w *world) {
-			w.hush("cfg-0")
+			w.makeUnresponsive("cfg-0")
 			w.Cluster.Spec.Replicas = 2
 		}, v1.ConditionStalled, metav1.ConditionTrue, v1.ReasonInvalidSpec},
 	} {

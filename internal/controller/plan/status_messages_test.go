@@ -22,13 +22,13 @@ func (w *world) message(kind string) string {
 	return ""
 }
 
-// endsSaying lets a pod's program end again and again, and says what it wrote last.
-func (w *world) endsSaying(name, reason, last string) {
-	w.ends(name, 1, reason, 3)
+// crashWithMessage lets a pod's program end again and again, and says what it wrote last.
+func (w *world) crashWithMessage(name, reason, last string) {
+	w.setExited(name, 1, reason, 3)
 	w.Pods[name].Status.ContainerStatuses[0].LastTerminationState.Terminated.Message = last
 }
 
-func TestMessagesNameWhoIsMeantAndWhatHelps(t *testing.T) {
+func TestMessagesNameMemberAndRemedy(t *testing.T) {
 	for name, test := range map[string]struct {
 		breakIt func(*world)
 		kind    string
@@ -46,9 +46,9 @@ func TestMessagesNameWhoIsMeantAndWhatHelps(t *testing.T) {
 		"a volume lost": {func(w *world) { w.Claims["data-cfg-1"].Status.Phase = corev1.ClaimLost }, v1.ConditionVolumesReady,
 			[]string{"data-cfg-1", "delete the claim and its pod"}},
 		"a node that says why it ends": {func(w *world) {
-			w.endsSaying("cfg-1", "Error", "time=10:00 level=INFO msg=starting\nnode: the log is damaged\nnode: move it away\n")
+			w.crashWithMessage("cfg-1", "Error", "time=10:00 level=INFO msg=starting\nnode: the log is damaged\nnode: move it away\n")
 		}, v1.ConditionMembersReady, []string{"pod cfg-1 is crash-looping (last: Error, exit code 1): the log is damaged; move it away"}},
-		"an image without the program": {func(w *world) { w.endsSaying("cfg-1", "StartError", `exec: "/node": no such file`) },
+		"an image without the program": {func(w *world) { w.crashWithMessage("cfg-1", "StartError", `exec: "/node": no such file`) },
 			v1.ConditionMembersReady, []string{"exit code 1): exec: \"/node\": no such file"}},
 		"a container that is refused": {func(w *world) {
 			w.crash("cfg-1", "CreateContainerConfigError")

@@ -7,7 +7,7 @@ import (
 	"github.com/conclave-dev/conclave/internal/controller/fixture"
 )
 
-func TestStatusTellsTheOldestVersionAndTheOneThatIsWanted(t *testing.T) {
+func TestStatusCurrentAndTargetVersion(t *testing.T) {
 	w := settledWorld(t, 3)
 	expect := func(when, current, target string) {
 		t.Helper()

@@ -15,15 +15,15 @@ import (
 // Step is one change. Every step is safe to repeat. A step that changes the
 // membership or deletes something applies only to the state that was observed.
 type Step interface {
-	traits(o *Observed) traits
+	info(o *Observed) stepInfo
 }
 
-// traits say how a step is guarded and reported.
-type traits struct {
+// stepInfo describes how a step is confirmed and reported.
+type stepInfo struct {
 	// confirmLive marks a step that is unsafe on a stale cache. See NeedsConfirmation.
 	confirmLive bool
 	// why replaces Plan.Why for a step that runs while the plan waits for something else.
-	why verdict
+	why explanation
 	// action is the action of the step's event. A step without one has no event.
 	action string
 	// related is the event's related object, and eventReason overrides its reason.
@@ -35,7 +35,7 @@ type traits struct {
 
 // NeedsConfirmation reports whether a step may be taken only if a plan made from
 // live reads chooses it too.
-func NeedsConfirmation(o *Observed, step Step) bool { return step.traits(o).confirmLive }
+func NeedsConfirmation(o *Observed, step Step) bool { return step.info(o).confirmLive }
 
 // Confirms reports whether the plan chooses the given step.
 func (p Plan) Confirms(step Step) bool {
@@ -48,7 +48,7 @@ func (p Plan) Confirms(step Step) bool {
 
 // DescribeStep returns the reason and the message of the plan's step, which must not be nil.
 func (p Plan) DescribeStep(o *Observed) (reason, message string) {
-	why := cmp.Or(p.Step.traits(o).why, p.Why)
+	why := cmp.Or(p.Step.info(o).why, p.Why)
 	return why.Reason, why.Message
 }
 
@@ -58,36 +58,35 @@ type CreateSecrets struct {
 	Input resources.Input
 }
 
-func (CreateSecrets) traits(*Observed) traits { return traits{} }
+func (CreateSecrets) info(*Observed) stepInfo { return stepInfo{} }
 
 // StoreCertificates issues and stores the CAs and certificates that are due.
 type StoreCertificates struct{ Input resources.Input }
 
-func (StoreCertificates) traits(*Observed) traits { return traits{} }
+func (StoreCertificates) info(*Observed) stepInfo { return stepInfo{} }
 
 // ApplyObjects applies objects by server-side apply, in order.
 type ApplyObjects struct{ Objects []Object }
 
-func (ApplyObjects) traits(*Observed) traits { return traits{} }
+func (ApplyObjects) info(*Observed) stepInfo { return stepInfo{} }
 
 // DeleteObjects deletes optional objects that the spec no longer asks for.
 type DeleteObjects struct{ Objects []Object }
 
-func (DeleteObjects) traits(*Observed) traits { return traits{} }
+func (DeleteObjects) info(*Observed) stepInfo { return stepInfo{} }
 
 // AdoptObjects makes the RaftCluster the owner of objects that have none.
 type AdoptObjects struct{ Objects []Object }
 
-func (AdoptObjects) traits(*Observed) traits { return traits{} }
+func (AdoptObjects) info(*Observed) stepInfo { return stepInfo{} }
 
-// WriteOperation writes status.operation, the journal of the operation in progress. Nil ends the
-// operation.
+// WriteOperation records the operation in progress in status.operation. Nil ends the operation.
 type WriteOperation struct{ Operation *v1.Operation }
 
-func (s WriteOperation) traits(o *Observed) traits {
+func (s WriteOperation) info(o *Observed) stepInfo {
 	// A recovery abandons the old cluster, so it must not start if a leader or a volume is back.
 	startsRecovery := s.Operation != nil && s.Operation.Type == v1.OperationRecoverQuorum && ActiveRecovery(o.Cluster) == nil
-	return traits{confirmLive: startsRecovery, action: actionChangeMembers, warnOn: v1.ReasonRecoveringQuorum}
+	return stepInfo{confirmLive: startsRecovery, action: actionChangeMembers, warnOn: v1.ReasonRecoveringQuorum}
 }
 
 // ChangeMembership makes the leader, named by its pod, change the membership.
@@ -96,16 +95,16 @@ type ChangeMembership struct {
 	admin.Change
 }
 
-func (s ChangeMembership) traits(*Observed) traits {
+func (s ChangeMembership) info(*Observed) stepInfo {
 	// Whether a quorum survives a change of voters depends on pods and volumes, which are cached.
-	return traits{confirmLive: s.Kind != admin.AddLearner, action: actionChangeMembers}
+	return stepInfo{confirmLive: s.Kind != admin.AddLearner, action: actionChangeMembers}
 }
 
-// TransferLeadership makes the leader hand over to another member.
+// TransferLeadership makes the leader transfer leadership to another member.
 type TransferLeadership struct{ Leader, Successor string }
 
-func (TransferLeadership) traits(*Observed) traits {
-	return traits{action: actionChangeMembers}
+func (TransferLeadership) info(*Observed) stepInfo {
+	return stepInfo{action: actionChangeMembers}
 }
 
 // ChangeStore makes the leader, named by its pod, change the store's settings.
@@ -114,104 +113,104 @@ type ChangeStore struct {
 	admin.StoreChange
 }
 
-func (s ChangeStore) traits(*Observed) traits {
-	return traits{action: actionChangeStore, why: verdictf(v1.ReasonConfiguringStore, "setting %s", describeStoreChange(s.StoreChange))}
+func (s ChangeStore) info(*Observed) stepInfo {
+	return stepInfo{action: actionChangeStore, why: explainf(v1.ReasonConfiguringStore, "setting %s", describeStoreChange(s.StoreChange))}
 }
 
 // LeaveService takes a pod out of the client Service.
 type LeaveService struct{ Name, UID string }
 
-func (LeaveService) traits(*Observed) traits { return traits{confirmLive: true} }
+func (LeaveService) info(*Observed) stepInfo { return stepInfo{confirmLive: true} }
 
 // RejoinService puts a pod back into the client Service.
 type RejoinService struct{ Name, UID string }
 
-func (RejoinService) traits(*Observed) traits { return traits{confirmLive: true} }
+func (RejoinService) info(*Observed) stepInfo { return stepInfo{confirmLive: true} }
 
 // RestartPod deletes an outdated pod, so that the StatefulSet recreates it.
 type RestartPod struct{ Name, UID string }
 
-func (s RestartPod) traits(o *Observed) traits {
-	return traits{confirmLive: true, action: actionRollOut, related: o.Pods[s.Name], eventReason: eventRestarting}
+func (s RestartPod) info(o *Observed) stepInfo {
+	return stepInfo{confirmLive: true, action: actionRollOut, related: o.Pods[s.Name], eventReason: eventRestarting}
 }
 
 // TakeUpgradeSlot applies the StatefulSet with LabelUpgrading, if a slot is still free.
 type TakeUpgradeSlot struct{ Set Object }
 
-func (TakeUpgradeSlot) traits(*Observed) traits {
-	return traits{action: actionRollOut, why: verdictf(v1.ReasonRollingOut, "starting the upgrade to the default image")}
+func (TakeUpgradeSlot) info(*Observed) stepInfo {
+	return stepInfo{action: actionRollOut, why: explainf(v1.ReasonRollingOut, "starting the upgrade to the default image")}
 }
 
 // DeletePod deletes a pod during a replacement or a recovery.
 type DeletePod struct{ Name, UID string }
 
-func (DeletePod) traits(*Observed) traits {
-	return traits{confirmLive: true, action: actionChangeMembers}
+func (DeletePod) info(*Observed) stepInfo {
+	return stepInfo{confirmLive: true, action: actionChangeMembers}
 }
 
 // Resize sets the StatefulSet's number of pods.
 type Resize struct{ Pods int32 }
 
-func (Resize) traits(*Observed) traits {
-	return traits{confirmLive: true, action: actionChangeMembers}
+func (Resize) info(*Observed) stepInfo {
+	return stepInfo{confirmLive: true, action: actionChangeMembers}
 }
 
 // DeleteStatefulSet deletes a StatefulSet that never ran a member, so that it can be
-// recreated with another claim template.
+// recreated with another PVC template.
 type DeleteStatefulSet struct{ UID string }
 
-func (DeleteStatefulSet) traits(*Observed) traits {
-	return traits{confirmLive: true, action: actionChangeVolumes}
+func (DeleteStatefulSet) info(*Observed) stepInfo {
+	return stepInfo{confirmLive: true, action: actionChangeVolumes}
 }
 
-// StampClaims annotates volume claims with the cluster ID.
+// StampClaims annotates PVCs with the cluster ID.
 type StampClaims struct {
 	Names     []string
 	ClusterID string
 }
 
-func (StampClaims) traits(*Observed) traits { return traits{} }
+func (StampClaims) info(*Observed) stepInfo { return stepInfo{} }
 
-// MarkClaim annotates a retained volume claim with the ID of its removed member.
+// MarkClaim annotates a retained PVC with the ID of its removed member.
 type MarkClaim struct{ Name, UID, MemberID string }
 
-func (MarkClaim) traits(*Observed) traits { return traits{confirmLive: true} }
+func (MarkClaim) info(*Observed) stepInfo { return stepInfo{confirmLive: true} }
 
-// DeleteClaim deletes the volume claim of a former member.
+// DeleteClaim deletes the PVC of a former member.
 type DeleteClaim struct{ Name, UID string }
 
-func (DeleteClaim) traits(*Observed) traits {
-	return traits{confirmLive: true, action: actionChangeMembers}
+func (DeleteClaim) info(*Observed) stepInfo {
+	return stepInfo{confirmLive: true, action: actionChangeMembers}
 }
 
-// DeleteUnboundClaim deletes a volume claim that never had a volume.
+// DeleteUnboundClaim deletes a PVC that never had a volume.
 type DeleteUnboundClaim struct{ Name, UID string }
 
-func (DeleteUnboundClaim) traits(*Observed) traits {
-	return traits{confirmLive: true, action: actionChangeVolumes}
+func (DeleteUnboundClaim) info(*Observed) stepInfo {
+	return stepInfo{confirmLive: true, action: actionChangeVolumes}
 }
 
-// ExpandClaim sets a volume claim's requested size. Volumes never shrink.
+// ExpandClaim sets a PVC's requested size. Volumes never shrink.
 type ExpandClaim struct{ Name, UID, Size string }
 
-func (s ExpandClaim) traits(o *Observed) traits {
-	why := verdictf(v1.ReasonExpandingVolumes, "requesting %s for volume claim %s", s.Size, s.Name)
-	return traits{confirmLive: true, action: actionChangeVolumes, related: o.Claims[s.Name], why: why}
+func (s ExpandClaim) info(o *Observed) stepInfo {
+	why := explainf(v1.ReasonExpandingVolumes, "requesting %s for volume claim %s", s.Size, s.Name)
+	return stepInfo{confirmLive: true, action: actionChangeVolumes, related: o.Claims[s.Name], why: why}
 }
 
-// OwnClaim changes whether a volume claim is deleted with the RaftCluster.
+// OwnClaim changes whether a PVC is deleted with the RaftCluster.
 type OwnClaim struct {
 	Name, UID string
 	To        Ownership
 }
 
-func (s OwnClaim) traits(*Observed) traits {
-	why := verdictf(v1.ReasonSettingRetention, "releasing volume claim %s so that it isn't deleted with the RaftCluster", s.Name)
+func (s OwnClaim) info(*Observed) stepInfo {
+	why := explainf(v1.ReasonSettingRetention, "releasing volume claim %s so that it isn't deleted with the RaftCluster", s.Name)
 	switch s.To {
 	case ClaimAnnounced:
 		why.Message = fmt.Sprintf("marking volume claim %s to be deleted with the RaftCluster", s.Name)
 	case ClaimTied:
 		why.Message = fmt.Sprintf("adding an owner reference so that volume claim %s is deleted with the RaftCluster", s.Name)
 	}
-	return traits{confirmLive: true, action: actionChangeVolumes, why: why}
+	return stepInfo{confirmLive: true, action: actionChangeVolumes, why: why}
 }

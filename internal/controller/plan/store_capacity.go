@@ -14,21 +14,21 @@ import (
 // nearlyFullPercent is the share of a limit at which CapacityAtRisk warns.
 const nearlyFullPercent = 90
 
-// capacityAtRisk gives the most urgent reason and the messages of all risks. The
-// messages hold no usage figures, which would rewrite the status in every pass.
+// capacityAtRisk derives CapacityAtRisk, with the most urgent reason and the messages of all risks. The messages
+// omit the current usage, which would rewrite the status in every reconcile.
 func capacityAtRisk(o *Observed, plan Plan) metav1.Condition {
 	store := reportedStore(o, plan)
 	if store == nil {
 		return withStatus(v1.ConditionCapacityAtRisk,
-			verdictf(v1.ReasonCapacityUnknown, "no member reports its capacity: none is ready, or their version is too old"), metav1.ConditionUnknown)
+			explainf(v1.ReasonCapacityUnknown, "no member reports its capacity: none is ready, or their version is too old"), metav1.ConditionUnknown)
 	}
 	risks := capacityRisks(store, runningMembers(o, plan))
 	if len(risks) == 0 {
 		return withStatus(v1.ConditionCapacityAtRisk,
-			verdictf(v1.ReasonCapacitySufficient, "the settings fit the members, and less than %d%% of the quota is used", nearlyFullPercent), metav1.ConditionFalse)
+			explainf(v1.ReasonCapacitySufficient, "the settings fit the members, and less than %d%% of the quota is used", nearlyFullPercent), metav1.ConditionFalse)
 	}
-	if awaitsFitting(store) {
-		return withStatus(v1.ConditionCapacityAtRisk, verdictf(v1.ReasonCapacityUnknown, "the new store hasn't fitted its sizes to the members yet"), metav1.ConditionUnknown)
+	if awaitsAutoSizing(store) {
+		return withStatus(v1.ConditionCapacityAtRisk, explainf(v1.ReasonCapacityUnknown, "the new store hasn't fitted its sizes to the members yet"), metav1.ConditionUnknown)
 	}
 	all := risks[0]
 	for _, risk := range risks[1:] {
@@ -37,14 +37,14 @@ func capacityAtRisk(o *Observed, plan Plan) metav1.Condition {
 	return withStatus(v1.ConditionCapacityAtRisk, all, metav1.ConditionTrue)
 }
 
-// awaitsFitting reports whether a new store still has the default sizes and has had no write.
+// awaitsAutoSizing reports whether a new store still has the default sizes and has had no write.
 // Members send no size warning until then.
-func awaitsFitting(store *admin.Store) bool {
+func awaitsAutoSizing(store *admin.Store) bool {
 	return store.SettingsRevision == 0 && store.LiveBytes == 0 && store.Warning == "" &&
 		sizing.Store{QuotaBytes: store.QuotaBytes, HistoryBytes: store.HistoryBytes} == sizing.Default
 }
 
-func capacityRisks(store *admin.Store, members []*admin.Status) []verdict {
+func capacityRisks(store *admin.Store, members []*admin.Status) []explanation {
 	var smallest sizing.Limits
 	var short []string
 	for _, member := range members {
@@ -55,17 +55,17 @@ func capacityRisks(store *admin.Store, members []*admin.Status) []verdict {
 			}
 		}
 	}
-	var risks []verdict
+	var risks []explanation
 	if len(short) > 0 {
-		risks = append(risks, verdictf(v1.ReasonMemoryNearlyFull, "the store uses at least %d%% of its memory on %s. "+
+		risks = append(risks, explainf(v1.ReasonMemoryNearlyFull, "the store uses at least %d%% of its memory on %s. "+
 			"Raise spec.pod.resources.limits.memory, lower spec.store.history.size or delete keys", nearlyFullPercent, strings.Join(short, ", ")))
 	}
 	if nearlyFull(store.LiveBytes, store.QuotaBytes) {
-		risks = append(risks, verdictf(v1.ReasonQuotaNearlyUsed, "keys and values use at least %d%% of the quota of %s. Delete keys or raise spec.store.quota",
+		risks = append(risks, explainf(v1.ReasonQuotaNearlyUsed, "keys and values use at least %d%% of the quota of %s. Delete keys or raise spec.store.quota",
 			nearlyFullPercent, sizing.MiB(store.QuotaBytes)))
 	}
 	if err := smallest.Check(sizing.Store{QuotaBytes: store.QuotaBytes, HistoryBytes: store.HistoryBytes}); err != nil {
-		risks = append(risks, verdictf(v1.ReasonSettingsTooLarge, "%v. Lower spec.store.quota and spec.store.history.size, "+
+		risks = append(risks, explainf(v1.ReasonSettingsTooLarge, "%v. Lower spec.store.quota and spec.store.history.size, "+
 			"which prunes history permanently, or raise spec.pod.resources.limits.memory or spec.storage.size", err))
 	}
 	return risks

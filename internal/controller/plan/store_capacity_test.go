@@ -64,7 +64,7 @@ func TestOOMKillNamesQuotaHistoryAndLimit(t *testing.T) {
 	w, _ := storeWorld(t)
 	w.run()
 	for name := range w.Pods {
-		w.ends(name, 137, "OOMKilled", 3)
+		w.setExited(name, 137, "OOMKilled", 3)
 	}
 	w.run()
 	w.Cluster.Spec.Pod.Resources.Limits = corev1.ResourceList{corev1.ResourceMemory: *fixture.Quantity("128Mi")}
@@ -72,7 +72,7 @@ func TestOOMKillNamesQuotaHistoryAndLimit(t *testing.T) {
 		"limit (128Mi)", "spec.pod.resources", "spec.store.history.size")
 }
 
-func TestANewStoreGetsNoWarningBeforeItHasFittedItsSizes(t *testing.T) {
+func TestCapacityWarningWaitsForAutoSizing(t *testing.T) {
 	w, store := storeWorld(t)
 	store.QuotaBytes, store.HistoryBytes = sizing.Default.QuotaBytes, sizing.Default.HistoryBytes
 	w.Reports["cfg-2"].Status.Capacity = &admin.Capacity{MemoryLimitBytes: 512 << 20}

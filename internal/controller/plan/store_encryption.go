@@ -15,7 +15,7 @@ import (
 
 // KeySecret is the content of the Secret that spec.encryption names.
 type KeySecret struct {
-	// Fingerprints are those of its keys, in order. If there are none, Problem says why.
+	// Fingerprints identifies the Secret's keys, in order. If there are none, Problem says why.
 	Fingerprints []string
 	Problem      string
 }
@@ -36,9 +36,9 @@ func encryptionStarted(o *Observed) bool {
 	return o.StatefulSet() != nil && resources.HasEncryptionKeys(o.StatefulSet())
 }
 
-// encryptionObstacle returns why encryption can't start, or "". The start can't be
+// encryptionBlocker returns why encryption can't start, or "". The start can't be
 // undone, so every member must run the wanted image, and that image must support it.
-func encryptionObstacle(o *Observed, plan Plan, defaultImage string) string {
+func encryptionBlocker(o *Observed, plan Plan, defaultImage string) string {
 	if o.Cluster.Spec.Encryption == nil || encryptionStarted(o) {
 		return ""
 	}
@@ -46,7 +46,7 @@ func encryptionObstacle(o *Observed, plan Plan, defaultImage string) string {
 	switch {
 	case o.Cluster.Spec.ReconcilePolicy == v1.ReconcilePaused:
 		return "spec.reconcilePolicy is Paused. Set it to Managed"
-	case !plan.rollout.done || !matchesImage(nodeImage(&o.StatefulSet().Spec.Template.Spec), image):
+	case !plan.update.done || !matchesImage(nodeImage(&o.StatefulSet().Spec.Template.Spec), image):
 		return "not every pod matches the spec yet. Wait for MembersUpdated"
 	}
 	for ordinal := range plan.identity.members {
@@ -63,15 +63,15 @@ func encryptionObstacle(o *Observed, plan Plan, defaultImage string) string {
 	return ""
 }
 
-// keysLacking explains why one of the named members couldn't restart with the keys in the Secret. It
-// returns the zero verdict if no such member is known.
-func keysLacking(o *Observed, members ...string) verdict {
+// checkEncryptionKeys explains why one of the named members couldn't restart with the keys in the Secret. It
+// returns the zero value if no such member is known.
+func checkEncryptionKeys(o *Observed, members ...string) explanation {
 	if o.Cluster.Spec.Encryption == nil || !encryptionStarted(o) {
-		return verdict{}
+		return explanation{}
 	}
 	secret := o.Cluster.Spec.Encryption.SecretName
 	if len(o.KeySecret.Fingerprints) == 0 {
-		return verdictf(v1.ReasonKeySecretUnusable, "Secret %s is unusable: %s", secret, o.KeySecret.Problem)
+		return explainf(v1.ReasonKeySecretUnusable, "Secret %s is unusable: %s", secret, o.KeySecret.Problem)
 	}
 	for _, name := range members {
 		status := o.Reports[name].Status
@@ -80,29 +80,29 @@ func keysLacking(o *Observed, members ...string) verdict {
 		}
 		for _, key := range status.Encryption.InUse {
 			if key != admin.KeyNone && key != admin.KeyUnknown && !slices.Contains(o.KeySecret.Fingerprints, key) {
-				return verdictf(v1.ReasonEncryptionKeyMissing, "Secret %s lacks the key %s, which %s needs to start again; put that key back", secret, key, name)
+				return explainf(v1.ReasonEncryptionKeyMissing, "Secret %s lacks the key %s, which %s needs to start again; put that key back", secret, key, name)
 			}
 		}
 	}
-	return verdict{}
+	return explanation{}
 }
 
 // keysPresent is the part of Ready that is False while a member couldn't start again.
 func keysPresent(o *Observed) metav1.Condition {
-	return condition(v1.ConditionReady, keysLacking(o, sortedNames(o.Reports)...), "")
+	return condition(v1.ConditionReady, checkEncryptionKeys(o, sortedNames(o.Reports)...), "")
 }
 
-// encryptionCurrent is True only if every member reports that the Secret's first key encrypts all
-// its files. Users rely on that to delete the other keys.
+// encryptionCurrent derives EncryptionCurrent. It is True only if every member reports that the Secret's first
+// key encrypts all its files. Users rely on that to delete the other keys.
 func encryptionCurrent(o *Observed, plan Plan) metav1.Condition {
-	is := func(why verdict) metav1.Condition {
+	is := func(why explanation) metav1.Condition {
 		return condition(v1.ConditionEncryptionCurrent, why, v1.ReasonVolumesEncrypted)
 	}
-	if plan.withheld != "" {
-		return is(verdictf(v1.ReasonEncryptionNotStarted, "encryption hasn't started, because %s, or remove the field with: "+
-			`kubectl -n %s patch raftcluster %s --type merge -p '{"spec":{"encryption":null}}'`, plan.withheld, o.Cluster.Namespace, o.Cluster.Name))
+	if plan.keysWithheldReason != "" {
+		return is(explainf(v1.ReasonEncryptionNotStarted, "encryption hasn't started, because %s, or remove the field with: "+
+			`kubectl -n %s patch raftcluster %s --type merge -p '{"spec":{"encryption":null}}'`, plan.keysWithheldReason, o.Cluster.Namespace, o.Cluster.Name))
 	}
-	if why := keysLacking(o, sortedNames(o.Reports)...); why.Reason != "" {
+	if why := checkEncryptionKeys(o, sortedNames(o.Reports)...); why.Reason != "" {
 		return is(why)
 	}
 	first := o.KeySecret.Fingerprints[0]
@@ -125,15 +125,15 @@ func encryptionCurrent(o *Observed, plan Plan) metav1.Condition {
 	}
 	switch {
 	case len(pending) > 0:
-		return is(verdictf(v1.ReasonEncryptionPending, "key %s doesn't encrypt all files yet, so keep every key: %s", first, strings.Join(pending, "; ")))
+		return is(explainf(v1.ReasonEncryptionPending, "key %s doesn't encrypt all files yet, so keep every key: %s", first, strings.Join(pending, "; ")))
 	case len(leftovers) > 0:
-		return is(verdictf(v1.ReasonLeftoversRemain, "set-aside directories are plain or have another key; save what you need, then delete them from the volumes: %s", strings.Join(leftovers, "; ")))
+		return is(explainf(v1.ReasonLeftoversRemain, "set-aside directories are plain or have another key; save what you need, then delete them from the volumes: %s", strings.Join(leftovers, "; ")))
 	case len(silent) > 0:
-		why := verdictf(v1.ReasonEncryptionUnknown, "no status from %s, so keep every key", strings.Join(silent, ", "))
+		why := explainf(v1.ReasonEncryptionUnknown, "no status from %s, so keep every key", strings.Join(silent, ", "))
 		if len(o.Cluster.Status.Members) == 0 {
 			why.Message += ". Pods of 0.2.0 or older can't start with a key: if they crash, upgrade spec.image, or remove spec.encryption"
 		}
 		return withStatus(v1.ConditionEncryptionCurrent, why, metav1.ConditionUnknown)
 	}
-	return is(verdictf(v1.ReasonVolumesEncrypted, "key %s encrypts all files of every member; no member needs another key", first))
+	return is(explainf(v1.ReasonVolumesEncrypted, "key %s encrypts all files of every member; no member needs another key", first))
 }

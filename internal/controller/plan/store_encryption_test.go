@@ -65,7 +65,7 @@ func TestANewClusterAndARecreatedStatefulSetGetTheKeysAtOnce(t *testing.T) {
 	}
 	delete(w.Owned, OwnedKey(w.StatefulSet(), "cfg"))
 	clear(w.Reports)
-	if why := w.plan().withheld; why != "" {
+	if why := w.plan().keysWithheldReason; why != "" {
 		t.Errorf("the keys are withheld from encrypted volumes: %s", why)
 	}
 }
@@ -75,25 +75,25 @@ func TestARecoveryRestartsNoSurvivorThatHoldsTheLastCopyOfAKey(t *testing.T) {
 		w := newWorld(t, 3)
 		w.Cluster.Spec.Encryption, w.KeySecret = &v1.EncryptionSpec{SecretName: "keys"}, KeySecret{Fingerprints: []string{"old"}}
 		w.Cluster.Status = Status(w.Observed, w.run())
-		r := ruin(w, nil, nil)
+		r := loseVolumes(w, nil, nil)
 		r.ask("cfg-1")
 		if begun {
-			r.pass(steadyChance())
+			r.pass(neverDrop())
 		}
 		survivor := r.Pods["cfg-1"].UID
 		r.KeySecret.Fingerprints = []string{"new"}
 		var plan Plan
 		for range 20 {
-			r.play()
+			r.simulate()
 			r.Reports["cfg-1"].Status.Encryption = &admin.Encryption{Key: "old", InUse: []string{"old"}}
-			plan = r.pass(steadyChance())
+			plan = r.pass(neverDrop())
 		}
 		if r.Pods["cfg-1"].UID != survivor || begun != (ActiveRecovery(r.Cluster) != nil) ||
 			plan.Why.Reason != v1.ReasonRecoveryBlocked || !strings.Contains(plan.Why.Message, "lacks the key old") {
 			t.Fatalf("begun %v: %+v after %q", begun, plan.Why, r.steps)
 		}
 		r.KeySecret.Fingerprints = []string{"new", "old"}
-		r.recovered(r.rest(), 3)
+		r.expectRecovered(r.runUntilIdle(), 3)
 	}
 }
 
@@ -181,7 +181,7 @@ func TestANewClusterNamesItsMissingKeySecret(t *testing.T) {
 		}
 		w.Cluster.Spec.Encryption, w.KeySecret = &v1.EncryptionSpec{SecretName: "keys"}, KeySecret{Problem: "it doesn't exist"}
 		w.run()
-		w.endsSaying("cfg-0", "Error", "node: open /etc/conclave/keys: no such file")
+		w.crashWithMessage("cfg-0", "Error", "node: open /etc/conclave/keys: no such file")
 		ready := meta.FindStatusCondition(Status(w.Observed, w.run()).Conditions, v1.ConditionReady)
 		if !strings.Contains(ready.Message, "Secret keys is unusable") || strings.Contains(ready.Message, "spec.image") {
 			t.Errorf("with a restore: %v; Ready is %+v", restores, ready)

@@ -13,11 +13,11 @@ import (
 	"github.com/conclave-dev/conclave/internal/admin"
 )
 
-// storeRetryAfter is the pause after a failed change of the store's settings.
+// storeRetryAfter is the delay after a failed change of the store's settings.
 const storeRetryAfter = 10 * time.Second
 
-// StoreFailure is the last change that failed. Refusal is the leader's answer, and
-// is empty if none came.
+// StoreFailure records the last failed change of the store's settings. Refusal is the leader's error response,
+// and is empty if the outcome is unknown.
 type StoreFailure struct {
 	Change  admin.StoreChange
 	Refusal string
@@ -76,6 +76,7 @@ func bytesOf(size *resource.Quantity) int64 {
 	return size.Value()
 }
 
+// unlessEqual returns wanted, or 0 (no change) if it equals current.
 func unlessEqual[N int64 | uint64](wanted, current N) N {
 	if wanted == current {
 		return 0
@@ -83,18 +84,18 @@ func unlessEqual[N int64 | uint64](wanted, current N) N {
 	return wanted
 }
 
-// planStore returns the step that spec.store needs now, if any, and the verdict of
+// planStore returns the step that spec.store needs now, if any, and the reason and message of
 // StoreConfigured.
-func planStore(o *Observed, plan Plan) (Step, verdict) {
+func planStore(o *Observed, plan Plan) (Step, explanation) {
 	if o.Cluster.Spec.Store == (v1.StoreSpec{}) {
-		return nil, verdictf(v1.ReasonSettingsApplied, "spec.store sets nothing")
+		return nil, explainf(v1.ReasonSettingsApplied, "spec.store sets nothing")
 	}
 	store, leader := reportedStore(o, plan), plan.view.leader
 	var change admin.StoreChange
 	if store != nil {
 		change = nextStoreChange(o.Cluster.Spec.Store, store)
 		if change == (admin.StoreChange{}) {
-			why := verdictf(v1.ReasonSettingsApplied, "the store has the settings of spec.store")
+			why := explainf(v1.ReasonSettingsApplied, "the store has the settings of spec.store")
 			if level := o.Cluster.Spec.Store.FeatureLevel; level != nil && uint64(*level) < store.FeatureLevel {
 				why.Message += fmt.Sprintf("; its feature level stays at %d, because a level never falls", store.FeatureLevel)
 			}
@@ -102,21 +103,21 @@ func planStore(o *Observed, plan Plan) (Step, verdict) {
 		}
 	}
 	what := describeStoreChange(change)
-	runsWantedImage := plan.rollout.done && plan.image.delay.Reason == ""
+	runsWantedImage := plan.update.done && plan.image.delay.Reason == ""
 	switch {
 	case leader == nil:
-		return nil, verdictf(v1.ReasonSettingsUnknown, "spec.store waits for a leader")
+		return nil, explainf(v1.ReasonSettingsUnknown, "spec.store waits for a leader")
 	case leader.Store == nil:
-		return nil, verdictf(v1.ReasonSettingsUnsupported, "the leader %s runs version %q, which doesn't support spec.store: upgrade spec.image, or remove spec.store",
+		return nil, explainf(v1.ReasonSettingsUnsupported, "the leader %s runs version %q, which doesn't support spec.store: upgrade spec.image, or remove spec.store",
 			leader.Name, leader.Version)
-	case change.FeatureLevel != 0 && (!runsWantedImage || !plan.move.stable):
+	case change.FeatureLevel != 0 && (!runsWantedImage || !plan.membership.stable):
 		// The pods that are still to come may run an older image.
-		return nil, verdictf(v1.ReasonSettingsPending, "setting %s waits until MembersUpdated and MembershipStable are True", what)
+		return nil, explainf(v1.ReasonSettingsPending, "setting %s waits until MembersUpdated and MembershipStable are True", what)
 	}
-	why := verdictf(v1.ReasonSettingsPending, "setting %s", what)
+	why := explainf(v1.ReasonSettingsPending, "setting %s", what)
 	if failure := o.StoreFailure; failure.Change == change {
 		if failure.Refusal != "" {
-			why = verdictf(v1.ReasonSettingsRefused, "the leader refuses to set %s: %s", what, failure.Refusal)
+			why = explainf(v1.ReasonSettingsRefused, "the leader refuses to set %s: %s", what, failure.Refusal)
 		}
 		if o.Now.Sub(failure.At) < storeRetryAfter {
 			return nil, why
@@ -134,7 +135,7 @@ func (p Plan) configureStore(o *Observed) Plan {
 	step, why := planStore(o, p)
 	if p.Settled && why.Reason != v1.ReasonSettingsApplied {
 		p.Settled = false
-		p = p.wait(verdict{v1.ReasonConfiguringStore, why.Message}, RequeueDegraded)
+		p = p.wait(explanation{v1.ReasonConfiguringStore, why.Message}, RequeueDegraded)
 	}
 	if step != nil {
 		p.Step, p.RequeueAfter = step, RequeueAfterStep
@@ -154,7 +155,7 @@ func storeConfigured(o *Observed, plan Plan) metav1.Condition {
 	return configured
 }
 
-// describeStoreChange uses the field names of spec.store.
+// describeStoreChange describes a change with the field names of spec.store.
 func describeStoreChange(change admin.StoreChange) string {
 	if change.AccessMode != "" {
 		return "the minimum access mode to " + change.AccessMode
@@ -173,7 +174,7 @@ func describeStoreChange(change admin.StoreChange) string {
 	return strings.Join(parts, ", ")
 }
 
-// storeStatus keeps the last known settings while there is no leader.
+// storeStatus returns status.store. It keeps the last known settings while there is no leader.
 func storeStatus(o *Observed, plan Plan) *v1.StoreStatus {
 	if plan.view.leader == nil {
 		return o.Cluster.Status.Store.DeepCopy()

@@ -55,16 +55,16 @@ func BundleUpdate(o *Observed, namespace string, live *corev1.ConfigMap) (write 
 
 func bundlesCurrent(o *Observed) metav1.Condition {
 	name := resources.AuthorityConfigMapName(o.Cluster.Name)
-	why := verdictf(v1.ReasonBundlesCurrent, "ConfigMap %s is current in each existing namespace that spec.configFrom names", name)
+	why := explainf(v1.ReasonBundlesCurrent, "ConfigMap %s is current in each existing namespace that spec.configFrom names", name)
 	if len(o.Bundles.Pending) > 0 {
-		why = verdictf(v1.ReasonBundlesPending, "the operator has yet to update ConfigMap %s in %s", name, strings.Join(o.Bundles.Pending, ", "))
+		why = explainf(v1.ReasonBundlesPending, "the operator has yet to update ConfigMap %s in %s", name, strings.Join(o.Bundles.Pending, ", "))
 	}
 	var problems []string
 	for _, namespace := range sortedNames(o.Bundles.Problems) {
 		problems = append(problems, "namespace "+namespace+": "+o.Bundles.Problems[namespace])
 	}
 	if len(problems) > 0 {
-		why = verdict{v1.ReasonBundleNotWritten, strings.Join(problems, "; ")}
+		why = explanation{v1.ReasonBundleNotWritten, strings.Join(problems, "; ")}
 	}
 	return condition(v1.ConditionCABundlesCurrent, why, v1.ReasonBundlesCurrent)
 }

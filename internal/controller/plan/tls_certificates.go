@@ -24,8 +24,8 @@ type Certificates struct {
 	Server *corev1.Secret
 }
 
-// kept returns the content of the two Secrets.
-func (c Certificates) kept() pki.Kept { return resources.KeptCertificates(c.Authorities, c.Leaves) }
+// state returns the content of the two Secrets.
+func (c Certificates) state() pki.Kept { return resources.KeptCertificates(c.Authorities, c.Leaves) }
 
 // Bundle returns the PEM bundle of the CAs that members trust. Clients must trust them too.
 func (c Certificates) Bundle() []byte {
@@ -64,30 +64,30 @@ func policyOf(cluster *v1.RaftCluster) pki.Policy {
 
 // nextCertificates returns the CAs and certificates that the cluster should have now.
 func nextCertificates(o *Observed, in resources.Input) (pki.Kept, error) {
-	policy, kept, requests := policyOf(o.Cluster), o.Certificates.kept(), resources.CertificateRequests(in)
+	policy, current, requests := policyOf(o.Cluster), o.Certificates.state(), resources.CertificateRequests(in)
 	switch own, secret := o.Cluster.Spec.TLS.CASecretName != "", o.Certificates.Supplied; {
 	case own && secret == nil:
 		return pki.Kept{}, fmt.Errorf("%w: the Secret doesn't exist", pki.ErrAuthorityUnusable)
 	case own:
-		kept.Trust.Bundle = o.Certificates.Bundle() // At first, this is the operator's CA.
-		return policy.Follow(o.Now, pki.Pair{Certificate: secret.Data[pki.FileCertificate], Key: secret.Data[pki.FileKey]}, kept, requests)
-	case !kept.Trust.Since.IsZero():
-		return policy.Resume(o.Now, kept, requests)
+		current.Trust.Bundle = o.Certificates.Bundle() // At first, this is the operator's CA.
+		return policy.Follow(o.Now, pki.Pair{Certificate: secret.Data[pki.FileCertificate], Key: secret.Data[pki.FileKey]}, current, requests)
+	case !current.Trust.Since.IsZero():
+		return policy.Resume(o.Now, current, requests)
 	}
-	return policy.Next(o.Now, kept, requests)
+	return policy.Next(o.Now, current, requests)
 }
 
 // NextSecrets returns the CA Secret and the certificates' Secret as they should be now,
 // and whether each differs from the live one. It ignores keys that others have added.
 // A cluster with spec.tls.caSecretName needs no CA Secret of the operator.
 func NextSecrets(o *Observed, in resources.Input) (wanted [2]*corev1.Secret, differs [2]bool, err error) {
-	kept := o.Certificates.kept()
+	current := o.Certificates.state()
 	next, err := nextCertificates(o, in)
 	if err != nil {
 		return wanted, differs, err
 	}
 	wanted = [2]*corev1.Secret{resources.AuthoritySecret(in, next), resources.CertificatesSecret(in, next)}
-	if !kept.Trust.Since.IsZero() && next.Trust.Since.IsZero() {
+	if !current.Trust.Since.IsZero() && next.Trust.Since.IsZero() {
 		wanted[1].Data[resources.TrustedSinceKey] = []byte{} // An apply can't remove a key that a create wrote.
 	}
 	for i, live := range []*corev1.Secret{o.Certificates.Authorities, o.Certificates.Leaves} {
@@ -96,19 +96,19 @@ func NextSecrets(o *Observed, in resources.Input) (wanted [2]*corev1.Secret, dif
 			differs[i] = differs[i] || !bytes.Equal(live.Data[key], value)
 		}
 	}
-	differs[0] = o.Cluster.Spec.TLS.CASecretName == "" && (differs[0] || len(next.Authorities) != len(kept.Authorities))
+	differs[0] = o.Cluster.Spec.TLS.CASecretName == "" && (differs[0] || len(next.Authorities) != len(current.Authorities))
 	return wanted, differs, nil
 }
 
-func unusableCA(o *Observed, err error) verdict {
-	return verdictf(v1.ReasonCASecretUnusable, "Secret %s of spec.tls.caSecretName: %v. Give it a valid CA certificate in %s, and its key in %s",
+func unusableCA(o *Observed, err error) explanation {
+	return explainf(v1.ReasonCASecretUnusable, "Secret %s of spec.tls.caSecretName: %v. Give it a valid CA certificate in %s, and its key in %s",
 		o.Cluster.Spec.TLS.CASecretName, err, pki.FileCertificate, pki.FileKey)
 }
 
 // awaitsCA reports whether a new cluster lacks the user's CA, so that no pod could start.
-func awaitsCA(o *Observed, in resources.Input) (verdict, bool) {
+func awaitsCA(o *Observed, in resources.Input) (explanation, bool) {
 	if !in.Secured || o.Certificates.Leaves != nil || o.StatefulSet() != nil {
-		return verdict{}, false
+		return explanation{}, false
 	}
 	_, err := nextCertificates(o, in)
 	return unusableCA(o, err), errors.Is(err, pki.ErrAuthorityUnusable)
@@ -141,7 +141,7 @@ func checkServerSecret(o *Observed) error {
 // tlsReady derives [v1.ConditionTLSReady].
 func tlsReady(o *Observed, id identity) metav1.Condition {
 	conditionf := func(status metav1.ConditionStatus, reason, format string, args ...any) metav1.Condition {
-		return withStatus(v1.ConditionTLSReady, verdictf(reason, format, args...), status)
+		return withStatus(v1.ConditionTLSReady, explainf(reason, format, args...), status)
 	}
 	switch wanted := o.Cluster.Spec.TLS.Mode == v1.TLSOperator; {
 	case !o.UsesTLS() && wanted:
@@ -152,10 +152,10 @@ func tlsReady(o *Observed, id identity) metav1.Condition {
 	case id.clusterID == "":
 		return conditionf(metav1.ConditionUnknown, v1.ReasonCertificatesMissing, "the operator can't issue certificates until it knows the cluster ID; see the Reconciling condition")
 	}
-	kept := o.Certificates.kept()
+	current := o.Certificates.state()
 	in := resources.Input{Cluster: o.Cluster, ClusterID: id.clusterID, Secured: true}
 	_, differs, err := NextSecrets(o, in)
-	end, ok := kept.Expires(resources.CertificateRequests(in))
+	end, ok := current.Expires(resources.CertificateRequests(in))
 	serverErr := checkServerSecret(o)
 	until := end.UTC().Format(time.RFC3339)
 	switch {
@@ -178,8 +178,8 @@ func tlsReady(o *Observed, id identity) metav1.Condition {
 			o.Cluster.Spec.TLS.ServerSecretName, serverErr, pki.FileCertificate, pki.FileKey)
 	case differs[0] || differs[1]:
 		return conditionf(metav1.ConditionTrue, v1.ReasonRenewalDue, "all certificates are valid until %s, and a renewal is due", until)
-	case kept.Trusted() > 1:
-		return conditionf(metav1.ConditionTrue, v1.ReasonReplacingAuthority, "all certificates are valid until %s, and members trust %d CAs during the CA rotation", until, kept.Trusted())
+	case current.Trusted() > 1:
+		return conditionf(metav1.ConditionTrue, v1.ReasonReplacingAuthority, "all certificates are valid until %s, and members trust %d CAs during the CA rotation", until, current.Trusted())
 	default:
 		return conditionf(metav1.ConditionTrue, v1.ReasonCertificatesValid, "all certificates are valid until %s", until)
 	}

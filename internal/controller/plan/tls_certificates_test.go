@@ -17,7 +17,7 @@ import (
 // issued is when the certificates of securedWorld are made.
 var issued = time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
 
-// day is how far apart the steps are in which an authority is replaced.
+// day is the time between the steps of a CA rotation.
 const day = 24 * time.Hour
 
 // securedWorld holds a cluster at rest whose members encrypt.
@@ -35,7 +35,7 @@ func (w *world) at(since time.Duration) pki.Kept {
 	w.t.Helper()
 	w.Now, w.steps = issued.Add(since), nil
 	w.run()
-	return w.Certificates.kept()
+	return w.Certificates.state()
 }
 
 func TestCertificatesAreMadeBeforeAnyPodNeedsThem(t *testing.T) {
@@ -50,9 +50,9 @@ func TestCertificatesAreMadeBeforeAnyPodNeedsThem(t *testing.T) {
 	}
 }
 
-func TestCertificatesAreRenewedWhenTwoThirdsOfTheirLifeAreOverAndNotBefore(t *testing.T) {
+func TestCertificatesRenewedAtTwoThirdsOfLifetime(t *testing.T) {
 	w := securedWorld(t)
-	before := w.Certificates.kept()
+	before := w.Certificates.state()
 	w.at(60 * day)
 	w.expectSteps()
 	after := w.at(60*day + time.Minute)
@@ -68,7 +68,7 @@ func TestCertificatesAreRenewedWhenTwoThirdsOfTheirLifeAreOverAndNotBefore(t *te
 	}
 }
 
-func TestRenewalIsDoneOnceForEachWish(t *testing.T) {
+func TestRenewalRunsOncePerRequest(t *testing.T) {
 	w := securedWorld(t)
 	w.Cluster.Spec.TLS.CertificatesRenewedTime = &metav1.Time{Time: issued.Add(2 * time.Hour)}
 	w.at(time.Hour)
@@ -82,10 +82,10 @@ func TestRenewalIsDoneOnceForEachWish(t *testing.T) {
 	w.expectSteps()
 }
 
-// TestAuthorityIsReplacedInSteps follows what members and clients are told to trust.
-func TestAuthorityIsReplacedInSteps(t *testing.T) {
+// TestCARotationSteps follows what members and clients are told to trust.
+func TestCARotationSteps(t *testing.T) {
 	w := securedWorld(t)
-	old := w.Certificates.kept()
+	old := w.Certificates.state()
 	w.Cluster.Spec.TLS.AuthorityReplacedTime = &metav1.Time{Time: issued.Add(time.Hour)}
 	both := w.at(time.Hour)
 	w.expectSteps("certificates", "apply ConfigMap cfg-ca")
@@ -112,9 +112,9 @@ func TestAuthorityIsReplacedInSteps(t *testing.T) {
 	w.expectCondition(v1.ConditionTLSReady, metav1.ConditionTrue, v1.ReasonCertificatesValid)
 }
 
-// TestRenewalGoesOnWhereItWasInterrupted stops after the authorities were stored, at
+// TestCARotationResumesAfterInterruption stops after the authorities were stored, at
 // each of the times at which they change.
-func TestRenewalGoesOnWhereItWasInterrupted(t *testing.T) {
+func TestCARotationResumesAfterInterruption(t *testing.T) {
 	for _, since := range []time.Duration{0, time.Hour, time.Hour + day, time.Hour + 2*day} {
 		w := newWorld(t, 3)
 		w.Cluster.Spec.TLS = v1.TLSSpec{Mode: v1.TLSOperator, AuthorityReplacedTime: &metav1.Time{Time: issued.Add(time.Hour)}}
@@ -150,9 +150,9 @@ func TestRenewalGoesOnWhereItWasInterrupted(t *testing.T) {
 	}
 }
 
-func TestDeletedCertificatesAreMadeAgainByTheSameAuthority(t *testing.T) {
+func TestDeletedCertificatesReissuedBySameCA(t *testing.T) {
 	w := securedWorld(t)
-	before := w.Certificates.kept()
+	before := w.Certificates.state()
 	w.Certificates.Leaves = nil
 	w.expectCondition(v1.ConditionTLSReady, metav1.ConditionFalse, v1.ReasonCertificatesMissing)
 	after := w.at(time.Hour)
@@ -162,7 +162,7 @@ func TestDeletedCertificatesAreMadeAgainByTheSameAuthority(t *testing.T) {
 	}
 }
 
-func TestLostAuthorityIsToldAndNothingElseHeldUp(t *testing.T) {
+func TestLostCABlocksNothingElse(t *testing.T) {
 	w := securedWorld(t)
 	w.Certificates.Authorities = nil
 	w.at(time.Hour)
@@ -208,7 +208,7 @@ func TestClusterThatWasMadeWithoutTLSStaysSo(t *testing.T) {
 	w.expectCondition(v1.ConditionTLSReady, metav1.ConditionTrue, v1.ReasonCertificatesValid)
 }
 
-func TestSecretOfSomebodyElseIsNotTaken(t *testing.T) {
+func TestForeignSecretIsNotAdopted(t *testing.T) {
 	for _, name := range []string{"cfg-ca-key", "cfg-tls"} {
 		w := newWorld(t, 3)
 		w.Cluster.Spec.TLS.Mode = v1.TLSOperator

@@ -55,7 +55,7 @@ type imageState struct {
 type imagePlan struct {
 	imageState
 	// delay explains why current isn't the wanted image. It is zero if it is.
-	delay verdict
+	delay explanation
 	// mayTakeSlot means that the cluster is ready for its upgrade, and a slot is free.
 	mayTakeSlot bool
 }
@@ -90,7 +90,7 @@ func (s imageState) statefulSet(in resources.Input) *appsv1.StatefulSet {
 	return set
 }
 
-// HasNewDefaultImage reports whether a cluster follows the default image, and has another one so far.
+// HasNewDefaultImage reports whether a cluster follows the operator's default image, but doesn't have it yet.
 func (o *Observed) HasNewDefaultImage(defaultImage string) bool {
 	current := recordedImage(o).current
 	return o.Cluster.Spec.Image.Reference == "" && current != "" && current != defaultImage
@@ -114,7 +114,7 @@ func planImage(o *Observed, plan Plan, defaultImage string) imagePlan {
 	healthy := plan.isUpdatedAndHealthy(o)
 	switch {
 	case currentLacksLevel && state.current == wanted && state.previous != "" && state.previous != wanted:
-		// Revert the template, or every pod that is recreated would park too.
+		// Revert the template, or every recreated pod would get the image and stop serving too.
 		state.current, state.rejected = state.previous, wanted
 		return imagePlan{imageState: state, delay: downgradeHeld(wanted, state.current, level)}
 	case state.current == wanted:
@@ -166,7 +166,7 @@ func (s imageState) finishedIf(done bool) imageState {
 
 // isUpdatedAndHealthy reports whether every member has the live template, votes, and is Ready and healthy.
 func (p Plan) isUpdatedAndHealthy(o *Observed) bool {
-	if !p.rollout.done || !p.move.stable {
+	if !p.update.done || !p.membership.stable {
 		return false
 	}
 	for ordinal := range p.identity.members {
@@ -185,7 +185,7 @@ func anyPodHasImage(o *Observed, image string) bool {
 // nothing, and may never become healthy on its current image.
 func allPodsFail(o *Observed) bool {
 	for _, pod := range o.Pods {
-		reason := podTrouble(pod).Reason
+		reason := podProblem(pod).Reason
 		if reason != v1.ReasonCrashLooping && reason != v1.ReasonImagePullFailed {
 			return false
 		}
@@ -196,7 +196,7 @@ func allPodsFail(o *Observed) bool {
 // awaitSlot returns the plan of a cluster that keeps its image until it has a slot.
 func awaitSlot(o *Observed, state imageState, wanted string, healthy bool) imagePlan {
 	next := imagePlan{imageState: state}
-	next.delay = verdictf(v1.ReasonUpgradePending, "the members keep image %s, and take %s ", state.current, wanted)
+	next.delay = explainf(v1.ReasonUpgradePending, "the members keep image %s, and take %s ", state.current, wanted)
 	switch slots := o.UpgradeSlots; {
 	case !healthy:
 		next.delay.Message += "once all of them are healthy. To update them now, set spec.image.reference"
@@ -224,7 +224,8 @@ func (p Plan) takeUpgradeSlot(o *Observed) Plan {
 	return p.do(TakeUpgradeSlot{set}, p.image.delay)
 }
 
-// withImage returns a cluster whose spec names no other image than the given one.
+// withImage returns the cluster with spec.image.reference replaced by image, if the field is set. It doesn't
+// modify its argument.
 func withImage(cluster *v1.RaftCluster, image string) *v1.RaftCluster {
 	if reference := cluster.Spec.Image.Reference; reference == "" || reference == image {
 		return cluster
@@ -234,7 +235,8 @@ func withImage(cluster *v1.RaftCluster, image string) *v1.RaftCluster {
 	return cluster
 }
 
-// The rest of this file recognizes an image that lacks the store's feature level. A member on such an image parks.
+// The rest of this file recognizes an image that lacks the store's feature level. A member on such an image
+// parks: it keeps running, but serves nothing.
 
 // releaseLevels maps the minor version of each earlier 0.x release to its highest feature level.
 var releaseLevels = map[uint]uint64{1: 1, 2: 4, 3: 5, 4: 6, 5: 7}
@@ -252,7 +254,7 @@ func storeLevel(o *Observed, plan Plan) uint64 {
 }
 
 // tagLacksLevel reports whether the wanted image's tag names a release without a feature level. If the
-// current image's tag does so too, the tags are somebody's own numbering, and prove nothing.
+// current image's tag does so too, the tags follow a custom numbering, and prove nothing.
 func tagLacksLevel(wanted, current string, level uint64) bool {
 	return isReleaseBelow(wanted, level) && !isReleaseBelow(current, level)
 }
@@ -285,8 +287,8 @@ func updatedMemberLacksLevel(o *Observed, plan Plan, level uint64) bool {
 	return false
 }
 
-func downgradeHeld(wanted, current string, level uint64) verdict {
-	return verdictf(v1.ReasonDowngradeHeld,
+func downgradeHeld(wanted, current string, level uint64) explanation {
+	return explainf(v1.ReasonDowngradeHeld,
 		"image %s doesn't support the store's feature level %d, so the members keep %s. Set spec.image.reference to an image that supports the level",
 		wanted, level, current)
 }

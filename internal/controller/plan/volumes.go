@@ -10,29 +10,29 @@ import (
 	"github.com/conclave-dev/conclave/internal/controller/resources"
 )
 
-// ClaimCount returns how many ordinals, from 0, have claims that matter to an existing cluster. They
+// ClaimCount returns how many ordinals, from 0, have PVCs that matter to an existing cluster. They
 // cover the recorded members, spec.replicas, and the target of the operation.
 func ClaimCount(observed *Observed) int32 {
-	names := observed.Cluster.Spec.Replicas
+	count := observed.Cluster.Spec.Replicas
 	if members, ok := recordedMembers(observed); ok {
-		names = max(names, members)
+		count = max(count, members)
 	}
 	if op := observed.Cluster.Status.Operation; op != nil {
 		if ordinal, ok := resources.PodOrdinal(observed.Cluster.Name, op.Target); ok {
-			names = max(names, ordinal+1)
+			count = max(count, ordinal+1)
 		}
 	}
-	return min(names, v1.MaxReplicas)
+	return min(count, v1.MaxReplicas)
 }
 
-// isOurs reports whether a claim has the cluster's label, from the StatefulSet or from a user. The
-// operator never deletes any other claim.
-func isOurs(cluster *v1.RaftCluster, claim *corev1.PersistentVolumeClaim) bool {
+// hasClusterLabel reports whether a PVC has the cluster's label, from the StatefulSet or from a user. The
+// operator never deletes any other PVC.
+func hasClusterLabel(cluster *v1.RaftCluster, claim *corev1.PersistentVolumeClaim) bool {
 	return claim.Labels[v1.LabelCluster] == cluster.Name
 }
 
-// notOurs returns the message for a claim that lacks the cluster's label.
-func notOurs(cluster *v1.RaftCluster, claim *corev1.PersistentVolumeClaim) string {
+// foreignClaimMessage returns the message for a PVC that lacks the cluster's label.
+func foreignClaimMessage(cluster *v1.RaftCluster, claim *corev1.PersistentVolumeClaim) string {
 	return fmt.Sprintf("volume claim %s doesn't belong to this cluster. Save any data that it holds. Then delete it, or assign it to the cluster with the label %s=%s",
 		claim.Name, v1.LabelCluster, cluster.Name)
 }
@@ -91,10 +91,10 @@ func wasNeverBound(cluster *v1.RaftCluster, claim *corev1.PersistentVolumeClaim)
 	return fromTemplate && claim.Status.Phase == corev1.ClaimPending && claim.Spec.VolumeName == ""
 }
 
-// checkExistingClaims returns an obstacle unless the PVCs are empty, or enough of them have the same
+// checkExistingClaims returns a blocker unless the PVCs are empty, or enough of them have the same
 // cluster ID and none has another. Starting on a part of the PVCs is safe: a member with an empty
 // volume has no vote until a quorum of the old members adds it.
-func checkExistingClaims(o *Observed) *obstacle {
+func checkExistingClaims(o *Observed) *blocker {
 	claims := classifyClaims(o)
 	switch {
 	case len(claims.leaving) > 0:
@@ -133,15 +133,15 @@ func (c existingClaims) haveMajority(o *Observed) bool {
 	return int32(len(c.identified)) >= resources.Quorum(max(members, o.Cluster.Spec.Replicas))
 }
 
-// isInUse reports whether a claim's pod exists and isn't terminating. Without a StatefulSet nothing
-// stops that pod, so waiting for the claim's deletion would never end.
+// isInUse reports whether a PVC's pod exists and isn't terminating. Without a StatefulSet nothing
+// stops that pod, so waiting for the PVC's deletion would never end.
 func (o *Observed) isInUse(claim *corev1.PersistentVolumeClaim) bool {
 	ordinal, ok := resources.ClaimOrdinal(o.Cluster.Name, claim.Name)
 	pod := o.Pods[resources.PodName(o.Cluster.Name, ordinal)]
 	return ok && pod != nil && pod.DeletionTimestamp == nil
 }
 
-// hasAllClaims reports whether members 0 to N-1 all have a claim, and none is a removed member's.
+// hasAllClaims reports whether members 0 to N-1 all have a PVC, and none is a removed member's.
 func hasAllClaims(o *Observed) bool {
 	for ordinal := range impliedMembers(o) {
 		if claim := o.Claims[resources.ClaimName(o.Cluster.Name, ordinal)]; claim == nil || isRetained(claim) {

@@ -45,7 +45,7 @@ func TestOnlyMemberWhoseVolumeClaimWasDeletedKeepsItsPod(t *testing.T) {
 	}
 }
 
-// Three voters, one of which loses its volume with its pod, can't become it alone.
+// Three voters must not shrink to the one whose volume is being deleted.
 func TestClusterDoesNotShrinkToAMemberWhoseVolumeIsBeingDeleted(t *testing.T) {
 	w := settledWorld(t, 3)
 	w.deleteClaim("data-cfg-0")
@@ -111,31 +111,31 @@ func TestLearnerGetsNoVoteWhileItsVolumeOrItsPodIsBeingDeleted(t *testing.T) {
 
 // As long as the survivor's pod runs nothing is lost: others get what it has, and then
 // it gets another volume.
-func TestRecoveryGoesOnThoughTheVolumeClaimOfTheLeadingSurvivorIsBeingDeleted(t *testing.T) {
-	r := ruined(t, 3)
+func TestRecoveryContinuesWhileSurvivorPVCTerminates(t *testing.T) {
+	r := lostQuorum(t, 3)
 	r.ask("cfg-1")
 	for op := ActiveRecovery(r.Cluster); op == nil || op.Step != v1.StepDeleteOthers; op = ActiveRecovery(r.Cluster) {
-		if r.pass(steadyChance()).Step == nil {
+		if r.pass(neverDrop()).Step == nil {
 			t.Fatalf("it comes to rest first: %q", r.steps)
 		}
-		r.play()
+		r.simulate()
 	}
 	r.deleteClaim("data-cfg-1")
-	r.recovered(r.rest(), 3)
+	r.expectRecovered(r.runUntilIdle(), 3)
 	if r.losesVolume("cfg-1") {
 		t.Errorf("cfg-1 still has the volume that is being deleted, after %q", r.steps)
 	}
 }
 
-func TestRecoveryTellsWhatIsAboutToBeLostWithTheSurvivorsPod(t *testing.T) {
-	r := ruined(t, 3)
+func TestRecoveryWarnsOfTerminatingSurvivorPVC(t *testing.T) {
+	r := lostQuorum(t, 3)
 	r.ask("cfg-1")
 	for ActiveRecovery(r.Cluster) == nil {
-		r.pass(steadyChance())
+		r.pass(neverDrop())
 	}
 	r.deleteClaim("data-cfg-1")
 	pod := r.Pods["cfg-1"]
-	plan := r.rest()
+	plan := r.runUntilIdle()
 	if plan.Why.Reason != v1.ReasonRecoveryBlocked || !strings.Contains(plan.Why.Message, "copy the data now") || r.Pods["cfg-1"] != pod {
 		t.Errorf("ends with %v after %q", plan.Why, r.steps)
 	}
@@ -172,8 +172,8 @@ func TestClusterWhoseVolumeClaimsWereAllDeletedIsRenewedPodByPod(t *testing.T) {
 	for name := range w.Claims {
 		w.deleteClaim(name)
 	}
-	if plan := w.run(); len(w.steps) > 0 || plan.rollout.Reason != v1.ReasonRolloutBlocked {
-		t.Fatalf("the steps are %v, then %v", w.steps, plan.rollout.verdict)
+	if plan := w.run(); len(w.steps) > 0 || plan.update.Reason != v1.ReasonRolloutBlocked {
+		t.Fatalf("the steps are %v, then %v", w.steps, plan.update.explanation)
 	}
 	for _, name := range []string{"cfg-2", "cfg-1"} {
 		w.startPod(name)

@@ -11,7 +11,7 @@ import (
 	"github.com/conclave-dev/conclave/internal/controller/resources"
 )
 
-// claimTemplate returns the StatefulSet's claim template, or nil. The template never changes: see
+// claimTemplate returns the StatefulSet's PVC template, or nil. The template never changes: see
 // docs/contribute/design.md#operator.
 func (o *Observed) claimTemplate() *corev1.PersistentVolumeClaim {
 	if set := o.StatefulSet(); set != nil && len(set.Spec.VolumeClaimTemplates) > 0 {
@@ -23,27 +23,27 @@ func (o *Observed) claimTemplate() *corev1.PersistentVolumeClaim {
 // expansion compares the members' volumes with spec.storage.size.
 type expansion struct {
 	size resource.Quantity
-	// small names the claims that request less than size. growing names those whose volume is still
+	// small names the PVCs that request less than size. growing names those whose volume is still
 	// smaller than their request. onNode is the part of growing that only waits for the kubelet to
 	// resize the file system.
 	small, growing, onNode []string
-	// next is the claim whose request to set to size now, or nil. It is a small claim, or one whose
+	// next is the PVC whose request to set to size now, or nil. It is a small PVC, or one whose
 	// larger request the provisioner refused.
 	next *corev1.PersistentVolumeClaim
 }
 
-// planExpansion picks the next claim to expand. Only one volume grows at a time, so a failure
+// planExpansion picks the next PVC to expand. Only one volume grows at a time, so a failure
 // affects only one member. The next may start once only the file system resize is left, because that
-// may need a pod restart. A refused claim lets the others go first, and is retried later.
+// may need a pod restart. A refused PVC lets the others go first, and is retried later.
 //
-// It expands only claims with the cluster's label, and only bound ones, because the API server
-// refuses to expand an unbound claim.
+// It expands only PVCs with the cluster's label, and only bound ones, because the API server
+// refuses to expand an unbound PVC.
 func planExpansion(o *Observed, members int32) expansion {
 	e := expansion{size: o.Cluster.Spec.Storage.Size}
 	var excessive *corev1.PersistentVolumeClaim
 	for ordinal := range members {
 		claim := o.Claims[resources.ClaimName(o.Cluster.Name, ordinal)]
-		if claim == nil || !isOurs(o.Cluster, claim) || claim.DeletionTimestamp != nil || claim.Status.Phase != corev1.ClaimBound {
+		if claim == nil || !hasClusterLabel(o.Cluster, claim) || claim.DeletionTimestamp != nil || claim.Status.Phase != corev1.ClaimBound {
 			continue
 		}
 		asked := claim.Spec.Resources.Requests[corev1.ResourceStorage]
@@ -74,7 +74,7 @@ func planExpansion(o *Observed, members int32) expansion {
 	return e
 }
 
-// resizeFailed reports whether the provisioner has refused a claim's request.
+// resizeFailed reports whether the provisioner has refused a PVC's request.
 func resizeFailed(claim *corev1.PersistentVolumeClaim) bool {
 	for _, condition := range claim.Status.Conditions {
 		if condition.Type == corev1.PersistentVolumeClaimControllerResizeError && condition.Status == corev1.ConditionTrue {
@@ -84,7 +84,7 @@ func resizeFailed(claim *corev1.PersistentVolumeClaim) bool {
 	return claim.Status.AllocatedResourceStatuses[corev1.ResourceStorage] == corev1.PersistentVolumeClaimControllerResizeInfeasible
 }
 
-// IsExpanding reports whether a bound claim requests more than its volume's capacity.
+// IsExpanding reports whether a bound PVC requests more than its volume's capacity.
 func IsExpanding(claim *corev1.PersistentVolumeClaim) bool {
 	asked, has := claim.Spec.Resources.Requests[corev1.ResourceStorage], claim.Status.Capacity[corev1.ResourceStorage]
 	return claim.Status.Phase == corev1.ClaimBound && !has.IsZero() && has.Cmp(asked) < 0
@@ -102,7 +102,7 @@ func waitsForNode(claim *corev1.PersistentVolumeClaim) bool {
 
 // expand adds a volume expansion to a plan that has no step yet. It comes after the work on objects
 // and members, so a refused expansion can't block that. It doesn't need a healthy cluster, because a
-// full volume may be the cause of the trouble.
+// full volume may be the cause of the problem.
 func (p Plan) expand(o *Observed) Plan {
 	if p.Step != nil {
 		return p
@@ -110,7 +110,7 @@ func (p Plan) expand(o *Observed) Plan {
 	e := planExpansion(o, p.identity.members)
 	if p.Settled && len(e.small)+len(e.growing) > 0 {
 		p.Settled = false
-		p = p.wait(verdictf(v1.ReasonExpandingVolumes, "expanding the volumes to %s", e.size.String()), RequeueDegraded)
+		p = p.wait(explainf(v1.ReasonExpandingVolumes, "expanding the volumes to %s", e.size.String()), RequeueDegraded)
 	}
 	if e.next != nil {
 		p.Step = ExpandClaim{e.next.Name, string(e.next.UID), e.size.String()}
@@ -119,9 +119,9 @@ func (p Plan) expand(o *Observed) Plan {
 	return p
 }
 
-// volumesGrowing returns the verdict of VolumesReady for volumes that are too small, or the zero
-// verdict if there are none.
-func volumesGrowing(o *Observed, members int32) verdict {
+// volumesGrowing returns the reason and message of VolumesReady for volumes that are too small, or the zero
+// value if there are none.
+func volumesGrowing(o *Observed, members int32) explanation {
 	e := planExpansion(o, members)
 	var refused []string
 	messages := map[string]string{}
@@ -132,18 +132,18 @@ func volumesGrowing(o *Observed, members int32) verdict {
 	}
 	switch {
 	case len(refused) > 0:
-		return verdictf(v1.ReasonVolumeExpansionRefused, "the API server refused to expand claim %s to %s%s", strings.Join(e.small, ", "), e.size.String(), detailsOf(messages, refused))
+		return explainf(v1.ReasonVolumeExpansionRefused, "the API server refused to expand claim %s to %s%s", strings.Join(e.small, ", "), e.size.String(), detailsOf(messages, refused))
 	case len(e.growing) > len(e.onNode):
-		return verdictf(v1.ReasonVolumeExpanding, "the volume of claim %s is expanding%s%s", strings.Join(e.growing, ", "), detailsOf(resizeErrors(o), e.growing), warnings(o, e.growing))
+		return explainf(v1.ReasonVolumeExpanding, "the volume of claim %s is expanding%s%s", strings.Join(e.growing, ", "), detailsOf(resizeErrors(o), e.growing), warnings(o, e.growing))
 	case len(e.growing) > 0:
-		return verdictf(v1.ReasonVolumeExpanding, "claim %s is waiting for its node to resize the file system%s", strings.Join(e.growing, ", "), warnings(o, e.growing))
+		return explainf(v1.ReasonVolumeExpanding, "claim %s is waiting for its node to resize the file system%s", strings.Join(e.growing, ", "), warnings(o, e.growing))
 	case len(e.small) > 0:
-		return verdictf(v1.ReasonVolumeExpanding, "claim %s is waiting for expansion to %s", strings.Join(e.small, ", "), e.size.String())
+		return explainf(v1.ReasonVolumeExpanding, "claim %s is waiting for expansion to %s", strings.Join(e.small, ", "), e.size.String())
 	}
-	return verdict{}
+	return explanation{}
 }
 
-// resizeErrors returns the messages of the claims' resize error conditions, by claim name.
+// resizeErrors returns the messages of the PVCs' resize error conditions, by PVC name.
 func resizeErrors(o *Observed) map[string]string {
 	messages := map[string]string{}
 	for name, claim := range o.Claims {
@@ -157,8 +157,8 @@ func resizeErrors(o *Observed) map[string]string {
 	return messages
 }
 
-// RefusedExpansion records that the API server refused to expand a claim to a size. It lives in
-// memory, so a restarted operator tries each claim again.
+// RefusedExpansion records that the API server refused to expand a PVC to a size. It lives in
+// memory, so a restarted operator tries each PVC again.
 type RefusedExpansion struct {
 	Size, Message string
 	At            time.Time

@@ -103,7 +103,7 @@ func TestVolumesGrowNotWhilePaused(t *testing.T) {
 	w.expectCondition(v1.ConditionVolumesReady, "False", v1.ReasonVolumeExpanding)
 }
 
-func TestWordsOfAFailedExpansionAreTold(t *testing.T) {
+func TestFailedExpansionIsReported(t *testing.T) {
 	w := settledWorld(t, 3)
 	w.Cluster.Spec.Storage.Size = resource.MustParse("2Gi")
 	w.run()
@@ -113,6 +113,6 @@ func TestWordsOfAFailedExpansionAreTold(t *testing.T) {
 	w.expectSteps("expand data-cfg-0")
 	told := meta.FindStatusCondition(w.Cluster.Status.Conditions, v1.ConditionVolumesReady)
 	if told.Reason != v1.ReasonVolumeExpanding || !strings.Contains(told.Message, "data-cfg-0 is expanding: the pool is exhausted") {
-		t.Errorf("told %+v", told)
+		t.Errorf("unexpected condition %+v", told)
 	}
 }

@@ -28,16 +28,16 @@ type volumeState[M any] interface {
 	next() Step
 	// take carries a step out.
 	take(Step) M
-	// send leaves a step on its way, to arrive as a surprise.
+	// send delays a step, which may arrive later as an optional event.
 	send(Step) M
-	// reactions have to happen at last, surprises may. wrong says what must never be.
+	// reactions must eventually happen, and optionalEvents may. violation names a broken safety rule.
 	reactions() []M
-	surprises() []M
-	wrong(Step) string
+	optionalEvents() []M
+	violation(Step) string
 	settled() bool
 }
 
-// exploreVolumes finds all states that can be reached, complains of the first that is
+// exploreVolumes finds all states that can be reached, fails the test on the first that is
 // wrong, and follows a fair world from each of them to its end.
 func exploreVolumes[M volumeState[M]](t *testing.T, first ...M) int {
 	t.Helper()
@@ -68,14 +68,14 @@ func exploreVolumes[M volumeState[M]](t *testing.T, first ...M) int {
 		m := queue[0]
 		queue = queue[1:]
 		step := m.next()
-		if wrong := m.wrong(step); wrong != "" {
+		if wrong := m.violation(step); wrong != "" {
 			t.Fatalf("the operator %s:\n%s", wrong, story(m))
 		}
 		if step != nil {
 			reach(m, m.take(step), m.send(step))
 		}
 		reach(m, m.reactions()...)
-		reach(m, m.surprises()...)
+		reach(m, m.optionalEvents()...)
 	}
 	for start := range from {
 		m := start
@@ -100,7 +100,7 @@ func exploreVolumes[M volumeState[M]](t *testing.T, first ...M) int {
 // growth is a state of volumes that grow. Sizes are in GiB.
 type growth struct {
 	count, largest, want uint8
-	// allowed tells whether the API server lets claims grow.
+	// allowed reports whether the API server lets claims grow.
 	allowed bool
 	claims  [3]growing
 	// late is a patch on its way, void once its claim has changed.
@@ -192,7 +192,7 @@ func (m growth) reactions() []growth {
 	return after
 }
 
-func (m growth) surprises() []growth {
+func (m growth) optionalEvents() []growth {
 	var after []growth
 	if m.want < m.largest {
 		larger := m
@@ -212,15 +212,15 @@ func (m growth) surprises() []growth {
 		lost.claims[i] = growing{asked: 1, has: 1}
 		after = append(after, lost.changed(uint8(i)))
 		if m.claims[i].refused != 0 {
-			again := m
-			again.claims[i].refused = 0
-			after = append(after, again)
+			requeueAfter := m
+			requeueAfter.claims[i].refused = 0
+			after = append(after, requeueAfter)
 		}
 	}
 	return after
 }
 
-func (m growth) wrong(step Step) string {
+func (m growth) violation(step Step) string {
 	if step == nil {
 		return ""
 	}
@@ -430,7 +430,7 @@ func (m correction) reactions() []correction {
 	return after
 }
 
-func (m correction) surprises() []correction {
+func (m correction) optionalEvents() []correction {
 	other := m
 	other.want = map[className]className{wrongClass: rightClass, rightClass: wrongClass}[m.want]
 	after := []correction{other}
@@ -457,7 +457,7 @@ func (m correction) surprises() []correction {
 	return after
 }
 
-func (m correction) wrong(step Step) string {
+func (m correction) violation(step Step) string {
 	if m.lost {
 		return "has deleted a volume that may have held something"
 	}
@@ -475,7 +475,7 @@ func (m correction) wrong(step Step) string {
 	return ""
 }
 
-// settled tells whether the class is the one asked for, unless something might be lost
+// settled reports whether the class is the one asked for, unless something might be lost
 // by that.
 func (m correction) settled() bool {
 	held, asAsked := false, m.set == m.want

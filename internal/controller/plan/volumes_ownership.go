@@ -12,36 +12,36 @@ import (
 	"github.com/conclave-dev/conclave/internal/controller/resources"
 )
 
-// This file decides which volume claims get an owner reference to the RaftCluster, and so are
-// deleted with it. The StatefulSet never owns a claim: see docs/contribute/design.md#operator.
+// This file decides which PVCs get an owner reference to the RaftCluster, and so are
+// deleted with it. The StatefulSet never owns a PVC: see docs/contribute/design.md#operator.
 
-// Ownership says whether a claim is deleted with the RaftCluster.
+// Ownership says whether a PVC is deleted with the RaftCluster.
 type Ownership string
 
-// A claim passes these states in order.
+// A PVC goes through these states in order.
 const (
 	// ClaimFree outlives the RaftCluster.
 	ClaimFree Ownership = "free"
-	// ClaimAnnounced has an annotation, but no owner reference yet. Freeing a claim removes the
+	// ClaimAnnounced has an annotation, but no owner reference yet. Freeing a PVC removes the
 	// annotation. So a delayed request to add the owner, such as from an operator that was frozen,
-	// finds a changed claim and fails.
+	// finds a changed PVC and fails.
 	ClaimAnnounced Ownership = "announced"
 	// ClaimTied has the annotation and the owner reference.
 	ClaimTied Ownership = "tied"
 )
 
-// shouldDeleteWithCluster reports whether a claim should be deleted with the RaftCluster. A claim that a
+// shouldDeleteWithCluster reports whether a PVC should be deleted with the RaftCluster. A PVC that a
 // user provided always stays, whatever the spec says.
 func shouldDeleteWithCluster(cluster *v1.RaftCluster, claim *corev1.PersistentVolumeClaim) bool {
 	return cluster.Spec.Storage.Retention.WhenDeleted == v1.RetentionDelete && !isUserProvided(cluster, claim)
 }
 
-// isTied reports whether a claim has an owner reference to this RaftCluster.
-func isTied(cluster *v1.RaftCluster, claim *corev1.PersistentVolumeClaim) bool {
+// isOwnedByCluster reports whether a PVC has an owner reference to this RaftCluster.
+func isOwnedByCluster(cluster *v1.RaftCluster, claim *corev1.PersistentVolumeClaim) bool {
 	return slices.ContainsFunc(claim.OwnerReferences, func(owner metav1.OwnerReference) bool { return owner.UID == cluster.UID })
 }
 
-// belongsToEarlier tells whether a claim belongs to an earlier RaftCluster of the same name.
+// belongsToEarlier reports whether a PVC belongs to an earlier RaftCluster of the same name.
 // The garbage collector deletes it, unless it has another owner.
 func belongsToEarlier(cluster *v1.RaftCluster, claim *corev1.PersistentVolumeClaim) bool {
 	return slices.ContainsFunc(claim.OwnerReferences, func(owner metav1.OwnerReference) bool {
@@ -49,14 +49,14 @@ func belongsToEarlier(cluster *v1.RaftCluster, claim *corev1.PersistentVolumeCla
 	})
 }
 
-// awaitsGarbageCollection reports whether the garbage collector is about to delete a claim because its owners
+// awaitsGarbageCollection reports whether the garbage collector is about to delete a PVC because its owners
 // are gone. The caller has checked that the cluster has no StatefulSet.
 func awaitsGarbageCollection(cluster *v1.RaftCluster, claim *corev1.PersistentVolumeClaim) bool {
-	return !isTied(cluster, claim) && (ownedByStatefulSet(claim) || belongsToEarlier(cluster, claim))
+	return !isOwnedByCluster(cluster, claim) && (ownedByStatefulSet(claim) || belongsToEarlier(cluster, claim))
 }
 
-// hasStaleSetOwner reports whether the StatefulSet still owns a claim although its policy is now Retain.
-// An older operator set up that ownership. The StatefulSet controller removes it only from claims
+// hasStaleSetOwner reports whether the StatefulSet still owns a PVC although its policy is now Retain.
+// An older operator set up that ownership. The StatefulSet controller removes it only from PVCs
 // that have a pod.
 func hasStaleSetOwner(o *Observed, claim *corev1.PersistentVolumeClaim) bool {
 	set := o.StatefulSet()
@@ -72,7 +72,7 @@ func isSetOf(cluster *v1.RaftCluster, owner *metav1.OwnerReference) bool {
 	return owner.Kind == "StatefulSet" && owner.APIVersion == appsv1.SchemeGroupVersion.String() && owner.Name == cluster.Name
 }
 
-// memberClaims returns the sorted names of the claims of current and former members, except those
+// memberClaims returns the sorted names of the PVCs of current and former members, except those
 // that are being deleted.
 func memberClaims(o *Observed) []string {
 	return slices.DeleteFunc(sortedNames(o.Claims), func(name string) bool {
@@ -81,39 +81,39 @@ func memberClaims(o *Observed) []string {
 	})
 }
 
-// freeClaim returns the step that frees the next claim with a wrong owner: this RaftCluster although
-// the claim should stay, an earlier RaftCluster of the same name, or the StatefulSet. It comes
+// freeClaim returns the step that frees the next PVC with a wrong owner: this RaftCluster although
+// the PVC should stay, an earlier RaftCluster of the same name, or the StatefulSet. It comes
 // before all other work, because the owner's deletion could destroy the data at any moment. An
-// earlier RaftCluster's claims are left to the garbage collector if this one doesn't use them yet.
+// earlier RaftCluster's PVCs are left to the garbage collector if this one doesn't use them yet.
 //
-// Claims are freed from the highest ordinal down, and tied from the lowest up. If the RaftCluster is
-// deleted halfway, the remaining claims lack ordinal 0, so hasAllClaims can't mistake a minority for a
+// PVCs are freed from the highest ordinal down, and owned from the lowest up. If the RaftCluster is
+// deleted halfway, the remaining PVCs lack ordinal 0, so hasAllClaims can't mistake a minority for a
 // complete set.
-func freeClaim(o *Observed) (Step, verdict) {
+func freeClaim(o *Observed) (Step, explanation) {
 	for _, name := range slices.Backward(memberClaims(o)) {
 		claim := o.Claims[name]
 		announced := claim.Annotations[v1.AnnotationGoesWith]
-		held := isTied(o.Cluster, claim) || announced != ""
+		held := isOwnedByCluster(o.Cluster, claim) || announced != ""
 		switch {
 		case belongsToEarlier(o.Cluster, claim) && len(identityHolders(o)) == 0:
 		case held && !shouldDeleteWithCluster(o.Cluster, claim), announced != "" && announced != string(o.Cluster.UID),
 			belongsToEarlier(o.Cluster, claim), hasStaleSetOwner(o, claim):
 			step := OwnClaim{name, string(claim.UID), ClaimFree}
-			return step, step.traits(o).why
+			return step, step.info(o).why
 		}
 	}
-	return nil, verdict{}
+	return nil, explanation{}
 }
 
-// tieNextClaim adds a step that announces or ties the next claim, if the plan has no step yet. This
-// isn't urgent: until then, a deletion keeps too much data, never too little.
-func (p Plan) tieNextClaim(o *Observed) Plan {
+// ownNextClaim adds a step that gives the next PVC its annotation or its owner reference, if the plan has no
+// step yet. This isn't urgent: until then, a deletion keeps too much data, never too little.
+func (p Plan) ownNextClaim(o *Observed) Plan {
 	if p.Step != nil {
 		return p
 	}
 	for _, name := range memberClaims(o) {
 		claim := o.Claims[name]
-		if isTied(o.Cluster, claim) || !shouldDeleteWithCluster(o.Cluster, claim) {
+		if isOwnedByCluster(o.Cluster, claim) || !shouldDeleteWithCluster(o.Cluster, claim) {
 			continue
 		}
 		step := OwnClaim{name, string(claim.UID), ClaimAnnounced}
@@ -122,26 +122,26 @@ func (p Plan) tieNextClaim(o *Observed) Plan {
 		}
 		p.Step, p.RequeueAfter = step, RequeueAfterStep
 		if p.Settled {
-			p.Settled, p.Why = false, step.traits(o).why
+			p.Settled, p.Why = false, step.info(o).why
 		}
 		break
 	}
 	return p
 }
 
-// describeTiedClaims returns a message suffix that names the claims which would now be deleted with
+// describeOwnedClaims returns a message suffix that names the PVCs which would now be deleted with
 // the RaftCluster.
-func describeTiedClaims(o *Observed) string {
-	names := slices.DeleteFunc(sortedNames(o.Claims), func(name string) bool { return !isTied(o.Cluster, o.Claims[name]) })
+func describeOwnedClaims(o *Observed) string {
+	names := slices.DeleteFunc(sortedNames(o.Claims), func(name string) bool { return !isOwnedByCluster(o.Cluster, o.Claims[name]) })
 	if len(names) == 0 {
 		return ""
 	}
 	return "; deleted with the RaftCluster: " + strings.Join(names, ", ")
 }
 
-// WithOwnership returns a copy of a claim in the given state. It keeps unrelated owners. The owner
+// WithOwnership returns a copy of a PVC in the given state. It keeps unrelated owners. The owner
 // reference sets neither controller nor blockOwnerDeletion, so the RaftCluster's deletion doesn't
-// wait for the claim.
+// wait for the PVC.
 func WithOwnership(cluster *v1.RaftCluster, claim *corev1.PersistentVolumeClaim, to Ownership) *corev1.PersistentVolumeClaim {
 	claim = claim.DeepCopy()
 	claim.OwnerReferences = slices.DeleteFunc(claim.OwnerReferences, func(owner metav1.OwnerReference) bool {

@@ -87,7 +87,7 @@ func (m retention) next() Step {
 		}
 		return ApplyObjects{}
 	}
-	return Plan{}.tieNextClaim(o).Step
+	return Plan{}.ownNextClaim(o).Step
 }
 
 func (m retention) take(step Step) retention {
@@ -102,7 +102,7 @@ func (m retention) take(step Step) retention {
 	return m
 }
 
-// own does what [owned] does, in the name of a RaftCluster.
+// own models WithOwnership for the given RaftCluster.
 func (m retention) own(ordinal, cluster uint8, to Ownership) retention {
 	at := &m.claims[ordinal]
 	at.announced, at.tied = 0, 0
@@ -152,7 +152,7 @@ func (m retention) reactions() []retention {
 	return after
 }
 
-func (m retention) surprises() []retention {
+func (m retention) optionalEvents() []retention {
 	other := m
 	other.erases = !m.erases
 	after := []retention{other}
@@ -171,7 +171,7 @@ func (m retention) surprises() []retention {
 	return after
 }
 
-func (m retention) wrong(step Step) string {
+func (m retention) violation(step Step) string {
 	own, ok := step.(OwnClaim)
 	switch {
 	case m.lost:
@@ -182,7 +182,7 @@ func (m retention) wrong(step Step) string {
 	return ""
 }
 
-// settled tells whether the claims are as the spec asks, or some are gone and people have
+// settled reports whether the claims are as the spec asks, or some are gone and people have
 // to say what is to become of the others.
 func (m retention) settled() bool {
 	if !m.made {

@@ -32,7 +32,7 @@ func TestVolumesGoWithTheRaftClusterWhileTheSpecSaysSo(t *testing.T) {
 		t.Errorf("claim data-cfg-1 belongs to %+v", got)
 	}
 	if got := w.message(v1.ConditionVolumesReady); !strings.HasSuffix(got, "; deleted with the RaftCluster: data-cfg-0, data-cfg-1, data-cfg-2") {
-		t.Errorf("told: %s", got)
+		t.Errorf("unexpected message: %s", got)
 	}
 	w.steps = nil
 	w.Cluster.Spec.Storage.Retention.WhenDeleted = v1.RetentionRetain
@@ -46,8 +46,8 @@ func TestVolumesGoWithTheRaftClusterWhileTheSpecSaysSo(t *testing.T) {
 	}
 }
 
-// Whoever deletes the RaftCluster goes by that, whatever else there is to tell of volumes.
-func TestVolumesThatGoAreNamedBesideTroublesOfOthers(t *testing.T) {
+// Users rely on this message before they delete a RaftCluster, so other volume problems must not hide it.
+func TestOwnedPVCsListedDespiteOtherProblems(t *testing.T) {
 	for name, breakIt := range map[string]func(*world){
 		"another StorageClass":  func(w *world) { w.Cluster.Spec.Storage.StorageClassName = ptr.To("fast") },
 		"a volume that is lost": func(w *world) { w.Claims["data-cfg-1"].Status.Phase = corev1.ClaimLost },
@@ -59,7 +59,7 @@ func TestVolumesThatGoAreNamedBesideTroublesOfOthers(t *testing.T) {
 			w.run()
 			breakIt(w)
 			if got := w.message(v1.ConditionVolumesReady); !strings.HasSuffix(got, "; deleted with the RaftCluster: data-cfg-0, data-cfg-1, data-cfg-2") {
-				t.Errorf("told: %s", got)
+				t.Errorf("unexpected message: %s", got)
 			}
 		})
 	}
@@ -78,7 +78,7 @@ func TestReconcilingLastsUntilTheVolumesFollowTheRetention(t *testing.T) {
 	}
 }
 
-func TestPodsAreNotToldAsUpdatedWhileVolumesAreFreed(t *testing.T) {
+func TestMembersUpdatedAccurateWhileFreeingPVCs(t *testing.T) {
 	w := settledWorld(t, 3)
 	w.Cluster.Spec.Storage.Retention.WhenDeleted = v1.RetentionDelete
 	w.run()
@@ -89,7 +89,7 @@ func TestPodsAreNotToldAsUpdatedWhileVolumesAreFreed(t *testing.T) {
 	w.expectCondition(v1.ConditionReady, "Unknown", v1.ReasonNotObserved)
 }
 
-func TestVolumesThatSomebodyMadeOutliveTheRaftCluster(t *testing.T) {
+func TestUserPVCsOutliveCluster(t *testing.T) {
 	for name, change := range map[string]func(*corev1.PersistentVolumeClaim){
 		"without the label": func(claim *corev1.PersistentVolumeClaim) { claim.Labels = nil },
 		"of a snapshot": func(claim *corev1.PersistentVolumeClaim) {
@@ -121,8 +121,7 @@ func TestClaimsThatAreNoMembersKeepTheirOwners(t *testing.T) {
 	w.expectSteps("announced data-cfg-0", "tied data-cfg-0")
 }
 
-// Whoever deletes a RaftCluster because it is stuck, and has asked for its data to stay,
-// is to find it.
+// A user who sets Retain and then deletes a stalled RaftCluster must keep the data.
 func TestVolumesAreFreedFirstOfAll(t *testing.T) {
 	for name, breakIt := range map[string]func(*world){
 		"while objects are to be applied": func(w *world) { w.Cluster.Spec.Pod.Annotations = map[string]string{"a": "b"} },
@@ -182,7 +181,7 @@ func TestVolumeWithoutAPodIsTakenFromTheStatefulSetOfAnEarlierOperator(t *testin
 
 // Both objects that hold the cluster's identity were deleted by hand. The claims belong to
 // a RaftCluster that is still there, so nobody deletes them.
-func TestVolumesThatGoWithTheRaftClusterAreTakenUpAgainWhileItStands(t *testing.T) {
+func TestOwnedPVCsReusedAfterLossOfObjects(t *testing.T) {
 	w := settledWorld(t, 3)
 	w.Cluster.Spec.Storage.Retention.WhenDeleted = v1.RetentionDelete
 	w.run()

@@ -12,53 +12,53 @@ import (
 )
 
 // correctClass returns the next step that corrects the StorageClass or size of a cluster that never
-// started. It deletes the StatefulSet before the claims, because the StatefulSet would recreate them
-// unchanged. A verdict without a step means that the operator waits.
+// started. It deletes the StatefulSet before the PVCs, because the StatefulSet would recreate them
+// unchanged. An explanation without a step means that the operator waits.
 //
-// It acts only if no data can be lost: no leader was ever seen, no claim is bound, and no pod is
+// It acts only if no data can be lost: no leader was ever seen, no PVC is bound, and no pod is
 // scheduled. Otherwise the class stays, and VolumesReady says so.
-func correctClass(o *Observed, id identity) (Step, verdict) {
-	if id.bootstrapped || !neverHeldAnything(o) {
-		return nil, verdict{}
+func correctClass(o *Observed, id identity) (Step, explanation) {
+	if id.bootstrapped || !neverStoredData(o) {
+		return nil, explanation{}
 	}
 	set, template := o.StatefulSet(), o.claimTemplate()
 	if template != nil && !ptr.Equal(template.Spec.StorageClassName, o.Cluster.Spec.Storage.StorageClassName) {
-		return DeleteStatefulSet{string(set.UID)}, verdictf(v1.ReasonCorrectingStorageClass, "deleting StatefulSet %s, which requests volumes%s", set.Name, ofClass(template.Spec.StorageClassName))
+		return DeleteStatefulSet{string(set.UID)}, explainf(v1.ReasonCorrectingStorageClass, "deleting StatefulSet %s, which requests volumes%s", set.Name, ofClass(template.Spec.StorageClassName))
 	}
 	if template != nil && hasAnotherSize(o, template) {
-		return DeleteStatefulSet{string(set.UID)}, verdictf(v1.ReasonCorrectingStorageClass, "deleting StatefulSet %s, which requests volumes of %s", set.Name, template.Spec.Resources.Requests.Storage())
+		return DeleteStatefulSet{string(set.UID)}, explainf(v1.ReasonCorrectingStorageClass, "deleting StatefulSet %s, which requests volumes of %s", set.Name, template.Spec.Resources.Requests.Storage())
 	}
 	var deleting []string
 	for _, name := range sortedNames(o.Claims) {
 		claim := o.Claims[name]
-		// Admission may round a claim's size. Comparing sizes only while there is no StatefulSet
-		// avoids deleting such a claim again and again.
+		// Admission may round a PVC's size. Comparing sizes only while there is no StatefulSet
+		// avoids deleting such a PVC again and again.
 		wrong := hasAnotherClass(o, claim) || set == nil && hasAnotherSize(o, claim)
 		switch {
 		case isUserProvided(o.Cluster, claim) || !wrong:
 		case claim.DeletionTimestamp != nil:
 			deleting = append(deleting, name)
 		default:
-			return DeleteUnboundClaim{name, string(claim.UID)}, verdictf(v1.ReasonCorrectingStorageClass, "deleting claim %s, which requests %s%s",
+			return DeleteUnboundClaim{name, string(claim.UID)}, explainf(v1.ReasonCorrectingStorageClass, "deleting claim %s, which requests %s%s",
 				name, claim.Spec.Resources.Requests.Storage(), ofClass(claim.Spec.StorageClassName))
 		}
 	}
 	if len(deleting) > 0 {
-		return nil, verdictf(v1.ReasonCorrectingStorageClass, "claim %s is being deleted", strings.Join(deleting, ", "))
+		return nil, explainf(v1.ReasonCorrectingStorageClass, "claim %s is being deleted", strings.Join(deleting, ", "))
 	}
-	return nil, verdict{}
+	return nil, explanation{}
 }
 
-// isUserProvided reports whether a user made a claim: it lacks the cluster's label, or has a data
+// isUserProvided reports whether a user made a PVC: it lacks the cluster's label, or has a data
 // source.
 func isUserProvided(cluster *v1.RaftCluster, claim *corev1.PersistentVolumeClaim) bool {
-	return !isOurs(cluster, claim) || claim.Spec.DataSource != nil || claim.Spec.DataSourceRef != nil
+	return !hasClusterLabel(cluster, claim) || claim.Spec.DataSource != nil || claim.Spec.DataSourceRef != nil
 }
 
-// neverHeldAnything reports whether deleting the StatefulSet and its claims is safe. No claim may be
+// neverStoredData reports whether deleting the StatefulSet and its PVCs is safe. No PVC may be
 // bound and no pod scheduled, so nothing can have been written. And the StatefulSet must own no
-// user-provided claim, which would be deleted with it.
-func neverHeldAnything(o *Observed) bool {
+// user-provided PVC, which would be deleted with it.
+func neverStoredData(o *Observed) bool {
 	for _, claim := range o.Claims {
 		if claim.Status.Phase != corev1.ClaimPending || claim.Spec.VolumeName != "" || isUserProvided(o.Cluster, claim) && ownedByStatefulSet(claim) {
 			return false
@@ -72,8 +72,8 @@ func neverHeldAnything(o *Observed) bool {
 	return true
 }
 
-// hasAnotherClass reports whether a claim's StorageClass differs from the spec's. If the spec names
-// none, Kubernetes writes the default class into the claim. Such a claim counts as correct while the
+// hasAnotherClass reports whether a PVC's StorageClass differs from the spec's. If the spec names
+// none, Kubernetes writes the default class into the PVC. Such a PVC counts as correct while the
 // StatefulSet exists, because its template asked for the default.
 func hasAnotherClass(o *Observed, claim *corev1.PersistentVolumeClaim) bool {
 	wanted := o.Cluster.Spec.Storage.StorageClassName
@@ -95,12 +95,12 @@ func ofClass(class *string) string {
 	return " of the default StorageClass"
 }
 
-// classUnchangeable returns the verdict of VolumesReady if the spec's StorageClass changed too late
-// for correctClass. Otherwise it returns the zero verdict.
-func classUnchangeable(o *Observed, id identity) verdict {
+// classUnchangeable returns the reason and message of VolumesReady if the spec's StorageClass changed too late
+// for correctClass. Otherwise it returns the zero value.
+func classUnchangeable(o *Observed, id identity) explanation {
 	template := o.claimTemplate()
-	if template == nil || ptr.Equal(template.Spec.StorageClassName, o.Cluster.Spec.Storage.StorageClassName) || !id.bootstrapped && neverHeldAnything(o) {
-		return verdict{}
+	if template == nil || ptr.Equal(template.Spec.StorageClassName, o.Cluster.Spec.Storage.StorageClassName) || !id.bootstrapped && neverStoredData(o) {
+		return explanation{}
 	}
 	var unbound []string
 	for ordinal := range id.members {
@@ -109,6 +109,6 @@ func classUnchangeable(o *Observed, id identity) verdict {
 			unbound = append(unbound, name)
 		}
 	}
-	return verdictf(v1.ReasonStorageClassUnchangeable, "the operator can't replace volumes%s with volumes%s (revert spec.storage.storageClassName), because volumes, scheduled pods or user-provided claims already exist%s",
+	return explainf(v1.ReasonStorageClassUnchangeable, "the operator can't replace volumes%s with volumes%s (revert spec.storage.storageClassName), because volumes, scheduled pods or user-provided claims already exist%s",
 		ofClass(template.Spec.StorageClassName), ofClass(o.Cluster.Spec.Storage.StorageClassName), warnings(o, unbound))
 }

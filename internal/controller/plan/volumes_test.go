@@ -19,7 +19,7 @@ import (
 // takeFrom makes a member's claim one that isn't the cluster's own.
 func (w *world) takeFrom(claim string) { w.Claims[claim].Labels = nil }
 
-func TestReplacementUsesTheClaimThatSomebodyPutInPlaceOfTheLostOne(t *testing.T) {
+func TestReplacementUsesUserProvidedPVC(t *testing.T) {
 	w := settledWorld(t, 3)
 	w.loseVolume("cfg-1")
 	w.takeFrom("data-cfg-1")
@@ -30,7 +30,7 @@ func TestReplacementUsesTheClaimThatSomebodyPutInPlaceOfTheLostOne(t *testing.T)
 	w.expectMembers(plan, 3)
 }
 
-func TestNewMemberDoesNotGetSomebodyElsesClaim(t *testing.T) {
+func TestScaleOutRejectsForeignPVC(t *testing.T) {
 	w := settledWorld(t, 3)
 	w.addClaim(3)
 	w.takeFrom("data-cfg-3")
@@ -44,7 +44,7 @@ func TestNewMemberDoesNotGetSomebodyElsesClaim(t *testing.T) {
 	w.expectMembers(w.run(), 5)
 }
 
-func TestClaimOfSomebodyElseIsNotDeletedForANewVolume(t *testing.T) {
+func TestReplacementKeepsForeignPVC(t *testing.T) {
 	w := settledWorld(t, 3)
 	w.takeFrom("data-cfg-1")
 	id := w.Reports["cfg-1"].Status.MemberID
@@ -62,16 +62,16 @@ func TestClaimOfSomebodyElseIsNotDeletedForANewVolume(t *testing.T) {
 	w.expectMembers(plan, 3)
 }
 
-func TestRecoveryDeletesNoClaimOfSomebodyElse(t *testing.T) {
-	r := ruined(t, 3)
+func TestRecoveryKeepsForeignPVC(t *testing.T) {
+	r := lostQuorum(t, 3)
 	r.takeFrom("data-cfg-0")
 	r.ask("cfg-1")
-	plan := r.rest()
+	plan := r.runUntilIdle()
 	if !plan.Stalled || plan.Why.Reason != v1.ReasonVolumeOwnershipUnknown || !strings.Contains(plan.Why.Message, "data-cfg-0") || strings.Contains(r.memberSteps(), "delete data-cfg-0") {
 		t.Errorf("%+v after %s", plan.Why, r.memberSteps())
 	}
 	r.Claims["data-cfg-0"].Labels = resources.Labels("cfg")
-	r.recovered(r.rest(), 3)
+	r.expectRecovered(r.runUntilIdle(), 3)
 }
 
 func TestLostVolumeBehindATerminatingPodIsWaitedFor(t *testing.T) {
@@ -96,7 +96,7 @@ func TestLostVolumeBehindATerminatingPodIsWaitedFor(t *testing.T) {
 	w.expectMembers(plan, 3)
 }
 
-func TestClaimWhoseVolumeIsGoneIsToldAndReplacedOnceItsMemberIsSilent(t *testing.T) {
+func TestLostVolumeReplacedOnceMemberIsSilent(t *testing.T) {
 	w := settledWorld(t, 3)
 	w.Claims["data-cfg-1"].Status.Phase = corev1.ClaimLost
 	w.run()

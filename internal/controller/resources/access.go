@@ -17,7 +17,7 @@ const (
 func IdentitySecretName(cluster string) string { return cluster + "-issuer" }
 
 // IdentitySecret holds the nodes' identity file and the operator's record of
-// withdrawn keys. It is a Secret because whoever edits it can impersonate any pod.
+// withdrawn keys. It is a Secret because anyone who can edit it can impersonate any pod.
 func IdentitySecret(in Input, file, state []byte) *corev1.Secret {
 	return opaqueSecret(in, IdentitySecretName(in.Cluster.Name), map[string][]byte{IdentityFileKey: file, IdentityStateKey: state})
 }

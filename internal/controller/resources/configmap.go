@@ -32,10 +32,9 @@ const (
 // EncryptionKeysKey is the entry of the user's Secret that holds the encryption keys.
 const EncryptionKeysKey = "keys"
 
-// nodeConfig is the configuration file of a node. All nodes share one: a node's
-// name is its host name, which is the pod's. The keys are the node's flags. One that
-// nodes of a released version don't know has to be named in optional-settings too, or
-// they don't start.
+// nodeConfig is the nodes' configuration file. All nodes share it, and each takes its name from its pod's host
+// name. The keys are the node's flags. A key that a released version doesn't know must also be listed in
+// optional-settings, or nodes of that version won't start.
 type nodeConfig struct {
 	DataDir           string       `json:"data-dir"`
 	ClusterID         string       `json:"cluster-id"`
@@ -72,8 +71,8 @@ type nodeConfig struct {
 	OptionalSettings  []string     `json:"optional-settings,omitempty"`
 }
 
-// ConfigMap holds the nodes' configuration file, and with it the cluster's ID
-// and whether a node may still form the cluster.
+// ConfigMap returns the ConfigMap with the nodes' configuration file, which includes the cluster ID and whether
+// a node may still bootstrap the cluster.
 func ConfigMap(in Input) *corev1.ConfigMap {
 	meta := objectMeta(in, ConfigMapName(in.Cluster.Name))
 	meta.Annotations = merged(meta.Annotations, identityAnnotations(in))
@@ -157,13 +156,13 @@ func (c *nodeConfig) addFeatures(in Input) {
 const (
 	// drainSeconds is how long a node goes on serving while endpoints drain.
 	drainSeconds = 5
-	// stopSeconds is what else a stop may take: two seconds to hand over the
-	// leadership, five for requests under way to end, one to close the log.
+	// stopSeconds is the time for the rest of a shutdown: two seconds to transfer leadership, five for requests
+	// in flight, and one to close the log.
 	stopSeconds = 8
 )
 
-// drainPeriod is how long a node that was told to stop goes on serving, as far as
-// the time that it has leaves room for the rest of the stop.
+// drainPeriod returns how long a stopping node keeps serving: drainSeconds, or less if the pod's grace period
+// wouldn't leave stopSeconds.
 func drainPeriod(in Input) string {
 	left := in.Cluster.Spec.Pod.TerminationGracePeriodSeconds - stopSeconds
 	return millis(int32(max(0, min(drainSeconds, left))) * 1000)
@@ -171,9 +170,8 @@ func drainPeriod(in Input) string {
 
 func millis(n int32) string { return fmt.Sprintf("%dms", n) }
 
-// hosts are the names that a node answers to: those of the client Service, of
-// each pod that there may ever be, and what the resource adds. A node reads them
-// at its start, so they don't depend on how many there are at the moment.
+// hosts returns the host names that a node accepts: the client Service's, every possible pod's, and
+// spec.client.hosts. A node reads them only at startup, so they don't depend on the current number of members.
 func hosts(in Input) []string {
 	name, namespace := in.Cluster.Name, in.Cluster.Namespace
 	all := serviceHosts(name, namespace)
@@ -183,8 +181,7 @@ func hosts(in Input) []string {
 	return append(all, in.Cluster.Spec.Client.Hosts...)
 }
 
-// serviceHosts are the forms of a name in the cluster's DNS, from inside the
-// namespace and from outside. The last one covers any cluster domain.
+// serviceHosts returns the short and qualified DNS forms of a name. The last form matches any cluster domain.
 func serviceHosts(name, namespace string) []string {
 	return []string{
 		name,
@@ -194,14 +191,13 @@ func serviceHosts(name, namespace string) []string {
 	}
 }
 
-// configHash covers what a node reads only at its start and what its restart is
-// worth. The cluster ID tells the pods that knew of a recovery when they started from
-// those that didn't. Neither the initial state nor anything that follows from the number of
-// members is in it.
+// configHash hashes the settings that a node reads only at startup and that justify a restart. It includes the
+// cluster ID, to distinguish pods that started before a quorum recovery from later ones. It excludes the initial
+// state and everything that depends on the number of members.
 func configHash(in Input) string {
 	extraHosts := slices.Sorted(slices.Values(in.Cluster.Spec.Client.Hosts))
 	settings := []any{in.ClusterID, in.Cluster.Spec.Raft, extraHosts}
-	if in.Secured { // the template of one that isn't stays as it was before there was a choice
+	if in.Secured { // Without TLS, keep the hash from before this setting existed.
 		settings = append(settings, in.Plaintext())
 	}
 	if consoleDisabled(in) {

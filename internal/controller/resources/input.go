@@ -39,34 +39,32 @@ const (
 	RestoreDone       RestorePhase = "done"
 )
 
-// Input is all that the objects of a cluster depend on.
+// Input holds everything that a cluster's objects are built from.
 type Input struct {
 	// Cluster is the resource, valid and with its defaults filled in.
 	Cluster *v1.RaftCluster
 	// ClusterID is 32 hexadecimal digits.
 	ClusterID string
-	// InitialState is what the nodes are told.
+	// InitialState says whether nodes with empty volumes may bootstrap the cluster.
 	InitialState InitialState
 	// Members is the number of pods that the StatefulSet runs.
 	Members int32
-	// Voters is the number of voters that the disruption budget protects: those of
-	// the membership as it is, which may be more or fewer than the pods.
+	// Voters is the number of voters that the PDB protects. It may differ from the number of pods.
 	Voters int32
-	// Guard restricts the disruption budget while voters are out of touch.
+	// Guard restricts the PDB while voters are unhealthy.
 	Guard EvictionGuard
 	// DefaultImage is used where the resource names no image.
 	DefaultImage string
-	// Recovery is what the nodes are told of a recovery, nothing without one.
+	// Recovery is the quorum recovery in progress, or the zero value.
 	Recovery Recovery
-	// ClaimTemplate is the claim template of the StatefulSet that there is, which
-	// can't be changed; nil without one. It determines the size, the class and the inherited metadata.
+	// ClaimTemplate is the existing StatefulSet's immutable PVC template, or nil. If set, it determines the
+	// size, the class and the inherited metadata.
 	ClaimTemplate *corev1.PersistentVolumeClaim
-	// Operator is where the operator's own pods are.
+	// Operator selects the operator's own pods.
 	Operator OperatorPods
-	// Secured is set when the members encrypt.
+	// Secured is set if the members use TLS.
 	Secured bool
-	// Authorities are the certificates of those that clients of a secured cluster
-	// have to trust, as PEM; none while there are none.
+	// Authorities is the PEM bundle of the CAs that clients must trust. It is empty until a CA exists.
 	Authorities []byte
 	// RestartOnResize makes an in-place change of memory restart the container.
 	RestartOnResize bool
@@ -74,24 +72,23 @@ type Input struct {
 	WithholdKeys bool
 	// Identity is set when members verify ServiceAccount tokens.
 	Identity bool
-	// InitialAccessMode is the nodes' floor until the store has one, or empty.
+	// InitialAccessMode is the minimum access mode until the store has its own, or empty.
 	InitialAccessMode string
 	// Restore is empty unless the cluster starts, or started, from a backup.
 	Restore RestorePhase
 }
 
-// Plaintext tells whether clients are served over HTTP.
+// Plaintext reports whether clients are served over HTTP.
 func (in Input) Plaintext() bool {
 	return !in.Secured || in.Cluster.Spec.Client.Plaintext != v1.PlaintextDisabled
 }
 
-// Recovery tells nodes that the cluster From was given up for what its member
-// Survivor holds. The zero value stands for none.
+// Recovery describes a quorum recovery: the cluster with ID From is rebuilt from the data of member Survivor.
+// The zero value means that there is no recovery.
 type Recovery struct{ From, Survivor string }
 
-// OperatorPods tells the operator's own pods from all others. The zero value
-// stands for an operator that runs outside the Kubernetes cluster, or doesn't know
-// where it is.
+// OperatorPods selects the operator's own pods. It is zero if the operator runs outside the Kubernetes cluster,
+// or doesn't know its namespace.
 type OperatorPods struct {
 	Namespace string
 	Labels    map[string]string
@@ -106,7 +103,7 @@ func (in Input) Image() string {
 }
 
 // claimTemplateName is the volume's name in the pod and the first part of each
-// claim's name.
+// PVC's name.
 const claimTemplateName = "data"
 
 // PeersServiceName is the name of the headless Service of a cluster.
@@ -115,7 +112,7 @@ func PeersServiceName(cluster string) string { return cluster + "-peers" }
 // ConfigMapName is the name of the ConfigMap with the nodes' configuration file.
 func ConfigMapName(cluster string) string { return cluster + "-config" }
 
-// AdminSecretName is the name of the Secret with the token of people.
+// AdminSecretName is the name of the Secret with the admin token.
 func AdminSecretName(cluster string) string { return cluster + "-admin" }
 
 // OperatorSecretName is the name of the Secret with the operator's token.
@@ -124,13 +121,12 @@ func OperatorSecretName(cluster string) string { return cluster + "-operator" }
 // PodName is the name of the pod, and of the member, with an ordinal.
 func PodName(cluster string, ordinal int32) string { return fmt.Sprintf("%s-%d", cluster, ordinal) }
 
-// ClaimName is the name of the volume claim of the member with an ordinal.
+// ClaimName is the name of the PVC of the member with an ordinal.
 func ClaimName(cluster string, ordinal int32) string {
 	return claimTemplateName + "-" + PodName(cluster, ordinal)
 }
 
-// ClaimOrdinal is the inverse of ClaimName. It tells false for a name that isn't
-// a claim's.
+// ClaimOrdinal is the inverse of ClaimName. It returns false if the name belongs to no member's PVC.
 func ClaimOrdinal(cluster, claim string) (int32, bool) {
 	pod, ok := strings.CutPrefix(claim, claimTemplateName+"-")
 	if !ok {
@@ -139,8 +135,7 @@ func ClaimOrdinal(cluster, claim string) (int32, bool) {
 	return PodOrdinal(cluster, pod)
 }
 
-// PodOrdinal is the inverse of PodName. It tells false for a name that isn't a
-// member's.
+// PodOrdinal is the inverse of PodName. It returns false if the name belongs to no member's pod.
 func PodOrdinal(cluster, pod string) (int32, bool) {
 	for ordinal := range int32(v1.MaxReplicas) {
 		if pod == PodName(cluster, ordinal) {
@@ -169,7 +164,7 @@ func ClientURL(cluster, namespace string, secured bool) string {
 	return fmt.Sprintf("%s://%s.%s.svc:%d", scheme(secured), cluster, namespace, port)
 }
 
-// scheme is that of a URL, and the protocol of a Service's port.
+// scheme returns the URL scheme, which is also the appProtocol of a Service port.
 func scheme(secured bool) string {
 	if secured {
 		return "https"

@@ -43,7 +43,7 @@ const (
 // Name names the cluster's CronJob or Job.
 func (k JobKind) Name(cluster string) string { return cluster + "-" + string(k) }
 
-// SecretName names the Secret with the token for this kind's one route.
+// SecretName names the Secret with the Job's token, which permits only the backup or restore route.
 func (k JobKind) SecretName(cluster string) string { return k.Name(cluster) + "-token" }
 
 // Selector matches this kind's Jobs and their pods. The label's key puts the pods in
@@ -260,7 +260,7 @@ func (c *jobCommand) container(in Input) corev1.Container {
 // limit, so that a LimitRange that admits theirs also admits it.
 func jobResources(in Input) corev1.ResourceRequirements {
 	if own := in.Cluster.Spec.Jobs.Resources; own != nil {
-		return corev1.ResourceRequirements{Requests: keptAmounts(own.Requests), Limits: keptAmounts(own.Limits)}
+		return corev1.ResourceRequirements{Requests: roundQuantities(own.Requests), Limits: roundQuantities(own.Limits)}
 	}
 	// The command streams, so its memory doesn't depend on the store's size.
 	requests := corev1.ResourceList{
@@ -272,7 +272,7 @@ func jobResources(in Input) corev1.ResourceRequirements {
 		limits[corev1.ResourceCPU] = minQuantity(memberLimit, resource.MustParse("1"))
 		requests[corev1.ResourceCPU] = minQuantity(memberLimit, requests[corev1.ResourceCPU])
 	}
-	return corev1.ResourceRequirements{Requests: keptAmounts(requests), Limits: keptAmounts(limits)}
+	return corev1.ResourceRequirements{Requests: roundQuantities(requests), Limits: roundQuantities(limits)}
 }
 
 func minQuantity(a, b resource.Quantity) resource.Quantity {

@@ -10,9 +10,8 @@ import (
 	v1 "github.com/conclave-dev/conclave/api/v1"
 )
 
-// ManagedBy is the label that every object of the operator carries, and the
-// value of that label. Of all kinds but pods and volume claims the operator's cache
-// holds nothing else.
+// Every object that the operator creates has the label LabelManagedBy with the value ManagedBy. The cache
+// selects owned objects by this label, except pods and PVCs.
 const (
 	LabelManagedBy = "app.kubernetes.io/managed-by"
 	ManagedBy      = "conclave-operator"
@@ -27,16 +26,16 @@ const (
 	ComponentSilent  = "silent-node"
 )
 
-// labelInstance tells a cluster's objects from those of others.
+// labelInstance holds the cluster's name.
 const labelInstance = "app.kubernetes.io/instance"
 
-// SelectorLabels match the pods of a cluster. They can't change in the life of a
-// StatefulSet, so there is only one.
+// SelectorLabels returns the labels that select a cluster's pods. A StatefulSet's selector is immutable, so it
+// uses only one label.
 func SelectorLabels(cluster string) map[string]string {
 	return map[string]string{v1.LabelCluster: cluster}
 }
 
-// Labels are on every object of a cluster.
+// Labels returns the labels of a cluster's objects.
 func Labels(cluster string) map[string]string {
 	labels := map[string]string{
 		"app.kubernetes.io/name":    "conclave",
@@ -49,8 +48,8 @@ func Labels(cluster string) map[string]string {
 	return labels
 }
 
-// claimLabels are on the claims of a cluster, which outlive it. They lack the label by which Argo CD
-// may know what it has made: it would delete them, which nobody owns, once the RaftCluster is gone.
+// claimLabels returns the labels of a cluster's PVCs, which may outlive it. They omit the instance label, by
+// which Argo CD may track its objects: it would prune the ownerless PVCs once the RaftCluster is gone.
 func claimLabels(cluster string) map[string]string {
 	labels := Labels(cluster)
 	delete(labels, labelInstance)
@@ -68,8 +67,8 @@ func objectMeta(in Input, name string) metav1.ObjectMeta {
 	}
 }
 
-// identityAnnotations note who the cluster is on the objects that hold it
-// together, so that each can be made again from the others.
+// identityAnnotations returns the annotations that record the cluster's identity. Both the ConfigMap and the
+// StatefulSet carry them, so that either can be recreated from the other.
 func identityAnnotations(in Input) map[string]string {
 	annotations := map[string]string{
 		v1.AnnotationClusterID: in.ClusterID,

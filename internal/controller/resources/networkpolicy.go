@@ -12,14 +12,16 @@ import (
 	v1 "github.com/conclave-dev/conclave/api/v1"
 )
 
-// NetworkPolicy lets in, on the port of the peers, the cluster's own pods; on that
-// of operations the operator, its Jobs and who watches over it; on that of clients the pods
-// of the namespace, who else is named, and the operator. What members send isn't restricted.
-// Probes aren't either: a node always reaches the pods on it. It is nil where the
-// resource wants none.
+// NetworkPolicy returns the members' ingress policy, or nil if the spec disables it. It admits:
 //
-// An operator that doesn't know where its pods are can't let itself in by name, so
-// the operations port then stays open; its admin endpoints want a token as ever.
+//   - on the peer port, the cluster's members;
+//   - on the operations port, the operator, its Jobs and monitoringFrom;
+//   - on the client ports, the namespace's pods, clientFrom and the operator.
+//
+// Egress is unrestricted. So are probes, because a kubelet can always reach its pods.
+//
+// If the operator can't select its own pods, the operations port stays open to all. Its admin endpoints still
+// require a token.
 func NetworkPolicy(in Input) *networkingv1.NetworkPolicy {
 	spec := in.Cluster.Spec.NetworkPolicy
 	if spec.Mode == v1.NetworkPolicyDisabled {
@@ -60,7 +62,7 @@ func operatorPeers(in Input) []networkingv1.NetworkPolicyPeer {
 	}}
 }
 
-// operationsPeers are who may reach the operations port; empty means everyone.
+// operationsPeers returns the peers that may reach the operations port. Empty means everyone.
 func operationsPeers(in Input) []networkingv1.NetworkPolicyPeer {
 	peers := operatorPeers(in)
 	if peers == nil {

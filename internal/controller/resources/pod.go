@@ -25,7 +25,7 @@ const userID = 65532
 // rfc3339 is the layout of a time in an object's JSON.
 const rfc3339 = "2006-01-02T15:04:05Z07:00"
 
-// podTemplate is the same for every member and every number of members.
+// podTemplate returns the members' pod template. It doesn't depend on the number of members.
 func podTemplate(in Input) corev1.PodTemplateSpec {
 	pod := in.Cluster.Spec.Pod
 	inherited := in.Cluster.Spec.InheritedMetadata
@@ -55,8 +55,9 @@ func podTemplate(in Input) corev1.PodTemplateSpec {
 	}
 }
 
-// podSecurity meets the restricted standard. The volume's owner is changed only
-// when its root isn't right yet, since a large volume takes minutes.
+// podSecurity returns a security context that meets the restricted Pod Security Standard. With the default IDs,
+// the kubelet changes the volume's ownership only if its root directory doesn't match, because that takes
+// minutes on a large volume.
 func podSecurity(ids *v1.PodSecurityContext) *corev1.PodSecurityContext {
 	security := &corev1.PodSecurityContext{
 		RunAsNonRoot:        ptr.To(true),
@@ -82,21 +83,20 @@ func nodeContainer(in Input) corev1.Container {
 		ImagePullPolicy: in.Cluster.Spec.Image.PullPolicy,
 		Command:         []string{"/node"},
 		Args:            nodeArguments(in),
-		Env:             commandLineSettings(in),
+		Env:             cliEnv(in),
 		Ports:           containerPorts(in),
 		Resources: corev1.ResourceRequirements{
-			Requests: keptAmounts(in.Cluster.Spec.Pod.Resources.Requests),
-			Limits:   keptAmounts(in.Cluster.Spec.Pod.Resources.Limits),
+			Requests: roundQuantities(in.Cluster.Spec.Pod.Resources.Requests),
+			Limits:   roundQuantities(in.Cluster.Spec.Pod.Resources.Limits),
 		},
 		ResizePolicy: resizePolicy(in),
-		// A long log may be replayed before the first answer: five minutes.
+		// Allow five minutes, because a node may replay a long log before it responds.
 		StartupProbe: probe(in, "/livez", 1, 5, 300),
-		// Killing a node that only waits for its disk makes things worse: a
-		// minute.
+		// Allow a minute, because killing a node that is only waiting for its disk makes things worse.
 		LivenessProbe:   probe(in, "/livez", 10, 5, 6),
 		ReadinessProbe:  probe(in, "/readyz", 2, 2, 3),
 		SecurityContext: containerSecurity(),
-		// A node that ends says why last, and the pod's status then has it.
+		// A node logs its fatal error last, so this puts the error in the pod's status.
 		TerminationMessagePolicy: corev1.TerminationMessageFallbackToLogsOnError,
 		VolumeMounts: []corev1.VolumeMount{
 			{Name: claimTemplateName, MountPath: dataDir},
@@ -105,8 +105,8 @@ func nodeContainer(in Input) corev1.Container {
 	}
 }
 
-// nodeArguments name the key file in the pod template, not in the shared ConfigMap,
-// so that only pods that mount the file look for it.
+// nodeArguments returns the node's arguments. The encryption key file is named here, not in the shared
+// ConfigMap, so that only pods that mount the file look for it.
 func nodeArguments(in Input) []string {
 	args := []string{"--config", configDir + "/" + configKey}
 	if in.Cluster.Spec.Encryption != nil && !in.WithholdKeys {
@@ -147,19 +147,19 @@ func containerSecurity() *corev1.SecurityContext {
 	}
 }
 
-// keptAmounts are amounts as the API server keeps them: in whole thousandths,
-// rounded up. Asking for anything finer would never be seen fulfilled.
-func keptAmounts(asked corev1.ResourceList) corev1.ResourceList {
-	if asked == nil {
+// roundQuantities rounds quantities up to thousandths, as the API server does. Otherwise the stored object would
+// never match the wanted one.
+func roundQuantities(quantities corev1.ResourceList) corev1.ResourceList {
+	if quantities == nil {
 		return nil
 	}
-	kept := make(corev1.ResourceList, len(asked))
-	for name, amount := range asked {
+	rounded := make(corev1.ResourceList, len(quantities))
+	for name, amount := range quantities {
 		amount = amount.DeepCopy()
 		amount.RoundUp(resource.Milli)
-		kept[name] = amount
+		rounded[name] = amount
 	}
-	return kept
+	return rounded
 }
 
 func containerPorts(in Input) (ports []corev1.ContainerPort) {
@@ -177,9 +177,9 @@ func containerPorts(in Input) (ports []corev1.ContainerPort) {
 	return ports
 }
 
-// commandLineSettings let the command line in the container reach the node beside
-// it where that isn't as the command line expects it. The node reads none of them.
-func commandLineSettings(in Input) []corev1.EnvVar {
+// cliEnv returns the variables that let the conclave CLI in the container reach the local node over TLS. Without
+// TLS, the CLI's default addresses work. The node reads none of them.
+func cliEnv(in Input) []corev1.EnvVar {
 	if !in.Secured {
 		return nil
 	}
@@ -191,7 +191,8 @@ func commandLineSettings(in Input) []corev1.EnvVar {
 	}
 }
 
-// probe asks over TLS where there is nothing else; a kubelet verifies no certificate.
+// probe returns a probe of the operations port. With TLS it uses HTTPS, for which the kubelet verifies no
+// certificate.
 func probe(in Input, path string, periodSeconds, timeoutSeconds, failures int32) *corev1.Probe {
 	return &corev1.Probe{
 		ProbeHandler: corev1.ProbeHandler{

@@ -8,16 +8,17 @@ import (
 	"k8s.io/utils/ptr"
 )
 
-// PodDisruptionBudget lets as many pods be evicted as voters may be lost:
-// minAvailable = pods - (voters - quorum). A pod that isn't a voter therefore
-// counts as one that must stay. Where voters have no pod, it is a quorum. A single voter has no budget (nil): one would
-// only keep its node from being drained for ever.
+// PodDisruptionBudget returns a PDB that allows as many evictions as the cluster can lose voters: minAvailable =
+// pods - (voters - quorum). A pod that isn't a voter therefore adds no eviction. minAvailable is at least a
+// quorum, even if some voters have no pod.
+//
+// It returns nil for a single voter, because a PDB would block the drain of its node forever.
 func PodDisruptionBudget(in Input) *policyv1.PodDisruptionBudget {
 	if in.Voters <= 1 {
 		return nil
 	}
 	tolerated := in.Voters - Quorum(in.Voters)
-	budget := &policyv1.PodDisruptionBudget{
+	pdb := &policyv1.PodDisruptionBudget{
 		TypeMeta:   metav1.TypeMeta{APIVersion: "policy/v1", Kind: "PodDisruptionBudget"},
 		ObjectMeta: objectMeta(in, in.Cluster.Name),
 		Spec: policyv1.PodDisruptionBudgetSpec{
@@ -26,36 +27,36 @@ func PodDisruptionBudget(in Input) *policyv1.PodDisruptionBudget {
 		},
 	}
 	if in.Guard.Closed {
-		budget.Spec.MinAvailable = ptr.To(intstr.FromString(allPods))
+		pdb.Spec.MinAvailable = ptr.To(intstr.FromString(allPods))
 	}
 	if len(in.Guard.Excluded) > 0 {
-		budget.Spec.Selector.MatchExpressions = []metav1.LabelSelectorRequirement{{
+		pdb.Spec.Selector.MatchExpressions = []metav1.LabelSelectorRequirement{{
 			Key: appsv1.StatefulSetPodNameLabel, Operator: metav1.LabelSelectorOpNotIn, Values: in.Guard.Excluded,
 		}}
 	}
-	return budget
+	return pdb
 }
 
-// allPods is the minAvailable of a closed budget.
+// allPods is the minAvailable that blocks all evictions.
 const allPods = "100%"
 
-// EvictionGuard adds to a budget what pod readiness doesn't show. The zero value
-// adds nothing.
+// EvictionGuard adjusts a PDB for unhealthy members whose pods may still be Ready. The zero value changes
+// nothing.
 type EvictionGuard struct {
-	// Excluded names pods that the budget doesn't select. They don't count as
+	// Excluded names pods that the PDB doesn't select. They don't count as
 	// available, and they can be evicted.
 	Excluded []string
-	// Closed admits no eviction.
+	// Closed blocks all evictions.
 	Closed bool
 }
 
-// GuardOf returns the guard of a budget, which may be nil.
-func GuardOf(budget *policyv1.PodDisruptionBudget) EvictionGuard {
-	if budget == nil || budget.Spec.Selector == nil {
+// GuardOf returns the guard of a PDB, which may be nil.
+func GuardOf(pdb *policyv1.PodDisruptionBudget) EvictionGuard {
+	if pdb == nil || pdb.Spec.Selector == nil {
 		return EvictionGuard{}
 	}
-	guard := EvictionGuard{Closed: budget.Spec.MinAvailable.String() == allPods}
-	for _, term := range budget.Spec.Selector.MatchExpressions {
+	guard := EvictionGuard{Closed: pdb.Spec.MinAvailable.String() == allPods}
+	for _, term := range pdb.Spec.Selector.MatchExpressions {
 		if term.Key == appsv1.StatefulSetPodNameLabel && term.Operator == metav1.LabelSelectorOpNotIn {
 			guard.Excluded = term.Values
 		}

@@ -59,7 +59,7 @@ func TestConfigHashFollowsSettingsReadAtStart(t *testing.T) {
 	}
 }
 
-func TestNodesAreToldOfARecoveryWhileItLasts(t *testing.T) {
+func TestNodeConfigDuringRecovery(t *testing.T) {
 	in := plain()
 	if file := ConfigMap(in).Data["node.yaml"]; strings.Contains(file, "recover") {
 		t.Errorf("without a recovery: %s", file)
@@ -84,8 +84,8 @@ func TestDisruptionBudgetProtectsTheQuorum(t *testing.T) {
 			in := plain()
 			in.Members, in.Voters = test.pods, test.voters
 			got := ""
-			if budget := PodDisruptionBudget(in); budget != nil {
-				got = budget.Spec.MinAvailable.String()
+			if pdb := PodDisruptionBudget(in); pdb != nil {
+				got = pdb.Spec.MinAvailable.String()
 			}
 			if got != test.want {
 				t.Errorf("minAvailable is %q, want %q", got, test.want)
@@ -124,9 +124,8 @@ func TestSpreadConstraintsKeepAnEmptyListEmpty(t *testing.T) {
 	}
 }
 
-// Another amount than the one that the API server keeps would be applied again in
-// every pass.
-func TestAmountsAreThoseThatTheAPIServerKeeps(t *testing.T) {
+// A quantity that the API server rounds would otherwise be applied again in every reconcile.
+func TestQuantitiesRoundedLikeAPIServer(t *testing.T) {
 	for given, kept := range map[string]string{"100u": "1m", "1500u": "2m", "1n": "1m", "1m": "1m", "0.5": "500m", "1Gi": "1Gi", "1000000001n": "1001m"} {
 		in := plain()
 		amount := resource.MustParse(given)
@@ -152,7 +151,7 @@ func TestAmountsAreThoseThatTheAPIServerKeeps(t *testing.T) {
 
 // handOver and serve are the node's own limits on the two parts of a stop that
 // the drain period isn't: see internal/node.
-func TestStopFitsIntoTheTimeThatAPodHas(t *testing.T) {
+func TestShutdownFitsGracePeriod(t *testing.T) {
 	const handOver, serve, closing = 2 * time.Second, 5 * time.Second, time.Second
 	for seconds := int64(10); seconds <= 600; seconds++ {
 		in := plain()

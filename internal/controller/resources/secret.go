@@ -8,9 +8,8 @@ import (
 // TokenKey is the key of the token in a token Secret.
 const TokenKey = "token"
 
-// TokenSecret is a Secret with the token of the admin endpoints, under the name
-// of [AdminSecretName] or [OperatorSecretName]. It is made once and never
-// written again, so that whoever replaces a token keeps the one that they chose.
+// TokenSecret returns a Secret with a token for the admin endpoints, such as [AdminSecretName] or
+// [OperatorSecretName]. The operator writes the token only once, so a user can replace it.
 func TokenSecret(in Input, name, token string) *corev1.Secret {
 	return opaqueSecret(in, name, map[string][]byte{TokenKey: []byte(token)})
 }

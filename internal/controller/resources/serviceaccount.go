@@ -6,9 +6,8 @@ import (
 	"k8s.io/utils/ptr"
 )
 
-// ServiceAccount is the identity of the pods. Nodes never speak to the API
-// server, so no token is mounted; the account is there for policies that go by
-// it.
+// ServiceAccount returns the pods' ServiceAccount. Nodes never call the API server, so no token is mounted. The
+// account exists for policies that identify pods by it.
 func ServiceAccount(in Input) *corev1.ServiceAccount {
 	return &corev1.ServiceAccount{
 		TypeMeta:                     metav1.TypeMeta{APIVersion: "v1", Kind: "ServiceAccount"},

@@ -10,14 +10,13 @@ import (
 // revisionHistoryLimit is how many earlier pod templates the StatefulSet keeps.
 const revisionHistoryLimit = 3
 
-// StatefulSet gives each member its pod and its volume.
+// StatefulSet returns the StatefulSet that gives each member its pod and its volume.
 //
-// All pods start at once, since members wait for each other to form the cluster.
-// Outdated pods are replaced by the operator (OnDelete), which knows who leads
-// and who takes part. The number of replicas is always sent: leaving it out would
-// make the API server set it to 1. Claims outlive the StatefulSet and a smaller
-// number of its replicas, whatever the spec says, so that nobody erases a member's
-// log by deleting or scaling it by hand: they go with the RaftCluster, if at all.
+//   - All pods start at once, because members wait for each other to form the cluster.
+//   - The update strategy is OnDelete, because only the operator knows the leader and the members' health.
+//   - Replicas is always set, or the API server would default it to 1.
+//   - PVCs are retained whatever the spec says, so that deleting or scaling the StatefulSet by hand can't erase
+//     a member's log. The operator applies spec.storage.retention itself.
 func StatefulSet(in Input) *appsv1.StatefulSet {
 	meta := objectMeta(in, in.Cluster.Name)
 	meta.Annotations = merged(meta.Annotations, identityAnnotations(in))
@@ -58,7 +57,7 @@ func claimTemplate(in Input) corev1.PersistentVolumeClaim {
 			StorageClassName: class,
 			VolumeMode:       ptr.To(corev1.PersistentVolumeFilesystem),
 			Resources: corev1.VolumeResourceRequirements{
-				Requests: keptAmounts(corev1.ResourceList{corev1.ResourceStorage: size}),
+				Requests: roundQuantities(corev1.ResourceList{corev1.ResourceStorage: size}),
 			},
 		},
 	}

@@ -13,18 +13,19 @@ import (
 	"github.com/conclave-dev/conclave/internal/pki"
 )
 
-// The objects that hold the certificates of a cluster whose authority the operator
-// keeps. The authorities' keys lie in a Secret that no pod mounts; the pairs of all
-// members in one that all of them mount, each member under its own name; what clients
-// have to trust in a ConfigMap.
+// This file builds the objects that hold a cluster's certificates:
+//
+//   - a Secret with the CAs' private keys, which no pod mounts;
+//   - a Secret with each member's certificate and key, which all members mount;
+//   - a ConfigMap with the CA bundle for clients.
 
-// AuthoritySecretName is the name of the Secret with the authorities and their keys.
+// AuthoritySecretName is the name of the Secret with the CAs and their keys.
 func AuthoritySecretName(cluster string) string { return cluster + "-ca-key" }
 
 // CertificatesSecretName is the name of the Secret with the members' certificates.
 func CertificatesSecretName(cluster string) string { return cluster + "-tls" }
 
-// AuthorityConfigMapName is the name of the ConfigMap with the authorities'
+// AuthorityConfigMapName is the name of the ConfigMap with the CAs'
 // certificates, for clients.
 func AuthorityConfigMapName(cluster string) string { return cluster + "-ca" }
 
@@ -38,26 +39,25 @@ const (
 	keySuffix         = ".key"
 )
 
-// CertificateRequests are the certificates that a cluster needs, by pod: for all pods
-// that there may ever be, so that none depends on how many there are at the moment.
-// Each is made out to its member, and holds for the names by which clients call it or
-// the Service in front of it.
+// CertificateRequests returns the certificates that a cluster needs, by pod name. It covers every possible pod,
+// so scaling changes no certificate. Each is issued to its member, and is valid for the host names of that
+// member and of the client Service.
 func CertificateRequests(in Input) map[string]pki.Request {
 	name, namespace := in.Cluster.Name, in.Cluster.Namespace
 	requests := map[string]pki.Request{}
 	for ordinal := range int32(v1.MaxReplicas) {
 		pod := PodName(name, ordinal)
 		r := pki.Request{Identities: []pki.Identity{{Cluster: in.ClusterID, Role: pki.RoleNode, Name: pod}}}
-		called := slices.Concat(
+		hostNames := slices.Concat(
 			certificateHosts(name, namespace),
 			certificateHosts(pod+"."+PeersServiceName(name), namespace),
 			in.Cluster.Spec.Client.Hosts, []string{"localhost"})
-		for _, host := range called {
+		for _, host := range hostNames {
 			ip := net.ParseIP(host)
 			switch {
 			case ip != nil:
 				r.IPs = append(r.IPs, ip)
-			case !strings.HasSuffix(host, ".*"): // no certificate can say that
+			case !strings.HasSuffix(host, ".*"): // Certificates can't express a trailing wildcard.
 				r.DNSNames = append(r.DNSNames, host)
 			}
 		}
@@ -68,36 +68,36 @@ func CertificateRequests(in Input) map[string]pki.Request {
 	return requests
 }
 
-// certificateHosts are the forms of a name in the cluster's DNS, up to the domain
-// that nearly all clusters have. Another one has to be among spec.client.hosts.
+// certificateHosts returns the DNS forms of a name, up to the default domain cluster.local. Names in another
+// cluster domain must be listed in spec.client.hosts.
 func certificateHosts(name, namespace string) []string {
 	service := name + "." + namespace + ".svc"
 	return []string{name, name + "." + namespace, service, service + ".cluster.local"}
 }
 
-// AuthoritySecret holds the authorities with their keys, oldest first.
-func AuthoritySecret(in Input, kept pki.Kept) *corev1.Secret {
+// AuthoritySecret holds the CAs with their keys, oldest first.
+func AuthoritySecret(in Input, state pki.Kept) *corev1.Secret {
 	data := map[string][]byte{}
-	for i, authority := range kept.Authorities {
-		putPair(data, authorityName(i), authority)
+	for i, authority := range state.Authorities {
+		putPair(data, caEntryName(i), authority)
 	}
 	return opaqueSecret(in, AuthoritySecretName(in.Cluster.Name), data)
 }
 
 // CertificatesSecret holds the members' certificates with their keys, and the
-// authorities that they trust.
-func CertificatesSecret(in Input, kept pki.Kept) *corev1.Secret {
-	data := map[string][]byte{pki.FileAuthorities: kept.Bundle()}
-	if since := kept.Trust.Since; !since.IsZero() {
+// CAs that they trust.
+func CertificatesSecret(in Input, state pki.Kept) *corev1.Secret {
+	data := map[string][]byte{pki.FileAuthorities: state.Bundle()}
+	if since := state.Trust.Since; !since.IsZero() {
 		data[TrustedSinceKey] = []byte(since.UTC().Format(rfc3339))
 	}
-	for name, leaf := range kept.Leaves {
+	for name, leaf := range state.Leaves {
 		putPair(data, name, leaf)
 	}
 	return opaqueSecret(in, CertificatesSecretName(in.Cluster.Name), data)
 }
 
-// AuthorityConfigMap tells clients whom to trust.
+// AuthorityConfigMap returns the ConfigMap with the CA bundle that clients must trust.
 func AuthorityConfigMap(in Input) *corev1.ConfigMap {
 	return &corev1.ConfigMap{
 		TypeMeta:   metav1.TypeMeta{APIVersion: "v1", Kind: "ConfigMap"},
@@ -120,9 +120,8 @@ func AuthorityCopy(in Input, namespace string) *corev1.ConfigMap {
 	return bundle
 }
 
-// certificatesProjection lays out the members' certificates in a pod: each member's
-// in a directory of its name, as a node wants them, and beside these directories the
-// authorities once more.
+// certificatesProjection mounts each member's certificate, key and CA bundle in a directory named after the
+// member, as nodes expect. The parent directory gets another copy of the CA bundle.
 func certificatesProjection(in Input) corev1.VolumeProjection {
 	items := []corev1.KeyToPath{{Key: pki.FileAuthorities, Path: certificatesPath + "/" + pki.FileAuthorities}}
 	for ordinal := range int32(v1.MaxReplicas) {
@@ -138,41 +137,40 @@ func certificatesProjection(in Input) corev1.VolumeProjection {
 	}}
 }
 
-// KeptCertificates reads back what AuthoritySecret and CertificatesSecret hold. Either
-// may be nil. A gap in the numbers ends the authorities.
+// ReadCertificates parses the Secrets that AuthoritySecret and CertificatesSecret built. Either may be nil. It
+// reads the numbered CAs up to the first gap.
 func KeptCertificates(authorities, certificates *corev1.Secret) pki.Kept {
-	kept := pki.Kept{Leaves: map[string]pki.Pair{}}
+	state := pki.Kept{Leaves: map[string]pki.Pair{}}
 	if authorities != nil {
 		for i := 0; ; i++ {
-			pair, ok := pairOf(authorities.Data, authorityName(i))
+			pair, ok := pairOf(authorities.Data, caEntryName(i))
 			if !ok {
 				break
 			}
-			kept.Authorities = append(kept.Authorities, pair)
+			state.Authorities = append(state.Authorities, pair)
 		}
 	}
 	if certificates != nil {
-		if kept.Trust.Since.UnmarshalText(certificates.Data[TrustedSinceKey]) == nil {
-			kept.Trust.Bundle = certificates.Data[pki.FileAuthorities]
+		if state.Trust.Since.UnmarshalText(certificates.Data[TrustedSinceKey]) == nil {
+			state.Trust.Bundle = certificates.Data[pki.FileAuthorities]
 		}
 		for key := range certificates.Data {
 			name, isKey := strings.CutSuffix(key, keySuffix)
 			if pair, ok := pairOf(certificates.Data, name); isKey && ok {
-				kept.Leaves[name] = pair
+				state.Leaves[name] = pair
 			}
 		}
 	}
-	return kept
+	return state
 }
 
-func authorityName(i int) string { return fmt.Sprintf("authority-%d", i) }
+func caEntryName(i int) string { return fmt.Sprintf("authority-%d", i) }
 
 func putPair(data map[string][]byte, name string, pair pki.Pair) {
 	data[name+certificateSuffix], data[name+keySuffix] = pair.Certificate, pair.Key
 }
 
-// pairOf returns a pair of which at least the key is there; what is broken about it
-// its reader finds out.
+// pairOf returns the named certificate and key, and reports whether the key exists. It validates neither.
 func pairOf(data map[string][]byte, name string) (pki.Pair, bool) {
 	key, ok := data[name+keySuffix]
 	return pki.Pair{Certificate: data[name+certificateSuffix], Key: key}, ok

@@ -13,8 +13,8 @@ import (
 	"github.com/conclave-dev/conclave/internal/pki"
 )
 
-// keep makes the certificates of a cluster.
-func keep(t *testing.T, in Input) pki.Kept {
+// issueCertificates makes the certificates of a cluster.
+func issueCertificates(t *testing.T, in Input) pki.Kept {
 	t.Helper()
 	kept, err := pki.DefaultPolicy.Next(time.Now(), pki.Kept{}, CertificateRequests(in))
 	if err != nil {
@@ -23,9 +23,9 @@ func keep(t *testing.T, in Input) pki.Kept {
 	return kept
 }
 
-func TestCertificatesComeBackFromTheirSecretsAsTheyWere(t *testing.T) {
+func TestCertificateSecretsRoundTrip(t *testing.T) {
 	in := full()
-	kept := keep(t, in)
+	kept := issueCertificates(t, in)
 	successor, err := pki.NewAuthority("successor", time.Now(), time.Now().Add(time.Hour))
 	if err != nil {
 		t.Fatal(err)
@@ -46,9 +46,9 @@ func TestCertificatesComeBackFromTheirSecretsAsTheyWere(t *testing.T) {
 	}
 }
 
-func TestOnlyTheSecretThatNoPodMountsHoldsTheAuthoritysKey(t *testing.T) {
+func TestCAKeyIsNeverMounted(t *testing.T) {
 	in := plain()
-	kept := keep(t, in)
+	kept := issueCertificates(t, in)
 	key := string(kept.Authorities[0].Key)
 	for name, value := range CertificatesSecret(in, kept).Data {
 		if strings.Contains(string(value), key) {
@@ -70,12 +70,12 @@ func TestOnlyTheSecretThatNoPodMountsHoldsTheAuthoritysKey(t *testing.T) {
 	}
 }
 
-// TestEachMembersCertificateIsTheOneThatItsNodeWants writes what a pod would find, and
+// TestMemberCertificateLoadsInNode writes what a pod would find, and
 // reads it as a node does.
-func TestEachMembersCertificateIsTheOneThatItsNodeWants(t *testing.T) {
+func TestMemberCertificateLoadsInNode(t *testing.T) {
 	in := plain()
 	in.Cluster.Spec.Client.Hosts = []string{"config.example.org", "10.1.2.3", "config.*"}
-	secret := CertificatesSecret(in, keep(t, in))
+	secret := CertificatesSecret(in, issueCertificates(t, in))
 	for _, member := range []string{"cfg-0", "cfg-6"} {
 		dir := t.TempDir()
 		for key, file := range map[string]string{member + ".crt": pki.FileCertificate, member + ".key": pki.FileKey, pki.FileAuthorities: pki.FileAuthorities} {

@@ -1,8 +1,7 @@
-// Command operator makes RaftClusters real: it watches them and runs
-// internal/controller on each. It also syncs ConfigSets, ConfigExports and ConfigChannels.
+// Command operator is Conclave's Kubernetes operator. It reconciles RaftClusters with internal/controller, and
+// syncs ConfigSets, ConfigExports and ConfigChannels.
 //
-// It promises to act only while it holds its lease, to exit with an error when it
-// loses it, and to give it back when it is asked to stop. It never serves the
-// clusters' clients: they live on without it. The chart in charts/conclave runs
-// it.
+// It acts only while it holds the leader election Lease. It exits with an error if it loses the Lease, and
+// releases the Lease on shutdown. It serves no client requests, so clusters keep working without it. The chart
+// in charts/conclave deploys it.
 package main

@@ -14,13 +14,13 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation"
 )
 
-// envNodeImage names the environment variable that stands in for --node-image.
+// envNodeImage names the environment variable that sets the default of --node-image.
 const envNodeImage = "CONCLAVE_NODE_IMAGE"
 
-// envFinalizerRole stands in for --finalizer-role. The chart sets it, because older images refuse the flag.
+// envFinalizerRole is the default of --finalizer-role. The chart sets it, because older images refuse the flag.
 const envFinalizerRole = "CONCLAVE_FINALIZER_ROLE"
 
-// options are what the command line says.
+// options holds the parsed flags.
 type options struct {
 	nodeImage       string
 	namespaces      []string
@@ -90,7 +90,7 @@ func parseOptions(args []string, getenv func(string) string, output io.Writer) (
 	return o, o.validate()
 }
 
-// validate tells everything that is wrong at once.
+// validate checks the flags, and returns all errors joined.
 func (o options) validate() error {
 	var errs []error
 	if o.nodeImage == "" {

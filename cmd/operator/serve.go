@@ -34,7 +34,7 @@ import (
 	"github.com/conclave-dev/conclave/internal/controller/namespaces"
 )
 
-// leaseName is the lease that operators of one installation compete for.
+// leaseName names the Lease for leader election among an installation's replicas.
 const leaseName = "conclave-operator"
 
 // serve runs the operator until ctx ends, it loses its lease, or its permitted namespaces change.
@@ -91,7 +91,7 @@ func newLogger(out io.Writer, o options) *slog.Logger {
 	return slog.New(slog.NewJSONHandler(out, handlerOptions))
 }
 
-// newManager puts the operator together.
+// newManager builds the manager, with its health checks and controllers.
 func newManager(
 	kubeconfig *rest.Config, api client.WithWatch, o options, scope namespaces.Scope,
 ) (manager.Manager, error) {
@@ -104,10 +104,9 @@ func newManager(
 		LeaderElection:          o.leaderElection,
 		LeaderElectionID:        leaseName,
 		LeaderElectionNamespace: o.leaderNamespace,
-		// The process ends when it has stopped leading, so the lease may be given
-		// back at once rather than run out.
+		// Releasing the Lease early is safe, because the process ends once it stops leading.
 		LeaderElectionReleaseOnCancel: true,
-		// One that waits for the lease has its cache full already.
+		// A standby fills its cache while it waits for the Lease.
 		Controller: config.Controller{EnableWarmup: ptr.To(true)},
 	})
 	if err != nil {

@@ -17,17 +17,18 @@ import (
 // FieldManager is the name under which the operator owns fields.
 const FieldManager = "conclave-operator"
 
-// errOutdated means that the cluster is no longer what the plan was based on.
-// Nothing was changed; the next pass sees what is there now.
+// errOutdated means that the cluster has changed since the plan was made. The step changed nothing, and the next
+// reconcile observes the new state.
 var errOutdated = errors.New("the cluster has changed since it was observed")
 
-// act takes a step. If the step needs confirmation, act first decides again from live reads.
+// act executes the plan's step. If the step is unsafe to take from cached data, act first decides again from
+// live reads, and returns errOutdated unless that plan confirms the step.
 func (r *Reconciler) act(ctx context.Context, o *plan.Observed, next plan.Plan) error {
 	if next.Step == nil {
 		return nil
 	}
 	if !plan.NeedsConfirmation(o, next.Step) {
-		return r.take(ctx, o, next)
+		return r.executeStep(ctx, o, next)
 	}
 	live, err := r.observeThrough(ctx, client.ObjectKeyFromObject(o.Cluster), r.Live)
 	if err != nil {
@@ -41,15 +42,15 @@ func (r *Reconciler) act(ctx context.Context, o *plan.Observed, next plan.Plan) 
 		return errOutdated
 	}
 	before := live.Cluster
-	err = r.take(ctx, live, confirmed)
-	if live.Cluster != before { // the step wrote the journal, and the status must be patched on top of it
+	err = r.executeStep(ctx, live, confirmed)
+	if live.Cluster != before { // The step wrote status.operation, so patch the status from that version.
 		o.Cluster = live.Cluster
 	}
 	return err
 }
 
-// take makes the requests of a plan's step.
-func (r *Reconciler) take(ctx context.Context, o *plan.Observed, next plan.Plan) error {
+// executeStep sends the requests for a plan's step.
+func (r *Reconciler) executeStep(ctx context.Context, o *plan.Observed, next plan.Plan) error {
 	switch step := next.Step.(type) {
 	case plan.CreateSecrets:
 		return r.createSecrets(ctx, step)
@@ -84,7 +85,7 @@ func (r *Reconciler) take(ctx context.Context, o *plan.Observed, next plan.Plan)
 	case plan.DeleteStatefulSet:
 		return r.deleteUnchanged(ctx, o.StatefulSet())
 	case plan.StampClaims:
-		return r.stampClaims(ctx, o, step)
+		return r.annotateClusterID(ctx, o, step)
 	case plan.MarkClaim:
 		return r.annotateClaim(ctx, o.Claims[step.Name], v1.AnnotationRemovedMember, step.MemberID)
 	case plan.DeleteClaim:
@@ -94,8 +95,8 @@ func (r *Reconciler) take(ctx context.Context, o *plan.Observed, next plan.Plan)
 	case plan.ExpandClaim:
 		return r.expandClaim(ctx, o.Claims[step.Name], step)
 	case plan.OwnClaim:
-		return r.ownClaim(ctx, o, step)
+		return r.setClaimOwnership(ctx, o, step)
 	default:
-		panic(fmt.Sprintf("controller: take has no case for step %T", step))
+		panic(fmt.Sprintf("controller: executeStep has no case for step %T", step))
 	}
 }

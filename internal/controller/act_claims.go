@@ -16,8 +16,8 @@ import (
 	"github.com/conclave-dev/conclave/internal/controller/plan"
 )
 
-// stampClaims adds the cluster ID to claims.
-func (r *Reconciler) stampClaims(ctx context.Context, o *plan.Observed, step plan.StampClaims) error {
+// annotateClusterID records the cluster ID on the step's PVCs.
+func (r *Reconciler) annotateClusterID(ctx context.Context, o *plan.Observed, step plan.StampClaims) error {
 	for _, name := range step.Names {
 		if err := r.annotateClaim(ctx, o.Claims[name], v1.AnnotationClusterID, step.ClusterID); err != nil {
 			return err
@@ -26,8 +26,8 @@ func (r *Reconciler) stampClaims(ctx context.Context, o *plan.Observed, step pla
 	return nil
 }
 
-// annotateClaim adds an annotation to a claim, which belongs to the StatefulSet's
-// controller otherwise.
+// annotateClaim sets one annotation on a PVC. It patches, because the StatefulSet controller manages the rest of
+// the PVC.
 func (r *Reconciler) annotateClaim(ctx context.Context, claim *corev1.PersistentVolumeClaim, key, value string) error {
 	marked := claim.DeepCopy()
 	metav1.SetMetaDataAnnotation(&marked.ObjectMeta, key, value)
@@ -38,14 +38,14 @@ func (r *Reconciler) annotateClaim(ctx context.Context, claim *corev1.Persistent
 	return nil
 }
 
-// expansionError is the API server's refusal to let a claim grow. The status tells
-// it; trying faster and faster wouldn't help.
+// expansionError means that the API server refused to expand a PVC. It is reported in the status, because quick
+// retries wouldn't help.
 type expansionError struct{ error }
 
 func (e expansionError) Unwrap() error { return e.error }
 
-// words are the reason alone, without the claim's name: it is the same for many.
-func (e expansionError) words() string {
+// reason returns the API server's message without the PVC's name, so that several PVCs can share it.
+func (e expansionError) reason() string {
 	var status apierrors.APIStatus
 	if !errors.As(e.error, &status) {
 		return e.Error()
@@ -57,7 +57,7 @@ func (e expansionError) words() string {
 	return message
 }
 
-// expandClaim makes a claim ask for a size.
+// expandClaim sets a PVC's storage request to the step's size.
 func (r *Reconciler) expandClaim(ctx context.Context, claim *corev1.PersistentVolumeClaim, step plan.ExpandClaim) error {
 	size, err := resource.ParseQuantity(step.Size)
 	if err != nil {
@@ -67,7 +67,7 @@ func (r *Reconciler) expandClaim(ctx context.Context, claim *corev1.PersistentVo
 	larger.Spec.Resources.Requests = corev1.ResourceList{corev1.ResourceStorage: size}
 	patch := client.MergeFromWithOptions(claim, client.MergeFromWithOptimisticLock{})
 	err = r.Client.Patch(ctx, larger, patch, client.FieldOwner(FieldManager))
-	if refused(err) {
+	if isRejected(err) {
 		return expansionError{err}
 	}
 	if err != nil {
@@ -76,8 +76,8 @@ func (r *Reconciler) expandClaim(ctx context.Context, claim *corev1.PersistentVo
 	return nil
 }
 
-// ownClaim changes the ownership of a claim that is still as it was observed.
-func (r *Reconciler) ownClaim(ctx context.Context, o *plan.Observed, step plan.OwnClaim) error {
+// setClaimOwnership changes a PVC's ownership, unless the PVC has changed since it was observed.
+func (r *Reconciler) setClaimOwnership(ctx context.Context, o *plan.Observed, step plan.OwnClaim) error {
 	claim := o.Claims[step.Name]
 	patch := client.MergeFromWithOptions(claim, client.MergeFromWithOptimisticLock{})
 	if err := r.Client.Patch(ctx, plan.WithOwnership(o.Cluster, claim, step.To), patch, client.FieldOwner(FieldManager)); err != nil {

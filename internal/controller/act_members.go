@@ -15,12 +15,12 @@ import (
 	"github.com/conclave-dev/conclave/internal/controller/plan"
 )
 
-// changeTimeout is how long a leader has to carry out a change. What isn't known
-// to be done by then shows in the next status.
+// changeTimeout limits a change request to the leader. After a timeout, the members' next status shows whether
+// the change took effect.
 const changeTimeout = 5 * time.Second
 
 // readUnchanged reads the RaftCluster live. It returns errOutdated if the spec or
-// the journal has changed since the observation.
+// status.operation has changed since the observation.
 func (r *Reconciler) readUnchanged(ctx context.Context, observed *v1.RaftCluster) (*v1.RaftCluster, error) {
 	live := &v1.RaftCluster{}
 	if err := r.Live.Get(ctx, client.ObjectKeyFromObject(observed), live); err != nil {
@@ -32,8 +32,8 @@ func (r *Reconciler) readUnchanged(ctx context.Context, observed *v1.RaftCluster
 	return live, nil
 }
 
-// writeOperation writes the journal, if the one that the plan was based on still
-// stands and nobody has changed what is asked.
+// writeOperation sets status.operation, or clears it if operation is nil. It returns errOutdated if the spec or
+// the recorded operation has changed since the observation.
 func (r *Reconciler) writeOperation(ctx context.Context, o *plan.Observed, operation *v1.Operation) error {
 	live, err := r.readUnchanged(ctx, o.Cluster)
 	if err != nil {
@@ -54,13 +54,13 @@ func (r *Reconciler) writeOperation(ctx context.Context, o *plan.Observed, opera
 	if err := r.Client.Status().Patch(ctx, after, patch, client.FieldOwner(FieldManager)); err != nil {
 		return fmt.Errorf("write the operation: %w", err)
 	}
-	// The status that this pass writes last is a change of what is there now.
+	// The reconcile's final status patch must be based on this version.
 	o.Cluster = after
 	return nil
 }
 
-// changeMembership asks the leader for one change of the membership that the plan
-// was based on; of any other the leader refuses it.
+// changeMembership asks the leader for one membership change. The leader refuses it if the membership has
+// changed since the plan was made.
 func (r *Reconciler) changeMembership(ctx context.Context, o *plan.Observed, step plan.ChangeMembership) error {
 	return r.askLeader(ctx, o, step.Leader, func(ctx context.Context, baseURL string, access Access) error {
 		return r.Members.ChangeMembership(ctx, baseURL, access, step.Change)
@@ -73,13 +73,14 @@ func (r *Reconciler) transferLeadership(ctx context.Context, o *plan.Observed, s
 	})
 }
 
-// changeStore notes a failure, for the status and to pause before the retry.
+// changeStore asks the leader to change the store's settings. It remembers a failure, to report it in the status
+// and to delay the retry.
 func (r *Reconciler) changeStore(ctx context.Context, o *plan.Observed, step plan.ChangeStore) error {
 	return r.askLeader(ctx, o, step.Leader, func(ctx context.Context, baseURL string, access Access) error {
 		err := r.Members.ChangeStore(ctx, baseURL, access, step.StoreChange)
-		failure, failures := &o.StoreFailure, &r.memory.storeFailures
+		failure, failures := &o.StoreFailure, &r.state.storeFailures
 		if step.AccessMode != "" {
-			failure, failures = &o.AccessFailure, &r.memory.accessFailures
+			failure, failures = &o.AccessFailure, &r.state.accessFailures
 		}
 		*failure = plan.StoreFailure{}
 		if err != nil {
@@ -88,24 +89,23 @@ func (r *Reconciler) changeStore(ctx context.Context, o *plan.Observed, step pla
 		if problem := (*admin.Problem)(nil); errors.As(err, &problem) && problem.Outcome != admin.OutcomeUnknown {
 			failure.Refusal = problem.Error()
 		}
-		failures.note(client.ObjectKeyFromObject(o.Cluster), o.Cluster.UID, *failure)
+		failures.set(client.ObjectKeyFromObject(o.Cluster), o.Cluster.UID, *failure)
 		return err
 	})
 }
 
-// refusedByMember is a member's refusal of what the operator asked for. It is
-// part of what a status tells, and worth another try a little later.
-type refusedByMember struct {
+// memberError is a member's error response. It is reported in the status, and the request is retried later.
+type memberError struct {
 	name    string
 	problem *admin.Problem
 }
 
-func (e *refusedByMember) Error() string {
+func (e *memberError) Error() string {
 	return fmt.Sprintf("%s refused the request: %s (%s)", e.name, e.problem.Title, e.problem.Code)
 }
 
-// askLeader makes a request to the leader, after a look at whether the journal
-// that stands for it is still there.
+// askLeader calls ask with the leader's URL and current credentials. It first checks that the spec and
+// status.operation, which justify the request, are unchanged.
 func (r *Reconciler) askLeader(ctx context.Context, o *plan.Observed, leader string, ask func(ctx context.Context, baseURL string, access Access) error) error {
 	if _, err := r.readUnchanged(ctx, o.Cluster); err != nil {
 		return err
@@ -116,9 +116,9 @@ func (r *Reconciler) askLeader(ctx context.Context, o *plan.Observed, leader str
 	}
 	ctx, cancel := context.WithTimeout(ctx, changeTimeout)
 	defer cancel()
-	err = ask(ctx, o.OpsURL(leader), access.to(o.Pods[leader]))
+	err = ask(ctx, o.OpsURL(leader), access.forPod(o.Pods[leader]))
 	if problem := (*admin.Problem)(nil); errors.As(err, &problem) {
-		return &refusedByMember{leader, problem}
+		return &memberError{leader, problem}
 	}
 	return err
 }

@@ -22,13 +22,13 @@ import (
 // tokenBytes is the length of a token before it is written in hexadecimal.
 const tokenBytes = 32
 
-// createSecrets makes Secrets with a new token each. Create refuses where one
-// exists, so no token is ever overwritten.
+// createSecrets creates Secrets, each with a new random token. Create fails if a Secret exists, so no token is
+// ever overwritten.
 func (r *Reconciler) createSecrets(ctx context.Context, step plan.CreateSecrets) error {
 	for _, name := range step.Names {
 		token := make([]byte, tokenBytes)
 		if _, err := rand.Read(token); err != nil {
-			return fmt.Errorf("draw a token: %w", err)
+			return fmt.Errorf("generate a token: %w", err)
 		}
 		secret := resources.TokenSecret(step.Input, name, hex.EncodeToString(token))
 		if err := r.Client.Create(ctx, secret, client.FieldOwner(FieldManager)); err != nil {
@@ -41,8 +41,8 @@ func (r *Reconciler) createSecrets(ctx context.Context, step plan.CreateSecrets)
 func (r *Reconciler) applyObjects(ctx context.Context, o *plan.Observed, step plan.ApplyObjects) error {
 	for _, object := range step.Objects {
 		err := r.apply(ctx, o, object, o.Owned[plan.OwnedKey(object, object.GetName())])
-		if refused(err) && plan.IsClientService(o.Cluster, object) {
-			err = &serviceRefusal{err, plan.AppliedHash(object)}
+		if isRejected(err) && plan.IsClientService(o.Cluster, object) {
+			err = &serviceApplyError{err, plan.AppliedHash(object)}
 		}
 		if err != nil {
 			return fmt.Errorf("apply %s: %w", plan.Describe(object), err)
@@ -58,14 +58,13 @@ func (r *Reconciler) resize(ctx context.Context, o *plan.Observed, set *appsv1.S
 	return nil
 }
 
-// apply sends an object by server-side apply. It is refused when the object has
-// been replaced by another since it was observed and, for ConfigMaps, Secrets and the
-// StatefulSet, when it has changed at all: an old view must bring back neither an
-// earlier initial state nor an earlier number of pods nor an earlier certificate.
+// apply writes object by server-side apply. live is the observed object, or nil. The request fails if live has
+// been replaced. For ConfigMaps, Secrets and the StatefulSet it fails after any change, so that a stale
+// observation can't restore an earlier initial state, replica count or certificate.
 //
-// What comes of it may be something else: admission may change each request, and others
-// may have put items of their own between those of a list. That is remembered, or it
-// would be applied again for ever, and nothing else would be done.
+// The result may differ from the request: admission may mutate it, and other field managers may have inserted
+// items into a list. apply remembers such a result. Otherwise the operator would reapply the object forever and
+// never reach another step.
 func (r *Reconciler) apply(ctx context.Context, o *plan.Observed, object, live client.Object) error {
 	request := &unstructured.Unstructured{Object: plan.Content(object)}
 	if live != nil {
@@ -80,13 +79,12 @@ func (r *Reconciler) apply(ctx context.Context, o *plan.Observed, object, live c
 	}
 	if !plan.IsUpToDate(object, request) {
 		result := plan.ApplyResult{Hash: plan.AppliedHash(object), Version: request.GetResourceVersion()}
-		r.memory.applyResults.note(client.ObjectKeyFromObject(o.Cluster), request.GetUID(), result)
+		r.state.applyResults.set(client.ObjectKeyFromObject(o.Cluster), request.GetUID(), result)
 	}
 	return nil
 }
 
-// deleteObjects deletes the very objects that were observed, and no others that
-// have taken their names since.
+// deleteObjects deletes the observed objects by UID, so a newer object of the same name is safe.
 func (r *Reconciler) deleteObjects(ctx context.Context, step plan.DeleteObjects) error {
 	for _, object := range step.Objects {
 		if err := r.deleteByUID(ctx, object, object.GetUID()); err != nil {
@@ -114,27 +112,26 @@ func (r *Reconciler) adoptObjects(ctx context.Context, o *plan.Observed, step pl
 		if err := r.Client.Patch(ctx, adopted, patch, client.FieldOwner(FieldManager)); err != nil {
 			return fmt.Errorf("adopt %s: %w", plan.Describe(object), err)
 		}
-		r.record(o.Cluster, plan.AdoptionEvent(adopted))
+		r.recordEvents(o.Cluster, plan.AdoptionEvent(adopted))
 	}
 	return nil
 }
 
-// guardEvictions updates the budget's guard and reports whether it needs another
-// pass soon: no Kubernetes event announces that a voter is back in touch. A failure
-// must not delay the pass's step, so it is only logged.
-func (r *Reconciler) guardEvictions(ctx context.Context, o *plan.Observed, next plan.Plan) bool {
-	budget := plan.GuardedBudget(o, next)
-	if budget == nil {
+// updateEvictionGuard updates the PDB to account for voters that the leader can't reach. It reports whether to
+// reconcile again soon, because no Kubernetes event announces that a voter is reachable again. A failure must
+// not delay the plan's step, so it is only logged.
+func (r *Reconciler) updateEvictionGuard(ctx context.Context, o *plan.Observed, next plan.Plan) bool {
+	pdb := plan.GuardedBudget(o, next)
+	if pdb == nil {
 		return o.GuardsEvictions()
 	}
-	if err := r.apply(ctx, o, budget, o.Owned[plan.OwnedKey(budget, budget.Name)]); err != nil {
+	if err := r.apply(ctx, o, pdb, o.Owned[plan.OwnedKey(pdb, pdb.Name)]); err != nil {
 		ctrl.LoggerFrom(ctx).Error(err, "Could not update the disruption budget")
 	}
 	return true
 }
 
-// deleteUnchanged deletes the very object that was observed, if it is still what it was
-// then.
+// deleteUnchanged deletes an object, unless it was changed or replaced since it was observed.
 func (r *Reconciler) deleteUnchanged(ctx context.Context, object client.Object) error {
 	uid, version := object.GetUID(), object.GetResourceVersion()
 	if err := r.Client.Delete(ctx, object, client.Preconditions{UID: &uid, ResourceVersion: &version}); err != nil {
@@ -150,9 +147,9 @@ func (r *Reconciler) deleteByUID(ctx context.Context, object client.Object, uid 
 	return nil
 }
 
-// storeCertificates writes the authorities, then what they issued. What exists is
-// changed only if it is as it was observed, and made only if nothing is there: two
-// operators can't mix what each of them issued.
+// storeCertificates writes the Secret of the CAs, then the Secret of the certificates that they issued. It
+// updates a Secret only if it is unchanged since the observation, and creates one only if none exists, so two
+// operators can't mix their CAs and certificates.
 func (r *Reconciler) storeCertificates(ctx context.Context, o *plan.Observed, step plan.StoreCertificates) error {
 	wanted, differs, err := plan.NextSecrets(o, step.Input)
 	if err != nil {
@@ -174,10 +171,10 @@ func (r *Reconciler) storeCertificates(ctx context.Context, o *plan.Observed, st
 	return nil
 }
 
-// serviceRefusal is the API server's answer to a Service with a hash.
-type serviceRefusal struct {
+// serviceApplyError means that the API server refused the client Service. hash identifies the refused content.
+type serviceApplyError struct {
 	error
 	hash string
 }
 
-func (e *serviceRefusal) Unwrap() error { return e.error }
+func (e *serviceApplyError) Unwrap() error { return e.error }

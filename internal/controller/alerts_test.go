@@ -10,7 +10,7 @@ import (
 	"sigs.k8s.io/yaml"
 )
 
-// alertRule is what the tests want of an alert.
+// alertRule holds the fields of a Prometheus alert that the tests check.
 type alertRule struct {
 	Alert       string            `json:"alert"`
 	Expr        string            `json:"expr"`
@@ -54,7 +54,7 @@ func alertSections(t *testing.T) map[string]string {
 	return sections
 }
 
-// Whoever is woken follows a link, and finds the alert's own words there.
+// Each alert links to a section of the manual that quotes its expression.
 func TestEachAlertHasItsSectionAndEachSectionItsAlert(t *testing.T) {
 	sections, alerted := alertSections(t), map[string]bool{}
 	for _, rule := range readAlerts(t) {

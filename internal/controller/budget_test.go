@@ -11,7 +11,7 @@ import (
 	"github.com/conclave-dev/conclave/test/tier"
 )
 
-func TestGuardComesAndGoesOnAnAPIServer(t *testing.T) {
+func TestEvictionGuardOnAnAPIServer(t *testing.T) {
 	tier.CI(t)
 	c := apiServer(t).ready(t)
 	leader := c.reportOf(0)

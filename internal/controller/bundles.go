@@ -18,14 +18,15 @@ import (
 )
 
 const (
-	// One pass makes live requests for this many namespaces at most, within the timeout.
+	// bundleChecksMax limits the namespaces that one reconcile checks live, within bundlesTimeout.
 	bundleChecksMax = 20
 	bundlesTimeout  = 5 * time.Second
-	// A live result lasts this long, or one second per listed namespace if that is longer.
+	// bundleRecheckMin is how long a live result is reused. One second per listed namespace applies if that is
+	// longer.
 	bundleRecheckMin = 10 * time.Second
 )
 
-// errBundlePending means that a copy needs another pass.
+// errBundlePending means that a copy needs another reconcile.
 var errBundlePending = errors.New("the copy is not written yet")
 
 // bundleCheck is the last live result for one namespace.
@@ -34,9 +35,9 @@ type bundleCheck struct {
 	bundle, problem string
 }
 
-// copyBundles keeps the CA bundle in the namespaces of spec.configFrom, fills in
-// o.Bundles, and reports whether more work waits. It runs beside the pass's step, so
-// another team's namespace can't block the cluster.
+// copyBundles copies the CA bundle to the namespaces of spec.configFrom, fills in o.Bundles, and reports whether
+// copies are still pending. It is independent of the plan's step, so another team's namespace can't block the
+// cluster.
 func (r *Reconciler) copyBundles(ctx context.Context, o *plan.Observed) bool {
 	namespaces, bundle := o.BundleNamespaces(), string(o.Certificates.Bundle())
 	if len(namespaces) == 0 || bundle == "" || len(o.Cluster.Validate()) > 0 {
@@ -46,16 +47,16 @@ func (r *Reconciler) copyBundles(ctx context.Context, o *plan.Observed) bool {
 	ctx, cancel := context.WithTimeout(ctx, bundlesTimeout)
 	defer cancel()
 	key, uid := client.ObjectKeyFromObject(o.Cluster), o.Cluster.UID
-	last, checks := r.memory.bundleChecks.among(key, slices.Values([]types.UID{uid}))[uid], map[string]bundleCheck{}
-	recheck, budget := max(bundleRecheckMin, time.Duration(len(namespaces))*time.Second), bundleChecksMax
+	last, checks := r.state.bundleChecks.retain(key, slices.Values([]types.UID{uid}))[uid], map[string]bundleCheck{}
+	recheck, checksLeft := max(bundleRecheckMin, time.Duration(len(namespaces))*time.Second), bundleChecksMax
 	o.Bundles.Problems = map[string]string{}
 	for _, namespace := range namespaces {
 		if r.hasCachedBundle(ctx, o, namespace) {
 			continue
 		}
 		check := last[namespace]
-		if (check.bundle != bundle || o.Now.Sub(check.at) >= recheck) && budget > 0 && ctx.Err() == nil {
-			budget--
+		if (check.bundle != bundle || o.Now.Sub(check.at) >= recheck) && checksLeft > 0 && ctx.Err() == nil {
+			checksLeft--
 			check = bundleCheck{}
 			if problem, err := r.copyBundle(ctx, o, namespace); err == nil {
 				check = bundleCheck{o.Now, bundle, problem}
@@ -69,7 +70,7 @@ func (r *Reconciler) copyBundles(ctx context.Context, o *plan.Observed) bool {
 			o.Bundles.Problems[namespace] = check.problem
 		}
 	}
-	r.memory.bundleChecks.note(key, uid, checks)
+	r.state.bundleChecks.set(key, uid, checks)
 	return len(o.Bundles.Pending) > 0 && o.Cluster.Spec.ReconcilePolicy != v1.ReconcilePaused
 }
 
@@ -113,7 +114,7 @@ func (r *Reconciler) copyBundle(ctx context.Context, o *plan.Observed, namespace
 	switch {
 	case live == nil && (apierrors.IsNotFound(err) || apierrors.HasStatusCause(err, corev1.NamespaceTerminatingCause)):
 		return "", nil // The namespace doesn't exist.
-	case refused(err):
+	case isRejected(err):
 		return err.Error(), nil
 	case err == nil:
 		ctrl.LoggerFrom(ctx).Info("Copied the CA bundle", "toNamespace", namespace)

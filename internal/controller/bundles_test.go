@@ -61,7 +61,7 @@ func TestOwnCASignsAndIsCopiedToOtherNamespaces(t *testing.T) {
 }
 
 // An operator with a Role in one namespace can neither list nodes nor reach other namespaces.
-func TestZonesAndBundlesFollowTheOperatorsRights(t *testing.T) {
+func TestZonesAndBundlesWithNamespacedPermissions(t *testing.T) {
 	tier.CI(t)
 	e := privateAPIServer(t)
 	home, team := e.namespace(t), e.namespace(t)

@@ -34,8 +34,8 @@ func (c *fakeCluster) storedCertificates() plan.Certificates {
 	return found
 }
 
-// judgeCertificates complains unless each member's certificate is known to those that all trust.
-func judgeCertificates(c plan.Certificates, now time.Time, pods int) string {
+// checkCertificates returns a problem unless every member's certificate verifies against the CA bundle.
+func checkCertificates(c plan.Certificates, now time.Time, pods int) string {
 	trusted, err := pki.ReadAuthorities(c.Bundle())
 	if err != nil {
 		return err.Error()
@@ -56,7 +56,7 @@ func judgeCertificates(c plan.Certificates, now time.Time, pods int) string {
 	return ""
 }
 
-// nudge makes the operator look, who isn't told of changes of Secrets.
+// nudge triggers a reconcile, because the operator doesn't watch Secrets.
 func (c *fakeCluster) nudge(what string) {
 	c.t.Helper()
 	pod := &corev1.Pod{}
@@ -66,14 +66,14 @@ func (c *fakeCluster) nudge(what string) {
 	c.must(c.admin.Patch(c.t.Context(), changed, client.MergeFrom(pod)))
 }
 
-func TestClusterHasCertificatesWhichAreRenewedOnAWishAndMadeAgainWhenDeleted(t *testing.T) {
+func TestCertificatesRenewedAndRecreated(t *testing.T) {
 	tier.CI(t)
 	e := apiServer(t)
 	c := e.ready(t)
 	c.awaitCondition(v1.ConditionTLSReady, metav1.ConditionTrue, v1.ReasonCertificatesValid)
 	first := c.storedCertificates()
-	if complaint := judgeCertificates(first, time.Now(), v1.MaxReplicas); complaint != "" {
-		t.Error(complaint)
+	if problem := checkCertificates(first, time.Now(), v1.MaxReplicas); problem != "" {
+		t.Error(problem)
 	}
 	public := &corev1.ConfigMap{}
 	c.must(c.get(public, "cfg-ca"))
@@ -92,7 +92,7 @@ func TestClusterHasCertificatesWhichAreRenewedOnAWishAndMadeAgainWhenDeleted(t *
 				return "the certificate is as before"
 			}
 			now = c.storedCertificates()
-			return judgeCertificates(now, time.Now(), v1.MaxReplicas)
+			return checkCertificates(now, time.Now(), v1.MaxReplicas)
 		})
 		if !bytes.Equal(now.Bundle(), before.Bundle()) {
 			t.Errorf("%s changes the authority", why)
@@ -110,7 +110,7 @@ func TestClusterHasCertificatesWhichAreRenewedOnAWishAndMadeAgainWhenDeleted(t *
 	c.awaitCondition(v1.ConditionReady, metav1.ConditionTrue, v1.ReasonAllGood)
 }
 
-func TestSecretOfSomebodyElseStallsTheClusterAndStaysAsItIs(t *testing.T) {
+func TestForeignSecretStallsCluster(t *testing.T) {
 	tier.CI(t)
 	e := apiServer(t)
 	namespace := e.namespace(t)
@@ -129,9 +129,9 @@ func TestSecretOfSomebodyElseStallsTheClusterAndStaysAsItIs(t *testing.T) {
 	plain.awaitCondition(v1.ConditionTLSReady, metav1.ConditionFalse, v1.ReasonTLSDisabled)
 }
 
-// TestSecretsFollowAnAuthorityThatIsReplaced stores what there should be at each step,
+// TestSecretsFollowCARotation stores what there should be at each step,
 // with the rights that the chart grants. No operator sees the resource.
-func TestSecretsFollowAnAuthorityThatIsReplaced(t *testing.T) {
+func TestSecretsFollowCARotation(t *testing.T) {
 	tier.CI(t)
 	e := apiServer(t)
 	cluster := fixture.Cluster(3)
@@ -155,18 +155,18 @@ func TestSecretsFollowAnAuthorityThatIsReplaced(t *testing.T) {
 		}
 		c.must(r.storeCertificates(t.Context(), o, plan.StoreCertificates{Input: in}))
 		stored := c.storedCertificates()
-		if complaint := judgeCertificates(stored, o.Now, v1.MaxReplicas); complaint != "" {
-			t.Error(complaint)
+		if problem := checkCertificates(stored, o.Now, v1.MaxReplicas); problem != "" {
+			t.Error(problem)
 		}
 		if got := len(stored.Authorities.Data) / 2; got != step.authorities {
 			t.Errorf("%v after the start the Secret holds %d authorities, want %d", step.since, got, step.authorities)
 		}
-		// Another operator that saw what was there before changes nothing any more.
+		// A second operator with a stale observation must change nothing.
 		if err := r.storeCertificates(t.Context(), o, plan.StoreCertificates{Input: in}); i < 4 && !onlyOutdated(err) {
 			t.Errorf("storing on an old view gives %v", err)
 		}
-		if complaint := judgeCertificates(c.storedCertificates(), o.Now, v1.MaxReplicas); complaint != "" {
-			t.Errorf("after one who came too late: %s", complaint)
+		if problem := checkCertificates(c.storedCertificates(), o.Now, v1.MaxReplicas); problem != "" {
+			t.Errorf("after a write from a stale observation: %s", problem)
 		}
 	}
 }
@@ -196,13 +196,13 @@ func TestRenewalSurvivesFaultsOfEveryCall(t *testing.T) {
 			now = issued.Add(since)
 			f.oneIn = 5
 			for range 60 {
-				_ = pass(t.Context()) // the next pass is the answer
+				_ = pass(t.Context()) // the next reconcile retries
 				stored := plan.Certificates{Authorities: &corev1.Secret{}, Leaves: &corev1.Secret{}}
 				if c.get(stored.Leaves, "cfg-tls") != nil {
 					continue
 				}
-				if complaint := judgeCertificates(stored, now, v1.MaxReplicas); complaint != "" {
-					t.Fatalf("seed %d, %v after the start: %s", seed, since, complaint)
+				if problem := checkCertificates(stored, now, v1.MaxReplicas); problem != "" {
+					t.Fatalf("seed %d, %v after the start: %s", seed, since, problem)
 				}
 			}
 			f.oneIn = 0
@@ -211,8 +211,8 @@ func TestRenewalSurvivesFaultsOfEveryCall(t *testing.T) {
 			}
 			stored, public := c.storedCertificates(), &corev1.ConfigMap{}
 			c.must(c.get(public, "cfg-ca"))
-			if complaint := judgeCertificates(stored, now, v1.MaxReplicas); complaint != "" || public.Data[pki.FileAuthorities] != string(stored.Bundle()) {
-				t.Fatalf("seed %d, %v after the start clients and members trust others, or %q", seed, since, complaint)
+			if problem := checkCertificates(stored, now, v1.MaxReplicas); problem != "" || public.Data[pki.FileAuthorities] != string(stored.Bundle()) {
+				t.Fatalf("seed %d, %v after the start clients and members trust others, or %q", seed, since, problem)
 			}
 			bundles = append(bundles, string(stored.Bundle()))
 		}

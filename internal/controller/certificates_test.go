@@ -15,11 +15,11 @@ import (
 // issued is when the certificates of securedWorld are made.
 var issued = time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
 
-// day is how far apart the steps are in which an authority is replaced.
+// day is the time between the steps of a CA rotation.
 const day = 24 * time.Hour
 
-// TestMemberIsKnownByTheAuthorityOfItsClusterAndItsName asks a server over TLS.
-func TestMemberIsKnownByTheAuthorityOfItsClusterAndItsName(t *testing.T) {
+// TestMemberTLSVerifiesCAAndHostName asks a server over TLS.
+func TestMemberTLSVerifiesCAAndHostName(t *testing.T) {
 	authority := func(host string) (string, tls.Certificate) {
 		a, err := pki.NewAuthority("test", time.Now().Add(-time.Hour), time.Now().Add(time.Hour))
 		if err != nil {

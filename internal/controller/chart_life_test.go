@@ -89,8 +89,7 @@ func (i *installation) makeCluster() *v1.RaftCluster {
 	return cluster
 }
 
-// expectUntouched sees to it that a RaftCluster and its type are there as before,
-// and not about to go.
+// expectUntouched checks that a RaftCluster and its CRD are neither replaced nor terminating.
 func (i *installation) expectUntouched(when string, cluster *v1.RaftCluster) {
 	i.t.Helper()
 	var after v1.RaftCluster
@@ -122,8 +121,7 @@ func (i *installation) image(deployment string) string {
 	return found.Spec.Template.Spec.Containers[0].Image
 }
 
-// olderChart is the chart as it could have been before: of a lower version, with a
-// type that lacks a field.
+// olderChart returns a copy of the chart with a lower version, whose CRD lacks a field.
 func olderChart(t *testing.T) string {
 	t.Helper()
 	dir := t.TempDir()
@@ -193,7 +191,7 @@ func TestChartIsInstalledUpgradedRolledBackAndUninstalled(t *testing.T) {
 		&rbacv1.RoleList{}, &rbacv1.RoleBindingList{}, &rbacv1.ClusterRoleList{}, &rbacv1.ClusterRoleBindingList{})
 }
 
-// expectNothingOf sees to it that a release has left no objects of some kinds.
+// expectNothingOf checks that a release has left no objects of the given kinds.
 func (i *installation) expectNothingOf(when, release string, lists ...client.ObjectList) {
 	i.t.Helper()
 	for _, list := range lists {

@@ -106,7 +106,7 @@ func TestChartPassesLint(t *testing.T) {
 	mustHelm(t, "lint", "--strict", chartDir)
 }
 
-// A number in a file of values comes as one with a fraction.
+// Helm parses a number in a values file as a float.
 func TestChartTakesATagOfDigitsFromAFile(t *testing.T) {
 	tier.CI(t)
 	for tag, want := range map[string]string{"20240101": "conclave:20240101", "0": "conclave:0", `"007"`: "conclave:007", `""`: "conclave:0.5.0", "null": "conclave:0.5.0"} {
@@ -197,9 +197,8 @@ func TestChartGrantsTheShippedRulesAndNoMore(t *testing.T) {
 	}
 }
 
-// The roles that Kubernetes brings for people gain what they say, no more, and only
-// where that is wanted.
-func TestChartLetsPeopleOfANamespaceUseRaftClusters(t *testing.T) {
+// The built-in user roles gain exactly the documented permissions, and only if that is enabled.
+func TestChartAggregatesUserRoles(t *testing.T) {
 	tier.CI(t)
 	for _, mode := range []string{"watchNamespaces=null", "watchNamespaces={a}"} {
 		granted := map[string][]string{}
@@ -255,9 +254,8 @@ func TestChartMakesNamesOfAnyRelease(t *testing.T) {
 	}
 }
 
-// NetworkPolicies let the operator's pods in by the labels that it is told, and
-// nobody else may bear them.
-func TestChartTellsTheOperatorItsOwnLabels(t *testing.T) {
+// NetworkPolicies admit the operator by the labels in its flags, so no other pod may have them.
+func TestChartPassesOwnLabels(t *testing.T) {
 	tier.CI(t)
 	rendered := mustHelm(t, "template", "rel", chartDir, "--namespace", "ops")
 	deployment := documents[appsv1.Deployment](t, rendered, "Deployment")[0]

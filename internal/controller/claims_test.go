@@ -14,7 +14,7 @@ import (
 	"github.com/conclave-dev/conclave/test/tier"
 )
 
-// What is done to claims that a list by label doesn't show, by a whole operator.
+// This file tests how a running operator treats PVCs that lack the cluster's label.
 func TestClaimWithoutALabelIsFoundByItsNameAndNeverDeleted(t *testing.T) {
 	tier.Long(t)
 	c, _, g, passes := memoryCluster(t, 3)
@@ -64,7 +64,7 @@ func TestClaimWithoutALabelIsFoundByItsNameAndNeverDeleted(t *testing.T) {
 	}
 }
 
-func TestProvisionersWordsAreToldWhileAClaimIsPending(t *testing.T) {
+func TestPendingPVCReportsProvisionerWarning(t *testing.T) {
 	tier.CI(t)
 	e := apiServer(t)
 	class := "nosuch"

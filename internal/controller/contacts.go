@@ -17,7 +17,7 @@ import (
 	"github.com/conclave-dev/conclave/internal/controller/silence"
 )
 
-// ContactPoller makes the long polls for a leader's contacts. Calls run concurrently.
+// ContactPoller long-polls a leader for its contacts: which members it hears from. Calls run concurrently.
 type ContactPoller interface {
 	// AwaitContacts calls admin.Client.AwaitContacts on the member at baseURL.
 	AwaitContacts(ctx context.Context, baseURL string, access Access, after string) (admin.Contacts, error)
@@ -75,10 +75,10 @@ func (c *contactWatchers) update(o *plan.Observed, access Access) {
 		return
 	}
 	endpoints := map[string]opsEndpoint{}
-	if len(o.Pods) > 1 && access.Token != "" { // A sole member has nobody to report on.
+	if len(o.Pods) > 1 && access.Token != "" { // A sole member has no peers to report on.
 		for name, pod := range o.Pods {
 			if pod.Status.PodIP != "" && plan.ContainerRuns(pod) {
-				endpoints[name] = opsEndpoint{baseURL: o.OpsURL(name), access: access.to(pod)}
+				endpoints[name] = opsEndpoint{baseURL: o.OpsURL(name), access: access.forPod(pod)}
 			}
 		}
 	}

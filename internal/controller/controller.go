@@ -31,8 +31,8 @@ import (
 	"github.com/conclave-dev/conclave/internal/controller/resources"
 )
 
-// Reconciler makes RaftClusters what their spec asks. All fields are required but
-// those that tell where the operator is, Contacts, Namespaces and Now.
+// Reconciler brings RaftClusters to the state that their spec describes. Contacts, OwnNamespace, OwnLabels,
+// Namespaces and Now are optional. The other exported fields are required.
 type Reconciler struct {
 	// Client reads from the cache and writes.
 	Client client.Client
@@ -43,20 +43,20 @@ type Reconciler struct {
 	// Contacts asks leaders which members they hear from. If it is nil, silent members stay in the
 	// client Service.
 	Contacts ContactPoller
-	// Events tells people what happened.
+	// Events records Kubernetes events.
 	Events events.EventRecorder
 	// DefaultImage is the image of pods whose resource names none.
 	DefaultImage string
-	// OwnNamespace and OwnLabels tell the operator's own pods, for NetworkPolicies
-	// to let them in. Both are empty for an operator outside the Kubernetes cluster.
+	// OwnNamespace and OwnLabels select the operator's own pods, so that NetworkPolicies can admit them. Both
+	// are empty for an operator outside the Kubernetes cluster.
 	OwnNamespace string
 	OwnLabels    map[string]string
-	// Namespaces are those that the operator watches. Empty means all.
+	// Namespaces lists the watched namespaces. Empty means all.
 	Namespaces []string
-	// Now tells the time by which certificates are renewed. Default time.Now.
+	// Now returns the time that decisions use, such as certificate renewal. The default is time.Now.
 	Now func() time.Time
 
-	memory   memory
+	state    reconcileState
 	keys     keySource
 	zones    zoneSource
 	watchers contactWatchers
@@ -65,7 +65,7 @@ type Reconciler struct {
 
 // Options tune the controller. The zero value works.
 type Options struct {
-	// Concurrency is how many RaftClusters are looked at at a time; default 10.
+	// Concurrency is the number of RaftClusters that are reconciled at a time. The default is 10.
 	Concurrency int
 	// JWKSURL is an HTTPS address of the keys that sign ServiceAccount tokens. By
 	// default the operator asks the API server, then the issuer.
@@ -74,19 +74,19 @@ type Options struct {
 	MaxConcurrentUpgrades int
 }
 
-// defaultConcurrency lets a few clusters whose members don't answer take their
-// second each without holding up the others.
+// defaultConcurrency lets a few clusters with unresponsive members each wait out statusTimeout without delaying
+// the others.
 const defaultConcurrency = 10
 
-// How soon a pass that failed is tried again: twice as long each time, up to the
-// longest. An API server that was away for an hour is back for everyone at once.
+// Bounds of the exponential backoff after a failed reconcile. The low maximum lets all clusters resume soon
+// after a long API server outage.
 const (
 	retryAfterMin = 100 * time.Millisecond
 	retryAfterMax = 30 * time.Second
 )
 
-// SetupWithManager registers the controller. A RaftCluster is looked at when its
-// spec, anything of its own or its leader's contacts change.
+// SetupWithManager registers the controller. A RaftCluster is reconciled when its spec, one of its objects or
+// its leader's contacts change.
 func (r *Reconciler) SetupWithManager(mgr ctrl.Manager, options Options) error {
 	if options.Concurrency <= 0 {
 		options.Concurrency = defaultConcurrency
@@ -123,7 +123,7 @@ func (o Options) controllerOptions() controller.Options {
 	return controller.Options{MaxConcurrentReconciles: o.Concurrency, RateLimiter: limiter}
 }
 
-// clusterOf names the RaftCluster that a pod or claim belongs to.
+// clusterOf maps a pod or PVC to its RaftCluster.
 func clusterOf(_ context.Context, object client.Object) []reconcile.Request {
 	name, _, _ := strings.Cut(object.GetLabels()[v1.LabelCluster], ".") // A Job's pod has a suffix.
 	if name == "" {
@@ -132,9 +132,9 @@ func clusterOf(_ context.Context, object client.Object) []reconcile.Request {
 	return []reconcile.Request{{NamespacedName: types.NamespacedName{Namespace: object.GetNamespace(), Name: name}}}
 }
 
-// CacheOptions keeps the cache to what the operator manages, in the namespaces
-// given or, with none, in all. Pods and volume claims are those that live reads list, too:
-// whoever gives a claim to a cluster need not say who manages it.
+// CacheOptions restricts the cache to the operator's objects in the given namespaces, or in all if none is
+// given. Pods and PVCs are selected by the cluster label alone, as in live lists, because a PVC that a user
+// creates may lack the managed-by label.
 func CacheOptions(namespaces []string) cache.Options {
 	managed := cache.ByObject{Label: labels.SelectorFromSet(labels.Set{resources.LabelManagedBy: resources.ManagedBy})}
 	ofClusters, err := labels.Parse(v1.LabelCluster)
@@ -148,7 +148,7 @@ func CacheOptions(namespaces []string) cache.Options {
 			&corev1.Service{}:               managed,
 			&corev1.ConfigMap{}:             managed,
 			&corev1.ServiceAccount{}:        managed,
-			&corev1.Pod{}:                   {Label: ofClusters, Transform: keepOfPod},
+			&corev1.Pod{}:                   {Label: ofClusters, Transform: trimPod},
 			&corev1.PersistentVolumeClaim{}: {Label: ofClusters},
 			&policyv1.PodDisruptionBudget{}: managed,
 			&networkingv1.NetworkPolicy{}:   managed,
@@ -172,9 +172,9 @@ func CachedKinds() []client.Object {
 	return kinds
 }
 
-// keepOfPod drops what no decision rests on: of each pod's description the images and the node
-// are kept, which is a tenth of it.
-func keepOfPod(object any) (any, error) {
+// trimPod is a cache transform that drops fields that no decision uses. Of the spec it keeps only the node and
+// the containers' names and images, about a tenth of its size.
+func trimPod(object any) (any, error) {
 	pod, ok := object.(*corev1.Pod)
 	if !ok {
 		return object, nil
@@ -188,13 +188,13 @@ func keepOfPod(object any) (any, error) {
 	return pod, nil
 }
 
-// ClientOptions keeps Secrets out of the cache: the operator may read those whose
-// name it knows, and no others.
+// ClientOptions keeps Secrets out of the cache, because the operator may get Secrets by name but not list or
+// watch them.
 func ClientOptions() client.Options {
 	return client.Options{Cache: &client.CacheOptions{DisableFor: []client.Object{&corev1.Secret{}}}}
 }
 
-// Reconcile is one pass: observe, decide, act, report.
+// Reconcile observes one cluster, decides on at most one step, executes it and updates the status.
 func (r *Reconciler) Reconcile(ctx context.Context, request ctrl.Request) (ctrl.Result, error) {
 	observed, err := r.observe(ctx, request.NamespacedName)
 	if err != nil {
@@ -202,16 +202,16 @@ func (r *Reconciler) Reconcile(ctx context.Context, request ctrl.Request) (ctrl.
 	}
 	if observed == nil || observed.Cluster.DeletionTimestamp != nil {
 		// The garbage collector deletes what the resource owns.
-		r.memory.forget(request.NamespacedName)
+		r.state.forget(request.NamespacedName)
 		r.watchers.forget(request.NamespacedName)
 		return ctrl.Result{}, nil
 	}
 	next := plan.Decide(observed, r.DefaultImage)
 	if next.HasLeader() {
-		r.memory.leaders.note(request.NamespacedName, observed.Now)
+		r.state.leaders.markSeen(request.NamespacedName, observed.Now)
 	}
 	r.watchers.setFallback(request.NamespacedName, next.LeaderContacts())
-	guarded := r.guardEvictions(ctx, observed, next)
+	guarded := r.updateEvictionGuard(ctx, observed, next)
 	delivered := r.deliverKeys(ctx, observed, next)
 	scheduled := r.changeJob(ctx, observed, plan.BackupChange(observed, next), &observed.Backups)
 	restoring := r.changeJob(ctx, observed, plan.RestoreChange(observed, next), &observed.Restore)
@@ -220,49 +220,49 @@ func (r *Reconciler) Reconcile(ctx context.Context, request ctrl.Request) (ctrl.
 	r.inheritMetadata(ctx, observed, next)
 	actErr := r.act(ctx, observed, next)
 	r.reportStep(ctx, observed, next, actErr)
-	next, actErr = r.handleRefusal(observed, next, actErr)
+	next, actErr = r.handleRejection(observed, next, actErr)
 	if guarded || copying || delivered || scheduled || restoring || next.HoldsReaders(observed) {
 		next.RequeueAfter = min(next.RequeueAfter, plan.RequeueInProgress)
 	}
-	return result(next, errors.Join(actErr, r.report(ctx, observed, next)))
+	return requeueResult(next, errors.Join(actErr, r.updateStatus(ctx, observed, next)))
 }
 
-// handleRefusal moves a refusal from the pass's error into its status, because quick
+// handleRejection moves a rejection by a member or the API server from the error into the status, because quick
 // retries wouldn't help. It returns other errors unchanged.
-func (r *Reconciler) handleRefusal(o *plan.Observed, next plan.Plan, err error) (plan.Plan, error) {
+func (r *Reconciler) handleRejection(o *plan.Observed, next plan.Plan, err error) (plan.Plan, error) {
 	key := client.ObjectKeyFromObject(o.Cluster)
-	if refusal, ok := errors.AsType[*refusedByMember](err); ok {
-		return next.RefusedByLeader(refusal), nil
+	if rejection, ok := errors.AsType[*memberError](err); ok {
+		return next.RefusedByLeader(rejection), nil
 	}
-	if refusal, ok := errors.AsType[expansionError](err); ok {
+	if rejection, ok := errors.AsType[expansionError](err); ok {
 		step := next.Step.(plan.ExpandClaim)
-		r.memory.refusedExpansions.note(key, types.UID(step.UID), plan.RefusedExpansion{Size: step.Size, Message: refusal.words(), At: o.Now})
-		o.RefusedExpansions = r.memory.refusedExpansions.among(key, uids(o.Claims))
+		r.state.refusedExpansions.set(key, types.UID(step.UID), plan.RefusedExpansion{Size: step.Size, Message: rejection.reason(), At: o.Now})
+		o.RefusedExpansions = r.state.refusedExpansions.retain(key, uids(o.Claims))
 		return next, nil
 	}
-	if !refused(err) {
+	if !isRejected(err) {
 		return next, err
 	}
 	next = next.RefusedByAPIServer(err)
-	if refusal, ok := errors.AsType[*serviceRefusal](err); ok {
-		r.memory.refusedServices.note(key, o.Cluster.UID, plan.RefusedService{Hash: refusal.hash, Message: next.Why.Message, At: o.Now})
+	if rejection, ok := errors.AsType[*serviceApplyError](err); ok {
+		r.state.refusedServices.set(key, o.Cluster.UID, plan.RefusedService{Hash: rejection.hash, Message: next.Why.Message, At: o.Now})
 		next.RequeueAfter = plan.RequeueAfterStep // the Service blocks no other step
 	}
 	return next, nil
 }
 
-// refused tells whether the API server understood a request and won't have it:
-// trying again helps only once somebody has changed something.
-func refused(err error) bool {
+// isRejected reports whether the API server rejected a request as invalid or forbidden. A retry fails too until
+// the request or the rules change.
+func isRejected(err error) bool {
 	return apierrors.IsInvalid(err) || apierrors.IsForbidden(err) || apierrors.IsBadRequest(err)
 }
 
-// result turns a pass's errors into what the work queue should do. That the
-// cluster has changed meanwhile is no error: the next pass comes soon.
+// requeueResult converts a reconcile's plan and error into a result for the work queue. A stale observation is
+// not an error, and only causes an early requeue.
 //
-// In a full queue, an event or the next step of a change goes before the polls. All polls
-// have one priority, that of the first pass after a start, so none starves another.
-func result(next plan.Plan, err error) (ctrl.Result, error) {
+// In a full queue, an event or the next step of a change goes before periodic polls. All polls have the same low
+// priority as the first reconcile after a start, so none starves another.
+func requeueResult(next plan.Plan, err error) (ctrl.Result, error) {
 	switch {
 	case err == nil && next.RequeueAfter > plan.RequeueAfterStep:
 		return ctrl.Result{RequeueAfter: next.RequeueAfter, Priority: new(handler.LowPriority)}, nil
@@ -275,7 +275,7 @@ func result(next plan.Plan, err error) (ctrl.Result, error) {
 	}
 }
 
-// onlyOutdated tells whether all errors of a pass say that its view was old.
+// onlyOutdated reports whether every error in err was caused by a stale observation.
 func onlyOutdated(err error) bool {
 	joined, ok := err.(interface{ Unwrap() []error })
 	if !ok {

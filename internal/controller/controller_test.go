@@ -74,7 +74,7 @@ func (e *environment) ready(t *testing.T) *fakeCluster {
 	return c
 }
 
-func TestPassesWithoutAChangeWriteNothing(t *testing.T) {
+func TestIdleReconcileWritesNothing(t *testing.T) {
 	tier.CI(t)
 	e := apiServer(t)
 	c := e.ready(t)
@@ -135,7 +135,7 @@ func TestEditedObjectsAreCorrected(t *testing.T) {
 	awaitObject(c, budget, "cfg", func(budget *policyv1.PodDisruptionBudget) bool { return budget.Spec.MinAvailable.IntVal == 2 })
 }
 
-func TestFieldsThatAreNoLongerWantedGo(t *testing.T) {
+func TestApplyRemovesUnwantedFields(t *testing.T) {
 	tier.CI(t)
 	e := apiServer(t)
 	c := e.create(t, e.namespace(t), v1.RaftClusterSpec{Client: v1.ClientSpec{Service: v1.ServiceSpec{
@@ -237,7 +237,7 @@ func TestObjectsOfOthersAreLeftAlone(t *testing.T) {
 	c.awaitEvent(v1.ReasonNameConflict)
 }
 
-func TestRecreatedResourceTakesUpItsVolumes(t *testing.T) {
+func TestRecreatedClusterReusesVolumes(t *testing.T) {
 	tier.CI(t)
 	e := apiServer(t)
 	c := e.ready(t)
@@ -329,7 +329,7 @@ func (c *fakeCluster) awaitLeaderOf(g *group, memberID string) {
 	}
 }
 
-func TestRefusalOfTheAPIServerIsTold(t *testing.T) {
+func TestAPIServerRejectionIsReported(t *testing.T) {
 	tier.CI(t)
 	e := apiServer(t)
 	c := e.create(t, e.namespace(t), v1.RaftClusterSpec{Pod: v1.PodSpec{Labels: map[string]string{"not a label": "x"}}})

@@ -1,28 +1,28 @@
 // Package controller reconciles RaftClusters. It does all of the I/O for them;
 // package plan makes the decisions.
 //
-// A pass ([Reconciler.Reconcile]) has four parts:
+// One call of [Reconciler.Reconcile] has four parts:
 //
 //	observe  observe.go reads the objects and the members' status into a plan.Observed,
 //	         warnings.go adds Kubernetes events, zones.go the nodes' zones, and
-//	         memory.go the results of earlier passes
+//	         state.go the results of earlier reconciles
 //	decide   plan.Decide chooses at most one step
 //	act      act.go takes it, with the requests in act_*.go
 //	report   status.go patches the status if it changed, and records events
 //
-// A new kind of step needs its type in plan/steps.go and a case in take, in act.go.
-// Some work runs beside the step, so that neither blocks the other: the disruption
-// budget, signing keys (issuer.go, keysource.go), Jobs (jobs.go) and the CA's copies
-// in other namespaces (bundles.go).
+// A new kind of step needs its type in plan/steps.go and a case in executeStep, in act.go. Some work is
+// independent of the step, so that neither can stall the other: the PDB, signing keys (issuer.go, keysource.go),
+// Jobs (jobs.go) and the CA's copies in other namespaces (bundles.go).
 //
-// A second controller (service.go) takes silent members out of the client Service. A long poll to
-// each leader (contacts.go) triggers both controllers, and package silence makes that decision.
+// A second controller (service.go) takes silent members, which the leader no longer hears from, out of the
+// client Service. A long poll to each leader (contacts.go) triggers both controllers, and package silence makes
+// that decision.
 //
 // The controller never stops more pods than the quorum can spare, changes two
 // voters at once, or removes a voter that the quorum needs. It never deletes a
 // current member's volume, takes over another owner's object, or bootstraps a
 // cluster that has had a leader. It writes nothing while nothing changes.
 //
-// A pass waits a few seconds at most for a member, and reads no keys or values.
+// A reconcile waits a few seconds at most for a member, and reads no keys or values.
 // cmd/operator runs the controller.
 package controller

@@ -85,7 +85,7 @@ type environment struct {
 	// operator has the chart's permissions, and records which of them are used.
 	operator *rest.Config
 	members  *fakeMembers
-	// certificates are those that members have shown, by the name they were called.
+	// certificates holds the certificates that members have presented, by server name.
 	certificates sync.Map
 	writes       atomic.Int64
 	// refused is a request that an operator had no right to, if there was any, and
@@ -215,8 +215,7 @@ func rulesOf(name string) ([]rbacv1.PolicyRule, error) {
 	return rules, yaml.UnmarshalStrict(file, &rules)
 }
 
-// runOperator starts an operator as cmd/operator does and returns where it will
-// say that it has ended.
+// runOperator starts an operator as cmd/operator does, and returns a channel for its exit error.
 func (e *environment) runOperator(ctx context.Context, operator *rest.Config, namespaces []string) (chan error, error) {
 	mgr, err := ctrl.NewManager(operator, ctrl.Options{
 		Scheme:     e.scheme,
@@ -244,8 +243,7 @@ func (e *environment) runOperator(ctx context.Context, operator *rest.Config, na
 	return stopped, nil
 }
 
-// countWrites counts the requests that could change something, apart from events,
-// which tell of changes and are none.
+// countWrites counts mutating requests, except those that record events.
 type countWrites struct {
 	next http.RoundTripper
 	*environment
@@ -293,12 +291,11 @@ func (e *environment) namespace(t *testing.T) string {
 	return namespace.Name
 }
 
-// patience is how long a test waits for something that should come soon. It is
-// long because it ends only tests that fail.
-const patience = 30 * time.Second
+// waitTimeout limits a wait for a condition. It can be long, because only failing tests reach it.
+const waitTimeout = 30 * time.Second
 
 // eventually waits until check returns "", and fails with what it last returned.
 func eventually(t *testing.T, check func() string) {
 	t.Helper()
-	await(t, patience, check)
+	await(t, waitTimeout, check)
 }

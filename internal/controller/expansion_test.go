@@ -28,8 +28,8 @@ import (
 	"github.com/conclave-dev/conclave/test/tier"
 )
 
-// volumes stands in for provisioner and kubelets: each call brings a growing volume one
-// stage on. It fails the test when two grow at a time before their nodes' turn.
+// volumes simulates the provisioner and the kubelets: each call advances an expansion by one stage. It fails the
+// test if the provisioner has to expand two volumes at once.
 func (c *fakeCluster) volumes() {
 	c.t.Helper()
 	var claims corev1.PersistentVolumeClaimList
@@ -100,9 +100,9 @@ func TestVolumesGrowDespiteFaultsOfEveryCall(t *testing.T) {
 					if err != nil && f.oneIn == 0 {
 						t.Fatal(err)
 					}
-					c.keepsVoters(g)
+					c.checkVoters(g)
 					if c.get(&appsv1.StatefulSet{}, c.name) == nil {
-						c.play(g)
+						c.simulate(g)
 						c.volumes()
 					}
 				}
@@ -126,7 +126,7 @@ func TestVolumesGrowDespiteFaultsOfEveryCall(t *testing.T) {
 }
 
 // The class of the volumes doesn't let them grow, until somebody changes that.
-func TestRefusedExpansionIsToldInTheWordsGivenAndBlocksNothing(t *testing.T) {
+func TestRejectedExpansionBlocksNothing(t *testing.T) {
 	tier.Long(t)
 	const words = "only dynamically provisioned pvc can be resized and the storageclass that provisions the pvc must support resize"
 	cluster := fixture.Cluster(3)
@@ -153,7 +153,7 @@ func TestRefusedExpansionIsToldInTheWordsGivenAndBlocksNothing(t *testing.T) {
 			_, err := r.Reconcile(t.Context(), ctrl.Request{NamespacedName: client.ObjectKeyFromObject(cluster)})
 			c.must(err)
 			if c.get(&appsv1.StatefulSet{}, c.name) == nil {
-				c.play(g)
+				c.simulate(g)
 				c.volumes()
 			}
 		}
@@ -165,7 +165,7 @@ func TestRefusedExpansionIsToldInTheWordsGivenAndBlocksNothing(t *testing.T) {
 	told := meta.FindStatusCondition(conditions, v1.ConditionVolumesReady)
 	want := "the API server refused to expand claim data-cfg-0, data-cfg-1, data-cfg-2 to 2Gi: " + words
 	if told.Status != metav1.ConditionFalse || told.Reason != v1.ReasonVolumeExpansionRefused || told.Message != want {
-		t.Errorf("told %+v", told)
+		t.Errorf("unexpected condition %+v", told)
 	}
 	if meta.IsStatusConditionTrue(conditions, v1.ConditionStalled) || tries != 3 {
 		t.Errorf("asked %d times for three claims, with conditions %+v", tries, conditions)

@@ -96,8 +96,8 @@ func (f *fakeMembers) lastAsked(baseURL string) (int, string) {
 	return f.asked[baseURL], f.tokens[baseURL]
 }
 
-// fakeCluster stands in for what no bare API server has: the StatefulSet's
-// controller, the kubelets and the members of one RaftCluster.
+// fakeCluster simulates the parts that a bare API server lacks: the StatefulSet controller, the kubelets and the
+// members of one RaftCluster.
 type fakeCluster struct {
 	t *testing.T
 	*environment

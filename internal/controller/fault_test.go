@@ -29,20 +29,19 @@ import (
 	"github.com/conclave-dev/conclave/test/tier"
 )
 
-// errInjected is what a call ends with that was made to fail.
+// errInjected is the error of an injected fault.
 var errInjected = errors.New("injected: no answer came")
 
-// faults make calls of the operator fail, drawn from a seed: before anything was
-// done, or after all of it was. It also lets reads through the cache see what was
-// there a while ago. A pass that ends in an error leaves nothing behind in memory,
-// so each is also an operator that was killed there.
+// faults makes the operator's calls fail at random, from a seed, either before or after they take effect. It
+// also makes cached reads stale. A failed reconcile leaves no state in memory, so each fault also simulates a
+// crash at that call.
 type faults struct {
 	random *rand.Rand
-	// oneIn is how many calls there are for one that fails; 0 for none.
+	// oneIn makes one in this many calls fail. 0 disables failures.
 	oneIn int
 	// seen is what the cache has shown of each object.
 	seen map[string]client.Object
-	// injected counts what was made to fail, and stale what was old.
+	// injected counts the failed calls, and stale the stale reads.
 	injected, stale int
 }
 
@@ -82,7 +81,7 @@ func copyInto(from, to client.Object) {
 	}
 }
 
-// client is the operator's way to the API server; cached tells whether reads come
+// client is the operator's way to the API server; cached reports whether reads come
 // through the cache.
 func (f *faults) client(api client.WithWatch, cached bool) client.WithWatch {
 	return interceptor.NewClient(api, interceptor.Funcs{
@@ -165,9 +164,8 @@ func apiInMemory(t *testing.T, objects ...client.Object) client.WithWatch {
 	})
 }
 
-// keepsVoters complains of a voter whose pod or volume isn't there: this world
-// loses none by itself.
-func (c *fakeCluster) keepsVoters(g *group) {
+// checkVoters fails the test if a voter lacks its pod or volume. Only the operator can cause that here.
+func (c *fakeCluster) checkVoters(g *group) {
 	c.t.Helper()
 	set := &appsv1.StatefulSet{}
 	if c.get(set, c.name) != nil {
@@ -205,10 +203,10 @@ func TestScalingSurvivesFaultsOfEveryCall(t *testing.T) {
 			g := &group{}
 			var last error
 			pass := func() {
-				_, last = r.Reconcile(t.Context(), ctrl.Request{NamespacedName: client.ObjectKeyFromObject(cluster)}) // the next pass is the answer
-				c.keepsVoters(g)
+				_, last = r.Reconcile(t.Context(), ctrl.Request{NamespacedName: client.ObjectKeyFromObject(cluster)}) // the next reconcile retries
+				c.checkVoters(g)
 				if c.get(&appsv1.StatefulSet{}, c.name) == nil {
-					c.play(g)
+					c.simulate(g)
 				}
 			}
 			for _, size := range []int32{3, 5, 3, 1, 3} {
@@ -234,9 +232,9 @@ func TestScalingSurvivesFaultsOfEveryCall(t *testing.T) {
 	}
 }
 
-// TestNoVoteIsGivenOrTakenOnTheWordOfAnOldCache has the cache show a pod as it was
+// TestStaleCacheChangesNoVoter has the cache show a pod as it was
 // before its deletion began.
-func TestNoVoteIsGivenOrTakenOnTheWordOfAnOldCache(t *testing.T) {
+func TestStaleCacheChangesNoVoter(t *testing.T) {
 	tier.Long(t)
 	for name, test := range map[string]struct {
 		replicas int32
@@ -259,7 +257,7 @@ func TestNoVoteIsGivenOrTakenOnTheWordOfAnOldCache(t *testing.T) {
 					_, err := r.Reconcile(t.Context(), ctrl.Request{NamespacedName: client.ObjectKeyFromObject(cluster)})
 					c.must(err)
 					if c.get(&appsv1.StatefulSet{}, c.name) == nil {
-						c.play(g)
+						c.simulate(g)
 					}
 					if until != "" && slices.Contains(g.done, until) {
 						return

@@ -22,7 +22,7 @@ func (r *Reconciler) inheritMetadata(ctx context.Context, o *plan.Observed, next
 		return
 	}
 	ctrl.LoggerFrom(ctx).Error(err, "Could not apply the inherited metadata")
-	r.record(o.Cluster, plan.Event{
+	r.recordEvents(o.Cluster, plan.Event{
 		Type:    corev1.EventTypeWarning,
 		Reason:  v1.ReasonRequestRefused,
 		Action:  "InheritMetadata",

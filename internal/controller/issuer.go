@@ -17,7 +17,8 @@ import (
 	"github.com/conclave-dev/conclave/internal/pki"
 )
 
-// providerCABytesMax leaves the identity Secret room for the signing keys.
+// providerCABytesMax limits the OIDC provider's CA bundle, so that the signing keys still fit in the identity
+// Secret.
 const providerCABytesMax = 512 << 10
 
 func (r *Reconciler) observeIdentitySecret(ctx context.Context, o *plan.Observed) (err error) {
@@ -47,17 +48,18 @@ func (r *Reconciler) readProviderCA(ctx context.Context, key client.ObjectKey) (
 }
 
 // deliverKeys updates the identity Secret and reports whether it changed something.
-// It runs beside the pass's step, so keys arrive while the operator is stalled.
+// It is independent of the plan's step, so keys arrive while the operator is stalled.
 func (r *Reconciler) deliverKeys(ctx context.Context, o *plan.Observed, next plan.Plan) bool {
 	secret, stalePods, version := plan.IdentityUpdate(o, next)
 	if secret != nil {
 		err := r.apply(ctx, o, secret, o.Owned[plan.OwnedKey(secret, secret.Name)])
-		o.Issuer.WriteError = lastingError(err)
+		o.Issuer.WriteError = persistentErrorText(err)
 		if err == nil {
 			ctrl.LoggerFrom(ctx).Info("Updated the token issuer and its keys", "secret", secret.Name)
 		}
 		return o.Issuer.WriteError == ""
 	}
+	// Changing a pod's annotation makes the kubelet refresh the mounted Secret before its periodic sync.
 	for _, name := range stalePods {
 		marked := o.Pods[name].DeepCopy()
 		metav1.SetMetaDataAnnotation(&marked.ObjectMeta, v1.AnnotationIdentity, version)
@@ -69,8 +71,8 @@ func (r *Reconciler) deliverKeys(ctx context.Context, o *plan.Observed, next pla
 	return len(stalePods) > 0
 }
 
-// lastingError is the text of an error that a fresh observation won't cure, or "".
-func lastingError(err error) string {
+// persistentErrorText returns the text of err, or "" if err is nil or only due to a stale observation.
+func persistentErrorText(err error) string {
 	if err == nil || onlyOutdated(err) {
 		return ""
 	}

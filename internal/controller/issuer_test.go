@@ -32,8 +32,8 @@ import (
 	"github.com/conclave-dev/conclave/test/tier"
 )
 
-// tokenPath is the way of signing keys from a real API server, through the operator
-// and its Secret, to a node's authenticator.
+// tokenPath connects a real API server's signing keys, through the operator and its Secret, to a node's
+// authenticator.
 type tokenPath struct {
 	*fakeCluster
 	file string

@@ -17,9 +17,9 @@ import (
 	"github.com/conclave-dev/conclave/internal/controller/resources"
 )
 
-// observeJobs reads CronJobs and Jobs live, and only for clusters that use them. A
-// watch would keep an operator without these rights from starting. A failed read
-// goes into the status and doesn't end the pass.
+// observeJobs reads CronJobs and Jobs live, and only for clusters that use them. A watch would keep an operator
+// without these permissions from starting. A failed read of them goes into the status and doesn't fail the
+// reconcile.
 func (r *Reconciler) observeJobs(ctx context.Context, o *plan.Observed) error {
 	for _, name := range o.JobSecrets() {
 		if _, err := r.observeSecret(ctx, o, name); err != nil {
@@ -27,10 +27,10 @@ func (r *Reconciler) observeJobs(ctx context.Context, o *plan.Observed) error {
 		}
 	}
 	if o.UsesBackups() {
-		o.Backups.Error = lastingError(cmp.Or(r.observeCronJob(ctx, o), r.observeJobPods(ctx, o, resources.Backup, &o.Backups)))
+		o.Backups.Error = persistentErrorText(cmp.Or(r.observeCronJob(ctx, o), r.observeJobPods(ctx, o, resources.Backup, &o.Backups)))
 	}
 	if o.FromBackup() {
-		o.Restore.Error = lastingError(cmp.Or(r.observeRestoreJob(ctx, o), r.observeJobPods(ctx, o, resources.Restore, &o.Restore)))
+		o.Restore.Error = persistentErrorText(cmp.Or(r.observeRestoreJob(ctx, o), r.observeJobPods(ctx, o, resources.Restore, &o.Restore)))
 	}
 	return nil
 }
@@ -71,7 +71,7 @@ func (r *Reconciler) observeJobPods(ctx context.Context, o *plan.Observed, kind 
 		ctx, cancel := context.WithTimeout(ctx, eventsTimeout)
 		defer cancel()
 		events, _ := r.eventsAbout(ctx, stuck) // Without them, the Job's deadline reports the failure.
-		jobs.Warnings = map[string]string{stuck.GetName(): lastTrouble(events, func(eventsv1.Event) bool { return true })}
+		jobs.Warnings = map[string]string{stuck.GetName(): activeWarning(events, func(eventsv1.Event) bool { return true })}
 	}
 	return nil
 }
@@ -80,7 +80,8 @@ func oldestFirst(a, b *metav1.ObjectMeta) int {
 	return cmp.Or(a.CreationTimestamp.Compare(b.CreationTimestamp.Time), cmp.Compare(a.Name, b.Name))
 }
 
-// changeJob reports whether it made a change. It notes a failure in jobs.
+// changeJob applies or deletes a Job or CronJob, and reports whether to reconcile again soon. It records a
+// failure in jobs.
 func (r *Reconciler) changeJob(ctx context.Context, o *plan.Observed, change plan.JobChange, jobs *plan.Jobs) bool {
 	var err error
 	switch {
@@ -95,6 +96,6 @@ func (r *Reconciler) changeJob(ctx context.Context, o *plan.Observed, change pla
 	if err == nil {
 		ctrl.LoggerFrom(ctx).Info("Changed a Job", "object", plan.Describe(cmp.Or(change.Apply, change.Delete)), "deleted", change.Delete != nil)
 	}
-	jobs.Error = lastingError(err)
+	jobs.Error = persistentErrorText(err)
 	return jobs.Error == ""
 }

@@ -140,7 +140,7 @@ func TestMetricsReportBackupsAndAccess(t *testing.T) {
 	}
 	elected, registry := make(chan struct{}), prometheus.NewPedanticRegistry()
 	close(elected)
-	registry.MustRegister(conditionCollector{shelf{clusters: []v1.RaftCluster{cluster}}, elected})
+	registry.MustRegister(conditionCollector{clusterLister{clusters: []v1.RaftCluster{cluster}}, elected})
 	families, err := registry.Gather()
 	var got []string
 	for _, family := range families {

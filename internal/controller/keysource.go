@@ -42,20 +42,21 @@ type keySource struct {
 	last plan.KeySetRead
 }
 
-// published holds the fields of a discovery document and of a key set.
-type published struct {
+// issuerDocument holds the fields of an OIDC discovery document or of a key set (JWKS).
+type issuerDocument struct {
 	Issuer  string            `json:"issuer"`
 	JWKSURI string            `json:"jwks_uri"`
 	Keys    []json.RawMessage `json:"keys"`
 }
 
-// ownToken is a sample of the tokens that pods get. It is zero if the operator has none.
+// ownToken describes the operator's ServiceAccount token, as a sample of the tokens that pods get. It is zero if
+// the operator has none.
 type ownToken struct {
 	keyID, issuer string
 	audiences     []string
 }
 
-// current returns the last read, after a new one if the cluster needs it.
+// current returns the cached key set. It first refreshes the cache if the cluster needs newer keys.
 func (s *keySource) current(ctx context.Context, o *plan.Observed) plan.KeySetRead {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -72,8 +73,8 @@ func (s *keySource) current(ctx context.Context, o *plan.Observed) plan.KeySetRe
 	return s.last
 }
 
-// ownToken reads the file each time, because the kubelet renews it. It verifies no
-// signature: the token is the operator's own credential.
+// ownToken parses the operator's token. It rereads the file each time, because the kubelet renews it. It
+// verifies no signature: the token is the operator's own credential.
 func (s *keySource) ownToken() ownToken {
 	token := s.token
 	if text, err := os.ReadFile(s.tokenFile); err == nil {
@@ -103,7 +104,7 @@ func (s *keySource) read(ctx context.Context, own ownToken, now time.Time) (plan
 	ctx, cancel := context.WithTimeout(ctx, keySetTimeout)
 	defer cancel()
 	if s.jwksURL != "" {
-		issuer := published{Issuer: own.issuer}
+		issuer := issuerDocument{Issuer: own.issuer}
 		if own.issuer == "" {
 			if err := s.getFromAPI(ctx, discoveryPath, &issuer); err != nil {
 				return plan.KeySet{}, err
@@ -111,7 +112,7 @@ func (s *keySource) read(ctx context.Context, own ownToken, now time.Time) (plan
 		}
 		return s.readURL(ctx, s.jwksURL, issuer.Issuer, own, now)
 	}
-	var api published
+	var api issuerDocument
 	for _, path := range []string{discoveryPath, "/openid/v1/jwks"} {
 		if err := s.getFromAPI(ctx, path, &api); err != nil {
 			return plan.KeySet{}, err
@@ -128,7 +129,7 @@ func (s *keySource) read(ctx context.Context, own ownToken, now time.Time) (plan
 }
 
 func (s *keySource) discover(ctx context.Context, own ownToken, now time.Time) (plan.KeySet, error) {
-	var document published
+	var document issuerDocument
 	if err := s.getURL(ctx, strings.TrimSuffix(own.issuer, "/")+discoveryPath, &document); err != nil {
 		return plan.KeySet{}, err
 	}
@@ -139,7 +140,7 @@ func (s *keySource) discover(ctx context.Context, own ownToken, now time.Time) (
 }
 
 func (s *keySource) readURL(ctx context.Context, url, issuer string, own ownToken, now time.Time) (plan.KeySet, error) {
-	var document published
+	var document issuerDocument
 	if err := s.getURL(ctx, url, &document); err != nil {
 		return plan.KeySet{}, err
 	}
@@ -153,7 +154,7 @@ func (s *keySource) readURL(ctx context.Context, url, issuer string, own ownToke
 	return set, nil
 }
 
-func (s *keySource) getFromAPI(ctx context.Context, path string, into *published) error {
+func (s *keySource) getFromAPI(ctx context.Context, path string, into *issuerDocument) error {
 	body, err := s.api.Get().AbsPath(path).Stream(ctx)
 	if err == nil {
 		defer body.Close()
@@ -165,8 +166,9 @@ func (s *keySource) getFromAPI(ctx context.Context, path string, into *published
 	return nil
 }
 
-// getURL accepts only HTTPS, because anyone who can alter the keys can forge tokens.
-func (s *keySource) getURL(ctx context.Context, url string, into *published) error {
+// getURL fetches and decodes a JSON document. It accepts only HTTPS, because anyone who can alter the keys can
+// forge tokens.
+func (s *keySource) getURL(ctx context.Context, url string, into *issuerDocument) error {
 	allowed := func(request *http.Request, via []*http.Request) error {
 		if request.URL.Scheme != "https" || len(via) > keySetRedirectsMax {
 			return errors.New("signing keys need an https URL and at most 3 redirects")

@@ -25,81 +25,78 @@ import (
 	"github.com/conclave-dev/conclave/test/tier"
 )
 
-// This file kills the operator at every step of every operation: right after it has
-// written the journal, right before it acts, and right after, before it has told of
-// it in the status. A new operator knows nothing but the objects.
+// This file kills the operator at every step of every operation: after it writes status.operation, before it
+// acts, and after it acts but before it updates the status. The next operator knows only the stored objects.
 
-// errKilled is what every call of an operator ends with that is no more.
+// errKilled is the error of every call of a killed operator.
 var errKilled = errors.New("the operator is no more")
 
-// moment is a place in a pass at which an operator may be killed.
-type moment string
+// crashPhase is a point in a reconcile at which an operator may be killed.
+type crashPhase string
 
 const (
-	afterJournal moment = "after the journal"
-	beforeAct    moment = "before the act"
-	afterAct     moment = "after the act"
+	afterJournal crashPhase = "after the journal"
+	beforeAct    crashPhase = "before the act"
+	afterAct     crashPhase = "after the act"
 )
 
-// deadline is where an operator is killed: what the journal says, and the moment.
-// The end of an operation has the step that is none.
-type deadline struct {
+// crashPoint is an operation, its step and a crashPhase. The end of an operation has an empty step.
+type crashPoint struct {
 	operation v1.OperationType
 	step      v1.OperationStep
-	moment    moment
+	moment    crashPhase
 }
 
-// mortal are operators, one after the other, on a stage.
-type mortal struct {
-	*stage
+// crashRunner runs operators on a simCluster, and replaces each one that is killed.
+type crashRunner struct {
+	*simCluster
 	operator *Reconciler
 	dead     bool
-	// met are the moments that were come by since the operators became mortal, and
-	// kill decides whether one of them is the last. It is nil before.
-	met  []deadline
-	kill func(nth int, at deadline) bool
+	// reached lists the crash points passed since crashes were enabled. kill decides whether to crash at one,
+	// and is nil until then.
+	reached []crashPoint
+	kill    func(nth int, at crashPoint) bool
 	// calls counts all that changed anything.
 	calls int
 }
 
 // newOperator starts from nothing but what is stored.
-func (m *mortal) newOperator() {
+func (m *crashRunner) newOperator() {
 	m.dead = false
-	m.operator = &Reconciler{Client: m.client(m.admin.(client.WithWatch)), Live: m.client(m.admin.(client.WithWatch)), Members: mortalMembers{m},
+	m.operator = &Reconciler{Client: m.client(m.admin.(client.WithWatch)), Live: m.client(m.admin.(client.WithWatch)), Members: crashingMembers{m},
 		Events: &events.FakeRecorder{}, DefaultImage: fixture.Image}
 }
 
-// comes tells whether the operator is killed at a moment.
-func (m *mortal) comes(op *v1.Operation, at moment) bool {
+// crashesAt reports whether the operator is killed at this point.
+func (m *crashRunner) crashesAt(op *v1.Operation, at crashPhase) bool {
 	if m.kill == nil {
 		return false
 	}
-	here := deadline{moment: at}
+	here := crashPoint{moment: at}
 	if op != nil {
 		here.operation, here.step = op.Type, op.Step
 	}
-	m.met = append(m.met, here)
-	m.dead = m.kill(len(m.met)-1, here)
+	m.reached = append(m.reached, here)
+	m.dead = m.kill(len(m.reached)-1, here)
 	return m.dead
 }
 
 // act makes a call that changes something, if the operator lives to make it.
-func (m *mortal) act(call func() error) error {
+func (m *crashRunner) act(call func() error) error {
 	op := m.resource().Status.Operation
-	if m.dead || m.comes(op, beforeAct) {
+	if m.dead || m.crashesAt(op, beforeAct) {
 		return errKilled
 	}
 	m.calls++
 	err := call()
-	if m.comes(op, afterAct) {
+	if m.crashesAt(op, afterAct) {
 		return errKilled
 	}
 	return err
 }
 
-// write makes a call that changes the status, and tells a change of the journal from
-// a report.
-func (m *mortal) write(call func() error) error {
+// write makes a status update, and distinguishes a change of status.operation from other updates.
+func (m *crashRunner) write(call func() error) error {
 	if m.dead {
 		return errKilled
 	}
@@ -113,13 +110,13 @@ func (m *mortal) write(call func() error) error {
 	if after == nil {
 		after = &v1.Operation{Type: before.Type}
 	}
-	if m.comes(after, afterJournal) {
+	if m.crashesAt(after, afterJournal) {
 		return errKilled
 	}
 	return err
 }
 
-func (m *mortal) read(call func() error) error {
+func (m *crashRunner) read(call func() error) error {
 	if m.dead {
 		return errKilled
 	}
@@ -127,7 +124,7 @@ func (m *mortal) read(call func() error) error {
 }
 
 // client is the operators' way to the API server.
-func (m *mortal) client(api client.WithWatch) client.WithWatch {
+func (m *crashRunner) client(api client.WithWatch) client.WithWatch {
 	return interceptor.NewClient(api, interceptor.Funcs{
 		Get: func(ctx context.Context, c client.WithWatch, key client.ObjectKey, object client.Object, opts ...client.GetOption) error {
 			return m.read(func() error { return c.Get(ctx, key, object, opts...) })
@@ -157,26 +154,26 @@ func (m *mortal) client(api client.WithWatch) client.WithWatch {
 	})
 }
 
-// mortalMembers is the operators' way to the members.
-type mortalMembers struct{ *mortal }
+// crashingMembers is the operators' way to the members.
+type crashingMembers struct{ *crashRunner }
 
-func (m mortalMembers) ChangeMembership(ctx context.Context, baseURL string, access Access, change admin.Change) error {
-	return m.act(func() error { return m.stage.ChangeMembership(ctx, baseURL, access, change) })
+func (m crashingMembers) ChangeMembership(ctx context.Context, baseURL string, access Access, change admin.Change) error {
+	return m.act(func() error { return m.simCluster.ChangeMembership(ctx, baseURL, access, change) })
 }
 
-func (m mortalMembers) TransferLeadership(ctx context.Context, baseURL string, access Access, successor string) error {
-	return m.act(func() error { return m.stage.TransferLeadership(ctx, baseURL, access, successor) })
+func (m crashingMembers) TransferLeadership(ctx context.Context, baseURL string, access Access, successor string) error {
+	return m.act(func() error { return m.simCluster.TransferLeadership(ctx, baseURL, access, successor) })
 }
 
 // run lets operators work until nothing is left to do: the world moves on with every
 // other pass, and each that was killed is followed by another.
-func (m *mortal) run() {
+func (m *crashRunner) run() {
 	m.t.Helper()
 	quiet := 0
 	for pass := range 400 {
 		before := m.calls
 		_, err := m.operator.Reconcile(m.t.Context(), ctrl.Request{NamespacedName: client.ObjectKey{Namespace: m.namespace, Name: m.name}})
-		m.keepsVoters()
+		m.checkVoters()
 		switch {
 		case m.dead:
 			m.newOperator()
@@ -190,20 +187,20 @@ func (m *mortal) run() {
 			return
 		}
 		if pass%2 == 1 {
-			m.play()
+			m.simulate()
 		}
 	}
 	status := m.resource().Status
-	m.t.Fatalf("no end: operation %+v, conditions %+v, after %v", status.Operation, status.Conditions, m.met)
+	m.t.Fatalf("no end: operation %+v, conditions %+v, after %v", status.Operation, status.Conditions, m.reached)
 }
 
-func (m *mortal) isReady() bool {
+func (m *crashRunner) isReady() bool {
 	cluster := m.resource()
 	return meta.IsStatusConditionTrue(cluster.Status.Conditions, v1.ConditionReady) && meta.IsStatusConditionFalse(cluster.Status.Conditions, v1.ConditionReconciling)
 }
 
-// isWhole compares everything with what is asked.
-func (m *mortal) isWhole() {
+// expectConverged checks that the cluster matches its spec.
+func (m *crashRunner) expectConverged() {
 	m.t.Helper()
 	cluster, set := m.resource(), &appsv1.StatefulSet{}
 	m.must(m.get(set, m.name))
@@ -222,42 +219,42 @@ func (m *mortal) isWhole() {
 	}
 }
 
-// drama is an operation from its beginning to its end.
-type drama struct {
+// scenario describes one operation from start to finish.
+type scenario struct {
 	replicas int32
 	// begin makes the operation needed.
-	begin func(*mortal)
-	// end says what else has to be so at last.
-	end func(*mortal) string
+	begin func(*crashRunner)
+	// end makes additional checks of the final state.
+	end func(*crashRunner) string
 }
 
-var dramas = map[v1.OperationType]drama{
-	v1.OperationScaleOut: {3, func(m *mortal) { m.edit(func(spec *v1.RaftClusterSpec) { spec.Replicas = 5 }) }, nil},
-	v1.OperationScaleIn: {5, func(m *mortal) {
+var scenarios = map[v1.OperationType]scenario{
+	v1.OperationScaleOut: {3, func(m *crashRunner) { m.edit(func(spec *v1.RaftClusterSpec) { spec.Replicas = 5 }) }, nil},
+	v1.OperationScaleIn: {5, func(m *crashRunner) {
 		m.groups[fixture.ClusterID].leader = m.groups[fixture.ClusterID].members[4].MemberID
 		m.edit(func(spec *v1.RaftClusterSpec) { spec.Replicas = 3 })
 	}, nil},
-	v1.OperationReplace: {3, func(m *mortal) { m.cut = "cfg-2" }, func(m *mortal) string {
+	v1.OperationReplace: {3, func(m *crashRunner) { m.cut = "cfg-2" }, func(m *crashRunner) string {
 		if done := strings.Join(m.groups[fixture.ClusterID].done, ", "); done != "Remove cfg-2, AddLearner cfg-2, Promote cfg-2" {
 			return "the membership changed by " + done
 		}
 		return ""
 	}},
-	v1.OperationRollOut: {3, func(m *mortal) {
+	v1.OperationRollOut: {3, func(m *crashRunner) {
 		m.edit(func(spec *v1.RaftClusterSpec) { spec.Image.Reference = "example.test/conclave:2.0.0" })
-	}, func(m *mortal) string {
+	}, func(m *crashRunner) string {
 		if m.restarts != 3 {
 			return fmt.Sprintf("%d pods were replaced", m.restarts)
 		}
 		return ""
 	}},
-	v1.OperationRecoverQuorum: {3, func(m *mortal) {
+	v1.OperationRecoverQuorum: {3, func(m *crashRunner) {
 		m.destroy(0)
 		m.destroy(2)
 		m.edit(func(spec *v1.RaftClusterSpec) {
 			spec.Recovery.QuorumLoss = v1.QuorumLossSpec{Mode: v1.QuorumLossManual, Survivor: "cfg-1", ConfirmClusterID: fixture.ClusterID}
 		})
-	}, func(m *mortal) string {
+	}, func(m *crashRunner) string {
 		status, claim := m.resource().Status, &corev1.PersistentVolumeClaim{}
 		m.must(m.get(claim, resources.ClaimName(m.name, 1)))
 		if status.ClusterID == fixture.ClusterID || status.Recovery == nil || status.Recovery.Survivor != "cfg-1" || m.disks[claim.UID].cluster != status.ClusterID {
@@ -267,25 +264,25 @@ var dramas = map[v1.OperationType]drama{
 	}},
 }
 
-// perform plays a drama with operators that are killed.
-func (d drama) perform(t *testing.T, kill func(nth int, at deadline) bool) []deadline {
+// perform runs a scenario, and kills operators where kill says so.
+func (d scenario) perform(t *testing.T, kill func(nth int, at crashPoint) bool) []crashPoint {
 	t.Helper()
-	m := &mortal{stage: newStage(t, d.replicas)}
+	m := &crashRunner{simCluster: newSimCluster(t, d.replicas)}
 	m.newOperator()
 	m.run()
-	m.isWhole()
+	m.expectConverged()
 	m.kill, m.restarts = kill, 0
 	d.begin(m)
-	m.play()
-	m.play()
+	m.simulate()
+	m.simulate()
 	m.run()
-	m.isWhole()
+	m.expectConverged()
 	if d.end != nil {
 		if wrong := d.end(m); wrong != "" {
-			t.Fatalf("ends with %s, after %v", wrong, m.met)
+			t.Fatalf("ends with %s, after %v", wrong, m.reached)
 		}
 	}
-	return m.met
+	return m.reached
 }
 
 // stepsOf are the steps that each operation may come to.
@@ -297,19 +294,19 @@ var stepsOf = map[v1.OperationType][]v1.OperationStep{
 	v1.OperationRecoverQuorum: {v1.StepRecoverSurvivor, v1.StepDeleteOthers},
 }
 
-// TestOperatorKilledAtAnyStepOfAnyOperationIsFollowedByOneThatEndsIt kills one
+// TestOperationsResumeAfterCrashAtAnyStep kills one
 // operator a run. Of equal moments within an operation the short run takes the first.
-func TestOperatorKilledAtAnyStepOfAnyOperationIsFollowedByOneThatEndsIt(t *testing.T) {
+func TestOperationsResumeAfterCrashAtAnyStep(t *testing.T) {
 	for _, operation := range sortedOperations() {
 		t.Run(string(operation), func(t *testing.T) {
 			t.Parallel()
-			killed := map[deadline]int{}
-			all := dramas[operation].perform(t, func(int, deadline) bool { return false })
+			killed := map[crashPoint]int{}
+			all := scenarios[operation].perform(t, func(int, crashPoint) bool { return false })
 			for nth, at := range all {
 				if !tier.Full() && killed[at] > 0 && at.operation != "" {
 					continue
 				}
-				dramas[operation].perform(t, func(n int, here deadline) bool {
+				scenarios[operation].perform(t, func(n int, here crashPoint) bool {
 					if n == nth {
 						killed[here]++
 					}
@@ -322,13 +319,13 @@ func TestOperatorKilledAtAnyStepOfAnyOperationIsFollowedByOneThatEndsIt(t *testi
 			}
 			t.Logf("%d moments, %d of them fatal", len(all), runs)
 			for _, step := range stepsOf[operation] {
-				counts := []int{killed[deadline{operation, step, afterJournal}], killed[deadline{operation, step, beforeAct}], killed[deadline{operation, step, afterAct}]}
+				counts := []int{killed[crashPoint{operation, step, afterJournal}], killed[crashPoint{operation, step, beforeAct}], killed[crashPoint{operation, step, afterAct}]}
 				t.Logf("%s at %s: killed %d times after the journal, %d before the act, %d after it", operation, step, counts[0], counts[1], counts[2])
 				if slices.Contains(counts, 0) {
 					t.Errorf("no operator was killed at one of the moments of %s", step)
 				}
 			}
-			if killed[deadline{operation, "", afterJournal}] == 0 {
+			if killed[crashPoint{operation, "", afterJournal}] == 0 {
 				t.Error("no operator was killed after the end of the operation")
 			}
 			for at := range killed {
@@ -340,14 +337,14 @@ func TestOperatorKilledAtAnyStepOfAnyOperationIsFollowedByOneThatEndsIt(t *testi
 	}
 }
 
-// TestOperationsEndWithOperatorsThatNeverOutliveAWrite kills each operator right
+// TestOperationsFinishWithCrashAfterEachWrite kills each operator right
 // after the first thing that it has done.
-func TestOperationsEndWithOperatorsThatNeverOutliveAWrite(t *testing.T) {
+func TestOperationsFinishWithCrashAfterEachWrite(t *testing.T) {
 	tier.Long(t)
 	for _, operation := range sortedOperations() {
 		t.Run(string(operation), func(t *testing.T) {
 			killed := 0
-			dramas[operation].perform(t, func(_ int, at deadline) bool {
+			scenarios[operation].perform(t, func(_ int, at crashPoint) bool {
 				if at.moment != beforeAct {
 					killed++
 				}

@@ -24,26 +24,24 @@ import (
 	"github.com/conclave-dev/conclave/internal/controller/resources"
 )
 
-// stage is a Kubernetes cluster in memory, whose pods take a while to start, with
-// nodes that keep to what is on their volume and in the file that they were started
-// with. It complains of whatever the operator must never do.
-type stage struct {
+// simCluster is an in-memory Kubernetes cluster. Pods take time to start, and each node acts on its volume and
+// on the configuration file that it started with. It fails the test on any unsafe action of the operator.
+type simCluster struct {
 	withoutStore
 	*fakeCluster
-	// mu guards what members are asked for at once.
+	// mu guards against concurrent status requests.
 	mu sync.Mutex
 	// nodes are those that run, by pod name.
 	nodes map[string]*runningNode
-	// told is the file that each pod was started with, by the pod's UID.
-	told map[types.UID]string
+	// configFiles holds the file that each pod started with, by pod UID.
+	configFiles map[types.UID]string
 	// disks are what is on the volumes, by the claim's UID.
 	disks map[types.UID]*disk
-	// groups are the Raft groups by cluster ID. joint tells of those in which a change
-	// of voters isn't committed how often the world moves on until it is.
+	// groups holds the Raft groups by cluster ID. joint holds the ticks until a group's pending change of voters
+	// commits.
 	groups map[string]*group
 	joint  map[*group]int
-	// cut is the name of a node of which nobody has heard for long, until another pod
-	// takes its place.
+	// cut names a node that stays unreachable until its pod is replaced.
 	cut string
 	// lost are the IDs of members whose volume the test has destroyed.
 	lost map[string]bool
@@ -57,19 +55,19 @@ type runningNode struct {
 	at  *disk
 }
 
-func newStage(t *testing.T, replicas int32) *stage {
+func newSimCluster(t *testing.T, replicas int32) *simCluster {
 	t.Helper()
 	cluster := fixture.PlaintextCluster(replicas)
 	cluster.Spec.NetworkPolicy.Mode = v1.NetworkPolicyDisabled // the client in memory can't apply one
-	return &stage{
+	return &simCluster{
 		fakeCluster: &fakeCluster{t: t, environment: &environment{admin: apiInMemory(t, cluster)}, namespace: cluster.Namespace, name: cluster.Name, unencrypted: true},
-		nodes:       map[string]*runningNode{}, told: map[types.UID]string{}, disks: map[types.UID]*disk{},
+		nodes:       map[string]*runningNode{}, configFiles: map[types.UID]string{}, disks: map[types.UID]*disk{},
 		groups: map[string]*group{}, joint: map[*group]int{}, lost: map[string]bool{},
 	}
 }
 
 // edit changes the resource as people do.
-func (s *stage) edit(change func(*v1.RaftClusterSpec)) {
+func (s *simCluster) edit(change func(*v1.RaftClusterSpec)) {
 	s.t.Helper()
 	cluster := s.resource()
 	before := cluster.DeepCopy()
@@ -79,7 +77,7 @@ func (s *stage) edit(change func(*v1.RaftClusterSpec)) {
 }
 
 // destroy takes a member's volume, and its pod with it.
-func (s *stage) destroy(ordinal int32) {
+func (s *simCluster) destroy(ordinal int32) {
 	s.t.Helper()
 	claim, pod := &corev1.PersistentVolumeClaim{}, &corev1.Pod{}
 	s.must(s.get(claim, resources.ClaimName(s.name, ordinal)))
@@ -92,11 +90,11 @@ func (s *stage) destroy(ordinal int32) {
 	s.stopped()
 }
 
-// play lets the StatefulSet's controller, the kubelets and the nodes do what they
+// simulate lets the StatefulSet's controller, the kubelets and the nodes do what they
 // would. A pod is made at one call and runs at the next.
-func (s *stage) play() {
+func (s *simCluster) simulate() {
 	s.t.Helper()
-	leadElsewhere(s.t, s.admin, s.namespace)
+	finishDrain(s.t, s.admin, s.namespace)
 	set := &appsv1.StatefulSet{}
 	if s.get(set, s.name) != nil {
 		return
@@ -107,8 +105,8 @@ func (s *stage) play() {
 		set = s.roll(revision)
 	}
 	for ordinal := range int32(v1.MaxReplicas) {
-		s.playVolume(set, ordinal)
-		s.playNode(ordinal)
+		s.simulateVolume(set, ordinal)
+		s.simulateNode(ordinal)
 	}
 	s.stopped()
 	s.mu.Lock()
@@ -121,14 +119,14 @@ func (s *stage) play() {
 		}
 		for _, member := range g.members {
 			if node := s.nodes[member.Name]; node != nil && node.at.member == member.MemberID {
-				node.at.whole = true
+				node.at.intact = true
 			}
 		}
 	}
 }
 
-// playNode starts the node of a pod that has been there before.
-func (s *stage) playNode(ordinal int32) {
+// simulateNode starts the node of a pod that has been there before.
+func (s *simCluster) simulateNode(ordinal int32) {
 	s.t.Helper()
 	pod, claim := &corev1.Pod{}, &corev1.PersistentVolumeClaim{}
 	name := resources.PodName(s.name, ordinal)
@@ -136,11 +134,11 @@ func (s *stage) playNode(ordinal int32) {
 		return
 	}
 	waits := corev1.ContainerState{Waiting: &corev1.ContainerStateWaiting{Reason: "ContainerCreating"}}
-	file, seen := s.told[pod.UID]
+	file, seen := s.configFiles[pod.UID]
 	if !seen {
 		config := &corev1.ConfigMap{}
 		s.must(s.get(config, resources.ConfigMapName(s.name)))
-		s.told[pod.UID] = config.Data["node.yaml"]
+		s.configFiles[pod.UID] = config.Data["node.yaml"]
 		s.setPod(name, waits, corev1.ConditionFalse)
 		return
 	}
@@ -163,7 +161,7 @@ func (s *stage) playNode(ordinal int32) {
 }
 
 // boot opens a volume as a node does, and returns nil if the node refuses it.
-func (s *stage) boot(name, file string, claim *corev1.PersistentVolumeClaim) *disk {
+func (s *simCluster) boot(name, file string, claim *corev1.PersistentVolumeClaim) *disk {
 	cluster := fixture.Setting(file, "cluster-id")
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -183,7 +181,7 @@ func (s *stage) boot(name, file string, claim *corev1.PersistentVolumeClaim) *di
 }
 
 // form makes the first nodes a group, once all of them run.
-func (s *stage) form(replicas int32) {
+func (s *simCluster) form(replicas int32) {
 	if len(s.groups) > 0 || len(s.nodes) < int(replicas) {
 		return
 	}
@@ -198,7 +196,7 @@ func (s *stage) form(replicas int32) {
 }
 
 // stopped forgets the nodes whose pods are gone.
-func (s *stage) stopped() {
+func (s *simCluster) stopped() {
 	for _, name := range slices.Sorted(maps.Keys(s.nodes)) {
 		pod := &corev1.Pod{}
 		if gone := s.get(pod, name) != nil; gone || pod.UID != s.nodes[name].pod {
@@ -210,7 +208,7 @@ func (s *stage) stopped() {
 }
 
 // up are the IDs of a group's voters that run and can be heard.
-func (s *stage) up(g *group) []string {
+func (s *simCluster) up(g *group) []string {
 	var ids []string
 	for _, member := range g.members {
 		if node := s.nodes[member.Name]; member.Role == roleVoter && node != nil && node.at.member == member.MemberID && member.Name != s.cut {
@@ -220,9 +218,9 @@ func (s *stage) up(g *group) []string {
 	return ids
 }
 
-// hasQuorum tells whether the voters that can be counted on are a quorum of all,
+// hasQuorum reports whether the voters that can be counted on are a quorum of all,
 // even without one of them.
-func (s *stage) hasQuorum(g *group, without string) bool {
+func (s *simCluster) hasQuorum(g *group, without string) bool {
 	up := slices.DeleteFunc(s.up(g), func(id string) bool { return id == without })
 	return int32(len(up)) >= resources.Quorum(int32(len(votersOf(g))))
 }
@@ -232,7 +230,7 @@ func votersOf(g *group) []admin.Member {
 }
 
 // nameAt is the pod name that an address stands for.
-func (s *stage) nameAt(baseURL string) string {
+func (s *simCluster) nameAt(baseURL string) string {
 	for ordinal := range int32(v1.MaxReplicas) {
 		if s.url(ordinal) == baseURL {
 			return resources.PodName(s.name, ordinal)
@@ -242,7 +240,7 @@ func (s *stage) nameAt(baseURL string) string {
 }
 
 // status is what a node says of itself now, nil if it says nothing.
-func (s *stage) status(name string) *admin.Status {
+func (s *simCluster) status(name string) *admin.Status {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	node := s.nodes[name]
@@ -253,7 +251,7 @@ func (s *stage) status(name string) *admin.Status {
 		State: admin.StateAwaitingAdd, Term: 3}
 	g := s.groups[node.at.cluster]
 	if g == nil || !slices.ContainsFunc(g.members, func(m admin.Member) bool { return m.MemberID == node.at.member }) {
-		if node.at.whole {
+		if node.at.intact {
 			status.State = admin.StateRemoved
 		}
 		return status
@@ -283,7 +281,7 @@ func (s *stage) status(name string) *admin.Status {
 }
 
 // groupLedBy returns the group that a node leads.
-func (s *stage) groupLedBy(name string) (*group, error) {
+func (s *simCluster) groupLedBy(name string) (*group, error) {
 	status := s.status(name)
 	switch {
 	case status == nil:
@@ -295,7 +293,7 @@ func (s *stage) groupLedBy(name string) (*group, error) {
 }
 
 // Status implements MemberClient.
-func (s *stage) Status(_ context.Context, baseURL string, _ Access) (*admin.Status, error) {
+func (s *simCluster) Status(_ context.Context, baseURL string, _ Access) (*admin.Status, error) {
 	if status := s.status(s.nameAt(baseURL)); status != nil {
 		return status, nil
 	}
@@ -303,7 +301,7 @@ func (s *stage) Status(_ context.Context, baseURL string, _ Access) (*admin.Stat
 }
 
 // ChangeMembership implements MemberClient.
-func (s *stage) ChangeMembership(_ context.Context, baseURL string, _ Access, change admin.Change) error {
+func (s *simCluster) ChangeMembership(_ context.Context, baseURL string, _ Access, change admin.Change) error {
 	g, err := s.groupLedBy(s.nameAt(baseURL))
 	if err != nil {
 		return err
@@ -327,7 +325,7 @@ func (s *stage) ChangeMembership(_ context.Context, baseURL string, _ Access, ch
 }
 
 // TransferLeadership implements MemberClient.
-func (s *stage) TransferLeadership(_ context.Context, baseURL string, _ Access, successor string) error {
+func (s *simCluster) TransferLeadership(_ context.Context, baseURL string, _ Access, successor string) error {
 	g, err := s.groupLedBy(s.nameAt(baseURL))
 	if err != nil {
 		return err
@@ -341,9 +339,9 @@ func (s *stage) TransferLeadership(_ context.Context, baseURL string, _ Access, 
 	return nil
 }
 
-// mayDelete complains of a pod whose member leads others or is needed, and of a
-// volume of the cluster as it is.
-func (s *stage) mayDelete(object client.Object) {
+// mayDelete fails the test if the object is the pod of a leader with followers, a pod that the quorum needs, or
+// a current member's volume.
+func (s *simCluster) mayDelete(object client.Object) {
 	s.t.Helper()
 	switch object := object.(type) {
 	case *corev1.Pod:
@@ -377,9 +375,8 @@ func (s *stage) mayDelete(object client.Object) {
 	}
 }
 
-// keepsVoters complains of a voter without a pod or a volume that it didn't lose by
-// the test's doing.
-func (s *stage) keepsVoters() {
+// checkVoters fails the test if a voter lacks a pod or volume that the test itself didn't destroy.
+func (s *simCluster) checkVoters() {
 	s.t.Helper()
 	set, config := &appsv1.StatefulSet{}, &corev1.ConfigMap{}
 	if s.get(set, s.name) != nil || s.get(config, resources.ConfigMapName(s.name)) != nil {
@@ -402,6 +399,6 @@ func (s *stage) keepsVoters() {
 // disk is what a node finds on its volume.
 type disk struct {
 	cluster, member string
-	// whole tells that it holds what was acknowledged before the loss.
-	whole bool
+	// intact is set if the volume holds the writes that were acknowledged before the loss.
+	intact bool
 }

@@ -60,9 +60,8 @@ func (c *candidate) leads() bool {
 	}
 }
 
-// The rules that the chart grants for it are enough to take the lease, to tell of
-// it and to give it back.
-func TestOperatorsTakeTurnsWithTheRulesOfTheChart(t *testing.T) {
+// The chart's permissions suffice to acquire the Lease, record its event and release it.
+func TestLeaderElectionWithChartPermissions(t *testing.T) {
 	tier.Long(t)
 	e := apiServer(t)
 	namespace := e.namespace(t)

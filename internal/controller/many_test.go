@@ -28,7 +28,7 @@ import (
 
 var (
 	manyClusters = tier.Size(20, 1000)                      // RaftClusters of three members that one operator runs
-	manyPatience = tier.Size(3*time.Minute, 10*time.Minute) // how long to wait for all of them
+	manyTimeout  = tier.Size(3*time.Minute, 10*time.Minute) // how long to wait for all of them
 	restPasses   = tier.Size(1, 3)                          // passes over each idle RaftCluster in which no write may happen
 )
 
@@ -105,8 +105,8 @@ func await(t *testing.T, within time.Duration, check func() string) time.Duratio
 	t.Helper()
 	began := time.Now()
 	harness.AwaitWithin(t, "the expected state", within, func() error {
-		if complaint := check(); complaint != "" {
-			return errors.New(complaint)
+		if problem := check(); problem != "" {
+			return errors.New(problem)
 		}
 		return nil
 	})
@@ -156,11 +156,11 @@ func (e *environment) settled(t *testing.T, namespace string, n int) string {
 	return ""
 }
 
-// rested waits until the operator has made so many passes more.
-func (p *process) rested(t *testing.T, passes int) time.Duration {
+// awaitReconciles waits until the operator has made so many passes more.
+func (p *process) awaitReconciles(t *testing.T, passes int) time.Duration {
 	t.Helper()
 	before := p.passes(t)
-	return await(t, manyPatience, func() string {
+	return await(t, manyTimeout, func() string {
 		if now := p.passes(t); now < before+float64(passes) {
 			return fmt.Sprintf("%v of %d passes", now-before, passes)
 		}
@@ -178,33 +178,32 @@ func TestManyClustersCostAnOperatorLittle(t *testing.T) {
 	operator := e.startProcess(t, "")
 	began := time.Now()
 	e.populate(t, namespace, n)
-	await(t, manyPatience, func() string { return e.settled(t, namespace, n) })
+	await(t, manyTimeout, func() string { return e.settled(t, namespace, n) })
 	t.Logf("EVIDENCE %d RaftClusters: all ready after %v, 99 of 100 passes within %v, peak of resident memory %d MiB",
 		n, time.Since(began).Round(time.Second), operator.slowest(t), operator.residentPeak(t))
-	e.restsWithoutAWrite(t, "the operator that made them", operator, n)
+	e.checkIdleCost(t, "the operator that made them", operator, n)
 
 	operator.kill()
 	next := e.startProcess(t, "")
-	took := await(t, manyPatience, func() string {
+	took := await(t, manyTimeout, func() string {
 		if passes := next.passes(t); passes < float64(n) {
 			return fmt.Sprintf("a new operator has made %v passes over %d RaftClusters", passes, n)
 		}
 		return ""
 	})
 	t.Logf("EVIDENCE a new operator has looked at all %d after %v, 99 of 100 passes within %v", n, took.Round(10*time.Millisecond), next.slowest(t))
-	e.restsWithoutAWrite(t, "a new operator", next, n)
+	e.checkIdleCost(t, "a new operator", next, n)
 	if writes := next.writes(t); writes > 0 {
 		t.Errorf("a new operator has made %v writes to clusters at rest", writes)
 	}
 }
 
-// restsWithoutAWrite lets an operator look at clusters at rest,
-// and looks at what that costs.
-func (e *environment) restsWithoutAWrite(t *testing.T, who string, operator *process, n int) {
+// checkIdleCost lets an operator reconcile idle clusters, and checks its writes and memory.
+func (e *environment) checkIdleCost(t *testing.T, who string, operator *process, n int) {
 	t.Helper()
-	operator.rested(t, n) // late events are over
+	operator.awaitReconciles(t, n) // late events are over
 	writes := operator.writes(t)
-	took := operator.rested(t, restPasses*n)
+	took := operator.awaitReconciles(t, restPasses*n)
 	if after := operator.writes(t); after != writes {
 		t.Errorf("%s has made %v writes in %d passes over clusters at rest", who, after-writes, restPasses*n)
 	}
@@ -224,9 +223,9 @@ func (e *environment) restsWithoutAWrite(t *testing.T, who string, operator *pro
 	}
 }
 
-// TestOperatorThatIsKilledIsFollowedByAnother ends the operator that has the lease
+// TestStandbyReplacesKilledOperator ends the operator that has the lease
 // without giving it a chance to return it, by the rules of the chart.
-func TestOperatorThatIsKilledIsFollowedByAnother(t *testing.T) {
+func TestStandbyReplacesKilledOperator(t *testing.T) {
 	tier.Long(t)
 	e := ownAPIServer(t)
 	namespace := e.namespace(t)
@@ -246,20 +245,20 @@ func TestOperatorThatIsKilledIsFollowedByAnother(t *testing.T) {
 	}
 	first := e.startProcess(t, namespace)
 	e.populate(t, namespace, 1)
-	await(t, manyPatience, func() string { return e.settled(t, namespace, 1) })
+	await(t, manyTimeout, func() string { return e.settled(t, namespace, 1) })
 	second := e.startProcess(t, namespace)
-	await(t, manyPatience, func() string {
+	await(t, manyTimeout, func() string {
 		if second.families(t) == nil {
 			return "the second operator hasn't started"
 		}
 		return ""
 	})
-	first.rested(t, 2)
+	first.awaitReconciles(t, 2)
 	if passes := second.passes(t); passes > 0 {
 		t.Fatalf("without the lease the second operator has made %v passes", passes)
 	}
 	first.kill()
-	took := await(t, manyPatience, func() string {
+	took := await(t, manyTimeout, func() string {
 		if second.passes(t) == 0 {
 			return "the second operator does nothing"
 		}

@@ -14,25 +14,24 @@ import (
 	"github.com/conclave-dev/conclave/internal/pki"
 )
 
-// HTTPMembers asks members over HTTP or, where they encrypt, HTTPS.
+// HTTPMembers implements MemberClient over HTTP, or HTTPS for clusters with TLS.
 type HTTPMembers struct{ client *http.Client }
 
 // accessKey is the context key that passes a request's Access to the dial. Each
 // cluster has its own CAs, so the transport can't hold them.
 type accessKey struct{}
 
-// NewHTTPMembers returns a MemberClient that keeps connections for its next round.
-// Members that encrypt are known by the authorities
-// of their cluster, and have to bear the name by which they are called.
+// NewHTTPMembers returns a MemberClient that reuses connections across reconciles. With TLS, it verifies each
+// member against its cluster's CAs and the URL's host name.
 func NewHTTPMembers() *HTTPMembers {
 	return &HTTPMembers{client: &http.Client{
 		Transport: &http.Transport{
 			MaxIdleConnsPerHost: 1,
-			// One that encrypts takes 50 KiB.
+			// An idle TLS connection takes 50 KiB.
 			MaxIdleConns:    256,
 			IdleConnTimeout: 2 * plan.RequeueSettled,
 			DialContext:     dialPlain,
-			DialTLSContext:  dialSecured,
+			DialTLSContext:  dialTLS,
 			// A pod that was replaced has another address, and a connection to
 			// the old one may take minutes to fail by itself.
 			ResponseHeaderTimeout: changeTimeout,
@@ -53,7 +52,7 @@ func NewHTTPContacts() *HTTPContacts {
 		MaxIdleConnsPerHost: 1,
 		IdleConnTimeout:     admin.ContactsIdleTimeout,
 		DialContext:         dialPlain,
-		DialTLSContext:      dialSecured,
+		DialTLSContext:      dialTLS,
 		ReadBufferSize:      contactsBufferBytes,
 		WriteBufferSize:     contactsBufferBytes,
 	}
@@ -64,7 +63,7 @@ func NewHTTPContacts() *HTTPContacts {
 func (c *HTTPContacts) AwaitContacts(
 	ctx context.Context, baseURL string, access Access, after string,
 ) (admin.Contacts, error) {
-	ctx, client := c.members.reach(ctx, baseURL, access)
+	ctx, client := c.members.clientFor(ctx, baseURL, access)
 	return client.AwaitContacts(ctx, after)
 }
 
@@ -85,8 +84,8 @@ func dialPlain(ctx context.Context, network, address string) (net.Conn, error) {
 	return dialer.DialContext(ctx, network, target)
 }
 
-// dialSecured connects to a member that encrypts.
-func dialSecured(ctx context.Context, network, address string) (net.Conn, error) {
+// dialTLS connects to a member over TLS, and trusts only its cluster's CAs.
+func dialTLS(ctx context.Context, network, address string) (net.Conn, error) {
 	access, _ := ctx.Value(accessKey{}).(Access)
 	trusted, err := pki.ReadAuthorities([]byte(access.Authorities))
 	if err != nil {
@@ -100,35 +99,35 @@ func dialSecured(ctx context.Context, network, address string) (net.Conn, error)
 	return dialer.DialContext(ctx, network, target)
 }
 
-// reach is a client for one member, and the context for its requests.
-func (m *HTTPMembers) reach(ctx context.Context, baseURL string, access Access) (context.Context, *admin.Client) {
+// clientFor returns a client for one member, and the context to use for its requests.
+func (m *HTTPMembers) clientFor(ctx context.Context, baseURL string, access Access) (context.Context, *admin.Client) {
 	ctx = context.WithValue(ctx, accessKey{}, access)
 	return ctx, &admin.Client{BaseURL: baseURL, Token: access.Token, HTTPClient: m.client}
 }
 
 // Status implements MemberClient.
 func (m *HTTPMembers) Status(ctx context.Context, baseURL string, access Access) (*admin.Status, error) {
-	ctx, client := m.reach(ctx, baseURL, access)
+	ctx, client := m.clientFor(ctx, baseURL, access)
 	return client.Status(ctx)
 }
 
 // ChangeMembership implements MemberClient.
 func (m *HTTPMembers) ChangeMembership(ctx context.Context, baseURL string, access Access, change admin.Change) error {
-	ctx, client := m.reach(ctx, baseURL, access)
+	ctx, client := m.clientFor(ctx, baseURL, access)
 	_, err := client.ChangeMembership(ctx, change)
 	return err
 }
 
 // TransferLeadership implements MemberClient.
 func (m *HTTPMembers) TransferLeadership(ctx context.Context, baseURL string, access Access, successor string) error {
-	ctx, client := m.reach(ctx, baseURL, access)
+	ctx, client := m.clientFor(ctx, baseURL, access)
 	_, err := client.TransferLeadership(ctx, successor)
 	return err
 }
 
 // ChangeStore implements MemberClient.
 func (m *HTTPMembers) ChangeStore(ctx context.Context, baseURL string, access Access, change admin.StoreChange) error {
-	ctx, client := m.reach(ctx, baseURL, access)
+	ctx, client := m.clientFor(ctx, baseURL, access)
 	_, err := client.ChangeStore(ctx, change)
 	return err
 }

@@ -14,14 +14,14 @@ import (
 	v1 "github.com/conclave-dev/conclave/api/v1"
 )
 
-// measuredConditions are those that somebody may have to be woken for. Each is a line
-// of every scrape for every cluster, so the parts of Ready are left to the status.
+// measuredConditions lists the conditions that are exported for alerting. Each adds a time series for every
+// cluster, so most conditions that Ready summarizes are left out.
 var measuredConditions = []string{
 	v1.ConditionReady, v1.ConditionAvailable, v1.ConditionVolumesReady, v1.ConditionStalled, v1.ConditionCapacityAtRisk,
 	v1.ConditionIdentityReady, v1.ConditionBackupsCurrent, v1.ConditionCABundlesCurrent,
 }
 
-// conditionValues are what the metric says of a status.
+// conditionValues maps a condition's status to the metric's value.
 var conditionValues = map[metav1.ConditionStatus]float64{metav1.ConditionTrue: 1, metav1.ConditionFalse: 0, metav1.ConditionUnknown: -1}
 
 var conditionMetric = prometheus.NewDesc("conclave_raftcluster_condition",
@@ -37,7 +37,8 @@ var (
 		"Size in bytes of a RaftCluster's last verified backup.", []string{"namespace", "name"}, nil)
 )
 
-// isMeasured includes AccessGuarded only where False contradicts the spec.
+// isMeasured reports whether a condition is exported. AccessGuarded is exported only if the spec asks for
+// enforcement, because False is normal otherwise.
 func isMeasured(cluster *v1.RaftCluster, condition string) bool {
 	if condition == v1.ConditionAccessGuarded {
 		access := cluster.Spec.Access
@@ -46,19 +47,19 @@ func isMeasured(cluster *v1.RaftCluster, condition string) bool {
 	return slices.Contains(measuredConditions, condition)
 }
 
-// collectTimeout bounds the reading of the cache, which is there or not.
+// collectTimeout limits how long a scrape waits for the cache.
 const collectTimeout = 5 * time.Second
 
-// conditionCollector tells the conditions of all RaftClusters as the cache has them at
-// the moment of a scrape. So nothing has to be kept, or forgotten with its cluster.
+// conditionCollector exports the conditions of all RaftClusters. It reads the cache at each scrape, so a deleted
+// cluster leaves no series to clean up.
 type conditionCollector struct {
 	reader client.Reader
-	// elected is closed once this operator acts. Others have nothing to tell.
+	// elected is closed once this operator wins the leader election. A standby exports nothing.
 	elected <-chan struct{}
 }
 
-// RegisterMetrics adds the operator's own metrics to those that the manager serves. A
-// process has one set of them, so it is for its one manager.
+// RegisterMetrics adds the operator's metrics to the manager's endpoint. The registry is global, so call it once
+// per process.
 func RegisterMetrics(mgr ctrl.Manager) error {
 	return metrics.Registry.Register(conditionCollector{mgr.GetClient(), mgr.Elected()})
 }
@@ -72,7 +73,7 @@ func (c conditionCollector) Describe(descriptions chan<- *prometheus.Desc) {
 }
 
 // Collect implements prometheus.Collector.
-func (c conditionCollector) Collect(found chan<- prometheus.Metric) {
+func (c conditionCollector) Collect(samples chan<- prometheus.Metric) {
 	select {
 	case <-c.elected:
 	default:
@@ -82,20 +83,20 @@ func (c conditionCollector) Collect(found chan<- prometheus.Metric) {
 	defer cancel()
 	var clusters v1.RaftClusterList
 	if err := c.reader.List(ctx, &clusters, client.UnsafeDisableDeepCopy); err != nil {
-		return // the operator is stopping, or has yet to read what there is
+		return // The operator is stopping, or its cache hasn't synced yet.
 	}
 	for i := range clusters.Items {
 		cluster := &clusters.Items[i]
 		if backup := cluster.Status.Backup; backup != nil && backup.Name != "" {
-			found <- prometheus.MustNewConstMetric(backupTimeMetric, prometheus.GaugeValue, float64(backup.Time.Unix()), cluster.Namespace, cluster.Name)
-			found <- prometheus.MustNewConstMetric(backupSizeMetric, prometheus.GaugeValue, float64(backup.SizeBytes), cluster.Namespace, cluster.Name)
+			samples <- prometheus.MustNewConstMetric(backupTimeMetric, prometheus.GaugeValue, float64(backup.Time.Unix()), cluster.Namespace, cluster.Name)
+			samples <- prometheus.MustNewConstMetric(backupSizeMetric, prometheus.GaugeValue, float64(backup.SizeBytes), cluster.Namespace, cluster.Name)
 		}
 		if place := cluster.Status.SinglePointOfFailure; place != "" {
-			found <- prometheus.MustNewConstMetric(singlePointMetric, prometheus.GaugeValue, 1, cluster.Namespace, cluster.Name, place)
+			samples <- prometheus.MustNewConstMetric(singlePointMetric, prometheus.GaugeValue, 1, cluster.Namespace, cluster.Name, place)
 		}
 		for _, condition := range cluster.Status.Conditions {
 			if isMeasured(cluster, condition.Type) {
-				found <- prometheus.MustNewConstMetric(conditionMetric, prometheus.GaugeValue, conditionValues[condition.Status],
+				samples <- prometheus.MustNewConstMetric(conditionMetric, prometheus.GaugeValue, conditionValues[condition.Status],
 					cluster.Namespace, cluster.Name, condition.Type)
 			}
 		}

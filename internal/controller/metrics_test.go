@@ -15,26 +15,26 @@ import (
 	"github.com/conclave-dev/conclave/internal/controller/plan"
 )
 
-// shelf holds RaftClusters to be listed, and nothing else.
-type shelf struct {
+// clusterLister holds RaftClusters to be listed, and nothing else.
+type clusterLister struct {
 	client.Reader
 	clusters []v1.RaftCluster
 }
 
 // List implements client.Reader for RaftClusters.
-func (s shelf) List(_ context.Context, list client.ObjectList, _ ...client.ListOption) error {
+func (s clusterLister) List(_ context.Context, list client.ObjectList, _ ...client.ListOption) error {
 	list.(*v1.RaftClusterList).Items = s.clusters
 	return nil
 }
 
-func TestMetricsTellTheConditionsOfEachCluster(t *testing.T) {
+func TestMetricsExportConditions(t *testing.T) {
 	well, ill := observeSettled(t), observeSettled(t)
 	ill.Reports, ill.LeaderSeenLately = nil, false
 	ill.Cluster.Status = plan.Status(ill, plan.Decide(ill, fixture.Image))
 	ill.Cluster.Name = "ill"
 	elected := make(chan struct{})
 	registry := prometheus.NewPedanticRegistry()
-	registry.MustRegister(conditionCollector{shelf{clusters: []v1.RaftCluster{*well.Cluster, *ill.Cluster}}, elected})
+	registry.MustRegister(conditionCollector{clusterLister{clusters: []v1.RaftCluster{*well.Cluster, *ill.Cluster}}, elected})
 	told := func() []string {
 		families, err := registry.Gather()
 		if err != nil {

@@ -67,7 +67,7 @@ func TestDashboardAndAlertsQueryWhatTheOperatorExports(t *testing.T) {
 		configexport.RolloutMetric.WithLabelValues(namespace, "web", reason).Set(1)
 	}
 	registry.MustRegister(configexport.RolloutMetric)
-	registry.MustRegister(conditionCollector{shelf{clusters: clusters}, elected}, configsync.SyncedMetric, configchannel.StatusMetric)
+	registry.MustRegister(conditionCollector{clusterLister{clusters: clusters}, elected}, configsync.SyncedMetric, configchannel.StatusMetric)
 	ofClusters, err := registry.Gather()
 	noError(t, err)
 

@@ -23,16 +23,15 @@ import (
 	"github.com/conclave-dev/conclave/internal/controller/resources"
 )
 
-// statusTimeout is how long a member has to answer. All are asked at once, so a
-// pass spends no more than this on members that don't.
+// statusTimeout limits a status request. Members are polled concurrently, so it also limits the whole poll.
 const statusTimeout = time.Second
 
-// MemberClient asks one member. Calls run beside each other.
+// MemberClient calls a member's operations API. It must be safe for concurrent use. If a change returns an error
+// other than *admin.Problem, its outcome is unknown.
 type MemberClient interface {
-	// ChangeMembership and TransferLeadership make the leader at baseURL do what
-	// their names say. An error that is no *admin.Problem leaves open whether it
-	// was done.
+	// ChangeMembership asks the leader at baseURL for one membership change.
 	ChangeMembership(ctx context.Context, baseURL string, access Access, change admin.Change) error
+	// TransferLeadership asks the leader at baseURL to transfer leadership to successor.
 	TransferLeadership(ctx context.Context, baseURL string, access Access, successor string) error
 	// ChangeStore changes the store's settings. Repeating a change is safe.
 	ChangeStore(ctx context.Context, baseURL string, access Access, change admin.StoreChange) error
@@ -40,32 +39,32 @@ type MemberClient interface {
 	Status(ctx context.Context, baseURL string, access Access) (*admin.Status, error)
 }
 
-// Access is what it takes to be answered.
+// Access holds the credentials and the address for a request to a member.
 type Access struct {
 	// Token is the operator's bearer token.
 	Token string
-	// Authorities are those by which members are known that encrypt, as PEM.
+	// Authorities is the PEM bundle of the CAs that verify members with TLS.
 	Authorities string
 	// PodIP, if set, is dialed in place of the URL's host. After a pod has moved,
 	// a DNS cache may still hold its old address.
 	PodIP string
 }
 
-// to returns the access to the member in a pod.
-func (a Access) to(pod *corev1.Pod) Access {
+// forPod returns a copy of a that dials the pod's IP.
+func (a Access) forPod(pod *corev1.Pod) Access {
 	a.PodIP = pod.Status.PodIP
 	return a
 }
 
-// named gives an empty object the name that an owned one has.
+// named sets an object's name, puts it in the cluster's namespace and returns it.
 func named[T client.Object](object T, cluster *v1.RaftCluster, name string) T {
 	object.SetName(name)
 	object.SetNamespace(cluster.Namespace)
 	return object
 }
 
-// ownedObjects are empty objects of the kinds and names of all that a cluster
-// owns, apart from its Secrets.
+// ownedObjects returns an empty, named object for each of a cluster's basic objects. Secrets, Jobs and the CA's
+// ConfigMap are read separately.
 func ownedObjects(cluster *v1.RaftCluster) []client.Object {
 	return []client.Object{
 		named(&corev1.ServiceAccount{}, cluster, cluster.Name),
@@ -84,7 +83,7 @@ func (r *Reconciler) observe(ctx context.Context, key types.NamespacedName) (*pl
 	return r.observeThrough(ctx, key, r.Client)
 }
 
-// observeThrough reads through the cache, or past it.
+// observeThrough is observe with a choice of reader: the cache or the API server.
 func (r *Reconciler) observeThrough(ctx context.Context, key types.NamespacedName, reader client.Reader) (*plan.Observed, error) {
 	cluster := &v1.RaftCluster{}
 	if err := reader.Get(ctx, key, cluster); err != nil {
@@ -134,9 +133,9 @@ func (r *Reconciler) observeThrough(ctx context.Context, key types.NamespacedNam
 	r.observeWarnings(ctx, observed)
 	r.observeStrandedVolumes(ctx, observed)
 	observed.Zones = r.zones.current(ctx, r.Live, observed)
-	r.memory.recall(observed)
+	r.state.addTo(observed)
 	r.watchers.update(observed, access)
-	observed.Reports = r.askMembers(ctx, observed, access)
+	observed.Reports = r.pollMembers(ctx, observed, access)
 	r.observeConfigSets(ctx, observed)
 	if observed.UsesIdentity() {
 		observed.Issuer.KeySetRead = r.keys.current(ctx, observed)
@@ -144,9 +143,8 @@ func (r *Reconciler) observeThrough(ctx context.Context, key types.NamespacedNam
 	return observed, nil
 }
 
-// read fills an object through a reader. What the cache doesn't have is looked up
-// at the API server: the cache may lag behind, and it holds no object of anybody
-// else's that bears the same name.
+// read gets an object, and falls back to the API server if reader doesn't have it. The cache may lag behind, and
+// it omits an object of the same name that the operator doesn't manage.
 func (r *Reconciler) read(ctx context.Context, reader client.Reader, object client.Object) (found bool, err error) {
 	key := client.ObjectKeyFromObject(object)
 	err = reader.Get(ctx, key, object)
@@ -163,7 +161,7 @@ func (r *Reconciler) read(ctx context.Context, reader client.Reader, object clie
 }
 
 // observeSecrets notes which Secrets exist and returns the operator's access. The
-// tokens are read live, since the operator has no right to list or watch Secrets.
+// tokens are read live, since the operator has no permission to list or watch Secrets.
 // Only the cluster's contact watcher keeps the access, until the next reconcile replaces it.
 func (r *Reconciler) observeSecrets(ctx context.Context, reader client.Reader, observed *plan.Observed) (access Access, err error) {
 	name := observed.Cluster.Name
@@ -181,9 +179,8 @@ func (r *Reconciler) observeSecrets(ctx context.Context, reader client.Reader, o
 	return access, err
 }
 
-// firstToken returns the token that the operator presents, empty when there is
-// none. Nodes take a Secret of several tokens, one a line, so that one can follow
-// another; the first is the one in use.
+// firstToken returns the token that the operator presents, or "" if there is none. For rotation, nodes accept
+// several tokens, one per line. The operator uses the first.
 func firstToken(secret *corev1.Secret) string {
 	for line := range strings.Lines(string(secret.Data[resources.TokenKey])) {
 		if token := strings.TrimSpace(line); token != "" {
@@ -222,8 +219,8 @@ func selector(cluster *v1.RaftCluster) client.MatchingLabels {
 	return client.MatchingLabels(resources.SelectorLabels(cluster.Name))
 }
 
-// askMembers asks all members whose pods run for their status, at once.
-func (r *Reconciler) askMembers(ctx context.Context, observed *plan.Observed, access Access) map[string]plan.Report {
+// pollMembers concurrently requests the status of every member whose pod is running.
+func (r *Reconciler) pollMembers(ctx context.Context, observed *plan.Observed, access Access) map[string]plan.Report {
 	reports := make(map[string]plan.Report, len(observed.Pods))
 	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
@@ -239,7 +236,7 @@ func (r *Reconciler) askMembers(ctx context.Context, observed *plan.Observed, ac
 		}
 		url := observed.OpsURL(name)
 		asking.Go(func() {
-			status, err := r.Members.Status(ctx, url, access.to(pod))
+			status, err := r.Members.Status(ctx, url, access.forPod(pod))
 			mu.Lock()
 			defer mu.Unlock()
 			reports[name] = plan.Report{Status: status, Err: err}
@@ -249,8 +246,7 @@ func (r *Reconciler) askMembers(ctx context.Context, observed *plan.Observed, ac
 	return reports
 }
 
-// observeCertificates reads what only a cluster has whose members encrypt. Like the
-// tokens, the Secrets are read live.
+// observeCertificates reads the CAs and certificates of a cluster with TLS. It reads the Secrets live.
 func (r *Reconciler) observeCertificates(ctx context.Context, reader client.Reader, o *plan.Observed) error {
 	if !o.UsesTLS() {
 		return nil
@@ -312,18 +308,15 @@ func (r *Reconciler) observeSecret(ctx context.Context, o *plan.Observed, name s
 	return secret, nil
 }
 
-// observeClaims reads the claims. While there is no ConfigMap or no StatefulSet
-// they are what tells a new cluster from an old one, so the cache isn't good
-// enough then.
+// observeClaims reads the cluster's PVCs. While the ConfigMap or the StatefulSet is missing, the PVCs
+// distinguish a new cluster from an existing one, so they are read live.
 //
-// A StatefulSet takes whatever claim bears the name that it wants, with our label
-// or without. Those that the list doesn't have are therefore read by name: of all
-// members that the cluster has or is to have and, for a new one, of all that it
-// could have.
+// A StatefulSet uses any PVC with the expected name, labeled or not. PVCs that the list lacks are therefore read
+// by name: for all current and planned members or, for a new cluster, for all possible members.
 func (r *Reconciler) observeClaims(ctx context.Context, reader client.Reader, observed *plan.Observed) error {
-	cluster, names := observed.Cluster, plan.ClaimCount(observed)
+	cluster, count := observed.Cluster, plan.ClaimCount(observed)
 	if observed.ConfigMap() == nil || observed.StatefulSet() == nil {
-		reader, names = r.Live, v1.MaxReplicas
+		reader, count = r.Live, v1.MaxReplicas
 	}
 	var list corev1.PersistentVolumeClaimList
 	if err := reader.List(ctx, &list, client.InNamespace(cluster.Namespace), selector(cluster)); err != nil {
@@ -333,7 +326,7 @@ func (r *Reconciler) observeClaims(ctx context.Context, reader client.Reader, ob
 	for i := range list.Items {
 		observed.Claims[list.Items[i].Name] = &list.Items[i]
 	}
-	for ordinal := range names {
+	for ordinal := range count {
 		claim := named(&corev1.PersistentVolumeClaim{}, cluster, resources.ClaimName(cluster.Name, ordinal))
 		if observed.Claims[claim.Name] != nil {
 			continue

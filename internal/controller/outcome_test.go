@@ -17,8 +17,7 @@ import (
 	"github.com/conclave-dev/conclave/test/tier"
 )
 
-// mirrored changes the image of a StatefulSet that is applied, as admission policies do
-// that know a registry nearer by.
+// mirrored rewrites an applied StatefulSet's image, like an admission policy for a registry mirror.
 func mirrored(request runtime.ApplyConfiguration) error {
 	fields := request.(runtime.Unstructured).UnstructuredContent()
 	containers, found, err := unstructured.NestedSlice(fields, "spec", "template", "spec", "containers")
@@ -29,8 +28,8 @@ func mirrored(request runtime.ApplyConfiguration) error {
 	return unstructured.SetNestedSlice(fields, containers, "spec", "template", "spec", "containers")
 }
 
-// What the API server makes of a request stays as it is, and holds up nothing.
-func TestObjectThatIsKeptOtherwiseThanAskedIsAppliedOnceForEachChange(t *testing.T) {
+// The operator accepts an object that admission has mutated, and continues with other steps.
+func TestMutatedObjectIsAppliedOncePerChange(t *testing.T) {
 	tier.Long(t)
 	admit := func(runtime.ApplyConfiguration) error { return nil }
 	for name, test := range map[string]struct {
@@ -82,7 +81,7 @@ func TestObjectThatIsKeptOtherwiseThanAskedIsAppliedOnceForEachChange(t *testing
 	}
 }
 
-func TestSomebodysPortHoldsUpNothingOnAnAPIServer(t *testing.T) {
+func TestForeignServicePortBlocksNothingOnAnAPIServer(t *testing.T) {
 	tier.CI(t)
 	e := apiServer(t)
 	c := e.create(t, e.namespace(t), v1.RaftClusterSpec{})

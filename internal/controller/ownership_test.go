@@ -19,9 +19,8 @@ import (
 	"github.com/conclave-dev/conclave/test/tier"
 )
 
-// Somebody has given a claim to the cluster by that label alone, and its member was removed
-// since: only a list has it still. Were the cache's another than the API server's, it would
-// never be freed, and no plan would be the same when made from live reads.
+// A user's PVC may have only the cluster label. After its member's removal, only a list finds it. If the cached
+// list differed from the live one, the PVC would never be freed, and live reads would confirm no plan.
 func TestCacheHoldsAllThatIsListed(t *testing.T) {
 	for kind, held := range CacheOptions(nil).ByObject {
 		switch kind.(type) {
@@ -33,7 +32,7 @@ func TestCacheHoldsAllThatIsListed(t *testing.T) {
 	}
 }
 
-func TestVolumeIsNotTiedOnAnOldView(t *testing.T) {
+func TestStaleObservationAddsNoPVCOwner(t *testing.T) {
 	c, r, _, passes := memoryCluster(t, 3)
 	passes(60)
 	retain := func(policy v1.RetentionPolicy) {
@@ -100,7 +99,7 @@ func TestVolumesFollowTheRetentionOnAnAPIServer(t *testing.T) {
 
 // Somebody deletes the StatefulSet of a RaftCluster whose volumes are to go with it. The
 // RaftCluster is still there, and so is its data.
-func TestStatefulSetTakesNoVolumeWithItThoughTheRaftClusterWould(t *testing.T) {
+func TestStatefulSetDeletionKeepsVolumes(t *testing.T) {
 	cluster := fixture.Cluster(3)
 	cluster.Spec.NetworkPolicy.Mode = v1.NetworkPolicyDisabled // the client in memory can't apply one
 	cluster.Spec.Storage.Retention.WhenDeleted = v1.RetentionDelete

@@ -66,13 +66,12 @@ pod:
   terminationGracePeriodSeconds: 30
 `
 
-// handedOn are the fields whose inside is Kubernetes' own, which judges it when a
-// pod or a NetworkPolicy is made of it.
-var handedOn = []string{"affinity", "topologySpreadConstraints", "tolerations", "podSelector", "namespaceSelector"}
+// passedThrough lists the fields with Kubernetes' own types. The API server validates them in the pod or
+// NetworkPolicy.
+var passedThrough = []string{"affinity", "topologySpreadConstraints", "tolerations", "podSelector", "namespaceSelector"}
 
-// rulesInCEL has, for each rule of the schema in CEL that looks at one resource by
-// itself, changes of completeSpec that it judges, by the rule's message. Further
-// keys are changes for other reasons.
+// rulesInCEL maps the message of each CEL rule without oldSelf to changes of completeSpec that exercise the
+// rule. Other keys hold additional changes.
 var rulesInCEL = map[string]map[string][]any{
 	"set exactly one of s3 and claimName":                         {"backup.to": {map[string]any{}, map[string]any{"claimName": "a"}}, "bootstrap.restore.from.claimName": {"a"}},
 	"set secretName or serviceAccountName":                        {"backup.to.s3.secretName": {""}, "backup.to.s3": {map[string]any{"endpoint": "http://a:1", "bucket": "b", "serviceAccountName": "a"}}},
@@ -117,8 +116,8 @@ type variant struct {
 	spec       map[string]any
 }
 
-// What the schema takes Validate takes, and what it refuses Validate refuses: it is
-// what stands between the operator and a resource that is older than a rule.
+// Validate must accept and reject the same resources as the schema, because it protects the operator from
+// resources that predate a rule.
 func TestValidateAndTheSchemaAgree(t *testing.T) {
 	tier.CI(t)
 	variants := variantsOf(t)
@@ -280,7 +279,7 @@ func (b *variantBuilder) walk(schema apiextensionsv1.JSONSchemaProps, place []st
 		what := fmt.Sprintf("%s: %.80s", strings.Join(place, "."), fmt.Sprint(other))
 		b.add(what, place, other)
 	}
-	if len(place) > 0 && slices.Contains(handedOn, place[len(place)-1]) {
+	if len(place) > 0 && slices.Contains(passedThrough, place[len(place)-1]) {
 		return
 	}
 	for _, name := range slices.Sorted(maps.Keys(schema.Properties)) {
@@ -348,12 +347,12 @@ func (b *variantBuilder) limits(schema apiextensionsv1.JSONSchemaProps, value an
 			values = append(values, text)
 		}
 	}
-	return append(values, b.crowds(schema, value)...)
+	return append(values, b.sizeLimitValues(schema, value)...)
 }
 
-// crowds are lists and maps of as many entries as a schema allows, and of one more,
+// sizeLimitValues are lists and maps of as many entries as a schema allows, and of one more,
 // and lists with an entry twice.
-func (b *variantBuilder) crowds(schema apiextensionsv1.JSONSchemaProps, value any) []any {
+func (b *variantBuilder) sizeLimitValues(schema apiextensionsv1.JSONSchemaProps, value any) []any {
 	var crowds []any
 	if schema.MaxItems != nil {
 		for _, count := range []int64{*schema.MaxItems, *schema.MaxItems + 1} {

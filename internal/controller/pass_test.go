@@ -28,7 +28,7 @@ func (c *fakeCluster) reconciler() *Reconciler {
 	}
 }
 
-func TestPodIsNotRestartedOnAnOldView(t *testing.T) {
+func TestStaleObservationRestartsNoPod(t *testing.T) {
 	c, r, _, passes := memoryCluster(t, 3)
 	passes(60)
 	view, err := r.observe(t.Context(), client.ObjectKeyFromObject(c.resource()))
@@ -61,9 +61,8 @@ func TestPodIsNotRestartedOnAnOldView(t *testing.T) {
 	c.must(c.get(&corev1.Pod{}, "cfg-1"))
 }
 
-// memoryCluster makes a cluster on an API server in memory, an operator, the members that
-// it will have, and a function that lets the operator look at it so many times, with the world
-// reacting in between.
+// memoryCluster returns a cluster on an in-memory API server, an operator, the Raft group, and a function that
+// runs a number of reconciles with simulation steps in between.
 func memoryCluster(t *testing.T, replicas int32) (*fakeCluster, *Reconciler, *group, func(times int)) {
 	t.Helper()
 	cluster := fixture.Cluster(replicas)
@@ -78,7 +77,7 @@ func memoryCluster(t *testing.T, replicas int32) (*fakeCluster, *Reconciler, *gr
 			_, err := r.Reconcile(t.Context(), ctrl.Request{NamespacedName: client.ObjectKeyFromObject(cluster)})
 			c.must(err)
 			if c.get(&appsv1.StatefulSet{}, c.name) == nil {
-				c.play(g)
+				c.simulate(g)
 			}
 		}
 	}
@@ -93,8 +92,8 @@ func TestResourceThatIsBeingDeletedIsLeftToTheGarbageCollector(t *testing.T) {
 	cluster.Finalizers = []string{"test.example/hold"}
 	c.must(e.admin.Patch(t.Context(), cluster, client.MergeFrom(before)))
 	c.must(e.admin.Delete(t.Context(), cluster))
-	// The operator beside the test may learn of the Service's end before the
-	// resource's, and make it once more. The pass made here knows of both.
+	// The shared operator may see the Service's deletion before the RaftCluster's, and recreate the Service.
+	// This reconcile sees both.
 	eventually(t, func() string {
 		c.must(client.IgnoreNotFound(e.admin.Delete(t.Context(), named(&corev1.Service{}, cluster, "cfg"))))
 		if _, err := c.reconciler().Reconcile(t.Context(), ctrl.Request{NamespacedName: client.ObjectKeyFromObject(cluster)}); err != nil {

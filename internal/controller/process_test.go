@@ -232,8 +232,7 @@ func (p *process) passes(t *testing.T) float64 {
 	})
 }
 
-// slowest is the time within which all but one pass in a hundred ended, as far as
-// the histogram tells it: the bound of a bucket.
+// slowest returns the 99th percentile of the reconcile time, as the upper bound of a histogram bucket.
 func (p *process) slowest(t *testing.T) time.Duration {
 	t.Helper()
 	for _, metric := range p.families(t)["controller_runtime_reconcile_time_seconds"].GetMetric() {

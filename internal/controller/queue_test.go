@@ -25,7 +25,7 @@ func TestStepsGoBeforePollsInTheQueue(t *testing.T) {
 		"a degraded cluster":      {plan.Plan{RequeueAfter: plan.RequeueDegraded}, nil, handler.LowPriority},
 		"a settled cluster":       {plan.Plan{RequeueAfter: plan.RequeueSettled}, nil, handler.LowPriority},
 	} {
-		got, err := result(c.next, c.err)
+		got, err := requeueResult(c.next, c.err)
 		if err != nil || got.Priority == nil {
 			t.Errorf("%s: %+v, %v; want a priority", name, got, err)
 		} else if *got.Priority != c.want {

@@ -19,9 +19,9 @@ import (
 	"github.com/conclave-dev/conclave/test/tier"
 )
 
-// wreck is what is left of a cluster of three after it has lost its quorum: which
-// cluster each volume belongs to, what each pod was told, and the recovered one.
-type wreck struct {
+// quorumLoss simulates a cluster of three that has lost its quorum. It tracks each volume's cluster, each pod's
+// configuration, and the recovered group.
+type quorumLoss struct {
 	*fakeCluster
 	from      string
 	disks     map[types.UID]string
@@ -30,8 +30,8 @@ type wreck struct {
 	recovered *group
 }
 
-// play does once what the StatefulSet's controller, the kubelets and the nodes would.
-func (w *wreck) play() {
+// simulate does once what the StatefulSet's controller, the kubelets and the nodes would.
+func (w *quorumLoss) simulate() {
 	w.t.Helper()
 	set, config := &appsv1.StatefulSet{}, &corev1.ConfigMap{}
 	w.must(w.get(set, w.name))
@@ -41,7 +41,7 @@ func (w *wreck) play() {
 		set = w.roll(revision)
 	}
 	for ordinal := range int32(3) {
-		claim, pod := w.playVolume(set, ordinal), &corev1.Pod{}
+		claim, pod := w.simulateVolume(set, ordinal), &corev1.Pod{}
 		w.members.set(w.url(ordinal), nil)
 		if claim == nil || w.get(pod, resources.PodName(w.name, ordinal)) != nil {
 			continue
@@ -54,7 +54,7 @@ func (w *wreck) play() {
 }
 
 // run lets a node be what its volume and its configuration file make it.
-func (w *wreck) run(ordinal int32, name string, claim *corev1.PersistentVolumeClaim, file string) {
+func (w *quorumLoss) run(ordinal int32, name string, claim *corev1.PersistentVolumeClaim, file string) {
 	w.t.Helper()
 	cluster := fixture.Setting(file, "cluster-id")
 	if w.disks[claim.UID] == "" {
@@ -68,10 +68,10 @@ func (w *wreck) run(ordinal int32, name string, claim *corev1.PersistentVolumeCl
 		}
 		w.disks[claim.UID] = cluster
 		w.recovered = &group{members: []admin.Member{{MemberID: idOn(claim), Name: name, Role: "Voter"}}, index: 1, leader: idOn(claim)}
-		w.members.speak(w.url(ordinal), w.recovered, status)
+		w.members.setStatus(w.url(ordinal), w.recovered, status)
 	case own != cluster: // it doesn't start
 	case own != w.from:
-		w.members.speak(w.url(ordinal), w.recovered, status)
+		w.members.setStatus(w.url(ordinal), w.recovered, status)
 	default:
 		status.State = admin.StateAwaitingAdd
 		if claim.UID == w.survivor {
@@ -88,9 +88,9 @@ func (w *wreck) run(ordinal int32, name string, claim *corev1.PersistentVolumeCl
 	}
 }
 
-// keepsSurvivor complains when the volume from which the cluster is recovered is gone,
+// keepsSurvivor fails the test when the volume from which the cluster is recovered is gone,
 // or another one goes before it is.
-func (w *wreck) keepsSurvivor(before map[types.UID]bool) {
+func (w *quorumLoss) keepsSurvivor(before map[types.UID]bool) {
 	w.t.Helper()
 	now := w.claims()
 	for uid := range before {
@@ -101,7 +101,7 @@ func (w *wreck) keepsSurvivor(before map[types.UID]bool) {
 }
 
 // claims are the UIDs of the volumes that are there to stay.
-func (w *wreck) claims() map[types.UID]bool {
+func (w *quorumLoss) claims() map[types.UID]bool {
 	w.t.Helper()
 	var list corev1.PersistentVolumeClaimList
 	w.must(w.admin.List(w.t.Context(), &list, client.InNamespace(w.namespace)))
@@ -115,7 +115,7 @@ func (w *wreck) claims() map[types.UID]bool {
 }
 
 // loseQuorum replaces the volumes of members 0 and 2 by empty ones.
-func (w *wreck) loseQuorum() {
+func (w *quorumLoss) loseQuorum() {
 	w.t.Helper()
 	for ordinal := range int32(3) {
 		claim, pod := &corev1.PersistentVolumeClaim{}, &corev1.Pod{}
@@ -129,7 +129,7 @@ func (w *wreck) loseQuorum() {
 		w.must(w.admin.Delete(w.t.Context(), pod, client.GracePeriodSeconds(0)))
 	}
 	for range 3 {
-		w.play()
+		w.simulate()
 	}
 }
 
@@ -158,11 +158,11 @@ func TestRecoverySurvivesFaultsOfEveryCall(t *testing.T) {
 			for range 60 {
 				c.must(pass())
 				if c.get(&appsv1.StatefulSet{}, c.name) == nil {
-					c.play(old)
+					c.simulate(old)
 				}
 			}
 			c.isSettled(old, 3)
-			w := &wreck{fakeCluster: c, from: c.resource().Status.ClusterID, disks: map[types.UID]string{}, told: map[types.UID]string{}}
+			w := &quorumLoss{fakeCluster: c, from: c.resource().Status.ClusterID, disks: map[types.UID]string{}, told: map[types.UID]string{}}
 			w.loseQuorum()
 			asked := c.resource()
 			before := asked.DeepCopy()
@@ -174,12 +174,12 @@ func TestRecoverySurvivesFaultsOfEveryCall(t *testing.T) {
 					f.oneIn = 0
 				}
 				there := w.claims()
-				err := pass() // the next pass is the answer
+				err := pass() // the next reconcile retries
 				w.keepsSurvivor(there)
 				if i == 399 {
 					c.must(err)
 				}
-				w.play()
+				w.simulate()
 			}
 			if w.recovered == nil {
 				t.Fatalf("nothing was recovered: %+v", c.resource().Status)

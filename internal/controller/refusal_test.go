@@ -24,7 +24,7 @@ var errQuota = errors.New("exceeded quota: no more load balancers")
 
 // A load balancer is beyond the quota. The cluster forms and grows all the same, the status
 // tells why clients aren't served by one, and it is made once the quota allows it.
-func TestRefusedServiceIsToldAndHoldsUpNothing(t *testing.T) {
+func TestRejectedServiceBlocksNothing(t *testing.T) {
 	tier.Long(t)
 	c, r, g, passes := memoryCluster(t, 3)
 	allowed, asked := false, 0
@@ -48,7 +48,7 @@ func TestRefusedServiceIsToldAndHoldsUpNothing(t *testing.T) {
 	}
 	stalled := meta.FindStatusCondition(c.resource().Status.Conditions, v1.ConditionStalled)
 	if stalled.Reason != v1.ReasonRequestRefused || !strings.Contains(stalled.Message, errQuota.Error()) {
-		t.Errorf("told: %+v", stalled)
+		t.Errorf("unexpected Stalled condition: %+v", stalled)
 	}
 	if asked != 1 {
 		t.Errorf("within a moment it was asked for %d times, want once", asked)

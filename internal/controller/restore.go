@@ -47,7 +47,8 @@ func (r *Reconciler) observeConfigSets(ctx context.Context, o *plan.Observed) {
 	o.ConfigSets = all
 }
 
-// ignoreUnmanaged drops the error of a kind without its CRD or rights. The operator syncs none of that kind.
+// ignoreUnmanaged returns nil if err means that a kind's CRD or the permission for it is missing. The operator
+// then syncs no resource of that kind.
 func ignoreUnmanaged(err error) error {
 	if apierrors.IsForbidden(err) || apierrors.IsNotFound(err) || meta.IsNoMatchError(err) {
 		return nil
@@ -81,10 +82,10 @@ func (r *Reconciler) listConfigSets(ctx context.Context, cluster *v1.RaftCluster
 	}
 }
 
-// releaseReaders ends the members' hold once the restore is done. It runs beside the
-// plan's step, which may be blocked. The next pass retries a failure.
+// releaseReaders lets the members serve the readers that waited during a restore, once the restore is done. It
+// is independent of the plan's step, which may be blocked. The next reconcile retries a failure.
 func (r *Reconciler) releaseReaders(ctx context.Context, o *plan.Observed, next plan.Plan) {
-	r.record(o.Cluster, next.HoldEvents(o)...)
+	r.recordEvents(o.Cluster, next.HoldEvents(o)...)
 	for _, member := range plan.ReadersToRelease(o, next) {
 		err := r.askLeader(ctx, o, member, func(ctx context.Context, baseURL string, access Access) error {
 			return r.Members.ChangeStore(ctx, baseURL, access, admin.StoreChange{ReleaseReaders: true})

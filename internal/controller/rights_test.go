@@ -13,7 +13,7 @@ import (
 	"github.com/conclave-dev/conclave/test/tier"
 )
 
-// rightsUsedOtherwise are those that no request of the tests' operator has to show.
+// rightsUsedOtherwise lists permissions that are needed although the tests may never use them.
 var rightsUsedOtherwise = []string{
 	"update raftclusters/finalizers.conclave.dev", // an admission plugin asks for it, where that is on
 	"patch events.events.k8s.io",                  // of an event that comes again after a while
@@ -89,7 +89,7 @@ func rightsIn(rules []rbacv1.PolicyRule) []string {
 	return rights
 }
 
-func TestRequestsAreKnownByTheRightsThatTheyUse(t *testing.T) {
+func TestPermissionsOfRequests(t *testing.T) {
 	for line, want := range map[string]string{
 		"GET /api/v1/namespaces/a/secrets/s 200":                                   "get secrets",
 		"GET /api/v1/pods?watch=true 200":                                          "list pods, watch pods",

@@ -20,8 +20,8 @@ import (
 	"github.com/conclave-dev/conclave/test/tier"
 )
 
-// group is a Raft group that works at once: its configuration, the index of the
-// entry that made it so, who leads, and all that was changed.
+// group is a fake Raft group that commits instantly. It holds the membership and its index, the leader, and a
+// log of the changes.
 type group struct {
 	members []admin.Member
 	index   uint64
@@ -58,33 +58,33 @@ func idOn(claim *corev1.PersistentVolumeClaim) string {
 	return string(claim.UID)[:8] + string(claim.UID)[28:]
 }
 
-// play does once what the StatefulSet's controller, the kubelets and the members
+// simulate does once what the StatefulSet's controller, the kubelets and the members
 // would do by themselves.
-func (c *fakeCluster) play(g *group) {
+func (c *fakeCluster) simulate(g *group) {
 	c.t.Helper()
-	leadElsewhere(c.t, c.admin, c.namespace)
+	finishDrain(c.t, c.admin, c.namespace)
 	set := &appsv1.StatefulSet{}
 	c.must(c.get(set, c.name))
 	if set.Status.ObservedGeneration != set.Generation || set.Status.UpdateRevision == "" {
 		set = c.roll("revision-1")
 	}
 	for ordinal := range int32(v1.MaxReplicas) {
-		claim := c.playVolume(set, ordinal)
+		claim := c.simulateVolume(set, ordinal)
 		url := c.url(ordinal)
 		if ordinal >= *set.Spec.Replicas || claim == nil {
 			c.members.set(url, nil)
 			continue
 		}
-		c.members.speak(url, g, &admin.Status{
+		c.members.setStatus(url, g, &admin.Status{
 			Name: resources.PodName(c.name, ordinal), MemberID: idOn(claim), ClusterID: set.Annotations[v1.AnnotationClusterID],
 			Address: resources.PodName(c.name, ordinal) + ":8401", Version: "1.0.0",
 		})
 	}
 }
 
-// playVolume makes the pod and the claim of an ordinal be as the StatefulSet asks,
+// simulateVolume makes the pod and the claim of an ordinal be as the StatefulSet asks,
 // and returns the claim if its pod may use it.
-func (c *fakeCluster) playVolume(set *appsv1.StatefulSet, ordinal int32) *corev1.PersistentVolumeClaim {
+func (c *fakeCluster) simulateVolume(set *appsv1.StatefulSet, ordinal int32) *corev1.PersistentVolumeClaim {
 	c.t.Helper()
 	pod, claim := &corev1.Pod{}, &corev1.PersistentVolumeClaim{}
 	podMissing := c.get(pod, resources.PodName(c.name, ordinal)) != nil
@@ -113,9 +113,8 @@ func (c *fakeCluster) playVolume(set *appsv1.StatefulSet, ordinal int32) *corev1
 	return claim
 }
 
-// speak lets a node answer as what its place in the group makes it. The first
-// three to speak form a group.
-func (f *fakeMembers) speak(url string, g *group, status *admin.Status) {
+// setStatus sets a node's status from its role in the group. The first three nodes form the group.
+func (f *fakeMembers) setStatus(url string, g *group, status *admin.Status) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.statuses == nil {
@@ -147,11 +146,11 @@ func (f *fakeMembers) speak(url string, g *group, status *admin.Status) {
 	}
 }
 
-// playUntil plays until the cluster is at rest with a number of members.
-func (c *fakeCluster) playUntil(g *group, replicas int32) {
+// simulateUntil plays until the cluster is at rest with a number of members.
+func (c *fakeCluster) simulateUntil(g *group, replicas int32) {
 	c.t.Helper()
 	eventually(c.t, func() string {
-		c.play(g)
+		c.simulate(g)
 		cluster := c.resource()
 		ready := meta.FindStatusCondition(cluster.Status.Conditions, v1.ConditionReady)
 		if ready == nil || ready.Status != metav1.ConditionTrue || ready.ObservedGeneration != cluster.Generation ||
@@ -180,13 +179,13 @@ func TestScaleSubresourceScalesOutAndIn(t *testing.T) {
 	c := e.create(t, e.namespace(t), v1.RaftClusterSpec{})
 	awaitObject(c, &appsv1.StatefulSet{}, "cfg", nil)
 	g := &group{}
-	c.playUntil(g, 3)
+	c.simulateUntil(g, 3)
 	c.scaleTo(5)
-	c.playUntil(g, 5)
+	c.simulateUntil(g, 5)
 	c.scaleTo(1)
-	c.playUntil(g, 1)
+	c.simulateUntil(g, 1)
 	c.scaleTo(3)
-	c.playUntil(g, 3)
+	c.simulateUntil(g, 3)
 	want := "AddLearner cfg-3, Promote cfg-3, AddLearner cfg-4, Promote cfg-4, " +
 		"Remove cfg-4, Remove cfg-3, Remove cfg-2, Remove cfg-1, " +
 		"AddLearner cfg-1, Promote cfg-1, AddLearner cfg-2, Promote cfg-2"
@@ -202,7 +201,7 @@ func TestLostVolumeIsReplacedOnAnAPIServer(t *testing.T) {
 	c := e.create(t, e.namespace(t), v1.RaftClusterSpec{})
 	awaitObject(c, &appsv1.StatefulSet{}, "cfg", nil)
 	g := &group{}
-	c.playUntil(g, 3)
+	c.simulateUntil(g, 3)
 	claim := &corev1.PersistentVolumeClaim{}
 	c.must(c.get(claim, "data-cfg-1"))
 	lost := idOn(claim)
@@ -211,13 +210,13 @@ func TestLostVolumeIsReplacedOnAnAPIServer(t *testing.T) {
 	c.must(c.get(pod, "cfg-1"))
 	c.must(c.admin.Delete(t.Context(), pod, client.GracePeriodSeconds(0)))
 	eventually(t, func() string {
-		c.play(g)
+		c.simulate(g)
 		if slices.ContainsFunc(g.members, func(m admin.Member) bool { return m.MemberID == lost }) {
 			return "the lost member is still one"
 		}
 		return ""
 	})
-	c.playUntil(g, 3)
+	c.simulateUntil(g, 3)
 	if got, want := strings.Join(g.done, ", "), "Remove cfg-1, AddLearner cfg-1, Promote cfg-1"; got != want {
 		t.Errorf("changes of the membership: %s, want %s", got, want)
 	}

@@ -183,8 +183,7 @@ func TestScaleSubresourceRefusesWhatTheSchemaRefuses(t *testing.T) {
 	}
 }
 
-// What the schema refuses of a single resource, Validate refuses too: it is what
-// stands between the operator and a resource that is older than a rule.
+// Validate must reject what the schema rejects, because a resource may predate a rule.
 func TestValidateRefusesWhatTheSchemaRefuses(t *testing.T) {
 	if problems := fixture.Cluster(3).Validate(); len(problems) > 0 {
 		t.Fatalf("a valid resource is refused: %v", problems)

@@ -21,8 +21,9 @@ import (
 // exclusionRecheck is how often a cluster with an excluded pod is checked for silence.LeaderTimeout.
 const exclusionRecheck = time.Second
 
-// serviceReconciler takes the pods of silent members out of the client Service, and puts them back.
-// It has its own queue and calls no member, so it never waits for the one that is gone.
+// serviceReconciler takes the pods of silent members, which the leader doesn't hear from, out of the client
+// Service, and puts them back. It has its own queue and calls no member, so an unreachable member can't delay
+// it.
 type serviceReconciler struct{ *Reconciler }
 
 // setUpService registers the serviceReconciler, and the watchers that trigger it.
@@ -55,7 +56,7 @@ func (r serviceReconciler) Reconcile(ctx context.Context, request ctrl.Request) 
 	}
 	if restore, exclude := serviceChanges(watcher.Report(), pods); len(restore)+len(exclude) > 0 {
 		err := r.changeService(ctx, cluster, watcher)
-		return result(plan.Plan{RequeueAfter: plan.RequeueAfterStep}, err)
+		return requeueResult(plan.Plan{RequeueAfter: plan.RequeueAfterStep}, err)
 	}
 	for _, pod := range pods {
 		if plan.IsExcluded(pod) {
@@ -78,14 +79,14 @@ func (r serviceReconciler) changeService(ctx context.Context, cluster *v1.RaftCl
 			return err
 		}
 		ctrl.LoggerFrom(ctx).Info("Ended a pod's exclusion from the client Service", "pod", pod.Name)
-		r.record(cluster, plan.ExclusionEndedEvent(pod))
+		r.recordEvents(cluster, plan.ExclusionEndedEvent(pod))
 	}
 	for _, pod := range exclude {
 		if err := r.setServiceAnnotation(ctx, pod, v1.AnnotationSilentSince, time.Now()); err != nil {
 			return err
 		}
 		ctrl.LoggerFrom(ctx).Info("Excluded a silent member from the client Service", "pod", pod.Name)
-		r.record(cluster, plan.ExclusionEvent(pod))
+		r.recordEvents(cluster, plan.ExclusionEvent(pod))
 	}
 	return nil
 }

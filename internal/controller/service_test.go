@@ -10,9 +10,8 @@ import (
 	v1 "github.com/conclave-dev/conclave/api/v1"
 )
 
-// leadElsewhere lets time pass for the pods that have left the Service: nobody is led to
-// them any more.
-func leadElsewhere(t *testing.T, api client.Client, namespace string) {
+// finishDrain makes the drain time elapse for the pods that have left the client Service.
+func finishDrain(t *testing.T, api client.Client, namespace string) {
 	t.Helper()
 	var pods corev1.PodList
 	if err := api.List(t.Context(), &pods, client.InNamespace(namespace)); err != nil {

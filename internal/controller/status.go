@@ -12,10 +12,9 @@ import (
 	"github.com/conclave-dev/conclave/internal/controller/plan"
 )
 
-// report writes the status, in one patch and only when it differs. The patch is
-// refused when the resource has changed meanwhile; the next pass has a better
-// status to write then.
-func (r *Reconciler) report(ctx context.Context, o *plan.Observed, next plan.Plan) error {
+// updateStatus patches the status if it has changed, and records the resulting events. The patch fails if the
+// resource has changed meanwhile. The next reconcile then writes a newer status.
+func (r *Reconciler) updateStatus(ctx context.Context, o *plan.Observed, next plan.Plan) error {
 	status := plan.Status(o, next)
 	before := o.Cluster
 	if equality.Semantic.DeepEqual(before.Status, status) {
@@ -27,27 +26,27 @@ func (r *Reconciler) report(ctx context.Context, o *plan.Observed, next plan.Pla
 	if err := r.Client.Status().Patch(ctx, after, patch, client.FieldOwner(FieldManager)); err != nil {
 		return fmt.Errorf("write the status: %w", err)
 	}
-	r.record(after, plan.StatusEvents(before.Status, status)...)
+	r.recordEvents(after, plan.StatusEvents(before.Status, status)...)
 	return nil
 }
 
-// reportStep logs what the pass did and records the step's event.
+// reportStep logs what the reconcile did and records the step's event.
 func (r *Reconciler) reportStep(ctx context.Context, o *plan.Observed, next plan.Plan, actErr error) {
 	log := ctrl.LoggerFrom(ctx)
 	switch {
-	case refused(actErr):
+	case isRejected(actErr):
 		reason, _ := next.DescribeStep(o)
 		log.Error(actErr, "The API server refused a step", "reason", reason)
 	case next.Step == nil || actErr != nil:
 		log.V(1).Info("Reconciled without a change", "reason", next.Why.Reason, "message", next.Why.Message)
 	default:
 		reason, message := next.DescribeStep(o)
-		log.Info("Took a step", "reason", reason, "message", message)
-		r.record(o.Cluster, next.StepEvents(o)...)
+		log.Info("Executed a reconcile step", "reason", reason, "message", message)
+		r.recordEvents(o.Cluster, next.StepEvents(o)...)
 	}
 }
 
-func (r *Reconciler) record(cluster *v1.RaftCluster, events ...plan.Event) {
+func (r *Reconciler) recordEvents(cluster *v1.RaftCluster, events ...plan.Event) {
 	for _, event := range events {
 		r.Events.Eventf(cluster, event.Related, event.Type, event.Reason, event.Action, "%s", event.Message)
 	}

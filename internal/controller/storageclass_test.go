@@ -136,7 +136,7 @@ func TestWrongStorageClassIsCorrectedBeforeThereIsAVolume(t *testing.T) {
 				c.must(api.DeleteAllOf(t.Context(), &corev1.PersistentVolumeClaim{}, client.InNamespace(c.namespace))) // play makes them with a volume
 				c.must(api.DeleteAllOf(t.Context(), &corev1.Pod{}, client.InNamespace(c.namespace)))
 				g := &group{}
-				passes(0, func() { c.play(g) })
+				passes(0, func() { c.simulate(g) })
 				c.isSettled(g, 3)
 			})
 		}

@@ -131,7 +131,7 @@ func (w *walk) editSpec(edit func(*v1.RaftClusterSpec)) {
 	if err != nil && !apierrors.IsInvalid(err) {
 		w.fail("edit the spec: %v", err)
 	}
-	w.say("        asked for %d members with image %q, %s", cluster.Spec.Replicas, cluster.Spec.Image.Reference, cluster.Spec.ReconcilePolicy)
+	w.tracef("        asked for %d members with image %q, %s", cluster.Spec.Replicas, cluster.Spec.Image.Reference, cluster.Spec.ReconcilePolicy)
 }
 
 func (w *walk) editSize(spec *v1.RaftClusterSpec) {
@@ -155,7 +155,7 @@ func (w *walk) changeSet(edit func(*appsv1.StatefulSet)) {
 func (w *walk) scaleSet() {
 	w.changeSet(func(set *appsv1.StatefulSet) {
 		*set.Spec.Replicas = w.random.Int32N(v1.MaxReplicas + 1)
-		w.say("        statefulset: %d", *set.Spec.Replicas)
+		w.tracef("        statefulset: %d", *set.Spec.Replicas)
 	})
 }
 
@@ -164,7 +164,7 @@ func (w *walk) bringBackSet() {
 	w.changeSet(func(set *appsv1.StatefulSet) {
 		*set.Spec.Replicas = 1 + w.random.Int32N(v1.MaxReplicas)
 		set.Annotations[v1.AnnotationMembers] = fmt.Sprint(*set.Spec.Replicas)
-		w.say("        statefulset: %d, by its own record", *set.Spec.Replicas)
+		w.tracef("        statefulset: %d, by its own record", *set.Spec.Replicas)
 	})
 }
 
@@ -184,7 +184,7 @@ func (w *walk) deleteSet() {
 }
 
 func (w *walk) deleteThisSet(set *appsv1.StatefulSet, orphan bool) {
-	w.say("        orphan %v", orphan)
+	w.tracef("        orphan %v", orphan)
 	w.must(w.admin.Delete(w.t.Context(), set, client.PropagationPolicy(metav1.DeletePropagationBackground)))
 	for ordinal := range int32(v1.MaxReplicas) {
 		pod := &corev1.Pod{}
@@ -222,15 +222,14 @@ func (w *walk) deleteClaim() (int32, bool) {
 func (w *walk) deleteObject(object client.Object, name string) {
 	object.SetName(name)
 	object.SetNamespace(w.namespace)
-	w.say("        delete %s", plan.Describe(object))
+	w.tracef("        delete %s", plan.Describe(object))
 	if err := w.admin.Delete(w.t.Context(), object); client.IgnoreNotFound(err) != nil {
 		w.fail("delete %s: %v", name, err)
 	}
 }
 
-// relent makes the spec one that can be carried out, of some size, and gives up the
-// volumes that were kept of removed members.
-func (w *walk) relent(replicas int32) {
+// makeFeasible sets a spec that the operator can reach, and deletes the retained volumes of removed members.
+func (w *walk) makeFeasible(replicas int32) {
 	w.editSpec(func(spec *v1.RaftClusterSpec) {
 		spec.ReconcilePolicy, spec.Replicas = v1.ReconcileManaged, replicas
 		spec.Image.Reference = "example.test/conclave:9"

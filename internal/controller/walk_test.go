@@ -18,10 +18,9 @@ import (
 	"github.com/conclave-dev/conclave/test/tier"
 )
 
-// This file lets people and mishaps do anything to a cluster, at random, and judges
-// what the operator makes of it: never is a quorum lost by its own act, never are
-// two voters changed at once, no acknowledged write is lost, and once all is quiet
-// the cluster is as asked and nothing is written any more.
+// This file applies random edits and faults to a cluster, and checks that the operator never causes a loss of
+// quorum, never changes two voters at once, and loses no acknowledged write. Once the edits stop, the cluster
+// must converge to its spec and the operator must stop writing.
 
 var (
 	walkSeeds = flag.Uint64("walks", tier.Size[uint64](4, 500), "random walks of edits")
@@ -42,11 +41,11 @@ func (w *walk) run(n int) {
 	}
 }
 
-// stroll makes one edit after the other, with some time in between.
-func (w *walk) stroll(edits int) {
+// applyEdits makes one edit after the other, with some time in between.
+func (w *walk) applyEdits(edits int) {
 	for range edits {
 		edit := walkEdits[w.random.IntN(len(walkEdits))]
-		w.say("%s", edit.name)
+		w.tracef("%s", edit.name)
 		edit.do(w)
 		w.run(w.random.IntN(30))
 	}
@@ -113,16 +112,16 @@ func (w *walk) versions() []string {
 	return versions
 }
 
-// take takes the whole walk, with faults of the operator's calls while people are
-// at it, one in so many, or none.
+// take runs the whole walk. During the edits, one in faultsOneIn of the operator's calls fails. 0 disables
+// faults.
 func (w *walk) take(edits, faultsOneIn int) {
 	w.run(20)
 	w.faults.oneIn = faultsOneIn
-	w.stroll(edits)
+	w.applyEdits(edits)
 	w.faults.oneIn = 0
 	replicas := walkSizes[w.random.IntN(len(walkSizes))]
-	w.say("the last edit: %d members", replicas)
-	w.relent(replicas)
+	w.tracef("the last edit: %d members", replicas)
+	w.makeFeasible(replicas)
 	w.converge(replicas)
 	before := w.versions()
 	w.run(5)

@@ -38,19 +38,19 @@ type walk struct {
 	faults     *faults
 	// stopping are the pods that are being deleted, with the ticks that they take.
 	stopping map[types.UID]int
-	// said is what happened, to be read when something went wrong.
-	said []string
+	// trace lists the events so far, for a failure's message.
+	trace []string
 	// passes counts the operator's, and kept those that had a quorum to lose.
 	passes, kept int
 }
 
-func (w *walk) say(format string, args ...any) {
-	w.said = append(w.said, fmt.Sprintf("%4d  ", w.nodes.now)+fmt.Sprintf(format, args...))
+func (w *walk) tracef(format string, args ...any) {
+	w.trace = append(w.trace, fmt.Sprintf("%4d  ", w.nodes.now)+fmt.Sprintf(format, args...))
 }
 
 func (w *walk) fail(format string, args ...any) {
 	w.t.Helper()
-	w.t.Fatalf("%s\n%s", fmt.Sprintf(format, args...), strings.Join(w.said, "\n"))
+	w.t.Fatalf("%s\n%s", fmt.Sprintf(format, args...), strings.Join(w.trace, "\n"))
 }
 
 // voterState is what a walk watches: who has a vote, and whose vote can be counted
@@ -91,19 +91,20 @@ func (s voterState) hasQuorum() bool {
 	return len(s.voters) > 0 && len(s.healthy) >= int(resources.Quorum(int32(len(s.voters))))
 }
 
-// pass lets the operator make a pass, and judges what it has done.
+// pass runs one reconcile, and checks that its actions were safe.
 func (w *walk) pass() error {
 	before := w.voterState()
 	_, err := w.reconciler.Reconcile(w.t.Context(), ctrl.Request{NamespacedName: client.ObjectKey{Namespace: w.namespace, Name: w.name}})
 	after := w.voterState()
 	w.passes++
 	for _, done := range w.nodes.done[before.changes:] {
-		w.say("operator: %s", done)
+		w.tracef("operator: %s", done)
 	}
 	if after.changes > before.changes+1 {
 		w.fail("the membership changed %d times in one pass", after.changes-before.changes)
 	}
-	if before.hasQuorum() && len(before.voters) > 1 { // one alone can't be spared, and is restarted all the same
+	// A sole voter is restarted even though that interrupts the quorum.
+	if before.hasQuorum() && len(before.voters) > 1 {
 		w.kept++
 		if !after.hasQuorum() {
 			w.fail("the operator has taken the quorum: before %d of %d voters could be counted on, after %d of %d",
@@ -129,7 +130,7 @@ func contains(list []string, item string) bool {
 
 // tick lets the rest of Kubernetes, and the nodes, do a second's work.
 func (w *walk) tick() {
-	leadElsewhere(w.t, w.admin, w.namespace)
+	finishDrain(w.t, w.admin, w.namespace)
 	set := &appsv1.StatefulSet{}
 	there := w.get(set, w.name) == nil
 	if there {
@@ -142,7 +143,7 @@ func (w *walk) tick() {
 	if w.nodes.index == 0 && there && len(w.nodes.up) == int(*set.Spec.Replicas) && w.get(config, resources.ConfigMapName(w.name)) == nil &&
 		strings.Contains(config.Data["node.yaml"], "initial-state: new") {
 		w.nodes.form(config.Annotations[v1.AnnotationClusterID])
-		w.say("%d nodes form cluster %s", len(w.nodes.up), w.nodes.clusterID)
+		w.tracef("%d nodes form cluster %s", len(w.nodes.up), w.nodes.clusterID)
 	}
 	w.nodes.tick()
 	if len(w.nodes.wrong) > 0 {
@@ -178,7 +179,7 @@ func (w *walk) tickMember(set *appsv1.StatefulSet, ordinal int32, there bool) {
 	if claimThere && claim.DeletionTimestamp != nil && !podThere {
 		claim.Finalizers = nil // pvc-protection lets go
 		w.must(client.IgnoreNotFound(w.admin.Update(w.t.Context(), claim)))
-		w.say("volume %s of %s is gone", idOn(claim), pod.Name)
+		w.tracef("volume %s of %s is gone", idOn(claim), pod.Name)
 		return
 	}
 	if there && set.DeletionTimestamp == nil && ordinal < *set.Spec.Replicas && !podThere {
@@ -215,7 +216,7 @@ func (w *walk) disown(claim *corev1.PersistentVolumeClaim, orphan bool) {
 	switch {
 	case len(owners) == len(claim.OwnerReferences):
 	case len(owners) == 0 && !orphan:
-		w.say("        %s goes, too", claim.Name)
+		w.tracef("        %s goes, too", claim.Name)
 		w.must(w.admin.Delete(w.t.Context(), claim))
 	default:
 		claim.OwnerReferences = owners
@@ -226,7 +227,7 @@ func (w *walk) disown(claim *corev1.PersistentVolumeClaim, orphan bool) {
 func isStatefulSet(owner metav1.OwnerReference) bool { return owner.Kind == "StatefulSet" }
 
 // tickPod goes on with a pod's end, and begins it where there is no StatefulSet
-// any more that wants it. It tells whether the pod is still there.
+// any more that wants it. It reports whether the pod is still there.
 func (w *walk) tickPod(set *appsv1.StatefulSet, pod *corev1.Pod, there, wanted bool) bool {
 	owner := metav1.GetControllerOf(pod)
 	if wanted && owner == nil && pod.DeletionTimestamp == nil { // an orphan is adopted

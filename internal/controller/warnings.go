@@ -17,19 +17,18 @@ import (
 	"github.com/conclave-dev/conclave/internal/controller/resources"
 )
 
-// This file reads what others say against what a cluster waits for: a claim's
-// provisioner, the StatefulSet's controller where a pod can't be made, the kubelet
-// and whoever attaches volumes where one doesn't start. An operator that can't read the events
-// goes on without them. It then waits for such a pod, and replaces no volume because of it.
+// This file reads the warning events that explain why a PVC or pod is stuck. They come from the provisioner, the
+// StatefulSet controller, the kubelet and the volume attacher. An operator that can't read events works without
+// them. It then waits for such a pod, and replaces no volume because of it.
 
-// eventsMax is how many events about an object are looked through. A component tells
-// 25 at once and one in five minutes from then on, and each is kept for an hour.
+// eventsMax limits the events that are read for one object. A component emits a burst of 25 and then one every
+// five minutes, and events expire after an hour.
 const eventsMax = 100
 
-// eventsTimeout is how long all events may take to be read.
+// eventsTimeout limits the total time for reading events.
 const eventsTimeout = 5 * time.Second
 
-// observeWarnings notes the last warning about each claim and pod that is waited for.
+// observeWarnings records the last warning about each pending or expanding PVC, and each slow or missing pod.
 func (r *Reconciler) observeWarnings(ctx context.Context, o *plan.Observed) {
 	o.Warnings = map[string]string{}
 	ctx, cancel := context.WithTimeout(ctx, eventsTimeout)
@@ -45,46 +44,46 @@ func (r *Reconciler) readWarnings(ctx context.Context, o *plan.Observed) error {
 		if claim.Status.Phase != corev1.ClaimPending && !plan.IsExpanding(claim) {
 			continue
 		}
-		told, err := r.eventsAbout(ctx, claim)
+		events, err := r.eventsAbout(ctx, claim)
 		if err != nil {
 			return err
 		}
-		o.Warnings[name] = lastEvent(told, func(event eventsv1.Event) bool {
-			// How the volume of a claim that grows came about is over.
+		o.Warnings[name] = lastEvent(events, func(event eventsv1.Event) bool {
+			// For an expanding PVC, earlier provisioning warnings are obsolete.
 			return event.Type == corev1.EventTypeWarning && (!plan.IsExpanding(claim) || strings.Contains(event.Reason, "Resize"))
 		}).Note
 	}
 	for _, name := range slices.Sorted(maps.Keys(o.Pods)) {
 		if pod := o.Pods[name]; plan.IsSlowToStart(pod, o.Now) {
-			told, err := r.eventsAbout(ctx, pod)
+			events, err := r.eventsAbout(ctx, pod)
 			if err != nil {
 				return err
 			}
-			o.Warnings[name] = lastTrouble(told, func(eventsv1.Event) bool { return true })
+			o.Warnings[name] = activeWarning(events, func(eventsv1.Event) bool { return true })
 		}
 	}
-	return r.observeCreation(ctx, o)
+	return r.observeCreationFailures(ctx, o)
 }
 
-// observeCreation notes why the StatefulSet has no pod of a member.
-func (r *Reconciler) observeCreation(ctx context.Context, o *plan.Observed) error {
+// observeCreationFailures records why the StatefulSet controller couldn't create a member's pod.
+func (r *Reconciler) observeCreationFailures(ctx context.Context, o *plan.Observed) error {
 	set := o.StatefulSet()
 	if set == nil || set.Spec.Replicas == nil {
 		return nil
 	}
-	var told []eventsv1.Event
+	var events []eventsv1.Event
 	for ordinal := range *set.Spec.Replicas {
 		name := resources.PodName(o.Cluster.Name, ordinal)
 		if o.Pods[name] != nil {
 			continue
 		}
-		if told == nil {
+		if events == nil {
 			var err error
-			if told, err = r.eventsAbout(ctx, set); err != nil || len(told) == 0 {
+			if events, err = r.eventsAbout(ctx, set); err != nil || len(events) == 0 {
 				return err
 			}
 		}
-		note := lastTrouble(told, func(event eventsv1.Event) bool { return strings.Contains(event.Note, " Pod "+name+" in ") })
+		note := activeWarning(events, func(event eventsv1.Event) bool { return strings.Contains(event.Note, " Pod "+name+" in ") })
 		if _, reason, ok := strings.Cut(note, " error: "); ok {
 			note = reason
 		}
@@ -93,13 +92,12 @@ func (r *Reconciler) observeCreation(ctx context.Context, o *plan.Observed) erro
 	return nil
 }
 
-// eventsAbout are the events about an object, none for an operator that may not read
-// them.
+// eventsAbout lists an object's events. It returns none if the operator lacks the permission.
 func (r *Reconciler) eventsAbout(ctx context.Context, object client.Object) ([]eventsv1.Event, error) {
 	var list eventsv1.EventList
 	err := r.Live.List(ctx, &list, client.InNamespace(object.GetNamespace()), client.Limit(eventsMax),
 		client.MatchingFields{"regarding.uid": string(object.GetUID())})
-	if refused(err) {
+	if isRejected(err) {
 		return nil, nil
 	}
 	if err != nil {
@@ -108,27 +106,27 @@ func (r *Reconciler) eventsAbout(ctx context.Context, object client.Object) ([]e
 	return list.Items, nil
 }
 
-// lastTrouble is what the last event of some says, if it is a warning. A normal one
-// after it means that the trouble is over.
-func lastTrouble(events []eventsv1.Event, counts func(eventsv1.Event) bool) string {
-	if last := lastEvent(events, counts); last.Type == corev1.EventTypeWarning {
+// activeWarning returns the message of the last matching event if that event is a warning. A later normal event
+// means that the problem is over.
+func activeWarning(events []eventsv1.Event, matches func(eventsv1.Event) bool) string {
+	if last := lastEvent(events, matches); last.Type == corev1.EventTypeWarning {
 		return last.Note
 	}
 	return ""
 }
 
-// lastEvent is the one that happened last of those that count, empty without any.
-func lastEvent(events []eventsv1.Event, counts func(eventsv1.Event) bool) (last eventsv1.Event) {
-	for _, event := range slices.Backward(events) { // of one second the one told last
-		if counts(event) && (last.Note == "" || lastSeen(&event).After(lastSeen(&last))) {
+// lastEvent returns the most recent matching event, or the zero value.
+func lastEvent(events []eventsv1.Event, matches func(eventsv1.Event) bool) (last eventsv1.Event) {
+	for _, event := range slices.Backward(events) { // Among events of the same second, the last listed wins.
+		if matches(event) && (last.Note == "" || lastSeen(&event).After(lastSeen(&last))) {
 			last = event
 		}
 	}
 	return last
 }
 
-// lastSeen is when an event happened last. Its three forms are those of three ages
-// of Kubernetes.
+// lastSeen returns when an event last occurred. The field depends on the version of the events API that wrote
+// it.
 func lastSeen(event *eventsv1.Event) time.Time {
 	switch {
 	case event.Series != nil:

@@ -14,7 +14,8 @@ import (
 )
 
 const (
-	// The operator lists the nodes this often, or at the minimum for a node that it doesn't know.
+	// The operator lists the nodes every zonesInterval, or every zonesIntervalMin while a pod is on an unknown
+	// node.
 	zonesInterval    = 10 * time.Minute
 	zonesIntervalMin = 30 * time.Second
 	zonesTimeout     = 5 * time.Second
@@ -22,15 +23,15 @@ const (
 )
 
 // zoneSource reads the nodes' zones, once for all clusters. It doesn't watch nodes:
-// a watch would keep an operator with only namespaced rights from starting.
+// a watch would keep an operator with only namespaced permissions from starting.
 type zoneSource struct {
 	mu    sync.Mutex
 	last  plan.Zones
 	tried time.Time
 }
 
-// current returns the zones, after a new list if the cluster needs one. A failed
-// list keeps the last result.
+// current returns the cached zones, and first refreshes them if that is due. A failed refresh keeps the last
+// result.
 func (s *zoneSource) current(ctx context.Context, reader client.Reader, o *plan.Observed) plan.Zones {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -22,7 +22,7 @@ const requestTimeout = 20 * time.Second
 type Scope struct {
 	// Clusters are the namespaces in which the operator may manage RaftClusters.
 	Clusters []string
-	// Config are those of Clusters in which it may also manage ConfigSets, ConfigExports and ConfigChannels.
+	// Config is the subset of Clusters in which it may also manage ConfigSets, ConfigExports and ConfigChannels.
 	Config []string
 	// Denials holds the API server's error for each namespace that Config lacks.
 	Denials map[string]error

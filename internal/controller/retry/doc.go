@@ -1,4 +1,4 @@
-// Package retry decides when the operator tries a withdrawn change again. There are three occasions:
+// Package retry decides when the operator tries a withdrawn change again. There are three triggers:
 //
 //	an outage       readers begin to fail without the change, which may be their fix
 //	a new template  somebody has edited the workload that rejected the change

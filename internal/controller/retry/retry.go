@@ -18,13 +18,13 @@ const (
 // delays are the times from a withdrawal to each scheduled retry. The last one repeats.
 var delays = []time.Duration{time.Minute, 3 * time.Minute, 9 * time.Minute}
 
-// Occasion says why a change gets its next try.
+// Trigger is the reason for retrying a withdrawn change.
 type Occasion int
 
 const (
 	// None means that the change stays withdrawn for now.
 	None Occasion = iota
-	// Outage calls for a retry at once.
+	// Outage means that readers fail without the change. The retry starts at once.
 	Outage
 	// NewTemplate calls for a retry at once. It counts as a scheduled retry, but may exceed their limit.
 	NewTemplate
@@ -58,10 +58,11 @@ func Allows(cause store.WithdrawalCause) bool {
 	return IsTransient(cause) || cause == store.CauseEvidence
 }
 
-// Next returns the occasion of the next try.
+// Next returns the trigger of the next retry, or None.
 func (w *Withdrawal) Next() Occasion {
-	// The withdrawal of a rescue has put the workload back into its outage. Its export now knows
-	// that the stable content is worse, and judges the next try by that.
+	// A rescue gives the change early to a workload that fails on the stable release. Withdrawing it made the
+	// workload fail again. Its export now knows that the stable content is worse, and takes that into account in
+	// the next attempt.
 	rescueWasWithdrawn := w.Cause == store.CauseInconclusive && w.WorkloadFails
 	switch {
 	case !Allows(w.Cause):

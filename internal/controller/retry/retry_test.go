@@ -6,7 +6,7 @@ import (
 	store "github.com/conclave-dev/conclave/pkg/client"
 )
 
-func TestNextOccasion(t *testing.T) {
+func TestNextTrigger(t *testing.T) {
 	for w, want := range map[Withdrawal]Occasion{
 		{Cause: store.CauseNeverWorked, Retries: 2, Limit: 3}:                    Schedule,
 		{Cause: store.CauseNeverWorked, Retries: 3, Limit: 3}:                    None,

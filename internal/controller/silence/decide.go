@@ -39,7 +39,7 @@ func (p Pod) canServe() bool {
 }
 
 // Decide returns the sorted names of the pods to exclude from the Service, given all of a cluster's
-// pods. A pod is excluded when its member is silent, and stays so until the member is heard.
+// pods. A pod is excluded when its member is silent, and stays so until the leader hears from it.
 // Excluded and leaving pods together are at most a minority, and never include the last Ready pod.
 func Decide(report Report, pods []Pod) []string {
 	if report.SinceLeader >= LeaderTimeout {
@@ -66,7 +66,7 @@ func Decide(report Report, pods []Pod) []string {
 	slices.Sort(stillExcluded)
 	slices.Sort(newlySilent)
 	slices.Sort(unready)
-	// Unready pods are the first to yield to the limit, because they get no requests anyway.
+	// Unready pods come last, so the limit drops them first. They get no requests anyway.
 	excluded := slices.Concat(stillExcluded, newlySilent, unready)
 	if len(excluded) > limit {
 		excluded = excluded[:max(limit, 0)]

@@ -1,5 +1,5 @@
 // Package silence finds the members that their leader no longer hears from, and decides which pods
-// stay out of the client Service for that reason. Such a member can't step aside by itself: it can't
+// stay out of the client Service for that reason. Such a member can't turn unready by itself: it can't
 // tell a partition from a lost quorum, or its host is gone.
 //
 // A [Watcher] keeps one long poll open to a cluster's leader. [Decide] is a pure function of the

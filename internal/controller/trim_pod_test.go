@@ -9,7 +9,7 @@ import (
 	"k8s.io/client-go/tools/cache"
 )
 
-func TestCacheKeepsOfAPodWhatDecisionsRestOn(t *testing.T) {
+func TestTrimPod(t *testing.T) {
 	pod := &corev1.Pod{
 		ObjectMeta: metav1.ObjectMeta{Name: "cfg-0", UID: "u", Labels: map[string]string{"a": "b"}},
 		Status:     corev1.PodStatus{Phase: corev1.PodRunning, PodIP: "10.0.0.1"},
@@ -23,11 +23,11 @@ func TestCacheKeepsOfAPodWhatDecisionsRestOn(t *testing.T) {
 	full.Spec.Affinity = &corev1.Affinity{NodeAffinity: &corev1.NodeAffinity{}}
 	full.Spec.Volumes = []corev1.Volume{{Name: "data"}}
 	full.Spec.Containers[0].Args = []string{"--config=/etc/node.yaml"}
-	if kept, err := keepOfPod(full); err != nil || !reflect.DeepEqual(kept, pod) {
+	if kept, err := trimPod(full); err != nil || !reflect.DeepEqual(kept, pod) {
 		t.Errorf("it keeps %+v, %v", kept, err)
 	}
 	gone := cache.DeletedFinalStateUnknown{Key: "prod/cfg-0"}
-	if kept, err := keepOfPod(gone); err != nil || kept != gone {
+	if kept, err := trimPod(gone); err != nil || kept != gone {
 		t.Errorf("word of a deletion becomes %+v, %v", kept, err)
 	}
 }

@@ -1,0 +1,138 @@
+package controller
+
+import (
+	"iter"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"k8s.io/apimachinery/pkg/types"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/conclave-dev/conclave/internal/controller/plan"
+)
+
+// reconcileState holds the results that later reconciles need. The zero value is ready to use. It isn't
+// persisted: a restarted operator learns the results again.
+type reconcileState struct {
+	leaders           leaderTracker
+	refusedExpansions objectResults[plan.RefusedExpansion]  // by the PVC's UID
+	applyResults      objectResults[plan.ApplyResult]       // by the object's UID
+	refusedServices   objectResults[plan.RefusedService]    // by the RaftCluster's UID
+	storeFailures     objectResults[plan.StoreFailure]      // by the RaftCluster's UID
+	bundleChecks      objectResults[map[string]bundleCheck] // by the RaftCluster's UID, then by namespace
+	accessFailures    objectResults[plan.StoreFailure]      // by the RaftCluster's UID
+}
+
+// addTo copies the remembered results for the observed objects into the observation.
+func (m *reconcileState) addTo(o *plan.Observed) {
+	key, uid := client.ObjectKeyFromObject(o.Cluster), o.Cluster.UID
+	clusterUID := slices.Values([]types.UID{uid})
+	o.LeaderSeenLately = m.leaders.seenRecently(key, o.Now)
+	o.RefusedExpansions = m.refusedExpansions.retain(key, uids(o.Claims))
+	o.ApplyResults = m.applyResults.retain(key, uids(o.Owned))
+	o.RefusedService = m.refusedServices.retain(key, clusterUID)[uid]
+	o.StoreFailure = m.storeFailures.retain(key, clusterUID)[uid]
+	o.AccessFailure = m.accessFailures.retain(key, clusterUID)[uid]
+}
+
+// forget drops a deleted cluster.
+func (m *reconcileState) forget(cluster types.NamespacedName) {
+	m.leaders.forget(cluster)
+	m.refusedExpansions.forget(cluster)
+	m.applyResults.forget(cluster)
+	m.refusedServices.forget(cluster)
+	m.storeFailures.forget(cluster)
+	m.accessFailures.forget(cluster)
+	m.bundleChecks.forget(cluster)
+}
+
+// objectResults holds one value for each object of each cluster, by the object's UID.
+type objectResults[T any] struct {
+	mu        sync.Mutex
+	byCluster map[types.NamespacedName]map[types.UID]T
+}
+
+// set stores the value for an object.
+func (n *objectResults[T]) set(cluster types.NamespacedName, uid types.UID, value T) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if n.byCluster == nil {
+		n.byCluster = map[types.NamespacedName]map[types.UID]T{}
+	}
+	if n.byCluster[cluster] == nil {
+		n.byCluster[cluster] = map[types.UID]T{}
+	}
+	n.byCluster[cluster][uid] = value
+}
+
+// retain drops the values of objects that no longer exist, and returns a copy of the rest.
+func (n *objectResults[T]) retain(cluster types.NamespacedName, existing iter.Seq[types.UID]) map[types.UID]T {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if n.byCluster[cluster] == nil {
+		return nil
+	}
+	retained := map[types.UID]T{}
+	for uid := range existing {
+		if value, ok := n.byCluster[cluster][uid]; ok {
+			retained[uid] = value
+		}
+	}
+	n.byCluster[cluster] = retained
+	return maps.Clone(retained)
+}
+
+// forget drops a cluster that is gone.
+func (n *objectResults[T]) forget(cluster types.NamespacedName) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	delete(n.byCluster, cluster)
+}
+
+// uids iterates over the objects' UIDs.
+func uids[O client.Object](objects map[string]O) iter.Seq[types.UID] {
+	return func(yield func(types.UID) bool) {
+		for _, object := range objects {
+			if !yield(object.GetUID()) {
+				return
+			}
+		}
+	}
+}
+
+// leaderGrace is how long a leader that stops responding is assumed to be merely slow. It spans two polls.
+const leaderGrace = 10 * time.Second
+
+// leaderTracker remembers when each cluster's leader was last seen. The zero value is ready to use. A restart of
+// the operator loses only the grace period.
+type leaderTracker struct {
+	mu   sync.Mutex
+	last map[types.NamespacedName]time.Time
+}
+
+// markSeen records that the cluster has a leader with a quorum.
+func (s *leaderTracker) markSeen(cluster types.NamespacedName, now time.Time) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.last == nil {
+		s.last = map[types.NamespacedName]time.Time{}
+	}
+	s.last[cluster] = now
+}
+
+// seenRecently reports whether a leader was seen within leaderGrace.
+func (s *leaderTracker) seenRecently(cluster types.NamespacedName, now time.Time) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	last, ok := s.last[cluster]
+	return ok && now.Sub(last) < leaderGrace
+}
+
+// forget drops a cluster that is gone.
+func (s *leaderTracker) forget(cluster types.NamespacedName) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	delete(s.last, cluster)
+}

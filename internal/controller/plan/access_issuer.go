@@ -25,7 +25,7 @@ const (
 	defaultTokenLifetimeSeconds = 90000
 )
 
-// Issuer is what a reconcile knows about ServiceAccount tokens.
+// Issuer holds the observed state of ServiceAccount tokens.
 type Issuer struct {
 	KeySetRead
 	// Secret is the cluster's own identity Secret, or nil.

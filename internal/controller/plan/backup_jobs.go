@@ -16,7 +16,7 @@ import (
 	"github.com/conclave-dev/conclave/internal/controller/resources"
 )
 
-// Jobs is what a reconcile knows about the backup Jobs or the restore Job.
+// Jobs holds the observed state of the backup Jobs or the restore Job.
 type Jobs struct {
 	// Jobs and Pods are sorted oldest first.
 	Jobs []batchv1.Job

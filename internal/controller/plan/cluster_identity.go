@@ -242,7 +242,7 @@ func impliedMembers(o *Observed) int32 {
 
 // podsOfVoters returns how many pods it takes to run every voter. The voters come from the leader
 // or, without one, from the status. The operator removes a member before its pod, so a lower members
-// annotation must be somebody else's edit.
+// annotation must be an external edit.
 func podsOfVoters(o *Observed, v raftView) int32 {
 	var voters []string
 	if v.leader != nil {

@@ -15,7 +15,7 @@ import (
 const serviceDrainTime = 5 * time.Second
 
 // IsExcluded reports whether a pod is out of the client Service because the leader lost contact with it. The
-// label counts too, so that the pod still returns if somebody has removed the annotation.
+// label counts too, so that the pod still returns if a user has removed the annotation.
 func IsExcluded(pod *corev1.Pod) bool {
 	labelled := pod.Labels[resources.LabelComponent] == resources.ComponentSilent
 	return labelled || pod.Annotations[v1.AnnotationSilentSince] != ""

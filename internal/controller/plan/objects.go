@@ -122,7 +122,7 @@ func getsResizePolicy(o *Observed, without resources.Input) bool {
 	}
 	setAppliedHash(wanted)
 	if AppliedHash(wanted) == AppliedHash(live) {
-		return false // Any difference is somebody else's edit, such as an admission webhook's.
+		return false // Any difference is an external edit, such as an admission webhook's.
 	}
 	template := func(set Object) any {
 		fields, _, _ := unstructured.NestedFieldNoCopy(Content(set), "spec", "template")
@@ -168,7 +168,7 @@ func setAppliedHash(object Object) {
 // instead would cost one write request per object and reconcile.
 //
 // The hash shows whether the wanted object has changed since the last apply. The comparison shows
-// whether somebody has edited one of its fields. Fields that others added are ignored.
+// whether another client has edited one of its fields. Fields that others added are ignored.
 func IsUpToDate(wanted, live Object) bool {
 	if live == nil || AppliedHash(live) != AppliedHash(wanted) {
 		return false
@@ -191,7 +191,7 @@ func Content(object Object) map[string]any {
 }
 
 // covers reports whether the JSON value have contains everything in want. A list may have extra
-// items at its end, which somebody else added.
+// items at its end, which another client added.
 func covers(have, want any) bool {
 	switch want := want.(type) {
 	case nil:

@@ -48,7 +48,7 @@ func BundleUpdate(o *Observed, namespace string, live *corev1.ConfigMap) (write 
 		write.Data = wanted.Data
 		return write, ""
 	case strings.Contains(live.Data[pki.FileAuthorities], strings.TrimSpace(bundle)):
-		return nil, "" // Somebody else keeps it current, such as trust-manager.
+		return nil, "" // Another tool keeps it current, such as trust-manager.
 	}
 	return nil, fmt.Sprintf("ConfigMap %s lacks the CA and is not the operator's copy. Delete it if nothing else uses it, or add the CA to it", live.Name)
 }

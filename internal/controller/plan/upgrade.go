@@ -38,7 +38,7 @@ type UpgradeSlots struct {
 	Holders []string
 }
 
-// imageState is what a StatefulSet records of its image.
+// imageState holds the image choice that is recorded on a StatefulSet.
 type imageState struct {
 	// current is the image of the pod template, before an admission webhook rewrites it.
 	current string

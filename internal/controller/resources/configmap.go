@@ -154,7 +154,7 @@ func (c *nodeConfig) addFeatures(in Input) {
 }
 
 const (
-	// drainSeconds is how long a node goes on serving while endpoints drain.
+	// drainSeconds is how long a node keeps serving while endpoints drain.
 	drainSeconds = 5
 	// stopSeconds is the time for the rest of a shutdown: two seconds to transfer leadership, five for requests
 	// in flight, and one to close the log.

@@ -76,7 +76,7 @@ func (w *Watcher) SetFallback(contacts admin.Contacts) {
 	}
 }
 
-// Report returns what the watcher knows now. The caller must not modify its map.
+// Report returns the latest contacts. The caller must not modify its map.
 func (w *Watcher) Report() Report {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -5,14 +5,14 @@ import (
 	"fmt"
 )
 
-// EmptiedRemedy ends each warning of a file that had fields and is empty.
+// EmptiedRemedy is the end of each warning about a file that had fields and is now empty.
 const EmptiedRemedy = "check what produced it. To empty it on purpose, write a comment, or {} in JSON"
 
 // blanks are white space and the byte order mark.
 const blanks = " \t\r\n\ufeff"
 
-// IsEmptyFile reports whether a value has a format with fields, and nothing but white space.
-// That is what a failed generator leaves behind.
+// IsEmptyFile reports whether a value has a structured format, such as JSON or properties, but contains only
+// white space. A failed generator typically leaves such a file.
 func IsEmptyFile(p Part) bool {
 	return len(bytes.TrimLeft(p.Value, blanks)) == 0 && formatOf(p) != ""
 }
@@ -30,13 +30,14 @@ func HasFields(p Part) bool {
 			return len(bytes.Trim(content, blanks+"{}-.")) > 0
 		})
 	}
-	// The key spring.env with the value prod is no file.
+	// Require an assignment, because a plain key may only look like a file: spring.env with the value prod.
 	return hasLine(p.Value, "#!", func(line []byte) bool { return bytes.ContainsAny(line, "=:") })
 }
 
 // Empties reports whether a write replaces a file that has fields with an empty one.
 func Empties(before, after Part) bool { return IsEmptyFile(after) && HasFields(before) }
 
+// hasJSONContent reports whether text has anything but white space, braces and comments.
 func hasJSONContent(text []byte) bool {
 	for {
 		text = bytes.TrimLeft(text, blanks+"{}")
@@ -48,7 +49,8 @@ func hasJSONContent(text []byte) bool {
 	}
 }
 
-// hasLine reports whether a line matches that starts with none of the comment marks.
+// hasLine reports whether any line satisfies matches. It skips blank lines, and lines that start with one of the
+// characters in commentMarks.
 func hasLine(text []byte, commentMarks string, matches func(line []byte) bool) bool {
 	for line := range bytes.Lines(text) {
 		line = bytes.TrimLeft(line, blanks)
@@ -59,10 +61,11 @@ func hasLine(text []byte, commentMarks string, matches func(line []byte) bool) b
 	return false
 }
 
-// EmptiedWarnings returns a render's warning of the empty files for which hadFields is true.
-// It has the revision, so a reader that logs each warning once also logs the next accident.
+// EmptiedWarnings returns a render's warning about the empty files for which hadFields is true. The warning
+// includes a revision, so a reader that logs each distinct warning once logs it again when the file is next
+// emptied.
 func EmptiedWarnings(layers []Layer, hadFields func(Part) bool) []string {
-	var notes warnings
+	var warns warnings
 	cause := ""
 	for _, layer := range layers {
 		for _, part := range layer.Parts {
@@ -72,8 +75,8 @@ func EmptiedWarnings(layers []Layer, hadFields func(Part) bool) []string {
 			if cause == "" {
 				cause = fmt.Sprintf("had fields, but is empty at revision %d; %s", part.Revision, EmptiedRemedy)
 			}
-			notes.add(part.Key, cause)
+			warns.add(part.Key, cause)
 		}
 	}
-	return notes.lines()
+	return warns.lines()
 }

@@ -21,8 +21,8 @@ const columnSearchBytes = 32 << 10
 // CheckSyntax returns a *DecodeError if a value doesn't parse. It reads a JSON or YAML media
 // type as Render does, and any other value by its name, as RenderFile does.
 func (w *Workspace) CheckSyntax(p Part) error {
-	of := syntaxOf(p.MediaType)
-	if of == syntaxOther {
+	valueSyntax := syntaxOf(p.MediaType)
+	if valueSyntax == syntaxOther {
 		if formatOf(p) == "" {
 			return nil
 		}
@@ -32,35 +32,36 @@ func (w *Workspace) CheckSyntax(p Part) error {
 	if err != nil {
 		return err
 	}
-	return w.Run(decodeBytes(text, of), func() error {
+	return w.Run(decodeBytes(text, valueSyntax), func() error {
 		_, err := decodeText(text, p.MediaType)
-		refusal, ok := errors.AsType[*DecodeError](err)
+		decodeErr, ok := errors.AsType[*DecodeError](err)
 		switch {
 		case !ok:
 			return err
-		case of == syntaxJSON:
-			return locateJSON(refusal, text)
+		case valueSyntax == syntaxJSON:
+			return locateJSONError(decodeErr, text)
 		}
-		return explainYAML(refusal, text)
+		return explainYAML(decodeErr, text)
 	})
 }
 
-// CheckFile returns a RenderError if RenderFile can't parse a source. Unlike CheckSyntax, it
-// accepts what only a render with a key can read, such as comments in JSON.
+// CheckFile returns a RenderError if RenderFile can't parse a source. Unlike CheckSyntax, it accepts syntax that
+// RenderFile can read and Render can't, such as comments in JSON.
 func (w *Workspace) CheckFile(source Part) error {
 	if formatOf(source) == "" {
 		return nil
 	}
-	return unreadable(&source, w.checkAsFile(source))
+	return asRenderError(&source, w.checkAsFile(source))
 }
 
-func (w *Workspace) newFile() *fileMerge { return &fileMerge{workspace: w, notes: new(warnings)} }
+func (w *Workspace) newFile() *fileMerge { return &fileMerge{workspace: w, warnings: new(warnings)} }
 
-// locateJSON moves a syntax error to the first character that the grammar refuses.
-func locateJSON(refusal *DecodeError, text []byte) error {
+// locateJSONError returns a JSON syntax error with the line and column of the first invalid character. It
+// returns any other error unchanged.
+func locateJSONError(decodeErr *DecodeError, text []byte) error {
 	syntax, ok := errors.AsType[*json.SyntaxError](json.Unmarshal(text, new(json.RawMessage)))
-	if !ok || !strings.HasPrefix(refusal.Reason, "invalid JSON") {
-		return refusal
+	if !ok || !strings.HasPrefix(decodeErr.Reason, "invalid JSON") {
+		return decodeErr
 	}
 	before := text[:min(max(int(syntax.Offset)-1, 0), len(text))]
 	return &DecodeError{
@@ -126,19 +127,20 @@ func (n *node) child(token string) *node {
 	return nil
 }
 
-// WrittenBroken is part of a node's warning of a Mistake in a written value. A client that has
-// checked the value itself can tell the warning by it.
+// WrittenBroken is part of the warning that a node sends if a written value doesn't parse (see
+// Workspace.Mistake). A client that has checked the value itself can recognize the warning by this text.
 const WrittenBroken = "was written, but doesn't parse as"
 
-// PlainlyParses reports, without a parser's memory, whether a value needs no search for a Mistake.
+// PlainlyParses reports whether a value is valid JSON or has no structured format, so that Workspace.Mistake
+// needn't parse it. The check builds no syntax tree.
 func PlainlyParses(p Part) bool {
 	format := formatOf(p)
 	return format == "" || format == JSON && json.Valid(p.Value)
 }
 
-// Mistake returns why a file doesn't parse in the format of its media type, or else of its
-// name. It accepts whatever some render can read, such as comments in JSON. It also returns
-// nil if the workspace has no memory for the check.
+// Mistake returns a file's syntax error, or nil. The format follows from the media type, or else from the name.
+// It accepts anything that some render can read, such as comments in JSON. It also returns nil if the workspace
+// has no memory for the check.
 func (w *Workspace) Mistake(p Part) *DecodeError {
 	if PlainlyParses(p) {
 		return nil
@@ -147,8 +149,8 @@ func (w *Workspace) Mistake(p Part) *DecodeError {
 	return mistake
 }
 
-// checkAsFile parses a value as RenderFile does. In YAML and properties it also refuses a pasted
-// space before or after a name, which is a syntax error in the other formats.
+// checkAsFile parses a value as RenderFile does. In YAML and properties it also refuses one of pastedSpaces
+// before or after a name, which is a syntax error in the other formats.
 func (w *Workspace) checkAsFile(p Part) error {
 	// SOPS wraps a format that it doesn't know in JSON.
 	if hasEnvelope(p.Value) || IsEncrypted(p.Value) && json.Valid(p.Value) {
@@ -161,7 +163,7 @@ func (w *Workspace) checkAsFile(p Part) error {
 	if format := formatOf(p); format != YAML && format != Properties {
 		return nil
 	}
-	if field := file.pastedName(); field != nil {
+	if field := file.findPastedName(); field != nil {
 		return badLine(int(field.line), warnPastedName)
 	}
 	return nil
@@ -175,9 +177,9 @@ func AllowsComments(p Part) bool {
 	return formatOf(p) == JSON && !IsEmptyFile(p) && commentedJSON.MatchString(p.Key)
 }
 
-// CheckWrite returns a *DecodeError if the reader of a value couldn't parse it. A key with a
-// file's name may have what only its program understands, such as a YAML tag. Other keys are
-// read in a render of their folder, so CheckSyntax decides.
+// CheckWrite returns a *DecodeError if the reader of a value couldn't parse it. A key that is named like a file
+// may use syntax that only its program understands, such as a YAML tag. Other keys are read in a render of their
+// folder, so they must pass CheckSyntax.
 func (w *Workspace) CheckWrite(p Part) error {
 	isStrictJSON := IsJSON(p.MediaType) && !AllowsComments(p)
 	if formatByName(p.Key) == "" || isStrictJSON {
@@ -207,38 +209,40 @@ func pastedCause(rest []byte) string {
 	return ""
 }
 
-// pastedSpaces look like a space or like nothing, but parsers take them for letters.
+// pastedSpaces are characters that come with copy and paste. They look like a space or are invisible, but
+// parsers treat them as letters.
 const pastedSpaces = "\u00a0\u2002\u2003\u2007\u2009\u200b\u202f\u2060\u3000\ufeff"
 
 const warnPastedName = "a no-break space or an invisible character is part of the name, so the line sets another field; use plain spaces"
 
-// pastedName returns the first field under n whose name starts or ends with a pasted space, or nil.
-func (n *node) pastedName() *node {
+// findPastedName returns the first field under n whose name starts or ends with a pasted space, or nil.
+func (n *node) findPastedName() *node {
 	for _, child := range n.children {
 		visible := strings.Trim(child.name, pastedSpaces)
 		isQuoted := child.extra != nil && child.extra.key != nil && child.extra.key.Style != 0
 		if visible != "" && visible != child.name && !isQuoted {
 			return child
 		}
-		if found := child.pastedName(); found != nil {
+		if found := child.findPastedName(); found != nil {
 			return found
 		}
 	}
 	return nil
 }
 
-// pastedName returns the first such field of all sources, or nil.
-func (f *fileMerge) pastedName() *node {
+// findPastedName returns the first field of any source whose name starts or ends with a pasted space, or nil.
+func (f *fileMerge) findPastedName() *node {
 	for _, s := range f.sections {
-		if found := s.root.pastedName(); found != nil {
+		if found := s.root.findPastedName(); found != nil {
 			return found
 		}
 	}
 	return nil
 }
 
-// checkPastedNames is the check of names for a render that doesn't parse its values as files.
-func (w *Workspace) checkPastedNames(p Part, notes *warnings) {
+// checkPastedNames warns of a pasted space around a field's name. It is for renders that don't otherwise parse
+// their values as files.
+func (w *Workspace) checkPastedNames(p Part, warns *warnings) {
 	if syntaxOf(p.MediaType) == syntaxOther || !bytes.ContainsAny(p.Value, pastedSpaces) {
 		return
 	}
@@ -246,14 +250,15 @@ func (w *Workspace) checkPastedNames(p Part, notes *warnings) {
 	if file.parse(&p) != nil {
 		return // The render reports it.
 	}
-	if field := file.pastedName(); field != nil {
-		notes.addAt(p.Key, int(field.line), warnPastedName)
+	if field := file.findPastedName(); field != nil {
+		warns.addAt(p.Key, int(field.line), warnPastedName)
 	}
 }
 
-// lookalike returns what the keys share that a person takes for the same one.
-func lookalike(name string) string {
-	name = relaxed(strings.Trim(name, " "+pastedSpaces))
+// lookalikeKey normalizes a key's name, so that names that are easily confused become equal, such as App.yml and
+// app.yaml.
+func lookalikeKey(name string) string {
+	name = relaxedName(strings.Trim(name, " "+pastedSpaces))
 	if stem, isShort := strings.CutSuffix(name, ".yml"); isShort {
 		return stem + ".yaml"
 	}

@@ -13,8 +13,8 @@ import (
 	"unicode/utf8"
 )
 
-// Limits of a value that is read as a document: to be validated, patched or
-// rendered. A value that never is may exceed them.
+// These limits apply when a value is parsed to be validated, patched or rendered. A value that is never parsed
+// may exceed them.
 const (
 	// MaxDepth is how deep objects and arrays may be nested.
 	MaxDepth = 64
@@ -24,13 +24,13 @@ const (
 	// MaxYAMLBytes is the size of the largest YAML document. Parsing takes about a hundred
 	// times that much memory.
 	MaxYAMLBytes = 1 << 20
-	// maxNumberBytes and maxNumberExponent bound a number: they are kept digit by
-	// digit, and compared as fractions.
+	// maxNumberBytes and maxNumberExponent bound the cost of a number, because numbers keep all their digits and
+	// are compared as exact fractions.
 	maxNumberBytes    = 256
 	maxNumberExponent = 400
 )
 
-// syntax is how the bytes of a value are to be read.
+// syntax says whether a value is parsed as JSON, as YAML or not at all.
 type syntax uint8
 
 const (
@@ -39,9 +39,8 @@ const (
 	syntaxYAML
 )
 
-// syntaxOf tells it from the media type: application/json and +json (RFC
-// 6839), application/yaml and +yaml (RFC 9512), and the names that YAML had
-// before it was registered.
+// syntaxOf returns the syntax of a media type. It recognizes application/json and +json (RFC 6839),
+// application/yaml and +yaml (RFC 9512), and the names that YAML had before it was registered.
 func syntaxOf(mediaType string) syntax {
 	name, _, err := mime.ParseMediaType(mediaType)
 	if err != nil && !errors.Is(err, mime.ErrInvalidMediaParameter) {
@@ -77,7 +76,7 @@ func Decode(value []byte, mediaType string) (any, error) {
 	return decodeText(text, mediaType)
 }
 
-// decodeText is Decode for UTF-8.
+// decodeText is like Decode, for text that is already UTF-8.
 func decodeText(text []byte, mediaType string) (any, error) {
 	if IsYAML(mediaType) {
 		return new(yamlDecoder).stream(text)
@@ -97,13 +96,13 @@ func decodeOne(value []byte, mediaType string) (any, error) {
 	return nil, badDocument("needs a JSON or YAML media type, such as application/json or application/yaml")
 }
 
-// budget counts what a document holds against the limits.
-type budget struct {
+// nodeBudget enforces MaxNodes and MaxDepth while a document is parsed.
+type nodeBudget struct {
 	nodes int
 }
 
-// node counts one more node, below depth objects and arrays.
-func (b *budget) node(depth int) error {
+// addNode counts one more node at the given nesting depth, and returns an error if a limit is exceeded.
+func (b *nodeBudget) addNode(depth int) error {
 	b.nodes++
 	if b.nodes > MaxNodes {
 		return badDocument("it has more than %d objects, arrays and scalars", MaxNodes)
@@ -114,13 +113,12 @@ func (b *budget) node(depth int) error {
 	return nil
 }
 
-// decodeJSON reads one JSON document (RFC 8259), in which no name may stand
-// twice in an object.
+// decodeJSON reads one JSON document (RFC 8259). It refuses duplicate names in an object.
 func decodeJSON(value []byte) (any, error) {
 	if err := checkUTF8(value); err != nil {
 		return nil, err
 	}
-	if bytes.HasPrefix(value, []byte(utf8Mark)) {
+	if bytes.HasPrefix(value, []byte(utf8BOM)) {
 		return nil, badLine(1, "the JSON starts with a byte order mark; remove it")
 	}
 	d := &jsonDecoder{tokens: json.NewDecoder(bytes.NewReader(value))}
@@ -135,17 +133,17 @@ func decodeJSON(value []byte) (any, error) {
 	return nil, badLine(1+bytes.Count(value[:d.tokens.InputOffset()], []byte("\n")), "%v", err)
 }
 
-// jsonDecoder builds a document from tokens. The standard library's own
-// decoder lets a later name override an earlier one, and counts nothing.
+// jsonDecoder builds a document from tokens. The standard library's own decoder accepts duplicate names, and
+// doesn't count nodes.
 type jsonDecoder struct {
 	tokens *json.Decoder
-	budget budget
+	budget nodeBudget
 }
 
 func (d *jsonDecoder) token() (json.Token, error) {
 	token, err := d.tokens.Token()
 	if err != nil {
-		// The library's words may quote the value.
+		// Drop the library's message, which may quote the value.
 		return nil, badDocument("invalid JSON at byte %d", d.tokens.InputOffset())
 	}
 	return token, nil
@@ -156,15 +154,15 @@ func (d *jsonDecoder) value(depth int) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return d.rest(token, depth)
+	return d.valueFrom(token, depth)
 }
 
-// rest returns the value that begins with token, below depth others.
-func (d *jsonDecoder) rest(token json.Token, depth int) (any, error) {
+// valueFrom decodes the value that begins with token. depth counts the enclosing objects and arrays.
+func (d *jsonDecoder) valueFrom(token json.Token, depth int) (any, error) {
 	if token == json.Delim('{') || token == json.Delim('[') {
 		depth++
 	}
-	if err := d.budget.node(depth); err != nil {
+	if err := d.budget.addNode(depth); err != nil {
 		return nil, err
 	}
 	switch token := token.(type) {
@@ -189,7 +187,7 @@ func (d *jsonDecoder) array(depth int) (any, error) {
 		if token == json.Delim(']') {
 			return array, nil
 		}
-		item, err := d.rest(token, depth)
+		item, err := d.valueFrom(token, depth)
 		if err != nil {
 			return nil, err
 		}
@@ -207,8 +205,8 @@ func (d *jsonDecoder) object(depth int) (any, error) {
 		if token == json.Delim('}') {
 			return object, nil
 		}
-		name := token.(string) // the library lets nothing else stand here
-		if _, twice := object[name]; twice {
+		name := token.(string) // The library allows only a string here.
+		if _, duplicate := object[name]; duplicate {
 			return nil, badDocument("duplicate name in an object, ending at byte %d", d.tokens.InputOffset())
 		}
 		if object[name], err = d.value(depth); err != nil {
@@ -232,8 +230,8 @@ func checkNumber(s string) error {
 	return nil
 }
 
-// encodeJSON returns document as JSON without insignificant space: members
-// sorted by name, numbers digit by digit as they came. It ends with a newline.
+// encodeJSON returns document as compact JSON with a final newline. Members are sorted by name, and numbers keep
+// their digits.
 func encodeJSON(document any) ([]byte, error) {
 	var out bytes.Buffer
 	e := json.NewEncoder(&out)
@@ -244,8 +242,8 @@ func encodeJSON(document any) ([]byte, error) {
 	return out.Bytes(), nil
 }
 
-// pointer returns a JSON pointer (RFC 6901) of the tokens, clipped.
-func pointer(tokens []string) string {
+// jsonPointer joins tokens into a JSON pointer (RFC 6901), which it clips to about maxClipBytes.
+func jsonPointer(tokens []string) string {
 	var out strings.Builder
 	for _, token := range tokens {
 		out.WriteByte('/')
@@ -256,11 +254,10 @@ func pointer(tokens []string) string {
 
 var pointerEscapes = strings.NewReplacer("~", "~0", "/", "~1")
 
-// maxClipBytes is where a text in an error ends: names in documents and
-// schemas may be long.
+// maxClipBytes limits a text that an error quotes, because names in documents and schemas may be long.
 const maxClipBytes = 256
 
-// clip cuts a long text off, at the end of a character.
+// clip truncates a text of more than maxClipBytes at a character boundary, and appends "...".
 func clip(s string) string {
 	if len(s) <= maxClipBytes {
 		return s

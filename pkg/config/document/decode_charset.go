@@ -13,14 +13,14 @@ import (
 	"golang.org/x/text/encoding/unicode/utf32"
 )
 
-const utf8Mark = "\ufeff"
+const utf8BOM = "\ufeff"
 
 // byteOrderMarks lists UTF-32 first, because its little-endian mark starts like UTF-16's.
 var byteOrderMarks = []struct {
 	mark     string
 	encoding encoding.Encoding
 }{
-	{utf8Mark, unicode.UTF8},
+	{utf8BOM, unicode.UTF8},
 	{"\xff\xfe\x00\x00", utf32.UTF32(utf32.LittleEndian, utf32.IgnoreBOM)},
 	{"\x00\x00\xfe\xff", utf32.UTF32(utf32.BigEndian, utf32.IgnoreBOM)},
 	{"\xff\xfe", unicode.UTF16(unicode.LittleEndian, unicode.IgnoreBOM)},
@@ -31,7 +31,7 @@ var byteOrderMarks = []struct {
 // The encoding is nil for UTF-8, binary data and unknown charsets.
 func encodingOf(value []byte, mediaType string) (encoding.Encoding, []byte) {
 	name, parameters, _ := mime.ParseMediaType(mediaType) // An invalid type declares nothing.
-	declared, _ := htmlindex.Get(parameters["charset"])   // Nor does an unknown charset.
+	declared, _ := htmlindex.Get(parameters["charset"])   // An unknown charset counts as undeclared.
 	structured := syntaxOf(mediaType) != syntaxOther
 	if declared == nil && !structured && !strings.HasPrefix(name, "text/") {
 		return nil, value
@@ -41,9 +41,10 @@ func encodingOf(value []byte, mediaType string) (encoding.Encoding, []byte) {
 			return m.encoding, rest
 		}
 	}
-	// Some HTTP libraries label everything Latin-1, and JSON is UTF-8 by definition.
-	doubtful := declared == charmap.Windows1252 || structured && !bytes.ContainsAny(value, "\x00\x1b")
-	if declared == unicode.UTF8 || doubtful && utf8.Valid(value) {
+	// Distrust some labels if the value is valid UTF-8: some HTTP libraries label everything Latin-1, and JSON
+	// is UTF-8 by definition.
+	mayBeMislabelled := declared == charmap.Windows1252 || structured && !bytes.ContainsAny(value, "\x00\x1b")
+	if declared == unicode.UTF8 || mayBeMislabelled && utf8.Valid(value) {
 		return nil, value
 	}
 	return declared, value
@@ -56,9 +57,9 @@ func (w *Workspace) toUTF8(value []byte, mediaType string) ([]byte, error) {
 	if from == nil {
 		return value, nil
 	}
-	// A byte becomes at most three, in a buffer that grows in steps.
+	// One byte becomes at most three, and the growing buffer needs a multiple of that.
 	err := w.Run(12*int64(len(value)), func() error {
-		if text, ok := convert(from, encoded); ok {
+		if text, ok := transcode(from, encoded); ok {
 			value = text
 		}
 		return nil
@@ -66,12 +67,14 @@ func (w *Workspace) toUTF8(value []byte, mediaType string) ([]byte, error) {
 	return value, err
 }
 
-func convert(from encoding.Encoding, encoded []byte) (text []byte, lossless bool) {
+// transcode converts encoded text to UTF-8, and reports whether nothing was lost.
+func transcode(from encoding.Encoding, encoded []byte) (text []byte, lossless bool) {
 	text, err := from.NewDecoder().Bytes(encoded)
 	if err != nil || !bytes.ContainsRune(text, utf8.RuneError) {
 		return text, err == nil
 	}
-	// Decoders replace invalid bytes with U+FFFD, which valid text may also contain.
+	// Decoders replace invalid bytes with U+FFFD, which valid text may also contain. A round trip tells the two
+	// cases apart.
 	back, err := from.NewEncoder().Bytes(text)
 	return text, err == nil && bytes.Equal(back, encoded)
 }

@@ -15,7 +15,7 @@ func embedded(value, mediaType string) (string, error) {
 	return strings.TrimSuffix(strings.TrimPrefix(string(text), `{"v":`), "}\n"), err
 }
 
-func TestYAMLIsReadAsItsCounterpartInJSON(t *testing.T) {
+func TestYAMLConvertsToJSON(t *testing.T) {
 	for yaml, want := range map[string]string{
 		"":                                 `null`,
 		"# nothing\n":                      `null`,
@@ -42,7 +42,7 @@ func TestYAMLIsReadAsItsCounterpartInJSON(t *testing.T) {
 	}
 }
 
-func TestYAMLWithoutCounterpartIsRefused(t *testing.T) {
+func TestYAMLThatJSONCannotRepresentIsRefused(t *testing.T) {
 	bomb := "a0: &a0 [x, x, x, x, x, x, x, x, x, x]\n"
 	for i := range 8 {
 		bomb += fmt.Sprintf("a%d: &a%d [%s]\n", i+1, i+1, strings.Repeat(fmt.Sprintf("*a%d, ", i), 10))

@@ -12,12 +12,12 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// decodeYAML reads one YAML document that has a counterpart in JSON. Scalars
-// are what the library takes them for, which is the core schema of YAML 1.2,
-// with 0b, leading zeros and underscores as in 1.1; a timestamp is a string.
-// Aliases and merge keys (<<) are resolved. Names may be written as strings,
-// numbers or booleans, and are their text. Custom and binary tags, infinity,
-// a second document and a name that stands twice are refused.
+// decodeYAML reads one YAML document that JSON can represent.
+//
+// Scalars get the library's types: the core schema of YAML 1.2, with 0b, leading zeros and underscores as in
+// 1.1. A timestamp is a string. Aliases and merge keys (<<) are resolved. A mapping key may be a string, number
+// or boolean, and its text becomes the name. Custom and binary tags, infinity, a second document and duplicate
+// names are refused.
 func decodeYAML(value []byte) (any, error) {
 	documents, count, err := new(yamlDecoder).documents(value)
 	if count > 1 {
@@ -38,7 +38,7 @@ func (d *yamlDecoder) stream(value []byte) (any, error) {
 	case 1:
 		return documents[0], nil
 	default:
-		d.several = true
+		d.multiDocument = true
 		return documents, nil
 	}
 }
@@ -60,7 +60,7 @@ func (d *yamlDecoder) documents(value []byte) (documents []any, count int, err e
 	return documents, count, nil
 }
 
-// eachYAMLDocument parses a stream, and stops at the first error.
+// eachYAMLDocument parses a stream and calls visit for each document. It stops at the first error.
 func eachYAMLDocument(value []byte, visit func(root *yaml.Node) error) error {
 	if len(value) > MaxYAMLBytes {
 		return badDocument("the limit for YAML is %d bytes, and it has %d", MaxYAMLBytes, len(value))
@@ -74,7 +74,7 @@ func eachYAMLDocument(value []byte, visit func(root *yaml.Node) error) error {
 		if err := parser.Decode(&root); err == io.EOF {
 			return nil
 		} else if err != nil {
-			return notYAML(value[:len(value)-unread.Len()], err)
+			return locateYAMLError(value[:len(value)-unread.Len()], err)
 		}
 		if err := visit(&root); err != nil {
 			return err
@@ -82,11 +82,11 @@ func eachYAMLDocument(value []byte, visit func(root *yaml.Node) error) error {
 	}
 }
 
-// notYAML locates a syntax error in the text that the parser has read. It keeps none of
-// the library's words, which may quote the value. The library names the start of the
-// enclosing block, so a binary search finds the first line that gives the same error.
-// The search parses at most 2 * MaxYAMLBytes, and then names the closest line found.
-func notYAML(read []byte, err error) error {
+// locateYAMLError returns a DecodeError with the line of a syntax error in the text that the parser has read. It
+// drops the library's message, which may quote the value. The library names the start of the enclosing block, so
+// a binary search finds the first line that gives the same error. The search parses at most 2 * MaxYAMLBytes,
+// and then names the closest line found.
+func locateYAMLError(read []byte, err error) error {
 	low, high := 0, len(read)
 	for budget := 2 * MaxYAMLBytes; ; {
 		middle := (low + high) / 2
@@ -112,7 +112,7 @@ func notYAML(read []byte, err error) error {
 
 const invalidYAML = "invalid YAML at or near this line"
 
-// firstYAMLError returns io.EOF for valid text.
+// firstYAMLError returns the library's first error in text, or io.EOF if the text is valid.
 func firstYAMLError(text []byte) (err error) {
 	for parser := yaml.NewDecoder(bytes.NewReader(text)); err == nil; {
 		err = parser.Decode(new(yaml.Node))
@@ -125,25 +125,25 @@ const maxAliasedBytes = 2 * MaxRenderBytes
 
 // yamlDecoder builds a document from the library's nodes.
 type yamlDecoder struct {
-	budget budget
+	budget nodeBudget
 	// textBytes is the length of all names and scalars. An alias counts each time it is used.
 	textBytes int
-	// These record what the decoded form loses: that it is a list of documents, the
-	// order of a mapping, and the spelling of a number such as 0755.
-	several, unsorted, respelled bool
-	// twoReadings is the line of the first text that YAML 1.1 takes for a boolean or number, or 0.
-	twoReadings int
+	// These flags record what decoding loses. multiDocument means that several documents became a list, unsorted
+	// that a mapping's keys weren't sorted, and respelled that a number such as 0755 changed its spelling.
+	multiDocument, unsorted, respelled bool
+	// ambiguousLine is the line of the first string that YAML 1.1 would read as a boolean or number, or 0.
+	ambiguousLine int
 }
 
-// value returns what n stands for, below depth others. An alias within its
-// own anchor ends at the limit of depth.
+// value decodes n. depth counts the enclosing collections. An alias within its own anchor recurses until it
+// exceeds MaxDepth.
 func (d *yamlDecoder) value(n *yaml.Node, depth int) (_ any, err error) {
 	defer func(line int) { setLine(err, line) }(n.Line)
-	n = behindAlias(n)
+	n = resolveAlias(n)
 	if n.Kind != yaml.ScalarNode {
 		depth++
 	}
-	if err := d.budget.node(depth); err != nil {
+	if err := d.budget.addNode(depth); err != nil {
 		return nil, err
 	}
 	d.textBytes += len(n.Value)
@@ -153,12 +153,12 @@ func (d *yamlDecoder) value(n *yaml.Node, depth int) (_ any, err error) {
 	tag := n.ShortTag()
 	switch {
 	case n.Kind == yaml.ScalarNode:
-		v, err := scalar(n)
+		v, err := decodeScalar(n)
 		if number, ok := v.(json.Number); ok && string(number) != n.Value {
 			d.respelled = true
 		}
-		if d.twoReadings == 0 && n.Style == 0 && onlyYAML11.MatchString(n.Value) {
-			d.twoReadings = n.Line
+		if d.ambiguousLine == 0 && n.Style == 0 && onlyYAML11.MatchString(n.Value) {
+			d.ambiguousLine = n.Line
 		}
 		return v, err
 	case n.Kind == yaml.SequenceNode && tag == "!!seq":
@@ -174,7 +174,7 @@ func (d *yamlDecoder) value(n *yaml.Node, depth int) (_ any, err error) {
 	case n.Kind == yaml.MappingNode && tag == "!!map":
 		return d.mapping(n, depth)
 	}
-	return nil, noCounterpart(n)
+	return nil, notRepresentable(n)
 }
 
 // setLine gives a line to a DecodeError that has none.
@@ -182,33 +182,34 @@ func setLine(err error, line int) {
 	if err == nil {
 		return
 	}
-	if refusal := (*DecodeError)(nil); errors.As(err, &refusal) && refusal.Line == 0 {
-		refusal.Line = line
+	if decodeErr := (*DecodeError)(nil); errors.As(err, &decodeErr) && decodeErr.Line == 0 {
+		decodeErr.Line = line
 	}
 }
 
-func behindAlias(n *yaml.Node) *yaml.Node {
+func resolveAlias(n *yaml.Node) *yaml.Node {
 	if n.Kind == yaml.AliasNode {
 		return n.Alias
 	}
 	return n
 }
 
-func noCounterpart(n *yaml.Node) error {
+// notRepresentable returns the error for a node that JSON can't represent.
+func notRepresentable(n *yaml.Node) error {
 	if n.Style&yaml.TaggedStyle != 0 && !standardTags[n.ShortTag()] {
 		return badLine(n.Line, "JSON can't represent this tag; to keep it, read the file by key or in a tree")
 	}
 	return badLine(n.Line, "JSON can't represent this tag, number or name; quote it")
 }
 
-// mapping returns the object of n. Its own members come before those of merge
-// keys, and of these the first (https://yaml.org/type/merge.html).
+// mapping decodes a mapping. Its own members override the members from merge keys, and an earlier merged mapping
+// overrides a later one (https://yaml.org/type/merge.html).
 func (d *yamlDecoder) mapping(n *yaml.Node, depth int) (map[string]any, error) {
 	object := make(map[string]any, len(n.Content)/2)
 	var merged []*yaml.Node
 	previous := ""
 	for i := 0; i+1 < len(n.Content); i += 2 {
-		key, value := behindAlias(n.Content[i]), n.Content[i+1]
+		key, value := resolveAlias(n.Content[i]), n.Content[i+1]
 		if key.ShortTag() == "!!merge" {
 			merged = append(merged, value)
 			continue
@@ -218,7 +219,7 @@ func (d *yamlDecoder) mapping(n *yaml.Node, depth int) (map[string]any, error) {
 			return nil, err
 		}
 		d.textBytes += len(name)
-		if _, twice := object[name]; twice {
+		if _, duplicate := object[name]; duplicate {
 			return nil, badLine(n.Content[i].Line, "duplicate name in a mapping")
 		}
 		d.unsorted, previous = d.unsorted || name < previous, name
@@ -234,20 +235,20 @@ func (d *yamlDecoder) mapping(n *yaml.Node, depth int) (map[string]any, error) {
 	return object, nil
 }
 
-// merge adds to object the members of source, a mapping or a sequence of
-// mappings, that it lacks.
+// merge copies into object the members of source that object lacks. source is a mapping or a sequence of
+// mappings.
 func (d *yamlDecoder) merge(object map[string]any, source *yaml.Node, depth int) error {
-	source = behindAlias(source)
+	source = resolveAlias(source)
 	sources := []*yaml.Node{source}
 	if source.Kind == yaml.SequenceNode {
 		sources = source.Content
 	}
 	for _, source := range sources {
-		source = behindAlias(source)
+		source = resolveAlias(source)
 		if source.Kind != yaml.MappingNode {
 			return badLine(source.Line, "a merge key (<<) needs a mapping")
 		}
-		// A mapping that merges itself ends at the limit of depth.
+		// A mapping that merges itself recurses until it exceeds MaxDepth.
 		members, err := d.value(source, depth)
 		if err != nil {
 			return err
@@ -261,7 +262,7 @@ func (d *yamlDecoder) merge(object map[string]any, source *yaml.Node, depth int)
 	return nil
 }
 
-// memberName returns the name that a key of a mapping stands for.
+// memberName returns a mapping key as the name of a JSON member.
 func memberName(key *yaml.Node) (string, error) {
 	if key.Kind == yaml.ScalarNode {
 		switch key.ShortTag() {
@@ -269,16 +270,16 @@ func memberName(key *yaml.Node) (string, error) {
 			return key.Value, nil
 		}
 	}
-	return "", noCounterpart(key)
+	return "", notRepresentable(key)
 }
 
-// scalar returns what a scalar stands for.
-func scalar(n *yaml.Node) (any, error) {
+// decodeScalar returns a scalar as nil, a bool, a string or a json.Number.
+func decodeScalar(n *yaml.Node) (any, error) {
 	switch n.ShortTag() {
 	case "!!str", "!!timestamp":
 		// The library takes a number beyond the range of a float64 for a string.
 		if n.Style == 0 && yamlDecimal.MatchString(n.Value) {
-			return decimal(n)
+			return decodeDecimal(n)
 		}
 		return n.Value, nil
 	case "!!null":
@@ -294,36 +295,35 @@ func scalar(n *yaml.Node) (any, error) {
 			return false, nil
 		}
 	case "!!int":
-		return integer(n)
+		return decodeInteger(n)
 	case "!!float":
-		return decimal(n)
+		return decodeDecimal(n)
 	}
-	return nil, noCounterpart(n)
+	return nil, notRepresentable(n)
 }
 
-// integer returns the number of a scalar that may have a base.
-func integer(n *yaml.Node) (any, error) {
+// decodeInteger returns an integer, which may have a base prefix such as 0x, as a decimal json.Number.
+func decodeInteger(n *yaml.Node) (any, error) {
 	if len(n.Value) > maxNumberBytes {
 		return nil, badDocument("it has a number of %d characters; the limit is %d", len(n.Value), maxNumberBytes)
 	}
 	i, ok := new(big.Int).SetString(strings.ReplaceAll(n.Value, "_", ""), 0)
 	if !ok {
-		return decimal(n) // such as 09, or one that was tagged by hand
+		return decodeDecimal(n) // For example 09, or a fraction with an explicit !!int tag.
 	}
 	text := i.String()
 	return json.Number(text), checkNumber(text)
 }
 
-// yamlDecimal has the parts of a decimal number: sign, whole and fraction, or
-// a fraction alone, and exponent.
+// yamlDecimal matches a decimal number. Its groups are the sign, the integer part, its fraction, a fraction
+// without an integer part, and the exponent.
 var yamlDecimal = regexp.MustCompile(`^([-+]?)(?:([0-9]+)(?:\.([0-9]*))?|\.([0-9]+))([eE][-+]?[0-9]+)?$`)
 
-// decimal returns the number of a scalar, in the grammar of JSON and with all
-// its digits.
-func decimal(n *yaml.Node) (any, error) {
+// decodeDecimal returns a decimal scalar as a json.Number with all its digits.
+func decodeDecimal(n *yaml.Node) (any, error) {
 	parts := yamlDecimal.FindStringSubmatch(strings.ReplaceAll(n.Value, "_", ""))
 	if parts == nil {
-		return nil, noCounterpart(n)
+		return nil, notRepresentable(n)
 	}
 	text := strings.TrimLeft(parts[2], "0")
 	if text == "" {
@@ -339,9 +339,8 @@ func decimal(n *yaml.Node) (any, error) {
 	return json.Number(text), checkNumber(text)
 }
 
-// encodeYAML writes document as YAML in blocks, members sorted by name. Any
-// string that some reader of YAML, old or new, could take for something else is
-// quoted. Its error is that of w.
+// encodeYAML writes document in block style, with members sorted by name. It quotes any string that a parser of
+// YAML 1.1 or 1.2 could read as another type. It fails only if w does.
 func encodeYAML(w io.Writer, document any) error {
 	e := yaml.NewEncoder(w)
 	e.SetIndent(2)
@@ -376,7 +375,7 @@ func yamlNode(document any) *yaml.Node {
 	return &yaml.Node{Kind: yaml.ScalarNode, Value: "null"}
 }
 
-// flowIfEmpty makes a collection without items {} or [].
+// flowIfEmpty gives an empty collection the flow style, so that it is written as {} or [].
 func flowIfEmpty(n *yaml.Node) *yaml.Node {
 	if len(n.Content) == 0 {
 		n.Style = yaml.FlowStyle
@@ -385,15 +384,15 @@ func flowIfEmpty(n *yaml.Node) *yaml.Node {
 }
 
 var (
-	// yamlPlain are strings that are plain to every reader, but for yamlWords.
+	// yamlPlain matches strings that need no quotes for any parser, unless they also match yamlKeywords.
 	yamlPlain = regexp.MustCompile(`^[A-Za-z_][A-Za-z0-9_./-]*$`)
-	// yamlWords mean something in YAML 1.1 or 1.2.
-	yamlWords = regexp.MustCompile(`(?i)^(y|n|yes|no|on|off|true|false|null|inf|nan)$`)
+	// yamlKeywords matches words that may have a special meaning in YAML 1.1 or 1.2.
+	yamlKeywords = regexp.MustCompile(`(?i)^(y|n|yes|no|on|off|true|false|null|inf|nan)$`)
 )
 
 func yamlString(s string) *yaml.Node {
 	n := &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!str", Value: s}
-	if !yamlPlain.MatchString(s) || yamlWords.MatchString(s) {
+	if !yamlPlain.MatchString(s) || yamlKeywords.MatchString(s) {
 		n.Style = yaml.DoubleQuotedStyle
 	}
 	return n

@@ -88,7 +88,7 @@ func (e *SchemaError) WithoutNames() *SchemaError {
 	return hidden
 }
 
-// One reason quotes a character, which must not be taken for a name.
+// One reason quotes "=". WithoutNames rewords it first, so that it isn't masked like a quoted name.
 const noEquals, noEqualsUnquoted = `the line has no "="`, "the line has no equals sign"
 
 // namesInReasons are the ways in which the reason of a RenderError quotes a field's name.

@@ -19,20 +19,20 @@ const MaxFileKeys = 8
 
 // FileOptions configures RenderFile and RenderTree.
 type FileOptions struct {
-	// Format is empty for that of the first source.
+	// Format is the output format. The default is the format of the first source.
 	Format Format
 	// KeepCase keeps the letter case of variable names, which are otherwise upper case.
 	KeepCase bool
-	// Separator stands between the levels of a variable's name. The default is "_".
+	// Separator joins the levels of a variable's name. The default is "_".
 	Separator string
 	// Profile lists the active Spring profiles, separated by commas.
 	Profile string
-	// Explain returns JSON with the key, revision and author of each field instead.
+	// Explain replaces the document with JSON that lists the key, revision and author of each field.
 	Explain bool
 	// Corrected is the same as a FeatureLevel of at least 6.
 	Corrected bool
-	// FeatureLevel applies the corrections up to that level. Below 6, a render has the bytes of
-	// 0.3.0. It warns where a later correction would apply.
+	// FeatureLevel enables the corrections (fixes that change a render's bytes) up to that level. Below 6, a
+	// render has the bytes of 0.3.0. A render warns where a correction of a higher level would apply.
 	FeatureLevel uint64
 }
 
@@ -43,7 +43,7 @@ var (
 
 const maxProfileBytes = 256
 
-// Check returns an InvalidError for an option that no source can make valid.
+// Check returns an InvalidError for an option that is invalid regardless of the sources.
 func (o FileOptions) Check() error {
 	switch {
 	case o.Format != "" && o.Format.MediaType() == "":
@@ -61,7 +61,7 @@ func (o FileOptions) Check() error {
 //
 // It returns a single source as it is stored, unless the options ask for another format
 // or select among its documents. If a source is not JSON, YAML, TOML, properties or dotenv,
-// or if all are encrypted, it returns the last one. Its errors are those of Render.
+// or if all are encrypted, it returns the last one. It returns the same errors as Render.
 func (w *Workspace) RenderFile(sources []Part, o FileOptions) (Result, error) {
 	if err := o.Check(); err != nil {
 		return Result{}, err
@@ -69,8 +69,8 @@ func (w *Workspace) RenderFile(sources []Part, o FileOptions) (Result, error) {
 	if len(sources) == 0 || o.Format == Tree {
 		return Result{}, errors.New("render: a file needs a source and a format other than tree")
 	}
-	notes := new(warnings)
-	f := &fileMerge{workspace: w, options: o, notes: notes, judge: &judge{workspace: w, notes: notes}}
+	warns := new(warnings)
+	f := &fileMerge{workspace: w, options: o, warnings: warns, validator: &mergeValidator{workspace: w, warnings: warns}}
 	return f.render(sources)
 }
 
@@ -78,29 +78,33 @@ func (w *Workspace) RenderFile(sources []Part, o FileOptions) (Result, error) {
 type fileMerge struct {
 	workspace *Workspace
 	options   FileOptions
-	notes     *warnings
-	// sections are the documents of all sources. They share the budget.
+	warnings  *warnings
+	// sections are the parsed documents of all sources. Their nodes count against one budget.
 	sections []*section
-	budget   budget
-	// indexed counts the nodes that flat sources have searched.
-	indexed int
+	budget   nodeBudget
+	// indexedNodes counts the nodes that were indexed to resolve the names in flat sources (properties and
+	// dotenv).
+	indexedNodes int
 	// yamlBytes is the length of all YAML scalars. An alias counts each time it is used.
 	yamlBytes int
-	// keepsAliases makes a YAML alias a text, and a merge key an ordinary field. Only a revert sets it.
+	// keepsAliases parses a YAML alias as a string, and a merge key as an ordinary field. Only a revert sets it.
 	keepsAliases bool
-	// inTree is set for a file of RenderTree, and judge is shared by its files.
+	// inTree is set for a file of RenderTree.
 	inTree bool
-	judge  *judge
-	reader reader
-	// remembered has the sources' values by their relaxed names; see remember.
-	remembered      map[string]origination
-	rememberedBytes int
+	// validator checks the merged file against its schemas. The files of a tree share one.
+	validator *mergeValidator
+	// framework is the guessed reader of the result.
+	framework framework
+	// sourceValues has the positions of the sources' values, by relaxed name; see recordValues.
+	sourceValues    map[string]sourcePosition
+	sourceNameBytes int
 	// noShell is set if no shell can be the reader, because a source has CRLF or a space before "=".
 	noShell bool
-	// disputed has the last assignment of each name, if readers disagree on its white space.
-	disputed map[string]*node
+	// ambiguousSpace has the last assignment of each name, if dotenv parsers disagree on its white space.
+	ambiguousSpace map[string]*node
 }
 
+// render implements RenderFile. It returns the last source unchanged where it can't or needn't merge.
 func (f *fileMerge) render(sources []Part) (Result, error) {
 	o, last := &f.options, &sources[len(sources)-1]
 	if at := slices.IndexFunc(sources, func(p Part) bool { return formatOf(p) == "" }); at >= 0 {
@@ -109,23 +113,23 @@ func (f *fileMerge) render(sources []Part) (Result, error) {
 				"or end its name in .json, .yaml, .toml, .properties or .env", o.Format)}
 		}
 		if len(sources) > 1 {
-			f.notes.add(last.Key, warnReplaces)
+			f.warnings.add(last.Key, warnReplaces)
 		}
-		return f.stored(last)
+		return f.storedResult(last)
 	}
-	if lastReplacesEncrypted(sources, o.Format) && f.corrects(&node{from: &section{part: last}, line: 1}, fixEncrypted) {
-		f.notes.add(last.Key, warnEncryptedWhole)
-		return f.stored(last)
+	if lastReplacesEncrypted(sources, o.Format) && f.correctsOrWarns(&node{from: &section{part: last}, line: 1}, fixEncrypted) {
+		f.warnings.add(last.Key, warnEncryptedWhole)
+		return f.storedResult(last)
 	}
-	own := formatOf(sources[0])
+	sourceFormat := formatOf(sources[0])
 	// A reader that asks for JSON can't take comments or a byte order mark.
 	asStored := len(sources) == 1 && !o.Explain &&
-		(o.Format == "" || o.Format == own && (own != JSON || json.Valid(last.Value) && utf8.Valid(last.Value)))
-	if asStored && (o.Profile == "" || own != YAML && own != Properties) {
-		return f.stored(last)
+		(o.Format == "" || o.Format == sourceFormat && (sourceFormat != JSON || json.Valid(last.Value) && utf8.Valid(last.Value)))
+	if asStored && (o.Profile == "" || sourceFormat != YAML && sourceFormat != Properties) {
+		return f.storedResult(last)
 	}
 	if o.Format == "" {
-		o.Format = own
+		o.Format = sourceFormat
 	}
 	for i := range sources {
 		if err := f.read(&sources[i]); err != nil {
@@ -134,23 +138,23 @@ func (f *fileMerge) render(sources []Part) (Result, error) {
 	}
 	f.checkConditions()
 	if asStored && !slices.ContainsFunc(f.sections, isConditional) &&
-		(len(f.sections) <= 1 || f.inTree && f.corrects(f.sections[1].root, fixDocuments)) {
-		return f.stored(last)
+		(len(f.sections) <= 1 || f.inTree && f.correctsOrWarns(f.sections[1].root, fixDocuments)) {
+		return f.storedResult(last)
 	}
 	body, err := f.combine(sources)
-	return result(body, o.Format, o.Explain, f.notes), err
+	return newResult(body, o.Format, o.Explain, f.warnings), err
 }
 
 // combine merges and writes the sections.
 func (f *fileMerge) combine(sources []Part) (_ []byte, err error) {
 	o := f.options
 	for _, source := range sources {
-		f.notes.checkEncrypted(source)
+		f.warnings.checkEncrypted(source)
 	}
-	if field := f.pastedName(); field != nil {
+	if field := f.findPastedName(); field != nil {
 		f.warn(field, warnPastedName)
 	}
-	for _, n := range slices.SortedFunc(maps.Values(f.disputed), func(a, b *node) int { return int(a.order - b.order) }) {
+	for _, n := range slices.SortedFunc(maps.Values(f.ambiguousSpace), func(a, b *node) int { return int(a.order - b.order) }) {
 		f.warn(n, warnSpace)
 	}
 	if o.Format == Dotenv && o.Separator == "" && !o.Explain && !slices.ContainsFunc(f.sections, func(s *section) bool { return s.format != Dotenv }) {
@@ -158,22 +162,22 @@ func (f *fileMerge) combine(sources []Part) (_ []byte, err error) {
 			return f.writeVariables(lines)
 		}
 	}
-	f.reader, f.remembered = f.guessReader(&sources[0]), map[string]origination{}
+	f.framework, f.sourceValues = f.guessFramework(&sources[0]), map[string]sourcePosition{}
 	root, err := f.merge(&sources[0])
 	if err != nil {
 		return nil, err
 	}
-	if len(f.sections) > 1 || f.reader == spring {
-		err = f.leaves(root, func(fields []flatField) error {
-			err := f.reconcile(fields)
-			for i := 0; err == nil && f.reader == spring && i < len(fields); i++ {
+	if len(f.sections) > 1 || f.framework == spring {
+		err = f.withLeaves(root, func(fields []flatField) error {
+			err := f.reconcileSpellings(fields)
+			for i := 0; err == nil && f.framework == spring && i < len(fields); i++ {
 				f.checkSpringValues(fields[i].name, fields[i].node)
 			}
 			return err
 		})
 	}
 	if err == nil && len(sources) > 1 {
-		err = f.judge.checkFile(sources[0].Key, root)
+		err = f.validator.checkFile(sources[0].Key, root)
 	}
 	if err != nil {
 		return nil, err
@@ -182,28 +186,29 @@ func (f *fileMerge) combine(sources []Part) (_ []byte, err error) {
 		f.checkVariables(root)
 	}
 	if o.Format == JSON || o.Format == TOML {
-		f.checkReadings(root)
+		f.checkAmbiguousScalars(root)
 	}
 	return f.write(root)
 }
 
-func (f *fileMerge) stored(source *Part) (Result, error) {
+// storedResult returns a source unchanged, or its explanation if the options ask for one.
+func (f *fileMerge) storedResult(source *Part) (Result, error) {
 	if !f.options.Explain {
-		return Result{Bytes: source.Value, MediaType: source.MediaType, Warnings: f.notes.lines()}, nil
+		return Result{Bytes: source.Value, MediaType: source.MediaType, Warnings: f.warnings.lines()}, nil
 	}
-	body, err := f.workspace.explain(slices.Values([]field{fieldOf("", source, false)}))
-	return result(body, JSON, true, f.notes), err
+	body, err := f.workspace.explain(slices.Values([]explainedField{fieldOf("", source, false)}))
+	return newResult(body, JSON, true, f.warnings), err
 }
 
 // read parses a source and appends its documents to the sections.
 func (f *fileMerge) read(source *Part) error {
-	return unreadable(source, f.parse(source))
+	return asRenderError(source, f.parse(source))
 }
 
-// unreadable turns a source's *DecodeError into a *RenderError.
-func unreadable(source *Part, err error) error {
-	if refusal, ok := errors.AsType[*DecodeError](err); ok {
-		reason := refusal.Error()
+// asRenderError turns a source's *DecodeError into a *RenderError.
+func asRenderError(source *Part, err error) error {
+	if decodeErr, ok := errors.AsType[*DecodeError](err); ok {
+		reason := decodeErr.Error()
 		if !strings.Contains(reason, "; ") {
 			reason += "; correct the file"
 		}
@@ -212,7 +217,7 @@ func unreadable(source *Part, err error) error {
 	return err
 }
 
-// parse is read with a *DecodeError for a syntax error.
+// parse is like read, but returns a *DecodeError for a syntax error.
 func (f *fileMerge) parse(source *Part) error {
 	format := formatOf(*source)
 	text, err := f.workspace.toUTF8(source.Value, source.MediaType)
@@ -234,13 +239,14 @@ func (f *fileMerge) parse(source *Part) error {
 		err = badLine(encoding.Line, "%s", encoding.Cause)
 	} else if syntax, ok := errors.AsType[*flatfile.Error](err); ok {
 		err = badLine(syntax.Line, "%v", syntax.Cause)
-	} else if refusal, ok := errors.AsType[*DecodeError](err); ok {
-		err = explainYAML(refusal, text)
+	} else if decodeErr, ok := errors.AsType[*DecodeError](err); ok {
+		err = explainYAML(decodeErr, text)
 	}
 	return err
 }
 
-// merge applies the sections that the profile selects.
+// merge merges the sections that the profile selects into one tree. If there are none, it returns an empty
+// object that is attributed to first.
 func (f *fileMerge) merge(first *Part) (root *node, err error) {
 	active, err := f.activeSections()
 	if err != nil {
@@ -254,7 +260,7 @@ func (f *fileMerge) merge(first *Part) (root *node, err error) {
 			err = f.nest(s, root)
 		}
 		if err == nil {
-			err = f.remember(s)
+			err = f.recordValues(s)
 		}
 		switch {
 		case err != nil:
@@ -279,7 +285,7 @@ func (f *fileMerge) merge(first *Part) (root *node, err error) {
 // write encodes or explains the merged file.
 func (f *fileMerge) write(root *node) (body []byte, err error) {
 	format := f.options.Format
-	var size extent
+	var size documentSize
 	if err := root.measure(format, &size, 0); err != nil {
 		return nil, err
 	}
@@ -287,7 +293,7 @@ func (f *fileMerge) write(root *node) (body []byte, err error) {
 		return f.writeFlat(root, size)
 	}
 	if f.options.Explain {
-		return f.workspace.explain(func(yield func(field) bool) { root.fields(nil, yield) })
+		return f.workspace.explain(func(yield func(explainedField) bool) { root.fields(nil, yield) })
 	}
 	out := &limitedBuffer{}
 	err = f.workspace.Run(size.encodeBytes(format), func() error {
@@ -301,24 +307,24 @@ func (f *fileMerge) write(root *node) (body []byte, err error) {
 		}
 		return writeYAML(out, root)
 	})
-	if out.full {
+	if out.overflowed {
 		return nil, errRenderTooLarge
 	}
 	return out.Bytes(), err
 }
 
-// add appends text. The caller checks full at the end.
+// add appends text. The caller checks overflowed at the end.
 func (b *limitedBuffer) add(texts ...string) {
 	for _, text := range texts {
-		b.full = b.full || b.Len()+len(text) > MaxRenderBytes
-		if !b.full {
+		b.overflowed = b.overflowed || b.Len()+len(text) > MaxRenderBytes
+		if !b.overflowed {
 			b.WriteString(text)
 		}
 	}
 }
 
 // fields yields each scalar, list, empty object and deletion under its JSON pointer.
-func (n *node) fields(pointer []byte, yield func(field) bool) bool {
+func (n *node) fields(pointer []byte, yield func(explainedField) bool) bool {
 	if n.kind != kindObject || n.isEmpty() && pointer != nil {
 		if !yield(fieldOf(string(pointer), n.from.part, n.kind == kindDeleted)) {
 			return false

@@ -2,8 +2,8 @@ package document
 
 import "fmt"
 
-// A correction changes the bytes of some renders. It begins at a feature level, so that
-// members of two versions answer alike.
+// A correction is a fix that changes the bytes of some renders. It applies from a feature level on, so that
+// members of different versions return the same bytes during an upgrade.
 type correction struct {
 	level uint64
 	// change completes the warning that a render gives below the level.
@@ -36,8 +36,8 @@ func (o FileOptions) level() uint64 {
 	return o.FeatureLevel
 }
 
-// corrects reports whether a correction applies. If not, it warns of the coming change.
-func (f *fileMerge) corrects(at *node, fix correction) bool {
+// correctsOrWarns reports whether a correction applies. If not, it warns of the coming change.
+func (f *fileMerge) correctsOrWarns(at *node, fix correction) bool {
 	if f.options.level() >= fix.level {
 		return true
 	}
@@ -45,6 +45,7 @@ func (f *fileMerge) corrects(at *node, fix correction) bool {
 	return false
 }
 
+// warn adds a warning with the key and line of a node.
 func (f *fileMerge) warn(at *node, cause string) {
-	f.notes.addAt(at.from.part.Key, int(at.line), cause)
+	f.warnings.addAt(at.from.part.Key, int(at.line), cause)
 }

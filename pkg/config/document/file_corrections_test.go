@@ -46,7 +46,7 @@ func TestCorrectionsBeginWithTheirLevel(t *testing.T) {
 	}
 }
 
-func TestASchemaJudgesTheMergedValue(t *testing.T) {
+func TestRenderValidatesMergedValue(t *testing.T) {
 	schema, err := document.CompileSchema([]byte(`{"properties":{"rule":{"maxProperties":1}}}`))
 	if err != nil {
 		t.Fatal(err)

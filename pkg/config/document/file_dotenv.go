@@ -17,13 +17,14 @@ const (
 )
 
 var (
-	// disputedValue matches quoted values on which Node.js and python-dotenv disagree.
-	disputedValue = regexp.MustCompile("^[ \t]*(?:`|'[^']*(?:\\$\\{|\\\\[\\\\']|'\\\\)|\"[^\"]*\\\\)")
-	// shellValue matches the other values that a shell changes, in double quotes or none.
+	// ambiguousValue matches quoted values on which Node.js and python-dotenv disagree.
+	ambiguousValue = regexp.MustCompile("^[ \t]*(?:`|'[^']*(?:\\$\\{|\\\\[\\\\']|'\\\\)|\"[^\"]*\\\\)")
+	// shellValue matches double-quoted and unquoted values that a shell would expand or unescape.
 	shellValue = regexp.MustCompile("^[ \t]*(?:~|\"[^\"]*(?:`|\\$[^ \"])|(?:[^ \t'\"#][^#]*)?(?:[\\\\`]|\\$[^ ]|:~)|[^ \t'\"#][^#]*['\"])")
 )
 
-// checkVariables warns of the values from .env files that their readers may take differently.
+// checkVariables warns of values from .env files that different parsers read differently, and of list items
+// whose index becomes a name.
 func (f *fileMerge) checkVariables(n *node) {
 	if n.from.format == Dotenv && len(n.children) == 0 && strings.ContainsAny(n.spelling, "\"#$'\\`~") {
 		warned := false
@@ -32,11 +33,11 @@ func (f *fileMerge) checkVariables(n *node) {
 			warned = true
 		}}
 		if reader.Dotenv([]byte("A="+n.spelling)) == nil && !warned &&
-			(disputedValue.MatchString(n.spelling) || !f.noShell && shellValue.MatchString(n.spelling)) {
+			(ambiguousValue.MatchString(n.spelling) || !f.noShell && shellValue.MatchString(n.spelling)) {
 			f.warn(n, warnDialects)
 		}
 	}
-	for child := range n.present() {
+	for child := range n.liveChildren() {
 		if child.indexed && n.kind == kindObject && child.from.format == Dotenv && lineFormats[f.options.Format] == nil {
 			f.warn(child, "this item belongs to no whole list, so its index becomes a name; write every item from 0")
 		}
@@ -44,8 +45,8 @@ func (f *fileMerge) checkVariables(n *node) {
 	}
 }
 
-// uses reports whether a reader would expand a matching variable in an assignment.
-func (n *node) uses(matches func(name string) bool) bool {
+// references reports whether the value of an assignment expands a variable whose name satisfies matches.
+func (n *node) references(matches func(name string) bool) bool {
 	_, text, found := strings.Cut(n.text, "$")
 	if !found || strings.HasPrefix(strings.TrimSpace(n.spelling), "'") && !strings.Contains(n.text, "${") { // python-dotenv ignores the quotes.
 		return false
@@ -60,28 +61,29 @@ func (n *node) uses(matches func(name string) bool) bool {
 	return false
 }
 
-// orderVariables merges .env files whose variables use each other. An assignment takes the
-// place of the one that it overrides, unless it uses that one or a later one. It returns
-// nil if every assignment keeps that place, as in any other merge.
+// orderVariables merges .env files whose variables refer to each other. An override normally takes the position
+// of the assignment that it replaces. If it refers to that assignment or to a later one, as in A=$A:x, it is
+// appended instead. orderVariables returns nil if no override was appended, because the ordinary merge then
+// applies.
 func (f *fileMerge) orderVariables() (lines []*node) {
-	places, moved := map[string]int{}, false
+	positions, moved := map[string]int{}, false
 	for _, s := range f.sections {
 		if s.exported && !f.noShell && len(f.sections) > 1 {
 			f.warn(s.root, warnExport)
 		}
 		for _, a := range s.root.children {
-			at, known := places[a.name]
+			at, known := positions[a.name]
 			if known && lines[at-1].spelling == a.spelling && !strings.Contains(a.spelling, "$") {
 				continue // The same value again changes nothing for the lines that use it.
 			}
-			if known && a.uses(func(name string) bool { return places[name] >= at }) && f.corrects(a, fixReference) {
+			if known && a.references(func(name string) bool { return positions[name] >= at }) && f.correctsOrWarns(a, fixReference) {
 				known, moved = false, true
 			}
 			if !known {
 				lines = append(lines, nil)
-				at = len(lines) // Places count from 1.
+				at = len(lines) // Positions count from 1, so 0 means unassigned.
 			}
-			lines[at-1], places[a.name] = a, at
+			lines[at-1], positions[a.name] = a, at
 		}
 	}
 	f.checkEarlyUses(lines)
@@ -91,11 +93,12 @@ func (f *fileMerge) orderVariables() (lines []*node) {
 	return lines
 }
 
-// checkEarlyUses warns of a line that reads a value which the sources assign only after it.
+// checkEarlyUses warns of a line that refers to a variable whose override came after it in the sources, but
+// comes before it in the result.
 func (f *fileMerge) checkEarlyUses(lines []*node) {
 	above := map[string]*node{}
 	for _, line := range lines {
-		if line.uses(func(name string) bool { return above[name] != nil && above[name].order > line.order }) {
+		if line.references(func(name string) bool { return above[name] != nil && above[name].order > line.order }) {
 			f.warn(line, warnEarlyUse)
 		}
 		above[line.name] = line
@@ -107,9 +110,9 @@ func (f *fileMerge) writeVariables(lines []*node) ([]byte, error) {
 	out := &limitedBuffer{}
 	for _, line := range lines {
 		out.add(line.name, "=", line.spelling, "\n")
-		f.notes.checkVariable(line.from.part.Key, line.name, Dotenv)
+		f.warnings.checkVariable(line.from.part.Key, line.name, Dotenv)
 	}
-	if out.full {
+	if out.overflowed {
 		return nil, errRenderTooLarge
 	}
 	return out.Bytes(), nil
@@ -139,7 +142,7 @@ func ParseEnv(document []byte) ([]Variable, error) {
 }
 
 // IsReserved reports whether the format Env refuses a variable's name.
-func IsReserved(name string) bool { return isShells(name) }
+func IsReserved(name string) bool { return isShellReserved(name) }
 
 // cutQuoted reverses the quoting of envLine, up to the end of the assignment.
 func cutQuoted(text string) (value, rest string, ok bool) {

@@ -8,7 +8,7 @@ import (
 	"strings"
 )
 
-// flatNames makes the names of properties or variables.
+// flatNames builds flat names: a field's whole path as one property (a.b[0]) or variable (A_B_0).
 type flatNames struct {
 	variables, keepCase bool
 	separator           string
@@ -68,8 +68,8 @@ func (f *flattener) add(name string, n *node, expand bool) {
 	}
 	switch {
 	case n.kind == kindObject:
-		if n.own != nil {
-			f.fields = append(f.fields, flatField{name, n.own})
+		if n.ownValue != nil {
+			f.fields = append(f.fields, flatField{name, n.ownValue})
 		}
 		for i := 0; i < len(n.children) && f.nameBytes <= MaxRenderBytes; i++ {
 			f.add(f.names.member(name, n.children[i]), n.children[i], expand)
@@ -93,18 +93,19 @@ func (n *node) flatBytes(path int64) int64 {
 	return min(size, 4*MaxRenderBytes+MaxNodes*2*itemBytes)
 }
 
-// overrideFields keeps the latest source's field of each name, in the place of the first.
+// overrideFields removes duplicate names. The field from the latest source wins, and takes the position of the
+// first. Two values for one name in the same document are an error, in which noun is "variable" or "property".
 func overrideFields(fields []flatField, noun string) ([]flatField, error) {
-	kept, places := fields[:0], make(map[string]int, len(fields))
+	kept, indexes := fields[:0], make(map[string]int, len(fields))
 	for _, f := range fields {
-		at, known := places[f.name]
+		at, known := indexes[f.name]
 		switch {
 		case !known:
-			places[f.name], kept = len(kept), append(kept, f)
+			indexes[f.name], kept = len(kept), append(kept, f)
 		case f.from.rank > kept[at].from.rank, f.from.rank == kept[at].from.rank && kept[at].kind == kindDeleted:
 			kept[at] = f
 		case f.from.rank == kept[at].from.rank && f.kind != kindDeleted:
-			return nil, f.fault("this field and the one at line %d are both the %s %s; rename one", kept[at].line, noun, clip(f.name))
+			return nil, f.errorf("this field and the one at line %d are both the %s %s; rename one", kept[at].line, noun, clip(f.name))
 		}
 	}
 	return kept, nil
@@ -115,7 +116,7 @@ func (f *fileMerge) flatten(root *node) ([]flatField, error) {
 	format := f.options.Format
 	noun, _ := RenderOptions{Format: format}.naming()
 	if root.kind != kindObject && (root.kind != kindList || root.isEmpty()) {
-		return nil, root.fault("%s needs fields with names; use the format json or yaml", format)
+		return nil, root.errorf("%s needs fields with names; use the format json or yaml", format)
 	}
 	fields := []flatField{{"", root}}
 	for _, expand := range []bool{false, true} {
@@ -131,7 +132,8 @@ func (f *fileMerge) flatten(root *node) ([]flatField, error) {
 				list.fields[i].name = variableName(field.name, true)
 			}
 		}
-		if !expand && len(f.sections) > 0 && lineFormats[f.sections[0].format] != nil { // Nesting has grouped its lines.
+		// Nesting grouped the lines, so restore their order.
+		if !expand && len(f.sections) > 0 && lineFormats[f.sections[0].format] != nil {
 			slices.SortStableFunc(list.fields, func(a, b flatField) int { return cmp.Compare(a.order, b.order) })
 		}
 		var err error
@@ -142,7 +144,8 @@ func (f *fileMerge) flatten(root *node) ([]flatField, error) {
 	return fields, nil
 }
 
-// flatValue keeps a scalar's spelling, but for the underscores in a number. Null and [] are empty.
+// flatValue returns a node's value as a property or variable. A scalar keeps its spelling, except for
+// underscores in a number. Null and [] are empty.
 func (n *node) flatValue() string {
 	switch n.kind {
 	case kindNumber, kindBool:
@@ -155,7 +158,8 @@ func (n *node) flatValue() string {
 	return n.text
 }
 
-func (f *fileMerge) writeFlat(root *node, size extent) ([]byte, error) {
+// writeFlat encodes or explains the merged file in a format with one assignment per field.
+func (f *fileMerge) writeFlat(root *node, size documentSize) ([]byte, error) {
 	format := f.options.Format
 	if format.HasVariables() && f.options.KeepCase && f.options.Separator != "" {
 		f.checkExactNames(root)
@@ -173,10 +177,10 @@ func (f *fileMerge) writeFlat(root *node, size extent) ([]byte, error) {
 				return err
 			}
 			out.add(line)
-			if out.full {
+			if out.overflowed {
 				break
 			} else if line != "" {
-				f.notes.checkVariable(field.from.part.Key, field.name, format)
+				f.warnings.checkVariable(field.from.part.Key, field.name, format)
 			}
 		}
 		return nil
@@ -184,12 +188,12 @@ func (f *fileMerge) writeFlat(root *node, size extent) ([]byte, error) {
 	switch {
 	case err != nil:
 		return nil, err
-	case out.full:
+	case out.overflowed:
 		return nil, errRenderTooLarge
 	case !f.options.Explain:
 		return out.Bytes(), nil
 	}
-	return f.workspace.explain(func(yield func(field) bool) {
+	return f.workspace.explain(func(yield func(explainedField) bool) {
 		for _, one := range fields {
 			if !yield(fieldOf(one.name, one.from.part, one.kind == kindDeleted)) {
 				return
@@ -198,29 +202,30 @@ func (f *fileMerge) writeFlat(root *node, size extent) ([]byte, error) {
 	})
 }
 
+// assignment returns the field's line in a format, or "" for a deleted field.
 func (f flatField) assignment(format Format) (string, error) {
 	switch {
 	case f.kind == kindDeleted:
 		return "", nil
 	case f.name == "":
-		return "", f.fault("the field has an empty name, which %s can't carry; name it", format)
+		return "", f.errorf("the field has an empty name, which %s can't carry; name it", format)
 	case format == Dotenv && f.from.format == Dotenv: // Its quotes decide whether a reader expands ${NAME}.
 		return fmt.Sprintf("%s=%s\n", f.name, f.spelling), nil
 	}
-	line, err := assignment(namedPart{Part{Value: []byte(f.flatValue())}, f.name}, format)
+	line, err := formatAssignment(namedPart{Part{Value: []byte(f.flatValue())}, f.name}, format)
 	if err != nil {
-		return "", f.fault("%s %v; change the field, or use another format", clip(f.name), err)
+		return "", f.errorf("%s %v; change the field, or use another format", clip(f.name), err)
 	}
 	return line, nil
 }
 
-// checkExactNames warns of names that a variable can't carry. A reader that asks for their
-// letter case and a separator, as .NET does, looks them up exactly.
+// checkExactNames warns of names that change when they become variables. A reader that sets both KeepCase and
+// Separator, as .NET does, looks names up exactly. For .NET, it also warns of nulls.
 func (f *fileMerge) checkExactNames(parent *node) {
-	for n := range parent.present() {
-		if !n.indexed && !n.variable && (variableName("_"+n.name, true)[1:] != n.name || f.reader == dotnet && strings.Contains(n.name, "__")) {
+	for n := range parent.liveChildren() {
+		if !n.indexed && !n.variable && (variableName("_"+n.name, true)[1:] != n.name || f.framework == dotnet && strings.Contains(n.name, "__")) {
 			f.warn(n, warnRenamed)
-		} else if n.kind == kindNull && f.reader == dotnet {
+		} else if n.kind == kindNull && f.framework == dotnet {
 			f.warn(n, "null becomes an empty text in a variable; remove the field, or deliver the file")
 		}
 		f.checkExactNames(n)

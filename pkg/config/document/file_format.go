@@ -20,7 +20,8 @@ func formatByName(key string) Format {
 	return format
 }
 
-// formatOf returns how a source is read, or "" if it has no fields.
+// formatOf returns the format in which a source is parsed, or "" if it has no fields. A JSON or YAML media type
+// takes precedence over the name.
 func formatOf(source Part) Format {
 	switch syntaxOf(source.MediaType) {
 	case syntaxJSON:
@@ -34,8 +35,8 @@ func formatOf(source Part) Format {
 // FileFormat returns the format in which RenderFile reads a source, or "" if it has no fields.
 func FileFormat(source Part) Format { return formatOf(source) }
 
-// TypeOf returns the media type with which a schema reads a key. As in RenderFile, the name
-// decides unless the media type is JSON or YAML.
+// TypeOf returns the media type with which a key's value is parsed for schema validation. As in RenderFile, the
+// name decides unless the media type is JSON or YAML.
 func TypeOf(key, mediaType string) string {
 	if format := formatByName(key); (format == JSON || format == YAML) && syntaxOf(mediaType) == syntaxOther {
 		return format.MediaType()

@@ -9,8 +9,8 @@ import (
 	"unicode"
 )
 
-// Warnings of merges whose result a framework reads unlike the sources. test/frameworks
-// compares them with the frameworks.
+// These warnings say that a framework would read the merged file differently from the separate sources.
+// test/frameworks checks them against the real frameworks.
 const (
 	unmerged           = ", or deliver the files unmerged"
 	warnSpellings      = "another source spells this field differently, so both stay; spell and nest it alike in all sources"
@@ -28,26 +28,27 @@ const (
 	warnUnbound        = "Spring Boot can't restore this name from a variable; use the format properties"
 )
 
-// reader is the framework whose rules a merge follows or warns of.
-type reader uint8
+// framework identifies the program that will read a merged file. A merge follows its rules, or warns where it
+// doesn't.
+type framework uint8
 
 const (
-	anyReader reader = iota
+	unknownFramework framework = iota
 	spring
 	quarkus
 	dotnet
 	helm
 )
 
-// guessReader decides by the first source's name, the names at the top, and the profile.
-func (f *fileMerge) guessReader(first *Part) reader {
+// guessFramework guesses the framework from the first source's name, the top-level fields and the profile.
+func (f *fileMerge) guessFramework(first *Part) framework {
 	switch format, name := formatOf(*first), strings.ToLower(path.Base(first.Key)); {
 	case format == JSON && strings.HasPrefix(name, "appsettings"):
 		return dotnet
 	case format == YAML && strings.HasPrefix(name, "values") && (f.options.Profile == "" || f.inTree):
 		return helm
 	case format != YAML && format != Properties:
-		return anyReader
+		return unknownFramework
 	}
 	for _, s := range f.sections {
 		if slices.ContainsFunc(s.root.children, func(n *node) bool {
@@ -59,51 +60,53 @@ func (f *fileMerge) guessReader(first *Part) reader {
 	if f.options.Profile != "" {
 		return spring
 	}
-	return anyReader
+	return unknownFramework
 }
 
 var relaxations = strings.NewReplacer("__", ".", ".[", ".", "[", ".", ":", ".", "]", "", "-", "", "_", "")
 
-// relaxed returns what all spellings of a setting's flat name share.
-func relaxed(name string) string { return relaxations.Replace(strings.ToLower(name)) }
+// relaxedName normalizes a flat name, so that all spellings of a setting become equal, such as db.maxPool and
+// db.max-pool. Spring Boot calls this relaxed binding.
+func relaxedName(name string) string { return relaxations.Replace(strings.ToLower(name)) }
 
-// leaves passes the fields under root, with their names as properties, to use. It lists
-// the items of a list only for readers that merge by index.
-func (f *fileMerge) leaves(root *node, use func([]flatField) error) error {
+// withLeaves flattens root into fields with property names, and passes them to use. It expands lists only for
+// frameworks that merge lists by index.
+func (f *fileMerge) withLeaves(root *node, use func([]flatField) error) error {
 	return f.workspace.Run(root.flatBytes(0), func() error {
 		var list flattener
-		list.add("", root, f.reader == quarkus || f.reader == dotnet)
+		list.add("", root, f.framework == quarkus || f.framework == dotnet)
 		if list.nameBytes > MaxRenderBytes {
-			f.notes.add(root.from.part.Key, "has names that are too long to compare across sources; shorten them")
+			f.warnings.add(root.from.part.Key, "has names that are too long to compare across sources; shorten them")
 			return nil
 		}
 		return use(list.fields)
 	})
 }
 
-// remember notes the values of a document that its framework would keep, before a merge overwrites them.
-func (f *fileMerge) remember(s *section) error {
-	if f.reader == anyReader || f.reader == helm {
+// recordValues records the values of a document that the framework would keep, before a merge overwrites them.
+// checkLostValues later warns if the result lacks one.
+func (f *fileMerge) recordValues(s *section) error {
+	if f.framework == unknownFramework || f.framework == helm {
 		return nil
 	}
-	return f.leaves(s.root, func(fields []flatField) error {
+	return f.withLeaves(s.root, func(fields []flatField) error {
 		for _, field := range fields {
-			f.rememberedBytes += len(field.name)
-			name := relaxed(field.name)
+			f.sourceNameBytes += len(field.name)
+			name := relaxedName(field.name)
 			switch {
-			case f.rememberedBytes > MaxRenderBytes, field.kind == kindDeleted:
-			case field.kind == kindNull && f.reader == dotnet:
-				delete(f.remembered, name)
+			case f.sourceNameBytes > MaxRenderBytes, field.kind == kindDeleted:
+			case field.kind == kindNull && f.framework == dotnet:
+				delete(f.sourceValues, name)
 			case field.kind != kindNull && (field.kind != kindList || len(field.children) > 0):
-				f.remembered[name] = origination{field.from, field.line, field.order}
+				f.sourceValues[name] = sourcePosition{field.from, field.line, field.order}
 			}
 		}
 		return nil
 	})
 }
 
-// origination is the place of a value in its source.
-type origination struct {
+// sourcePosition is the position of a value in its source.
+type sourcePosition struct {
 	from        *section
 	line, order int32
 }
@@ -111,15 +114,16 @@ type origination struct {
 // listItem matches the rest of a name from its first index. Larger numbers are usually names, as in codes[404].
 var listItem = regexp.MustCompile(`\[[0-9]{0,2}\].*`)
 
-// reconcile compares the merged fields across sources. Under Spring's rules, the latest
-// spelling of a setting gives its value to the others.
-func (f *fileMerge) reconcile(fields []flatField) error {
+// reconcileSpellings finds settings that the sources spell in different ways. Under Spring's rules, the latest
+// spelling gives its value to the others. Other frameworks get a warning. It also warns of values that the merge
+// lost.
+func (f *fileMerge) reconcileSpellings(fields []flatField) error {
 	settings, latest := make([]string, len(fields)), make(map[string]flatField, len(fields))
 	for i, field := range fields {
-		if f.reader == spring {
+		if f.framework == spring {
 			field.name = listItem.ReplaceAllString(field.name, "")
 		}
-		settings[i] = relaxed(field.name)
+		settings[i] = relaxedName(field.name)
 		if old := latest[settings[i]]; old.node == nil || old.from.rank < field.from.rank {
 			latest[settings[i]] = fields[i]
 		}
@@ -127,37 +131,37 @@ func (f *fileMerge) reconcile(fields []flatField) error {
 	for i, field := range fields {
 		switch last := latest[settings[i]]; {
 		case last.from == field.from, field.kind == kindDeleted, len(last.name) > maxFlatNameBytes:
-		case f.reader == spring && listItem.MatchString(field.name+last.name):
+		case f.framework == spring && listItem.MatchString(field.name+last.name):
 			f.warn(last.node, warnItems)
-		case f.sameOutput(field, last):
-		case f.reader != spring:
+		case f.spellingIsHarmless(field, last):
+		case f.framework != spring:
 			f.warn(last.node, warnSpellings)
-		case (field.kind != last.kind || field.kind == kindList || field.text != last.text) && f.corrects(last.node, fixSpelling):
+		case (field.kind != last.kind || field.kind == kindList || field.text != last.text) && f.correctsOrWarns(last.node, fixSpelling):
 			f.budget.nodes += int(last.count())
 			if f.budget.nodes > maxRenderNodes {
 				return errRenderTooLarge
 			}
-			// Both spellings stay, because a placeholder or a map's key needs its exact one.
+			// Both spellings stay, because a placeholder or a map key needs the exact spelling.
 			from, extra := *last.from, field.extra
 			from.rank = field.from.rank
 			field.replace(last.node)
 			field.from, field.extra = &from, extra
 		}
 		if latest[settings[i]].kind != kindDeleted {
-			delete(f.remembered, settings[i])
-			delete(f.remembered, relaxed(field.name))
+			delete(f.sourceValues, settings[i])
+			delete(f.sourceValues, relaxedName(field.name))
 		}
 	}
-	f.checkLost()
-	if f.reader == quarkus {
+	f.checkLostValues()
+	if f.framework == quarkus {
 		f.checkProfileLines(fields)
 	}
 	return nil
 }
 
-// sameOutput reports whether the format gives two fields one name, or whether both are
-// variables, whose readers tell http_proxy from HTTP_PROXY.
-func (f *fileMerge) sameOutput(a, b flatField) bool {
+// spellingIsHarmless reports whether two spellings need no warning: either the output format gives them the same
+// name, or both are variables, for which http_proxy and HTTP_PROXY are distinct.
+func (f *fileMerge) spellingIsHarmless(a, b flatField) bool {
 	switch o := f.options; {
 	case a.variable && b.variable && o.Separator == "":
 		return true
@@ -169,15 +173,16 @@ func (f *fileMerge) sameOutput(a, b flatField) bool {
 	return f.options.Format == Properties && a.name == b.name
 }
 
-// checkLost warns of the first remembered value that the result lacks.
-func (f *fileMerge) checkLost() {
-	var first origination
-	for _, lost := range f.remembered {
+// checkLostValues warns of the first value that the result lacks. The caller has removed the surviving values
+// from sourceValues.
+func (f *fileMerge) checkLostValues() {
+	var first sourcePosition
+	for _, lost := range f.sourceValues {
 		if first.from == nil || lost.order < first.order {
 			first = lost
 		}
 	}
-	if at := (&node{from: first.from, line: first.line}); at.from != nil && f.reader == spring {
+	if at := (&node{from: first.from, line: first.line}); at.from != nil && f.framework == spring {
 		f.warn(at, warnSpringKeeps)
 	} else if at.from != nil {
 		f.warn(at, warnIndexKeeps)
@@ -194,7 +199,7 @@ func (f *fileMerge) checkProfileLines(fields []flatField) {
 		}
 		return nil, name
 	}
-	named, active := map[string]*node{}, words(&node{text: f.options.Profile})
+	named, active := map[string]*node{}, listedNames(&node{text: f.options.Profile})
 	note := func(name string, n *node) {
 		if named[name] == nil || named[name].from.rank < n.from.rank {
 			named[name] = n
@@ -222,20 +227,21 @@ func (f *fileMerge) checkProfileLines(fields []flatField) {
 }
 
 var (
-	// respelledByJava matches YAML 1.1's numbers and booleans, and keptByJava those that Java prints as written.
+	// respelledByJava matches YAML 1.1's numbers and booleans.
 	respelledByJava = regexp.MustCompile(`^([-+]?(0[xb][0-9a-fA-F_]+|[0-9][0-9_]*(:[0-5]?[0-9])*(\.[0-9_]*)?([eE][-+]?[0-9]+)?|\.[0-9]+)|` +
 		`[Yy]es|YES|[Nn]o|NO|[Oo]n|ON|[Oo]ff|OFF|True|TRUE|False|FALSE)$`)
+	// keptByJava matches the exceptions, which Java prints as written.
 	keptByJava = regexp.MustCompile(`^(0|0[0-9]*[89][0-9]*|-?[1-9][0-9_]*|-?[1-9][0-9]{0,6}\.(0|[0-9]*[1-9])|-?0\.(0|0{0,2}[1-9]([0-9]*[1-9])?))$`)
 )
 
-// isUnbound reports whether a name loses its meaning as a variable: a map's key does, and
-// so does a mix of camelCase and dashes.
-func isUnbound(name string) bool {
+// isUnbindable reports whether Spring Boot can't restore a name from its variable. That applies to many map
+// keys, and to a mix of camelCase and dashes.
+func isUnbindable(name string) bool {
 	_, key, _ := strings.Cut(name, ".properties.")
 	if rest, ok := strings.CutPrefix(name, "logging.level."); ok {
 		key = rest
 	}
-	return strings.Contains(name, ".[") || key != relaxed(key) || strings.ContainsAny(name, "-_") && name != strings.ToLower(name)
+	return strings.Contains(name, ".[") || key != relaxedName(key) || strings.ContainsAny(name, "-_") && name != strings.ToLower(name)
 }
 
 // checkSpringValues warns of names and values that Spring Boot reads differently in the result's format.
@@ -243,7 +249,7 @@ func (f *fileMerge) checkSpringValues(name string, n *node) {
 	format := f.options.Format
 	switch text := cmp.Or(n.spelling, n.text); {
 	case n.kind == kindDeleted:
-	case format.HasVariables() && !n.variable && (isUnbound(name) || n.kind == kindObject && strings.ContainsAny(name, "-_")), // an item of a list
+	case format.HasVariables() && !n.variable && (isUnbindable(name) || n.kind == kindObject && strings.ContainsAny(name, "-_")), // an item of a list
 		format != Properties && strings.HasSuffix(name, "[]"):
 		f.warn(n, warnUnbound)
 	case n.from.rawUTF8 && strings.ContainsFunc(text, func(r rune) bool { return r > unicode.MaxASCII }):

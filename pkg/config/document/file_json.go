@@ -31,7 +31,9 @@ func StrictJSON(text []byte) []byte {
 		case c == ' ', c == '\t', c == '\n', c == '\r':
 			continue
 		case c == '/':
-			return text // It is invalid, and searching again for the end of a comment would be quadratic.
+			// A stray slash is invalid. Stop here, because repeated searches for a comment's end would be
+			// quadratic.
+			return text
 		case c == '"':
 			for i++; i < len(text) && text[i] != '"'; i++ {
 				if text[i] == '\\' {
@@ -78,11 +80,12 @@ func (p *parser) parseJSON() error {
 	if _, err := tokens.Token(); !errors.Is(err, io.EOF) {
 		return badLine(p.lineAt(int(tokens.InputOffset())), "more text follows the document; remove it")
 	}
-	p.end(root)
+	p.endSection(root)
 	return nil
 }
 
-// jsonToken keeps none of the library's words, which may quote the value.
+// jsonToken returns the next token and its line. Its error omits the library's message, which may quote the
+// value.
 func (p *parser) jsonToken(tokens *json.Decoder) (token json.Token, line int, err error) {
 	token, err = tokens.Token()
 	offset := int(tokens.InputOffset())
@@ -100,26 +103,26 @@ func (p *parser) jsonValue(tokens *json.Decoder, depth int) (*node, error) {
 	if err != nil {
 		return nil, err
 	}
-	of, text := kindNull, ""
+	kind, text := kindNull, ""
 	switch token := token.(type) {
 	case json.Delim:
-		of = kindList
+		kind = kindList
 		if token == '{' {
-			of = kindObject
+			kind = kindObject
 		}
 	case json.Number:
-		of, text = kindNumber, string(token)
+		kind, text = kindNumber, string(token)
 	case string:
-		of, text = kindString, token
+		kind, text = kindString, token
 	case bool:
-		of, text = kindBool, strconv.FormatBool(token)
+		kind, text = kindBool, strconv.FormatBool(token)
 	}
-	n, err := p.node(of, line, depth)
+	n, err := p.newNode(kind, line, depth)
 	if err != nil {
 		return nil, err
 	}
 	n.text = text
-	if of != kindObject && of != kindList {
+	if kind != kindObject && kind != kindList {
 		return n, nil
 	}
 	for tokens.More() {
@@ -131,6 +134,7 @@ func (p *parser) jsonValue(tokens *json.Decoder, depth int) (*node, error) {
 	return n, err
 }
 
+// jsonChild parses the next member or item, and adds it to parent.
 func (p *parser) jsonChild(tokens *json.Decoder, parent *node, depth int) error {
 	var name string
 	if parent.kind == kindObject {
@@ -159,7 +163,7 @@ func duplicateField(line int, name string) error {
 	return badLine(line, "the field %q appears twice; remove one", clip(name))
 }
 
-// writeJSON indents by two spaces.
+// writeJSON writes a node as JSON, indented by two spaces.
 func writeJSON(out *limitedBuffer, n *node, depth int) {
 	switch n.kind {
 	case kindNull:
@@ -175,7 +179,7 @@ func writeJSON(out *limitedBuffer, n *node, depth int) {
 			out.add(before, end)
 			return
 		}
-		for child := range n.present() {
+		for child := range n.liveChildren() {
 			out.add(before, "\n", indentation[:2*depth+2])
 			before = ","
 			if n.kind == kindObject {
@@ -191,7 +195,7 @@ func writeJSON(out *limitedBuffer, n *node, depth int) {
 
 var indentation = strings.Repeat("  ", MaxDepth+1)
 
-// quote returns a string that is valid in both JSON and TOML.
+// quote returns text as a string literal that is valid in both JSON and TOML.
 func quote(text string) string {
 	var out strings.Builder
 	out.Grow(len(text) + 2)

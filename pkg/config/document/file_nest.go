@@ -14,17 +14,18 @@ import (
 const (
 	// maxFlatNameBytes limits the name of a property or variable in a source.
 	maxFlatNameBytes = 1024
-	// maxIndexedNodes limits the fields that all flat sources of a file search together.
+	// maxIndexedNodes limits the nodes that are indexed for all flat sources of a file together.
 	maxIndexedNodes = 8 * MaxNodes
 )
 
-// parseFlat reads each document as an object whose names are not split yet, and may repeat.
+// parseFlat parses a flat source: properties or dotenv. Each document becomes an object with one child per
+// assignment. The names may repeat, and fileMerge.nest later splits them into paths.
 func (p *parser) parseFlat() error {
 	var root *node
 	reader := flatfile.Reader{
 		NextDocument: func(s flatfile.Separator) {
 			if root != nil && p.splitsAt(s) {
-				p.end(root)
+				p.endSection(root)
 				root = nil
 			}
 		},
@@ -32,7 +33,7 @@ func (p *parser) parseFlat() error {
 			if len(a.Name) > maxFlatNameBytes {
 				return badLine(a.Line, "the name has more than %d bytes; shorten it", maxFlatNameBytes)
 			}
-			n, err := p.node(kindString, a.Line, 1)
+			n, err := p.newNode(kindString, a.Line, 1)
 			if err != nil {
 				return err
 			}
@@ -41,17 +42,17 @@ func (p *parser) parseFlat() error {
 			}
 			p.section.exported = p.section.exported && a.Exported
 			p.file.noShell = p.file.noShell || a.Spaced
-			delete(p.file.disputed, a.Name)
+			delete(p.file.ambiguousSpace, a.Name)
 			if a.Disputed {
-				p.file.disputed[a.Name] = n
+				p.file.ambiguousSpace[a.Name] = n
 			}
 			n.name, n.text, n.spelling = a.Name, a.Value, a.Raw
 			root.children = append(root.children, n)
 			return nil
 		},
 	}
-	if p.file.disputed == nil {
-		p.file.disputed = map[string]*node{}
+	if p.file.ambiguousSpace == nil {
+		p.file.ambiguousSpace = map[string]*node{}
 	}
 	p.file.noShell = p.file.noShell || p.format == Dotenv && bytes.Contains(p.section.part.Value, []byte("\r\n"))
 	read := reader.Dotenv
@@ -59,38 +60,38 @@ func (p *parser) parseFlat() error {
 		read = reader.Properties
 	}
 	err := read(p.text)
-	p.end(root)
+	p.endSection(root)
 	return err
 }
 
 // splitsAt reports whether a separator starts a document at the render's feature level.
 func (p *parser) splitsAt(s flatfile.Separator) bool {
-	at := &node{from: p.section, line: int32(s.Line)} // a value has at most 2 MiB
+	at := &node{from: p.section, line: int32(s.Line)} // The line fits, because a value has at most 2 MiB.
 	switch {
 	case !s.Spring:
-		return !p.file.corrects(at, fixBanner)
+		return !p.file.correctsOrWarns(at, fixBanner)
 	case !s.Exact:
-		return p.file.options.Profile != "" && p.file.corrects(at, fixSeparator)
+		return p.file.options.Profile != "" && p.file.correctsOrWarns(at, fixSeparator)
 	}
 	return true
 }
 
-// step is one level of a field's path.
-type step struct {
+// pathStep is one level of a field's path. Its flags have the same meaning as in node.
+type pathStep struct {
 	name              string
 	indexed, variable bool
 }
 
-// place is a node of the earlier sources, with its path.
-type place struct {
-	step
-	parent *place
+// locatedNode is a node of the earlier sources, with its path.
+type locatedNode struct {
+	pathStep
+	parent *locatedNode
 	node   *node
 }
 
-func (p *place) path() (steps []step) {
+func (p *locatedNode) path() (steps []pathStep) {
 	for ; p.parent != nil; p = p.parent {
-		steps = append(steps, p.step)
+		steps = append(steps, p.pathStep)
 	}
 	slices.Reverse(steps)
 	return steps
@@ -99,16 +100,18 @@ func (p *place) path() (steps []step) {
 // nester turns the names of a flat source into paths.
 type nester struct {
 	file *fileMerge
-	// names ignore letter case for variables.
-	names     flatNames
-	places    map[string]*place
-	nameBytes int
+	// names builds the flat names of earlier fields. It writes variables in upper case, so that find can ignore
+	// case.
+	names flatNames
+	// byFlatName indexes the nodes of the earlier sources.
+	byFlatName map[string]*locatedNode
+	nameBytes  int
 }
 
-// nest replaces a flat section's assignments with a tree. A name gets the path of the
-// field of base that has this flat name. base may be nil.
+// nest replaces a flat section's assignments with a tree. If base, the merge of the earlier sources, has a field
+// with the same flat name, the assignment takes that field's path: DB_POOL overrides db.pool. base may be nil.
 func (f *fileMerge) nest(s *section, base *node) error {
-	t := &nester{file: f, names: FileOptions{Separator: f.options.Separator}.flatNames(s.format), places: map[string]*place{}}
+	t := &nester{file: f, names: FileOptions{Separator: f.options.Separator}.flatNames(s.format), byFlatName: map[string]*locatedNode{}}
 	size, assignments := int64(0), s.root.children
 	for _, a := range assignments {
 		size += nodeBytes * int64(1+strings.Count(a.name, ".")+strings.Count(a.name, "[")+strings.Count(a.name, t.names.separator))
@@ -119,9 +122,9 @@ func (f *fileMerge) nest(s *section, base *node) error {
 	}
 	return f.workspace.Run(size, func() error {
 		if base != nil {
-			t.index("", &place{node: base})
+			t.index("", &locatedNode{node: base})
 		}
-		if f.indexed > maxIndexedNodes || t.nameBytes > MaxRenderBytes {
+		if f.indexedNodes > maxIndexedNodes || t.nameBytes > MaxRenderBytes {
 			return fmt.Errorf("%w: %q and the other flat sources override too many fields; use fewer sources", ErrTooLarge, s.part.Key)
 		}
 		root := &node{kind: kindObject, line: s.root.line, from: s}
@@ -147,37 +150,38 @@ func (f *fileMerge) nest(s *section, base *node) error {
 // hasFields reports whether an object starts with something other than variables.
 func (n *node) hasFields() bool { return len(n.children) > 0 && !n.children[0].variable }
 
-// index records the flat name of each node under a place. Of equal names, the latest source's counts.
-func (t *nester) index(name string, at *place) {
-	t.file.indexed++
+// index adds a node and its descendants to byFlatName. If two have the same flat name, the later source wins.
+func (t *nester) index(name string, at *locatedNode) {
+	t.file.indexedNodes++
 	t.nameBytes += len(name)
 	if t.nameBytes > MaxRenderBytes {
 		return
 	}
-	if key := t.key(name); at.parent != nil && (t.places[key] == nil || t.places[key].node.from.rank <= at.node.from.rank) {
-		t.places[key] = at
+	if key := t.key(name); at.parent != nil && (t.byFlatName[key] == nil || t.byFlatName[key].node.from.rank <= at.node.from.rank) {
+		t.byFlatName[key] = at
 	}
 	for i, child := range at.node.children {
 		if t.nameBytes > MaxRenderBytes {
 			return
 		} else if at.node.kind == kindList {
-			t.index(t.names.item(name, i), &place{indexStep(strconv.Itoa(i)), at, child})
+			t.index(t.names.item(name, i), &locatedNode{indexStep(strconv.Itoa(i)), at, child})
 		} else {
-			t.index(t.names.member(name, child), &place{step{child.name, child.indexed, child.variable}, at, child})
+			t.index(t.names.member(name, child), &locatedNode{pathStep{child.name, child.indexed, child.variable}, at, child})
 		}
 	}
 }
 
-func indexStep(digits string) step { return step{name: "[" + digits + "]", indexed: true} }
+func indexStep(digits string) pathStep { return pathStep{name: "[" + digits + "]", indexed: true} }
 
-// key makes a.[b] and a[b] the same property, as Spring does.
+// key normalizes a name for byFlatName, so that a.[b] and a[b] are the same property, as in Spring.
 func (t *nester) key(name string) string { return strings.ReplaceAll(name, ".[", "[") }
 
-// find ignores letter case, except between two variables of .env files.
-func (t *nester) find(name string) *place {
-	at := t.places[t.key(name)]
+// find returns the earlier node with a flat name, or nil. For a variable it ignores letter case, unless the
+// earlier node is a variable from a .env file too.
+func (t *nester) find(name string) *locatedNode {
+	at := t.byFlatName[t.key(name)]
 	if at == nil && t.names.variables {
-		at = t.places[variableName("_"+name, false)[1:]]
+		at = t.byFlatName[variableName("_"+name, false)[1:]]
 		if at != nil && at.variable {
 			return nil
 		}
@@ -186,10 +190,11 @@ func (t *nester) find(name string) *place {
 }
 
 // resolve returns the path of a name, and the earlier value whose type it should keep.
-func (t *nester) resolve(name string) ([]step, *node) {
-	if at := t.find(name); at != nil && (!t.names.variables || at.node.kind != kindObject || at.node.isEmpty() || at.node.own != nil) {
+func (t *nester) resolve(name string) ([]pathStep, *node) {
+	if at := t.find(name); at != nil && (!t.names.variables || at.node.kind != kindObject || at.node.isEmpty() || at.node.ownValue != nil) {
 		return at.path(), at.node
 	}
+	// No field has the whole name, so look for the longest prefix that names one.
 	ends := t.boundaries(name)
 	for _, end := range slices.Backward(ends) {
 		at := t.find(name[:end])
@@ -213,12 +218,13 @@ func (t *nester) resolve(name string) ([]step, *node) {
 	return splitProperty(name, false), nil
 }
 
-// resolveItem resolves a variable of a new item of a list. It takes the names of the first item.
-func (t *nester) resolveItem(list *place, name, digits, rest string) ([]step, *node) {
+// resolveItem is like resolve, for a variable that sets a new item of a list. The list's first item is the
+// template for field names and types.
+func (t *nester) resolveItem(list *locatedNode, name, digits, rest string) ([]pathStep, *node) {
 	path := append(list.path(), indexStep(digits))
-	if like := t.find(t.names.item(name, 0) + rest); like != nil {
-		if steps := like.path(); len(steps) >= len(path) && slices.Equal(steps[:len(path)-1], path[:len(path)-1]) {
-			return append(path, steps[len(path):]...), like.node
+	if template := t.find(t.names.item(name, 0) + rest); template != nil {
+		if steps := template.path(); len(steps) >= len(path) && slices.Equal(steps[:len(path)-1], path[:len(path)-1]) {
+			return append(path, steps[len(path):]...), template.node
 		}
 	}
 	if rest == "" {
@@ -229,7 +235,7 @@ func (t *nester) resolveItem(list *place, name, digits, rest string) ([]step, *n
 
 // boundaries returns the offsets at which a level of a name may end.
 func (t *nester) boundaries(name string) (ends []int) {
-	for i := 1; i < len(name)-1 && len(ends) < MaxDepth && len(t.places) > 0; i++ {
+	for i := 1; i < len(name)-1 && len(ends) < MaxDepth && len(t.byFlatName) > 0; i++ {
 		if t.names.variables && strings.HasPrefix(name[i:], t.names.separator) || !t.names.variables && (name[i] == '.' || name[i] == '[' && name[i-1] != '.') {
 			ends = append(ends, i)
 		}
@@ -237,8 +243,9 @@ func (t *nester) boundaries(name string) (ends []int) {
 	return ends
 }
 
-// splitVariable splits only at a separator that the options name: "_" also joins words.
-func (t *nester) splitVariable(name string) (path []step) {
+// splitVariable splits a variable's name into a path, but only if the options set a separator. The default "_"
+// is ambiguous, because it also joins words.
+func (t *nester) splitVariable(name string) (path []pathStep) {
 	parts := []string{name}
 	if separator := t.file.options.Separator; separator != "" {
 		parts = strings.Split(name, separator)
@@ -250,15 +257,16 @@ func (t *nester) splitVariable(name string) (path []step) {
 		if i > 0 && isIndex(part) {
 			path = append(path, indexStep(part))
 		} else {
-			path = append(path, step{name: part, variable: true})
+			path = append(path, pathStep{name: part, variable: true})
 		}
 	}
 	return path
 }
 
-// splitProperty splits a name at dots and brackets, but not inside brackets. If attached
-// is set, the name directly follows another. Joining the steps gives the name back.
-func splitProperty(name string, attached bool) (path []step) {
+// splitProperty splits a name at dots and brackets, but not inside brackets. attached means that the name
+// follows its parent without a dot, as [0] does. A malformed name stays one step. Joining the steps gives the
+// name back.
+func splitProperty(name string, attached bool) (path []pathStep) {
 	for rest := name; ; {
 		end := strings.IndexAny(rest, ".[")
 		if end == 0 && rest[0] == '[' {
@@ -267,9 +275,9 @@ func splitProperty(name string, attached bool) (path []step) {
 			end = len(rest)
 		}
 		if end == 0 || end < len(rest) && rest[end] != '.' && rest[end] != '[' {
-			return []step{{name: name, indexed: len(path) == 0 && attached || len(path) > 0 && path[0].indexed}}
+			return []pathStep{{name: name, indexed: len(path) == 0 && attached || len(path) > 0 && path[0].indexed}}
 		}
-		path = append(path, step{name: rest[:end], indexed: attached})
+		path = append(path, pathStep{name: rest[:end], indexed: attached})
 		if end == len(rest) {
 			return path
 		}
@@ -288,19 +296,20 @@ var (
 
 func isIndex(digits string) bool { return validIndex.MatchString(digits) }
 
-// keepType makes text a number or boolean if it looks like one and overrides one.
+// keepType gives the string n the type of the number or boolean that it overrides, if n looks like that type.
+// Otherwise it may warn that the type changes.
 func (f *fileMerge) keepType(n, old *node) {
 	if old.kind == kindNumber && jsonNumber.MatchString(n.text) || old.kind == kindBool && (n.text == "true" || n.text == "false") {
 		n.kind = old.kind
-	} else if (old.kind == kindNumber || old.kind == kindBool) && (f.reader == anyReader || f.reader == helm) && lineFormats[f.options.Format] == nil {
+	} else if (old.kind == kindNumber || old.kind == kindBool) && (f.framework == unknownFramework || f.framework == helm) && lineFormats[f.options.Format] == nil {
 		f.warn(n, warnNewText)
 	}
 }
 
 // insert puts a value at a path. The last assignment to a name wins.
-func (t *nester) insert(at *node, path []step, value *node) error {
+func (t *nester) insert(at *node, path []pathStep, value *node) error {
 	if len(path) > MaxDepth {
-		return value.fault("the name has more than %d levels; shorten it", MaxDepth)
+		return value.errorf("the name has more than %d levels; shorten it", MaxDepth)
 	}
 	for i, s := range path {
 		next := at.member(s.name)
@@ -309,18 +318,18 @@ func (t *nester) insert(at *node, path []step, value *node) error {
 			value.indexed, value.variable = s.indexed, s.variable
 			at.add(s.name, value)
 		case next == nil:
-			if err := t.file.budget.node(0); err != nil {
-				return value.fault("%v, with the other sources; split the file", err)
+			if err := t.file.budget.addNode(0); err != nil {
+				return value.errorf("%v, with the other sources; split the file", err)
 			}
 			next = &node{kind: kindObject, indexed: s.indexed, variable: s.variable, line: value.line, order: value.order, from: value.from}
 			at.add(s.name, next)
 		case last && next.kind == kindObject:
-			next.own = value
+			next.ownValue = value
 		case last:
 			next.replace(value)
 		case next.kind != kindObject:
 			own := *next
-			next.replace(&node{kind: kindObject, line: own.line, from: own.from, own: &own})
+			next.replace(&node{kind: kindObject, line: own.line, from: own.from, ownValue: &own})
 		}
 		at = next
 	}
@@ -332,7 +341,7 @@ func (n *node) makeLists() {
 	for _, child := range n.children {
 		child.makeLists()
 	}
-	if n.own != nil || len(n.children) == 0 || !n.children[0].indexed {
+	if n.ownValue != nil || len(n.children) == 0 || !n.children[0].indexed {
 		return
 	}
 	items := make([]*node, len(n.children))

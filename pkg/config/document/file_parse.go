@@ -2,7 +2,7 @@ package document
 
 import "bytes"
 
-// parser reads one source into sections.
+// parser parses one source, and appends a section for each of its documents to file.
 type parser struct {
 	file    *fileMerge
 	source  *Part
@@ -16,7 +16,7 @@ type parser struct {
 
 func (p *parser) parse(text []byte) error {
 	p.text, p.line = text, 1
-	p.begin()
+	p.beginSection()
 	switch p.format {
 	case JSON:
 		return p.parseJSON()
@@ -28,32 +28,34 @@ func (p *parser) parse(text []byte) error {
 	return p.parseFlat()
 }
 
-// begin starts a document.
-func (p *parser) begin() {
+// beginSection starts a document.
+func (p *parser) beginSection() {
 	p.section = &section{part: p.source, format: p.format, rank: len(p.file.sections), rawUTF8: p.rawUTF8}
 }
 
-// end keeps the document, unless it is empty, and starts the next one.
-func (p *parser) end(root *node) {
+// endSection appends the current document to the file, unless root is nil or null, and starts the next document.
+func (p *parser) endSection(root *node) {
 	if root != nil && root.kind != kindNull {
 		p.section.root = root
 		p.file.sections = append(p.file.sections, p.section)
 	}
-	p.begin()
+	p.beginSection()
 }
 
-// node returns a new node below depth objects and lists, if the limits allow it.
-func (p *parser) node(of nodeKind, line, depth int) (*node, error) {
-	if of == kindObject || of == kindList {
+// newNode returns a new node, or an error if it exceeds MaxNodes or MaxDepth. depth counts the enclosing objects
+// and lists.
+func (p *parser) newNode(kind nodeKind, line, depth int) (*node, error) {
+	if kind == kindObject || kind == kindList {
 		depth++
 	}
-	if err := p.file.budget.node(depth); err != nil {
+	if err := p.file.budget.addNode(depth); err != nil {
 		return nil, badLine(line, "%v, with the earlier sources; split the file", err)
 	}
-	return &node{kind: of, line: int32(line), order: int32(p.file.budget.nodes), from: p.section}, nil
+	return &node{kind: kind, line: int32(line), order: int32(p.file.budget.nodes), from: p.section}, nil
 }
 
-// lineAt returns the line of an offset. It is fast while offsets grow.
+// lineAt advances to an offset and returns its line. It never moves back: for an earlier offset, it returns the
+// current line.
 func (p *parser) lineAt(offset int) int {
 	offset = min(offset, len(p.text))
 	if offset > p.offset {

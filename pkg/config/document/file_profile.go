@@ -21,7 +21,7 @@ func (n *node) visitProperty(prefix string, visit func(rest string, value *node)
 	if n.kind != kindObject {
 		return
 	}
-	for member := range n.present() {
+	for member := range n.liveChildren() {
 		if rest, ok := strings.CutPrefix(member.name, prefix); ok && member.kind != kindObject {
 			visit(rest, member)
 		} else if below, ok := strings.CutPrefix(prefix, member.name+"."); ok {
@@ -50,44 +50,46 @@ func (s *section) conditions() []*node {
 
 // activation returns the values of onProfile or onPlatform.
 func (s *section) activation(name string) (values []*node) {
-	if !s.relaxed {
+	if !s.springRules {
 		return s.root.property(name)
 	}
 	s.root.visitProperty(activate, func(rest string, value *node) {
 		rest, _, _ = strings.Cut(rest, "[")
-		if relaxed(activate+rest) == relaxed(name) {
+		if relaxedName(activate+rest) == relaxedName(name) {
 			values = append(values, value)
 		}
 	})
 	return values
 }
 
-// effective returns the conditions that count. In properties, that is the last line of a name.
-func (s *section) effective() []*node {
+// effectiveConditions returns the conditions that apply. With springRules, only the last of a repeated property
+// applies.
+func (s *section) effectiveConditions() []*node {
 	conditions, last := s.conditions(), map[string]*node{}
 	for _, c := range conditions {
 		last[c.name] = c
 	}
-	return slices.DeleteFunc(conditions, func(c *node) bool { return s.relaxed && s.format == Properties && last[c.name] != c })
+	return slices.DeleteFunc(conditions, func(c *node) bool { return s.springRules && s.format == Properties && last[c.name] != c })
 }
 
-// checkConditions finds the conditions that 0.3.0 read unlike Spring Boot.
+// checkConditions finds the profile conditions that 0.3.0 read differently from Spring Boot. It sets springRules
+// for their sections if fixCondition applies, and otherwise warns.
 func (f *fileMerge) checkConditions() {
 	for _, s := range f.sections {
 		if s.format != YAML && s.format != Properties {
 			continue
 		}
-		before, platforms := s.effective(), len(s.activation(onPlatform))
-		s.relaxed = true
+		before, platforms := s.effectiveConditions(), len(s.activation(onPlatform))
+		s.springRules = true
 		found := slices.Concat(s.conditions(), s.activation(onPlatform))
 		switch {
-		case len(found) == 0, slices.Equal(before, s.effective()) && platforms == len(s.activation(onPlatform)):
-			s.relaxed = false
+		case len(found) == 0, slices.Equal(before, s.effectiveConditions()) && platforms == len(s.activation(onPlatform)):
+			s.springRules = false
 		case f.options.Profile == "":
-			s.relaxed = false
+			s.springRules = false
 			f.warn(found[0], "the document depends on a profile, but the result has its fields; set profile, such as prod or default")
 		default:
-			s.relaxed = f.corrects(found[0], fixCondition)
+			s.springRules = f.correctsOrWarns(found[0], fixCondition)
 			if own := s.activation(onProfile); slices.ContainsFunc(own, func(c *node) bool { return c.name != own[0].name && !strings.Contains(c.name, "[") }) {
 				f.warn(own[0], "the document has two conditions, and Spring Boot would use only one; check the #--- between them")
 			}
@@ -97,8 +99,8 @@ func (f *fileMerge) checkConditions() {
 
 func isConditional(s *section) bool { return len(s.conditions()) > 0 }
 
-// words returns the items of lists, and of scalars with commas.
-func words(values ...*node) (list []string) {
+// listedNames returns the items of lists and of comma-separated scalars, trimmed and without empty items.
+func listedNames(values ...*node) (list []string) {
 	for _, value := range values {
 		for word := range strings.SplitSeq(value.text, ",") {
 			word = strings.TrimSpace(word)
@@ -106,7 +108,7 @@ func words(values ...*node) (list []string) {
 				list = append(list, word)
 			}
 		}
-		list = append(list, words(value.children...)...)
+		list = append(list, listedNames(value.children...)...)
 	}
 	return list
 }
@@ -116,14 +118,14 @@ func (f *fileMerge) activeSections() (active []*section, err error) {
 	second := f.secondPlainDocument()
 	if f.options.Profile == "" {
 		if second != nil {
-			return nil, second.fault("another document starts here; read the file from one layer without a format, or split it. " +
+			return nil, second.errorf("another document starts here; read the file from one layer without a format, or split it. " +
 				"The profile default would merge its documents into one, as Spring Boot does")
 		}
 		for i, s := range f.sections {
 			if i > 0 && s.part == f.sections[i-1].part {
-				return nil, s.root.fault("another document starts here; select among them with profile, such as prod or default")
+				return nil, s.root.errorf("another document starts here; select among them with profile, such as prod or default")
 			} else if conditions := s.conditions(); len(conditions) > 0 {
-				return nil, conditions[0].fault("the document depends on a profile; set profile, such as prod or default")
+				return nil, conditions[0].errorf("the document depends on a profile; set profile, such as prod or default")
 			}
 		}
 		return f.sections, nil
@@ -135,16 +137,16 @@ func (f *fileMerge) activeSections() (active []*section, err error) {
 		f.warn(second, warnOneDocument)
 	}
 	f.warnOfConditionalDefault()
-	profiles, added := f.profiles()
+	profiles, added := f.activeProfiles()
 	f.checkProfiles(profiles, added)
 	for _, s := range f.sections {
 		conditions := s.conditions()
-		expressions := words(s.effective()...)
+		expressions := listedNames(s.effectiveConditions()...)
 		matches := len(expressions) == 0
 		for _, expression := range expressions {
 			match, ok := matchProfiles(expression, profiles)
 			if !ok {
-				return nil, conditions[0].fault("the profile expression is invalid; use names with !, &, | and parentheses")
+				return nil, conditions[0].errorf("the profile expression is invalid; use names with !, &, | and parentheses")
 			}
 			matches = matches || match
 		}
@@ -152,7 +154,7 @@ func (f *fileMerge) activeSections() (active []*section, err error) {
 			continue
 		}
 		if platform := s.activation(onPlatform); len(platform) > 0 {
-			return nil, platform[0].fault("only the program knows its cloud platform; use on-profile instead")
+			return nil, platform[0].errorf("only the program knows its cloud platform; use on-profile instead")
 		}
 		s.root.remove(conditions)
 		active = append(active, s)
@@ -179,12 +181,12 @@ func (f *fileMerge) secondPlainDocument() *node {
 const maxConditionBytes = 64 << 10
 
 func (f *fileMerge) checkProfileBytes() (err error) {
-	var size extent
+	var size documentSize
 	for _, s := range f.sections {
 		for _, prefix := range []string{activate, oldOnProfile, oldOnProfile + ".", oldOnProfile + ".group."} {
 			s.root.visitProperty(prefix, func(_ string, value *node) {
 				if err == nil && (value.measure(YAML, &size, 0) != nil || size.textBytes > maxConditionBytes) {
-					err = value.fault("the names of profiles exceed %d bytes together; use fewer", maxConditionBytes)
+					err = value.errorf("the names of profiles exceed %d bytes together; use fewer", maxConditionBytes)
 				}
 			})
 		}
@@ -192,9 +194,9 @@ func (f *fileMerge) checkProfileBytes() (err error) {
 	return err
 }
 
-// profiles returns the named profiles, and those that spring.profiles.include and
-// spring.profiles.group add in documents without a condition. added has the fields that do so.
-func (f *fileMerge) profiles() (active map[string]bool, added []*node) {
+// activeProfiles returns the profiles in the options, plus the profiles that spring.profiles.include and
+// spring.profiles.group add in unconditional documents. added holds the fields that add profiles.
+func (f *fileMerge) activeProfiles() (active map[string]bool, added []*node) {
 	groups := map[string][]*node{}
 	for _, s := range f.sections {
 		if isConditional(s) {
@@ -208,31 +210,31 @@ func (f *fileMerge) profiles() (active map[string]bool, added []*node) {
 			groups[name] = own[name]
 		})
 	}
-	named := words(&node{text: f.options.Profile})
-	if own := f.ownProfiles(added); len(own) > 0 && f.corrects(own[0], fixOwnProfiles) {
+	named := listedNames(&node{text: f.options.Profile})
+	if own := f.declaredProfiles(added); len(own) > 0 && f.correctsOrWarns(own[0], fixOwnProfiles) {
 		named = nil
 		added = own
 	}
 	active = map[string]bool{}
-	for pending := append(named, words(added...)...); len(pending) > 0; pending = pending[1:] {
+	for pending := append(named, listedNames(added...)...); len(pending) > 0; pending = pending[1:] {
 		if name := pending[0]; !active[name] {
-			active[name], pending, added = true, append(pending, words(groups[name]...)...), append(added, groups[name]...)
+			active[name], pending, added = true, append(pending, listedNames(groups[name]...)...), append(added, groups[name]...)
 		}
 	}
 	return active, added
 }
 
-// ownProfiles returns the fields that choose the profiles of a program that starts without any.
-// included are those of spring.profiles.include. The result is empty unless the profile is default.
-func (f *fileMerge) ownProfiles(included []*node) []*node {
+// declaredProfiles returns the fields that choose the profiles of a program that starts without any. included
+// holds the values of spring.profiles.include. The result is empty unless the option Profile is "default".
+func (f *fileMerge) declaredProfiles(included []*node) []*node {
 	if f.options.Profile != "default" {
 		return nil
 	}
 	own := slices.Concat(f.lastUnconditional("spring.profiles.active"), included)
-	if len(words(own...)) == 0 {
+	if len(listedNames(own...)) == 0 {
 		own = f.lastUnconditional("spring.profiles.default")
 	}
-	names := words(own...)
+	names := listedNames(own...)
 	if slices.ContainsFunc(names, isPlaceholder) {
 		f.warn(own[0], warnUnknownProfile)
 		return nil
@@ -243,7 +245,8 @@ func (f *fileMerge) ownProfiles(included []*node) []*node {
 	return own
 }
 
-// warnOfConditionalDefault finds a default profile that Spring Boot obeys, and ownProfiles doesn't.
+// warnOfConditionalDefault warns of spring.profiles.default in a conditional document. Spring Boot obeys it
+// there, but declaredProfiles doesn't.
 func (f *fileMerge) warnOfConditionalDefault() {
 	if f.options.Profile != "default" {
 		return
@@ -310,6 +313,7 @@ func matchProfiles(expression string, active map[string]bool) (match, ok bool) {
 	return match, !e.invalid && len(e.tokens) == 0
 }
 
+// profileExpression is a recursive-descent evaluator for a profile expression.
 type profileExpression struct {
 	tokens  []string
 	active  map[string]bool
@@ -323,7 +327,8 @@ func (e *profileExpression) next() (token string) {
 	return token
 }
 
-// combination refuses a mix of & and | without parentheses, as Spring does.
+// combination evaluates operands that are joined by & or |. It refuses a mix of both without parentheses, as
+// Spring does.
 func (e *profileExpression) combination() bool {
 	match := e.operand()
 	for first := ""; len(e.tokens) > 0 && e.tokens[0] != ")"; {
@@ -355,12 +360,12 @@ func (e *profileExpression) operand() bool {
 	}
 }
 
-// DecodeProfile is Decode for the merged documents that Spring profiles select.
-// profile lists them, separated by commas.
+// DecodeProfile is like Decode, but first merges the documents that Spring profiles select. profile lists the
+// active profiles, separated by commas.
 func DecodeProfile(value []byte, mediaType, profile string) (any, error) {
 	merged, err := new(Workspace).RenderFile([]Part{{MediaType: mediaType, Value: value}}, FileOptions{Format: JSON, Profile: profile, FeatureLevel: NewestCorrections})
-	if refusal, ok := errors.AsType[*RenderError](err); ok {
-		return nil, badDocument("%s", refusal.Reason)
+	if renderErr, ok := errors.AsType[*RenderError](err); ok {
+		return nil, badDocument("%s", renderErr.Reason)
 	} else if err != nil {
 		return nil, err
 	}

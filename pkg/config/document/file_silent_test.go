@@ -116,7 +116,7 @@ func TestOnlyAFileWithFieldsCanBeEmptied(t *testing.T) {
 	}
 }
 
-func TestTheAdviceForATagKeepsIt(t *testing.T) {
+func TestTagErrorSaysHowToKeepTag(t *testing.T) {
 	_, err := document.Decode([]byte("a: !include b.yaml"), "application/yaml")
 	if !strings.Contains(fmt.Sprint(err), "read the file by key") {
 		t.Errorf("got %v", err)

@@ -14,24 +14,28 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// tomlNodeBytes is what the TOML parser holds for each value of one expression, while its array grows.
+// tomlNodeBytes is the TOML parser's memory for each value of one expression, including the growth of its array.
 const tomlNodeBytes = 200
 
-// opening says what made a TOML table, which decides what may add to it. Values,
-// such as inline tables, have none and are closed.
-type opening uint8
+// tableOrigin says which syntax created a TOML table, which decides what may extend it. It is 0 for values such
+// as inline tables, which can't be extended.
+type tableOrigin uint8
 
 const (
-	byLongerHeader opening = iota + 1
+	// byLongerHeader means that [a.b] implied the table a.
+	byLongerHeader tableOrigin = iota + 1
+	// byHeader means [a].
 	byHeader
+	// byListHeader means [[a]].
 	byListHeader
+	// byDottedKey means that a.b = 1 implied the table a.
 	byDottedKey
 )
 
 // parseTOML builds the nodes from the library's syntax tree, which has order and spelling.
 // It checks for repeated keys itself, because the library's decoder takes quadratic time for that.
 func (p *parser) parseTOML() error {
-	root, err := p.node(kindObject, 1, 0)
+	root, err := p.newNode(kindObject, 1, 0)
 	if err != nil {
 		return err
 	}
@@ -48,25 +52,28 @@ func (p *parser) parseTOML() error {
 		}
 	}
 	if err := syntax.Error(); err != nil {
-		refusal := p.notTOML()
-		if place, ok := errors.AsType[*unstable.ParserError](err); ok && place.Highlight != nil {
-			offset := min(max(cap(p.text)-cap(place.Highlight), 0), len(p.text))
-			refusal.Line, refusal.Column = p.lineAt(offset), columnAfter(p.text[:offset])
-			refusal.Reason = cmp.Or(pastedCause(p.text[offset:]), refusal.Reason)
+		decodeErr := p.invalidTOML()
+		if parserErr, ok := errors.AsType[*unstable.ParserError](err); ok && parserErr.Highlight != nil {
+			// Highlight is a subslice of the text, so the capacities give its offset.
+			offset := min(max(cap(p.text)-cap(parserErr.Highlight), 0), len(p.text))
+			decodeErr.Line, decodeErr.Column = p.lineAt(offset), columnAfter(p.text[:offset])
+			decodeErr.Reason = cmp.Or(pastedCause(p.text[offset:]), decodeErr.Reason)
 		}
-		return refusal
+		return decodeErr
 	}
-	p.end(root)
+	p.endSection(root)
 	return nil
 }
 
-// notTOML keeps none of the library's words, which may quote the value.
-func (p *parser) notTOML() *DecodeError {
+// invalidTOML returns a syntax error at the current line. It omits the library's message, which may quote the
+// value.
+func (p *parser) invalidTOML() *DecodeError {
 	return &DecodeError{Line: p.line, Reason: "invalid TOML at or near this line; check its values, quotes and brackets"}
 }
 
-// tomlParent follows a dotted key to the table that holds its last name.
-func (p *parser) tomlParent(table *node, e *unstable.Node, by opening, depth int) (_ *node, name string, _ int, err error) {
+// tomlParent follows a dotted key, and creates missing tables. It returns the innermost table, the key's last
+// name and the depth.
+func (p *parser) tomlParent(table *node, e *unstable.Node, by tableOrigin, depth int) (_ *node, name string, _ int, err error) {
 	for key := e.Key(); key.Next(); {
 		name = string(key.Node().Data)
 		p.lineAt(int(key.Node().Raw.Offset))
@@ -84,22 +91,23 @@ func (p *parser) tomlParent(table *node, e *unstable.Node, by opening, depth int
 	return table, name, depth, nil
 }
 
-// tomlOpen returns a table or a list of tables, which it adds if it is missing.
-func (p *parser) tomlOpen(table *node, name string, by opening, depth int) (member *node, err error) {
+// tomlOpen returns the named table or list of tables, and adds it if it is missing. It returns an error if TOML
+// forbids reopening that member.
+func (p *parser) tomlOpen(table *node, name string, by tableOrigin, depth int) (member *node, err error) {
 	member = table.member(name)
 	switch {
 	case member == nil:
-		if member, err = p.node(kindObject, p.line, depth); err != nil {
+		if member, err = p.newNode(kindObject, p.line, depth); err != nil {
 			return nil, err
 		}
-		member.opened = by
+		member.openedBy = by
 		if by == byListHeader {
 			member.kind = kindList
 		}
 		table.add(name, member)
-	case member.opened != 0 && by == byLongerHeader, member.opened == by && by != byHeader:
-	case member.opened == byLongerHeader && by == byHeader:
-		member.opened = by
+	case member.openedBy != 0 && by == byLongerHeader, member.openedBy == by && by != byHeader:
+	case member.openedBy == byLongerHeader && by == byHeader:
+		member.openedBy = by
 	default:
 		return nil, duplicateField(p.line, name)
 	}
@@ -120,7 +128,7 @@ func (p *parser) tomlTable(root *node, e *unstable.Node) (*node, int, error) {
 	if err != nil {
 		return nil, 0, err
 	}
-	item, err := p.node(kindObject, p.line, depth+1)
+	item, err := p.newNode(kindObject, p.line, depth+1)
 	list.children = append(list.children, item)
 	return item, depth + 2, err
 }
@@ -147,7 +155,7 @@ var tomlKinds = map[unstable.Kind]nodeKind{
 }
 
 func (p *parser) tomlValue(e *unstable.Node, depth int) (*node, error) {
-	n, err := p.node(tomlKinds[e.Kind], p.line, depth)
+	n, err := p.newNode(tomlKinds[e.Kind], p.line, depth)
 	if err != nil {
 		return nil, err
 	}
@@ -169,7 +177,7 @@ func (p *parser) tomlValue(e *unstable.Node, depth int) (*node, error) {
 	}
 	// Only the decoder checks the ranges of numbers and dates.
 	if toml.Unmarshal([]byte("v="+n.text), new(struct{ V any })) != nil {
-		return nil, p.notTOML()
+		return nil, p.invalidTOML()
 	} else if n.kind == kindTime {
 		return n, nil
 	}
@@ -178,7 +186,7 @@ func (p *parser) tomlValue(e *unstable.Node, depth int) (*node, error) {
 		n.kind = kindSpecial
 		return n, nil
 	}
-	number, err := integer(&yaml.Node{Value: n.text}) // TOML's numbers are a subset of YAML's.
+	number, err := decodeInteger(&yaml.Node{Value: n.text}) // TOML's numbers are a subset of YAML's.
 	if err != nil {
 		return nil, badLine(p.line, "a number is invalid or too long; quote it")
 	}
@@ -191,7 +199,7 @@ func (p *parser) tomlValue(e *unstable.Node, depth int) (*node, error) {
 
 func writeTOML(out *limitedBuffer, root *node) error {
 	if root.kind != kindObject {
-		return root.fault("toml needs an object at the top; use the format json or yaml")
+		return root.errorf("toml needs an object at the top; use the format json or yaml")
 	}
 	return writeTOMLTable(out, root, "")
 }
@@ -199,7 +207,7 @@ func writeTOML(out *limitedBuffer, root *node) error {
 // writeTOMLTable writes the values of a table and then its tables, as TOML requires.
 func writeTOMLTable(out *limitedBuffer, table *node, path string) error {
 	var below []*node
-	for member := range table.present() {
+	for member := range table.liveChildren() {
 		isOther := func(item *node) bool { return item.kind != kindObject }
 		if member.kind == kindObject || member.kind == kindList && !member.isEmpty() && !slices.ContainsFunc(member.children, isOther) {
 			below = append(below, member)
@@ -217,7 +225,7 @@ func writeTOMLTable(out *limitedBuffer, table *node, path string) error {
 			open, end, tables = "[", "]\n", []*node{member}
 		}
 		for _, table := range tables {
-			if out.full {
+			if out.overflowed {
 				return errRenderTooLarge
 			} else if out.Len() > 0 {
 				out.add("\n")
@@ -241,7 +249,7 @@ func writeTOMLValue(out *limitedBuffer, n *node) error {
 			open, end = "{", "}"
 		}
 		out.add(open)
-		for child := range n.present() {
+		for child := range n.liveChildren() {
 			out.add(between)
 			if n.kind == kindObject {
 				out.add(tomlKey(child.name), " = ")
@@ -255,7 +263,7 @@ func writeTOMLValue(out *limitedBuffer, n *node) error {
 	case n.from.format == TOML:
 		out.add(cmp.Or(n.spelling, n.text))
 	case n.kind == kindNumber && !fitsTOML(n.text):
-		return n.fault("the number is too large for toml; quote it")
+		return n.errorf("the number is too large for toml; quote it")
 	default:
 		out.add(n.text)
 	}

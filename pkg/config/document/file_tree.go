@@ -21,7 +21,7 @@ const (
 	kindSpecial
 	kindList
 	kindObject
-	// kindDeleted marks the place of a field that a null deleted.
+	// kindDeleted is a tombstone for a field that a null deleted. It keeps the field's position.
 	kindDeleted
 )
 
@@ -32,13 +32,14 @@ type node struct {
 	indexed bool
 	// variable marks a name from a .env file, which keeps its spelling as a variable.
 	variable bool
-	// stays marks a null that deletes nothing.
-	stays  bool
-	opened opening
-	style  yaml.Style
-	// line is the place in the source, and order counts the nodes of all sources.
+	// keepsNull marks a null that stays in the result instead of deleting the field.
+	keepsNull bool
+	// openedBy is set for a TOML table or list of tables.
+	openedBy tableOrigin
+	style    yaml.Style
+	// line is the node's line in its source. order numbers the nodes of all sources as they are parsed.
 	line, order int32
-	// name is that of a member of an object.
+	// name is set if the node is a member of an object.
 	name string
 	// text is a scalar's value, with numbers in JSON's grammar. spelling is how a source
 	// wrote it. tag is a YAML tag that the source wrote.
@@ -46,8 +47,10 @@ type node struct {
 	children            []*node
 	// byName finds the members of a large object.
 	byName map[string]*node
-	// own is the value of the property a, if a.b exists too.
-	own   *node
+	// ownValue is a scalar that an object has in addition to its members: the value of the property a, if a.b
+	// exists too.
+	ownValue *node
+	// from is the document that the value came from.
 	from  *section
 	extra *yamlExtra
 }
@@ -62,23 +65,25 @@ type section struct {
 	// rank is higher for later documents.
 	rank int
 	root *node
-	// rawUTF8 marks properties with unescaped characters beyond ASCII, and exported a .env
-	// file with export on every line.
+	// rawUTF8 marks properties with unescaped characters beyond ASCII. exported marks a .env file with export on
+	// every line.
 	rawUTF8, exported bool
-	// relaxed makes conditions follow Spring Boot; see fixCondition.
-	relaxed bool
+	// springRules is set if profile conditions are read as Spring Boot reads them; see fixCondition.
+	springRules bool
 }
 
-// yamlExtra is what only merged YAML keeps.
+// yamlExtra holds the comments above, next to and below a node, and the style of its key. Only YAML output keeps
+// them.
 type yamlExtra struct {
 	head, line, foot string
 	// key is how the source wrote the name.
 	key *yaml.Node
 }
 
-// smallObject is the number of members that member searches one by one.
+// smallObject is the most members that an object has without the index byName.
 const smallObject = 8
 
+// member returns the child with a name, or nil.
 func (n *node) member(name string) *node {
 	if n.byName != nil {
 		return n.byName[name]
@@ -104,8 +109,8 @@ func (n *node) add(name string, child *node) {
 	}
 }
 
-// present yields the children that are not deleted.
-func (n *node) present() iter.Seq[*node] {
+// liveChildren yields the children that are not deleted.
+func (n *node) liveChildren() iter.Seq[*node] {
 	return func(yield func(*node) bool) {
 		for _, child := range n.children {
 			if child.kind != kindDeleted && !yield(child) {
@@ -115,6 +120,7 @@ func (n *node) present() iter.Seq[*node] {
 	}
 }
 
+// count returns the number of nodes in the tree under n, including n.
 func (n *node) count() int64 {
 	total := int64(1)
 	for _, child := range n.children {
@@ -124,10 +130,10 @@ func (n *node) count() int64 {
 }
 
 func (n *node) isEmpty() bool {
-	for range n.present() {
+	for range n.liveChildren() {
 		return false
 	}
-	return n.own == nil
+	return n.ownValue == nil
 }
 
 // replace gives a node another value. It keeps its name, place and comments.
@@ -138,24 +144,24 @@ func (n *node) replace(by *node) {
 	n.extra = mergeExtras(old.extra, by.extra)
 }
 
-// fault returns an error that names the node's key and line.
-func (n *node) fault(reason string, args ...any) error {
+// errorf returns an error that names the node's key and line.
+func (n *node) errorf(reason string, args ...any) error {
 	return &RenderError{[]string{n.from.part.Key}, fmt.Sprintf("line %d: ", n.line) + fmt.Sprintf(reason, args...)}
 }
 
 // checkFormat refuses a node that a format can't carry.
 func (n *node) checkFormat(format Format) error {
 	switch {
-	case n.own != nil && lineFormats[format] == nil:
-		return n.own.fault("%q is both a value and the parent of other fields, which %s can't carry; use the format properties", clip(n.name), format)
+	case n.ownValue != nil && lineFormats[format] == nil:
+		return n.ownValue.errorf("%q is both a value and the parent of other fields, which %s can't carry; use the format properties", clip(n.name), format)
 	case format == YAML:
 		return nil
 	case n.tag != "" && !standardTags[n.tag]:
-		return n.fault("the value has a YAML tag, which %s can't carry; use the format yaml", format)
+		return n.errorf("the value has a YAML tag, which %s can't carry; use the format yaml", format)
 	case n.kind == kindSpecial && format == JSON:
-		return n.fault("json has no infinity or NaN; quote the value")
+		return n.errorf("json has no infinity or NaN; quote the value")
 	case n.kind == kindNull && format == TOML:
-		return n.fault("toml has no null; give the field a value, or remove it")
+		return n.errorf("toml has no null; give the field a value, or remove it")
 	}
 	return nil
 }
@@ -165,7 +171,7 @@ var standardTags = map[string]bool{
 }
 
 // measure checks all nodes against a format, and adds up their size.
-func (n *node) measure(format Format, size *extent, depth int) error {
+func (n *node) measure(format Format, size *documentSize, depth int) error {
 	size.events += 3
 	size.addText(n.name)
 	size.addText(n.text)
@@ -176,7 +182,7 @@ func (n *node) measure(format Format, size *extent, depth int) error {
 	if size.textBytes > MaxRenderBytes {
 		return errRenderTooLarge
 	}
-	for child := range n.present() {
+	for child := range n.liveChildren() {
 		if err := child.measure(format, size, depth+1); err != nil {
 			return err
 		}
@@ -184,42 +190,44 @@ func (n *node) measure(format Format, size *extent, depth int) error {
 	return n.checkFormat(format)
 }
 
-// mergeNodes applies a later value to an earlier one.
+// mergeNodes merges the later value over into base, in place. Objects merge, null deletes, and other values
+// replace. A scalar from a flat source doesn't replace a non-empty object, but becomes its ownValue.
 func mergeNodes(base, over *node) error {
 	flat := lineFormats[over.from.format] != nil
 	switch {
-	case over.kind == kindNull && (base.kind == kindNull || over.stays): // An overlay that repeats the base changes nothing.
+	case over.kind == kindNull && (base.kind == kindNull || over.keepsNull): // An overlay that repeats the base changes nothing.
 		base.replace(over)
 	case over.kind == kindNull:
 		base.replace(over)
 		base.kind = kindDeleted
 	case over.kind != kindObject && flat && base.kind == kindObject && !base.isEmpty() && over.kind != kindList:
-		base.own = over
+		base.ownValue = over
 	case over.kind != kindObject:
 		base.replace(over)
 	case base.kind == kindList && len(over.children) > 0 && over.children[0].indexed:
-		return over.fault("the items of %q have a gap; a list replaces the whole list, so write every item from 0", clip(over.name))
+		return over.errorf("the items of %q have a gap; a list replaces the whole list, so write every item from 0", clip(over.name))
 	default:
 		return mergeObject(base, over, flat)
 	}
 	return nil
 }
 
+// mergeObject merges the object over into base. flat is set if over comes from properties or dotenv.
 func mergeObject(base, over *node, flat bool) error {
 	if old := *base; old.kind != kindObject {
 		base.replace(&node{kind: kindObject, line: over.line})
 		if flat && old.kind != kindNull && old.kind < kindList {
-			base.own = &old
+			base.ownValue = &old
 		}
 	}
 	base.from, base.extra = over.from, mergeExtras(base.extra, over.extra)
-	if over.own != nil {
-		base.own = over.own
+	if over.ownValue != nil {
+		base.ownValue = over.ownValue
 	}
 	if over.tag != "" {
 		base.tag, base.line = over.tag, over.line
 	}
-	for member := range over.present() {
+	for member := range over.liveChildren() {
 		old := base.member(member.name)
 		if old == nil {
 			old = &node{kind: kindDeleted, indexed: member.indexed, variable: member.variable, order: member.order}

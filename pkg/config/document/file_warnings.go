@@ -14,82 +14,89 @@ import (
 
 // Warnings of files that are valid, but probably don't say what their author meant.
 const (
-	warnEmptyValue  = `a name without a value deletes the earlier field and all in it; remove the name, or write null to delete or "" for an empty text`
-	warnDropped     = "this null has no earlier field to delete, so the result lacks it; remove it, or put it into the first source"
-	warnGluedField  = "this text replaces a whole section, because no plain space follows its colon; add the space, or quote the text"
-	warnTwoReadings = "YAML readers disagree on an unquoted value such as no, 22:22 or 0755, and the conversion picks one reading; " +
+	warnEmptyValue      = `a name without a value deletes the earlier field and all in it; remove the name, or write null to delete or "" for an empty text`
+	warnDropped         = "this null has no earlier field to delete, so the result lacks it; remove it, or put it into the first source"
+	warnMissingSpace    = "this text replaces a whole section, because no plain space follows its colon; add the space, or quote the text"
+	warnAmbiguousScalar = "YAML readers disagree on an unquoted value such as no, 22:22 or 0755, and the conversion picks one reading; " +
 		"write true, false or a decimal number, or quote a text"
 	warnNoProfile = "has documents for other profiles only; check the spelling of profile"
 )
 
-// addAt is add with the line of the first occurrence, so that a cause stays one warning.
+// addAt is like add, but includes a line number. A repeated cause keeps the line of its first occurrence, so
+// that it stays one warning.
 func (w *warnings) addAt(key string, line int, cause string) {
-	for _, known := range *w {
-		if strings.HasSuffix(known.cause, cause) {
-			w.add(key, known.cause)
+	for _, existing := range *w {
+		if strings.HasSuffix(existing.cause, cause) {
+			w.add(key, existing.cause)
 			return
 		}
 	}
 	w.add(key, fmt.Sprintf("line %d: %s", line, cause))
 }
 
-// gluedField matches a YAML scalar such as pool:32, but no URL.
-var gluedField = regexp.MustCompile(`^[\w.-]+:[^/]`)
+// missingSpace matches a YAML scalar such as pool:32, which was probably meant as a field. It doesn't match a
+// URL such as http://host.
+var missingSpace = regexp.MustCompile(`^[\w.-]+:[^/]`)
 
 // onlyYAML11 matches the booleans and base-60 numbers of YAML 1.1, which a conversion turns into text.
 var onlyYAML11 = regexp.MustCompile(`^([yYnN]|[Yy]es|YES|[Nn]o|NO|[Oo]n|ON|[Oo]ff|OFF|[-+]?[1-9][0-9_]*(:[0-5]?[0-9])+)$`)
 
-// checkReadings warns of YAML scalars whose type or value depends on the reader. JSON and TOML can keep only one reading.
-func (f *fileMerge) checkReadings(n *node) {
+// checkAmbiguousScalars warns of YAML scalars whose type or value depends on the parser. A conversion to JSON or
+// TOML has to pick one interpretation.
+func (f *fileMerge) checkAmbiguousScalars(n *node) {
 	isPlainYAML := n.from.format == YAML && n.style == 0
 	isRespelled := n.kind == kindNumber && n.spelling != n.text && textfile.IsAmbiguous(n.spelling)
 	if isPlainYAML && (isRespelled || onlyYAML11.MatchString(n.spelling)) {
-		f.warn(n, warnTwoReadings)
+		f.warn(n, warnAmbiguousScalar)
 	}
-	for child := range n.present() {
-		f.checkReadings(child)
+	for child := range n.liveChildren() {
+		f.checkAmbiguousScalars(child)
 	}
 }
 
-// checkNulls decides what each null of a later document does. base is nil under a new name.
-// A name without a value is what remains of "db:" when the fields below it are commented out.
+// checkNulls decides whether each null in the later YAML document over deletes a field, stays as a value or is
+// skipped, and warns of likely mistakes. base is the earlier value, or nil if the name is new.
+//
+// A bare null, a name without a value, is often an accident: "db:" remains when the fields below it are
+// commented out.
 func (f *fileMerge) checkNulls(base, over *node) {
 	if over.kind != kindObject || over.from.format != YAML {
 		return
 	}
 	format := f.options.Format
-	for member := range over.present() {
+	for member := range over.liveChildren() {
 		var old *node
 		if base != nil && base.kind == kindObject {
 			old = base.member(member.name)
 		}
-		bare, springs := member.spelling == "" && member.tag == "", f.reader == spring && format != TOML
+		bare, followsSpring := member.spelling == "" && member.tag == "", f.framework == spring && format != TOML
 		switch {
-		case old != nil && old.kind == kindObject && member.style == 0 && gluedField.MatchString(member.text):
-			f.warn(member, warnGluedField)
+		case old != nil && old.kind == kindObject && member.style == 0 && missingSpace.MatchString(member.text):
+			f.warn(member, warnMissingSpace)
 		case member.kind != kindNull:
 			f.checkNulls(old, member)
-		case old != nil && (old.kind == kindNull || old.kind == kindDeleted && !springs):
-		case old == nil && (springs || bare && (format == YAML || format == JSON)):
-			member.stays = f.corrects(member, fixNewName)
+		case old != nil && (old.kind == kindNull || old.kind == kindDeleted && !followsSpring):
+		case old == nil && (followsSpring || bare && (format == YAML || format == JSON)):
+			member.keepsNull = f.correctsOrWarns(member, fixNewName)
 		case old == nil && (bare || format == YAML || format == JSON):
 			f.warn(member, warnDropped)
-		case f.reader == helm:
+		case f.framework == helm:
 			f.warn(member, warnChartDefault)
 		case !bare:
-		case !springs:
+		case !followsSpring:
 			f.warn(member, warnEmptyValue)
-		case !f.corrects(member, fixEmpty):
+		case !f.correctsOrWarns(member, fixEmpty):
 		case old.kind == kindObject:
 			member.kind = kindDeleted // The merge skips it.
 		default:
-			member.stays = true
+			member.keepsNull = true
 		}
 	}
 }
 
-// checkProfiles warns if no condition or file name mentions any active profile, but a condition
-// has a similar one, such as production for prod. It also warns of an added profile that none mentions.
+// checkProfiles warns of a probably misspelled profile: no condition or file name mentions any active profile,
+// but a condition has one with the same first two letters, such as production for prod. It also warns if a
+// source adds a profile that is mentioned nowhere else.
 func (f *fileMerge) checkProfiles(active map[string]bool, added []*node) {
 	mentioned, similar, starts := map[string]bool{}, false, map[string]bool{}
 	start := func(name string) string { return strings.ToLower(name[:min(2, len(name))]) }
@@ -102,7 +109,7 @@ func (f *fileMerge) checkProfiles(active map[string]bool, added []*node) {
 			_, rest, more = strings.Cut(rest, "-") // application-prod.yml
 			mentioned[rest] = true
 		}
-		for _, expression := range words(s.conditions()...) {
+		for _, expression := range listedNames(s.conditions()...) {
 			for _, token := range profileToken.FindAllString(expression, -1) {
 				mentioned[token], similar = true, similar || starts[start(token)]
 			}
@@ -111,17 +118,17 @@ func (f *fileMerge) checkProfiles(active map[string]bool, added []*node) {
 	if similar && !active["default"] &&
 		!slices.ContainsFunc(slices.Collect(maps.Keys(active)), func(name string) bool { return mentioned[name] }) {
 		first := slices.IndexFunc(f.sections, isConditional)
-		f.notes.add(f.sections[first].part.Key, warnNoProfile)
+		f.warnings.add(f.sections[first].part.Key, warnNoProfile)
 	}
-	named := words(&node{text: f.options.Profile})
+	named := listedNames(&node{text: f.options.Profile})
 	for _, value := range added {
-		if !f.inTree && slices.ContainsFunc(words(value), func(name string) bool { return !mentioned[name] && !slices.Contains(named, name) }) {
+		if !f.inTree && slices.ContainsFunc(listedNames(value), func(name string) bool { return !mentioned[name] && !slices.Contains(named, name) }) {
 			f.warn(value, warnAddedName)
 		}
 	}
 }
 
-// yamlMistakes are the usual causes of a syntax error, by the look of its line.
+// yamlMistakes lists the usual causes of a syntax error, each with a pattern for the failing line.
 var yamlMistakes = []struct {
 	line  *regexp.Regexp
 	cause string
@@ -133,23 +140,23 @@ var yamlMistakes = []struct {
 }
 
 // explainYAML adds the column to a syntax error in text, and the cause if its line shows it.
-func explainYAML(refusal *DecodeError, text []byte) error {
-	if refusal.Reason != invalidYAML {
-		return refusal
+func explainYAML(decodeErr *DecodeError, text []byte) error {
+	if decodeErr.Reason != invalidYAML {
+		return decodeErr
 	}
 	number, start := 0, 0
 	for line := range bytes.Lines(text) {
 		number++
-		if number != refusal.Line {
+		if number != decodeErr.Line {
 			start += len(line)
 			continue
 		}
-		refusal.Column = yamlColumn(text, start, start+len(bytes.TrimRight(line, "\r\n")))
+		decodeErr.Column = yamlColumn(text, start, start+len(bytes.TrimRight(line, "\r\n")))
 		for _, mistake := range yamlMistakes {
 			if mistake.line.Match(line) {
-				return &DecodeError{Line: number, Column: refusal.Column, Reason: mistake.cause}
+				return &DecodeError{Line: number, Column: decodeErr.Column, Reason: mistake.cause}
 			}
 		}
 	}
-	return refusal
+	return decodeErr
 }

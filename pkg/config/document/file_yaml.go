@@ -17,31 +17,32 @@ func (p *parser) parseYAML() error {
 		root, err := p.yamlValue(document.Content[0], 0, true)
 		if err == nil {
 			root.extra = mergeExtras(extraOf(document), root.extra)
-			p.end(root)
+			p.endSection(root)
 		}
 		return err
 	})
 }
 
-// yamlValue expands aliases and merge keys. Only the anchor keeps its comments.
+// yamlValue converts a node of the YAML library, and expands aliases and merge keys. It keeps comments if
+// comments is set, but doesn't copy an anchor's comments to its aliases.
 func (p *parser) yamlValue(y *yaml.Node, depth int, comments bool) (*node, error) {
 	if y.Kind == yaml.AliasNode && p.file.keepsAliases {
 		y = &yaml.Node{Kind: yaml.ScalarNode, Style: yaml.TaggedStyle, Tag: aliasTag, Value: y.Value, Line: y.Line}
 	}
 	written := y
-	y = behindAlias(y)
+	y = resolveAlias(y)
 	p.file.yamlBytes += len(y.Value)
 	if p.file.yamlBytes > MaxRenderBytes {
 		return nil, errRenderTooLarge
 	}
-	of := kindString
+	kind := kindString
 	switch y.Kind {
 	case yaml.MappingNode:
-		of = kindObject
+		kind = kindObject
 	case yaml.SequenceNode:
-		of = kindList
+		kind = kindList
 	}
-	n, err := p.node(of, written.Line, depth)
+	n, err := p.newNode(kind, written.Line, depth)
 	if err != nil {
 		return nil, err
 	}
@@ -53,7 +54,7 @@ func (p *parser) yamlValue(y *yaml.Node, depth int, comments bool) (*node, error
 		n.extra = extraOf(written)
 	}
 	comments = comments && written == y
-	switch of {
+	switch kind {
 	case kindObject:
 		return n, p.yamlMembers(n, y, depth+1, comments)
 	case kindList:
@@ -72,7 +73,7 @@ func (p *parser) yamlValue(y *yaml.Node, depth int, comments bool) (*node, error
 
 func (n *node) setYAMLScalar(y *yaml.Node) {
 	n.text, n.spelling = y.Value, y.Value
-	value, err := scalar(y)
+	value, err := decodeScalar(y)
 	switch value := value.(type) {
 	case json.Number:
 		if err == nil {
@@ -94,12 +95,12 @@ func isSpecialNumber(text string) bool {
 	return text == "inf" || text == "nan"
 }
 
-// yamlMembers puts the members of a merge key (<<) in its place. The mapping's own
-// members override them, and the first merged mapping overrides later ones.
+// yamlMembers adds the members of a mapping to object, and expands each merge key (<<) where it appears. The
+// mapping's own members override merged members, and the first merged mapping overrides later ones.
 func (p *parser) yamlMembers(object *node, y *yaml.Node, depth int, comments bool) error {
 	var merged map[string]bool
 	for i := 0; i+1 < len(y.Content); i += 2 {
-		key := behindAlias(y.Content[i])
+		key := resolveAlias(y.Content[i])
 		p.file.yamlBytes += len(key.Value)
 		isMerge := key.ShortTag() == "!!merge" && !p.file.keepsAliases
 		child, err := p.yamlValue(y.Content[i+1], depth, comments && !isMerge)
@@ -123,7 +124,8 @@ func (p *parser) yamlMembers(object *node, y *yaml.Node, depth int, comments boo
 			written := y.Content[i]
 			extra.head, extra.line, extra.foot = written.HeadComment, written.LineComment, written.FootComment
 		}
-		child.extra, child.line = mergeExtras(extra, child.extra), int32(y.Content[i].Line) // YAML has at most 1 MiB
+		// The line fits, because YAML has at most 1 MiB.
+		child.extra, child.line = mergeExtras(extra, child.extra), int32(y.Content[i].Line)
 		switch old := object.member(key.Value); {
 		case old == nil:
 			object.add(key.Value, child)
@@ -167,7 +169,8 @@ func extraOf(y *yaml.Node) *yamlExtra {
 // maxCommentBytes stops the joining of comments, which many documents could make quadratic.
 const maxCommentBytes = 16 << 10
 
-// mergeExtras joins the comments above and below. A later comment on the line replaces the earlier one.
+// mergeExtras combines the comments of an earlier and a later node. It joins their head comments, and their foot
+// comments. The later line comment replaces the earlier one.
 func mergeExtras(a, b *yamlExtra) *yamlExtra {
 	if a == nil || b == nil {
 		return cmp.Or(a, b)
@@ -181,8 +184,8 @@ func mergeExtras(a, b *yamlExtra) *yamlExtra {
 	return &yamlExtra{join(a.head, b.head), cmp.Or(b.line, a.line), join(a.foot, b.foot), cmp.Or(a.key, b.key)}
 }
 
-// writeYAML keeps comments and styles. The library writes a few combinations of them
-// wrongly, so it reads the result back, and drops them if the meaning has changed.
+// writeYAML writes root with its comments and styles. The library encodes a few combinations of them wrongly, so
+// writeYAML parses the output again. If the meaning has changed, it writes root without comments and styles.
 func writeYAML(out *limitedBuffer, root *node) error {
 	for _, styled := range []bool{true, false} {
 		document := &yaml.Node{Kind: yaml.DocumentNode, Content: []*yaml.Node{root.toYAML(styled)}}
@@ -193,7 +196,7 @@ func writeYAML(out *limitedBuffer, root *node) error {
 		e := yaml.NewEncoder(out)
 		e.SetIndent(2)
 		err := errors.Join(e.Encode(document), e.Close())
-		if out.full {
+		if out.overflowed {
 			return errRenderTooLarge
 		}
 		if err != nil {
@@ -204,13 +207,14 @@ func writeYAML(out *limitedBuffer, root *node) error {
 			return nil
 		}
 	}
-	return root.fault("a value of the merged file can't be written as YAML; use the format json")
+	return root.errorf("a value of the merged file can't be written as YAML; use the format json")
 }
 
 func sameYAML(a, b *yaml.Node) bool {
 	return a.Kind == b.Kind && a.Value == b.Value && a.ShortTag() == b.ShortTag() && slices.EqualFunc(a.Content, b.Content, sameYAML)
 }
 
+// toYAML converts a node for the YAML library. If styled is set, it keeps comments and styles.
 func (n *node) toYAML(styled bool) *yaml.Node {
 	if n.kind != kindObject && n.kind != kindList {
 		return n.toYAMLScalar(styled)
@@ -220,7 +224,7 @@ func (n *node) toYAML(styled bool) *yaml.Node {
 		y.Kind = yaml.MappingNode
 	}
 	flow := styled && n.kind == kindList && n.style&yaml.FlowStyle != 0
-	for child := range n.present() {
+	for child := range n.liveChildren() {
 		value := child.toYAML(styled)
 		above := value
 		if n.kind == kindObject {

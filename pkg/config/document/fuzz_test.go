@@ -12,8 +12,7 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config/document"
 )
 
-// FuzzSchema validates anything by anything. What is refused is told in few
-// words, and the same way again.
+// FuzzSchema validates any value against any schema. Errors must be short and deterministic.
 func FuzzSchema(f *testing.F) {
 	for _, c := range [][2]string{
 		{`{"type":"object","properties":{"a":{"$ref":"#/$defs/p"}},"$defs":{"p":{"minimum":1}}}`, `{"a":0}`},
@@ -39,17 +38,17 @@ func FuzzSchema(f *testing.F) {
 		if yaml {
 			mediaType = typeYAML
 		}
-		first := said(t, s.Validate(value, mediaType))
+		first := describeViolations(t, s.Validate(value, mediaType))
 		if strings.Contains(first, "  doesn't satisfy the schema") && !strings.Contains(first, "too many steps") {
-			t.Fatalf("%q of %q is refused, and nothing is wrong with it", value, source)
+			t.Fatalf("%q of %q is refused, but the error has no violation", value, source)
 		}
-		if again := said(t, s.Validate(value, mediaType)); again != first || len(first) > document.MaxViolations*1000 {
+		if again := describeViolations(t, s.Validate(value, mediaType)); again != first || len(first) > document.MaxViolations*1000 {
 			t.Fatalf("%q of %q: %q and then %q", value, source, first, again)
 		}
 	})
 }
 
-// FuzzJSON holds what is embedded to what the standard library reads.
+// FuzzJSON compares the JSON that a render embeds with the standard library's decoding.
 func FuzzJSON(f *testing.F) {
 	for _, s := range []string{`{"a":[1,-0.5e3,"x\u0000\ud83d\ude00",null,true,{}]}`, `[1,]`, `{"a":1,"a":2}`, ` "<\u2028>" `, `1e999`, `01`, "\xff"} {
 		f.Add([]byte(s))
@@ -84,8 +83,7 @@ func FuzzJSON(f *testing.F) {
 	})
 }
 
-// FuzzYAML reads anything as YAML. What can be read is written as YAML and
-// read again, and is the same.
+// FuzzYAML checks that any YAML that decodes survives a round trip through the encoder.
 func FuzzYAML(f *testing.F) {
 	for _, s := range []string{"a: &a {b: [1, 0x1F, 1e999, .5, 09, 1_0]}\nc: {<<: *a, d: yes}\n", "- |\n x\n- >-\n y\n- 'z'\n- \"\\x01\\u2028\"\n", "&a [*a]", "? a\n: - b\n",
 		"!!int 12", "- 2026-11-23\n- 12:30:45\n- ~\n", "%YAML 1.1\n---\na\n...\n", "{a: 1, a: 2}", "\t", "a: b: c", "- - - x", "\ufeffa: 1"} {
@@ -116,8 +114,7 @@ func FuzzYAML(f *testing.F) {
 	})
 }
 
-// FuzzMergePatch applies anything to anything. A patch that was applied
-// changes nothing when it is applied again.
+// FuzzMergePatch checks that applying a patch a second time changes nothing.
 func FuzzMergePatch(f *testing.F) {
 	f.Add([]byte(`{"a":{"b":1,"c":[{"d":null}]}}`), []byte(`{"a":{"b":null,"e":{"f":null}},"c":[null]}`))
 	f.Add([]byte(`[1]`), []byte(`{"a":null}`))
@@ -130,9 +127,9 @@ func FuzzMergePatch(f *testing.F) {
 			}
 			return
 		}
-		twice, err := document.MergePatch(once, typeJSON, patch)
-		if err != nil || !bytes.Equal(once, twice) {
-			t.Fatalf("%q with %q: %s and then %s, %v", value, patch, once, twice, err)
+		duplicate, err := document.MergePatch(once, typeJSON, patch)
+		if err != nil || !bytes.Equal(once, duplicate) {
+			t.Fatalf("%q with %q: %s and then %s, %v", value, patch, once, duplicate, err)
 		}
 	})
 }

@@ -10,7 +10,7 @@ import (
 )
 
 // Merge merges layers key by key, the base first. The result is sorted, and its
-// keys have no prefix. Its errors are those of Render.
+// keys have no prefix. It returns the same errors as Render.
 //
 // A JSON or YAML object in an overlay is a merge patch for the value with the same
 // name, which keeps its syntax. A null deletes the name and all names under it. Any
@@ -20,8 +20,8 @@ func (w *Workspace) Merge(layers []Layer) ([]Part, error) {
 	return parts, err
 }
 
-// MergeWithWarnings is Merge. It also warns of encrypted files that it rewrites, and of
-// overlays that miss their target.
+// MergeWithWarnings is like Merge. It also warns of encrypted files that it rewrites, and of overlay keys that
+// are probably meant to override a key, but don't.
 func (w *Workspace) MergeWithWarnings(layers []Layer) ([]Part, []string, error) {
 	named, err := w.nameLayers(layers)
 	if err != nil {
@@ -31,15 +31,15 @@ func (w *Workspace) MergeWithWarnings(layers []Layer) ([]Part, []string, error) 
 	if err != nil {
 		return nil, nil, err
 	}
-	notes := new(warnings)
-	merged.checkEncrypted(notes)
-	_ = w.checkOverlayNames(named, RenderOptions{}, notes) // Without memory for this check, the merge still holds.
+	warns := new(warnings)
+	merged.checkEncrypted(warns)
+	_ = w.checkOverlayNames(named, RenderOptions{}, warns) // The merge is valid even if this check gets no memory.
 	parts := make([]Part, 0, len(merged.values))
 	for _, part := range merged.parts() {
 		part.Key = part.name
 		parts = append(parts, part.Part)
 	}
-	return parts, notes.lines(), nil
+	return parts, warns.lines(), nil
 }
 
 // keyMerge is the state of a merge by key.
@@ -78,9 +78,9 @@ func (m *keyMerge) addLayer(layer int, parts []namedPart) error {
 	for i := range parts {
 		part := &parts[i]
 		if i > 0 && parts[i-1].name == part.name {
-			return sameName(parts[i-1].Key, part.Key)
+			return sameNameError(parts[i-1].Key, part.Key)
 		}
-		var change any = opaque{}
+		var change any = undecoded{}
 		var err error
 		if layer > 0 {
 			change, err = m.decode(part.Part)
@@ -99,19 +99,19 @@ func (m *keyMerge) addLayer(layer int, parts []namedPart) error {
 	return nil
 }
 
-// opaque stands for a value that is not decoded.
-type opaque struct{}
+// undecoded is the placeholder for a value that is not decoded. It differs from nil, which means null.
+type undecoded struct{}
 
 func (m *keyMerge) decode(part Part) (value any, err error) {
-	of := syntaxOf(part.MediaType)
-	if of == syntaxOther {
-		return opaque{}, nil
+	valueSyntax := syntaxOf(part.MediaType)
+	if valueSyntax == syntaxOther {
+		return undecoded{}, nil
 	}
 	if part.Value, err = m.workspace.toUTF8(part.Value, part.MediaType); err != nil {
 		return nil, err
 	}
-	err = m.workspace.Run(decodeBytes(part.Value, of), func() error {
-		value, err = embed(part, of, new(warnings))
+	err = m.workspace.Run(decodeBytes(part.Value, valueSyntax), func() error {
+		value, err = decodePart(part, valueSyntax, new(warnings))
 		return err
 	})
 	m.nodes += countNodes(value)
@@ -121,7 +121,8 @@ func (m *keyMerge) decode(part Part) (value any, err error) {
 	return value, err
 }
 
-// remove deletes the name of a null, and the sorted names that are under it.
+// remove applies a null: it deletes the null's name and all names under it. names is the sorted list of earlier
+// names.
 func (m *keyMerge) remove(null *namedPart, names []string) {
 	first, _ := slices.BinarySearch(names, null.name+"/")
 	end, _ := slices.BinarySearch(names, null.name+string('/'+1))
@@ -133,6 +134,7 @@ func (m *keyMerge) remove(null *namedPart, names []string) {
 	}
 }
 
+// set stores a layer's value. If change, its decoded form, is an object, set applies it as a merge patch.
 func (m *keyMerge) set(layer int, part *namedPart, change any) error {
 	next := &mergedValue{namedPart: *part, sources: []*Part{&part.Part}, layers: 1 << layer}
 	old := m.values[part.name]
@@ -151,7 +153,7 @@ func (m *keyMerge) set(layer int, part *namedPart, change any) error {
 	})
 }
 
-// applyPatch gives next the value of old, which may be nil, with change applied.
+// applyPatch applies the merge patch change to old, which may be nil, and stores the result in next.
 func (m *keyMerge) applyPatch(old, next *mergedValue, change any) (err error) {
 	var target any
 	if old != nil {
@@ -187,15 +189,15 @@ func (m *keyMerge) applyPatch(old, next *mergedValue, change any) (err error) {
 	return err
 }
 
-func (m *keyMerge) checkEncrypted(notes *warnings) {
+func (m *keyMerge) checkEncrypted(warns *warnings) {
 	for _, key := range m.encrypted {
-		notes.add(key, warnEncrypted)
+		warns.add(key, warnEncrypted)
 	}
 }
 
-// checkShapes refuses an object whose fields another layer stores as keys. Both
-// would be rendered, and the later one would override nothing. It drops an empty
-// object, which those keys fill.
+// checkShapes refuses an object, such as db, whose fields another layer stores as separate keys, such as
+// db/pool. Both would be rendered, and the later one would override nothing. If the object is empty, checkShapes
+// drops it instead.
 func (m *keyMerge) checkShapes() error {
 	checked := map[string]bool{}
 	for _, name := range slices.Sorted(maps.Keys(m.values)) {

@@ -15,14 +15,16 @@ const (
 // sopsMAC matches the checksum that SOPS adds to JSON, YAML, dotenv and INI.
 var sopsMAC = regexp.MustCompile(`mac"? *[:=] *["']?ENC\[AES256_GCM,`)
 
-// sopsSection matches the start of SOPS's own fields, but not in a file that another one quotes.
+// sopsSection matches the start of SOPS's metadata. It doesn't match a SOPS file that is embedded as a string in
+// another file.
 var sopsSection = regexp.MustCompile(`(?m)^(sops:|sops_mac=|\[sops])|"sops" *:`)
 
-// envelopes start the files that Ansible Vault, age and OpenPGP encrypt whole. To YAML, such a file is one scalar.
+// envelopes are the headers of files that Ansible Vault, age and OpenPGP encrypt as a whole. YAML parses such a
+// file as one scalar.
 var envelopes = []string{"$ANSIBLE_VAULT;", "-----BEGIN AGE ENCRYPTED FILE-----", "-----BEGIN PGP MESSAGE-----"}
 
-// IsEncrypted reports whether a value is a file of SOPS, Ansible Vault, age or OpenPGP.
-// Its tool can't decrypt it after a change to its fields, their order or its lines.
+// IsEncrypted reports whether a value was encrypted by SOPS, Ansible Vault, age or OpenPGP. Such a file can't be
+// decrypted after a change to its fields, their order or its lines.
 func IsEncrypted(value []byte) bool {
 	return hasEnvelope(value) || sopsMAC.Match(value) && sopsSection.Match(value)
 }
@@ -31,7 +33,8 @@ func hasEnvelope(value []byte) bool {
 	return slices.ContainsFunc(envelopes, func(start string) bool { return bytes.HasPrefix(value, []byte(start)) })
 }
 
-// lastReplacesEncrypted reports whether all sources are encrypted, and the last one can stand for them.
+// lastReplacesEncrypted reports whether there are several sources, all are encrypted, and the last one has the
+// output format, so that it can replace the others.
 func lastReplacesEncrypted(sources []Part, format Format) bool {
 	if len(sources) == 1 {
 		return false

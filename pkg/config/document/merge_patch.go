@@ -34,7 +34,7 @@ func MergePatch(value []byte, mediaType string, patch []byte) ([]byte, error) {
 	return merged, CheckSize(merged)
 }
 
-// mergePatch is the function of RFC 7396, section 2. It may change target.
+// mergePatch implements the algorithm of RFC 7396, section 2. It may modify target.
 func mergePatch(target, patch any) any {
 	changes, ok := patch.(map[string]any)
 	if !ok {
@@ -54,7 +54,7 @@ func mergePatch(target, patch any) any {
 	return object
 }
 
-// MergePatch is the function MergePatch within the workspace.
+// MergePatch is like the function MergePatch, but first reserves its memory in the workspace.
 func (w *Workspace) MergePatch(value []byte, mediaType string, patch []byte) (merged []byte, err error) {
 	size := decodeBytes(value, syntaxJSON) + decodeBytes(patch, syntaxJSON)
 	err = w.Run(size+size/2, func() error {

@@ -52,7 +52,7 @@ type RenderOptions struct {
 	// Overlays are applied in order. JSON and YAML apply each one's document as a merge
 	// patch (RFC 7396). The other formats render the result of Merge.
 	Overlays []Layer
-	// Explain returns JSON with the key, revision and author of each field instead.
+	// Explain replaces the document with JSON that lists the key, revision and author of each field.
 	Explain bool
 }
 
@@ -60,7 +60,7 @@ type RenderOptions struct {
 // MiB.
 const MaxRenderBytes = 16 << 20
 
-// maxRenderNodes bounds what the embedded documents may hold together.
+// maxRenderNodes limits the total number of nodes in the documents that one render embeds.
 const maxRenderNodes = 2 * MaxNodes
 
 // RenderError says why entries can't be rendered as one document. It is an ErrRender. It
@@ -107,7 +107,7 @@ func (w *Workspace) Render(entries []Part, o RenderOptions) (document []byte, er
 type Result struct {
 	// Bytes may share memory with a Part.
 	Bytes []byte
-	// MediaType is that of a stored file, or else of the format.
+	// MediaType is the output format's media type. A file that is returned as stored keeps its own.
 	MediaType string
 	// Warnings say where the document loses or changes meaning. Each is one line of
 	// ASCII that names a key and a remedy. There is at most one for each cause.
@@ -116,7 +116,8 @@ type Result struct {
 	BreaksSchema bool
 }
 
-// mediaTypes has no charset for Env, whose variables may hold bytes of any encoding.
+// mediaTypes maps each format to its media type. Env has no charset, because its variables may hold bytes of any
+// encoding.
 var mediaTypes = map[Format]string{
 	JSON: "application/json", YAML: "application/yaml", TOML: "application/toml", Tree: "application/x-tar",
 	Env: "text/plain", Dotenv: utf8Text, EnvFile: utf8Text, Properties: utf8Text,
@@ -127,21 +128,21 @@ const utf8Text = "text/plain; charset=utf-8"
 // MediaType returns the media type of a format, or "" if it is unknown.
 func (f Format) MediaType() string { return mediaTypes[f] }
 
-func result(body []byte, format Format, explained bool, notes *warnings) Result {
+func newResult(body []byte, format Format, explained bool, warns *warnings) Result {
 	if explained {
 		format = JSON
 	}
-	return Result{body, format.MediaType(), notes.lines(), notes.breaksSchema()}
+	return Result{body, format.MediaType(), warns.lines(), warns.breaksSchema()}
 }
 
-// RenderKeys is Render with warnings.
+// RenderKeys is like Render, but also returns the media type and warnings.
 func (w *Workspace) RenderKeys(entries []Part, o RenderOptions) (Result, error) {
-	notes := new(warnings)
-	body, err := w.render(entries, o, notes)
-	return result(body, o.Format, o.Explain, notes), err
+	warns := new(warnings)
+	body, err := w.render(entries, o, warns)
+	return newResult(body, o.Format, o.Explain, warns), err
 }
 
-func (w *Workspace) render(entries []Part, o RenderOptions, notes *warnings) (document []byte, err error) {
+func (w *Workspace) render(entries []Part, o RenderOptions, warns *warnings) (document []byte, err error) {
 	format := o.Format
 	if format != JSON && format != YAML && lineFormats[format] == nil {
 		return nil, invalid("format", "%q is unknown; use json, yaml, env, dotenv, env-file or properties", clip(string(format)))
@@ -150,27 +151,27 @@ func (w *Workspace) render(entries []Part, o RenderOptions, notes *warnings) (do
 	if err != nil {
 		return nil, err
 	}
-	notes.checkLayers(layers, format)
-	if err := w.checkOverlayNames(layers, o, notes); err != nil {
+	warns.checkLayers(layers, format)
+	if err := w.checkOverlayNames(layers, o, warns); err != nil {
 		return nil, err
 	}
-	judge := &judge{workspace: w, notes: notes}
+	validator := &mergeValidator{workspace: w, warnings: warns}
 	if lineFormats[format] == nil {
-		return w.renderNested(layers, o, judge)
+		return w.renderNested(layers, o, validator)
 	}
 	if len(layers) == 1 && !o.Explain {
-		return w.renderLines(layers[0], o, notes)
+		return w.renderLines(layers[0], o, warns)
 	}
 	merged, err := w.mergeKeys(layers)
 	if err != nil {
 		return nil, err
 	}
 	merged.overrideNames(o)
-	merged.checkEncrypted(notes)
-	if err := judge.checkKeys(layers, merged); err != nil {
+	merged.checkEncrypted(warns)
+	if err := validator.checkKeys(layers, merged); err != nil {
 		return nil, err
 	}
-	if document, err = w.renderLines(merged.parts(), o, notes); err != nil || !o.Explain {
+	if document, err = w.renderLines(merged.parts(), o, warns); err != nil || !o.Explain {
 		return document, err
 	}
 	return w.explain(merged.fields(o))
@@ -186,9 +187,9 @@ func (w *Workspace) convertParts(parts []namedPart) (err error) {
 	return nil
 }
 
-// encode is encodeRendered within the workspace.
+// encode reserves memory in the workspace and calls encodeRendered.
 func (w *Workspace) encode(root any, format Format) (document []byte, err error) {
-	var size extent
+	var size documentSize
 	size.add(root)
 	if size.textBytes > MaxRenderBytes {
 		return nil, errRenderTooLarge
@@ -211,7 +212,7 @@ func encodeRendered(root any, format Format) (_ []byte, err error) {
 			_, err = out.Write(text)
 		}
 	}
-	if out.full {
+	if out.overflowed {
 		return nil, errRenderTooLarge
 	}
 	if err != nil {
@@ -222,16 +223,15 @@ func encodeRendered(root any, format Format) (_ []byte, err error) {
 
 var errRenderTooLarge = fmt.Errorf("%w: the document exceeds %d bytes", ErrTooLarge, MaxRenderBytes)
 
-// limitedBuffer takes up to MaxRenderBytes. It is full when it was to take
-// more.
+// limitedBuffer is a buffer of at most MaxRenderBytes. A write that would exceed the limit sets overflowed.
 type limitedBuffer struct {
 	bytes.Buffer
-	full bool
+	overflowed bool
 }
 
 func (b *limitedBuffer) Write(p []byte) (int, error) {
-	b.full = b.full || b.Len()+len(p) > MaxRenderBytes
-	if b.full {
+	b.overflowed = b.overflowed || b.Len()+len(p) > MaxRenderBytes
+	if b.overflowed {
 		return 0, errRenderTooLarge
 	}
 	return b.Buffer.Write(p)
@@ -243,7 +243,8 @@ type namedPart struct {
 	name string
 }
 
-// cutPrefix returns the entries sorted by key. It adds their size to total.
+// cutPrefix names each entry by its key without the prefix, and sorts them by key. It adds their size to total,
+// which must not exceed MaxRenderBytes.
 func cutPrefix(entries []Part, prefix string, total *int) ([]namedPart, error) {
 	named := make([]namedPart, 0, len(entries))
 	for _, e := range entries {
@@ -265,18 +266,19 @@ func cutPrefix(entries []Part, prefix string, total *int) ([]namedPart, error) {
 	return named, nil
 }
 
-// nest returns the object that the entries are. It adds their nodes to nodes.
-func (w *Workspace) nest(entries []namedPart, nodes *int, notes *warnings) (map[string]any, error) {
+// nest builds nested objects from the entries, with one level for each segment of a name. It adds the number of
+// decoded nodes to *nodes.
+func (w *Workspace) nest(entries []namedPart, nodes *int, warns *warnings) (map[string]any, error) {
 	root := map[string]any{}
 	// owners holds the key of each object and value, by name.
 	owners := map[string]string{}
 	parents := map[string]bool{}
 	for _, e := range entries {
 		var value any
-		of := syntaxOf(e.MediaType)
-		size := decodeBytes(e.Value, of) + int64(1+strings.Count(e.name, "/"))*(objectBytes+itemBytes)
+		valueSyntax := syntaxOf(e.MediaType)
+		size := decodeBytes(e.Value, valueSyntax) + int64(1+strings.Count(e.name, "/"))*(objectBytes+itemBytes)
 		if err := w.Run(size, func() (err error) {
-			value, err = embed(e.Part, of, notes)
+			value, err = decodePart(e.Part, valueSyntax, warns)
 			return err
 		}); err != nil {
 			return nil, err
@@ -306,7 +308,7 @@ func (w *Workspace) nest(entries []namedPart, nodes *int, notes *warnings) (map[
 			if parents[e.name] {
 				return nil, bothLeafAndParent(e.Key, owner)
 			}
-			return nil, sameName(owner, e.Key)
+			return nil, sameNameError(owner, e.Key)
 		}
 		owners[e.name] = e.Key
 		object[e.name[strings.LastIndexByte(e.name, '/')+1:]] = value
@@ -314,7 +316,7 @@ func (w *Workspace) nest(entries []namedPart, nodes *int, notes *warnings) (map[
 	return root, nil
 }
 
-func sameName(a, b string) error {
+func sameNameError(a, b string) error {
 	return &RenderError{[]string{a, b}, "have the same name without the prefix"}
 }
 
@@ -322,17 +324,18 @@ func bothLeafAndParent(leaf, below string) error {
 	return &RenderError{[]string{leaf, below}, "conflict: the first is both a value and the parent of the second"}
 }
 
-// embed returns the entry's value as a part of a document.
-func embed(e Part, of syntax, notes *warnings) (any, error) {
-	switch of {
+// decodePart returns an entry's value for embedding in a document: decoded JSON or YAML, a string, or an object
+// with base64 for binary data.
+func decodePart(e Part, valueSyntax syntax, warns *warnings) (any, error) {
+	switch valueSyntax {
 	case syntaxJSON, syntaxYAML:
 		var d yamlDecoder
 		decode := decodeJSON
-		if of == syntaxYAML {
+		if valueSyntax == syntaxYAML {
 			decode = d.stream
 		}
 		document, err := decode(e.Value)
-		notes.checkYAML(e.Key, &d)
+		warns.checkYAML(e.Key, &d)
 		if d.textBytes > maxAliasedBytes {
 			return nil, fmt.Errorf("%w: %q: %s", ErrTooLarge, e.Key, err.Error())
 		}
@@ -344,6 +347,6 @@ func embed(e Part, of syntax, notes *warnings) (any, error) {
 	if utf8.Valid(e.Value) {
 		return string(e.Value), nil
 	}
-	notes.add(e.Key, warnBinary)
+	warns.add(e.Key, warnBinary)
 	return map[string]any{"base64": base64.StdEncoding.EncodeToString(e.Value)}, nil
 }

@@ -18,9 +18,9 @@ const (
 	tarFileBytes = 3 << 10
 )
 
-// RenderTree returns a tar archive with one file per name, sorted by name. Each file is what
-// RenderFile makes of the layers' keys with that name. The options' Format and KeepCase
-// don't apply. Its errors are those of Render.
+// RenderTree returns a tar archive with one file per name, sorted by name. Each file merges the layers' keys of
+// that name, as RenderFile does. The options' Format and KeepCase don't apply. It returns the same errors as
+// Render.
 func (w *Workspace) RenderTree(layers []Layer, o FileOptions) (Result, error) {
 	if err := o.Check(); err != nil {
 		return Result{}, err
@@ -29,17 +29,17 @@ func (w *Workspace) RenderTree(layers []Layer, o FileOptions) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
-	names, notes := slices.Sorted(maps.Keys(sources)), new(warnings)
+	names, warns := slices.Sorted(maps.Keys(sources)), new(warnings)
 	files, size := make([][]byte, len(names)), 0
-	notes.checkFileNames(layers)
-	var fields []field
-	judge := &judge{workspace: w, notes: notes}
+	warns.checkFileNames(layers)
+	var fields []explainedField
+	validator := &mergeValidator{workspace: w, warnings: warns}
 	for i, name := range names {
 		if err := checkFileName(name, sources); err != nil {
 			return Result{}, err
 		}
 		merge := &fileMerge{workspace: w, options: FileOptions{Profile: o.Profile, Separator: o.Separator, FeatureLevel: o.level()},
-			notes: notes, judge: judge, inTree: true}
+			warnings: warns, validator: validator, inTree: true}
 		file, err := merge.render(sources[name])
 		if err != nil {
 			return Result{}, err
@@ -59,7 +59,7 @@ func (w *Workspace) RenderTree(layers []Layer, o FileOptions) (Result, error) {
 	} else {
 		body, err = w.archive(names, files, size)
 	}
-	return result(body, Tree, o.Explain, notes), err
+	return newResult(body, Tree, o.Explain, warns), err
 }
 
 // treeSources returns the keys of each name, the base first.
@@ -77,7 +77,7 @@ func treeSources(layers []Layer) (map[string][]Part, error) {
 		sortByName(parts)
 		for i, part := range parts {
 			if i > 0 && parts[i-1].name == part.name {
-				return nil, sameName(parts[i-1].Key, part.Key)
+				return nil, sameNameError(parts[i-1].Key, part.Key)
 			}
 			sources[part.name] = append(sources[part.name], part.Part)
 		}
@@ -95,20 +95,20 @@ func (w *warnings) checkFileNames(layers []Layer) {
 		var names []string
 		for _, part := range layer.Parts {
 			name := strings.TrimPrefix(strings.TrimPrefix(part.Key, layer.Prefix), "/")
-			if !exact[name] && similar[lookalike(name)] {
+			if !exact[name] && similar[lookalikeKey(name)] {
 				w.add(part.Key, warnOtherName)
 			}
 			names = append(names, name)
 		}
 		for _, name := range names {
 			exact[name] = true
-			similar[lookalike(name)] = true
+			similar[lookalikeKey(name)] = true
 		}
 	}
 }
 
-// checkFileName refuses a name that a directory can't hold safely. Names that start
-// with ".." are left to the writer of the directory, as in a Kubernetes volume.
+// checkFileName refuses a name that a directory can't hold safely. Names that start with ".." are reserved for
+// the program that writes the directory, as in a Kubernetes volume.
 func checkFileName(name string, sources map[string][]Part) error {
 	key := sources[name][0].Key
 	for segment := range strings.SplitSeq(name, "/") {
@@ -142,7 +142,7 @@ func (w *Workspace) archive(names []string, files [][]byte, size int) ([]byte, e
 		}
 		return archive.Close()
 	})
-	if out.full {
+	if out.overflowed {
 		return nil, errRenderTooLarge
 	}
 	return out.Bytes(), err

@@ -10,8 +10,8 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config/document"
 )
 
-// inEnv renders one key as a variable, empty when that is refused.
-func inEnv(t *testing.T, key, value string) string {
+// renderVariable renders one key as a variable. It returns "" if the render refuses the key.
+func renderVariable(t *testing.T, key, value string) string {
 	t.Helper()
 	line, err := render(entries("p/"+key, "text/plain", value), "p/", document.Env)
 	if err != nil && !errors.Is(err, document.ErrRender) {
@@ -25,20 +25,20 @@ func TestNoKeyBecomesAVariableThatShellsActOn(t *testing.T) {
 		"path", "PATH", "ifs", "env", "bash/env", "ps4", "PS1", "prompt-command", "bash_func_ls%%", "BASH.FUNC/ls()", "shellopts", "bashopts", "uid", "euid", "ppid",
 		"bash/versinfo/x", "ld/preload", "ld.library.path", "dyld/insert-libraries", "cdpath", "globignore", "optind", "tmout", "posixly-correct", "random", "-", "é",
 	} {
-		if line := inEnv(t, key, "v"); line != "" {
+		if line := renderVariable(t, key, "v"); line != "" {
 			t.Errorf("the key %q is rendered as %q", key, line)
 		}
 	}
 	for _, key := range []string{"db/url", "home", "user", "host", "hostname", "shell", "lang", "lc/all", "tz", "term", "bashful", "paths", "ps", "ps5", "ids/uid", "x-", "java/opts"} {
-		if inEnv(t, key, "v") == "" {
+		if renderVariable(t, key, "v") == "" {
 			t.Errorf("the key %q can't be rendered", key)
 		}
 	}
 }
 
-// TestWhatAShellSetsItselfIsRefusedOrReadBack takes the names of all variables that
+// TestEnvRefusesOrPreservesShellVariables takes the names of all variables that
 // a shell has at its start: each is refused, or evaluates to what was stored.
-func TestWhatAShellSetsItselfIsRefusedOrReadBack(t *testing.T) {
+func TestEnvRefusesOrPreservesShellVariables(t *testing.T) {
 	for shell, list := range map[string]string{"bash": "compgen -v", "dash": "set | sed 's/=.*//'", "sh": "set | sed 's/=.*//'"} {
 		path, err := exec.LookPath(shell)
 		if err != nil {
@@ -57,7 +57,7 @@ func TestWhatAShellSetsItselfIsRefusedOrReadBack(t *testing.T) {
 		refused := 0
 		for name := range strings.Lines(names) {
 			name = strings.TrimSpace(name)
-			line := inEnv(t, name, "a value of mine")
+			line := renderVariable(t, name, "a value of mine")
 			if line == "" {
 				refused++
 				continue

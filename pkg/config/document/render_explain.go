@@ -8,8 +8,8 @@ import (
 	"strings"
 )
 
-// field says which key set or deleted a field of a document.
-type field struct {
+// explainedField says which key set or deleted a field of a document.
+type explainedField struct {
 	Field    string `json:"field"`
 	Key      string `json:"key"`
 	Revision uint64 `json:"revision"`
@@ -17,17 +17,17 @@ type field struct {
 	Deleted  bool   `json:"deleted,omitempty"`
 }
 
-// fieldBytes is the least that JSON adds to the texts of a field.
+// fieldBytes is the minimum JSON overhead of an explainedField.
 const fieldBytes = len(`{"field":"","key":"","revision":1},`)
 
-func fieldOf(name string, from *Part, deleted bool) field {
-	return field{name, from.Key, from.Revision, from.Author, deleted}
+func fieldOf(name string, from *Part, deleted bool) explainedField {
+	return explainedField{name, from.Key, from.Revision, from.Author, deleted}
 }
 
 // explain encodes the fields. It measures them first, because each repeats its
 // whole path, so they can be far larger than their document.
-func (w *Workspace) explain(fields iter.Seq[field]) (text []byte, err error) {
-	var size extent
+func (w *Workspace) explain(fields iter.Seq[explainedField]) (text []byte, err error) {
+	var size documentSize
 	for f := range fields {
 		size.addText(f.Field + f.Key + f.By)
 		size.events++
@@ -37,60 +37,61 @@ func (w *Workspace) explain(fields iter.Seq[field]) (text []byte, err error) {
 		}
 	}
 	err = w.Run(size.encodeBytes(JSON)+size.textBytes+size.events*itemBytes, func() error {
-		list := slices.AppendSeq(make([]field, 0, size.events), fields)
+		list := slices.AppendSeq(make([]explainedField, 0, size.events), fields)
 		text, err = encodeRendered(map[string]any{"fields": list}, JSON)
 		return err
 	})
 	return text, err
 }
 
-// origin is what one layer has at a path of the document.
-type origin struct {
+// layerCursor points at one layer's value at some path of the document, and tracks which key it came from.
+type layerCursor struct {
 	value any
-	// parts are the layer's keys, sorted by name. Inside a value they are nil.
-	parts  []namedPart
+	// parts are the layer's keys, sorted by name. It is nil once the cursor is inside a key's value.
+	parts []namedPart
+	// folder is the path so far, as a prefix of the parts' names.
 	folder string
 	// from is the key of the value, or the first key of the folder.
 	from *Part
 }
 
-func rootOrigin(tree any, parts []namedPart) origin {
+func rootCursor(tree any, parts []namedPart) layerCursor {
 	sortByName(parts)
-	return origin{value: tree, parts: parts}
+	return layerCursor{value: tree, parts: parts}
 }
 
-// member returns what the layer has under a name, if anything.
-func (o origin) member(name string) (origin, bool) {
+// member returns a cursor for the named member, and reports whether the layer has that member.
+func (o layerCursor) member(name string) (layerCursor, bool) {
 	object, _ := o.value.(map[string]any)
 	value, has := object[name]
 	if !has || o.parts == nil {
-		return origin{value: value, from: o.from}, has
+		return layerCursor{value: value, from: o.from}, has
 	}
 	byName := func(part namedPart, name string) int { return strings.Compare(part.name, name) }
 	if at, isKey := slices.BinarySearchFunc(o.parts, o.folder+name, byName); isKey {
-		return origin{value: value, from: &o.parts[at].Part}, true
+		return layerCursor{value: value, from: &o.parts[at].Part}, true
 	}
 	folder := o.folder + name + "/"
 	at, _ := slices.BinarySearchFunc(o.parts, folder, byName)
 	if at == len(o.parts) || !strings.HasPrefix(o.parts[at].name, folder) {
-		return origin{}, false // An overlay added it to the base's tree.
+		return layerCursor{}, false // The merge changes the base's tree in place, and an overlay added this member.
 	}
-	return origin{value, o.parts, folder, &o.parts[at].Part}, true
+	return layerCursor{value, o.parts, folder, &o.parts[at].Part}, true
 }
 
-// treeFields yields each scalar, array, empty object and deletion under its JSON
-// pointer. It comes from the last layer that has its path.
-func treeFields(root any, layers []origin) iter.Seq[field] {
-	return func(yield func(field) bool) { walkFields(nil, root, layers, yield) }
+// treeFields yields each scalar, array, empty object and deletion under its JSON pointer. It attributes each to
+// the last layer that has the path.
+func treeFields(root any, layers []layerCursor) iter.Seq[explainedField] {
+	return func(yield func(explainedField) bool) { walkFields(nil, root, layers, yield) }
 }
 
-func walkFields(path []byte, value any, layers []origin, yield func(field) bool) bool {
+func walkFields(path []byte, value any, layers []layerCursor, yield func(explainedField) bool) bool {
 	object, ok := value.(map[string]any)
 	if !ok {
 		return true
 	}
 	for _, name := range memberNames(layers) {
-		var below []origin
+		var below []layerCursor
 		for _, layer := range layers {
 			if member, has := layer.member(name); has {
 				below = append(below, member)
@@ -110,7 +111,7 @@ func walkFields(path []byte, value any, layers []origin, yield func(field) bool)
 	return true
 }
 
-func memberNames(layers []origin) (names []string) {
+func memberNames(layers []layerCursor) (names []string) {
 	for _, layer := range layers {
 		object, _ := layer.value.(map[string]any)
 		for name := range object {
@@ -122,18 +123,18 @@ func memberNames(layers []origin) (names []string) {
 }
 
 // fields yields each variable or property, once for every key that went into it.
-func (m *keyMerge) fields(o RenderOptions) iter.Seq[field] {
+func (m *keyMerge) fields(o RenderOptions) iter.Seq[explainedField] {
 	_, rename := o.naming()
-	fields := make([]field, 0, len(m.values)+len(m.deleted))
+	fields := make([]explainedField, 0, len(m.values)+len(m.deleted))
 	for name, null := range m.deleted {
 		fields = append(fields, fieldOf(rename(name), null, true))
 	}
-	slices.SortFunc(fields, func(a, b field) int { return cmp.Compare(a.Key, b.Key) })
+	slices.SortFunc(fields, func(a, b explainedField) int { return cmp.Compare(a.Key, b.Key) })
 	for name, value := range m.values {
 		for _, source := range value.sources {
 			fields = append(fields, fieldOf(rename(name), source, false))
 		}
 	}
-	slices.SortStableFunc(fields, func(a, b field) int { return cmp.Compare(a.Field, b.Field) })
+	slices.SortStableFunc(fields, func(a, b explainedField) int { return cmp.Compare(a.Field, b.Field) })
 	return slices.Values(fields)
 }

@@ -46,7 +46,7 @@ func isBlankYAML(part namedPart) bool {
 	}
 	text := part.Value
 	if from, encoded := encodingOf(text, part.MediaType); from != nil {
-		text, _ = convert(from, encoded) // Invalid bytes stay content.
+		text, _ = transcode(from, encoded) // Invalid bytes count as content.
 	}
 	for line := range bytes.FieldsFuncSeq(text, func(r rune) bool { return r == '\n' || r == '\r' }) {
 		if bytes.HasPrefix(line, []byte("---")) || bytes.HasPrefix(line, []byte("...")) {
@@ -61,23 +61,23 @@ func isBlankYAML(part namedPart) bool {
 }
 
 // renderNested nests each layer and applies the overlays to the base as merge patches.
-func (w *Workspace) renderNested(layers [][]namedPart, o RenderOptions, judge *judge) ([]byte, error) {
+func (w *Workspace) renderNested(layers [][]namedPart, o RenderOptions, validator *mergeValidator) ([]byte, error) {
 	var root any
-	var origins []origin
+	var origins []layerCursor
 	nodes, overlaid := 0, map[string]string{}
 	for i, parts := range layers {
 		if err := w.convertParts(parts); err != nil {
 			return nil, err
 		}
-		tree, err := w.nest(parts, &nodes, judge.notes)
+		tree, err := w.nest(parts, &nodes, validator.warnings)
 		if err != nil {
 			return nil, err
 		}
 		if o.Explain {
-			origins = append(origins, rootOrigin(tree, parts))
+			origins = append(origins, rootCursor(tree, parts))
 		}
 		if w.Schemas != nil {
-			judge.overlaid(layers[:i], tree, overlaid)
+			validator.collectOverlaid(layers[:i], tree, overlaid)
 		}
 		if i == 0 {
 			root = tree
@@ -87,7 +87,7 @@ func (w *Workspace) renderNested(layers [][]namedPart, o RenderOptions, judge *j
 	}
 	for _, name := range slices.Sorted(maps.Keys(overlaid)) {
 		if value, present := lookUp(root, name); present {
-			if err := judge.check(overlaid[name], value); err != nil {
+			if err := validator.check(overlaid[name], value); err != nil {
 				return nil, err
 			}
 		}
@@ -98,7 +98,7 @@ func (w *Workspace) renderNested(layers [][]namedPart, o RenderOptions, judge *j
 	return w.encode(root, o.Format)
 }
 
-// patch is mergePatch within the workspace. It may copy each object of change.
+// patch reserves memory in the workspace and calls mergePatch, which may copy each object of change.
 func (w *Workspace) patch(target, change any) (merged any, err error) {
 	err = w.Run(copyBytes(change), func() error {
 		merged = mergePatch(target, change)
@@ -107,6 +107,7 @@ func (w *Workspace) patch(target, change any) (merged any, err error) {
 	return merged, err
 }
 
+// copyBytes estimates the memory for a copy of the objects in a merge patch.
 func copyBytes(change any) (size int64) {
 	object, ok := change.(map[string]any)
 	if !ok {
@@ -118,7 +119,7 @@ func copyBytes(change any) (size int64) {
 	return size + objectBytes
 }
 
-// Coverage is what a render asked for, and what it found.
+// Coverage lists the layers and files that a render asked for, and the keys that it found.
 type Coverage struct {
 	Prefix   string
 	Overlays []string
@@ -126,7 +127,7 @@ type Coverage struct {
 	Files []string
 	// Counts has the number of keys found in each layer, the base first.
 	Counts []int
-	// Sources are the stored keys that Files found.
+	// Sources are the stored keys that matched Files.
 	Sources []string
 }
 

@@ -19,7 +19,7 @@ var lineFormats = map[Format]func(name, value string) (string, error){
 }
 
 // renderLines returns one assignment per part, sorted by name.
-func (w *Workspace) renderLines(parts []namedPart, o RenderOptions, notes *warnings) (document []byte, err error) {
+func (w *Workspace) renderLines(parts []namedPart, o RenderOptions, warns *warnings) (document []byte, err error) {
 	if o.Format != Env { // A shell gets the stored bytes.
 		if err := w.convertParts(parts); err != nil {
 			return nil, err
@@ -31,11 +31,11 @@ func (w *Workspace) renderLines(parts []namedPart, o RenderOptions, notes *warni
 		}
 		var out limitedBuffer
 		for _, part := range parts {
-			line, err := assignment(part, o.Format)
+			line, err := formatAssignment(part, o.Format)
 			if err != nil {
 				return &RenderError{[]string{part.Key}, err.Error()}
 			}
-			notes.checkVariable(part.Key, part.name, o.Format)
+			warns.checkVariable(part.Key, part.name, o.Format)
 			if _, err := out.Write([]byte(line)); err != nil {
 				return err
 			}
@@ -61,7 +61,8 @@ func renameParts(parts []namedPart, o RenderOptions) error {
 	return nil
 }
 
-// naming returns what the format calls an assignment, and how it names one.
+// naming returns the format's word for an assignment, "property" or "variable", and the function that turns a
+// key's name into the assignment's name.
 func (o RenderOptions) naming() (noun string, rename func(string) string) {
 	if o.Format == Properties {
 		return "property", strings.NewReplacer("/", ".").Replace
@@ -73,7 +74,8 @@ func sortByName(parts []namedPart) {
 	slices.SortFunc(parts, func(a, b namedPart) int { return cmp.Or(cmp.Compare(a.name, b.name), cmp.Compare(a.Key, b.Key)) })
 }
 
-func assignment(part namedPart, format Format) (string, error) {
+// formatAssignment returns a part's line in a format, or an error if the format can't carry it.
+func formatAssignment(part namedPart, format Format) (string, error) {
 	if format != Env && !utf8.Valid(part.Value) {
 		return "", fmt.Errorf("is not text in UTF-8 or its declared charset, so %s can't carry it", format)
 	}
@@ -110,7 +112,7 @@ func escapedLength[T string | []byte](text T, format Format) (length int64) {
 // envLine quotes any bytes for a POSIX shell. Within single quotes, only the
 // single quote itself is special (POSIX.1-2024, XCU 2.2.2).
 func envLine(name, value string) (string, error) {
-	if isShells(name) {
+	if isShellReserved(name) {
 		return "", fmt.Errorf("is the variable %s, which shells reserve", name)
 	}
 	return name + "='" + strings.ReplaceAll(value, "'", `'\''`) + "'\n", nil
@@ -166,21 +168,20 @@ func variableName(key string, keepCase bool) string {
 	return name
 }
 
-// shellNames are variables that a shell acts on by itself or gives values of its
-// own, in POSIX (POSIX.1-2024, XCU 2.5.3) or in bash ("Shell Variables" in its
-// manual). Under them a value would be carried out, would change what the lines
-// after it mean, would end the script, or would not be there to be read.
+// shellNames are variables that a shell interprets or sets itself, in POSIX (POSIX.1-2024, XCU 2.5.3) or in bash
+// ("Shell Variables" in its manual). Assigning one could execute the value, change the meaning of later lines,
+// end the script, or have no effect.
 var shellNames = func() map[string]bool {
 	names := map[string]bool{}
 	for _, list := range []string{
-		// Carried out as commands, or read as scripts.
+		// The shell executes these as commands, or reads scripts from them.
 		"ENV PS0 PS1 PS2 PS3 PS4 PROMPT_COMMAND MAILPATH FPATH",
-		// How words are split and expanded, where commands and directories are
-		// found, how long the shell waits, where it writes.
+		// These control word splitting, expansion, the search for commands and directories, timeouts and where
+		// the shell writes.
 		"PATH IFS CDPATH PWD OLDPWD GLOBIGNORE EXECIGNORE POSIXLY_CORRECT FUNCNEST OPTIND OPTERR TMOUT HISTFILE",
-		// Read-only: to set one ends the script, and what follows is not set.
+		// These are read-only. Setting one ends the script, so later variables stay unset.
 		"UID EUID PPID SHELLOPTS BASHOPTS",
-		// Always the shell's own, whatever is set.
+		// The shell overwrites these with its own values.
 		"_ BASH BASHPID RANDOM SRANDOM SECONDS LINENO EPOCHSECONDS EPOCHREALTIME DIRSTACK FUNCNAME GROUPS HISTCMD PIPESTATUS",
 	} {
 		for _, name := range strings.Fields(list) {
@@ -190,13 +191,13 @@ var shellNames = func() map[string]bool {
 	return names
 }()
 
-// shellPrefixes begin the names of what only bash reads, exported functions among
-// them (BASH_FUNC_), and of what the loaders of Linux and macOS put into programs.
+// shellPrefixes are the prefixes of bash's own variables, including exported functions (BASH_FUNC_), and of the
+// variables that control the dynamic loaders of Linux and macOS.
 var shellPrefixes = []string{"BASH_", "LD_", "DYLD_"}
 
-// isShells tells whether a shell or the loader of programs has a use of its own
-// for a variable, so that it can't simply be what the key's readers work on.
-func isShells(name string) bool {
+// isShellReserved reports whether a shell or the dynamic loader gives a variable a special meaning, so that it
+// can't carry a plain setting.
+func isShellReserved(name string) bool {
 	return shellNames[name] || slices.ContainsFunc(shellPrefixes, func(prefix string) bool { return strings.HasPrefix(name, prefix) })
 }
 

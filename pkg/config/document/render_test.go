@@ -13,7 +13,7 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config/document"
 )
 
-// entries makes them of key, media type and value, three by three.
+// entries builds parts from triples of key, media type and value.
 func entries(fields ...string) (made []document.Part) {
 	for f := range slices.Chunk(fields, 3) {
 		made = append(made, document.Part{Key: f[0], MediaType: f[1], Value: []byte(f[2])})
@@ -21,7 +21,7 @@ func entries(fields ...string) (made []document.Part) {
 	return made
 }
 
-// application is what the tests of all three formats render.
+// application is the input that the tests of all three formats render.
 var application = entries(
 	"app/db/url", "text/plain", "postgres://db:5432/app",
 	"app/db/password", "application/octet-stream", "it's $(rm -rf ~) `x` \"y\" \\ \n",
@@ -161,7 +161,7 @@ func TestRenderedDocumentsAreBounded(t *testing.T) {
 	}
 }
 
-// randomValue is text of what shells, YAML and JSON give a meaning to.
+// randomValue returns a random text made of the strings in alphabet.
 func randomValue(r *rand.Rand, alphabet []string) string {
 	var out strings.Builder
 	for range r.IntN(12) {
@@ -170,8 +170,8 @@ func randomValue(r *rand.Rand, alphabet []string) string {
 	return out.String()
 }
 
-// nasty means something to a shell, to YAML or to JSON.
-var nasty = []string{"'", `'\''`, `"`, "`id`", "$HOME", "$(id)", "${x}", `\`, `\n`, "\n", "\r", "\t", " ", ";", "&", "|", ">", "#", "*", "~", "!", "=", "\x01", "\x7f", "\xff",
+// specialStrings have a special meaning to a shell, to YAML or to JSON.
+var specialStrings = []string{"'", `'\''`, `"`, "`id`", "$HOME", "$(id)", "${x}", `\`, `\n`, "\n", "\r", "\t", " ", ";", "&", "|", ">", "#", "*", "~", "!", "=", "\x01", "\x7f", "\xff",
 	"\xc3", "é", "\u2028", "\ufeff", "😀", "- ", ": ", "? ", "---\n", "...", "<<", "%", "@", "{", "}", "[", "]", ",", "0", "1e5", "yes", "null", "a", "\x85"}
 
 func TestRenderIsTheSameInAnyOrderAndAsJSONAndYAML(t *testing.T) {
@@ -179,7 +179,7 @@ func TestRenderIsTheSameInAnyOrderAndAsJSONAndYAML(t *testing.T) {
 	for round := range 300 {
 		var all []document.Part
 		for i := range r.IntN(10) {
-			e := document.Part{Key: fmt.Sprintf("p/%s%d", []string{"", "a/", "b/c/"}[r.IntN(3)], i), Value: []byte(randomValue(r, nasty)), MediaType: "text/plain"}
+			e := document.Part{Key: fmt.Sprintf("p/%s%d", []string{"", "a/", "b/c/"}[r.IntN(3)], i), Value: []byte(randomValue(r, specialStrings)), MediaType: "text/plain"}
 			if r.IntN(2) == 0 {
 				e.MediaType = "application/json"
 				e.Value, _ = json.Marshal(map[string]any{string(e.Value): []any{string(e.Value), i, nil}})
@@ -220,7 +220,7 @@ func TestAShellReadsBackWhatWasRendered(t *testing.T) {
 			var all []document.Part
 			var print, want strings.Builder
 			for i := range 20 {
-				value := randomValue(r, nasty)
+				value := randomValue(r, specialStrings)
 				all = append(all, document.Part{Key: fmt.Sprintf("p/k.%d", i), Value: []byte(value), MediaType: "text/plain"})
 				fmt.Fprintf(&print, "printf '%%s|' \"$K_%d\"\n", i)
 				want.WriteString(value + "|")

@@ -30,39 +30,40 @@ const (
 // warningKeyBytes shortens keys, so that the warnings fit a proxy's buffer for headers.
 const warningKeyBytes = 120
 
-// warnings holds the first key of each cause, and counts the others.
+// warnings collects a render's warnings, one for each cause. Each names the first affected key, and counts the
+// others.
 type warnings []warning
 
 type warning struct {
-	cause, first, last string
-	more               int
+	cause, firstKey, lastKey string
+	moreKeys                 int
 }
 
 func (w *warnings) add(key, cause string) {
 	for i := range *w {
-		if known := &(*w)[i]; known.cause == cause {
-			if known.last != key {
-				known.last = key
-				known.more++
+		if existing := &(*w)[i]; existing.cause == cause {
+			if existing.lastKey != key {
+				existing.lastKey = key
+				existing.moreKeys++
 			}
 			return
 		}
 	}
-	*w = append(*w, warning{cause: cause, first: key, last: key})
+	*w = append(*w, warning{cause: cause, firstKey: key, lastKey: key})
 }
 
 func (w *warnings) lines() (lines []string) {
 	for _, one := range *w {
-		key := quoteKey(one.first)
-		if one.more > 0 {
-			key += fmt.Sprintf(" (and %d more)", one.more)
+		key := quoteKey(one.firstKey)
+		if one.moreKeys > 0 {
+			key += fmt.Sprintf(" (and %d more)", one.moreKeys)
 		}
 		lines = append(lines, "key "+key+" "+one.cause)
 	}
 	return lines
 }
 
-// quoteKey returns a key or prefix as a warning names it.
+// quoteKey quotes a key or prefix in ASCII for a warning, and truncates a long one.
 func quoteKey(key string) string {
 	quoted := strconv.QuoteToASCII(key)
 	if len(quoted) > warningKeyBytes {
@@ -71,16 +72,17 @@ func quoteKey(key string) string {
 	return quoted
 }
 
-// checkYAML warns of what a value lost in the decoder. Order counts only in a file.
+// checkYAML warns of information that decoding a YAML value has lost. It warns of the order of fields only if
+// the key is named like a YAML file.
 func (w *warnings) checkYAML(key string, d *yamlDecoder) {
 	switch {
-	case d.several:
+	case d.multiDocument:
 		w.add(key, warnDocuments)
 	case d.unsorted && formatByName(key) == YAML:
 		w.add(key, warnOrder)
 	}
-	if d.twoReadings > 0 {
-		w.addAt(key, d.twoReadings, warnTwoReadings)
+	if d.ambiguousLine > 0 {
+		w.addAt(key, d.ambiguousLine, warnAmbiguousScalar)
 	}
 	if d.respelled {
 		w.add(key, warnSpelling)
@@ -96,13 +98,14 @@ func (w *warnings) checkVariable(key, name string, format Format) {
 
 var slashInBrackets = regexp.MustCompile(`\[[^\]]*/`)
 
-// checkLayers warns of what names and media types show without parsing.
+// checkLayers adds the warnings that need no parsing of the values.
 func (w *warnings) checkLayers(layers [][]namedPart, format Format) {
 	files := map[string]bool{}
 	for layer, parts := range layers {
 		for _, part := range parts {
 			byName := formatByName(part.name)
-			if !bytes.ContainsAny(part.Value, "=:") { // The key spring.env with the value prod is no file.
+			// A plain key may only look like a file: spring.env with the value prod.
+			if !bytes.ContainsAny(part.Value, "=:") {
 				byName = ""
 			}
 			if byName != "" && files[part.name] && syntaxOf(part.MediaType) == syntaxOther {
@@ -121,7 +124,7 @@ func (w *warnings) checkLayers(layers [][]namedPart, format Format) {
 }
 
 // checkOverlayNames warns of keys that an overlay probably means to replace, but doesn't.
-func (w *Workspace) checkOverlayNames(layers [][]namedPart, o RenderOptions, notes *warnings) error {
+func (w *Workspace) checkOverlayNames(layers [][]namedPart, o RenderOptions, warns *warnings) error {
 	if len(layers) <= 1 {
 		return nil
 	}
@@ -131,7 +134,7 @@ func (w *Workspace) checkOverlayNames(layers [][]namedPart, o RenderOptions, not
 	}
 	for _, parts := range layers[1:] {
 		for _, part := range parts {
-			w.checkPastedNames(part.Part, notes)
+			w.checkPastedNames(part.Part, warns)
 			size += 2 * (itemBytes + int64(len(part.name)))
 		}
 	}
@@ -140,23 +143,25 @@ func (w *Workspace) checkOverlayNames(layers [][]namedPart, o RenderOptions, not
 		for layer, parts := range slices.Backward(layers) {
 			for _, part := range parts {
 				list, _, isItem := strings.Cut(part.name, "[")
-				if over := later[lookalike(part.name)]; over == nil && isItem && lists[list] {
-					notes.add(part.Key, warnListTail)
+				if over := later[lookalikeKey(part.name)]; over == nil && isItem && lists[list] {
+					warns.add(part.Key, warnListTail)
 				} else if over != nil && over.name != part.name && rename(over.name) != rename(part.name) {
-					notes.add(over.Key, warnOtherName)
+					warns.add(over.Key, warnOtherName)
 				}
 			}
 			for i := 0; layer > 0 && i < len(parts); i++ {
 				if list, _, isFirst := strings.Cut(parts[i].name, "[0]"); isFirst {
 					lists[list] = true
 				}
-				later[lookalike(parts[i].name)] = &parts[i]
+				later[lookalikeKey(parts[i].name)] = &parts[i]
 			}
 		}
 		return nil
 	})
 }
 
+// checkAssignment warns of a key that loses its meaning as one variable or property. byName is the format that
+// the key's name implies, or "".
 func (w *warnings) checkAssignment(part namedPart, format, byName Format, layer int) {
 	if format == Properties && slashInBrackets.MatchString(part.name) {
 		w.add(part.Key, warnSlash)

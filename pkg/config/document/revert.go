@@ -14,8 +14,8 @@ import (
 const (
 	// MaxRevertBytes limits each version of a file that Revert merges.
 	MaxRevertBytes = 256 << 10
-	// pieceBytes is the memory of one piece of text during a merge. A piece may be one byte.
-	pieceBytes = 192
+	// tokenBytes is the memory for one token of a text diff. A token may be as short as one byte.
+	tokenBytes = 192
 	// matchBytes is the memory of one node while the items of lists are matched.
 	matchBytes = 2 * nodeBytes
 )
@@ -29,26 +29,26 @@ var (
 )
 
 // Revert returns the value of MergeRevert's result, or nil if that fails.
-func (w *Workspace) Revert(then, made, now Part) (merged []byte) {
-	result, err := w.MergeRevert(then, made, now)
+func (w *Workspace) Revert(before, after, current Part) (merged []byte) {
+	result, err := w.MergeRevert(before, after, current)
 	if err != nil {
 		return nil
 	}
 	return result.Value
 }
 
-// MergeRevert merges three ways: it takes the change from then to made out of now, and keeps
-// now's other changes, comments and layout. An error says why it can't. It names a field or
-// a line of now, and quotes no value.
+// MergeRevert undoes one revision of a file with a three-way merge. It takes the file before the revision, after
+// the revision and at present, and keeps the later changes, comments and layout. An error says why the merge is
+// impossible. It names a field or a line of the current version, and quotes no value.
 //
-// If all versions parse, exactly the change's fields go back. An item of a list is found by
-// its content or its name, never by its position. Other texts merge by lines, and the result
-// must parse if now does.
-func (w *Workspace) MergeRevert(then, made, now Part) (Part, error) {
-	parts := threeway.Versions[Part]{Then: then, Made: made, Now: now}
-	result := now
-	if made.MediaType == now.MediaType {
-		result.MediaType = then.MediaType
+// If all versions parse, exactly the fields that the revision changed are reverted. An item of a list is found
+// by its content or its name, never by its position. Other texts merge by lines, and the result must parse if
+// the current version does.
+func (w *Workspace) MergeRevert(before, after, current Part) (Part, error) {
+	parts := threeway.Versions[Part]{Then: before, Made: after, Now: current}
+	result := current
+	if after.MediaType == current.MediaType {
+		result.MediaType = before.MediaType
 	}
 	if err := w.checkMergeable(parts, result.MediaType); err != nil {
 		return Part{}, err
@@ -56,13 +56,13 @@ func (w *Workspace) MergeRevert(then, made, now Part) (Part, error) {
 	r := &fileRevert{
 		workspace: w,
 		parts:     parts,
-		readAs:    now,
+		readAs:    current,
 		texts: threeway.Versions[string]{
-			Then: withFinalNewline(then), Made: withFinalNewline(made), Now: withFinalNewline(now),
+			Then: withFinalNewline(before), Made: withFinalNewline(after), Now: withFinalNewline(current),
 		},
 	}
-	if formatOf(now) == "" { // A later upload may have lost the media type.
-		r.readAs = made
+	if formatOf(current) == "" { // A later upload may have lost the media type.
+		r.readAs = after
 	}
 	var err error
 	result.Value, err = r.merge()
@@ -72,7 +72,8 @@ func (w *Workspace) MergeRevert(then, made, now Part) (Part, error) {
 	return result, nil
 }
 
-// checkMergeable refuses versions whose bytes can't stand together in a text of one media type.
+// checkMergeable refuses a version that is too large, or whose bytes would decode differently under the result's
+// media type.
 func (w *Workspace) checkMergeable(parts threeway.Versions[Part], mediaType string) error {
 	for _, p := range parts.All() {
 		if len(p.Value) > MaxRevertBytes {
@@ -86,7 +87,7 @@ func (w *Workspace) checkMergeable(parts threeway.Versions[Part], mediaType stri
 		if err := errors.Join(ownErr, sharedErr); err != nil {
 			return err
 		}
-		mark := []byte(utf8Mark)
+		mark := []byte(utf8BOM)
 		if !bytes.Equal(bytes.TrimPrefix(own, mark), bytes.TrimPrefix(shared, mark)) {
 			return errRevertCharset
 		}
@@ -106,6 +107,7 @@ type fileRevert struct {
 	keepsAliases bool
 }
 
+// merge merges by fields if all versions parse, and otherwise by lines.
 func (r *fileRevert) merge() ([]byte, error) {
 	trees, err := r.parseVersions()
 	if err != nil {
@@ -114,22 +116,22 @@ func (r *fileRevert) merge() ([]byte, error) {
 	if slices.Contains(trees.All(), nil) {
 		return r.mergeByLines(trees.Now != nil)
 	}
-	merged, refusal := r.mergeByFields(trees)
-	if refusal == nil || !r.mayHaveAliases() {
-		return merged, refusal
+	merged, conflictErr := r.mergeByFields(trees)
+	if conflictErr == nil || !r.mayHaveAliases() {
+		return merged, conflictErr
 	}
 	merged, err = r.mergeAsWritten(trees)
 	if err != nil {
-		return nil, refusal // It names the field as readers see it.
+		return nil, conflictErr // The first error names the field as readers see it, with aliases expanded.
 	}
 	return merged, nil
 }
 
 func (r *fileRevert) parseVersions() (threeway.Versions[*node], error) {
-	then, thenErr := r.parse(r.parts.Then.Value)
-	made, madeErr := r.parse(r.parts.Made.Value)
-	now, nowErr := r.parse(r.parts.Now.Value)
-	return threeway.Versions[*node]{Then: then, Made: made, Now: now}, errors.Join(thenErr, madeErr, nowErr)
+	before, beforeErr := r.parse(r.parts.Then.Value)
+	after, afterErr := r.parse(r.parts.Made.Value)
+	current, currentErr := r.parse(r.parts.Now.Value)
+	return threeway.Versions[*node]{Then: before, Made: after, Now: current}, errors.Join(beforeErr, afterErr, currentErr)
 }
 
 // parse returns a text's documents as a list, or nil if it has no format or a syntax error.
@@ -168,7 +170,7 @@ func (r *fileRevert) mergeByLines(mustParse bool) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	merged := r.finish(text)
+	merged := r.restoreEnding(text)
 	if !mustParse {
 		return merged, nil
 	}
@@ -179,40 +181,41 @@ func (r *fileRevert) mergeByLines(mustParse bool) ([]byte, error) {
 	return merged, err
 }
 
-// mergeByFields computes the fields that the result must have. Writing them out would lose
-// comments and layout, so it returns the first merge of the texts that has those fields.
+// mergeByFields computes the fields that the result must have. Encoding those fields would lose comments and
+// layout. So it tries several merges of the texts, and returns the first that parses to those fields.
 func (r *fileRevert) mergeByFields(trees threeway.Versions[*node]) ([]byte, error) {
 	var wanted []*node
-	var places threeway.LineMap
+	var lineMap threeway.LineMap
 	size := r.textBytes() + bytesToMatch(trees)
 	err := r.workspace.Run(size, func() error {
+		// A restored list item may go before or after an item that was added later. Both orders are acceptable.
 		for _, fields := range []fieldRevert{{laterFirst: false}, {laterFirst: true}} {
-			documents, err := fields.documents(trees)
+			documents, err := fields.revertDocuments(trees)
 			if err != nil {
 				return err
 			}
 			wanted = append(wanted, documents)
 		}
-		places = lineMapOf(trees.Made, trees.Now)
+		lineMap = lineMapOf(trees.Made, trees.Now)
 		return nil
 	})
 	if err != nil {
 		return nil, err
 	}
-	for _, attempt := range threeway.Strategies(formatOf(r.readAs) == JSON, places) {
+	for _, attempt := range threeway.Strategies(formatOf(r.readAs) == JSON, lineMap) {
 		var text string
-		var merges bool
+		var ok bool
 		err := r.workspace.Run(r.textBytes(), func() error {
-			text, merges = attempt(r.texts)
+			text, ok = attempt(r.texts)
 			return nil
 		})
 		if err != nil {
 			return nil, err
 		}
-		if !merges {
+		if !ok {
 			continue
 		}
-		merged := r.finish(text)
+		merged := r.restoreEnding(text)
 		got, err := r.parse(merged)
 		if err != nil {
 			return nil, err
@@ -233,11 +236,12 @@ func bytesToMatch(trees threeway.Versions[*node]) int64 {
 }
 
 func (r *fileRevert) textBytes() int64 {
-	return pieceBytes * int64(len(r.texts.Then)+len(r.texts.Made)+len(r.texts.Now))
+	return tokenBytes * int64(len(r.texts.Then)+len(r.texts.Made)+len(r.texts.Now))
 }
 
-// finish gives a merged text the ending of now, unless the revision made that ending.
-func (r *fileRevert) finish(text string) []byte {
+// restoreEnding keeps the final newline of a merged text if the current version has one. If the revision added
+// or removed that newline, restoreEnding undoes the change.
+func (r *fileRevert) restoreEnding(text string) []byte {
 	newline := hasFinalNewline(r.parts.Now)
 	if newline == hasFinalNewline(r.parts.Made) {
 		newline = hasFinalNewline(r.parts.Then)
@@ -248,7 +252,7 @@ func (r *fileRevert) finish(text string) []byte {
 	return append([]byte{}, text...)
 }
 
-// hasFinalNewline is true of an empty value too, which has no unfinished line.
+// hasFinalNewline reports whether a value is empty or ends in a newline.
 func hasFinalNewline(p Part) bool { return len(p.Value) == 0 || bytes.HasSuffix(p.Value, []byte("\n")) }
 
 func withFinalNewline(p Part) string {
@@ -258,10 +262,7 @@ func withFinalNewline(p Part) string {
 	return string(p.Value) + "\n"
 }
 
-// With its aliases expanded, one change of a YAML anchor looks like a change of every field that
-// uses it. It then conflicts with each later change that adds or removes such a field.
-
-// aliasTag marks a text that is the name of an alias. No YAML tag looks like it.
+// aliasTag marks a string node that holds the name of an alias. It can't collide with a real YAML tag.
 const aliasTag = "*"
 
 func (r *fileRevert) mayHaveAliases() bool {
@@ -269,7 +270,10 @@ func (r *fileRevert) mayHaveAliases() bool {
 	return formatOf(r.readAs) == YAML && slices.ContainsFunc(r.texts.All(), hasStar)
 }
 
-// mergeAsWritten merges with each alias as a value of its own. It checks the result against the expanded versions.
+// mergeAsWritten merges without expanding YAML aliases, and checks the result against the expanded versions.
+//
+// With aliases expanded, one change of an anchor looks like a change of every field that uses it. It then
+// conflicts with each later change that adds or removes such a field.
 func (r *fileRevert) mergeAsWritten(expanded threeway.Versions[*node]) ([]byte, error) {
 	written := *r
 	written.keepsAliases = true
@@ -292,7 +296,7 @@ func (r *fileRevert) mergeAsWritten(expanded threeway.Versions[*node]) ([]byte, 
 		return nil, errRevertLayout
 	}
 	return merged, r.workspace.Run(bytesToMatch(expanded), func() error {
-		if !followsAnchors(threeway.Versions[*node]{Then: soleRoot(expanded.Then), Made: soleRoot(expanded.Made),
+		if !isValidExpandedRevert(threeway.Versions[*node]{Then: soleRoot(expanded.Then), Made: soleRoot(expanded.Made),
 			Now: soleRoot(expanded.Now)}, soleRoot(got)) {
 			return errRevertLayout
 		}
@@ -308,9 +312,10 @@ func soleRoot(documents *node) *node {
 	return documents
 }
 
-// followsAnchors reports whether got is the revert of an expanded field. An object that one of the
-// two changes added or removed may follow its anchors. Any other field must revert as it does without aliases.
-func followsAnchors(v threeway.Versions[*node], got *node) bool {
+// isValidExpandedRevert reports whether got is a correct revert of a field, with aliases expanded. An object
+// that the revision or a later change added or removed is accepted as it is, because its content follows its
+// anchors. Any other field must revert as it does without aliases.
+func isValidExpandedRevert(v threeway.Versions[*node], got *node) bool {
 	addedLater := v.Then == nil && v.Made == nil
 	addedByRevision := v.Then == nil && got == nil
 	removedLater := v.Made != nil && v.Now == nil && got == nil
@@ -320,11 +325,11 @@ func followsAnchors(v threeway.Versions[*node], got *node) bool {
 		return true
 	}
 	if got == nil || got.kind != kindObject || !allOfKind(v, kindObject) {
-		want, err := fieldRevert{}.value("", v)
+		want, err := fieldRevert{}.revertValue("", v)
 		return err == nil && sameValue(want, got)
 	}
 	for _, name := range namesInAny(v) {
-		if !followsAnchors(threeway.Versions[*node]{Then: v.Then.member(name), Made: v.Made.member(name),
+		if !isValidExpandedRevert(threeway.Versions[*node]{Then: v.Then.member(name), Made: v.Made.member(name),
 			Now: v.Now.member(name)}, got.member(name)) {
 			return false
 		}

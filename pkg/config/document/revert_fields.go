@@ -9,30 +9,33 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config/document/internal/threeway"
 )
 
-// fieldRevert computes the fields of a reverted file. They have then's value wherever then and
-// made differ, and now's everywhere else. A nil node is an absent field.
+// fieldRevert computes the fields of a file in which one revision is undone. A field that the revision changed
+// gets its value from before the revision, and any other field keeps its current value. A nil node is an absent
+// field.
 type fieldRevert struct {
-	// laterFirst puts a restored item behind those that a later change added at its place.
+	// laterFirst puts a restored list item after the items that a later change added at the same position.
 	laterFirst bool
-	// numbers counts the numbered lists around the field; see checkNumberedItems.
-	numbers int
+	// numberedDepth counts the enclosing lists that are spelled by numbered names; see checkNumberedItems.
+	numberedDepth int
 }
 
-// documentsPath stands in errors for the list of a file's documents.
+// documentsPath is the name that errors use for the list of a file's documents.
 const documentsPath = "documents"
 
-func (f fieldRevert) documents(v threeway.Versions[*node]) (*node, error) {
+// revertDocuments reverts a whole file. Each version is the list of its documents.
+func (f fieldRevert) revertDocuments(v threeway.Versions[*node]) (*node, error) {
 	hasOtherCount := func(list *node) bool { return len(list.children) != 1 }
 	if slices.ContainsFunc(v.All(), hasOtherCount) {
-		return f.value(documentsPath, v)
+		return f.revertValue(documentsPath, v)
 	}
-	root, err := f.value("", threeway.Versions[*node]{
+	root, err := f.revertValue("", threeway.Versions[*node]{
 		Then: v.Then.children[0], Made: v.Made.children[0], Now: v.Now.children[0],
 	})
 	return v.Now.withChildren([]*node{root}), err
 }
 
-func (f fieldRevert) value(path string, v threeway.Versions[*node]) (*node, error) {
+// revertValue returns the reverted value of the field at path, or an error if a later change conflicts.
+func (f fieldRevert) revertValue(path string, v threeway.Versions[*node]) (*node, error) {
 	switch {
 	case sameValue(v.Then, v.Made):
 		return v.Now, nil
@@ -41,9 +44,9 @@ func (f fieldRevert) value(path string, v threeway.Versions[*node]) (*node, erro
 	case v.Now == nil:
 		return nil, fmt.Errorf("%s was removed since", describeField(path))
 	case allOfKind(v, kindObject):
-		return f.object(path, v)
+		return f.revertObject(path, v)
 	case allOfKind(v, kindList):
-		return f.list(path, v)
+		return f.revertList(path, v)
 	case allOfKind(v, kindString):
 		return revertText(path, v)
 	}
@@ -61,6 +64,7 @@ func revertText(path string, v threeway.Versions[*node]) (*node, error) {
 	return &node{kind: kindString, name: v.Now.name, tag: v.Now.tag, text: strings.TrimSuffix(text, "\n")}, nil
 }
 
+// allOfKind reports whether all three versions exist, have the given kind, and share their YAML tag.
 func allOfKind(v threeway.Versions[*node], kind nodeKind) bool {
 	for _, n := range v.All() {
 		if n == nil || n.kind != kind || n.tag != v.Now.tag {
@@ -70,12 +74,12 @@ func allOfKind(v threeway.Versions[*node], kind nodeKind) bool {
 	return true
 }
 
-func (f fieldRevert) object(path string, v threeway.Versions[*node]) (*node, error) {
-	then, made, now := v.Then.members(), v.Made.members(), v.Now.members()
+func (f fieldRevert) revertObject(path string, v threeway.Versions[*node]) (*node, error) {
+	before, after, current := v.Then.members(), v.Made.members(), v.Now.members()
 	var members []*node
 	for _, name := range namesInAny(v) {
-		member, err := f.value(memberPath(path, name), threeway.Versions[*node]{
-			Then: then[name], Made: made[name], Now: now[name],
+		member, err := f.revertValue(memberPath(path, name), threeway.Versions[*node]{
+			Then: before[name], Made: after[name], Now: current[name],
 		})
 		if err != nil {
 			return nil, err
@@ -112,7 +116,8 @@ func (n *node) withChildren(children []*node) *node {
 	return &node{kind: n.kind, name: n.name, tag: n.tag, children: children}
 }
 
-// sameValue ignores spelling, comments and the order of an object's members.
+// sameValue reports whether two nodes are equal, ignoring spelling, comments and the order of an object's
+// members.
 func sameValue(a, b *node) bool {
 	switch {
 	case a == b:
@@ -125,7 +130,7 @@ func sameValue(a, b *node) bool {
 	return slices.EqualFunc(a.children, b.children, sameValue)
 }
 
-// members returns an object's children by name. Of two equal names, the later counts.
+// members returns an object's children by name. If a name repeats, the last child wins.
 func (n *node) members() map[string]*node {
 	members := make(map[string]*node, len(n.children))
 	for _, child := range n.children {
@@ -134,33 +139,34 @@ func (n *node) members() map[string]*node {
 	return members
 }
 
-// lineMapOf takes two lists of documents.
-func lineMapOf(made, now *node) threeway.LineMap {
-	if len(made.children) == 1 && len(now.children) == 1 {
-		made, now = made.children[0], now.children[0]
+// lineMapOf maps the line of each field after the revision to its current line. Both arguments are lists of
+// documents.
+func lineMapOf(after, current *node) threeway.LineMap {
+	if len(after.children) == 1 && len(current.children) == 1 {
+		after, current = after.children[0], current.children[0]
 	}
-	places := threeway.LineMap{}
-	mapLines(places, made, now)
-	return places
+	lineMap := threeway.LineMap{}
+	mapLines(lineMap, after, current)
+	return lineMap
 }
 
-func mapLines(p threeway.LineMap, made, now *node) {
-	if made.line > 0 {
-		p[int(made.line)-1] = int(now.line) - 1
+func mapLines(p threeway.LineMap, after, current *node) {
+	if after.line > 0 {
+		p[int(after.line)-1] = int(current.line) - 1
 	}
 	switch {
-	case made.kind != now.kind:
-	case made.kind == kindObject:
-		members := now.members()
-		for _, member := range made.children {
+	case after.kind != current.kind:
+	case after.kind == kindObject:
+		members := current.members()
+		for _, member := range after.children {
 			if partner := members[member.name]; partner != nil {
 				mapLines(p, member, partner)
 			}
 		}
-	case made.kind == kindList:
-		for i, j := range pairItems(made.children, now.children).next {
+	case after.kind == kindList:
+		for i, j := range pairItems(after.children, current.children).toUpdated {
 			if j != threeway.NoMatch {
-				mapLines(p, made.children[i], now.children[j])
+				mapLines(p, after.children[i], current.children[j])
 			}
 		}
 	}

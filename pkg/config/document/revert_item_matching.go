@@ -14,39 +14,41 @@ import (
 // pairing says which items of two versions of a list are the same item.
 type pairing struct {
 	old, updated []*node
-	// next has the position in updated of each old item, and previous the reverse.
-	next, previous []int
-	// doubtful marks an old item that can't be told from an equal one.
-	doubtful []bool
+	// toUpdated maps the index of each old item to its index in updated, and toOld is the reverse. An item
+	// without a partner has threeway.NoMatch.
+	toUpdated, toOld []int
+	// ambiguous marks an old item that has duplicates, and whose partner is therefore uncertain.
+	ambiguous []bool
 }
 
-// pairItems pairs items by their content, then by their name, and then by their marks.
+// pairItems pairs items by their content, then by their name, and then by field values that no other item has.
 // An item without a partner was added or removed, or changed beyond recognition.
 func pairItems(old, updated []*node) *pairing {
 	p := &pairing{
-		old:      old,
-		updated:  updated,
-		next:     slices.Repeat([]int{threeway.NoMatch}, len(old)),
-		previous: slices.Repeat([]int{threeway.NoMatch}, len(updated)),
-		doubtful: make([]bool, len(old)),
+		old:       old,
+		updated:   updated,
+		toUpdated: slices.Repeat([]int{threeway.NoMatch}, len(old)),
+		toOld:     slices.Repeat([]int{threeway.NoMatch}, len(updated)),
+		ambiguous: make([]bool, len(old)),
 	}
 	p.pairByContent()
-	if slices.Contains(p.next, threeway.NoMatch) && slices.Contains(p.previous, threeway.NoMatch) {
-		names, namesNow := describeEach(old, nameOf), describeEach(updated, nameOf)
-		p.pairByName(names, namesNow)
-		p.pairByMarks(names, namesNow)
+	if slices.Contains(p.toUpdated, threeway.NoMatch) && slices.Contains(p.toOld, threeway.NoMatch) {
+		names, updatedNames := describeEach(old, nameOf), describeEach(updated, nameOf)
+		p.pairByName(names, updatedNames)
+		p.pairByUniqueValues(names, updatedNames)
 	}
 	return p
 }
 
 // pair pairs two items, unless one of them has a partner.
 func (p *pairing) pair(i, j int) {
-	if p.next[i] == threeway.NoMatch && p.previous[j] == threeway.NoMatch {
-		p.next[i] = j
-		p.previous[j] = i
+	if p.toUpdated[i] == threeway.NoMatch && p.toOld[j] == threeway.NoMatch {
+		p.toUpdated[i] = j
+		p.toOld[j] = i
 	}
 }
 
+// pairByContent pairs equal items: first the items that kept their order, and then the items that moved.
 func (p *pairing) pairByContent() {
 	old, updated := describeEach(p.old, digestOf), describeEach(p.updated, digestOf)
 	for i, j := range threeway.Align(old, updated) {
@@ -55,10 +57,10 @@ func (p *pairing) pairByContent() {
 		}
 	}
 	free := map[string][]int{}
-	for _, j := range unpaired(p.previous) {
+	for _, j := range unpaired(p.toOld) {
 		free[updated[j]] = append(free[updated[j]], j)
 	}
-	for _, i := range unpaired(p.next) {
+	for _, i := range unpaired(p.toUpdated) {
 		if moved := free[old[i]]; len(moved) > 0 {
 			p.pair(i, moved[0])
 			free[old[i]] = moved[1:]
@@ -68,21 +70,23 @@ func (p *pairing) pairByContent() {
 	before, after := threeway.PositionsOf(old), threeway.PositionsOf(updated)
 	for i, digest := range old {
 		copies, copiesNow := len(before[digest]), len(after[digest])
-		hasTwin := copies > 1 || copiesNow > 1
-		p.doubtful[i] = hasTwin && (copies != copiesNow || !p.followsSameItem(i))
+		hasDuplicate := copies > 1 || copiesNow > 1
+		p.ambiguous[i] = hasDuplicate && (copies != copiesNow || !p.followsSameItem(i))
 	}
 }
 
-// followsSameItem reports whether an old item and its partner surely follow the same item.
+// followsSameItem reports whether an old item and its partner both come first, or have predecessors that are
+// unambiguously paired.
 func (p *pairing) followsSameItem(i int) bool {
 	if i == 0 {
-		return p.next[i] == 0
+		return p.toUpdated[i] == 0
 	}
-	return p.next[i-1] != threeway.NoMatch && !p.doubtful[i-1] && p.next[i] == p.next[i-1]+1
+	return p.toUpdated[i-1] != threeway.NoMatch && !p.ambiguous[i-1] && p.toUpdated[i] == p.toUpdated[i-1]+1
 }
 
-func (p *pairing) pairByName(names, namesNow []string) {
-	before, after := threeway.PositionsOf(names), threeway.PositionsOf(namesNow)
+// pairByName pairs the items whose name occurs exactly once in each version.
+func (p *pairing) pairByName(names, updatedNames []string) {
+	before, after := threeway.PositionsOf(names), threeway.PositionsOf(updatedNames)
 	for i, name := range names {
 		if name != "" && len(before[name]) == 1 && len(after[name]) == 1 {
 			p.pair(i, after[name][0])
@@ -90,17 +94,18 @@ func (p *pairing) pairByName(names, namesNow []string) {
 	}
 }
 
-// pairByMarks pairs an item with the one that has its marks.
-func (p *pairing) pairByMarks(names, namesNow []string) {
+// pairByUniqueValues pairs each remaining old item with the updated item that has its unique values, unless
+// their names differ.
+func (p *pairing) pairByUniqueValues(names, updatedNames []string) {
 	before, after := indexValues(p.old), indexValues(p.updated)
-	for _, i := range unpaired(p.next) {
-		marks := before.marksOf(p.old[i])
-		at := slices.IndexFunc(marks, func(mark fieldValue) bool { return len(after[mark]) == 1 })
+	for _, i := range unpaired(p.toUpdated) {
+		unique := before.uniqueValues(p.old[i])
+		at := slices.IndexFunc(unique, func(value fieldValue) bool { return len(after[value]) == 1 })
 		if at < 0 {
 			continue
 		}
-		j := after[marks[at]][0]
-		if after.bears(j, marks) && names[i] == namesNow[j] {
+		j := after[unique[at]][0]
+		if after.matches(j, unique) && names[i] == updatedNames[j] {
 			p.pair(i, j)
 		}
 	}
@@ -108,7 +113,7 @@ func (p *pairing) pairByMarks(names, namesNow []string) {
 
 // reorders reports whether two paired items have changed their order.
 func (p *pairing) reorders() bool {
-	return !slices.IsSorted(slices.DeleteFunc(slices.Clone(p.next), func(j int) bool { return j == threeway.NoMatch }))
+	return !slices.IsSorted(slices.DeleteFunc(slices.Clone(p.toUpdated), func(j int) bool { return j == threeway.NoMatch }))
 }
 
 func describeEach(items []*node, describe func(*node) string) []string {
@@ -139,9 +144,9 @@ func digestOf(n *node) string {
 var (
 	// namingField matches the fields that name an item by convention.
 	namingField = regexp.MustCompile(`^(?i:name|id|key)$`)
-	// leadingName matches those that do so if they come first, such as job_name and userId.
+	// leadingName matches the fields that name an item if they come first, such as job_name and userId.
 	leadingName = regexp.MustCompile(`(?i:[_-](?:name|id))$|[a-z](?:Name|Id|ID)$`)
-	// scopingField matches those that tell two items of one name apart.
+	// scopingField matches the fields that distinguish two items with the same name.
 	scopingField = regexp.MustCompile(`^(?i:kind|namespace)$`)
 )
 
@@ -177,17 +182,17 @@ func nameOf(item *node) string {
 	return strings.Join(names, ",")
 }
 
-// fieldValue is a text or number in an item, outside its lists.
+// fieldValue is a string or number in a list item, with its path. Values in nested lists don't count.
 type fieldValue struct {
 	path, text string
 	number     bool
-	// anyText makes it stand for the field, whatever its value.
+	// anyText makes the fieldValue a wildcard for any value at its path.
 	anyText bool
 }
 
-func (v fieldValue) field() fieldValue { return fieldValue{path: v.path, anyText: true} }
+func (v fieldValue) wildcard() fieldValue { return fieldValue{path: v.path, anyText: true} }
 
-// valueIndex has the ascending positions of the items that have a value.
+// valueIndex maps each field value to the ascending indexes of the items that have it.
 type valueIndex map[fieldValue][]int
 
 func indexValues(items []*node) valueIndex {
@@ -195,23 +200,24 @@ func indexValues(items []*node) valueIndex {
 	for i, item := range items {
 		for _, value := range appendValues(nil, "", item) {
 			index.add(i, value)
-			index.add(i, value.field())
+			index.add(i, value.wildcard())
 		}
 	}
 	return index
 }
 
-// appendValues goes by the text, because properties and variables have no types.
+// appendValues appends the strings and numbers of an object and its nested objects. It recognizes booleans and
+// numbers by their text, because properties and variables have no types.
 func appendValues(values []fieldValue, path string, object *node) []fieldValue {
 	if object.kind != kindObject {
 		return values
 	}
 	for _, member := range object.children {
-		isSwitch := member.text == "true" || member.text == "false"
+		isBool := member.text == "true" || member.text == "false"
 		switch {
 		case member.kind == kindObject:
 			values = appendValues(values, memberPath(path, member.name), member)
-		case member.kind != kindList && member.kind != kindNull && !isSwitch:
+		case member.kind != kindList && member.kind != kindNull && !isBool:
 			number := member.kind == kindNumber || jsonNumber.MatchString(member.text)
 			values = append(values, fieldValue{path: memberPath(path, member.name), text: member.text, number: number})
 		}
@@ -219,9 +225,9 @@ func appendValues(values []fieldValue, path string, object *node) []fieldValue {
 	return values
 }
 
-// marksOf returns what sets an item of the index apart: the texts that no other item has in
-// the same field. If there are none, it returns such numbers.
-func (x valueIndex) marksOf(item *node) []fieldValue {
+// uniqueValues returns the values that identify an indexed item: the strings that no other item has in the same
+// field. If there are none, it returns the unique numbers.
+func (x valueIndex) uniqueValues(item *node) []fieldValue {
 	var texts, numbers []fieldValue
 	for _, value := range appendValues(nil, "", item) {
 		switch {
@@ -238,18 +244,19 @@ func (x valueIndex) marksOf(item *node) []fieldValue {
 	return numbers
 }
 
-// bears reports whether an item has most of the marks, and lacks the fields of the rest.
-// Any mark may be what identifies an item, so another value in its field rules the item out.
-func (x valueIndex) bears(position int, marks []fieldValue) bool {
+// matches reports whether the item at position has more than half of the unique values, and lacks the fields of
+// the rest. Any of the values may be the item's identity, so a different value in one of those fields rules the
+// item out.
+func (x valueIndex) matches(position int, unique []fieldValue) bool {
 	shared := 0
-	for _, mark := range marks {
-		if x.has(position, mark) {
+	for _, value := range unique {
+		if x.has(position, value) {
 			shared++
-		} else if x.has(position, mark.field()) {
+		} else if x.has(position, value.wildcard()) {
 			return false
 		}
 	}
-	return 2*shared > len(marks)
+	return 2*shared > len(unique)
 }
 
 func (x valueIndex) add(position int, value fieldValue) {

@@ -11,112 +11,116 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config/document/internal/threeway"
 )
 
-// listRevert takes a revision's change out of a list that changed again.
+// listRevert undoes a revision's change to a list that has changed again since. It works on three versions:
+// Before and After the revision, and Current.
 type listRevert struct {
 	fields fieldRevert
 	path   string
 	items  threeway.Versions[[]*node]
-	// back pairs made's items with then's, and forward pairs them with now's.
+	// back pairs the items of After with the items of Before, and forward pairs them with the items of Current.
 	back, forward *pairing
-	// stayed marks the items of made that the revision neither added nor moved.
-	stayed []bool
-	// kept has now's items as the result has them. It is nil for one that leaves its place.
+	// unmoved marks the items of After that the revision neither added nor moved.
+	unmoved []bool
+	// kept has the reverted form of each item of Current, or nil if the revert removes or moves the item.
 	kept []*node
-	// restored has then's items that return to their place, and nil for the others.
+	// restored has, by index in Before, the items that return to their old position, and nil for the others.
 	restored []*node
 }
 
-func (f fieldRevert) list(path string, v threeway.Versions[*node]) (*node, error) {
-	then, made, now := v.Then.children, v.Made.children, v.Now.children
+// revertList returns the reverted list at path, or an error if a later change conflicts.
+func (f fieldRevert) revertList(path string, v threeway.Versions[*node]) (*node, error) {
+	before, after, current := v.Then.children, v.Made.children, v.Now.children
 	l := &listRevert{
 		fields:   f,
 		path:     path,
-		items:    threeway.Versions[[]*node]{Then: then, Made: made, Now: now},
-		back:     pairItems(made, then),
-		forward:  pairItems(made, now),
-		kept:     slices.Clone(now),
-		restored: make([]*node, len(then)),
+		items:    threeway.Versions[[]*node]{Then: before, Made: after, Now: current},
+		back:     pairItems(after, before),
+		forward:  pairItems(after, current),
+		kept:     slices.Clone(current),
+		restored: make([]*node, len(before)),
 	}
 	if l.back.reorders() && l.forward.reorders() {
 		return nil, fmt.Errorf("the order of %s changed again", describeField(path))
 	}
-	l.stayed = threeway.InOrder(l.back.next)
-	strangers, err := l.restoreRemoved()
+	l.unmoved = threeway.InOrder(l.back.toUpdated)
+	hasNewItems, err := l.restoreRemoved()
 	if err != nil {
 		return nil, err
 	}
-	for i := range made {
-		if err := l.revertItem(i, strangers); err != nil {
+	for i := range after {
+		if err := l.revertItem(i, hasNewItems); err != nil {
 			return nil, err
 		}
 	}
 	return v.Now.withChildren(l.arrange()), nil
 }
 
-// restoreRemoved restores the items that the revision removed, unless they are back already.
-// It reports whether now has strangers: items that neither then nor made has.
-func (l *listRevert) restoreRemoved() (strangers bool, err error) {
-	removed, added := unpaired(l.back.previous), unpaired(l.forward.previous)
+// restoreRemoved restores the items that the revision removed, unless a later change has added them again. It
+// reports whether Current has new items, which neither Before nor After has.
+func (l *listRevert) restoreRemoved() (hasNewItems bool, err error) {
+	removed, added := unpaired(l.back.toOld), unpaired(l.forward.toOld)
 	returned := pairItems(pick(l.items.Then, removed), pick(l.items.Now, added))
 	for i, at := range removed {
-		item, again := l.items.Then[at], returned.next[i]
+		item, again := l.items.Then[at], returned.toUpdated[i]
 		if again == threeway.NoMatch {
 			l.restored[at] = item
 		} else if !sameValue(item, l.items.Now[added[again]]) {
 			return false, changedSince(l.itemPath(added[again]))
 		}
 	}
-	return slices.Contains(returned.previous, threeway.NoMatch), nil
+	return slices.Contains(returned.toOld, threeway.NoMatch), nil
 }
 
-// revertItem undoes what the revision did to made's item i.
-func (l *listRevert) revertItem(i int, strangers bool) error {
-	thenAt, nowAt := l.back.next[i], l.forward.next[i]
+// revertItem undoes the revision's change to item i of After. If that item is gone and Current has new items,
+// one of them might be its edited form, so the revert is ambiguous.
+func (l *listRevert) revertItem(i int, hasNewItems bool) error {
+	beforeIndex, currentIndex := l.back.toUpdated[i], l.forward.toUpdated[i]
 	item := threeway.Versions[*node]{Made: l.items.Made[i]}
-	if thenAt != threeway.NoMatch {
-		item.Then = l.items.Then[thenAt]
+	if beforeIndex != threeway.NoMatch {
+		item.Then = l.items.Then[beforeIndex]
 	}
 	switch {
-	case l.stayed[i] && sameValue(item.Then, item.Made):
+	case l.unmoved[i] && sameValue(item.Then, item.Made):
 		return nil
-	case l.forward.doubtful[i], nowAt == threeway.NoMatch && strangers:
+	case l.forward.ambiguous[i], currentIndex == threeway.NoMatch && hasNewItems:
 		return ambiguousItem(l.path)
-	case nowAt == threeway.NoMatch && thenAt == threeway.NoMatch && !l.removedAny():
+	case currentIndex == threeway.NoMatch && beforeIndex == threeway.NoMatch && !l.removedAny():
 		return nil // A later change removed what the revision added.
-	case nowAt == threeway.NoMatch:
+	case currentIndex == threeway.NoMatch:
 		return fmt.Errorf("the revision changed an item of %s that was removed since", describeField(l.path))
 	}
-	item.Now = l.items.Now[nowAt]
-	reverted, err := l.fields.value(l.itemPath(nowAt), item)
+	item.Now = l.items.Now[currentIndex]
+	reverted, err := l.fields.revertValue(l.itemPath(currentIndex), item)
 	if err != nil {
 		return err
 	}
-	l.kept[nowAt] = nil
-	if l.stayed[i] {
-		l.kept[nowAt] = reverted
-	} else if thenAt != threeway.NoMatch {
-		l.restored[thenAt] = reverted
+	l.kept[currentIndex] = nil
+	if l.unmoved[i] {
+		l.kept[currentIndex] = reverted
+	} else if beforeIndex != threeway.NoMatch {
+		l.restored[beforeIndex] = reverted
 	}
 	return nil
 }
 
-// removedAny reports whether the revision removed an item. One that it added may then be a new form of that.
-func (l *listRevert) removedAny() bool { return slices.Contains(l.back.previous, threeway.NoMatch) }
+// removedAny reports whether the revision removed an item. An item that it seems to have added may then be an
+// edited form of the removed item.
+func (l *listRevert) removedAny() bool { return slices.Contains(l.back.toOld, threeway.NoMatch) }
 
-// arrange returns the kept items in now's order, and each restored one beside its former neighbour.
+// arrange returns the kept items in their current order, with each restored item next to its former neighbour.
 func (l *listRevert) arrange() (items []*node) {
 	behind, ahead := l.gaps()
 	inGap := make([][]*node, len(l.kept)+1)
-	passed := 0 // The items of made before the place of then's current item.
-	for thenAt, item := range l.restored {
-		if madeAt := l.back.previous[thenAt]; madeAt != threeway.NoMatch && l.stayed[madeAt] {
-			passed = madeAt + 1
+	passed := 0 // This counts the items of After that precede the position being restored.
+	for beforeIndex, item := range l.restored {
+		if afterIndex := l.back.toOld[beforeIndex]; afterIndex != threeway.NoMatch && l.unmoved[afterIndex] {
+			passed = afterIndex + 1
 		}
 		if item == nil {
 			continue
 		}
 		gap := behind[passed]
-		if passed < len(l.stayed) && !l.stayed[passed] { // It takes the place of the item that replaced it.
+		if passed < len(l.unmoved) && !l.unmoved[passed] { // It takes the place of the item that replaced it.
 			passed++
 			gap = behind[passed]
 		} else if l.fields.laterFirst {
@@ -133,28 +137,31 @@ func (l *listRevert) arrange() (items []*node) {
 	return append(items, inGap[len(l.kept)]...)
 }
 
-// gaps maps each gap between made's items to two gaps of now: that behind the nearest
-// surviving item before it, and that ahead of the nearest one after it. Gap i is before item i.
+// gaps maps each gap between the items of After to two gaps of Current. Gap i is the position before item i.
+// behind[i] directly follows the nearest surviving item before gap i, and ahead[i] directly precedes the nearest
+// surviving item after it.
 func (l *listRevert) gaps() (behind, ahead []int) {
 	count := len(l.items.Made)
 	behind, ahead = make([]int, count+1), make([]int, count+1)
-	for i, nowAt := range l.forward.next {
+	for i, currentIndex := range l.forward.toUpdated {
 		behind[i+1] = behind[i]
-		if nowAt != threeway.NoMatch {
-			behind[i+1] = nowAt + 1
+		if currentIndex != threeway.NoMatch {
+			behind[i+1] = currentIndex + 1
 		}
 	}
 	ahead[count] = len(l.items.Now)
-	for i, nowAt := range slices.Backward(l.forward.next) {
+	for i, currentIndex := range slices.Backward(l.forward.toUpdated) {
 		ahead[i] = ahead[i+1]
-		if nowAt != threeway.NoMatch {
-			ahead[i] = nowAt
+		if currentIndex != threeway.NoMatch {
+			ahead[i] = currentIndex
 		}
 	}
 	return behind, ahead
 }
 
-func (l *listRevert) itemPath(nowAt int) string { return fmt.Sprintf("%s[%d]", l.path, nowAt) }
+func (l *listRevert) itemPath(currentIndex int) string {
+	return fmt.Sprintf("%s[%d]", l.path, currentIndex)
+}
 
 func ambiguousItem(list string) error {
 	return fmt.Errorf("it is unclear which item of %s the revision changed", describeField(list))
@@ -178,16 +185,17 @@ func pick(items []*node, positions []int) []*node {
 	return picked
 }
 
-// Names can spell a list, as in flags[0].enabled, flags.0.enabled and FLAGS_0_ENABLED. A revert
-// goes by those names and renumbers nothing. So its result must equal that for a real list.
+// Numbered names can spell a list, as in flags[0].enabled, flags.0.enabled and FLAGS_0_ENABLED. A revert treats
+// them as ordinary fields and renumbers nothing. The code below checks that the result equals the revert of a
+// real list.
 
-// maxNumbersInName limits the nested lists that one name is searched for.
+// maxNumbersInName limits how many levels of nested lists are recognized in one name.
 const maxNumbersInName = 4
 
-// itemNumber matches a number in a name, with the marks around it.
+// itemNumber matches a number in a name, with the brackets or separators around it.
 var itemNumber = regexp.MustCompile(`\[(\d{1,9})\]\.?|(?:^|[._]+)(\d{1,9})(?:[._]+|$)`)
 
-// numberedItems has each item as an object of the fields with its number.
+// numberedItems maps each item's number to an object with that item's fields.
 type numberedItems map[int]*node
 
 // numberedListsOf returns the lists that an object's names spell, by the part of the name before the number.
@@ -214,24 +222,24 @@ func numberedListsOf(object *node) map[string]numberedItems {
 
 // checkNumberedItems refuses an object's result that mixes two items, or leaves a gap between their numbers.
 func (f fieldRevert) checkNumberedItems(path string, v threeway.Versions[*node], result *node) error {
-	if f.numbers == maxNumbersInName {
+	if f.numberedDepth == maxNumbersInName {
 		return nil
 	}
-	inner := fieldRevert{numbers: f.numbers + 1}
-	then, made, now := numberedListsOf(v.Then), numberedListsOf(v.Made), numberedListsOf(v.Now)
+	inner := fieldRevert{numberedDepth: f.numberedDepth + 1}
+	before, after, current := numberedListsOf(v.Then), numberedListsOf(v.Made), numberedListsOf(v.Now)
 	reverted := numberedListsOf(result)
-	for _, prefix := range slices.Sorted(maps.Keys(now)) {
-		if !made[prefix].counts() || !now[prefix].counts() { // The numbers are names, as in ERROR_404_PAGE.
+	for _, prefix := range slices.Sorted(maps.Keys(current)) {
+		if !after[prefix].isConsecutive() || !current[prefix].isConsecutive() { // The numbers are names, as in ERROR_404_PAGE.
 			continue
 		}
 		name := strings.TrimSuffix(memberPath(path, prefix), ".")
-		want, err := inner.value(name, threeway.Versions[*node]{
-			Then: then[prefix].list(), Made: made[prefix].list(), Now: now[prefix].list(),
+		want, err := inner.revertValue(name, threeway.Versions[*node]{
+			Then: before[prefix].list(), Made: after[prefix].list(), Now: current[prefix].list(),
 		})
 		if err != nil {
 			return err
 		}
-		leavesGap := then[prefix].counts() && !reverted[prefix].counts()
+		leavesGap := before[prefix].isConsecutive() && !reverted[prefix].isConsecutive()
 		if leavesGap || !sameValue(want, reverted[prefix].list()) {
 			return fmt.Errorf("the items of %s would need other numbers", describeField(name))
 		}
@@ -239,8 +247,8 @@ func (f fieldRevert) checkNumberedItems(path string, v threeway.Versions[*node],
 	return nil
 }
 
-// counts reports whether the numbers run from 0 or 1 without a gap.
-func (n numberedItems) counts() bool {
+// isConsecutive reports whether the numbers run from 0 or 1 without a gap.
+func (n numberedItems) isConsecutive() bool {
 	first := 0
 	if n[0] == nil {
 		first = 1

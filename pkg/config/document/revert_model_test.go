@@ -138,7 +138,7 @@ func readNumbered(text string) (items []any) {
 type listHistory struct {
 	*rand.Rand
 	layout listLayout
-	made   int
+	after  int
 }
 
 func newListHistory(seed int) *listHistory {
@@ -153,8 +153,8 @@ func newListHistory(seed int) *listHistory {
 }
 
 func (h *listHistory) newItem() modelItem {
-	h.made++
-	item := modelItem{"id": fmt.Sprintf("%c%d", 'a'+h.IntN(26), h.made)}
+	h.after++
+	item := modelItem{"id": fmt.Sprintf("%c%d", 'a'+h.IntN(26), h.after)}
 	for _, field := range h.layout.fields {
 		if values := modelValues[field]; values != nil {
 			item[field] = values[h.IntN(len(values))]
@@ -187,11 +187,11 @@ func (h *listHistory) change(items []modelItem) []modelItem {
 	return items
 }
 
-// changes returns the list after up to most steps, which make a difference.
-func (h *listHistory) changes(items []modelItem, most int) []modelItem {
+// changes returns a different list, after up to maxSteps random steps.
+func (h *listHistory) changes(items []modelItem, maxSteps int) []modelItem {
 	for {
 		changed := items
-		for range 1 + h.IntN(most) {
+		for range 1 + h.IntN(maxSteps) {
 			changed = h.change(changed)
 		}
 		if !slices.EqualFunc(items, changed, maps.Equal) {
@@ -218,24 +218,24 @@ func orderOf(items []modelItem, others ...map[string]modelItem) (ids []string) {
 	return ids
 }
 
-// judgeRevert returns what is wrong with the result of a revert, or "".
-func judgeRevert(thenList, madeList, nowList, gotList []modelItem) string {
-	then, made, now, got := byIdentity(thenList), byIdentity(madeList), byIdentity(nowList), byIdentity(gotList)
+// checkRevert returns what is wrong with the result of a revert, or "".
+func checkRevert(beforeList, afterList, currentList, gotList []modelItem) string {
+	before, after, current, got := byIdentity(beforeList), byIdentity(afterList), byIdentity(currentList), byIdentity(gotList)
 	if len(got) != len(gotList) {
 		return "an item appears twice"
 	}
-	for id := range byIdentity(slices.Concat(thenList, madeList, nowList, gotList)) {
-		want := maps.Clone(now[id])
+	for id := range byIdentity(slices.Concat(beforeList, afterList, currentList, gotList)) {
+		want := maps.Clone(current[id])
 		switch {
-		case maps.Equal(then[id], made[id]):
+		case maps.Equal(before[id], after[id]):
 			if !maps.Equal(got[id], want) {
 				return "it changed " + id + ", which the revision didn't touch"
 			}
-		case then[id] == nil || made[id] == nil:
-			want = then[id]
+		case before[id] == nil || after[id] == nil:
+			want = before[id]
 		case want != nil:
-			for field, value := range then[id] {
-				if made[id][field] != value {
+			for field, value := range before[id] {
+				if after[id][field] != value {
 					want[field] = value
 				}
 			}
@@ -244,12 +244,12 @@ func judgeRevert(thenList, madeList, nowList, gotList []modelItem) string {
 			return fmt.Sprintf("%s is %v, want %v", id, got[id], want)
 		}
 	}
-	keptOrder := slices.Equal(orderOf(thenList, made), orderOf(madeList, then))
-	if keptOrder && !slices.Equal(orderOf(gotList, now), orderOf(nowList, got)) {
+	keptOrder := slices.Equal(orderOf(beforeList, after), orderOf(afterList, before))
+	if keptOrder && !slices.Equal(orderOf(gotList, current), orderOf(currentList, got)) {
 		return "it changed an order that the revision didn't touch"
 	}
-	keptSince := slices.Equal(orderOf(nowList, made), orderOf(madeList, now))
-	if keptSince && !slices.Equal(orderOf(gotList, then), orderOf(thenList, got)) {
+	keptSince := slices.Equal(orderOf(currentList, after), orderOf(afterList, current))
+	if keptSince && !slices.Equal(orderOf(gotList, before), orderOf(beforeList, got)) {
 		return "it didn't restore the order"
 	}
 	return ""
@@ -260,24 +260,24 @@ func TestARevertChangesNoItemThatItsRevisionDidNotTouch(t *testing.T) {
 	merged := map[string]int{}
 	for seed := range histories {
 		h := newListHistory(seed)
-		var then []modelItem
+		var before []modelItem
 		for range 1 + h.IntN(7) {
-			then = append(then, h.newItem())
+			before = append(before, h.newItem())
 		}
-		made := h.changes(then, 2)
-		now := h.changes(made, 3)
+		after := h.changes(before, 2)
+		current := h.changes(after, 3)
 		part := func(items []modelItem) document.Part {
 			return document.Part{Key: h.layout.key(), Value: h.layout.write(items)}
 		}
-		result, err := new(document.Workspace).MergeRevert(part(then), part(made), part(now))
+		result, err := new(document.Workspace).MergeRevert(part(before), part(after), part(current))
 		if err != nil {
 			continue
 		}
 		merged[h.layout.syntax]++
 		got, err := h.layout.read(result.Value)
-		if fault := judgeRevert(then, made, now, got); fault != "" || err != nil {
-			t.Errorf("history %d of %s: %s (%v)\nthen\n%s\nmade\n%s\nnow\n%s\ngot\n%s",
-				seed, h.layout.syntax, fault, err, part(then).Value, part(made).Value, part(now).Value, result.Value)
+		if fault := checkRevert(before, after, current, got); fault != "" || err != nil {
+			t.Errorf("history %d of %s: %s (%v)\nbefore\n%s\nafter\n%s\ncurrent\n%s\ngot\n%s",
+				seed, h.layout.syntax, fault, err, part(before).Value, part(after).Value, part(current).Value, result.Value)
 		}
 	}
 	t.Logf("of %d histories of each syntax, these merged: %v", histories/6, merged)

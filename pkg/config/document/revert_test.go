@@ -11,15 +11,15 @@ import (
 // lines turns each | into a line break, and ends the text with one.
 func lines(text string) string { return strings.ReplaceAll(text, "|", "\n") + "\n" }
 
-func revertLines(key, then, made, now string) (string, error) {
+func revertLines(key, before, after, current string) (string, error) {
 	part := func(text string) document.Part { return document.Part{Key: key, Value: []byte(lines(text))} }
-	result, err := new(document.Workspace).MergeRevert(part(then), part(made), part(now))
+	result, err := new(document.Workspace).MergeRevert(part(before), part(after), part(current))
 	return string(result.Value), err
 }
 
 func TestARevertFindsItsChangeAfterLaterOnes(t *testing.T) {
 	const profile = "spring.config.activate.on-profile: "
-	for _, c := range []struct{ name, key, then, made, now, want string }{
+	for _, c := range []struct{ name, key, before, after, current, want string }{
 		{"sorted list", "a.yaml",
 			"- name: s|  on: false|- name: p|  on: true", "- name: s|  on: true|- name: p|  on: true",
 			"- name: p|  on: true|- name: s|  on: true", "- name: p|  on: true|- name: s|  on: false"},
@@ -49,18 +49,18 @@ func TestARevertFindsItsChangeAfterLaterOnes(t *testing.T) {
 		{"revision that broke the file", "a.toml", "a = 1|m = 0|b = 1", "a = |m = 0|b = 1", "a = |m = 0|b = 2", "a = 1|m = 0|b = 2"},
 		{"file that broke later", "a.yaml", "a: 1|m: 0|b: 1", "a: 2|m: 0|b: 1", "a: 2|m: 0|b: [", "a: 1|m: 0|b: ["},
 	} {
-		got, err := revertLines(c.key, c.then, c.made, c.now)
+		got, err := revertLines(c.key, c.before, c.after, c.current)
 		if err != nil || got != lines(c.want) {
 			t.Errorf("%s: got %q, %v; want %q", c.name, got, err, lines(c.want))
 		}
 	}
 }
 
-func TestARefusedRevertNamesThePlace(t *testing.T) {
+func TestRevertErrorLocatesConflict(t *testing.T) {
 	block := func(name, value string) string {
 		return "location " + name + " {|  gzip on;|  auth " + value + ";|  log on;|}"
 	}
-	for _, c := range []struct{ name, key, then, made, now, want string }{
+	for _, c := range []struct{ name, key, before, after, current, want string }{
 		{"same field", "a.yaml", "l: [{name: a, n: 1}]", "l: [{name: a, n: 2}]", "l: [{name: b}, {name: a, n: 3}]", `the field "l[1].n" changed again`},
 		{"replaced item", "a.yaml", "l: [{host: a, n: 1}]", "l: [{host: a, n: 2}]", "l: [{host: b, n: 2}]", `unclear which item of the field "l"`},
 		{"removed item", "a.yaml", "l: [{id: a, n: 1}, {id: b}]", "l: [{id: a, n: 2}, {id: b}]", "l: [{id: b}]", `an item of the field "l" that was removed`},
@@ -80,7 +80,7 @@ func TestARefusedRevertNamesThePlace(t *testing.T) {
 		{"binary value", "a.bin", "a|\x00|b", "A|\x00|b", "A|\x00|B", "binary"},
 		{"large value", "a.txt", "a", "b", "b|" + strings.Repeat("x", document.MaxRevertBytes), "256 KiB"},
 	} {
-		got, err := revertLines(c.key, c.then, c.made, c.now)
+		got, err := revertLines(c.key, c.before, c.after, c.current)
 		if err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: got %q, %v; want an error with %q", c.name, got, err, c.want)
 		}
@@ -92,14 +92,14 @@ func TestARevertMergesTheMediaType(t *testing.T) {
 	part := func(mediaType, text string) document.Part {
 		return document.Part{Key: "app", MediaType: mediaType, Value: []byte(text)}
 	}
-	for _, c := range []struct{ then, made, now, want document.Part }{
+	for _, c := range []struct{ before, after, current, want document.Part }{
 		{part(yaml, "a: 1\nb: 1"), part(yaml, "a: 2\nb: 1"), part(plain, "a: 2\nb: 2"), part(plain, "a: 1\nb: 2")},
 		{part(yaml, "a\n-\nb"), part(plain, "A\n-\nb"), part(plain, "A\n-\nB"), part(yaml, "a\n-\nB")},
 		{part(latin, "\xe9\n-\nb"), part(latin, "A\n-\nb"), part(plain, "A\n-\né"), document.Part{}},
 	} {
-		got, err := new(document.Workspace).MergeRevert(c.then, c.made, c.now)
+		got, err := new(document.Workspace).MergeRevert(c.before, c.after, c.current)
 		if string(got.Value) != string(c.want.Value) || got.MediaType != c.want.MediaType {
-			t.Errorf("%q: got %q as %s, %v; want %q as %s", c.now.Value, got.Value, got.MediaType, err, c.want.Value, c.want.MediaType)
+			t.Errorf("%q: got %q as %s, %v; want %q as %s", c.current.Value, got.Value, got.MediaType, err, c.want.Value, c.want.MediaType)
 		}
 	}
 }

@@ -18,8 +18,7 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config/internal/model"
 )
 
-// Limits of a schema. The work of validating is bounded beside them, see
-// maxSchemaSteps.
+// These constants limit the size of a schema. maxSchemaSteps separately limits the work of a validation.
 const (
 	// MaxSchemaBytes is the size of the largest schema.
 	MaxSchemaBytes = model.MaxSchemaBytes // 256 << 10
@@ -33,10 +32,9 @@ const (
 	maxPatternInstructions = 50_000
 )
 
-// Limits of the work of validating one value: schemas that refer to each other
-// can otherwise demand time exponential in their size. A step takes about half
-// a microsecond. Telling what is wrong takes up to a kilobyte for each part of
-// the value that is, so it is given up earlier.
+// These constants limit the work of validating one value. Without them, subschemas that refer to each other
+// could take time exponential in their size. A step takes about half a microsecond. Collecting violations takes
+// up to a kilobyte for each invalid part of the value, so it has a lower limit.
 const (
 	maxSchemaSteps    = 2_000_000
 	maxViolationSteps = 500_000
@@ -44,11 +42,11 @@ const (
 	violationStepBytes = 300
 )
 
-// schemaURL names the schema to the library, and oppositeURL what satisfies all
-// that the schema doesn't. Nothing can be loaded from either.
+// schemaURL identifies the schema to the library, and negatedURL identifies {"not": schema}. Nothing can be
+// loaded from either.
 const (
-	schemaURL   = "conclave:///schema"
-	oppositeURL = "conclave:///opposite"
+	schemaURL  = "conclave:///schema"
+	negatedURL = "conclave:///opposite"
 )
 
 // Schema is a compiled JSON Schema (draft 4, 6, 7, 2019-09 or 2020-12). It is safe for
@@ -58,20 +56,21 @@ const (
 // or backreferences. The keywords format and content* are annotations in every draft.
 type Schema struct {
 	root *jsonschema.Schema
-	// opposite tells whether a value satisfies the schema without gathering
-	// what is wrong with it: within "not" the library doesn't.
-	opposite *jsonschema.Schema
+	// negated is {"not": root}. It decides cheaply whether a value is valid, because the library collects no
+	// violations within "not".
+	negated *jsonschema.Schema
 
 	// instructions is the size of its compiled patterns.
 	instructions int
 	otherDialect bool
 
-	turn  sync.Mutex
-	steps *steps
+	// mu serializes validations, because they share steps.
+	mu    sync.Mutex
+	steps *stepBudget
 }
 
 // CompileSchema compiles a schema from JSON. References must stay within the schema. An
-// InvalidError gives the problem and its place as a JSON pointer.
+// InvalidError gives the problem and its location as a JSON pointer.
 func CompileSchema(document []byte) (*Schema, error) {
 	if len(document) > MaxSchemaBytes {
 		return nil, invalid("schema", "it has %d bytes; the limit is %d", len(document), MaxSchemaBytes)
@@ -90,7 +89,7 @@ func CompileSchema(document []byte) (*Schema, error) {
 	}
 	s, err := compile(decoded)
 	if err != nil {
-		return nil, schemaFault(err)
+		return nil, invalidSchemaError(err)
 	}
 	return s, nil
 }
@@ -98,13 +97,12 @@ func CompileSchema(document []byte) (*Schema, error) {
 // Instructions returns the size of the schema's compiled regular expressions.
 func (s *Schema) Instructions() int { return s.instructions }
 
-// maxValidatedBytes bounds the values that are being validated at a time. A document
-// in memory can take more than a hundred times what its text does.
+// maxValidatedBytes limits the total size of the values that are being validated concurrently. A decoded
+// document can take more than a hundred times the memory of its text.
 const maxValidatedBytes = MaxValueBytes
 
-// validated weighs the values that are being validated, of whatever store: the memory
-// is the process's.
-var validated = semaphore.NewWeighted(maxValidatedBytes)
+// validationSemaphore enforces maxValidatedBytes. It is global, because all stores share the process's memory.
+var validationSemaphore = semaphore.NewWeighted(maxValidatedBytes)
 
 // Validate returns nil if value satisfies the schema, and otherwise a *SchemaError. A
 // value fails if its media type or content isn't JSON or YAML, or if checking it takes too
@@ -113,11 +111,12 @@ func (s *Schema) Validate(value []byte, mediaType string) error {
 	return new(Workspace).Validate(s, value, mediaType)
 }
 
-// Validate is Schema.Validate within the workspace, whose error it may return.
+// Validate is like Schema.Validate, but reserves its memory in the workspace. It may also return the error of
+// Reserve.
 func (w *Workspace) Validate(s *Schema, value []byte, mediaType string) error {
 	weight := min(int64(len(value)), maxValidatedBytes)
-	_ = validated.Acquire(context.Background(), weight) // it waits for others as long as they take
-	defer validated.Release(weight)
+	_ = validationSemaphore.Acquire(context.Background(), weight) // Acquire can't fail, because the context never ends.
+	defer validationSemaphore.Release(weight)
 	var document any
 	if err := w.Run(decodeBytes(value, syntaxOf(mediaType)), func() (err error) {
 		if document, err = decodeOne(value, mediaType); err != nil {
@@ -130,14 +129,14 @@ func (w *Workspace) Validate(s *Schema, value []byte, mediaType string) error {
 	return w.validateDecoded(s, document, new(int))
 }
 
-// validateDecoded adds the steps that it takes to spent.
+// validateDecoded validates a decoded document, and adds the steps that it takes to *spent.
 func (w *Workspace) validateDecoded(s *Schema, document any, spent *int) error {
-	s.turn.Lock()
-	defer s.turn.Unlock()
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	var satisfies bool
-	enough := s.steps.enough(maxSchemaSteps, func() { satisfies = s.opposite.Validate(document) != nil })
+	finished := s.steps.runWithin(maxSchemaSteps, func() { satisfies = s.negated.Validate(document) != nil })
 	*spent += maxSchemaSteps - s.steps.left
-	if !enough {
+	if !finished {
 		return &SchemaError{Violations: []Violation{{Message: "takes too many steps to validate; simplify the schema or split the value"}}}
 	}
 	if satisfies {
@@ -146,28 +145,28 @@ func (w *Workspace) validateDecoded(s *Schema, document any, spent *int) error {
 	found := []Violation{{Message: "doesn't satisfy the schema; locating the violation takes too many steps"}}
 	// Most values take few steps, so the memory for many is reserved only when needed.
 	for _, limit := range []int{maxViolationSteps / 256, maxViolationSteps / 16, maxViolationSteps} {
-		enough := false
+		finished := false
 		if err := w.Run(int64(limit)*violationStepBytes, func() error {
-			enough = s.steps.enough(limit, func() { found = violations(s.root.Validate(document)) })
+			finished = s.steps.runWithin(limit, func() { found = violations(s.root.Validate(document)) })
 			*spent += limit - s.steps.left
 			return nil
-		}); err != nil || enough {
+		}); err != nil || finished {
 			break
 		}
 	}
 	return &SchemaError{Violations: found}
 }
 
-// steps counts down what is left of the work that a validation may take.
-type steps struct {
+// stepBudget counts the steps that the running validation has left.
+type stepBudget struct {
 	left int
 }
 
-// tooManySteps is what take panics with: the library has no other way out.
+// tooManySteps is the panic value of stepBudget.take. The library has no other way to abort a validation.
 type tooManySteps struct{}
 
-// enough calls validate and tells whether it could do with so many steps.
-func (s *steps) enough(limit int, validate func()) (enough bool) {
+// runWithin calls validate, and reports whether it finished within limit steps.
+func (s *stepBudget) runWithin(limit int, validate func()) (finished bool) {
 	defer func() {
 		if reason := recover(); reason != nil {
 			if _, ours := reason.(tooManySteps); !ours {
@@ -180,37 +179,37 @@ func (s *steps) enough(limit int, validate func()) (enough bool) {
 	return true
 }
 
-func (s *steps) take(n int) {
+func (s *stepBudget) take(n int) {
 	s.left -= n
 	if s.left < 0 {
 		panic(tooManySteps{})
 	}
 }
 
-// schemaCompiler makes one schema, whose parts count their steps.
+// schemaCompiler compiles one schema, and instruments its subschemas and patterns to count their steps.
 type schemaCompiler struct {
-	steps *steps
-	// whole tells that all that the document holds is compiled.
-	whole        bool
+	steps *stepBudget
+	// rootCompiled is set once the user's schema is compiled, and only its negation remains.
+	rootCompiled bool
 	schemas      int
 	patterns     map[string]*pattern
 	instructions int
 	otherDialect bool
 }
 
-// compile returns the library's error, or an InvalidError.
+// compile compiles a decoded schema and its negation. It returns the library's error, or an InvalidError.
 func compile(document any) (*Schema, error) {
-	c := schemaCompiler{steps: new(steps), patterns: map[string]*pattern{}}
+	c := schemaCompiler{steps: new(stepBudget), patterns: map[string]*pattern{}}
 	library := jsonschema.NewCompiler()
 	library.DefaultDraft(jsonschema.Draft2020)
 	library.UseLoader(noLoader{})
 	library.UseRegexpEngine(c.pattern)
-	// A vocabulary of no keywords: the library shows it each schema that it
-	// has compiled.
-	library.RegisterVocabulary(&jsonschema.Vocabulary{URL: "conclave:///steps", Compile: c.meter})
+	// This vocabulary has no keywords. It only makes the library call instrument for each subschema that it has
+	// compiled.
+	library.RegisterVocabulary(&jsonschema.Vocabulary{URL: "conclave:///steps", Compile: c.instrument})
 	library.AssertVocabs()
-	opposite := map[string]any{"not": map[string]any{"$ref": schemaURL}}
-	if err := errors.Join(library.AddResource(schemaURL, document), library.AddResource(oppositeURL, opposite)); err != nil {
+	negated := map[string]any{"not": map[string]any{"$ref": schemaURL}}
+	if err := errors.Join(library.AddResource(schemaURL, document), library.AddResource(negatedURL, negated)); err != nil {
 		return nil, err
 	}
 	s := &Schema{steps: c.steps}
@@ -218,8 +217,8 @@ func compile(document any) (*Schema, error) {
 	if s.root, err = library.Compile(schemaURL); err != nil {
 		return nil, err
 	}
-	c.whole, s.instructions, s.otherDialect = true, c.instructions, c.otherDialect
-	if s.opposite, err = library.Compile(oppositeURL); err != nil {
+	c.rootCompiled, s.instructions, s.otherDialect = true, c.instructions, c.otherDialect
+	if s.negated, err = library.Compile(negatedURL); err != nil {
 		return nil, err
 	}
 	return s, nil
@@ -230,15 +229,15 @@ type noLoader struct{}
 
 func (noLoader) Load(string) (any, error) { return nil, errors.New("nothing is loaded") }
 
-// meter makes the schema that was just compiled count its steps before its
-// parts are evaluated. The library has a place for a check of that kind where
-// it checks formats, which are annotations here, so it is free. It
-// compares with enum and const before that, so they are taken from it.
-func (c *schemaCompiler) meter(ctx *jsonschema.CompilerContext, keywords map[string]any) (jsonschema.SchemaExt, error) {
-	if c.whole {
-		return nil, nil // of the opposite
+// instrument checks the subschema that was just compiled, and makes it count its steps before its parts are
+// evaluated. It uses the library's hook for the keyword format, which is free because formats are only
+// annotations here. The library evaluates enum and const before that hook, so instrument moves them into an
+// extension, which runs later.
+func (c *schemaCompiler) instrument(ctx *jsonschema.CompilerContext, keywords map[string]any) (jsonschema.SchemaExt, error) {
+	if c.rootCompiled {
+		return nil, nil // The negation needs no instrumenting.
 	}
-	s := ctx.Enqueue(nil) // the schema itself
+	s := ctx.Enqueue(nil) // An empty path returns the subschema itself.
 	c.schemas++
 	if c.schemas > MaxSubschemas {
 		return nil, invalid("schema", "it has more than %d subschemas", MaxSubschemas)
@@ -254,26 +253,26 @@ func (c *schemaCompiler) meter(ctx *jsonschema.CompilerContext, keywords map[str
 	c.otherDialect = c.otherDialect || other
 	cost := costOf(s)
 	s.Format = &jsonschema.Format{Name: "steps", Validate: func(v any) error {
-		c.steps.take(cost.of(v))
+		c.steps.take(cost.stepsFor(v))
 		return nil
 	}}
-	only := allowed{enum: s.Enum, constant: s.Const}
+	only := allowedValues{enum: s.Enum, constant: s.Const}
 	s.Enum = nil
 	s.Const = nil
-	if only == (allowed{}) {
+	if only == (allowedValues{}) {
 		return nil, nil
 	}
 	return only, nil
 }
 
-// allowed are the keywords enum and const of a schema; each may be absent.
-type allowed struct {
+// allowedValues holds a schema's keywords enum and const. Either may be nil.
+type allowedValues struct {
 	enum     *jsonschema.Enum
 	constant *any
 }
 
 // Validate compares v with the values allowed.
-func (a allowed) Validate(ctx *jsonschema.ValidatorContext, v any) {
+func (a allowedValues) Validate(ctx *jsonschema.ValidatorContext, v any) {
 	equal := func(other any) bool {
 		same, err := ctx.Equals(v, other)
 		return same && err == nil
@@ -286,57 +285,57 @@ func (a allowed) Validate(ctx *jsonschema.ValidatorContext, v any) {
 	}
 }
 
-// equalSteps is what it takes to compare two scalars: numbers are compared as
-// fractions.
+// equalSteps is the cost of comparing two scalars. Numbers are compared as exact fractions.
 const equalSteps = 4
 
-// stepCost is what evaluating a schema takes, less what its parts take.
+// stepCost is the cost of evaluating a schema, without the cost of its subschemas.
 type stepCost struct {
-	always    int
-	eachChild int
-	unique    bool
+	fixed    int
+	perChild int
+	unique   bool
 }
 
-// costOf charges a schema for each part that it may evaluate, since a part
-// that fails at once can't charge for itself.
+// costOf returns a schema's cost. It includes a step for each subschema that may be evaluated, because a
+// subschema that fails at once never counts its own steps.
 func costOf(s *jsonschema.Schema) stepCost {
-	cost := stepCost{always: 4, eachChild: 1, unique: s.UniqueItems}
-	cost.always += len(s.AllOf) + len(s.AnyOf) + len(s.OneOf) + len(s.DependentSchemas) + len(s.Required)
+	cost := stepCost{fixed: 4, perChild: 1, unique: s.UniqueItems}
+	cost.fixed += len(s.AllOf) + len(s.AnyOf) + len(s.OneOf) + len(s.DependentSchemas) + len(s.Required)
 	for _, names := range s.DependentRequired {
-		cost.always += len(names)
+		cost.fixed += len(names)
 	}
 	for _, dependency := range s.Dependencies {
-		names, _ := dependency.([]string) // or a schema
-		cost.always += 1 + len(names)
+		names, _ := dependency.([]string) // A dependency is a list of names or a schema.
+		cost.fixed += 1 + len(names)
 	}
 	if s.Enum != nil {
-		cost.always += equalSteps * countNodes(s.Enum.Values)
+		cost.fixed += equalSteps * countNodes(s.Enum.Values)
 	}
 	if s.Const != nil {
-		cost.always += equalSteps * countNodes(*s.Const)
+		cost.fixed += equalSteps * countNodes(*s.Const)
 	}
 	if s.PropertyNames != nil {
-		cost.eachChild++
+		cost.perChild++
 	}
 	return cost
 }
 
-func (c stepCost) of(v any) int {
+// stepsFor returns the cost of evaluating the schema against v.
+func (c stepCost) stepsFor(v any) int {
 	switch v := v.(type) {
 	case map[string]any:
-		return c.always + c.eachChild*len(v)
+		return c.fixed + c.perChild*len(v)
 	case []any:
-		n := c.always + c.eachChild*len(v)
+		n := c.fixed + c.perChild*len(v)
 		if c.unique {
-			// The library compares each of up to 20 items with each, and hashes more.
+			// The library compares up to 20 items pairwise, and hashes longer arrays.
 			n += equalSteps * countNodes(v) * min(len(v), 10)
 		}
 		return n
 	}
-	return c.always
+	return c.fixed
 }
 
-// countNodes is how many arrays, objects and scalars v has.
+// countNodes returns the number of arrays, objects and scalars in v.
 func countNodes(v any) int {
 	n := 1
 	switch v := v.(type) {
@@ -354,19 +353,19 @@ func countNodes(v any) int {
 
 // pattern compiles a regular expression that counts its steps.
 func (c *schemaCompiler) pattern(expression string) (jsonschema.Regexp, error) {
-	if known := c.patterns[expression]; known != nil {
-		return known, nil
+	if cached := c.patterns[expression]; cached != nil {
+		return cached, nil
 	}
 	if len(expression) > MaxPatternBytes {
 		return nil, fmt.Errorf("it has %d bytes; the limit is %d", len(expression), MaxPatternBytes)
 	}
 	parsed, err := resyntax.Parse(expression, resyntax.Perl)
 	if err != nil {
-		return nil, patternFault(err)
+		return nil, patternError(err)
 	}
 	program, err := resyntax.Compile(parsed.Simplify())
 	if err != nil {
-		return nil, patternFault(err)
+		return nil, patternError(err)
 	}
 	c.instructions += len(program.Inst)
 	if c.instructions > maxPatternInstructions {
@@ -374,17 +373,17 @@ func (c *schemaCompiler) pattern(expression string) (jsonschema.Regexp, error) {
 	}
 	compiled, err := regexp.Compile(expression)
 	if err != nil {
-		return nil, patternFault(err)
+		return nil, patternError(err)
 	}
 	c.patterns[expression] = &pattern{compiled, len(program.Inst), c.steps}
 	return c.patterns[expression], nil
 }
 
-// patternFault says in few words what Go has against an expression.
-func patternFault(err error) error {
-	var fault *resyntax.Error
-	if errors.As(err, &fault) {
-		return errors.New(fault.Code.String())
+// patternError shortens a syntax error of a regular expression to its cause.
+func patternError(err error) error {
+	var syntaxErr *resyntax.Error
+	if errors.As(err, &syntaxErr) {
+		return errors.New(syntaxErr.Code.String())
 	}
 	return err
 }
@@ -392,17 +391,17 @@ func patternFault(err error) error {
 type pattern struct {
 	*regexp.Regexp
 	instructions int
-	steps        *steps
+	steps        *stepBudget
 }
 
-// MatchString takes, at worst, time in proportion to both lengths.
+// MatchString matches s, after charging for the worst case: the length of s times the size of the pattern.
 func (p *pattern) MatchString(s string) bool {
 	p.steps.take(1 + len(s)*p.instructions/100)
 	return p.Regexp.MatchString(s)
 }
 
-// schemaFault turns the library's error about a schema into an InvalidError.
-func schemaFault(err error) error {
+// invalidSchemaError turns the library's error about a schema into an InvalidError.
+func invalidSchemaError(err error) error {
 	var (
 		ours        *InvalidError
 		invalidPart *jsonschema.SchemaValidationError

@@ -28,7 +28,7 @@ func TestEachDraftKeepsItsMeaning(t *testing.T) {
 		{`"items":{"$id":"urn:x",` + draft7 + `,"items":[false]}`, `[[]]`, `[[1]]`, "/0/0"},
 	} {
 		s := compile(t, "{"+c.keywords+"}")
-		good, bad := s.Validate([]byte(c.good), typeJSON), said(t, s.Validate([]byte(c.bad), typeJSON))
+		good, bad := s.Validate([]byte(c.good), typeJSON), describeViolations(t, s.Validate([]byte(c.bad), typeJSON))
 		if good != nil || !strings.Contains(bad, c.want) || !s.OtherDialect() {
 			t.Errorf("%s: good value: %v; bad value: %q; other dialect: %t", c.keywords, good, bad, s.OtherDialect())
 		}
@@ -50,7 +50,7 @@ func TestEveryDraftIsCheckedAndLimited(t *testing.T) {
 		s := compile(t, "{"+draft+`,"properties":{"a":{"dependencies":{"a":{"allOf":[{"$ref":"#"},{"$ref":"#"}]}}}},`+
 			`"dependencies":{`+manyDependencies()+`}}`)
 		value := strings.Repeat(`{"a":`, 60) + "1" + strings.Repeat("}", 60)
-		if got := said(t, s.Validate([]byte(value), typeJSON)); !strings.Contains(got, "too many steps") {
+		if got := describeViolations(t, s.Validate([]byte(value), typeJSON)); !strings.Contains(got, "too many steps") {
 			t.Errorf("%s: exponential work gives %q", draft, got)
 		}
 	}

@@ -20,8 +20,8 @@ func compile(t testing.TB, source string) *document.Schema {
 	return s
 }
 
-// said is what an error of Validate says, a line for each violation.
-func said(t testing.TB, err error) string {
+// describeViolations formats an error of Validate, with one line for each violation.
+func describeViolations(t testing.TB, err error) string {
 	t.Helper()
 	if err == nil {
 		return ""
@@ -37,7 +37,7 @@ func said(t testing.TB, err error) string {
 	return strings.Join(lines, "\n")
 }
 
-func TestSchemaTellsWhereAValueIsWrong(t *testing.T) {
+func TestValidateLocatesViolations(t *testing.T) {
 	for _, c := range []struct{ schema, value, want string }{
 		{`true`, `{"a":1}`, ""},
 		{`false`, `1`, "  is not allowed"},
@@ -79,7 +79,7 @@ func TestSchemaTellsWhereAValueIsWrong(t *testing.T) {
 		{`{"const":9007199254740993}`, `9007199254740993.0`, ""},
 		{`{"maximum":0.1}`, `0.1000000000000000000000000001`, " /maximum is more than 0.1"},
 	} {
-		if got := said(t, compile(t, c.schema).Validate([]byte(c.value), typeJSON)); got != c.want {
+		if got := describeViolations(t, compile(t, c.schema).Validate([]byte(c.value), typeJSON)); got != c.want {
 			t.Errorf("%s of %s:\n%s\nwant:\n%s", c.value, c.schema, got, c.want)
 		}
 	}
@@ -98,16 +98,16 @@ func TestSchemaTakesJSONAndYAML(t *testing.T) {
 		if err := s.Validate([]byte(good), mediaType); err != nil {
 			t.Errorf("%s: %v", mediaType, err)
 		}
-		if got := said(t, s.Validate([]byte(bad), mediaType)); got != "/port /properties/port/type is of type string and must be integer" {
+		if got := describeViolations(t, s.Validate([]byte(bad), mediaType)); got != "/port /properties/port/type is of type string and must be integer" {
 			t.Errorf("%s: %s", mediaType, got)
 		}
 	}
 	for _, mediaType := range []string{"application/octet-stream", "text/plain", "application/jsonx", "json", ""} {
-		if got := said(t, compile(t, "true").Validate([]byte("1"), mediaType)); !strings.Contains(got, "needs a JSON or YAML") {
+		if got := describeViolations(t, compile(t, "true").Validate([]byte("1"), mediaType)); !strings.Contains(got, "needs a JSON or YAML") {
 			t.Errorf("%s: %q", mediaType, got)
 		}
 	}
-	if got := said(t, s.Validate([]byte(`{"port":1`), typeJSON)); got != "  line 1: invalid JSON at byte 9" {
+	if got := describeViolations(t, s.Validate([]byte(`{"port":1`), typeJSON)); got != "  line 1: invalid JSON at byte 9" {
 		t.Error(got)
 	}
 }
@@ -123,7 +123,7 @@ func TestSchemaErrorsQuoteNoValue(t *testing.T) {
 	value := `{"string":"hunter2","length":"hunter2","enum":"hunter2","type":"hunter2","number":4242424,"minimum":4242424,
 		"array":["hunter2","hunter2"],"any":"hunter2","false":"hunter2","format":"hunter2"}`
 	err := s.Validate([]byte(value), typeJSON)
-	text := said(t, err) + err.Error()
+	text := describeViolations(t, err) + err.Error()
 	if strings.Contains(text, secret) || strings.Contains(text, "4242424") {
 		t.Errorf("the value is quoted:\n%s", text)
 	}
@@ -142,7 +142,7 @@ func TestViolationsAreFewAndShort(t *testing.T) {
 	var first string
 	for range 5 {
 		err := s.Validate([]byte("{"+value.String()[1:]+"}"), typeJSON)
-		got := said(t, err)
+		got := describeViolations(t, err)
 		if len(got) > document.MaxViolations*3*300 || len(err.Error()) > 3*300 || strings.Count(got, "\n") != 1 {
 			t.Errorf("%d bytes, %d in short:\n%.2000s", len(got), len(err.Error()), got)
 		}
@@ -154,7 +154,7 @@ func TestViolationsAreFewAndShort(t *testing.T) {
 		}
 	}
 	many := compile(t, `{"items":{"type":"null"}}`).Validate([]byte("["+strings.Repeat("1,", 99)+"1]"), typeJSON)
-	if got := said(t, many); strings.Count(got, "\n") != document.MaxViolations-1 {
+	if got := describeViolations(t, many); strings.Count(got, "\n") != document.MaxViolations-1 {
 		t.Error(got)
 	}
 }
@@ -207,8 +207,7 @@ func patterns(n int) string {
 	return out.String()
 }
 
-// doubling is a schema of which each part applies the next one twice by the
-// keyword, 60 times.
+// doubling returns a schema of 60 levels, each of which applies the next level twice through keyword.
 func doubling(keyword, root, last string) string {
 	var out strings.Builder
 	out.WriteString(`{"$defs":{`)
@@ -223,7 +222,7 @@ func doubling(keyword, root, last string) string {
 	return out.String() + `"d60":` + last + `},` + root + `}`
 }
 
-func TestCostlyValidationsAreGivenUp(t *testing.T) {
+func TestValidateStopsAtStepLimit(t *testing.T) {
 	deep := func(n int) string { return strings.Repeat(`{"a":`, n) + "1" + strings.Repeat("}", n) }
 	const root, notRoot = `"$ref":"#/$defs/d0"`, `"not":{"$ref":"#/$defs/d0"}`
 	for name, c := range map[string]struct{ schema, value string }{
@@ -240,20 +239,20 @@ func TestCostlyValidationsAreGivenUp(t *testing.T) {
 		if testing.Short() && name != "allOf" && name != "pattern" && name != "uniqueItems" {
 			continue // each takes seconds
 		}
-		if got := said(t, compile(t, c.schema).Validate([]byte(c.value), typeJSON)); got != "  takes too many steps to validate; simplify the schema or split the value" {
+		if got := describeViolations(t, compile(t, c.schema).Validate([]byte(c.value), typeJSON)); got != "  takes too many steps to validate; simplify the schema or split the value" {
 			t.Errorf("%s: %q", name, got)
 		}
 	}
-	// It is fit for use afterwards, and a large value alone is no reason.
+	// The schema is still usable afterwards, and a large value alone doesn't exceed the limit.
 	s := compile(t, `{"items":{"type":"integer","minimum":0,"maximum":9}}`)
 	many := strings.Repeat("1,", 240_000)
-	if got := said(t, s.Validate([]byte("["+many+"1]"), typeJSON)); got != "" {
+	if got := describeViolations(t, s.Validate([]byte("["+many+"1]"), typeJSON)); got != "" {
 		t.Error(got)
 	}
-	if got := said(t, s.Validate([]byte("["+many+"11]"), typeJSON)); got != "  doesn't satisfy the schema; locating the violation takes too many steps" {
+	if got := describeViolations(t, s.Validate([]byte("["+many+"11]"), typeJSON)); got != "  doesn't satisfy the schema; locating the violation takes too many steps" {
 		t.Error(got)
 	}
-	if got := said(t, s.Validate([]byte("[11]"), typeJSON)); got != "/0 /items/maximum is more than 9" {
+	if got := describeViolations(t, s.Validate([]byte("[11]"), typeJSON)); got != "/0 /items/maximum is more than 9" {
 		t.Error(got)
 	}
 }

@@ -26,13 +26,13 @@ type SchemaError struct {
 // Violation is one way in which a value doesn't satisfy a schema. Its texts
 // are clipped to about 256 bytes each.
 type Violation struct {
-	// InstancePointer is the place in the value, as a JSON pointer (RFC 6901). It is empty for
+	// InstancePointer is the location in the value, as a JSON pointer (RFC 6901). It is empty for
 	// the whole value.
 	InstancePointer string
 	// SchemaPointer is the violated keyword. It is empty if the value failed before any
 	// keyword was checked.
 	SchemaPointer string
-	// Message follows the place in the error's text.
+	// Message says what is wrong. In the error's text, it follows InstancePointer.
 	Message string
 }
 
@@ -55,7 +55,7 @@ func violations(err error) []Violation {
 		return []Violation{{Message: "doesn't satisfy the schema"}}
 	}
 	var found []Violation
-	collect(root, &found)
+	collectViolations(root, &found)
 	slices.SortFunc(found, func(a, b Violation) int {
 		return cmp.Or(
 			cmp.Compare(a.InstancePointer, b.InstancePointer),
@@ -64,43 +64,43 @@ func violations(err error) []Violation {
 		)
 	})
 	found = slices.Compact(found)
-	return slices.Clone(found[:min(len(found), MaxViolations)]) // no reference to the many
+	return slices.Clone(found[:min(len(found), MaxViolations)]) // The copy lets the full list be freed.
 }
 
-// collect appends what e says to found, then what its causes say. Keywords
-// that only pass on what their schemas found say nothing.
-func collect(e *jsonschema.ValidationError, found *[]Violation) {
-	v := Violation{InstancePointer: pointer(e.InstanceLocation)}
+// collectViolations appends the violations of e and of its causes to found. Keywords that only group other
+// errors, such as allOf, add no violation themselves.
+func collectViolations(e *jsonschema.ValidationError, found *[]Violation) {
+	v := Violation{InstancePointer: jsonPointer(e.InstanceLocation)}
 	if e.ErrorKind != nil {
 		v.SchemaPointer = keywordPointer(e)
 	}
 	switch k := e.ErrorKind.(type) {
 	case *kind.Schema, *kind.Group, *kind.AllOf, *kind.Reference:
-		// Their causes say it all.
+		// Only their causes are reported.
 	case *kind.AdditionalProperties:
 		for _, name := range k.Properties {
-			v.InstancePointer = pointer(append(slices.Clone(e.InstanceLocation), name))
+			v.InstancePointer = jsonPointer(append(slices.Clone(e.InstanceLocation), name))
 			v.Message = "is not allowed: the schema has no such property"
 			*found = append(*found, v)
 		}
 	case *kind.PropertyNames:
-		// The name was the value there, so the causes tell of no place.
+		// The library validated the name as a value of its own, so the causes have no location.
 		var named []Violation
 		for _, cause := range e.Causes {
-			collect(cause, &named)
+			collectViolations(cause, &named)
 		}
-		v.InstancePointer = pointer(append(slices.Clone(e.InstanceLocation), k.Property))
+		v.InstancePointer = jsonPointer(append(slices.Clone(e.InstanceLocation), k.Property))
 		for _, cause := range named {
 			v.SchemaPointer, v.Message = cause.SchemaPointer, clip("has a name that "+cause.Message)
 			*found = append(*found, v)
 		}
 		return
 	default:
-		v.Message = clip(message(k))
+		v.Message = clip(violationMessage(k))
 		*found = append(*found, v)
 	}
 	for _, cause := range e.Causes {
-		collect(cause, found)
+		collectViolations(cause, found)
 	}
 }
 
@@ -119,13 +119,13 @@ func schemaPointer(location string) string {
 
 func keywordPointer(e *jsonschema.ValidationError) string {
 	if k, ok := e.ErrorKind.(*kind.Dependency); ok { // The library calls the keyword "dependency".
-		return clip(schemaPointer(e.SchemaURL) + pointer([]string{"dependencies", k.Prop}))
+		return clip(schemaPointer(e.SchemaURL) + jsonPointer([]string{"dependencies", k.Prop}))
 	}
-	return clip(schemaPointer(e.SchemaURL) + pointer(e.ErrorKind.KeywordPath()))
+	return clip(schemaPointer(e.SchemaURL) + jsonPointer(e.ErrorKind.KeywordPath()))
 }
 
-// message says what the keyword wants, in terms of the schema alone.
-func message(k jsonschema.ErrorKind) string {
+// violationMessage describes a violated keyword, without quoting the value.
+func violationMessage(k jsonschema.ErrorKind) string {
 	switch k := k.(type) {
 	case *kind.FalseSchema:
 		return "is not allowed"
@@ -147,16 +147,16 @@ func message(k jsonschema.ErrorKind) string {
 		}
 		return "satisfies more than one of the alternatives"
 	case *kind.Required:
-		return "lacks " + quoted(k.Missing)
+		return "lacks " + quoteNames(k.Missing)
 	case *kind.DependentRequired:
-		return "lacks " + quoted(k.Missing) + fmt.Sprintf(", which %q requires", k.Prop)
+		return "lacks " + quoteNames(k.Missing) + fmt.Sprintf(", which %q requires", k.Prop)
 	case *kind.Dependency:
-		return "lacks " + quoted(k.Missing) + fmt.Sprintf(", which %q requires", k.Prop)
+		return "lacks " + quoteNames(k.Missing) + fmt.Sprintf(", which %q requires", k.Prop)
 	case *kind.AdditionalItems:
 		return fmt.Sprintf("has %d more items than the schema lists", k.Count)
 	case *kind.Pattern:
 		return "doesn't match the pattern"
-	case *kind.Format: // of a schema; in values it is an annotation
+	case *kind.Format: // This occurs only when a schema itself is validated. For values, format is an annotation.
 		if k.Want == "regex" {
 			return fmt.Sprintf("is not an RE2 regular expression: %v", k.Err)
 		}
@@ -165,7 +165,8 @@ func message(k jsonschema.ErrorKind) string {
 	return cmp.Or(countMessage(k), numberMessage(k), "doesn't satisfy the keyword")
 }
 
-// countMessage is message for keywords that count, else empty.
+// countMessage describes a violated keyword that counts members, items or characters. It returns "" for other
+// keywords.
 func countMessage(k jsonschema.ErrorKind) string {
 	switch k := k.(type) {
 	case *kind.MinProperties:
@@ -192,9 +193,9 @@ func countMessage(k jsonschema.ErrorKind) string {
 	return ""
 }
 
-// numberMessage is message for keywords that compare numbers, else empty.
+// numberMessage describes a violated keyword that compares numbers. It returns "" for other keywords.
 func numberMessage(k jsonschema.ErrorKind) string {
-	says := func(relation string, limit *big.Rat) string {
+	describe := func(relation string, limit *big.Rat) string {
 		text := limit.RatString()
 		if places, exact := limit.FloatPrec(); exact {
 			text = limit.FloatString(places)
@@ -203,28 +204,28 @@ func numberMessage(k jsonschema.ErrorKind) string {
 	}
 	switch k := k.(type) {
 	case *kind.Minimum:
-		return says("is less than", k.Want)
+		return describe("is less than", k.Want)
 	case *kind.Maximum:
-		return says("is more than", k.Want)
+		return describe("is more than", k.Want)
 	case *kind.ExclusiveMinimum:
-		return says("is not more than", k.Want)
+		return describe("is not more than", k.Want)
 	case *kind.ExclusiveMaximum:
-		return says("is not less than", k.Want)
+		return describe("is not less than", k.Want)
 	case *kind.MultipleOf:
-		return says("is not a multiple of", k.Want)
+		return describe("is not a multiple of", k.Want)
 	}
 	return ""
 }
 
-// quoted lists names, of which a schema may have many.
-func quoted(names []string) string {
-	const most = 5
+// quoteNames quotes the first five names, and counts the rest.
+func quoteNames(names []string) string {
+	const maxNames = 5
 	var texts []string
-	for _, name := range names[:min(len(names), most)] {
+	for _, name := range names[:min(len(names), maxNames)] {
 		texts = append(texts, fmt.Sprintf("%q", name))
 	}
 	text := strings.Join(texts, ", ")
-	if more := len(names) - most; more > 0 {
+	if more := len(names) - maxNames; more > 0 {
 		text += fmt.Sprintf(" and %d more", more)
 	}
 	return text

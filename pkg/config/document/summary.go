@@ -147,7 +147,7 @@ func splitLines(text []byte) (lines []string) {
 	return lines
 }
 
-// describeEncoding includes the size, which shows a byte order mark.
+// describeEncoding returns a text's encoding and size. The size reveals a byte order mark.
 func describeEncoding(data []byte) string {
 	return fmt.Sprintf("%s, %d bytes", cmp.Or(textfile.WideEncoding(data), "UTF-8"), len(data))
 }
@@ -177,7 +177,7 @@ func (s *Summary) add(path string, before, after *string) {
 	}
 }
 
-// addTexts is add for two texts that differ.
+// addTexts adds a changed field, with its two texts shortened so that they still look different.
 func (s *Summary) addTexts(path, before, after string) {
 	if len(s.Fields) < MaxSummaryFields { // Otherwise they are only counted.
 		before, after = distinguish(before, after)
@@ -191,7 +191,7 @@ func (s *Summary) compare(path string, old, next *node) {
 	case old == nil || next == nil:
 		s.add(path, old.brief(), next.brief())
 	case old.kind != next.kind:
-		s.add(path, old.briefBeside(next), next.briefBeside(old))
+		s.add(path, old.briefAgainst(next), next.briefAgainst(old))
 	case old.kind == kindObject:
 		for _, member := range next.children {
 			s.compare(memberPath(path, member.name), old.member(member.name), member)
@@ -208,7 +208,8 @@ func (s *Summary) compare(path string, old, next *node) {
 	}
 }
 
-// hash is the same for equal nodes. It reads only the start of a long text, which aliases may repeat.
+// hash returns a hash that is the same for equal nodes. It reads only the start of a long text, because aliases
+// may repeat that text many times.
 func (n *node) hash(seed maphash.Seed) uint64 {
 	const textBytes = 256
 	sum := maphash.String(seed, n.name[:min(len(n.name), textBytes)]) ^ 31*maphash.String(seed, n.text[:min(len(n.text), textBytes)])
@@ -235,8 +236,9 @@ func (n *node) brief() *string {
 	return new(shortLine(line.String()))
 }
 
-// briefBeside is brief beside a node of another kind. Quotes tell the text "1" from the number 1.
-func (n *node) briefBeside(other *node) *string {
+// briefAgainst is like brief, for a comparison with a node of another kind. It adds quotes to distinguish the
+// string "1" from the number 1.
+func (n *node) briefAgainst(other *node) *string {
 	text := n.brief()
 	otherIsScalar := other.kind != kindObject && other.kind != kindList
 	if n.kind == kindString && (otherIsScalar || *text == *other.brief()) {
@@ -284,7 +286,8 @@ func shortLine(text string) string {
 	return text
 }
 
-// compareItems names a removed item by its old place, and any other by its new one.
+// compareItems adds the differences between two lists. It names a removed item by its old index, and any other
+// item by its new index.
 func (s *Summary) compareItems(path string, old, next []*node) {
 	seed := maphash.MakeSeed()
 	oldHashes := hashItems(seed, old)
@@ -305,7 +308,7 @@ func (s *Summary) compareItems(path string, old, next []*node) {
 		align(oldHashes, nextHashes, comparePair)
 		return
 	}
-	// Items moved, so pairs by position would show edits that nobody made.
+	// Items moved, so pairing them by index would show false edits.
 	s.addFirstSwap(path, old, kept)
 	for i, j := range originsOfItems(nextHashes, oldHashes) {
 		if j == absent {
@@ -330,15 +333,15 @@ func repeatsAnItem(hashes []uint64) bool {
 	return len(distinct) < len(hashes)
 }
 
-// originsOfItems returns, for each item of next, the place of an equal item in old, or absent.
+// originsOfItems returns, for each item of next, the index of an equal item in old, or absent.
 func originsOfItems(old, next []uint64) []int {
-	places := make(map[uint64]int, len(old))
+	indexes := make(map[uint64]int, len(old))
 	for i, hash := range old {
-		places[hash] = i
+		indexes[hash] = i
 	}
 	origins := make([]int, len(next))
 	for j, hash := range next {
-		i, found := places[hash]
+		i, found := indexes[hash]
 		if !found {
 			i = absent
 		}
@@ -347,8 +350,8 @@ func originsOfItems(old, next []uint64) []int {
 	return origins
 }
 
-// addFirstSwap shows the first two items that changed their order. kept has the old places
-// of the remaining items, in their new order.
+// addFirstSwap adds the first two items that changed their order. kept has the old indexes of the remaining
+// items, in their new order.
 func (s *Summary) addFirstSwap(path string, old []*node, kept []int) {
 	for n := 1; n < len(kept); n++ {
 		first, second := kept[n], kept[n-1]
@@ -364,7 +367,7 @@ func (s *Summary) addFirstSwap(path string, old []*node, kept []int) {
 	}
 }
 
-// excerptLead is how much of their common start two long texts keep before their first difference.
+// excerptLead is the number of bytes of context that are shown before the first difference of two long texts.
 const excerptLead = 20
 
 // distinguish returns two different texts as short lines that look different too.
@@ -436,11 +439,11 @@ func lookAlike(old, next string) bool {
 	return true
 }
 
-// absent stands for the place of an item that one of two lists lacks.
+// absent is the index of an item that one of two lists lacks.
 const absent = -1
 
-// align calls pair with the places of the items that correspond in two lists. It takes linear
-// time. Lists of the same length correspond by place, because their items were most likely edited.
+// align calls pair with the indexes of the items that correspond in two lists. It takes linear time. Lists of
+// the same length correspond by index, because their items were most likely edited.
 func align[T comparable](old, next []T, pair func(i, j int)) {
 	oldRest, nextRest := map[T]int{}, map[T]int{}
 	for _, item := range old {

@@ -5,8 +5,8 @@ import (
 	"encoding/json"
 )
 
-// Reserve sets memory aside for one step of work on a document, such as parsing
-// it. The caller calls release after the step. An error refuses the work.
+// Reserve reserves memory for one step of work on a document, such as parsing it. The caller calls release after
+// the step. If Reserve returns an error, the step doesn't run.
 type Reserve func(bytes int64) (release func(), err error)
 
 // unreservedBytes is how much work may allocate between two reservations. Work on
@@ -17,8 +17,10 @@ const unreservedBytes = 1 << 20
 // that Reserve grants. The zero value grants everything.
 type Workspace struct {
 	Reserve Reserve
-	// Schemas, if not nil, judge each value that a render merges, by its first layer's key.
-	Schemas    SchemasOf
+	// Schemas, if not nil, returns the schemas against which a render validates each merged value. It is called
+	// with the value's key in the earliest layer.
+	Schemas SchemasOf
+	// unreserved is the total size of the steps since the last reservation.
 	unreserved int64
 }
 
@@ -41,15 +43,15 @@ func (w *Workspace) Run(size int64, step func() error) error {
 const (
 	objectBytes = 400 // a decoded map with up to eight members
 	itemBytes   = 128 // a decoded member or array item
-	// yamlTokenBytes is what the YAML parser holds for each punctuation mark.
+	// yamlTokenBytes is the YAML parser's memory for each punctuation mark.
 	yamlTokenBytes = 300
-	// yamlEventBytes is what the YAML encoder holds for each name, scalar and
-	// bracket. It keeps all of them until the document ends.
+	// yamlEventBytes is the YAML encoder's memory for each name, scalar and bracket. It keeps all of them until
+	// the document ends.
 	yamlEventBytes = 850
 )
 
 // decodeBytes estimates the peak memory of Decode from punctuation alone.
-func decodeBytes(value []byte, of syntax) int64 {
+func decodeBytes(value []byte, valueSyntax syntax) int64 {
 	count := func(marks string) (n int64) {
 		for i := range len(marks) {
 			n += int64(bytes.Count(value, []byte{marks[i]}))
@@ -59,9 +61,9 @@ func decodeBytes(value []byte, of syntax) int64 {
 	const largestTree = MaxNodes * objectBytes
 	text := 4 * int64(len(value))
 	switch {
-	case of == syntaxJSON:
+	case valueSyntax == syntaxJSON:
 		return text + min(count("{")*objectBytes+count(",[")*itemBytes, largestTree)
-	case of == syntaxYAML && len(value) <= MaxYAMLBytes:
+	case valueSyntax == syntaxYAML && len(value) <= MaxYAMLBytes:
 		marks := count(",:[{-?#")
 		tree := count(":{?")*objectBytes + count(",[-")*itemBytes
 		if count("&") > 0 {
@@ -73,8 +75,8 @@ func decodeBytes(value []byte, of syntax) int64 {
 	}
 }
 
-// extent is the size of a decoded document. A YAML alias counts each time it is used.
-type extent struct {
+// documentSize is the size of a decoded document. A YAML alias counts each time it is used.
+type documentSize struct {
 	// events counts names, scalars and brackets.
 	events int64
 	// textBytes is the length of all names and scalars. No encoding is shorter.
@@ -82,8 +84,8 @@ type extent struct {
 	textBytes, escapedBytes int64
 }
 
-// add measures a document. It stops at text that no rendered document can hold.
-func (e *extent) add(document any) {
+// add adds the size of a document. It stops once the text exceeds MaxRenderBytes.
+func (e *documentSize) add(document any) {
 	e.events++
 	if e.textBytes > MaxRenderBytes {
 		return
@@ -107,7 +109,7 @@ func (e *extent) add(document any) {
 	}
 }
 
-func (e *extent) addText(s string) {
+func (e *documentSize) addText(s string) {
 	e.textBytes += int64(len(s))
 	for i := range len(s) {
 		switch c := s[i]; {
@@ -120,7 +122,7 @@ func (e *extent) addText(s string) {
 }
 
 // encodeBytes estimates the peak memory of encoding the document.
-func (e *extent) encodeBytes(format Format) int64 {
+func (e *documentSize) encodeBytes(format Format) int64 {
 	buffers := 4 * (e.textBytes + e.escapedBytes)
 	if format == YAML {
 		return buffers + e.events*yamlEventBytes

@@ -6,24 +6,24 @@ import (
 	"github.com/aymanbagabas/go-udiff/lcs"
 )
 
-// edit replaces the pieces from start up to end.
+// edit replaces the tokens from start up to, but excluding, end. A token is a line or a smaller unit of a text.
 type edit struct {
 	start, end int
-	pieces     []string
+	tokens     []string
 }
 
 func (e edit) equal(other edit) bool {
-	return e.start == other.start && e.end == other.end && slices.Equal(e.pieces, other.pieces)
+	return e.start == other.start && e.end == other.end && slices.Equal(e.tokens, other.tokens)
 }
 
-// Align returns the position in b of each piece of a that stays, or none. It first aligns
-// the pieces that occur once on each side, because those tell similar blocks apart.
+// Align returns, for each token of a, its index in b, or NoMatch. Like a patience diff, it first aligns the
+// tokens that occur once on each side, because they distinguish similar blocks.
 func Align(a, b []string) []int {
 	inA, inB := PositionsOf(a), PositionsOf(b)
 	partners := slices.Repeat([]int{NoMatch}, len(a))
-	for i, piece := range a {
-		if len(inA[piece]) == 1 && len(inB[piece]) == 1 {
-			partners[i] = inB[piece][0]
+	for i, token := range a {
+		if len(inA[token]) == 1 && len(inB[token]) == 1 {
+			partners[i] = inB[token][0]
 		}
 	}
 	aligned := slices.Repeat([]int{NoMatch}, len(a))
@@ -64,9 +64,9 @@ func PositionsOf(texts []string) map[string][]int {
 	return positions
 }
 
-// InOrder marks a longest ascending subsequence of the partners. It never marks none.
+// InOrder marks a longest increasing subsequence of partners. It skips NoMatch.
 func InOrder(partners []int) []bool {
-	var ends []int // ends[n] is where the lowest subsequence of n+1 partners ends.
+	var ends []int // ends[n] is the index of the smallest partner that ends a subsequence of length n+1.
 	before := make([]int, len(partners))
 	for i, partner := range partners {
 		if partner == NoMatch {
@@ -106,8 +106,9 @@ func editsBetween(a, b []string) (edits []edit) {
 	return edits
 }
 
-// slideDown moves each insertion or deletion to the last place where it has the same effect.
-// Then one edit of two sides has one place. An edit keeps its distance from the next one.
+// slideDown moves each insertion or deletion to the last position where it has the same effect. An edit that
+// both sides of a merge made then has the same position in both. No edit slides far enough to touch the next
+// edit.
 func slideDown(a []string, edits []edit) []edit {
 	slid := slices.Clone(edits)
 	limit := len(a)
@@ -128,26 +129,26 @@ func joinSplit(a []string, edits []edit) (joined []edit) {
 			continue
 		}
 		slid := joined[last].slidTo(a, e.start)
-		joined[last] = edit{slid.start, e.end, append(slid.pieces, e.pieces...)}
+		joined[last] = edit{slid.start, e.end, append(slid.tokens, e.tokens...)}
 	}
 	return joined
 }
 
-// maxJoinedPieces keeps the copying of joined insertions from taking quadratic time.
-const maxJoinedPieces = 256
+// maxJoinedTokens keeps the copying of joined insertions from taking quadratic time.
+const maxJoinedTokens = 256
 
 func (e edit) canJoin(a []string, next edit) bool {
-	bothInsert := e.start == e.end && next.start == next.end && len(e.pieces) <= maxJoinedPieces
-	bothDelete := len(e.pieces) == 0 && len(next.pieces) == 0
+	bothInsert := e.start == e.end && next.start == next.end && len(e.tokens) <= maxJoinedTokens
+	bothDelete := len(e.tokens) == 0 && len(next.tokens) == 0
 	return (bothInsert || bothDelete) && e.slidTo(a, next.start).end == next.start
 }
 
-// slidTo returns the edit at the last place where it has the same effect, and ends at limit or before.
+// slidTo returns the edit moved to the last position where it has the same effect, but not past limit.
 func (e edit) slidTo(a []string, limit int) edit {
-	e.pieces = slices.Clone(e.pieces)
-	for e.end < limit && e.firstPiece(a) == a[e.end] {
-		if len(e.pieces) > 0 {
-			e.pieces = append(e.pieces[1:], a[e.end])
+	e.tokens = slices.Clone(e.tokens)
+	for e.end < limit && e.firstToken(a) == a[e.end] {
+		if len(e.tokens) > 0 {
+			e.tokens = append(e.tokens[1:], a[e.end])
 		}
 		e.start++
 		e.end++
@@ -155,16 +156,16 @@ func (e edit) slidTo(a []string, limit int) edit {
 	return e
 }
 
-// firstPiece returns the first piece that an edit inserts or deletes. It is "" for a replacement.
-func (e edit) firstPiece(a []string) string {
+// firstToken returns the first token that an edit inserts or deletes, or "" for a replacement.
+func (e edit) firstToken(a []string) string {
 	switch {
 	case e.start == e.end:
-		return e.pieces[0]
-	case len(e.pieces) == 0:
+		return e.tokens[0]
+	case len(e.tokens) == 0:
 		return a[e.start]
 	}
 	return ""
 }
 
-// NoMatch is the partner of an item that has no partner.
+// NoMatch is the index that means "no such token, line or item".
 const NoMatch = -1

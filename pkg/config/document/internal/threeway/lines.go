@@ -7,44 +7,48 @@ import (
 	"strings"
 )
 
-// lineRevert merges a text that has no fields, or doesn't parse. No parser checks the
-// result, so it refuses wherever a line might belong to another block by now.
+// lineRevert undoes a revision in a text that has no fields, or doesn't parse. It works on three versions:
+// Before and After the revision, and Current. No parser checks the result, so it refuses an edit whose lines
+// might now belong to another block.
 type lineRevert struct {
-	made []string
-	// places has the position in now of each line of made, or none.
-	places []int
-	// positions has the positions of each line's text.
+	// after holds the lines of After. All edits refer to their indexes.
+	after []string
+	// inCurrent maps each line of After to its index in Current, or to NoMatch.
+	inCurrent []int
+	// positions maps the text of a line to the indexes at which it occurs, for each version.
 	positions Versions[map[string][]int]
-	// landmarks has, for each position of made, the nearest line above that occurs once, or none.
-	landmarks []int
+	// anchors has, for each index of After, the nearest unique non-blank line above it, or NoMatch.
+	anchors []int
 }
 
-// MergeLines takes the change from Then to Made out of Now, line by line. An error says why it cannot.
+// MergeLines undoes the change from Before to After in Current, line by line. It returns an error if a later
+// change conflicts, or makes the merge ambiguous.
 func MergeLines(texts Versions[string]) (string, error) {
-	then, made, now := linesOf(texts.Then), linesOf(texts.Made), linesOf(texts.Now)
-	undo := slideDown(made, joinSplit(made, editsBetween(made, then)))
-	later := slideDown(made, joinSplit(made, editsBetween(made, now)))
+	before, after, current := linesOf(texts.Then), linesOf(texts.Made), linesOf(texts.Now)
+	undo := slideDown(after, joinSplit(after, editsBetween(after, before)))
+	later := slideDown(after, joinSplit(after, editsBetween(after, current)))
 	l := &lineRevert{
-		made:      made,
-		places:    placesAfter(len(made), later),
-		positions: Versions[map[string][]int]{PositionsOf(then), PositionsOf(made), PositionsOf(now)},
+		after:     after,
+		inCurrent: indexesAfter(len(after), later),
+		positions: Versions[map[string][]int]{PositionsOf(before), PositionsOf(after), PositionsOf(current)},
 	}
-	l.findLandmarks()
+	l.findAnchors()
 	pending, err := l.checkEdits(undo, later)
 	if err != nil {
 		return "", err
 	}
-	if item := l.contestedItem(pending, later); item != NoMatch {
-		return "", l.unclear(item)
+	if item := l.conflictingItem(pending, later); item != NoMatch {
+		return "", l.ambiguityError(item)
 	}
-	text, _ := applyBoth(made, pending, later) // No two edits collide.
+	text, _ := applyBoth(after, pending, later) // checkEdits has ruled out overlapping edits.
 	if line := l.misplacedLine(text); line != NoMatch {
-		return "", fmt.Errorf("the revision moved or changed lines that changed again, at or near line %d", l.lineInNow(line))
+		return "", fmt.Errorf("the revision moved or changed lines that changed again, at or near line %d", l.currentLineNumber(line))
 	}
 	return text, nil
 }
 
-// checkEdits returns the edits of undo that no later change has made already.
+// checkEdits returns the edits of undo that no later change has made already. It returns an error if one of them
+// touches a later edit or is ambiguous.
 func (l *lineRevert) checkEdits(undo, later []edit) (pending []edit, err error) {
 	for _, e := range undo {
 		for len(later) > 0 && later[0].end < e.start {
@@ -54,9 +58,9 @@ func (l *lineRevert) checkEdits(undo, later []edit) (pending []edit, err error) 
 		switch {
 		case touches && later[0].equal(e):
 		case touches:
-			return nil, fmt.Errorf("the text changed again at or near line %d", l.lineInNow(e.start))
-		case l.isDoubtful(e):
-			return nil, l.unclear(e.start)
+			return nil, fmt.Errorf("the text changed again at or near line %d", l.currentLineNumber(e.start))
+		case l.isAmbiguous(e):
+			return nil, l.ambiguityError(e.start)
 		default:
 			pending = append(pending, e)
 		}
@@ -64,75 +68,78 @@ func (l *lineRevert) checkEdits(undo, later []edit) (pending []edit, err error) 
 	return pending, nil
 }
 
-func (l *lineRevert) unclear(position int) error {
-	return fmt.Errorf("it is unclear whether line %d still belongs to what the revision changed", l.lineInNow(position))
+func (l *lineRevert) ambiguityError(position int) error {
+	return fmt.Errorf("it is unclear whether line %d still belongs to what the revision changed", l.currentLineNumber(position))
 }
 
 func linesOf(text string) []string { return slices.Collect(strings.Lines(text)) }
 
-// placesAfter returns where each of count pieces is after the edits, or none.
-func placesAfter(count int, edits []edit) []int {
-	places := slices.Repeat([]int{NoMatch}, count)
+// indexesAfter returns the index of each of count tokens after the edits, or NoMatch for a token that they
+// remove or replace.
+func indexesAfter(count int, edits []edit) []int {
+	indexes := slices.Repeat([]int{NoMatch}, count)
 	at, shift := 0, 0
 	for _, e := range append(slices.Clone(edits), edit{start: count, end: count}) {
 		for ; at < e.start; at++ {
-			places[at] = at + shift
+			indexes[at] = at + shift
 		}
 		at = e.end
-		shift += len(e.pieces) - (e.end - e.start)
+		shift += len(e.tokens) - (e.end - e.start)
 	}
-	return places
+	return indexes
 }
 
-func (l *lineRevert) findLandmarks() {
-	l.landmarks = []int{NoMatch}
-	for i, line := range l.made {
-		landmark := l.landmarks[i]
+func (l *lineRevert) findAnchors() {
+	l.anchors = []int{NoMatch}
+	for i, line := range l.after {
+		anchor := l.anchors[i]
 		if len(l.positions.Made[line]) == 1 && strings.TrimSpace(line) != "" {
-			landmark = i
+			anchor = i
 		}
-		l.landmarks = append(l.landmarks, landmark)
+		l.anchors = append(l.anchors, anchor)
 	}
 }
 
-// isDoubtful reports whether an edit of made might hit another block in now.
-func (l *lineRevert) isDoubtful(e edit) bool {
+// isAmbiguous reports whether an edit of After might hit a different block in Current.
+func (l *lineRevert) isAmbiguous(e edit) bool {
 	last := max(e.end-1, 0) // For an insertion, this is the line above.
-	landmark := l.landmarks[e.start]
+	anchor := l.anchors[e.start]
 	switch {
-	case landmark == NoMatch:
+	case anchor == NoMatch:
 		return false
-	case l.places[landmark] == NoMatch && len(l.positions.Now[l.made[landmark]]) > 0:
-		return true // The landmark has moved, and left the edit's lines behind.
-	case slices.ContainsFunc(l.made[e.start:e.end], l.isUnique):
+	case l.inCurrent[anchor] == NoMatch && len(l.positions.Now[l.after[anchor]]) > 0:
+		return true // The anchor has moved, and left the edit's lines behind.
+	case slices.ContainsFunc(l.after[e.start:e.end], l.isUnique):
 		return false
 	}
-	// The lines repeat, so only their distance from the landmark identifies them.
-	return l.places[landmark] == NoMatch || l.places[last]-l.places[landmark] != last-landmark
+	// The lines repeat, so only their distance from the anchor identifies them.
+	return l.inCurrent[anchor] == NoMatch || l.inCurrent[last]-l.inCurrent[anchor] != last-anchor
 }
 
 func (l *lineRevert) isUnique(line string) bool {
 	return len(l.positions.Made[line]) == 1 && len(l.positions.Now[line]) == 1
 }
 
-// lineInNow returns the number of the line that follows the last surviving line above a position of made.
-func (l *lineRevert) lineInNow(position int) int {
-	for _, place := range slices.Backward(l.places[:position]) {
-		if place != NoMatch {
-			return place + 2
+// currentLineNumber converts an index of After to a line number of Current, for an error message. That is the
+// line after the last surviving line above the index, counted from 1.
+func (l *lineRevert) currentLineNumber(position int) int {
+	for _, index := range slices.Backward(l.inCurrent[:position]) {
+		if index != NoMatch {
+			return index + 2
 		}
 	}
 	return 1
 }
 
-// misplacedLine checks the lines that no version repeats. The result must have one as often as
-// now does, unless the revision added or removed it. It returns a position in made, or none.
+// misplacedLine returns the index in After of a line that the merge has wrongly lost, kept or duplicated, or
+// NoMatch. It checks only non-blank lines that no version repeats. Such a line belongs in the result exactly if
+// both Before and Current have it.
 func (l *lineRevert) misplacedLine(result string) int {
 	got := PositionsOf(linesOf(result))
-	for i, line := range l.made {
-		then, made, now := len(l.positions.Then[line]), len(l.positions.Made[line]), len(l.positions.Now[line])
-		repeats := max(then, made, now) > 1 || strings.TrimSpace(line) == ""
-		if !repeats && len(got[line]) != min(then, now) {
+	for i, line := range l.after {
+		before, after, current := len(l.positions.Then[line]), len(l.positions.Made[line]), len(l.positions.Now[line])
+		repeats := max(before, after, current) > 1 || strings.TrimSpace(line) == ""
+		if !repeats && len(got[line]) != min(before, current) {
 			return i
 		}
 	}
@@ -142,14 +149,14 @@ func (l *lineRevert) misplacedLine(result string) int {
 // namedItem matches the first line of a YAML list item that starts with its name.
 var namedItem = regexp.MustCompile(`^ *- +(?i:name|id|key):`)
 
-// contestedItem returns the first line of a YAML list item that both sides edit, or none.
-// They may share an item that keeps its name.
-func (l *lineRevert) contestedItem(undo, later []edit) int {
-	starts := itemStarts(l.made)
+// conflictingItem returns the first line of a YAML list item that both undo and later edit, or NoMatch. An item
+// that keeps its name on both sides is no conflict.
+func (l *lineRevert) conflictingItem(undo, later []edit) int {
+	starts := itemStarts(l.after)
 	byUndo, byLater := editedItems(starts, undo), editedItems(starts, later)
-	inThen := placesAfter(len(l.made), undo)
-	for i, line := range l.made {
-		keepsName := namedItem.MatchString(line) && inThen[i] != NoMatch && l.places[i] != NoMatch
+	inBefore := indexesAfter(len(l.after), undo)
+	for i, line := range l.after {
+		keepsName := namedItem.MatchString(line) && inBefore[i] != NoMatch && l.inCurrent[i] != NoMatch
 		if byUndo[i] && byLater[i] && !keepsName {
 			return i
 		}

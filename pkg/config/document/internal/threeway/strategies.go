@@ -8,48 +8,51 @@ import (
 	"strings"
 )
 
-// These cut a text into pieces. The end of a string or comment is optional, so matching takes linear time.
+// These patterns split a text into tokens: lines, members of objects and lists, or words. The end of a string or
+// comment is optional, so matching takes linear time.
 var (
-	linePieces   = regexp.MustCompile(`.*\n`)
-	memberPieces = regexp.MustCompile(`(?:"(?:[^"\\\n]|\\.)*"?|[^,{\[\n])*[,{\[\n]`)
-	wordPieces   = regexp.MustCompile(`"(?:[^"\\\n]|\\.)*"?|//.*|/\*(?s:.*?)(?:\*/|\z)|[\w.+-]+|(?s:.)`)
+	lineTokens   = regexp.MustCompile(`.*\n`)
+	memberTokens = regexp.MustCompile(`(?:"(?:[^"\\\n]|\\.)*"?|[^,{\[\n])*[,{\[\n]`)
+	wordTokens   = regexp.MustCompile(`"(?:[^"\\\n]|\\.)*"?|//.*|/\*(?s:.*?)(?:\*/|\z)|[\w.+-]+|(?s:.)`)
 )
 
 // Strategy is one way to merge the texts of a file with fields. It may be wrong, so the caller parses the result.
 type Strategy func(Versions[string]) (text string, merges bool)
 
-// Strategies returns the ways to try, starting with those that keep whole lines.
-func Strategies(isJSON bool, places LineMap) []Strategy {
-	merges := []Strategy{
-		byPieces(linePieces, false), byPieces(linePieces, true),
-		places.follow(false), places.follow(true),
-		byPieces(memberPieces, false), byPieces(memberPieces, true),
-		byPieces(wordPieces, false), byPieces(wordPieces, true),
+// Strategies returns the strategies in the order to try them. The first ones keep whole lines.
+func Strategies(isJSON bool, lineMap LineMap) []Strategy {
+	strategies := []Strategy{
+		byTokens(lineTokens, false), byTokens(lineTokens, true),
+		lineMap.followMoves(false), lineMap.followMoves(true),
+		byTokens(memberTokens, false), byTokens(memberTokens, true),
+		byTokens(wordTokens, false), byTokens(wordTokens, true),
 	}
 	if isJSON {
-		for i, merge := range merges {
-			merges[i] = withTrailingCommas(merge)
+		for i, merge := range strategies {
+			strategies[i] = withTrailingCommas(merge)
 		}
 	}
-	return merges
+	return strategies
 }
 
-// byPieces applies the edits from made to then, and those from made to now. laterFirst puts
-// now's insertion first where both insert at one place.
-func byPieces(cut *regexp.Regexp, laterFirst bool) Strategy {
+// byTokens returns a strategy that splits the texts with tokenizer. It applies two sets of edits to After: the
+// edits that undo the revision, and the later edits that lead to Current. Where both insert at one position,
+// laterFirst puts the later insertion first.
+func byTokens(tokenizer *regexp.Regexp, laterFirst bool) Strategy {
 	return func(texts Versions[string]) (string, bool) {
-		made := cut.FindAllString(texts.Made, -1)
-		undo := slideDown(made, editsBetween(made, cut.FindAllString(texts.Then, -1)))
-		later := slideDown(made, editsBetween(made, cut.FindAllString(texts.Now, -1)))
+		after := tokenizer.FindAllString(texts.Made, -1)
+		undo := slideDown(after, editsBetween(after, tokenizer.FindAllString(texts.Then, -1)))
+		later := slideDown(after, editsBetween(after, tokenizer.FindAllString(texts.Now, -1)))
 		if laterFirst {
-			return applyBoth(made, later, undo)
+			return applyBoth(after, later, undo)
 		}
-		return applyBoth(made, undo, later)
+		return applyBoth(after, undo, later)
 	}
 }
 
-// applyBoth applies two lists of edits, and an edit of both once. It fails if two replace the same piece.
-func applyBoth(pieces []string, first, second []edit) (string, bool) {
+// applyBoth applies two lists of edits. An edit that is in both lists is applied once. It reports false if two
+// edits replace the same token.
+func applyBoth(tokens []string, first, second []edit) (string, bool) {
 	edits := slices.Concat(first, second)
 	slices.SortStableFunc(edits, func(a, b edit) int { return cmp.Or(a.start-b.start, a.end-b.end) })
 	var out []string
@@ -58,45 +61,47 @@ func applyBoth(pieces []string, first, second []edit) (string, bool) {
 		if e.start < at && e.end > e.start {
 			return "", false
 		}
-		out = append(out, pieces[at:max(at, e.start)]...)
-		out = append(out, e.pieces...)
+		out = append(out, tokens[at:max(at, e.start)]...)
+		out = append(out, e.tokens...)
 		at = max(at, e.end)
 	}
-	return strings.Join(append(out, pieces[at:]...), ""), true
+	return strings.Join(append(out, tokens[at:]...), ""), true
 }
 
-// LineMap maps the lines of made that start a field or an item to those of now. Lines count from 0.
+// LineMap maps each line of After that starts a field or an item to its line in Current. Lines count from 0.
 type LineMap map[int]int
 
-// follow applies the edits from made to then where their lines are now, as after a sort. An
-// edit keeps its distance from the field above it. With below, an insertion keeps that from the field below.
-func (p LineMap) follow(below bool) Strategy {
+// followMoves returns a strategy for files whose fields have moved, for example by sorting. It applies each edit
+// that undoes the revision at the current position of its lines. An edit keeps its distance from the field above
+// it. If below is set, an insertion keeps its distance from the field below instead.
+func (p LineMap) followMoves(below bool) Strategy {
 	return func(texts Versions[string]) (string, bool) {
-		made, now := linesOf(texts.Made), linesOf(texts.Now)
-		known := slices.Sorted(maps.Keys(p))
-		edits := editsBetween(made, linesOf(texts.Then))
+		after, current := linesOf(texts.Made), linesOf(texts.Now)
+		fieldLines := slices.Sorted(maps.Keys(p))
+		edits := editsBetween(after, linesOf(texts.Then))
 		var moved []edit
-		for _, e := range slideDown(made, edits) {
-			at, startsField := slices.BinarySearch(known, e.start)
+		for _, e := range slideDown(after, edits) {
+			at, startsField := slices.BinarySearch(fieldLines, e.start)
 			inserts := e.start == e.end
-			if inserts && !below || !inserts && !startsField || at == len(known) {
+			if inserts && !below || !inserts && !startsField || at == len(fieldLines) {
 				at--
 			}
 			if at < 0 {
 				return "", false
 			}
-			shift := p[known[at]] - known[at]
+			shift := p[fieldLines[at]] - fieldLines[at]
 			start, end := e.start+shift, e.end+shift
-			if start < 0 || end > len(now) || !slices.Equal(made[e.start:e.end], now[start:end]) {
+			if start < 0 || end > len(current) || !slices.Equal(after[e.start:e.end], current[start:end]) {
 				return "", false
 			}
-			moved = append(moved, edit{start, end, e.pieces})
+			moved = append(moved, edit{start, end, e.tokens})
 		}
-		return applyBoth(now, moved, nil)
+		return applyBoth(current, moved, nil)
 	}
 }
 
-// withTrailingCommas merges JSON with a comma after each member, so that adding one doesn't change its neighbour.
+// withTrailingCommas wraps a strategy for JSON. It merges with a comma after every member, so that adding a
+// member doesn't change its neighbour. It removes those commas again, unless Current has trailing commas.
 func withTrailingCommas(merge Strategy) Strategy {
 	return func(texts Versions[string]) (string, bool) {
 		text, merges := merge(Versions[string]{
@@ -112,7 +117,7 @@ func withTrailingCommas(merge Strategy) Strategy {
 
 // setTrailingCommas adds or removes the comma after the last member of each JSON object and list.
 func setTrailingCommas(text string, wanted bool) string {
-	words, last := wordPieces.FindAllString(text, -1), 0
+	words, last := wordTokens.FindAllString(text, -1), 0
 	for i, word := range words {
 		switch {
 		case strings.TrimSpace(word) == "" || word[0] == '/':

@@ -1,7 +1,7 @@
 package threeway
 
-// Versions holds the three versions of a revert: Then is the one before the revision, Made is
-// what the revision wrote, and Now is the current one.
+// Versions holds the three inputs of a revert. Before is the version before the revision that is being undone,
+// After is the version that the revision wrote, and Current is the latest version.
 type Versions[T any] struct{ Then, Made, Now T }
 
 // All returns the versions, oldest first.

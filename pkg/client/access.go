@@ -23,12 +23,12 @@ type Identity struct {
 	// Mode and Grants apply to the requested namespace, or to the store.
 	Mode   access.Mode    `json:"mode"`
 	Grants []access.Grant `json:"grants"`
-	// Warning says why a person has no teams.
+	// Warning explains why a signed-in user has no groups.
 	Warning string `json:"warning,omitempty"`
 }
 
-// WhoAmI returns the caller and its rights in a namespace, or on the store for "".
-// Invalid credentials get CodeUnauthenticated in every mode.
+// WhoAmI returns the caller and its permissions in a namespace, or on the store if namespace is "". Invalid
+// credentials get CodeUnauthenticated in every mode.
 func (c *Client) WhoAmI(ctx context.Context, namespace string) (*Identity, error) {
 	get := call{method: http.MethodGet, path: "/v1/whoami"}
 	if namespace != "" {
@@ -37,8 +37,8 @@ func (c *Client) WhoAmI(ctx context.Context, namespace string) (*Identity, error
 	return fetch[Identity](ctx, c, get)
 }
 
-// CanIOptions ask about another identity or other rules. To set either field, the caller
-// needs the right named "access".
+// CanIOptions ask about another identity or other rules. To set either field, the caller needs the "access"
+// permission.
 type CanIOptions struct {
 	// As is the identity to ask about, instead of the caller.
 	As string
@@ -46,7 +46,7 @@ type CanIOptions struct {
 	Policy *access.Document
 }
 
-// Permission is the answer of CanI.
+// Permission is the result of CanI.
 type Permission struct {
 	// Allowed says whether the rules allow the operation. If it is false, nodes still serve
 	// the operation unless Mode is enforced.
@@ -58,7 +58,7 @@ type Permission struct {
 	Detail string `json:"detail"`
 }
 
-// CanI asks whether the access rules give the caller a right on a key, a prefix or a namespace.
+// CanI asks whether the access rules give the caller a permission on a key, a prefix or a namespace.
 func (c *Client) CanI(ctx context.Context, need access.Need, o CanIOptions) (*Permission, error) {
 	question := struct {
 		Right     access.Right     `json:"right"`
@@ -76,9 +76,10 @@ func (c *Client) CanI(ctx context.Context, need access.Need, o CanIOptions) (*Pe
 		return nil, fmt.Errorf("client: can-i: %w", err)
 	}
 	header := http.Header{"Content-Type": {"application/json"}}
-	return fetch[Permission](ctx, c, call{method: http.MethodPost, path: "/v1/can-i", header: header, body: body, reads: true})
+	return fetch[Permission](ctx, c, call{method: http.MethodPost, path: "/v1/can-i", header: header, body: body, readOnly: true})
 }
 
+// fetch sends a call and returns its decoded JSON response.
 func fetch[T any](ctx context.Context, c *Client, request call) (*T, error) {
 	reply, err := c.do(ctx, request)
 	if err != nil {
@@ -107,10 +108,10 @@ func (s *AccessState) Unchanged() AccessOptions {
 
 // AccessOptions control a change of an access document.
 type AccessOptions struct {
-	// IfRevision requires that revision of the document, and IfUnset that there is no
-	// document. A failed condition is ErrChanged. Set at most one.
+	// IfRevision, if not 0, requires the document to have that revision. A failed condition gives ErrChanged.
 	IfRevision uint64
-	IfUnset    bool
+	// IfUnset requires that the document doesn't exist. Don't combine it with IfRevision.
+	IfUnset bool
 	// DryRun checks the change without making it.
 	DryRun bool
 }
@@ -125,12 +126,12 @@ func accessPath(namespace string) string {
 // Access reads the access document of a namespace, or of the store for "".
 func (c *Client) Access(ctx context.Context, namespace string, o ReadOptions) (*AccessState, error) {
 	state, path := new(AccessState), accessPath(namespace)
-	reply, err := c.read(ctx, call{path: path, tagged: true}, o, &state.Document)
+	reply, err := c.read(ctx, call{path: path, needsETag: true}, o, &state.Document)
 	if err != nil {
 		return nil, err
 	}
-	if state.Revision, err = readETag(reply.header.Get("ETag")); err != nil {
-		return nil, reply.unreadable(call{method: http.MethodGet, path: path}, err)
+	if state.Revision, err = parseETag(reply.header.Get("ETag")); err != nil {
+		return nil, reply.decodeError(call{method: http.MethodGet, path: path}, err)
 	}
 	state.Time, _ = http.ParseTime(reply.header.Get("Date"))
 	return state, nil

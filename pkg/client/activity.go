@@ -15,18 +15,18 @@ type ActivityOptions struct {
 	Namespace, Prefix, Author string
 	// Since and Until bound the revisions' times, both included.
 	Since, Until time.Time
-	// After and Before bound their numbers, both excluded.
+	// After and Before bound the revisions' numbers, both excluded.
 	After, Before uint64
 	// Limit is 1 to 200. 0 means 50.
 	Limit int
 	// Values asks for short values and changed fields.
 	Values bool
-	// Wait holds the request until a revision after After matches, for at most this long.
+	// Wait makes the request a long poll: the node waits up to this long for a matching revision after After.
 	Wait time.Duration
 	// Events adds the events of rollouts, schemas and access rules. Nodes before 0.4.0 refuse
 	// it, and a store has events from feature level 6 on.
 	Events bool
-	// Kind keeps only some ActivityKinds, separated by commas. It implies Events.
+	// Kind is a comma-separated list of the ActivityKinds to return. It implies Events.
 	Kind string
 }
 
@@ -37,12 +37,13 @@ func ActivityKinds() []string {
 
 // ActivityPage is a page of revisions, newest first.
 type ActivityPage struct {
-	// Revision is the store's. Pass it as After to get only newer revisions.
+	// Revision is the store's current revision. Pass it as After to get only newer revisions.
 	Revision  uint64     `json:"revision"`
 	Revisions []Activity `json:"revisions"`
 	// Next is the next page's Before, or 0 at the end. A short or empty page may have one.
 	Next uint64 `json:"next,omitempty"`
-	// Floor is set if history may have lost revisions that the options select. None is above it.
+	// Floor is the compaction revision: history is complete above it. It is set only if history may have lost
+	// revisions that the options select.
 	Floor uint64 `json:"floor,omitempty"`
 }
 
@@ -53,7 +54,7 @@ type Activity struct {
 	Time      time.Time `json:"time,omitzero"`
 	Author    string    `json:"by,omitempty"`
 	Reason    string    `json:"reason,omitempty"`
-	// Changes lists the first 20 keys. Changed counts all. It is 0 for a change of a schema,
+	// Changed counts the changed keys, and Changes lists the first 20. Changed is 0 for a change of a schema,
 	// release, channel, setting or rule.
 	Changed int         `json:"changed"`
 	Changes []KeyChange `json:"changes"`
@@ -61,18 +62,19 @@ type Activity struct {
 	Event *ActivityEvent `json:"event,omitempty"`
 }
 
-// ActivityEvent is what a revision did to a rollout, a channel's policy, a schema or access rules.
+// ActivityEvent describes a revision's change to a rollout, a channel's policy, a schema or access rules.
 type ActivityEvent struct {
 	// Kinds has one or more ActivityKinds, such as started and waiting. Later versions may add some.
 	Kinds []string `json:"kinds"`
-	// Text is a sentence for people.
+	// Text is a human-readable description.
 	Text string `json:"text"`
-	// Prefix is the channel's or the schema's.
+	// Prefix is the prefix of the channel or the schema.
 	Prefix  string `json:"prefix,omitempty"`
 	Channel string `json:"channel,omitempty"`
-	// Release is the rollout's, or the one that an undo took away. Stable is the channel's afterwards.
+	// Release is the rollout's release, or the release that an undo removed.
 	Release string `json:"release,omitempty"`
-	Stable  string `json:"stable,omitempty"`
+	// Stable is the channel's stable release after the event.
+	Stable string `json:"stable,omitempty"`
 	// Rollout is the rollout's ID.
 	Rollout uint64 `json:"rollout,omitempty"`
 }
@@ -82,7 +84,7 @@ type KeyChange struct {
 	Key string `json:"key"`
 	// Change is created, modified or deleted.
 	Change string `json:"change"`
-	// A Sensitive key never has values or fields.
+	// Sensitive marks a key whose values and fields are never included.
 	Sensitive bool `json:"sensitive,omitempty"`
 	// Before and After are the values, if each is absent or one short line.
 	Before *string `json:"before,omitempty"`
@@ -102,17 +104,17 @@ type FieldChange struct {
 
 // Activity returns a page of the changes that the caller may read, across namespaces.
 func (c *Client) Activity(ctx context.Context, o ActivityOptions) (*ActivityPage, error) {
-	get := call{method: http.MethodGet, path: "/v1/activity", query: o.query(), waits: o.Wait}
+	get := call{method: http.MethodGet, path: "/v1/activity", query: o.query(), longPollWait: o.Wait}
 	reply, err := c.do(ctx, get)
 	if err != nil {
 		return nil, err
 	}
 	page := new(ActivityPage)
-	if err := reply.readAs(get, o.ReadOptions, page); err != nil {
+	if err := reply.decodeRead(get, o.ReadOptions, page); err != nil {
 		return nil, err
 	}
 	if o.Before != 0 && page.Next >= o.Before {
-		return nil, reply.unreadable(get, errors.New("the page's cursor doesn't advance"))
+		return nil, reply.decodeError(get, errors.New("the page's cursor doesn't advance"))
 	}
 	return page, nil
 }
@@ -136,24 +138,24 @@ func (o ActivityOptions) query() url.Values {
 	set(o.Wait != 0, "wait", o.Wait.String())
 	set(o.Events, "events", "1")
 	set(o.Kind != "", "kind", o.Kind)
-	o.set(query)
+	o.addToQuery(query)
 	return query
 }
 
-// RevisionAt returns a revision at which a namespace reads as it did at a time. It is 0
-// before the store's first write. It returns CodePruned if history starts later.
+// RevisionAt returns a revision that shows a namespace as it was at time t. The result is 0 for a time before
+// the store's first write. It returns CodePruned if history starts after t.
 func (c *Client) RevisionAt(ctx context.Context, namespace string, t time.Time, o ReadOptions) (uint64, error) {
 	path, err := namespacePath("/v1/revision-at", namespace)
 	if err != nil {
 		return 0, err
 	}
 	get := call{method: http.MethodGet, path: path, query: url.Values{"time": {t.UTC().Format(time.RFC3339Nano)}}}
-	o.set(get.query)
+	o.addToQuery(get.query)
 	reply, err := c.do(ctx, get)
 	if err != nil {
 		return 0, err
 	}
 	var body struct{ Revision uint64 }
-	err = reply.readAs(get, o, &body)
+	err = reply.decodeRead(get, o, &body)
 	return body.Revision, err
 }

@@ -58,19 +58,19 @@ func (c *Client) Batch(ctx context.Context, items []BatchItem, o ReadOptions) (*
 	if err != nil {
 		return nil, fmt.Errorf("client: batch: %w", err)
 	}
-	batch := call{method: http.MethodPost, path: "/v1/batch", query: url.Values{}, body: body, reads: true,
+	batch := call{method: http.MethodPost, path: "/v1/batch", query: url.Values{}, body: body, readOnly: true,
 		header: http.Header{"Content-Type": {"application/json"}}}
-	o.set(batch.query)
+	o.addToQuery(batch.query)
 	reply, err := c.do(ctx, batch)
 	if err != nil {
 		return nil, err
 	}
-	answer := new(Batch)
-	if err := reply.readAs(batch, o, answer); err != nil {
+	result := new(Batch)
+	if err := reply.decodeRead(batch, o, result); err != nil {
 		return nil, err
 	}
-	if len(answer.Results) != len(items) {
-		return nil, reply.unreadable(batch, fmt.Errorf("got %d results for %d items", len(answer.Results), len(items)))
+	if len(result.Results) != len(items) {
+		return nil, reply.decodeError(batch, fmt.Errorf("got %d results for %d items", len(result.Results), len(items)))
 	}
-	return answer, nil
+	return result, nil
 }

@@ -23,8 +23,8 @@ type Cache struct {
 	options   WatchOptions
 
 	mu sync.RWMutex
-	// entries are what readers see. loading collects a new initial state, which replaces them at
-	// its EventSync.
+	// entries holds the keys that Get and Entries return. loading collects a new initial state, which replaces
+	// entries at its EventSync.
 	entries, loading map[string]*Entry
 	revision         uint64
 	// confirmedAt is when a node last confirmed that entries are complete up to revision.
@@ -34,8 +34,8 @@ type Cache struct {
 	// changed is closed at the next change of entries, and ready when they are first loaded.
 	changed, ready chan struct{}
 	becomeReady    sync.Once
-	// refusal is set before ready is closed, if Run was refused before it got the state.
-	refusal error
+	// accessErr is set before ready is closed, if Run was denied access before it loaded the keys.
+	accessErr error
 	// restored is set while the entries come from a Copy.
 	restored bool
 }
@@ -54,7 +54,7 @@ func (k *Cache) Run(ctx context.Context) error {
 	for event, err := range watch.events(ctx) {
 		if err != nil {
 			if errors.Is(err, CodeForbidden) || errors.Is(err, CodeUnauthenticated) {
-				k.becomeReady.Do(func() { k.refusal = err; close(k.ready) })
+				k.becomeReady.Do(func() { k.accessErr = err; close(k.ready) })
 			}
 			return err
 		}
@@ -91,7 +91,8 @@ func (k *Cache) apply(event *Event, currentAt time.Time) {
 			into = k.loading
 		}
 		for i := range event.Changes {
-			change := event.Changes[i] // a copy, for one entry must not keep all values of its revision
+			// Copy the change, so that one entry doesn't keep all values of its revision in memory.
+			change := event.Changes[i]
 			if change.Deleted {
 				delete(into, change.Entry.Key)
 			} else {
@@ -117,7 +118,7 @@ func (k *Cache) apply(event *Event, currentAt time.Time) {
 func (k *Cache) Ready(ctx context.Context) error {
 	select {
 	case <-k.ready:
-		return k.refusal
+		return k.accessErr
 	case <-ctx.Done():
 		return ctx.Err()
 	}
@@ -161,12 +162,12 @@ func (k *Cache) Age() time.Duration {
 	return time.Since(k.confirmedAt)
 }
 
-// Staleness returns how old the entries may be: they have every write that the cluster
-// acknowledged longer ago, apart from a bookmark's time in transit. It stays below about
-// 12 s while the cache follows a current member. Unlike Age, it grows without a quorum.
+// Staleness returns how old the entries may be. They include every write that the cluster acknowledged more than
+// that long ago, not counting the network delay of the watch's last bookmark. It stays below about 12 s while
+// the cache follows a current member. Unlike Age, it grows without a quorum.
 //
-// It is Unproven until the store has sent the keys, also after Restore. Nodes up to 0.5.0
-// report their staleness only when a watch connects, so with them it grows from then on.
+// It is Unproven until the store has sent the keys, also after Restore. Nodes up to 0.5.0 report their staleness
+// only when a watch connects, so with them it grows from then on.
 func (k *Cache) Staleness() time.Duration {
 	k.mu.RLock()
 	defer k.mu.RUnlock()

@@ -55,5 +55,5 @@ func (k *Cache) Restore(saved *Copy) error {
 		close(k.changed)
 		k.changed = make(chan struct{})
 	})
-	return k.refusal
+	return k.accessErr
 }

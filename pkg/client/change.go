@@ -27,13 +27,13 @@ type Change struct {
 	Reason string
 }
 
-// sentChange is the API's JSON for a change.
-type sentChange struct {
+// wireChange is the API's JSON for a change.
+type wireChange struct {
 	Op   string     `json:"op"`
 	Time *time.Time `json:"time,omitempty"`
 	// Reason is the writer's message.
 	Reason string `json:"reason,omitempty"`
-	// The remaining fields are those of sentEntry.
+	// The remaining fields are the same as in wireEntry.
 	Key            string  `json:"key,omitempty"`
 	Revision       uint64  `json:"revision"`
 	CreateRevision uint64  `json:"createRevision,omitempty"`
@@ -44,46 +44,46 @@ type sentChange struct {
 	Author         string  `json:"by,omitempty"`
 }
 
-// sendChange converts a change to the API's JSON.
-func sendChange(op string, e Entry) sentChange {
-	sent := sentChange{Op: op, Key: e.Key, Revision: e.Revision, CreateRevision: e.CreateRevision, Version: e.Version, Type: e.Type, Author: e.Author}
-	sent.Text, sent.Base64 = sendValue(e.Value)
-	return sent
+// toWireChange converts a change to the API's JSON.
+func toWireChange(op string, e Entry) wireChange {
+	wire := wireChange{Op: op, Key: e.Key, Revision: e.Revision, CreateRevision: e.CreateRevision, Version: e.Version, Type: e.Type, Author: e.Author}
+	wire.Text, wire.Base64 = encodeValue(e.Value)
+	return wire
 }
 
 // entry returns the key as it was after the change.
-func (s *sentChange) entry() (Entry, error) {
-	value, err := receiveValue(s.Text, s.Base64)
+func (s *wireChange) entry() (Entry, error) {
+	value, err := decodeValue(s.Text, s.Base64)
 	return Entry{"", s.Key, s.Revision, s.CreateRevision, s.Version, s.Type, value, s.Author}, err
 }
 
 // MarshalJSON encodes the change as the API does.
 func (c Change) MarshalJSON() ([]byte, error) {
-	sent := sendChange(OpPut, c.Entry)
+	wire := toWireChange(OpPut, c.Entry)
 	if c.Deleted {
-		sent.Op = OpDelete
+		wire.Op = OpDelete
 	}
 	if !c.Time.IsZero() {
-		sent.Time = &c.Time
+		wire.Time = &c.Time
 	}
-	sent.Reason = c.Reason
-	return json.Marshal(sent)
+	wire.Reason = c.Reason
+	return json.Marshal(wire)
 }
 
 // UnmarshalJSON decodes a change from the API's JSON.
 func (c *Change) UnmarshalJSON(data []byte) error {
-	var sent sentChange
-	if err := json.Unmarshal(data, &sent); err != nil {
+	var wire wireChange
+	if err := json.Unmarshal(data, &wire); err != nil {
 		return err
 	}
-	if sent.Op != OpPut && sent.Op != OpDelete {
-		return fmt.Errorf("unknown change operation %q", sent.Op)
+	if wire.Op != OpPut && wire.Op != OpDelete {
+		return fmt.Errorf("unknown change operation %q", wire.Op)
 	}
-	*c = Change{Deleted: sent.Op == OpDelete, Reason: sent.Reason}
-	if sent.Time != nil {
-		c.Time = *sent.Time
+	*c = Change{Deleted: wire.Op == OpDelete, Reason: wire.Reason}
+	if wire.Time != nil {
+		c.Time = *wire.Time
 	}
 	var err error
-	c.Entry, err = sent.entry()
+	c.Entry, err = wire.entry()
 	return err
 }

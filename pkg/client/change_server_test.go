@@ -8,7 +8,7 @@ import (
 	"github.com/conclave-dev/conclave/pkg/client"
 )
 
-func TestARealServerPatchesAValue(t *testing.T) {
+func TestPatchOnRealServer(t *testing.T) {
 	ctx := t.Context()
 	c := realServer(t)
 	now, err := c.Put(ctx, "pay", "app", []byte(`{"a":1,"b":{"c":2}}`), client.PutOptions{Type: "application/json"})
@@ -21,7 +21,7 @@ func TestARealServerPatchesAValue(t *testing.T) {
 		t.Errorf("a dry run: revision %d, %v, want the store's, %d", revision, err, now)
 	}
 	named := client.PatchOptions{IfRevision: now, IdempotencyKey: client.NewIdempotencyKey()}
-	for range 2 { // the second is the first again
+	for range 2 { // The second request is an idempotent repeat.
 		if revision, err := c.Patch(ctx, "pay", "app", []byte(`{"b":{"d":3}}`), named); err != nil || revision != now+1 {
 			t.Fatalf("Patch = %d, %v, want revision %d", revision, err, now+1)
 		}
@@ -30,7 +30,7 @@ func TestARealServerPatchesAValue(t *testing.T) {
 		t.Errorf("a patch of an older value: %v", err)
 	}
 	if _, err := c.Patch(ctx, "pay", "app", []byte(`{"a":null}`), client.PatchOptions{IfExists: true}); err != nil {
-		t.Errorf("a patch of whatever is there: %v", err)
+		t.Errorf("Patch of any revision: %v", err)
 	}
 	if entry, err := c.Get(ctx, "pay", "app", client.ReadOptions{}); err != nil || string(entry.Value) != `{"b":{"c":2,"d":3}}` || entry.Type != "application/json" {
 		t.Errorf("Get = %+v, %v, want both patches", entry, err)
@@ -59,24 +59,24 @@ func TestARealServerPatchesAValue(t *testing.T) {
 	}
 }
 
-func TestARealServerWritesOnlyWhatExistsWhenThatIsWanted(t *testing.T) {
+func TestIfExistsOnRealServer(t *testing.T) {
 	ctx := t.Context()
 	c := realServer(t)
 	exists := client.PutOptions{IfExists: true}
 	if _, err := c.Put(ctx, "pay", "k", []byte("v"), exists); !errors.Is(err, client.ErrChanged) {
-		t.Errorf("put of what is absent: %v", err)
+		t.Errorf("Put with IfExists of an absent key: %v", err)
 	}
 	if _, err := c.Delete(ctx, "pay", "k", client.DeleteOptions{IfExists: true}); !errors.Is(err, client.ErrChanged) {
-		t.Errorf("delete of what is absent: %v", err)
+		t.Errorf("Delete with IfExists of an absent key: %v", err)
 	}
 	if _, err := c.Put(ctx, "pay", "k", []byte("v"), client.PutOptions{}); err != nil {
 		t.Fatal(err)
 	}
 	if revision, err := c.Put(ctx, "pay", "k", []byte("w"), exists); err != nil || revision != 2 {
-		t.Errorf("put of what exists: revision %d, %v", revision, err)
+		t.Errorf("Put with IfExists of an existing key: revision %d, %v", revision, err)
 	}
 	if revision, err := c.Delete(ctx, "pay", "k", client.DeleteOptions{IfExists: true}); err != nil || revision != 3 {
-		t.Errorf("delete of what exists: revision %d, %v", revision, err)
+		t.Errorf("Delete with IfExists of an existing key: revision %d, %v", revision, err)
 	}
 	for _, both := range []client.PutOptions{
 		{IfRevision: 1, IfAbsent: true}, {IfRevision: 1, IfExists: true}, {IfAbsent: true, IfExists: true},
@@ -88,15 +88,15 @@ func TestARealServerWritesOnlyWhatExistsWhenThatIsWanted(t *testing.T) {
 	}
 }
 
-func TestARealServerHoldsValuesToSchemas(t *testing.T) {
+func TestSchemasOnRealServer(t *testing.T) {
 	ctx := t.Context()
 	c := realServer(t)
 	const schema = `{"required":["port"],"properties":{"port":{"type":"integer"}}}`
 	if _, err := c.Schema(ctx, "pay", "db/", client.ReadOptions{}); !errors.Is(err, client.ErrNotFound) || !errors.Is(err, client.CodeNoSchema) {
-		t.Errorf("a schema of nothing: %v", err)
+		t.Errorf("Schema of a prefix without one: %v", err)
 	}
 	attach := client.SchemaOptions{IfAbsent: true, IdempotencyKey: client.NewIdempotencyKey()}
-	for range 2 { // the second is the first again
+	for range 2 { // The second request is an idempotent repeat.
 		if revision, err := c.AttachSchema(ctx, "pay", "db/", []byte(schema), attach); err != nil || revision != 1 {
 			t.Fatalf("AttachSchema = %d, %v, want revision 1", revision, err)
 		}
@@ -151,7 +151,7 @@ func TestARealServerHoldsValuesToSchemas(t *testing.T) {
 	}
 }
 
-func TestARealServerKeepsToSettings(t *testing.T) {
+func TestSettingsOnRealServer(t *testing.T) {
 	ctx := t.Context()
 	c := realServer(t)
 	first, err := c.Settings(ctx, client.ReadOptions{})
@@ -164,14 +164,14 @@ func TestARealServerKeepsToSettings(t *testing.T) {
 		t.Fatalf("PutSettings = %d, %v, want revision 1", revision, err)
 	}
 	if _, err := c.PutSettings(ctx, changed, client.SettingsOptions{IfUnset: true}); !errors.Is(err, client.ErrChanged) {
-		t.Errorf("settings that somebody has set: %v", err)
+		t.Errorf("PutSettings with IfUnset over existing settings: %v", err)
 	}
 	changed.Revision = 1
 	if got, err := c.Settings(ctx, client.ReadOptions{}); err != nil || *got != changed {
 		t.Errorf("Settings = %+v, %v, want %+v", got, err, changed)
 	}
 	if revision, err := c.PutSettings(ctx, changed, client.SettingsOptions{IfRevision: 1}); err != nil || revision != 2 {
-		t.Errorf("what was read, sent back: revision %d, %v", revision, err)
+		t.Errorf("PutSettings of the settings just read: revision %d, %v", revision, err)
 	}
 	if _, err := c.PutSettings(ctx, client.Settings{QuotaBytes: 1}, client.SettingsOptions{}); !errors.Is(err, client.CodeInvalid) {
 		t.Errorf("a quota of a byte: %v", err)
@@ -185,11 +185,11 @@ func TestARealServerKeepsToSettings(t *testing.T) {
 	}
 }
 
-func TestARealServerKeepsANamespaceToItsQuota(t *testing.T) {
+func TestNamespaceQuotaOnRealServer(t *testing.T) {
 	ctx := t.Context()
 	c := realServer(t)
 	if _, err := c.NamespaceSettings(ctx, "pay", client.ReadOptions{}); !errors.Is(err, client.ErrNotFound) || !errors.Is(err, client.CodeNoSettings) {
-		t.Errorf("settings of nothing: %v", err)
+		t.Errorf("NamespaceSettings of a namespace without any: %v", err)
 	}
 	quota := client.NamespaceSettings{QuotaBytes: 4096}
 	if revision, err := c.PutNamespaceSettings(ctx, "pay", quota, client.SettingsOptions{IfUnset: true}); err != nil || revision != 1 {

@@ -14,7 +14,7 @@ import (
 // it. Channels need feature level 5.
 type Channel struct {
 	Name string `json:"name"`
-	// Revision is the channel's last change.
+	// Revision is the revision of the channel's last change.
 	Revision uint64        `json:"revision"`
 	Policy   ChannelPolicy `json:"policy"`
 	// Stable is the release of all readers outside a rollout. Previous was stable before it.
@@ -22,7 +22,8 @@ type Channel struct {
 	Previous string `json:"previous,omitempty"`
 	// StableSince is the revision that last changed Stable. It also rises with an undo.
 	StableSince uint64 `json:"stableSince,omitempty"`
-	// Held, unless empty, says why readers get CodeChannelHeld. See HoldChannel.
+	// Held is set while the channel serves nothing, and gives the reason. Readers then get CodeChannelHeld. See
+	// HoldChannel.
 	Held string `json:"held,omitempty"`
 	// Rollout is the running or last rollout, or nil before the first.
 	Rollout *Rollout `json:"rollout,omitempty"`
@@ -33,7 +34,8 @@ type Channel struct {
 type ChannelPolicy struct {
 	// Prefix contains all layers that readers of the channel may render.
 	Prefix string `json:"prefix"`
-	// Steps are "1" for one reader, and growing shares; default 1, 10%, 50% and 100%.
+	// Steps lists how many readers have the new release at each step: "1" for one reader, then growing
+	// percentages. The default is 1, 10%, 50% and 100%.
 	Steps []string `json:"steps,omitempty"`
 	// BakeMillis is how long a step lasts after its readers have accepted; default 5 minutes.
 	BakeMillis *int64 `json:"bakeMillis,omitempty"`
@@ -43,12 +45,12 @@ type ChannelPolicy struct {
 	SilenceMillis *int64 `json:"silenceMillis,omitempty"`
 	// TolerancePercent is the share of a step's readers that may fail; default 1.
 	TolerancePercent *int `json:"tolerancePercent,omitempty"`
-	// Checks name what must call PassCheck during every step.
+	// Checks names the external checks that must call PassCheck during every step.
 	Checks []string `json:"checks,omitempty"`
 	// Reporters are the subjects whose reports count. By default, all reports do.
 	Reporters []string `json:"reporters,omitempty"`
-	// Approvers are the subjects of whom one must approve each rollout. To set them, or to
-	// change or delete a channel that has any, the caller needs the right access.
+	// Approvers lists the subjects who can approve a rollout. If there are any, each rollout needs one approval.
+	// To set them, or to change or delete a channel that has any, the caller needs the "access" permission.
 	Approvers []string `json:"approvers,omitempty"`
 	// Layers, unless empty, are the only folders within Prefix that the channel rolls out, such as
 	// "base/" and "prod/". In SetChannel, nil keeps the channel's layers, and an empty list removes them.
@@ -98,9 +100,9 @@ func (c *Client) Channels(ctx context.Context, namespace string, o ChannelOption
 	return list.Channels, nil
 }
 
-// SetChannel creates a channel or replaces its policy. An equal policy writes nothing, so
-// the call is safe to repeat. A running rollout continues under the new policy, but keeps
-// its steps. Below feature level 6, a change of those gives CodeChannelState.
+// SetChannel creates a channel or replaces its policy. An equal policy writes nothing, so the call is safe to
+// repeat. A running rollout continues under the new policy, but keeps its steps. Below feature level 6, changing
+// the steps during a rollout gives CodeChannelState.
 func (c *Client) SetChannel(ctx context.Context, namespace, name string, policy ChannelPolicy, o ChannelWriteOptions) (*Channel, error) {
 	return c.changeChannel(ctx, http.MethodPut, "/v1/channels", namespace, name, policy, o)
 }
@@ -120,12 +122,12 @@ func (c *Client) readChannels(ctx context.Context, o ChannelOptions, into any, s
 	if err != nil {
 		return err
 	}
-	o.set(get.query)
+	o.addToQuery(get.query)
 	reply, err := c.do(ctx, get)
 	if err != nil {
 		return err
 	}
-	return reply.readAs(get, o.ReadOptions, into)
+	return reply.decodeRead(get, o.ReadOptions, into)
 }
 
 func (c *Client) changeChannel(ctx context.Context, method, path, namespace, name string, body any, o ChannelWriteOptions) (*Channel, error) {
@@ -137,7 +139,7 @@ func (c *Client) changeChannel(ctx context.Context, method, path, namespace, nam
 		return nil, fmt.Errorf("client: change channel: %w", err)
 	}
 	change.header.Set("Content-Type", "application/json")
-	if err := (precondition{revision: o.IfRevision}).set(change.header); err != nil {
+	if err := (precondition{revision: o.IfRevision}).addToHeader(change.header); err != nil {
 		return nil, err
 	}
 	reply, err := c.do(ctx, change)

@@ -11,14 +11,14 @@ import (
 
 // CheckResult is the result of a transaction's dry run.
 type CheckResult struct {
-	// Revision is the store's.
+	// Revision is the store's current revision.
 	Revision uint64 `json:"revision"`
 	// Accepted reports whether the store would apply the transaction. The store accepts values
 	// that readers can't parse, so most callers want OK.
 	Accepted bool `json:"accepted"`
 	// Changed counts the keys that would change.
 	Changed int `json:"changed"`
-	// Findings has errors before warnings. More reports that it was cut at 100.
+	// Findings lists errors before warnings. More is set if the list was truncated to 100.
 	Findings []Finding `json:"findings"`
 	More     bool      `json:"more,omitempty"`
 }
@@ -40,14 +40,14 @@ type Finding struct {
 	// Line and Column count from 1, and are 0 if unknown.
 	Line   int `json:"line,omitempty"`
 	Column int `json:"column,omitempty"`
-	// Pointer is the place of a schema violation, as a JSON pointer.
+	// Pointer locates a schema violation, as a JSON pointer.
 	Pointer string `json:"pointer,omitempty"`
-	// ConfigSet manages the key.
+	// ConfigSet names the ConfigSet that manages the key.
 	ConfigSet string `json:"configSet,omitempty"`
 	Message   string `json:"message"`
 }
 
-// String returns the message after its place.
+// String returns the key, line and column, as far as they are known, followed by the message.
 func (f Finding) String() string {
 	switch {
 	case f.Column > 0:
@@ -60,8 +60,8 @@ func (f Finding) String() string {
 	return f.Message
 }
 
-// Check is a dry run of a transaction, and needs the same rights. It also checks the syntax
-// of the values, and whether the keys would break a render of their folders.
+// Check is a dry run of a transaction, and needs the same permissions. It also checks the syntax of the values,
+// and whether the keys would break a render of their folders.
 func (c *Client) Check(ctx context.Context, txn Txn) (*CheckResult, error) {
 	if txn.Namespace == "" {
 		return nil, errors.New("client: a namespace is needed")
@@ -70,7 +70,7 @@ func (c *Client) Check(ctx context.Context, txn Txn) (*CheckResult, error) {
 	if err != nil {
 		return nil, fmt.Errorf("client: transaction: %w", err)
 	}
-	post := call{method: http.MethodPost, path: "/v1/check", body: body, header: http.Header{"Content-Type": {"application/json"}}, reads: true}
+	post := call{method: http.MethodPost, path: "/v1/check", body: body, header: http.Header{"Content-Type": {"application/json"}}, readOnly: true}
 	result := new(CheckResult)
 	if err := c.post(ctx, post, result); err != nil {
 		return nil, err

@@ -45,23 +45,23 @@ type Options struct {
 	// Attempts limits how often a call is sent, counted over all endpoints. The default is
 	// 10, and 1 disables retries. The package comment says which calls are retried.
 	Attempts int
-	// PauseMax limits the pause after every endpoint has failed, even if Retry-After asks
-	// for more. The default is 5 s.
+	// PauseMax is the maximum backoff after every endpoint has failed, even if Retry-After asks for more. The
+	// default is 5 s.
 	PauseMax time.Duration
 	// AttemptTimeout limits one attempt of a read, or of a write with an idempotency key.
 	// The default, 15 s, exceeds the nodes' own timeouts. Other writes get 2 min. The client
 	// may try the next endpoint sooner; see the package comment. ReadOptions.StaleIfError adds 1 s.
 	AttemptTimeout time.Duration
-	// OnRetry, if not nil, is called before each retry with the failure and the pause. It
-	// must not block.
+	// OnRetry, if not nil, is called before each retry with the failure and the backoff. It must not block.
 	OnRetry func(failure *Error, pause time.Duration)
-	// OnWarning, if not nil, gets each Conclave-Warning header of a successful reply, such
-	// as the notice that a ConfigSet will revert a write. It also hears once of a proxy that
-	// removes ETags, of a store token that expires soon, and of an endpoint of another cluster.
-	// Settings returns its warning in Settings.Warning instead. Calls may overlap and must not block.
+	// OnWarning, if not nil, gets each Conclave-Warning header of a successful response, such as the notice that
+	// a ConfigSet will revert a write. It is also called once each for a proxy that removes ETags, a store token
+	// that expires soon, and an endpoint of another cluster. Settings returns its warning in Settings.Warning
+	// instead. Calls may overlap and must not block.
 	OnWarning func(warning string)
-	// OnPending, if not nil, gets each channel whose readers lack a write until a rollout.
-	// Nodes from 0.4.0 on name those that the caller may read. Calls may overlap and must not block.
+	// OnPending, if not nil, is called after a write for each channel whose readers won't see the write until a
+	// rollout. Nodes from 0.4.0 on report the channels that the caller may read. Calls may overlap and must not
+	// block.
 	OnPending func(namespace, channel, prefix string)
 	// Token, TokenFile or TokenFunc gives the bearer token; set at most one. The client
 	// sends it only to Endpoints, and follows no redirect.
@@ -119,7 +119,7 @@ type Client struct {
 	http    http.Client
 	// preferred is the index of the endpoint that answered last.
 	preferred atomic.Int64
-	pings     pings
+	pings     pingLimiter
 	tokens    tokenSource
 	etags     etagState
 	identity  clusterIdentity
@@ -164,7 +164,7 @@ func New(o Options) (*Client, error) {
 // connections.
 func (c *Client) Close() { c.http.CloseIdleConnections() }
 
-// A call is one request.
+// A call is one API request, which the client may send in several attempts.
 type call struct {
 	method string
 	// path is percent-encoded, query may be nil.
@@ -172,22 +172,22 @@ type call struct {
 	query  url.Values
 	header http.Header
 	body   []byte
-	// reads is set for a call that changes nothing, whatever its method.
-	reads bool
-	// waits is how long the node may hold the request.
-	waits time.Duration
+	// readOnly is set for a call that changes nothing, whatever its method.
+	readOnly bool
+	// longPollWait is how long the node may wait before it responds.
+	longPollWait time.Duration
 	// staleIfError is ReadOptions.StaleIfError, for the reads to which it applies.
 	staleIfError time.Duration
-	// mustExist is set if the call names a revision that the store must already have. A retry
+	// revisionMustExist is set if the call names a revision that the store must already have. A retry
 	// could otherwise find a later write under that number.
-	mustExist bool
-	// reconnects is set for a watch that has reached a node before. It retries when
-	// a proxy answers with a page of its own, and while it waits for a new token.
+	revisionMustExist bool
+	// reconnects is set for a watch that has reached a node before. Such a watch also retries if a proxy
+	// responds with its own page, and while it waits for a new token.
 	reconnects bool
 	// rendersFiles is set for a render that members of 0.2.0 refuse. Another member may serve it.
 	rendersFiles bool
-	// tagged is set if the caller needs the reply's ETag.
-	tagged bool
+	// needsETag is set if the caller needs the reply's ETag.
+	needsETag bool
 	// unchangedOK is set if 304 is a success.
 	unchangedOK bool
 	// returnsWarning is set if the caller gets the warning in the result, not through OnWarning.
@@ -195,7 +195,7 @@ type call struct {
 }
 
 // writes reports whether the call may change the store.
-func (c call) writes() bool { return !c.reads && c.method != http.MethodGet }
+func (c call) writes() bool { return !c.readOnly && c.method != http.MethodGet }
 
 // repeatable reports whether the call is safe to send again after any outcome: it is a read,
 // or a write with an idempotency key.
@@ -204,7 +204,7 @@ func (c call) repeatable() bool { return !c.writes() || c.header.Get(idempotency
 // describe names the call in errors.
 func (c call) describe() string { return c.method + " " + c.path }
 
-// A reply is a successful answer with its body.
+// A reply is a successful response whose body has been read.
 type reply struct {
 	status   int
 	header   http.Header
@@ -219,12 +219,12 @@ const writeTimeout = 2 * time.Minute
 // do sends a call, to several endpoints if need be, and returns a success or an
 // *Error.
 func (c *Client) do(ctx context.Context, call call) (*reply, error) {
-	call.explain(ctx)
+	call.addReason(ctx)
 	f := &failover[*reply]{client: c, call: call}
 	f.send = func(ctx context.Context, endpoint string) (*reply, error) {
 		ctx, cancel := context.WithTimeout(ctx, c.attemptTimeout(call))
 		defer cancel()
-		return c.ask(ctx, endpoint, call, &f.receiving)
+		return c.roundTrip(ctx, endpoint, call, &f.receiving)
 	}
 	result, err := f.run(ctx)
 	if err == nil && wasForwarded(result.header) {
@@ -241,7 +241,7 @@ func (c *Client) attemptTimeout(call call) time.Duration {
 	case call.staleIfError > 0:
 		return c.options.AttemptTimeout + fallbackWait
 	}
-	return c.options.AttemptTimeout + call.waits
+	return c.options.AttemptTimeout + call.longPollWait
 }
 
 // progressReader sets a flag whenever a read returns.
@@ -255,27 +255,28 @@ func (r progressReader) Read(p []byte) (int, error) {
 	return r.from.Read(p)
 }
 
-// connections counts the connections that a request asked for and got. Both stay 0
-// with a transport that doesn't report them.
-type connections struct{ wanted, got atomic.Int32 }
+// connTrace counts the connections that a request asked for and got. Both counts stay 0 with a transport that
+// doesn't report them.
+type connTrace struct{ wanted, got atomic.Int32 }
 
-func (c *connections) observe(ctx context.Context) context.Context {
+func (c *connTrace) observe(ctx context.Context) context.Context {
 	return httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
 		GetConn: func(string) { c.wanted.Add(1) },
 		GotConn: func(httptrace.GotConnInfo) { c.got.Add(1) },
 	})
 }
 
-// ask sends a call to one endpoint and reads the whole answer.
-func (c *Client) ask(ctx context.Context, endpoint string, call call, receiving *atomic.Bool) (*reply, error) {
-	response, err := c.openTagged(ctx, endpoint, call)
+// roundTrip sends a call to one endpoint and reads the whole response. It sets receiving whenever a part of the
+// body arrives.
+func (c *Client) roundTrip(ctx context.Context, endpoint string, call call, receiving *atomic.Bool) (*reply, error) {
+	response, err := c.openWithETag(ctx, endpoint, call)
 	if err != nil {
 		return nil, err
 	}
 	defer response.Body.Close()
 	body, err := readBody(progressReader{response.Body, receiving})
 	if err != nil {
-		outcome := outcomeUnread(call)
+		outcome := outcomeWithoutResponse(call)
 		return nil, &Error{Op: call.describe(), Endpoint: endpoint, Status: response.StatusCode, Outcome: outcome,
 			Retryable: outcome == Rejected, Err: err}
 	}
@@ -295,7 +296,7 @@ func (c call) setHeaders(request *http.Request, token string) {
 	}
 }
 
-// send makes one HTTP request. open calls it again with a renewed credential.
+// send makes one HTTP request. It returns a successful response, whose body the caller closes, or an *Error.
 func (c *Client) send(ctx context.Context, endpoint string, call call, token string) (*http.Response, error) {
 	failure := &Error{Op: call.describe(), Endpoint: endpoint, Outcome: Rejected}
 	failure.Err = ctx.Err()
@@ -306,7 +307,7 @@ func (c *Client) send(ctx context.Context, endpoint string, call call, token str
 	if len(call.query) > 0 {
 		target += "?" + call.query.Encode()
 	}
-	var trace connections
+	var trace connTrace
 	request, err := http.NewRequestWithContext(trace.observe(ctx), call.method, target, bytes.NewReader(call.body))
 	if err != nil {
 		failure.Err = err
@@ -315,8 +316,9 @@ func (c *Client) send(ctx context.Context, endpoint string, call call, token str
 	call.setHeaders(request, token)
 	response, err := c.http.Do(request)
 	if err != nil {
-		if trace.wanted.Load() == 0 || trace.got.Load() > 0 { // without a connection, nobody got the request
-			failure.Outcome = outcomeUnread(call)
+		// The request was certainly not sent only if the transport asked for a connection and got none.
+		if trace.wanted.Load() == 0 || trace.got.Load() > 0 {
+			failure.Outcome = outcomeWithoutResponse(call)
 		}
 		failure.Retryable, failure.Err = failure.Outcome == Rejected, withoutURL(err)
 		return nil, failure
@@ -338,23 +340,24 @@ func (c *Client) send(ctx context.Context, endpoint string, call call, token str
 	}
 	defer response.Body.Close()
 	body, err := readBody(response.Body)
-	failure.Status, failure.Outcome, failure.Err = response.StatusCode, outcomeUnread(call), err
+	failure.Status, failure.Outcome, failure.Err = response.StatusCode, outcomeWithoutResponse(call), err
 	if err == nil {
-		failure.read(response.Header, body)
+		failure.parseResponse(response.Header, body)
 	}
-	// Other errors always have the consistency local, whether or not stale-if-error applied.
+	// Only for CodeNotFound does the consistency show that stale-if-error applied. Other errors always have the
+	// consistency local.
 	if call.staleIfError > 0 && failure.Code == CodeNotFound && readConsistency(response.Header) == Local {
 		failure.Err = errLocalState
 	}
-	if call.rendersFiles && failure.lacksFiles() {
-		failure.Retryable, failure.Err = true, errNoFiles
+	if call.rendersFiles && failure.lacksFileRenders() {
+		failure.Retryable, failure.Err = true, errNoFileRenders
 	}
 	if response.StatusCode == http.StatusUnauthorized {
 		c.handleUnauthenticated(call, response, failure)
 	}
 	if call.writes() && call.repeatable() && trace.got.Load() > 1 {
-		// net/http resends a request with Idempotency-Key when a reused connection
-		// dies. This refusal answers the last copy only.
+		// net/http resends a request with Idempotency-Key when a reused connection dies. This error response
+		// covers only the last copy, and an earlier copy may have been applied.
 		failure.markUnknown()
 	}
 	if response.Close {
@@ -399,13 +402,13 @@ func (r *reply) decode(call call, value any) error {
 		err = json.Unmarshal(r.body, value)
 	}
 	if err != nil {
-		if foreign := checkOrigin(r.header); foreign != nil {
-			err = fmt.Errorf("%w; %w", err, foreign)
+		if originErr := checkOrigin(r.header); originErr != nil {
+			err = fmt.Errorf("%w; %w", err, originErr)
 		}
-		return r.unreadable(call, fmt.Errorf("decode the reply: %w", err))
+		return r.decodeError(call, fmt.Errorf("decode the reply: %w", err))
 	}
 	if err := r.checkJSONOrigin(value); err != nil {
-		return r.unreadable(call, err)
+		return r.decodeError(call, err)
 	}
 	return nil
 }

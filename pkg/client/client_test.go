@@ -16,7 +16,7 @@ import (
 	"github.com/conclave-dev/conclave/pkg/client"
 )
 
-func TestWhatIsPutIsGot(t *testing.T) {
+func TestPutGetRoundTrip(t *testing.T) {
 	_, c := start(t)
 	for key, value := range map[string]string{
 		"db/url":            "postgres://x",
@@ -105,7 +105,7 @@ func TestPagesWalkTheWholeListing(t *testing.T) {
 		for _, e := range page.Entries {
 			keys = append(keys, e.Key)
 			if e.Value != nil {
-				t.Errorf("%s came with a value that nobody asked for", e.Key)
+				t.Errorf("%s has a value, want none without Values", e.Key)
 			}
 		}
 		pages = append(pages, keys)
@@ -148,16 +148,16 @@ func TestRefusalsTellWhatBecameOfTheWrite(t *testing.T) {
 	}{
 		"rejected for now": {func(w http.ResponseWriter, _ *http.Request) {
 			w.Header().Set("Retry-After", "3")
-			problem(w, 503, `"code":"no_leader","title":"No leader is known","outcome":"rejected","retryable":true`)
+			writeProblem(w, 503, `"code":"no_leader","title":"No leader is known","outcome":"rejected","retryable":true`)
 		}, client.Rejected, true, 3 * time.Second, "HTTP 503: no_leader: No leader is known"},
 		"unknown": {func(w http.ResponseWriter, _ *http.Request) {
-			problem(w, 504, `"code":"outcome_unknown","title":"Not known","outcome":"unknown","retryable":false`)
+			writeProblem(w, 504, `"code":"outcome_unknown","title":"Not known","outcome":"unknown","retryable":false`)
 		}, client.Unknown, false, 0, "the write may have been applied"},
 		"a node that doesn't say": {func(w http.ResponseWriter, _ *http.Request) {
-			problem(w, 500, `"code":"internal","title":"Broken"`)
+			writeProblem(w, 500, `"code":"internal","title":"Broken"`)
 		}, client.Unknown, false, 0, "may have been applied"},
 		"another node's path": {func(w http.ResponseWriter, _ *http.Request) {
-			problem(w, 404, `"code":"no_such_endpoint","title":"No such endpoint","outcome":"rejected"`)
+			writeProblem(w, 404, `"code":"no_such_endpoint","title":"No such endpoint","outcome":"rejected"`)
 		}, client.Rejected, false, 0, "HTTP 404: no_such_endpoint"},
 		"something between": {func(w http.ResponseWriter, _ *http.Request) {
 			http.Error(w, "bad gateway", 502)
@@ -179,7 +179,7 @@ func TestRefusalsTellWhatBecameOfTheWrite(t *testing.T) {
 				t.Fatalf("Put = %v, want an *Error", err)
 			}
 			if errors.Is(err, client.ErrNotFound) {
-				t.Errorf("%v is called a missing key", err)
+				t.Errorf("%v matches ErrNotFound, want no match", err)
 			}
 			if refusal.Outcome != c.outcome || refusal.Retryable != c.retry || refusal.RetryAfter != c.after {
 				t.Errorf("%+v, want outcome %s, retryable %v after %v", refusal, c.outcome, c.retry, c.after)
@@ -191,12 +191,12 @@ func TestRefusalsTellWhatBecameOfTheWrite(t *testing.T) {
 	}
 }
 
-func TestAWriteThatNobodyGotIsRejected(t *testing.T) {
+func TestWriteWithoutConnectionIsRejected(t *testing.T) {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
-	listener.Close() // nobody listens there now
+	listener.Close() // Connections to the address are now refused.
 	c, err := client.New(client.Options{Endpoints: []string{"http://" + listener.Addr().String()}, Attempts: 1})
 	if err != nil {
 		t.Fatal(err)
@@ -208,7 +208,7 @@ func TestAWriteThatNobodyGotIsRejected(t *testing.T) {
 	}
 }
 
-func TestAWriteAbandonedUnderWayIsUnknownAndAReadIsNot(t *testing.T) {
+func TestOutcomeOfCallCancelledInFlight(t *testing.T) {
 	for _, write := range []bool{true, false} {
 		ctx, cancel := context.WithCancel(t.Context())
 		c := connect(t, http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
@@ -273,7 +273,7 @@ func TestReadOptionsAreSent(t *testing.T) {
 	}
 }
 
-func TestRequestsThatCannotBeMeantAreNotSent(t *testing.T) {
+func TestInvalidRequestsAreNotSent(t *testing.T) {
 	c := connect(t, http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { t.Errorf("sent %s", r.URL) }))
 	for _, key := range []string{"", "/", "a//b", "../x", "a/./b", "a/"} {
 		if _, err := c.Put(t.Context(), "pay", key, nil, client.PutOptions{}); err == nil {
@@ -288,7 +288,7 @@ func TestRequestsThatCannotBeMeantAreNotSent(t *testing.T) {
 	}
 }
 
-func TestEndpointsOfAnotherFormAreRefused(t *testing.T) {
+func TestNewRejectsMalformedEndpoints(t *testing.T) {
 	for _, endpoint := range []string{"", "localhost:8400", "ftp://a", "http://", "http://a/v1", "http://u@a", "http://a?q", "http://a\x7f"} {
 		if _, err := client.New(client.Options{Endpoints: []string{endpoint}}); err == nil {
 			t.Errorf("New accepted the endpoint %q", endpoint)

@@ -47,8 +47,8 @@ type Member struct {
 	// SinceContactMillis is the time since the leader last heard from the member. It is nil
 	// unless the leader answered.
 	SinceContactMillis *int64 `json:"sinceContactMillis,omitempty"`
-	// Reachable says whether the member answered the node's last survey, and Version what it
-	// last reported. They are zero if the node doesn't know.
+	// Reachable says whether the member responded to the node's last status poll (see SurveyCluster), and
+	// Version is the version that it last reported. Both are zero if the node doesn't know.
 	Reachable *bool  `json:"reachable,omitempty"`
 	Version   string `json:"version,omitempty"`
 
@@ -70,8 +70,8 @@ type Member struct {
 // Cluster returns one node's view of the cluster.
 func (c *Client) Cluster(ctx context.Context) (*Cluster, error) { return c.cluster(ctx, nil) }
 
-// SurveyCluster is Cluster after the node has asked every member, which takes up to two
-// seconds. Nodes before 0.4.0 answer with CodeUnsupported.
+// SurveyCluster is like Cluster, but the node first polls every member for its status, which takes up to two
+// seconds. Nodes before 0.4.0 return CodeUnsupported.
 func (c *Client) SurveyCluster(ctx context.Context) (*Cluster, error) {
 	return c.cluster(ctx, url.Values{"survey": {"1"}})
 }

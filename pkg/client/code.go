@@ -46,17 +46,17 @@ const (
 	CodeNoLeader        Code = "no_leader"
 	CodeOverloaded      Code = "overloaded"
 	CodeStopping        Code = "stopping"
-	CodeParked          Code = "parked"
-	CodeNotReady        Code = "not_ready"
-	CodeTooStale        Code = "too_stale"
+	// CodeParked: the member is quarantined, and serves no data.
+	CodeParked   Code = "parked"
+	CodeNotReady Code = "not_ready"
+	CodeTooStale Code = "too_stale"
 	// CodeSchemaRace: a schema or a value changed during validation. Retry.
 	CodeSchemaRace     Code = "schema_race"
 	CodeOutcomeUnknown Code = "outcome_unknown"
 	CodeNotReached     Code = "revision_not_reached"
 	CodeNotCaughtUp    Code = "not_caught_up"
 	CodeDiskFull       Code = "disk_full"
-	// CodeMemoryFull: the member's memory limit leaves no room for the write. Reads and
-	// deletes go on.
+	// CodeMemoryFull: the write would exceed the member's memory limit. Reads and deletes still work.
 	CodeMemoryFull Code = "memory_full"
 	// CodeTooMany: a limit on the number of schemas, releases or the like is reached.
 	CodeTooMany Code = "too_many"
@@ -65,7 +65,7 @@ const (
 	CodeUnauthenticated Code = "unauthenticated"
 	// CodeUnknownKey: the node doesn't have the token's signing key yet. The client retries.
 	CodeUnknownKey Code = "unknown_key"
-	// CodeForbidden: no rule gives the caller the right.
+	// CodeForbidden: no rule gives the caller the permission.
 	CodeForbidden Code = "forbidden"
 	// CodeNoRelease: the namespace has no such release. ErrNotFound doesn't match it, so
 	// callers can't mistake it for an absent key.
@@ -79,6 +79,6 @@ const (
 	// CodeChannelState: the channel's state doesn't allow the change, such as a withdrawal
 	// when no rollout runs.
 	CodeChannelState Code = "channel_state"
-	// CodeChannelHeld: the channel serves nothing until somebody chooses its release. Retry.
+	// CodeChannelHeld: the channel serves nothing until a user chooses its release. Retry.
 	CodeChannelHeld Code = "channel_held"
 )

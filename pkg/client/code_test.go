@@ -14,7 +14,7 @@ import (
 	"github.com/conclave-dev/conclave/pkg/client"
 )
 
-// namedCodes are the codes that this package has constants for, by their names.
+// namedCodes maps each code that this package has a constant for to the constant's name.
 func namedCodes(t *testing.T) map[client.Code]string {
 	t.Helper()
 	file, err := parser.ParseFile(token.NewFileSet(), "code.go", nil, 0)
@@ -46,8 +46,8 @@ func namedCodes(t *testing.T) map[client.Code]string {
 	return codes
 }
 
-// describedCodes are the codes that the document of the API gives to its answers. A
-// test of the server holds its answers to that document.
+// describedCodes returns the error codes in the API's specification. A test of the server checks its responses
+// against that specification.
 func describedCodes(t *testing.T) map[client.Code]bool {
 	t.Helper()
 	response, err := http.Get(realURL(t) + "/openapi.json")
@@ -68,7 +68,7 @@ func describedCodes(t *testing.T) map[client.Code]bool {
 	return codes
 }
 
-func TestEveryCodeOfTheServerIsNamedAndNoOther(t *testing.T) {
+func TestCodesMatchAPISpecification(t *testing.T) {
 	named, described := namedCodes(t), describedCodes(t)
 	invalid := 0
 	for code := range described {

@@ -28,7 +28,7 @@ type CopySource struct {
 	Release   string   `json:"release,omitempty"`
 	Format    Format   `json:"format"`
 	Names     Names    `json:"names"`
-	// Keys, Profile and Separator are those of RenderOptions. With Keys, Format may be empty.
+	// Keys, Profile and Separator are copied from RenderOptions. With Keys, Format may be empty.
 	Keys      []string `json:"keys,omitempty"`
 	Profile   string   `json:"profile,omitempty"`
 	Separator string   `json:"separator,omitempty"`
@@ -69,7 +69,7 @@ type Copy struct {
 	// Revision and Time say when the document was read.
 	Revision uint64    `json:"revision"`
 	Time     time.Time `json:"time"`
-	// Keys, Sources and Warnings are those of the Document.
+	// Keys, Sources and Warnings are copied from the Document.
 	Keys     []int    `json:"keys,omitempty"`
 	Sources  []string `json:"sources,omitempty"`
 	Warnings []string `json:"warnings,omitempty"`
@@ -89,7 +89,7 @@ func (c *Copy) CheckSource(want CopySource) error {
 	return nil
 }
 
-// Encode returns a line with the SHA-256 of all that follows, a line of JSON with the
+// Encode returns the copy in its file format: a line with the SHA-256 of the rest, a line of JSON with the
 // metadata, and the unchanged document.
 func (c *Copy) Encode() ([]byte, error) {
 	header, err := json.Marshal(c)

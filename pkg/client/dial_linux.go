@@ -6,8 +6,9 @@ const (
 	// tcpUserTimeout is the socket option TCP_USER_TIMEOUT, which package syscall lacks on amd64.
 	tcpUserTimeout = 0x12
 
-	// deadPeerTimeout is how long a host may acknowledge nothing. A request that is sent on an idle
-	// connection just before keep-alive gives up starts the time again, so the worst case is twice this.
+	// deadPeerTimeout is how long a connection survives without an acknowledgement from its peer. A request that
+	// is sent on an idle connection just before keep-alive gives up restarts the clock, so the worst case is
+	// twice as long.
 	deadPeerTimeout = keepAliveIdle + keepAliveCount*keepAliveInterval
 )
 

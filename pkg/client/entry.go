@@ -17,11 +17,12 @@ const entryType = "application/vnd.conclave.entry+json"
 type Entry struct {
 	Namespace string
 	Key       string
-	// Revision is the revision of the key's last write, and CreateRevision that of its
-	// creation. Version counts the writes since the creation, starting at 1.
-	Revision       uint64
+	// Revision is the revision of the key's last write.
+	Revision uint64
+	// CreateRevision is the revision that created the key.
 	CreateRevision uint64
-	Version        uint64
+	// Version counts the writes since the creation, starting at 1.
+	Version uint64
 	// Type is the media type, as the writer gave it.
 	Type string
 	// Value is nil in a listing without values.
@@ -30,9 +31,9 @@ type Entry struct {
 	Author string
 }
 
-// sentEntry is the form in which the API sends an entry: a value is text when it
+// wireEntry is the form in which the API sends an entry: a value is text when it
 // is UTF-8, and base64 otherwise.
-type sentEntry struct {
+type wireEntry struct {
 	Namespace      string  `json:"namespace"`
 	Key            string  `json:"key"`
 	Revision       uint64  `json:"revision"`
@@ -46,25 +47,25 @@ type sentEntry struct {
 
 // MarshalJSON encodes the entry as the API does.
 func (e Entry) MarshalJSON() ([]byte, error) {
-	sent := sentEntry{e.Namespace, e.Key, e.Revision, e.CreateRevision, e.Version, e.Type, nil, nil, e.Author}
-	sent.Text, sent.Base64 = sendValue(e.Value)
-	return json.Marshal(sent)
+	wire := wireEntry{e.Namespace, e.Key, e.Revision, e.CreateRevision, e.Version, e.Type, nil, nil, e.Author}
+	wire.Text, wire.Base64 = encodeValue(e.Value)
+	return json.Marshal(wire)
 }
 
 // UnmarshalJSON decodes an entry from the API's JSON.
 func (e *Entry) UnmarshalJSON(data []byte) error {
-	var sent sentEntry
-	if err := json.Unmarshal(data, &sent); err != nil {
+	var wire wireEntry
+	if err := json.Unmarshal(data, &wire); err != nil {
 		return err
 	}
-	*e = Entry{sent.Namespace, sent.Key, sent.Revision, sent.CreateRevision, sent.Version, sent.Type, nil, sent.Author}
+	*e = Entry{wire.Namespace, wire.Key, wire.Revision, wire.CreateRevision, wire.Version, wire.Type, nil, wire.Author}
 	var err error
-	e.Value, err = receiveValue(sent.Text, sent.Base64)
+	e.Value, err = decodeValue(wire.Text, wire.Base64)
 	return err
 }
 
-// sendValue returns a value as text or as base64. Both are nil for a nil value.
-func sendValue(value []byte) (text *string, base64 []byte) {
+// encodeValue returns a value as text or as base64. Both are nil for a nil value.
+func encodeValue(value []byte) (text *string, base64 []byte) {
 	switch {
 	case value == nil:
 		return nil, nil
@@ -75,8 +76,8 @@ func sendValue(value []byte) (text *string, base64 []byte) {
 	return nil, value
 }
 
-// receiveValue is the reverse of sendValue.
-func receiveValue(text *string, base64 []byte) ([]byte, error) {
+// decodeValue is the reverse of encodeValue.
+func decodeValue(text *string, base64 []byte) ([]byte, error) {
 	switch {
 	case text == nil:
 		return base64, nil
@@ -126,9 +127,8 @@ func prefixPath(endpoint, namespace, prefix string) (string, error) {
 	return path, nil
 }
 
-// escapeSegment percent-encodes all but what RFC 3986 calls unreserved. It is
-// stricter than url.PathEscape, which leaves bytes such as + and & that some
-// proxies rewrite.
+// escapeSegment percent-encodes every byte except the unreserved characters of RFC 3986. It is stricter than
+// url.PathEscape, which leaves bytes such as + and & that some proxies rewrite.
 func escapeSegment(s string) string {
 	var b strings.Builder
 	for i := range len(s) {
@@ -142,16 +142,17 @@ func escapeSegment(s string) string {
 	return b.String()
 }
 
-// writeETag and readETag convert a revision to the entity tag of its value and back.
-func writeETag(revision uint64) string { return strconv.Quote(strconv.FormatUint(revision, 10)) }
+// formatETag returns the ETag of a value with the given revision.
+func formatETag(revision uint64) string { return strconv.Quote(strconv.FormatUint(revision, 10)) }
 
-func readETag(tag string) (uint64, error) {
+// parseETag returns the revision in an ETag.
+func parseETag(tag string) (uint64, error) {
 	if tag == "" {
 		return 0, errNoETag
 	}
 	unquoted, err := strconv.Unquote(strongETag(tag))
 	if err != nil {
-		return 0, fmt.Errorf("entity tag %q is not quoted", tag)
+		return 0, fmt.Errorf("the ETag %q is not quoted", tag)
 	}
 	return strconv.ParseUint(unquoted, 10, 64)
 }

@@ -39,7 +39,7 @@ type Error struct {
 	Op string
 	// Endpoint is the endpoint that gave this error.
 	Endpoint string
-	// Status is the HTTP status, 0 when no answer came.
+	// Status is the HTTP status, or 0 if no response arrived.
 	Status int
 	// Code identifies the error for programs. Title and Detail describe it for people. All
 	// three are empty unless a node sent the error.
@@ -47,10 +47,10 @@ type Error struct {
 	Title, Detail string
 	// Outcome says whether the write may have been applied. It is Rejected for every read.
 	Outcome Outcome
-	// Retryable is set if the same request may succeed later. It is never set when Outcome
-	// is Unknown, because a retry could overwrite a newer write. RetryAfter is the pause
-	// that the node asked for, or 0.
-	Retryable  bool
+	// Retryable is set if the same request may succeed later. It is never set when Outcome is Unknown, because a
+	// retry could overwrite a newer write.
+	Retryable bool
+	// RetryAfter is the delay that the node asked for, or 0.
 	RetryAfter time.Duration
 	// CurrentRevision is the key's revision after a failed condition. It is 0 if the key is
 	// absent or the node didn't report it.
@@ -73,7 +73,7 @@ type Error struct {
 // CauseSessionLost means that a restore or recovery may have lost ReadOptions.MinRevision.
 const CauseSessionLost = "session_lost"
 
-// Violation is a place in a value that doesn't satisfy a schema.
+// Violation describes a part of a value that doesn't satisfy a schema.
 type Violation struct {
 	// Key is the value's key. It is empty if the request itself carried the value.
 	Key string `json:"key,omitempty"`
@@ -112,31 +112,31 @@ func (e *Error) Unwrap() error { return e.Err }
 // Is matches a Code, ErrNotFound, ErrChanged and ErrOutcomeUnknown.
 func (e *Error) Is(target error) bool {
 	switch target {
-	case ErrNotFound: // 404 alone may mean that nothing is served there
+	case ErrNotFound: // The status 404 isn't enough, because an unknown route gives it too.
 		return e.Code == CodeNotFound || e.Code == CodeNoSchema || e.Code == CodeNoSettings
 	case ErrChanged:
 		return e.Status == http.StatusPreconditionFailed
 	case ErrOutcomeUnknown:
 		return e.Outcome == Unknown
 	case CodeInvalid:
-		return strings.HasPrefix(string(e.Code), "invalid_") // each says what is invalid
+		return strings.HasPrefix(string(e.Code), "invalid_") // The rest of the code names the invalid part.
 	}
 	code, ok := target.(Code)
 	return ok && code == e.Code
 }
 
-// outcomeUnread returns the outcome of a call that may have reached a node, but has no readable
+// outcomeWithoutResponse returns the outcome of a call that may have reached a node, but has no readable
 // reply.
-func outcomeUnread(c call) Outcome {
+func outcomeWithoutResponse(c call) Outcome {
 	if c.writes() {
 		return Unknown
 	}
 	return Rejected
 }
 
-// read fills the error from a node's refusal. A reply in any other format comes from a proxy,
-// which may have forwarded the write.
-func (e *Error) read(header http.Header, body []byte) {
+// parseResponse fills the error from an error response. Nodes send application/problem+json. Any other format
+// comes from a proxy, which may have forwarded the write.
+func (e *Error) parseResponse(header http.Header, body []byte) {
 	e.RetryAfter = retryAfter(header)
 	mediaType, _, _ := mime.ParseMediaType(header.Get("Content-Type"))
 	if mediaType != "application/problem+json" {
@@ -150,10 +150,10 @@ func (e *Error) read(header http.Header, body []byte) {
 			e.Err = redirectError(target)
 			return
 		}
-		if e.Status == http.StatusRequestEntityTooLarge { // no node got the whole body
+		if e.Status == http.StatusRequestEntityTooLarge { // No node got the whole body.
 			e.Outcome = Rejected
 		}
-		e.Err = fmt.Errorf("the reply (%q) is not a Conclave error; %s", mediaType, foreignCause(e.Status))
+		e.Err = fmt.Errorf("the reply (%q) is not a Conclave error; %s", mediaType, proxyErrorHint(e.Status))
 		return
 	}
 	var problem struct {
@@ -166,13 +166,13 @@ func (e *Error) read(header http.Header, body []byte) {
 		Errors                                []Violation
 	}
 	if err := json.Unmarshal(body, &problem); err != nil {
-		e.Err = fmt.Errorf("decode the refusal: %w", err)
+		e.Err = fmt.Errorf("decode the error response: %w", err)
 		return
 	}
 	e.Code, e.Title, e.Detail, e.RequestID = problem.Code, problem.Title, problem.Detail, problem.RequestID
 	e.Retryable, e.OldestRevision, e.Violations = problem.Retryable, problem.OldestRevision, problem.Errors
 	e.Cause = problem.Cause
-	e.CurrentRevision, _ = readETag(problem.CurrentETag) // the tag of an absent key is no revision
+	e.CurrentRevision, _ = parseETag(problem.CurrentETag) // The revision stays 0 for an absent key.
 	if problem.Outcome == Rejected {
 		e.Outcome = Rejected
 	}

@@ -27,7 +27,7 @@ func connected() (store *client.Client, stop func()) {
 	}
 }
 
-// A value is changed on the condition that nobody was quicker.
+// IfRevision makes a write fail if another writer has changed the key first.
 func ExampleClient_Put() {
 	store, stop := connected()
 	defer stop()
@@ -49,7 +49,7 @@ func ExampleClient_Put() {
 	// changed meanwhile, at revision 2
 }
 
-// A read says how fresh it has to be, and is told how fresh it was.
+// A read chooses its consistency, and Standing reports the consistency and revision that it got.
 func ExampleClient_Get() {
 	store, stop := connected()
 	defer stop()
@@ -73,7 +73,7 @@ func ExampleClient_Get() {
 	// true
 }
 
-// A listing of any length comes as a stream, all of it as of one revision.
+// Entries streams a listing of any length, all at one revision.
 func ExampleClient_Entries() {
 	store, stop := connected()
 	defer stop()
@@ -117,8 +117,7 @@ func ExampleClient_Batch() {
 	// postgres://a, <nil>, 1
 }
 
-// A program keeps a copy of its configuration, which answers at once, and without
-// any node too.
+// A Cache serves a program's configuration from memory, even while no node is reachable.
 func ExampleCache() {
 	store, stop := connected()
 	defer stop()
@@ -153,7 +152,7 @@ func ExampleCache() {
 	// true
 }
 
-// A watch goes on after the revision where another one ended.
+// A watch can resume after the last revision of an earlier watch.
 func ExampleClient_Watch() {
 	store, stop := connected()
 	defer stop()
@@ -183,8 +182,7 @@ func ExampleClient_Watch() {
 	// 2 db/url deleted: true
 }
 
-// A part of a JSON value is changed, on the condition that it is the value that was
-// read.
+// Patch changes a part of a JSON value, provided that the value hasn't changed since it was read.
 func ExampleClient_Patch() {
 	store, stop := connected()
 	defer stop()
@@ -208,8 +206,7 @@ func ExampleClient_Patch() {
 	// {"pool":16}
 }
 
-// A schema says what the values under a prefix must be like, and a refusal where one
-// isn't.
+// A schema constrains the values under a prefix. The error of a rejected write says where the value violates it.
 func ExampleClient_AttachSchema() {
 	store, stop := connected()
 	defer stop()
@@ -230,7 +227,7 @@ func ExampleClient_AttachSchema() {
 	// /port is more than 65535
 }
 
-// A namespace gets a quota of its own, and tells how much of it is used.
+// A namespace can have its own quota. NamespaceUsage reports how much of it is used.
 func ExampleClient_PutNamespaceSettings() {
 	store, stop := connected()
 	defer stop()

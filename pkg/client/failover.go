@@ -10,50 +10,51 @@ import (
 )
 
 const (
-	// runningMax bounds the concurrent attempts of one call, including those that
-	// still wait for the answer to a ping.
+	// runningMax bounds the concurrent attempts of one call, including attempts that still wait for their ping.
 	runningMax = 8
 	// copiesMax bounds the concurrent requests of a repeatable call.
 	copiesMax = 3
-	// A call starts another attempt after this much silence; see hedgeDelay.
+	// hedgeDelayMin and hedgeDelayMax bound the wait before a call starts a parallel attempt; see hedgeDelay.
 	hedgeDelayMin = 50 * time.Millisecond
 	hedgeDelayMax = time.Second
 	// uploadBytesPerSecond is the upload speed that hedgeDelay allows for.
 	uploadBytesPerSecond = 128 << 10
 )
 
-// A failover runs the attempts of one call. It starts with the preferred endpoint and
-// moves on when an attempt fails or stays silent. A silent attempt keeps running, so a
-// slow endpoint has the caller's whole deadline. The first success ends all others.
+// A failover runs the attempts of one call. It starts with the preferred endpoint, and tries the next one if an
+// attempt fails or is slow to respond. A slow attempt keeps running in parallel (a hedged request), so a slow
+// endpoint has the caller's whole deadline. The first success cancels all other attempts.
 type failover[T any] struct {
 	client *Client
 	call   call
 	// send makes one request. Its context ends when run returns.
 	send func(ctx context.Context, endpoint string) (T, error)
-	// discard, if not nil, releases a success that came second.
+	// discard, if not nil, releases the result of an attempt that succeeded after another had won.
 	discard func(T)
 	// receiving is set by send whenever a part of a reply arrives.
 	receiving atomic.Bool
 
-	// permits holds a token for each request whose result hasn't been judged. A write
-	// without an idempotency key has one permit, which only a rejection returns.
+	// permits is a semaphore. An attempt acquires it before it sends its request, and planRetry releases it. A
+	// write without an idempotency key has one permit, which is released only if the write was certainly not
+	// applied. That is why the client applies a write at most once.
 	permits chan struct{}
 	results chan attempt[T]
-	// running are the endpoints of the attempts under way, oldest first.
-	running       []int
+	// running has the endpoint index of each attempt in flight, oldest first.
+	running []int
+	// next is the index of the next endpoint to try, and started counts the attempts so far.
 	next, started int
-	// delay is the silence after which another attempt starts.
+	// delay is how long the attempts may receive nothing before another attempt starts.
 	delay time.Duration
-	// failure is what the call returns unless an attempt succeeds.
+	// failure is the error that the call returns unless an attempt succeeds.
 	failure *Error
 	// lastResponse is the last error that a node sent, or nil.
 	lastResponse *Error
-	// unknown is set if an attempt may have been applied. final is set once no further attempt may
-	// start.
-	unknown, final bool
+	// mayBeApplied is set if any attempt's outcome is Unknown. noMoreAttempts is set once a failure has ruled
+	// out retries.
+	mayBeApplied, noMoreAttempts bool
 }
 
-// attempt is the result of asking one endpoint.
+// attempt is the result of trying one endpoint.
 type attempt[T any] struct {
 	endpoint int
 	// sent is set if the attempt took a permit.
@@ -77,19 +78,20 @@ func (f *failover[T]) run(ctx context.Context) (value T, err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 
-	// The first attempt runs on the caller's goroutine, because a handoff slows every
-	// call measurably. If it stays silent, the timer's goroutine directs the others.
-	at, ping := f.choose()
-	var directing sync.WaitGroup
-	directing.Add(1)
-	silence := time.AfterFunc(f.delay, func() {
-		defer directing.Done()
+	// The first attempt runs on the caller's goroutine, because a handoff slows every call measurably. If the
+	// hedge timer fires first, its goroutine coordinates the attempts, and this goroutine only hands it the
+	// first result.
+	index, ping := f.chooseEndpoint()
+	var coordinator sync.WaitGroup
+	coordinator.Add(1)
+	hedgeTimer := time.AfterFunc(f.delay, func() {
+		defer coordinator.Done()
 		value, err = f.finish(ctx, cancel, 0)
 	})
-	first := f.try(ctx, at, ping)
-	if !silence.Stop() {
+	first := f.try(ctx, index, ping)
+	if !hedgeTimer.Stop() {
 		f.results <- first
-		directing.Wait()
+		coordinator.Wait()
 		return value, err
 	}
 	if first.failure == nil {
@@ -100,15 +102,16 @@ func (f *failover[T]) run(ctx context.Context) (value T, err error) {
 	return f.finish(ctx, cancel, f.delay)
 }
 
-// finish runs the race, then cancels the remaining attempts and collects their results.
+// finish calls race, then cancels the remaining attempts and waits for their results. A cancelled attempt may
+// still turn out to have succeeded, or to have an unknown outcome.
 func (f *failover[T]) finish(ctx context.Context, cancel func(), firstCheck time.Duration) (T, error) {
 	value, won := f.race(ctx, firstCheck)
-	ended := ctx.Err()
+	ctxErr := ctx.Err()
 	cancel()
 	for range f.running {
 		switch late := <-f.results; {
 		case late.failure != nil:
-			f.unknown = f.unknown || late.failure.Outcome == Unknown
+			f.mayBeApplied = f.mayBeApplied || late.failure.Outcome == Unknown
 		case !won:
 			value, won = late.value, true
 		case f.discard != nil:
@@ -118,51 +121,54 @@ func (f *failover[T]) finish(ctx context.Context, cancel func(), firstCheck time
 	if won {
 		return value, nil
 	}
-	// A node's rejection says nothing about the one copy of a write that may have been applied.
-	if f.failure.mayRetry(f.call) || (ended != nil && !f.unknown) {
-		f.failure = preferResponse(f.lastResponse, f.failure, ended)
+	// Prefer a node's earlier error to a timeout or connection failure. The exception is a non-repeatable write
+	// with an unknown outcome, about which an earlier rejection says nothing.
+	if f.failure.mayRetry(f.call) || (ctxErr != nil && !f.mayBeApplied) {
+		f.failure = preferResponse(f.lastResponse, f.failure, ctxErr)
 	}
-	if f.unknown {
+	if f.mayBeApplied {
 		f.failure.markUnknown()
 	}
 	return value, f.failure
 }
 
-// race starts attempts until one succeeds or the call has failed.
+// race starts attempts until one succeeds or the call has failed. One timer serves as both the hedge delay and
+// the backoff, and first fires after firstCheck.
 func (f *failover[T]) race(ctx context.Context, firstCheck time.Duration) (value T, won bool) {
 	timer := time.NewTimer(firstCheck)
 	defer timer.Stop()
-	for pausing := false; ; {
+	for backingOff := false; ; {
 		select {
 		case <-ctx.Done():
-			if f.failure != nil && pausing {
-				return value, false // the last failure says more than the context's error
+			if f.failure != nil && backingOff {
+				return value, false // The last failure is more informative than the context's error.
 			}
 			result := <-f.results
 			return result.value, f.record(result)
 		case <-timer.C:
-			if pausing || f.stalled() {
+			if backingOff || f.shouldHedge() {
 				f.start(ctx)
 			}
-			pausing = false
+			backingOff = false
 			timer.Reset(f.delay)
 		case result := <-f.results:
 			if f.record(result) {
 				return result.value, true
 			}
-			var pause time.Duration
-			pause, pausing = f.judge(ctx, result)
-			if pausing {
-				timer.Reset(pause)
+			var backoff time.Duration
+			backoff, backingOff = f.planRetry(ctx, result)
+			if backingOff {
+				timer.Reset(backoff)
 			}
 		}
-		if !pausing && f.lost() {
+		if !backingOff && f.hasFailed() {
 			return value, false
 		}
 	}
 }
 
-// hedgeDelay is an eighth of the time left, within bounds, plus time for the upload.
+// hedgeDelay returns how long to wait for a response before starting a parallel attempt: an eighth of the time
+// left, within bounds, plus time for the upload.
 func hedgeDelay(ctx context.Context, bodyBytes int) time.Duration {
 	left := writeTimeout
 	if deadline, ok := ctx.Deadline(); ok {
@@ -172,9 +178,9 @@ func hedgeDelay(ctx context.Context, bodyBytes int) time.Duration {
 	return max(min(left/runningMax, hedgeDelayMax)+min(upload, left/4), hedgeDelayMin)
 }
 
-// stalled reports whether the running attempts have been silent since the last check
-// and another may be sent. It steers later calls away from the silent endpoint.
-func (f *failover[T]) stalled() bool {
+// shouldHedge reports whether the running attempts have received nothing since the last check, and a permit is
+// free for another. It also steers later calls away from the unresponsive endpoint.
+func (f *failover[T]) shouldHedge() bool {
 	if f.receiving.Swap(false) {
 		return false
 	}
@@ -184,38 +190,38 @@ func (f *failover[T]) stalled() bool {
 
 // start begins another attempt if the limits allow it.
 func (f *failover[T]) start(ctx context.Context) {
-	if f.final || f.started >= f.client.options.Attempts || len(f.running) >= runningMax || ctx.Err() != nil {
+	if f.noMoreAttempts || f.started >= f.client.options.Attempts || len(f.running) >= runningMax || ctx.Err() != nil {
 		return
 	}
-	at, ping := f.choose()
-	go func() { f.results <- f.try(ctx, at, ping) }()
+	index, ping := f.chooseEndpoint()
+	go func() { f.results <- f.try(ctx, index, ping) }()
 }
 
-// choose picks the endpoint of the next attempt and counts it as running. It skips
+// chooseEndpoint picks the endpoint of the next attempt and counts it as running. It skips
 // endpoints that have an attempt running, unless all have.
-func (f *failover[T]) choose() (at int, ping bool) {
+func (f *failover[T]) chooseEndpoint() (index int, ping bool) {
 	c := f.client
 	endpoints := len(c.options.Endpoints)
-	at = f.next
-	for skipped := 0; skipped < endpoints && slices.Contains(f.running, at); skipped++ {
-		at = (at + 1) % endpoints
+	index = f.next
+	for skipped := 0; skipped < endpoints && slices.Contains(f.running, index); skipped++ {
+		index = (index + 1) % endpoints
 	}
-	if slices.Contains(f.running, at) {
+	if slices.Contains(f.running, index) {
 		// Behind a Service, idle connections may lead to the same silent member.
 		c.http.CloseIdleConnections()
 	}
-	ping = c.pings.wanted(at, len(f.running) > 0, f.call.writes())
-	f.next, f.started, f.running = (at+1)%endpoints, f.started+1, append(f.running, at)
-	return at, ping
+	ping = c.pings.shouldPing(index, len(f.running) > 0, f.call.writes())
+	f.next, f.started, f.running = (index+1)%endpoints, f.started+1, append(f.running, index)
+	return index, ping
 }
 
-// try makes one attempt.
-func (f *failover[T]) try(ctx context.Context, at int, ping bool) attempt[T] {
-	result, endpoint := attempt[T]{endpoint: at}, f.client.options.Endpoints[at]
+// try makes one attempt: it pings the endpoint if ping is set, waits for a permit, and sends the request.
+func (f *failover[T]) try(ctx context.Context, index int, ping bool) attempt[T] {
+	result, endpoint := attempt[T]{endpoint: index}, f.client.options.Endpoints[index]
 	err := ctx.Err()
 	live := err == nil
 	if live && ping {
-		err = f.client.ping(ctx, at)
+		err = f.client.ping(ctx, index)
 	}
 	if err == nil {
 		select {
@@ -230,7 +236,7 @@ func (f *failover[T]) try(ctx context.Context, at int, ping bool) attempt[T] {
 	case !result.sent:
 		result.failure = &Error{Op: f.call.describe(), Endpoint: endpoint, Outcome: Rejected, Retryable: live, Err: err}
 	case err != nil && !errors.As(err, &result.failure):
-		result.failure = &Error{Op: f.call.describe(), Endpoint: endpoint, Outcome: outcomeUnread(f.call), Err: err}
+		result.failure = &Error{Op: f.call.describe(), Endpoint: endpoint, Outcome: outcomeWithoutResponse(f.call), Err: err}
 	}
 	return result
 }
@@ -240,56 +246,57 @@ func (f *failover[T]) record(result attempt[T]) bool {
 	i := slices.Index(f.running, result.endpoint)
 	f.running = slices.Delete(f.running, i, i+1)
 	failure := result.failure
+	// A node's permanent rejection shows a working endpoint, just as a success does.
 	if failure == nil || failure.Code != "" && failure.Outcome == Rejected && !failure.Retryable {
 		f.client.preferred.Store(int64(result.endpoint))
 	} else if !errors.Is(failure, context.Canceled) {
-		f.client.leaveAfter(failure)
+		f.client.leaveAfterFailure(failure)
 	}
 	if failure == nil {
 		return true
 	}
-	f.unknown = f.unknown || failure.Outcome == Unknown
+	f.mayBeApplied = f.mayBeApplied || failure.Outcome == Unknown
 	if failure.Code != "" && failure.Code != CodeStopping { // A stopped member's last response is outdated.
 		f.lastResponse = failure
 	}
-	if !f.final || failure.Code != "" && !failure.Retryable {
+	if !f.noMoreAttempts || failure.Code != "" && !failure.Retryable {
 		f.failure = failure
 	}
 	return false
 }
 
-// judge decides whether a failed attempt is followed by another, and after what pause.
-// Only the last endpoint of a round causes a pause.
-func (f *failover[T]) judge(ctx context.Context, result attempt[T]) (pause time.Duration, again bool) {
+// planRetry decides whether to retry after a failed attempt, and returns the backoff. It backs off only after
+// each full round of the endpoints. It releases the attempt's permit if another copy of the request is safe.
+func (f *failover[T]) planRetry(ctx context.Context, result attempt[T]) (backoff time.Duration, retry bool) {
 	o, failure := &f.client.options, result.failure
-	f.final = f.final || !failure.mayRetry(f.call) || failure.refusedByProxy() && f.started >= len(o.Endpoints)
-	if result.sent && (f.call.repeatable() || !f.final) {
+	f.noMoreAttempts = f.noMoreAttempts || !failure.mayRetry(f.call) || failure.refusedByProxy() && f.started >= len(o.Endpoints)
+	if result.sent && (f.call.repeatable() || !f.noMoreAttempts) {
 		<-f.permits
 	}
-	if f.final || f.started >= o.Attempts || ctx.Err() != nil || len(f.permits) == cap(f.permits) {
+	if f.noMoreAttempts || f.started >= o.Attempts || ctx.Err() != nil || len(f.permits) == cap(f.permits) {
 		return 0, false
 	}
 	if f.started%len(o.Endpoints) == 0 {
-		pause = f.client.pause(f.started/len(o.Endpoints)-1, failure.RetryAfter)
+		backoff = f.client.backoff(f.started/len(o.Endpoints)-1, failure.RetryAfter)
 	}
-	if deadline, ok := ctx.Deadline(); ok && time.Until(deadline) <= pause {
+	if deadline, ok := ctx.Deadline(); ok && time.Until(deadline) <= backoff {
 		return 0, false
 	}
 	if o.OnRetry != nil {
-		if f.unknown {
+		if f.mayBeApplied {
 			failure.markUnknown()
 		}
-		o.OnRetry(failure, pause)
+		o.OnRetry(failure, backoff)
 	}
-	return pause, true
+	return backoff, true
 }
 
-// lost reports whether no running attempt can change the call's failure any more.
-func (f *failover[T]) lost() bool {
+// hasFailed reports whether the call's failure is final, so that there is no need to wait for running attempts.
+func (f *failover[T]) hasFailed() bool {
 	switch {
 	case len(f.running) == 0:
 		return true
-	case !f.final:
+	case !f.noMoreAttempts:
 		return false
 	case !f.call.repeatable(), len(f.permits) == 0:
 		return true

@@ -21,8 +21,8 @@ import (
 	"github.com/conclave-dev/conclave/test/harness/bubble"
 )
 
-// within returns a context with a deadline of 5 s.
-func within(t *testing.T) context.Context {
+// deadlineContext returns a context with a deadline of 5 s.
+func deadlineContext(t *testing.T) context.Context {
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
 	t.Cleanup(cancel)
 	return ctx
@@ -61,14 +61,14 @@ func after(delay time.Duration, handle http.HandlerFunc) http.HandlerFunc {
 
 func TestOnlyTheFirstCallWaitsForASilentMember(t *testing.T) {
 	absent := func(w http.ResponseWriter, _ *http.Request) {
-		problem(w, 404, `"code":"key_not_found","outcome":"rejected"`)
+		writeProblem(w, 404, `"code":"key_not_found","outcome":"rejected"`)
 	}
-	for want, healthy := range map[error]http.HandlerFunc{nil: found, client.ErrNotFound: absent} {
+	for want, healthy := range map[error]http.HandlerFunc{nil: respondFound, client.ErrNotFound: absent} {
 		bubble.Test(t, func(t *testing.T) {
-			c := members{"a": after(time.Hour, found), "b": healthy}.client(t, client.Options{})
+			c := members{"a": after(time.Hour, respondFound), "b": healthy}.client(t, client.Options{})
 			began := time.Now()
 			for range 3 {
-				_, err := c.Get(within(t), "pay", "k", client.ReadOptions{})
+				_, err := c.Get(deadlineContext(t), "pay", "k", client.ReadOptions{})
 				if waited := time.Since(began); !errors.Is(err, want) || waited != 625*time.Millisecond {
 					t.Errorf("Get = %v after %v in all, want %v after 625ms", err, waited, want)
 				}
@@ -83,25 +83,25 @@ func TestASlowClusterHasTheWholeDeadlineAndGetsFewCopies(t *testing.T) {
 			var copies atomic.Int32
 			slow := func(w http.ResponseWriter, r *http.Request) {
 				copies.Add(1)
-				after(4900*time.Millisecond, written)(w, r)
+				after(4900*time.Millisecond, respondWritten)(w, r)
 			}
 			c := members{"a": slow, "b": slow}.client(t, client.Options{})
-			if _, err := c.Put(within(t), "pay", "k", nil, client.PutOptions{IdempotencyKey: key}); err != nil || copies.Load() != want {
+			if _, err := c.Put(deadlineContext(t), "pay", "k", nil, client.PutOptions{IdempotencyKey: key}); err != nil || copies.Load() != want {
 				t.Errorf("key %q: Put = %v after %d copies, want %d", key, err, copies.Load(), want)
 			}
 		})
 	}
 }
 
-func TestARefusalDoesNotSpeakForACopyAtASilentMember(t *testing.T) {
+func TestRejectionDoesNotCoverHedgedWrite(t *testing.T) {
 	full := func(w http.ResponseWriter, _ *http.Request) {
-		problem(w, 507, `"code":"memory_full","outcome":"rejected"`)
+		writeProblem(w, 507, `"code":"memory_full","outcome":"rejected"`)
 	}
 	for _, refusal := range []http.HandlerFunc{full, leaderless(0)} {
 		for delay, want := range map[time.Duration]error{3 * time.Second: nil, time.Hour: client.ErrOutcomeUnknown} {
 			bubble.Test(t, func(t *testing.T) {
-				c := members{"a": after(delay, written), "b": refusal}.client(t, client.Options{})
-				if _, err := c.Put(within(t), "pay", "k", nil, client.PutOptions{IdempotencyKey: "one"}); !errors.Is(err, want) {
+				c := members{"a": after(delay, respondWritten), "b": refusal}.client(t, client.Options{})
+				if _, err := c.Put(deadlineContext(t), "pay", "k", nil, client.PutOptions{IdempotencyKey: "one"}); !errors.Is(err, want) {
 					t.Errorf("first member answers after %v: Put = %v, want %v", delay, err, want)
 				}
 			})
@@ -115,7 +115,7 @@ func TestAWriteWithoutAKeyIsSentOnceWhenSeveralPingsAreAnswered(t *testing.T) {
 	server := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.RequestURI != "*" {
 			writes.Add(1)
-			after(50*time.Millisecond, unsure)(w, r)
+			after(50*time.Millisecond, respondOutcomeUnknown)(w, r)
 			return
 		}
 		if pings.Add(1) == 2 {
@@ -139,7 +139,7 @@ func TestAWriteThatTheTransportResentStaysUnknown(t *testing.T) {
 	for _, value := range []string{"", "v"} {
 		var requests atomic.Int32
 		c := connect(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			[]http.HandlerFunc{written, breaks, leaderless(0)}[requests.Add(1)-1](w, r)
+			[]http.HandlerFunc{respondWritten, breaks, leaderless(0)}[requests.Add(1)-1](w, r)
 		}))
 		if _, err := c.Put(t.Context(), "pay", "k", nil, client.PutOptions{}); err != nil {
 			t.Fatal(err)
@@ -154,7 +154,7 @@ func TestAWriteThatTheTransportResentStaysUnknown(t *testing.T) {
 func TestConcurrentCallsReuseTheirConnections(t *testing.T) {
 	const callers = 32
 	var opened atomic.Int32
-	server := httptest.NewUnstartedServer(after(time.Millisecond, written))
+	server := httptest.NewUnstartedServer(after(time.Millisecond, respondWritten))
 	server.Config.ConnState = func(_ net.Conn, state http.ConnState) {
 		if state == http.StateNew {
 			opened.Add(1)
@@ -180,7 +180,7 @@ func TestConcurrentCallsReuseTheirConnections(t *testing.T) {
 	}
 }
 
-func TestNoCallTakesALoginPageForAnAnswer(t *testing.T) {
+func TestCallsRejectProxyLoginPage(t *testing.T) {
 	for mediaType, page := range map[string]string{
 		"text/html": "<html>Please log in</html>", "text/plain": "Please log in", "application/json": `{"error":"log in"}`,
 	} {
@@ -189,7 +189,7 @@ func TestNoCallTakesALoginPageForAnAnswer(t *testing.T) {
 			w.Header().Set("ETag", `"1"`)
 			_, _ = io.WriteString(w, page+"\n")
 		}))
-		ctx, read := within(t), client.ReadOptions{}
+		ctx, read := deadlineContext(t), client.ReadOptions{}
 		for name, err := range map[string]error{
 			"Get":      errorOf(c.Get(ctx, "pay", "k", read)),
 			"Render":   errorOf(c.Render(ctx, "pay", client.RenderOptions{})),

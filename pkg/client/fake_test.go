@@ -20,8 +20,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// fakeStore answers as a node does for keys and listings, from a map. It knows
-// one namespace, "pay".
+// fakeStore serves keys and listings from a map, like a node. It has one namespace, "pay".
 type fakeStore struct {
 	t        *testing.T
 	mu       sync.Mutex
@@ -52,7 +51,7 @@ func connect(t *testing.T, handler http.Handler) *client.Client {
 	t.Helper()
 	server := httptest.NewServer(handler)
 	t.Cleanup(server.Close)
-	// Sent again, a request would reach the same handler.
+	// A retry would only reach the same handler.
 	c, err := client.New(client.Options{Endpoints: []string{server.URL}, HTTPClient: server.Client(), Attempts: 1})
 	if err != nil {
 		t.Fatal(err)
@@ -60,7 +59,7 @@ func connect(t *testing.T, handler http.Handler) *client.Client {
 	return c
 }
 
-// serve runs a handler and returns where.
+// serve runs a handler and returns its URL.
 func serve(t *testing.T, handler http.HandlerFunc) string {
 	t.Helper()
 	server := httptest.NewServer(handler)
@@ -68,8 +67,8 @@ func serve(t *testing.T, handler http.HandlerFunc) string {
 	return server.URL
 }
 
-// problem answers with a refusal that has these members.
-func problem(w http.ResponseWriter, status int, members string) {
+// writeProblem writes an RFC 9457 error response with the given JSON members.
+func writeProblem(w http.ResponseWriter, status int, members string) {
 	w.Header().Set("Content-Type", "application/problem+json")
 	w.WriteHeader(status)
 	fmt.Fprintf(w, `{"type":"/problems/x","status":%d,%s}`, status, members)
@@ -106,7 +105,7 @@ func (s *fakeStore) get(w http.ResponseWriter, r *http.Request) {
 	key := r.PathValue("key")
 	entry, ok := s.entries[key]
 	if !ok {
-		problem(w, 404, `"code":"key_not_found","title":"No such key","outcome":"rejected"`)
+		writeProblem(w, 404, `"code":"key_not_found","title":"No such key","outcome":"rejected"`)
 		return
 	}
 	s.answer(w, "application/vnd.conclave.entry+json", entry.envelope(key, true))
@@ -117,7 +116,7 @@ func (s *fakeStore) allowed(w http.ResponseWriter, r *http.Request, old fakeEntr
 	match, none := r.Header.Get("If-Match"), r.Header.Get("If-None-Match")
 	current := strconv.Quote(strconv.FormatUint(old.modified, 10))
 	if none == "*" && exists || match != "" && (!exists || match != current) {
-		problem(w, 412, `"code":"revision_mismatch","title":"Changed since your read","outcome":"rejected","requestId":"r-1","currentETag":`+strconv.Quote(current))
+		writeProblem(w, 412, `"code":"revision_mismatch","title":"Changed since your read","outcome":"rejected","requestId":"r-1","currentETag":`+strconv.Quote(current))
 		return false
 	}
 	return true
@@ -154,7 +153,7 @@ func (s *fakeStore) delete(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	if !exists {
-		problem(w, 404, `"code":"key_not_found","title":"No such key","outcome":"rejected"`)
+		writeProblem(w, 404, `"code":"key_not_found","title":"No such key","outcome":"rejected"`)
 		return
 	}
 	s.revision++

@@ -28,8 +28,8 @@ type FollowOptions struct {
 // It reports apply's result to the cluster: nil accepts the document, and an error or a
 // panic rejects it. After a rejection, apply must keep its previous configuration.
 //
-// Follow returns ctx's error when ctx ends, after it has reported that the reader leaves.
-// Before the first document, it also returns any error that a retry can't cure.
+// Follow returns ctx's error when ctx ends, after it has reported that the reader leaves. Before the first
+// document, it also returns any error that is not retryable.
 func (c *Client) Follow(ctx context.Context, namespace string, o FollowOptions, apply func(context.Context, *Document) error) error {
 	if o.Reader == "" {
 		var err error
@@ -41,14 +41,16 @@ func (c *Client) Follow(ctx context.Context, namespace string, o FollowOptions, 
 		return err
 	}
 	verdict := Verdict{State: ReaderApplying, Facts: ReaderFacts{Kind: KindProgram}}
-	last := Verdict{State: ReaderRejected, Reason: ReasonCrash} // unless the loop ends without a panic
+	// This is reported if apply panics. A normal exit replaces it.
+	last := Verdict{State: ReaderRejected, Reason: ReasonCrash}
 	defer func() {
 		last.ETag = verdict.ETag
 		last.Facts = verdict.Facts
 		if last.ETag != "" {
 			ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), lastReportTimeout)
 			defer cancel()
-			_, _ = c.Report(ctx, namespace, o.RenderOptions, last) // Otherwise the reader falls silent.
+			// If this fails, the reader is later listed as silent.
+			_, _ = c.Report(ctx, namespace, o.RenderOptions, last)
 		}
 	}()
 	for failures := 0; ctx.Err() == nil; {
@@ -63,7 +65,7 @@ func (c *Client) Follow(ctx context.Context, namespace string, o FollowOptions, 
 			if o.OnError != nil {
 				o.OnError(err)
 			}
-			sleep(ctx, c.pause(failures, 0))
+			sleep(ctx, c.backoff(failures, 0))
 			failures++
 			continue
 		}
@@ -87,7 +89,7 @@ func (c *Client) Follow(ctx context.Context, namespace string, o FollowOptions, 
 	return ctx.Err()
 }
 
-// whileReporting repeats a verdict during slow work, so that the reader isn't silent.
+// whileReporting runs work, and meanwhile repeats a verdict, so that the reader isn't listed as silent.
 func (c *Client) whileReporting(ctx context.Context, namespace string, o RenderOptions, v Verdict, work func() error) error {
 	ctx, cancel := context.WithCancel(ctx)
 	var reporting sync.WaitGroup

@@ -9,13 +9,13 @@ import (
 	"github.com/conclave-dev/conclave/pkg/client"
 )
 
-// once answers the first request with these bytes, and refuses all later ones.
-type once struct {
+// oneShotTransport responds to the first request with a fixed body, and refuses all later requests.
+type oneShotTransport struct {
 	mediaType string
 	body      []byte
 }
 
-func (o *once) RoundTrip(r *http.Request) (*http.Response, error) {
+func (o *oneShotTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	if o.body == nil {
 		o.mediaType, o.body = "application/problem+json", []byte(`{"code":"malformed","outcome":"rejected"}`)
 		return o.response(r, http.StatusBadRequest), nil
@@ -25,16 +25,16 @@ func (o *once) RoundTrip(r *http.Request) (*http.Response, error) {
 	return response, nil
 }
 
-func (o *once) response(r *http.Request, status int) *http.Response {
+func (o *oneShotTransport) response(r *http.Request, status int) *http.Response {
 	header := http.Header{"Content-Type": {o.mediaType}, "Conclave-Revision": {"1"}}
 	return &http.Response{StatusCode: status, Header: header, Body: io.NopCloser(bytes.NewReader(o.body)), Request: r}
 }
 
-// answeredBy returns a client that is answered with these bytes once.
-func answeredBy(t *testing.T, mediaType string, body []byte) *client.Client {
+// oneShotClient returns a client whose first request gets body as its response.
+func oneShotClient(t *testing.T, mediaType string, body []byte) *client.Client {
 	t.Helper()
 	c, err := client.New(client.Options{
-		Endpoints: []string{"http://a"}, HTTPClient: &http.Client{Transport: &once{mediaType, append([]byte{}, body...)}}, Attempts: 1, PauseMax: 1,
+		Endpoints: []string{"http://a"}, HTTPClient: &http.Client{Transport: &oneShotTransport{mediaType, append([]byte{}, body...)}}, Attempts: 1, PauseMax: 1,
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -42,8 +42,8 @@ func answeredBy(t *testing.T, mediaType string, body []byte) *client.Client {
 	return c
 }
 
-// FuzzWatch: whatever comes over a connection, a watch tells revisions in order and
-// each once, and ends with an error.
+// FuzzWatch checks that, for any response body, a watch yields revisions in order and once each, and ends with
+// an error.
 func FuzzWatch(f *testing.F) {
 	for _, lines := range [][]string{
 		{"5 bookmark", "6 put a b", "7 delete a", "bye"},
@@ -61,10 +61,10 @@ func FuzzWatch(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, body []byte, initial bool) {
 		last, ended := uint64(0), false
-		for event, err := range answeredBy(t, "text/event-stream", body).Watch(t.Context(), "pay", client.WatchOptions{Initial: initial}) {
+		for event, err := range oneShotClient(t, "text/event-stream", body).Watch(t.Context(), "pay", client.WatchOptions{Initial: initial}) {
 			switch {
 			case ended:
-				t.Fatal("something was told after the error")
+				t.Fatal("Watch yielded again after an error")
 			case err != nil:
 				ended = true
 			case event.Kind == client.EventResync:
@@ -81,8 +81,7 @@ func FuzzWatch(f *testing.F) {
 	})
 }
 
-// FuzzEntries: whatever comes as a listing, it ends, and without an error only if it
-// says itself that it is whole.
+// FuzzEntries checks that a listing ends for any response body, and succeeds only if the body has an end marker.
 func FuzzEntries(f *testing.F) {
 	f.Add([]byte(`{"key":"a","text":"v"}` + "\n" + `{"key":"b","base64":"AP8="}` + "\n" + `{"end":true,"revision":4,"entries":2}` + "\n"))
 	f.Add([]byte(`{"end":true}` + "\n"))
@@ -90,7 +89,7 @@ func FuzzEntries(f *testing.F) {
 	f.Fuzz(func(t *testing.T, body []byte) {
 		count := 0
 		var failure error
-		for entry, err := range answeredBy(t, "application/x-ndjson", body).Entries(t.Context(), "pay", client.ListOptions{}) {
+		for entry, err := range oneShotClient(t, "application/x-ndjson", body).Entries(t.Context(), "pay", client.ListOptions{}) {
 			if failure = err; err == nil {
 				count++
 				if entry == nil {
@@ -99,7 +98,7 @@ func FuzzEntries(f *testing.F) {
 			}
 		}
 		if failure == nil && !bytes.Contains(bytes.ToLower(body), []byte("end")) && !bytes.Contains(body, []byte(`\u`)) {
-			t.Errorf("a listing of %d entries without an end is taken for whole", count)
+			t.Errorf("a listing of %d entries without an end marker succeeded, want an error", count)
 		}
 	})
 }

@@ -23,8 +23,8 @@ func (c *Client) History(ctx context.Context, namespace, key string, o ReadOptio
 			Next    string
 		}
 		history := call{method: http.MethodGet, path: path, query: url.Values{}}
-		o.set(history.query)
-		pages(ctx, c, history, o, yield, func(p *page) ([]Change, string) {
+		o.addToQuery(history.query)
+		yieldPages(ctx, c, history, o, yield, func(p *page) ([]Change, string) {
 			for i := range p.Entries {
 				p.Entries[i].Entry.Namespace, p.Entries[i].Entry.Key = namespace, key
 			}
@@ -40,7 +40,7 @@ type Difference struct {
 	// the key was absent then.
 	Before *Entry `json:"before,omitempty"`
 	After  *Entry `json:"after,omitempty"`
-	// Reason is that of the key's last change up to To.
+	// Reason is the writer's message for the key's last change up to To.
 	Reason string `json:"reason,omitempty"`
 }
 
@@ -79,22 +79,23 @@ func (c *Client) Diff(ctx context.Context, namespace string, o DiffOptions) iter
 				diff.query.Set(name, value)
 			}
 		}
-		o.set(diff.query)
-		pages(ctx, c, diff, o.ReadOptions, yield, func(p *page) ([]Difference, string) { return p.Changes, p.Next })
+		o.addToQuery(diff.query)
+		yieldPages(ctx, c, diff, o.ReadOptions, yield, func(p *page) ([]Difference, string) { return p.Changes, p.Next })
 	}
 }
 
-// pages requests each page of a listing in turn, and yields its items.
-func pages[P, T any](ctx context.Context, c *Client, first call, o ReadOptions, yield func(*T, error) bool, open func(*P) ([]T, string)) {
+// yieldPages requests each page of a listing, and yields its items. unpack returns a page's items and the next
+// cursor.
+func yieldPages[P, T any](ctx context.Context, c *Client, request call, o ReadOptions, yield func(*T, error) bool, unpack func(*P) ([]T, string)) {
 	for cursor := ""; ; {
-		reply, err := c.do(ctx, first)
+		reply, err := c.do(ctx, request)
 		page := new(P)
 		if err == nil {
-			err = reply.readAs(first, o, page)
+			err = reply.decodeRead(request, o, page)
 		}
-		items, next := open(page)
+		items, next := unpack(page)
 		if err == nil && next != "" && next == cursor {
-			err = errors.New("client: the answer does not advance: a page gave its own cursor as the next")
+			err = errors.New("client: the listing does not advance: a page gave its own cursor as the next")
 		}
 		if err != nil {
 			yield(nil, err)
@@ -109,6 +110,6 @@ func pages[P, T any](ctx context.Context, c *Client, first call, o ReadOptions, 
 			return
 		}
 		cursor = next
-		first.query.Set("cursor", cursor)
+		request.query.Set("cursor", cursor)
 	}
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/conclave-dev/conclave/pkg/client"
 )
 
-func TestARealServerTellsWhatAKeyWas(t *testing.T) {
+func TestHistoryOnRealServer(t *testing.T) {
 	ctx := t.Context()
 	c := realServer(t)
 	var want []string
@@ -47,7 +47,7 @@ func TestARealServerTellsWhatAKeyWas(t *testing.T) {
 	}
 	for _, err := range c.History(ctx, "pay", "none", client.ReadOptions{}) {
 		if !errors.Is(err, client.ErrNotFound) {
-			t.Errorf("the history of a key that never was: %v", err)
+			t.Errorf("History of a key that never existed: %v", err)
 		}
 	}
 	old, err := c.Get(ctx, "pay", "a/k", client.ReadOptions{Revision: 10})
@@ -56,7 +56,7 @@ func TestARealServerTellsWhatAKeyWas(t *testing.T) {
 	}
 }
 
-func TestARealServerTellsWhyItRolledBack(t *testing.T) {
+func TestRollbackReasonOnRealServer(t *testing.T) {
 	ctx := t.Context()
 	c := realServer(t)
 	first, err := c.Put(ctx, "pay", "k", []byte("right"), client.PutOptions{})
@@ -87,7 +87,7 @@ func TestARealServerTellsWhyItRolledBack(t *testing.T) {
 	}
 }
 
-func TestARealServerTellsWhatDiffers(t *testing.T) {
+func TestDiffOnRealServer(t *testing.T) {
 	ctx := t.Context()
 	c := realServer(t)
 	var want []string
@@ -132,7 +132,7 @@ func TestARealServerTellsWhatDiffers(t *testing.T) {
 	}
 	for _, err := range c.Diff(ctx, "pay", client.DiffOptions{From: 9999}) {
 		if !errors.Is(err, client.CodeNotReached) {
-			t.Errorf("a revision that is to come: %v", err)
+			t.Errorf("Diff with a future revision: %v", err)
 		}
 	}
 	for _, err := range c.Diff(ctx, "", client.DiffOptions{From: 1}) {
@@ -142,7 +142,7 @@ func TestARealServerTellsWhatDiffers(t *testing.T) {
 	}
 }
 
-func TestPagesOfThePastThatDoNotAdvanceEnd(t *testing.T) {
+func TestHistoryPagingStopsOnRepeatedCursor(t *testing.T) {
 	requests := 0
 	c := connect(t, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		requests++

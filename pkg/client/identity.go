@@ -13,6 +13,8 @@ import (
 // A recovery or a restore advances the revision by at least twice as much.
 const recoveryGap = 500_000_000
 
+// errAbandonedCluster marks a response from a cluster that a recovery or restore has replaced, but whose nodes
+// still run.
 var errAbandonedCluster = errors.New("the endpoint serves an abandoned cluster")
 
 // clusterIdentity records which cluster a client uses.
@@ -22,7 +24,7 @@ type clusterIdentity struct {
 	id string
 	// revision is the cluster's highest known revision.
 	revision uint64
-	// endpoints lists the endpoints that have responded for the cluster.
+	// endpoints lists the endpoints at which the client has seen this cluster.
 	endpoints []string
 	// refusedID is the last abandoned cluster that caused a warning.
 	refusedID string
@@ -62,8 +64,8 @@ func (i *clusterIdentity) observe(endpoint, id string, revision uint64) (warning
 	return warning, nil
 }
 
-// mayBeAbandoned reports whether the client uses a recovered or restored cluster, and the endpoint
-// has not yet responded for it.
+// mayBeAbandoned reports whether the endpoint might still serve an old cluster: the client uses a recovered or
+// restored cluster, and hasn't yet seen that cluster at the endpoint.
 func (i *clusterIdentity) mayBeAbandoned(endpoint string) bool {
 	i.mu.Lock()
 	defer i.mu.Unlock()
@@ -88,12 +90,12 @@ func (c *Client) checkCluster(endpoint string, call call, response *http.Respons
 		return nil
 	}
 	return &Error{
-		Op: call.describe(), Endpoint: endpoint, Outcome: outcomeUnread(call), Retryable: !call.writes(), Err: err,
+		Op: call.describe(), Endpoint: endpoint, Outcome: outcomeWithoutResponse(call), Retryable: !call.writes(), Err: err,
 	}
 }
 
-// checkBeforeWrite returns an *Error if a write might go to an abandoned cluster. The write's own
-// response would reveal that too late.
+// checkBeforeWrite returns an *Error if a write might go to an abandoned cluster. It probes a doubtful endpoint
+// with a read, because the write's own response would come too late.
 func (c *Client) checkBeforeWrite(ctx context.Context, endpoint string, write call, token string) error {
 	if !write.writes() || !c.identity.mayBeAbandoned(endpoint) {
 		return nil

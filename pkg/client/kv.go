@@ -14,14 +14,14 @@ func (c *Client) Get(ctx context.Context, namespace, key string, o ReadOptions) 
 		return nil, err
 	}
 	get := call{method: http.MethodGet, path: path, query: url.Values{}, header: http.Header{"Accept": {entryType}}}
-	o.set(get.query)
+	o.addToQuery(get.query)
 	get.staleIfError = o.StaleIfError
 	reply, err := c.do(ctx, get)
 	if err != nil {
 		return nil, err
 	}
 	entry := new(Entry)
-	if err := reply.readAs(get, o, entry); err != nil {
+	if err := reply.decodeRead(get, o, entry); err != nil {
 		return nil, err
 	}
 	return entry, nil
@@ -31,15 +31,16 @@ func (c *Client) Get(ctx context.Context, namespace, key string, o ReadOptions) 
 type PutOptions struct {
 	// Type is the media type of the value; default application/octet-stream.
 	Type string
-	// KeepType prefers the key's current media type if that is JSON or YAML and the value parses
-	// as it. Nodes before 0.4.0 ignore it.
+	// KeepType keeps the key's current media type instead of Type, if the current type is JSON or YAML and the
+	// value parses as that type. Nodes before 0.4.0 ignore it.
 	KeepType bool
-	// IfRevision, if not 0, requires the key to have that revision. IfAbsent requires that
-	// the key doesn't exist, and IfExists that it does. Set at most one. A failed condition
-	// gives ErrChanged.
+	// IfRevision, if not 0, requires the key to have that revision. Set at most one of the three conditions. A
+	// failed condition gives ErrChanged.
 	IfRevision uint64
-	IfAbsent   bool
-	IfExists   bool
+	// IfAbsent requires that the key doesn't exist.
+	IfAbsent bool
+	// IfExists requires that the key exists.
+	IfExists bool
 	// DryRun checks the write without applying it, and Put returns the store's current
 	// revision. A later write can still fail.
 	DryRun bool
@@ -67,7 +68,7 @@ func (c *Client) Put(ctx context.Context, namespace, key string, value []byte, o
 // setDryRun makes the write a dry run if the caller asked for one.
 func (c *call) setDryRun(dryRun bool) {
 	if dryRun {
-		c.query, c.reads = url.Values{"dry-run": {"1"}}, true
+		c.query, c.readOnly = url.Values{"dry-run": {"1"}}, true
 	}
 }
 
@@ -119,16 +120,16 @@ func (c *Client) Patch(ctx context.Context, namespace, key string, patch []byte,
 }
 
 // writeKey sends a Put, Delete or Patch of one key.
-func (c *Client) writeKey(ctx context.Context, write call, namespace, key string, when precondition) (revision uint64, err error) {
+func (c *Client) writeKey(ctx context.Context, write call, namespace, key string, condition precondition) (revision uint64, err error) {
 	if write.path, err = entryPath(namespace, key); err != nil {
 		return 0, err
 	}
-	return c.write(ctx, write, when)
+	return c.write(ctx, write, condition)
 }
 
 // write sends a conditional write, and returns its revision.
-func (c *Client) write(ctx context.Context, write call, when precondition) (revision uint64, err error) {
-	if err := when.set(write.header); err != nil {
+func (c *Client) write(ctx context.Context, write call, condition precondition) (revision uint64, err error) {
+	if err := condition.addToHeader(write.header); err != nil {
 		return 0, err
 	}
 	reply, err := c.do(ctx, write)
@@ -136,7 +137,7 @@ func (c *Client) write(ctx context.Context, write call, when precondition) (revi
 		return 0, err
 	}
 	if revision, err = readRevision(reply.header); err != nil {
-		return 0, reply.unreadable(write, err)
+		return 0, reply.decodeError(write, err)
 	}
 	return revision, nil
 }
@@ -148,14 +149,14 @@ type precondition struct {
 	absent, exists bool
 }
 
-// set adds the condition to the header of a write.
-func (p precondition) set(header http.Header) error {
+// addToHeader adds the condition to the header of a write.
+func (p precondition) addToHeader(header http.Header) error {
 	if p.revision != 0 && (p.absent || p.exists) || p.absent && p.exists {
 		return errors.New("client: a write takes at most one condition")
 	}
 	switch {
 	case p.revision != 0:
-		header.Set("If-Match", writeETag(p.revision))
+		header.Set("If-Match", formatETag(p.revision))
 	case p.exists:
 		header.Set("If-Match", "*")
 	case p.absent:

@@ -9,9 +9,9 @@ import (
 	"time"
 )
 
-// WaitKey returns nil as soon as the key's revision differs from revision, which is 0
-// for an absent key. Unlike Watch, it needs the right to read only that key. Set
-// o.MinRevision to the revision of your read, so that a lagging node reports no change.
+// WaitKey returns nil as soon as the key's revision differs from revision, which is 0 for an absent key. Unlike
+// Watch, it needs the read permission only for that key. Set o.MinRevision to the revision of your read, so that
+// a lagging node doesn't report its older state as a change.
 //
 // WaitKey asks one endpoint at a time, until ctx ends. After a retryable error, the next call
 // starts at another.
@@ -21,13 +21,13 @@ func (c *Client) WaitKey(ctx context.Context, namespace, key string, revision ui
 		return err
 	}
 	poll := call{method: http.MethodGet, path: path, query: url.Values{"wait": {renderWait.String()}},
-		header: http.Header{"If-None-Match": {writeETag(revision)}}}
-	o.set(poll.query)
+		header: http.Header{"If-None-Match": {formatETag(revision)}}}
+	o.addToQuery(poll.query)
 	for {
 		endpoint := c.options.Endpoints[c.preferred.Load()]
-		next := time.Now().Add(time.Second) // in case a proxy answers without waiting
+		next := time.Now().Add(time.Second) // Limit the rate, in case a proxy responds without waiting.
 		attempt, cancel := context.WithTimeout(ctx, renderWait+c.options.AttemptTimeout)
-		_, err := c.ask(attempt, endpoint, poll, new(atomic.Bool))
+		_, err := c.roundTrip(attempt, endpoint, poll, new(atomic.Bool))
 		cancel()
 		failure, failed := errors.AsType[*Error](err)
 		switch {
@@ -37,7 +37,7 @@ func (c *Client) WaitKey(ctx context.Context, namespace, key string, revision ui
 			return nil
 		case failure.Code != CodeNotFound && failure.Status != http.StatusNotModified:
 			if failure.Retryable && ctx.Err() == nil {
-				c.leaveAfter(failure)
+				c.leaveAfterFailure(failure)
 			}
 			return err
 		case !sleep(ctx, time.Until(next)):

@@ -8,7 +8,8 @@ import (
 // LayersLevel is the feature level that ChannelPolicy.Layers needs.
 const LayersLevel = 8
 
-// LayerList is layers joined by newlines. Its JSON is a list. A slice would make Release incomparable.
+// LayerList is a list of layers, joined by newlines. It is encoded as a JSON array. Unlike a slice, it keeps
+// Release comparable.
 type LayerList string
 
 // List returns the layers.

@@ -39,7 +39,7 @@ type Page struct {
 	Next string `json:"next"`
 }
 
-// call makes the request of a listing.
+// call builds the request for a listing.
 func (o ListOptions) call(namespace string) (call, error) {
 	if namespace == "" {
 		return call{}, errors.New("client: a namespace is needed")
@@ -56,7 +56,7 @@ func (o ListOptions) call(namespace string) (call, error) {
 	if o.Values {
 		list.query.Set("values", "1")
 	}
-	o.set(list.query)
+	o.addToQuery(list.query)
 	list.staleIfError = o.StaleIfError
 	return list, nil
 }
@@ -72,7 +72,7 @@ func (c *Client) List(ctx context.Context, namespace string, o ListOptions) (*Pa
 		return nil, err
 	}
 	page := new(Page)
-	if err := reply.readAs(list, o.ReadOptions, page); err != nil {
+	if err := reply.decodeRead(list, o.ReadOptions, page); err != nil {
 		return nil, err
 	}
 	return page, nil
@@ -98,7 +98,7 @@ func (c *Client) Pages(ctx context.Context, namespace string, o ListOptions) ite
 	}
 }
 
-// streamType is the media type of a listing with one entry a line.
+// streamType is the media type of a listing with one entry per line.
 const streamType = "application/x-ndjson"
 
 // Entries yields all keys under o.Prefix at one revision, in byte order. It streams them, so
@@ -115,18 +115,18 @@ func (c *Client) Entries(ctx context.Context, namespace string, o ListOptions) i
 			return
 		}
 		list.header = http.Header{"Accept": {streamType}}
-		lines, err := c.follow(ctx, list, c.attemptTimeout(list))
+		lines, err := c.openStream(ctx, list, c.attemptTimeout(list))
 		if err != nil {
 			yield(nil, err)
 			return
 		}
 		defer lines.close()
-		if err := o.readStanding(lines.response.Header); err != nil {
-			yield(nil, lines.broken(err))
+		if err := o.fillStanding(lines.response.Header); err != nil {
+			yield(nil, lines.readError(err))
 			return
 		}
 		for count := 0; ; count++ {
-			entry, err := lines.entry(count)
+			entry, err := lines.readEntry(count)
 			if entry == nil && err == nil || !yield(entry, err) || err != nil {
 				return
 			}
@@ -134,12 +134,12 @@ func (c *Client) Entries(ctx context.Context, namespace string, o ListOptions) i
 	}
 }
 
-// entry reads the next entry of a listing. At the last line, it checks the number of entries
+// readEntry reads the next entry of a listing. At the last line, it checks the number of entries
 // and returns nil.
-func (s *stream) entry(count int) (*Entry, error) {
-	text, err := s.line()
+func (s *stream) readEntry(count int) (*Entry, error) {
+	text, err := s.readLine()
 	if errors.Is(err, io.EOF) {
-		err = s.broken(fmt.Errorf("the listing was cut off after %d entries", count))
+		err = s.readError(fmt.Errorf("the listing was cut off after %d entries", count))
 	}
 	if err != nil {
 		return nil, err
@@ -150,13 +150,13 @@ func (s *stream) entry(count int) (*Entry, error) {
 	}
 	entry := new(Entry)
 	if err := errors.Join(json.Unmarshal(text, &last), json.Unmarshal(text, entry)); err != nil {
-		return nil, s.broken(fmt.Errorf("decode entry %d: %w", count+1, err))
+		return nil, s.readError(fmt.Errorf("decode entry %d: %w", count+1, err))
 	}
 	if !last.End {
 		return entry, nil
 	}
 	if last.Entries != count {
-		return nil, s.broken(fmt.Errorf("expected %d entries, got %d", last.Entries, count))
+		return nil, s.readError(fmt.Errorf("expected %d entries, got %d", last.Entries, count))
 	}
 	return nil, nil
 }

@@ -12,7 +12,7 @@ import (
 // An older member answers CodeNoEndpoint.
 func (c *Client) Namespaces(ctx context.Context, o ReadOptions) ([]NamespaceUsage, error) {
 	list := call{method: http.MethodGet, path: "/v1/namespaces", query: url.Values{"limit": {"1000"}}}
-	o.set(list.query)
+	o.addToQuery(list.query)
 	all := []NamespaceUsage{}
 	for {
 		reply, err := c.do(ctx, list)
@@ -26,7 +26,7 @@ func (c *Client) Namespaces(ctx context.Context, o ReadOptions) ([]NamespaceUsag
 			} `json:"namespaces"`
 			Next string `json:"next"`
 		}
-		if err := reply.readAs(list, o, &page); err != nil {
+		if err := reply.decodeRead(list, o, &page); err != nil {
 			return nil, err
 		}
 		for _, n := range page.Namespaces {
@@ -40,7 +40,7 @@ func (c *Client) Namespaces(ctx context.Context, o ReadOptions) ([]NamespaceUsag
 		case "":
 			return all, nil
 		case list.query.Get("cursor"):
-			return nil, reply.unreadable(list, errors.New("the page repeats its own cursor"))
+			return nil, reply.decodeError(list, errors.New("the page repeats its own cursor"))
 		}
 		list.query.Set("cursor", page.Next)
 	}

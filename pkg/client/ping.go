@@ -16,34 +16,34 @@ const (
 	pingBurst    = 16
 )
 
-// pings decides which attempts begin with a ping. A frozen member still accepts a
-// connection and a request, and may apply the request when it wakes. A write that waits
-// for the answer to a ping hasn't been sent, so it can go to another member.
-type pings struct {
+// pingLimiter decides which attempts begin with a ping. A frozen member still accepts a connection and a
+// request, and may apply the request when it wakes. A write that is still waiting for its ping hasn't been sent,
+// so it can safely go to another member.
+type pingLimiter struct {
 	enabled bool
 
 	mu sync.Mutex
-	// refilled is when the whole burst is available again.
-	refilled time.Time
+	// refilledAt is when the whole burst is available again.
+	refilledAt time.Time
 	// proxied marks endpoints where something other than a node answers pings.
 	proxied [endpointsMax]bool
 }
 
-// wanted reports whether an attempt at an endpoint should ping first. hedge tells that
-// another attempt of the call is running.
-func (p *pings) wanted(at int, hedge, writes bool) bool {
+// shouldPing reports whether an attempt at an endpoint should ping first. Writes ping within the rate limit.
+// Hedged attempts, which run in parallel with another attempt of the call, ping without a limit.
+func (p *pingLimiter) shouldPing(index int, hedge, writes bool) bool {
 	if !p.enabled || !hedge && !writes {
 		return false
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	now := time.Now()
-	spent := max(p.refilled.Sub(now), 0)
-	if p.proxied[at] || !hedge && spent > (pingBurst-1)*pingInterval {
+	spent := max(p.refilledAt.Sub(now), 0)
+	if p.proxied[index] || !hedge && spent > (pingBurst-1)*pingInterval {
 		return false
 	}
 	if !hedge {
-		p.refilled = now.Add(spent + pingInterval)
+		p.refilledAt = now.Add(spent + pingInterval)
 	}
 	return true
 }
@@ -51,11 +51,11 @@ func (p *pings) wanted(at int, hedge, writes bool) bool {
 // ping sends OPTIONS * (RFC 9110, section 9.3.7), which a node's HTTP server answers
 // without touching the store. It fails if the endpoint is unreachable or silent. The
 // transport reuses the newest idle connection, so the next request reaches the same member.
-func (c *Client) ping(ctx context.Context, at int) error {
+func (c *Client) ping(ctx context.Context, index int) error {
 	ctx, cancel := context.WithTimeout(ctx, c.options.AttemptTimeout)
 	defer cancel()
-	var trace connections
-	request, err := http.NewRequestWithContext(trace.observe(ctx), http.MethodOptions, c.options.Endpoints[at], nil)
+	var trace connTrace
+	request, err := http.NewRequestWithContext(trace.observe(ctx), http.MethodOptions, c.options.Endpoints[index], nil)
 	if err != nil {
 		return err
 	}
@@ -63,7 +63,7 @@ func (c *Client) ping(ctx context.Context, at int) error {
 	response, err := c.http.Do(request)
 	if err != nil {
 		if trace.got.Load() == trace.wanted.Load() && ctx.Err() == nil {
-			return nil // a proxy may drop the ping and still pass the request on
+			return nil // The connection worked. A proxy may drop the ping and still forward the request.
 		}
 		return withoutURL(err)
 	}
@@ -71,7 +71,7 @@ func (c *Client) ping(ctx context.Context, at int) error {
 	if response.StatusCode != http.StatusOK {
 		c.pings.mu.Lock()
 		defer c.pings.mu.Unlock()
-		c.pings.proxied[at] = true
+		c.pings.proxied[index] = true
 	}
 	return nil
 }

@@ -5,11 +5,12 @@ import (
 	"net/http"
 )
 
-// PurgeResult is what a purge did.
+// PurgeResult is the result of Purge.
 type PurgeResult struct {
-	// Revision is the purge's own, and Floor the oldest at which the namespace can be read now.
+	// Revision is the revision of the purge itself.
 	Revision uint64 `json:"revision"`
-	Floor    uint64 `json:"floor"`
+	// Floor is the oldest revision at which the namespace can now be read.
+	Floor uint64 `json:"floor"`
 }
 
 // PurgeStatus says whether the members' disks still hold purged values.
@@ -24,7 +25,7 @@ type PurgeStatus struct {
 	Members  []PurgedDisk `json:"members"`
 }
 
-// PurgedDisk is what one member says about its disk.
+// PurgedDisk is one member's report on its disk.
 type PurgedDisk struct {
 	Name  string    `json:"name"`
 	State DiskState `json:"state"`
@@ -41,7 +42,8 @@ const (
 	DiskRewritten DiskState = "rewritten"
 	// DiskRewriting means that the member has not finished yet.
 	DiskRewriting DiskState = "rewriting"
-	// DiskLeftovers means that only set-aside directories remain, which somebody must delete.
+	// DiskLeftovers means that purged values may remain only in directories that the member has set aside. An
+	// admin must delete them; PurgedDisk.Detail lists them.
 	DiskLeftovers DiskState = "leftovers"
 	// DiskOutdated means that the member has finished, but its files may hold a release, schema,
 	// channel record, access rules or history that the namespace has lost since. Purge again.
@@ -50,10 +52,9 @@ const (
 	DiskUnreachable DiskState = "unreachable"
 )
 
-// Purge removes a namespace's history for good: its replaced and deleted values, and its
-// reasons. Current values, releases and channels stay. It needs the right access and feature level 5.
-// The members rewrite their disks afterwards; see PurgeStatus. After an unknown outcome,
-// call it again.
+// Purge permanently removes a namespace's history: its replaced and deleted values, and the writers' reasons.
+// Current values, releases and channels stay. It needs the "access" permission and feature level 5. The members
+// rewrite their disks afterwards; see PurgeStatus. After an unknown outcome, call it again.
 func (c *Client) Purge(ctx context.Context, namespace string) (*PurgeResult, error) {
 	path, err := namespacePath("/v1/purge", namespace)
 	if err != nil {
@@ -66,7 +67,8 @@ func (c *Client) Purge(ctx context.Context, namespace string) (*PurgeResult, err
 	return result, nil
 }
 
-// PurgeStatus asks every member about its disk. It needs the right access on the namespace.
+// PurgeStatus asks every member whether its disk still holds purged values. It needs the "access" permission on
+// the namespace.
 func (c *Client) PurgeStatus(ctx context.Context, namespace string) (*PurgeStatus, error) {
 	path, err := namespacePath("/v1/purge", namespace)
 	if err != nil {

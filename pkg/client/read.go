@@ -42,17 +42,17 @@ type ReadOptions struct {
 	Release string
 	// Standing, if not nil, receives the revision, consistency and staleness of the result.
 	Standing *Standing
-	// StaleIfError, if positive, lets a Linear read of a key, a listing or a render return the
-	// node's own state if that is at most so old, in whole seconds. The node first tries for 1 s,
-	// so give the call a longer deadline. Standing.Consistency is Local for such a result.
-	// Access rules, and a channel's hold or withdrawal, are as old as the result.
+	// StaleIfError, if positive, lets a failing Linear read of a key, a listing or a render fall back to the
+	// node's own state. The value is the maximum age of that state, in whole seconds. The node first tries for 1
+	// s, so give the call a longer deadline. Standing.Consistency is Local for such a result. Access rules, and
+	// a channel's hold or withdrawal, are as old as the result.
 	//
 	// Follow, Poll and WaitRender use it only for the first document. Other reads ignore it, as do
 	// nodes up to 0.5.0.
 	StaleIfError time.Duration
 }
 
-// Standing is a read's revision, consistency level and staleness.
+// Standing is the metadata of a read: its revision, consistency level and staleness.
 type Standing struct {
 	// Revision is the store's revision at which the node read.
 	Revision uint64
@@ -69,8 +69,8 @@ type Standing struct {
 // data is unknown.
 const Unproven time.Duration = 1<<63 - 1
 
-// set adds the options to a query.
-func (o ReadOptions) set(query url.Values) {
+// addToQuery adds the options to a query.
+func (o ReadOptions) addToQuery(query url.Values) {
 	switch {
 	case o.Consistency != "":
 	case o.MinRevision != 0:
@@ -95,8 +95,8 @@ func (o ReadOptions) set(query url.Values) {
 	}
 }
 
-// readStanding reads a reply's revision, consistency and staleness from its headers.
-func (o ReadOptions) readStanding(header http.Header) error {
+// fillStanding sets *o.Standing from a response's headers, if the caller asked for it.
+func (o ReadOptions) fillStanding(header http.Header) error {
 	if o.Standing == nil {
 		return nil
 	}
@@ -117,18 +117,18 @@ func (o ReadOptions) readStanding(header http.Header) error {
 	return nil
 }
 
-// readAs decodes the JSON reply to a read, and its Standing.
-func (r *reply) readAs(call call, o ReadOptions, value any) error {
+// decodeRead decodes the JSON response to a read into value, and fills o.Standing.
+func (r *reply) decodeRead(call call, o ReadOptions, value any) error {
 	if err := r.decode(call, value); err != nil {
 		return err
 	}
-	if err := o.readStanding(r.header); err != nil {
-		return r.unreadable(call, err)
+	if err := o.fillStanding(r.header); err != nil {
+		return r.decodeError(call, err)
 	}
 	return nil
 }
 
-// unreadable returns the error for a successful reply that can't be decoded.
-func (r *reply) unreadable(call call, err error) error {
-	return &Error{Op: call.describe(), Status: r.status, Outcome: outcomeUnread(call), Err: err}
+// decodeError returns the error for a successful reply that can't be decoded.
+func (r *reply) decodeError(call call, err error) error {
+	return &Error{Op: call.describe(), Status: r.status, Outcome: outcomeWithoutResponse(call), Err: err}
 }

@@ -46,19 +46,19 @@ type Reader struct {
 	NoReplicas bool       `json:"noReplicas,omitempty"`
 }
 
-// DocumentReaders counts the readers of one document of a channel that haven't left.
+// DocumentReaders counts a channel's readers that render the same document. It omits readers that have left.
 type DocumentReaders struct {
 	// Name is the document's last layer, followed by its files.
 	Name    string `json:"name"`
 	Readers int    `json:"readers"`
-	// Working readers accept what they run, and don't fail on the stable release. Failing
-	// readers fail on it; they also count while they are silent in a crash back-off.
+	// Working counts the readers that accept their current document, and don't fail on the stable release.
 	Working int `json:"working"`
+	// Failing counts the readers that fail on the stable release, even while they are silent in a crash backoff.
 	Failing int `json:"failing"`
-	// FailingExports counts the exports among the failing readers. Rescued counts the failing
-	// readers that work on the candidate, or are updating their workloads to it.
+	// FailingExports counts the ConfigExports among the failing readers.
 	FailingExports int `json:"failingExports,omitempty"`
-	Rescued        int `json:"rescued,omitempty"`
+	// Rescued counts the failing readers that work on the candidate, or are updating their workloads to it.
+	Rescued int `json:"rescued,omitempty"`
 }
 
 // ReadersOptions select readers.
@@ -87,8 +87,8 @@ type ReaderPage struct {
 	Matching int      `json:"matching"`
 	Readers  []Reader `json:"readers"`
 	Next     string   `json:"next,omitempty"`
-	// Documents is set with ReadersOptions.Channel. It has up to 64 documents that the caller
-	// may read, beginning with those that have no working reader.
+	// Documents is set with ReadersOptions.Channel. It has up to 64 documents that the caller may read.
+	// Documents without a working reader come first.
 	Documents []DocumentReaders `json:"documents,omitempty"`
 }
 
@@ -115,11 +115,11 @@ func (c *Client) Readers(ctx context.Context, namespace string, o ReadersOptions
 		return nil, err
 	}
 	page := &ReaderPage{}
-	if err := reply.readAs(list, ReadOptions{}, page); err != nil {
+	if err := reply.decodeRead(list, ReadOptions{}, page); err != nil {
 		return nil, err
 	}
 	if page.Next != "" && page.Next == o.Cursor {
-		return nil, reply.unreadable(list, errors.New("the page repeats its own cursor"))
+		return nil, reply.decodeError(list, errors.New("the page repeats its own cursor"))
 	}
 	return page, nil
 }
@@ -132,19 +132,19 @@ type WaitReadersOptions struct {
 	Revision uint64
 	// AtLeast is the number of readers that must accept; default 1.
 	AtLeast int
-	// IgnoreSilent doesn't wait for silent readers, such as those of a lost machine.
+	// IgnoreSilent skips readers that have stopped reporting, for example because their machine is lost.
 	IgnoreSilent bool
 }
 
 // ReadersError says which readers made WaitReaders fail.
 type ReadersError struct {
 	Revision uint64
-	// Readers are the first of Count readers that rejected the revision or, if Rejected is
-	// false, haven't accepted it.
+	// Rejected is set if readers rejected the revision. Otherwise they just haven't accepted it.
 	Rejected bool
-	Readers  []Reader
-	Count    int
-	// Accepted readers have accepted it, and AtLeast are needed.
+	// Readers lists the first of these readers, and Count counts all of them.
+	Readers []Reader
+	Count   int
+	// Accepted counts the readers that have accepted the revision, and AtLeast is the required number.
 	Accepted, AtLeast int
 	// Incomplete is ReaderPage.Incomplete.
 	Incomplete string
@@ -183,13 +183,13 @@ func (e *ReadersError) Error() string {
 const (
 	// readersInterval is the time between two listings of WaitReaders.
 	readersInterval = 500 * time.Millisecond
-	// namedReaders limits ReadersError.Readers.
-	namedReaders = 20
+	// maxNamedReaders limits ReadersError.Readers.
+	maxNamedReaders = 20
 )
 
-// WaitReaders waits until the list of readers is complete, and every reader has accepted
-// o.Revision or a later one. It returns their number. It returns a *ReadersError as soon as
-// a reader rejects such a revision, and one that names the missing readers when ctx ends.
+// WaitReaders waits until the list of readers is complete, and every reader has accepted o.Revision or a later
+// one. It returns their number. It returns a *ReadersError as soon as a reader rejects such a revision. When ctx
+// ends, its error wraps the last failure, usually a *ReadersError that names the missing readers.
 func (c *Client) WaitReaders(ctx context.Context, namespace string, o WaitReadersOptions) (accepted int, err error) {
 	if o.Revision == 0 {
 		return 0, errors.New("client: WaitReaders needs a revision")
@@ -214,12 +214,15 @@ func (c *Client) WaitReaders(ctx context.Context, namespace string, o WaitReader
 	}
 }
 
+// readersStatus lists the readers, and returns their progress in the form of a ReadersError, even if all have
+// accepted.
 func (c *Client) readersStatus(ctx context.Context, namespace string, o WaitReadersOptions) (*ReadersError, error) {
-	list := ReadersOptions{Prefix: o.Prefix, Channel: o.Channel, Behind: o.Revision, Limit: namedReaders}
+	list := ReadersOptions{Prefix: o.Prefix, Channel: o.Channel, Behind: o.Revision, Limit: maxNamedReaders}
 	page, err := c.Readers(ctx, namespace, list)
 	if err != nil {
 		return nil, err
 	}
+	// The accepted readers are all readers that haven't left, minus the page.Matching readers that are behind.
 	status := &ReadersError{Revision: o.Revision, Count: page.Matching, AtLeast: max(o.AtLeast, 1), Accepted: -page.Matching}
 	if !page.Complete {
 		status.Incomplete = cmp.Or(page.Incomplete, "the node gave no reason")
@@ -244,9 +247,9 @@ func (c *Client) readersStatus(ctx context.Context, namespace string, o WaitRead
 	if page, err = c.Readers(ctx, namespace, list); err != nil {
 		return nil, err
 	}
-	// A rejection of an earlier revision may be what this revision corrects.
+	// Ignore rejections of earlier revisions, because this revision may be their fix.
 	if rejected := slices.DeleteFunc(page.Readers, func(r Reader) bool { return r.Revision < o.Revision }); len(rejected) > 0 {
-		status.Rejected, status.Count, status.Readers = true, len(rejected), rejected[:min(len(rejected), namedReaders)]
+		status.Rejected, status.Count, status.Readers = true, len(rejected), rejected[:min(len(rejected), maxNamedReaders)]
 	}
 	return status, nil
 }

@@ -12,8 +12,8 @@ const MaxReasonBytes = 1024
 
 type reasonKey struct{}
 
-// WithReason returns a context under which every write records a reason in history. A reason
-// is one line of UTF-8. The empty one records none.
+// WithReason returns a context under which every write records a reason in history, like a commit message. A
+// reason is one line of UTF-8. An empty reason isn't recorded.
 //
 // Below feature level 5, a write with a reason fails with CodeFeatureLevel. Nodes of 0.2.0
 // and earlier ignore the reason.
@@ -21,8 +21,8 @@ func WithReason(ctx context.Context, reason string) context.Context {
 	return context.WithValue(ctx, reasonKey{}, reason)
 }
 
-// explain adds the context's reason to a write or a dry run.
-func (c *call) explain(ctx context.Context) {
+// addReason adds the context's reason to a write or a dry run.
+func (c *call) addReason(ctx context.Context) {
 	reason, _ := ctx.Value(reasonKey{}).(string)
 	if reason == "" || c.method == http.MethodGet || c.method == http.MethodHead {
 		return

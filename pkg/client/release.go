@@ -10,8 +10,8 @@ import (
 	"time"
 )
 
-// Release is a name for what a prefix held at a revision. It never changes, and
-// outlives history. ReadOptions.Release reads its keys.
+// Release is a named snapshot of the keys under a prefix. It never changes, and stays readable after history is
+// pruned. ReadOptions.Release reads its keys.
 type Release struct {
 	Name   string `json:"name"`
 	Prefix string `json:"prefix"`
@@ -23,7 +23,7 @@ type Release struct {
 	Time   time.Time `json:"time"`
 	Author string    `json:"by,omitempty"`
 	Keys   int       `json:"keys"`
-	// Bytes is what the release counts towards the quotas.
+	// Bytes is the size that counts towards the quotas.
 	Bytes int64 `json:"bytes"`
 	// Layers, unless empty, are the only folders within Prefix that the release holds.
 	Layers LayerList `json:"layers,omitempty"`
@@ -42,15 +42,15 @@ type MakeReleaseOptions struct {
 // ReleaseOptions select the releases to read.
 type ReleaseOptions struct {
 	ReadOptions
-	// Prefix selects the releases under it: "app/" selects releases of "app/" and "app/db/".
-	// The caller then needs rights only on Prefix, not on the whole namespace.
+	// Prefix selects the releases under it: "app/" selects releases of "app/" and "app/db/". The caller then
+	// needs permissions only on Prefix, not on the whole namespace.
 	Prefix string
 }
 
 // DeleteReleaseOptions are the options of DeleteRelease.
 type DeleteReleaseOptions struct {
-	// Prefix lets a caller delete a release with rights only on Prefix. The release's own
-	// prefix must start with it.
+	// Prefix lets a caller delete a release with permissions only on Prefix. The release's own prefix must start
+	// with it.
 	Prefix string
 	// IdempotencyKey makes the write safe to retry. See NewIdempotencyKey.
 	IdempotencyKey string
@@ -106,12 +106,12 @@ func (c *Client) readReleases(ctx context.Context, o ReleaseOptions, into any, s
 	if err != nil {
 		return err
 	}
-	o.set(get.query)
+	o.addToQuery(get.query)
 	reply, err := c.do(ctx, get)
 	if err != nil {
 		return err
 	}
-	return reply.readAs(get, o.ReadOptions, into)
+	return reply.decodeRead(get, o.ReadOptions, into)
 }
 
 func releaseCall(method, prefix string, segments ...string) (call, error) {

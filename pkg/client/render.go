@@ -99,8 +99,8 @@ func (o Overlays) Prefixes() []string {
 type Document struct {
 	// Type is its media type.
 	Type string
-	// ETag is its strong entity tag, which changes whenever the bytes do. If a proxy
-	// removes the node's tag, the client derives one from the bytes.
+	// ETag is a strong ETag, which changes whenever the bytes do. If a proxy removes the node's ETag, the client
+	// derives one from the bytes.
 	ETag  string
 	Bytes []byte
 	// Revision is the revision at which all layers were read.
@@ -116,7 +116,7 @@ type Document struct {
 	// release may still be withdrawn. With a channel, Revision is the store's revision.
 	Release   string
 	Candidate bool
-	// Channel is set only by Report and Poll, for a verdict with facts.
+	// Channel is set only by Report and Poll, and only if Verdict.Facts is set.
 	Channel ChannelAdvice
 }
 
@@ -132,7 +132,7 @@ func (c *Client) Render(ctx context.Context, namespace string, o RenderOptions) 
 	if err != nil {
 		return nil, err
 	}
-	return o.document(render, reply)
+	return o.parseDocument(render, reply)
 }
 
 // FieldSource says which key set or deleted a field of a document.
@@ -140,7 +140,7 @@ type FieldSource struct {
 	// Field is a JSON pointer, or the name of a variable or property.
 	Field string `json:"field"`
 	Key   string `json:"key"`
-	// Revision and By are those of the key's last write.
+	// Revision and By are the revision and the author of the key's last write.
 	Revision uint64 `json:"revision"`
 	By       string `json:"by,omitempty"`
 	Deleted  bool   `json:"deleted,omitempty"`
@@ -152,14 +152,14 @@ func (c *Client) Explain(ctx context.Context, namespace string, o RenderOptions)
 	if err != nil {
 		return nil, err
 	}
-	explain.tagged = false
+	explain.needsETag = false
 	explain.query.Set("explain", "true")
 	reply, err := c.do(ctx, explain)
 	if err != nil {
 		return nil, err
 	}
-	if err := o.readStanding(reply.header); err != nil {
-		return nil, reply.unreadable(explain, err)
+	if err := o.fillStanding(reply.header); err != nil {
+		return nil, reply.decodeError(explain, err)
 	}
 	var body struct{ Fields []FieldSource }
 	err = reply.decode(explain, &body)
@@ -170,7 +170,7 @@ func (o RenderOptions) call(namespace string) (call, error) {
 	if namespace == "" {
 		return call{}, errors.New("client: a namespace is needed")
 	}
-	render := call{method: http.MethodGet, path: "/v1/render/" + escapeSegment(namespace), query: url.Values{}, tagged: true}
+	render := call{method: http.MethodGet, path: "/v1/render/" + escapeSegment(namespace), query: url.Values{}, needsETag: true}
 	if o.Prefix != "" {
 		render.query.Set("prefix", o.Prefix)
 	}
@@ -202,16 +202,17 @@ func (o RenderOptions) call(namespace string) (call, error) {
 		}
 		render.header = http.Header{readerHeader: {o.Reader}}
 	}
-	o.set(render.query)
+	o.addToQuery(render.query)
 	render.staleIfError = o.StaleIfError
 	return render, nil
 }
 
-func (o RenderOptions) document(render call, reply *reply) (*Document, error) {
+// parseDocument builds a Document from the response to a render. After a 304, its Bytes are nil.
+func (o RenderOptions) parseDocument(render call, reply *reply) (*Document, error) {
 	revision, err := readRevision(reply.header)
 	unchanged := reply.status == http.StatusNotModified // A proxy may drop the headers of a 304.
-	if err := cmp.Or(err, o.readStanding(reply.header)); err != nil && !unchanged {
-		return nil, reply.unreadable(render, err)
+	if err := cmp.Or(err, o.fillStanding(reply.header)); err != nil && !unchanged {
+		return nil, reply.decodeError(render, err)
 	}
 	d := &Document{Type: reply.header.Get("Content-Type"), ETag: documentETag(reply.header.Get("ETag")), Bytes: reply.body, Revision: revision}
 	if unchanged {
@@ -222,34 +223,34 @@ func (o RenderOptions) document(render call, reply *reply) (*Document, error) {
 	for count := range strings.FieldsSeq(strings.ReplaceAll(reply.header.Get("Conclave-Keys"), ",", " ")) {
 		keys, err := strconv.Atoi(count)
 		if err != nil {
-			return nil, reply.unreadable(render, fmt.Errorf("header Conclave-Keys: %w", err))
+			return nil, reply.decodeError(render, fmt.Errorf("header Conclave-Keys: %w", err))
 		}
 		d.Keys = append(d.Keys, keys)
 	}
 	for escaped := range strings.FieldsSeq(strings.ReplaceAll(reply.header.Get("Conclave-Sources"), ",", " ")) {
 		source, err := url.PathUnescape(escaped)
 		if err != nil {
-			return nil, reply.unreadable(render, fmt.Errorf("header Conclave-Sources: %w", err))
+			return nil, reply.decodeError(render, fmt.Errorf("header Conclave-Sources: %w", err))
 		}
 		d.Sources = append(d.Sources, source)
 	}
 	if render.query.Has("key") && d.Sources == nil && !unchanged {
-		return nil, reply.unreadable(render, errNoSources)
+		return nil, reply.decodeError(render, errNoSources)
 	}
 	release, mark, _ := strings.Cut(reply.header.Get("Conclave-Release"), ";")
 	d.Release = release
 	d.Candidate = strings.TrimSpace(mark) == "candidate"
 	if o.Channel != "" && release == "" && !unchanged {
-		return nil, reply.unreadable(render, errNoReleaseHeader)
+		return nil, reply.decodeError(render, errNoReleaseHeader)
 	}
 	d.Warnings, d.Channel = reply.header.Values("Conclave-Warning"), parseAdvice(reply.header.Get(adviceHeader))
 	return d, nil
 }
 
-var errNoFiles = errors.New("this member is too old to render keys as files; finish the upgrade of all members")
+var errNoFileRenders = errors.New("this member is too old to render keys as files; finish the upgrade of all members")
 
-// lacksFiles reports whether a member refused a render because it knows no files.
-func (e *Error) lacksFiles() bool {
+// lacksFileRenders reports whether a member refused a render because it is too old to render keys as files.
+func (e *Error) lacksFileRenders() bool {
 	return e.Code == CodeUnsupported && slices.ContainsFunc([]string{`parameter "key"`, `parameter "profile"`, `parameter "separator"`, `format "tree"`},
 		func(name string) bool { return strings.Contains(e.Detail, name) })
 }
@@ -260,5 +261,5 @@ var errNoReleaseHeader = errors.New("the reply has no Conclave-Release header, s
 var errNoSources = errors.New("the reply has no Conclave-Sources header, so it may not be the requested file; " +
 	"configure the proxy in front of the nodes to pass on that header and the whole query")
 
-// documentETag removes what compression by a node or a proxy adds to a tag.
+// documentETag removes the W/ prefix and the -gzip suffix that compression by a proxy or a node adds to an ETag.
 func documentETag(tag string) string { return strings.Replace(strongETag(tag), `-gzip"`, `"`, 1) }

@@ -12,13 +12,13 @@ import (
 	"github.com/conclave-dev/conclave/pkg/client"
 )
 
-func TestFilesAndTreesComeFromAMemberThatKnowsThem(t *testing.T) {
+func TestFileRenderSkipsOldMember(t *testing.T) {
 	old := serve(t, func(w http.ResponseWriter, r *http.Request) {
 		detail := `format \"tree\" is not supported`
 		if r.URL.Query().Has("key") {
 			detail = `query parameter \"key\" is not supported on this GET`
 		}
-		problem(w, http.StatusBadRequest, `"code":"unsupported","outcome":"rejected","detail":"`+detail+`"`)
+		writeProblem(w, http.StatusBadRequest, `"code":"unsupported","outcome":"rejected","detail":"`+detail+`"`)
 	})
 	node := realURL(t)
 	open := func(endpoints ...string) *client.Client {

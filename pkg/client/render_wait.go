@@ -37,9 +37,10 @@ func (c *Client) WaitRender(ctx context.Context, namespace string, o RenderOptio
 	interval := renderWait
 	if !poll.query.Has("revision") && !poll.query.Has("release") {
 		poll.query.Set("wait", renderWait.String())
-		interval = time.Second // in case a proxy answers without waiting
+		interval = time.Second // Limit the rate, in case a proxy responds without waiting.
 		if strings.HasPrefix(etag, contentETagPrefix) {
-			interval = max(interval, c.options.PauseMax) // the node can't wait for a tag that it doesn't know
+			// The node can't wait on an ETag that the client computed.
+			interval = max(interval, c.options.PauseMax)
 		}
 	}
 	for failures := 0; ; {
@@ -53,7 +54,7 @@ func (c *Client) WaitRender(ctx context.Context, namespace string, o RenderOptio
 			if err != nil && (etag != ETagAbsent || !errors.Is(err, CodeNotFound)) {
 				return nil, explainReread(ctx, pollErr, err)
 			}
-			next = time.Now().Add(c.pause(failures, 0))
+			next = time.Now().Add(c.backoff(failures, 0))
 			failures++
 		}
 		if document != nil && document.ETag != etag {
@@ -78,20 +79,20 @@ func explainReread(ctx context.Context, pollErr, readErr error) error {
 
 var errNotModified = errors.New("not modified")
 
-// pollRender asks only the preferred endpoint: failover would take the wait for a
-// failure and send copies.
+// pollRender sends one long poll to the preferred endpoint. It bypasses failover, which would mistake the wait
+// for a slow node and send more requests.
 func (c *Client) pollRender(ctx context.Context, poll call, o RenderOptions) (*Document, error) {
 	ctx, cancel := context.WithTimeout(ctx, renderWait+c.options.AttemptTimeout)
 	defer cancel()
 	endpoint := c.options.Endpoints[c.preferred.Load()]
-	reply, err := c.ask(ctx, endpoint, poll, new(atomic.Bool))
+	reply, err := c.roundTrip(ctx, endpoint, poll, new(atomic.Bool))
 	if failure, ok := errors.AsType[*Error](err); ok && failure.Status == http.StatusNotModified {
 		return nil, errNotModified
 	} else if ok && failure.Retryable && !errors.Is(err, context.Canceled) {
-		c.leaveAfter(failure)
+		c.leaveAfterFailure(failure)
 	}
 	if err != nil {
 		return nil, err
 	}
-	return o.document(poll, reply)
+	return o.parseDocument(poll, reply)
 }

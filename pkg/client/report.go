@@ -13,15 +13,15 @@ import (
 type ReaderState string
 
 const (
-	// ReaderApplying has no verdict yet, or has an outdated document.
+	// ReaderApplying means that the reader has no verdict yet, or has an outdated document.
 	ReaderApplying ReaderState = "applying"
-	// ReaderAccepted runs with the document.
+	// ReaderAccepted means that the reader runs with the document.
 	ReaderAccepted ReaderState = "accepted"
-	// ReaderRejected can't run with the document.
+	// ReaderRejected means that the reader can't run with the document.
 	ReaderRejected ReaderState = "rejected"
-	// ReaderLeaving has stopped on request.
+	// ReaderLeaving means that the reader has stopped on request.
 	ReaderLeaving ReaderState = "leaving"
-	// ReaderSilent hasn't reported for 75 s. Only listings have this state.
+	// ReaderSilent means that the reader hasn't reported for 75 s. Only listings have this state.
 	ReaderSilent ReaderState = "silent"
 )
 
@@ -39,7 +39,7 @@ const (
 	ReasonCrash RejectReason = "crash"
 )
 
-// Verdict is what a reader reports about one document.
+// Verdict is a reader's report on one document, such as that it accepted or rejected it.
 type Verdict struct {
 	// ETag names the document. It is empty before the first one.
 	ETag  string
@@ -49,8 +49,8 @@ type Verdict struct {
 	Facts  ReaderFacts
 }
 
-// Report sends a verdict under the name o.Reader, and returns the current document without
-// waiting. If that has the verdict's ETag, its Bytes may be nil. Most programs need only Follow.
+// Report sends a verdict under the name o.Reader, and returns the current document without waiting. If the
+// document still has the verdict's ETag, its Bytes may be nil. Most programs need only Follow.
 func (c *Client) Report(ctx context.Context, namespace string, o RenderOptions, v Verdict) (*Document, error) {
 	report, err := v.call(namespace, o)
 	if err != nil {
@@ -60,11 +60,11 @@ func (c *Client) Report(ctx context.Context, namespace string, o RenderOptions, 
 	if err != nil {
 		return nil, err
 	}
-	return o.document(report, reply)
+	return o.parseDocument(report, reply)
 }
 
-// Poll is like Report, but waits up to 30 s for the document to change. A reader must poll
-// without pause, or it is listed as silent. With an empty o.Reader, Poll reports nothing.
+// Poll is like Report, but waits up to 30 s for the document to change. A reader must poll continuously, or it
+// is listed as silent. With an empty o.Reader, Poll reports nothing.
 func (c *Client) Poll(ctx context.Context, namespace string, o RenderOptions, v Verdict) (*Document, error) {
 	if v.ETag != "" {
 		o.StaleIfError = 0 // An old document would look like a change.
@@ -76,9 +76,10 @@ func (c *Client) Poll(ctx context.Context, namespace string, o RenderOptions, v 
 	interval := renderWait
 	if !poll.query.Has("revision") && !poll.query.Has("release") {
 		poll.query.Set("wait", renderWait.String())
-		interval = time.Second // in case a proxy answers without waiting
+		interval = time.Second // Limit the rate, in case a proxy responds without waiting.
 		if strings.HasPrefix(v.ETag, contentETagPrefix) {
-			interval = max(interval, c.options.PauseMax) // the node can't wait for a tag that it doesn't know
+			// The node can't wait on an ETag that the client computed.
+			interval = max(interval, c.options.PauseMax)
 		}
 	}
 	next := time.Now().Add(interval)

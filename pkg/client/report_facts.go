@@ -8,22 +8,24 @@ import (
 )
 
 const (
-	// RescueHold is how long a program must work before its reader forgets a failure on the
-	// stable release, and before other failing readers follow it to a candidate.
+	// RescueHold is how long a program must stay healthy to count as recovered. Only then does its reader forget
+	// a failure on the stable release, and do other failing readers get the same candidate. (A rescue is the
+	// early delivery of a rollout's candidate to a reader that fails on the stable release.)
 	RescueHold = 30 * time.Second
 	// MaxReaderPods limits ReaderFacts.Pods.
 	MaxReaderPods = 20
-	// RevertBake is the longest bake of a revert's steps and trial. Only its last bake is whole.
+	// RevertBake caps the bake time of the steps and of the trial (canary) pods in a rollout that restores the
+	// previous release's values. Only the last bake has its full length.
 	RevertBake = 10 * time.Second
 
 	factsHeader  = "Conclave-Reader-Facts"
 	adviceHeader = "Conclave-Channel"
 )
 
-// ReaderKind says what sends a reader's reports.
+// ReaderKind says which kind of component sends a reader's reports.
 type ReaderKind string
 
-// The kinds of readers.
+// A reader is conclave agent, a program that uses this package, or a ConfigExport (an "export" below).
 const (
 	KindAgent   ReaderKind = "agent"
 	KindProgram ReaderKind = "program"
@@ -34,9 +36,11 @@ const (
 type StableVerdict string
 
 const (
-	// StableWorked lets a new leader blame the candidate for the reader's failure at once.
+	// StableWorked means that the reader worked on the stable release. A new leader can then attribute the
+	// reader's failure to the candidate at once.
 	StableWorked StableVerdict = "worked"
-	// StableFailed asks for the candidate. Keep sending it while the reader runs the candidate.
+	// StableFailed means that the reader failed on the stable release, and asks for the candidate early. Keep
+	// sending it while the reader runs the candidate.
 	StableFailed StableVerdict = "failed"
 )
 
@@ -46,7 +50,7 @@ type ReaderWait string
 const (
 	// WaitProgress means that an update of several pods makes progress.
 	WaitProgress ReaderWait = "progress"
-	// WaitRoom means that no pod can try the document now.
+	// WaitRoom means that there is no capacity for a pod to try the document now.
 	WaitRoom ReaderWait = "room"
 	// WaitPods means that some pods of an export are starting or blocked. It delays the end of
 	// a bake, while the other waits restart the bake. It needs RetryLevel.
@@ -57,39 +61,41 @@ const (
 type ReaderUpdate string
 
 const (
-	// UpdateShared makes a ConfigChannel's newer keys wait for the rollout's end.
+	// UpdateShared means that the workloads have the candidate. A ConfigChannel then waits for the rollout to
+	// end before it rolls out newer keys.
 	UpdateShared ReaderUpdate = "shared"
-	// UpdateBlocked means that the update can't go on, so newer keys don't wait for it.
+	// UpdateBlocked means that the update can't proceed, so newer keys don't wait for it.
 	UpdateBlocked ReaderUpdate = "blocked"
 )
 
-// ReaderFacts help a rollout to interpret a verdict. Send them with every request of a
-// reader. Members of 0.3.0 ignore them.
+// ReaderFacts are attributes of a reader that help a rollout to interpret its verdict. Send them with every
+// request of a reader. Members of 0.3.0 ignore them.
 type ReaderFacts struct {
 	// Kind is required with any other fact.
 	Kind   ReaderKind
 	Stable StableVerdict
 	// Exited means that the program ended with status 0 by itself. It needs ReaderLeaving.
 	Exited bool
-	// ExitStatus goes with ReasonCrash. Nodes after 0.4.0 show a status from 1 to 255.
+	// ExitStatus is the program's exit status, for ReasonCrash. Nodes after 0.4.0 show a status from 1 to 255.
 	ExitStatus int
-	// Unverified means that nothing shows that the program has read the document.
+	// Unverified means that there is no evidence that the program has read the document.
 	Unverified bool
 	// NoTrial marks an export that can't try a candidate on extra pods. It gets the
 	// candidate in the last step.
 	NoTrial bool
 	// Trial means that an export's verdict covers only its trial pods.
 	Trial bool
-	// Waiting needs ReaderApplying.
+	// Waiting says why there is no verdict yet. It needs ReaderApplying.
 	Waiting ReaderWait
 	// Pods names an export's pods that run the document. JoinPods builds it.
 	Pods string
 
 	// The other facts are for exports, and need RetryLevel; see AtLevel.
 
-	// Cause says what a rejection of the candidate shows. It needs ReaderRejected.
+	// Cause classifies a rejection of the candidate. It needs ReaderRejected.
 	Cause WithdrawalCause
-	// Group is a reader's name. A rollout selects all exports of one group together.
+	// Group names the export's group, with the syntax of a reader's name. A rollout selects all exports of one
+	// group together.
 	Group string
 	// NoReplicas means that the workloads are scaled to zero. It needs ReaderLeaving.
 	NoReplicas bool
@@ -144,8 +150,8 @@ func (f ReaderFacts) String() string {
 	return strings.Join(parts, "; ")
 }
 
-// ChannelAdvice is what a channel tells a reader that sends ReaderFacts. It is zero from a
-// member of 0.3.0. It can change while the document's ETag stays.
+// ChannelAdvice describes a channel's policy and rollout to a reader that sends ReaderFacts. It is zero from a
+// member of 0.3.0. It can change while the document's ETag stays the same.
 type ChannelAdvice struct {
 	// Level is the store's feature level.
 	Level int
@@ -158,17 +164,17 @@ type ChannelAdvice struct {
 	// Revert means that the document is the candidate, which has the values of the previous
 	// release. A trial then lasts at most RevertBake.
 	Revert bool
-	// NeedsTrial means that the document is the candidate of a retry, and has failed in a trial
-	// before. An export must wait until it has room for another.
+	// NeedsTrial means that the document is the candidate of a retry, and has failed in a trial before. An
+	// export must wait until it has the capacity for another trial.
 	NeedsTrial bool
-	// Uncounted means that the caller is not among the channel's reporters.
+	// Uncounted means that the caller is not in ChannelPolicy.Reporters, so its reports don't count.
 	Uncounted bool
 	// These come from the channel's policy.
 	Bake, Timeout, Silence time.Duration
 	TolerancePercent       int
 }
 
-// parseAdvice skips unknown parts, which later versions may add.
+// parseAdvice parses the header Conclave-Channel. It skips unknown parts, which later versions may add.
 func parseAdvice(header string) (a ChannelAdvice) {
 	for part := range strings.SplitSeq(header, ";") {
 		key, value, _ := strings.Cut(strings.TrimSpace(part), "=")

@@ -9,42 +9,42 @@ import (
 	"time"
 )
 
-// pauseMin is the pause after the endpoints have all failed for the first time.
-const pauseMin = 100 * time.Millisecond
+// backoffMin is the backoff after all endpoints have failed for the first time.
+const backoffMin = 100 * time.Millisecond
 
-// mayRetry reports whether the call may be sent again. A repeatable call may after any
-// temporary failure. Another call may only if it was certainly not applied.
+// mayRetry reports whether the call may be sent again. A repeatable call may be retried after any temporary
+// failure, and any other call only if it was certainly not applied.
 func (e *Error) mayRetry(call call) bool {
 	if e.Outcome != Rejected {
 		return call.repeatable()
 	}
-	return e.Retryable && !(call.mustExist && errors.Is(e, CodeNotReached))
+	return e.Retryable && !(call.revisionMustExist && errors.Is(e, CodeNotReached))
 }
 
-// coversEarlierAttempts reports whether a refusal also holds for the earlier attempts of a
-// write with an idempotency key. That is so if the replicated state refused it, because the
-// state remembers its answer under the key. Any other refusal is one node's, at one time.
+// coversEarlierAttempts reports whether a rejection also applies to the earlier attempts of a write with an
+// idempotency key. That is true if the state machine rejected the write, because it stores the result under the
+// key. Any other rejection describes only one attempt at one node.
 func (e *Error) coversEarlierAttempts() bool {
 	return errors.Is(e, ErrChanged) || errors.Is(e, ErrNotFound)
 }
 
-// markUnknown makes the outcome unknown, because another copy of the write may have been
-// applied.
+// markUnknown makes the outcome Unknown, because another copy of the write may have been applied. It does
+// nothing if the error covers those copies too.
 func (e *Error) markUnknown() {
 	if !e.coversEarlierAttempts() {
 		e.Outcome, e.Retryable = Unknown, false
 	}
 }
 
-// preferResponse returns the last failure of a call, unless that got no response and an earlier
-// one is a node's. Without a quorum, no_leader says more than a timeout or a refused connection.
-// earlier may be nil. ended is the context's error, which the result keeps for errors.Is.
-func preferResponse(earlier, last *Error, ended error) *Error {
+// preferResponse returns the more informative of two failures: earlier if a node sent it and last got no
+// response, and otherwise last. Without a quorum, no_leader says more than a timeout or a refused connection.
+// earlier may be nil. ctxErr is the context's error, which the result keeps for errors.Is.
+func preferResponse(earlier, last *Error, ctxErr error) *Error {
 	if earlier == nil || earlier.Code == "" || last.Status != 0 {
 		return last
 	}
 	response := *earlier // Options.OnRetry may have kept the original.
-	response.Err = cmp.Or(ended, response.Err)
+	response.Err = cmp.Or(ctxErr, response.Err)
 	return &response
 }
 
@@ -59,21 +59,21 @@ func (e *Error) refusedByProxy() bool {
 	return false
 }
 
-// pause returns the wait after a number of failed rounds. It grows with each round, and is at
-// least what the node asked for, but at most PauseMax. A random part of up to a quarter is
-// added, so that clients that failed together don't retry together.
-func (c *Client) pause(round int, asked time.Duration) time.Duration {
-	pause := c.options.PauseMax
+// backoff returns the delay after a number of failed rounds. It doubles with each round, and is at least the
+// delay that the node requested, but at most PauseMax. Jitter of up to 25% is then added, so that clients that
+// failed together don't retry together.
+func (c *Client) backoff(round int, requested time.Duration) time.Duration {
+	delay := c.options.PauseMax
 	if round < 16 {
-		pause = min(pause, pauseMin<<round)
+		delay = min(delay, backoffMin<<round)
 	}
-	pause = min(max(pause, asked), c.options.PauseMax)
-	return pause + rand.N(pause/4+1)
+	delay = min(max(delay, requested), c.options.PauseMax)
+	return delay + rand.N(delay/4+1)
 }
 
-// sleep waits, and returns false when the context ended first.
-func sleep(ctx context.Context, pause time.Duration) bool {
-	timer := time.NewTimer(pause)
+// sleep waits for a duration. It returns false if the context ended first.
+func sleep(ctx context.Context, delay time.Duration) bool {
+	timer := time.NewTimer(delay)
 	defer timer.Stop()
 	select {
 	case <-timer.C:
@@ -83,10 +83,10 @@ func sleep(ctx context.Context, pause time.Duration) bool {
 	}
 }
 
-// avoid moves the preference to the next endpoint, if this one is preferred.
+// avoid makes the next endpoint the preferred one, if the given endpoint is preferred now.
 func (c *Client) avoid(endpoint string) {
-	at := c.preferred.Load()
-	if c.options.Endpoints[at] == endpoint {
-		c.preferred.CompareAndSwap(at, (at+1)%int64(len(c.options.Endpoints)))
+	index := c.preferred.Load()
+	if c.options.Endpoints[index] == endpoint {
+		c.preferred.CompareAndSwap(index, (index+1)%int64(len(c.options.Endpoints)))
 	}
 }

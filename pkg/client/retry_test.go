@@ -20,15 +20,15 @@ import (
 	"github.com/conclave-dev/conclave/test/harness/bubble"
 )
 
-// members are the nodes of a cluster by host name, each a function. They are
-// asked without a network, so that a test can own the clock.
+// members maps the host names of a cluster to their handlers. Requests use no network, so that a test can
+// control the clock.
 type members map[string]func(w http.ResponseWriter, r *http.Request)
 
-// errDown is what a member answers with that doesn't run.
+// errDown is the error of a request to a member that isn't running.
 var errDown = syscall.ECONNREFUSED
 
-// RoundTrip asks a member as http.Transport does: it tells of the connection first.
-// A member that is nil refuses it.
+// RoundTrip calls a member's handler. Like http.Transport, it first reports the connection to httptrace. A nil
+// member refuses the connection.
 func (m members) RoundTrip(r *http.Request) (*http.Response, error) {
 	trace := httptrace.ContextClientTrace(r.Context())
 	trace.GetConn(r.URL.Host)
@@ -81,7 +81,7 @@ func (p *pipedReply) Write(data []byte) (int, error) {
 	return p.body.Write(data)
 }
 
-// client returns a client of these members, a first.
+// client returns a client of these members, which tries the member "a" first.
 func (m members) client(t *testing.T, o client.Options) *client.Client {
 	t.Helper()
 	for _, host := range []string{"a", "b", "c"} {
@@ -97,23 +97,23 @@ func (m members) client(t *testing.T, o client.Options) *client.Client {
 	return c
 }
 
-// written answers as a node to a write.
-func written(w http.ResponseWriter, _ *http.Request) {
+// respondWritten responds like a node to a successful write.
+func respondWritten(w http.ResponseWriter, _ *http.Request) {
 	w.Header().Set("Conclave-Revision", "7")
 	w.WriteHeader(http.StatusCreated)
 }
 
-// found answers as a node to a read.
-func found(w http.ResponseWriter, _ *http.Request) {
+// respondFound responds like a node to a successful read.
+func respondFound(w http.ResponseWriter, _ *http.Request) {
 	w.Header().Set("Content-Type", "application/json")
 	fmt.Fprint(w, `{"key":"k","text":"v"}`)
 }
 
-// leaderless refuses as a node without a leader, which asks for a pause.
+// leaderless responds like a node without a leader, with Retry-After.
 func leaderless(seconds int) func(http.ResponseWriter, *http.Request) {
 	return func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Retry-After", fmt.Sprint(seconds))
-		problem(w, 503, `"code":"no_leader","outcome":"rejected","retryable":true`)
+		writeProblem(w, 503, `"code":"no_leader","outcome":"rejected","retryable":true`)
 	}
 }
 
@@ -121,40 +121,40 @@ func hangs(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() }
 
 func breaks(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }
 
-func unsure(w http.ResponseWriter, _ *http.Request) {
-	problem(w, 504, `"code":"outcome_unknown","outcome":"unknown"`)
+func respondOutcomeUnknown(w http.ResponseWriter, _ *http.Request) {
+	writeProblem(w, 504, `"code":"outcome_unknown","outcome":"unknown"`)
 }
 
 func TestAnotherMemberIsAskedWhereTheOutcomeAllows(t *testing.T) {
 	for name, c := range map[string]struct {
 		first func(http.ResponseWriter, *http.Request)
-		// writes, named and reads tell what the second member must be asked for: a
-		// write without an idempotency key, one with it, and a read.
+		// writes, named and reads say whether the client must retry at the second member: for a write without an
+		// idempotency key, a write with one, and a read.
 		writes, named, reads bool
 	}{
 		"down":              {nil, true, true, true},
 		"without a leader":  {leaderless(1), true, true, true},
 		"hanging":           {hangs, false, true, true},
 		"breaking off":      {breaks, false, true, true},
-		"unsure":            {unsure, false, true, false},
+		"unsure":            {respondOutcomeUnknown, false, true, false},
 		"a gateway between": {func(w http.ResponseWriter, _ *http.Request) { http.Error(w, "bad gateway", 502) }, false, true, true},
 		"refusing for good": {func(w http.ResponseWriter, _ *http.Request) {
-			problem(w, 400, `"code":"malformed","outcome":"rejected"`)
+			writeProblem(w, 400, `"code":"malformed","outcome":"rejected"`)
 		}, false, false, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			bubble.Test(t, func(t *testing.T) {
 				ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 				defer cancel()
-				store := members{"a": c.first, "b": written}.client(t, client.Options{})
+				store := members{"a": c.first, "b": respondWritten}.client(t, client.Options{})
 				if _, err := store.Put(ctx, "pay", "k", nil, client.PutOptions{}); (err == nil) != c.writes {
 					t.Errorf("Put = %v, want an answer of the second member: %v", err, c.writes)
 				}
-				store = members{"a": c.first, "b": written}.client(t, client.Options{})
+				store = members{"a": c.first, "b": respondWritten}.client(t, client.Options{})
 				if _, err := store.Put(t.Context(), "pay", "k", nil, client.PutOptions{IdempotencyKey: "one"}); (err == nil) != c.named {
 					t.Errorf("Put with a key = %v, want an answer of the second member: %v", err, c.named)
 				}
-				store = members{"a": c.first, "b": found}.client(t, client.Options{})
+				store = members{"a": c.first, "b": respondFound}.client(t, client.Options{})
 				if _, err := store.Get(t.Context(), "pay", "k", client.ReadOptions{}); (err == nil) != c.reads {
 					t.Errorf("Get = %v, want an answer of the second member: %v", err, c.reads)
 				}
@@ -165,7 +165,7 @@ func TestAnotherMemberIsAskedWhereTheOutcomeAllows(t *testing.T) {
 
 func TestTheMemberThatAnsweredIsAskedFirst(t *testing.T) {
 	asked := 0
-	m := members{"b": found, "a": func(w http.ResponseWriter, r *http.Request) { asked++; leaderless(0)(w, r) }}
+	m := members{"b": respondFound, "a": func(w http.ResponseWriter, r *http.Request) { asked++; leaderless(0)(w, r) }}
 	store := m.client(t, client.Options{})
 	for range 5 {
 		if _, err := store.Get(t.Context(), "pay", "k", client.ReadOptions{}); err != nil {
@@ -177,7 +177,7 @@ func TestTheMemberThatAnsweredIsAskedFirst(t *testing.T) {
 	}
 }
 
-func TestAWriteThatNobodyAnswersEndsByItself(t *testing.T) {
+func TestWriteWithoutResponseTimesOut(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		var asks atomic.Int64
 		m := members{"a": func(_ http.ResponseWriter, r *http.Request) {
@@ -193,7 +193,7 @@ func TestAWriteThatNobodyAnswersEndsByItself(t *testing.T) {
 	})
 }
 
-func TestPausesGrowWithinTheirLimitAndHonourRetryAfter(t *testing.T) {
+func TestBackoffGrowsAndHonoursRetryAfter(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		asks := 0
 		m := members{"a": func(w http.ResponseWriter, r *http.Request) {
@@ -201,9 +201,9 @@ func TestPausesGrowWithinTheirLimitAndHonourRetryAfter(t *testing.T) {
 			leaderless([]int{0, 0, 2, 3600, 0, 0}[asks-1])(w, r)
 		}}
 		var pauses []time.Duration
-		var told []*client.Error
+		var reported []*client.Error
 		store := m.client(t, client.Options{Attempts: 6, PauseMax: 4 * time.Second, OnRetry: func(failure *client.Error, pause time.Duration) {
-			pauses, told = append(pauses, pause), append(told, failure)
+			pauses, reported = append(pauses, pause), append(reported, failure)
 		}})
 		began := time.Now()
 		_, err := store.Put(t.Context(), "pay", "k", nil, client.PutOptions{})
@@ -215,8 +215,8 @@ func TestPausesGrowWithinTheirLimitAndHonourRetryAfter(t *testing.T) {
 			if pauses[i] < least || pauses[i] > least+least/4 {
 				t.Errorf("pause %d was %v, want %v and up to a quarter more", i, pauses[i], least)
 			}
-			if told[i].Endpoint != "http://a" || told[i].Code != client.CodeNoLeader {
-				t.Errorf("told of %+v", told[i])
+			if reported[i].Endpoint != "http://a" || reported[i].Code != client.CodeNoLeader {
+				t.Errorf("OnRetry got %+v", reported[i])
 			}
 			sum += pauses[i]
 		}
@@ -226,12 +226,12 @@ func TestPausesGrowWithinTheirLimitAndHonourRetryAfter(t *testing.T) {
 	})
 }
 
-func TestAMemberThatClosesItsConnectionIsLeftWithoutThePauseItAsksFor(t *testing.T) {
+func TestRetryAfterIgnoredWhenConnectionCloses(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		asks := 0
 		balanced := members{"a": func(w http.ResponseWriter, r *http.Request) {
 			if asks++; asks > 1 {
-				written(w, r) // by another one behind the same name
+				respondWritten(w, r) // Another member behind the same name responds.
 				return
 			}
 			w.Header().Set("Connection", "close")
@@ -245,7 +245,7 @@ func TestAMemberThatClosesItsConnectionIsLeftWithoutThePauseItAsksFor(t *testing
 	})
 }
 
-func TestAPauseComesOnlyAfterAllMembersWereAsked(t *testing.T) {
+func TestBackoffOnlyAfterFullRound(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		var asked []string
 		refuse := func(w http.ResponseWriter, r *http.Request) {
@@ -267,7 +267,7 @@ func TestAPauseComesOnlyAfterAllMembersWereAsked(t *testing.T) {
 	})
 }
 
-func TestAPauseThatLeavesNoTimeIsNotWaitedFor(t *testing.T) {
+func TestBackoffPastDeadlineFailsAtOnce(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
 		defer cancel()
@@ -279,7 +279,7 @@ func TestAPauseThatLeavesNoTimeIsNotWaitedFor(t *testing.T) {
 	})
 }
 
-func TestAnEndedContextEndsThePause(t *testing.T) {
+func TestBackoffEndsWithContext(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		began := time.Now()
@@ -291,20 +291,20 @@ func TestAnEndedContextEndsThePause(t *testing.T) {
 	})
 }
 
-// silent hides from a client what becomes of its connections.
-type silent struct{ members }
+// untracedTransport reports no connections to httptrace.
+type untracedTransport struct{ members }
 
-func (s silent) RoundTrip(r *http.Request) (*http.Response, error) {
+func (s untracedTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	if serve := s.members[r.URL.Host]; serve != nil {
-		serve(httptest.NewRecorder(), r) // and the answer is lost
+		serve(httptest.NewRecorder(), r) // The response is lost.
 	}
 	return nil, io.EOF
 }
 
-func TestATransportThatTellsNothingLeavesAWriteUnknown(t *testing.T) {
+func TestUntracedTransportLeavesWriteUnknown(t *testing.T) {
 	served := 0
 	m := members{"a": func(http.ResponseWriter, *http.Request) { served++ }}
-	c, err := client.New(client.Options{Endpoints: []string{"http://a"}, HTTPClient: &http.Client{Transport: silent{m}}})
+	c, err := client.New(client.Options{Endpoints: []string{"http://a"}, HTTPClient: &http.Client{Transport: untracedTransport{m}}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -313,7 +313,7 @@ func TestATransportThatTellsNothingLeavesAWriteUnknown(t *testing.T) {
 	}
 }
 
-func TestOptionsThatMeanNothingAreRefused(t *testing.T) {
+func TestInvalidOptionsAreRejected(t *testing.T) {
 	one := []string{"http://a"}
 	for _, o := range []client.Options{
 		{},
@@ -336,13 +336,13 @@ func TestAWriteThatOneNodeMayHaveAppliedStaysUnknownWhenTheOthersRefuseIt(t *tes
 		outcome client.Outcome
 	}{
 		{"no leader", func(w http.ResponseWriter) {
-			problem(w, http.StatusServiceUnavailable, `"code":"no_leader","outcome":"rejected","retryable":true`)
+			writeProblem(w, http.StatusServiceUnavailable, `"code":"no_leader","outcome":"rejected","retryable":true`)
 		}, client.Unknown},
 		{"over the quota", func(w http.ResponseWriter) {
-			problem(w, http.StatusInsufficientStorage, `"code":"quota_exceeded","outcome":"rejected"`)
+			writeProblem(w, http.StatusInsufficientStorage, `"code":"quota_exceeded","outcome":"rejected"`)
 		}, client.Unknown},
 		{"a condition, which the store answers for both", func(w http.ResponseWriter) {
-			problem(w, http.StatusPreconditionFailed, `"code":"revision_mismatch","outcome":"rejected"`)
+			writeProblem(w, http.StatusPreconditionFailed, `"code":"revision_mismatch","outcome":"rejected"`)
 		}, client.Rejected},
 	} {
 		t.Run(test.name, func(t *testing.T) {
@@ -357,19 +357,19 @@ func TestAWriteThatOneNodeMayHaveAppliedStaysUnknownWhenTheOthersRefuseIt(t *tes
 					t.Errorf("got %v, want an outcome that is %s", err, test.outcome)
 				}
 				if errors.Is(err, client.ErrOutcomeUnknown) != (test.outcome == client.Unknown) {
-					t.Errorf("%v: errors.Is doesn't tell", err)
+					t.Errorf("%v: errors.Is disagrees with the outcome", err)
 				}
 			})
 		})
 	}
 }
 
-func TestARollbackToARevisionToComeIsNotTriedAgain(t *testing.T) {
+func TestRollbackToFutureRevisionIsNotRetried(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		asked := 0
 		c := members{"a": func(w http.ResponseWriter, _ *http.Request) {
 			asked++
-			problem(w, http.StatusGatewayTimeout, `"code":"revision_not_reached","outcome":"rejected","retryable":true`)
+			writeProblem(w, http.StatusGatewayTimeout, `"code":"revision_not_reached","outcome":"rejected","retryable":true`)
 		}}.client(t, client.Options{Attempts: 5})
 		if _, err := c.TryRollback(t.Context(), "pay", client.Rollback{To: 9999}); !errors.Is(err, client.CodeNotReached) {
 			t.Errorf("the dry run: %v", err)

@@ -21,9 +21,9 @@ type RevertResult struct {
 	Changed  int    `json:"changed"`
 }
 
-// Revert undoes one revision, as a new revision. If one of its keys no longer has what the
-// revision wrote, Revert changes nothing and returns ErrChanged, which names the key. It
-// needs feature level 5. After an error, see Error.Outcome.
+// Revert undoes one revision, as a new revision. If one of its keys no longer has the value that the revision
+// wrote, Revert changes nothing and returns ErrChanged, which names the key. It needs feature level 5. After an
+// error, see Error.Outcome.
 func (c *Client) Revert(ctx context.Context, namespace string, revision uint64, o RevertOptions) (*RevertResult, error) {
 	post, err := revertCall(namespace, revision)
 	if err != nil {
@@ -37,39 +37,41 @@ func (c *Client) Revert(ctx context.Context, namespace string, revision uint64, 
 	return result, nil
 }
 
-// RevertPreview is what a revert would do.
+// RevertPreview is the result of PreviewRevert.
 type RevertPreview struct {
 	Namespace string `json:"namespace"`
-	// Reverts is the revision to undo. Time, Author and Reason are its own.
+	// Reverts is the revision to undo. Time, Author and Reason describe that revision.
 	Reverts uint64    `json:"reverts"`
 	Time    time.Time `json:"time,omitzero"`
 	Author  string    `json:"by,omitempty"`
 	Reason  string    `json:"reason,omitempty"`
-	// Revision is the store's.
+	// Revision is the store's current revision.
 	Revision uint64 `json:"revision"`
-	// Changed counts the keys to restore, and Conflicts those of them that changed since.
-	Changed   int `json:"changed"`
+	// Changed counts the keys to restore.
+	Changed int `json:"changed"`
+	// Conflicts counts the keys to restore that have changed again since the revision.
 	Conflicts int `json:"conflicts"`
 	// Changes starts with the conflicts. It has at most 1000 keys and 4 MiB of values.
 	Changes []RevertChange `json:"changes"`
 }
 
-// RevertChange is what a revert would do to one key.
+// RevertChange describes how a revert would change one key.
 type RevertChange struct {
 	Key string `json:"key"`
-	// Before is the current entry, and After the one to restore. Nil stands for an absent key.
+	// Before is the current entry, or nil if the key is absent.
 	Before *Entry `json:"before,omitempty"`
-	After  *Entry `json:"after,omitempty"`
+	// After is the entry to restore, or nil if the revert deletes the key.
+	After *Entry `json:"after,omitempty"`
 	// Conflict reports that the key changed after the revision.
 	Conflict bool `json:"conflict,omitempty"`
-	// Merged is set for a conflict that merges: it is Before without the revision's change.
-	// Revert still fails. Write it in a Txn that requires Before's revision.
+	// Merged is set if a three-way merge resolves the conflict: it is Before without the revision's change.
+	// Revert still fails, so write Merged in a Txn that requires Before's revision.
 	Merged *Entry `json:"merged,omitempty"`
-	// Refusal says why a conflict doesn't merge. Nodes up to 0.4.0 leave it empty.
+	// Refusal says why the conflict can't be merged. Nodes up to 0.4.0 leave it empty.
 	Refusal string `json:"refusal,omitempty"`
 }
 
-// PreviewRevert returns what Revert would do now. Conflicts are no error.
+// PreviewRevert is a dry run of Revert. It reports conflicts in the result, not as an error.
 func (c *Client) PreviewRevert(ctx context.Context, namespace string, revision uint64) (*RevertPreview, error) {
 	post, err := revertCall(namespace, revision)
 	if err != nil {

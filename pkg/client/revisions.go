@@ -75,17 +75,17 @@ func (c *Client) revisionsPage(ctx context.Context, namespace string, before uin
 	if before != 0 {
 		get.query.Set("before", strconv.FormatUint(before, 10))
 	}
-	o.set(get.query)
+	o.addToQuery(get.query)
 	reply, err := c.do(ctx, get)
 	if err != nil {
 		return nil, err
 	}
 	page := new(revisionsPage)
-	if err := reply.readAs(get, o.ReadOptions, page); err != nil {
+	if err := reply.decodeRead(get, o.ReadOptions, page); err != nil {
 		return nil, err
 	}
 	if before != 0 && page.Next >= before {
-		return nil, reply.unreadable(get, errors.New("the page's cursor doesn't advance"))
+		return nil, reply.decodeError(get, errors.New("the page's cursor doesn't advance"))
 	}
 	return page, nil
 }

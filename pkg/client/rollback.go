@@ -59,7 +59,7 @@ func (c *Client) TryRollback(ctx context.Context, namespace string, o Rollback) 
 	if err != nil {
 		return 0, err
 	}
-	post.reads, post.query = true, url.Values{"dry-run": {"1"}}
+	post.readOnly, post.query = true, url.Values{"dry-run": {"1"}}
 	var preview struct{ From uint64 }
 	if err := c.post(ctx, post, &preview); err != nil {
 		return 0, err
@@ -67,7 +67,7 @@ func (c *Client) TryRollback(ctx context.Context, namespace string, o Rollback) 
 	return preview.From, nil
 }
 
-// call makes the request.
+// call builds the request for a rollback.
 func (o Rollback) call(namespace string) (call, error) {
 	if namespace == "" {
 		return call{}, errors.New("client: a namespace is needed")
@@ -76,6 +76,6 @@ func (o Rollback) call(namespace string) (call, error) {
 	if err != nil {
 		return call{}, fmt.Errorf("client: rollback: %w", err)
 	}
-	return call{method: http.MethodPost, path: "/v1/rollback/" + escapeSegment(namespace), body: body, mustExist: true,
+	return call{method: http.MethodPost, path: "/v1/rollback/" + escapeSegment(namespace), body: body, revisionMustExist: true,
 		header: http.Header{"Content-Type": {"application/json"}}}, nil
 }

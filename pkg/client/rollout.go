@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// StepList is steps joined by commas, such as "1,10%,100%". Its JSON is a list. A slice would
-// make Rollout incomparable.
+// StepList is a list of steps, joined by commas, such as "1,10%,100%". It is encoded as a JSON array. Unlike a
+// slice, it keeps Rollout comparable.
 type StepList string
 
 // List returns the steps.
@@ -41,7 +41,7 @@ const (
 	RolloutUndone RolloutState = "undone"
 )
 
-// Rollout moves the readers of a channel to a release.
+// Rollout moves the readers of a channel, step by step, from the stable release to a new release, the candidate.
 type Rollout struct {
 	// ID is the revision that started the rollout.
 	ID    uint64       `json:"id"`
@@ -63,12 +63,13 @@ type Rollout struct {
 	Expected int    `json:"expected"`
 	// Reason says why the rollout ended.
 	Reason string `json:"reason,omitempty"`
-	// EndedBy is who withdrew, promoted or undid it. It is empty for the leader, and below level 6.
+	// EndedBy is the user who withdrew, promoted or undid the rollout. It is empty if the leader ended it, and
+	// below feature level 6.
 	EndedBy string `json:"endedBy,omitempty"`
-	// Halted, unless empty, says why only readers that fail on the stable release get the
-	// candidate. The rollout still runs.
+	// Halted is set while the rollout is halted, and gives the reason. The rollout still runs, but only readers
+	// that fail on the stable release get the candidate.
 	Halted string `json:"halted,omitempty"`
-	// Message and Now are the starter's StartOptions.Reason and StartOptions.Now.
+	// Message and Now are the StartOptions.Reason and StartOptions.Now with which the rollout was started.
 	Message string `json:"message,omitempty"`
 	Now     bool   `json:"now,omitempty"`
 	// AwaitsApproval is set while the rollout runs, but no reader may get the candidate yet.
@@ -82,7 +83,7 @@ type Rollout struct {
 
 	// The other fields need RetryLevel.
 
-	// Cause is that of the withdrawal or halt.
+	// Cause classifies the withdrawal or halt.
 	Cause WithdrawalCause `json:"cause,omitempty"`
 	// Retry is set if the rollout tries a withdrawn release again. ScheduledRetries counts the
 	// release's retries of the kind RetryScheduled, including this one.
@@ -104,17 +105,17 @@ type RolloutProgress struct {
 	Failed   int `json:"failed"`
 	// BakeLeftMillis is 0 outside a bake.
 	BakeLeftMillis int64 `json:"bakeLeftMillis"`
-	// Readers names up to 100 readers that have accepted the candidate. Checks should judge them.
-	// An export appears as its pods.
+	// Readers names up to 100 readers that have accepted the candidate. Checks should evaluate these readers. A
+	// ConfigExport is listed by the names of its pods.
 	Readers []string `json:"readers"`
 	// Rescued counts the readers that have accepted the candidate and fail on the stable release.
 	Rescued int `json:"rescued,omitempty"`
-	// Notes are sentences for people, such as which documents were dropped.
+	// Notes are human-readable remarks, such as which documents were dropped.
 	Notes []string `json:"notes,omitempty"`
 }
 
-// AwaitsCheck reports whether the rollout waits only for a check to pass. Whoever runs the
-// check can then run it early.
+// AwaitsCheck reports whether the rollout waits only for a check to pass. The caller can then run the check
+// early.
 func (p *RolloutProgress) AwaitsCheck() bool {
 	// Released leaders send only the text, so these first words are part of the API.
 	return strings.HasPrefix(p.Waiting, "check ")
@@ -160,58 +161,58 @@ func (c *Client) StartRollout(ctx context.Context, namespace, channel string, o 
 // It returns ErrChanged if the channel has changed since, and CodeForbidden if the caller is
 // no approver, started the rollout or wrote a part of it.
 func (c *Client) ApproveRollout(ctx context.Context, namespace, channel string, o ChannelWriteOptions) (*Channel, error) {
-	return c.act(ctx, namespace, channel, rolloutAction{Action: "approve", RolloutOptions: RolloutOptions{ChannelWriteOptions: o}})
+	return c.postRolloutAction(ctx, namespace, channel, rolloutAction{Action: "approve", RolloutOptions: RolloutOptions{ChannelWriteOptions: o}})
 }
 
 // PromoteRollout makes the candidate stable without the remaining steps. It returns
 // CodeChannelState if no rollout runs, or if it awaits approval.
 func (c *Client) PromoteRollout(ctx context.Context, namespace, channel string, o RolloutOptions) (*Channel, error) {
-	return c.act(ctx, namespace, channel, rolloutAction{Action: "promote", RolloutOptions: o})
+	return c.postRolloutAction(ctx, namespace, channel, rolloutAction{Action: "promote", RolloutOptions: o})
 }
 
 // WithdrawRollout returns all readers to the stable release. The reason is one line of at
 // most 512 bytes. After a withdrawal that allows a retry, it ends the retries. Otherwise it
 // returns CodeChannelState if no rollout runs.
 func (c *Client) WithdrawRollout(ctx context.Context, namespace, channel, reason string, o RolloutOptions) (*Channel, error) {
-	return c.act(ctx, namespace, channel, rolloutAction{Action: "withdraw", RolloutOptions: o, Reason: reason})
+	return c.postRolloutAction(ctx, namespace, channel, rolloutAction{Action: "withdraw", RolloutOptions: o, Reason: reason})
 }
 
 // UndoRollout makes the previous release stable at once. It returns CodeChannelState if
 // there is none, or if a rollout runs. After a withdrawal, it needs o.ID or o.IfRevision.
 func (c *Client) UndoRollout(ctx context.Context, namespace, channel string, o RolloutOptions) (*Channel, error) {
-	return c.act(ctx, namespace, channel, rolloutAction{Action: "undo", RolloutOptions: o})
+	return c.postRolloutAction(ctx, namespace, channel, rolloutAction{Action: "undo", RolloutOptions: o})
 }
 
-// PassCheck records that a check passed. step and o.ID must be those from before the check
-// ran. Call it once per ChannelPolicy.CheckInterval: the leader withdraws the rollout when
-// a check stays silent. It returns CodeChannelState once the rollout has ended.
+// PassCheck records that a check passed. Read step and o.ID before you run the check. Call it once per
+// ChannelPolicy.CheckInterval: the leader withdraws the rollout if a check stops reporting. It returns
+// CodeChannelState once the rollout has ended.
 func (c *Client) PassCheck(ctx context.Context, namespace, channel, check string, step int, o RolloutOptions) error {
-	_, err := c.act(ctx, namespace, channel, rolloutAction{Action: "pass", RolloutOptions: o, Check: check, Step: step})
+	_, err := c.postRolloutAction(ctx, namespace, channel, rolloutAction{Action: "pass", RolloutOptions: o, Check: check, Step: step})
 	return err
 }
 
-// PendCheck records that a check runs, but has no result yet. The check is then not silent.
-// The step still times out without a pass. A member of 0.3.0 answers CodeMalformed.
+// PendCheck records that a check is running, but has no result yet, so that it doesn't count as silent. The step
+// still times out unless the check passes. A member of 0.3.0 returns CodeMalformed.
 func (c *Client) PendCheck(ctx context.Context, namespace, channel, check string, step int, o RolloutOptions) error {
-	_, err := c.act(ctx, namespace, channel, rolloutAction{Action: "pending", RolloutOptions: o, Check: check, Step: step})
+	_, err := c.postRolloutAction(ctx, namespace, channel, rolloutAction{Action: "pending", RolloutOptions: o, Check: check, Step: step})
 	return err
 }
 
-// FailCheck is WithdrawRollout for a failed check. If readers need the candidate because they
-// fail on the stable release, it halts the rollout instead.
+// FailCheck withdraws the rollout because a check failed. If readers need the candidate because they fail on the
+// stable release, it halts the rollout instead.
 func (c *Client) FailCheck(ctx context.Context, namespace, channel, reason string, o RolloutOptions) (*Channel, error) {
-	changed, err := c.act(ctx, namespace, channel, rolloutAction{Action: "fail", RolloutOptions: o, Reason: reason})
+	changed, err := c.postRolloutAction(ctx, namespace, channel, rolloutAction{Action: "fail", RolloutOptions: o, Reason: reason})
 	if errors.Is(err, CodeMalformed) { // A member of 0.3.0 lacks the action.
 		return c.WithdrawRollout(ctx, namespace, channel, reason, o)
 	}
 	return changed, err
 }
 
-// HoldChannel withdraws a running rollout, and answers every read through the channel with
-// CodeChannelHeld, so that readers keep what they run. A start with StartOptions.Now ends the
-// hold. The reason is one line of at most 512 bytes. It needs feature level 6.
+// HoldChannel withdraws a running rollout, and makes every read through the channel fail with CodeChannelHeld,
+// so that readers keep their current configuration. StartRollout with StartOptions.Now ends the hold. The reason
+// is one line of at most 512 bytes. It needs feature level 6.
 func (c *Client) HoldChannel(ctx context.Context, namespace, channel, reason string, o ChannelWriteOptions) (*Channel, error) {
-	return c.act(ctx, namespace, channel, rolloutAction{Action: "hold", RolloutOptions: RolloutOptions{ChannelWriteOptions: o}, Reason: reason})
+	return c.postRolloutAction(ctx, namespace, channel, rolloutAction{Action: "hold", RolloutOptions: RolloutOptions{ChannelWriteOptions: o}, Reason: reason})
 }
 
 type rolloutAction struct {
@@ -223,6 +224,6 @@ type rolloutAction struct {
 	Retry  RetryKind `json:"retry,omitempty"`
 }
 
-func (c *Client) act(ctx context.Context, namespace, channel string, a rolloutAction) (*Channel, error) {
+func (c *Client) postRolloutAction(ctx context.Context, namespace, channel string, a rolloutAction) (*Channel, error) {
 	return c.changeChannel(ctx, http.MethodPost, "/v1/rollouts", namespace, channel, a, a.ChannelWriteOptions)
 }

@@ -25,12 +25,13 @@ type Schema struct {
 
 // SchemaOptions set the condition of AttachSchema and DetachSchema.
 type SchemaOptions struct {
-	// IfRevision, if not 0, requires the prefix's schema to have that revision. IfAbsent
-	// requires that the prefix has no schema, and IfExists that it has one. Set at most one.
-	// A failed condition gives ErrChanged.
+	// IfRevision, if not 0, requires the prefix's schema to have that revision. Set at most one of the three
+	// conditions. A failed condition gives ErrChanged.
 	IfRevision uint64
-	IfAbsent   bool
-	IfExists   bool
+	// IfAbsent requires that the prefix has no schema.
+	IfAbsent bool
+	// IfExists requires that the prefix has a schema.
+	IfExists bool
 	// IdempotencyKey, if not empty, makes the write safe to send again: see
 	// NewIdempotencyKey.
 	IdempotencyKey string
@@ -65,15 +66,15 @@ func (c *Client) Schema(ctx context.Context, namespace, prefix string, o ReadOpt
 	if err != nil {
 		return nil, err
 	}
-	get := call{method: http.MethodGet, path: path, query: url.Values{}, tagged: true}
-	o.set(get.query)
+	get := call{method: http.MethodGet, path: path, query: url.Values{}, needsETag: true}
+	o.addToQuery(get.query)
 	reply, err := c.do(ctx, get)
 	if err != nil {
 		return nil, err
 	}
-	revision, err := readETag(reply.header.Get("ETag"))
-	if err := cmp.Or(checkOrigin(reply.header), err, o.readStanding(reply.header)); err != nil {
-		return nil, reply.unreadable(get, err)
+	revision, err := parseETag(reply.header.Get("ETag"))
+	if err := cmp.Or(checkOrigin(reply.header), err, o.fillStanding(reply.header)); err != nil {
+		return nil, reply.decodeError(get, err)
 	}
 	return &Schema{Prefix: prefix, Revision: revision, Bytes: len(reply.body), Document: reply.body}, nil
 }
@@ -98,10 +99,10 @@ func (c *Client) read(ctx context.Context, get call, o ReadOptions, into any) (*
 	if get.query == nil {
 		get.query = url.Values{}
 	}
-	o.set(get.query)
+	o.addToQuery(get.query)
 	reply, err := c.do(ctx, get)
 	if err != nil {
 		return nil, err
 	}
-	return reply, reply.readAs(get, o, into)
+	return reply, reply.decodeRead(get, o, into)
 }

@@ -21,8 +21,8 @@ type Sensitive struct {
 
 type sensitiveKey struct{}
 
-// WithSensitive returns a context whose calls add to s. A call adds the prefixes that its
-// request overlaps before it returns or yields a value, also if the key is absent or unchanged.
+// WithSensitive returns a context whose calls record sensitive prefixes in s. A call records the prefixes that
+// overlap its request before it returns or yields a value, even if the key is absent or unchanged.
 func WithSensitive(ctx context.Context, s *Sensitive) context.Context {
 	return context.WithValue(ctx, sensitiveKey{}, s)
 }
@@ -39,7 +39,7 @@ func (s *Sensitive) add(name string) {
 	s.names[name] = true
 }
 
-// Any reports whether a reply named a prefix. A render is then sensitive as a whole.
+// Any reports whether s has any prefix. If a render recorded one, the whole document is sensitive.
 func (s *Sensitive) Any() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()

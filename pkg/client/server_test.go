@@ -17,11 +17,11 @@ import (
 	"github.com/conclave-dev/conclave/test/harness"
 )
 
-// lonely is a cluster of one.
-type lonely struct{ *harness.Solo }
+// soloCluster is a cluster with one member.
+type soloCluster struct{ *harness.Solo }
 
-// Cluster answers for a cluster of one.
-func (l *lonely) Cluster(context.Context) (httpapi.ClusterStatus, error) {
+// Cluster returns the status of the one-member cluster.
+func (l *soloCluster) Cluster(context.Context) (httpapi.ClusterStatus, error) {
 	return httpapi.ClusterStatus{
 		ClusterID: "c1", Name: "node-0", Version: "1.2.3", Leader: "node-0", Term: 7, CommitIndex: 9, AppliedIndex: 8,
 		NotReadyReason: "catching up",
@@ -40,7 +40,7 @@ func realServer(t *testing.T) *client.Client {
 	return c
 }
 
-// realURL serves the API of nodes and returns where.
+// realURL starts a server with the nodes' API, and returns its URL.
 func realURL(t *testing.T) string {
 	t.Helper()
 	url, stop, err := startReal()
@@ -51,10 +51,10 @@ func realURL(t *testing.T) string {
 	return url
 }
 
-// startReal serves the API of nodes over a store that replicates to nobody, and
-// returns where, and what ends it.
+// startReal serves the nodes' API over an unreplicated store. It returns the URL, and a function that stops the
+// server.
 func startReal() (url string, stop func(), err error) {
-	alone := &lonely{harness.NewSolo()}
+	alone := &soloCluster{harness.NewSolo()}
 	store, err := config.NewStore(alone.State, alone, config.StoreOptions{})
 	if err != nil {
 		return "", nil, err
@@ -75,7 +75,7 @@ func startReal() (url string, stop func(), err error) {
 	}, nil
 }
 
-func TestARealServerKeepsWhatIsPut(t *testing.T) {
+func TestPutOnRealServer(t *testing.T) {
 	ctx := t.Context()
 	c := realServer(t)
 	for key, value := range map[string]string{
@@ -116,7 +116,7 @@ func TestADryRunOnARealServerWritesNothing(t *testing.T) {
 	}
 }
 
-func TestARealServerKnowsAWriteWithAnIdempotencyKeyAgain(t *testing.T) {
+func TestIdempotencyKeyOnRealServer(t *testing.T) {
 	ctx := t.Context()
 	c := realServer(t)
 	put := client.PutOptions{IdempotencyKey: client.NewIdempotencyKey(), IfAbsent: true}
@@ -138,7 +138,7 @@ func TestARealServerKnowsAWriteWithAnIdempotencyKeyAgain(t *testing.T) {
 	}
 }
 
-func TestARealServerRefusesAsTheClientUnderstands(t *testing.T) {
+func TestErrorsOnRealServer(t *testing.T) {
 	ctx := t.Context()
 	c := realServer(t)
 	now, err := c.Put(ctx, "pay", "k", nil, client.PutOptions{})

@@ -112,12 +112,12 @@ func (c *Client) DeleteNamespaceSettings(ctx context.Context, namespace string, 
 
 // readSettings reads settings, the revision that set them, and the node's warning.
 func (c *Client) readSettings(ctx context.Context, path string, o ReadOptions, into any) (revision uint64, warning string, err error) {
-	reply, err := c.read(ctx, call{path: path, tagged: true, returnsWarning: true}, o, into)
+	reply, err := c.read(ctx, call{path: path, needsETag: true, returnsWarning: true}, o, into)
 	if err != nil {
 		return 0, "", err
 	}
-	if revision, err = readETag(reply.header.Get("ETag")); err != nil {
-		return 0, "", reply.unreadable(call{method: http.MethodGet, path: path}, err)
+	if revision, err = parseETag(reply.header.Get("ETag")); err != nil {
+		return 0, "", reply.decodeError(call{method: http.MethodGet, path: path}, err)
 	}
 	return revision, reply.header.Get("Conclave-Warning"), nil
 }

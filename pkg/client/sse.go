@@ -9,21 +9,21 @@ import (
 
 // serverEvent is one server-sent event (the HTML standard, section 9.2).
 type serverEvent struct {
-	// id is empty when the event has none of its own.
+	// id and kind are the fields "id" and "event". An event doesn't inherit the id of an earlier event.
 	id, kind string
 	data     []byte
 	// time is the time of the revision in id. It is empty if the node sent none.
 	time string
-	// retry is the pause that the node asks for before a reconnection, or 0.
+	// retry is the reconnection delay that the node asks for, or 0.
 	retry time.Duration
 }
 
-// event reads the next event, or returns io.EOF after the last. It drops an incomplete event,
+// readEvent reads the next event, or returns io.EOF after the last. It drops an incomplete event,
 // as the standard requires.
-func (s *stream) event() (*serverEvent, error) {
+func (s *stream) readEvent() (*serverEvent, error) {
 	e := &serverEvent{}
 	for begun := false; ; {
-		line, err := s.line()
+		line, err := s.readLine()
 		if err != nil {
 			return nil, err
 		}
@@ -35,7 +35,7 @@ func (s *stream) event() (*serverEvent, error) {
 		}
 		name, value, _ := bytes.Cut(line, []byte(":"))
 		value = bytes.TrimPrefix(value, []byte(" "))
-		begun = begun || len(name) > 0 // a comment is no event
+		begun = begun || len(name) > 0 // A comment line doesn't start an event.
 		switch string(name) {
 		case "id":
 			e.id = string(value)
@@ -45,7 +45,7 @@ func (s *stream) event() (*serverEvent, error) {
 			e.kind = string(value)
 		case "data":
 			if len(e.data)+len(value) > lineBytesMax {
-				return nil, s.broken(fmt.Errorf("an event is longer than %d bytes", lineBytesMax))
+				return nil, s.readError(fmt.Errorf("an event is longer than %d bytes", lineBytesMax))
 			}
 			if e.data != nil {
 				e.data = append(e.data, '\n')

@@ -15,7 +15,7 @@ const (
 	// fallbackHedgeDelay is the longest hedge delay of a read with stale-if-error. It lets one
 	// other member give a current value before the first falls back to an old one.
 	fallbackHedgeDelay = 600 * time.Millisecond
-	// staleAfter is the least staleness at which a member counts itself stale.
+	// staleAfter is the staleness from which a member considers itself stale.
 	staleAfter = 2 * time.Second
 )
 
@@ -66,8 +66,7 @@ func readConsistency(header http.Header) Consistency {
 // wasForwarded reports whether the member had to get the response from a peer.
 func wasForwarded(header http.Header) bool { return header.Get("Conclave-Served-By") != "" }
 
-// suggestsStaleMember reports whether the error is one that a member gives while it can't keep up
-// with its cluster.
+// suggestsStaleMember reports whether the error is typical of a member that can't keep up with its cluster.
 func (e *Error) suggestsStaleMember() bool {
 	return e.Code == CodeTooStale || e.Code == CodeNotCaughtUp || e.Code == CodeNoLeader
 }
@@ -81,9 +80,9 @@ func (c *Client) leaveMember(endpoint string) {
 	}
 }
 
-// leaveAfter steers the next request away from the endpoint of a failed attempt. It keeps the
-// idle connections unless the member seems stale or gone: new ones would add to an overload.
-func (c *Client) leaveAfter(failure *Error) {
+// leaveAfterFailure steers the next request away from the endpoint of a failed attempt. It keeps the idle
+// connections unless the member seems stale or gone, because new connections would add to an overload.
+func (c *Client) leaveAfterFailure(failure *Error) {
 	if failure.suggestsStaleMember() || errors.Is(failure, syscall.ETIMEDOUT) {
 		c.leaveMember(failure.Endpoint)
 		return

@@ -43,7 +43,7 @@ func cutOff(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	setLocal(w)
-	delayed(time.Second, found)(w, r)
+	delayed(time.Second, respondFound)(w, r)
 }
 
 func TestCacheStaleness(t *testing.T) {
@@ -148,9 +148,9 @@ func behindService(t *testing.T, stale, current http.HandlerFunc) (*client.Clien
 
 func TestPutLeavesStaleMemberBehindService(t *testing.T) {
 	tooStale := func(w http.ResponseWriter, _ *http.Request) {
-		problem(w, 503, `"code":"too_stale","outcome":"rejected","retryable":true`)
+		writeProblem(w, 503, `"code":"too_stale","outcome":"rejected","retryable":true`)
 	}
-	c, staleRequests := behindService(t, tooStale, written)
+	c, staleRequests := behindService(t, tooStale, respondWritten)
 	_, err := c.Put(t.Context(), "pay", "k", nil, client.PutOptions{})
 	if err != nil || staleRequests.Load() > 1 {
 		t.Errorf("Put = %v after %d rejections, want success after at most 1", err, staleRequests.Load())
@@ -179,9 +179,9 @@ func TestGetLeavesForwardingMember(t *testing.T) {
 	forwards := func(w http.ResponseWriter, r *http.Request) {
 		forwarded.Add(1)
 		w.Header().Set("Conclave-Served-By", "b")
-		found(w, r)
+		respondFound(w, r)
 	}
-	c := members{"a": forwards, "b": found}.client(t, client.Options{})
+	c := members{"a": forwards, "b": respondFound}.client(t, client.Options{})
 	for range 3 {
 		if _, err := c.Get(t.Context(), "pay", "k", client.ReadOptions{}); err != nil {
 			t.Fatal(err)
@@ -213,7 +213,7 @@ func TestStaleIfErrorPrefersCurrentMember(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		current := func(w http.ResponseWriter, r *http.Request) {
 			w.Header().Set("Conclave-Revision", "6")
-			found(w, r)
+			respondFound(w, r)
 		}
 		c := members{"a": cutOff, "b": delayed(100*time.Millisecond, current)}.client(t, client.Options{})
 		var got client.Standing
@@ -227,7 +227,7 @@ func TestStaleIfErrorPrefersCurrentMember(t *testing.T) {
 func TestStaleIfErrorMarksMissingKey(t *testing.T) {
 	c := connect(t, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		setLocal(w)
-		problem(w, 404, `"code":"key_not_found","outcome":"rejected"`)
+		writeProblem(w, 404, `"code":"key_not_found","outcome":"rejected"`)
 	}))
 	_, err := c.Get(t.Context(), "pay", "k", client.ReadOptions{StaleIfError: time.Hour})
 	if !errors.Is(err, client.ErrNotFound) || !strings.Contains(err.Error(), "may be old") {

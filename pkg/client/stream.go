@@ -15,11 +15,11 @@ import (
 // bytes for each byte, and the rest is for the surrounding fields.
 const lineBytesMax = 64 << 20
 
-// errSilent ends a stream on which nothing arrives in time.
-var errSilent = errors.New("the node stopped sending")
+// errIdleTimeout ends a stream on which nothing arrives in time.
+var errIdleTimeout = errors.New("the node stopped sending")
 
-// A stream is a reply that is read line by line as it arrives. It fails if the node is silent
-// for too long.
+// A stream is a response that is read line by line as it arrives. It fails if the node sends nothing for
+// idleTimeout.
 type stream struct {
 	call     call
 	endpoint string
@@ -27,25 +27,26 @@ type stream struct {
 	lines    *bufio.Reader
 	// token is the bearer token that opened the stream, or "".
 	token string
-	// context ends with the stream. The timer silence cancels it.
-	context context.Context
-	end     context.CancelCauseFunc
-	silence *time.Timer
-	// patience is how long the node may be silent.
-	patience time.Duration
+	// context ends with the stream. idleTimer cancels it with errIdleTimeout.
+	context   context.Context
+	cancel    context.CancelCauseFunc
+	idleTimer *time.Timer
+	// idleTimeout is how long the node may send nothing.
+	idleTimeout time.Duration
 }
 
-// follow opens a stream, at several endpoints if need be. The caller closes it.
-func (c *Client) follow(ctx context.Context, call call, patience time.Duration) (*stream, error) {
+// openStream opens a stream, and fails over to other endpoints if necessary. The caller closes the stream.
+func (c *Client) openStream(ctx context.Context, call call, idleTimeout time.Duration) (*stream, error) {
 	f := &failover[*stream]{client: c, call: call, discard: (*stream).close}
 	f.send = func(attempt context.Context, endpoint string) (*stream, error) {
-		s := &stream{call: call, endpoint: endpoint, patience: patience}
-		// An open stream outlives its attempt.
-		s.context, s.end = context.WithCancelCause(ctx)
-		defer context.AfterFunc(attempt, func() { s.end(context.Cause(attempt)) })()
-		s.silence = time.AfterFunc(patience, func() { s.end(errSilent) })
+		s := &stream{call: call, endpoint: endpoint, idleTimeout: idleTimeout}
+		// An open stream outlives its attempt, so the attempt's context can cancel it only until this function
+		// returns.
+		s.context, s.cancel = context.WithCancelCause(ctx)
+		defer context.AfterFunc(attempt, func() { s.cancel(context.Cause(attempt)) })()
+		s.idleTimer = time.AfterFunc(idleTimeout, func() { s.cancel(errIdleTimeout) })
 		var err error
-		s.response, s.token, err = c.open(s.context, endpoint, call) //nolint:bodyclose // closed by close, which whoever follows calls
+		s.response, s.token, err = c.open(s.context, endpoint, call) //nolint:bodyclose // stream.close closes the body
 		if err == nil {
 			if err = checkStreamOrigin(call, s.response); err == nil {
 				return s, nil
@@ -53,47 +54,47 @@ func (c *Client) follow(ctx context.Context, call call, patience time.Duration) 
 			err = &Error{Op: call.describe(), Endpoint: endpoint, Status: s.response.StatusCode, Outcome: Rejected, Retryable: call.reconnects, Err: err}
 		}
 		defer s.close()
-		return nil, s.explainSilence(err)
+		return nil, s.explainIdleTimeout(err)
 	}
 	s, err := f.run(ctx)
 	if err != nil {
 		return nil, err
 	}
-	s.silence.Stop()
+	s.idleTimer.Stop()
 	s.lines = bufio.NewReader(s.response.Body)
 	return s, nil
 }
 
 // close ends the stream and releases its connection.
 func (s *stream) close() {
-	s.silence.Stop()
-	s.end(nil)
+	s.idleTimer.Stop()
+	s.cancel(nil)
 	if s.response != nil {
 		s.response.Body.Close()
 	}
 }
 
-// explainSilence replaces an error with errSilent if the timer caused it.
-func (s *stream) explainSilence(err error) error {
-	if errors.Is(context.Cause(s.context), errSilent) {
-		return &Error{Op: s.call.describe(), Endpoint: s.endpoint, Outcome: Rejected, Retryable: true, Err: errSilent}
+// explainIdleTimeout returns an Error with errIdleTimeout if the idle timer ended the stream, and otherwise err.
+func (s *stream) explainIdleTimeout(err error) error {
+	if errors.Is(context.Cause(s.context), errIdleTimeout) {
+		return &Error{Op: s.call.describe(), Endpoint: s.endpoint, Outcome: Rejected, Retryable: true, Err: errIdleTimeout}
 	}
 	return err
 }
 
-// line returns the next line without its newline, or io.EOF after the last. A reply that ends
+// readLine returns the next line without its newline, or io.EOF after the last. A reply that ends
 // within a line is an error.
-func (s *stream) line() ([]byte, error) {
+func (s *stream) readLine() ([]byte, error) {
 	// The timer runs only during the read, so a slow caller doesn't count as a silent node.
-	defer s.silence.Stop()
+	defer s.idleTimer.Stop()
 	var line []byte
 	for {
-		s.silence.Reset(s.patience) // nor is one that sends a long line piece by piece
-		piece, err := s.lines.ReadSlice('\n')
-		if len(line)+len(piece) > lineBytesMax {
-			return nil, s.broken(fmt.Errorf("a line is longer than %d bytes", lineBytesMax))
+		s.idleTimer.Reset(s.idleTimeout) // Each chunk of a long line restarts the timer.
+		chunk, err := s.lines.ReadSlice('\n')
+		if len(line)+len(chunk) > lineBytesMax {
+			return nil, s.readError(fmt.Errorf("a line is longer than %d bytes", lineBytesMax))
 		}
-		line = append(line, piece...)
+		line = append(line, chunk...)
 		switch {
 		case err == nil:
 			return bytes.TrimRight(line, "\r\n"), nil
@@ -101,15 +102,15 @@ func (s *stream) line() ([]byte, error) {
 		case errors.Is(err, io.EOF) && len(line) == 0:
 			return nil, io.EOF
 		case errors.Is(err, io.EOF):
-			return nil, s.broken(io.ErrUnexpectedEOF)
+			return nil, s.readError(io.ErrUnexpectedEOF)
 		default:
-			return nil, s.explainSilence(s.broken(err))
+			return nil, s.explainIdleTimeout(s.readError(err))
 		}
 	}
 }
 
-// broken is the error of a stream that can't be read to its end.
-func (s *stream) broken(err error) error {
+// readError wraps err in a retryable Error, for a stream that can't be read to its end.
+func (s *stream) readError(err error) error {
 	return &Error{Op: s.call.describe(), Endpoint: s.endpoint, Status: s.response.StatusCode,
-		Outcome: outcomeUnread(s.call), Retryable: true, Err: err}
+		Outcome: outcomeWithoutResponse(s.call), Retryable: true, Err: err}
 }

@@ -56,7 +56,7 @@ func TestARealServerStreamsAListingOfAnyLength(t *testing.T) {
 	}
 	for entry, err := range c.Entries(ctx, "No Name", client.ListOptions{}) {
 		if !errors.Is(err, client.CodeInvalid) {
-			t.Errorf("a namespace without form: %+v, %v", entry, err)
+			t.Errorf("Entries of an invalid namespace: %+v, %v", entry, err)
 		}
 	}
 }
@@ -87,7 +87,7 @@ func TestAStreamThatIsNotWholeSaysSo(t *testing.T) {
 	}
 }
 
-func TestAStreamThatFallsSilentIsGivenUp(t *testing.T) {
+func TestStreamIdleTimeout(t *testing.T) {
 	c, err := client.New(client.Options{Endpoints: []string{serve(t, func(w http.ResponseWriter, r *http.Request) {
 		fmt.Fprintln(w, `{"key":"a"}`)
 		w.(http.Flusher).Flush()
@@ -106,7 +106,7 @@ func TestAStreamThatFallsSilentIsGivenUp(t *testing.T) {
 	}
 }
 
-func TestARealServerAnswersABatchAtOneRevision(t *testing.T) {
+func TestBatchOnRealServer(t *testing.T) {
 	ctx := t.Context()
 	c := realServer(t)
 	for _, key := range []string{"a", "db/1", "db/2"} {
@@ -126,14 +126,14 @@ func TestARealServerAnswersABatchAtOneRevision(t *testing.T) {
 		}
 	}
 	if _, err := c.Batch(ctx, nil, client.ReadOptions{}); !errors.Is(err, client.CodeMalformed) {
-		t.Errorf("a batch of nothing: %v", err)
+		t.Errorf("empty Batch: %v", err)
 	}
 	if _, err := c.Batch(ctx, []client.BatchItem{{Namespace: "pay", Key: "k", Prefix: "p"}}, client.ReadOptions{}); err == nil {
 		t.Error("an item with key and prefix was sent")
 	}
 }
 
-func TestARealServerSaysWhatAnAnswerIsWorth(t *testing.T) {
+func TestReadMetadataOnRealServer(t *testing.T) {
 	ctx := t.Context()
 	c := realServer(t)
 	revision, err := c.Put(ctx, "pay", "k", nil, client.PutOptions{})
@@ -166,9 +166,9 @@ func TestARealServerSaysWhatAnAnswerIsWorth(t *testing.T) {
 	}
 }
 
-// TestALineThatComesSlowlyIsNoSilence sends one line for minutes, with pauses that
-// are shorter than anybody's patience.
-func TestALineThatComesSlowlyIsNoSilence(t *testing.T) {
+// TestStreamToleratesSlowLine sends one line over several minutes, with gaps that are shorter than every idle
+// timeout.
+func TestStreamToleratesSlowLine(t *testing.T) {
 	const pieces = 30
 	bubble.Test(t, func(t *testing.T) {
 		connections := 0
@@ -190,12 +190,12 @@ func TestALineThatComesSlowlyIsNoSilence(t *testing.T) {
 		defer cancel()
 		for entry, err := range store.Entries(ctx, "pay", client.ListOptions{Values: true}) {
 			if err != nil || len(entry.Value) != pieces*10_000 {
-				t.Errorf("the listing tells %v", err)
+				t.Errorf("Entries yielded %v", err)
 			}
 		}
 		for event, err := range store.Watch(ctx, "pay", client.WatchOptions{From: 3}) {
 			if err != nil || event.Revision != 4 || len(event.Changes[0].Entry.Value) != pieces*10_000 {
-				t.Errorf("the watch tells %v", err)
+				t.Errorf("Watch yielded %v", err)
 			}
 			break
 		}

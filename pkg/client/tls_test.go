@@ -23,15 +23,14 @@ import (
 	"github.com/conclave-dev/conclave/pkg/client"
 )
 
-// issued is a certificate with its key.
-type issued struct {
+// testCertificate is a certificate with its key.
+type testCertificate struct {
 	certificate *x509.Certificate
 	key         *ecdsa.PrivateKey
 }
 
-// issue makes a certificate for hosts that ends at a time, signed by another or by
-// itself.
-func issue(t *testing.T, by *issued, end time.Time, hosts ...string) *issued {
+// issue creates a certificate for hosts that expires at end. It is self-signed if by is nil.
+func issue(t *testing.T, by *testCertificate, end time.Time, hosts ...string) *testCertificate {
 	t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
@@ -48,7 +47,7 @@ func issue(t *testing.T, by *issued, end time.Time, hosts ...string) *issued {
 			template.DNSNames = append(template.DNSNames, host)
 		}
 	}
-	signer := &issued{template, key}
+	signer := &testCertificate{template, key}
 	if by != nil {
 		signer = by
 	}
@@ -60,11 +59,11 @@ func issue(t *testing.T, by *issued, end time.Time, hosts ...string) *issued {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return &issued{certificate, key}
+	return &testCertificate{certificate, key}
 }
 
 // write puts certificate and key into files, and returns their names.
-func (i *issued) write(t *testing.T, dir, name string) (certificate, key string) {
+func (i *testCertificate) write(t *testing.T, dir, name string) (certificate, key string) {
 	t.Helper()
 	encoded, err := x509.MarshalPKCS8PrivateKey(i.key)
 	if err != nil {
@@ -81,9 +80,8 @@ func (i *issued) write(t *testing.T, dir, name string) (certificate, key string)
 	return certificate, key
 }
 
-// serveTLS answers for a cluster with a certificate, and counts the certificates
-// that clients show.
-func serveTLS(t *testing.T, shown *issued) (url string, certificates *atomic.Int64) {
+// serveTLS starts a TLS server with a certificate, and counts the certificates that clients present.
+func serveTLS(t *testing.T, shown *testCertificate) (url string, certificates *atomic.Int64) {
 	t.Helper()
 	certificates = new(atomic.Int64)
 	server := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -101,8 +99,8 @@ func serveTLS(t *testing.T, shown *issued) (url string, certificates *atomic.Int
 	return server.URL, certificates
 }
 
-// ask reads the cluster once.
-func ask(t *testing.T, endpoint string, files client.TLSFiles) error {
+// readCluster reads the cluster once.
+func readCluster(t *testing.T, endpoint string, files client.TLSFiles) error {
 	t.Helper()
 	c, err := client.New(client.Options{Endpoints: []string{endpoint}, Attempts: 1, TLS: files})
 	if err != nil {
@@ -113,14 +111,14 @@ func ask(t *testing.T, endpoint string, files client.TLSFiles) error {
 	return err
 }
 
-func TestNodesBehindTLSMustBeWhoTheyAreTakenFor(t *testing.T) {
+func TestTLSVerifiesServerCertificate(t *testing.T) {
 	dir := t.TempDir()
 	soon := time.Now().Add(time.Hour)
 	ca, stranger := issue(t, nil, soon), issue(t, nil, soon)
 	trusted, _ := ca.write(t, dir, "ca")
 	plain := httptest.NewServer(http.NotFoundHandler())
 	defer plain.Close()
-	serve := func(i *issued) string { url, _ := serveTLS(t, i); return url }
+	serve := func(i *testCertificate) string { url, _ := serveTLS(t, i); return url }
 	good := serve(issue(t, ca, soon, "127.0.0.1"))
 	for _, test := range []struct{ name, endpoint, says string }{
 		{"a node", good, ""},
@@ -130,7 +128,7 @@ func TestNodesBehindTLSMustBeWhoTheyAreTakenFor(t *testing.T) {
 		{"a node without TLS", strings.Replace(plain.URL, "http:", "https:", 1), "doesn't use TLS; try http://"},
 		{"a node with TLS that is called without", strings.Replace(good, "https:", "http:", 1), "use https://"},
 	} {
-		err := ask(t, test.endpoint, client.TLSFiles{CA: trusted})
+		err := readCluster(t, test.endpoint, client.TLSFiles{CA: trusted})
 		if test.says == "" && err != nil || test.says != "" && (err == nil || !strings.Contains(err.Error(), test.says)) {
 			t.Errorf("%s: got %v, want %q", test.name, err, test.says)
 		}
@@ -154,19 +152,19 @@ func TestFilesForTLSAreReadAgainForEachConnection(t *testing.T) {
 	if _, err := c.Cluster(t.Context()); err != nil {
 		t.Error(err)
 	}
-	if err := ask(t, second, files); err == nil {
-		t.Error("a node of an authority that isn't trusted yet was believed")
+	if err := readCluster(t, second, files); err == nil {
+		t.Error("the client accepted a certificate from an untrusted CA")
 	}
 	after.write(t, dir, "ca")
-	if err := ask(t, second, files); err != nil || shown.Load() != 1 {
+	if err := readCluster(t, second, files); err != nil || shown.Load() != 1 {
 		t.Errorf("after the change: %v; %d certificates were shown", err, shown.Load())
 	}
 	if _, err := c.Cluster(t.Context()); err != nil {
-		t.Errorf("the connection that stood before was given up: %v", err)
+		t.Errorf("the existing connection failed: %v", err)
 	}
 	c.Close()
 	if _, err := c.Cluster(t.Context()); err == nil {
-		t.Error("a client goes on trusting what its file holds no more")
+		t.Error("the client still trusts a CA that was removed from its file")
 	}
 }
 

@@ -33,8 +33,8 @@ type tokenSource struct {
 
 type loadedToken struct {
 	text string
-	// next is when to load again. It is zero after expire.
-	next time.Time
+	// reloadAt is when the token is due to be loaded again. tokenSource.expire sets it to zero.
+	reloadAt time.Time
 }
 
 func (s *tokenSource) init(o Options) (err error) {
@@ -51,16 +51,17 @@ func (s *tokenSource) init(o Options) (err error) {
 	return err
 }
 
-// get returns the token, and reloads it if that is due.
+// get returns the token, and reloads it if that is due. While another call is reloading, get returns the
+// previous token, if there is one, instead of waiting.
 func (s *tokenSource) get(ctx context.Context) (*loadedToken, error) {
 	token := s.current.Load()
-	if s.load == nil || time.Now().Before(token.next) || token.text != "" && len(s.loading) > 0 {
+	if s.load == nil || time.Now().Before(token.reloadAt) || token.text != "" && len(s.loading) > 0 {
 		return token, nil
 	}
 	return s.reload(ctx, token)
 }
 
-// reload replaces stale, unless another call already has. A failure keeps the previous token.
+// reload loads a token to replace stale, unless another call already has. A failure keeps the previous token.
 func (s *tokenSource) reload(ctx context.Context, stale *loadedToken) (*loadedToken, error) {
 	select {
 	case s.loading <- struct{}{}:
@@ -68,7 +69,7 @@ func (s *tokenSource) reload(ctx context.Context, stale *loadedToken) (*loadedTo
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
-	if token := s.current.Load(); token != stale && !token.next.IsZero() {
+	if token := s.current.Load(); token != stale && !token.reloadAt.IsZero() {
 		return token, nil
 	}
 	if stale.text != "" {
@@ -165,7 +166,7 @@ func (c *Client) open(ctx context.Context, endpoint string, call call) (*http.Re
 	return response, renewed, err
 }
 
-// mayConcernCertificate reports whether a 401 is one that a renewed client certificate could end.
+// mayConcernCertificate reports whether a renewed client certificate could fix this 401.
 func (e *Error) mayConcernCertificate() bool {
 	causes := []string{"expired", "not_yet_valid", "revoked", "issuer"}
 	return strings.HasPrefix(e.Endpoint, "https:") && slices.Contains(causes, e.Cause)
@@ -178,7 +179,7 @@ func (c *Client) handleUnauthenticated(call call, response *http.Response, failu
 	sentNoToken := response.Request != nil && response.Request.Header.Get("Authorization") == ""
 	certificateRejected := sentNoToken && failure.mayConcernCertificate()
 	if certificateRejected {
-		c.http.CloseIdleConnections() // They have the same certificate.
+		c.http.CloseIdleConnections() // The idle connections use the rejected certificate too.
 	}
 	awaitsRenewal := failure.Cause == "expired" && (certificateRejected || c.tokens.load != nil)
 	if call.reconnects && (awaitsRenewal || failure.Cause == "not_yet_valid" || failure.Cause == "no_keys") {

@@ -47,7 +47,7 @@ func rotating(letters string) client.Options {
 
 func denies(status int, code client.Code, cause string) http.HandlerFunc {
 	return func(w http.ResponseWriter, _ *http.Request) {
-		problem(w, status, fmt.Sprintf(`"code":%q,"cause":%q,"outcome":"rejected","retryable":%t`, code, cause, code == client.CodeUnknownKey))
+		writeProblem(w, status, fmt.Sprintf(`"code":%q,"cause":%q,"outcome":"rejected","retryable":%t`, code, cause, code == client.CodeUnknownKey))
 	}
 }
 
@@ -65,7 +65,7 @@ func TestTokenFileIsReadEachMinuteAndTheLastTokenStays(t *testing.T) {
 			}
 		}
 		save("\ufeffa\r\n")
-		c, n := withTokens(t, client.Options{TokenFile: file}, found)
+		c, n := withTokens(t, client.Options{TokenFile: file}, respondFound)
 		for _, step := range []func(){func() { save("b") }, func() {}, func() { save("") }, func() { _ = os.Remove(file) }, func() { save("c") }} {
 			step()
 			if _, err := c.Get(t.Context(), "pay", "k", client.ReadOptions{}); err != nil {
@@ -96,15 +96,15 @@ func TestWritesAfterADenial(t *testing.T) {
 		sent          string
 		outcome       client.Outcome
 	}{
-		"new token":         {"ab", "", tokenExpired, written, "ab", ""},
-		"same token":        {"aa", "", tokenExpired, written, "a", client.Rejected},
+		"new token":         {"ab", "", tokenExpired, respondWritten, "ab", ""},
+		"same token":        {"aa", "", tokenExpired, respondWritten, "a", client.Rejected},
 		"one resend":        {"abc", "", tokenExpired, tokenExpired, "ab", client.Rejected},
-		"no token":          {"", "", written, written, "", client.Rejected},
-		"forbidden":         {"ab", "k", rightMissing, written, "a", client.Rejected},
-		"unknown key":       {"a", "", denies(401, client.CodeUnknownKey, "unknown_key"), written, "aa", ""},
-		"unknown, then 403": {"a", "k", unsure, rightMissing, "aa", client.Unknown},
-		"unknown, then 401": {"ab", "k", unsure, tokenExpired, "aab", client.Unknown},
-		"redirect":          {"a", "", redirect, written, "a", client.Unknown},
+		"no token":          {"", "", respondWritten, respondWritten, "", client.Rejected},
+		"forbidden":         {"ab", "k", rightMissing, respondWritten, "a", client.Rejected},
+		"unknown key":       {"a", "", denies(401, client.CodeUnknownKey, "unknown_key"), respondWritten, "aa", ""},
+		"unknown, then 403": {"a", "k", respondOutcomeUnknown, rightMissing, "aa", client.Unknown},
+		"unknown, then 401": {"ab", "k", respondOutcomeUnknown, tokenExpired, "aab", client.Unknown},
+		"redirect":          {"a", "", redirect, respondWritten, "a", client.Unknown},
 	} {
 		bubble.Test(t, func(t *testing.T) {
 			c, n := withTokens(t, rotating(test.tokens), test.first, test.second)
@@ -117,7 +117,7 @@ func TestWritesAfterADenial(t *testing.T) {
 	}
 }
 
-func TestCacheOutlivesItsTokenButNotItsRight(t *testing.T) {
+func TestCacheSurvivesTokenExpiryButNotLostPermission(t *testing.T) {
 	stream := func(after, events, reason string) http.HandlerFunc {
 		return func(w http.ResponseWriter, r *http.Request) {
 			if got := r.Header.Get("Last-Event-ID"); got != after {
@@ -167,7 +167,7 @@ func TestTokenRotatesAfterReloadDuringPoll(t *testing.T) {
 		var c *client.Client
 		slowDenial := func(w http.ResponseWriter, r *http.Request) {
 			if !r.URL.Query().Has("wait") || r.Header.Get("Authorization") == "Bearer b" {
-				found(w, r)
+				respondFound(w, r)
 				return
 			}
 			time.Sleep(20 * time.Second)

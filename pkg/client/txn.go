@@ -46,8 +46,8 @@ type Operation struct {
 	Type  string
 }
 
-// sentOperation is the form in which the API takes an operation.
-type sentOperation struct {
+// wireOperation is the JSON form of an Operation.
+type wireOperation struct {
 	Op     string  `json:"op"`
 	Key    string  `json:"key"`
 	Type   string  `json:"type,omitempty"`
@@ -57,29 +57,29 @@ type sentOperation struct {
 
 // MarshalJSON encodes the operation as the API expects it.
 func (o Operation) MarshalJSON() ([]byte, error) {
-	sent := sentOperation{Op: o.Op, Key: o.Key, Type: o.Type}
+	wire := wireOperation{Op: o.Op, Key: o.Key, Type: o.Type}
 	value := o.Value
 	if value == nil && o.Op == OpPut {
-		value = []byte{} // which is a value too
+		value = []byte{} // A nil Value writes an empty value.
 	}
-	sent.Text, sent.Base64 = sendValue(value)
-	return json.Marshal(sent)
+	wire.Text, wire.Base64 = encodeValue(value)
+	return json.Marshal(wire)
 }
 
 // UnmarshalJSON decodes an operation from the API's JSON. Like a node, it refuses unknown
 // fields and a put without a value.
 func (o *Operation) UnmarshalJSON(data []byte) error {
-	var sent sentOperation
+	var wire wireOperation
 	decoder := json.NewDecoder(bytes.NewReader(data))
 	decoder.DisallowUnknownFields()
-	if err := decoder.Decode(&sent); err != nil {
+	if err := decoder.Decode(&wire); err != nil {
 		return err
 	}
-	value, err := receiveValue(sent.Text, sent.Base64)
-	if err == nil && sent.Op == OpPut && value == nil {
-		err = fmt.Errorf("the put of key %q needs text or base64", sent.Key)
+	value, err := decodeValue(wire.Text, wire.Base64)
+	if err == nil && wire.Op == OpPut && value == nil {
+		err = fmt.Errorf("the put of key %q needs text or base64", wire.Key)
 	}
-	*o = Operation{sent.Op, sent.Key, value, sent.Type}
+	*o = Operation{wire.Op, wire.Key, value, wire.Type}
 	return err
 }
 
@@ -93,7 +93,7 @@ type TxnResult struct {
 	Results []OperationResult `json:"results"`
 }
 
-// OperationResult is what an operation wrote or found.
+// OperationResult is the result of one operation of a transaction.
 type OperationResult struct {
 	Op  string `json:"op"`
 	Key string `json:"key"`
@@ -122,11 +122,11 @@ func (c *Client) Txn(ctx context.Context, txn Txn) (*TxnResult, error) {
 	return result, nil
 }
 
-// post sends a call and decodes its answer.
-func (c *Client) post(ctx context.Context, post call, answer any) error {
+// post sends a call and decodes its response into result.
+func (c *Client) post(ctx context.Context, post call, result any) error {
 	reply, err := c.do(ctx, post)
 	if err != nil {
 		return err
 	}
-	return reply.decode(post, answer)
+	return reply.decode(post, result)
 }

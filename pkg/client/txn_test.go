@@ -9,7 +9,7 @@ import (
 	"github.com/conclave-dev/conclave/pkg/client"
 )
 
-func TestATransactionIsWrittenAsItIsRead(t *testing.T) {
+func TestTxnJSONRoundTrip(t *testing.T) {
 	yes := true
 	want := client.Txn{
 		Namespace: "pay",
@@ -37,7 +37,7 @@ func TestATransactionIsWrittenAsItIsRead(t *testing.T) {
 	}
 }
 
-func TestAnOperationThatWouldMeanSomethingElseIsRefused(t *testing.T) {
+func TestOperationRejectsInvalidJSON(t *testing.T) {
 	for text, says := range map[string]string{
 		`{"op":"put","key":"k"}`:                         "needs text or base64",
 		`{"op":"put","key":"k","value":"x"}`:             "unknown field",

@@ -65,8 +65,8 @@ type HistoryShare struct {
 	Floor uint64 `json:"floor"`
 }
 
-// HistoryShares returns the 100 largest shares, largest first. Members of 0.2.0 refuse it
-// with CodeUnsupported, as they do HistoryShare.
+// HistoryShares returns the 100 namespaces with the most history, largest first. Members of 0.2.0 refuse this
+// request and HistoryShare with CodeUnsupported.
 func (c *Client) HistoryShares(ctx context.Context, o ReadOptions) ([]HistoryShare, error) {
 	var usage struct{ History []HistoryShare }
 	if _, err := c.read(ctx, call{path: "/v1/usage", query: url.Values{"history": {"1"}}}, o, &usage); err != nil {

@@ -25,8 +25,8 @@ type WatchOptions struct {
 	From uint64
 	// Initial first sends the current keys, followed by EventSync.
 	Initial bool
-	// Patience is how long a node may be silent before the client tries another. The default
-	// is 30 s; an idle node sends a bookmark every 10 s.
+	// Patience is the idle timeout: how long a node may send nothing before the client tries another. The
+	// default is 30 s; an idle node sends a bookmark every 10 s.
 	Patience time.Duration
 }
 
@@ -63,7 +63,7 @@ type Event struct {
 // Options.Attempts doesn't limit that. It also leaves a member that reports itself stale.
 //
 // The watch ends when the caller stops the loop, or with one error: the context's, a
-// permanent refusal, or CodePruned if history no longer holds the next revision and Initial
+// permanent error response, or CodePruned if history no longer holds the next revision and Initial
 // is not set. A restored or re-created cluster counts as lost history too.
 //
 // A watch that loses its permission ends with CodeForbidden. So does one whose token or client
@@ -83,14 +83,14 @@ func (c *Client) newWatch(namespace string, o WatchOptions) *watch {
 	if o.Patience <= 0 {
 		o.Patience = 30 * time.Second
 	}
-	return &watch{client: c, namespace: namespace, options: o, cursor: o.From, resumes: o.From != 0}
+	return &watch{client: c, namespace: namespace, options: o, cursor: o.From, hasCursor: o.From != 0}
 }
 
 // events runs the watch. Iterate over the result only once.
 func (w *watch) events(ctx context.Context) iter.Seq2[*Event, error] {
 	return func(yield func(*Event, error) bool) {
 		w.yield = yield
-		err := w.check()
+		err := w.validate()
 		for err == nil {
 			err = w.run(ctx)
 		}
@@ -100,15 +100,15 @@ func (w *watch) events(ctx context.Context) iter.Seq2[*Event, error] {
 	}
 }
 
-// errStop ends a watch whose caller wants no more.
-var errStop = errors.New("the caller wants no more")
+// errStop ends a watch whose caller has stopped iterating.
+var errStop = errors.New("the caller stopped iterating")
 
-// defaultReconnect is the pause before a reconnection, unless the node asked for another.
-const defaultReconnect = time.Second
+// defaultReconnectDelay is the delay before a reconnection, unless the node asked for another.
+const defaultReconnectDelay = time.Second
 
-// promptReconnects is how often in a row a watch leaves a stale member without the pause that the
-// member asks for. More stale members than that suggest a lost quorum.
-const promptReconnects = 2
+// maxFastReconnects is how many times in a row a watch leaves a stale member without the delay that the member
+// asks for. More stale members than that suggest a lost quorum.
+const maxFastReconnects = 2
 
 // watch is the state of a running Watch.
 type watch struct {
@@ -116,29 +116,31 @@ type watch struct {
 	namespace string
 	options   WatchOptions
 	yield     func(*Event, error) bool
-	// cursor is the last revision that the caller got, which may be 0. resumes is set if the
-	// cursor is valid, so that the next connection continues from it.
-	cursor  uint64
-	resumes bool
-	// cursorTime is the time of that revision, if known. A node uses it to recognize
-	// the cursor of another store.
+	// cursor is the last revision that the caller got, which may be 0.
+	cursor uint64
+	// hasCursor is set if the cursor is valid, so that the next connection continues from it.
+	hasCursor bool
+	// cursorTime is the time of the cursor's revision, if known. A node uses it to recognize a cursor that
+	// belongs to another store.
 	cursorTime string
-	// partial is set while the caller has only a part of the initial keys.
-	partial bool
-	// reconnect is the pause that the node wants before the next connection.
-	reconnect time.Duration
-	// connected: a node has accepted the watch at least once.
+	// incomplete is set while the caller lacks a complete set of the initial keys. If the connection ends then,
+	// the caller gets EventResync.
+	incomplete bool
+	// reconnectDelay is the delay before the next connection.
+	reconnectDelay time.Duration
+	// connected is set once any node has accepted the watch.
 	connected bool
 	// currentAt is the last time at which the connection's member is known to have been current.
 	// It is zero if unknown. At a sync or a bookmark, it holds for the delivered events too.
 	currentAt time.Time
-	// staleByes counts the connections that stale members have ended since a member was current.
-	staleByes int
-	// denial is the error that ended the last connection, while the watch tries a renewed credential.
-	denial error
+	// staleDisconnects counts the connections that stale members have ended since the watch last saw a current
+	// member.
+	staleDisconnects int
+	// forbiddenErr is the error that ended the last connection, while the watch tries a renewed credential.
+	forbiddenErr error
 }
 
-func (w *watch) check() error {
+func (w *watch) validate() error {
 	switch {
 	case w.namespace == "":
 		return errors.New("client: a namespace is needed")
@@ -152,24 +154,24 @@ func (w *watch) check() error {
 
 // run opens one connection and delivers its events. After a nil result, the watch reconnects.
 func (w *watch) run(ctx context.Context) error {
-	if w.partial {
-		w.partial = false
+	if w.incomplete {
+		w.incomplete = false
 		if err := w.deliver(&Event{Kind: EventResync}); err != nil {
 			return err
 		}
 	}
-	watch := w.call()
+	watch := w.nextCall()
 	began := time.Now()
-	lines, err := w.client.follow(ctx, watch, w.options.Patience)
+	lines, err := w.client.openStream(ctx, watch, w.options.Patience)
 	if err == nil {
-		w.reconnect, w.connected = defaultReconnect, true
+		w.reconnectDelay, w.connected = defaultReconnectDelay, true
 		w.noteStaleness(began, provenStaleness(lines.response.Header))
 		err = w.read(lines)
 		lines.close()
-		w.denial = nil
+		w.forbiddenErr = nil
 		if errors.Is(err, CodeForbidden) && w.renewCredential(ctx, lines.token) {
-			w.denial = err
-			w.reconnect = w.client.pause(0, 0)
+			w.forbiddenErr = err
+			w.reconnectDelay = w.client.backoff(0, 0)
 			err = nil
 		}
 	}
@@ -180,21 +182,21 @@ func (w *watch) run(ctx context.Context) error {
 	case ctx.Err() != nil:
 		return fmt.Errorf("client: watch %s: %w", w.namespace, ctx.Err())
 	case err != nil && (!errors.As(err, &failure) || !failure.mayRetry(watch)):
-		if w.denial != nil && errors.Is(err, CodeUnauthenticated) {
-			return w.denial
+		if w.forbiddenErr != nil && errors.Is(err, CodeUnauthenticated) {
+			return w.forbiddenErr
 		}
 		return err
-	case lines == nil: // all endpoints have been asked in vain
-		w.reconnect = w.client.options.PauseMax
-	case err != nil, w.staleByes > 0:
+	case lines == nil: // No endpoint accepted the watch.
+		w.reconnectDelay = w.client.options.PauseMax
+	case err != nil, w.staleDisconnects > 0:
 		w.client.leaveMember(lines.endpoint)
 	default:
 		w.client.avoid(lines.endpoint)
 	}
 	if err != nil && w.client.options.OnRetry != nil {
-		w.client.options.OnRetry(failure, w.reconnect)
+		w.client.options.OnRetry(failure, w.reconnectDelay)
 	}
-	sleep(ctx, min(w.reconnect, w.client.options.PauseMax))
+	sleep(ctx, min(w.reconnectDelay, w.client.options.PauseMax))
 	return nil
 }
 
@@ -208,42 +210,42 @@ func (w *watch) renewCredential(ctx context.Context, token string) bool {
 	return renewed != ""
 }
 
-// noteStaleness records the staleness that the member had at a time.
+// noteStaleness records how stale the member was at the given time.
 func (w *watch) noteStaleness(at time.Time, staleness time.Duration) {
 	w.currentAt = time.Time{}
 	if staleness != Unproven {
 		w.currentAt = at.Add(-staleness)
 	}
 	if staleness < staleAfter {
-		w.staleByes = 0
+		w.staleDisconnects = 0
 	}
 }
 
-// call makes the request of the next connection.
-func (w *watch) call() call {
+// nextCall builds the request for the next connection.
+func (w *watch) nextCall() call {
 	watch := call{method: http.MethodGet, path: "/v1/watch/" + escapeSegment(w.namespace), query: url.Values{},
 		header: http.Header{"Accept": {"text/event-stream"}, "Conclave-Cursor-Time": {cmp.Or(w.cursorTime, "0")}}, reconnects: w.connected}
 	if w.options.Prefix != "" {
 		watch.query.Set("prefix", w.options.Prefix)
 	}
 	switch {
-	case w.resumes:
+	case w.hasCursor:
 		watch.header.Set("Last-Event-ID", strconv.FormatUint(w.cursor, 10))
-		return watch // what is missing comes as soon as it is there
+		return watch // The read options don't apply: the node sends each missing revision as soon as it has it.
 	case w.options.Initial:
 		watch.query.Set("initial", "1")
 	}
-	w.options.set(watch.query)
+	w.options.addToQuery(watch.query)
 	return watch
 }
 
 // read delivers a connection's events until it ends.
 func (w *watch) read(lines *stream) error {
-	if err := w.options.readStanding(lines.response.Header); err != nil {
-		return lines.broken(err)
+	if err := w.options.fillStanding(lines.response.Header); err != nil {
+		return lines.readError(err)
 	}
 	for {
-		event, err := lines.event()
+		event, err := lines.readEvent()
 		if errors.Is(err, io.EOF) {
 			return nil
 		}
@@ -251,16 +253,16 @@ func (w *watch) read(lines *stream) error {
 			return err
 		}
 		if event.retry > 0 {
-			w.reconnect = event.retry
+			w.reconnectDelay = event.retry
 		}
-		if over, err := w.handle(event, lines); over || err != nil {
+		if done, err := w.handleEvent(event, lines); done || err != nil {
 			return err
 		}
 	}
 }
 
-// handle delivers one event. over is set if it is the connection's last.
-func (w *watch) handle(event *serverEvent, lines *stream) (over bool, err error) {
+// handleEvent processes one server-sent event. done is set if the event is the connection's last.
+func (w *watch) handleEvent(event *serverEvent, lines *stream) (done bool, err error) {
 	var body struct {
 		Revision, OldestRevision uint64
 		ReconnectAfterMs         int64
@@ -273,17 +275,17 @@ func (w *watch) handle(event *serverEvent, lines *stream) (over bool, err error)
 		into = &changes
 	}
 	if len(event.data) == 0 {
-		return false, nil // a hint alone
+		return false, nil // An event without data carries at most a retry hint.
 	}
 	if err := json.Unmarshal(event.data, into); err != nil {
-		return true, lines.broken(fmt.Errorf("decode event %.20q: %w", event.kind, err))
+		return true, lines.readError(fmt.Errorf("decode event %.20q: %w", event.kind, err))
 	}
 	switch EventKind(event.kind) {
 	case EventChange:
-		return false, w.change(event, changes, lines)
+		return false, w.handleChange(event, changes, lines)
 	case EventSync, EventBookmark:
-		if w.partial && event.kind == string(EventBookmark) {
-			return false, nil // which can't be resumed from
+		if w.incomplete && event.kind == string(EventBookmark) {
+			return false, nil // A watch can't resume in the middle of the initial keys.
 		}
 		if body.StalenessMillis != nil {
 			w.noteStaleness(time.Now(), stalenessOf(*body.StalenessMillis))
@@ -291,7 +293,7 @@ func (w *watch) handle(event *serverEvent, lines *stream) (over bool, err error)
 		if body.Revision > w.cursor || body.Revision == w.cursor && event.time != "" {
 			w.cursorTime = event.time
 		}
-		w.partial, w.resumes, w.cursor = false, true, max(w.cursor, body.Revision)
+		w.incomplete, w.hasCursor, w.cursor = false, true, max(w.cursor, body.Revision)
 		return false, w.deliver(&Event{Kind: EventKind(event.kind), Revision: w.cursor})
 	case EventResync:
 		if !w.options.Initial {
@@ -302,47 +304,48 @@ func (w *watch) handle(event *serverEvent, lines *stream) (over bool, err error)
 			return true, &Error{Op: lines.call.describe(), Endpoint: lines.endpoint, Code: CodePruned, Outcome: Rejected,
 				Title: title, OldestRevision: body.OldestRevision}
 		}
-		w.resumes, w.cursor, w.cursorTime, w.partial = false, 0, "", true
+		w.hasCursor, w.cursor, w.cursorTime, w.incomplete = false, 0, "", true
 		return true, nil
 	case "bye":
 		return true, w.handleBye(body.Reason, time.Duration(body.ReconnectAfterMs)*time.Millisecond, lines)
 	}
-	return false, nil // of a later version
+	return false, nil // Ignore unknown kinds of event, which a later version may send.
 }
 
-// handleBye sets the pause before the next connection, or returns the error that ends the watch.
-func (w *watch) handleBye(reason string, asked time.Duration, lines *stream) error {
-	w.reconnect = max(asked, time.Millisecond)
+// handleBye handles the "bye" event, with which a node closes a watch. It sets the delay before the next
+// connection, or returns the error that ends the watch.
+func (w *watch) handleBye(reason string, requested time.Duration, lines *stream) error {
+	w.reconnectDelay = max(requested, time.Millisecond)
 	switch reason {
 	case string(CodeForbidden):
 		return &Error{Op: lines.call.describe(), Endpoint: lines.endpoint, Status: http.StatusForbidden,
-			Code: CodeForbidden, Outcome: Rejected, Title: "The right to watch was withdrawn"}
+			Code: CodeForbidden, Outcome: Rejected, Title: "The permission to watch was withdrawn"}
 	case "expired":
 		w.client.tokens.expire()
 	case string(CodeTooStale):
-		if w.staleByes < promptReconnects {
-			asked = 0 // The member has already spread its byes over time.
+		if w.staleDisconnects < maxFastReconnects {
+			requested = 0 // The member has already spread its disconnects over time.
 		}
-		w.reconnect = w.client.pause(w.staleByes, asked)
-		w.staleByes++
+		w.reconnectDelay = w.client.backoff(w.staleDisconnects, requested)
+		w.staleDisconnects++
 	}
 	return nil
 }
 
-// change delivers the changes of one revision, or a part of the initial keys.
-func (w *watch) change(event *serverEvent, changes []Change, lines *stream) error {
+// handleChange delivers the changes of one revision, or a part of the initial keys.
+func (w *watch) handleChange(event *serverEvent, changes []Change, lines *stream) error {
 	revision := uint64(0)
 	if event.id != "" {
 		var err error
 		if revision, err = strconv.ParseUint(event.id, 10, 64); err != nil || revision == 0 {
-			return lines.broken(fmt.Errorf("event %.20q has the ID %.40q, which is not a revision", event.kind, event.id))
+			return lines.readError(fmt.Errorf("event %.20q has the ID %.40q, which is not a revision", event.kind, event.id))
 		}
-		if w.resumes && revision <= w.cursor {
-			return nil // it was told
+		if w.hasCursor && revision <= w.cursor {
+			return nil // The caller already has this revision.
 		}
-		w.resumes, w.cursor, w.cursorTime = true, revision, event.time
+		w.hasCursor, w.cursor, w.cursorTime = true, revision, event.time
 	} else {
-		w.partial = true
+		w.incomplete = true
 	}
 	for i := range changes {
 		changes[i].Entry.Namespace = w.namespace
@@ -350,7 +353,7 @@ func (w *watch) change(event *serverEvent, changes []Change, lines *stream) erro
 	return w.deliver(&Event{Kind: EventChange, Revision: revision, Changes: changes})
 }
 
-// deliver hands an event to the caller.
+// deliver yields an event to the caller. It returns errStop if the caller has stopped iterating.
 func (w *watch) deliver(event *Event) error {
 	if !w.yield(event, nil) {
 		return errStop

@@ -12,7 +12,7 @@ import (
 	"github.com/conclave-dev/conclave/pkg/client"
 )
 
-func TestARealServerIsWatchedFromItsStateOn(t *testing.T) {
+func TestWatchInitialOnRealServer(t *testing.T) {
 	c := realServer(t)
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
@@ -27,7 +27,7 @@ func TestARealServerIsWatchedFromItsStateOn(t *testing.T) {
 	write("a/1", "one")
 	write("b", "outside")
 	write("a/2", "\xff")
-	var told []string
+	var reported []string
 	for event, err := range c.Watch(ctx, "pay", client.WatchOptions{Prefix: "a/", Initial: true}) {
 		if err != nil {
 			t.Fatal(err)
@@ -40,7 +40,7 @@ func TestARealServerIsWatchedFromItsStateOn(t *testing.T) {
 				t.Errorf("%+v has no version", change.Entry)
 			}
 		}
-		told = append(told, tell(event))
+		reported = append(reported, describeEvent(event))
 		if event.Kind == client.EventSync {
 			write("a/3", "three")
 			write("b", "outside again")
@@ -48,36 +48,36 @@ func TestARealServerIsWatchedFromItsStateOn(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		if len(told) == 4 {
+		if len(reported) == 4 {
 			break
 		}
 	}
-	if want := []string{"change +pay/a/1 +pay/a/2", "3 sync", "4 change +pay/a/3", "6 change -pay/a/1"}; !slices.Equal(told, want) {
-		t.Errorf("told %q, want %q", told, want)
+	if want := []string{"change +pay/a/1 +pay/a/2", "3 sync", "4 change +pay/a/3", "6 change -pay/a/1"}; !slices.Equal(reported, want) {
+		t.Errorf("told %q, want %q", reported, want)
 	}
-	told = nil
+	reported = nil
 	for event, err := range c.Watch(ctx, "pay", client.WatchOptions{From: 3}) {
 		if err != nil {
 			t.Fatal(err)
 		}
 		if event.Kind == client.EventChange {
-			told = append(told, tell(event))
+			reported = append(reported, describeEvent(event))
 		}
-		if len(told) == 3 {
+		if len(reported) == 3 {
 			break
 		}
 	}
-	if want := []string{"4 change +pay/a/3", "5 change +pay/b", "6 change -pay/a/1"}; !slices.Equal(told, want) {
-		t.Errorf("told %q, want %q", told, want)
+	if want := []string{"4 change +pay/a/3", "5 change +pay/b", "6 change -pay/a/1"}; !slices.Equal(reported, want) {
+		t.Errorf("told %q, want %q", reported, want)
 	}
 	for _, err := range c.Watch(ctx, "No Name", client.WatchOptions{}) {
 		if !errors.Is(err, client.CodeInvalid) {
-			t.Errorf("a namespace without form: %v", err)
+			t.Errorf("Watch of an invalid namespace: %v", err)
 		}
 	}
 }
 
-func TestACacheOfARealServerFollowsIt(t *testing.T) {
+func TestCacheOnRealServer(t *testing.T) {
 	c := realServer(t)
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	cache := c.NewCache("pay", "a/")

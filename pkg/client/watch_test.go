@@ -16,17 +16,17 @@ import (
 	"github.com/conclave-dev/conclave/test/harness/bubble"
 )
 
-// script answers watches one after the other: each plays the events of one
-// connection and then ends as its last line says, "cut", "hang" or "down".
-type script struct {
+// watchScript serves a sequence of watch connections. Each sends its events, and then ends as its last line
+// says: "cut", "hang" or "down".
+type watchScript struct {
 	mu sync.Mutex
-	// connections are what is played next, and asked what was asked: the member, what
-	// it was asked to resume from and the query.
+	// connections holds the scripts of the remaining connections. asked records each request: the member, the
+	// revision to resume from, and the query.
 	connections []string
 	asked       []string
 }
 
-func (s *script) serve(w http.ResponseWriter, r *http.Request) {
+func (s *watchScript) serve(w http.ResponseWriter, r *http.Request) {
 	s.mu.Lock()
 	ask := strings.TrimSpace(r.URL.Host + " " + r.Header.Get("Last-Event-ID") + " " + r.URL.RawQuery)
 	s.asked = append(s.asked, ask)
@@ -53,8 +53,8 @@ func (s *script) serve(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// event makes a server-sent event of words: "47 put a b" has the ID 47; "put" without
-// a number is a part of the state.
+// event builds a server-sent event from a short notation. "47 put a b" has the ID 47, and "put" without a number
+// is a part of the initial keys.
 func event(text string) string {
 	words := strings.Fields(text)
 	id := ""
@@ -81,8 +81,8 @@ func event(text string) string {
 	return text + "\n\n"
 }
 
-// tell shows an event in words.
-func tell(e *client.Event) string {
+// describeEvent formats an event for comparison.
+func describeEvent(e *client.Event) string {
 	text := string(e.Kind)
 	if e.Revision != 0 {
 		text = fmt.Sprint(e.Revision, " ", text)
@@ -97,12 +97,12 @@ func tell(e *client.Event) string {
 	return text
 }
 
-// watched runs a watch over two members that play a script, until so many events were
-// told, and returns them with what was asked and how long it took.
-func watched(t *testing.T, o client.WatchOptions, events int, connections ...string) (told, asked []string, took time.Duration, err error) {
+// runWatch runs a watch against two scripted members until it has yielded the given number of events. It returns
+// the events, the requests and the elapsed time.
+func runWatch(t *testing.T, o client.WatchOptions, events int, connections ...string) (reported, asked []string, took time.Duration, err error) {
 	t.Helper()
 	bubble.Test(t, func(t *testing.T) {
-		s := &script{connections: connections}
+		s := &watchScript{connections: connections}
 		began := time.Now()
 		ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
 		defer cancel()
@@ -112,7 +112,7 @@ func watched(t *testing.T, o client.WatchOptions, events int, connections ...str
 			if err != nil {
 				break
 			}
-			if told = append(told, tell(event)); len(told) == events {
+			if reported = append(reported, describeEvent(event)); len(reported) == events {
 				break
 			}
 		}
@@ -121,10 +121,10 @@ func watched(t *testing.T, o client.WatchOptions, events int, connections ...str
 		defer s.mu.Unlock()
 		asked = slices.Clone(s.asked)
 	})
-	return told, asked, took, err
+	return reported, asked, took, err
 }
 
-func TestAWatchGoesOnAtAnotherMemberAfterTheLastRevision(t *testing.T) {
+func TestWatchResumesAtAnotherMember(t *testing.T) {
 	for name, c := range map[string]struct {
 		options     client.WatchOptions
 		connections []string
@@ -153,9 +153,9 @@ func TestAWatchGoesOnAtAnotherMemberAfterTheLastRevision(t *testing.T) {
 			[]string{"change +pay/a", "9 sync", "resync", "change +pay/b", "99 sync"}, []string{"a  initial=1", "b  initial=1"}, time.Second, time.Second},
 	} {
 		t.Run(name, func(t *testing.T) {
-			told, asked, took, err := watched(t, c.options, len(c.told), c.connections...)
-			if err != nil || !slices.Equal(told, c.told) {
-				t.Errorf("told %q, %v, want %q", told, err, c.told)
+			reported, asked, took, err := runWatch(t, c.options, len(c.told), c.connections...)
+			if err != nil || !slices.Equal(reported, c.told) {
+				t.Errorf("told %q, %v, want %q", reported, err, c.told)
 			}
 			if c.asked != nil && !slices.Equal(asked, c.asked) {
 				t.Errorf("asked %q, want %q", asked, c.asked)
@@ -167,25 +167,25 @@ func TestAWatchGoesOnAtAnotherMemberAfterTheLastRevision(t *testing.T) {
 	}
 }
 
-func TestAWatchEndsWithAnErrorThatStays(t *testing.T) {
-	told, _, _, err := watched(t, client.WatchOptions{From: 4}, 9, "5 put a\nresync\nhang")
+func TestWatchEndsOnPermanentError(t *testing.T) {
+	reported, _, _, err := runWatch(t, client.WatchOptions{From: 4}, 9, "5 put a\nresync\nhang")
 	var failure *client.Error
-	if !errors.Is(err, client.CodePruned) || !errors.As(err, &failure) || failure.OldestRevision != 900 || len(told) != 1 {
-		t.Errorf("told %q, and then %v: want CodePruned with the revision 900", told, err)
+	if !errors.Is(err, client.CodePruned) || !errors.As(err, &failure) || failure.OldestRevision != 900 || len(reported) != 1 {
+		t.Errorf("told %q, and then %v: want CodePruned with the revision 900", reported, err)
 	}
-	if _, _, took, err := watched(t, client.WatchOptions{From: 4}, 9); !errors.Is(err, context.DeadlineExceeded) || took != time.Hour {
+	if _, _, took, err := runWatch(t, client.WatchOptions{From: 4}, 9); !errors.Is(err, context.DeadlineExceeded) || took != time.Hour {
 		t.Errorf("a watch of silence ended with %v after %v, want the end of its context", err, took)
 	}
 	for name, o := range map[string]client.WatchOptions{
 		"both beginnings": {From: 3, Initial: true},
 		"the past":        {ReadOptions: client.ReadOptions{Revision: 3}},
 	} {
-		if _, asked, _, err := watched(t, o, 1); err == nil || len(asked) > 0 {
+		if _, asked, _, err := runWatch(t, o, 1); err == nil || len(asked) > 0 {
 			t.Errorf("%s: asked %q, %v; want an error at once", name, asked, err)
 		}
 	}
 	refused := members{"a": func(w http.ResponseWriter, _ *http.Request) {
-		problem(w, 400, `"code":"malformed","outcome":"rejected"`)
+		writeProblem(w, 400, `"code":"malformed","outcome":"rejected"`)
 	}}
 	for _, err := range refused.client(t, client.Options{}).Watch(t.Context(), "pay", client.WatchOptions{}) {
 		if !errors.Is(err, client.CodeMalformed) {
@@ -196,11 +196,11 @@ func TestAWatchEndsWithAnErrorThatStays(t *testing.T) {
 
 func TestACacheSurvivesTheLossOfAllMembers(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		s := &script{connections: append([]string{"put a\nput b\n9 sync\n10 put c\n11 delete a\ncut"}, slices.Repeat([]string{"down"}, 100)...)}
+		s := &watchScript{connections: append([]string{"put a\nput b\n9 sync\n10 put c\n11 delete a\ncut"}, slices.Repeat([]string{"down"}, 100)...)}
 		store := members{"a": s.serve, "b": s.serve}.client(t, client.Options{})
 		cache := store.NewCache("pay", "")
 		if _, ok := cache.Get("a"); ok || cache.Revision() != 0 || cache.Age() != client.Unproven {
-			t.Error("a cache that was told nothing knows something")
+			t.Error("the cache has state before its first event")
 		}
 		ctx, cancel := context.WithCancel(t.Context())
 		ended := make(chan error)
@@ -208,7 +208,7 @@ func TestACacheSurvivesTheLossOfAllMembers(t *testing.T) {
 		if err := cache.Ready(ctx); err != nil {
 			t.Fatal(err)
 		}
-		time.Sleep(time.Minute) // nobody can be reached meanwhile
+		time.Sleep(time.Minute) // No member is reachable meanwhile.
 		var keys []string
 		entries, revision := cache.Entries()
 		for _, e := range entries {
@@ -227,9 +227,9 @@ func TestACacheSurvivesTheLossOfAllMembers(t *testing.T) {
 	})
 }
 
-func TestACacheKeepsTheOldStateUntilTheNewOneIsWhole(t *testing.T) {
+func TestCacheKeepsEntriesDuringResync(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		s := &script{connections: []string{"put a\n9 sync\nresync\nhang", "put b\ncut", "put c\n99 sync\nhang"}}
+		s := &watchScript{connections: []string{"put a\n9 sync\nresync\nhang", "put b\ncut", "put c\n99 sync\nhang"}}
 		store := members{"a": s.serve, "b": s.serve}.client(t, client.Options{})
 		cache := store.NewCache("pay", "")
 		ctx, cancel := context.WithCancel(t.Context())
@@ -256,11 +256,11 @@ func TestACacheKeepsTheOldStateUntilTheNewOneIsWhole(t *testing.T) {
 	})
 }
 
-// TestACacheIsAsOldAsWhatItTells breaks off the state that comes anew, again and again:
-// what the cache tells meanwhile is the old one.
-func TestACacheIsAsOldAsWhatItTells(t *testing.T) {
+// TestCacheAgeGrowsDuringResync interrupts the reload of the keys again and again. Meanwhile the cache serves
+// the old entries.
+func TestCacheAgeGrowsDuringResync(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		s := &script{connections: append([]string{"put a\n9 sync\nresync\nhang"}, slices.Repeat([]string{"put b\ncut"}, 1000)...)}
+		s := &watchScript{connections: append([]string{"put a\n9 sync\nresync\nhang"}, slices.Repeat([]string{"put b\ncut"}, 1000)...)}
 		cache := members{"a": s.serve, "b": s.serve}.client(t, client.Options{}).NewCache("pay", "")
 		ctx, cancel := context.WithCancel(t.Context())
 		ended := make(chan error)

@@ -11,11 +11,11 @@ type Withdrawn struct {
 	// Changes has up to 100 keys. More is set if there may be others.
 	Changes []WithdrawnChange `json:"changes"`
 	More    bool              `json:"more,omitempty"`
-	// Warning is a sentence for people, or empty without Changes.
+	// Warning is a human-readable summary. It is empty if Changes is empty.
 	Warning string `json:"warning,omitempty"`
 }
 
-// WithdrawnChange is a key that still holds a change of a release.
+// WithdrawnChange is a key that still contains a change from a withdrawn or undone release.
 type WithdrawnChange struct {
 	Key     string `json:"key"`
 	Release string `json:"release"`
@@ -23,8 +23,8 @@ type WithdrawnChange struct {
 	State RolloutState `json:"state"`
 }
 
-// Withdrawn returns what StartRollout with the same options would bring back. StartRollout
-// itself passes the warning to Options.OnWarning. Nodes of 0.4.0 and earlier refuse the request.
+// Withdrawn returns the withdrawn or undone changes that StartRollout with the same options would bring back.
+// StartRollout itself passes the warning to Options.OnWarning. Nodes of 0.4.0 and earlier refuse the request.
 func (c *Client) Withdrawn(ctx context.Context, namespace, channel string, o StartOptions) (*Withdrawn, error) {
 	get, err := channelCall(http.MethodGet, "/v1/channels", o.Prefix, namespace, channel)
 	if err != nil {
@@ -42,7 +42,7 @@ func (c *Client) Withdrawn(ctx context.Context, namespace, channel string, o Sta
 		return nil, err
 	}
 	var body struct{ Withdrawn Withdrawn }
-	if err := reply.readAs(get, ReadOptions{}, &body); err != nil {
+	if err := reply.decodeRead(get, ReadOptions{}, &body); err != nil {
 		return nil, err
 	}
 	return &body.Withdrawn, nil

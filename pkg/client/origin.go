@@ -9,7 +9,8 @@ import (
 	"strings"
 )
 
-// checkOrigin returns an error unless a reply has the header that every node sends.
+// checkOrigin returns an error unless a response has the header that every node sends. It detects responses from
+// a proxy or an unrelated server.
 func checkOrigin(header http.Header) error {
 	if header.Get("Conclave-Revision") != "" {
 		return nil
@@ -18,8 +19,8 @@ func checkOrigin(header http.Header) error {
 		"check the endpoint, HTTP_PROXY and any proxy that wants a login", header.Get("Content-Type"))
 }
 
-// checkStreamOrigin also accepts a stream that has the requested media type, and an
-// untyped one of unknown length, as callers' test doubles send.
+// checkStreamOrigin is like checkOrigin, but also accepts a stream with the requested media type, and an untyped
+// stream of unknown length. Callers' test doubles send such streams.
 func checkStreamOrigin(call call, response *http.Response) error {
 	mediaType, _, _ := mime.ParseMediaType(response.Header.Get("Content-Type"))
 	untyped := mediaType == "" || mediaType == "text/plain"
@@ -29,8 +30,8 @@ func checkStreamOrigin(call call, response *http.Response) error {
 	return checkOrigin(response.Header)
 }
 
-// checkJSONOrigin is checkOrigin for a reply that was decoded into value. Callers' test
-// doubles often omit the header, so it refuses only a document whose fields are all unknown.
+// checkJSONOrigin is like checkOrigin, for a reply that was decoded into value. Callers' test doubles often omit
+// the header, so it refuses only a document that is not {} and set no field of value.
 func (r *reply) checkJSONOrigin(value any) error {
 	err := checkOrigin(r.header)
 	if err == nil || !reflect.ValueOf(value).Elem().IsZero() {
@@ -43,8 +44,8 @@ func (r *reply) checkJSONOrigin(value any) error {
 	return err
 }
 
-// foreignCause gives the likely cause and remedy of an error status that no node sent.
-func foreignCause(status int) string {
+// proxyErrorHint returns the likely cause and remedy of an error status that didn't come from a node.
+func proxyErrorHint(status int) string {
 	switch status {
 	case http.StatusRequestEntityTooLarge:
 		return "a proxy refused the request as too large, so raise its body size limit to 8 MiB (nginx: client_max_body_size 8m)"

@@ -7,7 +7,7 @@ import (
 	"github.com/conclave-dev/conclave/pkg/client"
 )
 
-func TestARealServerChangesKeysTogether(t *testing.T) {
+func TestTxnOnRealServer(t *testing.T) {
 	ctx := t.Context()
 	c := realServer(t)
 	no := false
@@ -18,7 +18,7 @@ func TestARealServerChangesKeysTogether(t *testing.T) {
 		Else:           []client.Operation{{Op: client.OpGet, Key: "a"}, {Op: client.OpGet, Key: "none"}},
 		IdempotencyKey: client.NewIdempotencyKey(),
 	}
-	for range 2 { // the second is the first again
+	for range 2 { // The second request is an idempotent repeat.
 		got, err := c.Txn(ctx, txn)
 		if err != nil || !got.Succeeded || got.Revision != 1 || len(got.Results) != 2 || got.Results[1].Revision != 1 {
 			t.Fatalf("Txn = %+v, %v, want a and b written at revision 1", got, err)
@@ -34,14 +34,14 @@ func TestARealServerChangesKeysTogether(t *testing.T) {
 		t.Errorf("a transaction whose condition doesn't hold: %v", err)
 	}
 	if _, err := c.Txn(ctx, client.Txn{Namespace: "pay"}); !errors.Is(err, client.CodeInvalid) {
-		t.Errorf("a transaction of nothing: %v", err)
+		t.Errorf("empty Txn: %v", err)
 	}
 	if _, err := c.Txn(ctx, client.Txn{}); err == nil {
 		t.Error("an empty namespace was accepted")
 	}
 }
 
-func TestARealServerGoesBack(t *testing.T) {
+func TestRollbackOnRealServer(t *testing.T) {
 	ctx := t.Context()
 	c := realServer(t)
 	for _, key := range []string{"a/1", "a/2", "b"} {
@@ -57,7 +57,7 @@ func TestARealServerGoesBack(t *testing.T) {
 		t.Errorf("a dry run changed something: %v", err)
 	}
 	back.IdempotencyKey = client.NewIdempotencyKey()
-	for range 2 { // the second is the first again
+	for range 2 { // The second request is an idempotent repeat.
 		if got, err := c.Rollback(ctx, "pay", back); err != nil || *got != (client.RollbackResult{To: 1, Revision: 4, Changed: 1}) {
 			t.Errorf("Rollback = %+v, %v, want one key changed at revision 4", got, err)
 		}
@@ -68,7 +68,7 @@ func TestARealServerGoesBack(t *testing.T) {
 		}
 	}
 	if _, err := c.Rollback(ctx, "pay", client.Rollback{To: 99}); !errors.Is(err, client.CodeNotReached) {
-		t.Errorf("a revision that is to come: %v", err)
+		t.Errorf("rollback to a future revision: %v", err)
 	}
 	if _, err := c.Rollback(ctx, "", back); err == nil {
 		t.Error("an empty namespace was accepted")

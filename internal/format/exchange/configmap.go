@@ -20,9 +20,10 @@ import (
 )
 
 const (
-	// configMapBytesMax is Kubernetes' limit. manifestsMax bounds the documents of an import.
+	// configMapBytesMax is Kubernetes' limit for the size of a ConfigMap.
 	configMapBytesMax = 1 << 20
-	manifestsMax      = 10_000
+	// manifestsMax limits the documents of one import.
+	manifestsMax = 10_000
 )
 
 // configMapKey matches the keys that Kubernetes allows.
@@ -30,37 +31,37 @@ var configMapKey = regexp.MustCompile(`^[-._a-zA-Z0-9]{1,253}$`)
 
 // manifest holds the relevant fields of a ConfigMap or a list.
 type manifest struct {
-	APIVersion string               `json:"apiVersion" yaml:"apiVersion"`
-	Kind       string               `json:"kind" yaml:"kind"`
-	Metadata   *metadata            `json:"metadata,omitempty" yaml:"metadata"`
-	Data       map[string]text      `json:"data,omitempty" yaml:"data"`
-	BinaryData map[string]binary    `json:"binaryData,omitempty" yaml:"binaryData"`
-	Items      []manifest           `json:"items,omitempty" yaml:"items"`
-	Other      map[string]yaml.Node `json:"-" yaml:",inline"`
+	APIVersion string                  `json:"apiVersion" yaml:"apiVersion"`
+	Kind       string                  `json:"kind" yaml:"kind"`
+	Metadata   *metadata               `json:"metadata,omitempty" yaml:"metadata"`
+	Data       map[string]strictString `json:"data,omitempty" yaml:"data"`
+	BinaryData map[string]base64Value  `json:"binaryData,omitempty" yaml:"binaryData"`
+	Items      []manifest              `json:"items,omitempty" yaml:"items"`
+	Other      map[string]yaml.Node    `json:"-" yaml:",inline"`
 }
 
 type metadata struct {
-	Name        string          `json:"name" yaml:"name"`
-	Annotations map[string]text `json:"annotations,omitempty" yaml:"annotations"`
+	Name        string                  `json:"name" yaml:"name"`
+	Annotations map[string]strictString `json:"annotations,omitempty" yaml:"annotations"`
 }
 
-// text is a YAML string. Like Kubernetes, it rejects other scalars such as 010.
-type text string
+// strictString is a YAML string. Like Kubernetes, it rejects other scalars such as 010.
+type strictString string
 
 // UnmarshalYAML refuses numbers and the like.
-func (t *text) UnmarshalYAML(node *yaml.Node) error {
+func (t *strictString) UnmarshalYAML(node *yaml.Node) error {
 	if node.ShortTag() != "!!str" {
 		return fmt.Errorf("line %d: the value is not a string; put it in quotes", node.Line)
 	}
-	*t = text(node.Value)
+	*t = strictString(node.Value)
 	return nil
 }
 
-// binary is base64 in a manifest.
-type binary []byte
+// base64Value is binary data, which a manifest holds as base64.
+type base64Value []byte
 
-// UnmarshalYAML decodes it.
-func (b *binary) UnmarshalYAML(node *yaml.Node) (err error) {
+// UnmarshalYAML decodes a base64 string.
+func (b *base64Value) UnmarshalYAML(node *yaml.Node) (err error) {
 	if *b, err = base64.StdEncoding.DecodeString(node.Value); err != nil || node.ShortTag() != "!!str" {
 		return fmt.Errorf("line %d: the value is not base64; put text under data", node.Line)
 	}
@@ -91,15 +92,15 @@ func (c *configMapWriter) Add(i Item) error {
 	c.types.record(i)
 	if !utf8.Valid(i.Value) {
 		if c.manifest.BinaryData == nil {
-			c.manifest.BinaryData = map[string]binary{}
+			c.manifest.BinaryData = map[string]base64Value{}
 		}
 		c.manifest.BinaryData[i.Key] = i.Value
 		return nil
 	}
 	if c.manifest.Data == nil {
-		c.manifest.Data = map[string]text{}
+		c.manifest.Data = map[string]strictString{}
 	}
-	c.manifest.Data[i.Key] = text(i.Value)
+	c.manifest.Data[i.Key] = strictString(i.Value)
 	return nil
 }
 
@@ -113,89 +114,89 @@ func (c *configMapWriter) Close() error {
 		if len(types) > annotationBytesMax {
 			return fmt.Errorf("the media types exceed the annotation limit of %d bytes; select fewer keys with --prefix", annotationBytesMax)
 		}
-		c.manifest.Metadata.Annotations = map[string]text{typesAnnotation: text(types)}
+		c.manifest.Metadata.Annotations = map[string]strictString{typesAnnotation: strictString(types)}
 	}
 	return c.write(c.manifest)
 }
 
 // readConfigMaps reads YAML or JSON documents, each a ConfigMap or a list of them.
-func (s *Source) readConfigMaps(all []byte, name string) error {
+func (s *Source) readConfigMaps(data []byte, name string) error {
 	check := textfile.DecodeYAML
-	if json.Valid(all) {
-		all, _ = flatfile.SimplifyEscapes(escape(all)) // the parser reports an unpaired surrogate, with its line
-	} else if bytes.HasPrefix(bytes.TrimSpace(all), []byte("{")) {
+	if json.Valid(data) {
+		data, _ = flatfile.SimplifyEscapes(escapeForYAML(data)) // The parser reports an unpaired surrogate, with its line.
+	} else if bytes.HasPrefix(bytes.TrimSpace(data), []byte("{")) {
 		check = textfile.DecodeJSON
 	}
-	documents := yaml.NewDecoder(bytes.NewReader(all))
+	documents := yaml.NewDecoder(bytes.NewReader(data))
 	for number := 1; number <= manifestsMax; number++ {
-		at := fmt.Sprintf("%s, document %d", name, number)
+		origin := fmt.Sprintf("%s, document %d", name, number)
 		var found yaml.Node
 		if err := documents.Decode(&found); errors.Is(err, io.EOF) {
 			return nil
 		} else if err != nil {
-			if _, exact := check(name, all); exact != nil {
-				return exact
+			if _, syntaxErr := check(name, data); syntaxErr != nil {
+				return syntaxErr
 			}
-			return fmt.Errorf("%s: not YAML: %w", at, redactYAMLError(err))
+			return fmt.Errorf("%s: not YAML: %w", origin, redactYAMLError(err))
 		}
 		if len(found.Content) == 1 && found.Content[0].ShortTag() == "!!null" {
-			continue // between two separators
+			continue // The document is empty, as between two separators.
 		}
 		if err := prepareMappings(&found); err != nil {
-			return fmt.Errorf("%s: %w", at, err)
+			return fmt.Errorf("%s: %w", origin, err)
 		}
 		object := new(manifest)
 		if err := found.Decode(object); err != nil {
-			return fmt.Errorf("%s: not a Kubernetes manifest: %w", at, redactYAMLError(err))
+			return fmt.Errorf("%s: not a Kubernetes manifest: %w", origin, redactYAMLError(err))
 		}
-		if err := object.addTo(s, at); err != nil {
+		if err := object.addTo(s, origin); err != nil {
 			return err
 		}
 	}
 	return fmt.Errorf("%s has more than %d documents; import it in parts", name, manifestsMax)
 }
 
-// addTo adds the keys of a ConfigMap, or of those in a list.
-func (m *manifest) addTo(s *Source, at string) error {
+// addTo adds the keys of a ConfigMap, or of all ConfigMaps in a list, to s.
+func (m *manifest) addTo(s *Source, origin string) error {
 	for _, field := range slices.Sorted(maps.Keys(m.Other)) {
 		if field != "immutable" {
-			s.warn(at, fmt.Sprintf("ignored the unknown field %q near line %d; check its spelling and indentation", shorten(field), m.Other[field].Line))
+			s.warn(origin, fmt.Sprintf("ignored the unknown field %q near line %d; check its spelling and indentation", shorten(field), m.Other[field].Line))
 		}
 	}
 	if m.Kind == "List" || m.Kind == "ConfigMapList" {
 		for n := range m.Items {
-			if m.Kind == "ConfigMapList" { // the API server omits both fields
+			if m.Kind == "ConfigMapList" { // The API server omits kind and apiVersion from the items.
 				item := &m.Items[n]
 				item.Kind, item.APIVersion = cmp.Or(item.Kind, "ConfigMap"), cmp.Or(item.APIVersion, m.APIVersion)
 			}
-			if err := m.Items[n].addTo(s, fmt.Sprintf("%s, item %d", at, n+1)); err != nil {
+			if err := m.Items[n].addTo(s, fmt.Sprintf("%s, item %d", origin, n+1)); err != nil {
 				return err
 			}
 		}
 		return nil
 	}
 	if m.Kind != "ConfigMap" || m.APIVersion != "v1" {
-		return fmt.Errorf("%s: kind %q of %q is not a v1 ConfigMap; correct or remove the document", at, m.Kind, m.APIVersion)
+		return fmt.Errorf("%s: kind %q of %q is not a v1 ConfigMap; correct or remove the document", origin, m.Kind, m.APIVersion)
 	}
 	var types mediaTypes
 	if m.Metadata != nil {
 		if m.Metadata.Name != "" {
-			at += ", ConfigMap " + m.Metadata.Name
+			origin += ", ConfigMap " + m.Metadata.Name
 		}
-		if text, there := m.Metadata.Annotations[typesAnnotation]; there {
+		if text, ok := m.Metadata.Annotations[typesAnnotation]; ok {
 			var err error
-			if types, err = readTypes([]byte(text), at+", annotation "+typesAnnotation); err != nil {
+			if types, err = readTypes([]byte(text), origin+", annotation "+typesAnnotation); err != nil {
 				return err
 			}
 		}
 	}
 	for _, key := range slices.Sorted(maps.Keys(m.Data)) {
-		if err := s.add(Item{Key: key, Value: []byte(m.Data[key]), Type: types[key], Origin: at}); err != nil {
+		if err := s.add(Item{Key: key, Value: []byte(m.Data[key]), Type: types[key], Origin: origin}); err != nil {
 			return err
 		}
 	}
 	for _, key := range slices.Sorted(maps.Keys(m.BinaryData)) {
-		if err := s.add(Item{Key: key, Value: m.BinaryData[key], Type: types[key], Origin: at}); err != nil {
+		if err := s.add(Item{Key: key, Value: m.BinaryData[key], Type: types[key], Origin: origin}); err != nil {
 			return err
 		}
 	}

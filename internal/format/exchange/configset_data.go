@@ -9,7 +9,7 @@ import (
 
 // ConfigData is one origin of a ConfigSet's keys: its spec, or a ConfigMap in spec.dataFrom.
 type ConfigData struct {
-	// Origin names it in messages.
+	// Origin names the spec or the ConfigMap in messages.
 	Origin string
 	// Prefix goes before each key.
 	Prefix     string
@@ -42,11 +42,11 @@ func MergeConfigData(origins []ConfigData, types map[string]string) (items []Ite
 			return nil, fmt.Errorf("%s is empty; add its files, or remove it from spec.dataFrom", origin.Origin)
 		}
 		for _, item := range origin.Items() {
-			if first, twice := declaredIn[item.Key]; twice && n == 0 {
+			if first, duplicate := declaredIn[item.Key]; duplicate && n == 0 {
 				return nil, fmt.Errorf("key %q is in both data and binaryData; remove one", item.Key)
-			} else if twice && origin.Origin == SecretOrigin {
+			} else if duplicate && origin.Origin == SecretOrigin {
 				return nil, fmt.Errorf("key %q is in both %s and %s; remove one", item.Key, first, item.Origin)
-			} else if twice {
+			} else if duplicate {
 				return nil, fmt.Errorf("key %q is in both %s and %s; remove one, or give the ConfigMap a prefix in spec.dataFrom", item.Key, first, item.Origin)
 			}
 			declaredIn[item.Key] = item.Origin

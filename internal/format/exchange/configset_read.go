@@ -24,12 +24,13 @@ type DeclaredSet struct {
 	// Items have media types, and keys relative to Prefix.
 	// They lack the keys of spec.secretData, whose values only the operator reads.
 	Items []Item
-	// Err is why the operator would write no key. Items is empty then.
+	// Err is the mistake for which the operator would write none of the keys. If it is set, Items is empty.
 	Err error
 }
 
-// object is any Kubernetes manifest, with the fields that ConfigSets and ConfigMaps need undecoded.
-type object struct {
+// kubeObject is any Kubernetes manifest. The fields that ConfigSets and ConfigMaps need stay YAML nodes until
+// the kind is known.
+type kubeObject struct {
 	APIVersion string `yaml:"apiVersion"`
 	Kind       string
 	Metadata   struct {
@@ -72,7 +73,7 @@ func ReadResources(data []byte, name string) (found Resources, err error) {
 	if err != nil {
 		return found, err
 	}
-	configMaps := map[string][]*object{}
+	configMaps := map[string][]*kubeObject{}
 	for _, o := range objects {
 		if o.Kind == "ConfigMap" && o.APIVersion == "v1" {
 			configMaps[o.Metadata.Name] = append(configMaps[o.Metadata.Name], o)
@@ -102,8 +103,8 @@ func ReadResources(data []byte, name string) (found Resources, err error) {
 
 var subdomain = regexp.MustCompile(`^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$`)
 
-// checkName applies the API server's rule.
-func (o *object) checkName() error {
+// checkName validates metadata.name as the API server does.
+func (o *kubeObject) checkName() error {
 	switch name := o.Metadata.Name; {
 	case name == "" && o.Metadata.GenerateName == "":
 		return errors.New("metadata.name is missing; add it, or check its indentation")
@@ -114,14 +115,14 @@ func (o *object) checkName() error {
 }
 
 // readObjects reads YAML or JSON documents, and the items of lists.
-func readObjects(data []byte, name string) (objects []*object, err error) {
+func readObjects(data []byte, name string) (objects []*kubeObject, err error) {
 	if data, err = textfile.Decode(name, data); err != nil {
 		return nil, err
 	}
 	documents := yaml.NewDecoder(bytes.NewReader(data))
 	for number := 1; len(objects) <= manifestsMax; number++ {
 		var node yaml.Node
-		found, items := new(object), []*object(nil)
+		found, items := new(kubeObject), []*kubeObject(nil)
 		if err = documents.Decode(&node); errors.Is(err, io.EOF) {
 			return objects, nil
 		} else if err == nil {
@@ -136,13 +137,14 @@ func readObjects(data []byte, name string) (objects []*object, err error) {
 		if err != nil {
 			return nil, fmt.Errorf("%s, document %d: not a Kubernetes manifest: %w", name, number, redactYAMLError(err))
 		}
-		objects = append(append(objects, found), slices.DeleteFunc(items, func(item *object) bool { return item == nil })...)
+		objects = append(append(objects, found), slices.DeleteFunc(items, func(item *kubeObject) bool { return item == nil })...)
 	}
 	return nil, fmt.Errorf("%s has more than %d manifests; check it in parts", name, manifestsMax)
 }
 
-// items applies the rules of the API server, the operator and the store to the keys.
-func (spec *declaredSpec) items(namespace string, configMaps map[string][]*object) ([]Item, error) {
+// items returns the keys that the spec declares, without the keys of spec.secretData. It validates them by the
+// rules of the API server, the operator and the store.
+func (spec *declaredSpec) items(namespace string, configMaps map[string][]*kubeObject) ([]Item, error) {
 	if !strings.HasSuffix(spec.Prefix, "/") {
 		return nil, errors.New("spec.prefix must end in /, such as app/")
 	}
@@ -170,7 +172,7 @@ func (spec *declaredSpec) items(namespace string, configMaps map[string][]*objec
 }
 
 // origins returns the data of the spec and of its ConfigMaps, and the keys of its Secrets.
-func (spec *declaredSpec) origins(namespace string, configMaps map[string][]*object) ([]ConfigData, error) {
+func (spec *declaredSpec) origins(namespace string, configMaps map[string][]*kubeObject) ([]ConfigData, error) {
 	own, err := decodeConfigData("the spec", "", &spec.Data, &spec.BinaryData)
 	if err != nil {
 		return nil, err
@@ -180,9 +182,9 @@ func (spec *declaredSpec) origins(namespace string, configMaps map[string][]*obj
 		if source.ConfigMapName == "" || (source.Prefix != "" && !strings.HasSuffix(source.Prefix, "/")) {
 			return nil, fmt.Errorf("spec.dataFrom[%d] takes only a configMapName, optional, and a prefix that ends in /; correct it", n)
 		}
-		// A manifest without a namespace gets that of kubectl apply.
+		// A manifest without a namespace gets one from kubectl apply, so it may match any namespace.
 		named := configMaps[source.ConfigMapName]
-		at := slices.IndexFunc(named, func(o *object) bool {
+		at := slices.IndexFunc(named, func(o *kubeObject) bool {
 			return o.Metadata.Namespace == namespace || o.Metadata.Namespace == "" || namespace == ""
 		})
 		if at < 0 && source.Optional {
@@ -215,8 +217,8 @@ func (spec *declaredSpec) origins(namespace string, configMaps map[string][]*obj
 }
 
 func decodeConfigData(origin, prefix string, data, binaryData *yaml.Node) (ConfigData, error) {
-	var texts map[string]text
-	var binaries map[string]binary
+	var texts map[string]strictString
+	var binaries map[string]base64Value
 	if err := cmp.Or(data.Decode(&texts), binaryData.Decode(&binaries)); err != nil {
 		return ConfigData{}, fmt.Errorf("%s: %w", origin, redactYAMLError(err))
 	}

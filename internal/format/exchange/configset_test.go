@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-func TestAConfigSetThatKubernetesWouldRefuseIsNotWritten(t *testing.T) {
+func TestConfigSetWriterRejectsInvalidManifest(t *testing.T) {
 	for _, c := range []struct {
 		prefix     string
 		keys, size int

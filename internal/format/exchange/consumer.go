@@ -17,13 +17,13 @@ type Consumer struct {
 	Err error
 }
 
-// isConsumer ignores kinds of the same name in other API groups.
-func (o *object) isConsumer() bool {
+// isConsumer reports whether the object is a ConfigChannel or ConfigExport of Conclave's API group.
+func (o *kubeObject) isConsumer() bool {
 	hasKind := o.Kind == "ConfigChannel" || o.Kind == "ConfigExport"
 	return hasKind && strings.HasPrefix(o.APIVersion, "conclave.dev")
 }
 
-func readConsumer(o *object) Consumer {
+func readConsumer(o *kubeObject) Consumer {
 	var spec struct {
 		Namespace string
 		Layers    []string

@@ -50,7 +50,7 @@ func detect(text []byte, name string) (Format, error) {
 	case jsonStart.Match(start):
 		format = detectJSON(start)
 	case assignment.Match(start):
-		if !readsAlike(text) {
+		if !sameAsDotenvAndProperties(text) {
 			return "", fmt.Errorf("%s has NAME=value lines whose meaning depends on the format; add --format dotenv, env-file or properties", name)
 		}
 		format = Dotenv
@@ -63,7 +63,8 @@ func detect(text []byte, name string) (Format, error) {
 	return format, nil
 }
 
-// checkStart explains two leftovers of copied text that hide a file's format.
+// checkStart returns an error if the text starts with a Markdown code fence or a // comment. Both are common in
+// pasted text, and would hide the file's format.
 func checkStart(text []byte, name string) error {
 	start := bytes.TrimLeftFunc(text, flatfile.IsBlank)
 	for marker, what := range map[string]string{"```": "a Markdown code fence", "//": "a // comment"} {
@@ -85,18 +86,19 @@ func skipComments(text []byte) []byte {
 	}
 }
 
-// present records that a JSON field exists, without a copy of its value.
-type present bool
+// fieldPresent records that a JSON field exists, without a copy of its value.
+type fieldPresent bool
 
 // UnmarshalJSON accepts any value.
-func (p *present) UnmarshalJSON([]byte) error {
+func (p *fieldPresent) UnmarshalJSON([]byte) error {
 	*p = true
 	return nil
 }
 
-// detectJSON decides by the fields of the first object.
+// detectJSON returns the format of a JSON file, based on the fields of its first object, or Auto if it is
+// unknown.
 func detectJSON(text []byte) Format {
-	var has struct{ Key, Text, Base64, Flags, Header, KVs, APIVersion present }
+	var has struct{ Key, Text, Base64, Flags, Header, KVs, APIVersion fieldPresent }
 	err := json.NewDecoder(bytes.NewReader(bytes.TrimPrefix(text, []byte("[")))).Decode(&has)
 	switch {
 	case err != nil && manifestField.Match(text[:min(len(text), 64)]): // YAML in flow style
@@ -115,8 +117,8 @@ func detectJSON(text []byte) Format {
 	return Auto
 }
 
-// readsAlike reports whether text has the same keys and values as .env and as .properties.
-func readsAlike(text []byte) bool {
+// sameAsDotenvAndProperties reports whether text has the same keys and values as .env and as .properties.
+func sameAsDotenvAndProperties(text []byte) bool {
 	a, b := newSource(""), newSource("")
 	return len(text) <= maxTextBytes && a.readDotenv(text, "") == nil && b.readProperties(text, "") == nil &&
 		slices.EqualFunc(a.Items, b.Items, func(a, b Item) bool { return a.Key == b.Key && bytes.Equal(a.Value, b.Value) })

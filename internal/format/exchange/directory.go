@@ -49,7 +49,8 @@ func (d *directoryWriter) Add(i Item) error {
 	return nil
 }
 
-// write never overwrites: on a case-insensitive file system two keys can share a name.
+// write creates a file. It never overwrites one, because two keys can share a name on a case-insensitive file
+// system.
 func (d *directoryWriter) write(name string, value []byte) error {
 	file, err := d.root.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if err != nil {

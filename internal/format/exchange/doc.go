@@ -4,7 +4,7 @@
 //
 // It promises that exported values read back byte for byte, and that every key,
 // media type and value size in a Source is valid for a node. An error names the
-// file and the place in it.
+// file and the position in it.
 //
 // It never contacts a cluster, prints, expands a variable, or quotes a value in
 // a message.

@@ -10,12 +10,12 @@ import (
 
 func (s *Source) readDotenv(text []byte, name string) error {
 	s.warnIfEncrypted(text, name)
-	return placeError(s.flatReader(name).Dotenv(text), name)
+	return withFileName(s.flatReader(name).Dotenv(text), name)
 }
 
 func (s *Source) readEnvFile(text []byte, name string) error {
 	s.warnIfEncrypted(text, name)
-	return placeError(s.flatReader(name).EnvFile(text), name)
+	return withFileName(s.flatReader(name).EnvFile(text), name)
 }
 
 func (s *Source) readProperties(text []byte, name string) error {
@@ -27,27 +27,27 @@ func (s *Source) readProperties(text []byte, name string) error {
 		}
 		return assign(a)
 	}
-	return placeError(reader.Properties(text), name)
+	return withFileName(reader.Properties(text), name)
 }
 
-// flatReader adds each assignment of the named file as a key.
+// flatReader returns a reader that adds each assignment of the named file to s as a key.
 func (s *Source) flatReader(name string) flatfile.Reader {
-	at := func(line int) string { return fmt.Sprintf("%s:%d", name, line) }
+	origin := func(line int) string { return fmt.Sprintf("%s:%d", name, line) }
 	return flatfile.Reader{
 		Assign: func(a flatfile.Assignment) error {
-			return s.set(Item{Key: a.Name, Value: []byte(a.Value), Origin: at(a.Line)})
+			return s.set(Item{Key: a.Name, Value: []byte(a.Value), Origin: origin(a.Line)})
 		},
 		NextDocument: func(separator flatfile.Separator) {
 			if separator.Spring {
-				s.warn(at(separator.Line), "Spring Boot starts another document here, but import merges them; use one file per profile")
+				s.warn(origin(separator.Line), "Spring Boot starts another document here, but import merges them; use one file per profile")
 			}
 		},
-		Warn: func(line int, message string) { s.warn(at(line), message) },
+		Warn: func(line int, message string) { s.warn(origin(line), message) },
 	}
 }
 
-// placeError adds the file's name to a syntax error.
-func placeError(err error, name string) error {
+// withFileName adds the file's name to a syntax error.
+func withFileName(err error, name string) error {
 	syntax, ok := errors.AsType[*flatfile.Error](err)
 	switch {
 	case !ok:

@@ -13,7 +13,7 @@ import (
 	"github.com/conclave-dev/conclave/internal/format/textfile"
 )
 
-// Format is a way to keep keys outside the store.
+// Format is a file format for import or export.
 type Format string
 
 // The formats. Auto detects all but EnvFile and Nested.
@@ -41,7 +41,7 @@ func (f Format) maxFileBytes() int64 {
 	return maxInputBytes
 }
 
-// parsers read UTF-8 text with LF line ends.
+// parsers maps each file format to its parser. All parsers take UTF-8 text with LF line ends.
 var parsers = map[Format]func(s *Source, text []byte, name string) error{
 	Lines:      (*Source).readLines,
 	ConfigMap:  (*Source).readConfigMaps,

@@ -17,7 +17,7 @@ import (
 // eachRecord visits each top-level JSON value, or each element of one that is an array,
 // with its "name:line". jsontext refuses duplicate names and unpaired surrogates, which
 // encoding/json accepts silently. It limits the depth to 10,000.
-func eachRecord(text []byte, name string, visit func(record []byte, at string) error) error {
+func eachRecord(text []byte, name string, visit func(record []byte, origin string) error) error {
 	line, counted := 1, 0
 	var decoder jsontext.Decoder
 	for start := 0; ; start += int(decoder.InputOffset()) {
@@ -50,7 +50,8 @@ func eachRecord(text []byte, name string, visit func(record []byte, at string) e
 func syntaxError(text []byte, name string, start int, err error) error {
 	value := text[start:]
 	if value[0] != '[' {
-		value, _, _ = bytes.Cut(value, []byte("\n{")) // blame a truncated line, not the next one
+		// Report the error on a truncated line, not on the next record.
+		value, _, _ = bytes.Cut(value, []byte("\n{"))
 	}
 	var mistake *textfile.Error
 	if _, err := textfile.DecodeJSON(name, value); errors.As(err, &mistake) {
@@ -59,6 +60,7 @@ func syntaxError(text []byte, name string, start int, err error) error {
 	if syntax := (*jsontext.SyntacticError)(nil); errors.As(err, &syntax) {
 		start += int(syntax.ByteOffset)
 	}
+	// The only error that jsontext finds and DecodeJSON doesn't is an unpaired surrogate.
 	return fmt.Errorf("%s:%d: %w", name, textfile.Line(text, start), flatfile.ErrSurrogate)
 }
 

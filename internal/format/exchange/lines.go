@@ -29,25 +29,25 @@ func (l *linesWriter) Close() error { return nil }
 
 // readLines reads a sequence or an array of entries, and ignores namespaces and revisions.
 func (s *Source) readLines(text []byte, name string) error {
-	return eachRecord(text, name, func(record []byte, at string) error {
+	return eachRecord(text, name, func(record []byte, origin string) error {
 		var entry client.Entry
 		if err := entry.UnmarshalJSON(record); err != nil {
-			return fmt.Errorf(`%s: %w; want an entry like {"key":"a","text":"1"}`, at, RedactJSONError(err))
+			return fmt.Errorf(`%s: %w; want an entry like {"key":"a","text":"1"}`, origin, RedactJSONError(err))
 		}
 		if entry.Key == "" {
-			return fmt.Errorf(`%s: the entry needs a "key"; to split a document into keys, use --format nested`, at)
+			return fmt.Errorf(`%s: the entry needs a "key"; to split a document into keys, use --format nested`, origin)
 		}
 		if entry.Value == nil && isHidden(record) {
-			return fmt.Errorf("%s: the value of %q is hidden, because the key is sensitive; make the file with conclave export, or with --reveal", at, shorten(entry.Key))
+			return fmt.Errorf("%s: the value of %q is hidden, because the key is sensitive; make the file with conclave export, or with --reveal", origin, shorten(entry.Key))
 		}
 		if entry.Value == nil {
-			return fmt.Errorf(`%s: the entry of %q has no value; add "text" or "base64", or use --format consul for a "value" in base64`, at, shorten(entry.Key))
+			return fmt.Errorf(`%s: the entry of %q has no value; add "text" or "base64", or use --format consul for a "value" in base64`, origin, shorten(entry.Key))
 		}
 		s.noteUnknownFields(record)
 		if s.skipFolderMarker(entry.Key, entry.Value) {
 			return nil
 		}
-		return s.add(Item{Key: entry.Key, Value: entry.Value, Type: entry.Type, Origin: at})
+		return s.add(Item{Key: entry.Key, Value: entry.Value, Type: entry.Type, Origin: origin})
 	})
 }
 

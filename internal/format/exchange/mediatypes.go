@@ -53,7 +53,7 @@ func GuessType(key string, value []byte) string {
 // mediaTypes maps keys to the media types that GuessType would get wrong.
 type mediaTypes map[string]string
 
-// record keeps an item's media type, unless an import guesses it.
+// record stores an item's media type, unless GuessType would return it anyway.
 func (m *mediaTypes) record(i Item) {
 	if i.Type == GuessType(i.Key, i.Value) {
 		return
@@ -65,15 +65,15 @@ func (m *mediaTypes) record(i Item) {
 }
 
 // readTypes parses the content of typesFile or typesAnnotation.
-func readTypes(text []byte, at string) (types mediaTypes, err error) {
+func readTypes(text []byte, origin string) (types mediaTypes, err error) {
 	if err := json.Unmarshal(text, &types); err != nil {
-		return nil, fmt.Errorf("%s: want an object that maps keys to media types: %w", at, RedactJSONError(err))
+		return nil, fmt.Errorf("%s: want an object that maps keys to media types: %w", origin, RedactJSONError(err))
 	}
 	return types, nil
 }
 
 // readTypesFile reads a directory's typesFile, if it has one.
-func readTypesFile(root *os.Root, at string) (mediaTypes, error) {
+func readTypesFile(root *os.Root, origin string) (mediaTypes, error) {
 	file, err := root.Open(typesFile)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
@@ -81,12 +81,12 @@ func readTypesFile(root *os.Root, at string) (mediaTypes, error) {
 	if err != nil {
 		return nil, err
 	}
-	text, err := readAll(file, at, maxInputBytes)
+	text, err := readAll(file, origin, maxInputBytes)
 	if err := errors.Join(err, file.Close()); err != nil {
 		return nil, err
 	}
-	if text, err = textfile.DecodeJSON(at, text); err != nil {
+	if text, err = textfile.DecodeJSON(origin, text); err != nil {
 		return nil, err
 	}
-	return readTypes(text, at)
+	return readTypes(text, origin)
 }

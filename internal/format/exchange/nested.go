@@ -32,7 +32,7 @@ func (s *Source) readNested(text []byte, name string) error {
 	if expandedBytes(root) > maxTextBytes {
 		return tooLarge(name+" with its aliases expanded", maxTextBytes)
 	}
-	if field, found := unsplittable(object); found {
+	if field, found := firstInvalidSegment(object); found {
 		return fmt.Errorf("%s: field %q can't be a key segment; rename it, or store the file whole with conclave put", name, shorten(field))
 	}
 	if mediaType == yamlType {
@@ -41,12 +41,12 @@ func (s *Source) readNested(text []byte, name string) error {
 		}
 	}
 	s.warnIfEncrypted(text, name)
-	s.remarkOnProfiles(document.Part{Key: name, MediaType: mediaType, Value: text})
+	s.collectProfileWarnings(document.Part{Key: name, MediaType: mediaType, Value: text})
 	return s.split(object, "", name)
 }
 
-// remarkOnProfiles passes on what a render says about merging a file's documents.
-func (s *Source) remarkOnProfiles(file document.Part) {
+// collectProfileWarnings sets Remarks to the warnings that a render gives when it merges the file's documents.
+func (s *Source) collectProfileWarnings(file document.Part) {
 	if len(s.profiles) == 0 {
 		return
 	}
@@ -74,7 +74,8 @@ func (s *Source) decodeNested(text []byte, mediaType string) (any, error) {
 
 // withoutJSONComments blanks the comments and trailing commas of JSON, and leaves YAML as it is.
 func withoutJSONComments(text []byte, name string) []byte {
-	// Without a name that tells, text such as {url: http://a} is YAML.
+	// Unless the name says JSON, the result must be valid JSON. Otherwise YAML such as {url: http://a} would
+	// lose a supposed comment.
 	mediaType, _ := TypeByExtension(name)
 	if strict := document.StrictJSON(text); mediaType == jsonType || mediaType != yamlType && json.Valid(strict) {
 		return strict
@@ -82,7 +83,8 @@ func withoutJSONComments(text []byte, name string) []byte {
 	return text
 }
 
-// nestedError prefers textfile's account of a syntax error, which has the exact line and cause.
+// nestedError returns the error for a file that failed to decode. It prefers package textfile's syntax error,
+// which has the exact line and cause.
 func nestedError(text []byte, name, mediaType string, err error) error {
 	check := textfile.DecodeJSON
 	if mediaType == yamlType {
@@ -112,11 +114,12 @@ func (s *Source) addField(key string, value any, name string) error {
 	case nil:
 		s.warn(name, fmt.Sprintf(`key %q is null, which deletes the field in an overlay, and is otherwise rendered as null; write "" for an empty value, or remove the field`, shorten(key)))
 	case string:
-		if !strings.HasPrefix(value, "\ufeff") { // in text, render would drop it as a byte order mark
+		// In a text value, a render would drop this character as a byte order mark.
+		if !strings.HasPrefix(value, "\ufeff") {
 			return s.add(Item{Key: key, Value: []byte(value), Type: plainText, Origin: name})
 		}
 	case map[string]any:
-		if _, found := unsplittable(value); found {
+		if _, found := firstInvalidSegment(value); found {
 			s.note("kept an object as one JSON value, because a field name can't be a key segment", key)
 		} else if len(value) > 0 {
 			return s.split(value, key+"/", name)
@@ -131,8 +134,8 @@ func (s *Source) addField(key string, value any, name string) error {
 	return s.add(Item{Key: key, Value: bytes.TrimSpace(encoded.Bytes()), Type: jsonType, Origin: name})
 }
 
-// unsplittable returns the first field name that is not a valid key segment.
-func unsplittable(object map[string]any) (first string, found bool) {
+// firstInvalidSegment returns the first field name that is not a valid key segment.
+func firstInvalidSegment(object map[string]any) (first string, found bool) {
 	for field := range object {
 		if (strings.Contains(field, "/") || checkKey(field) != nil) && (!found || field < first) {
 			first, found = field, true
@@ -141,7 +144,8 @@ func unsplittable(object map[string]any) (first string, found bool) {
 	return first, found
 }
 
-// expandedBytes adds up the strings of a document. YAML aliases share theirs until they are stored.
+// expandedBytes returns the total length of a document's names and strings. It counts each use of a YAML alias,
+// because the uses share memory only until they are stored.
 func expandedBytes(value any) (size int) {
 	switch value := value.(type) {
 	case string:

@@ -5,10 +5,11 @@ import "fmt"
 // maxWarnings limits Source.Warnings.
 const maxWarnings = 100
 
-// Note reports one kind of artefact that a reader skipped or adjusted.
+// Note reports one kind of harmless input that an import skipped or adjusted, such as Consul's folder markers.
 type Note struct {
+	// Action says what the import did.
 	Action string
-	// First is the first of Count keys or files.
+	// First is the first affected key or file, and Count is the number of them.
 	First string
 	Count int
 }
@@ -20,6 +21,7 @@ func (n Note) String() string {
 	return fmt.Sprintf("%s: %q and %d more", n.Action, n.First, n.Count-1)
 }
 
+// note counts one key or file under the Note for an action.
 func (s *Source) note(action, subject string) {
 	for i := range s.Notes {
 		if s.Notes[i].Action == action {
@@ -30,11 +32,11 @@ func (s *Source) note(action, subject string) {
 	s.Notes = append(s.Notes, Note{action, shorten(subject), 1})
 }
 
-func (s *Source) warn(at, message string) {
+func (s *Source) warn(origin, message string) {
 	if len(s.Warnings) == maxWarnings-1 {
 		message += " (further warnings are omitted)"
 	}
 	if len(s.Warnings) < maxWarnings {
-		s.Warnings = append(s.Warnings, at+": "+message)
+		s.Warnings = append(s.Warnings, origin+": "+message)
 	}
 }

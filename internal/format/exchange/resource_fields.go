@@ -44,7 +44,7 @@ var resourceFields = map[string]map[string][]string{
 }
 
 // checkResource returns the first mistake in the version, name or field names of a Conclave resource.
-func (o *object) checkResource() error {
+func (o *kubeObject) checkResource() error {
 	if o.APIVersion != "conclave.dev/v1" {
 		return fmt.Errorf("apiVersion %q is unknown; use conclave.dev/v1", shorten(o.APIVersion))
 	}

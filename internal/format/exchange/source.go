@@ -28,7 +28,7 @@ type Item struct {
 	Type string
 	// Revision is the key's revision, in an export.
 	Revision uint64
-	// Origin is the file and place of an imported item, for messages.
+	// Origin is the file and position of an imported item, for messages.
 	Origin string
 }
 
@@ -44,13 +44,14 @@ type Source struct {
 	Items []Item
 	// Bytes is the total size of keys and values.
 	Bytes int
-	// Notes list the artefacts of the source that were handled. They need no action.
+	// Notes list the input that the import skipped or adjusted. They need no action.
 	Notes []Note
-	// Warnings list probable mistakes, each with its place and remedy.
+	// Warnings list probable mistakes, each with its position and remedy.
 	Warnings []string
-	// Remarks are the warnings of a merge that the user asked for. They refuse nothing.
+	// Remarks are the warnings from merging the documents of the requested profiles. They never fail an import.
 	Remarks []string
-	// Guessed is set if only the content suggested NAME=value lines. Log output looks the same.
+	// Guessed is set if the format dotenv was detected from the content alone. The guess may be wrong, because
+	// log output can have NAME=value lines too.
 	Guessed bool
 
 	prefix   string
@@ -74,7 +75,7 @@ func (s *Source) add(i Item) error {
 	if first, duplicate := s.index[i.Key]; duplicate {
 		return fmt.Errorf("%s: key %q is also in %s; remove one of them", i.Origin, i.Key, s.Items[first].Origin)
 	}
-	if err := s.count(i); err != nil {
+	if err := s.addSize(i); err != nil {
 		return err
 	}
 	s.index[i.Key] = len(s.Items)
@@ -92,7 +93,7 @@ func (s *Source) set(i Item) error {
 	s.warn(i.Origin, fmt.Sprintf("key %q overrides %s; remove one of them", i.Key, old.Origin))
 	s.Items[first] = i
 	s.Bytes -= len(old.Key) + len(old.Value)
-	return s.count(i)
+	return s.addSize(i)
 }
 
 // Has reports whether the source has a key, given without the prefix.
@@ -101,8 +102,8 @@ func (s *Source) Has(key string) bool {
 	return found
 }
 
-// count charges an item to the size limits.
-func (s *Source) count(i Item) error {
+// addSize adds an item's size to Bytes, and returns an error if the item or the import exceeds a limit.
+func (s *Source) addSize(i Item) error {
 	if len(i.Value) > MaxValueBytes {
 		return fmt.Errorf("%s: the value of %q exceeds the limit of %d bytes; split it into several keys", i.Origin, i.Key, MaxValueBytes)
 	}

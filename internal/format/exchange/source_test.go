@@ -63,7 +63,7 @@ func TestAnExportNeverWritesOneKeyOverAnother(t *testing.T) {
 	if err := d.Add(Item{Key: "a/Foo", Value: []byte("1")}); err != nil {
 		t.Fatal(err)
 	}
-	// What a disk makes of a/foo that compares names without case.
+	// On a case-insensitive file system, this file is the same as a/foo.
 	if err := d.Add(Item{Key: "a/Foo", Value: []byte("2")}); err == nil || !strings.Contains(err.Error(), `"a/Foo" can't be a file here`) {
 		t.Errorf("a file that is there already: %v", err)
 	}

@@ -7,8 +7,8 @@ import (
 	"hash"
 )
 
-// SourceDigest identifies what a ConfigSet's sources hold. The operator writes it to the status,
-// and "conclave wait" computes it too, to tell a current status from a stale one.
+// SourceDigest is a hash of a ConfigSet's ConfigMaps and Secrets. The operator writes it to the status, and
+// "conclave wait" computes it too, to tell a current status from a stale one.
 type SourceDigest struct{ hash hash.Hash }
 
 // NewSourceDigest returns the digest of no sources.
@@ -21,8 +21,9 @@ func (d SourceDigest) AddConfigMap(data ConfigData) {
 	}
 }
 
-// AddSecret adds a Secret's version, because a hash of its values could confirm a guess.
-// Call it once for each Secret, in the order of the sorted keys of spec.secretData.
+// AddSecret adds a Secret's UID and version instead of its values, because a hash of the values would let a
+// reader confirm a guessed password. Call it once for each Secret, in the order of the sorted keys of
+// spec.secretData.
 func (d SourceDigest) AddSecret(uid, resourceVersion string) {
 	fmt.Fprintf(d.hash, "%s %s\n", uid, resourceVersion)
 }

@@ -8,29 +8,29 @@ import (
 
 // readConsul reads the output of `consul kv export` or GET /v1/kv/?recurse.
 func (s *Source) readConsul(text []byte, name string) error {
-	return eachRecord(text, name, func(record []byte, at string) error {
+	return eachRecord(text, name, func(record []byte, origin string) error {
 		var entry struct {
 			Key   string          `json:"key"`
 			Flags uint64          `json:"flags"`
 			Value json.RawMessage `json:"value"`
 		}
 		if err := json.Unmarshal(record, &entry); err != nil {
-			return fmt.Errorf("%s: %w; want the output of consul kv export", at, RedactJSONError(err))
+			return fmt.Errorf("%s: %w; want the output of consul kv export", origin, RedactJSONError(err))
 		}
 		var value []byte
 		if json.Unmarshal(entry.Value, &value) != nil {
-			return fmt.Errorf(`%s: key %q needs a "value" in base64, as consul kv export writes it`, at, shorten(entry.Key))
+			return fmt.Errorf(`%s: key %q needs a "value" in base64, as consul kv export writes it`, origin, shorten(entry.Key))
 		}
 		if entry.Flags != 0 {
 			s.note("dropped Consul's flags", entry.Key)
 		}
-		return s.addForeign(entry.Key, value, at)
+		return s.addStoreKey(entry.Key, value, origin)
 	})
 }
 
 // etcdRange is etcd's response to a get. Its HTTP gateway quotes the numbers.
 type etcdRange struct {
-	Header map[string]present `json:"header"`
+	Header map[string]fieldPresent `json:"header"`
 	KVs    []struct {
 		Key   []byte      `json:"key"`
 		Value []byte      `json:"value"`
@@ -42,17 +42,17 @@ type etcdRange struct {
 
 // readEtcd reads the output of `etcdctl get -w json`.
 func (s *Source) readEtcd(text []byte, name string) error {
-	return eachRecord(text, name, func(record []byte, at string) error {
+	return eachRecord(text, name, func(record []byte, origin string) error {
 		const want = "want the output of etcdctl get -w json, or --format nested for another document"
 		var response etcdRange
 		if err := json.Unmarshal(record, &response); err != nil {
-			return fmt.Errorf("%s: %w; %s", at, RedactJSONError(err), want)
+			return fmt.Errorf("%s: %w; %s", origin, RedactJSONError(err), want)
 		}
 		if !isEtcdHeader(response.Header) && response.KVs == nil {
-			return fmt.Errorf(`%s: field "kvs" is missing; %s`, at, want)
+			return fmt.Errorf(`%s: field "kvs" is missing; %s`, origin, want)
 		}
 		if response.More || response.KVs == nil && nonzero(response.Count) {
-			return fmt.Errorf("%s: the listing is incomplete; run etcdctl get without --limit and --count-only", at)
+			return fmt.Errorf("%s: the listing is incomplete; run etcdctl get without --limit and --count-only", origin)
 		}
 		keysOnly := len(response.KVs) > 0
 		for n, kv := range response.KVs {
@@ -60,36 +60,38 @@ func (s *Source) readEtcd(text []byte, name string) error {
 			if nonzero(kv.Lease) {
 				s.note("dropped etcd's lease, so the key won't expire", string(kv.Key))
 			}
-			if err := s.addForeign(string(kv.Key), kv.Value, fmt.Sprintf("%s, entry %d", at, n+1)); err != nil {
+			if err := s.addStoreKey(string(kv.Key), kv.Value, fmt.Sprintf("%s, entry %d", origin, n+1)); err != nil {
 				return err
 			}
 		}
-		if keysOnly && s.detected { // etcd omits empty values too
-			return fmt.Errorf("%s: no key has a value; run etcdctl get without --keys-only, or add --format etcd to import empty values", at)
+		if keysOnly && s.detected { // A listing of empty values looks the same, because etcd omits them.
+			return fmt.Errorf("%s: no key has a value; run etcdctl get without --keys-only, or add --format etcd to import empty values", origin)
 		}
 		return nil
 	})
 }
 
 // isEtcdHeader reports whether a header can be etcd's, which omits fields that are zero.
-func isEtcdHeader(has map[string]present) bool {
+func isEtcdHeader(has map[string]fieldPresent) bool {
 	return has != nil && len(has) == 0 || bool(has["revision"] || has["cluster_id"] || has["member_id"] || has["raft_term"])
 }
 
 func nonzero(n json.Number) bool { return n != "" && n != "0" }
 
-// addForeign adds a key from a store that allows a slash at either end.
-func (s *Source) addForeign(key string, value []byte, at string) error {
+// addStoreKey adds a key from Consul or etcd, which allow a slash at either end. It removes a leading slash, and
+// skips folder markers.
+func (s *Source) addStoreKey(key string, value []byte, origin string) error {
 	if s.skipFolderMarker(key, value) {
 		return nil
 	}
 	if strings.HasPrefix(key, "/") {
 		s.note("removed the leading slash", key)
 	}
-	return s.add(Item{Key: strings.TrimPrefix(key, "/"), Value: value, Origin: at})
+	return s.add(Item{Key: strings.TrimPrefix(key, "/"), Value: value, Origin: origin})
 }
 
-// skipFolderMarker notes and reports an empty key such as "app/", which Consul's UI creates for each folder.
+// skipFolderMarker reports whether a key is a folder marker, and if so adds a Note. Consul's UI creates such a
+// key, like "app/" with an empty value, for each folder.
 func (s *Source) skipFolderMarker(key string, value []byte) bool {
 	marker := strings.HasSuffix(key, "/") && len(value) == 0
 	if marker {

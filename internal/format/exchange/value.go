@@ -11,13 +11,13 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config/document"
 )
 
-// CheckKey returns the mistakes in the value of a key. Unless the media type is JSON or YAML,
-// the key's name decides the format. What matters only in a conversion is left to the render.
-// No warning names a field: the check runs before a node has said whether the key is sensitive.
+// CheckKey returns the mistakes in the value of a key. Unless the media type is JSON or YAML, the key's name
+// decides the format. It skips problems that arise only in a conversion, because the render warns of them. No
+// warning names a field: the check runs before a node has said whether the key is sensitive.
 func CheckKey(key string, value []byte, mediaType string) (warnings []textfile.Warning) {
 	file := document.Part{Key: key, MediaType: mediaType, Value: value}
 	if !document.AllowsComments(file) {
-		warnings = textfile.Check(value, mediaType) // It has the most exact causes.
+		warnings = textfile.Check(value, mediaType) // This check gives the most precise causes, so it runs first.
 	}
 	if len(warnings) > 0 {
 		return warnings
@@ -41,8 +41,9 @@ func HasSyntax(key, mediaType string) bool {
 	return document.FileFormat(document.Part{Key: key, MediaType: mediaType}) != ""
 }
 
-// SkipNote says why a file with a mistake may be right for its program, and how to pass it.
-// It continues a sentence that starts with the file's name. It is "" for other files.
+// SkipNote returns a hint for a file that fails the syntax check but may be valid for its program, such as a
+// template. The hint says how to skip the check, and continues a sentence that starts with the file's name. It
+// is "" for other files.
 func SkipNote(key string, value []byte, mediaType string) string {
 	text := bytes.TrimPrefix(value, []byte("\ufeff"))
 	file := document.Part{Key: key, MediaType: mediaType, Value: value}

@@ -23,7 +23,7 @@ func TestCheckKeyReportsWhatNodesRefuse(t *testing.T) {
 	}
 }
 
-func TestAnAmbiguityNamesTheNodesReading(t *testing.T) {
+func TestAmbiguityWarningMatchesDecoder(t *testing.T) {
 	for scalar := range strings.FieldsSeq("yes NO 0755 089 0o17 0b11 -0x1F 1_000 1_0.5 22:22 1e3 2024-01-31") {
 		value, err := document.Decode([]byte(scalar), yamlType)
 		_, reading, found := strings.Cut(fmt.Sprint(textfile.AmbiguousScalars([]byte(scalar))), "Conclave reads it as ")
@@ -55,7 +55,7 @@ func TestLostCharactersWarn(t *testing.T) {
 	}
 }
 
-func TestAKeysNameIsEnoughToWarnOfAnOctalNumber(t *testing.T) {
+func TestCheckKeyWarnsOfOctalByFileName(t *testing.T) {
 	for key, want := range map[string]int{"a.yaml": 1, "a.txt": 0} {
 		if got := CheckKey(key, []byte("mode: 0755\n"), "text/plain"); len(got) != want {
 			t.Errorf("%s: got %v, want %d warnings", key, got, want)
@@ -63,7 +63,7 @@ func TestAKeysNameIsEnoughToWarnOfAnOctalNumber(t *testing.T) {
 	}
 }
 
-func TestWarningsOfAValueQuoteNothingOfIt(t *testing.T) {
+func TestCheckKeyQuotesNoValue(t *testing.T) {
 	for _, c := range []struct{ key, mediaType, value string }{
 		{"a.json", "", `{"hush": 1, "hush": 2}`},
 		{"a", jsonType, `{"hush": 1, "hush": 2}`},

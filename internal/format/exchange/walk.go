@@ -29,9 +29,10 @@ type walker struct {
 	// name is the root as the user wrote it, and absolute its path without links.
 	name, absolute string
 	types          mediaTypes
-	// parents are the directories being read.
+	// parents is the stack of directories being read, which detects cycles of links.
 	parents []string
-	links   int
+	// links counts the followed links to directories.
+	links int
 }
 
 // readDirectory reads each file below a directory as a key.
@@ -40,14 +41,14 @@ func (s *Source) readDirectory(name string) (err error) {
 	if w.root, err = os.OpenRoot(name); err != nil {
 		return err
 	}
-	defer func() { _ = w.root.Close() }() // it was only read
+	defer func() { _ = w.root.Close() }() // Nothing was written, so the error doesn't matter.
 	if w.absolute, err = realPath(name); err != nil {
 		return err
 	}
 	if w.types, err = readTypesFile(w.root, filepath.Join(name, typesFile)); err != nil {
 		return err
 	}
-	return w.directory(".", "")
+	return w.readDir(".", "")
 }
 
 // realPath returns an absolute path without links. filepath.Abs would drop "link/.." unresolved.
@@ -69,18 +70,18 @@ func realPath(name string) (string, error) {
 	return filepath.EvalSymlinks(name)
 }
 
-// directory reads the entries of dir as keys below key. The two differ behind a link.
-func (w *walker) directory(dir, key string) error {
-	at := filepath.Join(w.name, key)
+// readDir reads the entries of dir as keys below key. dir and key differ once the walk has followed a link.
+func (w *walker) readDir(dir, key string) error {
+	origin := filepath.Join(w.name, key)
 	if slices.Contains(w.parents, dir) {
-		return fmt.Errorf("%s links to a directory that contains it; remove the link", at)
+		return fmt.Errorf("%s links to a directory that contains it; remove the link", origin)
 	}
 	w.parents = append(w.parents, dir)
 	defer func() { w.parents = w.parents[:len(w.parents)-1] }()
 	version, _ := w.root.Readlink(path.Join(dir, volumeLink)) // empty outside a volume
 	entries, err := fs.ReadDir(w.root.FS(), dir)
 	if err != nil {
-		return unreadable(at, err)
+		return unreadable(origin, err)
 	}
 	for _, entry := range entries {
 		file, child := path.Join(dir, entry.Name()), path.Join(key, entry.Name())
@@ -91,13 +92,13 @@ func (w *walker) directory(dir, key string) error {
 		case version != "" && volumeInternal.MatchString(entry.Name()):
 			w.source.note("skipped the internal files of a Kubernetes volume", child)
 		default:
-			if err := w.entry(file, child, entry.Type()); err != nil {
+			if err := w.readEntry(file, child, entry.Type()); err != nil {
 				return err
 			}
 		}
 	}
 	if now, _ := w.root.Readlink(path.Join(dir, volumeLink)); now != version {
-		return fmt.Errorf("%s: Kubernetes updated the volume during the import; run it again", at)
+		return fmt.Errorf("%s: Kubernetes updated the volume during the import; run it again", origin)
 	}
 	return nil
 }
@@ -107,36 +108,36 @@ func (w *walker) isVersionControl(file string) bool {
 	switch strings.ToLower(path.Base(file)) {
 	case ".git", ".hg", ".svn", ".bzr", ".jj", "_darcs":
 		return true
-	case "cvs": // also an ordinary name
+	case "cvs": // CVS is also an ordinary name, so look for its Entries file.
 		_, err := w.root.Stat(path.Join(file, "Entries"))
 		return err == nil
 	}
 	return false
 }
 
-// entry reads a file, a directory or the target of a link.
-func (w *walker) entry(file, key string, mode fs.FileMode) (err error) {
-	at := filepath.Join(w.name, key)
+// readEntry reads a file, a directory or the target of a link.
+func (w *walker) readEntry(file, key string, mode fs.FileMode) (err error) {
+	origin := filepath.Join(w.name, key)
 	if mode&fs.ModeSymlink != 0 {
 		if file, mode, err = w.resolve(file); err != nil {
-			return fmt.Errorf("%s: %w; remove the link or replace it with a copy", at, err)
+			return fmt.Errorf("%s: %w; remove the link or replace it with a copy", origin, err)
 		}
 	}
 	if mode.IsDir() {
-		return w.directory(file, key)
+		return w.readDir(file, key)
 	}
 	if !mode.IsRegular() {
-		return fmt.Errorf("%s is neither a file nor a directory; move it out of %s", at, w.name)
+		return fmt.Errorf("%s is neither a file nor a directory; move it out of %s", origin, w.name)
 	}
 	opened, err := w.root.Open(file)
 	if err != nil {
-		return unreadable(at, err)
+		return unreadable(origin, err)
 	}
-	value, err := ReadValue(opened, at)
+	value, err := ReadValue(opened, origin)
 	if err := errors.Join(err, opened.Close()); err != nil {
 		return err
 	}
-	return w.source.add(Item{Key: key, Value: value, Type: w.types[key], Origin: at})
+	return w.source.add(Item{Key: key, Value: value, Type: w.types[key], Origin: origin})
 }
 
 // resolve returns a link's target. Files are still opened through the root, so a link
@@ -167,6 +168,6 @@ func (w *walker) resolve(link string) (target string, mode fs.FileMode, err erro
 	return target, info.Mode(), nil
 }
 
-func unreadable(at string, err error) error {
-	return fmt.Errorf("%s: %w; make it readable or move it away", at, err)
+func unreadable(origin string, err error) error {
+	return fmt.Errorf("%s: %w; make it readable or move it away", origin, err)
 }

@@ -14,7 +14,7 @@ import (
 // JSONToYAML converts JSON to YAML and keeps the order of fields.
 func JSONToYAML(text []byte) ([]byte, error) {
 	var document yaml.Node
-	if err := yaml.Unmarshal(escape(text), &document); err != nil {
+	if err := yaml.Unmarshal(escapeForYAML(text), &document); err != nil {
 		return nil, fmt.Errorf("write YAML: %w", err)
 	}
 	restyle(&document)
@@ -28,8 +28,8 @@ func JSONToYAML(text []byte) ([]byte, error) {
 	return out.Bytes(), nil
 }
 
-// escape escapes the characters that JSON allows literally and YAML does not.
-func escape(text []byte) []byte {
+// escapeForYAML escapes the characters that JSON allows literally and YAML does not.
+func escapeForYAML(text []byte) []byte {
 	var out bytes.Buffer
 	for _, r := range string(text) {
 		if r >= 0x7f && r < 0xa0 || r == 0x2028 || r == 0x2029 || r == 0xfeff || r == 0xfffe || r == 0xffff {

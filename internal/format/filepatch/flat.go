@@ -20,7 +20,7 @@ var (
 	propertyLine = regexp.MustCompile(`(?s)^[ \t\f]*(?:[^\\=: \t\f\r\n]|\\[^\r\n])+` +
 		`([ \t\f]*[=:]?[ \t\f]*)` +
 		`((?:[^\\\r\n]|\\\r*\n|\\.)*)`)
-	// variableLine captures the white space after a variable's "=", and its value if that is quoted.
+	// variableLine captures the white space after a variable's "=", and a quoted value.
 	variableLine = regexp.MustCompile(`(?s)^[^=\n]*=([ \t]*)` +
 		`("(?:[^"\\]|\\.)*"|'(?:'\\''|[^'])*'|\x60[^\x60]*\x60|)`)
 	plainVariable = regexp.MustCompile(`^[\w./:@%+,=-]+$`)
@@ -107,7 +107,7 @@ func parseFlat(text []byte, format document.Format) ([]*flatfile.Assignment, err
 func editProperty(text []byte, offset int, _ *flatfile.Assignment, value string) (edit, error) {
 	match := propertyLine.FindSubmatch(text[offset:])
 	if match == nil {
-		return edit{}, errNoSyntax
+		return edit{}, errUnsupportedSyntax
 	}
 	separator, oldValue := match[1], match[2]
 	escaped := flatfile.EscapeProperty(value, `\`)
@@ -125,7 +125,7 @@ func editProperty(text []byte, offset int, _ *flatfile.Assignment, value string)
 func editVariable(text []byte, offset int, old *flatfile.Assignment, value string) (edit, error) {
 	match := variableLine.FindSubmatch(text[offset:])
 	if match == nil {
-		return edit{}, errNoSyntax
+		return edit{}, errUnsupportedSyntax
 	}
 	space, quoted := match[1], match[2]
 	start := offset + len(match[0]) - len(quoted)
@@ -138,7 +138,7 @@ func editVariable(text []byte, offset int, old *flatfile.Assignment, value strin
 	case old.Value == "": // The white space must stay before a comment.
 		start -= len(space)
 	case !bytes.HasPrefix(text[start:], []byte(old.Value)):
-		return edit{}, errNoSyntax
+		return edit{}, errUnsupportedSyntax
 	case nextAssignment.MatchString(string(space) + old.Value):
 		return edit{}, errors.New("is followed by what a shell reads as another variable")
 	}
@@ -147,7 +147,7 @@ func editVariable(text []byte, offset int, old *flatfile.Assignment, value strin
 }
 
 // formatVariable quotes a value so that shells, Node.js, Compose and python-dotenv all read it
-// literally. It prefers the old value's quote, which is 0 for none.
+// literally. It prefers the old quote character, which is 0 if the old value was unquoted.
 func formatVariable(value string, old *flatfile.Assignment, quote byte) (string, error) {
 	wasExpanded := quote != '\'' && strings.Contains(old.Value, "$")
 	mayBeReference := strings.Contains(value, "${") || (wasExpanded && strings.Contains(value, "$"))

@@ -17,8 +17,8 @@ const byteOrderMark = "\ufeff"
 
 // These errors complete a sentence that starts with a field's name.
 var (
-	errMissing  = errors.New("is not in the file, and a patch can't add it")
-	errNoSyntax = errors.New("is written in a form that a patch can't change")
+	errMissing           = errors.New("is not in the file, and a patch can't add it")
+	errUnsupportedSyntax = errors.New("is written in a form that a patch can't change")
 )
 
 var errUnverified = errors.New("the patched file would not have exactly the requested fields")
@@ -57,7 +57,7 @@ func Apply(file document.Part, patch []byte) ([]byte, error) {
 	if err := checkPatchable(file); err != nil {
 		return nil, err
 	}
-	text, hasMark := bytes.CutPrefix(file.Value, []byte(byteOrderMark))
+	text, hasBOM := bytes.CutPrefix(file.Value, []byte(byteOrderMark))
 	if format := document.FileFormat(file); format == document.YAML {
 		text, err = patchYAML(text, changes)
 	} else {
@@ -66,7 +66,7 @@ func Apply(file document.Part, patch []byte) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	if hasMark {
+	if hasBOM {
 		text = append([]byte(byteOrderMark), text...)
 	}
 	// The new values may exceed a limit of renders.

@@ -17,11 +17,11 @@ import (
 )
 
 var (
-	// yamlLineBreak matches what the YAML library counts as the end of a line.
+	// yamlLineBreak matches every line break that the YAML library counts.
 	yamlLineBreak    = regexp.MustCompile(`\r\n|[\r\n\x{85}\x{2028}\x{2029}]`)
 	yamlQuotedScalar = regexp.MustCompile(`(?s)^(?:"(?:[^"\\]|\\.)*"|'(?:[^']|'')*')`)
-	// yamlPlainString matches words, paths and quantities such as 30s. Unless they match
-	// yamlKeyword, all readers take them for strings, in blocks and between braces.
+	// yamlPlainString matches words, paths and quantities such as 30s. Unless they match yamlKeyword, all
+	// parsers read them as strings, in blocks and between braces.
 	yamlPlainString = regexp.MustCompile(`^(?:[\pL/](?: ?[\pL\pN_./@+=-])*|[1-9][0-9]*[A-Za-z]+)$`)
 	yamlKeyword     = regexp.MustCompile(`(?i)^(?:y|n|yes|no|on|off|true|false|null|inf|nan|e[-+]?[0-9]+)$`)
 )

@@ -15,7 +15,8 @@ var (
 	commonEscapes  = strings.NewReplacer(`\n`, "\n", `\"`, `"`)
 )
 
-// Causes of an Error that EnvFile would not have.
+// These are causes of an Error from Reader.Dotenv. Reader.EnvFile accepts the same text, because it doesn't
+// interpret quotes.
 var (
 	ErrUnbalanced = errors.New("the quotes are unbalanced; quote the whole value")
 	ErrUnclosed   = errors.New("the closing quote is missing; add it")
@@ -30,10 +31,10 @@ func (r Reader) Dotenv(text []byte) error {
 
 // EnvFile reads the format of Docker and kubectl: the value is the rest of the line.
 func (r Reader) EnvFile(text []byte) error {
-	return r.readVariables(string(text), func(text string, at int) (value, rest string, err error) {
+	return r.readVariables(string(text), func(text string, lineNumber int) (value, rest string, err error) {
 		value, rest, _ = strings.Cut(text, "\n")
 		if isQuoted(value) || strings.TrimSpace(value) != value {
-			r.warn(at, "quotes and white space around a value stay in it, as in Docker; remove them, or use --format dotenv")
+			r.warn(lineNumber, "quotes and white space around a value stay in it, as in Docker; remove them, or use --format dotenv")
 		}
 		return value, rest, nil
 	})
@@ -45,7 +46,7 @@ func isQuoted(value string) bool {
 
 // readVariables reads assignments. cutValue splits the text after "=" into the value
 // and the following lines.
-func (r Reader) readVariables(text string, cutValue func(text string, at int) (value, rest string, err error)) error {
+func (r Reader) readVariables(text string, cutValue func(text string, lineNumber int) (value, rest string, err error)) error {
 	for number := 1; text != ""; {
 		line, rest, _ := strings.Cut(text, "\n")
 		if trimmed := strings.TrimFunc(line, IsBlank); trimmed == "" || trimmed[0] == '#' {
@@ -70,9 +71,9 @@ func (r Reader) readVariables(text string, cutValue func(text string, at int) (v
 		}
 		raw := strings.TrimRight(text[len(left)+1:len(text)-len(rest)], " \t\n")
 		spaced := strings.HasSuffix(left, " ")
-		disputed := exported && !spaced && (strings.HasPrefix(raw, value) && shellWords.MatchString(value) || raw == " "+value) ||
+		ambiguousSpace := exported && !spaced && (strings.HasPrefix(raw, value) && shellWords.MatchString(value) || raw == " "+value) ||
 			strings.TrimSpace(raw) == value && strings.HasSuffix(line, "\t")
-		if err := r.Assign(Assignment{words[0], value, raw, number, exported, disputed, spaced}); err != nil {
+		if err := r.Assign(Assignment{words[0], value, raw, number, exported, ambiguousSpace, spaced}); err != nil {
 			return err
 		}
 		text, number = rest, number+strings.Count(text[:len(text)-len(rest)], "\n")
@@ -80,19 +81,20 @@ func (r Reader) readVariables(text string, cutValue func(text string, at int) (v
 	return nil
 }
 
-// cutDotenvValue reads one value, and warns where other readers would get another.
-func (r Reader) cutDotenvValue(text string, at int) (value, rest string, err error) {
+// cutDotenvValue splits text into one value and the following lines. It warns if other dotenv parsers would read
+// the value differently.
+func (r Reader) cutDotenvValue(text string, lineNumber int) (value, rest string, err error) {
 	quoted := strings.TrimLeft(text, " \t\u00a0")
 	if quoted == "" || !strings.Contains("\"'`", quoted[:1]) {
 		value, rest, _ = strings.Cut(text, "\n")
 		value = strings.TrimSpace(inlineComment.Split(value, 2)[0])
 		if strings.TrimLeft(value, "“”„‘’") != value {
-			r.warn(at, "typographic quotes stay in the value; use straight quotes")
+			r.warn(lineNumber, "typographic quotes stay in the value; use straight quotes")
 		}
 		if strings.Contains(value, "#") {
-			r.warn(at, "# stays in the value, but Node.js starts a comment there; quote the value, or put a space before a comment")
+			r.warn(lineNumber, "# stays in the value, but Node.js starts a comment there; quote the value, or put a space before a comment")
 		}
-		r.warnVariable(value, at)
+		r.warnVariable(value, lineNumber)
 		return value, rest, nil
 	}
 	value, rest, err = cutQuoted(quoted)
@@ -100,27 +102,26 @@ func (r Reader) cutDotenvValue(text string, at int) (value, rest string, err err
 	case '\'':
 		value = strings.ReplaceAll(value, shellQuote, "'")
 	case '"':
-		r.warnVariable(value, at)
+		r.warnVariable(value, lineNumber)
 		raw := value
 		value = composeEscapes.Replace(raw)
 		if value != commonEscapes.Replace(raw) || dotenvLosesBackslash(raw) {
-			r.warn(at, `\n, \t, \r, \\ or \$ is read as an escape; use single quotes to keep the backslash`)
+			r.warn(lineNumber, `\n, \t, \r, \\ or \$ is read as an escape; use single quotes to keep the backslash`)
 		}
 	}
 	return value, rest, err
 }
 
-func (r Reader) warnVariable(value string, at int) {
+func (r Reader) warnVariable(value string, lineNumber int) {
 	if strings.Contains(value, "$") && variableUse.MatchString(value) {
-		r.warn(at, "$NAME is stored as written, not expanded; write its value, or use single quotes if it is literal")
+		r.warn(lineNumber, "$NAME is stored as written, not expanded; write its value, or use single quotes if it is literal")
 	}
 }
 
 // shellQuote is a single quote inside single quotes, as render's env format writes it.
 const shellQuote = `'\''`
 
-// cutQuoted returns the raw text between the quote at text[0] and its partner, and
-// the following lines.
+// cutQuoted returns the raw text between the quote at text[0] and its closing quote, and the following lines.
 func cutQuoted(text string) (raw, rest string, err error) {
 	for i, quote := 1, text[0]; i < len(text); i++ {
 		switch {

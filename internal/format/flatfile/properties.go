@@ -12,17 +12,17 @@ import (
 // line at a time, because it hides duplicates and line numbers, and can't continue a key.
 func (r Reader) Properties(text []byte) error {
 	var logical []byte
-	var at int
+	var startLine int
 	var separator Separator
-	var comment byte // starts the previous line, if that is a comment
+	var comment byte // This is the # or ! that starts the previous line, or 0.
 	number := 0
-	for whole := range bytes.SplitSeq(bytes.ReplaceAll(text, []byte("\r"), []byte("\n")), []byte("\n")) {
+	for rawLine := range bytes.SplitSeq(bytes.ReplaceAll(text, []byte("\r"), []byte("\n")), []byte("\n")) {
 		number++
-		line := bytes.TrimLeft(whole, " \t\f\ufeff")
+		line := bytes.TrimLeft(rawLine, " \t\f\ufeff")
 		if len(logical) == 0 {
-			at = number
+			startLine = number
 			if len(line) > 0 && (line[0] == '#' || line[0] == '!') {
-				comment = separator.add(whole, line, number, comment)
+				comment = separator.observeComment(rawLine, line, number, comment)
 				continue
 			}
 			comment = 0
@@ -41,7 +41,7 @@ func (r Reader) Properties(text []byte) error {
 			logical = append(logical, line[:len(line)-1]...)
 			continue
 		}
-		if err := r.addProperty(append(logical, line...), at); err != nil {
+		if err := r.addProperty(append(logical, line...), startLine); err != nil {
 			return err
 		}
 		logical = logical[:0]
@@ -49,13 +49,15 @@ func (r Reader) Properties(text []byte) error {
 	if len(logical) == 0 {
 		return nil
 	}
-	return r.addProperty(logical, at)
+	return r.addProperty(logical, startLine)
 }
 
-// add notes a comment line, and returns the mark that a separator on the next line must not have.
-func (s *Separator) add(whole, line []byte, number int, previous byte) byte {
+// observeComment updates the separator for a comment line. rawLine is the line with its indentation, and
+// previous is the comment character (# or !) of the line before, or 0. It returns the value of previous for the
+// next line. Spring Boot ignores a separator directly after a comment with the same character.
+func (s *Separator) observeComment(rawLine, line []byte, number int, previous byte) byte {
 	dashes := string(bytes.TrimRight(line[1:], " \t\f")) == "---"
-	s.Spring = dashes && len(whole) == len(line) && previous != line[0]
+	s.Spring = dashes && len(rawLine) == len(line) && previous != line[0]
 	if s.Spring || dashes && len(line) == 4 {
 		s.Line, s.Exact = number, s.Exact || len(line) == 4
 	}
@@ -69,29 +71,29 @@ func (s *Separator) add(whole, line []byte, number int, previous byte) byte {
 func endsInEscape(line []byte) bool { return (len(line)-len(bytes.TrimRight(line, `\`)))%2 == 1 }
 
 // addProperty adds one logical line.
-func (r Reader) addProperty(line []byte, at int) error {
-	if line[0] == '=' || line[0] == ':' { // the library would quote the value and leak a goroutine
-		return &Error{at, errors.New("the key is missing; write key=value")}
+func (r Reader) addProperty(line []byte, startLine int) error {
+	if line[0] == '=' || line[0] == ':' { // The library would quote the value in its error, and leak a goroutine.
+		return &Error{startLine, errors.New("the key is missing; write key=value")}
 	}
 	line, err := SimplifyEscapes(line)
 	if err != nil {
-		return &Error{at, err}
+		return &Error{startLine, err}
 	}
 	parsed, err := (&properties.Loader{Encoding: properties.UTF8, DisableExpansion: true}).LoadBytes(line)
 	if err != nil {
-		return &Error{at, errors.New(`\u needs four hexadecimal digits; write a backslash as \\`)}
+		return &Error{startLine, errors.New(`\u needs four hexadecimal digits; write a backslash as \\`)}
 	}
 	key := parsed.Keys()[0]
 	value, _ := parsed.Get(key)
 	switch {
 	case !bytes.ContainsAny(line, "=:"):
-		r.warn(at, `the line has no "=", so its first word is the key; write key=value, or start a comment with #`)
+		r.warn(startLine, `the line has no "=", so its first word is the key; write key=value, or start a comment with #`)
 	case isQuoted(value) && !endsInEscape(line[:len(line)-1]):
-		r.warn(at, `the quotes stay in the value, as in Java; remove them, or escape them with \`)
+		r.warn(startLine, `the quotes stay in the value, as in Java; remove them, or escape them with \`)
 	case value != "" && len(bytes.TrimRight(line, " \t")) < len(line):
-		r.warn(at, `trailing white space stays in the value, as in Java; remove it, or write \u0020`)
+		r.warn(startLine, `trailing white space stays in the value, as in Java; remove it, or write \u0020`)
 	}
-	return r.Assign(Assignment{Name: key, Value: value, Line: at})
+	return r.Assign(Assignment{Name: key, Value: value, Line: startLine})
 }
 
 // FromLatin1 converts ISO 8859-1, Java's traditional encoding, to UTF-8. It returns data

@@ -12,9 +12,9 @@ type Assignment struct {
 	Raw string
 	// Line counts from 1.
 	Line int
-	// Exported is set if the line of a .env file starts with export. Disputed is set for an unquoted
-	// value that a shell ends at a space, or after which Node.js keeps a tab. Spaced is set if a
-	// space precedes the "=".
+	// These flags describe a line of a .env file. Exported is set if it starts with export. AmbiguousSpace is
+	// set for an unquoted value that a shell ends at a space, or after which Node.js keeps a tab.
+	// SpaceBeforeEquals is set if a space precedes the "=".
 	Exported, Disputed, Spaced bool
 }
 
@@ -26,7 +26,7 @@ type Separator struct {
 	Spring, Exact bool
 }
 
-// Reader passes what it reads to its functions.
+// Reader parses a file, and passes the results to its callbacks.
 type Reader struct {
 	// Assign gets each assignment in order. Its error ends the reading and is returned as it is.
 	Assign func(Assignment) error

@@ -43,7 +43,7 @@ func SyntaxOf(mediaType string) Syntax {
 
 // Check returns the mistakes in a JSON or YAML value: an encoding other than UTF-8, a
 // syntax error or a duplicate name.
-// Values of other media types have none. The caller limits the size: parsing YAML takes
+// Values of other media types aren't checked. The caller limits the size: parsing YAML takes
 // about 100 bytes of memory a byte.
 func Check(value []byte, mediaType string) []Warning {
 	syntax := SyntaxOf(mediaType)
@@ -54,15 +54,15 @@ func Check(value []byte, mediaType string) []Warning {
 	if cause != "" {
 		return []Warning{{Line(text, len(text)), cause}}
 	}
-	if width, _ := detect(value); width > 1 {
+	if width, _ := detectEncoding(value); width > 1 {
 		return []Warning{{1, fmt.Sprintf("the value is UTF-%d, and most readers expect UTF-8; save it as UTF-8", 8*width)}}
 	}
-	text, marked := bytes.CutPrefix(text, []byte(byteOrderMark))
+	text, hasBOM := bytes.CutPrefix(text, []byte(byteOrderMark))
 	if syntax == YAML {
 		return checkYAML(text)
 	}
 	warnings := checkJSON(text)
-	if marked && len(warnings) == 0 {
+	if hasBOM && len(warnings) == 0 {
 		return []Warning{{1, "many JSON readers refuse the byte order mark; save the value as UTF-8 without BOM"}}
 	}
 	return warnings

@@ -29,7 +29,7 @@ func Decode(name string, data []byte) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	return unixLines(bytes.TrimRight(text, "\x1a")), nil // the end-of-file mark of DOS
+	return unixLines(bytes.TrimRight(text, "\x1a")), nil // 0x1a is the end-of-file mark of DOS.
 }
 
 // UTF8 is like Decode, but keeps the line ends.
@@ -85,12 +85,12 @@ func unixLines(text []byte) []byte {
 	return out
 }
 
-// transcode returns data as UTF-8, or the text before the first fault and its cause.
+// transcode returns data as UTF-8. On failure, it returns the text before the first invalid byte, and the cause.
 func transcode(data []byte) (text []byte, cause string) {
 	if bytes.HasPrefix(data, []byte("\x1f\x8b")) || bytes.HasPrefix(data, []byte("PK\x03\x04")) {
 		return nil, "the file is a gzip or zip archive; unpack it first"
 	}
-	if width, order := detect(data); width > 1 {
+	if width, order := detectEncoding(data); width > 1 {
 		text, cause = fromWide(data, width, order)
 	} else {
 		text, cause = validPrefix(data)
@@ -103,21 +103,21 @@ func transcode(data []byte) (text []byte, cause string) {
 
 // WideEncoding returns a name such as UTF-16LE, or "" for a text of single bytes.
 func WideEncoding(data []byte) string {
-	if width, order := detect(data); width > 1 {
+	if width, order := detectEncoding(data); width > 1 {
 		return fmt.Sprintf("UTF-%d%cE", 8*width, order.String()[0])
 	}
 	return ""
 }
 
-// detect returns the size and byte order of a code unit. Without a byte order mark, the
+// detectEncoding returns the size and byte order of a code unit. Without a byte order mark, the
 // position of the zero bytes decides.
-func detect(data []byte) (width int, order binary.ByteOrder) {
+func detectEncoding(data []byte) (width int, order binary.ByteOrder) {
 	for _, width := range []int{4, 2} {
 		for _, order := range []binary.ByteOrder{binary.LittleEndian, binary.BigEndian} {
 			if len(data) < width {
 				continue
 			}
-			if unit(data, width, order) == 0xfeff || mostlyLatin(data, width, order) {
+			if codeUnit(data, width, order) == 0xfeff || mostlyLatin(data, width, order) {
 				return width, order
 			}
 		}
@@ -125,12 +125,12 @@ func detect(data []byte) (width int, order binary.ByteOrder) {
 	return 1, nil
 }
 
-// mostlyLatin reports whether the first code unit and most of the next ones are below 256.
-// The first alone would make UTF-16 of any file with a NUL as its second byte.
+// mostlyLatin reports whether the first code unit and most of the next ones are below 256. Checking only the
+// first would mistake any file with a NUL as its second byte for UTF-16.
 func mostlyLatin(data []byte, width int, order binary.ByteOrder) bool {
 	units, latin := min(len(data)/width, 256), 0
 	for i := range units {
-		if r := unit(data[i*width:], width, order); r > 0 && r < 256 {
+		if r := codeUnit(data[i*width:], width, order); r > 0 && r < 256 {
 			latin++
 		} else if i == 0 {
 			return false
@@ -139,13 +139,14 @@ func mostlyLatin(data []byte, width int, order binary.ByteOrder) bool {
 	return 2*latin > units
 }
 
-func unit(data []byte, width int, order binary.ByteOrder) rune {
+func codeUnit(data []byte, width int, order binary.ByteOrder) rune {
 	if width == 2 {
 		return rune(order.Uint16(data))
 	}
 	return rune(order.Uint32(data))
 }
 
+// fromWide converts UTF-16 or UTF-32 to UTF-8. Its results are like transcode's.
 func fromWide(data []byte, width int, order binary.ByteOrder) (text []byte, cause string) {
 	codec := unicode.UTF16(order == binary.LittleEndian, unicode.IgnoreBOM)
 	if width == 4 {
@@ -167,6 +168,7 @@ func fromWide(data []byte, width int, order binary.ByteOrder) (text []byte, caus
 	return text, ""
 }
 
+// validPrefix returns the longest prefix of data that is UTF-8, and a cause if that is not all of data.
 func validPrefix(data []byte) (text []byte, cause string) {
 	if utf8.Valid(data) {
 		return data, ""

@@ -1,7 +1,7 @@
 // Package textfile reads text files as editors, shells and other systems save them.
 //
 // Decode turns UTF-8, UTF-16 or UTF-32, with any line ends, into UTF-8 with LF.
-// Check finds the mistakes in a JSON or YAML value that its readers would meet.
+// Check finds the mistakes that would keep a program from reading a JSON or YAML value.
 //
 // It promises that every error and warning has a line and a cause.
 //

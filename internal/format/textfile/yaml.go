@@ -33,7 +33,7 @@ var ambiguous = []struct {
 		"date", "a timestamp", "a string", "a string"},
 }
 
-// octal matches the scalars that both versions take for numbers, but for different ones.
+// octal matches scalars such as 0755, which YAML 1.1 reads as octal and YAML 1.2 as decimal.
 var octal = regexp.MustCompile(`^[-+]?0+[1-7][0-7]+$`)
 
 // IsAmbiguous reports whether YAML 1.1 and 1.2 read a plain scalar differently.
@@ -53,7 +53,8 @@ func ambiguity(scalar string) string {
 // AmbiguousScalars warns of each scalar that YAML 1.1 and 1.2 read differently. They matter when a file is converted.
 func AmbiguousScalars(text []byte) []Warning { return findScalars(text, IsAmbiguous) }
 
-// AmbiguousNumbers warns only of scalars such as 0755, which readers take for different numbers without an error.
+// AmbiguousNumbers warns only of scalars such as 0755, which different parsers silently read as different
+// numbers.
 func AmbiguousNumbers(text []byte) []Warning { return findScalars(text, octal.MatchString) }
 
 func findScalars(text []byte, matches func(scalar string) bool) (warnings []Warning) {
@@ -75,7 +76,7 @@ func checkYAML(text []byte) []Warning {
 	var warnings []Warning
 	err := eachDocument(text, func(root *yaml.Node) { warnings = checkNode(warnings, root, false) })
 	if err != nil {
-		return []Warning{yamlMistake(text, err)}
+		return []Warning{locateYAMLError(text, err)}
 	}
 	return warnings
 }
@@ -87,7 +88,7 @@ func DecodeYAML(name string, data []byte) ([]byte, error) {
 		return nil, err
 	}
 	if err := eachDocument(text, func(*yaml.Node) {}); err != nil {
-		mistake := yamlMistake(text, err)
+		mistake := locateYAMLError(text, err)
 		return nil, &Error{name, mistake.Line, mistake.Message}
 	}
 	return text, nil
@@ -111,9 +112,9 @@ var yamlErrorPrefix = regexp.MustCompile(`^yaml: (line \d+: )?`)
 // noBreakSpace finds U+00A0 where YAML needs a space, as in text copied from a web page.
 var noBreakSpace = regexp.MustCompile(`(?m)^[ -]*([\w./-]+:)?\x{a0}`)
 
-// yamlMistake locates a syntax error. The library often names the start of the enclosing
+// locateYAMLError locates a syntax error. The library often names the start of the enclosing
 // block, or no line, so a binary search finds the first line that gives the same error.
-func yamlMistake(text []byte, err error) Warning {
+func locateYAMLError(text []byte, err error) Warning {
 	text = unixLines(text)
 	starts := []int{0}
 	for line := range bytes.Lines(text) {
@@ -128,7 +129,8 @@ func yamlMistake(text []byte, err error) Warning {
 	}
 	cause := yamlErrorPrefix.ReplaceAllString(err.Error(), "")
 	switch {
-	case strings.HasPrefix(cause, "unknown anchor"): // the library quotes the name
+	// The library's message quotes the name, which may be a secret.
+	case strings.HasPrefix(cause, "unknown anchor"):
 		cause = "an alias without an anchor; quote a string that starts with *"
 	case bytes.HasPrefix(bytes.TrimLeft(text[starts[i]:], " "), []byte("\t")):
 		cause = "a tab in the indentation; use spaces"

@@ -97,7 +97,11 @@ func TestPagesWalkTheWholeListing(t *testing.T) {
 		}
 	}
 	var pages [][]string
-	for page, err := range c.Pages(t.Context(), "pay", client.ListOptions{Prefix: "b/", Limit: 2}) {
+	listing := c.Pages(t.Context(), "pay", client.ListOptions{Prefix: "b/", Limit: 2})
+	for range listing {
+		// An earlier iteration must not move the start of the next.
+	}
+	for page, err := range listing {
 		if err != nil {
 			t.Fatal(err)
 		}

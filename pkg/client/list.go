@@ -81,6 +81,7 @@ func (c *Client) List(ctx context.Context, namespace string, o ListOptions) (*Pa
 // Pages yields the pages of a listing, starting at o.Cursor. It stops after an error.
 func (c *Client) Pages(ctx context.Context, namespace string, o ListOptions) iter.Seq2[*Page, error] {
 	return func(yield func(*Page, error) bool) {
+		o := o // Each iteration over the sequence starts at the first page.
 		for {
 			page, err := c.List(ctx, namespace, o)
 			if err == nil && page.Next != "" && page.Next == o.Cursor {

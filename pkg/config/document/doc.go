@@ -25,7 +25,7 @@
 //	render*            many keys as one document
 //	merge*             layers of keys, and merge patches
 //	file*              layers of files, keeping order and comments
-//	revert*            three-way merge of fields; internal/threeway merges the text
+//	revert*            three-way merge; revert_fields, revert_list and internal/threeway find its conflicts
 //	summary            what changed between two values
 //	workspace, errors  memory limits; errors
 package document

@@ -5,6 +5,6 @@
 //
 //	versions    the three inputs
 //	diff        the edits between two texts
-//	lines       the merge of texts without fields
+//	lines       the merge of texts without fields, and its conflicts
 //	strategies  candidate merges of texts with fields
 package threeway

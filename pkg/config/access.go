@@ -17,7 +17,7 @@ type SetAccess struct {
 	// Document is nil to remove a namespace's document. The store keeps a copy,
 	// with times in UTC.
 	Document *access.Document
-	// If must hold of the document's revision, which is 0 while it is absent.
+	// If is a precondition on the document's revision, which is 0 while it is absent.
 	If Precondition
 }
 
@@ -52,18 +52,18 @@ func (a *SetAccess) command() ([]byte, *logcmd.SetAccess, error) {
 	}
 	command, err := logcmd.Encode(logcmd.KindSetAccess, fields, len(fields.Document))
 	if err == nil && (a.Document == nil || len(a.Document.Sensitive) == 0) {
-		command[1] = 1 // Members of 0.2.0 can read it.
+		command[1] = 1 // Use layout version 1, which members of 0.2.0 can read.
 	}
 	return command, fields, err
 }
 
-// SetAccess replaces or removes an access document, also when the quota, disk or
-// memory is full. After a nil error, no write takes effect that was decided by
-// the replaced document. Errors: ErrNotFound, ErrAccessFull and those of Put.
+// SetAccess replaces or removes an access document, even when the quota, disk or memory is full. After a nil
+// error, no write that was authorized under the replaced document takes effect. It returns ErrNotFound,
+// ErrAccessFull and the errors of Put.
 func (s *Store) SetAccess(ctx context.Context, a SetAccess) (Result, error) {
 	command, _, err := a.command()
 	if err == nil {
-		err = s.checkPeople(ctx, a.Document)
+		err = s.checkPeopleLevel(ctx, a.Document)
 	}
 	if err != nil {
 		return Result{}, err
@@ -75,11 +75,11 @@ func (s *Store) SetAccess(ctx context.Context, a SetAccess) (Result, error) {
 	return result, nil
 }
 
-// TrySetAccess is to SetAccess what TryPut is to Put.
+// TrySetAccess is a dry run of SetAccess. As with TryPut, the real write may still fail.
 func (s *Store) TrySetAccess(ctx context.Context, a SetAccess) (Result, error) {
 	command, fields, err := a.command()
 	if err == nil {
-		err = s.checkPeople(ctx, a.Document)
+		err = s.checkPeopleLevel(ctx, a.Document)
 	}
 	if err != nil {
 		return Result{}, err
@@ -124,8 +124,8 @@ func (s *Store) Current() *View { return s.state.View() }
 // To miss no change, call it before Current.
 func (s *Store) AccessChanged() <-chan struct{} { return *s.state.accessChanged.Load() }
 
-// checkPeople returns ErrFeatureLevel if the document needs a higher level than the store's. d may be nil.
-func (s *Store) checkPeople(ctx context.Context, d *access.Document) error {
+// checkPeopleLevel returns ErrFeatureLevel if the document needs a higher level than the store's. d may be nil.
+func (s *Store) checkPeopleLevel(ctx context.Context, d *access.Document) error {
 	reached := func() bool { return s.state.View().Settings.FeatureLevel >= PeopleLevel }
 	if d == nil || reached() || !d.NamesPeople() {
 		return nil

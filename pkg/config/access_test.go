@@ -88,7 +88,7 @@ func TestTheStoredLayoutCoversEveryField(t *testing.T) {
 	}
 }
 
-func TestApplyDoesNotJudgeADocumentsContent(t *testing.T) {
+func TestApplyDoesNotValidateAccessDocument(t *testing.T) {
 	l := accessLog(t)
 	command := bytes.Replace(encode(t, grant("pay", "user:a")), []byte("user:a"), []byte("oidc:a"), 1)
 	l.state.Apply(2, config.Stamp{}, config.Origin{}, command)
@@ -187,7 +187,7 @@ func TestAccessChangesWorkWhenEverythingIsFull(t *testing.T) {
 	}
 }
 
-func TestADamagedLevel3SnapshotIsRefused(t *testing.T) {
+func TestRestoreRejectsCorruptLevel3Snapshot(t *testing.T) {
 	data := snapshot(t, withAccess(t).state)
 	all := payloads(data)
 	if kinds := kindsOf(all); kinds != "HGXAAXUUUUNEERPRRRPRDRPZ" {

@@ -73,17 +73,17 @@ const CutAll = channel.CutAll // 9223372036854775808
 type Rollout = channel.Rollout
 
 // Channels returns the channels of a namespace, sorted by name. The list is read-only.
-func (v *View) Channels(namespace string) []*Channel { return v.space(namespace).AllChannels() }
+func (v *View) Channels(namespace string) []*Channel { return v.namespace(namespace).AllChannels() }
 
 // Channel returns a channel, or nil.
 func (v *View) Channel(namespace, name string) *Channel {
-	_, c := v.space(namespace).Channel(name)
+	_, c := v.namespace(namespace).Channel(name)
 	return c
 }
 
 // AllChannels yields every channel with its namespace, sorted by both.
 func (v *View) AllChannels(yield func(namespace string, c *Channel) bool) {
-	mvcc.ScanChannels(v.spaces, yield)
+	mvcc.ScanChannels(v.namespaces, yield)
 }
 
 // WatchChannel selects the changes of one channel, and no key.
@@ -97,7 +97,7 @@ type SetChannel struct {
 	Namespace, Name string
 	// IfRevision must be the channel's Revision, or 0 if it doesn't exist.
 	IfRevision uint64
-	// Channel is the new record, without regard to its Name, Revision and StableSince. Nil removes it.
+	// Channel is the new record, or nil to remove the channel. Its Name, Revision and StableSince are ignored.
 	Channel *Channel
 }
 
@@ -131,7 +131,7 @@ func (s *SetChannel) Encode() ([]byte, error) {
 // SetChannel changes a channel. A change that doesn't enlarge the policy also passes when
 // the quota, disk or memory is full, so a full store can withdraw a release.
 // Errors: ErrConflict, ErrNoRelease if the stable release or the candidate doesn't exist
-// or can't serve the policy, ErrTooMany, and those of Put.
+// or can't serve the policy, ErrTooMany, and the errors of Put.
 func (s *Store) SetChannel(ctx context.Context, change SetChannel) (Result, error) {
 	command, err := change.Encode()
 	if err != nil {
@@ -194,8 +194,8 @@ const (
 	MaxSparedReaders = channel.MaxSparedReaders // 32
 )
 
-// Fleet is what a rollout records about its documents and single readers. A reader appears
-// as its Rollout.Hash, and 0 means none.
+// Fleet is a rollout's progress for each document and for individual readers. A reader is identified by its
+// Rollout.Hash, and 0 means no reader.
 //
 // Documents are those that the candidate changes, and Wide is set once each is tried. Steps replace
 // an edited policy's steps. Round rises to end polls. Halted and HaltedBy say why and by which
@@ -203,11 +203,11 @@ const (
 // candidate and get the stable release. The method Equal compares two.
 type Fleet = channel.Fleet
 
-// RolloutDocument is a document that the candidate changes.
+// RolloutDocument is the progress of one document that the candidate changes.
 //
-// It has an ID and a Name. The readers Trier and Rescuer get the candidate early, and Exits counts
-// readers that ended on getting it. The flags Several, Passed, Ended, Dropped, Rescued and Awaited
-// record its progress.
+// It has an ID and a Name. Two readers get the candidate early: Trier is the canary, and Rescuer fails on the
+// stable release. Exits counts the readers that exited right after getting the candidate. The flags Several,
+// Passed, Ended, Dropped, Rescued and Awaited record the progress.
 type RolloutDocument = channel.RolloutDocument
 
 // WithdrawalCause says what a withdrawal shows about the change. The words are stored.
@@ -217,13 +217,13 @@ type WithdrawalCause = channel.WithdrawalCause
 
 // The causes of a withdrawal. Below RetryLevel, it has none.
 const (
-	// CauseNeverWorked means that a trial pod failed before it had worked.
+	// CauseNeverWorked means that a trial (canary) pod failed before it had ever worked.
 	CauseNeverWorked = channel.CauseNeverWorked // "never-worked"
 	// CauseInconclusive means that the failure may have nothing to do with the change.
 	CauseInconclusive = channel.CauseInconclusive // "inconclusive"
 	// CauseEvidence is any other failure of a reader or check.
 	CauseEvidence = channel.CauseEvidence // "evidence"
-	// CausePerson means that somebody took the change back.
+	// CausePerson means that a user withdrew the change.
 	CausePerson = channel.CausePerson // "person"
 )
 
@@ -233,13 +233,13 @@ const (
 type RetryKind = channel.RetryKind
 
 const (
-	// RetryScheduled follows a withdrawal after a pause.
+	// RetryScheduled is an automatic retry, some time after the withdrawal.
 	RetryScheduled = channel.RetryScheduled // "scheduled"
 	// RetryOutage means that readers fail on the stable release.
 	RetryOutage = channel.RetryOutage // "outage"
 )
 
-// Attempt relates a rollout to those before and after it.
+// Attempt holds a rollout's retry state, and how the rollout relates to earlier ones.
 //
 // Retry and ScheduledRetries say whether it tries a withdrawn release again, and Accepted whether a
 // reader then worked. Reverts marks a return to the previous values, and Shared a candidate that an

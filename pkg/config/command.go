@@ -20,7 +20,7 @@ type Put struct {
 	If Precondition
 	// Idempotency is an optional key that the client chooses: 1 to MaxIdempotencyKeyBytes of
 	// printable ASCII. The store applies the first write with that key in a namespace. An
-	// identical later write gets the first one's result, even a refusal. The store keeps the
+	// identical later write gets the first one's result, even an error. The store keeps the
 	// result for Settings.IdempotencyWindowMillis.
 	Idempotency string
 }
@@ -49,10 +49,10 @@ func (p *Put) command() ([]byte, logcmd.WriteMeta, error) {
 	return command, logcmd.NewWriteMeta(p.Namespace, p.Idempotency, logcmd.KindPut, fields), err
 }
 
-// fields checks the put and returns what of it goes into the log.
+// fields checks the put and returns it in its log format.
 func (p *Put) fields() (*logcmd.Put, error) {
 	fields := &logcmd.Put{
-		Namespace: p.Namespace, Key: p.Key, Value: p.Value, MediaType: mediaTypeOr(p.MediaType),
+		Namespace: p.Namespace, Key: p.Key, Value: p.Value, MediaType: mediaTypeOrDefault(p.MediaType),
 		IfKind: model.KindOf(p.If), IfRevision: model.OperandOf(p.If),
 	}
 	if err := fields.Check(); err != nil {

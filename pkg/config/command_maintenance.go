@@ -34,9 +34,9 @@ func (p *Purge) Encode() ([]byte, error) {
 // whether it still runs.
 type Purged = mvcc.Purged
 
-// PurgeOf returns a revision at or after a namespace's last purge, and at most that of the
-// store's last one. Later writes and other namespaces' purges don't keep moving it. It is
-// 0 if the namespace has lost no history, or the store was never purged.
+// PurgeOf returns an upper bound for the revision of a namespace's last purge. The bound is at most
+// Purged.Revision, and later writes and other namespaces' purges don't keep raising it. It is 0 if the namespace
+// has lost no history, or the store was never purged.
 func (v *View) PurgeOf(namespace string) uint64 {
 	floor := v.Floor(namespace)
 	switch share, ok := v.shares.Get(namespace); {
@@ -57,22 +57,22 @@ func (v *View) LastRemoval(namespace string) uint64 {
 	if !ok {
 		return last
 	}
-	releases := v.space(namespace).AllReleases()
+	releases := v.namespace(namespace).AllReleases()
 	for r := range v.journal.From(share.First) {
 		if r.Number > share.Last {
 			break
 		}
-		made := func(release *Release) bool { return release.CreateRevision == r.Number }
-		if r.Changes == 0 && r.Namespace() == namespace && !slices.ContainsFunc(releases, made) {
+		createdHere := func(release *Release) bool { return release.CreateRevision == r.Number }
+		if r.Changes == 0 && r.Namespace() == namespace && !slices.ContainsFunc(releases, createdHere) {
 			last = max(last, r.Number)
 		}
 	}
 	return last
 }
 
-// Purge removes a namespace's history. Result.Current is its new floor. After success, no
-// snapshot of a linear read's state holds that history. Errors: those of Put. After
-// ErrOutcomeUnknown, call it again.
+// Purge removes a namespace's history. Result.Current is its new floor (oldest readable revision). After
+// success, a snapshot that is taken after a linear read no longer contains that history. It returns the same
+// errors as Put. After ErrOutcomeUnknown, call it again.
 func (s *Store) Purge(ctx context.Context, p Purge) (Result, error) {
 	command, err := p.Encode()
 	if err != nil {
@@ -82,6 +82,7 @@ func (s *Store) Purge(ctx context.Context, p Purge) (Result, error) {
 	if err != nil {
 		return result, fmt.Errorf("purge %s: %w", p.Namespace, err)
 	}
+	// Each log entry prunes only a bounded amount, so propose no-ops until the purge is complete.
 	cleanup, err := Cleanup{}.Encode()
 	for err == nil && s.state.View().Purged.Pending() {
 		if _, err = s.replicator.Propose(ctx, cleanup, true); err == nil {
@@ -97,18 +98,16 @@ func (s *Store) Purge(ctx context.Context, p Purge) (Result, error) {
 }
 
 // Cleanup is a command that changes no key and takes no revision. Like every log
-// entry, it prunes some history and drops some expired idempotent answers. Its
+// entry, it prunes some history and drops some expired idempotency records. Its
 // outcome is always OutcomeConflict.
 type Cleanup struct{}
 
-// Encode returns a delete on condition of a revision that no store reaches, which
-// every release applies alike.
+// Encode returns a delete whose precondition never holds. All releases apply it in the same way.
 func (Cleanup) Encode() ([]byte, error) {
 	return logcmd.Encode(logcmd.KindDelete, &logcmd.Cleanup, 0)
 }
 
-// NeedsCleanup reports whether a Cleanup frees memory if the leader appends it
-// idle after the view's last entry.
+// NeedsCleanup reports whether a Cleanup would free memory. idle is the time since the view's last log entry.
 func (v *View) NeedsCleanup(idle time.Duration) bool {
 	return uint64(max(idle.Milliseconds(), 0)) >= v.cleanupMillis
 }

@@ -50,7 +50,7 @@ var errRevertTooLarge = fmt.Errorf("%w: it would restore more than %d bytes; rol
 
 // RevertPlan is what a revert would do.
 type RevertPlan struct {
-	// TimeMillis, Author and Reason are those of the revision to undo.
+	// TimeMillis, Author and Reason describe the revision to undo.
 	TimeMillis     uint64
 	Author, Reason string
 	// Keys are all keys of that revision.
@@ -78,11 +78,11 @@ func (v *View) PlanRevert(revert Revert) (RevertPlan, error) {
 	plan := RevertPlan{
 		TimeMillis: r.TimeMillis, Author: mvcc.AuthorName(v.journal.Authors, r.Author), Reason: r.Reason(),
 	}
-	for place := range r.Changes {
-		plan.Keys = append(plan.Keys, r.Key(place))
+	for changeIndex := range r.Changes {
+		plan.Keys = append(plan.Keys, r.Key(changeIndex))
 	}
 	var clean []Undo
-	for _, u := range v.space(revert.Namespace).Undos(&v.journal, r) {
+	for _, u := range v.namespace(revert.Namespace).Undos(&v.journal, r) {
 		if u.Conflict {
 			plan.Undos = append(plan.Undos, u)
 		} else {
@@ -93,7 +93,7 @@ func (v *View) PlanRevert(revert Revert) (RevertPlan, error) {
 	return plan, nil
 }
 
-// values are the entries that the revert restores.
+// values yields the entries that the revert restores.
 func (p *RevertPlan) values() iter.Seq[*Entry] {
 	return func(yield func(*Entry) bool) {
 		for _, u := range p.Undos {
@@ -106,13 +106,13 @@ func (p *RevertPlan) values() iter.Seq[*Entry] {
 
 // Revert undoes a revision. It validates the restored values against the current schemas.
 // Success means the same as for Put. Errors: ErrConflict, which names the keys, ErrPruned,
-// ErrTooLarge, an InvalidError as from PlanRevert, and those of Put.
+// ErrTooLarge, an InvalidError as from PlanRevert, and the errors of Put.
 func (s *Store) Revert(ctx context.Context, r Revert) (Result, error) {
-	command, g, err := r.command()
+	command, meta, err := r.command()
 	if err != nil {
 		return Result{}, err
 	}
-	result, err := s.submit(ctx, g, command, addsData, func(v *View) (uint64, error) {
+	result, err := s.submit(ctx, meta, command, addsData, func(v *View) (uint64, error) {
 		if v.Revision < r.Revision { // This member may lag.
 			if err := s.catchUp(ctx); err != nil {
 				return 0, err
@@ -120,7 +120,7 @@ func (s *Store) Revert(ctx context.Context, r Revert) (Result, error) {
 			v = s.Current()
 		}
 		plan, err := v.PlanRevert(r)
-		if err != nil && !errors.Is(err, ErrPruned) { // A retry may still get its first answer.
+		if err != nil && !errors.Is(err, ErrPruned) { // A retry may still get its stored result.
 			return 0, err
 		}
 		return s.validate(ctx, v, r.Namespace, plan.values())
@@ -157,8 +157,8 @@ func (s *Store) CheckRevert(ctx context.Context, v *View, namespace string, plan
 	for i, u := range plan.Undos {
 		writes[i] = mvcc.Write{Old: u.Now, Next: mvcc.UndoTarget(u)}
 	}
-	sp := v.space(namespace)
-	return Result{Outcome: mvcc.CheckQuota(&v.Settings, sp, v.LiveBytes, sp.Growth(writes...))}.Err()
+	ns := v.namespace(namespace)
+	return Result{Outcome: mvcc.CheckQuota(&v.Settings, ns, v.LiveBytes, ns.Growth(writes...))}.Err()
 }
 
 // revertConflict is a ConflictError that names keys.
@@ -188,7 +188,7 @@ func (p *RevertPlan) describeConflicts() string {
 	return cmp.Or(strings.Join(parts, "; "), "a key changed since")
 }
 
-// maxMergedKeys is the most conflicts that a revert merges.
+// maxMergedKeys limits the conflicts that a revert merges.
 const maxMergedKeys = 16
 
 var (
@@ -227,7 +227,7 @@ func refuseAll(conflicts []Undo, cause error) {
 
 // mergeConflict returns the key's entry without the revision's change.
 func (s *Store) mergeConflict(ctx context.Context, v *View, revert Revert, u Undo) (*Entry, error) {
-	made, _ := v.GetAt(revert.Namespace, u.Key, revert.Revision) // The plan shows that history has it.
+	written, _ := v.GetAt(revert.Namespace, u.Key, revert.Revision) // The plan shows that history has it.
 	switch {
 	case ctx.Err() != nil:
 		return nil, errors.New("the merge ran out of time")
@@ -237,10 +237,10 @@ func (s *Store) mergeConflict(ctx context.Context, v *View, revert Revert, u Und
 		return u.Now, nil
 	case u.Then == nil:
 		return nil, errors.New("the revision created the key, and deleting it would lose the later change")
-	case made == nil:
+	case written == nil:
 		return nil, errors.New("the revision deleted the key, and it was created again")
 	}
-	part, err := s.Workspace().MergeRevert(partOf(u.Then), partOf(made), partOf(u.Now))
+	part, err := s.Workspace().MergeRevert(partOf(u.Then), partOf(written), partOf(u.Now))
 	if err != nil {
 		return nil, err
 	}

@@ -82,7 +82,7 @@ func valuesToRestore(r *Release, v *View, prefix string) iter.Seq[*Entry] {
 		if r == nil {
 			return
 		}
-		live := v.space(mvcc.ReleaseContent(r).Name)
+		live := v.namespace(mvcc.ReleaseContent(r).Name)
 		for key := range mvcc.UnionOfKeys(prefix, "", &mvcc.ReleaseContent(r).Entries) {
 			if e := mvcc.ReleaseContent(r).Get(key); !model.SameContent(e, live.Get(key)) && !yield(e) {
 				return
@@ -99,7 +99,7 @@ func (s *Store) rollbackToRelease(ctx context.Context, r Rollback) (Result, erro
 	if err != nil {
 		return Result{}, err
 	}
-	// Without the release the command is still proposed: a retry gets its kept answer.
+	// Propose the command even if the release is gone, so that a retry gets its stored result.
 	fields, release := r.releaseFields(), mvcc.FindRelease(view.Releases(r.Namespace), r.ToRelease)
 	if release != nil {
 		fields.CreateRevision = release.CreateRevision
@@ -107,11 +107,11 @@ func (s *Store) rollbackToRelease(ctx context.Context, r Rollback) (Result, erro
 	if err := mvcc.CheckReleasePrefix(release, r.Namespace, r.Prefix); err != nil {
 		return Result{}, err
 	}
-	command, g, err := releaseCommand(logcmd.KindReleaseRollback, r.Idempotency, fields)
+	command, meta, err := releaseCommand(logcmd.KindReleaseRollback, r.Idempotency, fields)
 	if err != nil {
 		return Result{}, err
 	}
-	result, err := s.submit(ctx, g, command, addsData, func(v *View) (uint64, error) {
+	result, err := s.submit(ctx, meta, command, addsData, func(v *View) (uint64, error) {
 		return s.validate(ctx, v, r.Namespace, valuesToRestore(release, v, r.Prefix))
 	})
 	if result.Outcome == OutcomeConflict {

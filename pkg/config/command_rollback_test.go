@@ -48,7 +48,7 @@ func TestARollbackWritesWhatWasAsANewRevision(t *testing.T) {
 	}
 }
 
-func TestARollbackThatCannotBeIsRefused(t *testing.T) {
+func TestRollbackRejectsInvalidRequest(t *testing.T) {
 	fake := &fakeReplicator{log: *newLog(t)}
 	fake.state = config.NewStateWithLimits(5000, 1000, 2, 1<<20)
 	store, err := config.NewStore(fake.state, fake, config.StoreOptions{})
@@ -111,7 +111,7 @@ func TestARollbackUndoesNothingThatWasWrittenSinceItWasSeen(t *testing.T) {
 	}
 }
 
-func TestARollbackOfTheFirstLayoutIsCarriedOut(t *testing.T) {
+func TestRollbackAppliesLayoutVersion1(t *testing.T) {
 	l := newLog(t)
 	l.apply(put("a/1", "old"), put("a/1", "new"))
 	l.index++
@@ -214,7 +214,7 @@ func TestALongHistoryKeepsRollbacksAndDifferencesShort(t *testing.T) {
 	}
 }
 
-func TestADifferenceIsWhatReadsDifferently(t *testing.T) {
+func TestDiffComparesContent(t *testing.T) {
 	l := newLog(t)
 	l.apply(put("a", "1"), put("b", "1"), put("c", "1"), put("d", "1"))
 	l.apply(put("a", "2"), del("b"), put("e", "1"), put("c", "9"), put("c", "1"), put("f", "1"), del("f"), del("d"), put("d", "1"))

@@ -27,7 +27,7 @@ func TestCommandsKeepTheirBytes(t *testing.T) {
 	}
 }
 
-func TestCommandsThatCannotSucceedAreNotMade(t *testing.T) {
+func TestEncodeRejectsInvalidCommands(t *testing.T) {
 	for says, c := range map[string]struct {
 		command interface{ Encode() ([]byte, error) }
 		err     error

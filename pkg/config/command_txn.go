@@ -77,7 +77,7 @@ func (t *Txn) command(level uint64) ([]byte, logcmd.WriteMeta, error) {
 			Key: c.Key, Kind: model.KindOf(c.Is), Number: model.OperandOf(c.Is),
 		})
 	}
-	variable := 0
+	payloadBytes := 0
 	for _, branch := range []struct {
 		from []Operation
 		to   *[]logcmd.Operation
@@ -88,7 +88,7 @@ func (t *Txn) command(level uint64) ([]byte, logcmd.WriteMeta, error) {
 				f.MediaType = DefaultMediaType
 			}
 			*branch.to = append(*branch.to, f)
-			variable += len(f.Key) + len(f.Value) + len(f.MediaType)
+			payloadBytes += len(f.Key) + len(f.Value) + len(f.MediaType)
 		}
 	}
 	if err := fields.CheckSize(level); err != nil {
@@ -97,8 +97,8 @@ func (t *Txn) command(level uint64) ([]byte, logcmd.WriteMeta, error) {
 	if err := fields.Check(); err != nil {
 		return nil, logcmd.WriteMeta{}, err
 	}
-	if variable > MaxCommandBytes {
-		return nil, logcmd.WriteMeta{}, logcmd.TooLargeError(variable) // Nothing is made of what may be sixty times that.
+	if payloadBytes > MaxCommandBytes {
+		return nil, logcmd.WriteMeta{}, logcmd.TooLargeError(payloadBytes) // Don't allocate a buffer for it.
 	}
 	for _, o := range slices.Concat(fields.Then, fields.Else) {
 		if o.Kind != OperationPut {
@@ -109,7 +109,7 @@ func (t *Txn) command(level uint64) ([]byte, logcmd.WriteMeta, error) {
 		}
 	}
 	command, err := logcmd.Encode(logcmd.KindTxn, &fields,
-		variable+len(fields.If)*64+(len(fields.Then)+len(fields.Else))*16)
+		payloadBytes+len(fields.If)*64+(len(fields.Then)+len(fields.Else))*16)
 	if err != nil {
 		return nil, logcmd.WriteMeta{}, err
 	}
@@ -117,7 +117,7 @@ func (t *Txn) command(level uint64) ([]byte, logcmd.WriteMeta, error) {
 	return command, logcmd.NewWriteMeta(t.Namespace, t.Idempotency, logcmd.KindTxn, &fields), nil
 }
 
-// freesSpace tells whether the transaction can add no bytes.
+// freesSpace reports whether the transaction has no puts, and so can add no bytes.
 func (t *Txn) freesSpace() bool {
 	puts := func(o Operation) bool { return o.Kind == OperationPut }
 	return !slices.ContainsFunc(t.Then, puts) && !slices.ContainsFunc(t.Else, puts)

@@ -95,7 +95,7 @@ func TestATransactionIsNeverPartial(t *testing.T) {
 	}
 }
 
-func TestTransactionsThatCannotSucceedAreNotMade(t *testing.T) {
+func TestEncodeRejectsInvalidTransactions(t *testing.T) {
 	many := make([]config.Operation, config.MaxTxnOperations/2+1)
 	for i := range many {
 		many[i] = getOp(fmt.Sprint("k", i))
@@ -180,8 +180,8 @@ func TestAStoreAnswersATransactionWithWhatItReadAndWrote(t *testing.T) {
 	}
 }
 
-// TestATransactionsResultIsKeptForItsCopies also after a restore.
-func TestATransactionsResultIsKeptForItsCopies(t *testing.T) {
+// TestDuplicateTxnGetsFirstResult also after a restore.
+func TestDuplicateTxnGetsFirstResult(t *testing.T) {
 	l := newLog(t)
 	from := config.Origin{Member: 7, Boot: 3, Sequence: 1}
 	txn := config.Txn{Namespace: "pay", If: []config.Condition{{Key: "a", Is: config.IfAbsent()}}, Then: []config.Operation{putOp("a", "1"), getOp("b")}}

@@ -177,7 +177,7 @@ func TestARestoreNeverHoldsAllVersionsWhole(t *testing.T) {
 	}
 }
 
-func TestAPageOfActivityJoinsOnlyWhatItSummarizes(t *testing.T) {
+func TestActivityMaterializesOnlySummarizedValues(t *testing.T) {
 	store, fake := newStore(t, config.StoreOptions{})
 	text := prose(rand.New(rand.NewPCG(1, 1)), 200_000)
 	for i := range 40 {

@@ -25,10 +25,10 @@
 //   - Every live value satisfied the schemas of its prefixes when it was written, or when
 //     they were attached. The proposer validates; Apply only checks that the schemas
 //     haven't changed since.
-//   - After an access change, no write takes effect that the old rules allowed. The
-//     proposer decides (see Authority); Apply only compares revisions.
+//   - After an access change, no write takes effect on the strength of the old rules. The
+//     proposer authorizes (see Authority); Apply only compares revisions.
 //   - The cost of Apply doesn't grow with the number of waiting readers. A Follower gets
-//     every revision in its scope once, whole and in order. A slow one delays nobody.
+//     every revision in its scope once, complete and in order, and never delays others.
 //   - Only a few searches, rollbacks and new releases run at a time. Others wait.
 //   - A write without a known result returns ErrOutcomeUnknown. Store never sends it again.
 //

@@ -34,7 +34,7 @@ type (
 	Violation = document.Violation
 	// Summary describes a change of a value in a few words.
 	Summary = document.Summary
-	// Reserve sets memory aside for work on a document.
+	// Reserve reserves memory for work on a document.
 	Reserve = document.Reserve
 )
 

@@ -38,11 +38,11 @@ func (s *Store) TryPut(ctx context.Context, p Put) (Result, error) {
 	return result, nil
 }
 
-// tryPut is State.put without its effect.
+// tryPut returns the result that applying a put would have, and changes nothing.
 func (v *View) tryPut(f *logcmd.Put) Result {
 	result := Result{Revision: v.Revision}
-	sp := v.space(f.Namespace)
-	old := sp.Get(f.Key)
+	ns := v.namespace(f.Namespace)
+	old := ns.Get(f.Key)
 	next := &Entry{Key: f.Key, Value: f.Value, MediaType: f.MediaType, CreateRevision: v.Revision + 1, Version: 1}
 	if old != nil {
 		result.Current = old.ModRevision
@@ -52,7 +52,7 @@ func (v *View) tryPut(f *logcmd.Put) Result {
 		result.Outcome = OutcomeConflict
 		return result
 	}
-	result.Outcome = mvcc.CheckQuota(&v.Settings, sp, v.LiveBytes, sp.Growth(mvcc.Write{Old: old, Next: next}))
+	result.Outcome = mvcc.CheckQuota(&v.Settings, ns, v.LiveBytes, ns.Growth(mvcc.Write{Old: old, Next: next}))
 	if result.Outcome == OutcomeApplied {
 		result.Changes = 1
 		result.CreateRevision, result.Version = next.CreateRevision, next.Version
@@ -69,13 +69,13 @@ func (s *Store) TryRollback(ctx context.Context, r Rollback) (*View, Standing, R
 	if err := r.Check(); err != nil {
 		return nil, Standing{}, Result{}, err
 	}
-	view, standing, err := s.allowedView(ctx)
+	view, meta, err := s.allowedView(ctx)
 	if err == nil {
-		if !s.bulkWrites.take(ctx) {
-			return nil, Standing{}, Result{}, errNoBulkTurn
+		if !s.bulkWrites.acquire(ctx) {
+			return nil, Standing{}, Result{}, errBulkWritesBusy
 		}
 		defer s.bulkWrites.release()
-		_, _, err = view.side(r.Namespace, r.Prefix, r.ToRelease, r.To)
+		_, _, err = view.diffSide(r.Namespace, r.Prefix, r.ToRelease, r.To)
 	}
 	if err == nil && r.From != 0 {
 		err = view.CheckRevisionIn(r.Namespace, r.From)
@@ -94,19 +94,19 @@ func (s *Store) TryRollback(ctx context.Context, r Rollback) (*View, Standing, R
 	if err != nil {
 		return nil, Standing{}, result, fmt.Errorf("dry run of rollback of %s/%s to %s: %w", r.Namespace, r.Prefix, r.target(), err)
 	}
-	return view, standing, result, nil
+	return view, meta, result, nil
 }
 
-// tryRollback is State.rollback without its effect, to a revision that the view
-// can be read at.
+// tryRollback returns the result that applying a rollback would have, and changes nothing. Without a release,
+// the view must be readable at f.To.
 func (v *View) tryRollback(f *logcmd.Rollback, release *Release) Result {
 	result := Result{Revision: v.Revision}
-	sp := v.space(f.Namespace)
-	result.Outcome, result.Current = machine.CheckRollbackBase(sp, f, &v.journal, v.Revision)
+	ns := v.namespace(f.Namespace)
+	result.Outcome, result.Current = machine.CheckRollbackBase(ns, f, &v.journal, v.Revision)
 	if result.Outcome != OutcomeApplied {
 		return result
 	}
-	writes, ok := machine.RollbackWrites(sp, f, release, &v.journal, v.Revision, func(now, then *Entry) *Entry {
+	writes, ok := machine.RollbackWrites(ns, f, release, &v.journal, v.Revision, func(now, then *Entry) *Entry {
 		if then == nil {
 			return &Entry{Key: now.Key}
 		}
@@ -116,7 +116,7 @@ func (v *View) tryRollback(f *logcmd.Rollback, release *Release) Result {
 		result.Outcome = OutcomeTooLarge
 		return result
 	}
-	result.Outcome = mvcc.CheckQuota(&v.Settings, sp, v.LiveBytes, sp.Growth(writes...))
+	result.Outcome = mvcc.CheckQuota(&v.Settings, ns, v.LiveBytes, ns.Growth(writes...))
 	if result.Outcome == OutcomeApplied {
 		result.Changes = uint32(len(writes)) // at most MaxRevisionChanges
 	}
@@ -148,7 +148,7 @@ func (s *Store) tryAttachSchema(ctx context.Context, a AttachSchema, schema *Sch
 	if err := s.checkDialect(ctx, schema); err != nil {
 		return Result{}, err
 	}
-	if err := s.offending(ctx, schema, view.valuesSince(nil, a.Namespace, a.Prefix)); err != nil {
+	if err := s.checkExistingValues(ctx, schema, view.valuesSince(nil, a.Namespace, a.Prefix)); err != nil {
 		return Result{}, err
 	}
 	result := Result{Revision: view.Revision, Outcome: OutcomeApplied}

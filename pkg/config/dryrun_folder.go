@@ -10,9 +10,9 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config/internal/mvcc"
 )
 
-// inspectedKeys limits the stored keys that a dry run visits for its folders' sizes and
+// maxInspectedKeys limits the stored keys that a dry run visits for its folders' sizes and
 // variable names.
-const inspectedKeys = 2000
+const maxInspectedKeys = 2000
 
 // folderInspection finds the renders that writes would break. It parses no stored value.
 type folderInspection struct {
@@ -54,10 +54,10 @@ func (f *folderInspection) exists(key string) bool {
 	if e, written := f.next[key]; written {
 		return !e.Deleted()
 	}
-	return f.view.space(f.namespace).Get(key) != nil
+	return f.view.namespace(f.namespace).Get(key) != nil
 }
 
-// checkNesting finds keys above and below a new key.
+// checkNesting adds a finding if a new key would be the parent or the child of another key.
 func (f *folderInspection) checkNesting(key string, in *Inspection) {
 	add := func(other, leaf, below string) {
 		in.Add(Finding{Kind: FindingRender, Key: key, OtherKey: other, Message: fmt.Sprintf(
@@ -86,11 +86,11 @@ func (f *folderInspection) checkNesting(key string, in *Inspection) {
 // what the writes break.
 func (f *folderInspection) checkFolder(key string, created bool, in *Inspection) {
 	folder := folderOf(key)
-	before, size, whole := f.storedNames(folder)
-	if !whole {
+	before, size, complete := f.storedNames(folder)
+	if !complete {
 		if created {
 			in.Add(Finding{Kind: FindingUnchecked, Warning: true, Key: key, Message: fmt.Sprintf(
-				"the size and variable names of %s were not checked: a dry run visits at most %d keys", describeFolder(folder), inspectedKeys)})
+				"the size and variable names of %s were not checked: a dry run visits at most %d keys", describeFolder(folder), maxInspectedKeys)})
 		}
 		return
 	}
@@ -125,20 +125,21 @@ func (f *folderInspection) checkFolder(key string, created bool, in *Inspection)
 	}
 }
 
-// storedNames returns a folder's keys without values, and the size of the values.
-func (f *folderInspection) storedNames(folder string) (parts []document.Part, size int, whole bool) {
-	whole = true
+// storedNames returns a folder's keys without values, and the size of the values. complete is false if the dry
+// run has exceeded maxInspectedKeys.
+func (f *folderInspection) storedNames(folder string) (parts []document.Part, size int, complete bool) {
+	complete = true
 	f.view.ascend(f.namespace, folder, f.view.Revision, func(key string, p mvcc.PackedEntry) bool {
 		if !strings.HasPrefix(key, folder) {
 			return false
 		}
 		f.visited++
-		whole = f.visited <= inspectedKeys
+		complete = f.visited <= maxInspectedKeys
 		stored, _ := p.Unpack()
 		parts, size = append(parts, document.Part{Key: key}), size+len(stored.Value)
-		return whole
+		return complete
 	})
-	return parts, size, whole
+	return parts, size, complete
 }
 
 func (f *folderInspection) renderNames(parts []document.Part, folder string) *RenderError {

@@ -44,7 +44,7 @@ type Finding struct {
 	Key, OtherKey string
 	// Line and Column count from 1, and are 0 if unknown.
 	Line, Column int
-	// Pointer is the place of a schema violation, as a JSON pointer.
+	// Pointer is the location of a schema violation, as a JSON pointer.
 	Pointer string
 	Message string
 }
@@ -81,27 +81,27 @@ func (in *Inspection) refuse(f Finding) {
 // refuse it, and what the store would accept but readers couldn't parse or render. Its
 // work depends on the transaction's size, not on the store's. It doesn't check access.
 //
-// Findings quote no member name of a key for which sensitive, which may be nil, is true.
-// Its errors are those of Txn.Encode, ErrOverloaded and ErrMemoryFull.
+// If sensitive returns true for a key, its findings quote no field names. sensitive may be nil. Inspect returns
+// ErrOverloaded, ErrMemoryFull and the errors of Txn.Encode.
 func (s *Store) Inspect(ctx context.Context, v *View, t Txn, sensitive func(key string) bool) (Inspection, error) {
 	command, _, err := t.command(v.Settings.FeatureLevel)
 	if err != nil {
 		return Inspection{}, err
 	}
-	in, sp := Inspection{Accepted: true}, v.space(t.Namespace)
+	in, ns := Inspection{Accepted: true}, v.namespace(t.Namespace)
 	operations, other := t.Then, t.Else
-	if at := slices.IndexFunc(t.If, func(c Condition) bool { return !model.Holds(c.Is, sp.Get(c.Key)) }); at >= 0 &&
+	if at := slices.IndexFunc(t.If, func(c Condition) bool { return !model.Holds(c.Is, ns.Get(c.Key)) }); at >= 0 &&
 		len(t.Else) > 0 {
 		operations, other = t.Else, t.Then
 	} else if at >= 0 {
-		in.refuse(conflictFinding(t.If[at].Key, sp.Get(t.If[at].Key)))
+		in.refuse(conflictFinding(t.If[at].Key, ns.Get(t.If[at].Key)))
 	}
-	writes := writesOf(sp, operations)
-	refusal := Result{Outcome: mvcc.CheckQuota(&v.Settings, sp, v.LiveBytes, sp.Growth(writes...))}.Err()
-	if refusal == nil && !t.freesSpace() {
-		refusal = s.memory.check(v, logcmd.MaxGrowth(command))
+	writes := writesOf(ns, operations)
+	limitErr := Result{Outcome: mvcc.CheckQuota(&v.Settings, ns, v.LiveBytes, ns.Growth(writes...))}.Err()
+	if limitErr == nil && !t.freesSpace() {
+		limitErr = s.memory.check(v, logcmd.MaxGrowth(command))
 	}
-	for _, err := range []error{refusal, authorityOf(ctx).checkLevel(v)} {
+	for _, err := range []error{limitErr, authorityOf(ctx).checkLevel(v)} {
 		if err != nil {
 			in.refuse(Finding{Kind: FindingStore, Message: err.Error()})
 		}
@@ -111,7 +111,7 @@ func (s *Store) Inspect(ctx context.Context, v *View, t Txn, sensitive func(key 
 		if o.Kind != OperationPut {
 			continue
 		}
-		e := &Entry{Key: o.Key, Value: o.Value, MediaType: mediaTypeOr(o.MediaType)}
+		e := &Entry{Key: o.Key, Value: o.Value, MediaType: mediaTypeOrDefault(o.MediaType)}
 		value := inspectedValue{Entry: e, written: i < len(operations), sensitive: sensitive != nil && sensitive(o.Key)}
 		if err := s.inspectValue(ctx, v, t.Namespace, value, &in); err != nil {
 			return Inspection{}, fmt.Errorf("dry run of %s/%s: %w", t.Namespace, o.Key, err)
@@ -138,7 +138,7 @@ func writesOf(s *mvcc.Namespace, operations []Operation) (writes []mvcc.Write) {
 		switch old := s.Get(o.Key); {
 		case o.Kind == OperationPut:
 			writes = append(writes, mvcc.Write{
-				Old: old, Next: &Entry{Key: o.Key, Value: o.Value, MediaType: mediaTypeOr(o.MediaType), Version: 1},
+				Old: old, Next: &Entry{Key: o.Key, Value: o.Value, MediaType: mediaTypeOrDefault(o.MediaType), Version: 1},
 			})
 		case o.Kind == OperationDelete && old != nil:
 			writes = append(writes, mvcc.Write{Old: old, Next: &Entry{Key: o.Key}})
@@ -175,13 +175,13 @@ func (s *Store) inspectValue(ctx context.Context, v *View, namespace string, val
 		return err
 	}
 	in.Accepted = false
-	wrong, located := errors.AsType[*SchemaError](err)
+	schemaErr, located := errors.AsType[*SchemaError](err)
 	switch {
 	case !located:
 		in.Add(Finding{Kind: FindingSchema, Key: e.Key, Message: err.Error()})
 	case syntax == nil: // Otherwise the violation only repeats the syntax error.
-		for i, line := range s.Workspace().Lines(partOf(e), wrong.Violations) {
-			violation := wrong.Violations[i]
+		for i, line := range s.Workspace().Lines(partOf(e), schemaErr.Violations) {
+			violation := schemaErr.Violations[i]
 			if value.sensitive {
 				violation = violation.WithoutNames()
 			}

@@ -64,7 +64,7 @@ func TestATrialTellsWhatThePutThenDoes(t *testing.T) {
 	}
 }
 
-func TestATrialNeedsAFreshViewAndAPutThatCanBe(t *testing.T) {
+func TestTryPutNeedsBarrierAndValidRequest(t *testing.T) {
 	store, fake := newStore(t, config.StoreOptions{})
 	if _, err := store.TryPut(t.Context(), config.Put{Namespace: "pay", Key: "a//b"}); !errors.Is(err, config.ErrInvalid) {
 		t.Errorf("a key that can't be: %v", err)
@@ -84,9 +84,9 @@ func TestATrialNeedsAFreshViewAndAPutThatCanBe(t *testing.T) {
 
 func noLeader(context.Context) error { return config.ErrNoLeader }
 
-// TestATrialTellsWhatTheRollbackThenDoes tries each rollback of a random run before
+// TestTryRollbackMatchesRollback tries each rollback of a random run before
 // it is made, in a store whose schemas and quotas change.
-func TestATrialTellsWhatTheRollbackThenDoes(t *testing.T) {
+func TestTryRollbackMatchesRollback(t *testing.T) {
 	fake := &fakeReplicator{log: log{t: t, state: config.NewStateWithQuota(4_000)}}
 	store, err := config.NewStore(fake.state, fake, config.StoreOptions{})
 	if err != nil {
@@ -114,7 +114,7 @@ func TestATrialTellsWhatTheRollbackThenDoes(t *testing.T) {
 			r.From = max(r.To, revision-random.Uint64N(min(revision, 3)+1))
 		}
 		before := fake.state.View()
-		view, standing, trial, trialErr := store.TryRollback(t.Context(), r)
+		view, meta, trial, trialErr := store.TryRollback(t.Context(), r)
 		if fake.state.View() != before {
 			t.Fatal("a trial changed something")
 		}
@@ -130,7 +130,7 @@ func TestATrialTellsWhatTheRollbackThenDoes(t *testing.T) {
 		if err != nil {
 			continue
 		}
-		if view != before || standing.Revision != before.Revision || trial.Changes != result.Changes {
+		if view != before || meta.Revision != before.Revision || trial.Changes != result.Changes {
 			t.Fatalf("%+v: tried %+v, made %+v", r, trial, result)
 		}
 	}

@@ -37,9 +37,8 @@ func CheckNamespace(s string) error { return model.CheckNamespace(s) }
 // in segments separated by '/', none of them empty, "." or "..", and without
 // control characters. Keys are compared byte by byte; nothing is normalised.
 //
-// Apply and Restore check by it too, so it must stay what it was: a stricter rule
-// would refuse what the log and the snapshots hold, and members of different
-// versions would differ. A rule for new writes alone belongs in Put.Encode.
+// Apply and Restore use the same rules, which therefore never change: a stricter rule would reject existing logs
+// and snapshots, and members of different versions would diverge.
 func CheckKey(s string) error { return model.CheckKey(s) }
 
 // CheckPrefix returns an InvalidError unless some valid key starts with s. The empty
@@ -56,8 +55,8 @@ const (
 	DefaultMediaType = model.DefaultMediaType // "application/octet-stream"
 )
 
-// mediaTypeOr returns the media type, or the default for none.
-func mediaTypeOr(mediaType string) string {
+// mediaTypeOrDefault returns the media type, or the default for none.
+func mediaTypeOrDefault(mediaType string) string {
 	if mediaType == "" {
 		return DefaultMediaType
 	}

@@ -7,8 +7,7 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config/internal/model"
 )
 
-// What a caller of Store may meet. Each says what became of a write; callers
-// compare with errors.Is.
+// Errors of Store. Compare them with errors.Is.
 var (
 	// ErrInvalid means that the request can never succeed. An InvalidError names the wrong
 	// part. Nothing was applied.
@@ -70,7 +69,7 @@ var (
 	// ErrStopping means that this member is shutting down. Nothing was applied. Retry at
 	// another member.
 	ErrStopping = errors.New("stopping")
-	// ErrParked means that this member serves nothing, because it can't apply the log or its
+	// ErrParked means that this member is quarantined and serves nothing, because it can't apply the log or its
 	// state differs from the majority's. Nothing was applied. Retry at another member.
 	ErrParked = model.ErrParked
 	// ErrNotReady means that this member hasn't joined its cluster, or hasn't caught up since
@@ -94,7 +93,7 @@ var (
 	// ErrUnknownCommand means that the log has a command that only a newer program knows. This
 	// member must stop applying the log; see State.Fault.
 	ErrUnknownCommand = model.ErrUnknownCommand
-	// ErrBadSnapshot means that a snapshot is damaged, truncated or in an unknown format. The
+	// ErrBadSnapshot means that a snapshot is corrupt, truncated or in an unknown format. The
 	// state is unchanged.
 	ErrBadSnapshot = model.ErrBadSnapshot
 )

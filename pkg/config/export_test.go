@@ -148,7 +148,7 @@ func Validated(command []byte, v *View, never bool) []byte {
 		return command
 	}
 	if namespace != "" {
-		g.Namespace, g.Validated = namespace, mvcc.SchemaRevisionOf(v.space(namespace))
+		g.Namespace, g.Validated = namespace, mvcc.SchemaRevisionOf(v.namespace(namespace))
 	}
 	if never {
 		g.Validated = logcmd.NeverValidated

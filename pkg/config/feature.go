@@ -8,10 +8,9 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config/internal/model"
 )
 
-// FeatureLevel is the newest feature level that this program knows. A release
-// that adds a command, or a layout of one, that the release before it can't read
-// raises it; members of both can run together until the store's own level is
-// raised through its settings.
+// FeatureLevel is the newest feature level that this program supports. A release raises it when it adds a
+// command or layout that the previous release can't read. Members of both releases can run together until
+// Settings.FeatureLevel is raised.
 const FeatureLevel = model.FeatureLevel
 
 // AccessLevel is the feature level that adds access documents and authors.

@@ -19,9 +19,9 @@ func fingerprintOf(t *testing.T, write interface{ Encode() ([]byte, error) }) st
 	return hex.EncodeToString(rest[:32])
 }
 
-// TestFingerprintsAreThoseOfOtherReleases holds them to what they always were: a
+// TestFingerprintIsStableAcrossReleases holds them to what they always were: a
 // write that is sent again may come to a member of another release.
-func TestFingerprintsAreThoseOfOtherReleases(t *testing.T) {
+func TestFingerprintIsStableAcrossReleases(t *testing.T) {
 	for want, write := range map[string]interface{ Encode() ([]byte, error) }{
 		"7c6770a75a1fac975f433e4ccac187a92f60db784dcf596a1722856adc4a6bb0": &config.Put{Namespace: "n", Key: "k", Value: []byte("v"), MediaType: "text/plain", If: config.IfRevision(42), Idempotency: "i"},
 		"f6950e6d671366db7dc0087c2c54736eddc16eddaafbfcf5a239d91a14ad7bba": &config.Delete{Namespace: "n", Key: "k", If: config.IfRevision(42), Idempotency: "i"},
@@ -38,8 +38,8 @@ func TestFingerprintsAreThoseOfOtherReleases(t *testing.T) {
 	}
 }
 
-// TestWhatAClientAsksForMakesTheFingerprint, all of it.
-func TestWhatAClientAsksForMakesTheFingerprint(t *testing.T) {
+// TestFingerprintCoversRequestFields, all of it.
+func TestFingerprintCoversRequestFields(t *testing.T) {
 	seen := map[string]int{}
 	for i, write := range []interface{ Encode() ([]byte, error) }{
 		keyed("i", "a", "b"), keyed("i", "ab", ""), keyed("i", "a", "c"), keyed("i", "c", "b"),

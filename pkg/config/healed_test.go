@@ -13,9 +13,9 @@ import (
 	"github.com/conclave-dev/conclave/test/harness/bubble"
 )
 
-// TestWhoeverFollowsAHealedStateMissesNothing heals a member whose state had more
+// TestFollowerOfHealedStateMissesNothing heals a member whose state had more
 // revisions than the one that takes its place, while nobody follows it.
-func TestWhoeverFollowsAHealedStateMissesNothing(t *testing.T) {
+func TestFollowerOfHealedStateMissesNothing(t *testing.T) {
 	for name, heal := range map[string]func(*config.State, []byte) error{
 		"it was wrong": func(s *config.State, right []byte) error { return s.Correct(bytes.NewReader(right)) },
 		"it was ahead": func(s *config.State, right []byte) error { return s.Restore(bytes.NewReader(right)) },

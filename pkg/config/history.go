@@ -43,19 +43,19 @@ func (r *Revision) Changes() iter.Seq[Change] {
 	}
 }
 
-// revision returns a revision with those of its changes whose keys have a prefix.
+// revision converts a journal revision, and includes only its changes under prefix.
 func (v *View) revision(r mvcc.Revision, prefix string) *Revision {
-	told := &Revision{
+	result := &Revision{
 		Number: r.Number, TimeMillis: r.TimeMillis, Reason: machine.DecodeReason(r.Reason()), namespace: r.Namespace(),
 	}
-	told.Author = mvcc.AuthorName(v.journal.Authors, r.Author)
-	sp := v.space(told.namespace)
-	for place := range r.Changes {
-		if key := r.Key(place); strings.HasPrefix(key, prefix) {
-			told.changes = append(told.changes, Reference{key, sp.Written(&v.journal, r, place), v.journal.Authors})
+	result.Author = mvcc.AuthorName(v.journal.Authors, r.Author)
+	ns := v.namespace(result.namespace)
+	for changeIndex := range r.Changes {
+		if key := r.Key(changeIndex); strings.HasPrefix(key, prefix) {
+			result.changes = append(result.changes, Reference{key, ns.Written(&v.journal, r, changeIndex), v.journal.Authors})
 		}
 	}
-	return told
+	return result
 }
 
 const (
@@ -85,7 +85,7 @@ func (v *View) checkFrom(floor, revision uint64) error {
 }
 
 // GetAt returns the entry that a key had at a revision, or nil when it was
-// absent. Its errors are those of CheckRevisionIn.
+// absent. It returns the errors of CheckRevisionIn.
 func (v *View) GetAt(namespace, key string, revision uint64) (*Entry, error) {
 	if err := mvcc.CheckReleaseKey(v.pinned, namespace, key); err != nil {
 		return nil, err
@@ -93,7 +93,7 @@ func (v *View) GetAt(namespace, key string, revision uint64) (*Entry, error) {
 	if err := v.CheckRevisionIn(namespace, revision); err != nil {
 		return nil, err
 	}
-	return v.space(namespace).At(&v.journal, key, revision), nil
+	return v.namespace(namespace).At(&v.journal, key, revision), nil
 }
 
 // Scan yields the entries under a prefix at a revision, in byte order of their keys. Its
@@ -188,12 +188,12 @@ func (v *View) TimeMillisAt(number uint64) uint64 {
 // tombstones. The last one is the key's entry at the namespace's floor.
 func (v *View) History(namespace, key string, upTo uint64) iter.Seq[*Entry] {
 	return func(yield func(*Entry) bool) {
-		sp := v.space(namespace)
-		if sp == nil {
+		ns := v.namespace(namespace)
+		if ns == nil {
 			return
 		}
 		floor := v.Floor(namespace)
-		for p := sp.LastVersion(&v.journal, key, max(upTo, floor)); p != nil; p = v.journal.Before(p) {
+		for p := ns.LastVersion(&v.journal, key, max(upTo, floor)); p != nil; p = v.journal.Before(p) {
 			e := p.Entry(key, v.journal.Authors)
 			if e.ModRevision > upTo || e.Deleted() && e.ModRevision <= floor || !yield(e) || e.ModRevision <= floor {
 				return
@@ -202,27 +202,26 @@ func (v *View) History(namespace, key string, upTo uint64) iter.Seq[*Entry] {
 	}
 }
 
-// ascend visits the keys of a namespace from one on, each with the entry that it
-// had at a revision. At an earlier revision than the view's it also visits, with
-// a nil entry, keys that were absent then, so that the visitor can count them.
+// ascend calls visit for each key of a namespace, starting at from, with the key's entry at revision. For a past
+// revision, it also passes keys that were absent then, with a nil entry, so that the caller can bound its work.
 func (v *View) ascend(namespace, from string, revision uint64, visit func(key string, p mvcc.PackedEntry) bool) {
-	sp := v.space(namespace)
-	if sp == nil {
+	ns := v.namespace(namespace)
+	if ns == nil {
 		return
 	}
 	if revision == v.Revision {
-		sp.Entries.Ascend(from, visit)
+		ns.Entries.Ascend(from, visit)
 		return
 	}
-	for key := range sp.Keys(from) {
-		if !visit(key, sp.PackedAt(&v.journal, key, revision)) {
+	for key := range ns.Keys(from) {
+		if !visit(key, ns.PackedAt(&v.journal, key, revision)) {
 			return
 		}
 	}
 }
 
-// Floor returns the oldest revision at which a namespace can be read. Its history after
-// that revision is complete.
+// Floor returns a namespace's compaction revision: the oldest revision at which it can be read. Its history
+// after that revision is complete.
 func (v *View) Floor(namespace string) uint64 {
 	if v.floors == nil {
 		return v.oldest

@@ -17,7 +17,7 @@ import (
 const (
 	// MaxActivityKeys limits the changes that an ActiveRevision lists.
 	MaxActivityKeys = 20
-	// accessSteps is how many of a page's steps one call of Readable takes.
+	// accessSteps is the cost of one permission check, counted towards a page's timelineSteps.
 	accessSteps = 4
 )
 
@@ -49,7 +49,8 @@ type Activity struct {
 	Revisions []ActiveRevision
 	// Next is the next page's Before, or 0 at the end. A short or empty page may have one.
 	Next uint64
-	// Floor is set if history may have lost revisions that the options select. None is above it.
+	// Floor is the oldest readable revision if pruning may have removed revisions that the options select, and
+	// otherwise 0.
 	Floor uint64
 }
 
@@ -91,7 +92,7 @@ func (v *View) Activity(o ActivityOptions) (page Activity, err error) {
 	if after < floor {
 		page.Floor = floor
 	}
-	scan := activityScan{view: v, ActivityOptions: o, whole: map[string]bool{}}
+	scan := activityScan{view: v, ActivityOptions: o, canReadAll: map[string]bool{}}
 	size := 0
 	for r := range v.journal.Between(after, before) {
 		if scan.steps >= timelineSteps {
@@ -119,10 +120,11 @@ type activityScan struct {
 	ActivityOptions
 	view  *View
 	steps int
-	// whole records for each namespace whether the caller may read all of it.
-	whole map[string]bool
+	// canReadAll records for each namespace whether the caller may read all of it.
+	canReadAll map[string]bool
 }
 
+// visit returns the part of r that the options select, and whether r appears on the page.
 func (s *activityScan) visit(r mvcc.Revision) (active ActiveRevision, shown bool) {
 	s.steps++
 	namespace := r.Namespace()
@@ -136,38 +138,38 @@ func (s *activityScan) visit(r mvcc.Revision) (active ActiveRevision, shown bool
 	if s.Author != "" && active.Author != s.Author {
 		return active, false
 	}
-	whole, known := s.whole[namespace]
-	if !known {
-		whole = s.readable(namespace, "")
-		s.whole[namespace] = whole
+	canReadAll, cached := s.canReadAll[namespace]
+	if !cached {
+		canReadAll = s.readable(namespace, "")
+		s.canReadAll[namespace] = canReadAll
 	}
 	if r.Changes == 0 {
 		if e := machine.DecodeEvent(r.Reason()); s.selects(namespace, e) {
 			active.Event = e
 			return active, true
 		}
-		return active, active.Reason != "" && s.Prefix == "" && len(s.Kinds) == 0 && (whole || s.Caller != "" && active.Author == s.Caller)
+		return active, active.Reason != "" && s.Prefix == "" && len(s.Kinds) == 0 && (canReadAll || s.Caller != "" && active.Author == s.Caller)
 	}
 	if !s.wants("keys") {
 		return active, false
 	}
 	s.steps += r.Changes
-	for place := range r.Changes {
-		key := r.Key(place)
-		if !strings.HasPrefix(key, s.Prefix) || !whole && !s.readable(namespace, key) {
+	for changeIndex := range r.Changes {
+		key := r.Key(changeIndex)
+		if !strings.HasPrefix(key, s.Prefix) || !canReadAll && !s.readable(namespace, key) {
 			continue
 		}
 		active.Changed++
 		if active.Changed <= MaxActivityKeys {
-			active.Changes = append(active.Changes, s.view.change(r, place, !s.WithoutValues))
+			active.Changes = append(active.Changes, s.view.change(r, changeIndex, !s.WithoutValues))
 		}
 	}
 	return active, active.Changed > 0
 }
 
-// change returns the two sides of a change, with or without their values.
-func (v *View) change(r mvcc.Revision, place int, values bool) Difference {
-	key := r.Key(place)
+// change returns the entries before and after a change, with or without their values.
+func (v *View) change(r mvcc.Revision, changeIndex int, values bool) Difference {
+	key := r.Key(changeIndex)
 	side := func(stored mvcc.Version) *Entry {
 		if stored.Head == nil || stored.Head.Deleted() {
 			return nil
@@ -179,8 +181,8 @@ func (v *View) change(r mvcc.Revision, place int, values bool) Difference {
 		e.Value = nil
 		return e
 	}
-	made := v.space(r.Namespace()).WrittenVersion(&v.journal, r, place)
-	return Difference{Key: key, Before: side(r.Replaced(place)), After: side(made)}
+	written := v.namespace(r.Namespace()).WrittenVersion(&v.journal, r, changeIndex)
+	return Difference{Key: key, Before: side(r.Replaced(changeIndex)), After: side(written)}
 }
 
 func (s *activityScan) wants(kind string) bool {
@@ -221,17 +223,17 @@ func (s *Store) ActivitySummarizer(v *View) func(revision uint64, d Difference) 
 		if !ok {
 			return Summary{}
 		}
-		place := r.IndexOf(d.Key)
-		if place < 0 {
+		changeIndex := r.IndexOf(d.Key)
+		if changeIndex < 0 {
 			return Summary{}
 		}
-		made := v.space(r.Namespace()).WrittenVersion(&v.journal, r, place)
-		large := max(r.Replaced(place).ValueBytes(), made.ValueBytes()) > document.MaxSummaryValueBytes
+		written := v.namespace(r.Namespace()).WrittenVersion(&v.journal, r, changeIndex)
+		large := max(r.Replaced(changeIndex).ValueBytes(), written.ValueBytes()) > document.MaxSummaryValueBytes
 		retyped := d.Before != nil && d.After != nil && d.Before.MediaType != d.After.MediaType
 		if large && !retyped {
 			return Summary{}
 		}
-		return summarize(v.change(r, place, true))
+		return summarize(v.change(r, changeIndex, true))
 	}
 }
 

@@ -50,11 +50,11 @@ func (v *View) Diff(namespace string, o DiffOptions) (DiffPage, error) {
 	if err := o.check(namespace); err != nil {
 		return DiffPage{}, err
 	}
-	left, from, err := v.side(namespace, o.Prefix, o.FromRelease, o.From)
+	left, from, err := v.diffSide(namespace, o.Prefix, o.FromRelease, o.From)
 	if err != nil {
 		return DiffPage{}, err
 	}
-	right, to, err := v.side(namespace, o.Prefix, o.ToRelease, o.To)
+	right, to, err := v.diffSide(namespace, o.Prefix, o.ToRelease, o.To)
 	if err != nil {
 		return DiffPage{}, err
 	}
@@ -109,15 +109,15 @@ func (o *DiffOptions) check(namespace string) error {
 // generation, a revision always has the same keys.
 func (v *View) Generation() uint64 { return v.restores }
 
-// A journal step costs a fraction of a visit to a key.
+// Limits of the journal scan in Unchanged. A step in the journal costs a fraction of a visit to a key.
 const (
 	minJournalSteps    = 4096
 	journalStepsPerKey = 4
 )
 
-// Unchanged reports whether the prefixes have the same entries as at an earlier
-// revision of the view's generation. keys are their key counts then. If keys is nil,
-// the result may be false although nothing changed.
+// Unchanged reports whether the prefixes have the same entries as at revision since, which must belong to the
+// view's Generation. keys holds each prefix's number of keys at that revision. If keys is nil, the result may be
+// false although nothing changed.
 //
 // It reads the journal since that revision. It visits the keys only if that part
 // of the journal is pruned, or longer than the visit.
@@ -137,6 +137,8 @@ func (v *View) Unchanged(namespace string, prefixes []string, keys []int, since 
 	return keys != nil
 }
 
+// journalChanges reports whether a key under the prefixes changed after revision since. known is false if those
+// revisions are pruned, or take more than steps to scan.
 func (v *View) journalChanges(namespace string, prefixes []string, since uint64, steps int) (changed, known bool) {
 	if since < v.Floor(namespace) {
 		return false, false
@@ -149,8 +151,8 @@ func (v *View) journalChanges(namespace string, prefixes []string, since uint64,
 		if r.Changes == 0 || r.Namespace() != namespace {
 			continue
 		}
-		for place := range r.Changes {
-			key := r.Key(place)
+		for changeIndex := range r.Changes {
+			key := r.Key(changeIndex)
 			if slices.ContainsFunc(prefixes, func(prefix string) bool { return strings.HasPrefix(key, prefix) }) {
 				return true, true
 			}
@@ -160,7 +162,8 @@ func (v *View) journalChanges(namespace string, prefixes []string, since uint64,
 	return false, true
 }
 
-// hasOnlyOlder reports whether a prefix has that many keys, and none written after a revision.
+// hasOnlyOlder reports whether a prefix has exactly the given number of keys, and none was written after
+// revision.
 func (v *View) hasOnlyOlder(namespace, prefix string, keys int, revision uint64) bool {
 	older := true
 	v.ascend(namespace, prefix, v.Revision, func(key string, p mvcc.PackedEntry) bool {

@@ -43,7 +43,7 @@ func shows(v *config.View, key string, upTo uint64) string {
 	return strings.Join(out, " ")
 }
 
-func TestHistoryTellsWhatAKeyWasNewestFirst(t *testing.T) {
+func TestHistoryListsVersionsNewestFirst(t *testing.T) {
 	l := newLog(t)
 	l.apply(put("a", "1"), put("ab", "x"), put("a", "2"), del("a"), put("a", "3"), put("a/b", "y"))
 	v := l.state.View()
@@ -60,7 +60,7 @@ func TestHistoryTellsWhatAKeyWasNewestFirst(t *testing.T) {
 	}
 }
 
-func TestARevisionTellsWhenItWasMadeAndWhatItChanged(t *testing.T) {
+func TestRevisionHasTimeAndChanges(t *testing.T) {
 	l := newLog(t)
 	l.applyAt(config.Stamp{TimeMillis: 1700}, put("a", "1"))
 	l.applyAt(config.Stamp{TimeMillis: 1600}, del("a"))
@@ -83,18 +83,18 @@ func TestAnEarlierRevisionIsReadAsItWas(t *testing.T) {
 	for at, want := range map[uint64]string{
 		1: "a=1", 2: "a=1 b/", 3: "a=1 b/", 4: "b/", 6: "b/ e=1", 7: "b/ e=1", 0: "b/ e=1",
 	} {
-		page, standing, err := store.List(t.Context(), "pay", config.ListOptions{Delimiter: "/"}, config.ReadOptions{At: at})
-		if got := listed(page); err != nil || got != want || at != 0 && standing.Revision != at {
-			t.Errorf("at %d: %q, %+v, %v, want %q", at, got, standing, err, want)
+		page, meta, err := store.List(t.Context(), "pay", config.ListOptions{Delimiter: "/"}, config.ReadOptions{At: at})
+		if got := listed(page); err != nil || got != want || at != 0 && meta.Revision != at {
+			t.Errorf("at %d: %q, %+v, %v, want %q", at, got, meta, err, want)
 		}
 	}
 	page, _, err := store.List(t.Context(), "pay", config.ListOptions{Prefix: "b/"}, config.ReadOptions{At: 4})
 	if got := listed(page); err != nil || got != "b/c=1 b/d=1" {
 		t.Errorf("under a prefix: %q, %v", got, err)
 	}
-	e, standing, err := store.Get(t.Context(), "pay", "a", config.ReadOptions{At: 2})
-	if err != nil || string(e.Value) != "1" || standing.Revision != 2 {
-		t.Errorf("a deleted key: %+v, %+v, %v", e, standing, err)
+	e, meta, err := store.Get(t.Context(), "pay", "a", config.ReadOptions{At: 2})
+	if err != nil || string(e.Value) != "1" || meta.Revision != 2 {
+		t.Errorf("a deleted key: %+v, %+v, %v", e, meta, err)
 	}
 	if _, _, err := store.Get(t.Context(), "pay", "a", config.ReadOptions{At: 8}); !errors.Is(err, config.ErrFutureRevision) || !strings.Contains(err.Error(), "requested revision 8, but this member is at revision 7") {
 		t.Errorf("a revision to come: %v", err)
@@ -122,15 +122,15 @@ func TestAllPagesOfAListingAreOfOneRevision(t *testing.T) {
 		t.Fatal(err)
 	}
 	fake.apply(put("a", "1"), put("b", "1"), put("c", "1"), put("d", "1"))
-	first, standing, err := store.List(t.Context(), "pay", config.ListOptions{Limit: 2}, config.ReadOptions{})
-	if err != nil || listed(first) != "a=1 b=1" || first.Revision != 4 || standing.Revision != 4 {
-		t.Fatal(first, standing, err)
+	first, meta, err := store.List(t.Context(), "pay", config.ListOptions{Limit: 2}, config.ReadOptions{})
+	if err != nil || listed(first) != "a=1 b=1" || first.Revision != 4 || meta.Revision != 4 {
+		t.Fatal(first, meta, err)
 	}
 	fake.apply(del("c"), put("d", "2"), put("bb", "1"), put("e", "1"))
 	next := config.ListOptions{Limit: 2, Cursor: first.Next}
-	second, standing, err := store.List(t.Context(), "pay", next, config.ReadOptions{})
-	if err != nil || listed(second) != "c=1 d=1" || second.Next != "" || second.Revision != 4 || standing.Revision != 4 {
-		t.Errorf("the second page: %+v, %+v, %v", second, standing, err)
+	second, meta, err := store.List(t.Context(), "pay", next, config.ReadOptions{})
+	if err != nil || listed(second) != "c=1 d=1" || second.Next != "" || second.Revision != 4 || meta.Revision != 4 {
+		t.Errorf("the second page: %+v, %+v, %v", second, meta, err)
 	}
 	if _, _, err := store.List(t.Context(), "pay", next, config.ReadOptions{At: 5}); !errors.Is(err, config.ErrInvalid) {
 		t.Errorf("a page of another revision: %v", err)

@@ -9,14 +9,13 @@ import (
 )
 
 const (
-	// MaxTimelineLimit is the most revisions on one page of a timeline.
+	// MaxTimelineLimit limits the revisions on one page of a timeline.
 	MaxTimelineLimit = 200
-	// MaxTimelineKeys is the most keys that a RevisionSummary names.
+	// MaxTimelineKeys limits the keys that a RevisionSummary names.
 	MaxTimelineKeys = 100
 
 	defaultTimelineLimit = 50
-	// A page ends once it has examined so many revisions and changes, or holds so
-	// many bytes of keys.
+	// A page ends once it has examined timelineSteps revisions and changes, or holds timelineBytes of keys.
 	timelineSteps = 1 << 16
 	timelineBytes = 1 << 20
 )
@@ -89,11 +88,11 @@ func (v *View) summarize(r mvcc.Revision, prefix string) RevisionSummary {
 		Number: r.Number, TimeMillis: r.TimeMillis, Author: mvcc.AuthorName(v.journal.Authors, r.Author),
 		Reason: r.Reason(),
 	}
-	for place := range r.Changes {
-		if key := r.Key(place); strings.HasPrefix(key, prefix) {
+	for changeIndex := range r.Changes {
+		if key := r.Key(changeIndex); strings.HasPrefix(key, prefix) {
 			summary.Changed++
 			if summary.Changed <= MaxTimelineKeys {
-				summary.Changes = append(summary.Changes, ChangedKey{key, r.Deleted(place)})
+				summary.Changes = append(summary.Changes, ChangedKey{key, r.Deleted(changeIndex)})
 			}
 		}
 	}

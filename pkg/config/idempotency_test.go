@@ -123,8 +123,8 @@ func TestResultsAreKeptForTheWholeWindow(t *testing.T) {
 	}
 }
 
-// TestANamespaceWithTooManyKeptResultsRefusesMore and nothing else.
-func TestANamespaceWithTooManyKeptResultsRefusesMore(t *testing.T) {
+// TestIdempotencyRecordLimitPerNamespace and nothing else.
+func TestIdempotencyRecordLimitPerNamespace(t *testing.T) {
 	l := newLog(t)
 	one := func(i int) config.Result {
 		l.index++
@@ -200,8 +200,8 @@ func keptOnes(t testing.TB) *log {
 	return l
 }
 
-// TestKeptResultsThatContradictThemselvesAreRefused in a snapshot.
-func TestKeptResultsThatContradictThemselvesAreRefused(t *testing.T) {
+// TestRestoreRejectsInconsistentIdempotencyRecords in a snapshot.
+func TestRestoreRejectsInconsistentIdempotencyRecords(t *testing.T) {
 	l := keptOnes(t)
 	data := snapshot(t, l.state)
 	all := payloads(data)

@@ -25,9 +25,9 @@ func numbers(t *testing.T, v *config.View) (all []uint64) {
 	return all
 }
 
-// TestAViewKeepsItsRevisionsWhateverComesAndGoes holds views of a journal that
+// TestViewJournalIsImmutable holds views of a journal that
 // grows, is pruned to nothing, grows again and jumps.
-func TestAViewKeepsItsRevisionsWhateverComesAndGoes(t *testing.T) {
+func TestViewJournalIsImmutable(t *testing.T) {
 	l := &log{t: t, state: config.NewStateWithLimits(1<<20, 1000, 300, 1<<20)}
 	held := map[*config.View][]uint64{}
 	var want []uint64
@@ -106,9 +106,9 @@ func TestNothingKeepsAlivePrunedRevisions(t *testing.T) {
 	runtime.KeepAlive(l)
 }
 
-// TestAnOldRevisionTellsWhatItWroteWhileItsKeyIsWrittenAgain has readers go over all history
+// TestOldRevisionIsReadableDuringOverwrite has readers go over all history
 // again and again. Each revision but every fifth, which deletes, writes its own number.
-func TestAnOldRevisionTellsWhatItWroteWhileItsKeyIsWrittenAgain(t *testing.T) {
+func TestOldRevisionIsReadableDuringOverwrite(t *testing.T) {
 	l := &log{t: t, state: config.NewStateWithLimits(1<<20, 1000, 500, 1<<20)}
 	var readers sync.WaitGroup
 	done := make(chan struct{})
@@ -151,9 +151,9 @@ func TestAnOldRevisionTellsWhatItWroteWhileItsKeyIsWrittenAgain(t *testing.T) {
 	readers.Wait()
 }
 
-// TestALongHistoryIsInFewPiecesOfMemory, at all of which the garbage collector looks each
+// TestLongHistoryUsesFewHeapObjects, at all of which the garbage collector looks each
 // time: the journal's blocks have 64 revisions.
-func TestALongHistoryIsInFewPiecesOfMemory(t *testing.T) {
+func TestLongHistoryUsesFewHeapObjects(t *testing.T) {
 	const revisions = 64_000
 	pieces := func() uint64 {
 		runtime.GC()

@@ -24,7 +24,7 @@ func (s *Store) Get(ctx context.Context, namespace, key string, o ReadOptions) (
 		return nil, Standing{}, err
 	}
 	o.ReleaseNamespace = namespace
-	view, standing, err := s.View(ctx, o)
+	view, meta, err := s.View(ctx, o)
 	if err == nil {
 		err = mvcc.CheckReleaseKey(view.pinned, namespace, key)
 	}
@@ -32,12 +32,12 @@ func (s *Store) Get(ctx context.Context, namespace, key string, o ReadOptions) (
 		return nil, Standing{}, fmt.Errorf("get %s/%s: %w", namespace, key, err)
 	}
 	if o.At == 0 {
-		return view.Get(namespace, key), standing, nil
+		return view.Get(namespace, key), meta, nil
 	}
-	return view.space(namespace).At(&view.journal, key, o.At), standing, nil
+	return view.namespace(namespace).At(&view.journal, key, o.At), meta, nil
 }
 
-// List reads one page of a namespace's keys. Its errors are those of Get.
+// List reads one page of a namespace's keys. It returns the errors of Get.
 func (s *Store) List(ctx context.Context, namespace string, list ListOptions, o ReadOptions) (Page, Standing, error) {
 	if err := CheckNamespace(namespace); err != nil {
 		return Page{}, Standing{}, err
@@ -57,23 +57,23 @@ func (s *Store) List(ctx context.Context, namespace string, list ListOptions, o 
 		}
 		from, o.At = model.NextKey(cursor.Last), cursor.Revision
 	}
-	page, standing, err := s.page(ctx, namespace, list, from, o)
+	page, meta, err := s.listPage(ctx, namespace, list, from, o)
 	if err != nil {
 		return Page{}, Standing{}, fmt.Errorf("list %s/%s: %w", namespace, list.Prefix, err)
 	}
-	return page, standing, nil
+	return page, meta, nil
 }
 
-// page reads the page of a listing that begins at the key from.
-func (s *Store) page(ctx context.Context, namespace string, list ListOptions, from string, o ReadOptions) (Page, Standing, error) {
-	view, standing, err := s.newest(ctx, o)
+// listPage reads the page of a listing that begins at the key from.
+func (s *Store) listPage(ctx context.Context, namespace string, list ListOptions, from string, o ReadOptions) (Page, Standing, error) {
+	view, meta, err := s.consistentView(ctx, o)
 	if err == nil && list.Cursor != "" && view.Revision < o.At {
-		// Another member made the page before and is ahead of this one.
-		waiting, cancel := o.limit(ctx)
+		// The previous page came from a member that is ahead of this one.
+		waiting, cancel := o.withTimeout(ctx)
 		defer cancel()
 		if err = s.awaitRevision(waiting, o.At); err == nil {
 			view = s.state.View()
-			err = s.refusal(view)
+			err = s.checkServing(view)
 		}
 	}
 	if err == nil {
@@ -84,70 +84,71 @@ func (s *Store) page(ctx context.Context, namespace string, list ListOptions, fr
 		err = mvcc.CheckReleasePrefix(view.pinned, namespace, list.Prefix)
 	}
 	if err == nil {
-		standing, err = asOf(view, standing, o)
+		meta, err = resolveRevision(view, meta, o)
 	}
 	if err != nil {
 		return Page{}, Standing{}, err
 	}
-	page, last := view.list(namespace, list, from, standing.Revision)
+	page, last := view.list(namespace, list, from, meta.Revision)
 	if last != "" {
-		next := cursorFields{Namespace: namespace, Prefix: list.Prefix, Delimiter: list.Delimiter, Last: last, Revision: standing.Revision}
+		next := cursorFields{Namespace: namespace, Prefix: list.Prefix, Delimiter: list.Delimiter, Last: last, Revision: meta.Revision}
 		if page.Next, err = next.encode(); err != nil {
 			return Page{}, Standing{}, err
 		}
 	}
-	return page, standing, nil
+	return page, meta, nil
 }
 
-// Standing returns the Standing that a local read would have now.
+// Standing returns the metadata that a local read would have now.
 func (s *Store) Standing() Standing {
-	_, standing := s.look(Local)
-	return standing
+	_, meta := s.viewWithMeta(Local)
+	return meta
 }
 
-// View returns a view that is as fresh as o demands, and that can be read at o.At. The
-// standing's revision is o.At, or the view's if that is 0. With o.Release, the view comes
-// from View.AtRelease. Its errors are those of Get.
+// View returns a view that is as fresh as o requires, and that can be read at o.At. Standing.Revision is o.At,
+// or the view's revision if o.At is 0. With o.Release, the view comes from View.AtRelease. It returns the same
+// errors as Get.
 func (s *Store) View(ctx context.Context, o ReadOptions) (*View, Standing, error) {
-	view, standing, err := s.newest(ctx, o)
+	view, meta, err := s.consistentView(ctx, o)
 	if err == nil {
 		view, err = view.forRead(o)
 	}
 	if err != nil {
 		return nil, Standing{}, err
 	}
-	standing, err = asOf(view, standing, o)
-	return view, standing, err
+	meta, err = resolveRevision(view, meta, o)
+	return view, meta, err
 }
 
-// asOf returns the standing of an answer from a view at o.At, or at the view's
-// own revision if that is 0.
-func asOf(view *View, standing Standing, o ReadOptions) (Standing, error) {
-	standing.Revision = view.Revision
+// resolveRevision sets meta.Revision to o.At, or to the view's revision if o.At is 0. It returns an error if the
+// view isn't readable at o.At.
+func resolveRevision(view *View, meta Standing, o ReadOptions) (Standing, error) {
+	meta.Revision = view.Revision
 	if o.At == 0 {
-		return standing, nil
+		return meta, nil
 	}
-	standing.Revision = o.At
+	meta.Revision = o.At
 	if o.ReleaseNamespace == "" {
-		return standing, view.CheckRevision(o.At)
+		return meta, view.CheckRevision(o.At)
 	}
-	return standing, view.CheckRevisionIn(o.ReleaseNamespace, o.At)
+	return meta, view.CheckRevisionIn(o.ReleaseNamespace, o.At)
 }
 
-// newest returns a view that is as fresh as o demands, whatever it says At.
-func (s *Store) newest(ctx context.Context, o ReadOptions) (*View, Standing, error) {
+// consistentView waits until the local state meets o's consistency level, and returns the newest view. It
+// doesn't apply o.At or o.Release.
+func (s *Store) consistentView(ctx context.Context, o ReadOptions) (*View, Standing, error) {
 	if err := o.check(); err != nil {
 		return nil, Standing{}, err
 	}
 	before := s.state.View()
 	// The wait below must not keep the view, and with it a replaced state, in memory.
-	setBacks, err := before.setBacks, s.refusal(before)
+	rewinds, err := before.rewinds, s.checkServing(before)
 	if err != nil {
 		return nil, Standing{}, err
 	}
 	if o.Level != Linear && o.Level != Local {
 		var cancel context.CancelFunc
-		ctx, cancel = o.limit(ctx)
+		ctx, cancel = o.withTimeout(ctx)
 		defer cancel()
 	}
 	switch o.Level {
@@ -161,7 +162,8 @@ func (s *Store) newest(ctx context.Context, o ReadOptions) (*View, Standing, err
 	case Bounded:
 		err = s.awaitFreshness(ctx, o.MaxStaleness)
 	case Local:
-		// Whatever is here will do, unless it is less than was here before.
+		// Any state will do, unless the member isn't ready: its state may then be older than one that it has
+		// already served.
 		if s.ready != nil {
 			err = s.ready()
 		}
@@ -169,13 +171,13 @@ func (s *Store) newest(ctx context.Context, o ReadOptions) (*View, Standing, err
 	if err != nil {
 		return nil, Standing{}, err
 	}
-	view, standing := s.look(o.Level)
-	if err := s.refusal(view); err != nil {
+	view, meta := s.viewWithMeta(o.Level)
+	if err := s.checkServing(view); err != nil {
 		return nil, Standing{}, err
 	}
-	if view.setBacks != setBacks {
-		// The member was parked and healed meanwhile: what was waited for need not be in
-		// this view.
+	if view.rewinds != rewinds {
+		// A snapshot rewound the state during the wait, so this view may lack the writes that the read waited
+		// for.
 		return nil, Standing{}, fmt.Errorf("%w: a snapshot replaced the state during the read", ErrParked)
 	}
 	if o.Level == Session {
@@ -183,7 +185,7 @@ func (s *Store) newest(ctx context.Context, o ReadOptions) (*View, Standing, err
 			return nil, Standing{}, err
 		}
 	}
-	return view, standing, nil
+	return view, meta, nil
 }
 
 // awaitReplay passes a read barrier on a member that isn't ready. Such a member may
@@ -200,47 +202,47 @@ func (s *Store) awaitReplay(ctx context.Context) error {
 
 // Refresh passes a read barrier, so that the local state has every write that was
 // acknowledged before the call. Regular calls bound the Staleness of local reads while
-// there is a leader. Its errors are those of a linear read.
+// there is a leader. It returns the errors of a linear read.
 func (s *Store) Refresh(ctx context.Context) error { return s.barrier(ctx) }
 
-// joinBarrier passes a read barrier, together with others that have the same timeout. A
-// timer for each would cost as much as the rest.
+// joinBarrier waits for a read barrier, which it shares with other reads that have the same timeout. They share
+// the timer too, which would otherwise cost as much as the rest of a read.
 func (s *Store) joinBarrier(ctx context.Context, timeout time.Duration, hedge Hedge) error {
 	if timeout == 0 {
 		return s.barrier(ctx)
 	}
 	if p := s.linearReads.Join(timeout); p != nil {
-		return lateRead(p.Await(ctx, hedge))
+		return wrapReadTimeout(p.Await(ctx, hedge))
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	return s.barrier(ctx)
 }
 
-// barrier passes a read barrier and remembers when that one began.
+// barrier runs a read barrier. On success, it records the barrier's start time, from which staleness is
+// measured.
 func (s *Store) barrier(ctx context.Context) error {
-	began := int64(s.now().Sub(s.made))
+	began := int64(s.now().Sub(s.createdAt))
 	if err := s.replicator.ReadBarrier(ctx); err != nil {
-		return lateRead(err)
+		return wrapReadTimeout(err)
 	}
 	for {
-		newest := s.freshNanos.Load()
-		if began <= newest || s.freshNanos.CompareAndSwap(newest, began) {
+		newest := s.lastBarrierNanos.Load()
+		if began <= newest || s.lastBarrierNanos.CompareAndSwap(newest, began) {
 			return nil
 		}
 	}
 }
 
-// standstillInterval is how often a read that waits for a revision makes sure that
-// the member can still reach it.
-const standstillInterval = 250 * time.Millisecond
+// stallCheckInterval is how often a read that waits for a revision checks that the member can still reach it.
+const stallCheckInterval = 250 * time.Millisecond
 
-// awaitRevision waits until the local state has reached a revision. A member that
-// is parked or not ready says so at once: another one is the better bet.
+// awaitRevision waits until the local state has reached a revision. Instead of waiting on a member that is
+// parked (quarantined) or not ready, it fails, so that the client can try another member.
 func (s *Store) awaitRevision(ctx context.Context, revision uint64) error {
-	reached := s.Revision() >= revision // as it mostly is, and then needs no watch
+	reached := s.Revision() >= revision // The common case needs no watch.
 	for !reached {
-		err := s.standstill()
+		err := s.stallReason()
 		if err == nil {
 			reached, err = s.awaitChange(ctx, revision)
 		}
@@ -251,8 +253,8 @@ func (s *Store) awaitRevision(ctx context.Context, revision uint64) error {
 	return nil
 }
 
-// standstill tells why the local state won't move on for now, nil when it may.
-func (s *Store) standstill() error {
+// stallReason returns an error if the state has a fatal error, or the member is parked or not ready.
+func (s *Store) stallReason() error {
 	if err := s.state.Fault(); err != nil {
 		return fmt.Errorf("%w: %w", ErrParked, err)
 	}
@@ -267,8 +269,8 @@ func (s *Store) standstill() error {
 	return s.ready()
 }
 
-// awaitChange tells whether the state has reached a revision or, if it hasn't,
-// waits for any change, and not for long.
+// awaitChange returns true if the state has reached revision. Otherwise it waits up to stallCheckInterval for
+// any change, and returns false.
 func (s *Store) awaitChange(ctx context.Context, revision uint64) (reached bool, err error) {
 	watch, err := s.Watch(WatchAll())
 	if err != nil {
@@ -278,12 +280,12 @@ func (s *Store) awaitChange(ctx context.Context, revision uint64) (reached bool,
 	if s.Revision() >= revision {
 		return true, nil
 	}
-	look := time.NewTimer(standstillInterval)
-	defer look.Stop()
+	recheck := time.NewTimer(stallCheckInterval)
+	defer recheck.Stop()
 	select {
 	case <-watch.Changed():
 		return false, nil
-	case <-look.C:
+	case <-recheck.C:
 		return false, nil
 	case <-ctx.Done():
 		return false, fmt.Errorf("%w: requested revision %d, but this member is at revision %d: %w",
@@ -291,23 +293,24 @@ func (s *Store) awaitChange(ctx context.Context, revision uint64) (reached bool,
 	}
 }
 
-// look returns the state as it is, and what an answer from it is worth.
-func (s *Store) look(level Level) (*View, Standing) {
-	// Before the view: a barrier that ends in between says nothing of it.
-	fresh := s.freshNanos.Load()
+// viewWithMeta returns the current view, and the metadata of a read from it.
+func (s *Store) viewWithMeta(level Level) (*View, Standing) {
+	// Load this before the view: a barrier that ended after the view was loaded would make the view look fresher
+	// than it is.
+	fresh := s.lastBarrierNanos.Load()
 	view := s.state.View()
-	standing := Standing{Revision: view.Revision, Level: level, LeaderKnown: s.LeaderKnown(), Staleness: NeverFresh}
-	// A linear answer is fresh by definition and needs no clock.
+	meta := Standing{Revision: view.Revision, Level: level, LeaderKnown: s.LeaderKnown(), Staleness: NeverFresh}
+	// A linear read is fresh by definition and needs no clock.
 	if level == Linear {
-		standing.Staleness = 0
+		meta.Staleness = 0
 	} else if fresh >= 0 {
-		standing.Staleness = s.now().Sub(s.made) - time.Duration(fresh)
+		meta.Staleness = s.now().Sub(s.createdAt) - time.Duration(fresh)
 	}
-	return view, standing
+	return view, meta
 }
 
-// lateRead gives a read that ran out of time the error that says so.
-func lateRead(err error) error {
+// wrapReadTimeout wraps a context's error in ErrNotCaughtUp, and returns other errors unchanged.
+func wrapReadTimeout(err error) error {
 	if errors.Is(err, ErrNotCaughtUp) {
 		return err
 	}
@@ -317,12 +320,11 @@ func lateRead(err error) error {
 	return err
 }
 
-// awaitFreshness returns once the local state holds everything that was
-// acknowledged up to bound before the call. Mostly it does at once. Otherwise
-// one barrier serves all who wait; those for whom it began too early, or whose
-// first reader left, pass another together. Its error is ErrTooStale.
+// awaitFreshness returns once the local state holds every write that was acknowledged at least bound before the
+// call. Usually it already does. Otherwise the waiting reads share a barrier. They run another if it started too
+// early, or if the read that ran it gave up. The error is an ErrTooStale.
 func (s *Store) awaitFreshness(ctx context.Context, bound time.Duration) error {
-	oldest := int64(s.now().Sub(s.made) - bound)
+	oldest := int64(s.now().Sub(s.createdAt) - bound)
 	for !s.freshSince(oldest) {
 		err := context.Cause(ctx)
 		if err == nil {
@@ -335,16 +337,15 @@ func (s *Store) awaitFreshness(ctx context.Context, bound time.Duration) error {
 	return nil
 }
 
-// freshSince tells whether a barrier succeeded that began at or after a moment,
-// in nanoseconds since the store was made.
+// freshSince reports whether a successful barrier started at or after nanos, which counts from s.createdAt.
 func (s *Store) freshSince(nanos int64) bool {
-	fresh := s.freshNanos.Load()
+	fresh := s.lastBarrierNanos.Load()
 	return fresh >= 0 && fresh >= nanos
 }
 
-// shareBarrier passes a barrier or waits for the one under way.
+// shareBarrier runs a read barrier, or waits for the barrier in flight.
 func (s *Store) shareBarrier(ctx context.Context) error {
-	p, first := s.renewing.Join()
+	p, first := s.boundedReads.Join()
 	if !first {
 		select {
 		case <-p.Done:
@@ -355,9 +356,10 @@ func (s *Store) shareBarrier(ctx context.Context) error {
 	}
 	err := s.barrier(ctx)
 	if ctx.Err() != nil {
-		s.renewing.Finish(nil)
+		// Only this read has given up. The others retry instead of getting its error.
+		s.boundedReads.Finish(nil)
 	} else {
-		s.renewing.Finish(err)
+		s.boundedReads.Finish(err)
 	}
 	return err
 }

@@ -17,7 +17,7 @@ func bounded(d time.Duration) config.ReadOptions {
 	return config.ReadOptions{Level: config.Bounded, MaxStaleness: d}
 }
 
-func TestABoundedReadAsksNobodyWithinItsBound(t *testing.T) {
+func TestBoundedReadSkipsBarrierWithinBound(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		store, fake := newStore(t, config.StoreOptions{})
 		fake.apply(put("a", "1"))
@@ -36,12 +36,12 @@ func TestABoundedReadAsksNobodyWithinItsBound(t *testing.T) {
 			{0, 0, 3, 0},
 		} {
 			time.Sleep(step.passes)
-			e, standing, err := store.Get(t.Context(), "pay", "a", bounded(step.bound))
-			if err != nil || string(e.Value) != "1" || standing.Level != config.Bounded {
-				t.Fatalf("%+v: %+v, %+v, %v", step, e, standing, err)
+			e, meta, err := store.Get(t.Context(), "pay", "a", bounded(step.bound))
+			if err != nil || string(e.Value) != "1" || meta.Level != config.Bounded {
+				t.Fatalf("%+v: %+v, %+v, %v", step, e, meta, err)
 			}
-			if barriers != step.barriers || standing.Staleness != step.stale {
-				t.Errorf("%+v: %d barriers, staleness %v", step, barriers, standing.Staleness)
+			if barriers != step.barriers || meta.Staleness != step.stale {
+				t.Errorf("%+v: %d barriers, staleness %v", step, barriers, meta.Staleness)
 			}
 		}
 	})
@@ -140,7 +140,7 @@ func TestABarrierThatFailsFailsAllWhoShareIt(t *testing.T) {
 	})
 }
 
-func TestAReaderWhoLeavesTakesNobodysBarrierAlong(t *testing.T) {
+func TestCanceledReadDoesNotFailSharedBarrier(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		store, fake := newStore(t, config.StoreOptions{})
 		fake.barrier = func(ctx context.Context) error {

@@ -10,12 +10,12 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config/internal/mvcc"
 )
 
-// Level is how fresh a read must be.
+// Level is the consistency level of a read.
 type Level uint8
 
 const (
-	// Linear reads see everything that was acknowledged, anywhere, before the
-	// read began. It is the zero value.
+	// Linear (linearizable) reads see every write that any member acknowledged before the read began. It is the
+	// zero value.
 	Linear Level = iota
 	// Session reads see at least ReadOptions.MinRevision.
 	Session
@@ -67,16 +67,16 @@ type ReadOptions struct {
 	Hedge Hedge
 }
 
-// Hedge lets a server look for another answer while a read barrier is slow. A read whose barrier
-// passes within 10 ms never calls it, and so needs no timer.
+// Hedge lets a server get the result elsewhere while a read barrier is slow. A read whose barrier passes within
+// 10 ms never calls it, and so needs no timer.
 type Hedge interface {
 	// Await returns nil after barrierDone is closed. It may return an error at any time, and must do
 	// so when ctx ends. The read then fails with that error.
 	Await(ctx context.Context, barrierDone <-chan struct{}) error
 }
 
-// limit gives a read no more time than its Timeout.
-func (o ReadOptions) limit(ctx context.Context) (context.Context, context.CancelFunc) {
+// withTimeout returns ctx limited by o.Timeout, unless that is 0.
+func (o ReadOptions) withTimeout(ctx context.Context) (context.Context, context.CancelFunc) {
 	if o.Timeout == 0 {
 		return ctx, func() {}
 	}
@@ -105,14 +105,14 @@ func (o ReadOptions) check() error {
 	return nil
 }
 
-// Standing is a read's revision, level and staleness.
+// Standing is the metadata of a read: its revision, consistency level and staleness.
 type Standing struct {
-	// Revision is the revision that the answer is from.
+	// Revision is the revision that was read.
 	Revision uint64
 	Level    Level
 	// LeaderKnown reports whether this member knew a leader.
 	LeaderKnown bool
-	// Staleness bounds the age of the answer. It is the time since this member started its
+	// Staleness bounds the age of the result. It is the time since this member started its
 	// last successful read barrier, or NeverFresh before the first. Heartbeats don't count,
 	// because an isolated leader sends them too.
 	Staleness time.Duration

@@ -84,7 +84,7 @@ func TestEachReadKeepsToItsTimeout(t *testing.T) {
 	})
 }
 
-func TestWhereManyReadTheyGatherBeforeTheNextBarrier(t *testing.T) {
+func TestLargeBatchDelaysNextBarrier(t *testing.T) {
 	const us = time.Microsecond
 	readers := []reader{{begins: 0, timeout: time.Second, ends: 1 * ms}}
 	for range 16 {

@@ -14,11 +14,10 @@ const (
 	DefaultListLimit = 100
 	// MaxListLimit is the largest number of items on a page.
 	MaxListLimit = 1000
-	// maxPageValueBytes ends a page with values early; a page holds at least
-	// one item all the same.
+	// maxPageValueBytes limits the values on a page. A page still holds at least one item.
 	maxPageValueBytes = MaxValueBytes
-	// maxPageSteps ends a page of an earlier revision early, after so many keys
-	// that were absent then, and one of differences after so many that don't differ.
+	// maxPageSteps limits the keys that one page skips: in a listing of a past revision, keys that were absent
+	// then; in a diff, keys that don't differ.
 	maxPageSteps = 20_000
 )
 
@@ -67,14 +66,14 @@ func (o *ListOptions) check() error {
 	return nil
 }
 
-// list collects a page as of a revision that the view can be read at. It begins
-// at the key from.
+// list returns the page that starts at the key from, as of a readable revision. last is the item after which the
+// next page starts, or empty at the end of the listing.
 func (v *View) list(namespace string, o ListOptions, from string, revision uint64) (page Page, last string) {
 	if o.Limit == 0 {
 		o.Limit = DefaultListLimit
 	}
 	c := lister{options: o, page: Page{Revision: revision}}
-	// Each turn but the last lists a common prefix, so the limit bounds them.
+	// The scan restarts after each common prefix, so o.Limit bounds the iterations.
 	for again := true; again; {
 		again = false
 		v.ascend(namespace, from, revision, func(key string, p mvcc.PackedEntry) bool {
@@ -96,24 +95,24 @@ type lister struct {
 	options ListOptions
 	page    Page
 	bytes   int
-	// absent counts the keys passed over.
+	// absent counts the skipped keys, which didn't exist at the listed revision.
 	absent int
-	// last is the last item listed or passed over.
+	// last is the last item that was listed or skipped.
 	last string
-	// skipTo, when set, is where the walk goes on: behind a common prefix.
+	// skipTo, if set, is where the scan resumes after a common prefix.
 	skipTo string
-	// full tells that the page ended before the listing did.
+	// full is true if the page ended before the listing did.
 	full bool
 }
 
-// visit lists one key or its common prefix and tells whether the walk goes on.
+// visit adds a key or its common prefix to the page, and reports whether the scan continues.
 func (l *lister) visit(key string, e *Entry) bool {
 	rest, ok := strings.CutPrefix(key, l.options.Prefix)
 	if !ok {
 		return false
 	}
 	if e == nil {
-		return l.pass(key)
+		return l.skipAbsent(key)
 	}
 	items := len(l.page.Entries) + len(l.page.Prefixes)
 	if items == l.options.Limit {
@@ -140,23 +139,23 @@ func (l *lister) visit(key string, e *Entry) bool {
 	return true
 }
 
-// pass goes over a key that was absent, and tells whether the walk goes on.
-func (l *lister) pass(key string) bool {
+// skipAbsent skips a key that was absent, and reports whether the scan continues.
+func (l *lister) skipAbsent(key string) bool {
 	l.last = key
 	l.absent++
 	l.full = l.absent == maxPageSteps
 	return !l.full
 }
 
-// cursorFields is what a cursor carries, encoded like a command and then as
-// base64url. Append only; the array's length tells the version.
+// cursorFields is the content of a cursor, which is a msgpack array in base64url. Only append fields: the
+// array's length identifies the version.
 type cursorFields struct {
 	Namespace string
 	Prefix    string
 	Delimiter string
 	// Last is the last item of the page before.
 	Last string
-	// Revision is that of the whole listing.
+	// Revision is the revision that all pages of the listing show.
 	Revision uint64
 }
 

@@ -31,25 +31,25 @@ func (s *Store) Search(ctx context.Context, namespace, text string, list ListOpt
 	if err := cmp.Or(checkSearch(text, list), list.check()); err != nil {
 		return Page{}, Standing{}, err
 	}
-	// A page of one key passes the read barrier and fixes the revision, without a turn.
+	// Before acquiring the semaphore, list one key to pass the read barrier and fix the revision.
 	limit := cmp.Or(list.Limit, DefaultListLimit)
 	list.Values, list.Limit = true, 1
-	_, standing, err := s.List(ctx, namespace, list, o)
+	_, meta, err := s.List(ctx, namespace, list, o)
 	if err != nil {
 		return Page{}, Standing{}, err
 	}
-	ctx, cancel := o.limit(ctx)
+	ctx, cancel := o.withTimeout(ctx)
 	defer cancel()
-	if !s.searches.take(ctx) {
-		return Page{}, Standing{}, errNoSearchTurn
+	if !s.searches.acquire(ctx) {
+		return Page{}, Standing{}, errSearchesBusy
 	}
 	defer s.searches.release()
-	if standing.Revision == 0 {
-		return Page{}, standing, nil
+	if meta.Revision == 0 {
+		return Page{}, meta, nil
 	}
-	same := ReadOptions{Level: Session, At: standing.Revision, Release: o.Release}
+	same := ReadOptions{Level: Session, At: meta.Revision, Release: o.Release}
 	page, err := s.searchPages(ctx, namespace, newMatcher(text), limit, list, same)
-	return page, standing, err
+	return page, meta, err
 }
 
 func checkSearch(text string, list ListOptions) error {
@@ -127,5 +127,6 @@ func (m *matcher) contains(value []byte) bool {
 	}
 }
 
-// foldRune goes through upper case, because some letters have two lower-case forms.
+// foldRune returns the case-folded form of r. It converts to upper case first, because some letters have two
+// lower-case forms.
 func foldRune(r rune) rune { return unicode.ToLower(unicode.ToUpper(r)) }

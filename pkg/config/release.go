@@ -12,11 +12,11 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config/internal/mvcc"
 )
 
-// Release is what a prefix held at a revision. It is read-only, and doesn't
-// depend on history.
+// Release is a named copy of the keys under a prefix at one revision. It is read-only, and doesn't depend on
+// history.
 //
 // It has a Name and a Prefix. Layers, unless empty, are the only folders of Prefix that it holds.
-// Revision is that of the content. Author made the release at CreateRevision and TimeMillis. The
+// Revision is the copied revision. Author made the release at CreateRevision and TimeMillis. The
 // methods Keys and Bytes measure it, Ref identifies it, and CanServe checks it against a channel's
 // policy.
 type Release = mvcc.Release
@@ -40,8 +40,8 @@ var (
 // digits, '.', '_' or '-', and starts with a letter or digit.
 func CheckReleaseName(s string) error { return model.CheckReleaseName(s) }
 
-// MakeRelease names what a prefix holds at a revision. It takes one revision,
-// which changes no key. It needs ReleaseLevel.
+// MakeRelease creates a release of a prefix at a revision. It takes one revision, which changes no key. It needs
+// ReleaseLevel.
 type MakeRelease struct {
 	Namespace, Name string
 	// Prefix is empty for the whole namespace. It must have keys at Revision.
@@ -71,15 +71,16 @@ func (m *MakeRelease) command() ([]byte, logcmd.WriteMeta, error) {
 	fields := &logcmd.MakeRelease{
 		Namespace: m.Namespace, Name: m.Name, Prefix: m.Prefix, Revision: m.Revision, Layers: m.Layers,
 	}
-	command, g, err := releaseCommand(logcmd.KindMakeRelease, m.Idempotency, fields)
+	command, meta, err := releaseCommand(logcmd.KindMakeRelease, m.Idempotency, fields)
 	if err != nil || m.Layers != "" {
-		return command, g, err
+		return command, meta, err
 	}
+	// Without layers, use layout version 1, which members below LayersLevel can read.
 	header := []byte{byte(logcmd.KindMakeRelease), 1}
 	command, err = codec.AppendMsgpack(header, &logcmd.MakeReleaseV1{
 		Namespace: m.Namespace, Name: m.Name, Prefix: m.Prefix, Revision: m.Revision,
 	})
-	return command, g, err
+	return command, meta, err
 }
 
 // Encode checks the request and returns it as a command.
@@ -108,13 +109,13 @@ func releaseCommand(
 }
 
 // MakeRelease makes a release. Errors: ErrReleaseExists, ErrNotFound for a prefix
-// without keys, ErrTooMany, ErrPruned, ErrFutureRevision, and those of Put.
+// without keys, ErrTooMany, ErrPruned, ErrFutureRevision, and the errors of Put.
 func (s *Store) MakeRelease(ctx context.Context, m MakeRelease) (Result, error) {
-	command, g, err := m.command()
+	command, meta, err := m.command()
 	if err != nil {
 		return Result{}, err
 	}
-	result, err := s.submit(ctx, g, command, addsData, nil)
+	result, err := s.submit(ctx, meta, command, addsData, nil)
 	switch result.Outcome {
 	case OutcomeNotFound:
 		if m.Layers != "" {
@@ -143,13 +144,13 @@ func (s *Store) MakeRelease(ctx context.Context, m MakeRelease) (Result, error) 
 }
 
 // DeleteRelease deletes a release, also when the quota, disk or memory is full.
-// Errors: ErrNoRelease, ErrReleaseInUse and those of Delete.
+// Errors: ErrNoRelease, ErrReleaseInUse and the errors of Delete.
 func (s *Store) DeleteRelease(ctx context.Context, d DeleteRelease) (Result, error) {
-	command, g, err := d.command()
+	command, meta, err := d.command()
 	if err != nil {
 		return Result{}, err
 	}
-	result, err := s.submit(ctx, g, command, freesSpace, nil)
+	result, err := s.submit(ctx, meta, command, freesSpace, nil)
 	if err != nil {
 		return result, fmt.Errorf("delete release %s of %s: %w", d.Name, d.Namespace, err)
 	}
@@ -157,7 +158,7 @@ func (s *Store) DeleteRelease(ctx context.Context, d DeleteRelease) (Result, err
 }
 
 // Releases returns the releases of a namespace, oldest first. The list is read-only.
-func (v *View) Releases(namespace string) []*Release { return v.space(namespace).AllReleases() }
+func (v *View) Releases(namespace string) []*Release { return v.namespace(namespace).AllReleases() }
 
 // Release returns a release. Errors: ErrNoRelease and ErrInvalid.
 func (v *View) Release(namespace, name string) (*Release, error) {
@@ -170,9 +171,9 @@ func (v *View) Release(namespace, name string) (*Release, error) {
 	return nil, fmt.Errorf("%w: %s in namespace %s", ErrNoRelease, name, namespace)
 }
 
-// AtRelease returns a view whose only keys and only revision are those of a release.
-// Access rules and settings stay those of v. GetAt, Scan and References refuse
-// what is outside the release. Its errors are those of Release.
+// AtRelease returns a view that holds only a release's keys, at the release's revision. It keeps v's access
+// rules and settings. GetAt, Scan and References refuse keys outside the release. It returns the same errors as
+// Release.
 func (v *View) AtRelease(namespace, name string) (*View, error) {
 	r, err := v.Release(namespace, name)
 	if err != nil {
@@ -183,8 +184,8 @@ func (v *View) AtRelease(namespace, name string) (*View, error) {
 	pinned.pinned, pinned.Revision, pinned.oldest = r, r.Revision, r.Revision
 	pinned.floors, pinned.highestFloor = nil, 0
 	pinned.journal = mvcc.Journal{Authors: v.journal.Authors}
-	pinned.spaces = new(btree.Map[string, *mvcc.Namespace])
-	pinned.spaces.Set(namespace, mvcc.ReleaseContent(r))
+	pinned.namespaces = new(btree.Map[string, *mvcc.Namespace])
+	pinned.namespaces.Set(namespace, mvcc.ReleaseContent(r))
 	return &pinned, nil
 }
 
@@ -212,10 +213,10 @@ func checkReleaseRevision(r *Release, expected uint64) error {
 	return nil
 }
 
-// side returns the keys and the revision of one side of a comparison.
-func (v *View) side(namespace, prefix, release string, revision uint64) (*mvcc.Namespace, uint64, error) {
+// diffSide returns the keys and the revision of one side of a comparison.
+func (v *View) diffSide(namespace, prefix, release string, revision uint64) (*mvcc.Namespace, uint64, error) {
 	if release == "" {
-		return v.space(namespace), revision, v.CheckRevisionIn(namespace, revision)
+		return v.namespace(namespace), revision, v.CheckRevisionIn(namespace, revision)
 	}
 	r, err := v.Release(namespace, release)
 	if err == nil {

@@ -160,7 +160,7 @@ func TestReleasesTakeNoMoreMemoryThanTheyCount(t *testing.T) {
 	}
 }
 
-func TestADamagedLevel4SnapshotIsRefused(t *testing.T) {
+func TestRestoreRejectsCorruptLevel4Snapshot(t *testing.T) {
 	_, fake := releaseStore(t, config.StoreOptions{})
 	fake.apply(put("a/k", "2"), authored{"user:a", put("a/l", "2")})
 	fake.apply(authored{"user:b", makeRelease("v2", "", 0)}, del("a/k"), del("a/l"), &config.Recover{TimeMicros: 1})
@@ -174,7 +174,7 @@ func TestADamagedLevel4SnapshotIsRefused(t *testing.T) {
 	}
 }
 
-func TestTheScrubFindsDamageInEveryRelease(t *testing.T) {
+func TestScrubDetectsCorruptRelease(t *testing.T) {
 	_, fake := releaseStore(t, config.StoreOptions{})
 	fake.putMany("a/", 3000)
 	fake.apply(makeRelease("v2", "", 0), makeRelease("v3", "", 0), &config.Recover{TimeMicros: 1})

@@ -96,7 +96,7 @@ func TestHistoryStaysWithinItsBytesAndStopsNoWrite(t *testing.T) {
 	}
 }
 
-func TestWhatIsGoneFromHistoryTakesNoSpace(t *testing.T) {
+func TestPrunedHistoryTakesNoSpace(t *testing.T) {
 	l := &log{t: t, state: config.NewStateWithLimits(1<<20, 1000, 0, 1<<20)}
 	empty := snapshot(t, config.NewStateWithLimits(1<<20, 1000, 0, 1<<20))
 	for i := range 100 {

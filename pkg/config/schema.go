@@ -87,8 +87,8 @@ func (d *DetachSchema) command() ([]byte, logcmd.WriteMeta, error) {
 }
 
 const (
-	// validationAttempts is how often a write is validated and proposed when
-	// schemas, or what is under an attached one, change meanwhile.
+	// validationAttempts limits the attempts of a write whose validation is outdated by a concurrent change of
+	// schemas or values.
 	validationAttempts = 5
 	// maxOffendingKeys is how many keys an OffendingError names.
 	maxOffendingKeys = 20
@@ -131,9 +131,9 @@ func (e *OffendingError) Is(target error) bool { return target == ErrSchema }
 // and future values under the prefix satisfy the schema.
 //
 // Errors: an OffendingError if values violate it, ErrTooMany if there is no room for
-// another schema, ErrSchemaRace if the values keep changing, and those of Put.
+// another schema, ErrSchemaRace if the values keep changing, and the errors of Put.
 func (s *Store) AttachSchema(ctx context.Context, a AttachSchema) (Result, error) {
-	command, g, err := a.command()
+	command, meta, err := a.command()
 	if err != nil {
 		return Result{}, err
 	}
@@ -141,14 +141,14 @@ func (s *Store) AttachSchema(ctx context.Context, a AttachSchema) (Result, error
 	if err != nil {
 		return Result{}, err
 	}
-	var known *View
-	result, err := s.submit(ctx, g, command, addsData, func(v *View) (uint64, error) {
+	var validated *View
+	result, err := s.submit(ctx, meta, command, addsData, func(v *View) (uint64, error) {
 		if err := s.checkDialect(ctx, schema); err != nil {
 			return 0, err
 		}
-		err := s.offending(ctx, schema, v.valuesSince(known, a.Namespace, a.Prefix))
+		err := s.checkExistingValues(ctx, schema, v.valuesSince(validated, a.Namespace, a.Prefix))
 		if err == nil {
-			known = v
+			validated = v
 		}
 		return v.Revision, err
 	})
@@ -159,25 +159,24 @@ func (s *Store) AttachSchema(ctx context.Context, a AttachSchema) (Result, error
 }
 
 // DetachSchema removes the schema of a prefix. Success means the same as for Put. Errors:
-// ErrNotFound if there is none, and those of Put.
+// ErrNotFound if there is none, and the errors of Put.
 func (s *Store) DetachSchema(ctx context.Context, d DetachSchema) (Result, error) {
-	command, g, err := d.command()
+	command, meta, err := d.command()
 	if err != nil {
 		return Result{}, err
 	}
-	result, err := s.submit(ctx, g, command, freesSpace, nil)
+	result, err := s.submit(ctx, meta, command, freesSpace, nil)
 	if err != nil {
 		return result, fmt.Errorf("detach the schema of %s/%s: %w", d.Namespace, d.Prefix, err)
 	}
 	return result, nil
 }
 
-// valuesSince walks over the live entries under a prefix that aren't in an older
-// view, nil for none: those are known to be good. After very many changes it
-// walks over all again.
-func (v *View) valuesSince(known *View, namespace, prefix string) iter.Seq[*Entry] {
-	sp := v.space(namespace)
-	if known == nil || known.Revision < v.Floor(namespace) {
+// valuesSince yields the live entries under a prefix that changed after the view validated, whose values have
+// already passed. It yields all entries if validated is nil or pruned, or after very many changes.
+func (v *View) valuesSince(validated *View, namespace, prefix string) iter.Seq[*Entry] {
+	ns := v.namespace(namespace)
+	if validated == nil || validated.Revision < v.Floor(namespace) {
 		return func(yield func(*Entry) bool) {
 			v.ascend(namespace, prefix, v.Revision, func(key string, p mvcc.PackedEntry) bool {
 				return strings.HasPrefix(key, prefix) && yield(p.Entry(key, v.journal.Authors))
@@ -185,35 +184,35 @@ func (v *View) valuesSince(known *View, namespace, prefix string) iter.Seq[*Entr
 		}
 	}
 	return func(yield func(*Entry) bool) {
-		for key := range sp.DiffCandidates(&v.journal, prefix, prefix, known.Revision, v.Revision,
+		for key := range ns.DiffCandidates(&v.journal, prefix, prefix, validated.Revision, v.Revision,
 			model.MaxChangeSteps) {
-			if e := sp.Get(key); e != nil && !yield(e) {
+			if e := ns.Get(key); e != nil && !yield(e) {
 				return
 			}
 		}
 	}
 }
 
-// offending returns an OffendingError if any entry doesn't satisfy the schema.
-func (s *Store) offending(ctx context.Context, schema *Schema, entries iter.Seq[*Entry]) error {
+// checkExistingValues returns an OffendingError if any entry doesn't satisfy the schema.
+func (s *Store) checkExistingValues(ctx context.Context, schema *Schema, entries iter.Seq[*Entry]) error {
 	var found OffendingError
 	for e := range entries {
 		if ctx.Err() != nil {
 			return errTooLongToValidate
 		}
-		var wrong *SchemaError
+		var schemaErr *SchemaError
 		err := s.Workspace().Validate(schema, e.Value, document.TypeOf(e.Key, e.MediaType))
 		if err == nil {
 			continue
 		}
-		if !errors.As(err, &wrong) {
+		if !errors.As(err, &schemaErr) {
 			return fmt.Errorf("key %q: %w", e.Key, err)
 		}
 		if len(found.Keys) == maxOffendingKeys {
 			found.More = true
 			break
 		}
-		found.Keys = append(found.Keys, OffendingKey{e.Key, wrong.Violations[0]})
+		found.Keys = append(found.Keys, OffendingKey{e.Key, schemaErr.Violations[0]})
 	}
 	if len(found.Keys) == 0 {
 		return nil
@@ -221,24 +220,24 @@ func (s *Store) offending(ctx context.Context, schema *Schema, entries iter.Seq[
 	return &found
 }
 
-// validate holds entries of a namespace to all schemas of a view that their keys
-// begin with the prefixes of. It returns the revision of the schemas.
+// validate checks each entry against all schemas whose prefix matches its key. It returns the revision of the
+// namespace's schemas.
 func (s *Store) validate(ctx context.Context, v *View, namespace string, entries iter.Seq[*Entry]) (uint64, error) {
-	sp := v.space(namespace)
-	if mvcc.SchemaRevisionOf(sp) == 0 {
+	ns := v.namespace(namespace)
+	if mvcc.SchemaRevisionOf(ns) == 0 {
 		return 0, nil
 	}
 	for e := range entries {
 		if ctx.Err() != nil {
 			return 0, errTooLongToValidate
 		}
-		for _, a := range sp.Schemas {
+		for _, a := range ns.Schemas {
 			if !strings.HasPrefix(e.Key, a.Prefix) {
 				continue
 			}
 			schema, err := s.schemas.Get(SchemaID{namespace, a.Prefix, a.Revision, v.corrections}, a.Document)
 			if err != nil {
-				// Another release attached what this one doesn't take.
+				// A member of another release attached a schema that this release can't compile.
 				return 0, fmt.Errorf("%w: this member can't compile the schema of prefix %q; upgrade the member or replace the schema: %w", ErrSchema, a.Prefix, err)
 			}
 			if err := s.Workspace().Validate(schema, e.Value, document.TypeOf(e.Key, e.MediaType)); err != nil {
@@ -246,27 +245,27 @@ func (s *Store) validate(ctx context.Context, v *View, namespace string, entries
 			}
 		}
 	}
-	return sp.SchemaRevision, nil
+	return ns.SchemaRevision, nil
 }
 
-// validation returns what submit takes for entries that are known beforehand.
-func (s *Store) validation(ctx context.Context, namespace string, entries iter.Seq[*Entry]) func(*View) (uint64, error) {
+// validatorFor returns submit's validate function for entries that don't depend on the view.
+func (s *Store) validatorFor(ctx context.Context, namespace string, entries iter.Seq[*Entry]) func(*View) (uint64, error) {
 	return func(v *View) (uint64, error) { return s.validate(ctx, v, namespace, entries) }
 }
 
-// values are the entries that a put may leave.
+// values yields the entry that the put would write.
 func (p *Put) values() iter.Seq[*Entry] {
 	return func(yield func(*Entry) bool) {
-		yield(&Entry{Key: p.Key, Value: p.Value, MediaType: mediaTypeOr(p.MediaType)})
+		yield(&Entry{Key: p.Key, Value: p.Value, MediaType: mediaTypeOrDefault(p.MediaType)})
 	}
 }
 
-// values are the entries that a transaction may leave, whichever branch is taken.
+// values yields the entries that either branch of the transaction would write.
 func (t *Txn) values() iter.Seq[*Entry] {
 	return func(yield func(*Entry) bool) {
 		for _, branch := range [][]Operation{t.Then, t.Else} {
 			for _, o := range branch {
-				if o.Kind == OperationPut && !yield(&Entry{Key: o.Key, Value: o.Value, MediaType: mediaTypeOr(o.MediaType)}) {
+				if o.Kind == OperationPut && !yield(&Entry{Key: o.Key, Value: o.Value, MediaType: mediaTypeOrDefault(o.MediaType)}) {
 					return
 				}
 			}
@@ -274,19 +273,19 @@ func (t *Txn) values() iter.Seq[*Entry] {
 	}
 }
 
-// values are the entries that a rollback may put back: what was changed up to the
-// view. Of other keys the present value is the one to put back, which is good.
+// values yields the entries that the rollback would restore and that have changed as of v. The other keys still
+// have the value to restore, which is already valid.
 func (r *Rollback) values(v *View) iter.Seq[*Entry] {
 	if r.ToRelease != "" {
 		return valuesToRestore(mvcc.FindRelease(v.Releases(r.Namespace), r.ToRelease), v, r.Prefix)
 	}
 	return func(yield func(*Entry) bool) {
 		if v.CheckRevisionIn(r.Namespace, r.To) != nil {
-			return // The state says so, or repeats what it said.
+			return // Apply reports the error, or returns a retry's stored result.
 		}
-		sp := v.space(r.Namespace)
-		for key := range sp.DiffCandidates(&v.journal, r.Prefix, r.Prefix, r.To, v.Revision, model.MaxChangeSteps) {
-			if e := sp.At(&v.journal, key, r.To); e != nil && e.ModRevision != model.ModRevisionOf(sp.Get(key)) &&
+		ns := v.namespace(r.Namespace)
+		for key := range ns.DiffCandidates(&v.journal, r.Prefix, r.Prefix, r.To, v.Revision, model.MaxChangeSteps) {
+			if e := ns.At(&v.journal, key, r.To); e != nil && e.ModRevision != model.ModRevisionOf(ns.Get(key)) &&
 				!yield(e) {
 				return
 			}
@@ -297,18 +296,18 @@ func (r *Rollback) values(v *View) iter.Seq[*Entry] {
 // SchemaRevision returns the last change of a namespace's schemas, or 0. A view of a
 // release has the schemas of the view that it came from.
 func (v *View) SchemaRevision(namespace string) uint64 {
-	return mvcc.SchemaRevisionOf(cmp.Or(v.unpinned, v).space(namespace))
+	return mvcc.SchemaRevisionOf(cmp.Or(v.unpinned, v).namespace(namespace))
 }
 
-// SchemasOf returns the schemas with which a render judges merged values, or nil if the
+// SchemasOf returns the schemas with which a render validates merged values, or nil if the
 // namespace has none. It skips a schema that this member can't compile.
 func (s *Store) SchemasOf(v *View, namespace string) document.SchemasOf {
-	sp := cmp.Or(v.unpinned, v).space(namespace)
-	if sp == nil || len(sp.Schemas) == 0 {
+	ns := cmp.Or(v.unpinned, v).namespace(namespace)
+	if ns == nil || len(ns.Schemas) == 0 {
 		return nil
 	}
 	return func(key string) (schemas []*Schema) {
-		for _, a := range sp.Schemas {
+		for _, a := range ns.Schemas {
 			if !strings.HasPrefix(key, a.Prefix) {
 				continue
 			}

@@ -33,19 +33,20 @@ type SchemaCache struct {
 
 	mu      sync.Mutex
 	schemas map[SchemaID]*cachedSchema
-	// bytes are the documents of all, clock counts the uses.
+	// bytes is the total charged size of the cached schemas.
 	bytes int
+	// clock counts the uses of the cache, and orders schemas for eviction.
 	clock uint64
 }
 
 type cachedSchema struct {
-	schema *Schema
-	bytes  int
-	used   uint64
+	schema   *Schema
+	bytes    int
+	lastUsed uint64
 }
 
-// Get returns the compiled schema for id, and compiles document if the cache lacks it. Its
-// error is that of CompileSchema.
+// Get returns the compiled schema for id, and compiles document if the cache lacks it. It returns the same
+// errors as CompileSchema.
 func (c *SchemaCache) Get(id SchemaID, document []byte) (*Schema, error) {
 	if schema := c.lookUp(id); schema != nil {
 		return schema, nil
@@ -59,24 +60,24 @@ func (c *SchemaCache) Get(id SchemaID, document []byte) (*Schema, error) {
 	if err != nil {
 		return nil, err
 	}
-	c.keep(id, schema, len(document)+instructionBytes*schema.Instructions())
+	c.add(id, schema, len(document)+instructionBytes*schema.Instructions())
 	return schema, nil
 }
 
 func (c *SchemaCache) lookUp(id SchemaID) *Schema {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	kept := c.schemas[id]
-	if kept == nil {
+	cached := c.schemas[id]
+	if cached == nil {
 		return nil
 	}
 	c.clock++
-	kept.used = c.clock
-	return kept.schema
+	cached.lastUsed = c.clock
+	return cached.schema
 }
 
-// keep adds a schema, and drops those that were used longest ago for it.
-func (c *SchemaCache) keep(id SchemaID, schema *Schema, bytes int) {
+// add caches a schema, and evicts the least recently used schemas to stay within the limits.
+func (c *SchemaCache) add(id SchemaID, schema *Schema, bytes int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.schemas == nil {
@@ -86,15 +87,15 @@ func (c *SchemaCache) keep(id SchemaID, schema *Schema, bytes int) {
 		c.drop(c.oldest())
 	}
 	c.clock++
-	c.schemas[id] = &cachedSchema{schema: schema, bytes: bytes, used: c.clock}
+	c.schemas[id] = &cachedSchema{schema: schema, bytes: bytes, lastUsed: c.clock}
 	c.bytes += bytes
 }
 
 func (c *SchemaCache) oldest() (id SchemaID) {
 	var used uint64
-	for candidate, kept := range c.schemas {
-		if used == 0 || kept.used < used {
-			id, used = candidate, kept.used
+	for candidate, cached := range c.schemas {
+		if used == 0 || cached.lastUsed < used {
+			id, used = candidate, cached.lastUsed
 		}
 	}
 	return id

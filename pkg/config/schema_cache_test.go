@@ -10,7 +10,7 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
-func TestSchemaCacheKeepsWhatWasUsedLast(t *testing.T) {
+func TestSchemaCacheEvictsLeastRecentlyUsed(t *testing.T) {
 	var cache config.SchemaCache
 	id := func(revision int) config.SchemaID {
 		return config.SchemaID{Namespace: "pay", Prefix: "db/", Revision: uint64(revision)}
@@ -45,7 +45,7 @@ func TestSchemaCacheKeepsWhatWasUsedLast(t *testing.T) {
 	}
 }
 
-func TestSchemaServesManyAtOnce(t *testing.T) {
+func TestSchemaConcurrentValidation(t *testing.T) {
 	var cache config.SchemaCache
 	var wg sync.WaitGroup
 	for i := range 8 {

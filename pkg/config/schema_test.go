@@ -280,7 +280,7 @@ func TestACommandThatNobodyValidatedIsRefusedWhereSchemasAre(t *testing.T) {
 	}
 }
 
-func TestARollbackIsValidatedByTheSchemasOfNow(t *testing.T) {
+func TestRollbackUsesCurrentSchemas(t *testing.T) {
 	store, fake := newRacingStore(t)
 	fake.apply(putJSON("a/1", "1"), putJSON("a/2", "{}"), putJSON("b", "1"), putJSON("a/1", `{"now": "good"}`), putJSON("b", "2"))
 	if _, err := store.AttachSchema(t.Context(), *attach("a/", anObject)); err != nil {

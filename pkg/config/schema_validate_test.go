@@ -22,8 +22,8 @@ func (f *fakeReplicator) behind(c interface{ Encode() ([]byte, error) }) {
 	}
 }
 
-// TestAWriteIsRefusedBySchemasOfNowOnly and not by those of a member that lags.
-func TestAWriteIsRefusedBySchemasOfNowOnly(t *testing.T) {
+// TestWriteIsRejectedOnlyByCurrentSchemas and not by those of a member that lags.
+func TestWriteIsRejectedOnlyByCurrentSchemas(t *testing.T) {
 	for _, key := range []string{"", "k"} {
 		store, fake := newStore(t, config.StoreOptions{})
 		fake.apply(attach("", anObject))

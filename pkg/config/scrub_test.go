@@ -64,9 +64,9 @@ func furnished(t *testing.T) *log {
 	return l
 }
 
-// TestDamageToWhateverTheStoreHoldsChangesTheHash within one round, be it history,
+// TestScrubDetectsCorruptionInEveryPart within one round, be it history,
 // schemas, settings or what is kept for idempotency keys.
-func TestDamageToWhateverTheStoreHoldsChangesTheHash(t *testing.T) {
+func TestScrubDetectsCorruptionInEveryPart(t *testing.T) {
 	txn := &config.Txn{Namespace: "other", Idempotency: "txn", Then: []config.Operation{getOp("a")}}
 	damages := map[string]func(s *config.State, kept config.Result){
 		"none": func(*config.State, config.Result) {},
@@ -104,8 +104,8 @@ func TestDamageToWhateverTheStoreHoldsChangesTheHash(t *testing.T) {
 	}
 }
 
-// TestTheScrubGoesOnWhereItWas through a snapshot at each slice.
-func TestTheScrubGoesOnWhereItWas(t *testing.T) {
+// TestScrubResumesAtCursor through a snapshot at each slice.
+func TestScrubResumesAtCursor(t *testing.T) {
 	for name, l := range map[string]*log{"entries": stocked(t), "everything": furnished(t)} {
 		restored := &log{t: t, state: config.NewState()}
 		for range 20 {

@@ -8,7 +8,7 @@ import (
 
 const (
 	// MaxSearches is how many searches of a Store run at once. It keeps them from
-	// taking the processors that consensus needs.
+	// taking the CPUs that consensus needs.
 	MaxSearches = 2
 	// MaxBulkWrites is how many rollbacks, their dry runs and new releases run at once.
 	// Their requests are small, but each may compare tens of thousands of keys, in
@@ -17,17 +17,17 @@ const (
 )
 
 var (
-	errNoSearchTurn = fmt.Errorf("%w: timed out waiting for other searches; retry", ErrOverloaded)
-	errNoBulkTurn   = fmt.Errorf("%w: timed out waiting for other rollbacks and releases; retry", ErrOverloaded)
+	errSearchesBusy   = fmt.Errorf("%w: timed out waiting for other searches; retry", ErrOverloaded)
+	errBulkWritesBusy = fmt.Errorf("%w: timed out waiting for other rollbacks and releases; retry", ErrOverloaded)
 )
 
-// turns limits how many calls of one kind run at once. It holds a token for each.
-type turns chan struct{}
+// semaphore limits concurrent calls. The channel holds a token for each running call.
+type semaphore chan struct{}
 
-// take waits for a turn, and reports whether it got one. It waits for at most half of
-// the time that ctx has left. Otherwise, under overload, each write would start just
-// before its deadline and leave its command in the log without holding a turn.
-func (t turns) take(ctx context.Context) bool {
+// acquire waits for a permit, and reports whether it got one. It waits for at most half of the time that ctx has
+// left. Otherwise, under overload, each write would start just before its deadline, and release its permit while
+// its command is still in the log.
+func (t semaphore) acquire(ctx context.Context) bool {
 	select {
 	case t <- struct{}{}:
 		return true
@@ -46,4 +46,4 @@ func (t turns) take(ctx context.Context) bool {
 	}
 }
 
-func (t turns) release() { <-t }
+func (t semaphore) release() { <-t }

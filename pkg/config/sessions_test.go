@@ -149,10 +149,10 @@ func (m *onceModel) expect(from config.Origin, run func() config.Result) config.
 	return m.first[from]
 }
 
-// TestRandomCopiesAreCarriedOutOnce plays members that repeat their proposals,
+// TestRandomDuplicatesApplyOnce plays members that repeat their proposals,
 // restart and answer, and takes the state through a snapshot now and then, which
 // nobody may notice.
-func TestRandomCopiesAreCarriedOutOnce(t *testing.T) {
+func TestRandomDuplicatesApplyOnce(t *testing.T) {
 	for seed := range uint64(30) {
 		random := rand.New(rand.NewPCG(seed, 3))
 		l, plain := newLog(t), newLog(t)

@@ -81,7 +81,7 @@ func (p *PutNamespaceSettings) Encode() ([]byte, error) {
 }
 
 // PutSettings replaces View.Settings. Success means the same as for Put. Errors:
-// ErrFeatureLevel if it would lower the level, and those of Put.
+// ErrFeatureLevel if it would lower the level, and the errors of Put.
 func (s *Store) PutSettings(ctx context.Context, p PutSettings) (Result, error) {
 	command, err := p.encode(s.state.machine.MaxLevel())
 	if err != nil {
@@ -96,7 +96,7 @@ func (s *Store) PutSettings(ctx context.Context, p PutSettings) (Result, error) 
 
 // PutNamespaceSettings replaces the settings that View.Namespace returns. Success means
 // the same as for Put. Errors: ErrNotFound if there are none to remove, ErrTooMany if too
-// many namespaces have settings, and those of Put.
+// many namespaces have settings, and the errors of Put.
 func (s *Store) PutNamespaceSettings(ctx context.Context, p PutNamespaceSettings) (Result, error) {
 	command, err := p.Encode()
 	if err != nil {

@@ -170,7 +170,7 @@ func kindsOf(payloads [][]byte) (kinds string) {
 	return kinds
 }
 
-func TestFailuresOfTheMediumAreHandedOn(t *testing.T) {
+func TestSnapshotReturnsIOErrors(t *testing.T) {
 	data := snapshot(t, filled(t).state)
 	failing := io.MultiReader(bytes.NewReader(data[:100]), iotest.ErrReader(errBroken))
 	if err := config.NewState().Restore(failing); !errors.Is(err, errBroken) || errors.Is(err, config.ErrBadSnapshot) {

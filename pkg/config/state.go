@@ -8,9 +8,8 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config/internal/notify"
 )
 
-// State is the deterministic machine that the log drives. One goroutine calls
-// Apply, Publish, Snapshot and Restore; View, Fault and watches may be used by
-// any. A State starts no goroutine and reads no clock.
+// State is the deterministic state machine that the log drives. One goroutine calls Apply, Publish, Snapshot and
+// Restore. View, Fault and watches are safe for concurrent use. A State starts no goroutine and reads no clock.
 type State struct {
 	machine *machine.Machine
 	view    atomic.Pointer[View]
@@ -79,16 +78,16 @@ func (s *State) Fault() error { return s.view.Load().fault }
 // failed.
 func (s *State) Restore(r io.Reader) error { return s.restore(r, false) }
 
-// Correct is Restore for a state that was found to be wrong. Its followers may have seen
-// wrong data, so each gets a PrunedError and must start again.
+// Correct is Restore for a state that has diverged from the other members. Each open Follower may have seen
+// wrong data, so it gets a PrunedError and must start again.
 func (s *State) Correct(r io.Reader) error { return s.restore(r, true) }
 
-func (s *State) restore(r io.Reader, wrong bool) error {
-	rewound, err := s.machine.Restore(r, wrong)
+func (s *State) restore(r io.Reader, diverged bool) error {
+	rewound, err := s.machine.Restore(r, diverged)
 	if err != nil {
 		return err
 	}
-	if wrong || rewound {
+	if diverged || rewound {
 		s.hub.ResetProgress()
 	}
 	s.publish()
@@ -111,7 +110,7 @@ func (s *State) Discard() {
 // The new revision grows by one for each microsecond of timeMicros. No cluster writes
 // that fast, so two restores of one backup issue different revisions.
 //
-// Reopen is no command. Call it before the new cluster's first snapshot.
+// Reopen doesn't go through the log. Call it before the new cluster's first snapshot.
 func (s *State) Reopen(timeMicros uint64) error {
 	if err := s.machine.Reopen(timeMicros); err != nil {
 		return err

@@ -234,10 +234,10 @@ func checkPast(t *testing.T, v *config.View) {
 	}
 }
 
-// TestReadersBesideTheWriterSeeWholeRevisions is for the race detector, and
+// TestConcurrentReadersSeeCompleteRevisions is for the race detector, and
 // holds every view to a law that each batch keeps: a and b are written
 // together.
-func TestReadersBesideTheWriterSeeWholeRevisions(t *testing.T) {
+func TestConcurrentReadersSeeCompleteRevisions(t *testing.T) {
 	// History is pruned under the readers' eyes.
 	l := &log{t: t, state: config.NewStateWithLimits(1<<20, 0, 50, 1<<20)}
 	stop := make(chan struct{})

@@ -18,14 +18,14 @@ const DefaultMaxWatches = 20_000
 
 // StoreOptions configures a Store. The zero value works.
 type StoreOptions struct {
-	// MaxWatches is how many watches may be open at once, waiting reads
-	// included; 0 means DefaultMaxWatches. Places have a separate limit of the same size.
+	// MaxWatches limits the open watches, including waiting reads; 0 means DefaultMaxWatches. The slots of
+	// TakePlace have a separate limit of the same size.
 	MaxWatches int
 	// Ready returns an error while the local state may not be served yet. Each local read
 	// calls it. Nil means always ready.
 	Ready func() error
-	// Parked returns an ErrParked while the member may serve nothing. Each read calls it. Nil
-	// means never parked.
+	// Parked returns an ErrParked while the member is quarantined, and may serve nothing. Each read calls it.
+	// Nil means never parked.
 	Parked func() error
 	// BeforeFirstWrite is called before each write while the local revision is 0. It
 	// lets the owner finish setting up a new store. Its error refuses the write.
@@ -52,21 +52,23 @@ type Store struct {
 	ready      func() error
 	parked     func() error
 	now        func() time.Time
-	// made is when the store was made, and freshNanos how long after that the
-	// last successful read barrier began; negative before the first.
-	made       time.Time
-	freshNanos atomic.Int64
-	// renewing is the barrier that bounded reads share.
-	renewing barrier.Shared
+	// createdAt is the time at which NewStore ran.
+	createdAt time.Time
+	// lastBarrierNanos is the start of the newest successful read barrier, counted from createdAt. It is
+	// negative before the first.
+	lastBarrierNanos atomic.Int64
+	// boundedReads is the barrier that bounded reads share.
+	boundedReads barrier.Shared
 	// linearReads batches the barriers of linear reads.
 	linearReads barrier.Batcher
-	// schemas are those that were used last to validate values.
+	// schemas caches recently used schemas in compiled form.
 	schemas SchemaCache
 	// searches and bulkWrites limit the calls that cost far more than their requests.
-	searches, bulkWrites turns
-	// places holds the waiting clients, and unplaced counts all other watches.
-	places   places
-	unplaced atomic.Int64
+	searches, bulkWrites semaphore
+	// slots holds the watch slots of waiting clients.
+	slots slotTable
+	// plainWatches counts the watches without a Place.
+	plainWatches atomic.Int64
 
 	beforeFirstWrite func(context.Context) error
 	memory           admission
@@ -88,9 +90,9 @@ func NewStore(state *State, replicator Replicator, o StoreOptions) (*Store, erro
 	s.beforeFirstWrite = o.BeforeFirstWrite
 	s.memory.MemoryOptions, s.schemas.maxBytes = o.Memory, int(o.Memory.MaxCachedSchemaBytes)
 	s.linearReads.Barrier = s.barrier
-	s.searches, s.bulkWrites = make(turns, MaxSearches), make(turns, MaxBulkWrites)
-	s.made = s.now()
-	s.freshNanos.Store(int64(NeverFresh))
+	s.searches, s.bulkWrites = make(semaphore, MaxSearches), make(semaphore, MaxBulkWrites)
+	s.createdAt = s.now()
+	s.lastBarrierNanos.Store(int64(NeverFresh))
 	return s, nil
 }
 
@@ -110,13 +112,13 @@ func (s *Store) Deliver() { s.state.hub.Deliver() }
 // Errors: ErrInvalid, ErrTooLarge, ErrConflict, ErrQuota, ErrSchema,
 // ErrSchemaRace, ErrIdempotencyReused, ErrIdempotencyFull, ErrFeatureLevel,
 // ErrNoLeader, ErrOverloaded, ErrDiskFull, ErrMemoryFull, ErrStopping, ErrParked,
-// ErrOutcomeUnknown, ErrAccessRace, and that of Authority.Allow.
+// ErrOutcomeUnknown, ErrAccessRace, and the error of Authority.Allow.
 func (s *Store) Put(ctx context.Context, p Put) (Result, error) {
-	command, g, err := p.command()
+	command, meta, err := p.command()
 	if err != nil {
 		return Result{}, err
 	}
-	result, err := s.submit(ctx, g, command, addsData, s.validation(ctx, p.Namespace, p.values()))
+	result, err := s.submit(ctx, meta, command, addsData, s.validatorFor(ctx, p.Namespace, p.values()))
 	if err != nil {
 		return result, fmt.Errorf("put %s/%s: %w", p.Namespace, p.Key, err)
 	}
@@ -124,13 +126,13 @@ func (s *Store) Put(ctx context.Context, p Put) (Result, error) {
 }
 
 // Delete removes a key. Success means the same as for Put. Errors: ErrNotFound if the key
-// is absent, and those of Put.
+// is absent, and the errors of Put.
 func (s *Store) Delete(ctx context.Context, d Delete) (Result, error) {
-	command, g, err := d.command()
+	command, meta, err := d.command()
 	if err != nil {
 		return Result{}, err
 	}
-	result, err := s.submit(ctx, g, command, freesSpace, nil)
+	result, err := s.submit(ctx, meta, command, freesSpace, nil)
 	if err != nil {
 		return result, fmt.Errorf("delete %s/%s: %w", d.Namespace, d.Key, err)
 	}
@@ -145,14 +147,14 @@ func (s *Store) Delete(ctx context.Context, d Delete) (Result, error) {
 // validated. Errors: ErrConflict if a condition fails and there is no Else, and those of
 // Put.
 func (s *Store) Txn(ctx context.Context, t Txn) (Result, []*Entry, error) {
-	command, g, err := t.command(FeatureLevel)
+	command, meta, err := t.command(FeatureLevel)
 	if err != nil {
-		_, err = t.EncodeAt(s.Current().Settings.FeatureLevel) // The store's own limit comes first.
+		_, err = t.EncodeAt(s.Current().Settings.FeatureLevel) // Report the limit of the store's feature level.
 		return Result{}, nil, err
 	}
-	result, err := s.submit(ctx, g, command, spaceEffect(t.freesSpace()), s.validation(ctx, t.Namespace, t.values()))
+	result, err := s.submit(ctx, meta, command, spaceEffect(t.freesSpace()), s.validatorFor(ctx, t.Namespace, t.values()))
 	if command[1] == logcmd.LargeTxnLayout && errors.Is(err, ErrFeatureLevel) {
-		_, err = t.Encode() // It names the lower limit, as an ErrInvalid like any other.
+		_, err = t.Encode() // Report the lower limit as an ordinary ErrInvalid.
 	}
 	if err != nil {
 		return result, nil, fmt.Errorf("transaction in %s: %w", t.Namespace, err)
@@ -166,8 +168,8 @@ func (s *Store) Txn(ctx context.Context, t Txn) (Result, []*Entry, error) {
 	for i, done := range result.Txn.Operations {
 		entry := view.Get(t.Namespace, operations[i].Key)
 		if model.ModRevisionOf(entry) != done.Revision {
-			// Somebody has written to it since.
-			entry = view.space(t.Namespace).At(&view.journal, operations[i].Key,
+			// The key has changed since the transaction, so read it from history.
+			entry = view.namespace(t.Namespace).At(&view.journal, operations[i].Key,
 				max(done.Revision, view.Floor(t.Namespace)))
 		}
 		if model.ModRevisionOf(entry) == done.Revision {
@@ -180,16 +182,16 @@ func (s *Store) Txn(ctx context.Context, t Txn) (Result, []*Entry, error) {
 // Rollback restores keys to an earlier revision or a release. It validates the restored
 // values against the current schemas. Success means the same as for Put. Errors: ErrPruned
 // if history lacks the revision, ErrTooLarge if too much would change or has changed since
-// r.From, and those of Put.
+// r.From, and the errors of Put.
 func (s *Store) Rollback(ctx context.Context, r Rollback) (Result, error) {
 	if r.ToRelease != "" {
 		return s.rollbackToRelease(ctx, r)
 	}
-	command, g, err := r.command()
+	command, meta, err := r.command()
 	if err != nil {
 		return Result{}, err
 	}
-	result, err := s.submit(ctx, g, command, addsData, func(v *View) (uint64, error) {
+	result, err := s.submit(ctx, meta, command, addsData, func(v *View) (uint64, error) {
 		if err := cmp.Or(v.checkSkipped(r.To), v.checkSkipped(r.From)); err != nil {
 			return 0, err
 		}
@@ -207,8 +209,8 @@ func (s *Store) Rollback(ctx context.Context, r Rollback) (Result, error) {
 	return result, nil
 }
 
-// refusal tells why nothing of a view that was just taken may be served.
-func (s *Store) refusal(view *View) error {
+// checkServing returns an ErrParked if the view has a fatal error, or the member is parked.
+func (s *Store) checkServing(view *View) error {
 	if view.fault != nil {
 		return fmt.Errorf("%w: %w", ErrParked, view.fault)
 	}

@@ -40,7 +40,7 @@ func TestErrorsOfReplicationSayWhatBecameOfTheWrite(t *testing.T) {
 	}
 }
 
-func TestAFailedPreconditionTellsWhatItMet(t *testing.T) {
+func TestConflictReportsCurrentRevision(t *testing.T) {
 	store, fake := newStore(t, config.StoreOptions{})
 	fake.apply(put("b", "1"), put("a", "1"), put("b", "2"))
 	for key, want := range map[string]config.ConflictError{"a": {Current: 2, Revision: 3}, "none": {Current: 0, Revision: 3}} {
@@ -61,13 +61,13 @@ func TestLinearReadsNeedABarrierAndLocalOnesDoNot(t *testing.T) {
 		fake.apply(put("a", "2"))
 		return nil
 	}
-	e, standing, err := store.Get(t.Context(), "pay", "a", config.ReadOptions{Level: config.Local})
-	if err != nil || string(e.Value) != "1" || standing.Revision != 1 || standing.Level != config.Local || standing.Staleness != config.NeverFresh {
-		t.Errorf("local: %+v, %+v, %v", e, standing, err)
+	e, meta, err := store.Get(t.Context(), "pay", "a", config.ReadOptions{Level: config.Local})
+	if err != nil || string(e.Value) != "1" || meta.Revision != 1 || meta.Level != config.Local || meta.Staleness != config.NeverFresh {
+		t.Errorf("local: %+v, %+v, %v", e, meta, err)
 	}
-	e, standing, err = store.Get(t.Context(), "pay", "a", config.ReadOptions{})
-	if err != nil || string(e.Value) != "2" || standing.Revision != 2 || standing.Level != config.Linear || !standing.LeaderKnown {
-		t.Errorf("linear: %+v, %+v, %v", e, standing, err)
+	e, meta, err = store.Get(t.Context(), "pay", "a", config.ReadOptions{})
+	if err != nil || string(e.Value) != "2" || meta.Revision != 2 || meta.Level != config.Linear || !meta.LeaderKnown {
+		t.Errorf("linear: %+v, %+v, %v", e, meta, err)
 	}
 	for from, want := range map[error]error{
 		config.ErrNoLeader: config.ErrNoLeader, config.ErrOverloaded: config.ErrOverloaded, config.ErrNotCaughtUp: config.ErrNotCaughtUp,
@@ -116,7 +116,7 @@ func TestStalenessCountsFromTheBeginningOfTheLastBarrierThatSucceeded(t *testing
 	})
 }
 
-func TestABarrierThatEndsDuringAReadSaysNothingOfItsAnswer(t *testing.T) {
+func TestStalenessIgnoresBarrierEndingDuringRead(t *testing.T) {
 	for _, o := range []config.ReadOptions{{Level: config.Local}, {Level: config.Session}, bounded(time.Minute)} {
 		bubble.Test(t, func(t *testing.T) {
 			store, fake := newStore(t, config.StoreOptions{})
@@ -134,12 +134,12 @@ func TestABarrierThatEndsDuringAReadSaysNothingOfItsAnswer(t *testing.T) {
 					t.Error(err)
 				}
 			}
-			e, standing, err := store.Get(t.Context(), "pay", "a", o)
-			if err != nil || string(e.Value) != "1" || standing.Revision != 1 {
-				t.Fatalf("%v: %+v, %+v, %v", o.Level, e, standing, err)
+			e, meta, err := store.Get(t.Context(), "pay", "a", o)
+			if err != nil || string(e.Value) != "1" || meta.Revision != 1 {
+				t.Fatalf("%v: %+v, %+v, %v", o.Level, e, meta, err)
 			}
-			if standing.Staleness != 2*time.Second {
-				t.Errorf("%v: what a write replaced 1s ago, and a barrier looked at 2s ago, has an age of %v", o.Level, standing.Staleness)
+			if meta.Staleness != 2*time.Second {
+				t.Errorf("%v: what a write replaced 1s ago, and a barrier looked at 2s ago, has an age of %v", o.Level, meta.Staleness)
 			}
 		})
 	}
@@ -153,9 +153,9 @@ func TestASessionReadWaitsUntilItsRevisionIsThere(t *testing.T) {
 		session := config.ReadOptions{Level: config.Session, MinRevision: 3}
 		values := make(chan string)
 		go func() {
-			e, standing, err := store.Get(t.Context(), "pay", "a", session)
-			if err != nil || standing.Revision < 3 || standing.Level != config.Session {
-				t.Errorf("%+v, %v", standing, err)
+			e, meta, err := store.Get(t.Context(), "pay", "a", session)
+			if err != nil || meta.Revision < 3 || meta.Level != config.Session {
+				t.Errorf("%+v, %v", meta, err)
 			}
 			values <- string(e.Value)
 		}()
@@ -230,9 +230,9 @@ func TestASessionReadAtAMemberThatCannotProceedIsRefusedSoon(t *testing.T) {
 	})
 }
 
-// TestSessionReadsBesideTheirWriteAreNotLeftWaiting lets the write come at any
+// TestSessionReadWakesOnConcurrentWrite lets the write come at any
 // moment of many reads: no later one would wake them.
-func TestSessionReadsBesideTheirWriteAreNotLeftWaiting(t *testing.T) {
+func TestSessionReadWakesOnConcurrentWrite(t *testing.T) {
 	const rounds, readers = 500, 32
 	store, fake := newStore(t, config.StoreOptions{})
 	run(t, store)
@@ -270,14 +270,14 @@ func TestAPageIsNeverOlderThanTheOneBefore(t *testing.T) {
 			t.Errorf("a page from a member that is behind: %v", err)
 		}
 		behindLog.apply(put("b", "1"), put("c", "1"))
-		page, standing, err := behind.List(t.Context(), "pay", next, local)
-		if err != nil || standing.Revision != 3 || page.Entries[0].Key != "b" {
-			t.Errorf("%+v, %+v, %v", page, standing, err)
+		page, meta, err := behind.List(t.Context(), "pay", next, local)
+		if err != nil || meta.Revision != 3 || page.Entries[0].Key != "b" {
+			t.Errorf("%+v, %+v, %v", page, meta, err)
 		}
 	})
 }
 
-func TestRequestsThatBreakARuleReachNobody(t *testing.T) {
+func TestInvalidRequestsDoNotReachReplicator(t *testing.T) {
 	store, fake := newStore(t, config.StoreOptions{})
 	fake.refusal = errBroken
 	fake.barrier = func(context.Context) error { return errBroken }
@@ -354,10 +354,10 @@ func TestAParkedMemberServesNothing(t *testing.T) {
 	}
 }
 
-// TestAReadAcrossAHealingTellsNothingOlder parks the member after a read's barrier, puts
+// TestReadDuringHealingIsNotStale parks the member after a read's barrier, puts
 // an earlier state in the place of its own, and lets it serve again before the read has
 // looked whether it may.
-func TestAReadAcrossAHealingTellsNothingOlder(t *testing.T) {
+func TestReadDuringHealingIsNotStale(t *testing.T) {
 	for _, o := range []config.ReadOptions{{Level: config.Linear}, {Level: config.Local}} {
 		t.Run(o.Level.String(), func(t *testing.T) {
 			var why error
@@ -397,9 +397,9 @@ func TestAReadAcrossAHealingTellsNothingOlder(t *testing.T) {
 	}
 }
 
-// TestAReadThatWaitsIsToldThatTheMemberParks lets a read wait for a revision at a member
+// TestWaitingReadFailsWhenMemberParks lets a read wait for a revision at a member
 // that parks.
-func TestAReadThatWaitsIsToldThatTheMemberParks(t *testing.T) {
+func TestWaitingReadFailsWhenMemberParks(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		var parked atomic.Bool
 		store, fake := newStore(t, config.StoreOptions{Parked: func() error {

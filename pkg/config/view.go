@@ -39,82 +39,83 @@ type View struct {
 	SettingsRevision uint64
 	// KeptResults is the number of results that are kept for idempotency keys.
 	KeptResults int
-	// KeptBytes is the size of those results, and SchemaBytes that of all schemas.
+	// KeptBytes is the size of those results, and SchemaBytes the size of all schemas.
 	KeptBytes, SchemaBytes int64
 	// AccessRevision is the last change of any access document, 0 before the first.
 	AccessRevision uint64
-	// AccessBytes is the memory of the access documents, and AuthorBytes that of the authors' names.
+	// AccessBytes and AuthorBytes are the memory use of the access documents and of the authors' names.
 	AccessBytes, AuthorBytes int64
 	// Purged is the last purge.
 	Purged Purged
 
-	access  *machine.AccessView
-	spaces  *btree.Map[string, *mvcc.Namespace]
-	journal mvcc.Journal
-	// oldest is the floor of all namespaces. floors holds higher ones, and may be nil.
+	access     *machine.AccessView
+	namespaces *btree.Map[string, *mvcc.Namespace]
+	journal    mvcc.Journal
+	// oldest is the floor (oldest readable revision) that applies to all namespaces. floors holds the higher
+	// floors of single namespaces, and may be nil. highestFloor is the maximum of them all.
 	oldest, highestFloor uint64
 	floors               *btree.Map[string, uint64]
 	shares               *btree.Map[string, mvcc.HistoryShare]
-	// keptShares is each namespace's part of KeptBytes.
-	keptShares *btree.Map[string, int64]
+	// idempotencyShares is each namespace's part of KeptBytes.
+	idempotencyShares *btree.Map[string, int64]
 	// pinned is the release of a view from AtRelease.
 	pinned *Release
 	// unpinned is the view from which AtRelease made this one. It has the schemas and the history.
 	unpinned *View
 	// cleanupMillis is the idle time after which a Cleanup frees memory.
 	cleanupMillis uint64
-	// fault is why the state stands still, nil while it doesn't.
+	// fault is the error that has stopped the state machine, or nil.
 	fault error
-	// setBacks is how often the state was replaced by an earlier one.
-	setBacks uint64
+	// rewinds counts the restores that led to an earlier index.
+	rewinds uint64
 	// restores counts the snapshots that replaced the state.
 	restores uint64
-	// corrections is how often the state took the place of a wrong one.
+	// corrections counts the restores that replaced a diverged state.
 	corrections uint64
 }
 
 func newView(f *machine.Frozen) *View {
 	return &View{
-		Index:            f.Index,
-		Revision:         f.Revision,
-		Hash:             f.Hash,
-		HashVersion:      f.HashVersion,
-		LiveBytes:        f.LiveBytes,
-		Keys:             f.Keys,
-		HistoryBytes:     f.HistoryBytes,
-		Settings:         f.Settings,
-		SettingsRevision: f.SettingsRevision,
-		KeptResults:      f.KeptResults,
-		KeptBytes:        f.KeptBytes,
-		SchemaBytes:      f.SchemaBytes,
-		AccessRevision:   f.AccessRevision,
-		AccessBytes:      f.AccessBytes,
-		AuthorBytes:      f.AuthorBytes,
-		Purged:           f.Purged,
-		access:           f.Access,
-		spaces:           f.Namespaces,
-		journal:          f.Journal,
-		oldest:           f.Oldest,
-		highestFloor:     f.HighestFloor,
-		floors:           f.Floors,
-		shares:           f.HistoryShares,
-		keptShares:       f.IdempotencyShares,
-		cleanupMillis:    f.CleanupMillis,
-		fault:            f.Fault,
-		setBacks:         f.Rewinds,
-		restores:         f.Restores,
-		corrections:      f.Corrections,
+		Index:             f.Index,
+		Revision:          f.Revision,
+		Hash:              f.Hash,
+		HashVersion:       f.HashVersion,
+		LiveBytes:         f.LiveBytes,
+		Keys:              f.Keys,
+		HistoryBytes:      f.HistoryBytes,
+		Settings:          f.Settings,
+		SettingsRevision:  f.SettingsRevision,
+		KeptResults:       f.KeptResults,
+		KeptBytes:         f.KeptBytes,
+		SchemaBytes:       f.SchemaBytes,
+		AccessRevision:    f.AccessRevision,
+		AccessBytes:       f.AccessBytes,
+		AuthorBytes:       f.AuthorBytes,
+		Purged:            f.Purged,
+		access:            f.Access,
+		namespaces:        f.Namespaces,
+		journal:           f.Journal,
+		oldest:            f.Oldest,
+		highestFloor:      f.HighestFloor,
+		floors:            f.Floors,
+		shares:            f.HistoryShares,
+		idempotencyShares: f.IdempotencyShares,
+		cleanupMillis:     f.CleanupMillis,
+		fault:             f.Fault,
+		rewinds:           f.Rewinds,
+		restores:          f.Restores,
+		corrections:       f.Corrections,
 	}
 }
 
 // Get returns the entry of a key, or nil when the key is absent.
 func (v *View) Get(namespace, key string) *Entry {
-	return v.space(namespace).GetWithAuthor(key, v.journal.Authors)
+	return v.namespace(namespace).GetWithAuthor(key, v.journal.Authors)
 }
 
-// space returns the content of a namespace, nil when it has none.
-func (v *View) space(namespace string) *mvcc.Namespace {
-	s, _ := v.spaces.Get(namespace)
+// namespace returns the content of a namespace, nil when it has none.
+func (v *View) namespace(namespace string) *mvcc.Namespace {
+	s, _ := v.namespaces.Get(namespace)
 	return s
 }
 
@@ -135,14 +136,14 @@ type Namespace struct {
 
 // Namespace describes a namespace. For an empty one, only Name is set.
 func (v *View) Namespace(name string) Namespace {
-	sp := v.space(name)
-	if sp == nil {
+	ns := v.namespace(name)
+	if ns == nil {
 		return Namespace{Name: name}
 	}
 	return Namespace{
-		Name: name, Keys: sp.Entries.Len(), Bytes: sp.Bytes, Settings: sp.Settings,
-		SettingsRevision: sp.SettingsRevision,
-		Schemas:          len(sp.Schemas),
+		Name: name, Keys: ns.Entries.Len(), Bytes: ns.Bytes, Settings: ns.Settings,
+		SettingsRevision: ns.SettingsRevision,
+		Schemas:          len(ns.Schemas),
 	}
 }
 
@@ -152,21 +153,21 @@ func (v *View) Namespaces() iter.Seq[Namespace] { return v.NamespacesFrom("") }
 // NamespacesFrom is Namespaces without the names that sort before first.
 func (v *View) NamespacesFrom(first string) iter.Seq[Namespace] {
 	return func(yield func(Namespace) bool) {
-		v.spaces.Ascend(first, func(name string, _ *mvcc.Namespace) bool { return yield(v.Namespace(name)) })
+		v.namespaces.Ascend(first, func(name string, _ *mvcc.Namespace) bool { return yield(v.Namespace(name)) })
 	}
 }
 
 // Schemas returns the schemas of a namespace, in byte order of their prefixes. They are
 // read-only.
 func (v *View) Schemas(namespace string) []*AttachedSchema {
-	if sp := v.space(namespace); sp != nil {
-		return sp.Schemas
+	if ns := v.namespace(namespace); ns != nil {
+		return ns.Schemas
 	}
 	return nil
 }
 
 // Schema returns the schema that is attached to exactly this prefix, or nil.
 func (v *View) Schema(namespace, prefix string) *AttachedSchema {
-	_, attached := v.space(namespace).Schema(prefix)
+	_, attached := v.namespace(namespace).Schema(prefix)
 	return attached
 }

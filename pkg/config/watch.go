@@ -31,15 +31,16 @@ type Watch struct {
 	// first starts the list of scopes. A watch with one scope uses its topic's channel.
 	// With more, it has a channel of its own, which the hub closes under topicsMu.
 	first notify.Subscription
-	// placed is set if a Place counts the watch against the limit.
-	placed bool
+	// hasSlot is set if a Place counts the watch against the limit.
+	hasSlot bool
 }
 
 // Watch opens a watch of one scope. It returns ErrTooManyWatches at
 // StoreOptions.MaxWatches.
 func (s *Store) Watch(scope Scope) (*Watch, error) { return s.WatchAny(scope) }
 
-// scopesPerWatch is how many scopes take about the memory that the limit allows one watch.
+// scopesPerWatch is the number of scopes that count as one watch. Together they take about the memory that the
+// limit allows for a watch.
 const scopesPerWatch = 9
 
 func watchesFor(scopes int) int64 { return int64(scopes+scopesPerWatch-1) / scopesPerWatch }
@@ -64,16 +65,16 @@ func (s *Store) openWatch(scope Scope, others []Scope) *Watch {
 	w.changed = make(chan struct{})
 	w.first = hub.Listen(scope, w.changed)
 	for _, other := range others {
-		one := hub.Listen(other, w.changed)
-		one.Next, w.first.Next = w.first.Next, &one
+		sub := hub.Listen(other, w.changed)
+		sub.Next, w.first.Next = w.first.Next, &sub
 	}
 	return w
 }
 
 // takeWatches counts new watches without a Place against the limit.
 func (s *Store) takeWatches(count int64) error {
-	if n := s.unplaced.Add(count); n > s.maxWatches {
-		s.unplaced.Add(-count)
+	if n := s.plainWatches.Add(count); n > s.maxWatches {
+		s.plainWatches.Add(-count)
 		return fmt.Errorf("%w: %d are open", ErrTooManyWatches, s.maxWatches)
 	}
 	return nil
@@ -94,17 +95,17 @@ func (w *Watch) Also(scope Scope) (changed <-chan struct{}, stop func()) {
 // Close releases the watch. Call it exactly once.
 func (w *Watch) Close() {
 	hub, scopes := &w.store.state.hub, 0
-	for one := &w.first; one != nil; one = one.Next {
+	for sub := &w.first; sub != nil; sub = sub.Next {
 		scopes++
 		if w.first.Next == nil {
-			hub.Unsubscribe(one.Scope, one.Topic)
+			hub.Unsubscribe(sub.Scope, sub.Topic)
 		} else {
-			hub.Unlisten(*one, w.changed)
+			hub.Unlisten(*sub, w.changed)
 		}
 	}
 	hub.Watches.Add(-watchesFor(scopes))
-	if !w.placed {
-		w.store.unplaced.Add(-watchesFor(scopes))
+	if !w.hasSlot {
+		w.store.plainWatches.Add(-watchesFor(scopes))
 	}
 	w.first = notify.Subscription{}
 }

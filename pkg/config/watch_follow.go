@@ -9,32 +9,32 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config/internal/notify"
 )
 
-// followSteps is how many changes one Next looks at before it comes back.
+// followSteps limits the changes that one call of Next scans.
 const followSteps = 20_000
 
-// Follower streams the changes under a prefix of a namespace. It returns each revision
+// Follower is a watch cursor that streams the changes under a prefix of a namespace. It returns each revision
 // that changes a key there, once and in order, with only its changes under the prefix.
 //
 // Call Next until it returns nil, wait for Changed, and repeat. Use a Follower from one
 // goroutine at a time.
 //
-// A Follower holds only a cursor, and reads revisions from the newest View. A slow one
-// takes no memory and delays nobody. It fails once history is pruned beyond its cursor.
+// A Follower reads revisions from the newest View. So a slow Follower buffers nothing, and delays no writer or
+// other reader. It fails once history is pruned beyond its cursor.
 type Follower struct {
 	store *Store
 	scope Scope
-	// cursor is the last revision that needs no telling.
+	// cursor is the last revision that Next has returned or skipped.
 	cursor uint64
-	// corrections is that of the views that it reads.
+	// corrections is View.corrections at the follower's creation. Next rejects views with another count.
 	corrections uint64
-	// topic is what wakes the follower, nil before the first Next.
+	// topic wakes the follower. It is nil before the first Next.
 	topic *notify.Topic
-	// atEnd: the journal was read to its end, while topic was held.
+	// atEnd is true if Next reached the end of the journal while subscribed to topic.
 	atEnd bool
 	// foreign is set if the cursor belongs to another store.
 	foreign bool
-	// placed is set if a Place counts the follower against the limit.
-	placed bool
+	// hasSlot is set if a Place counts the follower against the limit.
+	hasSlot bool
 }
 
 // Follow returns a follower of the revisions after from. The prefix may be empty. from may
@@ -96,7 +96,8 @@ func (f *Follower) Verify(view *View, timeMillis uint64) {
 // the state can't follow the log.
 func (f *Follower) Next() (r *Revision, whole bool, err error) {
 	hub := &f.store.state.hub
-	// Loaded before the look at the topic, which fires first.
+	// Load Delivered before checking the topic. The hub fires topics before it advances Delivered, so a topic
+	// that hasn't fired has no change up to this revision.
 	delivered := hub.Delivered.Load()
 	switch {
 	case f.topic == nil:
@@ -111,16 +112,17 @@ func (f *Follower) Next() (r *Revision, whole bool, err error) {
 	}
 	f.atEnd = false
 	view := f.store.state.View()
-	switch err := f.store.refusal(view); {
+	switch err := f.store.checkServing(view); {
 	case view.fault != nil:
-		return nil, false, err // up to there it was right
+		return nil, false, err // The earlier revisions were correct, so the cursor stays valid.
 	case err != nil, !f.Continues(view), f.foreign:
 		return nil, false, &PrunedError{Oldest: view.Floor(notify.NamespaceOf(f.scope))}
 	}
 	return f.read(view)
 }
 
-// read is Next in a view that is newer than the subscription.
+// read scans the journal for the next revision in scope. view must have been loaded after subscribing, so that
+// no change is missed.
 func (f *Follower) read(view *View) (found *Revision, whole bool, err error) {
 	from := min(f.cursor, view.Revision)
 	if err := view.CheckRevisionIn(notify.NamespaceOf(f.scope), from); err != nil {
@@ -135,7 +137,7 @@ func (f *Follower) read(view *View) (found *Revision, whole bool, err error) {
 			return nil, false, &PrunedError{Oldest: r.Number}
 		}
 		f.cursor = r.Number
-		found, whole = view.within(r, notify.NamespaceOf(f.scope), notify.PrefixOf(f.scope))
+		found, whole = view.revisionInScope(r, notify.NamespaceOf(f.scope), notify.PrefixOf(f.scope))
 		if found != nil {
 			return found, whole, nil
 		}
@@ -169,21 +171,20 @@ func (f *Follower) Close() {
 		f.topic = nil
 	}
 	f.store.state.hub.Watches.Add(-1)
-	if !f.placed {
-		f.store.unplaced.Add(-1)
+	if !f.hasSlot {
+		f.store.plainWatches.Add(-1)
 	}
 }
 
-// within returns a revision with only those of its changes that are in a
-// namespace under a prefix, nil if none is. whole tells that none of the namespace is
-// left out.
-func (v *View) within(r mvcc.Revision, namespace, prefix string) (part *Revision, whole bool) {
+// revisionInScope returns r with only its changes under a namespace's prefix, or nil if there are none. whole
+// reports that the prefix excluded no change.
+func (v *View) revisionInScope(r mvcc.Revision, namespace, prefix string) (part *Revision, whole bool) {
 	if r.Namespace() != namespace {
 		return nil, false
 	}
 	inside := 0
-	for place := range r.Changes {
-		if strings.HasPrefix(r.Key(place), prefix) {
+	for changeIndex := range r.Changes {
+		if strings.HasPrefix(r.Key(changeIndex), prefix) {
 			inside++
 		}
 	}

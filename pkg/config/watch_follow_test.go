@@ -257,7 +257,7 @@ func TestAnIdleFollowerOutlivesThePruningOfWhatItDoesNotFollow(t *testing.T) {
 	})
 }
 
-func TestAFollowerThatSleptWhileOthersWerePrunedIsToldWhatWokeIt(t *testing.T) {
+func TestIdleFollowerGetsChangeAfterPruning(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		store, fake := newForgetfulStore(t)
 		f := follow(t, store, "pay", "a/", 0)
@@ -367,8 +367,8 @@ func TestFollowersAreCheckedAndLimited(t *testing.T) {
 	}
 }
 
-// TestFollowersMissNothingBesideAWriter is the property with real goroutines.
-func TestFollowersMissNothingBesideAWriter(t *testing.T) {
+// TestFollowersMissNoConcurrentWrite is the property with real goroutines.
+func TestFollowersMissNoConcurrentWrite(t *testing.T) {
 	const writes, readers = 3000, 8
 	store, fake := newStore(t, config.StoreOptions{})
 	run(t, store)
@@ -399,7 +399,7 @@ func TestFollowersMissNothingBesideAWriter(t *testing.T) {
 	following.Wait()
 }
 
-func TestAnOwnerWithoutAGoroutineDeliversHimself(t *testing.T) {
+func TestDeliverWorksWithoutRun(t *testing.T) {
 	store, fake := newStore(t, config.StoreOptions{})
 	inside, err := store.Follow("pay", "a", 0)
 	if err != nil {
@@ -437,9 +437,9 @@ func TestAnOwnerWithoutAGoroutineDeliversHimself(t *testing.T) {
 	}
 }
 
-// TestWhoeverFollowedAWrongStateIsSentBack replaces the state, once because this member
+// TestFollowerOfDivergedStateMustRestart replaces the state, once because this member
 // was behind and once because it was wrong.
-func TestWhoeverFollowedAWrongStateIsSentBack(t *testing.T) {
+func TestFollowerOfDivergedStateMustRestart(t *testing.T) {
 	store, fake := newStore(t, config.StoreOptions{})
 	run(t, store)
 	fake.apply(put("a", "1"))

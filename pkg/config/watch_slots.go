@@ -8,82 +8,83 @@ import (
 	"sync"
 )
 
-// Place is a client's right to wait for changes in a namespace. Namespaces share
-// StoreOptions.MaxWatches slots. Unlike a plain Watch, a place can be lost to another namespace.
+// Place is a reservation of watch slots for a client that waits for changes in a namespace. Namespaces share
+// StoreOptions.MaxWatches slots. Unlike a plain Watch, a Place can be evicted in favor of another namespace.
 type Place struct {
 	store *Store
-	share *placeShare
+	share *namespaceSlots
 	slots int64
 	lost  chan struct{}
-	// element is nil once the place is lost. places.mu guards it.
+	// element is the entry in share.places, or nil after an eviction. slotTable.mu guards it.
 	element *list.Element
 }
 
-// placeShare holds the places of one namespace, oldest first.
-type placeShare struct {
+// namespaceSlots holds the reservations of one namespace, oldest first.
+type namespaceSlots struct {
 	namespace string
 	slots     int64
 	places    list.List
 }
 
-// places holds all places of a store.
-type places struct {
+// slotTable holds all reservations of watch slots in a store.
+type slotTable struct {
 	mu     sync.Mutex
-	shares map[string]*placeShare
-	// held counts the slots of all shares. leaving counts those that are lost and not yet released.
-	held, leaving int64
+	shares map[string]*namespaceSlots
+	// used counts the slots of all namespaces. evicted counts the slots that were evicted, but that their
+	// clients haven't released yet.
+	used, evicted int64
 }
 
-// TakePlace returns a place for a wait on a number of scopes. It takes one slot for every
-// 9 scopes or part of 9. The caller must release it.
+// TakePlace reserves watch slots for a wait on a number of scopes: one slot for every 9 scopes, rounded up. The
+// caller must release the Place.
 //
-// At the limit, it displaces the oldest places of the namespace that holds most. That
-// namespace must hold more than the caller's would with the new place. Otherwise
-// TakePlace displaces nobody and returns ErrTooManyWatches.
+// At the limit, it evicts the oldest reservations of the namespace with the most slots. That namespace must have
+// more slots than the caller's namespace would with the new reservation. Otherwise TakePlace evicts nothing and
+// returns ErrTooManyWatches.
 func (s *Store) TakePlace(namespace string, scopes int) (*Place, error) {
-	all, slots := &s.places, watchesFor(scopes)
-	all.mu.Lock()
-	defer all.mu.Unlock()
-	share := all.shares[namespace]
+	table, slots := &s.slots, watchesFor(scopes)
+	table.mu.Lock()
+	defer table.mu.Unlock()
+	share := table.shares[namespace]
 	if share == nil {
-		share = &placeShare{namespace: strings.Clone(namespace)}
+		share = &namespaceSlots{namespace: strings.Clone(namespace)}
 	}
-	if !all.makeRoom(s.maxWatches, slots, share.slots+slots) {
-		return nil, fmt.Errorf("%w: %d are open, %d of them in namespace %s", ErrTooManyWatches, all.held, share.slots, namespace)
+	if !table.makeRoom(s.maxWatches, slots, share.slots+slots) {
+		return nil, fmt.Errorf("%w: %d are open, %d of them in namespace %s", ErrTooManyWatches, table.used, share.slots, namespace)
 	}
 	p := &Place{store: s, share: share, slots: slots, lost: make(chan struct{})}
 	p.element = share.places.PushBack(p)
-	all.count(share, slots)
+	table.addSlots(share, slots)
 	return p, nil
 }
 
-// makeRoom frees slots by displacing places of namespaces that hold more than above. It
-// changes nothing if it fails.
-func (all *places) makeRoom(limit, slots, above int64) bool {
+// makeRoom evicts reservations until the given number of slots fits within limit, and reports whether it
+// succeeded. It evicts only from namespaces with more than threshold slots. It changes nothing if it fails.
+func (table *slotTable) makeRoom(limit, slots, threshold int64) bool {
 	var displaced []*Place
-	for all.held+slots > limit {
-		largest := all.largest()
-		// A stalled client is slow to leave, and keeps its connection until then.
-		if largest == nil || largest.slots <= above || all.leaving > limit/10 {
+	for table.used+slots > limit {
+		largest := table.largest()
+		// Evicted slots are limited too, because a stalled client keeps its connection until it releases them.
+		if largest == nil || largest.slots <= threshold || table.evicted > limit/10 {
 			for _, p := range slices.Backward(displaced) {
 				p.element = p.share.places.PushFront(p)
-				all.count(p.share, p.slots)
+				table.addSlots(p.share, p.slots)
 			}
 			return false
 		}
 		oldest := largest.places.Front().Value.(*Place)
-		all.remove(oldest)
+		table.remove(oldest)
 		displaced = append(displaced, oldest)
 	}
 	for _, p := range displaced {
-		all.leaving += p.slots
+		table.evicted += p.slots
 		close(p.lost)
 	}
 	return true
 }
 
-func (all *places) largest() (largest *placeShare) {
-	for _, share := range all.shares {
+func (table *slotTable) largest() (largest *namespaceSlots) {
+	for _, share := range table.shares {
 		if largest == nil || share.slots > largest.slots {
 			largest = share
 		}
@@ -91,51 +92,52 @@ func (all *places) largest() (largest *placeShare) {
 	return largest
 }
 
-func (all *places) remove(p *Place) {
+func (table *slotTable) remove(p *Place) {
 	p.share.places.Remove(p.element)
 	p.element = nil
-	all.count(p.share, -p.slots)
+	table.addSlots(p.share, -p.slots)
 }
 
-// count adds slots, which may be negative, to a share. Only shares with slots are listed.
-func (all *places) count(share *placeShare, slots int64) {
-	if all.shares == nil {
-		all.shares = map[string]*placeShare{}
+// addSlots adds slots, which may be negative, to a share. Only shares with slots are listed.
+func (table *slotTable) addSlots(share *namespaceSlots, slots int64) {
+	if table.shares == nil {
+		table.shares = map[string]*namespaceSlots{}
 	}
-	all.held += slots
+	table.used += slots
 	share.slots += slots
 	if share.slots == 0 {
-		delete(all.shares, share.namespace)
+		delete(table.shares, share.namespace)
 	} else {
-		all.shares[share.namespace] = share
+		table.shares[share.namespace] = share
 	}
 }
 
-// Lost is closed when another namespace has taken the place. End the wait and release it then.
+// Lost returns a channel that is closed when the Place is evicted. The caller must then end its wait and call
+// Release.
 func (p *Place) Lost() <-chan struct{} { return p.lost }
 
-// Release frees the place. Call it exactly once.
+// Release frees the slots. Call it exactly once.
 func (p *Place) Release() {
-	all := &p.store.places
-	all.mu.Lock()
-	defer all.mu.Unlock()
+	table := &p.store.slots
+	table.mu.Lock()
+	defer table.mu.Unlock()
 	if p.element == nil {
-		all.leaving -= p.slots
+		table.evicted -= p.slots
 	} else {
-		all.remove(p)
+		table.remove(p)
 	}
 }
 
-// Watch is Store.WatchAny within the place. Open one watch at a time, with at most the
-// number of scopes that the place was taken for.
+// Watch is like Store.WatchAny, but uses the reserved slots. Open one watch at a time, with at most the number
+// of scopes that was passed to TakePlace.
 func (p *Place) Watch(scope Scope, others ...Scope) *Watch {
 	w := p.store.openWatch(scope, others)
-	w.placed = true
+	w.hasSlot = true
 	return w
 }
 
-// FollowInPlace is Follow within a new place. The caller must close the follower and
-// release the place.
+// FollowInPlace is like Follow, but reserves a slot with TakePlace. The caller must close the Follower and
+// release the Place.
 func (s *Store) FollowInPlace(namespace, prefix string, from uint64) (*Follower, *Place, error) {
 	f, err := s.newFollower(namespace, prefix, from)
 	if err != nil {
@@ -145,7 +147,7 @@ func (s *Store) FollowInPlace(namespace, prefix string, from uint64) (*Follower,
 	if err != nil {
 		return nil, nil, fmt.Errorf("follow %s/%s: %w", namespace, prefix, err)
 	}
-	f.placed = true
+	f.hasSlot = true
 	s.state.hub.Watches.Add(1)
 	return f, place, nil
 }

@@ -37,7 +37,7 @@ func lostPlaces(places []*config.Place) (lost []int) {
 	return lost
 }
 
-func TestANewcomerDisplacesTheOldestOfTheLargestNamespace(t *testing.T) {
+func TestTakePlaceEvictsOldestOfLargestNamespace(t *testing.T) {
 	for name, c := range map[string]struct {
 		held, newcomer string
 		lost           []int // nil if the newcomer is refused
@@ -72,7 +72,7 @@ func TestANewcomerDisplacesTheOldestOfTheLargestNamespace(t *testing.T) {
 	}
 }
 
-func TestARefusedNewcomerKeepsTheOrderOfPlaces(t *testing.T) {
+func TestFailedTakePlaceKeepsEvictionOrder(t *testing.T) {
 	store, _ := newStore(t, config.StoreOptions{MaxWatches: 5})
 	places := takePlaces(t, store, "a a a a a")
 	if _, err := takePlace(store, "bbb"); err == nil {

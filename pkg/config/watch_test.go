@@ -79,7 +79,7 @@ func TestAWatchFiresForItsScopeAlone(t *testing.T) {
 	}
 }
 
-func TestMoreChangesThanAreToldApartWakeEverybody(t *testing.T) {
+func TestChangeListOverflowWakesAllWatches(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		store, fake := newStore(t, config.StoreOptions{})
 		run(t, store)

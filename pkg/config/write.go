@@ -18,20 +18,22 @@ const (
 	freesSpace spaceEffect = true
 )
 
-// submit runs submitOnce until the access rules stay the same from the decision to Apply.
+// submit calls submitOnce, and retries if the access rules changed between authorization and Apply. It makes at
+// most accessAttempts attempts.
 func (s *Store) submit(
-	ctx context.Context, g logcmd.WriteMeta, command []byte, effect spaceEffect, validate func(*View) (uint64, error),
+	ctx context.Context, meta logcmd.WriteMeta, command []byte, effect spaceEffect, validate func(*View) (uint64, error),
 ) (Result, error) {
 	if logcmd.Table[command[0]].Bulk {
-		if !s.bulkWrites.take(ctx) {
-			return Result{}, errNoBulkTurn
+		if !s.bulkWrites.acquire(ctx) {
+			return Result{}, errBulkWritesBusy
 		}
 		defer s.bulkWrites.release()
 	}
 	for attempt := 1; ; attempt++ {
 		level := s.state.View().Settings.FeatureLevel
-		result, err := s.submitOnce(ctx, g, command, effect, validate)
-		// A member that lagged behind AccessLevel sent no author, so the kept answer may be the caller's own.
+		result, err := s.submitOnce(ctx, meta, command, effect, validate)
+		// If this member hadn't reached AccessLevel yet, it sent no author. The idempotency record that didn't
+		// match may then be the caller's own, so retry with the author.
 		lagged := result.Outcome == OutcomeIdempotencyReused && level < AccessLevel && s.state.View().Settings.FeatureLevel >= AccessLevel
 		if result.Outcome != OutcomeAccessRace && !lagged || attempt == accessAttempts || ctx.Err() != nil {
 			return result, err
@@ -51,27 +53,27 @@ func (s *Store) submit(
 // violation is final only after this member has caught up once, because it may lag
 // behind a schema change that was acknowledged before the call.
 func (s *Store) submitOnce(
-	ctx context.Context, g logcmd.WriteMeta, command []byte, effect spaceEffect, validate func(*View) (uint64, error),
+	ctx context.Context, meta logcmd.WriteMeta, command []byte, effect spaceEffect, validate func(*View) (uint64, error),
 ) (Result, error) {
-	var reserved, answerBytes int64
+	var reserved, recordBytes int64
 	defer func() {
-		s.memory.done(reserved)
-		s.memory.answerDone(g.Namespace, answerBytes)
+		s.memory.release(reserved)
+		s.memory.releaseRecord(meta.Namespace, recordBytes)
 	}()
 	for attempt := 1; ; attempt++ {
 		caughtUp := attempt > 1
 
 		// 1. Authorize.
-		view, p, err := s.decide(ctx, g.Namespace, command)
+		view, p, err := s.authorize(ctx, meta.Namespace, command)
 		if err != nil {
 			return Result{}, err
 		}
 
 		// 2. Reserve memory.
-		if attempt == 1 && g.Idempotency != "" {
-			answerBytes = s.memory.admitAnswer(view, g, command)
-			if answerBytes == 0 {
-				return s.repeatAnswer(ctx, p, g, command, effect)
+		if attempt == 1 && meta.Idempotency != "" {
+			recordBytes = s.memory.reserveRecord(view, meta, command)
+			if recordBytes == 0 {
+				return s.lookUpStoredResult(ctx, p, meta, command, effect)
 			}
 		}
 		if attempt == 1 && effect == addsData {
@@ -83,29 +85,29 @@ func (s *Store) submitOnce(
 		}
 
 		// 3. Validate.
-		var refusal error
+		var validationErr error
 		if validate != nil {
-			g.Validated, refusal = validate(view)
+			meta.Validated, validationErr = validate(view)
 		}
 		switch {
-		case refusal == nil:
-		case !errors.Is(refusal, ErrSchema), caughtUp && g.Idempotency == "":
-			return Result{}, refusal
-		case g.Idempotency == "":
+		case validationErr == nil:
+		case !errors.Is(validationErr, ErrSchema), caughtUp && meta.Idempotency == "":
+			return Result{}, validationErr
+		case meta.Idempotency == "":
 			if err := s.catchUp(ctx); err != nil {
 				return Result{}, err
 			}
 			continue
 		default:
-			// This may be the retry of a write that passed earlier schemas. Apply then
-			// returns its kept result. It refuses any other write with this guard.
-			g.Validated = logcmd.NeverValidated
+			// This may be the retry of a write that passed earlier schemas. With NeverValidated, Apply returns a
+			// retry's stored result, and rejects any other write.
+			meta.Validated = logcmd.NeverValidated
 		}
 
-		// 4. Propose. After a race, the local state has the schemas that won it.
-		result, err := s.propose(ctx, p, g, command, effect)
-		if errors.Is(err, ErrSchemaRace) && refusal != nil && caughtUp {
-			return Result{}, refusal
+		// 4. Propose. After a schema race, the local state has the new schemas for the next attempt.
+		result, err := s.propose(ctx, p, meta, command, effect)
+		if errors.Is(err, ErrSchemaRace) && validationErr != nil && caughtUp {
+			return Result{}, validationErr
 		}
 		if !errors.Is(err, ErrSchemaRace) || attempt >= validationAttempts || ctx.Err() != nil {
 			return result, err
@@ -113,15 +115,15 @@ func (s *Store) submitOnce(
 	}
 }
 
-// repeatAnswer handles a keyed write when no new answer can be kept. A retry gets
-// its first answer. Apply refuses any other write with this guard.
-func (s *Store) repeatAnswer(
-	ctx context.Context, p logcmd.Permit, g logcmd.WriteMeta, command []byte, effect spaceEffect,
+// lookUpStoredResult handles a write with an idempotency key when there is no memory for a new record. A retry
+// gets its stored result, and a new write fails with ErrIdempotencyFull.
+func (s *Store) lookUpStoredResult(
+	ctx context.Context, p logcmd.Permit, meta logcmd.WriteMeta, command []byte, effect spaceEffect,
 ) (Result, error) {
-	g.Validated = logcmd.NeverValidated
-	result, err := s.propose(ctx, p, g, command, effect)
+	meta.Validated = logcmd.NeverValidated
+	result, err := s.propose(ctx, p, meta, command, effect)
 	if errors.Is(err, ErrSchemaRace) {
-		return Result{}, s.memory.refuseKey(s.state.View(), g.Namespace)
+		return Result{}, s.memory.refuseKey(s.state.View(), meta.Namespace)
 	}
 	return result, err
 }
@@ -136,16 +138,17 @@ func (s *Store) catchUp(ctx context.Context) error {
 	return err
 }
 
-// notApplied are the errors of a Replicator that mean: certainly not applied.
+// notApplied lists the errors of a Replicator which guarantee that the command is never applied.
 var notApplied = []error{ErrNoLeader, ErrOverloaded, ErrStopping, ErrTooLarge, ErrDiskFull, ErrMemoryFull, ErrParked}
 
+// propose wraps a command with its metadata, reason and permit, compresses it and replicates it.
 func (s *Store) propose(
-	ctx context.Context, p logcmd.Permit, g logcmd.WriteMeta, command []byte, effect spaceEffect,
+	ctx context.Context, p logcmd.Permit, meta logcmd.WriteMeta, command []byte, effect spaceEffect,
 ) (Result, error) {
 	if err := s.state.Fault(); err != nil {
 		return Result{}, fmt.Errorf("%w: %w", ErrParked, err)
 	}
-	command, err := g.Wrap(command)
+	command, err := meta.Wrap(command)
 	if err == nil {
 		command, err = Because(authorityOf(ctx).Reason, command)
 	}
@@ -160,7 +163,7 @@ func (s *Store) propose(
 	}
 	result, err := s.replicator.Propose(ctx, command, effect == freesSpace)
 	if err == nil && result.Outcome == OutcomeUnknownCommand {
-		// It is in the log, and others may know what this member doesn't.
+		// The command is in the log, and newer members may have applied it.
 		return Result{}, fmt.Errorf("%w: %v", ErrOutcomeUnknown, result.Err()) //nolint:errorlint // ErrParked would say that it wasn't applied
 	}
 	if err == nil {
@@ -172,8 +175,8 @@ func (s *Store) propose(
 		}
 	}
 	if !errors.Is(err, ErrOutcomeUnknown) {
-		// Whatever else went wrong, it proves nothing about the command, and
-		// must not be taken for an error that does.
+		// Any other error leaves the outcome unknown. Don't wrap it, or callers could take it to mean that
+		// nothing was applied.
 		err = fmt.Errorf("%w: %v", ErrOutcomeUnknown, err) //nolint:errorlint // see above
 	}
 	return Result{}, err

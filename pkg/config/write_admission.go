@@ -29,8 +29,8 @@ type MemoryOptions struct {
 	Reserve Reserve
 }
 
-// StateBytes returns the bytes of keys, releases, history, schemas, kept answers, access
-// documents and authors, as their limits count them.
+// StateBytes returns the bytes of keys, releases, history, schemas, idempotency records, access documents and
+// authors, as their limits count them.
 func (v *View) StateBytes() int64 {
 	return v.LiveBytes + v.HistoryBytes + v.SchemaBytes + v.KeptBytes + v.AccessBytes + v.AuthorBytes
 }
@@ -41,19 +41,19 @@ type admission struct {
 	// pending is the growth of admitted writes that have not returned yet.
 	pending  atomic.Int64
 	refusals atomic.Uint64
-	answers  pendingAnswers
+	records  pendingRecords
 }
 
 // MemoryRefusals counts the writes that MemoryOptions have refused.
 func (s *Store) MemoryRefusals() uint64 { return s.memory.refusals.Load() }
 
-// admit checks that the state has room for growth beside other admitted writes.
-// After a nil error the caller must call done.
+// admit reserves growth bytes, if they fit in addition to the other writes in flight. After a nil error the
+// caller must call release.
 func (a *admission) admit(v *View, growth int64) error {
 	if a.check(v, a.pending.Add(growth)) == nil {
 		return nil
 	}
-	a.done(growth)
+	a.release(growth)
 	a.refusals.Add(1)
 	if err := a.check(v, growth); err != nil {
 		return err
@@ -61,11 +61,11 @@ func (a *admission) admit(v *View, growth int64) error {
 	return fmt.Errorf("%w: concurrent writes may need the rest of this member's memory; retry", ErrOverloaded)
 }
 
-// check returns ErrMemoryFull if the state has no room for growth.
+// check returns ErrMemoryFull if growth would take the state above MaxStateBytes.
 func (a *admission) check(v *View, growth int64) error {
 	// Quota and pruning stop the growth of keys and history by themselves.
-	room := max(v.Settings.QuotaBytes-v.LiveBytes, 0) + max(v.Settings.HistoryBytes-v.HistoryBytes, 0)
-	if a.MaxStateBytes == 0 || v.StateBytes()+min(growth, room) <= a.MaxStateBytes {
+	headroom := max(v.Settings.QuotaBytes-v.LiveBytes, 0) + max(v.Settings.HistoryBytes-v.HistoryBytes, 0)
+	if a.MaxStateBytes == 0 || v.StateBytes()+min(growth, headroom) <= a.MaxStateBytes {
 		return nil
 	}
 	return fmt.Errorf("%w: the store takes %d MiB (keys %d MiB, history %d MiB), and this member's memory limit allows %d MiB; "+
@@ -73,39 +73,39 @@ func (a *admission) check(v *View, growth int64) error {
 		ErrMemoryFull, v.StateBytes()>>20, v.LiveBytes>>20, v.HistoryBytes>>20, a.MaxStateBytes>>20)
 }
 
-func (a *admission) done(growth int64) { a.pending.Add(-growth) }
+func (a *admission) release(growth int64) { a.pending.Add(-growth) }
 
-// keptPerFreeByte is how many bytes of kept answers a namespace may hold for each free
-// byte. So it fills at most three quarters of the room that the others leave.
-const keptPerFreeByte = 3
+// recordBytesPerFreeByte is how many bytes of idempotency records a namespace may hold for each free byte. So it
+// fills at most three quarters of the memory that other namespaces leave.
+const recordBytesPerFreeByte = 3
 
-// pendingAnswers counts the answers of admitted writes that have not returned yet.
-// Without it, a burst of writes would pass the check together and take the others' room.
-type pendingAnswers struct {
+// pendingRecords counts the bytes that are reserved for the idempotency records of writes in flight. Without it,
+// a burst of writes would pass the check together, and exceed their namespace's share.
+type pendingRecords struct {
 	mu          sync.Mutex
 	bytes       int64
 	byNamespace map[string]int64
 }
 
-// keptLimit is the lower of the member's limit and that of Apply.
-func (a *admission) keptLimit() int64 {
+// idempotencyLimit returns the byte limit for idempotency records: the member's or Apply's, whichever is lower.
+func (a *admission) idempotencyLimit() int64 {
 	return min(cmp.Or(a.MaxKeptBytes, machine.MaxIdempotencyBytes), machine.MaxIdempotencyBytes)
 }
 
-// admitAnswer reserves room for the answer of a keyed write, and returns the bytes to
-// pass to answerDone. It returns 0 if the namespace has used its share.
-func (a *admission) admitAnswer(v *View, g logcmd.WriteMeta, command []byte) int64 {
-	bytes := machine.IdempotencyOverheadBytes + int64(len(g.Namespace)+len(g.Idempotency))
+// reserveRecord reserves memory for a write's idempotency record, and returns the bytes to pass to
+// releaseRecord. It returns 0 if the namespace has used its share.
+func (a *admission) reserveRecord(v *View, meta logcmd.WriteMeta, command []byte) int64 {
+	bytes := machine.IdempotencyOverheadBytes + int64(len(meta.Namespace)+len(meta.Idempotency))
 	if logcmd.Kind(command[0]) == logcmd.KindTxn {
 		bytes += machine.IdempotencyOperationBytes * int64(min(len(command), MaxLargeTxnOperations)) // An upper bound.
 	}
-	held, _ := v.keptShares.Get(g.Namespace)
-	pending := &a.answers
+	used, _ := v.idempotencyShares.Get(meta.Namespace)
+	pending := &a.records
 	pending.mu.Lock()
 	defer pending.mu.Unlock()
 	full := a.MaxKeptBytes != 0 && v.KeptBytes >= a.MaxKeptBytes
 	if v.Settings.FeatureLevel >= model.IdempotencyShareLevel {
-		full = held+pending.byNamespace[g.Namespace] >= keptPerFreeByte*(a.keptLimit()-v.KeptBytes-pending.bytes)
+		full = used+pending.byNamespace[meta.Namespace] >= recordBytesPerFreeByte*(a.idempotencyLimit()-v.KeptBytes-pending.bytes)
 	}
 	if full {
 		return 0
@@ -114,15 +114,15 @@ func (a *admission) admitAnswer(v *View, g logcmd.WriteMeta, command []byte) int
 		pending.byNamespace = map[string]int64{}
 	}
 	pending.bytes += bytes
-	pending.byNamespace[g.Namespace] += bytes
+	pending.byNamespace[meta.Namespace] += bytes
 	return bytes
 }
 
-func (a *admission) answerDone(namespace string, bytes int64) {
+func (a *admission) releaseRecord(namespace string, bytes int64) {
 	if bytes == 0 {
 		return
 	}
-	pending := &a.answers
+	pending := &a.records
 	pending.mu.Lock()
 	defer pending.mu.Unlock()
 	pending.bytes -= bytes
@@ -132,26 +132,26 @@ func (a *admission) answerDone(namespace string, bytes int64) {
 	}
 }
 
+// refuseKey counts a rejected idempotency key, and returns the ErrIdempotencyFull for it.
 func (a *admission) refuseKey(v *View, namespace string) error {
 	a.refusals.Add(1)
 	if v.Settings.FeatureLevel < model.IdempotencyShareLevel {
 		return fmt.Errorf("%w: this member's memory limit allows %d MiB of kept answers; "+
 			"wait until older ones expire, send the write without a key, or raise the memory limit", ErrIdempotencyFull, a.MaxKeptBytes>>20)
 	}
-	held, _ := v.keptShares.Get(namespace)
+	used, _ := v.idempotencyShares.Get(namespace)
 	remedy := "wait until older ones expire, or send the write without a key"
-	if a.keptLimit() < machine.MaxIdempotencyBytes {
+	if a.idempotencyLimit() < machine.MaxIdempotencyBytes {
 		remedy = "wait until older ones expire, send the write without a key, or raise the memory limit"
 	}
 	return fmt.Errorf("%w: namespace %s has used its share of this member's %d MiB for kept answers, with %d KiB and its writes in progress; %s",
-		ErrIdempotencyFull, namespace, a.keptLimit()>>20, held>>10, remedy)
+		ErrIdempotencyFull, namespace, a.idempotencyLimit()>>20, used>>10, remedy)
 }
 
 const (
 	// MaxIdempotencyKeyBytes is the length of the longest idempotency key.
 	MaxIdempotencyKeyBytes = model.MaxIdempotencyKeyBytes // 255
-	// MaxKeptResults is how many results of writes with an idempotency key are
-	// kept in one namespace.
+	// MaxKeptResults limits the idempotency records (stored results of writes) in one namespace.
 	MaxKeptResults = machine.MaxKeptResults // 65536
 )
 

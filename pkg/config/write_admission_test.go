@@ -39,7 +39,7 @@ func TestAFullMemberRefusesWritesBeforeProposing(t *testing.T) {
 	}
 }
 
-func TestARetryGetsItsAnswerWhenNoMoreCanBeKept(t *testing.T) {
+func TestRetryGetsResultAtIdempotencyLimit(t *testing.T) {
 	store, _ := newStore(t, config.StoreOptions{Memory: config.MemoryOptions{MaxKeptBytes: 1}})
 	for _, c := range []struct {
 		key      string

@@ -10,13 +10,13 @@ import (
 )
 
 const (
-	// accessAttempts is how often a write is decided while its rules keep changing.
+	// accessAttempts limits the attempts of a write whose access rules keep changing.
 	accessAttempts = 5
-	// recheckTimeout bounds the read barrier before a refusal becomes final.
+	// recheckTimeout bounds the read barrier before a denial becomes final.
 	recheckTimeout = time.Second
 )
 
-// Authority says who writes and whether they may.
+// Authority holds the author, the reason and the authorization check of a write.
 type Authority struct {
 	// Author is recorded with the revision from AccessLevel on. It has at most
 	// MaxAuthorBytes, and is empty for an anonymous caller.
@@ -24,10 +24,9 @@ type Authority struct {
 	// Reason is recorded with the revision, unless it is empty. It must pass CheckReason, and
 	// needs ReasonLevel.
 	Reason string
-	// Allow is called before each proposal and dry run, and its error refuses the
-	// write. It may rely on the store's document and on that of the write's
-	// namespace. For the store's settings it may also rely on the strictest mode.
-	// Nil allows everything.
+	// Allow is called before each proposal and dry run, and its error refuses the write. It may rely on the
+	// access documents of the store and of the write's namespace. For the store's settings it may also rely on
+	// the strictest mode. Nil allows everything.
 	Allow func(*View) error
 }
 
@@ -52,10 +51,9 @@ func (a Authority) allow(v *View) error {
 	return a.checkLevel(v)
 }
 
-// decide returns a view that allows a command, and the permit from that view.
-// This member may lag behind a grant or a raised feature level, so it looks at a
-// refusal again after a read barrier.
-func (s *Store) decide(ctx context.Context, namespace string, command []byte) (*View, logcmd.Permit, error) {
+// authorize returns a view whose rules allow a command, and the permit from that view. This member may lag
+// behind a grant or a raised feature level, so it rechecks a denial after a read barrier.
+func (s *Store) authorize(ctx context.Context, namespace string, command []byte) (*View, logcmd.Permit, error) {
 	if err := s.awaitSetup(ctx); err != nil {
 		return nil, logcmd.Permit{}, err
 	}
@@ -63,7 +61,7 @@ func (s *Store) decide(ctx context.Context, namespace string, command []byte) (*
 	for final := false; ; final = true {
 		view := s.state.View()
 		if view.fault != nil {
-			return nil, logcmd.Permit{}, s.refusal(view)
+			return nil, logcmd.Permit{}, s.checkServing(view)
 		}
 		err := a.allow(view)
 		if err == nil {
@@ -98,16 +96,16 @@ func (s *Store) catchUpBriefly(ctx context.Context) bool {
 
 // allowedView returns the view of a linear read if it allows a dry run.
 func (s *Store) allowedView(ctx context.Context) (*View, Standing, error) {
-	view, standing, err := s.View(ctx, ReadOptions{})
+	view, meta, err := s.View(ctx, ReadOptions{})
 	if err == nil {
 		err = authorityOf(ctx).allow(view)
 	}
-	return view, standing, err
+	return view, meta, err
 }
 
-// Exempt prepares the result of an Encode method for a proposal that bypasses
-// Store. Without it, a write that an access document covers has OutcomeAccessRace.
-// A write that overlaps the store's first access change still may.
+// Exempt marks an encoded command as exempt from access rules, for a proposal that bypasses Store. Without the
+// mark, a write that an access document covers gets OutcomeAccessRace. It may still get that outcome if it races
+// with the store's first access change.
 func (v *View) Exempt(command []byte) ([]byte, error) {
 	if len(command) > 0 && logcmd.Kind(command[0]) == logcmd.KindWithPermit {
 		return command, nil
@@ -132,7 +130,7 @@ func Because(reason string, command []byte) ([]byte, error) {
 	return logcmd.Encode(logcmd.KindWithReason, &fields, len(reason)+len(command))
 }
 
-// logcmd.CheckLevel returns ErrFeatureLevel if the store can't keep the reason.
+// checkLevel returns ErrFeatureLevel if a has a reason, and the store's feature level can't record it.
 func (a Authority) checkLevel(v *View) error {
 	if a.Reason == "" || v.Settings.FeatureLevel >= ReasonLevel {
 		return nil

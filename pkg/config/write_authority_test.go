@@ -115,7 +115,7 @@ func TestAnotherTenantDelaysNoWrite(t *testing.T) {
 	}
 }
 
-func TestAWriteIsDecidedFiveTimesAtMost(t *testing.T) {
+func TestWriteIsAuthorizedAtMostFiveTimes(t *testing.T) {
 	for races, want := range map[int]error{4: nil, 5: config.ErrAccessRace} {
 		store, fake := preparedStore(t, 3)
 		err := writeOfKind(writer(t, "user:a", func(decisions int) {
@@ -150,7 +150,7 @@ func TestARefusalIsCheckedAgainAfterABarrier(t *testing.T) {
 	})
 }
 
-func TestDryRunsAreDecidedToo(t *testing.T) {
+func TestDryRunsAreAuthorized(t *testing.T) {
 	store, fake := preparedStore(t, 3)
 	fake.apply(grant("pay", "user:a"))
 	for who, want := range map[string]error{"user:a": nil, "user:b": errForbidden} {
@@ -164,7 +164,7 @@ func TestDryRunsAreDecidedToo(t *testing.T) {
 	}
 }
 
-func TestInternalWritesNeedNoRights(t *testing.T) {
+func TestInternalWritesNeedNoPermissions(t *testing.T) {
 	for _, kind := range writeKinds {
 		store, fake := preparedStore(t, 3)
 		fake.apply(grant("", "user:a"))
@@ -198,7 +198,7 @@ func TestAuthorsLeaveNoTraceBelowLevel3(t *testing.T) {
 	}
 }
 
-func TestAKeptAnswerGoesToItsAuthor(t *testing.T) {
+func TestIdempotencyRecordIsBoundToAuthor(t *testing.T) {
 	store, _ := preparedStore(t, 3)
 	for _, who := range []string{"user:a", "user:b", "", "user:a"} {
 		result, err := store.Put(writer(t, who, nil), *keyed("i", "a", "2"))

@@ -38,7 +38,7 @@ func fillShare(t *testing.T, store *config.Store, namespace string) int64 {
 	return 0
 }
 
-func TestANamespaceLeavesRoomForTheAnswersOfOthers(t *testing.T) {
+func TestIdempotencyShareLeavesMemoryForOthers(t *testing.T) {
 	store, fake := newStore(t, littleKeptRoom)
 	fake.apply(&config.FirstLevel{Level: 5})
 	fillAll := func(when string) {
@@ -67,7 +67,7 @@ func TestANamespaceLeavesRoomForTheAnswersOfOthers(t *testing.T) {
 	fillAll("after expiry")
 }
 
-func TestBelowLevel5OneNamespaceMayKeepAllAnswers(t *testing.T) {
+func TestIdempotencySharesNeedLevel5(t *testing.T) {
 	store, fake := newStore(t, littleKeptRoom)
 	fake.apply(&config.FirstLevel{Level: 4})
 	var err error

@@ -7,16 +7,16 @@ import (
 	"time"
 )
 
-// gatherLongest is how long a batch waits for the previous barrier. Between distant
+// maxBarrierWait is how long a batch waits for the previous barrier. Between distant
 // members a barrier takes much longer, so barriers then overlap.
-const gatherLongest = 10 * time.Millisecond
+const maxBarrierWait = 10 * time.Millisecond
 
 const (
-	// crowd is the batch size from which the next barrier waits for more reads. Each
-	// barrier is work for all members.
-	crowd = 16
-	// crowdLongest limits that wait.
-	crowdLongest = time.Millisecond
+	// largeBatchSize is the number of reads in a batch from which the next barrier waits for more reads, because
+	// each barrier is work for all members.
+	largeBatchSize = 16
+	// maxBatchDelay limits that wait.
+	maxBatchDelay = time.Millisecond
 )
 
 // Batcher lets linear reads share barriers. Reads that arrive during one barrier
@@ -34,17 +34,18 @@ type Batcher struct {
 // Batch is one barrier and the reads that wait for it.
 type Batch struct {
 	Pending
-	// timeout is how long it may take, and readers how many wait for it.
+	// timeout limits the barrier's duration.
 	timeout time.Duration
+	// readers counts the reads that joined the batch.
 	readers int
-	// soon is closed when the barrier is over or has taken gatherLongest.
-	soon chan struct{}
+	// doneOrSlow is closed when the barrier is over or has taken maxBarrierWait.
+	doneOrSlow chan struct{}
 }
 
 // Await waits for the barrier or the end of ctx. It first waits on one channel, which
 // is cheaper than a select and usually enough.
 func (b *Batch) Await(ctx context.Context, hedge Hedge) error {
-	<-b.soon
+	<-b.doneOrSlow
 	select {
 	case <-b.Done:
 		return b.Err
@@ -69,7 +70,7 @@ func (r *Batcher) Join(timeout time.Duration) *Batch {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.next == nil {
-		r.next = &Batch{Pending: Pending{Done: make(chan struct{})}, timeout: timeout, soon: make(chan struct{})}
+		r.next = &Batch{Pending: Pending{Done: make(chan struct{})}, timeout: timeout, doneOrSlow: make(chan struct{})}
 	}
 	if r.next.timeout != timeout {
 		return nil
@@ -82,16 +83,16 @@ func (r *Batcher) Join(timeout time.Duration) *Batch {
 	return r.next
 }
 
-// run passes barriers until no read is waiting.
+// run runs one barrier after another until no read is waiting.
 func (r *Batcher) run() {
-	for pause, more := time.Duration(0), true; more; {
-		time.Sleep(pause)
-		pause, more = r.passNext()
+	for delay, more := time.Duration(0), true; more; {
+		time.Sleep(delay)
+		delay, more = r.runNext()
 	}
 }
 
-// passNext passes the next barrier. It reports whether to go on, and after what pause.
-func (r *Batcher) passNext() (pause time.Duration, more bool) {
+// runNext runs the next batch's barrier. It reports whether the caller should continue, and after what delay.
+func (r *Batcher) runNext() (delay time.Duration, more bool) {
 	runtime.Gosched() // Let runnable reads join first.
 	r.mu.Lock()
 	batch := r.next
@@ -102,21 +103,21 @@ func (r *Batcher) passNext() (pause time.Duration, more bool) {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), batch.timeout)
 	defer cancel()
-	late := time.AfterFunc(gatherLongest, func() {
-		close(batch.soon)
+	slowTimer := time.AfterFunc(maxBarrierWait, func() {
+		close(batch.doneOrSlow)
 		r.run()
 	})
 	began := time.Now()
 	batch.Err = r.Barrier(ctx)
 	close(batch.Done)
-	if !late.Stop() {
-		return 0, false // The other goroutine goes on.
+	if !slowTimer.Stop() {
+		return 0, false // The timer has fired, and its goroutine runs the following batches.
 	}
-	close(batch.soon)
-	if batch.readers >= crowd {
-		pause = min(time.Since(began)/2, crowdLongest)
+	close(batch.doneOrSlow)
+	if batch.readers >= largeBatchSize {
+		delay = min(time.Since(began)/2, maxBatchDelay)
 	}
-	return pause, true
+	return delay, true
 }
 
 // Hedge lets a read do other work while its barrier is slow; see config.Hedge.

@@ -1,4 +1,5 @@
-// Package barrier lets concurrent reads share one read barrier. It knows nothing of what they read.
+// Package barrier lets concurrent reads share one read barrier: a call that returns once this member has applied
+// all writes that were committed before it.
 //
 // # Files
 //

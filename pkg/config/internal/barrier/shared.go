@@ -2,25 +2,25 @@ package barrier
 
 import "sync"
 
-// Shared lets reads that need a barrier at the same time pass one
-// together. It has no goroutine of its own: the read that comes first passes the
-// barrier, and the others wait for it.
+// Shared lets concurrent reads share a barrier that is in flight. It has no goroutine of its own: the first read
+// runs the barrier, and the others wait for it.
 type Shared struct {
 	mu sync.Mutex
-	// current is the barrier under way, nil while there is none.
+	// current is the barrier in flight, or nil.
 	current *Pending
 }
 
-// Pending is one barrier on its way.
+// Pending is a barrier in flight.
 type Pending struct {
-	// Done is closed at its end. Then err is why it failed for all who wait; it
-	// is nil too when only the one who passed it gave up.
+	// Done is closed when the barrier ends.
 	Done chan struct{}
-	Err  error
+	// Err is the error for all waiting reads, and is valid once Done is closed. With Shared, it is also nil if
+	// the read that ran the barrier gave up.
+	Err error
 }
 
-// Join returns the barrier under way. When there is none, the caller is the
-// first, who passes it and reports to end.
+// Join returns the barrier in flight. If there is none, first is true, and the caller must run the barrier and
+// then call Finish.
 func (b *Shared) Join() (p *Pending, first bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

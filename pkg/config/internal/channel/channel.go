@@ -40,9 +40,9 @@ type Channel struct {
 	Held string
 	// StableThrough is a revision after the stable release's at which the keys had the same values, or 0.
 	StableThrough uint64
-	// Fleet belongs to Rollout.
+	// Fleet is the progress of Rollout for each document and for individual readers.
 	Fleet Fleet
-	// Attempt belongs to Rollout too, and needs RetryLevel.
+	// Attempt records the retries of Rollout. It needs RetryLevel.
 	Attempt Attempt
 }
 
@@ -89,7 +89,7 @@ type Rollout struct {
 	// First names a reader that gets the candidate, and Replaced counts its predecessors.
 	First    string
 	Replaced uint64
-	// Cut selects the other readers of the candidate; see Selects.
+	// Cut is a threshold: readers whose Hash is below it also get the candidate.
 	Cut uint64
 	// Expected is the number of readers that the step selected when it began.
 	Expected uint64
@@ -105,10 +105,10 @@ type Rollout struct {
 	ApprovedMillis uint64
 }
 
-// Hash returns a reader's place in the order of a rollout. It is below CutAll.
+// Hash returns a reader's position in the rollout's order. It is below CutAll.
 func (r *Rollout) Hash(reader string) uint64 {
-	var room [8 + MaxReaderNameBytes]byte
-	sum := sha256.Sum256(append(binary.BigEndian.AppendUint64(room[:0], r.Start), reader...))
+	var buffer [8 + MaxReaderNameBytes]byte
+	sum := sha256.Sum256(append(binary.BigEndian.AppendUint64(buffer[:0], r.Start), reader...))
 	return binary.BigEndian.Uint64(sum[:]) >> 1
 }
 
@@ -136,9 +136,8 @@ func (c *Channel) AwaitsApproval() bool {
 // namespace has a slash, so a step wakes no reader of keys.
 func WatchNamespace(namespace string) string { return namespace + "/channels" }
 
-// OverheadBytes is what a channel counts beside the texts of its policy. It is
-// fixed, so no step of a rollout can exceed a quota. It includes a
-// namespace's overhead, because a channel keeps its namespace alive.
+// OverheadBytes is a channel's quota charge in addition to the strings of its policy. It is fixed, so no step of
+// a rollout can exceed a quota. It includes a namespace's overhead, because a channel keeps its namespace alive.
 const OverheadBytes = 4096
 
 // QuotaBytes returns what a channel counts towards the quotas. A nil channel counts nothing.

@@ -20,7 +20,8 @@ type Event struct {
 	Kinds []string
 	// Prefix is the channel's or the schema's.
 	Prefix, Channel string
-	// Release is the rollout's, or the one that an undo took away. Stable is the channel's afterwards.
+	// Release is the rollout's release or, after an undo, the former stable release. Stable is the channel's
+	// stable release after the event.
 	Release, Stable string
 	// Rollout is the revision that started the rollout.
 	Rollout uint64
@@ -32,15 +33,16 @@ type Event struct {
 	Layers []string
 }
 
-// RolloutEvent compares a channel's records, before Apply stamps the next one. Either may be nil.
+// RolloutEvent returns the event for a change of a channel from old to next. Either may be nil. Call it before
+// Apply sets next.Rollout.Start, because 0 there marks a new rollout.
 func RolloutEvent(old, next *Channel, revision uint64) Event {
 	if next == nil {
 		return Event{}
 	}
 	old = cmp.Or(old, &Channel{})
-	was, r := &old.Rollout, &next.Rollout
+	oldRollout, r := &old.Rollout, &next.Rollout
 	started := r.State != RolloutNone && r.Start == 0
-	if started && r.Release == old.Stable && was.State != RolloutRunning && old.Held == "" {
+	if started && r.Release == old.Stable && oldRollout.State != RolloutRunning && old.Held == "" {
 		return Event{} // Every reader has the release already.
 	}
 	e := Event{Prefix: next.Policy.Prefix, Channel: next.Name, Release: r.Release.Name, Stable: next.Stable.Name, Rollout: cmp.Or(r.Start, revision)}
@@ -52,8 +54,8 @@ func RolloutEvent(old, next *Channel, revision uint64) Event {
 	add(started, "started", r.Message)
 	add(started && next.Attempt.Retry != "", "retried", "")
 	add(started && next.AwaitsApproval(), "waiting", "")
-	add(!started && r.ApprovedBy != was.ApprovedBy, "approved", "")
-	add(r.State > RolloutRunning && (started || r.State != was.State), r.State.String(), r.Reason)
+	add(!started && r.ApprovedBy != oldRollout.ApprovedBy, "approved", "")
+	add(r.State > RolloutRunning && (started || r.State != oldRollout.State), r.State.String(), r.Reason)
 	add(next.Fleet.Halted != "" && old.Fleet.Halted == "", "halted", next.Fleet.Halted)
 	add(next.Held != "" && old.Held == "", "held", next.Held)
 	if r.State == RolloutUndone {

@@ -41,19 +41,20 @@ type channelReader struct{ codec.Reader }
 func (in *channelReader) text() string { return string(in.Bytes()) }
 
 func (in *channelReader) duration() time.Duration {
-	return time.Duration(in.Uvarint()) * time.Millisecond // checkLimits follows
+	return time.Duration(in.Uvarint()) * time.Millisecond // checkLimits checks the range.
 }
 
 func (in *channelReader) ref() ReleaseRef { return ReleaseRef{in.text(), in.Uvarint()} }
 
-func (in *channelReader) names() []string { return channelList(in, MaxChannelItems, in.text) }
+func (in *channelReader) names() []string { return readList(in, MaxChannelItems, in.text) }
 
 func (in *channelReader) steps() []Step {
-	return channelList(in, MaxChannelItems, func() Step { return Step(in.Uvarint()) }) // Decode compares the bytes
+	// Decode detects an overflow by re-encoding.
+	return readList(in, MaxChannelItems, func() Step { return Step(in.Uvarint()) })
 }
 
-// channelList reads a list. It stops after one element too many, which the caller refuses.
-func channelList[T any](in *channelReader, limit uint64, element func() T) (list []T) {
+// readList reads a list. It stops after one element too many, which the caller refuses.
+func readList[T any](in *channelReader, limit uint64, element func() T) (list []T) {
 	for range min(in.Uvarint(), limit+1) {
 		list = append(list, element())
 	}
@@ -68,11 +69,12 @@ func Decode(data []byte) (*Channel, error) {
 	p.Bake, p.Timeout, p.Silence, p.TolerancePercent = in.duration(), in.duration(), in.duration(), in.Uvarint()
 	p.Checks, p.Reporters = in.names(), in.names()
 	c.Stable, c.Previous, r.Release, c.StableSince = in.ref(), in.ref(), in.ref(), in.Uvarint()
-	r.State, r.Start, r.StartMillis, r.EndMillis = RolloutState(in.Uvarint()), in.Uvarint(), in.Uvarint(), in.Uvarint() // compared below
+	// Re-encoding detects an overflow.
+	r.State, r.Start, r.StartMillis, r.EndMillis = RolloutState(in.Uvarint()), in.Uvarint(), in.Uvarint(), in.Uvarint()
 	r.Step, r.Replaced, r.Cut, r.Expected = in.Uvarint(), in.Uvarint(), in.Uvarint(), in.Uvarint()
 	r.Starter, r.First, r.Reason, r.Message = in.text(), in.text(), in.text(), in.text()
 	p.Approvers, r.ApprovedBy, r.ApprovedMillis, r.Now = in.names(), in.text(), in.Uvarint(), in.Uvarint() == 1
-	if err := cmp.Or(p.checkLimits(), in.fleet(c), in.attempt(&c.Attempt), in.layers(p)); err != nil {
+	if err := cmp.Or(p.checkLimits(), in.readFleet(c), in.readAttempt(&c.Attempt), in.readLayers(p)); err != nil {
 		return nil, err
 	}
 	switch {
@@ -126,8 +128,8 @@ func appendFleet(out []byte, c *Channel) []byte {
 	})
 }
 
-// fleet reads what appendFleet wrote, and checks its limits.
-func (in *channelReader) fleet(c *Channel) error {
+// readFleet reads what appendFleet wrote, and checks its limits.
+func (in *channelReader) readFleet(c *Channel) error {
 	if len(in.Rest) == 0 {
 		return nil
 	}
@@ -135,8 +137,8 @@ func (in *channelReader) fleet(c *Channel) error {
 	c.Held, f.Halted, f.EndedBy = in.text(), in.text(), in.text()
 	c.StableThrough, f.Wide, f.Round, f.HaltedBy, f.Steps = in.Uvarint(), in.Uvarint() == 1, in.Uvarint(), in.Uvarint(),
 		in.steps()
-	f.Suspects, f.Retries = channelList(in, MaxSparedReaders, in.Uvarint), channelList(in, MaxSparedReaders, in.Uvarint)
-	f.Documents = channelList(in, MaxRolloutDocuments, func() RolloutDocument {
+	f.Suspects, f.Retries = readList(in, MaxSparedReaders, in.Uvarint), readList(in, MaxSparedReaders, in.Uvarint)
+	f.Documents = readList(in, MaxRolloutDocuments, func() RolloutDocument {
 		d := RolloutDocument{
 			Name: in.text(), ID: in.Uvarint(), Trier: in.Uvarint(), Rescuer: in.Uvarint(), Exits: in.Uvarint(),
 		}
@@ -188,8 +190,8 @@ func appendAttempt(out []byte, c *Channel) []byte {
 	return codec.AppendUvarints(out, a.Failed.ID, a.ScheduledRetries, packFlags(a.flags()...))
 }
 
-// attempt reads what appendAttempt wrote, and checks its limits.
-func (in *channelReader) attempt(a *Attempt) error {
+// readAttempt reads what appendAttempt wrote, and checks its limits.
+func (in *channelReader) readAttempt(a *Attempt) error {
 	if len(in.Rest) == 0 {
 		return nil
 	}
@@ -213,11 +215,11 @@ func appendLayers(out []byte, layers []string) []byte {
 	return codec.AppendTexts(out, layers)
 }
 
-// layers reads and checks what appendLayers wrote.
-func (in *channelReader) layers(p *Policy) error {
+// readLayers reads and checks what appendLayers wrote.
+func (in *channelReader) readLayers(p *Policy) error {
 	if len(in.Rest) == 0 {
 		return nil
 	}
-	p.Layers = channelList(in, model.MaxLayers, in.text)
+	p.Layers = readList(in, model.MaxLayers, in.text)
 	return model.CheckLayers("channel", p.Prefix, p.Layers)
 }

@@ -85,16 +85,16 @@ const (
 
 // Check returns an InvalidError unless a channel can have the policy.
 func (p *Policy) Check() error {
-	for _, who := range p.Reporters {
-		if err := access.CheckSubject(who); err != nil {
+	for _, subject := range p.Reporters {
+		if err := access.CheckSubject(subject); err != nil {
 			return model.Invalidf("channel", "reporters: %v", err)
 		}
 	}
-	for _, who := range p.Approvers {
-		if who == access.Anonymous || who == access.Admin {
-			return model.Invalidf("channel", "approvers: %s names no person, and can't approve; remove it", who)
+	for _, subject := range p.Approvers {
+		if subject == access.Anonymous || subject == access.Admin {
+			return model.Invalidf("channel", "approvers: %s names no person, and can't approve; remove it", subject)
 		}
-		if err := access.CheckSubject(who); err != nil {
+		if err := access.CheckSubject(subject); err != nil {
 			return model.Invalidf("channel", "approvers: %v", err)
 		}
 	}
@@ -117,7 +117,7 @@ func (p *Policy) checkLimits() error {
 		return model.Invalidf("channel", "tolerance is %d%% and must be at most %d%%", p.TolerancePercent,
 			maxTolerancePercent)
 	case slices.ContainsFunc(slices.Concat(p.Reporters, p.Approvers),
-		func(who string) bool { return len(who) > model.MaxAuthorBytes }):
+		func(subject string) bool { return len(subject) > model.MaxAuthorBytes }):
 		return model.Invalidf("channel", "a reporter or approver has more than %d bytes", model.MaxAuthorBytes)
 	}
 	if err := checkSteps(p.Steps); err != nil {

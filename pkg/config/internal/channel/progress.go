@@ -12,8 +12,8 @@ const (
 	MaxSparedReaders = 32
 )
 
-// Fleet is what a rollout records about its documents and single readers. A reader appears
-// as its Rollout.Hash, and 0 means none.
+// Fleet is a rollout's progress for each document and for individual readers. A reader is identified by its
+// Rollout.Hash, and 0 means no reader.
 type Fleet struct {
 	// Steps replace the policy's steps, if those were edited during the rollout.
 	Steps []Step
@@ -33,11 +33,13 @@ type Fleet struct {
 	Documents         []RolloutDocument
 }
 
-// RolloutDocument is a document that the candidate changes.
+// RolloutDocument is the progress of one document that the candidate changes, and so of the group of readers
+// that render it.
 type RolloutDocument struct {
 	ID   uint64
 	Name string
-	// Trier and Rescuer get the candidate outside the step's share. Rescuer fails on the stable release.
+	// Trier is the document's canary reader. Rescuer is a reader that fails on the stable release. Both get the
+	// candidate regardless of the step's percentage.
 	Trier, Rescuer uint64
 	// Exits counts the readers that ended right after they got the candidate.
 	Exits uint64
@@ -77,13 +79,13 @@ type WithdrawalCause string
 
 // The causes of a withdrawal. Below RetryLevel, it has none.
 const (
-	// CauseNeverWorked means that a trial pod failed before it had worked.
+	// CauseNeverWorked means that a trial (canary) pod failed before it had ever worked.
 	CauseNeverWorked WithdrawalCause = "never-worked"
 	// CauseInconclusive means that the failure may have nothing to do with the change.
 	CauseInconclusive WithdrawalCause = "inconclusive"
 	// CauseEvidence is any other failure of a reader or check.
 	CauseEvidence WithdrawalCause = "evidence"
-	// CausePerson means that somebody took the change back.
+	// CausePerson means that a user withdrew the change.
 	CausePerson WithdrawalCause = "person"
 )
 
@@ -99,7 +101,7 @@ func (c WithdrawalCause) Valid() bool { return c == "" || c == CausePerson || c.
 type RetryKind string
 
 const (
-	// RetryScheduled follows a withdrawal after a pause.
+	// RetryScheduled is an automatic retry, some time after the withdrawal.
 	RetryScheduled RetryKind = "scheduled"
 	// RetryOutage means that readers fail on the stable release.
 	RetryOutage RetryKind = "outage"
@@ -108,7 +110,7 @@ const (
 // Valid reports whether the kind is empty or known.
 func (k RetryKind) Valid() bool { return k == "" || k == RetryScheduled || k == RetryOutage }
 
-// Attempt relates a rollout to those before and after it.
+// Attempt holds a rollout's retry state, and how the rollout relates to earlier ones.
 type Attempt struct {
 	// Retry is set if the rollout tries a withdrawn release again. ScheduledRetries counts the
 	// release's retries of the kind RetryScheduled, including this one.
@@ -120,7 +122,7 @@ type Attempt struct {
 	Reverts bool
 	// Shared is set while an export's workloads have the candidate, and no update is blocked.
 	Shared bool
-	// Cause is that of the rollout's withdrawal or halt.
+	// Cause classifies the rollout's withdrawal or halt.
 	Cause WithdrawalCause
 	// Failed is the last document whose reader stopped the release. A retry inherits it.
 	Failed FailedDocument

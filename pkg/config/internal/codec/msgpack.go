@@ -11,17 +11,16 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config/internal/model"
 )
 
-// handle is the one dialect of msgpack in use: structs are arrays, and byte
-// strings are told from text. Nothing changes it after initialisation, which
-// is what makes sharing it safe.
+// handle configures msgpack: structs are arrays, and binary data and strings have different types. It is safe to
+// share, because it never changes after initialization.
 var handle = func() *codec.MsgpackHandle {
 	h := new(codec.MsgpackHandle)
 	h.WriteExt = true
 	h.StructToArray = true
-	// The structures here are flat; deeper input is wrong input.
+	// No valid input nests deeper.
 	h.MaxDepth = 4
-	// A value is read in one piece. Input was measured before it gets here,
-	// so a length that lies costs this much for a moment and no more.
+	// Allocate each value at its full length. Callers have limited the input's size, so a false length costs at
+	// most one short-lived allocation of this size.
 	h.MaxInitLen = model.MaxCommandBytes
 	return h
 }()
@@ -35,19 +34,19 @@ var (
 	decoders = sync.Pool{New: func() any { return codec.NewDecoderBytes(nil, handle) }}
 )
 
-// encoder is an encoder of the codec with the slice that it writes to.
+// encoder is a msgpack encoder and its output buffer.
 type encoder struct {
 	*codec.Encoder
 	out []byte
 }
 
-// AppendMsgpack appends v, a struct of this package, to buf.
+// AppendMsgpack appends the struct v to buf, as a msgpack array.
 func AppendMsgpack(buf []byte, v any) ([]byte, error) {
 	e := encoders.Get().(*encoder)
 	defer encoders.Put(e)
 	// The codec writes from the start of the slice that it is given.
-	room := buf[len(buf):]
-	e.out = room
+	spare := buf[len(buf):]
+	e.out = spare
 	e.ResetBytes(&e.out)
 	err := e.Encode(v)
 	out := e.out
@@ -55,17 +54,17 @@ func AppendMsgpack(buf []byte, v any) ([]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("encode %T: %w", v, err)
 	}
-	if len(out) <= cap(room) && &out[0] == &room[:1][0] {
-		return buf[:len(buf)+len(out)], nil // It is there already.
+	if len(out) <= cap(spare) && &out[0] == &spare[:1][0] {
+		return buf[:len(buf)+len(out)], nil // The encoder wrote into buf's spare capacity.
 	}
 	return append(buf, out...), nil
 }
 
-// DecodeFields reads data, which must hold one array of exactly fields
-// elements and nothing more, into v, which must point to a zero value: what an
-// array leaves out keeps what it had. The number is checked here because the
-// codec passes over elements that v has no place for, and a member that
-// overlooks part of a command would differ from those that don't.
+// DecodeFields decodes data into v, which must point to a zero value, because omitted fields aren't reset. data
+// must be one array with exactly fields elements.
+//
+// The msgpack library silently skips extra elements, so the length is checked here: a member that ignored part
+// of a command would diverge from the others.
 func DecodeFields(data []byte, fields int, v any) error {
 	if err := CheckArray(data, fields); err != nil {
 		return fmt.Errorf("decode %T: %w", v, err)
@@ -95,26 +94,26 @@ func DecodeFirst(data []byte, v any) (rest []byte, err error) {
 	return data[decoder.NumBytesRead():], nil
 }
 
-// DecodeList reads the array that data begins with, or the nil that stands for
-// none, and returns what follows it. Each element must be an array of exactly fields elements, and
-// there may be so many of them at most: both are looked at before anything is
-// made of them, for an array of a thousand nils takes a thousand bytes only.
-func DecodeList[T any](data []byte, most, fields int) (list []T, rest []byte, err error) {
+// DecodeList decodes the array or nil at the start of data, and returns the remaining bytes. The array may have
+// up to maxLength elements, each an array with exactly fields elements. Both lengths are checked before
+// decoding, because small input could otherwise allocate much memory: a thousand nils take only a thousand
+// bytes.
+func DecodeList[T any](data []byte, maxLength, fields int) (list []T, rest []byte, err error) {
 	n := 0
 	switch {
 	case len(data) == 0:
 		return nil, nil, fmt.Errorf("decode %T: no bytes", list)
 	case data[0] == encodedNil:
 		return nil, data[1:], nil
-	case data[0]&^fixArrayMost == fixArray:
-		n, data = int(data[0]&fixArrayMost), data[1:]
+	case data[0]&^fixArrayMax == fixArray:
+		n, data = int(data[0]&fixArrayMax), data[1:]
 	case data[0] == array16 && len(data) >= 3:
 		n, data = int(binary.BigEndian.Uint16(data[1:])), data[3:]
 	default:
 		return nil, nil, fmt.Errorf("decode %T: it begins with 0x%02x", list, data[0])
 	}
-	if n > most {
-		return nil, nil, fmt.Errorf("decode %T: it has %d elements and may have %d", list, n, most)
+	if n > maxLength {
+		return nil, nil, fmt.Errorf("decode %T: it has %d elements and may have %d", list, n, maxLength)
 	}
 	list = make([]T, n)
 	for i := range list {
@@ -128,8 +127,8 @@ func DecodeList[T any](data []byte, most, fields int) (list []T, rest []byte, er
 	return list, data, nil
 }
 
-// CheckArray tells whether data begins with an array of exactly so many elements,
-// which are fewer than 16.
+// CheckArray returns an error unless data starts with an array of exactly fields elements. fields must be below
+// 16.
 func CheckArray(data []byte, fields int) error {
 	if len(data) == 0 {
 		return errors.New("no bytes")
@@ -143,10 +142,9 @@ func CheckArray(data []byte, fields int) error {
 // Markers of msgpack.
 const (
 	encodedNil = 0xc0
-	// fixArray is that of an array of at most fixArrayMost elements, whose number
-	// stands in the lower half.
-	fixArray     = 0x90
-	fixArrayMost = 0x0f
-	// array16 is that of an array whose number of elements takes two bytes.
+	// fixArray starts an array of at most fixArrayMax elements. The low four bits hold the length.
+	fixArray    = 0x90
+	fixArrayMax = 0x0f
+	// array16 starts an array whose length follows in two bytes.
 	array16 = 0xdc
 )

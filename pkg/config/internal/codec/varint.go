@@ -2,17 +2,17 @@ package codec
 
 import "encoding/binary"
 
-// Reader reads numbers, as binary.AppendUvarint writes them, and byte strings with their
-// length in front.
+// Reader reads unsigned varints and length-prefixed byte strings.
 type Reader struct {
+	// Rest is the unread input.
 	Rest []byte
-	// Malformed tells that something was missing.
+	// Malformed is set after a read of truncated or invalid input.
 	Malformed bool
 }
 
 // Uvarint reads an unsigned varint. On bad input it returns 0 and sets Malformed.
 func (f *Reader) Uvarint() uint64 {
-	if len(f.Rest) > 0 && f.Rest[0] < 0x80 { // as most are
+	if len(f.Rest) > 0 && f.Rest[0] < 0x80 { // Fast path: most numbers take one byte.
 		n := f.Rest[0]
 		f.Rest = f.Rest[1:]
 		return uint64(n)

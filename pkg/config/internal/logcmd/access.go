@@ -18,7 +18,7 @@ import (
 // maxEncodedAccessBytes bounds the stored form, which is shorter than the JSON.
 const maxEncodedAccessBytes = 256 << 10
 
-// Memory that the decoded parts take beside their text, with the policy's indexes.
+// Estimated memory of each decoded part, excluding its strings and including the policy's indexes.
 const (
 	accessDocumentBytes = 512
 	accessRuleBytes     = 96
@@ -62,13 +62,14 @@ func appendTime(out []byte, t time.Time) []byte {
 
 // StoredAccess is an access document in the state. It never changes once it is there.
 type StoredAccess struct {
-	// Encoded shares its memory with the strings of document.
+	// Encoded is the stored form. The strings of Document share its memory.
 	Encoded  string
 	Document *access.Document
 	// Strictness is the higher stored number of the two modes.
 	Strictness uint64
-	Bytes      int64
-	Revision   uint64
+	// Bytes is the document's estimated memory use.
+	Bytes    int64
+	Revision uint64
 }
 
 // DecodeAccess reads the stored form of a feature level. It keeps no part of data.
@@ -102,13 +103,13 @@ func DecodeAccess(data []byte, level uint64) (*StoredAccess, error) {
 	if in.Malformed || len(in.Rest) > 0 {
 		return nil, model.Invalidf("access document", "its %d bytes don't match the stored layout", len(data))
 	}
-	return &StoredAccess{Encoded: in.whole, Document: d, Strictness: max(mode, minimum), Bytes: in.charge}, nil
+	return &StoredAccess{Encoded: in.input, Document: d, Strictness: max(mode, minimum), Bytes: in.charge}, nil
 }
 
-// accessReader reads the parts of a document and sums their charges.
+// accessReader decodes the parts of an access document, and sums their estimated memory use.
 type accessReader struct {
 	codec.Reader
-	whole  string
+	input  string
 	charge int64
 }
 
@@ -130,8 +131,8 @@ func (r *accessReader) count(elementBytes int64) uint64 {
 
 func (r *accessReader) text() string {
 	length := len(r.Bytes())
-	end := len(r.whole) - len(r.Rest)
-	return r.whole[end-length : end]
+	end := len(r.input) - len(r.Rest)
+	return r.input[end-length : end]
 }
 
 func (r *accessReader) time() time.Time {
@@ -166,7 +167,7 @@ func readList[T any](r *accessReader, elementBytes int64, element func() T) []T 
 	return list
 }
 
-// SetAccess is a SetAccess in the log. Append only.
+// SetAccess is the log format of config.SetAccess. Only append fields.
 type SetAccess struct {
 	Namespace string
 	// Document is the result of EncodeAccess, or empty for a removal.

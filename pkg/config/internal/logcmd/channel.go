@@ -5,9 +5,7 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config/internal/model"
 )
 
-// This file defines the stored form of a channel; see docs/contribute/formats.md.
-
-// SetChannel is a SetChannel in the log. Append only.
+// SetChannel is the log format of config.SetChannel; see docs/contribute/formats.md. Only append fields.
 type SetChannel struct {
 	Namespace, Name string
 	IfRevision      uint64

@@ -7,11 +7,11 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config/internal/model"
 )
 
-// Encode encodes fields in the newest layout of their kind. variable is
-// the number of bytes in long fields, to make room for all at once.
-func Encode(kind Kind, fields any, variable int) ([]byte, error) {
+// Encode encodes fields in the newest layout of their kind. sizeHint is the total size of the long fields, and
+// is used to preallocate the buffer.
+func Encode(kind Kind, fields any, sizeHint int) ([]byte, error) {
 	const fixed = 128 // headers, namespace and numbers
-	buf := make([]byte, commandHeaderBytes, fixed+variable)
+	buf := make([]byte, commandHeaderBytes, fixed+sizeHint)
 	buf[0], buf[1] = byte(kind), byte(len(Table[kind].Layouts))
 	buf, err := codec.AppendMsgpack(buf, fields)
 	if err != nil {
@@ -28,10 +28,12 @@ func TooLargeError(bytes int) error {
 	return fmt.Errorf("%w: the command has %d bytes; the limit is %d", model.ErrTooLarge, bytes, model.MaxCommandBytes)
 }
 
-// Decode returns the fields of the command that data holds, checked. The value of a put may lie in room.
-// Its error is ErrUnknownCommand or ErrMalformedCommand. A command above the store's level is
-// unknown, as it is to the older members.
-func Decode(data, room []byte, level, maxLevel uint64) (Command, error) {
+// Decode decodes and checks a command. The value of a put may use valueBuffer's memory. level is the store's
+// feature level, and maxLevel the newest level that the member accepts.
+//
+// The error is ErrUnknownCommand or ErrMalformedCommand. A command above the store's level counts as unknown, as
+// it does on older members.
+func Decode(data, valueBuffer []byte, level, maxLevel uint64) (Command, error) {
 	if len(data) < commandHeaderBytes || len(data) > model.MaxCommandBytes {
 		return nil, fmt.Errorf("%w: it has %d bytes", model.ErrMalformedCommand, len(data))
 	}
@@ -43,7 +45,7 @@ func Decode(data, room []byte, level, maxLevel uint64) (Command, error) {
 	}
 	fields, layout, array := row.New(), row.Layouts[version-1], data[commandHeaderBytes:]
 	if put, ok := fields.(*Put); ok {
-		put.Value = room[:0]
+		put.Value = valueBuffer[:0]
 	}
 	var err error
 	if txn, ok := fields.(*Txn); ok {

@@ -8,35 +8,35 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config/internal/model"
 )
 
-// fingerprint tells a write with an idempotency key from others with the same
-// key: the SHA-256 of what its client asks for, each part with its length in
-// front. How the command is encoded has no part in it, so a write that is sent
-// again past an upgrade is known again.
+// fingerprint distinguishes a retry from a different write with the same idempotency key. It is the SHA-256 of
+// the request's fields, with a length before each string. It doesn't depend on the command's encoding, so a
+// retry is still recognized after an upgrade.
 //
-// For that, what is summed up of a kind of write never changes. A field that a
-// later release adds to it is summed up only when it is set.
+// The hashed fields of a command must therefore never change. A field that a later release adds is hashed only
+// if it is set.
 type fingerprint struct{ hash.Hash }
 
-// fingerprintVersion begins each. With another one, writes that are sent again
-// while members of both releases run would be refused (ErrIdempotencyReused).
+// fingerprintVersion is the first hashed byte. If it changed, retries during a rolling upgrade would fail with
+// ErrIdempotencyReused.
 const fingerprintVersion = 1
 
-// Fingerprinted are the fields of a command that may have an idempotency key.
+// Fingerprinted is a command that may have an idempotency key.
 type Fingerprinted interface {
-	// describe sums up all but the namespace, which idempotency keys are within.
-	describe(sum fingerprint)
+	// hashFields adds the request's fields to sum. It omits the namespace, because each namespace has its own
+	// idempotency keys.
+	hashFields(sum fingerprint)
 }
 
 // fingerprintOf returns the fingerprint of a write.
 func fingerprintOf(kind Kind, fields Fingerprinted) (sum [sha256.Size]byte) {
 	f := fingerprint{sha256.New()}
 	f.Write([]byte{fingerprintVersion, byte(kind)})
-	fields.describe(f)
+	fields.hashFields(f)
 	f.Sum(sum[:0])
 	return sum
 }
 
-// FingerprintWithAuthor binds a fingerprint to an author, so that no other gets the kept answer.
+// FingerprintWithAuthor binds a fingerprint to an author, so that no other author gets the stored result.
 func FingerprintWithAuthor(sum [sha256.Size]byte, author string) [sha256.Size]byte {
 	if author == "" {
 		return sum
@@ -62,19 +62,19 @@ func (f fingerprint) condition(kind model.PreconditionKind, number uint64) {
 	f.number(number)
 }
 
-func (f *Put) describe(sum fingerprint) {
+func (f *Put) hashFields(sum fingerprint) {
 	sum.text(f.Key)
 	sum.bytes(f.Value)
 	sum.text(f.MediaType)
 	sum.condition(f.IfKind, f.IfRevision)
 }
 
-func (f *Delete) describe(sum fingerprint) {
+func (f *Delete) hashFields(sum fingerprint) {
 	sum.text(f.Key)
 	sum.condition(f.IfKind, f.IfRevision)
 }
 
-func (f *Txn) describe(sum fingerprint) {
+func (f *Txn) hashFields(sum fingerprint) {
 	sum.number(uint64(len(f.If)))
 	for _, c := range f.If {
 		sum.text(c.Key)
@@ -91,7 +91,7 @@ func (f *Txn) describe(sum fingerprint) {
 	}
 }
 
-func (f *Rollback) describe(sum fingerprint) {
+func (f *Rollback) hashFields(sum fingerprint) {
 	sum.text(f.Prefix)
 	sum.number(f.To)
 	sum.text(f.Reason)
@@ -100,13 +100,13 @@ func (f *Rollback) describe(sum fingerprint) {
 	}
 }
 
-func (f *AttachSchema) describe(sum fingerprint) {
+func (f *AttachSchema) hashFields(sum fingerprint) {
 	sum.text(f.Prefix)
 	sum.bytes(f.Document)
 	sum.condition(f.IfKind, f.IfRevision)
 }
 
-func (f *DetachSchema) describe(sum fingerprint) {
+func (f *DetachSchema) hashFields(sum fingerprint) {
 	sum.text(f.Prefix)
 	sum.condition(f.IfKind, f.IfRevision)
 }

@@ -2,7 +2,7 @@ package logcmd
 
 import "github.com/conclave-dev/conclave/pkg/config/internal/model"
 
-// Rollback is a rollback in the log. Append only.
+// Rollback is the log format of config.Rollback to a revision. Only append fields.
 type Rollback struct {
 	Namespace string
 	Prefix    string
@@ -31,7 +31,7 @@ func (f *Rollback) Check() error {
 // AccessScope implements Command.
 func (f *Rollback) AccessScope() (string, bool) { return f.Namespace, true }
 
-// Revert is a revert in the log. Append only.
+// Revert is the log format of config.Revert. Only append fields.
 type Revert struct {
 	Namespace string
 	Revision  uint64
@@ -48,9 +48,9 @@ func (f *Revert) Check() error {
 // AccessScope implements Command.
 func (f *Revert) AccessScope() (string, bool) { return f.Namespace, true }
 
-func (f *Revert) describe(sum fingerprint) { sum.number(f.Revision) }
+func (f *Revert) hashFields(sum fingerprint) { sum.number(f.Revision) }
 
-// Purge is a purge in the log. Append only.
+// Purge is the log format of a purge of a namespace's history. Only append fields.
 type Purge struct {
 	Namespace string
 }
@@ -61,7 +61,7 @@ func (f *Purge) Check() error { return model.CheckNamespace(f.Namespace) }
 // AccessScope implements Command.
 func (f *Purge) AccessScope() (string, bool) { return f.Namespace, true }
 
-// Recover is a recovery in the log. Append only.
+// Recover is the log format of config.Recover. Only append fields.
 type Recover struct {
 	TimeMicros uint64
 }

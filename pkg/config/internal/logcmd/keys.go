@@ -6,7 +6,7 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config/internal/model"
 )
 
-// Put is a put in the log. Append only.
+// Put is the log format of config.Put. Only append fields.
 type Put struct {
 	Namespace  string
 	Key        string
@@ -16,7 +16,7 @@ type Put struct {
 	IfRevision uint64
 }
 
-// Delete is a delete in the log. Append only.
+// Delete is the log format of config.Delete. Only append fields.
 type Delete struct {
 	Namespace  string
 	Key        string
@@ -24,7 +24,7 @@ type Delete struct {
 	IfRevision uint64
 }
 
-// Check repeats in Apply what Encode checked, as far as all releases agree.
+// Check implements Command. It repeats the checks of config.Put.Encode on which all releases agree.
 func (f *Put) Check() error {
 	if err := checkTarget(f.Namespace, f.Key, f.IfKind); err != nil {
 		return err

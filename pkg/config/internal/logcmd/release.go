@@ -6,7 +6,7 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config/internal/model"
 )
 
-// MakeRelease is a MakeRelease in the log. Append only.
+// MakeRelease is the log format of config.MakeRelease. Only append fields.
 type MakeRelease struct {
 	Namespace, Name, Prefix string
 	Revision                uint64
@@ -19,7 +19,7 @@ type MakeReleaseV1 struct {
 	Revision                uint64
 }
 
-// DeleteRelease is a DeleteRelease in the log. Append only.
+// DeleteRelease is the log format of config.DeleteRelease. Only append fields.
 type DeleteRelease struct {
 	Namespace, Name, Within string
 }
@@ -42,7 +42,7 @@ func (f *DeleteRelease) Check() error { return model.CheckRelease(f.Namespace, f
 // AccessScope implements Command.
 func (f *DeleteRelease) AccessScope() (string, bool) { return f.Namespace, true }
 
-func (f *MakeRelease) describe(sum fingerprint) {
+func (f *MakeRelease) hashFields(sum fingerprint) {
 	sum.text(f.Name)
 	sum.text(f.Prefix)
 	sum.number(f.Revision)
@@ -51,12 +51,12 @@ func (f *MakeRelease) describe(sum fingerprint) {
 	}
 }
 
-func (f *DeleteRelease) describe(sum fingerprint) {
+func (f *DeleteRelease) hashFields(sum fingerprint) {
 	sum.text(f.Name)
 	sum.text(f.Within)
 }
 
-// ReleaseRollback is a Rollback to a release in the log. Append only.
+// ReleaseRollback is the log format of config.Rollback to a release. Only append fields.
 type ReleaseRollback struct {
 	Namespace, Prefix, Release string
 	// CreateRevision identifies the release whose values were validated. Another
@@ -82,7 +82,7 @@ func (f *ReleaseRollback) Check() error {
 // AccessScope implements Command.
 func (f *ReleaseRollback) AccessScope() (string, bool) { return f.Namespace, true }
 
-func (f *ReleaseRollback) describe(sum fingerprint) {
+func (f *ReleaseRollback) hashFields(sum fingerprint) {
 	sum.text(f.Release)
-	f.AsRollback().describe(sum)
+	f.AsRollback().hashFields(sum)
 }

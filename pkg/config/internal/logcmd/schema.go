@@ -2,7 +2,7 @@ package logcmd
 
 import "github.com/conclave-dev/conclave/pkg/config/internal/model"
 
-// AttachSchema is a schema in the log. Append only.
+// AttachSchema is the log format of config.AttachSchema. Only append fields.
 type AttachSchema struct {
 	Namespace  string
 	Prefix     string
@@ -11,7 +11,7 @@ type AttachSchema struct {
 	IfRevision uint64
 }
 
-// DetachSchema is the end of a schema in the log. Append only.
+// DetachSchema is the log format of config.DetachSchema. Only append fields.
 type DetachSchema struct {
 	Namespace  string
 	Prefix     string
@@ -19,8 +19,8 @@ type DetachSchema struct {
 	IfRevision uint64
 }
 
-// Check doesn't look into the document: what the library of one release accepts,
-// that of another may not.
+// Check implements Command. It doesn't parse the schema, because the schema libraries of two releases may
+// disagree about its validity.
 func (f *AttachSchema) Check() error {
 	if err := CheckSchemaTarget(f.Namespace, f.Prefix, f.IfKind); err != nil {
 		return err

@@ -2,8 +2,7 @@ package logcmd
 
 import "github.com/conclave-dev/conclave/pkg/config/internal/model"
 
-// Bounds of settings. Apply holds commands to them too, so they can only change
-// with the feature level.
+// Bounds of the settings. Apply enforces them too, so changing one needs a new feature level.
 const (
 	minSettingBytes       = 1 << 20
 	maxSettingBytes       = 64 << 30
@@ -15,8 +14,8 @@ const (
 	UnchangedFeatureLevel = 0
 )
 
-// PutSettings are settings in the log, without defaults: what is 0 there is
-// kept as it is. Append only.
+// PutSettings is the log format of config.PutSettings. The proposer has already filled in the defaults. A
+// FeatureLevel of 0 leaves the level unchanged. Only append fields.
 type PutSettings struct {
 	QuotaBytes              int64
 	HistoryAgeMillis        uint64
@@ -28,7 +27,7 @@ type PutSettings struct {
 	IfRevision              uint64
 }
 
-// PutNamespaceSettings are settings of a namespace in the log. Append only.
+// PutNamespaceSettings is the log format of config.PutNamespaceSettings. Only append fields.
 type PutNamespaceSettings struct {
 	Namespace  string
 	QuotaBytes int64
@@ -36,8 +35,8 @@ type PutNamespaceSettings struct {
 	IfRevision uint64
 }
 
-// Check doesn't look at the feature level: what this program doesn't know,
-// another may.
+// Check implements Command. It accepts any feature level, because a newer member may support a level that this
+// one doesn't.
 func (f *PutSettings) Check() error {
 	for _, bound := range []struct {
 		name             string
@@ -49,7 +48,7 @@ func (f *PutSettings) Check() error {
 		{"historyBytes", uint64(f.HistoryBytes), minSettingBytes, maxSettingBytes},
 		{"idempotencyWindowMillis", f.IdempotencyWindowMillis, minIdempotencyMillis, maxIdempotencyMillis},
 	} {
-		// A negative number is far beyond each upper bound.
+		// A negative number wraps around, and so exceeds the upper bound.
 		if bound.value < bound.low || bound.value > bound.high {
 			return model.Invalidf("settings", "%s is %d and must be %d to %d", bound.name, int64(bound.value),
 				bound.low, bound.high)
@@ -76,7 +75,7 @@ func (f *PutNamespaceSettings) Check() error {
 // AccessScope implements Command.
 func (f *PutNamespaceSettings) AccessScope() (string, bool) { return f.Namespace, true }
 
-// FirstLevel is a FirstLevel in the log. Append only.
+// FirstLevel is the log format of config.FirstLevel. Only append fields.
 type FirstLevel struct {
 	Level uint64
 }

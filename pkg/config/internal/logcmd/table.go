@@ -11,9 +11,8 @@ import (
 //
 //	kind (1 byte) | version of the kind's layout (1 byte) | msgpack array
 //
-// Fields are only ever appended to an array, and every time the layout's
-// version grows. A member that doesn't know a kind or version can tell, instead
-// of taking a new command for an old one.
+// Fields are only ever appended to an array, and each addition raises the layout's version. So a member detects
+// an unknown kind or version, instead of misreading a new command as an old one.
 type Kind uint8
 
 const (
@@ -40,7 +39,7 @@ const (
 	KindCompressed           Kind = 32
 )
 
-// commandHeaderBytes is what stands before the array.
+// commandHeaderBytes is the size of the kind and version that precede the array.
 const commandHeaderBytes = 2
 
 // A Row says how a kind of command is decoded and admitted.
@@ -49,7 +48,8 @@ type Row struct {
 	New func() Command
 	// Layouts holds version 1, 2 and so on.
 	Layouts []Layout
-	// Bulk is set if the command may change a whole revision's worth of keys. Such commands take turns.
+	// Bulk is set if the command may process as many keys as a revision allows. The store limits the concurrency
+	// of such commands.
 	Bulk bool
 }
 
@@ -115,9 +115,10 @@ var setChannelLayouts = []Layout{
 
 // Command is a decoded command.
 type Command interface {
+	// Check validates the fields. Apply calls it, so all releases must agree on its result.
 	Check() error
-	// AccessScope returns the namespace whose rules decide the command, or "" for the
-	// store. It returns false if no rules do.
+	// AccessScope returns the namespace whose access rules authorize the command, or "" for the whole store. It
+	// returns false if no access rules apply.
 	AccessScope() (namespace string, ruled bool)
 }
 

@@ -19,7 +19,7 @@ const (
 	OperationGet OperationKind = 3
 )
 
-// Txn is a transaction in the log. Append only.
+// Txn is the log format of config.Txn. Only append fields.
 type Txn struct {
 	Namespace string
 	If        []Condition
@@ -42,8 +42,8 @@ type Operation struct {
 	MediaType string
 }
 
-// decode reads a transaction, an array of so many elements, part by part: the
-// codec has no limit for the arrays within. level is that of the command's layout.
+// decode decodes a transaction from an array with fields elements. It decodes each list separately, because the
+// msgpack library can't limit nested arrays. level is the feature level of the command's layout.
 func (f *Txn) decode(data []byte, fields int, level uint64) error {
 	if err := codec.CheckArray(data, fields); err != nil {
 		return fmt.Errorf("decode %T: %w", f, err)

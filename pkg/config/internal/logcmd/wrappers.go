@@ -7,60 +7,59 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config/internal/model"
 )
 
-// WriteMeta is what a write carries beside itself.
+// WriteMeta holds a write's idempotency key, and the revision at which the write was validated.
 type WriteMeta struct {
 	Namespace string
-	// Idempotency is the client's key, empty for none, and Fingerprint that of the
-	// write, 0 without a key.
+	// Idempotency is the client's idempotency key, or empty.
 	Idempotency string
+	// Fingerprint is the hash of the write. It is zero without an idempotency key.
 	Fingerprint [sha256.Size]byte
-	// Validated is the revision of the namespace's schemas that the values were
-	// validated by, 0 for none. Of a schema that is to be attached it is the
-	// revision up to which all values under its prefix were validated.
+	// Validated is the revision of the namespace's schemas against which the values were validated, or 0 without
+	// schemas. For AttachSchema, it is the revision up to which all values under the prefix were validated.
 	Validated uint64
 }
 
-// NewWriteMeta returns the guard of a write of which no values were validated yet.
+// NewWriteMeta returns the metadata of a write whose values haven't been validated yet.
 func NewWriteMeta(namespace, idempotency string, kind Kind, fields Fingerprinted) WriteMeta {
-	g := WriteMeta{Namespace: namespace, Idempotency: idempotency}
+	meta := WriteMeta{Namespace: namespace, Idempotency: idempotency}
 	if idempotency != "" {
-		g.Fingerprint = fingerprintOf(kind, fields)
+		meta.Fingerprint = fingerprintOf(kind, fields)
 	}
-	return g
+	return meta
 }
 
-// WithMeta is a command in the log with its guard around it. Append only.
+// WithMeta is the log format of a command with its WriteMeta. Only append fields.
 type WithMeta struct {
 	Namespace   string
 	Idempotency string
 	// Fingerprint identifies the write's content. It is empty without Idempotency.
 	Fingerprint []byte
-	// Validated is guard.validated.
+	// Validated is WriteMeta.Validated.
 	Validated uint64
 	Command   []byte
 }
 
-// EncodeWithMeta puts the guard around the command that goes with it.
-func EncodeWithMeta(command []byte, g WriteMeta, err error) ([]byte, error) {
+// EncodeWithMeta wraps command with its metadata. If err isn't nil, it returns err instead.
+func EncodeWithMeta(command []byte, meta WriteMeta, err error) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	return g.Wrap(command)
+	return meta.Wrap(command)
 }
 
-// Wrap returns a command with the guard around it, if there is any.
-func (g WriteMeta) Wrap(command []byte) ([]byte, error) {
-	if g == (WriteMeta{Namespace: g.Namespace}) {
+// Wrap wraps command in a WithMeta. It returns command unchanged if only Namespace is set.
+func (meta WriteMeta) Wrap(command []byte) ([]byte, error) {
+	if meta == (WriteMeta{Namespace: meta.Namespace}) {
 		return command, nil
 	}
-	fields := WithMeta{Namespace: g.Namespace, Idempotency: g.Idempotency, Validated: g.Validated, Command: command}
-	if g.Idempotency != "" {
-		fields.Fingerprint = g.Fingerprint[:]
+	fields := WithMeta{Namespace: meta.Namespace, Idempotency: meta.Idempotency, Validated: meta.Validated, Command: command}
+	if meta.Idempotency != "" {
+		fields.Fingerprint = meta.Fingerprint[:]
 	}
 	if err := fields.Check(); err != nil {
 		return nil, err
 	}
-	return Encode(KindWithMeta, &fields, len(g.Idempotency)+len(command))
+	return Encode(KindWithMeta, &fields, len(meta.Idempotency)+len(command))
 }
 
 // Check implements Command.
@@ -86,19 +85,19 @@ func (f *WithMeta) Check() error {
 	case KindWithMeta, KindWithReason, KindRecover, KindPutSettings, KindPutNamespaceSettings:
 		return model.Invalidf("command", "one of kind %d has no guard", kind)
 	default:
-		return nil // A kind that is unknown here stops the state when it is carried out.
+		return nil // An unknown kind stops the state machine when it is applied.
 	}
 }
 
 // AccessScope implements Command.
 func (f *WithMeta) AccessScope() (string, bool) { return f.Namespace, true }
 
-// NeverValidated is what no command's values were ever validated by.
+// NeverValidated is a WriteMeta.Validated that matches no revision. A write with it and an idempotency key only
+// looks up the stored result of an earlier attempt.
 const NeverValidated = math.MaxUint64
 
-// AccessBasis identifies the rules that decide a write. Other namespaces'
-// documents are no part of it, so their changes never delay the write. It is
-// zero without documents.
+// AccessBasis identifies the version of the access rules that authorized a write. It ignores other namespaces'
+// documents, so their changes never delay the write. It is zero without access documents.
 type AccessBasis struct {
 	// Store is the revision of the store's document.
 	Store uint64
@@ -107,17 +106,17 @@ type AccessBasis struct {
 	Scope uint64
 }
 
-// Permit records who made a write and which rules allowed it. A bare command has
-// the zero permit. So a write that was decided below AccessLevel loses the race
-// against the first document.
+// Permit records who made a write and which access rules allowed it. An unwrapped command has the zero permit.
+// So Apply rejects a write that was authorized below AccessLevel if the first access document for it was applied
+// in the meantime.
 type Permit struct {
 	Author string
 	Basis  AccessBasis
-	// Exempt marks a member's own write, which no rules decide.
+	// Exempt marks a member's own write, to which no access rules apply.
 	Exempt bool
 }
 
-// WithPermit is a command in the log with its permit. Append only.
+// WithPermit is the log format of a command with its Permit. Only append fields.
 type WithPermit struct {
 	Author       string
 	Store, Scope uint64
@@ -148,8 +147,8 @@ func (f *WithPermit) Check() error {
 // AccessScope implements Command.
 func (f *WithPermit) AccessScope() (string, bool) { return "", false }
 
-// WithReason is a command in the log with its reason. It stands inside the permit and
-// outside the guard, so a reason is no part of an idempotency key's fingerprint. Append only.
+// WithReason is the log format of a command with its reason. It is nested inside WithPermit and outside
+// WithMeta, so the reason isn't part of the write's fingerprint. Only append fields.
 type WithReason struct {
 	Reason  string
 	Command []byte

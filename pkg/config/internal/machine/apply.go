@@ -10,12 +10,12 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config/internal/model"
 )
 
-// roomBytesMax is the most memory that is kept for the value of the next put.
-const roomBytesMax = 256 << 10
+// maxReusedBufferBytes limits the capacity of Machine.valueBuffer and Machine.decompressBuffer.
+const maxReusedBufferBytes = 256 << 10
 
-// execute decodes a command and carries it out.
+// execute decodes a command and applies it.
 func (m *Machine) execute(index uint64, command []byte) model.Result {
-	fields, err := logcmd.Decode(command, m.room, m.settings.FeatureLevel, m.maxLevel)
+	fields, err := logcmd.Decode(command, m.valueBuffer, m.settings.FeatureLevel, m.maxLevel)
 	if errors.Is(err, model.ErrUnknownCommand) {
 		m.fault = fmt.Errorf("apply index %d: %w", index, err)
 		return model.Result{Outcome: model.OutcomeUnknownCommand, Revision: m.revision}
@@ -23,10 +23,10 @@ func (m *Machine) execute(index uint64, command []byte) model.Result {
 	if err != nil {
 		return model.Result{Outcome: model.OutcomeMalformed, Revision: m.revision}
 	}
-	if m.outdated(logcmd.Kind(command[0]), fields) {
+	if m.isPermitStale(logcmd.Kind(command[0]), fields) {
 		return model.Result{Outcome: model.OutcomeAccessRace, Revision: m.revision}
 	}
-	m.turn.namespace, _ = fields.AccessScope()
+	m.current.namespace, _ = fields.AccessScope()
 	return m.dispatch(index, fields)
 }
 
@@ -34,94 +34,94 @@ func (m *Machine) execute(index uint64, command []byte) model.Result {
 func (m *Machine) dispatch(index uint64, fields logcmd.Command) model.Result {
 	switch f := fields.(type) {
 	case *logcmd.Put:
-		return m.put(f)
+		return m.applyPut(f)
 	case *logcmd.Delete:
-		return m.delete(f)
+		return m.applyDelete(f)
 	case *logcmd.Recover:
-		return m.recover(f)
+		return m.applyRecover(f)
 	case *logcmd.Txn:
-		return m.txn(f)
+		return m.applyTxn(f)
 	case *logcmd.Rollback:
-		return m.rollback(f)
+		return m.applyRollback(f)
 	case *logcmd.PutSettings:
-		return m.putSettings(f)
+		return m.applyPutSettings(f)
 	case *logcmd.PutNamespaceSettings:
-		return m.putNamespaceSettings(f)
+		return m.applyPutNamespaceSettings(f)
 	case *logcmd.WithMeta:
-		return m.guarded(index, f)
+		return m.applyWithMeta(index, f)
 	case *logcmd.AttachSchema:
-		return m.attachSchema(f)
+		return m.applyAttachSchema(f)
 	case *logcmd.DetachSchema:
-		return m.detachSchema(f)
+		return m.applyDetachSchema(f)
 	case *logcmd.FirstLevel:
-		return m.firstLevel(f)
+		return m.applyFirstLevel(f)
 	case *logcmd.WithPermit:
-		return m.permitted(index, f)
+		return m.applyWithPermit(index, f)
 	case *logcmd.SetAccess:
-		return m.setAccess(f)
+		return m.applySetAccess(f)
 	case *logcmd.MakeRelease:
-		return m.makeRelease(f)
+		return m.applyMakeRelease(f)
 	case *logcmd.DeleteRelease:
-		return m.deleteRelease(f)
+		return m.applyDeleteRelease(f)
 	case *logcmd.ReleaseRollback:
-		return m.rollbackToRelease(f)
+		return m.applyRollbackToRelease(f)
 	case *logcmd.SetChannel:
-		return m.setChannel(f)
+		return m.applySetChannel(f)
 	case *logcmd.Purge:
-		return m.purge(f)
+		return m.applyPurge(f)
 	case *logcmd.WithReason:
-		return m.reasoned(index, f)
+		return m.applyWithReason(index, f)
 	case *logcmd.Revert:
-		return m.revert(f)
+		return m.applyRevert(f)
 	case *logcmd.Compressed:
-		return m.compressed(index, f)
+		return m.applyCompressed(index, f)
 	default:
 		panic(fmt.Sprintf("config: command %T has no case in dispatch", fields))
 	}
 }
 
-// compressed applies the command in the block. Compression must be the outermost wrapper.
-func (m *Machine) compressed(index uint64, f *logcmd.Compressed) model.Result {
+// applyCompressed applies the command in the block. Compression must be the outermost wrapper.
+func (m *Machine) applyCompressed(index uint64, f *logcmd.Compressed) model.Result {
 	malformed := model.Result{Outcome: model.OutcomeMalformed, Revision: m.revision}
-	if m.turn.wrapped || m.turn.compressed {
+	if m.current.wrapped || m.current.compressed {
 		return malformed
 	}
-	command, err := s2.Decode(m.plain[:cap(m.plain)], f.Block)
+	command, err := s2.Decode(m.decompressBuffer[:cap(m.decompressBuffer)], f.Block)
 	if err != nil {
 		return malformed
 	}
-	if cap(command) <= roomBytesMax {
-		m.plain = command
+	if cap(command) <= maxReusedBufferBytes {
+		m.decompressBuffer = command
 	}
-	m.turn.compressed = true
+	m.current.compressed = true
 	return m.execute(index, command)
 }
 
-// reasoned applies a command. Its revision gets the reason, unless the command has its own.
-func (m *Machine) reasoned(index uint64, f *logcmd.WithReason) model.Result {
-	if m.turn.reason != "" {
+// applyWithReason applies a command. Its revision gets the reason, unless the command has its own.
+func (m *Machine) applyWithReason(index uint64, f *logcmd.WithReason) model.Result {
+	if m.current.reason != "" {
 		return model.Result{Outcome: model.OutcomeMalformed, Revision: m.revision}
 	}
-	m.turn.reason, m.turn.wrapped = f.Reason, true
+	m.current.reason, m.current.wrapped = f.Reason, true
 	return m.execute(index, f.Command)
 }
 
-// permitted applies a command under its permit, which must be the outermost wrapper.
-func (m *Machine) permitted(index uint64, f *logcmd.WithPermit) model.Result {
-	if m.turn.wrapped {
+// applyWithPermit applies the command inside f. Only compression may wrap a permit.
+func (m *Machine) applyWithPermit(index uint64, f *logcmd.WithPermit) model.Result {
+	if m.current.wrapped {
 		return model.Result{Outcome: model.OutcomeMalformed, Revision: m.revision}
 	}
-	m.turn.wrapped, m.turn.Permit = true, logcmd.Permit{
+	m.current.wrapped, m.current.Permit = true, logcmd.Permit{
 		Author: f.Author, Basis: logcmd.AccessBasis{Store: f.Store, Scope: f.Scope}, Exempt: f.Exempt,
 	}
 	return m.execute(index, f.Command)
 }
 
-// outdated reports whether other rules than the current ones decided a command.
-func (m *Machine) outdated(kind logcmd.Kind, fields logcmd.Command) bool {
-	if m.access.revision == 0 || m.turn.Exempt {
+// isPermitStale reports whether the access rules for a command have changed since it was authorized.
+func (m *Machine) isPermitStale(kind logcmd.Kind, fields logcmd.Command) bool {
+	if m.access.revision == 0 || m.current.Exempt {
 		return false
 	}
 	namespace, ruled := fields.AccessScope()
-	return ruled && m.turn.Basis != m.access.Basis(kind, namespace)
+	return ruled && m.current.Basis != m.access.Basis(kind, namespace)
 }

@@ -23,7 +23,7 @@ type AccessView struct {
 	Policy *access.Policy
 }
 
-// Get returns the zero value for an absent document.
+// Get returns a namespace's access document, or the zero value if it has none.
 func (a *AccessSet) Get(namespace string) logcmd.StoredAccess {
 	if d, ok := a.Documents.Get(namespace); ok {
 		return *d
@@ -42,7 +42,7 @@ func (a *AccessSet) set(namespace string, d *logcmd.StoredAccess) {
 	a.bytes += d.Bytes
 }
 
-// fits reports whether the limits allow set.
+// fits reports whether the documents stay within their limits if d replaces the namespace's document.
 func (a *AccessSet) fits(namespace string, d *logcmd.StoredAccess) bool {
 	if namespace == "" || d == nil {
 		return true
@@ -77,13 +77,13 @@ func (a *AccessSet) Evaluate(f *logcmd.SetAccess, revision, level uint64) (model
 	return result, next
 }
 
-func (m *Machine) setAccess(f *logcmd.SetAccess) model.Result {
+func (m *Machine) applySetAccess(f *logcmd.SetAccess) model.Result {
 	result, next := m.access.Evaluate(f, m.revision, m.settings.FeatureLevel)
 	if result.Outcome != model.OutcomeApplied {
 		return result
 	}
-	m.note(channel.Event{Kinds: []string{"access"}})
-	m.mark()
+	m.attachEvent(channel.Event{Kinds: []string{"access"}})
+	m.commitEmptyRevision()
 	if next != nil {
 		next.Revision = m.revision
 	}
@@ -93,7 +93,7 @@ func (m *Machine) setAccess(f *logcmd.SetAccess) model.Result {
 	return result
 }
 
-// freeze builds the policy. Publish calls it only after a change.
+// freeze returns an immutable copy with a compiled policy. Machine.Freeze calls it only after a change.
 func (a *AccessSet) freeze() *AccessView {
 	documents := make(map[string]*access.Document, a.Documents.Len())
 	a.Documents.Scan(func(namespace string, d *logcmd.StoredAccess) bool {

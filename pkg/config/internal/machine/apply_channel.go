@@ -19,11 +19,11 @@ func hasReleases(c *channel.Channel, releases []*mvcc.Release) bool {
 		(c.Rollout.State != channel.RolloutRunning || covers(c.Rollout.Release))
 }
 
-func (m *Machine) setChannel(f *logcmd.SetChannel) model.Result {
+func (m *Machine) applySetChannel(f *logcmd.SetChannel) model.Result {
 	next, _ := f.Channel() // logcmd.Decode has checked it.
-	sp := m.space(f.Namespace)
-	at, old := sp.Channel(f.Name)
-	result, rest := model.Result{Revision: m.revision}, sp.AllChannels()[at:]
+	ns := m.namespace(f.Namespace)
+	at, old := ns.Channel(f.Name)
+	result, rest := model.Result{Revision: m.revision}, ns.AllChannels()[at:]
 	if old != nil {
 		result.Current, rest = old.Revision, rest[1:]
 	}
@@ -31,34 +31,34 @@ func (m *Machine) setChannel(f *logcmd.SetChannel) model.Result {
 	switch {
 	case f.IfRevision != result.Current:
 		result.Outcome = model.OutcomeConflict
-	case old == nil && len(sp.AllChannels()) >= model.ChannelLimit(m.settings.FeatureLevel):
+	case old == nil && len(ns.AllChannels()) >= model.ChannelLimit(m.settings.FeatureLevel):
 		result.Outcome = model.OutcomeTooMany
-	case next != nil && !hasReleases(next, sp.AllReleases()):
+	case next != nil && !hasReleases(next, ns.AllReleases()):
 		result.Outcome = model.OutcomeNoRelease
 	default:
-		result.Outcome = mvcc.CheckQuota(&m.settings, sp, m.bytes, growth)
+		result.Outcome = mvcc.CheckQuota(&m.settings, ns, m.bytes, growth)
 	}
 	if result.Outcome != model.OutcomeApplied {
 		return result
 	}
 	m.revision++
-	m.noteChannel(old, next)
-	m.record(&mvcc.PackedRevision{})
+	m.attachChannelEvent(old, next)
+	m.recordRevision(&mvcc.PackedRevision{})
 	m.changes.Add(channel.WatchNamespace(f.Namespace), f.Name)
-	sp = m.open(f.Namespace)
-	sp.Channels = slices.Concat(sp.Channels[:at], rest)
+	ns = m.mutableNamespace(f.Namespace)
+	ns.Channels = slices.Concat(ns.Channels[:at], rest)
 	if next != nil {
 		m.stampChannel(next, old)
-		sp.Channels = slices.Insert(sp.Channels, at, next)
+		ns.Channels = slices.Insert(ns.Channels, at, next)
 	}
-	sp.Bytes += growth
+	ns.Bytes += growth
 	m.bytes += growth
-	m.release(sp)
+	m.deleteIfEmpty(ns)
 	result.Revision = m.revision
 	return result
 }
 
-// stampChannel fills in what only Apply knows.
+// stampChannel sets the revisions, times and starter of c, which only Apply knows. old may be nil.
 func (m *Machine) stampChannel(c, old *channel.Channel) {
 	c.Revision, c.StableSince = m.revision, 0
 	if old != nil && old.Stable == c.Stable {
@@ -68,13 +68,13 @@ func (m *Machine) stampChannel(c, old *channel.Channel) {
 	}
 	r := &c.Rollout
 	if r.State != channel.RolloutNone && r.Start == 0 {
-		r.Start, r.StartMillis, r.Starter = m.revision, m.turn.stamp.TimeMillis, m.turn.Author
+		r.Start, r.StartMillis, r.Starter = m.revision, m.current.stamp.TimeMillis, m.current.Author
 	}
 	if old.AwaitsApproval() && old.Rollout.Start == r.Start && !c.AwaitsApproval() &&
 		r.State != channel.RolloutWithdrawn {
-		r.ApprovedMillis = m.turn.stamp.TimeMillis
+		r.ApprovedMillis = m.current.stamp.TimeMillis
 	}
 	if r.State > channel.RolloutRunning && r.EndMillis == 0 {
-		r.EndMillis = m.turn.stamp.TimeMillis
+		r.EndMillis = m.current.stamp.TimeMillis
 	}
 }

@@ -11,7 +11,8 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config/internal/mvcc"
 )
 
-// checkRevision is View.CheckRevisionIn for Apply.
+// checkRevision returns OutcomeApplied if a namespace is readable at revision, and otherwise OutcomePruned or
+// OutcomeFutureRevision.
 func (m *Machine) checkRevision(namespace string, revision uint64) model.Result {
 	result := model.Result{Outcome: model.OutcomeApplied, Revision: m.revision}
 	var pruned *model.PrunedError
@@ -24,26 +25,26 @@ func (m *Machine) checkRevision(namespace string, revision uint64) model.Result 
 	return result
 }
 
-func (m *Machine) makeRelease(f *logcmd.MakeRelease) model.Result {
-	sp := m.space(f.Namespace)
+func (m *Machine) applyMakeRelease(f *logcmd.MakeRelease) model.Result {
+	ns := m.namespace(f.Namespace)
 	r := mvcc.NewRelease(f.Namespace, mvcc.Release{
 		Name: f.Name, Prefix: f.Prefix, Layers: f.Layers, Revision: f.Revision, CreateRevision: m.revision + 1,
-		TimeMillis: m.turn.stamp.TimeMillis, Author: m.turn.Author,
+		TimeMillis: m.current.stamp.TimeMillis, Author: m.current.Author,
 	})
 	model.SetDefault(&r.Revision, m.revision)
 	result := m.checkRevision(f.Namespace, r.Revision)
 	switch {
-	case mvcc.FindRelease(sp.AllReleases(), f.Name) != nil:
+	case mvcc.FindRelease(ns.AllReleases(), f.Name) != nil:
 		return model.Result{Outcome: model.OutcomeReleaseExists, Revision: m.revision}
 	case result.Outcome != model.OutcomeApplied:
-	case len(sp.AllReleases()) >= model.ReleaseLimit(m.settings.FeatureLevel):
+	case len(ns.AllReleases()) >= model.ReleaseLimit(m.settings.FeatureLevel):
 		result.Outcome = model.OutcomeTooMany
-	case sp != nil && !m.fill(r, sp):
+	case ns != nil && !m.fillRelease(r, ns):
 		result.Outcome = model.OutcomeTooLarge
 	case r.Keys() == 0:
 		result.Outcome = model.OutcomeNotFound
 	default:
-		result.Outcome = mvcc.CheckQuota(&m.settings, sp, m.bytes, r.Bytes())
+		result.Outcome = mvcc.CheckQuota(&m.settings, ns, m.bytes, r.Bytes())
 	}
 	if result.Outcome != model.OutcomeApplied {
 		return result
@@ -51,19 +52,19 @@ func (m *Machine) makeRelease(f *logcmd.MakeRelease) model.Result {
 	for _, p := range mvcc.ReleaseContent(r).Entries.Scan {
 		m.authors.Retain(p.Author())
 	}
-	return m.setReleases(sp, slices.Concat(sp.Releases, []*mvcc.Release{r}), r.Bytes())
+	return m.setReleases(ns, slices.Concat(ns.Releases, []*mvcc.Release{r}), r.Bytes())
 }
 
-// fill gives a release its entries. It reports false at a limit. Each key and each
-// later change of it is a step, so the time doesn't depend on the size of history.
-func (m *Machine) fill(r *mvcc.Release, sp *mvcc.Namespace) bool {
-	trees := []*mvcc.EntryTree{&sp.Entries}
+// fillRelease adds the entries at r.Revision to a new release. It returns false if they exceed a limit. Each key
+// and each later change of it counts towards MaxChangeSteps, so the time doesn't depend on the size of history.
+func (m *Machine) fillRelease(r *mvcc.Release, ns *mvcc.Namespace) bool {
+	trees := []*mvcc.EntryTree{&ns.Entries}
 	if r.Revision < m.revision {
-		trees = append(trees, &sp.Tombstones)
+		trees = append(trees, &ns.Tombstones)
 	}
 	steps := 0
 	for key := range mvcc.CoveredKeys(r, trees) {
-		p, later := sp.LastVersion(&m.history.Journal, key, m.revision), mvcc.PackedEntry(nil)
+		p, later := ns.LastVersion(&m.history.Journal, key, m.revision), mvcc.PackedEntry(nil)
 		for steps++; p != nil && p.ModRevision() > r.Revision && steps <= model.MaxChangeSteps; steps++ {
 			p, later = m.history.Journal.BeforeHead(p), p
 		}
@@ -71,7 +72,8 @@ func (m *Machine) fill(r *mvcc.Release, sp *mvcc.Namespace) bool {
 			return false
 		}
 		if later != nil {
-			p = bytes.Clone(m.history.Journal.Before(later)) // It would keep its whole journal block in memory.
+			// Without a copy, the release would pin a whole journal block.
+			p = bytes.Clone(m.history.Journal.Before(later))
 		}
 		if p != nil && !p.Deleted() && !mvcc.AddToRelease(r, key, p) {
 			return false
@@ -80,28 +82,28 @@ func (m *Machine) fill(r *mvcc.Release, sp *mvcc.Namespace) bool {
 	return true
 }
 
-func (m *Machine) deleteRelease(f *logcmd.DeleteRelease) model.Result {
-	sp := m.space(f.Namespace)
-	r := mvcc.FindRelease(sp.AllReleases(), f.Name)
+func (m *Machine) applyDeleteRelease(f *logcmd.DeleteRelease) model.Result {
+	ns := m.namespace(f.Namespace)
+	r := mvcc.FindRelease(ns.AllReleases(), f.Name)
 	if r == nil || !strings.HasPrefix(r.Prefix, f.Within) {
 		return model.Result{Outcome: model.OutcomeNoRelease, Revision: m.revision}
 	}
-	if sp.Serves(r.Name) {
+	if ns.Serves(r.Name) {
 		return model.Result{Outcome: model.OutcomeReleaseInUse, Revision: m.revision}
 	}
 	for _, p := range mvcc.ReleaseContent(r).Entries.Scan {
 		m.authors.Release(p.Author())
 	}
-	at := slices.Index(sp.Releases, r)
-	return m.setReleases(sp, slices.Concat(sp.Releases[:at], sp.Releases[at+1:]), -r.Bytes())
+	at := slices.Index(ns.Releases, r)
+	return m.setReleases(ns, slices.Concat(ns.Releases[:at], ns.Releases[at+1:]), -r.Bytes())
 }
 
 // setReleases replaces a namespace's releases as one revision.
-func (m *Machine) setReleases(sp *mvcc.Namespace, releases []*mvcc.Release, growth int64) model.Result {
-	m.mark()
-	m.open(sp.Name).Releases = releases
-	sp.Bytes += growth
+func (m *Machine) setReleases(ns *mvcc.Namespace, releases []*mvcc.Release, growth int64) model.Result {
+	m.commitEmptyRevision()
+	m.mutableNamespace(ns.Name).Releases = releases
+	ns.Bytes += growth
 	m.bytes += growth
-	m.release(sp)
+	m.deleteIfEmpty(ns)
 	return model.Result{Outcome: model.OutcomeApplied, Revision: m.revision}
 }

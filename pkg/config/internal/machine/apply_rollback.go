@@ -11,9 +11,9 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config/internal/mvcc"
 )
 
-// rollback carries a rollback out. Result.Current is the oldest revision that
-// could be gone back to when To is pruned.
-func (m *Machine) rollback(f *logcmd.Rollback) model.Result {
+// applyRollback rolls a prefix back to revision f.To. If f.To is pruned, Result.Current is the oldest readable
+// revision.
+func (m *Machine) applyRollback(f *logcmd.Rollback) model.Result {
 	result := model.Result{Outcome: model.OutcomeApplied, Revision: m.revision}
 	switch {
 	case f.To < m.history.Floor(f.Namespace):
@@ -26,38 +26,38 @@ func (m *Machine) rollback(f *logcmd.Rollback) model.Result {
 	return m.writeBack(f, nil)
 }
 
-// writeBack restores the keys from a release, or from f.To if that is nil.
+// writeBack restores the keys from release or, if release is nil, from revision f.To.
 func (m *Machine) writeBack(f *logcmd.Rollback, release *mvcc.Release) model.Result {
 	result := model.Result{Revision: m.revision}
-	sp := m.space(f.Namespace)
-	result.Outcome, result.Current = CheckRollbackBase(sp, f, &m.history.Journal, m.revision)
+	ns := m.namespace(f.Namespace)
+	result.Outcome, result.Current = CheckRollbackBase(ns, f, &m.history.Journal, m.revision)
 	if result.Outcome != model.OutcomeApplied {
 		return result
 	}
-	writes, ok := RollbackWrites(sp, f, release, &m.history.Journal, m.revision,
+	writes, ok := RollbackWrites(ns, f, release, &m.history.Journal, m.revision,
 		func(now, then *model.Entry) *model.Entry {
 			if then == nil {
 				return m.tombstone(now)
 			}
-			return m.successor(now, then.Key, then.Value, then.MediaType)
+			return m.nextEntry(now, then.Key, then.Value, then.MediaType)
 		})
 	if !ok {
 		result.Outcome = model.OutcomeTooLarge
 		return result
 	}
-	result.Outcome = m.offer(f.Namespace, f.Reason, writes...)
+	result.Outcome = m.tryCommit(f.Namespace, f.Reason, writes...)
 	if result.Outcome == model.OutcomeApplied {
 		result.Revision, result.Changes = m.revision, uint32(len(writes))
 	}
 	return result
 }
 
-// CheckRollbackBase is OutcomeApplied when the keys of a rollback read as they did at the
-// revision that it was decided at, and otherwise why not, with the revision of the
-// first that doesn't.
+// CheckRollbackBase returns OutcomeApplied if f.From is 0, or if the keys under the prefix still have the
+// content that they had at f.From. Otherwise it returns OutcomeConflict with the first changed key's revision,
+// or OutcomeTooLarge if there are too many keys to compare.
 func CheckRollbackBase(
 	s *mvcc.Namespace, f *logcmd.Rollback, j *mvcc.Journal, revision uint64,
-) (is model.Outcome, current uint64) {
+) (outcome model.Outcome, current uint64) {
 	if f.From == 0 {
 		return model.OutcomeApplied, 0
 	}
@@ -74,9 +74,8 @@ func CheckRollbackBase(
 	return model.OutcomeApplied, 0
 }
 
-// RollbackWrites returns the writes that take the keys of a rollback back, each with what
-// next makes of the live entry and the one to put back, nil for none; and not ok
-// when they are more than one revision takes.
+// RollbackWrites returns the writes of a rollback. next builds each new entry from the live entry and the entry
+// to restore; nil means an absent key. ok is false if the rollback exceeds the limits of one revision.
 func RollbackWrites(
 	s *mvcc.Namespace,
 	f *logcmd.Rollback, release *mvcc.Release, j *mvcc.Journal, revision uint64,
@@ -110,8 +109,8 @@ func RollbackWrites(
 	return writes, true
 }
 
-func (m *Machine) rollbackToRelease(f *logcmd.ReleaseRollback) model.Result {
-	r := mvcc.FindRelease(m.space(f.Namespace).AllReleases(), f.Release)
+func (m *Machine) applyRollbackToRelease(f *logcmd.ReleaseRollback) model.Result {
+	r := mvcc.FindRelease(m.namespace(f.Namespace).AllReleases(), f.Release)
 	if r == nil || r.CreateRevision != f.CreateRevision || mvcc.CheckReleasePrefix(r, f.Namespace, f.Prefix) != nil {
 		return model.Result{Outcome: model.OutcomeNoRelease, Revision: m.revision}
 	}
@@ -125,8 +124,8 @@ func (m *Machine) rollbackToRelease(f *logcmd.ReleaseRollback) model.Result {
 	return result
 }
 
-// revert applies a revert. With OutcomeConflict, Result.Current is the first changed key's revision.
-func (m *Machine) revert(f *logcmd.Revert) model.Result {
+// applyRevert applies a revert. With OutcomeConflict, Result.Current is the first changed key's revision.
+func (m *Machine) applyRevert(f *logcmd.Revert) model.Result {
 	result := model.Result{Revision: m.revision}
 	if floor := m.history.Floor(f.Namespace); f.Revision <= floor {
 		result.Outcome, result.Current = model.OutcomePruned, floor
@@ -137,7 +136,7 @@ func (m *Machine) revert(f *logcmd.Revert) model.Result {
 		result.Outcome = model.OutcomeNotFound
 		return result
 	}
-	undos := m.space(f.Namespace).Undos(&m.history.Journal, r)
+	undos := m.namespace(f.Namespace).Undos(&m.history.Journal, r)
 	if at := slices.IndexFunc(undos, func(u mvcc.Undo) bool { return u.Conflict }); at >= 0 {
 		result.Outcome, result.Current = model.OutcomeConflict, model.ModRevisionOf(undos[at].Now)
 		return result
@@ -151,11 +150,11 @@ func (m *Machine) revert(f *logcmd.Revert) model.Result {
 		if u.Then == nil {
 			writes[i] = mvcc.Write{Old: u.Now, Next: m.tombstone(u.Now)}
 		} else {
-			writes[i] = mvcc.Write{Old: u.Now, Next: m.successor(u.Now, u.Key, u.Then.Value, u.Then.MediaType)}
+			writes[i] = mvcc.Write{Old: u.Now, Next: m.nextEntry(u.Now, u.Key, u.Then.Value, u.Then.MediaType)}
 		}
 	}
-	reason := cmp.Or(m.turn.reason, fmt.Sprintf("revert of revision %d", f.Revision))
-	result.Outcome = m.offer(f.Namespace, reason, writes...)
+	reason := cmp.Or(m.current.reason, fmt.Sprintf("revert of revision %d", f.Revision))
+	result.Outcome = m.tryCommit(f.Namespace, reason, writes...)
 	if result.Outcome == model.OutcomeApplied {
 		result.Revision, result.Changes = m.revision, uint32(len(writes)) // at most MaxRevisionChanges
 	}

@@ -11,25 +11,25 @@ import (
 )
 
 const (
-	// maxAllSchemaBytes is what those of all namespaces may take.
+	// maxAllSchemaBytes limits the total size of all namespaces' schemas.
 	maxAllSchemaBytes = 64 << 20
-	// schemaOverheadBytes is what a schema counts beside its document.
+	// schemaOverheadBytes is charged for each schema in addition to its prefix and document.
 	schemaOverheadBytes = 256
-	// untouchedSteps is how much of the journal one index looks through.
-	untouchedSteps = 65_536
+	// maxSchemaScanSteps limits the revisions and changes that noPutsSince scans.
+	maxSchemaScanSteps = 65_536
 )
 
 func schemaQuotaBytes(a *mvcc.AttachedSchema) int64 {
 	return schemaOverheadBytes + int64(len(a.Prefix)+len(a.Document))
 }
 
-// attachSchema attaches a schema, provided that the values under its prefix are
-// those that were validated by it.
-func (m *Machine) attachSchema(f *logcmd.AttachSchema) model.Result {
-	sp := m.space(f.Namespace)
-	at, old := sp.Schema(f.Prefix)
+// applyAttachSchema attaches a schema, unless a value under its prefix was written after the proposer validated
+// the values.
+func (m *Machine) applyAttachSchema(f *logcmd.AttachSchema) model.Result {
+	ns := m.namespace(f.Namespace)
+	at, old := ns.Schema(f.Prefix)
 	next := &mvcc.AttachedSchema{
-		Prefix: f.Prefix, Document: f.Document, Revision: m.revision + 1, TimeMillis: m.turn.stamp.TimeMillis,
+		Prefix: f.Prefix, Document: f.Document, Revision: m.revision + 1, TimeMillis: m.current.stamp.TimeMillis,
 	}
 	result := model.Result{Revision: m.revision}
 	growth := schemaQuotaBytes(next)
@@ -41,31 +41,31 @@ func (m *Machine) attachSchema(f *logcmd.AttachSchema) model.Result {
 	case !model.NewPrecondition(f.IfKind, f.IfRevision).Allows(result.Current):
 		result.Outcome = model.OutcomeConflict
 		return result
-	case old == nil && sp != nil && len(sp.Schemas) >= model.MaxSchemas, m.schemaBytes+growth > maxAllSchemaBytes:
+	case old == nil && ns != nil && len(ns.Schemas) >= model.MaxSchemas, m.schemaBytes+growth > maxAllSchemaBytes:
 		result.Outcome = model.OutcomeTooMany
 		return result
-	case !m.untouched(f.Namespace, f.Prefix, m.turn.validated):
+	case !m.noPutsSince(f.Namespace, f.Prefix, m.current.validated):
 		result.Outcome = model.OutcomeSchemaRace
 		return result
 	}
-	m.note(channel.Event{Kinds: []string{"schema"}, Prefix: f.Prefix})
-	m.mark()
-	sp = m.open(f.Namespace)
-	// Views hold the list as it was.
-	sp.Schemas = slices.Clone(sp.Schemas)
+	m.attachEvent(channel.Event{Kinds: []string{"schema"}, Prefix: f.Prefix})
+	m.commitEmptyRevision()
+	ns = m.mutableNamespace(f.Namespace)
+	// Published views share the old slice.
+	ns.Schemas = slices.Clone(ns.Schemas)
 	if old == nil {
-		sp.Schemas = slices.Insert(sp.Schemas, at, next)
+		ns.Schemas = slices.Insert(ns.Schemas, at, next)
 	} else {
-		sp.Schemas[at] = next
+		ns.Schemas[at] = next
 	}
-	sp.SchemaRevision = m.revision
+	ns.SchemaRevision = m.revision
 	m.schemaBytes += growth
 	result.Outcome, result.Revision = model.OutcomeApplied, m.revision
 	return result
 }
 
-func (m *Machine) detachSchema(f *logcmd.DetachSchema) model.Result {
-	at, old := m.space(f.Namespace).Schema(f.Prefix)
+func (m *Machine) applyDetachSchema(f *logcmd.DetachSchema) model.Result {
+	at, old := m.namespace(f.Namespace).Schema(f.Prefix)
 	result := model.Result{Revision: m.revision}
 	if old != nil {
 		result.Current = old.Revision
@@ -78,35 +78,35 @@ func (m *Machine) detachSchema(f *logcmd.DetachSchema) model.Result {
 		result.Outcome = model.OutcomeNotFound
 		return result
 	}
-	m.note(channel.Event{Kinds: []string{"schema"}, Prefix: f.Prefix})
-	m.mark()
-	sp := m.open(f.Namespace)
-	sp.Schemas = slices.Delete(slices.Clone(sp.Schemas), at, at+1)
-	sp.SchemaRevision = m.revision
-	if len(sp.Schemas) == 0 {
-		// Whoever finds no schema validates by none, whenever there was one.
-		sp.Schemas, sp.SchemaRevision = nil, 0
+	m.attachEvent(channel.Event{Kinds: []string{"schema"}, Prefix: f.Prefix})
+	m.commitEmptyRevision()
+	ns := m.mutableNamespace(f.Namespace)
+	ns.Schemas = slices.Delete(slices.Clone(ns.Schemas), at, at+1)
+	ns.SchemaRevision = m.revision
+	if len(ns.Schemas) == 0 {
+		// A writer that finds no schema sends Validated 0, even if the namespace had schemas before.
+		ns.Schemas, ns.SchemaRevision = nil, 0
 	}
 	m.schemaBytes -= schemaQuotaBytes(old)
-	m.release(sp)
+	m.deleteIfEmpty(ns)
 	result.Outcome, result.Revision = model.OutcomeApplied, m.revision
 	return result
 }
 
-// untouched tells whether no value was written under a prefix after a revision.
-// When that is not in history any more, or too much is, the answer is no.
-func (m *Machine) untouched(namespace, prefix string, since uint64) bool {
+// noPutsSince reports whether no value was written under prefix after revision since. It also returns false if
+// those revisions are pruned, or too many to scan.
+func (m *Machine) noPutsSince(namespace, prefix string, since uint64) bool {
 	if since < m.history.Floor(namespace) || since > m.revision {
 		return false
 	}
 	steps := 0
 	for r := range m.history.Journal.From(since + 1) {
 		steps += 1 + r.Changes
-		if steps > untouchedSteps {
+		if steps > maxSchemaScanSteps {
 			return false
 		}
-		for place := range r.Changes {
-			if !r.Deleted(place) && r.Namespace() == namespace && strings.HasPrefix(r.Key(place), prefix) {
+		for changeIndex := range r.Changes {
+			if !r.Deleted(changeIndex) && r.Namespace() == namespace && strings.HasPrefix(r.Key(changeIndex), prefix) {
 				return false
 			}
 		}
@@ -114,9 +114,9 @@ func (m *Machine) untouched(namespace, prefix string, since uint64) bool {
 	return true
 }
 
-// validated tells whether a space has the schemas by which the values of the
-// command that is carried out were validated. What writes none needs none.
-func (m *Machine) validated(sp *mvcc.Namespace, writes []mvcc.Write) bool {
-	return m.turn.validated == mvcc.SchemaRevisionOf(sp) ||
+// isValidationCurrent reports whether the current command was validated against the namespace's current schemas.
+// Deletes need no validation.
+func (m *Machine) isValidationCurrent(ns *mvcc.Namespace, writes []mvcc.Write) bool {
+	return m.current.validated == mvcc.SchemaRevisionOf(ns) ||
 		!slices.ContainsFunc(writes, func(w mvcc.Write) bool { return !w.Next.Deleted() })
 }

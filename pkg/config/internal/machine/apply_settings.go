@@ -11,8 +11,8 @@ import (
 // it.
 const MaxConfiguredNamespaces = 10_000
 
-// putSettings carries out a change of the store's settings.
-func (m *Machine) putSettings(f *logcmd.PutSettings) model.Result {
+// applyPutSettings replaces the store's settings.
+func (m *Machine) applyPutSettings(f *logcmd.PutSettings) model.Result {
 	result := model.Result{Revision: m.revision, Current: m.settingsRevision}
 	if !model.NewPrecondition(f.IfKind, f.IfRevision).Allows(result.Current) {
 		result.Outcome = model.OutcomeConflict
@@ -23,7 +23,7 @@ func (m *Machine) putSettings(f *logcmd.PutSettings) model.Result {
 		level = m.settings.FeatureLevel
 	}
 	if level > m.maxLevel {
-		m.fault = m.unknownLevel(level)
+		m.fault = m.unknownLevelError(level)
 		result.Outcome = model.OutcomeUnknownCommand
 		return result
 	}
@@ -35,60 +35,61 @@ func (m *Machine) putSettings(f *logcmd.PutSettings) model.Result {
 		QuotaBytes: f.QuotaBytes, HistoryAgeMillis: f.HistoryAgeMillis, HistoryRevisions: f.HistoryRevisions,
 		HistoryBytes: f.HistoryBytes, IdempotencyWindowMillis: f.IdempotencyWindowMillis, FeatureLevel: level,
 	}
-	m.mark()
+	m.commitEmptyRevision()
 	m.settingsRevision = m.revision
 	result.Outcome, result.Revision = model.OutcomeApplied, m.revision
 	return result
 }
 
-// putNamespaceSettings carries out a change of a namespace's settings.
-func (m *Machine) putNamespaceSettings(f *logcmd.PutNamespaceSettings) model.Result {
+// applyPutNamespaceSettings replaces a namespace's settings. Zero settings remove them.
+func (m *Machine) applyPutNamespaceSettings(f *logcmd.PutNamespaceSettings) model.Result {
 	result := model.Result{Revision: m.revision}
-	if sp := m.space(f.Namespace); sp != nil {
-		result.Current = sp.SettingsRevision
+	if ns := m.namespace(f.Namespace); ns != nil {
+		result.Current = ns.SettingsRevision
 	}
 	next := model.NamespaceSettings{QuotaBytes: f.QuotaBytes}
-	remove, had := next == model.NamespaceSettings{}, result.Current != 0
+	remove, hadSettings := next == model.NamespaceSettings{}, result.Current != 0
 	switch {
 	case !model.NewPrecondition(f.IfKind, f.IfRevision).Allows(result.Current):
 		result.Outcome = model.OutcomeConflict
 		return result
-	case remove && !had:
+	case remove && !hadSettings:
 		result.Outcome = model.OutcomeNotFound
 		return result
-	case !had && m.configured >= MaxConfiguredNamespaces:
+	case !hadSettings && m.configured >= MaxConfiguredNamespaces:
 		result.Outcome = model.OutcomeTooMany
 		return result
 	}
-	m.mark()
-	sp := m.open(f.Namespace)
-	sp.Settings, sp.SettingsRevision = next, m.revision
+	m.commitEmptyRevision()
+	ns := m.mutableNamespace(f.Namespace)
+	ns.Settings, ns.SettingsRevision = next, m.revision
 	switch {
 	case remove:
-		sp.SettingsRevision = 0
+		ns.SettingsRevision = 0
 		m.configured--
-		m.release(sp)
-	case !had:
+		m.deleteIfEmpty(ns)
+	case !hadSettings:
 		m.configured++
 	}
 	result.Outcome, result.Revision = model.OutcomeApplied, m.revision
 	return result
 }
 
-func (m *Machine) firstLevel(f *logcmd.FirstLevel) model.Result {
+// applyFirstLevel raises the feature level of a store that is still at revision 0. It creates no revision.
+func (m *Machine) applyFirstLevel(f *logcmd.FirstLevel) model.Result {
 	switch {
 	case m.revision != 0:
 		return model.Result{Outcome: model.OutcomeConflict, Revision: m.revision}
 	case f.Level > m.maxLevel:
-		m.fault = m.unknownLevel(f.Level)
+		m.fault = m.unknownLevelError(f.Level)
 		return model.Result{Outcome: model.OutcomeUnknownCommand}
 	}
 	m.settings.FeatureLevel = max(m.settings.FeatureLevel, f.Level)
 	return model.Result{Outcome: model.OutcomeApplied}
 }
 
-// unknownLevel returns the fault of a state that is told to go beyond maxLevel.
-func (m *Machine) unknownLevel(level uint64) error {
+// unknownLevelError returns the fatal error for a command that raises the feature level above maxLevel.
+func (m *Machine) unknownLevelError(level uint64) error {
 	return fmt.Errorf("apply index %d: %w: it raises the feature level to %d, but this version supports up to %d; upgrade this member",
 		m.index+1, model.ErrUnknownCommand, level, m.maxLevel)
 }

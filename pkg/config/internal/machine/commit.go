@@ -7,13 +7,13 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config/internal/mvcc"
 )
 
-// successor returns the entry that a put makes of a key with the next revision;
-// old is the live one, nil when the key is absent.
-func (m *Machine) successor(old *model.Entry, key string, value []byte, mediaType string) *model.Entry {
+// nextEntry returns the entry that a put creates at the next revision. old is the live entry, or nil if the key
+// is absent.
+func (m *Machine) nextEntry(old *model.Entry, key string, value []byte, mediaType string) *model.Entry {
 	next := &model.Entry{
 		Key: key, Value: value, MediaType: mediaType,
 		CreateRevision: m.revision + 1, ModRevision: m.revision + 1, Version: 1,
-		TimeMillis: m.turn.stamp.TimeMillis,
+		TimeMillis: m.current.stamp.TimeMillis,
 	}
 	if old != nil {
 		next.Key, next.CreateRevision, next.Version = old.Key, old.CreateRevision, old.Version+1
@@ -23,108 +23,108 @@ func (m *Machine) successor(old *model.Entry, key string, value []byte, mediaTyp
 
 // tombstone returns the entry that deletes a key with the next revision.
 func (m *Machine) tombstone(old *model.Entry) *model.Entry {
-	return &model.Entry{Key: old.Key, ModRevision: m.revision + 1, TimeMillis: m.turn.stamp.TimeMillis}
+	return &model.Entry{Key: old.Key, ModRevision: m.revision + 1, TimeMillis: m.current.stamp.TimeMillis}
 }
 
-// offer commits writes of different keys of a namespace, unless their values
-// were validated by other schemas or the quotas don't allow what they add. No
-// writes make no revision.
-func (m *Machine) offer(namespace, reason string, writes ...mvcc.Write) model.Outcome {
+// tryCommit commits writes to distinct keys of a namespace. It rejects them if the schemas have changed since
+// validation, or if they exceed a quota. Without writes, it creates no revision.
+func (m *Machine) tryCommit(namespace, reason string, writes ...mvcc.Write) model.Outcome {
 	if len(writes) == 0 {
 		return model.OutcomeApplied
 	}
-	sp := m.space(namespace)
-	if !m.validated(sp, writes) {
+	ns := m.namespace(namespace)
+	if !m.isValidationCurrent(ns, writes) {
 		return model.OutcomeSchemaRace
 	}
-	growth := sp.Growth(writes...)
-	if refusal := mvcc.CheckQuota(&m.settings, sp, m.bytes, growth); refusal != model.OutcomeApplied {
-		return refusal
+	growth := ns.Growth(writes...)
+	if outcome := mvcc.CheckQuota(&m.settings, ns, m.bytes, growth); outcome != model.OutcomeApplied {
+		return outcome
 	}
 	m.commit(namespace, reason, growth, writes...)
 	return model.OutcomeApplied
 }
 
-// commit carries out writes of different keys of a namespace as one revision.
-// Whatever changes keys comes through here, and nothing is refused any more:
-// growth is what the writes were found to add.
+// commit applies writes to distinct keys of a namespace as one revision. Every change of a key goes through
+// commit, which can't fail. growth is the number of live bytes that the writes add.
 func (m *Machine) commit(namespace, reason string, growth int64, writes ...mvcc.Write) {
 	m.revision++
-	sp := m.open(namespace)
+	ns := m.mutableNamespace(namespace)
 	m.bytes += growth
-	sp.Bytes += growth
-	m.keys -= sp.Entries.Len()
+	ns.Bytes += growth
+	m.keys -= ns.Entries.Len()
 	revision := &mvcc.PackedRevision{
-		Namespace: sp.Name, Reason: reason, Changes: make([]mvcc.PackedChange, len(writes)),
+		Namespace: ns.Name, Reason: reason, Changes: make([]mvcc.PackedChange, len(writes)),
 	}
 	author := m.authorID()
 	for i, w := range writes {
 		c := &revision.Changes[i]
 		c.Key, c.After = w.Next.Key, mvcc.Pack(w.Next, i, author)
 		if w.Next.Deleted() {
-			c.Before, _ = sp.Entries.Delete(c.Key)
-			m.bury(sp, c.Key, c.After)
+			c.Before, _ = ns.Entries.Delete(c.Key)
+			m.addTombstone(ns, c.Key, c.After)
 			revision.Deletes = true
 		} else {
-			c.Before, _ = sp.Entries.Set(c.Key, c.After)
+			c.Before, _ = ns.Entries.Set(c.Key, c.After)
 			if c.Before == nil {
-				c.Before = m.unbury(sp, c.Key)
+				c.Before = m.removeTombstone(ns, c.Key)
 			}
 		}
 		m.authors.RetainChange(c)
-		m.changes.Add(sp.Name, c.Key)
+		m.changes.Add(ns.Name, c.Key)
 		revision.Bytes += c.QuotaBytes()
-		kept := m.history.Compact(sp.Name, c.Before)
-		c.Before, c.Delta = kept.Head, kept.Delta
+		version := m.history.Compact(ns.Name, c.Before)
+		c.Before, c.Delta = version.Head, version.Delta
 	}
-	m.keys += sp.Entries.Len()
-	m.record(revision)
+	m.keys += ns.Entries.Len()
+	m.recordRevision(revision)
 }
 
-// open returns the content of a namespace, made if it has none, to be changed.
-func (m *Machine) open(namespace string) *mvcc.Namespace {
-	sp := m.space(namespace)
-	if sp == nil {
-		sp = mvcc.NewNamespace(namespace)
-		m.spaces.Set(sp.Name, sp)
+// mutableNamespace returns a namespace, creating it if needed, and marks it for the next Freeze.
+func (m *Machine) mutableNamespace(namespace string) *mvcc.Namespace {
+	ns := m.namespace(namespace)
+	if ns == nil {
+		ns = mvcc.NewNamespace(namespace)
+		m.namespaces.Set(ns.Name, ns)
 	}
-	m.touched[sp.Name] = struct{}{}
-	return sp
+	m.dirty[ns.Name] = struct{}{}
+	return ns
 }
 
-// release forgets a namespace that holds nothing any more.
-func (m *Machine) release(sp *mvcc.Namespace) {
-	if sp.Empty() {
-		m.spaces.Delete(sp.Name)
+// deleteIfEmpty removes a namespace that holds nothing any more.
+func (m *Machine) deleteIfEmpty(ns *mvcc.Namespace) {
+	if ns.Empty() {
+		m.namespaces.Delete(ns.Name)
 	}
 }
 
-// record adds the newest revision to the journal, with the weight of its changes.
-func (m *Machine) record(r *mvcc.PackedRevision) {
-	r.Number, r.TimeMillis, r.AgeMillis = m.revision, m.turn.stamp.TimeMillis, m.history.AgeMillis
+// recordRevision completes r from the current command, and appends it to history. r.Bytes must already count r's
+// changes.
+func (m *Machine) recordRevision(r *mvcc.PackedRevision) {
+	r.Number, r.TimeMillis, r.AgeMillis = m.revision, m.current.stamp.TimeMillis, m.history.AgeMillis
 	if len(r.Changes) == 0 && m.settings.FeatureLevel >= model.FloorLevel {
-		r.Namespace = m.turn.namespace
+		r.Namespace = m.current.namespace
 	}
-	r.Reason = cmp.Or(r.Reason, m.turn.reason)
+	r.Reason = cmp.Or(r.Reason, m.current.reason)
 	r.Bytes += model.RevisionOverheadBytes + int64(len(r.Reason))
 	r.Author = m.authorID()
 	m.authors.Retain(r.Author)
 	m.history.Push(r)
-	m.turn.added += r.Bytes
+	m.current.added += r.Bytes
 }
 
-// bury keeps the tombstone of a key that is no longer live.
-func (c *contents) bury(sp *mvcc.Namespace, key string, tombstone mvcc.PackedEntry) {
-	if sp.Tombstones.Len() == 0 {
+// addTombstone stores the tombstone of a deleted key. History is charged a namespace's overhead while the
+// namespace has tombstones.
+func (c *contents) addTombstone(ns *mvcc.Namespace, key string, tombstone mvcc.PackedEntry) {
+	if ns.Tombstones.Len() == 0 {
 		c.history.Bytes += model.NamespaceOverheadBytes
 	}
-	sp.Tombstones.Set(key, tombstone)
+	ns.Tombstones.Set(key, tombstone)
 }
 
-// unbury forgets the tombstone of a key and returns it, nil if there is none.
-func (c *contents) unbury(sp *mvcc.Namespace, key string) mvcc.PackedEntry {
-	tombstone, there := sp.Tombstones.Delete(key)
-	if there && sp.Tombstones.Len() == 0 {
+// removeTombstone removes and returns a key's tombstone, or nil if there is none.
+func (c *contents) removeTombstone(ns *mvcc.Namespace, key string) mvcc.PackedEntry {
+	tombstone, found := ns.Tombstones.Delete(key)
+	if found && ns.Tombstones.Len() == 0 {
 		c.history.Bytes -= model.NamespaceOverheadBytes
 	}
 	return tombstone
@@ -132,19 +132,19 @@ func (c *contents) unbury(sp *mvcc.Namespace, key string) mvcc.PackedEntry {
 
 // authorID returns the ID of the current command's author. The caller must retain it.
 func (m *Machine) authorID() uint64 {
-	id := m.authors.Ids[m.turn.Author]
-	if id == 0 && m.turn.Author != "" {
+	id := m.authors.Ids[m.current.Author]
+	if id == 0 && m.current.Author != "" {
 		last, _, _ := m.authors.Names.Max()
 		id = last + 1
-		m.authors.Add(id, m.turn.Author)
+		m.authors.Add(id, m.current.Author)
 	}
 	return id
 }
 
-// mark makes a revision that changes no key. It has its place in the journal, so
-// that no number is missing there.
-func (m *Machine) mark() {
+// commitEmptyRevision creates a revision that changes no key. The journal records it too, so that no revision
+// number is missing.
+func (m *Machine) commitEmptyRevision() {
 	m.revision++
-	m.changes.Overflow() // Whoever waits for the revision is to look.
-	m.record(&mvcc.PackedRevision{})
+	m.changes.Overflow() // Wake all watchers, because some may be waiting for this revision.
+	m.recordRevision(&mvcc.PackedRevision{})
 }

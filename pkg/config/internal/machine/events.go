@@ -17,30 +17,30 @@ const (
 	maxEventBytes = 4096 + model.MaxLayers*(model.MaxKeyBytes+1)
 )
 
-// note attaches an event to the next revision.
-func (m *Machine) note(e channel.Event) {
+// attachEvent attaches an event to the next revision.
+func (m *Machine) attachEvent(e channel.Event) {
 	if len(e.Kinds) == 0 || m.settings.FeatureLevel < model.EventLevel {
 		return
 	}
 	prefixAndLayers := strings.Join(slices.Concat([]string{e.Prefix}, e.Layers), model.LayerSeparator)
 	fields := []string{
-		m.turn.reason, strings.Join(e.Kinds, " "), prefixAndLayers, e.Channel, e.Release, e.Stable,
+		m.current.reason, strings.Join(e.Kinds, " "), prefixAndLayers, e.Channel, e.Release, e.Stable,
 		strconv.FormatUint(e.Rollout, 10), e.Cause,
 	}
 	if e.Policy != "" {
 		fields = append(fields, e.Policy)
 	}
-	m.turn.reason = strings.Join(fields, eventSeparator)
+	m.current.reason = strings.Join(fields, eventSeparator)
 }
 
-// noteChannel attaches the event of a channel's change to the next revision.
-func (m *Machine) noteChannel(old, next *channel.Channel) {
+// attachChannelEvent attaches the event of a channel's change to the next revision.
+func (m *Machine) attachChannelEvent(old, next *channel.Channel) {
 	e := channel.RolloutEvent(old, next, m.revision)
 	if m.settings.FeatureLevel >= model.PolicyEventLevel {
 		e = channel.WithPolicyChange(e, old, next)
 	}
 	e.Layers = cmp.Or(next, old).Policy.Layers
-	m.note(e)
+	m.attachEvent(e)
 }
 
 // DecodeReason returns a stored reason without its event.
@@ -55,7 +55,7 @@ func DecodeEvent(stored string) channel.Event {
 	if len(f) < 8 {
 		return channel.Event{}
 	}
-	rollout, _ := strconv.ParseUint(f[6], 10, 64) // note wrote it.
+	rollout, _ := strconv.ParseUint(f[6], 10, 64) // attachEvent wrote a valid number.
 	prefix, layers, _ := strings.Cut(f[2], model.LayerSeparator)
 	e := channel.Event{
 		Kinds: strings.Fields(f[1]), Prefix: prefix, Layers: model.LayerList(layers).List(), Channel: f[3],

@@ -47,21 +47,21 @@ func (f *Frozen) allChannels(yield func(string, *channel.Channel) bool) {
 
 // Freeze returns an immutable copy of the state. It copies only the namespaces that changed.
 func (m *Machine) Freeze() Frozen {
-	for name := range m.touched {
-		if sp := m.space(name); sp != nil {
-			m.frozen.Set(name, sp.Freeze())
+	for name := range m.dirty {
+		if ns := m.namespace(name); ns != nil {
+			m.frozen.Set(name, ns.Freeze())
 		} else {
 			m.frozen.Delete(name)
 		}
 	}
-	clear(m.touched)
+	clear(m.dirty)
 	view := Frozen{
 		Index: m.index, Revision: m.revision, Hash: m.hash, HashVersion: m.hashVersion, LiveBytes: m.bytes,
 		Keys:         m.keys,
 		HistoryBytes: m.history.Bytes, Settings: m.settings, SettingsRevision: m.settingsRevision,
-		KeptResults: m.kept.byIndex.Len(), Oldest: m.history.Oldest,
-		KeptBytes: m.kept.bytes, IdempotencyShares: m.kept.freezeShares(), SchemaBytes: m.schemaBytes,
-		Namespaces: m.frozen.Copy(), Journal: m.history.Journal.Freeze(), Fault: m.fault, Rewinds: m.setBacks,
+		KeptResults: m.idempotency.byIndex.Len(), Oldest: m.history.Oldest,
+		KeptBytes: m.idempotency.bytes, IdempotencyShares: m.idempotency.freezeShares(), SchemaBytes: m.schemaBytes,
+		Namespaces: m.frozen.Copy(), Journal: m.history.Journal.Freeze(), Fault: m.fault, Rewinds: m.rewinds,
 		Corrections: m.corrections,
 	}
 	view.Restores = m.restores
@@ -76,13 +76,13 @@ func (m *Machine) Freeze() Frozen {
 	return view
 }
 
-// cleanupMillis returns 0 if pruning is unfinished. Otherwise it returns the time
-// until the oldest kept answer expires, or the maximum if there is none.
+// cleanupMillis returns the time until the state needs cleanup. That is 0 if pruning is unfinished, and
+// otherwise the time until the oldest idempotency record expires, or MaxUint64 without records.
 func (m *Machine) cleanupMillis() uint64 {
-	if _, _, unfinished := m.surplus(); unfinished {
+	if _, _, unfinished := m.nextToPrune(); unfinished {
 		return 0
 	}
-	_, oldest, ok := m.kept.byIndex.Min()
+	_, oldest, ok := m.idempotency.byIndex.Min()
 	if !ok {
 		return math.MaxUint64
 	}

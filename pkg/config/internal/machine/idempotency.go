@@ -10,41 +10,38 @@ import (
 )
 
 const (
-	// MaxKeptResults is how many results of writes with an idempotency key are
-	// kept in one namespace.
+	// MaxKeptResults limits the idempotency records of one namespace.
 	MaxKeptResults = 65_536
-	// MaxIdempotencyBytes is what those of all namespaces may take: some ten namespaces
-	// at their limit.
+	// MaxIdempotencyBytes limits the records of all namespaces. It fits about ten full namespaces.
 	MaxIdempotencyBytes = 256 << 20
-	// IdempotencyOverheadBytes is what a result counts beside its names.
+	// IdempotencyOverheadBytes is charged for each record in addition to its namespace and key.
 	IdempotencyOverheadBytes = 384
-	// IdempotencyOperationBytes is what each operation of a transaction counts there.
+	// IdempotencyOperationBytes is charged for each operation in a transaction's record.
 	IdempotencyOperationBytes = 24
-	// expirySteps is how many results each index drops at most. An index adds
-	// one, so there is never more to drop than for some indexes.
+	// expirySteps limits the records that expire at one log index. An index adds at most one record, so expiry
+	// soon catches up.
 	expirySteps = 256
 )
 
-// keptResult is what a write with an idempotency key came to. It never changes.
+// idempotencyRecord is the immutable result of a write with an idempotency key.
 //
-// What was refused for what the store held (ErrConflict, ErrNotFound, ErrQuota
-// and the like) is kept as well: whoever sends a write again because the answer
-// was lost gets that answer, whatever has changed since.
-type keptResult struct {
-	// index is that of the log that carried the write out, and ageMillis what the
-	// history's clock showed.
-	index     uint64
+// Rejections that depend on the store's content, such as ErrConflict, ErrNotFound and ErrQuota, are recorded
+// too. So a client that retries after a lost response gets the original result, whatever has changed since.
+type idempotencyRecord struct {
+	// index is the log index of the write.
+	index uint64
+	// ageMillis is History.AgeMillis at that index.
 	ageMillis uint64
-	name      keptName
-	// fingerprint tells the write from others.
+	name      idempotencyKey
+	// fingerprint distinguishes a retry from another write with the same key.
 	fingerprint [sha256.Size]byte
 	result      model.Result
 }
 
-// keptName is a client's key in a namespace.
-type keptName struct{ namespace, key string }
+// idempotencyKey is a client's key in a namespace.
+type idempotencyKey struct{ namespace, key string }
 
-func (k *keptResult) chargeBytes() int64 {
+func (k *idempotencyRecord) chargeBytes() int64 {
 	bytes := IdempotencyOverheadBytes + int64(len(k.name.namespace)+len(k.name.key))
 	if k.result.Txn != nil {
 		bytes += IdempotencyOperationBytes * int64(len(k.result.Txn.Operations))
@@ -52,12 +49,12 @@ func (k *keptResult) chargeBytes() int64 {
 	return bytes
 }
 
-// keptResults are the results that are kept for writes with an idempotency key.
-type keptResults struct {
-	// byIndex holds them in the order in which they expire. Snapshots copy it.
-	byIndex btree.Map[uint64, *keptResult]
-	byName  map[keptName]*keptResult
-	// counts holds the number of each namespace.
+// idempotencyTable holds the idempotency records of all namespaces.
+type idempotencyTable struct {
+	// byIndex holds the records in order of expiry. Snapshots copy it.
+	byIndex btree.Map[uint64, *idempotencyRecord]
+	byName  map[idempotencyKey]*idempotencyRecord
+	// counts holds the number of records in each namespace.
 	counts map[string]int
 	bytes  int64
 	// shares holds the bytes of each namespace. frozenShares is its published copy, or nil
@@ -66,16 +63,16 @@ type keptResults struct {
 	frozenShares *btree.Map[string, int64]
 }
 
-func newKeptResults() keptResults {
-	return keptResults{byName: map[keptName]*keptResult{}, counts: map[string]int{}}
+func newIdempotencyTable() idempotencyTable {
+	return idempotencyTable{byName: map[idempotencyKey]*idempotencyRecord{}, counts: map[string]int{}}
 }
 
-// full tells whether no more results of a namespace can be kept.
-func (r *keptResults) full(namespace string) bool {
+// isFull reports whether the limits forbid another record in a namespace.
+func (r *idempotencyTable) isFull(namespace string) bool {
 	return r.counts[namespace] >= MaxKeptResults || r.bytes >= MaxIdempotencyBytes
 }
 
-func (r *keptResults) add(k *keptResult) {
+func (r *idempotencyTable) add(k *idempotencyRecord) {
 	r.byIndex.Set(k.index, k)
 	r.byName[k.name] = k
 	r.counts[k.name.namespace]++
@@ -83,7 +80,7 @@ func (r *keptResults) add(k *keptResult) {
 }
 
 // charge adds bytes, which may be negative, to the total and to a namespace's share.
-func (r *keptResults) charge(namespace string, bytes int64) {
+func (r *idempotencyTable) charge(namespace string, bytes int64) {
 	r.bytes += bytes
 	r.frozenShares = nil
 	if share, _ := r.shares.Get(namespace); share+bytes == 0 {
@@ -93,15 +90,15 @@ func (r *keptResults) charge(namespace string, bytes int64) {
 	}
 }
 
-func (r *keptResults) freezeShares() *btree.Map[string, int64] {
+func (r *idempotencyTable) freezeShares() *btree.Map[string, int64] {
 	if r.frozenShares == nil {
 		r.frozenShares = r.shares.Copy()
 	}
 	return r.frozenShares
 }
 
-// expire drops results that were kept for the whole window.
-func (r *keptResults) expire(ageMillis, windowMillis uint64) {
+// expire removes up to expirySteps records that are older than the idempotency window.
+func (r *idempotencyTable) expire(ageMillis, windowMillis uint64) {
 	for range expirySteps {
 		index, oldest, ok := r.byIndex.Min()
 		if !ok || ageMillis-oldest.ageMillis <= windowMillis {
@@ -117,39 +114,40 @@ func (r *keptResults) expire(ageMillis, windowMillis uint64) {
 	}
 }
 
-// guarded carries a command out under its guard: once for each idempotency key.
-func (m *Machine) guarded(index uint64, f *logcmd.WithMeta) model.Result {
-	m.turn.validated, m.turn.wrapped = f.Validated, true
+// applyWithMeta applies the command inside f, at most once for each idempotency key. A retry gets the recorded
+// result.
+func (m *Machine) applyWithMeta(index uint64, f *logcmd.WithMeta) model.Result {
+	m.current.validated, m.current.wrapped = f.Validated, true
 	if f.Idempotency == "" {
 		return m.execute(index, f.Command)
 	}
-	name, fingerprint := keptName{f.Namespace, f.Idempotency}, [sha256.Size]byte(f.Fingerprint)
-	signed := logcmd.FingerprintWithAuthor(fingerprint, m.turn.Author)
-	if first := m.kept.byName[name]; first != nil {
-		// An answer without an author may date from before the level was raised.
-		if first.fingerprint != signed && first.fingerprint != fingerprint {
+	name, fingerprint := idempotencyKey{f.Namespace, f.Idempotency}, [sha256.Size]byte(f.Fingerprint)
+	withAuthor := logcmd.FingerprintWithAuthor(fingerprint, m.current.Author)
+	if first := m.idempotency.byName[name]; first != nil {
+		// Also accept a fingerprint without an author: the record may predate AccessLevel.
+		if first.fingerprint != withAuthor && first.fingerprint != fingerprint {
 			return model.Result{Outcome: model.OutcomeIdempotencyReused, Revision: m.revision}
 		}
 		return first.result
 	}
 	if f.Validated == logcmd.NeverValidated {
-		// Not even if it turns out to write no value, or nothing.
+		// The command only looks up a record. It must not run, even if it would write no value.
 		return model.Result{Outcome: model.OutcomeSchemaRace, Revision: m.revision}
 	}
-	if m.kept.full(f.Namespace) {
+	if m.idempotency.isFull(f.Namespace) {
 		return model.Result{Outcome: model.OutcomeIdempotencyFull, Revision: m.revision}
 	}
 	result := m.execute(index, f.Command)
 	if m.fault == nil && isFinal(result.Outcome) {
-		m.kept.add(&keptResult{
-			index: index, ageMillis: m.history.AgeMillis, name: name, fingerprint: signed, result: result,
+		m.idempotency.add(&idempotencyRecord{
+			index: index, ageMillis: m.history.AgeMillis, name: name, fingerprint: withAuthor, result: result,
 		})
 	}
 	return result
 }
 
-// isFinal tells whether the outcome is the answer to a write, and not to how it
-// was sent.
+// isFinal reports whether an outcome is recorded for an idempotency key. Outcomes that concern only one attempt,
+// such as a schema race, are not.
 func isFinal(o model.Outcome) bool {
 	switch o {
 	case model.OutcomeMalformed, model.OutcomeIdempotencyFull, model.OutcomeIdempotencyReused, model.OutcomeSchemaRace:

@@ -19,53 +19,54 @@ type Machine struct {
 	// maxLevel is the newest feature level that the state accepts.
 	maxLevel uint64
 
-	// touched names the namespaces that changed since the last Freeze, and
-	// changes the keys.
-	touched map[string]struct{}
+	// dirty names the namespaces that changed since the last Freeze.
+	dirty map[string]struct{}
+	// changes lists the changed keys that watchers haven't been notified of.
 	changes model.ChangeList
-	turn    turn
+	current applyContext
 
 	hasher hash.Hash
-	// scratch is used by chain and the scrubber alone, again and again, and room by the
-	// value of one put after the other, and plain by one decompressed command after the other.
+	// scratch is a reused buffer for hashing.
 	scratch []byte
-	room    []byte
-	plain   []byte
-	fault   error
-	// setBacks counts the restores that led to an earlier index.
-	setBacks uint64
+	// valueBuffer is a reused buffer for the value of a put.
+	valueBuffer []byte
+	// decompressBuffer is a reused buffer for a decompressed command.
+	decompressBuffer []byte
+	// fault is a fatal error. While it is set, Apply changes nothing.
+	fault error
+	// rewinds counts the restores that led to an earlier index.
+	rewinds uint64
 	// restores counts the snapshots that replaced the state.
 	restores uint64
-	// corrections counts those in the place of a wrong state.
+	// corrections counts the restores that replaced a diverged state.
 	corrections uint64
 }
 
-// contents is all that the log determines: what a snapshot holds and a restore
-// replaces.
+// contents is the replicated state, which the log determines. A snapshot holds it, and a restore replaces it.
 type contents struct {
 	index    uint64
 	revision uint64
 	hash     Hash
-	// hashVersion is the HashVersion of all who made the hash, 0 when they had several.
+	// hashVersion is the HashVersion of the programs that computed hash, or 0 if they differed.
 	hashVersion uint32
 	bytes       int64
 	keys        int
 	settings    model.Settings
-	// settingsRevision is the revision that last changed settings, 0 before the
-	// first, and configured the number of namespaces that have settings.
+	// settingsRevision is the revision that last changed settings, or 0.
 	settingsRevision uint64
-	configured       int
-	// schemaBytes is what all schemas count together.
+	// configured counts the namespaces that have settings.
+	configured int
+	// schemaBytes is the total charge of all schemas.
 	schemaBytes int64
-	// spaces holds the namespaces that have anything, now or within history.
-	spaces  btree.Map[string, *mvcc.Namespace]
-	history mvcc.History
-	scrub   scrubCursor
-	// sessions holds what is remembered of members that propose.
+	// namespaces holds the namespaces that have anything, now or within history.
+	namespaces btree.Map[string, *mvcc.Namespace]
+	history    mvcc.History
+	scrub      scrubCursor
+	// sessions holds the recent results of each proposing member, by member ID.
 	sessions map[uint64]*session
-	// kept holds what writes with an idempotency key came to.
-	kept keptResults
-	// frozen holds what of spaces was published.
+	// idempotency holds the results of writes with an idempotency key.
+	idempotency idempotencyTable
+	// frozen holds the immutable copies of the namespaces, as of the last Freeze.
 	frozen btree.Map[string, *mvcc.Namespace]
 
 	authors mvcc.AuthorTable
@@ -74,10 +75,10 @@ type contents struct {
 	frozenAccess *AccessView
 }
 
-// space returns the content of a namespace, nil when it has none.
-func (c *contents) space(name string) *mvcc.Namespace {
-	sp, _ := c.spaces.Get(name)
-	return sp
+// namespace returns the content of a namespace, nil when it has none.
+func (c *contents) namespace(name string) *mvcc.Namespace {
+	ns, _ := c.namespaces.Get(name)
+	return ns
 }
 
 // Stamp is the time at which the leader appended a log entry.
@@ -90,19 +91,19 @@ type Stamp struct {
 	ElapsedMillis uint64
 }
 
-// turn is what belongs to the index that is being applied.
-type turn struct {
+// applyContext holds the state of the log entry that is being applied.
+type applyContext struct {
 	stamp Stamp
-	// namespace is that of the command, or empty.
+	// namespace is the command's namespace, or empty.
 	namespace string
-	// added is how many bytes it added to history.
+	// added counts the bytes that the entry has added to history.
 	added int64
-	// validated is what guard says of the command, 0 without one.
+	// validated is the command's WriteMeta.Validated, or 0.
 	validated uint64
 	logcmd.Permit
-	// reason is the writer's, for the revision.
+	// reason is stored with the revision: the writer's reason, followed by any event.
 	reason string
-	// wrapped is true inside a guard or permit, and compressed inside a compressed command.
+	// wrapped is true inside WithMeta, WithReason or WithPermit. compressed is true inside Compressed.
 	wrapped, compressed bool
 }
 
@@ -111,9 +112,9 @@ func New(maxLevel uint64) *Machine {
 	return &Machine{
 		contents: contents{
 			hashVersion: HashVersion, settings: model.InitialSettings, sessions: map[uint64]*session{},
-			kept: newKeptResults(),
+			idempotency: newIdempotencyTable(),
 		},
-		touched:  map[string]struct{}{},
+		dirty:    map[string]struct{}{},
 		hasher:   sha256.New(),
 		maxLevel: max(maxLevel, model.FirstFeatureLevel),
 	}
@@ -133,10 +134,10 @@ func (m *Machine) Apply(index uint64, stamp Stamp, from Origin, command []byte) 
 	if index != m.index+1 {
 		panic(fmt.Sprintf("config: index %d applied after %d", index, m.index))
 	}
-	m.turn = turn{stamp: stamp}
-	// A change that follows a long silence is not as old as the silence.
+	m.current = applyContext{stamp: stamp}
+	// Advance the clock first, so that the idle time before a change doesn't count towards its age.
 	m.history.AgeMillis += stamp.ElapsedMillis
-	m.kept.expire(m.history.AgeMillis, m.settings.IdempotencyWindowMillis)
+	m.idempotency.expire(m.history.AgeMillis, m.settings.IdempotencyWindowMillis)
 	result := model.Result{Revision: m.revision}
 	if len(command) > 0 {
 		result = m.executeOnce(index, from, command)
@@ -144,21 +145,21 @@ func (m *Machine) Apply(index uint64, stamp Stamp, from Origin, command []byte) 
 	if m.fault == nil {
 		m.index = index
 		m.prune()
-		m.chain(from, command, result)
+		m.updateHash(from, command, result)
 	}
 	return result
 }
 
-// chain adds an index to the hash.
-func (m *Machine) chain(from Origin, command []byte, result model.Result) {
+// updateHash chains the current log entry and its result into the state hash.
+func (m *Machine) updateHash(from Origin, command []byte, result model.Result) {
 	numbers := m.scratch[:0]
 	for _, n := range [17]uint64{
 		m.index, packOutcome(result), result.Revision, result.Current,
 		result.CreateRevision, result.Version, uint64(m.bytes),
 		from.Member, from.Boot, from.Sequence, from.Answered,
-		m.turn.stamp.TimeMillis, m.history.AgeMillis,
+		m.current.stamp.TimeMillis, m.history.AgeMillis,
 		m.history.Oldest, uint64(m.history.Bytes),
-		uint64(m.kept.byIndex.Len()), uint64(m.kept.bytes),
+		uint64(m.idempotency.byIndex.Len()), uint64(m.idempotency.bytes),
 	} {
 		numbers = binary.BigEndian.AppendUint64(numbers, n)
 	}

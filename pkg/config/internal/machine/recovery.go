@@ -6,16 +6,17 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config/internal/mvcc"
 )
 
-func (m *Machine) recover(f *logcmd.Recover) model.Result {
+// applyRecover skips all revisions that lost members may have issued, and makes earlier history unreadable.
+func (m *Machine) applyRecover(f *logcmd.Recover) model.Result {
 	next := max(m.revision+mvcc.RevisionGap, f.TimeMicros)
 	if next > model.MaxRevision {
-		// Millions of recoveries have used up all the numbers there are.
+		// Only millions of recoveries can exhaust the revision numbers.
 		return model.Result{Outcome: model.OutcomeMalformed, Revision: m.revision}
 	}
 	m.revision = next
-	// What other members did under the numbers in between, nobody knows.
+	// History restarts here, because lost members may have used the skipped revisions.
 	m.history.Oldest = next
-	m.changes.Overflow() // Nobody's last revision is the newest any more.
+	m.changes.Overflow() // Wake all watchers, because the revision jumped.
 	return model.Result{Outcome: model.OutcomeApplied, Revision: m.revision}
 }
 
@@ -30,8 +31,8 @@ func (m *Machine) Reopen(timeMicros uint64) error {
 	}
 	m.revision = next
 	m.index++
-	m.turn = turn{stamp: Stamp{TimeMillis: timeMicros / 1000}}
-	m.record(&mvcc.PackedRevision{Reason: mvcc.ReopenReason})
+	m.current = applyContext{stamp: Stamp{TimeMillis: timeMicros / 1000}}
+	m.recordRevision(&mvcc.PackedRevision{Reason: mvcc.ReopenReason})
 	clear(m.sessions)
 	m.changes.Overflow()
 	return nil

@@ -27,98 +27,98 @@ func (m *Machine) Discard() {
 	m.fault = errDiscarded
 }
 
-// Restore replaces the contents with the snapshot in r, and reports whether the index went back.
-// wrong says that the old contents had diverged. After an error the machine is unchanged.
-func (m *Machine) Restore(r io.Reader, wrong bool) (rewound bool, err error) {
+// Restore replaces the contents with the snapshot in r, and reports whether the index went back. diverged says
+// that the old contents were wrong. After an error the machine is unchanged.
+func (m *Machine) Restore(r io.Reader, diverged bool) (rewound bool, err error) {
 	in := &frameReader{from: bufio.NewReaderSize(r, 64<<10), maxLevel: m.maxLevel}
-	restored, err := in.contents()
+	restored, err := in.readContents()
 	if err != nil {
 		return false, fmt.Errorf("restore: %w", err)
 	}
 	rewound = restored.index < m.index
 	if rewound {
-		m.setBacks++
+		m.rewinds++
 	}
-	if wrong {
+	if diverged {
 		m.corrections++
 	}
 	m.restores++
 	m.contents = *restored
 	m.fault = nil
-	clear(m.touched)
-	m.spaces.Scan(func(name string, _ *mvcc.Namespace) bool {
-		m.touched[name] = struct{}{}
+	clear(m.dirty)
+	m.namespaces.Scan(func(name string, _ *mvcc.Namespace) bool {
+		m.dirty[name] = struct{}{}
 		return true
 	})
 	m.changes.Overflow()
 	return rewound, nil
 }
 
-// frameReader reads a snapshot and checks it on the way.
+// frameReader reads and validates a snapshot.
 type frameReader struct {
 	from     *bufio.Reader
 	checksum uint32
 	maxLevel uint64
-	// The others are used by one frame after the other.
+	// prelude and payload are buffers that each frame reuses.
 	prelude [framePreludeBytes]byte
 	payload []byte
-	// revisions are those of the journal, oldest first, until link puts them there.
+	// revisions holds the revisions read so far, oldest first, until link moves them into the journal.
 	revisions []*mvcc.PackedRevision
-	// unclaimed holds the releases of namespaces that were not read yet.
-	unclaimed map[string][]*mvcc.Release
-	// unclaimedChannels holds their channels.
-	unclaimedChannels map[string][]*channel.Channel
+	// pendingReleases holds the releases of namespaces that were not read yet.
+	pendingReleases map[string][]*mvcc.Release
+	// pendingChannels holds their channels.
+	pendingChannels map[string][]*channel.Channel
 }
 
-// contents reads the whole snapshot.
-func (r *frameReader) contents() (*contents, error) {
+// readContents reads the whole snapshot.
+func (r *frameReader) readContents() (*contents, error) {
 	magic := make([]byte, len(snapshotMagic))
-	if err := r.raw(magic); err != nil {
+	if err := r.readFull(magic); err != nil {
 		return nil, err
 	}
 	if string(magic) != snapshotMagic {
 		return nil, fmt.Errorf("%w: it begins with %q instead of %q", model.ErrBadSnapshot, magic, snapshotMagic)
 	}
-	c := &contents{sessions: map[uint64]*session{}, kept: newKeptResults()}
-	if err := r.header(c); err != nil {
+	c := &contents{sessions: map[uint64]*session{}, idempotency: newIdempotencyTable()}
+	if err := r.readHeader(c); err != nil {
 		return nil, err
 	}
-	if err := r.sections(c); err != nil {
+	if err := r.readSections(c); err != nil {
 		return nil, err
 	}
-	// The loop ends: every turn reads a frame, and input is finite.
+	// Each iteration consumes a frame, so the loop ends. The cases enforce the order of the frames.
 	for previous, member := "", uint64(0); ; {
 		before := r.checksum
-		kind, fields, err := r.frame()
+		kind, fields, err := r.readFrame()
 		if err != nil {
 			return nil, err
 		}
 		switch journal := len(r.revisions); {
-		case kind == frameSession && previous == "" && journal == 0 && c.kept.byIndex.Len() == 0:
-			if member, err = r.session(c, member, fields); err != nil {
+		case kind == frameSession && previous == "" && journal == 0 && c.idempotency.byIndex.Len() == 0:
+			if member, err = r.readSession(c, member, fields); err != nil {
 				return nil, err
 			}
-		case kind == frameKept && previous == "" && journal == 0:
-			if err := r.kept(c, fields); err != nil {
+		case kind == frameIdempotency && previous == "" && journal == 0:
+			if err := r.readIdempotencyRecord(c, fields); err != nil {
 				return nil, err
 			}
 		case kind == frameNamespace && journal == 0:
-			if previous, err = r.space(c, previous, fields); err != nil {
+			if previous, err = r.readNamespace(c, previous, fields); err != nil {
 				return nil, err
 			}
 		case kind == frameRevision:
-			if err := r.revision(c, fields); err != nil {
+			if err := r.readRevision(c, fields); err != nil {
 				return nil, err
 			}
 		case kind == frameEnd:
-			return c, r.end(c, before, fields)
+			return c, r.readEnd(c, before, fields)
 		default:
 			return nil, fmt.Errorf("%w: a frame of kind %q where another belongs", model.ErrBadSnapshot, kind)
 		}
 	}
 }
 
-func (r *frameReader) header(c *contents) error {
+func (r *frameReader) readHeader(c *contents) error {
 	var header headerFields
 	if err := r.expect(frameHeader, &header); err != nil {
 		return err
@@ -141,11 +141,11 @@ func (r *frameReader) header(c *contents) error {
 	if header.HashVersion == HashVersion {
 		c.hashVersion = HashVersion
 	}
-	return r.settings(c, header.FeatureLevel)
+	return r.readSettings(c, header.FeatureLevel)
 }
 
-// settings reads the settings of a store of a feature level.
-func (r *frameReader) settings(c *contents, level uint64) error {
+// readSettings reads the settings of a store of a feature level.
+func (r *frameReader) readSettings(c *contents, level uint64) error {
 	var f settingsFrameFields
 	if err := r.expect(frameSettings, &f); err != nil {
 		return err
@@ -162,9 +162,9 @@ func (r *frameReader) settings(c *contents, level uint64) error {
 	return nil
 }
 
-// session reads a session and returns its member, which must come after
+// readSession reads a session and returns its member, which must come after
 // previous.
-func (r *frameReader) session(c *contents, previous uint64, fields []byte) (uint64, error) {
+func (r *frameReader) readSession(c *contents, previous uint64, fields []byte) (uint64, error) {
 	var f sessionFields
 	if err := decodeFrame(frameSession, fields, &f); err != nil {
 		return 0, err
@@ -173,20 +173,20 @@ func (r *frameReader) session(c *contents, previous uint64, fields []byte) (uint
 		return 0, fmt.Errorf("%w: session %d of member %016x, used last at index %d of %d",
 			model.ErrBadSnapshot, len(c.sessions)+1, f.Member, f.Used, c.index)
 	}
-	one := &session{boot: f.Boot, answered: f.Answered, used: f.Used}
-	if err := one.decodeResults(f.Results); err != nil {
+	sess := &session{boot: f.Boot, answered: f.Answered, lastIndex: f.Used}
+	if err := sess.decodeResults(f.Results); err != nil {
 		return 0, fmt.Errorf("session of member %016x: %w", f.Member, err)
 	}
-	if err := r.txnResults(one, f.Txns, c.settings.FeatureLevel); err != nil {
+	if err := r.readTxnResults(sess, f.Txns, c.settings.FeatureLevel); err != nil {
 		return 0, fmt.Errorf("session of member %016x: %w", f.Member, err)
 	}
-	c.sessions[f.Member] = one
+	c.sessions[f.Member] = sess
 	return f.Member, nil
 }
 
 // expect reads a frame that must be of one kind.
 func (r *frameReader) expect(want frameKind, v any) error {
-	kind, fields, err := r.frame()
+	kind, fields, err := r.readFrame()
 	if err != nil {
 		return err
 	}
@@ -196,9 +196,9 @@ func (r *frameReader) expect(want frameKind, v any) error {
 	return decodeFrame(kind, fields, v)
 }
 
-// frame reads the next frame. Its array is valid until the next call.
-func (r *frameReader) frame() (frameKind, []byte, error) {
-	if err := r.raw(r.prelude[:]); err != nil {
+// readFrame reads the next frame. Its array is valid until the next call.
+func (r *frameReader) readFrame() (frameKind, []byte, error) {
+	if err := r.readFull(r.prelude[:]); err != nil {
 		return 0, nil, err
 	}
 	length := binary.BigEndian.Uint32(r.prelude[:4])
@@ -209,7 +209,7 @@ func (r *frameReader) frame() (frameKind, []byte, error) {
 		r.payload = make([]byte, length)
 	}
 	r.payload = r.payload[:length]
-	if err := r.raw(r.payload); err != nil {
+	if err := r.readFull(r.payload); err != nil {
 		return 0, nil, err
 	}
 	if sum := crc32.Checksum(r.payload, castagnoli); sum != binary.BigEndian.Uint32(r.prelude[4:]) {
@@ -219,8 +219,8 @@ func (r *frameReader) frame() (frameKind, []byte, error) {
 	return frameKind(r.payload[0]), r.payload[1:], nil
 }
 
-// raw fills b. The end of the input in the middle of a snapshot is damage.
-func (r *frameReader) raw(b []byte) error {
+// readFull fills b and updates the checksum. It returns ErrBadSnapshot if the input ends early.
+func (r *frameReader) readFull(b []byte) error {
 	if _, err := io.ReadFull(r.from, b); err != nil {
 		if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
 			return fmt.Errorf("%w: it is cut short", model.ErrBadSnapshot)

@@ -11,9 +11,9 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config/internal/mvcc"
 )
 
-// space reads the entries of the namespace that fields announces and returns
+// readNamespace reads the entries of the namespace that fields announces and returns
 // its name, which must come after previous.
-func (r *frameReader) space(c *contents, previous string, fields []byte) (string, error) {
+func (r *frameReader) readNamespace(c *contents, previous string, fields []byte) (string, error) {
 	var announced namespaceFields
 	if err := decodeFrame(frameNamespace, fields, &announced); err != nil {
 		return "", err
@@ -26,42 +26,42 @@ func (r *frameReader) space(c *contents, previous string, fields []byte) (string
 		return "", fmt.Errorf("%w: namespace %q with %d keys and settings of revision %d follows %q",
 			model.ErrBadSnapshot, announced.Name, announced.Keys, announced.SettingsRevision, previous)
 	}
-	sp := mvcc.NewNamespace(announced.Name)
-	sp.Settings, sp.SettingsRevision = model.NamespaceSettings{QuotaBytes: announced.QuotaBytes}, announced.SettingsRevision
+	ns := mvcc.NewNamespace(announced.Name)
+	ns.Settings, ns.SettingsRevision = model.NamespaceSettings{QuotaBytes: announced.QuotaBytes}, announced.SettingsRevision
 	if set {
 		c.configured++
 	}
-	if err := r.schemas(c, sp, announced.Schemas, announced.SchemaRevision); err != nil {
+	if err := r.readSchemas(c, ns, announced.Schemas, announced.SchemaRevision); err != nil {
 		return "", err
 	}
-	if err := r.live(c, sp, announced.Keys); err != nil {
+	if err := r.readLiveEntries(c, ns, announced.Keys); err != nil {
 		return "", err
 	}
-	r.claimReleases(sp)
-	r.claimChannels(sp)
-	c.spaces.Load(sp.Name, sp)
-	c.keys += sp.Entries.Len()
-	c.bytes += sp.Bytes
-	return sp.Name, nil
+	r.attachReleases(ns)
+	r.attachChannels(ns)
+	c.namespaces.Load(ns.Name, ns)
+	c.keys += ns.Entries.Len()
+	c.bytes += ns.Bytes
+	return ns.Name, nil
 }
 
-// live reads the live entries of a namespace.
-func (r *frameReader) live(c *contents, sp *mvcc.Namespace, keys uint64) error {
+// readLiveEntries reads the live entries of a namespace.
+func (r *frameReader) readLiveEntries(c *contents, ns *mvcc.Namespace, keys uint64) error {
 	if keys > 0 {
-		sp.Bytes += model.NamespaceOverheadBytes
+		ns.Bytes += model.NamespaceOverheadBytes
 	}
-	return r.entries(c, keys, c.revision, func(key string, entry mvcc.PackedEntry) error {
-		sp.Entries.Load(key, entry)
-		sp.Bytes += entry.QuotaBytes(key)
+	return r.readEntries(c, keys, c.revision, func(key string, entry mvcc.PackedEntry) error {
+		ns.Entries.Load(key, entry)
+		ns.Bytes += entry.QuotaBytes(key)
 		return nil
 	})
 }
 
-// entries reads sorted entries that were live at a revision.
-func (r *frameReader) entries(c *contents, keys, revision uint64, add func(string, mvcc.PackedEntry) error) error {
+// readEntries reads sorted entries that were live at a revision.
+func (r *frameReader) readEntries(c *contents, keys, revision uint64, add func(string, mvcc.PackedEntry) error) error {
 	last := ""
 	for range keys {
-		kind, fields, err := r.frame()
+		kind, fields, err := r.readFrame()
 		if err != nil {
 			return err
 		}
@@ -83,7 +83,8 @@ func (r *frameReader) entries(c *contents, keys, revision uint64, add func(strin
 	return nil
 }
 
-// readEntry reads what appendEntry wrote, of a store at revision. The entry is a part of fields.
+// readEntry decodes the output of appendEntry, and rejects an entry that is newer than revision. The entry
+// shares memory with fields.
 func readEntry(fields []byte, revision uint64) (key string, entry mvcc.PackedEntry, err error) {
 	in := codec.Reader{Rest: fields}
 	key = string(in.Bytes())
@@ -110,9 +111,9 @@ func readEntry(fields []byte, revision uint64) (key string, entry mvcc.PackedEnt
 	return key, entry, nil
 }
 
-// end compares what was read with what the writer had; checksum is that of
-// everything before the end frame.
-func (r *frameReader) end(c *contents, checksum uint32, fields []byte) error {
+// readEnd completes the restored state, and compares its totals with the end frame. checksum covers all bytes
+// before that frame.
+func (r *frameReader) readEnd(c *contents, checksum uint32, fields []byte) error {
 	var end endFields
 	if err := decodeFrame(frameEnd, fields, &end); err != nil {
 		return err
@@ -123,17 +124,17 @@ func (r *frameReader) end(c *contents, checksum uint32, fields []byte) error {
 	if err := c.authors.CheckUsed(); err != nil {
 		return err
 	}
-	if len(r.unclaimed)+len(r.unclaimedChannels) > 0 {
+	if len(r.pendingReleases)+len(r.pendingChannels) > 0 {
 		return fmt.Errorf("%w: %d namespaces with releases and %d with channels are missing", model.ErrBadSnapshot,
-			len(r.unclaimed), len(r.unclaimedChannels))
+			len(r.pendingReleases), len(r.pendingChannels))
 	}
 	read := endFields{
-		Sessions: uint64(len(c.sessions)), Kept: uint64(c.kept.byIndex.Len()), Namespaces: uint64(c.spaces.Len()), Keys: uint64(c.keys), Bytes: c.bytes,
+		Sessions: uint64(len(c.sessions)), Kept: uint64(c.idempotency.byIndex.Len()), Namespaces: uint64(c.namespaces.Len()), Keys: uint64(c.keys), Bytes: c.bytes,
 		Revisions: uint64(c.history.Journal.Length), HistoryBytes: c.history.Bytes, Checksum: checksum,
 	}
 	var unused string
-	c.spaces.Scan(func(name string, sp *mvcc.Namespace) bool {
-		if sp.Empty() {
+	c.namespaces.Scan(func(name string, ns *mvcc.Namespace) bool {
+		if ns.Empty() {
 			unused = name
 		}
 		return unused == ""

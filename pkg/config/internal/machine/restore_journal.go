@@ -11,18 +11,18 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config/internal/mvcc"
 )
 
-// revision reads a revision of the journal with its changes.
-func (r *frameReader) revision(c *contents, fields []byte) error {
+// readRevision reads a revision of the journal with its changes.
+func (r *frameReader) readRevision(c *contents, fields []byte) error {
 	in := codec.Reader{Rest: fields}
 	number, timeMillis, ageMillis, reason := in.Uvarint(), in.Uvarint(), in.Uvarint(), string(in.Bytes())
 	namespace := string(in.Bytes())
-	sp, changes := c.space(namespace), in.Uvarint()
-	if sp != nil {
-		namespace = sp.Name // One copy of a name is enough.
+	ns, changes := c.namespace(namespace), in.Uvarint()
+	if ns != nil {
+		namespace = ns.Name // One copy of a name is enough.
 	}
-	placed := sp != nil
+	validNamespace := ns != nil
 	if changes == 0 {
-		placed = namespace == "" || c.settings.FeatureLevel >= model.FloorLevel &&
+		validNamespace = namespace == "" || c.settings.FeatureLevel >= model.FloorLevel &&
 			model.CheckNamespace(namespace) == nil
 	}
 	var author, last uint64
@@ -35,7 +35,7 @@ func (r *frameReader) revision(c *contents, fields []byte) error {
 	}
 	if in.Malformed || len(in.Rest) > 0 || number <= last || number > c.revision || ageMillis > c.history.AgeMillis ||
 		len(DecodeReason(reason)) > model.MaxReasonBytes || len(reason) > model.MaxReasonBytes+maxEventBytes ||
-		changes > model.MaxRevisionChanges || !placed {
+		changes > model.MaxRevisionChanges || !validNamespace {
 		return fmt.Errorf("%w: revision %d of age %d with %d changes follows revision %d in a store of revision %d and age %d",
 			model.ErrBadSnapshot, number, ageMillis, changes, last, c.revision, c.history.AgeMillis)
 	}
@@ -44,11 +44,11 @@ func (r *frameReader) revision(c *contents, fields []byte) error {
 		Namespace: namespace,
 		Changes:   make([]mvcc.PackedChange, changes), Bytes: model.RevisionOverheadBytes + int64(len(reason)),
 	}
-	for place := range revision.Changes {
-		if err := r.change(c, revision, place); err != nil {
+	for changeIndex := range revision.Changes {
+		if err := r.readChange(c, revision, changeIndex); err != nil {
 			return err
 		}
-		if err := c.authors.RestoreUse(revision.Changes[place].Before.Author()); err != nil {
+		if err := c.authors.RestoreUse(revision.Changes[changeIndex].Before.Author()); err != nil {
 			return err
 		}
 	}
@@ -56,10 +56,10 @@ func (r *frameReader) revision(c *contents, fields []byte) error {
 	return c.authors.RestoreUse(author)
 }
 
-// change reads a change of a revision. What it made is left out unless that is a
-// tombstone: link finds it.
-func (r *frameReader) change(c *contents, revision *mvcc.PackedRevision, place int) error {
-	kind, fields, err := r.frame()
+// readChange reads one change of a revision. The frame holds only the replaced entry. readChange rebuilds the
+// tombstone of a delete, and link later finds the entry that a put wrote.
+func (r *frameReader) readChange(c *contents, revision *mvcc.PackedRevision, changeIndex int) error {
+	kind, fields, err := r.readFrame()
 	if err != nil {
 		return err
 	}
@@ -67,12 +67,12 @@ func (r *frameReader) change(c *contents, revision *mvcc.PackedRevision, place i
 	if err != nil {
 		return err
 	}
-	change := &revision.Changes[place]
+	change := &revision.Changes[changeIndex]
 	change.Key, change.Before = key, before
 	switch {
 	case kind == framePut:
 	case kind == frameDelete && before != nil && !before.Deleted():
-		change.After = mvcc.Pack(&model.Entry{ModRevision: revision.Number, TimeMillis: revision.TimeMillis}, place,
+		change.After = mvcc.Pack(&model.Entry{ModRevision: revision.Number, TimeMillis: revision.TimeMillis}, changeIndex,
 			revision.Author)
 		revision.Deletes = true
 	default:
@@ -80,14 +80,14 @@ func (r *frameReader) change(c *contents, revision *mvcc.PackedRevision, place i
 			model.ErrBadSnapshot, kind, key, revision.Number)
 	}
 	revision.Bytes += change.QuotaBytes()
-	kept := r.keep(c, revision.Namespace, before)
-	change.Before, change.Delta = kept.Head, kept.Delta
+	version := r.compactEntry(c, revision.Namespace, before)
+	change.Before, change.Delta = version.Head, version.Delta
 	return nil
 }
 
-// keep is history.keep for an entry in the frame's buffer. It copies only what stays, so a
-// restore needs little more memory than its result.
-func (r *frameReader) keep(c *contents, namespace string, p mvcc.PackedEntry) mvcc.Version {
+// compactEntry is like History.Compact, for an entry in the frame buffer. It copies only the bytes that history
+// retains, so a restore needs little more memory than its result.
+func (r *frameReader) compactEntry(c *contents, namespace string, p mvcc.PackedEntry) mvcc.Version {
 	if c.history.MayHaveDelta(namespace, p) {
 		if v, ok := p.AsDelta(r.previous(p)); ok {
 			return v
@@ -96,7 +96,8 @@ func (r *frameReader) keep(c *contents, namespace string, p mvcc.PackedEntry) mv
 	return mvcc.Version{Head: bytes.Clone(p)}
 }
 
-// previous is journal.previous among the revisions that were read. link checks later that it has p's key.
+// previous returns the version that p replaced, among the revisions read so far. link checks later that the
+// version has p's key.
 func (r *frameReader) previous(p mvcc.PackedEntry) mvcc.Version {
 	at, found := findRevision(r.revisions, p.ModRevision())
 	if !found || p.ChangeIndex() >= uint64(len(r.revisions[at].Changes)) {
@@ -106,8 +107,8 @@ func (r *frameReader) previous(p mvcc.PackedEntry) mvcc.Version {
 	return mvcc.Version{Head: change.Before, Delta: change.Delta}
 }
 
-// linker finds what the changes of a snapshot made: each entry, be it live or what a later
-// change replaced, names its revision and its place there.
+// linker finds the entry that each change in a snapshot wrote. Every entry, live or replaced, holds its revision
+// and the index of its change.
 type linker struct {
 	*contents
 	revisions []*mvcc.PackedRevision
@@ -115,14 +116,14 @@ type linker struct {
 	replaced map[*mvcc.PackedChange]struct{}
 }
 
-// link completes the changes and puts the revisions into the journal. All that could have
-// come of a change is known when it is looked at, from the newest back.
+// link sets After in each change, and moves the revisions into the journal. It starts with the live entries and
+// goes from the newest revision to the oldest, so it has seen a change's entry before it reaches the change.
 func (r *frameReader) link(c *contents) error {
 	l := linker{contents: c, revisions: r.revisions, replaced: map[*mvcc.PackedChange]struct{}{}}
 	var err error
-	c.spaces.Scan(func(_ string, sp *mvcc.Namespace) bool {
-		sp.Entries.Scan(func(key string, p mvcc.PackedEntry) bool {
-			err = l.link(sp, key, p)
+	c.namespaces.Scan(func(_ string, ns *mvcc.Namespace) bool {
+		ns.Entries.Scan(func(key string, p mvcc.PackedEntry) bool {
+			err = l.link(ns, key, p)
 			return err == nil
 		})
 		return err == nil
@@ -131,11 +132,11 @@ func (r *frameReader) link(c *contents) error {
 		return err
 	}
 	for _, revision := range slices.Backward(r.revisions) {
-		sp := c.space(revision.Namespace)
+		ns := c.namespace(revision.Namespace)
 		for at := range revision.Changes {
 			change := &revision.Changes[at]
-			if err = l.settle(sp, change); err == nil {
-				err = l.link(sp, change.Key, change.Before)
+			if err = l.finishChange(ns, change); err == nil {
+				err = l.link(ns, change.Key, change.Before)
 			}
 			if err != nil {
 				return fmt.Errorf("%w, before revision %d", err, revision.Number)
@@ -146,21 +147,21 @@ func (r *frameReader) link(c *contents) error {
 		r.revisions[i] = nil // The journal copies small entries, and the originals become garbage.
 		c.history.Push(revision)
 	}
-	c.history.Journal.Seal() // Only the tail keeps what its changes made, and that may lack values here.
+	c.history.Journal.Seal() // Sealing drops the tail's written entries, which may lack their values here.
 	return c.history.ResumePurges()
 }
 
-// link gives an entry of a key to the change that made it, if that is in the journal.
-func (l *linker) link(sp *mvcc.Namespace, key string, p mvcc.PackedEntry) error {
+// link sets p as the After of the change that wrote it, if the snapshot has that change.
+func (l *linker) link(ns *mvcc.Namespace, key string, p mvcc.PackedEntry) error {
 	if p == nil || len(l.revisions) == 0 || p.ModRevision() < l.revisions[0].Number {
 		return nil
 	}
 	u, _ := p.Unpack()
 	at, found := findRevision(l.revisions, u.ModRevision)
-	if !found && u.ModRevision <= l.history.Floors.Get(sp.Name) {
+	if !found && u.ModRevision <= l.history.Floors.Get(ns.Name) {
 		return nil
 	}
-	if !found || u.ChangeIndex >= uint64(len(l.revisions[at].Changes)) || l.revisions[at].Namespace != sp.Name ||
+	if !found || u.ChangeIndex >= uint64(len(l.revisions[at].Changes)) || l.revisions[at].Namespace != ns.Name ||
 		l.revisions[at].Author != u.Author {
 		return fmt.Errorf("%w: no change %d of revision %d made key %q", model.ErrBadSnapshot, u.ChangeIndex,
 			u.ModRevision, key)
@@ -179,7 +180,8 @@ func (l *linker) link(sp *mvcc.Namespace, key string, p mvcc.PackedEntry) error 
 	return nil
 }
 
-// findRevision returns where a revision is. Nearly always no number is missing.
+// findRevision returns the index of a revision. Numbers are nearly always consecutive, so it tries the direct
+// offset before a binary search.
 func findRevision(revisions []*mvcc.PackedRevision, number uint64) (at int, found bool) {
 	if len(revisions) == 0 {
 		return 0, false
@@ -191,19 +193,20 @@ func findRevision(revisions []*mvcc.PackedRevision, number uint64) (at int, foun
 		func(r *mvcc.PackedRevision, n uint64) int { return cmp.Compare(r.Number, n) })
 }
 
-// settle looks at a change to which all later entries were given.
-func (l *linker) settle(sp *mvcc.Namespace, change *mvcc.PackedChange) error {
+// finishChange checks a change after all later entries have been linked. If the change is a delete and the key's
+// last change, it restores the tombstone.
+func (l *linker) finishChange(ns *mvcc.Namespace, change *mvcc.PackedChange) error {
 	if change.After == nil {
 		return fmt.Errorf("%w: nothing is left of a put of key %q", model.ErrBadSnapshot, change.Key)
 	}
 	if _, replaced := l.replaced[change]; replaced || !change.After.Deleted() {
 		return nil
 	}
-	_, live := sp.Entries.Get(change.Key)
-	_, deleted := sp.Tombstones.Get(change.Key)
+	_, live := ns.Entries.Get(change.Key)
+	_, deleted := ns.Tombstones.Get(change.Key)
 	if live || deleted {
 		return fmt.Errorf("%w: key %q was deleted, and later changes don't know", model.ErrBadSnapshot, change.Key)
 	}
-	l.bury(sp, change.Key, change.After)
+	l.addTombstone(ns, change.Key, change.After)
 	return nil
 }

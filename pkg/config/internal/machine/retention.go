@@ -6,31 +6,30 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config/internal/mvcc"
 )
 
-// PurgeSteps replaces it during a purge, which somebody waits for.
+// PurgeSteps replaces mvcc.PruneSteps during a purge. It is larger, because a user is waiting.
 const PurgeSteps = 4096
 
-// prune drops what history may no longer hold. The work of one
-// index is bounded: some steps, and more only until as many bytes are freed as
-// the index itself added. So history never exceeds its limit by more than what
-// one index can add, and no index pays for what others did.
+// prune removes revisions that are purged or exceed the retention limits. The work for one log index is bounded:
+// a fixed number of steps, and more only until it has freed as many bytes as the index added. So history never
+// exceeds its limit by more than one index can add, and no index has to clear a whole backlog.
 func (m *Machine) prune() {
 	h := &m.history
-	most := mvcc.PruneSteps
+	stepLimit := mvcc.PruneSteps
 	if h.Purge.Pending() {
-		most = PurgeSteps
+		stepLimit = PurgeSteps
 	}
-	for steps, target := 0, h.Bytes-m.turn.added; steps < most || h.Bytes > target; {
-		r, alone, ok := m.surplus()
+	for steps, target := 0, h.Bytes-m.current.added; steps < stepLimit || h.Bytes > target; {
+		r, namespaceOnly, ok := m.nextToPrune()
 		if !ok {
 			break
 		}
-		if !alone || r.EndsGap() {
+		if !namespaceOnly || r.EndsGap() {
 			h.Oldest = max(h.Oldest, r.Number)
 		} else if r.Number > h.Floors.Get(r.Namespace()) {
 			h.Floors.Raise(r.Namespace(), r.Number)
 		}
 		steps += max(1, r.Changes)
-		m.drop(r)
+		m.dropRevision(r)
 	}
 	h.ForgetFloors()
 	if h.Purge.Pending() && h.Purge.Namespaces.Len() == 0 {
@@ -38,9 +37,9 @@ func (m *Machine) prune() {
 	}
 }
 
-// surplus returns the revision to prune next, which is the first of its namespace. alone
-// reports that only this namespace's floor rises.
-func (m *Machine) surplus() (r mvcc.Revision, alone, ok bool) {
+// nextToPrune returns the revision to prune next, which is the oldest of its namespace. namespaceOnly reports
+// that only this namespace's floor (its oldest readable revision) rises.
+func (m *Machine) nextToPrune() (r mvcc.Revision, namespaceOnly, ok bool) {
 	h, set := &m.history, &m.settings
 	first, ok := h.Journal.First()
 	if !ok {
@@ -63,8 +62,8 @@ func (m *Machine) surplus() (r mvcc.Revision, alone, ok bool) {
 	return r, true, ok
 }
 
-// drop forgets the first revision of a namespace, and with it what it replaced.
-func (m *Machine) drop(first mvcc.Revision) {
+// dropRevision removes the oldest revision of a namespace, and the entries that it replaced.
+func (m *Machine) dropRevision(first mvcc.Revision) {
 	m.authors.ReleaseRevision(first)
 	if first.Deletes {
 		m.dropTombstones(first)
@@ -72,29 +71,29 @@ func (m *Machine) drop(first mvcc.Revision) {
 	m.history.Remove(first)
 }
 
-// dropTombstones forgets those that a revision made.
+// dropTombstones removes the tombstones that a revision created.
 func (m *Machine) dropTombstones(first mvcc.Revision) {
-	sp := m.space(first.Namespace())
-	m.touched[sp.Name] = struct{}{}
-	for place := range first.Changes {
-		key := first.Key(place)
-		// It may have been written since, and deleted again.
-		if tombstone, there := sp.Tombstones.Get(key); there && tombstone.ModRevision() == first.Number {
-			m.unbury(sp, key)
+	ns := m.namespace(first.Namespace())
+	m.dirty[ns.Name] = struct{}{}
+	for changeIndex := range first.Changes {
+		key := first.Key(changeIndex)
+		// The key may have been recreated and deleted again by later revisions.
+		if tombstone, found := ns.Tombstones.Get(key); found && tombstone.ModRevision() == first.Number {
+			m.removeTombstone(ns, key)
 		}
 	}
-	m.release(sp)
+	m.deleteIfEmpty(ns)
 }
 
-// purge raises the floor to the namespace's last revision rather than the store's. So a
+// applyPurge raises the floor to the namespace's last revision rather than the store's. So a
 // reader who has seen that revision is not disturbed.
-func (m *Machine) purge(f *logcmd.Purge) model.Result {
+func (m *Machine) applyPurge(f *logcmd.Purge) model.Result {
 	h := &m.history
 	if share, ok := h.Shares.ByName.Get(f.Namespace); ok {
 		h.Floors.Raise(f.Namespace, share.Last)
 		h.Purge.Namespaces.Insert(f.Namespace)
 	}
-	m.mark()
+	m.commitEmptyRevision()
 	h.Purge.Purged = mvcc.Purged{Revision: m.revision}
 	return model.Result{Outcome: model.OutcomeApplied, Revision: m.revision, Current: h.Floor(f.Namespace)}
 }

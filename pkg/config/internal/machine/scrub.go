@@ -10,7 +10,7 @@ const (
 	// ScrubInterval is the number of log indexes between scrub steps. Each step adds a slice
 	// of the state's contents to the hash.
 	ScrubInterval = 1024
-	// A slice ends with the item that brings it to so many items or bytes.
+	// A slice ends with the item that reaches either of these limits.
 	scrubItems = 4096
 	scrubBytes = 1 << 20
 )
@@ -26,63 +26,61 @@ const (
 // share, such as a change of the feature level.
 const HashVersion = 2
 
-// The parts of the contents, in the order in which a round takes them in. Their
-// numbers stand in snapshots.
+// The parts of the state, in the order in which a scrub round hashes them. Snapshots store these numbers.
 const (
 	// scrubLive are the live entries, by namespace and key.
 	scrubLive = iota
 	// scrubRules are the settings of the store and then, of each namespace, its
 	// settings and its schemas.
 	scrubRules
-	// scrubJournal are the changes of the revisions, with what they replaced, and
-	// scrubKept the results that are kept for idempotency keys, by the index that
-	// made them.
+	// scrubJournal covers the revisions' changes and the entries that they replaced.
 	scrubJournal
-	scrubKept
+	// scrubIdempotency covers the idempotency records, by log index.
+	scrubIdempotency
 	// scrubSections is the first of the sections that feature levels add.
 	scrubSections
 )
 
-// scrubCursor is the last item that the hash has taken in. All is zero at the
-// beginning of a round, and all but part at the beginning of a part.
+// scrubCursor identifies the last hashed item. It is zero at the start of a round. At the start of a part, only
+// part is set.
 type scrubCursor struct {
 	part           uint64
 	namespace, key string
-	// at is an index. Among the rules it counts those of the namespace that were taken
-	// in, its settings the first. In the journal it is the revision to go on with, and
-	// key the last one of its changes that was taken in.
+	// at is a position whose meaning depends on part. In scrubIdempotency, it is a log index. In scrubRules, it
+	// counts the namespace's hashed items: first its settings, then each schema. In scrubJournal, it is the
+	// revision to resume at, and key is that revision's last hashed change.
 	at uint64
 }
 
-// scrubber is one slice being taken in.
+// scrubber hashes one slice of the state, and counts its items and bytes.
 type scrubber struct {
 	*Machine
 	items, size int
 }
 
-// scrubSlice adds the next items to the hasher, round and round, and so finds what
-// the hash of commands and results can't: contents that have changed by
-// themselves, as when memory fails. A full store of 256 MiB takes 256 slices or,
-// of the smallest entries, 512, and as much history as many again. Sessions are
-// left out: what they hold was taken in as results, and is soon replaced.
+// scrubSlice adds the next slice of the state to the hash, and starts over after the last slice. This detects
+// corrupt memory, which a hash of only commands and results would miss.
+//
+// A full store of 256 MiB takes 256 slices, or 512 with the smallest entries. History of that size takes as many
+// again. Sessions are skipped: their results were already hashed, and are soon replaced.
 func (m *Machine) scrubSlice() {
 	b := scrubber{Machine: m}
 	m.scratch = m.scratch[:0]
 	for {
 		switch m.scrub.part {
 		case scrubLive:
-			b.live()
+			b.hashLive()
 		case scrubRules:
-			b.rules()
+			b.hashRules()
 		case scrubJournal:
-			b.journal()
-		case scrubKept:
-			b.kept()
+			b.hashJournal()
+		case scrubIdempotency:
+			b.hashIdempotencyRecords()
 		default:
 			sections[m.scrub.part-scrubSections].scrub(&b)
 		}
 		b.flush()
-		if !b.more() {
+		if !b.hasBudget() {
 			return
 		}
 		m.scrub.part++
@@ -94,148 +92,147 @@ func (m *Machine) scrubSlice() {
 	}
 }
 
-// more tells whether the slice goes on.
-func (b *scrubber) more() bool { return b.items < scrubItems && b.size < scrubBytes }
+// hasBudget reports whether the slice is still below its limits.
+func (b *scrubber) hasBudget() bool { return b.items < scrubItems && b.size < scrubBytes }
 
-// took moves the cursor to an item of so many bytes and tells whether the slice
-// goes on.
-func (b *scrubber) took(to scrubCursor, bytes int) bool {
+// advance counts a hashed item and moves the cursor to it. It reports whether the slice may continue.
+func (b *scrubber) advance(to scrubCursor, bytes int) bool {
 	b.flush()
 	to.part = b.scrub.part
 	b.scrub = to
 	b.items++
 	b.size += bytes
-	return b.more()
+	return b.hasBudget()
 }
 
-func (b *scrubber) live() {
+func (b *scrubber) hashLive() {
 	from := b.scrub
-	b.spaces.Ascend(from.namespace, func(name string, sp *mvcc.Namespace) bool {
-		if sp.Entries.Len() == 0 {
-			return b.took(scrubCursor{namespace: name}, 0)
+	b.namespaces.Ascend(from.namespace, func(name string, ns *mvcc.Namespace) bool {
+		if ns.Entries.Len() == 0 {
+			return b.advance(scrubCursor{namespace: name}, 0)
 		}
 		start := ""
 		if name == from.namespace && from.key != "" {
 			start = from.key + "\x00"
 		}
-		sp.Entries.Ascend(start, func(key string, p mvcc.PackedEntry) bool {
-			b.texts(name, key)
-			b.bytes(p)
-			return b.took(scrubCursor{namespace: name, key: key}, len(p))
+		ns.Entries.Ascend(start, func(key string, p mvcc.PackedEntry) bool {
+			b.addTexts(name, key)
+			b.addBytes(p)
+			return b.advance(scrubCursor{namespace: name, key: key}, len(p))
 		})
-		return b.more()
+		return b.hasBudget()
 	})
 }
 
-func (b *scrubber) rules() {
+func (b *scrubber) hashRules() {
 	from := b.scrub
 	if from.namespace == "" {
 		set := &b.settings
-		b.numbers(uint64(set.QuotaBytes), set.HistoryAgeMillis, set.HistoryRevisions, uint64(set.HistoryBytes),
+		b.addNumbers(uint64(set.QuotaBytes), set.HistoryAgeMillis, set.HistoryRevisions, uint64(set.HistoryBytes),
 			set.IdempotencyWindowMillis, set.FeatureLevel, b.settingsRevision)
 	}
-	b.spaces.Ascend(from.namespace, func(name string, sp *mvcc.Namespace) bool {
+	b.namespaces.Ascend(from.namespace, func(name string, ns *mvcc.Namespace) bool {
 		done := uint64(0)
 		if name == from.namespace {
 			done = from.at
 		}
 		if done == 0 {
-			b.numbers(uint64(sp.Settings.QuotaBytes), sp.SettingsRevision, sp.SchemaRevision, uint64(len(sp.Schemas)))
-			b.texts(name)
+			b.addNumbers(uint64(ns.Settings.QuotaBytes), ns.SettingsRevision, ns.SchemaRevision, uint64(len(ns.Schemas)))
+			b.addTexts(name)
 			done++
-			b.took(scrubCursor{namespace: name, at: done}, 0)
+			b.advance(scrubCursor{namespace: name, at: done}, 0)
 		}
-		for b.more() && done <= uint64(len(sp.Schemas)) {
-			a := sp.Schemas[done-1]
-			b.numbers(a.Revision, a.TimeMillis)
-			b.texts(a.Prefix)
-			b.bytes(a.Document)
+		for b.hasBudget() && done <= uint64(len(ns.Schemas)) {
+			a := ns.Schemas[done-1]
+			b.addNumbers(a.Revision, a.TimeMillis)
+			b.addTexts(a.Prefix)
+			b.addBytes(a.Document)
 			done++
-			b.took(scrubCursor{namespace: name, at: done}, len(a.Document))
+			b.advance(scrubCursor{namespace: name, at: done}, len(a.Document))
 		}
-		return b.more()
+		return b.hasBudget()
 	})
 }
 
-func (b *scrubber) journal() {
+func (b *scrubber) hashJournal() {
 	from := b.scrub
 	for r := range b.history.Journal.From(from.at) {
 		done := 0
 		if r.Number == from.at && from.key != "" {
 			done = 1 + r.IndexOf(from.key)
 		} else {
-			b.numbers(r.Number, r.TimeMillis, r.AgeMillis, uint64(r.Changes))
-			b.texts(r.Reason(), r.Namespace())
+			b.addNumbers(r.Number, r.TimeMillis, r.AgeMillis, uint64(r.Changes))
+			b.addTexts(r.Reason(), r.Namespace())
 			if r.Author != 0 {
-				b.numbers(r.Author)
+				b.addNumbers(r.Author)
 			}
 		}
 		for ; done < r.Changes-1; done++ {
-			if !b.took(scrubCursor{at: r.Number, key: r.Key(done)}, b.change(r, done)) {
+			if !b.advance(scrubCursor{at: r.Number, key: r.Key(done)}, b.hashChange(r, done)) {
 				return
 			}
 		}
 		size := 0
 		if done < r.Changes {
-			size = b.change(r, done)
+			size = b.hashChange(r, done)
 		}
-		if !b.took(scrubCursor{at: r.Number + 1}, size) {
+		if !b.advance(scrubCursor{at: r.Number + 1}, size) {
 			return
 		}
 	}
 }
 
-// change adds a change of a revision with what it replaced, and returns its size.
-func (b *scrubber) change(r mvcc.Revision, place int) int {
-	before := r.Before(place)
-	b.texts(r.Key(place))
-	b.bytes(before)
-	if r.Deleted(place) {
-		b.bytes(b.space(r.Namespace()).Written(&b.history.Journal, r, place))
+// hashChange hashes a change and the entry that it replaced. It returns that entry's size.
+func (b *scrubber) hashChange(r mvcc.Revision, changeIndex int) int {
+	before := r.Before(changeIndex)
+	b.addTexts(r.Key(changeIndex))
+	b.addBytes(before)
+	if r.Deleted(changeIndex) {
+		b.addBytes(b.namespace(r.Namespace()).Written(&b.history.Journal, r, changeIndex))
 	} else {
-		b.numbers(r.Number) // The rest is live, or another change's before.
+		b.addNumbers(r.Number) // The written entry is hashed as a live entry, or with the change that replaced it.
 	}
 	return len(before)
 }
 
-func (b *scrubber) kept() {
-	b.contents.kept.byIndex.Ascend(b.scrub.at+1, func(index uint64, k *keptResult) bool {
+func (b *scrubber) hashIdempotencyRecords() {
+	b.contents.idempotency.byIndex.Ascend(b.scrub.at+1, func(index uint64, k *idempotencyRecord) bool {
 		r := &k.result
-		b.numbers(k.index, k.ageMillis, packOutcome(*r), r.Revision, r.Current, r.CreateRevision, r.Version)
-		b.texts(k.name.namespace, k.name.key)
-		b.bytes(k.fingerprint[:])
+		b.addNumbers(k.index, k.ageMillis, packOutcome(*r), r.Revision, r.Current, r.CreateRevision, r.Version)
+		b.addTexts(k.name.namespace, k.name.key)
+		b.addBytes(k.fingerprint[:])
 		if r.Txn != nil {
-			b.bytes(encodeTxnResult(r.Txn, nil))
+			b.addBytes(encodeTxnResult(r.Txn, nil))
 		}
-		return b.took(scrubCursor{at: index}, int(k.chargeBytes()))
+		return b.advance(scrubCursor{at: index}, int(k.chargeBytes()))
 	})
 }
 
-// numbers adds numbers to what is taken in.
-func (b *scrubber) numbers(numbers ...uint64) {
+// addNumbers adds numbers to the hash.
+func (b *scrubber) addNumbers(numbers ...uint64) {
 	for _, n := range numbers {
 		b.scratch = binary.BigEndian.AppendUint64(b.scratch, n)
 	}
 }
 
-// texts adds texts, each with its length in front.
-func (b *scrubber) texts(texts ...string) {
+// addTexts adds texts, each with its length in front.
+func (b *scrubber) addTexts(texts ...string) {
 	for _, t := range texts {
-		b.numbers(uint64(len(t)))
+		b.addNumbers(uint64(len(t)))
 		b.scratch = append(b.scratch, t...)
 	}
 }
 
-// bytes adds bytes, with their length in front.
-func (b *scrubber) bytes(bytes []byte) {
-	b.numbers(uint64(len(bytes)))
+// addBytes adds bytes, with their length in front.
+func (b *scrubber) addBytes(bytes []byte) {
+	b.addNumbers(uint64(len(bytes)))
 	b.flush()
 	if len(bytes) > 0 {
 		b.hasher.Write(bytes)
 	}
 }
 
-// flush hands the hasher what was added.
+// flush writes the buffered bytes to the hasher.
 func (b *scrubber) flush() {
 	b.hasher.Write(b.scratch)
 	b.scratch = b.scratch[:0]

@@ -27,30 +27,28 @@ const (
 	MaxSessions = 256
 )
 
-// valid tells whether a member can have made the origin.
+// valid reports whether the origin names a member, and its sequence is within the allowed window.
 func (o Origin) valid() bool {
 	return o.Member != 0 && o.Sequence > o.Answered && o.Sequence-o.Answered <= MaxUnanswered
 }
 
-// session is what is remembered of one member: the results of its latest start
-// that it may still ask for.
+// session deduplicates one member's proposals. It holds the results that the member may still ask for since its
+// latest start.
 //
-// Sessions are part of the state but not of its LiveBytes: no caller made them
-// and none could free them, and their number and size are bounded. One has 48
-// bytes for each proposal that was under way at a time, so 384 KiB at most, and
-// for a transaction 24 more for each of its operations.
+// Sessions are part of the state, but don't count towards LiveBytes: clients neither create nor free them, and
+// their number and size are bounded. A session takes 48 bytes for each concurrent proposal, so at most 384 KiB,
+// plus 24 bytes for each operation of a transaction.
 type session struct {
 	boot     uint64
 	answered uint64
-	// used is the index of the last entry that came from the member.
-	used uint64
-	// results holds the results of the sequences after answered, each in the
-	// place sequence mod length; one without an outcome is unknown. The length
-	// is a power of two.
+	// lastIndex is the index of the last entry that came from the member.
+	lastIndex uint64
+	// results is a ring buffer for the sequences above answered, indexed by sequence modulo its length, which is
+	// a power of two. An unused slot has OutcomeNothing.
 	results []model.Result
 }
 
-// executeOnce carries a command out unless a copy of it was before.
+// executeOnce applies a command, unless it is a duplicate of an earlier proposal.
 func (m *Machine) executeOnce(index uint64, from Origin, command []byte) model.Result {
 	if from == (Origin{}) {
 		return m.execute(index, command)
@@ -58,52 +56,50 @@ func (m *Machine) executeOnce(index uint64, from Origin, command []byte) model.R
 	if !from.valid() {
 		return model.Result{Outcome: model.OutcomeMalformed, Revision: m.revision}
 	}
-	one := m.session(from)
-	if from.Boot < one.boot || from.Boot == one.boot && from.Sequence <= one.answered {
-		one.used = index
+	sess := m.session(from)
+	if from.Boot < sess.boot || from.Boot == sess.boot && from.Sequence <= sess.answered {
+		sess.lastIndex = index
 		return model.Result{Outcome: model.OutcomeForgotten, Revision: m.revision}
 	}
-	if from.Boot > one.boot {
-		*one = session{boot: from.Boot}
+	if from.Boot > sess.boot {
+		*sess = session{boot: from.Boot}
 	}
-	one.forget(from.Answered)
-	if first := one.result(from.Sequence); first.Outcome != model.OutcomeNothing {
-		one.used = index
+	sess.forget(from.Answered)
+	if first := sess.result(from.Sequence); first.Outcome != model.OutcomeNothing {
+		sess.lastIndex = index
 		return first
 	}
 	result := m.execute(index, command)
 	if m.fault == nil {
-		one.used = index
-		one.keep(from.Sequence, result)
+		sess.lastIndex = index
+		sess.storeResult(from.Sequence, result)
 	}
 	return result
 }
 
-// session returns the session of an origin's member. When there are too many, a
-// new one takes the place of the one that was unused for longest.
+// session returns the session of the proposing member, creating it if needed. At MaxSessions, it evicts the
+// least recently used session.
 func (m *Machine) session(from Origin) *session {
-	one := m.sessions[from.Member]
-	if one != nil {
-		return one
+	sess := m.sessions[from.Member]
+	if sess != nil {
+		return sess
 	}
 	if len(m.sessions) >= MaxSessions {
 		var oldest uint64
 		for member, other := range m.sessions {
-			// No two were used last by the same index, so the order in which a
-			// map is walked makes no difference.
-			if oldest == 0 || other.used < m.sessions[oldest].used {
+			// No two sessions have the same lastIndex, so the map's iteration order doesn't matter.
+			if oldest == 0 || other.lastIndex < m.sessions[oldest].lastIndex {
 				oldest = member
 			}
 		}
 		delete(m.sessions, oldest)
 	}
-	one = &session{boot: from.Boot}
-	m.sessions[from.Member] = one
-	return one
+	sess = &session{boot: from.Boot}
+	m.sessions[from.Member] = sess
+	return sess
 }
 
-// result returns what a sequence above answered came to; it has no outcome when
-// that is not known.
+// result returns the result of a sequence above answered, or the zero Result if there is none.
 func (o *session) result(sequence uint64) model.Result {
 	if sequence-o.answered > uint64(len(o.results)) {
 		return model.Result{}
@@ -111,8 +107,8 @@ func (o *session) result(sequence uint64) model.Result {
 	return o.results[sequence%uint64(len(o.results))]
 }
 
-// keep remembers a result of a sequence above answered.
-func (o *session) keep(sequence uint64, result model.Result) {
+// storeResult stores the result of a sequence above answered.
+func (o *session) storeResult(sequence uint64, result model.Result) {
 	o.reserve(sequence)
 	o.results[sequence%uint64(len(o.results))] = result
 }
@@ -158,9 +154,9 @@ type frozenSession struct {
 // freezeSessions copies the sessions, in the order of members.
 func (m *Machine) freezeSessions() []frozenSession {
 	frozen := make([]frozenSession, 0, len(m.sessions))
-	for member, one := range m.sessions {
-		c := frozenSession{member: member, session: *one}
-		c.results = slices.Clone(one.results)
+	for member, sess := range m.sessions {
+		c := frozenSession{member: member, session: *sess}
+		c.results = slices.Clone(sess.results)
 		frozen = append(frozen, c)
 	}
 	slices.SortFunc(frozen, func(a, b frozenSession) int {

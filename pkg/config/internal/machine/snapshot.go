@@ -31,38 +31,38 @@ import (
 //
 //	length of payload (4 bytes) | CRC-32C of payload (4 bytes) | payload: kind (1 byte), fields
 //
-// with numbers in network order. The fields are a msgpack array but for entries, revisions and
-// changes, of which there are very many: see appendEntry and appendRevision. The same state gives the same bytes.
+// Both numbers are big-endian. The fields are a msgpack array, except for the numerous entries, revisions and
+// changes; see appendEntry and appendRevision. The same state always gives the same bytes.
 const snapshotMagic = "cnclave\x07"
 
-// frameKind tells what a frame's payload holds.
+// frameKind identifies the type of a frame's payload.
 type frameKind byte
 
 const (
-	frameHeader    frameKind = 'H'
-	frameSettings  frameKind = 'G'
-	frameSection   frameKind = 'X'
-	frameAccess    frameKind = 'A'
-	frameAuthor    frameKind = 'U'
-	frameRelease   frameKind = 'L'
-	frameLayers    frameKind = 'Y'
-	frameChannel   frameKind = 'M'
-	framePurge     frameKind = 'Q'
-	frameFloor     frameKind = 'F'
-	frameSession   frameKind = 'S'
-	frameTxnResult frameKind = 'T'
-	frameKept      frameKind = 'K'
-	frameNamespace frameKind = 'N'
-	frameSchema    frameKind = 'C'
-	frameEntry     frameKind = 'E'
-	frameRevision  frameKind = 'R'
-	framePut       frameKind = 'P'
-	frameDelete    frameKind = 'D'
-	frameEnd       frameKind = 'Z'
+	frameHeader      frameKind = 'H'
+	frameSettings    frameKind = 'G'
+	frameSection     frameKind = 'X'
+	frameAccess      frameKind = 'A'
+	frameAuthor      frameKind = 'U'
+	frameRelease     frameKind = 'L'
+	frameLayers      frameKind = 'Y'
+	frameChannel     frameKind = 'M'
+	framePurge       frameKind = 'Q'
+	frameFloor       frameKind = 'F'
+	frameSession     frameKind = 'S'
+	frameTxnResult   frameKind = 'T'
+	frameIdempotency frameKind = 'K'
+	frameNamespace   frameKind = 'N'
+	frameSchema      frameKind = 'C'
+	frameEntry       frameKind = 'E'
+	frameRevision    frameKind = 'R'
+	framePut         frameKind = 'P'
+	frameDelete      frameKind = 'D'
+	frameEnd         frameKind = 'Z'
 )
 
 const (
-	// framePreludeBytes is what stands before a frame's payload.
+	// framePreludeBytes is the size of the length and checksum before a payload.
 	framePreludeBytes = 8
 	// maxFrameBytes bounds a payload: the largest entry, with room for the numbers.
 	maxFrameBytes = model.MaxValueBytes + model.MaxKeyBytes + model.MaxMediaTypeBytes + 1024
@@ -74,18 +74,17 @@ type (
 		Index    uint64
 		Revision uint64
 		Hash     []byte
-		// FeatureLevel stands here so that a program that is too old for what
-		// follows stops before it.
+		// FeatureLevel is in the header, so that an older program stops before frames that it can't read.
 		FeatureLevel uint64
-		// AgeMillis is the clock of history, Oldest where history begins.
+		// AgeMillis and Oldest are the fields of mvcc.History.
 		AgeMillis uint64
 		Oldest    uint64
-		// Where the scrub goes on.
+		// The next four fields are the scrubCursor.
 		ScrubPart      uint64
 		ScrubNamespace string
 		ScrubKey       string
 		ScrubAt        uint64
-		// HashVersion is that of Hash, 0 for several.
+		// HashVersion is the version of Hash, or 0 if programs of several versions computed it.
 		HashVersion uint32
 	}
 	settingsFrameFields struct {
@@ -108,7 +107,7 @@ type (
 	}
 	txnResultFields struct {
 		Sequence uint64
-		// Result is what TxnResult.encode returns.
+		// Result is the output of encodeTxnResult.
 		Result []byte
 	}
 	namespaceFields struct {
@@ -118,7 +117,7 @@ type (
 		// QuotaBytes and SettingsRevision are 0 without settings.
 		QuotaBytes       int64
 		SettingsRevision uint64
-		// Schemas is the number of schemas, SchemaRevision what last changed them.
+		// Schemas is the number of schemas, and SchemaRevision the revision of their last change.
 		Schemas        uint64
 		SchemaRevision uint64
 	}
@@ -139,7 +138,7 @@ type (
 
 // frameFieldCounts are the lengths of those arrays.
 var frameFieldCounts = map[frameKind]int{
-	frameHeader: 11, frameSettings: 6, frameSession: 6, frameTxnResult: 2, frameKept: 11, frameNamespace: 6, frameSchema: 4, frameEnd: 8,
+	frameHeader: 11, frameSettings: 6, frameSession: 6, frameTxnResult: 2, frameIdempotency: 11, frameNamespace: 6, frameSchema: 4, frameEnd: 8,
 	frameSection: 2, frameAccess: 3, frameAuthor: 2, frameRelease: 8, frameChannel: 4, framePurge: 1, frameFloor: 2,
 	frameLayers: 1,
 }
@@ -148,18 +147,19 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // Snapshot is a Frozen and the rest of the replicated state, which readers don't need.
 type Snapshot struct {
-	view      Frozen
-	ageMillis uint64
-	scrub     scrubCursor
-	sessions  []frozenSession
-	kept      *btree.Map[uint64, *keptResult]
+	view        Frozen
+	ageMillis   uint64
+	scrub       scrubCursor
+	sessions    []frozenSession
+	idempotency *btree.Map[uint64, *idempotencyRecord]
 }
 
-// Snapshot completes view to a snapshot. The machine must be unchanged since Freeze returned view.
+// Snapshot returns a snapshot of view and the remaining state. The machine must be unchanged since Freeze
+// returned view.
 func (m *Machine) Snapshot(view Frozen) Snapshot {
 	return Snapshot{
 		view: view, ageMillis: m.history.AgeMillis, scrub: m.scrub,
-		sessions: m.freezeSessions(), kept: m.kept.byIndex.Copy(),
+		sessions: m.freezeSessions(), idempotency: m.idempotency.byIndex.Copy(),
 	}
 }
 
@@ -180,10 +180,10 @@ func (s *Snapshot) WriteTo(w io.Writer) (int64, error) {
 }
 
 func (s *Snapshot) write(out *frameWriter) error {
-	if err := out.raw([]byte(snapshotMagic)); err != nil {
+	if err := out.writeRaw([]byte(snapshotMagic)); err != nil {
 		return err
 	}
-	if err := out.frame(frameHeader, &headerFields{
+	if err := out.writeFrame(frameHeader, &headerFields{
 		Index: s.view.Index, Revision: s.view.Revision, Hash: s.view.Hash[:],
 		FeatureLevel: s.view.Settings.FeatureLevel, AgeMillis: s.ageMillis, Oldest: s.view.Oldest,
 		ScrubPart: s.scrub.part, ScrubNamespace: s.scrub.namespace, ScrubKey: s.scrub.key, ScrubAt: s.scrub.at,
@@ -192,7 +192,7 @@ func (s *Snapshot) write(out *frameWriter) error {
 		return err
 	}
 	set := &s.view.Settings
-	if err := out.frame(frameSettings, &settingsFrameFields{
+	if err := out.writeFrame(frameSettings, &settingsFrameFields{
 		Revision: s.view.SettingsRevision, QuotaBytes: set.QuotaBytes, HistoryAgeMillis: set.HistoryAgeMillis,
 		HistoryRevisions: set.HistoryRevisions, HistoryBytes: set.HistoryBytes, IdempotencyWindowMillis: set.IdempotencyWindowMillis,
 	}); err != nil {
@@ -204,17 +204,17 @@ func (s *Snapshot) write(out *frameWriter) error {
 	if err := s.writeSessions(out); err != nil {
 		return err
 	}
-	if err := s.writeKept(out); err != nil {
+	if err := s.writeIdempotencyRecords(out); err != nil {
 		return err
 	}
 	end := endFields{
-		Sessions: uint64(len(s.sessions)), Kept: uint64(s.kept.Len()), Namespaces: uint64(s.view.Namespaces.Len()),
+		Sessions: uint64(len(s.sessions)), Kept: uint64(s.idempotency.Len()), Namespaces: uint64(s.view.Namespaces.Len()),
 		Keys: uint64(s.view.Keys), Bytes: s.view.LiveBytes,
 		Revisions: uint64(s.view.Journal.Length), HistoryBytes: s.view.HistoryBytes,
 	}
 	var err error
-	s.view.Namespaces.Scan(func(_ string, sp *mvcc.Namespace) bool {
-		err = out.space(sp)
+	s.view.Namespaces.Scan(func(_ string, ns *mvcc.Namespace) bool {
+		err = out.writeNamespace(ns)
 		return err == nil
 	})
 	if err != nil {
@@ -224,21 +224,21 @@ func (s *Snapshot) write(out *frameWriter) error {
 		return err
 	}
 	end.Checksum = out.checksum
-	return out.frame(frameEnd, &end)
+	return out.writeFrame(frameEnd, &end)
 }
 
-// writeSessions writes what is kept of members that propose.
+// writeSessions writes each session, followed by the results of its transactions.
 func (s *Snapshot) writeSessions(out *frameWriter) error {
 	for i := range s.sessions {
-		one := &s.sessions[i]
-		results, txns := one.encodeResults()
-		if err := out.frame(frameSession, &sessionFields{
-			Member: one.member, Boot: one.boot, Answered: one.answered, Used: one.used, Results: results, Txns: uint64(len(txns)),
+		sess := &s.sessions[i]
+		results, txns := sess.encodeResults()
+		if err := out.writeFrame(frameSession, &sessionFields{
+			Member: sess.member, Boot: sess.boot, Answered: sess.answered, Used: sess.lastIndex, Results: results, Txns: uint64(len(txns)),
 		}); err != nil {
 			return err
 		}
 		for i := range txns {
-			if err := out.frame(frameTxnResult, &txns[i]); err != nil {
+			if err := out.writeFrame(frameTxnResult, &txns[i]); err != nil {
 				return err
 			}
 		}
@@ -246,21 +246,22 @@ func (s *Snapshot) writeSessions(out *frameWriter) error {
 	return nil
 }
 
-// writeJournal writes the revisions, each with what it replaced. What it made stands
-// elsewhere: among the live entries, or as what a later one replaced.
+// writeJournal writes each revision with the entries that it replaced. The entries that it wrote are stored
+// elsewhere: as live entries, or with the revision that replaced them.
 func (s *Snapshot) writeJournal(out *frameWriter) error {
 	for r := range s.view.Journal.From(0) {
-		if err := out.payload(appendRevision(out.begin(frameRevision), r)); err != nil {
+		if err := out.writePayload(appendRevision(out.begin(frameRevision), r)); err != nil {
 			return err
 		}
-		for place := range r.Changes {
+		for changeIndex := range r.Changes {
 			kind := framePut
-			if r.Deleted(place) {
+			if r.Deleted(changeIndex) {
 				kind = frameDelete
 			}
-			payload := codec.AppendText(out.begin(kind), r.Key(place))
-			payload = r.Replaced(place).AppendTo(payload) // Joining would allocate all of history.
-			if err := out.payload(payload); err != nil {
+			payload := codec.AppendText(out.begin(kind), r.Key(changeIndex))
+			// Materialize would allocate a copy of each delta's value.
+			payload = r.Replaced(changeIndex).AppendTo(payload)
+			if err := out.writePayload(payload); err != nil {
 				return err
 			}
 		}
@@ -282,65 +283,65 @@ func appendRevision(out []byte, r mvcc.Revision) []byte {
 	return out
 }
 
-// appendEntry appends a live entry, or what a change replaced, nil for nothing:
+// appendEntry appends a key and its entry, which may be nil:
 //
-//	length of Key | Key | packedEntry
+//	length of Key | Key | PackedEntry
 func appendEntry(out []byte, key string, p mvcc.PackedEntry) []byte {
 	return append(codec.AppendText(out, key), p...)
 }
 
-// frameWriter writes frames and sums them up.
+// frameWriter writes frames, and tracks their total size and checksum.
 type frameWriter struct {
 	to       *bufio.Writer
 	written  int64
 	checksum uint32
-	// The others are used by one frame after the other.
+	// prelude and buffer are reused for each frame.
 	prelude [framePreludeBytes]byte
 	buffer  []byte
 }
 
-func (w *frameWriter) space(sp *mvcc.Namespace) error {
-	fields := namespaceFields{Name: sp.Name, Keys: uint64(sp.Entries.Len()),
-		QuotaBytes: sp.Settings.QuotaBytes, SettingsRevision: sp.SettingsRevision,
-		Schemas: uint64(len(sp.Schemas)), SchemaRevision: sp.SchemaRevision}
-	if err := w.frame(frameNamespace, &fields); err != nil {
+func (w *frameWriter) writeNamespace(ns *mvcc.Namespace) error {
+	fields := namespaceFields{Name: ns.Name, Keys: uint64(ns.Entries.Len()),
+		QuotaBytes: ns.Settings.QuotaBytes, SettingsRevision: ns.SettingsRevision,
+		Schemas: uint64(len(ns.Schemas)), SchemaRevision: ns.SchemaRevision}
+	if err := w.writeFrame(frameNamespace, &fields); err != nil {
 		return err
 	}
-	err := w.schemas(sp)
+	err := w.writeSchemas(ns)
 	if err != nil {
 		return err
 	}
-	sp.Entries.Scan(func(key string, p mvcc.PackedEntry) bool {
-		err = w.payload(appendEntry(w.begin(frameEntry), key, p))
+	ns.Entries.Scan(func(key string, p mvcc.PackedEntry) bool {
+		err = w.writePayload(appendEntry(w.begin(frameEntry), key, p))
 		return err == nil
 	})
 	return err
 }
 
-// frame writes a frame whose fields are an array.
-func (w *frameWriter) frame(kind frameKind, fields any) error {
+// writeFrame writes a frame whose fields are an array.
+func (w *frameWriter) writeFrame(kind frameKind, fields any) error {
 	payload, err := codec.AppendMsgpack(w.begin(kind), fields)
 	if err != nil {
 		return err
 	}
-	return w.payload(payload)
+	return w.writePayload(payload)
 }
 
 // begin returns an empty payload of a kind, to be appended to.
 func (w *frameWriter) begin(kind frameKind) []byte { return append(w.buffer[:0], byte(kind)) }
 
-// payload writes the frame of a payload.
-func (w *frameWriter) payload(payload []byte) error {
+// writePayload writes the frame of a payload.
+func (w *frameWriter) writePayload(payload []byte) error {
 	w.buffer = payload
 	binary.BigEndian.PutUint32(w.prelude[:4], uint32(len(payload))) // at most maxFrameBytes
 	binary.BigEndian.PutUint32(w.prelude[4:], crc32.Checksum(payload, castagnoli))
-	if err := w.raw(w.prelude[:]); err != nil {
+	if err := w.writeRaw(w.prelude[:]); err != nil {
 		return err
 	}
-	return w.raw(payload)
+	return w.writeRaw(payload)
 }
 
-func (w *frameWriter) raw(b []byte) error {
+func (w *frameWriter) writeRaw(b []byte) error {
 	n, err := w.to.Write(b)
 	w.written += int64(n)
 	w.checksum = crc32.Update(w.checksum, castagnoli, b)

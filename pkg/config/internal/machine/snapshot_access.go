@@ -16,18 +16,18 @@ type accessFrameFields struct {
 
 func (s *Snapshot) writeAccess(out *frameWriter) error {
 	a := s.view.Access
-	err := out.frame(frameSection, &sectionFields{Frames: uint64(a.Documents.Len()), Revision: a.revision})
+	err := out.writeFrame(frameSection, &sectionFields{Frames: uint64(a.Documents.Len()), Revision: a.revision})
 	if err != nil {
 		return err
 	}
 	a.Documents.Scan(func(namespace string, d *logcmd.StoredAccess) bool {
-		err = out.frame(frameAccess, &accessFrameFields{namespace, d.Revision, []byte(d.Encoded)})
+		err = out.writeFrame(frameAccess, &accessFrameFields{namespace, d.Revision, []byte(d.Encoded)})
 		return err == nil
 	})
 	return err
 }
 
-func (r *frameReader) access(c *contents, section sectionFields) error {
+func (r *frameReader) readAccess(c *contents, section sectionFields) error {
 	c.access.revision = section.Revision
 	for range section.Frames {
 		var f accessFrameFields
@@ -52,16 +52,16 @@ func (r *frameReader) access(c *contents, section sectionFields) error {
 	return nil
 }
 
-// accessDocuments hashes the documents. The cursor's at is 1 after the first.
-func (b *scrubber) accessDocuments() {
+// hashAccessDocuments hashes the documents. The cursor's at is 1 after the first.
+func (b *scrubber) hashAccessDocuments() {
 	from := b.scrub.namespace
 	if b.scrub.at != 0 {
 		from += "\x00"
 	}
-	b.numbers(b.access.revision, uint64(b.access.bytes))
+	b.addNumbers(b.access.revision, uint64(b.access.bytes))
 	b.access.Documents.Ascend(from, func(namespace string, d *logcmd.StoredAccess) bool {
-		b.numbers(d.Revision)
-		b.texts(namespace, d.Encoded)
-		return b.took(scrubCursor{namespace: namespace, at: 1}, len(d.Encoded))
+		b.addNumbers(d.Revision)
+		b.addTexts(namespace, d.Encoded)
+		return b.advance(scrubCursor{namespace: namespace, at: 1}, len(d.Encoded))
 	})
 }

@@ -16,20 +16,20 @@ type authorFields struct {
 func (s *Snapshot) writeAuthors(out *frameWriter) error {
 	names := s.view.Journal.Authors
 	if names == nil {
-		return out.frame(frameSection, &sectionFields{})
+		return out.writeFrame(frameSection, &sectionFields{})
 	}
-	err := out.frame(frameSection, &sectionFields{Frames: uint64(names.Len())})
+	err := out.writeFrame(frameSection, &sectionFields{Frames: uint64(names.Len())})
 	if err != nil {
 		return err
 	}
 	names.Scan(func(id uint64, a *mvcc.Author) bool {
-		err = out.frame(frameAuthor, &authorFields{id, a.Name})
+		err = out.writeFrame(frameAuthor, &authorFields{id, a.Name})
 		return err == nil
 	})
 	return err
 }
 
-func (r *frameReader) authors(c *contents, section sectionFields) error {
+func (r *frameReader) readAuthors(c *contents, section sectionFields) error {
 	if section.Revision != 0 {
 		return fmt.Errorf("%w: the authors have revision %d instead of 0", model.ErrBadSnapshot, section.Revision)
 	}
@@ -48,10 +48,10 @@ func (r *frameReader) authors(c *contents, section sectionFields) error {
 	return nil
 }
 
-func (b *scrubber) authorNames() {
+func (b *scrubber) hashAuthorNames() {
 	b.authors.Names.Ascend(b.scrub.at+1, func(id uint64, a *mvcc.Author) bool {
-		b.numbers(id, a.Uses)
-		b.texts(a.Name)
-		return b.took(scrubCursor{at: id}, len(a.Name))
+		b.addNumbers(id, a.Uses)
+		b.addTexts(a.Name)
+		return b.advance(scrubCursor{at: id}, len(a.Name))
 	})
 }

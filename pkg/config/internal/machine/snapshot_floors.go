@@ -7,7 +7,7 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config/internal/mvcc"
 )
 
-// floorFields is the frame of a floor.
+// floorFields is the frame of a namespace's floor, its oldest readable revision.
 type floorFields struct {
 	Namespace string
 	Revision  uint64
@@ -21,23 +21,23 @@ type purgeFrameFields struct {
 
 func (s *Snapshot) writeFloors(out *frameWriter) error {
 	v := s.view
-	if err := out.frame(frameSection, &sectionFields{
+	if err := out.writeFrame(frameSection, &sectionFields{
 		Frames: 1 + uint64(v.Floors.Len()), Revision: v.Purged.Revision,
 	}); err != nil {
 		return err
 	}
-	if err := out.frame(framePurge, &purgeFrameFields{v.Purged.Index}); err != nil {
+	if err := out.writeFrame(framePurge, &purgeFrameFields{v.Purged.Index}); err != nil {
 		return err
 	}
 	for namespace, floor := range v.Floors.Scan {
-		if err := out.frame(frameFloor, &floorFields{namespace, floor}); err != nil {
+		if err := out.writeFrame(frameFloor, &floorFields{namespace, floor}); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (r *frameReader) floors(c *contents, section sectionFields) error {
+func (r *frameReader) readFloors(c *contents, section sectionFields) error {
 	var purge purgeFrameFields
 	if err := r.expect(framePurge, &purge); err != nil {
 		return err
@@ -65,14 +65,14 @@ func (r *frameReader) floors(c *contents, section sectionFields) error {
 	return nil
 }
 
-func (b *scrubber) floors() {
+func (b *scrubber) hashFloors() {
 	h := &b.history
 	if b.scrub.at == 0 {
-		b.numbers(h.Purge.Revision, h.Purge.Index)
+		b.addNumbers(h.Purge.Revision, h.Purge.Index)
 	}
 	h.Floors.ByRevision.Ascend(b.scrub.at+1, func(floor uint64, namespace string) bool {
-		b.numbers(floor, h.Floors.Get(namespace))
-		b.texts(namespace)
-		return b.took(scrubCursor{at: floor}, len(namespace))
+		b.addNumbers(floor, h.Floors.Get(namespace))
+		b.addTexts(namespace)
+		return b.advance(scrubCursor{at: floor}, len(namespace))
 	})
 }

@@ -24,15 +24,15 @@ type layersFrameFields struct {
 
 func (s *Snapshot) writeReleases(out *frameWriter) error {
 	var all []*mvcc.Release
-	for _, sp := range s.view.Namespaces.Scan {
-		all = append(all, sp.Releases...)
+	for _, ns := range s.view.Namespaces.Scan {
+		all = append(all, ns.Releases...)
 	}
-	if err := out.frame(frameSection, &sectionFields{Frames: uint64(len(all))}); err != nil {
+	if err := out.writeFrame(frameSection, &sectionFields{Frames: uint64(len(all))}); err != nil {
 		return err
 	}
 	for _, r := range all {
 		if r.Layers != "" {
-			if err := out.frame(frameLayers, &layersFrameFields{r.Layers}); err != nil {
+			if err := out.writeFrame(frameLayers, &layersFrameFields{r.Layers}); err != nil {
 				return err
 			}
 		}
@@ -40,11 +40,11 @@ func (s *Snapshot) writeReleases(out *frameWriter) error {
 			mvcc.ReleaseContent(r).Name, r.Name, r.Prefix, r.Revision, r.CreateRevision, r.TimeMillis, r.Author,
 			uint64(r.Keys()),
 		}
-		if err := out.frame(frameRelease, &fields); err != nil {
+		if err := out.writeFrame(frameRelease, &fields); err != nil {
 			return err
 		}
 		for key, p := range mvcc.ReleaseContent(r).Entries.Scan {
-			if err := out.payload(appendEntry(out.begin(frameEntry), key, p)); err != nil {
+			if err := out.writePayload(appendEntry(out.begin(frameEntry), key, p)); err != nil {
 				return err
 			}
 		}
@@ -52,16 +52,16 @@ func (s *Snapshot) writeReleases(out *frameWriter) error {
 	return nil
 }
 
-// releases reads the section. Each namespace claims its releases later.
-func (r *frameReader) releases(c *contents, section sectionFields) error {
+// readReleases reads the releases' section. attachReleases later moves them into their namespaces.
+func (r *frameReader) readReleases(c *contents, section sectionFields) error {
 	if section.Revision != 0 {
 		return fmt.Errorf("%w: the releases have revision %d instead of 0", model.ErrBadSnapshot, section.Revision)
 	}
-	r.unclaimed = map[string][]*mvcc.Release{}
+	r.pendingReleases = map[string][]*mvcc.Release{}
 	var last releaseFrameFields
 	for range section.Frames {
 		var f releaseFrameFields
-		layers, err := r.releaseFrames(c.settings.FeatureLevel, &f)
+		layers, err := r.readReleaseFrames(c.settings.FeatureLevel, &f)
 		if err != nil {
 			return err
 		}
@@ -70,7 +70,7 @@ func (r *frameReader) releases(c *contents, section sectionFields) error {
 		if err != nil {
 			return fmt.Errorf("%w: %w", model.ErrBadSnapshot, err)
 		}
-		others := r.unclaimed[f.Namespace]
+		others := r.pendingReleases[f.Namespace]
 		ordered := f.Namespace > last.Namespace || f.Namespace == last.Namespace && f.CreateRevision > last.CreateRevision
 		if !ordered || f.Revision >= f.CreateRevision || f.CreateRevision > c.revision || f.Keys == 0 ||
 			len(f.Author) > model.MaxAuthorBytes || len(others) == model.ReleaseLimit(c.settings.FeatureLevel) ||
@@ -82,17 +82,17 @@ func (r *frameReader) releases(c *contents, section sectionFields) error {
 			Name: f.Name, Prefix: f.Prefix, Revision: f.Revision, CreateRevision: f.CreateRevision,
 			TimeMillis: f.TimeMillis, Author: f.Author, Layers: layers,
 		})
-		if err := r.releaseEntries(c, release, f.Keys); err != nil {
+		if err := r.readReleaseEntries(c, release, f.Keys); err != nil {
 			return fmt.Errorf("release %s of %s: %w", f.Name, f.Namespace, err)
 		}
-		r.unclaimed[f.Namespace], last = append(others, release), f
+		r.pendingReleases[f.Namespace], last = append(others, release), f
 	}
 	return nil
 }
 
-// releaseFrames reads a release's frame into f, and returns the layers that precede it.
-func (r *frameReader) releaseFrames(level uint64, f *releaseFrameFields) (model.LayerList, error) {
-	kind, fields, err := r.frame()
+// readReleaseFrames reads a release's frame into f, and returns the layers that precede it.
+func (r *frameReader) readReleaseFrames(level uint64, f *releaseFrameFields) (model.LayerList, error) {
+	kind, fields, err := r.readFrame()
 	switch {
 	case err != nil:
 		return "", err
@@ -111,8 +111,8 @@ func (r *frameReader) releaseFrames(level uint64, f *releaseFrameFields) (model.
 	return first.Layers, r.expect(frameRelease, f)
 }
 
-func (r *frameReader) releaseEntries(c *contents, release *mvcc.Release, keys uint64) error {
-	return r.entries(c, keys, release.Revision, func(key string, entry mvcc.PackedEntry) error {
+func (r *frameReader) readReleaseEntries(c *contents, release *mvcc.Release, keys uint64) error {
+	return r.readEntries(c, keys, release.Revision, func(key string, entry mvcc.PackedEntry) error {
 		if !mvcc.ReleaseCovers(release, key) || !mvcc.AddToRelease(release, key, entry) {
 			return fmt.Errorf("%w: key %q is outside the prefix or over the limits", model.ErrBadSnapshot, key)
 		}
@@ -120,43 +120,43 @@ func (r *frameReader) releaseEntries(c *contents, release *mvcc.Release, keys ui
 	})
 }
 
-func (r *frameReader) claimReleases(sp *mvcc.Namespace) {
-	sp.Releases = r.unclaimed[sp.Name]
-	delete(r.unclaimed, sp.Name)
-	for _, release := range sp.Releases {
-		sp.Bytes += release.Bytes()
+func (r *frameReader) attachReleases(ns *mvcc.Namespace) {
+	ns.Releases = r.pendingReleases[ns.Name]
+	delete(r.pendingReleases, ns.Name)
+	for _, release := range ns.Releases {
+		ns.Bytes += release.Bytes()
 	}
 }
 
-// releases hashes the releases. The cursor's at is the CreateRevision of the
+// hashReleases hashes the releases. The cursor's at is the CreateRevision of the
 // release that holds its key, or the highest number after a whole namespace.
-func (b *scrubber) releases() {
+func (b *scrubber) hashReleases() {
 	from := b.scrub
-	b.spaces.Ascend(from.namespace, func(name string, sp *mvcc.Namespace) bool {
-		for _, r := range sp.Releases {
+	b.namespaces.Ascend(from.namespace, func(name string, ns *mvcc.Namespace) bool {
+		for _, r := range ns.Releases {
 			switch {
 			case name != from.namespace || r.CreateRevision > from.at:
-				b.numbers(r.Revision, r.CreateRevision, r.TimeMillis, uint64(r.Bytes()))
-				b.texts(name, r.Name, r.Prefix, r.Author)
+				b.addNumbers(r.Revision, r.CreateRevision, r.TimeMillis, uint64(r.Bytes()))
+				b.addTexts(name, r.Name, r.Prefix, r.Author)
 				if r.Layers != "" {
-					b.texts(string(r.Layers))
+					b.addTexts(string(r.Layers))
 				}
-				b.releaseEntries(r, "")
+				b.hashReleaseEntries(r, "")
 			case r.CreateRevision == from.at:
-				b.releaseEntries(r, model.NextKey(from.key))
+				b.hashReleaseEntries(r, model.NextKey(from.key))
 			}
-			if !b.more() {
+			if !b.hasBudget() {
 				return false
 			}
 		}
-		return b.took(scrubCursor{namespace: name, at: math.MaxUint64}, 0)
+		return b.advance(scrubCursor{namespace: name, at: math.MaxUint64}, 0)
 	})
 }
 
-func (b *scrubber) releaseEntries(r *mvcc.Release, from string) {
+func (b *scrubber) hashReleaseEntries(r *mvcc.Release, from string) {
 	mvcc.ReleaseContent(r).Entries.Ascend(from, func(key string, p mvcc.PackedEntry) bool {
-		b.texts(key)
-		b.bytes(p)
-		return b.took(scrubCursor{namespace: mvcc.ReleaseContent(r).Name, key: key, at: r.CreateRevision}, len(p))
+		b.addTexts(key)
+		b.addBytes(p)
+		return b.advance(scrubCursor{namespace: mvcc.ReleaseContent(r).Name, key: key, at: r.CreateRevision}, len(p))
 	})
 }

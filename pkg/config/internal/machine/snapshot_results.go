@@ -10,12 +10,12 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config/internal/model"
 )
 
-// sessionResultBytes is one result in a snapshot: its sequence, verdict and the
-// other numbers of Result, eight bytes each.
+// sessionResultBytes is the size of one result in a snapshot: its sequence, its packed outcome and four more
+// numbers of Result, eight bytes each.
 const sessionResultBytes = 48
 
-// encodeResults writes the known results in the order of their sequences,
-// without what transactions tell of their operations. It also returns those.
+// encodeResults encodes the session's results in order of sequence. It returns each Result.Txn separately, in
+// txns.
 func (o *session) encodeResults() (out []byte, txns []txnResultFields) {
 	for i := range uint64(len(o.results)) {
 		at := o.answered + 1 + i
@@ -52,12 +52,12 @@ func (o *session) decodeResults(data []byte) error {
 			return fmt.Errorf("%w: a result %d of sequence %d after %d", model.ErrBadSnapshot, n[1], n[0], last)
 		}
 		last = n[0]
-		o.keep(n[0], r)
+		o.storeResult(n[0], r)
 	}
 	return nil
 }
 
-// isStorable tells whether sessions keep results of the outcome.
+// isStorable reports whether a session may hold a result with this outcome.
 func isStorable(o model.Outcome) bool {
 	return o > model.OutcomeNothing && o <= model.LastOutcome && o != model.OutcomeUnknownCommand &&
 		o != model.OutcomeForgotten
@@ -80,7 +80,7 @@ func encodeTxnResult(t *model.TxnResult, out []byte) []byte {
 	return out
 }
 
-// decodeTxnResult reads what encode wrote, and accepts nothing else.
+// decodeTxnResult decodes the output of encodeTxnResult, and rejects any other input.
 func decodeTxnResult(data []byte, level uint64) (*model.TxnResult, error) {
 	const head, each = 2, 24
 	if len(data) < head || (len(data)-head)%each != 0 || len(data) > head+each*model.TxnLimit(level) {
@@ -100,8 +100,8 @@ func decodeTxnResult(data []byte, level uint64) (*model.TxnResult, error) {
 	return t, nil
 }
 
-// txnResults reads the results of a session's transactions.
-func (r *frameReader) txnResults(o *session, count, level uint64) error {
+// readTxnResults reads the results of a session's transactions.
+func (r *frameReader) readTxnResults(o *session, count, level uint64) error {
 	last := o.answered
 	for range count {
 		var f txnResultFields
@@ -122,29 +122,29 @@ func (r *frameReader) txnResults(o *session, count, level uint64) error {
 	return nil
 }
 
-// packOutcome is the outcome with the number of changes, as the hash and snapshots
-// have them.
+// packOutcome packs a result's outcome and number of changes into one number, for the hash and for snapshots.
 func packOutcome(r model.Result) uint64 { return uint64(r.Outcome) | uint64(r.Changes)<<8 }
 
-// keptFields is a frame of a result that is kept for an idempotency key.
+// keptFields is the frame of an idempotency record.
 type keptFields struct {
-	Index          uint64
-	AgeMillis      uint64
-	Namespace      string
-	Key            string
-	Fingerprint    []byte
+	Index       uint64
+	AgeMillis   uint64
+	Namespace   string
+	Key         string
+	Fingerprint []byte
+	// Verdict is the output of packOutcome.
 	Verdict        uint64
 	Revision       uint64
 	Current        uint64
 	CreateRevision uint64
 	Version        uint64
-	// Txn is what TxnResult.encode returns, nil of other commands.
+	// Txn is the output of encodeTxnResult, or nil if the result has no Txn.
 	Txn []byte
 }
 
-// writeKept writes the results in the order in which they were made.
-func (s *Snapshot) writeKept(out *frameWriter) (err error) {
-	s.kept.Scan(func(index uint64, k *keptResult) bool {
+// writeIdempotencyRecords writes the records in order of their log indexes.
+func (s *Snapshot) writeIdempotencyRecords(out *frameWriter) (err error) {
+	s.idempotency.Scan(func(index uint64, k *idempotencyRecord) bool {
 		r := &k.result
 		fields := keptFields{
 			Index: index, AgeMillis: k.ageMillis, Namespace: k.name.namespace, Key: k.name.key, Fingerprint: k.fingerprint[:],
@@ -154,33 +154,33 @@ func (s *Snapshot) writeKept(out *frameWriter) (err error) {
 		if r.Txn != nil {
 			fields.Txn = encodeTxnResult(r.Txn, nil)
 		}
-		err = out.frame(frameKept, &fields)
+		err = out.writeFrame(frameIdempotency, &fields)
 		return err == nil
 	})
 	return err
 }
 
-// kept reads a result that is kept for an idempotency key.
-func (r *frameReader) kept(c *contents, fields []byte) error {
+// readIdempotencyRecord decodes and checks one record, and adds it to c.
+func (r *frameReader) readIdempotencyRecord(c *contents, fields []byte) error {
 	var f keptFields
-	if err := decodeFrame(frameKept, fields, &f); err != nil {
+	if err := decodeFrame(frameIdempotency, fields, &f); err != nil {
 		return err
 	}
 	if err := errors.Join(model.CheckNamespace(f.Namespace), model.CheckIdempotencyKey(f.Key)); err != nil {
 		return fmt.Errorf("%w: %w", model.ErrBadSnapshot, err)
 	}
-	k := &keptResult{index: f.Index, ageMillis: f.AgeMillis, name: keptName{f.Namespace, f.Key}, result: model.Result{
+	k := &idempotencyRecord{index: f.Index, ageMillis: f.AgeMillis, name: idempotencyKey{f.Namespace, f.Key}, result: model.Result{
 		Outcome: model.Outcome(f.Verdict), Changes: uint32(f.Verdict >> 8),
 		Revision: f.Revision, Current: f.Current, CreateRevision: f.CreateRevision, Version: f.Version,
 	}}
-	var last keptResult
-	if _, before, ok := c.kept.byIndex.Max(); ok {
+	var last idempotencyRecord
+	if _, before, ok := c.idempotency.byIndex.Max(); ok {
 		last = *before
 	}
 	if f.Index <= last.index || f.Index > c.index || f.AgeMillis < last.ageMillis ||
 		f.AgeMillis > c.history.AgeMillis ||
 		len(f.Fingerprint) != sha256.Size || packOutcome(k.result) != f.Verdict || !isFinal(k.result.Outcome) ||
-		c.kept.byName[k.name] != nil || c.kept.full(f.Namespace) {
+		c.idempotency.byName[k.name] != nil || c.idempotency.isFull(f.Namespace) {
 		return fmt.Errorf("%w: a result %d of index %d and age %d, kept for a key of %q, follows index %d and age %d",
 			model.ErrBadSnapshot, f.Verdict, f.Index, f.AgeMillis, f.Namespace, last.index, last.ageMillis)
 	}
@@ -191,6 +191,6 @@ func (r *frameReader) kept(c *contents, fields []byte) error {
 			return err
 		}
 	}
-	c.kept.add(k)
+	c.idempotency.add(k)
 	return nil
 }

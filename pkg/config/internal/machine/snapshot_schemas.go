@@ -16,42 +16,42 @@ type schemaFrameFields struct {
 	TimeMillis uint64
 }
 
-// schemas writes the schemas of a namespace in order of their prefixes.
-func (w *frameWriter) schemas(sp *mvcc.Namespace) error {
-	for _, a := range sp.Schemas {
+// writeSchemas writes the schemas of a namespace in order of their prefixes.
+func (w *frameWriter) writeSchemas(ns *mvcc.Namespace) error {
+	for _, a := range ns.Schemas {
 		fields := schemaFrameFields(*a)
-		if err := w.frame(frameSchema, &fields); err != nil {
+		if err := w.writeFrame(frameSchema, &fields); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// schemas reads the schemas of a namespace that announced so many.
-func (r *frameReader) schemas(c *contents, sp *mvcc.Namespace, announced, revision uint64) error {
+// readSchemas reads a namespace's schemas. announced and revision come from the namespace's frame.
+func (r *frameReader) readSchemas(c *contents, ns *mvcc.Namespace, announced, revision uint64) error {
 	if announced > model.MaxSchemas || (announced == 0) != (revision == 0) || revision > c.revision {
-		return fmt.Errorf("%w: namespace %q has %d schemas of revision %d", model.ErrBadSnapshot, sp.Name, announced,
+		return fmt.Errorf("%w: namespace %q has %d schemas of revision %d", model.ErrBadSnapshot, ns.Name, announced,
 			revision)
 	}
-	sp.SchemaRevision = revision
+	ns.SchemaRevision = revision
 	for range announced {
 		var f schemaFrameFields
 		if err := r.expect(frameSchema, &f); err != nil {
 			return err
 		}
-		if err := logcmd.CheckSchemaTarget(sp.Name, f.Prefix, model.ConditionNone); err != nil {
+		if err := logcmd.CheckSchemaTarget(ns.Name, f.Prefix, model.ConditionNone); err != nil {
 			return fmt.Errorf("%w: %w", model.ErrBadSnapshot, err)
 		}
 		if err := logcmd.CheckSchemaBytes(f.Document); err != nil {
 			return fmt.Errorf("%w: %w", model.ErrBadSnapshot, err)
 		}
-		if n := len(sp.Schemas); n > 0 && f.Prefix <= sp.Schemas[n-1].Prefix || f.Revision == 0 ||
+		if n := len(ns.Schemas); n > 0 && f.Prefix <= ns.Schemas[n-1].Prefix || f.Revision == 0 ||
 			f.Revision > revision {
 			return fmt.Errorf("%w: schema %d of namespace %q and its revision %d: prefix %q of revision %d",
-				model.ErrBadSnapshot, n+1, sp.Name, revision, f.Prefix, f.Revision)
+				model.ErrBadSnapshot, n+1, ns.Name, revision, f.Prefix, f.Revision)
 		}
 		a := mvcc.AttachedSchema(f)
-		sp.Schemas = append(sp.Schemas, &a)
+		ns.Schemas = append(ns.Schemas, &a)
 		c.schemaBytes += schemaQuotaBytes(&a)
 	}
 	return nil

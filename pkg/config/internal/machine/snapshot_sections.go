@@ -18,11 +18,11 @@ type section struct {
 
 // sections is ordered by level. Append only.
 var sections = []section{
-	{model.AccessLevel, (*Snapshot).writeAccess, (*frameReader).access, (*scrubber).accessDocuments},
-	{model.AccessLevel, (*Snapshot).writeAuthors, (*frameReader).authors, (*scrubber).authorNames},
-	{model.ReleaseLevel, (*Snapshot).writeReleases, (*frameReader).releases, (*scrubber).releases},
-	{model.ChannelLevel, (*Snapshot).writeChannels, (*frameReader).channels, (*scrubber).channels},
-	{model.FloorLevel, (*Snapshot).writeFloors, (*frameReader).floors, (*scrubber).floors},
+	{model.AccessLevel, (*Snapshot).writeAccess, (*frameReader).readAccess, (*scrubber).hashAccessDocuments},
+	{model.AccessLevel, (*Snapshot).writeAuthors, (*frameReader).readAuthors, (*scrubber).hashAuthorNames},
+	{model.ReleaseLevel, (*Snapshot).writeReleases, (*frameReader).readReleases, (*scrubber).hashReleases},
+	{model.ChannelLevel, (*Snapshot).writeChannels, (*frameReader).readChannels, (*scrubber).hashChannels},
+	{model.FloorLevel, (*Snapshot).writeFloors, (*frameReader).readFloors, (*scrubber).hashFloors},
 }
 
 // sectionFields is the frame that starts a section.
@@ -45,16 +45,16 @@ func sectionsAt(level uint64) []section {
 func scrubPartsAt(level uint64) uint64 { return scrubSections + uint64(len(sectionsAt(level))) }
 
 func (s *Snapshot) writeSections(out *frameWriter) error {
-	for _, one := range sectionsAt(s.view.Settings.FeatureLevel) {
-		if err := one.write(s, out); err != nil {
+	for _, part := range sectionsAt(s.view.Settings.FeatureLevel) {
+		if err := part.write(s, out); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (r *frameReader) sections(c *contents) error {
-	for i, one := range sectionsAt(c.settings.FeatureLevel) {
+func (r *frameReader) readSections(c *contents) error {
+	for i, part := range sectionsAt(c.settings.FeatureLevel) {
 		var f sectionFields
 		if err := r.expect(frameSection, &f); err != nil {
 			return err
@@ -63,7 +63,7 @@ func (r *frameReader) sections(c *contents) error {
 			return fmt.Errorf("%w: section %d has revision %d in a store of revision %d", model.ErrBadSnapshot, i,
 				f.Revision, c.revision)
 		}
-		if err := one.read(r, c, f); err != nil {
+		if err := part.read(r, c, f); err != nil {
 			return err
 		}
 	}

@@ -19,7 +19,7 @@ type Internals struct {
 // InternalsForTest returns the mutable parts of m.
 func InternalsForTest(m *Machine) Internals {
 	return Internals{
-		Settings: &m.settings, History: &m.history, Authors: &m.authors, Access: &m.access, Namespace: m.space,
+		Settings: &m.settings, History: &m.history, Authors: &m.authors, Access: &m.access, Namespace: m.namespace,
 	}
 }
 
@@ -29,7 +29,7 @@ func SetHasherForTest(m *Machine, hasher hash.Hash, version uint32) {
 	m.hashVersion = version
 }
 
-// Counters are what a state counts as it goes on.
+// Counters holds the totals that a machine maintains incrementally.
 type Counters struct {
 	AccessBytes, AuthorBytes                        int64
 	AuthorUses                                      []uint64
@@ -42,13 +42,13 @@ type Counters struct {
 // CountersForTest returns the counters of m.
 func CountersForTest(m *Machine) Counters {
 	c := Counters{
-		Keys: m.keys, Configured: m.configured, KeptResults: len(m.kept.byName),
-		Bytes: m.bytes, SchemaBytes: m.schemaBytes, HistoryBytes: m.history.Bytes, KeptBytes: m.kept.bytes,
-		NamespaceKeys: map[string]int{}, NamespaceResults: m.kept.counts, NamespaceOlder: map[string]int{},
+		Keys: m.keys, Configured: m.configured, KeptResults: len(m.idempotency.byName),
+		Bytes: m.bytes, SchemaBytes: m.schemaBytes, HistoryBytes: m.history.Bytes, KeptBytes: m.idempotency.bytes,
+		NamespaceKeys: map[string]int{}, NamespaceResults: m.idempotency.counts, NamespaceOlder: map[string]int{},
 		NamespaceBytes: map[string]int64{},
 	}
-	m.spaces.Scan(func(name string, sp *mvcc.Namespace) bool {
-		c.NamespaceKeys[name], c.NamespaceOlder[name], c.NamespaceBytes[name] = sp.Entries.Len(), sp.Tombstones.Len(), sp.Bytes
+	m.namespaces.Scan(func(name string, ns *mvcc.Namespace) bool {
+		c.NamespaceKeys[name], c.NamespaceOlder[name], c.NamespaceBytes[name] = ns.Entries.Len(), ns.Tombstones.Len(), ns.Bytes
 		return true
 	})
 	c.AccessBytes, c.AuthorBytes = m.access.bytes, m.authors.Bytes

@@ -3,11 +3,10 @@ package model
 // ChangedKey names a key that was put or deleted.
 type ChangedKey struct{ Namespace, Key string }
 
-// MaxListedChanges is how many changes a list names before it only says that
-// there were many.
+// MaxListedChanges is the number of keys beyond which a ChangeList overflows.
 const MaxListedChanges = 4096
 
-// ChangeList collects changes within bounds.
+// ChangeList is a bounded list of changed keys.
 type ChangeList struct {
 	Keys []ChangedKey
 	// Overflowed means that every key may have changed.
@@ -45,6 +44,6 @@ func (l *ChangeList) MoveTo(other *ChangeList) {
 
 // Reset empties the list and keeps its capacity.
 func (l *ChangeList) Reset() {
-	clear(l.Keys) // names must not be kept alive by an idle list
+	clear(l.Keys) // Let the garbage collector free the strings.
 	l.Keys, l.Overflowed = l.Keys[:0], false
 }

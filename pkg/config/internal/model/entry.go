@@ -41,20 +41,19 @@ func ModRevisionOf(e *Entry) uint64 {
 // floating point would confuse two of them.
 const MaxRevision = 1 << 53
 
-// EntryOverheadBytes and NamespaceOverheadBytes are charged beside the bytes
-// of names and values, so that a multitude of tiny keys or namespaces can't
-// take many times the memory that the limit allows.
+// EntryOverheadBytes and NamespaceOverheadBytes are charged in addition to names and values. Otherwise many tiny
+// keys or namespaces could use far more memory than the quota.
 const (
 	EntryOverheadBytes     = 128
 	NamespaceOverheadBytes = 1024
 )
 
-// EntryBytes is the entry's weight in every limit that counts bytes.
+// EntryBytes returns the size that quotas and other limits charge for an entry.
 func EntryBytes(e *Entry) int64 {
 	return int64(len(e.Key)+len(e.Value)+len(e.MediaType)) + EntryOverheadBytes
 }
 
-// SameContent tells whether two entries, nil for an absent key, read the same.
+// SameContent reports whether two entries have the same value and media type. Nil is an absent key.
 func SameContent(a, b *Entry) bool {
 	if a == nil || b == nil {
 		return a == b
@@ -72,9 +71,9 @@ const (
 	DefaultMediaType = "application/octet-stream"
 )
 
-// CheckMediaTypeBytes is the part of CheckMediaType that Apply repeats. It is
-// ours alone: a change of the standard library's parser between two releases
-// must not make members disagree about one command.
+// CheckMediaTypeBytes checks a media type's length and characters. It is the part of config.CheckMediaType that
+// Apply repeats. It avoids the standard library's parser, whose changes could make members of two releases
+// disagree about a command.
 func CheckMediaTypeBytes(s string) error {
 	if s == "" || len(s) > MaxMediaTypeBytes {
 		return Invalidf("media type", "it has %d bytes and must have 1 to %d", len(s), MaxMediaTypeBytes)

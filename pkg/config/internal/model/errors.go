@@ -5,8 +5,7 @@ import (
 	"fmt"
 )
 
-// What a caller of Store may meet. Each says what became of a write; callers
-// compare with errors.Is.
+// Errors of config.Store. Compare them with errors.Is.
 var (
 	// ErrInvalid means that the request can never succeed. An InvalidError names the wrong
 	// part. Nothing was applied.
@@ -50,7 +49,7 @@ var (
 		"shorten or remove one, or use the store's document", ErrQuota, MaxAccessDocuments, MaxAccessBytes>>20)
 	// ErrOverloaded means that a queue is full. Nothing was applied. Retry later.
 	ErrOverloaded = errors.New("overloaded")
-	// ErrParked means that this member serves nothing, because it can't apply the log or its
+	// ErrParked means that this member is quarantined and serves nothing, because it can't apply the log or its
 	// state differs from the majority's. Nothing was applied. Retry at another member.
 	ErrParked = errors.New("parked")
 	// ErrOutcomeUnknown means that a write got no result in time. It may have been applied, or
@@ -63,7 +62,7 @@ var (
 	// ErrUnknownCommand means that the log has a command that only a newer program knows. This
 	// member must stop applying the log; see State.Fault.
 	ErrUnknownCommand = errors.New("unknown command")
-	// ErrBadSnapshot means that a snapshot is damaged, truncated or in an unknown format. The
+	// ErrBadSnapshot means that a snapshot is corrupt, truncated or in an unknown format. The
 	// state is unchanged.
 	ErrBadSnapshot = errors.New("bad snapshot")
 )

@@ -1,9 +1,8 @@
 package model
 
-// FeatureLevel is the newest feature level that this program knows. A release
-// that adds a command, or a layout of one, that the release before it can't read
-// raises it; members of both can run together until the store's own level is
-// raised through its settings.
+// FeatureLevel is the newest feature level that this program supports. A release raises it when it adds a
+// command or layout that the previous release can't read. Members of both releases can run together until
+// Settings.FeatureLevel is raised.
 const FeatureLevel = 8
 
 // FirstFeatureLevel is the level of an empty state.
@@ -35,8 +34,8 @@ const PeopleLevel = 5
 // ReasonLevel is the feature level that adds a reason to any write, and Revert.
 const ReasonLevel = 5
 
-// IdempotencyShareLevel is the feature level from which namespaces have shares. Below it, one
-// namespace may fill all the room, as in 0.2.0.
+// IdempotencyShareLevel is the feature level from which each namespace gets a share of the memory for
+// idempotency records. Below it, one namespace may use all of it, as in 0.2.0.
 const IdempotencyShareLevel = 5
 
 // FleetLevel is the feature level that adds Channel.Held, Channel.StableThrough and Channel.Fleet.

@@ -12,19 +12,19 @@ const (
 	MaxReasonBytes = 1024
 )
 
-// What history is charged beside the entries that are no longer live, so that
-// its limit in bytes bounds the memory that it takes.
+// Overheads that history is charged in addition to the replaced entries, so that its byte limit bounds its
+// memory use.
 const (
 	RevisionOverheadBytes = 192
 	ChangeOverheadBytes   = 64
 )
 
-// WriteOverheadBytes is what a write adds beside its key and value.
+// WriteOverheadBytes is charged for a write in addition to its key and value.
 const WriteOverheadBytes = EntryOverheadBytes + ChangeOverheadBytes + RevisionOverheadBytes
 
-// MaxChangeSteps is how many changes in the journal, and after them how many keys
-// of the namespace, a rollback looks at to find what has changed; beyond both it
-// is too large. Apply does nothing else meanwhile.
+// MaxChangeSteps limits a rollback's search for changed keys, which blocks Apply. The rollback scans up to this
+// many changes in the journal, and then up to this many keys of the namespace. If neither is enough, it fails as
+// too large.
 const MaxChangeSteps = 1 << 16
 
 // MaxAuthorBytes is the length of the longest author.
@@ -41,8 +41,8 @@ const (
 // MaxReleases is the number of releases in one namespace below ManyChannelsLevel; see ReleaseLimit.
 const MaxReleases = 100
 
-// ReleaseOverheadBytes is what a release counts beside its entries and texts. It
-// includes a namespace's overhead, because a release keeps its namespace alive.
+// ReleaseOverheadBytes is charged for a release in addition to its entries and strings. It includes a
+// namespace's overhead, because a release keeps its namespace alive.
 const ReleaseOverheadBytes = 2048
 
 // MaxChannels is the number of channels in one namespace below ManyChannelsLevel; see ChannelLimit.

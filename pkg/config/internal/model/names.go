@@ -32,9 +32,9 @@ func CheckNamespace(s string) error {
 // in segments separated by '/', none of them empty, "." or "..", and without
 // control characters. Keys are compared byte by byte; nothing is normalised.
 //
-// Apply and Restore check by it too, so it must stay what it was: a stricter rule
-// would refuse what the log and the snapshots hold, and members of different
-// versions would differ. A rule for new writes alone belongs in Put.Encode.
+// Apply and Restore call it too, so its rules must never change: a stricter rule would reject existing logs and
+// snapshots, and members of different versions would diverge. A rule for new writes only belongs in
+// config.Put.Encode.
 func CheckKey(s string) error {
 	if s == "" || len(s) > MaxKeyBytes {
 		return Invalidf("key", "it has %d bytes and must have 1 to %d", len(s), MaxKeyBytes)
@@ -54,11 +54,11 @@ func CheckPrefix(s string) error {
 	if err := checkText("prefix", s); err != nil {
 		return err
 	}
-	// What follows the last slash may yet grow into a good segment.
+	// The text after the last slash is an incomplete segment, so it isn't checked.
 	return checkSegments("prefix", s, strings.LastIndexByte(s, '/'))
 }
 
-// checkText finds bytes that aren't UTF-8 and control characters.
+// checkText rejects invalid UTF-8 and control characters.
 func checkText(what, s string) error {
 	for i, r := range s {
 		// An ASCII letter is by far the most common case.
@@ -149,8 +149,8 @@ func CheckIdempotencyKey(s string) error {
 // Delimiter is the one character that can group keys.
 const Delimiter = "/"
 
-// NextKey returns the first possible key that lies behind a listed item: behind
-// a key itself, or behind all keys that begin with a common prefix.
+// NextKey returns the smallest string after a listed item. If item ends in Delimiter, the result is after all
+// keys with that prefix.
 func NextKey(item string) string {
 	if common, ok := strings.CutSuffix(item, Delimiter); ok {
 		return common + string(Delimiter[0]+1)

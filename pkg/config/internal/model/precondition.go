@@ -17,7 +17,7 @@ const (
 	conditionExists     PreconditionKind = 2
 	// ConditionEnd is one past the last kind that a put or delete takes.
 	ConditionEnd PreconditionKind = 3
-	// ConditionAtVersion stands in transactions only.
+	// ConditionAtVersion is valid only in transactions.
 	ConditionAtVersion PreconditionKind = 3
 )
 
@@ -39,8 +39,7 @@ func IfVersion(version uint64) Precondition {
 	return Precondition{kind: ConditionAtVersion, number: version}
 }
 
-// Holds tells whether the precondition allows a command on a key whose live entry
-// is current, nil when the key is absent.
+// Holds reports whether p is true for a key. current is the key's live entry, or nil if it is absent.
 func Holds(p Precondition, current *Entry) bool {
 	switch p.kind {
 	case ConditionAtRevision:

@@ -32,8 +32,8 @@ const (
 	DefaultIdempotencyWindowMillis = 10 * 60 * 1000
 )
 
-// InitialSettings are those of an empty store. They are the same in every
-// release: members of two of them may read one log from its beginning.
+// InitialSettings are the settings of an empty store. They must never change, because members of different
+// releases may replay the same log from its start.
 var InitialSettings = Settings{
 	QuotaBytes: DefaultQuotaBytes, HistoryAgeMillis: DefaultHistoryAgeMillis, HistoryRevisions: DefaultHistoryRevisions,
 	HistoryBytes: DefaultHistoryBytes, IdempotencyWindowMillis: DefaultIdempotencyWindowMillis,

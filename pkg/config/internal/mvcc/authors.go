@@ -9,10 +9,10 @@ import (
 )
 
 const (
-	// authorOverheadBytes is what an author counts beside its name.
+	// authorOverheadBytes is charged for each author in addition to the name.
 	authorOverheadBytes = 192
-	// MaxAuthorID leaves room for the place in a PackedEntry.
-	MaxAuthorID = 1<<(64-placeBits) - 1
+	// MaxAuthorID is the largest ID that fits into one number with a change index; see PackedEntry.
+	MaxAuthorID = 1<<(64-changeIndexBits) - 1
 )
 
 // AuthorNames maps IDs to names. ID 0 is the empty author. Nil has no names.
@@ -65,8 +65,8 @@ func (t *AuthorTable) Retain(id uint64) bool {
 	return ok
 }
 
-// RetainChange counts the uses that a change adds. A live entry keeps its use
-// when it is replaced. A tombstone relies on its revision until then.
+// RetainChange adds the references of a change. A live entry keeps its reference when it is replaced. A
+// tombstone gets its own only when it is replaced; until then, its revision holds one.
 func (t *AuthorTable) RetainChange(c *PackedChange) {
 	if len(t.Ids) == 0 {
 		return
@@ -79,14 +79,14 @@ func (t *AuthorTable) RetainChange(c *PackedChange) {
 	}
 }
 
-// ReleaseRevision ends the uses of a pruned revision.
+// ReleaseRevision drops the references of a pruned revision.
 func (t *AuthorTable) ReleaseRevision(r Revision) {
 	if len(t.Ids) == 0 {
 		return
 	}
 	t.Release(r.Author)
-	for place := range r.Changes {
-		t.Release(r.beforeHead(place).Author())
+	for changeIndex := range r.Changes {
+		t.Release(r.beforeHead(changeIndex).Author())
 	}
 }
 
@@ -112,7 +112,7 @@ func (t *AuthorTable) Freeze() *AuthorNames {
 	return t.Names.Copy()
 }
 
-// RestoreUse is retain for an ID from a snapshot.
+// RestoreUse calls Retain for an ID from a snapshot, and returns ErrBadSnapshot if the ID is unknown.
 func (t *AuthorTable) RestoreUse(id uint64) error {
 	if !t.Retain(id) {
 		return fmt.Errorf("%w: author %d has no name", model.ErrBadSnapshot, id)

@@ -10,13 +10,14 @@ import (
 const (
 	// deltaFromBytes is the size of the smallest entry that can have a delta, or be its base.
 	deltaFromBytes = 4 << 10
-	// A delta takes at most one part in deltaDivisor of its value. Its base is at most that much larger.
+	// deltaDivisor limits a delta to 1/deltaDivisor of its value's size. The base may exceed the value by the
+	// same amount.
 	deltaDivisor = 4
 )
 
 // Version is an entry as history keeps it. The zero value is no entry.
 type Version struct {
-	// Head is the entry. It lacks the value if delta is set.
+	// Head is the entry. It lacks the value if Delta is set.
 	Head  PackedEntry
 	Delta *Delta
 }
@@ -27,32 +28,32 @@ type Version struct {
 //
 // Only this process's memory depends on deltas: snapshots, hashes and limits see whole entries.
 type Delta struct {
-	run
+	deltaRun
 	edits      []byte
 	valueBytes int
 
-	// joined points to the whole entry while any reader holds it. All readers share that copy,
-	// and the limits count every version in full. So they have counted the copy already.
-	mu     sync.Mutex
-	joined weak.Pointer[byte]
+	// mu guards materialized, which points to the full entry while any reader holds it. All readers share that
+	// copy. The limits already cover it, because they count every version at its full size.
+	mu           sync.Mutex
+	materialized weak.Pointer[byte]
 }
 
-// run is a base and its deltas so far. versions and bytes count both.
-type run struct {
+// deltaRun describes a base and its deltas so far. versions and bytes include the base.
+type deltaRun struct {
 	base            []byte
 	versions, bytes int
 }
 
 // run returns the run that the key's next version can join. It has no base if the version is small.
-func (v Version) run() run {
+func (v Version) run() deltaRun {
 	if v.Delta != nil {
-		return v.Delta.run
+		return v.Delta.deltaRun
 	}
 	if len(v.Head) < deltaFromBytes {
-		return run{}
+		return deltaRun{}
 	}
 	u, _ := v.Head.Unpack()
-	return run{base: u.Value, versions: 1, bytes: len(u.Value)}
+	return deltaRun{base: u.Value, versions: 1, bytes: len(u.Value)}
 }
 
 // AsDelta returns an entry as a delta, if that saves memory. previous is the key's version
@@ -75,16 +76,16 @@ func (p PackedEntry) AsDelta(previous Version) (Version, bool) {
 	r.versions++
 	r.bytes += len(edits)
 	head := bytes.Clone(p[:len(p)-len(u.Value)])
-	return Version{head, &Delta{run: r, edits: edits, valueBytes: len(u.Value)}}, true
+	return Version{head, &Delta{deltaRun: r, edits: edits, valueBytes: len(u.Value)}}, true
 }
 
-// MayHaveDelta reports whether an entry is large, and its previous version is above the
-// namespace's floor. A delta must not keep a purged value in memory.
+// MayHaveDelta reports whether an entry is large, and was written after the namespace's floor (its oldest
+// readable revision). Otherwise a delta could keep a purged value in memory.
 func (h *History) MayHaveDelta(namespace string, p PackedEntry) bool {
 	return len(p) >= deltaFromBytes && p.ModRevision() > h.Floor(namespace)
 }
 
-// Compact returns an entry that was just replaced as a version.
+// Compact returns the form in which history stores a replaced entry: a delta if possible, or else p.
 func (h *History) Compact(namespace string, p PackedEntry) Version {
 	if h.MayHaveDelta(namespace, p) {
 		if v, ok := p.AsDelta(h.Journal.previous(p)); ok {
@@ -112,11 +113,11 @@ func (v Version) Materialize() PackedEntry {
 	size := len(v.Head) + d.valueBytes
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if first := d.joined.Value(); first != nil {
+	if first := d.materialized.Value(); first != nil {
 		return unsafe.Slice(first, size)
 	}
 	p := v.AppendTo(make([]byte, 0, size))
-	d.joined = weak.Make(&p[0])
+	d.materialized = weak.Make(&p[0])
 	return p
 }
 

@@ -28,7 +28,7 @@ func appendEdited(out, base, edits []byte) []byte {
 	in := codec.Reader{Rest: edits}
 	for len(in.Rest) > 0 {
 		out = append(out, in.Bytes()...)
-		// Damaged memory must give a wrong value, which the scrub finds, and no panic.
+		// Corrupt memory must give a wrong value, which the scrub finds, and no panic.
 		part := base[min(in.Uvarint(), uint64(len(base))):]
 		out = append(out, part[:min(in.Uvarint(), uint64(len(part)))]...)
 	}
@@ -55,9 +55,9 @@ func findEdits(base, value []byte, limit int) ([]byte, bool) {
 	f.index(base)
 	f.edits = f.edits[:0]
 	for copied := 0; len(value) > 0; {
-		room := limit - len(f.edits)
-		at, offset := f.nextMatch(base, value, copied, room)
-		if at > room {
+		remaining := limit - len(f.edits)
+		at, offset := f.nextMatch(base, value, copied, remaining)
+		if at > remaining {
 			return nil, false
 		}
 		length := commonPrefix(base[offset:], value[at:])
@@ -71,8 +71,8 @@ func findEdits(base, value []byte, limit int) ([]byte, bool) {
 	return bytes.Clone(f.edits), true
 }
 
-// sharesSample reports whether the base has one of three samples of a value. It spares
-// unrelated values the search.
+// sharesSample reports whether the base contains one of three samples of a value. It avoids the full search for
+// unrelated values.
 func sharesSample(base, value []byte) bool {
 	if min(len(base), len(value)) < 4*sampleBytes {
 		return false
@@ -99,7 +99,7 @@ func (f *editFinder) index(base []byte) {
 	}
 }
 
-// slot returns the place in offsets for the first matchBytes of a text.
+// slot returns the index in offsets for the first matchBytes of a text.
 func (f *editFinder) slot(text []byte) uint64 {
 	const mix = 0x9e3779b97f4a7c15
 	var hash uint64
@@ -142,11 +142,11 @@ func (f *editFinder) add(added []byte, offset, length int) {
 // commonPrefix returns the number of equal bytes at the start of two texts.
 func commonPrefix(a, b []byte) (n int) {
 	const stride = 64
-	most := min(len(a), len(b))
-	for n+stride <= most && bytes.Equal(a[n:n+stride], b[n:n+stride]) {
+	limit := min(len(a), len(b))
+	for n+stride <= limit && bytes.Equal(a[n:n+stride], b[n:n+stride]) {
 		n += stride
 	}
-	for n < most && a[n] == b[n] {
+	for n < limit && a[n] == b[n] {
 		n++
 	}
 	return n

@@ -41,8 +41,7 @@ func UnionOfKeys(prefix, from string, trees ...*EntryTree) iter.Seq[string] {
 	}
 }
 
-// Keys walks, in byte order, over the keys from one on that are live or were within
-// history.
+// Keys yields the live keys and the keys with tombstones in byte order, starting at from.
 func (s *Namespace) Keys(from string) iter.Seq[string] {
 	return func(yield func(string) bool) {
 		live, deleted := s.Entries.Iter(), s.Tombstones.Iter()
@@ -61,15 +60,15 @@ func (s *Namespace) Keys(from string) iter.Seq[string] {
 	}
 }
 
-// DiffCandidates yields keys under a prefix in byte order, starting at from. They include
-// all that differ between two revisions. It takes them from the journal if that names
-// at most most of them, and otherwise yields every key. So the start of a walk has a
-// bounded cost, which a paged caller pays for each page.
-func (s *Namespace) DiffCandidates(j *Journal, prefix, from string, after, upTo uint64, most int) iter.Seq[string] {
+// DiffCandidates yields keys under a prefix in byte order, starting at from. They include all keys that differ
+// between the revisions after and upTo. It takes them from the journal if changedKeys stays within its limits,
+// and otherwise yields every key. This bounds the cost of starting an iteration, which a paged caller pays for
+// each page.
+func (s *Namespace) DiffCandidates(j *Journal, prefix, from string, after, upTo uint64, limit int) iter.Seq[string] {
 	if s == nil {
 		return func(func(string) bool) {}
 	}
-	if keys, all := changedKeys(j, s.Name, prefix, from, after, upTo, most); all {
+	if keys, all := changedKeys(j, s.Name, prefix, from, after, upTo, limit); all {
 		return slices.Values(keys)
 	}
 	return func(yield func(string) bool) {
@@ -82,9 +81,9 @@ func (s *Namespace) DiffCandidates(j *Journal, prefix, from string, after, upTo 
 }
 
 // changedKeys returns the sorted keys under a prefix, starting at from, that the
-// revisions in (after, upTo] changed. It returns false if it finds more than most, or
+// revisions in (after, upTo] changed. It returns false if it finds more than limit, or
 // if those revisions have more than model.MaxChangeSteps changes in all namespaces.
-func changedKeys(j *Journal, namespace, prefix, from string, after, upTo uint64, most int) (keys []string, all bool) {
+func changedKeys(j *Journal, namespace, prefix, from string, after, upTo uint64, limit int) (keys []string, all bool) {
 	seen := map[string]struct{}{}
 	steps := 0
 	for r := range j.From(after + 1) {
@@ -98,11 +97,11 @@ func changedKeys(j *Journal, namespace, prefix, from string, after, upTo uint64,
 		if r.Namespace() != namespace {
 			continue
 		}
-		for place := range r.Changes {
-			if key := r.Key(place); key >= from && strings.HasPrefix(key, prefix) {
+		for changeIndex := range r.Changes {
+			if key := r.Key(changeIndex); key >= from && strings.HasPrefix(key, prefix) {
 				seen[key] = struct{}{}
 			}
-			if len(seen) > most {
+			if len(seen) > limit {
 				return nil, false
 			}
 		}
@@ -128,28 +127,28 @@ type Undo struct {
 	Refusal string
 }
 
-// Undos leaves out the keys that the revision wrote without changing their content.
+// Undos returns the changes that would revert r. It omits keys whose content r didn't change.
 func (s *Namespace) Undos(j *Journal, r Revision) (undos []Undo) {
-	for place := range r.Changes {
-		key := r.Key(place)
-		then, made := s.sides(j, r, place)
+	for changeIndex := range r.Changes {
+		key := r.Key(changeIndex)
+		then, written := s.beforeAndAfter(j, r, changeIndex)
 		now := s.GetWithAuthor(key, j.Authors)
-		if !model.SameContent(then, made) {
-			undos = append(undos, Undo{Key: key, Now: now, Then: then, Conflict: !model.SameContent(now, made)})
+		if !model.SameContent(then, written) {
+			undos = append(undos, Undo{Key: key, Now: now, Then: then, Conflict: !model.SameContent(now, written)})
 		}
 	}
 	return undos
 }
 
-// sides returns a key's entries before and after a change. Nil stands for an absent key.
-func (s *Namespace) sides(j *Journal, r Revision, place int) (before, after *model.Entry) {
+// beforeAndAfter returns a key's entries before and after a change. Nil stands for an absent key.
+func (s *Namespace) beforeAndAfter(j *Journal, r Revision, changeIndex int) (before, after *model.Entry) {
 	live := func(p PackedEntry) *model.Entry {
 		if p == nil || p.Deleted() {
 			return nil
 		}
-		return p.Entry(r.Key(place), j.Authors)
+		return p.Entry(r.Key(changeIndex), j.Authors)
 	}
-	return live(r.Before(place)), live(s.Written(j, r, place))
+	return live(r.Before(changeIndex)), live(s.Written(j, r, changeIndex))
 }
 
 // UndoTarget returns the entry to restore, or a tombstone.

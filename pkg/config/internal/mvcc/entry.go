@@ -7,22 +7,20 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config/internal/model"
 )
 
-// PackedEntry is an entry as the store keeps it, by the million: all but its key, in one
-// piece of memory without pointers, into which the garbage collector needn't look. Nil is
-// no entry.
+// PackedEntry is the in-memory form of an entry, without its key. A store holds millions, so each is one
+// allocation without pointers, which the garbage collector needn't scan. Nil is no entry.
 //
-//	ModRevision | ModRevision - CreateRevision | Version | TimeMillis | place | length of MediaType | MediaType | Value
+//	ModRevision | ModRevision - CreateRevision | Version | TimeMillis | position | length of MediaType | MediaType | Value
 //
-// The numbers are as binary.AppendUvarint writes them. place is that of the entry's change
-// in the revision that made it, with the author's ID above its placeBits. The media type is
-// left out where it is the default.
+// The numbers are unsigned varints. The low changeIndexBits of position hold the index of the entry's change
+// within its revision, and the higher bits hold the author's ID. The default media type is stored as empty.
 type PackedEntry []byte
 
-// placeBits hold any place below MaxRevisionChanges.
-const placeBits = 14
+// changeIndexBits is wide enough for any index below model.MaxRevisionChanges.
+const changeIndexBits = 14
 
-// Pack encodes an entry. place is the index of its change within its revision.
-func Pack(e *model.Entry, place int, author uint64) PackedEntry {
+// Pack encodes an entry. changeIndex is the index of its change within its revision.
+func Pack(e *model.Entry, changeIndex int, author uint64) PackedEntry {
 	mediaType := e.MediaType
 	if mediaType == model.DefaultMediaType {
 		mediaType = ""
@@ -30,7 +28,7 @@ func Pack(e *model.Entry, place int, author uint64) PackedEntry {
 	var numbers [6 * binary.MaxVarintLen64]byte
 	head := numbers[:0]
 	for _, n := range [...]uint64{
-		e.ModRevision, e.ModRevision - e.CreateRevision, e.Version, e.TimeMillis, author<<placeBits | uint64(place), uint64(len(mediaType)),
+		e.ModRevision, e.ModRevision - e.CreateRevision, e.Version, e.TimeMillis, author<<changeIndexBits | uint64(changeIndex), uint64(len(mediaType)),
 	} {
 		head = binary.AppendUvarint(head, n)
 	}
@@ -38,28 +36,28 @@ func Pack(e *model.Entry, place int, author uint64) PackedEntry {
 	return append(append(append(p, head...), mediaType...), e.Value...)
 }
 
-// Unpacked is what a packed entry holds, and shares its memory.
+// Unpacked holds the fields of a PackedEntry, and shares its memory.
 type Unpacked struct {
 	ModRevision, CreateRevision, Version, timeMillis, ChangeIndex, Author uint64
 	// MediaType is empty where it is the default.
 	MediaType, Value []byte
 }
 
-// Unpack tells what the entry holds, and whether it is one.
+// Unpack decodes the entry, and reports whether it is well formed.
 func (p PackedEntry) Unpack() (u Unpacked, ok bool) {
 	in := codec.Reader{Rest: p}
 	u.ModRevision = in.Uvarint()
 	u.CreateRevision = u.ModRevision - in.Uvarint()
 	u.Version = in.Uvarint()
 	u.timeMillis = in.Uvarint()
-	place := in.Uvarint()
-	u.ChangeIndex, u.Author = place&(1<<placeBits-1), place>>placeBits
+	position := in.Uvarint()
+	u.ChangeIndex, u.Author = position&(1<<changeIndexBits-1), position>>changeIndexBits
 	u.MediaType = in.Bytes()
 	u.Value = in.Rest[:len(in.Rest):len(in.Rest)]
 	return u, !in.Malformed
 }
 
-// Entry returns the entry of a key, which shares the value, or nil.
+// Entry converts p to a model.Entry that shares the value's memory. It returns nil if p is nil.
 func (p PackedEntry) Entry(key string, authors *AuthorNames) *model.Entry {
 	if p == nil {
 		return nil
@@ -81,19 +79,19 @@ func (p PackedEntry) Entry(key string, authors *AuthorNames) *model.Entry {
 	return e
 }
 
-// ModRevision returns that of the entry.
+// ModRevision returns the revision that wrote the entry.
 func (p PackedEntry) ModRevision() uint64 {
 	n, _ := binary.Uvarint(p)
 	return n
 }
 
-// Deleted tells whether the entry is a tombstone.
+// Deleted reports whether the entry is a tombstone.
 func (p PackedEntry) Deleted() bool {
 	u, _ := p.Unpack()
 	return u.Version == 0
 }
 
-// ChangeIndex returns that of the entry's change in its revision.
+// ChangeIndex returns the index of the entry's change within its revision.
 func (p PackedEntry) ChangeIndex() uint64 {
 	u, _ := p.Unpack()
 	return u.ChangeIndex
@@ -105,7 +103,7 @@ func (p PackedEntry) Author() uint64 {
 	return u.Author
 }
 
-// QuotaBytes is Entry.chargeBytes of the entry of a key.
+// QuotaBytes returns the same size as model.EntryBytes does for the unpacked entry.
 func (p PackedEntry) QuotaBytes(key string) int64 {
 	u, _ := p.Unpack()
 	mediaType := len(u.MediaType)
@@ -115,35 +113,34 @@ func (p PackedEntry) QuotaBytes(key string) int64 {
 	return int64(len(key)+len(u.Value)+mediaType) + model.EntryOverheadBytes
 }
 
-// PackedRevision is a revision on its way into the journal.
+// PackedRevision is a revision that has yet to be added to the journal.
 type PackedRevision struct {
 	Number, TimeMillis uint64
-	// AgeMillis is what the history's clock showed then.
+	// AgeMillis is History.AgeMillis at the revision.
 	AgeMillis uint64
 	Reason    string
 	Author    uint64
-	// Namespace is that of all changes.
+	// Namespace contains all the changed keys.
 	Namespace string
 	Changes   []PackedChange
-	// Deletes tells whether any of them deleted its key.
+	// Deletes is true if any change deleted its key.
 	Deletes bool
-	// Bytes is the revision's weight in the limit of history.
+	// Bytes is the size that counts towards the history limit.
 	Bytes int64
 }
 
 // PackedChange is what a revision did to one key.
 type PackedChange struct {
 	Key string
-	// After is what the key became, a tombstone where it was deleted, and Before what
-	// it was until then: a tombstone if it had been deleted, nil if history knows of
-	// nothing.
+	// After is the new entry, or a tombstone for a delete. Before is the replaced entry: a tombstone if the key
+	// had been deleted, or nil if history has no earlier version.
 	After, Before PackedEntry
-	// Delta, if set, holds the value of before.
+	// Delta, if set, holds the value of Before.
 	Delta *Delta
 }
 
-// QuotaBytes is what a change adds to its revision's weight in the limit of history:
-// that of what it replaced, and that of its own tombstone.
+// QuotaBytes returns the size that a change counts towards the history limit: an overhead, the replaced entry
+// and, for a delete, the tombstone.
 func (c *PackedChange) QuotaBytes() int64 {
 	bytes := int64(model.ChangeOverheadBytes)
 	if c.Before != nil {

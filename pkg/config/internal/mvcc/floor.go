@@ -2,12 +2,12 @@ package mvcc
 
 import "github.com/tidwall/btree"
 
-// PruneSteps is how many changes each index prunes at most, if it added nothing: to the
-// end of the revision that has the last of them.
+// PruneSteps is the number of changes after which a log index that added no history stops pruning. A revision is
+// always pruned completely.
 const PruneSteps = 256
 
-// MaxFloors limits the namespaces with a floor of their own. Above it, the lowest floor
-// becomes that of all namespaces.
+// MaxFloors limits the namespaces with their own floor (oldest readable revision). Above the limit, the lowest
+// floor applies to all namespaces.
 const MaxFloors = 10_000
 
 // FloorTable holds the namespaces' own floors. Each is a revision of its namespace, so
@@ -25,7 +25,7 @@ func (t *FloorTable) Get(namespace string) uint64 {
 
 // Raise sets the floor of a namespace.
 func (t *FloorTable) Raise(namespace string, floor uint64) {
-	if old, had := t.ByName.Set(namespace, floor); had {
+	if old, replaced := t.ByName.Set(namespace, floor); replaced {
 		t.ByRevision.Delete(old)
 	}
 	t.ByRevision.Set(floor, namespace)
@@ -40,7 +40,8 @@ func (h *History) HighestFloor() uint64 {
 	return max(h.Oldest, floor)
 }
 
-// ForgetFloors drops some floors that oldest has passed, and keeps the rest within MaxFloors.
+// ForgetFloors removes up to PruneSteps floors at or below Oldest. If more than MaxFloors higher floors remain,
+// it raises Oldest to the lowest of them.
 func (h *History) ForgetFloors() {
 	if first, ok := h.Journal.First(); ok && first.Number <= h.Oldest {
 		return // A purge may still need its floor to find its end.

@@ -8,10 +8,10 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config/internal/model"
 )
 
-// History is what the state remembers of before: the revisions after each namespace's
-// floor, each with what it replaced. So a namespace can be read at its floor and later.
+// History holds past revisions and the entries that they replaced. Each namespace has a floor (compaction
+// revision), and can be read at that revision and all later ones.
 type History struct {
-	// Journal also holds revisions up to a floor that prune hasn't got to yet.
+	// Journal lists the revisions. It may include some at or below a floor that await pruning.
 	Journal Journal
 	// Oldest is the floor of all namespaces, and Floors holds those that are higher.
 	Oldest uint64
@@ -19,8 +19,8 @@ type History struct {
 	Bytes  int64
 	Shares ShareTable
 	Purge  PurgeProgress
-	// AgeMillis is the sum of ElapsedMillis of all indexes: a clock that only
-	// grows, and that all members read alike.
+	// AgeMillis is the sum of ElapsedMillis over all log entries. It is a monotonic clock that is the same on
+	// all members.
 	AgeMillis uint64
 }
 
@@ -30,15 +30,15 @@ func (h *History) Push(r *PackedRevision) {
 	h.Bytes += r.Bytes
 	if previous := h.Shares.add(r); previous != 0 {
 		last, _ := h.Journal.Get(previous)
-		last.following = r.Number
+		last.nextInNamespace = r.Number
 	}
 }
 
-// Remove undoes push for the first revision of a namespace. r is invalid afterwards.
+// Remove removes r, which must be the oldest revision of its namespace. r is invalid afterwards.
 func (h *History) Remove(r Revision) {
 	h.Bytes -= r.bytes
 	h.Shares.remove(r)
-	if r.following == 0 || r.following > h.Floors.Get(r.Namespace()) {
+	if r.nextInNamespace == 0 || r.nextInNamespace > h.Floors.Get(r.Namespace()) {
 		h.Purge.Namespaces.Delete(r.Namespace())
 	}
 	h.Journal.remove(r)
@@ -49,7 +49,7 @@ func (h *History) Remove(r Revision) {
 type HistoryShare struct {
 	namespace string
 	Bytes     int64
-	// First and Last are its revisions at both ends. blockRevision.following links them.
+	// First and Last are the namespace's oldest and newest revisions. blockRevision.nextInNamespace links them.
 	First, Last uint64
 }
 
@@ -59,7 +59,7 @@ type ShareTable struct {
 	BySize *btree.BTreeG[HistoryShare]
 }
 
-// smallerShare orders shares by size. Of two equal ones, that with the older revision is larger.
+// smallerShare orders shares by size. In a tie, the share with the older first revision counts as larger.
 func smallerShare(a, b HistoryShare) bool {
 	return a.Bytes < b.Bytes || a.Bytes == b.Bytes && a.First > b.First
 }
@@ -76,7 +76,7 @@ func (t *ShareTable) add(r *PackedRevision) (previous uint64) {
 // remove stops counting the first revision of a namespace.
 func (t *ShareTable) remove(r Revision) {
 	old, _ := t.ByName.Get(r.Namespace())
-	t.replace(old, HistoryShare{old.namespace, old.Bytes - r.bytes, r.following, old.Last})
+	t.replace(old, HistoryShare{old.namespace, old.Bytes - r.bytes, r.nextInNamespace, old.Last})
 }
 
 func (t *ShareTable) replace(old, next HistoryShare) {
@@ -94,7 +94,7 @@ func (t *ShareTable) replace(old, next HistoryShare) {
 
 // Purged describes the store's last purge, of any namespace. It is zero before the first.
 type Purged struct {
-	// Revision is the purge's own.
+	// Revision is the revision that the purge created.
 	Revision uint64
 	// Index is the first log index whose snapshot lacks all purged history. It is 0 while the
 	// state still holds some.

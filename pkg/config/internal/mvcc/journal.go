@@ -7,13 +7,13 @@ import (
 	"github.com/tidwall/btree"
 )
 
-// Journal holds revisions in the order of their numbers. A new one comes at its end, and
-// any may be removed. It consists of blocks: one to which revisions are added, and a tree of
-// full ones. Copies of the journal share blocks, so a removal replaces its block.
+// Journal holds revisions in ascending order. New revisions are appended, and any revision may be removed. It
+// consists of a tree of full blocks, and a tail block for appends. Copies of the journal share blocks, so a
+// removal replaces its block.
 type Journal struct {
-	// full holds the full blocks, by their first numbers. While it is shared with a copy
-	// of the journal it is not to be changed.
-	full   btree.Map[uint64, *block]
+	// full holds the full blocks by their first revision. Change it only through mutableBlocks.
+	full btree.Map[uint64, *block]
+	// shared is true while a frozen copy of the journal shares full.
 	shared bool
 	// tail is the last block. It may be empty.
 	tail   block
@@ -22,15 +22,14 @@ type Journal struct {
 	Authors *AuthorNames
 }
 
-// Freeze returns a copy that later changes leave alone. It costs the same
-// whatever the length.
+// Freeze returns an immutable copy in constant time.
 func (j *Journal) Freeze() Journal {
 	j.shared = true
 	return *j
 }
 
-// own returns the full blocks, to be changed.
-func (j *Journal) own() *btree.Map[uint64, *block] {
+// mutableBlocks returns the tree of full blocks for writing. It first copies a shared tree.
+func (j *Journal) mutableBlocks() *btree.Map[uint64, *block] {
 	if j.shared {
 		j.full, j.shared = *j.full.Copy(), false
 	}
@@ -46,9 +45,9 @@ func (j *Journal) push(r *PackedRevision) {
 	}
 	j.tail.add(r)
 	j.Length++
-	for place := range r.Changes {
-		if before := r.Changes[place].Before; before != nil {
-			j.succeed(before, r.Number, place)
+	for changeIndex := range r.Changes {
+		if before := r.Changes[changeIndex].Before; before != nil {
+			j.linkNextChange(before, r.Number, changeIndex)
 		}
 	}
 }
@@ -58,30 +57,30 @@ func (j *Journal) Seal() {
 	if len(j.tail.revisions) == 0 {
 		return
 	}
-	j.own().Set(j.tail.revisions[0].Number, j.tail.lean())
+	j.mutableBlocks().Set(j.tail.revisions[0].Number, j.tail.sealedCopy())
 	// Most often the next block gets about as many revisions and changes.
 	j.tail = newBlock(len(j.tail.revisions), len(j.tail.keys))
 }
 
-// succeed notes which change replaced an entry.
-func (j *Journal) succeed(p PackedEntry, revision uint64, place int) {
+// linkNextChange records, at the change that wrote p, which change replaced p.
+func (j *Journal) linkNextChange(p PackedEntry, revision uint64, changeIndex int) {
 	if r, ok := j.Get(p.ModRevision()); ok {
-		r.in.next[r.first+int(p.ChangeIndex())].set(revision, uint32(place))
+		r.block.next[r.first+int(p.ChangeIndex())].set(revision, uint32(changeIndex))
 	}
 }
 
 // remove takes a revision out of the journal. r is invalid afterwards.
 func (j *Journal) remove(r Revision) {
 	j.Length--
-	rest := r.in.without(r.Number)
-	if r.in == &j.tail {
+	rest := r.block.without(r.Number)
+	if r.block == &j.tail {
 		j.tail = *rest
 		if rest.removed != 0 { // Only a store with little history prunes here.
 			j.tail = rest.compact()
 		}
 		return
 	}
-	full, first := j.own(), r.in.revisions[0].Number
+	full, first := j.mutableBlocks(), r.block.revisions[0].Number
 	if len(rest.revisions) == 0 || rest.revisions[0].Number != first {
 		full.Delete(first)
 	}
@@ -124,14 +123,14 @@ func (j *Journal) block(number uint64) *block {
 	return b
 }
 
-// Before returns what the key of an entry was before it, a tombstone if it had been
-// deleted, nil where history doesn't reach.
+// Before returns the entry that p replaced. That is a tombstone if the key had been deleted, or nil if history
+// has no earlier version.
 func (j *Journal) Before(p PackedEntry) PackedEntry { return j.previous(p).Materialize() }
 
-// BeforeHead is before, but may lack the value. Use it to pass over versions.
+// BeforeHead is like Before, but the entry may lack its value. Use it to skip versions cheaply.
 func (j *Journal) BeforeHead(p PackedEntry) PackedEntry { return j.previous(p).Head }
 
-// previous is before as history keeps it.
+// previous is like Before, but returns the stored form, which may be a delta.
 func (j *Journal) previous(p PackedEntry) Version {
 	if r, ok := j.Get(p.ModRevision()); ok {
 		return r.Replaced(int(p.ChangeIndex()))
@@ -139,7 +138,7 @@ func (j *Journal) previous(p PackedEntry) Version {
 	return Version{}
 }
 
-// From walks over the revisions from a number on.
+// From yields the revisions in ascending order, starting at number.
 func (j *Journal) From(number uint64) iter.Seq[Revision] {
 	return func(yield func(Revision) bool) {
 		if j.Length == 0 {
@@ -161,8 +160,7 @@ func (j *Journal) From(number uint64) iter.Seq[Revision] {
 	}
 }
 
-// visit shows the revisions of a block from a number on and tells whether to go
-// on.
+// visit yields the block's revisions, starting at number. It returns false if yield did.
 func (b *block) visit(number uint64, yield func(Revision) bool) bool {
 	at, _ := b.find(number)
 	for ; at < len(b.revisions); at++ {

@@ -8,80 +8,81 @@ import (
 )
 
 const (
-	// A block is full with the revision that brings it to so many, or to so many bytes.
-	// block.removed has a bit for each revision.
+	// A block is full once it reaches either of these limits. blockRevisions can't exceed the 64 bits of
+	// block.removed.
 	blockRevisions = 64
 	blockBytes     = 64 << 10
-	// leanBytes is how much that its changes replaced a full block copies. Where it is more,
-	// there are few.
-	leanBytes = 1 << 20
+	// maxJoinedBytes limits the replaced entries that a full block copies into one buffer.
+	maxJoinedBytes = 1 << 20
 )
 
-// block holds revisions that follow each other, in columns. What was stored in it stays as
-// it is: it grows beyond what its copies see.
+// block stores a range of revisions in columns. The columns are append-only, so a copy of the block doesn't see
+// later revisions.
 //
-// Full blocks are kept by the thousand, and the garbage collector looks at all of them every
-// few seconds. So they are lean: a few pieces of memory, with pointers to keys and names only.
+// A store has thousands of full blocks, which the garbage collector scans every few seconds. So sealedCopy
+// reduces a typical block to a few allocations, with pointers only to keys and names.
 type block struct {
 	revisions []blockRevision
 	// removed has a bit for each of the revisions that has left the journal.
 	removed uint64
-	// bytes is the weight of all the revisions, and removedBytes that of the removed ones.
+	// bytes is the charged size of all revisions, of which removedBytes belongs to removed revisions.
 	bytes, removedBytes int64
-	// keys are those of all changes, one revision's after the other's, and so are the
-	// columns below.
+	// keys, deleted and next have one element for each change, in order of revisions.
 	keys    []string
 	deleted []bool
 	next    []nextChange
 	// names holds the namespaces and the reasons, each once.
 	names []string
-	// made and before are as in PackedChange. A full block has no made: what a change made is
-	// live, or what the next change of the key replaced. A lean block has no before either:
-	// replaced holds one after the other, and ends where each ends.
-	made, before []PackedEntry
-	replaced     []byte
-	ends         []uint32
-	// deltas ends with the last change that has one. Such a change's before lacks the value.
+	// after and before hold each change's PackedChange.After and Before. A full block drops after, because each
+	// written entry is either live or the before of the key's next change.
+	after, before []PackedEntry
+	// replaced holds the concatenated entries of before, once joinBefore has set before to nil.
+	replaced []byte
+	// ends holds the end offset of each entry in replaced.
+	ends []uint32
+	// deltas holds each change's delta or nil, up to the last change with a delta. The replaced entry of a
+	// change with a delta lacks its value.
 	deltas []*Delta
 }
 
-// blockRevision is what a block knows of a revision beside its changes.
+// blockRevision holds a revision's metadata.
 type blockRevision struct {
 	Number, TimeMillis, AgeMillis uint64
-	// following is the namespace's next revision, or 0. It is set later, so only the
+	// nextInNamespace is the namespace's next revision, or 0. It is set later, so only the
 	// goroutine that calls Apply may access it.
-	following uint64
+	nextInNamespace uint64
 	// Author is an ID of the AuthorTable.
 	Author uint64
-	// bytes is the revision's weight in the limit of history.
+	// bytes is the size that counts towards the history limit.
 	bytes int64
-	// first is where its changes begin, and Changes how many there are.
+	// first is the index of the revision's first change in the block's columns. Changes is their number.
 	first, Changes int
-	// namespaceAt and reasonAt are places among the names.
+	// namespaceAt and reasonAt are indexes into block.names.
 	namespaceAt, reasonAt uint8
-	// Deletes tells whether any of the changes deleted its key.
+	// Deletes is true if any change deleted its key.
 	Deletes bool
 }
 
-// nextChange refers to the next change of a key. It is set when that is made, while others
-// read.
+// nextChange refers to the next change of a key. Its fields are atomic, because Apply sets them while readers
+// use the block.
 type nextChange struct {
-	// revision is 0 while there is none. It is set after place, which is the change's in it.
-	revision atomic.Uint64
-	place    atomic.Uint32
+	// revision is 0 until the key changes again. It is stored last, so a reader that sees it also sees
+	// changeIndex.
+	revision    atomic.Uint64
+	changeIndex atomic.Uint32
 }
 
-func (n *nextChange) set(revision uint64, place uint32) {
-	n.place.Store(place)
+func (n *nextChange) set(revision uint64, changeIndex uint32) {
+	n.changeIndex.Store(changeIndex)
 	n.revision.Store(revision)
 }
 
-// newBlock returns a block with room for so many revisions and changes. It grows when there are more.
+// newBlock returns an empty block with the given initial capacities.
 func newBlock(revisions, changes int) block {
 	return block{
 		revisions: make([]blockRevision, 0, revisions), keys: make([]string, 0, changes),
 		deleted: make([]bool, 0, changes), next: make([]nextChange, 0, changes),
-		made: make([]PackedEntry, 0, changes), before: make([]PackedEntry, 0, changes),
+		after: make([]PackedEntry, 0, changes), before: make([]PackedEntry, 0, changes),
 	}
 }
 
@@ -89,7 +90,7 @@ func newBlock(revisions, changes int) block {
 func (b *block) add(r *PackedRevision) {
 	b.revisions = append(b.revisions, blockRevision{
 		Number: r.Number, TimeMillis: r.TimeMillis, AgeMillis: r.AgeMillis, Author: r.Author, bytes: r.Bytes,
-		first: len(b.keys), Changes: len(r.Changes), namespaceAt: b.name(r.Namespace), reasonAt: b.name(r.Reason),
+		first: len(b.keys), Changes: len(r.Changes), namespaceAt: b.internName(r.Namespace), reasonAt: b.internName(r.Reason),
 		Deletes: r.Deletes,
 	})
 	b.bytes += r.Bytes
@@ -97,7 +98,7 @@ func (b *block) add(r *PackedRevision) {
 		c := &r.Changes[i]
 		b.keys, b.deleted, b.next = append(b.keys, c.Key), append(b.deleted, r.Deletes && c.After.Deleted()),
 			append(b.next, nextChange{})
-		b.made, b.before = append(b.made, c.After), append(b.before, c.Before)
+		b.after, b.before = append(b.after, c.After), append(b.before, c.Before)
 		b.addDelta(c.Delta)
 	}
 }
@@ -113,21 +114,21 @@ func (b *block) addDelta(d *Delta) {
 	b.deltas = append(b.deltas, d)
 }
 
-// name returns the place of a name, which it adds if it is new.
-func (b *block) name(name string) uint8 {
+// internName returns the index of name in b.names, and adds the name if it is new.
+func (b *block) internName(name string) uint8 {
 	at := slices.Index(b.names, name)
 	if at < 0 {
 		at = len(b.names)
 		b.names = append(b.names, name)
 	}
-	return uint8(at) // two for each revision
+	return uint8(at) // It fits: each revision adds at most two names.
 }
 
-// holds reports whether the revision at a place is still in the journal.
+// holds reports whether the revision at an index is still in the journal.
 func (b *block) holds(at int) bool { return b.removed&(1<<at) == 0 }
 
 // without returns a copy that lacks a revision. The copy only marks it as removed, until
-// removed revisions are more than a quarter of the weight. So a removal has a constant
+// removed revisions are more than a quarter of the bytes. So a removal has a constant
 // average cost.
 func (b *block) without(number uint64) *block {
 	at, _ := b.find(number)
@@ -154,8 +155,8 @@ func (b *block) compact() block {
 			rest.copyRevision(b.at(at))
 		}
 	}
-	if b.made == nil {
-		rest.made = nil
+	if b.after == nil {
+		rest.after = nil
 	}
 	if b.before == nil {
 		rest.joinBefore()
@@ -166,29 +167,29 @@ func (b *block) compact() block {
 // copyRevision adds a revision of another block.
 func (b *block) copyRevision(r Revision) {
 	copied := *r.blockRevision
-	copied.first, copied.namespaceAt, copied.reasonAt = len(b.keys), b.name(r.Namespace()), b.name(r.Reason())
+	copied.first, copied.namespaceAt, copied.reasonAt = len(b.keys), b.internName(r.Namespace()), b.internName(r.Reason())
 	b.revisions = append(b.revisions, copied)
 	b.bytes += r.bytes
-	for place := range r.Changes {
-		b.keys, b.deleted, b.before = append(b.keys, r.Key(place)), append(b.deleted, r.Deleted(place)),
-			append(b.before, r.beforeHead(place))
-		b.addDelta(r.Replaced(place).Delta)
-		if r.in.made != nil {
-			b.made = append(b.made, r.in.made[r.first+place])
+	for changeIndex := range r.Changes {
+		b.keys, b.deleted, b.before = append(b.keys, r.Key(changeIndex)), append(b.deleted, r.Deleted(changeIndex)),
+			append(b.before, r.beforeHead(changeIndex))
+		b.addDelta(r.Replaced(changeIndex).Delta)
+		if r.block.after != nil {
+			b.after = append(b.after, r.block.after[r.first+changeIndex])
 		}
-		next := &r.in.next[r.first+place]
+		next := &r.block.next[r.first+changeIndex]
 		b.next = append(b.next, nextChange{})
-		b.next[len(b.next)-1].set(next.revision.Load(), next.place.Load())
+		b.next[len(b.next)-1].set(next.revision.Load(), next.changeIndex.Load())
 	}
 }
 
-// lean returns a full block as it is kept.
-func (b *block) lean() *block {
+// sealedCopy returns the compact form of a full block.
+func (b *block) sealedCopy() *block {
 	full := *b
-	full.made = nil
-	// A large entry may be the base of deltas. It must exist once, and keep no other in memory.
+	full.after = nil
+	// A large entry may be the base of deltas. Joining would duplicate it, or let a delta pin the whole buffer.
 	hasLarge := slices.ContainsFunc(b.before, func(p PackedEntry) bool { return len(p) >= deltaFromBytes })
-	if !hasLarge && full.beforeBytes() <= leanBytes {
+	if !hasLarge && full.beforeBytes() <= maxJoinedBytes {
 		full.joinBefore()
 	}
 	return &full
@@ -206,12 +207,13 @@ func (b *block) joinBefore() {
 	b.replaced, b.ends = make([]byte, 0, b.beforeBytes()), make([]uint32, len(b.before))
 	for i, p := range b.before {
 		b.replaced = append(b.replaced, p...)
-		b.ends[i] = uint32(len(b.replaced)) // at most leanBytes
+		b.ends[i] = uint32(len(b.replaced)) // at most maxJoinedBytes
 	}
 	b.before = nil
 }
 
-// find returns where a revision is, or would be. Nearly always no number is missing.
+// find returns the index at which a revision is, or would be. Numbers are nearly always consecutive, so it tries
+// the direct offset first.
 func (b *block) find(number uint64) (at int, found bool) {
 	if len(b.revisions) == 0 {
 		return 0, false
@@ -219,61 +221,61 @@ func (b *block) find(number uint64) (at int, found bool) {
 	if at := number - b.revisions[0].Number; at < uint64(len(b.revisions)) && b.revisions[at].Number == number {
 		return int(at), true
 	}
-	// slices.BinarySearchFunc would copy each revision, and so read following while Apply sets it.
+	// slices.BinarySearchFunc would copy each revision, and so read nextInNamespace while Apply sets it.
 	return sort.Find(len(b.revisions), func(i int) int { return cmp.Compare(number, b.revisions[i].Number) })
 }
 
-// at returns the revision at a place of the block.
+// at returns the revision at an index of the block.
 func (b *block) at(at int) Revision { return Revision{&b.revisions[at], b} }
 
-// Revision is a revision in a journal, and valid until that changes.
+// Revision refers to a revision in a journal. It is valid until the journal changes.
 type Revision struct {
 	*blockRevision
-	in *block
+	block *block
 }
 
 // Namespace returns the namespace that the revision changed, or "".
-func (r Revision) Namespace() string { return r.in.names[r.namespaceAt] }
+func (r Revision) Namespace() string { return r.block.names[r.namespaceAt] }
 
 // Reason returns the stored reason, which may end with an event.
-func (r Revision) Reason() string { return r.in.names[r.reasonAt] }
+func (r Revision) Reason() string { return r.block.names[r.reasonAt] }
 
 // Key returns the key of a change.
-func (r Revision) Key(place int) string { return r.in.keys[r.first+place] }
+func (r Revision) Key(changeIndex int) string { return r.block.keys[r.first+changeIndex] }
 
-// IndexOf returns that of the change of a key, or -1.
+// IndexOf returns the index of a key's change within the revision, or -1.
 func (r Revision) IndexOf(key string) int {
-	return slices.Index(r.in.keys[r.first:r.first+r.Changes], key)
+	return slices.Index(r.block.keys[r.first:r.first+r.Changes], key)
 }
 
-// Deleted tells whether a change deleted its key.
-func (r Revision) Deleted(place int) bool { return r.in.deleted[r.first+place] }
+// Deleted reports whether a change deleted its key.
+func (r Revision) Deleted(changeIndex int) bool { return r.block.deleted[r.first+changeIndex] }
 
-// Before returns what the key of a change was until then: a tombstone if it had been
-// deleted, nil if history knows of nothing.
-func (r Revision) Before(place int) PackedEntry { return r.Replaced(place).Materialize() }
+// Before returns the entry that a change replaced. That is a tombstone if the key had been deleted, or nil if
+// history has no earlier version.
+func (r Revision) Before(changeIndex int) PackedEntry { return r.Replaced(changeIndex).Materialize() }
 
-// Replaced is before as history keeps it.
-func (r Revision) Replaced(place int) Version {
-	v := Version{Head: r.beforeHead(place)}
-	if at := r.first + place; at < len(r.in.deltas) {
-		v.Delta = r.in.deltas[at]
+// Replaced is like Before, but returns the stored form, which may be a delta.
+func (r Revision) Replaced(changeIndex int) Version {
+	v := Version{Head: r.beforeHead(changeIndex)}
+	if at := r.first + changeIndex; at < len(r.block.deltas) {
+		v.Delta = r.block.deltas[at]
 	}
 	return v
 }
 
-// beforeHead is before, but may lack the value. It never allocates.
-func (r Revision) beforeHead(place int) PackedEntry {
-	at := r.first + place
-	if r.in.before != nil {
-		return r.in.before[at]
+// beforeHead is like Before, but the entry may lack its value. It never allocates.
+func (r Revision) beforeHead(changeIndex int) PackedEntry {
+	at := r.first + changeIndex
+	if r.block.before != nil {
+		return r.block.before[at]
 	}
-	begin, end := uint32(0), r.in.ends[at]
+	begin, end := uint32(0), r.block.ends[at]
 	if at > 0 {
-		begin = r.in.ends[at-1]
+		begin = r.block.ends[at-1]
 	}
 	if begin == end {
 		return nil
 	}
-	return r.in.replaced[begin:end:end]
+	return r.block.replaced[begin:end:end]
 }

@@ -2,8 +2,8 @@ package mvcc
 
 import "github.com/conclave-dev/conclave/pkg/config/internal/model"
 
-// RevisionGap is how far a Recover moves the revision at least: more than
-// any members that are lost can have been ahead.
+// RevisionGap is the minimum number of revisions that a recovery skips. No lost member can have been that far
+// ahead.
 const RevisionGap = 1_000_000_000
 
 // ReopenReason is the reason of the revision that Reopen makes.

@@ -10,14 +10,13 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config/internal/model"
 )
 
-// Namespace is the content of one namespace, in trees whose copies share what they
-// have in common.
+// Namespace holds the content of one namespace in copy-on-write trees.
 type Namespace struct {
 	Name string
-	// Entries holds what is live, in byte order of the keys.
+	// Entries holds the live entries, in byte order of their keys.
 	Entries btree.Map[string, PackedEntry]
-	// Tombstones holds the tombstones of the keys that were deleted within history.
-	// It stands apart so that nobody who reads what is live ever walks over it.
+	// Tombstones holds the keys that were deleted within history. It is a separate tree, so that reads of live
+	// keys never have to skip tombstones.
 	Tombstones btree.Map[string, PackedEntry]
 	// Bytes is what the live entries, releases and channels count, the namespace's own overhead included.
 	Bytes int64
@@ -25,10 +24,9 @@ type Namespace struct {
 	// last changed them, 0 while there are none.
 	Settings         model.NamespaceSettings
 	SettingsRevision uint64
-	// Schemas holds the attached ones in order of their prefixes; the list is
-	// replaced when one changes. SchemaRevision is the revision that last changed
-	// it, 0 while it is empty.
-	Schemas        []*AttachedSchema
+	// Schemas is sorted by prefix. A change replaces the list.
+	Schemas []*AttachedSchema
+	// SchemaRevision is the revision that last changed Schemas, or 0 while there are none.
 	SchemaRevision uint64
 	// Releases is ordered by creation. A change replaces the list.
 	Releases []*Release
@@ -36,8 +34,8 @@ type Namespace struct {
 	Channels []*channel.Channel
 }
 
-// entriesDegree is that of the tree of entries. A put copies a node at each level, so
-// that smaller ones than the library's cost it less.
+// entriesDegree is the B-tree degree of Entries. It is below the library's default, because a put copies one
+// node at each level.
 const entriesDegree = 16
 
 // NewNamespace returns an empty namespace.
@@ -45,7 +43,7 @@ func NewNamespace(name string) *Namespace {
 	return &Namespace{Name: name, Entries: *btree.NewMap[string, PackedEntry](entriesDegree)}
 }
 
-// Get returns the live entry of a key, without its author, or nil. A nil space is an empty one.
+// Get returns the live entry of a key, without its author, or nil. s may be nil.
 func (s *Namespace) Get(key string) *model.Entry { return s.GetWithAuthor(key, nil) }
 
 // GetWithAuthor is Get, and also sets the entry's Author.
@@ -53,7 +51,7 @@ func (s *Namespace) GetWithAuthor(key string, authors *AuthorNames) (e *model.En
 	if s == nil {
 		return nil
 	}
-	// Not by Get, which returns no key: one copy of it is enough.
+	// Unlike Get, Ascend yields the tree's own key string, which the entry can share.
 	s.Entries.Ascend(key, func(first string, p PackedEntry) bool {
 		if first == key {
 			e = p.Entry(first, authors)
@@ -77,8 +75,8 @@ func (s *Namespace) PackedAt(j *Journal, key string, revision uint64) PackedEntr
 	return nil
 }
 
-// LastVersion returns what was last made of a key up to a revision within history, a
-// tombstone if it was deleted, or nil.
+// LastVersion returns a key's newest entry or tombstone at or before revision, or nil. The revision must be
+// within history.
 func (s *Namespace) LastVersion(j *Journal, key string, revision uint64) PackedEntry {
 	if s == nil {
 		return nil
@@ -90,13 +88,12 @@ func (s *Namespace) LastVersion(j *Journal, key string, revision uint64) PackedE
 	if p == nil || p.ModRevision() <= revision {
 		return p
 	}
-	// Back from what the key is, and at the same time on from the revision to what
-	// replaced the entry: the one isn't far where a key seldom changes, the other
-	// where it often does.
+	// Search in both directions at once. Following the key's versions backwards is fast if the key rarely
+	// changes. Scanning the journal forwards for the key's next change is fast if it changes often.
 	for r := range j.From(revision + 1) {
-		for place := range r.Changes {
-			if r.Key(place) == key && r.Namespace() == s.Name {
-				return r.Before(place)
+		for changeIndex := range r.Changes {
+			if r.Key(changeIndex) == key && r.Namespace() == s.Name {
+				return r.Before(changeIndex)
 			}
 			later := p
 			p = j.BeforeHead(later)
@@ -108,40 +105,38 @@ func (s *Namespace) LastVersion(j *Journal, key string, revision uint64) PackedE
 	return nil
 }
 
-// Written returns what a change made of its key, a tombstone if it deleted it.
-func (s *Namespace) Written(j *Journal, r Revision, place int) PackedEntry {
-	return s.WrittenVersion(j, r, place).Materialize()
+// Written returns the entry that a change wrote, or a tombstone for a delete.
+func (s *Namespace) Written(j *Journal, r Revision, changeIndex int) PackedEntry {
+	return s.WrittenVersion(j, r, changeIndex).Materialize()
 }
 
-// WrittenVersion is made as history keeps it.
-func (s *Namespace) WrittenVersion(j *Journal, r Revision, place int) Version {
+// WrittenVersion is like Written, but returns the stored form, which may be a delta.
+func (s *Namespace) WrittenVersion(j *Journal, r Revision, changeIndex int) Version {
 	if s == nil {
 		return Version{}
 	}
-	if r.in.made != nil {
-		return Version{Head: r.in.made[r.first+place]}
+	if r.block.after != nil {
+		return Version{Head: r.block.after[r.first+changeIndex]}
 	}
-	next := &r.in.next[r.first+place]
-	// One that came after the journal was copied has changed nothing here.
+	next := &r.block.next[r.first+changeIndex]
+	// If the next change came after j was frozen, Get doesn't find it, and s still holds the entry.
 	if later, ok := j.Get(next.revision.Load()); ok {
-		return later.Replaced(int(next.place.Load()))
+		return later.Replaced(int(next.changeIndex.Load()))
 	}
-	p, live := s.Entries.Get(r.Key(place))
+	p, live := s.Entries.Get(r.Key(changeIndex))
 	if !live {
-		p, _ = s.Tombstones.Get(r.Key(place))
+		p, _ = s.Tombstones.Get(r.Key(changeIndex))
 	}
 	return Version{Head: p}
 }
 
-// Empty tells whether the space holds nothing, live or older, no settings, no
-// schemas, no releases and no channels.
+// Empty reports whether the namespace has no entries, tombstones, settings, schemas, releases or channels.
 func (s *Namespace) Empty() bool {
 	return s.Entries.Len() == 0 && s.Tombstones.Len() == 0 && s.SettingsRevision == 0 && len(s.Schemas) == 0 &&
 		len(s.Releases) == 0 && len(s.Channels) == 0
 }
 
-// Freeze returns a view of the space that later changes of it leave alone. It
-// costs the same whatever the size; nodes are copied when they are changed.
+// Freeze returns an immutable copy in constant time. Later writes copy the tree nodes that they change.
 func (s *Namespace) Freeze() *Namespace {
 	frozen := &Namespace{
 		Name: s.Name, Entries: *s.Entries.Copy(), Bytes: s.Bytes, Settings: s.Settings,
@@ -158,12 +153,11 @@ func (s *Namespace) Freeze() *Namespace {
 type Write struct {
 	// Old is the live entry, nil when the key is absent.
 	Old *model.Entry
-	// Next is of the revision that is being made; a tombstone deletes the key.
+	// Next is the new entry. A tombstone deletes the key.
 	Next *model.Entry
 }
 
-// Growth is what writes of different keys add to the live bytes of a space. A
-// nil space is an empty one.
+// Growth returns the live bytes that writes to distinct keys would add. s may be nil.
 func (s *Namespace) Growth(writes ...Write) (bytes int64) {
 	before := 0
 	if s != nil {
@@ -200,8 +194,7 @@ type AttachedSchema struct {
 	TimeMillis uint64
 }
 
-// Schema returns the place of a prefix among the schemas, and the schema that is
-// attached to it, nil for none. A nil space is an empty one.
+// Schema returns the index in Schemas at which prefix is or belongs, and its schema or nil. s may be nil.
 func (s *Namespace) Schema(prefix string) (int, *AttachedSchema) {
 	if s == nil {
 		return 0, nil
@@ -215,15 +208,15 @@ func (s *Namespace) Schema(prefix string) (int, *AttachedSchema) {
 	return at, s.Schemas[at]
 }
 
-// SchemaRevisionOf returns the revision of the schemas of a space, 0 when it has none.
-func SchemaRevisionOf(sp *Namespace) uint64 {
-	if sp == nil {
+// SchemaRevisionOf returns a namespace's SchemaRevision, or 0 for nil.
+func SchemaRevisionOf(ns *Namespace) uint64 {
+	if ns == nil {
 		return 0
 	}
-	return sp.SchemaRevision
+	return ns.SchemaRevision
 }
 
-// AllChannels returns the channels, sorted by name. A nil space has none.
+// AllChannels returns the channels, sorted by name. A nil namespace has none.
 func (s *Namespace) AllChannels() []*channel.Channel {
 	if s == nil {
 		return nil
@@ -231,7 +224,7 @@ func (s *Namespace) AllChannels() []*channel.Channel {
 	return s.Channels
 }
 
-// Channel returns a channel, or nil, and its place in the list.
+// Channel returns the index in Channels at which name is or belongs, and the channel or nil.
 func (s *Namespace) Channel(name string) (int, *channel.Channel) {
 	at, found := slices.BinarySearchFunc(s.AllChannels(), name,
 		func(c *channel.Channel, name string) int { return strings.Compare(c.Name, name) })
@@ -248,8 +241,8 @@ func (s *Namespace) Serves(release string) bool {
 
 // ScanChannels yields the channels of all namespaces, sorted by namespace and name.
 func ScanChannels(spaces *btree.Map[string, *Namespace], yield func(namespace string, c *channel.Channel) bool) {
-	for name, sp := range spaces.Scan {
-		for _, c := range sp.Channels {
+	for name, ns := range spaces.Scan {
+		for _, c := range ns.Channels {
 			if !yield(name, c) {
 				return
 			}
@@ -257,16 +250,15 @@ func ScanChannels(spaces *btree.Map[string, *Namespace], yield func(namespace st
 	}
 }
 
-// CheckQuota returns OutcomeApplied when the quotas allow a space, nil for an empty
-// one, in a store of so many live bytes to grow, and otherwise the refusal. What
-// shrinks them is always allowed.
-func CheckQuota(set *model.Settings, sp *Namespace, liveBytes, growth int64) model.Outcome {
+// CheckQuota returns OutcomeApplied if a namespace, which may be nil, can grow by growth bytes in a store that
+// holds liveBytes. Otherwise it returns the outcome for the exceeded quota. Shrinking is always allowed.
+func CheckQuota(settings *model.Settings, ns *Namespace, liveBytes, growth int64) model.Outcome {
 	switch {
 	case growth <= 0:
 		return model.OutcomeApplied
-	case sp != nil && sp.Settings.QuotaBytes != 0 && sp.Bytes+growth > sp.Settings.QuotaBytes:
+	case ns != nil && ns.Settings.QuotaBytes != 0 && ns.Bytes+growth > ns.Settings.QuotaBytes:
 		return model.OutcomeNamespaceQuota
-	case liveBytes+growth > set.QuotaBytes:
+	case liveBytes+growth > settings.QuotaBytes:
 		return model.OutcomeQuota
 	default:
 		return model.OutcomeApplied

@@ -9,13 +9,13 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config/internal/model"
 )
 
-// Release is what a prefix held at a revision. It is read-only, and doesn't
-// depend on history.
+// Release is a named copy of the keys under a prefix at one revision. It is read-only, and doesn't depend on
+// history.
 type Release struct {
 	Name, Prefix string
-	// Revision is that of the content. CreateRevision made the release.
+	// Revision is the revision that was copied. CreateRevision created the release.
 	Revision, CreateRevision uint64
-	// TimeMillis and Author are those of CreateRevision.
+	// TimeMillis and Author say when and by whom the release was created.
 	TimeMillis uint64
 	Author     string
 	// Layers, unless empty, are the only folders within Prefix that the release holds.
@@ -60,7 +60,7 @@ func FindRelease(releases []*Release, name string) *Release {
 	return nil
 }
 
-// AllReleases returns the releases, oldest first. A nil space has none.
+// AllReleases returns the releases, oldest first. A nil namespace has none.
 func (s *Namespace) AllReleases() []*Release {
 	if s == nil {
 		return nil
@@ -110,8 +110,8 @@ func CheckReleaseKey(r *Release, namespace, key string) error {
 		namespace+"/"+key, r.Name, r.content.Name)
 }
 
-// CheckReleasePrefix is checkKey for a prefix. It names the release's prefix or layers only to a
-// caller who asked for more, and so has rights on it.
+// CheckReleasePrefix refuses a prefix outside the release. The error names the release's prefix or layers only
+// if the caller asked for a wider prefix, and so has permission to see them.
 func CheckReleasePrefix(r *Release, namespace, prefix string) error {
 	err := CheckReleaseKey(r, namespace, prefix)
 	if err == nil || namespace != r.content.Name || !strings.HasPrefix(r.Prefix, prefix) {

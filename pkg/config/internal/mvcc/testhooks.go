@@ -1,10 +1,12 @@
 package mvcc
 
 // CorruptNamespaceForTest moves the changes of r to another namespace.
-func CorruptNamespaceForTest(r Revision, namespace string) { r.namespaceAt = r.in.name(namespace) }
+func CorruptNamespaceForTest(r Revision, namespace string) {
+	r.namespaceAt = r.block.internName(namespace)
+}
 
 // CorruptKeyForTest gives the first change of r another key.
-func CorruptKeyForTest(r Revision) { r.in.keys[r.first] += "x" }
+func CorruptKeyForTest(r Revision) { r.block.keys[r.first] += "x" }
 
 // DeltaBuffersForTest returns the memory that d retains.
 func DeltaBuffersForTest(d *Delta) (base, edits []byte) { return d.base, d.edits }

@@ -8,23 +8,22 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config/internal/model"
 )
 
-// Hub tells watches of changes. Between Apply and those who wait stands one
-// goroutine (run), so however many there are, Apply only notes which keys
-// changed.
+// Hub notifies watches of changes. Apply only records the changed keys, and the goroutine in Run wakes the
+// watches. So the number of watches doesn't slow Apply down.
 type Hub struct {
-	// Watches counts the open ones. Nothing is noted while there are none.
+	// Watches counts the open watches. Announce discards changes while it is 0.
 	Watches atomic.Int64
 	// wake holds a token while there is something to deliver.
 	wake chan struct{}
-	// delivering is held while deliver works on batch, which is empty otherwise.
+	// delivering is locked while Deliver works on batch, which is empty otherwise.
 	delivering sync.Mutex
 	batch      model.ChangeList
-	// Delivered is the revision up to which every watch that was open was told.
+	// Delivered is the revision up to which all open watches have been notified.
 	Delivered atomic.Uint64
 
 	pendingMu sync.Mutex
 	pending   model.ChangeList
-	// pendingUpTo is the revision of the last of them.
+	// pendingUpTo is the revision of the last announcement.
 	pendingUpTo uint64
 
 	topicsMu sync.Mutex
@@ -33,11 +32,11 @@ type Hub struct {
 	all      *Topic
 }
 
-// Topic is what watches of one scope share: a channel that is closed at the
-// first change. One close wakes them all; who waits on subscribes again.
+// Topic is shared by all watches of one scope. The first change closes Changed, which wakes them all. A watch
+// must resubscribe to wait for another change.
 type Topic struct {
 	Changed chan struct{}
-	// UnchangedUpTo is the revision up to which nothing had changed in scope, once changed is closed.
+	// UnchangedUpTo is the revision up to which nothing had changed in scope, once Changed is closed.
 	UnchangedUpTo uint64
 	// refs counts the watches that hold the topic, under topicsMu.
 	refs int
@@ -45,7 +44,7 @@ type Topic struct {
 	listeners map[chan struct{}]struct{}
 }
 
-// Fired tells whether the topic's first change has come.
+// Fired reports whether Changed is closed.
 func (t *Topic) Fired() bool {
 	select {
 	case <-t.Changed:
@@ -72,9 +71,9 @@ func (h *Hub) Init() {
 	h.prefixes = map[string]*prefixTopics{}
 }
 
-// Announce takes the changes of one publication, which ends at a revision. It is called after the view
-// was published; a watch is counted before it reads the view. So either the
-// watch sees the new view or announce sees the watch.
+// Announce queues the changes up to revision upTo for delivery, and empties the list. Call it after publishing
+// the view. A watch increments Watches before it reads the view, so either the watch sees the new view, or
+// Announce sees the watch.
 func (h *Hub) Announce(changes *model.ChangeList, upTo uint64) {
 	if changes.Empty() {
 		return
@@ -89,7 +88,7 @@ func (h *Hub) Announce(changes *model.ChangeList, upTo uint64) {
 	h.pendingMu.Unlock()
 	select {
 	case h.wake <- struct{}{}:
-	default: // run will come round anyway
+	default: // A wake-up is already pending.
 	}
 }
 
@@ -105,7 +104,7 @@ func (h *Hub) Run(ctx context.Context) {
 	}
 }
 
-// Deliver wakes those whose keys changed.
+// Deliver wakes the watches whose keys have changed.
 func (h *Hub) Deliver() {
 	h.delivering.Lock()
 	defer h.delivering.Unlock()
@@ -113,19 +112,19 @@ func (h *Hub) Deliver() {
 	h.batch, h.pending = h.pending, h.batch
 	upTo := h.pendingUpTo
 	h.pendingMu.Unlock()
-	quietUpTo := h.Delivered.Load()
-	hit := h.detach(&h.batch)
-	for _, t := range hit {
-		t.UnchangedUpTo = quietUpTo
+	unchangedUpTo := h.Delivered.Load()
+	affected := h.detach(&h.batch)
+	for _, t := range affected {
+		t.UnchangedUpTo = unchangedUpTo
 		close(t.Changed)
 	}
-	h.wakeListeners(hit)
+	h.wakeListeners(affected)
 	h.Delivered.Store(upTo)
 	h.batch.Reset()
 }
 
-// ResetProgress comes before the publication of a state that may be behind the one before it, whose
-// revisions say nothing of what is still to come.
+// ResetProgress forgets the delivered revision. Call it before publishing a state that may be older than the
+// current one, because revisions will then be announced again.
 func (h *Hub) ResetProgress() {
 	h.delivering.Lock()
 	defer h.delivering.Unlock()
@@ -135,59 +134,59 @@ func (h *Hub) ResetProgress() {
 	h.Delivered.Store(0)
 }
 
-// detach takes the topics that a batch of changes concerns out of the tables.
+// detach removes and returns the topics that a batch of changes affects.
 func (h *Hub) detach(batch *model.ChangeList) []*Topic {
 	h.topicsMu.Lock()
 	defer h.topicsMu.Unlock()
-	var hit []*Topic
+	var affected []*Topic
 	if h.all != nil {
-		hit = append(hit, h.all)
+		affected = append(affected, h.all)
 		h.all = nil
 	}
 	if batch.Overflowed {
-		return append(hit, h.detachEverything()...)
+		return append(affected, h.detachEverything()...)
 	}
 	for _, c := range batch.Keys {
 		if t := h.keys[c]; t != nil {
-			hit = append(hit, t)
+			affected = append(affected, t)
 			delete(h.keys, c)
 		}
 		if p := h.prefixes[c.Namespace]; p != nil {
-			hit = append(hit, p.detach(c.Key)...)
+			affected = append(affected, p.detach(c.Key)...)
 			h.dropIfEmpty(c.Namespace, p)
 		}
 	}
-	return hit
+	return affected
 }
 
 func (h *Hub) detachEverything() []*Topic {
-	var hit []*Topic
+	var affected []*Topic
 	for _, t := range h.keys {
-		hit = append(hit, t)
+		affected = append(affected, t)
 	}
 	for _, p := range h.prefixes {
 		for _, t := range p.topics {
-			hit = append(hit, t)
+			affected = append(affected, t)
 		}
 	}
 	clear(h.keys)
 	clear(h.prefixes)
-	return hit
+	return affected
 }
 
 // detach takes out the topics of all prefixes of key.
 func (p *prefixTopics) detach(key string) []*Topic {
-	var hit []*Topic
+	var affected []*Topic
 	for length := range p.lengths {
 		if length > len(key) {
 			continue
 		}
 		if t := p.topics[key[:length]]; t != nil {
-			hit = append(hit, t)
+			affected = append(affected, t)
 			p.remove(key[:length])
 		}
 	}
-	return hit
+	return affected
 }
 
 func (p *prefixTopics) remove(prefix string) {
@@ -204,7 +203,7 @@ func (h *Hub) dropIfEmpty(namespace string, p *prefixTopics) {
 	}
 }
 
-// Subscribe returns the topic of a scope, made when nobody had it.
+// Subscribe returns a reference to the topic of a scope, creating the topic if needed.
 func (h *Hub) Subscribe(scope Scope) *Topic {
 	h.topicsMu.Lock()
 	defer h.topicsMu.Unlock()
@@ -217,7 +216,7 @@ func (h *Hub) subscribeLocked(scope Scope) *Topic {
 	return t
 }
 
-// Listen is subscribe for a watch with several scopes. The first of its topics to
+// Listen is like Subscribe, for a watch with several scopes. The first of its topics to
 // fire closes changed.
 func (h *Hub) Listen(scope Scope, changed chan struct{}) Subscription {
 	h.topicsMu.Lock()
@@ -230,7 +229,7 @@ func (h *Hub) Listen(scope Scope, changed chan struct{}) Subscription {
 	return Subscription{Scope: scope, Topic: t}
 }
 
-// Unlisten undoes listen.
+// Unlisten undoes Listen.
 func (h *Hub) Unlisten(s Subscription, changed chan struct{}) {
 	h.topicsMu.Lock()
 	delete(s.Topic.listeners, changed)
@@ -252,8 +251,8 @@ func (h *Hub) wakeListeners(fired []*Topic) {
 	}
 }
 
-// Resubscribe is release and subscribe in one, for a topic that has fired and so is in
-// no table any more.
+// Resubscribe exchanges a reference to a fired topic for a reference to the scope's current topic. Deliver has
+// already removed the fired topic from the maps.
 func (h *Hub) Resubscribe(scope Scope, fired *Topic) *Topic {
 	h.topicsMu.Lock()
 	defer h.topicsMu.Unlock()
@@ -296,8 +295,8 @@ func (h *Hub) lookUpPrefix(namespace, prefix string) *Topic {
 	return t
 }
 
-// Unsubscribe gives a subscription back. The last one takes the topic out of the
-// tables, unless a change did that before.
+// Unsubscribe drops a reference to a topic. The last reference removes the topic from the maps, unless Deliver
+// already has.
 func (h *Hub) Unsubscribe(scope Scope, t *Topic) {
 	h.topicsMu.Lock()
 	defer h.topicsMu.Unlock()

@@ -14,7 +14,7 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
-// grant returns an enforced document that gives who every right.
+// grant returns an enforced document that gives the subject who every permission.
 func grant(namespace, who string) *config.SetAccess {
 	return &config.SetAccess{Namespace: namespace, Document: &access.Document{
 		Mode: access.Enforced, Rules: []access.Rule{{Who: []string{who}, May: access.Rights(), Keys: []string{""}}},
@@ -178,10 +178,10 @@ func TestAccessChangesWorkWhenEverythingIsFull(t *testing.T) {
 			}
 		}
 		other := &log{t: t, state: config.NewState(), index: fake.index + config.ScrubInterval}
-		fake.slices(1) // The scrub may now be within the documents.
+		fake.runScrubSlices(1) // The scrub may now be within the documents.
 		restoreInto(t, other.state, fake.state)
-		fake.slices(4)
-		if other.slices(4); other.state.View().Hash != fake.state.View().Hash {
+		fake.runScrubSlices(4)
+		if other.runScrubSlices(4); other.state.View().Hash != fake.state.View().Hash {
 			t.Errorf("with %d documents, a restored member has another hash", fits)
 		}
 	}
@@ -193,10 +193,10 @@ func TestRestoreRejectsCorruptLevel3Snapshot(t *testing.T) {
 	if kinds := kindsOf(all); kinds != "HGXAAXUUUUNEERPRRRPRDRPZ" {
 		t.Fatalf("the frames are %s", kinds)
 	}
-	refuseDamaged(t, data)
+	checkRejectsCorruption(t, data)
 }
 
-func refuseDamaged(t *testing.T, data []byte) {
+func checkRejectsCorruption(t *testing.T, data []byte) {
 	all := payloads(data)
 	refuseRearranged(t, all)
 	for i := range data {
@@ -224,7 +224,7 @@ func TestTheScrubCoversDocumentsAndAuthors(t *testing.T) {
 	for i, damage := range []func(*config.State){func(*config.State) {}, config.DamageAccess, config.DamageAuthor} {
 		l := withAccess(t)
 		damage(l.state)
-		l.slices(1)
+		l.runScrubSlices(1)
 		if hashes[l.state.View().Hash] = true; len(hashes) != i+1 {
 			t.Errorf("damage %d leaves the hash alone", i)
 		}

@@ -58,7 +58,7 @@ func benchmarkApply(b *testing.B, l *log) {
 			b.ReportAllocs()
 			for i := 0; b.Loop(); i++ {
 				l.index++
-				// As of three members with many proposals under way.
+				// Simulate three members with many proposals in flight.
 				from := config.Origin{Member: 1 + l.index%3, Boot: 1, Sequence: l.index, Answered: l.index - 500}
 				l.state.Apply(l.index, config.Stamp{}, from, commands[i%len(commands)])
 				if i%batch == 0 {
@@ -133,11 +133,9 @@ func BenchmarkSnapshot(b *testing.B) {
 
 var manyKeys = flag.Int("many-keys", 100_000, "keys of BenchmarkApplyWhileSnapshotsAreWritten")
 
-// BenchmarkApplyWhileSnapshotsAreWritten measures what holds up the log where there
-// are many keys, of 100 bytes each, and a snapshot is always being written: how
-// long puts take, published one by one, at worst. It also tells what memory a key
-// takes, its history and its value included. With -many-keys=1000000
-// -benchtime=20000x it is a measurement.
+// BenchmarkApplyWhileSnapshotsAreWritten measures the worst latency of individually published puts, in a store
+// with many values of 100 bytes, while snapshots are written continuously. It also reports the memory for each
+// key, including its value and history. For a full measurement, use -many-keys=1000000 -benchtime=20000x.
 func BenchmarkApplyWhileSnapshotsAreWritten(b *testing.B) {
 	before := liveHeap()
 	l := &log{t: b, state: config.NewStateWithLimits(1<<40, 1<<40, 10_000, 256<<20)}
@@ -186,7 +184,7 @@ func BenchmarkApplyWhileSnapshotsAreWritten(b *testing.B) {
 // liveHeap returns the bytes on the heap that are still in use.
 func liveHeap() uint64 {
 	runtime.GC()
-	runtime.GC() // What was pooled goes with the second one.
+	runtime.GC() // The second collection empties the pools.
 	var m runtime.MemStats
 	runtime.ReadMemStats(&m)
 	return m.HeapAlloc

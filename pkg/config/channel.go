@@ -170,7 +170,7 @@ func ParseStep(text string) (Step, error) { return channel.ParseStep(text) }
 
 // ChannelPolicy says how a channel's rollouts proceed. It stores durations in whole milliseconds.
 //
-// Prefix, or only its Layers, is what rolls out. Steps are growing shares of readers. A step waits
+// Prefix, or only its Layers, selects the keys. Steps are growing shares of readers. A step waits
 // up to Timeout for them to accept, lasts for Bake, and must pass all Checks. A reader fails after
 // Silence without a report, and TolerancePercent of them may fail. If set, only Reporters' reports
 // count, and one of Approvers must approve each rollout. Its methods are Check, Equal, Prefixes and
@@ -215,7 +215,7 @@ type RolloutDocument = channel.RolloutDocument
 // It is a string with the methods Valid and AllowsRetry.
 type WithdrawalCause = channel.WithdrawalCause
 
-// The causes of a withdrawal. Below RetryLevel, it has none.
+// The causes of a withdrawal. No cause is recorded below RetryLevel.
 const (
 	// CauseNeverWorked means that a trial (canary) pod failed before it had ever worked.
 	CauseNeverWorked = channel.CauseNeverWorked // "never-worked"
@@ -246,7 +246,7 @@ const (
 // export's workloads have. Cause and Failed say why, and by which document, it stopped.
 type Attempt = channel.Attempt
 
-// FailedDocument names a RolloutDocument. The zero value is none.
+// FailedDocument names a RolloutDocument. The zero value means no document.
 //
 // It has the document's ID and Name. InTrial is set if a trial pod failed.
 type FailedDocument = channel.FailedDocument

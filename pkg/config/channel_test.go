@@ -159,7 +159,7 @@ func TestScrubCoversChannels(t *testing.T) {
 		if fake.apply(rollingChannel(store.Current())); i == 1 {
 			config.DamageChannel(fake.state, "pay")
 		}
-		fake.slices(2)
+		fake.runScrubSlices(2)
 		hashes[i] = store.Current().Hash
 	}
 	if hashes[0] == hashes[1] {

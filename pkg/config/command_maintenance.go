@@ -113,7 +113,7 @@ func (v *View) NeedsCleanup(idle time.Duration) bool {
 }
 
 // Recover is the command that a forced recovery writes into the log. It moves the revision
-// far beyond those of the lost writes, so that the store doesn't issue them again. It
+// far beyond all lost revisions, so that the store doesn't issue them again. It
 // changes no key, and history starts again at the new revision. Clients can't send it.
 type Recover struct {
 	// TimeMicros is the time of the recovery, in Unix microseconds. The new revision is at

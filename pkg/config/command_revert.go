@@ -18,7 +18,7 @@ import (
 const maxConflictKeys = 5
 
 // Revert undoes one revision, as a new revision. Each key that the revision changed gets
-// back what it had before. If one of them no longer has what the revision wrote, the revert
+// back what it had before. If one of them now differs from the revision's result, the revert
 // fails with ErrConflict and changes nothing. It needs ReasonLevel.
 type Revert struct {
 	Namespace string
@@ -39,16 +39,16 @@ func (r *Revert) command() ([]byte, logcmd.WriteMeta, error) {
 	return command, logcmd.NewWriteMeta(r.Namespace, r.Idempotency, logcmd.KindRevert, &fields), err
 }
 
-// Undo is what a revert does to one key.
+// Undo describes the effect of a revert on one key.
 //
-// Now is the current entry of Key, and Then the one to restore; nil means absent. Conflict is set
+// Now is the current entry of Key. Then is the entry to restore; nil means absent. Conflict is set
 // if the key has changed since. Store.MergeConflicts then sets Merged, or says in Refusal why it
 // can't.
 type Undo = mvcc.Undo
 
 var errRevertTooLarge = fmt.Errorf("%w: it would restore more than %d bytes; roll back one prefix at a time", ErrTooLarge, MaxRevisionBytes)
 
-// RevertPlan is what a revert would do.
+// RevertPlan lists the changes that a revert would make.
 type RevertPlan struct {
 	// TimeMillis, Author and Reason describe the revision to undo.
 	TimeMillis     uint64
@@ -60,7 +60,7 @@ type RevertPlan struct {
 	Conflicts int
 }
 
-// PlanRevert returns what a revert would do. Errors: a PrunedError, and an InvalidError if
+// PlanRevert returns the plan for a revert. Errors: a PrunedError, and an InvalidError if
 // the revision changed no key of the namespace.
 func (v *View) PlanRevert(revert Revert) (RevertPlan, error) {
 	if err := (&logcmd.Revert{Namespace: revert.Namespace, Revision: revert.Revision}).Check(); err != nil {
@@ -198,7 +198,7 @@ var (
 
 // MergeConflicts sets Undo.Merged for each conflict of a view's plan that merges and passes
 // the schemas, and Undo.Refusal for the others. It merges nothing in a plan with more than
-// 16 conflicts, or in one that would then change nothing.
+// 16 conflicts, or if the revert would then change nothing.
 func (s *Store) MergeConflicts(ctx context.Context, v *View, revert Revert, plan RevertPlan) {
 	conflicts := plan.Undos[:plan.Conflicts]
 	if len(conflicts) > maxMergedKeys {

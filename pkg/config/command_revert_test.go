@@ -34,7 +34,7 @@ func newestLog(t *testing.T) *log {
 }
 
 // revert draws a revert, applies it to both and compares what they say.
-func (m *floorModel) revert() (one turn) {
+func (m *floorModel) revert() (one logEntry) {
 	number := max(1, m.revision+1-min(m.revision, uint64(m.random.IntN(12))))
 	namespace, target := modelNamespaces[m.random.IntN(3)], m.past[number]
 	if len(target.changed) > 0 && m.random.IntN(5) != 0 {
@@ -74,7 +74,7 @@ func (m *floorModel) revert() (one turn) {
 	return one
 }
 
-// compareActivity holds the activity of all namespaces, with its reasons, to the model.
+// compareActivity compares the activity of all namespaces, including reasons, with the model.
 func (m *floorModel) compareActivity(v *config.View) {
 	got, want := map[uint64]string{}, map[uint64]string{}
 	for number, r := range m.past {

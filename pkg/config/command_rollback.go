@@ -76,7 +76,7 @@ func (r *Rollback) Check() error {
 }
 
 // valuesToRestore yields the entries under a prefix that differ from the live
-// ones. A nil release has none.
+// ones. r may be nil.
 func valuesToRestore(r *Release, v *View, prefix string) iter.Seq[*Entry] {
 	return func(yield func(*Entry) bool) {
 		if r == nil {

@@ -64,7 +64,7 @@ func TestRollbackRejectsInvalidRequest(t *testing.T) {
 		t.Errorf("beyond the quota: %v", err)
 	}
 	if err := rollback(4); !errors.Is(err, config.ErrFutureRevision) {
-		t.Errorf("to a revision to come: %v", err)
+		t.Errorf("to a future revision: %v", err)
 	}
 	fake.idle(1, config.Stamp{ElapsedMillis: 2000})
 	var pruned *config.PrunedError
@@ -92,7 +92,7 @@ func TestARollbackUndoesNothingThatWasWrittenSinceItWasSeen(t *testing.T) {
 		return store.Rollback(t.Context(), config.Rollback{Namespace: "pay", Prefix: "a/", To: 1, From: from})
 	}
 	if _, err := rollback(8); !errors.Is(err, config.ErrFutureRevision) {
-		t.Errorf("seen at a revision to come: %v", err)
+		t.Errorf("seen at a future revision: %v", err)
 	}
 	for from, current := range map[uint64]uint64{3: 4, 6: 7} {
 		var conflict *config.ConflictError
@@ -100,7 +100,7 @@ func TestARollbackUndoesNothingThatWasWrittenSinceItWasSeen(t *testing.T) {
 			t.Errorf("seen at %d: %v, want a conflict with revision %d", from, err, current)
 		}
 	}
-	// Another prefix has changed since revision 4, and what reads the same again is as it was seen.
+	// Neither a change under another prefix, nor a key with its content of revision 4 again, is a conflict.
 	if got, err := rollback(4); err != nil || got.Revision != 8 || got.Changes != 2 {
 		t.Errorf("seen at 4: %+v, %v, want two changes", got, err)
 	}
@@ -151,8 +151,7 @@ func TestARollbackOfTooMuchIsRefusedAsAWhole(t *testing.T) {
 	}
 }
 
-// TestALongHistoryKeepsRollbacksAndDifferencesShort has more changes than are
-// looked through, of other keys and of those that are asked for.
+// This test makes more changes than a journal scan covers, both inside and outside the prefix.
 func TestALongHistoryKeepsRollbacksAndDifferencesShort(t *testing.T) {
 	const many = config.MaxChangeSteps + 1
 	l := newLog(t)
@@ -205,7 +204,7 @@ func TestALongHistoryKeepsRollbacksAndDifferencesShort(t *testing.T) {
 		{config.Rollback{Namespace: "pay", Prefix: "b/0", To: first}, config.OutcomeApplied, 0},
 		{config.Rollback{Namespace: "none", To: first}, config.OutcomeApplied, 0},
 		{config.Rollback{Namespace: "pay", Prefix: "a/", To: first}, config.OutcomeApplied, 3},
-		// Of what is new the journal tells at once.
+		// Recent changes are still found in the journal.
 		{config.Rollback{Namespace: "pay", To: l.state.View().Revision}, config.OutcomeApplied, 3},
 	} {
 		if got := l.apply(&c.rollback); got.Outcome != c.want || got.Changes != c.changes {
@@ -255,7 +254,7 @@ func TestDiffComparesContent(t *testing.T) {
 		}
 	}
 	if _, err := v.Diff("pay", config.DiffOptions{To: 99}); !errors.Is(err, config.ErrFutureRevision) {
-		t.Errorf("a revision to come: %v", err)
+		t.Errorf("a future revision: %v", err)
 	}
 }
 
@@ -266,7 +265,7 @@ func valueOf(e *config.Entry) string {
 	return string(e.Value)
 }
 
-// restoreInto makes one state what another is.
+// restoreInto restores the state to from a snapshot of the state from.
 func restoreInto(t testing.TB, to, from *config.State) {
 	t.Helper()
 	if err := to.Restore(strings.NewReader(string(snapshot(t, from)))); err != nil {
@@ -274,8 +273,7 @@ func restoreInto(t testing.TB, to, from *config.State) {
 	}
 }
 
-// TestARollbackToAPrunedRevisionSaysSo under a schema that what is left of it does not
-// satisfy.
+// The error must be ErrPruned, even if the remaining old values violate a schema.
 func TestARollbackToAPrunedRevisionSaysSo(t *testing.T) {
 	fake := &fakeReplicator{log: *newLog(t)}
 	fake.state = config.NewStateWithLimits(1<<20, 1000, 2, 1<<20)

@@ -9,8 +9,8 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
-// TestCommandsKeepTheirBytes holds the encoding to what logs on disks hold. A
-// change here is a new version of a command's layout.
+// TestCommandsKeepTheirBytes pins the encoding of existing logs. A change here needs a new version of the
+// command's layout.
 func TestCommandsKeepTheirBytes(t *testing.T) {
 	for want, c := range map[string]interface{ Encode() ([]byte, error) }{
 		"0101" + "96" + "a3706179" + "a5646275726c" + "c40178" + "b86170706c69636174696f6e2f6f637465742d73747265616d" + "00" + "00": &config.Put{

@@ -38,7 +38,7 @@ type OperationKind = logcmd.OperationKind
 const (
 	// OperationPut writes a value.
 	OperationPut = logcmd.OperationPut // 1
-	// OperationDelete removes a key. An absent key is no error.
+	// OperationDelete removes a key. An absent key is not an error.
 	OperationDelete = logcmd.OperationDelete // 2
 	// OperationGet reads a key.
 	OperationGet = logcmd.OperationGet // 3
@@ -53,7 +53,7 @@ type Operation struct {
 	MediaType string
 }
 
-// TxnResult is what a transaction did. It is read-only.
+// TxnResult is the result of a transaction. It is read-only.
 //
 // Succeeded reports whether If held; otherwise Failed is the index of the first failed condition.
 // Operations has a result for each executed operation.

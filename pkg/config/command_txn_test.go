@@ -88,7 +88,7 @@ func TestATransactionIsNeverPartial(t *testing.T) {
 	if after := l.state.View(); got.Outcome != config.OutcomeQuota || got.Txn != nil || after.LiveBytes != before.LiveBytes || after.Keys != 1 || after.Revision != 1 {
 		t.Errorf("beyond the quota: %+v, %d bytes", got, after.LiveBytes)
 	}
-	// What it frees counts for it.
+	// The bytes that a transaction frees offset the bytes that it adds.
 	got = l.apply(&config.Txn{Namespace: "pay", Then: []config.Operation{putOp("b", strings.Repeat("v", 2000)), delOp("a")}})
 	if got.Outcome != config.OutcomeApplied {
 		t.Errorf("within the quota: %+v", got)
@@ -180,7 +180,7 @@ func TestAStoreAnswersATransactionWithWhatItReadAndWrote(t *testing.T) {
 	}
 }
 
-// TestDuplicateTxnGetsFirstResult also after a restore.
+// The result must also survive a restore.
 func TestDuplicateTxnGetsFirstResult(t *testing.T) {
 	l := newLog(t)
 	from := config.Origin{Member: 7, Boot: 3, Sequence: 1}
@@ -207,8 +207,7 @@ func TestDuplicateTxnGetsFirstResult(t *testing.T) {
 	}
 }
 
-// TestATransactionOfTheLargestValuesSaysThatItIsTooLarge and copies none of them
-// to find out.
+// Encode must reject the transaction without copying its values.
 func TestATransactionOfTheLargestValuesSaysThatItIsTooLarge(t *testing.T) {
 	txn := config.Txn{Namespace: "pay", Idempotency: "i"}
 	for i := range config.MaxTxnOperations {
@@ -222,13 +221,12 @@ func TestATransactionOfTheLargestValuesSaysThatItIsTooLarge(t *testing.T) {
 		t.Errorf("Encode = %v", err)
 	}
 	if made := after.TotalAlloc - before.TotalAlloc; made > 1<<20 {
-		t.Errorf("%d bytes are made of it", made)
+		t.Errorf("Encode allocated %d bytes", made)
 	}
 }
 
-// TestATransactionOfCountlessElementsIsRefusedAtOnce feeds Apply what only a
-// member that is not one of us can propose: arrays that are small as long as they
-// are encoded. Nothing may be made of their elements.
+// This test applies commands that no Store proposes: arrays that are small when encoded, and huge when decoded.
+// Apply must not allocate their elements.
 func TestATransactionOfCountlessElementsIsRefusedAtOnce(t *testing.T) {
 	const elements = config.MaxCommandBytes - 100
 	header := binary.BigEndian.AppendUint32([]byte{0xdd}, elements)
@@ -250,7 +248,7 @@ func TestATransactionOfCountlessElementsIsRefusedAtOnce(t *testing.T) {
 			t.Errorf("%s: %+v", name, got)
 		}
 		if made := after.TotalAlloc - before.TotalAlloc; made > 1<<20 {
-			t.Errorf("%s: %d bytes are made of a command of %d", name, made, len(command))
+			t.Errorf("%s: %d bytes allocated for a command of %d", name, made, len(command))
 		}
 	}
 }

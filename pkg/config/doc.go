@@ -25,7 +25,7 @@
 //   - Every live value satisfied the schemas of its prefixes when it was written, or when
 //     they were attached. The proposer validates; Apply only checks that the schemas
 //     haven't changed since.
-//   - After an access change, no write takes effect on the strength of the old rules. The
+//   - After an access change, no write authorized under the old rules takes effect. The
 //     proposer authorizes (see Authority); Apply only compares revisions.
 //   - The cost of Apply doesn't grow with the number of waiting readers. A Follower gets
 //     every revision in its scope once, complete and in order, and never delays others.

@@ -11,7 +11,7 @@ import (
 )
 
 // TryPut is a dry run of Put. It checks the request, schemas, precondition and quotas
-// against a linear read, and changes nothing. The result's Revision is the store's.
+// against a linear read, and changes nothing. The result has the store's current revision.
 //
 // The real write may still fail: another write may come first, the leader may be lost, or
 // the disks may be full. TryPut returns ErrNotCaughtUp and the errors of Put, except

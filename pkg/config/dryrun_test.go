@@ -35,19 +35,19 @@ func TestATrialTellsWhatThePutThenDoes(t *testing.T) {
 		}
 		before := fake.state.View()
 		index := fake.index
-		trial, trialErr := store.TryPut(t.Context(), p)
+		dryRun, dryRunErr := store.TryPut(t.Context(), p)
 		if after := fake.state.View(); after != before || fake.index != index {
-			t.Fatal("a trial changed something")
+			t.Fatal("the dry run changed the state")
 		}
 		result, err := store.Put(t.Context(), p)
-		if fmt.Sprint(errors.Unwrap(trialErr)) != fmt.Sprint(errors.Unwrap(err)) || (trialErr == nil) != (err == nil) {
-			t.Fatalf("%s/%s: tried %v, made %v", p.Namespace, p.Key, trialErr, err)
+		if fmt.Sprint(errors.Unwrap(dryRunErr)) != fmt.Sprint(errors.Unwrap(err)) || (dryRunErr == nil) != (err == nil) {
+			t.Fatalf("%s/%s: dry run returned %v, write returned %v", p.Namespace, p.Key, dryRunErr, err)
 		}
 		if err == nil {
-			trial.Revision++ // a trial makes none
+			dryRun.Revision++ // A dry run creates no revision.
 		}
-		if trial != result {
-			t.Fatalf("%s/%s: tried %+v, made %+v", p.Namespace, p.Key, trial, result)
+		if dryRun != result {
+			t.Fatalf("%s/%s: dry run returned %+v, write returned %+v", p.Namespace, p.Key, dryRun, result)
 		}
 		outcomes[fmt.Sprint(result.Outcome, result.Created())]++
 		if random.IntN(3) == 0 {
@@ -114,14 +114,14 @@ func TestTryRollbackMatchesRollback(t *testing.T) {
 			r.From = max(r.To, revision-random.Uint64N(min(revision, 3)+1))
 		}
 		before := fake.state.View()
-		view, meta, trial, trialErr := store.TryRollback(t.Context(), r)
+		view, meta, dryRun, dryRunErr := store.TryRollback(t.Context(), r)
 		if fake.state.View() != before {
-			t.Fatal("a trial changed something")
+			t.Fatal("the dry run changed the state")
 		}
 		result, err := store.Rollback(t.Context(), r)
 		for _, kind := range []error{nil, config.ErrConflict, config.ErrFutureRevision, config.ErrSchema, config.ErrQuota} {
-			if errors.Is(trialErr, kind) != errors.Is(err, kind) {
-				t.Fatalf("%+v: tried %v, made %v", r, trialErr, err)
+			if errors.Is(dryRunErr, kind) != errors.Is(err, kind) {
+				t.Fatalf("%+v: dry run returned %v, write returned %v", r, dryRunErr, err)
 			}
 			if errors.Is(err, kind) {
 				met[fmt.Sprint(kind)]++
@@ -130,8 +130,8 @@ func TestTryRollbackMatchesRollback(t *testing.T) {
 		if err != nil {
 			continue
 		}
-		if view != before || meta.Revision != before.Revision || trial.Changes != result.Changes {
-			t.Fatalf("%+v: tried %+v, made %+v", r, trial, result)
+		if view != before || meta.Revision != before.Revision || dryRun.Changes != result.Changes {
+			t.Fatalf("%+v: dry run returned %+v, write returned %+v", r, dryRun, result)
 		}
 	}
 	for _, kind := range []error{nil, config.ErrConflict, config.ErrFutureRevision, config.ErrSchema, config.ErrQuota} {

@@ -51,11 +51,11 @@ const (
 	// MaxMediaTypeBytes is the length of the longest media type, parameters
 	// included.
 	MaxMediaTypeBytes = model.MaxMediaTypeBytes // 255
-	// DefaultMediaType is the media type of a value that was written without one.
+	// DefaultMediaType is the media type that a write gets if it specifies no type.
 	DefaultMediaType = model.DefaultMediaType // "application/octet-stream"
 )
 
-// mediaTypeOrDefault returns the media type, or the default for none.
+// mediaTypeOrDefault returns mediaType, or DefaultMediaType if it is empty.
 func mediaTypeOrDefault(mediaType string) string {
 	if mediaType == "" {
 		return DefaultMediaType

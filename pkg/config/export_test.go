@@ -35,27 +35,25 @@ func (s *State) RunAnotherVersion() {
 // PruneSteps is how many changes an index that adds nothing prunes at most.
 const PruneSteps = mvcc.PruneSteps
 
-// PurgeSteps is PruneSteps during a purge, and MaxFloors the most floors.
+// PurgeSteps replaces PruneSteps during a purge. MaxFloors limits the namespaces with their own floor.
 const (
 	PurgeSteps = machine.PurgeSteps
 	MaxFloors  = mvcc.MaxFloors
 )
 
-// MaxChangeSteps is how much a rollback looks at, and MaxPageSteps how much that
-// it doesn't show a page passes over.
+// MaxChangeSteps limits a rollback's scan. MaxPageSteps limits the keys that a page skips.
 const (
 	MaxChangeSteps = model.MaxChangeSteps
 	MaxPageSteps   = maxPageSteps
 )
 
-// ChangeListMax is the number of changes that the hub tells apart.
+// ChangeListMax is the number of changed keys beyond which the hub wakes all watches.
 const ChangeListMax = model.MaxListedChanges
 
 // Topics returns how many scopes are watched, for tests that look for leaks.
 func (s *Store) Topics() int { return s.state.hub.Topics() }
 
-// DemandLevel makes puts of the layout that is written now demand a feature
-// level until the test ends.
+// DemandLevel makes the current layout of puts require a feature level until the test ends.
 func DemandLevel(t interface{ Cleanup(func()) }, level uint64) {
 	layouts := logcmd.Table[logcmd.KindPut].Layouts
 	newest := &layouts[len(layouts)-1]
@@ -64,7 +62,7 @@ func DemandLevel(t interface{ Cleanup(func()) }, level uint64) {
 	t.Cleanup(func() { newest.Level = before })
 }
 
-// CountersOf returns those of a state.
+// CountersOf returns a state's running totals.
 func CountersOf(s *State) Counters { return machine.CountersForTest(s.machine) }
 
 type Counters = machine.Counters
@@ -117,7 +115,7 @@ const MaxConfiguredNamespaces = machine.MaxConfiguredNamespaces
 // FollowSteps is how many changes a follower looks at in one go.
 const FollowSteps = followSteps
 
-// Validated puts the guard of its namespace around a command, of what a view has.
+// Validated wraps a command in the WriteMeta of a validation against v, or marks it as never validated.
 func Validated(command []byte, v *View, never bool) []byte {
 	fields, err := logcmd.Decode(command, nil, FeatureLevel, FeatureLevel)
 	if err != nil {

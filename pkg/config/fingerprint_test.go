@@ -19,8 +19,7 @@ func fingerprintOf(t *testing.T, write interface{ Encode() ([]byte, error) }) st
 	return hex.EncodeToString(rest[:32])
 }
 
-// TestFingerprintIsStableAcrossReleases holds them to what they always were: a
-// write that is sent again may come to a member of another release.
+// Fingerprints must never change, because a retry may reach a member of another release.
 func TestFingerprintIsStableAcrossReleases(t *testing.T) {
 	for want, write := range map[string]interface{ Encode() ([]byte, error) }{
 		"7c6770a75a1fac975f433e4ccac187a92f60db784dcf596a1722856adc4a6bb0": &config.Put{Namespace: "n", Key: "k", Value: []byte("v"), MediaType: "text/plain", If: config.IfRevision(42), Idempotency: "i"},
@@ -38,7 +37,6 @@ func TestFingerprintIsStableAcrossReleases(t *testing.T) {
 	}
 }
 
-// TestFingerprintCoversRequestFields, all of it.
 func TestFingerprintCoversRequestFields(t *testing.T) {
 	seen := map[string]int{}
 	for i, write := range []interface{ Encode() ([]byte, error) }{
@@ -73,8 +71,7 @@ func TestFingerprintCoversRequestFields(t *testing.T) {
 	}
 }
 
-// TestAWriteThatIsSentAgainInAnotherEncodingReturnsItsFirstResult as a member of
-// another release may encode it.
+// A member of another release may encode the same write differently.
 func TestAWriteThatIsSentAgainInAnotherEncodingReturnsItsFirstResult(t *testing.T) {
 	write := keyed("i", "a", "1")
 	write.If = config.IfRevision(0)

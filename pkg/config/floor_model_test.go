@@ -39,7 +39,7 @@ func newFloorModelState() *config.State {
 }
 
 // next applies one command. It returns the namespace if that is a purge.
-func (m *floorModel) next(step int) (one turn, purged string) {
+func (m *floorModel) next(step int) (one logEntry, purged string) {
 	namespace, value := "n0", fmt.Sprintf("secret-%d-", m.secrets)
 	switch draw := m.random.IntN(400); {
 	case draw == 0:
@@ -123,7 +123,7 @@ func (m *floorModel) comparePurged(v *config.View, namespace string) {
 	}
 }
 
-// compareNamespace holds all of a namespace's history in a view to the model.
+// compareNamespace compares a namespace's whole history in a view with the model.
 func (m *floorModel) compareNamespace(v *config.View, namespace string) {
 	t, floor := m.t, v.Floor(namespace)
 	var pruned *config.PrunedError

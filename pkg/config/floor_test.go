@@ -49,8 +49,8 @@ func TestAFloodEvictsOnlyItsOwnHistory(t *testing.T) {
 			var want error
 			if level < config.FloorLevel {
 				want = config.ErrPruned
-			} else if told := drain(t, follow(t, store, "pay", "", good)); len(told) != 1 {
-				t.Errorf("size %d: a watch from revision %d gets %q", size, good, told)
+			} else if received := drain(t, follow(t, store, "pay", "", good)); len(received) != 1 {
+				t.Errorf("size %d: a watch from revision %d gets %q", size, good, received)
 			}
 			_, _, getErr := store.Get(t.Context(), "pay", "db", config.ReadOptions{At: good})
 			_, _, listErr := store.List(t.Context(), "pay", config.ListOptions{}, config.ReadOptions{At: good})
@@ -113,8 +113,8 @@ func TestAPurgedValueIsInNoReply(t *testing.T) {
 		t.Error("the snapshot has a purged value, reason or key")
 	}
 	next := fake.apply(put("db", "newer")).Revision
-	if told := drain(t, current); !slices.Equal(told, []string{fmt.Sprint(next, ": db=newer")}) {
-		t.Errorf("a watch that was up to date gets %q", told)
+	if received := drain(t, current); !slices.Equal(received, []string{fmt.Sprint(next, ": db=newer")}) {
+		t.Errorf("a watch that was up to date gets %q", received)
 	}
 	if versions := slices.Collect(fake.state.View().History("noisy", "k", next)); len(versions) != 2 {
 		t.Errorf("another namespace has %d of its 2 versions", len(versions))

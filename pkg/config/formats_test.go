@@ -14,8 +14,7 @@ import (
 // formatsPage draws the formats for people, with examples.
 const formatsPage = "../../docs/contribute/formats.md"
 
-// TestTheStoresExamplesOfTheFormatsPageAreTrue holds the page to what the program
-// writes, byte for byte.
+// This test compares the page's examples with the program's output, byte for byte.
 func TestTheStoresExamplesOfTheFormatsPageAreTrue(t *testing.T) {
 	l := newLog(t)
 	command := encode(t, &config.Put{Namespace: "n", Key: "k", Value: []byte("v"), MediaType: "text/plain"})

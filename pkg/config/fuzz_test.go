@@ -61,7 +61,7 @@ func FuzzRestore(f *testing.F) {
 	f.Add(snapshot(f, config.NewState()))
 	f.Add(snapshot(f, filled(f).state))
 	f.Add(snapshot(f, sessions(f).state))
-	f.Add(snapshot(f, keptOnes(f).state))
+	f.Add(snapshot(f, withIdempotencyRecords(f).state))
 	f.Add(snapshot(f, schemas(f).state))
 	f.Fuzz(checkRestore)
 }
@@ -69,7 +69,7 @@ func FuzzRestore(f *testing.F) {
 // FuzzRestoreFrames lets arbitrary payloads past the checksums: data is cut
 // into frames, each with its length in front.
 func FuzzRestoreFrames(f *testing.F) {
-	for _, l := range []*log{newLog(f), filled(f), sessions(f), keptOnes(f), schemas(f), withAccess(f)} {
+	for _, l := range []*log{newLog(f), filled(f), sessions(f), withIdempotencyRecords(f), schemas(f), withAccess(f)} {
 		f.Add(unframe(snapshot(f, l.state)))
 	}
 	f.Fuzz(func(t *testing.T, data []byte) { checkRestore(t, reframe(data)) })
@@ -116,7 +116,7 @@ func checkRestore(t *testing.T, data []byte) {
 	}
 }
 
-// FuzzKey holds CheckKey and CheckPrefix to the rule as it is written down.
+// FuzzKey compares CheckKey and CheckPrefix with the documented rule.
 func FuzzKey(f *testing.F) {
 	for _, s := range []string{"", "a", "db/url", "/", "a//b", "a/..", "./a", "\x00", "\x7f", "\xff", "\uFFFD", "é", "\u0085", strings.Repeat("k", 513)} {
 		f.Add(s)

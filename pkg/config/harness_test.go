@@ -71,7 +71,7 @@ type fakeReplicator struct {
 	full       bool
 	barrier    func(context.Context) error
 	leaderless bool
-	// asked is called when somebody asks for the leader, as reads do.
+	// asked is called by Leader, which every read calls.
 	asked func()
 	// proposed is the last applied proposal.
 	proposed []byte

@@ -41,14 +41,14 @@ func TestFollowerOfHealedStateMissesNothing(t *testing.T) {
 				fake.index = right.index
 				after := follow(t, store, "pay", "", 1)
 				for range 2 { // once to its end, and once for a bookmark
-					if told := drain(t, after); told != nil || after.Cursor() != 1 {
-						t.Errorf("at revision 1 it tells %q and has come to %d", told, after.Cursor())
+					if received := drain(t, after); received != nil || after.Cursor() != 1 {
+						t.Errorf("at revision 1 the follower returned %q and has come to %d", received, after.Cursor())
 					}
 				}
 				fake.apply(put("a", "right"))
 				synctest.Wait()
-				if told := drain(t, after); !slices.Equal(told, []string{"2: a=right"}) {
-					t.Errorf("it tells %q", told)
+				if received := drain(t, after); !slices.Equal(received, []string{"2: a=right"}) {
+					t.Errorf("the follower returned %q", received)
 				}
 			})
 		})

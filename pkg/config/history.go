@@ -10,7 +10,7 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config/internal/mvcc"
 )
 
-// Change is what a revision did to one key.
+// Change is the change of one key in a revision.
 type Change struct {
 	Namespace string
 	// Entry is the key's new entry, or a tombstone if it was deleted.
@@ -97,7 +97,7 @@ func (v *View) GetAt(namespace, key string, revision uint64) (*Entry, error) {
 }
 
 // Scan yields the entries under a prefix at a revision, in byte order of their keys. Its
-// errors are those of CheckRevisionIn.
+// errors are the same as for CheckRevisionIn.
 func (v *View) Scan(namespace, prefix string, revision uint64) (iter.Seq[*Entry], error) {
 	references, err := v.References(namespace, prefix, revision)
 	if err != nil {
@@ -143,8 +143,8 @@ func (v *View) References(namespace, prefix string, revision uint64) (iter.Seq[R
 	}, nil
 }
 
-// Revisions yields the revisions after the given one, oldest first. Its errors are those
-// of CheckRevision, because the successor of a pruned revision is unknown.
+// Revisions yields the revisions after the given one, oldest first. Its errors are the
+// same as for CheckRevision, because the successor of a pruned revision is unknown.
 func (v *View) Revisions(after uint64) (iter.Seq[*Revision], error) {
 	if err := v.CheckRevision(after); err != nil {
 		return nil, err

@@ -249,7 +249,7 @@ func (v *View) RevisionIn(namespace string, t time.Time) (uint64, error) {
 	return revision, nil
 }
 
-// Event is what a revision did to a channel, a schema or access rules. Apply derives it
+// Event describes a change to a channel, a schema or access rules. Apply derives it
 // from the command. History stores it after the revision's reason, so whatever prunes or
 // purges the reason removes the event too.
 //

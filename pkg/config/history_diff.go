@@ -29,7 +29,7 @@ type DiffOptions struct {
 // Difference is a key whose value or media type differs between two revisions.
 type Difference struct {
 	Key string
-	// Before is the entry at From, and After the entry at To. Each is nil if the key was
+	// Before is the entry at From. After is the entry at To. Each is nil if the key was
 	// absent at that revision.
 	Before, After *Entry
 }
@@ -45,7 +45,7 @@ type DiffPage struct {
 }
 
 // Diff compares a namespace at two revisions. Its errors are ErrInvalid, ErrNoRelease and
-// those of CheckRevisionIn.
+// the errors of CheckRevisionIn.
 func (v *View) Diff(namespace string, o DiffOptions) (DiffPage, error) {
 	if err := o.check(namespace); err != nil {
 		return DiffPage{}, err

@@ -30,8 +30,8 @@ func (l *log) idle(indexes int, stamp config.Stamp) {
 	l.state.Publish()
 }
 
-// shows returns a history as "revision=value" and "revision-" for deletions.
-func shows(v *config.View, key string, upTo uint64) string {
+// formatHistory returns a history as "revision=value" and "revision-" for deletions.
+func formatHistory(v *config.View, key string, upTo uint64) string {
 	var out []string
 	for e := range v.History("pay", key, upTo) {
 		if e.Deleted() {
@@ -48,7 +48,7 @@ func TestHistoryListsVersionsNewestFirst(t *testing.T) {
 	l.apply(put("a", "1"), put("ab", "x"), put("a", "2"), del("a"), put("a", "3"), put("a/b", "y"))
 	v := l.state.View()
 	for upTo, want := range map[uint64]string{6: "5=3 4- 3=2 1=1", 5: "5=3 4- 3=2 1=1", 4: "4- 3=2 1=1", 3: "3=2 1=1", 2: "1=1", 0: ""} {
-		if got := shows(v, "a", upTo); got != want {
+		if got := formatHistory(v, "a", upTo); got != want {
 			t.Errorf("up to %d: %q, want %q", upTo, got, want)
 		}
 	}
@@ -97,7 +97,7 @@ func TestAnEarlierRevisionIsReadAsItWas(t *testing.T) {
 		t.Errorf("a deleted key: %+v, %+v, %v", e, meta, err)
 	}
 	if _, _, err := store.Get(t.Context(), "pay", "a", config.ReadOptions{At: 8}); !errors.Is(err, config.ErrFutureRevision) || !strings.Contains(err.Error(), "requested revision 8, but this member is at revision 7") {
-		t.Errorf("a revision to come: %v", err)
+		t.Errorf("a future revision: %v", err)
 	}
 	if _, _, err := store.Get(t.Context(), "pay", "a", config.ReadOptions{At: 1 << 60}); !errors.Is(err, config.ErrInvalid) {
 		t.Errorf("an impossible revision: %v", err)
@@ -190,14 +190,14 @@ func TestARecoveryEndsHistoryBeforeIt(t *testing.T) {
 	if e, err := after.GetAt("pay", "a", at); err != nil || string(e.Value) != "2" || after.RevisionAt(2) != nil {
 		t.Errorf("at the recovery: %+v, %v", e, err)
 	}
-	if a, b := shows(after, "a", at), shows(after, "b", at); a != "2=2" || b != "" {
+	if a, b := formatHistory(after, "a", at), formatHistory(after, "b", at); a != "2=2" || b != "" {
 		t.Errorf("the histories are %q and %q", a, b)
 	}
 	l.apply(put("a", "3"), put("c", "2"))
-	if got := shows(l.state.View(), "a", at+2); got != fmt.Sprintf("%d=3 2=2", at+1) {
+	if got := formatHistory(l.state.View(), "a", at+2); got != fmt.Sprintf("%d=3 2=2", at+1) {
 		t.Errorf("the history is %q", got)
 	}
-	if _, err := before.GetAt("pay", "b", 3); err != nil || shows(before, "b", 5) != "4- 3=1" {
+	if _, err := before.GetAt("pay", "b", 3); err != nil || formatHistory(before, "b", 5) != "4- 3=1" {
 		t.Errorf("an earlier view has lost its history: %v", err)
 	}
 	if v := l.state.View(); v.HistoryBytes != historyBytes(v) {
@@ -240,7 +240,7 @@ func TestHistoryComesThroughASnapshot(t *testing.T) {
 		t.Fatal(err)
 	}
 	v := restored.View()
-	if got := shows(v, "a", 3); got != "3- 2=2 1=1" || v.RevisionAt(2).TimeMillis != 6 || changesOf(v.RevisionAt(2))[0].Entry.TimeMillis != 6 {
+	if got := formatHistory(v, "a", 3); got != "3- 2=2 1=1" || v.RevisionAt(2).TimeMillis != 6 || changesOf(v.RevisionAt(2))[0].Entry.TimeMillis != 6 {
 		t.Errorf("history %q, and of the second revision %+v", got, v.RevisionAt(2))
 	}
 }

@@ -21,8 +21,7 @@ func keyed(idempotency, key, value string) *config.Put {
 	return p
 }
 
-// TestAWriteThatIsSentAgainReturnsItsFirstResult for each kind of write, and also
-// after a restore.
+// This test retries each kind of write, also after a restore.
 func TestAWriteThatIsSentAgainReturnsItsFirstResult(t *testing.T) {
 	txn := &config.Txn{Namespace: "pay", Idempotency: "txn", If: []config.Condition{{Key: "a", Is: config.IfExists()}},
 		Then: []config.Operation{putOp("b", "1"), getOp("a")}}
@@ -48,7 +47,7 @@ func TestAWriteThatIsSentAgainReturnsItsFirstResult(t *testing.T) {
 			t.Fatalf("write %d: %+v, want outcome %d", i, first[i], outcomes[i])
 		}
 	}
-	// Nothing is any more as it was, so each would do something else now.
+	// Change the state, so that each write would now have a different result.
 	l.apply(put("a", "other"), put("none", "now there"), &config.PutSettings{})
 	restored := &log{t: t, state: config.NewState(), index: l.index}
 	if err := restored.state.Restore(bytes.NewReader(snapshot(t, l.state))); err != nil {
@@ -123,7 +122,7 @@ func TestResultsAreKeptForTheWholeWindow(t *testing.T) {
 	}
 }
 
-// TestIdempotencyRecordLimitPerNamespace and nothing else.
+// The limit must affect only new idempotency keys in that namespace.
 func TestIdempotencyRecordLimitPerNamespace(t *testing.T) {
 	l := newLog(t)
 	one := func(i int) config.Result {
@@ -191,8 +190,8 @@ func TestIdempotencyKeysArePrintableASCII(t *testing.T) {
 	}
 }
 
-// keptOnes returns a state that keeps some results.
-func keptOnes(t testing.TB) *log {
+// withIdempotencyRecords returns a state with some idempotency records.
+func withIdempotencyRecords(t testing.TB) *log {
 	l := newLog(t)
 	l.applyAt(config.Stamp{ElapsedMillis: 5}, keyed("one", "a", "1"))
 	l.applyAt(config.Stamp{ElapsedMillis: 5}, keyed("two", "a", "2"))
@@ -200,9 +199,8 @@ func keptOnes(t testing.TB) *log {
 	return l
 }
 
-// TestRestoreRejectsInconsistentIdempotencyRecords in a snapshot.
 func TestRestoreRejectsInconsistentIdempotencyRecords(t *testing.T) {
-	l := keptOnes(t)
+	l := withIdempotencyRecords(t)
 	data := snapshot(t, l.state)
 	all := payloads(data)
 	if kinds := kindsOf(all); kinds != "HGKKKNERPRPZ" || !bytes.Equal(frame(all), data) {
@@ -220,7 +218,7 @@ func TestRestoreRejectsInconsistentIdempotencyRecords(t *testing.T) {
 	} {
 		damaged := damage(bytes.Clone(all[3]))
 		if bytes.Equal(damaged, all[3]) {
-			t.Errorf("%s: %x holds nothing of the kind", name, all[3])
+			t.Errorf("%s: %x lacks the bytes to replace", name, all[3])
 		}
 		chosen := slices.Replace(slices.Clone(all), 3, 4, damaged)
 		if err := config.NewState().Restore(bytes.NewReader(frame(chosen))); !errors.Is(err, config.ErrBadSnapshot) {

@@ -12,7 +12,7 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
-// numbers returns those of the revisions that a view holds.
+// numbers returns the numbers of the revisions that a view holds.
 func numbers(t *testing.T, v *config.View) (all []uint64) {
 	t.Helper()
 	revisions, err := v.Revisions(v.Oldest())
@@ -151,8 +151,7 @@ func TestOldRevisionIsReadableDuringOverwrite(t *testing.T) {
 	readers.Wait()
 }
 
-// TestLongHistoryUsesFewHeapObjects, at all of which the garbage collector looks each
-// time: the journal's blocks have 64 revisions.
+// The garbage collector visits every heap object, so the journal packs 64 revisions into a block.
 func TestLongHistoryUsesFewHeapObjects(t *testing.T) {
 	const revisions = 64_000
 	pieces := func() uint64 {
@@ -167,7 +166,7 @@ func TestLongHistoryUsesFewHeapObjects(t *testing.T) {
 		l.apply(put(fmt.Sprintf("k%d", i%7), "1"))
 	}
 	if got := pieces() - before; got > revisions/4 {
-		t.Errorf("%d revisions are in %d pieces of memory", revisions, got)
+		t.Errorf("%d revisions are in %d heap objects", revisions, got)
 	}
 	if oldest := l.state.View().Oldest(); oldest != 0 {
 		t.Errorf("those up to %d are pruned", oldest)

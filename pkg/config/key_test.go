@@ -8,8 +8,7 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
-// checkNames holds each name to what is said of it: "" for a good one, else a
-// part of the error.
+// checkNames checks each name. The map's value is a part of the expected error, or "" for a valid name.
 func checkNames(t *testing.T, check func(string) error, names map[string]string) {
 	t.Helper()
 	for name, says := range names {

@@ -17,8 +17,7 @@ import (
 // steps is the number of commands in a model test.
 var steps = tier.Size(20_000, 1_000_000)
 
-// model is the store as one would explain it: a map, the whole map again as it
-// was at each revision, and a few counters.
+// model is a simple reference implementation: a map, a copy of the map for each revision, and a few counters.
 type model struct {
 	keys     modelMap
 	revision uint64
@@ -27,7 +26,7 @@ type model struct {
 	past map[uint64]modelRevision
 	// age is the sum of what has elapsed.
 	age uint64
-	// outcomes counts what came of the commands.
+	// outcomes counts the commands' outcomes.
 	outcomes map[config.Outcome]int
 	// author makes the current command, for this reason.
 	author, reason string
@@ -142,16 +141,16 @@ func (m *model) apply(path string, next *modelEntry, time uint64, holds func(cur
 	return m.commit(time, "", modelChange{path, next})
 }
 
-// turn is one index of a log.
-type turn struct {
+// logEntry is one index of a log.
+type logEntry struct {
 	stamp   config.Stamp
 	command []byte
 }
 
 // step draws one command, applies it to both and compares what they say.
-func (m *model) step(t *testing.T, random *rand.Rand, l *log) turn {
-	// Wall clocks go astray; time that passes doesn't.
-	one := turn{stamp: config.Stamp{TimeMillis: random.Uint64N(1000), ElapsedMillis: random.Uint64N(100)}}
+func (m *model) step(t *testing.T, random *rand.Rand, l *log) logEntry {
+	// The wall clock may jump, but elapsed time is monotonic.
+	one := logEntry{stamp: config.Stamp{TimeMillis: random.Uint64N(1000), ElapsedMillis: random.Uint64N(100)}}
 	m.age += one.stamp.ElapsedMillis
 	l.index++
 	if random.IntN(50) == 0 {
@@ -196,7 +195,7 @@ func (m *model) step(t *testing.T, random *rand.Rand, l *log) turn {
 }
 
 // recover applies a recovery, before which history must end.
-func (m *model) recover(t *testing.T, l *log, one turn) turn {
+func (m *model) recover(t *testing.T, l *log, one logEntry) logEntry {
 	one.command = encode(t, &config.Recover{TimeMicros: 1})
 	m.revision = l.state.Apply(l.index, one.stamp, config.Origin{}, m.signed(one.command)).Revision
 	clear(m.past)
@@ -204,7 +203,7 @@ func (m *model) recover(t *testing.T, l *log, one turn) turn {
 	return one
 }
 
-// compare holds the published view to the model.
+// compare compares the published view with the model.
 func (m *model) compare(t *testing.T, v *config.View) {
 	t.Helper()
 	if v.Keys != len(m.keys) || v.Revision != m.revision || v.LiveBytes != m.charge() {
@@ -223,8 +222,8 @@ func plain(e *config.Entry) modelEntry {
 	return modelEntry{string(e.Value), e.MediaType, e.CreateRevision, e.ModRevision, e.Version, e.TimeMillis, e.Author}
 }
 
-// forget drops what the view has pruned from the model, once it has seen that the
-// view may do so: it keeps both so many revisions and so much time.
+// forget removes from the model the revisions that the view has pruned, after checking that both the count limit
+// and the age limit allowed it.
 func (m *model) forget(t *testing.T, v *config.View) {
 	t.Helper()
 	kept := 0
@@ -249,7 +248,7 @@ func (m *model) forget(t *testing.T, v *config.View) {
 	}
 }
 
-// comparePast holds what the view says of an earlier revision to the model.
+// comparePast compares the view's keys at an earlier revision with the model.
 func (m *model) comparePast(t *testing.T, random *rand.Rand, v *config.View) {
 	t.Helper()
 	at := v.Oldest() + random.Uint64N(v.Revision-v.Oldest()+1)
@@ -286,7 +285,7 @@ func (m *model) comparePast(t *testing.T, random *rand.Rand, v *config.View) {
 	m.compareHistory(t, v, fmt.Sprintf("n%d", random.IntN(3)), fmt.Sprintf("k%d/%d", random.IntN(3), random.IntN(8)))
 }
 
-// compareRevisions holds the journal after a revision to the model.
+// compareRevisions compares the journal after a revision with the model.
 func (m *model) compareRevisions(t *testing.T, v *config.View, after uint64) {
 	t.Helper()
 	revisions, err := v.Revisions(after)
@@ -314,7 +313,7 @@ func (m *model) compareRevisions(t *testing.T, v *config.View, after uint64) {
 	}
 }
 
-// compareHistory holds the history of a key to the model, newest first.
+// compareHistory compares the history of a key with the model, newest first.
 func (m *model) compareHistory(t *testing.T, v *config.View, namespace, key string) {
 	t.Helper()
 	at, path := v.Revision, namespace+"/"+key

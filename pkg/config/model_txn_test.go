@@ -11,7 +11,7 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
-// condition draws a condition and tells whether it holds in the model.
+// condition draws a condition and reports whether it holds in the model.
 func (m *model) condition(random *rand.Rand, path, key string) (config.Condition, bool) {
 	e, exists := m.keys[path]
 	switch random.IntN(4) {
@@ -53,7 +53,7 @@ func (m *model) operations(random *rand.Rand, namespace string, most int) (opera
 }
 
 // txn draws a transaction, applies it to both and compares what they say.
-func (m *model) txn(t *testing.T, random *rand.Rand, l *log, one turn) turn {
+func (m *model) txn(t *testing.T, random *rand.Rand, l *log, one logEntry) logEntry {
 	namespace := fmt.Sprintf("n%d", random.IntN(3))
 	txn := config.Txn{Namespace: namespace}
 	failed := -1
@@ -105,8 +105,8 @@ func (m *model) txn(t *testing.T, random *rand.Rand, l *log, one turn) turn {
 }
 
 // rollback draws a rollback, applies it to both and compares what they say.
-func (m *model) rollback(t *testing.T, random *rand.Rand, l *log, one turn) turn {
-	// Mostly a short way back, as in life, and sometimes too far.
+func (m *model) rollback(t *testing.T, random *rand.Rand, l *log, one logEntry) logEntry {
+	// Usually roll back a few revisions, and sometimes too far.
 	r := config.Rollback{Namespace: fmt.Sprintf("n%d", random.IntN(3)), Prefix: fmt.Sprintf("k%d", random.IntN(3)), Reason: "drawn"}
 	r.To = m.revision - min(m.revision, uint64(random.IntN(40)))
 	if random.IntN(20) == 0 {
@@ -130,7 +130,7 @@ func (m *model) rollback(t *testing.T, random *rand.Rand, l *log, one turn) turn
 		return one
 	}
 	if seen, ok := m.past[r.From]; ok && r.From > 0 {
-		if since := m.back(r, seen.keys); len(since) > 0 {
+		if since := m.rollbackChanges(r, seen.keys); len(since) > 0 {
 			if got.Outcome != config.OutcomeConflict || got.Revision != before || got.Current != m.keys[since[0].path].modified {
 				t.Fatalf("index %d: %+v, want a conflict at %+v, which has changed since revision %d", l.index, got, since[0], r.From)
 			}
@@ -138,7 +138,7 @@ func (m *model) rollback(t *testing.T, random *rand.Rand, l *log, one turn) turn
 			return one
 		}
 	}
-	changes := m.back(r, target.keys)
+	changes := m.rollbackChanges(r, target.keys)
 	want := m.commit(one.stamp.TimeMillis, r.Reason, changes...)
 	if !known || got.Outcome != want || got.Revision != m.revision || want == config.OutcomeApplied && int(got.Changes) != len(changes) {
 		t.Fatalf("index %d: %+v, want outcome %d at revision %d with %d changes", l.index, got, want, m.revision, len(changes))
@@ -147,8 +147,8 @@ func (m *model) rollback(t *testing.T, random *rand.Rand, l *log, one turn) turn
 	return one
 }
 
-// back is what makes the keys of a rollback what they were.
-func (m *model) back(r config.Rollback, were modelMap) (changes []modelChange) {
+// rollbackChanges returns the changes that restore the keys of a rollback.
+func (m *model) rollbackChanges(r config.Rollback, were modelMap) (changes []modelChange) {
 	everything := maps.Clone(m.keys)
 	maps.Copy(everything, were)
 	for _, path := range slices.Sorted(maps.Keys(everything)) {

@@ -162,7 +162,7 @@ func (s *Store) consistentView(ctx context.Context, o ReadOptions) (*View, Stand
 	case Bounded:
 		err = s.awaitFreshness(ctx, o.MaxStaleness)
 	case Local:
-		// Any state will do, unless the member isn't ready: its state may then be older than one that it has
+		// Any state will do, unless the member isn't ready: its state may then be older than a state that it has
 		// already served.
 		if s.ready != nil {
 			err = s.ready()

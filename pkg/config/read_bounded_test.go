@@ -72,8 +72,8 @@ func TestBoundedReadsThatWaitShareABarrier(t *testing.T) {
 		if n := barriers.Load(); n != 1 {
 			t.Errorf("100 reads passed %d barriers, want 1", n)
 		}
-		// The one under way began before these came, and they bear no age: they
-		// share the next.
+		// The barrier in flight started before these reads, which allow no staleness. So they share the next
+		// barrier.
 		time.Sleep(time.Hour)
 		read(time.Minute)
 		time.Sleep(time.Millisecond)
@@ -166,7 +166,7 @@ func TestCanceledReadDoesNotFailSharedBarrier(t *testing.T) {
 		defer cancel()
 		go get(soon, impatient)
 		if err := <-impatient; !errors.Is(err, config.ErrTooStale) || !errors.Is(err, context.DeadlineExceeded) {
-			t.Errorf("the one without patience: %v", err)
+			t.Errorf("the read with a short timeout: %v", err)
 		}
 		leave()
 		if err := <-first; !errors.Is(err, config.ErrTooStale) {

@@ -58,7 +58,7 @@ type ReadOptions struct {
 	// history gives ErrPruned or ErrFutureRevision.
 	At uint64
 	// Release names a release to read instead. At must then be 0 or the release's
-	// revision. Errors: ErrNoRelease, and ErrInvalid for what is outside its prefix.
+	// revision. Errors: ErrNoRelease, and ErrInvalid for keys outside its prefix.
 	Release string
 	// ReleaseNamespace is the namespace of Release and At. Only Store.View needs it. Without
 	// it, every namespace must be readable at At.
@@ -75,7 +75,7 @@ type Hedge interface {
 	Await(ctx context.Context, barrierDone <-chan struct{}) error
 }
 
-// withTimeout returns ctx limited by o.Timeout, unless that is 0.
+// withTimeout returns ctx limited by o.Timeout. A timeout of 0 adds no limit.
 func (o ReadOptions) withTimeout(ctx context.Context) (context.Context, context.CancelFunc) {
 	if o.Timeout == 0 {
 		return ctx, func() {}

@@ -21,8 +21,8 @@ type reader struct {
 	err  error
 }
 
-// read has readers read, with barriers that take a while or end with their context, and
-// returns how many barriers there were.
+// read runs the readers, and returns the number of barriers. Each barrier takes the given time, unless its
+// context ends first.
 func read(t *testing.T, barrier time.Duration, readers []reader) int64 {
 	t.Helper()
 	var barriers atomic.Int64
@@ -50,7 +50,7 @@ func read(t *testing.T, barrier time.Duration, readers []reader) int64 {
 			})
 		}
 		all.Wait()
-		time.Sleep(time.Minute) // so that barriers end for which nobody waits any more
+		time.Sleep(time.Minute) // Let abandoned barriers end.
 	})
 	return barriers.Load()
 }

@@ -25,8 +25,8 @@ const (
 // any. After eight such pages without a match, it returns an empty page with a cursor.
 // It never looks at a value under a sensitive prefix.
 //
-// Two searches run at a time. One that waits too long fails with ErrOverloaded.
-// The other errors are those of List.
+// Two searches run at a time. A search that waits too long fails with ErrOverloaded.
+// The other errors are the same as for List.
 func (s *Store) Search(ctx context.Context, namespace, text string, list ListOptions, o ReadOptions) (Page, Standing, error) {
 	if err := cmp.Or(checkSearch(text, list), list.check()); err != nil {
 		return Page{}, Standing{}, err

@@ -168,7 +168,7 @@ func TestRestoreRejectsCorruptLevel4Snapshot(t *testing.T) {
 	if kinds := kindsOf(payloads(data)); kinds != "HGXXUXLELEENZ" {
 		t.Fatalf("the frames are %s", kinds)
 	}
-	refuseDamaged(t, data)
+	checkRejectsCorruption(t, data)
 	if err := config.NewStateUpTo(3).Restore(bytes.NewReader(data)); !errors.Is(err, config.ErrBadSnapshot) {
 		t.Errorf("level 3 restores level 4: %v", err)
 	}
@@ -178,12 +178,12 @@ func TestScrubDetectsCorruptRelease(t *testing.T) {
 	_, fake := releaseStore(t, config.StoreOptions{})
 	fake.putMany("a/", 3000)
 	fake.apply(makeRelease("v2", "", 0), makeRelease("v3", "", 0), &config.Recover{TimeMicros: 1})
-	fake.slices(1) // The cursor is now within v2.
+	fake.runScrubSlices(1) // The cursor is now within v2.
 	hashAfter := func(damage func(*config.View)) config.Hash {
 		other := &log{t: t, state: config.NewState(), index: fake.index}
 		restoreInto(t, other.state, fake.state)
 		damage(other.state.View())
-		other.slices(4)
+		other.runScrubSlices(4)
 		return other.state.View().Hash
 	}
 	whole := hashAfter(func(*config.View) {})
@@ -196,7 +196,7 @@ func TestScrubDetectsCorruptRelease(t *testing.T) {
 			t.Errorf("damage in %s leaves the hash as it was", name)
 		}
 	}
-	if fake.slices(4); fake.state.View().Hash != whole {
+	if fake.runScrubSlices(4); fake.state.View().Hash != whole {
 		t.Error("a restored member has another hash")
 	}
 }

@@ -16,11 +16,11 @@ import (
 type recording struct {
 	*fakeReplicator
 	random *rand.Rand
-	turns  []turn
+	turns  []logEntry
 }
 
 func (r *recording) Propose(_ context.Context, command []byte, _ bool) (config.Result, error) {
-	one := turn{config.Stamp{ElapsedMillis: r.random.Uint64N(2 * window / 50)}, command}
+	one := logEntry{config.Stamp{ElapsedMillis: r.random.Uint64N(2 * window / 50)}, command}
 	r.turns = append(r.turns, one)
 	r.index++
 	result := r.state.Apply(r.index, one.stamp, config.Origin{}, command)
@@ -119,7 +119,7 @@ func TestEveryLiveValueSatisfiesItsSchemasAndOneLogGivesOneState(t *testing.T) {
 	}
 }
 
-// checkValues holds all live values to the schemas.
+// checkValues validates all live values against the schemas.
 func checkValues(t *testing.T, v *config.View) {
 	t.Helper()
 	for n := range v.Namespaces() {

@@ -2,7 +2,7 @@ package config
 
 import "github.com/conclave-dev/conclave/pkg/config/internal/model"
 
-// Outcome is what a command did. The state's hash includes it, so a number never changes
+// Outcome is a command's result code. The state's hash includes it, so a number never changes
 // its meaning.
 type Outcome = model.Outcome
 
@@ -39,7 +39,7 @@ const (
 	OutcomeFeatureLevel = model.OutcomeFeatureLevel // 12
 	// OutcomeTooMany: namespace settings, schemas, releases or channels are at their maximum number.
 	OutcomeTooMany = model.OutcomeTooMany // 13
-	// OutcomeIdempotencyFull: there was no room to keep the result, so the write wasn't
+	// OutcomeIdempotencyFull: the idempotency records are at their limit, so the write wasn't
 	// executed.
 	OutcomeIdempotencyFull = model.OutcomeIdempotencyFull // 14
 	// OutcomeIdempotencyReused: the idempotency key belongs to another write.
@@ -59,10 +59,10 @@ const (
 	OutcomeReleaseInUse = model.OutcomeReleaseInUse // 21
 )
 
-// Result is what Apply did with one command.
+// Result is the result of applying one command.
 //
 // Outcome says what happened, and the method Err turns it into an error. Revision is the store's
 // afterwards, and Changes counts the changed keys. Current is the revision that a precondition was
-// compared with. CreateRevision and Version are those of a put's entry; see the method Created. Txn
+// compared with. CreateRevision and Version describe a put's entry; see the method Created. Txn
 // is set for a transaction.
 type Result = model.Result

@@ -141,7 +141,7 @@ func TestASnapshotInTheMidstOfPruningChangesNothing(t *testing.T) {
 			one.idle(1, config.Stamp{ElapsedMillis: 1001})
 		}
 		if l.state.View().Hash != restored.state.View().Hash || !bytes.Equal(snapshot(t, l.state), snapshot(t, restored.state)) {
-			t.Fatalf("index %d: a restored state goes elsewhere", l.index)
+			t.Fatalf("index %d: the restored state diverged", l.index)
 		}
 	}
 }

@@ -130,7 +130,7 @@ func (e *OffendingError) Is(target error) bool { return target == ErrSchema }
 // AttachSchema attaches a schema. Success means the same as for Put, and that all present
 // and future values under the prefix satisfy the schema.
 //
-// Errors: an OffendingError if values violate it, ErrTooMany if there is no room for
+// Errors: an OffendingError if values violate it, ErrTooMany if the limits forbid
 // another schema, ErrSchemaRace if the values keep changing, and the errors of Put.
 func (s *Store) AttachSchema(ctx context.Context, a AttachSchema) (Result, error) {
 	command, meta, err := a.command()

@@ -33,7 +33,7 @@ func putJSON(key, value string) *config.Put {
 	return p
 }
 
-// racing is a replicator before whose proposals others come.
+// racing is a replicator that applies other commands just before a proposal.
 type racing struct {
 	*fakeReplicator
 	// before returns the commands that come before the next proposal.
@@ -190,7 +190,6 @@ func TestSchemasHaveRevisions(t *testing.T) {
 	}
 }
 
-// TestAPutThatASchemaOvertakesIsValidatedAgain and finds the new schema.
 func TestAPutThatASchemaOvertakesIsValidatedAgain(t *testing.T) {
 	store, fake := newRacingStore(t)
 	fake.next(attach("a/", anObject))
@@ -205,7 +204,7 @@ func TestAPutThatASchemaOvertakesIsValidatedAgain(t *testing.T) {
 	if _, err := store.Put(t.Context(), *putJSON("a/1", "{}")); err != nil {
 		t.Errorf("a good value: %v", err)
 	}
-	// One that changes again and again wins, and the put certainly fails.
+	// If the schema keeps changing, the put fails and isn't applied.
 	proposals := 0
 	fake.before = func() []interface{ Encode() ([]byte, error) } {
 		proposals++
@@ -216,11 +215,10 @@ func TestAPutThatASchemaOvertakesIsValidatedAgain(t *testing.T) {
 		t.Errorf("after %d proposals: %v", proposals, err)
 	}
 	if fake.state.View().Get("pay", "a/1").Version != before {
-		t.Error("it was carried out")
+		t.Error("the write was applied")
 	}
 }
 
-// TestASchemaThatAPutOvertakesIsValidatedAgain against what was written since.
 func TestASchemaThatAPutOvertakesIsValidatedAgain(t *testing.T) {
 	store, fake := newRacingStore(t)
 	fake.apply(putJSON("a/1", "{}"), put("b", "no JSON"))
@@ -235,7 +233,7 @@ func TestASchemaThatAPutOvertakesIsValidatedAgain(t *testing.T) {
 	if _, err := store.AttachSchema(t.Context(), *attach("a/", anObject)); err != nil {
 		t.Errorf("good values: %v", err)
 	}
-	// What is elsewhere, or only deleted, is no reason to look again.
+	// Deletes, and puts under other prefixes, cause no revalidation.
 	proposals := 0
 	fake.before = func() []interface{ Encode() ([]byte, error) } {
 		proposals++
@@ -295,7 +293,7 @@ func TestRollbackUsesCurrentSchemas(t *testing.T) {
 	if got := string(fake.state.View().Get("pay", "b").Value); got != "1" {
 		t.Errorf("b is %s, want 1", got)
 	}
-	// What others write meanwhile satisfies the schema, and so does what it was.
+	// Concurrent writes satisfy the schema, and so do the values that they replace.
 	fake.next(del("a/2"))
 	if _, err := store.Rollback(t.Context(), config.Rollback{Namespace: "pay", Prefix: "a/2", To: 5}); err != nil {
 		t.Errorf("of what was deleted meanwhile: %v", err)
@@ -305,8 +303,7 @@ func TestRollbackUsesCurrentSchemas(t *testing.T) {
 	}
 }
 
-// TestAWriteThatIsSentAgainReturnsItsFirstResultUnderNewSchemas that it doesn't
-// satisfy, and one that was never carried out is told so.
+// A retry gets its first result even if it violates the new schemas. A new write is rejected.
 func TestAWriteThatIsSentAgainReturnsItsFirstResultUnderNewSchemas(t *testing.T) {
 	store, fake := newStore(t, config.StoreOptions{})
 	first, err := store.Put(t.Context(), *keyed("k", "a/1", "no JSON"))
@@ -326,7 +323,7 @@ func TestAWriteThatIsSentAgainReturnsItsFirstResultUnderNewSchemas(t *testing.T)
 	if _, err := store.Put(t.Context(), *keyed("new", "a/1", "no JSON")); !errors.Is(err, config.ErrSchema) {
 		t.Errorf("a new one: %v", err)
 	}
-	// The values validated are others now, and it is the same request still.
+	// The validated values differ now, but the request is the same.
 	if _, err := store.Put(t.Context(), *putJSON("a/1", "{}")); err != nil {
 		t.Fatal(err)
 	}
@@ -359,7 +356,6 @@ func TestANamespaceHasOnlySoManySchemas(t *testing.T) {
 	}
 }
 
-// TestSchemasThatContradictThemselvesAreRefused in a snapshot.
 func TestSchemasThatContradictThemselvesAreRefused(t *testing.T) {
 	l := schemas(t)
 	data := snapshot(t, l.state)
@@ -377,7 +373,7 @@ func TestSchemasThatContradictThemselvesAreRefused(t *testing.T) {
 	} {
 		damaged := damage(bytes.Clone(all[4]))
 		if bytes.Equal(damaged, all[4]) {
-			t.Errorf("%s: %x holds nothing of the kind", name, all[4])
+			t.Errorf("%s: %x lacks the bytes to replace", name, all[4])
 		}
 		if err := config.NewState().Restore(bytes.NewReader(frame(slices.Replace(slices.Clone(all), 4, 5, damaged)))); !errors.Is(err, config.ErrBadSnapshot) {
 			t.Errorf("%s: %v, want ErrBadSnapshot", name, err)
@@ -392,7 +388,7 @@ func schemas(t testing.TB) *log {
 	return l
 }
 
-// TestAllSchemasTogetherHaveALimit in bytes, also after a restore.
+// The byte limit must also hold after a restore.
 func TestAllSchemasTogetherHaveALimit(t *testing.T) {
 	l := newLog(t)
 	large := attach("", `{"description": "`+strings.Repeat("d", config.MaxSchemaBytes-500)+`"}`)

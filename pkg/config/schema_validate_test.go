@@ -22,7 +22,7 @@ func (f *fakeReplicator) behind(c interface{ Encode() ([]byte, error) }) {
 	}
 }
 
-// TestWriteIsRejectedOnlyByCurrentSchemas and not by those of a member that lags.
+// A lagging member must not reject a write because of an outdated schema.
 func TestWriteIsRejectedOnlyByCurrentSchemas(t *testing.T) {
 	for _, key := range []string{"", "k"} {
 		store, fake := newStore(t, config.StoreOptions{})
@@ -42,7 +42,7 @@ func TestWriteIsRejectedOnlyByCurrentSchemas(t *testing.T) {
 	}
 }
 
-// TestAWriteThatSchemasRefuseDoesNothing, with and without an idempotency key.
+// This test runs with and without an idempotency key.
 func TestAWriteThatSchemasRefuseDoesNothing(t *testing.T) {
 	for _, key := range []string{"", "k"} {
 		store, fake := newStore(t, config.StoreOptions{})
@@ -58,7 +58,7 @@ func TestAWriteThatSchemasRefuseDoesNothing(t *testing.T) {
 				t.Errorf("key %q, %s: %v, want ErrSchema", key, name, err)
 			}
 			if fake.state.View().Get("pay", "a") == nil {
-				t.Errorf("key %q, %s: it was carried out", key, name)
+				t.Errorf("key %q, %s: the write was applied", key, name)
 			}
 		}
 	}

@@ -11,8 +11,8 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
-// stocked returns a state with several slices' worth of entries.
-func stocked(t *testing.T) *log {
+// withManyEntries returns a state with several slices' worth of entries.
+func withManyEntries(t *testing.T) *log {
 	l := newLog(t)
 	for i := range 12_000 {
 		l.index++
@@ -26,14 +26,14 @@ func stocked(t *testing.T) *log {
 	return l
 }
 
-// slices applies as many indexes as bring about so many slices.
-func (l *log) slices(n int) {
+// runScrubSlices applies enough log entries to trigger n scrub slices.
+func (l *log) runScrubSlices(n int) {
 	l.idle(n*config.ScrubInterval, config.Stamp{})
 }
 
-// TestABitThatFlipsInMemoryChangesTheHash within one round over the contents.
+// The scrub must detect the flipped bit within one round.
 func TestABitThatFlipsInMemoryChangesTheHash(t *testing.T) {
-	stock := stocked(t)
+	stock := withManyEntries(t)
 	for _, i := range []int{0, 7777, 11_999} {
 		sound, faulty := &log{t: t, state: config.NewState(), index: stock.index}, &log{t: t, state: config.NewState(), index: stock.index}
 		restoreInto(t, sound.state, stock.state)
@@ -43,17 +43,17 @@ func TestABitThatFlipsInMemoryChangesTheHash(t *testing.T) {
 		if sound.state.View().Hash != faulty.state.View().Hash {
 			t.Fatal("the states differ too early")
 		}
-		sound.slices(8)
-		faulty.slices(8)
+		sound.runScrubSlices(8)
+		faulty.runScrubSlices(8)
 		if sound.state.View().Hash == faulty.state.View().Hash {
 			t.Errorf("a flipped bit of entry %d isn't found in a round", i)
 		}
 	}
 }
 
-// furnished returns a state that has something of everything, and several slices'
+// withEveryPart returns a state that has something of everything, and several slices'
 // worth of history.
-func furnished(t *testing.T) *log {
+func withEveryPart(t *testing.T) *log {
 	l := newLog(t)
 	l.apply(quota("pay", 1<<30), quota("other", 1<<30), attach("b", anObject), attach("", "true"), attach("b/", "true"), &config.PutSettings{})
 	for i := range 9000 {
@@ -64,8 +64,7 @@ func furnished(t *testing.T) *log {
 	return l
 }
 
-// TestScrubDetectsCorruptionInEveryPart within one round, be it history,
-// schemas, settings or what is kept for idempotency keys.
+// One scrub round must detect corruption in history, schemas, settings and idempotency records.
 func TestScrubDetectsCorruptionInEveryPart(t *testing.T) {
 	txn := &config.Txn{Namespace: "other", Idempotency: "txn", Then: []config.Operation{getOp("a")}}
 	damages := map[string]func(s *config.State, kept config.Result){
@@ -88,10 +87,10 @@ func TestScrubDetectsCorruptionInEveryPart(t *testing.T) {
 	}
 	sound := config.Hash{}
 	for _, name := range slices.Insert(slices.Sorted(maps.Keys(damages)), 0, "none") {
-		l := furnished(t)
+		l := withEveryPart(t)
 		kept := l.apply(txn)
 		damages[name](l.state, kept)
-		l.slices(8)
+		l.runScrubSlices(8)
 		hash := l.state.View().Hash
 		if name == "none" {
 			if sound != (config.Hash{}) && hash != sound {
@@ -104,15 +103,15 @@ func TestScrubDetectsCorruptionInEveryPart(t *testing.T) {
 	}
 }
 
-// TestScrubResumesAtCursor through a snapshot at each slice.
+// This test restores a snapshot after each slice.
 func TestScrubResumesAtCursor(t *testing.T) {
-	for name, l := range map[string]*log{"entries": stocked(t), "everything": furnished(t)} {
+	for name, l := range map[string]*log{"entries": withManyEntries(t), "everything": withEveryPart(t)} {
 		restored := &log{t: t, state: config.NewState()}
 		for range 20 {
 			restoreInto(t, restored.state, l.state)
 			restored.index = l.index
-			l.slices(1)
-			restored.slices(1)
+			l.runScrubSlices(1)
+			restored.runScrubSlices(1)
 			if l.state.View().Hash != restored.state.View().Hash {
 				t.Fatalf("%s: a restored state has another hash at index %d", name, l.index)
 			}
@@ -120,30 +119,29 @@ func TestScrubResumesAtCursor(t *testing.T) {
 	}
 }
 
-// TestTheScrubComesThroughChanges that take away what it has reached.
+// This test removes the items at the scrub's cursor.
 func TestTheScrubComesThroughChanges(t *testing.T) {
 	l := newLog(t)
-	l.slices(1)
+	l.runScrubSlices(1)
 	for round := range 3 {
 		for n := range 3 {
 			namespace := strings.Repeat("n", n+1)
 			l.apply(&config.Put{Namespace: namespace, Key: "a"}, &config.Put{Namespace: namespace, Key: "b"})
-			l.slices(1)
+			l.runScrubSlices(1)
 			l.apply(&config.Delete{Namespace: namespace, Key: "a"}, &config.Delete{Namespace: namespace, Key: "b"})
-			l.slices(1)
+			l.runScrubSlices(1)
 		}
 		other := &log{t: t, state: config.NewState(), index: l.index}
 		restoreInto(t, other.state, l.state)
-		l.slices(2)
-		other.slices(2)
+		l.runScrubSlices(2)
+		other.runScrubSlices(2)
 		if l.state.View().Hash != other.state.View().Hash {
 			t.Errorf("round %d: a restored state has another hash", round)
 		}
 	}
 }
 
-// TestTheHashOfAKnownLogBelongsToItsVersion applies the same log as ever. If this test
-// fails, programs of before and after take each other's states for wrong: raise
+// This test applies a fixed log. If it fails, old and new members would report each other as diverged: raise
 // HashVersion, and write the new hash here.
 func TestTheHashOfAKnownLogBelongsToItsVersion(t *testing.T) {
 	l := newLog(t)
@@ -154,7 +152,7 @@ func TestTheHashOfAKnownLogBelongsToItsVersion(t *testing.T) {
 		l.state.Apply(l.index, config.Stamp{TimeMillis: uint64(i), ElapsedMillis: 10}, config.Origin{}, encode(t, c))
 	}
 	l.state.Publish()
-	l.slices(2)
+	l.runScrubSlices(2)
 	const version, hash = 2, "cf45564908d7bbfe806ad040c8c96d948efed3f94ac01ba9c6716968c35a4064"
 	if got := fmt.Sprintf("%x", l.state.View().Hash); config.HashVersion != version || got != hash {
 		t.Errorf("version %d makes %s", config.HashVersion, got)

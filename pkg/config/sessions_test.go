@@ -72,7 +72,7 @@ func TestALateCopyIsNeverCarriedOut(t *testing.T) {
 			t.Errorf("%s: %+v, %v", name, got, got.Err())
 		}
 		if v := l.state.View(); v.Revision != 3 || string(v.Get("pay", "a").Value) != "3" {
-			t.Errorf("%s: it was carried out", name)
+			t.Errorf("%s: the write was applied", name)
 		}
 	}
 }
@@ -123,8 +123,7 @@ type copied struct {
 	command []byte
 }
 
-// onceModel is what a state must do with copies, told with plain maps that
-// forget nothing.
+// onceModel is a reference implementation of deduplication, with plain maps that forget nothing.
 type onceModel struct {
 	first    map[config.Origin]config.Result // Without Answered.
 	boot     map[uint64]uint64
@@ -133,7 +132,7 @@ type onceModel struct {
 	values   map[string]string
 }
 
-// expect tells what a copy must return; run carries it out when it is the first.
+// expect returns the expected result of a proposal. It calls run for the first copy.
 func (m *onceModel) expect(from config.Origin, run func() config.Result) config.Result {
 	start := [2]uint64{from.Member, from.Boot}
 	if from.Boot < m.boot[from.Member] || from.Boot == m.boot[from.Member] && from.Sequence <= m.answered[start] {
@@ -149,9 +148,8 @@ func (m *onceModel) expect(from config.Origin, run func() config.Result) config.
 	return m.first[from]
 }
 
-// TestRandomDuplicatesApplyOnce plays members that repeat their proposals,
-// restart and answer, and takes the state through a snapshot now and then, which
-// nobody may notice.
+// This test simulates members that repeat proposals, restart and answer their callers. Occasional restores from
+// a snapshot must not change any result.
 func TestRandomDuplicatesApplyOnce(t *testing.T) {
 	for seed := range uint64(30) {
 		random := rand.New(rand.NewPCG(seed, 3))

@@ -118,8 +118,7 @@ func TestSettingsHaveRevisionsOfTheirOwn(t *testing.T) {
 	}
 }
 
-// TestANamespaceOverItsQuotaIsRefusedNewBytes holds the other namespaces, and the
-// quota of the whole store, out of it.
+// Other namespaces and the store's quota must be unaffected.
 func TestANamespaceOverItsQuotaIsRefusedNewBytes(t *testing.T) {
 	store, fake := newStore(t, config.StoreOptions{})
 	full := func(namespace, key string, bytes int) error {
@@ -303,7 +302,6 @@ func TestAFeatureLevelNeverFalls(t *testing.T) {
 	}
 }
 
-// TestAReadWaitsForTheRevisionOfSettings as it does for one that changes keys.
 func TestAReadWaitsForTheRevisionOfSettings(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		store, fake := newStore(t, config.StoreOptions{})

@@ -44,7 +44,7 @@ func TestARestoredStateIsTheSameState(t *testing.T) {
 			one.apply(put("empty", "now"), del("bytes"), &config.Delete{Namespace: "other", Key: "k"})
 		}
 		if l.state.View().Hash != restored.state.View().Hash || !bytes.Equal(snapshot(t, l.state), snapshot(t, restored.state)) {
-			t.Errorf("%s: the same commands lead elsewhere", name)
+			t.Errorf("%s: the restored state diverged", name)
 		}
 	}
 }

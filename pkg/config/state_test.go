@@ -213,8 +213,7 @@ func TestApplyKeepsNoPartOfTheCommand(t *testing.T) {
 	}
 }
 
-// checkPast holds the first revisions that a view still has to what it says of
-// their keys.
+// checkPast compares the oldest revisions of a view with reads of their keys.
 func checkPast(t *testing.T, v *config.View) {
 	revisions, err := v.Revisions(v.Oldest())
 	if err != nil {
@@ -234,11 +233,10 @@ func checkPast(t *testing.T, v *config.View) {
 	}
 }
 
-// TestConcurrentReadersSeeCompleteRevisions is for the race detector, and
-// holds every view to a law that each batch keeps: a and b are written
-// together.
+// This test is for the race detector. It checks in every view that a and b were written together, as each batch
+// does.
 func TestConcurrentReadersSeeCompleteRevisions(t *testing.T) {
-	// History is pruned under the readers' eyes.
+	// History is pruned while the readers run.
 	l := &log{t: t, state: config.NewStateWithLimits(1<<20, 0, 50, 1<<20)}
 	stop := make(chan struct{})
 	var readers sync.WaitGroup

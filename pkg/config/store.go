@@ -144,7 +144,7 @@ func (s *Store) Delete(ctx context.Context, d Delete) (Result, error) {
 // history has already lost it.
 //
 // Success means the same as for Put, in either branch. The puts of both branches are
-// validated. Errors: ErrConflict if a condition fails and there is no Else, and those of
+// validated. Errors: ErrConflict if a condition fails and there is no Else, and the errors of
 // Put.
 func (s *Store) Txn(ctx context.Context, t Txn) (Result, []*Entry, error) {
 	command, meta, err := t.command(FeatureLevel)

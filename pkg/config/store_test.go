@@ -230,8 +230,7 @@ func TestASessionReadAtAMemberThatCannotProceedIsRefusedSoon(t *testing.T) {
 	})
 }
 
-// TestSessionReadWakesOnConcurrentWrite lets the write come at any
-// moment of many reads: no later one would wake them.
+// This test races one write against many reads. No later write would wake a read that missed it.
 func TestSessionReadWakesOnConcurrentWrite(t *testing.T) {
 	const rounds, readers = 500, 32
 	store, fake := newStore(t, config.StoreOptions{})
@@ -354,9 +353,8 @@ func TestAParkedMemberServesNothing(t *testing.T) {
 	}
 }
 
-// TestReadDuringHealingIsNotStale parks the member after a read's barrier, puts
-// an earlier state in the place of its own, and lets it serve again before the read has
-// looked whether it may.
+// This test parks the member after a read's barrier, restores an earlier state, and unparks the member before
+// the read checks whether it may serve.
 func TestReadDuringHealingIsNotStale(t *testing.T) {
 	for _, o := range []config.ReadOptions{{Level: config.Linear}, {Level: config.Local}} {
 		t.Run(o.Level.String(), func(t *testing.T) {

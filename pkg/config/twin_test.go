@@ -13,31 +13,32 @@ import (
 	"github.com/conclave-dev/conclave/test/tier"
 )
 
-// draw draws commands of every kind, with and without guards, and who proposed
-// them.
-type draw struct {
+// commandGenerator generates random commands of every kind, with and without WriteMeta, and their origins.
+type commandGenerator struct {
 	*rand.Rand
 	boots, sequences [4]uint64
 }
 
-func (d *draw) namespace() string { return fmt.Sprintf("n%d", d.IntN(4)) }
+func (d *commandGenerator) namespace() string { return fmt.Sprintf("n%d", d.IntN(4)) }
 
-func (d *draw) key() string { return fmt.Sprintf("k%d/%d", d.IntN(3), d.IntN(6)) }
+func (d *commandGenerator) key() string { return fmt.Sprintf("k%d/%d", d.IntN(3), d.IntN(6)) }
 
-func (d *draw) value() []byte { return []byte(strings.Repeat("v", d.IntN(2)*d.IntN(200_000))) }
+func (d *commandGenerator) value() []byte {
+	return []byte(strings.Repeat("v", d.IntN(2)*d.IntN(200_000)))
+}
 
-func (d *draw) prefix() string { return []string{"", "k", "k0/", "k1/", "k2/3"}[d.IntN(5)] }
+func (d *commandGenerator) prefix() string { return []string{"", "k", "k0/", "k1/", "k2/3"}[d.IntN(5)] }
 
-func (d *draw) idempotency() string {
+func (d *commandGenerator) idempotency() string {
 	return []string{"", "", fmt.Sprintf("i%d", d.IntN(20))}[d.IntN(3)]
 }
 
-func (d *draw) precondition() config.Precondition {
+func (d *commandGenerator) precondition() config.Precondition {
 	return []config.Precondition{config.IfAbsent(), config.IfExists(), {}, {}, {}, {}, {}, {}}[d.IntN(8)]
 }
 
 // command draws what may take effect after a view.
-func (d *draw) command(v *config.View) interface{ Encode() ([]byte, error) } {
+func (d *commandGenerator) command(v *config.View) interface{ Encode() ([]byte, error) } {
 	namespace, key, is, idempotency := d.namespace(), d.key(), d.precondition(), d.idempotency()
 	switch n := d.IntN(2400); {
 	case n < 100:
@@ -67,7 +68,7 @@ func (d *draw) command(v *config.View) interface{ Encode() ([]byte, error) } {
 	}
 }
 
-func (d *draw) txn(namespace, idempotency string) *config.Txn {
+func (d *commandGenerator) txn(namespace, idempotency string) *config.Txn {
 	txn := &config.Txn{Namespace: namespace, Idempotency: idempotency, Else: []config.Operation{delOp(d.key())}[:d.IntN(2)]}
 	for range d.IntN(3) {
 		is := []config.Precondition{config.IfAbsent(), config.IfExists(), config.IfVersion(d.Uint64N(3))}[d.IntN(3)]
@@ -82,7 +83,7 @@ func (d *draw) txn(namespace, idempotency string) *config.Txn {
 
 // origin draws who proposed the next command: mostly a new proposal, sometimes
 // one that the log had, is late or has no name.
-func (d *draw) origin() config.Origin {
+func (d *commandGenerator) origin() config.Origin {
 	member := d.IntN(5)
 	if member == 4 {
 		return config.Origin{}
@@ -99,8 +100,7 @@ func (d *draw) origin() config.Origin {
 	}
 }
 
-// TestARestoredMemberGoesOnLikeTheOthers whatever the log holds, wherever in it the
-// snapshot was made: one of two members is restored from the other now and then.
+// This test applies a random log to two members, and occasionally restores one from the other.
 func TestARestoredMemberGoesOnLikeTheOthers(t *testing.T) {
 	tier.Long(t)
 	runTwins(t, 1)
@@ -110,7 +110,7 @@ func TestARestoredMemberGoesOnLikeTheOthers(t *testing.T) {
 }
 
 // permitted gives a command an author, and sometimes replaces it by an access change.
-func (d *draw) permitted(t *testing.T, command []byte, v *config.View) []byte {
+func (d *commandGenerator) permitted(t *testing.T, command []byte, v *config.View) []byte {
 	if d.IntN(15) == 0 {
 		changes := []*config.SetAccess{grant("", "user:a"), grant(d.namespace(), "user:b"), {Namespace: d.namespace(), If: d.precondition()}}
 		command = encode(t, changes[d.IntN(3)])
@@ -119,7 +119,7 @@ func (d *draw) permitted(t *testing.T, command []byte, v *config.View) []byte {
 }
 
 func runTwins(t *testing.T, level uint64) map[config.Outcome]int {
-	d := &draw{Rand: rand.New(rand.NewPCG(1, 2))}
+	d := &commandGenerator{Rand: rand.New(rand.NewPCG(1, 2))}
 	one, other := config.NewState(), config.NewState()
 	config.SetLevel(one, level)
 	config.SetLevel(other, level)
@@ -165,9 +165,8 @@ func runTwins(t *testing.T, level uint64) map[config.Outcome]int {
 	return seen
 }
 
-// compareTwins holds two states to each other and restores the second, or another
-// in its place, from the first. Restore counts everything anew, and the first
-// must have come to the same.
+// compareTwins compares two states, and then restores the second state, or a new state, from the first. Restore
+// recomputes all counters, which must match the first state's.
 func compareTwins(t *testing.T, one, other *config.State, anew bool) *config.State {
 	t.Helper()
 	saved := snapshot(t, one)

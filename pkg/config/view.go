@@ -39,7 +39,7 @@ type View struct {
 	SettingsRevision uint64
 	// KeptResults is the number of results that are kept for idempotency keys.
 	KeptResults int
-	// KeptBytes is the size of those results, and SchemaBytes the size of all schemas.
+	// KeptBytes is the size of those results. SchemaBytes is the size of all schemas.
 	KeptBytes, SchemaBytes int64
 	// AccessRevision is the last change of any access document, 0 before the first.
 	AccessRevision uint64
@@ -113,7 +113,7 @@ func (v *View) Get(namespace, key string) *Entry {
 	return v.namespace(namespace).GetWithAuthor(key, v.journal.Authors)
 }
 
-// namespace returns the content of a namespace, nil when it has none.
+// namespace returns the content of a namespace, or nil if it doesn't exist.
 func (v *View) namespace(namespace string) *mvcc.Namespace {
 	s, _ := v.namespaces.Get(namespace)
 	return s

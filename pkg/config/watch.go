@@ -24,7 +24,7 @@ func WatchPrefix(namespace, prefix string) Scope { return notify.WatchPrefix(nam
 // Changed if the result isn't new. After a change, close the watch and start again.
 //
 // A watch never misses a change that was published after it was opened. It may also
-// fire without one, so the reader must compare the result.
+// fire spuriously, so the reader must compare the result.
 type Watch struct {
 	store   *Store
 	changed chan struct{}

@@ -38,7 +38,7 @@ type Follower struct {
 }
 
 // Follow returns a follower of the revisions after from. The prefix may be empty. from may
-// be a cursor of any member of this store, even of one that is ahead. A follower counts as
+// be a cursor of any member of this store, even a member that is ahead. A follower counts as
 // a watch. Errors: ErrInvalid, ErrTooManyWatches.
 func (s *Store) Follow(namespace, prefix string, from uint64) (*Follower, error) {
 	f, err := s.newFollower(namespace, prefix, from)
@@ -91,7 +91,7 @@ func (f *Follower) Verify(view *View, timeMillis uint64) {
 // Next returns the next revision with its changes in scope, and never waits. whole reports
 // that the prefix excluded none of its changes. If the revision is nil, wait for Changed.
 //
-// Next returns a PrunedError if history no longer has what follows the cursor, if the
+// Next returns a PrunedError if history no longer has the revisions after the cursor, if the
 // state was found to be wrong, or if Verify rejected the cursor. It returns ErrParked if
 // the state can't follow the log.
 func (f *Follower) Next() (r *Revision, whole bool, err error) {

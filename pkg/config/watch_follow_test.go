@@ -26,12 +26,12 @@ func follow(t testing.TB, store *config.Store, namespace, prefix string, from ui
 	return f
 }
 
-// tell writes a revision with its changes as "7: a=1 b-".
-func tell(r *config.Revision) string { return tellChanges(r.Number, changesOf(r)) }
+// formatRevision formats a revision and its changes, as in "7: a=1 b-".
+func formatRevision(r *config.Revision) string { return formatChanges(r.Number, changesOf(r)) }
 
-func tellChanges(number uint64, told []config.Change) string {
+func formatChanges(number uint64, received []config.Change) string {
 	var changes []string
-	for _, c := range told {
+	for _, c := range received {
 		if c.Entry.Deleted() {
 			changes = append(changes, c.Entry.Key+"-")
 		} else {
@@ -41,8 +41,8 @@ func tellChanges(number uint64, told []config.Change) string {
 	return fmt.Sprintf("%d: %s", number, strings.Join(changes, " "))
 }
 
-// drain returns what a follower tells until there is no more for now.
-func drain(t testing.TB, f *config.Follower) (told []string) {
+// drain returns the formatted revisions that a follower has ready.
+func drain(t testing.TB, f *config.Follower) (received []string) {
 	t.Helper()
 	for {
 		r, _, err := f.Next()
@@ -50,12 +50,12 @@ func drain(t testing.TB, f *config.Follower) (told []string) {
 			t.Fatal(err)
 		}
 		if r == nil {
-			return told
+			return received
 		}
 		if f.Cursor() != r.Number {
 			t.Fatalf("the cursor is %d after revision %d", f.Cursor(), r.Number)
 		}
-		told = append(told, tell(r))
+		received = append(received, formatRevision(r))
 	}
 }
 
@@ -90,8 +90,8 @@ type scope struct {
 	from              uint64
 }
 
-// expected is what a follower of the scope must tell, read from the journal.
-func (s scope) expected(t testing.TB, view *config.View) (told []string) {
+// expected reads from the journal the revisions that a follower of the scope must return.
+func (s scope) expected(t testing.TB, view *config.View) (received []string) {
 	t.Helper()
 	revisions, err := view.Revisions(s.from)
 	if err != nil {
@@ -102,15 +102,14 @@ func (s scope) expected(t testing.TB, view *config.View) (told []string) {
 			return c.Namespace != s.namespace || !strings.HasPrefix(c.Entry.Key, s.prefix)
 		})
 		if len(inScope) > 0 {
-			told = append(told, tellChanges(r.Number, inScope))
+			received = append(received, formatChanges(r.Number, inScope))
 		}
 	}
-	return told
+	return received
 }
 
-// TestAFollowerTellsEachRevisionInScopeOnceInOrderAndWhole lets followers of
-// random scopes read beside random commands, stop anywhere, and be continued by
-// others from where they had got to.
+// This test interleaves followers of random scopes with random commands. Followers stop at random, and new ones
+// resume from their cursors.
 func TestAFollowerTellsEachRevisionInScopeOnceInOrderAndWhole(t *testing.T) {
 	for seed := range uint64(40) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
@@ -147,7 +146,7 @@ func TestAFollowerTellsEachRevisionInScopeOnceInOrderAndWhole(t *testing.T) {
 							if next, _, err := r.follower.Next(); err != nil {
 								t.Fatal(err)
 							} else if next != nil {
-								r.told = append(r.told, tell(next))
+								r.told = append(r.told, formatRevision(next))
 							}
 						}
 					}
@@ -211,11 +210,11 @@ func TestAFollowerSleepsUntilItsScopeChanges(t *testing.T) {
 		if !awake() {
 			t.Error("a change in scope didn't wake it")
 		}
-		if told := drain(t, f); !slices.Equal(told, []string{"2: a/b=1"}) {
-			t.Errorf("it tells %q", told)
+		if received := drain(t, f); !slices.Equal(received, []string{"2: a/b=1"}) {
+			t.Errorf("the follower returned %q", received)
 		}
 		if awake() {
-			t.Error("it is awake with nothing to tell")
+			t.Error("Changed is closed without a new revision")
 		}
 	})
 }
@@ -247,8 +246,8 @@ func TestAnIdleFollowerOutlivesThePruningOfWhatItDoesNotFollow(t *testing.T) {
 		}
 		drain(t, idle)
 		fake.apply(put("a/b", "1"))
-		if told := drain(t, idle); !slices.Equal(told, []string{"161: a/b=1"}) {
-			t.Errorf("the idle one tells %q", told)
+		if received := drain(t, idle); !slices.Equal(received, []string{"161: a/b=1"}) {
+			t.Errorf("the idle one tells %q", received)
 		}
 		_, _, err := lost.Next()
 		if pruned := (*config.PrunedError)(nil); !errors.As(err, &pruned) || pruned.Oldest != fake.state.View().Oldest() {
@@ -268,8 +267,8 @@ func TestIdleFollowerGetsChangeAfterPruning(t *testing.T) {
 		}
 		fake.apply(put("a/b", "1"))
 		<-f.Changed()
-		if told := drain(t, f); !slices.Equal(told, []string{"101: a/b=1"}) {
-			t.Errorf("it tells %q", told)
+		if received := drain(t, f); !slices.Equal(received, []string{"101: a/b=1"}) {
+			t.Errorf("the follower returned %q", received)
 		}
 	})
 }
@@ -280,10 +279,10 @@ func TestACursorThatIsNotReachedYetWaits(t *testing.T) {
 		run(t, store)
 		f := follow(t, store, "pay", "", 2)
 		for i := range 4 {
-			if told := drain(t, f); i < 3 && told != nil {
-				t.Errorf("it tells %q, which is not after its cursor", told)
-			} else if i == 3 && !slices.Equal(told, []string{"3: a=2"}) {
-				t.Errorf("it tells %q", told)
+			if received := drain(t, f); i < 3 && received != nil {
+				t.Errorf("the follower returned %q, which is not after its cursor", received)
+			} else if i == 3 && !slices.Equal(received, []string{"3: a=2"}) {
+				t.Errorf("the follower returned %q", received)
 			}
 			if i < 3 && f.Cursor() != 2 {
 				t.Errorf("the cursor fell back or went ahead to %d", f.Cursor())
@@ -316,8 +315,8 @@ func TestACursorFromBeforeARecoveryIsPruned(t *testing.T) {
 		}
 		now := follow(t, store, "pay", "", store.Revision())
 		fake.apply(put("a", "2"))
-		if told := drain(t, now); len(told) != 1 {
-			t.Errorf("from the recovery on it tells %q", told)
+		if received := drain(t, now); len(received) != 1 {
+			t.Errorf("from the recovery on the follower returned %q", received)
 		}
 	})
 }
@@ -331,12 +330,12 @@ func TestAFollowerComesBackFromALongWayBehind(t *testing.T) {
 		}
 		fake.apply(put("a", "1"))
 		f := follow(t, store, "pay", "a", 0)
-		if told := drain(t, f); told != nil || f.Cursor() != config.FollowSteps {
-			t.Errorf("the first look tells %q and ends at %d, want nothing and %d", told, f.Cursor(), config.FollowSteps)
+		if received := drain(t, f); received != nil || f.Cursor() != config.FollowSteps {
+			t.Errorf("the first look tells %q and ends at %d, want nothing and %d", received, f.Cursor(), config.FollowSteps)
 		}
 		<-f.Changed()
-		if told := drain(t, f); len(told) != 1 {
-			t.Errorf("the second look tells %q", told)
+		if received := drain(t, f); len(received) != 1 {
+			t.Errorf("the second look tells %q", received)
 		}
 	})
 }
@@ -349,7 +348,7 @@ func TestFollowersAreCheckedAndLimited(t *testing.T) {
 			t.Errorf("%+v: %v, want an invalid %s", s, err, name)
 		}
 	}
-	for range 2 { // a place is given back
+	for range 2 { // Close must free the slot.
 		f, err := store.Follow("pay", "", 0)
 		if err != nil {
 			t.Fatal(err)
@@ -420,8 +419,8 @@ func TestDeliverWorksWithoutRun(t *testing.T) {
 		}
 	}
 	for _, f := range []*config.Follower{inside, outside} {
-		if told, _, err := f.Next(); told != nil || err != nil || woken(f) {
-			t.Fatalf("before any change: %v, %v", told, err)
+		if received, _, err := f.Next(); received != nil || err != nil || woken(f) {
+			t.Fatalf("before any change: %v, %v", received, err)
 		}
 	}
 	fake.apply(put("a", "1"))
@@ -432,8 +431,8 @@ func TestDeliverWorksWithoutRun(t *testing.T) {
 	if !woken(inside) || woken(outside) {
 		t.Errorf("after delivery the one whose prefix changed is woken: %t, the other: %t", woken(inside), woken(outside))
 	}
-	if told, whole, err := inside.Next(); err != nil || told == nil || told.Number != 1 || !whole {
-		t.Errorf("it is told %+v, %t, %v", told, whole, err)
+	if received, whole, err := inside.Next(); err != nil || received == nil || received.Number != 1 || !whole {
+		t.Errorf("it is told %+v, %t, %v", received, whole, err)
 	}
 }
 
@@ -444,8 +443,8 @@ func TestFollowerOfDivergedStateMustRestart(t *testing.T) {
 	run(t, store)
 	fake.apply(put("a", "1"))
 	f := follow(t, store, "pay", "", 0)
-	if told := drain(t, f); len(told) != 1 {
-		t.Fatalf("told %q", told)
+	if received := drain(t, f); len(received) != 1 {
+		t.Fatalf("told %q", received)
 	}
 	ahead := newLog(t)
 	ahead.apply(put("a", "1"), put("a", "2"))
@@ -454,8 +453,8 @@ func TestFollowerOfDivergedStateMustRestart(t *testing.T) {
 		t.Fatal(err)
 	}
 	<-f.Changed()
-	if told := drain(t, f); !slices.Equal(told, []string{"2: a=2"}) {
-		t.Errorf("after it caught up it told %q", told)
+	if received := drain(t, f); !slices.Equal(received, []string{"2: a=2"}) {
+		t.Errorf("after it caught up it told %q", received)
 	}
 	before := fake.state.View()
 	if err := fake.state.Correct(bytes.NewReader(right)); err != nil {
@@ -463,12 +462,12 @@ func TestFollowerOfDivergedStateMustRestart(t *testing.T) {
 	}
 	for range 2 {
 		if r, _, err := f.Next(); !errors.Is(err, config.ErrPruned) {
-			t.Errorf("after a wrong state was replaced it tells %v, %v", r, err)
+			t.Errorf("after a wrong state was replaced the follower returned %v, %v", r, err)
 		}
 	}
 	again := follow(t, store, "pay", "", 1)
-	if told := drain(t, again); !slices.Equal(told, []string{"2: a=2"}) {
-		t.Errorf("a new one tells %q", told)
+	if received := drain(t, again); !slices.Equal(received, []string{"2: a=2"}) {
+		t.Errorf("a new one tells %q", received)
 	}
 	if again.Continues(before) || !again.Continues(fake.state.View()) {
 		t.Error("it takes the wrong state for what it goes on from")

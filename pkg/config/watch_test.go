@@ -25,7 +25,7 @@ func open(t *testing.T, store *config.Store, scope config.Scope) *config.Watch {
 	return w
 }
 
-// fired tells whether a watch has fired, once everything has come to rest.
+// fired reports whether a watch has fired, once all goroutines are idle.
 func fired(w *config.Watch) bool {
 	synctest.Wait()
 	select {
@@ -161,8 +161,8 @@ func TestWatchesAreLimitedAndLeaveNothingBehind(t *testing.T) {
 	since.Close()
 }
 
-// TestNoChangeIsEverMissed lets readers follow a key as the pattern of use
-// says, beside a writer: each must reach the last revision.
+// This test runs readers that watch, read and wait, concurrently with a writer. Each must reach the last
+// revision.
 func TestNoChangeIsEverMissed(t *testing.T) {
 	const writes, readers = 3000, 8
 	store, fake := newStore(t, config.StoreOptions{})

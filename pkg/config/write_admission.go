@@ -13,7 +13,7 @@ import (
 
 // MemoryOptions fit a Store to its member's memory. They are local: a Store
 // checks them before it proposes a write, and Apply never does. The zero value
-// adds no limit to those of Apply.
+// leaves only Apply's limits.
 type MemoryOptions struct {
 	// MaxStateBytes bounds View.StateBytes. A write that could exceed it fails
 	// with ErrMemoryFull. Deletes, settings and access changes are never refused for it.

@@ -140,7 +140,7 @@ func WatchNamespace(namespace string) string { return namespace + "/channels" }
 // a rollout can exceed a quota. It includes a namespace's overhead, because a channel keeps its namespace alive.
 const OverheadBytes = 4096
 
-// QuotaBytes returns what a channel counts towards the quotas. A nil channel counts nothing.
+// QuotaBytes returns the bytes that a channel counts towards the quotas. A nil channel counts nothing.
 func QuotaBytes(c *Channel) int64 {
 	if c == nil {
 		return 0

@@ -2,7 +2,7 @@
 // makes no rollout decisions.
 //
 // Package config aliases its types, so an exported method or field of these types is public API.
-// What only the layers need is a function instead.
+// Internal operations are therefore plain functions.
 //
 // # Files
 //

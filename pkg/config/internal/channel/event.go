@@ -11,7 +11,7 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config/internal/model"
 )
 
-// Event is what a revision did to a channel, a schema or access rules. Apply derives it
+// Event describes a change to a channel, a schema or access rules. Apply derives it
 // from the command. History stores it after the revision's reason, so whatever prunes or
 // purges the reason removes the event too.
 type Event struct {
@@ -162,7 +162,7 @@ func durationText(d time.Duration) string {
 	return strconv.FormatInt(int64(d/unit), 10) + name
 }
 
-// clipPolicyText leaves out the middle of a long text.
+// clipPolicyText shortens a text over policyTextBytes by cutting out its middle.
 func clipPolicyText(text string) string {
 	if len(text) <= policyTextBytes {
 		return text

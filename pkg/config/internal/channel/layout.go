@@ -113,7 +113,7 @@ func unpackFlags(bits uint64, flags ...*bool) {
 	}
 }
 
-// appendFleet appends the fields of FleetLevel. Without any, the bytes are those of ChannelLevel.
+// appendFleet appends the fields of FleetLevel. Without any, the encoding is the same as at ChannelLevel.
 func appendFleet(out []byte, c *Channel) []byte {
 	if RequiredLevel(c) < model.FleetLevel {
 		return out
@@ -178,7 +178,7 @@ func (a *Attempt) flags() []*bool {
 	return []*bool{&a.Accepted, &a.Reverts, &a.Shared, &a.Failed.InTrial}
 }
 
-// appendAttempt appends the fields of RetryLevel. Without any, the bytes are those of a lower level.
+// appendAttempt appends the fields of RetryLevel. Without any, the encoding is the same as at a lower level.
 func appendAttempt(out []byte, c *Channel) []byte {
 	if RequiredLevel(c) < model.RetryLevel {
 		return out
@@ -207,7 +207,7 @@ func (in *channelReader) readAttempt(a *Attempt) error {
 	return nil
 }
 
-// appendLayers appends the field of LayersLevel. Without layers, the bytes are those of a lower level.
+// appendLayers appends the field of LayersLevel. Without layers, the encoding is the same as at a lower level.
 func appendLayers(out []byte, layers []string) []byte {
 	if len(layers) == 0 {
 		return out

@@ -15,7 +15,7 @@ const (
 // Fleet is a rollout's progress for each document and for individual readers. A reader is identified by its
 // Rollout.Hash, and 0 means no reader.
 type Fleet struct {
-	// Steps replace the policy's steps, if those were edited during the rollout.
+	// Steps replace the policy's steps, if the policy's steps were edited during the rollout.
 	Steps []Step
 	// Wide is set from the second half of step "1", which tries each document.
 	Wide bool
@@ -49,7 +49,7 @@ type RolloutDocument struct {
 	Passed bool
 	// Ended is set once a reader has ended on the candidate. The document is then never dropped.
 	Ended bool
-	// Dropped is set while the rollout goes on without the document, which has no working reader.
+	// Dropped is set while the rollout continues without the document, which has no working reader.
 	Dropped bool
 	// Rescued gives the candidate to every reader that says that it fails on the stable release.
 	Rescued bool
@@ -77,7 +77,7 @@ func (f *Fleet) Equal(other *Fleet) bool {
 // WithdrawalCause says what a withdrawal shows about the change. The words are stored.
 type WithdrawalCause string
 
-// The causes of a withdrawal. Below RetryLevel, it has none.
+// The causes of a withdrawal. No cause is recorded below RetryLevel.
 const (
 	// CauseNeverWorked means that a trial (canary) pod failed before it had ever worked.
 	CauseNeverWorked WithdrawalCause = "never-worked"
@@ -128,7 +128,7 @@ type Attempt struct {
 	Failed FailedDocument
 }
 
-// FailedDocument names a RolloutDocument. The zero value is none.
+// FailedDocument names a RolloutDocument. The zero value means no document.
 type FailedDocument struct {
 	ID   uint64
 	Name string

@@ -80,7 +80,7 @@ func DecodeFields(data []byte, fields int, v any) error {
 }
 
 // DecodeFirst reads the first value of data into v, which must point to a zero
-// value, and returns what follows it.
+// value, and returns the remaining bytes.
 func DecodeFirst(data []byte, v any) (rest []byte, err error) {
 	if len(data) == 0 {
 		return nil, fmt.Errorf("decode %T: no bytes", v)

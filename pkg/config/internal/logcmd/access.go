@@ -50,7 +50,7 @@ func EncodeAccess(d *access.Document) []byte {
 	out = codec.AppendList(out, d.Revocations, func(out []byte, r access.Revocation) []byte {
 		return codec.AppendText(appendTime(codec.AppendText(out, r.Who), r.IssuedBefore), r.PodUID)
 	})
-	if len(d.Sensitive) > 0 { // Without any, the bytes are those of AccessLevel.
+	if len(d.Sensitive) > 0 { // Without any, the encoding is the same as at AccessLevel.
 		out = codec.AppendTexts(out, d.Sensitive)
 	}
 	return out

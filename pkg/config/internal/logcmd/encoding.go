@@ -29,7 +29,7 @@ func TooLargeError(bytes int) error {
 }
 
 // Decode decodes and checks a command. The value of a put may use valueBuffer's memory. level is the store's
-// feature level, and maxLevel the newest level that the member accepts.
+// feature level. maxLevel is the newest level that the member accepts.
 //
 // The error is ErrUnknownCommand or ErrMalformedCommand. A command above the store's level counts as unknown, as
 // it does on older members.

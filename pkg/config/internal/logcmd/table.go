@@ -59,7 +59,7 @@ type Layout struct {
 	length int
 	// Level is the feature level from which the log may hold the layout.
 	Level uint64
-	// growth is what the command may add to the state, beyond its own size and one write.
+	// growth is the number of bytes that the command may add to the state, beyond its own size and one write.
 	growth int64
 }
 

@@ -13,7 +13,7 @@ type OperationKind uint8
 const (
 	// OperationPut writes a value.
 	OperationPut OperationKind = 1
-	// OperationDelete removes a key. An absent key is no error.
+	// OperationDelete removes a key. An absent key is not an error.
 	OperationDelete OperationKind = 2
 	// OperationGet reads a key.
 	OperationGet OperationKind = 3
@@ -125,7 +125,7 @@ func (f *Operation) check() error {
 	}
 }
 
-// Both layouts of a transaction have the same fields. Only one that exceeds
+// Both layouts of a transaction have the same fields. Only a transaction that exceeds
 // MaxTxnOperations uses the large layout.
 const (
 	smallTxnLayout = 1

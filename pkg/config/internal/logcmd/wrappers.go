@@ -124,7 +124,7 @@ type WithPermit struct {
 	Command      []byte
 }
 
-// Wrap wraps a command in the permit, unless that is zero.
+// Wrap wraps a command in the permit. A zero permit leaves the command unchanged.
 func (p Permit) Wrap(command []byte) ([]byte, error) {
 	if p == (Permit{}) {
 		return command, nil

@@ -75,7 +75,7 @@ type contents struct {
 	frozenAccess *AccessView
 }
 
-// namespace returns the content of a namespace, nil when it has none.
+// namespace returns the content of a namespace, or nil if it doesn't exist.
 func (c *contents) namespace(name string) *mvcc.Namespace {
 	ns, _ := c.namespaces.Get(name)
 	return ns

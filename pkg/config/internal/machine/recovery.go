@@ -38,7 +38,7 @@ func (m *Machine) Reopen(timeMicros uint64) error {
 	return nil
 }
 
-// idleMicros returns the time since the last revision. If that is unknown, it returns
+// idleMicros returns the time since the last revision. If that time is unknown, it returns
 // another number that grows with the clock.
 func (m *Machine) idleMicros(nowMicros uint64) uint64 {
 	if last, ok := m.history.Journal.Get(m.revision); ok && last.TimeMillis != 0 && last.TimeMillis <= nowMicros/1000 {

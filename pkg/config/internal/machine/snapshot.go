@@ -24,7 +24,7 @@ import (
 //		result of a transaction in order of sequences
 //	for each result that is kept for an idempotency key, in the order in which they were made: a frame
 //	for each namespace in order: a namespace frame, then a frame for each schema in order of prefixes, and one for each live entry in order of keys
-//	for each revision of the journal in order: a revision frame, then one for each of its changes, with what the key was before
+//	for each revision of the journal in order: a revision frame, then one for each of its changes, with the replaced entry
 //	end frame
 //
 // and a frame is
@@ -100,7 +100,7 @@ type (
 		Boot     uint64
 		Answered uint64
 		Used     uint64
-		// Results is what encodeResults returns.
+		// Results is the output of encodeResults.
 		Results []byte
 		// Txns is the number of results of transactions that follow.
 		Txns uint64
@@ -117,7 +117,7 @@ type (
 		// QuotaBytes and SettingsRevision are 0 without settings.
 		QuotaBytes       int64
 		SettingsRevision uint64
-		// Schemas is the number of schemas, and SchemaRevision the revision of their last change.
+		// Schemas is the number of schemas. SchemaRevision is the revision of their last change.
 		Schemas        uint64
 		SchemaRevision uint64
 	}

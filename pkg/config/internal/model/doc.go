@@ -1,7 +1,7 @@
 // Package model holds the plain values, limits and errors that all layers of the store share.
 //
 // Package config aliases Entry, Result, Precondition, Settings and others, so an exported method or
-// field of these types is public API. What only the layers need is a function instead.
+// field of these types is public API. Internal operations are therefore plain functions.
 //
 // # Files
 //

@@ -12,8 +12,8 @@ type Entry struct {
 	Value []byte
 	// MediaType is kept as the writer gave it.
 	MediaType string
-	// CreateRevision is the revision that created the key, ModRevision the one
-	// that last wrote it.
+	// CreateRevision is the revision that created the key. ModRevision is the
+	// revision that last wrote it.
 	CreateRevision uint64
 	ModRevision    uint64
 	// Version counts the writes of the key, from 1 at its creation. A tombstone has version 0
@@ -67,7 +67,7 @@ const (
 	// MaxMediaTypeBytes is the length of the longest media type, parameters
 	// included.
 	MaxMediaTypeBytes = 255
-	// DefaultMediaType is the media type of a value that was written without one.
+	// DefaultMediaType is the media type that a write gets if it specifies no type.
 	DefaultMediaType = "application/octet-stream"
 )
 

@@ -54,7 +54,7 @@ func Holds(p Precondition, current *Entry) bool {
 }
 
 // Allows reports whether the condition holds for something that was last changed at a
-// revision, or is absent if that is 0.
+// revision, or is absent if revision is 0.
 func (p Precondition) Allows(revision uint64) bool {
 	if revision == 0 {
 		return Holds(p, nil)

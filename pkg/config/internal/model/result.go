@@ -2,7 +2,7 @@ package model
 
 import "fmt"
 
-// Outcome is what a command did. The state's hash includes it, so a number never changes
+// Outcome is a command's result code. The state's hash includes it, so a number never changes
 // its meaning.
 type Outcome uint8
 
@@ -39,7 +39,7 @@ const (
 	OutcomeFeatureLevel Outcome = 12
 	// OutcomeTooMany: namespace settings, schemas, releases or channels are at their maximum number.
 	OutcomeTooMany Outcome = 13
-	// OutcomeIdempotencyFull: there was no room to keep the result, so the write wasn't
+	// OutcomeIdempotencyFull: the idempotency records are at their limit, so the write wasn't
 	// executed.
 	OutcomeIdempotencyFull Outcome = 14
 	// OutcomeIdempotencyReused: the idempotency key belongs to another write.
@@ -61,7 +61,7 @@ const (
 	LastOutcome = OutcomeReleaseInUse
 )
 
-// Result is what Apply did with one command.
+// Result is the result of applying one command.
 type Result struct {
 	Outcome Outcome
 	// Changes is how many keys the command changed.
@@ -78,7 +78,7 @@ type Result struct {
 	CreateRevision uint64
 	Version        uint64
 	// Txn says what a transaction did, or which condition refused it. It is nil for other
-	// commands and other refusals.
+	// commands and other failures.
 	Txn *TxnResult
 }
 
@@ -137,7 +137,7 @@ func (r Result) Err() error {
 	}
 }
 
-// TxnResult is what a transaction did. It is read-only.
+// TxnResult is the result of a transaction. It is read-only.
 type TxnResult struct {
 	// Succeeded reports whether If held.
 	Succeeded bool

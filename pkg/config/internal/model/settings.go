@@ -12,7 +12,7 @@ type Settings struct {
 	HistoryAgeMillis uint64
 	HistoryRevisions uint64
 	// HistoryBytes limits history. Above it, the oldest revisions are pruned, whatever their
-	// age: from FloorLevel on, those of the namespace that holds most.
+	// age: from FloorLevel on, in the namespace with the most history.
 	// Default 256 MiB, range 1 MiB to 64 GiB.
 	HistoryBytes int64
 	// IdempotencyWindowMillis is how long the store keeps the result of a write with an

@@ -114,12 +114,12 @@ func changedKeys(j *Journal, namespace, prefix, from string, after, upTo uint64,
 	return keys, true
 }
 
-// Undo is what a revert does to one key.
+// Undo describes the effect of a revert on one key.
 type Undo struct {
 	Key string
-	// Now is the live entry, and Then the one to restore. Nil stands for an absent key.
+	// Now is the live entry. Then is the entry to restore. Nil stands for an absent key.
 	Now, Then *model.Entry
-	// Conflict reports that Now differs from what the revision wrote.
+	// Conflict reports that Now differs from the entry that the revision wrote.
 	Conflict bool
 	// Merged is Now without the revision's change, or nil. Store.MergeConflicts sets it.
 	Merged *model.Entry

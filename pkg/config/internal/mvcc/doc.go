@@ -2,7 +2,7 @@
 // writes; readers use copies from Freeze. It knows no commands.
 //
 // Package config aliases Release, AttachedSchema, Undo and Purged, so an exported method or field
-// of these types is public API. What only the layers need is a function instead.
+// of these types is public API. Internal operations are therefore plain functions.
 //
 // # Files
 //

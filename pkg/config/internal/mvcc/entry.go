@@ -129,7 +129,7 @@ type PackedRevision struct {
 	Bytes int64
 }
 
-// PackedChange is what a revision did to one key.
+// PackedChange is the change of one key in a revision.
 type PackedChange struct {
 	Key string
 	// After is the new entry, or a tombstone for a delete. Before is the replaced entry: a tombstone if the key

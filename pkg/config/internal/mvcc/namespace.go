@@ -18,9 +18,9 @@ type Namespace struct {
 	// Tombstones holds the keys that were deleted within history. It is a separate tree, so that reads of live
 	// keys never have to skip tombstones.
 	Tombstones btree.Map[string, PackedEntry]
-	// Bytes is what the live entries, releases and channels count, the namespace's own overhead included.
+	// Bytes is the quota charge of the live entries, releases and channels, plus the namespace's overhead.
 	Bytes int64
-	// Settings are the namespace's own, and SettingsRevision the revision that
+	// Settings are the namespace's limits. SettingsRevision is the revision that
 	// last changed them, 0 while there are none.
 	Settings         model.NamespaceSettings
 	SettingsRevision uint64
@@ -216,7 +216,7 @@ func SchemaRevisionOf(ns *Namespace) uint64 {
 	return ns.SchemaRevision
 }
 
-// AllChannels returns the channels, sorted by name. A nil namespace has none.
+// AllChannels returns the channels, sorted by name. s may be nil.
 func (s *Namespace) AllChannels() []*channel.Channel {
 	if s == nil {
 		return nil

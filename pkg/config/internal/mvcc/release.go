@@ -37,7 +37,7 @@ func ReleaseContent(r *Release) *Namespace { return r.content }
 // Keys returns the number of keys in the release.
 func (r *Release) Keys() int { return r.content.Entries.Len() }
 
-// Bytes returns what the release counts towards the quotas: a full copy. It shares
+// Bytes returns the release's quota charge: a full copy. It shares
 // values with the live keys, but only until they change or a snapshot is loaded.
 func (r *Release) Bytes() int64 {
 	return r.content.Bytes + model.ReleaseOverheadBytes + int64(len(r.Name)+len(r.Prefix)+len(r.Author)+len(r.Layers))
@@ -60,7 +60,7 @@ func FindRelease(releases []*Release, name string) *Release {
 	return nil
 }
 
-// AllReleases returns the releases, oldest first. A nil namespace has none.
+// AllReleases returns the releases, oldest first. s may be nil.
 func (s *Namespace) AllReleases() []*Release {
 	if s == nil {
 		return nil

@@ -22,8 +22,8 @@ import (
 const (
 	// accessFileBytesMax allows for indentation, comments and UTF-16.
 	accessFileBytesMax = 16 * access.MaxDocumentBytes
-	// conflictPauseMax bounds the random pause before a change is tried on a newer document.
-	conflictPauseMax = 50 * time.Millisecond
+	// conflictBackoffMax bounds the random delay before a change is retried after a conflict.
+	conflictBackoffMax = 50 * time.Millisecond
 )
 
 // Command returns the access command.
@@ -34,7 +34,7 @@ func Command(env *command.Env) *cobra.Command {
 		Long: `Manage access documents. Each namespace can have one. Without NAMESPACE, a command uses
 the store's document, whose rules apply to every namespace.
 
-These commands need the right access. Without other credentials, they use the admin
+These commands need the access permission. Without other credentials, they use the admin
 token from CONCLAVE_ADMIN_TOKEN or CONCLAVE_ADMIN_TOKEN_FILE.`,
 		Example: "  conclave access edit pay\n  conclave access mode pay enforced",
 	}, getCommand(env), setCommand(env), editCommand(env), deleteCommand(env), modeCommand(env),
@@ -61,7 +61,7 @@ func accessArgs(cmd *cobra.Command, args []string) error {
 	return command.ArgsFromUsage(cmd, args)
 }
 
-// withOptionalNamespace passes the arguments "[NAMESPACE] LAST" to run as two.
+// withOptionalNamespace adapts run to the usage "[NAMESPACE] LAST". It passes "" for an omitted namespace.
 func withOptionalNamespace(run command.Action) command.Action {
 	return func(cmd *cobra.Command, args []string) error {
 		if len(args) == 1 {
@@ -292,6 +292,7 @@ func runMode(ctx context.Context, env *command.Env, opts *modeOptions) error {
 	})
 }
 
+// warnIfStricter warns if the effective mode is stricter than the mode that was just set.
 func warnIfStricter(env *command.Env, w command.Conn, namespace string, mode access.Mode) {
 	switch me, err := w.WhoAmI(w.Ctx, namespace); {
 	case err != nil, access.Stricter(me.Mode, mode) == mode:
@@ -320,6 +321,6 @@ func updateAccess(ctx context.Context, c *client.Client, namespace string, chang
 		if !errors.Is(err, client.ErrChanged) {
 			return revision, err
 		}
-		time.Sleep(rand.N(conflictPauseMax))
+		time.Sleep(rand.N(conflictBackoffMax))
 	}
 }

@@ -36,12 +36,12 @@ invalid, or the document changed in the meantime, the error names a file with yo
 }
 
 func runEdit(ctx context.Context, env *command.Env, opts *editOptions) error {
-	reading, cancel, c, err := env.Connect(ctx)
+	readCtx, cancel, c, err := env.Connect(ctx)
 	if err != nil {
 		return err
 	}
 	defer cancel()
-	state, err := c.Access(reading, opts.namespace, client.ReadOptions{})
+	state, err := c.Access(readCtx, opts.namespace, client.ReadOptions{})
 	if err != nil {
 		return err
 	}

@@ -19,26 +19,26 @@ const (
 	logLineBytesMax = 64 << 10
 	// wideLogBytesMax bounds a log in UTF-16 or UTF-32, which is converted in memory.
 	wideLogBytesMax = 256 << 20
-	// refusalsMax bounds the distinct refusals that access suggest keeps.
-	refusalsMax = 200_000
+	// denialsMax bounds the distinct denials that access suggest keeps in memory.
+	denialsMax = 200_000
 )
 
-// refusal is a request that the rules didn't allow.
-type refusal struct {
+// denial is a request that the rules didn't allow.
+type denial struct {
 	who, cause string
 	need       access.Need
 	// enforced is set if the node refused the request, and didn't only report it.
 	enforced bool
 }
 
-// auditLog collects the refusals that concern one namespace or the store.
+// auditLog collects the denials in an audit log that concern one namespace or the whole store.
 type auditLog struct {
 	namespace string
-	refusals  map[refusal]bool
-	// others are the other namespaces with refusals.
-	others map[string]bool
-	// lines counts audit lines, and lost those that were damaged.
-	lines, lost int
+	denials   map[denial]bool
+	// otherNamespaces is the set of other namespaces with denials.
+	otherNamespaces map[string]bool
+	// lines counts the valid audit lines. malformed counts the audit lines that aren't valid JSON.
+	lines, malformed int
 }
 
 func (l *auditLog) readFile(name string, stdin io.Reader) error {
@@ -55,7 +55,8 @@ func (l *auditLog) readFile(name string, stdin io.Reader) error {
 
 func (l *auditLog) read(name string, from io.Reader) error {
 	lines := bufio.NewReaderSize(from, logLineBytesMax)
-	if start, _ := lines.Peek(4); bytes.Contains(start, []byte{0}) { // as PowerShell saves output
+	// UTF-16 or UTF-32, as PowerShell saves output
+	if start, _ := lines.Peek(4); bytes.Contains(start, []byte{0}) {
 		data, err := command.ReadLimited(lines, name, "a log that isn't UTF-8", wideLogBytesMax)
 		if err == nil {
 			data, err = textfile.Decode(name, data)
@@ -77,13 +78,14 @@ func (l *auditLog) read(name string, from io.Reader) error {
 			l.add(line)
 		}
 		continued = more
-		if len(l.refusals)+len(l.others) > refusalsMax {
-			return fmt.Errorf("%s has over %d distinct refusals; start with a part of the log and --widen", name, refusalsMax)
+		if len(l.denials)+len(l.otherNamespaces) > denialsMax {
+			return fmt.Errorf("%s has over %d distinct refusals; start with a part of the log and --widen", name, denialsMax)
 		}
 	}
 }
 
-// add reads the JSON that follows any prefix or timestamp of kubectl logs.
+// add parses one log line, and records it if it is a denial. It skips the prefix or timestamp that kubectl logs
+// may put before the JSON.
 func (l *auditLog) add(line []byte) {
 	start := bytes.IndexByte(line, '{')
 	if start < 0 || !bytes.Contains(line, []byte(`"audit"`)) {
@@ -96,7 +98,7 @@ func (l *auditLog) add(line []byte) {
 		Right                                access.Right
 	}
 	if json.Unmarshal(line[start:], &e) != nil {
-		l.lost++
+		l.malformed++
 		return
 	}
 	if !e.Audit {
@@ -110,8 +112,8 @@ func (l *auditLog) add(line []byte) {
 	switch {
 	case e.Decision != "would-refuse" && e.Decision != "refused":
 	case e.Namespace != "" && e.Namespace != l.namespace:
-		l.others[e.Namespace] = true
+		l.otherNamespaces[e.Namespace] = true
 	default:
-		l.refusals[refusal{e.Who, e.Cause, need, e.Decision == "refused"}] = true
+		l.denials[denial{e.Who, e.Cause, need, e.Decision == "refused"}] = true
 	}
 }

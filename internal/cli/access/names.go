@@ -10,8 +10,8 @@ import (
 	"github.com/conclave-dev/conclave/pkg/client"
 )
 
-// warnOfUnknownNames points out likely typos after d was written. It checks a namespace's
-// document only for the admin, because another caller's lookups could be audited as refusals.
+// warnOfUnknownNames points out likely typos after d was written. It checks a namespace's document only for the
+// admin, because another caller's lookups could appear as denials in the audit log.
 func warnOfUnknownNames(env *command.Env, w command.Conn, namespace string, d *access.Document) {
 	if namespace != "" {
 		if me, err := w.WhoAmI(w.Ctx, namespace); err != nil || me.Who != access.Admin {

@@ -16,8 +16,8 @@ import (
 	"github.com/conclave-dev/conclave/pkg/access"
 )
 
-// uidForm matches the UID of a pod. A static pod's has no dashes.
-var uidForm = regexp.MustCompile(`^[-0-9a-f]{32,36}$`)
+// uidPattern matches the UID of a pod. A static pod's UID has no dashes.
+var uidPattern = regexp.MustCompile(`^[-0-9a-f]{32,36}$`)
 
 type revokeOptions struct {
 	access.Revocation
@@ -66,7 +66,7 @@ func runRevoke(ctx context.Context, env *command.Env, opts *revokeOptions) error
 
 func checkRevocation(r access.Revocation) error {
 	switch {
-	case r.PodUID != "" && !uidForm.MatchString(r.PodUID):
+	case r.PodUID != "" && !uidPattern.MatchString(r.PodUID):
 		return fmt.Errorf("--pod-uid %.80q: expected the pod's metadata.uid, not its name", r.PodUID)
 	case r.Who == "" && r.PodUID == "":
 		return errors.New("pass WHO, such as serviceaccount:shop/checkout, or --pod-uid")
@@ -82,11 +82,11 @@ func checkRevocation(r access.Revocation) error {
 func addRevocation(d *access.Document, r access.Revocation, now time.Time) {
 	if r.PodUID == "" {
 		for _, t := range d.Tokens {
-			if "token:"+t.Name == r.Who && t.Issued.After(now) { // by a member whose clock is ahead
+			if "token:"+t.Name == r.Who && t.Issued.After(now) { // issued by a member whose clock is ahead
 				now = t.Issued
 			}
 		}
-		r.IssuedBefore = now.Add(time.Second) // issue times are whole seconds
+		r.IssuedBefore = now.Add(time.Second) // Issue times have a resolution of one second.
 	}
 	d.Revocations = append(slices.DeleteFunc(d.Revocations, func(old access.Revocation) bool {
 		return old.Who == r.Who && old.PodUID == r.PodUID && !old.IssuedBefore.After(r.IssuedBefore)

@@ -71,7 +71,8 @@ func runSensitiveAdd(ctx context.Context, env *command.Env, opts *sensitiveOptio
 	})
 }
 
-// explainSensitive says who is refused from now on, or that nobody is.
+// explainSensitive warns if anonymous callers can still read the new sensitive prefix, or if requests now need a
+// rule although the namespace's mode isn't enforced.
 func explainSensitive(env *command.Env, w command.Conn, opts *sensitiveOptions) {
 	need := access.Need{Right: access.Read, Namespace: opts.namespace, Name: opts.prefix, Prefix: true}
 	if anyone, err := w.CanI(w.Ctx, need, client.CanIOptions{As: access.Anonymous}); err == nil && anyone.Allowed {

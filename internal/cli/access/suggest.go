@@ -68,7 +68,7 @@ func runSuggest(ctx context.Context, env *command.Env, opts *suggestOptions) err
 }
 
 func readAudit(env *command.Env, namespace string, files []string) (*auditLog, error) {
-	log := &auditLog{namespace: namespace, refusals: map[refusal]bool{}, others: map[string]bool{}}
+	log := &auditLog{namespace: namespace, denials: map[denial]bool{}, otherNamespaces: map[string]bool{}}
 	if len(files) == 0 && !command.IsTerminal(env.Stdin) {
 		files = []string{"-"}
 	}
@@ -80,16 +80,16 @@ func readAudit(env *command.Env, namespace string, files []string) (*auditLog, e
 	if log.lines == 0 {
 		return nil, errors.New("the input has no audit lines; set mode report, then pass the members' standard output (kubectl logs --tail=-1)")
 	}
-	if log.lost > 0 {
-		env.Warnf("rules may be missing, because audit lines were damaged: %d", log.lost)
+	if log.malformed > 0 {
+		env.Warnf("rules may be missing, because audit lines were damaged: %d", log.malformed)
 	}
-	if others := slices.Sorted(maps.Keys(log.others)); len(others) > 0 {
+	if others := slices.Sorted(maps.Keys(log.otherNamespaces)); len(others) > 0 {
 		env.Warnf("the log also has refusals in other namespaces: %.63q", others[:min(len(others), skippedShownMax)])
 	}
 	return log, nil
 }
 
-// readPolicy reads a namespace's document, and the store's if the caller may.
+// readPolicy reads a namespace's access document, and also the store's document if the caller may read it.
 func readPolicy(ctx context.Context, env *command.Env, namespace string) (*access.Policy, error) {
 	ctx, cancel, c, err := env.Connect(ctx)
 	if err != nil {
@@ -111,17 +111,17 @@ func readPolicy(ctx context.Context, env *command.Env, namespace string) (*acces
 	return policy.With("", &store.Document), nil
 }
 
-// grant is one right of one caller on one key of a rule.
+// grant gives one caller one permission on one key or prefix.
 type grant struct {
 	who   string
 	right access.Right
 	key   string
 }
 
-// suggest returns the namespace's document with rules for the logged refusals.
+// suggest returns the namespace's access document, with added rules that allow the logged denials.
 func suggest(env *command.Env, log *auditLog, policy *access.Policy, widen bool) (*access.Document, error) {
 	grants, skipped, widened := map[grant]bool{}, map[string]bool{}, map[string]bool{}
-	for r := range log.refusals {
+	for r := range log.denials {
 		if r.cause == "" && policy.Decide(r.who, r.need).Allowed {
 			continue
 		}
@@ -156,7 +156,8 @@ func suggest(env *command.Env, log *auditLog, policy *access.Policy, widen bool)
 	return &d, nil
 }
 
-// ruleKey returns the narrowest key of a rule that covers a need or, with widen, its folder.
+// ruleKey returns the narrowest key or prefix with which a rule covers a request. With widen, it returns the
+// enclosing folder, if the key has one.
 func ruleKey(need access.Need, widen bool) string {
 	folder := need.Name[:strings.LastIndexByte(need.Name, '/')+1]
 	if need.Prefix || strings.HasSuffix(need.Name, "*") || widen && folder != "" {
@@ -165,8 +166,8 @@ func ruleKey(need access.Need, widen bool) string {
 	return need.Name
 }
 
-// whyNoRule returns "" for a refusal that may get a rule with key.
-func whyNoRule(r refusal, key string, widen bool) string {
+// whyNoRule says why a denial gets no suggested rule for key, or returns "" if it gets a rule.
+func whyNoRule(r denial, key string, widen bool) string {
 	request := fmt.Sprintf("%.300q, %s", r.who, r.need)
 	rule := access.Rule{Who: []string{r.who}, May: []access.Right{r.need.Right}, Keys: []string{key}}
 	switch {
@@ -188,8 +189,8 @@ func whyNoRule(r refusal, key string, widen bool) string {
 	return ""
 }
 
-// rulesFor returns rules that give exactly these grants. Keys share a rule if one
-// caller has the same rights on them.
+// rulesFor returns rules that give exactly these grants. Keys share a rule if one caller has the same
+// permissions on them.
 func rulesFor(grants map[grant]bool) (rules []access.Rule) {
 	rights := map[[2]string][]access.Right{}
 	for _, right := range access.Rights() {
@@ -215,6 +216,8 @@ func rulesFor(grants map[grant]bool) (rules []access.Rule) {
 	return rules
 }
 
+// hasWiderGrant reports whether g's caller has the same permission on an enclosing folder or the entire
+// namespace.
 func hasWiderGrant(grants map[grant]bool, g grant) bool {
 	for end := range len(g.key) {
 		if (end == 0 || g.key[end-1] == '/') && grants[grant{g.who, g.right, g.key[:end]}] {

@@ -26,7 +26,7 @@ func tokenCommand(env *command.Env) *cobra.Command {
 	}, tokenCreateCommand(env), tokenListCommand(env), tokenRemoveCommand(env))
 }
 
-// shownToken describes a store token. Only create has the secret.
+// shownToken is the printed form of a store token. Only token create sets Secret.
 type shownToken struct {
 	Name    string    `json:"name"`
 	ID      string    `json:"id"`
@@ -113,6 +113,8 @@ func validTokenIDs(d *access.Document, name string, now time.Time) (ids []string
 	return ids
 }
 
+// addToken adds a new token to d, and returns it with its secret. It drops the tokens that expired more than
+// expiredTokenRetention ago, or all expired tokens if d is full.
 func addToken(d *access.Document, name string, now time.Time, lifetime time.Duration) (shownToken, error) {
 	secret, record := access.NewToken(name, now, now.Add(lifetime))
 	token := describeToken(record, new(access.Policy).With("", d), now)

@@ -51,7 +51,7 @@ func showIdentity(env *command.Env, me *client.Identity, namespace string) error
 	if namespace == "" && (me.Mode == access.Report || me.Mode == access.Enforced) {
 		mode += " (the strictest in the store; some namespaces may be open)"
 	}
-	table := command.NewTable(env.Stdout) // an error stays until Flush
+	table := command.NewTable(env.Stdout) // Flush reports write errors.
 	for _, row := range [][2]string{
 		{"Identity", me.Who}, {"Groups", strings.Join(me.Groups, ", ")}, {"Pod", me.Pod},
 		{"Token ID", me.TokenID}, {"Expires", command.FormatTime(me.Expires)}, {"Mode", mode},
@@ -106,7 +106,7 @@ answer follows the rules, even in a mode that doesn't enforce them.
 
 RIGHT is read, write, rollback, schemas, settings or access. A KEY that ends in "/" is a
 prefix. Omit KEY to ask about the whole namespace, and NAMESPACE to ask about the store.
---as and --policy need the right access.`,
+--as and --policy need the access permission.`,
 		Example: `  conclave can-i write pay db/url
   conclave can-i read pay db/ --as serviceaccount:shop/checkout --policy draft.yaml`,
 		ValidArgsFunction: completeCanI(env),
@@ -119,9 +119,9 @@ prefix. Omit KEY to ask about the whole namespace, and NAMESPACE to ask about th
 
 // completeCanI completes RIGHT and KEY. command.CompleteNames adds NAMESPACE.
 func completeCanI(env *command.Env) cobra.CompletionFunc {
-	return func(cmd *cobra.Command, args []string, begun string) (rights []cobra.Completion, _ cobra.ShellCompDirective) {
+	return func(cmd *cobra.Command, args []string, toComplete string) (rights []cobra.Completion, _ cobra.ShellCompDirective) {
 		if len(args) > 0 {
-			return env.CompleteKey(cmd, args[1:], begun)
+			return env.CompleteKey(cmd, args[1:], toComplete)
 		}
 		for _, right := range access.Rights() {
 			rights = append(rights, string(right))

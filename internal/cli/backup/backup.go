@@ -16,8 +16,8 @@ import (
 // backupTimeout is the default --timeout for transferring a backup.
 const backupTimeout = time.Hour
 
-// backups holds what the backup commands share.
-type backups struct {
+// backupEnv holds the flags and state that the backup commands share.
+type backupEnv struct {
 	*command.Env
 	s3                       repository.S3Options
 	s3CA, name, identityFile string
@@ -31,7 +31,7 @@ type backups struct {
 
 // Command returns the backup command.
 func Command(env *command.Env) *cobra.Command {
-	b := &backups{Env: env}
+	b := &backupEnv{Env: env}
 	cmd := command.Group(&cobra.Command{
 		Use:   "backup",
 		Short: "Save, check and restore backups of the whole store",
@@ -53,13 +53,14 @@ A transfer may take one hour, unless --timeout is set.`,
 }
 
 // sourceFlags declares the flags of a command that reads one backup.
-func (b *backups) sourceFlags(cmd *cobra.Command) {
+func (b *backupEnv) sourceFlags(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&b.name, "name", "", "name of a listed backup, or a cluster ID (default: the newest backup)")
 	cmd.Flags().StringVar(&b.identityFile, "identity-file", "", "file with the age private key of an encrypted backup")
 }
 
-// locate checks the location and the flags, and returns the context that limits the transfer.
-func (b *backups) locate(ctx context.Context) (_ context.Context, end func(), err error) {
+// openLocation checks the flags, and sets b.repository from the location. It returns the context that limits the
+// transfer. The caller must call end when it is done.
+func (b *backupEnv) openLocation(ctx context.Context) (_ context.Context, end func(), err error) {
 	location := b.location
 	timeout := backupTimeout
 	if b.Changed("timeout") {
@@ -102,7 +103,7 @@ func (b *backups) locate(ctx context.Context) (_ context.Context, end func(), er
 
 // standardStream returns standard output or input as a repository. When the
 // backup takes standard output, the command prints its result on standard error.
-func (b *backups) standardStream(write bool) (*repository.Repository, error) {
+func (b *backupEnv) standardStream(write bool) (*repository.Repository, error) {
 	if !write {
 		if command.IsTerminal(b.Stdin) {
 			return nil, errors.New("standard input is not a pipe or file; pipe a backup into the command, or name a file")
@@ -119,7 +120,7 @@ func (b *backups) standardStream(write bool) (*repository.Repository, error) {
 
 // read opens the selected backup and passes it to use. The entry is filled as far
 // as it is known, even after an error.
-func (b *backups) read(ctx context.Context, use func(*backup.Reader) error) (entry repository.Entry, err error) {
+func (b *backupEnv) read(ctx context.Context, use func(*backup.Reader) error) (entry repository.Entry, err error) {
 	defer b.meter.clear()
 	if entry.Name, err = b.repository.Choose(ctx, b.name); err != nil {
 		return entry, err

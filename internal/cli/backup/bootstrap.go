@@ -11,7 +11,7 @@ import (
 	"github.com/conclave-dev/conclave/internal/backup"
 )
 
-func bootstrapCommand(b *backups) *cobra.Command {
+func bootstrapCommand(b *backupEnv) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "bootstrap LOCATION",
 		Short: "Form a new cluster from a backup",
@@ -25,7 +25,7 @@ After a failure the node stays empty and keeps waiting.`,
 }
 
 func runBootstrap(ctx context.Context, j *job, _ *struct{}) (result admin.BackupResult, err error) {
-	ctx, end, err := j.locate(ctx)
+	ctx, end, err := j.openLocation(ctx)
 	if err != nil {
 		return result, err
 	}
@@ -63,8 +63,8 @@ func sendBackup(ctx context.Context, node *admin.Client, from *backup.Reader) (*
 	}()
 	restored, err := node.Restore(ctx, body)
 	body.CloseWithError(nil)
-	if fault := <-copied; fault != nil && !errors.Is(fault, io.ErrClosedPipe) {
-		return nil, fault
+	if copyErr := <-copied; copyErr != nil && !errors.Is(copyErr, io.ErrClosedPipe) {
+		return nil, copyErr
 	}
 	if err != nil {
 		return nil, &nodeError{err}

@@ -12,11 +12,11 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
-// inspecting makes the action of a command that contacts no node.
-func inspecting[O any](b *backups, run func(context.Context, *backups, *O) error, opts *O) command.Action {
+// offlineAction adapts run to cobra, for a command that reads backups and contacts no node.
+func offlineAction[O any](b *backupEnv, run func(context.Context, *backupEnv, *O) error, opts *O) command.Action {
 	return func(cmd *cobra.Command, args []string) error {
 		b.location = args[0]
-		ctx, end, err := b.locate(cmd.Context())
+		ctx, end, err := b.openLocation(cmd.Context())
 		if err != nil {
 			return err
 		}
@@ -27,17 +27,17 @@ func inspecting[O any](b *backups, run func(context.Context, *backups, *O) error
 	}
 }
 
-func listCommand(b *backups) *cobra.Command {
+func listCommand(b *backupEnv) *cobra.Command {
 	return &cobra.Command{
 		Use:     "list LOCATION",
 		Short:   "List the backups in a folder or bucket",
 		Long:    "List the completed backups in a folder or bucket, by cluster and then oldest first.",
 		Example: "  conclave backup list s3://backups/prod --s3-endpoint https://s3.example.org",
-		RunE:    inspecting(b, runList, nil),
+		RunE:    offlineAction(b, runList, nil),
 	}
 }
 
-func runList(ctx context.Context, b *backups, _ *struct{}) error {
+func runList(ctx context.Context, b *backupEnv, _ *struct{}) error {
 	entries, err := b.repository.List(ctx)
 	if err != nil {
 		return err
@@ -58,7 +58,7 @@ func runList(ctx context.Context, b *backups, _ *struct{}) error {
 
 type verifyOptions struct{ checksumOnly bool }
 
-func verifyCommand(b *backups) *cobra.Command {
+func verifyCommand(b *backupEnv) *cobra.Command {
 	var opts verifyOptions
 	cmd := &cobra.Command{
 		Use:   "verify LOCATION",
@@ -66,7 +66,7 @@ func verifyCommand(b *backups) *cobra.Command {
 		Long: `Load a backup into memory, as a restore does, and show what it holds.
 The exit status is 3 for a missing backup and 6 for a damaged one.`,
 		Example: "  conclave backup verify cfg.backup.gz\n  conclave backup verify backups/ --checksum-only",
-		RunE:    inspecting(b, runVerify, &opts),
+		RunE:    offlineAction(b, runVerify, &opts),
 	}
 	b.sourceFlags(cmd)
 	cmd.Flags().BoolVar(&opts.checksumOnly, "checksum-only", false, "only compare a listed backup with its .sha256 file; needs no private key")
@@ -74,14 +74,14 @@ The exit status is 3 for a missing backup and 6 for a damaged one.`,
 	return cmd
 }
 
-func runVerify(ctx context.Context, b *backups, opts *verifyOptions) error {
+func runVerify(ctx context.Context, b *backupEnv, opts *verifyOptions) error {
 	if opts.checksumOnly {
 		return b.verifyChecksum(ctx)
 	}
 	return b.verifyContent(ctx)
 }
 
-func (b *backups) verifyChecksum(ctx context.Context) error {
+func (b *backupEnv) verifyChecksum(ctx context.Context) error {
 	name, err := b.repository.Choose(ctx, b.name)
 	if err != nil {
 		return err
@@ -97,13 +97,13 @@ func (b *backups) verifyChecksum(ctx context.Context) error {
 type loadedBackup struct {
 	Name string `json:"name"`
 	backup.Header
-	// Namespaces holds the number of keys in each.
+	// Namespaces maps each namespace to its number of keys.
 	Namespaces map[string]int `json:"namespaces"`
 
 	view *config.View
 }
 
-func (b *backups) load(ctx context.Context) (*loadedBackup, error) {
+func (b *backupEnv) load(ctx context.Context) (*loadedBackup, error) {
 	loaded := &loadedBackup{Namespaces: map[string]int{}}
 	entry, err := b.read(ctx, func(from *backup.Reader) error {
 		state, err := from.Load(config.FeatureLevel)
@@ -122,7 +122,7 @@ func (b *backups) load(ctx context.Context) (*loadedBackup, error) {
 	return loaded, nil
 }
 
-func (b *backups) verifyContent(ctx context.Context) error {
+func (b *backupEnv) verifyContent(ctx context.Context) error {
 	l, err := b.load(ctx)
 	if err != nil {
 		return err

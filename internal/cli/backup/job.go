@@ -20,21 +20,21 @@ import (
 const (
 	// resultBytesMax is Kubernetes' limit for a termination message.
 	resultBytesMax = 4096
-	// nodeRetryPause is the time between two rounds over the nodes.
-	nodeRetryPause = 500 * time.Millisecond
+	// nodeRetryDelay is the time between two rounds over the nodes.
+	nodeRetryDelay = 500 * time.Millisecond
 )
 
 // job is a backup command that uses the operations port and may run unattended.
 type job struct {
-	*backups
+	*backupEnv
 	nodes      members.AdminClient
 	resultFile string
 	retryFor   time.Duration
 }
 
-// newJob declares a job's flags and makes run the command's action.
-func newJob[O any](b *backups, cmd *cobra.Command, role string, opts *O, run func(context.Context, *job, *O) (admin.BackupResult, error)) *cobra.Command {
-	j := &job{backups: b, nodes: members.AdminClient{Env: b.Env}}
+// newJob declares a job's flags on cmd, and makes run its action. role is "backup" or "restore".
+func newJob[O any](b *backupEnv, cmd *cobra.Command, role string, opts *O, run func(context.Context, *job, *O) (admin.BackupResult, error)) *cobra.Command {
+	j := &job{backupEnv: b, nodes: members.AdminClient{Env: b.Env}}
 	flags := cmd.Flags()
 	flags.StringSliceVar(&j.nodes.Ops, "ops", nil, "comma-separated operations URLs; env CONCLAVE_OPS (default "+members.DefaultOps+")")
 	flags.StringVar(&j.nodes.TokenFile, "token-file", "", "file with an admin token or a "+role+" token; env CONCLAVE_ADMIN_TOKEN_FILE")
@@ -71,6 +71,8 @@ func resultOf(e repository.Entry) admin.BackupResult {
 	return admin.BackupResult{Name: e.Name, ClusterID: e.ClusterID, Time: e.Time, Revision: e.Revision, SizeBytes: e.SizeBytes}
 }
 
+// writeResult writes the result to --result-file, if given. It truncates the error and the warning to fit
+// resultBytesMax.
 func (j *job) writeResult(result admin.BackupResult) error {
 	if j.resultFile == "" {
 		return nil
@@ -99,26 +101,26 @@ func (e *nodeError) Error() string {
 		return e.cause.Error() + "; upgrade the node, or point --ops at its operations port"
 	case problem != nil:
 		return e.cause.Error()
-	case e.final():
+	case e.isPermanent():
 		return e.cause.Error() + "; pass the node's CA with --ca"
 	}
 	return e.cause.Error() + "; check --ops and the node's log"
 }
 
-// final reports whether the same node would fail again.
-func (e *nodeError) final() bool {
+// isPermanent reports whether the same node would fail again.
+func (e *nodeError) isPermanent() bool {
 	var problem *admin.Problem
 	return errors.As(e.cause, &problem) && !problem.Retryable || errors.As(e.cause, new(*tls.CertificateVerificationError))
 }
 
-// onAnyNode tries the nodes in turn until attempt returns no nodeError, or
-// --retry-for has passed since the first round.
+// onAnyNode calls attempt for each node in turn, until it succeeds or fails with an error other than nodeError.
+// It repeats the round for up to --retry-for after the first round, and skips nodes that failed permanently.
 func (j *job) onAnyNode(ctx context.Context, attempt func(*admin.Client) error) error {
 	failures := make([]error, len(j.nodes.Ops))
-	final := make([]bool, len(j.nodes.Ops))
+	failedPermanently := make([]bool, len(j.nodes.Ops))
 	for deadline := (time.Time{}); ; {
 		for i, url := range j.nodes.Ops {
-			if final[i] {
+			if failedPermanently[i] {
 				continue
 			}
 			var failure *nodeError
@@ -126,13 +128,13 @@ func (j *job) onAnyNode(ctx context.Context, attempt func(*admin.Client) error) 
 			if !errors.As(failures[i], &failure) {
 				return failures[i]
 			}
-			final[i] = failure.final()
+			failedPermanently[i] = failure.isPermanent()
 		}
 		first, err := deadline.IsZero(), errors.Join(failures...)
 		if first {
 			deadline = time.Now().Add(j.retryFor)
 		}
-		if !slices.Contains(final, false) || time.Until(deadline) < nodeRetryPause {
+		if !slices.Contains(failedPermanently, false) || time.Until(deadline) < nodeRetryDelay {
 			return err
 		}
 		j.meter.clear()
@@ -142,7 +144,7 @@ func (j *job) onAnyNode(ctx context.Context, attempt func(*admin.Client) error) 
 		select {
 		case <-ctx.Done():
 			return err
-		case <-time.After(nodeRetryPause):
+		case <-time.After(nodeRetryDelay):
 		}
 	}
 }

@@ -12,8 +12,8 @@ import (
 	"github.com/conclave-dev/conclave/internal/cli/command"
 )
 
-// meterPause is the least time between two updates of the progress line.
-const meterPause = 200 * time.Millisecond
+// meterInterval is the least time between two updates of the progress line.
+const meterInterval = 200 * time.Millisecond
 
 // meter shows a transfer's progress on one line of a terminal.
 type meter struct {
@@ -36,7 +36,7 @@ func newMeter(env *command.Env) *meter {
 func (m *meter) show(verb string, done, total int64) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.now().Sub(m.last) < meterPause {
+	if m.now().Sub(m.last) < meterInterval {
 		return
 	}
 	line := verb + " " + roundedSize(done)

@@ -24,7 +24,7 @@ func (j *job) preferNewestNode(ctx context.Context) {
 	var requests sync.WaitGroup
 	for i, url := range j.nodes.Ops {
 		node := j.nodes.Node(url)
-		// An error leaves the status empty. A backup token may not read it.
+		// An error leaves the status empty. A backup token isn't allowed to read the status.
 		requests.Go(func() {
 			if status, err := node.Status(ctx); err == nil {
 				statuses[i] = *status

@@ -17,7 +17,7 @@ import (
 
 // restorer brings keys from a backup into a running store.
 type restorer struct {
-	*backups
+	*backupEnv
 	*restoreOptions
 	client *client.Client
 	// changes are the differences, from the store to the backup.
@@ -30,7 +30,7 @@ type restoreSummary struct {
 	Written   int `json:"written"`
 	Deleted   int `json:"deleted"`
 	Unchanged int `json:"unchanged"`
-	// Revision is that of the last write, or 0.
+	// Revision is the revision of the last write, or 0.
 	Revision uint64 `json:"revision,omitempty"`
 	DryRun   bool   `json:"dryRun,omitempty"`
 }
@@ -41,7 +41,7 @@ type restoreOptions struct {
 	yes, keepExtra, dryRun bool
 }
 
-func restoreCommand(b *backups) *cobra.Command {
+func restoreCommand(b *backupEnv) *cobra.Command {
 	var opts restoreOptions
 	cmd := &cobra.Command{
 		Use:   "restore LOCATION NAMESPACE",
@@ -69,15 +69,15 @@ Schemas, settings and access rules stay as they are. To restore everything, use
 	return cmd
 }
 
-func runRestore(ctx context.Context, b *backups, opts *restoreOptions) error {
-	r := &restorer{backups: b, restoreOptions: opts, summary: restoreSummary{DryRun: opts.dryRun}}
+func runRestore(ctx context.Context, b *backupEnv, opts *restoreOptions) error {
+	r := &restorer{backupEnv: b, restoreOptions: opts, summary: restoreSummary{DryRun: opts.dryRun}}
 	if err := command.CheckDeletePrefix(r.prefix); err != nil && !r.keepExtra {
 		return fmt.Errorf("%w, or add --keep-extra", err)
 	}
 	if b.location == "-" && !r.yes && !r.summary.DryRun {
 		return errors.New("the backup takes standard input, so the command can't ask; pass --dry-run, then --yes")
 	}
-	loading, end, err := r.locate(ctx)
+	loadCtx, end, err := r.openLocation(ctx)
 	if err != nil {
 		return err
 	}
@@ -86,7 +86,7 @@ func runRestore(ctx context.Context, b *backups, opts *restoreOptions) error {
 		return err
 	}
 	defer r.client.Close()
-	loaded, err := r.load(loading)
+	loaded, err := r.load(loadCtx)
 	if err != nil {
 		return err
 	}
@@ -96,7 +96,7 @@ func runRestore(ctx context.Context, b *backups, opts *restoreOptions) error {
 	if err := r.checkSchemas(ctx, loaded.view); err != nil {
 		return err
 	}
-	r.keepHidden(loaded.view)
+	r.hideSensitiveValues(loaded.view)
 	if err := r.showChanges(); err != nil {
 		return err
 	}
@@ -133,9 +133,9 @@ func (r *restorer) warnOfOtherCluster(ctx context.Context, l *loadedBackup) {
 	}
 }
 
-// wanted returns the backup's keys in scope. An empty scope is an error, because
-// a mistyped name would delete every key.
-func (r *restorer) wanted(l *loadedBackup) (map[string]*client.Entry, error) {
+// backupEntries returns the backup's entries in the namespace and prefix. An empty result is an error, because a
+// mistyped name would otherwise delete every key.
+func (r *restorer) backupEntries(l *loadedBackup) (map[string]*client.Entry, error) {
 	revision, err := r.at.resolve(l, r.namespace)
 	if err != nil {
 		return nil, err
@@ -158,21 +158,21 @@ func (r *restorer) wanted(l *loadedBackup) (map[string]*client.Entry, error) {
 
 // compare finds the changes, from one consistent listing of the store.
 func (r *restorer) compare(ctx context.Context, l *loadedBackup) error {
-	wanted, err := r.wanted(l)
+	wanted, err := r.backupEntries(l)
 	if err != nil {
 		return err
 	}
-	err = r.EachEntry(ctx, r.client, r.namespace, client.ListOptions{Prefix: r.prefix, Values: true}, func(now *client.Entry) error {
-		want := wanted[now.Key]
-		delete(wanted, now.Key)
-		if want == nil && r.keepExtra || want != nil && want.Type == now.Type && bytes.Equal(want.Value, now.Value) {
+	err = r.EachEntry(ctx, r.client, r.namespace, client.ListOptions{Prefix: r.prefix, Values: true}, func(current *client.Entry) error {
+		want := wanted[current.Key]
+		delete(wanted, current.Key)
+		if want == nil && r.keepExtra || want != nil && want.Type == current.Type && bytes.Equal(want.Value, current.Value) {
 			r.summary.Unchanged++
 			return nil
 		}
 		if want == nil {
 			r.summary.Deleted++
 		}
-		r.changes = append(r.changes, client.Difference{Key: now.Key, Before: now, After: want})
+		r.changes = append(r.changes, client.Difference{Key: current.Key, Before: current, After: want})
 		return nil
 	})
 	for key, want := range wanted {
@@ -183,8 +183,8 @@ func (r *restorer) compare(ctx context.Context, l *loadedBackup) error {
 	return err
 }
 
-// keepHidden hides the values that only the backup marks as sensitive, and warns of them.
-func (r *restorer) keepHidden(saved *config.View) {
+// hideSensitiveValues hides the values that only the backup marks as sensitive, and warns of them.
+func (r *restorer) hideSensitiveValues(saved *config.View) {
 	rules, _ := saved.AccessDocument(r.namespace)
 	if rules == nil {
 		return
@@ -216,9 +216,9 @@ func (r *restorer) showChanges() error {
 // checkSchemas validates the values against the store's schemas, so that a
 // violation can't stop the restore halfway. It warns about schemas that only the backup has.
 func (r *restorer) checkSchemas(ctx context.Context, saved *config.View) error {
-	listing, cancel := context.WithTimeout(ctx, r.Timeout)
+	listCtx, cancel := context.WithTimeout(ctx, r.Timeout)
 	defer cancel()
-	attached, err := r.client.Schemas(listing, r.namespace, client.ReadOptions{})
+	attached, err := r.client.Schemas(listCtx, r.namespace, client.ReadOptions{})
 	if err != nil {
 		r.Warnf("the values are not validated in advance: %v", err)
 		return nil

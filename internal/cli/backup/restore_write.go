@@ -14,8 +14,8 @@ import (
 // restoreBatchBytes bounds the values of a transaction with several keys.
 const restoreBatchBytes = 1 << 20
 
-// validate tries a write without applying it. A full quota is no error yet,
-// because the restore may free some first.
+// validate tries a write without applying it. It ignores an exceeded quota, because the restore may free space
+// first.
 func (r *restorer) validate(ctx context.Context, e *client.Entry) error {
 	ctx, cancel := context.WithTimeout(ctx, r.Timeout)
 	defer cancel()
@@ -26,11 +26,13 @@ func (r *restorer) validate(ctx context.Context, e *client.Entry) error {
 	return nil
 }
 
-// writeChanges applies the changes. Those that free quota go first, so a result
-// that fits the quota never exceeds it on the way.
+// writeChanges applies the changes in batches. Changes that free space go first, so a restore whose result fits
+// the quota never exceeds it midway.
 func (r *restorer) writeChanges(ctx context.Context) error {
 	grows := func(d client.Difference) int { return cmp.Compare(entryBytes(d.After), entryBytes(d.Before)) }
 	slices.SortStableFunc(r.changes, func(a, b client.Difference) int { return cmp.Compare(grows(a), grows(b)) })
+	// The Pruner only prints the undo command. Every change counts as Deleted, because ShowUndo prints nothing
+	// otherwise.
 	undo := &command.Pruner{Env: r.Env, Client: r.client, Namespace: r.namespace}
 	defer undo.ShowUndo(ctx, r.prefix)
 	limit, err := command.TxnLimit(ctx, r.Env, r.client, len(r.changes))

@@ -16,8 +16,8 @@ import (
 
 const (
 	keepDaysMax = 36500
-	// nodeSilence is how long a node may send nothing before the next one is asked.
-	nodeSilence = 20 * time.Second
+	// nodeIdleTimeout is how long a node may send nothing before the next one is asked.
+	nodeIdleTimeout = 20 * time.Second
 )
 
 // saveOptions are the flags of backup save.
@@ -28,7 +28,7 @@ type saveOptions struct {
 	recipients  backup.Recipients
 }
 
-func saveCommand(b *backups) *cobra.Command {
+func saveCommand(b *backupEnv) *cobra.Command {
 	var opts saveOptions
 	cmd := &cobra.Command{
 		Use:     "save LOCATION",
@@ -53,7 +53,7 @@ The location - writes to standard output. A backup in a pipe can't be read back.
 }
 
 func runSave(ctx context.Context, j *job, opts *saveOptions) (admin.BackupResult, error) {
-	ctx, end, err := j.locate(ctx)
+	ctx, end, err := j.openLocation(ctx)
 	if err != nil {
 		return admin.BackupResult{}, err
 	}
@@ -113,17 +113,18 @@ func (j *job) save(ctx context.Context, o *saveOptions) (admin.BackupResult, err
 	return result, nil
 }
 
+// saveFrom saves a backup from one node. It returns a nodeError if another node may be tried.
 func (j *job) saveFrom(ctx context.Context, node *admin.Client, o *saveOptions) (saved repository.Entry, err error) {
-	asking, cancel := context.WithCancelCause(ctx)
+	requestCtx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	silence := time.AfterFunc(nodeSilence, func() { cancel(fmt.Errorf("the node sent nothing for %v", nodeSilence)) })
-	defer silence.Stop()
-	stream, err := node.Backup(asking, o.consistency == "local")
+	idleTimer := time.AfterFunc(nodeIdleTimeout, func() { cancel(fmt.Errorf("the node sent nothing for %v", nodeIdleTimeout)) })
+	defer idleTimer.Stop()
+	stream, err := node.Backup(requestCtx, o.consistency == "local")
 	if err != nil {
 		return saved, &nodeError{err}
 	}
 	defer stream.Close()
-	source := &backup.Source{From: timedReader{stream, silence}, Progress: func(bytes int64) { j.meter.show("saving", bytes, 0) }}
+	source := &backup.Source{From: timedReader{stream, idleTimer}, Progress: func(bytes int64) { j.meter.show("saving", bytes, 0) }}
 	from, err := backup.NewReader(source)
 	if err == nil {
 		saved, err = j.repository.Save(ctx, from, o.recipients)
@@ -137,14 +138,14 @@ func (j *job) saveFrom(ctx context.Context, node *admin.Client, o *saveOptions) 
 	return saved, err
 }
 
-// timedReader runs a timer only during reads, so a slow upload doesn't count as the node's silence.
+// timedReader runs the idle timer only during reads, so that a slow upload isn't mistaken for a stalled node.
 type timedReader struct {
 	from  io.Reader
 	timer *time.Timer
 }
 
 func (r timedReader) Read(p []byte) (int, error) {
-	r.timer.Reset(nodeSilence)
+	r.timer.Reset(nodeIdleTimeout)
 	defer r.timer.Stop()
 	return r.from.Read(p)
 }

@@ -9,7 +9,8 @@ import (
 )
 
 const (
-	// adapterRounds is how often an adapter tries each endpoint. Its pauses outlast an election.
+	// adapterRounds is how often an adapter tries each endpoint. The backoff over these rounds outlasts an
+	// election.
 	adapterRounds          = 8
 	adapterIdleConnections = 64
 )
@@ -40,6 +41,6 @@ func OpenForAdapter(env *Env, forwardsTokens bool, wrap func(*http.Transport) ht
 	env.compareEndpoints(transport, onWarning)
 	return env.Login.newClient(client.Options{
 		Endpoints: env.Endpoints, HTTPClient: &http.Client{Transport: wrap(transport)},
-		Attempts: adapterRounds * len(env.Endpoints), PauseMax: pauseMax, OnWarning: onWarning,
+		Attempts: adapterRounds * len(env.Endpoints), PauseMax: backoffMax, OnWarning: onWarning,
 	})
 }

@@ -21,7 +21,7 @@ type Hints map[client.Code]string
 const (
 	// OnConflict is the advice after a failed condition.
 	OnConflict client.Code = "conflict"
-	// ReadCommand shows what the command changes, such as "schema list NAMESPACE".
+	// ReadCommand is the command that displays the data being changed, such as "schema list NAMESPACE".
 	ReadCommand client.Code = "read command"
 )
 
@@ -46,7 +46,8 @@ func hint(cmd *cobra.Command, name client.Code) string {
 	return ""
 }
 
-// Advice says what to do about the error of a command. It is empty if the error says so itself.
+// Advice returns the next step to suggest after a command has failed. It returns "" if it has nothing to add to
+// the error.
 func Advice(env *Env, called *cobra.Command, err error) string {
 	var failure *client.Error
 	var text string
@@ -87,17 +88,17 @@ func failureAdvice(env *Env, called *cobra.Command, failure *client.Error) strin
 	case changed && hint(called, OnConflict) != "":
 		return hint(called, OnConflict)
 	case changed && (failure.CurrentRevision == 0 || called.Flag("if-match") == nil):
-		return "The condition failed. " + readFirst(called)
+		return "The condition failed. " + readBeforeRetryAdvice(called)
 	case changed:
 		return fmt.Sprintf("The current revision is %d. Read it, then retry with --if-match %[1]d", failure.CurrentRevision)
 	case failure.Outcome == client.Unknown && env.Resumable:
-		return "" // its error says to run it again
+		return "" // The error already says to run the command again.
 	case failure.Outcome == client.Unknown && key == nil:
-		return readFirst(called)
+		return readBeforeRetryAdvice(called)
 	case failure.Outcome == client.Unknown:
 		return unknownOutcomeAdvice(env, key.Changed && key.Value.String() != env.generatedKey)
 	case failure.Code == client.CodePruned: // also from a watch's event, which has no status
-		return refusalAdvice(called, failure)
+		return rejectionAdvice(called, failure)
 	case failure.Status == 0 && errors.As(failure, new(*tls.CertificateVerificationError)):
 		return CheckCA
 	case failure.Status == 0 && env.Kube.Tunnel != nil:
@@ -107,13 +108,13 @@ func failureAdvice(env *Env, called *cobra.Command, failure *client.Error) strin
 	case failure.Status == 0:
 		return fmt.Sprintf("Does a node serve clients at %s? Set the address with --endpoint or CONCLAVE_ENDPOINT.", endpointList(env))
 	case failure.RetryAfter > 0:
-		return fmt.Sprintf("Try again in %v. %s", failure.RetryAfter, refusalAdvice(called, failure))
+		return fmt.Sprintf("Try again in %v. %s", failure.RetryAfter, rejectionAdvice(called, failure))
 	}
-	return refusalAdvice(called, failure)
+	return rejectionAdvice(called, failure)
 }
 
-// refusalAdvice is advice for a request that certainly had no effect.
-func refusalAdvice(called *cobra.Command, failure *client.Error) string {
+// rejectionAdvice is advice for a request that certainly had no effect.
+func rejectionAdvice(called *cobra.Command, failure *client.Error) string {
 	remedy := remedies[failure.Code]
 	switch {
 	case failure.Code == client.CodeSchema:
@@ -138,8 +139,8 @@ func refusalAdvice(called *cobra.Command, failure *client.Error) string {
 	return remedy
 }
 
-// readFirst names the command that shows what a failed command tried to change.
-func readFirst(called *cobra.Command) string {
+// readBeforeRetryAdvice names the command that shows what a failed command tried to change.
+func readBeforeRetryAdvice(called *cobra.Command) string {
 	return "Read the current state before you write again: {conclave} " + cmp.Or(hint(called, ReadCommand), "list NAMESPACE")
 }
 

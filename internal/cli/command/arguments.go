@@ -21,7 +21,7 @@ func ExactArgs(n int, want string) cobra.PositionalArgs {
 	}
 }
 
-// ErrArgumentMissing follows the name of a required argument.
+// ErrArgumentMissing reports a missing argument. Wrap it after the argument's name, as in "KEY is missing".
 var ErrArgumentMissing = errors.New("is missing")
 
 // ArgsFromUsage requires the arguments that cmd.Use names before its first flag. Those in brackets are optional.

@@ -51,7 +51,8 @@ func (env *Env) warnOfUnusedContext(flag, variable string, urls []string, usesKu
 	}
 	named := env.Getenv("CONCLAVE_CONTEXT")
 	name := cmp.Or(named, saved.Current)
-	// The current context is only a default, so a flag or the plugin's name replaces it without a word.
+	// The current context is only a default. A flag, or running as the kubectl plugin, overrides it without a
+	// warning.
 	chosenNow := usesKube || env.Changed(flag)
 	if name == "" || named == "" && chosenNow {
 		return
@@ -67,7 +68,7 @@ func (env *Env) warnOfUnusedContext(flag, variable string, urls []string, usesKu
 	env.WarnOnce(unused + " is not used: " + env.whyNoContext(flag, variable, urls, usesKube))
 }
 
-// whyNoContext says where the command goes instead, and how to settle that.
+// whyNoContext explains where the command goes instead of the selected context, and how to resolve the conflict.
 func (env *Env) whyNoContext(flag, variable string, urls []string, usesKube bool) string {
 	if usesKube {
 		return "this command reaches a RaftCluster through kubectl; unset the variable"

@@ -14,9 +14,10 @@ import (
 )
 
 const (
-	// completionTime limits a completion's requests, and completionItems its keys.
-	completionTime  = time.Second
-	completionItems = 100
+	// completionTimeout limits the requests of one shell completion.
+	completionTimeout = time.Second
+	// completionItemsMax limits the keys that a completion offers.
+	completionItemsMax = 100
 )
 
 // CompleteNames makes cmd complete the NAMESPACE in its usage line, and its release flags.
@@ -31,25 +32,26 @@ func CompleteNames(env *Env, cmd *cobra.Command) {
 	if at < 0 {
 		return
 	}
-	cmd.ValidArgsFunction = func(cmd *cobra.Command, args []string, begun string) (offered []cobra.Completion, directive cobra.ShellCompDirective) {
+	cmd.ValidArgsFunction = func(cmd *cobra.Command, args []string, toComplete string) (offered []cobra.Completion, directive cobra.ShellCompDirective) {
 		if len(args) == at && words[at] == "NAMESPACE" {
-			return namespacesWith(env, cmd, begun), cobra.ShellCompDirectiveNoFileComp
+			return completeNamespaces(env, cmd, toComplete), cobra.ShellCompDirectiveNoFileComp
 		}
 		if others != nil {
-			offered, directive = others(cmd, args, begun)
+			offered, directive = others(cmd, args, toComplete)
 		}
 		if len(args) == at { // the namespace is optional, so the next argument may be meant
-			offered = append(namespacesWith(env, cmd, begun), offered...)
+			offered = append(completeNamespaces(env, cmd, toComplete), offered...)
 		}
 		return offered, directive
 	}
 }
 
-func namespacesWith(env *Env, cmd *cobra.Command, begun string) (offered []cobra.Completion) {
+func completeNamespaces(env *Env, cmd *cobra.Command, toComplete string) (offered []cobra.Completion) {
 	QueryForCompletion(env, cmd, func(ctx context.Context, c *client.Client) {
-		namespaces, _ := c.Namespaces(ctx, client.ReadOptions{Consistency: client.Local}) // none without an answer
+		// An error offers nothing.
+		namespaces, _ := c.Namespaces(ctx, client.ReadOptions{Consistency: client.Local})
 		for _, one := range namespaces {
-			if strings.HasPrefix(one.Namespace, begun) {
+			if strings.HasPrefix(one.Namespace, toComplete) {
 				offered = append(offered, one.Namespace)
 			}
 		}
@@ -59,14 +61,15 @@ func namespacesWith(env *Env, cmd *cobra.Command, begun string) (offered []cobra
 
 // CompleteRelease completes a release of the namespace in the first argument.
 func CompleteRelease(env *Env) cobra.CompletionFunc {
-	return func(cmd *cobra.Command, args []string, begun string) (offered []cobra.Completion, _ cobra.ShellCompDirective) {
+	return func(cmd *cobra.Command, args []string, toComplete string) (offered []cobra.Completion, _ cobra.ShellCompDirective) {
 		if len(args) == 0 {
 			return nil, cobra.ShellCompDirectiveNoFileComp
 		}
 		QueryForCompletion(env, cmd, func(ctx context.Context, c *client.Client) {
-			releases, _ := c.Releases(ctx, args[0], client.ReleaseOptions{ReadOptions: client.ReadOptions{Consistency: client.Local}}) // none without an answer
+			// An error offers nothing.
+			releases, _ := c.Releases(ctx, args[0], client.ReleaseOptions{ReadOptions: client.ReadOptions{Consistency: client.Local}})
 			for _, one := range releases {
-				if strings.HasPrefix(one.Name, begun) {
+				if strings.HasPrefix(one.Name, toComplete) {
 					offered = append(offered, one.Name)
 				}
 			}
@@ -76,19 +79,19 @@ func CompleteRelease(env *Env) cobra.CompletionFunc {
 }
 
 // CompleteKey completes the KEY of "NAMESPACE KEY", up to the next slash.
-func (env *Env) CompleteKey(cmd *cobra.Command, args []string, begun string) ([]cobra.Completion, cobra.ShellCompDirective) {
+func (env *Env) CompleteKey(cmd *cobra.Command, args []string, toComplete string) ([]cobra.Completion, cobra.ShellCompDirective) {
 	if len(args) != 1 {
 		return nil, cobra.ShellCompDirectiveNoFileComp
 	}
-	return keysUnder(env, cmd, args[0], begun)
+	return keysUnder(env, cmd, args[0], toComplete)
 }
 
 // CompleteKeyAndFile completes "NAMESPACE KEY FILE".
-func (env *Env) CompleteKeyAndFile(cmd *cobra.Command, args []string, begun string) ([]cobra.Completion, cobra.ShellCompDirective) {
+func (env *Env) CompleteKeyAndFile(cmd *cobra.Command, args []string, toComplete string) ([]cobra.Completion, cobra.ShellCompDirective) {
 	if len(args) == 2 {
 		return nil, cobra.ShellCompDirectiveDefault
 	}
-	return env.CompleteKey(cmd, args, begun)
+	return env.CompleteKey(cmd, args, toComplete)
 }
 
 // CompleteSchema completes a prefix that has a schema.
@@ -96,7 +99,8 @@ func CompleteSchema(env *Env) cobra.CompletionFunc {
 	return func(cmd *cobra.Command, args []string, _ string) (offered []cobra.Completion, _ cobra.ShellCompDirective) {
 		if len(args) == 1 {
 			QueryForCompletion(env, cmd, func(ctx context.Context, c *client.Client) {
-				schemas, _ := c.Schemas(ctx, args[0], client.ReadOptions{Consistency: client.Local}) // none without an answer
+				// An error offers nothing.
+				schemas, _ := c.Schemas(ctx, args[0], client.ReadOptions{Consistency: client.Local})
 				for _, one := range schemas {
 					offered = append(offered, one.Prefix)
 				}
@@ -107,23 +111,24 @@ func CompleteSchema(env *Env) cobra.CompletionFunc {
 }
 
 // CompletePrefix completes the value of --prefix.
-func (env *Env) CompletePrefix(cmd *cobra.Command, args []string, begun string) ([]cobra.Completion, cobra.ShellCompDirective) {
+func (env *Env) CompletePrefix(cmd *cobra.Command, args []string, toComplete string) ([]cobra.Completion, cobra.ShellCompDirective) {
 	if len(args) == 0 {
 		return nil, cobra.ShellCompDirectiveNoFileComp
 	}
-	return keysUnder(env, cmd, args[0], begun)
+	return keysUnder(env, cmd, args[0], toComplete)
 }
 
-func keysUnder(env *Env, cmd *cobra.Command, namespace, begun string) (offered []cobra.Completion, _ cobra.ShellCompDirective) {
+// keysUnder completes a key of the namespace up to the next slash.
+func keysUnder(env *Env, cmd *cobra.Command, namespace, toComplete string) (offered []cobra.Completion, _ cobra.ShellCompDirective) {
 	directive := cobra.ShellCompDirectiveNoFileComp
 	QueryForCompletion(env, cmd, func(ctx context.Context, c *client.Client) {
 		page, err := c.List(ctx, namespace, client.ListOptions{
-			ReadOptions: client.ReadOptions{Consistency: client.Local}, Prefix: begun, Delimiter: "/", Limit: completionItems,
+			ReadOptions: client.ReadOptions{Consistency: client.Local}, Prefix: toComplete, Delimiter: "/", Limit: completionItemsMax,
 		})
 		if err != nil {
 			return
 		}
-		offered = page.Prefixes // which go on: no space is put behind them
+		offered = page.Prefixes // The user keeps typing after a prefix, so the shell must not add a space.
 		if len(offered) > 0 {
 			directive |= cobra.ShellCompDirectiveNoSpace
 		}
@@ -145,12 +150,12 @@ func QueryForCompletion(env *Env, cmd *cobra.Command, ask func(context.Context, 
 		return
 	}
 	c, err := env.Login.newClient(client.Options{Endpoints: env.Endpoints, HTTPClient: &http.Client{Transport: transport},
-		AttemptTimeout: completionTime / time.Duration(max(1, len(env.Endpoints))), Attempts: len(env.Endpoints)})
+		AttemptTimeout: completionTimeout / time.Duration(max(1, len(env.Endpoints))), Attempts: len(env.Endpoints)})
 	if err != nil {
 		return
 	}
 	defer c.Close()
-	ctx, cancel := context.WithTimeout(cmd.Context(), completionTime)
+	ctx, cancel := context.WithTimeout(cmd.Context(), completionTimeout)
 	defer cancel()
 	ask(ctx, c)
 }

@@ -17,10 +17,10 @@ import (
 const (
 	// attemptsMax limits the attempts of a request. --timeout usually ends them sooner.
 	attemptsMax = 10_000
-	// pauseMax is the longest pause between two attempts.
-	pauseMax = time.Second
-	// dialTime limits connecting to one endpoint.
-	dialTime = 3 * time.Second
+	// backoffMax is the longest delay between two attempts.
+	backoffMax = time.Second
+	// dialTimeout limits connecting to one endpoint.
+	dialTimeout = 3 * time.Second
 )
 
 // Open returns a client for the cluster, which the caller closes. It also turns the times
@@ -32,7 +32,7 @@ func (env *Env) Open() (*client.Client, error) {
 	}
 	ctx, cancel := context.WithTimeout(env.Cmd.Context(), env.Timeout)
 	defer cancel()
-	if err := cmp.Or(env.checkReasonKept(ctx, c), env.resolvePoints(ctx, c)); err != nil {
+	if err := cmp.Or(env.checkReasonSupported(ctx, c), env.resolvePoints(ctx, c)); err != nil {
 		c.Close()
 		return nil, err
 	}
@@ -53,27 +53,27 @@ func (env *Env) open() (*client.Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	told := false
-	patience := cmp.Or(env.RetryNote, fmt.Sprintf("retrying for %v", env.Timeout))
+	retryNoted := false
+	retryNote := cmp.Or(env.RetryNote, fmt.Sprintf("retrying for %v", env.Timeout))
 	c, err := env.Login.newClient(client.Options{
-		Endpoints: env.Endpoints, HTTPClient: &http.Client{Transport: transport}, Attempts: attemptsMax, PauseMax: pauseMax,
-		OnWarning: env.passWarning,
+		Endpoints: env.Endpoints, HTTPClient: &http.Client{Transport: transport}, Attempts: attemptsMax, PauseMax: backoffMax,
+		OnWarning: env.printNodeWarning,
 		OnPending: func(namespace, channel, prefix string) { env.pending.Store(Pending{namespace, channel, prefix}, true) },
 		OnRetry: func(failure *client.Error, _ time.Duration) {
-			if env.dropKey != nil && noRoomForKey(failure) {
+			if env.dropKey != nil && isKeyCapacityError(failure) {
 				env.dropKey()
 				return
 			}
-			if !told {
-				env.Notef("%v; %s", Message(failure), patience)
+			if !retryNoted {
+				env.Notef("%v; %s", Message(failure), retryNote)
 			}
-			told = true
+			retryNoted = true
 		},
 	})
 	if err != nil {
 		return nil, fmt.Errorf("--endpoint or CONCLAVE_ENDPOINT: %w", err)
 	}
-	env.compareEndpoints(transport, env.passWarning)
+	env.compareEndpoints(transport, env.printNodeWarning)
 	env.Connected = true
 	return c, nil
 }
@@ -82,7 +82,7 @@ func (env *Env) open() (*client.Client, error) {
 func (env *Env) Transport() (*http.Transport, error) {
 	transport := http.DefaultTransport.(*http.Transport).Clone()
 	dialer := client.NewDialer()
-	dialer.Timeout = dialTime
+	dialer.Timeout = dialTimeout
 	transport.DialContext = dialer.DialContext
 	if env.Kube.Tunnel != nil {
 		transport.Proxy, transport.DialContext = nil, env.Kube.Tunnel.DialContext
@@ -123,13 +123,15 @@ func (env *Env) Write(ctx context.Context, write func(Conn) (revision uint64, er
 	return env.ShowRevision(revision)
 }
 
-// OpenForAgent returns a client that gives up after two rounds. The agent reports the failure and retries.
-// An agent that has copies may start before its CA file exists.
+// OpenForAgent returns a client that gives up after trying each endpoint twice. The agent reports the failure
+// and retries. If hasCopies is set, the agent can start from a local copy of its document, so the CA file
+// needn't exist yet.
 func OpenForAgent(env *Env, hasCopies bool, a *agent.Agent) (*client.Client, error) {
 	if err := env.ReachCluster("endpoint", "CONCLAVE_ENDPOINT", env.Endpoints); err != nil {
 		return nil, err
 	}
-	if env.Kube.Tunnel != nil && os.Getpid() == 1 { // The reaper would take kubectl's exit codes.
+	// The agent's zombie reaper would consume kubectl's exit status.
+	if env.Kube.Tunnel != nil && os.Getpid() == 1 {
 		return nil, errors.New("as process 1, the agent can't connect through kubectl; pass --endpoint")
 	}
 	if err := env.logIn(); err != nil {
@@ -143,13 +145,13 @@ func OpenForAgent(env *Env, hasCopies bool, a *agent.Agent) (*client.Client, err
 	transport := agent.NewTransport(env.Transport)
 	env.compareEndpoints(transport, a.Warn)
 	return env.Login.newClient(client.Options{
-		Endpoints: env.Endpoints, HTTPClient: &http.Client{Transport: transport}, Attempts: 2 * len(env.Endpoints), PauseMax: pauseMax,
+		Endpoints: env.Endpoints, HTTPClient: &http.Client{Transport: transport}, Attempts: 2 * len(env.Endpoints), PauseMax: backoffMax,
 		OnWarning: a.Warn, OnRetry: a.NoteRetry,
 	})
 }
 
-// EachEntry streams a listing. --timeout limits each wait for the cluster, so neither a
-// long listing nor a slow visitor runs into it.
+// EachEntry calls visit for each entry of a listing. --timeout limits each wait for the next entry, so neither a
+// long listing nor a slow visit causes a timeout.
 func (env *Env) EachEntry(ctx context.Context, c *client.Client, namespace string, o client.ListOptions, visit func(*client.Entry) error) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -174,7 +176,8 @@ func (env *Env) EachEntry(ctx context.Context, c *client.Client, namespace strin
 	return nil
 }
 
-// ConnectionFlags returns the given flags that a printed command needs to reach the same cluster as the same caller.
+// ConnectionFlags formats the connection and credential flags that the user passed, each after a space. A
+// suggested command needs them to reach the same cluster as the same caller.
 func ConnectionFlags(env *Env) (line string) {
 	for _, flag := range []struct{ name, value string }{
 		{"endpoint", strings.Join(env.Endpoints, ",")}, {"ca", env.TLS.CA}, {"cert", env.TLS.Certificate}, {"cert-key", env.TLS.Key},
@@ -190,7 +193,7 @@ func ConnectionFlags(env *Env) (line string) {
 	return line
 }
 
-// GlobalFlags returns those of the named global flags that were given, for a printed command.
+// GlobalFlags formats each named global flag that the user passed, for use in a suggested command.
 func GlobalFlags(env *Env, names ...string) (line string) {
 	for _, flag := range env.GivenFlags(names...) {
 		if flag == env.Cmd.Root().Flag(flag.Name) { // not a subcommand's own flag of that name

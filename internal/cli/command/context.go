@@ -16,7 +16,8 @@ import (
 
 const contextsBytesMax = 1 << 20
 
-// SavedContext is the way to one cluster. It names files, and holds no secret.
+// SavedContext holds the connection settings for one cluster. It stores the names of credential files, never a
+// secret.
 type SavedContext struct {
 	Name      string   `json:"name"`
 	Endpoints []string `json:"endpoints"`
@@ -33,7 +34,8 @@ type Contexts struct {
 	path     string
 }
 
-// ReadContexts returns no contexts if the user has no such file, or no home directory.
+// ReadContexts reads the user's saved contexts. The result is empty if the file or the home directory doesn't
+// exist.
 func (env *Env) ReadContexts() (*Contexts, error) {
 	saved := &Contexts{}
 	if sessions := login.OpenStore(env.Getenv).Path; sessions != "" {
@@ -61,7 +63,7 @@ func (c *Contexts) Write() error {
 	return cmp.Or(os.MkdirAll(filepath.Dir(c.path), 0o700), atomicfile.Write(c.path, append(data, '\n')))
 }
 
-// Find returns the place of a context.
+// Find returns the index of the named context.
 func (c *Contexts) Find(name string) (int, error) {
 	for i := range c.Contexts {
 		if c.Contexts[i].Name == name {
@@ -71,8 +73,9 @@ func (c *Contexts) Find(name string) (int, error) {
 	return -1, fmt.Errorf("no context is named %q; list them with: conclave context list", name)
 }
 
-// ApplyContext takes from the selected context what no flag or variable gives. If one of
-// those names the cluster, it takes nothing, so that no token goes to another cluster.
+// ApplyContext fills in the connection settings that no flag or variable sets from the selected context. If a
+// flag or variable names the cluster, it ignores the context, so that the context's token never goes to another
+// cluster.
 func (env *Env) ApplyContext() error {
 	name := env.Getenv("CONCLAVE_CONTEXT")
 	if env.noContext || env.Changed("endpoint") || env.Getenv("CONCLAVE_ENDPOINT") != "" || env.kubeRequested() || strings.HasPrefix(env.Name, "kubectl-") {

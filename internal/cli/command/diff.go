@@ -13,7 +13,7 @@ import (
 	"github.com/conclave-dev/conclave/pkg/client"
 )
 
-// SGR parameters of the lines of a diff.
+// These are the ANSI SGR parameters that style the lines of a diff.
 const (
 	plain = ""
 	bold  = "1"
@@ -32,7 +32,7 @@ type DiffPrinter struct {
 // NewDiffPrinter returns a printer to env.Stdout or env.Stderr. The caller must call Flush.
 func NewDiffPrinter(env *Env, stream io.Writer) *DiffPrinter {
 	if escaping, ok := stream.(*escapingWriter); ok {
-		stream = escaping.to // line escapes the text, but not its colours
+		stream = escaping.to // DiffPrinter.line escapes the text itself, so that the colour codes survive.
 	}
 	supported := env.Getenv("TERM") != "dumb" && (runtime.GOOS != "windows" || env.Getenv("WT_SESSION") != "")
 	return &DiffPrinter{env, bufio.NewWriter(stream), IsTerminal(stream) && supported && env.Getenv("NO_COLOR") == ""}

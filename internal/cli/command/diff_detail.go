@@ -16,17 +16,18 @@ import (
 )
 
 const (
-	// longLine is the length from which a reader can't find a change by eye.
+	// longLine is the line length above which a change is hard to spot.
 	longLine = 160
 	// detailsMax limits the details of one run of changed lines.
 	detailsMax = 20
-	// subtleBytes is the most that a look-alike or a combining accent changes.
+	// subtleBytes is the largest change, in bytes, that may be a look-alike character or a combining accent.
 	subtleBytes = 4
 )
 
 var diffWords = regexp.MustCompile(`[^, \t\n]*[, \t\n]`)
 
-// asText returns a value as a diff shows it. Bytes of 8-bit encodings stay, and are printed as escapes.
+// asText decodes a value for a diff. ok is false for binary data. Bytes of 8-bit encodings are left as they are,
+// and later printed as escapes.
 func asText(value []byte) (text, encoding string, ok bool) {
 	encoding = textfile.WideEncoding(value)
 	if encoding != "" {
@@ -52,7 +53,7 @@ func commonPrefix(a, b []byte) (n int) {
 	return n
 }
 
-// Visible escapes the characters that have no shape, or that look like a space.
+// Visible escapes the characters that are invisible or that look like a space.
 func Visible(text string) string {
 	var out strings.Builder
 	for _, r := range escapeLine(text) {
@@ -65,7 +66,8 @@ func Visible(text string) string {
 	return out.String()
 }
 
-// printDetails names the changed words of replaced lines, where the lines don't show them well.
+// printDetails prints the words that changed between removed and added lines, if a line is long or the change is
+// subtle.
 func (p *DiffPrinter) printDetails(removed, added string) {
 	if removed == "" || added == "" {
 		return
@@ -78,7 +80,7 @@ func (p *DiffPrinter) printDetails(removed, added string) {
 	}
 	for _, d := range lcs.DiffLines(old, now) {
 		was, is, name := strings.Join(old[d.Start:d.End], ""), strings.Join(now[d.ReplStart:d.ReplEnd], ""), ""
-		if !long && !subtle([]byte(was), []byte(is)) {
+		if !long && !isSubtleChange([]byte(was), []byte(is)) {
 			continue
 		}
 		shown++
@@ -93,8 +95,9 @@ func (p *DiffPrinter) printDetails(removed, added string) {
 	}
 }
 
-// subtle reports whether two texts differ only in blanks, or in one short place beyond ASCII.
-func subtle(a, b []byte) bool {
+// isSubtleChange reports whether two texts differ only in blanks, or in one short span with non-ASCII bytes. It
+// modifies a and b.
+func isSubtleChange(a, b []byte) bool {
 	for range 2 { // Cut the common start, and then the common end.
 		n := commonPrefix(a, b)
 		a, b = a[n:], b[n:]

@@ -1,4 +1,4 @@
-// Package command holds what all commands share. Env is one run of the command line: streams,
+// Package command holds the code that all commands share. Env is one run of the command line: streams,
 // global flags and credentials. Run functions use it to connect and to print.
 //
 // The package knows no command by name. A command adds its own error advice with WithHints.
@@ -6,7 +6,7 @@
 //	env.go                   Env
 //	arguments.go             positional arguments, RunE, usage errors
 //	flags.go, size.go        flags of several commands
-//	tidy.go                  white space and letter case in flags
+//	normalize.go             white space and letter case in flags
 //	complete.go, help.go     shell completion; groups of flags in the help
 //	connect.go, adapter.go   clients for the client ports
 //	login.go, kube.go        credentials; reaching a RaftCluster through kubectl

@@ -41,7 +41,7 @@ func RunEditor(ctx context.Context, env *Env, file string, value []byte) ([]byte
 	return trimAddedNewline(value, edited), err
 }
 
-// trimAddedNewline removes the LF or CRLF that an editor appended to a value without one.
+// trimAddedNewline removes the LF or CRLF that an editor appended to a value that had no final newline.
 func trimAddedNewline(before, after []byte) []byte {
 	trimmed, ended := bytes.CutSuffix(after, []byte("\n"))
 	if !ended || len(before) == 0 {

@@ -25,10 +25,12 @@ type Env struct {
 	// TLS applies to every https URL, including operations ports.
 	TLS     client.TLSFiles
 	Timeout time.Duration
-	// Output is the value of --output. documents counts the YAML documents printed.
-	Output    OutputFormat
+	// Output is the value of --output.
+	Output OutputFormat
+	// documents counts the YAML documents printed.
 	documents int
-	// Sensitive holds the prefixes that replies have named. Output hides their values unless Reveal is set.
+	// Sensitive collects the sensitive prefixes that responses have named. The output hides their values unless
+	// Reveal is set.
 	Sensitive client.Sensitive
 	Reveal    bool
 	// RetryNote replaces "retrying for TIMEOUT" in the first retry message.
@@ -39,28 +41,29 @@ type Env struct {
 	Resumable bool
 	// AdminByDefault lets the command use the admin token from the environment without --admin.
 	AdminByDefault bool
-	// Advise, if set, returns the advice for an error that is no client.Error.
+	// Advise, if set, returns the advice for errors other than client.Error.
 	Advise func(error) string
-	// generatedKey is the idempotency key that WithIdempotencyKey gave the last write. While that
-	// write runs, dropKey ends its retries.
+	// generatedKey is the idempotency key that WithIdempotencyKey generated for the last write.
 	generatedKey string
-	dropKey      func()
+	// dropKey cancels that write's retries, so that it can be resent without the key. It is nil between writes.
+	dropKey func()
 	// RepeatFlags are the flags that make a second run send the same request as that write.
 	RepeatFlags string
-	// reason is the value of --reason. points are the flags that may hold a time.
+	// reason is the value of --reason.
 	reason string
+	// points lists the flags that take a revision or a time.
 	points []*RevisionPoint
 	// Cmd is the running command.
 	Cmd   *cobra.Command
 	Login Credentials
-	// warned holds the warnings of nodes that were printed.
+	// warned is the set of warnings that WarnOnce has printed.
 	warned sync.Map
 	Kube   KubeTarget
-	// pending holds the Pending channels that replies have named.
+	// pending is the set of Pending channels that responses have named.
 	pending sync.Map
 	// checksSyntax is set once CheckValue has run.
 	checksSyntax atomic.Bool
-	// skipped holds the keys of SkipCheck, as the warnings of a dry run name them.
+	// skipped is the set of keys passed to SkipCheck, formatted as in a node's warnings.
 	skipped sync.Map
 	// noContext is set once ApplyContext has nothing more to do.
 	noContext bool
@@ -82,7 +85,7 @@ func (env *Env) Changed(flag string) bool { return env.Cmd != nil && env.Cmd.Fla
 // NArg returns the number of positional arguments. It distinguishes an omitted argument from an empty one.
 func (env *Env) NArg() int { return env.Cmd.Flags().NArg() }
 
-// GivenFlags returns those of the named flags that the user passed.
+// GivenFlags returns each named flag that the user passed.
 func (env *Env) GivenFlags(names ...string) (given []*pflag.Flag) {
 	for _, name := range names {
 		if env.Cmd != nil && env.Cmd.Flags().Changed(name) {
@@ -92,7 +95,7 @@ func (env *Env) GivenFlags(names ...string) (given []*pflag.Flag) {
 	return given
 }
 
-// Program holds what a run takes from its process. Tests supply their own.
+// Program holds the process's name, environment, streams and clock. Tests supply their own.
 type Program struct {
 	// Name is the executable's file name.
 	Name    string
@@ -101,7 +104,7 @@ type Program struct {
 	Getenv         func(name string) string
 	Stdin          io.Reader
 	Stdout, Stderr io.Writer
-	// RawOut and RawErr are out and err without escaping, for editors, kubectl and progress bars.
+	// RawOut and RawErr are Stdout and Stderr without escaping, for editors, kubectl and progress bars.
 	RawOut, RawErr io.Writer
 	// Now is the clock for progress lines.
 	Now func() time.Time

@@ -9,9 +9,8 @@ import (
 	"unicode/utf8"
 )
 
-// escape replaces whatever could move a terminal's cursor or reorder its text with Go
-// escapes such as \x1b: control characters, bidirectional controls and invalid UTF-8.
-// It leaves the characters in keep.
+// escape replaces control characters, bidirectional controls and invalid UTF-8 with Go escapes such as \x1b,
+// because they could move a terminal's cursor or reorder its text. It leaves the characters in keep unchanged.
 func escape(text, keep string) string {
 	var out strings.Builder
 	for len(text) > 0 {
@@ -70,8 +69,8 @@ func (w *escapingWriter) flush() {
 // IsTerminal reports whether the underlying stream is a terminal.
 func (w *escapingWriter) IsTerminal() bool { return IsTerminal(w.to) }
 
-// EscapeStreams makes standard error safe to read, and standard output too if it is a
-// terminal. Piped output keeps its bytes. The caller runs flush at the end.
+// EscapeStreams escapes control characters on standard error, and on standard output if it is a terminal. Piped
+// output keeps its bytes. The caller must call flush at the end.
 func (p *Program) EscapeStreams() (flush func()) {
 	p.RawOut, p.RawErr = p.Stdout, p.Stderr
 	out, err := &escapingWriter{to: p.Stdout}, &escapingWriter{to: p.Stderr}

@@ -82,7 +82,7 @@ func IdempotencyFlag(cmd *cobra.Command, key *string) {
 // CompleteFlag sets the completion of a flag's value.
 func CompleteFlag(cmd *cobra.Command, flag string, values cobra.CompletionFunc) {
 	if err := cmd.RegisterFlagCompletionFunc(flag, values); err != nil {
-		panic("conclave: " + err.Error()) // the flag was added a line before
+		panic("conclave: " + err.Error()) // a programming error, such as an undeclared flag
 	}
 }
 
@@ -104,7 +104,7 @@ func (n *ReleaseName) String() string { return string(*n) }
 // Type implements pflag.Value.
 func (n *ReleaseName) Type() string { return "string" }
 
-// ReleaseFlag adds a flag that names a release in place of the flag revision.
+// ReleaseFlag adds a flag that names a release. revision is the name of the flag that it excludes.
 func ReleaseFlag(cmd *cobra.Command, name *string, flag, revision, usage string) {
 	cmd.Flags().Var((*ReleaseName)(name), flag, usage)
 	cmd.MarkFlagsMutuallyExclusive(flag, revision)

@@ -20,7 +20,7 @@ func GroupFlags(cmd *cobra.Command, title string, names ...string) {
 	cmd.Annotations[groupsAnnotation] += title + ":" + strings.Join(names, " ") + "\n"
 }
 
-// ShortenHelp moves the flags of all commands from each help into the topic "connection".
+// ShortenHelp moves the global flags out of each command's help, into the help topic "connection".
 func ShortenHelp(root *cobra.Command) {
 	root.SetUsageTemplate(strings.NewReplacer(
 		"Flags:\n{{.LocalFlags.FlagUsages | trimTrailingWhitespaces}}", "{{flagSections .}}",
@@ -34,7 +34,8 @@ func ShortenHelp(root *cobra.Command) {
 	root.AddCommand(topic)
 }
 
-// flagSections returns the help of cmd's own flags, and of those that it has from a parent below the root.
+// flagSections formats the help for cmd's flags, group by group. It includes inherited flags, but lists the
+// global flags only for the root.
 func flagSections(cmd *cobra.Command) string {
 	var text strings.Builder
 	grouped := map[string]bool{}

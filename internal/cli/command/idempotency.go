@@ -8,9 +8,9 @@ import (
 	"github.com/conclave-dev/conclave/pkg/client"
 )
 
-// WithIdempotencyKey runs a write that takes its idempotency key from *key. If the user gave none, it
-// generates one, so the write can be retried and a late copy does nothing. If the cluster
-// has no room for a generated key, the write goes without one.
+// WithIdempotencyKey runs a write that reads its idempotency key from *key. If *key is empty, it generates a
+// key, so that the write can be retried and a delayed duplicate has no effect. If the cluster lacks the capacity
+// to store a generated key, the write is repeated without a key.
 func WithIdempotencyKey[T any](ctx context.Context, env *Env, key *string, write func(context.Context) (T, error)) (T, error) {
 	if *key != "" {
 		return write(ctx)
@@ -21,15 +21,15 @@ func WithIdempotencyKey[T any](ctx context.Context, env *Env, key *string, write
 	env.generatedKey, env.dropKey = *key, cancel
 	result, err := write(attempt)
 	env.dropKey = nil
-	if !noRoomForKey(err) {
+	if !isKeyCapacityError(err) {
 		return result, err
 	}
 	*key, env.generatedKey = "", ""
 	return write(ctx)
 }
 
-// noRoomForKey reports whether a write was certainly not applied and may succeed without a key.
-func noRoomForKey(err error) bool {
+// isKeyCapacityError reports whether a write was certainly not applied and may succeed without a key.
+func isKeyCapacityError(err error) bool {
 	return !errors.Is(err, client.ErrOutcomeUnknown) && (errors.Is(err, client.CodeIdempotencyFull) || errors.Is(err, client.CodeMemoryFull))
 }
 

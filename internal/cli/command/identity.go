@@ -11,7 +11,7 @@ import (
 	"github.com/conclave-dev/conclave/pkg/client"
 )
 
-// IdentityTimeout is how long a silent node may delay the comparison of clusters.
+// IdentityTimeout is how long an unresponsive node may delay the check that all nodes belong to one cluster.
 const IdentityTimeout = 250 * time.Millisecond
 
 // ClusterIdentity identifies the cluster of a node or a backup.

@@ -126,7 +126,8 @@ func ReadPEM(name string) ([]byte, error) {
 // errDeclined ends a command that the user didn't confirm.
 var errDeclined = errors.New("nothing was changed: answer yes, or pass --yes")
 
-// Ask names the cluster, and puts a question on standard error. It returns errDeclined unless the answer is yes.
+// Ask prints the cluster's name and a question on standard error. It returns errDeclined unless the user answers
+// yes.
 func (env *Env) Ask(question string) error {
 	fmt.Fprintf(env.Stderr, "Cluster: %s\n%s [y/N] ", escapeLine(env.ClusterName()), question)
 	answer, err := bufio.NewReader(io.LimitReader(env.Stdin, 100)).ReadString('\n')

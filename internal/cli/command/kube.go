@@ -14,7 +14,7 @@ import (
 	"github.com/conclave-dev/conclave/internal/cli/kubectl"
 )
 
-// clusterCA stands for the CA file when the CA comes from Kubernetes.
+// clusterCA is a placeholder for the CA's file name when the CA comes from Kubernetes.
 const clusterCA = "the RaftCluster's CA ConfigMap"
 
 var kubeFlags = []string{"cluster", "namespace", "context", "kubeconfig", "service-account"}
@@ -23,7 +23,7 @@ var kubeFlags = []string{"cluster", "namespace", "context", "kubeconfig", "servi
 type KubeTarget struct {
 	name, Account string
 	config        kubectl.Config
-	// TokenLifetime applies to the tokens of account.
+	// TokenLifetime is the lifetime of the tokens requested for the ServiceAccount in Account.
 	TokenLifetime time.Duration
 
 	Cluster *kubectl.Cluster
@@ -64,8 +64,8 @@ func (k *KubeTarget) Advice() string {
 
 func (env *Env) kubeRequested() bool { return len(env.GivenFlags(kubeFlags...)) > 0 }
 
-// UsesKube decides between a RaftCluster and urls, which come from the named flag,
-// the named variable or the default.
+// UsesKube reports whether the command should reach a RaftCluster through kubectl instead of connecting to urls.
+// The urls come from the named flag, the named variable or the default.
 func UsesKube(env *Env, flag, variable string, urls []string) (bool, error) {
 	kube, direct := env.GivenFlags(kubeFlags...), len(env.GivenFlags(flag)) > 0
 	switch {
@@ -80,14 +80,15 @@ func UsesKube(env *Env, flag, variable string, urls []string) (bool, error) {
 		return false, nil
 	}
 	// A script that relies on the default address must not write to another cluster.
-	if conn, err := net.DialTimeout("tcp", strings.TrimPrefix(urls[0], "http://"), dialTime); err == nil {
+	if conn, err := net.DialTimeout("tcp", strings.TrimPrefix(urls[0], "http://"), dialTimeout); err == nil {
 		env.Warnf("using the local server at %s; for a RaftCluster, pass --cluster or -n", urls[0])
 		return false, conn.Close()
 	}
 	return true, nil
 }
 
-// NamespaceHint explains -n if a failed command may have got it in place of the argument NAMESPACE.
+// NamespaceHint returns an explanation of -n if the user may have confused it with the argument NAMESPACE, or
+// else "".
 func NamespaceHint(env *Env, called *cobra.Command, err error) string {
 	flags := called.Flags()
 	if !flags.Changed("namespace") || !strings.Contains(called.Use, "NAMESPACE") {
@@ -102,7 +103,7 @@ func NamespaceHint(env *Env, called *cobra.Command, err error) string {
 		called.Parent().CommandPath(), called.Use)
 }
 
-// Kubectl says how to run kubectl for the flags of this command.
+// Kubectl returns the kubectl configuration from the command's flags.
 func (env *Env) Kubectl() kubectl.Config {
 	config := env.Kube.config
 	config.Stderr = env.RawErr
@@ -112,7 +113,8 @@ func (env *Env) Kubectl() kubectl.Config {
 	return config
 }
 
-// ReachCluster opens the tunnel, if the command is meant for a RaftCluster.
+// ReachCluster selects the command's cluster: it applies the saved context if flag is "endpoint", and opens a
+// kubectl tunnel if the target is a RaftCluster. The parameters are as for UsesKube.
 func (env *Env) ReachCluster(flag, variable string, urls []string) (err error) {
 	k := &env.Kube
 	if k.Tunnel != nil {

@@ -21,8 +21,9 @@ type Credentials struct {
 	// contextFile is the token file of the saved context.
 	contextFile string
 
-	// Token is empty for a caller without one. renew is nil if the token can't change.
+	// Token is the bearer token, or "" if the caller has no token.
 	Token string
+	// renew returns the current token. It is nil if the token can't change.
 	renew func(context.Context) (string, error)
 	// SignedIn is set if Token comes from conclave login.
 	SignedIn bool
@@ -95,7 +96,8 @@ func checkLoginFlags(env *Env) error {
 	return RefuseEmpty(given)
 }
 
-// RefuseEmpty keeps an unset shell variable from selecting another identity or cluster.
+// RefuseEmpty returns an error if a flag has an empty value. This keeps an unset shell variable from selecting
+// another identity or cluster.
 func RefuseEmpty(flags []*pflag.Flag) error {
 	for _, flag := range flags {
 		if flag.Value.String() == "" {
@@ -159,7 +161,7 @@ func (l *Credentials) newClient(o client.Options) (*client.Client, error) {
 	return client.New(o)
 }
 
-// Denied reports whether a node refused the caller's credentials or rights.
+// Denied reports whether err is an authentication or authorization failure.
 func Denied(err error) bool {
 	return errors.Is(err, client.CodeUnauthenticated) || errors.Is(err, client.CodeUnknownKey) || errors.Is(err, client.CodeForbidden)
 }

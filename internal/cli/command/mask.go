@@ -8,13 +8,14 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// RevealFlag adds --reveal to a command that shows values without being asked for one.
+// RevealFlag adds --reveal. It is for commands, such as list and diff, that print values that the user didn't
+// name.
 func RevealFlag(env *Env, cmd *cobra.Command) {
 	cmd.Flags().BoolVar(&env.Reveal, "reveal", false, "show values under sensitive prefixes")
 }
 
-// Hides reports whether output must leave out a key's value. It knows the prefixes from the
-// replies so far, so ask after the request that read the key. Encode and DiffPrinter ask by themselves.
+// Hides reports whether the output must omit a key's value. It learns the sensitive prefixes from responses, so
+// call it after the request that read the key. Encode and DiffPrinter call it themselves.
 func (env *Env) Hides(key string) bool { return !env.Reveal && env.Sensitive.Covers("", key) }
 
 // HidesAny is Hides for a document that was rendered from many keys.

@@ -20,7 +20,7 @@ func Message(err error) string {
 	if !ok || failure.Code == "" {
 		return message
 	}
-	text := fmt.Sprintf("%s (%s)", escapeLine(cause(failure)), failure.Code)
+	text := fmt.Sprintf("%s (%s)", escapeLine(errorDetail(failure)), failure.Code)
 	// The end of --timeout or an interrupt adds nothing to a node's error.
 	ended := errors.Is(failure.Err, context.DeadlineExceeded) || errors.Is(failure.Err, context.Canceled)
 	if failure.Err != nil && !ended {
@@ -32,9 +32,9 @@ func Message(err error) string {
 	return strings.Replace(message, failure.Error(), text, 1)
 }
 
-// cause returns a node's detail without the parts that Advice prints: the remedy, which is
+// errorDetail returns a node's detail without the parts that Advice prints: the remedy, which is
 // in terms of HTTP, and the first schema violation.
-func cause(failure *client.Error) string {
+func errorDetail(failure *client.Error) string {
 	detail, _, _ := strings.Cut(failure.Detail, "; delete keys") // of disk_full
 	if text := remedy.ByCode[string(failure.Code)]; text != "" {
 		detail = strings.TrimSuffix(strings.Replace(detail, ". "+text, "", 1), text)

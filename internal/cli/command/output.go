@@ -63,7 +63,7 @@ func (env *Env) ShowLine(value any, words ...any) error {
 
 // ShowTable prints items as a table, or one document each. row returns an item's cells, separated by tabs.
 func ShowTable[T any](env *Env, header string, items []T, row func(T) string) error {
-	table := NewTable(env.Stdout) // an error stays until Flush
+	table := NewTable(env.Stdout) // Flush reports write errors.
 	if env.Output == OutputText {
 		fmt.Fprintln(table, header)
 	}
@@ -103,14 +103,14 @@ func (env *Env) Encode(value any) error {
 	return err
 }
 
-// written is the outcome of a write.
-type written struct {
+// writeResult is the JSON form of a write's result.
+type writeResult struct {
 	Revision uint64 `json:"revision"`
 }
 
 // ShowRevision prints the revision that a write made.
 func (env *Env) ShowRevision(revision uint64) error {
-	return env.ShowLine(written{revision}, revision)
+	return env.ShowLine(writeResult{revision}, revision)
 }
 
 // PrintLines prints lines on standard output, with their control characters escaped.

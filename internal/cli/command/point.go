@@ -66,7 +66,7 @@ func (env *Env) now() time.Time {
 
 // parseTime reads an age, a date with a time, or a time of day, which means its last occurrence.
 func parseTime(text string, now time.Time) (time.Time, error) {
-	if age, err := time.ParseDuration(tidyDuration(text)); err == nil && age >= 0 && text[0] != '+' {
+	if age, err := time.ParseDuration(normalizeDuration(text)); err == nil && age >= 0 && text[0] != '+' {
 		return now.Add(-age), nil
 	}
 	text = strings.Replace(strings.ToUpper(text), " ", "T", 1)
@@ -96,8 +96,8 @@ func parseTime(text string, now time.Time) (time.Time, error) {
 	return time.Time{}, errors.New("expected a revision, a local time such as 10:30, an age such as 1h, or a time such as 2026-12-24T03:17:00Z")
 }
 
-// RevisionPoint is a Point that Env.Open turns into a revision of the command's first
-// argument, a namespace.
+// RevisionPoint is a Point whose time Env.Open resolves to a revision. The command's first argument must be the
+// namespace.
 type RevisionPoint struct {
 	Point
 	// AllowZero accepts a time before the store's first write. To most commands, revision 0
@@ -143,11 +143,11 @@ func (env *Env) resolvePoints(ctx context.Context, c *client.Client) error {
 		if p.Time.IsZero() || *p.target != unresolved {
 			continue
 		}
-		var fresh client.ReadOptions
+		var readOpts client.ReadOptions
 		if f := env.Cmd.Flag("consistency"); f != nil && f.Value.String() == string(client.Local) {
-			fresh.Consistency = client.Local
+			readOpts.Consistency = client.Local
 		}
-		revision, err := c.RevisionAt(ctx, env.Cmd.Flags().Arg(0), p.Time, fresh)
+		revision, err := c.RevisionAt(ctx, env.Cmd.Flags().Arg(0), p.Time, readOpts)
 		if err != nil {
 			return err
 		}

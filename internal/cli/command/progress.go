@@ -4,30 +4,30 @@ import (
 	"time"
 )
 
-// progressPause is the time between two progress lines.
-const progressPause = 2 * time.Second
+// progressInterval is the time between two progress lines.
+const progressInterval = 2 * time.Second
 
 // Progress reports the number of finished keys on standard error.
 type Progress struct {
 	env *Env
-	// of is the total, or 0 if unknown.
-	of   int
-	last time.Time
+	// total is the number of keys, or 0 if unknown.
+	total int
+	last  time.Time
 }
 
-// NewProgress starts a report. of is the number of keys, or 0 if unknown.
-func NewProgress(env *Env, of int) *Progress { return &Progress{env, of, env.Now()} }
+// NewProgress starts a progress report. total is the number of keys, or 0 if unknown.
+func NewProgress(env *Env, total int) *Progress { return &Progress{env, total, env.Now()} }
 
-// Reached prints the count, at most once per progressPause.
+// Reached prints the count, at most once per progressInterval.
 func (p *Progress) Reached(done int) {
 	now := p.env.Now()
-	if now.Sub(p.last) < progressPause {
+	if now.Sub(p.last) < progressInterval {
 		return
 	}
 	p.last = now
-	if p.of == 0 {
+	if p.total == 0 {
 		p.env.Notef("%d keys", done)
 		return
 	}
-	p.env.Notef("%d of %d keys", done, p.of)
+	p.env.Notef("%d of %d keys", done, p.total)
 }

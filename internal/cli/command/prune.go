@@ -54,7 +54,7 @@ func (p *Pruner) List(ctx context.Context, prefix string, keep func(key string) 
 	})
 }
 
-// DeleteListed deletes the keys in full transactions, and stops at the first failure.
+// DeleteListed deletes the listed keys in as few transactions as possible, and stops at the first failure.
 func (p *Pruner) DeleteListed(ctx context.Context) error {
 	limit, err := TxnLimit(ctx, p.Env, p.Client, len(p.Listed))
 	if err != nil {
@@ -73,8 +73,8 @@ func (p *Pruner) DeleteListed(ctx context.Context) error {
 	return nil
 }
 
-// deleteBatch sends one transaction. Its conditions hold at most once, so a late copy
-// can't delete a newer value. The idempotency key only recovers a lost response.
+// deleteBatch deletes keys in one transaction. Its revision conditions can succeed only once, so a delayed
+// duplicate can't delete a newer value. The idempotency key only serves to recover a lost response.
 func (p *Pruner) deleteBatch(ctx context.Context, batch []client.Condition) (revision uint64, err error) {
 	if p.DryRun {
 		return 0, nil
@@ -106,23 +106,24 @@ func (e *conflictError) Error() string {
 // Unwrap gives the error its exit status.
 func (e *conflictError) Unwrap() error { return client.ErrChanged }
 
-// NameConflict finds the key that failed a transaction's conditions. It returns other errors unchanged.
-func NameConflict(ctx context.Context, c *client.Client, txn client.Txn, refusal error) error {
-	if !errors.Is(refusal, client.ErrChanged) || errors.Is(refusal, client.ErrOutcomeUnknown) {
-		return refusal
+// NameConflict replaces the error of a failed transaction condition with an error that names the changed key. It
+// returns cause unchanged for other errors, or if it finds no such key.
+func NameConflict(ctx context.Context, c *client.Client, txn client.Txn, cause error) error {
+	if !errors.Is(cause, client.ErrChanged) || errors.Is(cause, client.ErrOutcomeUnknown) {
+		return cause
 	}
 	for _, want := range txn.If {
-		now, err := c.Get(ctx, txn.Namespace, want.Key, client.ReadOptions{})
+		current, err := c.Get(ctx, txn.Namespace, want.Key, client.ReadOptions{})
 		if errors.Is(err, client.ErrNotFound) {
-			now = &client.Entry{}
+			current = &client.Entry{}
 		} else if err != nil {
 			break
 		}
-		if now.Revision != want.Revision {
+		if current.Revision != want.Revision {
 			return &conflictError{want.Key}
 		}
 	}
-	return refusal
+	return cause
 }
 
 // AddDeletes adds a conditional delete of each listed key.

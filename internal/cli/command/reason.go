@@ -14,8 +14,8 @@ import (
 	"github.com/conclave-dev/conclave/pkg/client"
 )
 
-// ownReasonBytesMax is the length of the longest reason of a rollout.
-const ownReasonBytesMax = 512
+// rolloutReasonBytesMax limits the reason of a rollout.
+const rolloutReasonBytesMax = 512
 
 // ReasonFlag adds --reason to a command that writes.
 func ReasonFlag(env *Env, cmd *cobra.Command) {
@@ -55,8 +55,8 @@ func foldReasonFlag(env *Env) error {
 	}
 	line := strings.Join(paragraphs, "; ")
 	limit := client.MaxReasonBytes
-	if env.reason == "" { // The flag is the command's own, and a channel keeps less than history.
-		limit = ownReasonBytesMax
+	if env.reason == "" { // The command has its own --reason. A channel stores shorter reasons than history does.
+		limit = rolloutReasonBytesMax
 	}
 	if len(line) > limit {
 		env.Warnf("--reason has %d bytes, so only its start is recorded", len(line))
@@ -65,9 +65,9 @@ func foldReasonFlag(env *Env) error {
 	return flag.Value.Set(line)
 }
 
-// checkReasonKept refuses a node that would drop the reason without an error. Such a
-// node has no activity either. Other errors are left to the write.
-func (env *Env) checkReasonKept(ctx context.Context, c *client.Client) error {
+// checkReasonSupported returns an error if the node is so old that it would silently drop --reason. It detects
+// such a node by its missing activity endpoint. The write itself reports any other error.
+func (env *Env) checkReasonSupported(ctx context.Context, c *client.Client) error {
 	if env.reason == "" {
 		return nil
 	}

@@ -14,7 +14,7 @@ const (
 	WaitLonger     = "Wait longer with --timeout."
 )
 
-// remedies says what to do about each error code of the client port. refusalAdvice handles
+// remedies says what to do about each error code of the client port. rejectionAdvice handles
 // the codes whose remedy depends on the command or on the error's fields.
 var remedies = map[client.Code]string{
 	client.CodeMalformed:   CheckArguments,
@@ -37,7 +37,7 @@ var remedies = map[client.Code]string{
 	client.CodeReleaseExists:        "List the taken names with: {conclave} release list NAMESPACE",
 	client.CodeReleaseInUse:         "See which channel serves it with: {conclave} channel list NAMESPACE",
 	client.CodeNoChannel:            "List the channels with: {conclave} channel list NAMESPACE",
-	client.CodeChannelHeld:          "Show why, and the ways on, with: {conclave} rollout status NAMESPACE CHANNEL",
+	client.CodeChannelHeld:          "Show the cause and your options with: {conclave} rollout status NAMESPACE CHANNEL",
 	client.CodeChannelState:         "Show the channels' states with: {conclave} channel list NAMESPACE",
 	client.CodeRenderConflict:       "Choose another --format or a narrower --prefix, or correct the key with: {conclave} edit NAMESPACE KEY",
 	client.CodeNotPatchable:         "Change it in an editor with: {conclave} edit NAMESPACE KEY",

@@ -11,7 +11,7 @@ import (
 	"github.com/conclave-dev/conclave/pkg/client"
 )
 
-// SessionTargets names the cluster for the file of sessions. Call ReachCluster first.
+// SessionTargets returns the names under which the cluster's login session is stored. Call ReachCluster first.
 func (env *Env) SessionTargets() (targets []string) {
 	if c := env.Kube.Cluster; c != nil {
 		return []string{"raftcluster:" + c.Namespace + "/" + c.Name + "/" + c.UID()}
@@ -54,7 +54,7 @@ func (env *Env) useSession() (found bool, err error) {
 	return l.SignedIn, nil
 }
 
-// CurrentToken returns the ID token of a caller that is SignedIn, and renews it if that is due.
+// CurrentToken returns the user's ID token, and renews it if it is about to expire. SignedIn must be set.
 func (l *Credentials) CurrentToken(ctx context.Context) (string, error) { return l.renew(ctx) }
 
 // OpenAs returns a client that sends this token, or none for "", whatever the flags and variables say.
@@ -67,7 +67,7 @@ func (env *Env) OpenAs(token string) (*client.Client, error) {
 		return nil, err
 	}
 	c, err := client.New(client.Options{
-		Endpoints: env.Endpoints, HTTPClient: &http.Client{Transport: transport}, Attempts: attemptsMax, PauseMax: pauseMax, Token: token,
+		Endpoints: env.Endpoints, HTTPClient: &http.Client{Transport: transport}, Attempts: attemptsMax, PauseMax: backoffMax, Token: token,
 	})
 	if err != nil {
 		return nil, fmt.Errorf("--endpoint or CONCLAVE_ENDPOINT: %w", err)

@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-func TestACheckThatIsEndedLeavesNoChild(t *testing.T) {
+func TestShellCommandKillsChildrenOnCancel(t *testing.T) {
 	output, input, err := os.Pipe()
 	if err != nil {
 		t.Fatal(err)

@@ -27,8 +27,8 @@ func (s *Size) Set(text string) error {
 	return nil
 }
 
-// String uses the largest unit that divides the size. A size that the cluster fitted to
-// its members is rounded up to a whole MiB.
+// String formats the size in the largest unit that divides it. A size that the cluster derived from its members'
+// limits is rounded up to MiB, and labelled.
 func (s Size) String() string {
 	if sizing.IsFitted(int64(s)) {
 		return fmt.Sprintf("%dMiB (fitted)", s>>20+1)

@@ -14,8 +14,8 @@ const (
 	TxnValueBytesMax = 4 << 20
 )
 
-// TxnLimit returns how many keys a transaction may have. It asks the cluster only if
-// that matters for the given number. A caller who may not ask gets the lower limit.
+// TxnLimit returns the maximum number of keys in a transaction. It queries the cluster only if keys exceeds
+// TxnKeysMax. If the cluster rejects the query, it returns TxnKeysMax.
 func TxnLimit(ctx context.Context, env *Env, c *client.Client, keys int) (int, error) {
 	if keys <= TxnKeysMax {
 		return TxnKeysMax, nil

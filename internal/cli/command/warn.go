@@ -27,17 +27,18 @@ func (env *Env) Warnf(format string, args ...any) {
 	fmt.Fprintln(env.Stderr, "warning:", escapeLine(fmt.Sprintf(format, args...)))
 }
 
-// WarnOnce prints a node's warning, unless an earlier reply had the same one.
+// WarnOnce prints a warning, unless it has already printed the same text.
 func (env *Env) WarnOnce(warning string) {
 	if _, repeated := env.warned.LoadOrStore(warning, true); !repeated {
 		env.Warnf("%s", warning)
 	}
 }
 
-// passWarning prints a node's warning, unless CheckValue has said the same or SkipCheck applies.
-func (env *Env) passWarning(warning string) {
-	place, _, _ := strings.Cut(warning, ", line ")
-	if _, isSkipped := env.skipped.Load(place); isSkipped {
+// printNodeWarning prints a node's warning once. It drops the syntax warnings that CheckValue has already
+// covered or that SkipCheck has suppressed.
+func (env *Env) printNodeWarning(warning string) {
+	keyLabel, _, _ := strings.Cut(warning, ", line ")
+	if _, isSkipped := env.skipped.Load(keyLabel); isSkipped {
 		return
 	}
 	if !env.checksSyntax.Load() || !strings.Contains(warning, document.WrittenBroken) {
@@ -45,10 +46,10 @@ func (env *Env) passWarning(warning string) {
 	}
 }
 
-// Pending is a channel whose readers lack a write of this run.
+// Pending identifies a channel whose readers won't get this command's write until it is rolled out.
 type Pending struct{ Namespace, Channel, Prefix string }
 
-// TakePending returns the channels that replies have named since the last call, by name.
+// TakePending returns and clears the pending channels that responses have named, sorted by name.
 func (env *Env) TakePending() (list []Pending) {
 	for p := range env.pending.Range {
 		list = append(list, p.(Pending))
@@ -73,7 +74,7 @@ func (env *Env) Notef(format string, args ...any) {
 	fmt.Fprintf(env.Stderr, "%s: %s\n", env.ProgramName(), fmt.Sprintf(format, args...))
 }
 
-// StrictFlag adds the flag that makes CheckValue refuse.
+// StrictFlag adds --strict, which turns the warnings of CheckValue into an error.
 func StrictFlag(cmd *cobra.Command, strict *bool) {
 	cmd.Flags().BoolVar(strict, "strict", false, "refuse a file that doesn't parse, has an ambiguous number or is emptied, instead of warning")
 }
@@ -92,7 +93,7 @@ func (env *Env) CheckValue(name, key string, value []byte, mediaType string, str
 	return nil
 }
 
-// SkipCheck keeps the nodes' warnings of syntax quiet, for a value that the user has exempted from CheckValue.
+// SkipCheck suppresses the nodes' syntax warnings for a key that the user has exempted from CheckValue.
 func (env *Env) SkipCheck(key string) {
 	env.checksSyntax.Store(true)
 	env.skipped.Store(fmt.Sprintf("key %+.200q", key), true)
@@ -108,7 +109,8 @@ func (env *Env) RefuseEmptying(stored *client.Entry, file document.Part) error {
 	return ErrStrict
 }
 
-// ReadAndRefuseEmptying is RefuseEmptying for a caller that hasn't read the key. It passes a key that it may not read.
+// ReadAndRefuseEmptying reads the stored entry and calls RefuseEmptying. It returns nil if the caller may not
+// read the key.
 func (env *Env) ReadAndRefuseEmptying(ctx context.Context, c *client.Client, namespace string, file document.Part) error {
 	if !document.IsEmptyFile(file) || !env.MayProbe(ctx, c, access.Need{Right: access.Read, Namespace: namespace, Name: file.Key}) {
 		return nil
@@ -137,8 +139,8 @@ func (env *Env) WarnIfEmpty(ctx context.Context, c *client.Client, namespace, pr
 	}
 }
 
-// WarnIfCut warns about a prefix that also matches siblings: "app" where keys under "app/"
-// exist, or the key "db/url" beside "db/url_replica". It reports whether it warned.
+// WarnIfMatchesSiblings warns about a prefix that probably matches more than intended: "app" if keys under
+// "app/" exist, or the key "db/url" if "db/url_replica" exists too. It reports whether it warned.
 func (env *Env) WarnIfCut(ctx context.Context, c *client.Client, namespace, prefix string, o client.ReadOptions) bool {
 	if prefix == "" || strings.HasSuffix(prefix, "/") {
 		return false
@@ -154,8 +156,8 @@ func (env *Env) WarnIfCut(ctx context.Context, c *client.Client, namespace, pref
 	return false
 }
 
-// WarnIfRollbackCut is a stricter WarnIfCut. The key that was meant may be deleted by now,
-// so any longer key counts, at the latest revision or at the target.
+// WarnIfRollbackMatchesSiblings is a stricter WarnIfMatchesSiblings. The intended key may have been deleted by
+// now, so any longer key causes a warning, at the latest revision or at the rollback's target.
 func WarnIfRollbackCut(ctx context.Context, env *Env, c *client.Client, namespace string, o client.Rollback) {
 	if o.Prefix == "" || strings.HasSuffix(o.Prefix, "/") || env.WarnIfCut(ctx, c, namespace, o.Prefix, client.ReadOptions{}) {
 		return
@@ -185,7 +187,7 @@ func firstKeys(ctx context.Context, env *Env, c *client.Client, namespace, prefi
 	if !env.MayProbe(ctx, c, access.Need{Right: access.Read, Namespace: namespace, Name: prefix, Prefix: true}) {
 		return nil, client.CodeForbidden
 	}
-	o.Standing = nil // the caller's describes its own read
+	o.Standing = nil // Don't overwrite the metadata of the caller's own read.
 	page, err := c.List(ctx, namespace, client.ListOptions{ReadOptions: o, Prefix: prefix, Limit: limit})
 	if err != nil {
 		return nil, err
@@ -193,8 +195,8 @@ func firstKeys(ctx context.Context, env *Env, c *client.Client, namespace, prefi
 	return page.Entries, nil
 }
 
-// MayProbe reports whether to make a read that only serves a warning. Without the right,
-// the read would reach the audit log, and access suggest would propose a rule for it.
+// MayProbe reports whether to make an optional read, such as for a warning. Without the needed permission, the
+// read would appear in the audit log, and access suggest would propose a rule for it.
 func (env *Env) MayProbe(ctx context.Context, c *client.Client, need access.Need) bool {
 	if env.Login.Token == "" && env.TLS.Certificate == "" {
 		return true

@@ -29,11 +29,11 @@ func TidyFlags(cmd *cobra.Command) {
 		case "string":
 			clean = stringFlagCleaners[f.Name]
 		case "duration":
-			clean = tidyDuration
+			clean = normalizeDuration
 		case "stringSlice":
 			clean = func(text string) string { return strings.Join(SplitList(text), ",") }
 			if placeholder, _ := pflag.UnquoteUsage(f); placeholder == "subjects" {
-				clean = tidySubjects
+				clean = normalizeSubjects
 			}
 		case "bool", "stringArray":
 			return
@@ -41,7 +41,7 @@ func TidyFlags(cmd *cobra.Command) {
 		if clean == nil {
 			return
 		}
-		f.Value = tidyValue{f.Value, clean}
+		f.Value = normalizedValue{f.Value, clean}
 		if f.DefValue == "0s" || f.DefValue == "[]" {
 			f.DefValue = "" // help hides these zero values only for pflag's own types
 		}
@@ -53,14 +53,14 @@ func TidyFlags(cmd *cobra.Command) {
 	}
 }
 
-// tidyValue is a flag value that cleans its text before parsing.
-type tidyValue struct {
+// normalizedValue is a flag value that cleans its text before parsing.
+type normalizedValue struct {
 	pflag.Value
 	clean func(string) string
 }
 
 // Set implements pflag.Value.
-func (v tidyValue) Set(text string) error { return v.Value.Set(v.clean(text)) }
+func (v normalizedValue) Set(text string) error { return v.Value.Set(v.clean(text)) }
 
 // Trim removes surrounding white space, byte order marks and zero-width spaces.
 func Trim(text string) string {
@@ -70,8 +70,9 @@ func Trim(text string) string {
 // TidyWord trims a keyword and makes it lower case.
 func TidyWord(text string) string { return strings.ToLower(Trim(text)) }
 
-// tidySubjects trims the items of a list. A team's name may have spaces, and in CSV quotes also commas.
-func tidySubjects(text string) string {
+// normalizeSubjects trims the items of a comma-separated list. It doesn't split at spaces, which a team's name
+// may contain. A list with CSV quotes is only trimmed at its ends, because a quoted name may contain commas.
+func normalizeSubjects(text string) string {
 	if strings.Contains(text, `"`) {
 		return Trim(text)
 	}
@@ -84,8 +85,8 @@ func tidySubjects(text string) string {
 
 var leadingDays = regexp.MustCompile(`^([\d.]+)d(\d.*)?$`)
 
-// tidyDuration converts days, as in 90d or 1d12h, to hours, the largest unit of time.ParseDuration.
-func tidyDuration(text string) string {
+// normalizeDuration converts days, as in 90d or 1d12h, to hours, the largest unit of time.ParseDuration.
+func normalizeDuration(text string) string {
 	text = TidyWord(text)
 	if match := leadingDays.FindStringSubmatch(text); match != nil {
 		if days, err := strconv.ParseFloat(match[1], 64); err == nil {

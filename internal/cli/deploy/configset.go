@@ -34,33 +34,36 @@ type configSet struct {
 	}
 }
 
-// verdict is the reason and message of a condition.
-type verdict struct {
+// rolloutStatus describes the progress or result of a ConfigSet's rollout, as the reason and message of a
+// condition.
+type rolloutStatus struct {
 	Reason  string `json:"reason"`
 	Message string `json:"message"`
 	// isStalled is set if the condition Stalled is true.
 	isStalled bool
 }
 
-func (s *configSet) condition(name string) verdict {
+// condition returns the named condition, or the zero value if the ConfigSet lacks it.
+func (s *configSet) condition(name string) rolloutStatus {
 	for _, c := range s.Status.Conditions {
 		if c.Type == name {
-			return verdict{Reason: c.Reason, Message: c.Message, isStalled: name == "Stalled" && c.Status == "True"}
+			return rolloutStatus{Reason: c.Reason, Message: c.Message, isStalled: name == "Stalled" && c.Status == "True"}
 		}
 	}
-	return verdict{}
+	return rolloutStatus{}
 }
 
-// content is what one generation of a ConfigSet declared at one time.
-type content struct {
+// declaredKeys is a snapshot of the keys that a ConfigSet declares, including the keys from its ConfigMaps and
+// Secrets.
+type declaredKeys struct {
 	generation int64
 	keys       map[string]string
 	// digest is the status.observedDigest that goes with these keys.
 	digest string
 }
 
-// describes reports whether the ConfigSet's conditions are about this content.
-func (s *configSet) describes(c content) bool {
+// statusDescribes reports whether the ConfigSet's conditions refer to the keys in c.
+func (s *configSet) statusDescribes(c declaredKeys) bool {
 	return s.hasObserved(c.generation) && s.Status.ObservedDigest == c.digest
 }
 
@@ -68,9 +71,9 @@ func (s *configSet) hasObserved(generation int64) bool {
 	return s.Metadata.Generation == generation && s.Status.ObservedGeneration == generation
 }
 
-// isStalledOn reports whether the ConfigSet is Stalled, unless that is a verdict on other content.
-// The operator records no digest if it stalled before it had read all sources.
-func (s *configSet) isStalledOn(c content) bool {
+// isStalledOn reports whether the condition Stalled is true and refers to the keys in c. A missing digest counts
+// as a match, because the operator records no digest if it stalls before it has read all sources.
+func (s *configSet) isStalledOn(c declaredKeys) bool {
 	hasOtherDigest := s.Status.ObservedDigest != "" && s.Status.ObservedDigest != c.digest
 	return s.condition("Stalled").isStalled && s.hasObserved(c.generation) && !hasOtherDigest
 }
@@ -80,9 +83,9 @@ type secret struct {
 	Data     map[string][]byte
 }
 
-// readContent reads the ConfigSet's sources as the operator does.
-func (s *configSet) readContent(ctx context.Context, kube kubectl.Config) (content, error) {
-	c := content{generation: s.Metadata.Generation, keys: map[string]string{}}
+// readDeclaredKeys reads the ConfigSet's sources as the operator does.
+func (s *configSet) readDeclaredKeys(ctx context.Context, kube kubectl.Config) (declaredKeys, error) {
+	c := declaredKeys{generation: s.Metadata.Generation, keys: map[string]string{}}
 	c.add(exchange.ConfigData{Data: s.Spec.Data, BinaryData: s.Spec.BinaryData})
 	if len(s.Spec.DataFrom)+len(s.Spec.SecretData) == 0 {
 		return c, nil
@@ -93,7 +96,7 @@ func (s *configSet) readContent(ctx context.Context, kube kubectl.Config) (conte
 		err := kube.Get(ctx, "configmap/"+source.ConfigMapName, &data)
 		countsAsEmpty := source.Optional && errors.Is(err, kubectl.ErrNotFound)
 		if err != nil && !countsAsEmpty {
-			return content{}, err
+			return declaredKeys{}, err
 		}
 		c.add(data)
 		digest.AddConfigMap(data)
@@ -104,7 +107,7 @@ func (s *configSet) readContent(ctx context.Context, kube kubectl.Config) (conte
 		source, known := secrets[entry.Name]
 		if !known {
 			if err := kube.Get(ctx, "secret/"+entry.Name, &source); err != nil {
-				return content{}, err
+				return declaredKeys{}, err
 			}
 			secrets[entry.Name] = source
 			digest.AddSecret(source.Metadata.UID, source.Metadata.ResourceVersion)
@@ -115,7 +118,7 @@ func (s *configSet) readContent(ctx context.Context, kube kubectl.Config) (conte
 	return c, nil
 }
 
-func (c *content) add(data exchange.ConfigData) {
+func (c *declaredKeys) add(data exchange.ConfigData) {
 	for _, item := range data.Items() {
 		c.keys[item.Key] = string(item.Value)
 	}

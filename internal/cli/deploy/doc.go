@@ -2,9 +2,9 @@
 //
 // They never contact a store, and change nothing in Kubernetes.
 //
-//	protect.go    protect, whose work is in package protect
-//	manifests.go  reading its files and folders
+//	protect.go    the protect command, built on package protect
+//	manifests.go  reading manifests from files and folders
 //	postrender.go protect --post-render, and its report
-//	wait.go       wait, which follows a ConfigSet's verdict
+//	wait.go       the wait command, which follows a ConfigSet's rollout
 //	configset.go  reading a ConfigSet and its sources through kubectl
 package deploy

@@ -10,7 +10,8 @@ import (
 	"github.com/conclave-dev/conclave/internal/cli/protect"
 )
 
-// runPostRender prints the protected manifests. After an error, it prints none, so that a pipe applies nothing.
+// runPostRender prints the protected manifests. After an error it prints no manifests, so that a pipeline
+// applies nothing.
 func runPostRender(env *command.Env, o *protectOptions) error {
 	env.WarnIgnored("--post-render prints YAML", "output")
 	plan, err := o.plan(env)

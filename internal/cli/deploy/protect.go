@@ -17,7 +17,8 @@ type protectOptions struct {
 	files        []string
 	bake, policy string
 
-	// One of postRender, out and check selects the form. The option after each belongs to that form.
+	// Exactly one of postRender, out and check selects the mode. report goes with postRender, force with out,
+	// and patched with check.
 	postRender bool
 	report     string
 	out        string
@@ -157,6 +158,7 @@ func (o *protectOptions) chooseSettings(env *command.Env) (protect.Settings, err
 	return settings, settings.Validate()
 }
 
+// checkFolder implements --check. It prints a diff and fails if the folder doesn't match the plan.
 func checkFolder(env *command.Env, plan *protect.Plan, dir string) error {
 	drift, err := plan.Check(dir)
 	if err != nil {
@@ -180,9 +182,11 @@ func checkFolder(env *command.Env, plan *protect.Plan, dir string) error {
 	if err != nil {
 		return err
 	}
-	return fmt.Errorf("the manifests have outgrown %s; pipe them into: %s", dir, regenerate)
+	return fmt.Errorf("the manifests no longer match %s; pipe them into: %s", dir, regenerate)
 }
 
+// checkPatched implements --check --patched. It fails if a protected workload doesn't use its exported
+// ConfigMaps.
 func checkPatched(env *command.Env, o *protectOptions) error {
 	if _, err := o.chooseSettings(env); err != nil {
 		return err
@@ -226,7 +230,7 @@ func namespaceFlag(namespace string) string {
 	return " -n " + namespace
 }
 
-const steps = `
+const nextStepsTemplate = `
 {cluster}
 To move in, while the application runs:
   kubectl apply -f {resources}
@@ -245,6 +249,7 @@ To move out, deploy without the patch, wait for the new pods, and run:
   kubectl delete configmap {copies}{namespace}
 `
 
+// nextSteps returns the instructions for deploying and removing a generated folder.
 func nextSteps(plan *protect.Plan, dir, program string) string {
 	path := func(file string) string {
 		joined := filepath.Join(dir, file)
@@ -262,7 +267,7 @@ func nextSteps(plan *protect.Plan, dir, program string) string {
 		"{folder}", path(""), "{name}", plan.Settings.Name, "{namespace}", namespaceFlag(plan.Namespace),
 		"{copies}", strings.Join(copies, " "), "{program}", program, "{cluster}", clusterNote(plan),
 		"{plugin}", plan.PluginName(dir),
-	).Replace(steps)
+	).Replace(nextStepsTemplate)
 }
 
 // clusterNote says what the resources expect of the RaftCluster, which the command can't check.

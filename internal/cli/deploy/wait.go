@@ -17,16 +17,17 @@ import (
 	"github.com/conclave-dev/conclave/internal/cli/rollouts"
 )
 
-// The time between two reads of the ConfigSet doubles from the first to the second.
+// The interval between two reads of the ConfigSet doubles from pollIntervalMin up to pollIntervalMax.
 const (
-	firstPause   = 50 * time.Millisecond
-	longestPause = 2 * time.Second
+	pollIntervalMin = 50 * time.Millisecond
+	pollIntervalMax = 2 * time.Second
 )
 
-// unusedGrace is how long no workload may use a copy. A deploy tool may update the workloads after the ConfigSet.
+// unusedGrace is how long an exported copy of a ConfigMap may stay unused before the wait fails. A deploy tool
+// may update the workloads after the ConfigSet.
 const unusedGrace = 20 * time.Second
 
-// These reasons end the wait. They are those of api/v1, which the command line doesn't link.
+// These condition reasons end the wait. They are copied from api/v1, which the command line doesn't link.
 const (
 	reasonDelivered       = "Delivered"
 	reasonKeysWithdrawn   = "KeysWithdrawn"
@@ -36,7 +37,7 @@ const (
 	reasonReplaced        = "Replaced"
 )
 
-// reasonCopiesUnused is the command's own verdict, once unusedGrace has passed.
+// reasonCopiesUnused is set by this command, not by the operator, once unusedGrace has passed.
 const reasonCopiesUnused = "CopiesUnused"
 
 const configSetType = "configsets.conclave.dev"
@@ -88,7 +89,7 @@ func runWait(ctx context.Context, env *command.Env, o *waitOptions) error {
 		return err
 	}
 	w.kube = w.kube.Pinned(ctx, set.Metadata.Namespace)
-	if w.awaited, err = set.readContent(ctx, w.kube); err != nil {
+	if w.awaited, err = set.readDeclaredKeys(ctx, w.kube); err != nil {
 		return err
 	}
 	return w.wait(ctx, env)
@@ -98,37 +99,38 @@ func runWait(ctx context.Context, env *command.Env, o *waitOptions) error {
 type waiter struct {
 	kube    kubectl.Config
 	object  string
-	awaited content
+	awaited declaredKeys
 	// unusedSince is when the status began to list unused copies. It is zero while it lists none.
 	unusedSince time.Time
 }
 
+// wait polls the ConfigSet and prints the progress, until the rollout has a result or ctx ends.
 func (w *waiter) wait(ctx context.Context, env *command.Env) error {
 	var shown, lastMessage string
-	for pause := firstPause; bounded.Sleep(ctx, pause); pause = min(2*pause, longestPause) {
-		v, err := w.poll(ctx)
+	for interval := pollIntervalMin; bounded.Sleep(ctx, interval); interval = min(2*interval, pollIntervalMax) {
+		status, err := w.poll(ctx)
 		if errors.Is(err, kubectl.ErrForbidden) || errors.Is(err, kubectl.ErrNotFound) || errors.Is(err, errNoChannel) {
 			return err
 		}
 		if err != nil {
-			v.Message = "Can't read the ConfigSet, and will keep trying: " + err.Error()
+			status.Message = "Can't read the ConfigSet, and will keep trying: " + err.Error()
 		}
-		switch v.Reason {
+		switch status.Reason {
 		case reasonDelivered:
-			return env.ShowLine(v, v.Message)
+			return env.ShowLine(status, status.Message)
 		case reasonKeysWithdrawn, reasonContentRejected, reasonReplaced:
-			return errors.Join(env.ShowLine(v, v.Message), rollouts.ErrWithdrawn)
+			return errors.Join(env.ShowLine(status, status.Message), rollouts.ErrWithdrawn)
 		case reasonKeysRefused, reasonChannelMismatch, reasonCopiesUnused:
-			return errors.New(v.Message)
+			return errors.New(status.Message)
 		}
-		if v.isStalled {
-			return errors.New(v.Message)
+		if status.isStalled {
+			return errors.New(status.Message)
 		}
 		if ctx.Err() != nil {
 			break
 		}
-		lastMessage = v.Message
-		if line := progressLine(v.Message); line != shown {
+		lastMessage = status.Message
+		if line := progressLine(status.Message); line != shown {
 			shown = line
 			fmt.Fprintln(env.Stderr, line)
 		}
@@ -139,7 +141,8 @@ func (w *waiter) wait(ctx context.Context, env *command.Env) error {
 	return errors.New("stopped waiting before a verdict, but the rollout continues; to follow it, run this command again")
 }
 
-// progressLine leaves the details of a withdrawal to the verdict. Until then, each status repeats them.
+// progressLine returns the line to print for a status message. It omits the details of a withdrawal, which every
+// status repeats and which the final result shows.
 func progressLine(message string) string {
 	if strings.Contains(message, " was withdrawn") {
 		return "A rollout failed. The verdict waits for the next one."
@@ -147,11 +150,11 @@ func progressLine(message string) string {
 	return message
 }
 
-// poll returns the verdict on the awaited keys. One without a reason only describes the progress.
-func (w *waiter) poll(ctx context.Context) (verdict, error) {
+// poll returns the status of the awaited keys. A status without a reason only describes progress.
+func (w *waiter) poll(ctx context.Context) (rolloutStatus, error) {
 	set, err := w.readSet(ctx)
 	if err != nil {
-		return verdict{}, err
+		return rolloutStatus{}, err
 	}
 	ready := set.condition("Ready")
 	if ready.Reason == reasonReplaced {
@@ -160,44 +163,45 @@ func (w *waiter) poll(ctx context.Context) (verdict, error) {
 	if set.isStalledOn(w.awaited) {
 		return set.condition("Stalled"), nil
 	}
-	if set.describes(w.awaited) {
+	if set.statusDescribes(w.awaited) {
 		return w.trackUnusedCopies(set, time.Now()), nil
 	}
 
-	// Either the operator is behind, or the ConfigSet has moved on.
-	now, err := set.readContent(ctx, w.kube)
+	// The status refers to other keys: either the operator is behind, or the ConfigSet has changed again.
+	now, err := set.readDeclaredKeys(ctx, w.kube)
 	if err != nil {
-		return verdict{}, err
+		return rolloutStatus{}, err
 	}
 	if !maps.Equal(now.keys, w.awaited.keys) {
-		return verdict{Reason: reasonReplaced, Message: "Newer keys replaced these before a verdict."}, nil
+		return rolloutStatus{Reason: reasonReplaced, Message: "Newer keys replaced these before a verdict."}, nil
 	}
-	w.awaited = now // A new message or a Secret's new label changes no key.
+	w.awaited = now // Only the generation or digest can differ, such as after a Secret got a new label.
 	progress := "The operator hasn't read these keys yet."
 	if ready.Reason != "" && ready.Reason != "Synced" {
 		progress += " Its last report: " + ready.Message
 	}
-	return verdict{Message: progress}, nil
+	return rolloutStatus{Message: progress}, nil
 }
 
-// trackUnusedCopies returns the operator's verdict, unless no workload refers to a copy.
-// A delivery then reaches no pod, so it doesn't count.
-func (w *waiter) trackUnusedCopies(set *configSet, now time.Time) verdict {
-	v := set.condition("Reconciling")
-	hasFailed := slices.Contains([]string{reasonKeysWithdrawn, reasonContentRejected, reasonKeysRefused}, v.Reason)
+// trackUnusedCopies returns the condition Reconciling if the rollout failed or all exported copies are in use.
+// Keys in an unused copy reach no pod, so they don't count as delivered: the status is then pending, and becomes
+// reasonCopiesUnused after unusedGrace.
+func (w *waiter) trackUnusedCopies(set *configSet, now time.Time) rolloutStatus {
+	status := set.condition("Reconciling")
+	hasFailed := slices.Contains([]string{reasonKeysWithdrawn, reasonContentRejected, reasonKeysRefused}, status.Reason)
 	if len(set.Status.UnusedCopies) == 0 || hasFailed {
 		w.unusedSince = time.Time{}
-		return v
+		return status
 	}
 	if w.unusedSince.IsZero() {
 		w.unusedSince = now
 	}
 	copies := strings.Join(set.Status.UnusedCopies, ", ")
 	if now.Sub(w.unusedSince) < unusedGrace {
-		return verdict{Message: "No workload refers to " + copies + " yet."}
+		return rolloutStatus{Message: "No workload refers to " + copies + " yet."}
 	}
 	message := "no workload refers to " + copies + ", so the pods aren't protected; deploy with the post-renderer or the patch"
-	return verdict{Reason: reasonCopiesUnused, Message: message}
+	return rolloutStatus{Reason: reasonCopiesUnused, Message: message}
 }
 
 func (w *waiter) readSet(ctx context.Context) (*configSet, error) {

@@ -45,7 +45,7 @@ func TestWaitStalled(t *testing.T) {
 		`"observedGeneration": 1`:                          false,
 	} {
 		set := setWithStatus(t, status+`, "conditions": [{"type": "Stalled", "status": "True"}]`)
-		if got := set.isStalledOn(content{generation: 2, digest: "new"}); got != want {
+		if got := set.isStalledOn(declaredKeys{generation: 2, digest: "new"}); got != want {
 			t.Errorf("isStalledOn with %s: got %t, want %t", status, got, want)
 		}
 	}

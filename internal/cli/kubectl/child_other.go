@@ -8,6 +8,6 @@ import (
 	"syscall"
 )
 
-// tieToParent turns a closed output pipe into a write error, so that this process
-// lives to end its children.
+// tieToParent ignores SIGPIPE, so that a closed output pipe causes a write error instead of killing this
+// process. The process can then still stop its children.
 func tieToParent(*exec.Cmd) { signal.Ignore(syscall.SIGPIPE) }

@@ -45,7 +45,8 @@ type Cluster struct {
 	resource resource
 }
 
-// UID tells the RaftCluster from those of the same name in other Kubernetes clusters.
+// UID returns the RaftCluster's UID, which distinguishes RaftClusters of the same name in different Kubernetes
+// clusters.
 func (c *Cluster) UID() string { return c.resource.Metadata.UID }
 
 // Find reads the named RaftCluster or, for "", the only one in the namespace.
@@ -63,7 +64,7 @@ func Find(ctx context.Context, config Config, name string) (*Cluster, error) {
 	}
 	r := reply.resource
 	if name == "" {
-		if r, err = only(reply.Items); err != nil {
+		if r, err = onlyCluster(reply.Items); err != nil {
 			return nil, err
 		}
 	}
@@ -71,7 +72,7 @@ func Find(ctx context.Context, config Config, name string) (*Cluster, error) {
 	return &Cluster{Name: r.Metadata.Name, Namespace: config.Namespace, TLS: r.Spec.TLS.Mode != "Disabled", config: config, resource: r}, nil
 }
 
-func only(all []resource) (resource, error) {
+func onlyCluster(all []resource) (resource, error) {
 	switch len(all) {
 	case 0:
 		return resource{}, errors.New("the Kubernetes namespace has no RaftCluster; find one with kubectl get raftclusters -A, then pass -n NAMESPACE")
@@ -85,8 +86,8 @@ func only(all []resource) (resource, error) {
 	return resource{}, fmt.Errorf("namespace %s has the RaftClusters %s; choose one with --cluster", all[0].Metadata.Namespace, strings.Join(names, ", "))
 }
 
-// pods returns the ready members, then the others. The status may be stale, and a
-// member without a quorum still serves local reads.
+// pods returns the names of the members' pods, the ready members first. It includes the unready members, because
+// the status may be stale, and a member without a quorum still serves local reads.
 func (c *Cluster) pods() []string {
 	var pods []string
 	add := func(pod string) {
@@ -141,7 +142,7 @@ func (c *Cluster) AccountToken(ctx context.Context, account string, lifetime tim
 	}
 	audience := cmp.Or(spec.Audience, c.Name+"."+c.Namespace+".svc")
 	if strings.HasPrefix(audience, "https://") || strings.HasPrefix(audience, "kubernetes.default") {
-		// Whoever runs the members could use such a token against Kubernetes.
+		// The members could replay such a token to the Kubernetes API server.
 		return "", fmt.Errorf("the cluster's audience %q may be the API server's; change spec.access.audience, or pass --client-token-file", audience)
 	}
 	out, err := config.output(ctx, "create", "token", "--audience="+audience, "--duration="+lifetime.String(), account)

@@ -22,7 +22,7 @@ const (
 	tailBytes = 4 << 10
 )
 
-// ErrForbidden means that the user lacks a Kubernetes right. The wrapping error names it.
+// ErrForbidden means that the user lacks a Kubernetes permission. The wrapping error names the permission.
 var ErrForbidden = errors.New("missing Kubernetes right")
 
 // ErrNotFound means that Get found no object. The wrapping error names it.
@@ -73,7 +73,7 @@ func (c Config) run(ctx context.Context, stdout io.Writer, args ...string) error
 			flags = append(flags, "--"+flag[0]+"="+flag[1])
 		}
 	}
-	var messages tail
+	var messages tailWriter
 	cmd := exec.CommandContext(ctx, "kubectl", append(flags, args...)...)
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = c.Stdin, stdout, io.MultiWriter(&messages, cmp.Or(c.Stderr, io.Discard))
 	cmd.WaitDelay = time.Second // a credential plugin's browser may inherit the pipes
@@ -90,7 +90,7 @@ func (c Config) run(ctx context.Context, stdout io.Writer, args ...string) error
 	case ctx.Err() != nil:
 		return fmt.Errorf("kubectl %s: %w", args[0], context.Cause(ctx))
 	default:
-		return explain(args[0], cmp.Or(strings.TrimSpace(messages.text), err.Error()))
+		return parseError(args[0], cmp.Or(strings.TrimSpace(messages.text), err.Error()))
 	}
 }
 
@@ -104,8 +104,8 @@ func (c Config) output(ctx context.Context, args ...string) ([]byte, error) {
 
 var forbidden = regexp.MustCompile(`(?:( "[^"]+") is )?forbidden: User ("[^"]*") cannot (\w+) resource "([^"]+)".* in the namespace "([^"]+)"`)
 
-// explain turns kubectl's messages into an error.
-func explain(verb, messages string) error {
+// parseError turns kubectl's messages into an error.
+func parseError(verb, messages string) error {
 	if m := forbidden.FindStringSubmatch(messages); m != nil {
 		return fmt.Errorf("%w: user %s needs a Role with %s on %s%s in namespace %s", ErrForbidden, m[2], m[3], m[4], m[1], m[5])
 	}
@@ -117,17 +117,17 @@ func explain(verb, messages string) error {
 	return fmt.Errorf("kubectl %s: %s", verb, last)
 }
 
-// tail keeps the end of a stream, and passes it to changed after each write.
-type tail struct {
+// tailWriter keeps the last tailBytes of a stream, and passes them to onWrite after each write.
+type tailWriter struct {
 	text    string
-	changed func(text string)
+	onWrite func(text string)
 }
 
-func (t *tail) Write(p []byte) (int, error) {
+func (t *tailWriter) Write(p []byte) (int, error) {
 	t.text += string(p)
 	t.text = t.text[max(0, len(t.text)-tailBytes):]
-	if t.changed != nil {
-		t.changed(t.text)
+	if t.onWrite != nil {
+		t.onWrite(t.text)
 	}
 	return len(p), nil
 }

@@ -19,7 +19,7 @@ const (
 	forwardTimeout = 30 * time.Second
 	// nextPodDelay is how long Connect waits for one pod before it also tries the next.
 	nextPodDelay = 2 * time.Second
-	// restartDelay is the pause after a port-forward has ended.
+	// restartDelay is the minimum time between the end of a port-forward and its restart.
 	restartDelay = time.Second
 )
 
@@ -39,7 +39,7 @@ type Tunnel struct {
 
 // forward is one run of kubectl port-forward.
 type forward struct {
-	// local maps the pod's ports to loopback addresses, once listening is closed.
+	// local maps the pod's ports to loopback addresses. It is valid once the channel listening is closed.
 	local     map[string]string
 	listening chan struct{}
 	// err and endTime are set once ended is closed.
@@ -48,7 +48,8 @@ type forward struct {
 	ended   chan struct{}
 }
 
-// Connect returns a tunnel once a member is reachable. It lasts until ctx ends or Close.
+// Connect returns a tunnel as soon as one member is reachable. The tunnel lasts until ctx ends or Close is
+// called.
 func (c *Cluster) Connect(ctx context.Context) (*Tunnel, error) {
 	t := &Tunnel{cluster: c, pods: c.pods(), scheme: "http", clientPort: "8400", forwards: map[string]*forward{}}
 	if c.TLS {
@@ -123,7 +124,7 @@ func (t *Tunnel) DialContext(ctx context.Context, network, address string) (net.
 func (t *Tunnel) forward(pod string) *forward {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if f := t.forwards[pod]; f != nil && (!closed(f.ended) || time.Since(f.endTime) < restartDelay) {
+	if f := t.forwards[pod]; f != nil && (!isClosed(f.ended) || time.Since(f.endTime) < restartDelay) {
 		return f
 	}
 	f := &forward{local: map[string]string{}, listening: make(chan struct{}), ended: make(chan struct{})}
@@ -147,33 +148,34 @@ var (
 	podGone = regexp.MustCompile(`error creating \w+ stream|failed to find sandbox|network namespace for sandbox`)
 )
 
+// run runs kubectl port-forward for a pod until it exits. It closes f.listening once both ports are forwarded.
 func (t *Tunnel) run(pod string, f *forward) error {
 	ctx, stop := context.WithCancelCause(t.ctx)
 	defer stop(nil)
-	slow := time.AfterFunc(forwardTimeout, func() { stop(fmt.Errorf("no connection to pod %s within %v", pod, forwardTimeout)) })
-	defer slow.Stop()
+	startTimer := time.AfterFunc(forwardTimeout, func() { stop(fmt.Errorf("no connection to pod %s within %v", pod, forwardTimeout)) })
+	defer startTimer.Stop()
 	config := t.cluster.config
-	config.Stderr = &tail{changed: func(text string) {
+	config.Stderr = &tailWriter{onWrite: func(text string) {
 		if podGone.MatchString(text) {
 			stop(fmt.Errorf("lost the connection to pod %s", pod))
 		}
 	}}
-	stdout := &tail{changed: func(text string) {
-		if closed(f.listening) {
+	stdout := &tailWriter{onWrite: func(text string) {
+		if isClosed(f.listening) {
 			return
 		}
 		for _, match := range forwarding.FindAllStringSubmatch(text, -1) {
 			f.local[match[2]] = match[1]
 		}
 		if f.local[t.clientPort] != "" && f.local[opsPort] != "" {
-			slow.Stop()
+			startTimer.Stop()
 			close(f.listening)
 		}
 	}}
 	return config.run(ctx, stdout, "port-forward", "--address=127.0.0.1", "pod/"+pod, ":"+t.clientPort, ":"+opsPort)
 }
 
-// await returns nil once kubectl listens, unless it has ended since.
+// await waits until the port-forward listens. It returns an error if the port-forward or ctx has ended.
 func (f *forward) await(ctx context.Context) error {
 	select {
 	case <-ctx.Done():
@@ -181,13 +183,13 @@ func (f *forward) await(ctx context.Context) error {
 	case <-f.listening:
 	case <-f.ended:
 	}
-	if closed(f.ended) {
+	if isClosed(f.ended) {
 		return f.err
 	}
 	return nil
 }
 
-func closed(c <-chan struct{}) bool {
+func isClosed(c <-chan struct{}) bool {
 	select {
 	case <-c:
 		return true

@@ -19,8 +19,8 @@ import (
 const (
 	// bodyBytesMax exceeds every request that a node accepts.
 	bodyBytesMax = 32 << 20
-	// readPatience is how long a member may take to begin the reply to a read.
-	readPatience = 15 * time.Second
+	// readHeaderTimeout is how long a member may take to start its response to a read.
+	readHeaderTimeout = 15 * time.Second
 	// A member counts as failed if the browser gave up on it after slowReply.
 	slowReply = 2 * time.Second
 )
@@ -29,7 +29,8 @@ const (
 // URLs of scheme, host and port. The transport must have no client certificate.
 func New(port int, endpoints []string, transport http.RoundTripper) http.Handler {
 	proxy := &httputil.ReverseProxy{
-		Rewrite:       func(r *httputil.ProxyRequest) { r.Out.Header.Del("Cookie") }, // of other servers on loopback
+		// Cookies belong to other servers on loopback.
+		Rewrite:       func(r *httputil.ProxyRequest) { r.Out.Header.Del("Cookie") },
 		Transport:     &failover{endpoints: endpoints, transport: transport},
 		FlushInterval: -1,
 		ErrorLog:      log.New(io.Discard, "", 0), // the page reports a broken stream
@@ -85,13 +86,14 @@ func (f *failover) RoundTrip(r *http.Request) (_ *http.Response, err error) {
 	}
 }
 
-// send asks one member, and reports whether another may be asked too.
+// send forwards the request to one member. repeatable reports whether it is safe to try another member: the
+// request is a read, or no connection was made.
 func (f *failover) send(r *http.Request, endpoint string, body []byte) (_ *http.Response, repeatable bool, _ error) {
 	ctx, cancel := context.WithCancel(r.Context())
 	context.AfterFunc(r.Context(), cancel) // the reply's body outlives this call
-	reads := r.Method == http.MethodGet || r.Method == http.MethodHead
-	if reads && !r.URL.Query().Has("wait") {
-		defer time.AfterFunc(readPatience, cancel).Stop()
+	isRead := r.Method == http.MethodGet || r.Method == http.MethodHead
+	if isRead && !r.URL.Query().Has("wait") {
+		defer time.AfterFunc(readHeaderTimeout, cancel).Stop()
 	}
 	var connected atomic.Bool
 	out := r.Clone(httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { connected.Store(true) }}))
@@ -101,6 +103,7 @@ func (f *failover) send(r *http.Request, endpoint string, body []byte) (_ *http.
 	}
 	out.URL.Scheme, out.URL.Host, out.Host = base.Scheme, base.Host, base.Host
 	out.URL.Path, out.URL.RawPath = base.Path+r.URL.Path, base.EscapedPath()+r.URL.EscapedPath()
+	// Translate only the proxy's own origin, so that the node still rejects a foreign origin.
 	if r.Header.Get("Origin") == "http://"+r.Host {
 		out.Header.Set("Origin", base.Scheme+"://"+base.Host)
 	}
@@ -108,5 +111,5 @@ func (f *failover) send(r *http.Request, endpoint string, body []byte) (_ *http.
 		out.Body = io.NopCloser(bytes.NewReader(body))
 	}
 	response, err := f.transport.RoundTrip(out)
-	return response, reads || !connected.Load(), err
+	return response, isRead || !connected.Load(), err
 }

@@ -1,7 +1,7 @@
 // Package login signs a person in at an OpenID Connect provider, and keeps the tokens for the command line.
 //
-// It reads the provider's endpoints from the issuer and never from a node, so a false node
-// can't collect tokens. Nodes verify ID tokens; this package doesn't. No error contains a token.
+// It reads the provider's endpoints from the issuer and never from a node, so a malicious node can't collect
+// tokens. Nodes verify ID tokens; this package doesn't. No error contains a token.
 //
 //	provider.go  requests to the provider: the device flow, refresh and revocation
 //	browser.go   the authorization code flow, with PKCE on a loopback port

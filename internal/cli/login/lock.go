@@ -8,9 +8,9 @@ import (
 )
 
 const (
-	// lockPatience exceeds the longest refresh.
-	lockPatience = 30 * time.Second
-	lockPause    = 20 * time.Millisecond
+	// lockTimeout limits the wait for the lock. It exceeds the longest token refresh.
+	lockTimeout       = 30 * time.Second
+	lockRetryInterval = 20 * time.Millisecond
 )
 
 // lock takes an exclusive lock on a file. The system releases it if the process dies.
@@ -19,7 +19,7 @@ func lock(ctx context.Context, path string) (unlock func(), _ error) {
 	if err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, lockPatience)
+	ctx, cancel := context.WithTimeout(ctx, lockTimeout)
 	defer cancel()
 	for err == nil {
 		var locked bool
@@ -28,7 +28,7 @@ func lock(ctx context.Context, path string) (unlock func(), _ error) {
 			return func() { _ = file.Close() }, nil
 		}
 		select {
-		case <-time.After(lockPause):
+		case <-time.After(lockRetryInterval):
 		case <-ctx.Done():
 			err = fmt.Errorf("another conclave command holds it; let that end, and try again: %w", ctx.Err())
 		}

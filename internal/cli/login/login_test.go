@@ -80,7 +80,7 @@ func TestRefreshKeepsARefreshTokenThatIsNotReplaced(t *testing.T) {
 	session, err := store.Find(t.Context(), targets)
 	check(t, err)
 	if session.ID != token || token == "old" || session.Refresh != "r" || session.Expires.Sub(session.Renew) != renewalMargin {
-		t.Errorf("%+v", session)
+		t.Errorf("session = %+v, want a new ID token, the old refresh token and the full renewal margin", session)
 	}
 	if time.Until(session.Expires) > 300*time.Second {
 		t.Errorf("a clock that is behind extends the token to %v", session.Expires)
@@ -158,7 +158,7 @@ func TestOnlyADeadRefreshTokenEndsTheSignIn(t *testing.T) {
 	}{{400, "invalid_grant", true}, {400, "invalid_request", true}, {500, "invalid_request", false}, {400, "temporarily_unavailable", false}} {
 		session := Session{Provider: fakeProvider(t, c.status, `{"error":"`+c.code+`"}`, ""), Tokens: Tokens{Refresh: "r"}}
 		if err := session.renew(t.Context()); err == nil || errors.Is(err, ErrEnded) != c.ended {
-			t.Errorf("%d %s: %v", c.status, c.code, err)
+			t.Errorf("renew after %d %s: got %v, want an error that is ErrEnded only for an invalid refresh token", c.status, c.code, err)
 		}
 	}
 }

@@ -18,26 +18,28 @@ import (
 )
 
 const (
-	// renewalMargin exceeds the minute after which a client asks for its token again.
+	// renewalMargin is how long before its expiry an ID token is renewed. It exceeds the minute for which a
+	// client caches its token.
 	renewalMargin = 90 * time.Second
 	maxTokenBytes = 8 << 10
-	// patience limits the wait for a person.
-	patience = 15 * time.Minute
+	// signInTimeout limits the wait for the user to sign in.
+	signInTimeout = 15 * time.Minute
 )
 
-// ErrEnded means that only a new sign-in helps.
+// ErrEnded means that the session can't be renewed, so the user must sign in again.
 var ErrEnded = errors.New("your sign-in has ended")
 
 // Tokens are the result of a sign-in or a refresh.
 type Tokens struct {
 	ID      string `json:"idToken,omitempty"`
 	Refresh string `json:"refreshToken,omitempty"`
-	// Renew and Expires are by this machine's clock.
-	Renew   time.Time `json:"renew,omitzero"`
+	// Renew is when to refresh the ID token, by this machine's clock.
+	Renew time.Time `json:"renew,omitzero"`
+	// Expires is when the ID token expires, by this machine's clock.
 	Expires time.Time `json:"expires,omitzero"`
 }
 
-// Provider is a provider whose endpoints are known.
+// Provider is an OpenID Connect provider whose endpoints have been discovered.
 type Provider struct {
 	config    oauth2.Config
 	discovery *oidc.Discovery
@@ -64,19 +66,20 @@ func (p *Provider) context(ctx context.Context) context.Context {
 	return context.WithValue(ctx, oauth2.HTTPClient, p.client)
 }
 
-// Device signs in with the device flow. It calls show with what the person must open and enter.
+// Device signs in with the device flow. It calls show with the URL that the user must open and the code to
+// enter.
 func (p *Provider) Device(ctx context.Context, show func(address, code string)) (Tokens, error) {
 	if p.discovery.Device == "" {
 		return Tokens{}, errors.New("the provider offers no device flow; enable it there, or omit --device")
 	}
-	ctx, cancel := context.WithTimeout(p.context(ctx), patience)
+	ctx, cancel := context.WithTimeout(p.context(ctx), signInTimeout)
 	defer cancel()
-	verifier := oauth2.GenerateVerifier() // A client that requires PKCE requires it here too.
+	verifier := oauth2.GenerateVerifier() // An OAuth client that requires PKCE requires it in this flow too.
 	grant, err := p.config.DeviceAuth(ctx, oauth2.S256ChallengeOption(verifier))
 	if err != nil {
-		return Tokens{}, describe(err)
+		return Tokens{}, redactError(err)
 	}
-	if grant.Interval < 0 || grant.Interval > int64(patience/time.Second) {
+	if grant.Interval < 0 || grant.Interval > int64(signInTimeout/time.Second) {
 		return Tokens{}, fmt.Errorf("the provider asks for a polling interval of %d seconds; omit --device", grant.Interval)
 	}
 	show(grant.VerificationURI, grant.UserCode)
@@ -89,8 +92,8 @@ func (p *Provider) Device(ctx context.Context, show func(address, code string)) 
 
 func (p *Provider) refresh(ctx context.Context, refreshToken string) (Tokens, error) {
 	reply, err := p.config.TokenSource(p.context(ctx), &oauth2.Token{RefreshToken: refreshToken}).Token()
-	if refusal, ok := errors.AsType[*oauth2.RetrieveError](err); ok && endsSignIn(refusal) {
-		return Tokens{}, fmt.Errorf("%w: %w", ErrEnded, describe(err))
+	if failure, ok := errors.AsType[*oauth2.RetrieveError](err); ok && endsSignIn(failure) {
+		return Tokens{}, fmt.Errorf("%w: %w", ErrEnded, redactError(err))
 	}
 	if err == nil && reply.Extra("id_token") == nil {
 		return Tokens{}, fmt.Errorf("%w: the provider doesn't renew ID tokens", ErrEnded)
@@ -98,10 +101,10 @@ func (p *Provider) refresh(ctx context.Context, refreshToken string) (Tokens, er
 	return p.tokensOf(reply, err, "")
 }
 
-// endsSignIn reports whether a refusal means that the refresh token is dead. Dex
-// says that with invalid_request, which it also uses, with status 500, for its own failures.
-func endsSignIn(refusal *oauth2.RetrieveError) bool {
-	return refusal.ErrorCode == "invalid_grant" || refusal.ErrorCode == "invalid_request" && refusal.Response.StatusCode == http.StatusBadRequest
+// endsSignIn reports whether an error response means that the refresh token is no longer valid. Dex reports that
+// as invalid_request with status 400, and uses the same code with status 500 for its own failures.
+func endsSignIn(failure *oauth2.RetrieveError) bool {
+	return failure.ErrorCode == "invalid_grant" || failure.ErrorCode == "invalid_request" && failure.Response.StatusCode == http.StatusBadRequest
 }
 
 // Revoke asks the provider to invalidate the refresh token, if it offers that.
@@ -130,10 +133,11 @@ func (s *Session) Revoke(ctx context.Context) error {
 	return nil
 }
 
-// tokensOf checks the outcome of a request to the token endpoint. nonce is empty if none was sent.
+// tokensOf validates the result of a request to the token endpoint, and returns its tokens. nonce is empty if
+// the request had no nonce.
 func (p *Provider) tokensOf(reply *oauth2.Token, err error, nonce string) (Tokens, error) {
 	if err != nil {
-		return Tokens{}, describe(err)
+		return Tokens{}, redactError(err)
 	}
 	id, _ := reply.Extra("id_token").(string)
 	if len(id) > maxTokenBytes {
@@ -150,25 +154,26 @@ func (p *Provider) tokensOf(reply *oauth2.Token, err error, nonce string) (Token
 	case claims.Iss != p.discovery.Issuer || nonce != "" && claims.Nonce != nonce:
 		return Tokens{}, errors.New("the ID token belongs to another issuer or sign-in; run the command again")
 	}
-	// The lifetime corrects for a local clock that is behind.
+	// Cap the remaining time at the token's lifetime, in case the local clock is behind.
 	now := time.Now()
 	left := min(time.Unix(int64(claims.Exp), 0).Sub(now), time.Duration(claims.Exp-claims.Iat)*time.Second)
 	return Tokens{ID: id, Refresh: reply.RefreshToken, Renew: now.Add(left - min(renewalMargin, left/2)), Expires: now.Add(left)}, nil
 }
 
-// describe drops the reply's body from an error, because it may hold tokens.
-func describe(err error) error {
-	refusal, ok := errors.AsType[*oauth2.RetrieveError](err)
+// redactError rewords the error of a request to the provider. It drops the response body, which may hold tokens.
+func redactError(err error) error {
+	failure, ok := errors.AsType[*oauth2.RetrieveError](err)
 	switch {
 	case !ok:
 		return fmt.Errorf("reach the provider: %w", err)
-	case refusal.ErrorCode == "":
-		return fmt.Errorf("the provider answered with status %d; try again later", refusal.Response.StatusCode)
+	case failure.ErrorCode == "":
+		return fmt.Errorf("the provider answered with status %d; try again later", failure.Response.StatusCode)
 	}
-	return refused(refusal.ErrorCode, refusal.ErrorDescription)
+	return providerError(failure.ErrorCode, failure.ErrorDescription)
 }
 
-func refused(code, description string) error {
+// providerError returns the error for an OAuth error code, with a remedy if one is known.
+func providerError(code, description string) error {
 	remedy := ""
 	switch code {
 	case "invalid_client", "unauthorized_client":

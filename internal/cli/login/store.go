@@ -26,9 +26,10 @@ const (
 // ErrNoHome means that the Store has no Path.
 var ErrNoHome = errors.New("there is no directory for your tokens; set HOME or XDG_CONFIG_HOME")
 
-// Session is a sign-in to one cluster. After a logout it has no tokens, and records the trust in its provider.
+// Session is a sign-in to one cluster. After a logout it has no tokens, but still records that the user trusts
+// the provider.
 type Session struct {
-	// Targets are the names by which the user reached the cluster. A node has no say in them.
+	// Targets are the names by which the user reached the cluster. They never come from a node.
 	Targets  []string   `json:"targets"`
 	Provider admin.OIDC `json:"provider"`
 	Tokens
@@ -64,7 +65,8 @@ func OpenStore(getenv func(string) string) Store {
 	return Store{filepath.Join(dir, "conclave", "logins.json")}
 }
 
-// exists is false also for a home directory that the user can't enter, as in many containers.
+// exists reports whether the file exists. It is false if the user can't enter the home directory, as in many
+// containers.
 func (s Store) exists() bool {
 	_, err := os.Stat(s.Path)
 	return err == nil
@@ -84,7 +86,7 @@ func (s Store) read() (sessions []Session, _ error) {
 	return sessions, nil
 }
 
-// update edits the sessions under the lock. It writes the file if edit returns any.
+// update edits the sessions under the file lock. It writes the file unless edit returns nil.
 func (s Store) update(ctx context.Context, edit func([]Session) []Session) error {
 	if s.Path == "" {
 		return ErrNoHome
@@ -137,7 +139,7 @@ func find(sessions []Session, targets []string) *Session {
 	return new(Session)
 }
 
-// Save adds a session, which takes its targets from all others.
+// Save adds a session, and removes its targets from all other sessions.
 func (s Store) Save(ctx context.Context, session Session) error {
 	return s.update(ctx, func(sessions []Session) []Session {
 		for i := range sessions {
@@ -177,8 +179,9 @@ func (s Store) Token(ctx context.Context, targets []string) (string, error) {
 	err = s.update(ctx, func(sessions []Session) []Session {
 		current := find(sessions, targets)
 		defer func() { session = *current }()
+		// Compare Renew too, because a refresh within the same second may return the same ID token.
 		if current.ID != session.ID || !current.Renew.Equal(session.Renew) {
-			return nil // Another process came first. Within one second, it may have got the same ID token.
+			return nil // Another process has updated the session.
 		}
 		failure = current.renew(ctx)
 		if failure != nil {

@@ -14,21 +14,21 @@ import (
 // advice says what to do about the error of a members command.
 func advice(env *command.Env, err error) string {
 	var problem *admin.Problem
-	var elsewhere *noLeaderError
+	var noLeader *noLeaderError
 	var member *MemberError
-	var differ *DivergedError
+	var diverged *DivergedError
 	var unknown *UnknownOutcomeError
 	list := env.ProgramName() + " members list"
 	switch {
-	case errors.As(err, &differ):
+	case errors.As(err, &diverged):
 		return "Stop the nodes in the minority, keep every data directory, and report a bug: equal logs must give equal states."
 	case errors.Is(err, errNotCompared):
 		return "Run members verify again. Nodes of different versions may have no comparable state hashes."
 	case errors.As(err, &unknown), errors.As(err, &problem) && problem.Outcome == admin.OutcomeUnknown:
 		return "The change may have been applied, or may still be. Check before you retry: " + list
-	case errors.As(err, &elsewhere) && elsewhere.leader != "":
-		return fmt.Sprintf("Add the operations URL of %s to --ops or CONCLAVE_OPS.", elsewhere.leader)
-	case errors.As(err, &elsewhere):
+	case errors.As(err, &noLeader) && noLeader.leader != "":
+		return fmt.Sprintf("Add the operations URL of %s to --ops or CONCLAVE_OPS.", noLeader.leader)
+	case errors.As(err, &noLeader):
 		return "A majority of the voters must run and reach each other. Start the stopped nodes, and list all nodes in --ops."
 	case errors.As(err, &member) && member.Missing:
 		return "List the members with: " + list

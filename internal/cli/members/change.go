@@ -154,11 +154,11 @@ func markUnknownOutcome(err error) error {
 }
 
 // promote makes a learner a voter. With wait, it retries until the learner has caught up.
-func (c *AdminClient) promote(ctx context.Context, who string, wait bool) (*admin.Membership, error) {
+func (c *AdminClient) promote(ctx context.Context, nameOrID string, wait bool) (*admin.Membership, error) {
 	for {
 		var reason string
 		membership, err := c.apply(ctx, func(status *admin.Status) (admin.Change, error) {
-			member, err := findMember(status, who)
+			member, err := findMember(status, nameOrID)
 			if err == nil && member.Role == "Learner" && !member.Promotable {
 				reason = member.NotPromotableReason
 				err = &MemberError{text: fmt.Sprintf("%s can't vote yet: %s", member.Name, reason)}
@@ -217,11 +217,11 @@ func removeCommand(c *AdminClient) *cobra.Command {
 }
 
 func runRemove(ctx context.Context, c *AdminClient, opts *memberOptions) error {
-	who := opts.member
+	nameOrID := opts.member
 	membership, err := c.apply(ctx, func(status *admin.Status) (admin.Change, error) {
-		member, err := findMember(status, who)
+		member, err := findMember(status, nameOrID)
 		if err == nil {
-			who = member.MemberID // by the next try another may have the name
+			nameOrID = member.MemberID // Retry by ID, because another member may take the name meanwhile.
 		}
 		return admin.Change{Kind: admin.Remove, Member: admin.NewMember{MemberID: member.MemberID}}, err
 	})

@@ -24,7 +24,7 @@ const (
 	membersTimeout = time.Minute
 	// statusTimeout limits a status request. A node whose loop hangs needs two seconds.
 	statusTimeout = 5 * time.Second
-	// pollInterval is the pause between two status requests.
+	// pollInterval is the time between two status requests.
 	pollInterval = 200 * time.Millisecond
 )
 
@@ -109,7 +109,8 @@ func (c *AdminClient) checkDefaultOps() error {
 	return nil
 }
 
-// findToken takes the token from the first place that has one.
+// findToken loads the admin token from the flags, or else from the environment. A client certificate can replace
+// the token.
 func (c *AdminClient) findToken() (err error) {
 	if c.token == "" && c.TokenFile == "" {
 		c.token, c.TokenFile = c.Getenv("CONCLAVE_ADMIN_TOKEN"), c.Getenv("CONCLAVE_ADMIN_TOKEN_FILE")
@@ -155,27 +156,28 @@ type nodeStatus struct {
 	err    error
 }
 
-// statuses asks all nodes in parallel, and returns soon after the leader answers. While a node
-// is silent, it polls the others, because they may be electing a new leader.
+// statuses requests the status of all nodes in parallel. It returns when all have responded, or soon after a
+// leader has. While a node is unresponsive, it keeps polling the others, because they may be electing a new
+// leader.
 func (c *AdminClient) statuses(ctx context.Context) (all []nodeStatus, leader *nodeStatus) {
 	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
 	all = make([]nodeStatus, len(c.Ops))
-	var asking sync.WaitGroup
+	var requests sync.WaitGroup
 	var answered atomic.Int64
 	for i, url := range c.Ops {
-		asking.Go(func() {
+		requests.Go(func() {
 			client := c.Node(url)
 			status, err := client.Status(ctx)
 			all[i] = nodeStatus{client, status, err}
 			if answered.Add(1) == int64(len(all)) {
 				cancel()
 			} else if err == nil && all[i].awaitLeading(ctx) {
-				time.AfterFunc(command.IdentityTimeout, cancel) // Another node may lead another cluster.
+				time.AfterFunc(command.IdentityTimeout, cancel) // Wait briefly for nodes of a different cluster.
 			}
 		})
 	}
-	asking.Wait()
+	requests.Wait()
 	for i := range all {
 		if all[i].err == nil && all[i].status.Role == "Leader" {
 			return all, &all[i]
@@ -221,7 +223,7 @@ func (r *nodeStatus) awaitLeading(ctx context.Context) bool {
 // leader returns the leader and its status. It waits for an election, but fails at once if the
 // leader is not in --ops.
 func (c *AdminClient) leader(ctx context.Context) (*admin.Client, *admin.Status, error) {
-	for before := error(nil); ; {
+	for previousErr := error(nil); ; {
 		all, leader := c.statuses(ctx)
 		if err := checkOneCluster(all); err != nil {
 			return nil, nil, err
@@ -229,8 +231,8 @@ func (c *AdminClient) leader(ctx context.Context) (*admin.Client, *admin.Status,
 		if leader != nil {
 			return leader.client, leader.status, nil
 		}
-		if before != nil && ctx.Err() != nil {
-			return nil, nil, before // this time the nodes had no time to answer
+		if previousErr != nil && ctx.Err() != nil {
+			return nil, nil, previousErr // ctx cut this round short, so the previous error is more useful.
 		}
 		name, err := "", error(nil)
 		for _, r := range all {
@@ -244,8 +246,8 @@ func (c *AdminClient) leader(ctx context.Context) (*admin.Client, *admin.Status,
 				name = r.status.Leader
 			}
 		}
-		asked := slices.ContainsFunc(all, func(r nodeStatus) bool { return r.err == nil && r.status.Name == name })
-		if name != "" && err == nil && !asked {
+		leaderResponded := slices.ContainsFunc(all, func(r nodeStatus) bool { return r.err == nil && r.status.Name == name })
+		if name != "" && err == nil && !leaderResponded {
 			return nil, nil, &noLeaderError{leader: name}
 		}
 		if err == nil {
@@ -255,7 +257,7 @@ func (c *AdminClient) leader(ctx context.Context) (*admin.Client, *admin.Status,
 		case <-ctx.Done():
 			return nil, nil, err
 		case <-time.After(pollInterval):
-			before = err
+			previousErr = err
 		}
 	}
 }
@@ -271,24 +273,24 @@ func (e *noLeaderError) Error() string {
 }
 
 // findMember finds a member by its ID, or by a unique name.
-func findMember(status *admin.Status, who string) (admin.Member, error) {
+func findMember(status *admin.Status, nameOrID string) (admin.Member, error) {
 	var found []admin.Member
 	var ids []string
 	for _, m := range status.Members {
-		if m.MemberID == command.TidyWord(who) {
+		if m.MemberID == command.TidyWord(nameOrID) {
 			return m, nil
 		}
-		if m.Name == command.Trim(who) {
+		if m.Name == command.Trim(nameOrID) {
 			found, ids = append(found, m), append(ids, m.MemberID)
 		}
 	}
 	switch len(found) {
 	case 0:
-		return admin.Member{}, &MemberError{text: fmt.Sprintf("there is no member %q", who), Missing: true}
+		return admin.Member{}, &MemberError{text: fmt.Sprintf("there is no member %q", nameOrID), Missing: true}
 	case 1:
 		return found[0], nil
 	default:
-		return admin.Member{}, &MemberError{text: fmt.Sprintf("%d members are named %q: pass an ID instead, %s", len(found), who, strings.Join(ids, " or "))}
+		return admin.Member{}, &MemberError{text: fmt.Sprintf("%d members are named %q: pass an ID instead, %s", len(found), nameOrID, strings.Join(ids, " or "))}
 	}
 }
 

@@ -13,9 +13,10 @@ import (
 )
 
 const (
-	// dialPause is the time between two attempts to connect.
-	dialPause = 100 * time.Millisecond
-	// dialReserve ends the attempts early, so that the error is the refusal and not the timeout.
+	// dialInterval is the time between two attempts to connect.
+	dialInterval = 100 * time.Millisecond
+	// dialReserve ends the attempts before the deadline, so that the user sees "connection refused" instead of a
+	// timeout.
 	dialReserve = 50 * time.Millisecond
 )
 
@@ -30,19 +31,19 @@ func retryingClient(ctx context.Context, env *command.Env) (*http.Client, error)
 		return &http.Client{Transport: transport}, nil
 	}
 	dialer := &net.Dialer{}
-	var told sync.Once
+	var noteOnce sync.Once
 	transport.DialContext = func(dialing context.Context, network, address string) (net.Conn, error) {
 		deadline, _ := ctx.Deadline()
 		for {
 			conn, err := dialer.DialContext(dialing, network, address)
-			if !errors.Is(err, syscall.ECONNREFUSED) || time.Until(deadline) < dialPause+dialReserve {
+			if !errors.Is(err, syscall.ECONNREFUSED) || time.Until(deadline) < dialInterval+dialReserve {
 				return conn, err
 			}
-			told.Do(func() {
+			noteOnce.Do(func() {
 				env.Notef("waiting for a node to listen at %s; retrying for %v", address, env.Timeout)
 			})
 			select {
-			case <-time.After(dialPause):
+			case <-time.After(dialInterval):
 			case <-ctx.Done():
 				return nil, err
 			}

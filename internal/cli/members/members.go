@@ -61,26 +61,26 @@ func (c *AdminClient) anyStatus(ctx context.Context) (*admin.Status, error) {
 	if leader != nil {
 		return leader.status, nil
 	}
-	var any *admin.Status
+	var best *admin.Status
 	var last error
-	refusal := (*admin.Problem)(nil)
+	problem := (*admin.Problem)(nil)
 	for _, r := range all {
 		switch {
 		case r.err != nil:
-			if !errors.As(last, &refusal) { // which says more than silence
+			if !errors.As(last, &problem) { // A node's error response is more useful than a connection error.
 				last = r.err
 			}
-		case any == nil || any.State != admin.StateRunning:
-			any = r.status
+		case best == nil || best.State != admin.StateRunning:
+			best = r.status
 		}
 	}
-	if any == nil {
+	if best == nil {
 		return nil, last
 	}
-	return any, nil
+	return best, nil
 }
 
-// showMembers prints who answered, then the members.
+// showMembers prints the cluster and the responding node, then a table of the members.
 func (c *AdminClient) showMembers(status *admin.Status) error {
 	leader := status.Leader
 	if leader == "" {
@@ -90,7 +90,7 @@ func (c *AdminClient) showMembers(status *admin.Status) error {
 	if !status.Ready {
 		state += ", not ready: " + status.NotReadyReason
 	}
-	table := command.NewTable(c.Stdout) // an error stays until Flush
+	table := command.NewTable(c.Stdout) // Flush reports write errors.
 	fmt.Fprintf(table, "Cluster:\t%s\nLeader:\t%s, term %d\n", status.ClusterID, leader, status.Term)
 	fmt.Fprintf(table, "Answered by:\t%s (member %s at %s), %s\n\n", status.Name, status.MemberID, status.Address, state)
 	if err := table.Flush(); err != nil {
@@ -98,7 +98,7 @@ func (c *AdminClient) showMembers(status *admin.Status) error {
 	}
 	fmt.Fprintln(table, "NAME\tID\tROLE\tADDRESS\tPROGRESS\tLAG\tHEARD FROM")
 	for _, m := range status.Members {
-		role, progress, lag, heard := m.Role, "-", "-", "-" // only the leader knows
+		role, progress, lag, lastContact := m.Role, "-", "-", "-" // only the leader knows
 		switch {
 		case m.MemberID == status.LeaderID:
 			role += ", leader"
@@ -117,10 +117,10 @@ func (c *AdminClient) showMembers(status *admin.Status) error {
 				lag = fmt.Sprint(*m.LagEntries)
 			}
 			if m.SinceContactMillis != nil {
-				heard = fmt.Sprintf("%d ms ago", *m.SinceContactMillis)
+				lastContact = fmt.Sprintf("%d ms ago", *m.SinceContactMillis)
 			}
 		}
-		fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%s\t%s\t%s\n", m.Name, m.MemberID, role, m.Address, progress, lag, heard)
+		fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%s\t%s\t%s\n", m.Name, m.MemberID, role, m.Address, progress, lag, lastContact)
 	}
 	return table.Flush()
 }

@@ -22,7 +22,7 @@ func snapshotCommand(c *AdminClient) *cobra.Command {
 }
 
 func runSnapshot(ctx context.Context, c *AdminClient, _ *struct{}) error {
-	// In parallel, so that a silent node doesn't use up the others' time.
+	// Ask in parallel, so that an unresponsive node doesn't use up the other nodes' time.
 	snapshots, failures := make([]*admin.Snapshot, len(c.Ops)), make([]error, len(c.Ops))
 	var all sync.WaitGroup
 	for i, url := range c.Ops {

@@ -27,9 +27,10 @@ type nodeResult struct {
 
 // comparison is the result of comparing the nodes' states.
 type comparison struct {
-	// Index is the highest index that the most nodes share, or 0. Nodes is their number.
+	// Index is the highest log index that the most nodes share, or 0.
 	Index uint64 `json:"index"`
-	Nodes int    `json:"nodes"`
+	// Nodes is the number of nodes that reported a hash at Index.
+	Nodes int `json:"nodes"`
 	// Differ holds the indexes at which nodes hold different states.
 	Differ []uint64 `json:"differ,omitempty"`
 }
@@ -92,8 +93,8 @@ func (c *AdminClient) verifyAll(ctx context.Context) []nodeResult {
 	return results
 }
 
-// verifyNode asks for the status first, so that a frozen node doesn't take the
-// whole timeout of a verification.
+// verifyNode verifies one node. It requests the status first, so that a frozen node fails after statusTimeout
+// instead of using up the command's timeout.
 func verifyNode(ctx context.Context, node *admin.Client) (*admin.Verification, error) {
 	probe, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
@@ -131,24 +132,25 @@ func (c *AdminClient) compare(ctx context.Context, results []nodeResult) compari
 	return result
 }
 
-// compareHashes finds the indexes that nodes share, with hashes of one version.
+// compareHashes compares the nodes' state hashes. Two hashes are comparable if they have the same index and hash
+// version.
 func compareHashes(results []nodeResult) comparison {
-	type seen struct {
+	type hashReports struct {
 		hash  string
 		nodes map[int]bool
 	}
-	type place struct {
+	type hashKey struct {
 		index   uint64
 		version uint32
 	}
-	at := map[place]*seen{}
+	reports := map[hashKey]*hashReports{}
 	var result comparison
 	for i, v := range results {
 		for _, h := range v.hashes {
-			s := at[place{h.Index, h.Version}]
+			s := reports[hashKey{h.Index, h.Version}]
 			if s == nil {
-				s = &seen{hash: h.Hash, nodes: map[int]bool{}}
-				at[place{h.Index, h.Version}] = s
+				s = &hashReports{hash: h.Hash, nodes: map[int]bool{}}
+				reports[hashKey{h.Index, h.Version}] = s
 			}
 			s.nodes[i] = true
 			if s.hash != h.Hash && !slices.Contains(result.Differ, h.Index) {
@@ -168,7 +170,7 @@ func (c *AdminClient) showResults(results []nodeResult, compared comparison) err
 	if c.Output != command.OutputText {
 		return c.Encode(map[string]any{"nodes": results, "state": compared})
 	}
-	table := command.NewTable(c.Stdout) // an error stays until Flush
+	table := command.NewTable(c.Stdout) // Flush reports write errors.
 	fmt.Fprintln(table, "NODE\tENTRIES\tLOG BYTES\tSNAPSHOT\tSNAPSHOT BYTES\tRESULT")
 	for _, v := range results {
 		if v.err != nil {

@@ -12,7 +12,8 @@ import (
 type Drift struct {
 	// Diff is a unified diff of the files that were made for other manifests. It is empty if there are none.
 	Diff string `json:"diff"`
-	// Edited are the files that were made for these manifests, and then edited outside the channel's policy.
+	// Edited lists the files that were generated for these manifests, and then edited outside the channel's
+	// policy.
 	Edited []string `json:"edited,omitempty"`
 }
 

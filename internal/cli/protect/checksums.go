@@ -8,7 +8,7 @@ import (
 )
 
 var (
-	// checksumWord includes rollme, which is the random annotation in Helm's manual.
+	// checksumWord matches a word that marks a checksum. rollme is the random annotation in Helm's manual.
 	checksumWord = regexp.MustCompile(`^(checksums?|hash|digest|sum|(sha\d*|md5)(sum)?|rollme)$`)
 	configWord   = regexp.MustCompile(`^(config(map|uration)?s?|conf|cm|map)$`)
 	secretName   = regexp.MustCompile(`(?i)(secret|passw|cred|token|tls|cert)`)
@@ -33,6 +33,7 @@ func hasChecksumName(name string) bool {
 }
 
 // chooseChecksums divides the pod annotations that look like checksums into those to remove and those to keep.
+// Charts use such annotations to restart pods when a ConfigMap or Secret changes.
 func (p *planner) chooseChecksums(w *workload) (removed, kept []string) {
 	if p.Settings.Legacy {
 		return w.legacyChecksums(), nil
@@ -70,8 +71,9 @@ func (p *planner) namesProtectedConfig(w *workload, annotation string) bool {
 	return slices.ContainsFunc(protected, isNamed) || slices.ContainsFunc(words, configWord.MatchString)
 }
 
-// endsInWords reports whether an object's name ends in the words. It ignores words such as "config",
-// unless there are no others. So checksum/db-config names web-db, and checksum/config names web-config.
+// endsInWords reports whether an object's name ends in the given words. It ignores generic words such as
+// "config", unless all the words are generic. So checksum/db-config matches web-db, and checksum/config matches
+// web-config.
 func endsInWords(object string, words []string) bool {
 	objectWords := splitWords(object)
 	specific := slices.DeleteFunc(slices.Clone(words), configWord.MatchString)
@@ -92,7 +94,7 @@ func (w *workload) otherChecksums() (found []string) {
 		}
 	}
 	for _, c := range w.containers() {
-		for _, v := range present(c.Env) {
+		for _, v := range nonNil(c.Env) {
 			if hasChecksumName(v.Name) && hashValue.MatchString(v.Value) {
 				found = append(found, "variable "+v.Name)
 			}

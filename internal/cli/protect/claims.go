@@ -2,15 +2,15 @@ package protect
 
 import "slices"
 
-// claim is a PersistentVolumeClaim.
-type claim struct {
+// pvc is the part of a PersistentVolumeClaim that a plan depends on.
+type pvc struct {
 	Metadata metadata
 	Spec     struct {
 		AccessModes []string `yaml:"accessModes"`
 	}
 }
 
-type claimSource struct {
+type pvcSource struct {
 	Name     string `yaml:"claimName"`
 	ReadOnly bool   `yaml:"readOnly"`
 }
@@ -20,11 +20,12 @@ type mount struct {
 	ReadOnly bool `yaml:"readOnly"`
 }
 
-// whyNoSharing names a claim that a trial pod must not share with a Deployment's pods, or returns "".
-// The operator has the same rule, and also sees claims that aren't among the manifests.
+// whyNoSharing explains which PVC a trial (canary) pod must not share with a Deployment's pods, or returns "".
+// accessModes is indexed by PVC name. The operator applies the same rule, and also sees PVCs that aren't among
+// the manifests.
 func (w *workload) whyNoSharing(accessModes map[string][]string) string {
 	onePod := w.Spec.Replicas == nil || *w.Spec.Replicas == 1
-	for _, v := range present(w.Spec.Template.Spec.Volumes) {
+	for _, v := range nonNil(w.Spec.Template.Spec.Volumes) {
 		modes := accessModes[v.Claim.Name]
 		oneWriter := slices.Contains(modes, "ReadWriteOnce") && !slices.Contains(modes, "ReadWriteMany")
 		switch {
@@ -37,6 +38,7 @@ func (w *workload) whyNoSharing(accessModes map[string][]string) string {
 	return ""
 }
 
+// writesTo reports whether a container has write access to the volume.
 func (w *workload) writesTo(volume string) bool {
 	for _, c := range w.containers() {
 		if slices.Contains(slices.Concat(c.Mounts, c.Devices), mount{Name: volume}) {

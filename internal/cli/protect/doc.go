@@ -5,7 +5,7 @@
 // Write keeps the resources and a kustomize patch in a folder, for tools that run no post-renderer.
 // A folder depends on names and references only, so a changed value leaves it as it is.
 //
-// The package contacts nothing, and never overwrites an edited file unasked.
+// The package makes no network requests, and overwrites an edited file only if forced.
 //
 //	document.go    splitting and parsing a YAML stream
 //	manifests.go   the ConfigMaps and workloads in the documents

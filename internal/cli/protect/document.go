@@ -88,8 +88,8 @@ func convertJSONEscapes(text []byte) []byte {
 	})
 }
 
-// normalizer copies YAML nodes into a plain tree, as Kubernetes' parser reads them.
-// An edit of that tree changes exactly one place.
+// normalizer copies YAML nodes into a plain tree, resolving aliases and merge keys as Kubernetes' parser does.
+// The tree shares no nodes, so editing one field never changes another.
 type normalizer struct {
 	lineOffset   int
 	aliasNodes   int

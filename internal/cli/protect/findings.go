@@ -10,7 +10,7 @@ import (
 // Protection says how far an object is protected.
 type Protection string
 
-// The values of Protection.
+// The values of Protection. In a trial, an extra canary pod runs a change before the workload's own pods get it.
 const (
 	WithTrial    Protection = "protected with a trial"
 	WithoutTrial Protection = "protected without a trial"
@@ -46,7 +46,7 @@ func (f Finding) String() string {
 	return line
 }
 
-func (p *planner) leave(object, reason string) {
+func (p *planner) recordUnprotected(object, reason string) {
 	p.Findings = append(p.Findings, Finding{Object: object, Protection: Unprotected, Reason: reason})
 }
 
@@ -107,7 +107,7 @@ func (p *planner) warnOfUnknownChecksums(flag string, names []string) {
 }
 
 func (p *planner) nothingToProtect() error {
-	lines := []string{"nothing to protect: the manifests have no ConfigMap in use by a Deployment, StatefulSet or DaemonSet that can judge a change"}
+	lines := []string{"nothing to protect: the manifests have no ConfigMap in use by a Deployment, StatefulSet or DaemonSet that can test a change"}
 	for _, finding := range p.Findings {
 		lines = append(lines, finding.String())
 	}

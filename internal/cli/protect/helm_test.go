@@ -15,8 +15,8 @@ import (
 	"github.com/conclave-dev/conclave/test/tier"
 )
 
-// written protects the test chart, and returns its manifests and the folder.
-func written(t *testing.T) (manifests, dir string) {
+// writeTestFolder protects the test chart, and returns its manifests and the folder.
+func writeTestFolder(t *testing.T) (manifests, dir string) {
 	text, err := os.ReadFile("testdata/chart/templates/all.yaml")
 	must(t, err)
 	plan, err := planOf(string(text), settings)
@@ -27,7 +27,7 @@ func written(t *testing.T) (manifests, dir string) {
 }
 
 func TestFluxGetsTheComponentsPatches(t *testing.T) {
-	_, dir := written(t)
+	_, dir := writeTestFolder(t)
 	var both struct {
 		Patches       []any
 		PostRenderers []struct{ Kustomize struct{ Patches []any } } `yaml:"postRenderers"`
@@ -38,7 +38,7 @@ func TestFluxGetsTheComponentsPatches(t *testing.T) {
 		must(t, yaml.Unmarshal(text, &both))
 	}
 	if len(both.Patches) != 1 || !reflect.DeepEqual(both.Patches, both.PostRenderers[0].Kustomize.Patches) {
-		t.Errorf("got %+v", both)
+		t.Errorf("got %+v, want the same single patch for kustomize and Flux", both)
 	}
 }
 
@@ -48,7 +48,7 @@ func TestHelmAppliesThePatch(t *testing.T) {
 	if helm == "" || assets == "" {
 		tier.Missing(t, "needs Helm 4 and kubectl: make ci builds them, and sets HELM and KUBEBUILDER_ASSETS")
 	}
-	manifests, dir := written(t)
+	manifests, dir := writeTestFolder(t)
 	env := []string{"HOME=" + t.TempDir(), "PATH=" + assets + ":" + os.Getenv("PATH")}
 	run := func(input, program string, args ...string) ([]byte, error) {
 		cmd := exec.CommandContext(t.Context(), program, args...)

@@ -46,7 +46,8 @@ func (c *configMap) hasSameData(other *configMap) bool {
 	return maps.Equal(c.Data, other.Data) && maps.Equal(c.BinaryData, other.BinaryData)
 }
 
-// size counts the bytes as a ConfigSet does that has the keys under the ConfigMap's name.
+// size returns the bytes that the ConfigMap takes in a ConfigSet, where each key is prefixed with the
+// ConfigMap's name.
 func (c *configMap) size() int {
 	size := c.keys() * len(c.Metadata.Name+"/")
 	for key, value := range c.Data {
@@ -58,11 +59,11 @@ func (c *configMap) size() int {
 	return size
 }
 
-// Manifests are the objects of an application. The zero value has none.
+// Manifests holds the Kubernetes objects of an application. The zero value is empty and ready to use.
 type Manifests struct {
 	documents  []*document
 	configMaps []*configMap
-	claims     []*claim
+	pvcs       []*pvc
 	workloads  []*workload
 	warnings   []string
 	// kustomizeErr describes an object that Helm accepts and kustomize refuses.
@@ -145,8 +146,8 @@ func (m *Manifests) addObject(d *document, object *yaml.Node) error {
 		m.configMaps = append(m.configMaps, c)
 		return decode(object, c)
 	case head.APIVersion == "v1" && head.Kind == "PersistentVolumeClaim":
-		c := new(claim)
-		m.claims = append(m.claims, c)
+		c := new(pvc)
+		m.pvcs = append(m.pvcs, c)
 		return decode(object, c)
 	case slices.Contains(workloadKinds, group+"/"+head.Kind):
 		w := &workload{document: d, node: object}
@@ -156,7 +157,8 @@ func (m *Manifests) addObject(d *document, object *yaml.Node) error {
 	return nil
 }
 
-// decode reports only the first mistake, and names no Go type.
+// decode decodes a YAML node into a struct. Its error reports only the first mistake, without the names of Go
+// types.
 func decode(object *yaml.Node, into any) error {
 	err := object.Decode(into)
 	if mistakes, ok := errors.AsType[*yaml.TypeError](err); ok {

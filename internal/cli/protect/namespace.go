@@ -8,8 +8,8 @@ import (
 	"strings"
 )
 
-// namespace returns the Kubernetes namespace in which workloads use ConfigMaps of the manifests.
-// It returns "" if those objects name none, and so go to the release's namespace.
+// namespace returns the Kubernetes namespace in which workloads use ConfigMaps of the manifests. It returns ""
+// if those objects name no namespace, and so go to the Helm release's namespace.
 func (m *Manifests) namespace(s Settings) (string, error) {
 	configMapNamespaces := map[string][]string{}
 	for _, c := range m.configMaps {
@@ -18,7 +18,7 @@ func (m *Manifests) namespace(s Settings) (string, error) {
 	candidates := map[string]bool{}
 	isReleaseNamespaceKnown := false
 	for _, w := range m.workloads {
-		if w.whyNoVerdict(s) != "" {
+		if w.whyCannotTest(s) != "" {
 			continue
 		}
 		own := w.Metadata.Namespace
@@ -27,7 +27,8 @@ func (m *Manifests) namespace(s Settings) (string, error) {
 			case slices.Contains(others, own):
 				candidates[own] = true
 			case len(others) == 1 && (own == "" || others[0] == ""):
-				// A pod and its ConfigMap share a namespace, so the one that is named is the release's.
+				// Only one of the two objects names a namespace. A pod and its ConfigMap share a namespace, so
+				// the named namespace must be the Helm release's namespace.
 				candidates[cmp.Or(own, others[0])] = true
 				isReleaseNamespaceKnown = true
 			}

@@ -14,7 +14,8 @@ const MaxPolicyBytes = 1 << 20
 
 const maxBake = 168 * time.Hour
 
-// defaultPolicy is the end of the generated ConfigChannel's spec. The seals of existing folders cover this text.
+// defaultPolicy is the end of the generated ConfigChannel's spec. Don't change it: the hashes in existing
+// folders cover this text (see sealOf).
 const defaultPolicy = `  steps: ["1", "100%"]
   bake: 5m
   retention: {whenDeleted: Delete}`
@@ -25,7 +26,7 @@ var policyFields = []string{
 	"retention", "reconcilePolicy",
 }
 
-// Policy holds fields of the ConfigChannel's spec. The zero value has none.
+// Policy holds fields of the ConfigChannel's spec. The zero value sets no field.
 type Policy struct {
 	// pairs alternates between keys and values. The last value of a key wins.
 	pairs []*yaml.Node

@@ -8,7 +8,7 @@ import (
 )
 
 var (
-	label       = regexp.MustCompile(`^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$`)
+	dnsLabel    = regexp.MustCompile(`^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$`)
 	clusterName = regexp.MustCompile(`^[a-z]([-a-z0-9]{0,43}[a-z0-9])?$`)
 )
 
@@ -18,13 +18,14 @@ type Settings struct {
 	Name string
 	// RaftCluster is [NAMESPACE/]NAME.
 	RaftCluster string
-	// Namespace selects a Kubernetes namespace, and is that of the objects that name none. It may be empty.
+	// Namespace selects a Kubernetes namespace, and is the default for objects without a namespace. It may be
+	// empty.
 	Namespace string
 	// Skip names ConfigMaps to leave as they are.
 	Skip []string
-	// KeepChecksums names pod annotations to keep, whatever they are named for.
+	// KeepChecksums lists pod annotations to keep. It overrides the automatic choice.
 	KeepChecksums []string `yaml:"keepChecksums"`
-	// RemoveChecksums names pod annotations to remove, whatever they are named for.
+	// RemoveChecksums lists pod annotations to remove. It overrides the automatic choice.
 	RemoveChecksums []string `yaml:"removeChecksums"`
 	// Policy overrides fields of the ConfigChannel. A folder records it in the channel itself.
 	Policy Policy `yaml:"-"`
@@ -32,16 +33,16 @@ type Settings struct {
 	Legacy bool `yaml:"-"`
 }
 
-// Validate names the first flag whose value no resource would accept.
+// Validate returns an error for the first flag with an invalid value.
 func (s Settings) Validate() error {
 	cluster := s.Cluster()
-	hasBadNamespace := strings.Contains(s.RaftCluster, "/") && !label.MatchString(cluster.Namespace)
+	hasBadNamespace := strings.Contains(s.RaftCluster, "/") && !dnsLabel.MatchString(cluster.Namespace)
 	switch {
-	case !label.MatchString(s.Name):
+	case !dnsLabel.MatchString(s.Name):
 		return fmt.Errorf("--name is %q; pass up to 63 lower-case letters, digits and dashes, such as the Helm release's name", s.Name)
 	case !clusterName.MatchString(cluster.Name), hasBadNamespace:
 		return fmt.Errorf("--raftcluster is %q; pass NAME or NAMESPACE/NAME, as kubectl get raftclusters -A shows them", s.RaftCluster)
-	case s.Namespace != "" && !label.MatchString(s.Namespace):
+	case s.Namespace != "" && !dnsLabel.MatchString(s.Namespace):
 		return fmt.Errorf("-n is %q; pass the name of a Kubernetes namespace", s.Namespace)
 	}
 	for _, name := range s.KeepChecksums {

@@ -40,7 +40,8 @@ type strategy struct {
 	} `yaml:"rollingUpdate"`
 }
 
-// The lists hold pointers, because the decoder would drop a null item, and so shift the indexes of a patch.
+// pod is the part of a pod spec that a plan depends on. Its lists hold pointers, because the decoder would
+// otherwise drop a null item, and so shift the indexes in a patch.
 type pod struct {
 	InitContainers []*container `yaml:"initContainers"`
 	Containers     []*container
@@ -57,38 +58,38 @@ type container struct {
 }
 
 type envSource struct {
-	ConfigMap *named `yaml:"configMapRef"`
-	Secret    *named `yaml:"secretRef"`
+	ConfigMap *objectRef `yaml:"configMapRef"`
+	Secret    *objectRef `yaml:"secretRef"`
 }
 
 type variable struct {
 	Name, Value string
 	From        struct {
-		ConfigMap *named `yaml:"configMapKeyRef"`
-		Secret    *named `yaml:"secretKeyRef"`
+		ConfigMap *objectRef `yaml:"configMapKeyRef"`
+		Secret    *objectRef `yaml:"secretKeyRef"`
 	} `yaml:"valueFrom"`
 }
 
 type volume struct {
 	Name      string
-	Claim     claimSource `yaml:"persistentVolumeClaim"`
-	Source    fileSource  `yaml:",inline"`
+	Claim     pvcSource  `yaml:"persistentVolumeClaim"`
+	Source    fileSource `yaml:",inline"`
 	Projected struct{ Sources []*fileSource }
 }
 
 type fileSource struct {
-	ConfigMap *named `yaml:"configMap"`
-	Secret    *named
+	ConfigMap *objectRef `yaml:"configMap"`
+	Secret    *objectRef
 }
 
-type named struct {
+type objectRef struct {
 	Name string
 	// SecretName replaces Name in a Secret volume.
 	SecretName string `yaml:"secretName"`
 }
 
-// present yields the items that aren't null, with their indexes.
-func present[T any](items []*T) iter.Seq2[int, *T] {
+// nonNil yields the items that aren't null, with their indexes.
+func nonNil[T any](items []*T) iter.Seq2[int, *T] {
 	return func(yield func(int, *T) bool) {
 		for i, item := range items {
 			if item != nil && !yield(i, item) {
@@ -101,13 +102,13 @@ func present[T any](items []*T) iter.Seq2[int, *T] {
 // reference is a ConfigMap's name, and the JSON pointer to it.
 type reference struct{ name, pointer string }
 
-// references are what a pod template takes from ConfigMaps and Secrets.
+// references lists the ConfigMaps and Secrets that a pod template uses.
 type references struct {
 	configMaps []reference
 	secrets    []string
 }
 
-func (r *references) add(configMap, secret *named, pointer string) {
+func (r *references) add(configMap, secret *objectRef, pointer string) {
 	if configMap != nil {
 		r.configMaps = append(r.configMaps, reference{configMap.Name, "/spec/template/spec/" + pointer + "/name"})
 	}
@@ -117,11 +118,11 @@ func (r *references) add(configMap, secret *named, pointer string) {
 }
 
 func (r *references) addContainers(field string, containers []*container) {
-	for i, c := range present(containers) {
-		for j, from := range present(c.EnvFrom) {
+	for i, c := range nonNil(containers) {
+		for j, from := range nonNil(c.EnvFrom) {
 			r.add(from.ConfigMap, from.Secret, fmt.Sprintf("%s/%d/envFrom/%d/configMapRef", field, i, j))
 		}
-		for j, v := range present(c.Env) {
+		for j, v := range nonNil(c.Env) {
 			r.add(v.From.ConfigMap, v.From.Secret, fmt.Sprintf("%s/%d/env/%d/valueFrom/configMapKeyRef", field, i, j))
 		}
 	}
@@ -131,9 +132,9 @@ func (w *workload) references() (r references) {
 	spec := &w.Spec.Template.Spec
 	r.addContainers("initContainers", spec.InitContainers)
 	r.addContainers("containers", spec.Containers)
-	for i, v := range present(spec.Volumes) {
+	for i, v := range nonNil(spec.Volumes) {
 		r.add(v.Source.ConfigMap, v.Source.Secret, fmt.Sprintf("volumes/%d/configMap", i))
-		for j, source := range present(v.Projected.Sources) {
+		for j, source := range nonNil(v.Projected.Sources) {
 			r.add(source.ConfigMap, source.Secret, fmt.Sprintf("volumes/%d/projected/sources/%d/configMap", i, j))
 		}
 	}
@@ -166,15 +167,15 @@ func (w *workload) hasReadinessProbe() bool {
 
 func (w *workload) isScaledToZero() bool { return w.Spec.Replicas != nil && *w.Spec.Replicas == 0 }
 
-// whyNoVerdict says why the workload's pods can never judge a change, or returns "".
-// Zero replicas and manual updates count only in a legacy folder. A chart value switches them on
-// and off, and must not move the workload out of protection.
-func (w *workload) whyNoVerdict(s Settings) string {
+// whyCannotTest says why the workload's pods can never test a change, or returns "". Zero replicas and manual
+// updates count only in a legacy folder: a chart value can toggle them, and that must not move the workload out
+// of protection.
+func (w *workload) whyCannotTest(s Settings) string {
 	switch {
 	case w.Kind == "Job" || w.Kind == "CronJob":
-		return "a Job can't judge a change"
+		return "a Job can't test a change"
 	case w.Kind == "Rollout":
-		return "Argo Rollouts judges its updates"
+		return "Argo Rollouts manages its updates"
 	case w.Metadata.isHook():
 		return "it is a hook"
 	case w.Metadata.Name == "":
@@ -200,7 +201,7 @@ func (w *workload) whyUpdateIsManual() string {
 	return ""
 }
 
-// whyNoTrial says why the operator will run no trial pod, or returns "".
+// whyNoTrial says why the operator will run no trial (canary) pod for the workload, or returns "".
 func (w *workload) whyNoTrial() string {
 	switch update := &w.Spec.Strategy; {
 	case w.Kind != "Deployment":

@@ -58,7 +58,8 @@ func runRolloutApprove(ctx context.Context, env *command.Env, opts *rolloutAppro
 	return env.ShowLine(channel, describeRollout(channel))
 }
 
-// review prints the request, and returns the channel as it was before the diff was read.
+// review prints the rollout that awaits approval, and its diff. It returns the channel as it was before the diff
+// was read, so that the approval can be conditional on that revision.
 func (o *rolloutApproveOptions) review(ctx context.Context, env *command.Env, c *client.Client) (*client.Channel, error) {
 	ctx, cancel := context.WithTimeout(ctx, env.Timeout)
 	defer cancel()
@@ -96,6 +97,8 @@ func (o *rolloutApproveOptions) review(ctx context.Context, env *command.Env, c 
 	return channel, nil
 }
 
+// printChanges prints the diff from the stable release to the candidate under one prefix. Without a stable
+// release, every key counts as new.
 func (o *rolloutApproveOptions) printChanges(
 	ctx context.Context, c *client.Client, channel *client.Channel, prefix string, out *command.DiffPrinter,
 ) error {

@@ -41,7 +41,7 @@ func (t *channelTarget) read(ctx context.Context, c *client.Client) (*client.Cha
 	return c.Channel(ctx, t.namespace, t.name, client.ChannelOptions{Prefix: t.prefix})
 }
 
-func (t *channelTarget) write() client.ChannelWriteOptions {
+func (t *channelTarget) writeOptions() client.ChannelWriteOptions {
 	return client.ChannelWriteOptions{Prefix: t.prefix}
 }
 
@@ -83,7 +83,7 @@ rolled out. They need feature level 8.
 
 With --approvers, no reader gets a release before a second person has run "rollout approve".
 The namespace must have the mode enforced. To set approvers, and to change or delete such a
-channel, you need the right access.`,
+channel, you need the access permission.`,
 		Example: `  conclave channel set pay live --prefix app/
   conclave channel set shop prod --layer base/ --layer prod/
   conclave channel set pay live --bake 10m --check errors
@@ -147,7 +147,8 @@ func runChannelSet(ctx context.Context, env *command.Env, opts *channelSetOption
 	}, func(channel *client.Channel) string { return strconv.FormatUint(channel.Revision, 10) })
 }
 
-// readOrDefault returns the channel to change. A new one has revision 0, and the default prefix.
+// readOrDefault returns the channel to change. If it doesn't exist, the result has revision 0, and the layers'
+// common folder as its prefix.
 func (o *channelSetOptions) readOrDefault(
 	ctx context.Context, env *command.Env, c *client.Client,
 ) (*client.Channel, error) {
@@ -177,7 +178,7 @@ func channelListCommand(env *command.Env) *cobra.Command {
 
 // listedChannel is a row of "channel list".
 type listedChannel struct {
-	summary
+	channelSummary
 	Namespace string `json:"namespace"`
 }
 
@@ -199,7 +200,7 @@ func runChannelList(ctx context.Context, env *command.Env, opts *channelTarget) 
 	header := withNamespaceColumn(opts.namespace, "NAMESPACE", "NAME\tPREFIX\tSTABLE\tROLLOUT")
 	return command.ShowTable(env, header, rows, func(row listedChannel) string {
 		prefixes := cmp.Or(strings.Join(row.Policy.Prefixes(), " + "), "''")
-		state := describeRollout(row.Channel) + row.troubleAfter("; READERS FAIL: ")
+		state := describeRollout(row.Channel) + row.labelledFailures("; READERS FAIL: ")
 		cells := []string{row.Name, prefixes, cmp.Or(row.Stable, "-"), state}
 		return withNamespaceColumn(opts.namespace, row.Namespace, strings.Join(cells, "\t"))
 	})
@@ -217,7 +218,7 @@ func channelGetCommand(env *command.Env) *cobra.Command {
 }
 
 func runChannelGet(ctx context.Context, env *command.Env, opts *channelTarget) error {
-	return opts.showSummary(ctx, env, func(s summary) string {
+	return opts.showSummary(ctx, env, func(s channelSummary) string {
 		channel := s.Channel
 		p, lines := &channel.Policy, []string(nil)
 		add := func(name string, value any) { lines = append(lines, fmt.Sprintf("%-16s%v", name, value)) }
@@ -236,8 +237,8 @@ func runChannelGet(ctx context.Context, env *command.Env, opts *channelTarget) e
 		add("stable", cmp.Or(channel.Stable, "-"))
 		add("previous", cmp.Or(channel.Previous, "-"))
 		add("rollout", describeRollout(channel))
-		if s.trouble() != "" {
-			add("readers fail", s.trouble())
+		if s.describeFailures() != "" {
+			add("readers fail", s.describeFailures())
 		}
 		return strings.Join(lines, "\n")
 	})
@@ -263,7 +264,7 @@ generated ones, until you delete them.`,
 func runChannelDelete(ctx context.Context, env *command.Env, opts *channelTarget) error {
 	return env.Write(ctx, func(w command.Conn) (uint64, error) {
 		old, _ := opts.read(w.Ctx, w.Client) // It serves only the warning.
-		revision, err := w.DeleteChannel(w.Ctx, opts.namespace, opts.name, opts.write())
+		revision, err := w.DeleteChannel(w.Ctx, opts.namespace, opts.name, opts.writeOptions())
 		if err == nil && old != nil && old.Rollout != nil && old.Rollout.State == client.RolloutRunning && old.Stable != "" {
 			target := (&channelTarget{opts.namespace, opts.name, old.Policy.Prefix}).arguments(env)
 			env.Warnf("the rollout of %s was running, and readers that got it keep it; to return them to %s, run: %s channel set %s%s && %[3]s rollout start %[4]s --release %[2]s",

@@ -48,7 +48,9 @@ func checkFlags(checks map[string]string) string {
 	return flags.String()
 }
 
-// matchChecks refuses a check that the leader wouldn't wait for.
+// matchChecks compares the --check flags with the channel's policy. A check that the policy lacks is an error,
+// because the leader wouldn't wait for it. For rollout start, a check in the policy without a flag gets a
+// warning.
 func (o *rolloutWaitOptions) matchChecks(env *command.Env, checks map[string]string, channel *client.Channel) error {
 	wanted := slices.Compact(slices.Sorted(slices.Values(slices.AppendSeq(slices.Clone(channel.Policy.Checks), maps.Keys(checks)))))
 	if len(wanted) > len(channel.Policy.Checks) {
@@ -66,18 +68,19 @@ func (o *rolloutWaitOptions) matchChecks(env *command.Env, checks map[string]str
 
 // runCheck runs a check until ctx ends, and reports its results to the leader.
 func (w *rolloutWaiter) runCheck(ctx context.Context, name, line string) {
-	t, o := w.target, client.RolloutOptions{ChannelWriteOptions: w.target.write(), ID: w.rollout.ID}
+	t, o := w.target, client.RolloutOptions{ChannelWriteOptions: w.target.writeOptions(), ID: w.rollout.ID}
 	var due time.Time
-	for failures, hurried := 0, false; bounded.Sleep(ctx, progressInterval/5); {
+	for failures, wasAwaited := 0, false; bounded.Sleep(ctx, progressInterval/5); {
 		channel := w.latest.Load()
-		if !w.runs(channel) || channel.Rollout.Progress == nil || len(channel.Rollout.Progress.Readers) == 0 {
+		if !w.isRunning(channel) || channel.Rollout.Progress == nil || len(channel.Rollout.Progress.Readers) == 0 {
 			continue
 		}
-		// A step needs a pass after its bake, so the check runs early once, unless it is failing.
+		// A step needs a passed check after its bake time. When the leader starts to wait for that, run the
+		// check once ahead of its schedule, unless it is failing.
 		awaited := channel.Rollout.Progress.AwaitsCheck()
-		hurry := awaited && !hurried && failures == 0
-		hurried = awaited
-		if !hurry && time.Now().Before(due) {
+		runEarly := awaited && !wasAwaited && failures == 0
+		wasAwaited = awaited
+		if !runEarly && time.Now().Before(due) {
 			continue
 		}
 		interval := channel.Policy.CheckInterval()
@@ -105,6 +108,7 @@ func (w *rolloutWaiter) runCheck(ctx context.Context, name, line string) {
 	}
 }
 
+// execCheck runs a check's command once, and returns the start of its output.
 func execCheck(ctx context.Context, line string, r *client.Rollout, timeout time.Duration) (output string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()

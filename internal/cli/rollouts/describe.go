@@ -15,14 +15,14 @@ func describeRollout(channel *client.Channel) string {
 	switch r := channel.Rollout; {
 	case r == nil:
 	case r.State != client.RolloutRunning:
-		line = fmt.Sprintf("%s %s: %s", r.Release, r.State, r.Reason) + aside("by ", r.EndedBy) + aside("approved by ", r.ApprovedBy)
+		line = fmt.Sprintf("%s %s: %s", r.Release, r.State, r.Reason) + parenthesize("by ", r.EndedBy) + parenthesize("approved by ", r.ApprovedBy)
 	case r.AwaitsApproval:
 		line = fmt.Sprintf("%s waits for approval by %s", r.Release, strings.Join(channel.Policy.Approvers, " or "))
 	default:
 		line = describeStep(r, channel.Policy.Steps)
 	}
 	if r := channel.Rollout; r != nil && r.Retry != "" {
-		line += aside("", r.Message)
+		line += parenthesize("", r.Message)
 	}
 	if channel.Held != "" {
 		line += "; the channel is held, and serves nothing until \"rollout start --now\": " + channel.Held
@@ -30,9 +30,10 @@ func describeRollout(channel *client.Channel) string {
 	return line
 }
 
-// describeStep uses the policy's steps if the member is too old to name the rollout's.
+// describeStep returns one line about a running rollout's step. steps comes from the channel's policy, and is
+// used only if the node is too old to report the rollout's own steps.
 func describeStep(r *client.Rollout, steps []string) string {
-	line := r.Release + " started" + aside("approved by ", r.ApprovedBy)
+	line := r.Release + " started" + parenthesize("approved by ", r.ApprovedBy)
 	if r.Steps != "" {
 		steps = r.Steps.List()
 	}
@@ -52,15 +53,17 @@ func describeStep(r *client.Rollout, steps []string) string {
 	return line
 }
 
-// aside returns words in parentheses, or "" without a text.
-func aside(label, text string) string {
+// parenthesize returns label and text in parentheses after a space, or "" if text is empty.
+func parenthesize(label, text string) string {
 	if text == "" {
 		return ""
 	}
 	return " (" + label + text + ")"
 }
 
-// describeBake returns the end of describeRollout's line during a bake, which changes every second.
+// describeBake returns a suffix such as " (3 accepted, 40s left)" while a step bakes, or else "". It is separate
+// from describeRollout, because it changes every second. "Rescued" readers got the candidate early, because they
+// fail on the stable release.
 func describeBake(channel *client.Channel) string {
 	r, rescued := channel.Rollout, ""
 	if r == nil || r.Progress == nil || r.Progress.BakeLeftMillis <= 0 {

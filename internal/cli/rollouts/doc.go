@@ -1,6 +1,6 @@
 // Package rollouts holds the channel, rollout and readers commands. Package cli adds them to the tree.
 //
-// The leader decides a rollout. These commands only ask, wait and run the checks that they are given.
+// The leader drives a rollout. These commands only send requests, wait, and run the user's checks.
 //
 //	channel.go   channel set, list, get and delete
 //	readers.go   readers list and wait

@@ -12,15 +12,15 @@ import (
 )
 
 const (
-	// namedRejections limits the readers that a summary names.
-	namedRejections = 3
-	// asideTimeout limits a read that only adds to a command's result.
-	asideTimeout = 3 * time.Second
+	// namedRejectionsMax limits the readers that a summary names.
+	namedRejectionsMax = 3
+	// optionalReadTimeout limits a read that only adds to a command's result.
+	optionalReadTimeout = 3 * time.Second
 )
 
-// summary is a channel and the condition of its readers. A rollout's state doesn't show that
-// condition: all readers may crash after it has completed.
-type summary struct {
+// channelSummary holds a channel and the health of its readers. The rollout's state doesn't imply their health:
+// all readers may crash after the rollout has completed.
+type channelSummary struct {
 	*client.Channel
 	// Readers is nil if the leader didn't answer.
 	Readers *readerHealth `json:"readers,omitempty"`
@@ -31,7 +31,8 @@ type readerHealth struct {
 	Total    int `json:"total"`
 	Rejected int `json:"rejected"`
 	Silent   int `json:"silent"`
-	// FailOnStable also counts readers that are silent in a crash back-off, or that run a candidate.
+	// FailOnStable counts the readers that failed on the stable release, even if they are now silent in a crash
+	// back-off or run a candidate.
 	FailOnStable int `json:"failOnStable"`
 	// Incomplete says why readers may be missing.
 	Incomplete string `json:"incomplete,omitempty"`
@@ -40,17 +41,17 @@ type readerHealth struct {
 }
 
 // summarize asks the leader about a channel's readers. It warns if that fails.
-func summarize(env *command.Env, c *client.Client, namespace string, channel *client.Channel) summary {
-	ctx, cancel := context.WithTimeout(env.Cmd.Context(), min(asideTimeout, env.Timeout))
+func summarize(env *command.Env, c *client.Client, namespace string, channel *client.Channel) channelSummary {
+	ctx, cancel := context.WithTimeout(env.Cmd.Context(), min(optionalReadTimeout, env.Timeout))
 	defer cancel()
 	page, err := c.Readers(ctx, namespace, client.ReadersOptions{
-		Prefix: channel.Policy.Prefix, Channel: channel.Name, State: client.ReaderRejected, Limit: namedRejections,
+		Prefix: channel.Policy.Prefix, Channel: channel.Name, State: client.ReaderRejected, Limit: namedRejectionsMax,
 	})
 	if err != nil {
 		if !errors.Is(err, client.CodeNoEndpoint) {
 			env.WarnOnce(fmt.Sprintf("the readers may be failing, because their state is unknown: %v", command.Message(err)))
 		}
-		return summary{Channel: channel}
+		return channelSummary{Channel: channel}
 	}
 	health := &readerHealth{Rejected: page.Counts[client.ReaderRejected], Silent: page.Counts[client.ReaderSilent], Incomplete: page.Incomplete}
 	for state, count := range page.Counts {
@@ -67,7 +68,7 @@ func summarize(env *command.Env, c *client.Client, namespace string, channel *cl
 	if health.Rejected > len(health.rejections) {
 		health.rejections = append(health.rejections, "...")
 	}
-	return summary{channel, health}
+	return channelSummary{channel, health}
 }
 
 // describeRejection adds the exit status of a crash to a reader's reason.
@@ -78,52 +79,54 @@ func describeRejection(reason client.RejectReason, exitStatus int) string {
 	return fmt.Sprintf("%s with exit status %d", reason, exitStatus)
 }
 
-// trouble describes the failing readers, or returns "" if there are none.
-func (s summary) trouble() string {
+// describeFailures describes the failing readers, or returns "" if there are none.
+func (s channelSummary) describeFailures() string {
 	h := s.Readers
 	if h == nil {
 		return ""
 	}
-	var facts []string
+	var parts []string
 	if h.Rejected > 0 {
-		facts = append(facts, fmt.Sprintf("%d of %d rejected (%s)", h.Rejected, h.Total, strings.Join(h.rejections, ", ")))
+		parts = append(parts, fmt.Sprintf("%d of %d rejected (%s)", h.Rejected, h.Total, strings.Join(h.rejections, ", ")))
 	}
 	if h.Silent > 0 {
-		facts = append(facts, fmt.Sprintf("%d of %d silent", h.Silent, h.Total))
+		parts = append(parts, fmt.Sprintf("%d of %d silent", h.Silent, h.Total))
 	}
 	if h.FailOnStable > 0 {
-		facts = append(facts, fmt.Sprintf("%d of %d failed on the stable release", h.FailOnStable, h.Total))
+		parts = append(parts, fmt.Sprintf("%d of %d failed on the stable release", h.FailOnStable, h.Total))
 	}
-	return strings.Join(facts, ", ")
+	return strings.Join(parts, ", ")
 }
 
-// troubleAfter returns the trouble behind a label, or "" if there is none.
-func (s summary) troubleAfter(label string) string {
-	if s.trouble() == "" {
+// labelledFailures returns label followed by describeFailures, or "" if no reader fails.
+func (s channelSummary) labelledFailures(label string) string {
+	if s.describeFailures() == "" {
 		return ""
 	}
-	return label + s.trouble()
+	return label + s.describeFailures()
 }
 
-func (s summary) isIncomplete() bool { return s.Readers != nil && s.Readers.Incomplete != "" }
+func (s channelSummary) isIncomplete() bool { return s.Readers != nil && s.Readers.Incomplete != "" }
 
-// warnIfIncomplete keeps a summary without trouble from passing for a healthy one.
-func (s summary) warnIfIncomplete(env *command.Env) {
+// warnIfIncomplete warns if readers may be missing, so that a summary without failures isn't mistaken for a
+// healthy channel.
+func (s channelSummary) warnIfIncomplete(env *command.Env) {
 	if s.isIncomplete() {
 		env.Warnf("readers may be missing: %s", s.Readers.Incomplete)
 	}
 }
 
-// warnOfReaders follows the result of a command that changed a rollout, or waited for one.
+// warnOfReaders warns if any of the channel's readers fail. Commands call it after they have changed or awaited
+// a rollout.
 func (t *channelTarget) warnOfReaders(env *command.Env, c *client.Client, channel *client.Channel) {
-	trouble := summarize(env, c, t.namespace, channel).trouble()
-	if trouble != "" {
-		env.Warnf("the last reports of the channel's readers show failures: %s", trouble)
+	failures := summarize(env, c, t.namespace, channel).describeFailures()
+	if failures != "" {
+		env.Warnf("the last reports of the channel's readers show failures: %s", failures)
 	}
 }
 
 // showSummary prints the channel and the condition of its readers.
-func (t *channelTarget) showSummary(ctx context.Context, env *command.Env, text func(summary) string) error {
+func (t *channelTarget) showSummary(ctx context.Context, env *command.Env, text func(channelSummary) string) error {
 	ctx, cancel, c, err := env.Connect(ctx)
 	if err != nil {
 		return err

@@ -32,14 +32,15 @@ func lastLayer(channel *client.Channel) string {
 	return layers[len(layers)-1]
 }
 
-// otherChannels returns the namespace's other channels that the caller may read. They serve only
-// advice, so an error gives none.
+// otherChannels returns the namespace's other channels that the caller may read. It ignores errors, because the
+// result is only used for advice.
 func otherChannels(ctx context.Context, c *client.Client, namespace, name string) []client.Channel {
 	channels, _ := c.Channels(ctx, namespace, client.ChannelOptions{})
 	return slices.DeleteFunc(channels, func(other client.Channel) bool { return other.Name == name })
 }
 
-// warnOfSameLastLayer catches layers in the wrong order, which give one environment control of another.
+// warnOfSameLastLayer warns if another channel has the same last layer. That suggests layers in the wrong order,
+// which give one environment control of another.
 func (t *channelTarget) warnOfSameLastLayer(ctx context.Context, env *command.Env, c *client.Client, last string) {
 	for _, other := range otherChannels(ctx, c, t.namespace, t.name) {
 		if lastLayer(&other) == last {

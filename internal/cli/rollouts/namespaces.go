@@ -12,18 +12,18 @@ import (
 // namespaceReader reads a listing's items from one namespace.
 type namespaceReader func(ctx context.Context, c *client.Client, namespace string) error
 
-// readNamespaces calls read for one namespace or, if only is empty, for each with its own timeout.
-// A warning names the namespaces that it skips for lack of permissions.
-func readNamespaces(ctx context.Context, env *command.Env, only string, read namespaceReader) error {
-	first, cancel, c, err := env.Connect(ctx)
+// readNamespaces calls read for the selected namespace. If selected is empty, it calls read for every namespace,
+// each with its own timeout, and warns of the namespaces that it skips for lack of permissions.
+func readNamespaces(ctx context.Context, env *command.Env, selected string, read namespaceReader) error {
+	connectCtx, cancel, c, err := env.Connect(ctx)
 	if err != nil {
 		return err
 	}
 	defer cancel()
-	if only != "" {
-		return read(first, c, only)
+	if selected != "" {
+		return read(connectCtx, c, selected)
 	}
-	namespaces, err := c.Namespaces(first, client.ReadOptions{})
+	namespaces, err := c.Namespaces(connectCtx, client.ReadOptions{})
 	if err != nil {
 		return err
 	}
@@ -32,8 +32,8 @@ func readNamespaces(ctx context.Context, env *command.Env, only string, read nam
 	}
 	var skipped []string
 	for _, usage := range namespaces {
-		reading, stop := context.WithTimeout(ctx, env.Timeout)
-		err := read(reading, c, usage.Namespace)
+		readCtx, stop := context.WithTimeout(ctx, env.Timeout)
+		err := read(readCtx, c, usage.Namespace)
 		stop()
 		if command.Denied(err) {
 			skipped = append(skipped, usage.Namespace)
@@ -48,9 +48,9 @@ func readNamespaces(ctx context.Context, env *command.Env, only string, read nam
 	return nil
 }
 
-// withNamespaceColumn puts a cell before a row, unless the listing is of only one namespace.
-func withNamespaceColumn(only, cell, row string) string {
-	if only != "" {
+// withNamespaceColumn prepends cell to row, unless a single namespace is selected.
+func withNamespaceColumn(selected, cell, row string) string {
+	if selected != "" {
 		return row
 	}
 	return cell + "\t" + strings.ReplaceAll(row, "\n", "\n\t")

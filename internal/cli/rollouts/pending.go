@@ -8,7 +8,8 @@ import (
 	"github.com/conclave-dev/conclave/pkg/client"
 )
 
-// NotePending names the channels whose readers lack what the command wrote.
+// NotePending prints a note for each channel whose readers don't have the command's write yet, with the command
+// that rolls it out.
 func NotePending(env *command.Env) {
 	pending := env.TakePending()
 	if len(pending) == 0 {
@@ -19,17 +20,18 @@ func NotePending(env *command.Env) {
 		defer c.Close()
 	}
 	for _, p := range pending {
-		if err == nil { // Otherwise the start warns.
+		if err == nil { // Without a connection, the warning is left to rollout start.
 			WarnOfWithdrawn(env, c, p)
 		}
 		notePending(env, p, "To roll it out, run: "+rolloutLine(env, p, "start"))
 	}
 }
 
-// NoteWayBack is NotePending after a revert or rollback. It offers the quickest way to the readers.
+// NotePendingRollback replaces NotePending after a revert or rollback. It suggests the quickest way to get the
+// restored values to the readers.
 func NoteWayBack(ctx context.Context, env *command.Env, c *client.Client) {
 	for _, p := range env.TakePending() {
-		notePending(env, p, wayBack(ctx, env, c, p))
+		notePending(env, p, rollbackHint(ctx, env, c, p))
 	}
 }
 
@@ -44,8 +46,10 @@ func rolloutLine(env *command.Env, p command.Pending, action string) string {
 	return fmt.Sprintf("%s rollout %s %s", env.ProgramName(), action, targetOf(p).arguments(env))
 }
 
-// wayBack skips the steps only for a release that was stable. Other keys may hold untried changes.
-func wayBack(ctx context.Context, env *command.Env, c *client.Client, p command.Pending) string {
+// rollbackHint suggests the command that gets the live keys to a channel's readers. It suggests returning at
+// once to the stable or previous release only if that release equals the live keys. Otherwise the live keys may
+// hold untested changes, and need a rollout. A held channel serves nothing until a rollout with --now.
+func rollbackHint(ctx context.Context, env *command.Env, c *client.Client, p command.Pending) string {
 	channel, err := c.Channel(ctx, p.Namespace, p.Channel, client.ChannelOptions{Prefix: p.Prefix})
 	equalsLive := func(release string) bool {
 		if release == "" {

@@ -99,7 +99,7 @@ func runReadersList(ctx context.Context, env *command.Env, opts *readersListOpti
 	})
 }
 
-// describeGroup says what a reader runs, and its verdict.
+// describeGroup returns the label of a reader's group: the configuration that the reader runs, and its state.
 func describeGroup(r *client.Reader) string {
 	switch {
 	case r.Channel == "":
@@ -112,18 +112,18 @@ func describeGroup(r *client.Reader) string {
 	return fmt.Sprintf("channel %s, release of revision %d, %s", r.Channel, r.Revision, r.State)
 }
 
-// groupReaders sorts readers by what they run, and counts each group on standard error.
+// groupReaders sorts readers by their describeGroup label, and prints each group's size on standard error.
 func groupReaders(env *command.Env, readers []listedReader, byNamespace bool) {
-	runs := func(r listedReader) string {
+	groupOf := func(r listedReader) string {
 		if byNamespace {
 			return r.Namespace + ", " + describeGroup(&r.Reader)
 		}
 		return describeGroup(&r.Reader)
 	}
-	slices.SortStableFunc(readers, func(a, b listedReader) int { return strings.Compare(runs(a), runs(b)) })
+	slices.SortStableFunc(readers, func(a, b listedReader) int { return strings.Compare(groupOf(a), groupOf(b)) })
 	for first, i := 0, 1; i <= len(readers); i++ {
-		if i == len(readers) || runs(readers[i]) != runs(readers[first]) {
-			fmt.Fprintf(env.Stderr, "%s: %d of %d\n", runs(readers[first]), i-first, len(readers))
+		if i == len(readers) || groupOf(readers[i]) != groupOf(readers[first]) {
+			fmt.Fprintf(env.Stderr, "%s: %d of %d\n", groupOf(readers[first]), i-first, len(readers))
 			first = i
 		}
 	}
@@ -134,7 +134,7 @@ func readerRow(r client.Reader) string {
 	if r.Revision != 0 {
 		revision = fmt.Sprint(r.Revision)
 	}
-	state += aside("", strings.Join(readerFacts(&r), ", "))
+	state += parenthesize("", strings.Join(stateDetails(&r), ", "))
 	if r.Candidate {
 		channel += " (candidate)"
 	}
@@ -149,11 +149,11 @@ func readerRow(r client.Reader) string {
 	return strings.Join(rows, "\n")
 }
 
-// readerFacts returns what qualifies a reader's state.
-func readerFacts(r *client.Reader) (facts []string) {
-	add := func(holds bool, fact string) {
+// stateDetails returns the remarks that follow a reader's state in the table.
+func stateDetails(r *client.Reader) (details []string) {
+	add := func(holds bool, detail string) {
 		if holds {
-			facts = append(facts, fact)
+			details = append(details, detail)
 		}
 	}
 	add(r.Reason != "", describeRejection(r.Reason, r.ExitStatus))
@@ -162,7 +162,7 @@ func readerFacts(r *client.Reader) (facts []string) {
 	add(r.Trial, "trial")
 	add(r.NoTrial, "no trial")
 	add(r.Waiting != "", "waits for "+string(r.Waiting))
-	return facts
+	return details
 }
 
 func readersLeaveCommand(env *command.Env) *cobra.Command {
@@ -170,8 +170,8 @@ func readersLeaveCommand(env *command.Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "leave",
 		Short: "Tell a sidecar agent that its pod is about to stop",
-		Long: `Make the agent in this pod or on this host report that it leaves. It goes on delivering, but
-judges nothing until it restarts. Run this as a sidecar's preStop hook: the kubelet stops a
+		Long: `Make the agent in this pod or on this host report that it is leaving. It keeps delivering, but
+reports no verdict until it restarts. Run this as a sidecar's preStop hook: the kubelet stops a
 sidecar last, so its --probe would fail while the program drains, and withdraw a rollout.`,
 		Example: "  conclave readers leave --status :8403",
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -179,7 +179,7 @@ sidecar last, so its --probe would fail while the program drains, and withdraw a
 			defer cancel()
 			env.Connected = true
 			if err := agent.Leave(ctx, command.Trim(address)); err != nil {
-				return fmt.Errorf("no agent left at %s; run this beside an agent of 0.4.0 or later, with the same --status: %w", address, err)
+				return fmt.Errorf("can't tell the agent at %s to leave; run this next to an agent of 0.4.0 or later, with the same --status: %w", address, err)
 			}
 			return nil
 		},
@@ -244,7 +244,7 @@ func runReadersWait(ctx context.Context, env *command.Env, opts *readersWaitOpti
 		fmt.Sprintf("readers that accepted revision %d: %d", opts.Revision, accepted))
 }
 
-// readersAdvice explains two timeouts that more waiting doesn't prevent.
+// readersAdvice returns a suffix for the timeout error if waiting longer wouldn't help, or else "".
 func readersAdvice(missing *client.ReadersError) string {
 	if missing.Accepted == 0 && missing.Count == 0 && missing.Incomplete == "" {
 		return "; no reader matches, so check the namespace, --prefix and --channel"

@@ -16,7 +16,7 @@ func (t *channelTarget) showRollback(env *command.Env, c *client.Client, channel
 	if channel.Stable == "" {
 		return
 	}
-	ctx, cancel := context.WithTimeout(env.Cmd.Context(), asideTimeout)
+	ctx, cancel := context.WithTimeout(env.Cmd.Context(), optionalReadTimeout)
 	defer cancel()
 	rollback := func(prefix string) string {
 		return fmt.Sprintf("%s rollback %s --prefix %s --to-release %s%s", env.ProgramName(),

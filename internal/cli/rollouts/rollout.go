@@ -62,7 +62,7 @@ a terminal then asks first.
 }
 
 func runRolloutStart(ctx context.Context, env *command.Env, opts *rolloutStartOptions) error {
-	opts.ChannelWriteOptions = opts.write()
+	opts.ChannelWriteOptions = opts.writeOptions()
 	if err := opts.confirmNow(env); err != nil {
 		return err
 	}
@@ -109,8 +109,8 @@ func rolloutStatusCommand(env *command.Env) *cobra.Command {
 }
 
 func runRolloutStatus(ctx context.Context, env *command.Env, opts *channelTarget) error {
-	return opts.showSummary(ctx, env, func(s summary) string {
-		return describeStatus(s.Channel) + s.troubleAfter("\nreaders fail: ")
+	return opts.showSummary(ctx, env, func(s channelSummary) string {
+		return describeStatus(s.Channel) + s.labelledFailures("\nreaders fail: ")
 	})
 }
 
@@ -127,7 +127,7 @@ func rolloutPromoteCommand(env *command.Env) *cobra.Command {
 
 func runRolloutPromote(ctx context.Context, env *command.Env, opts *channelTarget) error {
 	return opts.show(ctx, env, func(ctx context.Context, c *client.Client) (*client.Channel, error) {
-		channel, err := c.PromoteRollout(ctx, opts.namespace, opts.name, client.RolloutOptions{ChannelWriteOptions: opts.write()})
+		channel, err := c.PromoteRollout(ctx, opts.namespace, opts.name, client.RolloutOptions{ChannelWriteOptions: opts.writeOptions()})
 		if err == nil {
 			opts.warnOfReaders(env, c, channel)
 		}
@@ -155,8 +155,8 @@ A ConfigChannel never retries what you withdraw. Between two tries, this command
 }
 
 func runRolloutWithdraw(ctx context.Context, env *command.Env, opts *rolloutWithdrawOptions) error {
-	return opts.retreat(ctx, env, func(ctx context.Context, c *client.Client) (*client.Channel, error) {
-		return c.WithdrawRollout(ctx, opts.namespace, opts.name, opts.reason, client.RolloutOptions{ChannelWriteOptions: opts.write()})
+	return opts.withdrawOrUndo(ctx, env, func(ctx context.Context, c *client.Client) (*client.Channel, error) {
+		return c.WithdrawRollout(ctx, opts.namespace, opts.name, opts.reason, client.RolloutOptions{ChannelWriteOptions: opts.writeOptions()})
 	})
 }
 
@@ -173,13 +173,14 @@ completed rollout. To go further back, use "rollout start --release NAME --now".
 }
 
 func runRolloutUndo(ctx context.Context, env *command.Env, opts *channelTarget) error {
-	return opts.retreat(ctx, env, func(ctx context.Context, c *client.Client) (*client.Channel, error) {
-		return c.UndoRollout(ctx, opts.namespace, opts.name, client.RolloutOptions{ChannelWriteOptions: opts.write()})
+	return opts.withdrawOrUndo(ctx, env, func(ctx context.Context, c *client.Client) (*client.Channel, error) {
+		return c.UndoRollout(ctx, opts.namespace, opts.name, client.RolloutOptions{ChannelWriteOptions: opts.writeOptions()})
 	})
 }
 
-// retreat runs a withdrawal or undo, and says how to restore the live keys.
-func (t *channelTarget) retreat(ctx context.Context, env *command.Env, act func(context.Context, *client.Client) (*client.Channel, error)) error {
+// withdrawOrUndo calls act, which withdraws or undoes a rollout. It prints the result, and how to restore the
+// live keys.
+func (t *channelTarget) withdrawOrUndo(ctx context.Context, env *command.Env, act func(context.Context, *client.Client) (*client.Channel, error)) error {
 	ctx, cancel, c, err := env.Connect(ctx)
 	if err != nil {
 		return err
@@ -194,12 +195,13 @@ func (t *channelTarget) retreat(ctx context.Context, env *command.Env, act func(
 	return env.ShowLine(channel, describeRollout(channel))
 }
 
-// arguments returns what names the channel in a printed command.
+// arguments formats the arguments and connection flags that select the channel in a suggested command.
 func (t *channelTarget) arguments(env *command.Env) string {
 	return t.publicArguments() + command.ConnectionFlags(env)
 }
 
-// publicArguments omits the connection's flags, for a command that somebody else runs.
+// publicArguments formats the arguments that select the channel, without connection flags. It is for a command
+// that another user will run.
 func (t *channelTarget) publicArguments() string {
 	text := command.ShellWord(t.namespace) + " " + command.ShellWord(t.name)
 	if t.prefix != "" {

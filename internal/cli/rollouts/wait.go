@@ -51,20 +51,20 @@ func (o *rolloutWaitOptions) follow(
 	if err != nil {
 		return err
 	}
-	first, cancel, c, err := env.Connect(ctx)
+	connectCtx, cancel, c, err := env.Connect(ctx)
 	if err != nil {
 		return err
 	}
 	defer cancel()
 	if env.Changed("timeout") {
-		ctx = first
+		ctx = connectCtx
 	}
-	channel, err := o.read(first, c)
+	channel, err := o.read(connectCtx, c)
 	if err == nil {
 		err = o.matchChecks(env, checks, channel)
 	}
 	if err == nil {
-		channel, err = begin(first, c, channel)
+		channel, err = begin(connectCtx, c, channel)
 	}
 	if err != nil {
 		return err
@@ -87,20 +87,22 @@ type rolloutWaiter struct {
 	env    *command.Env
 	client *client.Client
 	target *channelTarget
-	// rollout is as it was first seen, and latest is the channel's newest state.
+	// rollout is the awaited rollout as it was first read.
 	rollout client.Rollout
-	latest  atomic.Pointer[client.Channel]
-	// printing orders the lines of the checks and the progress.
-	printing sync.Mutex
+	// latest is the channel's newest state.
+	latest atomic.Pointer[client.Channel]
+	// printMu serializes the output of the checks and the progress lines.
+	printMu sync.Mutex
 }
 
 func (w *rolloutWaiter) printf(format string, args ...any) {
-	w.printing.Lock()
-	defer w.printing.Unlock()
+	w.printMu.Lock()
+	defer w.printMu.Unlock()
 	fmt.Fprintf(w.env.Stderr, format+"\n", args...)
 }
 
-func (w *rolloutWaiter) runs(channel *client.Channel) bool {
+// isRunning reports whether the awaited rollout is still running in channel.
+func (w *rolloutWaiter) isRunning(channel *client.Channel) bool {
 	return channel.Rollout != nil && channel.Rollout.ID == w.rollout.ID && channel.Rollout.State == client.RolloutRunning
 }
 
@@ -114,7 +116,7 @@ func (w *rolloutWaiter) wait(ctx context.Context, checks map[string]string) erro
 		running.Go(func() { w.runCheck(ctx, name, line) })
 	}
 	shown, outage, notes := "", false, []string(nil)
-	for channel := w.latest.Load(); w.runs(channel); channel = w.latest.Load() {
+	for channel := w.latest.Load(); w.isRunning(channel); channel = w.latest.Load() {
 		if line := describeRollout(channel); line != shown && (shown == "" || channel.Rollout.Progress != nil) {
 			shown = line
 			w.printf("%s%s", line, describeBake(channel))
@@ -147,7 +149,8 @@ func (w *rolloutWaiter) wait(ctx context.Context, checks map[string]string) erro
 	return nil
 }
 
-// showResult prints how the rollout ended, and returns the exit status.
+// showResult prints the rollout's last state. It returns ErrWithdrawn if the rollout was withdrawn, undone, or
+// replaced before it completed.
 func (w *rolloutWaiter) showResult() error {
 	channel, release := w.latest.Load(), w.rollout.Release
 	line, failed, replaced := describeRollout(channel), false, channel.Rollout == nil || channel.Rollout.ID != w.rollout.ID

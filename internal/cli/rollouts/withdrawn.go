@@ -9,24 +9,25 @@ import (
 	"github.com/conclave-dev/conclave/pkg/client"
 )
 
-// warnOfWithdrawn warns if a rollout would bring back a withdrawn or undone change, and
-// reports whether it did. Whatever advises a rollout calls it.
+// warnOfWithdrawn warns if a rollout would bring back a withdrawn or undone change, and reports whether it
+// warned. Every command that suggests a rollout calls it.
 func (t *channelTarget) warnOfWithdrawn(env *command.Env, c *client.Client, source client.StartOptions) bool {
-	ctx, cancel := context.WithTimeout(env.Cmd.Context(), asideTimeout)
+	ctx, cancel := context.WithTimeout(env.Cmd.Context(), optionalReadTimeout)
 	defer cancel()
 	source.Prefix = t.prefix
 	found, err := c.Withdrawn(ctx, t.namespace, t.name, source)
 	if err != nil {
-		return t.warnOfLastRetreat(ctx, env, c)
+		return t.warnOfLastWithdrawal(ctx, env, c)
 	}
 	if found.Warning != "" {
-		env.WarnOnce(found.Warning) // A start repeats it.
+		env.WarnOnce(found.Warning) // The response to rollout start repeats this warning.
 	}
 	return found.Warning != ""
 }
 
-// warnOfLastRetreat is warnOfWithdrawn for a node that can't name the changes.
-func (t *channelTarget) warnOfLastRetreat(ctx context.Context, env *command.Env, c *client.Client) bool {
+// warnOfLastWithdrawal warns if the channel's last rollout was withdrawn or undone, and reports whether it
+// warned. It is the fallback for a node that can't list the withdrawn changes.
+func (t *channelTarget) warnOfLastWithdrawal(ctx context.Context, env *command.Env, c *client.Client) bool {
 	channel, err := t.read(ctx, c)
 	if err != nil || channel.Rollout == nil {
 		return false
@@ -39,7 +40,8 @@ func (t *channelTarget) warnOfLastRetreat(ctx context.Context, env *command.Env,
 	return true
 }
 
-// WarnOfWithdrawn goes with the advice to roll out the live keys to a channel.
+// WarnOfWithdrawn warns if rolling out the live keys to a channel would bring back a withdrawn or undone change.
+// It reports whether it warned.
 func WarnOfWithdrawn(env *command.Env, c *client.Client, p command.Pending) bool {
 	return targetOf(p).warnOfWithdrawn(env, c, client.StartOptions{})
 }
@@ -48,8 +50,8 @@ func targetOf(p command.Pending) *channelTarget {
 	return &channelTarget{p.Namespace, p.Channel, p.Prefix}
 }
 
-// confirmNow asks a person before every reader gets a withdrawn change at once. A script
-// isn't asked, and gets the node's warning.
+// confirmNow asks for confirmation before --now gives a withdrawn change to every reader at once. It asks only
+// on a terminal; a script just gets the node's warning.
 func (o *rolloutStartOptions) confirmNow(env *command.Env) error {
 	if !o.Now || o.yes || !command.IsTerminal(env.Stdin) || !command.IsTerminal(env.Stderr) {
 		return nil

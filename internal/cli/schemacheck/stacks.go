@@ -13,7 +13,8 @@ type merge struct {
 	sources []string
 }
 
-// findMerges returns the merges in which each of the sorted keys is the last overlay.
+// findMerges returns every document that is merged from two or more of the keys. keys must be sorted. declared
+// holds the known stacks: lists of layers, the base first.
 func findMerges(keys []string, declared [][]string) []merge {
 	var merges []merge
 	for _, key := range keys {

@@ -70,7 +70,7 @@ func runExport(ctx context.Context, env *command.Env, opts *exportOptions) error
 	}
 	defer c.Close()
 	opts.Values = true
-	shown := command.NewProgress(env, 0)
+	progress := command.NewProgress(env, 0)
 	count, sensitive := 0, 0
 	err = env.EachEntry(ctx, c, opts.namespace, opts.ListOptions, func(e *client.Entry) error {
 		key := e.Key[strings.LastIndexByte(opts.Prefix, '/')+1:]
@@ -81,7 +81,7 @@ func runExport(ctx context.Context, env *command.Env, opts *exportOptions) error
 		if env.Sensitive.Covers(opts.namespace, e.Key) {
 			sensitive++
 		}
-		shown.Reached(count)
+		progress.Reached(count)
 		return nil
 	})
 	if err != nil {

@@ -26,12 +26,12 @@ type importer struct {
 	*importOptions
 	client *client.Client
 	source *exchange.Source
-	// stale deletes the keys that the source lacks. Without --prune it lists none.
-	stale   *command.Pruner
-	summary importSummary
-	shown   *command.Progress
-	// keys counts the idempotency keys used.
-	keys int
+	// pruner deletes the keys that the source lacks. Without --prune, its list is empty.
+	pruner   *command.Pruner
+	summary  importSummary
+	progress *command.Progress
+	// idempotencyKeys counts the idempotency keys used.
+	idempotencyKeys int
 }
 
 // importSummary is the result of an import.
@@ -41,7 +41,7 @@ type importSummary struct {
 	Same    int `json:"same"`
 	// Deleted is nil without --prune.
 	Deleted *int `json:"deleted,omitempty"`
-	// Revision is the last one written, or 0.
+	// Revision is the revision of the last write, or 0.
 	Revision uint64 `json:"revision,omitempty"`
 	DryRun   bool   `json:"dryRun,omitempty"`
 }
@@ -159,7 +159,7 @@ func (i *importer) readSource(formatName, path string) error {
 // run writes the keys, prunes, and prints the summary.
 func (i *importer) run(ctx context.Context) error {
 	if i.atomic {
-		if err := i.fitsStore(ctx, len(i.source.Items)); err != nil {
+		if err := i.checkAtomicForStore(ctx, len(i.source.Items)); err != nil {
 			return err
 		}
 	}
@@ -168,22 +168,22 @@ func (i *importer) run(ctx context.Context) error {
 			return err
 		}
 	}
-	i.stale = &command.Pruner{Env: i.Env, Client: i.client, Namespace: i.namespace, DryRun: i.dryRun}
+	i.pruner = &command.Pruner{Env: i.Env, Client: i.client, Namespace: i.namespace, DryRun: i.dryRun}
 	if i.prune {
 		// Listing first protects the keys that others create or change during the writes.
-		if err := i.stale.List(ctx, i.prefix, i.source.Has); err != nil {
+		if err := i.pruner.List(ctx, i.prefix, i.source.Has); err != nil {
 			return err
 		}
-		i.summary.Deleted = &i.stale.Summary.Deleted
+		i.summary.Deleted = &i.pruner.Summary.Deleted
 	}
-	i.warnIfJoined(ctx)
+	i.warnOfMissingSlash(ctx)
 	write := i.writeBatches
 	if i.atomic {
 		write = i.writeAtomically
 	}
-	defer i.stale.ShowUndo(ctx, i.prefix)
+	defer i.pruner.ShowUndo(ctx, i.prefix)
 	err := write(ctx, i.source.Items)
-	i.summary.Revision = max(i.summary.Revision, i.stale.Summary.Revision)
+	i.summary.Revision = max(i.summary.Revision, i.pruner.Summary.Revision)
 	return errors.Join(err, i.ShowLine(i.summary, i.summary))
 }
 
@@ -198,8 +198,8 @@ func (s importSummary) String() string {
 	return text
 }
 
-// warnIfJoined warns about the prefix "app" where keys under "app/" exist.
-func (i *importer) warnIfJoined(ctx context.Context) {
+// warnOfMissingSlash warns about a prefix such as "app" if keys under "app/" exist.
+func (i *importer) warnOfMissingSlash(ctx context.Context) {
 	if i.prefix == "" || strings.HasSuffix(i.prefix, "/") || len(i.source.Items) == 0 {
 		return
 	}
@@ -209,18 +209,18 @@ func (i *importer) warnIfJoined(ctx context.Context) {
 }
 
 // checkItem warns about the mistakes in a JSON or YAML value, or in a file that a render can merge.
-func (i *importer) checkItem(one exchange.Item, mediaType string) error {
-	if i.skip.Matches(i.prefix, one) {
-		i.SkipCheck(i.prefix + one.Key)
+func (i *importer) checkItem(item exchange.Item, mediaType string) error {
+	if i.skip.Matches(i.prefix, item) {
+		i.SkipCheck(i.prefix + item.Key)
 		return nil
 	}
-	name := one.Origin
-	if !strings.HasSuffix("/"+filepath.ToSlash(name), "/"+one.Key) { // lines count from the start of the value
-		name += fmt.Sprintf(", value of %q", one.Key)
-		return i.CheckValue(name, one.Key, one.Value, mediaType, i.strict)
+	name := item.Origin
+	if !strings.HasSuffix("/"+filepath.ToSlash(name), "/"+item.Key) { // lines count from the start of the value
+		name += fmt.Sprintf(", value of %q", item.Key)
+		return i.CheckValue(name, item.Key, item.Value, mediaType, i.strict)
 	}
-	err := i.CheckValue(name, one.Key, one.Value, mediaType, i.strict)
-	if note := exchange.SkipNote(one.Key, one.Value, mediaType); note != "" {
+	err := i.CheckValue(name, item.Key, item.Value, mediaType, i.strict)
+	if note := exchange.SkipNote(item.Key, item.Value, mediaType); note != "" {
 		i.WarnOnce(name + " " + note)
 	}
 	return err

@@ -18,8 +18,8 @@ func checkAtomic(keys, bytes, limit int) error {
 	return nil
 }
 
-// fitsStore is checkAtomic with the limit of the store's feature level.
-func (i *importer) fitsStore(ctx context.Context, keys int) error {
+// checkAtomicForStore is checkAtomic with the limit of the store's feature level.
+func (i *importer) checkAtomicForStore(ctx context.Context, keys int) error {
 	limit, err := command.TxnLimit(ctx, i.Env, i.client, keys)
 	if err != nil {
 		return err
@@ -36,14 +36,14 @@ func (i *importer) fitsStore(ctx context.Context, keys int) error {
 // writeAtomically writes and prunes all keys as one revision. It fails if another writer changes
 // any of them after the comparison, even a key that needs no write.
 func (i *importer) writeAtomically(ctx context.Context, items []exchange.Item) error {
-	if err := i.fitsStore(ctx, len(items)+len(i.stale.Listed)); err != nil {
+	if err := i.checkAtomicForStore(ctx, len(items)+len(i.pruner.Listed)); err != nil {
 		return fmt.Errorf("with the keys to prune, %w", err)
 	}
 	changes, err := i.compare(ctx, items)
 	if err != nil {
 		return err
 	}
-	i.warnOfCollisions(ctx, differing(changes))
+	i.warnOfCollisions(ctx, neededWrites(changes))
 	for _, c := range changes {
 		if i.dryRun && !c.same {
 			if _, err := i.put(ctx, []change{c}); err != nil {
@@ -52,7 +52,7 @@ func (i *importer) writeAtomically(ctx context.Context, items []exchange.Item) e
 		}
 	}
 	if err = i.commit(ctx, i.transaction(changes), changes); err != nil {
-		i.summary.Same = len(changes) - len(differing(changes))
+		i.summary.Same = len(changes) - len(neededWrites(changes))
 	}
 	return err
 }
@@ -61,7 +61,7 @@ func (i *importer) writeAtomically(ctx context.Context, items []exchange.Item) e
 func (i *importer) commit(ctx context.Context, txn client.Txn, changes []change) error {
 	ctx, cancel := context.WithTimeout(ctx, i.Timeout)
 	defer cancel()
-	command.AddDeletes(&txn, i.stale.Listed)
+	command.AddDeletes(&txn, i.pruner.Listed)
 	revision := uint64(0)
 	if len(txn.Then) > 0 && !i.dryRun {
 		result, err := command.WithIdempotencyKey(ctx, i.Env, &txn.IdempotencyKey, func(ctx context.Context) (*client.TxnResult, error) {
@@ -72,8 +72,8 @@ func (i *importer) commit(ctx context.Context, txn client.Txn, changes []change)
 		}
 		revision = result.Revision
 	}
-	if err := i.wrote(changes, revision); err != nil {
+	if err := i.recordFinished(changes, revision); err != nil {
 		return err
 	}
-	return i.stale.Record(i.stale.Listed, revision)
+	return i.pruner.Record(i.pruner.Listed, revision)
 }

@@ -23,44 +23,45 @@ const (
 	txnBodyBytesMax = 8 << 20
 	// operationBytes bounds the JSON around one key's condition and operation.
 	operationBytes = 128
-	// Up to singleKeysMax keys are read with a request each.
+	// singleKeysMax is the largest number of keys that are read one by one instead of in a batch.
 	singleKeysMax = 8
 )
 
 // writeBatches makes all changes as one revision if they fit one transaction, so that no reader
 // sees half of them. Otherwise it writes the keys in order, and prunes only if all succeed.
 func (i *importer) writeBatches(ctx context.Context, items []exchange.Item) error {
-	i.shown = command.NewProgress(i.Env, len(items))
-	changes, unread := i.compare(ctx, items)
-	writes := differing(changes)
-	limit, err := command.TxnLimit(ctx, i.Env, i.client, len(writes)+len(i.stale.Listed))
-	if err == nil && unread == nil && !i.dryRun && len(writes) > 0 && len(i.stale.Listed) > 0 && fitsTransaction(writes, i.stale.Listed, limit) {
-		// After a refusal, the batches below find its key.
+	i.progress = command.NewProgress(i.Env, len(items))
+	changes, readErr := i.compare(ctx, items)
+	writes := neededWrites(changes)
+	limit, err := command.TxnLimit(ctx, i.Env, i.client, len(writes)+len(i.pruner.Listed))
+	if err == nil && readErr == nil && !i.dryRun && len(writes) > 0 && len(i.pruner.Listed) > 0 && fitsTransaction(writes, i.pruner.Listed, limit) {
+		// Try the writes and deletes as one transaction. If it is rejected, the batches below find the key that
+		// fails.
 		err := i.commit(ctx, i.transaction(writes), changes)
 		if !command.FinalRefusal(err) && !errors.Is(err, client.ErrChanged) || errors.Is(err, client.ErrOutcomeUnknown) {
 			return err
 		}
 	}
-	whole := fitsTransaction(writes, nil, limit)
-	if err == nil && fitsTransaction(writes, i.stale.Listed, limit) {
+	fitsOneTxn := fitsTransaction(writes, nil, limit)
+	if err == nil && fitsTransaction(writes, i.pruner.Listed, limit) {
 		i.warnOfCollisions(ctx, writes)
 	}
 	for err == nil && i.summary.done() < len(changes) {
 		batch := changes[i.summary.done():]
-		if !whole {
+		if !fitsOneTxn {
 			batch = nextBatch(batch, limit)
 		}
 		err = i.write(ctx, batch)
 	}
-	if err = cmp.Or(err, unread); err != nil {
+	if err = cmp.Or(err, readErr); err != nil {
 		i.Notef("stopped at key %d of %d; %s", i.summary.done()+1, len(items), i.stopAdvice(err))
 		return err
 	}
-	return i.stale.DeleteListed(ctx)
+	return i.pruner.DeleteListed(ctx)
 }
 
-// warnOfCollisions finds new keys that collide with each other in a render, which the dry
-// run of a single put can't see. Those dry runs report any error.
+// warnOfCollisions warns, in a dry run, of new keys that collide with each other in a render. The dry runs of
+// single puts can't detect that. It ignores errors, because those dry runs report them.
 func (i *importer) warnOfCollisions(ctx context.Context, writes []change) {
 	if !i.dryRun || len(writes) < 2 {
 		return
@@ -69,7 +70,7 @@ func (i *importer) warnOfCollisions(ctx context.Context, writes []change) {
 	defer cancel()
 	txn := i.transaction(writes)
 	txn.If = nil
-	command.AddDeletes(&txn, i.stale.Listed)
+	command.AddDeletes(&txn, i.pruner.Listed)
 	if result, err := i.client.Check(ctx, txn); err == nil {
 		for _, f := range result.Findings {
 			if f.Kind == "render" {
@@ -79,7 +80,8 @@ func (i *importer) warnOfCollisions(ctx context.Context, writes []change) {
 	}
 }
 
-func differing(changes []change) []change {
+// neededWrites returns the changes whose keys differ from the store.
+func neededWrites(changes []change) []change {
 	return slices.DeleteFunc(slices.Clone(changes), func(c change) bool { return c.same })
 }
 
@@ -141,15 +143,15 @@ func (i *importer) stopAdvice(err error) string {
 // write applies changes in one request if it can. It halves a refused transaction,
 // under the same conditions, and so stops exactly at the first key that fails.
 func (i *importer) write(ctx context.Context, changes []change) error {
-	writes := differing(changes)
+	writes := neededWrites(changes)
 	if len(writes) == 0 {
-		return i.wrote(changes, 0)
+		return i.recordFinished(changes, 0)
 	}
 	if single := len(changes) == 1; single || len(writes) > 1 && !i.dryRun { // only a put has a dry run
 		revision, err := i.put(ctx, writes)
 		switch {
 		case err == nil:
-			return i.wrote(changes, revision)
+			return i.recordFinished(changes, revision)
 		case single:
 			return fmt.Errorf("%s: %w", writes[0].origin, err)
 		case !command.FinalRefusal(err):
@@ -163,8 +165,8 @@ func (i *importer) write(ctx context.Context, changes []change) error {
 	return i.write(ctx, changes[half:])
 }
 
-// wrote counts and prints finished keys. The revision is 0 if none needed a write.
-func (i *importer) wrote(changes []change, revision uint64) error {
+// recordFinished counts and prints finished keys. The revision is 0 if none needed a write.
+func (i *importer) recordFinished(changes []change, revision uint64) error {
 	var lines strings.Builder
 	for _, c := range changes {
 		switch {
@@ -180,10 +182,10 @@ func (i *importer) wrote(changes []change, revision uint64) error {
 	}
 	if !i.dryRun {
 		i.summary.Revision = max(i.summary.Revision, revision)
-		i.stale.FirstRevision = cmp.Or(i.stale.FirstRevision, revision)
+		i.pruner.FirstRevision = cmp.Or(i.pruner.FirstRevision, revision)
 	}
 	if !i.atomic {
-		i.shown.Reached(i.summary.done())
+		i.progress.Reached(i.summary.done())
 	}
 	if i.Output != command.OutputText || lines.Len() == 0 {
 		return nil

@@ -20,22 +20,22 @@ import (
 // It then checks the merged documents.
 func (i *importer) checkAll(ctx context.Context) error {
 	changes, err := i.compare(ctx, i.source.Items)
-	i.strict = false // ErrStrict promises that nothing was written
+	i.strict = false // Later checks only warn, because ErrStrict promises that nothing was written.
 	if err != nil {
 		return err
 	}
 	err = i.checkMerged(ctx, changes)
 	if errors.Is(err, client.CodeForbidden) || command.Denied(err) {
-		return i.checkOverlaysOnNode(ctx, differing(changes))
+		return i.checkOverlaysOnNode(ctx, neededWrites(changes))
 	}
 	return err
 }
 
 // checkMerged returns ErrStrict if a merged document would break its schema after the import.
 func (i *importer) checkMerged(ctx context.Context, changes []change) error {
-	probing, cancel := context.WithTimeout(ctx, i.Timeout)
+	probeCtx, cancel := context.WithTimeout(ctx, i.Timeout)
 	defer cancel()
-	if !i.MayProbe(probing, i.client, access.Need{Right: access.Read, Namespace: i.namespace, Prefix: true}) {
+	if !i.MayProbe(probeCtx, i.client, access.Need{Right: access.Read, Namespace: i.namespace, Prefix: true}) {
 		return client.CodeForbidden
 	}
 	checker, err := schemacheck.New(ctx, i.Env, i.client, i.namespace)
@@ -61,7 +61,7 @@ func (i *importer) checkMerged(ctx context.Context, changes []change) error {
 
 // checkOverlaysOnNode replaces checkMerged for a caller that may not list the schemas. A node's
 // dry run merges each overlay with its stored base, so it can't validate a new base.
-func (i *importer) checkOverlaysOnNode(ctx context.Context, writes []change) (refusal error) {
+func (i *importer) checkOverlaysOnNode(ctx context.Context, writes []change) (strictErr error) {
 	newBases := map[string]bool{}
 	for _, c := range writes {
 		if strings.Contains("/"+c.key, "/base/") {
@@ -72,8 +72,8 @@ func (i *importer) checkOverlaysOnNode(ctx context.Context, writes []change) (re
 	for len(writes) > 0 {
 		batch := nextBatch(writes, command.TxnKeysMax)
 		writes = writes[len(batch):]
-		checking, cancel := context.WithTimeout(ctx, i.Timeout)
-		result, err := i.client.Check(checking, i.transaction(batch))
+		checkCtx, cancel := context.WithTimeout(ctx, i.Timeout)
+		result, err := i.client.Check(checkCtx, i.transaction(batch))
 		cancel()
 		if errors.Is(err, client.CodeNoEndpoint) { // These nodes apply no schema to merged values.
 			return nil
@@ -84,11 +84,11 @@ func (i *importer) checkOverlaysOnNode(ctx context.Context, writes []change) (re
 		for _, finding := range result.Findings {
 			if strings.HasPrefix(finding.Message, schemacheck.OverlayFinding) && !newBases[finding.OtherKey] {
 				i.WarnOnce(finding.String())
-				refusal = command.ErrStrict
+				strictErr = command.ErrStrict
 			}
 		}
 	}
-	return refusal
+	return strictErr
 }
 
 // warnOfMediaType warns if a key keeps a stored media type that contradicts its name.

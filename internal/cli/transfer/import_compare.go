@@ -23,8 +23,8 @@ type change struct {
 	same bool
 }
 
-// made reports whether an entry, which may be nil, has the change's value and type.
-func (c change) made(entry *client.Entry) bool {
+// isStoredIn reports whether an entry, which may be nil, has the change's value and type.
+func (c change) isStoredIn(entry *client.Entry) bool {
 	return entry != nil && bytes.Equal(entry.Value, c.value) && entry.Type == c.options.Type
 }
 
@@ -35,7 +35,7 @@ func (c change) condition() client.Condition {
 	return client.Condition{Key: c.key, Revision: c.options.IfRevision}
 }
 
-// transaction has the condition of every change, and a put for each that differs.
+// transaction returns a transaction with the condition of every change, and a put for each key that differs.
 func (i *importer) transaction(changes []change) client.Txn {
 	txn := client.Txn{Namespace: i.namespace}
 	for _, c := range changes {
@@ -49,35 +49,35 @@ func (i *importer) transaction(changes []change) client.Txn {
 
 // compare returns a change for each item, and warns about its value. If a read fails,
 // it also returns the changes before that key.
-func (i *importer) compare(ctx context.Context, items []exchange.Item) (changes []change, refusal error) {
+func (i *importer) compare(ctx context.Context, items []exchange.Item) (changes []change, strictErr error) {
 	changes = make([]change, len(items))
-	for n, one := range items {
-		changes[n] = change{key: i.prefix + one.Key, origin: one.Origin, value: one.Value, options: client.PutOptions{DryRun: i.dryRun}}
+	for n, item := range items {
+		changes[n] = change{key: i.prefix + item.Key, origin: item.Origin, value: item.Value, options: client.PutOptions{DryRun: i.dryRun}}
 	}
 	read := 0
-	err := i.read(ctx, changes, func(c *change, now *client.Entry) {
-		one := items[read]
+	err := i.read(ctx, changes, func(c *change, current *client.Entry) {
+		item := items[read]
 		read++
-		if now == nil {
-			c.options.IfAbsent, c.options.Type = true, cmp.Or(one.Type, exchange.GuessType(c.key, one.Value))
+		if current == nil {
+			c.options.IfAbsent, c.options.Type = true, cmp.Or(item.Type, exchange.GuessType(c.key, item.Value))
 		} else {
-			c.options.IfRevision, c.options.Type = now.Revision, cmp.Or(one.Type, now.Type)
-			i.warnOfMediaType(one, now)
+			c.options.IfRevision, c.options.Type = current.Revision, cmp.Or(item.Type, current.Type)
+			i.warnOfMediaType(item, current)
 		}
-		c.same = c.made(now)
-		refusal = cmp.Or(refusal, i.checkItem(one, c.options.Type))
+		c.same = c.isStoredIn(current)
+		strictErr = cmp.Or(strictErr, i.checkItem(item, c.options.Type))
 		if i.strict {
-			refusal = cmp.Or(refusal, i.RefuseEmptying(now, document.Part{Key: c.key, MediaType: c.options.Type, Value: c.value}))
+			strictErr = cmp.Or(strictErr, i.RefuseEmptying(current, document.Part{Key: c.key, MediaType: c.options.Type, Value: c.value}))
 		}
 	})
 	if err != nil {
 		return changes[:read], fmt.Errorf("%s: %w", items[read].Origin, err)
 	}
-	return changes, refusal
+	return changes, strictErr
 }
 
-// read calls found with each key's entry in order, or with nil for an absent key.
-// It names every key, because a listing would need the right to read the whole prefix.
+// read calls found with each key's entry in order, or with nil for an absent key. It reads the keys by name,
+// because a listing would need the read permission on the entire prefix.
 func (i *importer) read(ctx context.Context, changes []change, found func(*change, *client.Entry)) error {
 	for part := range slices.Chunk(changes, command.ReadKeysMax) {
 		if len(part) > singleKeysMax {
@@ -92,12 +92,12 @@ func (i *importer) read(ctx context.Context, changes []change, found func(*chang
 		}
 		for n := range part {
 			ctx, cancel := context.WithTimeout(ctx, i.Timeout)
-			now, err := i.client.Get(ctx, i.namespace, part[n].key, client.ReadOptions{})
+			current, err := i.client.Get(ctx, i.namespace, part[n].key, client.ReadOptions{})
 			cancel()
 			if err != nil && !errors.Is(err, client.ErrNotFound) {
 				return err
 			}
-			found(&part[n], now)
+			found(&part[n], current)
 		}
 	}
 	return nil

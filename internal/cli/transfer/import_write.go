@@ -15,8 +15,8 @@ import (
 	"github.com/conclave-dev/conclave/pkg/client"
 )
 
-// importPause is how long after a write with an unknown outcome it is sent again.
-const importPause = 100 * time.Millisecond
+// resendDelay is the delay before a write with an unknown outcome is sent again.
+const resendDelay = 100 * time.Millisecond
 
 // put applies changes as one revision. If a response was lost, it reads the keys and
 // succeeds only if they hold the imported values.
@@ -32,15 +32,15 @@ func (i *importer) put(ctx context.Context, changes []change) (revision uint64, 
 		return revision, err
 	}
 	differs, oldest := "", uint64(math.MaxUint64)
-	unread := i.read(ctx, changes, func(c *change, now *client.Entry) {
-		if c.made(now) {
-			oldest = min(oldest, now.Revision)
+	readErr := i.read(ctx, changes, func(c *change, current *client.Entry) {
+		if c.isStoredIn(current) {
+			oldest = min(oldest, current.Revision)
 		} else {
 			differs = cmp.Or(differs, c.key)
 		}
 	})
 	switch {
-	case unread == nil && differs == "":
+	case readErr == nil && differs == "":
 		return oldest, nil
 	case err == nil && differs != "":
 		return 0, fmt.Errorf("%q was written at revision %d and has %w", differs, revision, client.ErrChanged)
@@ -64,10 +64,10 @@ func (i *importer) send(ctx context.Context, changes []change, idempotencyKey st
 	return result.Revision, nil
 }
 
-// create writes absent keys. Their conditions hold again once somebody deletes
-// them, so the request is resent only under an idempotency key.
+// create writes keys that don't exist yet. If another client deletes them, their conditions are true again, so
+// the request is resent only with an idempotency key. lost reports whether a response may have been lost.
 func (i *importer) create(ctx context.Context, changes []change) (revision uint64, lost bool, err error) {
-	// net/http resends a request with a key unseen, so count the copies on the wire.
+	// net/http silently resends a request that has an idempotency key, so count the copies on the wire.
 	var copies atomic.Int32
 	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{WroteHeaderField: func(name string, _ []string) {
 		if name == "Idempotency-Key" {
@@ -76,8 +76,8 @@ func (i *importer) create(ctx context.Context, changes []change) (revision uint6
 	}})
 	var key string
 	put := func(ctx context.Context) (uint64, error) { return i.send(ctx, changes, key) }
-	if i.keys < command.IdempotencyKeysMax {
-		i.keys++
+	if i.idempotencyKeys < command.IdempotencyKeysMax {
+		i.idempotencyKeys++
 		revision, err = command.WithIdempotencyKey(ctx, i.Env, &key, put)
 	} else {
 		revision, err = put(ctx)
@@ -85,8 +85,9 @@ func (i *importer) create(ctx context.Context, changes []change) (revision uint6
 	return revision, copies.Load() > 1 || errors.Is(err, client.ErrOutcomeUnknown), err
 }
 
-// update writes keys of which at least one exists. That condition holds at most once,
-// so the request is resent without an idempotency key.
+// update writes keys of which at least one exists. That key's revision condition can succeed only once, so the
+// request is safely resent without an idempotency key. lost reports whether the write may have been applied
+// despite the error.
 func (i *importer) update(ctx context.Context, changes []change) (revision uint64, lost bool, err error) {
 	var unknown error
 	for {
@@ -96,11 +97,11 @@ func (i *importer) update(ctx context.Context, changes []change) (revision uint6
 			unknown = err
 		case err == nil, unknown == nil:
 			return revision, false, err
-		default: // the refusal says nothing about the earlier copy
+		default: // This attempt failed, but an earlier attempt may have been applied.
 			return 0, true, fmt.Errorf("%w; then %w", unknown, err)
 		}
 		select {
-		case <-time.After(importPause):
+		case <-time.After(resendDelay):
 		case <-ctx.Done():
 			return 0, true, err
 		}

@@ -20,24 +20,24 @@ import (
 	"github.com/conclave-dev/conclave/test/harness"
 )
 
-const guardedAdminToken = "admin-0123456789abcdef"
+const fixtureAdminToken = "admin-0123456789abcdef"
 
-// guarded is a real API with access control. The working directory has the token files
+// apiFixture is a real API with access control. The working directory has the token files
 // "admin" and "app", and the log "audit".
-type guarded struct {
+type apiFixture struct {
 	t      *testing.T
 	server *httptest.Server
 	env    map[string]string
 }
 
-func newGuarded(t *testing.T) *guarded {
+func newAPIFixture(t *testing.T) *apiFixture {
 	t.Chdir(t.TempDir())
 	t.Setenv("TMPDIR", t.TempDir())
-	g := &guarded{t: t}
-	g.save("admin", guardedAdminToken)
+	g := &apiFixture{t: t}
+	g.save("admin", fixtureAdminToken)
 	file, err := os.Create("audit")
 	g.check(err)
-	alone, log := newLonely(), audit.New(file, "node-0")
+	alone, log := newSoloCluster(), audit.New(file, "node-0")
 	store, err := config.NewStore(alone.State, alone, config.StoreOptions{})
 	g.check(err)
 	handler, err := httpapi.New(httpapi.Options{
@@ -56,38 +56,38 @@ func newGuarded(t *testing.T) *guarded {
 	return g
 }
 
-func (g *guarded) check(err error) {
+func (g *apiFixture) check(err error) {
 	g.t.Helper()
 	if err != nil {
 		g.t.Fatal(err)
 	}
 }
 
-func (g *guarded) save(name, text string) { g.check(os.WriteFile(name, []byte(text), 0o700)) }
+func (g *apiFixture) save(name, text string) { g.check(os.WriteFile(name, []byte(text), 0o700)) }
 
-func (g *guarded) load(name string) string {
+func (g *apiFixture) load(name string) string {
 	text, _ := os.ReadFile(name)
 	return string(text)
 }
 
-func (g *guarded) program(in string, out, err io.Writer) command.Program {
+func (g *apiFixture) program(in string, out, err io.Writer) command.Program {
 	return command.Program{Name: "conclave", Getenv: func(name string) string { return g.env[name] }, Stdin: strings.NewReader(in), Stdout: out, Stderr: err, Now: time.Now}
 }
 
 // want runs a command, and checks its status and a part of its output.
-func (g *guarded) want(line, in string, status int, says string) outcome {
+func (g *apiFixture) want(line, in string, status int, says string) runResult {
 	g.t.Helper()
 	var out, err bytes.Buffer
-	got := outcome{run(g.t.Context(), g.program(in, &out, &err), words(line)), out.String(), err.String()}
+	got := runResult{run(g.t.Context(), g.program(in, &out, &err), words(line)), out.String(), err.String()}
 	g.t.Logf("$ %s\n%.600s%s", line, got.out, got.err)
 	if got.status != status || !strings.Contains(got.out+got.err, says) {
-		g.t.Errorf("WANT status %d and %q, got status %d", status, says, got.status)
+		g.t.Errorf("want status %d and %q, got status %d", status, says, got.status)
 	}
 	return got
 }
 
 // start runs a long command. next returns a line of output, and stop the exit status.
-func (g *guarded) start(line string) (next func() string, stop func() int) {
+func (g *apiFixture) start(line string) (next func() string, stop func() int) {
 	ctx, cancel := context.WithTimeout(g.t.Context(), time.Minute)
 	reader, writer := io.Pipe()
 	status := make(chan int, 1)
@@ -98,7 +98,7 @@ func (g *guarded) start(line string) (next func() string, stop func() int) {
 	return func() string { lines.Scan(); return lines.Text() }, stop
 }
 
-func (g *guarded) eventually(what string, done func() bool) {
+func (g *apiFixture) eventually(what string, done func() bool) {
 	g.t.Helper()
 	harness.Until(g.t, what, done)
 }

@@ -6,7 +6,7 @@ import (
 )
 
 func TestAccessWarnsOfMistypedNames(t *testing.T) {
-	g := newGuarded(t)
+	g := newAPIFixture(t)
 	g.want("put pay k --value 1", "", 0, "")
 	g.want("access set -", "groups: {team: ['token:app']}", 0, "")
 	g.want("access mode pya enforced", "", 0, `"pya" has no keys`)
@@ -18,13 +18,13 @@ func TestAccessWarnsOfMistypedNames(t *testing.T) {
 	for _, who := range []string{"group:team", "token:app", "user:deploy"} {
 		g.want("access set pay -", "{}", 0, "")
 		if got := g.want("access set pay -", rule(who), 0, ""); got.err != "" {
-			t.Errorf("%s: %s", who, got.err)
+			t.Errorf("access set for %s printed %q, want no warning", who, got.err)
 		}
 	}
 }
 
 func TestEditsAndTheStoreDocumentWarnOfMistypedNames(t *testing.T) {
-	g := newGuarded(t)
+	g := newAPIFixture(t)
 	const rule = "rules: [{who: ['group:team'], may: [read], keys: ['']}]\n"
 	g.save("editor", "#!/bin/sh\ncat >> \"$1\"\n")
 	g.env["EDITOR"] = "./editor"

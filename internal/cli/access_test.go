@@ -23,7 +23,7 @@ const (
 func utf16File(text string) string { return "\xff\xfe" + strings.ReplaceAll(text, "", "\x00")[1:] }
 
 func TestAdminVariablesReachClientPortsOnlyOnRequest(t *testing.T) {
-	g := newGuarded(t)
+	g := newAPIFixture(t)
 	g.want("whoami", "", 0, "anonymous")
 	g.want("whoami --admin", "", 0, "admin")
 	g.want("whoami --token-file admin", "", 0, "admin")
@@ -39,7 +39,7 @@ func TestAdminVariablesReachClientPortsOnlyOnRequest(t *testing.T) {
 }
 
 func TestCommandsNeedOnlyTheRightsOnTheirPrefix(t *testing.T) {
-	g := newGuarded(t)
+	g := newAPIFixture(t)
 	g.want("access mode enforced", "", 0, "")
 	g.want("access set pay -", utf16File(appRules), 0, "")
 	g.save("editor", "#!/bin/sh\necho 3 > \"$1\"\n")
@@ -85,7 +85,7 @@ func TestCommandsNeedOnlyTheRightsOnTheirPrefix(t *testing.T) {
 }
 
 func TestAccessDocuments(t *testing.T) {
-	g := newGuarded(t)
+	g := newAPIFixture(t)
 	for in, says := range map[string]string{
 		"":             "expected one JSON or YAML object",
 		"{\"a\":1,\n}": "standard input",
@@ -118,7 +118,7 @@ func TestAccessDocuments(t *testing.T) {
 }
 
 func TestTokensAndRevocations(t *testing.T) {
-	g := newGuarded(t)
+	g := newAPIFixture(t)
 	if token := g.load("app"); !regexp.MustCompile(`^conclave_\S{43}\n$`).MatchString(token) {
 		t.Errorf("standard output is %q", token)
 	}
@@ -150,18 +150,18 @@ func TestTokenCreateUsesTheServersClock(t *testing.T) {
 		answer(t, r.Method+" /v1/access", "{}")(w, r)
 	}, "", "access", "token", "create", "ci", "--for", "1h")
 	if !strings.Contains(got.err, "2001-02-03 01:00:00Z") {
-		t.Errorf("got %+v", got)
+		t.Errorf("got %+v, want an expiry by the server's clock", got)
 	}
 }
 
 func TestADeniedRetryKeepsTheUnknownExitStatus(t *testing.T) {
 	if status := exitStatus(&client.Error{Status: 403, Code: client.CodeForbidden, Outcome: client.Unknown}); status != exitUnknown {
-		t.Errorf("status %d", status)
+		t.Errorf("exitStatus = %d, want exitUnknown", status)
 	}
 }
 
 func TestSuggestFromARealAuditLog(t *testing.T) {
-	g := newGuarded(t)
+	g := newAPIFixture(t)
 	g.want("access mode report", "", 0, "")
 	g.want("access set pay -", "rules: [{who: [token:old], may: [read], keys: [x]}]", 0, "")
 	g.save("bad", "conclave_wrong")
@@ -196,7 +196,7 @@ func TestSuggestFromARealAuditLog(t *testing.T) {
 }
 
 func TestSuggestStaysWithinTheLimits(t *testing.T) {
-	g := newGuarded(t)
+	g := newAPIFixture(t)
 	log := func(keys int) string {
 		var text strings.Builder
 		for i := range keys {
@@ -210,7 +210,7 @@ func TestSuggestStaysWithinTheLimits(t *testing.T) {
 }
 
 func TestConsoleKeepsTheTokenOutOfArgumentsAndTheProxy(t *testing.T) {
-	g := newGuarded(t)
+	g := newAPIFixture(t)
 	fragment := "/console/#token=" + command.Trim(g.load("app"))
 	g.want("console --print-url"+asApp, "", 0, g.server.URL+fragment+"\n")
 	g.save("browser", "#!/bin/sh\necho \"$*\" > opened\n")
@@ -222,7 +222,7 @@ func TestConsoleKeepsTheTokenOutOfArgumentsAndTheProxy(t *testing.T) {
 	g.check(err)
 	match := regexp.MustCompile(`url=(.*)` + fragment).FindStringSubmatch(g.load(page))
 	if match == nil || info.Mode().Perm() != 0o600 {
-		t.Fatalf("%v: %s", info.Mode(), g.load(page))
+		t.Fatalf("login page has mode %v and content %s, want 0600 and the console's URL", info.Mode(), g.load(page))
 	}
 	g.want("whoami --endpoint "+match[1], "", 0, "anonymous")
 	g.want("whoami --endpoint "+match[1]+asApp, "", 0, "token:app")
@@ -232,7 +232,7 @@ func TestConsoleKeepsTheTokenOutOfArgumentsAndTheProxy(t *testing.T) {
 }
 
 func TestAccessSetCountsTheRulesThatItRemoves(t *testing.T) {
-	g := newGuarded(t)
+	g := newAPIFixture(t)
 	g.want("access set pay -", appRules, 0, "")
 	more := appRules + "- {who: [token:app], may: [read], keys: [k]}\r\n"
 	if got := g.want("access set pay -", more, 0, ""); strings.Contains(got.err, "removed") {
@@ -245,7 +245,7 @@ func TestAccessSetCountsTheRulesThatItRemoves(t *testing.T) {
 }
 
 func TestAccessSetWarnsOfRemovedGroupMembersAndAuditing(t *testing.T) {
-	g := newGuarded(t)
+	g := newAPIFixture(t)
 	g.want("access set -", "groups: {pay: [user:a, user:b]}", 0, "")
 	got := g.want("access set -", "auditReads: true\ngroups: {pay: [user:b, user:a], shop: [user:c]}", 0, "")
 	if strings.Contains(got.err, "removed") || strings.Contains(got.err, "audit") {

@@ -8,7 +8,7 @@ import (
 )
 
 func TestASecondTokenSaysHowToRemoveTheFirst(t *testing.T) {
-	g := newGuarded(t)
+	g := newAPIFixture(t)
 	got := g.want("access token create app", "", 0, "stays valid")
 	_, rest, _ := strings.Cut(got.err, "with: conclave ")
 	remove, _, _ := strings.Cut(rest, "\n")
@@ -19,7 +19,7 @@ func TestASecondTokenSaysHowToRemoveTheFirst(t *testing.T) {
 }
 
 func TestDurationsTakeDays(t *testing.T) {
-	g := newGuarded(t)
+	g := newAPIFixture(t)
 	for text, hours := range map[string]int{"90d": 2160, "1D12h": 36, "0.5d": 12} {
 		var token struct{ Issued, Expires time.Time }
 		g.check(json.Unmarshal([]byte(g.want("access token create ci -o json --for "+text, "", 0, "").out), &token))
@@ -33,7 +33,7 @@ func TestDurationsTakeDays(t *testing.T) {
 }
 
 func TestTheUndoHintKeepsTheIdentity(t *testing.T) {
-	g := newGuarded(t)
+	g := newAPIFixture(t)
 	g.want("put pay db/a --value 1", "", 0, "")
 	g.want("access set pay -", appRules, 0, "")
 	for _, as := range []string{" --admin", " --token-file admin", asApp} {
@@ -44,7 +44,7 @@ func TestTheUndoHintKeepsTheIdentity(t *testing.T) {
 }
 
 func TestSchemaAndReleaseErrorsStateEachFactOnce(t *testing.T) {
-	g := newGuarded(t)
+	g := newAPIFixture(t)
 	g.want("settings set --feature-level 4", "", 0, "")
 	g.want("put pay k --value 1", "", 0, "")
 	g.want("release make pay v1", "", 0, "")

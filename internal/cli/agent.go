@@ -26,7 +26,7 @@ program as they are. --check and run:COMMAND run without a shell, for up to --ti
 
 The agent reports whether it accepted each document; see "conclave readers". With --channel,
 its rejection or the program's crash withdraws a rollout. With --copy too, it remembers a failure
-on the stable release, so that a rollout can give it the cure first.
+on the stable release, so that a rollout can give it the fix first.
 
 The exit status is the program's. If the agent has no document after --wait, the status is
 75 (store unavailable), 7 (access denied), 3 (no such release or key) or 1 (document rejected).`
@@ -77,7 +77,7 @@ func agentCommand(env *command.Env) *cobra.Command {
 	flags.DurationVar(&opts.Spread, "spread", 0, "delay --on-change by a random time up to this")
 	flags.DurationVar(&opts.Grace, "grace", 25*time.Second, "time for the program to exit before it is killed; after a stop signal, it applies only if given")
 	flags.DurationVar(&opts.Wait, "wait", 10*time.Second, "time to wait for a good document at the start, before using a copy")
-	flags.StringVar(&opts.Copy, "copy", "", "`directory` for the last good copy, and for the memory of what failed")
+	flags.StringVar(&opts.Copy, "copy", "", "`directory` for the last good copy, and for the record of failures")
 	flags.StringVar(&opts.Fallback, "fallback", "", "`file` with a read-only copy, such as a ConfigExport's fallback")
 	flags.StringVar(&opts.Status, "status", "", "serve /readyz, /status and /metrics at this `address`, such as :8403")
 	flags.DurationVar(&opts.FirstRead.StaleIfError, "stale-if-error", 0,
@@ -95,7 +95,8 @@ func agentCommand(env *command.Env) *cobra.Command {
 	return cmd
 }
 
-// agentGCPercent trades processor time, of which an agent needs little, for memory in every pod.
+// agentGCPercent is the agent's default GOGC. It spends CPU time, of which an agent needs little, to save memory
+// in every pod.
 const agentGCPercent = 25
 
 func runAgent(ctx context.Context, env *command.Env, opts agent.Options) error {
@@ -148,7 +149,8 @@ func runAgent(ctx context.Context, env *command.Env, opts agent.Options) error {
 	return exitError(code)
 }
 
-// warnOfSiblings checks the prefixes in the background, so that an outage doesn't delay the start.
+// warnOfSiblings warns if a prefix also matches sibling keys, as "app" matches "app-old". It runs in the
+// background, so that an outage doesn't delay the start. stop cancels it and waits for it.
 func warnOfSiblings(ctx context.Context, env *command.Env, c *client.Client, opts agent.Options) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	var running sync.WaitGroup

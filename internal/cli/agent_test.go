@@ -11,7 +11,7 @@ import (
 )
 
 func TestAgentStartsFromItsFallbackAndPicksUpTheCA(t *testing.T) {
-	g := newGuarded(t)
+	g := newAPIFixture(t)
 	g.want("put pay greeting --value live", "", 0, "")
 	secure := httptest.NewUnstartedServer(g.server.Config.Handler)
 	secure.Config.ErrorLog = log.New(io.Discard, "", 0)
@@ -29,7 +29,7 @@ func TestAgentStartsFromItsFallbackAndPicksUpTheCA(t *testing.T) {
 }
 
 func TestRenderKeepsLoaderVariablesAndWarns(t *testing.T) {
-	g := newGuarded(t)
+	g := newAPIFixture(t)
 	g.want("put pay gconv/path --value /tmp", "", 0, "")
 	for _, format := range []string{"env", "dotenv", "env-file"} {
 		got := g.want("render pay --format "+format, "", 0, "the variable GCONV_PATH controls")

@@ -11,7 +11,7 @@ import (
 )
 
 func TestBackupExplainsCommonMistakes(t *testing.T) {
-	g := newGuarded(t)
+	g := newAPIFixture(t)
 	key, err := age.GenerateX25519Identity()
 	g.check(err)
 	var plain, encrypted strings.Builder

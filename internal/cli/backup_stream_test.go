@@ -28,7 +28,7 @@ func serveBackup(t *testing.T, file []byte) (url string, requests *atomic.Int64)
 }
 
 func TestBackupPassesThroughPipes(t *testing.T) {
-	g := newGuarded(t)
+	g := newAPIFixture(t)
 	var file bytes.Buffer
 	header := backup.Header{ClusterID: strings.Repeat("1", 32), FeatureLevel: 1, Revision: config.NewState().View().Revision}
 	g.check(backup.Write(&file, header, config.NewState().Snapshot()))
@@ -42,7 +42,7 @@ func TestBackupPassesThroughPipes(t *testing.T) {
 }
 
 func TestBrokenBackupToAPipeIsNotRetried(t *testing.T) {
-	g := newGuarded(t)
+	g := newAPIFixture(t)
 	content := make([]byte, 2<<20)
 	rand.Read(content)
 	var file bytes.Buffer
@@ -57,7 +57,7 @@ func TestBrokenBackupToAPipeIsNotRetried(t *testing.T) {
 
 // The missing token file ends each command before it connects.
 func TestEndpointWithoutOpsDoesNotSelectTheLocalNode(t *testing.T) {
-	g := newGuarded(t)
+	g := newAPIFixture(t)
 	g.env = map[string]string{"CONCLAVE_ADMIN_TOKEN_FILE": "missing"}
 	for _, command := range []string{"backup save b.gz", "backup bootstrap b.gz", "members list"} {
 		g.want(command+" --endpoint https://cfg.example:8443", "", exitUsage, "--ops https://cfg.example:8402")

@@ -16,7 +16,7 @@ import (
 
 // The node of these tests makes revision n at 15:06:40Z plus n seconds.
 func TestEveryCommandTakesTheSameTimes(t *testing.T) {
-	url := node(t)
+	url := startNode(t)
 	for _, value := range []string{"one", "two", "three"} {
 		wantRun(t, url, "", "put pay a --value "+value, exitOK)
 	}
@@ -62,7 +62,7 @@ func TestEveryCommandTakesTheSameTimes(t *testing.T) {
 
 func TestEveryWriterExistsAndTakesAReason(t *testing.T) {
 	root := rootCommand(&command.Env{Program: command.Program{Getenv: func(string) string { return "" }}})
-	for _, name := range slices.Concat(writers, []string{"rollback", "rollout start", "rollout withdraw"}) {
+	for _, name := range slices.Concat(writeCommands, []string{"rollback", "rollout start", "rollout withdraw"}) {
 		if cmd, rest, err := root.Find(strings.Fields(name)); err != nil || len(rest) > 0 || cmd.Flag("reason") == nil {
 			t.Errorf("%s has no --reason", name)
 		}

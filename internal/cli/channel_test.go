@@ -2,8 +2,8 @@ package cli
 
 import "testing"
 
-func TestRightsOnAPrefixGetTheAdviceToPassIt(t *testing.T) {
-	g := newGuarded(t)
+func TestDeniedChannelCommandSuggestsPrefix(t *testing.T) {
+	g := newAPIFixture(t)
 	g.want("settings set --feature-level 5", "", 0, "")
 	g.want("channel set pay live --prefix app/", "", 0, "")
 	g.want("access set pay -", `{"mode":"enforced","rules":[{"who":["token:app"],"may":["read","write"],"keys":["app/"]}]}`, 0, "")

@@ -94,7 +94,7 @@ func (r checkResult) String() string {
 	return fmt.Sprintf("%s: valid; keys: %d, %s", r.Source, r.Keys, schemas)
 }
 
-// checkInput holds the resources of manifests, or a directory as one set.
+// checkInput holds the resources found in manifests. A directory is represented as a single ConfigSet.
 type checkInput struct {
 	exchange.Resources
 	isDirectory bool
@@ -166,7 +166,8 @@ func (r *checkRun) checkAll(ctx context.Context) error {
 	return nil
 }
 
-// readCheckInput returns at least one set of keys or one mistake, so that an empty pipe never passes.
+// readCheckInput reads the directory or the manifests at opts.path. It fails unless it finds a set of keys or an
+// invalid resource to report, so that an empty pipe never passes the check.
 func readCheckInput(env *command.Env, opts *checkOptions) (*checkInput, error) {
 	if info, err := os.Stat(opts.path); err == nil && info.IsDir() && opts.path != "-" {
 		sets, err := readCheckDirectory(env, opts)
@@ -210,7 +211,7 @@ func readCheckDirectory(env *command.Env, opts *checkOptions) ([]exchange.Declar
 	if len(source.Items) == 0 {
 		return nil, fmt.Errorf("%s has no files; check the path", opts.path)
 	}
-	// As plain files, manifests would pass without a look at their keys.
+	// Refuse a directory of manifests. They would pass as plain YAML files, and their keys would go unchecked.
 	if source.Has("kustomization.yaml") || source.Has("kustomization.yml") {
 		return nil, fmt.Errorf("%s is a kustomization; run: kubectl kustomize %[1]s | %s check %s -", opts.path, env.ProgramName(), opts.namespace)
 	}
@@ -226,7 +227,8 @@ func readCheckDirectory(env *command.Env, opts *checkOptions) ([]exchange.Declar
 	return []exchange.DeclaredSet{{Name: opts.path, Prefix: opts.prefix, Items: source.Items}}, nil
 }
 
-// checkSet checks the syntax of each key, and with a client its schemas.
+// checkSet checks the syntax of each key. Unless --syntax-only is set, it also validates the key against its
+// schemas.
 func (r *checkRun) checkSet(ctx context.Context, set exchange.DeclaredSet) (result checkResult, err error) {
 	env := r.env
 	result = checkResult{Source: set.Name, Namespace: set.Namespace, Keys: len(set.Items), Problems: []string{}}
@@ -256,9 +258,10 @@ func (r *checkRun) checkSet(ctx context.Context, set exchange.DeclaredSet) (resu
 		if r.client == nil {
 			continue
 		}
-		// An empty file is valid, so its warning is enough.
-		reading, cancel := context.WithTimeout(ctx, env.Timeout)
-		_ = env.ReadAndRefuseEmptying(reading, r.client, set.Namespace, part)
+		// Warn if an empty file would replace a file with fields. An empty file is valid, so the error is
+		// ignored.
+		readCtx, cancel := context.WithTimeout(ctx, env.Timeout)
+		_ = env.ReadAndRefuseEmptying(readCtx, r.client, set.Namespace, part)
 		cancel()
 		covering, err := r.checkers[set.Namespace].SchemasOf(ctx, part.Key)
 		if err != nil {

@@ -35,7 +35,8 @@ func (r *checkRun) checkMerged(ctx context.Context, namespace string) error {
 	return nil
 }
 
-// warnOfGaps only warns, because an empty layer or a file without a schema may be intended.
+// warnOfGaps reports empty layers and keys that no schema covers. Both may be intended, so they don't fail the
+// check.
 func (r *checkRun) warnOfGaps(ctx context.Context, namespace string) error {
 	warnings, err := r.checkers[namespace].Gaps(ctx, r.mergeInput(namespace))
 	if err != nil {

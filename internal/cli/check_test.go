@@ -3,7 +3,7 @@ package cli
 import "testing"
 
 func TestCheckAppliesTheAPIServersRuleForNames(t *testing.T) {
-	g := newGuarded(t)
+	g := newAPIFixture(t)
 	check := func(metadata string, status int, says string) {
 		t.Helper()
 		g.want("check pay - --syntax-only", "{apiVersion: conclave.dev/v1, kind: ConfigSet, "+metadata+"spec: {prefix: a/, data: {a: b}}}", status, says)

@@ -8,8 +8,8 @@ import (
 )
 
 // newContexts returns a store that is saved as the context prod. Nothing listens at staging.
-func newContexts(t *testing.T) *guarded {
-	g := newGuarded(t)
+func newContexts(t *testing.T) *apiFixture {
+	g := newAPIFixture(t)
 	g.env = map[string]string{"XDG_CONFIG_HOME": t.TempDir(), "CONCLAVE_ADMIN_TOKEN_FILE": "admin"}
 	g.want("context set prod --endpoint "+g.server.URL, "", 0, "")
 	g.want("context set staging --endpoint http://localhost:1", "", 0, "")
@@ -86,6 +86,6 @@ func TestTheConsolesProxyNamesTheCluster(t *testing.T) {
 	defer reply.Body.Close()
 	name, err := url.PathUnescape(reply.Header.Get("Conclave-Cluster-Name"))
 	if err != nil || name != "prüf at "+g.server.URL {
-		t.Errorf("got %q, %v", name, err)
+		t.Errorf("cluster name = %q, %v; want the context and its URL", name, err)
 	}
 }

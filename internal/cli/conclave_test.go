@@ -19,7 +19,7 @@ import (
 	"github.com/conclave-dev/conclave/internal/format/exchange"
 )
 
-// asProgram is set for a test binary that is to be the program itself.
+// asProgram is the environment variable that makes the test binary run as the conclave program.
 const asProgram = "CONCLAVE_TEST_AS_PROGRAM"
 
 // A connection to a server that has closed goes away a moment after the test.
@@ -31,24 +31,24 @@ func TestMain(m *testing.M) {
 		goleak.IgnoreAnyFunction("net/http.(*persistConn).writeLoop"))
 }
 
-// outcome is all that one run leaves behind.
-type outcome struct {
+// runResult holds the exit status and output of one command.
+type runResult struct {
 	status   int
 	out, err string
 }
 
 // conclave runs one command line against a server that answers with handle.
-func conclave(t *testing.T, handle http.HandlerFunc, in string, args ...string) outcome {
+func conclave(t *testing.T, handle http.HandlerFunc, in string, args ...string) runResult {
 	t.Helper()
 	server := httptest.NewServer(handle)
 	defer server.Close()
 	var out, err bytes.Buffer
 	p := command.Program{Name: "conclave", Getenv: environment(server.URL), Stdin: strings.NewReader(in), Stdout: &out, Stderr: &err}
 	status := run(t.Context(), p, args)
-	return outcome{status, out.String(), strings.ReplaceAll(err.String(), server.URL, "ENDPOINT")}
+	return runResult{status, out.String(), strings.ReplaceAll(err.String(), server.URL, "ENDPOINT")}
 }
 
-// environment names a server as the cluster's endpoint.
+// environment returns a Getenv function that names url as the cluster's endpoint.
 func environment(url string) func(string) string {
 	return func(name string) string {
 		return map[string]string{
@@ -70,7 +70,7 @@ func answer(t *testing.T, want, body string) http.HandlerFunc {
 	}
 }
 
-// refuse returns a handler that refuses everything with these members.
+// refuse returns a handler that fails every request with the status and the given JSON fields.
 func refuse(status int, members string) http.HandlerFunc {
 	return func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Type", "application/problem+json")
@@ -81,12 +81,12 @@ func refuse(status int, members string) http.HandlerFunc {
 
 func TestGetPrintsTheValueAndNothingElse(t *testing.T) {
 	got := conclave(t, answer(t, "GET /v1/kv/pay/db/url", `{"key":"db/url","base64":"AP8K"}`), "", "get", "pay", "db/url")
-	if want := (outcome{0, "\x00\xff\n", ""}); got != want {
+	if want := (runResult{0, "\x00\xff\n", ""}); got != want {
 		t.Errorf("got %+v, want %+v", got, want)
 	}
 	got = conclave(t, answer(t, "GET /v1/kv/pay/k?consistency=local", `{"key":"k","text":"v","revision":5}`), "",
 		"get", "pay", "k", "--consistency", "local", "-o", "json")
-	if want := (outcome{0, `{"namespace":"","key":"k","revision":5,"text":"v"}` + "\n", ""}); got != want {
+	if want := (runResult{0, `{"namespace":"","key":"k","revision":5,"text":"v"}` + "\n", ""}); got != want {
 		t.Errorf("got %+v, want %+v", got, want)
 	}
 }
@@ -124,7 +124,7 @@ func TestPutTakesItsValueFromOnePlace(t *testing.T) {
 				w.Header().Set("Conclave-Revision", "48")
 				w.WriteHeader(http.StatusCreated)
 			}, c.in, append([]string{"put", "pay", "k"}, strings.Fields(c.args)...)...)
-			if want := (outcome{0, "48\n", ""}); got != want {
+			if want := (runResult{0, "48\n", ""}); got != want {
 				t.Errorf("got %+v, want %+v", got, want)
 			}
 		})
@@ -139,7 +139,7 @@ func TestDeletePrintsTheRevision(t *testing.T) {
 		w.Header().Set("Conclave-Revision", "49")
 		w.WriteHeader(http.StatusNoContent)
 	}, "", "delete", "pay", "k", "--if-match", "42")
-	if want := (outcome{0, "49\n", ""}); got != want {
+	if want := (runResult{0, "49\n", ""}); got != want {
 		t.Errorf("got %+v, want %+v", got, want)
 	}
 }
@@ -161,7 +161,7 @@ func TestListPrintsEveryEntry(t *testing.T) {
 			"b/long-name   12345      1         x/y\n",
 	} {
 		got := conclave(t, lines, "", append([]string{"list", "pay", "--prefix", ""}, strings.Fields(args)...)...)
-		if want := (outcome{0, want, ""}); got != want {
+		if want := (runResult{0, want, ""}); got != want {
 			t.Errorf("%s: got %+v, want %+v", args, got, want)
 		}
 	}
@@ -178,7 +178,7 @@ func withoutSurvey(t *testing.T, body string) http.HandlerFunc {
 	}
 }
 
-func TestStatusShowsTheSurveyOfTheMoment(t *testing.T) {
+func TestStatusPollsMembers(t *testing.T) {
 	got := conclave(t, func(w http.ResponseWriter, r *http.Request) {
 		reachable := map[string]string{"": "true", "survey=1": "false"}[r.URL.RawQuery]
 		answer(t, "GET "+r.URL.String(), `{"name":"a","leader":"b","members":[{"memberID":"0a","name":"a","role":"Voter","reachable":true,"version":"0.4.0"},
@@ -208,7 +208,7 @@ MEMBER   ROLE            ID                 HEARD FROM
 cfg-0    Voter           000000000000000a   12 ms ago
 cfg-1    Voter, leader   000000000000000b   -
 `
-	if want := (outcome{0, want, ""}); got != want {
+	if want := (runResult{0, want, ""}); got != want {
 		t.Errorf("got\n%s%s want\n%s", got.out, got.err, want.out)
 	}
 }
@@ -279,7 +279,7 @@ func TestAValueThatIsTooLongIsNotSent(t *testing.T) {
 	}
 }
 
-// brokenPipe is an output that nobody reads.
+// brokenPipe is a writer that always fails.
 type brokenPipe struct{}
 
 func (brokenPipe) Write([]byte) (int, error) { return 0, errors.New("broken pipe") }
@@ -293,7 +293,7 @@ func TestOutputThatCannotBeWrittenIsAFailure(t *testing.T) {
 	}
 }
 
-func TestHelpSpeaksTheNameThatItWasCalledBy(t *testing.T) {
+func TestHelpUsesProgramName(t *testing.T) {
 	for name, want := range map[string]string{"conclave": "conclave [command]", "kubectl-conclave": "kubectl conclave [command]"} {
 		var out bytes.Buffer
 		p := command.Program{Name: name, Getenv: environment(""), Stdout: &out, Stderr: io.Discard}
@@ -317,8 +317,8 @@ func TestACommandWaitsForANodeThatStarts(t *testing.T) {
 	p := command.Program{Name: "conclave", Getenv: environment("http://" + address), Stdout: &out, Stderr: say}
 	served := make(chan *http.Server, 1)
 	go func() {
-		// The first refusal is told; only then does the node come.
-		_, _ = refused.Read(make([]byte, 1000)) // The test fails below if nothing is told.
+		// Start the node only after the command has reported its first failed attempt.
+		_, _ = refused.Read(make([]byte, 1000)) // The test fails below if nothing is printed.
 		go func() { _, _ = io.Copy(io.Discard, refused) }()
 		server := &http.Server{Handler: answer(t, "GET /v1/kv/pay/k", `{"text":"v"}`)}
 		served <- server
@@ -334,7 +334,7 @@ func TestACommandWaitsForANodeThatStarts(t *testing.T) {
 	_ = say.Close()        // It never fails.
 }
 
-func TestAWriteThatReachedNobodyIsNoUnknownOutcome(t *testing.T) {
+func TestUnsentWriteHasKnownOutcome(t *testing.T) {
 	got := conclave(t, func(_ http.ResponseWriter, r *http.Request) { t.Errorf("asked %s", r.URL) }, "",
 		"put", "pay", "k", "--value", "v", "--endpoint", "http://127.0.0.1:1", "--timeout", "500ms")
 	if got.status != exitFailure || !strings.Contains(got.err, "refused") || !strings.Contains(got.err, "trying for 500ms") {

@@ -66,7 +66,7 @@ func runConsole(ctx context.Context, env *command.Env, opts *consoleOptions) err
 	}
 	_, err = c.WhoAmI(probe, "")
 	cancel()
-	if pageAsks := env.Login.Token == "" && errors.Is(err, client.CodeUnauthenticated); err != nil && !pageAsks {
+	if pageWillPrompt := env.Login.Token == "" && errors.Is(err, client.CodeUnauthenticated); err != nil && !pageWillPrompt {
 		return err
 	}
 	if opts.printOnly && len(env.Endpoints) == 1 && env.Kube.Tunnel == nil && env.TLS.CA == "" && opts.port == 0 {
@@ -75,7 +75,8 @@ func runConsole(ctx context.Context, env *command.Env, opts *consoleOptions) err
 	return serveConsole(ctx, env, opts.port, opts.printOnly)
 }
 
-// consoleURL puts the token in the fragment, which browsers send to no server.
+// consoleURL returns the console's URL. It puts the token in the fragment, which browsers never send to a
+// server.
 func consoleURL(base, token string) string {
 	address := strings.TrimSuffix(base, "/") + "/console/"
 	if token != "" {
@@ -143,7 +144,8 @@ func serveConsole(ctx context.Context, env *command.Env, port uint16, printOnly 
 	}
 }
 
-// withClusterName tells the page which cluster is behind the proxy, because its own address is always loopback.
+// withClusterName adds the cluster's name to each response. The page can't derive the name from its own address,
+// which is always loopback.
 func withClusterName(name string, next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Conclave-Cluster-Name", url.PathEscape(name))
@@ -151,8 +153,8 @@ func withClusterName(name string, next http.Handler) http.Handler {
 	})
 }
 
-// loginPage returns what the browser should open. Other users can see a process's
-// arguments, so an address with a token goes into a private file that redirects to it.
+// loginPage returns the URL or file for the browser to open, and a function that removes the file. Other users
+// can see a process's arguments, so a URL with a token goes into a private file that redirects to the URL.
 func loginPage(env *command.Env, address string) (page string, remove func(), err error) {
 	if env.Login.Token == "" {
 		return address, func() {}, nil
@@ -169,6 +171,7 @@ func loginPage(env *command.Env, address string) (page string, remove func(), er
 	return page, remove, err
 }
 
+// browserCommand returns the command that opens page in $BROWSER, or in the system's default browser.
 func browserCommand(env *command.Env, page string) *exec.Cmd {
 	words := []string{env.Getenv("BROWSER")}
 	if _, err := exec.LookPath(words[0]); err != nil { // a command with arguments, not a path with spaces

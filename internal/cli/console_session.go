@@ -8,8 +8,9 @@ import (
 	"github.com/conclave-dev/conclave/internal/cli/command"
 )
 
-// sessionTransport replaces the page's secret with the current ID token. So the page
-// outlives that token, and its secret is useless once the command ends.
+// sessionTransport replaces the random secret that the console page sends as its bearer token with the user's
+// current ID token. The page therefore keeps working when an ID token expires, and the secret is useless once
+// the command ends.
 type sessionTransport struct {
 	login  *command.Credentials
 	secret string
@@ -19,7 +20,8 @@ type sessionTransport struct {
 // RoundTrip implements http.RoundTripper.
 func (t *sessionTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	if subtle.ConstantTimeCompare([]byte(r.Header.Get("Authorization")), []byte("Bearer "+t.secret)) == 1 {
-		// After a failure, which the terminal shows, the node tells the page when the first token has expired.
+		// CurrentToken prints a failed renewal on the terminal. The request then uses the initial token, and the
+		// node reports to the page if that token has expired.
 		token, _ := t.login.CurrentToken(r.Context())
 		r = r.Clone(r.Context())
 		r.Header.Set("Authorization", "Bearer "+cmp.Or(token, t.login.Token))

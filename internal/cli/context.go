@@ -59,11 +59,11 @@ func setContext(env *command.Env, saved *command.Contexts, name string) error {
 			continue
 		}
 		*path, err = filepath.Abs(command.TidyPath(env.Cmd.Flag(flag).Value.String()))
-		if info, missing := os.Stat(*path); err != nil || missing != nil || !info.Mode().IsRegular() {
+		if info, statErr := os.Stat(*path); err != nil || statErr != nil || !info.Mode().IsRegular() {
 			return fmt.Errorf("--%s: expected the name of an existing file", flag) // The value may be a token.
 		}
 	}
-	dropped := droppedBy(next, saved)
+	dropped := droppedSettings(next, saved)
 	if len(dropped) > 0 {
 		env.Warnf("this replaces the context %q, and drops %s; to keep a setting, pass it again", name, strings.Join(dropped, ", "))
 	}
@@ -74,8 +74,9 @@ func setContext(env *command.Env, saved *command.Contexts, name string) error {
 	return saved.Write()
 }
 
-// droppedBy returns the settings that the saved context of the same name has, and next lacks.
-func droppedBy(next command.SavedContext, saved *command.Contexts) (flags []string) {
+// droppedSettings returns, as flags, the settings that are lost if next replaces the saved context of the same
+// name.
+func droppedSettings(next command.SavedContext, saved *command.Contexts) (flags []string) {
 	at, err := saved.Find(next.Name)
 	if err != nil {
 		return nil

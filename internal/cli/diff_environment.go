@@ -19,15 +19,15 @@ import (
 // environmentBytesMax limits the keys and values of one side of a diff.
 const environmentBytesMax = 64 << 20
 
-// diffSide is one of two environments to compare: layers of the live keys, or of a channel's
-// stable release.
+// diffSide is one of the two environments to compare. An environment is a list of layers (folders that are
+// merged in order), read from the live keys or from a channel's stable release.
 type diffSide struct {
 	// flag is "from" or "to".
 	flag    string
 	layers  []string
 	channel string
 	release string
-	// sources has the keys of each name within the layers, the base first.
+	// sources maps a key's name, relative to its layer, to its values in all layers. The base layer comes first.
 	sources map[string][]document.Part
 }
 
@@ -100,7 +100,8 @@ type sideReader struct {
 	bytes int
 }
 
-// read completes a side's layers, and reads its sources.
+// read fills in side.sources. It also adds the implied layers: the channel's layers if the user named no layer,
+// or the sibling folder base/ if the user named exactly one.
 func (r *sideReader) read(ctx context.Context, side *diffSide) error {
 	r.bytes = 0
 	side.sources = map[string][]document.Part{}
@@ -150,7 +151,7 @@ func (r *sideReader) resolveChannel(ctx context.Context, side *diffSide) error {
 	case len(side.layers) > 0:
 	case len(channel.Policy.Layers) > 0:
 		side.layers = channel.Policy.Layers
-	default: // Its prefix may hold the folders of other environments too.
+	default: // Don't fall back to the channel's prefix, which may hold other environments too.
 		return fmt.Errorf("channel %s has no layers; name those of its readers with --%s-layer", side.channel, side.flag)
 	}
 	return nil

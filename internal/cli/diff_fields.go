@@ -89,6 +89,7 @@ func mergedFields(sources []document.Part, options document.FileOptions) map[str
 	return fields
 }
 
+// addFields adds the leaves of object to fields. parent is the object's JSON pointer.
 func addFields(fields map[string]json.RawMessage, parent string, object map[string]any) {
 	for name, value := range object {
 		pointer := parent + "/" + pointerEscaper.Replace(name)

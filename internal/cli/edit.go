@@ -62,8 +62,8 @@ func runEdit(ctx context.Context, env *command.Env, opts *editOptions) error {
 
 // edit reads a key, runs the editor, and writes the result.
 func edit(ctx context.Context, env *command.Env, c *client.Client, namespace, key, mediaType string, strict bool) error {
-	reading, cancel := context.WithTimeout(ctx, env.Timeout)
-	entry, err := c.Get(reading, namespace, key, client.ReadOptions{})
+	readCtx, cancel := context.WithTimeout(ctx, env.Timeout)
+	entry, err := c.Get(readCtx, namespace, key, client.ReadOptions{})
 	cancel()
 	options := client.PutOptions{}
 	switch {
@@ -81,22 +81,22 @@ func edit(ctx context.Context, env *command.Env, c *client.Client, namespace, ke
 	if err != nil {
 		return err
 	}
-	file := filepath.Join(dir, editName(key, options.Type))
+	file := filepath.Join(dir, editFileName(key, options.Type))
 	changed, err := command.RunEditor(ctx, env, file, entry.Value)
 	if err == nil && bytes.Equal(changed, entry.Value) && (options.IfAbsent || options.Type == entry.Type) {
 		env.Notef("nothing was changed")
 		return os.RemoveAll(dir)
 	}
 	if err == nil {
-		err = cmp.Or(checkSaved(env, file, entry.Value, changed, strict), env.CheckValue(file, key, changed, options.Type, strict))
+		err = cmp.Or(checkEditorChanges(env, file, entry.Value, changed, strict), env.CheckValue(file, key, changed, options.Type, strict))
 	}
 	if err == nil && strict {
 		err = env.RefuseEmptying(entry, document.Part{Key: key, MediaType: options.Type, Value: changed})
 	}
 	if err == nil {
 		var revision uint64
-		writing, cancel := context.WithTimeout(ctx, env.Timeout)
-		revision, err = command.WithIdempotencyKey(writing, env, &options.IdempotencyKey, func(ctx context.Context) (uint64, error) {
+		writeCtx, cancel := context.WithTimeout(ctx, env.Timeout)
+		revision, err = command.WithIdempotencyKey(writeCtx, env, &options.IdempotencyKey, func(ctx context.Context) (uint64, error) {
 			return c.Put(ctx, namespace, key, changed, options)
 		})
 		cancel()
@@ -104,14 +104,14 @@ func edit(ctx context.Context, env *command.Env, c *client.Client, namespace, ke
 			return errors.Join(os.RemoveAll(dir), env.ShowRevision(revision))
 		}
 	}
-	if _, gone := os.Stat(file); gone == nil {
+	if _, statErr := os.Stat(file); statErr == nil {
 		env.Notef("your edits are saved in %s", file)
 	}
 	return err
 }
 
-// checkSaved warns if the editor changed the encoding or the line ends of a value.
-func checkSaved(env *command.Env, file string, before, after []byte, strict bool) error {
+// checkEditorChanges warns if the editor changed the encoding or the line ends of a value.
+func checkEditorChanges(env *command.Env, file string, before, after []byte, strict bool) error {
 	added := func(mark string) bool {
 		return bytes.Contains(after, []byte(mark)) && !bytes.Contains(before, []byte(mark))
 	}
@@ -133,14 +133,15 @@ func checkSaved(env *command.Env, file string, before, after []byte, strict bool
 	return nil
 }
 
-// editName returns a file name whose extension matches the media type.
-func editName(key, mediaType string) string {
+// editFileName returns a file name whose extension matches the media type.
+func editFileName(key, mediaType string) string {
 	name := strings.TrimLeft(path.Base(key), "-.") // neither a flag nor hidden
 	if len(name) > 100 {
 		name = name[len(name)-100:]
 	}
 	name = strings.Map(func(r rune) rune {
-		if r == utf8.RuneError || strings.ContainsRune(`\:*?"<>|`, r) { // a cut character, or one that Windows reserves
+		// a truncated character, or a character that Windows reserves
+		if r == utf8.RuneError || strings.ContainsRune(`\:*?"<>|`, r) {
 			return '_'
 		}
 		return r

@@ -22,7 +22,7 @@ func TestEditLosesNoConcurrentChange(t *testing.T) {
 	for name, before := range map[string]string{"of a value": "first", "of its creation": ""} {
 		t.Run(name, func(t *testing.T) {
 			t.Setenv("TMPDIR", t.TempDir())
-			real := node(t)
+			real := startNode(t)
 			c, err := client.New(client.Options{Endpoints: []string{real}})
 			if err != nil {
 				t.Fatal(err)
@@ -36,7 +36,7 @@ func TestEditLosesNoConcurrentChange(t *testing.T) {
 			if before != "" {
 				write(before)
 			}
-			// Just before what was edited arrives, somebody else writes.
+			// Another client writes just before the edited value arrives.
 			target, err := url.Parse(real)
 			if err != nil {
 				t.Fatal(err)
@@ -81,13 +81,13 @@ func TestEditLosesNoConcurrentChange(t *testing.T) {
 
 func TestAnEditorThatWritesNothingMakesNoKey(t *testing.T) {
 	t.Setenv("TMPDIR", t.TempDir())
-	real := node(t)
+	real := startNode(t)
 	env := func(name string) string { return map[string]string{"EDITOR": "true", "CONCLAVE_ENDPOINT": real}[name] }
 	for _, args := range [][]string{{"edit", "pay", "k"}, {"edit", "pay", "k", "--type", "application/json"}} {
-		var said bytes.Buffer
-		p := command.Program{Name: "conclave", Getenv: env, Stdin: strings.NewReader(""), Stdout: io.Discard, Stderr: &said}
-		if status := run(t.Context(), p, args); status != 0 || !strings.Contains(said.String(), "nothing was changed") {
-			t.Errorf("%q: status %d with %s", args, status, said.String())
+		var output bytes.Buffer
+		p := command.Program{Name: "conclave", Getenv: env, Stdin: strings.NewReader(""), Stdout: io.Discard, Stderr: &output}
+		if status := run(t.Context(), p, args); status != 0 || !strings.Contains(output.String(), "nothing was changed") {
+			t.Errorf("%q: status %d with %s", args, status, output.String())
 		}
 	}
 	c, err := client.New(client.Options{Endpoints: []string{real}})
@@ -101,9 +101,9 @@ func TestAnEditorThatWritesNothingMakesNoKey(t *testing.T) {
 }
 
 func TestAnInterruptWithinTheEditorIsForTheEditor(t *testing.T) {
-	real := node(t)
+	real := startNode(t)
 	editor := filepath.Join(t.TempDir(), "editor")
-	// A terminal interrupts both.
+	// Ctrl-C on a terminal interrupts both the editor and the command.
 	script := "#!/bin/sh\nkill -INT $PPID && sleep 0.5 && printf mine > \"$1\"\n"
 	if err := os.WriteFile(editor, []byte(script), 0o700); err != nil {
 		t.Fatal(err)

@@ -10,8 +10,8 @@ import (
 
 // newShop stores the directory "config" under app/ in the namespace shop. The base's schema
 // requires a positive pool, and a port wherever there is a proxy.
-func newShop(t *testing.T) *guarded {
-	g := newGuarded(t)
+func newShop(t *testing.T) *apiFixture {
+	g := newAPIFixture(t)
 	g.env["CONCLAVE_CLIENT_TOKEN_FILE"] = "admin"
 	g.want("settings set --feature-level 8", "", 0, "")
 	for layer, text := range map[string]string{
@@ -46,7 +46,7 @@ func TestPatchFileConditions(t *testing.T) {
 }
 
 func TestPatchFileKeepsConcurrentChanges(t *testing.T) {
-	g := newGuarded(t)
+	g := newAPIFixture(t)
 	g.want("put shop .env -", "A=0\nB=0\nC=0\nD=0\n", 0, "")
 	var writers sync.WaitGroup
 	for _, name := range "ABCD" {
@@ -123,7 +123,7 @@ func TestStrictWithFewPermissions(t *testing.T) {
 }
 
 func TestCheckFindsUnknownFields(t *testing.T) {
-	g := &guarded{t: t}
+	g := &apiFixture{t: t}
 	set := shopResource("ConfigSet", "prefix: a/, data: {a: b}")
 	for _, c := range []struct{ kind, spec, want string }{
 		{"ConfigChannel", "layer: [a/]", `ConfigChannel x: spec has the unknown field "layer"`},

@@ -12,7 +12,7 @@ type fakeTerminal struct{ bytes.Buffer }
 func (*fakeTerminal) IsTerminal() bool { return true }
 
 // onTerminal runs a command with all three streams on a terminal, and returns the screen.
-func (g *guarded) onTerminal(line, typed string) string {
+func (g *apiFixture) onTerminal(line, typed string) string {
 	var screen, keyboard fakeTerminal
 	keyboard.WriteString(typed)
 	p := g.program("", &screen, &screen)
@@ -23,7 +23,7 @@ func (g *guarded) onTerminal(line, typed string) string {
 
 func TestStoredTextCannotDriveTheTerminal(t *testing.T) {
 	const value = "evil\r\x1b[1A\u009b2K"
-	g := newGuarded(t)
+	g := newAPIFixture(t)
 	g.env["NO_COLOR"] = "1"
 	g.save("schema", `{"additionalProperties":{"type":"string"}}`)
 	from := strings.TrimSpace(g.want("put pay db --value prod", "", 0, "").out)

@@ -24,8 +24,8 @@ import (
 	"github.com/conclave-dev/conclave/pkg/client"
 )
 
-// connected returns a client for a node.
-func connected(t *testing.T, url string) *client.Client {
+// newTestClient returns a client for a node.
+func newTestClient(t *testing.T, url string) *client.Client {
 	t.Helper()
 	c, err := client.New(client.Options{Endpoints: []string{url}})
 	if err != nil {
@@ -35,16 +35,16 @@ func connected(t *testing.T, url string) *client.Client {
 	return c
 }
 
-// called runs one command line and returns all that it leaves behind.
-func called(ctx context.Context, url, in string, args ...string) outcome {
+// runCommand runs one command line against url, and returns its status and output.
+func runCommand(ctx context.Context, url, in string, args ...string) runResult {
 	var out, err bytes.Buffer
 	p := command.Program{Name: "conclave", Getenv: environment(url), Stdin: strings.NewReader(in), Stdout: &out, Stderr: &err, Now: func() time.Time { return time.Time{} }}
 	status := run(ctx, p, args)
-	return outcome{status, out.String(), err.String()}
+	return runResult{status, out.String(), err.String()}
 }
 
-// held are the values and types of a namespace, a line a key.
-func held(t *testing.T, c *client.Client, namespace string) (lines []string) {
+// storedLines returns one line for each key of a namespace, with its value and media type.
+func storedLines(t *testing.T, c *client.Client, namespace string) (lines []string) {
 	t.Helper()
 	for e, err := range c.Entries(t.Context(), namespace, client.ListOptions{Values: true}) {
 		if err != nil {
@@ -55,8 +55,8 @@ func held(t *testing.T, c *client.Client, namespace string) (lines []string) {
 	return lines
 }
 
-// strange are values that a form could mistake for something else.
-func strange() []string {
+// awkwardValues returns values that an export format could misinterpret.
+func awkwardValues() []string {
 	values := []string{
 		"", " ", "\n", "\n\n", "a\n", "a\n\n", "\na", " a", "a ", "\ta", "a\r\nb", "a\rb", "\r\n", "true", "null", "~", "1e3", "0x1f", "01", ".inf",
 		"2001-01-01", "- a", "a: b", "# a", "a #b", "'", "\"", "\\n", "{", "[", "|", ">", "|\n a", "---", "---\na", "...", "%a", "@a", "`a", "&a", "*a",
@@ -76,32 +76,32 @@ func strange() []string {
 	return values
 }
 
-func TestWhatIsExportedComesBackByteByByteInEveryForm(t *testing.T) {
-	url := node(t)
-	c := connected(t, url)
+func TestExportImportRoundTrip(t *testing.T) {
+	url := startNode(t)
+	c := newTestClient(t, url)
 	types := []string{"", "text/plain; charset=utf-8", "application/json", "text/x-other; a=\"b c\""}
-	for n, value := range strange() {
+	for n, value := range awkwardValues() {
 		key := fmt.Sprintf("in/%03d%s", n, []string{"", ".txt", ".json", ".x"}[n%4])
 		if _, err := c.Put(t.Context(), "pay", key, []byte(value), client.PutOptions{Type: types[n/4%4]}); err != nil {
 			t.Fatal(err)
 		}
 	}
-	want := held(t, c, "pay")
+	want := storedLines(t, c, "pay")
 	directory := filepath.Join(t.TempDir(), "files")
 	for form, flags := range map[string][]string{"lines": nil, "directory": {"--to", directory}, "configmap": {"--name", "all"}} {
-		out := called(t.Context(), url, "", append([]string{"export", "pay", "--prefix", "in/", "--format", form}, flags...)...)
+		out := runCommand(t.Context(), url, "", append([]string{"export", "pay", "--prefix", "in/", "--format", form}, flags...)...)
 		if out.status != exitOK {
-			t.Fatalf("%s: %+v", form, out)
+			t.Fatalf("export as %s: got %+v, want success", form, out)
 		}
 		from := "-"
 		if form == "directory" {
 			from = directory
 		}
-		in := called(t.Context(), url, out.out, "import", form, from, "--prefix", "in/", "--format", form, "-o", "json")
+		in := runCommand(t.Context(), url, out.out, "import", form, from, "--prefix", "in/", "--format", form, "-o", "json")
 		if in.status != exitOK {
-			t.Fatalf("%s: %+v", form, in)
+			t.Fatalf("import as %s: got %+v, want success", form, in)
 		}
-		got := held(t, c, form)
+		got := storedLines(t, c, form)
 		for n := range want {
 			if n >= len(got) || got[n] != want[n] {
 				t.Errorf("%s: got %s, want %s", form, slices.Concat(got, make([]string, len(want)))[n], want[n])
@@ -114,19 +114,19 @@ func TestWhatIsExportedComesBackByteByByteInEveryForm(t *testing.T) {
 }
 
 func TestKubernetesReadsTheConfigMapThatIsExported(t *testing.T) {
-	url := node(t)
-	c := connected(t, url)
-	for n, value := range strange() {
+	url := startNode(t)
+	c := newTestClient(t, url)
+	for n, value := range awkwardValues() {
 		if _, err := c.Put(t.Context(), "pay", fmt.Sprintf("%03d", n), []byte(value), client.PutOptions{}); err != nil {
 			t.Fatal(err)
 		}
 	}
-	out := called(t.Context(), url, "", "export", "pay", "--format", "configmap", "--name", "all")
+	out := runCommand(t.Context(), url, "", "export", "pay", "--format", "configmap", "--name", "all")
 	var made corev1.ConfigMap
 	if err := yaml.UnmarshalStrict([]byte(out.out), &made); err != nil || made.Name != "all" || made.Kind != "ConfigMap" {
-		t.Fatalf("%+v, %v", made.ObjectMeta, err)
+		t.Fatalf("decoded %+v, error %v; want the ConfigMap all", made.ObjectMeta, err)
 	}
-	for n, want := range strange() {
+	for n, want := range awkwardValues() {
 		key := fmt.Sprintf("%03d", n)
 		text, isText := made.Data[key]
 		if got, isBinary := made.BinaryData[key]; isText == isBinary || text+string(got) != want {
@@ -150,17 +150,17 @@ func TestKubernetesReadsTheConfigMapThatIsExported(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if in := called(t.Context(), url, string(printed), "import", "back", "-", "--format", "configmap"); in.status != exitOK {
-		t.Fatalf("%+v", in)
+	if in := runCommand(t.Context(), url, string(printed), "import", "back", "-", "--format", "configmap"); in.status != exitOK {
+		t.Fatalf("import: got %+v, want success", in)
 	}
-	if got, want := held(t, c, "back"), held(t, c, "pay"); !slices.Equal(got, want) {
+	if got, want := storedLines(t, c, "back"), storedLines(t, c, "pay"); !slices.Equal(got, want) {
 		t.Errorf("imported %q, want %q", got, want)
 	}
 }
 
-// between is a proxy before a node. For each PUT it calls put, which says whether the
-// client gets the answer.
-func between(t *testing.T, node string, put func() (answered bool)) string {
+// newPutProxy starts a proxy for a node. For each PUT it calls put, which reports whether the client gets the
+// response.
+func newPutProxy(t *testing.T, node string, put func() (answered bool)) string {
 	t.Helper()
 	target, err := url.Parse(node)
 	if err != nil {
@@ -195,15 +195,15 @@ func threeBatches() string {
 	return strings.ReplaceAll(threeLines, `"text":"`, `"text":"`+strings.Repeat(`\u0001`, 500<<10))
 }
 
-func TestAnImportGoesOnBeyondWritesWhoseAnswersAreLost(t *testing.T) {
-	real := node(t)
+func TestImportSurvivesLostResponses(t *testing.T) {
+	real := startNode(t)
 	puts := 0
-	lossy := between(t, real, func() bool { puts++; return puts%2 == 0 })
-	got := called(t.Context(), lossy, threeBatches(), "import", "pay", "-", "-o", "json")
+	lossy := newPutProxy(t, real, func() bool { puts++; return puts%2 == 0 })
+	got := runCommand(t.Context(), lossy, threeBatches(), "import", "pay", "-", "-o", "json")
 	if got.status != exitOK || got.out != `{"created":3,"changed":0,"same":0,"revision":3}`+"\n" {
 		t.Errorf("got %+v, want three keys at three revisions", got)
 	}
-	if keys := held(t, connected(t, real), "pay"); len(keys) != 3 {
+	if keys := storedLines(t, newTestClient(t, real), "pay"); len(keys) != 3 {
 		t.Errorf("the store holds %q, want three keys", keys)
 	}
 	if puts != 6 {
@@ -211,11 +211,11 @@ func TestAnImportGoesOnBeyondWritesWhoseAnswersAreLost(t *testing.T) {
 	}
 }
 
-func TestAnImportThatOvertookSomebodyElseSaysSo(t *testing.T) {
-	real := node(t)
-	c := connected(t, real)
+func TestImportReportsConcurrentWrite(t *testing.T) {
+	real := startNode(t)
+	c := newTestClient(t, real)
 	puts := 0
-	lossy := between(t, real, func() bool {
+	lossy := newPutProxy(t, real, func() bool {
 		if puts++; puts > 1 {
 			return true
 		}
@@ -225,44 +225,44 @@ func TestAnImportThatOvertookSomebodyElseSaysSo(t *testing.T) {
 		}
 		return false
 	})
-	got := called(t.Context(), lossy, threeBatches(), "import", "pay", "-")
+	got := runCommand(t.Context(), lossy, threeBatches(), "import", "pay", "-")
 	if got.status != exitChanged || !strings.Contains(got.err, "stopped at key 1 of 3") {
 		t.Errorf("got %+v, want that it stops", got)
 	}
-	if keys := held(t, c, "pay"); len(keys) != 1 || !strings.Contains(keys[0], "theirs") {
+	if keys := storedLines(t, c, "pay"); len(keys) != 1 || !strings.Contains(keys[0], "theirs") {
 		t.Errorf("the store holds %q, want what somebody else wrote last", keys)
 	}
 }
 
-func TestAnInterruptedImportGoesOnWhenItIsRunAgain(t *testing.T) {
-	real := node(t)
+func TestImportResumesAfterInterrupt(t *testing.T) {
+	real := startNode(t)
 	ctx, interrupt := context.WithCancel(t.Context())
 	defer interrupt()
 	puts := 0
-	counting := between(t, real, func() bool {
+	counting := newPutProxy(t, real, func() bool {
 		if puts++; puts == 2 {
 			interrupt()
 		}
 		return puts != 2
 	})
-	got := called(ctx, counting, threeBatches(), "import", "pay", "-")
+	got := runCommand(ctx, counting, threeBatches(), "import", "pay", "-")
 	if got.status == exitOK || !strings.Contains(got.err, "stopped at key 2 of 3; run it again to go on") || !strings.Contains(got.out, "1 created") ||
 		strings.Contains(got.err, "--idempotency-key") {
 		t.Errorf("got %+v, want how far it came", got)
 	}
-	again := called(t.Context(), counting, threeBatches(), "import", "pay", "-")
+	again := runCommand(t.Context(), counting, threeBatches(), "import", "pay", "-")
 	if again.status != exitOK || !strings.Contains(again.out, "1 created, 0 changed, 2 the same") || puts != 3 {
 		t.Errorf("again: %+v after %d writes, want the third key alone", again, puts)
 	}
 }
 
 func TestAnAtomicImportIsAllOrNothing(t *testing.T) {
-	real := node(t)
-	c := connected(t, real)
+	real := startNode(t)
+	c := newTestClient(t, real)
 	if _, err := c.Put(t.Context(), "pay", "a", []byte("1"), client.PutOptions{Type: "text/plain; charset=utf-8"}); err != nil {
 		t.Fatal(err)
 	}
-	// Somebody changes a key that is the same already, before the transaction comes.
+	// Before the transaction arrives, another client changes a key that needs no write.
 	target, err := url.Parse(real)
 	if err != nil {
 		t.Fatal(err)
@@ -277,11 +277,11 @@ func TestAnAtomicImportIsAllOrNothing(t *testing.T) {
 		proxy.ServeHTTP(w, r)
 	}))
 	defer disturbed.Close()
-	got := called(t.Context(), disturbed.URL, threeLines, "import", "pay", "-", "--atomic")
-	if keys := held(t, c, "pay"); got.status != exitChanged || len(keys) != 1 || strings.Contains(got.out, "create b") {
+	got := runCommand(t.Context(), disturbed.URL, threeLines, "import", "pay", "-", "--atomic")
+	if keys := storedLines(t, c, "pay"); got.status != exitChanged || len(keys) != 1 || strings.Contains(got.out, "create b") {
 		t.Errorf("got %+v with %q, want that nothing is written", got, keys)
 	}
-	got = called(t.Context(), real, threeLines, "import", "pay", "-", "--atomic", "-o", "json")
+	got = runCommand(t.Context(), real, threeLines, "import", "pay", "-", "--atomic", "-o", "json")
 	if got.status != exitOK || got.out != `{"created":2,"changed":1,"same":0,"revision":3}`+"\n" {
 		t.Errorf("got %+v, want one revision of three keys", got)
 	}
@@ -290,15 +290,15 @@ func TestAnAtomicImportIsAllOrNothing(t *testing.T) {
 	for n := range command.TxnKeysMax + 1 {
 		fmt.Fprintf(&many, `{"key":"many/%d","text":"x"}`+"\n", n)
 	}
-	if got := called(t.Context(), real, many.String(), "import", "pay", "-", "--atomic"); got.status != exitUsage || !strings.Contains(got.err, "without --atomic") {
+	if got := runCommand(t.Context(), real, many.String(), "import", "pay", "-", "--atomic"); got.status != exitUsage || !strings.Contains(got.err, "without --atomic") {
 		t.Errorf("%d keys: %+v, want a refusal", command.TxnKeysMax+1, got)
 	}
 	most := many.String()[:strings.LastIndex(strings.TrimSpace(many.String()), "\n")]
-	if got := called(t.Context(), real, most, "import", "pay", "-", "--atomic"); got.status != exitOK {
+	if got := runCommand(t.Context(), real, most, "import", "pay", "-", "--atomic"); got.status != exitOK {
 		t.Errorf("%d keys: %+v", command.TxnKeysMax, got)
 	}
 	big := fmt.Sprintf(`{"key":"x","text":%q}`+"\n"+`{"key":"y","text":%[1]q}`+"\n"+`{"key":"z","text":%[1]q}`, strings.Repeat("v", exchange.MaxValueBytes*3/4))
-	if got := called(t.Context(), real, big, "import", "pay", "-", "--atomic"); got.status != exitUsage || !strings.Contains(got.err, "without --atomic") {
+	if got := runCommand(t.Context(), real, big, "import", "pay", "-", "--atomic"); got.status != exitUsage || !strings.Contains(got.err, "without --atomic") {
 		t.Errorf("too many bytes: status %d, %s, want a refusal", got.status, got.err)
 	}
 }

@@ -27,19 +27,19 @@ const (
 	exitWithdrawn = 8
 )
 
-// exitStatus returns the status for an error that is no usage error.
+// exitStatus maps an error to an exit status. run handles errors in the arguments before it calls exitStatus.
 func exitStatus(err error) int {
 	var failure *client.Error
 	var problem *admin.Problem
 	var member *members.MemberError
-	var differ *members.DivergedError
+	var diverged *members.DivergedError
 	var unknown *members.UnknownOutcomeError
 	switch {
 	case errors.Is(err, command.ErrStrict):
 		return exitUsage
 	case errors.Is(err, repository.ErrNotFound), errors.Is(err, kubectl.ErrNotFound):
 		return exitNotFound
-	case errors.Is(err, backup.ErrDamaged), errors.As(err, &differ), errors.As(err, &problem) && problem.Code == "damaged":
+	case errors.Is(err, backup.ErrDamaged), errors.As(err, &diverged), errors.As(err, &problem) && problem.Code == "damaged":
 		return exitDamaged
 	case errors.As(err, &unknown), problem != nil && problem.Outcome == admin.OutcomeUnknown:
 		return exitUnknown

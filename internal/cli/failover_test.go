@@ -16,8 +16,8 @@ import (
 	"github.com/conclave-dev/conclave/test/tier"
 )
 
-// frozen returns an endpoint that accepts connections and never answers.
-func frozen(t *testing.T) string {
+// frozenEndpoint returns an endpoint that accepts connections and never answers.
+func frozenEndpoint(t *testing.T) string {
 	t.Helper()
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -60,13 +60,13 @@ var keyedCommands = []struct{ args, in string }{
 
 func TestCommandsPassOverAFrozenMember(t *testing.T) {
 	tier.Long(t)
-	endpoints := frozen(t) + "," + node(t)
+	endpoints := frozenEndpoint(t) + "," + startNode(t)
 	for _, c := range []struct{ args, want string }{
 		{"put pay k --type application/json --value {}", "1\n"},
 		{`patch pay k --if-match * --value {"a":1}`, "2\n"},
 		{"list pay --names", "k\n"},
 	} {
-		if got := called(t.Context(), endpoints, "", strings.Fields(c.args)...); got != (outcome{exitOK, c.want, ""}) {
+		if got := runCommand(t.Context(), endpoints, "", strings.Fields(c.args)...); got != (runResult{exitOK, c.want, ""}) {
 			t.Errorf("%s: %+v, want %q", c.args, got, c.want)
 		}
 	}
@@ -98,14 +98,14 @@ func TestAnAbandonedWriteNamesTheKeyThatItSent(t *testing.T) {
 
 func TestAGeneratedKeyNeverMakesAWriteFail(t *testing.T) {
 	for _, refusal := range []http.HandlerFunc{keysFull, refuse(507, `"code":"memory_full","outcome":"rejected"`)} {
-		endpoint := refusingKeys(t, node(t), refusal)
+		endpoint := refusingKeys(t, startNode(t), refusal)
 		for i, c := range keyedCommands {
-			got := called(t.Context(), endpoint, c.in, strings.Fields(c.args)...)
+			got := runCommand(t.Context(), endpoint, c.in, strings.Fields(c.args)...)
 			if got.status != exitOK || got.err != "" || !strings.HasPrefix(got.out, fmt.Sprint(i+1)) {
 				t.Errorf("%s: %+v, want revision %d", c.args, got, i+1)
 			}
 		}
-		if got := called(t.Context(), endpoint, "v", "put", "pay", "k", "-", "--idempotency-key", "mine", "--timeout", "200ms"); got.status == exitOK {
+		if got := runCommand(t.Context(), endpoint, "v", "put", "pay", "k", "-", "--idempotency-key", "mine", "--timeout", "200ms"); got.status == exitOK {
 			t.Errorf("the user's own key was dropped: %+v", got)
 		}
 	}
@@ -113,10 +113,10 @@ func TestAGeneratedKeyNeverMakesAWriteFail(t *testing.T) {
 
 func TestAnImportDoesNotRecreateAKeyDeletedWhileItsAnswerWasLost(t *testing.T) {
 	for roomForKeys, status := range map[bool]int{true: exitChanged, false: exitUnknown} {
-		real := node(t)
-		c := connected(t, real)
+		real := startNode(t)
+		c := newTestClient(t, real)
 		var lost atomic.Bool
-		endpoint := between(t, real, func() bool {
+		endpoint := newPutProxy(t, real, func() bool {
 			if lost.Swap(true) {
 				return true
 			}
@@ -128,8 +128,8 @@ func TestAnImportDoesNotRecreateAKeyDeletedWhileItsAnswerWasLost(t *testing.T) {
 		if !roomForKeys {
 			endpoint = refusingKeys(t, endpoint, keysFull)
 		}
-		got := called(t.Context(), endpoint, threeBatches(), "import", "pay", "-")
-		if keys := held(t, c, "pay"); got.status != status || len(keys) != 0 {
+		got := runCommand(t.Context(), endpoint, threeBatches(), "import", "pay", "-")
+		if keys := storedLines(t, c, "pay"); got.status != status || len(keys) != 0 {
 			t.Errorf("room for keys %v: %+v and the store holds %q, want status %d and nothing", roomForKeys, got, keys, status)
 		}
 	}
@@ -145,7 +145,7 @@ func TestMembersFindsTheSuccessorOfAFrozenLeader(t *testing.T) {
 		answer(t, "GET /admin/v1/status", status)(w, r)
 	}))
 	defer successor.Close()
-	if got := called(t.Context(), frozen(t)+","+successor.URL, "", "members", "list"); !strings.Contains(got.out, "b, term 2") {
+	if got := runCommand(t.Context(), frozenEndpoint(t)+","+successor.URL, "", "members", "list"); !strings.Contains(got.out, "b, term 2") {
 		t.Errorf("got %+v, want the new leader", got)
 	}
 }
@@ -153,7 +153,7 @@ func TestMembersFindsTheSuccessorOfAFrozenLeader(t *testing.T) {
 func TestSnapshotReachesTheMembersBehindAFrozenOne(t *testing.T) {
 	healthy := httptest.NewServer(answer(t, "POST /admin/v1/snapshot", `{"index":7}`))
 	defer healthy.Close()
-	got := called(t.Context(), frozen(t)+","+healthy.URL, "", "members", "snapshot", "--timeout", "2s")
+	got := runCommand(t.Context(), frozenEndpoint(t)+","+healthy.URL, "", "members", "snapshot", "--timeout", "2s")
 	if got.status != exitFailure || !strings.Contains(got.out, "snapshot at index 7") {
 		t.Errorf("got %+v, want one snapshot and a failure", got)
 	}
@@ -162,7 +162,7 @@ func TestSnapshotReachesTheMembersBehindAFrozenOne(t *testing.T) {
 func TestVerifyGivesUpOnAFrozenMemberBeforeItsTimeout(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
-	got := called(t.Context(), frozen(t), "", "members", "verify", "--timeout", "10m")
+	got := runCommand(t.Context(), frozenEndpoint(t), "", "members", "verify", "--timeout", "10m")
 	if got.status != exitFailure || !strings.Contains(got.err, "didn't respond") {
 		t.Errorf("got %+v, want a failure that names the cause", got)
 	}
@@ -172,7 +172,7 @@ func TestMembersListShowsParkedAndFullMembers(t *testing.T) {
 	leader := httptest.NewServer(answer(t, "GET /admin/v1/status",
 		`{"role":"Leader","members":[{"memberID":"1","name":"b","progress":"replicate","parked":true,"diskFull":true}]}`))
 	defer leader.Close()
-	if got := called(t.Context(), leader.URL, "", "members", "list"); !strings.Contains(got.out, "replicate, parked, disk full") {
-		t.Errorf("got %+v", got)
+	if got := runCommand(t.Context(), leader.URL, "", "members", "list"); !strings.Contains(got.out, "replicate, parked, disk full") {
+		t.Errorf("members list: got %+v, want a parked member with a full disk", got)
 	}
 }

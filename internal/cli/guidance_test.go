@@ -6,7 +6,7 @@ import (
 )
 
 func TestBackupSaveRefusesATerminal(t *testing.T) {
-	g := newGuarded(t)
+	g := newAPIFixture(t)
 	url, requests := serveBackup(t, nil)
 	screen := g.onTerminal("backup save - --retry-for 1ms --ops "+url, "")
 	if !strings.Contains(screen, "standard output is a terminal") || requests.Load() != 0 {
@@ -15,7 +15,7 @@ func TestBackupSaveRefusesATerminal(t *testing.T) {
 }
 
 func TestAWrongGuessNamesTheRightCommand(t *testing.T) {
-	g := newGuarded(t)
+	g := newAPIFixture(t)
 	g.want("rm pay a", "", exitUsage, "\tdelete\n")
 	g.want("release ls pay", "", exitUsage, "use one of: create, delete, list")
 	g.want("list pay db/", "", exitUsage, "use --prefix db/")
@@ -25,7 +25,7 @@ func TestAWrongGuessNamesTheRightCommand(t *testing.T) {
 }
 
 func TestCanICompletesRightsAndKeys(t *testing.T) {
-	g := newGuarded(t)
+	g := newAPIFixture(t)
 	g.want("put pay db/url --value 1 --admin", "", exitOK, "")
 	g.want("__complete can-i r", "", exitOK, "rollback\n")
 	g.want("__complete can-i --admin read pay db/", "", exitOK, "db/url\n")

@@ -11,8 +11,7 @@ import (
 	"github.com/conclave-dev/conclave/internal/cli/command"
 )
 
-// TestHelp compares the help of every command with testdata/help. -rewrite writes it
-// anew.
+// TestHelp compares the help of every command with testdata/help. -rewrite updates that file.
 func TestHelp(t *testing.T) {
 	env := &command.Env{Program: command.Program{Name: "conclave"}, Output: command.OutputText, Endpoints: []string{command.DefaultEndpoint}}
 	undocumented := map[string]bool{}
@@ -32,7 +31,7 @@ func TestHelp(t *testing.T) {
 	}
 }
 
-// visit calls do for a command and all below it. A help topic is no command.
+// visit calls do for cmd and all its subcommands. It skips help topics.
 func visit(cmd *cobra.Command, do func(*cobra.Command)) {
 	do(cmd)
 	for _, child := range cmd.Commands() {

@@ -48,7 +48,7 @@ func runHistory(ctx context.Context, env *command.Env, opts *historyOptions) err
 	defer cancel()
 	table := command.NewTable(env.Stdout)
 	if env.Output == command.OutputText {
-		fmt.Fprintln(table, "REVISION\tCHANGE\tTIME\tTYPE\tBYTES\t"+opts.authors.cell("AUTHOR", "\t")+"REASON") // an error stays until Flush
+		fmt.Fprintln(table, "REVISION\tCHANGE\tTIME\tTYPE\tBYTES\t"+opts.authors.cell("AUTHOR", "\t")+"REASON") // Flush reports write errors.
 	}
 	shown := 0
 	for version, err := range c.History(ctx, opts.namespace, opts.key, opts.ReadOptions) {
@@ -82,12 +82,13 @@ func runHistory(ctx context.Context, env *command.Env, opts *historyOptions) err
 // authorColumn says whether text output has a column of authors.
 type authorColumn bool
 
-// authorsFlag leaves the column out of piped output, where scripts count columns.
+// authorsFlag adds --authors. The column is off by default in piped output, because scripts count columns.
 func authorsFlag(env *command.Env, cmd *cobra.Command, column *authorColumn) {
 	cmd.Flags().BoolVar((*bool)(column), "authors", false, "show who made each change (default: only on a terminal)")
 	*column = authorColumn(command.IsTerminal(env.Stdout))
 }
 
+// cell returns the author followed by separator, or "" if the column is off.
 func (shown authorColumn) cell(author, separator string) string {
 	if !shown {
 		return ""

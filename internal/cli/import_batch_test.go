@@ -39,7 +39,7 @@ func disturbFirstTxn(t *testing.T, node, command string, lose bool) string {
 			proxy.ServeHTTP(httptest.NewRecorder(), r)
 		}
 		if first && command != "" {
-			called(t.Context(), node, "", words(command)...)
+			runCommand(t.Context(), node, "", words(command)...)
 		}
 		if first && lose {
 			panic(http.ErrAbortHandler)
@@ -52,7 +52,7 @@ func disturbFirstTxn(t *testing.T, node, command string, lose bool) string {
 
 func wantRun(t *testing.T, url, in, command string, status int, says ...string) {
 	t.Helper()
-	got := called(t.Context(), url, in, words(command)...)
+	got := runCommand(t.Context(), url, in, words(command)...)
 	for _, text := range says {
 		if got.status != status || !strings.Contains(got.out+got.err, text) {
 			t.Errorf("%s: got status %d, %.200q, %q; want status %d and %q", command, got.status, got.out, got.err, status, text)
@@ -62,11 +62,11 @@ func wantRun(t *testing.T, url, in, command string, status int, says ...string) 
 
 func TestBatchesUseTheLimitOfTheFeatureLevel(t *testing.T) {
 	tier.Long(t)
-	url := node(t)
+	url := startNode(t)
 	revisions := func(want uint64, in, command, says string) {
 		t.Helper()
 		revision := func() uint64 {
-			page, err := connected(t, url).List(t.Context(), "pay", client.ListOptions{Limit: 1})
+			page, err := newTestClient(t, url).List(t.Context(), "pay", client.ListOptions{Limit: 1})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -98,7 +98,7 @@ func TestBatchesUseTheLimitOfTheFeatureLevel(t *testing.T) {
 	revisions(1, numberedLines(3, strings.Repeat("x", 400<<10)), "import pay -", "3 changed")
 }
 
-func TestBatchesSpareOtherWritersAndSurviveLostResponses(t *testing.T) {
+func TestBatchesKeepConcurrentWritesAndSurviveLostResponses(t *testing.T) {
 	const put, remove = "put pay k/0070 --value theirs", "delete pay k/0070"
 	for _, c := range []struct {
 		name, other  string
@@ -116,12 +116,12 @@ func TestBatchesSpareOtherWritersAndSurviveLostResponses(t *testing.T) {
 		{"update lost, then changed", put, true, true, exitChanged, 99, "stopped at key 1 of 100"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			url := node(t)
+			url := startNode(t)
 			if c.exist {
 				succeed(t, url, numberedLines(100, "old"), "import", "pay", "-")
 			}
 			wantRun(t, disturbFirstTxn(t, url, c.other, c.lose), numberedLines(100, "ours"), "import pay -", c.status, c.says)
-			all := strings.Join(held(t, connected(t, url), "pay"), "\n")
+			all := strings.Join(storedLines(t, newTestClient(t, url), "pay"), "\n")
 			if strings.Count(all, "ours") != c.ours || strings.Contains(all, "theirs") != (c.other == put) {
 				t.Errorf("want %d imported values and the other writer's change, got:\n%s", c.ours, all)
 			}
@@ -130,16 +130,16 @@ func TestBatchesSpareOtherWritersAndSurviveLostResponses(t *testing.T) {
 }
 
 func TestABatchStopsAtTheKeyThatASchemaRefuses(t *testing.T) {
-	url := node(t)
+	url := startNode(t)
 	wantRun(t, url, `{"type":"object"}`, "schema put pay k/0070 -", exitOK, "")
 	source := strings.ReplaceAll(numberedLines(100, "1"), `"text"`, `"type":"application/json","text"`)
-	alone := called(t.Context(), url, strings.Split(source, "\n")[70], "import", "pay", "-")
+	alone := runCommand(t.Context(), url, strings.Split(source, "\n")[70], "import", "pay", "-")
 	wantRun(t, url, source, "import pay - --dry-run", alone.status, "stopped at key 71 of 100", "70 would be created")
 	wantRun(t, url, source, "import pay -", alone.status, "stopped at key 71 of 100", "standard input:71", "70 created", "earlier writes stay")
 }
 
 func TestBatchesNeedRightsOnlyOnTheirKeys(t *testing.T) {
-	g := newGuarded(t)
+	g := newAPIFixture(t)
 	g.want("access set pay -", "rules: [{who: [token:app], may: [read, write], keys: [k/]}]", exitOK, "")
 	g.want("access mode enforced", "", exitOK, "")
 	delete(g.env, "CONCLAVE_ADMIN_TOKEN_FILE")

@@ -35,9 +35,9 @@ func scratchFile(t *testing.T, name, content string) string {
 // succeed runs a command that must exit with 0, and returns its standard output.
 func succeed(t *testing.T, url, in string, args ...string) string {
 	t.Helper()
-	got := called(t.Context(), url, in, args...)
+	got := runCommand(t.Context(), url, in, args...)
 	if got.status != exitOK {
-		t.Fatalf("%q: %+v", args, got)
+		t.Fatalf("%q: got %+v, want success", args, got)
 	}
 	return got.out
 }
@@ -46,7 +46,7 @@ func TestParsedFilesGiveTheCleanResultInAnyEncoding(t *testing.T) {
 	schemas := savedForms(t, "{\"required\":\n[\"ü\"]}\n")
 	txns := savedForms(t, "{\"Then\":\n"+`[{"OP":"PUT","key":"k","type":"application/json","text":"{\"ü\":1}"}]}`)
 	for i, patch := range savedForms(t, "{\"a\":\n\"😀\"}\n") {
-		url := node(t)
+		url := startNode(t)
 		succeed(t, url, "", "schema", "put", "pay", "k", schemas[i])
 		succeed(t, url, "", "txn", "pay", txns[i])
 		succeed(t, url, "", "patch", "pay", "k", patch+"\r", "--if-match", "*")
@@ -69,10 +69,10 @@ func TestCredentialFilesInAnyEncoding(t *testing.T) {
 	if _, err := command.ReadToken(scratchFile(t, "token", "\nBearer x")); err == nil || !strings.Contains(err.Error(), "line 2") {
 		t.Errorf("a token with a space: %v", err)
 	}
-	certificate, key := person(t, t.TempDir())
+	certificate, key := writeClientCertificate(t, t.TempDir())
 	public, _ := os.ReadFile(certificate)
 	private, _ := os.ReadFile(key)
-	both, url := string(public)+"\ufeff"+string(private), node(t)
+	both, url := string(public)+"\ufeff"+string(private), startNode(t)
 	for _, file := range append(savedForms(t, both), scratchFile(t, "latin1", "# Z\xfcrich\n"+both)) {
 		succeed(t, url, "", "status", "--ca", file, "--cert", file, "--cert-key", file)
 	}
@@ -82,17 +82,17 @@ func TestCredentialFilesInAnyEncoding(t *testing.T) {
 }
 
 func TestFlagsAndVariablesAcceptStrayWhiteSpace(t *testing.T) {
-	url := node(t)
+	url := startNode(t)
 	succeed(t, " "+url+", "+url+",\r", "", "put", "pay", "k", "--value", " V\r", "--timeout", "10s\r")
 	got := succeed(t, "", "", "render", "pay", "--endpoint", url+" ,\n"+url, "--format", " JSON", "-o", "Text\r", "--revision", "1 ")
 	if got != `{"k":" V\r"}`+"\n" {
-		t.Errorf("got %q", got)
+		t.Errorf("got %q, want the value with its white space intact", got)
 	}
 }
 
 func TestEditReportsWhatTheEditorDid(t *testing.T) {
 	t.Setenv("TMPDIR", t.TempDir())
-	url := node(t)
+	url := startNode(t)
 	for _, c := range []struct{ before, saved, stored, warning string }{
 		{"a: 1", "a: 2\r\n", "a: 2", ""},
 		{"a: 1\r\n", "a: 2\r\n", "a: 2\r\n", ""},
@@ -105,15 +105,15 @@ func TestEditReportsWhatTheEditorDid(t *testing.T) {
 		env := func(name string) string { return map[string]string{"EDITOR": editor, "CONCLAVE_ENDPOINT": url}[name] }
 		for _, flag := range []string{"--strict=false", "--strict"} {
 			succeed(t, url, c.before, "put", "pay", "k", "-", "--type", "application/yaml")
-			var said bytes.Buffer
-			status := run(t.Context(), command.Program{Getenv: env, Stdout: &said, Stderr: &said}, []string{"edit", "pay", "k", flag})
+			var output bytes.Buffer
+			status := run(t.Context(), command.Program{Getenv: env, Stdout: &output, Stderr: &output}, []string{"edit", "pay", "k", flag})
 			want, wantStatus := c.stored, exitOK
 			if flag == "--strict" && c.warning != "" {
 				want, wantStatus = c.before, exitUsage
 			}
-			if got := succeed(t, url, "", "get", "pay", "k"); got != want || status != wantStatus || !strings.Contains(said.String(), c.warning) ||
-				strings.Contains(said.String(), "edits are saved") != (status != exitOK) {
-				t.Errorf("%q %s: stored %q, status %d, %s", c.saved, flag, got, status, &said)
+			if got := succeed(t, url, "", "get", "pay", "k"); got != want || status != wantStatus || !strings.Contains(output.String(), c.warning) ||
+				strings.Contains(output.String(), "edits are saved") != (status != exitOK) {
+				t.Errorf("%q %s: stored %q, status %d, %s", c.saved, flag, got, status, &output)
 			}
 		}
 	}

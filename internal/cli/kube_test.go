@@ -35,13 +35,13 @@ esac
 `
 
 func TestClusterThroughKubectl(t *testing.T) {
-	g := newGuarded(t)
+	g := newAPIFixture(t)
 	g.want("access mode enforced", "", 0, "")
 	g.save("kubectl", kubectlScript)
 	dir, _ := os.Getwd()
 	t.Setenv("PATH", dir+":"+os.Getenv("PATH"))
 	t.Setenv("NODE", strings.TrimPrefix(g.server.URL, "http://"))
-	t.Setenv("SECRET", base64.StdEncoding.EncodeToString([]byte(guardedAdminToken+"\n")))
+	t.Setenv("SECRET", base64.StdEncoding.EncodeToString([]byte(fixtureAdminToken+"\n")))
 	for _, test := range []struct {
 		line, deny string
 		status     int
@@ -83,13 +83,13 @@ func TestClusterThroughKubectl(t *testing.T) {
 		return strings.Count(g.load("pids"), "\n") == started+2
 	})
 	stop()
-	if pids, calls := forwards(), g.load("calls"); len(pids) > 0 || strings.Contains(calls, guardedAdminToken) {
+	if pids, calls := forwards(), g.load("calls"); len(pids) > 0 || strings.Contains(calls, fixtureAdminToken) {
 		t.Errorf("left %v after:\n%s", pids, calls)
 	}
 }
 
 func TestPluginPrefersAConfiguredOrLocalNode(t *testing.T) {
-	g := newGuarded(t)
+	g := newAPIFixture(t)
 	env := &command.Env{Program: g.program("", t.Output(), t.Output())}
 	env.Name = "kubectl-conclave"
 	check := func(variable string, want bool) {

@@ -88,7 +88,7 @@ func listNamespaces(ctx context.Context, env *command.Env, o client.ListOptions,
 	if err != nil {
 		return err
 	}
-	table := command.NewTable(env.Stdout) // an error stays until Flush
+	table := command.NewTable(env.Stdout) // Flush reports write errors.
 	if env.Output == command.OutputText && !names {
 		fmt.Fprintln(table, "NAMESPACE\tKEYS\tSCHEMAS\tBYTES")
 	}
@@ -110,7 +110,7 @@ func listNamespaces(ctx context.Context, env *command.Env, o client.ListOptions,
 	return table.Flush()
 }
 
-// entryPrinter returns the function that shows one entry, and the one that ends the list.
+// entryPrinter returns show, which prints one entry, and finish, which flushes the output.
 func entryPrinter(env *command.Env, names bool) (show func(*client.Entry) error, finish func() error) {
 	nothing := func() error { return nil }
 	if env.Output != command.OutputText {
@@ -123,7 +123,7 @@ func entryPrinter(env *command.Env, names bool) (show func(*client.Entry) error,
 		}, nothing
 	}
 	table := command.NewTable(env.Stdout)
-	fmt.Fprintln(table, "KEY\tREVISION\tVERSION\tTYPE") // an error stays until Flush
+	fmt.Fprintln(table, "KEY\tREVISION\tVERSION\tTYPE") // Flush reports write errors.
 	rows := 0
 	return func(e *client.Entry) error {
 		fmt.Fprintf(table, "%s\t%d\t%d\t%s\n", e.Key, e.Revision, e.Version, e.Type)

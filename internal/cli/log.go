@@ -15,7 +15,8 @@ import (
 	"github.com/conclave-dev/conclave/pkg/client"
 )
 
-// logPageSize is small, so that a node's budget for summaries lasts for most pages.
+// logPageSize is the number of revisions per request. It is small, so that most pages stay within the node's
+// budget for summarizing changes.
 const logPageSize = 50
 
 type logOptions struct {
@@ -23,7 +24,7 @@ type logOptions struct {
 	from, to command.Point
 	count    int
 	follow   bool
-	// These need follow.
+	// These flags require --follow.
 	exec, webhookFile, state, label string
 }
 
@@ -100,7 +101,7 @@ func runLog(ctx context.Context, env *command.Env, opts *logOptions) error {
 	}
 	defer c.Close()
 	o := &opts.ActivityOptions
-	o.Values = opts.webhookFile == "" // A chat has more readers than the keys.
+	o.Values = opts.webhookFile == "" // Leave values out for a webhook: more people can read a chat than the keys.
 	o.Events, o.Limit, o.After, o.Since, o.Until = true, logPageSize, opts.from.Revision, opts.from.Time, opts.to.Time
 	if opts.follow {
 		return followLog(ctx, env, c, opts)
@@ -132,7 +133,7 @@ func runLog(ctx context.Context, env *command.Env, opts *logOptions) error {
 		o.Before = page.Next
 		if o.Before == 0 {
 			if shown == 0 {
-				env.Notef("history has no matching change that you may read%s%s", inUTC(" from ", o.Since), inUTC(" to ", o.Until))
+				env.Notef("history has no matching change that you may read%s%s", formatBound(" from ", o.Since), formatBound(" to ", o.Until))
 			}
 			if page.Floor != 0 {
 				env.Notef("history no longer has the changes of %s up to revision %d", cmp.Or(o.Namespace, "some namespaces"), page.Floor)
@@ -173,6 +174,7 @@ func describeActivity(r client.Activity) []string {
 	return lines
 }
 
+// describeSide formats the old or new value of a change. It quotes a value that would be invisible or ambiguous.
 func describeSide(text *string) string {
 	switch {
 	case text == nil:
@@ -183,8 +185,9 @@ func describeSide(text *string) string {
 	return command.Visible(*text)
 }
 
-// inUTC returns a bound as the log prints times, because a typed one is local. It is empty for no bound.
-func inUTC(word string, t time.Time) string {
+// formatBound returns word followed by t, or "" if t is zero. It uses UTC, as the log does, whereas users type
+// local times.
+func formatBound(word string, t time.Time) string {
 	if t.IsZero() {
 		return ""
 	}

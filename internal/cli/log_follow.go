@@ -18,27 +18,28 @@ import (
 )
 
 const (
-	// followWait is the length of one poll.
+	// followWait is the duration of one long poll.
 	followWait = 30 * time.Second
 	// eventLevel is the feature level from which a store records events.
 	eventLevel = 6
-	// restoredRevisions is reached only by a restore or recovery, which sets the revision to the time in microseconds.
-	restoredRevisions = 1e15
+	// restoredRevisionMin identifies a restored store. Only a restore or recovery reaches this revision, because
+	// it sets the revision to the time in microseconds.
+	restoredRevisionMin = 1e15
 )
 
-// follower is one run of log --follow.
-type follower struct {
+// logTailer holds the state of one run of log --follow.
+type logTailer struct {
 	*command.Env
 	*logOptions
 	client *client.Client
 	position
-	// toldFloor ends the last gap that was reported.
-	toldFloor uint64
+	// reportedFloor is the floor (the revision up to which history was pruned) of the last reported gap.
+	reportedFloor uint64
 }
 
-// followLog runs until ctx ends, or until an error that no retry can cure.
+// followLog delivers new revisions until ctx ends or a permanent error occurs.
 func followLog(ctx context.Context, env *command.Env, c *client.Client, opts *logOptions) error {
-	f := &follower{Env: env, logOptions: opts, client: c}
+	f := &logTailer{Env: env, logOptions: opts, client: c}
 	err := f.start(ctx)
 	for wait := time.Duration(0); err == nil; wait = followWait {
 		err = f.catchUp(ctx, wait)
@@ -49,8 +50,8 @@ func followLog(ctx context.Context, env *command.Env, c *client.Client, opts *lo
 	return err
 }
 
-// start finds the first position: that of --state, or --from, or the present.
-func (f *follower) start(ctx context.Context) error {
+// start sets the initial position. It prefers the --state file, then --from, then the store's current revision.
+func (f *logTailer) start(ctx context.Context) error {
 	present, err := f.read(ctx, math.MaxInt64, 0, 0)
 	if err != nil {
 		return err
@@ -63,7 +64,7 @@ func (f *follower) start(ctx context.Context) error {
 		f.Warnf("the store records only writes of keys; for events, run: %s settings set --feature-level %d", f.ProgramName(), eventLevel)
 	}
 	f.warnOfEmptySelection(ctx)
-	f.belongTo(cluster)
+	f.recordCluster(cluster)
 	text, err := bounded.ReadFile(f.state, positionBytesMax)
 	switch {
 	case err == nil:
@@ -76,8 +77,9 @@ func (f *follower) start(ctx context.Context) error {
 	return f.advance(present.Revision)
 }
 
-// warnOfEmptySelection warns of a name that may be mistyped. The follower would wait for ever.
-func (f *follower) warnOfEmptySelection(ctx context.Context) {
+// warnOfEmptySelection warns if the namespace, prefix or author matches nothing. After a typo, the command would
+// wait forever.
+func (f *logTailer) warnOfEmptySelection(ctx context.Context) {
 	if f.Namespace != "" {
 		f.WarnIfEmpty(ctx, f.client, f.Namespace, f.Prefix, client.ReadOptions{})
 	}
@@ -90,7 +92,7 @@ func (f *follower) warnOfEmptySelection(ctx context.Context) {
 }
 
 // historyLacks reports whether the options certainly select nothing.
-func (f *follower) historyLacks(ctx context.Context, o client.ActivityOptions) bool {
+func (f *logTailer) historyLacks(ctx context.Context, o client.ActivityOptions) bool {
 	ctx, cancel := context.WithTimeout(ctx, f.Timeout)
 	defer cancel()
 	o.Limit = 1
@@ -99,7 +101,7 @@ func (f *follower) historyLacks(ctx context.Context, o client.ActivityOptions) b
 }
 
 // resume continues at the position in the text of --state.
-func (f *follower) resume(text string) error {
+func (f *logTailer) resume(text string) error {
 	saved, ok := parsePosition(text)
 	if !ok {
 		return fmt.Errorf("--state %s holds no revision; name another file, or remove it to start from now", f.state)
@@ -107,12 +109,13 @@ func (f *follower) resume(text string) error {
 	if saved.after != 0 { // Otherwise the last run was still looking for the time of --from.
 		f.Since = time.Time{}
 	}
-	saved.store = cmp.Or(saved.store, f.store)
+	saved.clusterID = cmp.Or(saved.clusterID, f.clusterID)
 	f.position = saved
 	return f.advance(saved.after)
 }
 
-func (f *follower) advance(revision uint64) error {
+// advance moves the position to revision, and saves it in the --state file if there is one.
+func (f *logTailer) advance(revision uint64) error {
 	f.after = revision
 	if f.state == "" {
 		return nil
@@ -120,7 +123,7 @@ func (f *follower) advance(revision uint64) error {
 	return atomicfile.Write(f.state, f.encode())
 }
 
-func (f *follower) cluster(ctx context.Context) (cluster *client.Cluster, err error) {
+func (f *logTailer) cluster(ctx context.Context) (cluster *client.Cluster, err error) {
 	err = f.retry(ctx, "reading the cluster's ID", f.Timeout, func(ctx context.Context) (err error) {
 		cluster, err = f.client.Cluster(ctx)
 		return err
@@ -128,9 +131,10 @@ func (f *follower) cluster(ctx context.Context) (cluster *client.Cluster, err er
 	return cluster, err
 }
 
-// catchUp waits for revisions, and delivers them oldest first. Pages come newest first, so it
-// walks back to the oldest page and keeps only the cursors on its way.
-func (f *follower) catchUp(ctx context.Context, wait time.Duration) error {
+// catchUp waits for new revisions, and delivers them oldest first. The node returns pages newest first. So
+// catchUp pages back to the oldest, keeping only a stack of cursors, and then reads the newer pages again as it
+// pops them.
+func (f *logTailer) catchUp(ctx context.Context, wait time.Duration) error {
 	page, err := f.read(ctx, f.after, 0, wait)
 	if err != nil {
 		return err
@@ -143,7 +147,7 @@ func (f *follower) catchUp(ctx context.Context, wait time.Duration) error {
 	if err != nil {
 		return err
 	}
-	f.belongTo(cluster)
+	f.recordCluster(cluster)
 	if replaced {
 		return f.startOver(ctx, page.Revision)
 	}
@@ -161,52 +165,56 @@ func (f *follower) catchUp(ctx context.Context, wait time.Duration) error {
 	return err
 }
 
-// storeWasReplaced reports whether the position belongs to another history than that of a
-// store at a revision. A store that is created again may have the old ID and more revisions.
-func (f *follower) storeWasReplaced(ctx context.Context, cluster *client.Cluster, revision uint64) (bool, error) {
-	otherID := cluster.ClusterID != "" && cluster.ClusterID != f.store
+// storeWasReplaced reports whether the store, now at revision, has a different history than the position refers
+// to. The cluster ID and the revision aren't enough to decide: a recreated store may have the old ID and more
+// revisions. So it also compares the checkpoint's time or, failing that, the members' IDs.
+func (f *logTailer) storeWasReplaced(ctx context.Context, cluster *client.Cluster, revision uint64) (bool, error) {
+	otherID := cluster.ClusterID != "" && cluster.ClusterID != f.clusterID
 	if otherID || revision < f.after {
 		return true, nil
 	}
-	if f.witness.revision == 0 {
-		return f.knowsNoMember(cluster), nil
+	if f.checkpoint.revision == 0 {
+		return f.allMembersReplaced(cluster), nil
 	}
 	var page *client.ActivityPage
-	only := client.ActivityOptions{Namespace: f.Namespace, After: f.witness.revision - 1, Before: f.witness.revision + 1, Events: true}
+	checkpointQuery := client.ActivityOptions{Namespace: f.Namespace, After: f.checkpoint.revision - 1, Before: f.checkpoint.revision + 1, Events: true}
 	err := f.retry(ctx, "reading the log", f.Timeout, func(ctx context.Context) (err error) {
-		page, err = f.client.Activity(ctx, only)
+		page, err = f.client.Activity(ctx, checkpointQuery)
 		return err
 	})
 	if err != nil {
 		return false, err
 	}
-	if len(page.Revisions) == 0 { // History may have dropped it.
-		return f.knowsNoMember(cluster), nil
+	if len(page.Revisions) == 0 { // The checkpoint may have been pruned from history.
+		return f.allMembersReplaced(cluster), nil
 	}
-	return page.Revisions[0].Time.UnixMilli() != f.witness.millis, nil
+	return page.Revisions[0].Time.UnixMilli() != f.checkpoint.millis, nil
 }
 
-// startOver reports a replaced store that is at a revision, and moves to its first new event.
-func (f *follower) startOver(ctx context.Context, revision uint64) error {
-	next := f.after // A restored store's history up to there was delivered.
-	if revision < max(f.after, restoredRevisions) {
+// startOver delivers a gap event for a replaced store, which is now at revision. It moves the position to just
+// before that store's first undelivered event.
+func (f *logTailer) startOver(ctx context.Context, revision uint64) error {
+	next := f.after // A restored store shares the history that was already delivered.
+	if revision < max(f.after, restoredRevisionMin) {
 		next = 0
-		f.toldFloor = 0
+		f.reportedFloor = 0
 	}
-	f.witness = witness{}
-	return f.gap(ctx, next, fmt.Sprintf("the store was replaced after revision %d; its last events may be missing, and those of the new store follow", f.after))
+	f.checkpoint = checkpoint{}
+	return f.deliverGap(ctx, next, fmt.Sprintf("the store was replaced after revision %d; its last events may be missing, and those of the new store follow", f.after))
 }
 
-func (f *follower) deliverPage(ctx context.Context, page *client.ActivityPage, end uint64) error {
-	if page.Floor > f.toldFloor {
-		f.toldFloor = page.Floor
+// deliverPage delivers a page's revisions oldest first, and advances the position to end. If history was pruned
+// further than last reported, it first delivers a gap event.
+func (f *logTailer) deliverPage(ctx context.Context, page *client.ActivityPage, end uint64) error {
+	if page.Floor > f.reportedFloor {
+		f.reportedFloor = page.Floor
 		text := fmt.Sprintf("history no longer has changes of %s up to revision %d; some after revision %d may be missing", cmp.Or(f.Namespace, "some namespaces"), page.Floor, f.after)
-		if err := f.gap(ctx, f.after, text); err != nil {
+		if err := f.deliverGap(ctx, f.after, text); err != nil {
 			return err
 		}
 	}
 	for _, r := range slices.Backward(page.Revisions) {
-		f.witness = witness{r.Revision, r.Time.UnixMilli()}
+		f.checkpoint = checkpoint{r.Revision, r.Time.UnixMilli()}
 		if err := f.deliver(ctx, r, r.Revision); err != nil {
 			return err
 		}
@@ -217,14 +225,15 @@ func (f *follower) deliverPage(ctx context.Context, page *client.ActivityPage, e
 	return f.advance(end)
 }
 
-// gap tells every output that events may be missing.
-func (f *follower) gap(ctx context.Context, position uint64, text string) error {
+// deliverGap notifies every output that events may be missing, and moves to position.
+func (f *logTailer) deliverGap(ctx context.Context, position uint64, text string) error {
 	event := &client.ActivityEvent{Kinds: []string{"gap"}, Text: text}
 	return f.deliver(ctx, client.Activity{Revision: position, Namespace: f.Namespace, Time: time.Now().UTC(), Changes: []client.KeyChange{}, Event: event}, position)
 }
 
-// deliver saves the position only after every output has taken the revision.
-func (f *follower) deliver(ctx context.Context, r client.Activity, position uint64) error {
+// deliver sends a revision to standard output, --exec and the webhook. It saves the position only after all of
+// them have succeeded, so each revision arrives at least once.
+func (f *logTailer) deliver(ctx context.Context, r client.Activity, position uint64) error {
 	cluster := cmp.Or(f.label, f.ClusterName())
 	err := f.Show(r, func() error { return f.PrintLines(describeActivity(r)) })
 	if err == nil && f.exec != "" {
@@ -239,7 +248,7 @@ func (f *follower) deliver(ctx context.Context, r client.Activity, position uint
 	return f.advance(position)
 }
 
-func (f *follower) read(ctx context.Context, after, before uint64, wait time.Duration) (page *client.ActivityPage, err error) {
+func (f *logTailer) read(ctx context.Context, after, before uint64, wait time.Duration) (page *client.ActivityPage, err error) {
 	o := f.ActivityOptions
 	o.After, o.Before, o.Wait = after, before, wait
 	err = f.retry(ctx, "reading the log", wait+f.Timeout, func(ctx context.Context) (err error) {
@@ -249,23 +258,24 @@ func (f *follower) read(ctx context.Context, after, before uint64, wait time.Dur
 	return page, err
 }
 
-// retry repeats a step until it succeeds, ctx ends, or a node refuses the request for good.
-func (f *follower) retry(ctx context.Context, what string, timeout time.Duration, step func(context.Context) error) error {
-	for pauses := (bounded.Backoff{Min: time.Second, Max: time.Minute}); ; {
+// retry repeats a step with backoff until it succeeds, ctx ends, or a node returns a permanent error. timeout
+// limits each attempt.
+func (f *logTailer) retry(ctx context.Context, stepName string, timeout time.Duration, step func(context.Context) error) error {
+	for backoff := (bounded.Backoff{Min: time.Second, Max: time.Minute}); ; {
 		attempt, cancel := context.WithTimeout(ctx, timeout)
 		err := step(attempt)
 		cancel()
-		refusal, ok := errors.AsType[*client.Error](err)
-		if err == nil || ctx.Err() != nil || ok && refusal.Code != "" && !refusal.Retryable && refusal.Status < http.StatusInternalServerError {
+		failure, ok := errors.AsType[*client.Error](err)
+		if err == nil || ctx.Err() != nil || ok && failure.Code != "" && !failure.Retryable && failure.Status < http.StatusInternalServerError {
 			return err
 		}
-		pause := pauses.Next()
-		busy, fromWebhook := errors.AsType[*webhookError](err)
+		delay := backoff.Next()
+		webhookErr, fromWebhook := errors.AsType[*webhookError](err)
 		if fromWebhook {
-			pause = max(pause, busy.retryAfter)
+			delay = max(delay, webhookErr.retryAfter)
 		}
-		f.Warnf("%s failed: %v; retrying in %v", what, command.Message(err), pause)
-		if !bounded.Sleep(ctx, pause) {
+		f.Warnf("%s failed: %v; retrying in %v", stepName, command.Message(err), delay)
+		if !bounded.Sleep(ctx, delay) {
 			return err
 		}
 	}

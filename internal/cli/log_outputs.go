@@ -26,16 +26,18 @@ const (
 	// chatRunesMax keeps a message within the limits of Slack and Mattermost, also when every character is escaped.
 	chatRunesMax  = 2500
 	labelBytesMax = 200
-	// A refusal's body is read up to refusalBytesMax, and quoted up to refusalRunesMax.
-	refusalBytesMax = 64 << 10
-	refusalRunesMax = 300
+	// errorBodyBytesMax limits how much of a webhook's error response is read.
+	errorBodyBytesMax = 64 << 10
+	// errorBodyRunesMax limits how much of that response is quoted.
+	errorBodyRunesMax = 300
 	// secretBytesMin is the length from which a part of a webhook's path may be its secret.
 	secretBytesMin = 8
-	// retryAfterMax limits the pause that a receiver can ask for.
+	// retryAfterMax limits the delay that a receiver can request with Retry-After.
 	retryAfterMax = time.Hour
 )
 
-// execEvent runs a command for a revision. No text of the store becomes part of the command line.
+// execEvent runs the --exec command for a revision. Text from the store never becomes part of the command line,
+// so it can't inject shell code.
 func execEvent(ctx context.Context, env *command.Env, line, cluster string, r client.Activity) error {
 	event, _ := json.Marshal(r) // It came from JSON.
 	kinds := "keys"
@@ -76,7 +78,7 @@ func postEvent(ctx context.Context, file, cluster string, r client.Activity) err
 	}
 	lines := describeActivity(r)
 	lines[0] += "  (cluster " + cluster + ")"
-	body, _ := json.Marshal(map[string]string{"text": chatText(strings.Join(lines, "\n"))}) // A string always encodes.
+	body, _ := json.Marshal(map[string]string{"text": escapeForChat(strings.Join(lines, "\n"))}) // A string always encodes.
 	request, err := http.NewRequestWithContext(ctx, http.MethodPost, target, bytes.NewReader(body))
 	if err != nil {
 		return errors.New("the URL is invalid")
@@ -87,27 +89,28 @@ func postEvent(ctx context.Context, file, cluster string, r client.Activity) err
 		password, _ := user.Password()
 		request.SetBasicAuth(user.Username(), password)
 	}
-	reply, err := http.DefaultTransport.RoundTrip(request) // Unlike a client's, its errors don't quote the URL.
+	reply, err := http.DefaultTransport.RoundTrip(request) // Unlike http.Client, it keeps the URL out of errors.
 	if err != nil {
 		return err
 	}
 	defer reply.Body.Close()
-	answer, _ := io.ReadAll(io.LimitReader(reply.Body, refusalBytesMax)) // The status decides.
+	// The body is only used in the error message.
+	replyBody, _ := io.ReadAll(io.LimitReader(reply.Body, errorBodyBytesMax))
 	if reply.StatusCode/100 == 2 {
 		return nil
 	}
 	return &webhookError{
 		status:     reply.StatusCode,
-		reason:     quoteRefusal(string(answer), request),
+		reason:     quoteErrorBody(string(replyBody), request),
 		retryAfter: retryAfter(reply.Header.Get("Retry-After"), time.Now()),
 	}
 }
 
-// webhookError is a receiver's refusal.
+// webhookError is an error response from a webhook's receiver.
 type webhookError struct {
 	status int
 	reason string
-	// retryAfter is the pause that the receiver asked for, or 0.
+	// retryAfter is the delay that the receiver requested, or 0.
 	retryAfter time.Duration
 }
 
@@ -122,9 +125,9 @@ func (e *webhookError) Error() string {
 	return text
 }
 
-// quoteRefusal returns the start of a reply's body as one line. An error page may repeat the
-// request, so it leaves out whatever may be a secret of the URL.
-func quoteRefusal(body string, request *http.Request) string {
+// quoteErrorBody returns the start of a response body as one line. An error page may echo the request, so every
+// part of the URL that could be a secret is redacted.
+func quoteErrorBody(body string, request *http.Request) string {
 	target := request.URL
 	isSeparator := func(r rune) bool { return strings.ContainsRune("/&=", r) }
 	secrets := strings.FieldsFunc(target.Path+"/"+target.EscapedPath()+"/"+target.RawQuery, isSeparator)
@@ -134,15 +137,16 @@ func quoteRefusal(body string, request *http.Request) string {
 	secrets = slices.DeleteFunc(secrets, func(part string) bool { return len(part) < secretBytesMin })
 	password, _ := target.User.Password()
 	secrets = append(secrets, password, strings.TrimPrefix(request.Header.Get("Authorization"), "Basic "))
-	slices.SortFunc(secrets, func(a, b string) int { return len(b) - len(a) }) // One may contain another.
+	// Longest first: a secret may contain another.
+	slices.SortFunc(secrets, func(a, b string) int { return len(b) - len(a) })
 	for _, secret := range secrets {
 		if secret != "" {
 			body = strings.ReplaceAll(body, secret, "***")
 		}
 	}
 	line := []rune(strings.Join(strings.Fields(body), " "))
-	if len(line) > refusalRunesMax {
-		return string(line[:refusalRunesMax]) + "..."
+	if len(line) > errorBodyRunesMax {
+		return string(line[:errorBodyRunesMax]) + "..."
 	}
 	return string(line)
 }
@@ -160,9 +164,9 @@ func retryAfter(header string, now time.Time) time.Duration {
 	return min(max(date.Sub(now).Round(time.Second), 0), retryAfterMax)
 }
 
-// chatText keeps a text from mentioning anybody or forming a link. It escapes Slack's
-// markup, and puts a zero-width space after the punctuation of mentions, addresses and Markdown links.
-func chatText(text string) string {
+// escapeForChat truncates text, and keeps it from mentioning users or forming links in a chat. It escapes
+// Slack's markup, and puts a zero-width space after the punctuation of mentions, addresses and Markdown links.
+func escapeForChat(text string) string {
 	var out strings.Builder
 	runes := []rune(text)
 	if len(runes) > chatRunesMax {

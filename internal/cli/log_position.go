@@ -13,28 +13,28 @@ import (
 // positionBytesMax limits the file of --state.
 const positionBytesMax = 4 << 10
 
-// position is how far a follower has come, and in which store's history.
+// position records how far log --follow has delivered a store's history, and identifies that store.
 type position struct {
 	// after is the revision up to which everything was delivered.
 	after uint64
-	// store is the ID of the cluster that after belongs to, or empty.
-	store string
-	// members are the IDs of that cluster's members. A wiped member gets a new one.
-	members []string
-	witness witness
+	// clusterID identifies the cluster whose revisions were delivered. It may be empty.
+	clusterID string
+	// members holds the IDs of that cluster's members. A member gets a new ID when its disk is wiped.
+	members    []string
+	checkpoint checkpoint
 }
 
-// witness is the last delivered revision and its time, or zero. A store that has the
-// revision with another time has another history.
-type witness struct {
+// checkpoint holds the last delivered revision and its time, or zeros. If a store reports a different time for
+// that revision, it has a different history. The --state file calls it "witness".
+type checkpoint struct {
 	revision uint64
 	millis   int64
 }
 
-// belongTo records the cluster as it is now.
-func (p *position) belongTo(cluster *client.Cluster) {
+// recordCluster stores the cluster's current ID and members, where the cluster reports them.
+func (p *position) recordCluster(cluster *client.Cluster) {
 	if cluster.ClusterID != "" {
-		p.store = cluster.ClusterID
+		p.clusterID = cluster.ClusterID
 	}
 	if len(cluster.Members) == 0 {
 		return
@@ -45,19 +45,21 @@ func (p *position) belongTo(cluster *client.Cluster) {
 	}
 }
 
-// knowsNoMember reports whether all recorded members have left a cluster.
-func (p *position) knowsNoMember(cluster *client.Cluster) bool {
+// allMembersReplaced reports whether every recorded member has left the cluster. It is false if either list is
+// empty.
+func (p *position) allMembersReplaced(cluster *client.Cluster) bool {
 	if len(p.members) == 0 || len(cluster.Members) == 0 {
 		return false
 	}
 	return !slices.ContainsFunc(cluster.Members, func(m client.Member) bool { return slices.Contains(p.members, m.MemberID) })
 }
 
-// encode returns the text of --state. Its first line is enough to resume.
+// encode returns the content of the --state file. The first line is enough to resume.
 func (p *position) encode() []byte {
-	return fmt.Appendf(nil, "%d %s\nmembers %s\nwitness %d %d\n", p.after, p.store, strings.Join(p.members, " "), p.witness.revision, p.witness.millis)
+	return fmt.Appendf(nil, "%d %s\nmembers %s\nwitness %d %d\n", p.after, p.clusterID, strings.Join(p.members, " "), p.checkpoint.revision, p.checkpoint.millis)
 }
 
+// parsePosition parses the output of encode. ok is false if the text is malformed.
 func parsePosition(text string) (p position, ok bool) {
 	lines := strings.Split(command.Trim(text), "\n")
 	revision, store, _ := strings.Cut(command.Trim(lines[0]), " ")
@@ -65,14 +67,14 @@ func parsePosition(text string) (p position, ok bool) {
 	if err != nil {
 		return position{}, false
 	}
-	p = position{after: after, store: store}
+	p = position{after: after, clusterID: store}
 	for _, line := range lines[1:] {
 		name, rest, _ := strings.Cut(line, " ")
 		switch name {
 		case "members":
 			p.members = strings.Fields(rest)
 		case "witness":
-			_, err = fmt.Sscan(rest, &p.witness.revision, &p.witness.millis)
+			_, err = fmt.Sscan(rest, &p.checkpoint.revision, &p.checkpoint.millis)
 		}
 	}
 	return p, err == nil

@@ -63,7 +63,7 @@ func runLogin(ctx context.Context, env *command.Env, opts *loginOptions) error {
 	if err != nil {
 		return err
 	}
-	me, err := askAs(ctx, env, tokens.ID, func(ctx context.Context, c *client.Client) (*client.Identity, error) { return c.WhoAmI(ctx, "") })
+	me, err := requestWithToken(ctx, env, tokens.ID, func(ctx context.Context, c *client.Client) (*client.Identity, error) { return c.WhoAmI(ctx, "") })
 	if err != nil {
 		return err
 	}
@@ -84,8 +84,8 @@ func runLogin(ctx context.Context, env *command.Env, opts *loginOptions) error {
 	return env.ShowLine(me, "Signed in as", me.Who)
 }
 
-// askAs sends one request with a token, under --timeout.
-func askAs[T any](ctx context.Context, env *command.Env, token string, ask func(context.Context, *client.Client) (*T, error)) (*T, error) {
+// requestWithToken sends one request with a token, under --timeout.
+func requestWithToken[T any](ctx context.Context, env *command.Env, token string, ask func(context.Context, *client.Client) (*T, error)) (*T, error) {
 	c, err := env.OpenAs(token)
 	if err != nil {
 		return nil, err
@@ -96,8 +96,8 @@ func askAs[T any](ctx context.Context, env *command.Env, token string, ask func(
 	return ask(ctx, c)
 }
 
-// trustedProvider returns the cluster's provider. It asks before the first use, because a
-// false node could name the client of another service to get a token for it.
+// trustedProvider returns the cluster's OIDC provider. It asks the user before the first use, because a
+// malicious node could name another service's client ID to obtain a token for that service.
 func trustedProvider(ctx context.Context, env *command.Env, store login.Store, opts *loginOptions) (config admin.OIDC, err error) {
 	if opts.providerCA != "" {
 		pem, err := command.ReadPEM(opts.providerCA)
@@ -106,7 +106,7 @@ func trustedProvider(ctx context.Context, env *command.Env, store login.Store, o
 		}
 		config.CA = string(pem)
 	}
-	offer, err := askAs(ctx, env, "", func(ctx context.Context, c *client.Client) (*client.Login, error) { return c.Login(ctx) })
+	offer, err := requestWithToken(ctx, env, "", func(ctx context.Context, c *client.Client) (*client.Login, error) { return c.Login(ctx) })
 	if errors.Is(err, client.CodeNoEndpoint) || err == nil && offer.Issuer == "" {
 		return config, errors.New("this cluster offers no sign-in; an admin can set spec.access.oidc in the RaftCluster, " +
 			"or oidc in the identity file; the node's log names any mistake in that file")
@@ -122,8 +122,8 @@ func trustedProvider(ctx context.Context, env *command.Env, store login.Store, o
 			env.Warnf("your token would travel to %s without TLS; use the HTTPS port", endpoint)
 		}
 	}
-	known, err := store.Find(ctx, env.SessionTargets())
-	if old := known.Provider; err != nil || old.Issuer == config.Issuer && old.ClientID == config.ClientID {
+	session, err := store.Find(ctx, env.SessionTargets())
+	if old := session.Provider; err != nil || old.Issuer == config.Issuer && old.ClientID == config.ClientID {
 		config.CA = cmp.Or(config.CA, old.CA)
 		return config, err
 	} else if old.Issuer != "" {

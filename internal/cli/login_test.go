@@ -13,13 +13,13 @@ import (
 )
 
 func TestASignInComesAfterFlagsAndVariablesAndBeforeTheAdminSecret(t *testing.T) {
-	g := newGuarded(t)
+	g := newAPIFixture(t)
 	g.save("kubectl", kubectlScript)
 	dir, _ := os.Getwd()
 	t.Setenv("PATH", dir+":"+os.Getenv("PATH"))
 	t.Setenv("DENY", "none")
 	t.Setenv("NODE", strings.TrimPrefix(g.server.URL, "http://"))
-	t.Setenv("SECRET", base64.StdEncoding.EncodeToString([]byte(guardedAdminToken)))
+	t.Setenv("SECRET", base64.StdEncoding.EncodeToString([]byte(fixtureAdminToken)))
 	g.env["XDG_CONFIG_HOME"] = dir
 	store := login.OpenStore(func(string) string { return dir })
 	session := login.Session{
@@ -43,7 +43,7 @@ func TestASignInComesAfterFlagsAndVariablesAndBeforeTheAdminSecret(t *testing.T)
 }
 
 func TestPeopleInRulesNeedLevel5(t *testing.T) {
-	g := newGuarded(t)
+	g := newAPIFixture(t)
 	documents := []string{
 		`{"rules": [{"who": ["person:alice"], "may": ["read"], "keys": [""]}]}`, `{"groups": {"ops": ["team:on call"]}}`,
 	}

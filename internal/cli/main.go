@@ -14,7 +14,8 @@ import (
 )
 
 const (
-	// interruptGrace is the time for a command to end after a signal. A read from a terminal never ends.
+	// interruptGrace is how long a command has to return after a signal. The process then exits anyway, because
+	// a read from a terminal can't be cancelled.
 	interruptGrace = time.Second
 	// statusInterrupted is the shells' status for SIGINT.
 	statusInterrupted = 130
@@ -42,7 +43,7 @@ func Main(version string, exit func(status int)) {
 				break
 			}
 		}
-		signal.Stop(signals) // so that the next one ends the program at once
+		signal.Stop(signals) // A second signal now kills the process at once.
 		interrupt()
 		time.Sleep(interruptGrace)
 		fmt.Fprintln(os.Stderr, "conclave: interrupted")

@@ -24,12 +24,12 @@ import (
 type opsNode struct {
 	mu     sync.Mutex
 	status admin.Status
-	// looked, if not nil, is called for each request for the status.
-	looked func()
+	// onStatus, if not nil, is called for each request for the status.
+	onStatus func()
 	// answer answers everything but the status.
 	answer func(n *opsNode, request string) (status int, body any)
-	// heard holds the requests other than for the status, with If-Match and body.
-	heard []string
+	// requests holds the requests other than for the status, with If-Match and body.
+	requests []string
 }
 
 func (n *opsNode) ServeHTTP(w http.ResponseWriter, r *http.Request) {
@@ -42,10 +42,10 @@ func (n *opsNode) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		status, answer = http.StatusUnauthorized, admin.Problem{Title: "The admin endpoints need a valid token", Code: "unauthorized"}
 	case r.URL.Path != "/admin/v1/status":
 		request := r.Method + " " + strings.TrimPrefix(r.URL.Path, "/admin/v1/")
-		n.heard = append(n.heard, strings.TrimSpace(request+" "+r.Header.Get("If-Match")+" "+string(body)))
+		n.requests = append(n.requests, strings.TrimSpace(request+" "+r.Header.Get("If-Match")+" "+string(body)))
 		status, answer = n.answer(n, request)
-	case n.looked != nil:
-		n.looked()
+	case n.onStatus != nil:
+		n.onStatus()
 	}
 	w.Header().Set("Content-Type", "application/json")
 	if status != http.StatusOK {
@@ -56,13 +56,13 @@ func (n *opsNode) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 }
 
 // runMembers runs one command line against operations ports.
-func runMembers(t *testing.T, nodes []*opsNode, args ...string) outcome {
+func runMembers(t *testing.T, nodes []*opsNode, args ...string) runResult {
 	t.Helper()
 	return membersUntil(t.Context(), nodes, args...)
 }
 
-// membersUntil does so until it ends or is interrupted.
-func membersUntil(ctx context.Context, nodes []*opsNode, args ...string) outcome {
+// membersUntil runs a members command until it returns or ctx ends.
+func membersUntil(ctx context.Context, nodes []*opsNode, args ...string) runResult {
 	var urls []string
 	for _, n := range nodes {
 		server := httptest.NewServer(n)
@@ -81,7 +81,7 @@ func membersUntil(ctx context.Context, nodes []*opsNode, args ...string) outcome
 	for k, url := range urls {
 		text = strings.ReplaceAll(text, url, fmt.Sprint("NODE-", k))
 	}
-	return outcome{status: status, out: text}
+	return runResult{status: status, out: text}
 }
 
 // leaderStatus is the status of a leader with one voter and one learner beside it.
@@ -105,8 +105,8 @@ func followerStatus() admin.Status {
 	return status
 }
 
-// done answers every change with a membership of two voters.
-func done(*opsNode, string) (int, any) {
+// acceptChange answers every change with a membership of two voters.
+func acceptChange(*opsNode, string) (int, any) {
 	return http.StatusOK, admin.Membership{Index: 18, Members: []admin.Member{{Role: "Voter"}, {Role: "Voter"}}}
 }
 
@@ -119,7 +119,7 @@ func TestMembersListShowsWhatTheLeaderKnows(t *testing.T) {
 		"cfg-1 000000000000000b Voter, leader cfg-1:8401 - - -",
 		"cfg-2 000000000000000c Learner cfg-2:8401 probe, can't vote yet: the member has not been heard lately 3 12 ms ago",
 	} {
-		if !strings.Contains(oneSpace(got.out), line+"\n") {
+		if !strings.Contains(collapseSpaces(got.out), line+"\n") {
 			t.Errorf("there is no line %q in\n%s", line, got.out)
 		}
 	}
@@ -128,8 +128,8 @@ func TestMembersListShowsWhatTheLeaderKnows(t *testing.T) {
 	}
 }
 
-// oneSpace makes every run of spaces one.
-func oneSpace(s string) string {
+// collapseSpaces replaces every run of spaces with a single space.
+func collapseSpaces(s string) string {
 	var lines []string
 	for line := range strings.Lines(s) {
 		lines = append(lines, strings.Join(strings.Fields(line), " ")+"\n")
@@ -137,7 +137,7 @@ func oneSpace(s string) string {
 	return strings.Join(lines, "")
 }
 
-func TestChangesGoToTheLeaderForTheMembershipThatItHas(t *testing.T) {
+func TestMembersSendsConditionalChangeToLeader(t *testing.T) {
 	for args, c := range map[string]struct{ heard, says string }{
 		"add 00000000000000dd cfg-3 cfg-3:8401": {`POST members "17" {"memberID":"00000000000000dd","name":"cfg-3","address":"cfg-3:8401"}`,
 			"added cfg-3 (00000000000000dd) as a learner; the cluster has 2 voters and 0 learners\n"},
@@ -145,10 +145,10 @@ func TestChangesGoToTheLeaderForTheMembershipThatItHas(t *testing.T) {
 		"remove cfg-2 --yes":            {`DELETE members/000000000000000c "17"`, "removed cfg-2; the cluster has 2 voters and 0 learners\n"},
 		"remove 000000000000000a --yes": {`DELETE members/000000000000000a "17"`, "removed 000000000000000a; the cluster has 2 voters and 0 learners\n"},
 	} {
-		leader := &opsNode{status: leaderStatus(), answer: done}
+		leader := &opsNode{status: leaderStatus(), answer: acceptChange}
 		got := runMembers(t, []*opsNode{{status: followerStatus()}, leader}, strings.Fields(args)...)
-		if got.status != exitOK || got.out != c.says || strings.Join(leader.heard, "\n") != c.heard {
-			t.Errorf("%s: %+v, the leader heard %q, want %q", args, got, leader.heard, c.heard)
+		if got.status != exitOK || got.out != c.says || strings.Join(leader.requests, "\n") != c.heard {
+			t.Errorf("%s: %+v, the leader heard %q, want %q", args, got, leader.requests, c.heard)
 		}
 	}
 }
@@ -168,19 +168,19 @@ func TestAddWithPromoteWaitsUntilTheLearnerMayVote(t *testing.T) {
 			n.status.MembershipIndex = 19
 			return http.StatusPreconditionFailed, admin.Problem{Code: admin.CodeMembershipChanged}
 		}
-		return done(n, request)
+		return acceptChange(n, request)
 	}
 	got := runMembers(t, []*opsNode{leader, waiting}, "add", "--node", "NODE-1", "--promote")
 	want := `POST members "17" {"memberID":"00000000000000dd","name":"cfg-3","address":"cfg-3:8401"}
 POST members/00000000000000dd/promote "18"
 POST members/00000000000000dd/promote "18"
 POST members/00000000000000dd/promote "19"`
-	if heard := strings.Join(leader.heard, "\n"); got.status != exitOK || heard != want {
+	if heard := strings.Join(leader.requests, "\n"); got.status != exitOK || heard != want {
 		t.Errorf("%+v, the leader heard\n%s\nwant\n%s", got, heard, want)
 	}
 }
 
-func TestALearnerThatGetsNoVoteWasAddedAllTheSame(t *testing.T) {
+func TestAddReportsLearnerAfterFailedPromotion(t *testing.T) {
 	waiting := &opsNode{status: admin.Status{State: admin.StateAwaitingAdd, Name: "cfg-3", MemberID: "00000000000000dd", Address: "cfg-3:8401"}}
 	leader := &opsNode{status: leaderStatus()}
 	leader.answer = func(n *opsNode, request string) (int, any) {
@@ -188,7 +188,7 @@ func TestALearnerThatGetsNoVoteWasAddedAllTheSame(t *testing.T) {
 			return http.StatusConflict, admin.Problem{Title: "A member already", Code: "already_member"}
 		}
 		n.status.Members = append(n.status.Members, admin.Member{MemberID: "00000000000000dd", Name: "cfg-3", Role: "Learner", Promotable: true})
-		return done(n, request)
+		return acceptChange(n, request)
 	}
 	got := runMembers(t, []*opsNode{leader, waiting}, "add", "--node", "NODE-1", "--promote")
 	if want := "cfg-3 (00000000000000dd) was added as a learner, but not promoted: "; got.status != exitFailure || !strings.Contains(got.out, want) {
@@ -201,16 +201,16 @@ func TestTransferNamesTheNewLeader(t *testing.T) {
 		return http.StatusOK, admin.Transfer{Leader: "cfg-0"}
 	}}
 	got := runMembers(t, []*opsNode{leader}, "transfer", "cfg-0")
-	if want := (outcome{status: 0, out: "cfg-1 made way; the leader is cfg-0\n"}); got != want {
+	if want := (runResult{status: 0, out: "cfg-1 made way; the leader is cfg-0\n"}); got != want {
 		t.Errorf("got %+v, want %+v", got, want)
 	}
-	if heard := strings.Join(leader.heard, "\n"); heard != `POST transfer  {"target":"000000000000000a"}` {
+	if heard := strings.Join(leader.requests, "\n"); heard != `POST transfer  {"target":"000000000000000a"}` {
 		t.Errorf("the leader heard %q", heard)
 	}
 }
 
-// verifying answers a verification with one hash.
-func verifying(index uint64, hash string) func(*opsNode, string) (int, any) {
+// verifyWithHash returns a handler that responds to a verification with one state hash.
+func verifyWithHash(index uint64, hash string) func(*opsNode, string) (int, any) {
 	return func(*opsNode, string) (int, any) {
 		return http.StatusOK, admin.Verification{FirstIndex: 1, LastIndex: 40, LogBytes: 9000,
 			StateHashes: []admin.StateHash{{Index: index, Hash: hash}}}
@@ -219,24 +219,24 @@ func verifying(index uint64, hash string) func(*opsNode, string) (int, any) {
 
 func TestVerifyComparesTheStatesOfAllNodes(t *testing.T) {
 	tier.Long(t)
-	late := &opsNode{status: admin.Status{StateHashes: []admin.StateHash{{Index: 40, Hash: "aa"}}}, answer: verifying(39, "99")}
-	got := runMembers(t, []*opsNode{{answer: verifying(40, "aa")}, late}, "verify")
+	late := &opsNode{status: admin.Status{StateHashes: []admin.StateHash{{Index: 40, Hash: "aa"}}}, answer: verifyWithHash(39, "99")}
+	got := runMembers(t, []*opsNode{{answer: verifyWithHash(40, "aa")}, late}, "verify")
 	if got.status != exitOK || !strings.Contains(got.out, "State: the same, compared on 2 nodes up to index 40") ||
 		!strings.Contains(got.out, "NODE-1   1 to 40   9000") {
 		t.Errorf("equal states: %+v", got)
 	}
-	got = runMembers(t, []*opsNode{{answer: verifying(40, "aa")}, {answer: verifying(40, "bb")}}, "verify")
+	got = runMembers(t, []*opsNode{{answer: verifyWithHash(40, "aa")}, {answer: verifyWithHash(40, "bb")}}, "verify")
 	if got.status != exitDamaged || !strings.Contains(got.out, "State: DIFFERENT at 40") {
 		t.Errorf("different states: %+v", got)
 	}
 	newer := &opsNode{answer: func(*opsNode, string) (int, any) {
 		return http.StatusOK, admin.Verification{StateHashes: []admin.StateHash{{Index: 40, Version: 2, Hash: "bb"}}}
 	}}
-	got = runMembers(t, []*opsNode{{answer: verifying(40, "aa")}, {answer: verifying(40, "aa")}, newer}, "verify")
+	got = runMembers(t, []*opsNode{{answer: verifyWithHash(40, "aa")}, {answer: verifyWithHash(40, "aa")}, newer}, "verify")
 	if got.status != exitOK || !strings.Contains(got.out, "State: the same, compared on 2 nodes up to index 40") {
 		t.Errorf("hashes of two versions: %+v", got)
 	}
-	got = runMembers(t, []*opsNode{{answer: verifying(40, "aa")}, {answer: verifying(39, "99")}}, "verify")
+	got = runMembers(t, []*opsNode{{answer: verifyWithHash(40, "aa")}, {answer: verifyWithHash(39, "99")}}, "verify")
 	if got.status != exitFailure || !strings.Contains(got.out, "State: NOT COMPARED") || !strings.Contains(got.out, "no two nodes reported the same index") {
 		t.Errorf("no index in common: %+v", got)
 	}
@@ -250,8 +250,8 @@ func TestVerifyComparesTheStatesOfAllNodes(t *testing.T) {
 
 func TestLeaderThatWasNotNamedIsNotWaitedFor(t *testing.T) {
 	looks := 0
-	first, second := &opsNode{status: followerStatus(), answer: done}, &opsNode{status: followerStatus(), answer: done}
-	first.looked, second.status.Name = func() { looks++ }, "cfg-2"
+	first, second := &opsNode{status: followerStatus(), answer: acceptChange}, &opsNode{status: followerStatus(), answer: acceptChange}
+	first.onStatus, second.status.Name = func() { looks++ }, "cfg-2"
 	got := runMembers(t, []*opsNode{first, second}, "remove", "cfg-2", "--yes")
 	if got.status != exitFailure || !strings.Contains(got.out, "cfg-1 is the leader, but is not in --ops") || looks != 1 {
 		t.Errorf("after %d looks %+v", looks, got)
@@ -269,23 +269,23 @@ func TestErrorsAboutMembersSayWhatToDoNext(t *testing.T) {
 		exit   int
 		says   string
 	}{
-		"another leads":     {followerStatus(), done, "promote cfg-2", 1, "Add the operations URL of cfg-1"},
-		"no such member":    {leaderStatus(), done, "remove cfg-9 --yes", 3, "conclave members list"},
-		"no promotion yet":  {leaderStatus(), done, "promote cfg-2", 1, "cfg-2 can't vote yet: the member has not been heard lately"},
-		"two of one name":   {twoOfOneName(), done, "remove cfg-0 --yes", 1, "2 members are named \"cfg-0\": pass an ID instead, 000000000000000a or 000000000000000d"},
-		"not confirmed":     {leaderStatus(), done, "remove cfg-2", 2, "repeat with --yes"},
+		"another leads":     {followerStatus(), acceptChange, "promote cfg-2", 1, "Add the operations URL of cfg-1"},
+		"no such member":    {leaderStatus(), acceptChange, "remove cfg-9 --yes", 3, "conclave members list"},
+		"no promotion yet":  {leaderStatus(), acceptChange, "promote cfg-2", 1, "cfg-2 can't vote yet: the member has not been heard lately"},
+		"two of one name":   {twoOfOneName(), acceptChange, "remove cfg-0 --yes", 1, "2 members are named \"cfg-0\": pass an ID instead, 000000000000000a or 000000000000000d"},
+		"not confirmed":     {leaderStatus(), acceptChange, "remove cfg-2", 2, "repeat with --yes"},
 		"managed":           {leaderStatus(), refuse(409, admin.Problem{Code: "managed", Title: "An operator runs this cluster"}), "remove cfg-2 --yes", 1, "An operator runs this cluster"},
 		"unknown":           {leaderStatus(), refuse(504, admin.Problem{Code: "outcome_unknown", Outcome: "unknown"}), "remove cfg-2 --yes", 5, "Check before you retry"},
-		"not waiting":       {leaderStatus(), done, "add --node NODE-0", 1, "is not waiting to join: its state is Running"},
-		"wrong token":       {leaderStatus(), done, "list --token wrong-0123456789", 1, "admin token with --admin-token-file"},
-		"a token, silence":  {leaderStatus(), done, "list --token wrong-0123456789 --ops NODE-0,http://127.0.0.1:1", 1, "admin token with --admin-token-file"},
-		"no token":          {leaderStatus(), done, "list --token-file /dev/null", 2, "holds no token"},
-		"bad output":        {leaderStatus(), done, "list -o xml", 2, "expected text, json or yaml"},
-		"bad ops":           {leaderStatus(), done, "list --ops localhost", 2, "scheme, host and port"},
-		"bad timeout":       {leaderStatus(), done, "list --timeout -1s", 2, "expected a positive duration"},
-		"nobody there":      {leaderStatus(), done, "list --ops http://127.0.0.1:1", 1, "operations URLs with --ops"},
-		"too few arguments": {leaderStatus(), done, "add cfg-3", 2, "wrong number of arguments (1)"},
-		"add nobody":        {leaderStatus(), done, "add", 2, "expected --node URL, or ID NAME ADDRESS"},
+		"not waiting":       {leaderStatus(), acceptChange, "add --node NODE-0", 1, "is not waiting to join: its state is Running"},
+		"wrong token":       {leaderStatus(), acceptChange, "list --token wrong-0123456789", 1, "admin token with --admin-token-file"},
+		"a token, silence":  {leaderStatus(), acceptChange, "list --token wrong-0123456789 --ops NODE-0,http://127.0.0.1:1", 1, "admin token with --admin-token-file"},
+		"no token":          {leaderStatus(), acceptChange, "list --token-file /dev/null", 2, "holds no token"},
+		"bad output":        {leaderStatus(), acceptChange, "list -o xml", 2, "expected text, json or yaml"},
+		"bad ops":           {leaderStatus(), acceptChange, "list --ops localhost", 2, "scheme, host and port"},
+		"bad timeout":       {leaderStatus(), acceptChange, "list --timeout -1s", 2, "expected a positive duration"},
+		"nobody there":      {leaderStatus(), acceptChange, "list --ops http://127.0.0.1:1", 1, "operations URLs with --ops"},
+		"too few arguments": {leaderStatus(), acceptChange, "add cfg-3", 2, "wrong number of arguments (1)"},
+		"add nobody":        {leaderStatus(), acceptChange, "add", 2, "expected --node URL, or ID NAME ADDRESS"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			node := &opsNode{status: c.status, answer: c.answer}
@@ -297,11 +297,11 @@ func TestErrorsAboutMembersSayWhatToDoNext(t *testing.T) {
 	}
 }
 
-func TestWhoeverStopsWaitingForALeaderIsToldWhatItTakes(t *testing.T) {
+func TestMembersAdviceWithoutLeader(t *testing.T) {
 	ctx, interrupt := context.WithCancel(t.Context())
 	defer interrupt()
 	looks := 0
-	alone := &opsNode{looked: func() {
+	alone := &opsNode{onStatus: func() {
 		if looks++; looks == 3 {
 			interrupt()
 		}
@@ -338,29 +338,29 @@ func twoOfOneName() admin.Status {
 	return status
 }
 
-func TestAMemberThatTookTheNameOfAnotherIsNotRemovedInItsPlace(t *testing.T) {
+func TestRemoveRetriesByMemberID(t *testing.T) {
 	leader := &opsNode{status: leaderStatus()}
 	leader.answer = func(n *opsNode, _ string) (int, any) {
 		n.status.MembershipIndex, n.status.Members[0].MemberID = 20, "00000000000000dd"
 		return http.StatusPreconditionFailed, admin.Problem{Code: admin.CodeMembershipChanged}
 	}
 	got := runMembers(t, []*opsNode{leader}, "remove", "cfg-0", "--yes")
-	if want := `DELETE members/000000000000000a "17"`; got.status != exitNotFound || strings.Join(leader.heard, "\n") != want {
-		t.Errorf("%+v, the leader heard %q, want %q", got, leader.heard, want)
+	if want := `DELETE members/000000000000000a "17"`; got.status != exitNotFound || strings.Join(leader.requests, "\n") != want {
+		t.Errorf("%+v, the leader heard %q, want %q", got, leader.requests, want)
 	}
 }
 
-func TestANodeThatIsSilentKeepsNobodyFromTheLeader(t *testing.T) {
+func TestMembersFindsLeaderDespiteUnresponsiveNode(t *testing.T) {
 	silent, err := net.Listen("tcp", "127.0.0.1:0") // it accepts and never answers
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer silent.Close()
-	leader := &opsNode{status: leaderStatus(), answer: done}
+	leader := &opsNode{status: leaderStatus(), answer: acceptChange}
 	for _, command := range []string{"list", "remove cfg-0 --yes"} {
 		args := strings.Fields(command + " --timeout 30s --ops http://" + silent.Addr().String() + ",NODE-0")
 		if got := runMembers(t, []*opsNode{leader}, args...); got.status != exitOK {
-			t.Errorf("%s: %+v", command, got)
+			t.Errorf("%s: got %+v, want success", command, got)
 		}
 	}
 }

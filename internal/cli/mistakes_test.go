@@ -9,7 +9,7 @@ import (
 )
 
 func TestUndoOfALargeDeleteWorks(t *testing.T) {
-	g := newGuarded(t)
+	g := newAPIFixture(t)
 	value := strings.Repeat("x", 2_000_000)
 	for n := range 5 {
 		g.want(fmt.Sprintf("put pay app/%d - --type text/x", n), value, 0, "")
@@ -23,14 +23,14 @@ func TestUndoOfALargeDeleteWorks(t *testing.T) {
 }
 
 func TestUndoWithoutTheRollbackRight(t *testing.T) {
-	g := newGuarded(t)
+	g := newAPIFixture(t)
 	g.want("put pay app/a --value 1", "", 0, "")
 	g.want("access set pay -", "mode: enforced\nrules: [{who: [token:app], may: [read, write], keys: [app/]}]", 0, "")
 	g.want("delete pay --prefix app/ --yes"+asApp, "", 0, "undo this with: conclave export pay")
 }
 
 func TestArgumentThatStartsWithADash(t *testing.T) {
-	g := newGuarded(t)
+	g := newAPIFixture(t)
 	g.want("put pay -k -1", "", exitUsage, "unknown flag -k")
 	g.want("put pay k -1.5", "", exitUsage, "use --value -1.5")
 	g.want("put --value -1.5 -- pay -k", "", 0, "")
@@ -43,13 +43,13 @@ func TestProxyBodyLimitIsNamed(t *testing.T) {
 		http.Error(w, "<html>", http.StatusRequestEntityTooLarge)
 	}, "", "put", "pay", "k", "--value", "v")
 	if got.status != exitFailure || !strings.Contains(got.err, "client_max_body_size") || strings.Contains(got.err, "client port") {
-		t.Errorf("%+v", got)
+		t.Errorf("got %+v, want a failure that names client_max_body_size, and not the client port", got)
 	}
 }
 
 func TestPrefixThatIsAKeyWarnsOfSiblings(t *testing.T) {
 	const warning = `also matches "db/url_replica"`
-	g := newGuarded(t)
+	g := newAPIFixture(t)
 	g.want("settings set --feature-level 4", "", 0, "")
 	g.save("schema", "{}")
 	at := strings.TrimSpace(g.want("put pay db/url --value 1 --type application/json", "", 0, "").out)
@@ -66,7 +66,7 @@ func TestPrefixThatIsAKeyWarnsOfSiblings(t *testing.T) {
 }
 
 func TestTxnKeepsMediaTypes(t *testing.T) {
-	g := newGuarded(t)
+	g := newAPIFixture(t)
 	g.want("put pay a --value 1 --type application/json", "", 0, "")
 	g.want("put pay b --value 1 --type application/json", "", 0, "")
 	const txn = `{"then":[{"op":"put","key":"a","text":"2"},{"op":"put","key":"b","text":"2","type":"text/plain"},{"op":"put","key":"c","text":"2"}]}`
@@ -79,7 +79,7 @@ func TestTxnKeepsMediaTypes(t *testing.T) {
 }
 
 func TestAccessSetWithoutANamespaceGuardsTheStore(t *testing.T) {
-	g := newGuarded(t)
+	g := newAPIFixture(t)
 	g.save("pay.yaml", "mode: enforced")
 	if screen := g.onTerminal("access set pay.yaml", "n\n"); !strings.Contains(screen, "in the whole store. Continue?") {
 		t.Errorf("no question in %q", screen)
@@ -92,7 +92,7 @@ func TestAccessSetWithoutANamespaceGuardsTheStore(t *testing.T) {
 }
 
 func TestEndpointWithAPath(t *testing.T) {
-	g := newGuarded(t)
+	g := newAPIFixture(t)
 	ingress := httptest.NewServer(http.StripPrefix("/conclave", g.server.Config.Handler))
 	defer ingress.Close()
 	g.env["CONCLAVE_ENDPOINT"] = ingress.URL + "/conclave/"
@@ -105,11 +105,11 @@ func TestEndpointWithAPath(t *testing.T) {
 }
 
 func TestImportOfLinesSkipsFolderMarkers(t *testing.T) {
-	newGuarded(t).want("import pay -", `{"key":"a/","text":""}`+"\n"+`{"key":"a/b","text":"1"}`, 0, `skipped a folder marker: "a/"`)
+	newAPIFixture(t).want("import pay -", `{"key":"a/","text":""}`+"\n"+`{"key":"a/b","text":"1"}`, 0, `skipped a folder marker: "a/"`)
 }
 
 func TestLargeManifestsNeedServerSideApply(t *testing.T) {
-	g := newGuarded(t)
+	g := newAPIFixture(t)
 	for size, warns := range map[int]bool{255 << 10: false, 256 << 10: true} {
 		g.want("put pay app/a -", strings.Repeat("x", size), 0, "")
 		for _, format := range []string{"configmap", "configset --raftcluster cfg"} {
@@ -121,7 +121,7 @@ func TestLargeManifestsNeedServerSideApply(t *testing.T) {
 }
 
 func TestWritesPrintTheNodesWarningOnce(t *testing.T) {
-	g := newGuarded(t)
+	g := newAPIFixture(t)
 	owner := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.Method != http.MethodGet {
 			w.Header().Set("Conclave-Warning", "a ConfigSet owns the key")
@@ -135,13 +135,13 @@ func TestWritesPrintTheNodesWarningOnce(t *testing.T) {
 		{"txn pay -", `{"then":[{"op":"delete","key":"k"}]}`}, {"import pay -", "A=1\nB=2"}, {"rollback pay --to 3 --yes", ""},
 	} {
 		if got := g.want(step[0], step[1], 0, ""); strings.Count(got.err, "warning: a ConfigSet owns the key\n") != 1 {
-			t.Errorf("%s: %q", step[0], got.err)
+			t.Errorf("%s printed %q, want the node's warning once", step[0], got.err)
 		}
 	}
 }
 
 func TestAMessageFlagPointsToReason(t *testing.T) {
-	g := newGuarded(t)
+	g := newAPIFixture(t)
 	g.want("put pay db --value 1 --message why", "", exitUsage, "use --reason")
 	g.want("put pay db --value 1 -m why", "", exitUsage, "use --reason")
 	g.want("get pay db --message why", "", exitUsage, "unknown flag: --message")

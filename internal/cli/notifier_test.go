@@ -40,7 +40,7 @@ func TestAWebhookGetsTheCredentialsOfItsURL(t *testing.T) {
 	}
 }
 
-func TestAWebhooksRefusalHasItsReasonAndNoSecret(t *testing.T) {
+func TestWebhookErrorHasReasonAndNoSecret(t *testing.T) {
 	for _, c := range []struct {
 		status     int
 		body, want string
@@ -77,11 +77,11 @@ func TestRetryAfterHasSecondsOrADate(t *testing.T) {
 		w.WriteHeader(http.StatusTooManyRequests)
 	})
 	if refusal, ok := errors.AsType[*webhookError](err); !ok || refusal.retryAfter != 30*time.Second {
-		t.Errorf("got %#v", err)
+		t.Errorf("got %#v, want a webhookError with retryAfter 30s", err)
 	}
 }
 
-// cancelOn keeps what is written to it, and calls cancel once that contains a text.
+// cancelOn records its input, and calls cancel once the input contains a given text.
 type cancelOn struct {
 	said   strings.Builder
 	text   string
@@ -97,7 +97,7 @@ func (c *cancelOn) Write(data []byte) (int, error) {
 }
 
 // followUntil runs a command until it says a text on standard error.
-func (g *guarded) followUntil(line, text string) {
+func (g *apiFixture) followUntil(line, text string) {
 	g.t.Helper()
 	ctx, cancel := context.WithTimeout(g.t.Context(), time.Minute)
 	defer cancel()
@@ -108,7 +108,7 @@ func (g *guarded) followUntil(line, text string) {
 	}
 }
 
-func TestAFollowerWarnsOfASelectionThatMatchesNothing(t *testing.T) {
+func TestFollowWarnsOfEmptySelection(t *testing.T) {
 	g := newServing(t)
 	g.followUntil("log pya --follow --kind withdrawn", `namespace "pya" has no keys`)
 	g.followUntil("log pay --follow --prefix ap/", `prefix "ap/" matches no key`)
@@ -116,7 +116,7 @@ func TestAFollowerWarnsOfASelectionThatMatchesNothing(t *testing.T) {
 	g.followUntil("log --follow --author ci", `history has no change by "ci"`)
 }
 
-func TestAFollowerNamesItsClusterAndWaitsAsLongAsAsked(t *testing.T) {
+func TestFollowNamesClusterAndObeysRetryAfter(t *testing.T) {
 	g := newServing(t)
 	bodies := make(chan string, 2)
 	receiver := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -135,7 +135,7 @@ func TestAFollowerNamesItsClusterAndWaitsAsLongAsAsked(t *testing.T) {
 	}
 }
 
-func TestAFollowerTellsAnotherHistoryWithTheSameClusterID(t *testing.T) {
+func TestFollowDetectsReplacedStoreWithSameID(t *testing.T) {
 	for name, c := range map[string]struct {
 		members, witness string
 		replaced         bool

@@ -14,8 +14,8 @@ import (
 )
 
 // newServing returns a store whose channel live serves app/v=good.
-func newServing(t *testing.T) *guarded {
-	g := newGuarded(t)
+func newServing(t *testing.T) *apiFixture {
+	g := newAPIFixture(t)
 	for _, line := range []string{"settings set --feature-level 6", "put pay app/v --value good", "channel set pay live --prefix app/", "rollout start pay live"} {
 		g.want(line, "", 0, "")
 	}
@@ -31,7 +31,7 @@ func TestEveryWriteUnderAChannelSaysThatReadersLackIt(t *testing.T) {
 	} {
 		got := g.want(c[0], c[1], 0, "")
 		if strings.Count(got.err, "run: conclave rollout start pay live --prefix app/\n") != 1 || strings.Contains(got.out, "channel") {
-			t.Errorf("%s: %+v", c[0], got)
+			t.Errorf("%s: got %+v, want one rollout hint, on standard error only", c[0], got)
 		}
 	}
 	for _, line := range []string{"put pay other --value x", "put pay app/v --value x --dry-run", "put pay app/v --value good"} {
@@ -41,7 +41,7 @@ func TestEveryWriteUnderAChannelSaysThatReadersLackIt(t *testing.T) {
 	}
 }
 
-func TestTheWayBackWorksWhenPasted(t *testing.T) {
+func TestRollbackHintWorksWhenPasted(t *testing.T) {
 	for want, steps := range map[string][]string{
 		"rollout undo":     {"rollout start pay live --now"},
 		"rollout withdraw": {"rollout start pay live --no-wait"},
@@ -69,7 +69,7 @@ func TestTheWayBackWorksWhenPasted(t *testing.T) {
 }
 
 func TestADiffShowsEveryDifference(t *testing.T) {
-	g := newGuarded(t)
+	g := newAPIFixture(t)
 	long := func(pool int) string {
 		return fmt.Sprintf(`{%s"pool":%d,"z":1}`, strings.Repeat(`"padding":"abcdefghijklmnop",`, 20), pool)
 	}
@@ -101,7 +101,7 @@ func TestReadersAreGroupedByWhatTheyRun(t *testing.T) {
 		{"name":"d","state":"applying"}]`), "", "readers", "list", "pay")
 	want := "channel live, candidate of revision 9, accepted: 1 of 4\nchannel live, release of revision 6, accepted: 2 of 4\nlive keys, applying: 1 of 4\n"
 	if order := strings.Join(regexp.MustCompile(`(?m)^[a-d]`).FindAllString(got.out, -1), ""); got.err != want || order != "bacd" {
-		t.Errorf("got %+v", got)
+		t.Errorf("got %+v, want the groups' counts and the order b, a, c, d", got)
 	}
 }
 
@@ -118,7 +118,7 @@ func TestFollowDeliversABacklogInOrderAndNamesAGap(t *testing.T) {
 	}
 	g.eventually("the position is saved", func() bool { return strings.HasPrefix(g.load("at"), "112 ") })
 	if status := stop(); status != 0 {
-		t.Errorf("status %d", status)
+		t.Errorf("exit status = %d, want 0", status)
 	}
 	g.want("put pay n --value lost", "", 0, "")
 	g.want("purge pay --yes --force --admin", "", 0, "")
@@ -167,23 +167,23 @@ func TestFollowRetriesItsOutputs(t *testing.T) {
 	}
 }
 
-func TestAReasonMentionsNobodyAndFormsNoLink(t *testing.T) {
+func TestEscapeForChatPreventsMentionsAndLinks(t *testing.T) {
 	active := regexp.MustCompile(`[<>]|[@#~]\pL|\]\(|:/|:\pL|\.\pL|&[^alg]|&amp;\pL`)
 	for _, text := range []string{
 		"@channel @here @ann", "<!channel> <@U1> <https://a.example|click>", "[click](https://a.example) ![i](//a.example/i)", "~town-square #general",
 		"www.a.example a.example ann@a.example mailto:ann", "&lt;!here&gt; &#64;all", "http://10.0.0.1/", strings.Repeat("&", 9000),
 	} {
-		if got := chatText(text); active.MatchString(got) || len([]rune(got)) > 16383 {
+		if got := escapeForChat(text); active.MatchString(got) || len([]rune(got)) > 16383 {
 			t.Errorf("%.80q became %.200q", text, got)
 		}
 	}
-	if text := "12  2026-01-31 10:30:00Z  pay  pool is 1.5"; chatText(text) != text {
-		t.Errorf("plain text became %q", chatText(text))
+	if text := "12  2026-01-31 10:30:00Z  pay  pool is 1.5"; escapeForChat(text) != text {
+		t.Errorf("plain text became %q", escapeForChat(text))
 	}
 }
 
-func TestAContextGivesWhatNoFlagOrVariableDoes(t *testing.T) {
-	g := newGuarded(t)
+func TestContextFillsUnsetOptions(t *testing.T) {
+	g := newAPIFixture(t)
 	var tokens atomic.Int32
 	other := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		tokens.Add(int32(len(r.Header["Authorization"])))
@@ -216,7 +216,7 @@ func TestAContextGivesWhatNoFlagOrVariableDoes(t *testing.T) {
 	g.want("get pay k", "", exitUsage, `no context is named "other"`)
 }
 
-func TestTheWayBackForAConfigSetsKeysIsGit(t *testing.T) {
+func TestRollbackHintForConfigSetNamesGit(t *testing.T) {
 	node := func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Type", "application/json")
 		w.Header().Set("Conclave-Revision", "48")
@@ -232,7 +232,7 @@ func TestTheWayBackForAConfigSetsKeysIsGit(t *testing.T) {
 	}
 	for _, line := range []string{"rollout undo pay live", "rollout withdraw pay live", "put pay app/v --value x"} {
 		if got := conclave(t, node, "", words(line)...); got.status != 0 || !strings.Contains(got.err, "in git") || strings.Contains(got.err, "run: ") {
-			t.Errorf("%s: %+v", line, got)
+			t.Errorf("%s: got %+v, want success and advice that names git, not a command", line, got)
 		}
 	}
 }
@@ -252,6 +252,6 @@ func TestFollowReadsANewStoreFromItsStart(t *testing.T) {
 func TestAnEmptyLogNamesItsRangeInUTC(t *testing.T) {
 	g := newServing(t)
 	if got := g.want("log pay --from 2001-01-01T10:00:00+02:00 --to 2001-01-01T11:00:00+02:00", "", 0, ""); !strings.Contains(got.err, "from 2001-01-01 08:00:00Z to 2001-01-01 09:00:00Z") {
-		t.Errorf("got %+v", got)
+		t.Errorf("log: got %+v, want the range in UTC", got)
 	}
 }

@@ -57,9 +57,9 @@ func runPatch(ctx context.Context, env *command.Env, opts *patchOptions) error {
 		return err
 	}
 	opts.IfRevision, opts.IfExists = opts.ifMatch.Revision, opts.ifMatch.Exists
-	// A patch gets no generated key. Nodes refuse one with '*'. With a revision the
-	// condition already stops a late copy, and a key would turn the 412 for a
-	// pruned revision into an unknown outcome.
+	// A patch gets no generated idempotency key. With --if-match '*', nodes refuse such a key. With a revision,
+	// the condition already rejects a delayed duplicate, and a key would turn the 412 for a pruned revision into
+	// an unknown outcome.
 	return env.Write(ctx, func(w command.Conn) (uint64, error) {
 		patch, err := textfile.DecodeJSON(in.Name, in.Data)
 		if err != nil {

@@ -7,15 +7,15 @@ import (
 )
 
 // wantSilence runs a command that must succeed without a warning.
-func (g *guarded) wantSilence(line, in string) {
+func (g *apiFixture) wantSilence(line, in string) {
 	g.t.Helper()
 	if got := g.want(line, in, 0, ""); strings.Contains(got.err, "warning") {
-		g.t.Errorf("%s: %s", line, got.err)
+		g.t.Errorf("%s printed %q, want no warning", line, got.err)
 	}
 }
 
 func TestValidFilesPassEveryStrictCheck(t *testing.T) {
-	g := newGuarded(t)
+	g := newAPIFixture(t)
 	g.check(os.Mkdir("dir", 0o700))
 	for name, text := range map[string]string{
 		"tags.yaml":        "rules: !include rules.yaml\nlimit: .inf\n",
@@ -36,7 +36,7 @@ func TestValidFilesPassEveryStrictCheck(t *testing.T) {
 }
 
 func TestSkipSyntaxExemptsOnlyTheFilesThatMatch(t *testing.T) {
-	g := newGuarded(t)
+	g := newAPIFixture(t)
 	g.check(os.MkdirAll("dir/web/templates", 0o700))
 	g.save("dir/web/templates/a.yaml", "a:\n{{- range .b }}\n")
 	for _, line := range []string{"check pay dir", "import pay dir --strict --dry-run", "import pay dir --strict"} {
@@ -51,7 +51,7 @@ func TestSkipSyntaxExemptsOnlyTheFilesThatMatch(t *testing.T) {
 }
 
 func TestAnEmptiedFileIsNamedToWritersAndReaders(t *testing.T) {
-	g := newGuarded(t)
+	g := newAPIFixture(t)
 	g.check(os.MkdirAll("dir/prod", 0o700))
 	g.save("dir/prod/a.yaml", "")
 	g.wantSilence("put pay base/a.yaml - --type application/yaml", "db: dev")
@@ -76,7 +76,7 @@ func TestAnEmptiedFileIsNamedToWritersAndReaders(t *testing.T) {
 }
 
 func TestAMissingLayerIsNamedOnce(t *testing.T) {
-	g := newGuarded(t)
+	g := newAPIFixture(t)
 	g.wantSilence("put pay base/a.json -", "{}")
 	for flags, want := range map[string]string{
 		"--prefix base/ --overlay typo/":                   `overlay "typo/" matches no key`,
@@ -88,14 +88,14 @@ func TestAMissingLayerIsNamedOnce(t *testing.T) {
 		// With --explain, the command derives nothing, so the warning is the node's.
 		for _, explain := range []string{"", " --explain"} {
 			if got := g.want("render pay "+flags+explain, "", 0, want); strings.Count(got.err, "warning:") != 1 {
-				t.Errorf("%s%s: %s", flags, explain, got.err)
+				t.Errorf("render %s%s printed %q, want one warning", flags, explain, got.err)
 			}
 		}
 	}
 }
 
-func TestAWriteThatSpoilsAFileSaysSo(t *testing.T) {
-	g := newGuarded(t)
+func TestWriteWarnsOfBrokenFile(t *testing.T) {
+	g := newAPIFixture(t)
 	const encrypted = `{"a":"ENC[AES256_GCM,data:AA]","sops":{"mac":"ENC[AES256_GCM,data:BB]"}}`
 	g.wantSilence("put pay a.toml - --strict", encrypted)
 	g.wantSilence("put pay a.json - --type application/json --strict", encrypted)

@@ -7,7 +7,7 @@ import (
 )
 
 func TestProtectKeepsEditsAndFindsDrift(t *testing.T) {
-	g := &guarded{t: t}
+	g := &apiFixture{t: t}
 	chart := g.load("protect/testdata/chart/templates/all.yaml")
 	t.Chdir(t.TempDir())
 	const generate, check = "protect --raftcluster platform/cfg --name shop --out out -n pay", "protect --check out"
@@ -45,14 +45,14 @@ func TestProtectKeepsEditsAndFindsDrift(t *testing.T) {
 }
 
 // protectFixture returns the test chart's manifests, and changes to an empty directory.
-func protectFixture(t *testing.T) (*guarded, string) {
-	g := &guarded{t: t}
+func protectFixture(t *testing.T) (*apiFixture, string) {
+	g := &apiFixture{t: t}
 	chart := g.load("protect/testdata/chart/templates/all.yaml")
 	t.Chdir(t.TempDir())
 	return g, chart
 }
 
-func (g *guarded) wantInFile(path, want string) {
+func (g *apiFixture) wantInFile(path, want string) {
 	g.t.Helper()
 	if got := g.load(path); !strings.Contains(got, want) {
 		g.t.Errorf("%s: got:\n%s\nwant %q in it", path, got, want)

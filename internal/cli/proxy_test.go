@@ -14,7 +14,7 @@ import (
 
 // Envoy removes the ETag of every reply that it compresses.
 func TestRevokeAndAgentBehindACompressingProxy(t *testing.T) {
-	g := newGuarded(t)
+	g := newAPIFixture(t)
 	var renders, waits, verdicts atomic.Int32
 	envoy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Query().Has("wait") {
@@ -63,7 +63,7 @@ func TestRevokeAndAgentBehindACompressingProxy(t *testing.T) {
 
 func TestARedirectNamesItsTarget(t *testing.T) {
 	tier.Long(t)
-	g := newGuarded(t)
+	g := newAPIFixture(t)
 	ingress := httptest.NewServer(http.RedirectHandler("https://cfg.example/path?state=secret", http.StatusPermanentRedirect))
 	t.Cleanup(ingress.Close)
 	g.env["CONCLAVE_ENDPOINT"], g.env["CONCLAVE_OPS"] = ingress.URL, ingress.URL

@@ -39,8 +39,8 @@ func interceptFirst(t *testing.T, node, method string, handle func(w http.Respon
 // nodeWithKeys returns a node with the keys K000, K001, ... in namespace pay.
 func nodeWithKeys(t *testing.T, count int) string {
 	t.Helper()
-	url := node(t)
-	c := connected(t, url)
+	url := startNode(t)
+	c := newTestClient(t, url)
 	for n := range count {
 		if _, err := c.Put(t.Context(), "pay", fmt.Sprintf("K%03d", n), nil, client.PutOptions{}); err != nil {
 			t.Fatal(err)
@@ -51,12 +51,12 @@ func nodeWithKeys(t *testing.T, count int) string {
 
 func wantKeys(t *testing.T, url, want string) {
 	t.Helper()
-	if got := strings.Join(strings.Fields(called(t.Context(), url, "", "list", "pay", "--names").out), " "); got != want {
+	if got := strings.Join(strings.Fields(runCommand(t.Context(), url, "", "list", "pay", "--names").out), " "); got != want {
 		t.Errorf("the store has the keys %q, want %q", got, want)
 	}
 }
 
-func TestPruneSparesConcurrentWrites(t *testing.T) {
+func TestPruneKeepsConcurrentWrites(t *testing.T) {
 	for _, c := range []struct {
 		command, before, theirs, left string
 		status                        int
@@ -71,10 +71,10 @@ func TestPruneSparesConcurrentWrites(t *testing.T) {
 		t.Run(c.command+" "+c.theirs, func(t *testing.T) {
 			url := nodeWithKeys(t, 2)
 			proxy := interceptFirst(t, url, c.before, func(w http.ResponseWriter, forward func(http.ResponseWriter)) {
-				called(t.Context(), url, "", "put", "pay", c.theirs, "--value", "theirs")
+				runCommand(t.Context(), url, "", "put", "pay", c.theirs, "--value", "theirs")
 				forward(w)
 			})
-			got := called(t.Context(), proxy, "A=1", strings.Fields(c.command)...)
+			got := runCommand(t.Context(), proxy, "A=1", strings.Fields(c.command)...)
 			if got.status != c.status || c.status != exitOK && !strings.Contains(got.err, c.theirs) {
 				t.Errorf("got %+v, want status %d and the name of a changed key", got, c.status)
 			}
@@ -85,15 +85,15 @@ func TestPruneSparesConcurrentWrites(t *testing.T) {
 
 func TestPruneSurvivesALostResponse(t *testing.T) {
 	url := nodeWithKeys(t, command.TxnKeysMax+2)
-	if got := called(t.Context(), url, "A=1", "import", "pay", "-", "--format=dotenv", "--prune", "--atomic"); !strings.Contains(got.err, "without --atomic") {
+	if got := runCommand(t.Context(), url, "A=1", "import", "pay", "-", "--format=dotenv", "--prune", "--atomic"); !strings.Contains(got.err, "without --atomic") {
 		t.Errorf("got %+v, want a refusal", got)
 	}
 	proxy := interceptFirst(t, url, "POST", func(_ http.ResponseWriter, forward func(http.ResponseWriter)) {
 		forward(httptest.NewRecorder())
-		called(t.Context(), url, "", "put", "pay", "K000", "--value", "recreated")
+		runCommand(t.Context(), url, "", "put", "pay", "K000", "--value", "recreated")
 		panic(http.ErrAbortHandler)
 	})
-	got := called(t.Context(), proxy, "A=1", "import", "pay", "-", "--format=dotenv", "--prune", "-o", "json")
+	got := runCommand(t.Context(), proxy, "A=1", "import", "pay", "-", "--format=dotenv", "--prune", "-o", "json")
 	if want := `{"created":1,"changed":0,"same":0,"deleted":130,"revision":134}` + "\n"; got.status != exitOK || got.out != want {
 		t.Errorf("got %+v, want %s", got, want)
 	}
@@ -104,7 +104,7 @@ func TestExportAndPruneObeyTheTimeout(t *testing.T) {
 	for _, command := range []string{"export pay", "delete pay --prefix a/ --yes", "import pay - --format dotenv --prune"} {
 		hang := func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() }
 		server := httptest.NewServer(http.HandlerFunc(hang))
-		got := called(t.Context(), server.URL, "A=1", strings.Fields(command+" --timeout 20ms")...)
+		got := runCommand(t.Context(), server.URL, "A=1", strings.Fields(command+" --timeout 20ms")...)
 		server.Close()
 		if got.status != exitFailure || !strings.Contains(got.err, "within 20ms; wait longer with --timeout") {
 			t.Errorf("%s: got %+v, want a timeout", command, got)
@@ -114,18 +114,18 @@ func TestExportAndPruneObeyTheTimeout(t *testing.T) {
 
 func TestPrunePrintsAnUndoThatAShellCanRun(t *testing.T) {
 	const prefix = "it's $HOME; */"
-	url := node(t)
+	url := startNode(t)
 	succeed(t, url, "A=1\nB=2", "import", "pay", "-", "--prefix", prefix)
-	before := held(t, connected(t, url), "pay")
+	before := storedLines(t, newTestClient(t, url), "pay")
 	for _, command := range []string{"delete pay --yes", "import pay - --format dotenv --prune", "import pay - --format dotenv --prune --atomic"} {
-		got := called(t.Context(), url, "A=9\nC=3", append(words(command), "--prefix", prefix, "--endpoint", url)...)
+		got := runCommand(t.Context(), url, "A=9\nC=3", append(words(command), "--prefix", prefix, "--endpoint", url)...)
 		_, undo, _ := strings.Cut(got.err, "To undo, run: conclave ")
 		args, err := exec.CommandContext(t.Context(), "sh", "-c", `printf '%s\n' `+undo).Output()
 		if err != nil || !strings.Contains(undo, url) {
 			t.Fatalf("%s: got %+v, %v", command, got, err)
 		}
 		succeed(t, url, "", strings.Split(string(args)+"--yes", "\n")...)
-		if after := held(t, connected(t, url), "pay"); !slices.Equal(after, before) {
+		if after := storedLines(t, newTestClient(t, url), "pay"); !slices.Equal(after, before) {
 			t.Errorf("%s: the undo left %q, want %q", command, after, before)
 		}
 	}

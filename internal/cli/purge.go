@@ -15,10 +15,11 @@ import (
 )
 
 const (
-	// purgePoll is the pause between two questions about the members' disks.
-	purgePoll = 250 * time.Millisecond
-	// downAfter is how many questions in a row a member must miss before the wait ends without it.
-	downAfter = 3
+	// purgePollInterval is the time between two requests for the state of the members' disks.
+	purgePollInterval = 250 * time.Millisecond
+	// unreachablePollsMax is the number of consecutive polls with an unreachable member after which the command
+	// stops waiting for unreachable members.
+	unreachablePollsMax = 3
 )
 
 type purgeOptions struct {
@@ -31,12 +32,12 @@ func purgeCommand(env *command.Env) *cobra.Command {
 	var opts purgeOptions
 	cmd := &cobra.Command{
 		Use:   "purge NAMESPACE",
-		Short: "Remove all past values of a namespace for good",
+		Short: "Permanently remove all past values of a namespace",
 		Long: `Remove the past values and reasons of all keys in a namespace, also from every member's
 disk. Current values, releases and earlier backups stay, so overwrite a leaked value
 first. The command names what stays. If you delete any of that, purge again.
 
-It needs the right access. The exit status is 0 only if every member has rewritten its
+It needs the access permission. The exit status is 0 only if every member has rewritten its
 disk. --timeout applies to each request.`,
 		Example: `  conclave purge pay --key secrets/db --admin
   conclave purge pay --status --admin`,
@@ -88,8 +89,8 @@ func runPurge(ctx context.Context, env *command.Env, opts *purgeOptions) error {
 	if slices.ContainsFunc(status.Members, func(d client.PurgedDisk) bool { return d.State == client.DiskOutdated }) {
 		env.Advise = func(error) string { return "Purge again: {command} " + arguments }
 	}
-	if err := nameRemains(ctx, env, c, opts.namespace); err != nil {
-		return fmt.Errorf("what the purge left is unknown: %w", err)
+	if err := reportRetainedData(ctx, env, c, opts.namespace); err != nil {
+		return fmt.Errorf("can't list the data that the purge kept: %w", err)
 	}
 	if err := env.Show(status, func() error {
 		return command.ShowTable(env, "MEMBER\tDISK", status.Members, func(d client.PurgedDisk) string { return d.Name + "\t" + string(d.State) })
@@ -99,7 +100,7 @@ func runPurge(ctx context.Context, env *command.Env, opts *purgeOptions) error {
 	return unfinishedPurge(status)
 }
 
-// purge checks the releases, asks and purges.
+// purge checks the releases, asks for confirmation, and purges the namespace.
 func purge(ctx context.Context, env *command.Env, c *client.Client, opts *purgeOptions) error {
 	if err := checkReleases(ctx, env, c, opts); err != nil {
 		return fmt.Errorf("nothing was purged: %w", err)
@@ -109,9 +110,9 @@ func purge(ctx context.Context, env *command.Env, c *client.Client, opts *purgeO
 			return err
 		}
 	}
-	writing, cancel := context.WithTimeout(ctx, env.Timeout)
+	writeCtx, cancel := context.WithTimeout(ctx, env.Timeout)
 	defer cancel()
-	result, err := c.Purge(writing, opts.namespace)
+	result, err := c.Purge(writeCtx, opts.namespace)
 	if failure := (*client.Error)(nil); errors.As(err, &failure) && failure.Outcome == client.Unknown {
 		env.Advise = func(error) string { return "Run {command} again. A second purge does no harm." }
 	}
@@ -122,38 +123,39 @@ func purge(ctx context.Context, env *command.Env, c *client.Client, opts *purgeO
 	if opts.key == "" {
 		return nil
 	}
-	// Somebody may have made a release during the confirmation.
+	// Check again, because a release may have been created during the confirmation.
 	return refuseOlderVersions(ctx, env, c, opts)
 }
 
-// awaitDisks returns the status once waiting can't improve it, or --wait has passed.
+// awaitDisks polls the purge status until no member is still rewriting its disk, or --wait has passed.
+// Unreachable members get unreachablePollsMax polls to respond.
 func awaitDisks(ctx context.Context, env *command.Env, c *client.Client, opts *purgeOptions) (*client.PurgeStatus, error) {
 	for end, missed := time.Now().Add(opts.wait), 0; ; {
-		asking, cancel := context.WithTimeout(ctx, env.Timeout)
-		status, err := c.PurgeStatus(asking, opts.namespace)
+		requestCtx, cancel := context.WithTimeout(ctx, env.Timeout)
+		status, err := c.PurgeStatus(requestCtx, opts.namespace)
 		cancel()
 		if err != nil {
 			return nil, err
 		}
-		some := func(state client.DiskState) bool {
+		anyDiskIs := func(state client.DiskState) bool {
 			return slices.ContainsFunc(status.Members, func(d client.PurgedDisk) bool { return d.State == state })
 		}
 		missed++
-		if !some(client.DiskUnreachable) {
+		if !anyDiskIs(client.DiskUnreachable) {
 			missed = 0
 		}
-		if !some(client.DiskRewriting) && (missed == 0 || missed >= downAfter) || !time.Now().Before(end) {
+		if !anyDiskIs(client.DiskRewriting) && (missed == 0 || missed >= unreachablePollsMax) || !time.Now().Before(end) {
 			return status, nil
 		}
 		select {
-		case <-time.After(purgePoll):
+		case <-time.After(purgePollInterval):
 		case <-ctx.Done():
 			return nil, ctx.Err()
 		}
 	}
 }
 
-// unfinishedPurge names each member whose disk may hold purged values.
+// unfinishedPurge returns an error that names each member whose disk may still hold purged values.
 func unfinishedPurge(status *client.PurgeStatus) error {
 	reasons := []string{"purged values may still be on disk"}
 	for _, d := range status.Members {

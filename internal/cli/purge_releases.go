@@ -12,7 +12,8 @@ import (
 	"github.com/conclave-dev/conclave/pkg/client"
 )
 
-// checkReleases says what a purge would leave. With --key, an older version in a release is an error.
+// checkReleases reports the values that would survive a purge. With --key, it fails if a release holds an older
+// version of the key or, without --force, if the key is unknown.
 func checkReleases(ctx context.Context, env *command.Env, c *client.Client, opts *purgeOptions) error {
 	if opts.key == "" {
 		return checkNamespace(ctx, env, c, opts)
@@ -20,9 +21,9 @@ func checkReleases(ctx context.Context, env *command.Env, c *client.Client, opts
 	if err := refuseOlderVersions(ctx, env, c, opts); err != nil {
 		return err
 	}
-	reading, cancel := context.WithTimeout(ctx, env.Timeout)
+	readCtx, cancel := context.WithTimeout(ctx, env.Timeout)
 	defer cancel()
-	for version, err := range c.History(reading, opts.namespace, opts.key, client.ReadOptions{}) {
+	for version, err := range c.History(readCtx, opts.namespace, opts.key, client.ReadOptions{}) {
 		if errors.Is(err, client.ErrNotFound) {
 			break
 		}
@@ -37,8 +38,9 @@ func checkReleases(ctx context.Context, env *command.Env, c *client.Client, opts
 	return fmt.Errorf("%s has no key %q, now, in its history or in a release; check the spelling, or add --force", opts.namespace, opts.key)
 }
 
-// checkNamespace warns before the confirmation. The disks can still hold the pruned history
-// of an unused namespace, so that is an error only if nobody confirms.
+// checkNamespace warns, before the confirmation, of releases with past values and of a namespace without keys or
+// history. Such a namespace may be a typo, but the disks can still hold its pruned history. So it is an error
+// only if --yes skips the confirmation.
 func checkNamespace(ctx context.Context, env *command.Env, c *client.Client, opts *purgeOptions) error {
 	if !opts.yes {
 		if err := warnOfReleases(ctx, env, c, opts.namespace); err != nil {
@@ -47,7 +49,7 @@ func checkNamespace(ctx context.Context, env *command.Env, c *client.Client, opt
 	}
 	ctx, cancel := context.WithTimeout(ctx, env.Timeout)
 	defer cancel()
-	// The purge itself reports a node that can't answer.
+	// Errors are ignored here, because the purge itself reports an unavailable node.
 	if usage, err := c.NamespaceUsage(ctx, opts.namespace, client.ReadOptions{}); err == nil && usage.Bytes == 0 && !opts.force {
 		if share, err := c.HistoryShare(ctx, opts.namespace, client.ReadOptions{}); err == nil && share.Bytes == 0 {
 			if opts.yes {
@@ -63,7 +65,7 @@ func checkNamespace(ctx context.Context, env *command.Env, c *client.Client, opt
 func warnOfReleases(ctx context.Context, env *command.Env, c *client.Client, namespace string) error {
 	names, err := olderReleases(ctx, env, c, &purgeOptions{namespace: namespace})
 	if command.Denied(err) {
-		env.Warnf("releases keep their values, and you may not read those of %s", namespace)
+		env.Warnf("releases keep their values, and you may not read the releases of %s", namespace)
 		return nil
 	}
 	if len(names) > 0 {
@@ -72,8 +74,8 @@ func warnOfReleases(ctx context.Context, env *command.Env, c *client.Client, nam
 	return err
 }
 
-// nameRemains names every place in the store that keeps text of a namespace through a purge.
-func nameRemains(ctx context.Context, env *command.Env, c *client.Client, namespace string) error {
+// reportRetainedData lists every part of the store that keeps a namespace's text after a purge.
+func reportRetainedData(ctx context.Context, env *command.Env, c *client.Client, namespace string) error {
 	env.Notef("a purge keeps the current keys, releases, channels, schemas and access rules, with their authors, " +
 		"and the idempotency keys of recent writes")
 	if err := warnOfReleases(ctx, env, c, namespace); err != nil {
@@ -83,7 +85,7 @@ func nameRemains(ctx context.Context, env *command.Env, c *client.Client, namesp
 	defer cancel()
 	channels, err := c.Channels(ctx, namespace, client.ChannelOptions{})
 	if command.Denied(err) {
-		env.Warnf("channels keep the records of their last rollouts, and you may not read those of %s", namespace)
+		env.Warnf("channels keep the records of their last rollouts, and you may not read the channels of %s", namespace)
 		return nil
 	}
 	for _, ch := range channels {
@@ -127,17 +129,18 @@ func refuseOlderVersions(ctx context.Context, env *command.Env, c *client.Client
 	return fmt.Errorf("these releases hold an older version of %q: %s", opts.key, strings.Join(names, ", "))
 }
 
-// olderReleases names the releases with a value that isn't current: of --key, or of any key.
+// olderReleases returns the names of the releases that hold an outdated value of --key or, without that flag, of
+// any key.
 func olderReleases(ctx context.Context, env *command.Env, c *client.Client, opts *purgeOptions) (names []string, err error) {
-	listing, cancel := context.WithTimeout(ctx, env.Timeout)
+	listCtx, cancel := context.WithTimeout(ctx, env.Timeout)
 	defer cancel()
-	releases, err := c.Releases(listing, opts.namespace, client.ReleaseOptions{})
+	releases, err := c.Releases(listCtx, opts.namespace, client.ReleaseOptions{})
 	if err != nil {
 		return nil, err
 	}
 	if slices.ContainsFunc(releases, func(r client.Release) bool { return r.Layers != "" }) {
 		// A caller who may read only some layers gets a partial list. This read refuses that caller.
-		if _, err := c.NamespaceUsage(listing, opts.namespace, client.ReadOptions{}); err != nil {
+		if _, err := c.NamespaceUsage(listCtx, opts.namespace, client.ReadOptions{}); err != nil {
 			return nil, err
 		}
 	}
@@ -156,6 +159,8 @@ func olderReleases(ctx context.Context, env *command.Env, c *client.Client, opts
 	return names, nil
 }
 
+// holdsOlder reports whether the release in o has a key that has since changed or been deleted. With --key, only
+// that key counts.
 func holdsOlder(
 	ctx context.Context, env *command.Env, c *client.Client, opts *purgeOptions, o client.DiffOptions,
 ) (bool, error) {
@@ -168,7 +173,8 @@ func holdsOlder(
 	ctx, cancel := context.WithTimeout(ctx, env.Timeout)
 	defer cancel()
 	for d, err := range c.Diff(ctx, opts.namespace, o) {
-		if err != nil || opts.key != "" && d.Key != opts.key { // The key sorts before the others under it.
+		// The key sorts before longer keys that start with it.
+		if err != nil || opts.key != "" && d.Key != opts.key {
 			return false, err
 		}
 		if d.Before != nil {

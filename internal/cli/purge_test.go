@@ -6,8 +6,8 @@ import (
 	"testing"
 )
 
-func TestAPurgeVouchesOnlyForItsOwnNamespace(t *testing.T) {
-	g := newGuarded(t)
+func TestPurgeStatusCoversOnlyItsNamespace(t *testing.T) {
+	g := newAPIFixture(t)
 	g.want("settings set --feature-level 5", "", 0, "")
 	for _, line := range []string{"put pay db --value hunter2", "put shop db --value hunter2", "put pay db --value rotated"} {
 		g.want(line, "", 0, "")
@@ -21,7 +21,7 @@ func TestAPurgeVouchesOnlyForItsOwnNamespace(t *testing.T) {
 }
 
 func TestAPurgeNamesWhatWouldKeepTheLeakedValue(t *testing.T) {
-	g := newGuarded(t)
+	g := newAPIFixture(t)
 	g.want("purge pay --admin", "y\n", 1, "level 5")
 	g.want("settings set --feature-level 5", "", 0, "")
 	g.want("purge pay --admin --status", "", 1, "never purged")
@@ -59,7 +59,7 @@ func TestAPurgeNamesWhatWouldKeepTheLeakedValue(t *testing.T) {
 }
 
 func TestAPurgesStatusFailsAfterALaterRemoval(t *testing.T) {
-	g := newGuarded(t)
+	g := newAPIFixture(t)
 	g.save("schema", "{}")
 	for _, line := range []string{"settings set --feature-level 5", "put pay db --value hunter2", "release create pay v1", "put pay db --value rotated",
 		"schema set pay app/ schema", "channel set pay live", "put shop db --value 1"} {

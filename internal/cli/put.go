@@ -134,7 +134,8 @@ func (p *putter) send(w command.Conn, o client.PutOptions) (uint64, error) {
 	return p.WithKey(&o.IdempotencyKey, put)(w)
 }
 
-// sendStrictValue refuses a value that isn't valid for the key's JSON or YAML type. The node would store it as text.
+// sendStrictValue writes --value under --strict. It refuses a value that isn't valid for the key's JSON or YAML
+// media type, because the node would store it as plain text.
 func (p *putter) sendStrictValue(w command.Conn) (uint64, error) {
 	o := p.PutOptions
 	switch entry, err := w.Get(w.Ctx, p.namespace, p.key, client.ReadOptions{}); {
@@ -152,7 +153,7 @@ func (p *putter) sendStrictValue(w command.Conn) (uint64, error) {
 	return p.send(w, o)
 }
 
-// checkRenders returns ErrStrict if the put would break a render. Its dry run has printed why.
+// checkRenders returns ErrStrict if the put would break a render. The preceding dry run has printed the reason.
 func (p *putter) checkRenders(w command.Conn, mediaType string) error {
 	put := client.Operation{Op: client.OpPut, Key: p.key, Value: p.source.Data, Type: mediaType}
 	result, err := w.Check(w.Ctx, client.Txn{Namespace: p.namespace, Then: []client.Operation{put}})

@@ -23,31 +23,31 @@ func interceptPuts(t *testing.T, node string, handle func(http.ResponseWriter, *
 }
 
 func TestPutKeepsAConcurrentChangeOfTheMediaType(t *testing.T) {
-	real := node(t)
+	real := startNode(t)
 	succeed(t, real, "", "put", "pay", "existing", "--value", "0")
 	for key, rivals := range map[string]int32{"existing": 1, "new": 1, "busy": 1000} {
 		var puts atomic.Int32
 		racing := interceptPuts(t, real, func(w http.ResponseWriter, r *http.Request, next http.Handler) {
 			if puts.Add(1) <= rivals {
-				called(t.Context(), real, "1", "put", "pay", key, "-", "--type", "application/yaml")
+				runCommand(t.Context(), real, "1", "put", "pay", key, "-", "--type", "application/yaml")
 			}
 			next.ServeHTTP(w, r)
 		})
 		succeed(t, racing, "2", "put", "pay", key, "-")
 		if got := succeed(t, real, "", "get", "pay", key, "-o", "json"); !strings.Contains(got, `"type":"application/yaml","text":"2"`) {
-			t.Errorf("%s: %s", key, got)
+			t.Errorf("get %s = %s, want the value 2 as application/yaml", key, got)
 		}
 	}
 }
 
 func TestPutFromStandardInputCanBeRepeated(t *testing.T) {
-	real := node(t)
+	real := startNode(t)
 	succeed(t, real, "", "put", "pay", "k", scratchFile(t, "k.json", "1"))
 	lossy := interceptPuts(t, real, func(w http.ResponseWriter, r *http.Request, next http.Handler) {
 		next.ServeHTTP(httptest.NewRecorder(), r)
 		refuse(504, `"code":"outcome_unknown","outcome":"unknown"`)(w, r)
 	})
-	lost := called(t.Context(), lossy, "2", "put", "pay", "k", "-", "--timeout", "1s")
+	lost := runCommand(t.Context(), lossy, "2", "put", "pay", "k", "-", "--timeout", "1s")
 	advised := regexp.MustCompile(`--idempotency-key .*`).FindString(lost.err)
 	for range 2 {
 		if got := succeed(t, real, "2", words("put pay k - "+advised)...); got != "2\n" {
@@ -61,7 +61,7 @@ func TestPutFromStandardInputCanBeRepeated(t *testing.T) {
 }
 
 func TestAStrictValueMustFitTheKeysType(t *testing.T) {
-	url := node(t)
+	url := startNode(t)
 	wantRun(t, url, "", "put pay k --type application/json --value [1]", exitOK)
 	wantRun(t, url, "", "put pay k --value [2 --strict", exitUsage)
 	wantRun(t, url, "", "get pay k --output json", exitOK, "application/json", "[1]")

@@ -68,7 +68,7 @@ func releaseListCommand(env *command.Env) *cobra.Command {
 		Example: "  conclave release list pay",
 		RunE:    command.RunE(env, runReleaseList, &opts, &opts.namespace),
 	}
-	withinFlag(env, cmd, &opts.Prefix)
+	releasePrefixFlag(env, cmd, &opts.Prefix)
 	command.ReadFlags(cmd, &opts.ReadOptions)
 	return cmd
 }
@@ -99,11 +99,11 @@ func releaseDeleteCommand(env *command.Env) *cobra.Command {
 	var opts releaseDeleteOptions
 	cmd := &cobra.Command{
 		Use: "delete NAMESPACE NAME",
-		ValidArgsFunction: func(cmd *cobra.Command, args []string, begun string) ([]cobra.Completion, cobra.ShellCompDirective) {
+		ValidArgsFunction: func(cmd *cobra.Command, args []string, toComplete string) ([]cobra.Completion, cobra.ShellCompDirective) {
 			if len(args) != 1 {
 				return nil, cobra.ShellCompDirectiveNoFileComp
 			}
-			return command.CompleteRelease(env)(cmd, args, begun)
+			return command.CompleteRelease(env)(cmd, args, toComplete)
 		},
 		Short: "Delete a release",
 		Long: `Delete a release and print the new revision. No key changes. Programs that name the
@@ -111,7 +111,7 @@ release can no longer read it.`,
 		Example: "  conclave release delete pay v41",
 		RunE:    command.RunE(env, runReleaseDelete, &opts, &opts.namespace, &opts.name),
 	}
-	withinFlag(env, cmd, &opts.Prefix)
+	releasePrefixFlag(env, cmd, &opts.Prefix)
 	command.IdempotencyFlag(cmd, &opts.IdempotencyKey)
 	return cmd
 }
@@ -122,7 +122,7 @@ func runReleaseDelete(ctx context.Context, env *command.Env, opts *releaseDelete
 	}))
 }
 
-func withinFlag(env *command.Env, cmd *cobra.Command, prefix *string) {
+func releasePrefixFlag(env *command.Env, cmd *cobra.Command, prefix *string) {
 	cmd.Flags().StringVar(prefix, "prefix", "", "only releases within this prefix; needed if your rights cover only a prefix")
 	command.CompleteFlag(cmd, "prefix", env.CompletePrefix)
 }

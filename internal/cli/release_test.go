@@ -5,7 +5,7 @@ import (
 )
 
 func TestReleasesFromMakeToDelete(t *testing.T) {
-	g := newGuarded(t)
+	g := newAPIFixture(t)
 	for _, step := range []struct {
 		line   string
 		status int

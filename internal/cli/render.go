@@ -130,7 +130,7 @@ func printDocument(ctx context.Context, env *command.Env, c *client.Client, name
 	}
 	warnIfStale(env, o.ReadOptions)
 	warnUnusedSources(env, o, document)
-	// A node of 0.2.0 doesn't warn of the variable, and no node looks into a stored file.
+	// Nodes of version 0.2.0 don't warn about such a variable, and no node inspects a stored file.
 	if name := agent.LoaderVariable(o.Format, document.Bytes); name != "" && !strings.Contains(strings.Join(document.Warnings, ""), name) {
 		env.Warnf("the variable %s controls the C library and can make it load code; conclave agent refuses it, so rename its key", name)
 	}

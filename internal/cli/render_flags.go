@@ -7,8 +7,8 @@ import (
 	"github.com/conclave-dev/conclave/pkg/client"
 )
 
-// documentFlags declares the flags with which render and agent choose a document. The command
-// must have --format. The result copies the repeatable flags into o, once they are parsed.
+// documentFlags declares the flags with which render and agent select a document. cmd must already have
+// --format. Call collect after parsing, to copy the repeatable flags into o.
 func documentFlags(env *command.Env, cmd *cobra.Command, o *client.RenderOptions, formats ...string) (collect func()) {
 	flags := cmd.Flags()
 	flags.StringVar(&o.Prefix, "prefix", "", "only keys with this prefix")

@@ -16,8 +16,8 @@ import (
 	"github.com/conclave-dev/conclave/pkg/client"
 )
 
-// conflictsNamed limits the keys in the error of a revert.
-const conflictsNamed = 10
+// namedConflictsMax limits the keys in the error of a revert.
+const namedConflictsMax = 10
 
 type revertOptions struct {
 	client.RevertOptions
@@ -36,7 +36,7 @@ func (e *revertConflictError) Error() string {
 		switch {
 		case c.Merged != nil:
 			unnamed--
-		case len(keys) < conflictsNamed:
+		case len(keys) < namedConflictsMax:
 			unnamed--
 			keys = append(keys, describeConflict(c))
 		}
@@ -118,9 +118,9 @@ func runRevert(ctx context.Context, env *command.Env, opts *revertOptions) error
 		})
 	}
 	if opts.yes && errors.Is(err, client.ErrChanged) && !errors.Is(err, client.ErrOutcomeUnknown) {
-		preview, _ = c.PreviewRevert(ctx, opts.namespace, revision) // Without a preview, the conflict stands.
+		preview, _ = c.PreviewRevert(ctx, opts.namespace, revision) // If this fails, the conflict is returned.
 	}
-	if merges(preview) {
+	if canMergeConflicts(preview) {
 		result, err = writeMerged(ctx, env, c, preview)
 	} else if preview != nil && preview.Conflicts > 0 {
 		err = &explainedConflict{preview, err}
@@ -135,7 +135,8 @@ func runRevert(ctx context.Context, env *command.Env, opts *revertOptions) error
 	return env.ShowLine(result, result.Revision)
 }
 
-// explainedConflict is the node's refusal of a revert, and why the first key doesn't merge.
+// explainedConflict wraps the node's error for a conflicting revert. It adds the first key that can't be merged,
+// and the reason.
 type explainedConflict struct {
 	preview *client.RevertPreview
 	cause   error
@@ -152,8 +153,9 @@ func (e *explainedConflict) Error() string {
 
 func (e *explainedConflict) Unwrap() error { return e.cause }
 
-// merges reports whether a preview has conflicts, all of which merge, and lists every key.
-func merges(p *client.RevertPreview) bool {
+// canMergeConflicts reports whether a preview lists every key, has conflicts, and has a merged value for each
+// conflict.
+func canMergeConflicts(p *client.RevertPreview) bool {
 	return p != nil && p.Conflicts > 0 && len(p.Changes) == p.Changed &&
 		!slices.ContainsFunc(p.Changes, func(c client.RevertChange) bool { return c.Conflict && c.Merged == nil })
 }
@@ -190,7 +192,7 @@ func previewRevert(ctx context.Context, env *command.Env, c *client.Client, opts
 	switch {
 	case err != nil:
 		return nil, err
-	case p.Conflicts > 0 && !merges(p):
+	case p.Conflicts > 0 && !canMergeConflicts(p):
 		env.Advise = func(error) string { return revertAdvice }
 		return nil, &revertConflictError{p}
 	case opts.dryRun && env.Output != command.OutputText:

@@ -118,7 +118,7 @@ func fieldsOf(t *testing.T, key string, text []byte) (fields map[string]any) {
 }
 
 func TestARevertChangesExactlyItsFieldsOrIsRefused(t *testing.T) {
-	g := newGuarded(t)
+	g := newAPIFixture(t)
 	g.want("settings set --feature-level 6", "", 0, "")
 	c, err := client.New(client.Options{Endpoints: []string{g.server.URL}})
 	g.check(err)
@@ -179,7 +179,7 @@ func TestARevertChangesExactlyItsFieldsOrIsRefused(t *testing.T) {
 }
 
 func TestARevertMergesAwkwardFilesOrNothing(t *testing.T) {
-	g := newGuarded(t)
+	g := newAPIFixture(t)
 	g.want("settings set --feature-level 6", "", 0, "")
 	for _, c := range []struct{ key, then, made, now, want string }{
 		{"latin.properties", "a=caf\xe9\nb=1\n", "a=caf\xe9\nb=2\n", "a=th\xe9\nb=2\n", "a=th\xe9\nb=1\n"},
@@ -211,7 +211,7 @@ func TestARevertMergesAwkwardFilesOrNothing(t *testing.T) {
 }
 
 func TestAMergedRevertWritesOnlyWhatItShowed(t *testing.T) {
-	g := newGuarded(t)
+	g := newAPIFixture(t)
 	g.want("settings set --feature-level 6", "", 0, "")
 	g.want("put pay a.env -", "A=1\nB=1\n", 0, "4")
 	g.want("txn pay -", `{"then":[{"op":"put","key":"a.env","text":"A=2\nB=1\n"},{"op":"put","key":"new","text":"x"}]}`, 0, "5")
@@ -227,7 +227,7 @@ func TestAMergedRevertWritesOnlyWhatItShowed(t *testing.T) {
 }
 
 func TestARefusedRevertNamesOnlyWhatDoesNotMerge(t *testing.T) {
-	g := newGuarded(t)
+	g := newAPIFixture(t)
 	g.want("settings set --feature-level 6", "", 0, "")
 	write := func(list, variables, revision string) {
 		g.want("txn pay -", fmt.Sprintf(`{"then":[{"op":"put","key":"a.env","text":%q},{"op":"put","key":"l.yaml","text":%q}]}`, variables, list), 0, revision)
@@ -239,7 +239,7 @@ func TestARefusedRevertNamesOnlyWhatDoesNotMerge(t *testing.T) {
 	g.want("revert pay 5 --dry-run", "", exitChanged, `after revision 5: "l.yaml" (revision 6: `+cause+")\n")
 	g.want("revert pay 5 --yes", "", exitChanged, `"l.yaml" doesn't merge: `+cause)
 
-	// A key that somebody repaired by hand doesn't hold up the others.
+	// A key that was already repaired by hand doesn't block the other keys.
 	g.want("put pay l.yaml -", "flags: [{host: a, n: 1}, {host: b, n: 2}]", 0, "7")
 	g.want("revert pay 5 --yes", "", 0, "8")
 	g.want("get pay a.env", "", 0, "A=1\nB=2\n")

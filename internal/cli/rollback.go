@@ -73,7 +73,7 @@ func runRollback(ctx context.Context, env *command.Env, opts *rollbackOptions) e
 	}
 	command.WarnIfRollbackCut(ctx, env, c, opts.namespace, opts.Rollback)
 	if !opts.yes || opts.dryRun {
-		if opts.From, err = confirm(ctx, env, c, opts.namespace, opts.Rollback, opts.dryRun); err != nil || opts.From == 0 {
+		if opts.From, err = confirmRollback(ctx, env, c, opts.namespace, opts.Rollback, opts.dryRun); err != nil || opts.From == 0 {
 			return err
 		}
 	}
@@ -84,40 +84,42 @@ func runRollback(ctx context.Context, env *command.Env, opts *rollbackOptions) e
 	})
 	if errors.Is(err, client.ErrChanged) {
 		env.Advise = func(error) string { return "Run {command} again to see the new diff." }
-		return nameChanged(ctx, c, opts.namespace, opts.Rollback, err)
+		return explainStalePreview(ctx, c, opts.namespace, opts.Rollback, err)
 	}
 	if err != nil {
 		return err
 	}
 	if result.Changed == 0 && env.Output == command.OutputText {
-		sayNothingDiffers(ctx, env, c, opts.namespace, opts.Rollback)
+		noteEmptyDiff(ctx, env, c, opts.namespace, opts.Rollback)
 	}
 	defer rollouts.NoteWayBack(ctx, env, c)
 	return env.ShowLine(result, result.Revision)
 }
 
-// confirm shows the preview and asks. It returns the preview's revision, or 0 if there is nothing to do.
-func confirm(ctx context.Context, env *command.Env, c *client.Client, namespace string, o client.Rollback, dryRun bool) (revision uint64, err error) {
-	revision, err = preview(ctx, env, c, namespace, o, dryRun)
+// confirmRollback prints the diff and asks for confirmation. It returns the revision that was compared, or 0 for
+// a dry run or an empty diff.
+func confirmRollback(ctx context.Context, env *command.Env, c *client.Client, namespace string, o client.Rollback, dryRun bool) (revision uint64, err error) {
+	revision, err = previewRollback(ctx, env, c, namespace, o, dryRun)
 	if err != nil || revision == 0 || dryRun {
 		return 0, err
 	}
 	return revision, env.Ask(fmt.Sprintf("Make these changes to %s?", namespace))
 }
 
-// nameChanged finds a key that changed after the preview. If it finds none, it returns refusal.
-func nameChanged(ctx context.Context, c *client.Client, namespace string, o client.Rollback, refusal error) error {
+// explainStalePreview returns an error that names a key that changed after the preview. If it finds no such key,
+// it returns cause.
+func explainStalePreview(ctx context.Context, c *client.Client, namespace string, o client.Rollback, cause error) error {
 	for d, err := range c.Diff(ctx, namespace, client.DiffOptions{Prefix: o.Prefix, From: o.From}) {
 		if err != nil {
 			break
 		}
 		return &stalePreviewError{d.Key}
 	}
-	return refusal
+	return cause
 }
 
-// preview prints a rollback's diff. It returns the revision compared, or 0 if nothing differs.
-func preview(ctx context.Context, env *command.Env, c *client.Client, namespace string, o client.Rollback, dryRun bool) (uint64, error) {
+// previewRollback prints a rollback's diff. It returns the revision compared, or 0 if nothing differs.
+func previewRollback(ctx context.Context, env *command.Env, c *client.Client, namespace string, o client.Rollback, dryRun bool) (uint64, error) {
 	ctx, cancel := context.WithTimeout(ctx, env.Timeout)
 	defer cancel()
 	revision, err := c.TryRollback(ctx, namespace, o)
@@ -126,7 +128,7 @@ func preview(ctx context.Context, env *command.Env, c *client.Client, namespace 
 	}
 	to := env.Stderr
 	if dryRun {
-		to = env.Stdout // for it is what was asked for
+		to = env.Stdout // The diff is the result of a dry run.
 	}
 	out := command.NewDiffPrinter(env, to)
 	count := 0
@@ -145,13 +147,13 @@ func preview(ctx context.Context, env *command.Env, c *client.Client, namespace 
 		}
 	}
 	if count == 0 {
-		sayNothingDiffers(ctx, env, c, namespace, o)
+		noteEmptyDiff(ctx, env, c, namespace, o)
 		return 0, nil
 	}
 	return revision, out.Flush()
 }
 
-func sayNothingDiffers(ctx context.Context, env *command.Env, c *client.Client, namespace string, o client.Rollback) {
+func noteEmptyDiff(ctx context.Context, env *command.Env, c *client.Client, namespace string, o client.Rollback) {
 	env.WarnIfEmpty(ctx, c, namespace, o.Prefix, client.ReadOptions{})
 	if o.ToRelease != "" {
 		env.Notef("nothing differs from release %s", o.ToRelease)

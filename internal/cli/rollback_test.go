@@ -10,7 +10,7 @@ import (
 	"github.com/conclave-dev/conclave/pkg/client"
 )
 
-// slowAnswer is a person who says yes after something else has happened.
+// slowAnswer is a standard input that runs a function before it answers yes.
 type slowAnswer struct {
 	meanwhile func()
 	answer    io.Reader
@@ -25,7 +25,7 @@ func (s *slowAnswer) Read(into []byte) (int, error) {
 }
 
 func TestARollbackUndoesNothingThatWasNotShown(t *testing.T) {
-	real := node(t)
+	real := startNode(t)
 	c, err := client.New(client.Options{Endpoints: []string{real}})
 	if err != nil {
 		t.Fatal(err)
@@ -55,14 +55,14 @@ func TestARollbackUndoesNothingThatWasNotShown(t *testing.T) {
 }
 
 func TestARollbackThatChangesNothingSaysSo(t *testing.T) {
-	var out, said bytes.Buffer
-	p := command.Program{Name: "conclave", Getenv: environment(node(t)), Stdin: strings.NewReader(""), Stdout: &out, Stderr: &said}
+	var out, output bytes.Buffer
+	p := command.Program{Name: "conclave", Getenv: environment(startNode(t)), Stdin: strings.NewReader(""), Stdout: &out, Stderr: &output}
 	if status := run(t.Context(), p, []string{"put", "pay", "k", "--value", "v"}); status != 0 {
-		t.Fatalf("status %d with %s", status, said.String())
+		t.Fatalf("status %d with %s", status, output.String())
 	}
 	out.Reset()
 	status := run(t.Context(), p, []string{"rollback", "misspelt", "--to", "1", "--yes"})
-	if status != 0 || out.String() != "1\n" || !strings.Contains(said.String(), "nothing differs from revision 1") {
-		t.Errorf("status %d with %q and %q, want the revision, and that nothing differs", status, out.String(), said.String())
+	if status != 0 || out.String() != "1\n" || !strings.Contains(output.String(), "nothing differs from revision 1") {
+		t.Errorf("status %d with %q and %q, want the revision, and that nothing differs", status, out.String(), output.String())
 	}
 }

@@ -10,7 +10,7 @@ import (
 	"testing"
 )
 
-// answerAfter answers yes, after something has happened while the question was open.
+// answerAfter is a standard input that calls the function while the prompt is open, and then answers yes.
 type answerAfter func()
 
 func (happen answerAfter) Read(p []byte) (int, error) {
@@ -19,7 +19,7 @@ func (happen answerAfter) Read(p []byte) (int, error) {
 }
 
 func TestATeamsNameMayHaveSpacesAndCommas(t *testing.T) {
-	g := newGuarded(t)
+	g := newAPIFixture(t)
 	g.want("settings set --feature-level 5", "", 0, "")
 	g.want("access mode pay enforced", "", 0, "")
 	for given, want := range map[string]string{
@@ -36,7 +36,7 @@ func TestATeamsNameMayHaveSpacesAndCommas(t *testing.T) {
 }
 
 func TestApproveShowsTheDiffAndCoversOnlyThat(t *testing.T) {
-	g := newGuarded(t)
+	g := newAPIFixture(t)
 	const approve, asApp = "rollout approve pay live --prefix app/", " --client-token-file app"
 	g.want("settings set --feature-level 5", "", 0, "")
 	g.want("channel set pay live --prefix app/ --approvers token:app --admin", "", 1, "needs the mode enforced")
@@ -84,8 +84,8 @@ func TestApproveShowsTheDiffAndCoversOnlyThat(t *testing.T) {
 
 // These readers ask a channel for its release, and then read the release by its name.
 func TestAReleaseThatTakesAnApprovedNameReachesNoReader(t *testing.T) {
-	for name, read := range map[string]func(*guarded, string) string{
-		"agent": func(g *guarded, flags string) string {
+	for name, read := range map[string]func(*apiFixture, string) string{
+		"agent": func(g *apiFixture, flags string) string {
 			g.save("template", `{{.pool}} {{.Files.Get "pool"}}`)
 			g.want("agent pay --prefix app/ --once --template template --to out"+flags, "", 0, "")
 			return g.load("out")
@@ -93,7 +93,7 @@ func TestAReleaseThatTakesAnApprovedNameReachesNoReader(t *testing.T) {
 		"consul": readThroughConsul,
 	} {
 		t.Run(name, func(t *testing.T) {
-			g := newGuarded(t)
+			g := newAPIFixture(t)
 			admin := func(lines ...string) {
 				for _, line := range lines {
 					g.want(line+" --admin", "", 0, "")
@@ -124,7 +124,7 @@ func TestAReleaseThatTakesAnApprovedNameReachesNoReader(t *testing.T) {
 }
 
 // readThroughConsul returns the first value that the adapter serves.
-func readThroughConsul(g *guarded, flags string) (value string) {
+func readThroughConsul(g *apiFixture, flags string) (value string) {
 	free, err := net.Listen("tcp", "127.0.0.1:0")
 	g.check(err)
 	g.check(free.Close())

@@ -37,8 +37,8 @@ func (l eagerLeader) Pass(ctx context.Context, result gate.CheckResult) error {
 
 func TestChecksPassAndWithdraw(t *testing.T) {
 	tier.Long(t)
-	g := newGuarded(t)
-	alone := newLonely()
+	g := newAPIFixture(t)
+	alone := newSoloCluster()
 	store, err := config.NewStore(alone.State, alone, config.StoreOptions{})
 	g.check(err)
 	handler, err := httpapi.New(httpapi.Options{Store: store, Cluster: alone, Rollouts: eagerLeader{store}})

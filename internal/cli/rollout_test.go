@@ -7,7 +7,7 @@ import (
 )
 
 func TestChannelsFromSetToDelete(t *testing.T) {
-	g := newGuarded(t)
+	g := newAPIFixture(t)
 	run := func(line string, status int, says string) { t.Helper(); g.want(line, "y\n", status, says) }
 	run("channel set pay live --prefix app/", 1, "needs level 5")
 	run("settings set --feature-level 5", 0, "")

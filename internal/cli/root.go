@@ -136,7 +136,8 @@ func runVersion(env *command.Env) error {
 	return env.ShowLine(map[string]string{"version": env.Version}, env.Version)
 }
 
-// checkCommonFlags warns about shared flags that have no effect on cmd.
+// checkCommonFlags runs before every command. It warns about shared flags that have no effect on cmd, and
+// applies --reason and --admin-token-file.
 func checkCommonFlags(env *command.Env, cmd *cobra.Command) error {
 	env.Cmd = cmd
 	switch {
@@ -149,7 +150,7 @@ func checkCommonFlags(env *command.Env, cmd *cobra.Command) error {
 		env.WarnIgnored("operations ports need the admin token", "client-token-file")
 	default:
 		if len(env.GivenFlags("ca", "cert", "cert-key")) > 0 {
-			_ = env.ApplyContext() // Its endpoints may need these flags. Connecting reports the error.
+			_ = env.ApplyContext() // The context's endpoints may use TLS. An error is reported on connecting.
 		}
 		command.WarnUnusedTLS(env, env.Endpoints)
 	}

@@ -6,7 +6,7 @@ import (
 )
 
 func TestAccessSensitiveAddsListsAndRemoves(t *testing.T) {
-	g := newGuarded(t)
+	g := newAPIFixture(t)
 	g.want("put pay secrets/db --value hunter2", "", 0, "")
 	g.want("access sensitive add pay secrets/", "", 1, "level 5")
 	g.want("settings set --feature-level 5", "", 0, "")
@@ -28,7 +28,7 @@ func TestAccessSensitiveAddsListsAndRemoves(t *testing.T) {
 }
 
 func TestARunningWatchHidesAPrefixThatBecomesSensitive(t *testing.T) {
-	g := newGuarded(t)
+	g := newAPIFixture(t)
 	g.want("settings set --feature-level 5", "", 0, "")
 	g.want("put pay key --value public", "", 0, "")
 	next, _ := g.start("watch pay --initial --admin -o json")
@@ -43,7 +43,7 @@ func TestARunningWatchHidesAPrefixThatBecomesSensitive(t *testing.T) {
 }
 
 func TestImportRefusesAListingWithHiddenValues(t *testing.T) {
-	g := newGuarded(t)
+	g := newAPIFixture(t)
 	g.want("settings set --feature-level 5", "", 0, "")
 	g.want("put pay secrets/db --value hunter2", "", 0, "")
 	g.want("access sensitive add pay secrets/", "", 0, "")

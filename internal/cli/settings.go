@@ -79,7 +79,7 @@ type shownSettings struct {
 	Warning  string `json:"warning,omitempty"`
 }
 
-// warnOfSettings reports on standard error if the settings don't fit the members.
+// warnOfSettings prints the node's warning if the settings exceed the members' memory or disks.
 func warnOfSettings(env *command.Env, settings *client.Settings) {
 	if settings.Warning != "" {
 		env.WarnOnce(settings.Warning)
@@ -100,11 +100,11 @@ func recheckSettings(env *command.Env, w command.Conn, writeErr error) {
 	}
 }
 
-// showPairs prints names and values.
+// showPairs prints alternating names and values as a table of two columns.
 func showPairs(env *command.Env, pairs ...any) error {
 	table := command.NewTable(env.Stdout)
 	for i := 0; i < len(pairs); i += 2 {
-		fmt.Fprintf(table, "%v\t%v\n", pairs[i], pairs[i+1]) // an error stays until Flush
+		fmt.Fprintf(table, "%v\t%v\n", pairs[i], pairs[i+1]) // Flush reports write errors.
 	}
 	return table.Flush()
 }
@@ -128,8 +128,8 @@ type settingsFlags struct {
 	historyRevisions, featureLevel uint64
 }
 
-// storeOnly are the flags that a namespace has no setting for.
-var storeOnly = []string{"history-age", "history-revisions", "history-size", "idempotency-window", "feature-level"}
+// storeOnlyFlags are the flags that a namespace has no setting for.
+var storeOnlyFlags = []string{"history-age", "history-revisions", "history-size", "idempotency-window", "feature-level"}
 
 type settingsSetOptions struct {
 	namespace string
@@ -181,11 +181,12 @@ func runSettingsSet(ctx context.Context, env *command.Env, opts *settingsSetOpti
 	})
 }
 
-// checkSettings refuses no flags, zero values, and store settings for a namespace.
+// checkSettings validates the flags of settings set. At least one setting must be given, no value may be zero,
+// and a namespace takes only --quota.
 func checkSettings(cmd *cobra.Command, namespace bool) error {
 	changed := cmd.Flags().Changed
 	if namespace {
-		for _, name := range storeOnly {
+		for _, name := range storeOnlyFlags {
 			if changed(name) {
 				return fmt.Errorf("--%s: a namespace has only --quota; omit NAMESPACE to change the store's setting", name)
 			}
@@ -196,7 +197,7 @@ func checkSettings(cmd *cobra.Command, namespace bool) error {
 		return nil
 	}
 	named := changed("quota")
-	for _, name := range storeOnly {
+	for _, name := range storeOnlyFlags {
 		if !changed(name) {
 			continue
 		}
@@ -244,14 +245,14 @@ func setStore(ctx context.Context, env *command.Env, c *client.Client, to settin
 // setNamespace sets a namespace's quota, unless another writer changed it first.
 func setNamespace(ctx context.Context, c *client.Client, namespace string, to settingsFlags) (uint64, error) {
 	options := client.SettingsOptions{}
-	now, err := c.NamespaceSettings(ctx, namespace, client.ReadOptions{})
+	current, err := c.NamespaceSettings(ctx, namespace, client.ReadOptions{})
 	switch {
 	case errors.Is(err, client.ErrNotFound):
 		options.IfUnset = true
 	case err != nil:
 		return 0, err
 	default:
-		options.IfRevision = now.Revision
+		options.IfRevision = current.Revision
 	}
 	return c.PutNamespaceSettings(ctx, namespace, client.NamespaceSettings{QuotaBytes: int64(to.quota)}, options)
 }

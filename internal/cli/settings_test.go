@@ -25,7 +25,7 @@ func TestSettingsCommandsWarnOnStandardError(t *testing.T) {
 	} {
 		got := conclave(t, handle, "", strings.Fields("settings "+args)...)
 		if got.status != 0 || got.err != "warning: too large\n" || !strings.Contains(got.out, out) {
-			t.Errorf("%s: %+v", args, got)
+			t.Errorf("%s: got %+v, want the result and the node's warning", args, got)
 		}
 	}
 }
@@ -40,6 +40,6 @@ func TestAQuotaBelowTheUsageWarns(t *testing.T) {
 		}
 	}, "", "settings", "set", "--quota", "1MiB")
 	if got.status != 0 || !strings.Contains(got.err, "200.0% of the quota, so writes that add data fail") {
-		t.Errorf("%+v", got)
+		t.Errorf("got %+v, want success and a warning about the quota", got)
 	}
 }

@@ -23,8 +23,8 @@ func staleIfErrorFlag(cmd *cobra.Command, o *client.ReadOptions) {
 		"if no quorum answers within 1s, accept the node's own state up to this age, such as 24h")
 }
 
-// checkStaleIfError rejects a --stale-if-error that could never apply. The flag timeoutFlag
-// limits the read to timeout.
+// checkStaleIfError rejects a --stale-if-error that could never apply. timeout is the read's time limit, and
+// timeoutFlag names the flag that sets it.
 func checkStaleIfError(o client.ReadOptions, timeoutFlag string, timeout time.Duration) error {
 	namesOtherLevel := o.Consistency != "" && o.Consistency != client.Linear
 	switch {

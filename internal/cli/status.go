@@ -36,7 +36,8 @@ func runStatus(ctx context.Context, env *command.Env) error {
 	if err != nil {
 		return err
 	}
-	// With an older node or a short --timeout, the node's last periodic survey must do.
+	// Have the node poll all members now. If it is too old for that, or --timeout expires, use the result of its
+	// last periodic poll.
 	if surveyed, err := c.SurveyCluster(ctx); err == nil {
 		cluster = surveyed
 	}
@@ -47,7 +48,8 @@ func runStatus(ctx context.Context, env *command.Env) error {
 	return env.Show(cluster, func() error { return showCluster(env, cluster) })
 }
 
-// warnOfLostVoters says what unreachable voters mean for the quorum. A node stays ready without one.
+// warnOfLostVoters warns if unreachable voters have cost the quorum, or if one more failure would. Readiness
+// doesn't show this, because a node stays ready without a quorum.
 func warnOfLostVoters(env *command.Env, members []client.Member) {
 	voters, lost := 0, 0
 	for _, m := range members {
@@ -105,7 +107,7 @@ func showCluster(env *command.Env, c *client.Cluster) error {
 	if !c.Ready {
 		ready = "not ready: " + c.NotReadyReason
 	}
-	table := command.NewTable(env.Stdout) // an error stays until Flush
+	table := command.NewTable(env.Stdout) // Flush reports write errors.
 	fmt.Fprintf(table, "Cluster:\t%s\nLeader:\t%s, term %d\nRevision:\t%d\n", c.ClusterID, leader, c.Term, c.Revision)
 	fmt.Fprintf(table, "Answered by:\t%s, version %s, applied %d of %d committed, %s\n\n",
 		c.Name, c.Version, c.AppliedIndex, c.CommitIndex, ready)
@@ -113,9 +115,9 @@ func showCluster(env *command.Env, c *client.Cluster) error {
 		return err
 	}
 	// A follower doesn't know whom the leader has heard from.
-	known := c.Name == c.Leader || slices.ContainsFunc(c.Members, func(m client.Member) bool { return m.SinceContactMillis != nil })
+	hasContactTimes := c.Name == c.Leader || slices.ContainsFunc(c.Members, func(m client.Member) bool { return m.SinceContactMillis != nil })
 	fmt.Fprint(table, "MEMBER\tROLE\tID")
-	if known {
+	if hasContactTimes {
 		fmt.Fprint(table, "\tHEARD FROM")
 	}
 	surveyed := slices.ContainsFunc(c.Members, func(m client.Member) bool { return m.Reachable != nil })
@@ -123,16 +125,16 @@ func showCluster(env *command.Env, c *client.Cluster) error {
 		fmt.Fprint(table, "\tVERSION\tSTATE")
 	}
 	for _, m := range c.Members {
-		role, heard := m.Role, "-"
+		role, lastContact := m.Role, "-"
 		switch {
 		case m.Name == c.Leader:
 			role += ", leader"
 		case m.SinceContactMillis != nil:
-			heard = fmt.Sprintf("%d ms ago", *m.SinceContactMillis)
+			lastContact = fmt.Sprintf("%d ms ago", *m.SinceContactMillis)
 		}
 		fmt.Fprintf(table, "\n%s\t%s\t%s", m.Name, role, m.MemberID)
-		if known {
-			fmt.Fprint(table, "\t", heard)
+		if hasContactTimes {
+			fmt.Fprint(table, "\t", lastContact)
 		}
 		if surveyed {
 			fmt.Fprint(table, "\t", cmp.Or(m.Version, "-"), "\t", memberState(m))

@@ -22,31 +22,30 @@ import (
 	"github.com/conclave-dev/conclave/test/harness"
 )
 
-// lonely is a cluster of one, whose commands are a second apart.
-type lonely struct{ *harness.Solo }
+// soloCluster is a single-node cluster whose clock advances one second per command.
+type soloCluster struct{ *harness.Solo }
 
-func newLonely() *lonely {
-	return &lonely{&harness.Solo{State: config.NewState(), Stamp: func(index uint64) config.Stamp {
+func newSoloCluster() *soloCluster {
+	return &soloCluster{&harness.Solo{State: config.NewState(), Stamp: func(index uint64) config.Stamp {
 		return config.Stamp{TimeMillis: 1_750_000_000_000 + 1000*index, ElapsedMillis: 1000}
 	}}}
 }
 
-func (l *lonely) Cluster(context.Context) (httpapi.ClusterStatus, error) {
+func (l *soloCluster) Cluster(context.Context) (httpapi.ClusterStatus, error) {
 	return httpapi.ClusterStatus{
 		ClusterID: "c1", Name: "node-0", Version: "1.2.3", Ready: true, Leader: "node-0", Term: 7, CommitIndex: 9, AppliedIndex: 9,
 		Members: []httpapi.ClusterMember{{MemberID: "000000000000000a", Name: "node-0", Role: "Voter"}},
 	}, nil
 }
 
-func (l *lonely) disks(context.Context, uint64) ([]httpapi.PurgedDisk, error) {
+func (l *soloCluster) disks(context.Context, uint64) ([]httpapi.PurgedDisk, error) {
 	return []httpapi.PurgedDisk{{Name: "node-0", State: httpapi.DiskRewritten}}, nil
 }
 
-// node serves the API that nodes serve, over a store that replicates to nobody, and
-// returns where.
-func node(t *testing.T) string {
+// startNode serves the client API over an unreplicated store, and returns its URL.
+func startNode(t *testing.T) string {
 	t.Helper()
-	alone := newLonely()
+	alone := newSoloCluster()
 	store, err := config.NewStore(alone.State, alone, config.StoreOptions{})
 	if err != nil {
 		t.Fatal(err)
@@ -67,7 +66,7 @@ func node(t *testing.T) string {
 	return server.URL
 }
 
-// story is what the command lines of one story share.
+// story holds the state of one scripted scenario in testdata/stories.
 type story struct {
 	t   *testing.T
 	url string
@@ -77,9 +76,8 @@ type story struct {
 	tick time.Duration
 }
 
-// TestStories runs the command lines in testdata/stories against a real handler and
-// compares what a person sees: standard output as it is, standard error behind "! ",
-// and the exit status unless it is 0. -rewrite writes the files anew.
+// TestStories runs the command lines in testdata/stories against a real handler. It compares standard output,
+// standard error (prefixed with "! ") and any nonzero exit status with the files. -rewrite updates the files.
 func TestStories(t *testing.T) {
 	datadriven.Walk(t, filepath.Join("testdata", "stories"), func(t *testing.T, file string) {
 		if full, err := filepath.Abs(file); err != nil {
@@ -89,12 +87,12 @@ func TestStories(t *testing.T) {
 		}
 		t.Chdir(t.TempDir())
 		t.Setenv("TMPDIR", t.TempDir())
-		s := &story{t: t, url: node(t), env: map[string]string{}}
+		s := &story{t: t, url: startNode(t), env: map[string]string{}}
 		datadriven.RunTest(t, file, s.step)
 	})
 }
 
-// step carries out one block of a story.
+// step executes one block of a scenario.
 func (s *story) step(t *testing.T, d *datadriven.TestData) string {
 	switch d.Cmd {
 	case "run": // a command line, and what it reads on the lines below
@@ -130,7 +128,7 @@ func (s *story) step(t *testing.T, d *datadriven.TestData) string {
 	return ""
 }
 
-// run runs one command line and returns what a person sees of it.
+// run runs one command line, and returns its transcript.
 func (s *story) run(line, in string) string {
 	if in != "" {
 		in += "\n"
@@ -170,21 +168,21 @@ var scratch = regexp.MustCompile(`[^ ]*/conclave-edit-[0-9]+`)
 
 // words splits a line as a shell does, with single quotes only.
 func words(line string) (list []string) {
-	quoted, begun := false, false
+	quoted, toComplete := false, false
 	var word strings.Builder
 	for _, r := range line + " " {
 		switch {
 		case r == '\'':
-			quoted, begun = !quoted, true
+			quoted, toComplete = !quoted, true
 		case r == ' ' && !quoted:
-			if begun {
+			if toComplete {
 				list = append(list, word.String())
 				word.Reset()
 			}
-			begun = false
+			toComplete = false
 		default:
 			word.WriteRune(r)
-			begun = true
+			toComplete = true
 		}
 	}
 	return list

@@ -47,20 +47,20 @@ func TestEverySummaryShowsFailingReaders(t *testing.T) {
 func TestASummaryOfWorkingReadersSaysNothingOfThem(t *testing.T) {
 	node := completedWith(readersPage(`"complete":true,"counts":{"accepted":2,"applying":1,"leaving":1}`))
 	if got := conclave(t, node, "", "channel", "list", "pay"); strings.Contains(got.out, "READERS") || got.err != "" {
-		t.Errorf("got %+v", got)
+		t.Errorf("channel list: got %+v, want no mention of readers", got)
 	}
 	got := conclave(t, node, "", "channel", "list", "pay", "-o", "json")
 	if !strings.HasPrefix(got.out, `{"name":"live",`) || !strings.Contains(got.out, `"readers":{"total":3,"rejected":0,`) {
-		t.Errorf("got %+v", got)
+		t.Errorf("got %+v, want the channel live with 3 readers and no rejection", got)
 	}
 	node = completedWith(readersPage(`"incomplete":"the leader is new"`))
 	if got := conclave(t, node, "", "channel", "list", "pay"); !strings.Contains(got.err, "readers may be missing: the leader is new") {
-		t.Errorf("got %+v", got)
+		t.Errorf("channel list: got %+v, want a warning of missing readers", got)
 	}
 }
 
 func TestTheLogShowsTwoDifferentSides(t *testing.T) {
-	g := newGuarded(t)
+	g := newAPIFixture(t)
 	for _, c := range [][4]string{
 		{"db1", "db1\n", `db1 -> "db1\n"`, "host"},
 		{"l: [alpha, beta]\n", "l: [alpha]\n", "l[1]: beta -> (absent)", "a.yaml"},

@@ -9,7 +9,7 @@ import (
 
 func TestEveryWayToWriteChecksTheSyntaxByTypeOrName(t *testing.T) {
 	for key, value := range map[string]string{"a.toml": "pool = ", "a.json": `{"pool":`, "a.yaml": "a: [", "a.env": "A='x"} {
-		g := newGuarded(t)
+		g := newAPIFixture(t)
 		g.check(os.Mkdir("dir", 0o700))
 		g.save("dir/"+key, value)
 		g.save("unnamed", value)
@@ -23,12 +23,12 @@ func TestEveryWayToWriteChecksTheSyntaxByTypeOrName(t *testing.T) {
 				var out, messages strings.Builder
 				return run(t.Context(), g.program(value, &out, &messages), append(args, flags...)), messages.String()
 			}
-			if status, said := write("--strict"); status != exitUsage || !strings.Contains(said, "nothing was written") {
-				t.Errorf("%s --strict: status %d after %s", args, status, said)
+			if status, output := write("--strict"); status != exitUsage || !strings.Contains(output, "nothing was written") {
+				t.Errorf("%s --strict: status %d after %s", args, status, output)
 			}
 			g.want("get "+namespace+" "+key, "", 3, "")
-			if status, said := write(); status != 0 || strings.Count(said, "warning:") != 1 {
-				t.Errorf("%s: status %d after %s", args, status, said)
+			if status, output := write(); status != 0 || strings.Count(output, "warning:") != 1 {
+				t.Errorf("%s: status %d after %s", args, status, output)
 			}
 		}
 		// The command line doesn't check a transaction, so this warning is the node's.
@@ -37,10 +37,10 @@ func TestEveryWayToWriteChecksTheSyntaxByTypeOrName(t *testing.T) {
 }
 
 func TestANodeDoesNotWarnOfAFileThatARenderCanRead(t *testing.T) {
-	g := newGuarded(t)
+	g := newAPIFixture(t)
 	for key, value := range map[string]string{"a.json": "{} // a comment", "a.yaml": "a: 1\n---\nb: !include x\n", "a.toml": "", "a.conf": "{"} {
 		if got := g.want("txn pay -", fmt.Sprintf(`{"then":[{"op":"put","key":%q,"text":%q}]}`, key, value), 0, ""); got.err != "" {
-			t.Errorf("%s: %s", key, got.err)
+			t.Errorf("txn on %s printed %q, want no warning", key, got.err)
 		}
 	}
 }

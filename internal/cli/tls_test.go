@@ -32,8 +32,8 @@ func writePEM(t *testing.T, dir, name, kind string, content []byte) string {
 	return path
 }
 
-// person makes a certificate and its key.
-func person(t *testing.T, dir string) (certificate, key string) {
+// writeClientCertificate creates a certificate and its key in dir.
+func writeClientCertificate(t *testing.T, dir string) (certificate, key string) {
 	t.Helper()
 	private, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
@@ -51,7 +51,7 @@ func person(t *testing.T, dir string) (certificate, key string) {
 	return writePEM(t, dir, "person.crt", "CERTIFICATE", der), writePEM(t, dir, "person.key", "PRIVATE KEY", encoded)
 }
 
-func TestACertificateDoesInPlaceOfATokenOverTLS(t *testing.T) {
+func TestClientCertificateReplacesToken(t *testing.T) {
 	node := &opsNode{status: leaderStatus()}
 	server := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if len(r.TLS.PeerCertificates) == 0 || r.Header.Get("Authorization") != "" {
@@ -69,7 +69,7 @@ func TestACertificateDoesInPlaceOfATokenOverTLS(t *testing.T) {
 	defer server.Close()
 	dir := t.TempDir()
 	ca := writePEM(t, dir, "ca.crt", "CERTIFICATE", server.Certificate().Raw)
-	certificate, key := person(t, dir)
+	certificate, key := writeClientCertificate(t, dir)
 	for _, test := range []struct {
 		name   string
 		args   []string

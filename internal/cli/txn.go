@@ -68,7 +68,7 @@ func runTxn(ctx context.Context, env *command.Env, opts *txnOptions) error {
 	}
 	defer cancel()
 	txn.Namespace = opts.namespace
-	env.Reveal = true // Only a get operation returns a value, and it asks for it.
+	env.Reveal = true // The only values in the result come from explicit get operations.
 	if err := keepTypes(ctx, env, c, txn); err != nil {
 		return err
 	}

@@ -32,7 +32,7 @@ func keepTypes(ctx context.Context, env *command.Env, c *client.Client, txn *cli
 			env.Warnf(`without the right to read the keys, a put can't keep its key's media type; add "type" to each put`)
 			return nil
 		case command.FinalRefusal(err):
-			return nil // the transaction has the same fault, and its error names the operation
+			return nil // The transaction will fail the same way, and its error names the operation.
 		case err != nil:
 			return err
 		}
@@ -57,8 +57,8 @@ func copyTypes(ctx context.Context, c *client.Client, namespace string, puts []*
 		return err
 	}
 	for n, result := range batch.Results {
-		if now := result.Entry; now != nil && (now.Type != textType || utf8.Valid(puts[n].Value)) {
-			puts[n].Type = now.Type
+		if current := result.Entry; current != nil && (current.Type != textType || utf8.Valid(puts[n].Value)) {
+			puts[n].Type = current.Type
 		}
 	}
 	return nil

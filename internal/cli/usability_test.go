@@ -33,7 +33,7 @@ func TestCommonVerbsAndOldNamesFindTheSameCommand(t *testing.T) {
 }
 
 func TestDiffShowsHunksAndColoursOnlyOnATerminal(t *testing.T) {
-	g := newGuarded(t)
+	g := newAPIFixture(t)
 	var text string
 	for n := 1; n <= 40; n++ {
 		text += fmt.Sprintf("l%d\n", n)
@@ -62,7 +62,7 @@ func TestDiffShowsHunksAndColoursOnlyOnATerminal(t *testing.T) {
 }
 
 func TestCompletionOfNamespacesAndReleases(t *testing.T) {
-	g := newGuarded(t)
+	g := newAPIFixture(t)
 	for _, line := range []string{"settings set --feature-level 4", "set pay k --value 1", "set shop k --value 1", "release create pay v1", "release create pay rc"} {
 		g.want(line, "", 0, "")
 	}
@@ -79,15 +79,15 @@ func TestCompletionOfNamespacesAndReleases(t *testing.T) {
 }
 
 func TestAnErrorIsSaidOnce(t *testing.T) {
-	got := newGuarded(t).want("get pay db/ü", "", exitNotFound, "")
+	got := newAPIFixture(t).want("get pay db/ü", "", exitNotFound, "")
 	if first, _, _ := strings.Cut(got.err, "\n"); first != "conclave: no such key: pay/db/ü (key_not_found)" {
-		t.Errorf("got %q", first)
+		t.Errorf("first line = %q, want only the error's detail and code", first)
 	}
 }
 
 func TestNamespaceFlagIsExplained(t *testing.T) {
 	const hint = "The store's namespace is an argument: conclave "
-	g := newGuarded(t)
+	g := newAPIFixture(t)
 	t.Setenv("PATH", t.TempDir()) // no kubectl
 	g.want("get -n pay k", "", exitUsage, hint+"get NAMESPACE KEY")
 	g.want("delete -n pay k", "", exitUsage, hint+"delete NAMESPACE")
@@ -99,7 +99,7 @@ func TestNamespaceFlagIsExplained(t *testing.T) {
 }
 
 func TestAdminTokenFileFlag(t *testing.T) {
-	g := newGuarded(t)
+	g := newAPIFixture(t)
 	delete(g.env, "CONCLAVE_ADMIN_TOKEN_FILE")
 	g.want("whoami --admin-token-file admin", "", 0, "admin")
 	g.want("whoami --admin-token-file none", "", exitUsage, "--admin-token-file: open none")
@@ -111,7 +111,7 @@ func TestAdminTokenFileFlag(t *testing.T) {
 }
 
 func TestRenderOutputYAMLPointsToFormat(t *testing.T) {
-	g := newGuarded(t)
+	g := newAPIFixture(t)
 	g.want("put pay k --value 1", "", 0, "")
 	g.want("render pay -o yaml", "", 0, "use --format yaml")
 	if got := g.want("render pay -o yaml --format json", "", 0, ""); got.err != "" {
@@ -120,7 +120,7 @@ func TestRenderOutputYAMLPointsToFormat(t *testing.T) {
 }
 
 func TestAgentWarnsOfSiblings(t *testing.T) {
-	g := newGuarded(t)
+	g := newAPIFixture(t)
 	g.want("put pay app/k --value 1", "", 0, "")
 	warnings := &lineWaiter{want: `did you mean "app/"`, seen: make(chan struct{})}
 	p := g.program("", t.Output(), warnings)

@@ -18,11 +18,11 @@ tail -n +2 replies > rest
 if [ -s rest ]; then mv rest replies; fi
 `
 
-func TestWaitJudgesTheKeysOfItsStart(t *testing.T) {
+func TestWaitFollowsInitialKeys(t *testing.T) {
 	dir := t.TempDir()
 	t.Chdir(dir)
 	t.Setenv("PATH", dir+":"+os.Getenv("PATH"))
-	g := &guarded{t: t}
+	g := &apiFixture{t: t}
 	g.save("kubectl", replayingKubectl)
 	set := func(generation, observed int, value, reason string) string {
 		return fmt.Sprintf(`{"metadata": {"generation": %d}, "spec": {"waitFor": "live", "data": {"a": %q}}, "status": {"observedGeneration": %d, `+

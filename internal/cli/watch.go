@@ -61,10 +61,10 @@ func runWatch(ctx context.Context, env *command.Env, opts *watchOptions) error {
 	}
 	defer c.Close()
 	warnAboutWatch(ctx, env, c, opts.namespace, opts.WatchOptions)
-	told := 0
+	printed := 0
 	for event, err := range c.Watch(ctx, opts.namespace, opts.WatchOptions) {
 		if ctx.Err() != nil {
-			return nil // interrupted, as it is meant to end
+			return nil // An interrupt is the normal way to end a watch.
 		}
 		if err != nil {
 			return err
@@ -75,8 +75,8 @@ func runWatch(ctx context.Context, env *command.Env, opts *watchOptions) error {
 		if err := env.Show(shownEvent{event.Kind, event.Revision, event.Changes}, func() error { return showEvent(env, event, opts.authors) }); err != nil {
 			return err
 		}
-		told++
-		if told == opts.count {
+		printed++
+		if printed == opts.count {
 			return nil
 		}
 	}
@@ -98,12 +98,12 @@ func warnAboutWatch(ctx context.Context, env *command.Env, c *client.Client, nam
 // shownEvent is the JSON form of an event.
 type shownEvent struct {
 	Event client.EventKind `json:"event"`
-	// Revision is 0 for a part of the state.
+	// Revision is 0 if the event lists current keys instead of a revision's changes.
 	Revision uint64          `json:"revision,omitempty"`
 	Changes  []client.Change `json:"changes,omitempty"`
 }
 
-// showEvent prints an event for people.
+// showEvent prints an event as text.
 func showEvent(env *command.Env, event *client.Event, authors authorColumn) error {
 	if event.Kind != client.EventChange {
 		_, err := fmt.Fprintf(env.Stdout, "%d %s\n", event.Revision, event.Kind)

@@ -9,15 +9,15 @@ import (
 const bringsBack = "brings back changes"
 
 // withdraw rolls out the live keys, and withdraws them.
-func (g *guarded) withdraw() {
+func (g *apiFixture) withdraw() {
 	g.want("rollout start pay live --no-wait", "", 0, "")
 	g.want("rollout withdraw pay live", "", 0, "")
 }
 
-func TestWhateverStartsOrAdvisesARolloutNamesAWithdrawnChange(t *testing.T) {
-	for state, retreat := range map[string]func(*guarded){
-		"withdrawn": (*guarded).withdraw,
-		"undone": func(g *guarded) {
+func TestRolloutStartAndAdviceWarnOfWithdrawnChange(t *testing.T) {
+	for state, retreat := range map[string]func(*apiFixture){
+		"withdrawn": (*apiFixture).withdraw,
+		"undone": func(g *apiFixture) {
 			g.want("rollout start pay live --now", "", 0, "")
 			g.want("rollout undo pay live", "", 0, "")
 		},
@@ -95,7 +95,7 @@ func TestAnEarlierWithdrawalIsNamedAfterAnotherRollout(t *testing.T) {
 }
 
 func TestTheLastWithdrawalIsNamedWithoutEvents(t *testing.T) {
-	g := newGuarded(t)
+	g := newAPIFixture(t)
 	for _, line := range []string{
 		"settings set --feature-level 5", "put pay app/v --value good", "channel set pay live --prefix app/", "rollout start pay live", "put pay app/v --value bad",
 	} {
@@ -129,9 +129,9 @@ func TestATerminalAsksBeforeAWithdrawnChangeSkipsTheSteps(t *testing.T) {
 		p := g.program("", io.Discard, screen)
 		p.Stdin = keyboard{strings.NewReader(c.answer)}
 		status := run(t.Context(), p, words("rollout start pay live --now"+c.flags))
-		said := screen.String()
-		if strings.Contains(said, "[y/N]") != c.asks || strings.Count(said, bringsBack) > 1 || (status != 0) != (c.serves == "good") {
-			t.Errorf("%+v: status %d after %s", c, status, said)
+		output := screen.String()
+		if strings.Contains(output, "[y/N]") != c.asks || strings.Count(output, bringsBack) > 1 || (status != 0) != (c.serves == "good") {
+			t.Errorf("%+v: status %d after %s", c, status, output)
 		}
 		g.want("render pay --prefix app/ --channel live", "", 0, c.serves)
 	}

@@ -9,9 +9,9 @@ import (
 	"github.com/conclave-dev/conclave/internal/cli/command"
 )
 
-// writers are the commands that make a revision. rollback, rollout start and rollout
-// withdraw have a --reason of their own, which needs no feature level 5.
-var writers = []string{
+// writeCommands lists the commands that create a revision and get the shared --reason flag. rollback, rollout
+// start and rollout withdraw are absent: they have their own --reason, which works below feature level 5.
+var writeCommands = []string{
 	"put", "patch", "edit", "delete", "txn", "import", "revert", "purge", "backup restore",
 	"release create", "release delete", "channel set", "channel delete", "rollout approve", "rollout promote", "rollout undo",
 	"schema set", "schema delete", "settings set", "settings reset",
@@ -19,11 +19,12 @@ var writers = []string{
 	"access sensitive add", "access sensitive remove",
 }
 
-// addReasonFlags gives --reason to the writers below parent.
+// addReasonFlags adds --reason to the writeCommands below parent. path is parent's command path without the
+// program's name.
 func addReasonFlags(env *command.Env, parent *cobra.Command, path string) {
 	for _, cmd := range parent.Commands() {
 		name := strings.TrimSpace(path + " " + cmd.Name())
-		if slices.Contains(writers, name) {
+		if slices.Contains(writeCommands, name) {
 			command.ReasonFlag(env, cmd)
 		}
 		addReasonFlags(env, cmd, name)

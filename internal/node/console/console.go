@@ -29,7 +29,8 @@ const (
 const securityPolicy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; " + ownOrigin + "; " +
 	"base-uri 'none'; form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'; trusted-types 'none'"
 
-// mediaTypes replaces package mime, whose answers depend on the host's files.
+// mediaTypes maps file extensions to media types. Package mime isn't used, because its results depend on the host's
+// files.
 var mediaTypes = map[string]string{
 	".css":  "text/css; charset=utf-8",
 	".html": "text/html; charset=utf-8",
@@ -37,6 +38,7 @@ var mediaTypes = map[string]string{
 	".svg":  "image/svg+xml",
 }
 
+// asset is an embedded file, ready to serve with or without gzip.
 type asset struct {
 	mediaType         string
 	hash              [sha256.Size]byte
@@ -59,7 +61,7 @@ var assets = sync.OnceValues(func() (map[string]*asset, error) {
 			return err
 		}
 		if path.Ext(name) == ".js" {
-			plain = docLine.ReplaceAll(plain, nil) // The empty lines stay, so a stack trace fits the source.
+			plain = docLine.ReplaceAll(plain, nil) // The empty lines stay, so line numbers match the source.
 		}
 		var compressed bytes.Buffer
 		zip.Reset(&compressed)

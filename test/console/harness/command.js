@@ -9,7 +9,7 @@ import { until } from './cluster.js';
 const program = process.env.CONCLAVE ?? fileURLToPath(new URL('../../../bin/conclave', import.meta.url));
 
 export class User {
-  /** All that the user's commands have printed. */
+  /** The combined output of all the user's commands. */
   printed = '';
 
   constructor(cluster) {

@@ -1,4 +1,4 @@
-// Generates configuration files as people write and save them. It knows nothing of how the console edits them.
+// Generates random configuration files in realistic styles. It is independent of the console's editing code.
 
 export const FORMATS = { json: 'app.json', yaml: 'app.yaml', toml: 'app.toml', properties: 'app.properties', dotenv: 'app.env' };
 
@@ -9,7 +9,7 @@ const TEXTS = ['localhost', 'db.prod.internal', 'https://example.com/a?b=c&d=e#t
   'a # b', 'key: value', 'C:\\temp\\new', '${HOME}/data', 'Zoë 数据 ✅', 'e\u0301', '', ' padded ', '007', 'true', 'line one\nline two\n', '[x]', '{a}', 'a=b', 'R&D, *all*', '<b>bold</b>'];
 const COMMENTS = ['see the runbook', 'was: 8', "don't change, ask ops", 'größer [später]', 'TODO "tune" *this*', 'pool = 4'];
 
-/** A seeded source of choices. */
+/** A seeded random number generator. */
 export class Dice {
   constructor(seed) {
     this.state = seed;
@@ -31,7 +31,7 @@ export function anyValue(dice) {
   return kind < 9 ? dice.pick(TEXTS) : Array.from({ length: dice.below(4) }, () => dice.pick([...TEXTS.slice(0, 8), 80, 443]));
 }
 
-/** A field has a `value` or `fields`. It keeps its `style` and comments through edits, as in a real file. */
+/** Returns a field with a `value` or nested `fields`. Its random `style` and comments survive edits, as in a real file. */
 export const anyField = (dice, name, content = { value: anyValue(dice) }) => ({
   name, ...content, style: dice.below(100), comment: dice.chance(20) && dice.pick(COMMENTS), above: dice.chance(15) && dice.pick(COMMENTS), gap: dice.chance(15),
 });
@@ -44,7 +44,7 @@ export function anyFields(dice, awkward, depth = 0) {
   ];
 }
 
-/** The habits of one file's author and editor. An awkward file also has anchors, or lists in the rare spellings. */
+/** Returns random formatting options for one file. An `awkward` file also has anchors, or lists in rare notations. */
 export const anyHabits = (dice, awkward) => ({
   awkward, indent: dice.pick([2, 2, 4]), minified: dice.chance(20), jsonc: dice.chance(15), marker: dice.chance(20), flushLists: dice.chance(30), exports: dice.chance(20),
   equals: dice.pick(['=', '=', ' = ', ': ']), header: dice.chance(40), ending: dice.pick(['\n', '\n', '\n', '\n', '\r\n', '\r\n', 'mixed']),
@@ -77,7 +77,7 @@ function yamlFlow({ fields, value, style }) {
   return Array.isArray(value) ? `[${value.map((item) => yamlScalar(item, style, true)).join(', ')}]` : yamlScalar(value, style, true);
 }
 
-/** `anchors` has the names that earlier lines have defined. */
+/** Returns the lines of a YAML file. `anchors` has the anchors that earlier lines have defined. */
 function yaml(fields, habits, pad = '', anchors = { scalar: [], object: [] }) {
   const inner = pad + ' '.repeat(habits.indent);
   return fields.flatMap((field) => {
@@ -105,7 +105,7 @@ function tomlValue({ fields, value, style }, inline) {
   return style % 4 === 0 && !/['\n]/.test(value) ? `'${value}'` : quoted(value);
 }
 
-/** A table has a header, dotted keys or braces. */
+/** Returns the lines of a TOML file. Each table is written with a header, with dotted keys or inline. */
 function toml(fields, habits, path = []) {
   const headed = (field) => field.fields && field.style >= 30;
   const line = (field, prefix) => (field.fields?.length > 0 && field.style >= 12
@@ -140,6 +140,7 @@ const dotenv = (fields, habits) => leaves(fields, '_').flatMap((field) => {
   return [...before(field, habits), `${habits.exports ? 'export ' : ''}${field.name.toUpperCase().replace(/\W/g, '_')}=${value}${after(field) || habits.trailing}`];
 });
 
+/** Returns the text of a file with these fields. */
 export function print(format, fields, habits) {
   const lines = format === 'json' ? [json(fields, habits)] : [
     ...habits.header ? ['# Settings of the shop.', ''] : [], ...format === 'yaml' && habits.marker ? ['---'] : [], ...{ yaml, toml, properties, dotenv }[format](fields, habits),

@@ -26,7 +26,7 @@ export class Realm {
     return administer(method, `/${this.name}${path}`, body);
   }
 
-  /** alice is in the group pay. bob has the role deployer, which includes the role shop-writer. */
+  /** Creates the realm. alice is in the group pay. bob has the role deployer, which includes the role shop-writer. */
   async create() {
     await administer('POST', '', { realm: this.name, enabled: true });
     await this.send('POST', '/groups', { name: 'pay' });

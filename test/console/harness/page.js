@@ -1,4 +1,4 @@
-// What a user does on a page.
+// Helpers that act on a page as a user would.
 import { until } from './cluster.js';
 
 export const see = (page, text) => page.getByText(text).filter({ visible: true }).first().waitFor();
@@ -31,7 +31,7 @@ export const openTray = (page) => page.getByRole('button', { name: /^Review \d+ 
 export async function publish(page, message) {
   const tray = page.getByRole('dialog', { name: 'Review changes' });
   if (message !== undefined) await tray.getByLabel('Message').fill(message);
-  // The tray ignores a click that comes before the findings that it must show.
+  // Wait for the check: the tray doesn't publish with findings that it hasn't shown yet.
   await tray.locator('form > [role=status] > :not(.checks.muted)').first().waitFor();
   await tray.getByText('Checking…').waitFor({ state: 'detached' });
   await click(tray, 'Publish');

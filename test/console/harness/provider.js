@@ -120,7 +120,7 @@ class Server {
   }
 }
 
-/** What docs/sign-in.md says to change. */
+/** The provider settings that docs/sign-in.md asks for. */
 const MANUAL = { conformIdTokenClaims: false, features: { deviceFlow: { enabled: true }, revocation: { enabled: true } } };
 
 /** Starts the server. Pass its `flags` to startCluster. */

@@ -15,7 +15,7 @@ circuitBreaker:
   failureRate: 0.25
 `;
 
-/** Returns the token of one author. */
+/** Writes the sample data, and returns the token of the author on-call. */
 export async function writeSample(cluster) {
   const deploy = await createToken(cluster, 'deploy');
   const onCall = await createToken(cluster, 'on-call');

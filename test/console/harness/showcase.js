@@ -9,7 +9,7 @@ retry:
   jitter: true
 `;
 
-/** Returns one author's token, and the time of each revision. */
+/** Writes the data. Returns the token of the author on-call, and the time of each revision. */
 export async function writeShowcase(cluster) {
   const tokens = {};
   for (const name of ['deploy', 'on-call', 'growth', 'rotation']) tokens[name] = await createToken(cluster, name);

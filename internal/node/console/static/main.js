@@ -1,4 +1,4 @@
-// Starts the console and shows the view that the address names.
+// Starts the console and shows the view that the URL names.
 import { watchCluster } from './lib/cluster.js';
 import { joinTabs, setToken } from './lib/credential.js';
 import { byID, fill, h, refill } from './lib/dom.js';
@@ -16,10 +16,10 @@ import { inWorkspace, workspace } from './views/workspace.js';
 /** @import {Caller} from './lib/rights.js' */
 /** @import {Route} from './lib/route.js' */
 
-/** A page stays mounted for as long as its id is the same. @type {{id: string, life: AbortController, show?: (route: Route) => void}} */
+/** The mounted page. It is replaced only when its id changes. @type {{id: string, life: AbortController, show?: (route: Route) => void}} */
 let page = { id: '', life: new AbortController() };
 
-/** Moves a token from the address into the tab's storage. */
+/** Signs in with the token of a #token= URL, and removes the token from the URL. */
 function takeToken() {
   const token = new URLSearchParams(location.hash.slice(1)).get('token');
   if (!location.hash.startsWith('#token=')) return;
@@ -40,6 +40,7 @@ function navigate() {
   if (!document.activeElement?.closest('main, #search')) focusContent();
 }
 
+/** Shows the current route. It mounts a new page if the route or the caller needs one. */
 function render() {
   const route = currentRoute();
   const { caller, namespace, problem } = session;
@@ -47,7 +48,7 @@ function render() {
   markPlace(route, namespace);
   const section = route.view === 'tour' ? 'How Raft works' : STORE_PAGES[route.view]?.nav ?? 'Console';
   document.title = `${namespace ? `${namespace}/${route.path}` : section} · Conclave`;
-  // A renewed token leaves the page as it is.
+  // The id omits the token's expiry and ID, so that renewing the token doesn't remount the page.
   const id = route.view === 'tour' ? 'tour' : JSON.stringify([namespace || location.hash, caller ? { ...caller, expires: 0, tokenID: 0 } : problem?.status]);
   if (id !== page.id) {
     page.life.abort();
@@ -59,7 +60,7 @@ function render() {
   page.show?.(route);
 }
 
-/** @param {Route} route @param {Caller | undefined} caller @param {AbortSignal} signal */
+/** Returns a page that belongs to no namespace, such as the home page or the tour. @param {Route} route @param {Caller | undefined} caller @param {AbortSignal} signal */
 function storePage({ view, query }, caller, signal) {
   const element = h('div', { class: 'page stack' });
   if (view === 'tour') return fill(element, tourView(signal));

@@ -7,11 +7,11 @@ import { base64url } from './value.js';
 /** @typedef {{who: string[], may: string[], keys: string[]}} Rule */
 /** @typedef {{name: string, sha256: string, issued: string, expires: string}} Token */
 /**
- * Every list is present, because the node keeps some omitted ones.
+ * An access document. Every list is present, because a write that omits a list may leave the stored list unchanged.
  * @typedef {{mode?: string, minimumMode?: string, auditReads?: boolean, rules: Rule[], sensitive: string[], groups: Record<string, string[]>,
  *   tokens: Token[], revocations: {who?: string, issuedBefore?: string, podUID?: string}[]}} Rules
  */
-/** `now` is the node's clock. @typedef {{rules: Rules, etag: string, now: number}} Stored */
+/** An access document as it was read. `now` is the node's time. @typedef {{rules: Rules, etag: string, now: number}} Stored */
 
 /** @type {Record<string, string>} */
 export const RIGHTS = {
@@ -29,10 +29,10 @@ export const DAY_MS = 86_400_000;
 /** @param {string} namespace */
 const pathOf = (namespace) => (namespace ? `access/${namespace}` : 'access');
 
-/** No mode gives this right without a rule. @param {Caller} caller */
+/** Reports whether the caller may change access rules. That needs a rule in every mode. @param {Caller} caller */
 export const managesAccess = (caller) => caller.grants.some(({ may }) => may.includes('access'));
 
-/** @param {string} namespace @param {AbortSignal} [signal] @returns {Promise<Stored>} */
+/** Reads an access document with its ETag. @param {string} namespace @param {AbortSignal} [signal] @returns {Promise<Stored>} */
 export async function readRules(namespace, signal) {
   const { body, headers } = await request(pathOf(namespace), { signal });
   const etag = headers.get('ETag')?.replace(/^W\//, '');
@@ -64,7 +64,7 @@ export async function keepsAccess(namespace, policy) {
 export const same = (a, b) => JSON.stringify(a) === JSON.stringify(b);
 
 /**
- * Adds, replaces or removes a rule. It finds the old one by its content, so other changes may come between.
+ * Adds, replaces or removes a rule. It finds `old` by content, because a concurrent change may have moved it.
  * @param {Rules} document @param {Rule | undefined} old @param {Rule | undefined} next
  */
 export function replaceRule({ rules }, old, next) {
@@ -75,14 +75,14 @@ export function replaceRule({ rules }, old, next) {
   else rules.push(next);
 }
 
-/** @param {string} noun */
+/** Returns the error for a rule or group that another user changed first. @param {string} noun */
 export const changedMeanwhile = (noun) =>
   new Problem({ status: 409, title: `Somebody else changed this ${noun}`, detail: `Nothing was saved. Cancel, and open the ${noun} again.` });
 
 /** @param {Token} token */
 export const idOf = (token) => token.sha256.slice(0, TOKEN_ID_DIGITS);
 
-/** @param {Token} token @param {Stored} stored */
+/** Returns 'revoked', 'expired' or 'valid'. @param {Token} token @param {Stored} stored */
 export function stateOf({ name, issued, expires }, { rules, now }) {
   const revoked = rules.revocations.some(({ who, issuedBefore = '', podUID }) => who === `token:${name}` && !podUID && Date.parse(issued) < Date.parse(issuedBefore));
   return (revoked && 'revoked') || (Date.parse(expires) <= now ? 'expired' : 'valid');
@@ -95,7 +95,7 @@ export async function newSecret() {
   return { secret, sha256: [...digest].map((byte) => byte.toString(16).padStart(2, '0')).join('') };
 }
 
-/** Writes a document as YAML with one fact on each line, for a diff. @param {Rules} document */
+/** Formats a document as YAML with one setting on each line, for a diff. @param {Rules} document */
 export function describe({ mode, minimumMode, auditReads, rules, sensitive, groups, tokens }) {
   const quote = (/** @type {string} */ text) => JSON.stringify(text);
   const list = (/** @type {string[]} */ items) => `[${items.map(quote).join(', ')}]`;
@@ -110,7 +110,7 @@ export function describe({ mode, minimumMode, auditReads, rules, sensitive, grou
   ].filter(Boolean).map((line) => `${line}\n`).join('');
 }
 
-/** `only` lists the keys of a reader who has just a part of the path. @typedef {{who: string, source: string, only: string[], members?: string[]}} Reader */
+/** A subject that may read a path. If it may read just a part of the path, `only` lists that part. @typedef {{who: string, source: string, only: string[], members?: string[]}} Reader */
 
 /**
  * Lists the subjects whose rules let them read a key or prefix.
@@ -127,7 +127,7 @@ export function readersOf(namespace, path, own, store) {
   return [...from(own, namespace), ...from(store, 'the cluster')];
 }
 
-/** @param {string} subject @param {Rules | null} store */
+/** Returns a group's members, or undefined if the subject is no group or `store` is null. @param {string} subject @param {Rules | null} store */
 function membersOf(subject, store) {
   if (!store || !subject.startsWith('group:')) return undefined;
   return Object.entries(store.groups).find(([name]) => `group:${name}` === subject)?.[1] ?? [];

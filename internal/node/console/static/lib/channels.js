@@ -18,26 +18,26 @@ import { may } from './rights.js';
 /** @param {Place} place @returns {Promise<Channel[]>} */
 export const listChannels = (place) => listAround('channels', place);
 
-/** Like listChannels, for a page that also works without the right to list them. @param {Place} place */
+/** Like listChannels, but returns an empty list if the caller lacks permission. @param {Place} place */
 export const visibleChannels = (place) => listChannels(place).catch((error) => ([401, 403].includes(error.status) ? [] : Promise.reject(error)));
 
 /** Returns the running rollout, if there is one. @param {Channel} channel */
 export const running = ({ rollout }) => (rollout?.state === 'running' ? rollout : undefined);
 
-/** Returns the releases that a channel's readers get. @param {Channel} channel */
+/** Returns the releases that a channel's readers get. A held channel serves none. @param {Channel} channel */
 export function served(channel) {
   if (channel.held) return [];
   const rollout = running(channel);
   return [channel.stable, rollout?.awaitsApproval ? undefined : rollout?.release].flatMap((name) => name ?? []);
 }
 
-/** Labels a served release. During a rollout, the steps decide which readers run it. @param {Channel} channel @param {string} release */
+/** Returns the label of a served release: Stable or Candidate during a rollout, and otherwise Running. @param {Channel} channel @param {string} release */
 export function roleOf(channel, release) {
   if (release !== channel.stable) return 'Candidate';
   return served(channel).length > 1 ? 'Stable' : 'Running';
 }
 
-/** Selects a channel's keys in a diff. @param {Policy} policy */
+/** Returns the diff parameters that select a channel's keys. @param {Policy} policy */
 export const keysOf = ({ prefix, layers }) => ({ prefix, layers });
 
 /** Reports whether the caller may start and end a channel's rollouts. @param {Caller} caller @param {Policy} policy */
@@ -52,11 +52,12 @@ export async function differences({ namespace, signal }, { policy }, release, ke
   return { items, more: Boolean(next) };
 }
 
-/** The header that makes a change depend on the channel as it was seen. @param {Channel} channel */
+/** Returns the header that makes a request fail if the channel has changed since it was read. @param {Channel} channel */
 export const unchanged = ({ revision }) => ({ 'If-Match': `"${revision}"` });
 
 /**
- * `prefix` must cover the channel, and a release that the action names.
+ * Sends a rollout action, such as start or approve. `prefix` must cover the channel, and a release that the action
+ * names.
  * @param {string} namespace @param {Channel} channel @param {object} action @param {Record<string, string>} [condition]
  */
 export function act(namespace, channel, action, condition, prefix = channel.policy.prefix) {
@@ -65,7 +66,8 @@ export function act(namespace, channel, action, condition, prefix = channel.poli
 }
 
 /**
- * Repeats a task while the tab is visible. Reports and progress make no revision, so no watch announces them.
+ * Repeats a task while the tab is visible. Reader reports and rollout progress create no revision, so they can't be
+ * watched.
  * @param {AbortSignal} signal @param {number} pause in milliseconds @param {() => Promise<unknown>} task
  */
 export async function poll(signal, pause, task) {

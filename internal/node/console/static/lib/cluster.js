@@ -1,4 +1,4 @@
-// The serving node's latest view of the cluster. It is renewed with each heartbeat, and dropped when the node doesn't answer.
+// Caches the serving node's view of the cluster, and refreshes it after each heartbeat.
 import { emit, keepFresh } from './events.js';
 import { clusterName } from './health.js';
 import { connection, get } from './http.js';
@@ -8,7 +8,7 @@ import { session } from './session.js';
 const TIMEOUT_MS = 5000;
 const MESSAGE_LEVEL = 5;
 
-/** `last` outlasts a failure. @type {{current?: Cluster, last?: Cluster}} */
+/** `current` is undefined while requests fail. `last` is the last successful response. @type {{current?: Cluster, last?: Cluster}} */
 export const cluster = {};
 
 export function watchCluster() {
@@ -20,15 +20,15 @@ export function watchCluster() {
     emit('health');
     return true;
   }, 'session');
-  // Only a confirmed read ends the staleness, and the open page may make none.
+  // Only a linearizable read clears connection.stale. The open page may send none, so send one here.
   keepFresh(signal, async () => {
     if (connection.stale && connection.hasLeader && !session.problem) await get('namespaces', { limit: 1 }).catch(() => undefined);
     return true;
   }, 'session');
 }
 
-/** Reports whether the store's feature level has messages. */
+/** Reports whether the store's feature level lets a write carry a message. */
 export const takesMessages = () => (cluster.last?.featureLevel ?? MESSAGE_LEVEL) >= MESSAGE_LEVEL;
 
-/** Names the cluster that this page changes. */
+/** Returns the display name of the cluster that the console is connected to. */
 export const thisCluster = () => connection.proxyFor || clusterName(cluster.last, location.host);

@@ -19,9 +19,10 @@ const tabs = new BroadcastChannel('conclave.credential');
 /** @type {Credential} */
 export let credential = recall('credential') ?? { token: '', stamp: 0 };
 export let token = credential.token;
+/** Ends the wait in joinTabs when another tab sends its credential. */
 let answered = () => {};
 
-/** @returns {{stamp: number, held?: boolean, signedOut?: boolean}} */
+/** Returns local storage's record of the last credential change. `held` means that a token was set. @returns {{stamp: number, held?: boolean, signedOut?: boolean}} */
 function readMark() {
   try {
     return JSON.parse(localStorage.getItem(MARK) ?? '');
@@ -30,7 +31,7 @@ function readMark() {
   }
 }
 
-/** @param {Credential} next */
+/** Makes a credential the current one of this tab. @param {Credential} next */
 function adopt(next) {
   const renewed = next.since !== undefined && next.since === credential.since;
   remember('credential', credential = next);
@@ -46,7 +47,7 @@ export function share(fields) {
   try {
     localStorage.setItem(MARK, JSON.stringify({ stamp, held: Boolean(next.token), signedOut: next.signedOut }));
   } catch {
-    // Without it, only the open tabs learn of the change.
+    // Without local storage, only the open tabs learn of the change.
   }
   tabs.postMessage(next);
   adopt(next);
@@ -57,15 +58,16 @@ export const setToken = (value) => share({ token: value });
 
 export const signOut = () => share({ token: '', signedOut: true });
 
-/** Catches up with the changes that happened while this page didn't run. */
+/** Catches up with sign-ins and sign-outs that happened while this page wasn't running. */
 export async function joinTabs() {
   const { stamp, held, signedOut } = readMark();
   if (stamp <= credential.stamp) return;
   if (held) {
+    // A negative stamp asks the other tabs for their credential.
     tabs.postMessage({ stamp: -1 });
     await Promise.race([new Promise((resolve) => { answered = () => resolve(true); }), sleep(ANSWER_MS)]);
   }
-  // The lower stamp lets a late answer replace this.
+  // Continue without a token. The lower stamp lets a late response from another tab still win.
   if (credential.stamp < stamp) adopt({ token: '', stamp: held ? stamp - 1 : stamp, signedOut });
 }
 

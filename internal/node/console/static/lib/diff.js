@@ -40,7 +40,7 @@ export function align(a, b, maxEdits = MAX_EDITS) {
   return rows;
 }
 
-/** Cuts two lines into the same number of parts, which are in turn equal and different. @param {string} line @param {string} other */
+/** Splits two lines into pairs of parts. Pairs at even indexes are equal, and the others differ. @param {string} line @param {string} other */
 export function compareWords(line, other) {
   const [a, b] = [line, other].map((text) => text.match(/[\p{L}\p{M}\p{N}]+|./gsu) ?? []);
   const parts = [['', '']];
@@ -91,10 +91,10 @@ function hunks(base, other) {
   return found;
 }
 
-/** Returns a line without what its place in a list decides: a comma, or a number in its name. @param {string} line */
+/** Strips the parts of a line that depend on its position in a list: a trailing comma, and digits in its name. @param {string} line */
 const withoutPosition = (line) => line.trim().replace(/,$/, '').replace(/^[^=:]*(?=[=:])/, (name) => name.replace(/\d+/g, ''));
 
-/** Reports whether an edit moves a line that the text has once, as a sort does. @param {string[]} lines @param {ReturnType<typeof hunks>} edit */
+/** Reports whether an edit moves a unique line, as sorting does. @param {string[]} lines @param {ReturnType<typeof hunks>} edit */
 function movesLines(lines, edit) {
   /** The position of each line, or -1 if it repeats. @type {Map<string, number>} */
   const positions = new Map();
@@ -109,8 +109,8 @@ function movesLines(lines, edit) {
 }
 
 /**
- * Applies two edits of one text. Returns undefined if they change the same or adjacent lines.
- * It also does if one moves lines, because the other might then change another item of a list.
+ * Merges two edits of one text (a three-way merge). Returns undefined if they change the same or adjacent lines.
+ * It also returns undefined if one edit moves lines, because the other edit might then change the wrong list item.
  * @param {string} base @param {string} mine @param {string} theirs
  */
 export function merge(base, mine, theirs) {

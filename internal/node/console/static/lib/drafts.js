@@ -1,11 +1,11 @@
-// Unsaved edits, by the address of their editor. They outlive views, sign-ins and reloads of the tab.
-// The edit of a sensitive key stays in memory.
+// Unsaved edits, keyed by their editor's URL. They survive navigation, sign-ins and reloads of the tab.
+// The draft of a sensitive key is never written to storage.
 import { emit, on } from './events.js';
 import { isSensitive } from './sensitive.js';
 import { recall, remember } from './storage.js';
 /** @import {Entry} from './store.js' */
 
-/** `base` is the entry that the edit replaces. @typedef {{key: string, type: string, text: string, base: Entry | null}} Draft */
+/** An unsaved edit. `base` is the entry that the edit replaces. @typedef {{key: string, type: string, text: string, base: Entry | null}} Draft */
 
 /** @type {Map<string, Draft>} */
 export const drafts = new Map(recall('drafts'));

@@ -1,4 +1,5 @@
-// Compares one file across environments, field by field. The node merges; this reads values out of its JSON.
+// Compares one file across environments, field by field. The node merges the layers; this module reads the merged
+// JSON.
 import { Problem } from './http.js';
 import { ownLayer } from './layers.js';
 import { outline, parentOf, syntaxOf } from './outline.js';
@@ -6,10 +7,10 @@ import { readDocument, readSources } from './render.js';
 import { isText, toEditor } from './value.js';
 /** @import {Row, Stack} from './layers.js' */
 
-/** `json` is absent for a deleted field. `key` set or deleted it. @typedef {{json?: string, key: string}} Field */
+/** A merged field. `json` is absent if the field was deleted. `key` is the key that set or deleted it. @typedef {{json?: string, key: string}} Field */
 /** @typedef {{pointer: string, cells: (Field | undefined)[]}} FieldRow */
 
-/** Whether the node merges a row's values by field. @param {Row} row */
+/** Reports whether the node merges a row's values field by field. @param {Row} row */
 export function hasFields({ entries }) {
   const all = Object.values(entries);
   return all.every((entry) => isText(entry) && syntaxOf(entry.key, entry.type)) &&
@@ -19,7 +20,7 @@ export function hasFields({ entries }) {
 /** Returns JSON on one line, with a space after each comma and colon. @param {string} json */
 const compact = (json) => json.replace(/("[^"\\]*(?:\\.[^"\\]*)*")|([,:])|\s+/g, (_, string, mark) => string ?? (mark ? `${mark} ` : ''));
 
-/** @param {string} namespace @param {Stack} layers @param {string} name @param {string} [release] @returns {Promise<Map<string, Field>>} */
+/** Renders the file `name` from the layers, and returns its fields by JSON pointer. @param {string} namespace @param {Stack} layers @param {string} name @param {string} [release] @returns {Promise<Map<string, Field>>} */
 export async function fieldsOf(namespace, layers, name, release) {
   const recipe = { namespace, layers, keys: [name], format: 'json', release };
   const { bytes, revision } = await readDocument(recipe);
@@ -38,7 +39,8 @@ export async function fieldsOf(namespace, layers, name, release) {
 export async function compareFields(namespace, stacks, { name, entries }) {
   try {
     const columns = await Promise.all(stacks.map((stack) => (stack.some((layer) => entries[layer]) ? fieldsOf(namespace, stack, name) : undefined)));
-    // A field that only a later column has stands with its siblings.
+    // Sort by first appearance at each level, so that a field that only a later column has appears next to its
+    // siblings.
     const order = new Map();
     const rank = (/** @type {string} */ pointer) => order.get(pointer) ?? order.set(pointer, order.size.toString(36).padStart(4, '0')).get(pointer);
     /** @type {(pointer: string) => string} */
@@ -50,14 +52,14 @@ export async function compareFields(namespace, stacks, { name, entries }) {
   }
 }
 
-/** Returns the message of a problem with a file itself, and throws any other. @param {unknown} error */
+/** Returns the message of an error that the file itself causes. It rethrows any other error. @param {unknown} error */
 export function whyUnrenderable(error) {
   const problem = Problem.from(error);
   if (![404, 409, 413].includes(problem.status)) throw problem;
   return problem.message;
 }
 
-/** Returns what the node warns of when it merges a file's layers in their own format. @param {string} namespace @param {Stack[]} stacks @param {Row} row */
+/** Returns the node's warnings from merging a file's layers in their own format. @param {string} namespace @param {Stack[]} stacks @param {Row} row */
 export async function mergeWarnings(namespace, stacks, { name, entries }) {
   // The node warns of each layer that lacks the file, but an environment may inherit a file or add one.
   const merged = stacks.filter((stack) => stack.length > 1)
@@ -67,7 +69,7 @@ export async function mergeWarnings(namespace, stacks, { name, entries }) {
   return [...new Set(lists.flat())];
 }
 
-/** Returns the columns that are compared: not a base, unless it has only one environment. @param {Stack[]} stacks */
+/** Returns the indexes of the columns to compare. Base layers are left out if at least two other columns remain. @param {Stack[]} stacks */
 export function comparedColumns(stacks) {
   const all = stacks.map((_, column) => column);
   const environments = all.filter((column) => stacks[column].length > 1 || !stacks.some((stack) => stack.length > 1 && stack[0] === ownLayer(stacks[column])));

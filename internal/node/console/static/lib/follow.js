@@ -1,7 +1,7 @@
 // Emits "change" when stored data changes.
 //
 // A browser opens at most six HTTP/1.1 connections to a host, across all tabs. So only visible
-// tabs that hold one of two locks watch. The others compare the revisions of their heartbeats.
+// tabs that hold one of two locks open a watch. The other tabs detect changes by the revision in their heartbeats.
 import { childOf, emit, sleep } from './events.js';
 import { stream } from './http.js';
 import { touchesSensitive } from './sensitive.js';
@@ -9,12 +9,12 @@ import { session } from './session.js';
 
 const LOCKS = ['conclave.watch.1', 'conclave.watch.2'];
 const PAUSE_MS = 1000;
-/** The node sends a bookmark every 10 s. */
+/** A watch that is idle for this long is dead, because the node sends a bookmark every 10 s. */
 const SILENCE_MS = 25_000;
 
 /** @typedef {{namespace: string, prefix: string}} Target */
 
-/** @param {AbortSignal} signal @param {Target} [target] what to watch, if one prefix covers the view */
+/** Emits "change" for changes in the store, until the signal aborts. @param {AbortSignal} signal @param {Target} [target] what to watch, if one prefix covers the view */
 export async function follow(signal, target) {
   let seen = session.revision;
   while (!signal.aborted) {
@@ -36,7 +36,7 @@ async function withLock(task) {
   }
 }
 
-/** @param {Target} target @param {number} from @param {AbortSignal} parent */
+/** Watches a prefix until the stream ends or stalls, or the tab is hidden. @param {Target} target @param {number} from @param {AbortSignal} parent */
 async function watch({ namespace, prefix }, from, parent) {
   const controller = childOf(parent);
   const { signal } = controller;

@@ -8,7 +8,7 @@ export function size(bytes) {
   return `${Number(amount.toFixed(amount < 100 ? 1 : 0))} ${units[unit]}`;
 }
 
-/** @param {number} number @param {string} noun */
+/** Returns "1 key" or "2 keys". @param {number} number @param {string} noun */
 export const count = (number, noun) => `${number.toLocaleString('en')} ${noun}${number === 1 ? '' : 's'}`;
 
 /** @param {string} time in RFC 3339 */
@@ -25,7 +25,7 @@ export function ago(time, now = Date.now()) {
   return unit ? `${Math.floor(ms / unit[0])} ${unit[1]} ago` : 'just now';
 }
 
-/** Drops the kind from the identity of a token or a person. @param {string} [by] */
+/** Returns an identity without the prefix token: or person:. @param {string} [by] */
 export const shortName = (by) => by?.replace(/^(token|person):/, '') || 'anonymous';
 
 /** Reads an age ("90m"), the latest such time of day ("10:30"), or a date and time. @param {string} text */
@@ -40,12 +40,12 @@ export function parseTime(text, now = new Date()) {
   return time;
 }
 
-/** Characters that draw nothing, or look like a space. The bracket is among them so that no text can imitate a code. */
+/** Matches characters that are invisible or look like a space. It includes ⟨, so that no text can imitate an escape. */
 const INVISIBLE = /(?![\t\n\r ])[\p{C}\p{Z}\p{Default_Ignorable_Code_Point}\u2800⟨]/gu;
 
-/** Writes characters as their codes, such as ⟨U+200B⟩. @param {string} text */
+/** Replaces invisible characters with their code points, such as ⟨U+200B⟩. @param {string} text */
 export const visible = (text, characters = INVISIBLE) =>
   text.replace(characters, (one) => `⟨U+${one.codePointAt(0)?.toString(16).toUpperCase().padStart(4, '0')}⟩`);
 
-/** Shows a short value within a line. Quotes show the blanks that a page would drop. @param {string} text */
+/** Formats a short value for display within a line. It adds quotes if HTML would collapse the value's white space. @param {string} text */
 export const inline = (text) => visible(/^$|^\s|\s$|\s\s|[\t\r\n]/.test(text) ? JSON.stringify(text) : text);

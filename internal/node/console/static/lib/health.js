@@ -11,7 +11,7 @@
 
 export const NEARLY_FULL = 0.85;
 
-/** @param {Cluster} cluster @returns {Finding[]} */
+/** Returns the cluster's problems, or one finding with the tone 'ok'. @param {Cluster} cluster @returns {Finding[]} */
 export function diagnose({ name, ready, notReadyReason, leader, members }) {
   const voters = members.filter(({ role }) => role === 'Voter');
   const majority = Math.floor(voters.length / 2) + 1;
@@ -62,7 +62,8 @@ export function summarize(cluster, { offline, hasLeader, stale }) {
 }
 
 /**
- * Names a cluster in words. Members of the cluster cfg are named cfg-0, cfg-1 and so on. Staging and production may share that name, so the host follows.
+ * Returns a display name such as "cfg at HOST" for the members cfg-0, cfg-1 and so on. It includes the host because
+ * staging and production may use the same names.
  * @param {Cluster | undefined} cluster @param {string} host the page's
  */
 export function clusterName(cluster, host) {

@@ -20,7 +20,8 @@ const TIMEOUT_MS = 30_000;
 const STORE_READS = /^(access|activity|batch|channels|diff|history|keys|kv|namespaces|releases|render|revision-at|revisions|schemas|settings|usage)(\/|$)/;
 
 /**
- * `stale` says that the latest read came from the member's own copy, because it couldn't ask a leader.
+ * The state of the connection. `stale` means that the latest read used the member's local data, unconfirmed by a
+ * leader.
  * `proxyFor` is the cluster's name as `conclave console` gives it, or empty without that proxy.
  */
 export const connection = { hasLeader: true, stale: false, proxyFor: '' };
@@ -47,7 +48,7 @@ export class Problem extends Error {
   }
 }
 
-/** @returns {never} */
+/** Throws the Problem for a request that got no complete response. @returns {never} */
 function noReply() {
   throw new Problem({
     status: 0, title: 'No reply from the node', outcome: 'unknown', retryable: true,
@@ -80,7 +81,7 @@ export async function stream(path, { query = {}, reveal, ...options }) {
   return reply.ok && reply.headers.has('Conclave-Revision') ? reply : noReply();
 }
 
-/** Like stream, but reads the member's own copy if it has no leader. @param {string} path @param {Options} options */
+/** Like stream, but a read falls back to the member's local data if the member has no leader or isn't caught up. @param {string} path @param {Options} options */
 export async function streamOrStale(path, options) {
   const reads = STORE_READS.test(path) && (path === 'batch' || (options.method ?? 'GET') === 'GET');
   if (!reads || options.query?.consistency) return stream(path, options);
@@ -115,7 +116,7 @@ export async function request(path, options = {}) {
   };
 }
 
-/** The header that gives a write its message. @param {string} [message] @returns {Record<string, string>} */
+/** Returns the header that attaches a message to a write. @param {string} [message] @returns {Record<string, string>} */
 export const messageHeader = (message) => (message ? { 'Conclave-Reason': encodeURIComponent(message) } : {});
 
 /** @param {string} path @param {Options['query']} [query] @param {AbortSignal} [signal] */

@@ -6,18 +6,18 @@ import { folderOf, isPrefix } from './route.js';
 /** @import {Place} from './releases.js' */
 /** @import {Entry} from './store.js' */
 
-/** The layers of one environment, in the order of merging. The last one is its own. @typedef {string[]} Stack */
+/** The layers (folders) of one environment, in merge order, such as ['base/', 'prod/']. @typedef {string[]} Stack */
 /** A key's name within the layers, and its entry in each layer that has it. @typedef {{name: string, entries: Record<string, Entry>}} Row */
 
 export const MAX_COLUMNS = 8;
 const MAX_FOLDERS = 200;
 /** How many folders are searched for environments one level down. */
 const MAX_PROBES = 12;
-/** A page holds up to 2 MiB of values. */
+/** Limits the listing of one layer. A page holds up to 2 MiB of values. */
 const MAX_PAGES = 4;
 const BASE = /^(base|common|defaults?|global|shared)\/$/i;
 const GROUP = /^(overlays|envs?|environments)\/$/i;
-/** In the order in which changes usually travel. */
+/** Patterns for the folder names of environments, in the usual order of promotion. */
 const STAGES = ['local', 'dev|development', 'test|testing|qa|uat', 'stage|staging|stg', 'preprod|canary', 'prod|production|prd|live']
   .map((names) => RegExp(`^(${names})([-_.].*|\\d+)?/$`, 'i'));
 
@@ -27,17 +27,17 @@ const nameOf = (folder) => folder.slice(folderOf(folder.slice(0, -1)).length);
 const stageOf = (folder) => STAGES.findIndex((stage) => stage.test(nameOf(folder)));
 /** @param {string} folder */
 export const isBase = (folder) => BASE.test(nameOf(folder));
-/** @param {Stack} stack */
+/** Returns the last layer of an environment, which holds its overrides. @param {Stack} stack */
 export const ownLayer = (stack) => stack[stack.length - 1];
 
-/** Returns the folder above the layer that a path is in, or else the path's folder. @param {string} path */
+/** Returns the folder that holds a path's environments: app/ for app/prod/db.yaml. Outside a layer, it returns the path's folder. @param {string} path */
 export function rootOf(path) {
   const segments = folderOf(path).match(/[^/]*\//g) ?? [];
   const at = segments.findLastIndex((segment) => isBase(segment) || stageOf(segment) >= 0);
   return at < 0 ? folderOf(path) : segments.slice(0, GROUP.test(segments[at - 1] ?? '') ? at - 1 : at).join('');
 }
 
-/** In an address, each `env` is a stack, such as `base/,prod/`. @param {URLSearchParams} query @returns {Stack[]} */
+/** Parses a URL's `env` parameters. Each is a stack, such as `base/,prod/`. @param {URLSearchParams} query @returns {Stack[]} */
 export const stacksOf = (query) => query.getAll('env').slice(0, MAX_COLUMNS).map((text) => text.split(/(?<=\/),/).slice(0, MAX_COLUMNS + 1));
 
 /** @param {string} namespace @param {string} prefix @returns {Promise<string[]>} */
@@ -52,7 +52,7 @@ export async function candidates(namespace, root) {
 }
 
 /**
- * Guesses environments from the names of folders. The layers of a channel or reader beat the guess.
+ * Guesses environments from folder names. Layers that a channel or reader uses (`used`) take precedence.
  * @param {string[]} folders @param {string[][]} [used] @returns {Stack[]}
  */
 export function guessStacks(folders, used = []) {
@@ -65,7 +65,7 @@ export function guessStacks(folders, used = []) {
   return [...[...bases].map((first) => [first]), ...stacks].slice(0, MAX_COLUMNS);
 }
 
-/** @param {Place} place @param {string} root */
+/** Returns the folders under root that could be layers, and the environments that they probably form. @param {Place} place @param {string} root */
 export async function discover(place, root) {
   const { namespace, caller } = place;
   const declared = (await visibleChannels({ ...place, path: root })).map(({ policy }) => policy.layers ?? []);
@@ -75,20 +75,20 @@ export async function discover(place, root) {
   }
   const [folders, readers] = await Promise.all([
     candidates(namespace, root),
-    // Readers only improve the guess. Their list needs a leader and more rights.
+    // Readers only improve the guess, so ignore a failure. Listing them needs a leader and more permissions.
     get(`readers/${namespace}`, { prefix: root }).then((body) => body.readers, () => []),
   ]);
   const reported = readers.map((/** @type {{layers?: string[]}} */ reader) => reader.layers ?? []);
   return { folders, stacks: guessStacks(folders, [...declared, ...reported]) };
 }
 
-/** Returns those of the first folders that have environments of their own. @param {string} namespace @param {string[]} folders */
+/** Returns the folders that contain environments, among the first MAX_PROBES folders. @param {string} namespace @param {string[]} folders */
 export async function withEnvironments(namespace, folders) {
   const found = await Promise.all(folders.slice(0, MAX_PROBES).map(async (folder) => ({ folder, stacks: guessStacks(await candidates(namespace, folder)) })));
   return found.filter(({ stacks }) => stacks.length > 1);
 }
 
-/** Orders names as the node does, by their UTF-8. @param {string} a @param {string} b */
+/** Compares names in UTF-8 byte order, as the node does. @param {string} a @param {string} b */
 function byBytes(a, b) {
   let at = 0;
   while (at < a.length && a[at] === b[at]) at++;
@@ -109,7 +109,8 @@ async function firstEntries(namespace, prefix, wanted) {
 }
 
 /**
- * Returns the first rows whose names start with `start`. It stops where a layer's listing stops, so that no key seems absent.
+ * Returns the first rows whose names start with `start`. The rows end with the earliest truncated listing of a layer,
+ * so that no unlisted key appears to be absent.
  * @param {string} namespace @param {string[]} layers @param {string} start @param {number} wanted
  */
 export async function readRows(namespace, layers, start, wanted) {

@@ -18,7 +18,7 @@ const REDIRECT = new URL('./', location.href).href;
 const random = () => base64url(crypto.getRandomValues(new Uint8Array(32)));
 
 /**
- * Leaves for the provider's page. It needs a secure context.
+ * Redirects to the provider's sign-in page. It needs a secure context.
  * @param {Provider} provider @param {boolean} [offline] asks for consent to a refresh token that outlives the session at the provider
  */
 export async function startLogin(provider, offline = false) {
@@ -34,7 +34,7 @@ export async function startLogin(provider, offline = false) {
 }
 
 /**
- * Completes a sign-in if the address holds the provider's answer, and returns to the page where it began.
+ * Completes a sign-in if the URL holds the provider's response, and returns to the page where the sign-in began.
  * @returns {Promise<Provider | undefined>} the provider, if it gave no refresh token but may with offline access
  */
 export async function finishLogin() {
@@ -53,14 +53,14 @@ export async function finishLogin() {
   return !next.renewal && !attempt.offline && attempt.provider.scopes.includes('offline_access') ? attempt.provider : undefined;
 }
 
-/** @param {Record<string, string>} reply @param {number} [status] */
+/** Converts the provider's error response to an Error. The cause is ENDED if the grant is no longer valid. @param {Record<string, string>} reply @param {number} [status] */
 function refusal({ error, error_description: description }, status) {
   // Dex answers a dead refresh token with invalid_request, which it also uses, with status 500, for its own failures.
   const ended = error === 'invalid_grant' || (error === 'invalid_request' && status === 400);
   return new Error(`The provider refused: ${`${description ?? error}`.slice(0, 300)}`, { cause: ended && ENDED });
 }
 
-/** @param {Provider} provider @param {Record<string, string>} grant @param {string} [nonce] */
+/** Exchanges an authorization code or a refresh token for a new ID token. @param {Provider} provider @param {Record<string, string>} grant @param {string} [nonce] */
 async function redeem(provider, grant, nonce) {
   const [reply, status] = await fetch(provider.tokenEndpoint ?? '', {
     method: 'POST', body: new URLSearchParams({ ...grant, client_id: provider.clientID }), redirect: 'error', credentials: 'omit',
@@ -71,14 +71,15 @@ async function redeem(provider, grant, nonce) {
   if (reply.error) throw refusal(reply, status);
   const claims = claimsOf(reply.id_token);
   if (claims.iss !== provider.issuer || (nonce && claims.nonce !== nonce)) throw new Error('The provider sent no ID token for this sign-in. Try again.');
-  // The lifetime corrects for a local clock that is behind. The floor stops a clock that is ahead from renewing without pause.
+  // Capping at the token's lifetime corrects for a local clock that is behind. The minimum of 2 s keeps a clock that
+  // is ahead from causing constant renewals.
   const now = Date.now();
   const left = Math.max(Math.min(claims.exp * 1000 - now, (claims.exp - claims.iat) * 1000), 2000);
   const refreshToken = reply.refresh_token ?? grant.refresh_token;
   return { token: reply.id_token, renewal: refreshToken && { provider, refreshToken, due: now + left - Math.min(MARGIN_MS, left / 2), expires: now + left } };
 }
 
-/** The node verifies the token. @param {string} token */
+/** Decodes a JWT's claims without verifying them. The node verifies the token. @param {string} token */
 function claimsOf(token) {
   try {
     return JSON.parse(atob(token.split('.')[1].replaceAll('-', '+').replaceAll('_', '/')));
@@ -87,7 +88,7 @@ function claimsOf(token) {
   }
 }
 
-/** @type {{stamp: number, done: Promise<unknown>, retry: number}} */
+/** The latest renewal attempt. `retry` is the earliest time of the next attempt for the same credential. @type {{stamp: number, done: Promise<unknown>, retry: number}} */
 let latest = { stamp: -1, done: Promise.resolve(), retry: 0 };
 
 /** Renews the ID token if that is due. It waits for the result only if the token has expired. */
@@ -99,8 +100,8 @@ export async function renewIfDue() {
 }
 
 /**
- * Providers end a session whose refresh token is used twice. So a tab that has used one keeps
- * its lock until the others have heard of the next.
+ * Renews the ID token, or waits for another tab to do so. Providers end a session whose refresh token is used twice.
+ * So the renewing tab keeps its lock for MARGIN_MS, which gives the other tabs time to receive the new token.
  * @param {Renewal} renewal @param {number} stamp
  */
 async function renew({ provider, refreshToken }, stamp) {

@@ -1,11 +1,12 @@
-// Names can spell a list, as in FLAGS_0_ENABLED and flags.0.enabled. Such a number is a position, which may hold
-// another item in another environment. As in a revert, only an item's name or content identifies it.
+// Checks whether a field of a numbered list, such as FLAGS_0_ENABLED or flags.0.enabled, is safe to copy between
+// environments.
+// The same index may hold a different item in the target. So, as in a revert, items are identified by name or content.
 import { namesOf } from './outline.js';
 
 /** Values by the names of their fields. @typedef {Map<string, string>} Values */
 /** Items by their numbers. @typedef {Map<number, Values>} List */
 
-/** A number in a name, with the marks around it. */
+/** Matches an index in a field name, with its separators. */
 const ITEM_NUMBER = /\[(\d{1,9})\]\.?|(?<=^|[._])(\d{1,9})(?:[._]+|$)/g;
 const NAMING_FIELD = /^(name|id|key)$/i;
 const SWITCH = /^(true|false|yes|no|on|off)$/i;
@@ -14,7 +15,7 @@ const NUMBER = /^-?[\d.]+$/;
 /** @param {string} pointer */
 const dotted = (pointer) => namesOf(pointer).join('.');
 
-/** Cuts a name at each of its numbers. @param {string} name */
+/** Splits a name at each index: FLAGS_0_ENABLED gives the list FLAGS_, the number 0 and the field ENABLED. @param {string} name */
 function cuts(name) {
   return [...name.matchAll(ITEM_NUMBER)].map((match) => ({
     list: name.slice(0, match.index),
@@ -24,7 +25,8 @@ function cuts(name) {
 }
 
 /**
- * Returns the name of the list in which a copy of a field might change another item, or undefined if there is none.
+ * Returns the name of a list in which copying the field might change the wrong item, or undefined if the copy is
+ * safe.
  * @param {string} pointer @param {Values} source by JSON pointer @param {Values} target
  */
 export function unclearList(pointer, source, target) {
@@ -32,7 +34,7 @@ export function unclearList(pointer, source, target) {
   return unclear?.list.replace(/[._]+$/, '');
 }
 
-/** @param {string} name the part before the number @param {Values} values by JSON pointer @returns {List} */
+/** Collects the items of one list. @param {string} name the part before the number @param {Values} values by JSON pointer @returns {List} */
 function listOf(name, values) {
   const items = new Map();
   for (const [pointer, value] of values) {
@@ -44,7 +46,7 @@ function listOf(name, values) {
   return items;
 }
 
-/** @param {number} number @param {List} source @param {List} target */
+/** Reports whether an index means the same item in both lists, or a new item that can be appended to the target. @param {number} number @param {List} source @param {List} target */
 function reachesItsItem(number, source, target) {
   const numbersAreNames = !counts([...source.keys()]) && (target.size === 0 || !counts([...target.keys()])); // as in ERROR_404_PAGE
   if (numbersAreNames) return true;
@@ -54,7 +56,7 @@ function reachesItsItem(number, source, target) {
   if (!partner) return isNextNewItem(number, source, target);
   const rowShowsBothWhole = new Set([...item.keys(), ...partner.keys()]).size === 1;
   if (rowShowsBothWhole) return !hasMoved(number, target, source);
-  // The first promotions of a new item leave such a part of it.
+  // A new item is promoted field by field, so the target may have only some of its fields.
   const isPartOfItem = bears(item, [...partner]);
   return isPartOfItem || bears(partner, identityOf(item, source));
 }
@@ -73,16 +75,16 @@ function counts(numbers) {
   return numbers.every((number) => number < first + numbers.length);
 }
 
-/** Reports whether another list has a list's item under another number. @param {number} number @param {List} list @param {List} other */
+/** Reports whether the item at `number` in `list` has a different index in `other`. @param {number} number @param {List} list @param {List} other */
 function hasMoved(number, list, other) {
   const identity = identityOf(/** @type {Values} */ (list.get(number)), list);
   return [...other].some(([at, item]) => at !== number && bears(item, identity));
 }
 
-/** @param {Values} item @param {[string, string][]} fields */
+/** Reports whether an item has all these fields with these values. It is false for no fields. @param {Values} item @param {[string, string][]} fields */
 const bears = (item, fields) => fields.length > 0 && fields.every(([field, value]) => item.get(field) === value);
 
-/** Returns what no other item of the list has: the item's name, or else its texts, or else its numbers. @param {Values} item @param {List} list */
+/** Returns the fields whose values are unique in the list. It prefers name fields, then strings, then numbers. @param {Values} item @param {List} list */
 function identityOf(item, list) {
   const others = [...list.values()].filter((other) => other !== item);
   const marks = [...item].filter(([field, value]) => !SWITCH.test(value) && others.every((other) => other.get(field) !== value));

@@ -1,8 +1,8 @@
-// Finds where the fields of a file are written. It gives places only: the node parses, checks and merges.
+// Finds the offsets of a file's fields. It doesn't interpret values: the node parses, checks and merges files.
 
 /** @typedef {'json' | 'yaml' | 'toml' | 'properties' | 'dotenv'} Syntax */
 /**
- * Offsets in a text whose lines end in LF.
+ * The location of a field, as offsets in a text whose lines end in LF.
  * @typedef {object} Place
  * @property {string} name as written; empty for a list's item and for the root
  * @property {number} start where the name or item starts
@@ -14,7 +14,7 @@
  * @property {string} [table] in TOML, the pointer of the header above the field's line
  * @property {Place} [last] the value's last member
  */
-/** Places by JSON pointer, or by name in properties and variables. @typedef {Map<string, Place>} Outline */
+/** Spans by JSON pointer. In properties and dotenv files, the keys are plain names. @typedef {Map<string, Place>} Outline */
 
 const MAX_DEPTH = 64;
 const QUOTED = String.raw`"[^"\\]*(?:\\[^][^"\\]*)*"|'[^']*(?:''[^']*)*'`;
@@ -28,7 +28,7 @@ const SCALAR = RegExp(String.raw`${TRIPLE_QUOTED}|${QUOTED}|.*?(?=[ \t]#|$)`, 'm
 /** @type {[RegExp, Syntax][]} */
 const FILE_NAMES = [[/\.jsonc?$/i, 'json'], [/\.ya?ml$/i, 'yaml'], [/\.toml$/i, 'toml'], [/\.properties$/i, 'properties'], [/\.env$|(^|\/)\.env\.[^/]*$/i, 'dotenv']];
 
-/** Returns how the node reads a file, if it has fields. @param {string} key @param {string} [type] @returns {Syntax | undefined} */
+/** Returns the syntax in which the node parses a file, or undefined if the file has no fields. @param {string} key @param {string} [type] @returns {Syntax | undefined} */
 export function syntaxOf(key, type = '') {
   if (/[/+]json\s*(;|$)/i.test(type)) return 'json';
   return /[/+-]yaml\s*(;|$)/i.test(type) ? 'yaml' : FILE_NAMES.find(([name]) => name.test(key))?.[1];
@@ -56,13 +56,13 @@ export function lineEnd(text, offset) {
   return end < 0 ? text.length : end;
 }
 
-/** Returns the place of a field, or else of the closest field around it. @param {Outline} places @param {string} field */
+/** Returns the span of a field, or else the span of its nearest ancestor. @param {Outline} places @param {string} field */
 export function nearest(places, field) {
   while (field && !places.has(field)) field = parentOf(field);
   return places.get(field);
 }
 
-/** Outlines any text, valid or not. Of two fields with one name, the first counts. @param {string} text @param {Syntax} syntax */
+/** Returns the spans of all fields in a text, valid or not. For a duplicate field, the first wins, except in properties and dotenv. @param {string} text @param {Syntax} syntax */
 export function outline(text, syntax) {
   /** @type {Outline} */
   const places = new Map();
@@ -74,7 +74,7 @@ export function outline(text, syntax) {
   return places;
 }
 
-/** @param {string} parent @param {string} name as written */
+/** Appends a name, which may be quoted, to a JSON pointer. @param {string} parent @param {string} name as written */
 function pointerTo(parent, name) {
   let plain = name.startsWith("'") ? name.slice(1, -1).replaceAll("''", "'") : name;
   try {
@@ -88,7 +88,7 @@ function pointerTo(parent, name) {
 /** @param {string} parent @param {string} name with dots, as TOML writes it */
 const dottedPointer = (parent, name) => (name.match(TOML_NAME) ?? []).reduce((pointer, part) => pointerTo(pointer, part), parent);
 
-/** @param {Outline} places @param {string} pointer @param {Place} place */
+/** Records a field's span. For a duplicate, it marks the first span as repeated instead. @param {Outline} places @param {string} pointer @param {Place} place */
 function add(places, pointer, place) {
   const first = places.get(pointer);
   if (first) first.repeated = true;
@@ -140,14 +140,14 @@ function readFlow(text, at, pointer, owner, places, tokens = FLOW_TOKEN) {
   return at;
 }
 
-/** @param {string} text @param {Place} root @param {Outline} places */
+/** Adds the spans of a YAML text, using indentation to find each field's parent. @param {string} text @param {Place} root @param {Outline} places */
 function readYAML(text, root, places) {
-  /** `valued` marks a field whose deeper lines continue its value. */
+  /** The stack of enclosing fields. `valued` is non-empty if more deeply indented lines continue the field's value. */
   const open = [{ pointer: '', place: root, column: -1, items: 0, valued: '' }];
   const top = () => open[open.length - 1];
   /** @param {string} name empty for an item @param {number} column @param {number} start @param {number} from */
   function enter(name, column, start, from) {
-    // A list may stand in the column of its parent's name.
+    // A list's dashes may have the same indentation as the name of its parent.
     while (top().column > column || (top().column === column && (name || !top().place.name))) open.pop();
     const pointer = pointerTo(top().pointer, name || String(top().items++));
     const place = top().place.last = { name, start, from, to: from };
@@ -237,7 +237,7 @@ function openTable(place, isItem, lengths, places) {
   return { pointer, place, arrays };
 }
 
-/** @param {string} text @param {Syntax} syntax @param {Outline} places */
+/** Adds the spans of a properties or dotenv text. @param {string} text @param {Syntax} syntax @param {Outline} places */
 function readAssignments(text, syntax, places) {
   const assignment = syntax === 'dotenv'
     ? RegExp(String.raw`^[ \t]*(?:export[ \t]+)?([^\s#=]+)[ \t]*=([ \t]*(?:${QUOTED}|\x60[^\x60]*\x60)(?:\\'|${QUOTED})*|.*?(?=[ \t]#|$))`, 'gm')
@@ -245,7 +245,7 @@ function readAssignments(text, syntax, places) {
   for (const { 0: whole, 1: name, 2: value, index } of text.matchAll(assignment)) {
     const to = index + whole.length;
     const plain = name.replace(/\\(.)/g, '$1');
-    // Here the last assignment counts.
+    // In these formats, the last assignment wins.
     places.set(plain, { name, start: index, from: to - value.length, to });
   }
   return places;

@@ -1,4 +1,4 @@
-// Checks and publishes the tray's items as one transaction.
+// Checks and publishes the tray's items (the user's pending changes) as one transaction.
 import { takesMessages } from './cluster.js';
 import { Problem, messageHeader, request } from './http.js';
 import { syntaxOf } from './outline.js';
@@ -8,14 +8,14 @@ import { toEditor } from './value.js';
 
 /** @typedef {{kind: string, severity: 'error' | 'warning', message: string, key?: string, line?: number, configSet?: string}} Finding */
 
-/** Each key's condition is the revision that the user saw, so a repeat can't apply twice. @param {Item[]} items of one namespace */
+/** Builds a transaction. Each write is conditional on the revision that the user saw, so a retry can't apply twice. @param {Item[]} items of one namespace */
 const transaction = (items) => ({
   namespace: items[0].namespace,
   if: items.map(({ key, base }) => (base ? { key, revision: base.revision } : { key, exists: false })),
   then: items.map(({ key, value }) => (value ? { op: 'put', key, ...value } : { op: 'delete', key })),
 });
 
-/** Returns a message as the store accepts it. */
+/** Replaces a message's control characters with spaces. It returns '' if the store doesn't support messages. */
 const storable = (message = '') => (takesMessages() ? message.replace(/\p{Cc}/gu, ' ').trim() : '');
 
 /** @param {string} [message] */
@@ -30,7 +30,7 @@ export async function postWithMessage(path, body, message, signal) {
 /** @param {Finding} finding */
 export const isSyntaxError = ({ kind, severity }) => kind === 'syntax' && severity === 'error';
 
-/** Comments in a JSON file that had them before are only a warning. @param {Item[]} items @param {AbortSignal} signal */
+/** Has the node check the items without writing them. Comments in a JSON file that already had some are only a warning. @param {Item[]} items @param {AbortSignal} signal */
 export async function checkItems(items, signal) {
   const verdict = await check(items, signal);
   for (const finding of verdict.findings?.filter(isSyntaxError) ?? []) {
@@ -68,13 +68,14 @@ function check(items, signal) {
   });
 }
 
-/** Returns the new revision. @param {Item[]} items @param {string} message @returns {Promise<number>} */
+/** Writes the items, and returns the new revision. @param {Item[]} items @param {string} message @returns {Promise<number>} */
 export async function publishItems(items, message) {
   return (await postWithMessage('txn', transaction(items), message).catch((error) => createAlone(items, error, { message: storable(message) }))).revision;
 }
 
 /**
- * A transaction's conditions need the read right. Without it, a caller can still create one key at a time.
+ * Falls back to a plain PUT for a single new key, and otherwise rethrows `error`. This serves callers without the
+ * read permission, which a transaction's conditions need.
  * @param {Item[]} items @param {unknown} error why the transaction failed @param {Parameters<typeof writeKey>[4]} options
  */
 function createAlone([{ namespace, key, base, value }, ...others], error, options) {

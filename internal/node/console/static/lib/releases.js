@@ -7,7 +7,7 @@ import { folderOf, isPrefix } from './route.js';
 /** @import {Entry} from './store.js' */
 
 /** @typedef {{name: string, prefix: string, layers?: string[], revision: number, createRevision: number, time: string, by?: string, keys: number, bytes: number}} Release */
-/** @typedef {{namespace: string, path: string, caller: Caller, signal: AbortSignal}} Place */
+/** The namespace and path that a view shows, its caller, and a signal that aborts when the view closes. @typedef {{namespace: string, path: string, caller: Caller, signal: AbortSignal}} Place */
 
 const PAGE_SIZE = 50;
 
@@ -32,14 +32,14 @@ export function intersect(some, others) {
 
 /**
  * Lists the releases or channels that overlap a path, including those of its parent folders.
- * Pages search these lists, so a name from an address never becomes a path.
+ * Pages look names up in these lists, so a name from the URL never becomes a request path.
  * @param {'releases' | 'channels'} kind @param {Place} place @returns {Promise<any[]>}
  */
 export async function listAround(kind, { namespace, path, caller, signal }) {
   const read = async (/** @type {string} */ prefix) => (await get(`${kind}/${namespace}`, { prefix }, signal))[kind];
   const readable = scopes(caller, 'read').filter((scope) => isPrefix(scope) && overlaps(scope, path));
   const lists = await Promise.all(readable.map((scope) => read(scope).catch((error) => {
-    // A sensitive prefix elsewhere in an open namespace refuses the wider list.
+    // In an open namespace, a sensitive prefix elsewhere makes the node refuse the wider list.
     if ([401, 403].includes(error.status) && folderOf(path).length > scope.length) return read(folderOf(path));
     throw error;
   })));
@@ -99,7 +99,7 @@ async function readPrefixChanges(namespace, { prefix, key, from, to, revision },
   return key ? { items: items.filter((item) => item.key === key) } : { items, next: page.next };
 }
 
-/** Returns a function that writes a release. A repeat after a lost reply gets the first answer. @param {string} namespace */
+/** Returns a function that writes a release. A retry after a lost response reuses the idempotency key. @param {string} namespace */
 export function releaseWriter(namespace) {
   let key = '';
   return async (/** @type {string} */ name, /** @type {Options} */ options) => {

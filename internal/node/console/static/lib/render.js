@@ -1,10 +1,10 @@
-// Asks the node for merged documents and their sources, and writes the commands that ask for the same.
+// Fetches merged documents and their fields' sources, and builds the equivalent shell commands.
 import { request } from './http.js';
 
-/** `keys` name files; without any, the document has all keys. @typedef {{namespace: string, layers: string[], keys: string[], format?: string, profile?: string, channel?: string, release?: string}} Recipe */
+/** The parameters of a render. `keys` names files; if it is empty, the document has all keys. @typedef {{namespace: string, layers: string[], keys: string[], format?: string, profile?: string, channel?: string, release?: string}} Recipe */
 /** @typedef {{field: string, key: string, revision: number, by?: string, deleted?: boolean}} Source */
 
-/** Returns the query parameters, which are also the flags. @param {Recipe} recipe */
+/** Returns a render's query parameters. The command's flags have the same names. @param {Recipe} recipe */
 export function parametersOf({ layers: [prefix, ...overlays], keys, format, profile, channel, release }) {
   const all = [['prefix', prefix], ...overlays.map((layer) => ['overlay', layer]), ...keys.map((key) => ['key', key]), ['format', format], ['profile', profile],
     ['channel', channel], ['release', release]];
@@ -25,7 +25,8 @@ export async function readDocument(recipe) {
 }
 
 /**
- * Returns a document's warnings, without those of layers that only have other files. An environment may inherit a file or add one.
+ * Returns a document's warnings, except for layers that merely lack the chosen files. An environment may inherit a
+ * file or add one.
  * @param {Recipe} recipe @param {{warnings: string[], keyCounts: string}} rendered
  * @param {string[]} emptyLayers have no key at all. They may be misspelled, so they keep their warnings.
  */
@@ -36,7 +37,7 @@ export async function relevantWarnings(recipe, { warnings, keyCounts }, emptyLay
   return someLackTheFiles ? (await readDocument({ ...recipe, layers })).warnings : warnings;
 }
 
-/** @param {Recipe} recipe @param {number} revision the document's @returns {Promise<Source[]>} */
+/** Returns, for each field of a document, the key that set or deleted it. @param {Recipe} recipe @param {number} revision the document's @returns {Promise<Source[]>} */
 export async function readSources(recipe, revision) {
   return (await request(pathOf(recipe), { query: { explain: 'true', revision: (!recipe.release && revision) || undefined } })).body.fields;
 }

@@ -1,13 +1,13 @@
-// Decides what the page offers. The node decides what it allows.
+// Evaluates the caller's permissions, to decide which controls to show. Only the node enforces permissions.
 import { isPrefix } from './route.js';
 
 /** @typedef {{who: string, groups?: string[], expires?: string, warning?: string, mode: string, grants: {may: string[], keys: string[]}[]}} Caller */
 
-/** @param {string} scope a rule's key or prefix @param {string} path */
+/** Reports whether a scope includes a path. @param {string} scope a rule's key or prefix @param {string} path */
 export const covers = (scope, path) => (isPrefix(scope) ? path.startsWith(scope) : path === scope);
 
 /**
- * Returns the disjoint keys and prefixes under prefix on which the caller has a right.
+ * Returns the disjoint keys and prefixes under prefix on which the caller has a permission.
  * @param {Caller} caller @param {string} right @param {string} [prefix]
  */
 export function scopes(caller, right, prefix = '') {
@@ -16,7 +16,7 @@ export function scopes(caller, right, prefix = '') {
   return all.filter((scope) => !all.some((other) => other !== scope && covers(other, scope))).sort();
 }
 
-/** @param {Caller} caller @param {string} right @param {string} path */
+/** Reports whether the caller has a permission on a key or prefix. @param {Caller} caller @param {string} right @param {string} path */
 export function may(caller, right, path) {
   return caller.mode !== 'enforced' || granted(caller, right).some((scope) => covers(scope, path));
 }

@@ -1,4 +1,5 @@
-// Addresses have the form #/VIEW/NAMESPACE/PATH?QUERY. A path is a key, or a prefix if it is empty or ends in "/".
+// Builds and parses URLs of the form #/VIEW/NAMESPACE/PATH?QUERY. A path is a key, or a prefix if it is empty or ends
+// in "/".
 
 /** @typedef {{view: string, namespace: string, path: string, query: URLSearchParams}} Route */
 
@@ -19,7 +20,7 @@ export function link(view, namespace, path = '', query = {}) {
   return `#/${view}/${namespace}/${encodePath(path)}${parameters && `?${parameters}`}`;
 }
 
-/** A malformed address has the view "invalid". @returns {Route} */
+/** Parses the current URL. A malformed URL has the view "invalid". @returns {Route} */
 export function currentRoute() {
   const [address, ...parameters] = location.hash.split('?');
   const [, view = '', namespace = '', ...segments] = address.split('/');

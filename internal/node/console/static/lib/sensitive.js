@@ -1,4 +1,4 @@
-// The sensitive prefixes that replies have named. The tab forgets none until it reloads.
+// Tracks the sensitive prefixes that the node's responses have named. The set only grows until the tab reloads.
 import { emit } from './events.js';
 
 /** Each item is NAMESPACE/PREFIX, or empty for all keys. @type {Set<string>} */
@@ -11,7 +11,7 @@ export function learnSensitive(header) {
   if (prefixes.size > known) emit('sensitive');
 }
 
-/** The answer is valid after any read of the key. @param {string} namespace @param {string} key */
+/** Reports whether a key is sensitive. The result is reliable only after the key has been read. @param {string} namespace @param {string} key */
 export const isSensitive = (namespace, key) => [...prefixes].some((prefix) => `${namespace}/${key}`.startsWith(prefix));
 
 /** Reports whether a key under prefix can be sensitive. @param {string} namespace @param {string} prefix */

@@ -1,4 +1,4 @@
-// Finds the keys and fields of environments that a channel serves with another value than the stored one.
+// Finds the keys and fields for which a channel serves a value that differs from the stored value.
 import { roleOf, served } from './channels.js';
 import { fieldsOf, whyUnrenderable } from './fields.js';
 import { intersect, prefixesOf, readChanges } from './releases.js';
@@ -11,19 +11,21 @@ import { layersInUse, usedChannels } from './usage.js';
 /** @import {UsedChannel} from './usage.js' */
 
 /**
- * A release that readers get. `entries` has its keys that differ from the stored ones, with undefined for one that it lacks.
+ * A release that readers get. `entries` has the keys that differ from the store; undefined means that the release
+ * lacks the key.
  * `more` says that further keys differ.
  * @typedef {{channel: Pick<UsedChannel, 'name' | 'policy' | 'usages'>, release: string, role: string, entries: Map<string, Entry | undefined>, more: boolean}} Served
  */
 /**
- * What one environment runs for a key. `fields` has the JSON of each field that differs, or null if the release lacks it.
+ * The value of a key that one environment's readers get. `fields` has the JSON of each differing field, or null if
+ * the release lacks the field.
  * @typedef {{channel: Served['channel'], release: string, role: string, entry?: Entry, fields?: Record<string, string | null>}} Running
  */
 
-/** The pages of one layer's diff. */
+/** The maximum number of diff pages to read for one layer. */
 const MAX_PAGES = 10;
 
-/** @param {Place} place @param {string[]} prefixes of the shown keys @returns {Promise<Served[]>} */
+/** Compares each served release with the stored keys. @param {Place} place @param {string[]} prefixes of the shown keys @returns {Promise<Served[]>} */
 export async function readServed(place, prefixes) {
   const channels = await usedChannels({ ...place, path: commonFolder(prefixes) });
   return Promise.all(channels.flatMap((channel) => served(channel).map((release) => readRelease(place, channel, release, prefixes))));
@@ -54,7 +56,7 @@ export function servedNames(releases, layers) {
 }
 
 /**
- * Returns what an environment runs for a row, from each release that differs there.
+ * Returns the served values of a row in one environment, one for each release that differs from the store.
  * @param {string} namespace @param {Served[]} releases @param {Stack} stack @param {Row} row
  * @param {{merges: boolean, open: boolean, reveal: boolean}} options `merges` marks a file with fields
  * @returns {Promise<Running[]>}
@@ -77,7 +79,7 @@ export async function runningIn(namespace, releases, stack, { name, entries: sto
   return found;
 }
 
-/** @param {string} namespace @param {Stack} layers @param {string} name @param {string} release */
+/** Returns a release's JSON for each field that differs from the stored file, or null for a field that the release lacks. @param {string} namespace @param {Stack} layers @param {string} name @param {string} release */
 async function differingFields(namespace, layers, name, release) {
   // A release may hold only a folder within a layer.
   const folders = layers.map((layer) => layer + folderOf(name));

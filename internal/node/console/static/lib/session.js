@@ -1,4 +1,4 @@
-// A heartbeat that tracks the caller's rights, the connection and the store's revision.
+// A heartbeat that tracks the caller's permissions, the connection and the store's revision.
 import { credential, token } from './credential.js';
 import { emit, sleep } from './events.js';
 import { Problem, request } from './http.js';
@@ -8,7 +8,7 @@ const HEARTBEAT_MS = 2000;
 const TIMEOUT_MS = 8000;
 
 /**
- * An enforcing store doesn't tell anonymous callers their rights, but may let them read.
+ * The permissions assumed for an anonymous caller. An enforcing store doesn't report them, but may allow reads.
  * @type {Caller}
  */
 const VISITOR = { who: 'anonymous', mode: 'enforced', grants: [{ may: ['read'], keys: [''] }] };
@@ -16,7 +16,7 @@ const VISITOR = { who: 'anonymous', mode: 'enforced', grants: [{ may: ['read'], 
 export const session = {
   /** The namespace that `caller` describes, or '' for the store. */
   namespace: '',
-  /** The last known identity. It outlasts a failure, so that open views stay. @type {Caller | undefined} */
+  /** The last known identity. It is retained after a failure, so that open views stay mounted. @type {Caller | undefined} */
   caller: undefined,
   /** Why the last heartbeat failed. @type {Problem | undefined} */
   problem: undefined,

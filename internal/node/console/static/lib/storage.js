@@ -1,6 +1,6 @@
 // The tab's session storage. It may be disabled or full, so callers keep their own copy.
 
-/** @param {string} name @returns {any} */
+/** Returns a stored value, or null. @param {string} name @returns {any} */
 export function recall(name) {
   try {
     return JSON.parse(sessionStorage.getItem(`conclave.${name}`) ?? 'null');
@@ -9,7 +9,7 @@ export function recall(name) {
   }
 }
 
-/** Returns whether the value will survive a reload. @param {string} name @param {unknown} value */
+/** Stores a value, and returns whether it will survive a reload. @param {string} name @param {unknown} value */
 export function remember(name, value) {
   try {
     sessionStorage.setItem(`conclave.${name}`, JSON.stringify(value));

@@ -4,7 +4,7 @@ import { encodePath, isPrefix } from './route.js';
 import { bytesOf } from './value.js';
 /** @import {Value} from './value.js' */
 
-/** `release` names where a hidden value is kept. @typedef {Value & {key: string, revision: number, version?: number, by?: string, time?: string, reason?: string, release?: string}} Entry */
+/** A stored key. For a hidden (sensitive) value, `release` names the release to fetch it from. @typedef {Value & {key: string, revision: number, version?: number, by?: string, time?: string, reason?: string, release?: string}} Entry */
 /** @typedef {Omit<Entry, 'key'> & {op: 'put' | 'delete', time: string, reason?: string}} Version */
 /** @typedef {Value & {revision?: number, release?: string}} Side */
 /** @typedef {{namespace?: string, key: string, before?: Side | null, after?: Side | null}} Change */
@@ -25,7 +25,7 @@ export async function readKey(namespace, key, at, reveal = true) {
   return (await post('batch', { items: [{ namespace, key }] }, at, reveal)).results[0].entry;
 }
 
-/** Like readKey, but leaves a sensitive value on the node. @param {string} namespace @param {string} key */
+/** Like readKey, but doesn't fetch a sensitive value. @param {string} namespace @param {string} key */
 export const peekKey = (namespace, key) => readKey(namespace, key, {}, false);
 
 /**
@@ -40,7 +40,7 @@ export async function revealed(namespace, key, entry) {
   return { ...entry, text: value.text, base64: value.base64, hidden: undefined };
 }
 
-/** @param {string} namespace @param {string[]} keys @returns {Promise<(Entry | null)[]>} */
+/** Reads keys in batches, including sensitive values. An absent key gives null. @param {string} namespace @param {string[]} keys @returns {Promise<(Entry | null)[]>} */
 export async function readKeys(namespace, keys) {
   const entries = [];
   for (let most = BATCH_ITEMS; entries.length < keys.length;) {
@@ -91,7 +91,7 @@ export async function readChange(namespace, key, revision) {
   return entries.length < 2 && next ? [...entries, ...(await readHistory(namespace, key, 1, next)).entries] : entries;
 }
 
-/** Returns null for a deletion. @param {Version | undefined} version */
+/** Returns the version if it is a put, and otherwise null. @param {Version | undefined} version */
 export const valueOf = (version) => (version?.op === 'put' ? version : null);
 
 /**
@@ -121,7 +121,7 @@ export async function valueAt(namespace, key, revision, reveal = true) {
   try {
     return await readKey(namespace, key, { revision }, reveal);
   } catch (error) {
-    // A key's oldest version outlives the revision that wrote it.
+    // The key's history can still have this version after its revision has been pruned.
     const [version] = Problem.from(error).code === 'pruned' ? (await readHistory(namespace, key, 1, revision, reveal)).entries : [];
     if (version) return valueOf(version);
     throw error;

@@ -1,11 +1,11 @@
-// Copies one field's text from one file to another. Every other byte of the target stays.
+// Copies one field's text from one file to another, and preserves the rest of the target byte for byte.
 import { lineEnd, lineStart, namesOf, outline, parentOf } from './outline.js';
 import { fromEditor, toEditor } from './value.js';
 /** @import {Outline, Place, Syntax} from './outline.js' */
 
 /** @typedef {{text: string, places: Outline}} File */
 
-/** What starts a second document. Which document a field belongs to is for a person to say. @type {Partial<Record<Syntax, RegExp>>} */
+/** Matches a document separator. In a file with several documents, the user must decide where a field belongs. @type {Partial<Record<Syntax, RegExp>>} */
 const SEPARATORS = { yaml: /\S\s*\n---(\s|$)/, properties: /^[#!]---/m };
 /** The start of a YAML value that is written as a block of lines. */
 const BLOCK = /^\s*(?:[!&]\S*\s+)*[|>]\d?(\+?)/;
@@ -21,7 +21,8 @@ const splice = (text, from, to, middle) => text.slice(0, from) + middle + text.s
 const columnOf = (text, { start }) => start - lineStart(text, start);
 
 /**
- * Returns target with the field as source writes it, or undefined if only a person can tell where it belongs.
+ * Returns target with the field copied from source, in the source's formatting. Returns undefined if the copy would
+ * be ambiguous or unsafe.
  * @param {string} pointer @param {string} source @param {string} target empty for a new file @param {Syntax} syntax
  */
 export function transplant(pointer, source, target, syntax) {
@@ -39,6 +40,7 @@ export function transplant(pointer, source, target, syntax) {
   if (repeats || entersList || (syntax === 'yaml' && entangled(from, into, isCopied, isAbove))) return undefined;
   const text = ((flat && intoLines) || (syntax === 'toml' && intoTOML) || intoTree)(field, from, into, syntax);
   if (text === undefined) return undefined;
+  // Verify the result: the copied field equals the source's, and the target's other fields are unchanged.
   const edited = { text, places: outline(text, syntax) };
   const exact = agree(from, edited, isCopied) && agree(edited, from, isCopied) && agree(into, edited, (name) => !isCopied(name) && !isAbove(name));
   return exact ? fromEditor(text, target) : undefined;
@@ -59,10 +61,10 @@ function entangled(source, target, isCopied, isAbove) {
 /** @param {File} file @param {Place} place */
 const written = ({ text }, { from, to }) => text.slice(from, to);
 
-/** Reports whether b has each chosen value of a. @param {File} a @param {File} b @param {(field: string) => boolean} chosen */
+/** Reports whether every chosen leaf field of a has the same text in b. @param {File} a @param {File} b @param {(field: string) => boolean} chosen */
 const agree = (a, b, chosen) => [...a.places].every(([field, { last }]) => last || !chosen(field) || spelling(a, field) === spelling(b, field));
 
-/** Returns a value's text without indentation. A block's last line break and the blanks after it count. @param {File} file @param {string} field */
+/** Returns a value's text without indentation. For a YAML block scalar, it includes significant trailing white space. @param {File} file @param {string} field */
 function spelling(file, field) {
   const place = file.places.get(field);
   if (!place) return undefined;
@@ -88,7 +90,7 @@ function commentsAbove({ text }, { start }) {
 /** @param {string} text @param {string} lines */
 const appended = (text, lines) => `${text}${text && !text.endsWith('\n') ? '\n' : ''}${lines}\n`;
 
-/** A list has one line for each item, such as hosts[0]. @param {string} field @param {File} source @param {File} target @param {Syntax} syntax */
+/** Copies a field into a properties or dotenv file. A list has one line for each item, such as hosts[0]. @param {string} field @param {File} source @param {File} target @param {Syntax} syntax */
 function intoLines(field, source, { text, places }, syntax) {
   const [copied, old] = [source.places, places]
     .map((all) => [...all].flatMap(([name, place]) => (name === field || name.startsWith(`${field}[`) ? [place] : [])).sort((a, b) => a.start - b.start));
@@ -100,7 +102,7 @@ function intoLines(field, source, { text, places }, syntax) {
   return old.reduceRight((rest, { start, to }, i) => (i > 0 ? splice(rest, start - 1, to, '') : splice(rest, start, to, lines)), text);
 }
 
-/** A shell passes on only exported variables, so a new one follows the file's habit. @param {File} file */
+/** Reports whether at least half of the variables use `export`. A new one then does too: a shell passes on no others. @param {File} file */
 function mostlyExports({ text, places }) {
   const exported = [...places.values()].filter(({ start, from }) => EXPORT.test(text.slice(start, from)));
   return exported.length > 0 && 2 * exported.length >= places.size;
@@ -109,12 +111,12 @@ function mostlyExports({ text, places }) {
 /** @param {Place} place in TOML */
 const isHeader = ({ flow, table }) => !flow && table === undefined;
 
-/** @param {string} field @param {File} source @param {File} target */
+/** Copies a field into a TOML file. It handles arrays of tables, and leaves other fields to copyIntoTable. @param {string} field @param {File} source @param {File} target */
 function intoTOML(field, source, target) {
   const place = /** @type {Place} */ (source.places.get(field));
   const old = target.places.get(field);
   if (!place.tables && !old?.tables) return intoTables(field, source, target);
-  if (old && !old.tables && old.table === undefined) return undefined; // It is a table, or stands between braces.
+  if (old && !old.tables && old.table === undefined) return undefined; // The old field is a table, or is inside an inline table.
   const spans = linesOfField(field, target);
   const rest = spans.reduceRight((text, { start, end }) => splice(text, start, end + 1, ''), target.text);
   if (!place.tables) return intoTables(field, source, { text: rest, places: outline(rest, 'toml') });
@@ -124,7 +126,7 @@ function intoTOML(field, source, target) {
   return appended(rest, [...gap, ...commentsAbove(source, place), tables].join('\n'));
 }
 
-/** Returns the runs of lines that hold a TOML field. Other tables may stand between those of an array. @param {string} field @param {File} file */
+/** Returns the line ranges of a TOML field. An array of tables can have several, with other tables in between. @param {string} field @param {File} file */
 function linesOfField(field, { text, places }) {
   const spans = [];
   let continues = false;
@@ -138,7 +140,7 @@ function linesOfField(field, { text, places }) {
   return spans;
 }
 
-/** TOML allows one definition of a table: by a header, by dotted keys, or inline. A new field must join that one. @param {string} field @param {File} source @param {File} target */
+/** Copies a value into a TOML table. It must join the table's one definition: a header, dotted keys, or an inline table. @param {string} field @param {File} source @param {File} target */
 function intoTables(field, source, { text, places }) {
   const place = /** @type {Place} */ (source.places.get(field));
   const dotted = (/** @type {string} */ pointer) => namesOf(pointer).map((name) => (/^[\w-]+$/.test(name) ? name : JSON.stringify(name))).join('.');
@@ -159,7 +161,7 @@ function intoTables(field, source, { text, places }) {
   return splice(text, end, end, `\n${lines(sibling?.table ?? parent, /^[ \t]*/.exec(text.slice((sibling ?? owner).start))?.[0])}`);
 }
 
-/** @param {string} field @param {File} source @param {File} target @param {Syntax} syntax */
+/** Copies a field into a JSON or YAML file, and creates its missing parents. @param {string} field @param {File} source @param {File} target @param {Syntax} syntax */
 function intoTree(field, source, target, syntax) {
   const { text, places } = target;
   const place = /** @type {Place} */ (source.places.get(field));
@@ -169,7 +171,7 @@ function intoTree(field, source, target, syntax) {
   for (; !places.has(pointer); pointer = parentOf(pointer)) names.unshift(source.places.get(pointer)?.name);
   const at = /** @type {Place} */ (places.get(pointer));
   const old = written(target, at).trim();
-  // A new object would replace the one that a merge key brings.
+  // A new parent object would shadow an object that the merge key (<<) provides.
   if (names.length > 1 && syntax === 'yaml' && places.has(`${pointer}/<<`)) return undefined;
   if (at.flow || (names.length > 0 && old.startsWith('{'))) {
     if (syntax !== 'json' && !/^["'[{]/.test(value) && !/^[^\n,?[\]{}|>]+$/.test(value)) return undefined;
@@ -184,7 +186,8 @@ function intoTree(field, source, target, syntax) {
   const indent = (/** @type {number} */ depth) => ' '.repeat(first + step * depth);
   const shift = (names.length > 0 ? first + step * (names.length - 1) : own) - columnOf(source.text, place);
   const moved = (/^(\n|$)/.test(value) ? '' : ' ') + value.replace(/\n( *)(?=.)/g, (_, blanks) => `\n${' '.repeat(Math.max(0, blanks.length + shift))}`);
-  // The target's comment stays, and a new field brings its own. After a block, a comment would become a part of the value.
+  // An existing field keeps the target's comment, and a new field gets the source's. A block's comment goes on its
+  // first line, because after the block it would become part of the value.
   const comment = names.length > 0 ? commentOf(source, place) : commentOf(target, at);
   const commented = HEAD.test(moved) ? moved.replace('\n', () => `${comment}\n`) : moved + comment;
   const end = lineEnd(text, at.to);

@@ -9,7 +9,8 @@ import { sameValue } from './value.js';
 /** @import {Value} from './value.js' */
 
 /**
- * `base` is the entry that the user saw, or null if the key was absent. A null `value` deletes the key.
+ * A change to one key. `base` is the entry that the user saw, or null if the key was absent. A null `value` deletes
+ * the key.
  * `source` is the stored version that the value was copied from. `overwrites` marks a revert of a key that changed again later,
  * and `refusal` says why the node didn't merge it.
  * @typedef {{namespace: string, key: string, base: Entry | null, value: Value | null,
@@ -18,19 +19,21 @@ import { sameValue } from './value.js';
  */
 
 /**
- * `read` says that a reply has told whether the key is sensitive. A `stripped` item came from storage without its contents:
+ * A change in the tray. `read` means that it is known whether the key is sensitive. A `stripped` item came from
+ * storage without its contents:
  * `value` is undefined unless it is a deletion, and `base` has only its revision. A `skipped` item is not ticked.
  * @typedef {Omit<Proposal, 'value'> & {value?: Value | null, read?: boolean, stripped?: boolean, skipped?: boolean}} Item
  */
 
-/** A transaction's limit. */
+/** The maximum number of keys in a transaction. */
 export const MAX_ITEMS = 1000;
 
-/** By NAMESPACE/KEY. @type {Map<string, Item>} */
+/** The tray's items, by NAMESPACE/KEY. @type {Map<string, Item>} */
 const items = new Map(recall('tray'));
+/** Whether the last write to session storage succeeded. */
 let stored = true;
 
-/** @param {string} namespace @param {string} key */
+/** Returns the pending change of a key, if any. @param {string} namespace @param {string} key */
 export const staged = (namespace, key) => items.get(`${namespace}/${key}`);
 
 /** @param {string} [namespace] all if omitted */
@@ -66,7 +69,7 @@ export function clearTray() {
   save();
 }
 
-/** Ticks or unticks items. @param {Item[]} list @param {(item: Item) => boolean} ticked */
+/** Selects the items to publish. @param {Item[]} list @param {(item: Item) => boolean} ticked */
 export function tick(list, ticked) {
   for (const item of list) item.skipped = !ticked(item);
   save();
@@ -75,7 +78,7 @@ export function tick(list, ticked) {
 /** Reports whether a reload would lose a value. */
 export const trayAtRisk = () => (items.size > 0 && !stored) || trayItems().some((item) => isSecret(item) && item.value && !item.source);
 
-/** Rereads the contents that storage didn't keep. A value that was typed stays undefined. @param {Item} item */
+/** Fetches the contents of a stripped item from the node. A typed value can't be recovered, and stays undefined. @param {Item} item */
 export async function reread(item) {
   if (!item.stripped) return;
   const { namespace, key, base, source } = item;
@@ -89,7 +92,7 @@ export async function reread(item) {
 /** @param {Item} item */
 export const hasSensitiveValue = ({ namespace, key, source }) => isSensitive(namespace, key) || Boolean(source && isSensitive(namespace, source.key));
 
-/** @param {Item} item */
+/** Reports whether an item's contents may be sensitive, and so must stay out of storage. @param {Item} item */
 const isSecret = (item) => !item.read || item.stripped || hasSensitiveValue(item);
 
 /** Learns whether new keys are sensitive. Until then their values stay in memory. */

@@ -1,4 +1,4 @@
-// Tells whether a channel's readers fail. A rollout's state doesn't: all readers may crash after it has completed.
+// Reports a channel's failing readers. The rollout's state isn't enough: readers may crash after it has completed.
 import { get } from './http.js';
 /** @import {Channel} from './channels.js' */
 
@@ -21,7 +21,7 @@ export function describeTrouble({ counts, readers, documents = [] }) {
 }
 
 /**
- * Returns describeTrouble's text, or undefined if the leader doesn't answer.
+ * Fetches and describes a channel's failing readers. Returns undefined if the request fails.
  * @param {{namespace: string, signal: AbortSignal}} place @param {Channel} channel
  */
 export function readTrouble({ namespace, signal }, { name, policy }) {
@@ -29,14 +29,14 @@ export function readTrouble({ namespace, signal }, { name, policy }) {
   return get(`readers/${namespace}`, query, signal).then(describeTrouble, () => undefined);
 }
 
-/** Calls refresh now and then while the tab is visible, because a reader's report makes no revision. @param {AbortSignal} signal @param {() => unknown} refresh */
+/** Calls refresh periodically while the tab is visible. Reader reports create no revision, so they can't be watched. @param {AbortSignal} signal @param {() => unknown} refresh */
 export function pollReaders(signal, refresh) {
   if (signal.aborted) return;
   const timer = setInterval(() => document.hidden || refresh(), POLL_MS);
   signal.addEventListener('abort', () => clearInterval(timer));
 }
 
-/** Why a reader rejected its document. @param {{reason?: string, exitStatus?: number}} reader */
+/** Returns the reason why a reader rejected its document. @param {{reason?: string, exitStatus?: number}} reader */
 export function rejection({ reason = '', exitStatus }) {
   return exitStatus ? `${reason} with exit status ${exitStatus}` : reason;
 }

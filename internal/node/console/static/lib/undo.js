@@ -1,10 +1,10 @@
-// The undo history of a text. A browser's own forgets everything when a script changes the text.
+// The undo history of a text. The browser's built-in history is lost whenever a script changes the text.
 
 const MAX_STEPS = 500;
-/** The oldest steps go when all together hold more characters. */
+/** The oldest steps are dropped when the history holds more characters than this. */
 const MAX_CHARACTERS = 16 * 2 ** 20;
 
-/** At `at`, `added` replaced `removed`. @typedef {{at: number, removed: string, added: string}} Step */
+/** One edit: the text `added` replaced the text `removed` at the offset `at`. @typedef {{at: number, removed: string, added: string}} Step */
 
 /** @param {string} before @param {string} after @returns {Step} */
 function stepBetween(before, after) {
@@ -13,7 +13,7 @@ function stepBetween(before, after) {
   let tail = 0;
   while (at < most && before.charCodeAt(at) === after.charCodeAt(at)) at++;
   while (at + tail < most && before.charCodeAt(before.length - 1 - tail) === after.charCodeAt(after.length - 1 - tail)) tail++;
-  // A slice would keep its whole text in memory.
+  // Clone the slices, because a slice would keep the whole text in memory.
   return structuredClone({ at, removed: before.slice(at, before.length - tail), added: after.slice(at, after.length - tail) });
 }
 

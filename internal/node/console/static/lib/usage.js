@@ -1,4 +1,5 @@
-// Finds out which keys the readers of a channel merge. A channel's prefix doesn't say that: it may hold every environment.
+// Determines which keys a channel's readers merge. The channel's prefix isn't enough, because it may hold every
+// environment.
 import { visibleChannels } from './channels.js';
 import { get } from './http.js';
 import { ownLayer, rootOf } from './layers.js';
@@ -6,8 +7,8 @@ import { folderOf } from './route.js';
 /** @import {Channel} from './channels.js' */
 /** @import {Place} from './releases.js' */
 
-/** What some readers merge. Without `keys`, they read every key of the layers. @typedef {{layers: string[], keys?: string[]}} Usage */
-/** `usages` is empty if they are unknown. @typedef {Channel & {usages: Usage[]}} UsedChannel */
+/** The layers and keys that a group of readers merges. Without `keys`, they read every key of the layers. @typedef {{layers: string[], keys?: string[]}} Usage */
+/** A channel with the usages of its readers. `usages` is empty if they are unknown. @typedef {Channel & {usages: Usage[]}} UsedChannel */
 
 const MAX_READERS = 1000;
 
@@ -30,7 +31,7 @@ export async function withUsages(place, channel) {
   return { ...channel, usages };
 }
 
-/** Returns none if the leader doesn't answer. @param {Place} place @param {Channel} channel @returns {Promise<Usage[]>} */
+/** Returns the distinct usages that readers have reported, or an empty list if the request fails. @param {Place} place @param {Channel} channel @returns {Promise<Usage[]>} */
 async function reportedUsages({ namespace, signal }, { name, policy }) {
   const query = { prefix: policy.prefix, channel: name, limit: MAX_READERS };
   /** @type {(Partial<Usage> & {state: string})[]} */
@@ -54,8 +55,8 @@ function sourcesOf({ layers, keys }, key) {
 }
 
 /**
- * Returns the layers of an environment from which a channel's readers merge a name. It returns none if they
- * belong to another environment, or merge a layer that this one lacks.
+ * Returns the layers of `stack` from which a channel's readers merge the key `name`. The list is empty if the readers
+ * belong to another environment, or merge a layer that `stack` lacks.
  * @param {Usage[]} usages @param {string[]} stack @param {string} name empty for all keys
  */
 export function layersInUse(usages, stack, name) {
@@ -75,14 +76,14 @@ export function layersInUse(usages, stack, name) {
 export const mayUse = ({ usages }, key) => usages.length === 0 || usages.some((usage) => sourcesOf(usage, key).length > 0);
 
 /**
- * Reports whether readers are known to get a key as a release has it: no other source takes its place.
+ * Reports whether readers are known to get the release's value of a key, because no other layer replaces it.
  * @param {Place} place @param {UsedChannel} channel @param {string} release
  * @param {{key: string, before?: unknown}} change `before` is absent if the release lacks the key
  */
 export async function runsAsReleased({ namespace, signal }, { usages, held }, release, { key, before }) {
   const merges = usages.map((usage) => sourcesOf(usage, key)).filter((sources) => sources.length > 0);
   if (held || merges.length === 0) return false;
-  // Later layers override a key. If the key is absent, earlier layers also show through.
+  // Later layers override a key. If the release lacks the key, an earlier layer can also supply it.
   const rivals = new Set(merges.flatMap((sources) => (before ? sources.slice(sources.indexOf(key)) : sources)));
   rivals.delete(key);
   for (const rival of rivals) {

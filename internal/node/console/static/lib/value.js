@@ -1,4 +1,4 @@
-// A value's bytes, and their way through a text area. Values are never parsed and written back.
+// Converts values between bytes, text and the content of a text area. Values are never parsed and re-serialized.
 import { align, splitLines } from './diff.js';
 
 /**
@@ -17,12 +17,12 @@ export function bytesOf({ text, base64 }) {
 export const sameValue = (a, b) => !a?.hidden && !b?.hidden && a?.type === b?.type && a?.text === b?.text && a?.base64 === b?.base64;
 
 /**
- * A re-created cluster uses revisions again, so the value counts too.
+ * Reports whether two entries are equal. It also compares values, because a re-created cluster reuses revisions.
  * @param {(Value & {revision: number}) | null | undefined} a @param {(Value & {revision: number}) | null | undefined} b
  */
 export const sameEntry = (a, b) => a?.revision === b?.revision && sameValue(a, b);
 
-/** Bytes in another encoding can be valid UTF-8 by chance, so NUL and the charset count too. @param {Value} value */
+/** Reports whether a value is editable text. It also checks NUL and the charset: other encodings can be valid UTF-8 by chance. @param {Value} value */
 export function isText({ text, type }) {
   return text !== undefined && !text.includes('\0') && /^(utf-?8|us-ascii|iso-8859-1)$/i.test(charsetOf(type) ?? 'utf-8');
 }
@@ -48,10 +48,10 @@ export function decoded(value) {
   return undefined;
 }
 
-/** Returns 16 bytes a line. @param {Value} value */
+/** Formats a value as hex, with 16 bytes on each line. @param {Value} value */
 export const hexDump = (value) => Array.from(bytesOf(value), (byte, i) => byte.toString(16).padStart(2, '0') + (i % 16 === 15 ? '\n' : ' ')).join('').replace(/ $/, '\n');
 
-/** Returns text as a text area holds it. @param {string} text */
+/** Normalizes text for a text area: no BOM, and LF line endings. @param {string} text */
 export const toEditor = (text) => text.replace(/^\uFEFF/, '').replace(/\r\n?/g, '\n');
 
 /** @param {string} line */
@@ -61,7 +61,7 @@ export const endingOf = (line) => /\r?\n$|\r$/.exec(line.slice(-2))?.[0] ?? '';
 export const withoutEnding = (line) => line.slice(0, line.length - endingOf(line).length);
 
 /**
- * Undoes toEditor. Kept and changed lines get their original ending, and a new line that of its predecessor.
+ * Undoes toEditor. Existing lines get their original ending, and a new line gets the ending of the line before it.
  * @param {string} edited @param {string} original
  */
 export function fromEditor(edited, original) {
@@ -81,7 +81,7 @@ export function fromEditor(edited, original) {
   return bom + lines.join('');
 }
 
-/** Names what a reader can't see in a text. @param {string} text */
+/** Returns labels for a text's invisible properties, such as BOM and CRLF. @param {string} text */
 export function traitsOf(text) {
   const endings = new Set(text.match(/\r\n?|\n/g));
   const ending = endings.size > 1 ? 'mixed line endings' : (endings.has('\r\n') && 'CRLF') || (endings.has('\r') && 'CR');

@@ -1,4 +1,4 @@
-// State that belongs to one entry of the browser's history, so that Back and a reload return to the same place.
+// Keeps state for each entry of the browser's history, so that Back and a reload restore the view.
 
 const SAVE_DELAY_MS = 150;
 
@@ -26,7 +26,7 @@ export function trackScroll() {
   addEventListener('click', save, { capture: true });
 }
 
-/** Scrolls to the entry's position. It follows the page as that loads, until it arrives or the user takes over. */
+/** Restores the saved scroll position. It retries as the page grows, until it succeeds or the user interacts. */
 export function restoreScroll() {
   restoring.abort();
   const top = visitState('scroll') ?? 0;

@@ -1,4 +1,4 @@
-// Derives what the page draws from a moment: the picture without details, and the tallies.
+// Derives display data from a moment (one step of a recording): the simplified view, and counts of votes and copies.
 
 /** @import {Member, Moment} from './data.js' */
 
@@ -27,5 +27,5 @@ export function tally(member, { members }) {
   return open ? count('copies', ({ log }) => log.some(({ index, term, saved }) => saved && index === open.index && term === open.term)) : '';
 }
 
-/** Names one of the colours that terms take in turn. Term 0 has its own. @param {number} term */
+/** Returns the number of a term's colour. Terms cycle through 1 to 5, and term 0 gets 0. @param {number} term */
 export const termColour = (term) => term && 1 + (term - 1) % 5;

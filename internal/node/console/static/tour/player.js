@@ -1,4 +1,4 @@
-// Plays a list of moments: the picture, its sentence and the controls.
+// Plays the moments (steps) of a recording, with a diagram, a caption and playback controls.
 import { fill, h, svg } from '../lib/dom.js';
 import { withoutDetails } from './details.js';
 import { legend, logTable } from './logs.js';
@@ -16,12 +16,12 @@ const label = (name) => [svg('svg', { class: 'icon', viewBox: '0 0 16 16', 'aria
 export class Player {
   /** @type {Moment[]} */
   #recorded = [];
-  /** The moments that the details switch leaves, each with its place in the recording. @type {(Moment & {place: number})[]} */
+  /** The moments that are shown under the Details switch. `place` is each moment's index in the recording. @type {(Moment & {place: number})[]} */
   #moments = [];
   /** @type {Moment | undefined} */
   #drawn;
   #index = 0;
-  /** The place in the recording where playback starts. */
+  /** The index in the recording where playback starts. */
   #start = 0;
   #playing = false;
   #frame = 0;
@@ -78,7 +78,7 @@ export class Player {
     cancelAnimationFrame(this.#frame);
   }
 
-  /** Applies the details switch. Returns the index of the last shown moment up to a place in the recording. @param {number} place */
+  /** Filters the moments by the Details switch. Returns the index of the last shown moment at or before `place`. @param {number} place */
   #select(place) {
     const all = this.#recorded.map((moment, i) => ({ ...moment, place: i }));
     this.#moments = this.#details.checked ? all : all.filter(({ detail }) => !detail).map((moment) => ({ ...withoutDetails(moment), place: moment.place }));
@@ -89,7 +89,7 @@ export class Player {
     return this.#moments.length - 1;
   }
 
-  /** @param {number} index @param {boolean} animate */
+  /** Shows a moment. During playback, it advances once the caption has had time to be read. @param {number} index @param {boolean} animate */
   #go(index, animate) {
     this.stop();
     this.#index = Math.min(Math.max(index, 0), this.#last);

@@ -1,4 +1,4 @@
-// "Your turn": the visitor's actions. The page keeps their list, and the node replays it.
+// The tour's playground. The page keeps the list of the visitor's actions, and the node replays it for each request.
 import { fill, h } from '../lib/dom.js';
 import { getPlay } from './data.js';
 

@@ -1,4 +1,4 @@
-// Draws the members, clients, partition and messages of a moment.
+// Draws the members, clients, partition and messages of a moment (one step of a recording).
 import { fill, svg } from '../lib/dom.js';
 import { tally, termColour } from './details.js';
 
@@ -27,7 +27,8 @@ function onCircle(seat, seats, radius = ORBIT) {
 }
 
 /**
- * Places the two newest clients, and the members. Those on one side of the latest or next partition sit together.
+ * Returns the position of each member and client. Members on the same side of the latest or next partition are
+ * adjacent.
  * @param {Moment[]} moments @param {number} index @returns {Map<string, Point>}
  */
 function seating(moments, index) {
@@ -68,7 +69,7 @@ export function drawStage(stage, moments, index, progress) {
   return shown;
 }
 
-/** A seat shows its newest client, unless an older one is getting an answer. @param {Moment} moment */
+/** Returns the client to show in each corner: the newest, unless an older client is receiving a response. @param {Moment} moment */
 function visibleClients({ clients = [], messages = [] }) {
   return CLIENT_SEATS.flatMap((_, seat) => {
     const queue = clients.filter((_, i) => i % CLIENT_SEATS.length === seat);
@@ -115,7 +116,7 @@ function drawIslands(moment, seat) {
 
 /** @param {Message} message @param {Point} from @param {Point} to @param {number} share of the way @param {number} lane */
 function drawMessage(message, from, to, share, lane) {
-  // Diagonals cross at the centre, so their messages rest before it.
+  // Diagonals cross at the centre, so their messages stop short of it to avoid overlapping.
   const diagonal = Math.hypot(from.x + to.x - WIDTH, from.y + to.y - HEIGHT) < 1;
   const along = diagonal ? share ** 1.4 : share;
   const at = { x: mix(from.x, to.x, along), y: mix(from.y, to.y, along) + 26 * lane * Math.sin(Math.PI * share) };

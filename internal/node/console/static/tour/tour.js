@@ -6,7 +6,7 @@ import { playground } from './playground.js';
 
 /** @import {Contents, Recording} from './data.js' */
 /**
- * A chapter, a scene or the playground. Its address is #/tour/ID.
+ * A page of the tour: a chapter, a scene or the playground. Its URL is #/tour/ID.
  * @typedef {{id: string, mark: string, place: string, title: string, part?: string, load: () => Promise<Recording | undefined>}} Stop
  */
 
@@ -16,7 +16,7 @@ const styled = new Promise((resolve) => {
   document.head.append(h('link', { rel: 'stylesheet', href: 'tour/tour.css', onload: resolve, onerror: resolve }));
 });
 
-/** Shows the stop that the address names. @param {HTMLElement} element @returns {() => void} unmounts it */
+/** Mounts the tour, and opens the chapter or scene that the URL names. @param {HTMLElement} element @returns {() => void} unmounts it */
 export function mount(element) {
   const mounted = new AbortController();
   async function start() {

@@ -25,7 +25,8 @@ const MIXED_SCRIPTS = /\p{sc=Latin}[\p{sc=Cyrillic}\p{sc=Greek}]|[\p{sc=Cyrillic
 const ENDINGS = { '\n': 'LF', '\r\n': 'CRLF', '\r': 'CR', '': 'no newline' };
 
 /**
- * The namespace defaults to that of the address. `labels` name the two sides. `sensitive` masks a change of any key.
+ * Returns a card with the diff of one key. The namespace defaults to the current route's. `labels` names the two
+ * sides. `sensitive` masks the diff even if the key isn't sensitive.
  * @param {Change} change @param {Child} [title] @param {{labels?: [Child, Child], sensitive?: boolean}} [options]
  */
 export function changeCard({ namespace = currentRoute().namespace, key, before, after }, title = h('code', {}, isolated(visible(key))), options = {}) {
@@ -45,12 +46,12 @@ function labelOf(value, fallback) {
   return value?.revision ? [`Revision ${value.revision}`, value.by && ' · ', value.by && author(value.by)] : fallback;
 }
 
-/** @param {Value | null | undefined} before @param {Value | null | undefined} after @param {Child[]} labels */
+/** Draws the diff of two values, as text or as hex dumps. @param {Value | null | undefined} before @param {Value | null | undefined} after @param {Child[]} labels */
 function difference(before, after, labels) {
   const values = [before, after];
   const [old, now] = values.map((value) => (value ? decoded(value) : { encoding: '', text: '' }));
   const recoded = old && now && before && after && old.encoding !== now.encoding;
-  // Some encodings have two ways to write a character.
+  // Also use hex if different bytes decode to the same text, which some encodings allow.
   const binary = !old || !now || (old.text === now.text && !recoded && (before?.base64 ?? before?.text ?? '') !== (after?.base64 ?? after?.text ?? ''));
   const [a, b] = (binary ? values.map((value) => (value ? hexDump(value) : '')) : [old.text, now.text]).map(splitLines);
   const type = binary ? '' : (after ?? before)?.type ?? '';
@@ -72,7 +73,8 @@ function difference(before, after, labels) {
 }
 
 /**
- * Draws the first rows. Buttons stand for the rest and, with fold, for rows far from a change. One that hides a change has the class `unseen`.
+ * Draws the first rows, and a button that expands the rest. With `fold`, it also collapses rows far from a change. A
+ * button that hides a change has the class `unseen`.
  * @param {Row[]} rows @param {(row: Row) => HTMLElement} draw @param {boolean} fold
  * @returns {HTMLElement[]}
  */
@@ -97,7 +99,7 @@ function drawRows(rows, draw, fold) {
   return at < rows.length ? [...drawn, expander(rows.slice(at), 'more line', fold)] : drawn;
 }
 
-/** @param {'span' | 'del' | 'ins'} tag @param {number} index @param {string | undefined} line @param {string | undefined} other @param {Child} content */
+/** Draws one side of a diff row, and labels a BOM or line ending that differs from the other side. @param {'span' | 'del' | 'ins'} tag @param {number} index @param {string | undefined} line @param {string | undefined} other @param {Child} content */
 function side(tag, index, line, other, content) {
   if (line === undefined) return h('span', { class: 'absent' });
   return hang(h(tag, { 'data-line': index + 1 },

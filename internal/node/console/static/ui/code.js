@@ -9,7 +9,7 @@ const MAX_LENGTH = 64 * 1024;
 const MAX_HANG = 16;
 
 /**
- * Makes a line wrap deeper than its own indentation, so that YAML keeps its shape.
+ * Gives a wrapped line a hanging indent, so that YAML's structure stays readable.
  * @template {HTMLElement} E
  * @param {E} element a block @param {string} line
  */

@@ -4,7 +4,7 @@ import { Problem } from '../lib/http.js';
 import { button, isolated, problemNotice } from './parts.js';
 /** @import {Child} from '../lib/dom.js' */
 
-/** Says which cluster an action changes. A dialog covers the top bar, which says so too. */
+/** Returns a line with the cluster's name. Dialogs repeat the name because they cover the top bar. */
 export const clusterLine = () => h('p', { class: 'muted small cluster-name' }, 'Cluster: ', isolated(thisCluster()));
 
 /**

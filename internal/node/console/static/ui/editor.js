@@ -15,23 +15,25 @@ const SPARE_LINES = 30;
 
 /** @typedef {{tone: 'danger' | 'warn', title: Child, message: Child, line?: number}} Finding */
 
+/** The enclosing view checks the text, and passes the results to report(). */
 export class CodeEditor {
+  /** The highlighted copy of the visible lines, behind the text area. */
   copy = h('div', { 'class': 'editor-copy', 'aria-hidden': 'true' });
   gutter = h('div');
   position = h('span');
   hint = h('span', { id: 'editor-hint' });
-  /** What the owner says about the text, below it. */
+  /** Shows the check results below the text. */
   verdict = h('div', { role: 'status', class: 'verdict' });
   history = new UndoHistory('');
-  /** Where each line starts. */
+  /** The offset at which each line starts. */
   starts = [0];
   /** A media type or syntax. */
   type = '';
-  /** What the owner keeps although the text area can't hold it, such as CRLF. @type {string[]} */
+  /** Labels in the status bar for properties that a text area can't hold, such as CRLF. @type {string[]} */
   traits = [];
   /** @type {Finding[]} */
   findings = [];
-  /** Tab moves the focus until the user types or clicks, and again after Escape. */
+  /** Whether Tab indents. Tab moves the focus until the user types or clicks, and again after Escape. */
   tabIndents = false;
 
   /** @param {string} label @param {Child} actions the toolbar's buttons @param {() => void} onchange */
@@ -66,7 +68,7 @@ export class CodeEditor {
     return this.history.text;
   }
 
-  /** Starts over with another text. @param {string} text with LF only */
+  /** Replaces the text and clears the undo history. @param {string} text with LF only */
   load(text) {
     this.input.value = text;
     this.input.setSelectionRange(0, 0);
@@ -87,7 +89,7 @@ export class CodeEditor {
     this.onchange();
   }
 
-  /** @param {boolean} back @param {Event} [event] */
+  /** Undoes one step if `back` is true, and otherwise redoes one. @param {boolean} back @param {Event} [event] */
   travel(back, event) {
     event?.preventDefault();
     const step = this.history.move(back);
@@ -96,6 +98,7 @@ export class CodeEditor {
     this.select(step.at + step.added.length);
   }
 
+  /** Recomputes the line offsets and the search matches, and redraws. */
   index() {
     const { text } = this;
     let long = false;
@@ -151,7 +154,7 @@ export class CodeEditor {
     this.draw();
   }
 
-  /** Puts the cursor at the text of a line, from 1. @param {number} line */
+  /** Moves the cursor to the first non-blank character of a line, counted from 1. @param {number} line */
   goTo(line) {
     const start = this.starts[Math.max(1, Math.min(line, this.starts.length)) - 1];
     const at = start + Math.max(0, this.text.slice(start, lineEnd(this.text, start)).search(/\S/));
@@ -160,7 +163,7 @@ export class CodeEditor {
     this.select(at);
   }
 
-  /** Says that the verdict is about an earlier text. Findings stay until the next report; approval doesn't. */
+  /** Marks the check result as outdated. Findings stay until the next report, but a success message is removed. */
   pending() {
     this.verdict.ariaBusy = 'true';
     if (this.findings.length === 0) fill(this.verdict);
@@ -206,12 +209,12 @@ export class CodeEditor {
     }
   }
 
-  /** One level of indentation, as the text has it. YAML forbids tabs. */
+  /** One level of indentation, detected from the text. YAML forbids tabs. */
   get level() {
     return (/yaml/i.test(this.type) ? /^ {2,4}(?=\S)/m : /^(?:\t| {2,4}(?=\S))/m).exec(this.text)?.[0] ?? '  ';
   }
 
-  /** Starts a line at the depth of the current one, or deeper after an opening. @param {Event} event */
+  /** Inserts a line break with the current indentation, plus one level after a colon or opening bracket in JSON or YAML. @param {Event} event */
   breakLine(event) {
     event.preventDefault();
     const { selectionStart: from, selectionEnd: to } = this.input;
@@ -221,7 +224,7 @@ export class CodeEditor {
     this.select(this.input.selectionEnd);
   }
 
-  /** @param {boolean} out */
+  /** Indents the selected lines, or unindents them if `out` is true. @param {boolean} out */
   indent(out) {
     const { text, level, input: { selectionStart: from, selectionEnd: to } } = this;
     if (from === to && !out) return this.replace(from, to, level);

@@ -3,7 +3,7 @@ import { fill, h } from '../lib/dom.js';
 import { button } from './parts.js';
 /** @import {CodeEditor} from './editor.js' */
 
-/** More matches are replaced by "Replace all", but not counted or visited. */
+/** The limit for counting and selecting matches. "Replace all" has no limit. */
 const MAX_MATCHES = 10_000;
 
 export class FindBar {
@@ -78,7 +78,7 @@ export class FindBar {
     this.visit(0);
   }
 
-  /** Selects the previous or next match. 0 accepts the one at the cursor. @param {-1 | 0 | 1} direction */
+  /** Selects the previous (-1) or next (1) match. With 0, a match at the cursor qualifies too. @param {-1 | 0 | 1} direction */
   visit(direction) {
     const { matches, editor } = this;
     const { selectionStart, selectionEnd } = editor.input;

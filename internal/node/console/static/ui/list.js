@@ -7,7 +7,7 @@ import { button, loading } from './parts.js';
 /** @import {Child} from '../lib/dom.js' */
 
 const MAX_ROWS = 2000;
-/** Short pages are followed until they give this many rows. */
+/** The list keeps loading pages until it has this many rows. */
 const MIN_ROWS = 20;
 
 /**
@@ -44,7 +44,7 @@ class List {
     keepFresh(signal, () => this.enqueue(() => this.refresh()));
   }
 
-  /** @param {() => Promise<void>} task */
+  /** Runs a task after all earlier tasks, so that loads never overlap. @param {() => Promise<void>} task */
   enqueue(task) {
     return this.queue = this.queue.then(() => attempt(this.status, task));
   }
@@ -61,6 +61,7 @@ class List {
     return items;
   }
 
+  /** Appends the next rows. */
   async extend() {
     if (this.more.hidden) return;
     for (const item of await this.read(this.next, MIN_ROWS)) this.list.append(this.rowFor(item, false));
@@ -68,6 +69,7 @@ class List {
     this.showEnd();
   }
 
+  /** Reloads the list from its start, and reuses the elements of unchanged rows. */
   async refresh() {
     const items = await this.read(undefined, this.wanted);
     const ids = new Set(items.map(this.source.id));
@@ -89,7 +91,7 @@ class List {
     this.showEnd();
   }
 
-  /** @param {T} item @param {boolean} fresh highlights a new row */
+  /** Returns an item's row, and creates it if needed. @param {T} item @param {boolean} fresh highlights a new row */
   rowFor(item, fresh) {
     const id = this.source.id(item);
     const known = this.rows.get(id);
@@ -106,7 +108,7 @@ class List {
     this.more.hidden = !this.next || full;
     fill(this.end, this.rows.size === 0 && this.source.empty,
       full && h('p', { class: 'padded muted' }, `The list ends after ${count(this.rows.size, 'row')}. Search, or open a narrower prefix.`));
-    // Observing anew reports a button that is still in view.
+    // Observe again, so that the observer fires if the button is still in view.
     this.observer.disconnect();
     if (!this.signal.aborted) this.observer.observe(this.more);
   }

@@ -1,4 +1,4 @@
-// Regions that load their data and stay current. After a failure they keep what they showed.
+// Page regions that load their data and stay current. After a failure, they keep their last content.
 import { fill, h, refill } from '../lib/dom.js';
 import { emit, keepFresh } from '../lib/events.js';
 import { Problem } from '../lib/http.js';
@@ -24,7 +24,8 @@ export async function attempt(status, task) {
 }
 
 /**
- * Renders what load returns, and again when that differs.
+ * Returns an element that renders the result of load. It reloads after each change, and renders again if the result
+ * differs.
  * @template T
  * @param {AbortSignal} signal @param {() => Promise<T>} load @param {(data: T) => Child} render
  * @param {(signal: AbortSignal, refresh: () => unknown) => void} [schedule] asks for loads that no change announces

@@ -12,7 +12,7 @@ import { problemNotice } from './parts.js';
 export const masked = (namespace, entry, draw) =>
   (entry.hidden || isSensitive(namespace, entry.key) ? concealed(entry.key, () => revealed(namespace, entry.key, entry).then(draw)) : draw(entry));
 
-/** @param {string} label names the content for screen readers @param {() => Child | Promise<Child>} draw */
+/** Returns a placeholder with a Reveal button. It calls draw only when the user presses the button. @param {string} label names the content for screen readers @param {() => Child | Promise<Child>} draw */
 export function concealed(label, draw) {
   const content = h('div', { class: 'mask-content' });
   const toggle = h('button', { type: 'button', class: 'quiet' });

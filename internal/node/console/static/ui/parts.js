@@ -45,7 +45,7 @@ export const author = (by) => h('bdi', { class: 'author', title: by }, shortName
 /** Shows "bob, 4 min ago". @param {string | undefined} by @param {string} [time] */
 export const byline = (by, time) => h('span', { class: 'byline' }, author(by), time && [', ', relativeTime(time)]);
 
-/** An initial on a colour that depends on the name. @param {string} [by] */
+/** Returns an avatar: the author's initial, on a colour derived from the name. @param {string} [by] */
 export function avatar(by) {
   const name = [...shortName(by).replace(/^.*[:/]/, '')];
   const colour = name.reduce((sum, letter) => sum + (letter.codePointAt(0) ?? 0), 0) % AVATAR_COLOURS;
@@ -63,19 +63,19 @@ export const notice = (tone, title, ...content) => h('div', { class: `notice ${t
 /** @param {IconName} symbol @param {string} title @param {Child} text @param {...Child} actions */
 export const emptyState = (symbol, title, text, ...actions) => h('div', { class: 'empty' }, icon(symbol), h('h2', {}, title), h('p', {}, text), ...actions);
 
-/** @param {string} right */
+/** Returns a badge that names the permission that changes need. @param {string} right */
 export const needs = (right) => badge([icon('lock'), `Changes need the ${right} right`]);
 
 /** @param {string} right */
 export const noAccess = (right) => emptyState('lock', 'No access', `This needs the right “${right}”. Sign in as someone who has it, or ask an admin of the namespace.`);
 
-/** @param {[string, Child][]} pairs those without a value are omitted */
+/** Returns a list of names and values. @param {[string, Child][]} pairs those without a value are omitted */
 export function facts(pairs) {
   const present = pairs.filter(([, value]) => value || value === 0);
   return h('dl', { class: 'facts' }, present.map(([name, value]) => h('div', {}, h('dt', {}, name), h('dd', {}, value))));
 }
 
-/** @param {string} label @param {number} bytes @param {number} [limit] */
+/** Returns a bar that shows bytes used against a limit. @param {string} label @param {number} bytes @param {number} [limit] */
 export function meter(label, bytes, limit) {
   const share = limit ? Math.min(bytes / limit, 1) : 0;
   const bar = h('div', { hidden: !share });

@@ -7,12 +7,12 @@ const MAX_FIELDS = 60;
 const MAX_RULE = 120;
 /** @type {Record<string, string>} */
 const WORDS = { minimum: '≥', maximum: '≤', exclusiveMinimum: '>', exclusiveMaximum: '<', enum: 'one of', const: '=', pattern: 'matches' };
-/** Keywords that are no rule, or that the list shows in another way. */
+/** Keywords that aren't constraints, or that the list shows in another way. */
 const UNLISTED = ['$schema', '$id', '$comment', '$defs', 'definitions', 'title', 'description', 'examples', 'type', 'properties'];
 
 /** @typedef {{name: string, schema: any, required: boolean}} Field */
 
-/** @param {any} schema @param {string} name @param {boolean} required @returns {Generator<Field>} */
+/** Yields a schema's fields recursively, with dotted names. @param {any} schema @param {string} name @param {boolean} required @returns {Generator<Field>} */
 function* fieldsOf(schema, name, required) {
   if (!schema?.properties || required || schema.description || rulesOf(schema).length > 0) yield { name, schema, required };
   for (const [member, inner] of Object.entries(schema?.properties ?? {})) {
@@ -20,7 +20,7 @@ function* fieldsOf(schema, name, required) {
   }
 }
 
-/** @param {any} schema */
+/** Returns a schema's constraints as short phrases. @param {any} schema */
 function rulesOf(schema) {
   if (typeof schema !== 'object') return [schema ? 'anything' : 'not allowed'];
   const shownAsBadges = Array.isArray(schema.required) && schema.required.every((/** @type {string} */ name) => Object.hasOwn(schema.properties ?? {}, name));

@@ -6,12 +6,12 @@ import { openDialog } from './dialog.js';
 import { button, emptyState, field, notice } from './parts.js';
 /** @import {Provider} from '../lib/login.js' */
 
-/** Offers the cluster's provider, and asks for a token. */
+/** Opens the sign-in dialog, which offers the cluster's identity provider and a token field. */
 export function signIn() {
   openSignIn('');
 }
 
-/** Completes a sign-in at the provider. It shows why one failed, and offers to extend one that can't be renewed. */
+/** Completes a sign-in at the provider, and shows any error. If the token can't be renewed, it offers offline access. */
 export async function finishSignIn() {
   const provider = await finishLogin().catch((error) => openSignIn(error.message));
   if (!provider) return;
@@ -31,7 +31,7 @@ function openSignIn(failure) {
       setToken(candidate);
     },
   });
-  // If the node doesn't answer, the token's request says so.
+  // Ignore a failure here. Submitting a token reports an unreachable node.
   get('login').catch(() => ({})).then((provider) => {
     if (!provider.issuer) return;
     const offer = providerOffer(provider);
@@ -40,7 +40,7 @@ function openSignIn(failure) {
   });
 }
 
-/** @param {Provider} provider */
+/** Returns the button for signing in at the provider, or a notice of why that is impossible. @param {Provider} provider */
 function providerOffer(provider) {
   const { host } = new URL(provider.issuer);
   const element = h('div', { class: 'stack' });

@@ -1,10 +1,10 @@
-// Opens the change tray's drawer.
+// Opens the drawer of the change tray, which holds the user's unpublished changes.
 import { useStyle } from '../lib/style.js';
 import { toast } from './parts.js';
 
 /** @typedef {{message?: string, only?: string[]}} Review `only` lists the keys to tick. */
 
-// It loads in the background from the start, so that it also opens while the node is down.
+// Load the drawer at startup, so that it can still open while the node is down.
 const loaded = Promise.all([import('../views/tray.js').catch(() => undefined), useStyle('tray')]);
 
 /** @param {string} namespace @param {Review} [review] */

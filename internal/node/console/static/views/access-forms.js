@@ -21,10 +21,10 @@ const NAME_HINT = 'Letters, digits and -._@+';
 const SUBJECTS = 'person:ada@example.com\nserviceaccount:shop/checkout\ntoken:ci';
 const LIFETIME_DAYS = [1, 7, 30, 90, 365];
 
-/** A list with one item on each line. @param {string[]} items @param {string} placeholder */
+/** Returns a text area with one item on each line, and a function that reads the items. @param {string[]} items @param {string} placeholder */
 function listInput(items, placeholder) {
   const input = h('textarea', { class: 'mono', rows: 3, placeholder, spellcheck: 'false' }, items.join('\n'));
-  // A stored item keeps its spaces.
+  // Trim only new items: an existing item's spaces must stay.
   return { input, read: () => [...new Set(input.value.split('\n').map((line) => (items.includes(line) ? line : line.trim())))].filter(Boolean) };
 }
 
@@ -127,7 +127,7 @@ export function tokenForm() {
   });
 }
 
-/** The secret exists only in this dialog. @param {string} name @param {string} secret */
+/** Shows a new token's secret, which exists only in this dialog. @param {string} name @param {string} secret */
 function showSecret(name, secret) {
   const copy = () => copyText(secret, 'Select the token.');
   openDialog(`The secret of token:${name}`, [

@@ -1,4 +1,5 @@
-// Saves one change of an access document, after its diff. A change is a function, so it can follow another writer's.
+// Shows the diff of a change to an access document, and then saves it. A change is a function, so that it can be
+// applied again after a concurrent write.
 import { describe, keepsAccess, readRules, same, writeRules } from '../lib/access.js';
 import { fill, h } from '../lib/dom.js';
 import { emit } from '../lib/events.js';
@@ -10,8 +11,8 @@ import { button, notice, toast } from '../ui/parts.js';
 /** @import {Child} from '../lib/dom.js' */
 
 /**
- * `apply` changes a copy of the newest document, and must leave one alone that already has the change.
- * `effect` tells what follows for callers. `saved` runs after the write.
+ * A change. `apply` modifies a copy of the newest document, and must be idempotent.
+ * `effect` describes the consequence for callers. `saved` runs after the write.
  * @typedef {{apply: (rules: Rules, now: number) => void, effect?: string | false, saved?: () => void}} Edit
  */
 
@@ -24,14 +25,14 @@ export function openForm(namespace, title, fields, read) {
     const edit = await read();
     const plan = await prepare(namespace, edit);
     if (!dialog.open) return;
-    dialog.close(); // The focus returns to the page, and so it will after the review.
+    dialog.close(); // Close first, so that the focus returns to the page after the review.
     review(namespace, title, edit, plan, () => openForm(namespace, title, fields, read));
   }
   const dialog = openDialog(title, fields, { label: 'Review', run });
   dialog.classList.add('access-form');
 }
 
-/** Shows the review of a change without fields. @param {string} namespace @param {string} title @param {Edit} edit */
+/** Opens the review of a change that needs no form. @param {string} namespace @param {string} title @param {Edit} edit */
 export function openReview(namespace, title, edit) {
   prepare(namespace, edit).then((plan) => review(namespace, title, edit, plan), (error) => {
     const problem = Problem.from(error);
@@ -39,7 +40,7 @@ export function openReview(namespace, title, edit) {
   });
 }
 
-/** Applies an edit to the newest document, and has the node check the result. @param {string} namespace @param {Edit} edit */
+/** Applies an edit to the newest document, and checks the result with a dry run. Returns null if nothing changes. @param {string} namespace @param {Edit} edit */
 async function prepare(namespace, edit) {
   const { rules: before, etag, now } = await readRules(namespace);
   const after = structuredClone(before);
@@ -49,7 +50,7 @@ async function prepare(namespace, edit) {
   return { before, after, etag, locksOut: !await keepsAccess(namespace, after) };
 }
 
-/** @param {string} namespace @param {string} title @param {Edit} edit @param {Awaited<ReturnType<typeof prepare>>} first @param {() => void} [back] */
+/** Opens the dialog that shows the diff and saves it. After a conflict, it shows the new diff for confirmation. @param {string} namespace @param {string} title @param {Edit} edit @param {Awaited<ReturnType<typeof prepare>>} first @param {() => void} [back] */
 function review(namespace, title, edit, first, back) {
   if (!first) return toast('Nothing to change');
   let plan = first;
@@ -67,7 +68,7 @@ function review(namespace, title, edit, first, back) {
       await writeRules(namespace, plan.after, plan.etag);
     } catch (error) {
       if (Problem.from(error).status !== 412) throw error;
-      const next = await prepare(namespace, edit); // It is null if an attempt without a reply was applied.
+      const next = await prepare(namespace, edit); // null means that the change is already stored, as after a lost response.
       if (next) {
         plan = next;
         draw();

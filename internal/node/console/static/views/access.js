@@ -46,7 +46,7 @@ export function storeAccessView({ caller, signal }) {
   if (!managesAccess(caller)) return [heading, noAccess('access')];
   follow(signal);
   async function load() {
-    // A node's flag can raise the default mode, so ask for the mode of a namespace that nobody uses.
+    // A node's flag can raise the default mode, so ask for the effective mode of an unused namespace.
     const [stored, { mode }] = await Promise.all([readRules('', signal), get('whoami', { namespace: `unused-${Date.now()}` }, signal)]);
     return { rules: stored.rules, mode, states: stored.rules.tokens.map((token) => stateOf(token, stored)) };
   }

@@ -1,4 +1,4 @@
-// The caller's identity and rights, and what to do about a refused token.
+// Shows the caller's identity and permissions, and the banner for a rejected token.
 import { setToken, signOut, token } from '../lib/credential.js';
 import { h } from '../lib/dom.js';
 import { drafts, setDraft } from '../lib/drafts.js';
@@ -22,7 +22,7 @@ export function accountButton() {
   return who ? button([avatar(who), isolated(who)], showIdentity, 'quiet identity') : button('Sign in', signIn, 'quiet');
 }
 
-/** The banner for a 401. */
+/** Returns the banner for a rejected or expired token. */
 export function refusalNotice() {
   const expired = session.problem?.cause === 'expired';
   return token && notice('danger', expired ? 'Your token has expired.' : 'The node refused your token.',

@@ -37,7 +37,7 @@ export function activityFeed({ query, caller, signal }) {
   const suggestions = h('datalist', { id: 'authors' });
   /** @type {Map<string, Promise<Caller | undefined>>} */
   const callers = new Map();
-  /** @param {string} name */
+  /** Returns the caller's permissions in a namespace, and caches them. @param {string} name */
   function callerIn(name) {
     if (!callers.has(name)) callers.set(name, get('whoami', { namespace: name }, signal).catch(() => undefined));
     return callers.get(name);
@@ -67,7 +67,7 @@ export function activityFeed({ query, caller, signal }) {
     })));
 }
 
-/** The address keeps the filters. @param {URLSearchParams} query @param {AbortSignal} signal */
+/** Returns the filter form. The filters are stored in the URL. @param {URLSearchParams} query @param {AbortSignal} signal */
 function filters(query, signal) {
   const chosen = query.get('namespace') ?? '';
   const option = (/** @type {string} */ name) => h('option', { value: name, selected: name === chosen }, name || 'All namespaces');
@@ -97,7 +97,7 @@ function row({ revision, namespace = '', time, by, reason, changed, changes, eve
   const diff = link('history', namespace, '', { revision: String(revision) });
   const revertible = caller && changed > 0 && changes.every(({ key }) => may(caller, 'write', key) || may(caller, 'rollback', key));
   const toDiff = (/** @type {Node | string} */ label) => (caller && !event && may(caller, 'read', '') ? h('a', { href: diff }, label) : label);
-  // The leader takes most steps of a rollout, and has no name.
+  // Most rollout steps have no author, because the leader takes them.
   const unsigned = event?.channel && !by && !event.kinds.includes('policy');
   return h('li', {}, unsigned ? h('span', { class: 'avatar unsigned' }, icon('rocket')) : avatar(by),
     h('div', { class: 'feed-body' },
@@ -127,7 +127,7 @@ function changeLine(namespace, { key, change, sensitive, fields = [], changedFie
     changedFields > fields.length && badge(`+${count(changedFields - fields.length, 'field')}`));
 }
 
-/** @param {Sides} sides */
+/** Shows "before → after", or the only side that exists. @param {Sides} sides */
 function arrow({ before, after }) {
   const [from, to] = [before, after].map((text) => (text === undefined ? text : inline(text)));
   return (from ?? to) && h('span', {}, from && h('del', {}, isolated(from)), from && to && ' → ', to && h('ins', {}, isolated(to)));

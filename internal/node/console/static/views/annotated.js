@@ -1,4 +1,4 @@
-// Shows a merged document with the key that set each field beside its line.
+// Shows a merged document, and next to each field the key that set it.
 import { h } from '../lib/dom.js';
 import { count } from '../lib/format.js';
 import { ownLayer } from '../lib/layers.js';
@@ -16,7 +16,7 @@ const MAX_LINES = 2000;
 const MAX_LINE = 2000;
 const MAX_UNPLACED = 100;
 
-/** Puts each member of a one-line object on its own line. Values keep their spelling. @param {string} json */
+/** Indents one-line JSON, with each object member on its own line. Values aren't reformatted. @param {string} json */
 function indented(json) {
   let depth = 0;
   let lists = 0;
@@ -30,7 +30,7 @@ function indented(json) {
   });
 }
 
-/** @param {string} document @param {Source[]} sources @param {Recipe} recipe @param {{stacks: Stack[]}} place */
+/** Draws a document with its sources. Deleted fields, and fields that can't be located, are listed below it. @param {string} document @param {Source[]} sources @param {Recipe} recipe @param {{stacks: Stack[]}} place */
 export function annotated(document, sources, { namespace, layers, keys, format = '' }, { stacks }) {
   const syntax = /** @type {Syntax} */ (format.includes('env') ? 'dotenv' : format);
   const text = toEditor(format === 'json' && keys.length === 0 ? indented(document) : document).replace(/\n$/, '');

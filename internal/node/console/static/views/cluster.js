@@ -36,7 +36,7 @@ export function clusterView({ caller, signal }) {
   return element;
 }
 
-/** Keeps the members' names and roles only. @param {Cluster} cluster @returns {Cluster} */
+/** Returns the cluster without a leader, and with only the members' names and roles. @param {Cluster} cluster @returns {Cluster} */
 const withoutReports = (cluster) => ({ ...cluster, leader: '', members: cluster.members.map(({ name, role }) => ({ name, role })) });
 
 /** @param {Cluster} cluster @param {boolean} answers @returns {Finding[]} */

@@ -34,7 +34,7 @@ export function compareView(context) {
   ];
 }
 
-/** @param {Context} context @param {string} text a revision, a time, or empty */
+/** Resolves the user's input to a revision. @param {Context} context @param {string} text a revision, a time, or empty */
 async function revisionFor({ namespace, signal }, text) {
   if (/^\d*$/.test(text)) return text;
   const time = parseTime(text);

@@ -1,4 +1,4 @@
-// Shows an edit beside the write that came first. No choice here writes to the store.
+// Shows the user's edit next to a conflicting write. None of the buttons writes to the store.
 import { merge } from '../lib/diff.js';
 import { h } from '../lib/dom.js';
 import { isText } from '../lib/value.js';
@@ -26,7 +26,7 @@ export function conflictPanel(mine, theirs, resolve, discard) {
       changeCard({ key, before: base, after: mine }, h('strong', {}, 'Your change'))));
 }
 
-/** @param {Draft} mine @param {Entry | null} theirs @returns {Draft | undefined} */
+/** Returns a draft with both changes, or undefined if they can't be merged. @param {Draft} mine @param {Entry | null} theirs @returns {Draft | undefined} */
 function merged(mine, theirs) {
   const { base } = mine;
   if (!base || !theirs || !isText(theirs) || theirs.type !== base.type) return undefined;

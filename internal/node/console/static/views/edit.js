@@ -28,7 +28,7 @@ import { valueCard } from './value.js';
 /** @import {Context} from './workspace.js' */
 
 const CHECK_DELAY_MS = 350;
-/** A longer draft is stored when typing pauses, and a shorter one at each key. */
+/** A draft up to this length is stored at each keystroke. A longer draft is stored when typing pauses. */
 const MAX_EAGER_LENGTH = 64 * 1024;
 const MEDIA_TYPES = ['text/plain', 'application/json', 'application/yaml', 'application/toml', 'text/x-java-properties'];
 /** @type {Record<string, string>} */
@@ -48,7 +48,7 @@ export function editView(context) {
     if (value && value !== draft && !isText(value)) return valueCard({ key, revision: 0, ...value });
     return new Editor(context, { key, type: value?.type ?? context.query.get('type') ?? typeFor(path), text: value?.text ?? '', base }).element;
   }
-  /** @param {Entry | null} base @param {Value | null} value @param {string} [key] */
+  /** Opens the editor. For a sensitive value, it asks first. @param {Entry | null} base @param {Value | null} value @param {string} [key] */
   function open(base, value, key = path) {
     if (!value?.hidden && !(value?.text && isSensitive(namespace, key))) return draw(base, value, key);
     const reveal = () => revealed(namespace, key, base)
@@ -83,17 +83,17 @@ class Editor {
   owner = h('div');
   unstored = h('p', { class: 'small muted', hidden: true }, 'A reload of this tab would lose this edit.');
   checking = new AbortController();
-  /** The text that lends its line endings to the edit. */
+  /** The text as it was loaded. Its BOM and line endings are restored in the draft. */
   original = '';
   /** The media type follows the key's extension until the user chooses one. */
   typeChosen = false;
-  /** Whether the draft has changes that `keep` hasn't seen. */
+  /** Whether the text has changed since the last saveDraft. */
   unkept = false;
-  /** Whether the last check got no answer. */
+  /** Whether the last check failed in a way that calls for a retry. */
   unchecked = false;
-  /** @type {Entry | null} */
+  /** The stored entry that the edit started from, or null for a new key. @type {Entry | null} */
   base = null;
-  /** What the editor last gave to the tray. @type {(Value & {key: string}) | undefined} */
+  /** The value that the editor last added to the tray. @type {(Value & {key: string}) | undefined} */
   added;
   /** The newer entry that the conflict panel shows. @type {Entry | null | undefined} */
   theirs;
@@ -119,7 +119,7 @@ class Editor {
     queueMicrotask(() => this.place());
   }
 
-  /** Puts the cursor where the address says: at a `line`, at a `field`, or at the text to `find`. */
+  /** Places the cursor according to the URL parameter `line`, `field` or `find`. */
   place() {
     const { path, query } = this.context;
     const { code } = this;
@@ -159,7 +159,7 @@ class Editor {
     this.changed();
   }
 
-  /** Stores the draft, unless the store or the tray has it. */
+  /** Saves and returns the draft. A draft that equals the staged or stored value is removed instead. */
   keep() {
     const { draft, context: { namespace, path } } = this;
     const known = staged(namespace, draft.key)?.value ?? draft.base;
@@ -170,6 +170,7 @@ class Editor {
     return draft;
   }
 
+  /** Saves the draft, and checks it once typing pauses. */
   async changed() {
     this.checking.abort();
     const { signal } = this.checking = childOf(this.context.signal);
@@ -204,7 +205,7 @@ class Editor {
     if (more) shown.push({ tone: 'warn', title: 'There are more findings', message: 'Correct these to see them.' });
     const unchanged = sameValue({ type, text }, base);
     this.code.report(shown, !unchanged && !connection.stale && (owner ? notice('warn', 'Valid, but the ConfigSet will revert it.') : notice('ok', 'Ready to publish: the node found no problem.')));
-    if (findings.some(({ kind }) => kind === 'conflict')) await this.follow().catch(() => {}); // The finding says it already.
+    if (findings.some(({ kind }) => kind === 'conflict')) await this.follow().catch(() => {}); // The finding already reports the conflict.
   }
 
   /** @param {string} [owner] */
@@ -214,7 +215,7 @@ class Editor {
     else delete this.owner.dataset.name;
   }
 
-  /** Compares the stored key with the one that the edit began from. */
+  /** Rereads the key. If it has changed, the editor adopts the new entry or shows a conflict. */
   async follow() {
     const { namespace, caller, signal } = this.context;
     const key = this.key.value;
@@ -229,7 +230,7 @@ class Editor {
     if (published || sameValue(draft, theirs)) {
       [this.base, this.theirs, this.added] = [theirs, undefined, undefined];
       this.changed();
-      // Text typed since is a new draft, and keeps the editor open.
+      // Text that was typed after staging is a new draft, so the editor then stays open.
       if (published && sameValue(draft, theirs)) this.leaveAfterTray();
     } else if (theirs && isText(theirs) && sameValue(draft, draft.base)) {
       this.load({ key, type: theirs.type, text: theirs.text ?? '', base: theirs });
@@ -283,7 +284,7 @@ class Editor {
     if (this.add(true)) openTray(this.context.namespace);
   }
 
-  /** Leaving would close the tray, which may still have other changes to show. */
+  /** Leaves the editor once the tray has closed. Leaving earlier would close a tray that may have other changes. */
   leaveAfterTray() {
     const tray = document.querySelector('dialog[open]');
     if (tray) tray.addEventListener('close', () => this.leave(), { signal: this.context.signal });

@@ -1,4 +1,4 @@
-// Shows the document that an environment's readers get, the key behind each field, and the commands that deliver it.
+// Shows the document that an environment's readers get, the key that set each field, and the commands that fetch it.
 import { served } from '../lib/channels.js';
 import { token } from '../lib/credential.js';
 import { h, refill } from '../lib/dom.js';
@@ -32,11 +32,11 @@ import { runningCard } from './running.js';
 
 /** Each format, with the extension of its files. @type {Record<string, string>} */
 const FORMATS = { 'yaml': 'yaml', 'json': 'json', 'toml': 'toml', 'properties': 'properties', 'env': 'sh', 'dotenv': 'env', 'env-file': 'env' };
-/** The names of files that have no fields, such as keystores. Others with a dot, such as db.pool, are single values. */
+/** Matches files without fields, such as keystores. Other dotted names, such as db.pool, are single values. */
 const OPAQUE_FILE = /\.(jks|jceks|p12|pfx|keystore|truststore|keytab|der|pem|crt|cer|conf|cfg|ini|xml|txt|sh|sql|html|png|ico|gz|zip|bin)$|(^|\/)cacerts$/i;
 /** A larger document is only offered for download. */
 const MAX_SHOWN_BYTES = 1 << 20;
-/** The list of sources is several times as large as its document. */
+/** Sources aren't fetched for a larger document, because their list is several times its size. */
 const MAX_EXPLAINED_BYTES = 128 * 1024;
 
 /** @param {Context} context */
@@ -66,7 +66,7 @@ export function effectiveView(context) {
 function page(context, root, stacks, layers, { names, emptyLayers }) {
   const { namespace, query, signal, actions } = context;
   const files = [...names.filter((name) => syntaxOf(name)), ...names.filter(isOpaque)];
-  // A folder of files is read file by file, and any other as a whole.
+  // By default, show the first file if at least half of the keys are files. Otherwise show all keys as one document.
   const keys = query.has('key') || query.has('all') ? query.getAll('key') : files.slice(0, 2 * files.length >= names.length ? 1 : 0);
   const opaque = keys.some(isOpaque);
   const formats = opaque ? [] : Object.keys(FORMATS).filter((name) => name !== 'toml' || keys.length > 0);
@@ -93,7 +93,7 @@ function page(context, root, stacks, layers, { names, emptyLayers }) {
     refocus = '';
   });
   const file = fileName(keys[0] ?? 'config', format);
-  // The listings of the layers have named their sensitive prefixes.
+  // The sensitive prefixes are known here, because the layers have been listed.
   const secret = layers.some((layer) => (keys.length > 0 ? keys.some((key) => isSensitive(namespace, layer + key)) : touchesSensitive(namespace, layer)));
   const covering = async () => (await usedChannels({ ...context, path: layers[0] }))
     .filter(({ policy }) => layers.every((layer) => holds(policy, layer)));
@@ -119,7 +119,7 @@ function runsDocument({ usages }, { layers, keys }) {
 }
 
 /**
- * Names the channels through which a new reader could get a document, the likeliest first.
+ * Returns the names of the channels through which a new reader could get a document, best match first.
  * @param {UsedChannel[]} channels that hold its layers @param {Recipe} recipe @param {string} root
  */
 function channelsToOffer(channels, recipe, root) {
@@ -137,7 +137,7 @@ function fileName(key, format) {
   return format ? `${name.replace(/\.[^.]*$/, '')}.${FORMATS[format]}` : name;
 }
 
-/** The id of the control that led to the next address, which gets the focus back. */
+/** The id of the control that caused the navigation. It gets the focus back on the new page. */
 let refocus = '';
 
 /** @param {string} address @param {string} id */
@@ -146,10 +146,10 @@ function goTo(address, id) {
   location.assign(address);
 }
 
-/** Shows each served release whose document differs. @param {Recipe} recipe @param {AbortSignal} signal @param {() => Promise<Channel[]>} channels @param {boolean} revealed */
+/** Shows a diff for each served release whose document differs from the stored one. @param {Recipe} recipe @param {AbortSignal} signal @param {() => Promise<Channel[]>} channels @param {boolean} revealed */
 function runningDocuments(recipe, signal, channels, revealed) {
   let secret = false;
-  /** A document that doesn't render counts as absent. @param {string} [release] */
+  /** Renders the document. Returns undefined if it can't be rendered. @param {string} [release] */
   const read = (release) => readDocument({ ...recipe, release }).then(({ bytes, type, sensitive }) => {
     secret ||= sensitive && !revealed;
     return { type, ...valueFrom(bytes) };
@@ -211,7 +211,7 @@ function documentCard(recipe, signal, place, revealed) {
   });
 }
 
-/** Returns a problem with the document itself, and throws any other. @param {unknown} error */
+/** Returns the Problem if the document itself caused the error, and rethrows any other error. @param {unknown} error */
 function refused(error) {
   const problem = Problem.from(error);
   if (![400, 404, 409, 413].includes(problem.status)) throw problem;

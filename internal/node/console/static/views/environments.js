@@ -22,7 +22,7 @@ import { Matrix } from './matrix.js';
 
 const PAGE_ROWS = 100;
 const MAX_ROWS = 500;
-/** The first files open by themselves, if they are small. Each costs three renders a column. */
+/** This many files start expanded, if they are small. Each costs three renders per column. */
 const OPEN_FILES = 3;
 const OPEN_LENGTH = 64 * 1024;
 const FILTER_DELAY_MS = 200;
@@ -55,6 +55,7 @@ export function environmentsView(context) {
   });
 }
 
+/** Loads and filters the table of environments. Matrix draws its rows. */
 class Comparison {
   status = h('div', { role: 'status' }, loading());
   table = h('div', { class: 'matrix-frame card', hidden: true });
@@ -62,12 +63,12 @@ class Comparison {
   /** @type {Row[]} */
   rows = [];
   more = false;
-  /** The fields of open files, with the entries that they were read for. @type {Map<string, {id: string, fields: FieldRow[] | string, warnings: string[]}>} */
+  /** Caches the fields of expanded files. `id` identifies the entries that the fields came from. @type {Map<string, {id: string, fields: FieldRow[] | string, warnings: string[]}>} */
   files = new Map();
-  /** What each column runs instead of a row's stored value. @type {Map<string, Running[][]>} */
+  /** For each row and column, the served values that differ from the stored value. @type {Map<string, Running[][]>} */
   running = new Map();
   runningIsPartial = false;
-  /** `open` has the files that the user opened or closed. @type {{wanted: number, start: string, differing: boolean, open: [string, boolean][]}} */
+  /** The view's settings. `open` lists the files that the user expanded or collapsed. @type {{wanted: number, start: string, differing: boolean, open: [string, boolean][]}} */
   state = visitState('environments') ?? { wanted: PAGE_ROWS, start: '', differing: false, open: [] };
   queue = Promise.resolve(true);
   shown = '';
@@ -136,7 +137,7 @@ class Comparison {
       running.set(row.name, await Promise.all(this.stacks.map((stack) => runningIn(namespace, releases, stack, row, options))));
     }
     Object.assign(this, { rows, more, files, running, runningIsPartial: releases.some((release) => release.more) });
-    // Drawing unchanged rows would only lose the user's selection.
+    // Redraw only after a change, because a redraw loses the user's text selection.
     const shown = JSON.stringify([this.state, [...this.matrix.revealed], more, [...running], this.runningIsPartial,
       rows.flatMap(({ entries }) => Object.values(entries).map((entry) => [entry, isSensitive(namespace, entry.key)]))]);
     if (shown !== this.shown && !signal.aborted) this.draw();

@@ -34,7 +34,7 @@ export function historyView(context) {
       parts.map((scope) => h('p', {}, h('a', { class: 'mono', href: link('history', namespace, scope) }, isolated(scope)))));
   }
   fill(actions, !mayRestore(context) && needs(isPrefix(path) ? 'rollback' : 'write'), linkButton('Compare revisions', link('compare', namespace, path)));
-  // An address with a revision starts the list there.
+  // If the URL has a revision, the list starts there.
   const start = Number(query.get('revision'));
   const cursorAtStart = start > 0 ? String(isPrefix(path) ? start + 1 : start) : undefined;
   const hint = start > 0 && h('p', { class: 'muted' }, `Revision ${start} and earlier. `, h('a', { href: link('history', namespace, path) }, 'Show the latest'));
@@ -95,7 +95,7 @@ function row(context, { revision, time, by, reason, version, changes, changed })
   return h('li', {}, details);
 }
 
-/** @param {Context} context @param {number} revision */
+/** Shows the changes that one revision made to the key or prefix. @param {Context} context @param {number} revision */
 function changesOf(context, revision) {
   const { namespace, path: key, signal } = context;
   if (isPrefix(key)) return changesBetween(context, String(revision - 1), String(revision));

@@ -20,7 +20,7 @@ export function homeView(context) {
     h('div', { id: 'content', class: 'stack', tabindex: -1 }, findings(signal), rollouts(signal), activityFeed(context)));
 }
 
-/** @param {AbortSignal} signal */
+/** Returns an element that shows the cluster's health problems. @param {AbortSignal} signal */
 function findings(signal) {
   const element = h('div', { class: 'stack tight' });
   let shown = '';
@@ -35,7 +35,7 @@ function findings(signal) {
   return element;
 }
 
-/** Starts the list of rollouts again when the set of namespaces changes. @param {AbortSignal} signal */
+/** Returns the list of rollouts, which is rebuilt when the set of namespaces changes. @param {AbortSignal} signal */
 function rollouts(signal) {
   const element = h('div', { class: 'home-rollouts' });
   let life = childOf(signal);
@@ -48,7 +48,7 @@ function rollouts(signal) {
     life = childOf(signal);
     fill(element, runningRollouts({ namespaces, signal: life.signal }));
   }
-  // The list of namespaces reports a failure.
+  // Show no error here, because the namespace list shows the same one.
   keepFresh(signal, () => update().then(() => true, (error) => !error.retryable));
   return element;
 }

@@ -41,7 +41,7 @@ export function keyRow(entry, place) {
     const fetched = async () => control(entry = await revealed(namespace, key, entry));
     refill(cell, isSensitive(namespace, key) || (item && hasSensitiveValue(item)) ? concealed(key, fetched) : control(entry));
   }
-  /** @param {Entry} stored */
+  /** Returns the value's preview, as a button if it can be edited in place. @param {Entry} stored */
   function control(stored) {
     const value = item?.value ?? stored;
     const shown = h('code', { class: 'preview' }, preview(value, search));
@@ -62,7 +62,7 @@ export function keyRow(entry, place) {
 const isShortLine = (value) => isText(value) && (value.text ?? '').length <= PREVIEW_LENGTH && !/[\r\n\uFEFF]/.test(withoutEnding(value.text ?? ''));
 
 /**
- * Shows a text field until Enter, Escape, the loss of the focus or the end of the row.
+ * Shows a text field until the user presses Enter, Tab or Escape, it loses the focus, or the row is removed.
  * @param {HTMLElement} cell @param {Value} value @param {string} label @param {AbortSignal} signal @param {(text?: string) => void} done gets no text after Escape
  */
 function inlineEditor(cell, { text = '' }, label, signal, done) {
@@ -109,10 +109,10 @@ function preview(value, search) {
   return search ? marked(excerpt, search) : excerpt.split(/\r?\n/).flatMap((line) => [...highlight(line, type), ' ']);
 }
 
-/** @param {string} text @param {string} search */
+/** Returns the offset of the first case-insensitive match, or -1. @param {string} text @param {string} search */
 const find = (text, search) => text.search(RegExp(search.replace(/[$()*+.?[\\\]^{|}]/g, '\\$&'), 'iu'));
 
-/** Counts from 1. @param {Value} value @param {string} search */
+/** Returns the line of the first match, counted from 1. @param {Value} value @param {string} search */
 const lineOfMatch = ({ text = '' }, search) => toEditor(text.slice(0, Math.max(0, find(text, search)))).split('\n').length;
 
 /** @param {string} text @param {string} search */

@@ -1,4 +1,4 @@
-// Chooses the layers that Environments and Effective show. The address keeps the choice.
+// Lets the user choose the layers (folders) of the Environments and Effective pages. The choice is stored in the URL.
 import { fill, h } from '../lib/dom.js';
 import { Problem } from '../lib/http.js';
 import { MAX_COLUMNS, candidates, ownLayer } from '../lib/layers.js';
@@ -19,7 +19,7 @@ export function layersLink(view, namespace, root, stacks, options = {}) {
   return link(view, namespace, root) + (query && `?${query}`);
 }
 
-/** Names a layer as its folder does. @param {string} layer @param {string} root */
+/** Returns a layer's display name: its path relative to root. @param {string} layer @param {string} root */
 export const layerName = (layer, root) => (layer.startsWith(root) && layer !== root ? layer.slice(root.length) : layer).replace(/\/$/, '') || 'All keys';
 
 /** @param {string} view @param {string} namespace @param {string} root @param {Stack[]} stacks */
@@ -58,7 +58,7 @@ function chooseLayers(root, stacks, folders, done) {
   });
 }
 
-/** @param {string} layer @param {Map<string, string>} parents */
+/** Returns a layer after its ancestors, base first. It throws on a cycle. @param {string} layer @param {Map<string, string>} parents */
 function stackOf(layer, parents) {
   const stack = [layer];
   for (let parent; (parent = parents.get(stack[0])); stack.unshift(parent)) {

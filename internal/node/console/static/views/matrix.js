@@ -1,4 +1,4 @@
-// Draws the rows of Environments, and stages what its cells offer.
+// Draws the table of the Environments page, and promotes values: it stages their copy to the next environment.
 import { h } from '../lib/dom.js';
 import { comparedColumns, hasFields } from '../lib/fields.js';
 import { count, size, visible } from '../lib/format.js';
@@ -29,7 +29,7 @@ import { channelLink } from './rollout-summary.js';
 /** @import {Context} from './workspace.js' */
 
 /**
- * What one environment has for a key or field. `from` supplies it; equal values have the same `id`.
+ * One environment's value of a key or field. `from` is the entry that supplies it. Equal values have the same `id`.
  * @typedef {{from: Entry, id: string, content: Child, pending?: boolean}} Cell
  */
 /** A field, and all fields of its file. @typedef {{pointer: string, fields: FieldRow[]}} Choice */
@@ -53,10 +53,10 @@ function preview(value) {
 
 const masked = () => h('span', { 'role': 'img', 'aria-label': 'Hidden' }, '••••••••');
 
-/** Drops the quotes of a string that can't be taken for another type. @param {string} json */
+/** Removes the quotes of a JSON string, unless it could be mistaken for another type. @param {string} json */
 const plain = (json) => json.replace(/^"(?!(?:true|false|null|-?[\d.]+)")([^\\]+)"$/, '$1');
 
-/** @param {Running} running @param {Row} row @param {string} [pointer] */
+/** Shows the value that a channel serves for a key or field. @param {Running} running @param {Row} row @param {string} [pointer] */
 function runningContent({ entry, fields }, row, pointer) {
   if (pointer !== undefined) {
     const json = fields?.[pointer];
@@ -77,7 +77,7 @@ function fieldTexts(key, file, cache) {
 export class Matrix {
   /** The names of sensitive rows that the user asked to see. @type {Set<string>} */
   revealed = new Set();
-  /** Each promotion builds on the one before it. @type {Promise<unknown>} */
+  /** Serializes promotions, because each builds on the staged result of the previous one. @type {Promise<unknown>} */
   promotions = Promise.resolve();
 
   /**
@@ -141,7 +141,7 @@ export class Matrix {
     return h('tr', {}, h('td', { colspan: this.stacks.length + 1, class: 'note' }, text));
   }
 
-  /** @param {Entry[]} sources @param {string} key the column's own @param {boolean} file @returns {Cell | undefined} */
+  /** Returns one environment's cell for a whole key. @param {Entry[]} sources @param {string} key the column's own @param {boolean} file @returns {Cell | undefined} */
   keyCell(sources, key, file) {
     const from = sources.at(-1);
     const pending = staged(this.context.namespace, key)?.value;
@@ -152,7 +152,7 @@ export class Matrix {
     return { from: from ?? { ...value, key, revision: 0 }, id, content: pending === null ? remark('Deleted') : content, pending: pending !== undefined };
   }
 
-  /** @param {Row} row @param {FieldRow[]} fields @param {Running[][]} running @param {boolean} hidden @param {boolean} differing */
+  /** Returns a table row for each field of a file, including fields that only a served release has. @param {Row} row @param {FieldRow[]} fields @param {Running[][]} running @param {boolean} hidden @param {boolean} differing */
   fieldLines(row, fields, running, hidden, differing) {
     const cache = new Map();
     const byKey = new Map(Object.values(row.entries).map((entry) => [entry.key, entry]));
@@ -184,7 +184,7 @@ export class Matrix {
     return before === after ? undefined : after;
   }
 
-  /** @param {(Cell | undefined)[]} cells @param {number} column */
+  /** Reports whether a cell differs from the previous compared column. @param {(Cell | undefined)[]} cells @param {number} column */
   differs(cells, column) {
     const before = this.compared[this.compared.indexOf(column) - 1];
     return before !== undefined && (cells[column]?.id ?? '') !== (cells[before]?.id ?? '');
@@ -216,7 +216,7 @@ export class Matrix {
         hidden ? masked() : runningContent(one, row, pointer))));
   }
 
-  /** @param {Row} row @param {(Cell | undefined)[]} cells @param {number} column @param {string} subject @param {Choice} [choice] */
+  /** Returns the button that copies a value to the next environment, or undefined if that doesn't apply. @param {Row} row @param {(Cell | undefined)[]} cells @param {number} column @param {string} subject @param {Choice} [choice] */
   promoteButton(row, cells, column, subject, choice) {
     const pointer = choice?.pointer;
     const next = this.compared.includes(column) ? this.compared[this.compared.indexOf(column) + 1] : undefined;
@@ -224,7 +224,7 @@ export class Matrix {
     if (next === undefined || !source || Object.values(row.entries).some(({ hidden }) => hidden) || cells[column]?.from !== source || cells[column].pending || !this.differs(cells, next)) return undefined;
     const key = this.layers[next] + row.name;
     const base = row.entries[this.layers[next]] ?? null;
-    // An environment's base is no stage before it.
+    // Don't offer a promotion into an environment that inherits from this layer.
     if (this.stacks[next].includes(this.layers[column]) || !may(this.context.caller, 'write', key) || (!pointer && sameValue(source, base))) return undefined;
     const whole = !pointer && hasFields(row);
     const done = cells[next]?.pending && !whole;
@@ -238,7 +238,7 @@ export class Matrix {
       whole ? 'Compare' : 'Promote', icon(done ? 'check' : 'arrow'));
   }
 
-  /** @param {Entry} source @param {string} key @param {Entry | null} base @param {[string, string]} labels */
+  /** Shows the diff of a whole file, and promotes the file on confirmation. @param {Entry} source @param {string} key @param {Entry | null} base @param {[string, string]} labels */
   compare(source, key, base, labels) {
     const { namespace } = this.context;
     const sensitive = isSensitive(namespace, source.key);
@@ -253,7 +253,7 @@ export class Matrix {
     return stagePromotion({ namespace, key, base, value: source, kind: 'promotion', note: `from ${source.key}`, source: { key: source.key, revision: source.revision } });
   }
 
-  /** Stages one field, on top of what the tray has for its file. @param {Row} row @param {Choice} choice @param {number} column @param {number} next */
+  /** Stages one field, on top of any pending change to the target file. @param {Row} row @param {Choice} choice @param {number} column @param {number} next */
   async promoteField(row, { pointer, fields }, column, next) {
     const { namespace, signal } = this.context;
     const source = row.entries[this.layers[column]];
@@ -276,7 +276,7 @@ export class Matrix {
     if (text === undefined) return refuse('A copy could change other fields, because the field uses an anchor or the files differ in shape.');
     /** @type {Proposal} */
     const proposal = { namespace, key, base, value: { type: target.type, text }, kind: 'promotion', note: `from ${source.key}` };
-    // Without an answer, the tray's own check finds the error.
+    // Ignore a failed request. The tray checks again before it publishes.
     const { findings = [] } = await checkItems([proposal], signal).catch(() => ({ findings: [] }));
     return findings.some(isSyntaxError) ? refuse("A copy would break the file's syntax.") : stagePromotion(proposal);
   }
@@ -292,13 +292,13 @@ export class Matrix {
     return values;
   }
 
-  /** @param {Entry} source @param {string} key */
+  /** Reports whether a promotion would copy a sensitive value to a key that isn't sensitive. @param {Entry} source @param {string} key */
   exposes(source, key) {
     const { namespace } = this.context;
     return isSensitive(namespace, source.key) && !isSensitive(namespace, key);
   }
 
-  /** @param {string} key @param {string} field @param {string} from @param {Child} cause */
+  /** Explains why a field can't be copied automatically, and offers the editor. @param {string} key @param {string} field @param {string} from @param {Child} cause */
   offerEditor(key, field, from, cause) {
     openDialog('Promote this field in the editor', h('p', {}, cause, ' Nothing was changed.'),
       { label: 'Open the editor', run: () => location.assign(link('edit', this.context.namespace, key, { field, from, back: this.page.here })) });

@@ -1,4 +1,4 @@
-// The home page's list of namespaces, and its welcome to an empty store.
+// The home page's list of namespaces, and the welcome message for an empty store.
 import { fill, h } from '../lib/dom.js';
 import { count, size } from '../lib/format.js';
 import { NEARLY_FULL } from '../lib/health.js';
@@ -32,7 +32,8 @@ export function namespaceList(caller, signal) {
 }
 
 /**
- * The store's mode is enforced as soon as one namespace's is. An unused name has the default mode, as a new namespace would.
+ * Reports whether a new namespace would be writable without a rule. It asks about an unused name, because the store's
+ * own mode is enforced as soon as any namespace is enforced.
  * @param {AbortSignal} signal
  */
 function openByDefault(signal) {
@@ -49,7 +50,7 @@ function row({ namespace, keys, bytes = 0, quotaBytes }) {
       : h('span', { class: 'muted small' }, keys === undefined ? 'Limited access' : count(keys, 'key'))));
 }
 
-/** The feed's empty state. History can also be empty in a store with keys. @param {Caller} caller @param {AbortSignal} signal */
+/** Returns the feed's empty state. It checks for namespaces, because a store with keys can also have no history. @param {Caller} caller @param {AbortSignal} signal */
 export function welcome(caller, signal) {
   const element = h('div', {}, emptyState('pulse', 'No recent changes', 'Changes to the keys that you may read appear here as they happen.'));
   const start = () => emptyState('layers', 'The store is empty', 'The first key creates its namespace. Write one here, or from a shell and watch it appear.',

@@ -1,4 +1,4 @@
-// The readers of a prefix or channel, grouped by what they run and kept current.
+// A live list of the readers of a prefix or channel, grouped by release.
 import { listChannels, poll } from '../lib/channels.js';
 import { h, refill } from '../lib/dom.js';
 import { ago, count } from '../lib/format.js';
@@ -27,17 +27,17 @@ const TONES = { rejected: 'danger', silent: 'warn', applying: 'accent', accepted
 const VERBS = { accepted: 'Running', rejected: 'Rejected' };
 const COLUMNS = ['Reader', 'Reads', 'Identity', 'Revision', 'State'];
 
-/** @param {Reader} reader */
+/** Returns a badge with a reader's state, and its reason for a rejection. @param {Reader} reader */
 export const verdict = ({ state, reason, exitStatus }) => badge(reason ? `${state}: ${rejection({ reason, exitStatus })}` : state, `${TONES[state] ?? ''} dot`);
 
-/** Failures come first, then readers of a candidate. @param {Reader[]} readers */
+/** Sorts readers by state, failures first. Within a state, readers of a candidate come first. @param {Reader[]} readers */
 export function byUrgency(readers) {
   const rank = (/** @type {Reader} */ { state, candidate }) => 2 * Object.keys(TONES).indexOf(state) - Number(candidate ?? false);
   return [...readers].sort((a, b) => rank(a) - rank(b));
 }
 
 /**
- * With a channel, the rows are short enough for a side column.
+ * Returns a list of readers that polls for updates. With a channel, the rows are short enough for a side column.
  * @param {Place} place @param {{prefix: string, channel?: string}} selection
  */
 export function readerList(place, selection) {
@@ -51,7 +51,7 @@ export function readerList(place, selection) {
     const asked = JSON.stringify(query);
     /** @type {Readers} */
     const page = await get(`readers/${namespace}`, query, signal).catch((error) => {
-      refill(content, shown = ''); // Old verdicts would pass for current ones.
+      refill(content, shown = ''); // Clear the list, so that old states aren't mistaken for current ones.
       throw error;
     });
     const current = asked + JSON.stringify(page, (name, value) => (name === 'ageMillis' ? Math.floor(value / 60_000) : value));
@@ -92,7 +92,8 @@ export function readerList(place, selection) {
 }
 
 /**
- * Names what a reader runs. A reader of a channel reports the revision at which its release took the keys, or a later one for an equal stable release.
+ * Returns the heading of a reader's group, such as "Running v42". A reader reports only a revision: the revision of
+ * its release, or a later one if the stable release has equal content.
  * @param {Reader} reader @param {Channel[]} channels @param {Release[]} releases @param {boolean} short
  */
 function groupOf({ channel: name, state, revision, candidate }, channels, releases, short) {

@@ -1,4 +1,4 @@
-// A small card beside the editor: who gets a change of this key, and when.
+// A card next to the editor that shows which readers get a change to the key, and when.
 import { poll } from '../lib/channels.js';
 import { h, refill } from '../lib/dom.js';
 import { count } from '../lib/format.js';
@@ -13,11 +13,11 @@ import { byUrgency, verdict } from './reader-list.js';
 const POLL_MS = 5000;
 const NAMED = 4;
 
-/** A reader whose layers the caller may not see counts too. @param {Reader} reader @param {string} key */
+/** Reports whether a reader reads a key. It assumes so if the caller may not see the reader's layers. @param {Reader} reader @param {string} key */
 const reads = ({ state, layers, keys }, key) => state !== 'leaving'
   && (layers?.some((layer) => (keys ? keys.some((name) => layer + name === key) : key.startsWith(layer))) ?? true);
 
-/** It is empty while no reader is known. @param {{namespace: string, key: string, caller: Caller, signal: AbortSignal}} options */
+/** Returns the card, which is empty while the key has no known reader. @param {{namespace: string, key: string, caller: Caller, signal: AbortSignal}} options */
 export function readersOfKey({ namespace, key, caller, signal }) {
   const element = h('div');
   const folder = folderOf(key);

@@ -1,4 +1,4 @@
-// Who reads a folder, and whether each reader has accepted its document.
+// Shows the readers of a folder, and whether each reader has accepted its document.
 import { h } from '../lib/dom.js';
 import { scopes } from '../lib/rights.js';
 import { folderOf, isPrefix } from '../lib/route.js';

@@ -9,7 +9,7 @@ import { byline, emptyState, isolated } from '../ui/parts.js';
 /** @import {Sides} from '../lib/releases.js' */
 
 /**
- * `onEnd` is called once the last page has loaded.
+ * Returns a paged list of diffs. `onEnd` is called once the last page has loaded.
  * @param {{namespace: string, signal: AbortSignal}} context @param {Sides} sides @param {{empty?: Child, onEnd?: () => void}} [options]
  */
 export function releaseChanges({ namespace, signal }, sides, { empty, onEnd } = {}) {

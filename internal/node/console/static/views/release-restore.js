@@ -15,7 +15,7 @@ import { announce } from './running.js';
 /** @import {Place, Sides} from '../lib/releases.js' */
 /** @import {Change} from '../lib/store.js' */
 
-/** A rollback takes a prefix, so for the key db/url it would also restore db/url2. @param {Place} place @param {Sides} part */
+/** Reports whether to use the rollback API. That takes a prefix, so for the key db/url it would also restore db/url2. @param {Place} place @param {Sides} part */
 const rollsBack = ({ caller }, { prefix, key }) => !key && may(caller, 'rollback', prefix);
 
 /** @param {Place} place @param {Sides} part */
@@ -36,7 +36,8 @@ export function restoreButtons(place, release, sides, label) {
 }
 
 /**
- * Previews a rollback. Without the right to that, or for one key, it puts the changes into the tray.
+ * Previews a rollback. For a single key, or without the rollback permission, it stages the changes in the tray
+ * instead.
  * @param {Place} place @param {string} release @param {Sides} part the prefix or key to restore
  */
 async function restoreRelease(place, release, part) {
@@ -49,7 +50,7 @@ async function restoreRelease(place, release, part) {
   }
 }
 
-/** @param {Place} place @param {string} toRelease @param {Sides} part @param {string} title */
+/** Opens the rollback dialog. Returns false if there is nothing to restore. @param {Place} place @param {string} toRelease @param {Sides} part @param {string} title */
 async function confirmRollback({ namespace, signal }, toRelease, { prefix }, title) {
   /** @type {{from: number, changes: Change[], next?: string}} */
   const { from, changes, next } = await post(`rollback/${namespace}`, { toRelease, prefix }, { 'dry-run': 1 });
@@ -69,7 +70,7 @@ async function confirmRollback({ namespace, signal }, toRelease, { prefix }, tit
   });
 }
 
-/** @param {Place} place @param {string} release @param {Sides} part */
+/** Stages the release's values, and opens the tray. Returns false if there is nothing to restore. @param {Place} place @param {string} release @param {Sides} part */
 async function stageRestore({ namespace, signal }, release, part) {
   const changes = [];
   let cursor;
@@ -77,7 +78,7 @@ async function stageRestore({ namespace, signal }, release, part) {
     const page = await readChanges(namespace, { ...part, from: release }, cursor, signal);
     for (const { key, before, after } of page.items) changes.push({ key, before: await revealed(namespace, key, before), after: await revealed(namespace, key, after) });
     cursor = page.next;
-  } while (cursor && changes.length <= MAX_ITEMS); // One more makes stage refuse them all.
+  } while (cursor && changes.length <= MAX_ITEMS); // Above the limit, stage rejects all changes, so no restore is partial.
   if (changes.length === 0) return false;
   stage(...changes.map(({ key, before, after }) =>
     ({ namespace, key, base: after ?? null, value: before ?? null, kind: /** @type {const} */ ('restore'), note: `from release ${release}` })));

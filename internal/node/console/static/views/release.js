@@ -40,7 +40,7 @@ export function releaseView(context) {
   });
 }
 
-/** Returns what the address and the releases have in common. @param {string} path @param {...Release} releases @returns {Sides} */
+/** Returns the diff parameters for the keys that the path and all the releases cover. @param {string} path @param {...Release} releases @returns {Sides} */
 function partOf(path, ...releases) {
   const [prefix] = [path, ...releases.map((release) => release.prefix)].sort((a, b) => b.length - a.length);
   const hasLayers = releases.some((release) => release.layers);

@@ -15,7 +15,7 @@ import { announce } from './running.js';
 /** @import {Context} from './workspace.js' */
 
 /**
- * `all` is the address of the full comparison, if `changes` is only its first page.
+ * A previewed rollback. `all` is the URL of the full comparison, if `changes` is only its first page.
  * @typedef {{changes: Change[], all?: string, takesReason: boolean, apply: (reason: string) => Promise<unknown>}} Plan
  */
 
@@ -35,8 +35,8 @@ async function planRollback({ namespace, path: prefix }, to) {
 }
 
 /**
- * A rollback records a reason, but takes a prefix: for db/url it would also restore db/url2.
- * If it would change another key, or fails, the plan is a plain write.
+ * Plans the rollback of one key. The rollback API records a reason, but takes a prefix: db/url also matches db/url2.
+ * So the plan is a plain write if the API's dry run changes another key, or fails.
  * @param {Context} context @param {number} to @returns {Promise<Plan>}
  */
 async function planKey(context, to) {

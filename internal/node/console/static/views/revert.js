@@ -1,4 +1,4 @@
-// Undoes exactly one revision's keys. The tray reviews and publishes that like any other change.
+// Reverts one revision. Where possible, the user reviews and publishes the revert in the tray like any other change.
 import { takesMessages } from '../lib/cluster.js';
 import { h } from '../lib/dom.js';
 import { count } from '../lib/format.js';
@@ -16,8 +16,9 @@ import { announce } from './running.js';
 /** @import {Entry} from '../lib/store.js' */
 
 /**
- * `before` is today's entry, and `after` the one to restore. After a conflict, `merged` undoes the revision and keeps the later changes.
- * Otherwise `refusal` says why it can't.
+ * The dry run of a revert. `before` is the current entry, and `after` the entry to restore. After a conflict,
+ * `merged` undoes the revision and keeps the later changes.
+ * If that merge is impossible, `refusal` gives the reason.
  * @typedef {{reason?: string, changed: number, conflicts?: number, changes: {key: string, conflict?: boolean, refusal?: string, before?: Entry, after?: Entry, merged?: Entry}[]}} Preview
  */
 
@@ -39,7 +40,8 @@ async function revert(namespace, revision) {
   if (document.querySelector('dialog[open]')) return;
   const { changes, changed, reason } = preview;
   const message = reason ? `Revert "${[...reason].slice(0, MAX_QUOTED).join('')}"` : `Revert revision ${revision}`;
-  // The tray writes with the write right, holds whole values, and has one change per key.
+  // The tray can take the revert only if the preview is complete, the caller may write each key, and no key has
+  // another kind of pending change.
   const fits = changes.length === changed && changes.every(({ key }) => may(caller, 'write', key) && (staged(namespace, key)?.kind ?? 'revert') === 'revert');
   if (!fits) {
     revertAtOnce(namespace, revision, preview, message);
@@ -54,7 +56,7 @@ async function revert(namespace, revision) {
   else toast(`Nothing to revert: the keys have their values from before revision ${revision}`);
 }
 
-/** Lets the node revert all keys or none. @param {string} namespace @param {number} revision @param {Preview} preview @param {string} message */
+/** Opens a dialog in which the node reverts all keys atomically, without the tray. @param {string} namespace @param {number} revision @param {Preview} preview @param {string} message */
 function revertAtOnce(namespace, revision, { changes, changed, conflicts = 0 }, message) {
   const input = h('input', { value: message });
   async function run() {

@@ -13,7 +13,7 @@ import { channelLink } from './rollout-summary.js';
 /** @import {Child} from '../lib/dom.js' */
 /** @import {Place, Release} from '../lib/releases.js' */
 
-/** Why a dialog opens by itself, and the reason that it proposes. @typedef {{lead?: Child, reason?: string}} Offer */
+/** Options of a dialog that opens automatically. `lead` explains why, and `reason` prefills the Reason field. @typedef {{lead?: Child, reason?: string}} Offer */
 
 /** @param {string} text */
 const words = (text) => text.split(',').map((word) => word.trim()).filter(Boolean);
@@ -95,7 +95,7 @@ export async function startDialog({ namespace, signal }, channel, source, offer 
   ], {
     label: 'Start',
     async run() {
-      // The steps of a running rollout change the channel's revision.
+      // Send no condition while a rollout runs, because each of its steps changes the channel's revision.
       const condition = replaced ? {} : unchanged(channel);
       await act(namespace, channel, { action: 'start', release, revision, now: now.checked, reason: reason.value }, condition, source?.prefix);
       emit('change');
@@ -106,7 +106,7 @@ export async function startDialog({ namespace, signal }, channel, source, offer 
 }
 
 /**
- * Asks, and then withdraws, promotes or undoes the rollout that the page shows.
+ * Asks for confirmation, and then withdraws, promotes or undoes the rollout that the page shows.
  * @param {Place} place @param {Channel} channel @param {'withdraw' | 'promote' | 'undo'} action @param {Offer} [offer]
  */
 export function endDialog({ namespace, signal }, channel, action, offer = {}) {

@@ -1,4 +1,4 @@
-// The card that shows how far a channel's running or last rollout has come.
+// The card that shows the progress of a channel's running or last rollout.
 import { formatDuration, running } from '../lib/channels.js';
 import { h } from '../lib/dom.js';
 import { shortName } from '../lib/format.js';
@@ -29,7 +29,7 @@ export function progressCard({ namespace, path }, channel, rollout) {
       : h('p', { class: 'muted' }, running(channel) ? waiting(channel, rollout) : [isolated(`${sentence}.`), endedBy && ` Requested by ${shortName(endedBy)}.`]));
 }
 
-/** @param {Channel} channel @param {Rollout} rollout */
+/** Returns a sentence that says what the rollout is waiting for. @param {Channel} channel @param {Rollout} rollout */
 function waiting({ policy }, { awaitsApproval, progress }) {
   if (awaitsApproval) return `No reader gets it until ${policy.approvers.join(' or ')} approves.`;
   if (!progress) return "Waiting for the leader's next decision.";
@@ -38,17 +38,17 @@ function waiting({ policy }, { awaitsApproval, progress }) {
 }
 
 /**
- * Whether the leader withdrew the rollout because of its first reader. The record has only the reason's text.
+ * Reports whether the leader withdrew the rollout because of its first reader. Only the reason's text records that.
  * @param {Rollout} rollout
  */
 function blamesFirstReader({ first, endedBy, reason = '' }) {
   return !endedBy && reason.includes(`reader ${first} `);
 }
 
-/** @param {Channel} channel @param {Rollout} rollout */
+/** Returns a list item for the approval, if any, and for each step. @param {Channel} channel @param {Rollout} rollout */
 function steps({ policy }, rollout) {
   const { state, step, steps: shares = policy.steps, first, progress, awaitsApproval, approvedBy } = rollout;
-  // A cross beside a reader's name blames that reader.
+  // Show a cross only if the first reader failed, because it appears next to that reader's name.
   const blamed = blamesFirstReader(rollout);
   const current = (state !== 'withdrawn' && 'current') || (blamed ? 'failed' : 'stopped');
   const finished = state === 'completed' || state === 'undone';

@@ -1,4 +1,4 @@
-// A channel's rollout in one row, and the home page's list of those that need attention.
+// Summarizes a channel in one row, and lists the channels that need attention on the home page.
 import { differences, listChannels, running } from '../lib/channels.js';
 import { h, refill } from '../lib/dom.js';
 import { keepFresh } from '../lib/events.js';
@@ -18,7 +18,8 @@ import { badge, byline, isolated, relativeTime } from '../ui/parts.js';
 /** @import {Value} from '../lib/value.js' */
 
 /**
- * `drift` has the first keys whose stored values differ from the stable release. `trouble` is the result of readTrouble.
+ * `drift` has the first keys whose stored values differ from the stable release. `trouble` describes the failing
+ * readers: it is empty for none, and undefined if unknown.
  * @typedef {Channel & {drift?: {key: string, running?: string, stored?: string}[], others?: string, trouble?: string}} Summary
  */
 
@@ -40,16 +41,16 @@ export function stateBadge({ rollout, policy }) {
   return badge(label, `${tone} dot`);
 }
 
-/** Stands beside stateBadge, which is green after a completed rollout. @param {string | undefined} trouble */
+/** Returns a badge for failing readers. stateBadge stays green after a completed rollout even if readers fail. @param {string | undefined} trouble */
 const troubleBadge = (trouble) => (trouble === undefined ? badge('Readers unknown', 'warn') : trouble !== '' && badge('Readers fail', 'danger'));
 
 /** @param {Place} place @returns {Promise<Summary[]>} */
 export const listWithTrouble = async (place) => Promise.all((await listChannels(place)).map(async (channel) => ({ ...channel, trouble: await readTrouble(place, channel) })));
 
-/** Returns a value that fits a row. @param {Value} [value] */
+/** Formats a value for a row. Returns undefined unless it is absent or one short line of text. @param {Value} [value] */
 const short = (value) => (value ? isText(value) && /^.+$/.test(value.text ?? '') && (value.text ?? '').length <= MAX_VALUE_LENGTH && inline(value.text ?? '') : 'absent') || undefined;
 
-/** @param {Place} place @param {Summary} channel @returns {Promise<Summary>} */
+/** Adds the keys whose stored values differ from the channel's stable release. @param {Place} place @param {Summary} channel @returns {Promise<Summary>} */
 export async function summarize(place, channel) {
   const { stable } = channel;
   if (!stable) return channel;
@@ -89,12 +90,13 @@ const needsAttention = ({ rollout, previous, trouble }) => Boolean(trouble) || r
   || ((rollout?.state !== 'completed' || previous) && Date.now() - Date.parse(rollout?.ended ?? '') < END_SHOWN_MS);
 
 /**
- * Lists the channels whose readers fail, and the rollouts that run, wait or ended in the last hour. It is empty without any, and omits namespaces that it can't read.
+ * Lists the channels whose readers fail, and rollouts that are active or ended in the last hour. It omits namespaces
+ * that it can't read.
  * @param {{namespaces: string[], signal: AbortSignal}} options
  */
 export function runningRollouts({ namespaces, signal }) {
   const element = h('div', { class: 'stack tight' });
-  /** Asking first keeps refusals out of the audit log. @type {Map<string, Caller>} */
+  /** The caller's permissions by namespace. Checking them first keeps denied requests out of the audit log. @type {Map<string, Caller>} */
   const callers = new Map();
   /** @param {string} namespace */
   async function read(namespace) {

@@ -1,4 +1,4 @@
-// One channel: its rollout, the diff that is at stake, the decisions on it, and its readers.
+// The page of one channel: its rollout, the diff to the stable release, the available actions, and its readers.
 import { act, formatDuration, keysOf, listChannels, mayRollOut, poll, running, unchanged } from '../lib/channels.js';
 import { fill, h, refill } from '../lib/dom.js';
 import { childOf } from '../lib/events.js';
@@ -61,9 +61,9 @@ class ChannelPage {
   progress = region();
   changes = region();
   decision = region();
-  /** Says that the diff has loaded to its end. */
+  /** Whether the diff has loaded completely. */
   complete = false;
-  /** The revision of the channel whose request for approval the page has shown, or 0. */
+  /** The channel's revision when the page first showed the pending approval request, or 0. */
   reviewed = 0;
 
   /** @param {Context} context @param {Channel} channel */
@@ -83,7 +83,8 @@ class ChannelPage {
   show(channel = this.channel) {
     const { policy, stable, previous, rollout } = this.channel = channel;
     const candidate = running(channel);
-    // A request never replaces another under the reviewer's pointer.
+    // Pin the reviewed revision, so that a new request can't silently replace the one that the user is about to
+    // approve.
     this.reviewed = candidate?.awaitsApproval ? this.reviewed || channel.revision : 0;
     const outdated = this.reviewed !== 0 && this.reviewed !== channel.revision;
     this.head.update([policy, stable, previous], () => this.drawHead());
@@ -93,7 +94,7 @@ class ChannelPage {
       () => !outdated && h('section', { 'class': 'card padded stack tight decision', 'aria-label': 'Decision' }, candidate ? this.duringRollout() : this.atRest()));
   }
 
-  /** What the reviewer must still do to see every change, if anything. */
+  /** An instruction for seeing the rest of the diff, or '' if all changes are shown. Approve is disabled until then. */
   get unseen() {
     if (!this.complete) return 'Scroll to the end of the changes first. For more than 2,000 keys, use conclave rollout approve.';
     return this.changes.element.querySelector('.unseen') ? 'A long diff hides changed lines. Show them first, or use conclave rollout approve.' : '';
@@ -161,7 +162,7 @@ class ChannelPage {
   }
 
   approval() {
-    const { channel, unseen } = this; // The approval names this revision, whatever is read later.
+    const { channel, unseen } = this; // The approval is conditional on this revision, even after later polls.
     const { cannotApprove, now, release } = channel.rollout ?? {};
     if (cannotApprove) return [h('p', { class: 'muted small' }, "You can't approve: ", isolated(cannotApprove), '.')];
     const failure = h('div', { role: 'alert' });
@@ -183,7 +184,7 @@ class ChannelPage {
     return [h('p', { class: 'muted small' }, unseen || effect), failure, approve];
   }
 
-  /** @returns {Child} */
+  /** Returns the actions of a channel without a running rollout. @returns {Child} */
   atRest() {
     const { caller } = this.context;
     const { policy, stable, previous, rollout } = this.channel;

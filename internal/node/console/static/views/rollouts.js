@@ -1,4 +1,4 @@
-// Lists the channels around a folder. With the parameter channel, it shows one.
+// Lists the channels that overlap a folder. With the URL parameter `channel`, it shows that channel's page.
 import { fill, h } from '../lib/dom.js';
 import { follow } from '../lib/follow.js';
 import { writablePrefix } from '../lib/releases.js';

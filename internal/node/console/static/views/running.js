@@ -1,4 +1,5 @@
-// Shows what the readers of a channel run where that differs from what is stored, and offers the quickest way back.
+// Shows where a channel serves values that differ from the stored ones. After a revert or restore, it offers the
+// rollout action that gets the change to the readers.
 import { differences, mayRollOut, roleOf, running, served } from '../lib/channels.js';
 import { h } from '../lib/dom.js';
 import { emit } from '../lib/events.js';
@@ -18,7 +19,7 @@ import { channelLink } from './rollout-summary.js';
 /** @import {Place} from '../lib/releases.js' */
 /** @import {Change} from '../lib/store.js' */
 
-/** Shows a running value beside the stored one. @param {string} namespace @param {Channel} channel @param {string} release @param {Change} change */
+/** Shows the diff between a served value and the stored value. @param {string} namespace @param {Channel} channel @param {string} release @param {Change} change */
 export function runningCard(namespace, channel, release, change, sensitive = false) {
   const card = changeCard({ ...change, namespace }, h('strong', {}, release === channel.stable && !running(channel) ? 'Readers of ' : 'Some readers of ',
     h('a', { href: channelLink(namespace, channel) }, `channel ${channel.name}`), " don't get what is stored"), { labels: [`${roleOf(channel, release)}: ${release}`, 'Stored'], sensitive });
@@ -35,7 +36,7 @@ function releasedCard(namespace, channel, release, change) {
   return changeCard({ ...change, namespace }, title, { labels: [`Release ${release}`, 'Stored'] });
 }
 
-/** Is empty while every channel serves the stored value of a key. @param {Place} place */
+/** Returns an element with a diff for each served release in which the key differs from the store. @param {Place} place */
 export function runningValue(place) {
   const { namespace, path, signal } = place;
   follow(signal); // The workspace's watch reports only key changes.
@@ -58,7 +59,7 @@ export function runningValue(place) {
   return element;
 }
 
-/** Returns the channels that hold back a write of some keys. @param {string} namespace @param {string[]} keys @param {AbortSignal} signal */
+/** Returns the channels whose readers may use any of the keys. They get a write only through a rollout. @param {string} namespace @param {string[]} keys @param {AbortSignal} signal */
 export async function channelsOver(namespace, keys, signal) {
   const place = { namespace, path: commonFolder(keys), signal, caller: await get('whoami', { namespace }, signal) };
   const channels = (await usedChannels(place)).filter((channel) => keys.some((key) => holds(channel.policy, key) && mayUse(channel, key)));
@@ -66,7 +67,8 @@ export async function channelsOver(namespace, keys, signal) {
 }
 
 /**
- * Announces a write, and says which channels' readers don't have it yet. `reason` marks a write that goes back, which then offers the way to those readers.
+ * Shows the message `done` after a write, and names the channels that don't serve the write yet. Pass `reason` only
+ * for a revert or restore: a dialog then offers to withdraw, undo or start a rollout.
  * @param {string} namespace @param {Change[]} changes @param {string} done @param {string} [reason]
  */
 export function announce(namespace, changes, done, reason) {
@@ -75,7 +77,7 @@ export function announce(namespace, changes, done, reason) {
   offer(namespace, changes, done, reason).catch(() => toast(`${done}. Readers of a channel get it only in a rollout.`));
 }
 
-/** @param {string} namespace @param {Change[]} changes @param {string} done @param {string} [reason] */
+/** Names the channels that lack a write. With `reason`, it opens the fitting dialog for the first of them. @param {string} namespace @param {Change[]} changes @param {string} done @param {string} [reason] */
 async function offer(namespace, changes, done, reason) {
   const page = location.hash;
   const { place, channels } = await channelsOver(namespace, changes.map(({ key }) => key), new AbortController().signal);
@@ -101,7 +103,7 @@ async function offer(namespace, changes, done, reason) {
   else if (stable || undoes) endDialog(place, channel, stable ? 'withdraw' : 'undo', { lead: [lead, ...owners], reason });
   else if (owners.length > 0) openDialog('The way back is in git', [lead, ...owners]);
   else await startDialog(place, channel, undefined, { lead, reason });
-  // The Enter that published must not also confirm a dialog that opened by itself.
+  // Focus Cancel, so that the Enter key that published can't also confirm this dialog.
   const cancel = document.querySelector('dialog[open] .row.end > button');
   if (cancel instanceof HTMLElement) cancel.focus({ preventScroll: true });
 }

@@ -21,9 +21,9 @@ import { schemaSummary } from '../ui/schema.js';
 /** @import {Context} from './workspace.js' */
 
 const CHECK_DELAY_MS = 500;
-/** Further schemas are read when the user opens them. */
+/** This many schemas start expanded. The others load when the user opens them. */
 const OPEN_SCHEMAS = 6;
-/** The node names at most this many keys. */
+/** The node reports at most this many keys that violate a schema. */
 const MAX_OFFENDING = 20;
 const STARTER = '{\n  "type": "object",\n  "properties": {}\n}\n';
 
@@ -47,7 +47,7 @@ export function schemasView(context) {
   const attach = () => linkButton([icon('plus'), 'Attach a schema'], link('schemas', namespace, path, { new: '1' }), 'primary');
   fill(actions, mayChange && attach());
   async function load() {
-    // The list needs rights on the whole namespace.
+    // Listing schemas needs the read permission on the whole namespace.
     if (!may(caller, 'read', '')) return [await readSchema(namespace, path)].flatMap((schema) => schema ?? []);
     return (await listSchemas(namespace)).filter(({ prefix }) => prefix.startsWith(path) || path.startsWith(prefix));
   }
@@ -118,6 +118,7 @@ class SchemaEditor {
     return { prefix: this.prefix.value, revision: this.revision, text: fromEditor(this.code.text, this.base?.text ?? '') };
   }
 
+  /** Saves the draft and checks it with a dry run, once typing pauses. */
   async changed() {
     this.checking.abort();
     const { signal } = this.checking = childOf(this.context.signal);
@@ -147,7 +148,7 @@ class SchemaEditor {
     if (!signal.aborted) location.replace(link('schemas', namespace, draft.prefix.slice(0, draft.prefix.lastIndexOf('/') + 1)));
   }
 
-  /** @param {Problem} problem @returns {Finding[]} */
+  /** Converts the error of a schema write to findings for the editor. @param {Problem} problem @returns {Finding[]} */
   findingsOf({ status, title, message, violations, retryable }) {
     const { namespace } = this.context;
     const { text } = this.code;

@@ -17,7 +17,7 @@ export function searchView({ query, signal }) {
   /** @type {Usage[]} */
   let namespaces = [];
 
-  /** One namespace at a time: a node runs only two searches at once. @param {{index: number, position?: any}} [cursor] */
+  /** Loads one page of matches. It searches one namespace at a time, because a node runs only two searches at once. @param {{index: number, position?: any}} [cursor] */
   async function load({ index, position } = { index: 0 }) {
     if (index === 0 && !position) namespaces = await listNamespaces(signal);
     if (namespaces.length === MAX_NAMESPACES) note.textContent = `This covers the first ${MAX_NAMESPACES} namespaces.`;
@@ -46,7 +46,8 @@ export function searchView({ query, signal }) {
 /** @param {string} namespace @param {AbortSignal} signal */
 async function readableScopes(namespace, signal) {
   try {
-    // Without usage figures, the mode doesn't open the whole namespace to this caller.
+    // The node withheld the namespace's usage, so the caller can't read all of it, whatever the mode. Count only
+    // rules.
     return scopes({ ...await get('whoami', { namespace }, signal), mode: 'enforced' }, 'read');
   } catch (error) {
     if (/** @type {{status?: number}} */ (error).status === 401) return [];

@@ -33,11 +33,11 @@ const SHORTCUTS = [
 
 const search = h('input', { type: 'search', spellcheck: 'false', autocomplete: 'off' });
 const switcher = namespaceSwitcher();
-// These stay in place, because leaving a field can change their labels in the middle of a click.
+// These buttons are never re-created: leaving a field can change their labels in the middle of a click.
 const review = button('', () => openTray(session.namespace), 'primary');
 const unsaved = button('', showDrafts, 'quiet drafts');
 
-/** What each part of the bar last showed. @type {Map<string, string>} */
+/** The state that each part of the bar last showed, by element id. @type {Map<string, string>} */
 const shown = new Map();
 
 export function startShell() {
@@ -59,7 +59,7 @@ export function focusContent() {
   (document.getElementById('content') ?? byID('main')).focus({ preventScroll: true });
 }
 
-/** Shows the current place in the top bar. @param {Route} route @param {string} namespace */
+/** Updates the top bar for the current route. @param {Route} route @param {string} namespace */
 export function markPlace({ view, query }, namespace) {
   for (const a of byID('sections').querySelectorAll('a')) a.ariaCurrent = !namespace && a.hash === `#/${view}` ? 'page' : null;
   switcher.show(namespace, view);
@@ -76,7 +76,7 @@ function startSearch() {
       const address = session.namespace
         ? link('keys', session.namespace, '', value ? { search: value } : {})
         : `#/${value && `search?${new URLSearchParams({ search: value })}`}`;
-      // One search takes one step of the browser's history.
+      // Refining a search adds no entry to the browser's history.
       if (location.hash.includes('?search=')) location.replace(address);
       else location.assign(address);
     }, SEARCH_DELAY_MS);

@@ -1,4 +1,4 @@
-// What stands beside the editor: the key's schemas, its readers, and a value to promote.
+// The panels around the editor: the key's schemas, its readers, and a value to promote by hand.
 import { fill, h } from '../lib/dom.js';
 import { childOf } from '../lib/events.js';
 import { fieldsOf } from '../lib/fields.js';
@@ -55,7 +55,7 @@ export class Surroundings {
   }
 }
 
-/** Shows the value that Promote couldn't copy: that of `field` in the key `from`. @param {Context} context */
+/** Shows the value that Promote couldn't copy. The URL parameters `from` and `field` name its key and field. @param {Context} context */
 export function promotedField({ namespace, query, signal }) {
   const [key, field] = [query.get('from'), query.get('field')];
   if (!key || !field) return undefined;

@@ -1,4 +1,4 @@
-// The top bar's namespace switcher. It keeps the current tab.
+// The top bar's namespace switcher. Switching stays on the same kind of page, such as History.
 import { fill, h } from '../lib/dom.js';
 import { Problem } from '../lib/http.js';
 import { listNamespaces } from '../lib/namespaces.js';

@@ -1,4 +1,4 @@
-// One key of the change tray: its checkbox, its diff, the findings, and the ways out of a conflict.
+// One pending change in the tray: its checkbox, its diff, its findings, and the buttons that resolve a conflict.
 import { merge } from '../lib/diff.js';
 import { h, refill } from '../lib/dom.js';
 import { link } from '../lib/route.js';
@@ -15,7 +15,7 @@ import { author, button, isolated, notice } from '../ui/parts.js';
 /** @type {Record<string, string>} */
 const TITLES = { syntax: 'Invalid syntax', schema: 'Schema violation', render: 'This breaks a render', unchecked: 'Not fully checked' };
 
-/** @param {Item} item @param {() => void} leave closes the drawer */
+/** Returns an item's card, and a function that shows check results on it. @param {Item} item @param {() => void} leave closes the drawer */
 export function itemCard(item, leave) {
   const { namespace, key, base, value, kind, note, skipped } = item;
   const lost = value === undefined;
@@ -53,10 +53,11 @@ export function itemCard(item, leave) {
   return { element, annotate };
 }
 
-/** @param {Item} item @param {Entry | null} theirs */
+/** Shows a conflicting write, and the choices that resolve it. @param {Item} item @param {Entry | null} theirs */
 function conflict(item, theirs) {
   const { namespace, key, base, value = null } = item;
-  // These find an item of a list by its identity, which a merge by lines doesn't know.
+  // Repeat a revert or promotion instead of merging it. Both match list items by identity, which a line merge can't
+  // do.
   const repeatable = item.kind === 'revert' || item.kind === 'promotion';
   const mergeable = !repeatable && base && theirs && value && [base, theirs, value].every(isText) && theirs.type === base.type;
   const text = mergeable ? merge(base.text ?? '', value.text ?? '', theirs.text ?? '') : undefined;

@@ -1,4 +1,4 @@
-// The change tray's drawer: a diff and a checkbox per key, the checks, a message, and one transaction.
+// The drawer in which the user reviews pending changes, and publishes the ticked ones as one transaction.
 import { takesMessages } from '../lib/cluster.js';
 import { fill, h, refill } from '../lib/dom.js';
 import { childOf, on } from '../lib/events.js';
@@ -23,7 +23,8 @@ import { itemCard } from './tray-item.js';
 /** @import {Review} from '../ui/tray.js' */
 
 /**
- * `theirs` has the current entry of each key with a conflict. `channels` hold the write back from their readers.
+ * The result of a check. `theirs` has the current entry of each key with a conflict. The readers of `channels` get
+ * the write only through a rollout.
  * @typedef {{accepted: boolean, findings: Finding[], theirs: Map<string, Entry | null>, channels: Channel[]}} Verdict
  */
 
@@ -40,11 +41,11 @@ class Drawer {
   checking = new AbortController();
   /** @type {WeakMap<Item, ReturnType<typeof itemCard>>} */
   cards = new WeakMap();
-  /** The verdict that the drawer shows. @type {Verdict | undefined} */
+  /** The check result that the drawer shows. @type {Verdict | undefined} */
   verdict;
-  /** The items of the Publish that is running. @type {Item[] | undefined} */
+  /** The items that are being published, if any. @type {Item[] | undefined} */
   publishing;
-  /** The message of the changes that a revert unticked. */
+  /** The user's earlier message, which a revert or restore replaced. It is restored after publishing. */
   displaced = '';
   namespaces = h('div', { class: 'row' });
   list = h('div', { class: 'stack drawer-body' });
@@ -98,11 +99,13 @@ class Drawer {
     return trayItems(this.namespace).filter(({ skipped, value }) => !skipped && value !== undefined);
   }
 
+  /** Reports whether exactly the ticked items are being published. */
   publishesTicked() {
     const { publishing, ticked } = this;
     return publishing?.length === ticked.length && ticked.every((item, i) => item === publishing[i]);
   }
 
+  /** Redraws and rechecks the items. It closes the drawer if none is left. */
   async update() {
     const items = trayItems(this.namespace);
     if (items.length === 0) {
@@ -117,7 +120,7 @@ class Drawer {
     const { signal } = this.checking = childOf(this.life.signal);
     this.verdict = undefined;
     for (const item of items.filter(({ stripped }) => stripped)) {
-      // A version that the history no longer has affects only its own item.
+      // Ignore a pruned version, which affects only its own item.
       const problem = await reread(item).catch(Problem.from);
       if (problem?.retryable || problem?.status === 401) return this.fail(problem);
     }
@@ -132,14 +135,14 @@ class Drawer {
     showTray(name, {});
   }
 
-  /** Asks the node about the ticked items, and shows its answer. @param {AbortSignal} signal */
+  /** Checks the ticked items on the node, and shows the result. @param {AbortSignal} signal */
   async check(signal) {
     const { ticked } = this;
     if (ticked.length === 0) return;
     const [{ accepted, findings = [] }, { channels }] = await Promise.all([
       checkItems(ticked, signal), channelsOver(this.namespace, ticked.map(({ key }) => key), signal).catch(() => ({ channels: [] })),
     ]);
-    // The node names only the first conflict, and compares only revisions.
+    // Read the keys too, because the node reports only the first conflict, and compares only revisions.
     const compared = findings.some(({ kind }) => kind === 'conflict') ? ticked : ticked.filter(({ base }) => base);
     const current = await readKeys(this.namespace, compared.map(({ key }) => key));
     const theirs = new Map(current.flatMap((entry, i) => (sameEntry(entry, compared[i].base) ? [] : [[compared[i].key, entry]])));
@@ -172,7 +175,7 @@ class Drawer {
     const errors = verdict?.findings.some(({ severity }) => severity === 'error');
     fill(this.summary, `${count(ticked.length, 'key')} in one revision`);
     fill(this.confirm, errors && verdict?.accepted ? 'Publish anyway' : 'Publish');
-    // Enter in the message presses only a submit button.
+    // With errors, use a plain button, so that Enter in the message field doesn't press "Publish anyway".
     this.confirm.type = errors ? 'button' : 'submit';
     this.confirm.classList.toggle('danger', Boolean(errors && verdict?.accepted));
     this.confirm.ariaDisabled = String(ticked.length === 0 || verdict?.accepted === false);
@@ -201,7 +204,7 @@ class Drawer {
     }
   }
 
-  /** @param {boolean} overriding whether the user pressed Publish anyway */
+  /** Checks the ticked items again, and publishes them unless the check found something new. @param {boolean} overriding whether the user pressed Publish anyway */
   async publish(overriding) {
     const { signal } = this.checking;
     const seen = JSON.stringify(this.verdict?.findings ?? []);

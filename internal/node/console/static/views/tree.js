@@ -12,7 +12,7 @@ export function keyTree(namespace, readable, signal) {
   const selection = new EventTarget();
   let selected = '';
 
-  /** @param {string} prefix @param {AbortSignal} life @returns {HTMLElement} */
+  /** Returns the list of a folder's subfolders and keys. @param {string} prefix @param {AbortSignal} life @returns {HTMLElement} */
   function children(prefix, life) {
     return pagedList(life, {
       style: 'branch',

@@ -1,4 +1,4 @@
-// Adds files to the tray, byte for byte.
+// Stages uploaded files, byte for byte, in the tray of pending changes.
 import { h } from '../lib/dom.js';
 import { size } from '../lib/format.js';
 import { Problem } from '../lib/http.js';
@@ -14,7 +14,7 @@ import { openTray } from '../ui/tray.js';
 
 const MAX_VALUE_BYTES = 2 << 20;
 
-/** Under a prefix, each file becomes the key of its name. For a key, one file replaces the value. @param {string} namespace @param {string} path */
+/** Returns the Upload button. Under a prefix, each file becomes a key with its name. For a key, the file replaces the value. @param {string} namespace @param {string} path */
 export function uploadButton(namespace, path) {
   const input = h('input', { type: 'file', hidden: true, multiple: isPrefix(path) });
   input.addEventListener('change', async () => {
@@ -33,7 +33,7 @@ export function uploadButton(namespace, path) {
   return h('div', {}, button([icon('upload'), 'Upload'], () => input.click()), input);
 }
 
-/** An existing key keeps its media type. @param {string} namespace @param {string} key @param {File} file @returns {Promise<Proposal>} */
+/** Returns the change that writes a file to a key. An existing key keeps its media type. @param {string} namespace @param {string} key @param {File} file @returns {Promise<Proposal>} */
 async function propose(namespace, key, file) {
   if (file.size > MAX_VALUE_BYTES) {
     throw new Problem({ status: 413, title: `${file.name} is too large`, detail: `It has ${size(file.size)}, and a value holds at most ${size(MAX_VALUE_BYTES)}.` });

@@ -1,4 +1,4 @@
-// One key: its value, its author, its latest change and its change in the tray.
+// The page of one key: its value, its author, its latest change and any pending change.
 import { h, refill } from '../lib/dom.js';
 import { drafts } from '../lib/drafts.js';
 import { on } from '../lib/events.js';

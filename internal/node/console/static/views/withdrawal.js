@@ -15,7 +15,7 @@ const CAUSES = {
 /** The operator's delays from a withdrawal to each scheduled retry. The store doesn't record them. */
 const RETRY_DELAY_MINUTES = [1, 3, 9];
 
-/** Is empty if the store has recorded no cause. @param {Channel} channel @param {Rollout} rollout @returns {Child} */
+/** Shows the cause and the next retry. Returns undefined if the store has recorded no cause. @param {Channel} channel @param {Rollout} rollout @returns {Child} */
 export function withdrawalDetails(channel, rollout) {
   const { cause } = rollout;
   if (!cause) return undefined;

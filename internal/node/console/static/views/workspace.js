@@ -1,4 +1,4 @@
-// The frame of one namespace: the key tree beside the current page.
+// The layout of a namespace's pages: the key tree next to the current page.
 import { fill, h } from '../lib/dom.js';
 import { childOf, keepFresh } from '../lib/events.js';
 import { follow } from '../lib/follow.js';
@@ -14,7 +14,8 @@ import { keyTree } from './tree.js';
 /** @import {Route} from '../lib/route.js' */
 
 /**
- * A view puts its main buttons into `actions`. `signal` ends when the user leaves it.
+ * The argument of a view. The view puts its main buttons into `actions`. `signal` aborts when the user leaves the
+ * view.
  * @typedef {Route & {caller: Caller, signal: AbortSignal, actions: HTMLElement}} Context
  */
 
@@ -22,7 +23,7 @@ import { keyTree } from './tree.js';
 export const inWorkspace = ({ view, namespace }) => Object.hasOwn(PAGES, view) && namespace !== '';
 
 /**
- * Mounts the frame, and returns the function that shows a route in it.
+ * Mounts the layout, and returns the function that shows a route in it.
  * @param {HTMLElement} parent @param {string} namespace @param {Caller} caller @param {AbortSignal} signal
  */
 export function workspace(parent, namespace, caller, signal) {
@@ -52,7 +53,7 @@ export function workspace(parent, namespace, caller, signal) {
   };
 }
 
-/** Holds a warning for as long as the namespace doesn't exist. @param {string} namespace @param {AbortSignal} signal */
+/** Returns an element that shows a warning while the namespace doesn't exist. @param {string} namespace @param {AbortSignal} signal */
 function unknownNamespace(namespace, signal) {
   const element = h('div');
   const life = childOf(signal);
@@ -66,7 +67,7 @@ function unknownNamespace(namespace, signal) {
         h('p', {}, meant && ['Did you mean ', h('a', { href: link('keys', meant) }, meant), '? '], 'Publishing a key here creates the namespace.')));
     }
   }
-  // The page reports a failure of its own reads.
+  // Ignore errors here, because the page reports its own failed reads.
   keepFresh(life.signal, () => check().then(() => true, () => true));
   return element;
 }

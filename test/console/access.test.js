@@ -34,7 +34,7 @@ test('a visitor signs in and out', async (t) => {
   assert.ok(!(await page.evaluate(() => JSON.stringify(sessionStorage))).includes(cluster.adminToken));
 });
 
-test('a read-only token is offered no change until it gets the right', async (t) => {
+test('a read-only token is offered no change until it gets the permission', async (t) => {
   await put(cluster, 'shop/key', 'value');
   const rule = { who: ['token:reader'], may: ['read'], keys: [''] };
   await enforce(cluster, 'shop', rule);

@@ -55,7 +55,7 @@ test('eight clicks publish three keys with a message and revert them, which leav
   assert.equal(await page.evaluate(() => window.clicks), 8);
 });
 
-test('a revert skips a key that changed again, and needs only the rollback right', async (t) => {
+test('a revert skips a key that changed again, and needs only the rollback permission', async (t) => {
   const token = await createToken(cluster, 'on-call');
   await commit(cluster, 'undo', { a: '1', b: '1' });
   const bad = await commit(cluster, 'undo', { a: '2', b: '2', c: '2' });

@@ -62,7 +62,7 @@ test('the editor checks key and schema while typing, and writes nothing', async 
   assert.equal((await entry(cluster, 'web/listen/http')).text, '{"port": 8080}');
 });
 
-test('broken YAML is marked at its line, and the verdict covers no text', async (t) => {
+test('broken YAML is marked at its line, and the check result covers no text', async (t) => {
   const lines = Array.from({ length: 400 }, (_, i) => `key${i + 1}: <img src=x onerror=alert(1)>`);
   await put(cluster, 'long/app.yaml', `${lines.join('\n')}\n`, YAML);
   const page = await visit(t, '#/edit/long/app.yaml?line=300');

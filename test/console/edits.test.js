@@ -1,20 +1,20 @@
-// A promotion or a revert changes exactly the chosen fields, or is refused. The node's parsers judge. The release tier runs 4,000 edits.
+// A promotion or a revert changes exactly the chosen fields, or is refused. The node's parsers verify the result. The release tier runs 4,000 edits.
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { isDeepStrictEqual } from 'node:util';
-import { transplant } from '../../internal/node/console/static/lib/transplant.js';
+import { copyField } from '../../internal/node/console/static/lib/copy-field.js';
 import { startCluster } from './harness/cluster.js';
 import { send } from './harness/data.js';
-import { Dice, FORMATS, anyField, anyFields, anyHabits, anyValue, edited, paths, print } from './harness/files.js';
+import { FORMATS, Random, edited, paths, print, randomField, randomFields, randomFormatting, randomValue } from './harness/files.js';
 
 const cluster = await startCluster();
 after(() => cluster.stop());
 
-/** Edits of each format and kind. Every fourth is of awkward files. */
+/** The number of edits for each format and kind. Every fourth uses files with unusual syntax. */
 const EDITS = process.env.CONCLAVE_TIER === 'release' ? 400 : 20;
 const SEED = Number(process.env.SEED ?? 1);
 
-/** Stores texts as one revision. The file's name tells its format. */
+/** Stores texts as one revision. The file's name determines its format. */
 const store = async (texts) => (await (await send(cluster, 'POST', '/v1/txn', {
   namespace: 'edits', then: Object.entries(texts).map(([key, text]) => ({ op: 'put', key, type: 'text/plain', text })),
 })).json()).revision;
@@ -31,33 +31,33 @@ async function parse(key) {
 }
 
 /** Promotes a field that differs between two files of one program. Returns undefined if there is none. */
-async function promotion(dice, format, key, awkward) {
-  const fields = anyFields(dice, awkward);
-  const changed = paths(fields).filter(() => dice.chance(60))
-    .reduce((all, path) => edited(all, path, (field) => (dice.chance(50) ? [] : [anyField(dice, field.name)])), fields);
-  const restyled = (list) => list.flatMap((field) => (field.fields?.length === 0 ? [] : [field.fields ? anyField(dice, field.name, { fields: restyled(field.fields) }) : field]));
-  const [source, target] = [fields, restyled(changed)].map((list) => print(format, list, anyHabits(dice, awkward)));
+async function promotion(random, format, key, awkward) {
+  const fields = randomFields(random, awkward);
+  const changed = paths(fields).filter(() => random.chance(60))
+    .reduce((all, path) => edited(all, path, (field) => (random.chance(50) ? [] : [randomField(random, field.name)])), fields);
+  const restyled = (list) => list.flatMap((field) => (field.fields?.length === 0 ? [] : [field.fields ? randomField(random, field.name, { fields: restyled(field.fields) }) : field]));
+  const [source, target] = [fields, restyled(changed)].map((list) => print(format, list, randomFormatting(random, awkward)));
   await store({ [`source/${key}`]: source, [`target/${key}`]: target });
   const [from, into] = await Promise.all([parse(`source/${key}`), parse(`target/${key}`)]);
-  const pointer = from && into && dice.pick(Object.keys(from).filter((field) => !isDeepStrictEqual(from[field], into[field])));
-  return pointer && { result: transplant(pointer, source, target, format), want: { ...into, [pointer]: from[pointer] }, story: { pointer, source, target } };
+  const pointer = from && into && random.pick(Object.keys(from).filter((field) => !isDeepStrictEqual(from[field], into[field])));
+  return pointer && { result: copyField(pointer, source, target, format), want: { ...into, [pointer]: from[pointer] }, story: { pointer, source, target } };
 }
 
 /** Reverts an edit after somebody edited other fields. Each edit changes, removes or adds one or two fields. */
-async function revert(dice, format, key, awkward) {
-  const fields = anyFields(dice, awkward);
+async function revert(random, format, key, awkward) {
+  const fields = randomFields(random, awkward);
   const free = paths(fields);
   const anyEdit = (mark) => {
-    const steps = Array.from({ length: 1 + dice.below(2) }, (_, i) => {
-      const [path] = free.splice(dice.below(free.length), 1);
-      const [value, added] = [anyValue(dice), anyField(dice, `${mark}${i}`)];
-      return path && [path, dice.pick([(field) => [{ ...field, value }], (field) => [{ ...field, value }], (field) => [field, added], () => []])];
+    const steps = Array.from({ length: 1 + random.below(2) }, (_, i) => {
+      const [path] = free.splice(random.below(free.length), 1);
+      const [value, added] = [randomValue(random), randomField(random, `${mark}${i}`)];
+      return path && [path, random.pick([(field) => [{ ...field, value }], (field) => [{ ...field, value }], (field) => [field, added], () => []])];
     });
     return (list) => steps.filter(Boolean).reduce((all, step) => edited(all, ...step), list);
   };
-  const [bad, later, habits] = [anyEdit('bad'), anyEdit('later'), anyHabits(dice, awkward)];
-  const lastHabits = awkward && dice.chance(30) ? anyHabits(dice, true) : habits;
-  const texts = [print(format, fields, habits), print(format, bad(fields), habits), print(format, later(bad(fields)), lastHabits)];
+  const [bad, later, formatting] = [anyEdit('bad'), anyEdit('later'), randomFormatting(random, awkward)];
+  const lastHabits = awkward && random.chance(30) ? randomFormatting(random, true) : formatting;
+  const texts = [print(format, fields, formatting), print(format, bad(fields), formatting), print(format, later(bad(fields)), lastHabits)];
   const [revisions, parsed] = [[], []];
   for (const text of texts) {
     revisions.push(await store({ [key]: text }));
@@ -77,12 +77,12 @@ for (const edit of [promotion, revert]) {
   test(`a ${edit.name} changes exactly the chosen fields, or is refused`, async (t) => {
     const total = { ordinary: 0, refused: 0 };
     for (const [format, name] of Object.entries(FORMATS)) {
-      const dice = new Dice(SEED);
+      const random = new Random(SEED);
       const refused = [0, 0];
       for (let done = 0, tries = 0; done < EDITS; tries++) {
         assert.ok(tries < 3 * EDITS, `${format}: too few generated files parse`);
         const awkward = done % 4 === 3;
-        const { result, want, story } = await edit(dice, format, name, awkward) || {};
+        const { result, want, story } = await edit(random, format, name, awkward) || {};
         if (!want) continue;
         done++;
         if (result === undefined) {

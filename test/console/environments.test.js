@@ -23,7 +23,7 @@ async function row(page, name) {
   return cells.allTextContents();
 }
 
-/** Returns the key that the effective document credits for a line. */
+/** Returns the key that the effective document shows as the source of a line. */
 const sourceOf = (page, line) => page.locator('.annotated > div').filter({ hasText: line }).getByRole('link').textContent();
 
 test('a field is promoted from staging to prod, and the effective document names its source', async (t) => {
@@ -109,7 +109,7 @@ test('chosen layers are in the address, and the commands deliver what the page s
   }
 });
 
-test('a whole file is compared before it is promoted, and a tangled field goes to the editor', async (t) => {
+test('a whole file is compared before it is promoted, and a field that is unsafe to copy goes to the editor', async (t) => {
   await commit(cluster, 'whole', { 'qa/app.yaml': 'a: &n 1\nb: *n\n', 'prod/app.yaml': 'a: 2\nb: 2\n', 'qa/bad.yaml': 'a: [\n' });
   const page = await visit(t, '#/environments/whole/', { failedRequests: /409/ });
   assert.deepEqual(await row(page, 'b'), ['1', '2 (differs)']);

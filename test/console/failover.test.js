@@ -17,7 +17,7 @@ test('open pages outlive the leader, the quorum and their own node', async (t) =
   const options = { failedRequests: /net::ERR_|50[34]/ };
   const editing = await open(t, browser, `${leader.url}/console/#/edit/app/key`, options);
   const health = await open(t, browser, `${follower.url}/console/#/cluster`, options);
-  // The verdict also depends on this machine's free disk space, so the test counts followers.
+  // The health also depends on this machine's free disk space, so the test counts followers.
   const complete = () => health.getByText('Follower').nth(1).waitFor();
   const reading = await newTab(health);
   await go(reading, '#/keys/app/');

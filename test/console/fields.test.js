@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { unclearList } from '../../internal/node/console/static/lib/numbered.js';
+import { findAmbiguousList } from '../../internal/node/console/static/lib/numbered.js';
 import { lineAt, outline } from '../../internal/node/console/static/lib/outline.js';
-import { transplant } from '../../internal/node/console/static/lib/transplant.js';
+import { copyField } from '../../internal/node/console/static/lib/copy-field.js';
 import { UndoHistory } from '../../internal/node/console/static/lib/undo.js';
 
 /** Returns the line and text of each field. */
@@ -23,7 +23,7 @@ test('an outline has the line and text of each field', () => {
   assert.deepEqual(read("export A='x\nB=y'\nC=3", 'dotenv'), { A: [1, "'x\nB=y'"], C: [3, '3'] });
 });
 
-test('an outline ends for any text, and its places lie within it', () => {
+test('outline terminates for any text, and its spans lie within it', () => {
   const pieces = ['a', ':', ': ', '\n', '  ', '- ', '{', '}', '[', ']', ',', '"', "'", '#', ' #', '|', '\\', '=', '---', '&x ', '/*'];
   let seed = 1;
   const random = (below) => (seed = (seed * 48271) % 2147483647) % below;
@@ -96,7 +96,7 @@ test('a promoted field changes only its own lines', () => {
     ['toml', '/db', '[[db]]\nn = 3\n', '[db]\nn = 1\n', undefined],
     ['toml', '/db/0/n', '[db.0]\nn = 3\n', '[[db]]\nn = 1\n', undefined],
     ['yaml', '/l/0/n', 'l:\n  0:\n    n: 2\n', 'l:\n- n: 1\n', undefined],
-  ]) assert.equal(transplant(pointer, from, target, syntax), want, `${pointer} into ${JSON.stringify(target)}`);
+  ]) assert.equal(copyField(pointer, from, target, syntax), want, `${pointer} into ${JSON.stringify(target)}`);
 });
 
 test('a numbered name is promoted only where its number means the same item', () => {
@@ -112,7 +112,7 @@ test('a numbered name is promoted only where its number means the same item', ()
     ['F_1_ID', 'F_0_ID=a F_1_ID=b F_1_ON=yes', 'F_0_ID=a F_1_ON=yes', undefined],
     ['E_404_PAGE', 'E_404_PAGE=a E_500_PAGE=b', 'E_404_PAGE=b E_500_PAGE=a', undefined],
     ['S3_URL', 'S3_URL=a S3_ID=a', 'S3_URL=b S3_ID=b', undefined],
-  ]) assert.equal(unclearList(`/${name}`, values(source), values(target)), want, `${name} into ${target}`);
+  ]) assert.equal(findAmbiguousList(`/${name}`, values(source), values(target)), want, `${name} into ${target}`);
 });
 
 test('undo steps back by words, and redo returns', () => {

@@ -3,13 +3,13 @@
 // and writes the expected file.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { unclearList } from '../../internal/node/console/static/lib/numbered.js';
-import { transplant } from '../../internal/node/console/static/lib/transplant.js';
-import { Dice } from './harness/files.js';
+import { findAmbiguousList } from '../../internal/node/console/static/lib/numbered.js';
+import { copyField } from '../../internal/node/console/static/lib/copy-field.js';
+import { Random } from './harness/files.js';
 
-/** Histories of each layout. */
+/** The number of random edit histories for each file layout. */
 const HISTORIES = 400;
-/** Few values make items look alike. */
+/** The set of values is small, so that items often look alike. */
 const VALUES = { enabled: ['true', 'false'], weight: ['1', '2', '3'], zone: ['east', 'west', 'north'] };
 
 /** Returns two lists that began as one. Both were sorted, grown, shrunk and edited since. `id` names the field with an item's identity. */
@@ -36,7 +36,7 @@ function anyHistory(dice) {
 
 /** Returns histories whose source has a field that the target lacks or has differently, at the same position. */
 function histories(seed) {
-  const dice = new Dice(seed);
+  const dice = new Random(seed);
   const all = [];
   while (all.length < HISTORIES) {
     const history = anyHistory(dice);
@@ -57,7 +57,7 @@ for (const [seed, syntax, write] of [
 ]) {
   test(`a list in ${syntax} is promoted whole, and its neighbours stay`, () => {
     for (const { source, target } of histories(seed)) {
-      const result = transplant('/flags', write({ flags: source, flags2: source }), write({ old: target, flags: target, flags2: target }), syntax);
+      const result = copyField('/flags', write({ flags: source, flags2: source }), write({ old: target, flags: target, flags2: target }), syntax);
       assert.equal(result, write({ old: target, flags: source, flags2: target }));
     }
   });
@@ -77,11 +77,11 @@ for (const [seed, syntax, pointerOf, lineOf] of [
       const position = own < 0 ? target.length : own;
       total.possible += Number(position === at);
       const pointer = pointerOf({ at, field });
-      if (unclearList(pointer, valuesOf(source), valuesOf(target)) !== undefined) continue;
+      if (findAmbiguousList(pointer, valuesOf(source), valuesOf(target)) !== undefined) continue;
       total.promoted++;
       const want = [...target];
       want[position] = { ...target[position], [field]: source[at][field] };
-      const result = transplant(pointer, textOf(source), textOf(target), syntax);
+      const result = copyField(pointer, textOf(source), textOf(target), syntax);
       assert.equal(result, textOf(want), JSON.stringify({ pointer, source, target, result }));
     }
     t.diagnostic(`promoted ${total.promoted} of ${HISTORIES}; in ${total.possible} the item had the same number`);

@@ -141,7 +141,7 @@ test('a rotated signing key works at once, and the withdrawn one ends', async ()
   assert.equal(await refusal(old), 'unknown_key');
 });
 
-test('a watch, a long poll and the console command meet the end of an ID token', async (t) => {
+test('a watch, a long poll and the console command handle the expiry of an ID token', async (t) => {
   provider.tokenSeconds = 3;
   t.after(() => { provider.tokenSeconds = 3600; });
   outdate(alice);

@@ -1,9 +1,9 @@
-// What runs, what changed, and the way back. The release tier takes ten agents through the steps of a rollout.
+// On-call tasks: see what is served and what changed, and roll it back. The release tier takes ten agents through the steps of a rollout.
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
-import { checkAccessible, launch, open, shoot } from './harness/browser.js';
+import { checkAccessible, launch, open, takeScreenshots } from './harness/browser.js';
 import { startCluster, until } from './harness/cluster.js';
 import { User } from './harness/command.js';
 import { commit, createToken, entry, put, send } from './harness/data.js';
@@ -18,8 +18,8 @@ const tokens = { alice: await createToken(cluster, 'alice'), bob: await createTo
 const channel = async (namespace) => (await cluster.request('GET', `/v1/channels/${namespace}/live`)).json();
 const act = async (namespace, fields, token = tokens.alice) => (await send(cluster, 'POST', `/v1/rollouts/${namespace}/live`, fields, token)).json();
 const dialog = (page, name) => page.getByRole('dialog', { name });
-/** SHOTS=FOLDER saves the pages for a look. */
-const look = (page, name) => process.env.SHOTS && shoot(page, join(process.env.SHOTS, name));
+/** SHOTS=FOLDER saves screenshots of the pages. */
+const look = (page, name) => process.env.SHOTS && takeScreenshots(page, join(process.env.SHOTS, name));
 
 async function visit(t, hash) {
   const page = await open(t, browser, `${cluster.url}/console/#token=${tokens.bob}`);
@@ -135,7 +135,7 @@ test('a manual withdrawal names its release and its author, and blames no reader
   assert.match(await page.getByRole('link', { name: 'web / live' }).textContent(), RegExp(`${release} withdrawn, serves ${stable} · Latency rosebob,`));
 });
 
-test("the way back for a ConfigSet's key is git", async (t) => {
+test("a rollback of a ConfigSet's key points to git", async (t) => {
   await withChannel('git', { 'prod/pool': '16' });
   await commit(cluster, 'git', { 'prod/pool': '24' }, { configSet: 'app' });
   const revision = await commit(cluster, 'git', { 'prod/pool': '32' }, { configSet: 'app' });

@@ -4,7 +4,7 @@ import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
-import { checkAccessible, launch, open, shoot } from './harness/browser.js';
+import { checkAccessible, launch, open, takeScreenshots } from './harness/browser.js';
 import { startCluster, until } from './harness/cluster.js';
 import { User } from './harness/command.js';
 import { commit, createToken, enforce, entry, putMany, send } from './harness/data.js';
@@ -20,8 +20,8 @@ const CHANGED = { 'base/pool': '9', 'base/level': 'warn', 'staging/wallets': 'be
 
 const read = async (path) => (await cluster.request('GET', `/v1/${path}`)).json();
 const act = (namespace, channel, fields) => send(cluster, 'POST', `/v1/rollouts/${namespace}/${channel}`, fields);
-/** SHOTS=FOLDER saves the pages for a look. */
-const look = (page, name) => process.env.SHOTS && shoot(page, join(process.env.SHOTS, name));
+/** SHOTS=FOLDER saves screenshots of the pages. */
+const look = (page, name) => process.env.SHOTS && takeScreenshots(page, join(process.env.SHOTS, name));
 
 async function createChannels(namespace, { layered }) {
   await commit(cluster, namespace, RELEASED);

@@ -1,6 +1,6 @@
 // Writes the screenshots in docs/use/. With a directory as its argument, it writes each view there in light, dark and 375 px.
 import { fileURLToPath } from 'node:url';
-import { launch, shoot } from './harness/browser.js';
+import { launch, takeScreenshots } from './harness/browser.js';
 import { startCluster } from './harness/cluster.js';
 import { go, see } from './harness/page.js';
 import { writeShowcase } from './harness/showcase.js';
@@ -22,7 +22,7 @@ try {
   async function capture(name, ...texts) {
     for (const text of ['Healthy', ...texts]) await see(page, text);
     await page.mouse.move(0, 0);
-    if (process.argv[2]) await shoot(page, `${process.argv[2]}/${name}`);
+    if (process.argv[2]) await takeScreenshots(page, `${process.argv[2]}/${name}`);
     else await page.screenshot({ path: fileURLToPath(new URL(`../../docs/use/${name}.png`, import.meta.url)) });
   }
 

@@ -58,7 +58,7 @@ test('the tour draws every moment of all 25 scenes as the node recorded it', asy
   }
 });
 
-test('the story draws values, tallies, timeouts, islands and the dropped write, and hides details', async (t) => {
+test('the story draws values, tallies, timeouts, partitions and the dropped write, and hides details', async (t) => {
   const story = await api('story');
   assert.equal(story.length, 8);
   const page = await open(t, browser, `${dev.url}/console/#/tour`);

@@ -42,7 +42,7 @@ export async function open(t, browser, url, { failedRequests, ...options } = {})
 }
 
 /** Writes PREFIX-light.png, PREFIX-dark.png and PREFIX-phone.png, to look at while you work on a page. */
-export async function shoot(page, prefix) {
+export async function takeScreenshots(page, prefix) {
   const original = page.viewportSize();
   for (const [name, colorScheme, viewport] of [['dark', 'dark', original], ['phone', 'light', { width: 375, height: 800 }], ['light', 'light', original]]) {
     await page.emulateMedia({ colorScheme });

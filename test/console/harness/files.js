@@ -10,7 +10,7 @@ const TEXTS = ['localhost', 'db.prod.internal', 'https://example.com/a?b=c&d=e#t
 const COMMENTS = ['see the runbook', 'was: 8', "don't change, ask ops", 'größer [später]', 'TODO "tune" *this*', 'pool = 4'];
 
 /** A seeded random number generator. */
-export class Dice {
+export class Random {
   constructor(seed) {
     this.state = seed;
   }
@@ -24,44 +24,44 @@ export class Dice {
   pick = (list) => list[this.below(list.length)];
 }
 
-export function anyValue(dice) {
-  const kind = dice.below(10);
-  if (kind < 4) return dice.pick([dice.below(10), dice.below(65536), -1, 0.25]);
-  if (kind < 5) return dice.chance(50);
-  return kind < 9 ? dice.pick(TEXTS) : Array.from({ length: dice.below(4) }, () => dice.pick([...TEXTS.slice(0, 8), 80, 443]));
+export function randomValue(random) {
+  const kind = random.below(10);
+  if (kind < 4) return random.pick([random.below(10), random.below(65536), -1, 0.25]);
+  if (kind < 5) return random.chance(50);
+  return kind < 9 ? random.pick(TEXTS) : Array.from({ length: random.below(4) }, () => random.pick([...TEXTS.slice(0, 8), 80, 443]));
 }
 
 /** Returns a field with a `value` or nested `fields`. Its random `style` and comments survive edits, as in a real file. */
-export const anyField = (dice, name, content = { value: anyValue(dice) }) => ({
-  name, ...content, style: dice.below(100), comment: dice.chance(20) && dice.pick(COMMENTS), above: dice.chance(15) && dice.pick(COMMENTS), gap: dice.chance(15),
+export const randomField = (random, name, content = { value: randomValue(random) }) => ({
+  name, ...content, style: random.below(100), comment: random.chance(20) && random.pick(COMMENTS), above: random.chance(15) && random.pick(COMMENTS), gap: random.chance(15),
 });
 
-export function anyFields(dice, awkward, depth = 0) {
-  const names = (list, most) => [...new Set(Array.from({ length: most }, () => dice.pick(list)))];
+export function randomFields(random, awkward, depth = 0) {
+  const names = (list, most) => [...new Set(Array.from({ length: most }, () => random.pick(list)))];
   return [
-    ...names(awkward ? [...NAMES, ...ODD_NAMES] : NAMES, 1 + dice.below(5)).map((name) => anyField(dice, name)),
-    ...names(SECTIONS, depth < 2 ? dice.below(4 - 2 * depth) : 0).map((name) => anyField(dice, name, { fields: anyFields(dice, awkward, depth + 1) })),
+    ...names(awkward ? [...NAMES, ...ODD_NAMES] : NAMES, 1 + random.below(5)).map((name) => randomField(random, name)),
+    ...names(SECTIONS, depth < 2 ? random.below(4 - 2 * depth) : 0).map((name) => randomField(random, name, { fields: randomFields(random, awkward, depth + 1) })),
   ];
 }
 
 /** Returns random formatting options for one file. An `awkward` file also has anchors, or lists in rare notations. */
-export const anyHabits = (dice, awkward) => ({
-  awkward, indent: dice.pick([2, 2, 4]), minified: dice.chance(20), jsonc: dice.chance(15), marker: dice.chance(20), flushLists: dice.chance(30), exports: dice.chance(20),
-  equals: dice.pick(['=', '=', ' = ', ': ']), header: dice.chance(40), ending: dice.pick(['\n', '\n', '\n', '\n', '\r\n', '\r\n', 'mixed']),
-  bom: dice.chance(10), end: dice.pick(['\n', '\n', '\n', '\n', '', '\n\n\n']), blank: dice.pick(['', '', '', '  ']), trailing: dice.chance(10) ? ' ' : '',
+export const randomFormatting = (random, awkward) => ({
+  awkward, indent: random.pick([2, 2, 4]), minified: random.chance(20), jsonc: random.chance(15), marker: random.chance(20), flushLists: random.chance(30), exports: random.chance(20),
+  equals: random.pick(['=', '=', ' = ', ': ']), header: random.chance(40), ending: random.pick(['\n', '\n', '\n', '\n', '\r\n', '\r\n', 'mixed']),
+  bom: random.chance(10), end: random.pick(['\n', '\n', '\n', '\n', '', '\n\n\n']), blank: random.pick(['', '', '', '  ']), trailing: random.chance(10) ? ' ' : '',
 });
 
 const quoted = JSON.stringify;
-const after = ({ comment }, mark = '#') => (comment ? ` ${mark} ${comment}` : '');
-const before = ({ above, gap }, habits, pad = '', mark = '#') => [...gap ? [habits.blank] : [], ...above ? [`${pad}${mark} ${above}`] : []];
+const trailingComment = ({ comment }, mark = '#') => (comment ? ` ${mark} ${comment}` : '');
+const leadingLines = ({ above, gap }, formatting, pad = '', mark = '#') => [...gap ? [formatting.blank] : [], ...above ? [`${pad}${mark} ${above}`] : []];
 
-function json(fields, habits, pad = '') {
-  const inner = pad + ' '.repeat(habits.indent);
-  const value = (field) => (field.fields ? json(field.fields, habits, inner) : quoted(field.value, null, field.style < 50 && !habits.minified ? habits.indent : 0).replaceAll('\n', `\n${inner}`));
-  if (habits.minified) return `{${fields.map((field) => `${quoted(field.name)}:${value(field)}`)}}`;
+function json(fields, formatting, pad = '') {
+  const inner = pad + ' '.repeat(formatting.indent);
+  const value = (field) => (field.fields ? json(field.fields, formatting, inner) : quoted(field.value, null, field.style < 50 && !formatting.minified ? formatting.indent : 0).replaceAll('\n', `\n${inner}`));
+  if (formatting.minified) return `{${fields.map((field) => `${quoted(field.name)}:${value(field)}`)}}`;
   return ['{', ...fields.flatMap((field, i) => [
-    ...habits.jsonc ? before(field, habits, inner, '//') : [],
-    `${inner}${quoted(field.name)}: ${value(field)}${i < fields.length - 1 ? ',' : ''}${habits.jsonc ? after(field, '//') : habits.trailing}`,
+    ...formatting.jsonc ? leadingLines(field, formatting, inner, '//') : [],
+    `${inner}${quoted(field.name)}: ${value(field)}${i < fields.length - 1 ? ',' : ''}${formatting.jsonc ? trailingComment(field, '//') : formatting.trailing}`,
   ]), `${pad}}`].join('\n');
 }
 
@@ -78,20 +78,20 @@ function yamlFlow({ fields, value, style }) {
 }
 
 /** Returns the lines of a YAML file. `anchors` has the anchors that earlier lines have defined. */
-function yaml(fields, habits, pad = '', anchors = { scalar: [], object: [] }) {
-  const inner = pad + ' '.repeat(habits.indent);
+function yaml(fields, formatting, pad = '', anchors = { scalar: [], object: [] }) {
+  const inner = pad + ' '.repeat(formatting.indent);
   return fields.flatMap((field) => {
     const { value, style } = field;
     const kind = field.fields ? 'object' : 'scalar';
-    const anchor = habits.awkward && style % 4 === 0 && `${kind}${style}`;
-    const alias = habits.awkward && style % 4 === 1 && anchors[kind].at(-1);
+    const anchor = formatting.awkward && style % 4 === 0 && `${kind}${style}`;
+    const alias = formatting.awkward && style % 4 === 1 && anchors[kind].at(-1);
     const head = `${pad}${yamlScalar(field.name, 0)}:${anchor ? ` &${anchor}` : ''}`;
-    let lines = [`${head} ${alias ? `*${alias}` : field.fields || Array.isArray(value) ? yamlFlow(field) : yamlScalar(value, style)}${after(field) || habits.trailing}`];
-    if (field.fields?.length > 0 && style >= 8) lines = [head + after(field), ...alias ? [`${inner}<<: *${alias}`] : [], ...yaml(field.fields, habits, inner, anchors)];
-    else if (Array.isArray(value) && value.length > 0 && style >= 35) lines = [head + after(field), ...value.map((item) => `${habits.flushLists ? pad : inner}- ${yamlScalar(item, style)}`)];
-    else if (/^\S.*\n/.test(value) && style >= 20) lines = [`${head} ${habits.awkward && style > 70 ? '|+' : '|'}${after(field)}`, ...value.trimEnd().split('\n').map((line) => inner + line)];
+    let lines = [`${head} ${alias ? `*${alias}` : field.fields || Array.isArray(value) ? yamlFlow(field) : yamlScalar(value, style)}${trailingComment(field) || formatting.trailing}`];
+    if (field.fields?.length > 0 && style >= 8) lines = [head + trailingComment(field), ...alias ? [`${inner}<<: *${alias}`] : [], ...yaml(field.fields, formatting, inner, anchors)];
+    else if (Array.isArray(value) && value.length > 0 && style >= 35) lines = [head + trailingComment(field), ...value.map((item) => `${formatting.flushLists ? pad : inner}- ${yamlScalar(item, style)}`)];
+    else if (/^\S.*\n/.test(value) && style >= 20) lines = [`${head} ${formatting.awkward && style > 70 ? '|+' : '|'}${trailingComment(field)}`, ...value.trimEnd().split('\n').map((line) => inner + line)];
     if (anchor) anchors[kind].push(anchor);
-    return [...before(field, habits, pad), ...lines];
+    return [...leadingLines(field, formatting, pad), ...lines];
   });
 }
 
@@ -106,14 +106,14 @@ function tomlValue({ fields, value, style }, inline) {
 }
 
 /** Returns the lines of a TOML file. Each table is written with a header, with dotted keys or inline. */
-function toml(fields, habits, path = []) {
+function toml(fields, formatting, path = []) {
   const headed = (field) => field.fields && field.style >= 30;
   const line = (field, prefix) => (field.fields?.length > 0 && field.style >= 12
     ? field.fields.flatMap((member) => line(member, `${prefix}${tomlName(field.name)}.`))
-    : [...before(field, habits), `${prefix}${tomlName(field.name)}${habits.minified ? '=' : ' = '}${tomlValue(field)}${after(field) || habits.trailing}`]);
+    : [...leadingLines(field, formatting), `${prefix}${tomlName(field.name)}${formatting.minified ? '=' : ' = '}${tomlValue(field)}${trailingComment(field) || formatting.trailing}`]);
   return [...fields.filter((field) => !headed(field)).flatMap((field) => line(field, '')), ...fields.filter(headed).flatMap((field) => {
     const names = [...path, tomlName(field.name)];
-    return ['', `[${names.join('.')}]${after(field)}`, ...toml(field.fields, habits, names)];
+    return ['', `[${names.join('.')}]${trailingComment(field)}`, ...toml(field.fields, formatting, names)];
   })];
 }
 
@@ -122,31 +122,31 @@ const leaves = (fields, join, prefix) => fields.flatMap((field) => {
   return field.fields ? leaves(field.fields, join, name) : [{ ...field, name }];
 });
 
-function properties(fields, habits) {
+function properties(fields, formatting) {
   const escaped = (value) => String(value).replaceAll('\\', '\\\\').replaceAll('\n', '\\n').replace(/^ /, '\\ ');
   return leaves(fields, '.').flatMap((field) => {
     const { value, style } = field;
     const name = field.name.replaceAll(' ', '\\ ');
-    const lines = Array.isArray(value) && style < (habits.awkward ? 80 : 25) ? value.map((item, i) => `${name}[${i}]${habits.equals}${escaped(item)}`)
-      : [name + habits.equals + (Array.isArray(value) ? value.map(escaped).join(style % 2 ? ',' : ',\\\n    ') : escaped(value))];
-    return [...before(field, habits, '', style % 10 ? '#' : '!'), ...lines];
+    const lines = Array.isArray(value) && style < (formatting.awkward ? 80 : 25) ? value.map((item, i) => `${name}[${i}]${formatting.equals}${escaped(item)}`)
+      : [name + formatting.equals + (Array.isArray(value) ? value.map(escaped).join(style % 2 ? ',' : ',\\\n    ') : escaped(value))];
+    return [...leadingLines(field, formatting, '', style % 10 ? '#' : '!'), ...lines];
   });
 }
 
-const dotenv = (fields, habits) => leaves(fields, '_').flatMap((field) => {
+const dotenv = (fields, formatting) => leaves(fields, '_').flatMap((field) => {
   const text = String(field.value);
   let value = field.style % 2 && !text.includes("'") ? `'${text}'` : quoted(text);
   if (field.style < 70 && !/[\s"'#\\]/.test(text)) value = text;
-  return [...before(field, habits), `${habits.exports ? 'export ' : ''}${field.name.toUpperCase().replace(/\W/g, '_')}=${value}${after(field) || habits.trailing}`];
+  return [...leadingLines(field, formatting), `${formatting.exports ? 'export ' : ''}${field.name.toUpperCase().replace(/\W/g, '_')}=${value}${trailingComment(field) || formatting.trailing}`];
 });
 
 /** Returns the text of a file with these fields. */
-export function print(format, fields, habits) {
-  const lines = format === 'json' ? [json(fields, habits)] : [
-    ...habits.header ? ['# Settings of the shop.', ''] : [], ...format === 'yaml' && habits.marker ? ['---'] : [], ...{ yaml, toml, properties, dotenv }[format](fields, habits),
+export function print(format, fields, formatting) {
+  const lines = format === 'json' ? [json(fields, formatting)] : [
+    ...formatting.header ? ['# Settings of the shop.', ''] : [], ...format === 'yaml' && formatting.marker ? ['---'] : [], ...{ yaml, toml, properties, dotenv }[format](fields, formatting),
   ];
-  const text = (lines.join('\n') + habits.end).replace(/(.*)\n/g, (_, line) => line + (habits.ending === 'mixed' ? ['\n', '\r\n'][line.length % 2] : habits.ending));
-  return (habits.bom ? '\uFEFF' : '') + text;
+  const text = (lines.join('\n') + formatting.end).replace(/(.*)\n/g, (_, line) => line + (formatting.ending === 'mixed' ? ['\n', '\r\n'][line.length % 2] : formatting.ending));
+  return (formatting.bom ? '\uFEFF' : '') + text;
 }
 
 /** Returns the path of every field that has a value. */

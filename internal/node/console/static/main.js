@@ -5,22 +5,22 @@ import { byID, fill, h, refill } from './lib/dom.js';
 import { on } from './lib/events.js';
 import { Problem } from './lib/http.js';
 import { currentRoute } from './lib/route.js';
-import { identify, session } from './lib/session.js';
+import { restartHeartbeat, session } from './lib/session.js';
 import { restoreScroll, trackScroll } from './lib/visit.js';
 import { showPage } from './ui/page.js';
 import { emptyState, linkButton, loading, problemNotice } from './ui/parts.js';
 import { finishSignIn, signInPrompt } from './ui/signin.js';
 import { STORE_PAGES } from './views/pages.js';
-import { focusContent, markPlace, startShell } from './views/shell.js';
+import { focusContent, showRouteInBar, startShell } from './views/shell.js';
 import { inWorkspace, workspace } from './views/workspace.js';
 /** @import {Caller} from './lib/rights.js' */
 /** @import {Route} from './lib/route.js' */
 
-/** The mounted page. It is replaced only when its id changes. @type {{id: string, life: AbortController, show?: (route: Route) => void}} */
-let page = { id: '', life: new AbortController() };
+/** The mounted page. It is replaced only when its id changes. @type {{id: string, lifetime: AbortController, show?: (route: Route) => void}} */
+let page = { id: '', lifetime: new AbortController() };
 
 /** Signs in with the token of a #token= URL, and removes the token from the URL. */
-function takeToken() {
+function takeTokenFromURL() {
   const token = new URLSearchParams(location.hash.slice(1)).get('token');
   if (!location.hash.startsWith('#token=')) return;
   history.replaceState(null, '', '#/');
@@ -31,9 +31,9 @@ function takeToken() {
 const namespaceOf = (route) => (inWorkspace(route) ? route.namespace : '');
 
 function navigate() {
-  takeToken();
+  takeTokenFromURL();
   const route = currentRoute();
-  if (namespaceOf(route) !== session.namespace) identify(namespaceOf(route));
+  if (namespaceOf(route) !== session.namespace) restartHeartbeat(namespaceOf(route));
   if (route.view === 'tour') page.id = '';
   render();
   restoreScroll();
@@ -45,15 +45,15 @@ function render() {
   const route = currentRoute();
   const { caller, namespace, problem } = session;
   if (namespaceOf(route) !== namespace) return; // A hashchange event follows.
-  markPlace(route, namespace);
+  showRouteInBar(route, namespace);
   const section = route.view === 'tour' ? 'How Raft works' : STORE_PAGES[route.view]?.nav ?? 'Console';
   document.title = `${namespace ? `${namespace}/${route.path}` : section} · Conclave`;
   // The id omits the token's expiry and ID, so that renewing the token doesn't remount the page.
   const id = route.view === 'tour' ? 'tour' : JSON.stringify([namespace || location.hash, caller ? { ...caller, expires: 0, tokenID: 0 } : problem?.status]);
   if (id !== page.id) {
-    page.life.abort();
-    page = { id, life: new AbortController() };
-    const { signal } = page.life;
+    page.lifetime.abort();
+    page = { id, lifetime: new AbortController() };
+    const { signal } = page.lifetime;
     if (namespace && caller) page.show = workspace(byID('main'), namespace, caller, signal);
     else refill(byID('main'), storePage(route, caller, signal));
   }
@@ -80,11 +80,11 @@ function tourView(signal) {
 }
 
 function restart() {
-  identify(namespaceOf(currentRoute()));
+  restartHeartbeat(namespaceOf(currentRoute()));
   render();
 }
 
-takeToken();
+takeTokenFromURL();
 await finishSignIn();
 await joinTabs();
 startShell();

@@ -11,7 +11,7 @@ import { base64url } from './value.js';
  * @typedef {{mode?: string, minimumMode?: string, auditReads?: boolean, rules: Rule[], sensitive: string[], groups: Record<string, string[]>,
  *   tokens: Token[], revocations: {who?: string, issuedBefore?: string, podUID?: string}[]}} Rules
  */
-/** An access document as it was read. `now` is the node's time. @typedef {{rules: Rules, etag: string, now: number}} Stored */
+/** An access document as it was read. `now` is the node's time. @typedef {{rules: Rules, etag: string, now: number}} StoredRules */
 
 /** @type {Record<string, string>} */
 export const RIGHTS = {
@@ -32,7 +32,7 @@ const pathOf = (namespace) => (namespace ? `access/${namespace}` : 'access');
 /** Reports whether the caller may change access rules. That needs a rule in every mode. @param {Caller} caller */
 export const managesAccess = (caller) => caller.grants.some(({ may }) => may.includes('access'));
 
-/** Reads an access document with its ETag. @param {string} namespace @param {AbortSignal} [signal] @returns {Promise<Stored>} */
+/** Reads an access document with its ETag. @param {string} namespace @param {AbortSignal} [signal] @returns {Promise<StoredRules>} */
 export async function readRules(namespace, signal) {
   const { body, headers } = await request(pathOf(namespace), { signal });
   const etag = headers.get('ETag')?.replace(/^W\//, '');
@@ -57,33 +57,33 @@ export async function keepsAccess(namespace, policy) {
   const { allowed, who } = await post('can-i', { right: 'access', namespace, policy });
   if (namespace || !who.startsWith('token:')) return allowed;
   const { tokenID } = await get('whoami');
-  return allowed && policy.tokens.some((token) => idOf(token) === tokenID);
+  return allowed && policy.tokens.some((token) => idOfToken(token) === tokenID);
 }
 
 /** @param {unknown} a @param {unknown} b */
-export const same = (a, b) => JSON.stringify(a) === JSON.stringify(b);
+export const sameJSON = (a, b) => JSON.stringify(a) === JSON.stringify(b);
 
 /**
  * Adds, replaces or removes a rule. It finds `old` by content, because a concurrent change may have moved it.
  * @param {Rules} document @param {Rule | undefined} old @param {Rule | undefined} next
  */
 export function replaceRule({ rules }, old, next) {
-  const at = rules.findIndex((rule) => same(rule, old));
+  const at = rules.findIndex((rule) => sameJSON(rule, old));
   if (at >= 0) rules.splice(at, 1, ...(next ? [next] : []));
-  else if (!next || rules.some((rule) => same(rule, next))) return;
-  else if (old) throw changedMeanwhile('rule');
+  else if (!next || rules.some((rule) => sameJSON(rule, next))) return;
+  else if (old) throw conflictError('rule');
   else rules.push(next);
 }
 
 /** Returns the error for a rule or group that another user changed first. @param {string} noun */
-export const changedMeanwhile = (noun) =>
+export const conflictError = (noun) =>
   new Problem({ status: 409, title: `Somebody else changed this ${noun}`, detail: `Nothing was saved. Cancel, and open the ${noun} again.` });
 
 /** @param {Token} token */
-export const idOf = (token) => token.sha256.slice(0, TOKEN_ID_DIGITS);
+export const idOfToken = (token) => token.sha256.slice(0, TOKEN_ID_DIGITS);
 
-/** Returns 'revoked', 'expired' or 'valid'. @param {Token} token @param {Stored} stored */
-export function stateOf({ name, issued, expires }, { rules, now }) {
+/** Returns 'revoked', 'expired' or 'valid'. @param {Token} token @param {StoredRules} stored */
+export function tokenState({ name, issued, expires }, { rules, now }) {
   const revoked = rules.revocations.some(({ who, issuedBefore = '', podUID }) => who === `token:${name}` && !podUID && Date.parse(issued) < Date.parse(issuedBefore));
   return (revoked && 'revoked') || (Date.parse(expires) <= now ? 'expired' : 'valid');
 }
@@ -96,7 +96,7 @@ export async function newSecret() {
 }
 
 /** Formats a document as YAML with one setting on each line, for a diff. @param {Rules} document */
-export function describe({ mode, minimumMode, auditReads, rules, sensitive, groups, tokens }) {
+export function formatRules({ mode, minimumMode, auditReads, rules, sensitive, groups, tokens }) {
   const quote = (/** @type {string} */ text) => JSON.stringify(text);
   const list = (/** @type {string[]} */ items) => `[${items.map(quote).join(', ')}]`;
   /** @param {string} name @param {string[]} lines */
@@ -106,7 +106,7 @@ export function describe({ mode, minimumMode, auditReads, rules, sensitive, grou
     ...section('sensitive', sensitive.map((prefix) => `- ${quote(prefix)}`)),
     ...section('rules', rules.flatMap(({ who, may, keys }) => [`- who: ${list(who)}`, `  may: [${may.join(', ')}]`, `  keys: ${list(keys)}`])),
     ...section('groups', Object.keys(groups).sort().flatMap((name) => [`  ${name}:`, ...groups[name].map((member) => `  - ${quote(member)}`)])),
-    ...section('tokens', tokens.map((token) => `- {name: ${token.name}, id: ${idOf(token)}, expires: ${new Date(token.expires).toISOString().slice(0, 16)}Z}`)),
+    ...section('tokens', tokens.map((token) => `- {name: ${token.name}, id: ${idOfToken(token)}, expires: ${new Date(token.expires).toISOString().slice(0, 16)}Z}`)),
   ].filter(Boolean).map((line) => `${line}\n`).join('');
 }
 

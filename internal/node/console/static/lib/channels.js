@@ -1,10 +1,10 @@
 // Reads and changes channels and their rollouts.
 import { sleep } from './events.js';
 import { request } from './http.js';
-import { listAround, readChanges } from './releases.js';
+import { listOverlapping, readChanges } from './releases.js';
 import { may } from './rights.js';
 /** @import {Caller} from './rights.js' */
-/** @import {Place} from './releases.js' */
+/** @import {ViewScope} from './releases.js' */
 
 /**
  * @typedef {{prefix: string, layers?: string[], steps: string[], bakeMillis: number, checks: string[], approvers: string[]}} Policy
@@ -15,26 +15,26 @@ import { may } from './rights.js';
  * @typedef {{name: string, revision: number, policy: Policy, stable?: string, previous?: string, stableSince?: number, held?: string, rollout?: Rollout}} Channel
  */
 
-/** @param {Place} place @returns {Promise<Channel[]>} */
-export const listChannels = (place) => listAround('channels', place);
+/** @param {ViewScope} viewScope @returns {Promise<Channel[]>} */
+export const listChannels = (viewScope) => listOverlapping('channels', viewScope);
 
-/** Like listChannels, but returns an empty list if the caller lacks permission. @param {Place} place */
-export const visibleChannels = (place) => listChannels(place).catch((error) => ([401, 403].includes(error.status) ? [] : Promise.reject(error)));
+/** Like listChannels, but returns an empty list if the caller lacks permission. @param {ViewScope} viewScope */
+export const visibleChannels = (viewScope) => listChannels(viewScope).catch((error) => ([401, 403].includes(error.status) ? [] : Promise.reject(error)));
 
 /** Returns the running rollout, if there is one. @param {Channel} channel */
-export const running = ({ rollout }) => (rollout?.state === 'running' ? rollout : undefined);
+export const runningRollout = ({ rollout }) => (rollout?.state === 'running' ? rollout : undefined);
 
 /** Returns the releases that a channel's readers get. A held channel serves none. @param {Channel} channel */
-export function served(channel) {
+export function servedReleases(channel) {
   if (channel.held) return [];
-  const rollout = running(channel);
+  const rollout = runningRollout(channel);
   return [channel.stable, rollout?.awaitsApproval ? undefined : rollout?.release].flatMap((name) => name ?? []);
 }
 
 /** Returns the label of a served release: Stable or Candidate during a rollout, and otherwise Running. @param {Channel} channel @param {string} release */
 export function roleOf(channel, release) {
   if (release !== channel.stable) return 'Candidate';
-  return served(channel).length > 1 ? 'Stable' : 'Running';
+  return servedReleases(channel).length > 1 ? 'Stable' : 'Running';
 }
 
 /** Returns the diff parameters that select a channel's keys. @param {Policy} policy */
@@ -45,22 +45,22 @@ export const mayRollOut = (caller, { prefix, layers }) => may(caller, 'write', l
 
 /**
  * Returns the first keys whose stored values differ from a release of a channel. `more` says that there may be others.
- * @param {{namespace: string, signal: AbortSignal}} place @param {Channel} channel @param {string} release @param {string} [key] the only key to compare
+ * @param {{namespace: string, signal: AbortSignal}} viewScope @param {Channel} channel @param {string} release @param {string} [key] the only key to compare
  */
-export async function differences({ namespace, signal }, { policy }, release, key) {
+export async function diffFromRelease({ namespace, signal }, { policy }, release, key) {
   const { items, next } = await readChanges(namespace, { ...keysOf(policy), key, from: release }, undefined, signal);
   return { items, more: Boolean(next) };
 }
 
 /** Returns the header that makes a request fail if the channel has changed since it was read. @param {Channel} channel */
-export const unchanged = ({ revision }) => ({ 'If-Match': `"${revision}"` });
+export const ifUnchanged = ({ revision }) => ({ 'If-Match': `"${revision}"` });
 
 /**
  * Sends a rollout action, such as start or approve. `prefix` must cover the channel, and a release that the action
  * names.
  * @param {string} namespace @param {Channel} channel @param {object} action @param {Record<string, string>} [condition]
  */
-export function act(namespace, channel, action, condition, prefix = channel.policy.prefix) {
+export function sendRolloutAction(namespace, channel, action, condition, prefix = channel.policy.prefix) {
   const headers = { 'Content-Type': 'application/json', ...condition };
   return request(`rollouts/${namespace}/${channel.name}`, { method: 'POST', query: { prefix }, headers, body: JSON.stringify(action) });
 }
@@ -68,12 +68,12 @@ export function act(namespace, channel, action, condition, prefix = channel.poli
 /**
  * Repeats a task while the tab is visible. Reader reports and rollout progress create no revision, so they can't be
  * watched.
- * @param {AbortSignal} signal @param {number} pause in milliseconds @param {() => Promise<unknown>} task
+ * @param {AbortSignal} signal @param {number} interval in milliseconds @param {() => Promise<unknown>} task
  */
-export async function poll(signal, pause, task) {
+export async function poll(signal, interval, task) {
   for (let first = true; !signal.aborted; first = false) {
     if (first || !document.hidden) await task();
-    await sleep(pause);
+    await sleep(interval);
   }
 }
 

@@ -28,7 +28,7 @@ export function watchCluster() {
 }
 
 /** Reports whether the store's feature level lets a write carry a message. */
-export const takesMessages = () => (cluster.last?.featureLevel ?? MESSAGE_LEVEL) >= MESSAGE_LEVEL;
+export const supportsMessages = () => (cluster.last?.featureLevel ?? MESSAGE_LEVEL) >= MESSAGE_LEVEL;
 
 /** Returns the display name of the cluster that the console is connected to. */
 export const thisCluster = () => connection.proxyFor || clusterName(cluster.last, location.host);

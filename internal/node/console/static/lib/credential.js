@@ -1,7 +1,7 @@
 // The token that the tabs of one browser share. They pass it over a BroadcastChannel, and each
 // keeps it in session storage. Local storage, which is on disk, says only when it last changed.
 import { emit, sleep } from './events.js';
-import { recall, remember } from './storage.js';
+import { readStorage, writeStorage } from './storage.js';
 
 /**
  * @typedef {object} Credential
@@ -12,20 +12,20 @@ import { recall, remember } from './storage.js';
  * @property {import('./login.js').Renewal} [renewal]
  */
 
-const MARK = 'conclave.signedIn';
-const ANSWER_MS = 400;
+const LAST_CHANGE_KEY = 'conclave.signedIn';
+const RESPONSE_TIMEOUT_MS = 400;
 const tabs = new BroadcastChannel('conclave.credential');
 
 /** @type {Credential} */
-export let credential = recall('credential') ?? { token: '', stamp: 0 };
+export let credential = readStorage('credential') ?? { token: '', stamp: 0 };
 export let token = credential.token;
 /** Ends the wait in joinTabs when another tab sends its credential. */
-let answered = () => {};
+let onResponse = () => {};
 
 /** Returns local storage's record of the last credential change. `held` means that a token was set. @returns {{stamp: number, held?: boolean, signedOut?: boolean}} */
-function readMark() {
+function readLastChange() {
   try {
-    return JSON.parse(localStorage.getItem(MARK) ?? '');
+    return JSON.parse(localStorage.getItem(LAST_CHANGE_KEY) ?? '');
   } catch {
     return { stamp: 0 };
   }
@@ -34,18 +34,18 @@ function readMark() {
 /** Makes a credential the current one of this tab. @param {Credential} next */
 function adopt(next) {
   const renewed = next.since !== undefined && next.since === credential.since;
-  remember('credential', credential = next);
+  writeStorage('credential', credential = next);
   token = next.token;
   if (next.signedOut) emit('signout');
   if (!renewed) emit('token');
 }
 
 /** Replaces the credential in every tab. @param {Omit<Credential, 'stamp'>} fields */
-export function share(fields) {
-  const stamp = Math.max(Date.now(), credential.stamp + 1, readMark().stamp + 1);
+export function shareCredential(fields) {
+  const stamp = Math.max(Date.now(), credential.stamp + 1, readLastChange().stamp + 1);
   const next = { since: stamp, ...fields, stamp };
   try {
-    localStorage.setItem(MARK, JSON.stringify({ stamp, held: Boolean(next.token), signedOut: next.signedOut }));
+    localStorage.setItem(LAST_CHANGE_KEY, JSON.stringify({ stamp, held: Boolean(next.token), signedOut: next.signedOut }));
   } catch {
     // Without local storage, only the open tabs learn of the change.
   }
@@ -54,18 +54,18 @@ export function share(fields) {
 }
 
 /** @param {string} value empty to continue as anonymous */
-export const setToken = (value) => share({ token: value });
+export const setToken = (value) => shareCredential({ token: value });
 
-export const signOut = () => share({ token: '', signedOut: true });
+export const signOut = () => shareCredential({ token: '', signedOut: true });
 
 /** Catches up with sign-ins and sign-outs that happened while this page wasn't running. */
 export async function joinTabs() {
-  const { stamp, held, signedOut } = readMark();
+  const { stamp, held, signedOut } = readLastChange();
   if (stamp <= credential.stamp) return;
   if (held) {
     // A negative stamp asks the other tabs for their credential.
     tabs.postMessage({ stamp: -1 });
-    await Promise.race([new Promise((resolve) => { answered = () => resolve(true); }), sleep(ANSWER_MS)]);
+    await Promise.race([new Promise((resolve) => { onResponse = () => resolve(true); }), sleep(RESPONSE_TIMEOUT_MS)]);
   }
   // Continue without a token. The lower stamp lets a late response from another tab still win.
   if (credential.stamp < stamp) adopt({ token: '', stamp: held ? stamp - 1 : stamp, signedOut });
@@ -74,8 +74,8 @@ export async function joinTabs() {
 tabs.addEventListener('message', ({ data }) => {
   if (data.stamp > credential.stamp) {
     adopt(data);
-    answered();
-  } else if (data.stamp < 0 && token && credential.stamp >= readMark().stamp) {
+    onResponse();
+  } else if (data.stamp < 0 && token && credential.stamp >= readLastChange().stamp) {
     tabs.postMessage(credential);
   }
 });

@@ -11,11 +11,11 @@ export const splitLines = (text) => text.match(/[^\r\n]*(?:\r\n?|\n)|[^\r\n]+/g)
 
 /** Counts the equal items at the start and at the end. @param {string[]} a @param {string[]} b */
 function commonEnds(a, b) {
-  const most = Math.min(a.length, b.length);
+  const limit = Math.min(a.length, b.length);
   let head = 0;
   let tail = 0;
-  while (head < most && a[head] === b[head]) head++;
-  while (head + tail < most && a[a.length - 1 - tail] === b[b.length - 1 - tail]) tail++;
+  while (head < limit && a[head] === b[head]) head++;
+  while (head + tail < limit && a[a.length - 1 - tail] === b[b.length - 1 - tail]) tail++;
   return { head, tail };
 }
 

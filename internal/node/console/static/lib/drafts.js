@@ -2,13 +2,13 @@
 // The draft of a sensitive key is never written to storage.
 import { emit, on } from './events.js';
 import { isSensitive } from './sensitive.js';
-import { recall, remember } from './storage.js';
+import { readStorage, writeStorage } from './storage.js';
 /** @import {Entry} from './store.js' */
 
 /** An unsaved edit. `base` is the entry that the edit replaces. @typedef {{key: string, type: string, text: string, base: Entry | null}} Draft */
 
 /** @type {Map<string, Draft>} */
-export const drafts = new Map(recall('drafts'));
+export const drafts = new Map(readStorage('drafts'));
 
 /** Stores or removes a draft. Returns whether that survives a reload. @param {string} address @param {Draft} [draft] */
 export function setDraft(address, draft) {
@@ -21,6 +21,6 @@ export function setDraft(address, draft) {
 /** @param {string} address @param {Draft} draft */
 const isSecret = (address, { key }) => isSensitive(address.split('/')[2], key);
 
-const save = () => remember('drafts', [...drafts].filter(([address, draft]) => !isSecret(address, draft)));
+const save = () => writeStorage('drafts', [...drafts].filter(([address, draft]) => !isSecret(address, draft)));
 
 on('sensitive', save);

@@ -9,7 +9,7 @@
 
 const bus = new EventTarget();
 const RETRY_MS = 1500;
-const MIN_PAUSE_MS = 250;
+const MIN_DELAY_MS = 250;
 
 /** @param {Topic} topic */
 export function emit(topic) {
@@ -27,7 +27,7 @@ export function sleep(ms) {
 }
 
 /** Returns a controller that also aborts with parent. @param {AbortSignal} parent */
-export function childOf(parent) {
+export function childController(parent) {
   const child = new AbortController();
   if (parent.aborted) child.abort();
   parent.addEventListener('abort', () => child.abort(), { signal: child.signal });
@@ -51,9 +51,9 @@ export function keepFresh(signal, task, topic = 'change') {
     while (stale && !signal.aborted) {
       stale = false;
       const start = performance.now();
-      const settled = await task();
-      stale ||= !settled;
-      await sleep(settled ? Math.max(MIN_PAUSE_MS, 2 * (performance.now() - start)) : RETRY_MS);
+      const finished = await task();
+      stale ||= !finished;
+      await sleep(finished ? Math.max(MIN_DELAY_MS, 2 * (performance.now() - start)) : RETRY_MS);
     }
     running = false;
   }

@@ -25,10 +25,10 @@ export async function fieldsOf(namespace, layers, name, release) {
   const recipe = { namespace, layers, keys: [name], format: 'json', release };
   const { bytes, revision } = await readDocument(recipe);
   const text = toEditor(new TextDecoder().decode(bytes));
-  const places = outline(text, 'json');
+  const spans = outline(text, 'json');
   return new Map((await readSources(recipe, revision)).map(({ field, key, deleted }) => {
-    const place = deleted ? undefined : places.get(field);
-    return [field, { key, json: place && compact(text.slice(place.from, place.to)) }];
+    const span = deleted ? undefined : spans.get(field);
+    return [field, { key, json: span && compact(text.slice(span.from, span.to)) }];
   }));
 }
 
@@ -48,12 +48,12 @@ export async function compareFields(namespace, stacks, { name, entries }) {
     return [...new Set(columns.flatMap((fields) => [...fields?.keys() ?? []]))].map((pointer) => [path(pointer), pointer])
       .sort(([a], [b]) => (a < b ? -1 : 1)).map(([, pointer]) => ({ pointer, cells: columns.map((fields) => fields?.get(pointer)) }));
   } catch (error) {
-    return whyUnrenderable(error);
+    return renderErrorMessage(error);
   }
 }
 
 /** Returns the message of an error that the file itself causes. It rethrows any other error. @param {unknown} error */
-export function whyUnrenderable(error) {
+export function renderErrorMessage(error) {
   const problem = Problem.from(error);
   if (![404, 409, 413].includes(problem.status)) throw problem;
   return problem.message;
@@ -65,7 +65,7 @@ export async function mergeWarnings(namespace, stacks, { name, entries }) {
   const merged = stacks.filter((stack) => stack.length > 1)
     .map((stack) => stack.filter((layer) => entries[layer]))
     .filter((layers) => layers.length > 0);
-  const lists = await Promise.all(merged.map((layers) => readDocument({ namespace, layers, keys: [name] }).then(({ warnings }) => warnings, whyUnrenderable)));
+  const lists = await Promise.all(merged.map((layers) => readDocument({ namespace, layers, keys: [name] }).then(({ warnings }) => warnings, renderErrorMessage)));
   return [...new Set(lists.flat())];
 }
 

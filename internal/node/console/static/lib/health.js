@@ -30,15 +30,15 @@ export function diagnose({ name, ready, notReadyReason, leader, members }) {
     } else if (member.stale) {
       findings.push(staleFinding(member));
     }
-    if (nearlyFull(member.memoryBytes, member.memoryLimitBytes)) findings.push(shortage(member, 'memory', 'Raise its memory limit'));
-    if (nearlyFull(member.diskBytes, member.diskLimitBytes)) findings.push(shortage(member, 'disk space', 'Enlarge its volume'));
+    if (nearlyFull(member.memoryBytes, member.memoryLimitBytes)) findings.push(shortageFinding(member, 'memory', 'Raise its memory limit'));
+    if (nearlyFull(member.diskBytes, member.diskLimitBytes)) findings.push(shortageFinding(member, 'disk space', 'Enlarge its volume'));
   }
   if (findings.length > 0) return findings;
   if (members.some(({ reachable }) => reachable === undefined)) {
     return [{ tone: 'ok', title: 'The cluster has a leader', advice: `${quorum} This node has no report from some members.` }];
   }
-  const spare = voters.length - majority;
-  return [{ tone: 'ok', title: 'The cluster is healthy', advice: spare ? `${quorum} It keeps working if ${spare} of them ${spare > 1 ? 'fail' : 'fails'}.` : 'It needs three voters to survive a failure.' }];
+  const toleratedFailures = voters.length - majority;
+  return [{ tone: 'ok', title: 'The cluster is healthy', advice: toleratedFailures ? `${quorum} It keeps working if ${toleratedFailures} of them ${toleratedFailures > 1 ? 'fail' : 'fails'}.` : 'It needs three voters to survive a failure.' }];
 }
 
 /**
@@ -75,7 +75,7 @@ export function clusterName(cluster, host) {
 const nearlyFull = (bytes = 0, limit = 0) => limit > 0 && bytes >= NEARLY_FULL * limit;
 
 /** @param {Member} member @param {string} resource @param {string} remedy @returns {Finding} */
-function shortage({ name }, resource, remedy) {
+function shortageFinding({ name }, resource, remedy) {
   return { tone: 'warn', title: `${name} is short of ${resource}`, advice: `${remedy}, or keep less history.`, command: 'conclave settings set --help' };
 }
 

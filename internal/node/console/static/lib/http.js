@@ -21,8 +21,7 @@ const STORE_READS = /^(access|activity|batch|channels|diff|history|keys|kv|names
 
 /**
  * The state of the connection. `stale` means that the latest read used the member's local data, unconfirmed by a
- * leader.
- * `proxyFor` is the cluster's name as `conclave console` gives it, or empty without that proxy.
+ * leader. `proxyFor` is the cluster's name as `conclave console` gives it, or empty without that proxy.
  */
 export const connection = { hasLeader: true, stale: false, proxyFor: '' };
 

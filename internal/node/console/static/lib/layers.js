@@ -3,7 +3,7 @@ import { visibleChannels } from './channels.js';
 import { get } from './http.js';
 import { may, scopes } from './rights.js';
 import { folderOf, isPrefix } from './route.js';
-/** @import {Place} from './releases.js' */
+/** @import {ViewScope} from './releases.js' */
 /** @import {Entry} from './store.js' */
 
 /** The layers (folders) of one environment, in merge order, such as ['base/', 'prod/']. @typedef {string[]} Stack */
@@ -46,7 +46,7 @@ async function subfolders(namespace, prefix) {
 }
 
 /** Returns the folders that could be layers. @param {string} namespace @param {string} root */
-export async function candidates(namespace, root) {
+export async function candidateLayers(namespace, root) {
   const folders = await subfolders(namespace, root);
   return (await Promise.all(folders.map((folder) => (GROUP.test(nameOf(folder)) ? subfolders(namespace, folder) : [folder])))).flat();
 }
@@ -65,16 +65,16 @@ export function guessStacks(folders, used = []) {
   return [...[...bases].map((first) => [first]), ...stacks].slice(0, MAX_COLUMNS);
 }
 
-/** Returns the folders under root that could be layers, and the environments that they probably form. @param {Place} place @param {string} root */
-export async function discover(place, root) {
-  const { namespace, caller } = place;
-  const declared = (await visibleChannels({ ...place, path: root })).map(({ policy }) => policy.layers ?? []);
+/** Returns the folders under root that could be layers, and the environments that they probably form. @param {ViewScope} viewScope @param {string} root */
+export async function discoverEnvironments(viewScope, root) {
+  const { namespace, caller } = viewScope;
+  const declared = (await visibleChannels({ ...viewScope, path: root })).map(({ policy }) => policy.layers ?? []);
   if (!may(caller, 'read', root)) {
     const readable = scopes(caller, 'read', root).filter(isPrefix);
     return { folders: readable, stacks: guessStacks(readable.filter((folder) => rootOf(folder) === root), declared) };
   }
   const [folders, readers] = await Promise.all([
-    candidates(namespace, root),
+    candidateLayers(namespace, root),
     // Readers only improve the guess, so ignore a failure. Listing them needs a leader and more permissions.
     get(`readers/${namespace}`, { prefix: root }).then((body) => body.readers, () => []),
   ]);
@@ -84,7 +84,7 @@ export async function discover(place, root) {
 
 /** Returns the folders that contain environments, among the first MAX_PROBES folders. @param {string} namespace @param {string[]} folders */
 export async function withEnvironments(namespace, folders) {
-  const found = await Promise.all(folders.slice(0, MAX_PROBES).map(async (folder) => ({ folder, stacks: guessStacks(await candidates(namespace, folder)) })));
+  const found = await Promise.all(folders.slice(0, MAX_PROBES).map(async (folder) => ({ folder, stacks: guessStacks(await candidateLayers(namespace, folder)) })));
   return found.filter(({ stacks }) => stacks.length > 1);
 }
 
@@ -125,8 +125,8 @@ export async function readRows(namespace, layers, start, wanted) {
     });
     return more ? names.slice(-1) : [];
   });
-  const known = [...rows.values()].filter(({ name }) => ends.every((end) => byBytes(name, end) <= 0)).sort((a, b) => byBytes(a.name, b.name));
-  return { rows: known.slice(0, wanted), more: ends.length > 0 || known.length > wanted };
+  const completeRows = [...rows.values()].filter(({ name }) => ends.every((end) => byBytes(name, end) <= 0)).sort((a, b) => byBytes(a.name, b.name));
+  return { rows: completeRows.slice(0, wanted), more: ends.length > 0 || completeRows.length > wanted };
 }
 
 /** Adds a row without entries for each name that the listed range lacks. @param {{rows: Row[], more: boolean}} listing @param {string[]} names @returns {Row[]} */

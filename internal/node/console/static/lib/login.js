@@ -1,7 +1,7 @@
 // Sign-in at the cluster's OpenID Connect provider: the authorization code flow with PKCE, and renewal.
-import { credential, share } from './credential.js';
+import { credential, shareCredential } from './credential.js';
 import { sleep } from './events.js';
-import { recall, remember } from './storage.js';
+import { readStorage, writeStorage } from './storage.js';
 import { base64url } from './value.js';
 
 /**
@@ -23,7 +23,7 @@ const random = () => base64url(crypto.getRandomValues(new Uint8Array(32)));
  */
 export async function startLogin(provider, offline = false) {
   const attempt = { provider, offline, state: random(), nonce: random(), verifier: random(), hash: location.hash };
-  if (!remember('login', attempt)) throw new Error('Signing in needs session storage. Allow site data for this page.');
+  if (!writeStorage('login', attempt)) throw new Error('Signing in needs session storage. Allow site data for this page.');
   const url = new URL(provider.authorizationEndpoint ?? '');
   for (const [name, value] of Object.entries({
     response_type: 'code', client_id: provider.clientID, redirect_uri: REDIRECT, state: attempt.state, nonce: attempt.nonce,
@@ -38,23 +38,23 @@ export async function startLogin(provider, offline = false) {
  * @returns {Promise<Provider | undefined>} the provider, if it gave no refresh token but may with offline access
  */
 export async function finishLogin() {
-  const answer = new URLSearchParams(location.search);
-  if (!answer.has('state')) return undefined;
-  const attempt = recall('login');
-  remember('login', null);
+  const callback = new URLSearchParams(location.search);
+  if (!callback.has('state')) return undefined;
+  const attempt = readStorage('login');
+  writeStorage('login', null);
   history.replaceState(null, '', REDIRECT + (attempt?.hash ?? ''));
-  if (answer.get('state') !== attempt?.state || (answer.has('iss') && answer.get('iss') !== attempt.provider.issuer)) {
+  if (callback.get('state') !== attempt?.state || (callback.has('iss') && callback.get('iss') !== attempt.provider.issuer)) {
     throw new Error("The provider's answer belongs to another sign-in. Try again in this tab.");
   }
-  if (answer.has('error')) throw refusal(Object.fromEntries(answer));
-  const grant = { grant_type: 'authorization_code', code: answer.get('code') ?? '', redirect_uri: REDIRECT, code_verifier: attempt.verifier };
+  if (callback.has('error')) throw providerError(Object.fromEntries(callback));
+  const grant = { grant_type: 'authorization_code', code: callback.get('code') ?? '', redirect_uri: REDIRECT, code_verifier: attempt.verifier };
   const next = await redeem(attempt.provider, grant, attempt.nonce);
-  share(next);
+  shareCredential(next);
   return !next.renewal && !attempt.offline && attempt.provider.scopes.includes('offline_access') ? attempt.provider : undefined;
 }
 
 /** Converts the provider's error response to an Error. The cause is ENDED if the grant is no longer valid. @param {Record<string, string>} reply @param {number} [status] */
-function refusal({ error, error_description: description }, status) {
+function providerError({ error, error_description: description }, status) {
   // Dex answers a dead refresh token with invalid_request, which it also uses, with status 500, for its own failures.
   const ended = error === 'invalid_grant' || (error === 'invalid_request' && status === 400);
   return new Error(`The provider refused: ${`${description ?? error}`.slice(0, 300)}`, { cause: ended && ENDED });
@@ -68,15 +68,15 @@ async function redeem(provider, grant, nonce) {
   }).then(async (response) => [await response.json(), response.status]).catch(() => {
     throw new Error(`No usable reply from ${provider.issuer}. Check that the provider is up and allows the web origin ${location.origin}.`);
   });
-  if (reply.error) throw refusal(reply, status);
+  if (reply.error) throw providerError(reply, status);
   const claims = claimsOf(reply.id_token);
   if (claims.iss !== provider.issuer || (nonce && claims.nonce !== nonce)) throw new Error('The provider sent no ID token for this sign-in. Try again.');
   // Capping at the token's lifetime corrects for a local clock that is behind. The minimum of 2 s keeps a clock that
   // is ahead from causing constant renewals.
   const now = Date.now();
-  const left = Math.max(Math.min(claims.exp * 1000 - now, (claims.exp - claims.iat) * 1000), 2000);
+  const remainingMs = Math.max(Math.min(claims.exp * 1000 - now, (claims.exp - claims.iat) * 1000), 2000);
   const refreshToken = reply.refresh_token ?? grant.refresh_token;
-  return { token: reply.id_token, renewal: refreshToken && { provider, refreshToken, due: now + left - Math.min(MARGIN_MS, left / 2), expires: now + left } };
+  return { token: reply.id_token, renewal: refreshToken && { provider, refreshToken, due: now + remainingMs - Math.min(MARGIN_MS, remainingMs / 2), expires: now + remainingMs } };
 }
 
 /** Decodes a JWT's claims without verifying them. The node verifies the token. @param {string} token */
@@ -89,14 +89,14 @@ function claimsOf(token) {
 }
 
 /** The latest renewal attempt. `retry` is the earliest time of the next attempt for the same credential. @type {{stamp: number, done: Promise<unknown>, retry: number}} */
-let latest = { stamp: -1, done: Promise.resolve(), retry: 0 };
+let lastRenewal = { stamp: -1, done: Promise.resolve(), retry: 0 };
 
 /** Renews the ID token if that is due. It waits for the result only if the token has expired. */
 export async function renewIfDue() {
   const { renewal, stamp } = credential;
   if (!renewal || Date.now() < renewal.due) return;
-  if (latest.stamp !== stamp || Date.now() > latest.retry) latest = { stamp, done: renew(renewal, stamp), retry: Date.now() + RETRY_MS };
-  if (Date.now() >= renewal.expires) await latest.done;
+  if (lastRenewal.stamp !== stamp || Date.now() > lastRenewal.retry) lastRenewal = { stamp, done: renew(renewal, stamp), retry: Date.now() + RETRY_MS };
+  if (Date.now() >= renewal.expires) await lastRenewal.done;
 }
 
 /**
@@ -111,11 +111,11 @@ async function renew({ provider, refreshToken }, stamp) {
     if (!lock) return;
     try {
       const next = await redeem(provider, { grant_type: 'refresh_token', refresh_token: refreshToken });
-      if (current()) share({ ...next, since: credential.since });
+      if (current()) shareCredential({ ...next, since: credential.since });
       await sleep(MARGIN_MS);
     } catch (error) {
       failed = true; // The node says when the token has expired, and the page then offers a new sign-in.
-      if (current() && error instanceof Error && error.cause === ENDED) share({ ...credential, renewal: undefined });
+      if (current() && error instanceof Error && error.cause === ENDED) shareCredential({ ...credential, renewal: undefined });
     }
   });
   for (const end = Date.now() + TIMEOUT_MS; current() && !failed && Date.now() < end;) await sleep(50);

@@ -3,7 +3,7 @@
 /** @typedef {'json' | 'yaml' | 'toml' | 'properties' | 'dotenv'} Syntax */
 /**
  * The location of a field, as offsets in a text whose lines end in LF.
- * @typedef {object} Place
+ * @typedef {object} Span
  * @property {string} name as written; empty for a list's item and for the root
  * @property {number} start where the name or item starts
  * @property {number} from where the value starts; in block YAML, right after the colon
@@ -12,9 +12,9 @@
  * @property {boolean} [repeated] whether the file has the field more than once
  * @property {boolean} [tables] in TOML, whether the field is an array of tables
  * @property {string} [table] in TOML, the pointer of the header above the field's line
- * @property {Place} [last] the value's last member
+ * @property {Span} [last] the value's last member
  */
-/** Spans by JSON pointer. In properties and dotenv files, the keys are plain names. @typedef {Map<string, Place>} Outline */
+/** Spans by JSON pointer. In properties and dotenv files, the keys are plain names. @typedef {Map<string, Span>} Outline */
 
 const MAX_DEPTH = 64;
 const QUOTED = String.raw`"[^"\\]*(?:\\[^][^"\\]*)*"|'[^']*(?:''[^']*)*'`;
@@ -56,22 +56,22 @@ export function lineEnd(text, offset) {
   return end < 0 ? text.length : end;
 }
 
-/** Returns the span of a field, or else the span of its nearest ancestor. @param {Outline} places @param {string} field */
-export function nearest(places, field) {
-  while (field && !places.has(field)) field = parentOf(field);
-  return places.get(field);
+/** Returns the span of a field, or else the span of its nearest ancestor. @param {Outline} spans @param {string} field */
+export function nearestSpan(spans, field) {
+  while (field && !spans.has(field)) field = parentOf(field);
+  return spans.get(field);
 }
 
 /** Returns the spans of all fields in a text, valid or not. For a duplicate field, the first wins, except in properties and dotenv. @param {string} text @param {Syntax} syntax */
 export function outline(text, syntax) {
   /** @type {Outline} */
-  const places = new Map();
-  if (syntax === 'properties' || syntax === 'dotenv') return readAssignments(text, syntax, places);
+  const spans = new Map();
+  if (syntax === 'properties' || syntax === 'dotenv') return readAssignments(text, syntax, spans);
   const root = { name: '', start: 0, from: 0, to: 0 };
-  places.set('', root);
-  if (syntax === 'json') readFlow(text, 0, '', root, places, JSON_TOKEN);
-  else (syntax === 'yaml' ? readYAML : readTOML)(text, root, places);
-  return places;
+  spans.set('', root);
+  if (syntax === 'json') readFlow(text, 0, '', root, spans, JSON_TOKEN);
+  else (syntax === 'yaml' ? readYAML : readTOML)(text, root, spans);
+  return spans;
 }
 
 /** Appends a name, which may be quoted, to a JSON pointer. @param {string} parent @param {string} name as written */
@@ -88,11 +88,11 @@ function pointerTo(parent, name) {
 /** @param {string} parent @param {string} name with dots, as TOML writes it */
 const dottedPointer = (parent, name) => (name.match(TOML_NAME) ?? []).reduce((pointer, part) => pointerTo(pointer, part), parent);
 
-/** Records a field's span. For a duplicate, it marks the first span as repeated instead. @param {Outline} places @param {string} pointer @param {Place} place */
-function add(places, pointer, place) {
-  const first = places.get(pointer);
+/** Records a field's span. For a duplicate, it marks the first span as repeated instead. @param {Outline} spans @param {string} pointer @param {Span} span */
+function addSpan(spans, pointer, span) {
+  const first = spans.get(pointer);
   if (first) first.repeated = true;
-  else places.set(pointer, place);
+  else spans.set(pointer, span);
 }
 
 /** @param {RegExp} sticky @param {string} text @param {number} at */
@@ -103,13 +103,13 @@ function matchAt(sticky, text, at) {
 
 /**
  * Reads one value of JSON, TOML or flow YAML into owner, and returns where it ends.
- * @param {string} text @param {number} at @param {string} pointer @param {Place} owner @param {Outline} places
+ * @param {string} text @param {number} at @param {string} pointer @param {Span} owner @param {Outline} spans
  */
-function readFlow(text, at, pointer, owner, places, tokens = FLOW_TOKEN) {
-  /** @type {{pointer: string, place: Place, items?: number}[]} */
+function readFlow(text, at, pointer, owner, spans, tokens = FLOW_TOKEN) {
+  /** @type {{pointer: string, span: Span, items?: number}[]} */
   const open = [];
-  /** The field whose value comes next. @type {{pointer: string, place: Place} | undefined} */
-  let next = { pointer, place: owner };
+  /** The field whose value comes next. @type {{pointer: string, span: Span} | undefined} */
+  let next = { pointer, span: owner };
   for (let match; open.length <= MAX_DEPTH && (match = matchAt(tokens, text, at));) {
     const [token, blank] = match;
     const start = at;
@@ -118,20 +118,20 @@ function readFlow(text, at, pointer, owner, places, tokens = FLOW_TOKEN) {
     if (token === ',') next = undefined;
     if (blank || token === ',' || token === (tokens === TOML_TOKEN ? '=' : ':')) continue;
     if (token === '}' || token === ']') {
-      if (parent) parent.place.to = at;
+      if (parent) parent.span.to = at;
       open.pop();
       next = undefined;
     } else {
       if (parent && !next) {
         const name = parent.items === undefined ? token : '';
-        const place = parent.place.last = { name, start, from: at, to: at, flow: true };
-        next = { pointer: (tokens === TOML_TOKEN ? dottedPointer : pointerTo)(parent.pointer, parent.items === undefined ? name : String(parent.items++)), place };
-        add(places, next.pointer, place);
+        const span = parent.span.last = { name, start, from: at, to: at, flow: true };
+        next = { pointer: (tokens === TOML_TOKEN ? dottedPointer : pointerTo)(parent.pointer, parent.items === undefined ? name : String(parent.items++)), span };
+        addSpan(spans, next.pointer, span);
         if (name) continue;
       }
       if (!next) break;
-      if (parent || !pointer) next.place.from = start;
-      next.place.to = at;
+      if (parent || !pointer) next.span.from = start;
+      next.span.to = at;
       if (token === '{' || token === '[') open.push({ ...next, items: token === '[' ? 0 : undefined });
       next = undefined;
     }
@@ -140,19 +140,19 @@ function readFlow(text, at, pointer, owner, places, tokens = FLOW_TOKEN) {
   return at;
 }
 
-/** Adds the spans of a YAML text, using indentation to find each field's parent. @param {string} text @param {Place} root @param {Outline} places */
-function readYAML(text, root, places) {
+/** Adds the spans of a YAML text, using indentation to find each field's parent. @param {string} text @param {Span} root @param {Outline} spans */
+function readYAML(text, root, spans) {
   /** The stack of enclosing fields. `valued` is non-empty if more deeply indented lines continue the field's value. */
-  const open = [{ pointer: '', place: root, column: -1, items: 0, valued: '' }];
+  const open = [{ pointer: '', span: root, column: -1, items: 0, valued: '' }];
   const top = () => open[open.length - 1];
   /** @param {string} name empty for an item @param {number} column @param {number} start @param {number} from */
   function enter(name, column, start, from) {
     // A list's dashes may have the same indentation as the name of its parent.
-    while (top().column > column || (top().column === column && (name || !top().place.name))) open.pop();
+    while (top().column > column || (top().column === column && (name || !top().span.name))) open.pop();
     const pointer = pointerTo(top().pointer, name || String(top().items++));
-    const place = top().place.last = { name, start, from, to: from };
-    add(places, pointer, place);
-    open.push({ pointer, place, column, items: 0, valued: open.length > MAX_DEPTH ? 'deep' : '' });
+    const span = top().span.last = { name, start, from, to: from };
+    addSpan(spans, pointer, span);
+    open.push({ pointer, span, column, items: 0, valued: open.length > MAX_DEPTH ? 'deep' : '' });
   }
   for (let start = 0, end; start < text.length; start = end + 1) {
     end = lineEnd(text, start);
@@ -175,70 +175,70 @@ function readYAML(text, root, places) {
       const at = start + column + before.length;
       const first = at < end && text[at] !== '#' ? text[at] : '';
       top().valued = first;
-      if (first === '{' || first === '[') to = readFlow(text, at, top().pointer, top().place, places);
+      if (first === '{' || first === '[') to = readFlow(text, at, top().pointer, top().span, spans);
       else to = first ? at + (matchAt(SCALAR, text, at)?.[0].replace(/(?<![ \t])[ \t]+$/, '').length ?? 0) : start + column + tags.length;
       end = lineEnd(text, to);
     }
-    for (const { place } of open) place.to = to;
+    for (const { span } of open) span.to = to;
   }
 }
 
-/** @param {string} text @param {Place} root @param {Outline} places */
-function readTOML(text, root, places) {
+/** @param {string} text @param {Span} root @param {Outline} spans */
+function readTOML(text, root, spans) {
   const statement = /^[ \t]*(?:\[(\[)?(.+?)\]\]?|([\w"'-][^=\n]*)=[ \t]*)/gm;
   /** @type {Map<string, number>} */
   const lengths = new Map();
   /** @type {Table} */
-  let table = { pointer: '', place: root, arrays: [] };
+  let table = { pointer: '', span: root, arrays: [] };
   for (let match; (match = statement.exec(text));) {
     const [, doubled, header, name = header] = match;
-    /** @type {Place} */
-    const place = { name: name.trim(), start: match.index, from: statement.lastIndex, to: statement.lastIndex };
+    /** @type {Span} */
+    const span = { name: name.trim(), start: match.index, from: statement.lastIndex, to: statement.lastIndex };
     if (header) {
-      table = openTable(place, Boolean(doubled), lengths, places);
+      table = openTable(span, Boolean(doubled), lengths, spans);
     } else {
       const pointer = dottedPointer(table.pointer, name);
-      place.table = table.pointer;
-      add(places, pointer, place);
-      readFlow(text, place.from, pointer, place, places, TOML_TOKEN);
-      table.place.last = place;
+      span.table = table.pointer;
+      addSpan(spans, pointer, span);
+      readFlow(text, span.from, pointer, span, spans, TOML_TOKEN);
+      table.span.last = span;
     }
     for (const array of table.arrays) {
-      array.to = place.to;
-      array.last = place;
+      array.to = span.to;
+      array.last = span;
     }
-    statement.lastIndex = place.to;
+    statement.lastIndex = span.to;
   }
 }
 
-/** A TOML table, and the arrays of tables around it. @typedef {{pointer: string, place: Place, arrays: Place[]}} Table */
+/** A TOML table, and the arrays of tables around it. @typedef {{pointer: string, span: Span, arrays: Span[]}} Table */
 
 /**
  * Adds the table of a header. In a header, the name of an array of tables stands for its last item.
- * @param {Place} place @param {boolean} isItem @param {Map<string, number>} lengths of the arrays so far @param {Outline} places @returns {Table}
+ * @param {Span} span @param {boolean} isItem @param {Map<string, number>} lengths of the arrays so far @param {Outline} spans @returns {Table}
  */
-function openTable(place, isItem, lengths, places) {
-  const names = (place.name.match(TOML_NAME) ?? []).slice(0, MAX_DEPTH);
+function openTable(span, isItem, lengths, spans) {
+  const names = (span.name.match(TOML_NAME) ?? []).slice(0, MAX_DEPTH);
   const arrays = [];
   let pointer = '';
   for (const [i, name] of names.entries()) {
     pointer = pointerTo(pointer, name);
     let length = lengths.get(pointer) ?? 0;
     if (isItem && i === names.length - 1) {
-      if (length === 0) add(places, pointer, { ...place, from: place.start, tables: true });
+      if (length === 0) addSpan(spans, pointer, { ...span, from: span.start, tables: true });
       length++;
       lengths.set(pointer, length);
     }
     if (length === 0) continue;
-    arrays.push(/** @type {Place} */ (places.get(pointer)));
+    arrays.push(/** @type {Span} */ (spans.get(pointer)));
     pointer += `/${length - 1}`;
   }
-  add(places, pointer, place);
-  return { pointer, place, arrays };
+  addSpan(spans, pointer, span);
+  return { pointer, span, arrays };
 }
 
-/** Adds the spans of a properties or dotenv text. @param {string} text @param {Syntax} syntax @param {Outline} places */
-function readAssignments(text, syntax, places) {
+/** Adds the spans of a properties or dotenv text. @param {string} text @param {Syntax} syntax @param {Outline} spans */
+function readAssignments(text, syntax, spans) {
   const assignment = syntax === 'dotenv'
     ? RegExp(String.raw`^[ \t]*(?:export[ \t]+)?([^\s#=]+)[ \t]*=([ \t]*(?:${QUOTED}|\x60[^\x60]*\x60)(?:\\'|${QUOTED})*|.*?(?=[ \t]#|$))`, 'gm')
     : /^[ \t]*(?![#!])((?:\\.|[^\s\\=:])+)[ \t]*[=:]?[ \t]*((?:[^\\\n]+|\\[^])*)/gm;
@@ -246,7 +246,7 @@ function readAssignments(text, syntax, places) {
     const to = index + whole.length;
     const plain = name.replace(/\\(.)/g, '$1');
     // In these formats, the last assignment wins.
-    places.set(plain, { name, start: index, from: to - value.length, to });
+    spans.set(plain, { name, start: index, from: to - value.length, to });
   }
-  return places;
+  return spans;
 }

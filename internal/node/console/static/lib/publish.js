@@ -1,5 +1,5 @@
 // Checks and publishes the tray's items (the user's pending changes) as one transaction.
-import { takesMessages } from './cluster.js';
+import { supportsMessages } from './cluster.js';
 import { Problem, messageHeader, request } from './http.js';
 import { syntaxOf } from './outline.js';
 import { writeKey } from './store.js';
@@ -16,10 +16,10 @@ const transaction = (items) => ({
 });
 
 /** Replaces a message's control characters with spaces. It returns '' if the store doesn't support messages. */
-const storable = (message = '') => (takesMessages() ? message.replace(/\p{Cc}/gu, ' ').trim() : '');
+const sanitizeMessage = (message = '') => (supportsMessages() ? message.replace(/\p{Cc}/gu, ' ').trim() : '');
 
 /** @param {string} [message] */
-export const reasonHeader = (message) => messageHeader(storable(message));
+export const reasonHeader = (message) => messageHeader(sanitizeMessage(message));
 
 /** Posts a JSON body with a message for the history. @param {string} path @param {object} body @param {string} [message] @param {AbortSignal} [signal] */
 export async function postWithMessage(path, body, message, signal) {
@@ -32,13 +32,13 @@ export const isSyntaxError = ({ kind, severity }) => kind === 'syntax' && severi
 
 /** Has the node check the items without writing them. Comments in a JSON file that already had some are only a warning. @param {Item[]} items @param {AbortSignal} signal */
 export async function checkItems(items, signal) {
-  const verdict = await check(items, signal);
-  for (const finding of verdict.findings?.filter(isSyntaxError) ?? []) {
+  const result = await check(items, signal);
+  for (const finding of result.findings?.filter(isSyntaxError) ?? []) {
     const item = items.find(({ key }) => key === finding.key);
     if (!item || !await keepsRelaxedJSON(item, signal)) continue;
     Object.assign(finding, { kind: 'warning', severity: 'warning', message: 'This file has comments or trailing commas, which a strict JSON reader refuses.' });
   }
-  return verdict;
+  return result;
 }
 
 /** Reports whether a file parses before and after its change, but wasn't strict JSON. @param {Item} item @param {AbortSignal} signal */
@@ -46,8 +46,8 @@ async function keepsRelaxedJSON(item, signal) {
   const { key, base, value } = item;
   if (syntaxOf(key) !== 'json' || !base?.text || !value?.text || isStrictJSON(base.text)) return false;
   // Without a JSON media type, the node reads a file by its name, which allows comments.
-  const verdicts = await Promise.all([base, value].map(({ text }) => check([{ ...item, value: { type: 'text/plain', text } }], signal)));
-  return !verdicts.some(({ findings }) => findings?.some(isSyntaxError));
+  const results = await Promise.all([base, value].map(({ text }) => check([{ ...item, value: { type: 'text/plain', text } }], signal)));
+  return !results.some(({ findings }) => findings?.some(isSyntaxError));
 }
 
 /** @param {string} text */
@@ -63,14 +63,14 @@ function isStrictJSON(text) {
 /** @param {Item[]} items @param {AbortSignal} signal @returns {Promise<{accepted: boolean, findings?: Finding[], more?: boolean}>} */
 function check(items, signal) {
   return postWithMessage('check', transaction(items), '', signal).catch(async (error) => {
-    const { warnings } = await createAlone(items, error, { dryRun: true, signal });
+    const { warnings } = await createSingleKey(items, error, { dryRun: true, signal });
     return { accepted: true, findings: warnings.map((message) => ({ kind: 'warning', severity: 'warning', key: items[0].key, message })) };
   });
 }
 
 /** Writes the items, and returns the new revision. @param {Item[]} items @param {string} message @returns {Promise<number>} */
 export async function publishItems(items, message) {
-  return (await postWithMessage('txn', transaction(items), message).catch((error) => createAlone(items, error, { message: storable(message) }))).revision;
+  return (await postWithMessage('txn', transaction(items), message).catch((error) => createSingleKey(items, error, { message: sanitizeMessage(message) }))).revision;
 }
 
 /**
@@ -78,7 +78,7 @@ export async function publishItems(items, message) {
  * read permission, which a transaction's conditions need.
  * @param {Item[]} items @param {unknown} error why the transaction failed @param {Parameters<typeof writeKey>[4]} options
  */
-function createAlone([{ namespace, key, base, value }, ...others], error, options) {
+function createSingleKey([{ namespace, key, base, value }, ...others], error, options) {
   if (Problem.from(error).status !== 403 || others.length > 0 || base || !value) throw error;
   return writeKey(namespace, key, value, 0, options);
 }

@@ -7,7 +7,7 @@ import { folderOf, isPrefix } from './route.js';
 /** @import {Entry} from './store.js' */
 
 /** @typedef {{name: string, prefix: string, layers?: string[], revision: number, createRevision: number, time: string, by?: string, keys: number, bytes: number}} Release */
-/** The namespace and path that a view shows, its caller, and a signal that aborts when the view closes. @typedef {{namespace: string, path: string, caller: Caller, signal: AbortSignal}} Place */
+/** The namespace and path that a view shows, its caller, and a signal that aborts when the view closes. @typedef {{namespace: string, path: string, caller: Caller, signal: AbortSignal}} ViewScope */
 
 const PAGE_SIZE = 50;
 
@@ -20,7 +20,7 @@ export const overlaps = (prefix, path) => path.startsWith(prefix) || (isPrefix(p
 export const prefixesOf = ({ prefix, layers }) => layers ?? [prefix];
 
 /** Reports whether a release or a policy holds all of a key or folder. @param {{prefix: string, layers?: string[]}} holder @param {string} path */
-export const holds = (holder, path) => prefixesOf(holder).some((prefix) => path.startsWith(prefix));
+export const containsPath = (holder, path) => prefixesOf(holder).some((prefix) => path.startsWith(prefix));
 
 /** Returns the prefixes of the keys that lie in both lists. @param {string[]} some @param {string[]} others */
 export function intersect(some, others) {
@@ -33,9 +33,9 @@ export function intersect(some, others) {
 /**
  * Lists the releases or channels that overlap a path, including those of its parent folders.
  * Pages look names up in these lists, so a name from the URL never becomes a request path.
- * @param {'releases' | 'channels'} kind @param {Place} place @returns {Promise<any[]>}
+ * @param {'releases' | 'channels'} kind @param {ViewScope} viewScope @returns {Promise<any[]>}
  */
-export async function listAround(kind, { namespace, path, caller, signal }) {
+export async function listOverlapping(kind, { namespace, path, caller, signal }) {
   const read = async (/** @type {string} */ prefix) => (await get(`${kind}/${namespace}`, { prefix }, signal))[kind];
   const readable = scopes(caller, 'read').filter((scope) => isPrefix(scope) && overlaps(scope, path));
   const lists = await Promise.all(readable.map((scope) => read(scope).catch((error) => {
@@ -48,8 +48,8 @@ export async function listAround(kind, { namespace, path, caller, signal }) {
   return [...byName.values()].filter((item) => prefixesOf(item.policy ?? item).some((prefix) => overlaps(prefix, path)));
 }
 
-/** Lists the releases that overlap a path, newest first. @param {Place} place @returns {Promise<Release[]>} */
-export const listReleases = async (place) => (await listAround('releases', place)).sort((a, b) => b.createRevision - a.createRevision);
+/** Lists the releases that overlap a path, newest first. @param {ViewScope} viewScope @returns {Promise<Release[]>} */
+export const listReleases = async (viewScope) => (await listOverlapping('releases', viewScope)).sort((a, b) => b.createRevision - a.createRevision);
 
 /** Returns a prefix that the caller may read and write, at or within a folder. @param {Caller} caller @param {string} folder */
 export const writablePrefix = (caller, folder) => [...scopes(caller, 'read', folder), ...scopes(caller, 'write', folder)]

@@ -1,20 +1,20 @@
 // Fetches merged documents and their fields' sources, and builds the equivalent shell commands.
 import { request } from './http.js';
 
-/** The parameters of a render. `keys` names files; if it is empty, the document has all keys. @typedef {{namespace: string, layers: string[], keys: string[], format?: string, profile?: string, channel?: string, release?: string}} Recipe */
+/** The parameters of a render. `keys` names files; if it is empty, the document has all keys. @typedef {{namespace: string, layers: string[], keys: string[], format?: string, profile?: string, channel?: string, release?: string}} RenderRequest */
 /** @typedef {{field: string, key: string, revision: number, by?: string, deleted?: boolean}} Source */
 
-/** Returns a render's query parameters. The command's flags have the same names. @param {Recipe} recipe */
+/** Returns a render's query parameters. The command's flags have the same names. @param {RenderRequest} recipe */
 export function parametersOf({ layers: [prefix, ...overlays], keys, format, profile, channel, release }) {
   const all = [['prefix', prefix], ...overlays.map((layer) => ['overlay', layer]), ...keys.map((key) => ['key', key]), ['format', format], ['profile', profile],
     ['channel', channel], ['release', release]];
   return /** @type {[string, string][]} */ (all.filter(([, value]) => value));
 }
 
-/** @param {Recipe} recipe */
+/** @param {RenderRequest} recipe */
 const pathOf = (recipe) => `render/${recipe.namespace}?${String(new URLSearchParams(parametersOf(recipe))).replaceAll('%2F', '/')}`.replace(/\?$/, '');
 
-/** @param {Recipe} recipe */
+/** @param {RenderRequest} recipe */
 export async function readDocument(recipe) {
   const { body, revision, headers, warnings } = await request(pathOf(recipe), { raw: true });
   return {
@@ -27,7 +27,7 @@ export async function readDocument(recipe) {
 /**
  * Returns a document's warnings, except for layers that merely lack the chosen files. An environment may inherit a
  * file or add one.
- * @param {Recipe} recipe @param {{warnings: string[], keyCounts: string}} rendered
+ * @param {RenderRequest} recipe @param {{warnings: string[], keyCounts: string}} rendered
  * @param {string[]} emptyLayers have no key at all. They may be misspelled, so they keep their warnings.
  */
 export async function relevantWarnings(recipe, { warnings, keyCounts }, emptyLayers) {
@@ -37,7 +37,7 @@ export async function relevantWarnings(recipe, { warnings, keyCounts }, emptyLay
   return someLackTheFiles ? (await readDocument({ ...recipe, layers })).warnings : warnings;
 }
 
-/** Returns, for each field of a document, the key that set or deleted it. @param {Recipe} recipe @param {number} revision the document's @returns {Promise<Source[]>} */
+/** Returns, for each field of a document, the key that set or deleted it. @param {RenderRequest} recipe @param {number} revision the document's @returns {Promise<Source[]>} */
 export async function readSources(recipe, revision) {
   return (await request(pathOf(recipe), { query: { explain: 'true', revision: (!recipe.release && revision) || undefined } })).body.fields;
 }
@@ -46,7 +46,7 @@ export async function readSources(recipe, revision) {
 export const shellWord = (word) => (/^[\w@%+:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`);
 
 /**
- * @param {Recipe} recipe @param {string} endpoint @param {boolean} signedIn @param {string} file the name to keep the document under
+ * @param {RenderRequest} recipe @param {string} endpoint @param {boolean} signedIn @param {string} file the name to keep the document under
  * @returns {[string, string][]} what each command is for, and the command
  */
 export function commandsFor(recipe, endpoint, signedIn, file) {

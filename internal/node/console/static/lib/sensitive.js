@@ -6,9 +6,9 @@ const prefixes = new Set();
 
 /** Records a Conclave-Sensitive header. @param {string | null} header */
 export function learnSensitive(header) {
-  const known = prefixes.size;
+  const sizeBefore = prefixes.size;
   for (const item of header?.split(',') ?? []) prefixes.add(item.trim() === '*' ? '' : decodeURIComponent(item.trim()));
-  if (prefixes.size > known) emit('sensitive');
+  if (prefixes.size > sizeBefore) emit('sensitive');
 }
 
 /** Reports whether a key is sensitive. The result is reliable only after the key has been read. @param {string} namespace @param {string} key */

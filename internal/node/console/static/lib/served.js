@@ -1,19 +1,18 @@
 // Finds the keys and fields for which a channel serves a value that differs from the stored value.
-import { roleOf, served } from './channels.js';
-import { fieldsOf, whyUnrenderable } from './fields.js';
+import { roleOf, servedReleases } from './channels.js';
+import { fieldsOf, renderErrorMessage } from './fields.js';
 import { intersect, prefixesOf, readChanges } from './releases.js';
 import { commonFolder, folderOf } from './route.js';
-import { revealed } from './store.js';
+import { revealEntry } from './store.js';
 import { layersInUse, usedChannels } from './usage.js';
 /** @import {Row, Stack} from './layers.js' */
-/** @import {Place} from './releases.js' */
+/** @import {ViewScope} from './releases.js' */
 /** @import {Entry} from './store.js' */
 /** @import {UsedChannel} from './usage.js' */
 
 /**
  * A release that readers get. `entries` has the keys that differ from the store; undefined means that the release
- * lacks the key.
- * `more` says that further keys differ.
+ * lacks the key. `more` says that further keys differ.
  * @typedef {{channel: Pick<UsedChannel, 'name' | 'policy' | 'usages'>, release: string, role: string, entries: Map<string, Entry | undefined>, more: boolean}} Served
  */
 /**
@@ -25,19 +24,19 @@ import { layersInUse, usedChannels } from './usage.js';
 /** The maximum number of diff pages to read for one layer. */
 const MAX_PAGES = 10;
 
-/** Compares each served release with the stored keys. @param {Place} place @param {string[]} prefixes of the shown keys @returns {Promise<Served[]>} */
-export async function readServed(place, prefixes) {
-  const channels = await usedChannels({ ...place, path: commonFolder(prefixes) });
-  return Promise.all(channels.flatMap((channel) => served(channel).map((release) => readRelease(place, channel, release, prefixes))));
+/** Compares each served release with the stored keys. @param {ViewScope} viewScope @param {string[]} prefixes of the shown keys @returns {Promise<Served[]>} */
+export async function readServed(viewScope, prefixes) {
+  const channels = await usedChannels({ ...viewScope, path: commonFolder(prefixes) });
+  return Promise.all(channels.flatMap((channel) => servedReleases(channel).map((release) => readRelease(viewScope, channel, release, prefixes))));
 }
 
-/** @param {Place} place @param {UsedChannel} channel @param {string} release @param {string[]} prefixes */
+/** @param {ViewScope} viewScope @param {UsedChannel} channel @param {string} release @param {string[]} prefixes */
 async function readRelease({ namespace, signal }, channel, release, prefixes) {
   const { name, policy, usages } = channel;
   /** @type {Served} */
   const found = { channel: { name, policy, usages }, release, role: roleOf(channel, release), entries: new Map(), more: false };
-  const held = intersect(prefixes, prefixesOf(policy));
-  for (const prefix of new Set(intersect(held, usages.flatMap(({ layers }) => layers)))) {
+  const covered = intersect(prefixes, prefixesOf(policy));
+  for (const prefix of new Set(intersect(covered, usages.flatMap(({ layers }) => layers)))) {
     let cursor;
     for (let pages = 0; pages < MAX_PAGES && (cursor || pages === 0); pages++) {
       const page = await readChanges(namespace, { prefix, from: release }, cursor, signal);
@@ -66,14 +65,14 @@ export async function runningIn(namespace, releases, stack, { name, entries: sto
   for (const { channel, release, role, entries } of releases) {
     const layers = layersInUse(channel.usages, stack, name);
     if (layers.length === 0) continue;
-    const now = layers.flatMap((layer) => stored[layer] ?? []);
-    const then = layers.flatMap((layer) => (entries.has(layer + name) ? entries.get(layer + name) : stored[layer]) ?? []);
-    const last = then.at(-1);
-    const differs = merges ? layers.some((layer) => entries.has(layer + name)) : last !== now.at(-1);
+    const current = layers.flatMap((layer) => stored[layer] ?? []);
+    const released = layers.flatMap((layer) => (entries.has(layer + name) ? entries.get(layer + name) : stored[layer]) ?? []);
+    const last = released.at(-1);
+    const differs = merges ? layers.some((layer) => entries.has(layer + name)) : last !== current.at(-1);
     if (!differs) continue;
-    const entry = last && reveal ? await revealed(namespace, last.key, last) : last;
-    const comparable = open && then.length > 0 && now.length > 0;
-    const fields = comparable ? await differingFields(namespace, layers, name, release).catch((error) => void whyUnrenderable(error)) : undefined;
+    const entry = last && reveal ? await revealEntry(namespace, last.key, last) : last;
+    const comparable = open && released.length > 0 && current.length > 0;
+    const fields = comparable ? await differingFields(namespace, layers, name, release).catch((error) => void renderErrorMessage(error)) : undefined;
     if (!fields || Object.keys(fields).length > 0) found.push({ channel, release, role, entry, fields });
   }
   return found;
@@ -84,7 +83,7 @@ async function differingFields(namespace, layers, name, release) {
   // A release may hold only a folder within a layer.
   const folders = layers.map((layer) => layer + folderOf(name));
   const file = name.slice(folderOf(name).length);
-  const [then, now] = await Promise.all([fieldsOf(namespace, folders, file, release), fieldsOf(namespace, folders, file)]);
-  const pointers = [...then.keys(), ...now.keys()].filter((pointer) => then.get(pointer)?.json !== now.get(pointer)?.json);
-  return Object.fromEntries(pointers.map((pointer) => [pointer, then.get(pointer)?.json ?? null]));
+  const [released, current] = await Promise.all([fieldsOf(namespace, folders, file, release), fieldsOf(namespace, folders, file)]);
+  const pointers = [...released.keys(), ...current.keys()].filter((pointer) => released.get(pointer)?.json !== current.get(pointer)?.json);
+  return Object.fromEntries(pointers.map((pointer) => [pointer, released.get(pointer)?.json ?? null]));
 }

@@ -11,7 +11,7 @@ const TIMEOUT_MS = 8000;
  * The permissions assumed for an anonymous caller. An enforcing store doesn't report them, but may allow reads.
  * @type {Caller}
  */
-const VISITOR = { who: 'anonymous', mode: 'enforced', grants: [{ may: ['read'], keys: [''] }] };
+const ANONYMOUS = { who: 'anonymous', mode: 'enforced', grants: [{ may: ['read'], keys: [''] }] };
 
 export const session = {
   /** The namespace that `caller` describes, or '' for the store. */
@@ -27,12 +27,12 @@ export const session = {
 let pending = new AbortController();
 
 /** Restarts the heartbeat for another namespace or token. @param {string} namespace */
-export async function identify(namespace) {
+export async function restartHeartbeat(namespace) {
   pending.abort();
   const { signal } = pending = new AbortController();
   Object.assign(session, { namespace, caller: undefined, problem: undefined });
   while (!signal.aborted) {
-    if (!document.hidden || !session.caller) await beat(signal);
+    if (!document.hidden || !session.caller) await sendHeartbeat(signal);
     // Repeating refused credentials would only fill the audit log. An ID token may still be renewed.
     const renewable = session.problem?.cause === 'expired' && credential.renewal;
     if (session.problem?.status === 401 && !session.problem.retryable && !renewable) return;
@@ -41,14 +41,14 @@ export async function identify(namespace) {
 }
 
 /** @param {AbortSignal} signal */
-async function beat(signal) {
+async function sendHeartbeat(signal) {
   const reply = await request('whoami', {
     query: { namespace: session.namespace }, signal: AbortSignal.any([signal, AbortSignal.timeout(TIMEOUT_MS)]),
   }).catch(Problem.from);
   if (signal.aborted) return;
   if (reply instanceof Problem) {
     session.problem = reply;
-    if (reply.status === 401 && !token) session.caller = VISITOR;
+    if (reply.status === 401 && !token) session.caller = ANONYMOUS;
   } else {
     if (session.problem) emit('change');
     Object.assign(session, { caller: reply.body, problem: undefined, hasLeader: reply.hasLeader, revision: reply.revision });

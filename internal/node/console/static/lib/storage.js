@@ -1,7 +1,7 @@
 // The tab's session storage. It may be disabled or full, so callers keep their own copy.
 
 /** Returns a stored value, or null. @param {string} name @returns {any} */
-export function recall(name) {
+export function readStorage(name) {
   try {
     return JSON.parse(sessionStorage.getItem(`conclave.${name}`) ?? 'null');
   } catch {
@@ -10,7 +10,7 @@ export function recall(name) {
 }
 
 /** Stores a value, and returns whether it will survive a reload. @param {string} name @param {unknown} value */
-export function remember(name, value) {
+export function writeStorage(name, value) {
   try {
     sessionStorage.setItem(`conclave.${name}`, JSON.stringify(value));
     return true;

@@ -33,7 +33,7 @@ export const peekKey = (namespace, key) => readKey(namespace, key, {}, false);
  * @template {Side | null | undefined} E
  * @param {string} namespace @param {string} key @param {E} entry @returns {Promise<E>}
  */
-export async function revealed(namespace, key, entry) {
+export async function revealEntry(namespace, key, entry) {
   if (!entry?.hidden) return entry;
   const value = await (entry.release ? readKey(namespace, key, { release: entry.release }) : valueAt(namespace, key, String(entry.revision)));
   if (!value) throw new Problem({ status: 410, title: 'This version is gone', detail: 'Reload the page.' });
@@ -43,14 +43,14 @@ export async function revealed(namespace, key, entry) {
 /** Reads keys in batches, including sensitive values. An absent key gives null. @param {string} namespace @param {string[]} keys @returns {Promise<(Entry | null)[]>} */
 export async function readKeys(namespace, keys) {
   const entries = [];
-  for (let most = BATCH_ITEMS; entries.length < keys.length;) {
+  for (let batchSize = BATCH_ITEMS; entries.length < keys.length;) {
     /** @type {{namespace: string, key: string}[]} */
-    const items = keys.slice(entries.length, entries.length + most).map((key) => ({ namespace, key }));
+    const items = keys.slice(entries.length, entries.length + batchSize).map((key) => ({ namespace, key }));
     try {
       for (const { entry } of (await post('batch', { items }, {}, true)).results) entries.push(entry);
     } catch (error) {
       if (Problem.from(error).status !== 413 || items.length === 1) throw error;
-      most = items.length >> 1; // The values don't fit one reply.
+      batchSize = items.length >> 1; // The values don't fit one reply.
     }
   }
   return entries;

@@ -2,7 +2,7 @@
 import { emit, on } from './events.js';
 import { Problem } from './http.js';
 import { isSensitive } from './sensitive.js';
-import { recall, remember } from './storage.js';
+import { readStorage, writeStorage } from './storage.js';
 import { peekKey, valueAt } from './store.js';
 import { sameValue } from './value.js';
 /** @import {Entry} from './store.js' */
@@ -10,9 +10,8 @@ import { sameValue } from './value.js';
 
 /**
  * A change to one key. `base` is the entry that the user saw, or null if the key was absent. A null `value` deletes
- * the key.
- * `source` is the stored version that the value was copied from. `overwrites` marks a revert of a key that changed again later,
- * and `refusal` says why the node didn't merge it.
+ * the key. `source` is the stored version that the value was copied from. `overwrites` marks a revert of a key that
+ * changed again later, and `refusal` says why the node didn't merge it.
  * @typedef {{namespace: string, key: string, base: Entry | null, value: Value | null,
  *   kind: 'edit' | 'delete' | 'promotion' | 'upload' | 'revert' | 'restore', note?: string, source?: {key: string, revision: number},
  *   overwrites?: boolean, refusal?: string}} Proposal
@@ -20,8 +19,8 @@ import { sameValue } from './value.js';
 
 /**
  * A change in the tray. `read` means that it is known whether the key is sensitive. A `stripped` item came from
- * storage without its contents:
- * `value` is undefined unless it is a deletion, and `base` has only its revision. A `skipped` item is not ticked.
+ * storage without its contents: `value` is undefined unless it is a deletion, and `base` has only its revision. A
+ * `skipped` item is not ticked.
  * @typedef {Omit<Proposal, 'value'> & {value?: Value | null, read?: boolean, stripped?: boolean, skipped?: boolean}} Item
  */
 
@@ -29,7 +28,7 @@ import { sameValue } from './value.js';
 export const MAX_ITEMS = 1000;
 
 /** The tray's items, by NAMESPACE/KEY. @type {Map<string, Item>} */
-const items = new Map(recall('tray'));
+const items = new Map(readStorage('tray'));
 /** Whether the last write to session storage succeeded. */
 let stored = true;
 
@@ -70,16 +69,16 @@ export function clearTray() {
 }
 
 /** Selects the items to publish. @param {Item[]} list @param {(item: Item) => boolean} ticked */
-export function tick(list, ticked) {
+export function setTicked(list, ticked) {
   for (const item of list) item.skipped = !ticked(item);
   save();
 }
 
 /** Reports whether a reload would lose a value. */
-export const trayAtRisk = () => (items.size > 0 && !stored) || trayItems().some((item) => isSecret(item) && item.value && !item.source);
+export const reloadLosesValues = () => (items.size > 0 && !stored) || trayItems().some((item) => mayBeSensitive(item) && item.value && !item.source);
 
 /** Fetches the contents of a stripped item from the node. A typed value can't be recovered, and stays undefined. @param {Item} item */
-export async function reread(item) {
+export async function restoreContents(item) {
   if (!item.stripped) return;
   const { namespace, key, base, source } = item;
   const read = (/** @type {string} */ name, /** @type {number} */ revision) => valueAt(namespace, name, String(revision));
@@ -93,7 +92,7 @@ export async function reread(item) {
 export const hasSensitiveValue = ({ namespace, key, source }) => isSensitive(namespace, key) || Boolean(source && isSensitive(namespace, source.key));
 
 /** Reports whether an item's contents may be sensitive, and so must stay out of storage. @param {Item} item */
-const isSecret = (item) => !item.read || item.stripped || hasSensitiveValue(item);
+const mayBeSensitive = (item) => !item.read || item.stripped || hasSensitiveValue(item);
 
 /** Learns whether new keys are sensitive. Until then their values stay in memory. */
 async function readNewKeys() {
@@ -109,9 +108,9 @@ function withoutContents(item) {
 }
 
 function save() {
-  stored = remember('tray', [...items].map(([id, item]) => [id, isSecret(item) ? withoutContents(item) : item]));
+  stored = writeStorage('tray', [...items].map(([id, item]) => [id, mayBeSensitive(item) ? withoutContents(item) : item]));
   // An older copy must not come back after a reload.
-  if (!stored) remember('tray', []);
+  if (!stored) writeStorage('tray', []);
   emit('tray');
 }
 

@@ -8,11 +8,11 @@ const MAX_CHARACTERS = 16 * 2 ** 20;
 
 /** @param {string} before @param {string} after @returns {Step} */
 function stepBetween(before, after) {
-  const most = Math.min(before.length, after.length);
+  const limit = Math.min(before.length, after.length);
   let at = 0;
   let tail = 0;
-  while (at < most && before.charCodeAt(at) === after.charCodeAt(at)) at++;
-  while (at + tail < most && before.charCodeAt(before.length - 1 - tail) === after.charCodeAt(after.length - 1 - tail)) tail++;
+  while (at < limit && before.charCodeAt(at) === after.charCodeAt(at)) at++;
+  while (at + tail < limit && before.charCodeAt(before.length - 1 - tail) === after.charCodeAt(after.length - 1 - tail)) tail++;
   // Clone the slices, because a slice would keep the whole text in memory.
   return structuredClone({ at, removed: before.slice(at, before.length - tail), added: after.slice(at, after.length - tail) });
 }

@@ -5,33 +5,33 @@ import { get } from './http.js';
 import { ownLayer, rootOf } from './layers.js';
 import { folderOf } from './route.js';
 /** @import {Channel} from './channels.js' */
-/** @import {Place} from './releases.js' */
+/** @import {ViewScope} from './releases.js' */
 
 /** The layers and keys that a group of readers merges. Without `keys`, they read every key of the layers. @typedef {{layers: string[], keys?: string[]}} Usage */
 /** A channel with the usages of its readers. `usages` is empty if they are unknown. @typedef {Channel & {usages: Usage[]}} UsedChannel */
 
 const MAX_READERS = 1000;
 
-/** @param {Place} place @returns {Promise<UsedChannel[]>} */
-export async function usedChannels(place) {
-  const channels = await visibleChannels(place);
-  return Promise.all(channels.map((channel) => withUsages(place, channel)));
+/** @param {ViewScope} viewScope @returns {Promise<UsedChannel[]>} */
+export async function usedChannels(viewScope) {
+  const channels = await visibleChannels(viewScope);
+  return Promise.all(channels.map((channel) => withUsages(viewScope, channel)));
 }
 
 /**
  * Takes a channel's usages from its layers, or else from its readers' reports.
- * @param {Place} place @param {Channel} channel @returns {Promise<UsedChannel>}
+ * @param {ViewScope} viewScope @param {Channel} channel @returns {Promise<UsedChannel>}
  */
-export async function withUsages(place, channel) {
+export async function withUsages(viewScope, channel) {
   const { layers, prefix } = channel.policy;
   if (layers) return { ...channel, usages: [{ layers }] };
-  const usages = await reportedUsages(place, channel);
+  const usages = await reportedUsages(viewScope, channel);
   const isWithinOneEnvironment = rootOf(prefix) !== folderOf(prefix);
   if (usages.length === 0 && isWithinOneEnvironment) usages.push({ layers: [prefix] });
   return { ...channel, usages };
 }
 
-/** Returns the distinct usages that readers have reported, or an empty list if the request fails. @param {Place} place @param {Channel} channel @returns {Promise<Usage[]>} */
+/** Returns the distinct usages that readers have reported, or an empty list if the request fails. @param {ViewScope} viewScope @param {Channel} channel @returns {Promise<Usage[]>} */
 async function reportedUsages({ namespace, signal }, { name, policy }) {
   const query = { prefix: policy.prefix, channel: name, limit: MAX_READERS };
   /** @type {(Partial<Usage> & {state: string})[]} */
@@ -77,18 +77,18 @@ export const mayUse = ({ usages }, key) => usages.length === 0 || usages.some((u
 
 /**
  * Reports whether readers are known to get the release's value of a key, because no other layer replaces it.
- * @param {Place} place @param {UsedChannel} channel @param {string} release
+ * @param {ViewScope} viewScope @param {UsedChannel} channel @param {string} release
  * @param {{key: string, before?: unknown}} change `before` is absent if the release lacks the key
  */
 export async function runsAsReleased({ namespace, signal }, { usages, held }, release, { key, before }) {
   const merges = usages.map((usage) => sourcesOf(usage, key)).filter((sources) => sources.length > 0);
   if (held || merges.length === 0) return false;
   // Later layers override a key. If the release lacks the key, an earlier layer can also supply it.
-  const rivals = new Set(merges.flatMap((sources) => (before ? sources.slice(sources.indexOf(key)) : sources)));
-  rivals.delete(key);
-  for (const rival of rivals) {
-    const { entries } = await get(`keys/${namespace}`, { prefix: rival, release, limit: 1 }, signal);
-    if (entries[0]?.key === rival) return false;
+  const otherSources = new Set(merges.flatMap((sources) => (before ? sources.slice(sources.indexOf(key)) : sources)));
+  otherSources.delete(key);
+  for (const otherSource of otherSources) {
+    const { entries } = await get(`keys/${namespace}`, { prefix: otherSource, release, limit: 1 }, signal);
+    if (entries[0]?.key === otherSource) return false;
   }
   return true;
 }

@@ -31,11 +31,11 @@ export function isText({ text, type }) {
 const charsetOf = (type) => /;\s*charset="?([^";\s]+)/i.exec(type)?.[1];
 
 /** Decodes a value for display, unless it is binary. Without a byte order mark or a charset, it tries UTF-8 and then Latin-1. @param {Value} value */
-export function decoded(value) {
+export function decodeText(value) {
   if (isText(value)) return { encoding: 'utf-8', text: value.text ?? '' };
   const bytes = bytesOf(value);
-  const marked = { '255,254': 'utf-16le', '254,255': 'utf-16be' }[bytes.subarray(0, 2).join()];
-  for (const label of [marked ?? charsetOf(value.type), 'utf-8', 'windows-1252']) {
+  const bomEncoding = { '255,254': 'utf-16le', '254,255': 'utf-16be' }[bytes.subarray(0, 2).join()];
+  for (const label of [bomEncoding ?? charsetOf(value.type), 'utf-8', 'windows-1252']) {
     try {
       const decoder = new TextDecoder(label, { fatal: true, ignoreBOM: true });
       const text = decoder.decode(bytes);
@@ -82,7 +82,7 @@ export function fromEditor(edited, original) {
 }
 
 /** Returns labels for a text's invisible properties, such as BOM and CRLF. @param {string} text */
-export function traitsOf(text) {
+export function encodingLabels(text) {
   const endings = new Set(text.match(/\r\n?|\n/g));
   const ending = endings.size > 1 ? 'mixed line endings' : (endings.has('\r\n') && 'CRLF') || (endings.has('\r') && 'CR');
   return [...(text.startsWith(BOM) ? ['BOM'] : []), ...(ending ? [ending] : [])];

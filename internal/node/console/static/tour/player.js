@@ -29,17 +29,17 @@ export class Player {
   #stage = createStage();
   #logs = h('div');
   #clock = h('p', { class: 'tour-clock muted small' });
-  #sentence = h('p', { class: 'tour-sentence', 'aria-live': 'polite' });
+  #caption = h('p', { class: 'tour-sentence', 'aria-live': 'polite' });
   #count = h('span', { class: 'tour-count muted small' });
   #back = h('button', { title: 'Left arrow', onclick: () => this.step(-1) }, label('Back'));
   #forward = h('button', { title: 'Right arrow', onclick: () => this.step(1) }, label('Step').reverse());
   #toggle = h('button', { class: 'primary tour-toggle', title: 'Space', onclick: () => this.toggle() });
   #slider = h('input', { type: 'range', min: 0, 'aria-label': 'Moment', oninput: (event) => this.step(event.target.valueAsNumber - this.#index) });
   #speed = h('select', { 'aria-label': 'Speed' }, [.5, 1, 2, 4].map((value) => h('option', { value, selected: value === 1 }, `${value}×`)));
-  #details = h('input', { type: 'checkbox', role: 'switch', onchange: () => this.#go(this.#select(this.#moments[this.#index].place), false) });
+  #details = h('input', { type: 'checkbox', role: 'switch', onchange: () => this.#showMoment(this.#filterMoments(this.#moments[this.#index].place), false) });
 
   element = h('section', { class: 'card tour-player', 'aria-label': 'Player' },
-    this.#stage, this.#sentence,
+    this.#stage, this.#caption,
     h('div', { class: 'row tour-controls' }, this.#back, this.#toggle, this.#forward, this.#slider, this.#count, this.#speed,
       h('label', { class: 'row small', title: 'Pre-votes, no-ops and disk writes' }, this.#details, 'Details')),
     h('div', { class: 'tour-side' }, this.#clock, this.#logs, legend()));
@@ -49,29 +49,29 @@ export class Player {
     this.#recorded = moments;
     this.#start = start;
     this.#playing = !lessMotion.matches;
-    this.#go(this.#select(start), false);
+    this.#showMoment(this.#filterMoments(start), false);
   }
 
   /** Appends moments and plays them. With less motion, it shows their result. @param {Moment[]} moments */
   append(moments) {
     const first = this.#moments.length;
     this.#recorded = [...this.#recorded, ...moments];
-    this.#select(0);
+    this.#filterMoments(0);
     this.#playing = !lessMotion.matches;
-    this.#go(this.#playing ? first : this.#last, true);
+    this.#showMoment(this.#playing ? first : this.#last, true);
   }
 
   /** Pauses and moves by a number of moments. @param {number} distance */
   step(distance) {
     this.#playing = false;
-    this.#go(this.#index + distance, distance === 1 && this.#index < this.#last);
+    this.#showMoment(this.#index + distance, distance === 1 && this.#index < this.#last);
   }
 
   toggle() {
     if (this.#playing) return this.step(0);
     this.#playing = true;
-    if (this.#index === this.#last) this.#go(this.#select(this.#start), false);
-    else this.#go(this.#index + 1, true);
+    if (this.#index === this.#last) this.#showMoment(this.#filterMoments(this.#start), false);
+    else this.#showMoment(this.#index + 1, true);
   }
 
   stop() {
@@ -79,7 +79,7 @@ export class Player {
   }
 
   /** Filters the moments by the Details switch. Returns the index of the last shown moment at or before `place`. @param {number} place */
-  #select(place) {
+  #filterMoments(place) {
     const all = this.#recorded.map((moment, i) => ({ ...moment, place: i }));
     this.#moments = this.#details.checked ? all : all.filter(({ detail }) => !detail).map((moment) => ({ ...withoutDetails(moment), place: moment.place }));
     return this.#moments.filter((moment) => moment.place <= place).length - 1;
@@ -90,7 +90,7 @@ export class Player {
   }
 
   /** Shows a moment. During playback, it advances once the caption has had time to be read. @param {number} index @param {boolean} animate */
-  #go(index, animate) {
+  #showMoment(index, animate) {
     this.stop();
     this.#index = Math.min(Math.max(index, 0), this.#last);
     this.#playing &&= this.#index < this.#last;
@@ -102,7 +102,7 @@ export class Player {
     const frame = () => {
       const elapsed = (performance.now() - began) * Number(this.#speed.value);
       if (progress < 1) this.#draw(progress = moving ? Math.min(elapsed / MOVE_MILLIS, 1) : 1);
-      if (this.#playing && elapsed >= duration) this.#go(this.#index + 1, true);
+      if (this.#playing && elapsed >= duration) this.#showMoment(this.#index + 1, true);
       else if (this.#playing || progress < 1) this.#frame = requestAnimationFrame(frame);
     };
     frame();
@@ -120,7 +120,7 @@ export class Player {
 
   #updateControls() {
     const ended = this.#index === this.#last;
-    fill(this.#sentence, this.#moments[this.#index].text);
+    fill(this.#caption, this.#moments[this.#index].text);
     fill(this.#count, `${this.#index + 1} / ${this.#last + 1}`);
     fill(this.#toggle, label(this.#playing ? 'Pause' : ended ? 'Replay' : 'Play'));
     this.element.toggleAttribute('data-ended', ended);

@@ -8,7 +8,7 @@ import { tally, termColour } from './details.js';
 const WIDTH = 540, HEIGHT = 480, ORBIT = 160, BODY = 32, RING = 40;
 const CLIENT_SEATS = [{ x: WIDTH - 62, y: 24 }, { x: 62, y: 24 }];
 
-const mix = (/** @type {number} */ a, /** @type {number} */ b, /** @type {number} */ t) => a + (b - a) * t;
+const lerp = (/** @type {number} */ a, /** @type {number} */ b, /** @type {number} */ t) => a + (b - a) * t;
 const ease = (/** @type {number} */ t) => (1 - Math.cos(Math.PI * Math.min(Math.max(t, 0), 1))) / 2;
 const translate = (/** @type {Point} */ { x, y }) => `translate(${x} ${y})`;
 const isSplit = (/** @type {Moment} */ moment) => moment.members.some((member) => member.side);
@@ -31,7 +31,7 @@ function onCircle(seat, seats, radius = ORBIT) {
  * adjacent.
  * @param {Moment[]} moments @param {number} index @returns {Map<string, Point>}
  */
-function seating(moments, index) {
+function computePositions(moments, index) {
   const { members } = moments.slice(0, index + 1).reverse().find(isSplit) ?? moments.find(isSplit) ?? moments[index];
   const seats = new Map([...members].sort((a, b) => a.side - b.side).map(({ name }, i) => [name, onCircle(i, members.length)]));
   const corners = members.length === 2 ? [...CLIENT_SEATS].reverse() : CLIENT_SEATS;
@@ -47,14 +47,14 @@ function seating(moments, index) {
 export function drawStage(stage, moments, index, progress) {
   const now = moments[index], before = moments[index - 1] ?? now;
   const has = (/** @type {Moment} */ moment, /** @type {Message} */ { id }) => moment.messages?.some((m) => m.id === id);
-  const turn = before.messages?.some((message) => !has(now, message)) ? .4 : 0;
-  const arriving = progress < turn, shown = arriving ? before : now;
-  const t = ease((progress - turn) / (1 - turn));
-  const seats = seating(moments, index);
+  const arrivalEnd = before.messages?.some((message) => !has(now, message)) ? .4 : 0;
+  const arriving = progress < arrivalEnd, shown = arriving ? before : now;
+  const t = ease((progress - arrivalEnd) / (1 - arrivalEnd));
+  const seats = computePositions(moments, index);
   const seat = (/** @type {string} */ name) => /** @type {Point} */ (seats.get(name));
   const travelled = (/** @type {Message} */ message) => {
     if (!has(before, message)) return t / 2;
-    return has(now, message) || message.lost ? .5 : .5 + ease(progress / turn) / 2;
+    return has(now, message) || message.lost ? .5 : .5 + ease(progress / arrivalEnd) / 2;
   };
   const messages = (shown.messages ?? []).map((message, _, all) => {
     const sameLink = all.filter(({ from, to }) => [from, to].includes(message.from) && [from, to].includes(message.to));
@@ -62,8 +62,8 @@ export function drawStage(stage, moments, index, progress) {
     return drawMessage(message, seat(message.from), seat(message.to), travelled(message), lane);
   });
   const left = (/** @type {Member} */ member) => member.leftMillis / member.timeoutMillis || 0;
-  fill(stage, drawIslands(shown, seat), messages.map(({ trail }) => trail),
-    shown.members.map((member, i) => drawMember(member, seat(member.name), mix(left(before.members[i]), left(member), t), shown)),
+  fill(stage, drawPartition(shown, seat), messages.map(({ trail }) => trail),
+    shown.members.map((member, i) => drawMember(member, seat(member.name), lerp(left(before.members[i]), left(member), t), shown)),
     visibleClients(shown).map((client) => drawClient(client, seat(client.name))), messages.map(({ packet }) => packet));
   stage.setAttribute('aria-label', shown.members.map((member) => `${member.name}: ${roleName(member)}, term ${member.term}, value ${member.value ?? 'none'}`).join('. '));
   return shown;
@@ -80,7 +80,7 @@ function visibleClients({ clients = [], messages = [] }) {
 /** @param {Member} member @param {Point} at @param {number} left the share of the timeout that remains @param {Moment} moment */
 function drawMember(member, at, left, moment) {
   const count = tally(member, moment);
-  const facts = [member.role !== 'Replica' && `term ${member.term}`, member.timeoutMillis > 0 && `${member.leftMillis} ms`, member.slowDisk && 'slow disk'];
+  const details = [member.role !== 'Replica' && `term ${member.term}`, member.timeoutMillis > 0 && `${member.leftMillis} ms`, member.slowDisk && 'slow disk'];
   const above = at.y < HEIGHT / 2 - 1, labelY = above ? -RING - 27 : RING + 19;
   const urgent = left < .2 ? ' tour-urgent' : '';
   return svg('g', { class: 'tour-member', 'data-name': member.name, 'data-role': member.role, 'data-term': termColour(member.term), transform: translate(at) },
@@ -93,7 +93,7 @@ function drawMember(member, at, left, moment) {
     svg('text', { class: 'tour-name', y: -10 }, member.name),
     svg('text', { class: 'tour-held', y: 18 }, member.value ?? '–'),
     svg('text', { class: 'tour-role', y: labelY }, roleName(member)),
-    svg('text', { class: 'tour-detail', y: labelY + 17 }, facts.filter(Boolean).join(' · ')),
+    svg('text', { class: 'tour-detail', y: labelY + 17 }, details.filter(Boolean).join(' · ')),
     count && svg('text', { class: 'tour-tally', y: labelY + (above ? -18 : 35) }, count));
 }
 
@@ -106,7 +106,7 @@ function drawClient(client, at) {
 }
 
 /** Shades each side of a partition. A wide, round stroke makes the outline. @param {Moment} moment @param {(name: string) => Point} seat */
-function drawIslands(moment, seat) {
+function drawPartition(moment, seat) {
   const sides = isSplit(moment) ? [...new Set(moment.members.map(({ side }) => side))] : [];
   return sides.map((side) => {
     const points = moment.members.filter((member) => member.side === side).map(({ name }) => seat(name));
@@ -119,7 +119,7 @@ function drawMessage(message, from, to, share, lane) {
   // Diagonals cross at the centre, so their messages stop short of it to avoid overlapping.
   const diagonal = Math.hypot(from.x + to.x - WIDTH, from.y + to.y - HEIGHT) < 1;
   const along = diagonal ? share ** 1.4 : share;
-  const at = { x: mix(from.x, to.x, along), y: mix(from.y, to.y, along) + 26 * lane * Math.sin(Math.PI * share) };
+  const at = { x: lerp(from.x, to.x, along), y: lerp(from.y, to.y, along) + 26 * lane * Math.sin(Math.PI * share) };
   const lost = message.lost && share >= .5;
   const width = 34 + 7.4 * message.label.length;
   const attributes = { 'data-kind': lost ? 'lost' : message.kind, opacity: Math.min(1, 6 * share, 6 * (1 - share)) };

@@ -74,7 +74,7 @@ class Tour {
       h('p', { class: 'muted small' }, "This node's own Raft code computed every state. Keys: ",
         h('kbd', {}, '←'), ' ', h('kbd', {}, '→'), ' step, ', h('kbd', {}, 'Space'), ' plays, ', h('kbd', {}, 'Shift'), ' with an arrow changes the chapter.'),
       this.sceneList));
-    document.addEventListener('keydown', (event) => this.#press(event), { signal });
+    document.addEventListener('keydown', (event) => this.#handleKey(event), { signal });
     signal.addEventListener('abort', () => this.#player.stop());
   }
 
@@ -104,7 +104,7 @@ class Tour {
     const [result] = await Promise.allSettled([stop.load()]);
     if (this.signal.aborted || stop !== this.#stop) return;
     this.#player.stop();
-    this.#showPlace(stop);
+    this.#showHeading(stop);
     if (result.status === 'rejected') {
       fill(this.#body, failure(result.reason, () => this.#load(stop)));
     } else if (result.value) {
@@ -122,7 +122,7 @@ class Tour {
   }
 
   /** @param {Stop} stop */
-  #showPlace({ id, place, title, part }) {
+  #showHeading({ id, place, title, part }) {
     fill(this.#place, `How Raft works · ${place}`);
     fill(this.#title, title);
     fill(this.#summary);
@@ -145,7 +145,7 @@ class Tour {
   }
 
   /** @param {KeyboardEvent} event */
-  #press(event) {
+  #handleKey(event) {
     const target = /** @type {Element} */ (event.target);
     if (event.altKey || event.ctrlKey || event.metaKey || target.closest('input, select, textarea, dialog')) return;
     const distance = { ArrowLeft: -1, ArrowRight: 1 }[event.key];

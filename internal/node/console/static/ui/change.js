@@ -1,13 +1,13 @@
 // Shows the difference between two values: side by side, or in one column where space is short.
 import { align, compareWords, splitLines } from '../lib/diff.js';
 import { h } from '../lib/dom.js';
-import { count, size, visible } from '../lib/format.js';
+import { count, escapeInvisible, size } from '../lib/format.js';
 import { currentRoute } from '../lib/route.js';
 import { isSensitive } from '../lib/sensitive.js';
-import { revealed } from '../lib/store.js';
-import { BOM, bytesOf, decoded, endingOf, hexDump, sameValue, withoutEnding } from '../lib/value.js';
-import { hang } from './code.js';
-import { concealed } from './mask.js';
+import { revealEntry } from '../lib/store.js';
+import { BOM, bytesOf, decodeText, endingOf, hexDump, sameValue, withoutEnding } from '../lib/value.js';
+import { setHangingIndent } from './code.js';
+import { revealOnClick } from './mask.js';
 import { author, badge, button, isolated } from './parts.js';
 import { highlight } from './syntax.js';
 /** @import {Row} from '../lib/diff.js' */
@@ -29,16 +29,16 @@ const ENDINGS = { '\n': 'LF', '\r\n': 'CRLF', '\r': 'CR', '': 'no newline' };
  * sides. `sensitive` masks the diff even if the key isn't sensitive.
  * @param {Change} change @param {Child} [title] @param {{labels?: [Child, Child], sensitive?: boolean}} [options]
  */
-export function changeCard({ namespace = currentRoute().namespace, key, before, after }, title = h('code', {}, isolated(visible(key))), options = {}) {
+export function changeCard({ namespace = currentRoute().namespace, key, before, after }, title = h('code', {}, isolated(escapeInvisible(key))), options = {}) {
   const { labels = [labelOf(before, 'Before'), labelOf(after, 'After')], sensitive } = options;
   const same = sameValue(before, after) || (before?.hidden && after?.hidden && before.revision === after.revision);
   const kind = (same && badge('unchanged')) || (!before && badge('created', 'ok')) || (!after && badge('deleted', 'danger')) || badge('modified');
-  const retyped = before && after && before.type !== after.type;
-  const fetched = async () => difference(await revealed(namespace, key, before), await revealed(namespace, key, after), labels);
+  const typeChanged = before && after && before.type !== after.type;
+  const fetched = async () => drawDiff(await revealEntry(namespace, key, before), await revealEntry(namespace, key, after), labels);
   return h('div', { class: 'card change' },
     h('div', { class: 'card-head row spread' }, h('span', {}, title), kind),
-    retyped && h('p', { class: 'card-head row small' }, 'Media type', h('del', {}, before.type), '→', h('ins', {}, after.type)),
-    !same && (sensitive || isSensitive(namespace, key) ? concealed(key, fetched) : difference(before, after, labels)));
+    typeChanged && h('p', { class: 'card-head row small' }, 'Media type', h('del', {}, before.type), '→', h('ins', {}, after.type)),
+    !same && (sensitive || isSensitive(namespace, key) ? revealOnClick(key, fetched) : drawDiff(before, after, labels)));
 }
 
 /** @param {(Value & {revision?: number, by?: string}) | null | undefined} value @param {string} fallback @returns {Child} */
@@ -47,25 +47,25 @@ function labelOf(value, fallback) {
 }
 
 /** Draws the diff of two values, as text or as hex dumps. @param {Value | null | undefined} before @param {Value | null | undefined} after @param {Child[]} labels */
-function difference(before, after, labels) {
+function drawDiff(before, after, labels) {
   const values = [before, after];
-  const [old, now] = values.map((value) => (value ? decoded(value) : { encoding: '', text: '' }));
-  const recoded = old && now && before && after && old.encoding !== now.encoding;
+  const [old, now] = values.map((value) => (value ? decodeText(value) : { encoding: '', text: '' }));
+  const encodingChanged = old && now && before && after && old.encoding !== now.encoding;
   // Also use hex if different bytes decode to the same text, which some encodings allow.
-  const binary = !old || !now || (old.text === now.text && !recoded && (before?.base64 ?? before?.text ?? '') !== (after?.base64 ?? after?.text ?? ''));
+  const binary = !old || !now || (old.text === now.text && !encodingChanged && (before?.base64 ?? before?.text ?? '') !== (after?.base64 ?? after?.text ?? ''));
   const [a, b] = (binary ? values.map((value) => (value ? hexDump(value) : '')) : [old.text, now.text]).map(splitLines);
   const type = binary ? '' : (after ?? before)?.type ?? '';
   /** @param {Row} row */
   function draw({ left, right, same }) {
     const [line, other] = [a[left], b[right]].map((text) => text && withoutEnding(text).replace(/^\uFEFF/, left > 0 || right > 0 ? BOM : ''));
     const parts = same || left < 0 || right < 0 ? undefined : compareWords(line, other);
-    const content = (/** @type {number} */ at) => (parts ? marked(parts, at, type) : highlight(visible([line, other][at] ?? ''), type));
-    return h('div', { class: 'diff-row' }, side(same ? 'span' : 'del', left, a[left], b[right], content(0)), side(same ? 'span' : 'ins', right, b[right], a[left], content(1)));
+    const content = (/** @type {number} */ at) => (parts ? drawChangedWords(parts, at, type) : highlight(escapeInvisible([line, other][at] ?? ''), type));
+    return h('div', { class: 'diff-row' }, drawSide(same ? 'span' : 'del', left, a[left], b[right], content(0)), drawSide(same ? 'span' : 'ins', right, b[right], a[left], content(1)));
   }
   const encoding = now?.encoding || old?.encoding;
   return [
     binary && h('p', { class: 'card-head row small' }, `Binary value: ${values.map((value) => (value ? size(bytesOf(value).length) : 'absent')).join(' → ')}`),
-    !binary && (recoded || encoding !== 'utf-8') && h('p', { class: 'card-head row small' }, 'Encoding', recoded ? [h('del', {}, old.encoding), '→', h('ins', {}, now.encoding)] : ` ${encoding}`),
+    !binary && (encodingChanged || encoding !== 'utf-8') && h('p', { class: 'card-head row small' }, 'Encoding', encodingChanged ? [h('del', {}, old.encoding), '→', h('ins', {}, now.encoding)] : ` ${encoding}`),
     (!binary || (before && after)) && h('div', { class: before && after ? 'diff split' : 'diff', tabindex: -1 },
       before && after && h('div', { class: 'diff-labels' }, labels.map((label) => h('span', {}, label))),
       drawRows(align(a, b), draw, true)),
@@ -100,23 +100,23 @@ function drawRows(rows, draw, fold) {
 }
 
 /** Draws one side of a diff row, and labels a BOM or line ending that differs from the other side. @param {'span' | 'del' | 'ins'} tag @param {number} index @param {string | undefined} line @param {string | undefined} other @param {Child} content */
-function side(tag, index, line, other, content) {
+function drawSide(tag, index, line, other, content) {
   if (line === undefined) return h('span', { class: 'absent' });
-  return hang(h(tag, { 'data-line': index + 1 },
+  return setHangingIndent(h(tag, { 'data-line': index + 1 },
     index === 0 && line.startsWith(BOM) && !other?.startsWith(BOM) && h('small', {}, 'BOM'),
     content,
     other !== undefined && endingOf(line) !== endingOf(other) && h('small', {}, ENDINGS[endingOf(line)])), line);
 }
 
 /** Draws one side of a changed line, with its different words marked. @param {string[][]} parts @param {number} at the side @param {string} type */
-function marked(parts, at, type) {
+function drawChangedWords(parts, at, type) {
   const rest = parts.slice(MAX_PARTS - 1);
   const shown = rest.length > 1 ? [...parts.slice(0, MAX_PARTS - 1), [0, 1].map((one) => rest.map((part) => part[one]).join(''))] : parts;
   return shown.flatMap((part, i) => {
     const text = part[at];
-    if (i % 2 === 1) return text && h('mark', {}, looksAlike(part) ? visible(text, /[^\t -~]/gu).replaceAll(' ', '␣').replaceAll('\t', '⇥') : visible(text));
-    if (text.length <= 4 * CONTEXT_CHARACTERS) return i === 0 ? highlight(visible(text), type) : visible(text);
-    const [head, middle, tail] = [[0, CONTEXT_CHARACTERS], [CONTEXT_CHARACTERS, -CONTEXT_CHARACTERS], [-CONTEXT_CHARACTERS]].map((range) => visible(text.slice(...range)));
+    if (i % 2 === 1) return text && h('mark', {}, looksAlike(part) ? escapeInvisible(text, /[^\t -~]/gu).replaceAll(' ', '␣').replaceAll('\t', '⇥') : escapeInvisible(text));
+    if (text.length <= 4 * CONTEXT_CHARACTERS) return i === 0 ? highlight(escapeInvisible(text), type) : escapeInvisible(text);
+    const [head, middle, tail] = [[0, CONTEXT_CHARACTERS], [CONTEXT_CHARACTERS, -CONTEXT_CHARACTERS], [-CONTEXT_CHARACTERS]].map((range) => escapeInvisible(text.slice(...range)));
     const control = button(`… ${count(middle.length, 'unchanged character')} …`, () => control.replaceWith(middle), 'fold inline');
     return [head, control, tail];
   });

@@ -6,15 +6,15 @@ import { highlight } from './syntax.js';
 /** Longer texts are shown without numbers and colours. */
 const MAX_LINES = 1000;
 const MAX_LENGTH = 64 * 1024;
-const MAX_HANG = 16;
+const MAX_HANGING_INDENT = 16;
 
 /**
  * Gives a wrapped line a hanging indent, so that YAML's structure stays readable.
  * @template {HTMLElement} E
  * @param {E} element a block @param {string} line
  */
-export function hang(element, line) {
-  element.style.setProperty('--hang', `${Math.min(Math.max(0, line.search(/[^ ]/)) + 2, MAX_HANG)}ch`);
+export function setHangingIndent(element, line) {
+  element.style.setProperty('--hang', `${Math.min(Math.max(0, line.search(/[^ ]/)) + 2, MAX_HANGING_INDENT)}ch`);
   return element;
 }
 
@@ -22,7 +22,7 @@ export function hang(element, line) {
 export function codeBlock(text, type, { line = 0 } = {}) {
   const shown = toEditor(text).replace(/\n$/, '');
   const lines = shown.split('\n', Math.max(MAX_LINES, line) + 1);
-  const draw = (/** @type {string} */ one) => hang(h('span', { class: 'line' }, highlight(one, type), '\n'), one);
+  const draw = (/** @type {string} */ one) => setHangingIndent(h('span', { class: 'line' }, highlight(one, type), '\n'), one);
   const plain = shown.length > MAX_LENGTH || lines.length > MAX_LINES;
   const block = h('pre', { class: 'code' }, plain ? shown : lines.map(draw));
   if (!(line >= 1 && line <= lines.length)) return block;

@@ -11,7 +11,7 @@ import { highlight } from './syntax.js';
 /** A text with a longer line wraps, and has no gutter or colours. */
 const MAX_LINE = 10_000;
 /** Lines drawn beyond each edge, so that scrolling shows no gap. */
-const SPARE_LINES = 30;
+const OVERSCAN_LINES = 30;
 
 /** @typedef {{tone: 'danger' | 'warn', title: Child, message: Child, line?: number}} Finding */
 
@@ -23,14 +23,14 @@ export class CodeEditor {
   position = h('span');
   hint = h('span', { id: 'editor-hint' });
   /** Shows the check results below the text. */
-  verdict = h('div', { role: 'status', class: 'verdict' });
+  checkResult = h('div', { role: 'status', class: 'verdict' });
   history = new UndoHistory('');
   /** The offset at which each line starts. */
   starts = [0];
   /** A media type or syntax. */
   type = '';
   /** Labels in the status bar for properties that a text area can't hold, such as CRLF. @type {string[]} */
-  traits = [];
+  encodingNotes = [];
   /** @type {Finding[]} */
   findings = [];
   /** Whether Tab indents. Tab moves the focus until the user types or clicks, and again after Escape. */
@@ -42,8 +42,8 @@ export class CodeEditor {
     this.input = h('textarea', {
       'aria-label': label, 'aria-describedby': 'editor-hint', 'spellcheck': 'false', 'autocapitalize': 'off', 'autocomplete': 'off', 'wrap': 'off',
       'oninput': (event) => this.changed(event.inputType === 'insertText'),
-      'onbeforeinput': (event) => event.inputType.startsWith('history') && this.travel(event.inputType === 'historyUndo', event),
-      'onkeydown': (event) => this.key(event),
+      'onbeforeinput': (event) => event.inputType.startsWith('history') && this.undoOrRedo(event.inputType === 'historyUndo', event),
+      'onkeydown': (event) => this.handleKey(event),
       'onkeyup': () => this.draw(),
       'onscroll': () => this.draw(),
       'onpointerdown': () => this.captureTab(true),
@@ -52,14 +52,14 @@ export class CodeEditor {
     });
     this.find = new FindBar(this);
     this.pane = h('div', { class: 'editor-pane' }, this.copy, this.input, h('div', { 'class': 'editor-gutter', 'aria-hidden': 'true' }, this.gutter));
-    this.element = h('div', { class: 'editor card', onkeydown: (event) => this.shortcut(event) },
+    this.element = h('div', { class: 'editor card', onkeydown: (event) => this.handleShortcut(event) },
       h('div', { class: 'editor-toolbar row spread' },
         h('div', { class: 'row tools' },
-          button([icon('undo'), h('span', {}, 'Undo')], () => this.travel(true), 'quiet'),
-          button([icon('undo'), h('span', {}, 'Redo')], () => this.travel(false), 'quiet mirrored'),
+          button([icon('undo'), h('span', {}, 'Undo')], () => this.undoOrRedo(true), 'quiet'),
+          button([icon('undo'), h('span', {}, 'Redo')], () => this.undoOrRedo(false), 'quiet mirrored'),
           button([icon('search'), h('span', {}, 'Find')], () => this.find.open(), 'quiet')),
         h('div', { class: 'row' }, actions)),
-      this.find.element, this.pane, this.verdict,
+      this.find.element, this.pane, this.checkResult,
       h('p', { class: 'editor-status row spread' }, this.position, this.hint));
     new ResizeObserver(() => this.draw()).observe(this.pane);
   }
@@ -73,7 +73,7 @@ export class CodeEditor {
     this.input.value = text;
     this.input.setSelectionRange(0, 0);
     this.history = new UndoHistory(text);
-    this.index();
+    this.indexLines();
   }
 
   /** Replaces a range as one step of the history. @param {number} from @param {number} to @param {string} text @param {SelectionMode} [selection] */
@@ -85,12 +85,12 @@ export class CodeEditor {
   /** @param {boolean} typed */
   changed(typed) {
     this.history.record(this.input.value, typed);
-    this.index();
+    this.indexLines();
     this.onchange();
   }
 
   /** Undoes one step if `back` is true, and otherwise redoes one. @param {boolean} back @param {Event} [event] */
-  travel(back, event) {
+  undoOrRedo(back, event) {
     event?.preventDefault();
     const step = this.history.move(back);
     if (!step) return;
@@ -99,7 +99,7 @@ export class CodeEditor {
   }
 
   /** Recomputes the line offsets and the search matches, and redraws. */
-  index() {
+  indexLines() {
     const { text } = this;
     let long = false;
     this.starts = [];
@@ -126,14 +126,14 @@ export class CodeEditor {
   draw() {
     const { input, starts, text, lineHeight } = this;
     const current = this.lineOf(input.selectionDirection === 'backward' ? input.selectionStart : input.selectionEnd);
-    fill(this.position, [`Line ${current + 1} of ${starts.length}`, ...this.traits].join(' · '));
-    const first = Math.max(0, Math.floor(input.scrollTop / lineHeight) - SPARE_LINES);
-    const shown = input.wrap === 'off' ? starts.slice(first, first + Math.ceil(input.clientHeight / lineHeight) + 2 * SPARE_LINES) : [];
+    fill(this.position, [`Line ${current + 1} of ${starts.length}`, ...this.encodingNotes].join(' · '));
+    const first = Math.max(0, Math.floor(input.scrollTop / lineHeight) - OVERSCAN_LINES);
+    const shown = input.wrap === 'off' ? starts.slice(first, first + Math.ceil(input.clientHeight / lineHeight) + 2 * OVERSCAN_LINES) : [];
     const styles = shown.map((_, i) => this.findings.find(({ line }) => line === first + i + 1)?.tone ?? (first + i === current && 'current'));
     fill(this.gutter, styles.map((style, i) => h('div', { class: style }, first + i + 1)));
     fill(this.copy, shown.map((start, i) => {
       const line = text.slice(start, lineEnd(text, start));
-      return h('div', { class: styles[i] }, this.find.marked(line, start) ?? highlight(line, this.type));
+      return h('div', { class: styles[i] }, this.find.markMatches(line, start) ?? highlight(line, this.type));
     }));
     const top = first * lineHeight - input.scrollTop;
     this.gutter.style.translate = `0 ${top}px`;
@@ -164,19 +164,19 @@ export class CodeEditor {
   }
 
   /** Marks the check result as outdated. Findings stay until the next report, but a success message is removed. */
-  pending() {
-    this.verdict.ariaBusy = 'true';
-    if (this.findings.length === 0) fill(this.verdict);
+  markCheckPending() {
+    this.checkResult.ariaBusy = 'true';
+    if (this.findings.length === 0) fill(this.checkResult);
     this.draw();
   }
 
   /** Marks findings in the gutter and lists them. @param {Finding[]} findings @param {Child} [otherwise] shown without any */
   report(findings, otherwise) {
     this.findings = findings;
-    this.verdict.ariaBusy = null;
+    this.checkResult.ariaBusy = null;
     const errors = findings.some(({ tone }) => tone === 'danger');
     this.input.ariaInvalid = errors ? 'true' : null;
-    fill(this.verdict, findings.length === 0 ? otherwise : h('ul', { 'tabindex': 0, 'aria-label': 'Findings' }, findings.map(({ tone, title, message, line }) =>
+    fill(this.checkResult, findings.length === 0 ? otherwise : h('ul', { 'tabindex': 0, 'aria-label': 'Findings' }, findings.map(({ tone, title, message, line }) =>
       h('li', { class: tone }, h('strong', {}, title), h('span', {}, message), line ? button(`Line ${line}`, () => this.goTo(line), 'quiet') : null))));
     this.draw();
   }
@@ -188,18 +188,18 @@ export class CodeEditor {
   }
 
   /** @param {KeyboardEvent} event */
-  shortcut(event) {
+  handleShortcut(event) {
     if (!(event.ctrlKey || event.metaKey) || event.altKey || event.key !== 'f') return;
     event.preventDefault();
     this.find.open();
   }
 
   /** @param {KeyboardEvent} event */
-  key(event) {
+  handleKey(event) {
     const { key, shiftKey } = event;
     if (event.isComposing || event.altKey || key === 'Shift') return;
     if (event.ctrlKey || event.metaKey) {
-      if (/^[zy]$/i.test(key)) this.travel(/z/i.test(key) && !shiftKey, event);
+      if (/^[zy]$/i.test(key)) this.undoOrRedo(/z/i.test(key) && !shiftKey, event);
     } else if (key !== 'Tab') {
       if (this.tabIndents === (key === 'Escape')) this.captureTab(key !== 'Escape');
       if (key === 'Enter') this.breakLine(event);

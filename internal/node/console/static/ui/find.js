@@ -9,32 +9,32 @@ const MAX_MATCHES = 10_000;
 export class FindBar {
   query = h('input', { 'class': 'mono', 'aria-label': 'Find', 'placeholder': 'Find', 'spellcheck': 'false', 'oninput': () => this.restart() });
   replacement = h('input', { 'class': 'mono', 'aria-label': 'Replace with', 'placeholder': 'Replace with', 'spellcheck': 'false' });
-  exact = h('input', { type: 'checkbox', onchange: () => this.restart() });
-  tally = h('span', { role: 'status', class: 'muted small tally' });
+  matchCase = h('input', { type: 'checkbox', onchange: () => this.restart() });
+  matchCount = h('span', { role: 'status', class: 'muted small tally' });
   /** Where each match starts. @type {number[]} */
   matches = [];
 
   /** @param {CodeEditor} editor */
   constructor(editor) {
     this.editor = editor;
-    this.element = h('div', { class: 'editor-find', hidden: true, onkeydown: (event) => this.key(event) },
-      h('div', { class: 'row' }, this.query, this.tally,
-        button('Previous', () => this.visit(-1), 'quiet'), button('Next', () => this.visit(1), 'quiet'),
-        h('label', { class: 'row small muted' }, this.exact, 'Match case')),
+    this.element = h('div', { class: 'editor-find', hidden: true, onkeydown: (event) => this.handleKey(event) },
+      h('div', { class: 'row' }, this.query, this.matchCount,
+        button('Previous', () => this.selectMatch(-1), 'quiet'), button('Next', () => this.selectMatch(1), 'quiet'),
+        h('label', { class: 'row small muted' }, this.matchCase, 'Match case')),
       h('div', { class: 'row' }, this.replacement,
         button('Replace', () => this.replaceOne(), 'quiet'), button('Replace all', () => this.replaceAll(), 'quiet'), button('Close', () => this.close(), 'quiet')));
   }
 
   get pattern() {
-    const sought = this.element.hidden ? '' : this.query.value;
-    return sought ? RegExp(sought.replace(/[\\^$.*+?()[\]{}|]/g, '\\$&'), this.exact.checked ? 'g' : 'gi') : undefined;
+    const searchText = this.element.hidden ? '' : this.query.value;
+    return searchText ? RegExp(searchText.replace(/[\\^$.*+?()[\]{}|]/g, '\\$&'), this.matchCase.checked ? 'g' : 'gi') : undefined;
   }
 
-  /** @param {string} [sought] by default the selected text */
-  open(sought) {
+  /** @param {string} [searchText] by default the selected text */
+  open(searchText) {
     const { text, input: { selectionStart, selectionEnd } } = this.editor;
     const selected = text.slice(selectionStart, selectionEnd);
-    this.query.value = sought ?? (/^.{1,200}$/.test(selected) ? selected : this.query.value);
+    this.query.value = searchText ?? (/^.{1,200}$/.test(selected) ? selected : this.query.value);
     this.element.hidden = false;
     this.restart();
     this.query.focus({ preventScroll: true });
@@ -48,12 +48,12 @@ export class FindBar {
   }
 
   /** @param {KeyboardEvent} event */
-  key(event) {
+  handleKey(event) {
     if (event.key === 'Escape') this.close();
     if (event.key !== 'Enter' || event.ctrlKey || event.metaKey || !(event.target instanceof HTMLInputElement)) return;
     event.preventDefault();
     if (event.target === this.replacement) this.replaceOne();
-    else this.visit(event.shiftKey ? -1 : 1);
+    else this.selectMatch(event.shiftKey ? -1 : 1);
   }
 
   search() {
@@ -62,37 +62,37 @@ export class FindBar {
     for (const { index } of pattern ? editor.text.matchAll(pattern) : []) {
       if (this.matches.push(index) === MAX_MATCHES) break;
     }
-    this.count();
+    this.updateCount();
     editor.draw();
   }
 
-  count() {
+  updateCount() {
     const { length } = this.matches;
     const all = `${length.toLocaleString('en')}${length === MAX_MATCHES ? '+' : ''}`;
     const at = this.matches.indexOf(this.editor.input.selectionStart) + 1;
-    fill(this.tally, this.query.value && (at ? `${at} of ${all}` : `${all} found`));
+    fill(this.matchCount, this.query.value && (at ? `${at} of ${all}` : `${all} found`));
   }
 
   restart() {
     this.search();
-    this.visit(0);
+    this.selectMatch(0);
   }
 
   /** Selects the previous (-1) or next (1) match. With 0, a match at the cursor qualifies too. @param {-1 | 0 | 1} direction */
-  visit(direction) {
+  selectMatch(direction) {
     const { matches, editor } = this;
     const { selectionStart, selectionEnd } = editor.input;
     const start = direction < 0
       ? matches.findLast((at) => at < selectionStart) ?? matches.at(-1)
       : matches.find((at) => at >= (direction ? selectionEnd : selectionStart)) ?? matches.at(0);
     if (start !== undefined) editor.select(start, start + this.query.value.length);
-    this.count();
+    this.updateCount();
   }
 
   replaceOne() {
     const { selectionStart: from, selectionEnd: to } = this.editor.input;
     if (this.matches.includes(from) && to - from === this.query.value.length) this.editor.replace(from, to, this.replacement.value);
-    this.visit(0);
+    this.selectMatch(0);
   }
 
   replaceAll() {
@@ -103,7 +103,7 @@ export class FindBar {
   }
 
   /** Returns a line with its matches marked, if it has any. @param {string} line @param {number} start its offset */
-  marked(line, start) {
+  markMatches(line, start) {
     const parts = [];
     let done = 0;
     for (const { 0: text, index } of this.matches.length > 0 ? line.matchAll(/** @type {RegExp} */ (this.pattern)) : []) {

@@ -1,8 +1,8 @@
 // A list that loads pages on demand and stays current. Unchanged rows keep their element, focus and state.
 import { fill, h } from '../lib/dom.js';
-import { childOf, keepFresh } from '../lib/events.js';
+import { childController, keepFresh } from '../lib/events.js';
 import { count } from '../lib/format.js';
-import { attempt } from './live.js';
+import { runWithStatus } from './live.js';
 import { button, loading } from './parts.js';
 /** @import {Child} from '../lib/dom.js' */
 
@@ -22,7 +22,7 @@ const MIN_ROWS = 20;
 
 /** @template T */
 class List {
-  /** @type {Map<string | number, {element: HTMLElement, life: AbortController}>} */
+  /** @type {Map<string | number, {element: HTMLElement, lifetime: AbortController}>} */
   rows = new Map();
   /** @type {unknown} */
   next;
@@ -46,7 +46,7 @@ class List {
 
   /** Runs a task after all earlier tasks, so that loads never overlap. @param {() => Promise<void>} task */
   enqueue(task) {
-    return this.queue = this.queue.then(() => attempt(this.status, task));
+    return this.queue = this.queue.then(() => runWithStatus(this.status, task));
   }
 
   /** @param {unknown} cursor @param {number} wanted */
@@ -74,32 +74,32 @@ class List {
     const items = await this.read(undefined, this.wanted);
     const ids = new Set(items.map(this.source.id));
     const focused = this.list.querySelector('a:focus')?.getAttribute('href');
-    for (const [id, { element, life }] of this.rows) {
+    for (const [id, { element, lifetime }] of this.rows) {
       if (ids.has(id)) continue;
-      life.abort();
+      lifetime.abort();
       element.remove();
       this.rows.delete(id);
     }
-    let place = this.list.firstChild;
+    let position = this.list.firstChild;
     for (const item of items) {
       const element = this.rowFor(item, this.loaded);
-      if (element === place) place = element.nextSibling;
-      else this.list.insertBefore(element, place);
+      if (element === position) position = element.nextSibling;
+      else this.list.insertBefore(element, position);
     }
     if (focused) [...this.list.querySelectorAll('a')].find((a) => a.getAttribute('href') === focused)?.focus({ preventScroll: true });
     this.loaded = true;
     this.showEnd();
   }
 
-  /** Returns an item's row, and creates it if needed. @param {T} item @param {boolean} fresh highlights a new row */
-  rowFor(item, fresh) {
+  /** Returns an item's row, and creates it if needed. @param {T} item @param {boolean} isNew highlights a new row */
+  rowFor(item, isNew) {
     const id = this.source.id(item);
-    const known = this.rows.get(id);
-    if (known) return known.element;
-    const life = childOf(this.signal);
-    const element = this.source.row(item, life.signal);
-    element.classList.toggle('fresh', fresh);
-    this.rows.set(id, { element, life });
+    const existing = this.rows.get(id);
+    if (existing) return existing.element;
+    const lifetime = childController(this.signal);
+    const element = this.source.row(item, lifetime.signal);
+    element.classList.toggle('fresh', isNew);
+    this.rows.set(id, { element, lifetime });
     return element;
   }
 

@@ -10,7 +10,7 @@ import { signInPrompt } from './signin.js';
  * Runs task, and shows its failure in status. Returns false if a retry may help.
  * @param {HTMLElement} status @param {() => Promise<unknown>} task
  */
-export async function attempt(status, task) {
+export async function runWithStatus(status, task) {
   try {
     await task();
     fill(status);
@@ -30,11 +30,11 @@ export async function attempt(status, task) {
  * @param {AbortSignal} signal @param {() => Promise<T>} load @param {(data: T) => Child} render
  * @param {(signal: AbortSignal, refresh: () => unknown) => void} [schedule] asks for loads that no change announces
  */
-export function live(signal, load, render, schedule) {
+export function liveView(signal, load, render, schedule) {
   const status = h('div', { role: 'status' }, loading());
   const content = h('div', { class: 'stack' });
   let shown = '';
-  const refresh = keepFresh(signal, () => attempt(status, async () => {
+  const refresh = keepFresh(signal, () => runWithStatus(status, async () => {
     const data = await load();
     const current = JSON.stringify(data);
     if (current !== shown && !signal.aborted) refill(content, render(data));

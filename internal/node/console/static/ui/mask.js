@@ -2,18 +2,18 @@
 import { fill, h } from '../lib/dom.js';
 import { Problem } from '../lib/http.js';
 import { isSensitive } from '../lib/sensitive.js';
-import { revealed } from '../lib/store.js';
+import { revealEntry } from '../lib/store.js';
 import { icon } from './icons.js';
 import { problemNotice } from './parts.js';
 /** @import {Child} from '../lib/dom.js' */
 /** @import {Entry} from '../lib/store.js' */
 
 /** Draws an entry, behind a button if its key is sensitive. @param {string} namespace @param {Entry} entry @param {(entry: Entry) => Child} draw */
-export const masked = (namespace, entry, draw) =>
-  (entry.hidden || isSensitive(namespace, entry.key) ? concealed(entry.key, () => revealed(namespace, entry.key, entry).then(draw)) : draw(entry));
+export const maskIfSensitive = (namespace, entry, draw) =>
+  (entry.hidden || isSensitive(namespace, entry.key) ? revealOnClick(entry.key, () => revealEntry(namespace, entry.key, entry).then(draw)) : draw(entry));
 
 /** Returns a placeholder with a Reveal button. It calls draw only when the user presses the button. @param {string} label names the content for screen readers @param {() => Child | Promise<Child>} draw */
-export function concealed(label, draw) {
+export function revealOnClick(label, draw) {
   const content = h('div', { class: 'mask-content' });
   const toggle = h('button', { type: 'button', class: 'quiet' });
   const element = h('div', { class: 'mask' }, content, toggle);

@@ -64,13 +64,13 @@ export const notice = (tone, title, ...content) => h('div', { class: `notice ${t
 export const emptyState = (symbol, title, text, ...actions) => h('div', { class: 'empty' }, icon(symbol), h('h2', {}, title), h('p', {}, text), ...actions);
 
 /** Returns a badge that names the permission that changes need. @param {string} right */
-export const needs = (right) => badge([icon('lock'), `Changes need the ${right} right`]);
+export const permissionBadge = (right) => badge([icon('lock'), `Changes need the ${right} right`]);
 
 /** @param {string} right */
 export const noAccess = (right) => emptyState('lock', 'No access', `This needs the right “${right}”. Sign in as someone who has it, or ask an admin of the namespace.`);
 
 /** Returns a list of names and values. @param {[string, Child][]} pairs those without a value are omitted */
-export function facts(pairs) {
+export function detailList(pairs) {
   const present = pairs.filter(([, value]) => value || value === 0);
   return h('dl', { class: 'facts' }, present.map(([name, value]) => h('div', {}, h('dt', {}, name), h('dd', {}, value))));
 }

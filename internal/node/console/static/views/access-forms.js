@@ -1,5 +1,5 @@
 // The dialogs that change an access document.
-import { DAY_MS, RIGHTS, changedMeanwhile, newSecret, replaceRule, same } from '../lib/access.js';
+import { DAY_MS, RIGHTS, conflictError, newSecret, replaceRule, sameJSON } from '../lib/access.js';
 import { h } from '../lib/dom.js';
 import { Problem } from '../lib/http.js';
 import { copyText } from '../ui/copy.js';
@@ -100,8 +100,8 @@ export function groupForm(oldName, oldMembers) {
   openForm('', oldName ? 'Edit the group' : 'Add a group', [field('Name', name), field('Members, one on each line', members.input)], () => ({
     apply({ groups }) {
       const current = Object.hasOwn(groups, name.value) ? groups[name.value] : undefined;
-      if (!same(current, oldMembers) && !same(current, members.read())) {
-        throw oldName ? changedMeanwhile('group') : new Problem({ status: 409, title: 'The group exists', detail: 'Choose another name, or edit that group.' });
+      if (!sameJSON(current, oldMembers) && !sameJSON(current, members.read())) {
+        throw oldName ? conflictError('group') : new Problem({ status: 409, title: 'The group exists', detail: 'Choose another name, or edit that group.' });
       }
       groups[name.value] = members.read();
     },

@@ -1,6 +1,6 @@
 // Shows the diff of a change to an access document, and then saves it. A change is a function, so that it can be
 // applied again after a concurrent write.
-import { describe, keepsAccess, readRules, same, writeRules } from '../lib/access.js';
+import { formatRules, keepsAccess, readRules, sameJSON, writeRules } from '../lib/access.js';
 import { fill, h } from '../lib/dom.js';
 import { emit } from '../lib/events.js';
 import { Problem } from '../lib/http.js';
@@ -45,7 +45,7 @@ async function prepare(namespace, edit) {
   const { rules: before, etag, now } = await readRules(namespace);
   const after = structuredClone(before);
   edit.apply(after, now);
-  if (same(before, after)) return null;
+  if (sameJSON(before, after)) return null;
   await writeRules(namespace, after, etag, true);
   return { before, after, etag, locksOut: !await keepsAccess(namespace, after) };
 }
@@ -56,7 +56,7 @@ function review(namespace, title, edit, first, back) {
   let plan = first;
   const content = h('div', { class: 'stack' });
   function draw() {
-    const [before, after] = [plan.before, plan.after].map((rules) => ({ type: 'application/yaml', text: describe(rules) }));
+    const [before, after] = [plan.before, plan.after].map((rules) => ({ type: 'application/yaml', text: formatRules(rules) }));
     fill(content,
       changeCard({ namespace: '', key: 'access', before, after }, `Access to ${namespace || 'the cluster'}`, { labels: ['Now', 'After saving'] }),
       edit.effect && notice('warn', edit.effect),

@@ -1,11 +1,11 @@
 // The Access pages of a namespace and of the cluster.
-import { idOf, managesAccess, readRules, readStoreRules, readersOf, replaceRule, stateOf } from '../lib/access.js';
+import { idOfToken, managesAccess, readRules, readStoreRules, readersOf, replaceRule, tokenState } from '../lib/access.js';
 import { h } from '../lib/dom.js';
-import { follow } from '../lib/follow.js';
+import { watchChanges } from '../lib/follow.js';
 import { get, post } from '../lib/http.js';
 import { isPrefix } from '../lib/route.js';
 import { icon } from '../ui/icons.js';
-import { live } from '../ui/live.js';
+import { liveView } from '../ui/live.js';
 import { avatar, badge, button, isolated, noAccess, notice, timestamp } from '../ui/parts.js';
 import { MODES, groupForm, modeForm, ruleForm, sensitiveForm, tokenForm } from './access-forms.js';
 import { openReview } from './access-review.js';
@@ -20,13 +20,13 @@ const TONES = { enforced: 'ok', report: 'warn', open: 'warn', valid: 'ok', revok
 /** @param {Context} context */
 export function accessView({ namespace, path, caller, signal }) {
   if (!managesAccess(caller)) return noAccess('access');
-  follow(signal); // The workspace's watch reports only key changes.
+  watchChanges(signal); // The workspace's watch reports only key changes.
   async function load() {
     const question = { right: 'read', namespace, [isPrefix(path) ? 'prefix' : 'key']: path, as: 'anonymous' };
     const [{ rules }, store, anyone] = await Promise.all([readRules(namespace, signal), readStoreRules(signal), post('can-i', question)]);
     return { rules, store, anyone };
   }
-  return live(signal, load, ({ rules, store, anyone }) => {
+  return liveView(signal, load, ({ rules, store, anyone }) => {
     const unguarded = caller.mode !== 'enforced' && !rules.sensitive.some((prefix) => path.startsWith(prefix));
     const everyone = anyone.allowed ? 'A rule names anonymous.'
       : unguarded && `The mode is ${caller.mode}, so no rule is needed${anyone.mode === 'enforced' ? ', except for the sensitive keys' : ''}.`;
@@ -44,13 +44,13 @@ export function storeAccessView({ caller, signal }) {
   const heading = h('div', { class: 'stack tight' }, h('h1', {}, 'Access'),
     h('p', { class: 'muted' }, 'Rules, groups and tokens of the whole cluster. Each namespace has its own rules on its Access tab.'));
   if (!managesAccess(caller)) return [heading, noAccess('access')];
-  follow(signal);
+  watchChanges(signal);
   async function load() {
     // A node's flag can raise the default mode, so ask for the effective mode of an unused namespace.
     const [stored, { mode }] = await Promise.all([readRules('', signal), get('whoami', { namespace: `unused-${Date.now()}` }, signal)]);
-    return { rules: stored.rules, mode, states: stored.rules.tokens.map((token) => stateOf(token, stored)) };
+    return { rules: stored.rules, mode, states: stored.rules.tokens.map((token) => tokenState(token, stored)) };
   }
-  return [heading, live(signal, load, ({ rules, mode, states }) =>
+  return [heading, liveView(signal, load, ({ rules, mode, states }) =>
     h('div', { class: 'access stack' }, modeCard('', rules, mode), rulesCard('', '', rules), groupsCard(rules), tokensCard(rules, states)))];
 }
 
@@ -142,8 +142,8 @@ function tokensCard({ tokens }, states) {
   });
   return card('Tokens', addButton('Create token', tokenForm), rows(tokens.map((token, index) =>
     h('li', { class: 'named-row' }, subject(`token:${token.name}`),
-      h('span', { class: 'row' }, badge(states[index], `dot ${TONES[states[index]] ?? ''}`), h('code', { class: 'muted' }, idOf(token)),
+      h('span', { class: 'row' }, badge(states[index], `dot ${TONES[states[index]] ?? ''}`), h('code', { class: 'muted' }, idOfToken(token)),
         h('span', { class: 'muted small' }, 'until ', timestamp(token.expires))),
-      h('span', { class: 'tools' }, iconButton('trash', `Remove token ${token.name} ${idOf(token)}`, () => remove(token.sha256))))),
+      h('span', { class: 'tools' }, iconButton('trash', `Remove token ${token.name} ${idOfToken(token)}`, () => remove(token.sha256))))),
   'No tokens yet. Programs outside Kubernetes, such as a CI job, sign in with one.'));
 }

@@ -7,7 +7,7 @@ import { count } from '../lib/format.js';
 import { session } from '../lib/session.js';
 import { clearTray, trayItems } from '../lib/tray.js';
 import { openDialog } from '../ui/dialog.js';
-import { avatar, badge, button, facts, isolated, notice, timestamp } from '../ui/parts.js';
+import { avatar, badge, button, detailList, isolated, notice, timestamp } from '../ui/parts.js';
 import { signIn } from '../ui/signin.js';
 /** @import {Caller} from '../lib/rights.js' */
 
@@ -23,7 +23,7 @@ export function accountButton() {
 }
 
 /** Returns the banner for a rejected or expired token. */
-export function refusalNotice() {
+export function rejectedTokenNotice() {
   const expired = session.problem?.cause === 'expired';
   return token && notice('danger', expired ? 'Your token has expired.' : 'The node refused your token.',
     h('p', {}, expired ? 'This tab keeps your unsaved edits.' : session.problem?.message),
@@ -34,9 +34,9 @@ function showIdentity() {
   const { who, groups, expires, warning } = session.caller ?? {};
   const unsaved = drafts.size + trayItems().length;
   const dialog = openDialog('Signed in', [
-    facts([['Identity', isolated(who)], ['Groups', groups?.join(', ')], ['Expires', expires && timestamp(expires)]]),
+    detailList([['Identity', isolated(who)], ['Groups', groups?.join(', ')], ['Expires', expires && timestamp(expires)]]),
     warning && notice('warn', 'You have no teams.', h('p', {}, warning)),
-    session.caller && rights(session.caller),
+    session.caller && permissionsSection(session.caller),
     button('Use another token', () => {
       dialog.close();
       signIn();
@@ -47,7 +47,7 @@ function showIdentity() {
 }
 
 /** @param {Caller} caller */
-function rights({ mode, grants }) {
+function permissionsSection({ mode, grants }) {
   return h('section', { class: 'stack tight' },
     h('h3', {}, session.namespace ? `Your rights in ${session.namespace}` : 'Your rights on the whole store'),
     grants.map(({ may, keys }) => h('p', { class: 'row' }, may.map((right) => badge(right, 'accent')), 'on',

@@ -1,6 +1,6 @@
 // The feed of changes across namespaces, with filters and Revert.
 import { fill, h } from '../lib/dom.js';
-import { count, inline, shortName } from '../lib/format.js';
+import { count, formatInline, shortName } from '../lib/format.js';
 import { get } from '../lib/http.js';
 import { listNamespaces } from '../lib/namespaces.js';
 import { may } from '../lib/rights.js';
@@ -16,8 +16,8 @@ import { revertButton } from './revert.js';
 /**
  * @typedef {{before?: string, after?: string}} Sides
  * @typedef {Sides & {key: string, change: string, sensitive?: boolean, fields?: (Sides & {path: string})[], changedFields?: number}} KeyChange
- * @typedef {{kinds: string[], text: string, channel?: string, prefix?: string}} Happening
- * @typedef {{revision: number, namespace?: string, time: string, by?: string, reason?: string, changed: number, changes: KeyChange[], event?: Happening}} Activity
+ * @typedef {{kinds: string[], text: string, channel?: string, prefix?: string}} ActivityEvent
+ * @typedef {{revision: number, namespace?: string, time: string, by?: string, reason?: string, changed: number, changes: KeyChange[], event?: ActivityEvent}} Activity
  */
 
 const PAGE_SIZE = 30;
@@ -98,10 +98,10 @@ function row({ revision, namespace = '', time, by, reason, changed, changes, eve
   const revertible = caller && changed > 0 && changes.every(({ key }) => may(caller, 'write', key) || may(caller, 'rollback', key));
   const toDiff = (/** @type {Node | string} */ label) => (caller && !event && may(caller, 'read', '') ? h('a', { href: diff }, label) : label);
   // Most rollout steps have no author, because the leader takes them.
-  const unsigned = event?.channel && !by && !event.kinds.includes('policy');
-  return h('li', {}, unsigned ? h('span', { class: 'avatar unsigned' }, icon('rocket')) : avatar(by),
+  const hasNoAuthor = event?.channel && !by && !event.kinds.includes('policy');
+  return h('li', {}, hasNoAuthor ? h('span', { class: 'avatar unsigned' }, icon('rocket')) : avatar(by),
     h('div', { class: 'feed-body' },
-      h('p', { class: 'feed-title' }, h('strong', {}, unsigned ? 'Rollout' : author(by)), namespace && [' in ', h('a', { href: link('keys', namespace) }, namespace)],
+      h('p', { class: 'feed-title' }, h('strong', {}, hasNoAuthor ? 'Rollout' : author(by)), namespace && [' in ', h('a', { href: link('keys', namespace) }, namespace)],
         reason && h('span', { class: 'feed-message' }, isolated(reason))),
       event && eventLine(namespace, event),
       changes.slice(0, KEYS_SHOWN).map((change) => changeLine(namespace, change)),
@@ -111,7 +111,7 @@ function row({ revision, namespace = '', time, by, reason, changed, changes, eve
       revertible && revertButton(namespace, revision, 'quiet')));
 }
 
-/** @param {string} namespace @param {Happening} event */
+/** @param {string} namespace @param {ActivityEvent} event */
 function eventLine(namespace, { kinds, text, channel, prefix = '' }) {
   const page = channel ? link('rollouts', namespace, folderOf(prefix), { channel }) : link(kinds.includes('schema') ? 'schemas' : 'access', namespace, folderOf(prefix));
   return h('p', { class: 'feed-change' }, kinds.map((kind) => badge(kind, TONES[kind])), h('a', { href: namespace ? page : '#/access' }, isolated(text)));
@@ -129,6 +129,6 @@ function changeLine(namespace, { key, change, sensitive, fields = [], changedFie
 
 /** Shows "before → after", or the only side that exists. @param {Sides} sides */
 function arrow({ before, after }) {
-  const [from, to] = [before, after].map((text) => (text === undefined ? text : inline(text)));
+  const [from, to] = [before, after].map((text) => (text === undefined ? text : formatInline(text)));
   return (from ?? to) && h('span', {}, from && h('del', {}, isolated(from)), from && to && ' → ', to && h('ins', {}, isolated(to)));
 }

@@ -2,22 +2,22 @@
 import { h } from '../lib/dom.js';
 import { count } from '../lib/format.js';
 import { ownLayer } from '../lib/layers.js';
-import { namesOf, nearest, outline } from '../lib/outline.js';
+import { namesOf, nearestSpan, outline } from '../lib/outline.js';
 import { link } from '../lib/route.js';
 import { toEditor } from '../lib/value.js';
-import { hang } from '../ui/code.js';
+import { setHangingIndent } from '../ui/code.js';
 import { author, isolated } from '../ui/parts.js';
 import { highlight } from '../ui/syntax.js';
 /** @import {Stack} from '../lib/layers.js' */
 /** @import {Syntax} from '../lib/outline.js' */
-/** @import {Recipe, Source} from '../lib/render.js' */
+/** @import {RenderRequest, Source} from '../lib/render.js' */
 
 const MAX_LINES = 2000;
 const MAX_LINE = 2000;
 const MAX_UNPLACED = 100;
 
 /** Indents one-line JSON, with each object member on its own line. Values aren't reformatted. @param {string} json */
-function indented(json) {
+function indentJSON(json) {
   let depth = 0;
   let lists = 0;
   return json.replace(/"[^"\\]*(?:\\.[^"\\]*)*"|\{\}|[{}[\],:]/g, (token) => {
@@ -30,23 +30,23 @@ function indented(json) {
   });
 }
 
-/** Draws a document with its sources. Deleted fields, and fields that can't be located, are listed below it. @param {string} document @param {Source[]} sources @param {Recipe} recipe @param {{stacks: Stack[]}} place */
-export function annotated(document, sources, { namespace, layers, keys, format = '' }, { stacks }) {
+/** Draws a document with its sources. Deleted fields, and fields that can't be located, are listed below it. @param {string} document @param {Source[]} sources @param {RenderRequest} recipe @param {{stacks: Stack[]}} place */
+export function annotatedDocument(document, sources, { namespace, layers, keys, format = '' }, { stacks }) {
   const syntax = /** @type {Syntax} */ (format.includes('env') ? 'dotenv' : format);
-  const text = toEditor(format === 'json' && keys.length === 0 ? indented(document) : document).replace(/\n$/, '');
-  const places = format ? outline(text, syntax) : new Map();
+  const text = toEditor(format === 'json' && keys.length === 0 ? indentJSON(document) : document).replace(/\n$/, '');
+  const spans = format ? outline(text, syntax) : new Map();
   const nested = !['dotenv', 'properties'].includes(syntax);
   const layerOf = (/** @type {Source} */ { key }) => layers.findLast((layer) => key.startsWith(layer));
   const hueOf = (/** @type {Source} */ source) => `hue-${stacks.findIndex((stack) => ownLayer(stack) === layerOf(source))}`;
   /** @param {Source} source */
-  const credit = (source) => h('span', { class: 'source' },
+  const sourceLabel = (source) => h('span', { class: 'source' },
     h('a', { class: `layer ${hueOf(source)}`, href: link('keys', namespace, source.key), title: `Revision ${source.revision}` }, isolated(source.key)),
     source.by && h('span', {}, 'by ', author(source.by)));
 
   /** @type {Source[]} */
   const unplaced = [];
   const located = sources.flatMap((source) => {
-    const at = source.deleted ? undefined : places.get(source.field) ?? (source.field && nested ? nearest(places, source.field) : undefined);
+    const at = source.deleted ? undefined : spans.get(source.field) ?? (source.field && nested ? nearestSpan(spans, source.field) : undefined);
     if (at || !source.field) return [{ source, from: at?.start ?? 0, to: at?.to ?? text.length }];
     unplaced.push(source);
     return [];
@@ -63,11 +63,11 @@ export function annotated(document, sources, { namespace, layers, keys, format =
     start += line.length + 1;
     const shown = line.length > MAX_LINE ? `${line.slice(0, MAX_LINE)}…` : line;
     return h('div', { class: owner && `${hueOf(owner)} ${layerOf(owner) === layers[0] ? 'sourced' : 'sourced overridden'}` },
-      hang(h('span', { 'class': 'text', 'data-number': i + 1 }, highlight(shown, nested ? format : 'properties')), line),
-      h('span', { class: 'sources' }, [...here.values()].map(credit)));
+      setHangingIndent(h('span', { 'class': 'text', 'data-number': i + 1 }, highlight(shown, nested ? format : 'properties')), line),
+      h('span', { class: 'sources' }, [...here.values()].map(sourceLabel)));
   });
   const remarks = unplaced.slice(0, MAX_UNPLACED).map((source) => h('li', { class: 'row' },
-    h('code', {}, isolated(nested ? namesOf(source.field).join('.') : source.field)), source.deleted ? 'is deleted by' : 'comes from', credit(source)));
+    h('code', {}, isolated(nested ? namesOf(source.field).join('.') : source.field)), source.deleted ? 'is deleted by' : 'comes from', sourceLabel(source)));
   return h('div', {}, h('div', { class: 'annotated' }, rows),
     lines.length > MAX_LINES && h('p', { class: 'padded muted' }, `Download the document to see its ${count(lines.length - MAX_LINES, 'other line')}.`),
     remarks.length > 0 && h('ul', { class: 'unplaced small muted' }, remarks, unplaced.length > MAX_UNPLACED && h('li', {}, count(unplaced.length - MAX_UNPLACED, 'more field'))));

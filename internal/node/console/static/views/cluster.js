@@ -6,7 +6,7 @@ import { diagnose } from '../lib/health.js';
 import { connection, get } from '../lib/http.js';
 import { may } from '../lib/rights.js';
 import { session } from '../lib/session.js';
-import { badge, command, facts, isolated, linkButton, loading, meter, notice } from '../ui/parts.js';
+import { badge, command, detailList, isolated, linkButton, loading, meter, notice } from '../ui/parts.js';
 import { signInPrompt } from '../ui/signin.js';
 /** @import {Cluster, Finding, Member} from '../lib/health.js' */
 /** @import {StoreContext} from './pages.js' */
@@ -39,23 +39,23 @@ export function clusterView({ caller, signal }) {
 /** Returns the cluster without a leader, and with only the members' names and roles. @param {Cluster} cluster @returns {Cluster} */
 const withoutReports = (cluster) => ({ ...cluster, leader: '', members: cluster.members.map(({ name, role }) => ({ name, role })) });
 
-/** @param {Cluster} cluster @param {boolean} answers @returns {Finding[]} */
-function findingsOf(cluster, answers) {
-  if (!answers) return [{ tone: 'danger', title: 'The health is unknown', advice: `${cluster.name} doesn't answer. Open the console of another member.`, command: 'conclave status' }];
+/** @param {Cluster} cluster @param {boolean} nodeResponds @returns {Finding[]} */
+function findingsOf(cluster, nodeResponds) {
+  if (!nodeResponds) return [{ tone: 'danger', title: 'The health is unknown', advice: `${cluster.name} doesn't answer. Open the console of another member.`, command: 'conclave status' }];
   const findings = diagnose(cluster);
-  const doubtful = findings[0].tone === 'ok' && (connection.stale || !connection.hasLeader);
-  return doubtful ? [{ tone: 'warn', title: `${cluster.name} can't confirm its data with the leader`, advice: 'Check the network between the members.' }] : findings;
+  const unconfirmed = findings[0].tone === 'ok' && (connection.stale || !connection.hasLeader);
+  return unconfirmed ? [{ tone: 'warn', title: `${cluster.name} can't confirm its data with the leader`, advice: 'Check the network between the members.' }] : findings;
 }
 
-/** @param {Cluster} cluster @param {Usage | undefined} usage @param {boolean} answers */
-function overview(cluster, usage, answers) {
+/** @param {Cluster} cluster @param {Usage | undefined} usage @param {boolean} nodeResponds */
+function overview(cluster, usage, nodeResponds) {
   return h('div', { class: 'stack' },
     h('div', { class: 'row spread intro' },
       h('div', { class: 'stack tight' }, h('h1', {}, 'Cluster'), h('p', { class: 'muted' }, 'As seen by member ', isolated(cluster.name), '.')),
       linkButton('See this state in the tour', `#/tour/${chapterOf(cluster)}`)),
-    h('div', { class: 'stack tight' }, findingsOf(cluster, answers).map((finding) =>
+    h('div', { class: 'stack tight' }, findingsOf(cluster, nodeResponds).map((finding) =>
       notice(finding.tone, finding.title, h('p', {}, finding.advice), finding.command && command(finding.command)))),
-    answers && h('div', { class: 'card padded figures' }, facts([
+    nodeResponds && h('div', { class: 'card padded figures' }, detailList([
       ['Leader', cluster.leader || 'none'], ['Term', cluster.term], ['Revision', cluster.revision], ['Commit index', cluster.commitIndex],
       ['Cluster ID', h('code', {}, cluster.clusterID)],
     ])),
@@ -88,7 +88,7 @@ function memberCard(member, { leader }) {
   const [state, tone] = memberState(member, leader);
   return h('section', { 'class': `card padded stack member ${tone}`, 'aria-label': member.name },
     h('div', { class: 'row spread' }, h('div', { class: 'named' }, h('span', { class: 'seat' }), h('h3', {}, isolated(member.name))), badge(state, tone)),
-    facts([['Role', member.role], ['Applied index', member.appliedIndex], ['Version', member.version]]),
+    detailList([['Role', member.role], ['Applied index', member.appliedIndex], ['Version', member.version]]),
     member.memoryBytes !== undefined && meter('Memory', member.memoryBytes, member.memoryLimitBytes),
     member.diskBytes !== undefined && meter('Disk', member.diskBytes, member.diskLimitBytes));
 }

@@ -7,7 +7,7 @@ import { isPrefix, link } from '../lib/route.js';
 import { valueAt } from '../lib/store.js';
 import { changeCard } from '../ui/change.js';
 import { pagedList } from '../ui/list.js';
-import { live } from '../ui/live.js';
+import { liveView } from '../ui/live.js';
 import { emptyState, field, isolated, noAccess, problemNotice } from '../ui/parts.js';
 /** @import {Entry} from '../lib/store.js' */
 /** @import {Context} from './workspace.js' */
@@ -46,7 +46,7 @@ async function revisionFor({ namespace, signal }, text) {
 export function changesBetween(context, from, to) {
   const { namespace, path, signal } = context;
   if (!isPrefix(path)) {
-    return live(signal, () => Promise.all([from, to].map((revision) => valueAt(namespace, path, revision, false))),
+    return liveView(signal, () => Promise.all([from, to].map((revision) => valueAt(namespace, path, revision, false))),
       ([before, after]) => changeCard({ key: path, before, after }));
   }
   return changeList(context, { prefix: path, from, to });

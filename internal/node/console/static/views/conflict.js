@@ -10,7 +10,7 @@ import { button, isolated, notice } from '../ui/parts.js';
 /** @param {Draft} mine @param {Entry | null} theirs @param {(draft: Draft) => void} resolve @param {() => void} discard */
 export function conflictPanel(mine, theirs, resolve, discard) {
   const { key, base } = mine;
-  const both = merged(mine, theirs);
+  const both = mergeDraft(mine, theirs);
   const source = theirs && h('span', { class: 'muted small' }, ` · revision ${theirs.revision}`, theirs.by && [' by ', isolated(theirs.by)]);
   return h('section', { 'class': 'stack', 'aria-label': 'Conflict' },
     notice('warn', `Someone else ${theirs ? 'wrote' : 'deleted'} this key first`,
@@ -27,7 +27,7 @@ export function conflictPanel(mine, theirs, resolve, discard) {
 }
 
 /** Returns a draft with both changes, or undefined if they can't be merged. @param {Draft} mine @param {Entry | null} theirs @returns {Draft | undefined} */
-function merged(mine, theirs) {
+function mergeDraft(mine, theirs) {
   const { base } = mine;
   if (!base || !theirs || !isText(theirs) || theirs.type !== base.type) return undefined;
   const text = merge(base.text ?? '', mine.text, theirs.text ?? '');

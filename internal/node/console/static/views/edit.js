@@ -1,25 +1,25 @@
 // Edits a key, or creates one if the path is a prefix. The edit goes to the change tray, conditional on the revision that the user saw.
 import { fill, h, refill } from '../lib/dom.js';
 import { drafts, setDraft } from '../lib/drafts.js';
-import { childOf, keepFresh, on, sleep } from '../lib/events.js';
+import { childController, keepFresh, on, sleep } from '../lib/events.js';
 import { Problem, connection } from '../lib/http.js';
-import { lineAt, namesOf, nearest, outline, syntaxOf } from '../lib/outline.js';
+import { lineAt, namesOf, nearestSpan, outline, syntaxOf } from '../lib/outline.js';
 import { checkItems } from '../lib/publish.js';
 import { may, scopes } from '../lib/rights.js';
 import { isPrefix, link } from '../lib/route.js';
 import { isSensitive } from '../lib/sensitive.js';
 import { session } from '../lib/session.js';
-import { peekKey, readKey, revealed } from '../lib/store.js';
-import { reread, stage, staged, unstage } from '../lib/tray.js';
-import { fromEditor, isText, sameEntry, sameValue, toEditor, traitsOf, typeFor } from '../lib/value.js';
+import { peekKey, readKey, revealEntry } from '../lib/store.js';
+import { restoreContents, stage, staged, unstage } from '../lib/tray.js';
+import { encodingLabels, fromEditor, isText, sameEntry, sameValue, toEditor, typeFor } from '../lib/value.js';
 import { openDialog } from '../ui/dialog.js';
 import { CodeEditor } from '../ui/editor.js';
-import { live } from '../ui/live.js';
+import { liveView } from '../ui/live.js';
 import { ownerNotice, ownerOf } from '../ui/owner.js';
 import { button, emptyState, field, isolated, noAccess, notice, toast } from '../ui/parts.js';
 import { openTray } from '../ui/tray.js';
 import { conflictPanel } from './conflict.js';
-import { Surroundings, promotedField } from './surroundings.js';
+import { EditorSidebar, promotedField } from './editor-sidebar.js';
 import { valueCard } from './value.js';
 /** @import {Draft} from '../lib/drafts.js' */
 /** @import {Entry} from '../lib/store.js' */
@@ -51,7 +51,7 @@ export function editView(context) {
   /** Opens the editor. For a sensitive value, it asks first. @param {Entry | null} base @param {Value | null} value @param {string} [key] */
   function open(base, value, key = path) {
     if (!value?.hidden && !(value?.text && isSensitive(namespace, key))) return draw(base, value, key);
-    const reveal = () => revealed(namespace, key, base)
+    const reveal = () => revealEntry(namespace, key, base)
       .then((entry) => fill(holder, draw(entry, value?.hidden ? entry : value, key)), (error) => toast(Problem.from(error).message));
     /** @type {HTMLElement} */
     const holder = h('div', {}, emptyState('lock', 'This value is sensitive', 'The editor shows it in full.', button('Reveal and edit', reveal, 'primary')));
@@ -61,13 +61,13 @@ export function editView(context) {
   if (isPrefix(path) ? scopes(caller, 'write', path).length === 0 : !may(caller, 'write', path)) return noAccess('write');
   async function load() {
     const item = staged(namespace, path);
-    if (item) await reread(item);
+    if (item) await restoreContents(item);
     if (item?.value) return { base: item.base, value: item.value };
     const base = isPrefix(path) || !may(caller, 'read', path) ? null : await peekKey(namespace, path);
     return { base, value: base };
   }
-  const opening = childOf(signal);
-  return live(opening.signal, load, ({ base, value }) => {
+  const opening = childController(signal);
+  return liveView(opening.signal, load, ({ base, value }) => {
     opening.abort(); // Later changes must not replace the editor.
     return open(base, value);
   });
@@ -81,16 +81,16 @@ class Editor {
   ], () => this.changed());
   conflict = h('div', { tabindex: -1 });
   owner = h('div');
-  unstored = h('p', { class: 'small muted', hidden: true }, 'A reload of this tab would lose this edit.');
+  reloadWarning = h('p', { class: 'small muted', hidden: true }, 'A reload of this tab would lose this edit.');
   checking = new AbortController();
   /** The text as it was loaded. Its BOM and line endings are restored in the draft. */
   original = '';
   /** The media type follows the key's extension until the user chooses one. */
   typeChosen = false;
   /** Whether the text has changed since the last saveDraft. */
-  unkept = false;
+  needsSave = false;
   /** Whether the last check failed in a way that calls for a retry. */
-  unchecked = false;
+  needsRecheck = false;
   /** The stored entry that the edit started from, or null for a new key. @type {Entry | null} */
   base = null;
   /** The value that the editor last added to the tray. @type {(Value & {key: string}) | undefined} */
@@ -102,33 +102,33 @@ class Editor {
   constructor(context, draft) {
     const { namespace, path, signal } = this.context = context;
     this.address = link('edit', namespace, path);
-    this.surroundings = new Surroundings(context);
-    this.fields = h('form', { class: 'row fields', oninput: (event) => this.retitled(event), onsubmit: (event) => event.preventDefault() },
+    this.sidebar = new EditorSidebar(context);
+    this.fields = h('form', { class: 'row fields', oninput: (event) => this.keyOrTypeChanged(event), onsubmit: (event) => event.preventDefault() },
       isPrefix(path) && field('Key', this.key), field('Media type', this.type),
       h('datalist', { id: 'media-types' }, MEDIA_TYPES.map((value) => h('option', { value }))));
     this.element = h('div', { class: 'editing' },
-      h('div', { class: 'stack' }, this.owner, this.conflict, promotedField(context), isPrefix(path) && this.fields, this.code.element, this.unstored),
-      h('aside', { 'class': 'stack', 'aria-label': 'About this key' }, !isPrefix(path) && this.fields, this.surroundings.element,
+      h('div', { class: 'stack' }, this.owner, this.conflict, promotedField(context), isPrefix(path) && this.fields, this.code.element, this.reloadWarning),
+      h('aside', { 'class': 'stack', 'aria-label': 'About this key' }, !isPrefix(path) && this.fields, this.sidebar.element,
         h('p', { class: 'muted small shortcuts' }, h('kbd', {}, 'Ctrl/⌘ S'), ' adds to your changes.', h('br'), h('kbd', {}, 'Ctrl/⌘ Enter'), ' reviews them.')));
     addEventListener('keydown', (event) => this.shortcut(event), { signal });
-    addEventListener('beforeunload', () => this.unkept && this.keep(), { signal, capture: true });
-    signal.addEventListener('abort', () => this.unkept && this.keep());
+    addEventListener('beforeunload', () => this.needsSave && this.saveDraft(), { signal, capture: true });
+    signal.addEventListener('abort', () => this.needsSave && this.saveDraft());
     this.load(draft);
-    keepFresh(signal, () => this.follow().then(() => true, (error) => !Problem.from(error).retryable));
-    on('session', () => this.unchecked && !session.problem && session.hasLeader && this.changed(), signal);
-    queueMicrotask(() => this.place());
+    keepFresh(signal, () => this.syncWithStore().then(() => true, (error) => !Problem.from(error).retryable));
+    on('session', () => this.needsRecheck && !session.problem && session.hasLeader && this.changed(), signal);
+    queueMicrotask(() => this.placeCursor());
   }
 
   /** Places the cursor according to the URL parameter `line`, `field` or `find`. */
-  place() {
+  placeCursor() {
     const { path, query } = this.context;
     const { code } = this;
-    const [pointer, sought, syntax] = [query.get('field'), query.get('find'), syntaxOf(path, this.type.value)];
-    const places = pointer && syntax && outline(code.text, syntax);
-    const at = places && (places.get(namesOf(pointer).join('.')) ?? nearest(places, pointer));
+    const [pointer, searchText, syntax] = [query.get('field'), query.get('find'), syntaxOf(path, this.type.value)];
+    const spans = pointer && syntax && outline(code.text, syntax);
+    const at = spans && (spans.get(namesOf(pointer).join('.')) ?? nearestSpan(spans, pointer));
     if (isPrefix(path)) return this.key.focus({ preventScroll: true });
     code.goTo(at ? lineAt(code.text, at.start) : Math.trunc(Number(query.get('line'))) || 1);
-    if (sought) code.find.open(sought);
+    if (searchText) code.find.open(searchText);
   }
 
   /** @param {Draft} draft */
@@ -136,7 +136,7 @@ class Editor {
     this.key.value = key;
     this.code.type = syntaxOf(key, this.type.value = type) ?? type;
     this.typeChosen = type !== typeFor(key);
-    this.code.traits = traitsOf(text);
+    this.code.encodingNotes = encodingLabels(text);
     this.code.load(toEditor(this.original = text));
     this.base = base;
     this.theirs = undefined;
@@ -151,7 +151,7 @@ class Editor {
   }
 
   /** @param {Event} event in the key or the media type */
-  retitled({ target }) {
+  keyOrTypeChanged({ target }) {
     this.typeChosen ||= target === this.type;
     if (!this.typeChosen) this.type.value = typeFor(this.key.value);
     if (target === this.key) this.theirs = undefined;
@@ -160,12 +160,12 @@ class Editor {
   }
 
   /** Saves and returns the draft. A draft that equals the staged or stored value is removed instead. */
-  keep() {
+  saveDraft() {
     const { draft, context: { namespace, path } } = this;
-    const known = staged(namespace, draft.key)?.value ?? draft.base;
-    const dirty = known ? !sameValue(draft, known) : draft.text !== '' || draft.key !== path;
-    this.unstored.hidden = setDraft(this.address, dirty ? draft : undefined) || !dirty;
-    this.unkept = false;
+    const baseline = staged(namespace, draft.key)?.value ?? draft.base;
+    const dirty = baseline ? !sameValue(draft, baseline) : draft.text !== '' || draft.key !== path;
+    this.reloadWarning.hidden = setDraft(this.address, dirty ? draft : undefined) || !dirty;
+    this.needsSave = false;
     refill(this.conflict, this.theirs !== undefined && conflictPanel(draft, this.theirs, (resolved) => this.resolve(resolved), () => this.cancel()));
     return draft;
   }
@@ -173,17 +173,17 @@ class Editor {
   /** Saves the draft, and checks it once typing pauses. */
   async changed() {
     this.checking.abort();
-    const { signal } = this.checking = childOf(this.context.signal);
-    this.unkept = true;
-    this.unchecked = false;
-    if (this.code.text.length <= MAX_EAGER_LENGTH) this.keep();
-    this.code.pending();
+    const { signal } = this.checking = childController(this.context.signal);
+    this.needsSave = true;
+    this.needsRecheck = false;
+    if (this.code.text.length <= MAX_EAGER_LENGTH) this.saveDraft();
+    this.code.markCheckPending();
     await sleep(CHECK_DELAY_MS);
     if (signal.aborted) return;
-    const draft = this.unkept ? this.keep() : this.draft;
+    const draft = this.needsSave ? this.saveDraft() : this.draft;
     if (isPrefix(draft.key) || (!draft.base && !draft.text && draft.key === this.context.path)) this.code.report([]);
     else await this.check(draft, signal);
-    if (!signal.aborted) this.surroundings.show(draft.key);
+    if (!signal.aborted) this.sidebar.show(draft.key);
   }
 
   /** Asks the node what publishing the draft would do. @param {Draft} draft @param {AbortSignal} signal */
@@ -192,7 +192,7 @@ class Editor {
     if (signal.aborted) return;
     if (result instanceof Problem) {
       const refused = [400, 403, 413].includes(result.status);
-      this.unchecked = result.retryable || result.status === 401;
+      this.needsRecheck = result.retryable || result.status === 401;
       return this.code.report([{ tone: refused ? 'danger' : 'warn', title: refused ? result.title : 'Not checked', message: isolated(result.message) }]);
     }
     const { findings = [], more } = result;
@@ -205,7 +205,7 @@ class Editor {
     if (more) shown.push({ tone: 'warn', title: 'There are more findings', message: 'Correct these to see them.' });
     const unchanged = sameValue({ type, text }, base);
     this.code.report(shown, !unchanged && !connection.stale && (owner ? notice('warn', 'Valid, but the ConfigSet will revert it.') : notice('ok', 'Ready to publish: the node found no problem.')));
-    if (findings.some(({ kind }) => kind === 'conflict')) await this.follow().catch(() => {}); // The finding already reports the conflict.
+    if (findings.some(({ kind }) => kind === 'conflict')) await this.syncWithStore().catch(() => {}); // The finding already reports the conflict.
   }
 
   /** @param {string} [owner] */
@@ -216,7 +216,7 @@ class Editor {
   }
 
   /** Rereads the key. If it has changed, the editor adopts the new entry or shows a conflict. */
-  async follow() {
+  async syncWithStore() {
     const { namespace, caller, signal } = this.context;
     const key = this.key.value;
     if (isMalformed(key) || !may(caller, 'read', key)) return;
@@ -237,7 +237,7 @@ class Editor {
       toast(`The editor now shows revision ${revision}`);
     } else {
       this.theirs = theirs;
-      this.keep();
+      this.saveDraft();
     }
   }
 
@@ -260,7 +260,7 @@ class Editor {
   /** Puts the draft into the tray, and returns whether it is there. @param {boolean} [quietly] */
   add(quietly) {
     const { namespace } = this.context;
-    const { key, base, ...value } = this.keep();
+    const { key, base, ...value } = this.saveDraft();
     this.key.setCustomValidity(isMalformed(key) ? 'A segment can\'t be empty, "." or "..". Use a key such as db/url.' : '');
     if (!this.fields.reportValidity()) return false;
     if (this.theirs !== undefined) {
@@ -274,10 +274,10 @@ class Editor {
       return false;
     }
     this.added = { key, ...value };
-    this.keep();
-    const there = Boolean(staged(namespace, key));
-    if (!there || !quietly) toast(there ? 'Added to your changes' : 'The value is unchanged');
-    return there;
+    this.saveDraft();
+    const isStaged = Boolean(staged(namespace, key));
+    if (!isStaged || !quietly) toast(isStaged ? 'Added to your changes' : 'The value is unchanged');
+    return isStaged;
   }
 
   review() {
@@ -301,11 +301,11 @@ class Editor {
   cancel() {
     const run = () => {
       this.checking.abort();
-      this.unkept = false;
+      this.needsSave = false;
       setDraft(this.address);
       this.leave();
     };
-    this.keep();
+    this.saveDraft();
     if (drafts.has(this.address)) openDialog('Discard your edit?', h('p', {}, 'The stored value stays as it is.'), { label: 'Discard', danger: true, run });
     else run();
   }

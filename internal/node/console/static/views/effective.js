@@ -1,14 +1,14 @@
 // Shows the document that an environment's readers get, the key that set each field, and the commands that fetch it.
-import { served } from '../lib/channels.js';
+import { servedReleases } from '../lib/channels.js';
 import { token } from '../lib/credential.js';
 import { h, refill } from '../lib/dom.js';
-import { childOf } from '../lib/events.js';
-import { follow } from '../lib/follow.js';
+import { childController } from '../lib/events.js';
+import { watchChanges } from '../lib/follow.js';
 import { count, size } from '../lib/format.js';
 import { Problem, get } from '../lib/http.js';
-import { discover, ownLayer, rootOf, stacksOf } from '../lib/layers.js';
+import { discoverEnvironments, ownLayer, rootOf, stacksOf } from '../lib/layers.js';
 import { syntaxOf } from '../lib/outline.js';
-import { holds } from '../lib/releases.js';
+import { containsPath } from '../lib/releases.js';
 import { commandsFor, readDocument, readSources, relevantWarnings } from '../lib/render.js';
 import { scopes } from '../lib/rights.js';
 import { folderOf, isPrefix } from '../lib/route.js';
@@ -17,15 +17,15 @@ import { layersInUse, usedChannels } from '../lib/usage.js';
 import { base64Of, sameValue, valueFrom } from '../lib/value.js';
 import { copyButtons, copyText } from '../ui/copy.js';
 import { icon } from '../ui/icons.js';
-import { live } from '../ui/live.js';
-import { concealed } from '../ui/mask.js';
+import { liveView } from '../ui/live.js';
+import { revealOnClick } from '../ui/mask.js';
 import { button, emptyState, field, isolated, notice, problemNotice } from '../ui/parts.js';
-import { annotated } from './annotated.js';
+import { annotatedDocument } from './annotated.js';
 import { layerName, layersButton, layersLink } from './layers.js';
 import { runningCard } from './running.js';
 /** @import {Channel} from '../lib/channels.js' */
 /** @import {Stack} from '../lib/layers.js' */
-/** @import {Recipe} from '../lib/render.js' */
+/** @import {RenderRequest} from '../lib/render.js' */
 /** @import {Entry} from '../lib/store.js' */
 /** @import {UsedChannel} from '../lib/usage.js' */
 /** @import {Context} from './workspace.js' */
@@ -43,9 +43,9 @@ const MAX_EXPLAINED_BYTES = 128 * 1024;
 export function effectiveView(context) {
   const { namespace, path, query, signal } = context;
   const root = rootOf(path);
-  const opening = childOf(signal);
+  const opening = childController(signal);
   async function load() {
-    const found = query.has('env') ? stacksOf(query) : (await discover(context, root)).stacks;
+    const found = query.has('env') ? stacksOf(query) : (await discoverEnvironments(context, root)).stacks;
     const stacks = found.length > 0 ? found : [[scopes(context.caller, 'read', folderOf(path)).find(isPrefix) ?? folderOf(path)]];
     const layers = stacks.find((stack) => ownLayer(stack) === query.get('of')) ?? stacks.find((stack) => path.startsWith(ownLayer(stack))) ?? stacks[stacks.length - 1];
     const names = await Promise.all(layers.map(async (prefix) =>
@@ -53,7 +53,7 @@ export function effectiveView(context) {
     const emptyLayers = layers.filter((_, i) => names[i].length === 0);
     return { stacks, layers, emptyLayers, names: [...new Set(names.flat())].sort() };
   }
-  return live(opening.signal, load, ({ stacks, layers, ...contents }) => {
+  return liveView(opening.signal, load, ({ stacks, layers, ...contents }) => {
     opening.abort();
     return page(context, root, stacks, layers, contents);
   });
@@ -96,23 +96,23 @@ function page(context, root, stacks, layers, { names, emptyLayers }) {
   // The sensitive prefixes are known here, because the layers have been listed.
   const secret = layers.some((layer) => (keys.length > 0 ? keys.some((key) => isSensitive(namespace, layer + key)) : touchesSensitive(namespace, layer)));
   const covering = async () => (await usedChannels({ ...context, path: layers[0] }))
-    .filter(({ policy }) => layers.every((layer) => holds(policy, layer)));
+    .filter(({ policy }) => layers.every((layer) => containsPath(policy, layer)));
   const channels = async () => (await covering()).filter((channel) => runsDocument(channel, recipe));
   const documents = () => h('div', { class: 'stack' },
     runningDocuments(recipe, signal, channels, secret), documentCard(recipe, signal, { root, stacks, emptyLayers, file, here: address({}) }, secret));
-  follow(signal); // The workspace's watch reports only key changes.
+  watchChanges(signal); // The workspace's watch reports only key changes.
   return [
     h('div', { class: 'row fields recipe' },
       stacks.length > 1 && switcher('Environment', stacks.map((stack) => [layerName(ownLayer(stack), root), address({ of: ownLayer(stack) }), stack === layers])),
       choices.length > 1 && field('Document', chooser),
       !opaque && switcher('Format', formats.map((name) => [name, address({ format: name }), name === format])),
       keys.some((key) => ['yaml', 'properties'].includes(syntaxOf(key) ?? '')) && field('Spring profiles', profiles)),
-    secret ? h('div', { class: 'card' }, concealed('the document', documents)) : documents(),
-    live(signal, async () => channelsToOffer(await covering(), recipe, root), (found) => commandsCard({ ...recipe, channel: found[0] }, file, found)),
+    secret ? h('div', { class: 'card' }, revealOnClick('the document', documents)) : documents(),
+    liveView(signal, async () => channelsToOffer(await covering(), recipe, root), (found) => commandsCard({ ...recipe, channel: found[0] }, file, found)),
   ];
 }
 
-/** Reports whether a channel's readers merge a document from the same layers. @param {UsedChannel} channel @param {Recipe} recipe */
+/** Reports whether a channel's readers merge a document from the same layers. @param {UsedChannel} channel @param {RenderRequest} recipe */
 function runsDocument({ usages }, { layers, keys }) {
   const names = keys.length > 0 ? keys : [''];
   return names.every((name) => layersInUse(usages, layers, name).length === layers.length);
@@ -120,12 +120,12 @@ function runsDocument({ usages }, { layers, keys }) {
 
 /**
  * Returns the names of the channels through which a new reader could get a document, best match first.
- * @param {UsedChannel[]} channels that hold its layers @param {Recipe} recipe @param {string} root
+ * @param {UsedChannel[]} channels that hold its layers @param {RenderRequest} recipe @param {string} root
  */
 function channelsToOffer(channels, recipe, root) {
   const running = channels.filter((channel) => runsDocument(channel, recipe));
-  const namesakes = channels.filter(({ name }) => name === layerName(ownLayer(recipe.layers), root));
-  return [...new Set([...running, ...namesakes, ...channels])].map(({ name }) => name);
+  const sameName = channels.filter(({ name }) => name === layerName(ownLayer(recipe.layers), root));
+  return [...new Set([...running, ...sameName, ...channels])].map(({ name }) => name);
 }
 
 /** @param {string} name */
@@ -146,30 +146,30 @@ function goTo(address, id) {
   location.assign(address);
 }
 
-/** Shows a diff for each served release whose document differs from the stored one. @param {Recipe} recipe @param {AbortSignal} signal @param {() => Promise<Channel[]>} channels @param {boolean} revealed */
+/** Shows a diff for each served release whose document differs from the stored one. @param {RenderRequest} recipe @param {AbortSignal} signal @param {() => Promise<Channel[]>} channels @param {boolean} revealed */
 function runningDocuments(recipe, signal, channels, revealed) {
   let secret = false;
   /** Renders the document. Returns undefined if it can't be rendered. @param {string} [release] */
   const read = (release) => readDocument({ ...recipe, release }).then(({ bytes, type, sensitive }) => {
     secret ||= sensitive && !revealed;
     return { type, ...valueFrom(bytes) };
-  }, (error) => void refused(error));
+  }, (error) => void documentProblem(error));
   async function load() {
-    const releases = (await channels()).flatMap((channel) => served(channel).map((release) => ({ channel, release })));
+    const releases = (await channels()).flatMap((channel) => servedReleases(channel).map((release) => ({ channel, release })));
     const after = releases.length > 0 ? await read() : undefined;
     return Promise.all(releases.map(async (one) => ({ ...one, before: await read(one.release), after })));
   }
-  const element = live(signal, load, (found) => found.map(({ channel, release, before, after }) =>
+  const element = liveView(signal, load, (found) => found.map(({ channel, release, before, after }) =>
     !sameValue(before, after) && runningCard(recipe.namespace, channel, release, { key: '', before, after }, secret)));
   element.classList.add('optional');
   return element;
 }
 
-/** @param {Recipe} recipe @param {AbortSignal} signal @param {{root: string, stacks: Stack[], emptyLayers: string[], file: string, here: string}} place @param {boolean} revealed */
+/** @param {RenderRequest} recipe @param {AbortSignal} signal @param {{root: string, stacks: Stack[], emptyLayers: string[], file: string, here: string}} place @param {boolean} revealed */
 function documentCard(recipe, signal, place, revealed) {
   let bytes = new Uint8Array();
   /** @type {Problem | undefined} */
-  let refusal;
+  let renderProblem;
   async function load() {
     try {
       const { revision, ...rendered } = await readDocument(recipe);
@@ -177,25 +177,25 @@ function documentCard(recipe, signal, place, revealed) {
       // A single file is served as stored even if it can't be parsed.
       const sources = rendered.bytes.length > MAX_EXPLAINED_BYTES
         ? `The document exceeds ${size(MAX_EXPLAINED_BYTES)}. Choose a file or a narrower folder, or add --explain to the first command below.`
-        : await readSources(recipe, revision).catch((error) => refused(error).message);
+        : await readSources(recipe, revision).catch((error) => documentProblem(error).message);
       const warnings = await relevantWarnings(recipe, rendered, place.emptyLayers);
       ({ bytes } = rendered);
       const text = fits ? new TextDecoder('utf-8', { ignoreBOM: true }).decode(bytes) : undefined;
       return { ...rendered, bytes: undefined, text, sources, warnings };
     } catch (error) {
-      return (refusal = refused(error)).message;
+      return (renderProblem = documentProblem(error)).message;
     }
   }
-  return live(signal, load, (loaded) => {
-    if (typeof loaded === 'string') return refusal && problemNotice(refusal);
+  return liveView(signal, load, (loaded) => {
+    if (typeof loaded === 'string') return renderProblem && problemNotice(renderProblem);
     const { text, type, sources, warnings, sensitive, keyCounts } = loaded;
     if (/^[0,]+$/.test(keyCounts)) return emptyState('layers', 'These layers have no keys', 'Choose other layers, or create a key.');
     const readable = text !== undefined && !/[\0\uFFFD]/.test(text);
-    const known = typeof sources === 'string' ? [] : sources;
+    const knownSources = typeof sources === 'string' ? [] : sources;
     function body() {
       if (text === undefined) return emptyState('download', 'This document is too large to show', 'Download it, or choose a file or a narrower folder.');
-      if (readable) return annotated(text, known, recipe, place);
-      return emptyState('download', 'This document is not UTF-8 text', known.length === 1 ? `Readers get the bytes of ${known[0].key}.` : 'Download it.');
+      if (readable) return annotatedDocument(text, knownSources, recipe, place);
+      return emptyState('download', 'This document is not UTF-8 text', knownSources.length === 1 ? `Readers get the bytes of ${knownSources[0].key}.` : 'Download it.');
     }
     return [
       typeof sources === 'string' && notice('warn', 'Sources are not shown', h('p', {}, sources)),
@@ -206,19 +206,19 @@ function documentCard(recipe, signal, place, revealed) {
             h('span', { class: `layer hue-${place.stacks.findIndex((stack) => ownLayer(stack) === layer)}` }, isolated(layerName(layer, place.root)))]),
           h('span', {}, Array.isArray(sources) && readable && `· ${count(sources.filter(({ deleted }) => !deleted).length, 'field')} `, `· ${size(bytes.length)}`)),
           copyButtons({ key: place.file, type, ...(readable ? { text } : { base64: base64Of(bytes) }) })),
-        sensitive && !revealed ? concealed('the document', body) : body()),
+        sensitive && !revealed ? revealOnClick('the document', body) : body()),
     ];
   });
 }
 
 /** Returns the Problem if the document itself caused the error, and rethrows any other error. @param {unknown} error */
-function refused(error) {
+function documentProblem(error) {
   const problem = Problem.from(error);
   if (![400, 404, 409, 413].includes(problem.status)) throw problem;
   return problem;
 }
 
-/** @param {Recipe} recipe @param {string} file @param {string[]} channels that cover its layers */
+/** @param {RenderRequest} recipe @param {string} file @param {string[]} channels that cover its layers */
 function commandsCard(recipe, file, [channel, ...others]) {
   const endpoint = new URL('..', location.href).href.replace(/\/$/, '');
   return h('section', { 'class': 'card padded stack', 'aria-label': 'Commands' }, h('h2', {}, 'Deliver it'),

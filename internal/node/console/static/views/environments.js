@@ -1,17 +1,17 @@
 // Shows the keys of several layers side by side.
 import { fill, h, refill } from '../lib/dom.js';
-import { childOf, keepFresh, on } from '../lib/events.js';
+import { childController, keepFresh, on } from '../lib/events.js';
 import { compareFields, hasFields, mergeWarnings } from '../lib/fields.js';
-import { follow } from '../lib/follow.js';
+import { watchChanges } from '../lib/follow.js';
 import { count } from '../lib/format.js';
-import { discover, ownLayer, readRows, rootOf, stacksOf, withAbsent, withEnvironments } from '../lib/layers.js';
+import { discoverEnvironments, ownLayer, readRows, rootOf, stacksOf, withAbsent, withEnvironments } from '../lib/layers.js';
 import { link } from '../lib/route.js';
 import { isSensitive } from '../lib/sensitive.js';
 import { readServed, runningIn, servedNames } from '../lib/served.js';
-import { revealed } from '../lib/store.js';
+import { revealEntry } from '../lib/store.js';
 import { setVisitState, visitState } from '../lib/visit.js';
 import { icon } from '../ui/icons.js';
-import { attempt, live } from '../ui/live.js';
+import { liveView, runWithStatus } from '../ui/live.js';
 import { badge, button, command, emptyState, isolated, loading } from '../ui/parts.js';
 import { layerName, layersButton, layersLink } from './layers.js';
 import { Matrix } from './matrix.js';
@@ -33,14 +33,14 @@ export function environmentsView(context) {
   const root = rootOf(path);
   const show = (/** @type {Stack[]} */ stacks) => new Comparison(context, root, stacks).element;
   if (query.has('env')) return show(stacksOf(query));
-  const finding = childOf(signal);
+  const discovery = childController(signal);
   async function load() {
-    const { folders, stacks } = await discover(context, root);
+    const { folders, stacks } = await discoverEnvironments(context, root);
     return { stacks, below: stacks.length > 1 ? [] : await withEnvironments(namespace, folders) };
   }
-  return live(finding.signal, load, ({ stacks, below }) => {
+  return liveView(discovery.signal, load, ({ stacks, below }) => {
     if (stacks.length > 1) {
-      finding.abort();
+      discovery.abort();
       return show(stacks);
     }
     refill(actions, layersButton('environments', namespace, root, stacks));
@@ -97,7 +97,7 @@ class Comparison {
         h('div', { class: 'row' }, h('div', { class: 'search' }, icon('search'), filter), h('label', { class: 'row' }, differing, 'Only differences')),
         h('p', { class: 'row small muted legend' }, h('span', { class: 'differs' }, 'Differs from the environment before it'), h('span', { class: 'inherited' }, 'Inherited'))),
       this.status, this.table, this.end);
-    follow(signal); // The workspace's watch reports only key changes.
+    watchChanges(signal); // The workspace's watch reports only key changes.
     keepFresh(signal, () => this.reload());
     on('tray', () => this.draw(), signal);
   }
@@ -109,7 +109,7 @@ class Comparison {
   }
 
   reload() {
-    return this.queue = this.queue.then(() => attempt(this.status, () => this.load()));
+    return this.queue = this.queue.then(() => runWithStatus(this.status, () => this.load()));
   }
 
   async load() {
@@ -120,7 +120,7 @@ class Comparison {
     const { more } = listing;
     const rows = withAbsent(listing, servedNames(releases, layers)); // Readers may still run a deleted key.
     for (const { entries } of rows.filter(({ name }) => this.matrix.revealed.has(name))) {
-      for (const [layer, entry] of Object.entries(entries)) entries[layer] = await revealed(namespace, entry.key, entry);
+      for (const [layer, entry] of Object.entries(entries)) entries[layer] = await revealEntry(namespace, entry.key, entry);
     }
     const chosen = new Map(this.state.open);
     const small = (/** @type {Row} */ { entries }) => Object.values(entries).every(({ key, text = '' }) => text.length <= OPEN_LENGTH && !isSensitive(namespace, key));
@@ -128,8 +128,8 @@ class Comparison {
     const files = new Map();
     for (const row of rows.filter(hasFields).filter((file, i) => chosen.get(file.name) ?? (i < OPEN_FILES && small(file)))) {
       const id = JSON.stringify(row.entries);
-      const known = this.files.get(row.name);
-      files.set(row.name, known?.id === id ? known : { id, ...await this.readFile(row) });
+      const cached = this.files.get(row.name);
+      files.set(row.name, cached?.id === id ? cached : { id, ...await this.readFile(row) });
     }
     const running = new Map();
     for (const row of rows) {

@@ -1,6 +1,6 @@
 // The timeline of a key, a prefix or a namespace. New revisions appear as they commit.
 import { fill, h } from '../lib/dom.js';
-import { childOf } from '../lib/events.js';
+import { childController } from '../lib/events.js';
 import { get } from '../lib/http.js';
 import { may, scopes } from '../lib/rights.js';
 import { isPrefix, link } from '../lib/route.js';
@@ -9,8 +9,8 @@ import { setVisitState, visitState } from '../lib/visit.js';
 import { changeCard } from '../ui/change.js';
 import { icon } from '../ui/icons.js';
 import { pagedList } from '../ui/list.js';
-import { live } from '../ui/live.js';
-import { avatar, badge, button, byline, emptyState, isolated, linkButton, needs, noAccess } from '../ui/parts.js';
+import { liveView } from '../ui/live.js';
+import { avatar, badge, button, byline, emptyState, isolated, linkButton, noAccess, permissionBadge } from '../ui/parts.js';
 import { changesBetween } from './compare.js';
 import { confirmRestore, mayRestore } from './restore.js';
 import { revertButton } from './revert.js';
@@ -33,7 +33,7 @@ export function historyView(context) {
     return parts.length === 0 ? noAccess('read') : emptyState('clock', 'Choose a history', 'You may read these keys and prefixes.',
       parts.map((scope) => h('p', {}, h('a', { class: 'mono', href: link('history', namespace, scope) }, isolated(scope)))));
   }
-  fill(actions, !mayRestore(context) && needs(isPrefix(path) ? 'rollback' : 'write'), linkButton('Compare revisions', link('compare', namespace, path)));
+  fill(actions, !mayRestore(context) && permissionBadge(isPrefix(path) ? 'rollback' : 'write'), linkButton('Compare revisions', link('compare', namespace, path)));
   // If the URL has a revision, the list starts there.
   const start = Number(query.get('revision'));
   const cursorAtStart = start > 0 ? String(isPrefix(path) ? start + 1 : start) : undefined;
@@ -42,7 +42,7 @@ export function historyView(context) {
     style: 'rows timeline',
     load: (cursor) => loadPage(context, cursor ?? cursorAtStart),
     id: ({ revision, time }) => `${revision} ${time}`,
-    row: (item, life) => row({ ...context, signal: life }, item),
+    row: (item, lifetime) => row({ ...context, signal: lifetime }, item),
     empty: emptyState('clock', 'No history', 'Changes appear here as they happen. The store prunes old revisions.'),
   }))];
 }
@@ -75,11 +75,11 @@ function row(context, { revision, time, by, reason, version, changes, changed })
         h('span', { class: 'muted small keys' }, byline(by, time), reason && subject && [' · ', subject])),
       h('span', { class: 'muted small' }, `revision ${revision}`)),
     body);
-  let opened = childOf(signal);
+  let opened = childController(signal);
   details.addEventListener('toggle', () => {
     if (signal.aborted) return;
     opened.abort();
-    opened = childOf(signal);
+    opened = childController(signal);
     const others = /** @type {number[]} */ (visitState('open') ?? []).filter((other) => other !== revision);
     setVisitState('open', details.open ? [...others, revision] : others);
     const restorable = mayRestore(context) && (isPrefix(path) || !first.deleted);
@@ -99,7 +99,7 @@ function row(context, { revision, time, by, reason, version, changes, changed })
 function changesOf(context, revision) {
   const { namespace, path: key, signal } = context;
   if (isPrefix(key)) return changesBetween(context, String(revision - 1), String(revision));
-  return live(signal, () => readChange(namespace, key, revision), ([version, previous]) => {
+  return liveView(signal, () => readChange(namespace, key, revision), ([version, previous]) => {
     const after = valueOf(version);
     if (previous || after?.version === 1) return changeCard({ key, before: valueOf(previous), after });
     return [h('p', { class: 'muted' }, 'The store has pruned the earlier versions.'), after && valueCard({ ...after, key })];

@@ -1,8 +1,8 @@
 // The home page: namespaces, what needs attention, running rollouts, and the feed of changes.
 import { cluster } from '../lib/cluster.js';
 import { fill, h, refill } from '../lib/dom.js';
-import { childOf, keepFresh, on } from '../lib/events.js';
-import { follow } from '../lib/follow.js';
+import { childController, keepFresh, on } from '../lib/events.js';
+import { watchChanges } from '../lib/follow.js';
 import { diagnose } from '../lib/health.js';
 import { listNamespaces } from '../lib/namespaces.js';
 import { notice } from '../ui/parts.js';
@@ -14,7 +14,7 @@ import { runningRollouts } from './rollout-summary.js';
 /** @param {StoreContext} context */
 export function homeView(context) {
   const { caller, signal } = context;
-  follow(signal);
+  watchChanges(signal);
   return h('div', { class: 'workspace home' },
     h('div', { class: 'sidebar' }, namespaceList(caller, signal)),
     h('div', { id: 'content', class: 'stack', tabindex: -1 }, findings(signal), rollouts(signal), activityFeed(context)));
@@ -38,15 +38,15 @@ function findings(signal) {
 /** Returns the list of rollouts, which is rebuilt when the set of namespaces changes. @param {AbortSignal} signal */
 function rollouts(signal) {
   const element = h('div', { class: 'home-rollouts' });
-  let life = childOf(signal);
+  let lifetime = childController(signal);
   let shown = '';
   async function update() {
     const namespaces = (await listNamespaces(signal)).map(({ namespace }) => namespace);
     if (shown === namespaces.join()) return;
     shown = namespaces.join();
-    life.abort();
-    life = childOf(signal);
-    fill(element, runningRollouts({ namespaces, signal: life.signal }));
+    lifetime.abort();
+    lifetime = childController(signal);
+    fill(element, runningRollouts({ namespaces, signal: lifetime.signal }));
   }
   // Show no error here, because the namespace list shows the same one.
   keepFresh(signal, () => update().then(() => true, (error) => !error.retryable));

@@ -5,11 +5,11 @@ import { size } from '../lib/format.js';
 import { Problem } from '../lib/http.js';
 import { folderOf, link } from '../lib/route.js';
 import { isSensitive } from '../lib/sensitive.js';
-import { revealed } from '../lib/store.js';
+import { revealEntry } from '../lib/store.js';
 import { hasSensitiveValue, stage, staged } from '../lib/tray.js';
 import { bytesOf, endingOf, isText, toEditor, withoutEnding } from '../lib/value.js';
 import { icon } from '../ui/icons.js';
-import { concealed } from '../ui/mask.js';
+import { revealOnClick } from '../ui/mask.js';
 import { ownerOf } from '../ui/owner.js';
 import { badge, byline, toast } from '../ui/parts.js';
 import { highlight } from '../ui/syntax.js';
@@ -19,11 +19,11 @@ import { highlight } from '../ui/syntax.js';
 const PREVIEW_LENGTH = 240;
 const BEFORE_MATCH = 24;
 
-/** @typedef {{namespace: string, name: string, search: string, writable: boolean, signal: AbortSignal}} Place */
+/** @typedef {{namespace: string, name: string, search: string, writable: boolean, signal: AbortSignal}} RowOptions */
 
-/** @param {Entry} entry @param {Place} place */
-export function keyRow(entry, place) {
-  const { namespace, name, search, writable, signal } = place;
+/** @param {Entry} entry @param {RowOptions} rowOptions */
+export function keyRow(entry, rowOptions) {
+  const { namespace, name, search, writable, signal } = rowOptions;
   const { key, by, time, reason } = entry;
   const cell = h('div', { class: 'value-cell' });
   const last = h('span', { class: 'muted small last-change', title: reason });
@@ -38,8 +38,8 @@ export function keyRow(entry, place) {
     item = staged(namespace, key);
     row.classList.toggle('pending', Boolean(item));
     fill(last, item ? badge(item.value === null ? 'deletion pending' : 'change pending', 'accent') : byline(by, time));
-    const fetched = async () => control(entry = await revealed(namespace, key, entry));
-    refill(cell, isSensitive(namespace, key) || (item && hasSensitiveValue(item)) ? concealed(key, fetched) : control(entry));
+    const fetched = async () => control(entry = await revealEntry(namespace, key, entry));
+    refill(cell, isSensitive(namespace, key) || (item && hasSensitiveValue(item)) ? revealOnClick(key, fetched) : control(entry));
   }
   /** Returns the value's preview, as a button if it can be edited in place. @param {Entry} stored */
   function control(stored) {
@@ -96,7 +96,7 @@ function inlineEditor(cell, { text = '' }, label, signal, done) {
 /** @param {string} name @param {string} search */
 function keyName(name, search) {
   const folder = folderOf(name);
-  return search ? marked(name, search) : [h('span', { class: 'muted' }, folder), h('strong', {}, name.slice(folder.length))];
+  return search ? markMatch(name, search) : [h('span', { class: 'muted' }, folder), h('strong', {}, name.slice(folder.length))];
 }
 
 /** @param {Value} value @param {string} search */
@@ -106,7 +106,7 @@ function preview(value, search) {
   if (!text) return badge('empty');
   const start = Math.max(0, find(text, search) - BEFORE_MATCH);
   const excerpt = (start ? '…' : '') + text.slice(start, start + PREVIEW_LENGTH);
-  return search ? marked(excerpt, search) : excerpt.split(/\r?\n/).flatMap((line) => [...highlight(line, type), ' ']);
+  return search ? markMatch(excerpt, search) : excerpt.split(/\r?\n/).flatMap((line) => [...highlight(line, type), ' ']);
 }
 
 /** Returns the offset of the first case-insensitive match, or -1. @param {string} text @param {string} search */
@@ -116,7 +116,7 @@ const find = (text, search) => text.search(RegExp(search.replace(/[$()*+.?[\\\]^
 const lineOfMatch = ({ text = '' }, search) => toEditor(text.slice(0, Math.max(0, find(text, search)))).split('\n').length;
 
 /** @param {string} text @param {string} search */
-function marked(text, search) {
+function markMatch(text, search) {
   const at = find(text, search);
   return at < 0 ? text : [text.slice(0, at), h('mark', {}, text.slice(at, at + search.length)), text.slice(at + search.length)];
 }

@@ -5,7 +5,7 @@ import { folderOf, isPrefix, link } from '../lib/route.js';
 import { listKeys } from '../lib/store.js';
 import { icon } from '../ui/icons.js';
 import { pagedList } from '../ui/list.js';
-import { emptyState, linkButton, needs, noAccess } from '../ui/parts.js';
+import { emptyState, linkButton, noAccess, permissionBadge } from '../ui/parts.js';
 import { keyRow } from './key-row.js';
 import { uploadButton } from './upload.js';
 import { valueView } from './value.js';
@@ -17,7 +17,7 @@ export const keysView = (context) => (isPrefix(context.path) ? folderView : valu
 /** @param {Context} context */
 function folderView({ namespace, path, query, caller, signal, actions }) {
   const [writable] = scopes(caller, 'write', path);
-  fill(actions, writable === undefined ? needs('write') : [
+  fill(actions, writable === undefined ? permissionBadge('write') : [
     may(caller, 'write', path) && may(caller, 'read', path) && uploadButton(namespace, path),
     linkButton([icon('plus'), 'New key'], link('edit', namespace, folderOf(writable)), 'primary'),
   ]);
@@ -33,7 +33,7 @@ function folderView({ namespace, path, query, caller, signal, actions }) {
         style: 'rows',
         load: (position) => listKeys({ namespace, scopes: readable, search, signal }, position),
         id: ({ key, revision, time }) => `${revision} ${time} ${key}`,
-        row: (entry, life) => keyRow(entry, { namespace, name: entry.key.slice(path.length), search, writable: may(caller, 'write', entry.key), signal: life }),
+        row: (entry, lifetime) => keyRow(entry, { namespace, name: entry.key.slice(path.length), search, writable: may(caller, 'write', entry.key), signal: lifetime }),
         empty: search
           ? emptyState('search', 'No matches', 'No key or text value contains this text. Sensitive values are not searched.')
           : emptyState('folder', 'No keys here', 'New keys appear as they are written. Deleted keys are under History.'),

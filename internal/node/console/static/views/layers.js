@@ -1,7 +1,7 @@
 // Lets the user choose the layers (folders) of the Environments and Effective pages. The choice is stored in the URL.
 import { fill, h } from '../lib/dom.js';
 import { Problem } from '../lib/http.js';
-import { MAX_COLUMNS, candidates, ownLayer } from '../lib/layers.js';
+import { MAX_COLUMNS, candidateLayers, ownLayer } from '../lib/layers.js';
 import { link } from '../lib/route.js';
 import { openDialog } from '../ui/dialog.js';
 import { icon } from '../ui/icons.js';
@@ -24,7 +24,7 @@ export const layerName = (layer, root) => (layer.startsWith(root) && layer !== r
 
 /** @param {string} view @param {string} namespace @param {string} root @param {Stack[]} stacks */
 export function layersButton(view, namespace, root, stacks) {
-  return button([icon('layers'), 'Layers'], () => chooseLayers(root, stacks, candidates(namespace, root).catch(() => []),
+  return button([icon('layers'), 'Layers'], () => chooseLayers(root, stacks, candidateLayers(namespace, root).catch(() => []),
     (chosen) => location.assign(layersLink(view, namespace, root, chosen))));
 }
 

@@ -1,16 +1,16 @@
 // Draws the table of the Environments page, and promotes values: it stages their copy to the next environment.
 import { h } from '../lib/dom.js';
 import { comparedColumns, hasFields } from '../lib/fields.js';
-import { count, size, visible } from '../lib/format.js';
+import { count, escapeInvisible, size } from '../lib/format.js';
 import { Problem } from '../lib/http.js';
 import { ownLayer } from '../lib/layers.js';
-import { unclearList } from '../lib/numbered.js';
+import { findAmbiguousList } from '../lib/numbered.js';
 import { namesOf, outline, syntaxOf } from '../lib/outline.js';
 import { checkItems, isSyntaxError } from '../lib/publish.js';
 import { may } from '../lib/rights.js';
 import { link } from '../lib/route.js';
 import { isSensitive } from '../lib/sensitive.js';
-import { transplant } from '../lib/transplant.js';
+import { copyField } from '../lib/copy-field.js';
 import { stage, staged } from '../lib/tray.js';
 import { bytesOf, isText, sameValue, toEditor } from '../lib/value.js';
 import { changeCard } from '../ui/change.js';
@@ -32,7 +32,7 @@ import { channelLink } from './rollout-summary.js';
  * One environment's value of a key or field. `from` is the entry that supplies it. Equal values have the same `id`.
  * @typedef {{from: Entry, id: string, content: Child, pending?: boolean}} Cell
  */
-/** A field, and all fields of its file. @typedef {{pointer: string, fields: FieldRow[]}} Choice */
+/** A field, and all fields of its file. @typedef {{pointer: string, fields: FieldRow[]}} FieldSelection */
 
 const MAX_FIELDS = 500;
 const MAX_SHOWN = 160;
@@ -40,7 +40,7 @@ const MAX_SHOWN = 160;
 const SOPS_MAC = /mac["']?\s*[:=]\s*["']?ENC\[AES256_GCM,/;
 
 /** @param {string} text */
-const clipped = (text) => isolated(visible(text.length > MAX_SHOWN ? `${text.slice(0, MAX_SHOWN)}…` : text));
+const truncatedText = (text) => isolated(escapeInvisible(text.length > MAX_SHOWN ? `${text.slice(0, MAX_SHOWN)}…` : text));
 
 /** @param {string} text */
 const remark = (text) => h('span', { class: 'remark' }, text);
@@ -48,7 +48,7 @@ const remark = (text) => h('span', { class: 'remark' }, text);
 /** @param {Value} value */
 function preview(value) {
   if (!isText(value)) return remark(`Binary, ${size(bytesOf(value).length)}`);
-  return value.text ? clipped(value.text) : remark('Empty');
+  return value.text ? truncatedText(value.text) : remark('Empty');
 }
 
 const masked = () => h('span', { 'role': 'img', 'aria-label': 'Hidden' }, '••••••••');
@@ -60,7 +60,7 @@ const plain = (json) => json.replace(/^"(?!(?:true|false|null|-?[\d.]+)")([^\\]+
 function runningContent({ entry, fields }, row, pointer) {
   if (pointer !== undefined) {
     const json = fields?.[pointer];
-    return json ? clipped(plain(json)) : remark('Not set');
+    return json ? truncatedText(plain(json)) : remark('Not set');
   }
   if (!entry) return remark('Not set');
   return hasFields(row) ? remark('Another version') : preview(entry);
@@ -166,7 +166,7 @@ export class Matrix {
         const pending = this.pendingField(this.layers[column] + row.name, pointer, cache);
         const from = byKey.get(field?.key ?? '') ?? (pending === undefined ? undefined : Object.values(row.entries)[0]);
         const text = pending ?? (field?.json && plain(field.json));
-        return from && { from, id: field?.json ?? '', content: text === undefined ? remark('Deleted') : clipped(text), pending: pending !== undefined };
+        return from && { from, id: field?.json ?? '', content: text === undefined ? remark('Deleted') : truncatedText(text), pending: pending !== undefined };
       }),
     })).filter(({ cells, runs }) => !differing || runs.flat().length > 0 || cells.some((_, column) => this.differs(cells, column)));
     const lines = rows.slice(0, MAX_FIELDS).map(({ pointer, cells, runs }) => h('tr', { class: 'member' },
@@ -190,7 +190,7 @@ export class Matrix {
     return before !== undefined && (cells[column]?.id ?? '') !== (cells[before]?.id ?? '');
   }
 
-  /** @param {Row} row @param {(Cell | undefined)[]} cells @param {number} column @param {{hidden: boolean, marked: boolean, running: Running[], choice?: Choice}} options */
+  /** @param {Row} row @param {(Cell | undefined)[]} cells @param {number} column @param {{hidden: boolean, marked: boolean, running: Running[], choice?: FieldSelection}} options */
   cell(row, cells, column, { hidden, marked, running, choice }) {
     const pointer = choice?.pointer;
     const { namespace, caller } = this.context;
@@ -216,7 +216,7 @@ export class Matrix {
         hidden ? masked() : runningContent(one, row, pointer))));
   }
 
-  /** Returns the button that copies a value to the next environment, or undefined if that doesn't apply. @param {Row} row @param {(Cell | undefined)[]} cells @param {number} column @param {string} subject @param {Choice} [choice] */
+  /** Returns the button that copies a value to the next environment, or undefined if that doesn't apply. @param {Row} row @param {(Cell | undefined)[]} cells @param {number} column @param {string} subject @param {FieldSelection} [choice] */
   promoteButton(row, cells, column, subject, choice) {
     const pointer = choice?.pointer;
     const next = this.compared.includes(column) ? this.compared[this.compared.indexOf(column) + 1] : undefined;
@@ -230,7 +230,7 @@ export class Matrix {
     const done = cells[next]?.pending && !whole;
     const copy = () => (choice && pointer ? this.promoteField(row, choice, column, next) : this.promote(source, key, base));
     const promote = () => {
-      if (whole) this.compare(source, key, base, [this.names[next], this.names[column]]);
+      if (whole) this.confirmFilePromotion(source, key, base, [this.names[next], this.names[column]]);
       else this.promotions = this.promotions.then(copy);
     };
     const label = whole ? `Compare ${subject} with ${this.names[next]}` : `Promote ${subject} to ${this.names[next]}`;
@@ -239,7 +239,7 @@ export class Matrix {
   }
 
   /** Shows the diff of a whole file, and promotes the file on confirmation. @param {Entry} source @param {string} key @param {Entry | null} base @param {[string, string]} labels */
-  compare(source, key, base, labels) {
+  confirmFilePromotion(source, key, base, labels) {
     const { namespace } = this.context;
     const sensitive = isSensitive(namespace, source.key);
     openDialog('Promote the whole file?', changeCard({ namespace, key, before: base, after: source }, undefined, { labels, sensitive }),
@@ -248,19 +248,19 @@ export class Matrix {
 
   /** Stages a whole value. @param {Entry} source @param {string} key @param {Entry | null} base */
   promote(source, key, base) {
-    if (this.exposes(source, key)) return refuseExposure(key);
+    if (this.exposesSensitive(source, key)) return refuseExposure(key);
     const { namespace } = this.context;
     return stagePromotion({ namespace, key, base, value: source, kind: 'promotion', note: `from ${source.key}`, source: { key: source.key, revision: source.revision } });
   }
 
-  /** Stages one field, on top of any pending change to the target file. @param {Row} row @param {Choice} choice @param {number} column @param {number} next */
+  /** Stages one field, on top of any pending change to the target file. @param {Row} row @param {FieldSelection} choice @param {number} column @param {number} next */
   async promoteField(row, { pointer, fields }, column, next) {
     const { namespace, signal } = this.context;
     const source = row.entries[this.layers[column]];
     const key = this.layers[next] + row.name;
-    if (this.exposes(source, key)) return refuseExposure(key);
+    if (this.exposesSensitive(source, key)) return refuseExposure(key);
     const refuse = (/** @type {Child} */ cause) => this.offerEditor(key, pointer, source.key, cause);
-    const list = unclearList(pointer, storedValues(fields, column), this.pendingValues(key, fields, next));
+    const list = findAmbiguousList(pointer, storedValues(fields, column), this.pendingValues(key, fields, next));
     if (list !== undefined) {
       return refuse(['It is unclear which item of ', h('code', {}, isolated(list || row.name)), ` this is in ${this.names[next]}, because the lists differ in their items or order.`]);
     }
@@ -272,7 +272,7 @@ export class Matrix {
     }
     const syntax = syntaxOf(key, target.type);
     if (!syntax || syntax !== syntaxOf(source.key, source.type)) return refuse('The two files have different formats.');
-    const text = transplant(pointer, source.text ?? '', target.text ?? '', syntax);
+    const text = copyField(pointer, source.text ?? '', target.text ?? '', syntax);
     if (text === undefined) return refuse('A copy could change other fields, because the field uses an anchor or the files differ in shape.');
     /** @type {Proposal} */
     const proposal = { namespace, key, base, value: { type: target.type, text }, kind: 'promotion', note: `from ${source.key}` };
@@ -293,7 +293,7 @@ export class Matrix {
   }
 
   /** Reports whether a promotion would copy a sensitive value to a key that isn't sensitive. @param {Entry} source @param {string} key */
-  exposes(source, key) {
+  exposesSensitive(source, key) {
     const { namespace } = this.context;
     return isSensitive(namespace, source.key) && !isSensitive(namespace, key);
   }

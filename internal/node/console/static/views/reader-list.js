@@ -4,11 +4,11 @@ import { h, refill } from '../lib/dom.js';
 import { ago, count } from '../lib/format.js';
 import { get } from '../lib/http.js';
 import { listReleases } from '../lib/releases.js';
-import { rejection } from '../lib/trouble.js';
-import { attempt } from '../ui/live.js';
+import { rejectionReason } from '../lib/failures.js';
+import { runWithStatus } from '../ui/live.js';
 import { badge, button, isolated, loading } from '../ui/parts.js';
 /** @import {Channel} from '../lib/channels.js' */
-/** @import {Place, Release} from '../lib/releases.js' */
+/** @import {ViewScope, Release} from '../lib/releases.js' */
 
 /**
  * @typedef {{name: string, identity?: string, state: string, reason?: string, exitStatus?: number, revision?: number, ageMillis: number,
@@ -28,37 +28,37 @@ const VERBS = { accepted: 'Running', rejected: 'Rejected' };
 const COLUMNS = ['Reader', 'Reads', 'Identity', 'Revision', 'State'];
 
 /** Returns a badge with a reader's state, and its reason for a rejection. @param {Reader} reader */
-export const verdict = ({ state, reason, exitStatus }) => badge(reason ? `${state}: ${rejection({ reason, exitStatus })}` : state, `${TONES[state] ?? ''} dot`);
+export const readerBadge = ({ state, reason, exitStatus }) => badge(reason ? `${state}: ${rejectionReason({ reason, exitStatus })}` : state, `${TONES[state] ?? ''} dot`);
 
 /** Sorts readers by state, failures first. Within a state, readers of a candidate come first. @param {Reader[]} readers */
-export function byUrgency(readers) {
+export function sortByUrgency(readers) {
   const rank = (/** @type {Reader} */ { state, candidate }) => 2 * Object.keys(TONES).indexOf(state) - Number(candidate ?? false);
   return [...readers].sort((a, b) => rank(a) - rank(b));
 }
 
 /**
  * Returns a list of readers that polls for updates. With a channel, the rows are short enough for a side column.
- * @param {Place} place @param {{prefix: string, channel?: string}} selection
+ * @param {ViewScope} viewScope @param {{prefix: string, channel?: string}} selection
  */
-export function readerList(place, selection) {
-  const { namespace, signal } = place;
+export function readerList(viewScope, selection) {
+  const { namespace, signal } = viewScope;
   const short = Boolean(selection.channel);
   const status = h('div', { role: 'status' }, loading());
   const content = h('div', { class: 'paged' });
   const query = { ...selection, state: '', limit: PAGE_SIZE };
   let shown = '';
-  const load = () => attempt(status, async () => {
-    const asked = JSON.stringify(query);
+  const load = () => runWithStatus(status, async () => {
+    const sentQuery = JSON.stringify(query);
     /** @type {Readers} */
     const page = await get(`readers/${namespace}`, query, signal).catch((error) => {
       refill(content, shown = ''); // Clear the list, so that old states aren't mistaken for current ones.
       throw error;
     });
-    const current = asked + JSON.stringify(page, (name, value) => (name === 'ageMillis' ? Math.floor(value / 60_000) : value));
-    if (asked !== JSON.stringify(query) || current === shown) return;
-    const around = { ...place, path: selection.prefix };
+    const current = sentQuery + JSON.stringify(page, (name, value) => (name === 'ageMillis' ? Math.floor(value / 60_000) : value));
+    if (sentQuery !== JSON.stringify(query) || current === shown) return;
+    const around = { ...viewScope, path: selection.prefix };
     const [channels, releases] = page.readers.some(({ channel }) => channel) ? await Promise.all([listChannels(around), listReleases(around)]) : [[], []];
-    if (asked !== JSON.stringify(query)) return;
+    if (sentQuery !== JSON.stringify(query)) return;
     shown = current;
     refill(content, draw(page, (reader) => groupOf(reader, channels, releases, short)));
   });
@@ -70,7 +70,7 @@ export function readerList(place, selection) {
   function draw({ incomplete, counts, matching, readers }, group) {
     /** @type {Map<string, Reader[]>} */
     const groups = new Map();
-    for (const reader of byUrgency(readers)) groups.set(group(reader), [...groups.get(group(reader)) ?? [], reader]);
+    for (const reader of sortByUrgency(readers)) groups.set(group(reader), [...groups.get(group(reader)) ?? [], reader]);
     const states = Object.keys(TONES).filter((state) => counts[state] > 0 || state === query.state);
     return [
       states.length > 0 && h('div', { class: 'row reader-note' }, states.map((state) => h('button', {
@@ -99,11 +99,11 @@ export function readerList(place, selection) {
 function groupOf({ channel: name, state, revision, candidate }, channels, releases, short) {
   if (!name) return 'Without a channel: the stored keys, or a named release';
   const { stable, stableSince = Infinity, previous, rollout } = channels.find((channel) => channel.name === name) ?? {};
-  const known = [candidate && rollout?.release, stable, rollout?.release, previous, ...releases.map((one) => one.name).filter((one) => one.startsWith(`${name}-r`))];
-  const release = known.find((one) => releases.some((other) => other.name === one && other.revision === revision))
+  const releaseNames = [candidate && rollout?.release, stable, rollout?.release, previous, ...releases.map((one) => one.name).filter((one) => one.startsWith(`${name}-r`))];
+  const release = releaseNames.find((one) => releases.some((other) => other.name === one && other.revision === revision))
     || (revision && (revision >= stableSince ? stable : `revision ${revision}`));
-  const what = state === 'applying' || !release ? 'No verdict on their release yet' : `${VERBS[state] ?? 'Last seen with'} ${release}`;
-  return short ? what : `${what} · channel ${name}`;
+  const heading = state === 'applying' || !release ? 'No verdict on their release yet' : `${VERBS[state] ?? 'Last seen with'} ${release}`;
+  return short ? heading : `${heading} · channel ${name}`;
 }
 
 /** @param {Reader} reader @param {boolean} short */
@@ -116,5 +116,5 @@ function row(reader, short) {
     h('span', {}, h('span', { class: 'mono' }, name), candidate && h('span', { class: 'small candidate' }, ' candidate'),
       h('div', { class: 'small muted' }, remarks.filter(Boolean).join(' · '))),
     !short && [reads, identity, revision].map((text) => h('span', { class: 'small muted' }, isolated(text))),
-    verdict(reader));
+    readerBadge(reader));
 }

@@ -6,15 +6,15 @@ import { get } from '../lib/http.js';
 import { may } from '../lib/rights.js';
 import { folderOf, link } from '../lib/route.js';
 import { useStyle } from '../lib/style.js';
-import { byUrgency, verdict } from './reader-list.js';
+import { readerBadge, sortByUrgency } from './reader-list.js';
 /** @import {Caller} from '../lib/rights.js' */
 /** @import {Reader, Readers} from './reader-list.js' */
 
 const POLL_MS = 5000;
-const NAMED = 4;
+const MAX_NAMED_READERS = 4;
 
 /** Reports whether a reader reads a key. It assumes so if the caller may not see the reader's layers. @param {Reader} reader @param {string} key */
-const reads = ({ state, layers, keys }, key) => state !== 'leaving'
+const readsKey = ({ state, layers, keys }, key) => state !== 'leaving'
   && (layers?.some((layer) => (keys ? keys.some((name) => layer + name === key) : key.startsWith(layer))) ?? true);
 
 /** Returns the card, which is empty while the key has no known reader. @param {{namespace: string, key: string, caller: Caller, signal: AbortSignal}} options */
@@ -26,19 +26,19 @@ export function readersOfKey({ namespace, key, caller, signal }) {
   poll(signal, POLL_MS, async () => {
     /** @type {Readers | undefined} */
     const page = await get(`readers/${namespace}`, { prefix: key || folder }, signal).catch(() => undefined);
-    const readers = byUrgency(page?.readers.filter((reader) => reads(reader, key)) ?? []);
+    const readers = sortByUrgency(page?.readers.filter((reader) => readsKey(reader, key)) ?? []);
     const more = page && (page.incomplete || page.matching > page.readers.length) ? 'At least ' : '';
     const current = more + JSON.stringify(readers, ['name', 'state', 'reason', 'exitStatus', 'channel']);
     if (current === shown) return;
     shown = current;
     if (readers.length > 0) await useStyle('rollouts');
-    const held = readers.filter(({ channel }) => channel);
-    const channels = [...new Set(held.map(({ channel }) => channel))].join(', ');
+    const channelReaders = readers.filter(({ channel }) => channel);
+    const channels = [...new Set(channelReaders.map(({ channel }) => channel))].join(', ');
     refill(element, readers.length > 0 && h('section', { class: 'card padded stack tight' },
       h('div', { class: 'row spread' }, h('h3', {}, 'Readers'), h('a', { class: 'small', href: link('readers', namespace, folder) }, 'All readers')),
-      held.length < readers.length && h('p', { class: 'small' }, `${more}${count(readers.length - held.length, 'reader')} without a channel. They get a change at once, unless they read a release.`),
-      held.length > 0 && h('p', { class: 'small' }, `${more}${count(held.length, 'reader')} on channel ${channels}. They get a change only in a rollout.`),
-      ...readers.slice(0, NAMED).map((reader) => h('p', { class: 'row spread' }, h('span', { class: 'mono' }, reader.name), verdict(reader)))));
+      channelReaders.length < readers.length && h('p', { class: 'small' }, `${more}${count(readers.length - channelReaders.length, 'reader')} without a channel. They get a change at once, unless they read a release.`),
+      channelReaders.length > 0 && h('p', { class: 'small' }, `${more}${count(channelReaders.length, 'reader')} on channel ${channels}. They get a change only in a rollout.`),
+      ...readers.slice(0, MAX_NAMED_READERS).map((reader) => h('p', { class: 'row spread' }, h('span', { class: 'mono' }, reader.name), readerBadge(reader)))));
   });
   return element;
 }

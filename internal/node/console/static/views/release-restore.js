@@ -4,53 +4,53 @@ import { count } from '../lib/format.js';
 import { Problem, post } from '../lib/http.js';
 import { readChanges } from '../lib/releases.js';
 import { may } from '../lib/rights.js';
-import { revealed } from '../lib/store.js';
+import { revealEntry } from '../lib/store.js';
 import { MAX_ITEMS, stage } from '../lib/tray.js';
 import { changeCard } from '../ui/change.js';
 import { openDialog } from '../ui/dialog.js';
 import { button, field, problemNotice } from '../ui/parts.js';
 import { openTray } from '../ui/tray.js';
-import { announce } from './running.js';
+import { announceWrite } from './running.js';
 /** @import {Child} from '../lib/dom.js' */
-/** @import {Place, Sides} from '../lib/releases.js' */
+/** @import {ViewScope, Sides} from '../lib/releases.js' */
 /** @import {Change} from '../lib/store.js' */
 
-/** Reports whether to use the rollback API. That takes a prefix, so for the key db/url it would also restore db/url2. @param {Place} place @param {Sides} part */
-const rollsBack = ({ caller }, { prefix, key }) => !key && may(caller, 'rollback', prefix);
+/** Reports whether to use the rollback API. That takes a prefix, so for the key db/url it would also restore db/url2. @param {ViewScope} viewScope @param {Sides} part */
+const usesRollback = ({ caller }, { prefix, key }) => !key && may(caller, 'rollback', prefix);
 
-/** @param {Place} place @param {Sides} part */
-const mayRestore = (place, part) => rollsBack(place, part) || may(place.caller, 'write', part.key ?? part.prefix);
+/** @param {ViewScope} viewScope @param {Sides} part */
+const mayRestore = (viewScope, part) => usesRollback(viewScope, part) || may(viewScope.caller, 'write', part.key ?? part.prefix);
 
 /**
  * Returns a button for a prefix or key, or one for each layer, as far as the caller may restore them.
  * Layers are restored one by one, because other environments may share them.
- * @param {Place} place @param {string} release @param {Sides} sides @param {Child} label for a prefix or key
+ * @param {ViewScope} viewScope @param {string} release @param {Sides} sides @param {Child} label for a prefix or key
  */
-export function restoreButtons(place, release, sides, label) {
+export function restoreButtons(viewScope, release, sides, label) {
   const layers = sides.key ? undefined : sides.layers;
   const parts = layers?.map((prefix) => ({ prefix })) ?? [sides];
-  return parts.filter((part) => mayRestore(place, part)).map((part) => {
+  return parts.filter((part) => mayRestore(viewScope, part)).map((part) => {
     const sharing = part === parts.at(-1) ? '' : ' for every environment';
-    return button(layers ? `Restore ${part.prefix}${sharing}` : label, () => restoreRelease(place, release, part));
+    return button(layers ? `Restore ${part.prefix}${sharing}` : label, () => restoreRelease(viewScope, release, part));
   });
 }
 
 /**
  * Previews a rollback. For a single key, or without the rollback permission, it stages the changes in the tray
  * instead.
- * @param {Place} place @param {string} release @param {Sides} part the prefix or key to restore
+ * @param {ViewScope} viewScope @param {string} release @param {Sides} part the prefix or key to restore
  */
-async function restoreRelease(place, release, part) {
+async function restoreRelease(viewScope, release, part) {
   const title = `Restore release ${release}`;
   try {
-    const changed = await (rollsBack(place, part) ? confirmRollback : stageRestore)(place, release, part, title);
+    const changed = await (usesRollback(viewScope, part) ? confirmRollback : stageRestore)(viewScope, release, part, title);
     if (!changed) openDialog(title, h('p', {}, 'Nothing to restore: the live keys have the same values.'));
   } catch (error) {
-    if (!place.signal.aborted) openDialog(title, problemNotice(Problem.from(error)));
+    if (!viewScope.signal.aborted) openDialog(title, problemNotice(Problem.from(error)));
   }
 }
 
-/** Opens the rollback dialog. Returns false if there is nothing to restore. @param {Place} place @param {string} toRelease @param {Sides} part @param {string} title */
+/** Opens the rollback dialog. Returns false if there is nothing to restore. @param {ViewScope} viewScope @param {string} toRelease @param {Sides} part @param {string} title */
 async function confirmRollback({ namespace, signal }, toRelease, { prefix }, title) {
   /** @type {{from: number, changes: Change[], next?: string}} */
   const { from, changes, next } = await post(`rollback/${namespace}`, { toRelease, prefix }, { 'dry-run': 1 });
@@ -65,18 +65,18 @@ async function confirmRollback({ namespace, signal }, toRelease, { prefix }, tit
     label: 'Restore',
     async run() {
       await post(`rollback/${namespace}`, { from, toRelease, prefix, reason: reason.value });
-      announce(namespace, changes, `Restored release ${toRelease}`, reason.value);
+      announceWrite(namespace, changes, `Restored release ${toRelease}`, reason.value);
     },
   });
 }
 
-/** Stages the release's values, and opens the tray. Returns false if there is nothing to restore. @param {Place} place @param {string} release @param {Sides} part */
+/** Stages the release's values, and opens the tray. Returns false if there is nothing to restore. @param {ViewScope} viewScope @param {string} release @param {Sides} part */
 async function stageRestore({ namespace, signal }, release, part) {
   const changes = [];
   let cursor;
   do {
     const page = await readChanges(namespace, { ...part, from: release }, cursor, signal);
-    for (const { key, before, after } of page.items) changes.push({ key, before: await revealed(namespace, key, before), after: await revealed(namespace, key, after) });
+    for (const { key, before, after } of page.items) changes.push({ key, before: await revealEntry(namespace, key, before), after: await revealEntry(namespace, key, after) });
     cursor = page.next;
   } while (cursor && changes.length <= MAX_ITEMS); // Above the limit, stage rejects all changes, so no restore is partial.
   if (changes.length === 0) return false;

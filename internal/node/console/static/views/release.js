@@ -1,10 +1,10 @@
 // One release: its content, or its difference to the live keys or to another release.
 import { h } from '../lib/dom.js';
-import { listChannels, mayRollOut, running } from '../lib/channels.js';
-import { childOf } from '../lib/events.js';
-import { follow } from '../lib/follow.js';
+import { listChannels, mayRollOut, runningRollout } from '../lib/channels.js';
+import { childController } from '../lib/events.js';
+import { watchChanges } from '../lib/follow.js';
 import { size } from '../lib/format.js';
-import { holds, intersect, listReleases, prefixesOf, readChanges, releaseWriter } from '../lib/releases.js';
+import { containsPath, intersect, listReleases, prefixesOf, readChanges, releaseWriter } from '../lib/releases.js';
 import { may, scopes } from '../lib/rights.js';
 import { folderOf, isPrefix, link } from '../lib/route.js';
 import { bytesOf, isText } from '../lib/value.js';
@@ -12,12 +12,12 @@ import { codeBlock } from '../ui/code.js';
 import { openDialog } from '../ui/dialog.js';
 import { icon } from '../ui/icons.js';
 import { pagedList } from '../ui/list.js';
-import { live } from '../ui/live.js';
-import { masked } from '../ui/mask.js';
-import { badge, button, emptyState, facts, field, isolated, linkButton, needs, noAccess, timestamp, toast } from '../ui/parts.js';
+import { liveView } from '../ui/live.js';
+import { maskIfSensitive } from '../ui/mask.js';
+import { badge, button, detailList, emptyState, field, isolated, linkButton, noAccess, permissionBadge, timestamp, toast } from '../ui/parts.js';
 import { releaseChanges } from './release-changes.js';
 import { restoreButtons } from './release-restore.js';
-import { roles } from './releases.js';
+import { channelBadges } from './releases.js';
 import { startDialog } from './rollout-dialogs.js';
 /** @import {Channel} from '../lib/channels.js' */
 /** @import {Release, Sides} from '../lib/releases.js' */
@@ -28,14 +28,14 @@ import { startDialog } from './rollout-dialogs.js';
 export function releaseView(context) {
   const { path, query, caller, signal } = context;
   if (scopes(caller, 'read', path).length === 0) return noAccess('read');
-  follow(signal); // The workspace's watch reports only key changes.
-  let life = childOf(signal);
-  return live(signal, () => Promise.all([listReleases(context), listChannels(context)]), ([releases, channels]) => {
-    life.abort();
-    life = childOf(signal);
+  watchChanges(signal); // The workspace's watch reports only key changes.
+  let lifetime = childController(signal);
+  return liveView(signal, () => Promise.all([listReleases(context), listChannels(context)]), ([releases, channels]) => {
+    lifetime.abort();
+    lifetime = childController(signal);
     const release = releases.find(({ name }) => name === query.get('name'));
     if (!release) return emptyState('layers', 'No such release', 'It may have been deleted.');
-    const inner = { ...context, signal: life.signal };
+    const inner = { ...context, signal: lifetime.signal };
     return [summary(context, release, channels), query.has('compare') ? comparison(inner, release, releases) : content(inner, release)];
   });
 }
@@ -50,9 +50,9 @@ function partOf(path, ...releases) {
 
 /** Reports whether the caller can roll a release out to a channel. @param {Context} context @param {Channel} channel @param {Release} release */
 function mayStart({ caller }, channel, release) {
-  const fits = prefixesOf(channel.policy).every((prefix) => holds(release, prefix));
+  const fits = prefixesOf(channel.policy).every((prefix) => containsPath(release, prefix));
   const isPermitted = release.layers ? mayRollOut(caller, channel.policy) : may(caller, 'write', release.prefix);
-  const isNew = channel.stable !== release.name && running(channel)?.release !== release.name;
+  const isNew = channel.stable !== release.name && runningRollout(channel)?.release !== release.name;
   return fits && isPermitted && isNew;
 }
 
@@ -66,13 +66,13 @@ function summary(context, release, channels) {
   const targets = channels.filter((channel) => mayStart(context, channel, release));
   return h('section', { class: 'card padded stack' },
     h('div', { class: 'row spread' },
-      h('div', { class: 'row' }, h('h2', {}, `Release ${name}`), roles(name, channels)),
+      h('div', { class: 'row' }, h('h2', {}, `Release ${name}`), channelBadges(name, channels)),
       h('div', { class: 'row' },
         linkButton(comparing ? 'Show content' : 'Compare with current', link('release', namespace, path, comparing ? { name } : { name, compare: '1' })),
         ...restoreButtons(context, name, part, [icon('undo'), `Restore${partial ? ` this ${part.key ? 'key' : 'folder'}` : ''}`]),
         ...targets.map((channel) => button([icon('rocket'), `Roll out to ${channel.name}`], () => startDialog(context, channel, release))),
-        may(caller, 'write', prefix) ? button('Delete this release', () => confirmDelete(context, release), 'danger') : needs('write'))),
-    facts([['Prefix', prefix ? h('code', {}, isolated(prefix)) : 'the whole namespace'],
+        may(caller, 'write', prefix) ? button('Delete this release', () => confirmDelete(context, release), 'danger') : permissionBadge('write'))),
+    detailList([['Prefix', prefix ? h('code', {}, isolated(prefix)) : 'the whole namespace'],
       ['Layers', layers && h('code', {}, isolated(layers.join(' + ')))], ['Revision', revision], ['Keys', keys],
       ['Quota used', size(bytes)], ['Made', timestamp(time)], ['By', by && isolated(by)]]),
     partial && h('p', { class: 'muted small' }, 'This page shows only ', h('code', {}, isolated(path)), '. ',
@@ -111,7 +111,7 @@ function content({ namespace, path, signal }, release) {
     id: ({ key }) => key,
     row: (entry) => h('li', { class: 'card' },
       h('div', { class: 'card-head row spread' }, h('code', {}, isolated(entry.key)), badge(entry.type)),
-      masked(namespace, entry, (value) => (isText(value) ? codeBlock(value.text ?? '', value.type)
+      maskIfSensitive(namespace, entry, (value) => (isText(value) ? codeBlock(value.text ?? '', value.type)
         : h('p', { class: 'padded muted' }, `Binary value: ${size(bytesOf(value).length)}`)))),
     empty: emptyState('layers', 'Not in this release', 'Nothing was stored here at its revision.'),
   });

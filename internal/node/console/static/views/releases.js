@@ -1,15 +1,15 @@
 // Lists the releases that hold a key or a part of a folder, and makes new ones.
-import { listChannels, running } from '../lib/channels.js';
+import { listChannels, runningRollout } from '../lib/channels.js';
 import { fill, h } from '../lib/dom.js';
-import { follow } from '../lib/follow.js';
+import { watchChanges } from '../lib/follow.js';
 import { count } from '../lib/format.js';
 import { RELEASE_PATTERN, listReleases, releaseWriter, writablePrefix } from '../lib/releases.js';
 import { scopes } from '../lib/rights.js';
 import { folderOf, isPrefix, link } from '../lib/route.js';
 import { openDialog } from '../ui/dialog.js';
 import { icon } from '../ui/icons.js';
-import { live } from '../ui/live.js';
-import { badge, button, byline, emptyState, field, isolated, needs, noAccess, toast } from '../ui/parts.js';
+import { liveView } from '../ui/live.js';
+import { badge, button, byline, emptyState, field, isolated, noAccess, permissionBadge, toast } from '../ui/parts.js';
 /** @import {Channel} from '../lib/channels.js' */
 /** @import {Release} from '../lib/releases.js' */
 /** @import {Context} from './workspace.js' */
@@ -19,30 +19,30 @@ export function releasesView(context) {
   const { namespace, path, caller, signal, actions } = context;
   if (!scopes(caller, 'read', folderOf(path)).some(isPrefix)) return noAccess('read');
   const writable = writablePrefix(caller, folderOf(path));
-  fill(actions, writable === undefined ? needs('write') : button([icon('plus'), 'New release'], () => makeDialog(namespace, writable), 'primary'));
-  follow(signal); // The workspace's watch reports only key changes.
-  return live(signal, () => Promise.all([listReleases(context), listChannels(context)]), ([releases, channels]) =>
+  fill(actions, writable === undefined ? permissionBadge('write') : button([icon('plus'), 'New release'], () => newReleaseDialog(namespace, writable), 'primary'));
+  watchChanges(signal); // The workspace's watch reports only key changes.
+  return liveView(signal, () => Promise.all([listReleases(context), listChannels(context)]), ([releases, channels]) =>
     h('div', { class: 'card table paged' }, releases.length === 0
       ? emptyState('layers', 'No releases here', 'A release names what a prefix holds. It never changes, and outlives history.')
       : h('ul', { class: 'rows' }, releases.map((release) => row(context, release, channels)))));
 }
 
 /** Returns badges for the channels that serve a release, or have just withdrawn it. @param {string} release @param {Channel[]} channels */
-export const roles = (release, channels) => channels.map((channel) => (channel.stable === release && badge(`stable in ${channel.name}`, 'ok'))
-  || (running(channel)?.release === release && badge(`candidate in ${channel.name}`, 'accent'))
+export const channelBadges = (release, channels) => channels.map((channel) => (channel.stable === release && badge(`stable in ${channel.name}`, 'ok'))
+  || (runningRollout(channel)?.release === release && badge(`candidate in ${channel.name}`, 'accent'))
   || (channel.rollout?.release === release && channel.rollout.state === 'withdrawn' && badge(`withdrawn from ${channel.name}`, 'danger')));
 
 /** @param {Context} context @param {Release} release @param {Channel[]} channels */
 function row({ namespace, path }, { name, prefix, layers, keys, revision, time, by }, channels) {
   const folders = layers?.join(' + ') ?? prefix;
   return h('li', {}, h('a', { class: 'release-row', href: link('release', namespace, path.startsWith(prefix) ? path : folderOf(prefix), { name }) },
-    h('span', { class: 'row' }, icon('layers'), h('strong', { class: 'mono' }, name), roles(name, channels)),
+    h('span', { class: 'row' }, icon('layers'), h('strong', { class: 'mono' }, name), channelBadges(name, channels)),
     h('span', { class: 'muted small' }, count(keys, 'key'), folders && [' under ', h('code', {}, isolated(folders))], ` · revision ${revision}`),
     h('span', { class: 'muted small' }, byline(by, time))));
 }
 
 /** @param {string} namespace @param {string} folder */
-function makeDialog(namespace, folder) {
+function newReleaseDialog(namespace, folder) {
   const name = h('input', { class: 'mono', required: true, pattern: RELEASE_PATTERN, placeholder: 'v42', title: 'Letters, digits, ".", "_" and "-"' });
   const prefix = h('input', { class: 'mono', value: folder, placeholder: 'the whole namespace' });
   const revision = h('input', { class: 'mono', inputmode: 'numeric', pattern: '[0-9]+', placeholder: 'current' });

@@ -10,7 +10,7 @@ import { changeCard } from '../ui/change.js';
 import { openDialog } from '../ui/dialog.js';
 import { ownerNotices } from '../ui/owner.js';
 import { field, problemNotice } from '../ui/parts.js';
-import { announce } from './running.js';
+import { announceWrite } from './running.js';
 /** @import {Change} from '../lib/store.js' */
 /** @import {Context} from './workspace.js' */
 
@@ -68,7 +68,7 @@ export async function confirmRestore(context, to) {
     label: 'Roll back',
     async run() {
       await plan.apply(reason.value);
-      announce(context.namespace, plan.changes, `Rolled back to revision ${to}`, reason.value);
+      announceWrite(context.namespace, plan.changes, `Rolled back to revision ${to}`, reason.value);
     },
   });
 }

@@ -1,5 +1,5 @@
 // Reverts one revision. Where possible, the user reviews and publishes the revert in the tray like any other change.
-import { takesMessages } from '../lib/cluster.js';
+import { supportsMessages } from '../lib/cluster.js';
 import { h } from '../lib/dom.js';
 import { count } from '../lib/format.js';
 import { Problem, get, post } from '../lib/http.js';
@@ -12,13 +12,12 @@ import { icon } from '../ui/icons.js';
 import { ownerNotices } from '../ui/owner.js';
 import { field, notice, problemNotice, toast } from '../ui/parts.js';
 import { openTray } from '../ui/tray.js';
-import { announce } from './running.js';
+import { announceWrite } from './running.js';
 /** @import {Entry} from '../lib/store.js' */
 
 /**
- * The dry run of a revert. `before` is the current entry, and `after` the entry to restore. After a conflict,
- * `merged` undoes the revision and keeps the later changes.
- * If that merge is impossible, `refusal` gives the reason.
+ * The dry run of a revert. `before` is the current entry, and `after` the entry to restore. After a conflict, `merged`
+ * undoes the revision and keeps the later changes. If that merge is impossible, `refusal` gives the reason.
  * @typedef {{reason?: string, changed: number, conflicts?: number, changes: {key: string, conflict?: boolean, refusal?: string, before?: Entry, after?: Entry, merged?: Entry}[]}} Preview
  */
 
@@ -42,9 +41,9 @@ async function revert(namespace, revision) {
   const message = reason ? `Revert "${[...reason].slice(0, MAX_QUOTED).join('')}"` : `Revert revision ${revision}`;
   // The tray can take the revert only if the preview is complete, the caller may write each key, and no key has
   // another kind of pending change.
-  const fits = changes.length === changed && changes.every(({ key }) => may(caller, 'write', key) && (staged(namespace, key)?.kind ?? 'revert') === 'revert');
-  if (!fits) {
-    revertAtOnce(namespace, revision, preview, message);
+  const fitsTray = changes.length === changed && changes.every(({ key }) => may(caller, 'write', key) && (staged(namespace, key)?.kind ?? 'revert') === 'revert');
+  if (!fitsTray) {
+    revertWithoutTray(namespace, revision, preview, message);
     return;
   }
   stage(...changes.map(({ key, before, after, merged, conflict, refusal }) => ({
@@ -57,19 +56,19 @@ async function revert(namespace, revision) {
 }
 
 /** Opens a dialog in which the node reverts all keys atomically, without the tray. @param {string} namespace @param {number} revision @param {Preview} preview @param {string} message */
-function revertAtOnce(namespace, revision, { changes, changed, conflicts = 0 }, message) {
+function revertWithoutTray(namespace, revision, { changes, changed, conflicts = 0 }, message) {
   const input = h('input', { value: message });
   async function run() {
     await postWithMessage(`revert/${namespace}`, { revision }, input.value);
-    announce(namespace, changes, `Reverted revision ${revision}`, input.value);
+    announceWrite(namespace, changes, `Reverted revision ${revision}`, input.value);
   }
-  const obstacle = conflicts > 0
+  const blocker = conflicts > 0
     ? notice('danger', `${count(conflicts, 'key')} changed again later`, h('p', {}, `Revert the later changes first, starting with ${changes[0].key}.`))
-    : !takesMessages() && notice('danger', 'This revert needs feature level 5', h('p', {}, 'Ask an admin to raise the level, or use "Roll back to here" under History.'));
+    : !supportsMessages() && notice('danger', 'This revert needs feature level 5', h('p', {}, 'Ask an admin to raise the level, or use "Roll back to here" under History.'));
   openDialog(`Revert revision ${revision}`, [
-    obstacle || field('Message', input),
+    blocker || field('Message', input),
     h('p', { class: 'muted' }, `The revert changes ${count(changed, 'key')} in one revision.`, changed > MAX_CARDS && ` These are the first ${MAX_CARDS}.`),
     ...ownerNotices(changes),
     ...changes.slice(0, MAX_CARDS).map((change) => changeCard({ ...change, namespace }, undefined, { labels: ['Stored', 'After the revert'] })),
-  ], obstacle ? undefined : { label: 'Revert', run });
+  ], blocker ? undefined : { label: 'Revert', run });
 }

@@ -1,7 +1,7 @@
 // The dialogs that set up a channel, and start or end its rollouts.
-import { DURATION_PATTERN, act, formatDuration, keysOf, parseDuration, running, unchanged } from '../lib/channels.js';
+import { DURATION_PATTERN, formatDuration, ifUnchanged, keysOf, parseDuration, runningRollout, sendRolloutAction } from '../lib/channels.js';
 import { fill, h } from '../lib/dom.js';
-import { childOf, emit } from '../lib/events.js';
+import { childController, emit } from '../lib/events.js';
 import { Problem, get, request } from '../lib/http.js';
 import { reasonHeader } from '../lib/publish.js';
 import { RELEASE_PATTERN } from '../lib/releases.js';
@@ -11,17 +11,17 @@ import { releaseChanges } from './release-changes.js';
 import { channelLink } from './rollout-summary.js';
 /** @import {Channel} from '../lib/channels.js' */
 /** @import {Child} from '../lib/dom.js' */
-/** @import {Place, Release} from '../lib/releases.js' */
+/** @import {ViewScope, Release} from '../lib/releases.js' */
 
 /** Options of a dialog that opens automatically. `lead` explains why, and `reason` prefills the Reason field. @typedef {{lead?: Child, reason?: string}} Offer */
 
 /** @param {string} text */
-const words = (text) => text.split(',').map((word) => word.trim()).filter(Boolean);
+const splitCommas = (text) => text.split(',').map((word) => word.trim()).filter(Boolean);
 
 /**
  * Returns a notice of the withdrawn or undone changes that a rollout brings back, or false if there are none.
  * `prefix` must cover the channel, and the release.
- * @param {{namespace: string, signal: AbortSignal}} place @param {Channel} channel @param {{release?: string, revision?: number, prefix?: string}} source
+ * @param {{namespace: string, signal: AbortSignal}} viewScope @param {Channel} channel @param {{release?: string, revision?: number, prefix?: string}} source
  */
 export async function withdrawnNotice({ namespace, signal }, { name, policy }, { release, revision, prefix = policy.prefix }) {
   /** @type {{changes: {key: string, release: string, state: string}[], more?: boolean} | undefined} */
@@ -50,8 +50,8 @@ export function channelDialog(namespace, folder, old) {
     label: old ? 'Save policy' : 'Create channel',
     async run() {
       const channel = { name: old?.name ?? name.value, policy: { ...policy, ...(!old && { prefix: prefix.value }) } };
-      const body = JSON.stringify({ ...channel.policy, steps: words(steps.value), bakeMillis: parseDuration(bake.value), approvers: words(approvers.value) });
-      const headers = { 'Content-Type': 'application/json', ...(old ? unchanged(old) : { 'If-None-Match': '*' }) };
+      const body = JSON.stringify({ ...channel.policy, steps: splitCommas(steps.value), bakeMillis: parseDuration(bake.value), approvers: splitCommas(approvers.value) });
+      const headers = { 'Content-Type': 'application/json', ...(old ? ifUnchanged(old) : { 'If-None-Match': '*' }) };
       await request(`channels/${namespace}/${channel.name}`, { method: 'PUT', headers, body }).catch((error) => {
         throw old || error.status !== 412 ? error : new Problem({ status: 409, title: 'The channel exists', detail: 'Choose another name.' });
       });
@@ -63,7 +63,7 @@ export function channelDialog(namespace, folder, old) {
 
 /**
  * Previews a rollout of a release or of the live keys, and starts exactly that.
- * @param {Place} place @param {Channel} channel @param {Release} [source] @param {Offer} [offer]
+ * @param {ViewScope} viewScope @param {Channel} channel @param {Release} [source] @param {Offer} [offer]
  */
 export async function startDialog({ namespace, signal }, channel, source, offer = {}) {
   const release = source?.name;
@@ -74,12 +74,12 @@ export async function startDialog({ namespace, signal }, channel, source, offer 
   const withdrawn = !(reply instanceof Problem) && await withdrawnNotice({ namespace, signal }, channel, { release, revision, prefix: source?.prefix });
   if (signal.aborted || document.querySelector('dialog[open]')) return undefined;
   if (reply instanceof Problem) return openDialog(title, problemNotice(reply));
-  const life = childOf(signal);
-  const replaced = running(channel);
+  const lifetime = childController(signal);
+  const replaced = runningRollout(channel);
   const reason = h('input', { maxlength: 512, placeholder: 'What changes, and why', value: offer.reason });
   const now = h('input', { type: 'checkbox' });
-  const outlook = h('p', { class: 'muted' });
-  const describe = () => fill(outlook, policy.approvers.length > 0 && `${policy.approvers.join(' or ')} must approve it first. `,
+  const effect = h('p', { class: 'muted' });
+  const describe = () => fill(effect, policy.approvers.length > 0 && `${policy.approvers.join(' or ')} must approve it first. `,
     !stable || now.checked ? 'Every reader gets it at once.' : `Readers get it in steps: ${policy.steps.join(', ')}.`);
   now.addEventListener('change', describe);
   const dialog = openDialog(title, [
@@ -91,27 +91,27 @@ export async function startDialog({ namespace, signal }, channel, source, offer 
       command(`conclave rollout wait ${namespace} ${name} ${policy.checks.map((check) => `--check ${check}=COMMAND`).join(' ')}`)),
     field('Reason', reason),
     stable && h('label', { class: 'row' }, now, 'Skip the steps'),
-    releaseChanges({ namespace, signal: life.signal }, { ...keysOf(policy), from: stable, to: release, revision }),
+    releaseChanges({ namespace, signal: lifetime.signal }, { ...keysOf(policy), from: stable, to: release, revision }),
   ], {
     label: 'Start',
     async run() {
       // Send no condition while a rollout runs, because each of its steps changes the channel's revision.
-      const condition = replaced ? {} : unchanged(channel);
-      await act(namespace, channel, { action: 'start', release, revision, now: now.checked, reason: reason.value }, condition, source?.prefix);
+      const condition = replaced ? {} : ifUnchanged(channel);
+      await sendRolloutAction(namespace, channel, { action: 'start', release, revision, now: now.checked, reason: reason.value }, condition, source?.prefix);
       emit('change');
       location.assign(channelLink(namespace, channel));
     },
   });
-  return dialog.addEventListener('close', () => life.abort());
+  return dialog.addEventListener('close', () => lifetime.abort());
 }
 
 /**
  * Asks for confirmation, and then withdraws, promotes or undoes the rollout that the page shows.
- * @param {Place} place @param {Channel} channel @param {'withdraw' | 'promote' | 'undo'} action @param {Offer} [offer]
+ * @param {ViewScope} viewScope @param {Channel} channel @param {'withdraw' | 'promote' | 'undo'} action @param {Offer} [offer]
  */
 export function endDialog({ namespace, signal }, channel, action, offer = {}) {
   const { name, policy, stable, previous, rollout } = channel;
-  const life = childOf(signal);
+  const lifetime = childController(signal);
   const reason = h('input', { maxlength: 250, placeholder: 'Shown in the activity', value: offer.reason });
   const [title, text] = {
     withdraw: [`Withdraw ${rollout?.release}`, `${stable ? `Every reader returns to ${stable}.` : 'The channel stays without a release.'} The live keys don't change.`],
@@ -120,15 +120,15 @@ export function endDialog({ namespace, signal }, channel, action, offer = {}) {
   }[action];
   openDialog(title, [
     h('div', { class: 'stack tight' }, offer.lead, h('p', {}, text)), field('Reason', reason),
-    action === 'undo' && releaseChanges({ namespace, signal: life.signal }, { ...keysOf(policy), from: stable, to: previous }),
+    action === 'undo' && releaseChanges({ namespace, signal: lifetime.signal }, { ...keysOf(policy), from: stable, to: previous }),
   ], {
     label: title,
     danger: action !== 'promote',
     async run() {
-      await act(namespace, channel, { action, rollout: rollout?.id, ...(action === 'withdraw' && { reason: reason.value }) }, reasonHeader(reason.value));
+      await sendRolloutAction(namespace, channel, { action, rollout: rollout?.id, ...(action === 'withdraw' && { reason: reason.value }) }, reasonHeader(reason.value));
       emit('change');
       toast({ withdraw: 'Withdrawn', promote: 'Promoted', undo: 'Undone' }[action]);
       location.assign(channelLink(namespace, channel));
     },
-  }).addEventListener('close', () => life.abort());
+  }).addEventListener('close', () => lifetime.abort());
 }

@@ -1,5 +1,5 @@
 // The card that shows the progress of a channel's running or last rollout.
-import { formatDuration, running } from '../lib/channels.js';
+import { formatDuration, runningRollout } from '../lib/channels.js';
 import { h } from '../lib/dom.js';
 import { shortName } from '../lib/format.js';
 import { link } from '../lib/route.js';
@@ -9,9 +9,9 @@ import { stateBadge } from './rollout-summary.js';
 import { withdrawalDetails } from './withdrawal.js';
 /** @import {Channel, Rollout} from '../lib/channels.js' */
 /** @import {Child} from '../lib/dom.js' */
-/** @import {Place} from '../lib/releases.js' */
+/** @import {ViewScope} from '../lib/releases.js' */
 
-/** @param {Place} place @param {Channel} channel @param {Rollout} rollout */
+/** @param {ViewScope} viewScope @param {Channel} channel @param {Rollout} rollout */
 export function progressCard({ namespace, path }, channel, rollout) {
   const { release, by, started, message, state, endedBy, reason = '' } = rollout;
   const sentence = `${reason.slice(0, 1).toUpperCase()}${reason.slice(1)}`;
@@ -26,11 +26,11 @@ export function progressCard({ namespace, path }, channel, rollout) {
     (rollout.progress?.notes ?? []).map((note) => h('p', { class: 'muted small' }, 'Note: ', isolated(note))),
     state === 'withdrawn' ? h('div', { role: 'alert' }, notice('danger', endedBy ? `Withdrawn by ${shortName(endedBy)}` : 'Withdrawn',
       h('p', {}, isolated(sentence)), withdrawalDetails(channel, rollout)))
-      : h('p', { class: 'muted' }, running(channel) ? waiting(channel, rollout) : [isolated(`${sentence}.`), endedBy && ` Requested by ${shortName(endedBy)}.`]));
+      : h('p', { class: 'muted' }, runningRollout(channel) ? waitingText(channel, rollout) : [isolated(`${sentence}.`), endedBy && ` Requested by ${shortName(endedBy)}.`]));
 }
 
 /** Returns a sentence that says what the rollout is waiting for. @param {Channel} channel @param {Rollout} rollout */
-function waiting({ policy }, { awaitsApproval, progress }) {
+function waitingText({ policy }, { awaitsApproval, progress }) {
   if (awaitsApproval) return `No reader gets it until ${policy.approvers.join(' or ')} approves.`;
   if (!progress) return "Waiting for the leader's next decision.";
   const left = progress.bakeLeftMillis > 0 ? ` (${formatDuration(1000 * Math.ceil(progress.bakeLeftMillis / 1000))} left)` : '';
@@ -41,7 +41,7 @@ function waiting({ policy }, { awaitsApproval, progress }) {
  * Reports whether the leader withdrew the rollout because of its first reader. Only the reason's text records that.
  * @param {Rollout} rollout
  */
-function blamesFirstReader({ first, endedBy, reason = '' }) {
+function failedOnFirstReader({ first, endedBy, reason = '' }) {
   return !endedBy && reason.includes(`reader ${first} `);
 }
 
@@ -49,8 +49,8 @@ function blamesFirstReader({ first, endedBy, reason = '' }) {
 function steps({ policy }, rollout) {
   const { state, step, steps: shares = policy.steps, first, progress, awaitsApproval, approvedBy } = rollout;
   // Show a cross only if the first reader failed, because it appears next to that reader's name.
-  const blamed = blamesFirstReader(rollout);
-  const current = (state !== 'withdrawn' && 'current') || (blamed ? 'failed' : 'stopped');
+  const firstReaderFailed = failedOnFirstReader(rollout);
+  const current = (state !== 'withdrawn' && 'current') || (firstReaderFailed ? 'failed' : 'stopped');
   const finished = state === 'completed' || state === 'undone';
   const list = shares.map((share, i) => {
     const label = share === '1' ? 'One reader' : share;

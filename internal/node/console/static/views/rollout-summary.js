@@ -1,26 +1,26 @@
 // Summarizes a channel in one row, and lists the channels that need attention on the home page.
-import { differences, listChannels, running } from '../lib/channels.js';
+import { diffFromRelease, listChannels, runningRollout } from '../lib/channels.js';
 import { h, refill } from '../lib/dom.js';
 import { keepFresh } from '../lib/events.js';
-import { count, inline } from '../lib/format.js';
+import { count, formatInline } from '../lib/format.js';
 import { get } from '../lib/http.js';
 import { prefixesOf } from '../lib/releases.js';
 import { folderOf, link } from '../lib/route.js';
 import { useStyle } from '../lib/style.js';
-import { pollReaders, readTrouble } from '../lib/trouble.js';
+import { pollReaders, readFailures } from '../lib/failures.js';
 import { mayUse, runsAsReleased, withUsages } from '../lib/usage.js';
 import { isText } from '../lib/value.js';
 import { icon } from '../ui/icons.js';
 import { badge, byline, isolated, relativeTime } from '../ui/parts.js';
 /** @import {Channel} from '../lib/channels.js' */
-/** @import {Place} from '../lib/releases.js' */
+/** @import {ViewScope} from '../lib/releases.js' */
 /** @import {Caller} from '../lib/rights.js' */
 /** @import {Value} from '../lib/value.js' */
 
 /**
- * `drift` has the first keys whose stored values differ from the stable release. `trouble` describes the failing
+ * `drift` has the first keys whose stored values differ from the stable release. `failures` describes the failing
  * readers: it is empty for none, and undefined if unknown.
- * @typedef {Channel & {drift?: {key: string, running?: string, stored?: string}[], others?: string, trouble?: string}} Summary
+ * @typedef {Channel & {drift?: {key: string, running?: string, stored?: string}[], others?: string, failures?: string}} Summary
  */
 
 const MAX_NAMESPACES = 30;
@@ -41,52 +41,52 @@ export function stateBadge({ rollout, policy }) {
   return badge(label, `${tone} dot`);
 }
 
-/** Returns a badge for failing readers. stateBadge stays green after a completed rollout even if readers fail. @param {string | undefined} trouble */
-const troubleBadge = (trouble) => (trouble === undefined ? badge('Readers unknown', 'warn') : trouble !== '' && badge('Readers fail', 'danger'));
+/** Returns a badge for failing readers. stateBadge stays green after a completed rollout even if readers fail. @param {string | undefined} failures */
+const failureBadge = (failures) => (failures === undefined ? badge('Readers unknown', 'warn') : failures !== '' && badge('Readers fail', 'danger'));
 
-/** @param {Place} place @returns {Promise<Summary[]>} */
-export const listWithTrouble = async (place) => Promise.all((await listChannels(place)).map(async (channel) => ({ ...channel, trouble: await readTrouble(place, channel) })));
+/** @param {ViewScope} viewScope @returns {Promise<Summary[]>} */
+export const listWithFailures = async (viewScope) => Promise.all((await listChannels(viewScope)).map(async (channel) => ({ ...channel, failures: await readFailures(viewScope, channel) })));
 
 /** Formats a value for a row. Returns undefined unless it is absent or one short line of text. @param {Value} [value] */
-const short = (value) => (value ? isText(value) && /^.+$/.test(value.text ?? '') && (value.text ?? '').length <= MAX_VALUE_LENGTH && inline(value.text ?? '') : 'absent') || undefined;
+const shortValue = (value) => (value ? isText(value) && /^.+$/.test(value.text ?? '') && (value.text ?? '').length <= MAX_VALUE_LENGTH && formatInline(value.text ?? '') : 'absent') || undefined;
 
-/** Adds the keys whose stored values differ from the channel's stable release. @param {Place} place @param {Summary} channel @returns {Promise<Summary>} */
-export async function summarize(place, channel) {
+/** Adds the keys whose stored values differ from the channel's stable release. @param {ViewScope} viewScope @param {Summary} channel @returns {Promise<Summary>} */
+export async function withDrift(viewScope, channel) {
   const { stable } = channel;
   if (!stable) return channel;
-  const { items: all, more } = await differences(place, channel, stable);
+  const { items: all, more } = await diffFromRelease(viewScope, channel, stable);
   if (all.length === 0 && !more) return channel;
-  const used = await withUsages(place, channel);
+  const used = await withUsages(viewScope, channel);
   const items = all.filter(({ key }) => mayUse(used, key));
   const drift = await Promise.all(items.slice(0, KEYS_SHOWN).map(async (change) => {
-    const runs = await runsAsReleased(place, used, stable, change);
-    return { key: change.key, running: runs ? short(change.before) : undefined, stored: short(change.after) };
+    const runs = await runsAsReleased(viewScope, used, stable, change);
+    return { key: change.key, running: runs ? shortValue(change.before) : undefined, stored: shortValue(change.after) };
   }));
   return { ...channel, drift, others: (more && 'More keys may differ.') || (items.length > KEYS_SHOWN && `And ${count(items.length - KEYS_SHOWN, 'more key')}.`) || '' };
 }
 
 /** @param {string} namespace @param {Summary} channel @param {string} [title] */
 export function channelRow(namespace, channel, title = channel.name) {
-  const { policy, stable, rollout, drift = [], others, trouble } = channel;
+  const { policy, stable, rollout, drift = [], others, failures } = channel;
   const folders = prefixesOf(policy).join(' + ');
-  const retreated = rollout && ['withdrawn', 'undone'].includes(rollout.state);
-  const comment = rollout?.state === 'withdrawn' ? rollout.reason : !retreated && rollout?.message;
-  const by = retreated ? rollout.endedBy : rollout?.by;
+  const rolledBack = rollout && ['withdrawn', 'undone'].includes(rollout.state);
+  const comment = rollout?.state === 'withdrawn' ? rollout.reason : !rolledBack && rollout?.message;
+  const by = rolledBack ? rollout.endedBy : rollout?.by;
   const time = rollout?.ended ?? rollout?.started;
   return h('li', {}, h('a', { class: 'release-row', href: channelLink(namespace, channel) },
-    h('span', { class: 'row' }, icon('rocket'), h('strong', {}, title), stateBadge(channel), troubleBadge(trouble)),
+    h('span', { class: 'row' }, icon('rocket'), h('strong', {}, title), stateBadge(channel), failureBadge(failures)),
     h('span', { class: 'muted small' }, folders && [h('code', {}, isolated(folders)), ' · '],
-      retreated ? `${rollout.release} ${rollout.state}, serves ${stable ?? 'no release'}` : [stable, running(channel)?.release].filter(Boolean).join(' → ') || 'no release',
+      rolledBack ? `${rollout.release} ${rollout.state}, serves ${stable ?? 'no release'}` : [stable, runningRollout(channel)?.release].filter(Boolean).join(' → ') || 'no release',
       comment && [' · ', isolated(comment)]),
-    h('span', { class: 'muted small' }, time && (by || !retreated ? byline(by, time) : relativeTime(time))),
-    Boolean(trouble) && h('span', { class: 'drift small' }, 'Readers: ', isolated(trouble ?? '')),
-    !running(channel) && drift.map((one) => h('span', { class: 'drift small' }, h('code', {}, isolated(one.key)),
+    h('span', { class: 'muted small' }, time && (by || !rolledBack ? byline(by, time) : relativeTime(time))),
+    Boolean(failures) && h('span', { class: 'drift small' }, 'Readers: ', isolated(failures ?? '')),
+    !runningRollout(channel) && drift.map((one) => h('span', { class: 'drift small' }, h('code', {}, isolated(one.key)),
       one.running && one.stored && one.running !== one.stored ? [' runs as ', h('code', {}, isolated(one.running)), ', but is stored as ', h('code', {}, isolated(one.stored))] : ` is stored with another value than in ${stable}`)),
-    !running(channel) && others && h('span', { class: 'drift small' }, others)));
+    !runningRollout(channel) && others && h('span', { class: 'drift small' }, others)));
 }
 
 /** @param {Summary} channel */
-const needsAttention = ({ rollout, previous, trouble }) => Boolean(trouble) || rollout?.state === 'running'
+const needsAttention = ({ rollout, previous, failures }) => Boolean(failures) || rollout?.state === 'running'
   || ((rollout?.state !== 'completed' || previous) && Date.now() - Date.parse(rollout?.ended ?? '') < END_SHOWN_MS);
 
 /**
@@ -102,8 +102,8 @@ export function runningRollouts({ namespaces, signal }) {
   async function read(namespace) {
     const caller = callers.get(namespace) ?? await get('whoami', { namespace }, signal);
     callers.set(namespace, caller);
-    const place = { namespace, path: '', caller, signal };
-    return Promise.all((await listWithTrouble(place)).filter(needsAttention).map(async (channel) => ({ namespace, channel: await summarize(place, channel) })));
+    const viewScope = { namespace, path: '', caller, signal };
+    return Promise.all((await listWithFailures(viewScope)).filter(needsAttention).map(async (channel) => ({ namespace, channel: await withDrift(viewScope, channel) })));
   }
   let shown = '[]';
   const refresh = keepFresh(signal, async () => {

@@ -1,12 +1,12 @@
 // The page of one channel: its rollout, the diff to the stable release, the available actions, and its readers.
-import { act, formatDuration, keysOf, listChannels, mayRollOut, poll, running, unchanged } from '../lib/channels.js';
+import { formatDuration, ifUnchanged, keysOf, listChannels, mayRollOut, poll, runningRollout, sendRolloutAction } from '../lib/channels.js';
 import { fill, h, refill } from '../lib/dom.js';
-import { childOf } from '../lib/events.js';
+import { childController } from '../lib/events.js';
 import { Problem, get } from '../lib/http.js';
 import { may } from '../lib/rights.js';
 import { icon } from '../ui/icons.js';
-import { attempt } from '../ui/live.js';
-import { badge, button, emptyState, facts, isolated, loading, needs, notice, problemNotice, toast } from '../ui/parts.js';
+import { runWithStatus } from '../ui/live.js';
+import { badge, button, detailList, emptyState, isolated, loading, notice, permissionBadge, problemNotice, toast } from '../ui/parts.js';
 import { readerList } from './reader-list.js';
 import { releaseChanges } from './release-changes.js';
 import { restoreButtons } from './release-restore.js';
@@ -35,20 +35,20 @@ export function channelView(context) {
   const { namespace, query, signal } = context;
   const status = h('div', { role: 'status' }, loading());
   const body = region();
-  let life = childOf(signal);
+  let lifetime = childController(signal);
   /** @type {ChannelPage | undefined} */
   let page;
   /** @type {Channel | undefined} */
   let channel;
-  poll(signal, POLL_MS, () => attempt(status, async () => {
+  poll(signal, POLL_MS, () => runWithStatus(status, async () => {
     channel ??= (await listChannels(context)).find(({ name }) => name === query.get('channel'));
     const found = channel &&= await get(`channels/${namespace}/${channel.name}`, { prefix: channel.policy.prefix }, signal).catch((error) => {
       if (error.code !== 'no_channel') throw error;
     });
     body.update(found && keysOf(found.policy), () => {
-      life.abort();
-      life = childOf(signal);
-      page = found && new ChannelPage({ ...context, signal: life.signal }, found);
+      lifetime.abort();
+      lifetime = childController(signal);
+      page = found && new ChannelPage({ ...context, signal: lifetime.signal }, found);
       return page?.element ?? emptyState('rocket', 'No such channel', 'It may have been deleted.');
     });
     if (found) page?.show(found);
@@ -62,15 +62,15 @@ class ChannelPage {
   changes = region();
   decision = region();
   /** Whether the diff has loaded completely. */
-  complete = false;
+  diffLoaded = false;
   /** The channel's revision when the page first showed the pending approval request, or 0. */
-  reviewed = 0;
+  reviewedRevision = 0;
 
   /** @param {Context} context @param {Channel} channel */
   constructor(context, channel) {
     this.context = context;
     this.channel = channel;
-    this.diffLife = childOf(context.signal);
+    this.diffLifetime = childController(context.signal);
     new MutationObserver(() => this.show()).observe(this.changes.element, { childList: true, subtree: true });
     this.element = h('div', { class: 'stack' }, this.head.element,
       h('div', { class: 'review' }, h('div', { class: 'stack' }, this.progress.element, this.changes.element),
@@ -82,21 +82,21 @@ class ChannelPage {
   /** @param {Channel} channel */
   show(channel = this.channel) {
     const { policy, stable, previous, rollout } = this.channel = channel;
-    const candidate = running(channel);
+    const candidate = runningRollout(channel);
     // Pin the reviewed revision, so that a new request can't silently replace the one that the user is about to
     // approve.
-    this.reviewed = candidate?.awaitsApproval ? this.reviewed || channel.revision : 0;
-    const outdated = this.reviewed !== 0 && this.reviewed !== channel.revision;
+    this.reviewedRevision = candidate?.awaitsApproval ? this.reviewedRevision || channel.revision : 0;
+    const outdated = this.reviewedRevision !== 0 && this.reviewedRevision !== channel.revision;
     this.head.update([policy, stable, previous], () => this.drawHead());
     this.progress.update([policy, rollout], () => rollout && progressCard(this.context, channel, rollout));
     this.changes.update([stable, candidate?.id, outdated], () => this.drawChanges(outdated));
-    this.decision.update([stable, previous, rollout?.id, rollout?.state, this.reviewed, rollout?.cannotApprove, this.unseen, outdated],
-      () => !outdated && h('section', { 'class': 'card padded stack tight decision', 'aria-label': 'Decision' }, candidate ? this.duringRollout() : this.atRest()));
+    this.decision.update([stable, previous, rollout?.id, rollout?.state, this.reviewedRevision, rollout?.cannotApprove, this.unseen, outdated],
+      () => !outdated && h('section', { 'class': 'card padded stack tight decision', 'aria-label': 'Decision' }, candidate ? this.rolloutActions() : this.idleActions()));
   }
 
   /** An instruction for seeing the rest of the diff, or '' if all changes are shown. Approve is disabled until then. */
   get unseen() {
-    if (!this.complete) return 'Scroll to the end of the changes first. For more than 2,000 keys, use conclave rollout approve.';
+    if (!this.diffLoaded) return 'Scroll to the end of the changes first. For more than 2,000 keys, use conclave rollout approve.';
     return this.changes.element.querySelector('.unseen') ? 'A long diff hides changed lines. Show them first, or use conclave rollout approve.' : '';
   }
 
@@ -109,7 +109,7 @@ class ChannelPage {
         h('div', { class: 'row' }, h('h2', {}, `Channel ${name}`), guarded && badge([icon('shield'), 'Guarded'], 'accent')),
         may(caller, 'write', policy.prefix) && (!guarded || may(caller, 'access', ''))
           && button([icon('edit'), 'Edit policy'], () => channelDialog(namespace, policy.prefix, this.channel), 'quiet')),
-      facts([['Prefix', policy.prefix ? h('code', {}, isolated(policy.prefix)) : 'the whole namespace'],
+      detailList([['Prefix', policy.prefix ? h('code', {}, isolated(policy.prefix)) : 'the whole namespace'],
         ['Layers', policy.layers && h('code', {}, isolated(policy.layers.join(' + ')))], ['Stable', stable ?? 'none yet'], ['Previous', previous],
         ['Steps', policy.steps.join(', ')], ['Bake', formatDuration(policy.bakeMillis)], ['Checks', policy.checks.join(', ')], ['Approvers', policy.approvers.join(', ')]]),
     ];
@@ -117,19 +117,19 @@ class ChannelPage {
 
   /** @param {boolean} outdated */
   drawChanges(outdated) {
-    this.diffLife.abort();
-    const { signal } = this.diffLife = childOf(this.context.signal);
-    this.complete = false;
+    this.diffLifetime.abort();
+    const { signal } = this.diffLifetime = childController(this.context.signal);
+    this.diffLoaded = false;
     if (outdated) {
       return notice('warn', 'The request changed while you reviewed it', button('Show the new request', () => {
-        this.reviewed = 0;
+        this.reviewedRevision = 0;
         this.show();
       }));
     }
     const { policy, stable } = this.channel;
-    const to = running(this.channel)?.release;
+    const to = runningRollout(this.channel)?.release;
     const onEnd = () => {
-      this.complete ||= !signal.aborted;
+      this.diffLoaded ||= !signal.aborted;
       this.show();
     };
     const empty = !to && h('div', { class: 'card' }, stable ? emptyState('check', 'Nothing to roll out', `The live keys are the same as ${stable}.`)
@@ -147,16 +147,16 @@ class ChannelPage {
   }
 
   /** @returns {Child} */
-  duringRollout() {
+  rolloutActions() {
     const { caller } = this.context;
     const { policy, rollout } = this.channel;
-    const writes = mayRollOut(caller, policy);
+    const mayWrite = mayRollOut(caller, policy);
     const end = (/** @type {'withdraw' | 'promote'} */ action) => () => endDialog(this.context, this.channel, action);
     return [
       h('h3', {}, rollout?.awaitsApproval ? 'Review' : 'Rolling out'),
       ...(rollout?.awaitsApproval ? this.approval() : [h('p', { class: 'muted small' }, 'The leader withdraws the release if a reader fails.')]),
-      writes ? button('Withdraw', end('withdraw'), 'danger') : needs('write'),
-      writes && h('div', { class: 'row' }, !rollout?.awaitsApproval && button('Promote now', end('promote'), 'quiet'),
+      mayWrite ? button('Withdraw', end('withdraw'), 'danger') : permissionBadge('write'),
+      mayWrite && h('div', { class: 'row' }, !rollout?.awaitsApproval && button('Promote now', end('promote'), 'quiet'),
         button('New rollout', () => startDialog(this.context, this.channel), 'quiet')),
     ];
   }
@@ -170,7 +170,7 @@ class ChannelPage {
       if (approve.ariaDisabled) return;
       approve.ariaDisabled = 'true';
       try {
-        await act(this.context.namespace, channel, { action: 'approve' }, unchanged(channel));
+        await sendRolloutAction(this.context.namespace, channel, { action: 'approve' }, ifUnchanged(channel));
         toast(`Approved ${release}`);
       } catch (error) {
         const problem = Problem.from(error);
@@ -185,17 +185,17 @@ class ChannelPage {
   }
 
   /** Returns the actions of a channel without a running rollout. @returns {Child} */
-  atRest() {
+  idleActions() {
     const { caller } = this.context;
     const { policy, stable, previous, rollout } = this.channel;
-    const writes = mayRollOut(caller, policy);
-    const retreated = stable && ['withdrawn', 'undone'].includes(rollout?.state ?? '');
+    const mayWrite = mayRollOut(caller, policy);
+    const rolledBack = stable && ['withdrawn', 'undone'].includes(rollout?.state ?? '');
     return [
       h('h3', {}, 'Next rollout'),
-      h('p', { class: 'muted small' }, retreated ? `The channel serves ${stable} again. That didn't change the live keys.` : 'A rollout makes a release of the live keys.'),
-      writes ? button([icon('rocket'), 'Start rollout'], () => startDialog(this.context, this.channel), retreated ? '' : 'primary') : needs('write'),
-      ...(retreated ? restoreButtons(this.context, stable, keysOf(policy), 'Restore the live keys') : []),
-      writes && previous && rollout?.state === 'completed' && button([icon('undo'), 'Undo'], () => endDialog(this.context, this.channel, 'undo')),
+      h('p', { class: 'muted small' }, rolledBack ? `The channel serves ${stable} again. That didn't change the live keys.` : 'A rollout makes a release of the live keys.'),
+      mayWrite ? button([icon('rocket'), 'Start rollout'], () => startDialog(this.context, this.channel), rolledBack ? '' : 'primary') : permissionBadge('write'),
+      ...(rolledBack ? restoreButtons(this.context, stable, keysOf(policy), 'Restore the live keys') : []),
+      mayWrite && previous && rollout?.state === 'completed' && button([icon('undo'), 'Undo'], () => endDialog(this.context, this.channel, 'undo')),
     ];
   }
 }

@@ -1,15 +1,15 @@
 // Lists the channels that overlap a folder. With the URL parameter `channel`, it shows that channel's page.
 import { fill, h } from '../lib/dom.js';
-import { follow } from '../lib/follow.js';
+import { watchChanges } from '../lib/follow.js';
 import { writablePrefix } from '../lib/releases.js';
 import { scopes } from '../lib/rights.js';
 import { folderOf, isPrefix, link } from '../lib/route.js';
-import { pollReaders } from '../lib/trouble.js';
+import { pollReaders } from '../lib/failures.js';
 import { icon } from '../ui/icons.js';
-import { live } from '../ui/live.js';
-import { button, emptyState, linkButton, needs, noAccess } from '../ui/parts.js';
+import { liveView } from '../ui/live.js';
+import { button, emptyState, linkButton, noAccess, permissionBadge } from '../ui/parts.js';
 import { channelDialog } from './rollout-dialogs.js';
-import { channelRow, listWithTrouble, summarize } from './rollout-summary.js';
+import { channelRow, listWithFailures, withDrift } from './rollout-summary.js';
 import { channelView } from './rollout.js';
 /** @import {Context} from './workspace.js' */
 
@@ -20,9 +20,9 @@ export function rolloutsView(context) {
   if (query.has('channel')) return channelView(context);
   const writable = writablePrefix(caller, folderOf(path));
   fill(actions, linkButton([icon('pulse'), 'Readers'], link('readers', namespace, path)),
-    writable === undefined ? needs('write') : button([icon('plus'), 'New channel'], () => channelDialog(namespace, writable), 'primary'));
-  follow(signal); // The workspace's watch reports only key changes.
-  return live(signal, async () => Promise.all((await listWithTrouble(context)).map((channel) => summarize(context, channel))), (channels) => h('div', { class: 'card table paged' }, channels.length === 0
+    writable === undefined ? permissionBadge('write') : button([icon('plus'), 'New channel'], () => channelDialog(namespace, writable), 'primary'));
+  watchChanges(signal); // The workspace's watch reports only key changes.
+  return liveView(signal, async () => Promise.all((await listWithFailures(context)).map((channel) => withDrift(context, channel))), (channels) => h('div', { class: 'card table paged' }, channels.length === 0
     ? emptyState('rocket', 'No channels here', 'A channel gives a change to one reader first, and withdraws it if that reader fails.')
     : h('ul', { class: 'rows' }, channels.map((channel) => channelRow(namespace, channel)))), pollReaders);
 }

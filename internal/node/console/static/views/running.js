@@ -1,27 +1,27 @@
 // Shows where a channel serves values that differ from the stored ones. After a revert or restore, it offers the
 // rollout action that gets the change to the readers.
-import { differences, mayRollOut, roleOf, running, served } from '../lib/channels.js';
+import { diffFromRelease, mayRollOut, roleOf, runningRollout, servedReleases } from '../lib/channels.js';
 import { h } from '../lib/dom.js';
 import { emit } from '../lib/events.js';
-import { follow } from '../lib/follow.js';
+import { watchChanges } from '../lib/follow.js';
 import { get } from '../lib/http.js';
-import { holds } from '../lib/releases.js';
+import { containsPath } from '../lib/releases.js';
 import { commonFolder } from '../lib/route.js';
 import { mayUse, runsAsReleased, usedChannels } from '../lib/usage.js';
 import { changeCard } from '../ui/change.js';
 import { openDialog } from '../ui/dialog.js';
-import { live } from '../ui/live.js';
+import { liveView } from '../ui/live.js';
 import { ownerNotices } from '../ui/owner.js';
 import { notice, toast } from '../ui/parts.js';
 import { endDialog, startDialog } from './rollout-dialogs.js';
 import { channelLink } from './rollout-summary.js';
 /** @import {Channel} from '../lib/channels.js' */
-/** @import {Place} from '../lib/releases.js' */
+/** @import {ViewScope} from '../lib/releases.js' */
 /** @import {Change} from '../lib/store.js' */
 
 /** Shows the diff between a served value and the stored value. @param {string} namespace @param {Channel} channel @param {string} release @param {Change} change */
 export function runningCard(namespace, channel, release, change, sensitive = false) {
-  const card = changeCard({ ...change, namespace }, h('strong', {}, release === channel.stable && !running(channel) ? 'Readers of ' : 'Some readers of ',
+  const card = changeCard({ ...change, namespace }, h('strong', {}, release === channel.stable && !runningRollout(channel) ? 'Readers of ' : 'Some readers of ',
     h('a', { href: channelLink(namespace, channel) }, `channel ${channel.name}`), " don't get what is stored"), { labels: [`${roleOf(channel, release)}: ${release}`, 'Stored'], sensitive });
   card.classList.add('running');
   return card;
@@ -36,22 +36,22 @@ function releasedCard(namespace, channel, release, change) {
   return changeCard({ ...change, namespace }, title, { labels: [`Release ${release}`, 'Stored'] });
 }
 
-/** Returns an element with a diff for each served release in which the key differs from the store. @param {Place} place */
-export function runningValue(place) {
-  const { namespace, path, signal } = place;
-  follow(signal); // The workspace's watch reports only key changes.
+/** Returns an element with a diff for each served release in which the key differs from the store. @param {ViewScope} viewScope */
+export function runningValue(viewScope) {
+  const { namespace, path, signal } = viewScope;
+  watchChanges(signal); // The workspace's watch reports only key changes.
   async function load() {
     const found = [];
-    const channels = (await usedChannels(place)).filter((channel) => mayUse(channel, path));
+    const channels = (await usedChannels(viewScope)).filter((channel) => mayUse(channel, path));
     for (const channel of channels) {
-      for (const release of served(channel)) {
-        const [change] = (await differences(place, channel, release, path)).items;
-        if (change) found.push({ channel, release, change, runs: await runsAsReleased(place, channel, release, change) });
+      for (const release of servedReleases(channel)) {
+        const [change] = (await diffFromRelease(viewScope, channel, release, path)).items;
+        if (change) found.push({ channel, release, change, runs: await runsAsReleased(viewScope, channel, release, change) });
       }
     }
     return found;
   }
-  const element = live(signal, load, (found) => found.map(({ channel, release, change, runs }) => {
+  const element = liveView(signal, load, (found) => found.map(({ channel, release, change, runs }) => {
     const card = runs ? runningCard : releasedCard;
     return card(namespace, channel, release, change);
   }));
@@ -60,10 +60,10 @@ export function runningValue(place) {
 }
 
 /** Returns the channels whose readers may use any of the keys. They get a write only through a rollout. @param {string} namespace @param {string[]} keys @param {AbortSignal} signal */
-export async function channelsOver(namespace, keys, signal) {
-  const place = { namespace, path: commonFolder(keys), signal, caller: await get('whoami', { namespace }, signal) };
-  const channels = (await usedChannels(place)).filter((channel) => keys.some((key) => holds(channel.policy, key) && mayUse(channel, key)));
-  return { place, channels };
+export async function affectedChannels(namespace, keys, signal) {
+  const viewScope = { namespace, path: commonFolder(keys), signal, caller: await get('whoami', { namespace }, signal) };
+  const channels = (await usedChannels(viewScope)).filter((channel) => keys.some((key) => containsPath(channel.policy, key) && mayUse(channel, key)));
+  return { viewScope, channels };
 }
 
 /**
@@ -71,38 +71,38 @@ export async function channelsOver(namespace, keys, signal) {
  * for a revert or restore: a dialog then offers to withdraw, undo or start a rollout.
  * @param {string} namespace @param {Change[]} changes @param {string} done @param {string} [reason]
  */
-export function announce(namespace, changes, done, reason) {
+export function announceWrite(namespace, changes, done, reason) {
   emit('change');
   toast(done);
-  offer(namespace, changes, done, reason).catch(() => toast(`${done}. Readers of a channel get it only in a rollout.`));
+  offerRolloutAction(namespace, changes, done, reason).catch(() => toast(`${done}. Readers of a channel get it only in a rollout.`));
 }
 
 /** Names the channels that lack a write. With `reason`, it opens the fitting dialog for the first of them. @param {string} namespace @param {Change[]} changes @param {string} done @param {string} [reason] */
-async function offer(namespace, changes, done, reason) {
+async function offerRolloutAction(namespace, changes, done, reason) {
   const page = location.hash;
-  const { place, channels } = await channelsOver(namespace, changes.map(({ key }) => key), new AbortController().signal);
+  const { viewScope, channels } = await affectedChannels(namespace, changes.map(({ key }) => key), new AbortController().signal);
   /** Reports whether a release has the values that the write stored. @param {Channel} channel @param {string} [release] */
-  async function has(channel, release) {
-    const found = release && await differences(place, channel, release, changes.length === 1 ? changes[0].key : undefined).catch(() => undefined);
+  async function containsWrite(channel, release) {
+    const found = release && await diffFromRelease(viewScope, channel, release, changes.length === 1 ? changes[0].key : undefined).catch(() => undefined);
     return Boolean(found && !found.more && !found.items.some(({ key }) => changes.some((change) => change.key === key)));
   }
   const behind = [];
   for (const channel of channels) {
-    const [stable, candidate] = [await has(channel, channel.stable), !running(channel) || await has(channel, running(channel)?.release)];
+    const [stable, candidate] = [await containsWrite(channel, channel.stable), !runningRollout(channel) || await containsWrite(channel, runningRollout(channel)?.release)];
     if (!stable || !candidate) behind.push({ channel, stable });
   }
   if (behind.length === 0) return;
   const names = behind.map(({ channel }) => channel.name).join(', ');
   toast(`${done}. Readers of channel ${names} don't have it yet.`);
   const [{ channel, stable }] = behind;
-  const undoes = reason !== undefined && !stable && channel.rollout?.state === 'completed' && !channel.held && await has(channel, channel.previous);
+  const undoes = reason !== undefined && !stable && channel.rollout?.state === 'completed' && !channel.held && await containsWrite(channel, channel.previous);
   if (reason === undefined || !channel.stable || page !== location.hash || document.querySelector('dialog[open]')) return;
   const lead = notice('warn', `Readers of channel ${names} don't have this yet`, h('p', {}, `${done}, but that changed only the stored keys.`));
   const owners = ownerNotices(changes);
-  if (!mayRollOut(place.caller, channel.policy)) openDialog('The way back', [lead, h('p', {}, 'Ask somebody with the write right to undo the rollout, or to start one.')]);
-  else if (stable || undoes) endDialog(place, channel, stable ? 'withdraw' : 'undo', { lead: [lead, ...owners], reason });
+  if (!mayRollOut(viewScope.caller, channel.policy)) openDialog('The way back', [lead, h('p', {}, 'Ask somebody with the write right to undo the rollout, or to start one.')]);
+  else if (stable || undoes) endDialog(viewScope, channel, stable ? 'withdraw' : 'undo', { lead: [lead, ...owners], reason });
   else if (owners.length > 0) openDialog('The way back is in git', [lead, ...owners]);
-  else await startDialog(place, channel, undefined, { lead, reason });
+  else await startDialog(viewScope, channel, undefined, { lead, reason });
   // Focus Cancel, so that the Enter key that published can't also confirm this dialog.
   const cancel = document.querySelector('dialog[open] .row.end > button');
   if (cancel instanceof HTMLElement) cancel.focus({ preventScroll: true });

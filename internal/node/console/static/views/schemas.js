@@ -1,9 +1,9 @@
 // Lists the schemas that apply to a path, and edits one. A schema takes effect at once, without the tray.
 import { fill, h } from '../lib/dom.js';
-import { childOf, emit, sleep } from '../lib/events.js';
+import { childController, emit, sleep } from '../lib/events.js';
 import { count } from '../lib/format.js';
 import { Problem, connection } from '../lib/http.js';
-import { lineAt, nearest, outline } from '../lib/outline.js';
+import { lineAt, nearestSpan, outline } from '../lib/outline.js';
 import { may } from '../lib/rights.js';
 import { link } from '../lib/route.js';
 import { listSchemas, readSchema, removeSchema, writeSchema } from '../lib/schemas.js';
@@ -13,7 +13,7 @@ import { codeBlock } from '../ui/code.js';
 import { openDialog } from '../ui/dialog.js';
 import { CodeEditor } from '../ui/editor.js';
 import { icon } from '../ui/icons.js';
-import { live } from '../ui/live.js';
+import { liveView } from '../ui/live.js';
 import { button, emptyState, field, isolated, linkButton, noAccess, notice, relativeTime, toast } from '../ui/parts.js';
 import { schemaSummary } from '../ui/schema.js';
 /** @import {Listed, Schema} from '../lib/schemas.js' */
@@ -38,8 +38,8 @@ export function schemasView(context) {
   if (!mayChange && (query.has('new') || query.has('edit'))) return noAccess('schemas');
   if (query.has('new')) return new SchemaEditor(context, null).element;
   if (query.has('edit')) {
-    const opening = childOf(signal);
-    return live(opening.signal, () => readSchema(namespace, path), (schema) => {
+    const opening = childController(signal);
+    return liveView(opening.signal, () => readSchema(namespace, path), (schema) => {
       opening.abort(); // Later changes must not replace the editor.
       return new SchemaEditor(context, schema).element;
     });
@@ -51,7 +51,7 @@ export function schemasView(context) {
     if (!may(caller, 'read', '')) return [await readSchema(namespace, path)].flatMap((schema) => schema ?? []);
     return (await listSchemas(namespace)).filter(({ prefix }) => prefix.startsWith(path) || path.startsWith(prefix));
   }
-  return live(signal, load, (schemas) => (schemas.length === 0
+  return liveView(signal, load, (schemas) => (schemas.length === 0
     ? emptyState('shield', 'No schema applies here', 'A JSON Schema on a prefix makes the store accept only JSON or YAML values there that satisfy it.')
     : schemas.map((schema, i) => schemaCard(context, schema, i < OPEN_SCHEMAS))));
 }
@@ -60,9 +60,9 @@ export function schemasView(context) {
 function schemaCard({ namespace, caller, signal }, schema, open) {
   const body = h('div', { class: 'schema-body' });
   const draw = () => {
-    const life = childOf(signal);
-    fill(body, live(life.signal, () => readSchema(namespace, schema.prefix), (stored) => {
-      life.abort(); // The list draws a changed schema again.
+    const lifetime = childController(signal);
+    fill(body, liveView(lifetime.signal, () => readSchema(namespace, schema.prefix), (stored) => {
+      lifetime.abort(); // The list draws a changed schema again.
       return stored && [schemaSummary(stored.text), h('details', {}, h('summary', { class: 'small muted' }, 'JSON Schema'), codeBlock(stored.text, 'application/json'))];
     }));
   };
@@ -121,8 +121,8 @@ class SchemaEditor {
   /** Saves the draft and checks it with a dry run, once typing pauses. */
   async changed() {
     this.checking.abort();
-    const { signal } = this.checking = childOf(this.context.signal);
-    this.code.pending();
+    const { signal } = this.checking = childController(this.context.signal);
+    this.code.markCheckPending();
     await sleep(CHECK_DELAY_MS);
     if (signal.aborted) return;
     setVisitState('schema', this.draft);
@@ -156,8 +156,8 @@ class SchemaEditor {
       const theirs = h('a', { href: link('schemas', namespace, this.prefix.value), target: '_blank' }, 'Open the stored schema in a new tab');
       return [{ tone: 'warn', title: this.revision ? 'Someone else changed this schema' : 'This prefix has a schema', message: [theirs, ', and edit that one.'] }];
     }
-    const places = outline(text, 'json');
-    const lineOf = (/** @type {string} */ pointer) => lineAt(text, nearest(places, pointer)?.start ?? 0);
+    const spans = outline(text, 'json');
+    const lineOf = (/** @type {string} */ pointer) => lineAt(text, nearestSpan(spans, pointer)?.start ?? 0);
     if (violations.length === 0) {
       const [, line, pointer] = /\bline (\d+)|\bat "(\/[^"]*)"/.exec(message) ?? [];
       return [{ tone: retryable ? 'warn' : 'danger', title, message, line: pointer ? lineOf(pointer) : Number(line) }];

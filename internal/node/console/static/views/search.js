@@ -37,7 +37,7 @@ export function searchView({ query, signal }) {
       style: 'rows',
       load,
       id: ({ namespace, key, revision, time }) => `${revision} ${time} ${namespace}/${key}`,
-      row: (entry, life) => keyRow(entry, { namespace: entry.namespace, name: `${entry.namespace}/${entry.key}`, search, writable: false, signal: life }),
+      row: (entry, lifetime) => keyRow(entry, { namespace: entry.namespace, name: `${entry.namespace}/${entry.key}`, search, writable: false, signal: lifetime }),
       empty: emptyState('search', 'No matches', 'No key or text value contains this text.'),
     })),
   ];

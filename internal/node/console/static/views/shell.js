@@ -16,7 +16,7 @@ import { icon } from '../ui/icons.js';
 import { menu } from '../ui/menu.js';
 import { badge, button, isolated, notice, updateTimes } from '../ui/parts.js';
 import { openTray } from '../ui/tray.js';
-import { accountButton, refusalNotice } from './account.js';
+import { accountButton, rejectedTokenNotice } from './account.js';
 import { STORE_PAGES } from './pages.js';
 import { namespaceSwitcher } from './switcher.js';
 /** @import {Child} from '../lib/dom.js' */
@@ -60,7 +60,7 @@ export function focusContent() {
 }
 
 /** Updates the top bar for the current route. @param {Route} route @param {string} namespace */
-export function markPlace({ view, query }, namespace) {
+export function showRouteInBar({ view, query }, namespace) {
   for (const a of byID('sections').querySelectorAll('a')) a.ariaCurrent = !namespace && a.hash === `#/${view}` ? 'page' : null;
   switcher.show(namespace, view);
   search.ariaLabel = search.placeholder = `Search ${namespace || 'all namespaces'}`;
@@ -124,7 +124,7 @@ function update() {
 
 function banner() {
   const { problem } = session;
-  if (problem?.status === 401) return refusalNotice();
+  if (problem?.status === 401) return rejectedTokenNotice();
   if (problem) return notice('warn', `${problem.title}.`, h('p', {}, 'What you see may be stale. Reconnecting… Keep this tab open to keep unsaved edits.'));
   const member = cluster.last?.name ?? 'this member';
   return (!connection.hasLeader || connection.stale) && notice('warn', connection.hasLeader ? `${member} can't confirm its data with the leader.` : 'The cluster has no leader.',

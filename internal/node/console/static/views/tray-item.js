@@ -2,7 +2,7 @@
 import { merge } from '../lib/diff.js';
 import { h, refill } from '../lib/dom.js';
 import { link } from '../lib/route.js';
-import { hasSensitiveValue, stage, tick, unstage } from '../lib/tray.js';
+import { hasSensitiveValue, setTicked, stage, unstage } from '../lib/tray.js';
 import { isText } from '../lib/value.js';
 import { changeCard } from '../ui/change.js';
 import { icon } from '../ui/icons.js';
@@ -20,7 +20,7 @@ export function itemCard(item, leave) {
   const { namespace, key, base, value, kind, note, skipped } = item;
   const lost = value === undefined;
   const box = h('input', { type: 'checkbox', checked: !skipped && !lost, disabled: lost });
-  box.addEventListener('change', () => tick([item], () => box.checked));
+  box.addEventListener('change', () => setTicked([item], () => box.checked));
   const title = h('span', { class: 'row' }, h('label', { class: 'tick' }, box, h('code', {}, isolated(key))),
     (note || !['edit', 'delete'].includes(kind)) && h('span', { class: 'muted small' }, kind, note && ' ', note));
   const element = lost

@@ -1,20 +1,20 @@
 // The drawer in which the user reviews pending changes, and publishes the ticked ones as one transaction.
-import { takesMessages } from '../lib/cluster.js';
+import { supportsMessages } from '../lib/cluster.js';
 import { fill, h, refill } from '../lib/dom.js';
-import { childOf, on } from '../lib/events.js';
+import { childController, on } from '../lib/events.js';
 import { count } from '../lib/format.js';
 import { Problem } from '../lib/http.js';
 import { checkItems, publishItems } from '../lib/publish.js';
-import { recall, remember } from '../lib/storage.js';
+import { readStorage, writeStorage } from '../lib/storage.js';
 import { readKeys } from '../lib/store.js';
-import { reread, tick, trayAtRisk, trayItems, unstage } from '../lib/tray.js';
+import { reloadLosesValues, restoreContents, setTicked, trayItems, unstage } from '../lib/tray.js';
 import { sameEntry, sameValue } from '../lib/value.js';
 import { clusterLine, openDialog } from '../ui/dialog.js';
 import { icon } from '../ui/icons.js';
 import { button, field, notice, problemNotice, toast } from '../ui/parts.js';
 import { signIn } from '../ui/signin.js';
 import { channelLink } from './rollout-summary.js';
-import { announce, channelsOver } from './running.js';
+import { affectedChannels, announceWrite } from './running.js';
 import { itemCard } from './tray-item.js';
 /** @import {Channel} from '../lib/channels.js' */
 /** @import {Finding} from '../lib/publish.js' */
@@ -25,32 +25,32 @@ import { itemCard } from './tray-item.js';
 /**
  * The result of a check. `theirs` has the current entry of each key with a conflict. The readers of `channels` get
  * the write only through a rollout.
- * @typedef {{accepted: boolean, findings: Finding[], theirs: Map<string, Entry | null>, channels: Channel[]}} Verdict
+ * @typedef {{accepted: boolean, findings: Finding[], theirs: Map<string, Entry | null>, channels: Channel[]}} CheckResult
  */
 
 /** @param {string} namespace @param {Review} review */
 export function showTray(namespace, { message, only }) {
   const shown = trayItems(namespace)[0]?.namespace ?? trayItems()[0]?.namespace;
   if (!shown || document.querySelector('dialog.drawer')) return;
-  if (only) tick(trayItems(shown), ({ key }) => only.includes(key));
+  if (only) setTicked(trayItems(shown), ({ key }) => only.includes(key));
   new Drawer(shown).open(message);
 }
 
 class Drawer {
-  life = new AbortController();
+  lifetime = new AbortController();
   checking = new AbortController();
   /** @type {WeakMap<Item, ReturnType<typeof itemCard>>} */
   cards = new WeakMap();
-  /** The check result that the drawer shows. @type {Verdict | undefined} */
-  verdict;
+  /** The check result that the drawer shows. @type {CheckResult | undefined} */
+  checkResult;
   /** The items that are being published, if any. @type {Item[] | undefined} */
   publishing;
   /** The user's earlier message, which a revert or restore replaced. It is restored after publishing. */
-  displaced = '';
+  previousMessage = '';
   namespaces = h('div', { class: 'row' });
   list = h('div', { class: 'stack drawer-body' });
   status = h('div', { role: 'status', class: 'stack tight' });
-  message = h('input', { placeholder: 'Why are you making this change?', maxlength: 250, autocomplete: 'off', autofocus: true, oninput: () => this.keepMessage() });
+  message = h('input', { placeholder: 'Why are you making this change?', maxlength: 250, autocomplete: 'off', autofocus: true, oninput: () => this.saveMessage() });
   summary = h('span', { class: 'muted small' });
   /** @type {HTMLButtonElement} */
   confirm = h('button', { class: 'primary', onclick: (event) => this.confirm.type === 'button' && this.submit(event) }, 'Publish');
@@ -64,20 +64,20 @@ class Drawer {
       this.list,
       h('form', { class: 'stack tight', onsubmit: (event) => this.submit(event) },
         this.status,
-        takesMessages() ? field('Message', this.message) : h('p', { class: 'muted small' }, 'Messages need feature level 5.'),
+        supportsMessages() ? field('Message', this.message) : h('p', { class: 'muted small' }, 'Messages need feature level 5.'),
         clusterLine(),
         h('div', { class: 'row' }, this.summary, button('Discard all', () => this.discard(), 'quiet'), this.confirm)));
   }
 
   /** @param {string} [message] */
   open(message) {
-    const { signal } = this.life;
-    const kept = recall(`message.${this.namespace}`) ?? '';
-    this.message.value = message ?? kept;
-    if (message && trayItems(this.namespace).some(({ skipped, overwrites }) => skipped && !overwrites)) this.displaced = kept;
-    this.keepMessage();
+    const { signal } = this.lifetime;
+    const savedMessage = readStorage(`message.${this.namespace}`) ?? '';
+    this.message.value = message ?? savedMessage;
+    if (message && trayItems(this.namespace).some(({ skipped, overwrites }) => skipped && !overwrites)) this.previousMessage = savedMessage;
+    this.saveMessage();
     // The tray also notifies when it learns whether a key is sensitive. That must not cancel a Publish.
-    on('tray', () => this.publishesTicked() || this.update(), signal);
+    on('tray', () => this.isPublishingTicked() || this.update(), signal);
     on('token', () => this.update(), signal);
     addEventListener('hashchange', () => this.close(), { signal });
     document.body.append(this.dialog);
@@ -86,13 +86,13 @@ class Drawer {
   }
 
   close() {
-    this.life.abort();
+    this.lifetime.abort();
     this.dialog.close();
     this.dialog.remove();
   }
 
-  keepMessage() {
-    remember(`message.${this.namespace}`, this.message.value);
+  saveMessage() {
+    writeStorage(`message.${this.namespace}`, this.message.value);
   }
 
   get ticked() {
@@ -100,7 +100,7 @@ class Drawer {
   }
 
   /** Reports whether exactly the ticked items are being published. */
-  publishesTicked() {
+  isPublishingTicked() {
     const { publishing, ticked } = this;
     return publishing?.length === ticked.length && ticked.every((item, i) => item === publishing[i]);
   }
@@ -109,7 +109,7 @@ class Drawer {
   async update() {
     const items = trayItems(this.namespace);
     if (items.length === 0) {
-      remember(`message.${this.namespace}`, '');
+      writeStorage(`message.${this.namespace}`, '');
       return this.close();
     }
     const names = [...new Set(trayItems().map(({ namespace }) => namespace))];
@@ -117,11 +117,11 @@ class Drawer {
       'type': 'button', 'class': 'chip', 'aria-pressed': String(name === this.namespace), 'onclick': () => this.switchTo(name),
     }, `${name} · ${trayItems(name).length}`)));
     this.checking.abort();
-    const { signal } = this.checking = childOf(this.life.signal);
-    this.verdict = undefined;
+    const { signal } = this.checking = childController(this.lifetime.signal);
+    this.checkResult = undefined;
     for (const item of items.filter(({ stripped }) => stripped)) {
       // Ignore a pruned version, which affects only its own item.
-      const problem = await reread(item).catch(Problem.from);
+      const problem = await restoreContents(item).catch(Problem.from);
       if (problem?.retryable || problem?.status === 401) return this.fail(problem);
     }
     if (signal.aborted) return undefined;
@@ -140,7 +140,7 @@ class Drawer {
     const { ticked } = this;
     if (ticked.length === 0) return;
     const [{ accepted, findings = [] }, { channels }] = await Promise.all([
-      checkItems(ticked, signal), channelsOver(this.namespace, ticked.map(({ key }) => key), signal).catch(() => ({ channels: [] })),
+      checkItems(ticked, signal), affectedChannels(this.namespace, ticked.map(({ key }) => key), signal).catch(() => ({ channels: [] })),
     ]);
     // Read the keys too, because the node reports only the first conflict, and compares only revisions.
     const compared = findings.some(({ kind }) => kind === 'conflict') ? ticked : ticked.filter(({ base }) => base);
@@ -154,17 +154,17 @@ class Drawer {
       unstage(this.namespace, ...done.map(({ key }) => key));
       return;
     }
-    this.verdict = { accepted: accepted && theirs.size === 0, findings, theirs, channels };
+    this.checkResult = { accepted: accepted && theirs.size === 0, findings, theirs, channels };
     this.draw();
     this.list.querySelector('.notice.danger')?.scrollIntoView({ block: 'nearest' });
   }
 
   draw() {
-    const { verdict, ticked } = this;
+    const { checkResult, ticked } = this;
     const elements = trayItems(this.namespace).map((item) => {
       const card = this.cards.get(item) ?? itemCard(item, () => this.close());
       this.cards.set(item, card);
-      card.annotate(verdict?.findings.filter(({ key }) => key === item.key) ?? [], verdict?.theirs.get(item.key));
+      card.annotate(checkResult?.findings.filter(({ key }) => key === item.key) ?? [], checkResult?.theirs.get(item.key));
       return card.element;
     });
     if (elements.length !== this.list.children.length || elements.some((element, i) => element !== this.list.children[i])) {
@@ -172,17 +172,17 @@ class Drawer {
       fill(this.list, elements);
       if (focused) this.message.focus();
     }
-    const errors = verdict?.findings.some(({ severity }) => severity === 'error');
+    const errors = checkResult?.findings.some(({ severity }) => severity === 'error');
     fill(this.summary, `${count(ticked.length, 'key')} in one revision`);
-    fill(this.confirm, errors && verdict?.accepted ? 'Publish anyway' : 'Publish');
+    fill(this.confirm, errors && checkResult?.accepted ? 'Publish anyway' : 'Publish');
     // With errors, use a plain button, so that Enter in the message field doesn't press "Publish anyway".
     this.confirm.type = errors ? 'button' : 'submit';
-    this.confirm.classList.toggle('danger', Boolean(errors && verdict?.accepted));
-    this.confirm.ariaDisabled = String(ticked.length === 0 || verdict?.accepted === false);
-    fill(this.status, ticked.length === 0 ? h('p', { class: 'muted' }, 'Tick the keys to publish.') : verdictLine(verdict),
-      verdict?.channels.map((channel) => notice('warn', `Publishing doesn't reach the readers of channel ${channel.name}`, h('p', {}, 'It changes the stored keys. The readers ',
+    this.confirm.classList.toggle('danger', Boolean(errors && checkResult?.accepted));
+    this.confirm.ariaDisabled = String(ticked.length === 0 || checkResult?.accepted === false);
+    fill(this.status, ticked.length === 0 ? h('p', { class: 'muted' }, 'Tick the keys to publish.') : checkSummary(checkResult),
+      checkResult?.channels.map((channel) => notice('warn', `Publishing doesn't reach the readers of channel ${channel.name}`, h('p', {}, 'It changes the stored keys. The readers ',
         channel.stable ? `keep ${channel.stable}` : 'wait', ' until ', h('a', { href: channelLink(this.namespace, channel) }, 'a rollout or an undo'), '.'))),
-      trayAtRisk() && h('p', { class: 'muted small' }, 'A reload drops values that are sensitive, or too large for the browser to store.'));
+      reloadLosesValues() && h('p', { class: 'muted small' }, 'A reload drops values that are sensitive, or too large for the browser to store.'));
   }
 
   /** @param {unknown} error @param {string} [advice] */
@@ -207,17 +207,17 @@ class Drawer {
   /** Checks the ticked items again, and publishes them unless the check found something new. @param {boolean} overriding whether the user pressed Publish anyway */
   async publish(overriding) {
     const { signal } = this.checking;
-    const seen = JSON.stringify(this.verdict?.findings ?? []);
+    const seen = JSON.stringify(this.checkResult?.findings ?? []);
     try {
       await this.check(signal);
     } catch (error) {
       if (!signal.aborted) this.fail(error, 'Nothing was published. The tray keeps your changes.');
       return;
     }
-    const { verdict, ticked } = this;
+    const { checkResult, ticked } = this;
     // The user must have seen each finding.
-    if (signal.aborted || !verdict?.accepted || (verdict.findings.length > 0 && JSON.stringify(verdict.findings) !== seen)) return;
-    if (!overriding && verdict.findings.some(({ severity }) => severity === 'error')) return;
+    if (signal.aborted || !checkResult?.accepted || (checkResult.findings.length > 0 && JSON.stringify(checkResult.findings) !== seen)) return;
+    if (!overriding && checkResult.findings.some(({ severity }) => severity === 'error')) return;
     fill(this.status, h('p', { class: 'muted' }, 'Publishing…'));
     const result = await publishItems(ticked, this.message.value).catch(Problem.from);
     if (result instanceof Problem) {
@@ -226,11 +226,11 @@ class Drawer {
       return;
     }
     this.close();
-    remember(`message.${this.namespace}`, this.displaced);
+    writeStorage(`message.${this.namespace}`, this.previousMessage);
     // The user may have closed the drawer and changed a key again in the meantime.
     unstage(this.namespace, ...trayItems(this.namespace).filter((item) => ticked.includes(item)).map(({ key }) => key));
-    const back = ticked.some(({ kind }) => kind === 'revert' || kind === 'restore');
-    announce(this.namespace, ticked.map(({ key, base }) => ({ key, before: base })), `Published ${count(ticked.length, 'key')} as revision ${result}`, back ? this.message.value : undefined);
+    const isRollback = ticked.some(({ kind }) => kind === 'revert' || kind === 'restore');
+    announceWrite(this.namespace, ticked.map(({ key, base }) => ({ key, before: base })), `Published ${count(ticked.length, 'key')} as revision ${result}`, isRollback ? this.message.value : undefined);
   }
 
   discard() {
@@ -240,10 +240,10 @@ class Drawer {
   }
 }
 
-/** @param {Verdict} [verdict] */
-function verdictLine(verdict) {
-  if (!verdict) return h('p', { class: 'checks muted' }, icon('clock'), 'Checking…');
-  const { accepted, findings } = verdict;
+/** @param {CheckResult} [checkResult] */
+function checkSummary(checkResult) {
+  if (!checkResult) return h('p', { class: 'checks muted' }, icon('clock'), 'Checking…');
+  const { accepted, findings } = checkResult;
   const errors = findings.filter(({ severity }) => severity === 'error').length;
   const [tone, text] = (!accepted && ['danger', "This can't be published. Fix or untick the marked keys."]) ||
     (errors > 0 && ['danger', `${count(errors, 'error')}. The store would accept this, but readers may fail. Only the button publishes it.`]) ||

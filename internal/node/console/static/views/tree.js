@@ -1,6 +1,6 @@
 // The key tree. A folder loads when it opens. The tree is one tab stop; arrow keys move within it.
 import { fill, h } from '../lib/dom.js';
-import { childOf } from '../lib/events.js';
+import { childController } from '../lib/events.js';
 import { get } from '../lib/http.js';
 import { isPrefix, link } from '../lib/route.js';
 import { icon } from '../ui/icons.js';
@@ -12,32 +12,32 @@ export function keyTree(namespace, readable, signal) {
   const selection = new EventTarget();
   let selected = '';
 
-  /** Returns the list of a folder's subfolders and keys. @param {string} prefix @param {AbortSignal} life @returns {HTMLElement} */
-  function children(prefix, life) {
-    return pagedList(life, {
+  /** Returns the list of a folder's subfolders and keys. @param {string} prefix @param {AbortSignal} lifetime @returns {HTMLElement} */
+  function children(prefix, lifetime) {
+    return pagedList(lifetime, {
       style: 'branch',
       async load(cursor) {
         if (prefix === '' && readable[0] !== '') return { items: readable };
         /** @type {{prefixes: string[], entries: {key: string}[], next?: string}} */
-        const page = await get(`keys/${namespace}`, { prefix, delimiter: '/', cursor }, life);
+        const page = await get(`keys/${namespace}`, { prefix, delimiter: '/', cursor }, lifetime);
         return { items: [...page.prefixes, ...page.entries.map(({ key }) => key)], next: page.next };
       },
       id: (path) => path,
-      row: (path, rowLife) => node(path, path.slice(prefix.length).replace(/\/$/, ''), rowLife),
+      row: (path, rowLifetime) => node(path, path.slice(prefix.length).replace(/\/$/, ''), rowLifetime),
       empty: h('p', { class: 'padded muted small' }, 'No keys'),
     });
   }
 
-  /** @param {string} path @param {string} name @param {AbortSignal} life */
-  function node(path, name, life) {
+  /** @param {string} path @param {string} name @param {AbortSignal} lifetime */
+  function node(path, name, lifetime) {
     const anchor = h('a', { href: link('keys', namespace, path), tabindex: -1, title: name }, icon(isPrefix(path) ? 'chevron' : 'file'), isolated(name));
     const branch = h('div');
-    const setOpen = isPrefix(path) ? disclose(anchor, branch, life, (open) => children(path, open)) : undefined;
+    const setOpen = isPrefix(path) ? makeExpandable(anchor, branch, lifetime, (open) => children(path, open)) : undefined;
     function update() {
       anchor.ariaCurrent = selected === path ? 'page' : null;
       if (selected.startsWith(path)) setOpen?.(true);
     }
-    selection.addEventListener('select', update, { signal: life });
+    selection.addEventListener('select', update, { signal: lifetime });
     update();
     return h('li', {}, anchor, branch);
   }
@@ -64,9 +64,9 @@ export function keyTree(namespace, readable, signal) {
 
 /**
  * Lets a folder's link open and close its branch.
- * @param {HTMLElement} anchor @param {HTMLElement} branch @param {AbortSignal} life @param {(open: AbortSignal) => HTMLElement} load
+ * @param {HTMLElement} anchor @param {HTMLElement} branch @param {AbortSignal} lifetime @param {(open: AbortSignal) => HTMLElement} load
  */
-function disclose(anchor, branch, life, load) {
+function makeExpandable(anchor, branch, lifetime, load) {
   /** @type {AbortController | undefined} */
   let opened;
   /** @param {boolean} open */
@@ -74,7 +74,7 @@ function disclose(anchor, branch, life, load) {
     anchor.ariaExpanded = String(open);
     if (open === Boolean(opened)) return;
     opened?.abort();
-    opened = open ? childOf(life) : undefined;
+    opened = open ? childController(lifetime) : undefined;
     fill(branch, opened && load(opened.signal));
   }
   anchor.addEventListener('click', (event) => {

@@ -22,7 +22,7 @@ export function uploadButton(namespace, path) {
     input.value = '';
     try {
       const proposals = [];
-      for (const file of files) proposals.push(await propose(namespace, isPrefix(path) ? path + file.name : path, file));
+      for (const file of files) proposals.push(await proposalForFile(namespace, isPrefix(path) ? path + file.name : path, file));
       stage(...proposals);
       if (proposals.some(({ key }) => staged(namespace, key))) openTray(namespace);
       else toast('The store already has the same content');
@@ -34,7 +34,7 @@ export function uploadButton(namespace, path) {
 }
 
 /** Returns the change that writes a file to a key. An existing key keeps its media type. @param {string} namespace @param {string} key @param {File} file @returns {Promise<Proposal>} */
-async function propose(namespace, key, file) {
+async function proposalForFile(namespace, key, file) {
   if (file.size > MAX_VALUE_BYTES) {
     throw new Problem({ status: 413, title: `${file.name} is too large`, detail: `It has ${size(file.size)}, and a value holds at most ${size(MAX_VALUE_BYTES)}.` });
   }

@@ -6,17 +6,17 @@ import { size } from '../lib/format.js';
 import { Problem } from '../lib/http.js';
 import { may } from '../lib/rights.js';
 import { currentRoute, link } from '../lib/route.js';
-import { peekKey, readChange, revealed } from '../lib/store.js';
+import { peekKey, readChange, revealEntry } from '../lib/store.js';
 import { hasSensitiveValue, stage, staged, unstage } from '../lib/tray.js';
-import { bytesOf, isText, traitsOf } from '../lib/value.js';
+import { bytesOf, encodingLabels, isText } from '../lib/value.js';
 import { changeCard } from '../ui/change.js';
 import { codeBlock } from '../ui/code.js';
 import { copyButtons } from '../ui/copy.js';
 import { icon } from '../ui/icons.js';
-import { live } from '../ui/live.js';
-import { masked } from '../ui/mask.js';
+import { liveView } from '../ui/live.js';
+import { maskIfSensitive } from '../ui/mask.js';
 import { ownerNotice, ownerOf } from '../ui/owner.js';
-import { avatar, badge, button, byline, emptyState, isolated, linkButton, needs, noAccess, toast } from '../ui/parts.js';
+import { avatar, badge, button, byline, emptyState, isolated, linkButton, noAccess, permissionBadge, toast } from '../ui/parts.js';
 import { openTray } from '../ui/tray.js';
 import { revertButton } from './revert.js';
 import { runningValue } from './running.js';
@@ -34,8 +34,8 @@ export function valueView(context) {
     const entry = await peekKey(namespace, key);
     return { entry, versions: entry ? await readChange(namespace, key, entry.revision) : [] };
   }
-  return [pendingChange(context), runningValue(context), live(signal, load, ({ entry, versions: [latest, previous] }) => {
-    refill(actions, writable ? writeActions(context, entry) : needs('write'));
+  return [pendingChange(context), runningValue(context), liveView(signal, load, ({ entry, versions: [latest, previous] }) => {
+    refill(actions, writable ? writeActions(context, entry) : permissionBadge('write'));
     if (!entry) return emptyState('file', 'No such key', 'If the key was deleted, you can revert that under History.');
     const owner = ownerOf(entry);
     const card = valueCard(entry, line);
@@ -61,12 +61,12 @@ export function valueCard(entry, line) {
     const { text = '', type } = value;
     return [
       h('div', { class: 'card-head row spread' },
-        h('div', { class: 'row small muted' }, badge(type, 'accent'), size(bytesOf(value).length), traitsOf(text).map((trait) => badge(trait))),
+        h('div', { class: 'row small muted' }, badge(type, 'accent'), size(bytesOf(value).length), encodingLabels(text).map((trait) => badge(trait))),
         copyButtons(value)),
       isText(value) ? codeBlock(text, type, { line }) : emptyState('file', 'Binary value', 'The console edits UTF-8 text only. Download this value, or upload a file to replace it.'),
     ];
   }
-  return h('div', { class: 'card' }, masked(currentRoute().namespace, entry, draw));
+  return h('div', { class: 'card' }, maskIfSensitive(currentRoute().namespace, entry, draw));
 }
 
 /** @param {Context} context */
@@ -92,7 +92,7 @@ function writeActions({ namespace, path: key }, entry) {
   const label = (drafts.has(editor) && 'Resume editing') || (entry ? 'Edit' : 'Create');
   async function remove() {
     try {
-      stage({ namespace, key, base: await revealed(namespace, key, entry), value: null, kind: 'delete' });
+      stage({ namespace, key, base: await revealEntry(namespace, key, entry), value: null, kind: 'delete' });
       openTray(namespace);
     } catch (error) {
       toast(Problem.from(error).message);

@@ -1,7 +1,7 @@
 // The layout of a namespace's pages: the key tree next to the current page.
 import { fill, h } from '../lib/dom.js';
-import { childOf, keepFresh } from '../lib/events.js';
-import { follow } from '../lib/follow.js';
+import { childController, keepFresh } from '../lib/events.js';
+import { watchChanges } from '../lib/follow.js';
 import { closestName, listNamespaces, namespaceExists } from '../lib/namespaces.js';
 import { scopes } from '../lib/rights.js';
 import { folderOf, isPrefix, link } from '../lib/route.js';
@@ -28,20 +28,20 @@ export const inWorkspace = ({ view, namespace }) => Object.hasOwn(PAGES, view) &
  */
 export function workspace(parent, namespace, caller, signal) {
   const readable = scopes(caller, 'read');
-  follow(signal, readable.length === 1 && isPrefix(readable[0]) ? { namespace, prefix: readable[0] } : undefined);
+  watchChanges(signal, readable.length === 1 && isPrefix(readable[0]) ? { namespace, prefix: readable[0] } : undefined);
   const tree = keyTree(namespace, readable, signal);
   const toggle = button([icon('folder'), 'Tree'], () => { toggle.ariaExpanded = String(toggle.ariaExpanded !== 'true'); }, 'tree-toggle');
   const content = h('div', { id: 'content', class: 'stack', tabindex: -1 });
   const unknown = readable.length > 0 && unknownNamespace(namespace, signal);
   fill(parent, h('div', { class: 'workspace' }, h('div', { class: 'sidebar' }, toggle, tree.element), content));
 
-  let life = childOf(signal);
+  let lifetime = childController(signal);
   let address = '';
   return (/** @type {Route} */ route) => {
     if (address === location.hash) return;
     address = location.hash;
-    life.abort();
-    life = childOf(signal);
+    lifetime.abort();
+    lifetime = childController(signal);
     toggle.ariaExpanded = 'false';
     tree.select(route.path);
     const actions = h('div', { class: 'row' });
@@ -49,26 +49,26 @@ export function workspace(parent, namespace, caller, signal) {
     fill(content, h('div', { class: 'row spread heading' }, heading(route), actions), nav, route.view !== 'edit' && unknown);
     const current = nav.querySelector('[aria-current]');
     if (current instanceof HTMLElement) nav.scrollLeft = current.offsetLeft - nav.clientWidth / 2;
-    showPage(content, PAGES[route.view], { ...route, caller, signal: life.signal, actions });
+    showPage(content, PAGES[route.view], { ...route, caller, signal: lifetime.signal, actions });
   };
 }
 
 /** Returns an element that shows a warning while the namespace doesn't exist. @param {string} namespace @param {AbortSignal} signal */
 function unknownNamespace(namespace, signal) {
   const element = h('div');
-  const life = childOf(signal);
+  const lifetime = childController(signal);
   async function check() {
     if (await namespaceExists(namespace, signal)) {
-      life.abort();
+      lifetime.abort();
       fill(element);
     } else if (!element.firstChild) {
-      const meant = closestName(namespace, (await listNamespaces(signal)).map((usage) => usage.namespace));
+      const suggestion = closestName(namespace, (await listNamespaces(signal)).map((usage) => usage.namespace));
       fill(element, notice('warn', `There is no namespace ${namespace}`,
-        h('p', {}, meant && ['Did you mean ', h('a', { href: link('keys', meant) }, meant), '? '], 'Publishing a key here creates the namespace.')));
+        h('p', {}, suggestion && ['Did you mean ', h('a', { href: link('keys', suggestion) }, suggestion), '? '], 'Publishing a key here creates the namespace.')));
     }
   }
   // Ignore errors here, because the page reports its own failed reads.
-  keepFresh(life.signal, () => check().then(() => true, () => true));
+  keepFresh(lifetime.signal, () => check().then(() => true, () => true));
   return element;
 }
 

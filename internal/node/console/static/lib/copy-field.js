@@ -1,9 +1,9 @@
 // Copies one field's text from one file to another, and preserves the rest of the target byte for byte.
 import { lineEnd, lineStart, namesOf, outline, parentOf } from './outline.js';
 import { fromEditor, toEditor } from './value.js';
-/** @import {Outline, Place, Syntax} from './outline.js' */
+/** @import {Outline, Span, Syntax} from './outline.js' */
 
-/** @typedef {{text: string, places: Outline}} File */
+/** @typedef {{text: string, spans: Outline}} File */
 
 /** Matches a document separator. In a file with several documents, the user must decide where a field belongs. @type {Partial<Record<Syntax, RegExp>>} */
 const SEPARATORS = { yaml: /\S\s*\n---(\s|$)/, properties: /^[#!]---/m };
@@ -17,7 +17,7 @@ const EXPORT = /^[ \t]*export[ \t]/;
 /** @param {string} text @param {number} from @param {number} to @param {string} middle */
 const splice = (text, from, to, middle) => text.slice(0, from) + middle + text.slice(to);
 
-/** @param {string} text @param {{start: number}} place */
+/** @param {string} text @param {{start: number}} span */
 const columnOf = (text, { start }) => start - lineStart(text, start);
 
 /**
@@ -25,62 +25,62 @@ const columnOf = (text, { start }) => start - lineStart(text, start);
  * be ambiguous or unsafe.
  * @param {string} pointer @param {string} source @param {string} target empty for a new file @param {Syntax} syntax
  */
-export function transplant(pointer, source, target, syntax) {
+export function copyField(pointer, source, target, syntax) {
   const [from, into] = [source, target.trim() || syntax !== 'json' ? target : '{}\n']
-    .map(toEditor).map((text) => ({ text, places: outline(text, syntax) }));
+    .map(toEditor).map((text) => ({ text, spans: outline(text, syntax) }));
   const flat = syntax === 'properties' || syntax === 'dotenv';
   const field = flat ? namesOf(pointer).join('.') : pointer;
   const isCopied = (/** @type {string} */ name) => name === field || name.startsWith(field + (flat ? '[' : '/'));
-  if (![...from.places.keys()].some(flat ? isCopied : (name) => name === field)) return undefined;
+  if (![...from.spans.keys()].some(flat ? isCopied : (name) => name === field)) return undefined;
   if ([from, into].some(({ text }) => SEPARATORS[syntax]?.test(text.replace(/^(#(?!---)|%).*/gm, '')))) return undefined;
-  const isAbove = (/** @type {string} */ name) => !flat && field.startsWith(`${name}/`);
-  const repeats = [from, into].some(({ places }) => [...places].some(([name, { repeated }]) => repeated && (name === field || isAbove(name))));
+  const isAncestor = (/** @type {string} */ name) => !flat && field.startsWith(`${name}/`);
+  const repeats = [from, into].some(({ spans }) => [...spans].some(([name, { repeated }]) => repeated && (name === field || isAncestor(name))));
   // A list is copied whole. In a pointer, a number is a member's name and never an item's position.
-  const entersList = [...into.places].some(([name, { tables, last }]) => isAbove(name) && (tables || last?.name === ''));
-  if (repeats || entersList || (syntax === 'yaml' && entangled(from, into, isCopied, isAbove))) return undefined;
-  const text = ((flat && intoLines) || (syntax === 'toml' && intoTOML) || intoTree)(field, from, into, syntax);
+  const entersList = [...into.spans].some(([name, { tables, last }]) => isAncestor(name) && (tables || last?.name === ''));
+  if (repeats || entersList || (syntax === 'yaml' && involvesAnchors(from, into, isCopied, isAncestor))) return undefined;
+  const text = ((flat && copyIntoLines) || (syntax === 'toml' && copyIntoTOML) || copyIntoTree)(field, from, into, syntax);
   if (text === undefined) return undefined;
   // Verify the result: the copied field equals the source's, and the target's other fields are unchanged.
-  const edited = { text, places: outline(text, syntax) };
-  const exact = agree(from, edited, isCopied) && agree(edited, from, isCopied) && agree(into, edited, (name) => !isCopied(name) && !isAbove(name));
+  const edited = { text, spans: outline(text, syntax) };
+  const exact = fieldsMatch(from, edited, isCopied) && fieldsMatch(edited, from, isCopied) && fieldsMatch(into, edited, (name) => !isCopied(name) && !isAncestor(name));
   return exact ? fromEditor(text, target) : undefined;
 }
 
 /**
  * Reports whether the copied value needs an anchor or defines one, or whether an alias in the target would change with it.
- * @param {File} source @param {File} target @param {(field: string) => boolean} isCopied @param {(field: string) => boolean} isAbove
+ * @param {File} source @param {File} target @param {(field: string) => boolean} isCopied @param {(field: string) => boolean} isAncestor
  */
-function entangled(source, target, isCopied, isAbove) {
+function involvesAnchors(source, target, isCopied, isAncestor) {
   const aliases = new Set(target.text.match(/(?<=\*)[^\s,[\]{}]+/g));
-  return [...source.places].some(([field, place]) => isCopied(field) && (/^\s*\*/.test(written(source, place)) || ANCHOR.test(written(source, place))))
+  return [...source.spans].some(([field, span]) => isCopied(field) && (/^\s*\*/.test(valueText(source, span)) || ANCHOR.test(valueText(source, span))))
     // The outline misreads an anchor or tag before a bracket within brackets, and then has the bracket as a name.
-    || [...source.places, ...target.places].some(([, { name }]) => name === '{' || name === '[')
-    || [...target.places].some(([field, place]) => field && (isCopied(field) || isAbove(field)) && aliases.has(ANCHOR.exec(written(target, place))?.[1] ?? ''));
+    || [...source.spans, ...target.spans].some(([, { name }]) => name === '{' || name === '[')
+    || [...target.spans].some(([field, span]) => field && (isCopied(field) || isAncestor(field)) && aliases.has(ANCHOR.exec(valueText(target, span))?.[1] ?? ''));
 }
 
-/** @param {File} file @param {Place} place */
-const written = ({ text }, { from, to }) => text.slice(from, to);
+/** @param {File} file @param {Span} span */
+const valueText = ({ text }, { from, to }) => text.slice(from, to);
 
 /** Reports whether every chosen leaf field of a has the same text in b. @param {File} a @param {File} b @param {(field: string) => boolean} chosen */
-const agree = (a, b, chosen) => [...a.places].every(([field, { last }]) => last || !chosen(field) || spelling(a, field) === spelling(b, field));
+const fieldsMatch = (a, b, chosen) => [...a.spans].every(([field, { last }]) => last || !chosen(field) || normalizedValue(a, field) === normalizedValue(b, field));
 
 /** Returns a value's text without indentation. For a YAML block scalar, it includes significant trailing white space. @param {File} file @param {string} field */
-function spelling(file, field) {
-  const place = file.places.get(field);
-  if (!place) return undefined;
-  const value = written(file, place);
+function normalizedValue(file, field) {
+  const span = file.spans.get(field);
+  if (!span) return undefined;
+  const value = valueText(file, span);
   const block = BLOCK.exec(value);
-  const after = block ? (block[1] ? /^(?:\s*\n)?/ : /^(?:\s*[ \t](?:\n|$)|\n?)/).exec(file.text.slice(place.to))?.[0] : '';
+  const after = block ? (block[1] ? /^(?:\s*\n)?/ : /^(?:\s*[ \t](?:\n|$)|\n?)/).exec(file.text.slice(span.to))?.[0] : '';
   return (block ? value.replace(HEAD, '$1') : value).replace(/^ +/gm, '') + after;
 }
 
-/** Returns the comment after a field's value, or on its first line. @param {File} file @param {Place} place */
-function commentOf(file, place) {
-  const head = HEAD.exec(written(file, place));
-  return (head ? head[2] : /^[ \t]+#.*/.exec(file.text.slice(place.to))?.[0]) ?? '';
+/** Returns the comment after a field's value, or on its first line. @param {File} file @param {Span} span */
+function commentOf(file, span) {
+  const head = HEAD.exec(valueText(file, span));
+  return (head ? head[2] : /^[ \t]+#.*/.exec(file.text.slice(span.to))?.[0]) ?? '';
 }
 
-/** Returns the comment lines right above a field, unless they start the file. @param {File} file @param {Place} place */
+/** Returns the comment lines right above a field, unless they start the file. @param {File} file @param {Span} span */
 function commentsAbove({ text }, { start }) {
   const lines = text.slice(0, lineStart(text, start)).split('\n').slice(0, -1);
   const first = lines.findLastIndex((line) => !/^[ \t]*#/.test(line) || columnOf(text, { start }) + text.slice(start).search(/\S/) !== line.search(/\S/));
@@ -88,94 +88,94 @@ function commentsAbove({ text }, { start }) {
 }
 
 /** @param {string} text @param {string} lines */
-const appended = (text, lines) => `${text}${text && !text.endsWith('\n') ? '\n' : ''}${lines}\n`;
+const appendLines = (text, lines) => `${text}${text && !text.endsWith('\n') ? '\n' : ''}${lines}\n`;
 
 /** Copies a field into a properties or dotenv file. A list has one line for each item, such as hosts[0]. @param {string} field @param {File} source @param {File} target @param {Syntax} syntax */
-function intoLines(field, source, { text, places }, syntax) {
-  const [copied, old] = [source.places, places]
-    .map((all) => [...all].flatMap(([name, place]) => (name === field || name.startsWith(`${field}[`) ? [place] : [])).sort((a, b) => a.start - b.start));
+function copyIntoLines(field, source, { text, spans }, syntax) {
+  const [copied, old] = [source.spans, spans]
+    .map((all) => [...all].flatMap(([name, span]) => (name === field || name.startsWith(`${field}[`) ? [span] : [])).sort((a, b) => a.start - b.start));
   let lines = copied.map(({ start, to }) => source.text.slice(start, lineEnd(source.text, to))).join('\n');
-  if (syntax === 'dotenv' && mostlyExports({ text, places }) && !EXPORT.test(lines)) lines = `export ${lines.trimStart()}`;
-  const nested = [...places.keys()].some((name) => name.startsWith(`${field}.`) || field.startsWith(`${name.split('[')[0]}.`));
-  if (old.length === 0) return nested && syntax === 'properties' ? undefined : appended(text, [...commentsAbove(source, copied[0]), lines].join('\n'));
-  if (syntax === 'dotenv') return splice(text, old[0].from, old[0].to, written(source, copied[0]));
+  if (syntax === 'dotenv' && mostlyExports({ text, spans }) && !EXPORT.test(lines)) lines = `export ${lines.trimStart()}`;
+  const nested = [...spans.keys()].some((name) => name.startsWith(`${field}.`) || field.startsWith(`${name.split('[')[0]}.`));
+  if (old.length === 0) return nested && syntax === 'properties' ? undefined : appendLines(text, [...commentsAbove(source, copied[0]), lines].join('\n'));
+  if (syntax === 'dotenv') return splice(text, old[0].from, old[0].to, valueText(source, copied[0]));
   return old.reduceRight((rest, { start, to }, i) => (i > 0 ? splice(rest, start - 1, to, '') : splice(rest, start, to, lines)), text);
 }
 
-/** Reports whether at least half of the variables use `export`. A new one then does too: a shell passes on no others. @param {File} file */
-function mostlyExports({ text, places }) {
-  const exported = [...places.values()].filter(({ start, from }) => EXPORT.test(text.slice(start, from)));
-  return exported.length > 0 && 2 * exported.length >= places.size;
+/** Reports whether at least half of the variables use `export`. A new variable then needs it too, or the shell would not pass it on. @param {File} file */
+function mostlyExports({ text, spans }) {
+  const exported = [...spans.values()].filter(({ start, from }) => EXPORT.test(text.slice(start, from)));
+  return exported.length > 0 && 2 * exported.length >= spans.size;
 }
 
-/** @param {Place} place in TOML */
+/** @param {Span} span in TOML */
 const isHeader = ({ flow, table }) => !flow && table === undefined;
 
 /** Copies a field into a TOML file. It handles arrays of tables, and leaves other fields to copyIntoTable. @param {string} field @param {File} source @param {File} target */
-function intoTOML(field, source, target) {
-  const place = /** @type {Place} */ (source.places.get(field));
-  const old = target.places.get(field);
-  if (!place.tables && !old?.tables) return intoTables(field, source, target);
+function copyIntoTOML(field, source, target) {
+  const span = /** @type {Span} */ (source.spans.get(field));
+  const old = target.spans.get(field);
+  if (!span.tables && !old?.tables) return copyIntoTable(field, source, target);
   if (old && !old.tables && old.table === undefined) return undefined; // The old field is a table, or is inside an inline table.
-  const spans = linesOfField(field, target);
-  const rest = spans.reduceRight((text, { start, end }) => splice(text, start, end + 1, ''), target.text);
-  if (!place.tables) return intoTables(field, source, { text: rest, places: outline(rest, 'toml') });
+  const ranges = linesOfField(field, target);
+  const rest = ranges.reduceRight((text, { start, end }) => splice(text, start, end + 1, ''), target.text);
+  if (!span.tables) return copyIntoTable(field, source, { text: rest, spans: outline(rest, 'toml') });
   const tables = linesOfField(field, source).map(({ start, end }) => source.text.slice(start, end)).join('\n\n');
   if (old?.tables) return splice(rest, old.start, old.start, `${tables}\n`);
   const gap = rest === '' || rest.endsWith('\n\n') ? [] : [''];
-  return appended(rest, [...gap, ...commentsAbove(source, place), tables].join('\n'));
+  return appendLines(rest, [...gap, ...commentsAbove(source, span), tables].join('\n'));
 }
 
 /** Returns the line ranges of a TOML field. An array of tables can have several, with other tables in between. @param {string} field @param {File} file */
-function linesOfField(field, { text, places }) {
-  const spans = [];
+function linesOfField(field, { text, spans }) {
+  const ranges = [];
   let continues = false;
-  for (const [pointer, { start, to, flow, tables }] of places) {
+  for (const [pointer, { start, to, flow, tables }] of spans) {
     if (flow || tables) continue;
     const belongs = pointer === field || pointer.startsWith(`${field}/`);
-    if (belongs && continues) spans[spans.length - 1].end = lineEnd(text, to);
-    else if (belongs) spans.push({ start, end: lineEnd(text, to) });
+    if (belongs && continues) ranges[ranges.length - 1].end = lineEnd(text, to);
+    else if (belongs) ranges.push({ start, end: lineEnd(text, to) });
     continues = belongs;
   }
-  return spans;
+  return ranges;
 }
 
 /** Copies a value into a TOML table. It must join the table's one definition: a header, dotted keys, or an inline table. @param {string} field @param {File} source @param {File} target */
-function intoTables(field, source, { text, places }) {
-  const place = /** @type {Place} */ (source.places.get(field));
+function copyIntoTable(field, source, { text, spans }) {
+  const span = /** @type {Span} */ (source.spans.get(field));
   const dotted = (/** @type {string} */ pointer) => namesOf(pointer).map((name) => (/^[\w-]+$/.test(name) ? name : JSON.stringify(name))).join('.');
-  const [value, old, parent] = [written(source, place), places.get(field), parentOf(field)];
-  if (isHeader(place)) return undefined;
+  const [value, old, parent] = [valueText(source, span), spans.get(field), parentOf(field)];
+  if (isHeader(span)) return undefined;
   if (old) return isHeader(old) ? undefined : splice(text, old.from, old.to, value);
-  if ([...places.keys()].some((other) => other.startsWith(`${field}/`))) return undefined;
+  if ([...spans.keys()].some((other) => other.startsWith(`${field}/`))) return undefined;
   let above = parent;
-  while (!places.has(above)) above = parentOf(above);
-  const owner = /** @type {Place} */ (places.get(above));
-  if (!isHeader(owner)) return intoFlow(text, owner, `${dotted(field.slice(above.length))} = ${value}`);
+  while (!spans.has(above)) above = parentOf(above);
+  const owner = /** @type {Span} */ (spans.get(above));
+  if (!isHeader(owner)) return addFlowMember(text, owner, `${dotted(field.slice(above.length))} = ${value}`);
   const lines = (/** @type {string} */ table, indent = '') =>
-    [...place.flow ? [] : commentsAbove(source, place), `${dotted(field.slice(table.length))} = ${value}${commentOf(source, place)}`].map((line) => indent + line).join('\n');
-  const [, sibling] = [...places].findLast(([other, { table }]) => other.startsWith(`${parent}/`) && table !== undefined && table.length <= parent.length) ?? [];
-  if (!sibling && above !== parent) return appended(text, `${text && '\n'}[${dotted(parent)}]\n${lines(parent)}`);
+    [...span.flow ? [] : commentsAbove(source, span), `${dotted(field.slice(table.length))} = ${value}${commentOf(source, span)}`].map((line) => indent + line).join('\n');
+  const [, sibling] = [...spans].findLast(([other, { table }]) => other.startsWith(`${parent}/`) && table !== undefined && table.length <= parent.length) ?? [];
+  if (!sibling && above !== parent) return appendLines(text, `${text && '\n'}[${dotted(parent)}]\n${lines(parent)}`);
   if (!sibling && !parent) return `${lines('')}\n${text}`;
   const end = lineEnd(text, (sibling ?? owner).to);
   return splice(text, end, end, `\n${lines(sibling?.table ?? parent, /^[ \t]*/.exec(text.slice((sibling ?? owner).start))?.[0])}`);
 }
 
 /** Copies a field into a JSON or YAML file, and creates its missing parents. @param {string} field @param {File} source @param {File} target @param {Syntax} syntax */
-function intoTree(field, source, target, syntax) {
-  const { text, places } = target;
-  const place = /** @type {Place} */ (source.places.get(field));
-  const value = written(source, place).replace(HEAD, '$1').replace(/^[ \t]*/, '');
+function copyIntoTree(field, source, target, syntax) {
+  const { text, spans } = target;
+  const span = /** @type {Span} */ (source.spans.get(field));
+  const value = valueText(source, span).replace(HEAD, '$1').replace(/^[ \t]*/, '');
   const names = [];
   let pointer = field;
-  for (; !places.has(pointer); pointer = parentOf(pointer)) names.unshift(source.places.get(pointer)?.name);
-  const at = /** @type {Place} */ (places.get(pointer));
-  const old = written(target, at).trim();
+  for (; !spans.has(pointer); pointer = parentOf(pointer)) names.unshift(source.spans.get(pointer)?.name);
+  const at = /** @type {Span} */ (spans.get(pointer));
+  const old = valueText(target, at).trim();
   // A new parent object would shadow an object that the merge key (<<) provides.
-  if (names.length > 1 && syntax === 'yaml' && places.has(`${pointer}/<<`)) return undefined;
+  if (names.length > 1 && syntax === 'yaml' && spans.has(`${pointer}/<<`)) return undefined;
   if (at.flow || (names.length > 0 && old.startsWith('{'))) {
     if (syntax !== 'json' && !/^["'[{]/.test(value) && !/^[^\n,?[\]{}|>]+$/.test(value)) return undefined;
-    if (names.length > 0) return intoFlow(text, at, `${names.join(': {')}: ${value}${'}'.repeat(names.length - 1)}`);
+    if (names.length > 0) return addFlowMember(text, at, `${names.join(': {')}: ${value}${'}'.repeat(names.length - 1)}`);
     return text.slice(at.start, at.from).includes(':') ? splice(text, at.from, at.to, value) : undefined;
   }
   // Only a block object, or a name without a value, can take a member.
@@ -184,22 +184,22 @@ function intoTree(field, source, target, syntax) {
   const first = at.last ? columnOf(text, at.last) : own + 2;
   const step = pointer ? first - own : 2;
   const indent = (/** @type {number} */ depth) => ' '.repeat(first + step * depth);
-  const shift = (names.length > 0 ? first + step * (names.length - 1) : own) - columnOf(source.text, place);
+  const shift = (names.length > 0 ? first + step * (names.length - 1) : own) - columnOf(source.text, span);
   const moved = (/^(\n|$)/.test(value) ? '' : ' ') + value.replace(/\n( *)(?=.)/g, (_, blanks) => `\n${' '.repeat(Math.max(0, blanks.length + shift))}`);
   // An existing field keeps the target's comment, and a new field gets the source's. A block's comment goes on its
   // first line, because after the block it would become part of the value.
-  const comment = names.length > 0 ? commentOf(source, place) : commentOf(target, at);
+  const comment = names.length > 0 ? commentOf(source, span) : commentOf(target, at);
   const commented = HEAD.test(moved) ? moved.replace('\n', () => `${comment}\n`) : moved + comment;
   const end = lineEnd(text, at.to);
-  const whole = (/** @type {string} */ result) => (value.includes('\n') && !result.endsWith('\n') ? `${result}\n` : result);
-  if (names.length === 0) return whole(splice(text, at.from, end, commented));
-  const above = place.flow ? [] : commentsAbove(source, place).map((line) => `${indent(names.length - 1)}${line}\n`);
+  const withFinalNewline = (/** @type {string} */ result) => (value.includes('\n') && !result.endsWith('\n') ? `${result}\n` : result);
+  if (names.length === 0) return withFinalNewline(splice(text, at.from, end, commented));
+  const above = span.flow ? [] : commentsAbove(source, span).map((line) => `${indent(names.length - 1)}${line}\n`);
   const lines = names.map((name, depth) => `${depth === names.length - 1 ? above.join('') : ''}${indent(depth)}${name}:`).join('\n') + commented;
-  return pointer || at.last ? whole(splice(text, end, end, `\n${lines}`)) : appended(text, lines);
+  return pointer || at.last ? withFinalNewline(splice(text, end, end, `\n${lines}`)) : appendLines(text, lines);
 }
 
-/** Adds a member to an object between braces. @param {string} text @param {Place} at @param {string} member */
-function intoFlow(text, at, member) {
+/** Adds a member to an object between braces. @param {string} text @param {Span} at @param {string} member */
+function addFlowMember(text, at, member) {
   if (!text.slice(at.from, at.to).trim().startsWith('{')) return undefined;
   if (!at.last) return splice(text, at.to - 1, at.to - 1, member);
   const before = text.slice(lineStart(text, at.last.start), at.last.start);

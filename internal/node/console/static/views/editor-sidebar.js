@@ -1,22 +1,22 @@
 // The panels around the editor: the key's schemas, its readers, and a value to promote by hand.
 import { fill, h } from '../lib/dom.js';
-import { childOf } from '../lib/events.js';
+import { childController } from '../lib/events.js';
 import { fieldsOf } from '../lib/fields.js';
 import { namesOf } from '../lib/outline.js';
 import { may } from '../lib/rights.js';
 import { folderOf, link } from '../lib/route.js';
 import { listSchemas, readSchema } from '../lib/schemas.js';
 import { peekKey } from '../lib/store.js';
-import { live } from '../ui/live.js';
-import { concealed } from '../ui/mask.js';
+import { liveView } from '../ui/live.js';
+import { revealOnClick } from '../ui/mask.js';
 import { command, isolated } from '../ui/parts.js';
 import { schemaSummary } from '../ui/schema.js';
 import { readersOfKey } from './reader-summary.js';
 /** @import {Context} from './workspace.js' */
 
-export class Surroundings {
+export class EditorSidebar {
   element = h('div', { class: 'stack' });
-  life = new AbortController();
+  lifetime = new AbortController();
   /** @type {string | undefined} */
   key;
 
@@ -30,8 +30,8 @@ export class Surroundings {
   show(key) {
     if (key === this.key) return;
     this.key = key;
-    this.life.abort();
-    const { signal } = this.life = childOf(this.context.signal);
+    this.lifetime.abort();
+    const { signal } = this.lifetime = childController(this.context.signal);
     const { namespace, caller } = this.context;
     fill(this.element, h('section', { class: 'card padded stack tight' }, h('h2', {}, 'Schema'), this.schemas(key, signal)),
       readersOfKey({ namespace, key, caller, signal }));
@@ -47,7 +47,7 @@ export class Surroundings {
       const applying = (await listSchemas(namespace)).filter(({ prefix }) => key.startsWith(prefix));
       return (await Promise.all(applying.map(({ prefix }) => readSchema(namespace, prefix)))).flatMap((schema) => schema ?? []);
     }
-    return live(signal, load, (schemas) => (schemas.length === 0
+    return liveView(signal, load, (schemas) => (schemas.length === 0
       ? h('p', { class: 'muted small' }, 'None applies. ',
         may(caller, 'schemas', key) && h('a', { href: link('schemas', namespace, key, { new: '1' }) }, 'Attach one'))
       : schemas.map(({ prefix, text }) => h('div', {},
@@ -60,8 +60,8 @@ export function promotedField({ namespace, query, signal }) {
   const [key, field] = [query.get('from'), query.get('field')];
   if (!key || !field) return undefined;
   const load = async () => (await fieldsOf(namespace, [folderOf(key)], key.slice(folderOf(key).length))).get(field)?.json ?? 'null';
-  const draw = () => live(signal, load, (json) => command(json));
-  return live(signal, () => peekKey(namespace, key), (entry) => entry && h('section', { 'class': 'card padded stack tight', 'aria-label': 'Value to promote' },
+  const draw = () => liveView(signal, load, (json) => command(json));
+  return liveView(signal, () => peekKey(namespace, key), (entry) => entry && h('section', { 'class': 'card padded stack tight', 'aria-label': 'Value to promote' },
     h('p', { class: 'small' }, h('code', {}, isolated(namesOf(field).join('.'))), ' in ', h('a', { href: link('keys', namespace, key) }, isolated(key)), ', as JSON:'),
-    entry.hidden ? concealed(key, draw) : draw()));
+    entry.hidden ? revealOnClick(key, draw) : draw()));
 }

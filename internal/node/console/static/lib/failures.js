@@ -4,14 +4,14 @@ import { get } from './http.js';
 
 /** @typedef {{counts: Record<string, number>, readers: {name: string, reason?: string, exitStatus?: number}[], documents?: {failing: number}[]}} Rejections */
 
-const NAMED = 3;
+const MAX_NAMED_READERS = 3;
 const POLL_MS = 5000;
 
 /** Describes the failing readers, or returns '' if there are none. @param {Rejections} page */
-export function describeTrouble({ counts, readers, documents = [] }) {
+export function describeFailures({ counts, readers, documents = [] }) {
   const total = Object.entries(counts).reduce((sum, [state, count]) => (state === 'leaving' ? sum : sum + count), 0);
   const onStable = documents.reduce((sum, { failing }) => sum + failing, 0);
-  const names = readers.map((reader) => `${reader.name}: ${rejection(reader)}`);
+  const names = readers.map((reader) => `${reader.name}: ${rejectionReason(reader)}`);
   if (counts.rejected > names.length) names.push('…');
   return [
     counts.rejected > 0 && `${counts.rejected} of ${total} rejected (${names.join(', ')})`,
@@ -22,11 +22,11 @@ export function describeTrouble({ counts, readers, documents = [] }) {
 
 /**
  * Fetches and describes a channel's failing readers. Returns undefined if the request fails.
- * @param {{namespace: string, signal: AbortSignal}} place @param {Channel} channel
+ * @param {{namespace: string, signal: AbortSignal}} viewScope @param {Channel} channel
  */
-export function readTrouble({ namespace, signal }, { name, policy }) {
-  const query = { prefix: policy.prefix, channel: name, state: 'rejected', limit: NAMED };
-  return get(`readers/${namespace}`, query, signal).then(describeTrouble, () => undefined);
+export function readFailures({ namespace, signal }, { name, policy }) {
+  const query = { prefix: policy.prefix, channel: name, state: 'rejected', limit: MAX_NAMED_READERS };
+  return get(`readers/${namespace}`, query, signal).then(describeFailures, () => undefined);
 }
 
 /** Calls refresh periodically while the tab is visible. Reader reports create no revision, so they can't be watched. @param {AbortSignal} signal @param {() => unknown} refresh */
@@ -37,6 +37,6 @@ export function pollReaders(signal, refresh) {
 }
 
 /** Returns the reason why a reader rejected its document. @param {{reason?: string, exitStatus?: number}} reader */
-export function rejection({ reason = '', exitStatus }) {
+export function rejectionReason({ reason = '', exitStatus }) {
   return exitStatus ? `${reason} with exit status ${exitStatus}` : reason;
 }

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// thisModule reads the module once for all laws.
+// thisModule parses the module once for all tests.
 var thisModule = sync.OnceValues(func() (*Tree, error) { return Load("../..") })
 
 func load(t *testing.T) *Tree {
@@ -26,24 +26,23 @@ func report(t *testing.T, found []Violation) {
 	}
 }
 
-func TestImportLaw(t *testing.T) { report(t, CheckImports(load(t), ThisLaw)) }
+func TestImportRules(t *testing.T) { report(t, CheckImports(load(t), ModuleRules)) }
 
-func TestSizeLaw(t *testing.T) { report(t, CheckSizes(load(t))) }
+func TestSizeLimits(t *testing.T) { report(t, CheckSizes(load(t))) }
 
-func TestLayoutLaw(t *testing.T) { report(t, CheckLayout(load(t))) }
+func TestPackageLayout(t *testing.T) { report(t, CheckLayout(load(t))) }
 
-func TestReachLaw(t *testing.T) {
-	found, err := CheckReach(load(t), ThisReach)
+func TestTransitiveImports(t *testing.T) {
+	found, err := CheckReach(load(t), TransitiveRules)
 	if err != nil {
 		t.Fatal(err)
 	}
 	report(t, found)
 }
 
-// TestEveryBanHasAReason keeps the promise that law.go makes to its reader.
 func TestEveryBanHasAReason(t *testing.T) {
-	for dir, rule := range ThisLaw {
-		if sum, _ := ThisLaw.ruleFor(strings.TrimSuffix(dir, "/...")); len(sum.May) == 0 {
+	for dir, rule := range ModuleRules {
+		if sum, _ := ModuleRules.ruleFor(strings.TrimSuffix(dir, "/...")); len(sum.May) == 0 {
 			t.Errorf("%s: its rows allow nothing", dir)
 		}
 		for _, ban := range rule.Never {

@@ -11,8 +11,8 @@ import (
 	"golang.org/x/tools/txtar"
 )
 
-// smallLaw is the law of the trees in testdata.
-var smallLaw = Law{
+// sampleRules holds the import rules for the trees in testdata.
+var sampleRules = Rules{
 	"algorithm": {
 		May:   []string{"errors", "math/..."},
 		Never: []Ban{{[]string{"time"}, "it has no clock"}, {[]string{"./..."}, "it stands alone"}},
@@ -24,15 +24,15 @@ var smallLaw = Law{
 	"program": {May: []string{"std", "./algorithm", "./store", "example.org/kit"}},
 }
 
-var smallReach = []Reach{
+var sampleReach = []Reach{
 	{"program", []Ban{{[]string{"example.org/disk/..."}, "it must run without a disk"}}},
 	{"algorithm", []Ban{{[]string{"elsewhere", "./..."}, "it stands alone"}}},
 	{"absent", []Ban{{[]string{"std"}, "nobody wrote it yet"}}},
 }
 
-// plant writes the tree of a testdata file into a folder and returns it, with
-// the violations that the file's section "want" announces.
-func plant(t *testing.T, name string) (tree *Tree, want []string) {
+// loadSample extracts a txtar file from testdata and parses it. It also returns the expected violations, from
+// the section "want".
+func loadSample(t *testing.T, name string) (tree *Tree, want []string) {
 	t.Helper()
 	archive, err := txtar.ParseFile(filepath.Join("testdata", name))
 	if err != nil {
@@ -62,7 +62,7 @@ func write(t *testing.T, path, content string) {
 	}
 }
 
-// expect compares all that was found with all that was announced.
+// expect checks that exactly the wanted violations were found.
 func expect(t *testing.T, found []Violation, want []string) {
 	t.Helper()
 	var got []string
@@ -74,28 +74,27 @@ func expect(t *testing.T, found []Violation, want []string) {
 	}
 }
 
-func TestImportsOutsideTheLawAreFound(t *testing.T) {
-	tree, want := plant(t, "imports.txtar")
-	expect(t, CheckImports(tree, smallLaw), want)
+func TestCheckImportsReportsViolations(t *testing.T) {
+	tree, want := loadSample(t, "imports.txtar")
+	expect(t, CheckImports(tree, sampleRules), want)
 }
 
-func TestTheWayToABannedPackageIsFound(t *testing.T) {
-	tree, want := plant(t, "reach.txtar")
-	found, err := CheckReach(tree, smallReach)
+func TestCheckReachReportsImportChain(t *testing.T) {
+	tree, want := loadSample(t, "reach.txtar")
+	found, err := CheckReach(tree, sampleReach)
 	if err != nil {
 		t.Fatal(err)
 	}
 	expect(t, found, want)
 }
 
-func TestMissingDocsAndShapelessNamesAreFound(t *testing.T) {
-	tree, want := plant(t, "layout.txtar")
+func TestCheckLayoutReportsViolations(t *testing.T) {
+	tree, want := loadSample(t, "layout.txtar")
 	expect(t, CheckLayout(tree), want)
 }
 
-// TestOneLineTooManyIsFound checks both sides of each limit of the size law, in
-// the module, in its tests and in a nested module.
-func TestOneLineTooManyIsFound(t *testing.T) {
+// The test covers both sides of each size limit, in the module, its tests and a nested module.
+func TestCheckSizesAtLimits(t *testing.T) {
 	function := func(head string, lines int) string {
 		return "package p\n\n// Its comment does not count.\n" + head + " {\n" + strings.Repeat("\t_ = 1\n", lines-2) + "}\n"
 	}
@@ -122,15 +121,15 @@ func TestOneLineTooManyIsFound(t *testing.T) {
 		t.Fatal(err)
 	}
 	expect(t, CheckSizes(tree), []string{
-		"a/long.go:4: f has 71 lines and may have 70: split it by thought",
-		"a/long_test.go:4: f has 71 lines and may have 70: split it by thought",
-		"b/unended.go:501: the file has 501 lines and may have 500: split it by noun",
-		"nested/deep/big.go:501: the file has 501 lines and may have 500: split it by noun",
-		"nested/literal.go:4: a function literal has 71 lines and may have 70: split it by thought",
+		"a/long.go:4: f has 71 lines and may have 70: split it into steps",
+		"a/long_test.go:4: f has 71 lines and may have 70: split it into steps",
+		"b/unended.go:501: the file has 501 lines and may have 500: split it by topic",
+		"nested/deep/big.go:501: the file has 501 lines and may have 500: split it by topic",
+		"nested/literal.go:4: a function literal has 71 lines and may have 70: split it into steps",
 	})
 }
 
-func TestSourceThatDoesNotParseIsAnErrorWithItsLine(t *testing.T) {
+func TestLoadReportsSyntaxError(t *testing.T) {
 	root := t.TempDir()
 	write(t, filepath.Join(root, "go.mod"), "module example.org/m\n")
 	write(t, filepath.Join(root, "p", "p.go"), "package p\n\nfunc {\n")
@@ -140,7 +139,7 @@ func TestSourceThatDoesNotParseIsAnErrorWithItsLine(t *testing.T) {
 	}
 }
 
-func TestPatternsTakeInWhatTheySay(t *testing.T) {
+func TestImportPatterns(t *testing.T) {
 	for _, c := range []struct {
 		pattern, imported string
 		want              bool

@@ -11,16 +11,16 @@ import (
 	"strings"
 )
 
-// A Reach says what a package must not reach, however many imports lie between.
+// A Reach lists the packages that one package must not import, directly or indirectly.
 type Reach struct {
-	// Root is the package's folder. One that doesn't exist yet reaches nothing.
+	// Root is the package's folder. The rule is ignored if that package doesn't exist.
 	Root string
-	// Never lists the bans, in the patterns of a Rule.
+	// Never lists the bans. Their patterns have the syntax that Rule describes.
 	Never []Ban
 }
 
-// CheckReach follows the imports of each root through every module and reports
-// the shortest way to each banned package that it finds, at most one a ban.
+// CheckReach checks the transitive imports of each root, across modules. For each violated ban, it reports one
+// shortest chain of imports.
 func CheckReach(t *Tree, reaches []Reach) ([]Violation, error) {
 	present := t.Packages()
 	var found []Violation
@@ -33,31 +33,31 @@ func CheckReach(t *Tree, reaches []Reach) ([]Violation, error) {
 			return nil, fmt.Errorf("list what %s imports: %w", reach.Root, err)
 		}
 		for _, ban := range reach.Never {
-			if way := graph.shortest("./"+reach.Root, ban.Imports); way != nil {
-				found = append(found, Violation{t.firstStep(reach.Root, way[1]), fmt.Sprintf(
-					"%s must not reach %s: %s (by way of %s)",
-					reach.Root, way[len(way)-1], ban.Reason, strings.Join(way, " -> "))})
+			if chain := graph.shortestChain("./"+reach.Root, ban.Imports); chain != nil {
+				found = append(found, Violation{t.importPosition(reach.Root, chain[1]), fmt.Sprintf(
+					"%s must not reach %s: %s (via %s)",
+					reach.Root, chain[len(chain)-1], ban.Reason, strings.Join(chain, " -> "))})
 			}
 		}
 	}
 	return found, nil
 }
 
-// firstStep returns where dir imports the package.
-func (t *Tree) firstStep(dir, imported string) string {
+// importPosition returns the file and line where the package in dir imports another package.
+func (t *Tree) importPosition(dir, imported string) string {
 	for _, i := range t.Imports(dir) {
 		if i.Path == imported {
 			return i.Pos
 		}
 	}
-	return dir // the go command found it in a file of another form, such as cgo
+	return dir // The import is in no parsed file, as can happen with cgo.
 }
 
 // importGraph maps each package to what it imports directly; paths of the
 // module's own packages are relative, as in Import.
 type importGraph map[string][]string
 
-// graph asks the go command for everything that the package in dir reaches.
+// graph returns the transitive imports of the package in dir, according to go list.
 func (t *Tree) graph(dir string) (importGraph, error) {
 	var stderr bytes.Buffer
 	list := exec.Command("go", "list", "-e", "-deps", "-json=ImportPath,Imports", "./"+dir)
@@ -75,7 +75,7 @@ func (t *Tree) graph(dir string) (importGraph, error) {
 		if err := decoder.Decode(&pkg); errors.Is(err, io.EOF) {
 			return graph, nil
 		} else if err != nil {
-			return nil, fmt.Errorf("decode its answer: %w", err)
+			return nil, fmt.Errorf("decode the output of go list: %w", err)
 		}
 		for _, imported := range pkg.Imports {
 			from := t.relative(pkg.ImportPath)
@@ -84,19 +84,19 @@ func (t *Tree) graph(dir string) (importGraph, error) {
 	}
 }
 
-// shortest returns the packages on a shortest way from root to one that a
-// pattern takes in, both ends included, or nil when there is none.
-func (g importGraph) shortest(root string, patterns []string) []string {
+// shortestChain returns a shortest chain of imports from root to a package that matches a pattern, including
+// both ends. It returns nil if there is no such chain.
+func (g importGraph) shortestChain(root string, patterns []string) []string {
 	cameFrom := map[string]string{root: ""}
 	for queue := []string{root}; len(queue) > 0; queue = queue[1:] {
 		at := queue[0]
 		if at != root && matchesAny(patterns, at) {
-			var way []string
+			var chain []string
 			for p := at; p != ""; p = cameFrom[p] {
-				way = append(way, p)
+				chain = append(chain, p)
 			}
-			slices.Reverse(way)
-			return way
+			slices.Reverse(chain)
+			return chain
 		}
 		for _, next := range g[at] {
 			if _, seen := cameFrom[next]; !seen {

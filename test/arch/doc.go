@@ -1,7 +1,7 @@
 // Package arch checks the module's source against three sets of rules.
 //
-//   - Imports (law*.go): each package has a row with its allowed and banned imports, and a reason
-//     for each ban. A package without a row fails. ThisReach also limits indirect imports.
+//   - Imports (rules*.go): each package has a row with its allowed and banned imports, and a reason
+//     for each ban. A package without a row fails. TransitiveRules also limits indirect imports.
 //   - Sizes (size.go): a function has at most 70 lines and a file 500, tests included. Generated
 //     files, named zz_generated*, are exempt.
 //   - Layout (layout.go): each package has a doc.go and a specific name, so no "util".

@@ -9,8 +9,7 @@ import (
 	"testing"
 )
 
-// TestArchitecturePageNamesOnlyWhatExists keeps the map true: whoever moves a file
-// that the page sends readers to learns of it here.
+// This test fails when a file that the architecture page names is moved or deleted.
 func TestArchitecturePageNamesOnlyWhatExists(t *testing.T) {
 	const page = "docs/ARCHITECTURE.md"
 	text, err := os.ReadFile(filepath.Join("..", "..", page))
@@ -32,7 +31,7 @@ func TestArchitecturePageNamesOnlyWhatExists(t *testing.T) {
 	}
 }
 
-// pages returns the pages for people, with their text.
+// pages returns the text of the documentation pages, by path.
 func pages(t *testing.T) map[string]string {
 	t.Helper()
 	found := map[string]string{}
@@ -52,7 +51,6 @@ func pages(t *testing.T) map[string]string {
 	return found
 }
 
-// TestEveryTestThatAPageNamesExists keeps true what a page says is shown by a test.
 func TestEveryTestThatAPageNamesExists(t *testing.T) {
 	exist := map[string]bool{}
 	for _, f := range load(t).Files {

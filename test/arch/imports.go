@@ -7,45 +7,43 @@ import (
 	"strings"
 )
 
-// A Law maps folders, relative to the module's root, to their rules. A folder with a
-// trailing /... is a wing: its rule holds for every package in and below it.
-type Law map[string]Rule
+// Rules maps folders, relative to the module's root, to their import rules. Each entry is called a row. A folder
+// with a trailing /... is a subtree: its rule applies to every package in and below it.
+type Rules map[string]Rule
 
-// ruleFor returns the sum of a package's own rule and those of its wings.
-func (l Law) ruleFor(dir string) (sum Rule, found bool) {
-	for _, row := range slices.Sorted(maps.Keys(l)) {
-		if rule := l[row]; matches("./"+row, "./"+dir) {
-			sum = Rule{slices.Concat(sum.May, rule.May), slices.Concat(sum.Never, rule.Never), slices.Concat(sum.NeverUses, rule.NeverUses)}
+// ruleFor merges a package's own rule with the rules of all subtrees that contain it.
+func (r Rules) ruleFor(dir string) (merged Rule, found bool) {
+	for _, row := range slices.Sorted(maps.Keys(r)) {
+		if rule := r[row]; matches("./"+row, "./"+dir) {
+			merged = Rule{slices.Concat(merged.May, rule.May), slices.Concat(merged.Never, rule.Never), slices.Concat(merged.NeverUses, rule.NeverUses)}
 			found = true
 		}
 	}
-	return sum, found
+	return merged, found
 }
 
-// A Rule says what one package may import in what it ships; tests are free.
+// A Rule limits the imports of one package. It doesn't apply to test files.
 //
-// Patterns are import paths. A trailing /... also takes in everything below, ./
-// stands for the module's root, "std" for the whole standard library and
-// "elsewhere" for every other module.
+// Patterns are import paths. A trailing /... also matches all packages below, and ./ is the module's root. "std"
+// matches the standard library, and "elsewhere" matches every other module.
 type Rule struct {
-	// May lists what is allowed.
+	// May lists the allowed imports.
 	May []string
-	// Never lists what is kept out for a reason that deserves to be told. A
-	// ban wins over May.
+	// Never lists banned imports, each with its reason. A ban overrides May.
 	Never []Ban
-	// NeverUses bans single names of packages that May allows.
+	// NeverUses bans individual identifiers, such as time.Now, of packages that May allows.
 	NeverUses []NameBan
 }
 
-// A Ban keeps some imports out, and says why.
+// A Ban forbids some imports, and gives the reason.
 type Ban struct {
 	Imports []string
 	Reason  string
 }
 
-// A Violation is one place where the source breaks a law.
+// A Violation is one place where the source breaks a rule.
 type Violation struct {
-	// Pos is where, as file:line, or a folder when the thing is missing.
+	// Pos is the location as file:line, or a folder if the violation concerns a whole package.
 	Pos string
 	// Text says what is wrong and what to do about it.
 	Text string
@@ -54,18 +52,18 @@ type Violation struct {
 // String returns the violation as one line.
 func (v Violation) String() string { return v.Pos + ": " + v.Text }
 
-// CheckImports holds the direct imports of every package against the law.
-func CheckImports(t *Tree, law Law) []Violation {
+// CheckImports checks the direct imports of every package against the rules.
+func CheckImports(t *Tree, rules Rules) []Violation {
 	var found []Violation
 	for _, dir := range t.Packages() {
-		rule, ok := law.ruleFor(dir)
+		rule, ok := rules.ruleFor(dir)
 		if !ok {
-			found = append(found, Violation{dir, "the import law has no row for this package: " +
-				"add one to test/arch/law_*.go that says what it may import and what it never may"})
+			found = append(found, Violation{dir, "the import rules have no row for this package: " +
+				"add one to test/arch/rules_*.go with its allowed and banned imports"})
 			continue
 		}
 		for _, imported := range t.Imports(dir) {
-			if text := rule.objection(imported.Path); text != "" {
+			if text := rule.checkImport(imported.Path); text != "" {
 				found = append(found, Violation{imported.Pos, dir + " " + text})
 			}
 		}
@@ -74,8 +72,8 @@ func CheckImports(t *Tree, law Law) []Violation {
 	return found
 }
 
-// objection says what is wrong with an import, or nothing when it is allowed.
-func (r Rule) objection(imported string) string {
+// checkImport returns the message for a forbidden import, or "" if the import is allowed.
+func (r Rule) checkImport(imported string) string {
 	for _, ban := range r.Never {
 		if matchesAny(ban.Imports, imported) {
 			return fmt.Sprintf("must never import %s: %s", imported, ban.Reason)
@@ -84,15 +82,15 @@ func (r Rule) objection(imported string) string {
 	if matchesAny(r.May, imported) {
 		return ""
 	}
-	return fmt.Sprintf("may not import %s: its row in test/arch/law_*.go doesn't list it", imported)
+	return fmt.Sprintf("may not import %s: its row in test/arch/rules_*.go doesn't list it", imported)
 }
 
-// matchesAny reports whether one of the patterns takes in the import.
+// matchesAny reports whether any of the patterns matches the import.
 func matchesAny(patterns []string, imported string) bool {
 	return slices.ContainsFunc(patterns, func(p string) bool { return matches(p, imported) })
 }
 
-// matches reports whether the pattern takes in the import.
+// matches reports whether the pattern matches the import.
 func matches(pattern, imported string) bool {
 	first, _, _ := strings.Cut(imported, "/")
 	own, dotted := first == ".", strings.Contains(first, ".")

@@ -7,19 +7,17 @@ import (
 	"strings"
 )
 
-// shapeless lists names that say nothing about what is inside, so that anything
-// may end up there.
-var shapeless = []string{
+// genericNames lists package names that don't say what the package contains.
+var genericNames = []string{
 	"base", "common", "constants", "helper", "helpers", "interfaces", "lib", "misc", "mock", "mocks",
 	"shared", "types", "util", "utils",
 }
 
-// CheckLayout wants a doc.go with a package comment in every package, and a name
-// that tells what the package is.
+// CheckLayout checks that every package has a specific name, and a package comment in doc.go.
 func CheckLayout(t *Tree) []Violation {
 	var found []Violation
 	for _, dir := range t.Packages() {
-		if base := path.Base(dir); slices.Contains(shapeless, base) {
+		if base := path.Base(dir); slices.Contains(genericNames, base) {
 			found = append(found, Violation{dir, fmt.Sprintf(
 				"%q says nothing about what is inside: name the package after what it provides", base)})
 		}
@@ -28,7 +26,7 @@ func CheckLayout(t *Tree) []Violation {
 	return found
 }
 
-// checkDoc wants the package comment of dir in doc.go, and only there.
+// checkDoc checks that the package comment of dir is in doc.go, and in no other file.
 func checkDoc(t *Tree, dir string) []Violation {
 	var found []Violation
 	documented := false

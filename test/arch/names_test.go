@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-func TestLawKeepsIOAndTheClockOutOfThePlanner(t *testing.T) {
+func TestRulesKeepIOAndTheClockOutOfThePlanner(t *testing.T) {
 	for source, want := range map[string]string{
 		`import "context"`: "never import context",
 		`import "sigs.k8s.io/controller-runtime/pkg/client"`:                 "never import sigs.k8s.io",
@@ -24,7 +24,7 @@ func TestLawKeepsIOAndTheClockOutOfThePlanner(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		found := CheckImports(tree, ThisLaw)
+		found := CheckImports(tree, ModuleRules)
 		if want == "" && len(found) > 0 || want != "" && (len(found) != 1 || !strings.Contains(found[0].Text, want)) {
 			t.Errorf("%s: got %v, want %q", source, found, want)
 		}

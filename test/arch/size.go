@@ -6,9 +6,8 @@ import (
 	"strconv"
 )
 
-// The size law. A function that passes its limit holds more than one thought, a
-// file that passes it more than one noun; both are split by meaning, and at
-// about 400 lines a file is due.
+// The size limits. Split a longer function into steps, and a longer file by topic. Consider splitting a file at
+// about 400 lines.
 const (
 	functionLinesMax = 70
 	fileLinesMax     = 500
@@ -25,15 +24,14 @@ func CheckSizes(t *Tree) []Violation {
 		}
 		if f.Lines > fileLinesMax {
 			found = append(found, Violation{f.Path + ":" + strconv.Itoa(fileLinesMax+1), fmt.Sprintf(
-				"the file has %d lines and may have %d: split it by noun", f.Lines, fileLinesMax)})
+				"the file has %d lines and may have %d: split it by topic", f.Lines, fileLinesMax)})
 		}
 		found = append(found, t.longFunctions(f)...)
 	}
 	return found
 }
 
-// longFunctions reports the functions of one file that pass the limit, function
-// literals included.
+// longFunctions reports the functions and function literals of a file that exceed the limit.
 func (t *Tree) longFunctions(f *File) []Violation {
 	var found []Violation
 	ast.Inspect(f.syntax, func(node ast.Node) bool {
@@ -48,8 +46,8 @@ func (t *Tree) longFunctions(f *File) []Violation {
 		first, last := t.fset.Position(node.Pos()).Line, t.fset.Position(node.End()).Line
 		if lines := last - first + 1; lines > functionLinesMax {
 			found = append(found, Violation{f.Path + ":" + strconv.Itoa(first), fmt.Sprintf(
-				"%s has %d lines and may have %d: split it by thought", name, lines, functionLinesMax)})
-			return false // the literals inside are part of the same complaint
+				"%s has %d lines and may have %d: split it into steps", name, lines, functionLinesMax)})
+			return false // Don't also report the function literals inside it.
 		}
 		return true
 	})

@@ -20,8 +20,9 @@ import (
 // A Tree is the source of one module, parsed. Nothing in it depends on build
 // constraints or on whether the source compiles.
 type Tree struct {
-	// Root is the module's directory, Module its path as go.mod gives it.
-	Root   string
+	// Root is the module's directory.
+	Root string
+	// Module is the module's path, from go.mod.
 	Module string
 	// Files holds every Go file below Root, nested modules included, in the
 	// order of their paths.
@@ -32,15 +33,15 @@ type Tree struct {
 
 // A File is one Go file of a Tree.
 type File struct {
-	// Path is slash-separated and relative to the tree's root, Dir its folder;
-	// the root folder itself is ".".
+	// Path is slash-separated and relative to the tree's root.
 	Path string
-	Dir  string
+	// Dir is the folder of Path, or "." for the root.
+	Dir string
 	// Package is the name in the package clause.
 	Package string
 	// Lines counts the lines of the file.
 	Lines int
-	// Nested is set below a go.mod other than the root's.
+	// Nested reports whether the file belongs to a nested module.
 	Nested bool
 
 	syntax *ast.File
@@ -61,9 +62,8 @@ type Import struct {
 	Pos string
 }
 
-// Load reads the module in root. Folders that the go command would not look into
-// (testdata, vendor, names that start with a dot or an underscore) are left
-// out. A file that does not parse is an error that names its line.
+// Load parses the module in root. It skips testdata, vendor, node_modules, and names that start with a dot or an
+// underscore. If a file doesn't parse, the error names the line.
 func Load(root string) (*Tree, error) {
 	gomod, err := os.ReadFile(filepath.Join(root, "go.mod"))
 	if err != nil {
@@ -86,13 +86,13 @@ func (t *Tree) walk(dir string) error {
 		switch {
 		case err != nil:
 			return err
-		case entry.IsDir() && hidden(name):
+		case entry.IsDir() && isIgnored(name):
 			return fs.SkipDir
 		case entry.IsDir():
 			_, err := os.Stat(filepath.Join(t.Root, filepath.FromSlash(name), "go.mod"))
 			nested[name] = name != "." && (err == nil || nested[path.Dir(name)])
 			return nil
-		case path.Ext(name) != ".go" || hidden(name):
+		case path.Ext(name) != ".go" || isIgnored(name):
 			return nil
 		}
 		file, err := t.parse(name)
@@ -105,8 +105,8 @@ func (t *Tree) walk(dir string) error {
 	})
 }
 
-// hidden reports whether the go command ignores a file or folder of this name.
-func hidden(name string) bool {
+// isIgnored reports whether Load skips a file or folder of this name.
+func isIgnored(name string) bool {
 	base := path.Base(name)
 	if base == "." {
 		return false
@@ -137,8 +137,8 @@ func (t *Tree) parse(name string) (*File, error) {
 	}, nil
 }
 
-// Packages returns the folders of the module itself that hold a package, tests
-// only included, in order.
+// Packages returns the sorted folders of the module's packages. It includes packages that have only tests, and
+// excludes nested modules.
 func (t *Tree) Packages() []string {
 	var dirs []string
 	for _, f := range t.Files {
@@ -169,8 +169,8 @@ func (t *Tree) Imports(dir string) []Import {
 	return imports
 }
 
-// relative rewrites the import path of one of the module's own packages to the
-// form that the law uses, ./pkg/raft, and leaves every other path alone.
+// relative rewrites an import path within the module to the form that rules use, such as ./pkg/raft. It returns
+// other paths unchanged.
 func (t *Tree) relative(imported string) string {
 	if rest, ok := strings.CutPrefix(imported, t.Module); ok && (rest == "" || rest[0] == '/') {
 		return "." + rest

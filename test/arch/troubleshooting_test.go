@@ -57,8 +57,8 @@ func TestTroubleshootingCoversEachConditionAndReason(t *testing.T) {
 	}
 }
 
-// declaredReasons are the reasons in api/v1 by the condition that the comment of
-// their group names. Every condition has such a group.
+// declaredReasons returns the reasons in api/v1, by condition. The comment of each const group names its
+// condition, and every condition must have a group.
 func declaredReasons(t *testing.T) map[string][]string {
 	t.Helper()
 	reasons := map[string][]string{}
@@ -79,7 +79,7 @@ func declaredReasons(t *testing.T) map[string][]string {
 			for name, value := range stringConstants(t, group) {
 				switch {
 				case strings.HasPrefix(name, "Condition"):
-					reasons[value] = slices.Clip(reasons[value]) // it is there, with or without reasons
+					reasons[value] = slices.Clip(reasons[value]) // Create the entry even without reasons.
 				case strings.HasPrefix(name, "Reason") && condition == "":
 					t.Errorf("%s stands in a group whose comment doesn't begin with: Reasons of ...", name)
 				case strings.HasPrefix(name, "Reason"):
@@ -99,8 +99,8 @@ func declaredReasons(t *testing.T) map[string][]string {
 	return reasons
 }
 
-// TestReferenceListsEachField wants each field of the types in api/v1 in the table of
-// its type. The page is generated, and leaves out what it is told to.
+// Each field of the types in api/v1 must be in its type's table. The page is generated, but the generator can be
+// configured to omit fields.
 func TestReferenceListsEachField(t *testing.T) {
 	const page = "docs/reference/raftcluster.md"
 	told := map[string]string{}
@@ -131,8 +131,7 @@ func TestReferenceListsEachField(t *testing.T) {
 	}
 }
 
-// jsonNames are the names that the fields of a struct have in JSON, none for any
-// other type.
+// jsonNames returns the JSON names of a struct's fields, or nothing if the type isn't a struct.
 func jsonNames(t *testing.T, kind *ast.TypeSpec) []string {
 	t.Helper()
 	structure, ok := kind.Type.(*ast.StructType)
@@ -155,7 +154,7 @@ func jsonNames(t *testing.T, kind *ast.TypeSpec) []string {
 	return names
 }
 
-// stringConstants are the constants of a group that are given as a string.
+// stringConstants returns the constants of a group whose values are string literals.
 func stringConstants(t *testing.T, group *ast.GenDecl) map[string]string {
 	t.Helper()
 	constants := map[string]string{}

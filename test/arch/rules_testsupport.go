@@ -2,13 +2,13 @@ package arch
 
 import "slices"
 
-// proof is what only tests use. No other row lists these packages, so nothing
-// that ships can import them.
-var proof = Law{
+// testSupport has the rules for packages that only tests use. The rules of shipped packages don't allow
+// importing them.
+var testSupport = Rules{
 	"pkg/raft/rafttest": {
 		May: slices.Concat([]string{"std", "./pkg/raft", "./pkg/raft/replica", "./pkg/raft/wire",
 			"github.com/cockroachdb/datadriven", "./internal/raftscript"}, goroutines),
-		Never: []Ban{{network, oneTransport}, {badger, oneStorage}, {ownConfig, notTheStore}},
+		Never: []Ban{{network, oneTransport}, {badger, oneStorage}, {storePackages, notTheStore}},
 	},
 	"internal/controller/fixture": {
 		May:   []string{"std", "./api/v1", "./internal/admin", "k8s.io/api/...", "k8s.io/apimachinery/...", "k8s.io/utils/ptr"},
@@ -17,16 +17,16 @@ var proof = Law{
 	"test/sim": {
 		May: slices.Concat([]string{"std", "./pkg/raft", "./pkg/raft/replica", "./pkg/raft/rafttest", "./pkg/config", "./test/e2e/history",
 			"./pkg/access"}, goroutines),
-		Never: []Ban{{network, "a simulated cluster meets nothing that isn't simulated"}, {badger, "a simulated cluster meets nothing that isn't simulated"}},
+		Never: []Ban{{network, "the network is simulated"}, {badger, "the disk is simulated"}},
 	},
 	"test/sim/mutants": {
 		May:   []string{"std"},
-		Never: []Ban{{project, "it patches source and runs the simulator; what it links would not be what it patched"}},
+		Never: []Ban{{project, "it runs the simulator on patched source; an imported package would be unpatched"}},
 	},
 	"test/fleet": {
 		May: []string{"std", "./api/v1", "./internal/agent/verdict", "./internal/controller/configchannel/decision", "./internal/controller/configexport/trial",
 			"./internal/controller/configexport/stamp", "./internal/node/rollout/readertable", "./internal/node/rollout", "./pkg/client", "./pkg/config", "k8s.io/api/...", "k8s.io/apimachinery/..."},
-		Never: []Ban{{network, "a simulated fleet meets nothing that isn't simulated"}},
+		Never: []Ban{{network, "the network is simulated"}},
 	},
 	"test/e2e": {
 		May:   []string{"std"},
@@ -46,7 +46,7 @@ var proof = Law{
 	},
 	"test/e2e/history": {
 		May:   []string{"std", "github.com/anishathalye/porcupine"},
-		Never: []Ban{{project, "who judges a store shares nothing with it"}},
+		Never: []Ban{{project, "the checker must share no code with the store that it checks"}},
 	},
 	"test/e2e/writer": {
 		May:   []string{"std", "./pkg/client", "./test/e2e/history"},
@@ -55,7 +55,7 @@ var proof = Law{
 	"test/gray": {
 		May: []string{"std", "./internal/admin", "./internal/controller/silence", "./pkg/client", "./test/e2e/history",
 			"golang.org/x/sys/unix"},
-		Never: []Ban{{slices.Concat(consensus, badger, nodeWing), "a benchmark sees what a user sees"}},
+		Never: []Ban{{slices.Concat(consensus, badger, nodePackages), "a benchmark sees what a user sees"}},
 	},
 	"test/frameworks": {
 		May:   []string{"std"},
@@ -63,7 +63,7 @@ var proof = Law{
 	},
 	"test/compat": {
 		May:   []string{"std"},
-		Never: []Ban{{slices.Concat(consensus, ownConfig), "a compatibility test sees what a user sees"}},
+		Never: []Ban{{slices.Concat(consensus, storePackages), "a compatibility test sees what a user sees"}},
 	},
 	"test/compat/release": {
 		May:   []string{"std", "./test/tier"},
@@ -97,6 +97,6 @@ var proof = Law{
 	},
 	"test/arch": {
 		May:   []string{"std", "golang.org/x/mod/..."},
-		Never: []Ban{{project, "the law reads source; it never depends on what it judges"}},
+		Never: []Ban{{project, "it parses the source, and must not depend on the code that it checks"}},
 	},
 }

@@ -3,7 +3,7 @@ package arch
 import "slices"
 
 // clientSide has the rules for the packages that call nodes.
-var clientSide = Law{
+var clientSide = Rules{
 	"cmd/...":      {May: []string{"./internal/bounded"}},
 	"internal/...": {May: []string{"./internal/bounded"}},
 	"internal/buildinfo": {
@@ -16,12 +16,12 @@ var clientSide = Law{
 	},
 	"internal/admin": {
 		May:   []string{"std"},
-		Never: []Ban{{slices.Concat(consensus, ownConfig, nodeWing), remoteOnly}},
+		Never: []Ban{{slices.Concat(consensus, storePackages, nodePackages), remoteOnly}},
 	},
 	"internal/format/exchange": {
 		May: slices.Concat([]string{"std", "./pkg/client", "./pkg/config/document", "./internal/format/textfile",
 			"github.com/go-json-experiment/json/jsontext", "./internal/format/flatfile"}, yaml),
-		Never: []Ban{{commands, "file formats know no command line, so that the operator can use them too"}, {consensus, remoteOnly}},
+		Never: []Ban{{commands, "file formats don't depend on the command line, so that the operator can use them too"}, {consensus, remoteOnly}},
 	},
 	"internal/format/filepatch": {
 		May:   slices.Concat([]string{"std", "./pkg/config/document", "./internal/format/flatfile", "./internal/format/textfile"}, yaml),
@@ -34,7 +34,7 @@ var clientSide = Law{
 	},
 	"pkg/client": {
 		May:   []string{"std", "./pkg/atomicfile", "./pkg/access"},
-		Never: []Ban{{slices.Concat(consensus, ownConfig, []string{"./internal/..."}), remoteOnly}},
+		Never: []Ban{{slices.Concat(consensus, storePackages, []string{"./internal/..."}), remoteOnly}},
 	},
 	"internal/backup/repository": {
 		May:   []string{"std", "./pkg/atomicfile", "./internal/backup", "github.com/minio/minio-go/v7/..."},
@@ -52,7 +52,7 @@ var clientSide = Law{
 	},
 	"internal/consulapi": {
 		May:   []string{"std", "./pkg/client", "./internal/httpserver", "./internal/format/exchange", "./internal/remedy"},
-		Never: []Ban{{slices.Concat(consensus, []string{"./pkg/config", "./pkg/access"}), "the adapter stores nothing and judges no rights"}},
+		Never: []Ban{{slices.Concat(consensus, []string{"./pkg/config", "./pkg/access"}), "the adapter stores nothing and checks no permissions"}},
 	},
 	"examples/go": {
 		May:   []string{"std", "./pkg/client"},
@@ -66,7 +66,7 @@ var clientSide = Law{
 		May: slices.Concat([]string{"std", "./internal/cli/...", "./internal/admin", "./internal/agent", "./internal/backup/...", "./internal/consulapi",
 			"./internal/format/exchange", "./internal/oidc", "./internal/remedy", "./internal/sizing", "./internal/format/textfile", "./pkg/access", "./pkg/atomicfile",
 			"./pkg/client", "./pkg/config/document", "golang.org/x/term", "github.com/aymanbagabas/go-udiff/...", "github.com/go-json-experiment/json/jsontext"}, commands),
-		Never: []Ban{{kubernetes, "it runs the user's kubectl, which keeps the binary small"}, {nodeWing, remoteOnly}},
+		Never: []Ban{{kubernetes, "it runs the user's kubectl, which keeps the binary small"}, {nodePackages, remoteOnly}},
 	},
 	"internal/cli/backup":     {May: []string{"./pkg/config"}},
 	"internal/cli/localproxy": {Never: []Ban{{project, "it forwards requests and holds no credential"}}},

@@ -7,7 +7,8 @@ const (
 	noParser      = "Apply parses no value, so that a library update can't make members diverge"
 )
 
-// valueParsers lacks mime, which msgpack links through net/rpc. No layer may import it: see pureStd.
+// valueParsers lists the packages that parse stored values. It omits mime, which msgpack imports through
+// net/rpc. No layer may import mime directly, because pureStd doesn't list it.
 var valueParsers = slices.Concat(yaml, []string{
 	"./pkg/config/document/...", "github.com/santhosh-tekuri/...", "github.com/pelletier/...",
 	"github.com/magiconair/...", "golang.org/x/text/...",
@@ -20,7 +21,7 @@ var pureStd = []string{
 }
 
 // storeLayers holds the packages below pkg/config, lowest first. Each imports only earlier ones.
-var storeLayers = Law{
+var storeLayers = Rules{
 	"pkg/config/internal/model": {May: pureStd},
 	"pkg/config/internal/codec": {
 		May:       slices.Concat(pureStd, layers("model"), msgpack, []string{"sync"}),

@@ -2,22 +2,22 @@ package arch
 
 import "slices"
 
-// dataPlane is what a node is made of, from the algorithm up.
-var dataPlane = Law{
+// dataPlane has the rules for the packages of a node, from the Raft algorithm up.
+var dataPlane = Rules{
 	"pkg/raft": {
 		May: []string{"errors", "fmt", "slices", "cmp", "strings", "strconv", "math/...", "crypto/sha256", "encoding/binary"},
 		Never: []Ban{
-			{[]string{"time", "os/...", "context", "sync/...", "log/..."}, "the algorithm is a value: no clock, no IO, no goroutine, so that the same inputs give the same outputs"},
-			{[]string{"maps"}, "the order of a map must never reach the output"},
+			{[]string{"time", "os/...", "context", "sync/...", "log/..."}, "the algorithm is a pure state machine: no clock, no IO, no goroutine, so that the same inputs give the same outputs"},
+			{[]string{"maps"}, "map iteration order must never affect the output"},
 			{network, oneTransport},
 			{badger, oneStorage},
 			{msgpack, "a byte layout belongs in wire"},
-			{project, "the algorithm stands alone; the others import it"},
+			{project, "the algorithm is the lowest layer"},
 		},
 	},
 	"pkg/raft/wire": {
 		May:   slices.Concat([]string{"std", "./pkg/raft"}, msgpack),
-		Never: []Ban{{network, oneTransport}, {badger, oneStorage}, {ownConfig, notTheStore}},
+		Never: []Ban{{network, oneTransport}, {badger, oneStorage}, {storePackages, notTheStore}},
 	},
 	"pkg/diskkey": {
 		May:   []string{"std"},
@@ -25,15 +25,15 @@ var dataPlane = Law{
 	},
 	"pkg/raft/badgerlog": {
 		May:   slices.Concat([]string{"std", "./pkg/raft", "./pkg/diskkey", "./pkg/raft/wire", "golang.org/x/sys/..."}, badger, goroutines),
-		Never: []Ban{{network, oneTransport}, {ownConfig, notTheStore}},
+		Never: []Ban{{network, oneTransport}, {storePackages, notTheStore}},
 	},
 	"pkg/raft/transport": {
 		May: slices.Concat([]string{"std", "./pkg/raft", "./pkg/raft/wire"}, goroutines),
 		Never: []Ban{
 			{badger, oneStorage},
-			{[]string{"./pkg/raft/replica"}, "the loop declares the Sender that it needs; transport only fits it"},
-			{ownConfig, notTheStore},
-			{[]string{"net/http/..."}, "peers speak frames of their own over TCP, clients speak HTTP elsewhere"},
+			{[]string{"./pkg/raft/replica"}, "replica declares the Sender interface; transport only implements it"},
+			{storePackages, notTheStore},
+			{[]string{"net/http/..."}, "peers use a framed protocol over TCP, not HTTP"},
 		},
 	},
 	"pkg/raft/replica": {
@@ -42,8 +42,8 @@ var dataPlane = Law{
 			{badger, oneStorage},
 			{network, oneTransport},
 			{msgpack, "a byte layout belongs in wire"},
-			{[]string{"./pkg/raft/wire"}, "a byte layout belongs in wire, and the loop handles values"},
-			{ownConfig, notTheStore},
+			{[]string{"./pkg/raft/wire"}, "a byte layout belongs in wire, and replica handles only decoded values"},
+			{storePackages, notTheStore},
 		},
 	},
 	"pkg/access": {
@@ -55,7 +55,7 @@ var dataPlane = Law{
 		May: slices.Concat([]string{"std", "./pkg/access", "./pkg/config/document", "./pkg/config/internal/..."}, btree, goroutines),
 		Never: []Ban{
 			{consensus, notConsensus},
-			{[]string{"net/http/..."}, "the meaning of a request belongs in internal/node/httpapi"},
+			{[]string{"net/http/..."}, "HTTP handling belongs in internal/node/httpapi"},
 			{badger, oneStorage},
 			{kubernetes, notKube},
 		},
@@ -75,7 +75,7 @@ var dataPlane = Law{
 	},
 	"internal/pki": {
 		May:   []string{"std"},
-		Never: []Ban{{slices.Concat(nodeWing, []string{"./internal/controller/..."}), "certificates are read alike by nodes and by the operator, which share nothing else"}},
+		Never: []Ban{{slices.Concat(nodePackages, []string{"./internal/controller/..."}), "certificates are read alike by nodes and by the operator, which share nothing else"}},
 	},
 	"internal/format/textfile": {
 		May:   slices.Concat([]string{"std", "golang.org/x/text/encoding/..."}, yaml),
@@ -100,17 +100,17 @@ var dataPlane = Law{
 	},
 	"internal/node": {May: slices.Concat([]string{"./pkg/raft", "./pkg/raft/wire", "./pkg/raft/badgerlog", "./pkg/raft/transport", "./pkg/raft/replica",
 		"./pkg/diskkey", "./internal/backup"}, prometheus)},
-	"internal/node/audit":      {Never: []Ban{{ownConfig, "values never reach the audit log"}}},
+	"internal/node/audit":      {Never: []Ban{{storePackages, "values never reach the audit log"}}},
 	"internal/node/clientport": {May: slices.Concat([]string{"./pkg/raft/transport"}, prometheus)},
 	"internal/node/console":    {Never: []Ban{{project, "the console is a client of the public API"}}},
-	"internal/node/discovery":  {Never: []Ban{{consensus, "finding names is older than having a cluster"}}},
+	"internal/node/discovery":  {Never: []Ban{{consensus, "discovery runs before a cluster exists"}}},
 	"internal/node/gate": {
-		Never:     []Ban{{consensus, "the gate asks the store, which asks consensus"}, {[]string{"./internal/node/httpapi"}, "handlers call the gate"}},
+		Never:     []Ban{{consensus, "the gate uses consensus only through the store"}, {[]string{"./internal/node/httpapi"}, "handlers call the gate"}},
 		NeverUses: []NameBan{{"net/http", "Request|ResponseWriter", "internal/node/httpapi parses requests and encodes replies"}},
 	},
 	"internal/node/httpapi": {
 		May:   []string{"./pkg/client", "github.com/go-json-experiment/json/..."}, // Replies encode the client's types.
-		Never: []Ban{{consensus, "a handler asks the store, which asks consensus"}},
+		Never: []Ban{{consensus, "a handler uses consensus only through the store"}},
 		NeverUses: []NameBan{
 			{"./pkg/config", "Store|NewStore|State|WithAuthority", "a handler reaches the store only through a gate.Call, which checks access"},
 			{"./internal/node/rendercache", "Cache|New", "a handler renders only through a gate.Call, which checks access"},
@@ -143,12 +143,12 @@ var dataPlane = Law{
 	},
 	"internal/node/tour": {
 		May:   []string{"./internal/raftscript", "./pkg/raft", "./pkg/raft/testdata/scenes"},
-		Never: []Ban{{slices.Concat(ownConfig, []string{"./pkg/raft/replica"}), "a visitor must not reach the real cluster"}},
+		Never: []Ban{{slices.Concat(storePackages, []string{"./pkg/raft/replica"}), "a visitor must not reach the real cluster"}},
 	},
 	"cmd/node": {
 		May: slices.Concat([]string{"std", "./internal/buildinfo", "./internal/node", "./internal/pki", "./internal/node/memory", "./internal/sizing", "./internal/format/textfile",
 			"./internal/backup", "golang.org/x/crypto/x509roots/fallback"},
-			commands, yaml, goroutines), // dev runs three nodes
+			commands, yaml, goroutines), // The dev command runs three nodes.
 		Never: []Ban{{kubernetes, notKube}},
 	},
 }

@@ -9,13 +9,13 @@ var configKind = Rule{
 	Never: []Ban{{slices.Concat(consensus, badger), remoteOnly}},
 }
 
-// controlPlane is the operator.
-var controlPlane = Law{
+// controlPlane has the rules for the operator's packages.
+var controlPlane = Rules{
 	"api/v1": {
 		May: []string{"std", "k8s.io/api/...", "k8s.io/apimachinery/..."},
 		Never: []Ban{
-			{[]string{"k8s.io/client-go/...", "sigs.k8s.io/controller-runtime/..."}, "whoever reads our resource types shouldn't have to build a controller"},
-			{project, "whoever reads our resource types shouldn't have to build the project"},
+			{[]string{"k8s.io/client-go/...", "sigs.k8s.io/controller-runtime/..."}, "users of the resource types shouldn't have to build a controller"},
+			{project, "users of the resource types shouldn't have to build the project"},
 		},
 	},
 	"internal/controller/resources": {
@@ -56,7 +56,7 @@ var controlPlane = Law{
 		May: slices.Concat([]string{"std", "./api/v1", "./internal/controller/resources", "./internal/admin", "./internal/pki",
 			"./internal/controller/plan", "./internal/controller/silence", "./pkg/diskkey"}, kubernetes, prometheus, goroutines),
 		Never: []Ban{
-			{slices.Concat(consensus, ownConfig), remoteOnly},
+			{slices.Concat(consensus, storePackages), remoteOnly},
 			{badger, remoteOnly},
 		},
 	},

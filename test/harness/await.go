@@ -6,16 +6,16 @@ import (
 	"time"
 )
 
-// Patience limits a wait. It is far above what a busy machine needs.
+// Timeout is the default limit of a wait. It is far above what a busy machine needs.
 const Patience = time.Minute
 
-// Await waits until done returns nil. After Patience, it fails the test with done's last error.
+// Await polls until done returns nil. After Timeout, it fails the test with done's last error.
 func Await(t testing.TB, what string, done func() error) {
 	t.Helper()
 	AwaitWithin(t, what, Patience, done)
 }
 
-// AwaitWithin is Await with another limit. Its pauses grow from 1 ms to 50 ms.
+// AwaitWithin is like Await, with the given limit. The poll interval grows from 1 ms to 50 ms.
 func AwaitWithin(t testing.TB, what string, limit time.Duration, done func() error) {
 	t.Helper()
 	began := time.Now()
@@ -30,7 +30,7 @@ func AwaitWithin(t testing.TB, what string, limit time.Duration, done func() err
 
 var errFalse = errors.New("the condition is still false")
 
-// Until is Await for a condition that can't say what is missing.
+// Until is like Await, for a condition that returns a bool.
 func Until(t testing.TB, what string, done func() bool) {
 	t.Helper()
 	Await(t, what, func() error {

@@ -1,5 +1,5 @@
-// Package harness holds what the tests of several packages need: waiting for a condition,
-// the programs of the work tree and of other projects, and a store that replicates to nobody.
+// Package harness holds test helpers that several packages share. They wait for conditions, build or find
+// programs, and provide a single-member store.
 //
-// Only tests import it. A wait here is a limit for a failing test, never a measurement.
+// Only tests import it. Its timeouts only end a failing test, and are never assertions about speed.
 package harness

@@ -25,18 +25,18 @@ func Program(t testing.TB, name string) string {
 	return path
 }
 
-// Build is Program for callers without a test.
+// Build is like Program, but returns an error instead of failing a test.
 func Build(name string) (string, error) {
 	once, _ := builds.LoadOrStore(name, sync.OnceValues(func() (string, error) { return build(name) }))
 	return once.(func() (string, error))()
 }
 
-// start is the package's folder. A test may change the working directory later.
-var start, _ = os.Getwd()
+// initialDir is the folder of the package under test. A test may change the working directory later.
+var initialDir, _ = os.Getwd()
 
 func build(name string) (string, error) {
 	list := exec.Command("go", "list", "-m", "-f", "{{.Dir}}")
-	list.Dir = start
+	list.Dir = initialDir
 	out, err := list.Output()
 	if err != nil {
 		return "", fmt.Errorf("%s: %w", list, err)
@@ -49,8 +49,8 @@ func build(name string) (string, error) {
 	if err := os.MkdirAll(filepath.Dir(program), 0o755); err != nil {
 		return "", err
 	}
-	// Another package's tests may be running or building the program, so it changes only by a rename.
-	// go build leaves the linked file alone if it is up to date.
+	// Another package's tests may be running or building the program, so replace it atomically. Building into a
+	// hard link of the old program lets go build skip the work if the program is up to date.
 	staged := fmt.Sprint(program, ".", os.Getpid())
 	_ = os.Link(program, staged) // The first build has nothing to link.
 	defer func() { _ = os.Remove(staged) }()
@@ -62,8 +62,8 @@ func build(name string) (string, error) {
 	return program, os.Rename(staged, program)
 }
 
-// ReadSources lists the programs' source folders. go test reuses a result until a file changes
-// that the test itself has seen, and it can't see what a build inside the test reads.
+// ReadSources walks the programs' source folders, so that a change there invalidates the cached test result. The
+// test cache tracks only files that the test itself accesses, not the inputs of a go build that it starts.
 func ReadSources(root string) error {
 	for _, dir := range []string{"api", "cmd", "internal", "pkg"} {
 		if err := filepath.WalkDir(filepath.Join(root, dir), func(_ string, _ fs.DirEntry, err error) error { return err }); err != nil {

@@ -11,6 +11,6 @@
 // The tier release runs all tests, each in its full form: see [Full] and [Size].
 // A plain go test runs all but the release tier, and go test -short only the short tier.
 //
-// A test that lacks a program or a right calls [Missing] or [Program].
+// A test that lacks a program or a permission calls [Missing] or [Program].
 // The last lines of a run name each such skip, and STRICT=1 makes it a failure.
 package tier

@@ -20,25 +20,26 @@ const (
 	NameRelease Name = "release" // make release-check
 )
 
-// Elsewhere starts the message of a test that another tier runs. Such a test doesn't count as skipped.
+// OtherTierPrefix starts the skip message of a test that belongs to another tier. The runner doesn't count such
+// a test as skipped.
 const Elsewhere = "runs in another tier: "
 
 // CI puts the test into make ci.
 func CI(t testing.TB) {
 	t.Helper()
-	belongsTo(t, NameCI)
+	skipUnlessIncluded(t, NameCI)
 }
 
 // Long puts the test into make test-long.
 func Long(t testing.TB) {
 	t.Helper()
-	belongsTo(t, NameLong)
+	skipUnlessIncluded(t, NameLong)
 }
 
 // Release puts the test into make release-check.
 func Release(t testing.TB) {
 	t.Helper()
-	belongsTo(t, NameRelease)
+	skipUnlessIncluded(t, NameRelease)
 }
 
 // Full reports whether tests run in their full form, with all repetitions and the largest loads.
@@ -46,7 +47,8 @@ func Full() bool {
 	return Name(os.Getenv(Variable)) == NameRelease
 }
 
-// Size returns the size of a test, such as its rounds: full in the full form, and otherwise usual.
+// Size picks a test parameter, such as a number of rounds. It returns full in the release tier, and otherwise
+// usual.
 func Size[T any](usual, full T) T {
 	if Full() {
 		return full
@@ -54,7 +56,8 @@ func Size[T any](usual, full T) T {
 	return usual
 }
 
-func belongsTo(t testing.TB, own Name) {
+// skipUnlessIncluded skips the test unless the current run includes the tier own.
+func skipUnlessIncluded(t testing.TB, own Name) {
 	t.Helper()
 	included, err := includes(Name(os.Getenv(Variable)), testing.Short(), own)
 	if err != nil {

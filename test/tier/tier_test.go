@@ -30,20 +30,20 @@ func TestEachRunIncludesItsTiers(t *testing.T) {
 	}
 }
 
-// ending records how a test was ended.
-type ending struct {
+// recordingTB records whether a test was skipped or failed.
+type recordingTB struct {
 	testing.TB
 	how string
 }
 
-func (e *ending) Skip(...any)           { e.how = "skipped" }
-func (e *ending) Fatalf(string, ...any) { e.how = "failed" }
+func (e *recordingTB) Skip(...any)           { e.how = "skipped" }
+func (e *recordingTB) Fatalf(string, ...any) { e.how = "failed" }
 
 func TestAMissingProgramFailsOnlyAStrictRun(t *testing.T) {
 	t.Setenv("PATH", t.TempDir())
 	for strict, want := range map[string]string{"": "skipped", "0": "skipped", "1": "failed"} {
 		t.Setenv(StrictVariable, strict)
-		e := &ending{TB: t}
+		e := &recordingTB{TB: t}
 		Program(e, "prometheus", "Debian: prometheus")
 		if e.how != want {
 			t.Errorf("STRICT=%s: the test %s, want %s", strict, e.how, want)

@@ -8,7 +8,7 @@ import (
 	"strings"
 )
 
-// query is an expression and the text, a legend or a summary, that shows its labels.
+// query is a PromQL expression, with the legend or summary template that refers to its labels.
 type query struct {
 	Expr string `json:"expr"`
 	Text string `json:"legendFormat"`
@@ -18,19 +18,21 @@ type query struct {
 type metrics map[string]map[string][]string
 
 var (
-	// A PodMonitor adds targetLabels. The values of trafficLabels appear with the requests.
-	targetLabels  = []string{"namespace", "job", "pod", "instance"}
+	// targetLabels are added by a PodMonitor, so a direct scrape needn't have them.
+	targetLabels = []string{"namespace", "job", "pod", "instance"}
+	// trafficLabels get their values only as requests arrive, so those values aren't checked.
 	trafficLabels = []string{"route", "method", "status"}
 
 	matcher  = regexp.MustCompile(`(\w+) *(?:=|!=|=~|!~) *"([^"]*)"`)
 	grouping = regexp.MustCompile(`\bby *\(([^)]*)\)`)
 	ignoring = regexp.MustCompile(`\bignoring *\(([^)]*)\) *group_left`)
 	// noMetric matches ranges, function calls and operators.
-	noMetric = regexp.MustCompile(`\[[^\]]*\]|\w+ *\(|\b(and|or|unless|bool)\b`)
-	selector = regexp.MustCompile(`\b([a-zA-Z_]\w*)(\{[^}]*\})?`)
-	shown    = regexp.MustCompile(`\{\{ *(?:\$labels\.)?(\w+) *\}\}`)
+	noMetric      = regexp.MustCompile(`\[[^\]]*\]|\w+ *\(|\b(and|or|unless|bool)\b`)
+	selector      = regexp.MustCompile(`\b([a-zA-Z_]\w*)(\{[^}]*\})?`)
+	templateLabel = regexp.MustCompile(`\{\{ *(?:\$labels\.)?(\w+) *\}\}`)
 )
 
+// parseScrape collects the metrics and label values of a scrape in Prometheus's text format.
 func parseScrape(scrape string) metrics {
 	all := metrics{}
 	for line := range strings.Lines(scrape) {
@@ -48,12 +50,14 @@ func parseScrape(scrape string) metrics {
 	return all
 }
 
+// check returns an error if a query uses a metric, label or label value that isn't exported, or if its text uses
+// a label that an aggregation drops.
 func (m metrics) check(q query) error {
 	var grouped, used []string
 	for _, by := range grouping.FindAllStringSubmatch(q.Expr, -1) {
 		grouped = append(grouped, strings.Fields(strings.ReplaceAll(by[1], ",", " "))...)
 	}
-	for _, label := range shown.FindAllStringSubmatch(q.Text, -1) {
+	for _, label := range templateLabel.FindAllStringSubmatch(q.Text, -1) {
 		if len(grouped) > 0 && !slices.Contains(grouped, label[1]) {
 			return fmt.Errorf("the aggregation drops label %s", label[1])
 		}
@@ -82,6 +86,7 @@ func (m metrics) check(q query) error {
 	return nil
 }
 
+// checkSelector checks that a metric exists, with the label values in matchers and the labels in used.
 func (m metrics) checkSelector(name, matchers string, used []string) error {
 	labels, exported := m[name]
 	if !exported {

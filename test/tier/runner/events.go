@@ -13,7 +13,7 @@ import (
 // eventsVariable names the file to which a phase appends its events.
 const eventsVariable = "TEST_EVENTS"
 
-// modulePrefix is left out of the names of packages.
+// modulePrefix is trimmed from package names in the output.
 const modulePrefix = "github.com/conclave-dev/conclave/"
 
 // event is a line of go test -json.
@@ -25,7 +25,7 @@ type event struct {
 	Elapsed float64
 }
 
-// parseEvent reads a line of go test -json. Any other line becomes the output of a build.
+// parseEvent decodes a line of go test -json. A line that isn't JSON becomes a build-output event.
 func parseEvent(line []byte) event {
 	var e event
 	if err := json.Unmarshal(line, &e); err != nil {
@@ -62,7 +62,7 @@ type tally struct {
 	output map[testID][]string
 }
 
-// add counts an event. If the event ends a test or a package, add returns what that has printed.
+// add records an event. If the event ends a test or a package, add returns the output of that test or package.
 func (t *tally) add(e event) (printed []string) {
 	id := testID{e.Package, e.Test}
 	if e.Action == "output" {

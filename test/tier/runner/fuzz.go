@@ -12,7 +12,8 @@ import (
 // minInputs is the number of inputs that each fuzz test must try.
 const minInputs = 10_000
 
-// runFuzz runs each fuzz test of the packages. A slow one runs on until it has tried minInputs.
+// runFuzz runs each fuzz test of the packages for the duration. If a test tries fewer than minInputs in that
+// time, it runs again for minInputs more.
 func runFuzz(ctx context.Context, duration string, packages []string, out io.Writer) error {
 	tests, err := findFunctions(ctx, "Fuzz", packages)
 	if err != nil {

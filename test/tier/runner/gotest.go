@@ -54,8 +54,8 @@ func runTests(ctx context.Context, args []string, out io.Writer) error {
 	return nil
 }
 
-// selectCITests returns the arguments that make go test run only the tests that call tier.CI.
-// A short test has no call that could end it, and make test has run it already.
+// selectCITests returns the arguments that make go test run only the tests that call tier.CI. Short tests need
+// this filter: they never skip themselves, and make test has already run them.
 func selectCITests(ctx context.Context, packages []string) ([]string, error) {
 	tests, err := findFunctions(ctx, "Test", packages)
 	if err != nil {
@@ -119,7 +119,8 @@ func (p *progress) showUnfinished(pkg string) {
 	}
 }
 
-// isEvidence reports whether a line holds a result for the manual. Only the full form's results count.
+// isEvidence reports whether a line holds a measurement for the manual. Only measurements of the release tier
+// count.
 func isEvidence(line string) bool {
 	return tier.Full() && strings.Contains(line, "EVIDENCE")
 }

@@ -11,8 +11,8 @@ type lineWriter struct {
 func (w *lineWriter) Write(data []byte) (int, error) {
 	w.pending = append(w.pending, data...)
 	for {
-		line, rest, whole := bytes.Cut(w.pending, []byte("\n"))
-		if !whole {
+		line, rest, complete := bytes.Cut(w.pending, []byte("\n"))
+		if !complete {
 			return len(data), nil
 		}
 		w.each(line)

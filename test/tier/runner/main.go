@@ -39,7 +39,7 @@ func run(ctx context.Context, args []string, out io.Writer) error {
 	return errUsage
 }
 
-// cleanupTime is how long an interrupted program has to remove what it started, such as a Kubernetes.
+// cleanupTime is how long an interrupted program has to clean up, for example to remove a Kubernetes cluster.
 const cleanupTime = time.Minute
 
 // command returns a command that gets SIGTERM when the runner is interrupted.

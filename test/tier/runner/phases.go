@@ -32,7 +32,7 @@ const (
 	failed       state = "FAILED"        // Something failed, or a strict run skipped something.
 )
 
-// phase is a target of the Makefile, and what came of it.
+// phase is a make target and its result.
 type phase struct {
 	target string
 	state  state
@@ -40,8 +40,8 @@ type phase struct {
 	tally
 }
 
-// runPhases runs the targets one after the other, also after a failure. They never overlap,
-// because a busy neighbour starves the clusters that tests start.
+// runPhases runs the make targets in order, and continues after a failure. It never runs two at once, because
+// one would starve the other's test clusters of CPU.
 func runPhases(ctx context.Context, args []string, out io.Writer) error {
 	flags := flag.NewFlagSet("phases", flag.ContinueOnError)
 	done := flags.String("done", "", "note each passed target in this `folder`, and don't run those noted there")
@@ -72,13 +72,14 @@ func runPhases(ctx context.Context, args []string, out io.Writer) error {
 	return nil
 }
 
-// resumePhase runs a target, unless the folder done notes it as passed. A skipped phase is never noted.
+// resumePhase runs a target, unless the folder done has a marker file for it. It writes the marker only if the
+// phase passed without a skip.
 func resumePhase(ctx context.Context, target, done string, out io.Writer) (phase, error) {
 	if done == "" {
 		return runPhase(ctx, target, out)
 	}
-	note := filepath.Join(done, target)
-	if _, err := os.Stat(note); err == nil {
+	marker := filepath.Join(done, target)
+	if _, err := os.Stat(marker); err == nil {
 		return phase{target: target, state: passedBefore}, nil
 	}
 	p, err := runPhase(ctx, target, out)
@@ -88,10 +89,11 @@ func resumePhase(ctx context.Context, target, done string, out io.Writer) (phase
 	if err := os.MkdirAll(done, 0o755); err != nil {
 		return p, err
 	}
-	return p, os.WriteFile(note, nil, 0o644)
+	return p, os.WriteFile(marker, nil, 0o644)
 }
 
-// runPhase runs make for a target. The error is the runner's own: a failed target is a state.
+// runPhase runs make for a target. A failed target shows in the phase's state. An error means that the runner
+// itself failed.
 func runPhase(ctx context.Context, target string, out io.Writer) (phase, error) {
 	dir, err := os.MkdirTemp("", "conclave-phase-")
 	if err != nil {
@@ -125,11 +127,12 @@ func runPhase(ctx context.Context, target string, out io.Writer) (phase, error) 
 	// A skip may come both as a line and as an event.
 	slices.Sort(p.skips)
 	p.skips = slices.Compact(p.skips)
-	p.state = p.judge(makeTarget.ProcessState.Success())
+	p.state = p.finalState(makeTarget.ProcessState.Success())
 	return p, nil
 }
 
-// readEvents counts the phase's events. It also passes them on, since this run may be a phase of another.
+// readEvents counts the phase's events. It also forwards them, because this run may be a phase of an outer
+// runner.
 func (p *phase) readEvents(path string) error {
 	file, err := os.Open(path)
 	if errors.Is(err, os.ErrNotExist) {
@@ -150,7 +153,8 @@ func (p *phase) readEvents(path string) error {
 	return err
 }
 
-func (p *phase) judge(makeSucceeded bool) state {
+// finalState returns the outcome of a finished phase.
+func (p *phase) finalState(makeSucceeded bool) state {
 	switch {
 	case !makeSucceeded || len(p.failed) > 0:
 		return failed

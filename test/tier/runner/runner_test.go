@@ -10,8 +10,9 @@ import (
 	"github.com/conclave-dev/conclave/test/tier"
 )
 
-// project makes the files the working directory, outside any tier or phase.
-func project(t *testing.T, files map[string]string) {
+// enterProject writes the files into a new working directory, and clears the variables of the enclosing tier and
+// phase.
+func enterProject(t *testing.T, files map[string]string) {
 	dir := t.TempDir()
 	for name, content := range files {
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(content), 0o600); err != nil {
@@ -75,7 +76,7 @@ func TestAPhaseThatSkipsNeverPasses(t *testing.T) {
 		{"misspelled", "", true, []string{`misspelled .* FAILED\n`}},
 	} {
 		t.Run(row.targets+" STRICT="+row.strict, func(t *testing.T) {
-			project(t, phaseFiles)
+			enterProject(t, phaseFiles)
 			t.Setenv(tier.StrictVariable, row.strict)
 			var out strings.Builder
 			err := runPhases(t.Context(), strings.Fields(row.targets), &out)
@@ -88,7 +89,7 @@ func TestAPhaseThatSkipsNeverPasses(t *testing.T) {
 }
 
 func TestASecondRunRepeatsWhatWasSkippedOrFailed(t *testing.T) {
-	project(t, phaseFiles)
+	enterProject(t, phaseFiles)
 	var out strings.Builder
 	for range 2 {
 		out.Reset()
@@ -120,7 +121,7 @@ func TestHangs(t *testing.T)   { select {} }
 
 func TestGoTestsPassOnlyIfSomeRanAndNoneFailed(t *testing.T) {
 	tier.Long(t)
-	project(t, moduleFiles)
+	enterProject(t, moduleFiles)
 	for _, row := range []struct {
 		tier, strict, flags string
 		fails               bool
@@ -145,14 +146,14 @@ func TestGoTestsPassOnlyIfSomeRanAndNoneFailed(t *testing.T) {
 }
 
 func TestFuzzFailsWithoutAFuzzTest(t *testing.T) {
-	project(t, moduleFiles)
+	enterProject(t, moduleFiles)
 	err := runFuzz(t.Context(), "1s", []string{"."}, new(strings.Builder))
 	if err == nil || !strings.Contains(err.Error(), "no fuzz test") {
 		t.Errorf("the run ended with %v", err)
 	}
 }
 
-func TestTheLastCountOfInputsCounts(t *testing.T) {
+func TestTriedInputsUsesLastCount(t *testing.T) {
 	for printed, want := range map[string]int{
 		"fuzz: elapsed: 0s, gathering baseline coverage: 0/3 completed\nPASS\n":                            0,
 		"fuzz: elapsed: 3s, execs: 12 (4/sec)\nfuzz: elapsed: 1m0s, execs: 345 (0/sec), new interesting\n": 345,

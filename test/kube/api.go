@@ -14,16 +14,16 @@ import (
 	"time"
 )
 
-// apiClient asks the API server the few questions that bringing a cluster up needs. It takes the place
-// of client-go, which would be most of the tool, and of kubectl, whose start takes a tenth of a second.
+// apiClient is a minimal Kubernetes client for the readiness checks at startup. It avoids client-go, which would
+// make up most of this program, and kubectl, which takes 0.1 s to start.
 type apiClient struct {
 	http  *http.Client
 	token string
 }
 
-// newAPIClient reads the cluster's keys; the API server need not be there yet.
+// newAPIClient returns a client with the cluster's CA and admin token. The API server needn't be running yet.
 func (c *cluster) newAPIClient() (*apiClient, error) {
-	authority, err := os.ReadFile(c.path("pki", "ca.crt"))
+	caPEM, err := os.ReadFile(c.path("pki", "ca.crt"))
 	if err != nil {
 		return nil, err
 	}
@@ -32,7 +32,7 @@ func (c *cluster) newAPIClient() (*apiClient, error) {
 		return nil, err
 	}
 	roots := x509.NewCertPool()
-	roots.AppendCertsFromPEM(authority)
+	roots.AppendCertsFromPEM(caPEM)
 	return &apiClient{
 		token: string(token),
 		http: &http.Client{
@@ -45,7 +45,7 @@ func (c *cluster) newAPIClient() (*apiClient, error) {
 	}, nil
 }
 
-// get asks for a path and decodes the answer into a value, or drops it if into is nil.
+// get sends a GET request, and decodes the JSON response unless into is nil.
 func (a *apiClient) get(ctx context.Context, path string, into any) error {
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "https://"+apiAddress+path, nil)
 	if err != nil {
@@ -70,7 +70,7 @@ func (a *apiClient) get(ctx context.Context, path string, into any) error {
 	return json.Unmarshal(body, into)
 }
 
-// nodesReady fails with the reason unless exactly `want` nodes are Ready.
+// nodesReady returns an error unless exactly want nodes are Ready.
 func (a *apiClient) nodesReady(ctx context.Context, want int) error {
 	var list struct {
 		Items []struct {
@@ -101,9 +101,9 @@ func (a *apiClient) nodesReady(ctx context.Context, want int) error {
 	return nil
 }
 
-// resolves fails unless the cluster's DNS, asked from a node by its service address, knows the API
-// server. That takes a CoreDNS pod, the node's kube-proxy and the way between nodes.
-func (n node) resolves(ctx context.Context) error {
+// checkDNS looks up the API server's name from the node, through the DNS Service. Success shows that a CoreDNS
+// pod, the node's kube-proxy and the route to that pod work.
+func (n node) checkDNS(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
 	dial := dialerIn(n.netns())
@@ -112,7 +112,7 @@ func (n node) resolves(ctx context.Context) error {
 	}}
 	addresses, err := resolver.LookupHost(ctx, "kubernetes.default.svc."+clusterDomain+".")
 	if failure := (*net.DNSError)(nil); errors.As(err, &failure) {
-		// Its full message names a server of this machine's, which was never asked.
+		// The full message names the host's DNS server, which wasn't queried.
 		return fmt.Errorf("DNS from %s: %s", n.hostname(), failure.Err)
 	}
 	if err != nil {

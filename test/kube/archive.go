@@ -15,7 +15,7 @@ import (
 	"strings"
 )
 
-// image describes an image made from scratch: a few files and nothing else, so there is no shell in it.
+// image describes a container image that is built from scratch. It has only the listed files, and no shell.
 type image struct {
 	name  string      // NAME:TAG
 	user  string      // user and group that it runs as, such as 65532:65532; empty means root
@@ -25,10 +25,10 @@ type image struct {
 // imageFile is a file of this machine and its absolute path in the image.
 type imageFile struct{ from, to string }
 
-// imagePath is where a container looks for programs that are named without a path.
+// imagePath is the PATH variable of an image.
 const imagePath = "PATH=/usr/local/bin:/usr/bin:/bin:/"
 
-// parseImageFile understands FILE and FILE=PATH; without a path, the file is put into the root folder.
+// parseImageFile parses FILE or FILE=PATH. Without a PATH, the file goes into the image's root folder.
 func parseImageFile(argument string) (imageFile, error) {
 	from, to, named := strings.Cut(argument, "=")
 	if !named {
@@ -40,15 +40,15 @@ func parseImageFile(argument string) (imageFile, error) {
 	return imageFile{from, to}, nil
 }
 
-// write writes the image as an archive that containerd and docker import. The same files make the same
-// archive to the byte: nothing in it tells the time, the owner or the machine.
+// write writes the image as an archive that containerd and Docker can import. The archive is reproducible: it
+// records no time, owner or host.
 func (i image) write(out io.Writer) error {
 	if err := i.check(); err != nil {
 		return err
 	}
-	// The layer is written twice, first only to learn its size and digest, which come before it.
+	// The layer's size and digest precede it in the archive, so a first pass only computes them.
 	digest := sha256.New()
-	var size counter
+	var size byteCounter
 	if err := i.writeLayer(io.MultiWriter(digest, &size)); err != nil {
 		return err
 	}
@@ -83,7 +83,7 @@ func (i image) write(out io.Writer) error {
 	return archive.Close()
 }
 
-// check refuses what would only fail in a pod, with a message that tells less.
+// check validates the image. These mistakes would otherwise fail later in a pod, with a less helpful message.
 func (i image) check() error {
 	if !hasTag(i.name) {
 		return fmt.Errorf("image %q: want NAME:TAG", i.name)
@@ -102,11 +102,11 @@ func (i image) check() error {
 	return nil
 }
 
-// checkStatic fails for a program that needs a dynamic linker, of which the image has none.
+// checkStatic returns an error if the file is missing, or is a dynamically linked program.
 func checkStatic(file string) error {
 	program, err := elf.Open(file)
 	if err != nil {
-		_, err = os.Stat(file) // not a program: any file will do
+		_, err = os.Stat(file) // It isn't an ELF program, so it only needs to exist.
 		return err
 	}
 	defer func() { _ = program.Close() }()
@@ -118,7 +118,7 @@ func checkStatic(file string) error {
 	return nil
 }
 
-// config is the part of an image that says how it is run.
+// config returns the image's config.json, given the digest of its layer.
 func (i image) config(layer string) ([]byte, error) {
 	return json.Marshal(map[string]any{
 		"architecture": runtime.GOARCH,
@@ -133,7 +133,7 @@ func (i image) config(layer string) ([]byte, error) {
 	})
 }
 
-// writeLayer writes the files of the image, the folders they are in, and a /tmp for everyone.
+// writeLayer writes the image's files and folders, including a world-writable /tmp.
 func (i image) writeLayer(out io.Writer) error {
 	layer := tar.NewWriter(out)
 	for _, folder := range i.folders() {
@@ -165,7 +165,7 @@ func (i image) folders() []string {
 	return slices.Compact(folders)
 }
 
-// addFile copies a file into a layer. Who may run it is kept; everyone may read it.
+// addFile copies a file into a layer, with mode 0755 if it is executable and otherwise 0644.
 func addFile(layer *tar.Writer, file imageFile) error {
 	source, err := os.Open(file.from)
 	if err != nil {
@@ -194,10 +194,10 @@ func fileHeader(name string, mode, size int64) *tar.Header {
 	return &tar.Header{Typeflag: tar.TypeReg, Name: name, Mode: mode, Size: size}
 }
 
-// counter is a writer that only counts.
-type counter int64
+// byteCounter is a writer that counts bytes and discards them.
+type byteCounter int64
 
-func (c *counter) Write(data []byte) (int, error) {
-	*c += counter(len(data))
+func (c *byteCounter) Write(data []byte) (int, error) {
+	*c += byteCounter(len(data))
 	return len(data), nil
 }

@@ -117,7 +117,7 @@ func TestImageIsReproducible(t *testing.T) {
 	}
 }
 
-func TestImageRefusals(t *testing.T) {
+func TestImageValidation(t *testing.T) {
 	file := imageFile{writeTestFile(t, "app", "program", 0o755), "/app"}
 	for what, test := range map[string]struct {
 		image image
@@ -176,9 +176,9 @@ func TestParseImported(t *testing.T) {
 		"application/vnd.docker.distribution.manifest.v2+json sha256:abd1\n" +
 		"Importing\telapsed: 0.1 s\ttotal:   0.0 B\t(0.0 B/s)\t\n"
 	want := []string{
-		displayed("docker.io/team/app:2"),
-		displayed("docker.io/library/my-app:v1-0-rc1"),
-		displayed("docker.io/library/an-image-with-a-name-that-is-long:1"),
+		ctrDisplayName("docker.io/team/app:2"),
+		ctrDisplayName("docker.io/library/my-app:v1-0-rc1"),
+		ctrDisplayName("docker.io/library/an-image-with-a-name-that-is-long:1"),
 	}
 	if got := parseImported(out); !slices.Equal(got, want) {
 		t.Errorf("names %q, want %q", got, want)

@@ -7,11 +7,12 @@ import (
 	"slices"
 )
 
-// envtestPrograms are what controller-runtime's envtest wants in KUBEBUILDER_ASSETS.
+// envtestPrograms lists the programs that controller-runtime's envtest needs in KUBEBUILDER_ASSETS.
 var envtestPrograms = []string{"etcd", "kube-apiserver", "kubectl"}
 
-// componentsToBuild is selectComponents, except that a folder of assets replaces the name "envtest".
-// The cache's own folder is no such replacement: its programs may be missing or out of date.
+// componentsToBuild is like selectComponents, but omits "envtest" if the user supplies its programs in the
+// folder assets. The cache's own folder doesn't count as supplied, because its programs may be missing or out of
+// date.
 func (c cache) componentsToBuild(names []string, assets string) ([]component, error) {
 	given := assets != "" && filepath.Clean(assets) != c.bin()
 	if !given || !slices.Contains(names, envtest) {

@@ -16,16 +16,16 @@ import (
 	"time"
 )
 
-// Flags of every build. They are part of the key of Go's build cache, so changing one of them compiles
-// Kubernetes anew. Debug data and profiles are left out because they make a first build much longer.
+// Flags of every build. They are part of Go's build cache key, so changing one recompiles Kubernetes. Debug data
+// and profile-guided optimization are off, because they make a first build much longer.
 const (
 	goFlags     = "-mod=readonly -trimpath -buildvcs=false -pgo=off"
 	gcFlags     = "all=-dwarf=false"
 	baseLdflags = "-s -w "
 )
 
-// buildLimit bounds the build of one component; the largest takes about ten minutes on two slow cores.
-const buildLimit = time.Hour
+// buildTimeout bounds the build of one component; the largest takes about ten minutes on two slow cores.
+const buildTimeout = time.Hour
 
 // cache is the directory that built programs are kept in.
 type cache struct{ dir string }
@@ -43,15 +43,14 @@ func findCache() (cache, error) {
 	return cache{filepath.Join(dir, "conclave-kube")}, nil
 }
 
-// bin is the directory of the programs. It holds etcd, kube-apiserver and kubectl side by side, which is
-// what controller-runtime's envtest wants in KUBEBUILDER_ASSETS.
+// bin returns the directory of the built programs. It holds etcd, kube-apiserver and kubectl, so it can serve as
+// KUBEBUILDER_ASSETS.
 func (c cache) bin() string { return filepath.Join(c.dir, "bin") }
 
-// stamp is the file that says from what a component was built.
-func (c cache) stamp(of component) string { return filepath.Join(c.dir, "stamps", of.name) }
+// fingerprintFile returns the path of the file that holds the fingerprint of a component's last build.
+func (c cache) fingerprintFile(of component) string { return filepath.Join(c.dir, "stamps", of.name) }
 
-// findComponents returns the folder of the component modules: from where the tool is called or from a
-// folder above, since the tool is usually started somewhere in its own repository.
+// findComponents returns the folder of the component modules. It searches upward from the working directory.
 func findComponents() (string, error) {
 	dir, err := os.Getwd()
 	if err != nil {
@@ -70,8 +69,8 @@ func findComponents() (string, error) {
 	}
 }
 
-// build builds those of the components that are missing or older than their sources. Two builds of one
-// cache wait for each other.
+// build builds each component whose fingerprint differs from its last build, or that was never built. Concurrent
+// builds into one cache wait for each other.
 func (c cache) build(ctx context.Context, wanted []component) error {
 	for _, folder := range []string{"bin/cni", "stamps"} {
 		if err := os.MkdirAll(filepath.Join(c.dir, folder), 0o755); err != nil {
@@ -97,7 +96,7 @@ func (c cache) build(ctx context.Context, wanted []component) error {
 		if err != nil {
 			return err
 		}
-		if old, err := os.ReadFile(c.stamp(component)); err == nil && string(old) == sum {
+		if old, err := os.ReadFile(c.fingerprintFile(component)); err == nil && string(old) == sum {
 			continue
 		}
 		started := time.Now()
@@ -111,19 +110,20 @@ func (c cache) build(ctx context.Context, wanted []component) error {
 }
 
 func (c cache) buildOne(ctx context.Context, component component, folder, sum string) error {
-	ctx, cancel := context.WithTimeoutCause(ctx, buildLimit, fmt.Errorf("not within %v", buildLimit))
+	ctx, cancel := context.WithTimeoutCause(ctx, buildTimeout, fmt.Errorf("not within %v", buildTimeout))
 	defer cancel()
-	if err := os.Remove(c.stamp(component)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	// Remove the fingerprint first, so that an interrupted build doesn't count as up to date.
+	if err := os.Remove(c.fingerprintFile(component)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
 	for _, program := range component.programs {
-		// At a low priority, since it takes all processors for a long time.
+		// Use a low priority, because the build occupies all CPUs for a long time.
 		cmd := exec.CommandContext(ctx, "nice", "-n", "10", "go", "build", "-gcflags="+gcFlags,
 			"-ldflags="+baseLdflags+component.ldflags, "-o", filepath.Join(c.bin(), program.file), program.pkg)
 		cmd.Dir = folder
 		cmd.Env = append(os.Environ(), "CGO_ENABLED=0", "GOFLAGS="+goFlags, "GOTOOLCHAIN=local", "GOWORK=off")
 		cmd.Stdout, cmd.Stderr = os.Stderr, os.Stderr
-		cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) } // go ends its compilers
+		cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) } // On SIGINT, go stops its compilers.
 		cmd.WaitDelay = 10 * time.Second
 		if err := cmd.Run(); err != nil {
 			if ctx.Err() != nil {
@@ -137,10 +137,10 @@ func (c cache) buildOne(ctx context.Context, component component, folder, sum st
 			return err
 		}
 	}
-	return os.WriteFile(c.stamp(component), []byte(sum), 0o644)
+	return os.WriteFile(c.fingerprintFile(component), []byte(sum), 0o644)
 }
 
-// replaceLink makes a symbolic link, in place of what has its name.
+// replaceLink creates a symbolic link, and replaces any existing file of that name.
 func replaceLink(target, link string) error {
 	if err := os.Remove(link); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
@@ -148,8 +148,7 @@ func replaceLink(target, link string) error {
 	return os.Symlink(target, link)
 }
 
-// fingerprint sums up everything that a component is built from: sources, pinned versions, flags and
-// the Go version.
+// fingerprint hashes a component's build inputs: sources, pinned versions, flags and the Go version.
 func (c component) fingerprint(folder, toolchain string) (string, error) {
 	sum := sha256.New()
 	fmt.Fprintf(sum, "%s\n%s\n%s\n%s\n%v\n", toolchain, goFlags, gcFlags, baseLdflags+c.ldflags, c)
@@ -169,7 +168,7 @@ func (c component) fingerprint(folder, toolchain string) (string, error) {
 	return hex.EncodeToString(sum.Sum(nil)), err
 }
 
-// lock makes sure that one build at a time writes into the cache. The lock ends with the process.
+// lock waits for the cache's file lock. The kernel releases the lock if the process exits.
 func (c cache) lock(ctx context.Context) (unlock func(), err error) {
 	file, err := os.OpenFile(filepath.Join(c.dir, "lock"), os.O_CREATE|os.O_RDWR, 0o644)
 	if err != nil {

@@ -31,7 +31,7 @@ func TestSelectComponents(t *testing.T) {
 	}
 }
 
-// Every component has a module beside this program, and every module is some component's.
+// Every component must have a module, and every module must belong to a component.
 func TestComponentsHaveModules(t *testing.T) {
 	modules, err := filepath.Glob("components/*/go.mod")
 	if err != nil {
@@ -55,7 +55,7 @@ func TestFingerprintChangesWithWhatIsBuilt(t *testing.T) {
 		}
 	}
 	write("go.mod", "module m")
-	made := component{name: "m", programs: []program{{"m", "."}}}
+	img := component{name: "m", programs: []program{{"m", "."}}}
 	seen := map[string]string{}
 	check := func(what string, c component, toolchain string) {
 		sum, err := c.fingerprint(folder, toolchain)
@@ -63,23 +63,23 @@ func TestFingerprintChangesWithWhatIsBuilt(t *testing.T) {
 			t.Fatal(err)
 		}
 		if again, _ := c.fingerprint(folder, toolchain); again != sum {
-			t.Errorf("%s: two fingerprints of the same", what)
+			t.Errorf("%s: the fingerprint isn't deterministic", what)
 		}
 		if before, ok := seen[sum]; ok {
 			t.Errorf("%s has the fingerprint of %s", what, before)
 		}
 		seen[sum] = what
 	}
-	check("the first", made, "go1")
-	check("another Go", made, "go2")
-	made.ldflags = "-X a=b"
-	check("other flags", made, "go2")
-	made.programs = append(made.programs, program{"n", "./n"})
-	check("another program", made, "go2")
+	check("the first", img, "go1")
+	check("another Go", img, "go2")
+	img.ldflags = "-X a=b"
+	check("other flags", img, "go2")
+	img.programs = append(img.programs, program{"n", "./n"})
+	check("another program", img, "go2")
 	write("go.mod", "module n")
-	check("another version", made, "go2")
+	check("another version", img, "go2")
 	write("go.sum", "")
-	check("another file", made, "go2")
+	check("another file", img, "go2")
 }
 
 func TestPrintEnvQuotesForTheShell(t *testing.T) {

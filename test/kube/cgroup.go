@@ -17,11 +17,12 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// unifiedRoot is where a machine of control groups version 2 alone has its one hierarchy.
+// unifiedRoot is the mount point of the cgroup v2 hierarchy. With cgroup v1, the hierarchies are mounted below
+// it.
 const unifiedRoot = "/sys/fs/cgroup"
 
-// hierarchies lists the mount points of every control group hierarchy. A group is made in all of them,
-// also in those that limit nothing, because the kubelet and runc insist on finding theirs everywhere.
+// hierarchies returns the mount points of all cgroup hierarchies. It includes hierarchies that limit nothing,
+// because the kubelet and runc require their cgroup in each one.
 func hierarchies() ([]string, error) {
 	if isUnified() {
 		return []string{unifiedRoot}, nil
@@ -32,12 +33,12 @@ func hierarchies() ([]string, error) {
 	}
 	roots := parseHierarchies(string(mounts))
 	if len(roots) == 0 {
-		return nil, errors.New("no control groups are mounted below /sys/fs/cgroup")
+		return nil, errors.New("no cgroups are mounted below /sys/fs/cgroup")
 	}
 	return roots, nil
 }
 
-// parseHierarchies picks the control group mounts out of a mount table.
+// parseHierarchies returns the cgroup mount points in a mount table.
 func parseHierarchies(mounts string) []string {
 	var roots []string
 	for line := range strings.Lines(mounts) {
@@ -49,39 +50,40 @@ func parseHierarchies(mounts string) []string {
 	return roots
 }
 
+// isUnified reports whether the host uses only cgroup v2.
 func isUnified() bool {
 	_, err := os.Stat(filepath.Join(unifiedRoot, "cgroup.controllers"))
 	return err == nil
 }
 
-// census is the one hierarchy that is asked which processes are in a group.
-func census() string {
+// pidsHierarchy returns the hierarchy that is used to list a cgroup's processes.
+func pidsHierarchy() string {
 	if isUnified() {
 		return unifiedRoot
 	}
 	return filepath.Join(unifiedRoot, "pids")
 }
 
-// makeGroup makes a control group, and the groups above it, in every hierarchy.
-func makeGroup(group string) error {
+// makeCgroup creates a cgroup and its parents in every hierarchy.
+func makeCgroup(group string) error {
 	roots, err := hierarchies()
 	if err != nil {
 		return err
 	}
 	for _, root := range roots {
 		if err := os.MkdirAll(filepath.Join(root, group), 0o755); err != nil {
-			return fmt.Errorf("make control group: %w", err)
+			return fmt.Errorf("make cgroup: %w", err)
 		}
 	}
 	if isUnified() {
-		return delegate(group)
+		return enableControllers(group)
 	}
 	return nil
 }
 
-// favourGroup gives a top-level group twice the default CPU weight, so that builds and tests
-// beside the cluster delay its elections and probes less.
-func favourGroup(group string) {
+// raiseCPUWeight gives a top-level cgroup twice the default CPU weight, so that concurrent builds and tests
+// delay the cluster's elections and probes less.
+func raiseCPUWeight(group string) {
 	file, weight := filepath.Join(unifiedRoot, "cpu", group, "cpu.shares"), "2048"
 	if isUnified() {
 		file, weight = filepath.Join(unifiedRoot, group, "cpu.weight"), "200"
@@ -89,9 +91,9 @@ func favourGroup(group string) {
 	_ = os.WriteFile(file, []byte(weight), 0) // The cluster also works without the CPU controller.
 }
 
-// delegate passes the controllers of version 2 down to a group, one level at a time. A controller that a
-// level refuses is left out: the kubelet says what it misses.
-func delegate(group string) error {
+// enableControllers enables the cgroup v2 controllers for a cgroup, one ancestor at a time. It ignores a
+// controller that can't be enabled, because the kubelet reports any that it needs.
+func enableControllers(group string) error {
 	path := unifiedRoot
 	for element := range strings.SplitSeq(filepath.Dir(group), "/") {
 		path = filepath.Join(path, element)
@@ -106,9 +108,9 @@ func delegate(group string) error {
 	return nil
 }
 
-// joinGroup moves the calling process into a group. The cpuset hierarchy is left out: a new group there
-// has no processors, so no process may enter it, and nothing here limits processors.
-func joinGroup(group string) error {
+// joinCgroup moves the calling process into a cgroup. It skips the cpuset hierarchy: a new cpuset has no CPUs,
+// so no process can join it, and the cluster doesn't pin CPUs.
+func joinCgroup(group string) error {
 	roots, err := hierarchies()
 	if err != nil {
 		return err
@@ -119,16 +121,16 @@ func joinGroup(group string) error {
 		}
 		file := filepath.Join(root, group, "cgroup.procs")
 		if err := os.WriteFile(file, []byte(strconv.Itoa(os.Getpid())), 0); err != nil {
-			return fmt.Errorf("join control group: %w", err)
+			return fmt.Errorf("join cgroup: %w", err)
 		}
 	}
 	return nil
 }
 
-// groupProcesses lists the processes in a group and in all groups below it.
-func groupProcesses(group string) ([]int, error) {
+// cgroupProcesses returns the PIDs in a cgroup and its descendants.
+func cgroupProcesses(group string) ([]int, error) {
 	var pids []int
-	err := filepath.WalkDir(filepath.Join(census(), group), func(path string, entry fs.DirEntry, err error) error {
+	err := filepath.WalkDir(filepath.Join(pidsHierarchy(), group), func(path string, entry fs.DirEntry, err error) error {
 		if err != nil || entry.Name() != "cgroup.procs" {
 			return ignoreVanished(err)
 		}
@@ -138,7 +140,7 @@ func groupProcesses(group string) ([]int, error) {
 		}
 		defer func() { _ = file.Close() }()
 		for lines := bufio.NewScanner(file); lines.Scan(); {
-			// 0 stands for a process that this process namespace cannot see.
+			// A process outside this PID namespace is listed as 0.
 			if pid, err := strconv.Atoi(lines.Text()); err == nil && pid > 0 {
 				pids = append(pids, pid)
 			}
@@ -148,7 +150,7 @@ func groupProcesses(group string) ([]int, error) {
 	return pids, err
 }
 
-// ignoreVanished drops the errors of a group that went away while it was read.
+// ignoreVanished returns nil if err means that the file or cgroup no longer exists, and otherwise err.
 func ignoreVanished(err error) error {
 	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, unix.ENODEV) {
 		return nil
@@ -156,10 +158,9 @@ func ignoreVanished(err error) error {
 	return err
 }
 
-// endGroup ends every process of a group and removes the group and those below it. It goes round until
-// both are done: a process that is being killed may still start another, and the kernel empties a group
-// a moment after its last process has ended.
-func endGroup(ctx context.Context, group string) error {
+// destroyCgroup kills all processes of a cgroup, and removes the cgroup and its descendants. It retries for up
+// to 20 s: a process may fork before it is killed, and a cgroup stays busy briefly after its last process exits.
+func destroyCgroup(ctx context.Context, group string) error {
 	roots, err := hierarchies()
 	if err != nil {
 		return err
@@ -167,7 +168,7 @@ func endGroup(ctx context.Context, group string) error {
 	ctx, cancel := context.WithTimeout(ctx, 20*time.Second)
 	defer cancel()
 	for {
-		pids, err := groupProcesses(group)
+		pids, err := cgroupProcesses(group)
 		if err != nil {
 			return err
 		}
@@ -176,20 +177,20 @@ func endGroup(ctx context.Context, group string) error {
 				return fmt.Errorf("kill process %d of group %s: %w", pid, group, err)
 			}
 		}
-		var left error
+		var attemptErr error
 		if len(pids) > 0 {
-			left = fmt.Errorf("processes %v of control group %s do not end", pids, group)
+			attemptErr = fmt.Errorf("processes %v of cgroup %s do not end", pids, group)
 		} else {
-			left = removeGroup(roots, group)
+			attemptErr = removeCgroup(roots, group)
 		}
-		if left == nil || !sleep(ctx, 50*time.Millisecond) {
-			return left
+		if attemptErr == nil || !sleep(ctx, 50*time.Millisecond) {
+			return attemptErr
 		}
 	}
 }
 
-// removeGroup removes an empty group and the groups below it from every hierarchy.
-func removeGroup(roots []string, group string) error {
+// removeCgroup removes an empty cgroup and its descendants from every hierarchy.
+func removeCgroup(roots []string, group string) error {
 	var errs []error
 	for _, root := range roots {
 		errs = append(errs, removeTree(filepath.Join(root, group)))
@@ -197,8 +198,8 @@ func removeGroup(roots []string, group string) error {
 	return errors.Join(errs...)
 }
 
-// removeTree removes a folder of control groups, deepest first. Their files cannot be removed and go
-// with the folder, which is why os.RemoveAll does not serve.
+// removeTree removes a tree of cgroups, deepest first. os.RemoveAll doesn't work here, because a cgroup's files
+// can't be unlinked. They disappear with their folder.
 func removeTree(dir string) error {
 	entries, err := os.ReadDir(dir)
 	if err != nil {

@@ -13,26 +13,25 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// diskNeeded is what a cluster of three nodes takes in stateRoot, with some room for images.
+// diskNeeded is the disk space that three nodes need in stateRoot, including some images.
 const diskNeeded = 2 << 30
 
-// doctor checks everything that a cluster needs of the machine and returns one message for each thing
-// that is missing, with what to do about it.
+// doctor checks that the host can run a cluster. Its error lists the missing requirements.
 func doctor(ctx context.Context) error {
 	if os.Geteuid() != 0 {
 		// The other checks would only fail for the same reason.
-		return errors.New("not root: namespaces, mounts and control groups need it; run this with sudo")
+		return errors.New("not root: namespaces, mounts and cgroups need it; run this with sudo")
 	}
 	return errors.Join(
 		checkPrograms(),
-		checkControlGroups(),
+		checkCgroups(),
 		checkKernel(),
 		checkDisk(),
 		checkNetwork(ctx),
 	)
 }
 
-// checkRoot is for commands that only need to be root.
+// checkRoot returns an error unless the process runs as root.
 func checkRoot() error {
 	if os.Geteuid() != 0 {
 		return errors.New("not root: namespaces need it; run this with sudo")
@@ -40,14 +39,14 @@ func checkRoot() error {
 	return nil
 }
 
-// checkPrograms looks for the programs that are not built but come with the system. Some are in sbin,
-// which may be missing from the PATH even of root.
+// checkPrograms checks that the required system programs are in the PATH. Some are in sbin, which even root's
+// PATH may lack.
 func checkPrograms() error {
 	var errs []error
 	for _, needed := range []struct{ program, packaged string }{
 		{"ip", "iproute2"},
-		{"nft", "nftables"}, // kube-proxy's
-		{"mount", "mount"},  // the kubelet's
+		{"nft", "nftables"}, // for kube-proxy
+		{"mount", "mount"},  // for the kubelet
 		{"umount", "mount"},
 	} {
 		if _, err := exec.LookPath(needed.program); err != nil {
@@ -73,8 +72,8 @@ func findRunc() (string, error) {
 	return filepath.Abs(found)
 }
 
-// checkControlGroups makes and removes a group in every hierarchy.
-func checkControlGroups() error {
+// checkCgroups checks that the required hierarchies are mounted, and that a cgroup can be created in each.
+func checkCgroups() error {
 	roots, err := hierarchies()
 	if err != nil {
 		return err
@@ -84,14 +83,14 @@ func checkControlGroups() error {
 			if !slices.ContainsFunc(roots, func(root string) bool {
 				return slices.Contains(strings.Split(filepath.Base(root), ","), controller)
 			}) {
-				return fmt.Errorf("control group hierarchy %q is not mounted below %s", controller, unifiedRoot)
+				return fmt.Errorf("cgroup hierarchy %q is not mounted below %s", controller, unifiedRoot)
 			}
 		}
 	}
 	for _, root := range roots {
 		group, err := os.MkdirTemp(root, "kube-doctor-")
 		if err != nil {
-			return fmt.Errorf("control groups cannot be made (in a container that is not privileged?): %w", err)
+			return fmt.Errorf("cgroups cannot be made (in a container that is not privileged?): %w", err)
 		}
 		if err := os.Remove(group); err != nil {
 			return err
@@ -100,19 +99,19 @@ func checkControlGroups() error {
 	return nil
 }
 
-// checkKernel looks for the file system of container images.
+// checkKernel checks that the kernel has overlayfs, which container images need.
 func checkKernel() error {
-	known, err := os.ReadFile("/proc/filesystems")
+	filesystems, err := os.ReadFile("/proc/filesystems")
 	if err != nil {
 		return err
 	}
-	if !strings.Contains(string(known), "\toverlay\n") {
+	if !strings.Contains(string(filesystems), "\toverlay\n") {
 		return errors.New("the kernel has no overlay file system; modprobe overlay")
 	}
 	return nil
 }
 
-// checkDisk makes sure that images fit.
+// checkDisk checks the free space of stateRoot, or of its nearest existing parent.
 func checkDisk() error {
 	dir := stateRoot
 	for _, err := os.Stat(dir); err != nil && dir != "/"; _, err = os.Stat(dir) {
@@ -128,11 +127,11 @@ func checkDisk() error {
 	return nil
 }
 
-// checkNetwork makes, in a namespace that it removes again, one of each thing that a cluster's network
-// is made of: only a try tells whether the kernel has them.
+// checkNetwork checks that the kernel supports bridges, veth pairs and nftables NAT. The only reliable test is
+// to create them, which it does in a temporary network namespace.
 func checkNetwork(ctx context.Context) (err error) {
 	if checkPrograms() != nil {
-		return nil // said already
+		return nil // doctor already reports the missing programs.
 	}
 	name := fmt.Sprintf("kube-doctor-%d", os.Getpid())
 	if err := addNetns(ctx, name); err != nil {

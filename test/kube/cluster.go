@@ -21,22 +21,21 @@ const (
 	apiAddress      = controlPlaneIP + ":6443"
 	serviceRange    = "10.96.0.0/16"
 	kubernetesIP    = "10.96.0.1"  // ClusterIP of the service "kubernetes": first of serviceRange
-	dnsIP           = "10.96.0.10" // ClusterIP of kube-dns; files/base.yaml says the same
+	dnsIP           = "10.96.0.10" // ClusterIP of kube-dns; must match files/base.yaml
 	clusterDomain   = "cluster.local"
 	maxNodes        = 20
-	stateRoot       = "/var/lib/conclave-kube" // short: the path of a Unix socket ends at 107 bytes
+	stateRoot       = "/var/lib/conclave-kube" // short, because a Unix socket's path is limited to 107 bytes
 	stateFileName   = "cluster.json"
 	toolName        = "kube"
 	pauseImage      = "localhost/pause:1"
-	coreDNSImage    = "localhost/coredns:1" // files/base.yaml says the same
-	snapshotterName = "overlayfs"           // of containerd, for pods and for imports alike
+	coreDNSImage    = "localhost/coredns:1" // must match files/base.yaml
+	snapshotterName = "overlayfs"           // containerd's snapshotter, for pods and image imports
 )
 
-// nameForm bounds a cluster's name: with "-node20" behind it, it is part of network interface names and
-// socket paths, both of which are short.
-var nameForm = regexp.MustCompile(`^[a-z][a-z0-9]{0,7}$`)
+// namePattern matches a valid cluster name. The name must be short, because it is part of Unix socket paths.
+var namePattern = regexp.MustCompile(`^[a-z][a-z0-9]{0,7}$`)
 
-// settings are what `up` was told; later commands read them back from the cluster's state file.
+// settings holds the options of `up`. Later commands read them from the cluster's state file.
 type settings struct {
 	Nodes      int           `json:"nodes"`      // how many nodes, numbered from 1
 	Bin        string        `json:"bin"`        // directory of the built programs
@@ -44,21 +43,21 @@ type settings struct {
 	EvictAfter time.Duration `json:"evictAfter"` // how long a pod tolerates a lost node
 }
 
-// cluster is one named cluster: it knows where everything that belongs to it is found.
+// cluster is a Kubernetes cluster. Its paths, network namespaces and cgroups all derive from its name.
 type cluster struct {
 	name string
 	settings
 }
 
-// newCluster names a cluster that may or may not exist.
+// newCluster validates the name, and returns a cluster without settings. It creates nothing.
 func newCluster(name string) (*cluster, error) {
-	if !nameForm.MatchString(name) {
+	if !namePattern.MatchString(name) {
 		return nil, fmt.Errorf("cluster name %q: want a lower-case letter and at most 7 more letters or digits", name)
 	}
 	return &cluster{name: name}, nil
 }
 
-// openCluster returns the running cluster of that name with the settings it was brought up with.
+// openCluster returns an existing cluster, with the settings from its state file.
 func openCluster(name string) (*cluster, error) {
 	c, err := newCluster(name)
 	if err != nil {
@@ -86,7 +85,7 @@ func (c *cluster) save() error {
 	return os.WriteFile(c.path(stateFileName), append(data, '\n'), 0o644)
 }
 
-// path names a file or folder of the cluster.
+// path returns a path within the cluster's directory.
 func (c *cluster) path(elements ...string) string {
 	return filepath.Join(append([]string{stateRoot, c.name}, elements...)...)
 }
@@ -95,15 +94,15 @@ func (c *cluster) kubeconfig() string   { return c.path("kubeconfig") }
 func (c *cluster) tool() string         { return c.path("bin", toolName) }
 func (c *cluster) log(of string) string { return c.path("log", of+".log") }
 
-// apiMark is a file that appears when the API server answers. The nodes wait for it, which is cheaper
-// than letting kubelets run into a closed port and back off.
-func (c *cluster) apiMark() string { return c.path("api-up") }
+// apiReadyFile returns the path of a file that is created once the API server is ready. Nodes wait for it, which
+// is faster than letting kubelets fail to connect and back off.
+func (c *cluster) apiReadyFile() string { return c.path("api-up") }
 
-// controlPlaneNetns is the network namespace of the control plane and the switch.
+// controlPlaneNetns returns the network namespace of the control plane and the bridge.
 func (c *cluster) controlPlaneNetns() string { return c.name + "-cp" }
 
-// controlPlaneGroup is the control group of the control plane's processes.
-func (c *cluster) controlPlaneGroup() string { return filepath.Join(c.name, "cp", "sys") }
+// controlPlaneCgroup returns the cgroup of the control plane's processes.
+func (c *cluster) controlPlaneCgroup() string { return filepath.Join(c.name, "cp", "sys") }
 
 // node is one machine of a cluster.
 type node struct {
@@ -120,7 +119,7 @@ func (c *cluster) nodes() []node {
 	return all
 }
 
-// node parses a node's number as a person types it.
+// node returns the node with the number given on the command line.
 func (c *cluster) node(number string) (node, error) {
 	i, err := strconv.Atoi(number)
 	if err != nil || i < 1 || i > c.Nodes {
@@ -134,26 +133,25 @@ func (n node) netns() string    { return n.name + "-" + n.hostname() }
 func (n node) ip() string       { return fmt.Sprintf("%s.%d", networkPrefix, 10+n.number) }
 func (n node) podRange() string { return fmt.Sprintf("%s.%d.0/24", podPrefix, n.number) }
 
-// cable is the switch's end of the node's network cable, an interface in the control plane's namespace.
-func (n node) cable() string { return fmt.Sprintf("n%d", n.number) }
+// bridgePort returns the name of the bridge's end of the node's veth pair, in the control plane's namespace.
+func (n node) bridgePort() string { return fmt.Sprintf("n%d", n.number) }
 
-// file names a file or folder of the node.
+// file returns a path within the node's directory.
 func (n node) file(elements ...string) string {
 	return n.path(append([]string{n.hostname()}, elements...)...)
 }
 
-// group is the node's control group; the node's own programs are in groupOfPrograms below it and the
-// kubelet puts the pods beside them.
-func (n node) group() string           { return filepath.Join(n.name, n.hostname()) }
-func (n node) groupOfPrograms() string { return filepath.Join(n.group(), "sys") }
+// cgroup returns the node's cgroup. It contains systemCgroup, for the node's daemons, and the pods' cgroups.
+func (n node) cgroup() string       { return filepath.Join(n.name, n.hostname()) }
+func (n node) systemCgroup() string { return filepath.Join(n.cgroup(), "sys") }
 
-// logs is the folder of the node's own logs and those of its pods, /var/log on the node.
+// logs returns the folder for the logs of the node and its pods. The node sees it as /var/log.
 func (n node) logs() string { return n.path("log", n.hostname()) }
 
 // containerdSocket is containerd's socket as seen from outside of the node.
 func (n node) containerdSocket() string { return n.file("run", "containerd.sock") }
 
-// poweredOn tells whether the node's containerd accepts connections.
+// poweredOn reports whether the node's containerd accepts connections.
 func (n node) poweredOn() bool {
 	conn, err := net.DialTimeout("unix", n.containerdSocket(), time.Second)
 	if err != nil {

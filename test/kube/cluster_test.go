@@ -23,15 +23,15 @@ func TestNodesDoNotCollide(t *testing.T) {
 	c := &cluster{name: "abcdefgh", settings: settings{Nodes: maxNodes}}
 	seen := map[string]bool{controlPlaneIP: true, c.controlPlaneNetns(): true}
 	for _, n := range c.nodes() {
-		for _, thing := range []string{n.hostname(), n.netns(), n.ip(), n.podRange(), n.cable(), n.group(), n.file()} {
+		for _, thing := range []string{n.hostname(), n.netns(), n.ip(), n.podRange(), n.bridgePort(), n.cgroup(), n.file()} {
 			if seen[thing] {
-				t.Errorf("%s belongs to two", thing)
+				t.Errorf("%s is used twice", thing)
 			}
 			seen[thing] = true
 		}
 		// The kernel's limits: 107 bytes for the path of a socket, 15 for the name of an interface.
-		if len(n.containerdSocket()) > 107 || len(n.cable()) > 15 {
-			t.Errorf("%s or %s is too long", n.containerdSocket(), n.cable())
+		if len(n.containerdSocket()) > 107 || len(n.bridgePort()) > 15 {
+			t.Errorf("%s or %s is too long", n.containerdSocket(), n.bridgePort())
 		}
 	}
 }
@@ -48,7 +48,7 @@ func TestNodeNumbers(t *testing.T) {
 	}
 }
 
-// The first objects are applied as they stand, so they repeat constants of the program.
+// files/base.yaml isn't a template, so it repeats some of the program's constants.
 func TestFirstObjectsAgreeWithConstants(t *testing.T) {
 	manifest, err := files.ReadFile("files/base.yaml")
 	if err != nil {

@@ -11,8 +11,8 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// Environment variables that `exec` and `env` set. The first also names the default cluster, so that a
-// test that runs inside `exec` means its own cluster when it calls the tool.
+// Environment variables that `exec` and `env` set. nameVariable also selects the default cluster, so a test that
+// runs under `exec` controls its own cluster when it calls kube.
 const (
 	nameVariable  = "CONCLAVE_KUBE_NAME"
 	logsVariable  = "CONCLAVE_KUBE_LOGS"
@@ -39,7 +39,7 @@ func newRootCommand() *cobra.Command {
 		nodeCommand(&name, "heal N", "Plug a node's network cable in again", node.heal),
 		nodeCommand(&name, "stop N", "Power a node off: everything on it ends at once", node.powerOff),
 		nodeCommand(&name, "start N", "Power a node on again, with its cable plugged in", node.restart),
-		pairCommand(&name, "part A B", "Keep two nodes, and the pods on them, from reaching each other", node.part),
+		pairCommand(&name, "part A B", "Keep two nodes, and the pods on them, from reaching each other", node.partition),
 		pairCommand(&name, "mute A B", "Keep a node, and the pods on it, from sending to another", node.mute),
 		pairCommand(&name, "join A B", "Let two nodes reach each other again", node.join),
 		clusterCommand(&name, "stop-api", "End the API server at once", (*cluster).stopAPI),
@@ -74,7 +74,7 @@ func upCommand(name *string) *cobra.Command {
 	options := settings{Nodes: 3, EvictAfter: 5 * time.Minute}
 	cmd := &cobra.Command{
 		Use:   "up",
-		Short: "Start a cluster anew and return when its DNS answers",
+		Short: "Start a cluster, replacing any of the same name, and wait until its DNS works",
 		Args:  cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			c, err := newCluster(*name)
@@ -93,7 +93,7 @@ func upCommand(name *string) *cobra.Command {
 	return cmd
 }
 
-// complete checks what was asked for and the machine, builds what is missing, and fills in the rest.
+// complete validates the options, checks the host, builds missing programs, and sets Bin and Runc.
 func (s *settings) complete(ctx context.Context) error {
 	if s.Nodes < 1 || s.Nodes > maxNodes {
 		return fmt.Errorf("--nodes %d: want 1 to %d", s.Nodes, maxNodes)
@@ -155,7 +155,7 @@ func envCommand(name *string) *cobra.Command {
 		Short: "Print the paths of a cluster for a shell, or the value of one of them",
 		Long: `Print the paths of a cluster for a shell, or the value of one of them.
 
-The cluster has a network of its own: what asks it runs by exec.`,
+The cluster has a network of its own: run its clients with exec.`,
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			c, err := newCluster(*name)
@@ -164,7 +164,7 @@ The cluster has a network of its own: what asks it runs by exec.`,
 			}
 			if running, err := openCluster(*name); err == nil {
 				c = running
-			} else if cache, err := findCache(); err != nil { // no cluster is needed to ask for the programs
+			} else if cache, err := findCache(); err != nil { // The programs' paths need no cluster.
 				return err
 			} else {
 				c.Bin = cache.bin()
@@ -214,26 +214,26 @@ func imageCommand(name *string) *cobra.Command {
 		Short: "Make an image of static programs, the first its entry point, and import it into all nodes",
 		Args:  cobra.MinimumNArgs(2),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			made := image{name: args[0], user: user}
+			img := image{name: args[0], user: user}
 			for _, argument := range args[1:] {
 				file, err := parseImageFile(argument)
 				if err != nil {
 					return err
 				}
-				made.files = append(made.files, file)
+				img.files = append(img.files, file)
 			}
 			if output != "" {
 				output, err := filepath.Abs(output)
 				if err != nil {
 					return err
 				}
-				return made.writeFile(output)
+				return img.writeFile(output)
 			}
 			c, err := openCluster(*name)
 			if err != nil {
 				return err
 			}
-			return c.loadMade(cmd.Context(), made)
+			return c.buildAndLoad(cmd.Context(), img)
 		},
 	}
 	cmd.Flags().StringVar(&user, "user", "", "UID or UID:GID that containers run as (default root)")

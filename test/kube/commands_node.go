@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// nodeCommand is a command that does something to one node.
+// nodeCommand returns a command that acts on one node.
 func nodeCommand(name *string, use, short string, do func(node, context.Context) error) *cobra.Command {
 	return &cobra.Command{
 		Use:   use,
@@ -27,7 +27,7 @@ func nodeCommand(name *string, use, short string, do func(node, context.Context)
 	}
 }
 
-// clusterCommand is a command that does something to the running cluster.
+// clusterCommand returns a command that acts on the running cluster.
 func clusterCommand(name *string, use, short string, do func(*cluster, context.Context) error) *cobra.Command {
 	return &cobra.Command{
 		Use:   use,
@@ -46,7 +46,7 @@ func clusterCommand(name *string, use, short string, do func(*cluster, context.C
 	}
 }
 
-// pairCommand is a command that does something to what is between two nodes.
+// pairCommand returns a command that acts on two different nodes.
 func pairCommand(name *string, use, short string, do func(a node, ctx context.Context, b node) error) *cobra.Command {
 	return &cobra.Command{
 		Use:   use,
@@ -65,7 +65,7 @@ func pairCommand(name *string, use, short string, do func(a node, ctx context.Co
 	}
 }
 
-// findNodes returns the nodes of those numbers in the running cluster.
+// findNodes returns the running cluster's nodes with the given numbers.
 func findNodes(name string, numbers []string) ([]node, error) {
 	if err := checkRoot(); err != nil {
 		return nil, err
@@ -85,24 +85,24 @@ func findNodes(name string, numbers []string) ([]node, error) {
 	return nodes, nil
 }
 
-// launchCommand is hidden: the tool calls itself with it; see launch.
+// launchCommand returns the hidden command that starts a process in a cgroup and namespaces. See cluster.launch.
 func launchCommand() *cobra.Command {
-	var l launch
+	var l processSpec
 	cmd := &cobra.Command{
 		Use:    "_launch -- COMMAND...",
 		Hidden: true,
 		RunE: func(_ *cobra.Command, args []string) error {
 			l.argv = args
-			return l.become()
+			return l.enterAndExec()
 		},
 	}
-	cmd.Flags().StringVar(&l.group, "group", "", "control group")
+	cmd.Flags().StringVar(&l.group, "group", "", "cgroup")
 	cmd.Flags().StringVar(&l.netns, "netns", "", "network namespace")
 	cmd.Flags().StringArrayVar(&l.binds, "bind", nil, "FROM:TO")
 	return cmd
 }
 
-// superviseCommand is hidden: it is the init of a node; see supervise.
+// superviseCommand returns the hidden command that acts as a node's init process. See node.supervise.
 func superviseCommand(name *string) *cobra.Command {
 	return &cobra.Command{
 		Use:    "_node N",
@@ -118,7 +118,7 @@ func superviseCommand(name *string) *cobra.Command {
 	}
 }
 
-// printEnv prints one variable's value, or all as a shell reads them.
+// printEnv prints the value of one variable, or all variables as shell export statements.
 func printEnv(out io.Writer, env map[string]string, only []string) error {
 	if len(only) == 1 {
 		value, ok := env[only[0]]

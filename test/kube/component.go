@@ -6,23 +6,23 @@ import (
 	"strings"
 )
 
-// kubernetesVersion is what the servers say of themselves. Modules do not tell it to a build; without it
-// they say v0.0.0-master and charts that ask for a Kubernetes version refuse to be installed.
+// kubernetesVersion is the version that the servers report. It must be set through linker flags. Otherwise they
+// report v0.0.0-master, and charts that require a Kubernetes version can't be installed.
 const kubernetesVersion = "v1.37.2"
 
-// component is what is built together from one module.
+// component is a set of programs that are built from one module.
 type component struct {
 	name     string
-	folder   string    // of its module, below components/
-	ldflags  string    // besides those that all have
-	programs []program // what is built
-	links    []string  // other names of the first program
+	folder   string // the module's folder, below components/
+	ldflags  string // in addition to baseLdflags
+	programs []program
+	links    []string // symbolic links to the first program
 }
 
 // program is one binary: its path below the cache's bin directory and its package.
 type program struct{ file, pkg string }
 
-// components lists everything that can be built, quick ones first, so that trouble shows early.
+// components returns all components. Quick builds come first, so that a failure shows early.
 func components() []component {
 	kubernetes := kubernetesLdflags()
 	containerd := func(name string) program {
@@ -48,12 +48,12 @@ func components() []component {
 	}
 }
 
-// envtest names together the components of the three programs that a controller test starts by itself.
+// envtest is an alias for envtestComponents, which provide the three programs that controller tests need.
 const envtest = "envtest"
 
 var envtestComponents = []string{"etcd", "hyperkube", "kubectl"}
 
-// selectComponents returns the components of those names, in the order of components(); no name means all.
+// selectComponents returns the named components in build order, or all components if names is empty.
 func selectComponents(names []string) ([]component, error) {
 	all := components()
 	if len(names) == 0 {
@@ -73,7 +73,7 @@ func selectComponents(names []string) ([]component, error) {
 	return slices.DeleteFunc(all, func(c component) bool { return !slices.Contains(wanted, c.name) }), nil
 }
 
-// componentNames lists all that `build` accepts.
+// componentNames returns the valid arguments of `build`.
 func componentNames() []string {
 	names := []string{envtest}
 	for _, c := range components() {

@@ -13,22 +13,21 @@ import (
 	"syscall"
 )
 
-// startControlPlane starts what the nodes need first: etcd and the API server. ended is called if one
-// of them ends.
-func (c *cluster) startControlPlane(ended func(error)) error {
-	if err := makeGroup(c.controlPlaneGroup()); err != nil {
+// startControlPlane starts etcd and the API server. It calls onExit if either exits.
+func (c *cluster) startControlPlane(onExit func(error)) error {
+	if err := makeCgroup(c.controlPlaneCgroup()); err != nil {
 		return err
 	}
-	favourGroup(c.name)
-	if err := c.startProgram("etcd", c.etcdArgs(), nil, ended); err != nil {
+	raiseCPUWeight(c.name)
+	if err := c.startProgram("etcd", c.etcdArgs(), nil, onExit); err != nil {
 		return err
 	}
-	return c.startProgram("kube-apiserver", c.apiserverArgs(), nil, ended)
+	return c.startProgram("kube-apiserver", c.apiserverArgs(), nil, onExit)
 }
 
-// stopAPI ends the API server at once. etcd and the controllers go on, and so do the nodes.
+// stopAPI kills the API server. etcd, the controllers and the nodes keep running.
 func (c *cluster) stopAPI(ctx context.Context) error {
-	return waitFor(ctx, "API server", c.log("kube-apiserver"), stepLimit, func(context.Context) error {
+	return waitFor(ctx, "API server", c.log("kube-apiserver"), stepTimeout, func(context.Context) error {
 		pids, err := c.apiProcesses()
 		if err != nil || len(pids) == 0 {
 			return err
@@ -38,11 +37,11 @@ func (c *cluster) stopAPI(ctx context.Context) error {
 				return fmt.Errorf("kill process %d: %w", pid, err)
 			}
 		}
-		return errors.New("it has been told to end")
+		return errors.New("still running after SIGKILL")
 	})
 }
 
-// startAPI starts the API server that stopAPI ended, and returns when it answers.
+// startAPI restarts the API server after stopAPI, and waits until it is ready.
 func (c *cluster) startAPI(ctx context.Context) error {
 	pids, err := c.apiProcesses()
 	if err != nil {
@@ -60,14 +59,14 @@ func (c *cluster) startAPI(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return waitFor(ctx, "API server", c.log("kube-apiserver"), stepLimit, func(ctx context.Context) error {
+	return waitFor(ctx, "API server", c.log("kube-apiserver"), stepTimeout, func(ctx context.Context) error {
 		return api.get(ctx, "/readyz", nil)
 	})
 }
 
-// apiProcesses are the processes of the API server that run: one or none.
+// apiProcesses returns the API server's PID, or an empty list if it isn't running.
 func (c *cluster) apiProcesses() ([]int, error) {
-	pids, err := groupProcesses(c.controlPlaneGroup())
+	pids, err := cgroupProcesses(c.controlPlaneCgroup())
 	if err != nil {
 		return nil, err
 	}
@@ -77,35 +76,35 @@ func (c *cluster) apiProcesses() ([]int, error) {
 	}), nil
 }
 
-// startControllers starts the programs that only talk to the API server. Only one of each runs, so none
-// is elected leader.
-func (c *cluster) startControllers(ended func(error)) error {
-	// The default rate of requests makes the first seconds of a cluster twice as long.
+// startControllers starts the controller manager and the scheduler. Each has one instance, so leader election is
+// off.
+func (c *cluster) startControllers(onExit func(error)) error {
+	// The default client rate limit doubles the first seconds of startup.
 	common := []string{
 		"--kubeconfig=" + c.kubeconfig(), "--leader-elect=false",
 		"--kube-api-qps=500", "--kube-api-burst=1000",
 	}
 	volumes := []string{c.path("volumes") + ":" + provisionerDir}
-	if err := c.startProgram("kube-controller-manager", append(c.controllerManagerArgs(), common...), volumes, ended); err != nil {
+	if err := c.startProgram("kube-controller-manager", append(c.controllerManagerArgs(), common...), volumes, onExit); err != nil {
 		return err
 	}
-	return c.startProgram("kube-scheduler", common, nil, ended)
+	return c.startProgram("kube-scheduler", common, nil, onExit)
 }
 
-func (c *cluster) startProgram(name string, args, binds []string, ended func(error)) error {
-	return c.launch(launch{
-		group: c.controlPlaneGroup(),
+func (c *cluster) startProgram(name string, args, binds []string, onExit func(error)) error {
+	return c.launch(processSpec{
+		group: c.controlPlaneCgroup(),
 		netns: c.controlPlaneNetns(),
 		binds: binds,
 		log:   c.log(name),
 		argv:  append([]string{filepath.Join(c.Bin, name)}, args...),
-	}, ended)
+	}, onExit)
 }
 
 func (c *cluster) etcdArgs() []string {
 	return []string{
 		"--data-dir=" + c.path("etcd"), "--log-level=warn",
-		"--unsafe-no-fsync", // the control plane is never powered off, so it need not outlive that
+		"--unsafe-no-fsync", // The control plane is never powered off.
 		"--listen-client-urls=http://127.0.0.1:2379", "--advertise-client-urls=http://127.0.0.1:2379",
 		"--listen-peer-urls=http://127.0.0.1:2380",
 	}
@@ -123,15 +122,15 @@ func (c *cluster) apiserverArgs() []string {
 		"--service-account-issuer=" + issuer, "--service-account-jwks-uri=" + issuer + "/openid/v1/jwks",
 		"--service-account-key-file=" + c.path("pki", "sa.pub"),
 		"--service-account-signing-key-file=" + c.path("pki", "sa.key"),
-		"--kubelet-preferred-address-types=InternalIP", // nodes' names are known to nobody
-		"--enable-aggregator-routing=true",             // to pods themselves: no kube-proxy runs here
+		"--kubelet-preferred-address-types=InternalIP", // Node names don't resolve.
+		"--enable-aggregator-routing=true",             // Route to pod IPs: the control plane has no kube-proxy.
 		"--default-not-ready-toleration-seconds=" + evictSeconds,
 		"--default-unreachable-toleration-seconds=" + evictSeconds,
 	}
 }
 
-// controllerManagerArgs notices a lost node within 8 s instead of 50 s, which fits the status that the
-// kubelets send every 2 s (files/kubelet.yaml).
+// controllerManagerArgs returns the controller manager's flags. They make it detect a lost node within 8 s
+// instead of 50 s, which works because kubelets report every 2 s (files/kubelet.yaml).
 func (c *cluster) controllerManagerArgs() []string {
 	return []string{
 		"--service-account-private-key-file=" + c.path("pki", "sa.key"),
@@ -143,9 +142,9 @@ func (c *cluster) controllerManagerArgs() []string {
 	}
 }
 
-// apply hands a manifest to the API server with kubectl.
+// apply runs kubectl apply with a manifest.
 func (c *cluster) apply(ctx context.Context, manifest []byte) error {
-	return inNetns(c.controlPlaneNetns(), func() error { // a child starts in the namespace of the thread
+	return inNetns(c.controlPlaneNetns(), func() error { // A child process inherits the thread's namespace.
 		cmd := exec.CommandContext(ctx, filepath.Join(c.Bin, "kubectl"),
 			"apply", "--filename=-", "--cache-dir="+c.path("kubectl-cache"))
 		cmd.Env = c.daemonEnv()

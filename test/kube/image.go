@@ -17,8 +17,8 @@ const (
 	coreDNSArchive = "coredns.tar"
 )
 
-// writeFirstImages makes the images that every node imports before its kubelet starts.
-func (c *cluster) writeFirstImages() error {
+// writeBaseImages writes the images that every node imports before its kubelet starts.
+func (c *cluster) writeBaseImages() error {
 	for archive, image := range map[string]image{
 		pauseArchive:   {name: pauseImage, files: []imageFile{{filepath.Join(c.Bin, "pause"), "/pause"}}},
 		coreDNSArchive: {name: coreDNSImage, files: []imageFile{{filepath.Join(c.Bin, "coredns"), "/coredns"}}},
@@ -30,21 +30,21 @@ func (c *cluster) writeFirstImages() error {
 	return nil
 }
 
-// writeFile writes the image's archive to a file, whole or not at all.
+// writeFile writes the image's archive to a file atomically.
 func (i image) writeFile(name string) error {
 	file, err := os.CreateTemp(filepath.Dir(name), "image-*")
 	if err != nil {
 		return err
 	}
-	defer func() { _ = os.Remove(file.Name()) }() // fails after the rename, which is right
+	defer func() { _ = os.Remove(file.Name()) }() // This fails harmlessly after the rename.
 	if err := errors.Join(i.write(file), file.Chmod(0o644), file.Close()); err != nil {
 		return err
 	}
 	return os.Rename(file.Name(), name)
 }
 
-// loadMade makes an image and imports it into all nodes.
-func (c *cluster) loadMade(ctx context.Context, i image) error {
+// buildAndLoad builds an image and imports it into all nodes.
+func (c *cluster) buildAndLoad(ctx context.Context, i image) error {
 	file, err := os.CreateTemp(c.path("images"), "load-*")
 	if err != nil {
 		return err
@@ -56,8 +56,8 @@ func (c *cluster) loadMade(ctx context.Context, i image) error {
 	return c.load(ctx, i.name, file.Name())
 }
 
-// load imports an archive into all nodes and makes sure that it held the image it was said to hold.
-// Another image of the same name is replaced, but pods keep the one they were started with.
+// load imports an archive into all nodes, and checks that it contained the named image. It replaces an image of
+// the same name, but running pods keep their old image.
 func (c *cluster) load(ctx context.Context, name, archive string) error {
 	if !hasTag(name) {
 		return fmt.Errorf("image %q: want NAME:TAG", name)
@@ -69,7 +69,7 @@ func (c *cluster) load(ctx context.Context, name, archive string) error {
 	if _, err := os.Stat(archive); err != nil {
 		return err
 	}
-	for _, n := range c.nodes() { // first all of them, so that either all nodes have the image or none
+	for _, n := range c.nodes() { // Check all nodes first, to avoid a partial import.
 		if !n.poweredOn() {
 			return fmt.Errorf("%s is powered off; an image must reach all nodes", n.hostname())
 		}
@@ -85,22 +85,22 @@ func (c *cluster) load(ctx context.Context, name, archive string) error {
 		return err
 	}
 	// On a busy machine, ctr can exit before it prints the name. One node's report is enough.
-	if held := slices.Compact(slices.Concat(imported...)); !slices.Contains(held, displayed(fullName(name))) {
-		return fmt.Errorf("%s does not hold %s, but %q", archive, fullName(name), held)
+	if importedNames := slices.Compact(slices.Concat(imported...)); !slices.Contains(importedNames, ctrDisplayName(fullName(name))) {
+		return fmt.Errorf("%s does not hold %s, but %q", archive, fullName(name), importedNames)
 	}
 	return nil
 }
 
-// hasTag tells whether an image's name ends in a tag. Without one it would mean "latest", which the
-// kubelet wants to pull each time and cannot.
+// hasTag reports whether an image name ends in a tag. The default tag is "latest", which the kubelet would
+// always try to pull, and the cluster can't reach a registry.
 func hasTag(name string) bool {
 	tag := name[strings.LastIndex(name, "/")+1:]
 	before, after, found := strings.Cut(tag, ":")
 	return found && before != "" && after != ""
 }
 
-// fullName completes an image's name the way the kubelet does: one without a registry is on the
-// default one, though nothing is ever asked there.
+// fullName adds the default registry to an image name without one, as the kubelet does. The registry is never
+// contacted.
 func fullName(name string) string {
 	first, _, found := strings.Cut(name, "/")
 	switch {

@@ -18,8 +18,8 @@ import (
 // netnsDir is where ip(8) keeps network namespaces that have a name.
 const netnsDir = "/run/netns"
 
-// enterNetns moves the calling thread, which must be locked, into a network namespace. `ip netns exec`
-// does not serve instead: it mounts /sys anew and so hides the control groups.
+// enterNetns moves the calling thread, which must be locked, into a network namespace. `ip netns exec` is no
+// alternative, because it remounts /sys and so hides the cgroups.
 func enterNetns(name string) error {
 	file, err := os.Open(filepath.Join(netnsDir, name))
 	if err != nil {
@@ -32,8 +32,8 @@ func enterNetns(name string) error {
 	return nil
 }
 
-// inNetns calls do on a thread inside a network namespace. A socket that do opens stays there; a
-// goroutine that do starts does not run there.
+// inNetns calls do on a thread inside a network namespace. Sockets that do opens stay in that namespace, but
+// goroutines that it starts run outside it.
 func inNetns(name string, do func() error) error {
 	runtime.LockOSThread()
 	home, err := os.Open("/proc/thread-self/ns/net")
@@ -47,16 +47,16 @@ func inNetns(name string, do func() error) error {
 		return err
 	}
 	err = do()
-	if back := unix.Setns(int(home.Fd()), unix.CLONE_NEWNET); back != nil {
-		// The thread stays locked and so ends with its goroutine: no other code may run on it.
-		return errors.Join(err, fmt.Errorf("leave network namespace %s: %w", name, back))
+	if restoreErr := unix.Setns(int(home.Fd()), unix.CLONE_NEWNET); restoreErr != nil {
+		// Leave the thread locked, so that no other goroutine runs in the wrong namespace.
+		return errors.Join(err, fmt.Errorf("leave network namespace %s: %w", name, restoreErr))
 	}
 	runtime.UnlockOSThread()
 	return err
 }
 
-// dialerIn returns a dial function whose connections start inside a network namespace. It takes literal
-// addresses only: looking up a name would start goroutines outside of it.
+// dialerIn returns a dial function that connects from inside a network namespace. Pass it only IP addresses,
+// because a name lookup would run on goroutines outside the namespace.
 func dialerIn(netns string) func(ctx context.Context, network, address string) (net.Conn, error) {
 	return func(ctx context.Context, network, address string) (conn net.Conn, err error) {
 		err = inNetns(netns, func() error {
@@ -67,7 +67,7 @@ func dialerIn(netns string) func(ctx context.Context, network, address string) (
 	}
 }
 
-// ip runs ip(8) commands in a network namespace, all or up to the first that fails.
+// ip runs ip(8) commands in a network namespace, and stops at the first failure.
 func ip(ctx context.Context, netns string, commands ...string) error {
 	cmd := exec.CommandContext(ctx, "ip", "-n", netns, "-batch", "-")
 	cmd.Stdin = strings.NewReader(strings.Join(commands, "\n") + "\n")
@@ -77,7 +77,7 @@ func ip(ctx context.Context, netns string, commands ...string) error {
 	return nil
 }
 
-// addNetns makes a network namespace whose loopback is up and which forwards packets.
+// addNetns creates a network namespace, with loopback up and IP forwarding enabled.
 func addNetns(ctx context.Context, name string) error {
 	if out, err := exec.CommandContext(ctx, "ip", "netns", "add", name).CombinedOutput(); err != nil {
 		return fmt.Errorf("ip netns add %s: %w: %s", name, err, out)
@@ -85,7 +85,7 @@ func addNetns(ctx context.Context, name string) error {
 	if err := ip(ctx, name, "link set lo up"); err != nil {
 		return err
 	}
-	return inNetns(name, func() error { // the kernel shows each thread the settings of its own namespace
+	return inNetns(name, func() error { // /proc/sys/net refers to the calling thread's namespace.
 		return os.WriteFile("/proc/sys/net/ipv4/ip_forward", []byte("1"), 0)
 	})
 }
@@ -101,8 +101,8 @@ func deleteNetns(ctx context.Context, name string) error {
 	return nil
 }
 
-// namespacesOf lists the network namespaces of a cluster, also those that an interrupted `up` left.
-func (c *cluster) namespacesOf() ([]string, error) {
+// listNetns returns the cluster's network namespaces, including any that an interrupted `up` left.
+func (c *cluster) listNetns() ([]string, error) {
 	entries, err := os.ReadDir(netnsDir)
 	if err != nil {
 		return nil, ignoreVanished(err)

@@ -8,16 +8,16 @@ import (
 // The network of a cluster, here with two nodes:
 //
 //	namespace NAME-cp                       br0 10.99.0.1/24
-//	                                       n1 |          | n2          the cables, veth pairs
+//	                                       n1 |          | n2          veth pairs
 //	namespace NAME-node1, NAME-node2    eth0 10.99.0.11   eth0 10.99.0.12
 //	namespaces of the pods                10.244.1.0/24    10.244.2.0/24
 //
-// Every namespace routes a node's pod range by way of that node. Nothing is masqueraded, so pods see
-// each other's true addresses, and a cut cable is silence, not a refused connection.
+// Every namespace routes a node's pod range via that node. There is no masquerading, so pods see each other's
+// real addresses. Cutting a link drops packets silently instead of refusing connections.
 
-// makeSwitch makes the control plane's namespace with the switch in it. The default route leads
-// nowhere; it is there because Kubernetes programs look for one to learn their own address.
-func (c *cluster) makeSwitch(ctx context.Context) error {
+// makeBridge creates the control plane's namespace and its bridge. The default route leads nowhere, but
+// Kubernetes programs need one to determine their own address.
+func (c *cluster) makeBridge(ctx context.Context) error {
 	if err := addNetns(ctx, c.controlPlaneNetns()); err != nil {
 		return err
 	}
@@ -28,14 +28,14 @@ func (c *cluster) makeSwitch(ctx context.Context) error {
 		"route add default dev br0")
 }
 
-// connect makes the node's namespace, its cable to the switch and its routes.
+// connect creates the node's namespace, its veth pair to the bridge, and its routes.
 func (n node) connect(ctx context.Context) error {
 	if err := addNetns(ctx, n.netns()); err != nil {
 		return err
 	}
 	if err := ip(ctx, n.controlPlaneNetns(),
-		"link add "+n.cable()+" type veth peer name eth0 netns "+n.netns(),
-		"link set "+n.cable()+" master br0 up",
+		"link add "+n.bridgePort()+" type veth peer name eth0 netns "+n.netns(),
+		"link set "+n.bridgePort()+" master br0 up",
 		"route add "+n.podRange()+" via "+n.ip()); err != nil {
 		return err
 	}
@@ -52,33 +52,32 @@ func (n node) connect(ctx context.Context) error {
 	return ip(ctx, n.netns(), commands...)
 }
 
-// cut pulls the node's cable, so that nothing reaches it and nothing leaves it.
+// cut takes the node's link down, so that it can neither send nor receive.
 func (n node) cut(ctx context.Context) error {
-	return ip(ctx, n.controlPlaneNetns(), "link set "+n.cable()+" down")
+	return ip(ctx, n.controlPlaneNetns(), "link set "+n.bridgePort()+" down")
 }
 
-// heal plugs the cable in again.
+// heal brings the node's link up again.
 func (n node) heal(ctx context.Context) error {
-	return ip(ctx, n.controlPlaneNetns(), "link set "+n.cable()+" up")
+	return ip(ctx, n.controlPlaneNetns(), "link set "+n.bridgePort()+" up")
 }
 
-// part keeps two nodes, and the pods on them, from reaching each other; both still reach everyone else.
-func (n node) part(ctx context.Context, other node) error {
+// partition blocks traffic between two nodes, including their pods. Both can still reach all other nodes.
+func (n node) partition(ctx context.Context, other node) error {
 	if err := n.mute(ctx, other); err != nil {
 		return err
 	}
 	return other.mute(ctx, n)
 }
 
-// mute keeps the node, and the pods on it, from sending anything to another one, which still reaches them.
+// mute drops packets from the node and its pods to another node. The opposite direction still works.
 func (n node) mute(ctx context.Context, other node) error {
 	return ip(ctx, n.netns(),
 		"route replace blackhole "+other.podRange(),
 		"route replace blackhole "+other.ip())
 }
 
-// join undoes part and mute. It may be repeated, hence `replace` first, which makes sure there is a route to
-// delete.
+// join undoes partition and mute. It is idempotent: `replace` ensures that there is a route to delete.
 func (n node) join(ctx context.Context, other node) error {
 	for _, pair := range [][2]node{{n, other}, {other, n}} {
 		from, to := pair[0], pair[1]
@@ -92,8 +91,8 @@ func (n node) join(ctx context.Context, other node) error {
 	return nil
 }
 
-// dropPodCables removes the interfaces that led to the pods of a node that has lost its power.
-func (n node) dropPodCables(ctx context.Context) error {
+// deletePodLinks removes the pod interfaces that remain after the node was powered off.
+func (n node) deletePodLinks(ctx context.Context) error {
 	var links []net.Interface
 	if err := inNetns(n.netns(), func() (err error) {
 		links, err = net.Interfaces()
@@ -105,7 +104,7 @@ func (n node) dropPodCables(ctx context.Context) error {
 		if link.Name == "eth0" || link.Name == "lo" {
 			continue
 		}
-		// One that its pod's namespace takes along just now is gone already: not an error.
+		// The interface may have just disappeared with its pod's namespace, which is fine.
 		if err := ip(ctx, n.netns(), "link delete "+link.Name); err != nil && n.hasLink(link.Name) {
 			return err
 		}
@@ -113,7 +112,7 @@ func (n node) dropPodCables(ctx context.Context) error {
 	return nil
 }
 
-// hasLink tells whether the node's namespace still has an interface of that name.
+// hasLink reports whether the node's namespace has the named interface.
 func (n node) hasLink(name string) bool {
 	return inNetns(n.netns(), func() error {
 		_, err := net.InterfaceByName(name)

@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// files holds the configuration of a node's programs and the first objects of a cluster.
+// files holds the configuration templates of a node's programs, and the cluster's initial objects.
 //
 //go:embed files
 var files embed.FS
@@ -36,11 +36,11 @@ func (n node) configure() error {
 			return err
 		}
 	}
-	// What pods with dnsPolicy Default get. CoreDNS is one, and must not learn of the machine's resolver.
+	// Pods with dnsPolicy Default get this file. CoreDNS is such a pod, and must not use the host's resolver.
 	return os.WriteFile(n.file("resolv.conf"), []byte("nameserver "+dnsIP+"\n"), 0o644)
 }
 
-// render fills in one of the embedded files for the node.
+// render executes an embedded template with the node's values.
 func (n node) render(file string) ([]byte, error) {
 	parsed, err := template.New(file).Option("missingkey=error").ParseFS(files, "files/"+file)
 	if err != nil {
@@ -48,17 +48,17 @@ func (n node) render(file string) ([]byte, error) {
 	}
 	var text bytes.Buffer
 	err = parsed.Execute(&text, map[string]string{
-		"Cluster": n.name, "Dir": n.file(), "Bin": n.Bin, "Runc": n.Runc, "Group": n.group(),
+		"Cluster": n.name, "Dir": n.file(), "Bin": n.Bin, "Runc": n.Runc, "Group": n.cgroup(),
 		"PodRange": n.podRange(), "DNS": dnsIP, "Domain": clusterDomain,
 		"PauseImage": pauseImage, "Snapshotter": snapshotterName,
 	})
 	return text.Bytes(), err
 }
 
-// powerOn starts the node's supervisor, which starts all else. The folders that kubelets and
-// containerds of one machine would fight over (sockets, pod logs, volumes) are the node's own.
-func (n node) powerOn(ended func(error)) error {
-	if err := makeGroup(n.groupOfPrograms()); err != nil {
+// powerOn starts the node's supervisor, which starts its daemons. Bind mounts give each node private copies of
+// the folders that would conflict on one host, such as for sockets and pod logs.
+func (n node) powerOn(onExit func(error)) error {
+	if err := makeCgroup(n.systemCgroup()); err != nil {
 		return err
 	}
 	own := map[string]string{
@@ -77,30 +77,30 @@ func (n node) powerOn(ended func(error)) error {
 		}
 		binds = append(binds, from+":"+to)
 	}
-	return n.launch(launch{
-		group: n.groupOfPrograms(),
+	return n.launch(processSpec{
+		group: n.systemCgroup(),
 		netns: n.netns(),
 		binds: binds,
 		log:   n.log(n.hostname()),
 		argv:  []string{n.tool(), "_node", "--name", n.name, strconv.Itoa(n.number)},
-	}, ended)
+	}, onExit)
 }
 
-// powerOff ends everything on the node at once. The cable goes first, so that its peers see silence and
-// not the resets of a kernel that tidies up. What is in memory on a real machine is lost.
+// powerOff simulates a power failure. It cuts the link before it kills the node's processes, so that peers see
+// no TCP resets. It then deletes the state that a real machine keeps in memory.
 func (n node) powerOff(ctx context.Context) error {
 	if err := n.cut(ctx); err != nil {
 		return err
 	}
-	if err := endGroup(ctx, n.group()); err != nil {
+	if err := destroyCgroup(ctx, n.cgroup()); err != nil {
 		return err
 	}
 	return errors.Join(os.RemoveAll(n.file("run")), os.RemoveAll(n.file("ipam")))
 }
 
-// restart powers the node on again, with its cable plugged in.
+// restart powers the node on again, with its link up.
 func (n node) restart(ctx context.Context) error {
-	pids, err := groupProcesses(n.group())
+	pids, err := cgroupProcesses(n.cgroup())
 	if err != nil {
 		return err
 	}
@@ -113,7 +113,7 @@ func (n node) restart(ctx context.Context) error {
 	if err := n.heal(ctx); err != nil {
 		return err
 	}
-	if err := n.dropPodCables(ctx); err != nil {
+	if err := n.deletePodLinks(ctx); err != nil {
 		return err
 	}
 	if err := n.powerOn(func(error) {}); err != nil {

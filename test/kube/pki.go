@@ -19,16 +19,16 @@ import (
 	"time"
 )
 
-// validity of every certificate. A cluster lives for minutes, but a machine may be put to sleep.
+// validity is the lifetime of every certificate. A cluster runs for minutes, but its host may be suspended.
 const validity = 365 * 24 * time.Hour
 
-// makeKeys writes the cluster's certificates and keys and the administrator's kubeconfig. There is one
-// administrator token, and all parts of the cluster use it: the cluster guards nothing.
+// makeKeys writes the cluster's certificates, keys and kubeconfig. All components share one admin token, because
+// a test cluster has nothing to protect.
 func (c *cluster) makeKeys() error {
 	if err := os.MkdirAll(c.path("pki"), 0o700); err != nil {
 		return err
 	}
-	ca, caKey, err := newAuthority()
+	ca, caKey, err := newCA()
 	if err != nil {
 		return err
 	}
@@ -36,7 +36,7 @@ func (c *cluster) makeKeys() error {
 	if err != nil {
 		return err
 	}
-	// RSA, because RS256 is the one algorithm that every reader of service account tokens knows.
+	// Use RSA, because RS256 is the only algorithm that all verifiers of ServiceAccount tokens support.
 	accountKey, err := rsa.GenerateKey(rand.Reader, 2048)
 	if err != nil {
 		return err
@@ -91,8 +91,8 @@ func (c *cluster) newSigningKey(context.Context) error {
 	return os.WriteFile(c.path("pki", "sa.key"), private, 0o600)
 }
 
-// newAuthority makes the certificate that all others are checked against.
-func newAuthority() (*x509.Certificate, crypto.Signer, error) {
+// newCA returns a self-signed CA certificate and its key.
+func newCA() (*x509.Certificate, crypto.Signer, error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		return nil, nil, err
@@ -105,8 +105,8 @@ func newAuthority() (*x509.Certificate, crypto.Signer, error) {
 	return certificate, key, err
 }
 
-// newServerCertificate makes the API server's certificate. Its names are all those that a client may
-// use: from a pod, from a node and from the control plane.
+// newServerCertificate returns the API server's certificate and key. The certificate covers the names and
+// addresses that pods, nodes and the control plane use.
 func newServerCertificate(ca *x509.Certificate, caKey crypto.Signer) (*x509.Certificate, crypto.Signer, error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
@@ -126,7 +126,7 @@ func newServerCertificate(ca *x509.Certificate, caKey crypto.Signer) (*x509.Cert
 	return certificate, key, err
 }
 
-// newTemplate starts an hour ago, so that a clock that is set back a little does no harm.
+// newTemplate returns a certificate template. It is backdated by an hour, in case the clock is set back.
 func newTemplate(commonName string) *x509.Certificate {
 	now := time.Now()
 	return &x509.Certificate{
@@ -165,7 +165,7 @@ func newToken() (string, error) {
 	return hex.EncodeToString(secret[:]), nil
 }
 
-// kubeconfig is the file by which every client finds the API server and is its administrator.
+// kubeconfig returns a kubeconfig file with the admin token.
 func kubeconfig(name string, caPEM []byte, token string) []byte {
 	return fmt.Appendf(nil, `apiVersion: v1
 kind: Config

@@ -7,7 +7,7 @@ import (
 )
 
 func TestServerCertificate(t *testing.T) {
-	ca, caKey, err := newAuthority()
+	ca, caKey, err := newCA()
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -16,22 +16,22 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// provisionerDir is the path that the host-path provisioner makes volumes in; it cannot be set.
+// provisionerDir is where the host-path provisioner creates volumes. The path isn't configurable.
 const provisionerDir = "/tmp/hostpath_pv"
 
-// launch describes a process of the cluster: what it runs and what it sees of the machine.
-type launch struct {
-	group string   // control group it is in from its first instruction
+// processSpec describes a process of the cluster: its command, cgroup and namespaces.
+type processSpec struct {
+	group string   // cgroup that the command starts in
 	netns string   // network namespace
-	binds []string // FROM:TO folders that it and its children alone see at another path; may be empty
+	binds []string // optional bind mounts as FROM:TO, private to the process and its children
 	log   string   // file that its output is appended to
 	argv  []string // the command
 }
 
-// launch starts a process that outlives the tool. It starts the tool's own hidden `_launch`, which
-// enters the group and the namespaces and then becomes the command: a process cannot be put into
-// groups of version 1 by its parent before it runs. ended is called if it ends while the tool runs.
-func (c *cluster) launch(l launch, ended func(error)) error {
+// launch starts a daemon that outlives kube. With cgroup v1, a parent can't start a child directly in a cgroup.
+// So launch runs the hidden command `_launch`, which enters the cgroup and the namespaces and then execs the
+// daemon. It calls onExit if the daemon exits while kube is still running.
+func (c *cluster) launch(l processSpec, onExit func(error)) error {
 	log, err := os.OpenFile(l.log, os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o644)
 	if err != nil {
 		return err
@@ -45,19 +45,19 @@ func (c *cluster) launch(l launch, ended func(error)) error {
 	cmd.Env = c.daemonEnv()
 	cmd.Dir = "/"
 	cmd.Stdout, cmd.Stderr = log, log
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true} // an interrupt at the terminal is not for it
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true} // Ctrl-C in the terminal must not reach it.
 	if err := cmd.Start(); err != nil {
 		return fmt.Errorf("start %s: %w", l.argv[0], err)
 	}
-	go func() { // ends with the process or with the tool, whichever is first
-		_ = cmd.Wait() // that it ended at all is the error; its state says how
-		ended(fmt.Errorf("%s ended (%v); its log is %s", filepath.Base(l.argv[0]), cmd.ProcessState, l.log))
+	go func() { // This goroutine runs until the daemon or kube exits.
+		_ = cmd.Wait() // Any exit is an error, and ProcessState has the details.
+		onExit(fmt.Errorf("%s ended (%v); its log is %s", filepath.Base(l.argv[0]), cmd.ProcessState, l.log))
 	}()
 	return nil
 }
 
-// daemonEnv is the environment of the cluster's processes. Nothing of the caller's is passed on: a
-// proxy setting, for one, would break the way to the API server.
+// daemonEnv returns the environment of the cluster's processes. They inherit no variable, because a proxy
+// setting, for example, would break their connection to the API server.
 func (c *cluster) daemonEnv() []string {
 	return []string{
 		"PATH=" + c.Bin + ":/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin",
@@ -66,15 +66,15 @@ func (c *cluster) daemonEnv() []string {
 	}
 }
 
-// become is what `_launch` does: it takes the places that the launch describes and turns into its command.
-func (l launch) become() error {
+// enterAndExec implements `_launch`. It enters the cgroup and the namespaces, and execs the command.
+func (l processSpec) enterAndExec() error {
 	if len(l.argv) == 0 {
 		return errors.New("no command")
 	}
 	if err := closeInheritedFilesOnExec(); err != nil {
 		return err
 	}
-	if err := joinGroup(l.group); err != nil {
+	if err := joinCgroup(l.group); err != nil {
 		return err
 	}
 	runtime.LockOSThread() // namespaces are per thread, and the thread that calls exec becomes the process
@@ -108,14 +108,14 @@ func closeInheritedFilesOnExec() error {
 	return nil
 }
 
-// bindFolders gives the calling thread mounts of its own and puts folders at other paths in them. All
-// of them vanish with the last process that sees them, so nothing is ever left to unmount.
+// bindFolders moves the calling thread into a new mount namespace, and creates bind mounts there. The mounts
+// disappear with the namespace's last process, so they never need unmounting.
 func bindFolders(binds []string) error {
 	if err := unix.Unshare(unix.CLONE_NEWNS); err != nil {
 		return fmt.Errorf("new mount namespace: %w", err)
 	}
-	// First private, so that nothing gets out to the machine; then shared, since the kubelet wants
-	// mounts to pass from a node to its pods.
+	// Make the mounts private first, so that none propagates to the host. Then make them shared, because the
+	// kubelet needs mounts to propagate from a node to its pods.
 	for _, propagation := range []uintptr{unix.MS_PRIVATE, unix.MS_SHARED} {
 		if err := unix.Mount("", "/", "", unix.MS_REC|propagation, ""); err != nil {
 			return fmt.Errorf("set mount propagation: %w", err)
@@ -133,7 +133,7 @@ func bindFolders(binds []string) error {
 	return nil
 }
 
-// execute turns the calling process into a command, with the tool's own environment.
+// execute replaces the calling process with a command, and keeps the environment.
 func execute(argv []string) error {
 	program, err := exec.LookPath(argv[0])
 	if err != nil {
@@ -145,8 +145,8 @@ func execute(argv []string) error {
 	return nil
 }
 
-// exec turns the tool into a command inside the control plane's network namespace, where the API
-// server, the nodes and the pods are reachable. PATH starts with the tool itself, kubectl and helm.
+// exec replaces kube with a command in the control plane's network namespace, where the API server, the nodes
+// and the pods are reachable. PATH starts with the folders of kube, kubectl and helm.
 func (c *cluster) exec(argv []string) error {
 	for name, value := range c.userEnv() {
 		if err := os.Setenv(name, value); err != nil {
@@ -160,7 +160,7 @@ func (c *cluster) exec(argv []string) error {
 	return execute(argv)
 }
 
-// userEnv is what a person's or a test's program needs to find its way about the cluster.
+// userEnv returns the environment variables for clients of the cluster.
 func (c *cluster) userEnv() map[string]string {
 	return map[string]string{
 		"KUBECONFIG":  c.kubeconfig(),

@@ -13,9 +13,8 @@ import (
 	"time"
 )
 
-// supervise is what `_node` does: it is the init of a node, in the node's namespaces. It starts
-// containerd, imports the first images, waits for the API server and then starts kubelet and
-// kube-proxy. It returns only with an error before that; else it runs until the node is powered off.
+// supervise implements `_node`, the init process of a node. It starts containerd, imports the base images, waits
+// for the API server, and starts kubelet and kube-proxy. It returns only if startup fails.
 func (n node) supervise(ctx context.Context) error {
 	var programs sync.WaitGroup
 	programs.Go(func() { n.keepRunning("containerd", "--config", n.file("containerd.toml")) })
@@ -25,11 +24,11 @@ func (n node) supervise(ctx context.Context) error {
 	}); err != nil {
 		return err
 	}
-	if err := n.importFirstImages(ctx); err != nil {
+	if err := n.importBaseImages(ctx); err != nil {
 		return err
 	}
 	if err := waitFor(ctx, "API server", n.log("kube-apiserver"), 5*time.Minute, func(context.Context) error {
-		_, err := os.Stat(n.apiMark())
+		_, err := os.Stat(n.apiReadyFile())
 		return err
 	}); err != nil {
 		return err
@@ -48,7 +47,7 @@ func (n node) supervise(ctx context.Context) error {
 	return nil
 }
 
-// keepRunning runs a program of the node for ever, anew a second after it ends.
+// keepRunning runs a program forever, and restarts it one second after each exit.
 func (n node) keepRunning(program string, args ...string) {
 	for {
 		if err := n.runLogged(program, args); err != nil {
@@ -58,7 +57,7 @@ func (n node) keepRunning(program string, args ...string) {
 	}
 }
 
-// runLogged runs a program to its end and appends what it prints to its log.
+// runLogged runs a program until it exits, and appends its output to its log.
 func (n node) runLogged(program string, args []string) error {
 	log, err := os.OpenFile(filepath.Join(n.logs(), program+".log"), os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o644)
 	if err != nil {
@@ -70,8 +69,8 @@ func (n node) runLogged(program string, args []string) error {
 	return cmd.Run()
 }
 
-// importFirstImages imports the images that `up` wrote, once in the node's life.
-func (n node) importFirstImages(ctx context.Context) error {
+// importBaseImages imports the images that `up` wrote. It does nothing after the first success.
+func (n node) importBaseImages(ctx context.Context) error {
 	done := n.file("images-imported")
 	if _, err := os.Stat(done); !errors.Is(err, fs.ErrNotExist) {
 		return err
@@ -84,15 +83,15 @@ func (n node) importFirstImages(ctx context.Context) error {
 	return os.WriteFile(done, nil, 0o644)
 }
 
-// importImage imports an archive into the node's containerd and returns the names of the images that
-// were in it, as displayed gives them. One of the same name is replaced.
+// importImage imports an archive into the node's containerd, and replaces images of the same name. It returns
+// the images' names in the form of ctrDisplayName.
 func (n node) importImage(ctx context.Context, archive string) ([]string, error) {
 	out, err := n.ctr(ctx, "images", "import", "--snapshotter", snapshotterName, archive)
 	return parseImported(out), err
 }
 
-// parseImported picks the names of images out of what `ctr images import` prints: a line each, the name
-// and the word "saved" with tabs behind them, between others that tell of progress.
+// parseImported returns the image names in the output of `ctr images import`. Each image has a line with the
+// tab-separated fields NAME and "saved". Other lines report progress.
 func parseImported(out string) []string {
 	var names []string
 	for line := range strings.Lines(out) {
@@ -103,9 +102,9 @@ func parseImported(out string) []string {
 	return names
 }
 
-// displayed is the full name of an image as `ctr images import` prints it: without hyphens, and not all of
-// a long one.
-func displayed(fullName string) string {
+// ctrDisplayName returns an image's full name as `ctr images import` prints it: truncated, and with spaces for
+// hyphens.
+func ctrDisplayName(fullName string) string {
 	const width = 40
 	return fmt.Sprintf("%.*s", width, strings.ReplaceAll(fullName, "-", " "))
 }

@@ -12,12 +12,13 @@ import (
 	"time"
 )
 
-// stepLimit bounds each wait of `up`. On two idle cores the longest takes 8 s; the rest is for machines
-// that are busy with something else.
-const stepLimit = 3 * time.Minute
+// stepTimeout limits each wait of `up`. The longest wait takes 8 s on two idle cores, and the margin is for busy
+// hosts.
+const stepTimeout = 3 * time.Minute
 
-// up starts a cluster in place of what is left of an earlier one of that name, and returns when its DNS
-// answers on every node. An interrupt removes it again; a failure leaves it for a look at its logs.
+// up removes any earlier cluster of the same name, starts a new one, and waits until DNS works on every node.
+// After an interrupt, it removes the cluster. After a failure, it leaves the cluster, so that its logs can be
+// read.
 func (c *cluster) up(ctx context.Context) error {
 	unlock, err := c.lock()
 	if err != nil {
@@ -27,24 +28,24 @@ func (c *cluster) up(ctx context.Context) error {
 	if err := c.remove(ctx); err != nil {
 		return err
 	}
-	began, ended := context.WithCancelCause(ctx)
-	defer ended(nil)
-	err = c.start(began, ended)
+	startCtx, onExit := context.WithCancelCause(ctx)
+	defer onExit(nil)
+	err = c.start(startCtx, onExit)
 	if err == nil {
 		return nil
 	}
 	if ctx.Err() != nil {
 		return errors.Join(err, c.remove(ctx))
 	}
-	if cause := context.Cause(began); cause != nil && !errors.Is(err, cause) {
-		err = cause // a process ended, and the rest follows from that
+	if cause := context.Cause(startCtx); cause != nil && !errors.Is(err, cause) {
+		err = cause // The root cause is that a daemon exited.
 	}
 	return fmt.Errorf("%w\nlogs are in %s; `down` removes what was started", err, c.path("log"))
 }
 
-// start brings up all parts of the cluster. ended ends the context with a cause; it is called when one
-// of the cluster's processes ends, since nothing that is waited for will come then.
-func (c *cluster) start(ctx context.Context, ended func(error)) error {
+// start brings up all parts of the cluster. It calls onExit if a daemon exits. onExit must cancel ctx, because
+// the remaining waits can't succeed.
+func (c *cluster) start(ctx context.Context, onExit func(error)) error {
 	began := time.Now()
 	report := func(format string, args ...any) {
 		fmt.Fprintf(os.Stderr, "%3.0f s  %s\n", time.Since(began).Seconds(), fmt.Sprintf(format, args...))
@@ -52,30 +53,30 @@ func (c *cluster) start(ctx context.Context, ended func(error)) error {
 	if err := c.prepare(ctx); err != nil {
 		return err
 	}
-	if err := c.startControlPlane(ended); err != nil {
+	if err := c.startControlPlane(onExit); err != nil {
 		return err
 	}
 	report("control plane started")
-	if err := c.startNodes(ctx, ended); err != nil {
+	if err := c.startNodes(ctx, onExit); err != nil {
 		return err
 	}
 	api, err := c.newAPIClient()
 	if err != nil {
 		return err
 	}
-	if err := waitFor(ctx, "API server", c.log("kube-apiserver"), stepLimit, func(ctx context.Context) error {
+	if err := waitFor(ctx, "API server", c.log("kube-apiserver"), stepTimeout, func(ctx context.Context) error {
 		return api.get(ctx, "/readyz", nil)
 	}); err != nil {
 		return err
 	}
-	if err := os.WriteFile(c.apiMark(), nil, 0o644); err != nil {
+	if err := os.WriteFile(c.apiReadyFile(), nil, 0o644); err != nil {
 		return err
 	}
 	report("API server ready")
-	if err := c.startControllers(ended); err != nil {
+	if err := c.startControllers(onExit); err != nil {
 		return err
 	}
-	if err := waitFor(ctx, "nodes", c.path("log", "node*", "kubelet.log"), stepLimit, func(ctx context.Context) error {
+	if err := waitFor(ctx, "nodes", c.path("log", "node*", "kubelet.log"), stepTimeout, func(ctx context.Context) error {
 		return api.nodesReady(ctx, c.Nodes)
 	}); err != nil {
 		return err
@@ -88,7 +89,7 @@ func (c *cluster) start(ctx context.Context, ended func(error)) error {
 	return nil
 }
 
-// prepare makes everything that processes find: folders, keys, the switch and the first images.
+// prepare creates the folders, the state file, the keys and the bridge that the daemons need.
 func (c *cluster) prepare(ctx context.Context) error {
 	for _, folder := range []string{"log", "images", "volumes", "bin"} {
 		if err := os.MkdirAll(c.path(folder), 0o755); err != nil {
@@ -98,19 +99,19 @@ func (c *cluster) prepare(ctx context.Context) error {
 	if err := c.save(); err != nil {
 		return err
 	}
-	// The tool may have been built by `go run` and vanish when it ends, but its nodes need it again.
+	// The nodes run kube again later, but `go run` deletes its binary on exit. So keep a copy.
 	if err := copyProgram("/proc/self/exe", c.tool()); err != nil {
 		return err
 	}
 	if err := c.makeKeys(); err != nil {
 		return err
 	}
-	return c.makeSwitch(ctx)
+	return c.makeBridge(ctx)
 }
 
 // startNodes makes the nodes and powers them on, while the API server is still starting.
-func (c *cluster) startNodes(ctx context.Context, ended func(error)) error {
-	if err := c.writeFirstImages(); err != nil {
+func (c *cluster) startNodes(ctx context.Context, onExit func(error)) error {
+	if err := c.writeBaseImages(); err != nil {
 		return err
 	}
 	for _, n := range c.nodes() {
@@ -120,28 +121,28 @@ func (c *cluster) startNodes(ctx context.Context, ended func(error)) error {
 		if err := n.configure(); err != nil {
 			return err
 		}
-		if err := n.powerOn(ended); err != nil {
+		if err := n.powerOn(onExit); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// startDNS applies the first objects and waits for DNS. It comes after the nodes: pods that are tried
-// before there is a node wait out the scheduler's back-off.
+// startDNS applies the initial objects and waits for DNS. Call it once the nodes are ready: a pod that is
+// created earlier has to wait for the scheduler's backoff.
 func (c *cluster) startDNS(ctx context.Context) error {
 	manifest, err := files.ReadFile("files/base.yaml")
 	if err != nil {
 		return err
 	}
-	if err := waitFor(ctx, "first objects", c.log("kube-apiserver"), stepLimit, func(ctx context.Context) error {
+	if err := waitFor(ctx, "first objects", c.log("kube-apiserver"), stepTimeout, func(ctx context.Context) error {
 		return c.apply(ctx, manifest)
 	}); err != nil {
 		return err
 	}
 	for _, n := range c.nodes() {
 		hint := n.logs() + " and `kubectl --namespace kube-system get pods`"
-		if err := waitFor(ctx, "cluster DNS", hint, stepLimit, n.resolves); err != nil {
+		if err := waitFor(ctx, "cluster DNS", hint, stepTimeout, n.checkDNS); err != nil {
 			return err
 		}
 	}
@@ -163,7 +164,7 @@ func copyProgram(from, to string) error {
 	return errors.Join(err, target.Close())
 }
 
-// down removes the cluster, whatever state it is in. It is no error if there is none.
+// down removes the cluster in any state. It succeeds if the cluster doesn't exist.
 func (c *cluster) down(ctx context.Context) error {
 	unlock, err := c.lock()
 	if err != nil {
@@ -173,16 +174,16 @@ func (c *cluster) down(ctx context.Context) error {
 	return c.remove(ctx)
 }
 
-// remove ends all processes in the cluster's control groups and then removes what they used. Mounts go
-// with the last process that sees them. It runs to its end also when the context is over, because half
-// a cluster is of no use to anyone; a second interrupt ends the tool itself.
+// remove kills the cluster's processes, and removes its cgroups, network namespaces and files. Mounts disappear
+// with the processes. It ignores the cancellation of ctx, so that no half-removed cluster remains. A second
+// interrupt still kills kube.
 func (c *cluster) remove(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Minute)
 	defer cancel()
-	if err := endGroup(ctx, c.name); err != nil {
+	if err := destroyCgroup(ctx, c.name); err != nil {
 		return err
 	}
-	namespaces, err := c.namespacesOf()
+	namespaces, err := c.listNetns()
 	if err != nil {
 		return err
 	}
@@ -194,8 +195,8 @@ func (c *cluster) remove(ctx context.Context) error {
 	return c.removeFiles()
 }
 
-// removeFiles removes the cluster's directory, unless something is mounted in it: removing would then
-// go through to what is mounted.
+// removeFiles removes the cluster's directory. It fails if the directory contains a mount point, because the
+// removal would also delete the mounted files.
 func (c *cluster) removeFiles() error {
 	mounts, err := os.ReadFile("/proc/self/mounts")
 	if err != nil {
@@ -209,12 +210,12 @@ func (c *cluster) removeFiles() error {
 	if err := os.RemoveAll(c.path()); err != nil {
 		return err
 	}
-	_ = os.Remove(filepath.Dir(c.path())) // fails while there are other clusters, which is right
+	_ = os.Remove(filepath.Dir(c.path())) // This fails harmlessly while other clusters exist.
 	return nil
 }
 
-// lock makes sure that one command at a time makes or removes a cluster. It is a socket with an abstract
-// name: the kernel drops it with the process, and no file is left.
+// lock prevents concurrent `up` and `down` commands on one cluster. The lock is an abstract Unix socket, so the
+// kernel releases it when the process exits, and no file remains.
 func (c *cluster) lock() (unlock func(), err error) {
 	listener, err := net.Listen("unix", "@conclave-kube-"+c.name)
 	if err != nil {

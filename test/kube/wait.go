@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// sleep pauses, and tells whether the context is still alive afterwards.
+// sleep waits for d. It returns false if ctx is done first.
 func sleep(ctx context.Context, d time.Duration) bool {
 	timer := time.NewTimer(d)
 	defer timer.Stop()
@@ -18,9 +18,8 @@ func sleep(ctx context.Context, d time.Duration) bool {
 	}
 }
 
-// waitFor calls check until it succeeds. Its error says what was waited for, what check said last and
-// why the wait ended: the limit, an interrupt, or a process that died meanwhile (the context's cause).
-// hint says where to look, usually a log file.
+// waitFor polls check until it succeeds. Its error includes what, check's last error, and why the wait ended: a
+// timeout, an interrupt, or a daemon's exit. hint says where to look, usually a log file.
 func waitFor(ctx context.Context, what, hint string, limit time.Duration, check func(context.Context) error) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, limit, fmt.Errorf("not within %v", limit))
 	defer cancel()
@@ -30,7 +29,7 @@ func waitFor(ctx context.Context, what, hint string, limit time.Duration, check 
 			return nil
 		}
 		if !sleep(ctx, 200*time.Millisecond) {
-			return fmt.Errorf("%s: %w (last answer: %w; see %s)", what, context.Cause(ctx), err, hint)
+			return fmt.Errorf("%s: %w (last error: %w; see %s)", what, context.Cause(ctx), err, hint)
 		}
 	}
 }

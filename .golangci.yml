@@ -1,34 +1,34 @@
-# What the compiler, go vet and test/arch don't see. Each linter is here for a kind
-# of mistake that this project has to fear; style is gofmt's affair and the reader's.
+# These linters find mistakes that the compiler and test/arch miss.
+# Formatting is left to gofmt.
 version: "2"
 
 linters:
   default: none
   enable:
-    - bodyclose # a reply left open keeps its connection
-    - errcheck # an error that nobody looked at
+    - bodyclose # an unclosed response body leaks its connection
+    - errcheck # an unchecked error
     - errorlint # == on an error that may be wrapped
-    - forbidigo # what belongs in main alone, see below
+    - forbidigo # banned calls, such as os.Exit outside main, see below
     - govet # copied locks, wrong formats, unreachable code
     - importas # one name for each Kubernetes package
     - ineffassign # a value that is never read
     - misspell
-    - nolintlint # an exception names its linter and its reason
-    - revive # doc comments on what is exported, see below
+    - nolintlint # a nolint directive names its linter and its reason
+    - revive # doc comments on exported names, see below
     - staticcheck
     - unconvert # a conversion that changes nothing
     - unused
   settings:
     errcheck:
       exclude-functions:
-        # Closing what was only read loses nothing.
+        # A failed Close after reading loses no data.
         - (*os.File).Close
         - (io.Closer).Close
         - (io.ReadCloser).Close
         - (net.Conn).Close
         - (net.Listener).Close
         - (net.PacketConn).Close
-        # A message to a person: there is nobody else to tell.
+        # A failure to print a message can't be reported anywhere.
         - fmt.Fprint
         - fmt.Fprintf
         - fmt.Fprintln
@@ -67,24 +67,24 @@ linters:
         - {name: receiver-naming}
         - {name: unexported-return}
     staticcheck:
-      # All, less what contradicts other rules here: doc comments are revive's
-      # affair, and a negated condition may say more than its De Morgan form.
+      # All checks, except for doc comments, which revive covers, and De Morgan's law,
+      # because a negated condition can be the clearer form.
       checks: [all, -ST1000, -ST1020, -ST1021, -ST1022, -QF1001]
   exclusions:
     generated: strict
     rules:
-      # main prints and exits; that is what it is for. A test may run as a process of its own.
+      # Main packages may print and exit. So may tests, because some run as a child process.
       - {path: ^cmd/|^examples/|^test/(e2e/writer|gray|tier/runner)/main\.go$|_test\.go$, linters: [forbidigo], text: "main|randomness"}
       - {path: ^test/harness/bubble/, linters: [forbidigo]}
-      # A test may drop the body and the error of what it isn't about, and wants exactly this error.
+      # A test may ignore irrelevant bodies and errors, and may compare errors exactly.
       - {path: _test\.go$, linters: [bodyclose, errcheck, errorlint]}
-      # Readers return io.EOF itself, never wrapped; so says package io.
+      # Package io requires readers to return io.EOF unwrapped.
       - {linters: [errorlint], source: io\.EOF}
-      # In a test, 404 says more than its name.
+      # In a test, 404 is clearer than http.StatusNotFound.
       - {path: _test\.go$, linters: [staticcheck], text: ST1013}
       # A constant or sentinel may be explained as "StateRunning: the node takes part".
       - {linters: [revive], text: comment on exported (const|var) .* should be of the form}
-    # A doc comment on exported things is wanted: no preset takes it away.
+    # Use no preset, so that exported names still need doc comments.
     presets: []
 
 issues:

@@ -39,7 +39,7 @@ lint:
 	$(TOOL) golangci-lint run --allow-parallel-runners
 arch:
 	go test ./test/arch
-# govulncheck has a version of its own, so that its dependencies don't move those of tools/go.mod. It needs the network.
+# govulncheck is pinned here, so that it doesn't change the versions in tools/go.mod. It needs the network.
 VULNDB ?= https://vuln.go.dev
 vulncheck:
 	go run golang.org/x/vuln/cmd/govulncheck@v1.11.0 -db '$(VULNDB)' ./cmd/... ./pkg/... ./api/...

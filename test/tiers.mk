@@ -5,7 +5,7 @@
 # Debian packages that the tiers above make test need. .ci/run installs them. gcc is for the race detector,
 # openssl for docs/operate/tls.md, buildah for the image, the mkfs tools for power cuts, and the rest for test/kube.
 PACKAGES := gcc libc6-dev curl openssl buildah e2fsprogs xfsprogs btrfs-progs runc iproute2 nftables util-linux mount procps strace
-# Programs that tests run beside Conclave. An installed one is left alone.
+# Third-party programs that tests run. Each is listed only if it isn't installed.
 PACKAGES += $(shell command -v node >/dev/null || echo nodejs; command -v javac >/dev/null || echo default-jdk-headless)
 PACKAGES += $(shell command -v kubectl >/dev/null || echo kubernetes-client)
 PACKAGES += $(shell command -v prometheus >/dev/null || echo prometheus)
@@ -49,14 +49,15 @@ test-long: bin/runner ## run the long tests (as make ci); AREA=raft picks one of
 	$(if $(filter-out $(AREAS),$(AREA)),$(error AREA=$(AREA) names no area. The areas are: $(AREAS)))
 	@$(PHASES) $(addprefix long-,$(AREA))
 
-# The work tree's content names the folder of passed phases, so a change starts over. RESUME=NAME keeps an earlier folder.
+# Passed phases are recorded in a folder named after a hash of the work tree, so all phases run again after a change.
+# RESUME=NAME reuses an earlier folder.
 RESUME ?= $(shell (git rev-parse 'HEAD^{tree}' && git diff HEAD) | git hash-object --stdin | cut -c 1-12)
 release-check: bin/runner ## run every test in its full form, strictly (many hours); a second call runs what hasn't passed
 	@echo "Passed phases are noted in bin/release-check/$(RESUME)."
 	@STRICT=1 $(PHASES) -done 'bin/release-check/$(RESUME)' test console-lint examples-lint $(addprefix release-,$(AREAS)) \
 		release-signin release-bench fuzz
 
-# Quicker than a tier.
+# Checks that are quicker than a whole tier.
 
 # make quick compares the work tree with this commit.
 BASE ?= HEAD
@@ -68,7 +69,7 @@ quick: fmt-check bin/runner ## lint the packages that differ from BASE=HEAD, and
 check: bin/runner ## run all linters, the console's too, and the short tests except those of processes
 	@$(PHASES) fmt-check lint console-lint examples-lint fresh unit
 
-# What the phases share.
+# Variables and functions that the phases share.
 
 PROCESS_PACKAGES := ./test/e2e/process ./test/e2e/consul
 # Modules with tests besides the main one. test/arch checks that none is missing.
@@ -133,7 +134,7 @@ short-process: bin/runner
 
 # The phases of make ci.
 
-# The packages whose goroutines a request meets: replica, transport, the servers, the gate, the client and the agent.
+# The concurrent packages on a request's path: replica, transport, the servers, the gate, the client and the agent.
 CI_RACE := ./pkg/raft/replica ./pkg/raft/transport ./internal/httpserver ./internal/node/clientport ./internal/node/opsapi
 CI_RACE += ./internal/node/httpapi ./internal/node/gate ./pkg/client ./internal/agent ./test/harness/bubble
 .PHONY: ci-race ci-packages ci-process ci-console ci-kube
@@ -174,7 +175,7 @@ $(call in-both,node): bin/runner
 	@$(GOTEST) -timeout $(TIMEOUT) -- $(NODE_PACKAGES)
 $(call in-both,client): bin/runner $(KUBE)
 	@$(with-assets) $(GOTEST) -timeout $(TIMEOUT) -- $(CLIENT_PACKAGES)
-# Only a run of all tests on the API server can tell which of the chart's rights go unused. So this one includes those of make ci.
+# This phase includes the tests of make ci, because only a run of all tests can find the chart's unused RBAC permissions.
 long-operator: export CONCLAVE_TIER =
 $(call in-both,operator): bin/runner $(KUBE)
 	@$(with-assets) $(GOTEST) -timeout $(TIMEOUT) -- $(OPERATOR_PACKAGES)
@@ -219,7 +220,7 @@ release-signin: build $(KUBE) $(CONSOLE_TOOLS)
 release-bench: bin/runner
 	@cd $(BENCH_MODULE) && $(GOTEST) -- ./...
 
-# Tools for work on one part.
+# Simulators and fuzzing, for use during development.
 
 SEEDS    ?= 1000
 FIRST    ?= 1

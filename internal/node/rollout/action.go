@@ -9,14 +9,14 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
-// This file holds the changes of a channel that callers and the decision share. Each
-// function returns a changed copy.
+// This file has a channel's state transitions, which both API requests and Decide use. No function modifies the
+// channel that it is given: a change is returned as a copy.
 
 // ErrState means that the channel's state doesn't allow an action.
 var ErrState = errors.New("not possible in the channel's state")
 
-// Start begins a rollout, and replaces a running one with its approval. Once it needs no
-// approval, it completes at once if now is set, or if it has no stable release to protect.
+// Start begins a rollout of release. It replaces a running rollout, and discards that rollout's approval. If now
+// is set, or the channel has no stable release, the rollout completes as soon as it needs no approval.
 func Start(c *config.Channel, release config.ReleaseRef, now bool) *config.Channel {
 	next := *c
 	next.Rollout = config.Rollout{State: config.RolloutRunning, Release: release, Now: now}
@@ -41,10 +41,10 @@ func skipSteps(c *config.Channel) *config.Channel {
 	return c
 }
 
-// Complete makes the candidate of a running rollout the stable release. It must not await approval.
-// It ends a hold.
+// Complete makes the candidate of a running rollout the stable release, and ends a [Hold]. The rollout must not
+// be awaiting approval.
 func Complete(c *config.Channel, reason string) *config.Channel {
-	next := end(c, config.RolloutCompleted, reason)
+	next := endRollout(c, config.RolloutCompleted, reason)
 	next.Held = ""
 	if c.Stable != c.Rollout.Release {
 		next.Previous = c.Stable
@@ -54,10 +54,12 @@ func Complete(c *config.Channel, reason string) *config.Channel {
 	return next
 }
 
-func end(c *config.Channel, state config.RolloutState, reason string) *config.Channel {
+// endRollout puts the rollout into a final state. It clears the rollout's progress, except for the steps and the
+// retry counters.
+func endRollout(c *config.Channel, state config.RolloutState, reason string) *config.Channel {
 	next := *c
 	next.Rollout.State = state
-	next.Rollout.Reason = clip(reason, config.MaxRolloutReasonBytes)
+	next.Rollout.Reason = truncate(reason, config.MaxRolloutReasonBytes)
 	next.Fleet = config.Fleet{Steps: c.Fleet.Steps}
 	next.Attempt = config.Attempt{Retry: c.Attempt.Retry, ScheduledRetries: c.Attempt.ScheduledRetries}
 	return &next
@@ -65,14 +67,15 @@ func end(c *config.Channel, state config.RolloutState, reason string) *config.Ch
 
 // Withdraw returns all readers of a running rollout to the stable release.
 func Withdraw(c *config.Channel, reason string, cause config.WithdrawalCause) *config.Channel {
-	next := end(c, config.RolloutWithdrawn, reason)
+	next := endRollout(c, config.RolloutWithdrawn, reason)
 	next.Attempt.Cause = cause
 	next.Attempt.Failed = c.Attempt.Failed
 	return next
 }
 
-// Fail is Withdraw for a failed check. During a rescue, it halts the rollout. The leader
-// then withdraws it if no reader needs the candidate.
+// Fail withdraws the rollout because a check failed. During a rescue, in which readers that fail on the stable
+// release get the candidate, it halts the rollout instead. The leader then withdraws it if no reader needs the
+// candidate.
 func Fail(c *config.Channel, reason string, cause config.WithdrawalCause) *config.Channel {
 	switch {
 	case c.Fleet.Halted != "":
@@ -99,7 +102,7 @@ func Hold(c *config.Channel, reason string) *config.Channel {
 	return &next
 }
 
-// Undo makes the previous release stable. releases are those of the namespace. The
+// Undo makes the previous release stable. releases lists the namespace's releases. The
 // channel then has no previous release, so a repeated request can't restore the bad one.
 func Undo(c *config.Channel, releases []*config.Release) (*config.Channel, error) {
 	switch {
@@ -110,7 +113,7 @@ func Undo(c *config.Channel, releases []*config.Release) (*config.Channel, error
 	case !slices.ContainsFunc(releases, func(r *config.Release) bool { return r.Ref() == c.Previous }):
 		return nil, fmt.Errorf("%w: its previous release %s was deleted; start the release that you want, and skip the steps", ErrState, c.Previous.Name)
 	}
-	next := end(c, config.RolloutUndone, fmt.Sprintf("the channel returned from %s to %s", c.Stable.Name, c.Previous.Name))
+	next := endRollout(c, config.RolloutUndone, fmt.Sprintf("the channel returned from %s to %s", c.Stable.Name, c.Previous.Name))
 	next.Stable = c.Previous
 	next.Previous = config.ReleaseRef{}
 	next.StableThrough = 0

@@ -8,11 +8,11 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
-// A guarded channel's readers get only its stable release from when it became guarded,
-// and releases that were approved since. This file holds the rules that need no credentials.
+// This file has the approval rules that need no credentials. A channel with approvers (Channel.Guarded) serves
+// only approved releases, and the release that was stable when the approvers were added.
 
-// SetPolicy returns a channel with a policy. It creates the channel if c is nil, and
-// returns c itself if the policy is equal. A rollout keeps the steps that it began with.
+// SetPolicy returns the channel with a new policy. It creates the channel if c is nil, and returns c itself if
+// the policy is unchanged. A running rollout keeps the steps that it began with.
 func SetPolicy(c *config.Channel, policy config.ChannelPolicy, level uint64) (*config.Channel, error) {
 	if c == nil {
 		return &config.Channel{Policy: policy}, nil
@@ -38,7 +38,7 @@ func SetPolicy(c *config.Channel, policy config.ChannelPolicy, level uint64) (*c
 	case !c.Guarded() && running:
 		return nil, fmt.Errorf("%w: release %s is rolling out without approval; add approvers after it ends, or withdraw it", ErrState, c.Rollout.Release.Name)
 	case !c.Guarded():
-		next.Previous = config.ReleaseRef{} // Nobody approved it, so an undo must not return to it.
+		next.Previous = config.ReleaseRef{} // It was never approved, so an undo must not return to it.
 	case !strings.HasPrefix(policy.Prefix, c.Policy.Prefix) && (running || c.Stable.Name != ""):
 		return nil, fmt.Errorf("%w: its approvals cover only the prefix %q; create another channel for %q", ErrState, c.Policy.Prefix, policy.Prefix)
 	}
@@ -52,11 +52,11 @@ func Approve(c *config.Channel, approver string) *config.Channel {
 	return skipSteps(&next)
 }
 
-// Involvement returns what an author contributed to a running rollout, such as "changed
-// app/pool", or "". The channel must be the view's.
+// Involvement describes an author's contribution to a running rollout, such as "changed app/pool". It returns ""
+// if there is none. c must come from view.
 //
-// The candidate holds the last author of each value, whatever history has lost. Only
-// history knows who deleted a key, or who edited it before the last author.
+// The candidate records the last author of each value, even after history is compacted. Deletions and earlier
+// edits are found only while history still has them.
 func Involvement(view *config.View, namespace string, c *config.Channel, author string) (string, error) {
 	candidate, err := view.Release(namespace, c.Rollout.Release.Name)
 	switch {
@@ -71,7 +71,7 @@ func Involvement(view *config.View, namespace string, c *config.Channel, author 
 	if stable, err := view.Release(namespace, c.Stable.Name); err == nil {
 		since = stable.Revision
 	}
-	err = changedKeys(view, namespace, c, func(key string, after *config.Entry) bool {
+	err = visitChangedKeys(view, namespace, c, func(key string, after *config.Entry) bool {
 		if after != nil && after.Author == author || wroteBetween(view, namespace, key, author, since, candidate.Revision) {
 			found = "changed " + key
 		}
@@ -80,11 +80,11 @@ func Involvement(view *config.View, namespace string, c *config.Channel, author 
 	return found, err
 }
 
-// changedKeys visits the keys that the candidate changes for the channel's readers, until
+// visitChangedKeys visits the keys that the candidate changes for the channel's readers, until
 // visit returns false. after is nil for a deleted key.
-func changedKeys(view *config.View, namespace string, c *config.Channel, visit func(key string, after *config.Entry) bool) error {
+func visitChangedKeys(view *config.View, namespace string, c *config.Channel, visit func(key string, after *config.Entry) bool) error {
 	if c.Stable.Name == "" {
-		return candidateKeys(view, namespace, c, visit)
+		return visitCandidateKeys(view, namespace, c, visit)
 	}
 	o := config.DiffOptions{FromRelease: c.Stable.Name, ToRelease: c.Rollout.Release.Name}
 	for page, err := range DiffPages(view, namespace, &c.Policy, o) {
@@ -100,8 +100,9 @@ func changedKeys(view *config.View, namespace string, c *config.Channel, visit f
 	return nil
 }
 
-// candidateKeys is changedKeys for a channel's first release.
-func candidateKeys(
+// visitCandidateKeys visits all of the channel's keys in the candidate, until visit returns false. A channel's
+// first release has no stable release to be compared with.
+func visitCandidateKeys(
 	view *config.View, namespace string, c *config.Channel, visit func(string, *config.Entry) bool,
 ) error {
 	pinned, err := view.AtRelease(namespace, c.Rollout.Release.Name)
@@ -122,8 +123,7 @@ func candidateKeys(
 	return nil
 }
 
-// wroteBetween reports whether history has an author's write or deletion of a key after
-// one revision and up to another.
+// wroteBetween reports whether history shows that author wrote or deleted key at a revision in (after, upTo].
 func wroteBetween(view *config.View, namespace, key, author string, after, upTo uint64) bool {
 	for e := range view.History(namespace, key, upTo) {
 		if e.ModRevision <= after || e.Author == author {

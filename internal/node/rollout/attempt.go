@@ -7,20 +7,20 @@ import (
 )
 
 const (
-	// revertBake is the longest bake of a revert, except for its last.
+	// revertBake limits each bake of a revert, except in the last step. A revert's values have run before.
 	revertBake = 10 * time.Second
-	// worksAfter is how long an acceptance must last to show that a retry goes better.
-	worksAfter = 10 * time.Second
+	// retryAcceptedAfter is how long a reader must accept the candidate before a retry counts as accepted.
+	retryAcceptedAfter = 10 * time.Second
 )
 
-// updateAttempt records what members and the ConfigChannel need to know about the rollout.
+// updateAttempt sets the flags of config.Attempt, which members and the ConfigChannel controller read.
 func (d *decider) updateAttempt() {
 	if d.channel.AwaitsApproval() {
-		return // A write would outdate the revision that an approver is reviewing.
+		return // A write would change the channel's revision while an approver is reviewing it.
 	}
 	d.attempt.Reverts = d.isRevert()
-	d.attempt.Shared = d.isShared()
-	hasWorked := func(r *reader) bool { return r.acceptsCandidate() && d.now-r.acceptedAt() >= worksAfter }
+	d.attempt.Shared = d.workloadsHaveCandidate()
+	hasWorked := func(r *reader) bool { return r.acceptsCandidate() && d.now-r.acceptedAt() >= retryAcceptedAfter }
 	if d.isRetry() && d.anyReader(hasWorked) {
 		d.attempt.Accepted = true
 	}
@@ -29,23 +29,25 @@ func (d *decider) updateAttempt() {
 // isRevert reports whether the candidate has the values of the previous release, and hasn't failed since.
 func (d *decider) isRevert() bool { return d.in.Reverts && !d.isRetry() }
 
-// bake returns the length of the current step's bake.
-func (d *decider) bake() time.Duration {
+// bakeTime returns the length of the current step's bake.
+func (d *decider) bakeTime() time.Duration {
 	if d.attempt.Reverts && !inLastStep(d.channel) {
 		return min(d.policy.Bake, revertBake)
 	}
 	return d.policy.Bake
 }
 
-// isShared reports whether newer keys should wait, because a replacement would take the
+// workloadsHaveCandidate returns the next value of Attempt.Shared: whether an export has given the candidate to
+// its workloads, and no export's update is blocked. Newer keys then wait, because a new rollout would take the
 // candidate from working pods.
-func (d *decider) isShared() bool {
+func (d *decider) workloadsHaveCandidate() bool {
 	switch {
 	case d.all.updates[readertable.UpdateBlocked] > 0:
 		return false
 	case d.all.updates[readertable.UpdateShared] > 0:
 		return true
 	}
-	exportMayBeMissing := !d.heardFromAll() || d.unheardDocument() != nil
+	// The reader table may lack the export, as after an election. Keep the recorded value until it reports.
+	exportMayBeMissing := !d.heardFromAll() || d.groupWithMissingReader() != nil
 	return d.attempt.Shared && exportMayBeMissing
 }

@@ -8,37 +8,40 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
-// reportsArriveWithin is for how long after a bake the leader decides more often.
-const reportsArriveWithin = 2 * time.Second
+// fastDecisionWindow is how long after a bake's end the leader decides more often, because it expects reports.
+const fastDecisionWindow = 2 * time.Second
 
-// planBake waits for these, in this order, and then passes the step:
+// planBake passes the step after its bake, the time for which readers must run the candidate without failing. It
+// waits for these conditions, in order:
 //
-//  1. Those whose silence holds the step speak again.
-//  2. The step's readers accept the candidate, and so does a reader of each due document.
+//  1. No silent export, reader group or check blocks the step; see silence.go.
+//  2. The step's readers accept the candidate, and so does a reader of each group in the phase due.
 //  3. The bake ends.
 //  4. These readers report again.
 //  5. Each check passes again.
 func (d *decider) planBake() *config.Channel {
-	if what := d.awaitedVoice(); what != "" {
-		d.timers.heldAt = d.now
-		return d.wait(what)
+	if waitingFor := d.blockingSilence(); waitingFor != "" {
+		// A failure could go unnoticed during the silence, so the bake restarts after it.
+		d.timers.blockedAt = d.now
+		return d.wait(waitingFor)
 	}
-	needed := d.neededEvidence()
-	if what := d.awaitedAcceptance(needed); what != "" {
-		return d.wait(what)
+	needed := d.stepEvidence()
+	if waitingFor := d.awaitedAcceptance(needed); waitingFor != "" {
+		return d.wait(waitingFor)
 	}
-	end := d.bakeStart(needed) + d.bake()
+	end := d.bakeStart(needed) + d.bakeTime()
 	if remaining := end - d.now; remaining > 0 {
 		d.progress.BakeLeftMillis = max(1, remaining.Milliseconds())
-		d.again = min(d.again, remaining)
+		d.nextDecisionIn = min(d.nextDecisionIn, remaining)
 		return d.wait("the bake to end")
 	}
-	if d.now-end < reportsArriveWithin {
-		d.again = reportLag
+	if d.now-end < fastDecisionWindow {
+		d.nextDecisionIn = fastDecideInterval
 	}
-	if what := d.awaitedReport(needed, end); what != "" {
+	// Elapsed time alone proves nothing: a reader may have died since its last report.
+	if waitingFor := d.awaitedReport(needed, end); waitingFor != "" {
 		d.askForReports(end)
-		return d.wait(what)
+		return d.wait(waitingFor)
 	}
 	if check := d.awaitedCheck(end); check != "" {
 		return d.waitForCheck(check, end)
@@ -46,29 +49,31 @@ func (d *decider) planBake() *config.Channel {
 	return d.passStep()
 }
 
-// neededEvidence sums up the evidence that a step needs: from any reader, and from each due document.
-type neededEvidence struct {
-	// missing describes the first of these that has no accepting reader, or is "".
+// stepEvidence summarizes the acceptances that a step requires: one from any reader, and one from each reader
+// group in the phase due.
+type stepEvidence struct {
+	// missing describes the first required acceptance that is missing, or is "".
 	missing string
-	// since is when the last of them began its bake.
+	// since is the latest time at which a required acceptance began its bake.
 	since time.Duration
-	// baked is set once each of them has a report from after a whole bake.
+	// baked is set once each required acceptance was reported again after a whole bake.
 	baked bool
 }
 
-func (d *decider) neededEvidence() neededEvidence {
+// stepEvidence collects the required acceptances from the tallies.
+func (d *decider) stepEvidence() stepEvidence {
 	overall := d.all.evidence()
 	if !overall.begun {
-		return neededEvidence{missing: "a reader that works; if there is none, promote or withdraw the rollout"}
+		return stepEvidence{missing: "a reader that works; if there is none, promote or withdraw the rollout"}
 	}
-	needed := neededEvidence{since: overall.since, baked: overall.baked}
-	for _, doc := range d.documents {
-		if doc.phase(d.scope()) != due {
+	needed := stepEvidence{since: overall.since, baked: overall.baked}
+	for _, group := range d.groups {
+		if group.phase(d.scope()) != due {
 			continue
 		}
-		e := doc.evidence()
+		e := group.evidence()
 		if !e.begun {
-			return neededEvidence{missing: doc.awaitedReader()}
+			return stepEvidence{missing: group.awaitedReader()}
 		}
 		needed.since = max(needed.since, e.since)
 		needed.baked = needed.baked && e.baked
@@ -78,63 +83,67 @@ func (d *decider) neededEvidence() neededEvidence {
 
 // bakeStartOf returns when a reader that accepts the candidate began the step's bake.
 func (d *decider) bakeStartOf(r *reader) time.Duration {
-	return max(r.acceptedAt(), d.timers.stepSince, d.timers.heldAt)
+	return max(r.acceptedAt(), d.timers.stepSince, d.timers.blockedAt)
 }
 
 // bakeStart returns when the step's bake began: at the last acceptance that it needs.
-func (d *decider) bakeStart(needed neededEvidence) time.Duration {
+func (d *decider) bakeStart(needed stepEvidence) time.Duration {
 	start := needed.since
-	newcomersAfter := d.newcomersAfter()
+	joinCutoff := d.joinCutoff()
 	for i := range d.readers {
-		if r := &d.readers[i]; r.acceptsCandidate() && r.holdsStepUp(newcomersAfter) {
+		if r := &d.readers[i]; r.acceptsCandidate() && r.blocksStep(joinCutoff) {
 			start = max(start, d.bakeStartOf(r))
 		}
 	}
 	return start
 }
 
-// newcomersAfter is the time after which a reader is a newcomer to the step.
-func (d *decider) newcomersAfter() time.Duration {
+// joinCutoff returns the time after which a joining reader counts as new to the step. After an election all
+// readers seem to join, so the cutoff is no earlier than the time at which the reader table is complete.
+func (d *decider) joinCutoff() time.Duration {
 	return max(d.timers.stepSince, d.heardFromAllAt())
 }
 
-// holdsStepUp reports whether the step waits for the reader, if that is selected. It doesn't
-// wait for newcomers, or a fleet that keeps changing would never finish a bake.
-func (r *reader) holdsStepUp(newcomersAfter time.Duration) bool {
+// blocksStep reports whether the step waits for the reader when the reader is selected. The step always waits
+// for a reporting export. It doesn't wait for other readers that fail on the stable release, or that joined
+// after joinCutoff: a fleet that keeps changing would otherwise never finish a bake.
+func (r *reader) blocksStep(joinCutoff time.Duration) bool {
 	if r.isExport() && r.reports() {
 		return true
 	}
-	return r.stable != fails && r.joinedAt() <= newcomersAfter
+	return r.stable != fails && r.joinedAt() <= joinCutoff
 }
 
-// awaitedAcceptance says whose acceptance the bake can't start without, or returns "".
-func (d *decider) awaitedAcceptance(needed neededEvidence) string {
+// awaitedAcceptance describes the acceptance that the bake needs before it can start, or returns "".
+func (d *decider) awaitedAcceptance(needed stepEvidence) string {
 	const action = "accept the candidate"
 	if needed.missing == "" {
-		return d.beyondTolerance(d.laggardsAt(0)).describe(action)
+		return d.beyondTolerance(d.lateReadersAt(0)).describe(action)
 	}
-	// Without evidence, nothing is tolerated, and a newcomer may be the one to give it.
-	newcomersAfter := d.newcomersAfter()
-	late := d.laggards(func(r *reader) bool { return r.isBehind(0) && (r.reports() || r.holdsStepUp(newcomersAfter)) })
+	// A required acceptance is missing, so the tolerance doesn't apply. Include new readers, which may supply
+	// it.
+	joinCutoff := d.joinCutoff()
+	late := d.lateReaders(func(r *reader) bool { return r.isBehind(0) && (r.reports() || r.blocksStep(joinCutoff)) })
 	return cmp.Or(late.describe(action), needed.missing)
 }
 
-// awaitedReport says whose report from after the bake's end is missing, or returns "".
-func (d *decider) awaitedReport(needed neededEvidence, end time.Duration) string {
+// awaitedReport describes the readers that must still report after the bake's end, or returns "".
+func (d *decider) awaitedReport(needed stepEvidence, end time.Duration) string {
 	const action = "report after the bake"
-	late := d.beyondTolerance(d.laggardsAt(end))
+	late := d.beyondTolerance(d.lateReadersAt(end))
 	if late.count == 0 && !needed.baked {
 		return "a reader to " + action
 	}
 	return late.describe(action)
 }
 
-// askForReports ends the polls of the candidate's readers, once for each bake.
+// askForReports makes the candidate's readers report at once, by ending their long polls. It does so once for
+// each bake. Round is part of their Choice, and a poll ends when the Choice changes.
 func (d *decider) askForReports(end time.Duration) {
 	if d.can.askForReports && d.timers.askedAt < end {
 		d.fleet.Round++
 		d.timers.askedAt = d.now
-		d.again = reportLag
+		d.nextDecisionIn = fastDecideInterval
 	}
 }
 
@@ -142,45 +151,46 @@ func (d *decider) askForReports(end time.Duration) {
 func (d *decider) awaitedCheck(end time.Duration) string {
 	for _, check := range d.policy.Checks {
 		pass := d.in.Passes[check]
-		if pass.Step != d.rollout.Step || d.clock(pass.At) < end {
+		if pass.Step != d.rollout.Step || d.tableTime(pass.At) < end {
 			return check
 		}
 	}
 	return ""
 }
 
-// waitForCheck waits up to the policy's timeout, if checks can time out.
+// waitForCheck waits for a check to pass after the bake's end. If checks can time out, it stops the rollout
+// after the policy's timeout.
 func (d *decider) waitForCheck(check string, end time.Duration) *config.Channel {
-	what := checkToPass(check) + " after the bake"
+	waitingFor := checkToPass(check) + " after the bake"
 	if d.now-end > d.policy.Timeout && d.checksCanTimeOut() {
-		return d.stop(&fault{text: fmt.Sprintf("timed out after %v waiting for %s", d.policy.Timeout, what), cause: config.CauseInconclusive})
+		return d.stop(&stopReason{text: fmt.Sprintf("timed out after %v waiting for %s", d.policy.Timeout, waitingFor), cause: config.CauseInconclusive})
 	}
-	return d.wait(what)
+	return d.wait(waitingFor)
 }
 
-// laggards are readers that a step waits for.
-type laggards struct {
+// lateReaders summarizes the readers that a step waits for.
+type lateReaders struct {
 	count int
-	// example is an export if there is one, and otherwise the first reader.
+	// example is the reader that the status names: an export if there is one, and otherwise the first reader.
 	example *reader
 }
 
 // isBehind reports whether a selected reader hasn't reported an acceptance at or after a time.
 func (r *reader) isBehind(at time.Duration) bool {
-	return r.isPending() || r.acceptsCandidate() && r.seen < at
+	return r.isPending() || r.acceptsCandidate() && r.lastSeen < at
 }
 
-// laggardsAt returns the laggards if each reader that holds the step up must accept at or after a time.
-func (d *decider) laggardsAt(at time.Duration) laggards {
-	newcomersAfter := d.newcomersAfter()
-	return d.laggards(func(r *reader) bool { return r.isBehind(at) && r.holdsStepUp(newcomersAfter) })
+// lateReadersAt returns the readers that block the step, and haven't reported an acceptance at or after a time.
+func (d *decider) lateReadersAt(at time.Duration) lateReaders {
+	joinCutoff := d.joinCutoff()
+	return d.lateReaders(func(r *reader) bool { return r.isBehind(at) && r.blocksStep(joinCutoff) })
 }
 
-// laggards returns the readers that are late. Suspects always are.
-func (d *decider) laggards(isLate func(*reader) bool) (l laggards) {
+// lateReaders returns the readers that match isLate, and all suspects, whose failures are still unexplained.
+func (d *decider) lateReaders(isLate func(*reader) bool) (l lateReaders) {
 	for i := range d.readers {
 		r := &d.readers[i]
-		if isLate(r) || r.standing == suspect {
+		if isLate(r) || r.class == suspect {
 			l.count++
 			if l.example == nil || r.isExport() {
 				l.example = r
@@ -190,25 +200,25 @@ func (d *decider) laggards(isLate func(*reader) bool) (l laggards) {
 	return l
 }
 
-// beyondTolerance returns no laggards if the policy would tolerate the failure of all.
-// It never tolerates an export, which stands for many pods.
-func (d *decider) beyondTolerance(l laggards) laggards {
+// beyondTolerance returns l, or no readers if the policy would tolerate the failure of all of them. It never
+// tolerates a late export, which represents many pods.
+func (d *decider) beyondTolerance(l lateReaders) lateReaders {
 	hasExport := l.count > 0 && l.example.isExport()
 	if !hasExport && l.count+d.failures() <= d.tolerated() {
-		return laggards{}
+		return lateReaders{}
 	}
 	return l
 }
 
-// describe says what the step waits for the laggards to do. Without any, it returns "".
-func (l laggards) describe(action string) string {
+// describe returns a text such as "web-0 to accept the candidate", or "" if no reader is late.
+func (l lateReaders) describe(action string) string {
 	r := l.example
 	switch {
 	case l.count == 0:
 		return ""
-	case r.standing == suspect:
+	case r.class == suspect:
 		action = "show whether it works on the stable release, after it failed on the candidate"
-	case r.waitsForRoom():
+	case r.waitsForCapacity():
 		action = "get a pod that can try the candidate"
 	}
 	if l.count > 1 {

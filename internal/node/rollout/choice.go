@@ -9,16 +9,19 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
-// Choice is what a channel gives one reader. A poll ends when it changes.
+// Choice is the release that a channel serves to one reader, with the rollout's details. The reader's long poll
+// ends when its Choice changes.
 type Choice struct {
 	// Release is empty before the channel's first rollout.
 	Release string
-	// Rollout is the running rollout if Release is its candidate, and otherwise 0.
+	// Rollout is the ID of the running rollout if Release is its candidate, and otherwise 0.
 	Rollout uint64
-	// Last is set for the candidate in the last step, and Rescue for a reader that asked for it.
+	// Last is set if Release is the candidate, and the rollout is in its last step.
+	// Rescue is set if Release is the candidate, and the reader reports that it fails on the stable release.
 	Last, Rescue bool
-	// Revert is set for a candidate with the values of the previous release. NeedsTrial is set
-	// if the candidate has failed in a trial of the reader's document, and the reader can wait.
+	// Revert is set if the candidate has the values of the previous release.
+	// NeedsTrial tells an export not to skip its trial pod. It is set if the candidate has already failed in a
+	// trial of the reader's group, unless Rescue is set.
 	Revert, NeedsTrial bool
 	// MaxWait is the longest poll that keeps the reader from looking silent.
 	MaxWait time.Duration
@@ -26,36 +29,37 @@ type Choice struct {
 	step, round, stableSince, stableThrough uint64
 }
 
-// longestPoll lets two polls of a reader end within the policy's silence.
+// longestPoll returns the longest wait of a poll. Two such polls end within the policy's silence.
 func longestPoll(p *config.ChannelPolicy) time.Duration { return p.Silence * 2 / 5 }
 
-// refillTime is how long a new table takes to hear from every reader of a channel: a poll and a half.
+// refillTime returns how long a new reader table takes to hear from every reader of a channel: a poll and a
+// half.
 func refillTime(p *config.ChannelPolicy) time.Duration { return p.Silence * 3 / 5 }
 
-// Choose returns the release of the reader that sends a report. Without one, it is the stable release.
+// Choose selects the release for the reader that sent report. A nil report gets the stable release.
 func Choose(c *config.Channel, report *readertable.Report) Choice {
 	choice := Choice{Release: c.Stable.Name, MaxWait: longestPoll(&c.Policy), stableSince: c.StableSince, stableThrough: c.StableThrough}
 	if report == nil || c.Rollout.State != config.RolloutRunning {
 		return choice
 	}
-	who := applicantOf(c, report)
-	if !who.isSelected(c) {
+	input := selectionInputOf(c, report)
+	if !input.isSelected(c) {
 		return choice
 	}
 	choice.Release = c.Rollout.Release.Name
 	choice.Rollout = c.Rollout.Start
 	choice.Last = inLastStep(c)
-	choice.Rescue = who.traits.NeedsRescue
+	choice.Rescue = input.traits.NeedsRescue
 	choice.Revert = c.Attempt.Reverts
 	if failed := &c.Attempt.Failed; failed.InTrial && !choice.Rescue {
-		choice.NeedsTrial = failed.ID == otherDocuments || failed.ID == documentID(&report.Request)
+		choice.NeedsTrial = failed.ID == overflowGroupID || failed.ID == groupID(&report.Request)
 	}
 	choice.step = c.Rollout.Step
 	choice.round = c.Fleet.Round
 	return choice
 }
 
-// StableThrough is the channel's field of that name if Release is the stable release, and otherwise 0.
+// StableThrough returns Channel.StableThrough if Release is the stable release, and otherwise 0.
 func (c Choice) StableThrough() uint64 {
 	if c.Rollout != 0 {
 		return 0
@@ -63,8 +67,8 @@ func (c Choice) StableThrough() uint64 {
 	return c.stableThrough
 }
 
-// Stamp completes a report with the choice for its reader. A verdict says nothing unless the
-// reader's document is the current one, which the member read at revision.
+// Annotate returns the report with the choice added. current says whether the reader has the document that the
+// member rendered at revision. If not, the reader's verdict is about an outdated document, and becomes Applying.
 func (c Choice) Stamp(r readertable.Report, current bool, revision uint64) readertable.Report {
 	r.Rollout, r.Step, r.Stable = c.Rollout, uint8(c.step), c.stableSince
 	if current {
@@ -75,36 +79,38 @@ func (c Choice) Stamp(r readertable.Report, current bool, revision uint64) reade
 	return r
 }
 
-// applicant is all that decides which release a reader gets. A member builds it from a
-// report, and the leader from a row, so that both select alike.
-type applicant struct {
-	// name is the reader's own, or that of its group.
+// selectionInput has the attributes of a reader that decide which release it gets. A member builds it from a
+// report, and the leader from a row of its reader table, so that both reach the same result.
+type selectionInput struct {
+	// name is the reader's name, or the name of its export group (exports that share a workload).
 	name   string
 	hash   uint64
 	traits readertable.Traits
 	roles  roles
-	// documentRescued is the flag Rescued of the reader's document; see also groupIsRescued.
-	documentRescued bool
+	// groupRescued is set if the candidate has fixed a failing reader of the same reader group; see also
+	// exportGroupIsRescued.
+	groupRescued bool
 }
 
-// roles say as what the record's documents name a reader. A role holds for all requests of that name.
-type roles struct{ trier, rescueReader bool }
+// roles says whether the record names a reader as a group's canary (canaries.go) or rescue reader (rescue.go). A
+// role applies to all requests of a reader with that name.
+type roles struct{ canary, rescueReader bool }
 
-// namedReaders has the roles of readers by their hashes.
-type namedReaders map[uint64]roles
+// rolesByHash maps the hash of a reader's name to its roles.
+type rolesByHash map[uint64]roles
 
 func rolesOf(fleet *config.Fleet, hash uint64) (r roles) {
 	for i := range fleet.Documents {
 		entry := &fleet.Documents[i]
-		r.trier = r.trier || entry.Trier == hash
+		r.canary = r.canary || entry.Trier == hash
 		r.rescueReader = r.rescueReader || entry.Rescuer == hash
 	}
 	return r
 }
 
-// namedReadersOf returns the roles of all readers that have one.
-func namedReadersOf(fleet *config.Fleet) namedReaders {
-	named := namedReaders{}
+// allRoles returns the roles of all readers that have one.
+func allRoles(fleet *config.Fleet) rolesByHash {
+	named := rolesByHash{}
 	for i := range fleet.Documents {
 		for _, hash := range [...]uint64{fleet.Documents[i].Trier, fleet.Documents[i].Rescuer} {
 			if hash != 0 {
@@ -115,54 +121,58 @@ func namedReadersOf(fleet *config.Fleet) namedReaders {
 	return named
 }
 
-func applicantOf(c *config.Channel, report *readertable.Report) applicant {
+func selectionInputOf(c *config.Channel, report *readertable.Report) selectionInput {
 	name := cmp.Or(report.Facts.Group, report.Name)
-	who := applicant{name: name, hash: c.Rollout.Hash(name), traits: report.Facts.Traits()}
-	who.roles = rolesOf(&c.Fleet, who.hash)
-	if who.traits.NeedsRescue { // No other reader depends on its document.
-		entry := entryFor(&c.Fleet, documentID(&report.Request))
-		who.documentRescued = entry != nil && entry.Rescued || groupIsRescued(&c.Fleet, report.Facts.Group)
+	input := selectionInput{name: name, hash: c.Rollout.Hash(name), traits: report.Facts.Traits()}
+	input.roles = rolesOf(&c.Fleet, input.hash)
+	if input.traits.NeedsRescue { // Only these readers need groupRescued.
+		entry := entryFor(&c.Fleet, groupID(&report.Request))
+		input.groupRescued = entry != nil && entry.Rescued || exportGroupIsRescued(&c.Fleet, report.Facts.Group)
 	}
-	return who
+	return input
 }
 
-// groupIsRescued reports whether a group follows a rescue. Its members have different documents
-// and must get one release, so any rescued document counts.
-func groupIsRescued(fleet *config.Fleet, group string) bool {
-	return group != "" && slices.ContainsFunc(fleet.Documents, func(entry config.RolloutDocument) bool { return entry.Rescued })
+// exportGroupIsRescued reports whether the exports that share a workload should follow a rescue. They request
+// different documents and must all get one release, so the rescue of any reader group counts.
+func exportGroupIsRescued(fleet *config.Fleet, exportGroup string) bool {
+	return exportGroup != "" && slices.ContainsFunc(fleet.Documents, func(entry config.RolloutDocument) bool { return entry.Rescued })
 }
 
 // isSelected reports whether a reader gets the candidate of a running rollout. The first case that applies decides.
-func (a *applicant) isSelected(c *config.Channel) bool {
-	fleet, isExport := &c.Fleet, a.traits.Kind == readertable.Export
+func (in *selectionInput) isSelected(c *config.Channel) bool {
+	fleet, isExport := &c.Fleet, in.traits.Kind == readertable.Export
 	switch {
-	case slices.Contains(fleet.Suspects, a.hash), slices.Contains(fleet.Retries, a.hash):
+	case slices.Contains(fleet.Suspects, in.hash), slices.Contains(fleet.Retries, in.hash):
+		// The reader failed on the candidate, and is pinned to the stable release.
 		return false
-	case a.roles.rescueReader, a.documentRescued && a.traits.NeedsRescue:
+	case in.roles.rescueReader, in.groupRescued && in.traits.NeedsRescue:
+		// A rescue continues during a halt, so this case precedes the next.
 		return true
 	case fleet.Halted != "":
 		return false
 	case isExport && inLastStep(c):
+		// All exports update their workloads in the last step, whatever its percentage.
 		return true
-	case a.traits.NoTrial:
+	case in.traits.NoTrial:
+		// Without a trial pod, the export would give an untested candidate to all its pods.
 		return false
-	case isExport && fleet.Wide: // It runs only a trial pod so far.
+	case isExport && fleet.Wide: // Before the last step, only the export's trial pod gets the candidate.
 		return true
 	}
-	return a.roles.trier || a.name == c.Rollout.First || a.hash < c.Rollout.Cut
+	return in.roles.canary || in.name == c.Rollout.First || in.hash < c.Rollout.Cut
 }
 
-// entryFor returns a document's own entry, or else the one for all others, or nil.
-func entryFor(fleet *config.Fleet, id uint64) (pool *config.RolloutDocument) {
+// entryFor returns the record's entry for a reader group, or else the shared overflow entry, or nil.
+func entryFor(fleet *config.Fleet, id uint64) (overflowEntry *config.RolloutDocument) {
 	for i := range fleet.Documents {
 		switch entry := &fleet.Documents[i]; entry.ID {
 		case id:
 			return entry
-		case otherDocuments:
-			pool = entry
+		case overflowGroupID:
+			overflowEntry = entry
 		}
 	}
-	return pool
+	return overflowEntry
 }
 
 // inLastStep reports whether the rollout completes when the current bake passes.
@@ -171,6 +181,7 @@ func inLastStep(c *config.Channel) bool {
 	if c.Rollout.Step < uint64(len(steps)) {
 		return false
 	}
+	// Step "1" may have a second half (Fleet.Wide), which tries each reader group.
 	inFirstHalf := steps[len(steps)-1] == config.StepOne && !c.Fleet.Wide
 	return !inFirstHalf
 }

@@ -10,11 +10,11 @@ import (
 const (
 	// decideInterval is the longest time between two decisions.
 	decideInterval = time.Second
-	// reportLag is the time between decisions while the leader expects reports at any moment.
-	reportLag = 200 * time.Millisecond
+	// fastDecideInterval is the time between decisions while the leader expects reports at any moment.
+	fastDecideInterval = 200 * time.Millisecond
 )
 
-// Effect is what the candidate does to the document of one request.
+// Effect says how the candidate changes the rendered document of one request.
 type Effect uint8
 
 const (
@@ -28,13 +28,14 @@ const (
 	Broken
 )
 
-// Input is what the leader knows about a running rollout.
+// Input is the leader's view of a running rollout.
 type Input struct {
 	Channel *config.Channel
 	// Level is the store's feature level.
 	Level uint64
-	// Readers are those whose reports count.
+	// Readers has the channel's rows of the reader table, limited to the policy's reporters.
 	Readers readertable.Readers
+	// Effects has the candidate's effect on each request that the leader has compared.
 	Effects map[*readertable.Request]Effect
 	// RenderFailures names the key and field behind a Broken effect. It may lack a request.
 	RenderFailures map[*readertable.Request]string
@@ -47,7 +48,8 @@ type Input struct {
 	Now    time.Time
 }
 
-// Pass records that a check passed during a step. Pending is when it last ran without a result.
+// Pass records that a check passed during Step, at the time At. Pending is when the check last ran without a
+// result.
 type Pass struct {
 	Step        uint64
 	At, Pending time.Time
@@ -57,41 +59,41 @@ type Pass struct {
 type Decision struct {
 	// Next is the channel's next record, or nil to keep it.
 	Next *config.Channel
-	// Timers go into the next decision. If Next isn't applied, keep the earlier ones.
+	// Timers is the input for the next decision. If Next isn't applied, the caller must keep the earlier Timers.
 	Timers   Timers
 	Progress Progress
 	// Again is the time until the next decision is due.
 	Again time.Duration
 }
 
-// Decide returns the next move of a running rollout. It changes neither its input nor the timers.
+// Decide computes the next record and the progress of a running rollout. It modifies neither in nor timers.
 func Decide(in Input, timers Timers) Decision {
 	d := newDecider(in, timers)
 	d.observe()
-	d.judge()
+	d.classify()
 	// The progress describes the readers before the plan changes their selection.
 	d.progress = d.describeProgress()
 	next := AtLevel(d.plan(), in.Level)
 	d.timers.step = d.rollout.Step
-	return Decision{Next: next, Timers: d.timers, Progress: d.progress, Again: d.again}
+	return Decision{Next: next, Timers: d.timers, Progress: d.progress, Again: d.nextDecisionIn}
 }
 
-// decider makes one decision. All its times count from the start of the table of readers.
+// decider holds the state of one decision. All its times are durations since the reader table was created.
 type decider struct {
 	in  Input
 	can features
 	now time.Duration
 
-	// observe sets these, and judge completes them.
+	// observation is set by observe, and completed by classify.
 	observation
-	// all counts the readers of all documents.
+	// all counts the readers of all groups.
 	all tally
 
 	// The plan changes these. channel starts as a copy of in.Channel, and becomes the next record.
-	channel  *config.Channel
-	timers   Timers
-	progress Progress
-	again    time.Duration
+	channel        *config.Channel
+	timers         Timers
+	progress       Progress
+	nextDecisionIn time.Duration
 
 	// These point into channel.
 	policy  *config.ChannelPolicy
@@ -103,23 +105,25 @@ type decider struct {
 func newDecider(in Input, timers Timers) *decider {
 	channel := *in.Channel
 	d := &decider{
-		in: in, can: featuresAt(in.Level), again: decideInterval,
+		in: in, can: featuresAt(in.Level), nextDecisionIn: decideInterval,
 		channel: &channel, policy: &channel.Policy, rollout: &channel.Rollout, fleet: &channel.Fleet, attempt: &channel.Attempt,
 	}
-	d.now = d.clock(in.Now)
-	d.timers = timers.continued(d.rollout, &in.Readers, d.now)
+	d.now = d.tableTime(in.Now)
+	d.timers = timers.forDecision(d.rollout, &in.Readers, d.now)
 	if len(d.fleet.Documents) == 0 {
-		d.fleet.Documents = d.timers.documents
+		// At a low feature level the record can't store the reader groups, so the leader keeps them in memory.
+		d.fleet.Documents = d.timers.groups
 	}
 	return d
 }
 
-// clock converts a time to the table's clock.
-func (d *decider) clock(t time.Time) time.Duration { return t.Sub(d.in.Readers.Start) }
+// tableTime converts t to the duration since the reader table was created.
+func (d *decider) tableTime(t time.Time) time.Duration { return t.Sub(d.in.Readers.Start) }
 
-// heardFromAllAt is when the table has heard from every reader.
+// heardFromAllAt returns when every live reader must have reported, after the reader table was created or last
+// lost reports.
 func (d *decider) heardFromAllAt() time.Duration {
-	return d.clock(d.in.Readers.Since) + refillTime(d.policy)
+	return d.tableTime(d.in.Readers.Since) + refillTime(d.policy)
 }
 
 // heardFromAll reports whether a reader that the table lacks is really gone.

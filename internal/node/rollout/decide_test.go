@@ -28,15 +28,15 @@ func withCandidate(state readertable.State) behaviour {
 	}
 }
 
-// play runs the rollout for up to 600 s, and returns each step's expected readers.
-func (f *fleet) play(readers int, behave behaviour) (expected []uint64) {
+// simulate runs the rollout for up to 600 s, and returns each step's expected readers.
+func (f *fleet) simulate(readers int, behave behaviour) (expected []uint64) {
 	had := map[string]bool{}
 	for i := 0; i < 600 && f.running(); i++ {
 		f.now = f.now.Add(time.Second)
 		for i := range readers {
 			if name := fmt.Sprint("pod-", i); behave(f, name) != "" {
-				f.deliver(f.stamp(name, behave(f, name)))
-			} else if sent := f.stamp(name, readertable.Applying); sent.Rollout != 0 && !had[name] { // Its last poll ends with the candidate.
+				f.deliver(f.newReport(name, behave(f, name)))
+			} else if sent := f.newReport(name, readertable.Applying); sent.Rollout != 0 && !had[name] { // Its last poll ends with the candidate.
 				sent.Sent = true
 				f.deliver(sent)
 			}
@@ -95,7 +95,7 @@ func TestRolloutEnds(t *testing.T) {
 		{"withdrawn: inconclusive: 3 readers in a row left", 9, leavesOnce(""), nil, []uint64{1}},
 		{"withdrawn: inconclusive: check errors didn't pass for 20s", 9, accepts, func(f *fleet) { f.channel.Policy.Checks = []string{"errors"} }, []uint64{1}},
 		{"running: a silent reader", 0, accepts, func(f *fleet) {
-			f.deliver(f.stamp("frozen", readertable.Accepted))
+			f.deliver(f.newReport("frozen", readertable.Accepted))
 			f.now = f.now.Add(time.Minute)
 		}, nil},
 		{"completed: every step passed", 3, func(f *fleet, name string) readertable.State { // The rollout fixes a rejected release.
@@ -109,7 +109,7 @@ func TestRolloutEnds(t *testing.T) {
 		if c.prepare != nil {
 			c.prepare(f)
 		}
-		expected, r := f.play(c.readers, c.behave), &f.channel.Rollout
+		expected, r := f.simulate(c.readers, c.behave), &f.channel.Rollout
 		if got := fmt.Sprint(r.State, ": ", r.Reason, f.progress.Waiting); !strings.Contains(got, c.want) || !slices.Equal(expected, c.expected) {
 			t.Errorf("got %q after steps of %v readers, want %q after %v", got, expected, c.want, c.expected)
 		}
@@ -119,7 +119,7 @@ func TestRolloutEnds(t *testing.T) {
 func TestToleranceRoundsDown(t *testing.T) {
 	for readers, want := range map[int]config.RolloutState{99: config.RolloutWithdrawn, 100: config.RolloutCompleted} {
 		f := newFleet(100)
-		f.play(readers, func(f *fleet, name string) readertable.State {
+		f.simulate(readers, func(f *fleet, name string) readertable.State {
 			if name == "pod-7" {
 				return withCandidate(readertable.Rejected)(f, name)
 			}
@@ -133,7 +133,7 @@ func TestToleranceRoundsDown(t *testing.T) {
 
 func TestReadersThatVanishDuringAnElectionDontCount(t *testing.T) {
 	f, elected := newFleet(100), false
-	f.play(10, func(f *fleet, name string) readertable.State {
+	f.simulate(10, func(f *fleet, name string) readertable.State {
 		if f.progress.BakeLeftMillis > 0 && !elected {
 			f.elect()
 			elected = true
@@ -154,7 +154,7 @@ func TestARolloutKeepsItsSteps(t *testing.T) {
 	policy := f.channel.Policy
 	policy.Steps = []config.Step{100}
 	if _, err := rollout.SetPolicy(f.channel, policy, config.ChannelLevel); !errors.Is(err, rollout.ErrState) {
-		t.Errorf("at level 5, the edit gave %v", err)
+		t.Errorf("at level 5, SetPolicy returned %v, want ErrState", err)
 	}
 	edited, err := rollout.SetPolicy(f.channel, policy, config.FleetLevel)
 	if err != nil || len(edited.Steps()) != 3 || len(rollout.Start(edited, config.ReleaseRef{Name: "v3"}, false).Steps()) != 1 {
@@ -162,12 +162,12 @@ func TestARolloutKeepsItsSteps(t *testing.T) {
 	}
 }
 
-func TestTheResultNamesWhatLimitsTheEvidence(t *testing.T) {
+func TestCompletionReasonListsCaveats(t *testing.T) {
 	f := newFleet(100)
 	for ; f.running(); f.apply(f.decide()) {
 		f.now = f.now.Add(time.Second)
 		for i := range 100 {
-			r := f.stamp(fmt.Sprint("pod-", i), readertable.Accepted)
+			r := f.newReport(fmt.Sprint("pod-", i), readertable.Accepted)
 			r.Facts = (readertable.Facts{Kind: "agent", Unverified: true})
 			if i == 7 && r.Rollout != 0 {
 				r.State = readertable.Rejected
@@ -175,7 +175,7 @@ func TestTheResultNamesWhatLimitsTheEvidence(t *testing.T) {
 			f.deliver(r)
 		}
 		if f.channel.Rollout.Step == 0 {
-			gone := f.stamp("batch-0", readertable.Rejected)
+			gone := f.newReport("batch-0", readertable.Rejected)
 			gone.Request.Layers += "\x00app/batch/"
 			f.deliver(gone)
 		}
@@ -234,7 +234,7 @@ func BenchmarkDecideFor100000Readers(b *testing.B) {
 	f.now = f.now.Add(time.Minute)
 	for range 2 { // The first decision begins the step, and the second its bake.
 		for i := range 100_000 {
-			f.deliver(f.stamp(fmt.Sprint("pod-", i), readertable.Accepted))
+			f.deliver(f.newReport(fmt.Sprint("pod-", i), readertable.Accepted))
 		}
 		f.apply(f.decide())
 	}
@@ -245,8 +245,8 @@ func BenchmarkDecideFor100000Readers(b *testing.B) {
 
 func TestReaderWithTwoRequestsMustAcceptBoth(t *testing.T) {
 	f := newFleet(100)
-	expected := f.play(2, func(f *fleet, name string) readertable.State {
-		second := f.stamp("pod-0", withCandidate(readertable.Applying)(f, "pod-0"))
+	expected := f.simulate(2, func(f *fleet, name string) readertable.State {
+		second := f.newReport("pod-0", withCandidate(readertable.Applying)(f, "pod-0"))
 		second.Request.Format = "yaml"
 		f.deliver(second)
 		return readertable.Accepted
@@ -265,12 +265,12 @@ func TestAReaderThatDiesWithoutAReportWithdrawsTheCandidate(t *testing.T) {
 		f := newFleet(config.StepOne)
 		for held := false; f.running(); f.apply(f.decide()) {
 			f.now = f.now.Add(time.Second)
-			accepted := f.stamp("a", readertable.Accepted)
+			accepted := f.newReport("a", readertable.Accepted)
 			accepted.Revision = 2
 			f.deliver(accepted)
 			if accepted.Rollout != 0 && !held {
 				held, f.now = true, f.now.Add(c.after)
-				started := f.stamp("a", readertable.Applying)
+				started := f.newReport("a", readertable.Applying)
 				started.Started = true
 				f.deliver(started)
 			}
@@ -282,18 +282,18 @@ func TestAReaderThatDiesWithoutAReportWithdrawsTheCandidate(t *testing.T) {
 }
 
 // The reader's first report after a restart goes through a slow member, and its second overtakes it.
-func TestAnOvertakenStartCountsUnlessTheReaderLeft(t *testing.T) {
+func TestLateStartReportCountsUnlessReaderLeft(t *testing.T) {
 	for _, left := range []bool{false, true} {
 		f := newFleet(config.StepOne)
 		for !f.selects("a") {
 			f.now = f.now.Add(time.Second)
-			f.deliver(f.stamp("a", readertable.Accepted))
+			f.deliver(f.newReport("a", readertable.Accepted))
 			f.apply(f.decide())
 		}
-		f.deliver(f.stamp("a", readertable.Accepted))
+		f.deliver(f.newReport("a", readertable.Accepted))
 		f.now = f.now.Add(8 * time.Second)
-		f.deliver(f.stamp("a", readertable.Applying))
-		leaving, started := f.stamp("a", readertable.Leaving), f.stamp("a", readertable.Applying)
+		f.deliver(f.newReport("a", readertable.Applying))
+		leaving, started := f.newReport("a", readertable.Leaving), f.newReport("a", readertable.Applying)
 		leaving.Age, started.Age, started.Started, started.Revision = 3*time.Second, time.Second, true, 0
 		if left {
 			f.deliver(leaving)
@@ -310,12 +310,12 @@ func TestAnOvertakenStartCountsUnlessTheReaderLeft(t *testing.T) {
 func TestOnlyRepeatedEarlyDeathsAreAFailureOnTheStableRelease(t *testing.T) {
 	for lives, want := range map[[3]int]bool{{60, 60, 10}: false, {10, 60, 10}: false, {60, 10, 10}: true} {
 		f := newFleet(config.StepOne)
-		started := f.stamp("a", readertable.Applying)
+		started := f.newReport("a", readertable.Applying)
 		started.Started, started.Revision = true, 0
 		for _, seconds := range lives {
-			f.deliver(f.stamp("a", readertable.Accepted))
+			f.deliver(f.newReport("a", readertable.Accepted))
 			f.now = f.now.Add(time.Duration(seconds) * time.Second)
-			f.deliver(f.stamp("a", readertable.Accepted))
+			f.deliver(f.newReport("a", readertable.Accepted))
 			f.deliver(started)
 		}
 		f.apply(f.decide())
@@ -328,10 +328,10 @@ func TestOnlyRepeatedEarlyDeathsAreAFailureOnTheStableRelease(t *testing.T) {
 func TestARolloutWaitsForItsOnlyAffectedReaderToReturn(t *testing.T) {
 	f := newFleet(config.StepOne)
 	f.now = f.now.Add(time.Minute)
-	other := f.stamp("other", readertable.Accepted)
+	other := f.newReport("other", readertable.Accepted)
 	other.Request.Layers = "app/other/"
 	f.deliver(other)
-	f.deliver(f.stamp("restarting", readertable.Leaving))
+	f.deliver(f.newReport("restarting", readertable.Leaving))
 	in := rollout.Input{Channel: f.channel, Level: f.level, Readers: f.table.Channel("pay", "live"), Now: f.now}
 	in.Effects = map[*readertable.Request]rollout.Effect{in.Readers.Rows[0].Request: rollout.Unchanged, in.Readers.Rows[1].Request: rollout.Changed}
 	if d := rollout.Decide(in, rollout.Timers{}); d.Next != nil && d.Next.Rollout != f.channel.Rollout || !strings.Contains(d.Progress.Waiting, "restarting has left") {
@@ -340,11 +340,11 @@ func TestARolloutWaitsForItsOnlyAffectedReaderToReturn(t *testing.T) {
 }
 
 // An edit of an export's format or source gives it another request.
-func TestNoRolloutWaitsForTheDocumentThatAnExportLeft(t *testing.T) {
+func TestRolloutIgnoresOldGroupOfMovedExport(t *testing.T) {
 	for name, want := range map[string]config.RolloutState{"web": config.RolloutCompleted, "other": config.RolloutRunning} {
 		f := newFleet(config.StepOne, 100)
 		report := func(name, format string, state readertable.State) {
-			r := f.stamp(name, state)
+			r := f.newReport(name, state)
 			r.Request.Format, r.Facts.Kind = format, "export"
 			f.deliver(r)
 		}

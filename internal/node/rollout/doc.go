@@ -1,45 +1,56 @@
-// Package rollout decides who gets the candidate of a rollout, and when the rollout ends.
-// docs/understand/rollouts.md has the rules, and rules_*_test.go an example of each.
+// Package rollout decides which readers get the candidate release of a rollout, and when the rollout ends.
+// docs/reference/rollouts.md has the rules, and rules_*_test.go has an example of each.
 //
 // The leader calls [Decide] once a second, and proposes the channel's next record. Each member
 // reads that record in [Choose], to give a reader the stable release or the candidate.
 // Missing evidence never advances a rollout, and nothing advances it before a required approval.
 // The package reads no clock and does no I/O.
 //
-// A decision has three parts.
+// # Terms
+//
+//   - The record is the replicated config.Channel. It survives an election, unlike the reader table, in which
+//     the leader keeps the readers' reports.
+//   - A reader group is all readers that request the same document. The record calls a group a document.
+//   - An export is a ConfigExport: one reader that reports for all pods of its workloads. It first runs the
+//     candidate in an extra trial pod. Exports that share a workload form an export group, and act as one.
+//   - A canary is a reader that the leader picks by name to try the candidate.
+//   - A bake is the time for which a step's readers must run the candidate without failing.
+//   - A rescue gives the candidate early to readers that fail on the stable release.
+//
+// A decision has three parts: observe, classify and plan.
 //
 // # Observe
 //
-// observe.go reduces each row of the table of readers to a [reader]: its presence, its health
-// on the stable release, and its health on the candidate. Restarts, exits, silence, timeouts
-// and the gaps of old agents end there and in reader.go. No other file reads a row's history.
+// observe.go reduces each row of the reader table to a [reader]: its presence, its health on the stable release,
+// and its health on the candidate. That file and reader.go interpret restarts, exits, silence, timeouts and the
+// incomplete reports of old agents.
 //
-// # Judge
+// # Classify
 //
-// judge.go gives each reader a [standing], by this table:
+// classify.go gives each reader a [readerClass], by this table:
 //
 //	stable \ candidate | unknown      works     fails
 //	-------------------+------------------------------
-//	works              | untried      accepted  blamed
+//	works              | untried      accepted  regressed
 //	unknown            | untried      accepted  suspect
-//	fails              | needsRescue  rescued   excused
+//	fails              | needsRescue  rescued   failedOnBoth
 //
-// A suspect gets the stable release next, which moves it to blamed or excused. A reader that is
-// away stands outside the table, as left, silent or lost, unless it is blamed.
-// tally.go then counts the standings, for each document and for all.
+// A suspect gets the stable release next, which moves it to regressed or failedOnBoth. A reader that is away has
+// the class left, silent or lost instead, unless it has regressed. tally.go then counts the classes, for each
+// group and in total.
 //
 // # Plan
 //
 // plan.go makes the next record, in the order that [decider.plan] lists.
 //
-//	documents.go  Each document has one [phase]: does the step need evidence for it?
+//	groups.go     Each reader group has one [phase]: does the step need evidence from it?
 //	attempt.go    The record notes a revert, and that an export's workloads have the candidate.
 //	rescue.go     Readers that fail on the stable release get the candidate early.
-//	spare.go      Readers that failed on the candidate get the stable release.
-//	fault.go      Evidence beyond the tolerance stops the rollout.
-//	halt.go       It is withdrawn or, while another reader needs the candidate, halted.
-//	triers.go     The leader names readers to try the candidate, and replaces those that go.
-//	silence.go    The silence of an export, or of the operator's check, holds the step.
+//	pin.go        Readers that failed on the candidate are pinned to the stable release.
+//	stop.go       Failures beyond the tolerance stop the rollout.
+//	halt.go       A stopped rollout is withdrawn or, while another reader needs the candidate, halted.
+//	canaries.go   The leader picks canaries, and replaces the canaries that are gone.
+//	silence.go    The silence of an export, or of the operator's check, blocks the step.
 //	bake.go       A step waits for acceptances, the bake, new reports and checks.
 //	steps.go      A step begins, or the rollout completes.
 //
@@ -47,16 +58,16 @@
 //
 // # Where a new rule goes
 //
-//	another way to fail on the candidate         a [failure] in reader.go, set in observe.go, worded in fault.go
-//	another meaning of a reader's health         judge.go
-//	another reason to withdraw                   fault.go
+//	another way to fail on the candidate         a [failure] in reader.go, set in observe.go, worded in stop.go
+//	another meaning of a reader's health         classify.go
+//	another reason to withdraw                   stop.go
 //	another condition for the end of a step      bake.go
 //	another condition for the start of a step    the callers of beginStep, in steps.go and plan.go
-//	another preference for the reader that tries triers.go
+//	another preference in picking a canary       canaries.go
 //	another reader that gets the candidate       choice.go, by a field of the record
 //
-// Add its row to a table test. A new field of the record needs a new feature level.
+// Add a row for the rule to a table test. A new field of the record needs a new feature level.
 //
-// The other files hold what people and the operator do to a channel: action.go, approval.go,
+// The actions that people and the operator take on a channel are in action.go, approval.go, layers.go,
 // releases.go and retry.go.
 package rollout

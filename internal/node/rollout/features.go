@@ -2,28 +2,28 @@ package rollout
 
 import "github.com/conclave-dev/conclave/pkg/config"
 
-// features say what the store's feature level allows. Each needs fields of the record that
-// members of a lower level can't read.
+// features lists the behaviors that the store's feature level allows. Each needs fields of the channel's record
+// that members of a lower level can't read.
 type features struct {
-	// tryEachDocument records the documents, and names a reader for each. Without it, only
-	// Rollout.First and the hash select readers.
-	tryEachDocument bool
+	// tryEachGroup records the reader groups, and picks a canary for each. Without it, only Rollout.First and
+	// the hashes of their names select readers.
+	tryEachGroup bool
 	// rescue gives the candidate to readers that fail on the stable release, and halts for them.
 	rescue bool
-	// spare gives the stable release to single readers that failed on the candidate.
-	spare bool
-	// askForReports ends the readers' polls after a bake. Without it, the step waits until they end.
+	// pinToStable gives the stable release to individual readers that failed on the candidate.
+	pinToStable bool
+	// askForReports ends the readers' long polls after a bake. Without it, the step waits until they time out.
 	askForReports bool
-	// recordAttempt records causes, reverts and exports' updates, and which documents are awaited.
+	// recordAttempt records withdrawal causes, reverts, exports' updates, and which groups owe a verdict.
 	recordAttempt bool
 }
 
 func featuresAt(level uint64) features {
 	fleet := level >= config.FleetLevel
-	return features{tryEachDocument: fleet, rescue: fleet, spare: fleet, askForReports: fleet, recordAttempt: level >= config.RetryLevel}
+	return features{tryEachGroup: fleet, rescue: fleet, pinToStable: fleet, askForReports: fleet, recordAttempt: level >= config.RetryLevel}
 }
 
-// AtLevel returns a record, which may be nil, without a cause if the feature level can't store one.
+// AtLevel returns c without its Attempt if the feature level can't store that field. c may be nil.
 func AtLevel(c *config.Channel, level uint64) *config.Channel {
 	if c == nil || level >= config.RetryLevel || c.Attempt == (config.Attempt{}) {
 		return c

@@ -36,18 +36,20 @@ func newFleet(steps ...config.Step) *fleet {
 	return f
 }
 
-// elect forgets all that only the leader knew.
+// elect simulates an election, which discards the leader's in-memory state.
 func (f *fleet) elect() {
 	f.table, f.timers, f.passes = readertable.NewTable(1<<30, f.now), rollout.Timers{}, map[string]rollout.Pass{}
 }
 
-// stamp returns a report as a node makes it.
-func (f *fleet) stamp(name string, state readertable.State) readertable.Report {
+// newReport returns a report as a node makes it.
+func (f *fleet) newReport(name string, state readertable.State) readertable.Report {
 	r := readertable.Report{Name: name, Request: f.request, State: state}
 	return rollout.Choose(f.channel, &r).Stamp(r, true, 2)
 }
 
-func (f *fleet) selects(name string) bool { return f.stamp(name, readertable.Applying).Rollout != 0 }
+func (f *fleet) selects(name string) bool {
+	return f.newReport(name, readertable.Applying).Rollout != 0
+}
 
 func (f *fleet) deliver(r readertable.Report) {
 	f.table.Add(&readertable.Batch{Reports: []readertable.Report{r}}, f.now)

@@ -8,12 +8,12 @@ import (
 )
 
 const (
-	// maxRescueAttempts is how many readers of a document must fail on both releases before
-	// the leader stops expecting the candidate to cure the rest.
+	// maxRescueAttempts is how many readers of a group must fail on both releases before the leader stops
+	// expecting the candidate to fix the others.
 	maxRescueAttempts = 3
-	// haltPause is how long an inconclusive halt lasts once all readers work. One leader ends
-	// up to maxHaltRetries of them in a rollout.
-	haltPause      = 3 * time.Minute
+	// haltRetryDelay is how long all readers must work before a halt with an unclear cause ends.
+	haltRetryDelay = 3 * time.Minute
+	// maxHaltRetries limits how many halts of a rollout one leader ends in that way.
 	maxHaltRetries = 3
 
 	awaitsOldReaders = "the readers that need the stable release to leave; the rollout is halted"
@@ -21,17 +21,17 @@ const (
 
 // stop withdraws the candidate or, if a reader may need it, halts the rollout. During a halt,
 // only readers that fail on the stable release get the candidate.
-func (d *decider) stop(f *fault) *config.Channel {
-	if f.document != nil {
-		d.fleet.HaltedBy = f.document.ID
-		d.attempt.Failed = config.FailedDocument{ID: f.document.ID, Name: f.document.Name, InTrial: f.inTrial}
+func (d *decider) stop(f *stopReason) *config.Channel {
+	if f.group != nil {
+		d.fleet.HaltedBy = f.group.ID
+		d.attempt.Failed = config.FailedDocument{ID: f.group.ID, Name: f.group.Name, InTrial: f.inTrial}
 	}
 	if !d.candidateIsNeeded() {
 		return Withdraw(d.channel, f.reason(), d.causeOf(f))
 	}
-	d.fleet.Halted = clip(f.reason(), config.MaxRolloutReasonBytes)
+	d.fleet.Halted = truncate(f.reason(), config.MaxRolloutReasonBytes)
 	d.attempt.Cause = d.causeOf(f)
-	d.timers.troubleAt = d.now
+	d.timers.unhealthyAt = d.now
 	return d.wait(awaitsOldReaders)
 }
 
@@ -40,21 +40,24 @@ func (d *decider) candidateIsNeeded() bool {
 	if !d.can.rescue || d.channel.AwaitsApproval() {
 		return false
 	}
-	return slices.ContainsFunc(d.documents, (*document).mayNeedCandidate)
+	return slices.ContainsFunc(d.groups, (*readerGroup).mayNeedCandidate)
 }
 
-func (doc *document) mayNeedCandidate() bool {
-	// A new leader keeps a rescue reader that may be in a back-off; see nextRescueReader.
-	unheard := doc.Rescuer != 0 && doc.failing == 0
-	attemptsLeft := doc.failBoth < min(doc.failing, maxRescueAttempts)
-	return doc.rescued > 0 || attemptsLeft || unheard
+// mayNeedCandidate reports whether the candidate fixes, or may still fix, a reader of the group that fails on
+// the stable release.
+func (group *readerGroup) mayNeedCandidate() bool {
+	// The record names a reader to rescue, but the table has no failing reader. That reader may be in a crash
+	// back-off, unknown to a new leader; see nextRescueReader.
+	readerMissing := group.Rescuer != 0 && group.failing == 0
+	attemptsLeft := group.failBoth < min(group.failing, maxRescueAttempts)
+	return group.rescued > 0 || attemptsLeft || readerMissing
 }
 
-// planHalted withdraws a halted rollout once nobody needs the candidate, and continues it
-// once nobody needs the stable release, or an inconclusive cause has passed.
+// planHalted withdraws a halted rollout once no reader needs the candidate. It resumes the rollout once no
+// reader needs the stable release, or a transient cause may have passed.
 func (d *decider) planHalted() *config.Channel {
 	if d.all.failing > d.all.rescued {
-		d.timers.troubleAt = d.now
+		d.timers.unhealthyAt = d.now
 	}
 	switch {
 	case !d.candidateIsNeeded():
@@ -70,24 +73,26 @@ func (d *decider) planHalted() *config.Channel {
 	return d.resume()
 }
 
-// stableIsNeeded reports whether the halt still protects a reader: one of the document that
-// caused it or, if there is no such document, of any.
+// stableIsNeeded reports whether the halt still protects a reader. It considers the reader group that caused the
+// halt or, if there is no such group, all readers.
 func (d *decider) stableIsNeeded() bool {
-	if doc := d.documentByID(d.fleet.HaltedBy); doc != nil {
-		return doc.needStable > 0
+	if group := d.groupByID(d.fleet.HaltedBy); group != nil {
+		return group.needStable > 0
 	}
 	return d.all.needStable > 0
 }
 
-// causeMayHavePassed reports whether a halt without evidence deserves another try. After an outage,
-// the readers that came back on the candidate only seem to need it, and no reader will leave.
+// causeMayHavePassed reports whether a halt with an unclear cause should end for another try. After an outage,
+// the readers that recovered on the candidate only seem to need it. No reader will leave, so the halt would
+// otherwise last forever.
 func (d *decider) causeMayHavePassed() bool {
-	allWork := d.now-d.timers.troubleAt >= haltPause
-	mayPass := d.attempt.Cause == config.CauseInconclusive || d.attempt.Cause == config.CauseNeverWorked
-	return mayPass && allWork && d.timers.haltRetries < maxHaltRetries
+	allWork := d.now-d.timers.unhealthyAt >= haltRetryDelay
+	mayBeTransient := d.attempt.Cause == config.CauseInconclusive || d.attempt.Cause == config.CauseNeverWorked
+	return mayBeTransient && allWork && d.timers.haltRetries < maxHaltRetries
 }
 
-// checkWithoutRecentPass returns a check that keeps a halt from ending, or "".
+// checkWithoutRecentPass returns a check that hasn't passed within half the policy's silence, or "". Such a
+// check keeps a halt from ending.
 func (d *decider) checkWithoutRecentPass() string {
 	if d.rollout.Step == 0 {
 		return ""
@@ -110,9 +115,10 @@ func (d *decider) resume() *config.Channel {
 	d.fleet.HaltedBy = 0
 	d.fleet.Suspects = nil
 	d.attempt.Cause = ""
-	for _, doc := range d.documents {
-		doc.Exits = 0
-		doc.Ended = doc.Ended && triesAgain
+	for _, group := range d.groups {
+		group.Exits = 0
+		// If the readers that needed the stable release have left, their group may be dropped again.
+		group.Ended = group.Ended && triesAgain
 	}
 	d.timers.resumedAt = d.now
 	d.timers.stepSince = d.now

@@ -9,51 +9,51 @@ import (
 // maxSuspectWait limits how long the leader expects a suspect back after it fell silent.
 const maxSuspectWait = readertable.ForgetAfter - readertable.MaxBackOff
 
-// observation is what the table of readers says about a rollout.
+// observation is the content of the leader's reader table, interpreted for one rollout.
 type observation struct {
 	// readers has the rows whose documents the candidate changes, oldest report first.
 	readers []reader
-	// documents has those of the record, and then those that are new.
-	documents []*document
+	// groups has the reader groups of the record, followed by the new groups.
+	groups []*readerGroup
 	// unaffected counts the reporting rows whose documents stay the same.
 	unaffected int
-	// pooledRequests counts the requests that share the entry otherDocuments.
-	pooledRequests int
+	// overflowRequests counts the requests that share the entry overflowGroupID.
+	overflowRequests int
 }
 
-// observe turns the rows into readers, and sorts them into documents.
+// observe turns the table's rows into readers, and groups them by the document that they request.
 func (d *decider) observe() {
 	rows := d.in.Readers.Rows
-	d.observation = observation{readers: make([]reader, 0, len(rows)), documents: recordedDocuments(d.fleet)}
-	d.enterFailedDocument()
-	named := namedReadersOf(d.fleet)
+	d.observation = observation{readers: make([]reader, 0, len(rows)), groups: recordedGroups(d.fleet)}
+	d.addFailedGroup()
+	readerRoles := allRoles(d.fleet)
 	exports := presentExports(rows)
-	documents := map[*readertable.Request]*document{}
+	groups := map[*readertable.Request]*readerGroup{}
 	for i := range rows {
 		row := &rows[i]
-		doc, known := documents[row.Request]
+		group, known := groups[row.Request]
 		if !known {
-			doc = d.enterDocument(row.Request)
-			documents[row.Request] = doc
+			group = d.findOrAddGroup(row.Request)
+			groups[row.Request] = group
 		}
 		switch {
-		case doc == nil:
+		case group == nil:
 			if d.isReporting(row) {
 				d.unaffected++
 			}
 		case exports.hasMoved(row):
-			doc.vacated = true
+			group.exportMoved = true
 		default:
-			d.readers = append(d.readers, d.observeReader(row, doc, named))
+			d.readers = append(d.readers, d.observeReader(row, group, readerRoles))
 		}
 	}
 }
 
 func (d *decider) isReporting(row *readertable.Row) bool {
-	return row.State != readertable.Leaving && d.now-d.clock(row.Seen) <= d.policy.Silence
+	return row.State != readertable.Leaving && d.now-d.tableTime(row.Seen) <= d.policy.Silence
 }
 
-// exportSet has the name and identity of some exports.
+// exportSet is a set of ConfigExports, keyed by name and identity.
 type exportSet map[[2]string]bool
 
 // presentExports returns the exports that haven't left.
@@ -68,30 +68,30 @@ func presentExports(rows []readertable.Row) exportSet {
 	return exports
 }
 
-// hasMoved reports whether a row is what remains of an export that has another request now,
-// as after an edit of its format.
+// hasMoved reports whether row is the old row of an export that now has another request, as after an edit of its
+// format.
 func (present exportSet) hasMoved(row *readertable.Row) bool {
 	left := row.History.Kind == readertable.Export && row.State == readertable.Leaving
 	return left && present[[2]string{row.Name, row.Identity}]
 }
 
-// observeReader reduces a row to a reader. Each line may use the results of those before it.
-func (d *decider) observeReader(row *readertable.Row, doc *document, named namedReaders) reader {
-	r := reader{row: row, document: doc, seen: d.clock(row.Seen)}
-	r.hash = d.rollout.Hash(r.selectedAs())
-	who := applicant{name: r.selectedAs(), hash: r.hash, traits: row.History.Traits, roles: named[r.hash]}
-	who.documentRescued = doc.Rescued || groupIsRescued(d.fleet, row.Group)
-	r.selected = who.isSelected(d.channel)
+// observeReader reduces a row to a reader. The order matters: each field may depend on the fields set before it.
+func (d *decider) observeReader(row *readertable.Row, group *readerGroup, readerRoles rolesByHash) reader {
+	r := reader{row: row, group: group, lastSeen: d.tableTime(row.Seen)}
+	r.hash = d.rollout.Hash(r.selectionName())
+	input := selectionInput{name: r.selectionName(), hash: r.hash, traits: row.History.Traits, roles: readerRoles[r.hash]}
+	input.groupRescued = group.Rescued || exportGroupIsRescued(d.fleet, row.Group)
+	r.selected = input.isSelected(d.channel)
 	r.hasCandidate = row.Rollout == d.rollout.Start
 	r.stable = row.History.HealthOn(d.channel.StableSince)
 	r.failure = d.failureOf(&r)
 	r.candidate = d.healthOnCandidate(&r)
 	r.presence = d.presenceOf(&r)
-	r.baseline = d.baselineOf(&r)
+	r.referenceHealth = d.referenceHealthOf(&r)
 	return r
 }
 
-func (d *decider) isSilent(r *reader) bool { return d.now-r.seen > d.policy.Silence }
+func (d *decider) isSilent(r *reader) bool { return d.now-r.lastSeen > d.policy.Silence }
 
 // failureOf returns how a reader failed on the candidate.
 func (d *decider) failureOf(r *reader) failure {
@@ -102,11 +102,13 @@ func (d *decider) failureOf(r *reader) failure {
 	case reported:
 		return rejected
 	case r.row.State == readertable.Leaving:
-		return noFailure // Its silence has a reason.
+		return noFailure // The reader announced its shutdown, so its silence is expected.
 	case r.isExport():
-		return noFailure // It keeps its pods' deadlines itself, and its silence is the operator's.
-	case r.seen < d.timers.resumedAt:
-		return noFailure // It has said nothing since the halt.
+		// An export enforces its pods' timeouts itself. If it stops reporting, the operator is at fault, not the
+		// candidate.
+		return noFailure
+	case r.lastSeen < d.timers.resumedAt:
+		return noFailure // Its last report predates the end of a halt, which discarded all earlier failures.
 	case d.isSilent(r) && d.mayHaveGotCandidate(r):
 		return fellSilent // The candidate may have killed it before it could report.
 	case r.hasCandidate && d.isOverdue(r) && !r.explainsDelay():
@@ -115,19 +117,21 @@ func (d *decider) failureOf(r *reader) failure {
 	return noFailure
 }
 
-// failureIsOutdated reports whether a failure in the reader's row says nothing about the candidate any more.
+// failureIsOutdated reports whether the failure in the reader's row should no longer count against the
+// candidate.
 func (d *decider) failureIsOutdated(r *reader) bool {
 	h := &r.row.History
 	beforeHaltEnded := h.FailedAt < d.timers.resumedAt
 	// It failed on both releases, as in an outage, and now works on one of them.
 	worksAgain := r.stable == works || r.hasCandidate && h.Accepts
 	recoveredFromOutage := h.StableAtFailure == fails && worksAgain
-	// It left after its failure, and what returned under its name fails on the stable release.
+	// It left after its failure, and its replacement with the same name fails on the stable release.
 	replacedByAnotherImage := r.stable == fails && h.JoinedAt > h.FailedAt
-	// An outage struck it first on the candidate and then on the stable release, and it has held the candidate since.
+	// An outage hit it first on the candidate and then on the stable release. Since then, it has accepted the
+	// candidate for a whole bake.
 	failedOnStableLater := r.stable == fails && h.FailedOnStableAt > h.FailedAt
-	holdsCandidate := r.hasCandidate && h.Accepts && r.seen-h.AcceptedAt >= d.policy.Bake
-	return beforeHaltEnded || recoveredFromOutage || replacedByAnotherImage || failedOnStableLater && holdsCandidate
+	bakedOnCandidate := r.hasCandidate && h.Accepts && r.lastSeen-h.AcceptedAt >= d.policy.Bake
+	return beforeHaltEnded || recoveredFromOutage || replacedByAnotherImage || failedOnStableLater && bakedOnCandidate
 }
 
 // mayHaveGotCandidate reports whether a silent reader may have the candidate.
@@ -135,8 +139,9 @@ func (d *decider) mayHaveGotCandidate(r *reader) bool {
 	if r.hasCandidate || r.row.History.MemberReportsSending {
 		return r.hasCandidate
 	}
-	// A member of 0.3.0 doesn't say what it sends. Assume so if the reader was there when the step began.
-	return r.selected && d.timers.stepSince-r.seen <= d.policy.Silence
+	// A member of version 0.3.0 doesn't report sending the candidate. Assume that a selected reader got it,
+	// unless the reader was already silent when the step began.
+	return r.selected && d.timers.stepSince-r.lastSeen <= d.policy.Silence
 }
 
 // isOverdue reports whether a reader is still applying its document after the policy's timeout.
@@ -144,6 +149,7 @@ func (d *decider) isOverdue(r *reader) bool {
 	return r.row.State == readertable.Applying && d.now-r.row.History.Since > d.policy.Timeout
 }
 
+// healthOnCandidate returns the reader's health on the candidate. Only a recent acceptance counts as working.
 func (d *decider) healthOnCandidate(r *reader) health {
 	switch {
 	case r.failed():
@@ -158,15 +164,17 @@ func (d *decider) healthOnCandidate(r *reader) health {
 	return works
 }
 
+// presenceOf returns whether the reader reports, may return, or is gone.
 func (d *decider) presenceOf(r *reader) presence {
 	leaving := r.row.State == readertable.Leaving
 	switch {
-	case leaving && (d.can.spare || !r.failed()):
-		// A leader that can't spare readers never learns more about a failed one, and keeps counting it.
+	case leaving && (d.can.pinToStable || !r.failed()):
+		// At a feature level without pinToStable, the leader learns nothing more about a failed reader. It keeps
+		// counting that reader, so only the others count as departed.
 		return departed
 	case !leaving && !d.isSilent(r):
 		return reporting
-	case d.now-r.seen <= d.backOffOf(r):
+	case d.now-r.lastSeen <= d.backOffOf(r):
 		return backingOff
 	}
 	return vanished
@@ -183,10 +191,10 @@ func (d *decider) backOffOf(r *reader) time.Duration {
 	return 0
 }
 
-// baselineOf returns the health on the stable release that explains a failure on the candidate,
-// or doesn't. That is the health before the failure, if it was known. A reader that worked then
-// counts against the candidate, even if it fails on the stable release later.
-func (d *decider) baselineOf(r *reader) health {
+// referenceHealthOf returns the health on the stable release with which classOf compares the health on the
+// candidate. After a failure on the candidate, that is the health before the failure, if it was known. A reader
+// that worked then counts against the candidate, even if it fails on the stable release later.
+func (d *decider) referenceHealthOf(r *reader) health {
 	if r.candidate != fails {
 		return r.stable
 	}
@@ -199,7 +207,7 @@ func (d *decider) baselineOf(r *reader) health {
 		return works
 	case before == fails, r.stable == fails:
 		return fails
-	case !d.can.spare:
+	case !d.can.pinToStable:
 		return unknown
 	}
 	return d.healthOfSuspect(r)
@@ -212,7 +220,7 @@ func (d *decider) healthOfSuspect(r *reader) health {
 	switch {
 	case r.hasCandidate, r.presence == departed, r.presence == vanished:
 		return unknown
-	case h.Accepts && r.seen-h.AcceptedAt >= d.holdTime():
+	case h.Accepts && r.lastSeen-h.AcceptedAt >= d.minHealthyTime():
 		return works
 	case r.reports() && d.isOverdue(r):
 		return fails
@@ -220,5 +228,5 @@ func (d *decider) healthOfSuspect(r *reader) health {
 	return unknown
 }
 
-// holdTime is how long an acceptance must last to show that a reader works.
-func (d *decider) holdTime() time.Duration { return min(readertable.HoldTime, d.policy.Bake) }
+// minHealthyTime returns how long an acceptance must last to show that a reader works.
+func (d *decider) minHealthyTime() time.Duration { return min(readertable.HoldTime, d.policy.Bake) }

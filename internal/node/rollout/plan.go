@@ -4,47 +4,48 @@ import "github.com/conclave-dev/conclave/pkg/config"
 
 // plan returns the channel's next record, or nil to keep it.
 //
-// It first updates who gets which release. That happens in every decision, also during a
-// halt. Then the first of these that applies is the move:
+// It first updates which readers get which release. That happens in every decision, also during a halt. Then it
+// takes the first of these actions that applies:
 //
-//  1. Complete a revert, if nobody works on the stable release.
+//  1. Complete a revert, if no reader works on the stable release.
 //  2. During a halt: withdraw, wait or continue.
-//  3. On a fault: withdraw or halt.
-//  4. Wait for the approval, and until the leader knows all readers and documents.
+//  3. After a failure that the policy doesn't tolerate: withdraw or halt.
+//  4. Wait for the approval, and until the leader knows all readers and their groups.
 //  5. Go on with the steps.
 func (d *decider) plan() *config.Channel {
 	if d.progress.Accepted == 0 || d.rollout.Step == 0 {
-		d.timers.checksSince = d.now // A check has nothing to judge yet.
+		d.timers.checksSince = d.now // The checks have no reader to evaluate yet, so their timeout doesn't run.
 	}
-	d.updateDocuments()
+	d.updateGroups()
 	if d.can.recordAttempt {
 		d.updateAttempt()
 	}
 	if d.can.rescue {
 		d.planRescues()
 	}
-	if d.can.spare {
-		d.spareReaders()
+	if d.can.pinToStable {
+		d.pinFailedReaders()
 	}
 
-	obstacle := d.obstacle()
-	if d.isRevert() && obstacle == "" && d.stableIsBroken() {
+	blockedReason := d.blockedReason()
+	if d.isRevert() && blockedReason == "" && d.stableIsBroken() {
 		return Complete(d.channel, "it has the values of the previous release, and no reader works on the stable one")
 	}
 	if d.fleet.Halted != "" {
 		return d.planHalted()
 	}
-	if f := d.findFault(); f != nil {
+	// Look for failures before waiting: a rejection counts even while a new leader's table is incomplete.
+	if f := d.findStopReason(); f != nil {
 		return d.stop(f)
 	}
-	if obstacle != "" {
-		return d.wait(obstacle)
+	if blockedReason != "" {
+		return d.wait(blockedReason)
 	}
 	return d.planStep()
 }
 
-// obstacle returns what every advance must wait for, or "".
-func (d *decider) obstacle() string {
+// blockedReason describes the condition that keeps the rollout from advancing at all, or returns "".
+func (d *decider) blockedReason() string {
 	switch {
 	case d.channel.AwaitsApproval():
 		return "approval"
@@ -56,14 +57,14 @@ func (d *decider) obstacle() string {
 	return ""
 }
 
-// planStep moves a rollout that nothing stops:
+// planStep advances a rollout that is neither stopped nor blocked:
 //
 //  1. Complete a rollout that needs no step, or begin the first.
 //  2. Skip to the last step, if no reader can take the earlier ones any more.
-//  3. Replace the triers that are gone, and name those that are missing.
+//  3. Replace the canaries that are gone, and pick the missing canaries.
 //  4. Wait for the bake, and then begin the next step or complete the rollout.
 func (d *decider) planStep() *config.Channel {
-	if d.nobodyHasReplicas() {
+	if d.allScaledToZero() {
 		return Complete(d.channel, "untried: no workload that it changes has replicas")
 	}
 	if d.changesOnlyDeletedExports() {
@@ -75,30 +76,31 @@ func (d *decider) planStep() *config.Channel {
 	if d.skipsToLastStep() {
 		return d.beginLastStep()
 	}
-	changed := d.updateTriers()
+	changed := d.updateCanaries()
 	if !changed {
 		return d.planBake()
 	}
-	d.again = reportLag
-	if f := d.findFault(); f != nil { // A trier's exit may have been one too many.
+	d.nextDecisionIn = fastDecideInterval
+	if f := d.findStopReason(); f != nil { // A canary's exit may have exceeded maxExits.
 		return d.stop(f)
 	}
 	return d.wait("another reader to try the candidate")
 }
 
-// wait ends a decision that doesn't advance. what continues the words "waiting for".
-func (d *decider) wait(what string) *config.Channel {
-	d.progress.Waiting = what
+// wait ends a decision that doesn't advance the rollout. The status shows "waiting for " and waitingFor.
+func (d *decider) wait(waitingFor string) *config.Channel {
+	d.progress.Waiting = waitingFor
 	return d.finishRecord()
 }
 
-// finishRecord ends a decision after which the rollout still runs. It returns the next
-// record, or nil if that equals the last.
+// finishRecord ends a decision after which the rollout still runs. It returns the next record, or nil if the
+// record is unchanged.
 func (d *decider) finishRecord() *config.Channel {
-	d.saveDocuments()
-	d.timers.documents = nil
-	if !d.can.tryEachDocument {
-		d.timers.documents = d.fleet.Documents
+	d.saveGroups()
+	d.timers.groups = nil
+	if !d.can.tryEachGroup {
+		// This feature level can't store the reader groups, so keep them in the leader's memory.
+		d.timers.groups = d.fleet.Documents
 		d.fleet.Documents = nil
 	}
 	last := d.in.Channel

@@ -9,7 +9,7 @@ import (
 const (
 	// MaxNamedReaders limits Progress.Readers.
 	MaxNamedReaders = 100
-	// maxNamesBytes limits the names of the documents in a note.
+	// maxNamesBytes limits the list of reader groups in a note.
 	maxNamesBytes = 160
 )
 
@@ -27,24 +27,24 @@ type Progress struct {
 	BakeLeftMillis int64 `json:"bakeLeftMillis"`
 	// Readers names up to MaxNamedReaders readers that have accepted the candidate, or their pods.
 	Readers []string `json:"readers"`
-	// Notes say what limits the evidence.
+	// Notes lists caveats, such as tolerated failures and untested reader groups.
 	Notes []string `json:"notes,omitempty"`
 }
 
-// checkToPass begins Progress.Waiting for a wait that only a check can end.
-// client.RolloutProgress.AwaitsCheck knows such a wait by its first word.
+// checkToPass returns the start of Progress.Waiting for a wait that only a check can end.
+// client.RolloutProgress.AwaitsCheck recognizes such a wait by its first word.
 func checkToPass(check string) string { return "check " + check + " to pass" }
 
-// describeProgress returns all but Waiting and BakeLeftMillis, which the plan sets.
+// describeProgress returns the rollout's progress without Waiting and BakeLeftMillis, which the plan sets.
 func (d *decider) describeProgress() Progress {
-	p := Progress{Failed: d.failures(), Rescued: d.all.rescued, Readers: []string{}, Notes: d.reservations()}
+	p := Progress{Failed: d.failures(), Rescued: d.all.rescued, Readers: []string{}, Notes: d.caveats()}
 	lastStep := inLastStep(d.channel)
 	for i := range d.readers {
 		r := &d.readers[i]
 		switch {
 		case r.acceptsCandidate():
 			p.Accepted++
-		case r.isPending(), r.standing == suspect:
+		case r.isPending(), r.class == suspect:
 			p.Pending++
 		}
 		namesPods := r.hasCandidate && r.isExport() && r.row.Pods != ""
@@ -58,14 +58,15 @@ func (d *decider) describeProgress() Progress {
 			p.addReader(r.name())
 		}
 	}
-	higherLevelWouldHelp := len(d.documents) > 1 || d.all.failing > 0
-	if !d.can.tryEachDocument && higherLevelWouldHelp {
+	higherLevelWouldHelp := len(d.groups) > 1 || d.all.failing > 0
+	if !d.can.tryEachGroup && higherLevelWouldHelp {
 		p.Notes = append(p.Notes, "feature level 6 would try each document first, and rescue readers that fail on the stable release")
 	}
 	return p
 }
 
-// addReader keeps the first names in alphabetical order, so that a check follows the same readers.
+// addReader adds a name to Readers. It keeps the alphabetically first MaxNamedReaders names, so that a check
+// queries the same readers each time.
 func (p *Progress) addReader(name string) {
 	full := len(p.Readers) == MaxNamedReaders
 	if full && name > p.Readers[MaxNamedReaders-1] {
@@ -81,23 +82,23 @@ func (p *Progress) addReader(name string) {
 	p.Readers = slices.Insert(p.Readers, at, name)
 }
 
-// reservations returns what limits the evidence for the candidate.
-func (d *decider) reservations() (notes []string) {
-	if d.all.blamed > 0 {
+// caveats returns a note for each gap in the testing of the candidate.
+func (d *decider) caveats() (notes []string) {
+	if d.all.regressed > 0 {
 		notes = append(notes, fmt.Sprintf("the policy tolerated the failure of %d of %d readers, such as %s",
-			d.all.blamed, d.rollout.Expected, d.all.blamedExample.name()))
+			d.all.regressed, d.rollout.Expected, d.all.regressedExample.name()))
 	}
-	if names := d.documentNames(func(doc *document) bool { return doc.phase(everyDocument) == scaledToZero }); names != "" {
+	if names := d.groupNames(func(group *readerGroup) bool { return group.phase(everyGroup) == scaledToZero }); names != "" {
 		notes = append(notes, "untried for lack of replicas: "+names)
 	}
-	if names := d.documentNames(func(doc *document) bool { return doc.Dropped && doc.isDeleted() }); names != "" {
+	if names := d.groupNames(func(group *readerGroup) bool { return group.Dropped && group.isDeleted() }); names != "" {
 		notes = append(notes, "dropped with its deleted export: "+names)
 	}
-	if names := d.documentNames(func(doc *document) bool { return doc.Dropped && !doc.isDeleted() }); names != "" {
+	if names := d.groupNames(func(group *readerGroup) bool { return group.Dropped && !group.isDeleted() }); names != "" {
 		notes = append(notes, fmt.Sprintf("dropped after %v without a working reader: %s", dropAfter, names))
 	}
-	if d.pooledRequests > 0 && !d.in.Comparing {
-		notes = append(notes, fmt.Sprintf("%d documents beyond the %d most common were not tried first", d.pooledRequests, MaxCompared))
+	if d.overflowRequests > 0 && !d.in.Comparing {
+		notes = append(notes, fmt.Sprintf("%d documents beyond the %d most common were not tried first", d.overflowRequests, MaxCompared))
 	}
 	if e := d.all.evidence(); e.baked && !e.verified && len(d.policy.Checks) == 0 {
 		notes = append(notes, "no reader could tell whether its program read the change (--on-change nothing)")
@@ -105,19 +106,19 @@ func (d *decider) reservations() (notes []string) {
 	return notes
 }
 
-// documentNames lists the documents for which a condition holds.
-func (d *decider) documentNames(holds func(*document) bool) string {
+// groupNames returns the names of the matching reader groups, joined by commas and truncated.
+func (d *decider) groupNames(matches func(*readerGroup) bool) string {
 	var names []string
-	for _, doc := range d.documents {
-		if holds(doc) {
-			names = append(names, doc.Name)
+	for _, group := range d.groups {
+		if matches(group) {
+			names = append(names, group.Name)
 		}
 	}
-	return clip(strings.Join(names, ", "), maxNamesBytes)
+	return truncate(strings.Join(names, ", "), maxNamesBytes)
 }
 
-// clip shortens a text to a number of bytes.
-func clip(text string, limit int) string {
+// truncate shortens text to at most limit bytes, and marks the cut with "...".
+func truncate(text string, limit int) string {
 	if len(text) <= limit {
 		return text
 	}

@@ -10,13 +10,13 @@ import (
 const (
 	// earlyExit is how soon after its acceptance a program's exit still counts as caused by the candidate.
 	earlyExit = 10 * time.Second
-	// drainTime is how long a reader must keep saying that it leaves to show that it drains.
+	// drainTime is how long a reader must keep reporting Leaving to count as draining, not restarting.
 	drainTime = 5 * time.Second
 	// scaleUpLag is how long after a rollout's start an export may not yet have seen a scale-up from the same commit.
 	scaleUpLag = 5 * time.Second
 )
 
-// health is how a reader does on one release.
+// health says whether a reader works on one release.
 type health = readertable.Health
 
 const (
@@ -25,7 +25,7 @@ const (
 	fails   = readertable.Fails
 )
 
-// presence says whether a reader is there.
+// presence says whether a reader still reports and, if not, whether it may return.
 type presence uint8
 
 const (
@@ -35,7 +35,7 @@ const (
 	backingOff
 	// vanished readers are silent, and no longer expected back.
 	vanished
-	// departed readers have said that they leave.
+	// departed readers have reported that they are shutting down.
 	departed
 )
 
@@ -45,7 +45,7 @@ type failure uint8
 const (
 	// noFailure means that the reader hasn't failed, or that its failure is outdated.
 	noFailure failure = iota
-	// rejected means that the reader said so.
+	// rejected means that the reader reported a rejection.
 	rejected
 	// restarted means that it died with the candidate and came back, or returned too often.
 	restarted
@@ -58,33 +58,34 @@ const (
 // reader is a row of the table whose document the candidate changes. A program with two
 // requests is two readers, with one name and hash.
 type reader struct {
-	row      *readertable.Row
-	document *document
-	// hash stands for selectedAs in the record.
+	row   *readertable.Row
+	group *readerGroup
+	// hash is the hash of selectionName. It identifies the reader in the channel's record.
 	hash uint64
-	// seen is the time of its last report.
-	seen time.Duration
+	// lastSeen is the time of its last report.
+	lastSeen time.Duration
 
-	// selected is set if the record gives it the candidate.
+	// selected is set if the record now gives the reader the candidate.
 	selected bool
-	// hasCandidate is set if its member had chosen the candidate at its last report.
+	// hasCandidate is set if the serving member had chosen the candidate at the reader's last report.
 	hasCandidate bool
 	presence     presence
 	failure      failure
 	// stable and candidate are its health on each release.
 	stable, candidate health
-	// baseline is the health on the stable release that the judge compares with. It differs
-	// from stable only after a failure on the candidate; see decider.baselineOf.
-	baseline health
+	// referenceHealth is the health on the stable release that determines the class. It differs from stable only
+	// after a failure on the candidate; see decider.referenceHealthOf.
+	referenceHealth health
 
-	// standing is the judge's result.
-	standing standing
+	// class is set by decider.classify.
+	class readerClass
 }
 
 func (r *reader) name() string { return r.row.Name }
 
-// selectedAs is the name by which the record selects the reader. The exports of a group share one.
-func (r *reader) selectedAs() string { return cmp.Or(r.row.Group, r.row.Name) }
+// selectionName returns the name by which the record selects the reader. Exports that share a workload share
+// this name, so that they get the same release.
+func (r *reader) selectionName() string { return cmp.Or(r.row.Group, r.row.Name) }
 
 func (r *reader) reports() bool { return r.presence == reporting }
 
@@ -92,34 +93,39 @@ func (r *reader) failed() bool { return r.failure != noFailure }
 
 func (r *reader) isExport() bool { return r.row.History.Kind == readertable.Export }
 
-// sendsFacts is false for scripts, and for agents of 0.3.0.
+// sendsFacts reports whether the reader sends the header Conclave-Reader-Facts. Scripts and agents of 0.3.0
+// don't.
 func (r *reader) sendsFacts() bool { return r.row.History.Kind != readertable.NoFacts }
 
-// allowsTrial is false for an export whose workloads can't run a trial pod. It gets the
-// candidate only in the last step.
+// allowsTrial reports whether the reader can try the candidate before the last step. It is false for an export
+// that has left, or whose workloads can't run a trial (canary) pod.
 func (r *reader) allowsTrial() bool {
 	exportHasLeft := r.isExport() && r.presence == departed
 	return !r.row.History.NoTrial && !exportHasLeft
 }
 
 // hasNoReplicas reports whether the reader is an export whose workloads are scaled to zero.
-func (r *reader) hasNoReplicas() bool { return r.row.History.NoReplicas && r.standing == left }
+func (r *reader) hasNoReplicas() bool { return r.row.History.NoReplicas && r.class == left }
 
-// staysWithoutReplicas reports whether an export has said so recently, and after the change.
-// An earlier report would let a workload that scales up with the change get the candidate untried.
+// staysWithoutReplicas reports whether an export has reported zero replicas recently, and at least scaleUpLag
+// after the rollout began. Trusting an earlier report would give an untested candidate to a workload that the
+// same commit scales up.
 func (d *decider) staysWithoutReplicas(r *reader) bool {
-	return r.hasNoReplicas() && !d.isSilent(r) && r.seen >= d.timers.rolloutSince+scaleUpLag
+	return r.hasNoReplicas() && !d.isSilent(r) && r.lastSeen >= d.timers.rolloutSince+scaleUpLag
 }
 
-// update says whether the reader is an export whose workloads have the candidate.
-func (r *reader) update() readertable.Update {
+// workloadUpdate returns whether an export has given the candidate to its workloads. It is NoUpdate for other
+// readers.
+func (r *reader) workloadUpdate() readertable.Update {
 	if !r.hasCandidate || r.presence == departed {
 		return readertable.NoUpdate
 	}
 	return r.row.History.Update
 }
 
-// owesVerdict reports whether the rollout must not go on if the reader vanishes.
+// owesVerdict reports whether the rollout must wait for the reader even if its row disappears, as in an
+// election. That applies to exports, and to readers of the candidate that don't fail on the stable release,
+// until they leave.
 func (r *reader) owesVerdict() bool {
 	if r.presence == departed || r.stable == fails && !r.isExport() {
 		return false
@@ -130,8 +136,8 @@ func (r *reader) owesVerdict() bool {
 // verifies reports whether the reader's acceptance means that its program read the document.
 func (r *reader) verifies() bool { return !r.row.History.Unverified }
 
-// waitsForRoom reports whether the reader is an export whose trial pod can't run.
-func (r *reader) waitsForRoom() bool { return r.row.History.Waits == readertable.WaitRoom }
+// waitsForCapacity reports whether the reader is an export whose trial pod can't run.
+func (r *reader) waitsForCapacity() bool { return r.row.History.Waits == readertable.WaitRoom }
 
 // explainsDelay reports whether the reader says why it is still applying.
 func (r *reader) explainsDelay() bool { return r.row.History.Waits != readertable.NoWait }
@@ -171,12 +177,12 @@ func (r *reader) exitedEarly() bool {
 	return r.stable == works && h.Since-h.AcceptedAt < earlyExit
 }
 
-// mayHaveEndedOnCandidate reports whether the candidate may be why a reader has left.
+// mayHaveEndedOnCandidate reports whether the candidate may have caused the reader to leave.
 func (r *reader) mayHaveEndedOnCandidate() bool {
 	if r.exitedEarly() {
 		return true
 	}
-	// A reader without facts says no more than that it leaves, whatever the cause.
+	// A reader without the facts header can't say why it leaves, so any departure with the candidate counts.
 	return !r.sendsFacts() && r.hasCandidate && r.stable != fails
 }
 
@@ -185,7 +191,7 @@ func (r *reader) mayHaveEndedOnCandidate() bool {
 func (d *decider) mayReturn(r *reader) bool {
 	h := &r.row.History
 	leftAt := h.Since
-	drains := r.seen-leftAt >= drainTime
+	drains := r.lastSeen-leftAt >= drainTime
 	return r.hasCandidate && !h.Exited && !drains && d.now-leftAt <= d.policy.Silence
 }
 
@@ -193,7 +199,7 @@ func (d *decider) mayReturn(r *reader) bool {
 func (d *decider) failedAt(r *reader) time.Duration {
 	switch r.failure {
 	case fellSilent:
-		return r.seen + d.policy.Silence
+		return r.lastSeen + d.policy.Silence
 	case timedOut:
 		return r.row.History.Since + d.policy.Timeout
 	default:

@@ -17,10 +17,9 @@ func GeneratedName(channel string, revision uint64) string {
 	return channel + "-r" + strconv.FormatUint(revision, 10)
 }
 
-// Surplus returns the generated releases that must go before c generates another. In a full
-// namespace, those include the releases of the other channels under the prefix within. It
-// spares every release that one of the namespace's channels serves or can return to.
-// limit is the number of releases that the namespace holds.
+// Surplus returns the generated releases to delete before c generates another. If the namespace has reached
+// limit, its maximum number of releases, that includes releases of other channels under the prefix within.
+// Surplus never returns a release that a channel serves or can return to.
 func Surplus(c *config.Channel, within string, releases []*config.Release, channels []*config.Channel, limit int) (surplus []*config.Release) {
 	kept := min(KeptReleases, limit/max(1, len(channels)))
 	full := len(releases) >= limit
@@ -36,7 +35,9 @@ func Surplus(c *config.Channel, within string, releases []*config.Release, chann
 			total++ // It is about to generate one.
 		}
 		excess := max(0, total-kept)
-		if kept == KeptReleases && !full { // Otherwise newer releases go in place of those that must stay.
+		// With enough space, only the oldest releases are eligible. Otherwise, a newer release is deleted
+		// instead of an old release that is still in use.
+		if kept == KeptReleases && !full {
 			generated = generated[:excess]
 		}
 		unused := slices.DeleteFunc(generated, func(r *config.Release) bool {

@@ -7,93 +7,100 @@ import (
 	"github.com/conclave-dev/conclave/internal/node/rollout/readertable"
 )
 
-// A reader that fails on the stable release may need the candidate. The leader names one such
-// reader of each document: its rescue reader, which the record calls Rescuer. Once that works
-// on the candidate, the document is Rescued, and all its failing readers get the candidate.
+// A rescue gives the candidate early to readers that fail on the stable release, such as a new image that needs
+// a new key. The leader picks one failing reader of each reader group: the rescue reader
+// (RolloutDocument.Rescuer). Once the candidate has fixed a reader, the group is Rescued, and all its failing
+// readers get the candidate.
 
-// retryTime is how long a reader that fails on both releases stays with one of them.
-const retryTime = 2 * time.Minute
+// alternateAfter is how long a reader that fails on both releases stays with one of them.
+const alternateAfter = 2 * time.Minute
 
-// planRescues updates the rescue of each document that has or needs one.
+// planRescues updates the rescue of each group that has or needs one.
 func (d *decider) planRescues() {
-	for _, doc := range d.documents {
-		if doc.failing == 0 && doc.Rescuer == 0 {
+	for _, group := range d.groups {
+		if group.failing == 0 && group.Rescuer == 0 {
 			continue
 		}
-		doc.Rescued = d.candidateCures(doc)
-		next := d.nextRescueReader(doc)
-		if next != 0 && next != doc.Rescuer {
-			d.timers.rescueSince = d.timers.rescueSince.with(doc.ID, d.now)
+		group.Rescued = d.candidateFixesGroup(group)
+		next := d.nextRescueReader(group)
+		if next != 0 && next != group.Rescuer {
+			d.timers.rescueSince = d.timers.rescueSince.with(group.ID, d.now)
 		}
-		doc.Rescuer = next
+		group.Rescuer = next
 	}
 }
 
-// candidateCures reports whether all of a document's failing readers should get the candidate.
-func (d *decider) candidateCures(doc *document) bool {
-	if doc.failBoth > 0 && doc.rescued == 0 {
+// candidateFixesGroup reports whether all of a group's failing readers should get the candidate. That begins
+// when one of them has worked on it for readertable.MinHealthyTime. It ends if some fail on it, and none works.
+func (d *decider) candidateFixesGroup(group *readerGroup) bool {
+	if group.failBoth > 0 && group.rescued == 0 {
 		return false
 	}
-	return doc.Rescued || d.anyReader(func(r *reader) bool {
-		return r.document == doc && r.standing == rescued && d.now-r.acceptedAt() >= readertable.HoldTime
+	return group.Rescued || d.anyReader(func(r *reader) bool {
+		return r.group == group && r.class == rescued && d.now-r.acceptedAt() >= readertable.HoldTime
 	})
 }
 
-// nextRescueReader returns the hash of a document's rescue reader, or 0 if it needs none.
-func (d *decider) nextRescueReader(doc *document) uint64 {
-	current := d.rescueReaderOf(doc)
-	best := d.bestReader(func(r *reader) bool { return r.document == doc && r.isFailing() }, compareForRescue)
-	tableIsNew := d.now-d.clock(d.in.Readers.Since) < readertable.MaxBackOff
+// nextRescueReader returns the hash of a group's rescue reader, or 0 if the group needs none.
+func (d *decider) nextRescueReader(group *readerGroup) uint64 {
+	current := d.rescueReaderOf(group)
+	best := d.bestReader(func(r *reader) bool { return r.group == group && r.isFailing() }, compareForRescue)
+	tableIsNew := d.now-d.tableTime(d.in.Readers.Since) < readertable.MaxBackOff
 	switch {
 	case best == nil && current == nil && tableIsNew:
-		return doc.Rescuer // It may be in a back-off, so that a new leader hasn't heard from it.
+		return group.Rescuer // The reader may be in a crash back-off, so that a new leader hasn't heard from it.
 	case best == nil:
 		return 0
-	case current != nil && d.keepsRescue(current, best):
-		return doc.Rescuer
+	case current != nil && d.keepsRescueReader(current, best):
+		return group.Rescuer
 	}
 	return best.hash
 }
 
-// rescueReaderOf returns the reader that a document's entry names, or nil. Of several
-// readers with that name, it is the one that reported last.
-func (d *decider) rescueReaderOf(doc *document) (found *reader) {
+// rescueReaderOf returns a group's current rescue reader, or nil. If several readers have that name, it returns
+// the last to report.
+func (d *decider) rescueReaderOf(group *readerGroup) (found *reader) {
 	for i := range d.readers {
-		if r := &d.readers[i]; r.document == doc && r.hash == doc.Rescuer {
+		if r := &d.readers[i]; r.group == group && r.hash == group.Rescuer {
 			found = r
 		}
 	}
 	return found
 }
 
-// keepsRescue reports whether the current rescue reader stays, or gives way to the best failing reader.
-func (d *decider) keepsRescue(current, best *reader) bool {
+// keepsRescueReader reports whether current stays the rescue reader. Otherwise best, the first choice among the
+// failing readers, replaces it.
+func (d *decider) keepsRescueReader(current, best *reader) bool {
 	switch {
 	case !current.isFailing():
 		return false
-	case current.standing != excused && current.hasCandidate:
+	case current.class != failedOnBoth && current.hasCandidate:
 		return true
-	case current.standing != excused:
-		// It hasn't fetched the candidate. An agent that starts now waits to be named, but one of 0.3.0 doesn't.
+	case current.class != failedOnBoth:
+		// current hasn't fetched the candidate, and may be in a crash back-off. Switch if best can try it
+		// sooner: an agent that starts now waits briefly to be picked. An agent of 0.3.0, which sends no facts,
+		// doesn't wait.
 		return !best.sendsFacts() && !best.hasCandidate
-	case best.standing == excused:
-		return true // All have failed on the candidate.
-	case best.standing == rescued:
+	case best.class == failedOnBoth:
+		return true // All failing readers have failed on the candidate too.
+	case best.class == rescued:
 		return false
 	case current.failure == fellSilent:
 		return false // It may have been deleted, which says nothing about the candidate.
 	}
-	return d.now-d.timers.rescueSince[current.document.ID] < retryTime
+	// current has failed on the candidate too. Another reader gets to try after alternateAfter.
+	return d.now-d.timers.rescueSince[current.group.ID] < alternateAfter
 }
 
-// compareForRescue orders failing readers by how soon they can show that the candidate cures them.
+// compareForRescue orders failing readers by how soon they can show that the candidate fixes them. The better
+// reader is the greater.
 func compareForRescue(a, b *reader) int {
-	hasChance := func(r *reader) bool { return r.standing != excused }
+	hasChance := func(r *reader) bool { return r.class != failedOnBoth }
 	isTrying := func(r *reader) bool { return hasChance(r) && r.hasCandidate }
 	return cmp.Or(
-		prefer(a.standing == rescued, b.standing == rescued),
+		prefer(a.class == rescued, b.class == rescued),
 		prefer(isTrying(a), isTrying(b)),
 		prefer(hasChance(a), hasChance(b)),
-		cmp.Compare(a.seen, b.seen),
+		cmp.Compare(a.lastSeen, b.lastSeen),
 	)
 }

@@ -7,18 +7,18 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
-// A retry is an ordinary rollout of a withdrawn release. The ConfigChannel decides when to start
-// one. The leader tries the document that failed first, and never goes on without it.
+// A retry is an ordinary rollout of a withdrawn release. The ConfigChannel controller decides when to start one.
+// The leader begins with the reader group that failed, and never completes the retry without that group.
 
-// withdrawalShown is for how long a withdrawal raises its alert.
-const withdrawalShown = 15 * time.Minute
+// withdrawalAlertTime is how long the alert fires after a withdrawal.
+const withdrawalAlertTime = 15 * time.Minute
 
 // AllowsRetry reports whether the last rollout was withdrawn, and may be tried again.
 func AllowsRetry(c *config.Channel) bool {
 	return c.Rollout.State == config.RolloutWithdrawn && c.Attempt.Cause.AllowsRetry()
 }
 
-// Retry starts the withdrawn release again. A guarded channel needs a new approval.
+// Retry starts the withdrawn release again. A channel with approvers needs a new approval.
 func Retry(c *config.Channel, kind config.RetryKind) (*config.Channel, error) {
 	if !AllowsRetry(c) {
 		return nil, fmt.Errorf("%w: a retry needs a release that a reader or check withdrew at feature level %d; use the action start", ErrState, config.RetryLevel)
@@ -40,10 +40,10 @@ func EndRetries(c *config.Channel) *config.Channel {
 	return &next
 }
 
-// RecentlyWithdrawn reports whether a channel's alert should fire. It goes on during a retry
-// until a reader accepts, so that it doesn't flap.
+// RecentlyWithdrawn reports whether a channel's withdrawal alert should fire. To avoid flapping, the alert keeps
+// firing during a recent retry until a reader accepts the candidate.
 func RecentlyWithdrawn(c *config.Channel, now time.Time) bool {
-	isRecent := func(millis uint64) bool { return now.Sub(time.UnixMilli(int64(millis))) < withdrawalShown }
+	isRecent := func(millis uint64) bool { return now.Sub(time.UnixMilli(int64(millis))) < withdrawalAlertTime }
 	if c.Rollout.State == config.RolloutRunning {
 		return c.Attempt.Retry != "" && !c.Attempt.Accepted && isRecent(c.Rollout.StartMillis)
 	}
@@ -52,14 +52,16 @@ func RecentlyWithdrawn(c *config.Channel, now time.Time) bool {
 
 func (d *decider) isRetry() bool { return d.attempt.Retry != "" }
 
-// enterFailedDocument makes a retry wait for the document that failed, even if its readers are gone.
-func (d *decider) enterFailedDocument() {
+// addFailedGroup adds the reader group that failed to a retry that has no groups yet. The retry then waits for
+// that group, even if its readers are gone.
+func (d *decider) addFailedGroup() {
 	failed := &d.attempt.Failed
-	hasOwnEntry := failed.ID > otherDocuments
-	if !hasOwnEntry || len(d.documents) > 0 || d.channel.AwaitsApproval() {
+	hasOwnEntry := failed.ID > overflowGroupID
+	if !hasOwnEntry || len(d.groups) > 0 || d.channel.AwaitsApproval() {
 		return
 	}
-	doc := d.addDocument(failed.ID, failed.Name)
-	doc.Ended = true
-	doc.recorded = true
+	group := d.addGroup(failed.ID, failed.Name)
+	// Ended keeps the group from being dropped, and recorded keeps it from being removed as unused.
+	group.Ended = true
+	group.recorded = true
 }

@@ -11,14 +11,14 @@ import (
 func TestRulesOfExports(t *testing.T) { checkRules(t, exportRules) }
 
 var exportRules = []rule{
-	{"every export gets the candidate for its trial in the second half of step 1", func(s *scene) {
+	{"every export gets the candidate for its trial in the second half of step 1", func(s *scenario) {
 		s.add("web", 2)
 		s.addExport("shop")
-		s.untilEachDocument()
-		s.expectHolders("web-0 shop-0")
+		s.untilSecondHalf()
+		s.expectCandidateReaders("web-0 shop-0")
 		s.finish()
 	}, everyStepPassed},
-	{"the last bake begins when the update has replaced the trial", func(s *scene) {
+	{"the last bake begins when the update has replaced the trial", func(s *scenario) {
 		export := s.addExport("shop")
 		export.facts.Trial = true
 		s.untilBake(1)
@@ -34,44 +34,44 @@ var exportRules = []rule{
 		s.expect("step 2: the bake to end")
 		s.tick()
 	}, everyStepPassed},
-	{"checks get the names of an export's pods", func(s *scene) {
+	{"checks get the names of an export's pods", func(s *scenario) {
 		s.addExport("shop").facts.Pods = "shop-trial-b,shop-trial-a"
 		s.untilBake(1)
 		s.equal("the names", s.progress.Readers, "[shop-trial-a shop-trial-b]")
 	}, "step 1: the bake to end"},
-	{"the tolerance never excuses an export's rejection", func(s *scene) {
+	{"the tolerance never excuses an export's rejection", func(s *scenario) {
 		s.steps(100)
 		s.add("web", 100)
 		onCandidate(rejects, s.addExport("web"))
 		s.finish()
 	}, "withdrawn: reader web-100 rejected the candidate (check)"},
-	{"the tolerance never lets the bake start without an export", func(s *scene) {
+	{"the tolerance never lets the bake start without an export", func(s *scenario) {
 		s.steps(100)
 		s.add("web", 100)
 		onCandidate(hangs, s.addExport("web"))
 		s.untilStep(1)
 		s.run(2 * bake)
 	}, "step 1: web-100 to accept the candidate"},
-	{"a trial without room never times out", func(s *scene) {
+	{"a trial without room never times out", func(s *scenario) {
 		export := s.addExport("shop")
 		export.facts.Waiting = "room"
 		onCandidate(hangs, export)
 		s.finish()
 	}, "step 1: shop-0 to get a pod that can try the candidate"},
-	{"an export without a trial gets the candidate only in the last step", func(s *scene) {
+	{"an export without a trial gets the candidate only in the last step", func(s *scenario) {
 		s.addExport("shop").facts.NoTrial = true
 		s.add("web", 2)
 		s.untilStep(2)
 		s.expectReached("web-0")
-		s.expectHolders("shop-0 web-0 web-1")
+		s.expectCandidateReaders("shop-0 web-0 web-1")
 		s.finish()
 	}, everyStepPassed},
-	{"if no reader allows a trial, the rollout begins with the last step", func(s *scene) {
+	{"if no reader allows a trial, the rollout begins with the last step", func(s *scenario) {
 		s.steps(config.StepOne, 50, 100)
 		s.addExport("shop").facts.NoTrial = true
 		s.run(refill + time.Second)
 	}, "step 3: the bake to end"},
-	{"if the only other reader leaves, the last step begins after 10 minutes", func(s *scene) {
+	{"if the only other reader leaves, the last step begins after 10 minutes", func(s *scenario) {
 		s.addExport("shop").facts.NoTrial = true
 		agent := s.addOne("shop")
 		s.untilBake(1)
@@ -80,7 +80,7 @@ var exportRules = []rule{
 		s.expect("step 1: a reader that works; if there is none, promote or withdraw the rollout")
 		s.run(time.Minute + time.Second)
 	}, "step 2: the bake to end"},
-	{"so it does if that reader fails on both releases", func(s *scene) {
+	{"so it does if that reader fails on both releases", func(s *scenario) {
 		s.addExport("shop").facts.NoTrial = true
 		onCandidate(rejects, s.addFailing("web", 1)...)
 		s.run(9 * time.Minute)
@@ -88,30 +88,30 @@ var exportRules = []rule{
 		s.untilStep(2)
 		s.finish()
 	}, everyStepPassed + "; dropped after 10m0s without a working reader: web"},
-	{"an export that stops allowing a trial takes the rollout to the last step at once", func(s *scene) {
+	{"an export that stops allowing a trial takes the rollout to the last step at once", func(s *scenario) {
 		s.steps(config.StepOne, 50, 100)
 		export := s.addExport("shop")
 		onCandidate(hangs, export)
 		s.untilStep(1)
 		export.facts.NoTrial = true
 		s.run(3 * time.Second)
-		s.expectHolders("shop-0")
+		s.expectCandidateReaders("shop-0")
 	}, "step 3: shop-0 to accept the candidate"},
-	{"no early step waits for a document whose exports have stopped allowing a trial", func(s *scene) {
+	{"no early step waits for a document whose exports have stopped allowing a trial", func(s *scenario) {
 		s.add("web", 2)
 		first, second := s.addExport("shop"), s.addExport("shop")
-		s.untilEachDocument()
+		s.untilSecondHalf()
 		first.facts.NoTrial, second.facts.NoTrial = true, true
 		s.finish()
 	}, everyStepPassed},
-	{"a paused export gives no verdict, and other readers complete the rollout", func(s *scene) {
+	{"a paused export gives no verdict, and other readers complete the rollout", func(s *scenario) {
 		s.add("web", 2)
 		export := s.addExport("web")
 		s.untilBake(2)
 		s.leave(export)
 		s.finish()
 	}, everyStepPassed},
-	{"an export may leave its document while the leader compares the releases", func(s *scene) {
+	{"an export may leave its document while the leader compares the releases", func(s *scenario) {
 		s.add("web", 1)
 		export := s.addExport("shop")
 		s.tick()
@@ -123,7 +123,7 @@ var exportRules = []rule{
 		s.comparing = false
 		s.finish()
 	}, everyStepPassed},
-	{"no rollout waits for the document that an export has left for another", func(s *scene) {
+	{"no rollout waits for the document that an export has left for another", func(s *scenario) {
 		export := s.addExport("shop")
 		s.tick()
 		s.leave(export)

@@ -16,15 +16,15 @@ func TestRulesOfRestarts(t *testing.T) { checkRules(t, restartRules) }
 
 const awaitsShop = "a reader of shop that works; if it has none any more, promote the rollout"
 
-func (s *scene) startedByOperator() { s.channel.Rollout.Starter = "configchannel:pay/live" }
+func (s *scenario) startedByOperator() { s.channel.Rollout.Starter = "configchannel:pay/live" }
 
-func (s *scene) expectBakeLeft(d time.Duration) {
+func (s *scenario) expectBakeLeft(d time.Duration) {
 	s.t.Helper()
 	s.equal("the rest of the bake", time.Duration(s.progress.BakeLeftMillis)*time.Millisecond, d)
 }
 
 var silenceRules = []rule{
-	{"an export's silence holds the rollout, and the bake starts again", func(s *scene) {
+	{"an export's silence holds the rollout, and the bake starts again", func(s *scenario) {
 		export := s.addExport("shop")
 		s.untilBake(1)
 		export.quiet = true
@@ -32,12 +32,12 @@ var silenceRules = []rule{
 		s.expect("step 1: shop-0 to report again; see whether the operator runs")
 		s.start(export)
 		s.apply(s.decide())
-		s.expectHolders("shop-0")
+		s.expectCandidateReaders("shop-0")
 		s.tick()
 		s.expectBakeLeft(bake - time.Second)
 		s.finish()
 	}, everyStepPassed},
-	{"a slow pass of the operator doesn't restart the bake", func(s *scene) {
+	{"a slow pass of the operator doesn't restart the bake", func(s *scenario) {
 		export := s.addExport("shop")
 		s.untilBake(1)
 		export.quiet = true
@@ -46,7 +46,7 @@ var silenceRules = []rule{
 		s.tick()
 		s.expectBakeLeft(bake - 30*time.Second)
 	}, "step 1: the bake to end"},
-	{"the silence of the operator's check holds the rollout, and the bake starts again", func(s *scene) {
+	{"the silence of the operator's check holds the rollout, and the bake starts again", func(s *scenario) {
 		s.startedByOperator()
 		s.add("web", 2)
 		s.requireCheck(nil)
@@ -57,7 +57,7 @@ var silenceRules = []rule{
 		s.expectBakeLeft(bake - time.Second)
 		s.finish()
 	}, everyStepPassed},
-	{"the operator keeps the deadline of its own check", func(s *scene) {
+	{"the operator keeps the deadline of its own check", func(s *scenario) {
 		s.startedByOperator()
 		s.add("web", 2)
 		s.requireCheck(s.withoutResult)
@@ -66,14 +66,14 @@ var silenceRules = []rule{
 }
 
 var awaitedRules = []rule{
-	{"a silent export still holds the rollout when the table has forgotten it", func(s *scene) {
+	{"a silent export still holds the rollout when the table has forgotten it", func(s *scenario) {
 		s.add("web", 2)
 		export := s.addExport("shop")
 		s.untilStep(2)
 		export.quiet = true
 		s.finish()
 	}, "step 2: " + awaitsShop},
-	{"a new leader never drops a document whose reader died on the candidate", func(s *scene) {
+	{"a new leader never drops a document whose reader died on the candidate", func(s *scenario) {
 		s.add("web", 2)
 		onCandidate(freezes, s.addOne("shop"))
 		s.untilStep(2)
@@ -81,7 +81,7 @@ var awaitedRules = []rule{
 		s.pods[2].quiet = true
 		s.finish()
 	}, "step 2: " + awaitsShop},
-	{"but one whose reader left in good order", func(s *scene) {
+	{"but one whose reader left in good order", func(s *scenario) {
 		s.add("web", 2)
 		shop := s.addOne("shop")
 		s.untilBake(2)
@@ -93,7 +93,7 @@ var awaitedRules = []rule{
 }
 
 var restartRules = []rule{
-	{"a script that dies while it applies the candidate, and returns, counts against it", func(s *scene) {
+	{"a script that dies while it applies the candidate, and returns, counts against it", func(s *scenario) {
 		script := s.addOne("web")
 		script.facts.Kind = ""
 		onCandidate(freezes, script)
@@ -102,7 +102,7 @@ var restartRules = []rule{
 		s.start(script)
 		s.tick()
 	}, "withdrawn: reader web-0 restarted with the candidate"},
-	{"so does a program that a new leader sees only starting", func(s *scene) {
+	{"so does a program that a new leader sees only starting", func(s *scenario) {
 		program := s.addOne("web")
 		program.facts.Kind = "program"
 		s.untilStep(1)
@@ -115,7 +115,7 @@ var restartRules = []rule{
 		s.start(program)
 		s.finish()
 	}, "withdrawn: reader web-0 restarted with the candidate, and works on the stable release"},
-	{"a death on the candidate and one on the stable release are no crash loop there", func(s *scene) {
+	{"a death on the candidate and one on the stable release are no crash loop there", func(s *scenario) {
 		s.add("web", 2)
 		s.untilBake(2)
 		newcomer := s.addOne("web")
@@ -125,14 +125,14 @@ var restartRules = []rule{
 		}
 		s.finish()
 	}, "withdrawn: reader web-2 restarted with the candidate, and works on the stable release"},
-	{"a rescue reader that falls silent gives way at once", func(s *scene) {
+	{"a rescue reader that falls silent gives way at once", func(s *scenario) {
 		pods := s.add("web", 2)
 		onStable(rejects, pods...)
 		onCandidate(freezes, pods[0])
 		s.run(silence + 5*time.Second)
-		s.expectHolders("web-1")
+		s.expectCandidateReaders("web-1")
 	}, "step 1: the bake to end"},
-	{"a liveness loop counts although each back-off outlasts the silence", func(s *scene) {
+	{"a liveness loop counts although each back-off outlasts the silence", func(s *scenario) {
 		pod := s.addOne("web")
 		for range 3 {
 			s.until("the candidate", func() bool { return s.getsCandidate(pod) })

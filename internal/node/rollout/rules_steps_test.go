@@ -15,7 +15,7 @@ import (
 func TestRulesOfTheStart(t *testing.T) { checkRules(t, startRules) }
 
 var startRules = []rule{
-	{"only readers whose documents differ take part", func(s *scene) {
+	{"only readers whose documents differ take part", func(s *scenario) {
 		s.effects["batch"] = rollout.Unchanged
 		onStable(hangs, s.add("batch", 2)...)
 		s.add("web", 2)
@@ -23,12 +23,12 @@ var startRules = []rule{
 		s.equal("the step's readers", s.channel.Rollout.Expected, 2)
 		s.finish()
 	}, everyStepPassed},
-	{"a change to no reader's document needs no step", func(s *scene) {
+	{"a change to no reader's document needs no step", func(s *scenario) {
 		s.effects["web"] = rollout.Unchanged
 		s.add("web", 2)
 		s.run(refill)
 	}, "completed: it changes no reader's document"},
-	{"a candidate that doesn't render is withdrawn before any reader gets it", func(s *scene) {
+	{"a candidate that doesn't render is withdrawn before any reader gets it", func(s *scenario) {
 		s.effects["batch"] = rollout.Broken
 		s.add("web", 2)
 		s.add("batch", 1)
@@ -36,7 +36,7 @@ var startRules = []rule{
 		s.expectReached("nobody")
 	}, "withdrawn: the candidate doesn't render for reader batch-0, or breaks a schema once merged; " +
 		"to see why, run conclave render with --release v2 and that reader's options"},
-	{"nothing begins before the releases are compared", func(s *scene) {
+	{"nothing begins before the releases are compared", func(s *scenario) {
 		s.effects["batch"] = rollout.Uncompared
 		s.comparing = true
 		s.add("web", 2)
@@ -44,7 +44,7 @@ var startRules = []rule{
 		s.run(2 * refill)
 		s.equal("the recorded documents", len(s.channel.Fleet.Documents), 0)
 	}, "step 0: the leader to compare the releases"},
-	{"nothing begins before an approval", func(s *scene) {
+	{"nothing begins before an approval", func(s *scenario) {
 		s.channel.Policy.Approvers = []string{"alice"}
 		s.add("web", 2)
 		s.finish()
@@ -53,21 +53,21 @@ var startRules = []rule{
 		s.channel = rollout.Approve(s.channel, "alice")
 		s.finish()
 	}, everyStepPassed},
-	{"with no reader at all, the rollout waits", func(s *scene) {
+	{"with no reader at all, the rollout waits", func(s *scenario) {
 		s.finish()
 	}, "step 0: a reader that reports"},
-	{"the rollout waits for its only reader if that is silent", func(s *scene) {
+	{"the rollout waits for its only reader if that is silent", func(s *scenario) {
 		onStable(freezes, s.addOne("web"))
 		s.comparing = true
 		s.run(2 * silence)
 		s.comparing = false
 		s.tick()
 	}, "step 0: a silent reader whose document would change"},
-	{"the rollout waits for its only reader if that has left", func(s *scene) {
+	{"the rollout waits for its only reader if that has left", func(s *scenario) {
 		onStable(leaves, s.addOne("web"))
 		s.run(refill)
 	}, "step 0: a reader whose document would change; web-0 has left"},
-	{"a new leader waits 10 minutes for a document that the last one saw", func(s *scene) {
+	{"a new leader waits 10 minutes for a document that the last one saw", func(s *scenario) {
 		s.effects["batch"] = rollout.Unchanged
 		s.add("batch", 1)
 		onStable(freezes, s.addOne("web"))
@@ -82,50 +82,50 @@ var startRules = []rule{
 func TestRulesOfSteps(t *testing.T) { checkRules(t, stepRules) }
 
 var stepRules = []rule{
-	{"step 1 tries one reader, and then one of each other document that has two or more", func(s *scene) {
+	{"step 1 tries one reader, and then one of each other document that has two or more", func(s *scenario) {
 		s.add("web", 3)
 		s.add("api", 2)
 		s.add("cron", 1)
 		s.untilBake(1)
-		s.expectHolders("web-0")
-		s.untilEachDocument()
-		s.expectHolders("web-0 api-0")
+		s.expectCandidateReaders("web-0")
+		s.untilSecondHalf()
+		s.expectCandidateReaders("web-0 api-0")
 		s.run(bake)
 		s.expect("step 1: the bake to end")
 		s.tick()
-		s.expectHolders("web-0 web-1 web-2 api-0 api-1 cron-0")
+		s.expectCandidateReaders("web-0 web-1 web-2 api-0 api-1 cron-0")
 		s.finish()
 	}, everyStepPassed},
-	{"step 1 tries a working reader", func(s *scene) {
+	{"step 1 tries a working reader", func(s *scenario) {
 		onStable(hangs, s.addOne("web"))
 		s.add("web", 2)
 		s.untilBake(1)
-		s.expectHolders("web-1")
+		s.expectCandidateReaders("web-1")
 	}, "step 1: the bake to end"},
-	{"step 1 prefers an agent to an export", func(s *scene) {
+	{"step 1 prefers an agent to an export", func(s *scenario) {
 		s.addExport("shop")
 		s.add("web", 1)
 		s.untilBake(1)
-		s.expectHolders("web-0")
+		s.expectCandidateReaders("web-0")
 	}, "step 1: the bake to end"},
-	{"if 1 is the only step, it tries every document", func(s *scene) {
+	{"if 1 is the only step, it tries every document", func(s *scenario) {
 		s.steps(config.StepOne)
 		s.add("web", 2)
 		s.add("cron", 1)
 		s.finish()
 		s.expectReached("cron-0 web-0")
 	}, everyStepPassed},
-	{"a percentage rounds up, and keeps the readers of earlier steps", func(s *scene) {
+	{"a percentage rounds up, and keeps the readers of earlier steps", func(s *scenario) {
 		s.steps(config.StepOne, 10, 50, 100)
 		s.add("web", 25)
 		for i, want := range []int{1, 3, 13, 25} {
 			s.untilStep(uint64(i + 1))
-			s.equal("the readers with the candidate", len(s.holders()), want)
+			s.equal("the readers with the candidate", len(s.candidateReaders()), want)
 			s.equal("the readers that ever had it", len(s.reached), []int{0, 1, 3, 13}[i])
 		}
 		s.finish()
 	}, everyStepPassed},
-	{"a percentage picks readers by the hash of their names", func(s *scene) {
+	{"a percentage picks readers by the hash of their names", func(s *scenario) {
 		s.steps(50, 100)
 		pods := s.add("web", 10)
 		s.untilBake(1)
@@ -133,9 +133,9 @@ var stepRules = []rule{
 		for _, p := range pods {
 			s.equal(p.name+" has the candidate", s.getsCandidate(p), r.Hash(p.name) < r.Cut)
 		}
-		s.equal("the readers with the candidate", len(s.holders()), 5)
+		s.equal("the readers with the candidate", len(s.candidateReaders()), 5)
 	}, "step 1: the bake to end"},
-	{"after the last bake, the candidate becomes the stable release", func(s *scene) {
+	{"after the last bake, the candidate becomes the stable release", func(s *scenario) {
 		s.add("web", 2)
 		s.untilBake(2)
 		s.run(bake - time.Second)
@@ -143,15 +143,15 @@ var stepRules = []rule{
 		s.tick()
 		s.equal("the stable release after it", s.channel.Stable.Name, "v2")
 	}, everyStepPassed},
-	{"documents beyond the 64 most common aren't tried first", func(s *scene) {
+	{"documents beyond the 64 most common aren't tried first", func(s *scenario) {
 		for i := range 66 {
 			s.add(fmt.Sprintf("app%02d", i), 2)
 		}
-		s.untilEachDocument()
-		s.equal("the readers with the candidate", len(s.holders()), 64)
+		s.untilSecondHalf()
+		s.equal("the readers with the candidate", len(s.candidateReaders()), 64)
 		s.finish()
 	}, everyStepPassed + "; 2 documents beyond the 64 most common were not tried first"},
-	{"below level 6, step 1 tries one reader only, and says so", func(s *scene) {
+	{"below level 6, step 1 tries one reader only, and says so", func(s *scenario) {
 		s.level = config.ChannelLevel
 		s.add("web", 2)
 		s.add("api", 2)
@@ -167,7 +167,7 @@ var stepRules = []rule{
 func TestRulesOfTheBake(t *testing.T) { checkRules(t, bakeRules) }
 
 var bakeRules = []rule{
-	{"a bake starts when the step's readers have accepted", func(s *scene) {
+	{"a bake starts when the step's readers have accepted", func(s *scenario) {
 		s.steps(100)
 		slow := s.add("web", 3)[1:]
 		onCandidate(hangs, slow...)
@@ -179,7 +179,7 @@ var bakeRules = []rule{
 		s.tick()
 		s.equal("the bake left", s.progress.BakeLeftMillis, bake.Milliseconds())
 	}, "step 1: the bake to end"},
-	{"a bake ends with a new report from each reader, for which the leader asks once", func(s *scene) {
+	{"a bake ends with a new report from each reader, for which the leader asks once", func(s *scenario) {
 		s.steps(100)
 		late := s.add("web", 2)[1]
 		s.untilBake(1)
@@ -191,7 +191,7 @@ var bakeRules = []rule{
 		late.quiet = false
 		s.tick()
 	}, everyStepPassed},
-	{"a bake ends with a new pass from each check", func(s *scene) {
+	{"a bake ends with a new pass from each check", func(s *scenario) {
 		s.steps(100)
 		s.requireCheck(s.passing)
 		s.add("web", 2)
@@ -205,7 +205,7 @@ var bakeRules = []rule{
 		s.check = s.passing
 		s.tick()
 	}, everyStepPassed},
-	{"the tolerance doesn't replace the report of a whole document", func(s *scene) {
+	{"the tolerance doesn't replace the report of a whole document", func(s *scenario) {
 		s.steps(100)
 		s.add("web", 100)
 		late := s.addOne("cron")
@@ -214,14 +214,14 @@ var bakeRules = []rule{
 		late.quiet = true
 		s.run(10 * time.Second)
 	}, "step 1: a reader to report after the bake"},
-	{"a reader that joins during the bake doesn't hold it up", func(s *scene) {
+	{"a reader that joins during the bake doesn't hold it up", func(s *scenario) {
 		s.steps(100)
 		s.add("web", 2)
 		s.untilBake(1)
 		onCandidate(hangs, s.addOne("web"))
 		s.run(bake)
 	}, everyStepPassed},
-	{"checks get the first 100 names of the readers that have accepted", func(s *scene) {
+	{"checks get the first 100 names of the readers that have accepted", func(s *scenario) {
 		s.steps(100)
 		var names []string
 		for _, p := range s.add("web", 130) {
@@ -231,78 +231,78 @@ var bakeRules = []rule{
 		s.untilBake(1)
 		s.equal("the names", s.progress.Readers, names[:100])
 	}, "step 1: the bake to end"},
-	{"the result says if no program read the change", func(s *scene) {
+	{"the result says if no program read the change", func(s *scenario) {
 		s.addOne("web").facts.Unverified = true
 		s.finish()
 	}, everyStepPassed + "; no reader could tell whether its program read the change (--on-change nothing)"},
 }
 
-func (s *scene) awaitsCheck() bool {
+func (s *scenario) awaitsCheck() bool {
 	return (&client.RolloutProgress{Waiting: s.progress.Waiting}).AwaitsCheck()
 }
 
 func TestRulesOfLeaving(t *testing.T) { checkRules(t, leavingRules) }
 
 var leavingRules = []rule{
-	{"a reader that leaves is replaced after the silence", func(s *scene) {
+	{"a reader that leaves is replaced after the silence", func(s *scenario) {
 		first := s.add("web", 2)[0]
 		s.untilBake(1)
 		s.leave(first)
 		s.run(silence)
 		s.expect("step 1: a reader that works; if there is none, promote or withdraw the rollout")
-		s.expectHolders("nobody")
+		s.expectCandidateReaders("nobody")
 		s.run(2 * time.Second)
 		s.expect("step 1: another reader to try the candidate")
-		s.expectHolders("web-1")
+		s.expectCandidateReaders("web-1")
 		s.finish()
 	}, everyStepPassed},
-	{"a reader that drains is replaced without that wait", func(s *scene) {
+	{"a reader that drains is replaced without that wait", func(s *scenario) {
 		first := s.add("web", 2)[0]
 		s.untilBake(1)
 		onCandidate(drains, first)
 		onStable(drains, first)
 		s.run(10 * time.Second)
-		s.expectHolders("web-1")
+		s.expectCandidateReaders("web-1")
 	}, "step 1: the bake to end"},
-	{"the reader of a document is replaced too", func(s *scene) {
+	{"the reader of a document is replaced too", func(s *scenario) {
 		s.add("web", 2)
-		trier := s.add("api", 2)[0]
-		s.untilEachDocument()
+		canary := s.add("api", 2)[0]
+		s.untilSecondHalf()
 		s.run(20 * time.Second)
-		s.leave(trier)
+		s.leave(canary)
 		s.run(silence + 3*time.Second)
-		s.expectHolders("web-0 api-1")
+		s.expectCandidateReaders("web-0 api-1")
 	}, "step 1: the bake to end"},
-	{"the step takes no second reader from a document whose own may return", func(s *scene) {
+	{"the step takes no second reader from a document whose own may return", func(s *scenario) {
 		first := s.addOne("web")
 		s.untilBake(1)
-		trier := s.add("api", 2)[0]
-		s.untilEachDocument()
+		canary := s.add("api", 2)[0]
+		s.untilSecondHalf()
 		s.leave(first)
 		s.run(20 * time.Second)
-		s.leave(trier)
+		s.leave(canary)
 		s.run(silence - 5*time.Second)
-		s.expectHolders("nobody")
+		s.expectCandidateReaders("nobody")
 		s.run(10 * time.Second)
-		s.expectHolders("api-1")
+		s.expectCandidateReaders("api-1")
 	}, "step 1: the bake to end"},
-	{"a reader isn't replaced while its step has another", func(s *scene) {
+	{"a reader isn't replaced while its step has another", func(s *scenario) {
 		s.steps(50, 100)
 		pods := s.add("web", 4)
 		s.untilBake(1)
 		s.leave(pods[slices.IndexFunc(pods, s.getsCandidate)])
 		s.run(bake - time.Second)
-		s.equal("the readers with the candidate", len(s.holders()), 1)
+		s.equal("the readers with the candidate", len(s.candidateReaders()), 1)
 		s.finish()
 	}, everyStepPassed},
-	{"a document without a working reader for 10 minutes is dropped", func(s *scene) {
+	{"a document without a working reader for 10 minutes is dropped", func(s *scenario) {
 		s.add("web", 2)
 		onStable(leaves, s.addOne("cron"))
 		s.run(10 * time.Minute)
 		s.expect("step 2: a reader of cron that works; if it has none any more, promote the rollout")
 		s.tick()
 	}, everyStepPassed + "; dropped after 10m0s without a working reader: cron"},
-	{"no document is dropped before another has passed", func(s *scene) {
+	{"no document is dropped before another has passed", func(s *scenario) {
 		web := s.addOne("web")
 		onStable(leaves, s.addOne("cron"))
 		s.untilBake(1)
@@ -310,7 +310,7 @@ var leavingRules = []rule{
 		s.finish()
 		s.equal("the notes", s.progress.Notes, "[]")
 	}, "step 1: a reader that works; if there is none, promote or withdraw the rollout"},
-	{"a dropped document counts again when it has a working reader", func(s *scene) {
+	{"a dropped document counts again when it has a working reader", func(s *scenario) {
 		s.channel.Policy.Bake = 8 * time.Minute
 		s.add("web", 2)
 		onStable(leaves, s.addOne("cron"))
@@ -319,7 +319,7 @@ var leavingRules = []rule{
 		s.addOne("cron")
 		s.finish()
 	}, everyStepPassed},
-	{"a document whose readers ended on the candidate is never dropped", func(s *scene) {
+	{"a document whose readers ended on the candidate is never dropped", func(s *scenario) {
 		s.add("web", 2)
 		onCandidate(exits, s.addOne("cron"))
 		s.finish()
@@ -329,17 +329,17 @@ var leavingRules = []rule{
 func TestRulesOfElections(t *testing.T) { checkRules(t, electionRules) }
 
 var electionRules = []rule{
-	{"under a new leader, the step stays, and its bake restarts", func(s *scene) {
+	{"under a new leader, the step stays, and its bake restarts", func(s *scenario) {
 		s.add("web", 2)
 		s.untilBake(1)
 		s.run(bake - 5*time.Second)
 		s.elect()
 		s.run(refill - time.Second)
 		s.expect("step 1: the leader to hear from every reader")
-		s.expectHolders("web-0")
+		s.expectCandidateReaders("web-0")
 		s.run(10 * time.Second)
 	}, "step 1: the bake to end"},
-	{"a rejection withdraws before the new leader has heard from everybody", func(s *scene) {
+	{"a rejection withdraws before the new leader has heard from everybody", func(s *scenario) {
 		first := s.add("web", 2)[0]
 		s.untilBake(1)
 		s.elect()
@@ -347,14 +347,14 @@ var electionRules = []rule{
 		onCandidate(rejects, first)
 		s.tick()
 	}, "withdrawn: reader web-0 rejected the candidate (check)"},
-	{"readers that a new leader never saw don't count", func(s *scene) {
+	{"readers that a new leader never saw don't count", func(s *scenario) {
 		pods := s.add("web", 4)
 		s.untilBake(2)
 		s.elect()
 		pods[0].quiet, pods[1].quiet = true, true
 		s.finish()
 	}, everyStepPassed},
-	{"a rollout can't advance while the table loses readers", func(s *scene) {
+	{"a rollout can't advance while the table loses readers", func(s *scenario) {
 		s.add("web", 2)
 		s.untilBake(1)
 		for range 10 {

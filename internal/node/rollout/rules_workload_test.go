@@ -21,7 +21,7 @@ func scaleToZero(export *pod) {
 }
 
 // startAfterScaleToZero starts a rollout under a leader that has long known an export without replicas.
-func (s *scene) startAfterScaleToZero() (export *pod) {
+func (s *scenario) startAfterScaleToZero() (export *pod) {
 	export = s.addExport("shop")
 	scaleToZero(export)
 	s.comparing = true
@@ -38,7 +38,7 @@ func deleteExport(export *pod) {
 }
 
 // interrupt makes an export wait for a time, and then accept again.
-func (s *scene) interrupt(export *pod, wait string, d time.Duration) {
+func (s *scenario) interrupt(export *pod, wait string, d time.Duration) {
 	export.facts.Waiting = wait
 	onCandidate(hangs, export)
 	s.run(d)
@@ -49,17 +49,17 @@ func (s *scene) interrupt(export *pod, wait string, d time.Duration) {
 }
 
 var replicaRules = []rule{
-	{"if no reader has replicas, the rollout completes untried", func(s *scene) {
+	{"if no reader has replicas, the rollout completes untried", func(s *scenario) {
 		scaleToZero(s.addExport("shop"))
 		s.run(refill)
 	}, untried},
-	{"also if they go during a step", func(s *scene) {
+	{"also if they go during a step", func(s *scenario) {
 		export := s.addExport("shop")
 		s.untilBake(1)
 		scaleToZero(export)
 		s.tick()
 	}, untried},
-	{"but not if the operator has said nothing since", func(s *scene) {
+	{"but not if the operator has said nothing since", func(s *scenario) {
 		export := s.addExport("shop")
 		scaleToZero(export)
 		s.tick()
@@ -69,15 +69,15 @@ var replicaRules = []rule{
 		s.comparing = false
 		s.tick()
 	}, "step 0: a reader whose document would change; shop-0 has left"},
-	{"a report of no replicas from before the change completes nothing", func(s *scene) {
+	{"a report of no replicas from before the change completes nothing", func(s *scenario) {
 		s.startAfterScaleToZero().quiet = true
 		s.run(bake)
 	}, "step 0: a reader whose document would change; shop-0 last reported no replicas"},
-	{"a later one does", func(s *scene) {
+	{"a later one does", func(s *scenario) {
 		s.startAfterScaleToZero()
 		s.run(6 * time.Second)
 	}, untried},
-	{"a workload that scales up with the change tries it", func(s *scene) {
+	{"a workload that scales up with the change tries it", func(s *scenario) {
 		export := s.startAfterScaleToZero()
 		s.run(3 * time.Second)
 		export.facts.NoReplicas = false
@@ -85,32 +85,32 @@ var replicaRules = []rule{
 		onCandidate(rejects, export)
 		s.finish()
 	}, shopRejected},
-	{"a document without replicas holds no step, and the result names it", func(s *scene) {
+	{"a document without replicas holds no step, and the result names it", func(s *scenario) {
 		s.add("web", 2)
 		scaleToZero(s.addExport("shop"))
 		s.run(refill + 3*bake)
 	}, everyStepPassed + "; untried for lack of replicas: shop"},
-	{"another reader of that document is still tried", func(s *scene) {
+	{"another reader of that document is still tried", func(s *scenario) {
 		onCandidate(rejects, s.addOne("shop"))
 		scaleToZero(s.addExport("shop"))
 		s.finish()
 	}, shopRejected},
-	{"a deleted export holds no step once another document has passed", func(s *scene) {
+	{"a deleted export holds no step once another document has passed", func(s *scenario) {
 		s.add("web", 2)
 		deleteExport(s.addExport("shop"))
 		s.run(refill + 3*bake)
 	}, everyStepPassed + "; dropped with its deleted export: shop"},
-	{"but deleting the only reader completes nothing", func(s *scene) {
+	{"but deleting the only reader completes nothing", func(s *scenario) {
 		deleteExport(s.addExport("shop"))
 		s.run(refill + 3*bake)
 	}, "step 0: a reader whose document would change; shop-0 has left"},
-	{"a change to only a deleted export completes if another reader remains", func(s *scene) {
+	{"a change to only a deleted export completes if another reader remains", func(s *scenario) {
 		s.effects["web"] = rollout.Unchanged
 		s.addExport("web")
 		deleteExport(s.addExport("shop"))
 		s.run(refill + bake)
 	}, "completed: it changes only the documents of deleted exports"},
-	{"also if that export is deleted during a step", func(s *scene) {
+	{"also if that export is deleted during a step", func(s *scenario) {
 		s.effects["web"] = rollout.Unchanged
 		s.addExport("web")
 		export := s.addExport("shop")
@@ -118,12 +118,12 @@ var replicaRules = []rule{
 		deleteExport(export)
 		s.run(bake)
 	}, "completed: it changes only the documents of deleted exports"},
-	{"starting pods delay the end of the bake", func(s *scene) {
+	{"starting pods delay the end of the bake", func(s *scenario) {
 		export := s.addExport("shop")
 		s.untilBake(2)
 		s.interrupt(export, "pods", 2*bake)
 	}, everyStepPassed},
-	{"any other wait restarts it", func(s *scene) {
+	{"any other wait restarts it", func(s *scenario) {
 		export := s.addExport("shop")
 		s.untilBake(2)
 		s.interrupt(export, "progress", bake/2)
@@ -132,7 +132,7 @@ var replicaRules = []rule{
 }
 
 // addGroup adds an export for each document.
-func (s *scene) addGroup(name string, documents ...string) (members []*pod) {
+func (s *scenario) addGroup(name string, documents ...string) (members []*pod) {
 	for _, document := range documents {
 		export := s.addExport(document)
 		export.facts.Group = name
@@ -142,20 +142,20 @@ func (s *scene) addGroup(name string, documents ...string) (members []*pod) {
 }
 
 var groupRules = []rule{
-	{"step 1 selects a group together", func(s *scene) {
+	{"step 1 selects a group together", func(s *scenario) {
 		s.addGroup("shop", "login", "password")
 		s.addExport("web")
 		s.untilBake(1)
-		s.expectHolders("login-0 password-0")
+		s.expectCandidateReaders("login-0 password-0")
 		s.finish()
 	}, everyStepPassed},
-	{"so does a percentage", func(s *scene) {
+	{"so does a percentage", func(s *scenario) {
 		s.steps(10, 100)
 		s.addGroup("shop", "a", "b", "c")
 		s.untilBake(1)
-		s.expectHolders("a-0 b-0 c-0")
+		s.expectCandidateReaders("a-0 b-0 c-0")
 	}, "step 1: the bake to end"},
-	{"a group follows a rescue together, also with a member whose document doesn't change", func(s *scene) {
+	{"a group follows a rescue together, also with a member whose document doesn't change", func(s *scenario) {
 		s.effects["login"] = rollout.Unchanged
 		onStable(rejects, s.addOne("password"))
 		group := s.addGroup("shop", "login", "password")
@@ -167,13 +167,13 @@ var groupRules = []rule{
 	}, everyStepPassed},
 }
 
-func (s *scene) expectShared(want bool) {
+func (s *scenario) expectShared(want bool) {
 	s.t.Helper()
 	s.equal("new keys wait", s.channel.Attempt.Shared, want)
 }
 
 var nextCommitRules = []rule{
-	{"the record says that an export has shared the candidate, unless an update is blocked", func(s *scene) {
+	{"the record says that an export has shared the candidate, unless an update is blocked", func(s *scenario) {
 		shop, web := s.addExport("shop"), s.addExport("web")
 		s.untilBake(2)
 		s.expectShared(false)
@@ -184,7 +184,7 @@ var nextCommitRules = []rule{
 		s.tick()
 		s.expectShared(false)
 	}, "step 2: the bake to end"},
-	{"a new leader keeps that until the export says otherwise", func(s *scene) {
+	{"a new leader keeps that until the export says otherwise", func(s *scenario) {
 		export := s.addExport("shop")
 		export.facts.Update = "shared"
 		s.untilBake(2)
@@ -196,7 +196,7 @@ var nextCommitRules = []rule{
 		s.tick()
 		s.expectShared(false)
 	}, "step 2: a reader that works; if there is none, promote or withdraw the rollout"},
-	{"a revert's steps and trial bake for 10 s, and its last bake is whole", func(s *scene) {
+	{"a revert's steps and trial bake for 10 s, and its last bake is whole", func(s *scenario) {
 		s.reverts = true
 		export := s.addExport("shop")
 		s.untilBake(1)
@@ -205,7 +205,7 @@ var nextCommitRules = []rule{
 		s.run(11 * time.Second)
 		s.expectBakeLeft(bake - time.Second)
 	}, "step 2: the bake to end"},
-	{"a short bake is no evidence for a document", func(s *scene) {
+	{"a short bake is no evidence for a document", func(s *scenario) {
 		s.reverts = true
 		shop := s.addOne("shop")
 		s.addOne("web")
@@ -213,13 +213,13 @@ var nextCommitRules = []rule{
 		s.leave(shop)
 		s.run(3 * bake)
 	}, "step 2: " + awaitsShop},
-	{"a revert with one step still has a whole bake", func(s *scene) {
+	{"a revert with one step still has a whole bake", func(s *scenario) {
 		s.reverts = true
 		s.steps(config.StepOne)
 		s.add("web", 2)
 		s.run(refill + bake)
 	}, "step 1: the bake to end"},
-	{"below level 7, each bake of a revert is whole", func(s *scene) {
+	{"below level 7, each bake of a revert is whole", func(s *scenario) {
 		s.level = config.FleetLevel
 		s.reverts = true
 		s.add("web", 2)

@@ -2,20 +2,20 @@ package rollout
 
 import "strings"
 
-// Some silence is no evidence. The operator speaks for exports and for a ConfigChannel's checks,
-// and the candidate can't have stopped the operator. A new leader can't know why a document has
-// no readers. Such silence holds the step, and its bake starts again afterwards.
+// This file handles missing reports that don't count against the candidate. The operator reports for exports and
+// for a ConfigChannel's checks, and the candidate can't have stopped the operator. Likewise, a new leader can't
+// know why a reader group has no readers. Such silence blocks the step, and the bake restarts afterwards.
 
-// operatorSubject begins the subject under which the operator acts for a ConfigChannel.
-const operatorSubject = "configchannel:"
+// operatorSubjectPrefix is the prefix of the subject under which the operator acts for a ConfigChannel.
+const operatorSubjectPrefix = "configchannel:"
 
-// awaitedVoice says whose silence holds the step, or returns "".
-func (d *decider) awaitedVoice() string {
+// blockingSilence describes the silent export, reader group or check that blocks the step, or returns "".
+func (d *decider) blockingSilence() string {
 	if d.all.silentExport != nil {
 		return d.all.silentExport.name() + " to report again; see whether the operator runs"
 	}
-	if doc := d.unheardDocument(); doc != nil {
-		return doc.awaitedReader()
+	if group := d.groupWithMissingReader(); group != nil {
+		return group.awaitedReader()
 	}
 	if check := d.silentCheck(); check != "" && d.operatorRunsChecks() {
 		return checkToPass(check) + "; see whether the operator and its Prometheus run"
@@ -23,22 +23,22 @@ func (d *decider) awaitedVoice() string {
 	return ""
 }
 
-// unheardDocument returns a document whose readers have all gone without a word, or nil.
-func (d *decider) unheardDocument() *document {
-	for _, doc := range d.documents {
-		if doc.isUnheard() {
-			return doc
+// groupWithMissingReader returns a group that owes a verdict and has no reader in the table, or nil.
+func (d *decider) groupWithMissingReader() *readerGroup {
+	for _, group := range d.groups {
+		if group.awaitsMissingReader() {
+			return group
 		}
 	}
 	return nil
 }
 
-// silentCheck returns a check that nobody has run for the policy's silence, or "".
+// silentCheck returns a check that hasn't run for longer than the policy's silence, or "".
 func (d *decider) silentCheck() string {
 	for _, check := range d.policy.Checks {
 		pass := d.in.Passes[check]
-		lastSign := max(d.timers.checksSince, d.clock(pass.At), d.clock(pass.Pending))
-		if d.now-lastSign > d.policy.Silence {
+		lastRun := max(d.timers.checksSince, d.tableTime(pass.At), d.tableTime(pass.Pending))
+		if d.now-lastRun > d.policy.Silence {
 			return check
 		}
 	}
@@ -46,9 +46,9 @@ func (d *decider) silentCheck() string {
 }
 
 func (d *decider) operatorRunsChecks() bool {
-	return strings.HasPrefix(d.rollout.Starter, operatorSubject)
+	return strings.HasPrefix(d.rollout.Starter, operatorSubjectPrefix)
 }
 
-// checksCanTimeOut reports whether a check without a result withdraws the candidate. That is no
-// reason to return to a broken stable release.
+// checksCanTimeOut reports whether a check without a result stops the rollout. It doesn't if the operator runs
+// the checks, or if readers would return to a broken stable release.
 func (d *decider) checksCanTimeOut() bool { return !d.operatorRunsChecks() && !d.stableIsBroken() }

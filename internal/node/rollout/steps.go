@@ -8,12 +8,13 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
-// beginRollout begins the first step, or completes a rollout that needs none.
+// beginRollout begins the first step, completes a rollout that needs none, or waits for a reader that can try
+// the candidate.
 func (d *decider) beginRollout() *config.Channel {
 	switch {
-	case d.all.triable > 0:
+	case d.all.canTry > 0:
 		return d.beginStep(1)
-	case d.all.nobodyAllowsTrial():
+	case d.all.noReaderAllowsTrial():
 		return d.beginLastStep()
 	case d.anyReader((*reader).isMissing):
 		return d.wait("a silent reader whose document would change")
@@ -21,33 +22,35 @@ func (d *decider) beginRollout() *config.Channel {
 		return d.wait("a workload with replicas to try the candidate again; scale one up, or promote the rollout")
 	case len(d.readers) > 0 && d.readers[0].hasNoReplicas() && !d.isSilent(&d.readers[0]):
 		return d.wait("a reader whose document would change; " + d.readers[0].name() + " last reported no replicas")
-	case len(d.readers) > 0: // It may be restarting, and would get the candidate untried.
+	case len(d.readers) > 0: // The reader may be restarting. Completing now would give it an untested candidate.
 		return d.wait("a reader whose document would change; " + d.readers[0].name() + " has left")
-	case len(d.documents) > 0:
-		return d.awaitRecordedDocument()
+	case len(d.groups) > 0:
+		return d.awaitRecordedGroup()
 	case d.unaffected > 0:
 		return Complete(d.channel, "it changes no reader's document")
 	}
 	return d.wait("a reader that reports")
 }
 
-// changesOnlyDeletedExports reports whether other readers remain, and the candidate changes none of
-// them, as when a chart drops a ConfigMap with its export. A candidate that has failed still needs a reader.
+// changesOnlyDeletedExports reports whether the candidate affects only deleted exports, while unaffected readers
+// remain. That happens when a chart drops a ConfigMap with its export. It is false for a candidate that has
+// failed before, which a reader must still test.
 func (d *decider) changesOnlyDeletedExports() bool {
-	if len(d.documents) == 0 || d.unaffected == 0 || d.isRetry() {
+	if len(d.groups) == 0 || d.unaffected == 0 || d.isRetry() {
 		return false
 	}
-	needsReader := func(doc *document) bool { return !doc.isDeleted() || doc.Ended || doc.suspects > 0 }
-	return !slices.ContainsFunc(d.documents, needsReader)
+	needsReader := func(group *readerGroup) bool { return !group.isDeleted() || group.Ended || group.suspects > 0 }
+	return !slices.ContainsFunc(d.groups, needsReader)
 }
 
-// awaitRecordedDocument waits for the readers that only an earlier leader saw. It gives up
-// after dropAfter, if other readers show that reports arrive.
-func (d *decider) awaitRecordedDocument() *config.Channel {
-	name := d.documents[0].Name
-	for _, doc := range d.documents {
-		if doc.Ended || doc.Awaited {
-			return d.wait(doc.awaitedReader())
+// awaitRecordedGroup waits for reader groups that are in the record but not in the reader table, as after an
+// election. It completes the rollout after dropAfter, if unaffected readers show that reports arrive. It keeps
+// waiting for a group that owes a verdict, or whose readers the candidate may have stopped.
+func (d *decider) awaitRecordedGroup() *config.Channel {
+	name := d.groups[0].Name
+	for _, group := range d.groups {
+		if group.Ended || group.Awaited {
+			return d.wait(group.awaitedReader())
 		}
 	}
 	if d.unaffected == 0 || d.now-d.timers.stepSince < dropAfter {
@@ -56,40 +59,43 @@ func (d *decider) awaitRecordedDocument() *config.Channel {
 	return Complete(d.channel, fmt.Sprintf("it changes no remaining reader's document; dropped after %v without a working reader: %s", dropAfter, name))
 }
 
-// skipsToLastStep reports whether no reader can take the earlier steps any more. If the table
-// lacks a document's readers, or they fail on both releases, they first get dropAfter to return.
+// skipsToLastStep reports whether to skip the earlier steps, because no reader can try the candidate in them. If
+// a group's readers are missing or fail on both releases, they first get dropAfter to recover.
 func (d *decider) skipsToLastStep() bool {
 	waitedEnough := d.now-d.timers.stepSince >= dropAfter
-	lacksReaders := func(doc *document) bool { return doc.readers == 0 }
+	lacksReaders := func(group *readerGroup) bool { return group.readers == 0 }
 	switch {
 	case inLastStep(d.channel):
 		return false
-	case d.all.nobodyAllowsTrial():
-		return waitedEnough || !slices.ContainsFunc(d.documents, lacksReaders)
+	case d.all.noReaderAllowsTrial():
+		return waitedEnough || !slices.ContainsFunc(d.groups, lacksReaders)
 	}
-	return waitedEnough && d.onlySickReadersAllowTrial()
+	return waitedEnough && d.onlyBrokenReadersAllowTrial()
 }
 
-// onlySickReadersAllowTrial reports whether an export without a trial waits for readers that can give no evidence.
-func (d *decider) onlySickReadersAllowTrial() bool {
-	mayGiveEvidence := func(r *reader) bool { return r.allowsTrial() && r.standing != excused }
+// onlyBrokenReadersAllowTrial reports whether an export without a trial pod waits for the last step, while all
+// readers that could go first have failed on both releases. It is false if the candidate may have stopped a
+// reader.
+func (d *decider) onlyBrokenReadersAllowTrial() bool {
+	mayGiveEvidence := func(r *reader) bool { return r.allowsTrial() && r.class != failedOnBoth }
 	awaitsLastStep := func(r *reader) bool { return r.reports() && !r.allowsTrial() }
-	endedOnCandidate := func(doc *document) bool { return doc.Ended }
-	return d.anyReader(awaitsLastStep) && !d.anyReader(mayGiveEvidence) && !slices.ContainsFunc(d.documents, endedOnCandidate)
+	endedOnCandidate := func(group *readerGroup) bool { return group.Ended }
+	return d.anyReader(awaitsLastStep) && !d.anyReader(mayGiveEvidence) && !slices.ContainsFunc(d.groups, endedOnCandidate)
 }
 
-// nobodyHasReplicas reports whether the candidate changes only workloads that are scaled to zero.
-func (d *decider) nobodyHasReplicas() bool {
-	hasReplicas := func(doc *document) bool { return !doc.isScaledToZero() }
-	return len(d.documents) > 0 && !slices.ContainsFunc(d.documents, hasReplicas)
+// allScaledToZero reports whether the candidate changes only workloads that are scaled to zero.
+func (d *decider) allScaledToZero() bool {
+	hasReplicas := func(group *readerGroup) bool { return !group.isScaledToZero() }
+	return len(d.groups) > 0 && !slices.ContainsFunc(d.groups, hasReplicas)
 }
 
-// passStep ends a step whose bake has passed.
+// passStep ends a step whose bake has passed. It begins the next step, or completes the rollout.
 func (d *decider) passStep() *config.Channel {
-	wholeBake := d.bake() == d.policy.Bake
-	for _, doc := range d.documents {
-		if doc.evidence().baked && wholeBake {
-			doc.Passed = true
+	// A revert's shortened bake doesn't pass a group: the group must still bake in full in the last step.
+	wholeBake := d.bakeTime() == d.policy.Bake
+	for _, group := range d.groups {
+		if group.evidence().baked && wholeBake {
+			group.Passed = true
 		}
 	}
 	step := int(d.rollout.Step)
@@ -100,36 +106,36 @@ func (d *decider) passStep() *config.Channel {
 	case step < len(d.channel.Steps()):
 		return d.beginStep(step + 1)
 	}
-	reason := append([]string{"every step passed"}, d.reservations()...)
+	reason := append([]string{"every step passed"}, d.caveats()...)
 	return Complete(d.channel, strings.Join(reason, "; "))
 }
 
-// hasTwoHalves reports whether the first step is "1", and may try each document after its one reader.
-// The record calls that second half Wide.
+// hasTwoHalves reports whether the first step is "1", and can have two halves. The first half tries a single
+// reader. The second half (Fleet.Wide) tries a reader of each group.
 func (d *decider) hasTwoHalves() bool {
-	return d.can.tryEachDocument && d.channel.Steps()[0] == config.StepOne
+	return d.can.tryEachGroup && d.channel.Steps()[0] == config.StepOne
 }
 
-// needsSecondHalf reports whether the first half of step "1" has left a document or an export untried.
+// needsSecondHalf reports whether the first half of step "1" has left a reader group or an export untested.
 func (d *decider) needsSecondHalf() bool {
 	if !d.hasTwoHalves() || d.fleet.Wide {
 		return false
 	}
 	onlyStep := len(d.channel.Steps()) == 1
-	if onlyStep && d.bake() < d.policy.Bake {
+	if onlyStep && d.bakeTime() < d.policy.Bake {
 		return true // A revert still needs its whole bake.
 	}
-	secondHalf := sharedDocuments
+	secondHalf := multiReaderGroups
 	if onlyStep {
-		secondHalf = everyDocument
+		secondHalf = everyGroup
 	}
-	isDue := func(doc *document) bool { return doc.phase(secondHalf) == due && !doc.evidence().baked }
+	isDue := func(group *readerGroup) bool { return group.phase(secondHalf) == due && !group.evidence().baked }
 	exportAwaitsIt := func(r *reader) bool {
 		lacksTrial := !r.selected && r.allowsTrial()
 		// An export updates its workloads in the last step, which is then the second half.
 		return r.isExport() && r.reports() && (lacksTrial || onlyStep)
 	}
-	return slices.ContainsFunc(d.documents, isDue) || d.anyReader(exportAwaitsIt)
+	return slices.ContainsFunc(d.groups, isDue) || d.anyReader(exportAwaitsIt)
 }
 
 // beginLastStep skips the earlier steps. If "1" is the only step, the last is its second half.
@@ -144,28 +150,29 @@ func (d *decider) beginLastStep() *config.Channel {
 // beginStep selects the readers of a step, which counts from 1.
 func (d *decider) beginStep(step int) *config.Channel {
 	d.rollout.Step = uint64(step)
-	// A document that gets its second reader only after step 1 must still be tried.
-	laterStepOfSeveral := step > 1 && len(d.documents) > 1
-	if d.hasTwoHalves() && (laterStepOfSeveral || d.all.nobodyAllowsTrial()) {
+	// A group that gets its second reader only after step 1 still needs a canary.
+	laterStepOfSeveral := step > 1 && len(d.groups) > 1
+	if d.hasTwoHalves() && (laterStepOfSeveral || d.all.noReaderAllowsTrial()) {
 		d.fleet.Wide = true
 	}
 	d.rollout.Cut = d.cutFor(int(d.channel.Steps()[step-1]))
 	d.timers.stepSince = d.now
 
-	// The new selection shows which triers are missing.
-	d.saveDocuments()
+	// Classify the readers again under the new selection, to see which groups still need a canary.
+	d.saveGroups()
 	d.observe()
-	d.judge()
-	named := d.nameTriers()
-	for _, doc := range d.documents {
-		d.updateAwaited(doc)
+	d.classify()
+	picked := d.pickCanaries()
+	for _, group := range d.groups {
+		d.updateAwaited(group)
 	}
-	d.rollout.Expected = uint64(named + d.all.trying + d.all.rescued)
+	d.rollout.Expected = uint64(picked + d.all.trying + d.all.rescued)
 	return d.finishRecord()
 }
 
-// cutFor returns the Rollout.Cut that gives the candidate to a percentage of the readers,
-// rounded up. Triers count towards it, and no reader loses the candidate. Step "1" is 0 %.
+// cutFor returns the Rollout.Cut that gives the candidate to a percentage of the readers, rounded up. A reader
+// is selected if the hash of its name is below the cut. Canaries count towards the percentage. The cut never
+// decreases, so no reader loses the candidate. Step "1" is 0 %.
 func (d *decider) cutFor(percent int) uint64 {
 	if percent == 100 {
 		return config.CutAll
@@ -184,6 +191,7 @@ func (d *decider) cutFor(percent int) uint64 {
 		}
 	}
 	slices.Sort(hashes)
+	// A program with two requests has two rows with one hash, and counts once.
 	hashes = slices.Compact(hashes)
 	share := ((len(hashes)+selectedByName)*percent + 99) / 100
 	selectedByHash := share - selectedByName

@@ -6,57 +6,59 @@ import (
 	"github.com/conclave-dev/conclave/internal/node/rollout/readertable"
 )
 
-// tally counts the readers of one document, or of all.
+// tally counts the readers of one reader group, or of all groups. classify.go defines their classes.
 type tally struct {
-	// readers counts all. Of those, recent have reported within the policy's silence, or are failing.
+	// readers counts all readers.
+	// recent counts the readers that have reported within the policy's silence, or are failing.
 	readers, recent int
-	// allowTrial readers may get the candidate before the last step. Of those, triable aren't away.
-	allowTrial, triable int
-	// owing readers owe a verdict.
-	owing int
+	// allowTrial counts the readers that may get the candidate before the last step.
+	// canTry counts the subset that isn't away.
+	allowTrial, canTry int
+	// owingVerdict counts the readers that the rollout must wait for; see reader.owesVerdict.
+	owingVerdict int
 	// working readers work on the stable release, or have shown that they work on the candidate.
 	working int
 
-	// These count readers that don't fail on the stable release.
-	//
-	// needStable counts those that still report, even if they accept the candidate.
-	// A halt waits until they have left.
+	// needStable counts the reporting readers that don't fail on the stable release, even if they accept the
+	// candidate. A halt waits until they have left.
 	needStable int
-	// available readers could be named to try the candidate.
+	// available counts the readers that could become a canary.
 	available int
-	// trying readers are pending, accepted or suspect: they are evidence, or may become so.
+	// trying counts the readers that are testing the candidate: accepted, suspect, or selected and untried.
 	trying int
 
-	// failing readers fail on the stable release. Of those, rescued work on the candidate,
-	// and failBoth have failed on it too.
+	// failing counts the readers that fail on the stable release.
+	// rescued counts the subset that works on the candidate, and failBoth the subset that has failed on it too.
 	failing, rescued, failBoth int
 
-	// These count the readers of one standing.
-	blamed, suspects, lost int
-	// blamedExample and lostExample are the readers that a reason names.
-	blamedExample, lostExample *reader
+	// Each of these counts the readers of one class.
+	regressed, suspects, lost int
+	// regressedExample and lostExample are the readers that a withdrawal's reason names.
+	regressedExample, lostExample *reader
 
 	// exited readers ended by themselves as soon as they had the candidate.
 	exited int
 	// restarting readers have left and returned with the candidate more than once.
 	restarting int
 
-	// withoutReplicas counts the exports that have recently said so, and updates all by their update.
+	// withoutReplicas counts the exports that have recently reported zero replicas.
 	withoutReplicas int
-	updates         [readertable.UpdateBlocked + 1]int
-	// deleted counts the exports that have left for good.
+	// updates counts the exports by the state of their workloads' update.
+	updates [readertable.UpdateBlocked + 1]int
+	// deleted counts the deleted exports.
 	deleted int
 	// silentExport is an export that has stopped reporting, or nil.
 	silentExport *reader
 
-	// fromAccepted and fromRescued are the evidence of the readers of these standings.
+	// fromAccepted and fromRescued are the evidence from the readers of the classes accepted and rescued.
 	fromAccepted, fromRescued evidence
 }
 
-// evidence is the best that some readers have shown for the candidate in this step.
+// evidence summarizes how far a set of readers has got with the current step's bake.
 type evidence struct {
-	// begun is set if one of them accepts it. since is when the first began its bake.
+	// begun is set if one of the readers accepts the candidate.
 	begun bool
+	// since is when the first of them began its bake.
 	since time.Duration
 	// baked is set once one of them has reported after a whole bake.
 	baked bool
@@ -64,8 +66,8 @@ type evidence struct {
 	verified bool
 }
 
-// evidence returns what speaks for the candidate. Rescued readers may run another image,
-// so they speak only where no other reader could.
+// evidence returns the evidence for the candidate. Rescued readers may run another image than the others, so
+// their acceptance counts only if no other reader can try the candidate.
 func (t *tally) evidence() evidence {
 	if t.trying+t.available > 0 {
 		return t.fromAccepted
@@ -73,7 +75,7 @@ func (t *tally) evidence() evidence {
 	return t.fromRescued
 }
 
-// count adds a judged reader to a tally.
+// count adds a classified reader to a tally.
 func (d *decider) count(r *reader, t *tally) {
 	t.readers++
 	if !d.isSilent(r) || r.isFailing() {
@@ -89,17 +91,17 @@ func (d *decider) count(r *reader, t *tally) {
 		t.allowTrial++
 	}
 	if r.owesVerdict() {
-		t.owing++
+		t.owingVerdict++
 	}
 	if r.isExport() {
 		d.countExport(r, t)
 	}
-	d.countStanding(r, t)
+	d.countClass(r, t)
 	if r.isAway() {
 		return
 	}
 	if r.allowsTrial() {
-		t.triable++
+		t.canTry++
 	}
 	if d.isWorking(r) {
 		t.working++
@@ -113,7 +115,7 @@ func (d *decider) count(r *reader, t *tally) {
 }
 
 func (d *decider) countExport(r *reader, t *tally) {
-	t.updates[r.update()]++
+	t.updates[r.workloadUpdate()]++
 	switch {
 	case r.row.History.Deleted:
 		t.deleted++
@@ -124,11 +126,11 @@ func (d *decider) countExport(r *reader, t *tally) {
 	}
 }
 
-// nobodyAllowsTrial reports whether there are readers, and all are exports that allow no trial.
-func (t *tally) nobodyAllowsTrial() bool { return t.needStable+t.failing > 0 && t.allowTrial == 0 }
+// noReaderAllowsTrial reports whether readers are present, and all are exports that can't run a trial pod.
+func (t *tally) noReaderAllowsTrial() bool { return t.needStable+t.failing > 0 && t.allowTrial == 0 }
 
-func (d *decider) countStanding(r *reader, t *tally) {
-	switch r.standing {
+func (d *decider) countClass(r *reader, t *tally) {
+	switch r.class {
 	case untried:
 		if r.selected {
 			t.trying++
@@ -139,10 +141,11 @@ func (d *decider) countStanding(r *reader, t *tally) {
 	case accepted:
 		t.trying++
 		d.addEvidence(r, &t.fromAccepted)
-	case blamed:
-		t.blamed++
-		if t.blamedExample == nil || r.isExport() { // No tolerance excuses an export, so it goes first.
-			t.blamedExample = r
+	case regressed:
+		t.regressed++
+		// Prefer an export: tooManyFailures checks the example, and tolerates no failed export.
+		if t.regressedExample == nil || r.isExport() {
+			t.regressedExample = r
 		}
 	case suspect:
 		t.trying++
@@ -150,7 +153,7 @@ func (d *decider) countStanding(r *reader, t *tally) {
 	case rescued:
 		t.rescued++
 		d.addEvidence(r, &t.fromRescued)
-	case excused:
+	case failedOnBoth:
 		if r.stable == fails {
 			t.failBoth++
 		}
@@ -170,16 +173,17 @@ func (d *decider) addEvidence(r *reader, e *evidence) {
 		e.begun = true
 		e.since = start
 	}
-	if r.seen-start >= d.bake() {
+	if r.lastSeen-start >= d.bakeTime() {
 		e.baked = true
 		e.verified = e.verified || r.verifies()
 	}
 }
 
-// isWorking reports whether a reader keeps its document from being dropped.
+// isWorking reports whether a reader works on either release, or has a reason to be still applying. A group with
+// such a reader isn't dropped.
 func (d *decider) isWorking(r *reader) bool {
 	switch {
-	case r.acceptsCandidate() && d.now-r.acceptedAt() >= d.holdTime():
+	case r.acceptsCandidate() && d.now-r.acceptedAt() >= d.minHealthyTime():
 		return true
 	case !r.reports(), r.stable == fails:
 		return false
@@ -194,14 +198,14 @@ func (d *decider) stableIsBroken() bool {
 }
 
 // anyReader reports whether a condition holds for some reader.
-func (d *decider) anyReader(holds func(*reader) bool) bool {
-	return d.firstReader(holds) != nil
+func (d *decider) anyReader(matches func(*reader) bool) bool {
+	return d.firstReader(matches) != nil
 }
 
 // firstReader returns the first reader for which a condition holds, or nil.
-func (d *decider) firstReader(holds func(*reader) bool) *reader {
+func (d *decider) firstReader(matches func(*reader) bool) *reader {
 	for i := range d.readers {
-		if holds(&d.readers[i]) {
+		if matches(&d.readers[i]) {
 			return &d.readers[i]
 		}
 	}
@@ -219,7 +223,7 @@ func (d *decider) bestReader(eligible func(*reader) bool, compare func(a, b *rea
 	return best
 }
 
-// prefer compares two readers by a condition. The one that meets it is the greater.
+// prefer compares two booleans like cmp.Compare, with true greater than false.
 func prefer(a, b bool) int {
 	switch {
 	case a == b:

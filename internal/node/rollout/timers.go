@@ -8,42 +8,44 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
-// Timers are the leader's memory of a rollout between two decisions. The zero value
-// restarts the step's bake. The durations count from the start of the table of readers.
+// Timers is the state that the leader keeps in memory between two decisions on a rollout. The zero value
+// restarts the step's bake. All times are durations since the reader table was created.
 type Timers struct {
-	// These identify what the last decision saw: Readers.Start, Readers.Since, and the rollout with its step.
+	// tableStart and tableSince are Readers.Start and Readers.Since at the last decision.
 	tableStart, tableSince time.Time
-	rollout, step          uint64
+	// rollout and step are the rollout's ID and step after the last decision.
+	rollout, step uint64
 
 	// rolloutSince is when this leader first saw the rollout.
 	rolloutSince time.Duration
 	// stepSince is when the step began. No bake starts before it.
 	stepSince time.Duration
-	// heldAt is when silence last held the step. No bake starts before it either.
-	heldAt time.Duration
-	// checksSince is since when the checks have had a reader to judge.
+	// blockedAt is when a silent export, group or check last blocked the step. No bake starts before it either.
+	blockedAt time.Duration
+	// checksSince is when the checks began to have an accepting reader to evaluate.
 	checksSince time.Duration
-	// askedAt is when the leader last ended the readers' polls.
+	// askedAt is when the leader last ended the readers' long polls to get new reports.
 	askedAt time.Duration
 	// resumedAt is when the last halt ended. Earlier failures don't count.
 	resumedAt time.Duration
-	// troubleAt is when a halt began, or last had a reader that worked on neither release.
-	// haltRetries counts the halts that ended for lack of such trouble.
-	troubleAt   time.Duration
+	// unhealthyAt is when a halt began, or last had a reader that worked on neither release.
+	unhealthyAt time.Duration
+	// haltRetries counts the halts that ended because all readers had worked for haltRetryDelay.
 	haltRetries int
-	// idleSince says since when a document has had no working reader.
-	idleSince documentTimes
-	// rescueSince says since when a document's current rescue reader has been named.
-	rescueSince documentTimes
+	// idleSince has the time since which each reader group has had no working reader.
+	idleSince groupTimes
+	// rescueSince has the time at which each group's current rescue reader was picked.
+	rescueSince groupTimes
 
-	// documents stands in for Fleet.Documents at a feature level that can't record them.
-	documents []config.RolloutDocument
+	// groups replaces Fleet.Documents at a feature level that can't store that field.
+	groups []config.RolloutDocument
 }
 
-// continued returns the timers for a new decision. What has changed since the last one starts again.
-func (t Timers) continued(r *config.Rollout, readers *readertable.Readers, now time.Duration) Timers {
+// forDecision returns the timers for a new decision. A new rollout or reader table resets all timers. Lost
+// reports or a new step restart the bake.
+func (t Timers) forDecision(r *config.Rollout, readers *readertable.Readers, now time.Duration) Timers {
 	if t.rollout != r.Start || !t.tableStart.Equal(readers.Start) {
-		// A report can be older than the table, so resumedAt lies before every row.
+		// A report can be older than the table, so times can be negative. resumedAt must precede all of them.
 		t = Timers{tableStart: readers.Start, rollout: r.Start, rolloutSince: now, resumedAt: -readertable.ForgetAfter}
 	}
 	if !t.tableSince.Equal(readers.Since) { // The table is new, or has lost reports.
@@ -57,18 +59,18 @@ func (t Timers) continued(r *config.Rollout, readers *readertable.Readers, now t
 	return t
 }
 
-// documentTimes has a time for some documents, by their IDs. The time 0 means none.
+// groupTimes maps the ID of a reader group to a time. The time 0 means none.
 // Its methods return copies, because the caller of Decide may keep the earlier Timers.
-type documentTimes map[uint64]time.Duration
+type groupTimes map[uint64]time.Duration
 
-func (times documentTimes) with(id uint64, at time.Duration) documentTimes {
-	next := documentTimes{}
+func (times groupTimes) with(id uint64, at time.Duration) groupTimes {
+	next := groupTimes{}
 	maps.Copy(next, times)
 	next[id] = at
 	return next
 }
 
-func (times documentTimes) without(id uint64) documentTimes {
+func (times groupTimes) without(id uint64) groupTimes {
 	if times[id] == 0 {
 		return times
 	}

@@ -74,7 +74,7 @@ func (d *Driver) Run(ctx context.Context) {
 
 // Answer serves a peer's request on the exchange connection, and returns the encoded reply.
 func (d *Driver) Answer(ctx context.Context, from raft.MemberID, request []byte) []byte {
-	return d.calls.answer(ctx, from, request)
+	return d.calls.serve(ctx, from, request)
 }
 
 // Readers returns the gate's access to the leader's table of readers.

@@ -18,11 +18,11 @@ import (
 type callKind byte
 
 const (
-	// A follower answers only callPing and CallSurvey.
+	// A follower serves only callPing and CallSurvey.
 	callPing    callKind = 1
 	callReports callKind = 2
 	callReaders callKind = 3
-	// CallSurvey is answered by internal/node, with a wire.Bootstrap frame instead of JSON.
+	// CallSurvey polls a member's status. internal/node serves it, with a wire.Bootstrap frame instead of JSON.
 	CallSurvey callKind = 4
 )
 
@@ -33,52 +33,52 @@ const (
 )
 
 const (
-	// maxQuestions limits a member's concurrent questions. Reports share their connection,
-	// and must not queue behind many.
-	maxQuestions = 2
-	// questionPause is the time between two attempts at a question.
-	questionPause = 100 * time.Millisecond
-	// questionTimeout limits all attempts together.
-	questionTimeout = 5 * time.Second
+	// maxConcurrentCalls limits a member's concurrent calls of askLeader. Reports use the same connection, and
+	// must not queue behind many calls.
+	maxConcurrentCalls = 2
+	// callRetryDelay is the time between two attempts of askLeader.
+	callRetryDelay = 100 * time.Millisecond
+	// callTimeout limits all attempts together.
+	callTimeout = 5 * time.Second
 )
 
 var errNotLeader = errors.New("this member is not the leader")
 
-// leaderCalls carries calls from any member to the leader, outside the log.
+// leaderCalls sends and serves RPCs from any member to the leader, outside the Raft log.
 type leaderCalls struct {
 	member    Member
-	questions chan struct{}
+	semaphore chan struct{}
 	// handlers is complete before the transport starts.
 	handlers map[callKind]func(context.Context, []byte) (any, error)
 }
 
 func newLeaderCalls(member Member) *leaderCalls {
 	return &leaderCalls{
-		member: member, questions: make(chan struct{}, maxQuestions),
+		member: member, semaphore: make(chan struct{}, maxConcurrentCalls),
 		handlers: map[callKind]func(context.Context, []byte) (any, error){},
 	}
 }
 
-// leads reports whether this member is the leader.
-func (c *leaderCalls) leads() bool {
+// isLeader reports whether this member is the leader.
+func (c *leaderCalls) isLeader() bool {
 	leader := c.member.Leader()
 	return leader != raft.NoMember && leader == c.member.ID()
 }
 
-// handleCall sets the function that answers one kind of call on the leader. It may get a
-// call twice. An error makes askLeader retry, so a refusal belongs in the answer.
+// handleCall registers the leader's handler for one kind of call. The handler may get a call twice. An error
+// makes askLeader retry, so a permanent rejection belongs in the result.
 func handleCall[Q, A any](c *leaderCalls, kind callKind, handle func(context.Context, Q) (A, error)) {
 	c.handlers[kind] = func(ctx context.Context, body []byte) (any, error) {
-		var question Q
-		if err := json.Unmarshal(body, &question); err != nil {
+		var args Q
+		if err := json.Unmarshal(body, &args); err != nil {
 			return nil, err
 		}
-		return handle(ctx, question)
+		return handle(ctx, args)
 	}
 }
 
-// answer serves one call, and returns the encoded reply.
-func (c *leaderCalls) answer(ctx context.Context, _ raft.MemberID, request []byte) []byte {
+// serve handles one call, and returns the encoded reply.
+func (c *leaderCalls) serve(ctx context.Context, _ raft.MemberID, request []byte) []byte {
 	var body []byte
 	result, err := c.dispatch(ctx, request)
 	if err == nil {
@@ -98,51 +98,51 @@ func (c *leaderCalls) dispatch(ctx context.Context, request []byte) (any, error)
 	if handle == nil {
 		return nil, fmt.Errorf("the leader doesn't know calls of kind %d; upgrade it", request[0])
 	}
-	if !c.leads() {
+	if !c.isLeader() {
 		return nil, errNotLeader
 	}
 	return handle(ctx, request[1:])
 }
 
-// call makes one attempt at the current leader.
-func (c *leaderCalls) call(ctx context.Context, kind callKind, question, answer any) error {
+// call sends one request to the current leader, without retries, and decodes the reply into result.
+func (c *leaderCalls) call(ctx context.Context, kind callKind, args, result any) error {
 	if c.member.Leader() == raft.NoMember {
 		return errors.New("no leader is elected")
 	}
-	body, err := json.Marshal(question)
+	body, err := json.Marshal(args)
 	if err != nil {
 		return err
 	}
 	request := append([]byte{byte(kind)}, body...)
 	var reply []byte
 	if leader := c.member.Leader(); leader == c.member.ID() {
-		reply = c.answer(ctx, leader, request)
+		reply = c.serve(ctx, leader, request)
 	} else if reply, err = c.member.Exchange(ctx, leader, request); err != nil {
 		return err
 	}
 	if len(reply) == 0 || reply[0] != ReplyOK {
 		return fmt.Errorf("the leader answered: %s", reply[min(1, len(reply)):])
 	}
-	return json.Unmarshal(reply[1:], answer)
+	return json.Unmarshal(reply[1:], result)
 }
 
-// askLeader repeats a call until a leader answers. It returns transport.ErrNotServed at
-// once if the leader runs 0.2.0 or older.
-func askLeader[A any](ctx context.Context, c *leaderCalls, kind callKind, question any) (answer A, err error) {
-	ctx, cancel := context.WithTimeout(ctx, questionTimeout)
+// askLeader retries a call until it succeeds, for up to callTimeout. It returns transport.ErrNotServed at once
+// if the leader runs 0.2.0 or older.
+func askLeader[A any](ctx context.Context, c *leaderCalls, kind callKind, args any) (result A, err error) {
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	select {
-	case c.questions <- struct{}{}:
-		defer func() { <-c.questions }()
+	case c.semaphore <- struct{}{}:
+		defer func() { <-c.semaphore }()
 	case <-ctx.Done():
-		return answer, fmt.Errorf("%w: timed out waiting for other questions to the leader", config.ErrOverloaded)
+		return result, fmt.Errorf("%w: timed out waiting for other calls to the leader", config.ErrOverloaded)
 	}
 	for {
-		if err = c.call(ctx, kind, question, &answer); err == nil || errors.Is(err, transport.ErrNotServed) {
-			return answer, err
+		if err = c.call(ctx, kind, args, &result); err == nil || errors.Is(err, transport.ErrNotServed) {
+			return result, err
 		}
-		if !bounded.Sleep(ctx, questionPause) {
-			return answer, fmt.Errorf("%w: %s", config.ErrNoLeader, err.Error())
+		if !bounded.Sleep(ctx, callRetryDelay) {
+			return result, fmt.Errorf("%w: %s", config.ErrNoLeader, err.Error())
 		}
 	}
 }

@@ -17,13 +17,13 @@ import (
 const (
 	// reportInterval is the time between two batches of reports.
 	reportInterval = 250 * time.Millisecond
-	// pingInterval is how often the leader checks that the members can report. It is also
-	// the pause after a leader has refused reports.
+	// pingInterval is how often the leader checks that the members can forward reports. It is also the retry
+	// delay when the leader is too old to take reports.
 	pingInterval = 5 * time.Second
 	// defaultReaderBytes is the table's limit on a node without a memory limit.
 	defaultReaderBytes = 64 << 20
-	// stallLimit is the longest pause of the process that the table outlives. After a
-	// longer one, its readers would look silent.
+	// stallLimit is the longest stall of the process after which the table is still used. After a longer stall
+	// all readers would look silent, so the leader starts a new table.
 	stallLimit = 10 * time.Second
 )
 
@@ -36,10 +36,11 @@ type readers struct {
 	outbox   *readertable.Outbox
 
 	mu sync.Mutex
-	// table is nil on a follower. changes is the replica's count of leaders at its start.
-	table   *readertable.Table
-	changes uint64
-	used    time.Time
+	// table is nil on a follower.
+	table *readertable.Table
+	// leaderChanges is the value of Member.LeaderChanges when table was created.
+	leaderChanges uint64
+	lastUsed      time.Time
 }
 
 func newReaders(o *Options, calls *leaderCalls) *readers {
@@ -55,19 +56,20 @@ func newReaders(o *Options, calls *leaderCalls) *readers {
 	return r
 }
 
-// withTable calls use if this member leads. Each leadership starts with an empty table.
+// withTable calls use with the locked table, or returns errNotLeader. A newly elected leader starts with an
+// empty table.
 func (r *readers) withTable(use func(*readertable.Table, time.Time)) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if !r.calls.leads() {
+	if !r.calls.isLeader() {
 		r.table = nil
 		return errNotLeader
 	}
 	now, changes := time.Now(), r.calls.member.LeaderChanges()
-	if r.table == nil || changes != r.changes || now.Sub(r.used) > stallLimit {
-		r.table, r.changes = readertable.NewTable(r.maxBytes, now), changes
+	if r.table == nil || changes != r.leaderChanges || now.Sub(r.lastUsed) > stallLimit {
+		r.table, r.leaderChanges = readertable.NewTable(r.maxBytes, now), changes
 	}
-	r.used = now
+	r.lastUsed = now
 	use(r.table, now)
 	return nil
 }
@@ -132,12 +134,13 @@ func (r *readers) flush(ctx context.Context) error {
 	return nil
 }
 
-// pingMembers keeps the table incomplete while a member is too old to forward reports.
-// An unreachable member keeps its last result: the readers of a dead one move elsewhere.
+// pingMembers marks the table as incomplete while a member is too old to forward reports. An unreachable member
+// keeps the result of its last ping. It doesn't make the table incomplete by itself, because a dead member's
+// readers move to other members.
 func (r *readers) pingMembers(ctx context.Context) {
 	self := r.calls.member
 	for old := map[raft.MemberID]bool{}; bounded.SleepAligned(ctx, pingInterval); {
-		if !r.calls.leads() {
+		if !r.calls.isLeader() {
 			continue
 		}
 		members := self.Members()

@@ -25,13 +25,13 @@ const (
 )
 
 const (
-	// lookInterval is the time between two looks for a rollout whose decision is due.
-	lookInterval = 200 * time.Millisecond
-	// compareBudget limits the renders of one round, so that they can't delay a withdrawal for long.
-	compareBudget = 500 * time.Millisecond
+	// scanInterval is the time between two scans for rollouts whose decision is due.
+	scanInterval = 200 * time.Millisecond
+	// compareTimeout limits the time for renders in one scan, so that they can't delay a withdrawal for long.
+	compareTimeout = 500 * time.Millisecond
 )
 
-// rollouts moves the channels while this member leads.
+// rollouts advances the running rollouts while this member leads.
 type rollouts struct {
 	store        *config.Store
 	readers      *readers
@@ -45,13 +45,14 @@ type rollouts struct {
 	running map[uint64]*runningRollout
 }
 
-// runningRollout is the leader's memory of a rollout.
+// runningRollout is the leader's in-memory state of a rollout.
 type runningRollout struct {
-	// Only the loop uses these.
+	// Only the goroutine of rollouts.run uses timers, effects, due and reverts.
 	timers  rollout.Timers
 	effects map[readertable.Request]rollout.Effect
-	// due is the time of the next decision. reverts is nil before the first.
-	due     time.Time
+	// due is the time of the next decision.
+	due time.Time
+	// reverts caches the result of rollout.Reverts. It is nil before the first decision.
 	reverts *bool
 
 	// rollouts.mu guards these.
@@ -65,22 +66,22 @@ func newRollouts(o *Options, calls *leaderCalls, readers *readers) *rollouts {
 		writeTimeout: o.WriteTimeout, running: map[uint64]*runningRollout{},
 	}
 	handleCall(calls, callProgress, func(_ context.Context, start uint64) (progress *rollout.Progress, _ error) {
-		r.with(start, func(one *runningRollout) { progress = one.progress })
+		r.withRollout(start, func(state *runningRollout) { progress = state.progress })
 		return progress, nil
 	})
 	handleCall(calls, callPass, func(_ context.Context, p gate.CheckResult) (struct{}, error) {
-		r.with(p.Start, func(one *runningRollout) {
-			if p.Step >= one.passes[p.Check].Step {
-				one.passes[p.Check] = rollout.Pass{Step: p.Step, At: time.Now()}
+		r.withRollout(p.Start, func(state *runningRollout) {
+			if p.Step >= state.passes[p.Check].Step {
+				state.passes[p.Check] = rollout.Pass{Step: p.Step, At: time.Now()}
 			}
 		})
 		return struct{}{}, nil
 	})
 	handleCall(calls, callPending, func(_ context.Context, p gate.CheckResult) (struct{}, error) {
-		r.with(p.Start, func(one *runningRollout) {
-			pass := one.passes[p.Check]
+		r.withRollout(p.Start, func(state *runningRollout) {
+			pass := state.passes[p.Check]
 			pass.Pending = time.Now()
-			one.passes[p.Check] = pass
+			state.passes[p.Check] = pass
 		})
 		return struct{}{}, nil
 	})
@@ -95,37 +96,37 @@ func (r *rollouts) Progress(ctx context.Context, start uint64) (*rollout.Progres
 // Pass implements gate.Rollouts.
 func (r *rollouts) Pass(ctx context.Context, result gate.CheckResult) error {
 	kind := callPass
-	if result.Pending { // It has its own kind, so that a leader of 0.3.0 can't take it for a pass.
+	if result.Pending { // A separate kind keeps a leader of 0.3.0 from mistaking it for a pass.
 		kind = callPending
 	}
 	_, err := askLeader[struct{}](ctx, r.calls, kind, result)
 	return err
 }
 
-// with calls use under the lock, and returns the rollout's memory. The next round
-// forgets a rollout that doesn't run.
-func (r *rollouts) with(start uint64, use func(*runningRollout)) *runningRollout {
+// withRollout calls use with a rollout's state under the lock, and returns the state. It creates the state if
+// needed. The next scan deletes the state of a rollout that isn't running.
+func (r *rollouts) withRollout(start uint64, use func(*runningRollout)) *runningRollout {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	one := r.running[start]
-	if one == nil {
-		one = &runningRollout{passes: map[string]rollout.Pass{}}
-		r.running[start] = one
+	state := r.running[start]
+	if state == nil {
+		state = &runningRollout{passes: map[string]rollout.Pass{}}
+		r.running[start] = state
 	}
-	use(one)
-	return one
+	use(state)
+	return state
 }
 
 // run decides on every running rollout whose decision is due, until ctx ends.
 func (r *rollouts) run(ctx context.Context) {
-	for bounded.Sleep(ctx, lookInterval) {
+	for bounded.Sleep(ctx, scanInterval) {
 		view, seen := r.store.Current(), map[uint64]bool{}
-		if r.calls.leads() && view.Settings.FeatureLevel >= config.ChannelLevel {
-			comparing, cancel := context.WithTimeout(ctx, compareBudget)
+		if r.calls.isLeader() && view.Settings.FeatureLevel >= config.ChannelLevel {
+			compareCtx, cancel := context.WithTimeout(ctx, compareTimeout)
 			for namespace, c := range view.AllChannels {
 				if c.Rollout.State == config.RolloutRunning {
 					seen[c.Rollout.Start] = true
-					r.decide(ctx, comparing, view, namespace, c)
+					r.decide(ctx, compareCtx, view, namespace, c)
 				}
 			}
 			cancel()
@@ -136,38 +137,42 @@ func (r *rollouts) run(ctx context.Context) {
 	}
 }
 
-func (r *rollouts) decide(ctx, comparing context.Context, view *config.View, namespace string, c *config.Channel) {
+// decide makes one decision for a rollout if it is due, and proposes the result. compareCtx limits the renders.
+func (r *rollouts) decide(ctx, compareCtx context.Context, view *config.View, namespace string, c *config.Channel) {
 	in := rollout.Input{Channel: c, Level: view.Settings.FeatureLevel}
-	one := r.with(c.Rollout.Start, func(one *runningRollout) { in.Passes = maps.Clone(one.passes) })
-	if time.Until(one.due) > 0 {
+	state := r.withRollout(c.Rollout.Start, func(state *runningRollout) { in.Passes = maps.Clone(state.passes) })
+	if time.Until(state.due) > 0 {
 		return
 	}
 	readers, leads := r.readers.channel(namespace, c.Name)
 	if !leads {
 		return
 	}
-	if one.reverts == nil {
-		one.reverts = new(rollout.Reverts(view, namespace, c))
+	if state.reverts == nil {
+		state.reverts = new(rollout.Reverts(view, namespace, c))
 	}
-	in.Readers, in.Reverts, in.Now = readers, *one.reverts, time.Now()
-	in.Readers.Rows = counted(readers.Rows, c.Policy.Reporters, view.Access())
-	one.effects = r.addEffects(comparing, view, &in, one.effects)
-	decision := rollout.Decide(in, one.timers)
-	one.due = in.Now.Add(decision.Again - lookInterval/2)
+	in.Readers, in.Reverts, in.Now = readers, *state.reverts, time.Now()
+	in.Readers.Rows = filterByReporters(readers.Rows, c.Policy.Reporters, view.Access())
+	state.effects = r.addEffects(compareCtx, view, &in, state.effects)
+	decision := rollout.Decide(in, state.timers)
+	// Round to the nearest scan.
+	state.due = in.Now.Add(decision.Again - scanInterval/2)
 	if decision.Next != nil && !r.propose(ctx, namespace, c, decision.Next) {
 		return
 	}
-	one.timers = decision.Timers
-	r.with(c.Rollout.Start, func(one *runningRollout) {
-		one.progress = &decision.Progress
-		if decision.Progress.Waiting == "" { // It describes the step before.
-			one.progress = nil
+	state.timers = decision.Timers
+	r.withRollout(c.Rollout.Start, func(state *runningRollout) {
+		state.progress = &decision.Progress
+		// The rollout has advanced, so the progress describes the previous step.
+		if decision.Progress.Waiting == "" {
+			state.progress = nil
 		}
 	})
 }
 
-// counted returns the rows of a policy's reporters. It changes rows.
-func counted(rows []readertable.Row, reporters []string, policy *access.Policy) []readertable.Row {
+// filterByReporters returns the rows whose callers match reporters, or all rows if reporters is empty. It
+// modifies rows.
+func filterByReporters(rows []readertable.Row, reporters []string, policy *access.Policy) []readertable.Row {
 	if len(reporters) == 0 {
 		return rows
 	}
@@ -180,14 +185,14 @@ func counted(rows []readertable.Row, reporters []string, policy *access.Policy) 
 	})
 }
 
-// addEffects sets in.Effects, in.RenderFailures and in.Comparing. It compares only the requests
-// that known lacks, and returns the effects to keep.
-func (r *rollouts) addEffects(ctx context.Context, view *config.View, in *rollout.Input, known map[readertable.Request]rollout.Effect) map[readertable.Request]rollout.Effect {
-	kept := map[readertable.Request]rollout.Effect{}
+// addEffects sets in.Effects, in.RenderFailures and in.Comparing. It compares only the requests that aren't in
+// cache, and returns the cache for the next decision.
+func (r *rollouts) addEffects(ctx context.Context, view *config.View, in *rollout.Input, cache map[readertable.Request]rollout.Effect) map[readertable.Request]rollout.Effect {
+	nextCache := map[readertable.Request]rollout.Effect{}
 	in.Effects = map[*readertable.Request]rollout.Effect{}
 	in.RenderFailures = map[*readertable.Request]string{}
 	for _, request := range in.Readers.Requests() {
-		effect, compared := known[*request]
+		effect, compared := cache[*request]
 		if !compared {
 			var err error
 			if effect, err = r.renderer.Compare(ctx, view, in.Channel, request); err != nil {
@@ -195,12 +200,12 @@ func (r *rollouts) addEffects(ctx context.Context, view *config.View, in *rollou
 				continue
 			}
 		}
-		kept[*request], in.Effects[request] = effect, effect
+		nextCache[*request], in.Effects[request] = effect, effect
 		if effect == rollout.Broken {
 			in.RenderFailures[request] = r.renderer.RenderFailure(ctx, view, in.Channel, request)
 		}
 	}
-	return kept
+	return nextCache
 }
 
 // propose writes a decision, and reports whether it was applied. The read barrier stops a
@@ -208,24 +213,24 @@ func (r *rollouts) addEffects(ctx context.Context, view *config.View, in *rollou
 func (r *rollouts) propose(ctx context.Context, namespace string, old, next *config.Channel) bool {
 	ctx, cancel := context.WithTimeout(ctx, r.writeTimeout)
 	defer cancel()
-	if _, _, err := r.store.View(ctx, config.ReadOptions{}); err != nil || !r.calls.leads() {
+	if _, _, err := r.store.View(ctx, config.ReadOptions{}); err != nil || !r.calls.isLeader() {
 		return false
 	}
 	log := r.logger.With("namespace", namespace, "channel", old.Name, "release", old.Rollout.Release.Name)
 	_, err := r.store.SetChannel(ctx, config.SetChannel{Namespace: namespace, Name: old.Name, IfRevision: old.Revision, Channel: next})
-	switch now := &next.Rollout; {
+	switch proposed := &next.Rollout; {
 	case err != nil:
 		log.Info("the rollout's next record wasn't written; deciding again", "error", err)
-	case now.State == config.RolloutWithdrawn:
-		log.Warn("rollout withdrawn", "reason", now.Reason)
-	case now.State == config.RolloutCompleted:
-		log.Info("rollout completed", "reason", now.Reason)
+	case proposed.State == config.RolloutWithdrawn:
+		log.Warn("rollout withdrawn", "reason", proposed.Reason)
+	case proposed.State == config.RolloutCompleted:
+		log.Info("rollout completed", "reason", proposed.Reason)
 	case next.Fleet.Halted != "" && old.Fleet.Halted == "":
 		log.Warn("rollout halted", "reason", next.Fleet.Halted)
 	case next.Fleet.Halted == "" && old.Fleet.Halted != "":
 		log.Info("rollout continues")
-	case now.Step != old.Rollout.Step || next.Fleet.Wide != old.Fleet.Wide:
-		log.Info("rollout step began", "step", now.Step, "readers", now.Expected)
+	case proposed.Step != old.Rollout.Step || next.Fleet.Wide != old.Fleet.Wide:
+		log.Info("rollout step began", "step", proposed.Step, "readers", proposed.Expected)
 	}
 	return err == nil
 }

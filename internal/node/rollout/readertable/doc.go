@@ -1,4 +1,5 @@
-// Package readertable holds the leader's table of readers: who reads what, and how it went.
+// Package readertable holds the leader's table of readers: which document each reader requests, and whether it
+// accepted that document.
 //
 // A reader says on each render whether it accepted its document. The member that serves it
 // makes a [Report] of that, and queues it in its [Outbox]. The leader adds each [Batch] of

@@ -12,7 +12,8 @@ import (
 // maxPods limits the names in Facts.Pods.
 const maxPods = 20
 
-// Facts are the content of the header Conclave-Reader-Facts; docs/reference/api.md describes them.
+// Facts are the attributes that a reader reports in the header Conclave-Reader-Facts. docs/reference/api.md
+// describes them.
 type Facts struct {
 	Kind       string `json:",omitempty"`
 	Stable     string `json:",omitempty"`
@@ -52,9 +53,9 @@ const (
 	NoWait Wait = iota
 	// WaitProgress means that an update of several pods makes progress.
 	WaitProgress
-	// WaitRoom means that no pod can run to try the document.
+	// WaitCapacity means that no pod can run to try the document, as for lack of a node or quota.
 	WaitRoom
-	// WaitPods means that some pods are starting or blocked. It interrupts no acceptance.
+	// WaitPods means that some pods are starting or blocked. It doesn't end an earlier acceptance.
 	WaitPods
 )
 
@@ -66,7 +67,7 @@ const (
 	NoUpdate Update = iota
 	// UpdateShared means that they have the candidate, or are getting it.
 	UpdateShared
-	// UpdateBlocked means that their update to the candidate can't go on.
+	// UpdateBlocked means that their update to the candidate can't continue.
 	UpdateBlocked
 )
 
@@ -78,14 +79,14 @@ var (
 	causes  = []string{"", string(config.CauseNeverWorked), string(config.CauseInconclusive), string(config.CauseEvidence), string(config.CausePerson)}
 )
 
-// factValues lists the values of each fact but pods and group.
+// factValues lists the allowed values of each parameter, except pods and group.
 var factValues = map[string][]string{
 	"kind": kinds[1:], "stable": {"worked", "failed"}, "waiting": waits[1:],
 	"exit": {"0"}, "acceptance": {"unverified"}, "trial": {"none"}, "scope": {"trial"},
 	"cause": causes[1:], "update": updates[1:], "replicas": {"0"}, "export": {"deleted"},
 }
 
-// ParseFacts reads the header of a reader that reports a state.
+// ParseFacts parses and validates a Conclave-Reader-Facts header. state is the state in the same report.
 func ParseFacts(header string, state State) (Facts, error) {
 	given := map[string]string{}
 	for parameter := range strings.SplitSeq(header, ";") {
@@ -119,11 +120,11 @@ func ParseFacts(header string, state State) (Facts, error) {
 		Cause: given["cause"], Group: strings.Clone(given["group"]), Update: given["update"], NoReplicas: given["replicas"] != "",
 		Deleted: given["export"] != "",
 	}
-	return f, f.check(state)
+	return f, f.validate(state)
 }
 
-// check refuses facts that don't fit the reader's kind or state.
-func (f *Facts) check(state State) error {
+// validate returns an error if a fact contradicts the reader's kind or state.
+func (f *Facts) validate(state State) error {
 	switch {
 	case f.Kind == "":
 		return fmt.Errorf("kind is missing; use %s", strings.Join(kinds[1:], " or "))
@@ -145,18 +146,18 @@ func (f *Facts) check(state State) error {
 	return nil
 }
 
-// Traits are Facts as compact values.
+// PackedFacts is the compact form of Facts that each row stores. It has no strings.
 type Traits struct {
 	Kind   Kind
 	Waits  Wait
 	Update Update
 	// NoReplicas is set if an export leaves because its workloads are scaled to zero.
 	NoReplicas bool
-	// Deleted is set if an export leaves for good.
+	// Deleted is set if an export leaves because it was deleted.
 	Deleted bool
 	// Exited is set if the reader leaves because its program ended by itself, with status 0.
 	Exited bool
-	// ExitStatus is that of a program that crashed, or 0.
+	// ExitStatus is the exit status of a program that crashed, or 0.
 	ExitStatus uint8
 	// Unverified is set if the reader can't tell whether its program read the document.
 	Unverified bool
@@ -168,16 +169,18 @@ type Traits struct {
 	NeedsRescue bool
 }
 
-// Traits returns the facts as values. A word of a later version becomes the zero value.
+// Pack returns the facts in their compact form. An unknown value, as from a later version, becomes the zero
+// value.
 func (f *Facts) Traits() Traits {
 	return Traits{
-		Kind: Kind(index(kinds, f.Kind)), Waits: Wait(index(waits, f.Waiting)), Update: Update(index(updates, f.Update)), NoReplicas: f.NoReplicas,
+		Kind: Kind(indexOrZero(kinds, f.Kind)), Waits: Wait(indexOrZero(waits, f.Waiting)), Update: Update(indexOrZero(updates, f.Update)), NoReplicas: f.NoReplicas,
 		Exited: f.Exited, Unverified: f.Unverified, NoTrial: f.NoTrial, Trial: f.Trial, NeedsRescue: f.Stable == "failed",
 		ExitStatus: f.ExitStatus, Deleted: f.Deleted,
 	}
 }
 
-func (t Traits) facts(with texts) Facts {
+// unpack returns the facts that a list of readers shows.
+func (t Traits) unpack(with rowTexts) Facts {
 	return Facts{
 		Kind: kinds[t.Kind], Waiting: waits[t.Waits], Pods: with.pods, Group: with.group, NoReplicas: t.NoReplicas,
 		Exited: t.Exited, Unverified: t.Unverified, NoTrial: t.NoTrial, Trial: t.Trial,
@@ -185,7 +188,8 @@ func (t Traits) facts(with texts) Facts {
 	}
 }
 
-// exitStatus returns a status from 1 to 255, or else 0. No fact that starts with x- is refused.
+// exitStatus parses a status from 1 to 255. It returns 0 for any other text, because a parameter that starts
+// with x- never causes an error.
 func exitStatus(text string) uint8 {
 	status, err := strconv.ParseUint(text, 10, 8)
 	if err != nil {
@@ -194,5 +198,7 @@ func exitStatus(text string) uint8 {
 	return uint8(status)
 }
 
-// index returns a value's place in a short list, or 0 if the list lacks it.
-func index[T comparable](list []T, value T) uint8 { return uint8(max(slices.Index(list, value), 0)) }
+// indexOrZero returns the index of a value in a short list, or 0 if the list lacks it.
+func indexOrZero[T comparable](list []T, value T) uint8 {
+	return uint8(max(slices.Index(list, value), 0))
+}

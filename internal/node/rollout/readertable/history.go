@@ -3,18 +3,18 @@ package readertable
 import "time"
 
 const (
-	// HoldTime is how long a program must run to show that it works after a failure.
+	// MinHealthyTime is how long a program must run after a failure to count as working again.
 	HoldTime = 30 * time.Second
 	// MaxBackOff is how long a crashed reader may stay away. The kubelet waits up to 5 minutes.
 	MaxBackOff = 6 * time.Minute
 	// MaxReturns is how often a reader may leave and return with the candidate in one step.
 	// A rolling restart does that once. A failing liveness probe does it again and again.
 	MaxReturns = 2
-	// reportDelay is how much later than its true time a report may seem to the leader.
+	// reportDelay is how much transmission may add to the time that the leader computes for a report.
 	reportDelay = time.Second
 )
 
-// Health is how a reader does on one release.
+// Health says whether a reader works on one release.
 type Health uint8
 
 const (
@@ -26,42 +26,44 @@ const (
 	Fails
 )
 
-// History is what a row remembers of a reader's reports. Its times count from Readers.Start.
+// History is the state that a row accumulates from a reader's reports. Its times are durations since
+// Readers.Start.
 type History struct {
-	// Traits are those of the newest report.
+	// PackedFacts has the facts of the newest report.
 	Traits
 	// stable is the health on the release that became stable at stableSince; see HealthOn.
 	stable Health
-	// StableAtFailure is the health on the stable release at the time of Row.Failed. If that
+	// StableAtFailure is the health on the stable release at the time of Row.Failed. If that health
 	// was Unknown, a later failure on the stable release makes it Fails.
 	StableAtFailure Health
 	// Accepts is set from the acceptance of a document, at AcceptedAt, until the reader gets
 	// another, fails or returns.
 	Accepts bool
-	// holds is set once the reader has reported on its document, at heldAt.
-	holds bool
-	// switches is set from when a reader that held a document is sent the candidate, at heldAt,
-	// until it reports on that.
-	switches bool
+	// hasDocument is set once the reader has reported on its current document, at documentSince.
+	hasDocument bool
+	// switching is set when a reader that had a document is sent the candidate, at documentSince. It stays set
+	// until the reader reports on the candidate.
+	switching bool
 	// MemberReportsSending is set if the reader's member reports when it sends a candidate.
 	// Members of 0.3.0 don't.
 	MemberReportsSending bool
-	// diedEarly is set if the reader's last death without a report came within HoldTime, on the stable release.
+	// diedEarly is set if the reader's last unreported death came within MinHealthyTime, on the stable release.
 	diedEarly bool
-	// Returns counts how often the reader left and returned with the candidate during one step of
-	// one rollout. Times on the stable release in between don't reset it.
+	// Returns counts how often the reader left and returned with the candidate during one step of one rollout.
+	// Running the stable release in between doesn't reset it. step is the number of that step.
 	Returns, step uint8
-	// returnsIn has the low bits of that rollout.
-	returnsIn uint16
+	// returnsRollout has the low bits of that rollout's ID.
+	returnsRollout uint16
 	// stableSince has the low bits of the channel's StableSince, or 0 if the member sent none.
 	stableSince uint32
 
 	// JoinedAt is the time of the reader's first report, or of its return after it left.
 	JoinedAt time.Duration
-	// Since is when the reader left, or else when its time to accept began.
-	Since              time.Duration
-	AcceptedAt, heldAt time.Duration
-	// FailedAt is the time of Row.Failed. FailedOnStableAt is that of the last failure on the stable release.
+	// Since is when the reader left or, if it hasn't, when its timeout for accepting began.
+	Since                     time.Duration
+	AcceptedAt, documentSince time.Duration
+	// FailedAt is the time of the failure in Row.Failed.
+	// FailedOnStableAt is the time of the last failure on the stable release.
 	FailedAt, FailedOnStableAt time.Duration
 }
 
@@ -76,68 +78,70 @@ func (h *History) HealthOn(stableSince uint64) Health {
 
 func (r *row) hasLeft() bool { return states[r.state] == Leaving }
 
-// note adds the row's newest report to its history. The row's other fields still describe the report before.
-func (r *row) note(report *Report, seen time.Duration) {
-	traits := report.Facts.Traits()
-	r.noteChannel(report)
+// record adds the newest report to the row's history. Call it while the row's other fields still describe the
+// previous report.
+func (r *row) record(report *Report, seen time.Duration) {
+	facts := report.Facts.Traits()
+	r.resetOutdated(report)
 	switch {
 	case r.hasLeft() && report.State != Leaving:
-		r.noteReturn(seen)
+		r.recordReturn(seen)
 	case r.showsDeath(report, seen):
-		r.noteDeath(seen)
+		r.recordDeath(seen)
 	case r.startsAgain(report, seen):
 		r.countReturn(seen)
 	}
-	r.noteClaimAboutStable(report, traits, seen)
-	r.noteDocument(report, traits, seen)
-	r.Traits = traits
+	r.recordStableFact(report, facts, seen)
+	r.recordDocument(report, facts, seen)
+	r.Traits = facts
 	r.MemberReportsSending = report.Stable != 0
-	r.noteVerdict(report, seen)
+	r.recordVerdict(report, seen)
 }
 
-// noteLate records a report that a newer one overtook on its way through another member. Its
+// recordLate handles a report that arrives after a newer report, because it went through another member. Its
 // verdict is outdated, but a failure or a restart must not be lost.
-func (r *row) noteLate(report *Report, seen time.Duration) {
-	leftWithDocument := report.State == Leaving && r.holds && seen > r.heldAt
+func (r *row) recordLate(report *Report, seen time.Duration) {
+	leftWithDocument := report.State == Leaving && r.hasDocument && seen > r.documentSince
 	switch {
 	case report.State == Rejected:
-		r.noteFailure(rejectionIn(report), seen)
+		r.recordFailure(rejectionIn(report), seen)
 	case leftWithDocument && !r.hasLeft():
-		r.noteReturn(r.seen)
+		r.recordReturn(r.seen)
 	case r.showsDeath(report, seen):
-		r.noteDeath(seen)
+		r.recordDeath(seen)
 		r.forgetDocument()
 	}
 }
 
-// noteChannel forgets what belongs to an earlier stable release, or to an earlier step.
-func (r *row) noteChannel(report *Report) {
+// resetOutdated resets the health on an earlier stable release, and the count of returns in an earlier step.
+func (r *row) resetOutdated(report *Report) {
 	if since := uint32(report.Stable); since != 0 && since != r.stableSince {
 		r.stable = r.HealthOn(report.Stable)
 		r.stableSince = since
 	}
-	anotherStep := r.step != report.Step || r.returnsIn != uint16(report.Rollout)
+	anotherStep := r.step != report.Step || r.returnsRollout != uint16(report.Rollout)
 	if report.Rollout != 0 && anotherStep {
-		r.returnsIn = uint16(report.Rollout)
+		r.returnsRollout = uint16(report.Rollout)
 		r.step = report.Step
 		r.Returns = 0
 	}
 }
 
-// noteClaimAboutStable records what the reader's facts say about the stable release.
-func (r *row) noteClaimAboutStable(report *Report, traits Traits, seen time.Duration) {
+// recordStableFact records the health on the stable release that the reader itself reports.
+func (r *row) recordStableFact(report *Report, facts Traits, seen time.Duration) {
 	acceptsNewStable := r.stable == Unknown && report.State == Accepted && report.Rollout == 0
 	switch {
-	case traits.NeedsRescue && r.NeedsRescue && acceptsNewStable:
-		// A rescued reader doesn't know yet that its candidate became stable, and means the release before.
-	case traits.NeedsRescue:
+	case facts.NeedsRescue && r.NeedsRescue && acceptsNewStable:
+		// The candidate that fixed this reader has just become stable. The reader doesn't know that yet, so its
+		// "failed" refers to the previous release.
+	case facts.NeedsRescue:
 		r.stable = Fails
 		if !r.NeedsRescue {
 			r.FailedOnStableAt = seen
 		}
 	case report.Facts.Stable == "":
 		// The reader says nothing about it.
-	case r.stable == Unknown, traits.Kind == Export: // An export sees both releases at once.
+	case r.stable == Unknown, facts.Kind == Export: // An export sees both releases at once.
 		r.stable = Works
 	}
 	if r.stable == Fails && r.StableAtFailure == Unknown {
@@ -145,59 +149,59 @@ func (r *row) noteClaimAboutStable(report *Report, traits Traits, seen time.Dura
 	}
 }
 
-// noteDocument records since when the reader has its document. An acceptance ends with its document.
-func (r *row) noteDocument(report *Report, traits Traits, seen time.Duration) {
-	hadDocument := (r.holds || r.switches) && !report.Started
+// recordDocument tracks since when the reader has had its document. A change of document ends an acceptance.
+func (r *row) recordDocument(report *Report, facts Traits, seen time.Duration) {
+	hadDocument := (r.hasDocument || r.switching) && !report.Started
 	if r.rollout != report.Rollout {
 		r.Since = seen
 		r.forgetDocument()
 	}
-	if r.endsAcceptance(report, traits) {
+	if r.endsAcceptance(report, facts) {
 		r.Accepts = false
 	}
 	outdated := report.Revision == 0
-	r.switches = hadDocument && outdated && report.Rollout != 0
-	if outdated || !r.holds {
-		r.holds = !outdated
-		r.heldAt = seen
+	r.switching = hadDocument && outdated && report.Rollout != 0
+	if outdated || !r.hasDocument {
+		r.hasDocument = !outdated
+		r.documentSince = seen
 	}
 }
 
 // endsAcceptance reports whether the reader has another document now or, as an export, other pods.
-func (r *row) endsAcceptance(report *Report, traits Traits) bool {
+func (r *row) endsAcceptance(report *Report, facts Traits) bool {
 	hasAnotherDocument := report.Revision == 0 && report.State != Leaving
 	switch {
-	case traits.Kind != Export:
+	case facts.Kind != Export:
 		return hasAnotherDocument
-	case traits.Trial != r.Trial:
+	case facts.Trial != r.Trial:
 		return true
 	case report.Started:
 		return false // The operator has restarted or was slow, and hasn't looked at the pods yet.
 	}
-	return hasAnotherDocument || report.State == Applying && traits.Waits != WaitPods
+	return hasAnotherDocument || report.State == Applying && facts.Waits != WaitPods
 }
 
 func (r *row) forgetDocument() {
 	r.Accepts = false
-	r.holds = false
-	r.switches = false
+	r.hasDocument = false
+	r.switching = false
 }
 
-func (r *row) noteVerdict(report *Report, seen time.Duration) {
+func (r *row) recordVerdict(report *Report, seen time.Duration) {
 	switch {
 	case report.State == Accepted:
-		r.noteAcceptance(report.Rollout, seen)
+		r.recordAcceptance(report.Rollout, seen)
 	case report.State == Rejected:
-		r.noteFailure(rejectionIn(report), seen)
+		r.recordFailure(rejectionIn(report), seen)
 	case report.State == Leaving && !r.hasLeft():
 		r.Since = seen
-	case r.Waits != NoWait: // A wait doesn't use up the time to accept.
+	case r.Waits != NoWait: // A wait with a reason restarts the timeout for accepting.
 		r.Since = seen
 	}
 }
 
-// noteAcceptance records an acceptance of a rollout's candidate or, for 0, of the stable release.
-func (r *row) noteAcceptance(rollout uint64, seen time.Duration) {
+// recordAcceptance records an acceptance of a rollout's candidate or, for 0, of the stable release.
+func (r *row) recordAcceptance(rollout uint64, seen time.Duration) {
 	r.Since = seen
 	if !r.Accepts {
 		r.Accepts = true
@@ -212,36 +216,37 @@ func (r *row) noteAcceptance(rollout uint64, seen time.Duration) {
 	}
 }
 
-// showsDeath reports whether a reader announces a start although it held a document before.
+// showsDeath reports whether the reader died without a report: it announces a start, although it had a document.
+// For an export, it is the operator that starts, which says nothing about the pods.
 func (r *row) showsDeath(report *Report, seen time.Duration) bool {
-	heldBefore := (r.holds || r.switches) && seen-r.heldAt > reportDelay
-	return report.Started && heldBefore && report.Facts.Kind != kinds[Export]
+	hadDocument := (r.hasDocument || r.switching) && seen-r.documentSince > reportDelay
+	return report.Started && hadDocument && report.Facts.Kind != kinds[Export]
 }
 
-// startsAgain reports whether a script or program announces a start, although its last start got
-// the candidate. It died before it could report on that, or the reply was lost.
+// startsAgain reports whether a script or program announces another start after its last start got the
+// candidate. Either it died before it could report, or the response was lost.
 func (r *row) startsAgain(report *Report, seen time.Duration) bool {
 	diesWithItsProgram := r.Kind == NoFacts || r.Kind == Program
 	return report.Started && diesWithItsProgram && r.rollout != 0 && seen-r.seen > reportDelay
 }
 
-// noteDeath records that a reader started again without a report of its end. On the stable release,
-// only two early deaths in a row are a failure: one may be a kill, and a rescue would give a
-// healthy reader an untried candidate.
-func (r *row) noteDeath(seen time.Duration) {
+// recordDeath records that a reader restarted without reporting its end. On the candidate, that is a failure. On
+// the stable release, only two early deaths in a row are a failure. A single death may be a kill, and marking a
+// healthy reader as failing would get it an untested candidate as a rescue.
+func (r *row) recordDeath(seen time.Duration) {
 	hadCandidate := r.rollout != 0
-	early := r.seen-r.heldAt < HoldTime
+	early := r.seen-r.documentSince < HoldTime
 	switch {
 	case hadCandidate, early && r.diedEarly:
-		r.noteFailure(failure{rollout: r.rollout, reason: ReasonRestarted}, seen)
+		r.recordFailure(failure{rollout: r.rollout, reason: ReasonRestarted}, seen)
 	case r.stable == Works:
 		r.stable = Unknown
 	}
 	r.diedEarly = early && !hadCandidate
 }
 
-// noteReturn records that a reader came back after it left.
-func (r *row) noteReturn(seen time.Duration) {
+// recordReturn records that a reader came back after it left.
+func (r *row) recordReturn(seen time.Duration) {
 	hadCandidate := r.rollout != 0
 	if hadCandidate && r.Kind != Export {
 		r.countReturn(seen)
@@ -253,13 +258,13 @@ func (r *row) noteReturn(seen time.Duration) {
 	r.forgetDocument()
 }
 
-// countReturn counts a start after a run with the candidate. One too many is a failure.
+// countReturn counts a start after a run with the candidate. More than MaxReturns are a failure.
 func (r *row) countReturn(seen time.Duration) {
 	if r.Returns < MaxReturns {
 		r.Returns++
 		return
 	}
-	r.noteFailure(failure{rollout: r.rollout, reason: ReasonRestarted}, seen)
+	r.recordFailure(failure{rollout: r.rollout, reason: ReasonRestarted}, seen)
 }
 
 // failure is a failure on a rollout's candidate or, for the rollout 0, on the stable release.
@@ -273,8 +278,9 @@ func rejectionIn(report *Report) failure {
 	return failure{rollout: report.Rollout, reason: report.Reason, cause: report.Facts.Cause, inTrial: report.Facts.Trial}
 }
 
-// noteFailure records a failure. One that counts against a candidate is never replaced by one that doesn't.
-func (r *row) noteFailure(f failure, seen time.Duration) {
+// recordFailure records a failure. If the reader worked on the stable release when it first failed on a
+// candidate, that failure counts against the candidate. A repetition then updates at most its time.
+func (r *row) recordFailure(f failure, seen time.Duration) {
 	if f.rollout == r.rollout {
 		r.Accepts = false
 	}
@@ -288,8 +294,8 @@ func (r *row) noteFailure(f failure, seen time.Duration) {
 		}
 	case f.rollout > r.failed, repeated && r.StableAtFailure != Works:
 		r.failed = f.rollout
-		r.failure = index(reasons, f.reason)
-		r.cause = index(causes, f.cause)
+		r.failure = indexOrZero(reasons, f.reason)
+		r.cause = indexOrZero(causes, f.cause)
 		r.failedInTrial = f.inTrial
 		r.FailedAt = seen
 		r.StableAtFailure = r.stable

@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// pageBytes limits the text of a page. JSON may take six times as much.
+// pageBytes limits the text of a page. JSON escaping may make it six times as large.
 const pageBytes = 512 << 10
 
 // Query selects readers of one namespace.
@@ -22,9 +22,10 @@ type Query struct {
 	// Stable is that channel's StableSince.
 	Stable uint64
 
-	// The other fields narrow the page, not the counts. Behind, unless 0, omits the
-	// readers that have left, or have accepted that revision or a later one.
-	State  State
+	// State, unless empty, selects the readers in one state. It and the fields below narrow Page.Rows, but not
+	// Page.Counts.
+	State State
+	// Behind, unless 0, omits the readers that have left, or have accepted that revision or a later one.
 	Behind uint64
 	After  Cursor
 	Limit  int
@@ -40,9 +41,9 @@ func (c Cursor) compare(other Cursor) int {
 	return cmp.Or(strings.Compare(c.Who, other.Who), cmp.Compare(c.Request, other.Request))
 }
 
-func (r *row) cursor() Cursor { return Cursor{r.who, r.request.id} }
+func (r *row) cursor() Cursor { return Cursor{r.readerID, r.request.id} }
 
-// Page is the answer to a Query.
+// Page is the result of a Query.
 type Page struct {
 	// Incomplete says why readers may be missing. It is empty if none are.
 	Incomplete string
@@ -50,13 +51,15 @@ type Page struct {
 	Counts map[State]int
 	// Matching is the number of rows on all pages.
 	Matching int
-	// Rows have the state Silent where it applies. Now is the leader's time.
+	// Rows has the page's readers. A reader whose last report is too old has the state Silent.
 	Rows []Listed
-	Now  time.Time
+	// Now is the leader's time.
+	Now time.Time
 	// Next is nil on the last page.
 	Next *Cursor
-	// Documents has up to MaxDocuments documents of the query's channel. Those without a
-	// working reader come first, and then the largest.
+	// Documents counts the readers of up to MaxDocuments documents of the query's channel. Documents with only
+	// failing readers come first, and documents with only working readers last. Among equals, more readers come
+	// first.
 	Documents []DocumentReaders
 }
 
@@ -71,7 +74,8 @@ type Listed struct {
 type DocumentReaders struct {
 	Request                   *Request
 	Readers, Working, Failing int
-	// These count failing readers: the exports, and those that work on a candidate or update to it.
+	// FailingExports counts the failing readers that are exports.
+	// Rescued counts the failing readers that work on a candidate, or are updating to it.
 	FailingExports, Rescued int
 }
 
@@ -102,12 +106,12 @@ func (c documentCounts) add(r *row, state State, failing bool) {
 	}
 }
 
-// first returns Page.Documents. They take at most pageBytes/4.
-func (c documentCounts) first() (list []DocumentReaders) {
-	// trouble is 1 with only failing readers, -1 with only working ones, and 0 with both or neither.
-	trouble := func(d *DocumentReaders) int { return min(d.Failing, 1) - min(d.Working, 1) }
+// worstDocuments returns the value of Page.Documents, with at most pageBytes/4 of text.
+func (c documentCounts) worstDocuments() (list []DocumentReaders) {
+	// severity is 1 with only failing readers, -1 with only working ones, and 0 with both or neither.
+	severity := func(d *DocumentReaders) int { return min(d.Failing, 1) - min(d.Working, 1) }
 	worstFirst := func(a, b *DocumentReaders) int {
-		return cmp.Or(trouble(b)-trouble(a), b.Readers-a.Readers, a.Request.compare(b.Request))
+		return cmp.Or(severity(b)-severity(a), b.Readers-a.Readers, a.Request.compare(b.Request))
 	}
 	size := int64(0)
 	for _, d := range slices.SortedFunc(maps.Values(c), worstFirst) {
@@ -120,20 +124,21 @@ func (c documentCounts) first() (list []DocumentReaders) {
 	return list
 }
 
-// List answers a query.
+// List returns one page of the readers that match a query.
 func (t *Table) List(q *Query, now time.Time) Page {
 	n := t.namespaces[q.Namespace]
 	page := Page{Counts: map[State]int{}, Now: now}
 	if since, cause := t.gapOf(n); now.Sub(since) < RefillTime {
 		page.Incomplete = fmt.Sprintf("%s; all readers will have reported in %v at the earliest", cause, (RefillTime - now.Sub(since)).Round(time.Second))
 	}
-	silent := now.Sub(t.start) - SilentAfter
+	silentCutoff := now.Sub(t.start) - SilentAfter
+	// Collect one extra row, which shows whether another page follows.
 	first, documents := firstRows{limit: max(q.Limit, 1) + 1}, documentCounts{}
 	for r := range n.each {
 		if !q.selects(&r.request.Request) {
 			continue
 		}
-		state := q.stateOf(r, silent)
+		state := q.stateOf(r, silentCutoff)
 		page.Counts[state]++
 		if q.Channel != "" {
 			mayReturn := now.Sub(t.start)-r.seen < MaxBackOff
@@ -148,18 +153,18 @@ func (t *Table) List(q *Query, now time.Time) Page {
 		}
 	}
 	first.trim()
-	page.Documents = documents.first()
+	page.Documents = documents.worstDocuments()
 	size := int64(0)
 	for i, r := range first.rows {
-		size += rowBytes + int64(len(r.who)) + t.texts[r].bytes() + r.request.textBytes()
+		size += rowBytes + int64(len(r.readerID)) + t.texts[r].bytes() + r.request.textBytes()
 		tooLarge := i > 0 && size > pageBytes
 		if tooLarge || i == first.limit-1 {
 			page.Next = new(first.rows[i-1].cursor())
 			break
 		}
-		listed := Listed{Facts: r.facts(t.texts[r]), FailsOnStable: r.request.Channel != "" && r.HealthOn(q.Stable) == Fails}
+		listed := Listed{Facts: r.unpack(t.texts[r]), FailsOnStable: r.request.Channel != "" && r.HealthOn(q.Stable) == Fails}
 		t.expand(r, &listed.Row)
-		listed.State = q.stateOf(r, silent)
+		listed.State = q.stateOf(r, silentCutoff)
 		page.Rows = append(page.Rows, listed)
 	}
 	return page
@@ -177,12 +182,13 @@ func (q *Query) matches(r *row, state State) bool {
 	return !upToDate && state != Leaving
 }
 
-// stateOf keeps a rejection of the revision that the query waits for. A crashed reader
-// falls silent, and a caller may ignore silent readers.
-func (q *Query) stateOf(r *row, silent time.Duration) State {
+// stateOf returns a row's state, or Silent if its last report is no later than silentCutoff. A reader that left
+// stays Leaving. A rejection of the revision q.Behind or later stays visible too: a crashed reader falls silent,
+// and a caller may ignore silent readers.
+func (q *Query) stateOf(r *row, silentCutoff time.Duration) State {
 	state := states[r.state]
 	rejectedAwaited := state == Rejected && q.Behind > 0 && r.revision >= q.Behind
-	if state == Leaving || r.seen > silent || rejectedAwaited {
+	if state == Leaving || r.seen > silentCutoff || rejectedAwaited {
 		return state
 	}
 	return Silent
@@ -204,7 +210,7 @@ func (q *Query) selects(r *Request) bool {
 type firstRows struct {
 	limit int
 	rows  []*row
-	// last is the last row that can still be among the first, once there are enough.
+	// last is the cutoff: no later row can be among the first limit rows. It is nil until trim finds that many.
 	last *row
 }
 

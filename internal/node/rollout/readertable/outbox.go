@@ -7,22 +7,23 @@ import (
 )
 
 const (
-	// reportBytes is a queued report's memory besides its text.
+	// reportBytes is the memory of a queued report, excluding its strings.
 	reportBytes = 408
-	// batchBytes limits a batch by the same measure. JSON may take six times as much.
+	// batchBytes limits a batch by the same measure. JSON escaping may make it six times as large.
 	batchBytes = 512 << 10
 	// maxLost limits the namespaces that a batch names as lost.
 	maxLost = 256
 )
 
-// Batch is what a node sends to the leader. A table may get a batch twice.
+// Batch is a set of reports that a node sends to the leader. A table may get a batch twice.
 type Batch struct {
 	// From identifies the outbox, unless it is 0.
 	From    uint32
 	Reports []Report
-	// Lost are the namespaces whose reports the node dropped. LostAll stands for all of them.
-	Lost    []string `json:",omitempty"`
-	LostAll bool     `json:",omitempty"`
+	// Lost lists the namespaces whose reports the node dropped.
+	Lost []string `json:",omitempty"`
+	// LostAll replaces Lost if there are too many. Any namespace may then have lost reports.
+	LostAll bool `json:",omitempty"`
 }
 
 // Outbox holds a node's reports until the leader has them. When it is full, the
@@ -30,18 +31,18 @@ type Batch struct {
 type Outbox struct {
 	id              uint32
 	maxBytes, bytes int64
-	queue           []queued
-	// added counts the reports ever added, and drops the times that some were dropped.
+	queue           []queuedReport
+	// added counts all reports that were ever added, and drops counts the evictions.
 	added, drops uint64
 	lost         map[string]bool
 }
 
-type queued struct {
+type queuedReport struct {
 	Report
 	at time.Time
 }
 
-func (q *queued) bytes() int64 {
+func (q *queuedReport) bytes() int64 {
 	return reportBytes + int64(len(q.Identity)+len(q.Teams)+len(q.Name)+len(q.Facts.Pods)+len(q.Facts.Group)) + q.Request.textBytes()
 }
 
@@ -54,7 +55,7 @@ func NewOutbox(id uint32, maxBytes int64) *Outbox {
 func (o *Outbox) Add(r Report, now time.Time) {
 	o.added++
 	r.Number = o.added
-	q := queued{r, now}
+	q := queuedReport{r, now}
 	o.queue = append(o.queue, q)
 	o.bytes += q.bytes()
 	if o.bytes > o.maxBytes {
@@ -70,7 +71,7 @@ func (o *Outbox) evict() {
 		sizes[o.queue[i].Request.Namespace] += o.queue[i].bytes()
 	}
 	share := fairShare(slices.Collect(maps.Values(sizes)), o.maxBytes/4*3)
-	o.queue = slices.DeleteFunc(o.queue, func(q queued) bool {
+	o.queue = slices.DeleteFunc(o.queue, func(q queuedReport) bool {
 		namespace := q.Request.Namespace
 		if sizes[namespace] <= share {
 			return false
@@ -84,8 +85,8 @@ func (o *Outbox) evict() {
 	})
 }
 
-// Next returns the oldest reports, or a nil function if there is nothing to send. They
-// stay queued until the caller calls delivered.
+// Next returns a batch of the oldest reports, which stay queued until the caller calls delivered. delivered is
+// nil if there is nothing to send.
 func (o *Outbox) Next(now time.Time) (b Batch, delivered func()) {
 	if len(o.queue)+len(o.lost) == 0 {
 		return b, nil
@@ -109,6 +110,7 @@ func (o *Outbox) Next(now time.Time) (b Batch, delivered func()) {
 			o.bytes -= o.queue[n].bytes()
 		}
 		o.queue = slices.Delete(o.queue, 0, n)
+		// After another eviction, lost has losses that this batch didn't report.
 		if drops == o.drops {
 			clear(o.lost)
 		}

@@ -27,7 +27,8 @@ var (
 	reasons = []string{"", "check", "action", "probe", "crash", ReasonRestarted}
 )
 
-// Report is one reader's verdict, as a node has stamped it. Row describes the fields.
+// Report is one reader's verdict on its document, with the details that the serving node adds. Row describes the
+// fields.
 type Report struct {
 	Identity string `json:",omitempty"`
 	Teams    string `json:",omitempty"`
@@ -38,14 +39,15 @@ type Report struct {
 	Revision uint64 `json:",omitempty"`
 	Rollout  uint64 `json:",omitempty"`
 	Facts    Facts  `json:",omitzero"`
-	// Step is the rollout's step, and Stable the channel's StableSince. Members of 0.3.0 omit them.
+	// Step is the rollout's step, and Stable is the channel's StableSince. Members of 0.3.0 omit them.
 	Step   uint8  `json:",omitempty"`
 	Stable uint64 `json:",omitempty"`
 	// Sent marks a report that the member makes by itself, when it ends a poll with a candidate.
 	Sent bool `json:",omitempty"`
 	// Started is set if the reader says that it is applying, and has no document yet.
 	Started bool `json:",omitempty"`
-	// Age is how long the report waited in the node. Members' clocks may differ.
+	// Age is how long the report waited in the node. It replaces a timestamp, because members' clocks may
+	// differ.
 	Age time.Duration
 	// Number orders the reports of one outbox.
 	Number uint64
@@ -87,10 +89,10 @@ func ParseReport(header string) (Report, error) {
 }
 
 func invalidName(name string) bool {
-	return name == "" || len(name) > MaxNameBytes || strings.ContainsFunc(name, outsideNames)
+	return name == "" || len(name) > MaxNameBytes || strings.ContainsFunc(name, invalidNameRune)
 }
 
-func outsideNames(c rune) bool {
+func invalidNameRune(c rune) bool {
 	return (c < 'a' || c > 'z') && (c < 'A' || c > 'Z') && (c < '0' || c > '9') && !strings.ContainsRune("._-:@/", c)
 }
 

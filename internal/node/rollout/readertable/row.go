@@ -27,13 +27,13 @@ const (
 	Silent State = "silent"
 )
 
-// Request is what a reader renders. Readers with equal requests get equal documents from
+// Request identifies the document that a reader renders. Readers with equal requests get equal documents from
 // one release.
 type Request struct {
 	Namespace string
 	// Channel is empty for a reader of the live keys.
 	Channel string
-	// Layers are the prefix and its overlays, and Keys the selected keys, both as in
+	// Layers are the prefix and its overlays, and Keys are the selected keys, both as in
 	// rendercache.Key.
 	Layers, Keys               string
 	Format, Profile, Separator string
@@ -44,7 +44,7 @@ func (r *Request) compare(other *Request) int {
 	return cmp.Or(cmp.Compare(r.Layers, other.Layers), cmp.Compare(r.Keys, other.Keys), cmp.Compare(r.Format, other.Format))
 }
 
-// Name names the request's document for people: its last layer, followed by its files.
+// Name returns a display name for the request's document: its last layer, followed by its files.
 func (r *Request) Name() string {
 	name := r.Layers[strings.LastIndexByte(r.Layers, 0)+1:] + strings.ReplaceAll(r.Keys, "\x00", ",")
 	switch {
@@ -56,7 +56,7 @@ func (r *Request) Name() string {
 	return name
 }
 
-// Row is what the leader knows about one reader and request.
+// Row is the leader's state for one reader and request.
 //
 // A rollout is identified by its starting revision, config.Rollout.Start.
 type Row struct {
@@ -67,12 +67,12 @@ type Row struct {
 	// Request is shared by all rows of a table with an equal request. Don't change it.
 	Request *Request
 
-	// State and Reason are those of the newest report. Seen is its time, by the leader's clock.
+	// State and Reason come from the newest report.
 	State  State
 	Reason string
-	Seen   time.Time
-	// Revision is the revision of the document that the report judges, or 0 if that
-	// document was outdated.
+	// Seen is the time of the newest report, by the leader's clock.
+	Seen time.Time
+	// Revision is the revision of the document that the report is about, or 0 if that document was outdated.
 	Revision uint64
 	// Rollout is the rollout whose candidate the node chose for the newest report. It is 0
 	// for the stable release and for live keys.
@@ -84,11 +84,11 @@ type Row struct {
 	Failed  uint64
 	Failure string
 
-	// The other fields stay on the leader. Pods and Group are those of Facts.
+	// The fields below aren't sent to other members. Pods and Group come from the newest report's Facts.
 	History History `json:"-"`
 	Pods    string  `json:"-"`
 	Group   string  `json:"-"`
-	// FailedInTrial is set if Failure is that of an export's trial pod.
+	// FailedInTrial is set if Failure happened in an export's trial (canary) pod.
 	FailedInTrial bool `json:"-"`
 	cause         uint8
 }
@@ -103,14 +103,14 @@ const ReasonRestarted = "restarted"
 // Readers are the rows of one channel at one moment.
 type Readers struct {
 	Rows []Row
-	// Since is when the table began to collect reports, or last lost a row of the
-	// namespace for lack of room. A reader that hasn't reported since then is missing.
+	// Since is when the table began to collect reports, or may last have lost reports of the namespace, as for
+	// lack of memory. A reader that hasn't reported since then may be missing.
 	Since time.Time
 	// Start is when the table was made. The times in the rows' histories count from it.
 	Start time.Time
 }
 
-// Requests returns the requests of most rows, at most MaxDocuments.
+// Requests returns up to MaxDocuments distinct requests, the most common first.
 func (r *Readers) Requests() []*Request {
 	rows := map[*Request]int{}
 	for i := range r.Rows {

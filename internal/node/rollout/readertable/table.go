@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// The memory that the table counts for each part, besides its text. A row's includes
-// part of the copy that Channel makes.
+// These are the bytes that the table counts for each object, excluding its strings. rowBytes includes part of
+// the copy that Channel makes.
 const (
 	rowBytes       = 272
 	requestBytes   = 768
@@ -18,29 +18,30 @@ const (
 // incomplete. It is not safe for concurrent use.
 type Table struct {
 	maxBytes, bytes int64
-	// start is the zero of the rows' times.
+	// start is when the table was created. The rows' times are durations since then.
 	start time.Time
-	// since is Readers.Since for all namespaces, and gap its cause.
+	// since is the last time at which reports of any namespace may have been lost.
 	since time.Time
-	gap   string
+	// gapCause says why they may have been lost.
+	gapCause string
 
 	rows       map[rowKey]*row
 	requests   map[Request]*request
 	namespaces map[string]*namespace
-	// texts is apart from the rows, because few readers are people or exports.
-	texts map[*row]texts
+	// texts is stored outside the rows to save memory: only people and exports have such strings.
+	texts map[*row]rowTexts
 	// lastID is the id of the newest request.
 	lastID uint64
 }
 
-type texts struct{ teams, pods, group string }
+type rowTexts struct{ teams, pods, group string }
 
-func (t texts) bytes() int64 { return int64(len(t.teams) + len(t.pods) + len(t.group)) }
+func (t rowTexts) bytes() int64 { return int64(len(t.teams) + len(t.pods) + len(t.group)) }
 
 type rowKey struct {
 	request *request
-	// who is the name, a zero byte and the identity.
-	who string
+	// readerID is the name, a zero byte and the identity.
+	readerID string
 }
 
 // row is a compact Row.
@@ -50,7 +51,7 @@ type row struct {
 	seen                      time.Duration
 	revision, rollout, failed uint64
 	History
-	// from and number identify the last report.
+	// from and number identify the last report: its outbox, and the low bits of its Report.Number.
 	from, number           uint32
 	state, reason, failure uint8
 	// cause and failedInTrial belong to failure.
@@ -67,26 +68,26 @@ type request struct {
 }
 
 type namespace struct {
-	// ring links the rows in the order in which their last reports arrived.
+	// ring is the sentinel of a circular list of the rows, in the order in which their last reports arrived.
 	ring  row
 	bytes int64
-	// lost is when it last lost a row or report.
+	// lost is when the namespace last lost a row or report.
 	lost time.Time
 }
 
 // NewTable returns an empty table of at most maxBytes.
 func NewTable(maxBytes int64, now time.Time) *Table {
 	return &Table{
-		maxBytes: maxBytes, start: now, since: now, gap: "the leader is new",
-		rows: map[rowKey]*row{}, requests: map[Request]*request{}, namespaces: map[string]*namespace{}, texts: map[*row]texts{},
+		maxBytes: maxBytes, start: now, since: now, gapCause: "the leader is new",
+		rows: map[rowKey]*row{}, requests: map[Request]*request{}, namespaces: map[string]*namespace{}, texts: map[*row]rowTexts{},
 	}
 }
 
 // Size returns the number of rows and their memory.
 func (t *Table) Size() (rows int, bytes int64) { return len(t.rows), t.bytes }
 
-// Doubt records that reports of any namespace may be missing up to now.
-func (t *Table) Doubt(cause string, now time.Time) { t.since, t.gap = now, cause }
+// MarkIncomplete records that reports of any namespace may be missing up to now.
+func (t *Table) Doubt(cause string, now time.Time) { t.since, t.gapCause = now, cause }
 
 const gapMemory = "reports were dropped for lack of memory; raise the members' memory limit"
 
@@ -116,27 +117,28 @@ func (t *Table) add(from uint32, report *Report, now time.Time) {
 		return
 	}
 	seen := now.Sub(t.start) - max(report.Age, 0)
-	r, n, known := t.find(report)
-	// One node's order is exact. Times are not, because batches take time to arrive.
+	r, n, existed := t.findOrCreate(report)
+	// Order the reports of one node by their numbers, which is exact. Between nodes, only the times can be
+	// compared, and they include the batches' transmission delays.
 	sameNode := from != 0 && from == r.from
 	switch {
-	case !known:
+	case !existed:
 		r.JoinedAt, r.Since = seen, seen
 	case sameNode && int32(uint32(report.Number)-r.number) <= 0:
 		return // The node has repeated a batch.
 	case !sameNode && seen < r.seen:
-		r.noteLate(report, seen)
+		r.recordLate(report, seen)
 		return
 	case report.Sent && (r.hasLeft() || r.rollout == report.Rollout):
 		return // The member may have answered a poll that the reader has abandoned.
 	}
-	r.note(report, seen)
+	r.record(report, seen)
 	r.seen, r.revision, r.rollout = seen, report.Revision, report.Rollout
-	// A state or reason of a later version becomes the first of its list.
-	r.state, r.reason = index(states, report.State), index(reasons, report.Reason)
+	// An unknown state or reason, as from a later version, becomes the first of its list.
+	r.state, r.reason = indexOrZero(states, report.State), indexOrZero(reasons, report.Reason)
 	r.from, r.number = from, uint32(report.Number)
-	t.setTexts(n, r, texts{report.Teams, report.Facts.Pods, report.Facts.Group})
-	if known {
+	t.setTexts(n, r, rowTexts{report.Teams, report.Facts.Pods, report.Facts.Group})
+	if existed {
 		r.unlink()
 	}
 	n.linkNewest(r)
@@ -149,8 +151,9 @@ func (n *namespace) linkNewest(r *row) {
 
 func (r *row) unlink() { r.older.newer, r.newer.older = r.newer, r.older }
 
-// find returns a report's row. A row that wasn't known isn't linked yet.
-func (t *Table) find(report *Report) (r *row, n *namespace, known bool) {
+// findOrCreate returns a report's row and namespace, and creates them if needed. The caller must link a new row
+// into the namespace's ring.
+func (t *Table) findOrCreate(report *Report) (r *row, n *namespace, existed bool) {
 	n = t.namespaces[report.Request.Namespace]
 	if n == nil {
 		n = &namespace{}
@@ -173,16 +176,16 @@ func (t *Table) find(report *Report) (r *row, n *namespace, known bool) {
 	r = &row{rowKey: key, nameBytes: uint8(len(report.Name))}
 	t.rows[key] = r
 	q.rows++
-	t.charge(n, rowBytes+int64(len(key.who)))
+	t.charge(n, rowBytes+int64(len(key.readerID)))
 	return r, n, false
 }
 
-func (t *Table) setTexts(n *namespace, r *row, next texts) {
-	if !r.hasTexts && next == (texts{}) {
+func (t *Table) setTexts(n *namespace, r *row, next rowTexts) {
+	if !r.hasTexts && next == (rowTexts{}) {
 		return
 	}
 	t.charge(n, next.bytes()-t.texts[r].bytes())
-	r.hasTexts = next != (texts{})
+	r.hasTexts = next != (rowTexts{})
 	if r.hasTexts {
 		t.texts[r] = next
 	} else {
@@ -204,9 +207,9 @@ func (t *Table) drop(name string, while func(*row) bool) (gone bool) {
 			return false
 		}
 		r.unlink()
-		t.setTexts(n, r, texts{})
+		t.setTexts(n, r, rowTexts{})
 		delete(t.rows, r.rowKey)
-		t.charge(n, -rowBytes-int64(len(r.who)))
+		t.charge(n, -rowBytes-int64(len(r.readerID)))
 		r.request.rows--
 		if r.request.rows == 0 {
 			delete(t.requests, r.request.Request)
@@ -218,7 +221,7 @@ func (t *Table) drop(name string, while func(*row) bool) (gone bool) {
 	return true
 }
 
-// evict frees 1/32 of the table, so that it runs seldom.
+// evict frees 1/32 of the table at once, so that it rarely has to run.
 func (t *Table) evict(now time.Time) {
 	sizes := make([]int64, 0, len(t.namespaces))
 	for _, n := range t.namespaces {
@@ -231,7 +234,7 @@ func (t *Table) evict(now time.Time) {
 		}
 		n.lost = now
 		gone := t.drop(name, func(*row) bool { return n.bytes > share })
-		if gone { // The namespace can't remember its loss, so the whole table does.
+		if gone { // The namespace's entry is gone, so record the loss for the whole table.
 			t.Doubt(gapMemory, now)
 		}
 	}
@@ -262,12 +265,13 @@ func (t *Table) gapOf(n *namespace) (time.Time, string) {
 	if n != nil && n.lost.After(t.since) {
 		return n.lost, gapMemory
 	}
-	return t.since, t.gap
+	return t.since, t.gapCause
 }
 
+// expand converts a compact row to a Row.
 func (t *Table) expand(r *row, into *Row) {
 	*into = Row{
-		Name: r.who[:r.nameBytes], Identity: r.who[int(r.nameBytes)+1:], Request: &r.request.Request,
+		Name: r.readerID[:r.nameBytes], Identity: r.readerID[int(r.nameBytes)+1:], Request: &r.request.Request,
 		State: states[r.state], Reason: reasons[r.reason], Seen: t.start.Add(r.seen),
 		Revision: r.revision, Rollout: r.rollout, Failed: r.failed, Failure: reasons[r.failure], History: r.History,
 		FailedInTrial: r.failedInTrial, cause: r.cause,
@@ -278,7 +282,7 @@ func (t *Table) expand(r *row, into *Row) {
 	}
 }
 
-// Channel returns a copy of a channel's rows, with those of silent and leaving readers.
+// Channel returns a copy of a channel's rows, including silent and leaving readers.
 func (t *Table) Channel(namespace, channel string) Readers {
 	n, count := t.namespaces[namespace], 0
 	for _, q := range t.requests {

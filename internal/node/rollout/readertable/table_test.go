@@ -168,7 +168,7 @@ func TestPagesListEachMatchingReaderOnce(t *testing.T) {
 	}
 }
 
-func TestAFullTableCostsOnlyTheLargestNamespace(t *testing.T) {
+func TestFullTableEvictsFromLargestNamespace(t *testing.T) {
 	const limit = 8 << 20
 	heap := func() int64 {
 		var m runtime.MemStats
@@ -202,7 +202,7 @@ func TestAFullTableCostsOnlyTheLargestNamespace(t *testing.T) {
 	}
 }
 
-func TestAFullOutboxCostsOnlyTheLargestNamespace(t *testing.T) {
+func TestFullOutboxEvictsFromLargestNamespace(t *testing.T) {
 	outbox := readertable.NewOutbox(1, 1<<20)
 	outbox.Add(verdictOf("small", "a", readertable.Rejected), tableStart)
 	for i := range 10_000 {

@@ -14,24 +14,24 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
-// The policy of a scene. Silence and timeout are the defaults that the manual names.
+// The policy of a scenario. Silence and timeout are the defaults that the manual names.
 const (
 	bake    = time.Minute
 	silence = 75 * time.Second
 	timeout = 5 * time.Minute
 	// refill is how long a new leader waits to hear from every reader.
 	refill = 45 * time.Second
-	// patience ends a scene whose rollout doesn't.
-	patience = 30 * time.Minute
+	// maxRunTime limits a scenario whose rollout never ends.
+	maxRunTime = 30 * time.Minute
 )
 
 const everyStepPassed = "completed: every step passed"
 
-// rule is one row of a table test: a sentence of docs/understand/rollouts.md, and an example.
+// rule is one row of a table test: a sentence of docs/reference/rollouts.md, and an example.
 type rule struct {
 	name string
-	play func(*scene)
-	// want is the status after play; see scene.status.
+	run  func(*scenario)
+	// want is the status after run; see scenario.status.
 	want string
 }
 
@@ -44,20 +44,20 @@ func checkRules(t *testing.T, rules []rule) {
 func checkRulesAt(t *testing.T, level uint64, rules []rule) {
 	for _, r := range rules {
 		t.Run(fmt.Sprint("level ", level, "/", r.name), func(t *testing.T) {
-			s := newScene(t)
+			s := newScenario(t)
 			s.level = level
-			r.play(s)
+			r.run(s)
 			s.expect(r.want)
 		})
 	}
 }
 
-// conduct is what a reader does with a release.
-type conduct int
+// reaction is how a reader responds to a release.
+type reaction int
 
 const (
 	// works accepts the release.
-	works conduct = iota
+	works reaction = iota
 	// rejects fails its check.
 	rejects
 	// hangs keeps applying.
@@ -76,14 +76,14 @@ const (
 type pod struct {
 	name, document        string
 	facts                 readertable.Facts
-	onStable, onCandidate conduct
+	onStable, onCandidate reaction
 	// quiet stops its reports.
 	quiet bool
 }
 
-// scene plays a rollout with scripted readers. It has no randomness: among equal readers,
+// scenario simulates a rollout with scripted readers. It has no randomness: among equal readers,
 // the leader chooses the one that was added first.
-type scene struct {
+type scenario struct {
 	*fleet
 	t    *testing.T
 	pods []*pod
@@ -93,18 +93,18 @@ type scene struct {
 	check func() rollout.Pass
 }
 
-// newScene returns a rollout with the steps 1 and 100 %, under a leader that was just elected.
-func newScene(t *testing.T) *scene {
-	s := &scene{fleet: newFleet(config.StepOne, 100), t: t, reached: map[string]bool{}}
+// newScenario returns a rollout with the steps 1 and 100 %, under a leader that was just elected.
+func newScenario(t *testing.T) *scenario {
+	s := &scenario{fleet: newFleet(config.StepOne, 100), t: t, reached: map[string]bool{}}
 	policy := &s.channel.Policy
 	policy.Bake, policy.Silence, policy.Timeout = bake, silence, timeout
 	return s
 }
 
-func (s *scene) steps(steps ...config.Step) { s.channel.Policy.Steps = steps }
+func (s *scenario) steps(steps ...config.Step) { s.channel.Policy.Steps = steps }
 
 // add adds working agents. Those of the document "web" are called web-0, web-1 and so on.
-func (s *scene) add(document string, n int) []*pod {
+func (s *scenario) add(document string, n int) []*pod {
 	first := 0
 	for _, p := range s.pods {
 		if p.document == document {
@@ -119,39 +119,41 @@ func (s *scene) add(document string, n int) []*pod {
 	return added
 }
 
-func (s *scene) addOne(document string) *pod { return s.add(document, 1)[0] }
+func (s *scenario) addOne(document string) *pod { return s.add(document, 1)[0] }
 
 // addExport adds an export whose workload works on the stable release.
-func (s *scene) addExport(document string) *pod {
+func (s *scenario) addExport(document string) *pod {
 	p := s.addOne(document)
 	p.facts = readertable.Facts{Kind: "export", Stable: "worked"}
 	return p
 }
 
-func onStable(c conduct, pods ...*pod) {
+func onStable(c reaction, pods ...*pod) {
 	for _, p := range pods {
 		p.onStable = c
 	}
 }
 
-func onCandidate(c conduct, pods ...*pod) {
+func onCandidate(c reaction, pods ...*pod) {
 	for _, p := range pods {
 		p.onCandidate = c
 	}
 }
 
 // requireCheck adds the check "errors" to the policy. result may be nil.
-func (s *scene) requireCheck(result func() rollout.Pass) {
+func (s *scenario) requireCheck(result func() rollout.Pass) {
 	s.channel.Policy.Checks = []string{"errors"}
 	s.check = result
 }
 
-func (s *scene) passing() rollout.Pass { return rollout.Pass{Step: s.channel.Rollout.Step, At: s.now} }
+func (s *scenario) passing() rollout.Pass {
+	return rollout.Pass{Step: s.channel.Rollout.Step, At: s.now}
+}
 
-func (s *scene) withoutResult() rollout.Pass { return rollout.Pass{Pending: s.now} }
+func (s *scenario) withoutResult() rollout.Pass { return rollout.Pass{Pending: s.now} }
 
 // ask returns a pod's request, with the member's choice for it.
-func (s *scene) ask(p *pod) (readertable.Report, rollout.Choice) {
+func (s *scenario) ask(p *pod) (readertable.Report, rollout.Choice) {
 	r := readertable.Report{Name: p.name, Request: s.request, Facts: p.facts}
 	r.Request.Layers = p.document
 	if p.onStable == rejects {
@@ -160,13 +162,13 @@ func (s *scene) ask(p *pod) (readertable.Report, rollout.Choice) {
 	return r, rollout.Choose(s.channel, &r)
 }
 
-func (s *scene) getsCandidate(p *pod) bool {
+func (s *scenario) getsCandidate(p *pod) bool {
 	_, choice := s.ask(p)
 	return choice.Rollout != 0 && s.effectOn(p.document) != rollout.Unchanged
 }
 
-// report sends what a pod's conduct makes it say.
-func (s *scene) report(p *pod) {
+// report sends the report that follows from a pod's reaction to its release.
+func (s *scenario) report(p *pod) {
 	r, choice := s.ask(p)
 	does := p.onStable
 	if s.getsCandidate(p) {
@@ -190,7 +192,7 @@ func (s *scene) report(p *pod) {
 }
 
 // leave makes a pod say once that it leaves.
-func (s *scene) leave(p *pod) {
+func (s *scenario) leave(p *pod) {
 	r, choice := s.ask(p)
 	r.State = readertable.Leaving
 	s.deliver(choice.Stamp(r, true, 2))
@@ -198,23 +200,23 @@ func (s *scene) leave(p *pod) {
 }
 
 // start makes a pod announce that it has started, and has no document yet.
-func (s *scene) start(p *pod) {
+func (s *scenario) start(p *pod) {
 	r, choice := s.ask(p)
 	r.State, r.Started = readertable.Applying, true
 	s.deliver(choice.Stamp(r, false, 0))
 	p.quiet = false
 }
 
-// restart stops a pod in good order, and starts it again.
-func (s *scene) restart(p *pod) {
+// restart stops a pod gracefully, and starts it again.
+func (s *scenario) restart(p *pod) {
 	s.leave(p)
 	s.run(2 * time.Second)
 	s.start(p)
 	s.run(2 * time.Second)
 }
 
-// tick plays one second: all readers report, and the leader decides.
-func (s *scene) tick() {
+// tick simulates one second: all readers report, and the leader decides.
+func (s *scenario) tick() {
 	s.now = s.now.Add(time.Second)
 	for _, p := range s.pods {
 		if !p.quiet {
@@ -228,50 +230,50 @@ func (s *scene) tick() {
 	s.apply(s.decide())
 }
 
-// run plays for a time, or until the rollout ends.
-func (s *scene) run(d time.Duration) {
+// run simulates the rollout for a time, or until the rollout ends.
+func (s *scenario) run(d time.Duration) {
 	for end := s.now.Add(d); s.now.Before(end) && s.running(); {
 		s.tick()
 	}
 }
 
-func (s *scene) finish() { s.run(patience) }
+func (s *scenario) finish() { s.run(maxRunTime) }
 
-func (s *scene) until(what string, reached func() bool) {
+func (s *scenario) until(what string, reached func() bool) {
 	s.t.Helper()
-	for end := s.now.Add(patience); !reached(); s.tick() {
+	for end := s.now.Add(maxRunTime); !reached(); s.tick() {
 		if !s.running() || s.now.After(end) {
-			s.t.Fatalf("%s never came; the status is %q", what, s.status())
+			s.t.Fatalf("timed out waiting for %s; the status is %q", what, s.status())
 		}
 	}
 }
 
-// untilStep plays until a step has begun. Its readers haven't reported yet.
-func (s *scene) untilStep(step uint64) {
+// untilStep runs until a step has begun. Its readers haven't reported yet.
+func (s *scenario) untilStep(step uint64) {
 	s.t.Helper()
 	s.until(fmt.Sprint("step ", step), func() bool { return s.channel.Rollout.Step == step })
 }
 
-// untilBake plays until the first second of a step's bake.
-func (s *scene) untilBake(step uint64) {
+// untilBake runs until the first second of a step's bake.
+func (s *scenario) untilBake(step uint64) {
 	s.t.Helper()
 	s.untilStep(step)
 	s.until("the bake", func() bool { return s.progress.BakeLeftMillis > 0 })
 }
 
-// untilEachDocument plays until the second half of step 1 has begun.
-func (s *scene) untilEachDocument() {
+// untilSecondHalf runs until the second half of step 1 has begun.
+func (s *scenario) untilSecondHalf() {
 	s.t.Helper()
 	s.until("the second half of step 1", func() bool { return s.channel.Fleet.Wide })
 }
 
-func (s *scene) untilHalt() {
+func (s *scenario) untilHalt() {
 	s.t.Helper()
 	s.until("a halt", func() bool { return s.channel.Fleet.Halted != "" })
 }
 
 // status is "step N: what it waits for", "halted: what it waits for", or "state: reason" after the end.
-func (s *scene) status() string {
+func (s *scenario) status() string {
 	r := &s.channel.Rollout
 	switch {
 	case !s.running():
@@ -282,20 +284,20 @@ func (s *scene) status() string {
 	return fmt.Sprintf("step %d: %s", r.Step, s.progress.Waiting)
 }
 
-func (s *scene) equal(what string, got, want any) {
+func (s *scenario) equal(what string, got, want any) {
 	s.t.Helper()
 	if fmt.Sprint(got) != fmt.Sprint(want) {
 		s.t.Errorf("%s:\n got %v\nwant %v", what, got, want)
 	}
 }
 
-func (s *scene) expect(status string) {
+func (s *scenario) expect(status string) {
 	s.t.Helper()
 	s.equal("the status", s.status(), status)
 }
 
-// holders returns the reporting readers that get the candidate now.
-func (s *scene) holders() (names []string) {
+// candidateReaders returns the reporting readers that get the candidate now.
+func (s *scenario) candidateReaders() (names []string) {
 	for _, p := range s.pods {
 		if !p.quiet && s.getsCandidate(p) {
 			names = append(names, p.name)
@@ -304,12 +306,12 @@ func (s *scene) holders() (names []string) {
 	return names
 }
 
-func (s *scene) expectHolders(names string) {
+func (s *scenario) expectCandidateReaders(names string) {
 	s.t.Helper()
-	s.equal("the readers with the candidate", cmp.Or(strings.Join(s.holders(), " "), "nobody"), names)
+	s.equal("the readers with the candidate", cmp.Or(strings.Join(s.candidateReaders(), " "), "nobody"), names)
 }
 
-func (s *scene) expectReached(names string) {
+func (s *scenario) expectReached(names string) {
 	s.t.Helper()
 	s.equal("the readers that ever had the candidate", cmp.Or(strings.Join(slices.Sorted(maps.Keys(s.reached)), " "), "nobody"), names)
 }

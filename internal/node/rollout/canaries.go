@@ -1,0 +1,131 @@
+package rollout
+
+import "cmp"
+
+// A canary is a reader that the channel's record selects by name to try the candidate, regardless of the step's
+// percentage. The step gets a canary (Rollout.First) if no other reader tries the candidate. Each reader group
+// that the step waits for gets a canary (RolloutDocument.Trier) if none of its readers tries it.
+
+// updateCanaries removes the canaries that can no longer test the candidate. If it removes none, it picks the
+// missing canaries. It reports whether it changed the record.
+func (d *decider) updateCanaries() (changed bool) {
+	if first := d.rollout.First; first != "" && d.canaryIsGone(d.rollout.Hash(first)) {
+		d.countExit(d.rollout.Hash(first))
+		d.rollout.First = ""
+		d.rollout.Replaced++
+		changed = true
+	}
+	for _, group := range d.groups {
+		if group.Trier != 0 && d.canaryIsGone(group.Trier) {
+			d.countExit(group.Trier)
+			group.Trier = 0
+			changed = true
+		}
+	}
+	if changed {
+		return true // The next decision picks replacements, once the tallies exclude the removed canaries.
+	}
+	picked := d.pickCanaries()
+	return picked > 0
+}
+
+// canaryIsGone reports whether no reader with this hash can still test the candidate.
+func (d *decider) canaryIsGone(hash uint64) bool {
+	return !d.anyReader(func(r *reader) bool { return r.hash == hash && d.staysCanary(r) })
+}
+
+// staysCanary reports whether a canary keeps its role.
+func (d *decider) staysCanary(r *reader) bool {
+	switch {
+	case r.isMissing():
+		return r.isExport() // An export's trial pod keeps running while the operator is down.
+	case r.class == left:
+		return d.mayReturn(r)
+	case r.stable == fails:
+		// At a feature level without rescues, a failing reader stays the canary while no other reader is
+		// available.
+		return !d.can.rescue && d.all.available == 0
+	case r.class == regressed, r.class == failedOnBoth:
+		return false
+	}
+	return r.allowsTrial()
+}
+
+// countExit counts a removed canary as an exit of its group, if the candidate may have caused it to leave. A
+// reader with several requests counts once, for the group in which it reported last.
+func (d *decider) countExit(hash uint64) {
+	var group *readerGroup
+	for i := range d.readers {
+		if r := &d.readers[i]; r.hash == hash && r.class == left && r.mayHaveEndedOnCandidate() {
+			group = r.group
+		}
+	}
+	if group != nil && !group.Passed {
+		group.Exits++
+	}
+}
+
+// pickCanaries picks a canary for the step and for each group that needs one. It returns how many readers it
+// picked.
+func (d *decider) pickCanaries() int {
+	picked := map[string]bool{}
+	if d.rollout.First == "" && d.all.trying == 0 {
+		if r := d.bestCanary(nil, picked); r != nil {
+			d.rollout.First = r.selectionName()
+			picked[r.selectionName()] = true
+		}
+	}
+	for _, group := range d.groups {
+		if !d.needsCanary(group) {
+			continue
+		}
+		// A reader with two requests that was just picked is the canary of both its groups.
+		if r := d.bestCanary(group, picked); !picked[r.selectionName()] {
+			group.Trier = r.hash
+			picked[r.selectionName()] = true
+		}
+	}
+	return len(picked)
+}
+
+// needsCanary reports whether a group needs a canary, and has a reader that can be one.
+func (d *decider) needsCanary(group *readerGroup) bool {
+	switch {
+	case !d.can.tryEachGroup, group.phase(d.scope()) != due:
+		return false
+	case group.Trier != 0, group.trying > 0, group.available == 0:
+		return false
+	}
+	// The step's canary may belong to this group. The tally misses it if it was just picked, or has left and may
+	// return.
+	return !d.anyReader(func(r *reader) bool { return r.group == group && r.selectionName() == d.rollout.First })
+}
+
+// bestCanary returns the best canary for a group or, if group is nil, for the step. It returns nil if no reader
+// is eligible. picked has the readers that this decision has already picked.
+func (d *decider) bestCanary(group *readerGroup, picked map[string]bool) *reader {
+	eligible := func(r *reader) bool {
+		if group != nil && r.group != group {
+			return false
+		}
+		if r.group.Trier != 0 {
+			return false // The group's canary has left, and may return with the candidate.
+		}
+		// At a feature level without rescues, a failing reader can get the candidate early only as a canary.
+		replacesRescue := !d.can.rescue && r.isFailing() && !r.selected
+		return r.isAvailable() || replacesRescue
+	}
+	worksNow := func(r *reader) bool { return r.stable == works && r.acceptsItsDocument() }
+	return d.bestReader(eligible, func(a, b *reader) int {
+		return cmp.Or(
+			prefer(picked[a.selectionName()], picked[b.selectionName()]), // It gets the candidate anyway.
+			prefer(a.stable != fails, b.stable != fails),
+			// A retry begins with the group that failed.
+			prefer(a.group.ID == d.attempt.Failed.ID, b.group.ID == d.attempt.Failed.ID),
+			prefer(worksNow(a), worksNow(b)),
+			prefer(a.group.ID != overflowGroupID, b.group.ID != overflowGroupID),
+			prefer(!a.isExport(), !b.isExport()),
+			cmp.Compare(a.lastSeen, b.lastSeen),
+		)
+	})
+}

@@ -1,0 +1,84 @@
+package rollout
+
+import (
+	"slices"
+
+	"github.com/conclave-dev/conclave/pkg/config"
+)
+
+// Two lists in the channel's record pin readers that failed on the candidate to the stable release:
+//
+//   - Fleet.Suspects has readers whose health on the stable release was unknown. If they work there, their
+//     failure counts against the candidate.
+//   - Fleet.Retries has readers that fail on both releases. They test whether the stable release works again, as
+//     after an outage.
+
+// pinnedReaders has the hashes of the readers for both lists.
+type pinnedReaders struct{ suspects, retries []uint64 }
+
+func (d *decider) isListedSuspect(r *reader) bool { return slices.Contains(d.fleet.Suspects, r.hash) }
+
+func (d *decider) isListedRetry(r *reader) bool { return slices.Contains(d.fleet.Retries, r.hash) }
+
+// pinFailedReaders rebuilds both lists. Their length is limited, and readers that are already listed have
+// priority.
+func (d *decider) pinFailedReaders() {
+	var listed, added pinnedReaders
+	for i := range d.readers {
+		r := &d.readers[i]
+		if r.candidate != fails || r.class == left {
+			continue
+		}
+		into := &added
+		if d.isListedSuspect(r) || d.isListedRetry(r) {
+			into = &listed
+		}
+		switch {
+		case d.belongsToSuspects(r):
+			into.suspects = append(into.suspects, r.hash)
+		case d.belongsToRetries(r):
+			into.retries = append(into.retries, r.hash)
+		}
+	}
+	if d.all.suspects+d.all.failBoth == 0 {
+		added = pinnedReaders{} // No reader is a suspect or fails on both releases now, so add none.
+	}
+	suspects := slices.Concat(listed.suspects, added.suspects)
+	if !d.heardFromAll() { // A listed suspect may not have reported to this leader yet.
+		suspects = slices.Concat(d.missingSuspects(), suspects)
+	}
+	d.fleet.Suspects = limitAndSort(suspects)
+	d.fleet.Retries = limitAndSort(slices.Concat(listed.retries, added.retries))
+}
+
+// missingSuspects returns the listed suspects that the table lacks.
+func (d *decider) missingSuspects() []uint64 {
+	return slices.DeleteFunc(slices.Clone(d.fleet.Suspects), func(hash uint64) bool {
+		return d.anyReader(func(r *reader) bool { return r.hash == hash })
+	})
+}
+
+// belongsToSuspects reports whether the reader belongs in Fleet.Suspects. It stays there from its failure on the
+// candidate until it leaves, or fails on the stable release too.
+func (d *decider) belongsToSuspects(r *reader) bool {
+	return r.class == suspect || d.isListedSuspect(r) && r.stable != fails
+}
+
+// belongsToRetries reports whether a reader that fails on both releases should have the stable one again.
+func (d *decider) belongsToRetries(r *reader) bool {
+	if r.class != failedOnBoth || !r.failed() {
+		return false
+	}
+	failedLastOnCandidate := d.failedAt(r) > r.failedOnStableAt()
+	stableIsDue := d.now-r.failedOnStableAt() > alternateAfter
+	wouldGetCandidate := r.selected || d.isListedRetry(r)
+	return failedLastOnCandidate && stableIsDue && wouldGetCandidate
+}
+
+// limitAndSort returns the first config.MaxSparedReaders hashes, sorted and without duplicates. It modifies
+// hashes.
+func limitAndSort(hashes []uint64) []uint64 {
+	first := hashes[:min(len(hashes), config.MaxSparedReaders)]
+	slices.Sort(first)
+	return slices.Compact(first)
+}

@@ -1,0 +1,193 @@
+package rollout
+
+import (
+	"cmp"
+	"fmt"
+
+	"github.com/conclave-dev/conclave/pkg/config"
+)
+
+// maxExits is the highest count of exits on the candidate that a reader group tolerates. In step 1, both
+// updateGroups and countExit count the first exit, so the second exit stops the rollout.
+const maxExits = 2
+
+// stopReason describes a failure that the policy doesn't tolerate. It withdraws or halts the rollout.
+type stopReason struct {
+	// text describes the failure for people.
+	text  string
+	cause config.WithdrawalCause
+	// group is the group of the failed reader, or nil if a check failed.
+	group *readerGroup
+	// inTrial is set if an export's trial pod failed.
+	inTrial bool
+	// mayBeChance is set if a kill, or an outage that has just ended, would look the same.
+	mayBeChance bool
+}
+
+// causeOf returns the cause to record, which decides about retries. A failure that may be chance is inconclusive
+// in the first try, and counts as evidence only in a later one.
+func (d *decider) causeOf(f *stopReason) config.WithdrawalCause {
+	firstTry := !d.isRetry() && d.timers.haltRetries == 0
+	if f.cause == config.CauseEvidence && f.mayBeChance && firstTry {
+		return config.CauseInconclusive
+	}
+	return f.cause
+}
+
+// reason returns the text to store in the record.
+func (f *stopReason) reason() string {
+	if f.cause == config.CauseInconclusive {
+		return "inconclusive: " + f.text
+	}
+	return f.text
+}
+
+// findStopReason returns the first reason to stop the rollout, or nil.
+func (d *decider) findStopReason() *stopReason {
+	if f := d.brokenRender(); f != nil {
+		return f
+	}
+	if f := d.tooManyFailures(); f != nil {
+		return f
+	}
+	for _, group := range d.groups {
+		if f := d.groupStopReason(group); f != nil {
+			return f
+		}
+	}
+	return d.abandonedCheck()
+}
+
+// brokenRender returns a stop reason if the candidate doesn't render for a reporting reader, or else nil.
+func (d *decider) brokenRender() *stopReason {
+	anyBroken := false
+	for _, effect := range d.in.Effects {
+		anyBroken = anyBroken || effect == Broken
+	}
+	if !anyBroken {
+		return nil // Avoid the scan of all readers.
+	}
+	r := d.firstReader(func(r *reader) bool { return r.reports() && d.in.Effects[r.row.Request] == Broken })
+	if r == nil {
+		return nil
+	}
+	text := fmt.Sprintf("the candidate doesn't render for reader %s, or breaks a schema once merged; "+
+		"to see why, run conclave render with --release %s and that reader's options", r.name(), d.rollout.Release.Name)
+	if failure := d.in.RenderFailures[r.row.Request]; failure != "" {
+		text = fmt.Sprintf("the candidate doesn't render for reader %s: %s", r.name(), failure)
+	}
+	return &stopReason{text: text, cause: config.CauseEvidence, group: r.group}
+}
+
+// tooManyFailures returns a stop reason if more readers failed than the policy tolerates, or else nil. The
+// failure of an export is never tolerated, because an export represents many pods.
+func (d *decider) tooManyFailures() *stopReason {
+	failures, tolerated := d.failures(), d.tolerated()
+	exportRegressed := d.all.regressed > 0 && d.all.regressedExample.isExport()
+	if failures <= tolerated && !exportRegressed {
+		return nil
+	}
+	f := d.stopReasonFor(cmp.Or(d.all.regressedExample, d.all.lostExample))
+	if failures > 1 {
+		f.text += fmt.Sprintf("; %d readers failed, and the policy tolerates %d", failures, tolerated)
+	}
+	return f
+}
+
+// failures returns how many readers count against the candidate.
+func (d *decider) failures() int {
+	failures := d.all.regressed
+	// A lost reader failed on the candidate, and was never seen on the stable release. If other readers fail on
+	// the stable release, it probably would too, so it doesn't count.
+	if d.all.failing == 0 {
+		failures += d.all.lost
+	}
+	if failures > 0 && len(d.fleet.Suspects) == config.MaxSparedReaders {
+		// The list of suspects is full, so further suspects can't be tested on the stable release. Since another
+		// failure already counts, count them too.
+		failures += max(0, d.all.suspects-config.MaxSparedReaders)
+	}
+	return failures
+}
+
+// tolerated returns how many of the step's readers may fail.
+func (d *decider) tolerated() int { return int(d.rollout.Expected * d.policy.TolerancePercent / 100) }
+
+// groupStopReason returns a failure of a reader group that stops the rollout regardless of the tolerance, or
+// nil. Either all its readers that tried the candidate failed, or too many exited.
+func (d *decider) groupStopReason(group *readerGroup) *stopReason {
+	allFailed := group.regressed > 0 && group.trying == 0
+	switch {
+	case allFailed && group.ID != overflowGroupID:
+		f := d.stopReasonFor(group.regressedExample)
+		f.text += fmt.Sprintf("; no reader of %s accepts the candidate", group.Name)
+		return f
+	case group.Exits <= maxExits:
+		return nil
+	case group.exited > 0:
+		// The text omits Exits: the first canary's exit counts twice, and one reader may exit repeatedly.
+		text := fmt.Sprintf("readers of %s repeatedly exited with status 0 right after they got the candidate; see their logs", group.Name)
+		return &stopReason{text: text, cause: config.CauseEvidence, group: group}
+	}
+	text := fmt.Sprintf("%d readers in a row left %s after they got the candidate; see their logs", group.Exits, group.Name)
+	return &stopReason{text: text, cause: config.CauseInconclusive, group: group}
+}
+
+// abandonedCheck returns a stop reason if a check that can time out hasn't run for the policy's silence, or else
+// nil.
+func (d *decider) abandonedCheck() *stopReason {
+	check := d.silentCheck()
+	if check == "" || !d.checksCanTimeOut() {
+		return nil
+	}
+	text := fmt.Sprintf("check %s didn't pass for %v; make sure that something runs it", check, d.policy.Silence)
+	return &stopReason{text: text, cause: config.CauseInconclusive}
+}
+
+// stopReasonFor describes the failure of a regressed or lost reader, and determines its cause.
+func (d *decider) stopReasonFor(r *reader) *stopReason {
+	// The console finds the failed reader by these first words.
+	f := &stopReason{text: "reader " + r.name() + " " + d.describeFailure(r), cause: config.CauseEvidence, group: r.group}
+	if r.failure == rejected {
+		f.cause = cmp.Or(r.row.Cause(), config.CauseEvidence)
+		f.inTrial = r.row.FailedInTrial || f.cause == config.CauseNeverWorked
+	}
+	// A new reader that failed and then worked on the stable release may only have outlasted an outage.
+	wasSuspect := d.can.pinToStable && r.wasNewAtFailure() && !r.hasCandidate
+	f.mayBeChance = wasSuspect || r.failure == restarted
+	switch {
+	case f.cause == config.CausePerson:
+		f.text += ", because somebody rolled its workload back"
+	case r.failure == fellSilent:
+		f.text += "; see whether it or its machine died"
+		f.cause = config.CauseInconclusive
+	case wasSuspect && r.class == regressed:
+		f.text += ", and works on the stable release"
+	case r.stable == unknown && r.wasNewAtFailure():
+		f.text += ", and wasn't seen on the stable release"
+		f.cause = config.CauseInconclusive
+	case r.group.failing > r.group.rescued:
+		f.text += ", while readers of its document fail on the stable release too"
+		f.cause = config.CauseInconclusive
+	}
+	return f
+}
+
+// describeFailure says how a reader failed. The text follows the reader's name.
+func (d *decider) describeFailure(r *reader) string {
+	switch r.failure {
+	case rejected:
+		if r.row.Failure == "" {
+			return "rejected the candidate"
+		}
+		return "rejected the candidate (" + r.row.Failure + ")"
+	case restarted:
+		return "restarted with the candidate"
+	case fellSilent:
+		return fmt.Sprintf("was silent for %v after it got the candidate", d.policy.Silence)
+	case timedOut:
+		return fmt.Sprintf("timed out: it didn't accept the candidate within %v", d.policy.Timeout)
+	default: // The failure is known only from the record's list of suspects.
+		return "failed on the candidate"
+	}
+}

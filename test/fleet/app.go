@@ -6,16 +6,16 @@ import (
 	"github.com/conclave-dev/conclave/internal/node/rollout/readertable"
 )
 
-// kind is how an app's pods get their document.
-type kind string
+// readerKind is how an app's pods get their configuration.
+type readerKind string
 
 const (
-	wrapped  kind = "agent that runs the program"
-	sidecar  kind = "agent in a sidecar"
-	follow   kind = "Follow"
-	script   kind = "script"
-	oldAgent kind = "agent of 0.3.0"
-	export   kind = "export"
+	supervisor readerKind = "agent that runs the program"
+	sidecar    readerKind = "agent in a sidecar"
+	follow     readerKind = "Follow"
+	script     readerKind = "script"
+	oldAgent   readerKind = "agent of 0.3.0"
+	export     readerKind = "export"
 )
 
 // strategy is how an app's pods are replaced.
@@ -28,15 +28,15 @@ const (
 	statefulSet strategy = "StatefulSet"
 )
 
-// shortage is what limits the number of an app's pods.
+// shortage is the resource that limits the number of an app's pods.
 type shortage string
 
 const (
-	plenty shortage = ""
-	// nodes leaves further pods pending.
-	nodes shortage = "nodes"
-	// quota keeps further pods from being created.
-	quota shortage = "quota"
+	noShortage shortage = ""
+	// nodeShortage leaves further pods pending.
+	nodeShortage shortage = "nodes"
+	// quotaShortage keeps further pods from being created.
+	quotaShortage shortage = "quota"
 )
 
 // secret says whether a second export writes a Secret for the same workload.
@@ -45,23 +45,25 @@ type secret string
 const (
 	noSecret        secret = ""
 	unchangedSecret secret = "unchanged"
-	// changedSecret holds the password for the login in the first export. Half of a change crashes the program.
+	// changedSecret holds the password for the login in the first export. The program crashes if it gets the
+	// change in only one of the two.
 	changedSecret secret = "changed"
 )
 
-// manifest is what an app's owner has declared, and the room that the cluster has for it.
+// manifest is an app's declared spec, and the cluster's capacity for it.
 type manifest struct {
-	kind                     kind
+	kind                     readerKind
 	strategy                 strategy
 	replicas, maxUnavailable int
 	image                    image
 	// edits counts the owner's changes of the pod template.
 	edits int
-	// build counts the images that behave like their predecessors.
+	// build counts the new images that don't change the program's behavior.
 	build int
-	// room is the number of pods that fit, if something is scarce.
-	scarce shortage
-	room   int
+	// shortage is the scarce resource, if any.
+	shortage shortage
+	// capacity is the number of pods that fit during a shortage.
+	capacity int
 
 	// These apply to exports.
 	secondExport secret
@@ -76,14 +78,16 @@ type app struct {
 	name string
 	manifest
 	program
-	witness
-	// source is the document that its pods read, or its first export.
+	appHistory
+	// source is the document that the app's pods, or its first export, read.
 	source source
 
-	// real is the workload that Conclave serves. Only an export has a twin. workloads lists both.
-	real, twin *workload
-	workloads  []*workload
-	exports    *group
+	// protected is the workload that Conclave serves.
+	// baseline is the same workload without Conclave; see baseline.go. It is nil unless the app is an export.
+	protected, baseline *workload
+	// workloads lists protected and, if there is one, baseline.
+	workloads []*workload
+	exports   *exportGroup
 }
 
 // source is a document of the channel.
@@ -108,11 +112,11 @@ func (w *world) addSource(name string, changed bool) source {
 }
 
 // addApp adds an ordinary app. The scenario may alter it before deploy.
-func (w *world) addApp(k kind, mostReplicas int) *app {
+func (w *world) addApp(k readerKind, maxReplicas int) *app {
 	a := &app{w: w, name: fmt.Sprint("app", len(w.apps))}
 	a.manifest = manifest{kind: k, strategy: oneOf(w, rollingUpdate, rollingUpdate, recreate, statefulSet), trialPods: 1}
-	a.program = program{startup: w.between(1, 8), drain: oneOf(w, 0, 2, 10, 40), changed: true, victim: w.isBad(newVersion)}
-	a.replicas = w.between(1, mostReplicas)
+	a.program = program{startup: w.between(1, 8), drain: oneOf(w, 0, 2, 10, 40), changed: true, harmed: w.isBad(newVersion)}
+	a.replicas = w.between(1, maxReplicas)
 	if k == export {
 		a.replicas = min(a.replicas, 8)
 	} else if a.strategy == statefulSet {
@@ -127,11 +131,11 @@ func (a *app) deploy() {
 	a.w.log("%s: %+v %+v", a.name, a.manifest, a.program)
 	a.source = a.w.addSource(a.name, a.changed)
 	if a.kind == export {
-		a.exports = newGroup(a)
+		a.exports = newExportGroup(a)
 	}
-	a.real = a.addWorkload(a.name)
+	a.protected = a.addWorkload(a.name)
 	if a.kind == export {
-		a.twin = a.addWorkload("twin-of-" + a.name)
+		a.baseline = a.addWorkload("baseline-of-" + a.name)
 	}
 }
 
@@ -143,7 +147,7 @@ func (a *app) tick() {
 		l.tick()
 	}
 	if a.kind == export {
-		a.watchWorkload()
+		a.recordWorkload()
 		a.checkFloor()
 		a.checkTrialPods()
 	}
@@ -155,9 +159,9 @@ func (a *app) allowsTrial() bool {
 }
 
 // anyApp reports whether a condition holds for some app.
-func (w *world) anyApp(holds func(*app) bool) bool {
+func (w *world) anyApp(matches func(*app) bool) bool {
 	for _, a := range w.apps {
-		if holds(a) {
+		if matches(a) {
 			return true
 		}
 	}

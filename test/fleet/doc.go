@@ -1,25 +1,26 @@
 // Package fleet simulates rollouts in a fleet whose pods come, go and crash. One seed drives every
 // choice, and a simulated clock ticks once a second. Reports may be late, repeated or out of order.
 //
-// It runs the real table of readers (internal/node/rollout/readertable), the decision and choice
-// (internal/node/rollout), the agent's verdicts (internal/agent/verdict), and the decisions of
-// the ConfigChannel and the ConfigExport. Follow, scripts and agents of 0.3.0 are the agent's
-// verdicts with less memory and fewer facts.
+// It runs the real reader table (internal/node/rollout/readertable), the rollout decision and choice of release
+// (internal/node/rollout), the agent's verdicts (internal/agent/verdict), and the decisions of the ConfigChannel
+// and ConfigExport controllers. It models client.Follow, scripts and agents of 0.3.0 as agents that save less
+// state and report less.
 //
 // # Promises
 //
-// It checks them against what the programs really did:
+// The simulator checks these promises against what the simulated programs really did. The baseline workload is a
+// second copy of an export's workload that runs without Conclave.
 //
 //  1. Small blast. One reader at a time runs a bad change.
 //  2. Evidence. A rollout completes only if a reader of each changed document ran it for a whole
 //     bake, or the result says why none did.
-//  3. Blame. Only a mishap withdraws a good change.
+//  3. Blame. Only an external cause, such as an outage, withdraws a good change.
 //  4. No harm. A reader that fails without the candidate gets it, and keeps it.
-//  5. Truth. Nothing is Synced while its readers fail, and each endless wait names the way on.
-//  6. Floor. An export's workload isn't below both its twin and its minimum for more than 90 s.
-//  7. Arrival. If the twin ends healthy on git's keys, so does the workload.
+//  5. Truth. Nothing is Synced while its readers fail, and each endless wait names a remedy.
+//  6. Floor. An export's workload isn't below both the baseline workload and its minimum for more than 90 s.
+//  7. Arrival. If the baseline workload ends healthy on git's keys, so does the protected workload.
 //
-// "Limits of the promises" in docs/understand/rollouts.md lists every exception that the checks
+// "Limits of the promises" in docs/reference/rollouts.md lists every exception that the checks
 // allow. Before you add one, look for a better rule in the product.
 //
 // # Files
@@ -29,10 +30,10 @@
 //	scenario.go   the policy, the apps and the change
 //	events.go     restarts, scaling, drains, outages and people
 //
-// These model what is around Conclave:
+// These files model Conclave's environment:
 //
 //	app.go        an app's manifest
-//	program.go    its faults and habits
+//	program.go    its faults, and the exits that it has on every version
 //	workload.go   the controllers and the scheduler of Kubernetes
 //	pod.go        the kubelet
 //	startup.go    init containers, readiness gates and minReadySeconds
@@ -45,12 +46,12 @@
 //	export.go     the ConfigExports of a workload
 //	reader.go     agents and other readers
 //
-// These judge the run:
+// These files check the run:
 //
-//	witness.go    what really happened
+//	history.go    what really happened
 //	promises.go   promises 1 to 5
-//	twin.go       promises 6 and 7
-//	limits.go     the mishaps that they yield to
+//	baseline.go   promises 6 and 7
+//	limits.go     the documented exemptions from the promises
 //	rules.go      the rules for trials and retries that no promise implies
 //	outcome.go    how the run ended, and why
 //

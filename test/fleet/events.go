@@ -2,7 +2,7 @@ package fleet
 
 import "github.com/conclave-dev/conclave/pkg/config"
 
-// planFleetEvent plans one thing that can happen to any fleet.
+// planFleetEvent schedules one random event that can happen to any fleet.
 func (w *world) planFleetEvent(at int) {
 	a := oneOf(w, w.apps...)
 	switch w.random.IntN(14) {
@@ -17,16 +17,16 @@ func (w *world) planFleetEvent(at int) {
 		w.at(at+w.between(0, 3), "election", w.elect)
 		fallthrough
 	case 6:
-		w.at(at, "drain", func() { w.hitPods(30, (*pod).remove) })
+		w.at(at, "drain", func() { w.forRandomPods(30, (*pod).remove) })
 	case 7:
 		w.at(at, "election", w.elect)
 	case 8:
 		w.planOutage(at, w.between(5, 120), "the quorum", &w.downUntil)
 	case 9:
-		w.at(oneOf(w, at, commitAt-w.between(1, 60)), "a machine dies", func() { w.hitPods(15, (*pod).vanish) })
+		w.at(oneOf(w, at, commitAt-w.between(1, 60)), "a machine dies", func() { w.forRandomPods(15, (*pod).vanish) })
 	case 10:
 		if a.kind != export {
-			w.planSickPod(a)
+			w.planUnhealthyPod(a)
 		}
 	case 11:
 		if w.change == good {
@@ -40,6 +40,7 @@ func (w *world) planFleetEvent(at int) {
 	}
 }
 
+// planStoreEvent schedules an upgrade of the feature level, a backup and restore, or a period of late reports.
 func (w *world) planStoreEvent(at int) {
 	switch {
 	case w.level < config.FeatureLevel:
@@ -52,7 +53,7 @@ func (w *world) planStoreEvent(at int) {
 	}
 }
 
-// planExportEvent plans one thing that matters to the first app, which is an export.
+// planExportEvent schedules one random event for the first app, which must be an export.
 func (w *world) planExportEvent(at int) {
 	a := w.apps[0]
 	if len(w.channel.Policy.Checks) > 0 && w.chance(50) {
@@ -69,7 +70,7 @@ func (w *world) planExportEvent(at int) {
 	case 5, 6:
 		w.planOutage(at, w.between(5, 200), "the operator", &w.operatorDownUntil)
 	case 7:
-		w.planSickPod(a)
+		w.planUnhealthyPod(a)
 	case 8, 9:
 		w.planScaling(at, a, a.replicas+1)
 	case 10:
@@ -86,10 +87,11 @@ func (w *world) planExportEvent(at int) {
 	}
 }
 
-// planOutage takes something down for a while. until is the field that says when it returns.
-func (w *world) planOutage(at, length int, what string, until *int) {
-	w.at(at, what+" fails", func() { *until = max(*until, at+length) })
-	w.at(at+length, "end of a failure of "+what, func() {})
+// planOutage schedules an outage of a service. until points to the field that holds the outage's end.
+func (w *world) planOutage(at, length int, service string, until *int) {
+	w.at(at, service+" fails", func() { *until = max(*until, at+length) })
+	// The empty event keeps the run going until the outage has ended.
+	w.at(at+length, "end of a failure of "+service, func() {})
 }
 
 func (w *world) planScaling(at int, a *app, replicas int) {
@@ -99,14 +101,15 @@ func (w *world) planScaling(at int, a *app, replicas int) {
 	w.at(at, "scale "+a.name, func() { a.scale(replicas) })
 }
 
-func (w *world) planSickPod(a *app) {
+func (w *world) planUnhealthyPod(a *app) {
 	if w.change == good || w.showsWithinBake() {
-		w.at(commitAt-60, "a pod of "+a.name+" falls sick", a.sickenOldestPod)
+		w.at(commitAt-60, "a pod of "+a.name+" becomes unhealthy", a.breakOldestPod)
 	}
 }
 
-// hitPods acts on a share of all pods. A twin loses the pods at the same places in its list.
-func (w *world) hitPods(percent int, act func(*pod)) {
+// forRandomPods calls act for each live pod with a probability of percent. A protected workload and its baseline
+// workload are hit at the same indexes, so that they stay comparable.
+func (w *world) forRandomPods(percent int, act func(*pod)) {
 	for _, a := range w.apps {
 		var hit []bool
 		for _, l := range a.workloads {
@@ -122,7 +125,7 @@ func (w *world) hitPods(percent int, act func(*pod)) {
 	}
 }
 
-// setImage replaces all pods, even if the image stays the same.
+// setImage sets the app's image and replaces all pods, even if the image stays the same.
 func (a *app) setImage(next image) {
 	if next != a.image {
 		a.setupChangedAt = a.w.now
@@ -144,7 +147,7 @@ func (a *app) deployBuild() {
 func (a *app) scale(replicas int) {
 	a.w.log("%s has %d replicas", a.name, replicas)
 	if a.replicas == 0 {
-		a.wokenAt = a.w.now
+		a.scaledFromZeroAt = a.w.now
 	}
 	a.replicas = replicas
 	a.scaledAt = a.w.now
@@ -153,12 +156,12 @@ func (a *app) scale(replicas int) {
 	}
 }
 
-// sickenOldestPod makes a pod fail its probe until it is replaced.
-func (a *app) sickenOldestPod() {
+// breakOldestPod makes the oldest pod of each workload fail its probe until it is replaced.
+func (a *app) breakOldestPod() {
 	for _, l := range a.workloads {
 		if len(l.pods) > 0 {
-			l.pods[0].sick = true
-			a.hadSickPod = true
+			l.pods[0].unhealthy = true
+			a.hadUnhealthyPod = true
 			a.w.seemedFailing = true
 		}
 	}
@@ -168,12 +171,13 @@ func (a *app) crashNewestPod() {
 	for _, l := range a.workloads {
 		pods := l.livePods()
 		if len(pods) > 0 {
-			pods[len(pods)-1].unlucky = true
+			pods[len(pods)-1].crashPending = true
 		}
 	}
 }
 
-// loseNewestPodsNode cuts a ready pod's kubelet off for a while. Kubernetes changes only the condition Ready.
+// loseNewestPodsNode disconnects the node of each workload's newest pod for a while, if that pod is ready.
+// Kubernetes then changes only the pod's condition Ready.
 func (a *app) loseNewestPodsNode() {
 	const lostFor = 40
 	for _, l := range a.workloads {

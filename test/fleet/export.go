@@ -9,43 +9,44 @@ import (
 	"github.com/conclave-dev/conclave/pkg/client"
 )
 
-// These are the times between two passes of the controller.
+// These are the seconds between two reconciles.
 const (
-	passAtRest   = 10
-	passWhenBusy = 2
+	idleReconcileInterval = 10
+	busyReconcileInterval = 2
 )
 
-// group is the ConfigExports of an app, with their controller. It stands in for package
-// configexport: it observes, asks package trial, and carries out the plan.
-type group struct {
+// exportGroup simulates an app's ConfigExports and their controller. Like package configexport, it observes the
+// workload, calls trial.Decide, and executes the plan.
+type exportGroup struct {
 	w       *world
 	app     *app
-	members []*member
-	// message is that of the condition Ready.
-	message  string
-	nextPass int
+	members []*groupMember
+	// message is the message of the condition Ready.
+	message       string
+	nextReconcile int
 
-	// workloads and trials were observed at the workload's revision observed.
-	workloads []trial.Workload
-	trials    map[string]trial.Trial
-	observed  int
+	// workloads and trials cache the last observation, which was made at the workload's observedRevision.
+	workloads        []trial.Workload
+	trials           map[string]trial.Trial
+	observedRevision int
 }
 
-// member is one ConfigExport.
-type member struct {
+// groupMember is one ConfigExport.
+type groupMember struct {
 	resource *v1.ConfigExport
 	source   source
-	// object is the version in its ConfigMap or Secret. delivered is the one for which the workload was restarted.
+	// object is the version in the export's ConfigMap or Secret.
+	// delivered is the version for which the workload was restarted.
 	object, delivered version
-	// stamp is its restart annotation.
-	stamp string
-	// verdict is its last report, or the zero value if the operator has forgotten that.
+	// restartAnnotation is the value of the export's annotation in the pod template.
+	restartAnnotation string
+	// verdict is the export's last report. An outage of the operator or the store resets it.
 	verdict client.Verdict
 	poll    poll
 }
 
-func newGroup(a *app) *group {
-	g := &group{w: a.w, app: a}
+func newExportGroup(a *app) *exportGroup {
+	g := &exportGroup{w: a.w, app: a}
 	g.addMember(a.name, v1.TargetConfigMap, a.source)
 	if a.secondExport != noSecret {
 		name := a.name + "-secret"
@@ -54,7 +55,7 @@ func newGroup(a *app) *group {
 	return g
 }
 
-func (g *group) addMember(name string, target v1.ExportTarget, s source) {
+func (g *exportGroup) addMember(name string, target v1.ExportTarget, s source) {
 	restart := v1.Workload{Kind: "Deployment", Name: g.app.name}
 	if g.app.strategy == statefulSet {
 		restart.Kind = "StatefulSet"
@@ -63,10 +64,10 @@ func (g *group) addMember(name string, target v1.ExportTarget, s source) {
 	resource.Spec.Source.Channel = "live"
 	resource.Status.Digest = oldVersion.String()
 	resource.Status.Rollout = new(v1.ExportRolloutStatus)
-	g.members = append(g.members, &member{resource: resource, source: s, object: oldVersion, delivered: oldVersion})
+	g.members = append(g.members, &groupMember{resource: resource, source: s, object: oldVersion, delivered: oldVersion})
 }
 
-func (g *group) tick() {
+func (g *exportGroup) tick() {
 	w := g.w
 	if !w.serves() || w.now < w.operatorDownUntil {
 		for _, m := range g.members {
@@ -74,32 +75,32 @@ func (g *group) tick() {
 		}
 		return
 	}
-	if w.now >= g.nextPass {
-		g.pass()
+	if w.now >= g.nextReconcile {
+		g.reconcile()
 	}
 }
 
-func (g *group) pass() {
+func (g *exportGroup) reconcile() {
 	in := g.observe()
-	g.askChannel(in)
+	g.pollChannel(in)
 	plan := trial.Decide(in)
-	g.nextPass = g.w.now + passAtRest
+	g.nextReconcile = g.w.now + idleReconcileInterval
 	if plan.Busy {
-		g.nextPass = g.w.now + passWhenBusy
+		g.nextReconcile = g.w.now + busyReconcileInterval
 	}
 	g.deliver(in, plan.Share)
 	g.record(&plan)
 	g.app.checkPlan(&plan)
 	for _, name := range plan.Stuck {
-		g.app.real.podNamed(name).remove()
+		g.app.protected.podNamed(name).remove()
 	}
 	g.runTrials(in, &plan)
 }
 
-// observe returns what the controller reads from Kubernetes.
-func (g *group) observe() *trial.Input {
+// observe returns the controller's view of Kubernetes.
+func (g *exportGroup) observe() *trial.Input {
 	a := g.app
-	if g.observed != a.real.revision {
+	if g.observedRevision != a.protected.revision {
 		g.observeObjects()
 	}
 	in := &trial.Input{Workloads: g.workloads, Trials: g.trials, Namespace: "pay", Level: int(g.w.level), Now: g.w.time()}
@@ -116,23 +117,23 @@ func (g *group) observe() *trial.Input {
 	return in
 }
 
-func (g *group) observeObjects() {
-	l := g.app.real
+func (g *exportGroup) observeObjects() {
+	l := g.app.protected
 	var exports []*v1.ConfigExport
 	for _, m := range g.members {
 		exports = append(exports, m.resource)
 	}
-	around := trial.Objects{Sets: l.setObjects(), Pods: l.podObjects(), Claims: g.app.claims()}
-	g.workloads = []trial.Workload{trial.Observe(exports, l.object(), around)}
+	related := trial.Objects{Sets: l.setObjects(), Pods: l.podObjects(), Claims: g.app.pvcs()}
+	g.workloads = []trial.Workload{trial.Observe(exports, l.object(), related)}
 	g.trials = map[string]trial.Trial{}
 	for _, set := range l.trials {
-		g.trials[set.name] = trial.ObserveTrial(new(set.object("")), around.Pods)
+		g.trials[set.name] = trial.ObserveTrial(new(set.object("")), related.Pods)
 	}
-	g.observed = l.revision
+	g.observedRevision = l.revision
 }
 
-// askChannel repeats each member's last verdict, and adds the replies to the input.
-func (g *group) askChannel(in *trial.Input) {
+// pollChannel repeats each export's last verdict to the store, and adds the responses to the input.
+func (g *exportGroup) pollChannel(in *trial.Input) {
 	offered := noVersion
 	for i, m := range g.members {
 		if m.verdict.State == "" || !trial.MayRepeat(m.verdict, m.resource.Name, in.Workloads) {
@@ -152,12 +153,13 @@ func (g *group) askChannel(in *trial.Input) {
 	}
 }
 
-func (g *group) report(m *member) client.Document {
-	return g.w.ask(&m.source, m.resource.Name, &m.poll, m.verdict)
+func (g *exportGroup) report(m *groupMember) client.Document {
+	return g.w.serveRequest(&m.source, m.resource.Name, &m.poll, m.verdict)
 }
 
-// deliver takes two passes for a change. The first writes the objects, and the second restarts the workload.
-func (g *group) deliver(in *trial.Input, share bool) {
+// deliver gives the workload the candidate if share is set, and otherwise the stable version. A change takes two
+// reconciles: the first writes the ConfigMap and Secret, and the second restarts the workload.
+func (g *exportGroup) deliver(in *trial.Input, share bool) {
 	a, wrote := g.app, false
 	for i, m := range g.members {
 		wanted := versionNamed(in.Members[i].Stable)
@@ -173,26 +175,27 @@ func (g *group) deliver(in *trial.Input, share bool) {
 		}
 	}
 	if wrote {
-		shared := g.content(func(i int) version { return g.members[i].object })
+		shared := g.combinedVersion(func(i int) version { return g.members[i].object })
 		g.w.log("%s writes %s", a.name, shared)
-		a.checkSharing(shared)
+		a.checkUpdate(shared)
 		a.sharedAt = g.w.now
-		a.real.shared = shared
-		a.real.revision++
-		g.hurry()
+		a.protected.shared = shared
+		a.protected.revision++
+		g.requeueSoon()
 		return
 	}
-	if slices.ContainsFunc(g.members, func(m *member) bool { return m.delivered != m.object }) {
+	if slices.ContainsFunc(g.members, func(m *groupMember) bool { return m.delivered != m.object }) {
 		for _, m := range g.members {
 			m.delivered = m.object
-			m.stamp = stamp.Value(m.resource, &m.resource.Status)
+			m.restartAnnotation = stamp.Value(m.resource, &m.resource.Status)
 		}
-		a.real.restart()
+		a.protected.restart()
 	}
 }
 
-// content returns what a pod gets from the members' objects together.
-func (g *group) content(ofMember func(i int) version) version {
+// combinedVersion returns the version that a pod gets from all exports together, or mixedVersion if they
+// disagree.
+func (g *exportGroup) combinedVersion(ofMember func(i int) version) version {
 	for i, m := range g.members {
 		if m.source.changed && ofMember(i) != ofMember(0) {
 			return mixedVersion
@@ -201,10 +204,10 @@ func (g *group) content(ofMember func(i int) version) version {
 	return ofMember(0)
 }
 
-func (g *group) hurry() { g.nextPass = g.w.now + 1 }
+func (g *exportGroup) requeueSoon() { g.nextReconcile = g.w.now + 1 }
 
 // record writes the statuses, and reports new verdicts at once.
-func (g *group) record(plan *trial.Plan) {
+func (g *exportGroup) record(plan *trial.Plan) {
 	g.message = plan.Message
 	for i, m := range g.members {
 		next := &plan.Members[i]
@@ -213,7 +216,7 @@ func (g *group) record(plan *trial.Plan) {
 			if next.Memory.Phase == v1.ExportRejected {
 				g.app.rejectedAt = g.w.now
 			}
-			g.hurry()
+			g.requeueSoon()
 		}
 		m.resource.Status.Rollout = &next.Memory
 		if v := next.Verdict; v != m.verdict {
@@ -225,32 +228,32 @@ func (g *group) record(plan *trial.Plan) {
 }
 
 // runTrials deletes, creates and scales the trials' ReplicaSets.
-func (g *group) runTrials(in *trial.Input, plan *trial.Plan) {
-	l := g.app.real
+func (g *exportGroup) runTrials(in *trial.Input, plan *trial.Plan) {
+	l := g.app.protected
 	for _, set := range slices.Clone(l.trials) {
 		if _, wanted := plan.Trials[set.name]; !wanted {
 			l.deleteTrial(set)
 		}
 	}
-	copied := g.content(func(i int) version {
+	trialVersion := g.combinedVersion(func(i int) version {
 		if plan.Members[i].Changed {
 			return versionNamed(in.Members[i].Candidate)
 		}
 		return g.members[i].object
 	})
 	for name, planned := range plan.Trials { // One Deployment has one trial, so the order doesn't matter.
-		l.resize(l.ensureTrial(name, copied), planned.Pods)
+		l.resize(l.ensureTrial(name, trialVersion), planned.Pods)
 	}
 }
 
-func (l *workload) ensureTrial(name string, copied version) *replicaSet {
+func (l *workload) ensureTrial(name string, trialVersion version) *replicaSet {
 	for _, set := range l.trials {
 		if set.name == name {
 			return set
 		}
 	}
 	set := l.newSet(name)
-	set.copied = copied
+	set.trialVersion = trialVersion
 	l.trials = append(l.trials, set)
 	l.revision++
 	return set
@@ -258,7 +261,7 @@ func (l *workload) ensureTrial(name string, copied version) *replicaSet {
 
 func (l *workload) deleteTrial(set *replicaSet) {
 	for set.live > 0 {
-		l.leastUseful(set).remove()
+		l.nextToDelete(set).remove()
 	}
 	l.trials = slices.DeleteFunc(l.trials, func(other *replicaSet) bool { return other == set })
 	l.revision++

@@ -38,12 +38,12 @@ func TestSeeds(t *testing.T) {
 	}
 	defer debug.SetGCPercent(debug.SetGCPercent(400)) // A run keeps little, so the default collects all the time.
 	all := outcomes{}
-	var luckyTwins []uint64
+	var luckyBaselines []uint64
 	for seed := *first; seed < *first+*seeds; seed++ {
 		report := fleet.Run(seed, pods, nil)
 		all[report.Outcome] = append(all[report.Outcome], seed)
 		if report.LuckyTwin && report.Failure == "" {
-			luckyTwins = append(luckyTwins, seed)
+			luckyBaselines = append(luckyBaselines, seed)
 		}
 		if report.Failure != "" {
 			t.Errorf("FAILED seed=%d: %s\nreplay: %s -seed %[1]d", seed, report.Failure, replay)
@@ -53,24 +53,24 @@ func TestSeeds(t *testing.T) {
 		}
 	}
 	t.Log("outcomes, with their first seeds:\n" + all.String())
-	t.Logf("%d seeds had a lucky twin: %v", len(luckyTwins), luckyTwins[:min(len(luckyTwins), 10)])
+	t.Logf("%d seeds had a lucky baseline workload: %v", len(luckyBaselines), luckyBaselines[:min(len(luckyBaselines), 10)])
 	checkRates(t, all)
 }
 
-// TestRareSeeds plays the seeds beyond the usual range that need a rule of their own.
+// TestRareSeeds runs seeds beyond the usual range, each of which exercises a rule that the usual seeds miss.
 func TestRareSeeds(t *testing.T) {
-	for seed, story := range map[uint64]string{
-		2326:  "the update begins in a habit's back-off",
+	for seed, description := range map[uint64]string{
+		2326:  "the update begins in a baseline exit's back-off",
 		2718:  "a sidecar crashes during a rescue",
 		2782:  "a worker loses its password in a long back-off",
-		3108:  "a habit keeps all pods unready",
-		4193:  "failed pods hold the room for their cure",
+		3108:  "a baseline exit keeps all pods unready",
+		4193:  "failed pods use the capacity that their fix needs",
 		5270:  "a retry waits for replicas",
-		9398:  "a bad change takes down the only reader beside a sick one",
+		9398:  "a bad change takes down the only reader beside an unhealthy one",
 		10468: "a trial finds room, and loses it",
-		13741: "a trial keeps failing beside a sick pod",
+		13741: "a trial keeps failing beside an unhealthy pod",
 		16615: "an outage strikes a reader on both releases",
-		17161: "an export without a trial waits for a sick reader",
+		17161: "an export without a trial waits for an unhealthy reader",
 		18333: "an outage ends during its retry, and another follows",
 		6703:  "a worker flaps while the operator is down",
 		10260: "a workload without a trial returns to a revoked password",
@@ -82,17 +82,17 @@ func TestRareSeeds(t *testing.T) {
 		39670: "a retry begins during the way back",
 	} {
 		if failure := fleet.Run(seed, fleet.PlainPods, nil).Failure; failure != "" {
-			t.Errorf("seed %d, in which %s: %s", seed, story, failure)
+			t.Errorf("seed %d, in which %s: %s", seed, description, failure)
 		}
 	}
 }
 
 // TestRareSeedsWithStartStages is TestRareSeeds for pods with init containers, readiness gates and minReadySeconds.
 func TestRareSeedsWithStartStages(t *testing.T) {
-	for seed, story := range map[uint64]string{
+	for seed, description := range map[uint64]string{
 		4167:   "a waived trial finds room, and fails like the stable content",
-		500335: "an export without a trial waits for a sick reader in the only step",
-		700984: "a sick suspect is replaced just after an election",
+		500335: "an export without a trial waits for an unhealthy reader in the only step",
+		700984: "an unhealthy suspect is replaced just after an election",
 		709213: "a trial pod crashes just after its start, while the operator is down",
 		717603: "the next commit comes while the only old pod stops",
 		914367: "a trial without room loses its offer, and gets it back",
@@ -102,12 +102,12 @@ func TestRareSeedsWithStartStages(t *testing.T) {
 		928567: "a retry begins while a Recreate workload starts on the stable content",
 	} {
 		if failure := fleet.Run(seed, fleet.QuickPods, nil).Failure; failure != "" {
-			t.Errorf("seed %d, in which %s: %s", seed, story, failure)
+			t.Errorf("seed %d, in which %s: %s", seed, description, failure)
 		}
 	}
 }
 
-// checkRates keeps the limits of the promises from becoming the common case.
+// checkRates checks that the exemptions from the promises stay rare.
 func checkRates(t *testing.T, all outcomes) {
 	for _, rate := range []struct {
 		family      fleet.Family

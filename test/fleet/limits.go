@@ -6,135 +6,143 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
-// This file has the limits of Blame, Floor and Arrival. A mishap belongs to the rollout in which
-// it struck a reader of the candidate, so it explains one withdrawal, and no later one.
+// This file has the exemptions from the promises Blame, Floor and Arrival (see doc.go). "Limit N" refers to the
+// numbered list under "Limits of the promises" in docs/reference/rollouts.md.
 
-// mishap is something other than the candidate that makes the candidate look bad.
-type mishap string
+// externalCause is an event other than the candidate that can make a rollout fail. It is recorded for the
+// rollout in which it hit a reader of the candidate, so it excuses that rollout's withdrawal and no later one.
+type externalCause string
 
 const (
-	noMishap          mishap = ""
-	outage            mishap = "a database outage"
-	missingDependency mishap = "a missing dependency"
-	badImage          mishap = "a broken image"
-	sickPod           mishap = "a sick pod"
-	strayCrash        mishap = "a stray crash"
-	unseenHabit       mishap = "a habit that no stable pod had shown"
-	vanishedReader    mishap = "a reader that vanished"
-	thirdDeparture    mishap = "a third restart or departure"
-	person            mishap = "a person"
+	noExternalCause    externalCause = ""
+	outage             externalCause = "a database outage"
+	missingDependency  externalCause = "a missing dependency"
+	badImage           externalCause = "a broken image"
+	unhealthyPod       externalCause = "an unhealthy pod"
+	strayCrash         externalCause = "a stray crash"
+	unseenBaselineExit externalCause = "a baseline exit that no stable pod had shown"
+	vanishedReader     externalCause = "a reader that vanished"
+	thirdDeparture     externalCause = "a third restart or departure"
+	person             externalCause = "a person"
 )
 
 // scheduledRetries is the default of the ConfigChannel's spec.retries.
 const scheduledRetries = 3
 
-// luck is the bad luck of one rollout.
-type luck struct {
-	// mishap is the last one that can explain a withdrawal.
-	mishap mishap
-	// looksLikeEvidence is set if the mishap allows a withdrawal that is never retried.
+// interference records the external causes that affected one rollout.
+type interference struct {
+	// externalCause is the last cause that can explain a withdrawal.
+	externalCause externalCause
+	// looksLikeEvidence is set if Conclave can't tell a cause from a bad candidate. It may then withdraw the
+	// candidate without a scheduled retry.
 	looksLikeEvidence bool
-	// failuresAfterTrial counts the mishaps of exports' real pods.
+	// failuresAfterTrial counts the externally caused failures of exports' pods, other than trial pods.
 	failuresAfterTrial int
-	// departures counts the readers that left with the candidate, and look like one that keeps failing.
+	// departures counts, by pod or app name, how often readers left with the candidate. To the leader, repeated
+	// departures look like a reader that keeps failing.
 	departures map[string]int
 }
 
-func (w *world) noteMishap(m mishap, looksLikeEvidence bool) {
+func (w *world) recordExternalCause(cause externalCause, looksLikeEvidence bool) {
 	if !w.running() {
 		return
 	}
-	luck := &w.attempt().luck
-	luck.mishap = m
-	luck.looksLikeEvidence = luck.looksLikeEvidence || looksLikeEvidence
+	current := &w.attempt().interference
+	current.externalCause = cause
+	current.looksLikeEvidence = current.looksLikeEvidence || looksLikeEvidence
 }
 
-// noteMishap notes one failure of a pod for which its version isn't to blame.
-func (p *pod) noteMishap(m mishap) {
+// recordExternalCause records a failure of the pod that its version didn't cause, if that failure can explain a
+// withdrawal.
+func (p *pod) recordExternalCause(cause externalCause) {
 	w, a := p.w, p.app
-	if m == noMishap || p.workload != a.real || p.version != w.attempt().version {
+	if cause == noExternalCause || p.workload != a.protected || p.version != w.attempt().version {
 		return
 	}
 	switch {
-	case p.isTrial() && m == badImage:
-		// The stable pods of its template fail too.
+	case p.isTrial() && cause == badImage:
+		// The stable pods with this image fail too, so the operator can tell that the candidate isn't the cause.
 	case p.isTrial():
-		w.noteMishap(m, p.worked)
+		w.recordExternalCause(cause, p.worked)
 	case a.kind == export:
 		w.attempt().failuresAfterTrial++
-		// A pod that stays down fails again with each failureEvery.
-		if w.attempt().failuresAfterTrial >= 2 || 2*max(p.init.backOff, p.main.backOff) >= failureEvery {
-			w.noteMishap(m, true)
+		// After the trial, the second failure withdraws. A pod in a long back-off can reach that alone, because
+		// it counts again after each failureInterval.
+		if w.attempt().failuresAfterTrial >= 2 || 2*max(p.init.backOff, p.main.backOff) >= failureInterval {
+			w.recordExternalCause(cause, true)
 		}
-	case m == outage:
-		w.noteMishap(m, true)
-	case m == badImage && (a.kind == follow || a.kind == script):
-		w.noteMishap(m, true) // It dies before it can report on either release.
+	case cause == outage:
+		w.recordExternalCause(cause, true)
+	case cause == badImage && (a.kind == follow || a.kind == script):
+		w.recordExternalCause(cause, true) // It dies before it can report on either release.
 	}
 }
 
-// noteHabit notes an exit by habit. It is a mishap unless a pod on the stable version has shown as many.
-func (p *pod) noteHabit() {
-	if p.exits() >= p.app.habitShown {
-		p.noteMishap(unseenHabit)
+// recordBaselineExit records an exit that the program has on every version. It excuses a withdrawal unless a pod
+// on the stable version has exited as often, from which the operator could have learned it.
+func (p *pod) recordBaselineExit() {
+	if p.exits() >= p.app.baselineExitsSeen {
+		p.recordExternalCause(unseenBaselineExit)
 	}
 }
 
 func (p *pod) exits() int { return p.init.exits + p.main.exits + p.helper.exits }
 
-// watchHabit notes how often the pods that run now have shown their habit. It keeps that during an update.
-func (a *app) watchHabit() {
-	if a.habit == noHabit || a.real.shared != a.w.stable() {
+// trackBaselineExits updates baselineExitsSeen from the live pods. The value stays unchanged during an update to
+// the candidate.
+func (a *app) trackBaselineExits() {
+	if a.exitPattern == noExitPattern || a.protected.shared != a.w.stable() {
 		return
 	}
-	a.habitShown = 0
-	for _, p := range a.real.pods {
-		if !p.removed && !p.isTrial() && p.worked && p.showsHabit {
-			a.habitShown = max(a.habitShown, p.exits())
+	a.baselineExitsSeen = 0
+	for _, p := range a.protected.pods {
+		if !p.removed && !p.isTrial() && p.worked && p.lastExitWasBaseline {
+			a.baselineExitsSeen = max(a.baselineExitsSeen, p.exits())
 		}
 	}
 }
 
-// noteVanishing notes that a pod goes without a report.
-func (p *pod) noteVanishing() {
+// recordVanishing records that a pod disappears without a last report.
+func (p *pod) recordVanishing() {
 	p.w.seemedFailing = true
 	hadCandidate := p.candidate || p.offered.Candidate || p.poll.choice.Rollout != 0
+	// A StatefulSet's next pod has the same name, so the leader attributes this pod's failures to it.
 	inheritsBlame := p.set.image == brokenImage && p.app.strategy == statefulSet
 	if p.app.kind != export && (hadCandidate || inheritsBlame) {
-		p.w.noteMishap(vanishedReader, true)
+		p.w.recordExternalCause(vanishedReader, true)
 	}
 }
 
-// noteLeaving notes that a reader goes in good order.
-func (p *pod) noteLeaving() {
+// recordLeaving records that a reader shuts down gracefully.
+func (p *pod) recordLeaving() {
 	if p.app.strategy == statefulSet && p.poll.choice.Rollout != 0 {
-		p.w.noteDeparture(p.name)
+		p.w.recordDeparture(p.name)
 	}
 	if p.app.kind == oldAgent && p.candidate {
-		p.w.noteDeparture(p.app.name) // It can't say why it leaves.
+		p.w.recordDeparture(p.app.name) // An agent of 0.3.0 can't report why it leaves.
 	}
 }
 
-func (w *world) noteDeparture(who string) {
-	luck := &w.attempt().luck
-	if luck.departures == nil {
-		luck.departures = map[string]int{}
+func (w *world) recordDeparture(name string) {
+	current := &w.attempt().interference
+	if current.departures == nil {
+		current.departures = map[string]int{}
 	}
-	luck.departures[who]++
-	if luck.departures[who] >= 3 {
-		w.noteMishap(thirdDeparture, true)
+	current.departures[name]++
+	if current.departures[name] >= 3 {
+		w.recordExternalCause(thirdDeparture, true)
 	}
 }
 
-// mayStayStopped reports whether a limit of Arrival covers the last withdrawal or halt.
+// mayStayStopped reports whether the last withdrawal or halt is exempt from the promise Arrival.
 func (w *world) mayStayStopped() bool {
 	last := w.attempt()
 	switch {
-	case last.mishap == person:
+	case last.externalCause == person:
 		return true // Limit 3.
 	case last.withdrawn && w.keysBreakAnotherReader():
 		return true // Limit 1.
-	case last.mishap == noMishap, w.anyApp((*app).needsChange):
+	case last.externalCause == noExternalCause, w.anyApp((*app).needsChange):
 		return false
 	case last.looksLikeEvidence && w.channel.Attempt.Cause == config.CauseEvidence:
 		return true // Limit 1 and, without a trial, limit 2.
@@ -148,7 +156,7 @@ func (a *app) needsChange() bool {
 	return a == w.apps[0] && w.stable() == oldVersion && (w.now >= w.revokedAt || a.image == needsNewVersion)
 }
 
-// retries returns how many of the last rollouts were retries.
+// retries returns the number of consecutive retries, up to and including the last rollout.
 func (w *world) retries() (n int) {
 	for _, attempt := range slices.Backward(w.attempts) {
 		if !attempt.retry {
@@ -159,58 +167,61 @@ func (w *world) retries() (n int) {
 	return n
 }
 
-// personHoldsChange reports whether limit 3 applies now.
-func (w *world) personHoldsChange() bool {
+// personBlocksChange reports whether a person has withdrawn the change, or requires a trial for which capacity
+// is lacking (limit 3).
+func (w *world) personBlocksChange() bool {
 	if !w.running() {
-		return w.attempt().mishap == person && w.attempt().version == w.keys
+		return w.attempt().externalCause == person && w.attempt().version == w.keys
 	}
-	return w.anyApp(func(a *app) bool { return a.requireTrial && a.trialPods > 0 && a.cramped > 0 })
+	return w.anyApp(func(a *app) bool { return a.requireTrial && a.trialPods > 0 && a.secondsWithoutCapacity > 0 })
 }
 
-// serviceIsDown reports whether limit 4 applies now.
+// serviceIsDown reports whether the store, the operator or Prometheus is down (limit 4).
 func (w *world) serviceIsDown() bool {
 	return !w.serves() || w.now < w.operatorDownUntil || w.now < w.prometheusDownUntil
 }
 
-// putsRetryOff reports whether limit 4 holds back good keys that were withdrawn: a retry needs replicas and room.
-// The run then goes on with both, and the keys must arrive.
-func (a *app) putsRetryOff() bool {
+// blocksRetry reports whether the retry of a good change waits for the app's replicas, or for capacity for its
+// trial pod (limit 4). Run then supplies both, and the change must arrive.
+func (a *app) blocksRetry() bool {
 	w := a.w
 	awaitsRetry := w.attempt().withdrawn || w.attempt().retry && w.running()
 	if a.kind != export || w.isBad(w.keys) || !awaitsRetry {
 		return false
 	}
-	return a.replicas == 0 || a.failedTrial && a.real.lacksRoom(a.real.trials)
+	return a.replicas == 0 || a.failedTrial && a.protected.lacksCapacity(a.protected.trials)
 }
 
+// allowRetry gives replicas and capacity to each app that blocks a retry.
 func (w *world) allowRetry() {
 	for _, a := range w.apps {
-		if a.putsRetryOff() {
+		if a.blocksRetry() {
 			a.scale(max(a.replicas, 1))
-			a.room = a.replicas + 1
+			a.capacity = a.replicas + 1
 		}
 	}
 }
 
-// awaitsRestart reports whether limit 6 applies to a pod: the twin's content wouldn't cure it,
-// and only a restart at another moment would have kept it up now.
+// awaitsRestart reports whether the pod is down only because it wasn't restarted at the same moment as the
+// baseline workload (limit 6). The baseline workload's content wouldn't fix it.
 func (p *pod) awaitsRestart() bool {
 	backsOffAfterOutage := !p.main.up && p.lastCause == outage
-	twinsVersion := p.app.twin.shared
-	hasTwinsFault := p.failing && p.version == twinsVersion && p.workload.shared == twinsVersion && p.faultOn(twinsVersion).symptom != healthy
-	return !p.isTrial() && !p.works() && (p.sick || p.set.image == brokenImage || backsOffAfterOutage || hasTwinsFault)
+	baselineVersion := p.app.baseline.shared
+	failsLikeBaseline := p.failing && p.version == baselineVersion && p.workload.shared == baselineVersion && p.faultOn(baselineVersion).symptom != healthy
+	return !p.isTrial() && !p.works() && (p.unhealthy || p.set.image == brokenImage || backsOffAfterOutage || failsLikeBaseline)
 }
 
-// missedItsDependency reports whether limit 2 applies now: the last retry came too early, and
-// the workload as a whole still works on the stable content.
+// missedItsDependency reports whether the last retry came before the change's dependency arrived, while the
+// workload as a whole still works on the stable content (limit 2).
 func (a *app) missedItsDependency() bool {
 	last := a.w.attempt()
-	return last.withdrawn && last.mishap == missingDependency && a.w.retries() >= scheduledRetries && !a.real.fails()
+	return last.withdrawn && last.externalCause == missingDependency && a.w.retries() >= scheduledRetries && !a.protected.fails()
 }
 
-// keysBreakAnotherReader reports whether working readers that are no export still need a renamed key's old name.
+// keysBreakAnotherReader reports whether the change renames a key whose old name working readers still need. It
+// ignores exports.
 func (w *world) keysBreakAnotherReader() bool {
 	a := w.apps[0]
 	needsOldName := func(p *pod) bool { return p.works() && p.set.image == plainImage }
-	return w.change == renamed && a.kind != export && a.real.count(needsOldName) > 0
+	return w.change == renamed && a.kind != export && a.protected.count(needsOldName) > 0
 }

@@ -13,15 +13,16 @@ import (
 	"github.com/conclave-dev/conclave/internal/controller/configexport/stamp"
 )
 
-// This file shows a workload as the API server would. An export learns nothing else about its pods.
+// This file converts a simulated workload to Kubernetes API objects. They are all that an export's controller
+// sees of its pods.
 
 const claimName = "data"
 
-func stampAt(second int) metav1.Time { return metav1.Time{Time: timeAt(second)} }
+func metaTimeAt(second int) metav1.Time { return metav1.Time{Time: timeAt(second)} }
 
-// metadata uses an object's name as its UID.
+// metadata returns an object's metadata, with its name as the UID. owner may be empty.
 func metadata(name, owner string, created int) metav1.ObjectMeta {
-	meta := metav1.ObjectMeta{Name: name, Namespace: "pay", UID: types.UID(name), CreationTimestamp: stampAt(created)}
+	meta := metav1.ObjectMeta{Name: name, Namespace: "pay", UID: types.UID(name), CreationTimestamp: metaTimeAt(created)}
 	if owner != "" {
 		meta.OwnerReferences = []metav1.OwnerReference{{Name: owner, UID: types.UID(owner), Controller: new(true)}}
 	}
@@ -58,7 +59,7 @@ func (a *app) newTemplate() *corev1.PodTemplateSpec {
 	imageName := fmt.Sprint("app:", a.image, ".", a.build)
 	main := corev1.Container{Name: "main", Image: imageName, ReadinessProbe: new(corev1.Probe)}
 	for _, m := range a.exports.members {
-		template.Annotations[stamp.Key(m.resource)] = m.stamp
+		template.Annotations[stamp.Key(m.resource)] = m.restartAnnotation
 		reference := corev1.LocalObjectReference{Name: m.resource.Name}
 		if m.resource.Spec.Target == v1.TargetSecret {
 			main.EnvFrom = append(main.EnvFrom, corev1.EnvFromSource{SecretRef: &corev1.SecretEnvSource{LocalObjectReference: reference}})
@@ -72,7 +73,7 @@ func (a *app) newTemplate() *corev1.PodTemplateSpec {
 		main.VolumeMounts = []corev1.VolumeMount{{Name: claimName, MountPath: "/data"}}
 	}
 	template.Spec.Containers = []corev1.Container{main}
-	if a.habit == helperRestarts {
+	if a.exitPattern == helperRestarts {
 		template.Spec.Containers = append(template.Spec.Containers, corev1.Container{Name: "helper"})
 	}
 	if a.initSeconds > 0 {
@@ -84,7 +85,7 @@ func (a *app) newTemplate() *corev1.PodTemplateSpec {
 	return template
 }
 
-func (a *app) claims() []corev1.PersistentVolumeClaim {
+func (a *app) pvcs() []corev1.PersistentVolumeClaim {
 	if !a.locksVolume {
 		return nil
 	}
@@ -109,7 +110,7 @@ func (set *replicaSet) object(owner string) appsv1.ReplicaSet {
 	}
 	if set.refused {
 		object.Status.Conditions = []appsv1.ReplicaSetCondition{{
-			Type: appsv1.ReplicaSetReplicaFailure, Status: corev1.ConditionTrue, LastTransitionTime: stampAt(set.refusedAt),
+			Type: appsv1.ReplicaSetReplicaFailure, Status: corev1.ConditionTrue, LastTransitionTime: metaTimeAt(set.refusedAt),
 			Reason: "FailedCreate", Message: "pods is forbidden: exceeded quota: pods",
 		}}
 	}
@@ -135,7 +136,7 @@ func (p *pod) metadata() metav1.ObjectMeta {
 	}
 	meta.Annotations = p.set.template.Annotations
 	if p.removed {
-		meta.DeletionTimestamp = new(stampAt(p.stopsAt))
+		meta.DeletionTimestamp = new(metaTimeAt(p.stopsAt))
 	}
 	return meta
 }
@@ -146,7 +147,7 @@ func (p *pod) status() corev1.PodStatus {
 		pending.Reason = corev1.PodReasonUnschedulable
 		return corev1.PodStatus{Phase: corev1.PodPending, Conditions: []corev1.PodCondition{pending}}
 	}
-	status := corev1.PodStatus{Phase: corev1.PodRunning, StartTime: new(stampAt(p.scheduledAt))}
+	status := corev1.PodStatus{Phase: corev1.PodRunning, StartTime: new(metaTimeAt(p.scheduledAt))}
 	if !p.main.up && p.main.exits == 0 {
 		status.Phase = corev1.PodPending
 	}
@@ -163,15 +164,15 @@ func (p *pod) status() corev1.PodStatus {
 		status.InitContainerStatuses = []corev1.ContainerStatus{p.initStatus()}
 	}
 	status.ContainerStatuses = []corev1.ContainerStatus{p.main.status("main", p.passesProbe)}
-	if p.app.habit == helperRestarts {
+	if p.app.exitPattern == helperRestarts {
 		status.ContainerStatuses = append(status.ContainerStatuses, p.helper.status("helper", true))
 	}
 	return status
 }
 
-func condition(kind corev1.PodConditionType, holds bool, since int) corev1.PodCondition {
-	c := corev1.PodCondition{Type: kind, Status: corev1.ConditionFalse, LastTransitionTime: stampAt(since)}
-	if holds {
+func condition(kind corev1.PodConditionType, isTrue bool, since int) corev1.PodCondition {
+	c := corev1.PodCondition{Type: kind, Status: corev1.ConditionFalse, LastTransitionTime: metaTimeAt(since)}
+	if isTrue {
 		c.Status = corev1.ConditionTrue
 	}
 	return c
@@ -181,7 +182,7 @@ func (c *container) status(name string, passesProbe bool) corev1.ContainerStatus
 	status := corev1.ContainerStatus{Name: name, Ready: c.up && passesProbe}
 	switch {
 	case c.up:
-		status.State.Running = &corev1.ContainerStateRunning{StartedAt: stampAt(c.started)}
+		status.State.Running = &corev1.ContainerStateRunning{StartedAt: metaTimeAt(c.started)}
 		status.RestartCount = int32(c.exits)
 	case c.exits == 0:
 		status.State.Waiting = &corev1.ContainerStateWaiting{Reason: "ContainerCreating"}
@@ -191,7 +192,7 @@ func (c *container) status(name string, passesProbe bool) corev1.ContainerStatus
 	}
 	if c.exits > 0 {
 		status.LastTerminationState.Terminated = &corev1.ContainerStateTerminated{
-			ExitCode: int32(c.last.code), StartedAt: stampAt(c.last.started), FinishedAt: stampAt(c.last.finished),
+			ExitCode: int32(c.last.code), StartedAt: metaTimeAt(c.last.started), FinishedAt: metaTimeAt(c.last.finished),
 		}
 	}
 	return status

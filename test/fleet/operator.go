@@ -16,25 +16,28 @@ import (
 
 const operatorName = "configchannel:pay/live"
 
-// operator is the ConfigChannel with its controller, and the keys in git.
+// operator holds the state of the ConfigChannel, its controller, and the keys in git.
 type operator struct {
 	resource *v1.ConfigChannel
 	status   v1.ConfigChannelStatus
 	round    *decision.Round
 	// ready is the condition Ready.
 	ready decision.Why
-	keys  version
-	// written is the revision of the keys, and changedAt when the operator saw them.
-	written   uint64
-	changedAt time.Time
-	nextPass  int
-	// The last pass saw the channel's revision wokeExportsFor. watchesRollout is set if a rollout ran then.
+	// keys is the version in git.
+	keys version
+	// keysRevision is the store revision of the last commit.
+	keysRevision uint64
+	// changedAt is when the operator saw the keys change.
+	changedAt     time.Time
+	nextReconcile int
+	// wokeExportsFor is the channel's revision at the last reconcile.
 	wokeExportsFor uint64
+	// watchesRollout is set if a rollout was running at the last reconcile.
 	watchesRollout bool
-	// readers was listed at readersAt, when the channel had the revision readersOf.
-	readers   client.ReaderPage
-	readersAt int
-	readersOf uint64
+	// readers caches the list of readers from the time readersAt, when the channel had readersRevision.
+	readers         client.ReaderPage
+	readersAt       int
+	readersRevision uint64
 	// lostStable is the release that was stable before a restore.
 	lostStable version
 	// These say when the operator and its Prometheus return after a failure.
@@ -57,23 +60,24 @@ func (w *world) setUpOperator(p config.ChannelPolicy) {
 	}
 }
 
+// commit simulates a git commit that changes the keys to a version.
 func (w *world) commit(keys version) {
 	w.revision++
 	w.keys = keys
-	w.written = w.revision
+	w.keysRevision = w.revision
 	w.changedAt = w.time()
-	w.nextPass = w.now
+	w.nextReconcile = w.now
 	for _, a := range w.apps {
-		a.commitToTwin(keys)
+		a.commitToBaseline(keys)
 	}
 }
 
-// observe returns what the controller reads from the store.
+// observe returns the controller's view of the store.
 func (w *world) observe() *decision.Observed {
 	c, r := w.channel, &w.channel.Rollout
 	o := &decision.Observed{
 		Resource: w.resource, Status: w.status, ClusterID: w.clusterID, Level: int64(w.level), Round: w.round,
-		Keys:    decision.Keys{Revision: w.revision, Newest: w.written, Count: 1, Digest: w.keys.String(), Changed: w.changedAt, Committed: true},
+		Keys:    decision.Keys{Revision: w.revision, Newest: w.keysRevision, Count: 1, Digest: w.keys.String(), Changed: w.changedAt, Committed: true},
 		Matches: r.Release.Name == w.keys.String(), MatchesStable: c.Stable.Name == w.keys.String(), Now: w.time(), Quiet: 10 * time.Second, HasPrometheus: true,
 	}
 	o.Channel = &client.Channel{Name: c.Name, Stable: c.Stable.Name, Previous: c.Previous.Name, Held: c.Held, Policy: client.ChannelPolicy{
@@ -99,13 +103,14 @@ func (w *world) observe() *decision.Observed {
 	return o
 }
 
-// listReaders lists them once a period, after each change of the channel, and always after a withdrawal.
+// listReaders refreshes the cached list of readers: once per idle interval, after each change of the channel,
+// and on every call while the rollout is withdrawn.
 func (w *world) listReaders() {
 	withdrawn := w.channel.Rollout.State == config.RolloutWithdrawn
-	if !withdrawn && w.readersOf == w.channel.Revision && w.now-w.readersAt < passAtRest-1 {
+	if !withdrawn && w.readersRevision == w.channel.Revision && w.now-w.readersAt < idleReconcileInterval-1 {
 		return
 	}
-	w.readersOf = w.channel.Revision
+	w.readersRevision = w.channel.Revision
 	w.readersAt = w.now
 	page := w.table.List(&readertable.Query{Namespace: "pay", Channel: "live", Stable: w.channel.StableSince, State: readertable.Accepted, Limit: 1}, w.time())
 	w.readers = client.ReaderPage{Complete: page.Incomplete == ""}
@@ -116,14 +121,15 @@ func (w *world) listReaders() {
 	}
 }
 
+// runOperator reconciles the ConfigChannel, if a reconcile is due and both the operator and the store are up.
 func (w *world) runOperator() {
 	if w.now < w.operatorDownUntil {
-		w.round = nil // It loses all but the status.
+		w.round = nil // A restarted operator keeps only the resource's status.
 		w.changedAt = w.time()
 		return
 	}
 	sawStep := w.watchesRollout && w.channel.Revision != w.wokeExportsFor
-	if w.now < w.nextPass && !sawStep || w.now < w.downUntil {
+	if w.now < w.nextReconcile && !sawStep || w.now < w.downUntil {
 		return
 	}
 	defer w.wakeExports()
@@ -131,7 +137,7 @@ func (w *world) runOperator() {
 	for range decision.MaxActions {
 		n := decision.Decide(w.observe())
 		w.status = n.Status
-		w.nextPass = w.now + seconds(n.Wait)
+		w.nextReconcile = w.now + seconds(n.Wait)
 		w.runChecks(&n)
 		if n.Action == decision.None {
 			w.status.Conditions = []metav1.Condition{{Type: v1.ConditionReady, Reason: n.Why.Reason, Message: n.Why.Message}}
@@ -144,12 +150,12 @@ func (w *world) runOperator() {
 			return
 		}
 		w.log("operator: action %d %s", n.Action, n.Reason)
-		w.act(&n)
+		w.execute(&n)
 	}
 }
 
-// wakeExports tells the exports of a change of their channel. They learn of their pods only by
-// their own passes, as without the right to watch workloads.
+// wakeExports triggers a reconcile of each export if the channel has changed. A change of their pods triggers
+// none, as if the operator lacked the permission to watch workloads.
 func (w *world) wakeExports() {
 	w.watchesRollout = w.running()
 	if w.wokeExportsFor == w.channel.Revision {
@@ -158,12 +164,13 @@ func (w *world) wakeExports() {
 	w.wokeExportsFor = w.channel.Revision
 	for _, a := range w.apps {
 		if a.kind == export {
-			a.exports.nextPass = w.now
+			a.exports.nextReconcile = w.now
 		}
 	}
 }
 
-func (w *world) act(n *decision.Next) {
+// execute applies the action that the ConfigChannel's decision returned.
+func (w *world) execute(n *decision.Next) {
 	c := w.channel
 	cause := config.WithdrawalCause(n.Cause)
 	switch n.Action {
@@ -218,20 +225,20 @@ func (w *world) runChecks(n *decision.Next) {
 		w.round.Posted = true
 	}
 	if n.Query != nil {
-		n.Query.Finish([]decision.Answer{w.query(n.Query.Readers)}, w.round)
+		n.Query.Finish([]decision.Answer{w.queryPrometheus(n.Query.Readers)}, w.round)
 		w.round = n.Query
-		w.nextPass = w.now + 1
+		w.nextReconcile = w.now + 1
 	}
 }
 
-// query is Prometheus. A query fails for the pods that answer with errors.
-func (w *world) query(readers []string) (answer decision.Answer) {
+// queryPrometheus simulates a check's query. It fails for the named pods that serve errors.
+func (w *world) queryPrometheus(readers []string) (answer decision.Answer) {
 	if w.now < w.prometheusDownUntil {
 		return decision.Answer{Problem: "Prometheus doesn't answer"}
 	}
 	for _, a := range w.apps {
-		for _, p := range a.real.pods {
-			if p.answersErrors() && slices.Contains(readers, p.name) {
+		for _, p := range a.protected.pods {
+			if p.servesErrors() && slices.Contains(readers, p.name) {
 				answer.Failing = append(answer.Failing, p.name)
 			}
 		}

@@ -11,7 +11,8 @@ type Report struct {
 	// Failure names the first broken promise, or is empty.
 	Failure string
 	Outcome Outcome
-	// LuckyTwin is set if the twin did better only because its restart came at another moment.
+	// LuckyBaseline is set if the baseline workload, which runs without Conclave, did better only because it
+	// restarted at another moment.
 	LuckyTwin bool
 }
 
@@ -19,14 +20,16 @@ type Report struct {
 type Family string
 
 const (
-	// MixedFleet has ordinary programs with readers of all kinds. They meet churn, outages, elections and restores.
+	// MixedFleet has ordinary programs with readers of all kinds, under pod churn, outages, elections and
+	// restores.
 	MixedFleet Family = "mixed fleet"
-	// DemandingWorkload has an export. It adds habits, scarce room, late dependencies, revoked
-	// passwords, second exports and commits, slow faults, and an operator or Prometheus that fails.
+	// DemandingWorkload has an export. It adds programs that exit on every version, scarce capacity, late
+	// dependencies, revoked passwords, second exports and commits, slow faults, and outages of the operator or
+	// Prometheus.
 	DemandingWorkload Family = "demanding workload"
 )
 
-// Keys says what git holds at the end of a run.
+// Keys classifies the configuration in git at the end of a run.
 type Keys string
 
 const (
@@ -34,11 +37,11 @@ const (
 	GoodKeys Keys = "good"
 	// BadKeys harm a reader within a bake.
 	BadKeys Keys = "bad"
-	// SlowlyBadKeys do so only after minutes.
+	// SlowlyBadKeys harm a reader only after minutes.
 	SlowlyBadKeys Keys = "bad after minutes"
 )
 
-// End is what became of the keys.
+// End is the state of the keys' rollout at the end of a run.
 type End string
 
 // The ends of a run.
@@ -83,14 +86,14 @@ func (w *world) outcome() Outcome {
 func (w *world) causeOfCompletion() string {
 	result := w.result()
 	switch {
-	case result.droppedDocument:
+	case result.droppedGroup:
 		return "a document was dropped"
 	case result.untried:
 		return "no replicas"
-	case w.showsWithinBake() && !w.coversDocuments():
+	case w.showsWithinBake() && !w.coversEachGroup():
 		return "documents weren't told apart"
 	case w.showsWithinBake():
-		return "its victims were away"
+		return "the readers that it harms were away"
 	case w.attempt().retry:
 		return "a retry"
 	}
@@ -102,8 +105,8 @@ func (w *world) causeOfWithdrawal() string {
 	switch {
 	case w.isBad(w.keys):
 		return ""
-	case last.mishap != noMishap:
-		return string(last.mishap)
+	case last.externalCause != noExternalCause:
+		return string(last.externalCause)
 	case w.change == renamed:
 		return "the old image failed first"
 	case last.level < config.FleetLevel:

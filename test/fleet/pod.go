@@ -4,15 +4,15 @@ import "github.com/conclave-dev/conclave/internal/agent/verdict"
 
 const (
 	// The kubelet doubles a container's back-off from shortestBackOff to longestBackOff, and
-	// forgets it after a run of backOffMemory.
-	shortestBackOff = 10
-	longestBackOff  = 300
-	backOffMemory   = 600
+	// forgets it after a run of backOffResetAfter.
+	shortestBackOff   = 10
+	longestBackOff    = 300
+	backOffResetAfter = 600
 	// killed is the exit code of a container that ran out of memory.
 	killed = 137
 )
 
-// pod is a pod with its kubelet.
+// pod simulates a pod and its kubelet.
 type pod struct {
 	w        *world
 	app      *app
@@ -23,36 +23,42 @@ type pod struct {
 
 	scheduled   bool
 	scheduledAt int
-	// main runs the program. helper runs only with the habit helperRestarts.
+	// main runs the program. helper runs only if the program's exitPattern is helperRestarts.
 	main, helper container
-	// init completed at initializedAt. That and gateOpensAt are 0 until they are known.
-	init                       container
+	// init is the init container.
+	init container
+	// initializedAt is when init completed, and gateOpensAt is when the readiness gate opens. Each is 0 until it
+	// is known.
 	initializedAt, gateOpensAt int
-	// lostUntil is when its node answers again.
+	// lostUntil is when the pod's disconnected node returns.
 	lostUntil int
-	// passesProbe is about the main container, and ready about both.
+	// passesProbe is the readiness of the main container, and ready is the readiness of the whole pod.
 	passesProbe, ready bool
 	readyChanged       int
 	// removed is set once the pod is deleted, and gone once it has stopped, at stopsAt.
 	removed, gone bool
 	stopsAt       int
 
-	// version is what the program last got, at gotAt. candidate is set if an agent gave it as one.
-	version   version
-	gotAt     int
+	// version is the configuration that the program last received, at receivedAt.
+	version    version
+	receivedAt int
+	// candidate is set if the pod's reader received that version as a rollout's candidate.
 	candidate bool
-	// A sick pod fails its probe for good. An unlucky one is about to crash once.
-	sick, unlucky, frozen bool
+	// unhealthy makes the pod fail its probe permanently.
+	// crashPending makes it crash once.
+	// frozen stops both its program and its reader.
+	unhealthy, crashPending, frozen bool
 
-	podWitness
+	podHistory
 	// reader is unused in the pods of an export.
 	reader
 }
 
-// container is what the kubelet knows about one.
+// container is the kubelet's state of one container.
 type container struct {
-	// up is set while it runs, since started. Otherwise it starts at startAt.
-	up               bool
+	// up is set while the container runs.
+	up bool
+	// started is the time of the last start. startAt is the time of the next start, while the container is down.
 	started, startAt int
 	backOff          int
 	exits            int
@@ -68,7 +74,7 @@ func (l *workload) addPod(set *replicaSet, name string) {
 	l.revision++
 }
 
-func (p *pod) isTrial() bool { return p.set.copied != noVersion }
+func (p *pod) isTrial() bool { return p.set.trialVersion != noVersion }
 
 func (p *pod) isCurrent() bool { return p.set == p.workload.current() }
 
@@ -100,7 +106,7 @@ func (p *pod) tick() {
 		p.runInit()
 	default:
 		p.startContainers()
-		p.followHabit()
+		p.runExitPattern()
 	}
 	switch {
 	case !p.main.up:
@@ -109,10 +115,10 @@ func (p *pod) tick() {
 	default:
 		p.runReader()
 	}
-	p.noteWork()
+	p.recordWork()
 }
 
-// startContainers starts those whose back-off has ended.
+// startContainers starts the containers whose back-off has ended.
 func (p *pod) startContainers() {
 	if p.lacksHelper() && p.w.now >= p.helper.startAt {
 		p.start(&p.helper)
@@ -129,7 +135,7 @@ func (p *pod) readContent() {
 	p.version = noVersion
 	switch {
 	case p.isTrial():
-		p.use(p.set.copied)
+		p.use(p.set.trialVersion)
 	case p.app.kind == export:
 		p.use(p.workload.shared)
 	default:
@@ -137,7 +143,7 @@ func (p *pod) readContent() {
 	}
 }
 
-func (p *pod) lacksHelper() bool { return p.app.habit == helperRestarts && !p.helper.up }
+func (p *pod) lacksHelper() bool { return p.app.exitPattern == helperRestarts && !p.helper.up }
 
 func (p *pod) start(c *container) {
 	c.up = true
@@ -150,31 +156,31 @@ func (p *pod) use(v version) {
 	if p.version != v {
 		p.w.log("%s runs %s", p.name, v)
 		p.version = v
-		p.gotAt = p.w.now
+		p.receivedAt = p.w.now
 	}
 }
 
-// runProgram plays a second of the program, which may end or freeze its container.
+// runProgram simulates one second of the program, which may end or freeze its container.
 func (p *pod) runProgram() {
 	if p.removed {
-		p.show(verdict.ProbeFails) // It has closed its port.
+		p.setCondition(verdict.ProbeFails) // It has closed its port.
 		return
 	}
-	if p.unlucky {
-		p.unlucky = false
-		p.noteFailure(strayCrash)
+	if p.crashPending {
+		p.crashPending = false
+		p.recordFailure(strayCrash)
 		p.exit(&p.main, killed)
 		return
 	}
 	f := p.faultOn(p.version)
-	age := p.w.now - p.gotAt
+	age := p.w.now - p.receivedAt
 	symptom := f.at(age)
 	if symptom != healthy {
-		p.noteFailure(f.cause)
+		p.recordFailure(f.cause)
 	}
 	switch {
 	case symptom == healthy && age >= p.app.startup:
-		p.show(verdict.Works)
+		p.setCondition(verdict.Works)
 	case symptom.endsContainer():
 		if p.app.kind != export {
 			p.endReader(symptom)
@@ -184,16 +190,16 @@ func (p *pod) runProgram() {
 		p.frozen = true
 	case symptom == failsProbe:
 		if !p.candidate && age > 10 {
-			p.checkStarving()
+			p.checkRescueDelay()
 		}
-		p.show(verdict.ProbeFails)
+		p.setCondition(verdict.ProbeFails)
 	default:
-		p.show(verdict.Starting)
+		p.setCondition(verdict.Starting)
 	}
 }
 
-// show gives the program's condition to the kubelet and the agent.
-func (p *pod) show(condition verdict.Condition) {
+// setCondition passes the program's condition to the kubelet and the agent.
+func (p *pod) setCondition(condition verdict.Condition) {
 	passes := condition == verdict.Works
 	if passes != p.passesProbe {
 		p.passesProbe = passes
@@ -202,7 +208,7 @@ func (p *pod) show(condition verdict.Condition) {
 	p.runGate()
 	p.setReady(p.containersAreReady() && p.gateIsOpen())
 	if p.app.kind != export {
-		p.judge.See(condition, p.w.time())
+		p.tracker.See(condition, p.w.time())
 	}
 }
 
@@ -223,7 +229,7 @@ func (p *pod) setReady(ready bool) {
 // exit ends a container. The kubelet starts it again after a back-off.
 func (p *pod) exit(c *container, code int) {
 	w := p.w
-	if c.exits == 0 || w.now-c.started > backOffMemory {
+	if c.exits == 0 || w.now-c.started > backOffResetAfter {
 		c.backOff = w.firstBackOff
 	} else {
 		c.backOff = min(max(shortestBackOff, 2*c.backOff), longestBackOff)
@@ -232,13 +238,13 @@ func (p *pod) exit(c *container, code int) {
 	c.up = false
 	c.startAt = w.now + c.backOff
 	c.exits++
-	p.showsHabit = false
+	p.lastExitWasBaseline = false
 	c.last = termination{code: code, started: c.started, finished: w.now}
 	p.setReady(false)
 	p.workload.revision++
 }
 
-// remove deletes the pod in good order. Its reader says so, if it can.
+// remove deletes the pod gracefully. Its reader reports that it leaves, if it can.
 func (p *pod) remove() {
 	switch {
 	case p.app.kind == export && p.main.up:
@@ -253,14 +259,15 @@ func (p *pod) remove() {
 	}
 }
 
-// vanish deletes the pod without a word to the store.
+// vanish deletes the pod without a last report to the store.
 func (p *pod) vanish() {
 	p.w.log("%s vanishes", p.name)
-	p.noteVanishing()
+	p.recordVanishing()
 	p.main.up = false
 	p.stopIn(0)
 }
 
+// stopIn marks the pod as deleted. It stops after drain seconds.
 func (p *pod) stopIn(drain int) {
 	p.w.log("%s is deleted", p.name)
 	p.setReady(false)
@@ -268,7 +275,7 @@ func (p *pod) stopIn(drain int) {
 	p.stopsAt = p.w.now + drain
 	p.set.live--
 	p.workload.revision++
-	if p.workload == p.app.real {
-		p.app.disturbedAt = p.w.now
+	if p.workload == p.app.protected {
+		p.app.podDeletedAt = p.w.now
 	}
 }

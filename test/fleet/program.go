@@ -2,17 +2,17 @@ package fleet
 
 import "slices"
 
-// version is the content of a document. Releases and ETags have its name.
+// version identifies the content of a document. Its name also serves as the release's name and the ETag.
 type version int
 
 const (
 	noVersion version = iota
 	oldVersion
-	// newVersion is the change.
+	// newVersion has the change under test.
 	newVersion
 	// nextVersion is the change with a harmless second commit.
 	nextVersion
-	// mixedVersion is what a pod reads from two exports that hold different versions.
+	// mixedVersion means that a pod reads two exports that hold different versions.
 	mixedVersion
 )
 
@@ -22,6 +22,7 @@ func (v version) String() string { return versionNames[v] }
 
 func versionNamed(name string) version { return version(slices.Index(versionNames[:], name)) }
 
+// image says which versions a container image works with.
 type image int
 
 const (
@@ -47,61 +48,64 @@ const (
 	// freezes stops the reader too.
 	freezes       symptom = "freezes"
 	failsLiveness symptom = "fails its liveness probe"
-	// answersErrors stays ready. Only a check sees it.
-	answersErrors symptom = "answers with errors"
+	// servesErrors stays ready. Only a check sees it.
+	servesErrors symptom = "answers with errors"
 )
 
-// fault is what a program does some seconds after it got a version.
+// fault is a symptom that a program shows from some seconds after it received a version.
 type fault struct {
 	symptom symptom
 	after   int
-	// cause is set if the version isn't to blame.
-	cause mishap
+	// cause is set if the version didn't cause the fault.
+	cause externalCause
 }
 
-// habit is an exit that a program shows on every version.
-type habit string
+// exitPattern describes a program's baseline exits: exits that happen on every version, and so say nothing about
+// a candidate.
+type exitPattern string
 
 const (
-	noHabit habit = ""
-	// stumblesAtStart crashes once in each new pod, before it is ready.
-	stumblesAtStart habit = "stumbles at its start"
+	noExitPattern exitPattern = ""
+	// crashesOnceAtStart crashes once in each new pod, before it is ready.
+	crashesOnceAtStart exitPattern = "crashes once at its start"
 	// exitsWhenDone is a worker that exits with 0 after each batch.
-	exitsWhenDone habit = "exits when done"
+	exitsWhenDone exitPattern = "exits when done"
 	// helperRestarts has a second container that crashes again and again.
-	helperRestarts habit = "its helper restarts"
+	helperRestarts exitPattern = "its helper restarts"
 )
 
 // program is how an app's code behaves.
 type program struct {
 	// startup and drain are how long it takes to get ready, and to stop.
 	startup, drain int
-	// changed is set if the commits change its document, and victim if the new version is bad for it.
-	changed, victim bool
-	// blind is set if it never reads a changed file.
-	blind bool
-	// habitAfter is how long a container runs before a habit that repeats ends it.
-	habit      habit
-	habitAfter int
+	// changed is set if the commits change the program's document.
+	// harmed is set if the new version is bad for the program.
+	changed, harmed bool
+	// ignoresChanges is set if the program never reads a changed file.
+	ignoresChanges bool
+	exitPattern    exitPattern
+	// exitAfter is how many seconds a container runs before a repeating exitPattern ends it.
+	exitAfter int
 	// locksVolume is set if it crashes while an older pod runs.
 	locksVolume bool
 }
 
-// faultOn returns what the pod's program would do with a version now.
+// faultOn returns the fault that the pod would show with a version now.
 func (p *pod) faultOn(v version) fault {
-	f := p.ownFaultOn(v)
+	f := p.programFaultOn(v)
 	if f.symptom != healthy {
-		f.symptom = p.app.kind.shows(f.symptom)
+		f.symptom = p.app.kind.visibleSymptom(f.symptom)
 	}
 	return f
 }
 
-func (p *pod) ownFaultOn(v version) fault {
+// programFaultOn is faultOn before the symptom is adapted to the kind of reader.
+func (p *pod) programFaultOn(v version) fault {
 	w, a, image := p.w, p.app, p.set.image
 	isFirstApp := a == w.apps[0]
 	switch {
-	case p.sick:
-		return fault{symptom: failsProbe, cause: sickPod}
+	case p.unhealthy:
+		return fault{symptom: failsProbe, cause: unhealthyPod}
 	case w.now < w.outageUntil:
 		return fault{symptom: crashes, cause: outage}
 	case image == brokenImage:
@@ -112,14 +116,14 @@ func (p *pod) ownFaultOn(v version) fault {
 		return fault{symptom: w.withoutDependency}
 	case isFirstApp && v != oldVersion && w.now < w.dependencyAt:
 		return fault{symptom: w.withoutDependency, cause: missingDependency}
-	case v == newVersion && a.victim, v == newVersion && isFirstApp && w.change == renamed && image == plainImage:
+	case v == newVersion && a.harmed, v == newVersion && isFirstApp && w.change == renamed && image == plainImage:
 		return w.fault
 	}
 	return fault{}
 }
 
-// shows returns how a symptom looks in an app of this kind.
-func (k kind) shows(s symptom) symptom {
+// visibleSymptom returns how a symptom looks in an app of this kind.
+func (k readerKind) visibleSymptom(s symptom) symptom {
 	switch {
 	case k == sidecar && (s.endsContainer() || s == freezes), k == export && s == freezes:
 		return failsProbe // The reader runs on, and sees only the probe.
@@ -132,7 +136,7 @@ func (k kind) shows(s symptom) symptom {
 // at returns the symptom that a probe or the kubelet sees when the program has had its version for some seconds.
 func (f fault) at(age int) symptom {
 	switch {
-	case age < f.after, f.symptom == answersErrors:
+	case age < f.after, f.symptom == servesErrors:
 		return healthy
 	case f.symptom != flaps:
 		return f.symptom
@@ -156,22 +160,22 @@ func (s symptom) exitCode() int {
 	}
 }
 
-// followHabit ends the container whose habit is due.
-func (p *pod) followHabit() {
+// runExitPattern ends a container if its baseline exit is due.
+func (p *pod) runExitPattern() {
 	a, now := p.app, p.w.now
 	switch {
-	case a.habit == stumblesAtStart && !a.initChecks && p.main.exits == 0 && p.main.up && now > p.main.started:
-		p.exitByHabit(&p.main, 1)
-	case a.habit == exitsWhenDone && p.ready && now-p.main.started >= a.habitAfter:
-		p.exitByHabit(&p.main, 0)
-	case a.habit == helperRestarts && p.helper.up && now-p.helper.started >= a.habitAfter:
-		p.exitByHabit(&p.helper, 2)
+	case a.exitPattern == crashesOnceAtStart && !a.initChecks && p.main.exits == 0 && p.main.up && now > p.main.started:
+		p.baselineExit(&p.main, 1)
+	case a.exitPattern == exitsWhenDone && p.ready && now-p.main.started >= a.exitAfter:
+		p.baselineExit(&p.main, 0)
+	case a.exitPattern == helperRestarts && p.helper.up && now-p.helper.started >= a.exitAfter:
+		p.baselineExit(&p.helper, 2)
 	}
 }
 
-func (p *pod) exitByHabit(c *container, code int) {
-	p.resting = p.resting || p.ready
-	p.noteHabit()
+func (p *pod) baselineExit(c *container, code int) {
+	p.inBaselineExit = p.inBaselineExit || p.ready
+	p.recordBaselineExit()
 	p.exit(c, code)
-	p.showsHabit = !p.failing
+	p.lastExitWasBaseline = !p.failing
 }

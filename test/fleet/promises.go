@@ -7,39 +7,41 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
-// starvingLimit is for how long pods may keep failing while the leader knows that they need the candidate.
-const starvingLimit = 100
+// maxRescueDelay is how many seconds pods may keep failing while the leader knows that they need the candidate.
+const maxRescueDelay = 100
 
-// coversDocuments reports whether the promises hold for each document.
-func (w *world) coversDocuments() bool {
+// coversEachGroup reports whether the promises hold for each reader group, which here is an app. With several
+// apps, that needs config.FleetLevel and at most rollout.MaxCompared groups.
+func (w *world) coversEachGroup() bool {
 	return len(w.apps) == 1 || w.attempt().level >= config.FleetLevel && len(w.apps) <= rollout.MaxCompared
 }
 
-// checkBlast checks promise 1.
+// checkBlast checks the promise Small blast: at most one reader at a time runs a bad change.
 func (w *world) checkBlast() {
-	promised := w.change == badForAll || w.change == badForOne && w.coversDocuments()
+	promised := w.change == badForAll || w.change == badForOne && w.coversEachGroup()
 	if !promised || !w.running() || w.channel.Steps()[0] != config.StepOne {
 		return
 	}
-	victims := 0
+	exposed := 0
 	for _, a := range w.apps {
-		if a.victim && a.couldBeTried() {
-			victims += a.real.count((*pod).isVictim)
+		if a.harmed && a.couldBeTried() {
+			exposed += a.protected.count((*pod).isExposed)
 		}
 	}
-	if victims > 1 {
-		w.fail("small blast: %d readers run the bad change", victims)
+	if exposed > 1 {
+		w.fail("small blast: %d readers run the bad change", exposed)
 	}
 }
 
-// couldBeTried reports whether the app had what step 1 needs.
+// couldBeTried reports whether the app could supply a canary in step 1: it had a working reader, was never
+// scaled or unhealthy and, as an export, could run a trial pod.
 func (a *app) couldBeTried() bool {
-	lacksTrial := a.kind == export && (!a.allowsTrial() || a.cramped > 0)
-	return a.present && a.scaledAt == 0 && !a.hadSickPod && !lacksTrial
+	lacksTrial := a.kind == export && (!a.allowsTrial() || a.secondsWithoutCapacity > 0)
+	return a.present && a.scaledAt == 0 && !a.hadUnhealthyPod && !lacksTrial
 }
 
-// isVictim reports whether the running rollout gives the new version to a pod that had no need of it.
-func (p *pod) isVictim() bool {
+// isExposed reports whether the running rollout gives the new version to a pod that didn't need it.
+func (p *pod) isExposed() bool {
 	switch {
 	case p.version != newVersion:
 		return false
@@ -49,7 +51,7 @@ func (p *pod) isVictim() bool {
 	return !p.failedOnStable && rollout.Choose(p.w.channel, &p.poll.report).Rollout != 0
 }
 
-// checkEnd checks a rollout that may just have ended by itself.
+// checkEnd checks the result of a rollout, if the last decision completed or withdrew it.
 func (w *world) checkEnd() {
 	state := w.channel.Rollout.State
 	if state == config.RolloutCompleted && w.change != reverted {
@@ -60,26 +62,27 @@ func (w *world) checkEnd() {
 	}
 }
 
-// checkBlame checks promises 3 and 4 for the withdrawal of a version that isn't bad.
+// checkBlame checks the withdrawal of a version that isn't bad. The withdrawal needs an external cause (the
+// promise Blame), and must not take a fix from readers that need it (No harm).
 func (w *world) checkBlame() {
 	last, result, reason := w.attempt(), w.result(), w.channel.Rollout.Reason
 	// Below level 6, the leader can't give a failed reader the stable release to compare.
-	cannotCompare := last.level < config.FleetLevel && (w.change != good || w.anyApp(func(a *app) bool { return a.hadSickPod }))
+	cannotCompare := last.level < config.FleetLevel && (w.change != good || w.anyApp(func(a *app) bool { return a.hadUnhealthyPod }))
 	switch {
 	case result.blamesSilence && !result.inconclusive:
 		w.fail("blame: silence counted as evidence: %s", reason)
-	case last.mishap != noMishap, cannotCompare && result.inconclusive:
+	case last.externalCause != noExternalCause, cannotCompare && result.inconclusive:
 	case !w.comesWithImage():
-		w.fail("blame: a good change was withdrawn without a mishap: %s", reason)
+		w.fail("blame: a good change was withdrawn without an external cause: %s", reason)
 	case !w.mayBeUnaware():
-		w.fail("no harm: the cure was withdrawn: %s", reason)
+		w.fail("no harm: a change that failing readers need was withdrawn: %s", reason)
 	}
 }
 
 // mayBeUnaware reports whether the leader may not know that a reader needs a renamed key.
 func (w *world) mayBeUnaware() bool {
 	a := w.apps[0]
-	reported := a.real.count(func(p *pod) bool { return p.failedOnStable && w.now-p.created > 8 })
+	reported := a.protected.count(func(p *pod) bool { return p.failedOnStable && w.now-p.created > 8 })
 	return w.change == renamed && (a.kind == export || w.leaderIsNew() || reported == 0)
 }
 
@@ -88,19 +91,20 @@ func (w *world) leaderIsNew() bool {
 	return w.electedAt > 0 && w.now-w.electedAt <= seconds(readertable.MaxBackOff)
 }
 
-// checkEvidence checks promise 2, and that the result is true.
+// checkEvidence checks the promise Evidence for a completed rollout: a reader of each affected app ran the
+// change for a whole bake. It also checks that the rollout's reason claims no more than happened.
 func (w *world) checkEvidence() {
 	result, reason := w.result(), w.channel.Rollout.Reason
-	if w.apps[0].blind && len(w.channel.Policy.Checks) == 0 && result.passedEveryStep && !result.unverified {
+	if w.apps[0].ignoresChanges && len(w.channel.Policy.Checks) == 0 && result.passedEveryStep && !result.unverified {
 		w.fail("truth: no program read the change, but the result is: %s", reason)
 	}
-	if !w.coversDocuments() || w.restored {
+	if !w.coversEachGroup() || w.restored {
 		return
 	}
 	for _, a := range w.apps {
 		a.checkLastBake()
 		ran := a.longestRun[w.attempt().version]
-		exempt := result.droppedDocument && a.mayBeDropped() || a.kind == export && a.lacksReplicas()
+		exempt := result.droppedGroup && a.mayBeDropped() || a.kind == export && a.lacksReplicas()
 		if a.changed && a.present && !exempt && ran < seconds(w.channel.Policy.Bake) {
 			w.fail("evidence: no reader of %s ran the change for more than %d s, but: %s", a.name, ran, reason)
 		}
@@ -110,65 +114,67 @@ func (w *world) checkEvidence() {
 // mayBeDropped reports whether the app may have lost its readers without the leader seeing them die on the candidate.
 func (a *app) mayBeDropped() bool {
 	w := a.w
-	diedUnseen := a.victim && w.electedAt > commitAt
-	return a.scaledAt > 0 || a.hadSickPod || a.edits > 0 || w.outageUntil > 0 || diedUnseen
+	diedUnseen := a.harmed && w.electedAt > commitAt
+	return a.scaledAt > 0 || a.hadUnhealthyPod || a.edits > 0 || w.outageUntil > 0 || diedUnseen
 }
 
 // lacksReplicas reports whether the app has no replicas, or has got some too late for the leader to know.
 func (a *app) lacksReplicas() bool {
 	w := a.w
-	return a.replicas == 0 || a.wokenAt > 0 && w.now-max(a.wokenAt, w.operatorDownUntil) <= reactionTime
+	return a.replicas == 0 || a.scaledFromZeroAt > 0 && w.now-max(a.scaledFromZeroAt, w.operatorDownUntil) <= reactionTime
 }
 
-// checkStarving checks promise 4 for a pod that fails on the stable release, and has told the leader.
-func (p *pod) checkStarving() {
+// checkRescueDelay checks the promise No harm for a pod that has reported a failure on the stable release. If
+// the pod needs the candidate, it must get it within maxRescueDelay.
+func (p *pod) checkRescueDelay() {
 	a, w := p.app, p.w
 	needsRevert := w.change == reverted && w.keys == oldVersion && w.attempt().level >= config.FleetLevel
 	needsCandidate := needsRevert || p.set.image == needsNewVersion
 	if !needsCandidate || !w.running() || a.kind == export {
 		return
 	}
-	lastDisruption := max(w.electedAt, w.downUntil, w.lateUntil, a.disturbedAt-starvingLimit)
-	if a.starvedSince <= lastDisruption || a.scaledAt > 0 {
-		a.starvedSince = w.now
+	lastDisruption := max(w.electedAt, w.downUntil, w.lateUntil, a.podDeletedAt-maxRescueDelay)
+	if a.needsCandidateSince <= lastDisruption || a.scaledAt > 0 {
+		a.needsCandidateSince = w.now
 	}
-	if w.now-max(a.starvedSince, a.disturbedAt) > starvingLimit {
-		w.fail("no harm: pods of %s have failed for lack of the candidate for %d s", a.name, w.now-a.starvedSince)
+	if w.now-max(a.needsCandidateSince, a.podDeletedAt) > maxRescueDelay {
+		w.fail("no harm: pods of %s have failed for lack of the candidate for %d s", a.name, w.now-a.needsCandidateSince)
 	}
 }
 
-// checkStatus checks promise 5 for the ConfigChannel.
+// checkStatus checks the promise Truth: the ConfigChannel must not stay Synced while none of its readers works.
 func (w *world) checkStatus() {
 	a := w.apps[0]
 	stableIsBad := w.change == reverted && w.keys == newVersion
 	if w.ready.Reason != v1.ReasonSynced || !stableIsBad || a.scaledAt > 0 || w.leaderIsNew() {
 		return
 	}
-	if w.now-max(a.workedAt, a.disturbedAt, w.downUntil) > seconds(readertable.SilentAfter)+10 {
+	if w.now-max(a.workedAt, a.podDeletedAt, w.downUntil) > seconds(readertable.SilentAfter)+10 {
 		w.fail("truth: the ConfigChannel is Synced, but no reader of %s has worked for %d s", a.name, w.now-a.workedAt)
 	}
 }
 
-// checkEndlessWait judges a rollout that hasn't ended long after the last event.
+// checkEndlessWait checks a rollout that hasn't ended long after the last event. Its wait needs an allowed
+// cause, and a status must name the remedy.
 func (w *world) checkEndlessWait() {
 	switch {
 	case w.keysAreSettled():
 	case w.causeOfWait() == "":
 		w.fail("blame: the rollout never ends: %s", w.ready.Message)
 	default:
-		w.checkWayOn()
+		w.checkRemedy()
 	}
 }
 
-func (w *world) checkWayOn() {
-	if w.running() && !w.statusNamesWayOn() {
-		w.fail("truth: the rollout waits for a person, and no status names the way on: %s", w.ready.Message)
+func (w *world) checkRemedy() {
+	if w.running() && !w.statusNamesRemedy() {
+		w.fail("truth: the rollout waits for a person, and no status names a remedy: %s", w.ready.Message)
 	}
 }
 
-// causeOfWait returns why a rollout may wait for a person, or "".
+// causeOfWait returns the allowed cause for which the rollout waits for a person, or "" if there is none.
 func (w *world) causeOfWait() string {
-	ambiguous := w.attempt().mishap != noMishap
+	ambiguous := w.attempt().externalCause != noExternalCause
 	isDown := func(a *app) bool { return a.changed && w.now-a.workedAt > 60 }
 	switch {
 	case !w.running() && w.restored && ambiguous:
@@ -179,21 +185,22 @@ func (w *world) causeOfWait() string {
 		return "an outage at level 5"
 	case w.channel.Fleet.Halted != "" && (ambiguous || w.seemedFailing && w.showsWithinBake()):
 		return "a halt"
-	case w.personHoldsChange(), w.anyApp((*app).hasNoRoomToUpdate):
+	case w.personBlocksChange(), w.anyApp((*app).lacksCapacityToUpdate):
 		return "no room"
-	case w.anyApp(func(a *app) bool { return a.failedTrial && a.real.lacksRoom(a.real.trials) }):
+	case w.anyApp(func(a *app) bool { return a.failedTrial && a.protected.lacksCapacity(a.protected.trials) }):
 		return "no room" // A retry needs a trial.
-	case w.anyApp((*app).putsRetryOff):
+	case w.anyApp((*app).blocksRetry):
 		return "no replicas"
-	case w.anyApp(func(a *app) bool { return isDown(a) && a.hadSickPod }):
-		return "a document's only reader is sick"
-	case w.anyApp(func(a *app) bool { return isDown(a) && a.victim && w.isBad(w.keys) }):
+	case w.anyApp(func(a *app) bool { return isDown(a) && a.hadUnhealthyPod }):
+		return "a document's only reader is unhealthy"
+	case w.anyApp(func(a *app) bool { return isDown(a) && a.harmed && w.isBad(w.keys) }):
 		return "a document's readers died"
 	}
 	return ""
 }
 
-// hasNoRoomToUpdate reports whether a plain Deployment couldn't get all its pods updated either.
-func (a *app) hasNoRoomToUpdate() bool {
-	return a.scarce != plenty && a.replicas-a.maxUnavailable >= a.room
+// lacksCapacityToUpdate reports whether capacity is so scarce that a rolling update couldn't finish even without
+// Conclave.
+func (a *app) lacksCapacityToUpdate() bool {
+	return a.shortage != noShortage && a.replicas-a.maxUnavailable >= a.capacity
 }

@@ -5,39 +5,41 @@ import (
 	"github.com/conclave-dev/conclave/pkg/client"
 )
 
-// requestsPerSecond bounds how often a reader asks within one tick.
+// requestsPerSecond limits a reader's requests within one tick.
 const requestsPerSecond = 3
 
-// reader is the agent, script or call of Follow in a pod.
+// reader simulates a pod's client of the store: an agent, a script, or a call of client.Follow.
 type reader struct {
-	judge  verdict.Judge
-	memory verdict.Memory
+	tracker    verdict.Judge
+	savedState verdict.Memory
 	// hasCopy is set once the agent has saved a stable document.
 	hasCopy bool
-	// offered is the last reply. held is its ETag, or "" after a restart.
+	// offered is the store's last response.
 	offered client.Document
-	held    string
-	poll    poll
+	// etag is the ETag of offered, or "" after a restart.
+	etag string
+	poll poll
 }
 
 func (p *pod) startReader() {
-	p.held = ""
+	p.etag = ""
 	p.poll = poll{}
-	p.judge = verdict.Start(p.memory, verdict.Setup{Channel: true, Supervises: p.app.kind == wrapped, Unverified: p.app.blind})
+	p.tracker = verdict.Start(p.savedState, verdict.Setup{Channel: true, Supervises: p.app.kind == supervisor, Unverified: p.app.ignoresChanges})
 }
 
-// runReader plays a second of the reader and its program.
+// runReader simulates one second of the reader and its program.
 func (p *pod) runReader() {
 	w := p.w
 	serves := w.serves()
-	if serves && w.hasNews(&p.poll) {
+	if serves && w.changedDuringPoll(&p.poll) {
 		d, ended := w.wake(&p.app.source, &p.poll)
 		if ended {
 			p.receive(d)
 		}
 	}
-	if p.version == noVersion && p.held != "" {
-		p.receive(p.offered) // It has waited for a rescue.
+	if p.version == noVersion && p.etag != "" {
+		// The program hasn't started, as while the agent waits for a candidate. Offer the document again.
+		p.receive(p.offered)
 	}
 	for range requestsPerSecond {
 		if p.version != noVersion {
@@ -50,17 +52,19 @@ func (p *pod) runReader() {
 			return
 		}
 		d := p.report()
-		if d.ETag != p.held {
+		if d.ETag != p.etag {
 			p.poll.ends = 0
 		}
 		p.receive(d)
 	}
 }
 
-func (p *pod) report() client.Document { return p.w.ask(&p.app.source, p.name, &p.poll, p.verdict()) }
+func (p *pod) report() client.Document {
+	return p.w.serveRequest(&p.app.source, p.name, &p.poll, p.verdict())
+}
 
 func (p *pod) verdict() client.Verdict {
-	v := p.judge.On(p.held)
+	v := p.tracker.On(p.etag)
 	switch p.app.kind {
 	case follow:
 		v.Facts.Kind = client.KindProgram
@@ -71,57 +75,59 @@ func (p *pod) verdict() client.Verdict {
 	return v
 }
 
-// receive gives a reply to the agent's judge, and the program what the judge allows.
+// receive passes a response to the agent's verdict tracker. The program gets the document if it is usable. If
+// the last run crashed with it, a starting program gets the saved copy instead.
 func (p *pod) receive(d client.Document) {
-	p.held = d.ETag
+	p.etag = d.ETag
 	p.offered = d
 	offer := verdict.Document{ETag: d.ETag, Candidate: d.Candidate}
 	justStarted := p.w.now-p.main.started < seconds(verdict.RescueWait)
-	if p.removed || d.Channel.Rollout != 0 && justStarted && p.judge.AwaitsRescue(offer) {
+	if p.removed || d.Channel.Rollout != 0 && justStarted && p.tracker.AwaitsRescue(offer) {
 		return
 	}
-	usable := p.judge.Offer(offer)
+	usable := p.tracker.Offer(offer)
 	switch {
 	case usable && p.faultOn(versionNamed(d.ETag)).symptom == refuses:
-		p.judge.Refuse(d.ETag)
+		p.tracker.Refuse(d.ETag)
 	case usable:
-		p.judge.Use(offer)
+		p.tracker.Use(offer)
 		p.hasCopy = p.hasCopy || !d.Candidate
 		p.candidate = d.Candidate
 		p.use(versionNamed(d.ETag))
 	case p.version == noVersion && p.hasCopy:
-		p.judge.Use(verdict.Document{})
+		p.tracker.Use(verdict.Document{})
 		p.candidate = false
 		p.use(p.app.source.versionIn(p.w.stable()))
 	}
 }
 
-// endReader ends the reader with its program. Only an agent reports that, and remembers something.
+// endReader ends the reader together with its program. Only an agent reports the exit, and saves state for its
+// next run.
 func (p *pod) endReader(how symptom) {
-	if p.memory.Failed != "" && !p.candidate {
-		p.checkStarving()
+	if p.savedState.Failed != "" && !p.candidate {
+		p.checkRescueDelay()
 	}
 	if how == failsLiveness {
-		p.judge.Leave()
+		p.tracker.Leave()
 	} else {
-		p.judge.Exit(how.exitCode())
+		p.tracker.Exit(how.exitCode())
 	}
-	if p.app.kind != wrapped && p.app.kind != oldAgent {
+	if p.app.kind != supervisor && p.app.kind != oldAgent {
 		return
 	}
 	if p.w.serves() {
 		p.report()
 	}
-	p.memory = p.judge.Memory()
+	p.savedState = p.tracker.Memory()
 	if p.app.kind == oldAgent {
-		p.memory.Failed = ""
+		p.savedState.Failed = ""
 	}
 }
 
-// leave tells the store that the pod was deleted.
+// leave reports to the store that the pod is shutting down.
 func (p *pod) leave() {
-	p.noteLeaving()
-	p.judge.Leave()
+	p.recordLeaving()
+	p.tracker.Leave()
 	p.report()
 	p.main.up = p.app.kind == sidecar // Only a sidecar reports while its pod drains.
 }

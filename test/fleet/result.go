@@ -2,30 +2,31 @@ package fleet
 
 import "strings"
 
-// result is what the reason of an ended rollout tells a person.
+// result holds the statements in the reason text of an ended rollout.
 type result struct {
-	// inconclusive admits that the cause of a withdrawal may lie outside the candidate.
+	// inconclusive is set if the reason says that the candidate may not have caused the withdrawal.
 	inconclusive bool
-	// blamesSilence names a silent reader as the cause of a withdrawal.
+	// blamesSilence is set if the reason names a silent reader.
 	blamesSilence bool
-	// passedEveryStep claims evidence for a completed rollout.
+	// passedEveryStep is set if the reason says that every step passed.
 	passedEveryStep bool
-	// droppedDocument admits that the rollout went on without a document.
-	droppedDocument bool
-	// unverified admits that no reader knew whether its program read the change.
+	// droppedGroup is set if the reason says that the rollout continued without a reader group.
+	droppedGroup bool
+	// unverified is set if the reason says that no reader knew whether its program read the change.
 	unverified bool
-	// untried admits that a workload had no replicas.
+	// untried is set if the reason says that a workload had no replicas.
 	untried bool
 }
 
-// result reads the reason as a person would, because the promises are about what it says.
+// result parses the rollout's reason. It matches on the text, because the promises are about what a person
+// reads.
 func (w *world) result() result {
 	r := &w.channel.Rollout
 	return result{
 		inconclusive:    strings.HasPrefix(r.Reason, "inconclusive: "),
 		blamesSilence:   strings.Contains(r.Reason, "silent"),
 		passedEveryStep: strings.HasPrefix(r.Reason, "every"),
-		droppedDocument: strings.Contains(r.Reason, "dropped"),
+		droppedGroup:    strings.Contains(r.Reason, "dropped"),
 		unverified:      strings.Contains(r.Reason, "--on-change nothing"),
 		untried:         strings.Contains(r.Reason, "untried"),
 	}

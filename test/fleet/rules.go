@@ -9,40 +9,44 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
-// This file checks the rules for exports and retries that no promise implies.
+// This file checks the rules for exports and retries that the promises in doc.go don't imply. A trial pod is the
+// extra pod in which an export tests the candidate before it updates its workload.
 
 const (
-	// reactionTime is how long the operator may take to act on what it sees: two passes at rest.
+	// reactionTime is how many seconds the operator may take to react: two idle reconcile intervals.
 	reactionTime = 20
-	// revertBake is how long the trial of a revert must hold.
+	// revertBake is how many seconds the trial pod of a revert must work.
 	revertBake = 10
-	// maxAttempts is more rollouts than any run has a reason for.
+	// maxAttempts is more rollouts than any correct run needs.
 	maxAttempts = 16
 )
 
-// checkSharing checks a version that is about to reach the ConfigMap of the real pods.
-func (a *app) checkSharing(v version) {
+// checkUpdate checks that a version has had a long enough trial before it reaches the workload's ConfigMap.
+func (a *app) checkUpdate(v version) {
 	w := a.w
 	if v == a.source.versionIn(w.stable()) || v == mixedVersion || !a.allowsTrial() || a.replicas == 0 {
 		return
 	}
 	a.checkRevertTrial(v)
-	policy, held := &w.channel.Policy, a.longestTrial[v]
+	policy, trialSeconds := &w.channel.Policy, a.longestTrial[v]
 	failedJustNow := a.failedAt > 0 && w.now-a.failedAt <= reactionTime
 	mayGoUntried := a.maxUnavailable > 0 && !a.requireTrial && !a.failedTrial
 	switch {
-	case held >= seconds(policy.Bake):
-	case held >= revertBake && v.String() == w.channel.Previous.Name:
-	case failedJustNow && (held > 0 || a.cramped > 0 && !a.requireTrial):
-	case mayGoUntried && a.cramped >= seconds(policy.Timeout)-reactionTime:
+	case trialSeconds >= seconds(policy.Bake):
+	// A revert needs only a short trial.
+	case trialSeconds >= revertBake && v.String() == w.channel.Previous.Name:
+	// A failing workload gets the candidate early (a rescue).
+	case failedJustNow && (trialSeconds > 0 || a.secondsWithoutCapacity > 0 && !a.requireTrial):
+	// The trial may be skipped if its pod found no capacity within the timeout.
+	case mayGoUntried && a.secondsWithoutCapacity >= seconds(policy.Timeout)-reactionTime:
 	default:
-		w.fail("small blast: %s shared %s after a trial of %d s", a.name, v, held)
+		w.fail("small blast: %s shared %s after a trial of %d s", a.name, v, trialSeconds)
 	}
 }
 
 // checkTrialPods checks that a trial pod runs only where it may, and gives way to real pods.
 func (a *app) checkTrialPods() {
-	w, l := a.w, a.real
+	w, l := a.w, a.protected
 	running := l.count(func(p *pod) bool { return p.isTrial() && p.scheduled })
 	if running == 0 || w.serviceIsDown() {
 		a.trialUnwanted = 0
@@ -51,20 +55,20 @@ func (a *app) checkTrialPods() {
 	}
 	readyPods := l.count(func(p *pod) bool { return !p.isTrial() && p.ready })
 	a.trialUnwanted = streak(a.trialUnwanted, a.replicas == 0 || !a.allowsTrial() || !w.running() || running > 1)
-	a.trialInTheWay = streak(a.trialInTheWay, l.lacksRoom(l.sets) && readyPods > 0)
+	a.trialInTheWay = streak(a.trialInTheWay, l.lacksCapacity(l.sets) && readyPods > 0)
 	switch {
 	case a.locksVolume:
 		w.fail("trial: a trial pod of %s shares a volume that only one pod may write", a.name)
 	case a.trialUnwanted > reactionTime:
 		w.fail("trial: %s has had a trial pod too many for %d s", a.name, a.trialUnwanted)
 	case a.trialInTheWay > reactionTime:
-		w.fail("trial: a trial pod of %s has had the place of a real pod for %d s", a.name, a.trialInTheWay)
+		w.fail("trial: a trial pod of %s has used the capacity of a real pod for %d s", a.name, a.trialInTheWay)
 	}
 }
 
-// streak counts the seconds in a row for which a condition has held.
-func streak(before int, holds bool) int {
-	if !holds {
+// streak returns the next value of a counter of consecutive seconds in which a condition was true.
+func streak(before int, isTrue bool) int {
+	if !isTrue {
 		return 0
 	}
 	return before + 1
@@ -72,11 +76,11 @@ func streak(before int, holds bool) int {
 
 // checkStart checks a rollout that is about to follow or replace the last one.
 func (w *world) checkStart(next *attempt) {
-	hasOccasion := w.retryIsDue() || w.anyApp((*app).hasFailedOnStable) || w.anyApp((*app).hasNewSetup)
+	retryIsJustified := w.retryIsDue() || w.anyApp((*app).hasFailedOnStable) || w.anyApp((*app).hasNewSetup)
 	switch {
-	case next.retry && w.attempt().mishap == person:
+	case next.retry && w.attempt().externalCause == person:
 		w.fail("retry: the operator retried what a person withdrew")
-	case next.retry && !w.restored && !hasOccasion:
+	case next.retry && !w.restored && !retryIsJustified:
 		w.fail("retry: try %d came %d s after the withdrawal, although the stable release works", w.retries()+2, w.now-w.attempt().endedAt)
 	case len(w.attempts) >= maxAttempts:
 		w.fail("retry: the channel has had %d rollouts", len(w.attempts))
@@ -87,9 +91,9 @@ func (w *world) checkStart(next *attempt) {
 
 // retryIsDue reports whether the schedule allows a retry now.
 func (w *world) retryIsDue() bool {
-	pauses := [scheduledRetries]int{60, 180, 540}
+	delays := [scheduledRetries]int{60, 180, 540}
 	done := w.retries()
-	return w.channel.Attempt.Cause != config.CauseEvidence && done < len(pauses) && w.now-w.attempt().endedAt >= pauses[done]
+	return w.channel.Attempt.Cause != config.CauseEvidence && done < len(delays) && w.now-w.attempt().endedAt >= delays[done]
 }
 
 // hasNewSetup reports whether an export that rejected the last rollout has had its workload edited since.
@@ -99,7 +103,7 @@ func (a *app) hasNewSetup() bool {
 
 // hasFailedOnStable reports whether the app may have given cause for a retry outside the schedule.
 func (a *app) hasFailedOnStable() bool {
-	return a.failedOnStable || a.w.seemedFailing || a.habit != noHabit
+	return a.failedOnStable || a.w.seemedFailing || a.exitPattern != noExitPattern
 }
 
 // checkRetryStatus checks that Ready doesn't flap during a retry that no reader has accepted.
@@ -108,7 +112,7 @@ func (w *world) checkRetryStatus() {
 	if !w.running() || !last.retry || w.restored || w.keys != last.version || w.ready.Reason != v1.ReasonProgressing {
 		return
 	}
-	if !w.anyApp(func(a *app) bool { return a.longestRun[last.version] > 0 || w.fault.symptom == answersErrors }) {
+	if !w.anyApp(func(a *app) bool { return a.longestRun[last.version] > 0 || w.fault.symptom == servesErrors }) {
 		w.fail("truth: the ConfigChannel left the reason Withdrawn before a reader worked in the retry")
 	}
 }
@@ -116,9 +120,9 @@ func (w *world) checkRetryStatus() {
 // checkRevertTrial checks that the trial of a revert is short, if nothing else could have delayed it.
 func (a *app) checkRevertTrial(v version) {
 	w := a.w
-	undisturbed := len(w.apps) == 1 && w.calmAt < w.attempt().startedAt && !w.leaderIsNew() && w.now > w.lateUntil
-	isRevert := w.change == regretted && v == oldVersion && !w.attempt().retry
-	if !isRevert || !undisturbed || len(w.channel.Policy.Checks) > 0 || a.habit != noHabit {
+	undisturbed := len(w.apps) == 1 && w.lastEventAt < w.attempt().startedAt && !w.leaderIsNew() && w.now > w.lateUntil
+	isRevert := w.change == goodButReverted && v == oldVersion && !w.attempt().retry
+	if !isRevert || !undisturbed || len(w.channel.Policy.Checks) > 0 || a.exitPattern != noExitPattern {
 		return
 	}
 	if a.longestTrial[v] > len(w.channel.Steps())*2*revertBake+reactionTime {
@@ -129,45 +133,48 @@ func (a *app) checkRevertTrial(v version) {
 // sharesCandidate reports whether an export's real pods get the candidate, and the operator has had time to say so.
 func (a *app) sharesCandidate() bool {
 	w := a.w
-	return a.kind == export && a.real.shared == w.attempt().version && a.replicas > 0 && w.now-a.sharedAt > reactionTime
+	return a.kind == export && a.protected.shared == w.attempt().version && a.replicas > 0 && w.now-a.sharedAt > reactionTime
 }
 
-// updateMayBeBlocked reports whether its pods have lacked room, or have failed. New keys don't wait for a blocked update.
+// updateMayBeBlocked reports whether the app updates to the candidate, and its pods have lacked capacity or
+// failed. New keys don't wait for a blocked update.
 func (a *app) updateMayBeBlocked() bool {
-	return a.sharesCandidate() && (a.cramped > 0 || a.failedAt >= a.w.attempt().startedAt)
+	return a.sharesCandidate() && (a.secondsWithoutCapacity > 0 || a.failedAt >= a.w.attempt().startedAt)
 }
 
-// checkPlan checks what an export is about to do and say.
+// checkPlan checks an export's planned pod deletions, trials, status and verdict.
 func (a *app) checkPlan(plan *trial.Plan) {
 	w := a.w
 	for _, name := range plan.Stuck {
-		if a.real.podNamed(name).ready {
+		if a.protected.podNamed(name).ready {
 			w.fail("trial: the operator deleted the ready pod %s", name)
 		}
 	}
 	if plan.Share && len(plan.Trials) == 0 && plan.Members[0].Verdict.State != client.ReaderRejected {
 		a.checkTrialEnd()
 	}
-	failingFor := w.now - max(a.soundAt, a.workedAt, a.disturbedAt, a.sharedAt, w.operatorDownUntil, w.downUntil)
+	failingFor := w.now - max(a.healthyAt, a.workedAt, a.podDeletedAt, a.sharedAt, w.operatorDownUntil, w.downUntil)
 	synced := plan.Reason == ""
-	// An exit on the stable content after a time of readiness is a habit by definition.
-	faultIsHabit := w.isBad(w.stable()) && w.fault.after >= provenAfter && w.fault.symptom.endsContainer()
-	if synced && a.replicas > 0 && !faultIsHabit && failingFor > seconds(w.channel.Policy.Timeout)+2*reactionTime {
+	// If pods on the stable content exit after they have been ready, that is a baseline exit by definition, and
+	// no failure.
+	isBaselineExit := w.isBad(w.stable()) && w.fault.after >= provenAfter && w.fault.symptom.endsContainer()
+	if synced && a.replicas > 0 && !isBaselineExit && failingFor > seconds(w.channel.Policy.Timeout)+2*reactionTime {
 		w.fail("truth: %s is Synced, but its workload has failed for %d s", a.name, failingFor)
 	}
 	accepts := plan.Share && plan.Members[0].Verdict.State == client.ReaderAccepted
-	mayWork := func(p *pod) bool { return p.ready || p.exits() > 0 } // The exit may be a habit.
-	if accepts && a.real.count(mayWork) < a.minimum() {
+	mayWork := func(p *pod) bool { return p.ready || p.exits() > 0 } // The exit may be a baseline exit.
+	if accepts && a.protected.count(mayWork) < a.minimum() {
 		w.fail("truth: %s accepts the candidate below its minimum", a.name)
 	}
 }
 
-// checkTrialEnd checks that a trial which ends during the update has had its bake, as in a rescue or revert.
+// checkTrialEnd checks that a trial pod runs for a whole bake even if the update began earlier, as in a rescue
+// or revert.
 func (a *app) checkTrialEnd() {
 	w := a.w
-	couldGoOn := a.allowsTrial() && a.scarce == plenty && a.edits == 0
+	couldGoOn := a.allowsTrial() && a.shortage == noShortage && a.edits == 0
 	isYoung := func(p *pod) bool { return p.isTrial() && p.ready && w.now-p.created < seconds(w.channel.Policy.Bake) }
-	if couldGoOn && a.real.count(isYoung) > 0 {
+	if couldGoOn && a.protected.count(isYoung) > 0 {
 		w.fail("trial: %s ended its trial before a whole bake", a.name)
 	}
 }
@@ -181,13 +188,13 @@ func (a *app) checkLastBake() {
 		leaderKnows := w.now-last.finished > reactionTime && last.finished > w.operatorDownUntil
 		return p.isCurrent() && last.code == killed && leaderKnows && w.now-last.finished < seconds(policy.Bake)
 	}
-	if !mayBeExcused && a.real.count(crashedInBake) > 0 {
+	if !mayBeExcused && a.protected.count(crashedInBake) > 0 {
 		w.fail("evidence: a pod of %s crashed during the last bake", a.name)
 	}
 }
 
-// statusNamesWayOn reports whether some status tells a person how to end a wait.
-func (w *world) statusNamesWayOn() bool {
+// statusNamesRemedy reports whether some status says how a person can end a wait.
+func (w *world) statusNamesRemedy() bool {
 	if w.ready.Reason == v1.ReasonHalted || namesRemedy(w.ready.Message) {
 		return true
 	}

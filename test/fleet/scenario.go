@@ -7,40 +7,40 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
-// change is what the new version does to the programs.
+// change is the kind of configuration change that a run tests.
 type change string
 
 const (
 	good      change = "good"
 	badForAll change = "bad for all"
 	badForOne change = "bad for one document"
-	// cure comes with an image that fails on the old version.
-	cure change = "cure"
-	// renamed is a cure on which the old image fails.
-	renamed           change = "renamed key"
-	besideBrokenImage change = "good beside a broken image"
-	// reverted is bad for all. Somebody promotes it, and commits the old keys later.
+	// neededByNewImage comes with an image that fails on the old version.
+	neededByNewImage change = "needed by a new image"
+	// renamed is like neededByNewImage, but the old image also fails on the new version.
+	renamed             change = "renamed key"
+	goodWithBrokenImage change = "good beside a broken image"
+	// reverted is bad for all readers. A person promotes it, and later commits the old keys.
 	reverted change = "promoted and reverted"
 
-	// lateDependency works only once something else has arrived.
+	// lateDependency works only after an external dependency has arrived.
 	lateDependency change = "late dependency"
-	// newPassword is taken by the database at some time, and the old one is revoked then or later.
+	// newPassword becomes valid in the database at some time. The old password is revoked then or later.
 	newPassword change = "new password"
 	// badLater is bad for all, but shows only after minutes.
 	badLater change = "bad after minutes"
-	// regretted is good. Somebody commits the old keys all the same.
-	regretted change = "good and reverted"
+	// goodButReverted is a good change, after which a person commits the old keys anyway.
+	goodButReverted change = "good and reverted"
 )
 
-// scenario is what a seed has chosen before the run.
+// scenario holds the random choices that a seed makes before the run.
 type scenario struct {
 	family Family
 	change change
-	// fault is what a bad version does to its victims.
+	// fault is the failure that a bad version causes.
 	fault fault
 	// The first app works with the new version from dependencyAt on, and with the old one until revokedAt.
 	dependencyAt, revokedAt int
-	// withoutDependency is what it does otherwise.
+	// withoutDependency is the first app's symptom outside these times.
 	withoutDependency symptom
 	// firstBackOff is how long the kubelet takes for a container's first restart.
 	firstBackOff int
@@ -51,10 +51,10 @@ func (s *scenario) isBad(v version) bool {
 	return v == newVersion && (s.showsWithinBake() || s.change == badLater || s.change == reverted)
 }
 
-// showsWithinBake reports whether the change is one that a rollout must stop.
+// showsWithinBake reports whether the change fails within a bake, so that a rollout must stop it.
 func (s *scenario) showsWithinBake() bool { return s.change == badForAll || s.change == badForOne }
 
-func (s *scenario) comesWithImage() bool { return s.change == cure || s.change == renamed }
+func (s *scenario) comesWithImage() bool { return s.change == neededByNewImage || s.change == renamed }
 
 // setUp chooses the scenario. stages is the random source for chooseStartStages.
 func (w *world) setUp(stages *rand.Rand, pods Pods) {
@@ -104,15 +104,15 @@ func (w *world) choosePolicy() config.ChannelPolicy {
 	return policy
 }
 
-// chooseChange chooses the change, and a feature level that promises something about it.
+// chooseChange chooses the change, and a feature level at which the promises cover it.
 func (w *world) chooseChange() {
 	w.level = config.FeatureLevel
 	if w.family == DemandingWorkload {
-		w.change = oneOf(w, good, good, good, good, badForAll, badForAll, badForAll, cure, besideBrokenImage,
-			lateDependency, newPassword, newPassword, badLater, regretted)
+		w.change = oneOf(w, good, good, good, good, badForAll, badForAll, badForAll, neededByNewImage, goodWithBrokenImage,
+			lateDependency, newPassword, newPassword, badLater, goodButReverted)
 		return
 	}
-	w.change = oneOf(w, good, good, good, good, badForAll, badForAll, badForOne, badForOne, cure, renamed, besideBrokenImage, reverted)
+	w.change = oneOf(w, good, good, good, good, badForAll, badForAll, badForOne, badForOne, neededByNewImage, renamed, goodWithBrokenImage, reverted)
 	if w.chance(15) {
 		w.level = oneOf[uint64](w, config.FleetLevel-1, config.FleetLevel)
 	}
@@ -128,7 +128,7 @@ func (w *world) chooseFault(policy *config.ChannelPolicy) {
 	case w.change == badLater:
 		w.fault = fault{symptom: crashes, after: w.between(90, 300)}
 	case len(policy.Checks) > 0 && w.chance(50):
-		w.fault = fault{symptom: answersErrors}
+		w.fault = fault{symptom: servesErrors}
 	case w.family == DemandingWorkload && w.chance(10):
 		w.fault = fault{symptom: flaps}
 	default:
@@ -149,39 +149,40 @@ func (w *world) chooseFault(policy *config.ChannelPolicy) {
 func (w *world) chooseMixedFleet() {
 	w.firstBackOff = 10
 	documents := oneOf(w, 1, 1, 1, 2, 2, 3)
-	mostReplicas := oneOf(w, 1, 3, 5, 8)
+	maxReplicas := oneOf(w, 1, 3, 5, 8)
 	size := w.random.IntN(1000)
 	switch {
 	case size < 2:
-		mostReplicas = 500
+		maxReplicas = 500
 	case size < 5:
 		documents = w.between(50, 80)
-		mostReplicas = 3
+		maxReplicas = 3
 	case size < 20:
-		mostReplicas = 50
+		maxReplicas = 50
 	}
-	blind := w.change == good && w.chance(5)
+	ignoresChanges := w.change == good && w.chance(5)
 	for i := range documents {
-		a := w.addApp(w.chooseKind(documents), mostReplicas)
+		a := w.addApp(w.chooseKind(documents), maxReplicas)
 		if w.change == badForOne {
-			a.victim = i == documents-1
+			a.harmed = i == documents-1
 		}
-		a.changed = i == 0 || a.victim || w.chance(85)
-		if blind {
+		a.changed = i == 0 || a.harmed || w.chance(85)
+		if ignoresChanges {
 			a.kind = sidecar
-			a.blind = true
+			a.ignoresChanges = true
 		}
 	}
 }
 
-// chooseKind chooses the next app's kind. An app that will need a rescue gets one that can ask for it.
-func (w *world) chooseKind(documents int) kind {
-	k := oneOf(w, wrapped, wrapped, wrapped, sidecar, sidecar, follow, script, oldAgent, export)
+// chooseKind chooses the next app's kind of reader. An app that will fail on the stable release gets a kind that
+// can report this, so that the leader can rescue it with the candidate.
+func (w *world) chooseKind(documents int) readerKind {
+	k := oneOf(w, supervisor, supervisor, supervisor, sidecar, sidecar, follow, script, oldAgent, export)
 	needsRescue := w.change == reverted || len(w.apps) == 0 && w.comesWithImage()
-	asksForRescue := k == wrapped || k == sidecar || k == export
+	asksForRescue := k == supervisor || k == sidecar || k == export
 	allowsExports := w.level >= config.FleetLevel && documents <= 3
 	if needsRescue && !asksForRescue || k == export && !allowsExports {
-		return wrapped
+		return supervisor
 	}
 	return k
 }
@@ -194,12 +195,12 @@ func (w *world) chooseDemandingWorkload() {
 	a.maxUnavailable = oneOf(w, a.replicas/4, 1)
 	switch w.random.IntN(10) {
 	case 0, 1, 2:
-		a.habit = oneOf(w, stumblesAtStart, exitsWhenDone, helperRestarts)
-		a.habitAfter = w.between(35, 60)
+		a.exitPattern = oneOf(w, crashesOnceAtStart, exitsWhenDone, helperRestarts)
+		a.exitAfter = w.between(35, 60)
 	case 3, 4:
 		a.strategy = rollingUpdate
-		a.scarce = oneOf(w, nodes, quota)
-		a.room = a.replicas + oneOf(w, 0, 0, 1)
+		a.shortage = oneOf(w, nodeShortage, quotaShortage)
+		a.capacity = a.replicas + oneOf(w, 0, 0, 1)
 		a.requireTrial = w.chance(15)
 	case 5:
 		a.locksVolume = true
@@ -211,7 +212,7 @@ func (w *world) chooseDemandingWorkload() {
 		a.secondExport = oneOf(w, changedSecret, changedSecret, unchangedSecret)
 	}
 	if w.chance(15) && w.fault.symptom != flaps {
-		w.addApp(oneOf(w, wrapped, export), 3)
+		w.addApp(oneOf(w, supervisor, export), 3)
 	}
 }
 
@@ -220,15 +221,15 @@ func (w *world) planChange() {
 	a := w.apps[0]
 	w.withoutDependency = oneOf(w, crashes, crashes, failsProbe)
 	switch w.change {
-	case cure, renamed:
+	case neededByNewImage, renamed:
 		w.at(commitAt, "a new image", func() { a.setImage(needsNewVersion) })
-	case besideBrokenImage:
+	case goodWithBrokenImage:
 		w.at(commitAt+w.between(0, 200), "a broken image", func() { a.setImage(brokenImage) })
 		w.at(commitAt+w.between(400, 700), "the old image returns", func() { a.setImage(plainImage) })
 	case reverted:
 		w.at(commitAt, "start without steps", w.startByHand)
 		w.at(commitAt+w.between(60, 600), "revert", func() { w.commit(oldVersion) })
-	case regretted:
+	case goodButReverted:
 		w.at(commitAt+w.between(60, 600), "revert", func() { w.commit(oldVersion) })
 	case lateDependency:
 		w.dependencyAt = commitAt + w.between(20, oneOf(w, 200, 1200))

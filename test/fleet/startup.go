@@ -6,28 +6,30 @@ import (
 	corev1 "k8s.io/api/core/v1"
 )
 
-// This file models what an export's pod may pass on its way to being available: an init container,
-// a readiness gate, and minReadySeconds.
+// This file models the stages that an export's pod may pass before it is available: an init container, a
+// readiness gate, and minReadySeconds.
 
 const gateName = "example.com/registered"
 
-// Pods has the most seconds that a seed may choose for each stage, and for the whole start of a pod.
+// Pods limits the seconds that a seed may choose for each stage, and for the whole start of a pod.
 type Pods struct{ init, gate, minReady, start int }
 
 var (
 	// PlainPods have no init containers, readiness gates or minReadySeconds.
 	PlainPods = Pods{}
-	// QuickPods leave time for a rescue within the 90 s of promise 6. It takes about 35 s, and three starts in a row.
+	// QuickPods start fast enough for the 90 s of the promise Floor. The rescue of a failing workload takes
+	// about 35 s, plus three pod starts in a row.
 	QuickPods = Pods{init: 8, gate: 8, minReady: 8, start: 18}
 	// SlowPods take up to 43 s to get ready, and 30 s more to be available.
 	SlowPods = Pods{init: 20, gate: 15, minReady: 30, start: 43}
 )
 
-// startStages describes those stages. The zero value has none.
+// startStages has the stages of one app's pods. The zero value has none.
 type startStages struct {
 	// initSeconds is how long the init container runs, or 0 without one.
 	initSeconds int
-	// initChecks is set if a crash at the program's start, also by habit, happens in the init container.
+	// initChecks moves a crash at the program's start into the init container, even if it happens on every
+	// version.
 	initChecks bool
 	// forgetsInitRuns is set for a kubelet up to 1.35, which keeps only the restart count of a completed init container.
 	forgetsInitRuns bool
@@ -55,8 +57,8 @@ func (w *world) chooseStartStages(random *rand.Rand, longest Pods) {
 		if oneIn(4) {
 			a.minReadySeconds = 1 + random.IntN(longest.minReady)
 		}
-		// A lost node's containers stand still here, which would stretch the runs of a habit.
-		if a.gateSeconds > 0 && a.habit == noHabit && w.change == good && oneIn(2) {
+		// The simulator pauses a lost node's containers, which would distort the run times of an exitPattern.
+		if a.gateSeconds > 0 && a.exitPattern == noExitPattern && w.change == good && oneIn(2) {
 			w.at(commitAt+random.IntN(200), "the newest pod of "+a.name+" loses its node", a.loseNewestPodsNode)
 		}
 		if w.showsWithinBake() && oneIn(10) {
@@ -79,10 +81,10 @@ func (p *pod) runInit() {
 	}
 	f := p.faultOn(p.version)
 	switch {
-	case a.initChecks && a.habit == stumblesAtStart && p.init.exits == 0:
-		p.exitByHabit(&p.init, 1)
+	case a.initChecks && a.exitPattern == crashesOnceAtStart && p.init.exits == 0:
+		p.baselineExit(&p.init, 1)
 	case a.initChecks && f.at(0) == crashes:
-		p.noteFailure(f.cause)
+		p.recordFailure(f.cause)
 		p.exit(&p.init, 1)
 	case now-p.init.started >= a.initSeconds:
 		p.init.up = false
@@ -100,7 +102,7 @@ func (p *pod) initStatus() corev1.ContainerStatus {
 	status.Ready = true
 	status.RestartCount = int32(p.init.exits)
 	status.State = corev1.ContainerState{Terminated: &corev1.ContainerStateTerminated{
-		StartedAt: stampAt(p.init.started), FinishedAt: stampAt(p.initializedAt),
+		StartedAt: metaTimeAt(p.init.started), FinishedAt: metaTimeAt(p.initializedAt),
 	}}
 	if p.app.forgetsInitRuns {
 		status.LastTerminationState = corev1.ContainerState{}
@@ -108,7 +110,7 @@ func (p *pod) initStatus() corev1.ContainerStatus {
 	return status
 }
 
-// runGate is the controller of a load balancer. It opens the gate once, and never closes it.
+// runGate simulates the controller of a load balancer. It opens the readiness gate once, and never closes it.
 func (p *pod) runGate() {
 	if p.gateOpensAt == 0 && p.containersAreReady() {
 		p.gateOpensAt = p.w.now + p.app.gateSeconds

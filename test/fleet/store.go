@@ -11,14 +11,14 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
-// store is the cluster: a channel's record, its members and its leader.
+// store simulates the Conclave cluster: a channel's replicated record, the members and the leader.
 type store struct {
 	channel, backup *config.Channel
 	level, revision uint64
 	clusterID       string
 	// downUntil is when a lost quorum returns, and lateUntil when reports stop being late.
 	downUntil, lateUntil int
-	// electedAt is when the leader last lost what it knew.
+	// electedAt is the time of the last election, which discarded the leader's in-memory state.
 	electedAt int
 	restored  bool
 	// changedLayers says whether the commits change the document with these layers.
@@ -33,10 +33,11 @@ type store struct {
 	progress rollout.Progress
 }
 
+// delivery is a report on its way to the leader.
 type delivery struct {
-	report    readertable.Report
-	made, due int
-	// member took a report that comes late, and is otherwise 0.
+	report         readertable.Report
+	createdAt, due int
+	// member is the member that forwards a delayed report. It is 0 for other reports.
 	member uint32
 }
 
@@ -57,14 +58,14 @@ func (w *world) stable() version { return versionNamed(w.channel.Stable.Name) }
 // levelOfLayout is the feature level that each layout of the command SetChannel needs.
 var levelOfLayout = map[byte]uint64{2: config.FleetLevel, 3: config.RetryLevel}
 
-// request writes what a person or the operator has asked for, as the gate does.
+// request writes a change that a person or the operator requested, as package gate does.
 func (w *world) request(next *config.Channel, by string) {
 	if next != w.channel {
 		w.write(rollout.AtLevel(next, w.level), by)
 	}
 }
 
-// write does what Apply does to a record.
+// write stores the channel's next record, and fills in the fields that the real state machine sets.
 func (w *world) write(next *config.Channel, by string) {
 	command, err := (&config.SetChannel{Namespace: "pay", Name: "live", Channel: next}).Encode()
 	if err != nil || w.level < levelOfLayout[command[1]] {
@@ -82,11 +83,11 @@ func (w *world) write(next *config.Channel, by string) {
 		r.Starter = by
 		w.passes = map[string]rollout.Pass{}
 		w.progress = rollout.Progress{}
-		w.noteStart(r)
+		w.recordStart(r)
 	}
 	if r.State != config.RolloutRunning && r.EndMillis == 0 {
 		r.EndMillis = uint64(w.time().UnixMilli())
-		w.noteEnd(r)
+		w.recordEnd(r)
 	}
 	w.channel = next
 	w.log("record: %v %s step %d first %q cut %x %q held %q %+v %+v", r.State, r.Release.Name, r.Step, r.First, r.Cut, r.Reason, next.Held, next.Attempt, next.Fleet)
@@ -101,12 +102,12 @@ func (w *world) startByHand() { w.start("admin", true) }
 
 func (w *world) withdrawByHand() {
 	if w.running() && w.serves() {
-		w.noteMishap(person, true)
+		w.recordExternalCause(person, true)
 		w.request(rollout.Withdraw(w.channel, "it was withdrawn on request", config.CausePerson), "admin")
 	}
 }
 
-// elect forgets all that only the leader knew.
+// elect simulates an election, which discards the leader's in-memory state.
 func (w *world) elect() {
 	w.table = readertable.NewTable(1<<30, w.time())
 	w.timers = rollout.Timers{}
@@ -114,6 +115,7 @@ func (w *world) elect() {
 	w.electedAt = w.now
 }
 
+// restore replaces the cluster with its backup, under a new cluster ID.
 func (w *world) restore() {
 	if w.backup == nil {
 		return
@@ -128,12 +130,13 @@ func (w *world) restore() {
 	w.elect()
 }
 
-// serves reports whether readers get an answer. Those of a restored store wait for the ConfigChannel.
+// serves reports whether the store responds to readers. After a restore, they wait until the ConfigChannel has
+// caught up.
 func (w *world) serves() bool {
 	return w.now >= w.downUntil && w.channel.Held == "" && w.status.CaughtUpClusterID == w.clusterID
 }
 
-// document returns what a choice gives the readers of a source.
+// document returns the response to a reader of s for a choice of release.
 func (w *world) document(s *source, choice rollout.Choice) client.Document {
 	p, r := &w.channel.Policy, &w.channel.Rollout
 	chosen := s.versionIn(versionNamed(choice.Release))
@@ -153,18 +156,20 @@ func (w *world) document(s *source, choice rollout.Choice) client.Document {
 	return d
 }
 
-// poll is a reader's open request.
+// poll is a reader's open long poll.
 type poll struct {
 	report readertable.Report
 	choice rollout.Choice
-	// revision is that of the channel at the last look, and ends the time of the next request.
+	// revision is the channel's revision when the choice was last computed.
 	revision uint64
-	ends     int
-	verdict  client.Verdict
+	// ends is the time of the reader's next request.
+	ends    int
+	verdict client.Verdict
 }
 
-// ask is a member's answer to a request with a verdict.
-func (w *world) ask(s *source, name string, p *poll, v client.Verdict) client.Document {
+// serveRequest simulates a member that handles a reader's request. It chooses the release, sends the reader's
+// verdict to the leader, and opens the poll p.
+func (w *world) serveRequest(s *source, name string, p *poll, v client.Verdict) client.Document {
 	f := v.Facts
 	p.verdict = v
 	p.report = readertable.Report{
@@ -184,8 +189,10 @@ func (w *world) ask(s *source, name string, p *poll, v client.Verdict) client.Do
 	return d
 }
 
-// hasNews reports whether the record has changed during an open poll.
-func (w *world) hasNews(p *poll) bool { return p.revision != w.channel.Revision && w.now < p.ends }
+// changedDuringPoll reports whether the record has changed during an open poll.
+func (w *world) changedDuringPoll(p *poll) bool {
+	return p.revision != w.channel.Revision && w.now < p.ends
+}
 
 // wake ends a poll whose choice has changed.
 func (w *world) wake(s *source, p *poll) (d client.Document, ended bool) {
@@ -207,7 +214,7 @@ func (w *world) wake(s *source, p *poll) (d client.Document, ended bool) {
 // send queues a report. While reports come late, each goes through any of three members.
 func (w *world) send(r readertable.Report) {
 	w.sent++
-	d := delivery{report: r, made: w.now, due: w.now}
+	d := delivery{report: r, createdAt: w.now, due: w.now}
 	d.report.Number = w.sent
 	if w.now < w.lateUntil {
 		d.due, d.member = w.now+w.random.IntN(4), 1+w.random.Uint32N(3)
@@ -215,8 +222,8 @@ func (w *world) send(r readertable.Report) {
 	w.queue = append(w.queue, d)
 }
 
-// deliver gives the leader the reports that are due. A member keeps its own order, but overtakes
-// the others. It repeats a report whose acknowledgement was lost, perhaps to the next leader.
+// deliver gives the leader the reports that are due. Each member's reports stay in order, but may overtake
+// another member's. A member repeats a report whose acknowledgement was lost, perhaps to the next leader.
 func (w *world) deliver() {
 	var blocked [4]bool
 	var repeats []delivery
@@ -230,13 +237,14 @@ func (w *world) deliver() {
 		if d.report.Started && slices.ContainsFunc(waiting, func(earlier delivery) bool {
 			return earlier.report.Name == d.report.Name && earlier.report.State == readertable.Leaving && earlier.report.Rollout != 0
 		}) {
-			w.noteMishap(vanishedReader, true) // The leader hears of its successor first, as after a kill.
+			// The leader sees the new pod's start before the old pod's shutdown, which looks like a kill.
+			w.recordExternalCause(vanishedReader, true)
 		}
 		now := w.time()
-		if d.member != 0 { // Real clocks tell the reports of one second apart.
+		if d.member != 0 { // Add nanoseconds, because real clocks order the reports within one second.
 			now = now.Add(time.Duration(d.report.Number))
 		}
-		d.report.Age = time.Duration(w.now-d.made) * time.Second
+		d.report.Age = time.Duration(w.now-d.createdAt) * time.Second
 		w.table.Add(&readertable.Batch{From: d.member, Reports: []readertable.Report{d.report}}, now)
 		if d.member != 0 && w.now < w.lateUntil && w.chance(30) {
 			d.due = w.now + w.between(1, 3)

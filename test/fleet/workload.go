@@ -7,23 +7,23 @@ import (
 	corev1 "k8s.io/api/core/v1"
 )
 
-// workload is a Deployment or StatefulSet, with the controllers and the scheduler of Kubernetes.
+// workload simulates a Deployment or StatefulSet, with the controllers and the scheduler of Kubernetes.
 type workload struct {
 	app  *app
 	name string
 	// sets has the templates that still have pods, oldest first. The last is the current one.
 	sets []*replicaSet
-	// trials are the ReplicaSets of the app's exports.
+	// trials are the ReplicaSets in which the app's exports test a candidate.
 	trials []*replicaSet
 	// pods includes trial pods, oldest first.
 	pods []*pod
-	// shared is what a container reads from the ConfigMap and Secret at its start.
+	// shared is the version in the ConfigMap and Secret, which a container reads at its start.
 	shared version
 
-	// generation counts the templates, and made the pods.
-	generation, made int
-	// revision counts the changes of all objects. The controllers last ran at controlled.
-	revision, controlled int
+	// generation counts the templates, and podsCreated counts the pods.
+	generation, podsCreated int
+	// revision counts the changes of all objects. reconciledRevision is its value when the controllers last ran.
+	revision, reconciledRevision int
 }
 
 // replicaSet is a template with its pods. For a StatefulSet, it stands for a revision.
@@ -32,14 +32,15 @@ type replicaSet struct {
 	image    image
 	created  int
 	template *corev1.PodTemplateSpec
-	// wanted is spec.replicas. live counts the pods that aren't deleted, and ready those of them that are ready.
+	// wanted is spec.replicas.
+	// live counts the pods that aren't deleted, and ready counts the live pods that are ready.
 	wanted, live, ready int
-	// refused is set while the quota keeps it from creating a pod, since refusedAt.
+	// refused is set while the quota keeps the set from creating a pod, since refusedAt.
 	refused   bool
 	refusedAt int
 
-	// copied is what the pods of a trial read. Other sets have noVersion.
-	copied version
+	// trialVersion is the version in a trial's own copy of the ConfigMap. It is noVersion for other sets.
+	trialVersion version
 }
 
 func (a *app) addWorkload(name string) *workload {
@@ -79,35 +80,35 @@ func (l *workload) scale() {
 
 func (l *workload) tick() {
 	waitsForPerson := l.app.strategy == statefulSet && len(l.sets) > 1
-	if l.controlled != l.revision || waitsForPerson {
-		l.controlled = l.revision
-		l.control()
+	if l.reconciledRevision != l.revision || waitsForPerson {
+		l.reconciledRevision = l.revision
+		l.reconcile()
 	}
 	for _, p := range l.pods {
 		p.tick()
 	}
 }
 
-// control runs the controllers and the scheduler once.
-func (l *workload) control() {
+// reconcile runs the controllers and the scheduler once.
+func (l *workload) reconcile() {
 	l.pods = slices.DeleteFunc(l.pods, func(p *pod) bool { return p.gone })
 	current := l.current()
 	l.sets = slices.DeleteFunc(l.sets, func(set *replicaSet) bool { return set != current && set.wanted+set.live == 0 })
 	switch l.app.strategy {
 	case statefulSet:
-		l.updateInPlace()
+		l.reconcileStatefulSet()
 	case recreate:
 		l.recreate()
-		l.fillSets()
+		l.reconcileReplicaSets()
 	case rollingUpdate:
-		l.roll()
-		l.fillSets()
+		l.stepRollingUpdate()
+		l.reconcileReplicaSets()
 	}
 	l.schedule()
 }
 
-// roll is one step of a rolling update, with a maxSurge of 25 %.
-func (l *workload) roll() {
+// stepRollingUpdate takes one step of a rolling update, with a maxSurge of 25 %.
+func (l *workload) stepRollingUpdate() {
 	a, current := l.app, l.current()
 	wanted, available := 0, 0
 	for _, set := range l.sets {
@@ -121,7 +122,7 @@ func (l *workload) roll() {
 		wanted += added
 	}
 
-	// Old pods go as far as the minimum allows, and the unready ones first.
+	// Scale the old sets down as far as the minimum allows, beginning with their unavailable pods.
 	minimum := max(0, a.replicas-a.maxUnavailable)
 	spare := wanted - minimum - max(0, current.wanted-l.available(current))
 	for _, set := range l.outdated() {
@@ -153,15 +154,15 @@ func (l *workload) resize(set *replicaSet, wanted int) {
 	}
 }
 
-// fillSets is the controller of ReplicaSets.
-func (l *workload) fillSets() {
+// reconcileReplicaSets simulates the ReplicaSet controller.
+func (l *workload) reconcileReplicaSets() {
 	for _, set := range slices.Concat(l.sets, l.trials) {
 		for set.live > set.wanted {
-			l.leastUseful(set).remove()
+			l.nextToDelete(set).remove()
 		}
 		for set.live < set.wanted && l.hasQuota() {
-			l.made++
-			l.addPod(set, fmt.Sprint(set.name, "-", l.made))
+			l.podsCreated++
+			l.addPod(set, fmt.Sprint(set.name, "-", l.podsCreated))
 		}
 		refused := set.live < set.wanted
 		if refused != set.refused {
@@ -172,10 +173,12 @@ func (l *workload) fillSets() {
 	}
 }
 
-func (l *workload) hasQuota() bool { return l.app.scarce != quota || len(l.pods) < l.app.room }
+func (l *workload) hasQuota() bool {
+	return l.app.shortage != quotaShortage || len(l.pods) < l.app.capacity
+}
 
-// leastUseful returns a set's newest unready pod, or else its newest.
-func (l *workload) leastUseful(set *replicaSet) (found *pod) {
+// nextToDelete returns a set's newest unready pod, or else its newest pod.
+func (l *workload) nextToDelete(set *replicaSet) (found *pod) {
 	for _, p := range l.pods {
 		if p.set == set && !p.removed && (found == nil || found.ready || !p.ready) {
 			found = p
@@ -184,8 +187,8 @@ func (l *workload) leastUseful(set *replicaSet) (found *pod) {
 	return found
 }
 
-// updateInPlace is the controller of a StatefulSet.
-func (l *workload) updateInPlace() {
+// reconcileStatefulSet simulates the StatefulSet controller.
+func (l *workload) reconcileStatefulSet() {
 	a, current, live := l.app, l.current(), l.livePods()
 	if len(live) > a.replicas {
 		live[len(live)-1].remove()
@@ -210,7 +213,7 @@ func (l *workload) updateInPlace() {
 // schedule gives the free nodes to the pods that have waited longest.
 func (l *workload) schedule() {
 	for i, p := range l.pods {
-		fits := l.app.scarce != nodes || i < l.app.room
+		fits := l.app.shortage != nodeShortage || i < l.app.capacity
 		if !p.scheduled && !p.removed && fits {
 			p.bind()
 		}
@@ -231,10 +234,10 @@ func (l *workload) livePods() []*pod {
 	return slices.DeleteFunc(slices.Clone(l.pods), func(p *pod) bool { return p.removed })
 }
 
-// count returns for how many live pods a condition holds.
-func (l *workload) count(holds func(*pod) bool) (n int) {
+// count returns the number of live pods that match a condition.
+func (l *workload) count(matches func(*pod) bool) (n int) {
 	for _, p := range l.pods {
-		if !p.removed && holds(p) {
+		if !p.removed && matches(p) {
 			n++
 		}
 	}

@@ -15,13 +15,13 @@ const (
 	commitAt = 130
 	// never is later than the end of any run.
 	never = 1 << 30
-	// settlingTime lets every back-off and update end.
+	// settlingTime is long enough for every back-off and update to end.
 	settlingTime = 10 * 60
-	// patience is how long after the last event a run may take, beyond its rollouts' steps.
-	patience = 1500
+	// extraRunTime is how long a run may continue after the last event, in addition to its rollout's steps.
+	extraRunTime = 1500
 )
 
-// world is one run.
+// world is the state of one simulated run.
 type world struct {
 	scenario
 	store
@@ -31,18 +31,20 @@ type world struct {
 	random *rand.Rand
 	trace  io.Writer
 	now    int
-	// events holds what happens in each second. calmAt is the time of the last one.
+	// events has the scheduled events of each second.
 	events map[int][]func()
-	calmAt int
+	// lastEventAt is the time of the last scheduled event.
+	lastEventAt int
 	// outageUntil is the end of a failure of the database that all programs need.
 	outageUntil int
 
 	// attempts has an entry for each rollout, in the order of their starts.
 	attempts []*attempt
-	// seemedFailing is set once a pod has fallen sick or vanished. Its successor may be rescued without need.
+	// seemedFailing is set once a pod has become unhealthy or vanished. The leader may then give the candidate
+	// early to a replacement that doesn't need it.
 	seemedFailing bool
-	// luckyTwin is set if the run needed limit 6.
-	luckyTwin bool
+	// luckyBaseline becomes Report.LuckyBaseline.
+	luckyBaseline bool
 	// failure is the first broken promise.
 	failure string
 }
@@ -51,26 +53,26 @@ type world struct {
 func Run(seed uint64, pods Pods, trace io.Writer) Report {
 	w := &world{random: rand.New(rand.NewPCG(seed, 7)), trace: trace, events: map[int][]func(){}}
 	w.setUp(rand.New(rand.NewPCG(seed, 8)), pods)
-	w.play()
+	w.simulate()
 	outcome := w.outcome()
-	if w.anyApp((*app).putsRetryOff) {
-		w.checkWayOn()
+	if w.anyApp((*app).blocksRetry) {
+		w.checkRemedy()
 		w.at(w.now, "replicas and room return", w.allowRetry)
-		w.play()
+		w.simulate()
 	}
 	w.checkArrival()
 	w.checkEndlessWait()
-	return Report{Failure: w.failure, Outcome: outcome, LuckyTwin: w.luckyTwin}
+	return Report{Failure: w.failure, Outcome: outcome, LuckyTwin: w.luckyBaseline}
 }
 
-func (w *world) play() {
+func (w *world) simulate() {
 	for !w.isOver() {
 		w.tick()
 		w.now++
 	}
 }
 
-// tick plays one second.
+// tick simulates one second.
 func (w *world) tick() {
 	for _, event := range w.events[w.now] {
 		event()
@@ -85,24 +87,26 @@ func (w *world) tick() {
 
 // isOver reports whether nothing will change any more, or the run has taken too long.
 func (w *world) isOver() bool {
-	if w.now <= max(w.calmAt, commitAt+30) {
+	if w.now <= max(w.lastEventAt, commitAt+30) {
 		return false
 	}
 	policy := &w.channel.Policy
 	longestRollout := (len(w.channel.Steps()) + 2) * seconds(policy.Bake+policy.Timeout)
 	lastStart := w.attempts[min(len(w.attempts), maxAttempts)-1].startedAt
-	deadline := max(w.calmAt, lastStart) + longestRollout
-	if !w.running() || !w.apps[0].hasNoRoomToUpdate() {
-		deadline += patience
+	deadline := max(w.lastEventAt, lastStart) + longestRollout
+	if !w.running() || !w.apps[0].lacksCapacityToUpdate() {
+		deadline += extraRunTime
 	}
-	return w.isAtRest() || w.now >= deadline
+	return w.hasConverged() || w.now >= deadline
 }
 
-func (w *world) isAtRest() bool {
+// hasConverged reports whether the rollout has ended, no retry can follow, and the exports' workloads are
+// healthy or have had settlingTime.
+func (w *world) hasConverged() bool {
 	if !w.keysAreSettled() || w.status.Rollout.NextRetryTime != nil {
 		return false
 	}
-	quietFor := w.now - max(w.attempt().endedAt, w.calmAt)
+	quietFor := w.now - max(w.attempt().endedAt, w.lastEventAt)
 	withdrawn := w.channel.Rollout.State == config.RolloutWithdrawn
 	switch {
 	case quietFor > settlingTime:
@@ -110,7 +114,7 @@ func (w *world) isAtRest() bool {
 	case withdrawn && (quietFor <= reactionTime || !w.isBad(w.keys)):
 		return false // A retry may still come.
 	}
-	return !w.anyApp(func(a *app) bool { return a.kind == export && !a.real.isHealthyOn(w.stable()) })
+	return !w.anyApp(func(a *app) bool { return a.kind == export && !a.protected.isHealthyOn(w.stable()) })
 }
 
 // keysAreSettled reports whether the last rollout had git's keys, and has ended.
@@ -119,9 +123,9 @@ func (w *world) keysAreSettled() bool {
 	return !w.running() && w.status.Digest == name && w.channel.Rollout.Release.Name == name && w.channel.Held == ""
 }
 
-// at plans an event.
+// at schedules an event. The trace shows its name.
 func (w *world) at(second int, name string, event func()) {
-	w.calmAt = max(w.calmAt, second)
+	w.lastEventAt = max(w.lastEventAt, second)
 	w.events[second] = append(w.events[second], func() {
 		w.log("event: %s", name)
 		event()
@@ -134,7 +138,7 @@ func (w *world) log(format string, args ...any) {
 	}
 }
 
-// fail records a broken promise. The run goes on, so that it has an outcome.
+// fail records a broken promise. The run continues, so that it has an outcome.
 func (w *world) fail(format string, args ...any) {
 	if w.failure == "" {
 		w.failure = fmt.Sprintf(format, args...)

@@ -1,0 +1,90 @@
+package fleet
+
+import "github.com/conclave-dev/conclave/pkg/config"
+
+// The baseline workload is a copy of an export's workload without Conclave's protection. Its ConfigMap follows
+// git at once, and each change restarts it. The same events hit both workloads. This file checks that the
+// protected workload does no worse.
+
+// floorGrace is how many seconds a workload may have too few working pods; see checkFloor.
+const floorGrace = 90
+
+// commitToBaseline applies a commit to the baseline workload.
+func (a *app) commitToBaseline(keys version) {
+	next := a.source.versionIn(keys)
+	if a.baseline != nil && a.baseline.shared != next {
+		a.baseline.shared = next
+		a.baseline.restart()
+	}
+}
+
+// minimum returns the number of working pods that the workload's owner wants at all times.
+func (a *app) minimum() int {
+	switch a.strategy {
+	case recreate:
+		return a.replicas
+	case statefulSet:
+		return max(1, a.replicas-1)
+	default:
+		return max(1, a.replicas-a.maxUnavailable)
+	}
+}
+
+func (p *pod) works() bool { return p.isUp() && !p.servesErrors() }
+
+// isHealthyOn reports whether all replicas work with a version, and would keep working.
+func (l *workload) isHealthyOn(keys version) bool {
+	wanted := l.app.source.versionIn(keys)
+	healthyPods := l.count(func(p *pod) bool {
+		return p.isCurrent() && p.isUp() && p.version == wanted && p.faultOn(wanted).symptom == healthy
+	})
+	return l.shared == wanted && healthyPods == l.app.replicas && len(l.pods) == healthyPods
+}
+
+// checkFloor checks the promise Floor: the protected workload must not have fewer working pods than both the
+// baseline workload and its minimum for longer than floorGrace. limits.go has the exemptions.
+func (a *app) checkFloor() {
+	w := a.w
+	working := a.protected.count((*pod).works)
+	floor := a.minimum()
+	if working < floor {
+		floor = min(floor, a.baseline.count((*pod).works))
+	}
+	isBelow := working < floor && w.promisesFloor() && !w.serviceIsDown() && !w.personBlocksChange() && !a.missedItsDependency()
+	// The shortfall breaks the promise only if the configuration causes it, not the timing of restarts or
+	// capacity.
+	byContent := isBelow && working+a.protected.count((*pod).awaitsRestart) < floor && !a.lacksCapacityToUpdate()
+	a.belowFloor = streak(a.belowFloor, isBelow)
+	a.belowByContent = streak(a.belowByContent, byContent)
+	if a.belowByContent > floorGrace {
+		w.fail("floor: for %d s, %s has had fewer working pods than its baseline workload and its minimum; now %d of %d", a.belowFloor, a.name, working, floor)
+	} else if a.belowFloor > floorGrace {
+		w.luckyBaseline = true
+	}
+}
+
+// promisesFloor reports whether the last rollout had the feature level that Floor and Arrival need.
+func (w *world) promisesFloor() bool { return w.attempt().level >= config.RetryLevel }
+
+// checkArrival checks the promise Arrival at the end of a run: if the baseline workload is healthy on git's
+// keys, the protected workload must be too. A channel has one stable release, so the promise covers only keys
+// that work for all its readers.
+func (w *world) checkArrival() {
+	baselineFails := w.anyApp(func(a *app) bool { return a.baseline != nil && !a.baseline.isHealthyOn(w.keys) })
+	if baselineFails || w.isBad(w.keys) || !w.promisesFloor() || w.personBlocksChange() {
+		return
+	}
+	stopped := w.channel.Rollout.State == config.RolloutWithdrawn || w.channel.Fleet.Halted != ""
+	if stopped && w.mayStayStopped() {
+		return
+	}
+	for _, a := range w.apps {
+		switch {
+		case a.baseline == nil, a.protected.isHealthyOn(w.keys):
+		case w.anyApp((*app).lacksCapacityToUpdate):
+			w.luckyBaseline = true
+		default:
+			w.fail("arrival: the baseline workload of %s is healthy on %s, but the protected workload isn't: %s", a.name, w.keys, w.ready.Message)
+		}
+	}
+}

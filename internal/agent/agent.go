@@ -17,13 +17,15 @@ import (
 // ErrUnavailable means that neither the store nor a copy gave a document at the start.
 var ErrUnavailable = errors.New("the store is unavailable and there is no usable copy")
 
-// errCrashed is the problem of an agent that refuses a candidate because of its marker.
+// errCrashed means that the agent rejects a rollout's candidate, because a marker file shows that the last run
+// crashed with it.
 var errCrashed = errors.New("the last run crashed with the channel's candidate, so the agent rejects it")
 
-// settleRoundsMax times --settle is the longest delay, so that constant changes can't hold back all of them.
+// settleRoundsMax limits the debounce delay to this multiple of --settle, so that constant changes can't
+// postpone an update forever.
 const settleRoundsMax = 10
 
-// Agent follows one source. Run it once.
+// Agent delivers one rendered document, and keeps it up to date. Call Run only once.
 type Agent struct {
 	options  Options
 	log      *slog.Logger
@@ -47,26 +49,28 @@ type Agent struct {
 	terminal  terminal
 	program   atomic.Pointer[process]
 
-	// current is the accepted content, nil at first. The program started with startedWith.
+	// current is the accepted content, or nil before the first document.
+	// startedWith is the content with which the program was last started.
 	current, startedWith *content
 	// accepted is the document of current.
 	accepted version
-	// had describes the last good document that was no candidate. Before the first, it describes the newest copy.
-	had layers
+	// lastLayers describes the last accepted document that wasn't a candidate. Before the first document, it
+	// describes the newest copy.
+	lastLayers layerSummary
 	// pending is the newest document, until it is applied and saved.
 	pending version
 	// settleBy is when --settle stops waiting. It is zero outside a burst of changes.
 	settleBy              time.Time
 	nextApply, nextNotify schedule
-	nextUpkeep            <-chan time.Time
+	nextMaintenance       <-chan time.Time
 
 	// unsignalled is set while --pid-file has named no process since the last change.
 	unsignalled bool
-	// announced is set once the agent has said that it is ready.
+	// announced is set once the agent has announced its readiness.
 	announced bool
 	health    health
-	judge     verdict.Judge
-	verdicts  verdicts
+	tracker   verdict.Judge
+	verdicts  sharedVerdict
 }
 
 // New validates the options and reads the template. It changes no file.
@@ -102,7 +106,7 @@ func New(o Options, log *slog.Logger) (*Agent, error) {
 	return a, nil
 }
 
-// open reads what the last run left beside the copy.
+// open loads the marker files that the last run left next to the copy, and starts the verdict tracker.
 func (a *Agent) open() error {
 	if err := a.copies.open(); err != nil {
 		return fmt.Errorf("--copy: %w", err)
@@ -115,8 +119,8 @@ func (a *Agent) open() error {
 		a.log.Warn("with --on-change nothing, the agent can't know that the program read a change, and rollouts will say so; " +
 			"if the program reads only at its start, run it with --on-change restart, or use a ConfigExport with rollout")
 	}
-	a.judge = verdict.Start(a.copies.memory, setup)
-	a.verdicts.set(a.judge)
+	a.tracker = verdict.Start(a.copies.savedState, setup)
+	a.verdicts.set(a.tracker)
 	return nil
 }
 
@@ -141,12 +145,12 @@ func (a *Agent) Run(ctx context.Context, c *client.Client, signals <-chan os.Sig
 	defer tasks.Wait()
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	readings, done := make(chan reading), make(chan struct{})
+	results, done := make(chan readResult), make(chan struct{})
 	defer close(done)
-	tasks.Go(func() { follow(ctx, c, a.request, &a.verdicts, readings) })
-	tasks.Go(func() { a.forward(signals, cancel, done) })
+	tasks.Go(func() { follow(ctx, c, a.request, &a.verdicts, results) })
+	tasks.Go(func() { a.forwardSignals(signals, cancel, done) })
 
-	switch err := a.awaitFirst(ctx, readings); {
+	switch err := a.awaitFirst(ctx, results); {
 	case err != nil:
 		return 0, err
 	case a.options.Once:
@@ -161,22 +165,24 @@ func (a *Agent) Run(ctx context.Context, c *client.Client, signals <-chan os.Sig
 		a.failToStart()
 		return 0, err
 	}
-	a.watchHealth()
-	a.unsignalled = a.options.PIDFile != "" && a.nextNotify.due == nil // The last run's signal may have reached nobody.
-	a.lookForProgram()
+	a.resetHealth()
+	// The last run may have found no process to signal.
+	a.unsignalled = a.options.PIDFile != "" && a.nextNotify.due == nil
+	a.detectProgramStart()
 	if a.destination != nil {
-		a.nextUpkeep = time.After(upkeepPauseMin)
+		a.nextMaintenance = time.After(maintenanceIntervalMin)
 	}
-	return a.loop(ctx, readings), nil
+	return a.loop(ctx, results), nil
 }
 
-func (a *Agent) loop(ctx context.Context, readings <-chan reading) int {
+// loop handles events until ctx ends or the program exits, and returns the exit code.
+func (a *Agent) loop(ctx context.Context, results <-chan readResult) int {
 	for ctx.Err() == nil {
 		a.observe()
 		a.announceReady()
-		var look <-chan time.Time
-		if at := a.judge.NextLook(); !at.IsZero() {
-			look = time.After(time.Until(at))
+		var observationDue <-chan time.Time
+		if at := a.tracker.NextLook(); !at.IsZero() {
+			observationDue = time.After(time.Until(at))
 		}
 		var exited <-chan struct{}
 		program := a.program.Load()
@@ -185,16 +191,16 @@ func (a *Agent) loop(ctx context.Context, readings <-chan reading) int {
 		}
 		select {
 		case <-ctx.Done():
-		case <-look:
+		case <-observationDue:
 		case <-exited:
 			a.programEnded(ctx, program.code)
 			return a.stopProgram(ctx)
-		case r := <-readings:
+		case r := <-results:
 			_ = a.receive(ctx, r) // The status has the error.
 		case <-a.nextApply.due:
 			_ = a.applyPending(ctx)
-		case <-a.nextUpkeep:
-			a.upkeep(ctx)
+		case <-a.nextMaintenance:
+			a.maintain(ctx)
 		case <-a.health.due:
 			a.startProbe(ctx)
 		case err := <-a.health.result:
@@ -203,20 +209,20 @@ func (a *Agent) loop(ctx context.Context, readings <-chan reading) int {
 			err := a.notify(ctx)
 			a.reportAction(err)
 			a.nextNotify.retryIf(err != nil)
-			a.watchHealth()
+			a.resetHealth()
 			if err != nil && a.action.restart {
 				a.failToStart()
 				return 1
 			}
 		}
 	}
-	a.judge.Leave()
+	a.tracker.Leave()
 	a.publish()
 	return a.stopProgram(ctx)
 }
 
 // receive handles one result of reading the store.
-func (a *Agent) receive(ctx context.Context, r reading) error {
+func (a *Agent) receive(ctx context.Context, r readResult) error {
 	if isDenial(r.err) {
 		a.pending, a.nextApply, a.settleBy = version{}, schedule{}, time.Time{}
 		a.status.report("copy", a.copies.deny(r.err))
@@ -233,7 +239,7 @@ func (a *Agent) receive(ctx context.Context, r reading) error {
 	a.copies.allow()
 	a.warnOfOtherCluster(r.document)
 	document := version{r.document, origin, r.etag, r.candidate}
-	if !a.judge.Offer(document.judged()) {
+	if !a.tracker.Offer(document.verdictDocument()) {
 		a.pending, a.nextApply, a.settleBy = version{}, schedule{}, time.Time{}
 		a.publish()
 		a.status.report("document", errCrashed)
@@ -250,18 +256,19 @@ func (a *Agent) receive(ctx context.Context, r reading) error {
 	return nil
 }
 
-// applyPending retries after any failure: a full disk or a check can recover without a new revision.
+// applyPending applies and saves the pending document. It schedules a retry after any failure, because a full
+// disk or a check can recover without a new revision.
 func (a *Agent) applyPending(ctx context.Context) error {
 	a.settleBy = time.Time{}
 	var saveErr error
 	err := a.apply(ctx, a.pending, func() {
-		saveErr = a.keep(a.pending)
+		saveErr = a.saveDocument(a.pending)
 		a.status.report("copy", saveErr)
 	})
 	a.status.report("document", err)
 	fromMember := a.pending.origin == fromStore || a.pending.origin == fromLocal
 	if err != nil && ctx.Err() == nil && fromMember {
-		a.judge.Refuse(a.pending.etag)
+		a.tracker.Refuse(a.pending.etag)
 		a.publish()
 	}
 	a.nextApply.retryIf(err != nil || saveErr != nil)
@@ -273,15 +280,16 @@ func (a *Agent) applyPending(ctx context.Context) error {
 
 // A schedule says when a step runs next. The zero value means never.
 type schedule struct {
-	due   <-chan time.Time
-	pause time.Duration
+	due     <-chan time.Time
+	backoff time.Duration
 }
 
+// retryIf schedules a retry with exponential backoff if failed is set, and otherwise clears the schedule.
 func (s *schedule) retryIf(failed bool) {
 	if !failed {
 		*s = schedule{}
 		return
 	}
-	s.pause = min(max(2*s.pause, time.Second), time.Minute)
-	s.due = time.After(s.pause)
+	s.backoff = min(max(2*s.backoff, time.Second), time.Minute)
+	s.due = time.After(s.backoff)
 }

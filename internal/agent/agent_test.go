@@ -35,7 +35,7 @@ func build(o Options) (*Agent, error) {
 }
 
 func offer(t *testing.T, a *Agent, text string) error {
-	return a.receive(t.Context(), reading{document: &client.Copy{Source: a.copies.source, Document: []byte(text)}})
+	return a.receive(t.Context(), readResult{document: &client.Copy{Source: a.copies.source, Document: []byte(text)}})
 }
 
 func TestTemplates(t *testing.T) {
@@ -44,7 +44,7 @@ func TestTemplates(t *testing.T) {
 		must(t, os.WriteFile(name, []byte(text), 0o600))
 		parsed, err := readTemplate(name)
 		must(t, err)
-		return execute(parsed, []byte(`{"n":[9007199254740993,1.10,1e400,-0,0,null],"s":"secret<","a-b":{"c":10}}`))
+		return executeTemplate(parsed, []byte(`{"n":[9007199254740993,1.10,1e400,-0,0,null],"s":"secret<","a-b":{"c":10}}`))
 	}
 	for text, want := range map[string]string{
 		`{{range .n}}{{.}} {{end}}`:                 "9007199254740993 1.10 1e400 -0 0 null ",

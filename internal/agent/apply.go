@@ -14,8 +14,9 @@ import (
 type version struct {
 	*client.Copy
 	origin string
-	// etag is empty unless it came from the store. candidate is set while a rollout may withdraw it.
-	etag      string
+	// etag is empty unless the document came from the store.
+	etag string
+	// candidate is set while a rollout may still withdraw the document.
 	candidate bool
 }
 
@@ -42,13 +43,13 @@ func (a *Agent) apply(ctx context.Context, document version, save func()) error 
 		a.scheduleNotify()
 	}
 	if changed {
-		a.watchHealth()
+		a.resetHealth()
 	}
-	a.judge.Use(document.judged())
+	a.tracker.Use(document.verdictDocument())
 	a.current = next
 	a.accepted = document
 	if !document.candidate {
-		a.had = layersOf(document.Copy)
+		a.lastLayers = layersOf(document.Copy)
 	}
 	a.status.report("destination", nil)
 	a.status.update(func() {
@@ -95,14 +96,15 @@ func (a *Agent) deliver(ctx context.Context, next *content, save func()) (change
 			return nil
 		}
 	}
-	if a.destination != nil && !a.destination.holds(next) {
+	if a.destination != nil && !a.destination.hasContent(next) {
 		return true, a.destination.replace(next, check, func() error {
 			save()
 			return a.markChange()
 		})
 	}
 	path := ""
-	if a.destination != nil { // Somebody else may have written it.
+	// The destination already has the content. Another process may have written it, so it is still checked.
+	if a.destination != nil {
 		path = a.destination.path()
 	}
 	if isNew && check != nil {
@@ -114,10 +116,10 @@ func (a *Agent) deliver(ctx context.Context, next *content, save func()) (change
 	if a.destination == nil {
 		return isNew, nil
 	}
-	return isNew && a.current != nil, a.destination.tidy(next)
+	return isNew && a.current != nil, a.destination.ensureMode(next)
 }
 
-// markChange records that --on-change is due, if that must outlive the agent.
+// markChange creates the marker file for a pending --on-change, if the notified program outlives the agent.
 func (a *Agent) markChange() error {
 	if !a.notifiesOthers() {
 		return nil
@@ -125,6 +127,7 @@ func (a *Agent) markChange() error {
 	return createMarker(a.destination.marker())
 }
 
+// withPath returns the command with each {} replaced by path.
 func withPath(command []string, path string) []string {
 	words := make([]string, len(command))
 	for i, word := range command {

@@ -83,8 +83,8 @@ func shellSyntax(line string, words []string) string {
 	return strings.TrimLeft(unquotedSyntax.FindString(quoted.ReplaceAllString(strings.TrimSpace(line), "_")), " \t")
 }
 
-// warnOfShellSyntax only warns, because the program may expect these characters.
-// It doesn't log the words, which may hold a password.
+// warnOfShellSyntax logs a warning for shell syntax in a command that runs without a shell. That isn't an error,
+// because the program may expect these characters. The log omits the arguments, which may hold a password.
 func (a *Agent) warnOfShellSyntax() {
 	warn := func(where slog.Attr, syntax string) {
 		if syntax != "" {

@@ -20,7 +20,7 @@ const (
 	variableOverhead = 9
 )
 
-// content is what the program gets from a document.
+// content is a document in the form in which the program gets it.
 type content struct {
 	data []byte
 	// variables are NAME=value pairs. They are nil if data goes to a file.
@@ -29,12 +29,13 @@ type content struct {
 	files []client.TreeFile
 }
 
+// prepare validates a document and converts it to content.
 func (a *Agent) prepare(v version) (*content, error) {
-	d, had := v.Copy, a.had
+	d, previous := v.Copy, a.lastLayers
 	if a.options.Render.Channel != "" && !v.candidate {
-		had = layers{} // A withdrawal or undo must be able to take a new source away again.
+		previous = layerSummary{} // Skip the comparison: a withdrawal or undo must be able to remove a source that was added.
 	}
-	err := had.check(d)
+	err := previous.check(d)
 	if err != nil {
 		return nil, err
 	}
@@ -42,7 +43,7 @@ func (a *Agent) prepare(v version) (*content, error) {
 	c := &content{data: d.Document}
 	switch format := d.Source.Format; {
 	case a.template != nil:
-		c.data, err = execute(a.template, d.Document)
+		c.data, err = executeTemplate(a.template, d.Document)
 	case format == client.FormatTree:
 		c.files, err = client.DecodeTree(d.Document)
 	case a.destination == nil:
@@ -52,7 +53,7 @@ func (a *Agent) prepare(v version) (*content, error) {
 	case format == client.FormatDotenv, format == client.FormatEnvFile:
 		err = checkNames(format, d.Document)
 	}
-	if err == nil && had.variables && len(d.Source.Keys) > 0 && !hasVariables(d) {
+	if err == nil && previous.variables && len(d.Source.Keys) > 0 && !hasVariables(d) {
 		err = errors.New("the files of --key no longer have any field; restore them, or restart the agent without its copies to go on without variables")
 	}
 	if name := LoaderVariable(d.Source.Format, d.Document); err == nil && name != "" {
@@ -61,23 +62,25 @@ func (a *Agent) prepare(v version) (*content, error) {
 	return c, err
 }
 
-// layers says what a good document was made of.
-type layers struct {
-	// keys counts the keys in each layer, and sources has the keys that --key found.
-	keys    []int
+// layerSummary describes the inputs of an accepted document, so that the agent can detect their loss in the
+// next.
+type layerSummary struct {
+	// keys counts the keys in each layer.
+	keys []int
+	// sources has the keys that --key found.
 	sources []string
-	// variables is set if the document had any.
+	// variables is set if the document had any variables.
 	variables bool
 }
 
-func layersOf(d *client.Copy) layers { return layers{d.Keys, d.Sources, hasVariables(d)} }
+func layersOf(d *client.Copy) layerSummary { return layerSummary{d.Keys, d.Sources, hasVariables(d)} }
 
 func hasVariables(d *client.Copy) bool {
 	return document.Format(d.Source.Format).HasVariables() && len(bytes.TrimSpace(d.Document)) > 0
 }
 
-// warnOfUnusedNames warns of a --prefix, --overlay or --key that adds nothing, as a newer node does.
-// It may be misspelled. It is no error, because an environment may have no differences yet.
+// warnOfUnusedNames warns of a --prefix, --overlay or --key that adds nothing, and may be misspelled. Newer
+// nodes send the same warning. It isn't an error, because an environment may have no differences yet.
 func (a *Agent) warnOfUnusedNames(d *client.Copy) {
 	coverage := document.Coverage{Prefix: d.Source.Prefix, Overlays: d.Source.Overlays, Files: d.Source.Keys, Counts: d.Keys, Sources: d.Sources}
 	for _, warning := range coverage.Warnings() {
@@ -86,9 +89,9 @@ func (a *Agent) warnOfUnusedNames(d *client.Copy) {
 }
 
 // check rejects a document that has lost a source, its base or an overlay.
-func (had layers) check(d *client.Copy) error {
+func (previous layerSummary) check(d *client.Copy) error {
 	if len(d.Source.Keys) > 0 {
-		for _, source := range had.sources {
+		for _, source := range previous.sources {
 			if !slices.Contains(d.Sources, source) {
 				return fmt.Errorf("the source %q was deleted; restore it, or restart the agent without its copies to go on without it", source)
 			}
@@ -100,7 +103,7 @@ func (had layers) check(d *client.Copy) error {
 		return fmt.Errorf("prefix %q is empty; write a key, or correct --prefix", d.Source.Prefix)
 	}
 	for i, overlay := range d.Source.Overlays {
-		if layer := i + 1; layer < min(len(had.keys), len(d.Keys)) && had.keys[layer] > 0 && d.Keys[layer] == 0 {
+		if layer := i + 1; layer < min(len(previous.keys), len(d.Keys)) && previous.keys[layer] > 0 && d.Keys[layer] == 0 {
 			return fmt.Errorf("overlay %q was emptied; restore a key, or remove its --overlay", overlay)
 		}
 	}

@@ -20,21 +20,22 @@ import (
 // maxClockSkew is how much the clocks of two machines that made copies may differ.
 const maxClockSkew = time.Minute
 
-// deniedSuffix names the marker that makes a denial outlive the process.
+// deniedSuffix names the marker file that records across restarts that the store denied access.
 const deniedSuffix = ".denied"
 
-// These name the markers that hold the fields of verdict.Memory.
-const trialSuffix, failedSuffix = ".trial", ".failed"
+// These suffixes name the marker files that hold the fields of verdict.SavedState.
+const candidateSuffix, failedSuffix = ".trial", ".failed"
 
-// copies are the agent's own copy and the fallback. Either path may be empty.
+// copies manages the saved documents from which the agent can start without the store: its own copy (--copy) and
+// the fallback (--fallback). Either path may be empty.
 type copies struct {
 	log           *slog.Logger
 	source        client.CopySource
 	own, fallback string
-	// denial forbids a start from either, until the store allows a read again.
+	// denial is the store's last 401 or 403. It forbids a start from either file until a read succeeds again.
 	denial error
-	// memory is what the markers hold.
-	memory verdict.Memory
+	// savedState is the content of the marker files.
+	savedState verdict.Memory
 }
 
 type loadedCopy struct {
@@ -55,6 +56,7 @@ func newCopies(o Options, source client.CopySource, log *slog.Logger) copies {
 	return c
 }
 
+// open reads the marker files, and creates the copy's directory.
 func (c *copies) open() error {
 	if c.own == "" {
 		return nil
@@ -63,9 +65,9 @@ func (c *copies) open() error {
 		c.denial = fmt.Errorf("%w: the store denied the last read (%s); the agent uses no copy until a read succeeds",
 			client.CodeForbidden, c.own+deniedSuffix)
 	}
-	trial, _ := os.ReadFile(c.own + trialSuffix) // A missing marker is empty.
+	trial, _ := os.ReadFile(c.own + candidateSuffix) // A missing marker is empty.
 	failed, _ := os.ReadFile(c.own + failedSuffix)
-	c.memory = verdict.Memory{Trial: string(trial), Failed: string(failed)}
+	c.savedState = verdict.Memory{Trial: string(trial), Failed: string(failed)}
 	return os.MkdirAll(filepath.Dir(c.own), 0o700)
 }
 
@@ -106,15 +108,17 @@ func (c *copies) save(document *client.Copy) error {
 	return document.WriteFile(c.own)
 }
 
-// remember writes Failed first: a crash in between must not excuse a candidate.
-func (c *copies) remember(m verdict.Memory) error {
-	return cmp.Or(c.mark(failedSuffix, &c.memory.Failed, m.Failed), c.mark(trialSuffix, &c.memory.Trial, m.Trial))
+// saveState writes the marker files. It writes FailedETag first: after a crash between the two writes, an
+// outdated FailedETag would make the next run ignore a crash with the candidate.
+func (c *copies) saveState(m verdict.Memory) error {
+	return cmp.Or(c.writeMarker(failedSuffix, &c.savedState.Failed, m.Failed), c.writeMarker(candidateSuffix, &c.savedState.Trial, m.Trial))
 }
 
-// mark changes a marker from held to text. An empty text removes it.
-func (c *copies) mark(suffix string, held *string, text string) (err error) {
+// writeMarker writes text to a marker file, or removes the file if text is empty. cached holds the file's
+// current content, and is updated on success.
+func (c *copies) writeMarker(suffix string, cached *string, text string) (err error) {
 	switch {
-	case c.own == "" || *held == text:
+	case c.own == "" || *cached == text:
 	case text != "":
 		err = atomicfile.Write(c.own+suffix, []byte(text))
 	default:
@@ -123,12 +127,12 @@ func (c *copies) mark(suffix string, held *string, text string) (err error) {
 		}
 	}
 	if err == nil {
-		*held = text
+		*cached = text
 	}
 	return err
 }
 
-// deny records a 401 or 403. Only a withdrawn right or credential is recorded on disk:
+// deny records a 401 or 403. Only a missing permission, or a revoked or unknown credential, is recorded on disk:
 // a token that expired during an outage must not block the next start.
 func (c *copies) deny(denial error) error {
 	c.denial = denial
@@ -140,10 +144,11 @@ func (c *copies) deny(denial error) error {
 	return createMarker(c.own + deniedSuffix)
 }
 
+// allow clears a denial after a successful read.
 func (c *copies) allow() {
 	if c.denial != nil && c.own != "" {
 		if err := os.Remove(c.own + deniedSuffix); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			c.log.Warn("the copy stays blocked", "error", err)
+			c.log.Warn("removing the copy's denial marker failed", "error", err)
 		}
 	}
 	c.denial = nil

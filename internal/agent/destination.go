@@ -23,23 +23,25 @@ const (
 
 // A destination is the file of --to or the directory of --to-dir.
 type destination interface {
-	// path is what {} stands for after a change.
+	// path returns the resolved path, which replaces {} in commands after a change.
 	path() string
-	// holds reports whether a reader of the path gets exactly this content.
-	holds(c *content) bool
-	// replace stages the content, calls check with the staged path unless check is nil,
-	// calls commit, and makes the content visible in one step. An error of either changes nothing.
+	// hasContent reports whether a reader of the path gets exactly this content.
+	hasContent(c *content) bool
+	// replace stages the content, calls check with the staged path unless check is nil, calls commit, and makes
+	// the content visible atomically. If check or commit fails, the visible content stays unchanged.
 	replace(c *content, check func(path string) error, commit func() error) error
-	// tidy applies --mode to content that the destination holds.
-	tidy(c *content) error
-	// removeStaged removes what a killed agent left. If the directory is unusable, replace reports it.
+	// ensureMode applies --mode to content that the destination already has.
+	ensureMode(c *content) error
+	// removeStaged removes the staged files that a killed agent left. It ignores errors; replace reports an
+	// unusable directory.
 	removeStaged()
 	// marker names a file that exists from before a change until --on-change has succeeded.
 	// Without it, an agent that was killed in between would find equal content and never notify.
 	marker() string
 }
 
-// newDestination returns nil if the document becomes the program's variables.
+// newDestination returns the destination of --to or --to-dir, or nil if the document becomes the program's
+// variables.
 func newDestination(o Options) (destination, error) {
 	bits, err := strconv.ParseUint(strings.TrimSpace(o.Mode), 8, 9)
 	switch {
@@ -53,8 +55,9 @@ func newDestination(o Options) (destination, error) {
 	return nil, nil
 }
 
-// absolute differs from filepath.Abs in keeping "..", whose meaning depends on links.
-func absolute(name string) (string, error) {
+// absolutePath returns an absolute path for name. Unlike filepath.Abs, it keeps "..", whose meaning depends on
+// symlinks.
+func absolutePath(name string) (string, error) {
 	if runtime.GOOS == "windows" {
 		return filepath.Abs(name)
 	}
@@ -65,8 +68,8 @@ func absolute(name string) (string, error) {
 	return strings.TrimSuffix(dir, "/") + "/" + name, err
 }
 
-// fileHolds reports whether name is a regular file with these bytes.
-func fileHolds(name string, data []byte) bool {
+// fileHasContent reports whether name is a regular file with these bytes.
+func fileHasContent(name string, data []byte) bool {
 	if info, err := os.Lstat(name); err != nil || !info.Mode().IsRegular() || info.Size() != int64(len(data)) {
 		return false
 	}
@@ -74,11 +77,12 @@ func fileHolds(name string, data []byte) bool {
 	return err == nil && bytes.Equal(old, data)
 }
 
-// stage writes a durable file with the owner and mode of the file like. A mode other than 0 wins.
-func stage(name string, data []byte, like string, mode fs.FileMode) error {
+// stage writes and syncs a file, with the owner and mode of the file at inheritFrom. A mode other than 0
+// overrides the inherited mode.
+func stage(name string, data []byte, inheritFrom string, mode fs.FileMode) error {
 	return atomicfile.Stage(name, bytes.NewReader(data), func(file *os.File) error {
 		inherited := defaultMode
-		if old, err := os.Stat(like); err == nil && old.Mode().IsRegular() {
+		if old, err := os.Stat(inheritFrom); err == nil && old.Mode().IsRegular() {
 			inherited = old.Mode().Perm()
 			copyOwner(file, old)
 		}
@@ -86,7 +90,7 @@ func stage(name string, data []byte, like string, mode fs.FileMode) error {
 	})
 }
 
-// applyMode does nothing for mode 0.
+// applyMode sets a file's permissions to mode, unless mode is 0.
 func applyMode(name string, mode fs.FileMode) error {
 	if info, err := os.Stat(name); err != nil || mode == 0 || info.Mode().Perm() == mode {
 		return err
@@ -140,6 +144,6 @@ func createMarker(name string) error {
 	return file.Close()
 }
 
-// syncDirectoryOf makes a rename durable. Some systems can't sync a directory; there
-// a power loss may bring back the previous file, which is also whole.
+// syncDirectoryOf makes a rename durable. Some systems can't sync a directory. There, a power loss may bring
+// back the previous file, which is still complete.
 func syncDirectoryOf(name string) { _ = atomicfile.SyncDir(filepath.Dir(name)) }

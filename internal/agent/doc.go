@@ -1,4 +1,5 @@
-// Package agent keeps a file, a tree of files or a program's variables equal to a render.
+// Package agent keeps a file, a directory tree or a program's environment variables in sync with a rendered
+// document of the store.
 //
 // One goroutine long-polls the store. The loop in Run owns all state and takes each
 // document through these steps: validate, stage, check, save the copy, rename, notify.
@@ -10,7 +11,7 @@
 //	content.go, template*.go  validating a document and turning it into content
 //	apply.go                  the steps from content to a destination
 //	destination.go            what file.go (--to) and tree*.go (--to-dir) have in common
-//	upkeep.go                 repairing the destination and rereading the template
+//	maintenance.go            repairing the destination and rereading the template
 //	notify.go                 --on-change
 //	program.go, process.go    supervising the program; system_*.go has the system calls
 //	report.go, probe.go       feeding package verdict, which decides what the agent reports; --probe

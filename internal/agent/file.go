@@ -9,24 +9,26 @@ import (
 	"regexp"
 )
 
-// linksMax ends the search for a file in a loop of links.
+// linksMax limits the symlinks that resolve follows, so that it ends in a loop of links.
 const linksMax = 40
 
 // file is the destination of --to.
 type file struct {
-	// given is resolved at each use, because its links and directories may change.
+	// given is the absolute path of --to. It is resolved at each use, because its links and directories may
+	// change.
 	given string
 	// isLink is set if given was a link at the start. A link that appears later is replaced,
 	// so that it can't make the agent overwrite another file.
 	isLink bool
 	// mode is 0 without --mode.
 	mode fs.FileMode
-	// id keeps an overlapping agent from renaming this one's unchecked file.
+	// id makes the staged file's name unique, so that a concurrent agent can't publish this agent's unchecked
+	// file.
 	id uint32
 }
 
 func newFile(name string, mode fs.FileMode) (*file, error) {
-	given, err := absolute(name)
+	given, err := absolutePath(name)
 	if err != nil {
 		return nil, fmt.Errorf("--to: %w", err)
 	}
@@ -71,7 +73,7 @@ func resolve(name string, linksLeft *int) string {
 	return resolve(link, linksLeft)
 }
 
-func (f *file) holds(c *content) bool { return fileHolds(f.path(), c.data) }
+func (f *file) hasContent(c *content) bool { return fileHasContent(f.path(), c.data) }
 
 func (f *file) replace(c *content, check func(string) error, commit func() error) error {
 	path := f.path()
@@ -100,7 +102,7 @@ func (f *file) replace(c *content, check func(string) error, commit func() error
 	return withRemedy(path, os.Rename(staged, path))
 }
 
-func (f *file) tidy(*content) error { return applyMode(f.path(), f.mode) }
+func (f *file) ensureMode(*content) error { return applyMode(f.path(), f.mode) }
 
 var stagedPrefix = regexp.MustCompile(`^\.conclave-[0-9a-f]{8}-`)
 

@@ -30,8 +30,8 @@ func TestALostSourceIsRejectedAndWarningsAreShownOnce(t *testing.T) {
 	must(t, err)
 	var log strings.Builder
 	a.log = slog.New(slog.NewTextHandler(&log, nil))
-	read := func(text string, sources ...string) reading {
-		return reading{document: &client.Copy{Source: a.copies.source, Document: []byte(text), Keys: []int{0, 1}, Sources: sources, Warnings: []string{"careful"}}}
+	read := func(text string, sources ...string) readResult {
+		return readResult{document: &client.Copy{Source: a.copies.source, Document: []byte(text), Keys: []int{0, 1}, Sources: sources, Warnings: []string{"careful"}}}
 	}
 	must(t, a.receive(t.Context(), read("", "prod/a")))
 	must(t, a.receive(t.Context(), read("2", "a", "prod/a")))
@@ -43,9 +43,9 @@ func TestALostSourceIsRejectedAndWarningsAreShownOnce(t *testing.T) {
 	a, err = build(o)
 	must(t, err)
 	a.options.Wait = 50 * time.Millisecond
-	readings := make(chan reading, 1)
-	readings <- read("3", "a")
-	must(t, a.awaitFirst(t.Context(), readings))
+	results := make(chan readResult, 1)
+	results <- read("3", "a")
+	must(t, a.awaitFirst(t.Context(), results))
 	expectText(t, o.To, "2")
 }
 
@@ -63,11 +63,11 @@ func TestTheGivenPathIsRestored(t *testing.T) {
 		must(t, offer(t, a, "1"))
 		for _, damage := range damages {
 			must(t, a.runCommand(t.Context(), []string{"sh", "-c", "cd " + dir + " && " + damage}, nil))
-			a.upkeep(t.Context())
+			a.maintain(t.Context())
 			expectText(t, dir+to, "1")
 		}
 		must(t, errors.Join(os.Remove(dir+to), os.Mkdir(dir+to, 0o755)))
-		if a.upkeep(t.Context()); !strings.Contains(a.status.Problems["destination"], "remove it") || a.status.StaleSince.IsZero() {
+		if a.maintain(t.Context()); !strings.Contains(a.status.Problems["destination"], "remove it") || a.status.StaleSince.IsZero() {
 			t.Errorf("problems %v, stale since %v", a.status.Problems, a.status.StaleSince)
 		}
 		must(t, errors.Join(os.Remove(dir+to), os.MkdirAll(dir+"/one/etc", 0o755)))
@@ -87,9 +87,9 @@ func TestAChangedTemplateIsReread(t *testing.T) {
 		{`{{.Files.Get "a"}}`, "c1", "template"}, {"c{{.a}}", "c1", ""},
 	} {
 		writeFiles(t, dir, files{"t": step.text})
-		a.upkeep(t.Context())
+		a.maintain(t.Context())
 		expectText(t, dir+"/out", before) // The file may be half written.
-		a.upkeep(t.Context())
+		a.maintain(t.Context())
 		expectText(t, dir+"/out", step.want)
 		if before = step.want; a.status.Problems[step.failing] == "" && len(a.status.Problems)+len(step.failing) > 0 {
 			t.Errorf("%v: problems %v", step, a.status.Problems)
@@ -103,11 +103,11 @@ func TestSettleWaitsForABurstButNotForever(t *testing.T) {
 		a, err := build(Options{To: out, Settle: time.Second})
 		must(t, err)
 		must(t, offer(t, a, "first"))
-		readings := make(chan reading)
-		go a.loop(t.Context(), readings)
+		results := make(chan readResult)
+		go a.loop(t.Context(), results)
 		burst := func(text string, changes int) {
 			for range changes {
-				readings <- reading{document: &client.Copy{Source: a.copies.source, Document: []byte(text)}}
+				results <- readResult{document: &client.Copy{Source: a.copies.source, Document: []byte(text)}}
 				time.Sleep(900 * time.Millisecond)
 			}
 			synctest.Wait()
@@ -127,7 +127,7 @@ func TestTemplateFunctions(t *testing.T) {
 		writeFiles(t, dir, files{"t": text})
 		parsed, err := readTemplate(dir + "/t")
 		must(t, err)
-		return execute(parsed, []byte(`{"l":["a",1.10,null],"o":{"on":"no","d":1.10,"z":null},"s":"secret%!","n":7,"e":"","Files":{"Get":"key"}}`+
+		return executeTemplate(parsed, []byte(`{"l":["a",1.10,null],"o":{"on":"no","d":1.10,"z":null},"s":"secret%!","n":7,"e":"","Files":{"Get":"key"}}`+
 			filesSeparator+archive(t, files{"d/bin": "\x00\xff"})))
 	}
 	for text, want := range map[string]string{

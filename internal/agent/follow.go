@@ -14,11 +14,11 @@ import (
 )
 
 const (
-	readPauseMin     = 200 * time.Millisecond
-	readPauseMax     = 5 * time.Second
+	readBackoffMin   = 200 * time.Millisecond
+	readBackoffMax   = 5 * time.Second
 	clusterIDTimeout = 250 * time.Millisecond
-	// These are the longest that a report delays the exit. On a channel, it must outlast an
-	// election: a drain may take the leader too, and a silent reader withdraws a rollout.
+	// These limit how long the last report delays the agent's exit. On a channel, the timeout must outlast an
+	// election: a node drain may stop the leader too, and a silent reader can cause a withdrawal.
 	lastReportTimeout, lastChannelReportTimeout = 2 * time.Second, 5 * time.Second
 )
 
@@ -28,7 +28,7 @@ const formatWithFiles client.Format = "json+tree"
 
 const filesSeparator = "\x00"
 
-// A request is what the agent reads from the store.
+// A request describes the document that the agent reads from the store.
 type request struct {
 	namespace string
 	render    client.RenderOptions
@@ -44,7 +44,8 @@ func (q request) source() client.CopySource {
 	return source
 }
 
-// poll reports a verdict, and returns the document. An unchanged one may lack its bytes.
+// poll reports a verdict, and returns the document. With wait, it long-polls for a change. An unchanged document
+// may lack its bytes.
 func (q request) poll(ctx context.Context, c *client.Client, v client.Verdict, wait bool) (*client.Document, error) {
 	read := c.Report
 	if wait {
@@ -63,7 +64,8 @@ func (q request) poll(ctx context.Context, c *client.Client, v client.Verdict, w
 		if err != nil || q.render.Channel == "" {
 			return document, err
 		}
-		// Once the channel has moved on, unapproved content can take the release's name.
+		// withDocument read the release by name. If the channel has moved on, that name may now hold unapproved
+		// content. So confirm that the channel still serves the release, and otherwise read again.
 		v.ETag = files.ETag
 		again, err := c.Report(ctx, q.namespace, q.polled(), v)
 		switch {
@@ -105,8 +107,8 @@ func (q request) polled() client.RenderOptions {
 	return q.render
 }
 
-// A reading is a document, or the reason why the store gave none.
-type reading struct {
+// A readResult is a document from the store, or the error of the read.
+type readResult struct {
 	document  *client.Copy
 	etag      string
 	candidate bool
@@ -118,72 +120,73 @@ type reading struct {
 // follow sends each new document and each failure until ctx ends. It repeats a document
 // after a failure, which clears the problem, when a quorum confirms a local read, and when the
 // document stops being a candidate.
-func follow(ctx context.Context, c *client.Client, q request, verdicts *verdicts, readings chan<- reading) {
-	var held client.Document
-	var pause time.Duration
+func follow(ctx context.Context, c *client.Client, q request, verdicts *sharedVerdict, results chan<- readResult) {
+	var last client.Document
+	var backoff time.Duration
 	var interrupted bool
-	var unconfirmed bool // held comes from a local read
-	defer func() { q.leave(ctx, c, verdicts.get(nil), held.ETag, pause > 0) }()
+	var unconfirmed bool // last comes from a local read
+	defer func() { q.leave(ctx, c, verdicts.get(nil), last.ETag, backoff > 0) }()
 	for ctx.Err() == nil {
 		poll, interrupt := context.WithCancel(ctx)
-		// A node may record an interrupted poll after the next one. So that one returns at
-		// once, and the poll after it repeats the new verdict.
-		judge := verdicts.get(interrupt)
+		// A node may record the verdict of an interrupted poll after the verdict of the next poll. So that next
+		// poll doesn't wait, and the poll after it repeats the new verdict.
+		tracker := verdicts.get(interrupt)
 		var got *client.Document
 		var meta client.Standing
 		var err error
-		if held.ETag == "" {
-			got, meta, err = q.readFirst(poll, c, judge.On(""))
+		if last.ETag == "" {
+			got, meta, err = q.readFirst(poll, c, tracker.On(""))
 		} else {
-			wait := pause == 0 && !interrupted && !unconfirmed
-			got, err = q.poll(poll, c, judge.On(held.ETag), wait)
+			wait := backoff == 0 && !interrupted && !unconfirmed
+			got, err = q.poll(poll, c, tracker.On(last.ETag), wait)
 		}
-		if err == nil && held.ETag == "" {
-			got = q.awaitRescue(poll, c, judge, got)
+		if err == nil && last.ETag == "" {
+			got = q.awaitRescue(poll, c, tracker, got)
 		}
 		interrupted = err != nil && poll.Err() != nil
 		interrupt()
 		if interrupted {
 			continue
 		}
-		r := reading{err: err}
+		r := readResult{err: err}
 		switch {
 		case err != nil:
-			pause = min(max(2*pause, readPauseMin), readPauseMax)
-		case got.ETag != held.ETag:
-			held = *got
-		case got.Release != "" && got.Candidate != held.Candidate:
-			held.Candidate, held.Revision = got.Candidate, got.Revision
-		case pause > 0, unconfirmed:
-			held.Revision = cmp.Or(got.Revision, held.Revision)
+			backoff = min(max(2*backoff, readBackoffMin), readBackoffMax)
+		case got.ETag != last.ETag:
+			last = *got
+		case got.Release != "" && got.Candidate != last.Candidate:
+			last.Candidate, last.Revision = got.Candidate, got.Revision
+		case backoff > 0, unconfirmed:
+			last.Revision = cmp.Or(got.Revision, last.Revision)
 		default:
 			continue
 		}
 		if err == nil {
-			r = q.newReading(clusterID(ctx, c), &held, meta)
+			r = q.newReadResult(clusterID(ctx, c), &last, meta)
 			unconfirmed = r.local
-			pause = 0
+			backoff = 0
 		}
 		select {
-		case readings <- r:
+		case results <- r:
 		case <-ctx.Done():
 		}
 		select {
-		case <-time.After(pause/2 + rand.N(pause/2+1)):
+		case <-time.After(backoff/2 + rand.N(backoff/2+1)):
 		case <-ctx.Done():
 		}
 	}
 }
 
-// awaitRescue gives the leader a moment to replace a first document on which the program failed.
-func (q request) awaitRescue(ctx context.Context, c *client.Client, judge *verdict.Judge, first *client.Document) *client.Document {
-	if first.Channel.Rollout == 0 || !judge.AwaitsRescue(verdict.Document{ETag: first.ETag, Candidate: first.Candidate}) {
+// awaitRescue waits briefly for a running rollout's candidate, if the program has failed on the first document
+// before. It returns the new document, or first if none arrives.
+func (q request) awaitRescue(ctx context.Context, c *client.Client, tracker *verdict.Judge, first *client.Document) *client.Document {
+	if first.Channel.Rollout == 0 || !tracker.AwaitsRescue(verdict.Document{ETag: first.ETag, Candidate: first.Candidate}) {
 		return first
 	}
 	ctx, cancel := context.WithTimeout(ctx, verdict.RescueWait)
 	defer cancel()
 	for {
-		next, err := q.poll(ctx, c, judge.On(first.ETag), true)
+		next, err := q.poll(ctx, c, tracker.On(first.ETag), true)
 		if err != nil {
 			return first
 		}
@@ -193,12 +196,12 @@ func (q request) awaitRescue(ctx context.Context, c *client.Client, judge *verdi
 	}
 }
 
-// leave sends the agent's last report: the rejection that ends it, or else that it leaves.
-func (q request) leave(ctx context.Context, c *client.Client, judge *verdict.Judge, etag string, outage bool) {
-	if _, stopped := errors.AsType[stopError](context.Cause(ctx)); stopped || judge.On(etag).State != client.ReaderRejected {
-		judge.Leave()
+// leave sends the agent's last report: the rejection that made the agent exit, or else the state leaving.
+func (q request) leave(ctx context.Context, c *client.Client, tracker *verdict.Judge, etag string, outage bool) {
+	if _, stopped := errors.AsType[stopError](context.Cause(ctx)); stopped || tracker.On(etag).State != client.ReaderRejected {
+		tracker.Leave()
 	}
-	v, timeout := judge.On(etag), lastReportTimeout
+	v, timeout := tracker.On(etag), lastReportTimeout
 	if q.render.Channel != "" {
 		timeout, outage = lastChannelReportTimeout, false
 	}
@@ -207,10 +210,11 @@ func (q request) leave(ctx context.Context, c *client.Client, judge *verdict.Jud
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), timeout)
 	defer cancel()
-	_, _ = c.Report(ctx, q.namespace, q.polled(), v) // Otherwise the reader falls silent.
+	_, _ = c.Report(ctx, q.namespace, q.polled(), v) // If this fails, the leader sees the reader fall silent.
 }
 
-// clusterID returns "" if the store doesn't tell at once. The ID only helps to order copies.
+// clusterID returns the store's cluster ID, or "" if the store doesn't respond quickly. The ID only helps to
+// compare copies.
 func clusterID(ctx context.Context, c *client.Client) string {
 	ctx, cancel := context.WithTimeout(ctx, clusterIDTimeout)
 	defer cancel()

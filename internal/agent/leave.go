@@ -8,22 +8,22 @@ import (
 	"net/http"
 )
 
-// answerLeave serves PUT /leave. The port has no authentication, and a reader that leaves
-// gives no evidence, so the request must come from the address that it goes to.
-func (s *status) answerLeave(w http.ResponseWriter, r *http.Request) {
+// handleLeave serves PUT /leave. The port has no authentication, and rollouts ignore the health of a leaving
+// reader. So the request must be local: its source address must equal its destination address.
+func (s *status) handleLeave(w http.ResponseWriter, r *http.Request) {
 	caller, _, _ := net.SplitHostPort(r.RemoteAddr)
 	own, _ := r.Context().Value(http.LocalAddrContextKey).(*net.TCPAddr)
 	if own == nil || !own.IP.Equal(net.ParseIP(caller)) {
 		http.Error(w, "only the agent's own pod or host may ask this", http.StatusForbidden)
 		return
 	}
-	s.log.Info("leaving: the agent goes on delivering, but judges nothing until it restarts")
+	s.log.Info("leaving: the agent keeps delivering, but reports no verdicts until it restarts")
 	s.update(func() { s.Leaving = true })
 	s.leave()
 	w.WriteHeader(http.StatusNoContent)
 }
 
-// Leave tells the agent whose --status is address that its program is about to stop.
+// Leave notifies the agent whose --status is address that its program is about to stop.
 func Leave(ctx context.Context, address string) error {
 	host, port, err := net.SplitHostPort(address)
 	if err != nil {

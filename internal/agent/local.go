@@ -11,7 +11,7 @@ import (
 // fromLocal is the origin of a document that a member served without a quorum's confirmation.
 const fromLocal = "local"
 
-// errBehindCopy is the problem of an agent that ignores a local read in favor of its copy.
+// errBehindCopy means that the agent ignores a local read, because its copy is newer.
 var errBehindCopy = errors.New("the member's local state is older than the agent's copy")
 
 // readFirst reads the first document, which alone may come from a member's local state.
@@ -26,10 +26,10 @@ func (q request) readFirst(
 	return document, meta, err
 }
 
-// newReading returns the reading of a document. It dates a local one back by its staleness, if
-// that is known, so that neither the metric nor the order of copies takes it for current.
-func (q request) newReading(clusterID string, document *client.Document, meta client.Standing) reading {
-	r := reading{
+// newReadResult wraps a document. It backdates a local read by its staleness, if that is known, so that neither
+// the staleness metric nor the order of copies treats it as current.
+func (q request) newReadResult(clusterID string, document *client.Document, meta client.Standing) readResult {
+	r := readResult{
 		document:  client.NewCopy(q.source(), clusterID, document),
 		etag:      document.ETag,
 		candidate: document.Candidate,

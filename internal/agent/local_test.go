@@ -10,10 +10,10 @@ import (
 	"github.com/conclave-dev/conclave/pkg/client"
 )
 
-// localReading returns a local read that is an hour old.
-func localReading(a *Agent, clusterID string, revision uint64) reading {
+// localReadResult returns a local read that is an hour old.
+func localReadResult(a *Agent, clusterID string, revision uint64) readResult {
 	document := &client.Document{Revision: revision, ETag: `"local"`, Bytes: []byte("local")}
-	return a.request.newReading(clusterID, document, client.Standing{Consistency: client.Local, Staleness: time.Hour})
+	return a.request.newReadResult(clusterID, document, client.Standing{Consistency: client.Local, Staleness: time.Hour})
 }
 
 func TestLocalReadKeepsNewerCopy(t *testing.T) {
@@ -33,9 +33,9 @@ func TestLocalReadKeepsNewerCopy(t *testing.T) {
 		must(t, err)
 		document := &client.Document{Revision: 5, Bytes: []byte("copy")}
 		must(t, a.copies.save(client.NewCopy(a.copies.source, "same", document)))
-		readings := make(chan reading, 1)
-		readings <- localReading(a, c.clusterID, c.revision)
-		must(t, a.awaitFirst(t.Context(), readings))
+		results := make(chan readResult, 1)
+		results <- localReadResult(a, c.clusterID, c.revision)
+		must(t, a.awaitFirst(t.Context(), results))
 		saved, err := client.ReadCopy(a.copies.own)
 		must(t, err)
 		if a.status.From != c.want || string(saved.Document) != c.want {
@@ -47,7 +47,7 @@ func TestLocalReadKeepsNewerCopy(t *testing.T) {
 func TestLocalReadCountsAsStale(t *testing.T) {
 	a, err := build(Options{To: t.TempDir() + "/out"})
 	must(t, err)
-	must(t, a.receive(t.Context(), localReading(a, "", 1)))
+	must(t, a.receive(t.Context(), localReadResult(a, "", 1)))
 	if got := time.Since(a.status.StaleSince).Truncate(time.Hour); got != time.Hour {
 		t.Errorf("stale for %v, want 1h", got)
 	}
@@ -62,7 +62,7 @@ func TestLocalReadKeepsDenial(t *testing.T) {
 	a, err := build(Options{To: dir + "/out", Copy: dir})
 	must(t, err)
 	must(t, a.copies.deny(&client.Error{Code: client.CodeForbidden}))
-	err = a.receive(t.Context(), localReading(a, "", 1))
+	err = a.receive(t.Context(), localReadResult(a, "", 1))
 	if !errors.Is(err, client.CodeForbidden) || !exists(a.copies.own+deniedSuffix) {
 		t.Errorf("receive = %v, want the denial, and its marker still on disk", err)
 	}

@@ -11,7 +11,7 @@ import (
 // parts are the keys of status.Problems.
 var parts = []string{"store", "document", "copy", "on-change", "destination", "template"}
 
-// metrics answers GET /metrics. It writes Prometheus's text format itself, because
+// metrics serves GET /metrics. It writes Prometheus's text format itself, because
 // the client library would cost every sidecar memory for a few gauges.
 func (s *status) metrics(w http.ResponseWriter, _ *http.Request) {
 	s.mu.Lock()

@@ -30,7 +30,7 @@ func TestStalenessMetric(t *testing.T) {
 	expect("from the fallback", true)
 	must(t, offer(t, a, "1"))
 	expect("from the store", false)
-	_ = a.receive(t.Context(), reading{err: errors.New("unknown CA")})
+	_ = a.receive(t.Context(), readResult{err: errors.New("unknown CA")})
 	expect("in an outage", true)
 	expectError(t, offer(t, a, "{}"), "empty")
 	expect("after a rejected change", true)

@@ -12,7 +12,7 @@ import (
 	"github.com/conclave-dev/conclave/pkg/client"
 )
 
-func TestTheTargetIsNoInput(t *testing.T) {
+func TestDestinationMustNotOverwriteInput(t *testing.T) {
 	dir := t.TempDir()
 	input := dir + "/input"
 	must(t, os.WriteFile(input, []byte("{{.a}}"), 0o600))
@@ -57,7 +57,7 @@ func TestAMistypedOverlayIsLoggedOnce(t *testing.T) {
 	var log strings.Builder
 	a.log = slog.New(slog.NewTextHandler(&log, nil))
 	for _, text := range []string{"1", "2"} {
-		must(t, a.receive(t.Context(), reading{document: &client.Copy{Source: a.copies.source, Document: []byte(text), Keys: []int{1, 1, 0}}}))
+		must(t, a.receive(t.Context(), readResult{document: &client.Copy{Source: a.copies.source, Document: []byte(text), Keys: []int{1, 1, 0}}}))
 	}
 	if got := log.String(); strings.Count(got, "matches no key") != 1 || !strings.Contains(got, `overlay \"typo/\"`) {
 		t.Errorf("want one warning, about typo/:\n%s", got)

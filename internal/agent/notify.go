@@ -62,10 +62,11 @@ func (a *Agent) notifiesOthers() bool {
 	return len(a.options.Program) == 0 && (a.action.signal != nil || a.action.command != nil)
 }
 
-// scheduleNotify never postpones a notification, so frequent changes can't starve it.
+// scheduleNotify schedules --on-change after a random delay within --spread. It never postpones a scheduled
+// first attempt, so frequent changes can't starve it.
 func (a *Agent) scheduleNotify() {
 	program := a.program.Load()
-	if program == nil && !a.notifiesOthers() || a.nextNotify.due != nil && a.nextNotify.pause == 0 {
+	if program == nil && !a.notifiesOthers() || a.nextNotify.due != nil && a.nextNotify.backoff == 0 {
 		return
 	}
 	delay := rand.N(max(a.options.Spread, 1))
@@ -75,6 +76,7 @@ func (a *Agent) scheduleNotify() {
 	a.nextNotify = schedule{due: time.After(delay)}
 }
 
+// notify runs the action of --on-change.
 func (a *Agent) notify(ctx context.Context) (err error) {
 	switch {
 	case a.action.restart:
@@ -92,7 +94,8 @@ func (a *Agent) notify(ctx context.Context) (err error) {
 	return err
 }
 
-// errNoProcess is no failure of the action, because a program reads the file when it starts.
+// errNoProcess means that there was no process to signal. The action hasn't failed, because a program reads the
+// file when it starts.
 var errNoProcess = errors.New("no signal sent: the PID file is missing or empty; the agent accepts the change once --pid-file names a process")
 
 // reportAction shows the result of --on-change in the status.
@@ -103,7 +106,8 @@ func (a *Agent) reportAction(err error) {
 	a.status.report("on-change", err)
 }
 
-// signalPIDFile sets unsignalled if the program hasn't started. "nginx -t" creates an empty PID file.
+// signalPIDFile sends a signal to the process in --pid-file. If the file is missing or empty, the program hasn't
+// started, and it sets unsignalled instead. "nginx -t" creates an empty PID file.
 func (a *Agent) signalPIDFile(s os.Signal) error {
 	text, err := os.ReadFile(a.options.PIDFile)
 	a.unsignalled = errors.Is(err, fs.ErrNotExist) || err == nil && len(text) == 0
@@ -128,8 +132,9 @@ func (a *Agent) signalPIDFile(s os.Signal) error {
 	return nil
 }
 
-// lookForProgram notices a program that started after the last change, and so has read it.
-func (a *Agent) lookForProgram() {
+// detectProgramStart clears unsignalled once --pid-file names a running process. That program started after the
+// last change, and so has read it.
+func (a *Agent) detectProgramStart() {
 	if !a.unsignalled {
 		return
 	}

@@ -32,7 +32,7 @@ type Options struct {
 	Program    []string
 	// FirstRead has the Consistency and StaleIfError of the first read. Later reads are linearizable.
 	FirstRead client.ReadOptions
-	// Version is the agent's, for its metrics.
+	// Version is the agent's version, for its metrics.
 	Version string
 }
 
@@ -90,7 +90,8 @@ func (o *Options) checkDestination() error {
 	return nil
 }
 
-// completeFormat leaves the format empty if the first source of --key decides it.
+// completeFormat validates --format or sets its default. It leaves the format empty if the first source of --key
+// decides it.
 func (o *Options) completeFormat() error {
 	r, keys := &o.Render, o.Render.Keys.Names()
 	switch {

@@ -11,28 +11,30 @@ import (
 	"github.com/conclave-dev/conclave/internal/httpserver"
 )
 
-// probeFailures failed probes in a row reject a document.
+// probeFailures is the number of consecutive failed probes that reject a document.
 const probeFailures = 3
 
-// health is what the agent has seen of the program since it last got a document.
+// health holds the probe results since the program last got a document.
 type health struct {
 	since    time.Time
 	passed   bool
 	failures int
-	// due starts the next probe, and result delivers the running one.
-	due    <-chan time.Time
+	// due fires when the next probe should start.
+	due <-chan time.Time
+	// result delivers the result of the running probe.
 	result chan error
 }
 
-// watchHealth forgets earlier probes. Without --probe, a program must only outlive its start.
-func (a *Agent) watchHealth() {
+// resetHealth discards earlier probe results, and schedules the first probe. Without --probe, a supervised
+// program is healthy once it has run for startupTime.
+func (a *Agent) resetHealth() {
 	a.health = health{since: time.Now(), due: time.After(startupTime)}
 	if a.options.Probe == "" && len(a.options.Program) == 0 {
 		a.health = health{passed: true}
 	}
 }
 
-// announceReady tells systemd and /readyz, once, that what depends on the agent may start.
+// announceReady signals readiness to systemd and on /readyz, once, so that dependent services can start.
 //
 // The agent's own program must first be healthy, as for the verdict accepted. Any other
 // program may be waiting for the agent, so it needs only the file.
@@ -56,6 +58,7 @@ func (a *Agent) startProbe(ctx context.Context) {
 	go func() { result <- probe(ctx, a.options.Probe, a.options.Timeout) }()
 }
 
+// finishProbe records a probe's result. Until a probe has passed, failures within --probe-grace don't count.
 func (a *Agent) finishProbe(err error) {
 	h := &a.health
 	h.due, h.result = time.After(a.options.ProbeInterval), nil
@@ -70,8 +73,8 @@ func (a *Agent) finishProbe(err error) {
 	}
 }
 
-// probe passes on a status from 200 to 399, as the kubelet's does. It uses no proxy and
-// follows no redirect.
+// probe sends a GET request, and succeeds on a status from 200 to 399, like a kubelet's probe. It uses no proxy
+// and follows no redirect.
 func probe(ctx context.Context, address string, timeout time.Duration) error {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
@@ -83,7 +86,7 @@ func probe(ctx context.Context, address string, timeout time.Duration) error {
 	if err != nil {
 		return fmt.Errorf("--probe: %w", err)
 	}
-	_ = response.Body.Close() // It may quote values.
+	_ = response.Body.Close() // The body isn't logged, because it may quote configuration values.
 	if response.StatusCode >= http.StatusBadRequest {
 		return fmt.Errorf("--probe got status %d", response.StatusCode)
 	}

@@ -32,8 +32,8 @@ func (p *process) finish(status syscall.WaitStatus) {
 // processes starts children and collects their exit codes.
 type processes struct {
 	mu sync.Mutex
-	// byPID is non-nil in process 1. There the reaper waits for all children, and
-	// exec.Cmd.Wait would race with it.
+	// byPID is non-nil if the agent is PID 1. reapOrphans then waits for all children, and exec.Cmd.Wait would
+	// race with it.
 	byPID map[int]*process
 }
 
@@ -60,7 +60,7 @@ func (s *processes) start(cmd *exec.Cmd) (*process, error) {
 	return p, nil
 }
 
-// newCommand gives a child the variables and the agent's environment, without its tokens.
+// newCommand returns a command whose environment is the agent's, without its tokens, plus variables.
 func newCommand(words, variables []string) *exec.Cmd {
 	cmd := exec.Command(words[0], words[1:]...)
 	cmd.Env = append(slices.DeleteFunc(os.Environ(), func(pair string) bool {

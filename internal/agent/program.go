@@ -19,17 +19,17 @@ func Signals() []os.Signal {
 	return slices.AppendSeq(slices.Clone(stopSignals), maps.Values(signalsByName))
 }
 
-// groupPollPause is the time between two looks at a stopping process group.
-const groupPollPause = 25 * time.Millisecond
+// groupPollInterval is the time between two checks of a stopping process group.
+const groupPollInterval = 25 * time.Millisecond
 
 // stopError is the cause of a context that a signal ended.
 type stopError struct{ signal os.Signal }
 
 func (e stopError) Error() string { return e.signal.String() }
 
-// forward passes stop signals on to the program's process group, and others to the program
+// forwardSignals passes stop signals on to the program's process group, and others to the program
 // alone, because HUP would kill its workers. The first stop signal goes through stopProgram.
-func (a *Agent) forward(signals <-chan os.Signal, stop context.CancelCauseFunc, done <-chan struct{}) {
+func (a *Agent) forwardSignals(signals <-chan os.Signal, stop context.CancelCauseFunc, done <-chan struct{}) {
 	for stopping := false; ; {
 		select {
 		case <-done:
@@ -56,7 +56,7 @@ func (a *Agent) startProgram() error {
 	cmd := newCommand(a.options.Program, a.current.variables)
 	cmd.Stdout, cmd.Stderr = os.Stdout, os.Stderr
 	// In the background, reading a terminal would suspend the program.
-	inForeground := a.terminal.give(cmd, a.program.Load())
+	inForeground := a.terminal.setForeground(cmd, a.program.Load())
 	info, err := os.Stdin.Stat()
 	isFileOrPipe := err == nil && info.Mode()&os.ModeCharDevice == 0
 	if inForeground || isFileOrPipe {
@@ -127,7 +127,7 @@ func (a *Agent) awaitGroup(ctx context.Context, program *process) {
 			if !program.groupRuns() {
 				return
 			}
-			poll = time.After(groupPollPause)
+			poll = time.After(groupPollInterval)
 		}
 	}
 }

@@ -41,7 +41,7 @@ func TestAnAgentIsReadyOnceItsOwnProgramIsHealthy(t *testing.T) {
 		t.Helper()
 		a.announceReady()
 		reply := httptest.NewRecorder()
-		a.status.answer(reply, httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/readyz", nil))
+		a.status.handleStatus(reply, httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/readyz", nil))
 		if got := told(); reply.Code != status || got != messages {
 			t.Errorf("%s: /readyz gives %d, and systemd got %d messages; want %d and %d", when, reply.Code, got, status, messages)
 		}
@@ -51,7 +51,7 @@ func TestAnAgentIsReadyOnceItsOwnProgramIsHealthy(t *testing.T) {
 		a, err := build(o)
 		must(t, err)
 		must(t, offer(t, a, `{"a":1}`))
-		a.watchHealth()
+		a.resetHealth()
 		return a
 	}
 

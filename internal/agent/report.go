@@ -9,77 +9,80 @@ import (
 	"github.com/conclave-dev/conclave/internal/agent/verdict"
 )
 
-// verdicts passes copies of the loop's judge to the goroutine that polls.
-type verdicts struct {
-	mu    sync.Mutex
-	judge verdict.Judge
+// sharedVerdict passes copies of the main loop's verdict tracker to the goroutine that polls the store.
+type sharedVerdict struct {
+	mu      sync.Mutex
+	tracker verdict.Judge
 	// draining is set by leave, which can't wait for the loop.
 	draining bool
 	// interrupt ends the poll that carries an older verdict.
 	interrupt context.CancelFunc
 }
 
-func (v *verdicts) set(judge verdict.Judge) {
+// set stores a copy of the tracker, and interrupts the running poll if the verdict has changed.
+func (v *sharedVerdict) set(tracker verdict.Judge) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	if v.draining {
-		judge.Leave()
+		tracker.Leave()
 	}
-	next := judge.Verdict()
-	news := next != v.judge.On(next.ETag)
-	v.judge = judge
-	if news && v.interrupt != nil {
+	next := tracker.Verdict()
+	changed := next != v.tracker.On(next.ETag)
+	v.tracker = tracker
+	if changed && v.interrupt != nil {
 		v.interrupt()
 	}
 }
 
-// get returns the judge, and calls interrupt when it has a new verdict.
-func (v *verdicts) get(interrupt context.CancelFunc) *verdict.Judge {
+// get returns a copy of the tracker, and registers interrupt to be called when the verdict changes.
+func (v *sharedVerdict) get(interrupt context.CancelFunc) *verdict.Judge {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	v.interrupt = interrupt
-	return new(v.judge)
+	return new(v.tracker)
 }
 
 // leave makes this and every later report say that the reader leaves.
-func (v *verdicts) leave() {
+func (v *sharedVerdict) leave() {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	v.judge.Leave()
+	v.tracker.Leave()
 	v.draining = true
 	if v.interrupt != nil {
 		v.interrupt()
 	}
 }
 
-func (v *verdicts) isDraining() bool {
+func (v *sharedVerdict) isDraining() bool {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	return v.draining
 }
 
-// observe shows the judge the program's condition, and publishes the result.
+// observe passes the program's condition to the tracker, and publishes the result.
 func (a *Agent) observe() {
 	if a.verdicts.isDraining() {
-		a.judge.Leave()
+		a.tracker.Leave()
 	}
-	a.judge.See(a.condition(), time.Now())
+	a.tracker.See(a.condition(), time.Now())
 	a.publish()
 }
 
-// publish saves the judge's memory and then reports its verdict, also if the agent exits next.
+// publish saves the tracker's state, and then passes its verdict to the polling goroutine. The verdict is
+// reported even if the agent exits next.
 func (a *Agent) publish() {
-	if memory := a.judge.Memory(); memory != a.copies.memory {
-		if err := a.copies.remember(memory); err != nil || a.pending.Copy == nil { // A pending save keeps its own problem.
+	if state := a.tracker.Memory(); state != a.copies.savedState {
+		// Don't clear the error of a pending document that failed to save.
+		if err := a.copies.saveState(state); err != nil || a.pending.Copy == nil {
 			a.status.report("copy", err)
 		}
 	}
-	a.verdicts.set(a.judge)
+	a.verdicts.set(a.tracker)
 }
 
 func (a *Agent) condition() verdict.Condition {
 	switch {
-	case a.nextNotify.pause > 0:
+	case a.nextNotify.backoff > 0:
 		return verdict.ActionFails
 	case a.nextNotify.due != nil, a.programIsBehind():
 	case a.health.failures >= probeFailures:
@@ -95,35 +98,35 @@ func (a *Agent) programIsBehind() bool {
 	return (a.destination == nil || a.action.restart) && a.startedWith != nil && !bytes.Equal(a.startedWith.data, a.current.data)
 }
 
-// programEnded judges the exit of a program that the agent didn't stop.
+// programEnded records the exit of a program that the agent didn't stop.
 func (a *Agent) programEnded(ctx context.Context, code int) {
 	a.log.Info("the program exited", "code", code)
 	if ctx.Err() != nil || a.programIsBehind() || a.verdicts.isDraining() { // The current document is not the cause.
-		a.judge.Leave()
+		a.tracker.Leave()
 	}
-	a.judge.Exit(code)
+	a.tracker.Exit(code)
 	a.publish()
 }
 
 // failToStart rejects the document with which the program can't be started.
 func (a *Agent) failToStart() {
-	a.judge.See(verdict.ActionFails, time.Now())
+	a.tracker.See(verdict.ActionFails, time.Now())
 	a.publish()
 }
 
-// keep saves a document before it takes effect. A candidate may still be withdrawn, so
-// it gets only a marker.
-func (a *Agent) keep(document version) error {
+// saveDocument saves a document as the agent's copy before it takes effect. A rollout's candidate may still be
+// withdrawn, so only its ETag is saved, in a marker file.
+func (a *Agent) saveDocument(document version) error {
 	if !document.candidate {
 		if err := a.copies.save(document.Copy); err != nil {
 			return err
 		}
 	}
-	next := a.judge
-	next.Use(document.judged())
-	return a.copies.remember(next.Memory())
+	next := a.tracker
+	next.Use(document.verdictDocument())
+	return a.copies.saveState(next.Memory())
 }
 
-func (v version) judged() verdict.Document {
+func (v version) verdictDocument() verdict.Document {
 	return verdict.Document{ETag: v.etag, Candidate: v.candidate}
 }

@@ -32,7 +32,7 @@ func onChannel(t *testing.T, o Options) *Agent {
 // offerTagged offers a document whose ETag is its value.
 func offerTagged(t *testing.T, a *Agent, value string, candidate bool) error {
 	document := &client.Copy{Source: a.copies.source, Document: []byte(`{"mode":"` + value + `"}`)}
-	return a.receive(t.Context(), reading{document: document, etag: value, candidate: candidate})
+	return a.receive(t.Context(), readResult{document: document, etag: value, candidate: candidate})
 }
 
 func expectVerdict(t *testing.T, a *Agent, etag string, state client.ReaderState, reason client.RejectReason) {
@@ -58,7 +58,7 @@ func TestACandidateIsSavedOnlyOnceItIsStable(t *testing.T) {
 	expectVerdict(t, a, "new", client.ReaderAccepted, "")
 	expectCopy("old")
 
-	a.judge.Leave() // A stop in good order.
+	a.tracker.Leave() // A graceful shutdown.
 	a.publish()
 	a = onChannel(t, o)
 	must(t, offerTagged(t, a, "new", true))
@@ -68,14 +68,14 @@ func TestACandidateIsSavedOnlyOnceItIsStable(t *testing.T) {
 		t.Fatalf("after a crash: %v", err)
 	}
 	expectVerdict(t, a, "new", client.ReaderRejected, client.ReasonCrash)
-	a.judge.Leave()
+	a.tracker.Leave()
 	a.publish()
-	if a = onChannel(t, o); a.copies.memory.Trial != "new" {
+	if a = onChannel(t, o); a.copies.savedState.Trial != "new" {
 		t.Error("a start from the copy removed the marker")
 	}
-	must(t, offerTagged(t, a, "new", false)) // Somebody promoted it.
+	must(t, offerTagged(t, a, "new", false)) // The rollout was promoted.
 	expectCopy("new")
-	if a = onChannel(t, o); a.copies.memory.Trial != "" {
+	if a = onChannel(t, o); a.copies.savedState.Trial != "" {
 		t.Error("the marker outlived the rollout")
 	}
 }
@@ -119,7 +119,7 @@ func TestContradictoryReaderOptions(t *testing.T) {
 	}
 }
 
-func TestAChannelCanTakeASourceAwayAgain(t *testing.T) {
+func TestChannelMayRemoveSource(t *testing.T) {
 	for _, keys := range [][]string{nil, {"a"}} {
 		o := Options{To: filepath.Join(t.TempDir(), "out"), Copy: t.TempDir()}
 		o.Render = client.RenderOptions{Channel: "live", Reader: "a", Keys: client.Keys(keys...), Overlays: client.Overlay("prod/")}
@@ -127,7 +127,7 @@ func TestAChannelCanTakeASourceAwayAgain(t *testing.T) {
 		must(t, err)
 		offer := func(text string, overlaid int, candidate bool) error {
 			d := &client.Copy{Source: a.copies.source, Document: []byte(text), Keys: []int{1, overlaid}, Sources: []string{"a", "prod/a"}[:1+overlaid]}
-			return a.receive(t.Context(), reading{document: d, etag: text, candidate: candidate})
+			return a.receive(t.Context(), readResult{document: d, etag: text, candidate: candidate})
 		}
 		must(t, offer("stable", 0, false))
 		must(t, offer("adds an overlay", 1, true))
@@ -171,11 +171,11 @@ func TestAVerdictIsRepeatedAfterItInterruptsAPoll(t *testing.T) {
 	c, err := client.New(client.Options{Endpoints: []string{node.URL}})
 	must(t, err)
 	ctx, cancel := context.WithCancel(t.Context())
-	var v verdicts
-	readings, ended := make(chan reading, 1), make(chan struct{})
+	var v sharedVerdict
+	results, ended := make(chan readResult, 1), make(chan struct{})
 	go func() {
 		defer close(ended)
-		follow(ctx, c, request{namespace: "pay", render: client.RenderOptions{Reader: "a"}}, &v, readings)
+		follow(ctx, c, request{namespace: "pay", render: client.RenderOptions{Reader: "a"}}, &v, results)
 	}()
 	defer func() { cancel(); <-ended }()
 	expectReport := func(want string) {
@@ -189,14 +189,14 @@ func TestAVerdictIsRepeatedAfterItInterruptsAPoll(t *testing.T) {
 			t.Fatalf("no report %q", want)
 		}
 	}
-	first := <-readings
+	first := <-results
 	must(t, first.err)
 	expectReport("a; state=applying")
-	var judge verdict.Judge
-	judge.Offer(verdict.Document{ETag: first.etag})
-	judge.Use(verdict.Document{ETag: first.etag})
-	judge.See(verdict.Works, time.Now())
-	v.set(judge)
+	var tracker verdict.Judge
+	tracker.Offer(verdict.Document{ETag: first.etag})
+	tracker.Use(verdict.Document{ETag: first.etag})
+	tracker.See(verdict.Works, time.Now())
+	v.set(tracker)
 	expectReport("a; state=accepted")
 	expectReport("a; state=accepted") // The node may have recorded "applying" in between.
 	v.leave()
@@ -218,12 +218,12 @@ func TestOnChangeNothingIsUnverified(t *testing.T) {
 	a := onChannel(t, Options{To: filepath.Join(t.TempDir(), "out")})
 	a.log = slog.New(slog.NewTextHandler(&log, nil))
 	must(t, a.open())
-	if !a.judge.Verdict().Facts.Unverified || !strings.Contains(log.String(), "can't know that the program read") {
-		t.Errorf("verdict %+v, log %q", a.judge.Verdict(), log.String())
+	if !a.tracker.Verdict().Facts.Unverified || !strings.Contains(log.String(), "can't know that the program read") {
+		t.Errorf("verdict %+v, log %q", a.tracker.Verdict(), log.String())
 	}
 }
 
-func TestASignalThatReachedNobodyIsNoAcceptance(t *testing.T) {
+func TestUndeliveredSignalDelaysAcceptance(t *testing.T) {
 	pidFile := filepath.Join(t.TempDir(), "pid")
 	a := onChannel(t, Options{To: filepath.Join(t.TempDir(), "out"), OnChange: "signal:TERM", PIDFile: pidFile})
 	must(t, offerTagged(t, a, "new", true))
@@ -232,7 +232,7 @@ func TestASignalThatReachedNobodyIsNoAcceptance(t *testing.T) {
 	for _, text := range []string{"", "no number", fmt.Sprint(os.Getpid())} {
 		expectVerdict(t, a, "new", client.ReaderApplying, "")
 		must(t, os.WriteFile(pidFile, []byte(text), 0o600))
-		a.upkeep(t.Context()) // A signal would end this test.
+		a.maintain(t.Context()) // A signal would end this test.
 		if problem := a.status.Problems["on-change"]; (problem == "") != (text == fmt.Sprint(os.Getpid())) {
 			t.Errorf("with %q in the PID file, the problem is %q", text, problem)
 		}
@@ -245,11 +245,11 @@ func TestOnlyTheAgentsOwnHostMakesItLeave(t *testing.T) {
 	must(t, offerTagged(t, a, "new", true))
 	own := context.WithValue(t.Context(), http.LocalAddrContextKey, &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
 	foreign := httptest.NewRecorder()
-	if a.status.answerLeave(foreign, httptest.NewRequestWithContext(own, http.MethodPut, "/leave", nil)); foreign.Code != http.StatusForbidden {
+	if a.status.handleLeave(foreign, httptest.NewRequestWithContext(own, http.MethodPut, "/leave", nil)); foreign.Code != http.StatusForbidden {
 		t.Errorf("another host got status %d", foreign.Code)
 	}
 	expectVerdict(t, a, "new", client.ReaderAccepted, "")
-	server := httptest.NewServer(http.HandlerFunc(a.status.answerLeave))
+	server := httptest.NewServer(http.HandlerFunc(a.status.handleLeave))
 	defer server.Close()
 	must(t, Leave(t.Context(), strings.TrimPrefix(server.URL, "http://127.0.0.1")))
 	expectVerdict(t, a, "new", client.ReaderLeaving, "")

@@ -12,9 +12,9 @@ import (
 
 // awaitFirst applies the first document: the store's, or a copy after Options.Wait.
 // It returns nil if ctx ends first.
-func (a *Agent) awaitFirst(ctx context.Context, readings <-chan reading) error {
+func (a *Agent) awaitFirst(ctx context.Context, results <-chan readResult) error {
 	if saved, _ := a.copies.load(); len(saved) > 0 {
-		a.had = layersOf(saved[0].Copy)
+		a.lastLayers = layersOf(saved[0].Copy)
 	}
 	deadline := time.After(a.options.Wait)
 	var failure error
@@ -22,7 +22,7 @@ func (a *Agent) awaitFirst(ctx context.Context, readings <-chan reading) error {
 		select {
 		case <-ctx.Done():
 			return nil
-		case r := <-readings:
+		case r := <-results:
 			failure = a.receive(ctx, r)
 			if isOutage(r.err) || errors.Is(failure, errBehindCopy) {
 				failure = fmt.Errorf("%w: %w", ErrUnavailable, failure)
@@ -89,8 +89,8 @@ func (a *Agent) applyCopy(ctx context.Context) bool {
 		a.log.Warn("ignoring a copy", "error", err)
 	}
 	for _, one := range saved {
-		a.had = layersOf(one.Copy)
-		err := a.apply(ctx, one.version, func() { a.status.report("copy", a.keep(one.version)) })
+		a.lastLayers = layersOf(one.Copy)
+		err := a.apply(ctx, one.version, func() { a.status.report("copy", a.saveDocument(one.version)) })
 		if err == nil {
 			a.log.Warn("starting from a copy", "file", one.path, "age", time.Since(one.Time).Round(time.Second))
 			return true

@@ -35,7 +35,7 @@ type status struct {
 	Candidate bool `json:"candidate,omitempty"`
 	// StaleSince is when the agent started or stopped being current. It is zero while it is current.
 	StaleSince time.Time `json:"staleSince,omitzero"`
-	// Sources and Warnings are those of the document in use.
+	// Sources and Warnings describe the document in use.
 	Sources  []string `json:"sources,omitempty"`
 	Warnings []string `json:"warnings,omitempty"`
 	// Problems has the current error of each of the parts.
@@ -87,17 +87,17 @@ func (s *status) serve(address string) (stop func(), err error) {
 		return nil, err
 	}
 	routes := http.NewServeMux()
-	routes.HandleFunc("GET /readyz", s.answer)
-	routes.HandleFunc("GET /status", s.answer)
+	routes.HandleFunc("GET /readyz", s.handleStatus)
+	routes.HandleFunc("GET /status", s.handleStatus)
 	routes.HandleFunc("GET /metrics", s.metrics)
-	routes.HandleFunc("PUT /leave", s.answerLeave)
+	routes.HandleFunc("PUT /leave", s.handleLeave)
 	server := httpserver.New(routes, s.log)
 	listener = httpserver.NewConnections(statusConnectionsMax).Listen(server, listener)
 	go func() { _ = server.Serve(listener) }()
 	return func() { _ = server.Close() }, nil
 }
 
-func (s *status) answer(w http.ResponseWriter, r *http.Request) {
+func (s *status) handleStatus(w http.ResponseWriter, r *http.Request) {
 	s.mu.Lock()
 	body, _ := json.Marshal(s) // Its fields always encode.
 	ready := s.Ready

@@ -10,10 +10,11 @@ import (
 // syntaxWarningsMax limits the warnings for one tree.
 const syntaxWarningsMax = 8
 
-// syntaxWarnings names the files of a content that don't parse. A node passes a single stored
-// file on as it is. The agent delivers it too, because it may be the program's own template.
+// syntaxWarnings returns a warning for each file in c that doesn't parse, up to syntaxWarningsMax. A node serves
+// a single stored file without parsing it. The agent still delivers such a file, because it may be the program's
+// own template.
 func (a *Agent) syntaxWarnings(source client.CopySource, c *content) (warnings []string) {
-	for _, file := range a.filesOf(source, c) {
+	for _, file := range a.unparsedFiles(source, c) {
 		mistake := new(document.Workspace).Mistake(file)
 		if mistake != nil {
 			warnings = append(warnings, fmt.Sprintf("%q doesn't parse as %s: %v; to reject such a file, use --check", file.Key, document.FileFormat(file), mistake))
@@ -25,8 +26,8 @@ func (a *Agent) syntaxWarnings(source client.CopySource, c *content) (warnings [
 	return warnings
 }
 
-// filesOf returns the files of a content that no node has parsed, under names that give their formats.
-func (a *Agent) filesOf(source client.CopySource, c *content) (files []document.Part) {
+// unparsedFiles returns the files in c that no node has parsed, under names that imply their formats.
+func (a *Agent) unparsedFiles(source client.CopySource, c *content) (files []document.Part) {
 	for _, file := range c.files {
 		files = append(files, document.Part{Key: file.Path, Value: file.Bytes})
 	}

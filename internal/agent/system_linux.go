@@ -8,13 +8,14 @@ import (
 	"syscall"
 )
 
-// childAttributes also stops the child of a killed agent, so that the next agent's child gets its ports.
+// childAttributes gives a child its own process group, and SIGTERM if the agent dies. That frees the child's
+// ports for the next agent's child.
 func childAttributes() *syscall.SysProcAttr {
 	return &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGTERM}
 }
 
 // onlyZombies reports whether all members of a process group have exited. They stay in the
-// group until process 1 collects them, which in a container it may never do.
+// group until PID 1 reaps them, which in a container it may never do.
 func onlyZombies(group int) bool {
 	if self, _ := os.Readlink("/proc/self"); self != strconv.Itoa(os.Getpid()) { // /proc shows another namespace.
 		return false

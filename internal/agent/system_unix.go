@@ -14,7 +14,8 @@ var signalsByName = map[string]os.Signal{
 	"USR1": syscall.SIGUSR1, "USR2": syscall.SIGUSR2, "WINCH": syscall.SIGWINCH,
 }
 
-// killGroup ignores errors: the group may be empty, and the process may have left it.
+// killGroup kills the process and its process group. It ignores errors: the group may be empty, and the process
+// may have left it.
 func (p *process) killGroup() {
 	_ = syscall.Kill(-p.Pid, syscall.SIGKILL)
 	_ = p.Kill()
@@ -33,7 +34,7 @@ func (p *process) signalGroup(s os.Signal) bool {
 // groupRuns reports whether the program's process group has a member that has not exited.
 func (p *process) groupRuns() bool { return syscall.Kill(-p.Pid, 0) == nil && !onlyZombies(p.Pid) }
 
-// lockDirectory waits for an advisory lock. Where the file system has none, it does without.
+// lockDirectory waits for an advisory lock on a directory. If locking fails, it continues without the lock.
 func lockDirectory(name string) (unlock func()) {
 	dir, err := os.Open(name)
 	if err != nil {
@@ -43,7 +44,7 @@ func lockDirectory(name string) (unlock func()) {
 	return func() { _ = dir.Close() }
 }
 
-// reapOrphans collects every exited child until stop is called, if the agent is process 1.
+// reapOrphans reaps every exited child until stop is called, if the agent is PID 1.
 func (s *processes) reapOrphans() (stop func()) {
 	if os.Getpid() != 1 {
 		return func() {}

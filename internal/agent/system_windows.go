@@ -28,7 +28,7 @@ func (*terminal) lend(func() *process) (takeBack func()) { return func() {} }
 
 func (*terminal) resume(*process) {}
 
-func (*terminal) give(*exec.Cmd, *process) bool { return true }
+func (*terminal) setForeground(*exec.Cmd, *process) bool { return true }
 
 func (*processes) reapOrphans() (stop func()) { return func() {} }
 

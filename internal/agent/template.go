@@ -31,8 +31,8 @@ type templateFile struct {
 	parsed *template.Template
 	// readsFiles is set if the template called .Files.Get at the start.
 	readsFiles bool
-	// text is the source of parsed, and seen is what the last read returned.
-	text, seen []byte
+	// text is the source of parsed, and lastRead is the file's content at the last read.
+	text, lastRead []byte
 	// problem says why the file's last version is not in use.
 	problem error
 	// isStream is set for a pipe, which can be read only once.
@@ -45,19 +45,20 @@ func readTemplate(name string) (*templateFile, error) {
 		return nil, err
 	}
 	info, err := os.Stat(name)
-	t := &templateFile{name: name, text: text, seen: text, isStream: err != nil || !info.Mode().IsRegular()}
+	t := &templateFile{name: name, text: text, lastRead: text, isStream: err != nil || !info.Mode().IsRegular()}
 	t.parsed, t.readsFiles, err = parseTemplate(name, text)
 	return t, err
 }
 
-// reread takes a new text once two calls in a row have seen it, so that it takes no half-written file.
+// reread reloads the template if the file has changed. To skip a half-written file, it waits until two
+// consecutive calls have read the same text.
 func (t *templateFile) reread() (changed bool, err error) {
 	if t.isStream {
 		return false, nil
 	}
 	text, err := readTemplateText(t.name)
-	stable := bytes.Equal(text, t.seen)
-	t.seen = text
+	stable := bytes.Equal(text, t.lastRead)
+	t.lastRead = text
 	switch {
 	case !stable:
 		return false, t.problem
@@ -113,7 +114,7 @@ func parseTemplate(name string, text []byte) (parsed *template.Template, readsFi
 	return parsed, r.readsFiles, nil
 }
 
-// withSyntaxHint adds the remedy for habits from Helm, Jinja and consul-template.
+// withSyntaxHint adds a remedy to parse errors that are typical of Helm, Jinja and consul-template syntax.
 func withSyntaxHint(err error) error {
 	switch text := err.Error(); {
 	case strings.Contains(text, "bad character"):
@@ -125,8 +126,8 @@ func withSyntaxHint(err error) error {
 	return err
 }
 
-// execute takes a JSON document, or one in formatWithFiles.
-func execute(t *templateFile, document []byte) ([]byte, error) {
+// executeTemplate renders the template with a document, which is JSON or in formatWithFiles.
+func executeTemplate(t *templateFile, document []byte) ([]byte, error) {
 	document, archive, _ := bytes.Cut(document, []byte(filesSeparator))
 	decoder := json.NewDecoder(bytes.NewReader(document))
 	decoder.UseNumber()
@@ -142,7 +143,7 @@ func execute(t *templateFile, document []byte) ([]byte, error) {
 		t.parsed.Funcs(template.FuncMap{fileFunction: func(name string) (string, error) { return fileText(files, name) }})
 	}
 	var out limitedBuffer
-	if err := t.parsed.Execute(&out, exact(data)); err != nil {
+	if err := t.parsed.Execute(&out, toTemplateValue(data)); err != nil {
 		return nil, withoutValues(err)
 	}
 	return out, nil
@@ -151,29 +152,31 @@ func execute(t *templateFile, document []byte) ([]byte, error) {
 func fileText(files []client.TreeFile, name string) (string, error) {
 	i, found := slices.BinarySearchFunc(files, name, func(f client.TreeFile, name string) int { return strings.Compare(f.Path, name) })
 	if !found {
-		return "", advice("no such key; write it, or name it without --prefix, such as tls/store.p12")
+		return "", safeError("no such key; write it, or name it without --prefix, such as tls/store.p12")
 	}
 	return string(files[i].Bytes), nil
 }
 
-var errorPlace = regexp.MustCompile(`(?s)^template: .*? at <.*?>: `)
+var errorPosition = regexp.MustCompile(`(?s)^template: .*? at <.*?>: `)
 
-// withoutValues keeps the place of an error and replaces its reason, where text/template prints data.
+// withoutValues redacts a template error. It keeps the position, and replaces the reason, in which text/template
+// may print configuration values.
 func withoutValues(err error) error {
-	place := errorPlace.FindString(err.Error())
-	switch reason, isAdvice := errors.AsType[advice](err); {
-	case isAdvice:
-		return fmt.Errorf("%s%w", place, reason)
+	position := errorPosition.FindString(err.Error())
+	switch reason, isSafe := errors.AsType[safeError](err); {
+	case isSafe:
+		return fmt.Errorf("%s%w", position, reason)
 	case errors.Is(err, errOutputLimit):
 		return errOutputLimit
-	case strings.HasPrefix(err.Error(), place+"map has no entry"):
-		return fmt.Errorf("%s%w", place, errMissing)
+	case strings.HasPrefix(err.Error(), position+"map has no entry"):
+		return fmt.Errorf("%s%w", position, errMissing)
 	}
-	return fmt.Errorf("%sthe action can't use its arguments; compare their types with the output of conclave render; of numbers, only integers can be compared", place)
+	return fmt.Errorf("%sthe action can't use its arguments; compare their types with the output of conclave render; of numbers, only integers can be compared", position)
 }
 
-// exact makes integers comparable. Every other number keeps its text.
-func exact(value any) any {
+// toTemplateValue converts decoded JSON for a template, in place. Integers become int64, so that they can be
+// compared. Other numbers become decimal and keep their digits, and nil becomes null.
+func toTemplateValue(value any) any {
 	switch v := value.(type) {
 	case nil:
 		return null(nil)
@@ -184,11 +187,11 @@ func exact(value any) any {
 		return decimal(v)
 	case map[string]any:
 		for name, member := range v {
-			v[name] = exact(member)
+			v[name] = toTemplateValue(member)
 		}
 	case []any:
 		for i, element := range v {
-			v[i] = exact(element)
+			v[i] = toTemplateValue(element)
 		}
 	}
 	return value

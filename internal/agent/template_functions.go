@@ -16,28 +16,29 @@ import (
 // indentMax limits the width of indent.
 const indentMax = 1024
 
-// advice is an error of a template function. It has no values, so it can be logged.
-type advice string
+// safeError is an error of a template function. It contains no configuration values, so it can be logged.
+type safeError string
 
-func (a advice) Error() string { return string(a) }
+func (a safeError) Error() string { return string(a) }
 
 const (
-	errMissing advice = "no such key; write it, test for it with has, or use default"
-	errObject  advice = `the value is an object or binary; print it with json or toYaml, or print the stored file with .Files.Get "NAME"`
-	errList    advice = "the value is a list; print it with join, range, json or toYaml"
-	errVerb    advice = "the format of printf doesn't fit its arguments; use one verb for each: %d for an integer, %v for anything else"
+	errMissing safeError = "no such key; write it, test for it with has, or use default"
+	errObject  safeError = `the value is an object or binary; print it with json or toYaml, or print the stored file with .Files.Get "NAME"`
+	errList    safeError = "the value is a list; print it with join, range, json or toYaml"
+	errVerb    safeError = "the format of printf doesn't fit its arguments; use one verb for each: %d for an integer, %v for anything else"
 )
 
-// functions has those of Helm that the library would run differently, and replaces each built-in function that could print Go's debug text.
+// functions has the template functions that the agent implements itself. They include the Helm functions that
+// Sprig would run differently, and replace each built-in function that could print Go's debug text.
 var functions = template.FuncMap{
 	"index": index, "has": has, "json": toJSON, "toJson": toJSON, "toYaml": toYAML,
 	"default": defaultTo, "required": required, "join": join, "split": split, "splitList": splitList,
 	"indent": indent, "nindent": nindent, "b64dec": decodeBase64,
-	"quote":  ofText(strconv.Quote),
-	"b64enc": ofText(func(s string) string { return base64.StdEncoding.EncodeToString([]byte(s)) }),
+	"quote":  withTextArgument(strconv.Quote),
+	"b64enc": withTextArgument(func(s string) string { return base64.StdEncoding.EncodeToString([]byte(s)) }),
 
-	"printf": printf, "print": ofScalars(fmt.Sprint), "println": ofScalars(fmt.Sprintln),
-	"html": ofScalars(template.HTMLEscaper), "js": ofScalars(template.JSEscaper), "urlquery": ofScalars(template.URLQueryEscaper),
+	"printf": printf, "print": withScalarArguments(fmt.Sprint), "println": withScalarArguments(fmt.Sprintln),
+	"html": withScalarArguments(template.HTMLEscaper), "js": withScalarArguments(template.JSEscaper), "urlquery": withScalarArguments(template.URLQueryEscaper),
 
 	printFunction: text, optionalFunction: optional,
 }
@@ -55,14 +56,16 @@ func text(value any) (string, error) {
 	return fmt.Sprint(value), nil
 }
 
-func ofText(convert func(string) string) func(any) (string, error) {
+// withTextArgument adapts a string function to take any scalar.
+func withTextArgument(convert func(string) string) func(any) (string, error) {
 	return func(value any) (string, error) {
 		s, err := text(value)
 		return convert(s), err
 	}
 }
 
-func ofScalars(format func(...any) string) func(...any) (string, error) {
+// withScalarArguments wraps a formatting function so that it rejects objects, lists and missing values.
+func withScalarArguments(format func(...any) string) func(...any) (string, error) {
 	return func(values ...any) (string, error) {
 		for _, value := range values {
 			if _, err := text(value); err != nil {
@@ -73,7 +76,8 @@ func ofScalars(format func(...any) string) func(...any) (string, error) {
 	}
 }
 
-// printf finds a wrong verb by formatting with empty texts, since a value may itself contain "%!".
+// printf is fmt.Sprintf for scalars, with an error for a wrong verb. To detect that, it first formats with empty
+// strings, because a value may itself contain "%!".
 func printf(format string, values ...any) (string, error) {
 	blanks := make([]any, len(values))
 	for i, value := range values {
@@ -93,7 +97,8 @@ func printf(format string, values ...any) (string, error) {
 	return fmt.Sprintf(format, values...), nil
 }
 
-// index replaces the built-in function, which ignores missingkey=error.
+// index returns the value at a path, or errMissing. It replaces the built-in function, which ignores
+// missingkey=error.
 func index(value any, path ...any) (any, error) {
 	for _, step := range path {
 		found := false
@@ -131,7 +136,7 @@ func has(value any, path ...any) bool {
 	return err == nil
 }
 
-// defaultTo replaces null, false, 0 and an empty text, list or object, as Helm does.
+// defaultTo returns value, or fallback for null, false, 0 and an empty text, list or object, as Helm does.
 func defaultTo(fallback, value any) any {
 	if isSet, _ := template.IsTrue(value); isSet {
 		return value
@@ -141,7 +146,7 @@ func defaultTo(fallback, value any) any {
 
 func required(message string, value any) (any, error) {
 	if _, isNull := value.(null); isNull || value == nil || value == "" {
-		return nil, advice(message)
+		return nil, safeError(message)
 	}
 	return value, nil
 }
@@ -185,7 +190,7 @@ func split(separator string, value any) (map[string]any, error) {
 func indent(width int, value any) (string, error) {
 	s, err := text(value)
 	if width < 0 || width > indentMax {
-		return "", advice(fmt.Sprintf("the width must be between 0 and %d", indentMax))
+		return "", safeError(fmt.Sprintf("the width must be between 0 and %d", indentMax))
 	}
 	if len(s)+width*strings.Count(s, "\n") > outputBytesMax {
 		return "", errOutputLimit
@@ -206,7 +211,7 @@ func decodeBase64(value any) (string, error) {
 	}
 	data, err := base64.StdEncoding.DecodeString(s)
 	if err != nil {
-		return "", advice("the value is not standard base64 with padding")
+		return "", safeError("the value is not standard base64 with padding")
 	}
 	return string(data), nil
 }
@@ -230,7 +235,7 @@ func toYAML(value any) (string, error) {
 	return strings.TrimSuffix(out.String(), "\n"), err
 }
 
-// null is false in a condition and prints as null. A nil would print as "<no value>".
+// null is JSON's null. It is false in a condition and prints as null. A nil would print as "<no value>".
 type null []struct{}
 
 // String implements fmt.Stringer.
@@ -239,7 +244,8 @@ func (null) String() string { return "null" }
 // MarshalYAML implements yaml.Marshaler.
 func (null) MarshalYAML() (any, error) { return nil, nil }
 
-// decimal prints its digits and fails in a comparison. A json.Number would compare as text, with 10.5 below 9.5.
+// decimal is a number other than an int64. It prints its digits and fails in a comparison. A json.Number would
+// compare as text, with 10.5 below 9.5.
 type decimal []byte
 
 // String implements fmt.Stringer.

@@ -12,8 +12,8 @@ import (
 	sprig "github.com/go-task/slim-sprig/v3"
 )
 
-// The functions that come from the library, by what their untyped arguments are. The same
-// document must give the same output, so none reads the clock, the environment, the network
+// These are the functions taken from Sprig, Helm's function library, grouped by how their untyped arguments are
+// converted. The same document must give the same output, so none reads the clock, the environment, the network
 // or random numbers, or depends on the order of a map.
 const (
 	helmOfValues = `upper lower title trim trimAll trimPrefix trimSuffix trunc substr repeat replace contains hasPrefix hasSuffix plural
@@ -22,15 +22,15 @@ const (
 		regexMatch regexFind regexFindAll regexReplaceAll regexReplaceAllLiteral regexSplit regexQuoteMeta`
 	helmOfNumbers = "int int64 float64 add add1 sub mul div mod max min maxf minf ceil floor round"
 	helmOfTexts   = "toString squote cat"
-	// itemsMax limits the list of until.
+	// itemsMax limits the length of the list that the function until returns.
 	itemsMax = 100_000
 )
 
-// helmFunctions adapts the library's functions to a document's values.
+// helmFunctions returns Sprig's functions, adapted to a document's values.
 func helmFunctions() template.FuncMap {
 	library := sprig.TxtFuncMap()
 	adapted := template.FuncMap{
-		"fromJson": fromJSON, "sortAlpha": sortAlpha, "fail": func(message string) (string, error) { return "", advice(message) },
+		"fromJson": fromJSON, "sortAlpha": sortAlpha, "fail": func(message string) (string, error) { return "", safeError(message) },
 		"keys": func(object map[string]any) []any { return toList(slices.Sorted(maps.Keys(object))) },
 	}
 	for names, convert := range map[string]func(any) (any, error){
@@ -47,12 +47,13 @@ func helmFunctions() template.FuncMap {
 	return adapted
 }
 
-// callHelm calls a function of the library. text/template turns a panic, such as that of a wrong type, into an error.
+// callHelm calls a Sprig function, and converts its arguments and result. text/template turns a panic, as for a
+// wrong type, into an error.
 func callHelm(name string, function reflect.Value, convert func(any) (any, error), arguments []any) (_ any, err error) {
-	in, of := make([]reflect.Value, len(arguments)), function.Type()
+	in, signature := make([]reflect.Value, len(arguments)), function.Type()
 	for i, argument := range arguments {
-		want := of.In(min(i, of.NumIn()-1))
-		if of.IsVariadic() && i >= of.NumIn()-1 {
+		want := signature.In(min(i, signature.NumIn()-1))
+		if signature.IsVariadic() && i >= signature.NumIn()-1 {
 			want = want.Elem()
 		}
 		switch number, isInteger := argument.(int64); {
@@ -73,7 +74,7 @@ func callHelm(name string, function reflect.Value, convert func(any) (any, error
 	}
 	out := function.Call(in)
 	if len(out) == 2 && !out[1].IsNil() {
-		return nil, advice(name + " can't use its arguments")
+		return nil, safeError(name + " can't use its arguments")
 	}
 	switch result := out[0].Interface().(type) {
 	case nil:
@@ -104,7 +105,8 @@ func tooLarge(name string, in []reflect.Value) bool {
 	return false
 }
 
-// toNumber refuses what the library would take for 0.
+// toNumber converts a scalar to a number, and passes booleans through. It returns an error for other text, which
+// Sprig would silently treat as 0.
 func toNumber(value any) (any, error) {
 	s, err := text(value)
 	if _, isBool := value.(bool); isBool || err != nil {
@@ -114,7 +116,7 @@ func toNumber(value any) (any, error) {
 	} else if number, err := strconv.ParseFloat(s, 64); err == nil {
 		return number, nil
 	}
-	return nil, advice("the value is not a number; correct it, or use default")
+	return nil, safeError("the value is not a number; correct it, or use default")
 }
 
 func toList[T any](items []T) []any {
@@ -134,12 +136,12 @@ func sortAlpha(list []any) (_ []any, err error) {
 	return toList(texts), err
 }
 
-// fromJSON keeps the digits of numbers, and refuses invalid text.
+// fromJSON parses JSON text. It keeps the digits of numbers, and returns an error for invalid text.
 func fromJSON(text string) (value any, err error) {
 	decoder := json.NewDecoder(strings.NewReader(text))
 	decoder.UseNumber()
 	if !json.Valid([]byte(text)) || decoder.Decode(&value) != nil {
-		return nil, advice("the value is not valid JSON")
+		return nil, safeError("the value is not valid JSON")
 	}
-	return exact(value), nil
+	return toTemplateValue(value), nil
 }

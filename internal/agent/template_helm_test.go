@@ -37,7 +37,7 @@ func TestHelmFunctions(t *testing.T) {
 		var got []byte
 		parsed, _, err := parseTemplate("t", []byte(source))
 		if err == nil {
-			got, err = execute(&templateFile{parsed: parsed}, []byte(document))
+			got, err = executeTemplate(&templateFile{parsed: parsed}, []byte(document))
 		}
 		reason, fails := strings.CutPrefix(want, "error: ")
 		if message := fmt.Sprint(err); fails && !strings.Contains(message, reason) || !fails && string(got) != want || strings.Contains(message, "hunter2") {

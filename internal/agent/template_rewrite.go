@@ -99,15 +99,15 @@ func allowMissing(command *parse.CommandNode) {
 	if calls(command, "index") {
 		command.Args[0] = parse.NewIdentifier(optionalFunction).SetPos(command.Pos)
 		if len(command.Args) > 1 { // index .db "max-conn" may also lack db.
-			command.Args = slices.Concat(command.Args[:1], steps(command.Args[1]), command.Args[2:])
+			command.Args = slices.Concat(command.Args[:1], pathArguments(command.Args[1]), command.Args[2:])
 		}
 	} else if _, path := fieldPath(command.Args[0]); len(path) > 0 && len(command.Args) == 1 {
-		command.Args = append(call(optionalFunction, command.Pos).Args, steps(command.Args[0])...)
+		command.Args = append(call(optionalFunction, command.Pos).Args, pathArguments(command.Args[0])...)
 	}
 }
 
-// steps turns .a.b into the arguments . "a" "b".
-func steps(node parse.Node) []parse.Node {
+// pathArguments turns .a.b into the arguments . "a" "b".
+func pathArguments(node parse.Node) []parse.Node {
 	start, path := fieldPath(node)
 	nodes := []parse.Node{start}
 	for _, name := range path {

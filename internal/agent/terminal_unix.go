@@ -27,8 +27,8 @@ func foreground() int {
 	return group
 }
 
-// lend lets programs have the terminal until takeBack is called. It undoes Ctrl-Z: the shell
-// watches only the agent, so it would not take the terminal from a suspended program.
+// lend allows the program to take the terminal's foreground until takeBack is called. It resumes a program that
+// Ctrl-Z suspends: the shell watches only the agent, so it would not take the terminal back from that program.
 func (t *terminal) lend(program func() *process) (takeBack func()) {
 	t.lent = foreground() == syscall.Getpgrp()
 	if !t.lent {
@@ -62,8 +62,9 @@ func (t *terminal) resume(program *process) {
 	}
 }
 
-// give makes a command start in the foreground, if the agent or the previous program is there.
-func (t *terminal) give(cmd *exec.Cmd, previous *process) bool {
+// setForeground makes cmd start in the foreground if the agent or the previous program is there. It reports
+// whether it did.
+func (t *terminal) setForeground(cmd *exec.Cmd, previous *process) bool {
 	group := foreground()
 	cmd.SysProcAttr.Foreground = t.lent && (group == syscall.Getpgrp() || previous != nil && group == previous.Pid)
 	return cmd.SysProcAttr.Foreground

@@ -25,8 +25,9 @@ var temporaryName = regexp.MustCompile(`^\.\.conclave-[0-9a-f]{8}$`)
 //	..data -> ..conclave-1f3a9c07
 //	conf.d/app.conf -> ../..data/conf.d/app.conf
 //
-// Each file has its own link, so every directory can also hold foreign files. A link is
-// made before the rename and removed after it; in between it leads nowhere.
+// Each file has its own link, so every directory can also hold foreign files, which the agent didn't write. A
+// new file's link is made before the rename, and a deleted file's link is removed after it. In between, these
+// links dangle.
 type tree struct {
 	dir string
 	// mode is 0 without --mode.
@@ -39,7 +40,7 @@ func newTree(name string, mode fs.FileMode) (*tree, error) {
 	if runtime.GOOS == "windows" {
 		return nil, errors.New("--to-dir needs to replace links in one step, which Windows can't; use --key with --to")
 	}
-	dir, err := absolute(name)
+	dir, err := absolutePath(name)
 	if err != nil {
 		return nil, fmt.Errorf("--to-dir: %w", err)
 	}
@@ -53,16 +54,16 @@ func (t *tree) path() string { return resolve(t.dir, new(linksMax)) }
 
 func (t *tree) marker() string { return filepath.Join(t.path(), "..conclave-pending") }
 
-// open fixes the directory for one operation, and excludes an overlapping agent from it.
+// open resolves the directory's path for one operation, and locks the directory against concurrent agents.
 func (t *tree) open() (r root, unlock func()) {
 	r = root{t.path(), t.step}
 	return r, lockDirectory(r.dir)
 }
 
-func (t *tree) holds(c *content) bool {
+func (t *tree) hasContent(c *content) bool {
 	r := root{dir: t.path()}
 	for _, f := range c.files {
-		if !r.hasLink(f.Path) || !fileHolds(r.join(currentLink, f.Path), f.Bytes) {
+		if !r.hasLink(f.Path) || !fileHasContent(r.join(currentLink, f.Path), f.Bytes) {
 			return false
 		}
 	}
@@ -75,7 +76,7 @@ func (t *tree) replace(c *content, check func(string) error, commit func() error
 	}
 	r, unlock := t.open()
 	defer unlock()
-	if err := r.checkRoom(c.files); err != nil {
+	if err := r.checkConflicts(c.files); err != nil {
 		return err
 	}
 	defer r.prune()
@@ -98,7 +99,7 @@ func (t *tree) replace(c *content, check func(string) error, commit func() error
 	return r.publish(version, c.files)
 }
 
-func (t *tree) tidy(c *content) error {
+func (t *tree) ensureMode(c *content) error {
 	dir := t.path()
 	for _, f := range c.files {
 		if err := applyMode(filepath.Join(dir, f.Path), t.mode); err != nil {
@@ -168,8 +169,8 @@ func (r root) syncDirectories(top string, files []client.TreeFile) {
 	}
 }
 
-// preview returns a hidden directory that looks as the tree's will: it has the new files,
-// and links to the foreign ones, which the new files may include.
+// preview builds a hidden directory for --check that looks like the tree after the change, and returns its name.
+// It has the new files, and links to the foreign files, which the new files may include.
 func (r root) preview(files []client.TreeFile, mode fs.FileMode) (string, error) {
 	preview, err := r.writeVersion(files, mode)
 	if err != nil {
@@ -178,6 +179,7 @@ func (r root) preview(files []client.TreeFile, mode fs.FileMode) (string, error)
 	return preview, r.linkForeign(preview, ".")
 }
 
+// linkForeign links the foreign files under dir into the preview, recursively.
 func (r root) linkForeign(preview, dir string) error {
 	entries, err := os.ReadDir(r.join(dir))
 	if err != nil {

@@ -10,18 +10,20 @@ import (
 	"github.com/conclave-dev/conclave/pkg/client"
 )
 
-// linkText is the content of a file's link. It is relative, so the directory can be mounted anywhere.
-func linkText(path string) string {
+// linkTarget returns the target of a file's symlink. It is relative, so the directory can be mounted anywhere.
+func linkTarget(path string) string {
 	return strings.Repeat("../", strings.Count(path, "/")) + currentLink + "/" + path
 }
 
+// hasLink reports whether path is one of the agent's symlinks into ..data.
 func (r root) hasLink(path string) bool {
 	text, _ := os.Readlink(r.join(path))
-	return text == linkText(path)
+	return text == linkTarget(path)
 }
 
-// checkRoom refuses files that would displace foreign ones of another kind.
-func (r root) checkRoom(files []client.TreeFile) error {
+// checkConflicts returns an error if another program owns ..data, or has a file where the new files need a
+// directory, or a directory where they need a file.
+func (r root) checkConflicts(files []client.TreeFile) error {
 	if version, _ := os.Readlink(r.join(currentLink)); exists(r.join(currentLink)) && !temporaryName.MatchString(version) {
 		return fmt.Errorf("%s belongs to another program, such as the kubelet; choose another --to-dir", r.join(currentLink))
 	}
@@ -42,7 +44,7 @@ func (r root) checkRoom(files []client.TreeFile) error {
 	return nil
 }
 
-// publish makes a version current.
+// publish links a version's files, switches ..data to that version, and removes the other versions.
 func (r root) publish(version string, files []client.TreeFile) error {
 	var late []string
 	for _, f := range files {
@@ -77,7 +79,7 @@ func (r root) changesKind(path string) bool {
 	return isDirectory(r.join(path))
 }
 
-// link makes a file's link without changing what a reader gets.
+// link creates a file's symlink without changing the content that a program reads at that path.
 func (r root) link(path string) error {
 	if r.hasLink(path) {
 		return nil
@@ -90,7 +92,7 @@ func (r root) link(path string) error {
 			return err
 		}
 	}
-	return r.setLink(path, linkText(path))
+	return r.setLink(path, linkTarget(path))
 }
 
 // adopt copies a file that the agent didn't write into the current version. Its content
@@ -114,11 +116,11 @@ func (r root) adopt(path string) error {
 	if err := makeDirectories(filepath.Dir(name)); err != nil {
 		return err
 	}
-	_ = os.Remove(name) // stage reports a file that stays.
+	_ = os.Remove(name) // If the removal fails, stage returns an error.
 	return stage(name, data, r.join(path), 0)
 }
 
-// setLink creates or replaces a link in one step.
+// setLink creates or replaces a symlink atomically.
 func (r root) setLink(path, text string) error {
 	r.step()
 	if !exists(r.join(path)) { // A rename would fail if the path is on another volume.
@@ -132,8 +134,8 @@ func (r root) setLink(path, text string) error {
 	return os.Rename(staged, r.join(path))
 }
 
-// prune removes all but the current version. It removes a version's links first, so that
-// the next run finds those that a crash left. A failure leaves only hidden files and dead links.
+// prune removes all versions but the current one. It removes a version's links before its directory, so that the
+// next run can still find the links after a crash. A failure leaves only hidden files and dangling links.
 func (r root) prune() {
 	current, _ := os.Readlink(r.join(currentLink))
 	entries, _ := os.ReadDir(r.dir)

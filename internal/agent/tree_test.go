@@ -80,7 +80,7 @@ func treeAgent(t *testing.T, o Options) *Agent {
 }
 
 // Each step copies the directory as a kill would leave it. Another agent then starts from each copy.
-func TestATreeIsWholeAtEveryStep(t *testing.T) {
+func TestTreeStaysCompleteAfterKillAtEveryStep(t *testing.T) {
 	foreign := files{"mime.types": "f", "conf.d/local.conf": "f"}
 	old := files{"main.conf": "1", "conf.d/a.conf": "1", "conf.d/gone.conf": "1", "gone/deep/x": "1"}
 	next := files{"main.conf": "2", "conf.d/a.conf": "2", "conf.d/new.conf": "2", "new/deep/y": "2"}
@@ -130,7 +130,7 @@ func TestTheCheckSeesTheNewTreeWithForeignFiles(t *testing.T) {
 	expectFiles(t, dir, foreign, files{"a": "good"})
 }
 
-func TestFilesAndDirectoriesChangePlaces(t *testing.T) {
+func TestTreeSwapsFilesAndDirectories(t *testing.T) {
 	dir := t.TempDir() + "/new"
 	a := treeAgent(t, Options{ToDir: dir, Mode: "0604"})
 	for _, tree := range []files{{"a": "1"}, {"a/b/c": "2"}, {"a": "3"}, {"a/b": "4"}} {
@@ -154,7 +154,7 @@ func TestADamagedTreeIsRestored(t *testing.T) {
 	must(t, offer(t, a, archive(t, want)))
 	for _, damage := range []string{"rm a", "echo 9 > a", "rm a; echo 9 > a", "rm -r d", "rm ..data", "rm -r ..conclave-*", "rm -r $PWD"} {
 		must(t, a.runCommand(t.Context(), []string{"sh", "-c", fmt.Sprintf("cd %s && %s", dir, damage)}, nil))
-		a.upkeep(t.Context())
+		a.maintain(t.Context())
 		expectFiles(t, dir, want)
 	}
 }

@@ -7,9 +7,9 @@ import (
 	"time"
 )
 
-// play runs events, and returns the verdict and the memory as "STATE REASON STABLE | TRIAL FAILED".
+// runEvents runs events, and returns the verdict and the memory as "STATE REASON STABLE | TRIAL FAILED".
 // A document in capitals is a candidate.
-func play(t *testing.T, s Setup, events string) string {
+func runEvents(t *testing.T, s Setup, events string) string {
 	j, now := Start(Memory{}, s), time.Unix(1, 0)
 	conditions := map[string]Condition{"works": Works, "starting": Starting, "probe": ProbeFails, "action": ActionFails}
 	for _, event := range strings.Fields(events) {
@@ -49,7 +49,7 @@ func play(t *testing.T, s Setup, events string) string {
 		strings.ToUpper(m.Trial), " ", m.Failed)), " ")
 }
 
-func TestVerdictsAndMemory(t *testing.T) {
+func TestVerdictsAndSavedState(t *testing.T) {
 	const healthy = "get:a works hold "
 	program, sidecar := Setup{Channel: true, Supervises: true}, Setup{Channel: true}
 	for _, c := range []struct {
@@ -91,7 +91,7 @@ func TestVerdictsAndMemory(t *testing.T) {
 		{"a draining program may fail", sidecar, healthy + "get:B works leave probe", "leaving worked |"},
 		{"and gets documents without returning", sidecar, healthy + "leave get:B works", "leaving worked |"},
 	} {
-		if got := play(t, c.setup, c.events); got != c.want {
+		if got := runEvents(t, c.setup, c.events); got != c.want {
 			t.Errorf("%s: after %q got %q, want %q", c.name, c.events, got, c.want)
 		}
 	}
@@ -100,10 +100,10 @@ func TestVerdictsAndMemory(t *testing.T) {
 func TestOnlyAStartWithTheFailedDocumentAwaitsRescue(t *testing.T) {
 	j := Start(Memory{Failed: "a"}, Setup{Channel: true})
 	if !j.AwaitsRescue(Document{ETag: "a"}) || j.AwaitsRescue(Document{ETag: "b"}) || j.AwaitsRescue(Document{ETag: "b", Candidate: true}) {
-		t.Error("the wrong documents wait")
+		t.Error("AwaitsRescue should be true only for the stable document on which the program failed")
 	}
 	if j.Use(Document{}); j.AwaitsRescue(Document{ETag: "a"}) {
-		t.Error("a running program waits")
+		t.Error("AwaitsRescue = true with a document in use, want false")
 	}
 }
 

@@ -5,27 +5,28 @@ import (
 	"time"
 )
 
-// The pause between two rounds of upkeep grows with their cost, so that a large tree
-// takes about 1 % of a processor.
+// The interval between two rounds of maintenance grows with their cost, so that a large tree takes about 1 % of
+// a CPU.
 const (
-	upkeepPauseMin   = 2 * time.Second
-	upkeepPauseMax   = 30 * time.Second
-	upkeepPauseRatio = 100
+	maintenanceIntervalMin   = 2 * time.Second
+	maintenanceIntervalMax   = 30 * time.Second
+	maintenanceIntervalRatio = 100
 )
 
-// upkeep notices changes on disk, and schedules its next round.
-func (a *Agent) upkeep(ctx context.Context) {
+// maintain rereads the template, checks the PID file, and repairs a destination that has changed on disk. It
+// then schedules its next round.
+func (a *Agent) maintain(ctx context.Context) {
 	a.rereadTemplate(ctx)
-	a.lookForProgram()
+	a.detectProgramStart()
 	started := time.Now()
-	held := a.destination.holds(a.current)
-	pause := min(max(upkeepPauseRatio*time.Since(started), upkeepPauseMin), upkeepPauseMax)
-	if held {
-		a.status.report("destination", a.destination.tidy(a.current))
+	intact := a.destination.hasContent(a.current)
+	interval := min(max(maintenanceIntervalRatio*time.Since(started), maintenanceIntervalMin), maintenanceIntervalMax)
+	if intact {
+		a.status.report("destination", a.destination.ensureMode(a.current))
 	} else {
 		a.status.report("destination", a.repair())
 	}
-	a.nextUpkeep = time.After(pause)
+	a.nextMaintenance = time.After(interval)
 }
 
 // repair writes the current content again. That content has already passed the check.

@@ -1,0 +1,243 @@
+package verdict
+
+import (
+	"cmp"
+	"time"
+
+	"github.com/conclave-dev/conclave/pkg/client"
+)
+
+// RescueWait is how long a starting agent waits for a rollout's candidate if its program has failed on the
+// stable release; see Tracker.AwaitsRescue.
+const RescueWait = 3 * time.Second
+
+// unknownETag is a placeholder for the ETag of a saved copy.
+const unknownETag = "copy"
+
+// Setup has the agent's settings that affect its verdicts.
+type Setup struct {
+	// Channel is set if the agent reads through a channel.
+	// Supervises is set if the agent runs the program.
+	Channel, Supervises bool
+	// Unverified is set if the agent doesn't notify the program of a changed file.
+	Unverified bool
+}
+
+// SavedState is the state that an agent with --copy keeps across restarts. It is valid at any moment, so the
+// agent may be killed without warning.
+type Memory struct {
+	// CandidateETag is the ETag of a candidate that the program ran without then shutting down cleanly.
+	Trial string
+	// FailedETag is the ETag of the stable document on which the program failed.
+	Failed string
+}
+
+// Document identifies a document from the store. The zero value means a saved copy of the stable document.
+type Document struct {
+	ETag      string
+	Candidate bool
+}
+
+// Condition is the program's health with the document in use.
+type Condition uint8
+
+const (
+	// Starting means that the program has shown neither success nor failure.
+	Starting Condition = iota
+	// Works means that the program has the document and is healthy.
+	Works
+	// ActionFails means that --on-change or the program's start failed.
+	ActionFails
+	// ProbeFails means that --probe failed too often.
+	ProbeFails
+	crashed
+)
+
+var reasons = [...]client.RejectReason{ActionFails: client.ReasonAction, ProbeFails: client.ReasonProbe, crashed: client.ReasonCrash}
+
+// Tracker derives the agent's verdict, such as accepted or rejected, from the events of one run. A copy of a
+// Tracker is independent of the original.
+type Judge struct {
+	setup Setup
+	// newest is the last document from the store.
+	newest Document
+	// rejection says why newest isn't in use, or is empty.
+	rejection client.RejectReason
+	// used is the document that the program has, once inUse is set.
+	used      Document
+	inUse     bool
+	condition Condition
+	// proven is set once the program has worked with used for client.RescueHold, counted from worksSince.
+	proven     bool
+	worksSince time.Time
+	// stable is the ETag of the last document from the store that wasn't a candidate.
+	stable string
+	// worked is set if the program has worked on that document, and hasn't failed on it since.
+	worked bool
+	// past holds the failures that are already known. SavedState adds those that a kill would imply now.
+	past            Memory
+	leaving, exited bool
+	// exitStatus is the program's exit status, if condition is crashed.
+	exitStatus int
+}
+
+// Start returns the Tracker for a new run, given the state that the previous run saved.
+func Start(saved Memory, s Setup) Judge {
+	if saved.Failed != "" {
+		saved.Trial = "" // Neither release worked, so the agent runs what the channel gives it.
+	}
+	return Judge{setup: s, past: saved}
+}
+
+// AwaitsRescue reports whether a start should wait for the candidate of a running rollout,
+// because the program has failed with d. Another failure would cost a whole crash back-off.
+func (t *Judge) AwaitsRescue(d Document) bool {
+	return !t.inUse && !d.Candidate && d.ETag == t.past.Failed
+}
+
+// Offer records the store's newest document. It returns false for a candidate with which the last run crashed.
+// The agent then uses its copy.
+func (t *Judge) Offer(d Document) (usable bool) {
+	if d != t.newest {
+		t.newest, t.rejection = d, ""
+	}
+	if d.Candidate && d.ETag == t.past.Trial {
+		t.rejection = client.ReasonCrash
+		return false
+	}
+	t.past.Trial = ""
+	if !d.Candidate && d.ETag != t.stable {
+		t.stable = d.ETag
+		t.worked = false
+		if d.ETag != t.past.Failed {
+			t.past.Failed = ""
+		}
+	}
+	return true
+}
+
+// Refuse records that a document failed its validation or --check.
+func (t *Judge) Refuse(etag string) {
+	if etag != t.newest.ETag {
+		return
+	}
+	t.rejection = client.ReasonCheck
+	if !t.newest.Candidate {
+		t.failOnStable()
+	}
+}
+
+// Use records that a document takes effect. Write SavedState to disk before the program gets the document.
+func (t *Judge) Use(d Document) {
+	if d.ETag != t.used.ETag {
+		t.condition, t.proven, t.worksSince = Starting, false, time.Time{}
+	}
+	t.used = d
+	t.inUse = true
+	if d == t.newest {
+		t.rejection = ""
+	}
+}
+
+// Observe records the program's condition. Call it after each event, and at NextObservation.
+func (t *Judge) See(c Condition, now time.Time) {
+	if t.leaving || t.condition == crashed { // A program that drains may fail its probe.
+		return
+	}
+	t.condition = c
+	if c != Works {
+		t.worksSince = time.Time{}
+	} else if t.worksSince.IsZero() {
+		t.worksSince = now
+	}
+	t.proven = t.proven || c == Works && now.Sub(t.worksSince) >= client.RescueHold
+	switch {
+	case !t.onStable():
+	case reasons[c] != "":
+		t.failOnStable()
+	case c == Works && t.proven:
+		t.worked, t.past.Failed = true, ""
+	case c == Works:
+		t.worked = true
+	}
+}
+
+// NextObservation returns when Observe must be called even if the condition hasn't changed, or the zero time.
+func (t *Judge) NextLook() time.Time {
+	if t.proven || t.leaving || t.worksSince.IsZero() {
+		return time.Time{}
+	}
+	return t.worksSince.Add(client.RescueHold)
+}
+
+// Exit records that the program ended by itself with the document in use.
+func (t *Judge) Exit(code int) {
+	switch {
+	case t.leaving:
+	case code == 0:
+		t.leaving, t.exited = true, true
+	default:
+		t.exitStatus = code
+		t.See(crashed, time.Time{})
+	}
+}
+
+// Leave records that the agent is shutting down, or that its pod drains.
+func (t *Judge) Leave() { t.leaving = true }
+
+func (t *Judge) onStable() bool { return t.inUse && !t.used.Candidate && t.used.ETag == t.stable }
+
+func (t *Judge) failOnStable() {
+	if t.setup.Channel {
+		t.past.Failed = cmp.Or(t.stable, t.past.Failed, unknownETag)
+	}
+	t.worked, t.proven, t.worksSince = false, false, time.Time{}
+}
+
+// SavedState returns the state that the next run needs if this run ends now.
+func (t *Judge) Memory() Memory {
+	saved := t.past
+	if t.used.Candidate && (!t.leaving || reasons[t.condition] != "") {
+		saved.Trial = t.used.ETag
+	}
+	// A killed agent can't record anything, so assume a failure until the program is proven. A graceful stop
+	// also counts as a failure if the program never worked.
+	unproven := t.onStable() && !t.proven && !t.exited && (!t.leaving || !t.worked)
+	if unproven && t.setup.Channel && t.setup.Supervises {
+		saved.Failed = cmp.Or(saved.Failed, t.stable, unknownETag)
+	}
+	return saved
+}
+
+// Verdict returns the verdict on the newest document.
+func (t *Judge) Verdict() client.Verdict { return t.On(t.newest.ETag) }
+
+// VerdictOn returns the verdict to send in a request for the document with this ETag. etag is empty in the first
+// request.
+func (t *Judge) On(etag string) client.Verdict {
+	v := client.Verdict{ETag: etag, State: client.ReaderApplying}
+	v.Facts = client.ReaderFacts{Kind: client.KindAgent, Unverified: t.setup.Unverified, Exited: t.exited}
+	if t.past.Failed != "" {
+		v.Facts.Stable = client.StableFailed
+	} else if t.worked && t.setup.Channel {
+		v.Facts.Stable = client.StableWorked
+	}
+	switch {
+	case t.leaving:
+		v.State = client.ReaderLeaving
+	case etag == "" && t.past.Trial != "":
+		v.State = "" // "applying" would announce a restart. The more exact rejection follows.
+	case etag == "" || etag != t.newest.ETag:
+	case t.rejection != "":
+		v.State, v.Reason = client.ReaderRejected, t.rejection
+	case etag != t.used.ETag:
+	case t.condition == crashed:
+		v.State, v.Reason = client.ReaderRejected, client.ReasonCrash
+		v.Facts.ExitStatus = t.exitStatus
+	case reasons[t.condition] != "":
+		v.State, v.Reason = client.ReaderRejected, reasons[t.condition]
+	case t.condition == Works:
+		v.State = client.ReaderAccepted
+	}
+	return v
+}

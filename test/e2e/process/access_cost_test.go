@@ -67,7 +67,7 @@ func BenchmarkTokenCost(b *testing.B) {
 	}
 }
 
-// cpuPerRead returns microseconds.
+// cpuPerRead repeats a read from many clients, and returns the nodes' CPU time per read in microseconds.
 func (c *cluster) cpuPerRead(b *testing.B, call apiCall) float64 {
 	const readsEach = 250
 	before := c.cpuTime(b)

@@ -50,33 +50,33 @@ func openAt(ctx context.Context, client *http.Client, base string, call apiCall)
 	return client.Do(r)
 }
 
-func (c *cluster) call(n *node, call apiCall) answer {
+func (c *cluster) call(n *node, call apiCall) apiResponse {
 	return send(c.http, "http://"+n.http, requestTimeout, call)
 }
 
 // send sends a request to a base URL, and reads the whole response.
-func send(client *http.Client, base string, timeout time.Duration, call apiCall) answer {
+func send(client *http.Client, base string, timeout time.Duration, call apiCall) apiResponse {
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
 	reply, err := openAt(ctx, client, base, call)
 	if err != nil {
-		return answer{err: err}
+		return apiResponse{err: err}
 	}
 	defer reply.Body.Close()
 	body, err := io.ReadAll(reply.Body)
 	if err != nil {
-		return answer{err: err}
+		return apiResponse{err: err}
 	}
-	return readAnswer(reply, body)
+	return parseResponse(reply, body)
 }
 
-func (a answer) served() bool { return a.status/100 == 2 }
-func (a answer) denied() bool {
+func (a apiResponse) served() bool { return a.status/100 == 2 }
+func (a apiResponse) denied() bool {
 	return a.status == http.StatusUnauthorized || a.status == http.StatusForbidden
 }
 
 // awaitCall retries at any member until the status is below 500.
-func (c *cluster) awaitCall(call apiCall) (a answer) {
+func (c *cluster) awaitCall(call apiCall) (a apiResponse) {
 	c.t.Helper()
 	await(c.t, call.line, func() error {
 		if a = c.call(c.random(), call); a.status == 0 || a.status >= 500 {
@@ -113,12 +113,12 @@ type authoredEvent struct {
 }
 
 // watchAs passes on the events after a revision until take returns false or the stream ends.
-func (c *cluster) watchAs(ctx context.Context, token string, after uint64, take func(authoredEvent) bool) answer {
+func (c *cluster) watchAs(ctx context.Context, token string, after uint64, take func(authoredEvent) bool) apiResponse {
 	reply, err := c.open(ctx, c.random(), apiCall{
 		token: token, line: fmt.Sprintf("GET /v1/watch/%s?from=%d", namespace, after), header: map[string]string{"Accept": "application/x-ndjson"},
 	})
 	if err != nil {
-		return answer{err: err}
+		return apiResponse{err: err}
 	}
 	defer reply.Body.Close()
 	for lines := bufio.NewScanner(reply.Body); reply.StatusCode == http.StatusOK && lines.Scan(); {
@@ -127,7 +127,7 @@ func (c *cluster) watchAs(ctx context.Context, token string, after uint64, take 
 			break
 		}
 	}
-	return answer{status: reply.StatusCode}
+	return apiResponse{status: reply.StatusCode}
 }
 
 // logs returns both output streams of all nodes.
@@ -162,24 +162,24 @@ func (c *cluster) expectNoSecretsInLogs(tokens ...string) {
 	}
 }
 
-// A crowd repeats steps in goroutines until it is stopped.
-type crowd struct {
+// A loopGroup repeats steps in goroutines until it is stopped.
+type loopGroup struct {
 	cancels []context.CancelFunc
 	all     sync.WaitGroup
 }
 
 // repeat calls step until it returns false.
-func (c *crowd) repeat(step func(context.Context) bool) {
+func (c *loopGroup) repeat(step func(context.Context) bool) {
 	ctx, cancel := context.WithCancel(context.Background())
 	c.cancels = append(c.cancels, cancel)
 	c.all.Go(func() {
 		for ctx.Err() == nil && step(ctx) {
-			time.Sleep(pollPause)
+			time.Sleep(pollInterval)
 		}
 	})
 }
 
-func (c *crowd) stop() {
+func (c *loopGroup) stop() {
 	for _, cancel := range c.cancels {
 		cancel()
 	}

@@ -41,7 +41,7 @@ func TestAccessIsAdoptedAfterAnUpgradeWithoutARefusal(t *testing.T) {
 
 	l := startLoad(t, c, requestTimeout)
 	for _, n := range c.nodes {
-		l.era.Add(1)
+		l.keyGeneration.Add(1)
 		l.awaitWrites(tier.Size(50, 1000))
 		n.stop()
 		n.program, n.args = current, append(n.args, "--identity-file", issuer.File)
@@ -76,13 +76,13 @@ func TestAccessIsAdoptedAfterAnUpgradeWithoutARefusal(t *testing.T) {
 	c.expectSameStateHash()
 	c.expectNoSecretsInLogs(podToken, ciToken, "token-of-some-proxy")
 	t.Logf("EVIDENCE upgrade, report, suggest, enforce: %d requests of applications, none refused; during the upgrade also %s",
-		apps.served.Load(), l.record.figures())
+		apps.served.Load(), l.recorder.summary())
 }
 
 // applications repeat fixed requests. Any 4xx fails the test.
 type applications struct {
 	*cluster
-	crowd
+	loopGroup
 	passes []*atomic.Int64
 	served atomic.Int64
 }
@@ -139,7 +139,7 @@ func (c *cluster) commandLine(program string, flags ...string) func(input string
 }
 
 func TestAccessPageExamplesRun(t *testing.T) {
-	sideBySide(t)
+	runInParallel(t)
 	flags := append(tokenFile(t), "--initial-access-mode", "enforced")
 	c := startCluster(t, 1, flags...)
 	shell := exec.Command("sh", "-exc", strings.Join(shellExamples(t, "../../../docs/access.md"), "\n"))

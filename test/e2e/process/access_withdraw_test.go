@@ -26,7 +26,7 @@ func TestAccessWithdrawnWhileMembersAreKilled(t *testing.T) {
 	for round := range rounds {
 		w := newWithdrawal(c, issuer, round)
 		w.run(round)
-		w.judge()
+		w.checkHistory()
 		tokens = append(tokens, w.token)
 		written, refused, byes = written+w.written.Load(), refused+w.refused.Load(), byes+w.byes.Load()
 		c.expectSameStateHash()
@@ -39,11 +39,11 @@ func TestAccessWithdrawnWhileMembersAreKilled(t *testing.T) {
 		rounds, written, refused, byes)
 }
 
-// A withdrawal is one round: a caller gets its rights, uses them and loses them.
+// A withdrawal is one round of the test: a caller gets its permissions, uses them and loses them.
 type withdrawal struct {
 	*cluster
 	who, token string
-	// Writing document to path withdraws the rights.
+	// Writing document to path withdraws the permissions.
 	path     string
 	document access.Document
 	// granted and withdrawn are revisions.
@@ -54,13 +54,13 @@ type withdrawal struct {
 
 	mu sync.Mutex
 	// writes has the answer for each value. newest is the last revision shown to the caller.
-	writes map[string]answer
+	writes map[string]apiResponse
 	newest uint64
 }
 
 func newWithdrawal(c *cluster, issuer *identitytest.Issuer, round int) *withdrawal {
 	name := fmt.Sprint("app-", round)
-	w := &withdrawal{cluster: c, who: "serviceaccount:shop/" + name, token: issuer.Token("shop/" + name), path: "/v1/access", writes: map[string]answer{}}
+	w := &withdrawal{cluster: c, who: "serviceaccount:shop/" + name, token: issuer.Token("shop/" + name), path: "/v1/access", writes: map[string]apiResponse{}}
 	switch round % 3 {
 	case 0: // The rule is removed.
 		w.path += "/" + namespace
@@ -77,12 +77,12 @@ func newWithdrawal(c *cluster, issuer *identitytest.Issuer, round int) *withdraw
 	return w
 }
 
-// adminWrite makes a revision that a caller without rights must not see.
+// adminWrite makes a revision that a caller without permissions must not see.
 var adminWrite = apiCall{token: adminToken, line: "PUT /v1/kv/" + namespace + "/admin", body: secretValue}
 
 func (w *withdrawal) run(round int) {
 	w.awaitCall(adminWrite)
-	var users crowd
+	var users loopGroup
 	defer users.stop()
 	users.repeat(func(context.Context) bool { w.call(w.random(), adminWrite); return true })
 	for i := range clients {
@@ -124,7 +124,7 @@ func (w *withdrawal) writeAndRead(writer int) {
 	w.writes[value] = put
 }
 
-func (w *withdrawal) attempt(line, body string) answer {
+func (w *withdrawal) attempt(line, body string) apiResponse {
 	late := w.acknowledged.Load()
 	a := w.call(w.random(), apiCall{token: w.token, line: line, body: body})
 	switch {
@@ -167,12 +167,12 @@ func (w *withdrawal) watcher() func(context.Context) bool {
 	}
 }
 
-// judge compares the answers with the history, which also has the writes that got no answer.
-func (w *withdrawal) judge() {
+// checkHistory compares the responses with the store's history, which also has the writes that got no response.
+func (w *withdrawal) checkHistory() {
 	if w.newest > w.withdrawn {
 		w.t.Errorf("%s saw revision %d after losing its rights at %d", w.who, w.newest, w.withdrawn)
 	}
-	ctx, cancel := context.WithTimeout(w.t.Context(), patience)
+	ctx, cancel := context.WithTimeout(w.t.Context(), waitTimeout)
 	defer cancel()
 	cursor, last := w.granted, w.awaitCall(adminWrite).etag
 	applied := make(map[string]uint64)

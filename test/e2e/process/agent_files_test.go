@@ -15,7 +15,7 @@ import (
 )
 
 func TestAgentMergesAKeyAndRejectsALostSource(t *testing.T) {
-	sideBySide(t)
+	runInParallel(t)
 	c := startCluster(t, 1)
 	c.setKey("app/app.yaml", "db:\n  pool: 8\n  host: dev\n")
 	c.setKey("prod/app.yaml", "db: {pool: 32}\n")
@@ -40,7 +40,7 @@ func TestAgentMergesAKeyAndRejectsALostSource(t *testing.T) {
 }
 
 func TestAgentTemplatePrintsStoredBytes(t *testing.T) {
-	sideBySide(t)
+	runInParallel(t)
 	c := startCluster(t, 1)
 	c.setKey("app/a.bin", "\x00\xff")
 	c.setKey("app/n", "1")
@@ -61,7 +61,7 @@ func TestAgentTemplatePrintsStoredBytes(t *testing.T) {
 // strace kills the agent on entry to system calls before and after the rename of ..data.
 func TestAgentTreeSurvivesKills(t *testing.T) {
 	tier.Long(t)
-	sideBySide(t)
+	runInParallel(t)
 	strace := needStrace(t)
 	c := startCluster(t, 1)
 	a := c.newAgent("--to-dir=DIR/etc", "--once")
@@ -102,7 +102,7 @@ func TestAgentTreeSurvivesKills(t *testing.T) {
 }
 
 func TestAgentSupervisesAServerUnderAStartScript(t *testing.T) {
-	sideBySide(t)
+	runInParallel(t)
 	c := startCluster(t, 1)
 	c.setKey("app/v", "1")
 	a := c.newAgent("--on-change=restart", "--", "sh", "-c", `trap 'echo script HUP >> $DIR/events' HUP; sh $DIR/server & while :; do wait; done`)
@@ -126,7 +126,7 @@ func TestAgentSupervisesAServerUnderAStartScript(t *testing.T) {
 
 func TestAgentLetsAProgramReadItsTerminal(t *testing.T) {
 	tier.Long(t)
-	sideBySide(t)
+	runInParallel(t)
 	script := harness.Outside(t, "Debian: bsdutils", "script", "--version")
 	c := startCluster(t, 1)
 	c.setKey("app/v", "1")
@@ -143,7 +143,7 @@ func TestAgentLetsAProgramReadItsTerminal(t *testing.T) {
 
 func TestAgentNamesTheRemedyForAMountedFile(t *testing.T) {
 	tier.Long(t)
-	sideBySide(t)
+	runInParallel(t)
 	wrap := needUnshare(t, "--mount")
 	c := startCluster(t, 1)
 	c.setKey("app/v", "1")

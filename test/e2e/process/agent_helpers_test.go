@@ -21,7 +21,7 @@ type agentProcess struct{ *node }
 // newAgent prepares an agent. DIR in --flag=DIR, and $DIR for its children, is a new directory.
 func (c *cluster) newAgent(args ...string) agentProcess {
 	c.t.Helper()
-	program, err := builtBackupCLI()
+	program, err := cliBinary()
 	mustSucceed(c.t, err)
 	ports, dir := freePorts(c.t, loopback(), 0), c.t.TempDir()
 	a := agentProcess{&node{

@@ -12,7 +12,7 @@ import (
 
 func TestAgentAndCommandsReadWithoutQuorum(t *testing.T) {
 	tier.Long(t)
-	sideBySide(t)
+	runInParallel(t)
 	c := startCluster(t, 3)
 	c.setKey("app/size", "small")
 	c.awaitAgreement()

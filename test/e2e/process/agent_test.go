@@ -27,7 +27,8 @@ http {
 }
 `
 
-// newNginxAgent also returns the nginx command, without the name of the configuration file.
+// newNginxAgent returns an agent that renders and checks nginx.conf, and the nginx command without the name of
+// that file.
 func newNginxAgent(t *testing.T, c *cluster) (agentProcess, string) {
 	a := c.newAgent("--template=DIR/template", "--to=DIR/nginx.conf", "--copy=DIR/copy")
 	a.write("template", fmt.Sprintf(agentNginxTemplate, a.http))
@@ -38,7 +39,7 @@ func newNginxAgent(t *testing.T, c *cluster) (agentProcess, string) {
 
 func TestAgentWithNginx(t *testing.T) {
 	tier.Long(t)
-	sideBySide(t)
+	runInParallel(t)
 	c := startCluster(t, 3)
 	a, nginx := newNginxAgent(t, c)
 	a.args = append(a.args, strings.Fields("-- "+nginx+"nginx.conf")...)
@@ -86,7 +87,7 @@ func TestAgentWithNginx(t *testing.T) {
 // strace kills the agent on entry to the system call that begins each step.
 func TestAgentKilledAtEveryStep(t *testing.T) {
 	tier.Long(t)
-	sideBySide(t)
+	runInParallel(t)
 	strace := needStrace(t)
 	c := startCluster(t, 1)
 	c.setKey("app/size", "1m")
@@ -132,7 +133,7 @@ func TestAgentKilledAtEveryStep(t *testing.T) {
 }
 
 func TestAgentWithLayersReleasesAndFallback(t *testing.T) {
-	sideBySide(t)
+	runInParallel(t)
 	c := startCluster(t, 1)
 	c.setKey("app/a", "base")
 	c.setKey("prod/a", "prod")
@@ -170,7 +171,7 @@ func TestAgentWithLayersReleasesAndFallback(t *testing.T) {
 
 func TestAgentRotatesItsTokenAndUsesNoCopyAfterADenial(t *testing.T) {
 	tier.Long(t)
-	sideBySide(t)
+	runInParallel(t)
 	issuer := identitytest.New(t)
 	c := startCluster(t, 1, append(tokenFile(t), "--identity-file", issuer.File)...)
 	c.setKey("app/a", "1")
@@ -211,7 +212,7 @@ func TestAgentRotatesItsTokenAndUsesNoCopyAfterADenial(t *testing.T) {
 }
 
 func TestAgentRestartsAProgramThatIgnoresSIGTERM(t *testing.T) {
-	sideBySide(t)
+	runInParallel(t)
 	c := startCluster(t, 1)
 	c.setKey("app/word", "it's\n$one")
 	a := c.newAgent("--on-change=restart", "--grace=200ms", "--spread=50ms", `--check=sh -c 'test "$WORD" != bad'`,
@@ -234,7 +235,7 @@ func TestAgentRestartsAProgramThatIgnoresSIGTERM(t *testing.T) {
 
 func TestAgentAsProcessOne(t *testing.T) {
 	tier.Long(t)
-	sideBySide(t)
+	runInParallel(t)
 	wrap := needUnshare(t, "--pid", "--kill-child")
 	c := startCluster(t, 1)
 	c.setKey("app/a", "1")

@@ -16,7 +16,7 @@ import (
 
 func TestAgentsOfAGuardedChannelRunOnlyApprovedValues(t *testing.T) {
 	tier.Long(t)
-	sideBySide(t)
+	runInParallel(t)
 	issuer := identitytest.New(t)
 	c := startCluster(t, 3, append(tokenFile(t), "--identity-file", issuer.File)...)
 	c.setAccess("/v1/access/e2e", &access.Document{Mode: access.Enforced, Rules: []access.Rule{
@@ -25,7 +25,7 @@ func TestAgentsOfAGuardedChannelRunOnlyApprovedValues(t *testing.T) {
 	}})
 	c.awaitCall(apiCall{token: adminToken, line: "PUT /v1/channels/e2e/live",
 		body: `{"prefix":"app/","steps":["100%"],"bakeMillis":0,"silenceMillis":10000,"approvers":["serviceaccounts:shop"]}`})
-	program, err := builtBackupCLI()
+	program, err := cliBinary()
 	mustSucceed(t, err)
 	tokenOf := func(name string) string {
 		file := filepath.Join(t.TempDir(), name)

@@ -41,7 +41,7 @@ func withFlippedBit(file []byte, at int) []byte {
 
 func TestBackupFaultsNeverMakeAnEmptyOrPartialCluster(t *testing.T) {
 	tier.Long(t)
-	sideBySide(t)
+	runInParallel(t)
 	c := startCluster(t, 1, tokenFile(t)...)
 	cli := newBackupCLI(c)
 	stored := &dataset{cluster: c, size: 1 << 20}
@@ -93,13 +93,14 @@ func TestBackupFaultsNeverMakeAnEmptyOrPartialCluster(t *testing.T) {
 			t.Errorf("node restore: %v, left %v, want %q in: %s", err, left, fault.message, out)
 		}
 	}
-	waiting.refusesBadStreams(plain)
+	waiting.expectBadStreamsRejected(plain)
 	cli.bootstrap(waiting, backupTestFile(t, string(good)), "--identity-file", keyFile)
 	stored.check(n)
 }
 
-// refusesBadStreams requires that the node makes the checks itself.
-func (c *cluster) refusesBadStreams(plain []byte) {
+// expectBadStreamsRejected bypasses the command line's checks, and requires that the node itself rejects corrupt
+// and too new backups.
+func (c *cluster) expectBadStreamsRejected(plain []byte) {
 	client := c.nodes[0].admin()
 	client.HTTPClient = c.http
 	level := []byte(`"featureLevel":`)

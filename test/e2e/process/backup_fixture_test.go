@@ -18,7 +18,7 @@ import (
 const backupFixture = "testdata/backups/"
 
 func TestBackupOfFormat1RestoresUnderAnAccessFloor(t *testing.T) {
-	sideBySide(t)
+	runInParallel(t)
 	for _, floor := range []struct {
 		flag, mode string
 		offline    bool
@@ -41,7 +41,7 @@ func TestBackupOfFormat1RestoresUnderAnAccessFloor(t *testing.T) {
 			bootstrapFromFixture(t, n)
 		}
 		c.awaitReady()
-		if a := c.local(n, "db/url"); succeeded(a) != (floor.mode == "report") {
+		if a := c.localRead(n, "db/url"); succeeded(a) != (floor.mode == "report") {
 			t.Errorf("%+v: an anonymous read got %v", floor, a)
 		}
 		for path, want := range map[string]string{
@@ -73,7 +73,7 @@ func TestBackupOfFormat1RestoresUnderAnAccessFloor(t *testing.T) {
 func bootstrapFromFixture(t *testing.T, n *node) {
 	t.Helper()
 	program := buildCLI(t)
-	ctx, cancel := context.WithTimeout(t.Context(), 5*patience)
+	ctx, cancel := context.WithTimeout(t.Context(), 5*waitTimeout)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, program, "backup", "bootstrap", backupFixture)
 	cmd.Env = []string{"CONCLAVE_ENDPOINT=http://" + n.http, "CONCLAVE_OPS=http://" + n.ops, "CONCLAVE_ADMIN_TOKEN=" + adminToken}

@@ -24,7 +24,7 @@ const (
 	restoredClusterID = "0123456789abcdef0123456789abcdef"
 )
 
-func builtBackupCLI() (string, error) { return harness.Build("conclave") }
+func cliBinary() (string, error) { return harness.Build("conclave") }
 
 func mustSucceed(t testing.TB, err error) {
 	t.Helper()
@@ -46,18 +46,18 @@ func newBackupCLI(c *cluster) backupCLI {
 }
 
 func (b backupCLI) on(nodes ...*node) backupCLI {
-	b.cluster = among(b.cluster, nodes)
+	b.cluster = subCluster(b.cluster, nodes)
 	return b
 }
 
 func (b backupCLI) command(args ...string) *exec.Cmd {
-	program, err := builtBackupCLI()
+	program, err := cliBinary()
 	mustSucceed(b.t, err)
 	var ops []string
 	for _, n := range b.cluster.nodes {
 		ops = append(ops, "http://"+n.ops)
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), 5*patience)
+	ctx, cancel := context.WithTimeout(context.Background(), 5*waitTimeout)
 	b.t.Cleanup(cancel)
 	line := slices.Concat(b.wrap, []string{program}, args)
 	cmd := exec.CommandContext(ctx, line[0], line[1:]...)
@@ -101,7 +101,7 @@ func (b backupCLI) bootstrap(to *cluster, args ...string) {
 	to.awaitReady()
 }
 
-// newRestoreCluster lays out nodes whose first waits for a backup.
+// newRestoreCluster configures a cluster whose first node waits for a backup. It starts no node.
 func newRestoreCluster(t testing.TB, size int, flags ...string) *cluster {
 	waiting := []string{"--initial-state", "existing", "--cluster-id", restoredClusterID, "--restore-member", "a"}
 	return newCluster(t, size, slices.Concat(tokenFile(t), waiting, flags)...)
@@ -115,7 +115,7 @@ func (c *cluster) requireAwaitingRestore() {
 	if status.State != admin.StateAwaitingRestore || status.Ready {
 		c.t.Fatalf("the node is %s, ready: %t", status.State, status.Ready)
 	}
-	for _, a := range []answer{c.local(c.nodes[0], "k"), c.do(c.nodes[0], request{method: http.MethodPut, key: "k", timeout: patience})} {
+	for _, a := range []apiResponse{c.localRead(c.nodes[0], "k"), c.do(c.nodes[0], request{method: http.MethodPut, key: "k", timeout: waitTimeout})} {
 		if a.status != http.StatusServiceUnavailable {
 			c.t.Fatalf("a waiting node answered %v", a)
 		}

@@ -51,6 +51,7 @@ func (h heldCaller) expect(n *node, line, body string, status int, part string) 
 	}
 }
 
+// expectHeld requires that a restored member still blocks this caller: every kind of read gets 503.
 func (h heldCaller) expectHeld(n *node) {
 	h.t.Helper()
 	for line, body := range map[string]string{
@@ -65,7 +66,7 @@ func (h heldCaller) expectHeld(n *node) {
 
 func TestARestoredMemberHoldsReadersUntilItIsReleased(t *testing.T) {
 	tier.Long(t)
-	sideBySide(t)
+	runInParallel(t)
 	lost := startCluster(t, 1, tokenFile(t)...)
 	cli := newBackupCLI(lost)
 	lost.awaitPut(lost.nodes[0], "k", "old")
@@ -108,7 +109,7 @@ func TestARestoredMemberHoldsReadersUntilItIsReleased(t *testing.T) {
 	third.args = append(third.args, "--hold-readers", "200ms")
 	third.start()
 	await(t, "the hold ends by itself", func() error {
-		if a := c.local(third, "k"); a.value != `"new"` {
+		if a := c.localRead(third, "k"); a.value != `"new"` {
 			return fmt.Errorf("got %v", a)
 		}
 		return nil

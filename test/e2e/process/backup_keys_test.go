@@ -46,7 +46,7 @@ func TestBackupRestoresKeysIntoARunningStore(t *testing.T) {
 	restore(1, "at revision 0, the backup has no keys", "--at", "2001-01-01T00:00:00Z", "--yes")
 	restore(1, "taken earlier", "--at", "2999-01-01T00:00:00Z", "--yes")
 	restore(2, "or a time such as 2026-12-24T03:17:00Z", "--at", "yesterday")
-	if now := c.local(n, "outside").revision; now != unchanged {
+	if now := c.localRead(n, "outside").revision; now != unchanged {
 		t.Fatalf("a refused restore wrote revision %d", now)
 	}
 	restore(0, "1 written, 0 deleted", "--prefix", "db/", "--at", between.Format(time.RFC3339Nano), "--keep-extra", "--yes")
@@ -61,7 +61,7 @@ func TestBackupRestoresKeysIntoARunningStore(t *testing.T) {
 	cli.expect(0, "", "schema", "delete", namespace, "many/99")
 	restore(0, "205 written, 1 deleted", "--yes")
 	for key, value := range values {
-		if a := c.local(n, key); a.status != 200 || a.value != value {
+		if a := c.localRead(n, key); a.status != 200 || a.value != value {
 			t.Errorf("%s: %.100s", key, a)
 		}
 	}
@@ -69,7 +69,7 @@ func TestBackupRestoresKeysIntoARunningStore(t *testing.T) {
 
 func TestBackupRestoreNeverOverwritesAConcurrentWrite(t *testing.T) {
 	tier.Long(t)
-	sideBySide(t)
+	runInParallel(t)
 	c := startCluster(t, 1, tokenFile(t)...)
 	cli, n := newBackupCLI(c), c.nodes[0]
 	c.awaitPut(n, "changed", "saved")
@@ -91,7 +91,7 @@ func TestBackupRestoreNeverOverwritesAConcurrentWrite(t *testing.T) {
 		fmt.Fprintln(keyboard, "yes")
 		out, _ := io.ReadAll(screen)
 		err = restore.Wait()
-		if a := c.local(n, key); restore.ProcessState.ExitCode() != 4 || !strings.Contains(string(out), `"`+key+`"`) || a.revision != revision {
+		if a := c.localRead(n, key); restore.ProcessState.ExitCode() != 4 || !strings.Contains(string(out), `"`+key+`"`) || a.revision != revision {
 			t.Errorf("%s: %v: %s; the key is %v", key, err, out, a)
 		}
 	}

@@ -35,7 +35,7 @@ func TestMemoryOfTheSampleHoldsABackupAndItsRestore(t *testing.T) {
 	c.start()
 	c.awaitReady()
 	cli, job := newBackupCLI(c), &node{t: t}
-	job.confine(128 << 20)
+	job.limitMemory(128 << 20)
 	cli.wrap = job.wrap
 	size := tier.Size(256<<10, 1000)
 	nth := incompressibleWrites(1_000_000, size)
@@ -44,13 +44,13 @@ func TestMemoryOfTheSampleHoldsABackupAndItsRestore(t *testing.T) {
 		c.from64Clients(c.nodes, times*len(keys), "", func(i int) request { return nth(keys[i%len(keys)]) })
 	}
 	overwrite(1)
-	c.survives(func() string {
+	c.expectSurvival(func() string {
 		return fmt.Sprintf("a full store of %d keys is saved to S3 as %d MiB", len(keys), cli.save(backupBucket).SizeBytes>>20)
 	})
-	c.survives(func() string {
+	c.expectSurvival(func() string {
 		stream := c.openBackup(c.nodes[0])
 		cli.on(c.nodes[0]).expect(1, "already running", "backup", "save", backupBucket, "--retry-for", "0s")
-		// The full form outlasts the port's ordinary deadlines.
+		// In the release tier, the stall outlasts the port's ordinary deadlines.
 		stall := time.After(tier.Size(0, 70*time.Second))
 		overwrite(2)
 		<-stall
@@ -65,30 +65,30 @@ func TestMemoryOfTheSampleHoldsABackupAndItsRestore(t *testing.T) {
 		return "a backup's reader stalls while all keys and history are replaced"
 	})
 	if tier.Full() {
-		cli.refusesSmallVolumes(t)
+		cli.expectSmallVolumesRejected(t)
 	}
 	each(c.nodes, (*node).kill)
 
 	restored := newRestoreCluster(t, len(c.nodes))
 	for _, n := range restored.nodes {
-		n.keepOn(mountExt4Image(t, 1<<30))
-		n.confine(512 << 20)
+		n.moveDataTo(mountExt4Image(t, 1<<30))
+		n.limitMemory(512 << 20)
 	}
 	restored.start()
-	restored.survives(func() string { cli.bootstrap(restored, backupBucket); return "the full store is restored" })
+	restored.expectSurvival(func() string { cli.bootstrap(restored, backupBucket); return "the full store is restored" })
 	last := restored.nodes[len(restored.nodes)-1]
 	for _, i := range keys {
-		if want := nth(i); c.retried(last, request{method: http.MethodGet, key: want.key}).value != want.value {
+		if want := nth(i); c.doWithRetries(last, request{method: http.MethodGet, key: want.key}).value != want.value {
 			t.Fatalf("%s differs", want.key)
 		}
 	}
 	restored.awaitPut(last, nth(keys[0]).key, "writable")
 }
 
-// refusesSmallVolumes requires errors for a full bucket and for a small data volume.
-func (b backupCLI) refusesSmallVolumes(t *testing.T) {
+// expectSmallVolumesRejected requires errors for a full bucket and for a small data volume.
+func (b backupCLI) expectSmallVolumesRejected(t *testing.T) {
 	small := newRestoreCluster(t, 1)
-	small.nodes[0].keepOn(mountExt4Image(t, 512<<20))
+	small.nodes[0].moveDataTo(mountExt4Image(t, 512<<20))
 	small.start()
 	defer small.nodes[0].kill()
 	t.Log(b.on(small.nodes...).expect(1, "use a volume of", "backup", "bootstrap", backupBucket))
@@ -103,14 +103,14 @@ func (b backupCLI) refusesSmallVolumes(t *testing.T) {
 func TestMemoryPressureEndsAStalledBackup(t *testing.T) {
 	tier.Release(t)
 	c := newCluster(t, 1, tokenFile(t)...)
-	c.nodes[0].confine(512 << 20)
+	c.nodes[0].limitMemory(512 << 20)
 	c.start()
 	c.awaitReady()
 	c.resizeStore(sizing.Default)
 	c.rewriteWithoutRetry(600)
 	stream := c.openBackup(c.nodes[0])
-	c.survives(func() string { return "a stalled backup of 256 MiB of history, " + c.rewriteWithoutRetry(1000) })
-	c.openBackup(c.nodes[0]) // The first has ended, although nobody read it.
+	c.expectSurvival(func() string { return "a stalled backup of 256 MiB of history, " + c.rewriteWithoutRetry(1000) })
+	c.openBackup(c.nodes[0]) // A second backup can start, so the node has aborted the stalled one.
 	if _, err := io.Copy(io.Discard, stream); err == nil {
 		t.Error("the aborted backup has a clean end")
 	}

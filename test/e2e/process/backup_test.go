@@ -30,7 +30,7 @@ func TestBackupsHoldEveryWriteWhileMembersAreKilled(t *testing.T) {
 	ballast := &dataset{cluster: c, size: 1 << 20} // Makes a backup last long enough for a kill.
 	ballast.fill(6)
 	l := startLoad(t, c, requestTimeout)
-	counters := startLedger(l)
+	counters := startCounters(l)
 	began := map[string]time.Duration{}
 	for round := range tier.Size(2, 20) {
 		l.awaitWrites(50)
@@ -40,7 +40,7 @@ func TestBackupsHoldEveryWriteWhileMembersAreKilled(t *testing.T) {
 		}
 		var killer sync.WaitGroup
 		killer.Go(func() { time.Sleep(rand.N(300 * time.Millisecond)); victim.kill() })
-		moment := l.record.now()
+		moment := l.recorder.now()
 		began[cli.save(backupBucket).Name] = moment
 		killer.Wait()
 		victim.start()
@@ -74,7 +74,7 @@ func TestBackupsHoldEveryWriteWhileMembersAreKilled(t *testing.T) {
 
 func TestBackupRestoresHistoryAndRefusesLostRevisions(t *testing.T) {
 	tier.Long(t)
-	sideBySide(t)
+	runInParallel(t)
 	c := startCluster(t, 1, tokenFile(t)...)
 	cli := newBackupCLI(c)
 	first := c.awaitPut(c.nodes[0], "k", "first")
@@ -114,7 +114,7 @@ func TestBackupRestoresHistoryAndRefusesLostRevisions(t *testing.T) {
 }
 
 func (c *cluster) requireResync(n *node, cursor uint64) {
-	ctx, cancel := context.WithTimeout(c.t.Context(), patience)
+	ctx, cancel := context.WithTimeout(c.t.Context(), waitTimeout)
 	defer cancel()
 	watch, err := http.NewRequestWithContext(ctx, http.MethodGet, fmt.Sprintf("http://%s/v1/watch/%s?from=%d", n.http, namespace, cursor), nil)
 	mustSucceed(c.t, err)
@@ -131,7 +131,7 @@ func (c *cluster) requireResync(n *node, cursor uint64) {
 
 func TestBackupWithoutAQuorumNeedsLocalConsistency(t *testing.T) {
 	tier.Long(t)
-	sideBySide(t)
+	runInParallel(t)
 	c := startCluster(t, 2, tokenFile(t)...)
 	cli := newBackupCLI(c).on(c.nodes[0])
 	revision := c.awaitPut(c.nodes[0], "k", "v")
@@ -143,7 +143,7 @@ func TestBackupWithoutAQuorumNeedsLocalConsistency(t *testing.T) {
 }
 
 func TestBackupAndRestoreTokensOpenOneRouteEach(t *testing.T) {
-	sideBySide(t)
+	runInParallel(t)
 	dir := t.TempDir()
 	c := startCluster(t, 1, "--backup-token-file", dir+"/backup", "--restore-token-file", dir+"/restore")
 	routes := []string{"GET backup", "POST restore", "GET status", "POST members", "DELETE members/1", "POST members/1/promote",
@@ -172,14 +172,14 @@ func TestBackupAndRestoreTokensOpenOneRouteEach(t *testing.T) {
 }
 
 func TestBackupDrillRunsFromThePage(t *testing.T) {
-	sideBySide(t)
+	runInParallel(t)
 	dir := t.TempDir()
-	program, err := builtBackupCLI()
+	program, err := cliBinary()
 	mustSucceed(t, err)
 	mustSucceed(t, errors.Join(os.Mkdir(dir+"/bin", 0o700), os.Symlink(program, dir+"/bin/conclave"), os.Symlink(nodeBinary(t), dir+"/bin/node")))
 	script := "exec > output 2>&1\n" + strings.Join(shellExamples(t, "../../../docs/operate/backups.md"), "")
 	// timeout ends the whole process group, even if this test is killed.
-	shell := exec.Command("timeout", "-s", "KILL", fmt.Sprint(2*patience.Seconds()), "bash", "-ec", strings.ReplaceAll(script, "127.0.0.1", loopback()))
+	shell := exec.Command("timeout", "-s", "KILL", fmt.Sprint(2*waitTimeout.Seconds()), "bash", "-ec", strings.ReplaceAll(script, "127.0.0.1", loopback()))
 	shell.Dir, shell.Env = dir, []string{"PATH=" + dir + "/bin:" + os.Getenv("PATH"), "TMPDIR=" + dir}
 	shell.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	mustSucceed(t, shell.Start())

@@ -14,11 +14,11 @@ import (
 	"github.com/conclave-dev/conclave/test/harness"
 )
 
-// nodeEnv names a node program to test in place of the one that is built here,
-// and alteredEnv a directory of altered ones that were built already.
+// nodeEnv names a node program to test instead of building one. overlayDirEnv names a directory of overlay
+// builds that already exist.
 const (
-	nodeEnv    = "CONCLAVE_NODE"
-	alteredEnv = "CONCLAVE_ALTERED_NODES"
+	nodeEnv       = "CONCLAVE_NODE"
+	overlayDirEnv = "CONCLAVE_ALTERED_NODES"
 )
 
 // nodeBinary returns the path of the node program, built once per run.
@@ -41,8 +41,8 @@ var builtNode = sync.OnceValues(func() (string, error) {
 // projectRoot returns the directory of go.mod.
 func projectRoot() (string, error) { return filepath.Abs("../../..") }
 
-// buildNode builds a node program from the sources as an alteration wants them. The files stay as they are.
-func buildNode(name string, a *alteration) (string, error) {
+// buildNode builds a node program with the edits of an overlay build. It doesn't change the source files.
+func buildNode(name string, a *overlayBuild) (string, error) {
 	root, err := projectRoot()
 	if err != nil {
 		return "", err
@@ -63,12 +63,11 @@ func buildNode(name string, a *alteration) (string, error) {
 	return program, nil
 }
 
-// alteredNode returns the path of a node program with an alteration, built once
-// per run.
-func alteredNode(t testing.TB, a *alteration) string {
+// overlayBinary returns the path of an overlay build's program, which is built once per run.
+func overlayBinary(t testing.TB, a *overlayBuild) string {
 	t.Helper()
 	a.once.Do(func() {
-		if dir := os.Getenv(alteredEnv); dir != "" {
+		if dir := os.Getenv(overlayDirEnv); dir != "" {
 			a.program = filepath.Join(dir, a.name)
 			return
 		}
@@ -80,9 +79,8 @@ func alteredNode(t testing.TB, a *alteration) string {
 	return a.program
 }
 
-// write writes the altered sources into a directory and returns the file that
-// tells the go command of them.
-func (a *alteration) write(root, dir string) (string, error) {
+// write writes the edited sources into a directory, and returns the path of the file for go build -overlay.
+func (a *overlayBuild) write(root, dir string) (string, error) {
 	files, err := a.sources(root)
 	if err != nil {
 		return "", err

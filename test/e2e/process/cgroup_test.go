@@ -15,9 +15,9 @@ import (
 	"github.com/conclave-dev/conclave/test/tier"
 )
 
-// confine runs the node's next processes in a new cgroup with a memory limit and
+// limitMemory runs the node's next processes in a new cgroup with a memory limit and
 // no swap. It ends the test with tier.Missing if the machine can't create one.
-func (n *node) confine(limitBytes int64) {
+func (n *node) limitMemory(limitBytes int64) {
 	n.t.Helper()
 	parent, limitFile, swapFile := "/sys/fs/cgroup", "memory.max", "memory.swap.max"
 	groups, _ := os.ReadFile("/proc/self/cgroup")
@@ -54,9 +54,9 @@ func (n *node) anonymousBytes() int64 {
 	return kib << 10
 }
 
-// survives runs a load, requires that all nodes outlive it, and logs the load's
+// expectSurvival runs a load, requires that all nodes outlive it, and logs the load's
 // summary with the highest memory use of any node.
-func (c *cluster) survives(load func() string) {
+func (c *cluster) expectSurvival(load func() string) {
 	c.t.Helper()
 	ctx, stop := context.WithCancel(context.Background())
 	defer stop()

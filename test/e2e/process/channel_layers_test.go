@@ -58,7 +58,7 @@ func TestLayersWithStoreAndClientOf050(t *testing.T) {
 
 func TestWithdrawalNamesFieldThatBreaksSchema(t *testing.T) {
 	tier.Long(t)
-	sideBySide(t)
+	runInParallel(t)
 	c := startCluster(t, 1)
 	conclave := c.commandLine(buildCLI(t))
 	conclave("pool: 8", "put", namespace, "app/db.yaml", "-", "--type", "application/yaml")

@@ -14,14 +14,12 @@ import (
 	"github.com/conclave-dev/conclave/test/tier"
 )
 
-// clockEnv names the file that holds by how many seconds a stepped node's wall
-// clock is off.
+// clockEnv names the file that holds the offset of a steppedClockNode's wall clock, in seconds.
 const clockEnv = "CONCLAVE_CLOCK_FILE"
 
-// steppedNode sees another wall clock than the machine has: time.Now of Go itself
-// is altered, for all that is linked into the program. Its monotonic clock is the
-// machine's, as it would be if somebody had set the machine's clock.
-var steppedNode = &alteration{
+// steppedClockNode is a node whose wall clock has an adjustable offset. The edit is in Go's own time.Now, so it
+// affects every linked package. The monotonic clock is unchanged, as when an admin sets the machine's clock.
+var steppedClockNode = &overlayBuild{
 	name:  "node-stepped",
 	edits: []edit{{dir: "std:time", function: "Now", line: "sec, nsec, mono := runtimeNow()", after: "; sec += wallStep.Load()"}},
 	common: `
@@ -65,8 +63,7 @@ func followStep(path string) {
 
 func (n *node) clockFile() string { return n.dir + ".clock" }
 
-// stepClock sets by how much a stepped node's wall clock is off, and waits until
-// it says so.
+// stepClock sets the offset of a steppedClockNode's wall clock, and waits until the node's Date header shows it.
 func (n *node) stepClock(step time.Duration) {
 	n.t.Helper()
 	path := n.clockFile()
@@ -77,13 +74,13 @@ func (n *node) stepClock(step time.Duration) {
 		n.t.Fatal(err)
 	}
 	await(n.t, fmt.Sprintf("the clock of node %s is off by %v", n.name, step), func() error {
-		reply, err := observer.Get("http://" + n.ops + "/healthz")
+		reply, err := statusClient.Get("http://" + n.ops + "/healthz")
 		if err != nil {
 			return err
 		}
 		reply.Body.Close()
-		told, err := http.ParseTime(reply.Header.Get("Date"))
-		if off := time.Until(told); err == nil && (off-step).Abs() > time.Minute {
+		nodeTime, err := http.ParseTime(reply.Header.Get("Date"))
+		if off := time.Until(nodeTime); err == nil && (off-step).Abs() > time.Minute {
 			err = fmt.Errorf("it is off by %v", off)
 		}
 		return err
@@ -106,7 +103,7 @@ func TestClockStepsChangeNothing(t *testing.T) {
 	c := newCluster(t, 3, "--snapshot-entries", "200", "--heartbeat-interval", steppedHeartbeat.String(),
 		"--election-timeout-min", steppedElectionMin.String(), "--election-timeout-max", steppedElectionMax.String())
 	for _, n := range c.nodes {
-		n.program = alteredNode(t, steppedNode)
+		n.program = overlayBinary(t, steppedClockNode)
 		n.env = []string{clockEnv + "=" + n.clockFile()}
 	}
 	c.start()
@@ -118,18 +115,18 @@ func TestClockStepsChangeNothing(t *testing.T) {
 	follower := c.without(leader.name)[0]
 	before := c.electionState()
 
-	l := startLoad(t, c, patience)
-	moment := l.record.now()
+	l := startLoad(t, c, waitTimeout)
+	moment := l.recorder.now()
 	for _, step := range []time.Duration{time.Hour, -time.Hour, 0} {
 		for _, n := range []*node{leader, follower} {
-			l.era.Add(1)
+			l.keyGeneration.Add(1)
 			n.stepClock(step)
 			l.awaitWrites(50)
 		}
 	}
-	pause := l.record.longestPause(moment)
+	pause := l.recorder.longestPause(moment)
 	l.end()
-	if failed := l.record.failedWrites(); failed > 0 {
+	if failed := l.recorder.failedWrites(); failed > 0 {
 		t.Errorf("%d writes were rejected or have an unknown outcome", failed)
 	}
 
@@ -142,11 +139,11 @@ func TestClockStepsChangeNothing(t *testing.T) {
 	}
 
 	// Followers whose clocks went back still notice that the leader is gone.
-	l = l.again()
+	l = l.restart()
 	for _, n := range c.nodes {
 		n.stepClock(-time.Hour)
 	}
-	c.replace(leader, func() { c.awaitLeader(c.without(leader.name)) })
+	c.killAndRestart(leader, func() { c.awaitLeader(c.without(leader.name)) })
 	for _, n := range c.nodes { // A member starts with a wrong clock as well.
 		n.stop()
 		n.start()
@@ -175,11 +172,11 @@ func (c *cluster) electionState() string {
 func (c *cluster) stepIdleClock(n *node, step time.Duration) {
 	c.t.Helper()
 	began := time.Now()
-	if a := c.retried(n, request{method: http.MethodGet, key: "probe"}); a.value != "value" {
+	if a := c.doWithRetries(n, request{method: http.MethodGet, key: "probe"}); a.value != "value" {
 		c.t.Fatalf("a linear read at node %s: %v", n.name, a)
 	}
 	n.stepClock(step)
-	a := c.local(n, "probe")
+	a := c.localRead(n, "probe")
 	oldest := time.Since(began) + time.Millisecond // The age has whole milliseconds.
 	if a.value != "value" || a.age < 0 || a.age > oldest {
 		c.t.Errorf("after a step of %v, a local read at node %s has the age %v, want at most %v: %v", step, n.name, a.age, oldest, a)
@@ -187,7 +184,7 @@ func (c *cluster) stepIdleClock(n *node, step time.Duration) {
 }
 
 // failedWrites counts the writes that were rejected or have an unknown outcome.
-func (r *record) failedWrites() int {
+func (r *recorder) failedWrites() int {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	failed := r.rejected

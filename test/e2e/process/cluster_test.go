@@ -17,16 +17,15 @@ import (
 	"time"
 )
 
-// A cluster is a set of nodes that were told of each other.
+// A cluster is a set of nodes that are configured as each other's peers.
 type cluster struct {
 	t     testing.TB
 	nodes []*node
 	http  *http.Client
 }
 
-// newCluster lays out nodes at addresses of this machine, starts none of them
-// and removes whatever runs of them when the test ends. A node has one letter
-// for its name, "a" first.
+// newCluster configures nodes at a loopback address, and starts none of them. The nodes are named "a", "b" and
+// so on. Their processes are killed when the test ends.
 func newCluster(t testing.TB, size int, flags ...string) *cluster {
 	t.Helper()
 	host := loopback()
@@ -34,11 +33,11 @@ func newCluster(t testing.TB, size int, flags ...string) *cluster {
 	for i := range hosts {
 		hosts[i] = host
 	}
-	return layOut(t, hosts, flags...)
+	return newClusterAt(t, hosts, flags...)
 }
 
-// layOut lays out one node at each of the hosts.
-func layOut(t testing.TB, hosts []string, flags ...string) *cluster {
+// newClusterAt configures one node at each of the hosts, and starts none.
+func newClusterAt(t testing.TB, hosts []string, flags ...string) *cluster {
 	t.Helper()
 	dir := t.TempDir()
 	c := &cluster{t: t, http: newHTTPClient()}
@@ -86,7 +85,7 @@ func (c *cluster) awaitReady() {
 	}
 }
 
-// tearDown ends what runs and, after a failure, shows what the nodes said.
+// tearDown kills all nodes. If the test failed, it prints the ends of their logs.
 func (c *cluster) tearDown() {
 	for _, n := range c.nodes {
 		n.discard()
@@ -115,11 +114,11 @@ func (c *cluster) without(names ...string) []*node {
 // random returns any node.
 func (c *cluster) random() *node { return c.nodes[rand.N(len(c.nodes))] }
 
-// errNoLeaderYet is an answer of leaderOf worth another try.
+// errNoLeaderYet is the error of leaderOf. The caller should retry.
 var errNoLeaderYet = errors.New("no leader that a majority knows")
 
-// leaderOf returns the leader among these nodes that more than half of the whole
-// cluster, again among these, follow in one term.
+// leaderOf asks the given nodes for their leader. It returns the leader if it is one of them, and if a majority
+// of the whole cluster names it in the same term.
 func (c *cluster) leaderOf(nodes []*node) (*node, error) {
 	votes := map[string]int{}
 	for _, n := range nodes {
@@ -148,7 +147,8 @@ func (c *cluster) awaitLeader(nodes []*node) *node {
 	return leader
 }
 
-// awaitAgreement waits until all nodes have applied the same.
+// awaitAgreement waits until every node has applied its committed entries, and all are at the same index and
+// revision.
 func (c *cluster) awaitAgreement() {
 	c.t.Helper()
 	await(c.t, "all members have applied the same", func() error {
@@ -170,24 +170,23 @@ func (c *cluster) awaitAgreement() {
 	})
 }
 
-// loopback returns an address of this machine that nobody else is likely to use:
-// all of 127.0.0.0/8 is one's own on Linux.
+// loopback returns a random loopback address, which other tests are unlikely to use. On Linux, all of
+// 127.0.0.0/8 is local.
 func loopback() string {
 	return fmt.Sprintf("127.%d.%d.%d", 10+rand.N(240), rand.N(250), 1+rand.N(250))
 }
 
-// The range that freePorts looks in: below the ports that Linux gives to outgoing
-// connections, so that a node finds its own free when it comes back.
+// freePorts searches this range. It is below Linux's ephemeral ports, so that no outgoing connection takes a
+// node's port during a restart.
 const (
 	portMin = 12_000
 	portMax = 32_000
-	// nodesMax is how many nodes there can be, with one letter for a name.
+	// nodesMax is the largest number of nodes, because each name is one letter.
 	nodesMax = 26
 )
 
-// freePorts returns three addresses of a host that nobody listens at. Each node has a
-// part of the range for itself, since those of the others are free until they start. A
-// host that this machine doesn't have itself has all its ports free.
+// freePorts returns three unused addresses of a host. Each node searches its own part of the range, because the
+// other nodes' ports look free until they start. The ports of a host outside 127.0.0.0/8 are assumed to be free.
 func freePorts(t testing.TB, host string, node int) [3]string {
 	t.Helper()
 	const part = (portMax - portMin) / nodesMax
@@ -210,8 +209,7 @@ func freePorts(t testing.TB, host string, node int) [3]string {
 	return [3]string{}
 }
 
-// requestTimeout is how long a client waits for an answer if the test doesn't
-// say otherwise.
+// requestTimeout is the default timeout of a request.
 const requestTimeout = 3 * time.Second
 
 // newHTTPClient returns a client for many requests at a time.

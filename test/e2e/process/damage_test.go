@@ -23,13 +23,12 @@ import (
 
 var flipSeed = flag.Uint64("flip-seed", 0, "the seed that picks the places of damage in TestDamagedFilesLoseNothing (default random; the test logs it)")
 
-// fullFlips is how many files the full form damages. The usual form damages one of each kind.
+// fullFlips is how many files the release tier corrupts. The other tiers corrupt one file of each kind.
 const fullFlips = 150
 
-// TestDamagedFilesLoseNothing damages files of a killed member, one bit or all
-// behind a place, where that matters most: the member is one of two that know of
-// the last writes, and the other of the two is down. If it came back without
-// knowing what it has lost, the third would make a majority with it.
+// TestDamagedFilesLoseNothing flips a bit in a killed member's file, or truncates the file. It sets up the worst
+// case: only two members have the last writes, and the other one is down. If the member restarted without
+// noticing its loss, it would form a majority with the third member, and the writes would be gone.
 func TestDamagedFilesLoseNothing(t *testing.T) {
 	tier.Long(t)
 	seed := *flipSeed
@@ -40,8 +39,8 @@ func TestDamagedFilesLoseNothing(t *testing.T) {
 	c := newCluster(t, 3, "--snapshot-entries", "100")
 	c.start()
 	c.awaitReady()
-	d := &damager{
-		t: t, cluster: c, load: startLoad(t, c, requestTimeout), dice: rand.New(rand.NewPCG(seed, 0)), outcomes: map[string]map[string]int{},
+	d := &corrupter{
+		t: t, cluster: c, load: startLoad(t, c, requestTimeout), random: rand.New(rand.NewPCG(seed, 0)), outcomes: map[string]map[string]int{},
 	}
 	for round := 0; d.wantsRound(round); round++ {
 		d.round(round)
@@ -56,84 +55,84 @@ func TestDamagedFilesLoseNothing(t *testing.T) {
 			t.Logf("EVIDENCE damaged files, %-24s %-38s %d", kind+":", outcome, count)
 		}
 	}
-	t.Logf("EVIDENCE damaged files: %d files, seed %d, 0 of %d counted writes lost; %s", damaged, seed, d.counted, d.load.record.figures())
+	t.Logf("EVIDENCE damaged files: %d files, seed %d, 0 of %d counted writes lost; %s", damaged, seed, d.counted, d.load.recorder.summary())
 }
 
-// A damager damages files, and sees what comes of it.
-type damager struct {
+// A corrupter corrupts one file in each round, and records how the member reacts.
+type corrupter struct {
 	t       *testing.T
 	cluster *cluster
 	load    *load
-	dice    *rand.Rand
-	// outcomes counts by kind of file and by what the member did.
+	random  *rand.Rand
+	// outcomes counts the rounds by kind of file and by the member's reaction.
 	outcomes map[string]map[string]int
-	// left is how many kinds of files have not been damaged yet; counted is how
-	// many writes were looked for.
-	left, counted int
+	// kindsLeft counts the kinds of file that have not been corrupted yet. counted is the number of writes that
+	// were checked.
+	kindsLeft, counted int
 }
 
-// The outcomes of a damage.
+// The ways in which a member can react to a corrupt file.
 const (
 	outcomeUnharmed = "nothing was lost"
 	outcomeFaulty   = "faulty until it had it back"
 	outcomeEnded    = "refused to start"
 )
 
-// shares are how much oftener than others some kinds of files are damaged when it
-// is done many times: those in which it matters most where.
-var shares = map[string]int{"log/N/N.mem": 6, "log/N/N.sst": 6, "watermark": 3, "snapshots/N-N.snap": 3}
+// kindWeights makes the release tier corrupt some kinds of file more often, because the position of the
+// corruption matters most in them. The default weight is 1.
+var kindWeights = map[string]int{"log/N/N.mem": 6, "log/N/N.sst": 6, "watermark": 3, "snapshots/N-N.snap": 3}
 
-// setAside is a part of the names of directories that a member has given up.
+// setAside is part of the name of a directory that holds a corrupt log which the member no longer uses.
 const setAside = ".damaged-"
 
-// wantsRound reports whether another file is to be damaged after so many rounds.
-func (d *damager) wantsRound(done int) bool {
+// wantsRound reports whether another round should follow the completed ones.
+func (d *corrupter) wantsRound(done int) bool {
 	if tier.Full() {
 		return done < fullFlips
 	}
-	return done == 0 || d.left > 0
+	return done == 0 || d.kindsLeft > 0
 }
 
-// round damages one file of one member.
-func (d *damager) round(round int) {
+// round corrupts one file of one member, and checks that no write is lost.
+func (d *corrupter) round(round int) {
 	d.t.Helper()
 	c, l := d.cluster, d.load
-	order := d.dice.Perm(len(c.nodes))
-	victim, witness, third := c.nodes[order[0]], c.nodes[order[1]], c.nodes[order[2]]
+	order := d.random.Perm(len(c.nodes))
+	victim, partner, third := c.nodes[order[0]], c.nodes[order[1]], c.nodes[order[2]]
 	if round%2 == 0 { // A clean stop turns what is in Badger's write-ahead log into tables.
 		victim.stop()
 		victim.start()
 		victim.awaitReady()
 	}
-	l.era.Add(1)
-	l.use([]*node{victim, witness})
+	l.keyGeneration.Add(1)
+	l.use([]*node{victim, partner})
 	third.kill()
-	book := startLedger(l)
+	counters := startCounters(l)
 	l.awaitWrites(120) // enough for a snapshot
 	victim.kill()
-	witness.kill()
-	book.end()
-	killed := l.record.now()
+	partner.kill()
+	counters.end()
+	killed := l.recorder.now()
 
 	copied := victim.dir + ".copy"
 	run(d.t, "cp", "-a", "--sparse=always", victim.dir, copied)
-	file, what := d.damage(victim, round)
-	said := victim.logSize()
+	file, what := d.corruptFile(victim, round)
+	logOffset := victim.logSize()
 	third.start()
 	victim.start()
-	outcome := d.watch(victim, third, said)
+	outcome := d.awaitOutcome(victim, third, logOffset)
 	if outcome == outcomeUnharmed {
-		d.loses(book, victim, killed, what)
+		d.expectNoLoss(counters, victim, killed, what)
 	} else {
-		d.electsNobody(book, victim, third, killed, what)
+		d.expectNoLeaderOrNoLoss(counters, victim, third, killed, what)
 	}
 	if outcome == outcomeFaulty && victim.metric(d.t, "conclave_raft_faulty") != 1 {
 		d.t.Errorf("%s: the member says in its log that it is faulty, and not in its metrics", what)
 	}
 	if outcome == outcomeEnded {
-		d.explains(victim, file, said, what)
+		d.expectExitExplained(victim, file, logOffset, what)
 		_ = victim.wait() // It has ended, with an error.
-		// Nothing happened to the disk but the damage: mended, it is as before.
+		// The corruption was the only change to the disk, so the copy restores the earlier state.
 		victim.wipe()
 		if err := os.Rename(copied, victim.dir); err != nil {
 			d.t.Fatal(err)
@@ -142,7 +141,7 @@ func (d *damager) round(round int) {
 	} else if err := os.RemoveAll(copied); err != nil {
 		d.t.Fatal(err)
 	}
-	witness.start()
+	partner.start()
 	c.awaitReady()
 	await(d.t, "node "+victim.name+" is whole again", func() error {
 		if victim.metric(d.t, "conclave_raft_faulty") != 0 {
@@ -150,7 +149,7 @@ func (d *damager) round(round int) {
 		}
 		return nil
 	})
-	d.loses(book, victim, killed, what)
+	d.expectNoLoss(counters, victim, killed, what)
 	kind := kindOf(victim, file)
 	if d.outcomes[kind] == nil {
 		d.outcomes[kind] = map[string]int{}
@@ -159,8 +158,9 @@ func (d *damager) round(round int) {
 	d.t.Logf("%s: %s", what, outcome)
 }
 
-// watch waits until the damaged member shows what it makes of its disk.
-func (d *damager) watch(victim, third *node, said int64) (outcome string) {
+// awaitOutcome waits until the corrupted member exits, logs that it is faulty (has lost entries), or elects a
+// leader with the third member.
+func (d *corrupter) awaitOutcome(victim, third *node, logOffset int64) (outcome string) {
 	d.t.Helper()
 	await(d.t, "node "+victim.name+" makes something of its damaged disk", func() error {
 		ended := victim.alive() != nil
@@ -168,7 +168,7 @@ func (d *damager) watch(victim, third *node, said int64) (outcome string) {
 		switch {
 		case ended:
 			outcome = outcomeEnded
-		case strings.Contains(victim.saidSince(said), "faulty"):
+		case strings.Contains(victim.logSince(logOffset), "faulty"):
 			outcome = outcomeFaulty
 		case err == nil:
 			outcome = outcomeUnharmed
@@ -180,32 +180,32 @@ func (d *damager) watch(victim, third *node, said int64) (outcome string) {
 	return outcome
 }
 
-// electsNobody expects the damaged member and the third, which has not seen the
-// last writes, to stay without a leader; but if they find one, it has them all.
-func (d *damager) electsNobody(book *ledger, victim, third *node, killed time.Duration, what string) {
+// expectNoLeaderOrNoLoss watches the corrupted member and the third member, which lacks the last writes. If they
+// elect a leader, it must have every acknowledged write.
+func (d *corrupter) expectNoLeaderOrNoLoss(counters *counterLoad, victim, third *node, killed time.Duration, what string) {
 	d.t.Helper()
-	for end := time.Now().Add(manyElections); time.Now().Before(end); time.Sleep(pollPause) {
+	for end := time.Now().Add(manyElections); time.Now().Before(end); time.Sleep(pollInterval) {
 		if _, err := d.cluster.leaderOf([]*node{victim, third}); err == nil {
-			d.loses(book, third, killed, what)
+			d.expectNoLoss(counters, third, killed, what)
 			return
 		}
 	}
 }
 
-// loses fails the test if a write is lost.
-func (d *damager) loses(book *ledger, n *node, killed time.Duration, what string) {
+// expectNoLoss fails the test if a write that was acknowledged before the kill is lost.
+func (d *corrupter) expectNoLoss(counters *counterLoad, n *node, killed time.Duration, what string) {
 	d.t.Helper()
-	lost, counted := book.lost(d.t, n, killed)
+	lost, counted := counters.lost(d.t, n, killed)
 	d.counted += counted
 	if lost > 0 {
 		d.t.Fatalf("%s: %d of %d acknowledged writes are lost", what, lost, counted)
 	}
 }
 
-// explains expects a member that ended to have said what is wrong.
-func (d *damager) explains(n *node, file string, said int64, what string) {
+// expectExitExplained requires that a member which exited has logged the corruption or the file's name.
+func (d *corrupter) expectExitExplained(n *node, file string, logOffset int64, what string) {
 	d.t.Helper()
-	text := n.saidSince(said)
+	text := n.logSince(logOffset)
 	if !strings.Contains(text, "damaged") && !strings.Contains(text, filepath.Base(file)) {
 		d.t.Errorf("%s: the member ended and says neither that something is damaged nor which file it is:\n%s", what, text)
 	}
@@ -213,8 +213,9 @@ func (d *damager) explains(n *node, file string, said int64, what string) {
 	d.t.Logf("it says: %s", lines[len(lines)-1])
 }
 
-// damage damages a file of a kind that was damaged least, and tells which and how.
-func (d *damager) damage(n *node, round int) (file, what string) {
+// corruptFile corrupts a file of the kind that was chosen least often. It returns the file's path and a
+// description of the change.
+func (d *corrupter) corruptFile(n *node, round int) (file, what string) {
 	d.t.Helper()
 	byKind := filesByKind(d.t, n)
 	kinds := slices.Sorted(maps.Keys(byKind))
@@ -225,32 +226,32 @@ func (d *damager) damage(n *node, round int) (file, what string) {
 		if !tier.Full() {
 			return sum
 		}
-		return sum / max(1, shares[kind])
+		return sum / max(1, kindWeights[kind])
 	}
 	slices.SortStableFunc(kinds, func(a, b string) int { return times(a) - times(b) })
-	d.left = 0
+	d.kindsLeft = 0
 	for _, kind := range kinds[1:] {
 		if times(kind) == 0 {
-			d.left++
+			d.kindsLeft++
 		}
 	}
 	files := byKind[kinds[0]]
-	file = files[d.dice.IntN(len(files))]
+	file = files[d.random.IntN(len(files))]
 	data, err := os.ReadFile(file)
 	if err != nil {
 		d.t.Fatal(err)
 	}
 	used := len(bytes.TrimRight(data, "\x00"))
-	at := d.dice.IntN(used)
-	for data[at] == 0 && d.dice.IntN(8) != 0 { // Few zeros tell anything.
-		at = d.dice.IntN(used)
+	at := d.random.IntN(used)
+	for data[at] == 0 && d.random.IntN(8) != 0 { // Prefer other bytes, because few zeros carry data.
+		at = d.random.IntN(used)
 	}
 	what = fmt.Sprintf("round %d, node %s, %s of %d bytes", round, n.name, strings.TrimPrefix(file, n.dir+"/"), used)
-	if d.dice.IntN(3) == 0 {
+	if d.random.IntN(3) == 0 {
 		what += fmt.Sprintf(", cut at %d", at)
 		err = os.Truncate(file, int64(at))
 	} else {
-		bit := d.dice.IntN(8)
+		bit := d.random.IntN(8)
 		what += fmt.Sprintf(", bit %d of byte %d flipped", bit, at)
 		err = flipBit(file, int64(at), data[at]^1<<bit)
 	}
@@ -270,7 +271,8 @@ func flipBit(file string, at int64, to byte) error {
 	return err
 }
 
-// filesByKind returns the files of a member that hold anything and may be read.
+// filesByKind returns a member's files, grouped by kindOf. It skips files that hold only zeros, and logs that
+// were set aside.
 func filesByKind(t testing.TB, n *node) map[string][]string {
 	t.Helper()
 	byKind := map[string][]string{}
@@ -295,8 +297,7 @@ func filesByKind(t testing.TB, n *node) map[string][]string {
 
 var numbers = regexp.MustCompile(`[0-9]+`)
 
-// kindOf returns the name of a member's file without what tells it from others of
-// its kind.
+// kindOf returns a file's path within the data directory, with N for each number.
 func kindOf(n *node, path string) string {
 	return numbers.ReplaceAllString(strings.TrimPrefix(path, n.dir+"/"), "N")
 }
@@ -310,8 +311,8 @@ func (n *node) logSize() int64 {
 	return info.Size()
 }
 
-// saidSince returns what came to the node's log since it had a length.
-func (n *node) saidSince(size int64) string {
+// logSince returns the node's log from a byte offset on.
+func (n *node) logSince(size int64) string {
 	text, err := os.ReadFile(n.log)
 	if err != nil {
 		n.t.Fatal(err)

@@ -31,7 +31,7 @@ var (
 // format makes a new file that holds an empty file system.
 func (f fileSystem) format(t testing.TB, image string, size int64) {
 	t.Helper()
-	makeHole(t, image, size)
+	makeSparseFile(t, image, size)
 	run(t, "mkfs."+f.name, "-q", image)
 }
 
@@ -72,15 +72,15 @@ func diskPrograms(data fileSystem) map[string]string {
 }
 
 const (
-	// diskBytes is the size of one member's file system, nearly all of it a hole.
-	// A member keeps some hundred MiB of it free.
+	// diskBytes is the size of one member's file system, which is in a sparse file. A member keeps a few hundred
+	// MiB of it free.
 	diskBytes = 1 << 30
-	// outerBytes is the size of the file system that holds those of the members.
+	// outerBytes is the size of the file system that holds the members' disk image.
 	outerBytes = 16 << 30
 )
 
-// disks are the members' file systems, one beside the other in one file. That file
-// is on an outer XFS, which can clone it in one instant.
+// disks are the members' file systems, stored back to back in one file. That file is on an outer XFS, which can
+// clone it atomically.
 type disks struct {
 	t testing.TB
 	// data is the kind of the members' file systems.
@@ -103,7 +103,7 @@ func newDisks(t testing.TB, data fileSystem, count int) *disks {
 	mustSucceed(t, xfs.mount(outerImage, outer, "loop"))
 	t.Cleanup(func() { run(t, "umount", outer) })
 	d := &disks{t: t, data: data, image: filepath.Join(outer, "disks")}
-	makeHole(t, d.image, int64(count)*diskBytes)
+	makeSparseFile(t, d.image, int64(count)*diskBytes)
 	for i := range count {
 		d.format(i)
 		at := filepath.Join(dir, fmt.Sprint("disk", i))
@@ -132,8 +132,8 @@ func (d *disks) format(disk int) {
 	mustSucceed(d.t, os.Remove(empty))
 }
 
-// makeHole makes a file that takes no space yet.
-func makeHole(t testing.TB, path string, size int64) {
+// makeSparseFile makes a file that takes no space yet.
+func makeSparseFile(t testing.TB, path string, size int64) {
 	t.Helper()
 	f, err := os.Create(path)
 	if err == nil {
@@ -160,15 +160,14 @@ func (d *disks) unmount() {
 	}
 }
 
-// clone copies what all disks hold at one instant. What was not yet written to
-// them, and is only in the memory of the machine, is not in the copy.
+// clone copies all disks atomically. The copy lacks any data that is only in their page cache.
 func (d *disks) clone() {
 	d.t.Helper()
 	run(d.t, "cp", "--reflink=always", d.image, d.image+".clone")
 }
 
-// useClone puts the clone in the place of the disks, as they are after the power
-// was cut when it was taken. Nothing may use them.
+// useClone replaces the disks with the clone, as if the power had been cut when the clone was taken. The disks
+// must not be in use.
 func (d *disks) useClone() {
 	d.t.Helper()
 	d.unmount()
@@ -178,18 +177,18 @@ func (d *disks) useClone() {
 	d.mount()
 }
 
-// keepOn moves a node's data directory, before its first start.
-func (n *node) keepOn(mount string) {
+// moveDataTo moves a node's data directory, before its first start.
+func (n *node) moveDataTo(mount string) {
 	n.dir = filepath.Join(mount, "data")
 	n.setFlag("--data-dir", n.dir)
 }
 
-// newClusterOn lays out a cluster with one node on each disk.
+// newClusterOn configures a cluster with one node on each disk.
 func newClusterOn(t testing.TB, d *disks, flags ...string) *cluster {
 	t.Helper()
 	c := newCluster(t, len(d.mounts), flags...)
 	for i, n := range c.nodes {
-		n.keepOn(d.mounts[i])
+		n.moveDataTo(d.mounts[i])
 	}
 	return c
 }

@@ -31,7 +31,7 @@ func (v versions) check(c *cluster) {
 	c.t.Helper()
 	for _, n := range c.nodes {
 		for revision, want := range v {
-			if a := c.retried(n, request{method: http.MethodGet, key: "file", query: fmt.Sprint("revision=", revision)}); a.value != want {
+			if a := c.doWithRetries(n, request{method: http.MethodGet, key: "file", query: fmt.Sprint("revision=", revision)}); a.value != want {
 				c.t.Fatalf("node %s has another value at revision %d: %.200s", n.name, revision, a)
 			}
 		}
@@ -41,7 +41,7 @@ func (v versions) check(c *cluster) {
 func TestEditedFilesOutliveAReturnToTheReleaseAndLevel6(t *testing.T) {
 	tier.Long(t)
 	released := releasedNode(t, compat.V030)
-	sideBySide(t)
+	runInParallel(t)
 	c, file := newCluster(t, 3, tokenFile(t)...), versions{}
 	c.nodes[0].program = released
 	c.start()
@@ -59,7 +59,7 @@ func TestEditedFilesOutliveAReturnToTheReleaseAndLevel6(t *testing.T) {
 	file.edit(c, 4, 1<<20)
 	restart(c.nodes[2], released) // on a small segment and a normal one
 	file.check(c)
-	if settings := c.floodCall("GET /v1/settings", "").value; !strings.Contains(settings, `"featureLevel":5`) {
+	if settings := c.callAsAdmin("GET /v1/settings", "").value; !strings.Contains(settings, `"featureLevel":5`) {
 		t.Fatalf("the settings are %s", settings)
 	}
 
@@ -84,18 +84,19 @@ func TestEditedFilesOutliveAReturnToTheReleaseAndLevel6(t *testing.T) {
 	file.check(c)
 }
 
-// The versions look like edits in their samples, but share nearly nothing.
+// The versions are equal at the positions that the store samples, so they look like small edits, but they share
+// nearly nothing.
 func TestMemoryHoldsFloodsOfHistoryReadsAndCompressedValues(t *testing.T) {
 	tier.Long(t)
 	c := newCluster(t, tier.Size(1, 3), tokenFile(t)...)
 	for _, n := range c.nodes {
-		n.confine(512 << 20)
+		n.limitMemory(512 << 20)
 	}
 	c.start()
 	c.awaitReady()
 	const size, files, kept = 1 << 20, 6, 54
 	var last uint64
-	c.survives(func() string {
+	c.expectSurvival(func() string {
 		summary := (&dataset{cluster: c, size: size}).fill(tier.Size(4, 56))
 		for i := range 70 {
 			value := []byte(noise(i, size))
@@ -117,7 +118,7 @@ func TestMemoryHoldsFloodsOfHistoryReadsAndCompressedValues(t *testing.T) {
 		{route: "PUT one letter", target: "/v1/kv/e2e/files/0", header: "Content-Type: text/plain\r\n", body: numbered(0, config.MaxValueBytes)},
 	} {
 		f.first, f.span = int64(last)-kept, kept
-		c.survives(func() string {
+		c.expectSurvival(func() string {
 			if refusal := c.tryOnce(f); refusal != "" {
 				t.Error(refusal)
 			}
@@ -129,7 +130,7 @@ func TestMemoryHoldsFloodsOfHistoryReadsAndCompressedValues(t *testing.T) {
 		})
 	}
 	// One batch of these entries holds more than the member's memory.
-	c.survives(func() string {
+	c.expectSurvival(func() string {
 		late, writers := c.nodes[len(c.nodes)-1], c.nodes[:max(len(c.nodes)-1, 1)]
 		if len(c.nodes) > 1 {
 			late.kill()

@@ -73,7 +73,7 @@ func TestKilledAtEachStepOfAKeyRotationLosesNothing(t *testing.T) {
 	c := newCluster(t, 3, tokenFile(t)...)
 	keys := map[*node]diskkey.Key{}
 	for _, n := range c.nodes {
-		n.program, n.env = alteredNode(t, mortalNode), []string{pointEnv + "=" + n.pointFile()}
+		n.program, n.env = overlayBinary(t, killPointNode), []string{pointEnv + "=" + n.pointFile()}
 		n.args = append(n.args, keyFileFlag, n.dir+".keys")
 		writeKeyFile(t, n.dir+".keys", keys[n])
 	}
@@ -85,15 +85,15 @@ func TestKilledAtEachStepOfAKeyRotationLosesNothing(t *testing.T) {
 		if !p.rotating {
 			continue
 		}
-		l.era.Add(1)
+		l.keyGeneration.Add(1)
 		l.awaitWrites(5)
 		victim := c.nodes[kills%3]
 		kills++
 		next := diskkey.Key{byte(kills)}
-		victim.dieAt(i, 0)
+		victim.armKillPoint(i, 0)
 		writeKeyFile(t, victim.dir+".keys", next, keys[victim])
 		victim.awaitDeath(p.name)
-		victim.live()
+		victim.disarmKillPoint()
 		victim.start()
 		victim.awaitReady()
 		victim.awaitKey(next)
@@ -111,11 +111,11 @@ func TestKilledAtEachStepOfAKeyRotationLosesNothing(t *testing.T) {
 	c.awaitReady()
 	l.awaitWrites(20)
 	l.finish(t)
-	t.Logf("EVIDENCE kill -9 at each step of a key rotation: %d kills; %s", kills, l.record.figures())
+	t.Logf("EVIDENCE kill -9 at each step of a key rotation: %d kills; %s", kills, l.recorder.summary())
 }
 
 func TestNodeRestoreEncryptsTheNewDirectory(t *testing.T) {
-	sideBySide(t)
+	runInParallel(t)
 	keyFile, key := filepath.Join(t.TempDir(), "keys"), diskkey.Key{1}
 	writeKeyFile(t, keyFile, key)
 	c := newRestoreCluster(t, 1, "--plaintext-tokens=allowed", keyFileFlag, keyFile)
@@ -132,7 +132,7 @@ func TestNodeRestoreEncryptsTheNewDirectory(t *testing.T) {
 	}
 	c.start()
 	c.awaitReady()
-	if a := c.local(n, "db/url"); !strings.Contains(a.String(), "postgres://new") {
+	if a := c.localRead(n, "db/url"); !strings.Contains(a.String(), "postgres://new") {
 		t.Errorf("the restored value: %v", a)
 	}
 }

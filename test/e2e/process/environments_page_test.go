@@ -13,7 +13,7 @@ import (
 
 // The rest of the page needs an API server, and runs in internal/controller/configsync.
 func TestEnvironmentsPageByHand(t *testing.T) {
-	sideBySide(t)
+	runInParallel(t)
 	needShell(t)
 	page, err := os.ReadFile("../../../docs/use/environments.md")
 	mustSucceed(t, err)

@@ -177,7 +177,7 @@ func (f *exampleFixture) awaitOutput(reader *node, offset int64, text string) {
 	f.t.Helper()
 	await(f.t, reader.name+"'s output", func() error {
 		mustSucceed(f.t, reader.alive())
-		if got := reader.saidSince(offset); !strings.Contains(got, text) {
+		if got := reader.logSince(offset); !strings.Contains(got, text) {
 			return fmt.Errorf("got %q, want %q in it", got, text)
 		}
 		return nil
@@ -209,7 +209,7 @@ func (f *exampleFixture) awaitState(state client.ReaderState) {
 func (f *exampleFixture) countOutput(text string) int {
 	count := 0
 	for _, reader := range f.readers {
-		count += strings.Count(reader.saidSince(0), text)
+		count += strings.Count(reader.logSince(0), text)
 	}
 	return count
 }

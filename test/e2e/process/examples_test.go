@@ -49,7 +49,7 @@ func TestExampleGo(t *testing.T) {
 
 // checkExample runs processes of one example through rollouts and faults, and never restarts them.
 func checkExample(t *testing.T, command ...string) {
-	sideBySide(t)
+	runInParallel(t)
 	f := newExampleFixture(t, command)
 	f.rollOut("1", client.StartOptions{}, client.RolloutCompleted)
 	f.startReader()

@@ -30,7 +30,7 @@ import (
 	"github.com/conclave-dev/conclave/test/tier"
 )
 
-// tlsFleet is readers that long-poll one document over TLS, each with its own ServiceAccount token.
+// A tlsFleet is a set of readers that long-poll one document over TLS, each with its own ServiceAccount token.
 type tlsFleet struct {
 	*cluster
 	issuer *identitytest.Issuer
@@ -136,7 +136,7 @@ func (f *tlsFleet) poll(ctx context.Context, n *node, token string) {
 // awaitReaders waits until count readers have the latest document, and wait at these nodes for the next.
 func (f *tlsFleet) awaitReaders(count int, nodes ...*node) {
 	f.t.Helper()
-	for deadline := time.Now().Add(4 * patience); ; time.Sleep(100 * time.Millisecond) {
+	for deadline := time.Now().Add(4 * waitTimeout); ; time.Sleep(100 * time.Millisecond) {
 		waiting := 0.0
 		for _, n := range nodes {
 			waiting += n.metric(f.t, "conclave_http_watches")
@@ -169,12 +169,12 @@ func TestMemoryHoldsAFullStoreAndAFleetAtItsLimit(t *testing.T) {
 	}
 	f, n := newTLSFleet(c), c.nodes[0]
 	stored := &dataset{cluster: c, size: 64 << 10}
-	c.survives(func() string {
+	c.expectSurvival(func() string {
 		summary := stored.fill(tier.Size(100, 1_000_000))
 		stored.churn(c.nodes, tier.Size(10, 2000))
 		return summary
 	})
-	c.survives(func() string {
+	c.expectSurvival(func() string {
 		f.join(readers, n)
 		f.awaitReaders(readers, n)
 		for range tier.Size(2, 5) {
@@ -188,7 +188,7 @@ func TestMemoryHoldsAFullStoreAndAFleetAtItsLimit(t *testing.T) {
 		return fmt.Sprintf("%d TLS readers with tokens get every change", readers)
 	})
 	// A snapshot then keeps a third copy of the keys alive, so the node may close connections.
-	c.survives(func() string {
+	c.expectSurvival(func() string {
 		stored.churn(c.nodes, tier.Size(10, 1000))
 		f.change(n)
 		f.awaitReaders(readers, n)
@@ -212,8 +212,8 @@ func TestKilledMembersReadersReturnWithoutAnElection(t *testing.T) {
 	began := time.Now()
 	followers[0].kill()
 	writes := 0
-	for ; f.current.Load() < readers && time.Since(began) < 4*patience; time.Sleep(10 * time.Millisecond) {
-		if writes++; !succeeded(f.do(leader, request{method: http.MethodPut, key: "beside", value: fmt.Sprint(writes), timeout: patience})) {
+	for ; f.current.Load() < readers && time.Since(began) < 4*waitTimeout; time.Sleep(10 * time.Millisecond) {
+		if writes++; !succeeded(f.do(leader, request{method: http.MethodPut, key: "beside", value: fmt.Sprint(writes), timeout: waitTimeout})) {
 			t.Fatalf("write %d failed", writes)
 		}
 	}

@@ -13,7 +13,8 @@ import (
 	"github.com/conclave-dev/conclave/test/tier"
 )
 
-// A flood is the largest request of one kind that a route allows.
+// A flood describes a request that many connections send at once. It is usually the largest of its kind that the
+// route allows.
 type flood struct {
 	// route is a method and a path of the API document.
 	route, variant string
@@ -21,7 +22,7 @@ type flood struct {
 	target, header, body string
 	// refusal has the codes that the request may get in a full store, separated by spaces.
 	refusal string
-	// span, unless 0, makes {n} go round through so many numbers from first. Then body may hold it too.
+	// If span isn't 0, {n} cycles through span numbers, starting at first. Then body may contain {n} too.
 	first, span int64
 }
 
@@ -175,10 +176,10 @@ func largestWrites(before floodRevisions) []flood {
 // largePolicy has the most reporters that a channel may have.
 var largePolicy = `{"reporters":[` + joined(config.MaxChannelItems, func(i int) string { return `"user:` + numbered(i, 200) + `"` }) + `]}`
 
-// floodCall sends a request as admin until it succeeds.
-func (c *cluster) floodCall(line, body string) answer {
+// callAsAdmin sends a request as admin until it succeeds.
+func (c *cluster) callAsAdmin(line, body string) apiResponse {
 	c.t.Helper()
-	for deadline := time.Now().Add(patience); ; time.Sleep(100 * time.Millisecond) {
+	for deadline := time.Now().Add(waitTimeout); ; time.Sleep(100 * time.Millisecond) {
 		a := c.call(c.nodes[0], apiCall{token: adminToken, line: line, body: body})
 		if succeeded(a) {
 			return a
@@ -197,43 +198,43 @@ func (c *cluster) fillForFloods() (before floodRevisions) {
 	large.churn(c.nodes, 64)
 	manyKeys := func(thousands int, value string) (revision uint64) {
 		for t := range thousands {
-			revision = c.floodCall("POST /v1/txn", putAll("many", 1000, func(i int) string { return fmt.Sprintf("%d/k%d-%d", t/10, t, i) }, value)).revision
+			revision = c.callAsAdmin("POST /v1/txn", putAll("many", 1000, func(i int) string { return fmt.Sprintf("%d/k%d-%d", t/10, t, i) }, value)).revision
 		}
 		return revision
 	}
 	before.many = manyKeys(tier.Size(10, 50), "old")
-	c.floodCall("PUT /v1/channels/many/live", `{"prefix":"0/"}`)
-	c.floodCall("POST /v1/rollouts/many/live", `{"action":"start"}`)
+	c.callAsAdmin("PUT /v1/channels/many/live", `{"prefix":"0/"}`)
+	c.callAsAdmin("POST /v1/rollouts/many/live", `{"action":"start"}`)
 	for i := range config.ChannelLimit(config.FeatureLevel) {
-		c.floodCall(fmt.Sprint("PUT /v1/channels/long/c", i), largePolicy)
+		c.callAsAdmin(fmt.Sprint("PUT /v1/channels/long/c", i), largePolicy)
 	}
 	manyKeys(config.MaxRevisionChanges/1000, "new")
-	before.long = c.floodCall("POST /v1/txn", putAll("long", 1000, longKey, numbered(0, 1000))).revision
+	before.long = c.callAsAdmin("POST /v1/txn", putAll("long", 1000, longKey, numbered(0, 1000))).revision
 	for round := range 20 {
-		c.floodCall("POST /v1/txn", putAll("long", 100, func(i int) string { return longKey(round%10*100 + i) }, numbered(round+1, 1000)))
+		c.callAsAdmin("POST /v1/txn", putAll("long", 100, func(i int) string { return longKey(round%10*100 + i) }, numbered(round+1, 1000)))
 	}
 	for i := range tier.Size(100, 1000) {
-		c.floodCall("PUT /v1/kv/versions/k", numbered(i, 2000))
-		c.floodCall(fmt.Sprintf("PUT /v1/kv/%s/k", numbered(i, config.MaxNamespaceBytes)), "v")
+		c.callAsAdmin("PUT /v1/kv/versions/k", numbered(i, 2000))
+		c.callAsAdmin(fmt.Sprintf("PUT /v1/kv/%s/k", numbered(i, config.MaxNamespaceBytes)), "v")
 	}
 	for i := range tier.Size(20, config.ReleaseLimit(config.FeatureLevel)) {
-		c.floodCall(fmt.Sprint("PUT /v1/releases/long/r", i), fmt.Sprintf(`{"prefix":%q}`, longKey(i%1000)))
+		c.callAsAdmin(fmt.Sprint("PUT /v1/releases/long/r", i), fmt.Sprintf(`{"prefix":%q}`, longKey(i%1000)))
 	}
 	for i := range tier.Size(20, config.MaxSchemas) {
-		c.floodCall("PUT /v1/schemas/checked/"+longKey(i), "{}")
+		c.callAsAdmin("PUT /v1/schemas/checked/"+longKey(i), "{}")
 	}
 	for name, line := range map[string]string{"0.yaml": "a%d: 1 #c\n", "1.yaml": "b%d: 1 #c\n", "2.toml": "c%d=1\n", "3.properties": "d%d=1\n"} {
 		var file strings.Builder
 		for i := range 62_000 { // Together they have nearly the most values of one file.
 			fmt.Fprintf(&file, line, i)
 		}
-		c.floodCall("POST /v1/txn", putAll("files", 1, func(int) string { return name }, file.String()))
+		c.callAsAdmin("POST /v1/txn", putAll("files", 1, func(int) string { return name }, file.String()))
 	}
-	c.floodCall("PUT /v1/kv/docs/json/1", largeObject)
-	c.floodCall("PUT /v1/schemas/docs/json/", largeSchema)
-	c.floodCall("PUT /v1/settings/many", `{"quotaBytes":1073741824}`)
-	c.floodCall("PUT /v1/access", largeRules)
-	c.floodCall("PUT /v1/access/ruled", largeRules)
+	c.callAsAdmin("PUT /v1/kv/docs/json/1", largeObject)
+	c.callAsAdmin("PUT /v1/schemas/docs/json/", largeSchema)
+	c.callAsAdmin("PUT /v1/settings/many", `{"quotaBytes":1073741824}`)
+	c.callAsAdmin("PUT /v1/access", largeRules)
+	c.callAsAdmin("PUT /v1/access/ruled", largeRules)
 	_, full := c.from64Clients(c.nodes, 10_000, "quota_exceeded", func(i int) request {
 		return request{method: http.MethodPut, key: fmt.Sprint("rest/", i), value: numbered(i, 256<<10)}
 	})

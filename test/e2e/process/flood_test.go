@@ -24,7 +24,8 @@ import (
 
 var floodOnly = flag.String("flood-only", "", "flood only the routes that match this regular expression")
 
-// The API's own tests hold its document to the route table.
+// The test takes the routes from the OpenAPI document. The API's own tests compare that document with the route
+// table.
 func TestEveryRouteHasAFloodRequest(t *testing.T) {
 	c := startCluster(t, 1)
 	var document struct {
@@ -52,14 +53,14 @@ func TestMemoryHoldsAFloodOfEveryRoute(t *testing.T) {
 	tier.Long(t)
 	c := newCluster(t, tier.Size(1, 3), tokenFile(t)...)
 	for _, n := range c.nodes {
-		n.confine(512 << 20)
+		n.limitMemory(512 << 20)
 	}
 	c.start()
 	c.awaitReady()
 	var revisions floodRevisions
-	c.survives(func() string {
+	c.expectSurvival(func() string {
 		revisions = c.fillForFloods()
-		return "a full store: " + c.floodCall("GET /v1/usage", "").value
+		return "a full store: " + c.callAsAdmin("GET /v1/usage", "").value
 	})
 	duration := tier.Size(200*time.Millisecond, 10*time.Second)
 	only := regexp.MustCompile(*floodOnly)
@@ -73,7 +74,7 @@ func TestMemoryHoldsAFloodOfEveryRoute(t *testing.T) {
 		if !only.MatchString(f.route + " " + f.variant) {
 			continue
 		}
-		c.survives(func() string {
+		c.expectSurvival(func() string {
 			if refusal := c.tryOnce(f); refusal != "" {
 				failures = append(failures, refusal)
 			}
@@ -91,15 +92,16 @@ func TestMemoryHoldsAFloodOfEveryRoute(t *testing.T) {
 	}
 }
 
-// tryOnce sends a flood's request once. It returns a refusal that shows a mistake in it.
+// tryOnce sends a flood's request until it gets a definite response. It returns the text of an unexpected client
+// error, which means that the request is wrong, or "".
 func (c *cluster) tryOnce(f flood) (refusal string) {
 	await(c.t, "send the request of "+f.route+" "+f.variant, func() error {
-		conn, err := net.DialTimeout("tcp", c.nodes[0].http, patience)
+		conn, err := net.DialTimeout("tcp", c.nodes[0].http, waitTimeout)
 		if err != nil {
 			return err
 		}
 		defer conn.Close()
-		conn.SetDeadline(time.Now().Add(patience))
+		conn.SetDeadline(time.Now().Add(waitTimeout))
 		reply, err := f.send(conn, bufio.NewReader(conn), 0)
 		if err != nil || reply.StatusCode/100 == 2 || reply.StatusCode == http.StatusNotModified {
 			return err
@@ -130,7 +132,7 @@ func (c *cluster) awaitSmallRead(n *node) {
 	})
 }
 
-// send writes the request with its number in the place of {n}, and reads the reply's header.
+// send writes the request with n substituted for {n}, and reads the response's header.
 func (f flood) send(conn net.Conn, in *bufio.Reader, n int64) (*http.Response, error) {
 	method, _, _ := strings.Cut(f.route, " ")
 	if f.span > 0 {
@@ -168,7 +170,7 @@ func (f flood) run(address string, connections int, duration time.Duration) map[
 	connected.Add(connections)
 	for i := range connections {
 		clients.Go(func() {
-			conn, err := net.DialTimeout("tcp", address, patience)
+			conn, err := net.DialTimeout("tcp", address, waitTimeout)
 			connected.Done()
 			for <-start; err == nil; conn, err = net.DialTimeout("tcp", address, time.Until(end)) {
 				seen := f.repeat(conn, end, i%2 == 1, &number)

@@ -102,17 +102,17 @@ func (p *tlsPartition) withCertificate(ca *pki.Authority, role pki.Role, name st
 }
 
 // call sends a request on a new connection.
-func (c caller) call(n *node, call apiCall) answer {
+func (c caller) call(n *node, call apiCall) apiResponse {
 	base := "http://" + n.http
 	if c.tls != nil {
 		base = "https://" + httpsOnOwnHost(n)
 	}
 	call.token = c.token
 	client := &http.Client{Transport: &http.Transport{TLSClientConfig: c.tls, DisableKeepAlives: true}}
-	return send(client, base, patience, call)
+	return send(client, base, waitTimeout, call)
 }
 
-func (c caller) get(n *node, key string) answer {
+func (c caller) get(n *node, key string) apiResponse {
 	return c.call(n, apiCall{line: "GET " + keyPath + key})
 }
 

@@ -120,7 +120,7 @@ func freeze(t *testing.T, n *node) {
 	})
 }
 
-func TestClientsPassOverAFrozenMember(t *testing.T) {
+func TestClientsSkipFrozenMember(t *testing.T) {
 	tier.Long(t)
 	c := startCluster(t, 3)
 	for _, role := range []string{"follower", "leader"} {

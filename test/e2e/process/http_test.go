@@ -16,43 +16,43 @@ import (
 	"time"
 )
 
-// A request is one use of a key.
+// A request is a read or write of one key, or a transaction.
 type request struct {
 	method string
 	key    string
 	query  string
-	// ifMatch is the revision that a write demands; ifAbsent demands that there
-	// is no such key.
-	ifMatch  uint64
+	// ifMatch is the revision that a write expects the key to have, or 0.
+	ifMatch uint64
+	// ifAbsent requires that the key doesn't exist.
 	ifAbsent bool
 	value    string
-	// idempotency is the key of a write that may be sent again, empty for none.
+	// idempotency is the write's idempotency key, or empty.
 	idempotency string
-	// txn: it is a transaction, and value its body.
+	// txn marks a transaction. Its body is in value.
 	txn bool
-	// timeout is how long to wait for the answer; requestTimeout when it is 0.
+	// timeout defaults to requestTimeout.
 	timeout time.Duration
 }
 
-// An answer is what came of a request.
-type answer struct {
-	// status is 0 when no answer was received, and err says why.
+// An apiResponse is a parsed HTTP response, or the error of a request that got none.
+type apiResponse struct {
+	// status is 0 if no response arrived. Then err is the reason.
 	status int
 	err    error
 	value  string
 	header http.Header
-	// etag is the revision in the ETag, revision that in Conclave-Revision.
+	// etag and revision are the revisions in the headers ETag and Conclave-Revision.
 	etag, revision uint64
 	leader         string
-	// age is what the answer says of its age, -1 where it says nothing of it.
+	// age is the staleness that the response reports, or -1 if it reports none.
 	age time.Duration
-	// problem is set with a refusal.
+	// problem is set for an error response.
 	problem *problem
-	// undelivered is set when the request certainly reached nobody.
+	// undelivered means that the connection failed, so the node never saw the request.
 	undelivered bool
 }
 
-// problem is the body of a refusal.
+// problem is the body of an error response.
 type problem struct {
 	Code, Detail, Outcome, CurrentETag string
 }
@@ -61,7 +61,7 @@ type problem struct {
 const namespace = "e2e"
 
 // do sends a request to a node.
-func (c *cluster) do(n *node, r request) answer {
+func (c *cluster) do(n *node, r request) apiResponse {
 	if r.timeout == 0 {
 		r.timeout = requestTimeout
 	}
@@ -93,23 +93,23 @@ func (c *cluster) do(n *node, r request) answer {
 	reply, err := c.http.Do(sent)
 	if err != nil {
 		dial := (*net.OpError)(nil)
-		return answer{err: err, undelivered: errors.As(err, &dial) && dial.Op == "dial"}
+		return apiResponse{err: err, undelivered: errors.As(err, &dial) && dial.Op == "dial"}
 	}
 	defer reply.Body.Close()
 	body, err := io.ReadAll(reply.Body)
 	if err != nil {
-		return answer{err: err}
+		return apiResponse{err: err}
 	}
-	return readAnswer(reply, body)
+	return parseResponse(reply, body)
 }
 
-// readAnswer understands an answer that was received as a whole.
-func readAnswer(reply *http.Response, body []byte) answer {
-	a := answer{status: reply.StatusCode, header: reply.Header, leader: reply.Header.Get("Conclave-Leader")}
+// parseResponse parses the headers and the complete body of a response.
+func parseResponse(reply *http.Response, body []byte) apiResponse {
+	a := apiResponse{status: reply.StatusCode, header: reply.Header, leader: reply.Header.Get("Conclave-Leader")}
 	a.revision, a.err = strconv.ParseUint(reply.Header.Get("Conclave-Revision"), 10, 64)
 	a.age = -1
-	if told := reply.Header.Get("Conclave-Staleness-Ms"); told != "" && told != "unknown" {
-		millis, err := strconv.ParseUint(told, 10, 32)
+	if staleness := reply.Header.Get("Conclave-Staleness-Ms"); staleness != "" && staleness != "unknown" {
+		millis, err := strconv.ParseUint(staleness, 10, 32)
 		a.age, a.err = time.Duration(millis)*time.Millisecond, errors.Join(a.err, err)
 	}
 	if reply.Header.Get("Content-Type") == "application/problem+json" {
@@ -127,7 +127,7 @@ func readAnswer(reply *http.Response, body []byte) answer {
 	return a
 }
 
-// readETag returns the revision that a tag quotes.
+// readETag returns the revision in an ETag.
 func readETag(tag string) (uint64, error) {
 	digits, err := strconv.Unquote(tag)
 	if err != nil {
@@ -136,8 +136,8 @@ func readETag(tag string) (uint64, error) {
 	return strconv.ParseUint(digits, 10, 64)
 }
 
-// String tells an answer for messages.
-func (a answer) String() string {
+// String formats the response for failure messages.
+func (a apiResponse) String() string {
 	switch {
 	case a.status == 0:
 		return fmt.Sprintf("no answer: %v", a.err)
@@ -149,17 +149,17 @@ func (a answer) String() string {
 	}
 }
 
-// put writes a key and returns its revision, through a node that has to do it.
+// put writes a key once and returns its revision. It fails the test on any error.
 func (c *cluster) put(n *node, key, value string) uint64 {
 	c.t.Helper()
-	a := c.do(n, request{method: http.MethodPut, key: key, value: value, timeout: patience})
+	a := c.do(n, request{method: http.MethodPut, key: key, value: value, timeout: waitTimeout})
 	if a.status != http.StatusOK && a.status != http.StatusCreated {
 		c.t.Fatalf("put %s=%s at node %s: %v", key, value, n.name, a)
 	}
 	return a.revision
 }
 
-// awaitPut writes a key, as often as it is certainly not applied.
+// awaitPut retries a write until it succeeds, and returns its revision.
 func (c *cluster) awaitPut(n *node, key, value string) uint64 {
 	c.t.Helper()
 	var revision uint64
@@ -174,12 +174,12 @@ func (c *cluster) awaitPut(n *node, key, value string) uint64 {
 	return revision
 }
 
-// local reads a key as the node has it.
-func (c *cluster) local(n *node, key string) answer {
+// localRead reads a key from the node's own state, which may be stale.
+func (c *cluster) localRead(n *node, key string) apiResponse {
 	return c.do(n, request{method: http.MethodGet, key: key, query: "consistency=local"})
 }
 
-// clusterView is a part of what GET /v1/cluster tells.
+// clusterView is part of the response to GET /v1/cluster.
 type clusterView struct {
 	Leader                              string
 	Term                                uint64
@@ -202,7 +202,7 @@ func (c *cluster) view(n *node) (clusterView, error) {
 	return view, err
 }
 
-// health asks a node's operations port; status is 0 when there was no answer.
+// health gets a path from the node's operations port. The status is 0 if no response arrived.
 func (n *node) health(path string) (status int, text string) {
 	status, text, err := get("http://" + n.ops + path)
 	if err != nil {
@@ -228,13 +228,13 @@ func (n *node) metric(t testing.TB, name string) float64 {
 	return 0
 }
 
-// observer asks about nodes; it keeps no connection, since whom it asks may be
-// about to be killed.
-var observer = &http.Client{Timeout: requestTimeout, Transport: &http.Transport{DisableKeepAlives: true}}
+// statusClient is the client for status requests. It keeps no connection open, because the node may be about to
+// be killed.
+var statusClient = &http.Client{Timeout: requestTimeout, Transport: &http.Transport{DisableKeepAlives: true}}
 
 // get returns status and body.
 func get(url string) (status int, body string, err error) {
-	reply, err := observer.Get(url)
+	reply, err := statusClient.Get(url)
 	if err != nil {
 		return 0, "", err
 	}

@@ -15,25 +15,24 @@ import (
 	"testing"
 )
 
-// A mistake is a way to start a node that can't work.
-type mistake struct {
+// A badStart is an invalid way to start a node.
+type badStart struct {
 	name string
-	// flags are added to those of a right start, which they override; a right
-	// start has no data and no peer but itself.
+	// flags follow a valid set of flags, and override them. The valid set describes a new cluster of one node.
 	flags []string
 	// config, if not empty, is the content of a configuration file.
 	config string
-	// bare leaves out the flags of a right start.
+	// bare omits the valid set of flags.
 	bare bool
-	// want are parts of what the node says, on more lines than one if more than one
-	// thing is wrong.
+	// want lists substrings of the node's error output.
 	want []string
-	more int
+	// extraLines is the number of error lines after the first. Each mistake gets one line.
+	extraLines int
 }
 
-// In flags and wanted words, DIR is a directory that holds what prepareMistakes
-// puts there, and PORT an address that is in use.
-var mistakes = []mistake{
+// badStarts lists the cases. In flags and want, DIR stands for the directory from prepareBadStart, and PORT for
+// an address that is in use.
+var badStarts = []badStart{
 	{name: "unknown flag", flags: []string{"--frobnicate"}, want: []string{"--frobnicate", "--help"}},
 	{name: "unexpected word", flags: []string{"now"}, want: []string{`"now"`, "--help"}},
 	{name: "missing data directory", bare: true, flags: []string{"--initial-peers", "a=127.0.0.1:1", "--name", "a"}, want: []string{"data-dir", "required"}},
@@ -52,7 +51,7 @@ var mistakes = []mistake{
 	{name: "peer without a port", flags: []string{"--initial-peers", "a=localhost"}, want: []string{"initial-peers", "localhost", "host:port"}},
 	{name: "peer named twice", flags: []string{"--initial-peers", "a=h:1,a=h:2"}, want: []string{"initial-peers", `"a"`, "twice"}},
 	{name: "node not among the peers", flags: []string{"--name", "z"}, want: []string{"initial-peers", `"z"`}},
-	{name: "name that is none", flags: []string{"--name", "A b"}, want: []string{"name", `"A b"`}, more: 1},
+	{name: "name that is none", flags: []string{"--name", "A b"}, want: []string{"name", `"A b"`}, extraLines: 1},
 	{name: "duration without a unit", flags: []string{"--heartbeat-interval", "50"}, want: []string{"--heartbeat-interval", `"50"`, "unit"}},
 	{name: "duration between the ticks", flags: []string{"--heartbeat-interval", "55ms"}, want: []string{"heartbeat-interval", "55ms", "10ms"}},
 	{name: "heartbeat too slow", flags: []string{"--heartbeat-interval", "500ms"}, want: []string{"heartbeat-interval", "500ms", "150ms"}},
@@ -71,12 +70,12 @@ var mistakes = []mistake{
 	{name: "YAML that is no map", config: "- a\n- b\n", want: []string{"DIR/node.yaml", "line 1"}},
 }
 
-func TestMistakesAreToldAndTouchNothing(t *testing.T) {
-	sideBySide(t)
+func TestBadStartReportsErrorAndChangesNoFile(t *testing.T) {
+	runInParallel(t)
 	c := startCluster(t, 1)
-	for _, m := range mistakes {
+	for _, m := range badStarts {
 		t.Run(m.name, func(t *testing.T) {
-			dir := prepareMistake(t, m)
+			dir := prepareBadStart(t, m)
 			translate := strings.NewReplacer("DIR", dir, "PORT", c.nodes[0].http).Replace
 			flags := []string{"--name", "a", "--initial-peers", "a=127.0.0.1:1", "--data-dir", "DIR/data"}
 			for _, port := range []string{"--http", "--peer", "--ops"} {
@@ -90,21 +89,21 @@ func TestMistakesAreToldAndTouchNothing(t *testing.T) {
 				flags = append(flags, "--config", "DIR/node.yaml")
 			}
 			before := inventory(t, dir)
-			said := failToStart(t, 1+m.more, strings.Split(translate(strings.Join(flags, "\x00")), "\x00"))
+			output := failToStart(t, 1+m.extraLines, strings.Split(translate(strings.Join(flags, "\x00")), "\x00"))
 			for _, want := range m.want {
-				if !strings.Contains(said, translate(want)) {
-					t.Errorf("it doesn't mention %s: %s", translate(want), said)
+				if !strings.Contains(output, translate(want)) {
+					t.Errorf("the error output lacks %s: %s", translate(want), output)
 				}
 			}
 			if after := inventory(t, dir); after != before {
-				t.Errorf("it touched data: there was %s and now is %s", before, after)
+				t.Errorf("the node changed the files from %s to %s", before, after)
 			}
 		})
 	}
 }
 
-// prepareMistake returns a directory with what mistakes speak of.
-func prepareMistake(t *testing.T, m mistake) string {
+// prepareBadStart returns a directory with the files that badStarts refers to.
+func prepareBadStart(t *testing.T, m badStart) string {
 	dir := t.TempDir()
 	if err := os.Mkdir(filepath.Join(dir, "foreign"), 0o700); err != nil {
 		t.Fatal(err)
@@ -135,55 +134,55 @@ func inventory(t *testing.T, dir string) string {
 	return strings.Join(all, " ")
 }
 
-// failToStart starts a node that has to end by itself with a status other than 0
-// and some lines of explanation, which are returned.
+// failToStart runs a node that must exit with status 1 and print the given number of error lines. It returns
+// those lines.
 func failToStart(t *testing.T, lines int, flags []string) string {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 	defer cancel()
 	start := exec.CommandContext(ctx, nodeBinary(t), flags...)
 	start.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	var stdout, stderr bytes.Buffer
 	start.Stdout, start.Stderr = &stdout, &stderr
 	err := start.Run()
-	said := stderr.String()
+	output := stderr.String()
 	if exit := (*exec.ExitError)(nil); !errors.As(err, &exit) || exit.ExitCode() != 1 {
-		t.Errorf("node %s: ended with %v, not with status 1: %s", strings.Join(flags, " "), err, said)
+		t.Errorf("node %s: ended with %v, not with status 1: %s", strings.Join(flags, " "), err, output)
 	}
 	if stdout.Len() > 0 {
 		t.Errorf("an error belongs on standard error; standard output has %q", stdout.String())
 	}
-	if strings.Count(said, "\n") != lines || strings.Count("\n"+said, "\nnode: ") != lines {
-		t.Errorf("want %d lines that begin with the program's name, got:\n%s", lines, said)
+	if strings.Count(output, "\n") != lines || strings.Count("\n"+output, "\nnode: ") != lines {
+		t.Errorf("want %d lines that begin with the program's name, got:\n%s", lines, output)
 	}
-	return said
+	return output
 }
 
-func TestMistakesWithExistingDataAreTold(t *testing.T) {
-	sideBySide(t)
+func TestBadStartWithExistingData(t *testing.T) {
+	runInParallel(t)
 	c := startCluster(t, 1)
 	owner := c.nodes[0]
 	c.put(owner, "kept", "value")
-	other := layOut(t, []string{loopback()}).nodes[0] // for its ports
+	other := newClusterAt(t, []string{loopback()}).nodes[0] // for its ports
 	elsewhere := []string{"--http", other.http, "--peer", other.peer, "--ops", other.ops, "--data-dir", owner.dir}
 	again := func(flags ...string) []string { return append(append([]string{}, flags...), elsewhere...) }
 
-	said := failToStart(t, 1, again("--name", "a", "--initial-peers", "a="+owner.peer))
-	if !strings.Contains(said, owner.dir) || !strings.Contains(said, "in use by process") {
-		t.Errorf("a directory in use: %s", said)
+	output := failToStart(t, 1, again("--name", "a", "--initial-peers", "a="+owner.peer))
+	if !strings.Contains(output, owner.dir) || !strings.Contains(output, "in use by process") {
+		t.Errorf("a directory in use: %s", output)
 	}
 	if a := c.do(owner, request{method: "GET", key: "kept"}); a.value != "value" {
 		t.Errorf("the owner of the directory was disturbed: %v", a)
 	}
 	owner.stop()
-	said = failToStart(t, 1, again("--name", "b", "--initial-peers", "b="+owner.peer))
-	if !strings.Contains(said, owner.dir) || !strings.Contains(said, `"a"`) || !strings.Contains(said, `"b"`) {
-		t.Errorf("a directory of another node: %s", said)
+	output = failToStart(t, 1, again("--name", "b", "--initial-peers", "b="+owner.peer))
+	if !strings.Contains(output, owner.dir) || !strings.Contains(output, `"a"`) || !strings.Contains(output, `"b"`) {
+		t.Errorf("a directory of another node: %s", output)
 	}
 	id := strings.Repeat("0123456789abcdef", 2)
-	said = failToStart(t, 1, again("--name", "a", "--initial-peers", "a="+owner.peer, "--cluster-id", id))
-	if !strings.Contains(said, owner.dir) || !strings.Contains(said, id) {
-		t.Errorf("a directory of another cluster: %s", said)
+	output = failToStart(t, 1, again("--name", "a", "--initial-peers", "a="+owner.peer, "--cluster-id", id))
+	if !strings.Contains(output, owner.dir) || !strings.Contains(output, id) {
+		t.Errorf("a directory of another cluster: %s", output)
 	}
 	owner.start()
 	owner.awaitReady()

@@ -19,10 +19,9 @@ import (
 // keyedClients is how many clients a keyedLoad has.
 const keyedClients = 8
 
-// A keyedLoad is clients that give each write an idempotency key and send it,
-// mostly with too little patience, to one member after the other until they know
-// its answer, and then again. So all that happens to the store is known exactly:
-// each revision is one of their writes.
+// A keyedLoad is a set of clients that give each write an idempotency key. They retry it at random members,
+// mostly with too short a timeout, until they get its result, and may then repeat it. So the test knows every
+// change to the store: each revision is one of their writes.
 type keyedLoad struct {
 	t       testing.TB
 	cluster *cluster
@@ -34,35 +33,33 @@ type keyedLoad struct {
 	mu sync.Mutex
 	// commits are the writes that changed something, by revision.
 	commits map[uint64]keyedWrite
-	// answers are of all writes, in order.
-	answers []answered
-	// faults are answers that a write which is done once doesn't get.
-	faults []string
-	// refused counts the writes that found a key otherwise than they wanted it,
-	// transactions those that succeeded, sent the requests, repeated those of
-	// them that were not the first of their write, and unheard those of them that
-	// followed one whose outcome the client wasn't told.
-	refused, transactions, sent, repeated, unheard int
+	// results holds every write with its response, in order of completion.
+	results []completedWrite
+	// violations describes the responses that break the exactly-once guarantee.
+	violations []string
+	// refused counts the writes whose condition failed, and transactions counts the successful transactions.
+	// sent counts all requests, repeated counts the retries, and afterUnknown counts the retries after an
+	// unknown outcome.
+	refused, transactions, sent, repeated, afterUnknown int
 }
 
 // A keyedWrite is a write of one key, or a transaction.
 type keyedWrite struct {
 	request
-	// wanted are the statuses that it can be answered with.
+	// wanted lists the allowed statuses.
 	wanted []int
-	// changes are what it does to keys when it succeeds: Op, Key and Text.
+	// changes are the effects of a successful write. Only Op, Key and Text are set.
 	changes []watchChange
 }
 
-// answered is a write and its answer.
-type answered struct {
+// A completedWrite is a write with its first definite response.
+type completedWrite struct {
 	keyedWrite
-	answer answer
-	at     time.Time
+	response apiResponse
+	at       time.Time
 }
 
-// startKeyedLoad starts the clients on a cluster that holds nothing, and that
-// nobody else writes to.
+// startKeyedLoad starts the clients. The cluster must be empty and have no other writer.
 func startKeyedLoad(t testing.TB, c *cluster) *keyedLoad {
 	t.Helper()
 	c.awaitAgreement()
@@ -80,63 +77,61 @@ func startKeyedLoad(t testing.TB, c *cluster) *keyedLoad {
 	return l
 }
 
-// end lets the clients finish what they are at, and waits for them. It may be
-// called again.
+// end waits for the clients to finish their current writes and stop. It is idempotent.
 func (l *keyedLoad) end() {
 	l.stop()
 	l.all.Wait()
 }
 
-// work is one client's life.
+// work runs one client until ctx ends or a write fails.
 func (l *keyedLoad) work(ctx context.Context, client int) {
-	var chain uint64 // the revision of the key that it alone swaps
+	var chain uint64 // The revision of this client's compare-and-swap key.
 	for sequence := 0; ctx.Err() == nil; sequence++ {
 		w := l.choose(client, sequence, chain)
-		a, ok := l.insist(w)
+		a, ok := l.sendWithRetries(w)
 		if !ok {
 			return
 		}
 		if strings.HasPrefix(w.key, "chain/") {
 			chain = a.revision
 		}
-		time.Sleep(rand.N(10 * time.Millisecond)) // leave the members some of the processor
+		time.Sleep(rand.N(10 * time.Millisecond)) // Leave the members some CPU time.
 	}
 }
 
-// choose returns a client's next write. What it wants is such that a second
-// execution would be answered otherwise than the first.
+// choose returns a client's next write. Each write would get a different response if it were applied twice.
 func (l *keyedLoad) choose(client, sequence int, chain uint64) keyedWrite {
 	name := fmt.Sprintf("client %d, write %d", client, sequence)
 	own := func(sequence int) string { return fmt.Sprintf("own/%d/%d", client, sequence) }
 	put := func(key string) watchChange { return watchChange{Op: "put", Key: key, Text: name} }
 	shared := fmt.Sprintf("shared/%d", rand.N(3))
-	contested := fmt.Sprintf("contested/%d", sequence) // which all clients want to make
+	contested := fmt.Sprintf("contested/%d", sequence) // All clients try to create this key.
 	switch sequence % 8 {
 	case 0:
-		return single(name, put(own(sequence)), request{}, http.StatusCreated)
-	case 1: // what was made just before
-		return single(name, watchChange{Op: "delete", Key: own(sequence - 1)}, request{}, http.StatusNoContent)
+		return singleKeyWrite(name, put(own(sequence)), request{}, http.StatusCreated)
+	case 1: // Delete the key of case 0.
+		return singleKeyWrite(name, watchChange{Op: "delete", Key: own(sequence - 1)}, request{}, http.StatusNoContent)
 	case 2:
-		return single(name, put(own(sequence)), request{ifAbsent: true}, http.StatusCreated)
+		return singleKeyWrite(name, put(own(sequence)), request{ifAbsent: true}, http.StatusCreated)
 	case 3:
-		return single(name, put(shared), request{}, http.StatusCreated, http.StatusOK)
+		return singleKeyWrite(name, put(shared), request{}, http.StatusCreated, http.StatusOK)
 	case 4:
-		return single(name, put(contested), request{ifAbsent: true}, http.StatusCreated, http.StatusPreconditionFailed)
+		return singleKeyWrite(name, put(contested), request{ifAbsent: true}, http.StatusCreated, http.StatusPreconditionFailed)
 	case 5:
 		key := fmt.Sprintf("chain/%d", client)
 		if chain == 0 {
-			return single(name, put(key), request{ifAbsent: true}, http.StatusCreated)
+			return singleKeyWrite(name, put(key), request{ifAbsent: true}, http.StatusCreated)
 		}
-		return single(name, put(key), request{ifMatch: chain}, http.StatusOK)
-	case 6: // of keys under several prefixes, one of which was made above
-		return together(name, own(sequence), false, put(own(sequence)), watchChange{Op: "delete", Key: own(sequence - 4)}, put(shared))
+		return singleKeyWrite(name, put(key), request{ifMatch: chain}, http.StatusOK)
+	case 6: // A transaction over several prefixes, which deletes the key of case 2.
+		return txnWrite(name, own(sequence), false, put(own(sequence)), watchChange{Op: "delete", Key: own(sequence - 4)}, put(shared))
 	default:
-		return together(name, contested, true, put(contested), put(own(sequence)))
+		return txnWrite(name, contested, true, put(contested), put(own(sequence)))
 	}
 }
 
-// single returns a write of one key, with the conditions of r.
-func single(name string, c watchChange, r request, wanted ...int) keyedWrite {
+// singleKeyWrite returns a write of one key, with the conditions of r.
+func singleKeyWrite(name string, c watchChange, r request, wanted ...int) keyedWrite {
 	r.method, r.key, r.value, r.idempotency = http.MethodPut, c.Key, c.Text, name
 	if c.Op == "delete" {
 		r.method = http.MethodDelete
@@ -144,9 +139,9 @@ func single(name string, c watchChange, r request, wanted ...int) keyedWrite {
 	return keyedWrite{r, wanted, []watchChange{c}}
 }
 
-// together returns a transaction that makes changes when a key is absent. If not,
-// it reads the key if orElse is set, and is refused otherwise.
-func together(name, absent string, orElse bool, changes ...watchChange) keyedWrite {
+// txnWrite returns a transaction that makes the changes if the key named by absent doesn't exist. If the key
+// exists, the transaction reads it when orElse is set, and fails otherwise.
+func txnWrite(name, absent string, orElse bool, changes ...watchChange) keyedWrite {
 	body := txnBody{Namespace: namespace, If: []map[string]any{{"key": absent, "exists": false}}}
 	for _, c := range changes {
 		step := txnStep{Op: c.Op, Key: c.Key}
@@ -162,75 +157,74 @@ func together(name, absent string, orElse bool, changes ...watchChange) keyedWri
 	return keyedWrite{r, []int{http.StatusOK}, changes}
 }
 
-// insist sends a write until it is answered, and then up to twice more, and
-// notes what came of it. It returns the answer, unless there is none.
-func (l *keyedLoad) insist(w keyedWrite) (first answer, ok bool) {
-	again := 0 // how often it is to be sent once it was answered
+// sendWithRetries sends a write until it gets a definite response, which it records. Then it repeats the write
+// up to twice, and requires the same response. ok is false if a response was wrong or none came.
+func (l *keyedLoad) sendWithRetries(w keyedWrite) (first apiResponse, ok bool) {
+	again := 0 // The number of definite responses still to collect.
 	unknown := false
-	for attempt, deadline := 0, time.Now().Add(patience); time.Now().Before(deadline); attempt++ {
-		// The later, the more patient: it has to end even on a machine that is slow.
+	for attempt, deadline := 0, time.Now().Add(waitTimeout); time.Now().Before(deadline); attempt++ {
+		// The timeout grows, so that the write succeeds even on a slow machine.
 		w.timeout = 2*time.Millisecond + rand.N(30*time.Millisecond)*time.Duration(1+attempt)
 		n := l.cluster.random()
 		a := l.cluster.do(n, w.request)
 		l.count(attempt, unknown)
 		unknown = a.status == 0 && !a.undelivered || a.problem != nil && a.problem.Outcome == "unknown"
-		switch fault := w.judge(a, first); {
-		case fault != "":
-			l.fault("%s %s, key %q, attempt %d at node %s: %s: %v; before: %v", w.method, w.key, w.idempotency, attempt, n.name, fault, a, first)
+		switch violation := w.checkResponse(a, first); {
+		case violation != "":
+			l.addViolation("%s %s, key %q, attempt %d at node %s: %s: %v; before: %v", w.method, w.key, w.idempotency, attempt, n.name, violation, a, first)
 			return a, false
-		case a.status == 0 || unanswered(a):
+		case a.status == 0 || needsRetry(a):
 			time.Sleep(rand.N(5 * time.Millisecond))
 			continue
 		case first.status == 0:
 			first, again = a, 1+rand.N(3)
-			l.note(w, a)
+			l.recordResult(w, a)
 		}
 		if again--; again == 0 {
 			return first, true
 		}
 	}
-	if first.status != 0 { // The repetitions alone took too long, on a cluster that is down.
+	if first.status != 0 { // Only the repetitions timed out, because the cluster is down.
 		return first, true
 	}
-	l.fault("%s %s, key %q: not answered within %v", w.method, w.key, w.idempotency, patience)
+	l.addViolation("%s %s, key %q: not answered within %v", w.method, w.key, w.idempotency, waitTimeout)
 	return first, false
 }
 
-// unanswered tells whether the answer says nothing of what became of the write.
-func unanswered(a answer) bool {
+// needsRetry reports whether a response is a 503 or 504, which doesn't give the write's result.
+func needsRetry(a apiResponse) bool {
 	return a.status == http.StatusServiceUnavailable || a.status == http.StatusGatewayTimeout
 }
 
-// judge tells what is wrong with an answer to the write; first is the one that
-// it got before, if any.
-func (w keyedWrite) judge(a, first answer) (fault string) {
+// checkResponse returns what is wrong with a response to the write, or "". first is the write's earlier definite
+// response, if any.
+func (w keyedWrite) checkResponse(a, first apiResponse) (violation string) {
 	switch {
-	case a.status == 0 || unanswered(a):
+	case a.status == 0 || needsRetry(a):
 		return ""
 	case a.err != nil:
-		return "an answer that can't be read"
+		return "malformed response"
 	case !slices.Contains(w.wanted, a.status):
-		return "an answer that nobody expects"
-	case first.status != 0 && !repeats(a, first):
-		return "another answer than before"
+		return "unexpected status"
+	case first.status != 0 && !sameResult(a, first):
+		return "the response differs from the first one"
 	}
 	return ""
 }
 
-// repeats tells whether an answer to a write is what the first one was. A refusal
-// names the revision that it was decided at in its text; in its header is that of
-// the store at the moment.
-func repeats(a, first answer) bool {
+// sameResult reports whether a retry got the same result as the first attempt. It ignores the revision header of
+// an error response, which is the store's current revision. The revision of the decision is in the error's text.
+func sameResult(a, first apiResponse) bool {
 	if a.problem != nil && first.problem != nil {
 		return a.status == first.status && a.etag == first.etag && *a.problem == *first.problem
 	}
 	return a.problem == first.problem && a.status == first.status && a.etag == first.etag && a.revision == first.revision && a.value == first.value
 }
 
-// lastWrite writes a key under a prefix that no client does.
+// lastWrite returns a write of a key under the prefix that no client uses.
 func lastWrite(prefix string) keyedWrite {
 	c := watchChange{Op: "put", Key: prefix + "last", Text: "the last"}
-	return single("the last under "+prefix, c, request{}, http.StatusCreated)
+	return singleKeyWrite("the last under "+prefix, c, request{}, http.StatusCreated)
 }
 
 func (l *keyedLoad) count(attempt int, unknown bool) {
@@ -241,21 +235,21 @@ func (l *keyedLoad) count(attempt int, unknown bool) {
 		l.repeated++
 	}
 	if unknown {
-		l.unheard++
+		l.afterUnknown++
 	}
 }
 
-func (l *keyedLoad) fault(format string, args ...any) {
+func (l *keyedLoad) addViolation(format string, args ...any) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.faults = append(l.faults, fmt.Sprintf(format, args...))
+	l.violations = append(l.violations, fmt.Sprintf(format, args...))
 }
 
-// note takes down what a write came to.
-func (l *keyedLoad) note(w keyedWrite, a answer) {
+// recordResult records a write's response, and checks that no other write has its revision.
+func (l *keyedLoad) recordResult(w keyedWrite, a apiResponse) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.answers = append(l.answers, answered{w, a, time.Now()})
+	l.results = append(l.results, completedWrite{w, a, time.Now()})
 	if a.status == http.StatusPreconditionFailed || w.txn && strings.HasPrefix(a.value, `{"succeeded":false,`) {
 		l.refused++
 		return
@@ -264,25 +258,24 @@ func (l *keyedLoad) note(w keyedWrite, a answer) {
 		l.transactions++
 	}
 	if other, twice := l.commits[a.revision]; twice {
-		l.faults = append(l.faults, fmt.Sprintf("two writes have revision %d: %s and %s", a.revision, other.idempotency, w.idempotency))
+		l.violations = append(l.violations, fmt.Sprintf("two writes have revision %d: %s and %s", a.revision, other.idempotency, w.idempotency))
 	}
 	l.commits[a.revision] = w
 }
 
-// repetitions returns how many requests were not the first of their write.
+// repetitions returns the number of retries so far.
 func (l *keyedLoad) repetitions() int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.repeated
 }
 
-// awaitRepetitions waits until this many more requests were not the first of
-// their write, and some more writes were answered.
+// awaitRepetitions waits until the clients have sent this many more retries.
 func (l *keyedLoad) awaitRepetitions(more int) {
 	l.t.Helper()
 	target := l.repetitions() + more
 	await(l.t, fmt.Sprintf("%d more requests are repeated", more), func() error {
-		l.showFaults()
+		l.failOnViolations()
 		if count := l.repetitions(); count < target {
 			return fmt.Errorf("%d are missing", target-count)
 		}
@@ -290,25 +283,24 @@ func (l *keyedLoad) awaitRepetitions(more int) {
 	})
 }
 
-// showFaults ends the test if there are any.
-func (l *keyedLoad) showFaults() {
+// failOnViolations ends the test if a client has seen a wrong response.
+func (l *keyedLoad) failOnViolations() {
 	l.t.Helper()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if len(l.faults) > 0 {
-		l.t.Fatalf("%d answers that a write which is done once doesn't get, the first of them:\n%s",
-			len(l.faults), strings.Join(l.faults[:min(len(l.faults), faultsShown)], "\n"))
+	if len(l.violations) > 0 {
+		l.t.Fatalf("%d responses violate exactly-once writes; the first ones:\n%s",
+			len(l.violations), strings.Join(l.violations[:min(len(l.violations), violationsShown)], "\n"))
 	}
 }
 
-// finish ends the clients and fails the test unless each write was done once:
-// every revision of the store is one of them, and each member tells all of them
-// as they were acknowledged.
+// finish stops the clients and checks that each write was applied once. Every revision of the store must be one
+// of the writes, and a watch at each member must deliver them as they were acknowledged.
 func (l *keyedLoad) finish(t *testing.T) {
 	t.Helper()
 	l.end()
-	l.askAgain()
-	l.showFaults()
+	l.resendOldWrites()
+	l.failOnViolations()
 	l.cluster.awaitAgreement()
 	view, err := l.cluster.view(l.cluster.random())
 	if err != nil {
@@ -330,28 +322,28 @@ func (l *keyedLoad) finish(t *testing.T) {
 	}
 }
 
-// Answers are kept for ten minutes at least; some of those of the last
-// askedAfter are asked for again at the end.
+// The store keeps the results of idempotent writes for at least ten minutes. At the end, the test resends up to
+// resendCount writes that are at most resendMaxAge old.
 const (
-	askedAgain = 100
-	askedAfter = 5 * time.Minute
+	resendCount  = 100
+	resendMaxAge = 5 * time.Minute
 )
 
-// askAgain sends some of the writes once more, long after they were answered, to
-// members most of which have been started anew since.
-func (l *keyedLoad) askAgain() {
+// resendOldWrites resends a sample of completed writes, and requires the same results. Most members have
+// restarted since then.
+func (l *keyedLoad) resendOldWrites() {
 	l.t.Helper()
-	recent := slices.DeleteFunc(slices.Clone(l.answers), func(a answered) bool { return time.Since(a.at) > askedAfter })
+	recent := slices.DeleteFunc(slices.Clone(l.results), func(a completedWrite) bool { return time.Since(a.at) > resendMaxAge })
 	rand.Shuffle(len(recent), func(i, j int) { recent[i], recent[j] = recent[j], recent[i] })
-	for _, one := range recent[:min(len(recent), askedAgain)] {
+	for _, one := range recent[:min(len(recent), resendCount)] {
 		await(l.t, "an answer is given again", func() error {
 			one.timeout = requestTimeout
 			n := l.cluster.random()
 			a := l.cluster.do(n, one.request)
 			l.count(1, false)
-			if fault := one.judge(a, one.answer); fault != "" {
-				l.fault("%s %s, key %q, asked at node %s in the end: %s: %v; before: %v", one.method, one.key, one.idempotency, n.name, fault, a, one.answer)
-			} else if a.status == 0 || unanswered(a) {
+			if violation := one.checkResponse(a, one.response); violation != "" {
+				l.addViolation("%s %s, key %q, asked at node %s in the end: %s: %v; before: %v", one.method, one.key, one.idempotency, n.name, violation, a, one.response)
+			} else if a.status == 0 || needsRetry(a) {
 				return errors.New(a.String())
 			}
 			return nil
@@ -359,8 +351,8 @@ func (l *keyedLoad) askAgain() {
 	}
 }
 
-// events returns what a watch after the base has to tell; of a transaction, in
-// the order of its operations.
+// events returns the events that a watch from l.base must deliver. A transaction's changes are in the order of
+// its operations.
 func (l *keyedLoad) events() []watchEvent {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -386,11 +378,11 @@ func (l *keyedLoad) events() []watchEvent {
 	return events
 }
 
-// figures tells what happened in one line.
-func (l *keyedLoad) figures() string {
+// summary returns the load's counts as one line.
+func (l *keyedLoad) summary() string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return fmt.Sprintf("%d writes in %d requests, %d of them repeated, %d of those after an attempt of unknown outcome; "+
 		"%d revisions, of which %d of several keys, and %d failed conditions, each once; all answers to a key equal",
-		len(l.answers), l.sent, l.repeated, l.unheard, len(l.commits), l.transactions, l.refused)
+		len(l.results), l.sent, l.repeated, l.afterUnknown, len(l.commits), l.transactions, l.refused)
 }

@@ -17,37 +17,37 @@ import (
 // faultRepeats returns how often the tests of pauses, cut links and rolling restarts repeat their faults.
 func faultRepeats() int { return tier.Size(1, 5) }
 
-// A round kills one member, and every wholeRound-th round all of them at once.
-const wholeRound = 5
+// A round kills one member. Once in killAllPeriod rounds, it kills all members at once.
+const killAllPeriod = 5
 
 func TestKilledMembersLoseNothing(t *testing.T) {
 	rounds := tier.Size(6, 300)
 	// Snapshots are taken often, so that kills hit them and what they leave behind.
 	c := startCluster(t, 3, "--snapshot-entries", "200")
 	l := startLoad(t, c, requestTimeout)
-	var deposed, extinct []time.Duration // when a leader was killed, and when everyone was
+	var leaderKills, clusterKills []time.Duration // The times at which the leader, or all members, were killed.
 	var written func()
 	for round := range rounds {
-		l.era.Store(int64(round))
+		l.keyGeneration.Store(int64(round))
 		l.awaitWrites(20)
 		if round == 0 {
 			written = l.writeLarge()
 		}
 		time.Sleep(rand.N(100 * time.Millisecond)) // Any moment will do.
-		if round%wholeRound == wholeRound-1 || round == rounds-1 {
-			extinct = append(extinct, l.record.now())
+		if round%killAllPeriod == killAllPeriod-1 || round == rounds-1 {
+			clusterKills = append(clusterKills, l.recorder.now())
 			each(c.nodes, (*node).kill)
 			c.start()
 			c.awaitReady()
 			continue
 		}
 		victim := c.random()
-		leader, _ := c.leaderOf(c.nodes) // None is fine: the last one may just have gone.
+		leader, _ := c.leaderOf(c.nodes) // There may be no leader yet after the last kill.
 		victim.kill()
-		moment := l.record.now()
+		moment := l.recorder.now()
 		l.awaitWrites(1) // The others go on without it.
 		if leader == victim {
-			deposed = append(deposed, moment)
+			leaderKills = append(leaderKills, moment)
 		}
 		victim.start()
 		victim.awaitReady()
@@ -56,20 +56,19 @@ func TestKilledMembersLoseNothing(t *testing.T) {
 	written()
 	l.finish(t)
 	t.Logf("EVIDENCE kill -9 at random moments: %d rounds, each fifth of all members at once; from a leader's death to the next acknowledged write: %s; from everyone's death: %s; %s",
-		rounds, l.record.gaps(deposed), l.record.gaps(extinct), l.record.figures())
+		rounds, l.recorder.gaps(leaderKills), l.recorder.gaps(clusterKills), l.recorder.summary())
 }
 
 // writeLarge starts a write for which the members of a new cluster must begin a log segment.
 func (l *load) writeLarge() (wait func()) {
 	var writing sync.WaitGroup
-	o := history.Operation{Worker: 2 * clients, Kind: history.Put, Key: "large", Value: noise(int(lives.Add(1)), 200<<10)}
-	writing.Go(func() { l.record.play(l.cluster, l.somewhere(), o, l.timeout) })
+	o := history.Operation{Worker: 2 * clients, Kind: history.Put, Key: "large", Value: noise(int(loadIDs.Add(1)), 200<<10)}
+	writing.Go(func() { l.recorder.execute(l.cluster, l.randomMember(), o, l.timeout) })
 	return writing.Wait
 }
 
-// gaps tells how long it took from each of the moments until a write was
-// acknowledged that began later.
-func (r *record) gaps(moments []time.Duration) string {
+// gaps summarizes the times from each moment to the first acknowledgement of a write that began after it.
+func (r *recorder) gaps(moments []time.Duration) string {
 	var gaps []time.Duration
 	for _, moment := range moments {
 		if first := r.firstWriteAfter(moment); first != 0 {

@@ -13,7 +13,7 @@ import (
 const slowDisk = 50 * time.Millisecond
 
 // slowNode has a slow disk.
-var slowNode = &alteration{
+var slowNode = &overlayBuild{
 	name: "node-slow",
 	edits: []edit{{
 		dir: inReplica, function: "runStorage", line: "if err := r.options.Storage.Save(w); err != nil {", before: "time.Sleep(slowDisk); ",
@@ -36,32 +36,32 @@ func TestKilledLeaderIsReplacedBesideASlowDisk(t *testing.T) {
 	testLeaderKills(t, "one disk slow, "+slowDisk.String()+" a write", slowNode)
 }
 
-// testLeaderKills kills the leader time after time and tells how long clients had
-// none. The last members run the altered programs.
-func testLeaderKills(t *testing.T, what string, altered ...*alteration) {
+// testLeaderKills kills the leader repeatedly, and logs how long writes were unavailable. The last members run
+// the given overlay builds.
+func testLeaderKills(t *testing.T, what string, builds ...*overlayBuild) {
 	kills := tier.Size(3, 100)
 	c := newCluster(t, 3)
-	for i, a := range altered {
-		c.nodes[len(c.nodes)-1-i].program = alteredNode(t, a)
+	for i, a := range builds {
+		c.nodes[len(c.nodes)-1-i].program = overlayBinary(t, a)
 	}
 	c.start()
 	c.awaitReady()
-	l := &load{t: t, cluster: c, record: newRecord(), timeout: requestTimeout}
+	l := &load{t: t, cluster: c, recorder: newRecorder(), timeout: requestTimeout}
 	var moments []time.Duration
 	for range kills {
-		// A ledger of its own for each trial: histories of keys stay short.
-		book := startLedger(l)
+		// New counters for each kill keep the history of each key short.
+		counters := startCounters(l)
 		l.awaitWrites(20)
 		leader := c.awaitLeader(c.nodes)
 		leader.kill()
-		moments = append(moments, l.record.now())
+		moments = append(moments, l.recorder.now())
 		l.awaitWrites(20)
-		book.end()
+		counters.end()
 		leader.start()
 		leader.awaitReady()
-		c.awaitAgreement() // The next leader is not busy with this one.
+		c.awaitAgreement() // Don't measure the next kill while this member catches up.
 	}
 	l.finish(t)
 	t.Logf("EVIDENCE leader killed, election timeout 150-300 ms, %s: from the kill to the next acknowledged write: %s",
-		what, l.record.gaps(moments))
+		what, l.recorder.gaps(moments))
 }

@@ -17,21 +17,21 @@ import (
 // clients is how many clients use a cluster at the same time.
 const clients = 16
 
-// hotKeys is how many keys they share, so that they get into each other's way.
+// hotKeys is how many keys the clients share. It is small, so that they conflict.
 const hotKeys = 5
 
-// A load is sixteen clients that use a cluster until they are told to stop, each
-// one thing at a time at any member.
+// A load is a set of clients that send random operations to random members until they are stopped. Each client
+// sends one operation at a time.
 type load struct {
-	t       testing.TB
-	cluster *cluster
-	record  *record
+	t        testing.TB
+	cluster  *cluster
+	recorder *recorder
 	// timeout is how long a client waits for an answer.
 	timeout time.Duration
-	// era is a part of the keys' names. A key that no longer gets operations keeps
-	// what it holds, and its history short enough to be judged.
-	era atomic.Int64
-	// used, unless nil, are the members that clients use, and no others.
+	// keyGeneration is part of each key's name, so raising it moves the clients to new keys. An old key keeps
+	// its value, and its history stays short enough to check.
+	keyGeneration atomic.Int64
+	// used, if not nil, restricts the clients to these members.
 	used atomic.Pointer[[]*node]
 
 	stop context.CancelFunc
@@ -40,16 +40,16 @@ type load struct {
 
 // startLoad starts the clients.
 func startLoad(t testing.TB, c *cluster, timeout time.Duration) *load {
-	l := &load{t: t, cluster: c, record: newRecord(), timeout: timeout}
+	l := &load{t: t, cluster: c, recorder: newRecorder(), timeout: timeout}
 	l.start()
 	return l
 }
 
-// again starts clients that know nothing, after those of this load have ended.
-// They use other keys and go on with the record.
-func (l *load) again() *load {
-	next := &load{t: l.t, cluster: l.cluster, record: l.record, timeout: l.timeout}
-	next.era.Store(l.era.Load() + 1)
+// restart returns a running load with new clients and new keys, which adds to the same recorded history. Call it
+// after end.
+func (l *load) restart() *load {
+	next := &load{t: l.t, cluster: l.cluster, recorder: l.recorder, timeout: l.timeout}
+	next.keyGeneration.Store(l.keyGeneration.Load() + 1)
 	next.start()
 	return next
 }
@@ -57,16 +57,16 @@ func (l *load) again() *load {
 func (l *load) start() {
 	ctx, stop := context.WithCancel(context.Background())
 	l.stop = stop
-	// Values tell the clients of one load from those of the next.
-	life := fmt.Sprint(lives.Add(1))
+	// The ID makes this load's values differ from the values of other loads.
+	loadID := fmt.Sprint(loadIDs.Add(1))
 	for i := range clients {
-		l.all.Go(func() { l.work(ctx, i, life) })
+		l.all.Go(func() { l.work(ctx, i, loadID) })
 	}
 	l.t.Cleanup(l.end)
 }
 
-// lives numbers the loads.
-var lives atomic.Int64
+// loadIDs numbers the loads.
+var loadIDs atomic.Int64
 
 // end stops the clients and waits for them. It may be called again, and without
 // a start.
@@ -80,39 +80,39 @@ func (l *load) end() {
 // A worker is one client of a load.
 type worker struct {
 	client int
-	// life tells its values from those of other loads, and sequence from each other.
-	life     string
+	// loadID and sequence, together with client, make each written value unique.
+	loadID   string
 	sequence int
-	// seen is what it last saw of each key, and newest the highest revision that it
-	// was told.
-	seen   map[string]history.Operation
+	// seen holds the worker's last completed operation on each key.
+	seen map[string]history.Operation
+	// newest is the highest revision in any response to the worker.
 	newest uint64
 }
 
-// work is one client's life.
-func (l *load) work(ctx context.Context, client int, life string) {
-	w := &worker{client: client, life: life, seen: map[string]history.Operation{}}
+// work runs one client until ctx ends.
+func (l *load) work(ctx context.Context, client int, loadID string) {
+	w := &worker{client: client, loadID: loadID, seen: map[string]history.Operation{}}
 	for ctx.Err() == nil {
-		if o, ok := l.record.play(l.cluster, l.somewhere(), w.choose(l.era.Load()), l.timeout); ok && o.Outcome != history.Unknown {
+		if o, ok := l.recorder.execute(l.cluster, l.randomMember(), w.choose(l.keyGeneration.Load()), l.timeout); ok && o.Outcome != history.Unknown {
 			w.learn(o)
 		}
 		select {
 		case <-ctx.Done():
-		case <-time.After(rand.N(10 * time.Millisecond)): // leave the members some of the processor
+		case <-time.After(rand.N(10 * time.Millisecond)): // Leave the members some CPU time.
 		}
 	}
 }
 
-// choose returns what to do next in an era.
-func (w *worker) choose(era int64) history.Operation {
-	key := func(i int) string { return fmt.Sprintf("era%d/key%d", era, i) }
+// choose returns a random operation on the keys of a generation.
+func (w *worker) choose(generation int64) history.Operation {
+	key := func(i int) string { return fmt.Sprintf("era%d/key%d", generation, i) }
 	keys := rand.Perm(hotKeys)
 	o := history.Operation{Kind: history.Get}
 	switch dice := rand.N(100); {
 	case dice < 12:
-		o = w.together(key(keys[0]), key(keys[1]), key(keys[2]))
+		o = w.randomTxn(key(keys[0]), key(keys[1]), key(keys[2]))
 	case dice < 28:
-		o = w.leniently()
+		o = w.weakRead()
 		o.Key = key(keys[0])
 	default:
 		o = choose(w.seen[key(keys[0])])
@@ -125,14 +125,14 @@ func (w *worker) choose(era int64) history.Operation {
 	return o
 }
 
-// value returns one that nobody has written.
+// value returns a new, unique value.
 func (w *worker) value() string {
 	w.sequence++
-	return fmt.Sprintf("%s.%d.%d", w.life, w.client, w.sequence)
+	return fmt.Sprintf("%s.%d.%d", w.loadID, w.client, w.sequence)
 }
 
-// leniently returns a read that need not see the newest.
-func (w *worker) leniently() history.Operation {
+// weakRead returns a read with session, bounded or local consistency.
+func (w *worker) weakRead() history.Operation {
 	o := history.Operation{Kind: history.Get}
 	switch rand.N(3) {
 	case 0:
@@ -145,9 +145,9 @@ func (w *worker) leniently() history.Operation {
 	return o
 }
 
-// together returns a transaction of keys, under the condition that some are as the
-// worker saw them.
-func (w *worker) together(a, b, c string) history.Operation {
+// randomTxn returns a transaction on three keys. It may require that some of them are unchanged since the worker
+// last saw them.
+func (w *worker) randomTxn(a, b, c string) history.Operation {
 	t := &history.Transaction{Then: []history.Step{
 		{Kind: history.Put, Key: a, Value: w.value()}, {Kind: history.Get, Key: c}, {Kind: history.Delete, Key: b},
 	}}
@@ -156,7 +156,7 @@ func (w *worker) together(a, b, c string) history.Operation {
 	}
 	for _, key := range []string{a, b, c}[rand.N(3):] {
 		if rand.N(2) == 0 {
-			t.If = append(t.If, history.Condition{Key: key, Revision: demandable(w.seen[key])})
+			t.If = append(t.If, history.Condition{Key: key, Revision: expectedRevision(w.seen[key])})
 		}
 	}
 	if rand.N(3) > 0 {
@@ -165,7 +165,7 @@ func (w *worker) together(a, b, c string) history.Operation {
 	return history.Operation{Kind: history.Txn, Txn: t}
 }
 
-// learn takes in what an operation that was answered tells.
+// learn updates the worker's view of the keys from a completed operation.
 func (w *worker) learn(o history.Operation) {
 	w.newest = max(w.newest, o.Revision, o.Standing)
 	switch {
@@ -182,9 +182,9 @@ func (w *worker) learn(o history.Operation) {
 	}
 }
 
-// demandable returns the revision that a key had when it was last seen, 0 if there
-// was no such key.
-func demandable(last history.Operation) uint64 {
+// expectedRevision returns the revision that a key had after the operation, or 0 if the operation failed or
+// deleted it.
+func expectedRevision(last history.Operation) uint64 {
 	if last.Outcome == history.Done && last.Kind != history.Delete {
 		return last.Revision
 	}
@@ -194,15 +194,15 @@ func demandable(last history.Operation) uint64 {
 // use makes the clients use these members only.
 func (l *load) use(nodes []*node) { l.used.Store(&nodes) }
 
-// somewhere returns any member that the clients use.
-func (l *load) somewhere() *node {
+// randomMember returns one of the members that the clients may use.
+func (l *load) randomMember() *node {
 	if used := l.used.Load(); used != nil {
 		return (*used)[rand.N(len(*used))]
 	}
 	return l.cluster.random()
 }
 
-// choose returns what to do next with a key of which last was seen.
+// choose returns a random operation on one key. last is the worker's previous operation on that key.
 func choose(last history.Operation) history.Operation {
 	switch dice := rand.N(100); {
 	case dice < 35:
@@ -211,7 +211,7 @@ func choose(last history.Operation) history.Operation {
 		return history.Operation{Kind: history.Put}
 	case dice < 75:
 		return history.Operation{Kind: history.Delete}
-	case demandable(last) != 0:
+	case expectedRevision(last) != 0:
 		return history.Operation{Kind: history.Swap, Demand: last.Revision, Demanded: last.Value}
 	default:
 		return history.Operation{Kind: history.Swap}
@@ -221,7 +221,7 @@ func choose(last history.Operation) history.Operation {
 // awaitWrites waits until this many more writes have been acknowledged.
 func (l *load) awaitWrites(more int) {
 	l.t.Helper()
-	target := l.record.count() + more
+	target := l.recorder.count() + more
 	await(l.t, fmt.Sprintf("%d more writes are acknowledged", more), func() error {
 		for _, n := range l.cluster.nodes {
 			if n.process() != nil {
@@ -230,35 +230,35 @@ func (l *load) awaitWrites(more int) {
 				}
 			}
 		}
-		if count := l.record.count(); count < target {
+		if count := l.recorder.count(); count < target {
 			return fmt.Errorf("%d are missing", target-count)
 		}
 		return nil
 	})
 }
 
-// finish ends the load, waits until the members agree, compares what each of them
-// holds, key by key, and judges the history with these last reads in it.
+// finish stops the load and waits until the members agree. It compares each key at every member with a
+// linearizable read, and then checks the history, including these reads.
 func (l *load) finish(t *testing.T) {
 	t.Helper()
 	l.end()
 	c := l.cluster
 	for _, n := range c.nodes {
-		c.awaitPut(n, "finish", "by "+n.name) // The member takes part, and has no write under way.
+		c.awaitPut(n, "finish", "by "+n.name) // The member works, and has no write in flight.
 	}
 	c.awaitAgreement()
-	for _, key := range l.record.keys() {
-		read, ok := l.record.play(c, c.random(), history.Operation{Worker: clients, Kind: history.Get, Key: key}, patience)
+	for _, key := range l.recorder.keys() {
+		read, ok := l.recorder.execute(c, c.random(), history.Operation{Worker: clients, Kind: history.Get, Key: key}, waitTimeout)
 		if !ok {
 			t.Errorf("the last read of %s was not answered", key)
 		}
 		for _, n := range c.nodes {
-			a := c.local(n, key)
+			a := c.localRead(n, key)
 			if held := a.etag; a.status != 200 && a.status != 404 || held != read.Revision || a.status == 200 && a.value != read.Value {
 				t.Errorf("node %s differs: it has %v, and a linear read has %v", n.name, a, read)
 			}
 		}
 	}
-	t.Log(l.record.figures())
-	l.record.check(t)
+	t.Log(l.recorder.summary())
+	l.recorder.check(t)
 }

@@ -109,9 +109,9 @@ func TestLostQuorumUnderManyWatchers(t *testing.T) {
 	survivor, lost := c.nodes[0], c.nodes[1:]
 	w := &reconnectingWatchers{cluster: c, member: survivor, from: c.awaitPut(survivor, "app/mode", "old")}
 	c.awaitOwnRead(survivor, "app/mode", "old")
-	var running crowd
+	var running loopGroup
 	defer running.stop()
-	c.survives(func() string {
+	c.expectSurvival(func() string {
 		for started := 1; started <= watchers; started++ {
 			running.repeat(w.watch)
 			if started%250 == 0 {
@@ -120,7 +120,7 @@ func TestLostQuorumUnderManyWatchers(t *testing.T) {
 		}
 		return fmt.Sprintf("%d watchers at one member", watchers)
 	})
-	c.survives(func() string {
+	c.expectSurvival(func() string {
 		each(lost, (*node).kill)
 		first := w.readWithoutQuorum(firstPeriod)
 		second := w.readWithoutQuorum(secondPeriod)

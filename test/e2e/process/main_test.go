@@ -21,9 +21,9 @@ func TestMain(m *testing.M) {
 	}))
 }
 
-// sideBySide lets a test that mostly waits run beside others of its kind. Tests that put load
-// on a cluster, measure memory or fill disks run alone, before all of these.
-func sideBySide(t *testing.T) { t.Parallel() }
+// runInParallel lets a test that mostly waits run concurrently with similar tests. Tests that put load on a
+// cluster, measure memory or fill disks run alone, before all of these.
+func runInParallel(t *testing.T) { t.Parallel() }
 
-// prepare, unless nil, is called before all tests, and what it returns after them.
+// prepare, if not nil, runs before all tests. The function that it returns runs after them.
 var prepare func() (clean func())

@@ -46,7 +46,7 @@ func needShell(t *testing.T) {
 // shellIn returns a command that runs a script in a folder, and writes its output to a file there.
 // timeout ends the whole process group, even if this test is killed.
 func shellIn(dir, output, script string) *exec.Cmd {
-	shell := exec.Command("timeout", "-s", "KILL", fmt.Sprint(2*patience.Seconds()), "bash", "-ec", "exec > "+output+" 2>&1\n"+script)
+	shell := exec.Command("timeout", "-s", "KILL", fmt.Sprint(2*waitTimeout.Seconds()), "bash", "-ec", "exec > "+output+" 2>&1\n"+script)
 	shell.Dir = dir
 	shell.Env = []string{"PATH=" + os.Getenv("PATH"), "TMPDIR=" + dir}
 	shell.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
@@ -70,7 +70,7 @@ func runExamples(t *testing.T, shell *exec.Cmd) string {
 // TestExamplesOfTheNodesPageRun forms a cluster, adds a member and replaces it. The cluster then stores a key.
 func TestExamplesOfTheNodesPageRun(t *testing.T) {
 	tier.Long(t)
-	sideBySide(t)
+	runInParallel(t)
 	needShell(t)
 	dir, host := t.TempDir(), loopback()
 	mustSucceed(t, os.Mkdir(filepath.Join(dir, "bin"), 0o755))
@@ -110,7 +110,7 @@ func readmeBlocks(t *testing.T) map[string]string {
 // TestTheReadmeRunsOnThisMachine types make run into one terminal, and the curl commands into another.
 // Only the ports differ from the README's.
 func TestTheReadmeRunsOnThisMachine(t *testing.T) {
-	sideBySide(t)
+	runInParallel(t)
 	needShell(t)
 	tier.Program(t, "make", "Debian: make")
 	blocks, port := readmeBlocks(t), freeDevPort(t)

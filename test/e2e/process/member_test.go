@@ -15,18 +15,18 @@ import (
 	"github.com/conclave-dev/conclave/test/tier"
 )
 
-// adminToken is what these tests show to the operations ports.
+// adminToken is the admin token of the tests' clusters.
 const adminToken = "token-of-tests-that-guard-nothing"
 
 // admin returns a client of the node's operations port.
 func (n *node) admin() *admin.Client {
-	return &admin.Client{BaseURL: "http://" + n.ops, Token: adminToken, HTTPClient: observer}
+	return &admin.Client{BaseURL: "http://" + n.ops, Token: adminToken, HTTPClient: statusClient}
 }
 
-// status returns what a node says of itself.
+// status returns the node's status from its operations port.
 func (n *node) status() (*admin.Status, error) { return n.admin().Status(context.Background()) }
 
-// tokenFile writes the token into a file and returns the flags that tell of it.
+// tokenFile writes adminToken into a file, and returns the flags that pass the file to a node.
 func tokenFile(t testing.TB) []string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "token")
@@ -42,7 +42,7 @@ func TestMembershipGrowsAndShrinksUnderLoad(t *testing.T) {
 	tier.CI(t)
 	c := newCluster(t, 5, append(tokenFile(t), "--snapshot-entries", "300")...)
 	all := c.nodes
-	// The first node forms the cluster; the others come to what exists.
+	// The first node forms the cluster, and the others join it.
 	c.nodes = all[:1]
 	all[0].setFlag("--initial-peers", all[0].name+"="+all[0].peer)
 	c.start()
@@ -63,9 +63,9 @@ func TestMembershipGrowsAndShrinksUnderLoad(t *testing.T) {
 			m.add(all[slices.IndexFunc(all, func(n *node) bool { return n.process() == nil })])
 		}
 		for len(m.members) > size {
-			leader := among(c, m.members).awaitLeader(m.members)
+			leader := subCluster(c, m.members).awaitLeader(m.members)
 			victim := leader
-			if len(m.members)%2 == 0 { // In turns the leader and a follower.
+			if len(m.members)%2 == 0 { // Alternate between the leader and a follower.
 				victim = m.others(leader)[0]
 			}
 			m.remove(victim)
@@ -74,7 +74,7 @@ func TestMembershipGrowsAndShrinksUnderLoad(t *testing.T) {
 	c.nodes = m.members
 	m.load.awaitWrites(20)
 	m.load.finish(t)
-	t.Logf("EVIDENCE membership 1 to 3 to 5 to 3 to 1 under load: %d changes; %s", m.changes, m.load.record.figures())
+	t.Logf("EVIDENCE membership 1 to 3 to 5 to 3 to 1 under load: %d changes; %s", m.changes, m.load.recorder.summary())
 }
 
 // membershipChanges takes a cluster through changes of its membership.
@@ -94,7 +94,7 @@ func (m *membershipChanges) others(than *node) []*node {
 // add starts a node and makes it a learner, then a voter.
 func (m *membershipChanges) add(n *node) {
 	m.t.Helper()
-	m.load.era.Add(1)
+	m.load.keyGeneration.Add(1)
 	m.load.awaitWrites(20)
 	n.start()
 	var id string
@@ -119,7 +119,7 @@ func (m *membershipChanges) add(n *node) {
 // remove removes a member and throws its disk away.
 func (m *membershipChanges) remove(n *node) {
 	m.t.Helper()
-	m.load.era.Add(1)
+	m.load.keyGeneration.Add(1)
 	m.load.awaitWrites(20)
 	status, err := n.status()
 	if err != nil {
@@ -134,32 +134,32 @@ func (m *membershipChanges) remove(n *node) {
 	n.wipe()
 }
 
-// change makes a change of the membership through the leader. What
-// can't be done yet, or has an unknown outcome, is looked at and tried again.
+// change makes a membership change through the leader, and retries temporary errors. Before each attempt, it
+// checks whether an attempt with an unknown outcome has already made the change.
 func (m *membershipChanges) change(change admin.Change) {
 	m.t.Helper()
 	await(m.t, fmt.Sprintf("%s of member %s", change.Kind, change.Member.MemberID), func() error {
-		asked, err := among(m.cluster, m.members).leaderOf(m.members)
+		asked, err := subCluster(m.cluster, m.members).leaderOf(m.members)
 		if err != nil {
 			return err
 		}
-		if status, err := asked.status(); err == nil && isMade(change, status) {
+		if status, err := asked.status(); err == nil && isApplied(change, status) {
 			return nil
 		}
-		ctx, cancel := context.WithTimeout(context.Background(), patience)
+		ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
 		defer cancel()
 		_, err = asked.admin().ChangeMembership(ctx, change)
 		var refusal *admin.Problem
 		if errors.As(err, &refusal) && refusal.Status < 500 && refusal.Status != 409 {
-			m.t.Fatal(err) // Nothing that time changes.
+			m.t.Fatal(err) // A retry can't help.
 		}
 		return err
 	})
 	m.changes++
 }
 
-// isMade tells whether the membership is as a change makes it.
-func isMade(change admin.Change, status *admin.Status) bool {
+// isApplied reports whether the status shows a membership change as complete.
+func isApplied(change admin.Change, status *admin.Status) bool {
 	at := slices.IndexFunc(status.Members, func(m admin.Member) bool { return m.MemberID == change.Member.MemberID })
 	switch {
 	case status.Joint:
@@ -182,7 +182,7 @@ func (n *node) dropFlag(flag string) {
 	n.args = slices.Delete(n.args, at, at+2)
 }
 
-// among is the cluster of these members only.
-func among(c *cluster, members []*node) *cluster {
+// subCluster returns a view of the cluster that has only these members.
+func subCluster(c *cluster, members []*node) *cluster {
 	return &cluster{t: c.t, nodes: members, http: c.http}
 }

@@ -24,7 +24,7 @@ import (
 	"github.com/conclave-dev/conclave/test/tier"
 )
 
-func succeeded(a answer) bool { return a.status/100 == 2 }
+func succeeded(a apiResponse) bool { return a.status/100 == 2 }
 
 // numbered returns a value of a size that begins with i.
 func numbered(i, size int) string { return fmt.Sprintf("%08d", i) + strings.Repeat("v", size-8) }
@@ -35,14 +35,14 @@ var randomText = sync.OnceValue(func() string {
 	return base64.RawURLEncoding.EncodeToString(random)
 })
 
-// noise is numbered for values that must take their full size in memory and on disk. The log
-// can't compress them, and history finds no likeness between two.
+// noise is like numbered, but its values take their full size in memory and on disk. The log can't compress
+// them, and history can't store one as a delta of another.
 func noise(i, size int) string {
 	return fmt.Sprintf("%08d", i) + randomText()[i*100_003%(4<<20):][:size-8]
 }
 
 func rewrite(i int) request {
-	return request{method: http.MethodPut, key: "one", value: noise(i, 500_000), timeout: patience}
+	return request{method: http.MethodPut, key: "one", value: noise(i, 500_000), timeout: waitTimeout}
 }
 
 func (c *cluster) rewriteWithoutRetry(count int) string {
@@ -54,14 +54,14 @@ func (c *cluster) rewriteWithoutRetry(count int) string {
 	return fmt.Sprintf("%d rewrites of 500 KB, all acknowledged", count)
 }
 
-// retried sends a request again after overload, a timeout or a closed connection.
+// doWithRetries sends a request again after overload, a timeout or a closed connection.
 // It also repeats a forwarded read, which says nothing about the member's own data.
-func (c *cluster) retried(n *node, r request) (a answer) {
-	r.timeout = patience
-	for deadline := time.Now().Add(2 * patience); time.Now().Before(deadline); time.Sleep(time.Second) {
+func (c *cluster) doWithRetries(n *node, r request) (a apiResponse) {
+	r.timeout = waitTimeout
+	for deadline := time.Now().Add(2 * waitTimeout); time.Now().Before(deadline); time.Sleep(time.Second) {
 		a = c.do(n, r)
 		if a.servedBy() != "" {
-			a = answer{err: fmt.Errorf("node %s forwarded the read to %s", n.name, a.servedBy())}
+			a = apiResponse{err: fmt.Errorf("node %s forwarded the read to %s", n.name, a.servedBy())}
 		}
 		if a.undelivered || a.status != 0 && a.status != 503 && a.status != 504 && (a.problem == nil || a.problem.Code != "overloaded") {
 			break
@@ -70,8 +70,8 @@ func (c *cluster) retried(n *node, r request) (a answer) {
 	return a
 }
 
-// from64Clients sends requests 0 to count-1 until one gets the expected refusal.
-// It returns the numbers of the acknowledged ones.
+// from64Clients sends requests 0 to count-1 concurrently, and stops at the first failure, which must have the
+// error code refusal. It returns the numbers of the acknowledged requests, and whether one failed.
 func (c *cluster) from64Clients(nodes []*node, count int, refusal string, nth func(int) request) (acknowledged []int, refused bool) {
 	var (
 		clients sync.WaitGroup
@@ -82,7 +82,7 @@ func (c *cluster) from64Clients(nodes []*node, count int, refusal string, nth fu
 	for range 64 {
 		clients.Go(func() {
 			for i := int(next.Add(1)) - 1; i < count && !stop.Load(); i = int(next.Add(1)) - 1 {
-				a := c.retried(nodes[i%len(nodes)], nth(i))
+				a := c.doWithRetries(nodes[i%len(nodes)], nth(i))
 				if !succeeded(a) {
 					if stop.Store(true); a.problem == nil || a.problem.Code != refusal {
 						c.t.Errorf("request %d: %v", i, a)
@@ -103,9 +103,9 @@ func (c *cluster) keyedWrites(count int) string {
 	keyed := func(i int) request {
 		return request{method: http.MethodPut, key: "keyed", value: numbered(i, 100), idempotency: numbered(i, 255)}
 	}
-	first := c.retried(c.nodes[0], keyed(0))
+	first := c.doWithRetries(c.nodes[0], keyed(0))
 	acknowledged, refused := c.from64Clients(c.nodes, count, "idempotency_full", keyed)
-	if again := c.retried(c.nodes[1], keyed(0)); !succeeded(again) || again.etag != first.etag {
+	if again := c.doWithRetries(c.nodes[1], keyed(0)); !succeeded(again) || again.etag != first.etag {
 		c.t.Errorf("the first answer was %v, and the retry got %v", first, again)
 	}
 	return fmt.Sprintf("%d keyed writes, limit reached: %t", len(acknowledged), refused)
@@ -116,7 +116,7 @@ type dataset struct {
 	*cluster
 	size int
 	keys []int
-	// rewrites counts those of churn.
+	// rewrites counts the writes that churn has made.
 	rewrites atomic.Int64
 }
 
@@ -124,17 +124,18 @@ func (f *dataset) write(i int) request {
 	return request{method: http.MethodPut, key: fmt.Sprint("fill/", i), value: noise(i, f.size)}
 }
 
-func (f *dataset) fill(most int) string {
+func (f *dataset) fill(maxCount int) string {
 	var full bool
-	f.keys, full = f.from64Clients(f.nodes, most, "quota_exceeded", f.write)
-	if !full && len(f.keys) != most || len(f.keys) == 0 {
-		f.t.Fatalf("%d of %d writes were acknowledged", len(f.keys), most)
+	f.keys, full = f.from64Clients(f.nodes, maxCount, "quota_exceeded", f.write)
+	if !full && len(f.keys) != maxCount || len(f.keys) == 0 {
+		f.t.Fatalf("%d of %d writes were acknowledged", len(f.keys), maxCount)
 	}
 	f.check(f.nodes[0])
 	return fmt.Sprintf("%d values of %d bytes from 64 clients, quota reached: %t", len(f.keys), f.size, full)
 }
 
-// rewriteStep is above any key of a dataset. A value's number is its key plus a multiple.
+// rewriteStep is greater than any key number. A value's number is its key's number plus a multiple of
+// rewriteStep.
 const rewriteStep = 1_000_003
 
 // churn rewrites the values, so that old copies leave the store.
@@ -155,7 +156,7 @@ func (f *dataset) check(n *node) {
 		f.t.Fatal(err)
 	}
 	// A session read is never forwarded, so it lists the member's own keys.
-	newest := f.retried(n, request{method: http.MethodGet, key: "fill/0"})
+	newest := f.doWithRetries(n, request{method: http.MethodGet, key: "fill/0"})
 	if newest.status != http.StatusOK && newest.status != http.StatusNotFound {
 		f.t.Fatalf("a read at node %s: got %v, want 200 or 404", n.name, newest)
 	}
@@ -188,7 +189,7 @@ func (f *dataset) delete() {
 			operations = append(operations, fmt.Sprintf(`{"op":"delete","key":"fill/%d"}`, i))
 		}
 		body := fmt.Sprintf(`{"namespace":%q,"then":[%s]}`, namespace, strings.Join(operations, ","))
-		if a := f.retried(f.nodes[0], request{method: http.MethodPost, txn: true, value: body}); !succeeded(a) {
+		if a := f.doWithRetries(f.nodes[0], request{method: http.MethodPost, txn: true, value: body}); !succeeded(a) {
 			f.t.Fatalf("delete in a full store: %v", a)
 		}
 	}
@@ -217,14 +218,14 @@ func (f *dataset) restartAndCatchUp() string {
 // stalledGet sends a request, reads the status, and then stops reading. The
 // status is empty if the node closed the connection.
 func (c *cluster) stalledGet(n *node, path string) (conn net.Conn, status string) {
-	dialer := net.Dialer{Timeout: patience, Control: func(_, _ string, raw syscall.RawConn) error {
+	dialer := net.Dialer{Timeout: waitTimeout, Control: func(_, _ string, raw syscall.RawConn) error {
 		return raw.Control(func(fd uintptr) { syscall.SetsockoptInt(int(fd), syscall.SOL_SOCKET, syscall.SO_RCVBUF, 4096) })
 	}}
 	conn, err := dialer.Dial("tcp", n.http)
 	if err != nil {
 		c.t.Fatal(err, n.alive())
 	}
-	conn.SetDeadline(time.Now().Add(patience))
+	conn.SetDeadline(time.Now().Add(waitTimeout))
 	fmt.Fprintf(conn, "GET %s HTTP/1.1\r\nHost: localhost\r\nAccept: application/x-ndjson, */*;q=0.1\r\n\r\n", path)
 	line := make([]byte, len("HTTP/1.1 200"))
 	if _, err := io.ReadFull(conn, line); err != nil {
@@ -242,8 +243,8 @@ func (f *dataset) slowClients(n *node) string {
 			conn.Close()
 		}
 	}()
-	open := func(path string, most int) (opened int) {
-		for ; opened < most; opened++ {
+	open := func(path string, maxCount int) (opened int) {
+		for ; opened < maxCount; opened++ {
 			conn, status := f.stalledGet(n, path+"&consistency=local")
 			if conns = append(conns, conn); status != "200" && status != "" {
 				break

@@ -12,8 +12,8 @@ import (
 	"github.com/conclave-dev/conclave/test/tier"
 )
 
-// newConfinedCluster lays out nodes that each have a memory limit and a file
-// system of 1 GiB. It returns nil in the outer process; see inside.
+// newConfinedCluster configures nodes that each have a memory limit and a file system of 1 GiB. It returns nil
+// in the parent process; see insideNamespaces.
 func newConfinedCluster(t *testing.T, size int, limitBytes int64) *cluster {
 	t.Helper()
 	if !insideOwnMounts(t, map[string]string{"mount": "mount", "umount": "mount", "mkfs.ext4": "e2fsprogs"}) {
@@ -21,8 +21,8 @@ func newConfinedCluster(t *testing.T, size int, limitBytes int64) *cluster {
 	}
 	c := newCluster(t, size, tokenFile(t)...)
 	for _, n := range c.nodes {
-		n.keepOn(mountExt4Image(t, 1<<30))
-		n.confine(limitBytes)
+		n.moveDataTo(mountExt4Image(t, 1<<30))
+		n.limitMemory(limitBytes)
 	}
 	return c
 }
@@ -36,22 +36,22 @@ func TestMemoryOfTheSampleHoldsEveryLoad(t *testing.T) {
 	}
 	c.start()
 	c.awaitReady()
-	c.survives(func() string { return c.rewriteWithoutRetry(tier.Size(700, 5000)) })
-	c.survives(func() string { return c.keyedWrites(tier.Size(1000, 70_000)) })
+	c.expectSurvival(func() string { return c.rewriteWithoutRetry(tier.Size(700, 5000)) })
+	c.expectSurvival(func() string { return c.keyedWrites(tier.Size(1000, 70_000)) })
 	var stored *dataset
 	for _, size := range []int{100, 64 << 10, 2 << 20} {
 		if stored != nil {
 			stored.delete()
 		}
 		stored = &dataset{cluster: c, size: size}
-		c.survives(func() string { return stored.fill(tier.Size(2000, 1_000_000)) })
+		c.expectSurvival(func() string { return stored.fill(tier.Size(2000, 1_000_000)) })
 		if tier.Full() || size == 2<<20 {
-			c.survives(stored.restartAndCatchUp)
+			c.expectSurvival(stored.restartAndCatchUp)
 		}
 	}
-	c.survives(func() string { return stored.slowClients(c.nodes[0]) })
+	c.expectSurvival(func() string { return stored.slowClients(c.nodes[0]) })
 	stored.delete()
-	c.survives(c.largeDocuments)
+	c.expectSurvival(c.largeDocuments)
 }
 
 func TestMemoryOf256MiBHoldsRewrites(t *testing.T) {
@@ -62,12 +62,12 @@ func TestMemoryOf256MiBHoldsRewrites(t *testing.T) {
 	}
 	c.start()
 	c.awaitReady()
-	c.survives(func() string { return "256 MiB, " + c.rewriteWithoutRetry(5000) })
+	c.expectSurvival(func() string { return "256 MiB, " + c.rewriteWithoutRetry(5000) })
 	stored := &dataset{cluster: c, size: 2 << 20}
-	c.survives(func() string { return "256 MiB, " + stored.fill(1000) })
-	c.survives(func() string { return "256 MiB, " + stored.slowClients(c.nodes[0]) })
+	c.expectSurvival(func() string { return "256 MiB, " + stored.fill(1000) })
+	c.expectSurvival(func() string { return "256 MiB, " + stored.slowClients(c.nodes[0]) })
 	stored.delete()
-	c.survives(func() string { return "256 MiB, " + c.largeDocuments() })
+	c.expectSurvival(func() string { return "256 MiB, " + c.largeDocuments() })
 }
 
 // An upgraded store keeps settings that exceed its members' memory. The state then
@@ -76,19 +76,19 @@ func TestMemoryHoldsAStoreWhoseSettingsDoNotFit(t *testing.T) {
 	tier.Release(t)
 	c := newCluster(t, 3)
 	for _, n := range c.nodes {
-		n.confine(512 << 20)
+		n.limitMemory(512 << 20)
 	}
 	c.start()
 	c.awaitReady()
 	c.resizeStore(sizing.Default)
 	stored := &dataset{cluster: c, size: 2 << 20}
-	c.survives(func() string {
+	c.expectSurvival(func() string {
 		stored.fill(4)
 		stored.churn(c.nodes, 300)
 		return "256 MiB of history from 64 clients"
 	})
-	c.survives(func() string { return "256 MiB of history, " + stored.restartAndCatchUp() })
-	c.survives(func() string { return "256 MiB of history, " + stored.slowClients(c.nodes[0]) })
+	c.expectSurvival(func() string { return "256 MiB of history, " + stored.restartAndCatchUp() })
+	c.expectSurvival(func() string { return "256 MiB of history, " + stored.slowClients(c.nodes[0]) })
 }
 
 func TestMemoryHoldsTheStoreThatKilledTheRelease(t *testing.T) {
@@ -99,11 +99,11 @@ func TestMemoryHoldsTheStoreThatKilledTheRelease(t *testing.T) {
 	if *encrypted { // 0.1.0 has no encryption.
 		n.dropFlag(keyFileFlag)
 	}
-	n.confine(512 << 20)
+	n.limitMemory(512 << 20)
 	c.start()
 	c.awaitReady()
-	// The full form writes until the kernel ends the release. The short form
-	// kills it once its history is full.
+	// The release tier writes until the kernel kills the released node for lack of memory. The other tiers kill
+	// it once its history is full.
 	acknowledged := 0
 	for acknowledged < tier.Size(600, 5000) && succeeded(c.do(n, rewrite(acknowledged+1))) {
 		acknowledged++
@@ -114,13 +114,13 @@ func TestMemoryHoldsTheStoreThatKilledTheRelease(t *testing.T) {
 	n.discard()
 	n.wait()
 	n.program = ""
-	c.survives(func() string {
+	c.expectSurvival(func() string {
 		c.start()
 		c.awaitReady()
 		// 256 MiB of history hold 536 such values. One more write may have been applied.
 		oldest := max(1, acknowledged-535)
 		for revision := oldest; revision <= acknowledged; revision++ {
-			a := c.do(n, request{method: http.MethodGet, key: "one", query: fmt.Sprint("revision=", revision), timeout: patience})
+			a := c.do(n, request{method: http.MethodGet, key: "one", query: fmt.Sprint("revision=", revision), timeout: waitTimeout})
 			if a.value != rewrite(revision).value {
 				t.Fatalf("revision %d: %.200s", revision, a)
 			}
@@ -130,22 +130,22 @@ func TestMemoryHoldsTheStoreThatKilledTheRelease(t *testing.T) {
 	if fit := n.metric(t, "conclave_settings_fit"); fit != 0 {
 		t.Errorf("conclave_settings_fit is %v for settings that don't fit", fit)
 	}
-	c.survives(func() string { return "the release's store, " + c.rewriteWithoutRetry(tier.Size(200, 1500)) })
-	c.survives(c.refusesUntilHistoryIsLowered)
+	c.expectSurvival(func() string { return "the release's store, " + c.rewriteWithoutRetry(tier.Size(200, 1500)) })
+	c.expectSurvival(c.refusesUntilHistoryIsLowered)
 }
 
 // refusesUntilHistoryIsLowered fills a store whose settings exceed its memory.
 func (c *cluster) refusesUntilHistoryIsLowered() string {
 	n, value := c.nodes[0], strings.Repeat("v", 2<<20)
-	var a answer
+	var a apiResponse
 	for i := 0; i < 100 && a.problem == nil; i++ {
-		a = c.do(n, request{method: http.MethodPut, key: fmt.Sprint("more/", i), value: value, timeout: patience})
+		a = c.do(n, request{method: http.MethodPut, key: fmt.Sprint("more/", i), value: value, timeout: waitTimeout})
 	}
 	if a.problem == nil || a.problem.Code != "memory_full" || a.problem.Outcome != "rejected" || !strings.Contains(a.problem.Detail, "272 MiB") {
 		c.t.Fatalf("want memory_full with the limit, got %v", a)
 	}
 	for _, method := range []string{http.MethodGet, http.MethodDelete} {
-		if got := c.do(n, request{method: method, key: "one", timeout: patience}); !succeeded(got) {
+		if got := c.do(n, request{method: method, key: "one", timeout: waitTimeout}); !succeeded(got) {
 			c.t.Fatalf("%s in a full member: %v", method, got)
 		}
 	}

@@ -14,9 +14,9 @@ import (
 	"github.com/conclave-dev/conclave/test/tier"
 )
 
-// A network is a router, this process's namespace, and hosts, each a namespace at
-// the end of a cable. The test reaches every host; hosts reach each other through
-// the router, as long as it lets them.
+// A network is a set of hosts, each in its own network namespace. A veth pair connects each host to this
+// process's namespace, which is the router. The test always reaches every host, but the router can drop the
+// traffic between hosts.
 type network struct {
 	t     *testing.T
 	hosts []string
@@ -26,7 +26,7 @@ type network struct {
 func newNetwork(t *testing.T, size int) *network {
 	t.Helper()
 	net := &network{t: t}
-	// The names of namespaces are files; they are to be seen in here alone.
+	// Named namespaces are files in /run/netns. A private tmpfs hides them from the rest of the machine.
 	if err := os.MkdirAll("/run/netns", 0o755); err != nil {
 		t.Fatal(err)
 	}
@@ -41,16 +41,16 @@ func newNetwork(t *testing.T, size int) *network {
 	return net
 }
 
-// addHost makes host i with its cable.
+// addHost creates host i and its veth pair.
 func (net *network) addHost(i int) {
 	net.t.Helper()
-	name, cable := hostName(i), cableName(i)
+	name, veth := hostName(i), vethName(i)
 	router, host := fmt.Sprintf("10.77.%d.1", i), fmt.Sprintf("10.77.%d.2", i)
 	for _, line := range []string{
 		"netns add " + name,
-		"link add " + cable + " type veth peer name eth0 netns " + name,
-		"addr add " + router + "/24 dev " + cable,
-		"link set " + cable + " up",
+		"link add " + veth + " type veth peer name eth0 netns " + name,
+		"addr add " + router + "/24 dev " + veth,
+		"link set " + veth + " up",
 		"-n " + name + " addr add " + host + "/24 dev eth0",
 		"-n " + name + " link set lo up",
 		"-n " + name + " link set eth0 up",
@@ -61,13 +61,13 @@ func (net *network) addHost(i int) {
 	net.hosts = append(net.hosts, host)
 }
 
-func hostName(i int) string  { return fmt.Sprintf("host%d", i) }
-func cableName(i int) string { return fmt.Sprintf("cable%d", i) }
+func hostName(i int) string { return fmt.Sprintf("host%d", i) }
+func vethName(i int) string { return fmt.Sprintf("cable%d", i) }
 
-// cut stops everything between two sets of hosts, silently and at once.
+// cut silently drops all packets between two sets of hosts.
 func (net *network) cut(left, right []int) { net.between(left, right, "add") }
 
-// heal lets everything between them pass again.
+// heal undoes a cut.
 func (net *network) heal(left, right []int) { net.between(left, right, "del") }
 
 func (net *network) between(left, right []int, change string) {
@@ -75,7 +75,7 @@ func (net *network) between(left, right []int, change string) {
 	for _, l := range left {
 		for _, r := range right {
 			for _, way := range [][2]int{{l, r}, {r, l}} {
-				net.run("ip", "rule", change, "iif", cableName(way[0]), "to", net.hosts[way[1]], "blackhole")
+				net.run("ip", "rule", change, "iif", vethName(way[0]), "to", net.hosts[way[1]], "blackhole")
 			}
 		}
 	}
@@ -86,10 +86,10 @@ func (net *network) run(name string, args ...string) {
 	run(net.t, name, args...)
 }
 
-// newClusterIn lays out one node on each host of the network, and starts none.
+// newClusterIn configures one node on each host of the network, and starts none.
 func newClusterIn(t *testing.T, net *network, flags ...string) *cluster {
 	t.Helper()
-	c := layOut(t, net.hosts, flags...)
+	c := newClusterAt(t, net.hosts, flags...)
 	for i, n := range c.nodes {
 		n.wrap = []string{"nsenter", "--net=/run/netns/" + hostName(i), "--"}
 	}
@@ -105,8 +105,8 @@ func startClusterIn(t *testing.T, net *network, flags ...string) *cluster {
 	return c
 }
 
-// awaitLeaderAmong waits until one of these nodes leads them all. It shifts the
-// leadership as long as another has it, by pausing that one for a while.
+// awaitLeaderAmong waits until one of the wanted nodes is the leader. It pauses any other leader to force an
+// election.
 func (c *cluster) awaitLeaderAmong(wanted []*node) *node {
 	c.t.Helper()
 	var leader *node
@@ -119,7 +119,7 @@ func (c *cluster) awaitLeaderAmong(wanted []*node) *node {
 		}
 		leader.signal(syscall.SIGSTOP)
 		defer leader.signal(syscall.SIGCONT)
-		for deadline := time.Now().Add(requestTimeout); time.Now().Before(deadline); time.Sleep(pollPause) {
+		for deadline := time.Now().Add(requestTimeout); time.Now().Before(deadline); time.Sleep(pollInterval) {
 			if _, err := c.leaderOf(c.without(leader.name)); err == nil {
 				break
 			}

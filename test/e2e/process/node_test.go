@@ -18,29 +18,27 @@ import (
 	"github.com/conclave-dev/conclave/test/harness"
 )
 
-// patience bounds every wait for something that has to happen. It is far above
-// what a quiet machine needs: a test that runs into it has found a fault.
-const patience = 60 * time.Second
+// waitTimeout bounds every wait for an event that must happen. It is far above what an idle machine needs, so
+// reaching it means a bug.
+const waitTimeout = 60 * time.Second
 
-// pollPause is the time between two looks at a condition.
-const pollPause = 5 * time.Millisecond
+// pollInterval is the time between two checks of a condition.
+const pollInterval = 5 * time.Millisecond
 
-// await waits until done returns nil, and fails the test with its last error when
-// that doesn't happen.
+// await polls a function until it returns nil. On a timeout, it fails the test with the last error.
 var await = harness.Await
 
-// A node is one place for a node process: name, directory and addresses stay
-// while processes come and go.
+// A node manages one node process. Its name, directory and addresses stay the same across restarts.
 type node struct {
 	t    testing.TB
 	name string
 	// args are the flags of the next start.
 	args []string
-	// program, if not empty, is run in place of the node program as it is, and env
-	// is added to its environment.
+	// program, if not empty, runs instead of the default node program.
 	program string
-	env     []string
-	// wrap, if not empty, is a program with arguments that becomes the node.
+	// env is added to the process's environment.
+	env []string
+	// wrap, if not empty, is a command that runs the program, such as nsenter with its arguments.
 	wrap []string
 	dir  string
 	log  string
@@ -54,7 +52,7 @@ type node struct {
 // process is one run of a node.
 type process struct {
 	cmd *exec.Cmd
-	// ended is closed when it has ended, err is set before.
+	// ended is closed when the process has exited and err is set.
 	ended chan struct{}
 	err   error
 }
@@ -76,7 +74,7 @@ func (n *node) start() {
 	p := &process{cmd: exec.Command(line[0], line[1:]...), ended: make(chan struct{})}
 	p.cmd.Env = append(os.Environ(), n.env...)
 	p.cmd.Stdout, p.cmd.Stderr = log, log
-	// Should this test be killed, nothing of it stays behind.
+	// The process dies with the test, even if the test is killed.
 	p.cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -110,7 +108,7 @@ func (n *node) signal(s syscall.Signal) {
 func (n *node) kill() {
 	n.t.Helper()
 	n.signal(syscall.SIGKILL)
-	_ = n.wait() // It was killed, and says so.
+	_ = n.wait() // The error only reports the kill.
 }
 
 // stop asks the process to end and fails the test unless it does so cleanly.
@@ -122,7 +120,7 @@ func (n *node) stop() {
 	}
 }
 
-// wait returns what the process ended with.
+// wait waits for the process to exit, and returns its exit error.
 func (n *node) wait() error {
 	n.t.Helper()
 	p := n.process()
@@ -131,8 +129,8 @@ func (n *node) wait() error {
 	}
 	select {
 	case <-p.ended:
-	case <-time.After(patience):
-		n.t.Fatalf("node %s has not ended within %v", n.name, patience)
+	case <-time.After(waitTimeout):
+		n.t.Fatalf("node %s has not ended within %v", n.name, waitTimeout)
 	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -146,7 +144,7 @@ func (n *node) process() *process {
 	return n.running
 }
 
-// discard ends the process in whatever state it is; for cleaning up.
+// discard kills the process, if there is one. It never fails the test, so it suits cleanups.
 func (n *node) discard() {
 	if p := n.process(); p != nil {
 		_ = p.cmd.Process.Kill() // It may have ended by itself.
@@ -162,7 +160,7 @@ func (n *node) wipe() {
 	}
 }
 
-// alive returns an error that says how the process ended, if it did.
+// alive returns nil if the process runs, and otherwise an error that says how it ended.
 func (n *node) alive() error {
 	p := n.process()
 	if p == nil {
@@ -176,7 +174,7 @@ func (n *node) alive() error {
 	}
 }
 
-// awaitReady waits until /readyz says yes.
+// awaitReady waits until /readyz returns 200.
 func (n *node) awaitReady() {
 	n.t.Helper()
 	await(n.t, "node "+n.name+" gets ready", func() error {
@@ -201,7 +199,8 @@ func (n *node) logTail() string {
 		return err.Error()
 	}
 	lines := strings.Split(strings.TrimSpace(string(text)), "\n")
-	if crash := slices.IndexFunc(lines, crashes); crash >= 0 { // The goroutines that follow are many, and tell less.
+	// Show the crash, not the long goroutine dump after it.
+	if crash := slices.IndexFunc(lines, isCrashLine); crash >= 0 {
 		lines = lines[:min(len(lines), crash+logLinesShown/2)]
 	}
 	if more := len(lines) - logLinesShown; more > 0 {
@@ -210,8 +209,7 @@ func (n *node) logTail() string {
 	return "--- log of node " + n.name + ", " + filepath.Base(n.log) + "\n" + strings.Join(lines, "\n")
 }
 
-// crashes tells whether a line begins what the runtime says of a process that
-// crashes.
-func crashes(line string) bool {
+// isCrashLine reports whether a line starts a crash report of the Go runtime.
+func isCrashLine(line string) bool {
 	return strings.HasPrefix(line, "panic: ") || strings.HasPrefix(line, "fatal error: ") || strings.HasPrefix(line, "unexpected fault address ")
 }

@@ -23,14 +23,14 @@ import (
 	"github.com/conclave-dev/conclave/test/tier"
 )
 
-// A chat receives webhooks. While it is stalled, it reads a message and never takes it.
-type chat struct {
+// A webhookReceiver records webhook messages. While it is stalled, it reads a message but never acknowledges it.
+type webhookReceiver struct {
 	mu             sync.Mutex
 	stalled        bool
 	seen, messages []string
 }
 
-func (c *chat) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+func (c *webhookReceiver) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	var body struct{ Text string }
 	if err := json.NewDecoder(r.Body).Decode(&body); err != nil || r.Header.Get("Content-Type") != "application/json" {
 		w.WriteHeader(http.StatusBadRequest)
@@ -48,13 +48,13 @@ func (c *chat) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-func (c *chat) stall(on bool) {
+func (c *webhookReceiver) stall(on bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.stalled = on
 }
 
-func (c *chat) await(t *testing.T, list *[]string, part string) {
+func (c *webhookReceiver) await(t *testing.T, list *[]string, part string) {
 	t.Helper()
 	await(t, "the webhook gets "+part, func() error {
 		c.mu.Lock()
@@ -66,17 +66,17 @@ func (c *chat) await(t *testing.T, list *[]string, part string) {
 	})
 }
 
-func TestAWebhookHearsOfTheWaitAndTheWithdrawalDespiteKills(t *testing.T) {
+func TestWebhookGetsRolloutEventsDespiteKills(t *testing.T) {
 	tier.Long(t)
-	sideBySide(t)
+	runInParallel(t)
 	const secret = "hunter2"
 	c := startCluster(t, 3, tokenFile(t)...)
 	c.setAccess("/v1/access/e2e", &access.Document{Mode: access.Enforced, Sensitive: []string{"app/secret/"}})
 	c.awaitCall(apiCall{token: adminToken, line: "PUT /v1/channels/e2e/live", body: `{"prefix":"app/","approvers":["serviceaccounts:shop"]}`})
-	program, err := builtBackupCLI()
+	program, err := cliBinary()
 	mustSucceed(t, err)
-	room := new(chat)
-	receiver := httptest.NewServer(room)
+	webhook := new(webhookReceiver)
+	receiver := httptest.NewServer(webhook)
 	defer receiver.Close()
 	follower := c.newAgent()
 	defer follower.discard()
@@ -93,41 +93,41 @@ func TestAWebhookHearsOfTheWaitAndTheWithdrawalDespiteKills(t *testing.T) {
 	var want []string
 	for round := range rounds {
 		conclave("", "put", namespace, "app/secret/pin", "--value", fmt.Sprint(secret, round), "--reason", fmt.Sprintf("put %d!", round))
-		room.await(t, &room.messages, fmt.Sprintf("put %d!", round))
-		room.stall(true)
+		webhook.await(t, &webhook.messages, fmt.Sprintf("put %d!", round))
+		webhook.stall(true)
 		conclave("", "rollout", "start", namespace, "live", "--no-wait", "--reason", fmt.Sprintf("start-%d!", round))
-		room.await(t, &room.seen, fmt.Sprintf("start-%d!", round))
+		webhook.await(t, &webhook.seen, fmt.Sprintf("start-%d!", round))
 		follower.kill() // It dies in the middle of a delivery.
-		room.stall(false)
+		webhook.stall(false)
 		follower.start()
-		room.await(t, &room.messages, fmt.Sprintf("start-%d!", round))
+		webhook.await(t, &webhook.messages, fmt.Sprintf("start-%d!", round))
 		leader := c.awaitLeader(c.nodes)
 		leader.kill()
 		c.awaitLeader(c.without(leader.name))
 		conclave("", "rollout", "withdraw", namespace, "live", "--reason", fmt.Sprintf("stop-%d! @channel", round))
-		room.await(t, &room.messages, fmt.Sprintf("stop-%d!", round))
+		webhook.await(t, &webhook.messages, fmt.Sprintf("stop-%d!", round))
 		leader.start()
 		leader.awaitReady()
 		want = append(want, fmt.Sprintf("start-%d!", round), "waits for approval", fmt.Sprintf("stop-%d!", round), "was withdrawn")
 	}
 	follower.kill()
 	receiver.Close()
-	got := regexp.MustCompile(`st\w+-\d+!|waits for approval|was withdrawn`).FindAllString(strings.Join(slices.Compact(room.messages), "\n"), -1)
+	got := regexp.MustCompile(`st\w+-\d+!|waits for approval|was withdrawn`).FindAllString(strings.Join(slices.Compact(webhook.messages), "\n"), -1)
 	if !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 	log, err := os.ReadFile(follower.log)
 	mustSucceed(t, err)
-	if sent := strings.Join(room.seen, "\n"); strings.Contains(sent+string(log), secret) || strings.Contains(sent, "@channel") || !strings.Contains(sent, "secret/pin (sensitive)") {
+	if sent := strings.Join(webhook.seen, "\n"); strings.Contains(sent+string(log), secret) || strings.Contains(sent, "@channel") || !strings.Contains(sent, "secret/pin (sensitive)") {
 		t.Errorf("the webhook got\n%s\nand the log has\n%s", sent, log)
 	}
-	t.Logf("%d rounds: the receiver took %d messages of %d attempts", rounds, len(room.messages), len(room.seen))
+	t.Logf("%d rounds: the receiver took %d messages of %d attempts", rounds, len(webhook.messages), len(webhook.seen))
 }
 
 func TestTheLogWorksBetweenThisVersionAndOneWithoutEvents(t *testing.T) {
 	tier.Long(t)
-	sideBySide(t)
-	program, err := builtBackupCLI()
+	runInParallel(t)
+	program, err := cliBinary()
 	mustSucceed(t, err)
 	c := startCluster(t, 1)
 	conclave, released := c.commandLine(program), c.commandLine(compat.V030.Program(t, "conclave"))
@@ -156,7 +156,7 @@ func TestTheLogWorksBetweenThisVersionAndOneWithoutEvents(t *testing.T) {
 }
 
 func TestTheNodeAndTheAgentTellSystemdWhenTheyAreReady(t *testing.T) {
-	sideBySide(t)
+	runInParallel(t)
 	dir, err := os.MkdirTemp("", "notify") // A socket's path is short.
 	mustSucceed(t, err)
 	defer os.RemoveAll(dir)
@@ -166,7 +166,7 @@ func TestTheNodeAndTheAgentTellSystemdWhenTheyAreReady(t *testing.T) {
 	expectReady := func(n *node) {
 		t.Helper()
 		message := make([]byte, 64)
-		mustSucceed(t, socket.SetReadDeadline(time.Now().Add(patience)))
+		mustSucceed(t, socket.SetReadDeadline(time.Now().Add(waitTimeout)))
 		size, _, err := socket.ReadFrom(message)
 		mustSucceed(t, err)
 		if status, _, err := get("http://" + n.ops + "/readyz"); string(message[:size]) != "READY=1" || status != http.StatusOK {

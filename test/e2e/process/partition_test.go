@@ -13,8 +13,8 @@ import (
 	"github.com/conclave-dev/conclave/test/tier"
 )
 
-// TestPartitionPlaysScenes20To25 plays the scenes of a partition on five real
-// processes: nodes a and b, one of them the leader, are cut off from c, d and e.
+// TestPartitionPlaysScenes20To25 runs the Raft tour's scenes of a partition on five real processes. Nodes a and
+// b, one of them the leader, are cut off from c, d and e.
 func TestPartitionPlaysScenes20To25(t *testing.T) {
 	tier.CI(t)
 	if !insideOwnNetwork(t) {
@@ -31,8 +31,8 @@ func TestPartitionPlaysScenes20To25(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	for _, n := range minority { // They have looked just now, and know how old what they have is.
-		if a := c.do(n, request{method: http.MethodGet, key: "value", timeout: patience}); a.status != http.StatusOK {
+	for _, n := range minority { // After a linearizable read, each member knows its staleness.
+		if a := c.do(n, request{method: http.MethodGet, key: "value", timeout: waitTimeout}); a.status != http.StatusOK {
 			t.Errorf("a linear read before the cut at node %s: %v", n.name, a)
 		}
 	}
@@ -41,10 +41,10 @@ func TestPartitionPlaysScenes20To25(t *testing.T) {
 	// 3 to the old leader, which can't reach a majority any more.
 	net.cut([]int{0, 1}, []int{2, 3, 4})
 	cut := time.Now()
-	var client1 answer
+	var client1 apiResponse
 	var client sync.WaitGroup
 	client.Go(func() {
-		client1 = c.do(deposed, request{method: http.MethodPut, key: "value", value: "3", timeout: patience})
+		client1 = c.do(deposed, request{method: http.MethodPut, key: "value", value: "3", timeout: waitTimeout})
 	})
 
 	// Scene 21: the others elect a leader of a higher term.
@@ -56,23 +56,22 @@ func TestPartitionPlaysScenes20To25(t *testing.T) {
 	// Scene 23: client 2 writes 8 to the other side, and it is committed.
 	revision := c.put(elected, "value", "8")
 
-	// Scene 22 ends: the minority knows that it is one, and client 1 is never told
-	// that it succeeded.
-	stepsDown(t, c, minority, cut)
-	each(minority, func(n *node) { refuses(t, c, n, cut) })
+	// Scene 22 ends: the minority notices that it has no leader, and client 1's write fails.
+	awaitStepDown(t, c, minority, cut)
+	each(minority, func(n *node) { expectUnavailable(t, c, n, cut) })
 	client.Wait()
 	if client1.problem == nil || client1.status != http.StatusServiceUnavailable && client1.status != http.StatusGatewayTimeout {
 		t.Errorf("client 1 wrote to a minority and got %v", client1)
 	}
 	t.Logf("client 1 was answered: %v", client1)
 
-	// Scenes 24 and 25: the network heals; all follow the new leader, and what the
-	// minority had in its log and nowhere else is gone.
+	// Scenes 24 and 25: the network heals. All members follow the new leader, and the minority's uncommitted
+	// entries are gone.
 	net.heal([]int{0, 1}, []int{2, 3, 4})
 	c.awaitLeader(c.nodes)
 	c.awaitAgreement()
 	for _, n := range c.nodes {
-		if a := c.local(n, "value"); a.status != http.StatusOK || a.value != "8" || a.etag != revision {
+		if a := c.localRead(n, "value"); a.status != http.StatusOK || a.value != "8" || a.etag != revision {
 			t.Errorf("after healing node %s has %v, not 8 at revision %d", n.name, a, revision)
 		}
 		if a := c.do(n, request{method: http.MethodGet, key: "refused"}); a.status != http.StatusNotFound {
@@ -82,20 +81,19 @@ func TestPartitionPlaysScenes20To25(t *testing.T) {
 	}
 }
 
-// stepsDown waits until the minority's members know that they have no leader, and
-// expects them to serve what they have all the same, and to say that it is as old
-// as the cut at least: nothing has told them since that it is the newest.
-func stepsDown(t *testing.T, c *cluster, minority []*node, cut time.Time) {
+// awaitStepDown waits until the minority's members report no leader. Meanwhile they must serve local reads, with
+// a staleness of at least the time since the cut, because no quorum has confirmed their state since then.
+func awaitStepDown(t *testing.T, c *cluster, minority []*node, cut time.Time) {
 	t.Helper()
 	for _, n := range minority {
 		await(t, "node "+n.name+" steps down", func() error {
 			least := time.Since(cut)
-			a := c.local(n, "value")
+			a := c.localRead(n, "value")
 			if a.status != http.StatusOK || a.value != "start" {
 				t.Fatalf("a local read on the minority got %v, not the last committed value", a)
 			}
 			if a.age < least {
-				t.Fatalf("%v after the cut node %s says that what it has is %v old", least, n.name, a.age)
+				t.Fatalf("%v after the cut node %s reports a staleness of only %v", least, n.name, a.age)
 			}
 			if a.leader != "unknown" {
 				return fmt.Errorf("it says that its leader is %s", a.leader)
@@ -105,29 +103,29 @@ func stepsDown(t *testing.T, c *cluster, minority []*node, cut time.Time) {
 	}
 }
 
-// refuses expects writes and fresh reads to fail at a node of the minority, and
-// the write to be refused with the word that it was certainly not applied.
-func refuses(t *testing.T, c *cluster, n *node, cut time.Time) {
+// expectUnavailable requires that writes, linearizable reads and tightly bounded reads fail at a node of the
+// minority. The write's outcome must be "rejected", which means that it was certainly not applied.
+func expectUnavailable(t *testing.T, c *cluster, n *node, cut time.Time) {
 	t.Helper()
 	var all sync.WaitGroup
 	defer all.Wait()
 	all.Go(func() {
-		write := c.do(n, request{method: http.MethodPut, key: "refused", value: "by " + n.name, timeout: patience})
+		write := c.do(n, request{method: http.MethodPut, key: "refused", value: "by " + n.name, timeout: waitTimeout})
 		if write.status != http.StatusServiceUnavailable || write.problem == nil || write.problem.Outcome != "rejected" {
 			t.Errorf("a write on the minority got %v", write)
 		}
 	})
 	all.Go(func() {
-		read := c.do(n, request{method: http.MethodGet, key: "value", timeout: patience})
+		read := c.do(n, request{method: http.MethodGet, key: "value", timeout: waitTimeout})
 		if read.status != http.StatusServiceUnavailable && read.status != http.StatusGatewayTimeout {
 			t.Errorf("a linear read on the minority got %v", read)
 		}
 	})
 	all.Go(func() {
 		fresher := "consistency=bounded&max-staleness=" + (time.Since(cut) / 2).String()
-		read := c.do(n, request{method: http.MethodGet, key: "value", query: fresher, timeout: patience})
+		read := c.do(n, request{method: http.MethodGet, key: "value", query: fresher, timeout: waitTimeout})
 		if read.status != http.StatusServiceUnavailable || read.problem == nil || read.problem.Code != "too_stale" {
-			t.Errorf("a read on the minority that must be of after the cut, %s, got %v", fresher, read)
+			t.Errorf("a read on the minority with %s: got %v, want too_stale", fresher, read)
 		}
 	})
 	all.Go(func() {
@@ -149,10 +147,10 @@ func TestCutMembersLoseNothing(t *testing.T) {
 	l := startLoad(t, c, 500*time.Millisecond) // A member that is cut off lets its clients wait.
 	var cuts []time.Duration
 	for round := range 3 + 2*(faultRepeats()) {
-		l.era.Store(int64(round))
+		l.keyGeneration.Store(int64(round))
 		l.awaitWrites(20)
 		victim := c.nodes[round%3]
-		if round >= 3 { // the member whose loss is felt most
+		if round >= 3 { // Losing the leader is the hardest case.
 			victim = c.awaitLeader(c.nodes)
 		}
 		alone, others := []int{}, []int{}
@@ -164,12 +162,12 @@ func TestCutMembersLoseNothing(t *testing.T) {
 			}
 		}
 		net.cut(alone, others)
-		cuts = append(cuts, l.record.now())
+		cuts = append(cuts, l.recorder.now())
 		await(t, "the others go on", func() error {
 			if _, err := c.leaderOf(c.without(victim.name)); err != nil {
 				return err
 			}
-			if a := c.local(victim, "era0/key0"); a.leader != "unknown" {
+			if a := c.localRead(victim, "era0/key0"); a.leader != "unknown" {
 				return errors.New("the member that was cut off still knows a leader")
 			}
 			return nil
@@ -179,5 +177,5 @@ func TestCutMembersLoseNothing(t *testing.T) {
 		c.awaitLeader(c.nodes)
 	}
 	l.finish(t)
-	t.Logf("from a cut to the next acknowledged write: %s", l.record.gaps(cuts))
+	t.Logf("from a cut to the next acknowledged write: %s", l.recorder.gaps(cuts))
 }

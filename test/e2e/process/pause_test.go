@@ -13,12 +13,11 @@ import (
 	"github.com/conclave-dev/conclave/test/tier"
 )
 
-// pauseTimeout is how long clients wait for a member that is paused: longer than
-// it is.
+// pauseTimeout is the clients' timeout. It is longer than a member's pause.
 const pauseTimeout = 20 * time.Second
 
-// pauseMin is how long a member is paused at least: longer than its election
-// timeout, which it finds to have passed when it wakes up.
+// pauseMin is the shortest pause. It exceeds the election timeout, so that timeout has expired when the member
+// resumes.
 const pauseMin = 500 * time.Millisecond
 
 func TestPausedLeaderServesNothingStale(t *testing.T) {
@@ -35,7 +34,7 @@ func testPauses(t *testing.T, choose func(*cluster) *node) {
 	c := startCluster(t, 3)
 	l := startLoad(t, c, pauseTimeout)
 	for round := range faultRepeats() {
-		l.era.Store(int64(round))
+		l.keyGeneration.Store(int64(round))
 		l.awaitWrites(20)
 		pause(t, c, l, choose(c), round)
 	}
@@ -43,13 +42,13 @@ func testPauses(t *testing.T, choose func(*cluster) *node) {
 	l.finish(t)
 }
 
-// pause pauses a member for longer than an election takes and until the others
-// have written without it, and reads at it when it wakes up: a leader still takes
-// itself for one then, and a follower doesn't know what it missed.
+// pause stops a member for at least pauseMin, and until the others have committed a write. Then it reads from
+// the member as it resumes. At that time, an old leader still believes that it leads, and a follower doesn't
+// know what it missed.
 func pause(t *testing.T, c *cluster, l *load, paused *node, round int) {
 	key := fmt.Sprintf("paused%d", round)
 	before := history.Operation{Worker: clients, Kind: history.Put, Key: key, Value: key + " before"}
-	if _, ok := l.record.play(c, paused, before, pauseTimeout); !ok {
+	if _, ok := l.recorder.execute(c, paused, before, pauseTimeout); !ok {
 		t.Fatal("a write before the pause was refused")
 	}
 	paused.signal(syscall.SIGSTOP)
@@ -58,18 +57,17 @@ func pause(t *testing.T, c *cluster, l *load, paused *node, round int) {
 	after := before
 	after.Value = key + " after"
 	await(t, "a write goes through the next leader", func() error {
-		if o, ok := l.record.play(c, next, after, pauseTimeout); !ok || o.Outcome != history.Done {
+		if o, ok := l.recorder.execute(c, next, after, pauseTimeout); !ok || o.Outcome != history.Done {
 			after.Value += "+" // No value is written twice.
 			return fmt.Errorf("%v", o)
 		}
 		return nil
 	})
 	time.Sleep(pauseMin - time.Since(stopped))
-	// These reads lie in the sleeper's sockets when it wakes up, and the later
-	// ones come while it learns what it missed.
+	// The first reads wait in the member's sockets until it resumes. The later reads arrive while it catches up.
 	var readers sync.WaitGroup
 	read := func() {
-		o, ok := l.record.play(c, paused, history.Operation{Worker: clients, Kind: history.Get, Key: key}, pauseTimeout)
+		o, ok := l.recorder.execute(c, paused, history.Operation{Worker: clients, Kind: history.Get, Key: key}, pauseTimeout)
 		if ok && o.Value != after.Value {
 			t.Errorf("round %d: the paused member served %v after the write of %q", round, o, after.Value)
 		}

@@ -18,16 +18,15 @@ import (
 type killPoint struct {
 	name string
 	edit
-	// lagging is set where only a member passes that has to catch up by a snapshot.
+	// lagging marks points that a member reaches only when it catches up by a snapshot.
 	lagging bool
-	// conflicting is set where only a member passes whose log is cut because a new
-	// leader has another.
+	// conflicting marks points that a member reaches only when a new leader truncates its log.
 	conflicting bool
-	// forming is set where a member passes at its first start only.
+	// forming marks points that the test triggers during a member's first start.
 	forming bool
 	// rotating is set for the steps of a key rotation.
 	rotating bool
-	// growing is set for the steps by which a large write leaves a small segment.
+	// growing marks the steps in which a large write moves the log from a small segment to a normal one.
 	growing bool
 }
 
@@ -37,8 +36,8 @@ const (
 	inLog     = "pkg/raft/badgerlog"
 )
 
-// allKillPoints lists them in the order of a member's life and a write's way. Each edit's line is what
-// comes next when the process dies.
+// allKillPoints lists the points, roughly in the order in which a member and a write reach them. The process
+// dies just before each edit's line.
 var allKillPoints = []killPoint{
 	{name: "a file of the new directory written, not named", forming: true, edit: edit{dir: inLog, function: "replaceFile", line: "return moveFile(path+temporary, path)"}},
 	{name: "directory there, identity not", forming: true, edit: edit{dir: inLog, function: "Format", line: "if err == nil {"}},
@@ -80,15 +79,15 @@ var allKillPoints = []killPoint{
 	{name: "small segment closed, not reopened", growing: true, edit: edit{dir: inLog, function: "reopen", line: "db, err := openOrPanic(o)"}},
 }
 
-// pointEnv names the file that tells a mortal node where to die: the number of a
-// point in allKillPoints, and how often to pass it before.
+// pointEnv names the file that arms a killPointNode. The file holds an index into allKillPoints, and the number
+// of times to pass that point before dying.
 const pointEnv = "CONCLAVE_KILL_POINT_FILE"
 
-// mortalNode dies at a point when a file says so.
-var mortalNode = mortal()
+// killPointNode is a node that kills itself at the point that its file names.
+var killPointNode = newKillPointBuild()
 
-func mortal() *alteration {
-	a := &alteration{name: "node-mortal", common: `
+func newKillPointBuild() *overlayBuild {
+	a := &overlayBuild{name: "node-mortal", common: `
 import (
 	"fmt"
 	"os"
@@ -123,10 +122,10 @@ func dieAt(point int) {
 	return a
 }
 
-// dieAt tells a mortal node to die at a point once it has passed it some times.
-func (n *node) dieAt(point, before int) {
+// armKillPoint makes a killPointNode die at a point, after passing it the given number of times.
+func (n *node) armKillPoint(point, before int) {
 	n.t.Helper()
-	// The file is there as a whole, or not at all.
+	// The rename keeps the node from reading a partial file.
 	if err := os.WriteFile(n.pointFile()+".new", fmt.Appendln(nil, point, before), 0o600); err != nil {
 		n.t.Fatal(err)
 	}
@@ -135,8 +134,8 @@ func (n *node) dieAt(point, before int) {
 	}
 }
 
-// live lets a mortal node live.
-func (n *node) live() {
+// disarmKillPoint undoes armKillPoint.
+func (n *node) disarmKillPoint() {
 	n.t.Helper()
 	if err := os.Remove(n.pointFile()); err != nil {
 		n.t.Fatal(err)
@@ -148,7 +147,7 @@ func (n *node) pointFile() string { return n.dir + ".point" }
 func TestKilledAtNamedPointsLosesNothing(t *testing.T) {
 	tier.Long(t)
 	passes := tier.Size(1, 5)
-	c := mortalCluster(t)
+	c := newKillPointCluster(t)
 	c.start()
 	c.awaitReady()
 	c.keepLittleHistory()
@@ -162,10 +161,11 @@ func TestKilledAtNamedPointsLosesNothing(t *testing.T) {
 			leader := c.awaitLeader(c.nodes)
 			victims := []*node{c.without(leader.name)[rand.N(2)]}
 			if !p.lagging && !p.conflicting {
-				victims = append(victims, leader) // Who leads once the first victim is back.
+				// The leader is the second victim, after the first has restarted.
+				victims = append(victims, leader)
 			}
 			for _, victim := range victims {
-				l.era.Add(1)
+				l.keyGeneration.Add(1)
 				killAt(t, c, l, victim, i)
 				kills++
 			}
@@ -173,21 +173,21 @@ func TestKilledAtNamedPointsLosesNothing(t *testing.T) {
 	}
 	l.awaitWrites(20)
 	l.finish(t)
-	t.Logf("EVIDENCE kill -9 at named points: %d kills; %s", kills, l.record.figures())
+	t.Logf("EVIDENCE kill -9 at named points: %d kills; %s", kills, l.recorder.summary())
 }
 
 func TestKilledWhileItFormsAClusterStillForms(t *testing.T) {
 	tier.Long(t)
 	for i, p := range allKillPoints {
-		// The first is passed for one file after the other.
+		// The node passes the first point once for each file, so try its first three passes.
 		for before := 0; p.forming && before < 3 && (before == 0 || i == 0); before++ {
 			t.Run(fmt.Sprintf("%s/%d", p.name, before), func(t *testing.T) {
-				c := mortalCluster(t)
+				c := newKillPointCluster(t)
 				victim := c.random()
-				victim.dieAt(i, before)
+				victim.armKillPoint(i, before)
 				c.start()
 				victim.awaitDeath(p.name)
-				victim.live()
+				victim.disarmKillPoint()
 				victim.start()
 				c.awaitReady()
 				for _, n := range c.nodes {
@@ -208,18 +208,18 @@ func TestKilledWhileALargeWriteBeginsASegmentLosesNothing(t *testing.T) {
 		t.Run(p.name, func(t *testing.T) {
 			c := newCluster(t, 1)
 			n, large := c.nodes[0], noise(i, 1<<20)
-			n.program, n.env = alteredNode(t, mortalNode), []string{pointEnv + "=" + n.pointFile()}
+			n.program, n.env = overlayBinary(t, killPointNode), []string{pointEnv + "=" + n.pointFile()}
 			c.start()
 			c.awaitReady()
 			c.awaitPut(n, "small", "before")
-			n.dieAt(i, 0)
-			acknowledged := succeeded(c.do(n, request{method: http.MethodPut, key: "large", value: large, timeout: patience}))
+			n.armKillPoint(i, 0)
+			acknowledged := succeeded(c.do(n, request{method: http.MethodPut, key: "large", value: large, timeout: waitTimeout}))
 			n.awaitDeath(p.name)
-			n.live()
+			n.disarmKillPoint()
 			n.start()
 			n.awaitReady()
-			got := c.retried(n, request{method: http.MethodGet, key: "large"})
-			if c.local(n, "small").value != "before" || got.value != large && (acknowledged || got.status != http.StatusNotFound) {
+			got := c.doWithRetries(n, request{method: http.MethodGet, key: "large"})
+			if c.localRead(n, "small").value != "before" || got.value != large && (acknowledged || got.status != http.StatusNotFound) {
 				t.Errorf("a write is lost; the large one was acknowledged: %t, and reads %.100s", acknowledged, got)
 			}
 			c.awaitPut(n, "large", large)
@@ -227,19 +227,19 @@ func TestKilledWhileALargeWriteBeginsASegmentLosesNothing(t *testing.T) {
 	}
 }
 
-// mortalCluster lays out a cluster of three mortal nodes.
-func mortalCluster(t *testing.T) *cluster {
+// newKillPointCluster configures a cluster of three nodes that run killPointNode.
+func newKillPointCluster(t *testing.T) *cluster {
 	t.Helper()
 	c := newCluster(t, 3, "--snapshot-entries", "100")
 	for _, n := range c.nodes {
-		n.program = alteredNode(t, mortalNode)
+		n.program = overlayBinary(t, killPointNode)
 		n.env = []string{pointEnv + "=" + n.pointFile()}
 	}
 	return c
 }
 
-// keepLittleHistory makes the store forget all but the newest revisions. Else its
-// snapshots grow, and a larger one is taken after more writes.
+// keepLittleHistory makes the store drop all but the newest revisions. Otherwise its snapshots would grow, and
+// larger snapshots are taken less often.
 func (c *cluster) keepLittleHistory() {
 	c.t.Helper()
 	settings := strings.NewReader(`{"historyAgeMillis":1,"historyRevisions":100}`)
@@ -264,30 +264,30 @@ func killAt(t *testing.T, c *cluster, l *load, victim *node, point int) {
 	p := allKillPoints[point]
 	l.awaitWrites(5)
 	if p.conflicting {
-		victim = killedAtAConflict(c, point)
+		victim = killDuringTruncation(c, point)
 	} else if p.lagging {
 		victim.kill()
-		// Two snapshots later the others no longer have what it lacks.
+		// After two snapshots, the others have compacted the entries that the victim lacks.
 		l.awaitWrites(250)
-		victim.dieAt(point, 0)
+		victim.armKillPoint(point, 0)
 		victim.start()
 	} else {
-		victim.dieAt(point, rand.N(3))
+		victim.armKillPoint(point, rand.N(3))
 	}
 	victim.awaitDeath(p.name)
-	victim.live()
+	victim.disarmKillPoint()
 	l.awaitWrites(1) // The others go on without it.
 	victim.start()
 	victim.awaitReady()
 }
 
-// killedAtAConflict returns a deposed leader that died at a point while its log was cut.
-// A try can miss: the others may have its last entries too, or may send it a snapshot.
-func killedAtAConflict(c *cluster, point int) *node {
+// killDuringTruncation returns a former leader that died at a point while it truncated its log. It may need
+// several tries, because the others may have its last entries too, or may send it a snapshot.
+func killDuringTruncation(c *cluster, point int) *node {
 	c.t.Helper()
 	for range 10 {
-		victim := deposed(c)
-		victim.dieAt(point, 0)
+		victim := killLeaderWithUncommitted(c)
+		victim.armKillPoint(point, 0)
 		others := c.without(victim.name)
 		target := c.awaitLeader(others).metric(c.t, "conclave_raft_last_index") + 1
 		victim.start()
@@ -307,21 +307,22 @@ func killedAtAConflict(c *cluster, point int) *node {
 		if died {
 			return victim
 		}
-		victim.live()
+		victim.disarmKillPoint()
 	}
 	c.t.Fatal("in 10 tries, no deposed leader had its log cut")
 	return nil
 }
 
-// deposed kills a leader that has entries which nobody else has, and sees to it
-// that the others have another one.
-func deposed(c *cluster) *node {
+// killLeaderWithUncommitted kills and returns a leader that has uncommitted entries. It waits until the other
+// members have elected a new leader.
+func killLeaderWithUncommitted(c *cluster) *node {
 	c.t.Helper()
 	for range 20 {
 		leader := c.awaitLeader(c.nodes)
 		others := c.without(leader.name)
 		each(others, (*node).kill)
-		time.Sleep(20 * time.Millisecond) // It takes writes until it notices; nothing depends on it.
+		// The leader appends writes until it notices the loss. If it appends none, the loop retries.
+		time.Sleep(20 * time.Millisecond)
 		last, committed := leader.metric(c.t, "conclave_raft_last_index"), leader.metric(c.t, "conclave_raft_commit_index")
 		leader.kill()
 		each(others, (*node).start)
@@ -336,7 +337,7 @@ func deposed(c *cluster) *node {
 	return nil
 }
 
-// awaitDeath waits until a mortal node has died of itself.
+// awaitDeath waits until a killPointNode has killed itself.
 func (n *node) awaitDeath(where string) {
 	n.t.Helper()
 	if err := n.wait(); err == nil || !strings.Contains(err.Error(), "killed") {

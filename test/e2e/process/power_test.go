@@ -14,9 +14,9 @@ import (
 	"github.com/conclave-dev/conclave/test/tier"
 )
 
-// forgetfulNode doesn't sync what it writes. It is what the tests of power cuts
-// are tried on: they prove nothing if they don't find it out.
-var forgetfulNode = &alteration{
+// noSyncNode doesn't sync its writes. It is the control of the power cut tests, which prove nothing unless they
+// detect its losses.
+var noSyncNode = &overlayBuild{
 	name: "node-forgetful",
 	edits: []edit{{
 		dir: inLog, function: "sync", line: "return syncData(f)", instead: "_ = f; return nil",
@@ -56,24 +56,24 @@ func testPowerCuts(t *testing.T, data fileSystem) {
 		t.Error("no counted write was acknowledged before a cut")
 	}
 	t.Logf("EVIDENCE power cuts with the data on %s: %d cuts of all three members at one instant, %d of %d counted writes lost that were "+
-		"acknowledged before; clones took at most %v; %s", data.name, rounds, p.lost, p.counted, p.longest, p.load.record.figures())
+		"acknowledged before; clones took at most %v; %s", data.name, rounds, p.lost, p.counted, p.longest, p.load.recorder.summary())
 }
 
 func TestPowerCutFindsANodeThatDoesNotSync(t *testing.T) {
 	tier.Long(t)
 	for _, data := range []fileSystem{ext4, xfs, btrfs} {
-		t.Run(data.name, func(t *testing.T) { findForgetfulNode(t, data) })
+		t.Run(data.name, func(t *testing.T) { expectLossWithoutSync(t, data) })
 	}
 }
 
-func findForgetfulNode(t *testing.T, data fileSystem) {
-	if !insideOwnMounts(t, diskPrograms(data), forgetfulNode) {
+func expectLossWithoutSync(t *testing.T, data fileSystem) {
+	if !insideOwnMounts(t, diskPrograms(data), noSyncNode) {
 		return
 	}
 	d := newDisks(t, data, 3)
 	c := newClusterOn(t, d)
 	for _, n := range c.nodes {
-		n.program = alteredNode(t, forgetfulNode)
+		n.program = overlayBinary(t, noSyncNode)
 	}
 	p := startCutting(t, c, d)
 	const tries = 5
@@ -93,14 +93,15 @@ func findForgetfulNode(t *testing.T, data fileSystem) {
 // errLoss is the result of a power cut that lost something acknowledged.
 var errLoss = errors.New("the power cut lost acknowledged data")
 
-// A powerCutter cuts the power of a whole cluster, time after time.
+// A powerCutter simulates repeated power cuts of a whole cluster.
 type powerCutter struct {
 	disks *disks
 	load  *load
-	// lost counts writes of the ledgers that were acknowledged before a cut and not
-	// there after it, of those counted; longest is how long a clone took at most.
+	// counted is the number of counter writes that were acknowledged before a cut. lost is how many of them were
+	// missing afterwards.
 	lost, counted int
-	longest       time.Duration
+	// longest is the duration of the slowest clone.
+	longest time.Duration
 }
 
 // startCutting starts a cluster on disks, and a load.
@@ -111,45 +112,45 @@ func startCutting(t *testing.T, c *cluster, d *disks) *powerCutter {
 	return &powerCutter{disks: d, load: startLoad(t, c, requestTimeout)}
 }
 
-// cut cuts the power and starts all members again with what was on their disks at
-// that instant. The error says what is wrong with the cluster then.
+// cut simulates a power cut: it clones the disks under load, and restarts all members from the clones. It
+// returns an error if the cluster doesn't recover or has lost writes.
 func (p *powerCutter) cut(t *testing.T) error {
 	t.Helper()
 	l := p.load
-	c, book := l.cluster, startLedger(l)
+	c, counters := l.cluster, startCounters(l)
 	for _, n := range c.nodes {
 		p.disks.data.requireHolds(t, n.dir)
 	}
 	l.awaitWrites(100)
 	written := l.writeLarge()
 	time.Sleep(rand.N(100 * time.Millisecond)) // Any moment will do.
-	moment := l.record.now()
+	moment := l.recorder.now()
 	p.disks.clone()
-	p.longest = max(p.longest, l.record.now()-moment)
+	p.longest = max(p.longest, l.recorder.now()-moment)
 	each(c.nodes, (*node).kill)
 	l.end()
-	book.end()
+	counters.end()
 	written()
-	l.record.forgetSince(moment)
+	l.recorder.forgetSince(moment)
 	p.disks.useClone()
 	c.start()
-	if err := c.comesBack(); err != nil {
+	if err := c.awaitRecovery(); err != nil {
 		return err
 	}
-	lost, counted := book.lost(t, c.random(), moment)
+	lost, counted := counters.lost(t, c.random(), moment)
 	p.lost, p.counted = p.lost+lost, p.counted+counted
 	if lost > 0 {
 		return fmt.Errorf("%w: %d of %d writes", errLoss, lost, counted)
 	}
-	p.load = l.again()
+	p.load = l.restart()
 	return nil
 }
 
-// comesBack waits until all members are ready, or one of them can't be. Members that
-// stay faulty lack entries that nobody can resend, which is an errLoss.
-func (c *cluster) comesBack() (err error) {
+// awaitRecovery waits until all members are ready, and returns an error if one exits or stays unready. Members
+// that stay faulty lack entries that no peer can resend, which is an errLoss.
+func (c *cluster) awaitRecovery() (err error) {
 	faulty := 0
-	for deadline := time.Now().Add(patience); time.Now().Before(deadline); time.Sleep(pollPause) {
+	for deadline := time.Now().Add(waitTimeout); time.Now().Before(deadline); time.Sleep(pollInterval) {
 		err, faulty = nil, 0
 		for _, n := range c.nodes {
 			if ended := n.alive(); ended != nil {
@@ -162,7 +163,7 @@ func (c *cluster) comesBack() (err error) {
 				faulty++
 			}
 		}
-		if err == nil || faulty == len(c.nodes) { // Nobody has what all have lost.
+		if err == nil || faulty == len(c.nodes) { // If all members are faulty, none can repair the others.
 			break
 		}
 	}
@@ -172,10 +173,9 @@ func (c *cluster) comesBack() (err error) {
 	return err
 }
 
-// forgetSince makes the history one of clients whose power went off with that of
-// the cluster at a moment: of what they did since nothing is known, and what they
-// learned is gone.
-func (r *record) forgetSince(moment time.Duration) {
+// forgetSince edits the history as if the clients had also lost power at the given moment. Writes that succeeded
+// later get an unknown outcome, and other operations that completed later are dropped.
+func (r *recorder) forgetSince(moment time.Duration) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	kept := r.history.Operations[:0]
@@ -192,7 +192,7 @@ func (r *record) forgetSince(moment time.Duration) {
 	r.history.Operations = kept
 }
 
-func TestAHistoryThatEndsWithThePowerIsJudgedUpToThere(t *testing.T) {
+func TestHistoryCheckAfterPowerCut(t *testing.T) {
 	op := func(kind history.Kind, value string, revision uint64, start, end time.Duration) history.Operation {
 		return history.Operation{Kind: kind, Key: "k", Value: value, Revision: revision, Start: start, End: end, Outcome: history.Done}
 	}
@@ -206,7 +206,7 @@ func TestAHistoryThatEndsWithThePowerIsJudgedUpToThere(t *testing.T) {
 		"nothing":                             {op(history.Get, "", 0, 20, 21), true},
 		"another write at a revision of then": {op(history.Put, "after", 1, 20, 21), true},
 	} {
-		r := newRecord()
+		r := newRecorder()
 		r.history.Operations = []history.Operation{
 			op(history.Put, "before", 1, 1, 2), op(history.Put, "at", 2, 8, 11), op(history.Get, "at", 2, 11, 12),
 		}

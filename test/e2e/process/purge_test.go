@@ -50,15 +50,15 @@ func backupHolds(c *cluster, n *node, text string) bool {
 // returns the first revision with the marker.
 func leak(c *cluster, marker string) uint64 {
 	c.t.Helper()
-	first := c.floodCall("PUT /v1/kv/pay/db", `"`+marker+`"`).revision
-	c.floodCall("PUT /v1/releases/pay/leaky", "{}")
+	first := c.callAsAdmin("PUT /v1/kv/pay/db", `"`+marker+`"`).revision
+	c.callAsAdmin("PUT /v1/releases/pay/leaky", "{}")
 	txn := fmt.Sprintf(`{"namespace":"pay","then":[{"op":"put","key":"%s","text":"%[1]s"},{"op":"get","key":"db"}]}`, marker)
 	c.awaitCall(apiCall{adminToken, "POST /v1/txn", txn, map[string]string{"Idempotency-Key": "leak"}})
-	c.floodCall("PUT /v1/kv/pay/large", `"`+strings.Repeat(marker, 20_000)+`"`)
-	c.floodCall("PUT /v1/schemas/pay/checked/", `{"const":"`+marker+`"}`)
-	c.floodCall("DELETE /v1/schemas/pay/checked/", "")
-	c.floodCall("POST /v1/rollback/pay", fmt.Sprintf(`{"to":%d,"reason":"it was %s"}`, first, marker))
-	c.floodCall("PUT /v1/kv/pay/db", `"rotated"`)
+	c.callAsAdmin("PUT /v1/kv/pay/large", `"`+strings.Repeat(marker, 20_000)+`"`)
+	c.callAsAdmin("PUT /v1/schemas/pay/checked/", `{"const":"`+marker+`"}`)
+	c.callAsAdmin("DELETE /v1/schemas/pay/checked/", "")
+	c.callAsAdmin("POST /v1/rollback/pay", fmt.Sprintf(`{"to":%d,"reason":"it was %s"}`, first, marker))
+	c.callAsAdmin("PUT /v1/kv/pay/db", `"rotated"`)
 	return first
 }
 
@@ -85,8 +85,8 @@ func TestAPurgedValueIsInNoFileAndNoLaterBackup(t *testing.T) {
 	cli, down := newPurgeCLI(c), c.nodes[2]
 	cli.expect(1, "never purged", "purge", "pay", "--admin", "--status")
 	l := startLoad(t, c, requestTimeout)
-	kept := c.floodCall("PUT /v1/kv/shop/db", `"old"`).revision
-	c.floodCall("PUT /v1/kv/shop/db", `"new"`)
+	kept := c.callAsAdmin("PUT /v1/kv/shop/db", `"old"`).revision
+	c.callAsAdmin("PUT /v1/kv/shop/db", `"new"`)
 	at := fmt.Sprint("?revision=", leak(c, marker))
 	reads := []string{"GET /v1/render/pay" + at, "GET /v1/kv/pay/db" + at, "GET /v1/history/pay/db"}
 	expectReads := func(leaked bool) {
@@ -141,14 +141,14 @@ func TestAPurgedValueIsInNoFileAndNoLaterBackup(t *testing.T) {
 	if found := filesHolding(t, marker, c.nodes...); len(found) > 0 || rewrites < 3 || strings.Count(c.logs(), "rewriting the disk after a purge") != rewrites {
 		t.Errorf("after %d rewrites and a restart, the marker is in %v, or a member rewrote its disk again", rewrites, found)
 	}
-	t.Logf("EVIDENCE purge with a member down: the marker is in no file and no later backup of 3 members; %s", l.record.figures())
+	t.Logf("EVIDENCE purge with a member down: the marker is in no file and no later backup of 3 members; %s", l.recorder.summary())
 }
 
 func TestKilledAtEachStepOfAPurgeLosesNothing(t *testing.T) {
 	tier.Release(t)
 	c := newCluster(t, 3, tokenFile(t)...)
 	for _, n := range c.nodes {
-		n.program, n.env = alteredNode(t, mortalNode), []string{pointEnv + "=" + n.pointFile()}
+		n.program, n.env = overlayBinary(t, killPointNode), []string{pointEnv + "=" + n.pointFile()}
 	}
 	c.start()
 	c.awaitReady()
@@ -157,16 +157,16 @@ func TestKilledAtEachStepOfAPurgeLosesNothing(t *testing.T) {
 		if !p.rotating || strings.HasPrefix(p.name, "watermark") { // Only a new key changes the watermark.
 			continue
 		}
-		l.era.Add(1)
+		l.keyGeneration.Add(1)
 		l.awaitWrites(5)
 		victim, marker := c.nodes[kills%3], fmt.Sprint("marker-7f3a9c51e0-", kills)
 		kills++
-		c.floodCall("PUT /v1/kv/pay/db", `"`+marker+`"`)
-		c.floodCall("PUT /v1/kv/pay/db", `"rotated"`)
-		victim.dieAt(i, 0)
-		c.floodCall("POST /v1/purge/pay", "")
+		c.callAsAdmin("PUT /v1/kv/pay/db", `"`+marker+`"`)
+		c.callAsAdmin("PUT /v1/kv/pay/db", `"rotated"`)
+		victim.armKillPoint(i, 0)
+		c.callAsAdmin("POST /v1/purge/pay", "")
 		victim.awaitDeath(p.name)
-		victim.live()
+		victim.disarmKillPoint()
 		victim.start()
 		c.awaitReady()
 		cli.expect(0, "rewritten", "purge", "pay", "--admin", "--status")
@@ -176,5 +176,5 @@ func TestKilledAtEachStepOfAPurgeLosesNothing(t *testing.T) {
 	}
 	l.awaitWrites(20)
 	l.finish(t)
-	t.Logf("EVIDENCE kill -9 at each step of a purge's rewrite: %d kills; %s", kills, l.record.figures())
+	t.Logf("EVIDENCE kill -9 at each step of a purge's rewrite: %d kills; %s", kills, l.recorder.summary())
 }

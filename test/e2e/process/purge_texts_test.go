@@ -42,7 +42,7 @@ func markEveryText(cli backupCLI) (remove func()) {
 	author("release", "create", "pay", mk("candidate"), "--prefix", prefix)
 	author("rollout", "start", "pay", channel, "--release", mk("candidate"), "--no-wait", "--reason", mk("message"))
 	cli.expect(0, "", "rollout", "withdraw", "pay", channel, "--reason", mk("withdrawal"), "--client-token-file", newToken("ender"))
-	cli.cluster.floodCall("POST /v1/rollouts/pay/"+channel, `{"action":"hold","reason":"`+mk("hold")+`"}`)
+	cli.cluster.callAsAdmin("POST /v1/rollouts/pay/"+channel, `{"action":"hold","reason":"`+mk("hold")+`"}`)
 	cli.expect(4, "", "put", "pay", prefix+mk("key"), "--value", mk("refused"), "--if-absent")
 	admin("access", "token", "delete", mk("ender")) // Only history and the channel keep this name.
 	return func() {

@@ -27,7 +27,7 @@ func (n *node) awaitReaders(part string) {
 
 func TestReadersAreIncompleteWhileAMemberIsOld(t *testing.T) {
 	tier.Long(t)
-	sideBySide(t)
+	runInParallel(t)
 	c := newCluster(t, 3, tokenFile(t)...)
 	old, current := c.nodes[0], c.nodes[1]
 	old.program = releasedNode(t, compat.V020)
@@ -47,7 +47,7 @@ func TestReadersAreIncompleteWhileAMemberIsOld(t *testing.T) {
 
 func TestAgentsFailedProbeWithdrawsARollout(t *testing.T) {
 	tier.Long(t)
-	sideBySide(t)
+	runInParallel(t)
 	c := startCluster(t, 1)
 	store, err := client.New(client.Options{Endpoints: []string{"http://" + c.nodes[0].http}})
 	mustSucceed(t, err)

@@ -13,9 +13,9 @@ import (
 	"github.com/conclave-dev/conclave/test/tier"
 )
 
-// TestRecoveryAtTheStartIsFinishedHoweverOftenItIsKilled gives all nodes of a lost
-// cluster the same settings, as an operator does: one recovers, killed in the middle
-// again and again, another that has its disk doesn't start, and one without joins.
+// TestRecoveryAtTheStartIsFinishedHoweverOftenItIsKilled gives all nodes of a lost cluster the same recovery
+// flags, as the operator does. The named member must recover, although it is killed repeatedly. Another member
+// must refuse to start with its old disk, and members with empty disks must join.
 func TestRecoveryAtTheStartIsFinishedHoweverOftenItIsKilled(t *testing.T) {
 	tier.Long(t)
 	c := startCluster(t, 3, append(tokenFile(t), "--snapshot-entries", "100")...)
@@ -74,11 +74,11 @@ func TestRecoveryAtTheStartIsFinishedHoweverOftenItIsKilled(t *testing.T) {
 	}
 	survivor.args = append(survivor.args, "--recover-from", "", "--recover-member", "")
 	survivor.start()
-	awaitWaiting(t, survivor)
+	awaitPendingAdd(t, survivor)
 }
 
-// killInRecovery starts a node until it has recovered, and kills it a little later
-// into the recovery each time. It returns how often.
+// killInRecovery restarts a node until it has recovered, and kills it a little later in the recovery each time.
+// It returns the number of kills.
 func killInRecovery(t *testing.T, n *node) (kills int) {
 	t.Helper()
 	for delay := time.Duration(0); ; delay += 2 * time.Millisecond {
@@ -99,7 +99,7 @@ func killInRecovery(t *testing.T, n *node) (kills int) {
 			if _, err := os.Stat(filepath.Join(n.dir, "identity")); len(done) == 1 && err == nil && !strings.HasSuffix(done[0], ".moving") {
 				return kills
 			}
-			if time.Since(begun) > patience {
+			if time.Since(begun) > waitTimeout {
 				t.Fatalf("no recovery began: %s", n.logTail())
 			}
 		}

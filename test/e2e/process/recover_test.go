@@ -15,19 +15,19 @@ import (
 	"github.com/conclave-dev/conclave/test/tier"
 )
 
-// recoverNode runs "node recover" on a node's directory and returns what it said.
+// recoverNode runs "node recover" on a node's directory and returns the output.
 func recoverNode(t *testing.T, n *node, flags ...string) (string, error) {
 	t.Helper()
 	flags = append(flags, n.keyFlags()...)
-	said, err := exec.Command(nodeBinary(t), append([]string{"recover", "--data-dir", n.dir}, flags...)...).CombinedOutput()
-	return string(said), err
+	output, err := exec.Command(nodeBinary(t), append([]string{"recover", "--data-dir", n.dir}, flags...)...).CombinedOutput()
+	return string(output), err
 }
 
 // TestSurvivorOfALostMajorityIsRecoveredAndGrowsAgain loses two disks of three,
 // and makes a cluster of the third.
 func TestSurvivorOfALostMajorityIsRecoveredAndGrowsAgain(t *testing.T) {
 	tier.Long(t)
-	sideBySide(t)
+	runInParallel(t)
 	c := startCluster(t, 3, append(tokenFile(t), "--snapshot-entries", "100")...)
 	survivor, wiped, away := c.nodes[0], c.nodes[1], c.nodes[2]
 	var newest uint64
@@ -42,8 +42,8 @@ func TestSurvivorOfALostMajorityIsRecoveredAndGrowsAgain(t *testing.T) {
 
 	const id = "0123456789abcdef0123456789abcdef"
 	confirmed := []string{"--cluster-id", id, "--confirm", survivor.dir, "--accept-data-loss"}
-	if said, err := recoverNode(t, survivor, confirmed...); err == nil || !strings.Contains(said, "in use by process") {
-		t.Fatalf("recovering a running node: %v\n%s", err, said)
+	if output, err := recoverNode(t, survivor, confirmed...); err == nil || !strings.Contains(output, "in use by process") {
+		t.Fatalf("recovering a running node: %v\n%s", err, output)
 	}
 	for _, n := range c.nodes {
 		n.kill()
@@ -55,16 +55,17 @@ func TestSurvivorOfALostMajorityIsRecoveredAndGrowsAgain(t *testing.T) {
 		t.Fatalf("one member of three wrote: %v", a)
 	}
 	survivor.stop()
-	demandsConfirmation(t, survivor, id)
+	expectConfirmationRequired(t, survivor, id)
 
-	if said, err := recoverNode(t, survivor, confirmed...); err != nil || !strings.Contains(said, id) {
-		t.Fatalf("recover: %v\n%s", err, said)
+	if output, err := recoverNode(t, survivor, confirmed...); err != nil || !strings.Contains(output, id) {
+		t.Fatalf("recover: %v\n%s", err, output)
 	}
-	if said, err := recoverNode(t, survivor, confirmed...); err != nil { // As a container does that starts anew.
-		t.Errorf("recovering again: %v\n%s", err, said)
+	// A restarted container would repeat the command.
+	if output, err := recoverNode(t, survivor, confirmed...); err != nil {
+		t.Errorf("recovering again: %v\n%s", err, output)
 	}
 
-	// The others of old come back, one of them with its disk, and meet a stranger.
+	// An old member returns with its disk, and finds that the survivor belongs to another cluster.
 	survivor.start()
 	survivor.awaitReady()
 	away.start() // A node logs only the first reason why a peer is unreachable, so the survivor must listen first.
@@ -87,14 +88,14 @@ func TestSurvivorOfALostMajorityIsRecoveredAndGrowsAgain(t *testing.T) {
 		}
 		return nil
 	})
-	refusesToWrite(t, c, away)
+	expectNoWrite(t, c, away)
 	away.kill()
 	growAgain(t, c, survivor, id)
 }
 
-// demandsConfirmation checks that nothing is recovered by accident, and that the
+// expectConfirmationRequired checks that nothing is recovered by accident, and that the
 // command shows what would be lost.
-func demandsConfirmation(t *testing.T, n *node, id string) {
+func expectConfirmationRequired(t *testing.T, n *node, id string) {
 	t.Helper()
 	shown, err := recoverNode(t, n)
 	if err != nil {
@@ -110,8 +111,8 @@ func demandsConfirmation(t *testing.T, n *node, id string) {
 		"accept-data-loss:": {"--cluster-id", id, "--confirm", n.dir},
 		"cluster-id: ":      {"--cluster-id", "new", "--confirm", n.dir, "--accept-data-loss"},
 	} {
-		if said, err := recoverNode(t, n, flags...); err == nil || !strings.Contains(said, want) {
-			t.Errorf("recover %v: %v\n%s", flags, err, said)
+		if output, err := recoverNode(t, n, flags...); err == nil || !strings.Contains(output, want) {
+			t.Errorf("recover %v: %v\n%s", flags, err, output)
 		}
 	}
 	if made, err := filepath.Glob(filepath.Join(n.dir, "*recovery*")); err != nil || len(made) > 0 {
@@ -119,8 +120,8 @@ func demandsConfirmation(t *testing.T, n *node, id string) {
 	}
 }
 
-// refusesToWrite expects that a node without its cluster writes nothing.
-func refusesToWrite(t *testing.T, c *cluster, n *node) {
+// expectNoWrite expects that a node without its cluster writes nothing.
+func expectNoWrite(t *testing.T, c *cluster, n *node) {
 	t.Helper()
 	if a := c.do(n, request{method: http.MethodPut, key: "kept", value: "by a node of old", timeout: manyElections}); a.status == http.StatusOK || a.status == http.StatusCreated {
 		t.Errorf("a member of the lost cluster wrote: %v", a)
@@ -136,7 +137,7 @@ func growAgain(t *testing.T, c *cluster, survivor *node, id string) {
 		n.wipe()
 		n.args = append(n.args, "--initial-state", "existing", "--cluster-id", id)
 		n.start()
-		awaitWaiting(t, n)
+		awaitPendingAdd(t, n)
 		status, err := n.status()
 		if err != nil {
 			t.Fatal(err)
@@ -155,7 +156,7 @@ func growAgain(t *testing.T, c *cluster, survivor *node, id string) {
 	c.awaitReady()
 	c.awaitAgreement()
 	for _, n := range all {
-		if a := c.retried(n, request{method: http.MethodGet, key: "kept"}); a.value != "by three again" {
+		if a := c.doWithRetries(n, request{method: http.MethodGet, key: "kept"}); a.value != "by three again" {
 			t.Errorf("node %s has %v", n.name, a)
 		}
 	}

@@ -29,14 +29,14 @@ func (g *gatedTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 // The new cluster has the same name, address and cluster ID.
 func TestCacheDropsEntriesOfReplacedStore(t *testing.T) {
 	tier.Long(t)
-	sideBySide(t)
+	runInParallel(t)
 	for name, otherWrites := range map[string]int{"behind the cursor": 0, "at the cursor": 4, "past the cursor": 9} {
 		t.Run(name, func(t *testing.T) {
 			c := startCluster(t, 1)
 			n, gate := c.nodes[0], &gatedTransport{next: c.http.Transport}
 			reader, err := client.New(client.Options{Endpoints: []string{"http://" + n.http}, HTTPClient: &http.Client{Transport: gate}})
 			mustSucceed(t, err)
-			ctx, stop := context.WithTimeout(t.Context(), patience)
+			ctx, stop := context.WithTimeout(t.Context(), waitTimeout)
 			var running sync.WaitGroup
 			defer running.Wait()
 			defer stop()

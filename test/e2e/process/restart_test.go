@@ -21,9 +21,9 @@ func TestRollingRestartLosesNothing(t *testing.T) {
 	var stops []time.Duration
 	for range faultRepeats() {
 		for _, n := range c.nodes {
-			l.era.Add(1)
+			l.keyGeneration.Add(1)
 			l.awaitWrites(20)
-			stops = append(stops, l.record.now())
+			stops = append(stops, l.recorder.now())
 			n.stop()
 			l.awaitWrites(1)
 			n.start()
@@ -32,7 +32,7 @@ func TestRollingRestartLosesNothing(t *testing.T) {
 	}
 	l.awaitWrites(20)
 	l.finish(t)
-	t.Logf("from the order to stop to the next acknowledged write: %s", l.record.gaps(stops))
+	t.Logf("from the order to stop to the next acknowledged write: %s", l.recorder.gaps(stops))
 }
 
 // manyElections is time enough for a node that could win an election to do so.
@@ -40,16 +40,16 @@ const manyElections = 2 * time.Second
 
 func TestWipedMemberWaitsToBeAddedAndNeverVotes(t *testing.T) {
 	tier.Long(t)
-	sideBySide(t)
+	runInParallel(t)
 	c := startCluster(t, 3)
 	keeper, helper, wiped := c.nodes[0], c.nodes[1], c.nodes[2]
 	c.put(keeper, "kept", "before")
 	wiped.stop()
 	wiped.wipe()
 	wiped.start()
-	awaitWaiting(t, wiped)
+	awaitPendingAdd(t, wiped)
 	c.awaitPut(keeper, "kept", "without it")
-	refusesToServe(t, c, wiped)
+	expectNoService(t, c, wiped)
 
 	// One of two members that have their disks is no majority of three, and the
 	// one without must not make it one.
@@ -72,19 +72,19 @@ func TestWipedMemberWaitsToBeAddedAndNeverVotes(t *testing.T) {
 	if a := c.do(keeper, request{method: http.MethodGet, key: "kept"}); a.value != "after" {
 		t.Errorf("with two members there is %v", a)
 	}
-	awaitWaiting(t, wiped)
+	awaitPendingAdd(t, wiped)
 }
 
 func TestWipedMajorityFormsNoEmptyCluster(t *testing.T) {
 	tier.Long(t)
-	sideBySide(t)
+	runInParallel(t)
 	for _, state := range []string{"existing", "new"} {
 		t.Run(state, func(t *testing.T) {
 			t.Parallel()
 			c := startCluster(t, 3)
 			keeper, wiped := c.nodes[0], c.nodes[1:]
 			c.put(keeper, "kept", "value")
-			for _, n := range c.nodes { // What comes after it tells each disk that it is committed.
+			for _, n := range c.nodes { // The later entries record on each disk that the first write is committed.
 				c.put(n, "later", "by "+n.name)
 			}
 			c.awaitAgreement()
@@ -96,18 +96,18 @@ func TestWipedMajorityFormsNoEmptyCluster(t *testing.T) {
 				n.args = append(n.args, "--initial-state", state)
 				n.start()
 			}
-			if state == "new" { // Two of three nodes have met, and that must not do.
+			if state == "new" { // Two of the three initial members must not form a cluster.
 				for _, n := range wiped {
 					awaitNotReady(t, n, "2 of 3")
 				}
 			}
 			keeper.start()
 			for _, n := range wiped {
-				awaitWaiting(t, n)
-				refusesToServe(t, c, n)
+				awaitPendingAdd(t, n)
+				expectNoService(t, c, n)
 			}
 			await(t, "the member that kept its disk serves what it has", func() error {
-				if a := c.local(keeper, "kept"); a.value != "value" {
+				if a := c.localRead(keeper, "kept"); a.value != "value" {
 					return errors.New(a.String())
 				}
 				return nil
@@ -121,47 +121,47 @@ func TestWipedMajorityFormsNoEmptyCluster(t *testing.T) {
 
 func TestMemberOfAnotherClusterIsRefused(t *testing.T) {
 	tier.Long(t)
-	sideBySide(t)
+	runInParallel(t)
 	c := startCluster(t, 3)
 	own := c.nodes[2]
 	c.put(c.nodes[0], "kept", "value")
 	own.stop()
-	// Another cluster's member takes the place of one: same name, same addresses.
-	stranger := &node{
+	// A member of another cluster starts with the stopped member's name and addresses.
+	foreign := &node{
 		t: t, name: own.name, dir: own.dir + "-foreign", log: own.log + "-foreign",
 		http: own.http, peer: own.peer, ops: own.ops,
 	}
-	stranger.args = append(append([]string{}, own.args...), "--data-dir", stranger.dir, "--cluster-name", "another")
-	stranger.start()
-	defer stranger.discard()
+	foreign.args = append(append([]string{}, own.args...), "--data-dir", foreign.dir, "--cluster-name", "another")
+	foreign.start()
+	defer foreign.discard()
 	await(t, "the stranger is told why", func() error {
-		text, err := os.ReadFile(stranger.log)
+		text, err := os.ReadFile(foreign.log)
 		if err == nil && !strings.Contains(string(text), "another cluster") {
 			err = errors.New("its log doesn't speak of another cluster")
 		}
 		return err
 	})
-	awaitNotReady(t, stranger, "")
+	awaitNotReady(t, foreign, "")
 	for i := range 5 {
 		c.awaitPut(c.nodes[0], "kept", fmt.Sprint("value ", i))
 	}
-	refusesToServe(t, c, stranger)
-	stranger.kill()
+	expectNoService(t, c, foreign)
+	foreign.kill()
 	own.start()
 	own.awaitReady()
-	if a := c.retried(own, request{method: http.MethodGet, key: "kept"}); a.value != "value 4" {
+	if a := c.doWithRetries(own, request{method: http.MethodGet, key: "kept"}); a.value != "value 4" {
 		t.Errorf("the right member came back with %v", a)
 	}
 }
 
-// awaitWaiting waits until a node says that it waits to be added.
-func awaitWaiting(t *testing.T, n *node) {
+// awaitPendingAdd waits until a node says that it waits to be added.
+func awaitPendingAdd(t *testing.T, n *node) {
 	t.Helper()
 	awaitNotReady(t, n, "waiting to be added")
 }
 
-// awaitNotReady waits until a node says that it is not ready, and why.
-func awaitNotReady(t *testing.T, n *node, why string) {
+// awaitNotReady waits until /readyz returns 503 with the given reason.
+func awaitNotReady(t *testing.T, n *node, reason string) {
 	t.Helper()
 	await(t, "node "+n.name+" says why it isn't ready", func() error {
 		if err := n.alive(); err != nil {
@@ -171,20 +171,20 @@ func awaitNotReady(t *testing.T, n *node, why string) {
 		if status == http.StatusOK {
 			t.Fatalf("node %s is ready: %s", n.name, text)
 		}
-		if status != http.StatusServiceUnavailable || !strings.Contains(text, why) {
+		if status != http.StatusServiceUnavailable || !strings.Contains(text, reason) {
 			return fmt.Errorf("it says %d %s", status, text)
 		}
 		return nil
 	})
 }
 
-// refusesToServe expects that a node which is in no cluster neither writes nor
+// expectNoService expects that a node which is in no cluster neither writes nor
 // reads.
-func refusesToServe(t *testing.T, c *cluster, n *node) {
+func expectNoService(t *testing.T, c *cluster, n *node) {
 	t.Helper()
 	for what, r := range map[string]request{
-		"write":       {method: http.MethodPut, key: "kept", value: "by a node in no cluster", timeout: patience},
-		"linear read": {method: http.MethodGet, key: "kept", timeout: patience},
+		"write":       {method: http.MethodPut, key: "kept", value: "by a node in no cluster", timeout: waitTimeout},
+		"linear read": {method: http.MethodGet, key: "kept", timeout: waitTimeout},
 	} {
 		if a := c.do(n, r); a.status != http.StatusServiceUnavailable {
 			t.Errorf("a %s at node %s, which is in no cluster, got %v", what, n.name, a)

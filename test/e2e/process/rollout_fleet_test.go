@@ -103,7 +103,7 @@ func (f *fleet) startRollout(value string, bake time.Duration) *node {
 		}, client.ChannelWriteOptions{})
 		return err
 	})
-	program, err := builtBackupCLI()
+	program, err := cliBinary()
 	mustSucceed(f.t, err)
 	command := &node{t: f.t, name: "rollout start", program: program, log: filepath.Join(f.t.TempDir(), "log")}
 	command.args = []string{"rollout", "start", namespace, "live"}

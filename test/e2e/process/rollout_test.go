@@ -14,7 +14,7 @@ import (
 )
 
 func TestRolloutsProtectAFleet(t *testing.T) {
-	sideBySide(t)
+	runInParallel(t)
 	f := startFleet(t, 20)
 	f.rollOutGood("good", func() {})
 	f.crashAtOnce()
@@ -132,10 +132,11 @@ func (f *fleet) freezeFirst() {
 	f.t.Log("EVIDENCE rollout with a frozen first agent: withdrawn in step 1; no other agent ran the value")
 }
 
-// A new image crashes on the stable release, and needs the candidate, although another reader is the first.
+// A new image crashes on the stable release. It must get the candidate early (a rescue), although the first step
+// chose another reader.
 func TestARolloutRescuesAProgramThatNeedsIt(t *testing.T) {
 	tier.Long(t)
-	sideBySide(t)
+	runInParallel(t)
 	f := startFleet(t, 2)
 	a := f.newAgent("--channel=live", "--reader=new-image", "--copy=DIR/copy", "--on-change=restart", "--",
 		"sh", "-c", `echo "$MODE" > "$DIR/mode"; [ "$MODE" = cure ] && exec sleep 3600`)

@@ -102,13 +102,13 @@ func (s *readerSet) awaitValue(value string) {
 	await(s.t, "all readers have "+value, func() error {
 		for _, n := range []*node{s.watch, s.agent, s.adapter} {
 			mustSucceed(s.t, n.alive())
-			if log := n.saidSince(0); strings.Contains(log, "HTTP 401") || strings.Contains(log, "HTTP 403") {
+			if log := n.logSince(0); strings.Contains(log, "HTTP 401") || strings.Contains(log, "HTTP 403") {
 				s.t.Fatalf("%s logged a denial, want none", n.name)
 			}
 		}
 		file, _ := os.ReadFile(s.agent.dir + "/out")
 		for reader, got := range map[string]any{
-			"watch": s.watch.saidSince(0), "agent": string(file),
+			"watch": s.watch.logSince(0), "agent": string(file),
 			"Consul key": s.consulKey.Load(), "Consul prefix": s.consulPrefix.Load(),
 		} {
 			if !strings.Contains(fmt.Sprint(got), value) {
@@ -125,5 +125,5 @@ func (s *readerSet) awaitValue(value string) {
 // awaitLogged waits until the process has printed a text.
 func (n *node) awaitLogged(text string) {
 	n.t.Helper()
-	harness.Until(n.t, n.name+" logs "+text, func() bool { return strings.Contains(n.saidSince(0), text) })
+	harness.Until(n.t, n.name+" logs "+text, func() bool { return strings.Contains(n.logSince(0), text) })
 }

@@ -75,7 +75,7 @@ func TestCredentialsRotateUnderReaders(t *testing.T) {
 
 func TestExpiredCertificateInOpenMode(t *testing.T) {
 	tier.Long(t)
-	sideBySide(t)
+	runInParallel(t)
 	f := newRotationFixture(t, "--initial-access-mode=open")
 	expiry := time.Now().Add(3 * time.Second)
 	f.issue(pki.RoleUser, "user", expiry)
@@ -99,7 +99,7 @@ func TestExpiredCertificateInOpenMode(t *testing.T) {
 
 func TestTokenExpiryWarnings(t *testing.T) {
 	tier.Long(t)
-	sideBySide(t)
+	runInParallel(t)
 	c := startCluster(t, 1, tokenFile(t)...)
 	secret, record := access.NewToken("ci", time.Now().AddDate(0, 0, -80), time.Now().AddDate(0, 0, 10))
 	c.setAccess("/v1/access", &access.Document{Tokens: []access.Token{record}})

@@ -16,7 +16,7 @@ import (
 	"github.com/conclave-dev/conclave/test/tier"
 )
 
-// cpuTime returns the processor time that the node's process has used.
+// cpuTime returns the CPU time that the node's process has used.
 func (n *node) cpuTime() time.Duration {
 	stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", n.process().cmd.Process.Pid))
 	mustSucceed(n.t, err)
@@ -35,7 +35,7 @@ type scaleRun struct {
 	allocated map[string]float64
 }
 
-// The guard is the node's allocations, which don't depend on the machine's load.
+// The test compares the node's allocations, which don't depend on the machine's load.
 func TestBulkCommandsScaleLinearly(t *testing.T) {
 	tier.Long(t)
 	sizes := []int{1000, 10_000}
@@ -59,7 +59,7 @@ func TestBulkCommandsScaleLinearly(t *testing.T) {
 func (r *scaleRun) commands() {
 	write := func(value string) (revision uint64) {
 		for t := range r.keys / 1000 {
-			revision = r.floodCall("POST /v1/txn", putAll(namespace, 1000, func(i int) string { return fmt.Sprintf("app/%d-%d", i, t) }, value)).revision
+			revision = r.callAsAdmin("POST /v1/txn", putAll(namespace, 1000, func(i int) string { return fmt.Sprintf("app/%d-%d", i, t) }, value)).revision
 		}
 		return revision
 	}
@@ -82,7 +82,7 @@ func (r *scaleRun) commands() {
 	r.search("app/", 0)
 }
 
-// measure runs a command, which returns the client's processor time and a remark.
+// measure runs a command and records its cost. The command returns the client's CPU time and a remark.
 func (r *scaleRun) measure(name string, command func() (time.Duration, string)) {
 	const metric = "go_memstats_alloc_bytes_total"
 	n := r.nodes[0]
@@ -97,10 +97,10 @@ func (r *scaleRun) measure(name string, command func() (time.Duration, string)) 
 // conclave measures a command that must name at least so many keys. If refusal isn't
 // empty, the command must fail with that text.
 func (r *scaleRun) conclave(name, refusal string, named int, args ...string) {
-	program, err := builtBackupCLI()
+	program, err := cliBinary()
 	mustSucceed(r.t, err)
 	r.measure(name, func() (time.Duration, string) {
-		cmd := exec.CommandContext(r.t.Context(), program, append(args, "--timeout", patience.String())...)
+		cmd := exec.CommandContext(r.t.Context(), program, append(args, "--timeout", waitTimeout.String())...)
 		cmd.Env = []string{"CONCLAVE_ENDPOINT=http://" + r.nodes[0].http}
 		var stderr strings.Builder // In one pipe, a progress line could split a key.
 		cmd.Stderr = &stderr
@@ -124,7 +124,7 @@ func (r *scaleRun) search(text string, want int) string {
 			Entries []struct{ Key string }
 			Next    string
 		}
-		mustSucceed(r.t, json.Unmarshal([]byte(r.floodCall("GET /v1/keys/"+namespace+"?"+query.Encode(), "").value), &page))
+		mustSucceed(r.t, json.Unmarshal([]byte(r.callAsAdmin("GET /v1/keys/"+namespace+"?"+query.Encode(), "").value), &page))
 		found += len(page.Entries)
 		if query.Set("cursor", page.Next); page.Next == "" {
 			if found != want {

@@ -21,12 +21,13 @@ type markerCLI struct {
 	dir string
 }
 
-// run returns both output streams, and requires a part of them, or success if says is empty.
-func (m markerCLI) run(line, in, says string) string {
+// run runs a command line and returns its combined output, which must contain want. If want is empty, the
+// command must succeed.
+func (m markerCLI) run(line, in, want string) string {
 	m.t.Helper()
-	program, err := builtBackupCLI()
+	program, err := cliBinary()
 	mustSucceed(m.t, err)
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, program, strings.Fields(strings.ReplaceAll(line, "NS", namespace))...)
 	cmd.Dir, cmd.Stdin = m.dir, strings.NewReader(in)
@@ -35,8 +36,8 @@ func (m markerCLI) run(line, in, says string) string {
 		"CONCLAVE_ADMIN_TOKEN=" + adminToken, "CONCLAVE_CLIENT_TOKEN_FILE=" + filepath.Join(m.dir, "token"),
 	}
 	out, err := cmd.CombinedOutput()
-	if !strings.Contains(string(out), says) || says == "" && err != nil {
-		m.t.Errorf("conclave %s lacks %q:\n%s", line, says, out)
+	if !strings.Contains(string(out), want) || want == "" && err != nil {
+		m.t.Errorf("conclave %s lacks %q:\n%s", line, want, out)
 	}
 	return string(out)
 }
@@ -68,7 +69,7 @@ func (m markerCLI) fill() (first, second string) {
 
 // expectMasking runs each command that displays values with and without --reveal.
 func (m markerCLI) expectMasking(first, second string) {
-	for line, says := range map[string]string{
+	for line, want := range map[string]string{
 		"list NS -o json":                                  "public-2",
 		"list NS --release v1 -o yaml":                     "hidden: true",
 		"history NS app/secrets/db -o json":                `"hidden":true`,
@@ -86,7 +87,7 @@ func (m markerCLI) expectMasking(first, second string) {
 		"backup restore old.gz NS --dry-run":               "hidden, changed",
 		"backup restore old.gz NS --dry-run --output json": "hidden, changed",
 	} {
-		if out := m.run(line, "", says); hasMarker(out) {
+		if out := m.run(line, "", want); hasMarker(out) {
 			m.t.Errorf("conclave %s shows the marker:\n%s", line, out)
 		}
 		if out := m.run(line+" --reveal", "", "\n"); !hasMarker(out) {
@@ -161,7 +162,7 @@ func (m markerCLI) expectMaskedApproval() {
 
 func TestASensitiveValueAppearsOnlyWhereItIsAskedFor(t *testing.T) {
 	tier.Long(t)
-	sideBySide(t)
+	runInParallel(t)
 	c := startCluster(t, 1, "--admin-token-file", backupTestFile(t, adminToken), "--log-level", "debug")
 	m := markerCLI{c, t.TempDir()}
 	first, second := m.fill()

@@ -12,7 +12,7 @@ import (
 	"github.com/conclave-dev/conclave/test/tier"
 )
 
-func TestReleasedMembersApplyFittedSettingsAndCleanupAlike(t *testing.T) {
+func TestReleasedMembersApplyAutoSizedSettingsAndCleanup(t *testing.T) {
 	tier.Long(t)
 	released := firstReleasedNode(t)
 	c := newCluster(t, 3, tokenFile(t)...)

@@ -20,7 +20,7 @@ func TestLaggingFollowerCatchesUpBySnapshot(t *testing.T) {
 	follower := c.without(leader.name)[0]
 	held := follower.metric(t, "conclave_raft_last_index")
 	follower.stop()
-	l.era.Add(1)
+	l.keyGeneration.Add(1)
 	l.awaitWrites(1001)
 	others := c.without(follower.name)
 	oldest := map[*node]float64{}

@@ -25,7 +25,7 @@ type partialPartition struct {
 	leader, peer, stale *node
 }
 
-// newPartialPartition lays out the members and starts none. Call it inside insideOwnNetwork.
+// newPartialPartition configures the members and starts none. Call it inside insideOwnNetwork.
 func newPartialPartition(t *testing.T, size int, flags ...string) *partialPartition {
 	t.Helper()
 	network := newNetwork(t, size)
@@ -62,7 +62,7 @@ func (p *partialPartition) cut() { p.network.cut(p.sides()) }
 func (p *partialPartition) heal() { p.network.heal(p.sides()) }
 
 // expectForwarded requires that the peer has served a value.
-func (p *partialPartition) expectForwarded(what string, got answer, want string) {
+func (p *partialPartition) expectForwarded(what string, got apiResponse, want string) {
 	p.t.Helper()
 	if got.status != http.StatusOK || got.value != want || got.servedBy() != p.peer.name {
 		p.t.Errorf("%s: got %v served by %q, want %q served by %q", what, got, got.servedBy(), want, p.peer.name)
@@ -70,16 +70,16 @@ func (p *partialPartition) expectForwarded(what string, got answer, want string)
 }
 
 // servedBy returns the peer that served a forwarded read, or "".
-func (a answer) servedBy() string { return a.header.Get("Conclave-Served-By") }
+func (a apiResponse) servedBy() string { return a.header.Get("Conclave-Served-By") }
 
 // unavailable reports whether the node responded that it can't serve the request now.
-func (a answer) unavailable() bool {
+func (a apiResponse) unavailable() bool {
 	return a.status == http.StatusServiceUnavailable || a.status == http.StatusGatewayTimeout
 }
 
 // read sends a linearizable read, and waits for longer than the node does.
-func (c *cluster) read(n *node, key string) answer {
-	return c.do(n, request{method: http.MethodGet, key: key, timeout: patience})
+func (c *cluster) read(n *node, key string) apiResponse {
+	return c.do(n, request{method: http.MethodGet, key: key, timeout: waitTimeout})
 }
 
 // awaitOwnRead waits until a member serves a linearizable read without forwarding it.
@@ -120,8 +120,8 @@ func (n *node) awaitUnready() {
 // expectProbePasses requires status 200 from a path of the operations port.
 func (n *node) expectProbePasses(path string) {
 	n.t.Helper()
-	client := &http.Client{Transport: observer.Transport}
-	if got := send(client, "http://"+n.ops, patience, apiCall{line: "GET " + path}); got.status != http.StatusOK {
+	client := &http.Client{Transport: statusClient.Transport}
+	if got := send(client, "http://"+n.ops, waitTimeout, apiCall{line: "GET " + path}); got.status != http.StatusOK {
 		n.t.Errorf("%s of node %s: got %v, want 200", path, n.name, got)
 	}
 }

@@ -17,7 +17,7 @@ import (
 // watchOneEvent opens a watch. The returned function waits for its first event that is no bookmark.
 func (c *cluster) watchOneEvent(n *node, from uint64) func() sentEvent {
 	c.t.Helper()
-	ctx, cancel := context.WithTimeout(c.t.Context(), patience)
+	ctx, cancel := context.WithTimeout(c.t.Context(), waitTimeout)
 	c.t.Cleanup(cancel)
 	response, err := c.watchFrom(ctx, n, from)
 	mustSucceed(c.t, err)
@@ -49,9 +49,9 @@ func TestStaleMemberForwardsAndRecovers(t *testing.T) {
 	p.form()
 	old := p.read(p.stale, "app/mode")
 	nextEvent := p.watchOneEvent(p.stale, old.revision)
-	longPoll := make(chan answer, 1)
+	longPoll := make(chan apiResponse, 1)
 	go func() {
-		longPoll <- send(p.http, "http://"+p.stale.http, patience, apiCall{
+		longPoll <- send(p.http, "http://"+p.stale.http, waitTimeout, apiCall{
 			line:   "GET " + keyPath + "app/mode?wait=10m",
 			header: map[string]string{"If-None-Match": old.header.Get("ETag")},
 		})
@@ -68,10 +68,10 @@ func TestStaleMemberForwardsAndRecovers(t *testing.T) {
 	p.stale.awaitUnready()
 	p.stale.expectProbePasses("/livez")
 	p.expectForwarded("a read at the unready member", p.read(p.stale, "app/mode"), "new")
-	if got := p.local(p.stale, "app/mode"); got.value != "old" {
+	if got := p.localRead(p.stale, "app/mode"); got.value != "old" {
 		t.Errorf("a local read: got %v, want the old value", got)
 	}
-	write := p.do(p.stale, request{method: http.MethodPut, key: "app/mode", value: "refused", timeout: patience})
+	write := p.do(p.stale, request{method: http.MethodPut, key: "app/mode", value: "refused", timeout: waitTimeout})
 	if write.problem == nil || write.problem.Code != "too_stale" || write.problem.Outcome != "rejected" {
 		t.Errorf("a write: got %v, want too_stale with the outcome rejected", write)
 	}
@@ -111,7 +111,7 @@ func TestForwardingWithFiveMembers(t *testing.T) {
 
 func TestSingleMemberStaysCurrent(t *testing.T) {
 	tier.Long(t)
-	sideBySide(t)
+	runInParallel(t)
 	// This covers the 2 s until a member is stale, and the 2 s over which it then ends its watches.
 	const longEnough = 5 * time.Second
 	c := startCluster(t, 1)

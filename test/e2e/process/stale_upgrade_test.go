@@ -48,7 +48,7 @@ func (p *partialPartition) expectNoForwarding() {
 	if got := p.read(p.stale, "app/mode"); !got.unavailable() {
 		p.t.Errorf("a linearizable read: got %v, want 503 or 504", got)
 	}
-	if got := p.local(p.stale, "app/mode"); got.value != "old" {
+	if got := p.localRead(p.stale, "app/mode"); got.value != "old" {
 		p.t.Errorf("a local read: got %v, want the old value", got)
 	}
 	p.stale.expectProbePasses("/readyz")

@@ -17,8 +17,8 @@ import (
 	"github.com/conclave-dev/conclave/test/tier"
 )
 
-// stallWrites is how many writes have to go through while a disk stands still:
-// more than what was under way when it stopped.
+// stallWrites is how many writes must succeed while a disk is frozen. It exceeds the number of writes that can
+// be in flight at the freeze.
 const stallWrites = 200
 
 func TestStalledDisksStopNoWrites(t *testing.T) {
@@ -38,18 +38,18 @@ func TestStalledDisksStopNoWrites(t *testing.T) {
 	var handovers []time.Duration
 	for range rounds {
 		for _, leads := range []bool{true, false} {
-			l.era.Add(1)
+			l.keyGeneration.Add(1)
 			l.awaitWrites(20)
 			victim := c.awaitLeader(c.nodes)
 			if !leads {
 				victim = c.without(victim.name)[0]
 			}
-			// Its own clients would only wait: it can't apply what it can't write.
+			// Avoid the victim. It can't apply entries that it can't save, so its clients would only wait.
 			l.use(c.without(victim.name))
 			thaw := d.freeze(slices.Index(c.nodes, victim))
-			pause := l.goesOn()
+			pause := l.measureWritePause()
 			if leads {
-				handovers = append(handovers, l.handsOver(victim))
+				handovers = append(handovers, l.awaitNewLeader(victim))
 			}
 			thaw()
 			l.use(c.nodes)
@@ -67,20 +67,19 @@ func TestStalledDisksStopNoWrites(t *testing.T) {
 		"(another led after %v more); a follower's: %v", leaders, handovers, followers)
 }
 
-// goesOn waits until enough writes have gone through. It returns the longest time
-// without an acknowledged one since.
-func (l *load) goesOn() time.Duration {
+// measureWritePause waits for stallWrites more writes, and returns the longest time without an acknowledgement
+// meanwhile.
+func (l *load) measureWritePause() time.Duration {
 	l.t.Helper()
-	moment := l.record.now()
+	moment := l.recorder.now()
 	l.awaitWrites(stallWrites)
-	return l.record.longestPause(moment)
+	return l.recorder.longestPause(moment)
 }
 
-// handsOver waits until another one leads than a leader that can't write. It
-// returns how long that took.
-func (l *load) handsOver(stalled *node) time.Duration {
+// awaitNewLeader waits until another member has replaced the stalled leader, and returns how long that took.
+func (l *load) awaitNewLeader(stalled *node) time.Duration {
 	l.t.Helper()
-	began := l.record.now()
+	began := l.recorder.now()
 	await(l.t, "another member leads", func() error {
 		leader, err := l.cluster.leaderOf(l.cluster.nodes)
 		if err == nil && leader == stalled {
@@ -88,12 +87,12 @@ func (l *load) handsOver(stalled *node) time.Duration {
 		}
 		return err
 	})
-	return (l.record.now() - began).Round(time.Millisecond)
+	return (l.recorder.now() - began).Round(time.Millisecond)
 }
 
 // longestPause returns the longest time since a moment in which no write was
 // acknowledged.
-func (r *record) longestPause(since time.Duration) time.Duration {
+func (r *recorder) longestPause(since time.Duration) time.Duration {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	ended := history.History{Operations: slices.SortedStableFunc(slices.Values(r.history.Operations),
@@ -101,13 +100,12 @@ func (r *record) longestPause(since time.Duration) time.Duration {
 	return ended.LongestPause(since, r.now()).Length().Round(time.Millisecond)
 }
 
-// freeze stops all writes to a disk until thaw is called; whoever writes waits.
-// Should this test be killed, the disk thaws by itself.
+// freeze blocks all writes to a disk until thaw is called. If the test is killed, the disk thaws by itself.
 func (d *disks) freeze(disk int) (thaw func()) {
 	d.t.Helper()
-	// It holds the disk frozen for as long as its input is open.
+	// This shell keeps the disk frozen while its standard input is open.
 	holder := exec.Command("sh", "-c", `fsfreeze -f "$1" && echo frozen && read -r _; fsfreeze -u "$1"`, "sh", d.mounts[disk])
-	// A terminal's interrupt ends the test, and must not end this one first.
+	// In its own process group, the shell survives a Ctrl-C and can still thaw the disk.
 	holder.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	input, err := holder.StdinPipe()
 	if err != nil {

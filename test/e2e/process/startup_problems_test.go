@@ -16,7 +16,7 @@ import (
 
 func TestSoleMemberWithCorruptFiles(t *testing.T) {
 	tier.Long(t)
-	sideBySide(t)
+	runInParallel(t)
 	empty := func(path string) error { return os.Truncate(path, 0) }
 	for name, test := range map[string]struct {
 		file     string

@@ -20,10 +20,10 @@ import (
 // openWatch returns the status of a new watch, and its stream.
 func openWatch(t *testing.T, n *node, target string) (int, *bufio.Reader) {
 	t.Helper()
-	conn, err := net.DialTimeout("tcp", n.http, patience)
+	conn, err := net.DialTimeout("tcp", n.http, waitTimeout)
 	mustSucceed(t, err)
 	t.Cleanup(func() { _ = conn.Close() })
-	mustSucceed(t, conn.SetDeadline(time.Now().Add(patience)))
+	mustSucceed(t, conn.SetDeadline(time.Now().Add(waitTimeout)))
 	_, err = fmt.Fprintf(conn, "GET %s HTTP/1.1\r\nHost: %s\r\n\r\n", target, n.http)
 	mustSucceed(t, err)
 	reply, err := http.ReadResponse(bufio.NewReaderSize(conn, 512), nil)
@@ -59,8 +59,8 @@ func TestTeamsShareANode(t *testing.T) {
 	}
 	c := startCluster(t, 1, flags...)
 	n := c.nodes[0]
-	good := c.floodCall("PUT /v1/kv/pay/db", `"good"`).revision
-	c.floodCall("PUT /v1/kv/pay/db", `"bad"`)
+	good := c.callAsAdmin("PUT /v1/kv/pay/db", `"good"`).revision
+	c.callAsAdmin("PUT /v1/kv/pay/db", `"bad"`)
 	var usage struct {
 		HistoryQuotaBytes int64
 		History           []struct {
@@ -69,7 +69,7 @@ func TestTeamsShareANode(t *testing.T) {
 		}
 	}
 	readUsage := func() {
-		mustSucceed(t, json.Unmarshal([]byte(c.floodCall("GET /v1/usage?history=1", "").value), &usage))
+		mustSucceed(t, json.Unmarshal([]byte(c.callAsAdmin("GET /v1/usage?history=1", "").value), &usage))
 	}
 	readUsage()
 	watches := 0
@@ -87,10 +87,10 @@ func TestTeamsShareANode(t *testing.T) {
 	large, small := floodHistory(c, &ended, &writers)
 	began, rounds := time.Now(), 0
 	for done := false; !done; rounds++ {
-		if time.Sleep(least / 20); time.Since(began) > least+10*patience {
+		if time.Sleep(least / 20); time.Since(began) > least+10*waitTimeout {
 			t.Fatalf("only %d large writes succeeded", large.Load())
 		}
-		for before := large.Load(); large.Load() < before+8 && time.Since(began) < least+10*patience; {
+		for before := large.Load(); large.Load() < before+8 && time.Since(began) < least+10*waitTimeout; {
 			time.Sleep(10 * time.Millisecond)
 		}
 		done = time.Since(began) >= least && large.Load()<<20 >= 2*usage.HistoryQuotaBytes
@@ -108,9 +108,9 @@ func TestTeamsShareANode(t *testing.T) {
 	}
 	ended.Store(true)
 	writers.Wait()
-	c.floodCall("POST /v1/rollback/pay", fmt.Sprintf(`{"to":%d}`, good))
+	c.callAsAdmin("POST /v1/rollback/pay", fmt.Sprintf(`{"to":%d}`, good))
 	readUsage()
-	if shares := usage.History; len(shares) != 2 || shares[0].Floor <= good || shares[1].Floor != 0 || c.floodCall("GET /v1/kv/pay/db", "").value != `"good"` {
+	if shares := usage.History; len(shares) != 2 || shares[0].Floor <= good || shares[1].Floor != 0 || c.callAsAdmin("GET /v1/kv/pay/db", "").value != `"good"` {
 		t.Errorf("the rollback failed, or the shares are wrong: %+v", shares)
 	}
 	t.Logf("EVIDENCE two teams: beside %d watches and %d writes of 1 MiB and %d small ones in %v, into %d MiB of history, "+

@@ -15,17 +15,17 @@ import (
 )
 
 func TestTheFirstProgramWorksAsWritten(t *testing.T) {
-	sideBySide(t)
+	runInParallel(t)
 	followTutorial(t, "../../../docs/learn/first-program.md")
 }
 
 func TestTheFirstRolloutWorksAsWritten(t *testing.T) {
-	sideBySide(t)
+	runInParallel(t)
 	followTutorial(t, "../../../docs/learn/first-rollout.md")
 }
 
-// varying is what differs between two runs of a rollout: its progress, the revision
-// in a release's name, and the reader that goes first.
+// varying matches the output that differs between two runs of a rollout: its progress, the revision in a
+// release's name, and the reader that goes first.
 var varying = regexp.MustCompile(`(?m)^live-r\d+ (started|step .*)\n|live-r\d+|reader [abc] `)
 
 // followTutorial types each sh block into one shell, as a reader does.
@@ -45,7 +45,7 @@ func followTutorial(t *testing.T, path string) {
 	output, err := os.Create(filepath.Join(dir, "output"))
 	mustSucceed(t, err)
 	defer output.Close()
-	shell := exec.Command("timeout", "-s", "KILL", fmt.Sprint(2*patience.Seconds()), "bash", "-e")
+	shell := exec.Command("timeout", "-s", "KILL", fmt.Sprint(2*waitTimeout.Seconds()), "bash", "-e")
 	// The pages append to PATH, so an installed conclave must not come first.
 	shell.Dir, shell.Env = dir, []string{"PATH=" + filepath.Join(dir, "bin") + ":" + os.Getenv("PATH"), "TMPDIR=" + dir}
 	shell.Stdout, shell.Stderr, shell.SysProcAttr = output, output, &syscall.SysProcAttr{Setpgid: true}

@@ -46,7 +46,7 @@ func checkOutput(t *testing.T, nodes []*node, succeeds bool, want string, args .
 		"CONCLAVE_ADMIN_TOKEN=" + adminToken,
 	}, args...)
 	err := run.wait()
-	if got := run.saidSince(0); (err == nil) != succeeds || !strings.Contains(got, want) {
+	if got := run.logSince(0); (err == nil) != succeeds || !strings.Contains(got, want) {
 		return fmt.Errorf("conclave %v = %q, %v, want %q and success %t", args, got, err, want, succeeds)
 	}
 	return nil
@@ -99,9 +99,9 @@ func TestCommandsWithEqualClusterIDs(t *testing.T) {
 	wantCommandOutput(t, prod.nodes, false, "--name", "backup", "restore", dir, namespace, "--yes")
 }
 
-func TestWipedFounderStops(t *testing.T) {
+func TestWipedInitialMemberStops(t *testing.T) {
 	tier.Long(t)
-	sideBySide(t)
+	runInParallel(t)
 	c := newCluster(t, 3, append(tokenFile(t), "--cluster-id", rotationClusterID)...)
 	founder := c.nodes[0]
 	founder.setFlag("--initial-peers", "a="+founder.peer)
@@ -118,7 +118,7 @@ func TestWipedFounderStops(t *testing.T) {
 	founder.wipe()
 	for _, want := range []string{"expects member", "node: cluster " + rotationClusterID + " already exists"} {
 		founder.start()
-		if err := founder.wait(); err == nil || !strings.Contains(founder.saidSince(0), want) {
+		if err := founder.wait(); err == nil || !strings.Contains(founder.logSince(0), want) {
 			t.Fatalf("the founder ended with %v, want a failure with %q", err, want)
 		}
 	}

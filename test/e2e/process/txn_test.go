@@ -33,7 +33,7 @@ func (b *txnBody) text() string {
 	return string(text)
 }
 
-// txnRequest returns the request that a transaction is.
+// txnRequest returns the request that performs a transaction.
 func txnRequest(t *history.Transaction) request {
 	body := txnBody{Namespace: namespace, If: []map[string]any{}, Then: txnSteps(t.Then), Else: txnSteps(t.Else)}
 	for _, c := range t.If {
@@ -58,10 +58,8 @@ func txnSteps(steps []history.Step) []txnStep {
 	return sent
 }
 
-// judgeTxn sets what the answer to a transaction that was carried out says of it.
-// One that took its second branch is taken to have changed nothing: it must only
-// read there.
-func judgeTxn(o *history.Operation, a answer) (fault string) {
+// setTxnOutcome is setOutcome for a transaction that got status 200. It assumes that the else branch only reads.
+func setTxnOutcome(o *history.Operation, a apiResponse) (violation string) {
 	var reply struct {
 		Succeeded bool
 		Revision  uint64
@@ -75,7 +73,7 @@ func judgeTxn(o *history.Operation, a answer) (fault string) {
 		}
 	}
 	if err := json.Unmarshal([]byte(a.value), &reply); err != nil {
-		return "an answer that can't be read"
+		return "malformed response"
 	}
 	t := *o.Txn
 	t.Succeeded, t.Saw = reply.Succeeded, nil
@@ -84,7 +82,7 @@ func judgeTxn(o *history.Operation, a answer) (fault string) {
 		o.Revision, o.Standing = 0, reply.Revision
 	}
 	if a.revision != reply.Revision || len(reply.Results) != len(t.Branch()) {
-		return "an answer of another revision or number of results"
+		return "wrong revision or number of results"
 	}
 	for i, step := range t.Branch() {
 		r := reply.Results[i]
@@ -95,7 +93,7 @@ func judgeTxn(o *history.Operation, a answer) (fault string) {
 		case step.Kind == history.Put && r.Revision != reply.Revision, step.Kind == history.Delete && r.Revision != 0:
 			return "a result of another revision"
 		case step.Kind == history.Get && (r.Entry != nil) != (r.Revision != 0), r.Entry != nil && r.Entry.Revision != r.Revision:
-			return "a result without what it read"
+			return "a result's entry doesn't match its revision"
 		case r.Entry != nil:
 			saw = history.Sight{Revision: r.Revision, Value: r.Entry.Text}
 		}

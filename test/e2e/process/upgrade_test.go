@@ -35,7 +35,7 @@ func upgradeAndDowngrade(t *testing.T, r compat.Release) {
 	l := startLoad(t, c, requestTimeout)
 	for _, program := range []string{current, released} {
 		for _, n := range c.nodes {
-			l.era.Add(1)
+			l.keyGeneration.Add(1)
 			l.awaitWrites(100)
 			n.stop()
 			l.awaitWrites(20)
@@ -49,7 +49,7 @@ func upgradeAndDowngrade(t *testing.T, r compat.Release) {
 			l.awaitWrites(100)
 			l.end()
 			c.expectSameStateHash()
-			l = l.again()
+			l = l.restart()
 		}
 	}
 	l.awaitWrites(20)
@@ -80,7 +80,7 @@ func TestMixedVersionsFormAClusterAndExchangeSnapshots(t *testing.T) {
 			missed := c.awaitLeader(senders).metric(t, "conclave_raft_last_index")
 			for _, n := range senders {
 				await(t, "node "+n.name+" compacts its log", func() error {
-					l.era.Add(1)
+					l.keyGeneration.Add(1)
 					l.awaitWrites(100)
 					if first := n.metric(t, "conclave_raft_first_index"); first <= missed {
 						return fmt.Errorf("it starts at %v, want after %v", first, missed)

@@ -26,13 +26,13 @@ func TestRewritesStayWithinTheVolume(t *testing.T) {
 	}
 	store, imageBytes, rewrites := sizing.Store{QuotaBytes: 8 << 20, HistoryBytes: 8 << 20}, int64(528<<20), 300
 	if tier.Full() {
-		// History takes the place of the kept answers.
+		// The test uses no idempotency keys, so history gets their share of the volume.
 		store, imageBytes, rewrites = sizing.Limits{VolumeBytes: 973 << 20}.Fit(), 1<<30, 5000
 		store.HistoryBytes += store.KeptBytes()
 	}
 	c := newCluster(t, 3, "--memory-limit", "1GiB")
 	for _, n := range c.nodes {
-		n.keepOn(mountExt4Image(t, imageBytes))
+		n.moveDataTo(mountExt4Image(t, imageBytes))
 	}
 	t.Cleanup(func() { each(c.nodes, (*node).discard) })
 	c.start()
@@ -54,7 +54,7 @@ func TestRewritesStayWithinTheVolume(t *testing.T) {
 func mountExt4Image(t *testing.T, bytes int64) string {
 	t.Helper()
 	image, dir := filepath.Join(t.TempDir(), "image"), t.TempDir()
-	makeHole(t, image, bytes)
+	makeSparseFile(t, image, bytes)
 	run(t, "mkfs.ext4", "-q", "-F", image)
 	if out, err := exec.Command("mount", "-o", "loop", image, dir).CombinedOutput(); err != nil {
 		tier.Missing(t, "this machine can't mount an image: %v %s", err, out)
@@ -91,7 +91,7 @@ func (c *cluster) rewriteOneKey(phase string, nodes []*node, clients, count, siz
 	start, padding := time.Now(), noise(0, size)[8:]
 	for i := range count {
 		g.Go(func() error {
-			put := request{method: http.MethodPut, key: "rewritten", value: fmt.Sprintf("%08d%s", i, padding), timeout: patience}
+			put := request{method: http.MethodPut, key: "rewritten", value: fmt.Sprintf("%08d%s", i, padding), timeout: waitTimeout}
 			for ; ; time.Sleep(time.Second) {
 				a := c.do(nodes[i%len(nodes)], put)
 				if a.status == http.StatusOK || a.status == http.StatusCreated {

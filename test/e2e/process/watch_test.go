@@ -12,8 +12,7 @@ import (
 	"github.com/conclave-dev/conclave/test/tier"
 )
 
-// watchRepetitions is how many repeated writes there are at least between two
-// things that happen to the members.
+// watchRepetitions is the least number of retries between two injected faults.
 const watchRepetitions = 25
 
 func TestWatchersOfKilledMembersMissNothing(t *testing.T) {
@@ -22,16 +21,16 @@ func TestWatchersOfKilledMembersMissNothing(t *testing.T) {
 	// Snapshots are taken often, so that members have their journal from them too.
 	c := startCluster(t, 3, append(tokenFile(t), "--snapshot-entries", "200")...)
 	l := startKeyedLoad(t, c)
-	a := startAudience(l)
-	var d disturbance
+	a := startWatchers(l)
+	var d faultCycle
 	for round := range rounds {
 		if round == rounds/2 {
-			a.joinWithTheState()
+			a.addInitialWatchers()
 		}
 		d.next(c, func() { l.awaitRepetitions(watchRepetitions) })
 	}
 	a.finish(t)
-	t.Logf("EVIDENCE watches, %v: %s", d, a.figures())
+	t.Logf("EVIDENCE watches, %v: %s", d, a.summary())
 }
 
 // TestWatchersOfCutMembersMissNothing cuts the links of one member after the
@@ -44,12 +43,12 @@ func TestWatchersOfCutMembersMissNothing(t *testing.T) {
 	net := newNetwork(t, 3)
 	c := startClusterIn(t, net)
 	l := startKeyedLoad(t, c)
-	a := startAudience(l)
+	a := startWatchers(l)
 	cuts := 2 * faultRepeats()
 	for round := range cuts {
 		l.awaitRepetitions(watchRepetitions)
 		if round == cuts/2 {
-			a.joinWithTheState()
+			a.addInitialWatchers()
 		}
 		victim := c.awaitLeader(c.nodes)
 		if round%2 == 1 {
@@ -68,7 +67,7 @@ func TestWatchersOfCutMembersMissNothing(t *testing.T) {
 			if _, err := c.leaderOf(c.without(victim.name)); err != nil {
 				return err
 			}
-			if a := c.local(victim, "shared/0"); a.leader != "unknown" {
+			if a := c.localRead(victim, "shared/0"); a.leader != "unknown" {
 				return errors.New("the member that was cut off still knows a leader")
 			}
 			return nil
@@ -78,29 +77,28 @@ func TestWatchersOfCutMembersMissNothing(t *testing.T) {
 		c.awaitLeader(c.nodes)
 	}
 	a.finish(t)
-	t.Logf("EVIDENCE watches, %d times a member cut off: %s", cuts, a.figures())
+	t.Logf("EVIDENCE watches, %d times a member cut off: %s", cuts, a.summary())
 }
 
-// An audience is watchers of what a keyedLoad does.
-type audience struct {
+// A watcherGroup is a set of watchers of a keyedLoad's writes.
+type watcherGroup struct {
 	load     *keyedLoad
 	watchers []*watcher
 	all      sync.WaitGroup
 }
 
-// prefixes are what an audience watches. Keys lie under several of them, and
-// nothing under the last.
+// prefixes lists the watched prefixes. They overlap, and the clients write no key under the last one.
 var prefixes = []string{"", "own/", "own/1", "own/1/", "shared/", "contested/1", "chain/0", "none/"}
 
-// startAudience starts two watchers of each prefix: one that leaves often, and
-// one that stays with a member as long as that lasts.
-func startAudience(l *keyedLoad) *audience {
-	a := &audience{load: l}
+// startWatchers starts two watchers for each prefix. One reconnects often, and the other keeps its connection as
+// long as it can.
+func startWatchers(l *keyedLoad) *watcherGroup {
+	a := &watcherGroup{load: l}
 	for i, prefix := range prefixes {
 		a.start(&watcher{prefix: prefix, from: l.base, lifetime: time.Second, lines: i%2 == 0})
 		a.start(&watcher{prefix: prefix, from: l.base, lines: i%2 == 1})
 	}
-	l.t.Cleanup(func() { // which a test that has failed is left with
+	l.t.Cleanup(func() { // Stop the watchers if the test fails before finish.
 		for _, w := range a.watchers {
 			w.finishAt(1)
 		}
@@ -109,32 +107,32 @@ func startAudience(l *keyedLoad) *audience {
 	return a
 }
 
-// joinWithTheState starts watchers that begin with the state as it is.
-func (a *audience) joinWithTheState() {
+// addInitialWatchers starts watchers that first ask for the current state.
+func (a *watcherGroup) addInitialWatchers() {
 	for i, prefix := range prefixes {
 		a.start(&watcher{prefix: prefix, initial: true, lifetime: time.Second, lines: i%2 == 0})
 	}
 }
 
-func (a *audience) start(w *watcher) {
+func (a *watcherGroup) start(w *watcher) {
 	w.cluster = a.load.cluster
 	a.watchers = append(a.watchers, w)
 	a.all.Go(w.run)
 }
 
-// finish ends the clients with a last write under each prefix and fails the test
-// unless each watcher was told all that happened under its own.
-func (a *audience) finish(t *testing.T) {
+// finish stops the clients and makes a last write under each prefix. It fails the test unless each watcher has
+// received every change under its prefix.
+func (a *watcherGroup) finish(t *testing.T) {
 	t.Helper()
 	l := a.load
 	l.end()
 	for _, prefix := range prefixes {
-		l.insist(lastWrite(prefix))
+		l.sendWithRetries(lastWrite(prefix))
 	}
 	l.finish(t)
 	events := l.events()
 	for _, w := range a.watchers {
-		mine := under(events, w.prefix, 0)
+		mine := filterEvents(events, w.prefix, 0)
 		w.finishAt(mine[len(mine)-1].revision)
 	}
 	a.all.Wait()
@@ -143,12 +141,12 @@ func (a *audience) finish(t *testing.T) {
 	}
 }
 
-// figures tells what happened in one line.
-func (a *audience) figures() string {
+// summary returns the watchers' counts as one line.
+func (a *watcherGroup) summary() string {
 	var events, streams, bookmarks int
 	for _, w := range a.watchers {
 		events, streams, bookmarks = events+len(w.events), streams+w.streams, bookmarks+w.bookmarks
 	}
 	return fmt.Sprintf("%d watchers were told %d revisions and %d bookmarks over %d streams: each revision once, in order, whole, and none missing; %s",
-		len(a.watchers), events, bookmarks, streams, a.load.figures())
+		len(a.watchers), events, bookmarks, streams, a.load.summary())
 }

@@ -19,46 +19,45 @@ import (
 	"time"
 )
 
-// A watcher is a client that watches a prefix, loses its connection, and goes on
-// at another member where it was.
+// A watcher is a client that watches a prefix. When its connection ends, it resumes from its cursor at a random
+// member.
 type watcher struct {
 	cluster *cluster
-	// nodes are the members that it asks, all of the cluster if there are none.
+	// nodes are the members that it connects to. Empty means all members.
 	nodes []*node
-	// prefix is what it watches, from a revision on.
+	// The watch covers the changes under prefix after the revision from.
 	prefix string
 	from   uint64
-	// initial: it begins with the state instead, at any revision. state is what it
-	// was told of that, whole once synced is set.
+	// initial makes the watch start with the current state instead. synced is set when that state is complete.
 	initial, synced bool
-	state           []watchChange
-	// lines: it asks for a JSON document a line, not for server-sent events.
+	// state holds the initial state as received.
+	state []watchChange
+	// lines selects NDJSON instead of server-sent events.
 	lines bool
-	// lifetime, if not 0, is how long a connection lasts at most: the watcher
-	// leaves in the middle of whatever is being sent.
+	// lifetime, if not 0, limits each connection. The watcher may then disconnect in the middle of an event.
 	lifetime time.Duration
 
-	// cursor is where it goes on, and events what it was told.
+	// cursor is the revision after which the watch resumes.
 	cursor uint64
 	events []watchEvent
-	// streams counts its connections, bookmarks what it was told of its progress.
+	// streams counts the connections, and bookmarks counts the bookmark events.
 	streams, bookmarks int
-	faults             []string
+	violations         []string
 
 	mu sync.Mutex
-	// until, unless 0, is the revision after which it has seen enough.
+	// until, if not 0, is the revision at which the watcher stops.
 	until uint64
-	// leave ends the connection of the moment.
+	// leave closes the current connection.
 	leave context.CancelFunc
 }
 
-// A watchEvent is what a watch tells of one revision.
+// A watchEvent holds the changes of one revision.
 type watchEvent struct {
 	revision uint64
 	changes  []watchChange
 }
 
-// A watchChange is what one revision made of one key.
+// A watchChange is one revision's change to one key.
 type watchChange struct {
 	Op, Key, Text                     string
 	Revision, CreateRevision, Version uint64
@@ -74,14 +73,14 @@ func (w *watcher) finishAt(revision uint64) {
 	}
 }
 
-// begin returns what bounds the next connection, unless it has seen enough.
-func (w *watcher) begin() (context.Context, context.CancelFunc) {
+// nextContext returns the context for the next connection, or nil if the watcher has reached its last revision.
+func (w *watcher) nextContext() (context.Context, context.CancelFunc) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.until != 0 && w.cursor >= w.until {
 		return nil, nil
 	}
-	lifetime := 2 * patience
+	lifetime := 2 * waitTimeout
 	if w.lifetime != 0 {
 		lifetime = rand.N(w.lifetime)
 	}
@@ -93,48 +92,47 @@ func (w *watcher) begin() (context.Context, context.CancelFunc) {
 // errSeenEnough ends a connection.
 var errSeenEnough = errors.New("there is nothing more to see")
 
-// run watches until there is nothing more to see, or something is wrong.
+// run watches until the revision given to finishAt, or until the first violation.
 func (w *watcher) run() {
 	w.cursor = w.from
-	quiet := time.Now() // since when no stream has told anything
-	for len(w.faults) == 0 {
-		ctx, leave := w.begin()
+	quiet := time.Now() // The last progress. The timeout runs only after finishAt.
+	for len(w.violations) == 0 {
+		ctx, leave := w.nextContext()
 		if ctx == nil {
 			return
 		}
 		before := w.cursor
 		err := w.stream(ctx)
 		leave()
-		if w.cursor > before || !w.ending() {
+		if w.cursor > before || !w.isFinishing() {
 			quiet = time.Now()
 		}
-		if time.Since(quiet) > patience {
-			w.fault("nothing comes any more: the last attempt ended with %v", err)
+		if time.Since(quiet) > waitTimeout {
+			w.addViolation("the watch makes no progress: the last attempt ended with %v", err)
 		}
 		time.Sleep(rand.N(20 * time.Millisecond))
 	}
 }
 
-// ending reports whether it was told where to end.
-func (w *watcher) ending() bool {
+// isFinishing reports whether finishAt was called.
+func (w *watcher) isFinishing() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.until != 0
 }
 
-func (w *watcher) fault(format string, args ...any) {
-	w.faults = append(w.faults, fmt.Sprintf(format, args...))
+func (w *watcher) addViolation(format string, args ...any) {
+	w.violations = append(w.violations, fmt.Sprintf(format, args...))
 }
 
-// stream makes one connection and reads what comes over it. Its error says why it
-// ended.
+// stream opens one connection and handles its events. It returns the reason why the connection ended.
 func (w *watcher) stream(ctx context.Context) error {
 	n := w.cluster.random()
 	if len(w.nodes) > 0 {
 		n = w.nodes[rand.N(len(w.nodes))]
 	}
 	url := "http://" + n.http + "/v1/watch/" + namespace + "?prefix=" + w.prefix
-	if w.beginning() {
+	if w.needsInitialState() {
 		url, w.state = url+"&initial=1", nil
 	} else if w.lines || w.streams == 0 {
 		url += "&from=" + strconv.FormatUint(w.cursor, 10)
@@ -145,7 +143,7 @@ func (w *watcher) stream(ctx context.Context) error {
 	}
 	if w.lines {
 		sent.Header.Set("Accept", "application/x-ndjson")
-	} else if w.streams > 0 && !w.beginning() {
+	} else if w.streams > 0 && !w.needsInitialState() {
 		sent.Header.Set("Last-Event-ID", strconv.FormatUint(w.cursor, 10))
 	}
 	reply, err := w.cluster.http.Do(sent)
@@ -157,7 +155,7 @@ func (w *watcher) stream(ctx context.Context) error {
 	case reply.StatusCode == http.StatusServiceUnavailable, reply.StatusCode == http.StatusGatewayTimeout:
 		return fmt.Errorf("node %s: %s", n.name, reply.Status)
 	case reply.StatusCode != http.StatusOK:
-		w.fault("node %s answers a watch after %d with %s", n.name, w.cursor, reply.Status)
+		w.addViolation("node %s answers a watch after %d with %s", n.name, w.cursor, reply.Status)
 		return errors.New(reply.Status)
 	}
 	w.streams++
@@ -165,7 +163,7 @@ func (w *watcher) stream(ctx context.Context) error {
 	for {
 		e, err := readWatchEvent(text, w.lines)
 		if err == nil {
-			err = w.take(n, e)
+			err = w.handleEvent(n, e)
 		}
 		if err != nil {
 			return err
@@ -173,25 +171,25 @@ func (w *watcher) stream(ctx context.Context) error {
 	}
 }
 
-// beginning reports whether it has yet to be told the state.
-func (w *watcher) beginning() bool { return w.initial && !w.synced }
+// needsInitialState reports whether the watcher still waits for the complete initial state.
+func (w *watcher) needsInitialState() bool { return w.initial && !w.synced }
 
-// take takes in what a member told.
-func (w *watcher) take(n *node, e sentEvent) error {
+// handleEvent records an event and advances the cursor. An error ends the connection.
+func (w *watcher) handleEvent(n *node, e sentEvent) error {
 	switch {
 	case e.Event == "bye":
 		return errors.New("bye")
-	case e.Event == "change" && e.Revision == 0 && w.beginning():
+	case e.Event == "change" && e.Revision == 0 && w.needsInitialState():
 		w.state = append(w.state, e.Changes...)
 		return nil
-	case e.Event == "sync" && w.beginning():
+	case e.Event == "sync" && w.needsInitialState():
 		w.from, w.synced = e.Revision, true
 	case e.Event == "bookmark" && e.Revision >= w.cursor:
 		w.bookmarks++
 	case e.Event == "change" && e.Revision > w.cursor:
 		w.events = append(w.events, watchEvent{e.Revision, e.Changes})
 	default:
-		w.fault("node %s tells %q of revision %d after revision %d", n.name, e.Event, e.Revision, w.cursor)
+		w.addViolation("node %s sent %q of revision %d after revision %d", n.name, e.Event, e.Revision, w.cursor)
 		return errSeenEnough
 	}
 	w.cursor = e.Revision
@@ -213,8 +211,8 @@ type sentEvent struct {
 	ReconnectAfterMs int64
 }
 
-// readWatchEvent reads an event that has come as a whole: a line, or a block of
-// server-sent events, of which only the last field of each name counts here.
+// readWatchEvent reads one complete event: an NDJSON line, or a server-sent event. If a server-sent event
+// repeats a field, only the last one counts.
 func readWatchEvent(text *bufio.Reader, lines bool) (e sentEvent, err error) {
 	data, id := "", ""
 	for {
@@ -235,7 +233,7 @@ func readWatchEvent(text *bufio.Reader, lines bool) (e sentEvent, err error) {
 		case name == "data":
 			data = value
 		case line == "" && e.Event == "change":
-			if id != "" { // There is none with a part of the state.
+			if id != "" { // Events of the initial state have no ID.
 				e.Revision, err = strconv.ParseUint(id, 10, 64)
 			}
 			return e, errors.Join(err, json.Unmarshal([]byte(data), &e.Changes))
@@ -245,37 +243,36 @@ func readWatchEvent(text *bufio.Reader, lines bool) (e sentEvent, err error) {
 	}
 }
 
-// check fails the test unless the watcher was told exactly what clients did:
-// every revision that changes something under its prefix, once, in order, with
-// all of that and nothing else.
+// check fails the test unless the watcher has received exactly the clients' changes under its prefix: each
+// revision once, complete and in order.
 func (w *watcher) check(t *testing.T, l *keyedLoad) {
 	t.Helper()
 	who := fmt.Sprintf("watcher of %q after %d, %d streams", w.prefix, w.from, w.streams)
-	for _, fault := range w.faults {
-		t.Errorf("%s: %s", who, fault)
+	for _, violation := range w.violations {
+		t.Errorf("%s: %s", who, violation)
 	}
 	events := l.events()
 	if state := stateAt(events, w.prefix, w.from); w.initial && !slices.Equal(w.state, state) {
-		t.Errorf("%s: it was told that the state is\n%+v, not\n%+v", who, w.state, state)
+		t.Errorf("%s: got the initial state\n%+v, want\n%+v", who, w.state, state)
 	}
-	want := under(events, w.prefix, w.from)
+	want := filterEvents(events, w.prefix, w.from)
 	for i, e := range want {
 		if i >= len(w.events) {
 			t.Errorf("%s: it ends before %v", who, e)
 			return
 		}
 		if got := w.events[i]; got.revision != e.revision || !slices.Equal(got.changes, e.changes) {
-			t.Errorf("%s: event %d is\n%+v, not\n%+v", who, i, got, e)
+			t.Errorf("%s: event %d is\n%+v, want\n%+v", who, i, got, e)
 			return
 		}
 	}
 	if len(w.events) > len(want) {
-		t.Errorf("%s: it was told what nobody did: %+v", who, w.events[len(want)])
+		t.Errorf("%s: got an event that matches no write: %+v", who, w.events[len(want)])
 	}
 }
 
-// under returns what of the events is under a prefix and after a revision.
-func under(events []watchEvent, prefix string, after uint64) []watchEvent {
+// filterEvents returns the events after a revision, reduced to their changes under a prefix.
+func filterEvents(events []watchEvent, prefix string, after uint64) []watchEvent {
 	var some []watchEvent
 	for _, e := range events {
 		e.changes = slices.DeleteFunc(slices.Clone(e.changes), func(c watchChange) bool { return !strings.HasPrefix(c.Key, prefix) })
@@ -286,10 +283,10 @@ func under(events []watchEvent, prefix string, after uint64) []watchEvent {
 	return some
 }
 
-// stateAt returns what is under a prefix as of a revision, in the order of keys.
+// stateAt returns the entries under a prefix at a revision, sorted by key.
 func stateAt(events []watchEvent, prefix string, revision uint64) []watchChange {
 	live := map[string]watchChange{}
-	for _, e := range under(events, prefix, 0) {
+	for _, e := range filterEvents(events, prefix, 0) {
 		for _, c := range e.changes {
 			switch {
 			case e.revision > revision:

@@ -12,15 +12,15 @@ import (
 	"testing"
 )
 
-// An alteration makes another node program of the same sources, by go build
-// -overlay: one that dies at a named point, doesn't sync, or sees another clock.
-// The product itself has no switch for any of it.
+// An overlayBuild is a node program that is built from edited sources with go build -overlay. For example, it
+// crashes at a named point, doesn't sync, or sees another clock. The product itself has no switch for these
+// faults.
 //
-// An edit is bound to a line of a function rather than to a line number, so it
-// keeps its place when the code around it moves. When that line goes, the test
-// TestAlterationsFit fails, which builds nothing and is in the short tier.
-type alteration struct {
-	// name is that of the program.
+// An edit names a function and the text of a line, not a line number, so it still applies when the code around
+// it moves. If that line changes, TestOverlayEditsApply fails. That test builds nothing and is in the short
+// tier.
+type overlayBuild struct {
+	// name is the program's file name.
 	name  string
 	edits []edit
 	// common is Go source, without its package clause, that is added to each
@@ -32,7 +32,7 @@ type alteration struct {
 	err     error
 }
 
-// An edit changes one line of a function, told without its indentation.
+// An edit changes one line of a function. The line is given without its indentation.
 type edit struct {
 	// dir is a directory of the project, or of Go's own sources when it begins
 	// with "std:".
@@ -41,11 +41,11 @@ type edit struct {
 	before, after, instead string
 }
 
-// String tells where the edit is.
+// String returns the location of the edit.
 func (e edit) String() string { return fmt.Sprintf("%s: func %s: %s", e.dir, e.function, e.line) }
 
-// sources returns the altered and added files by their path.
-func (a *alteration) sources(root string) (map[string]string, error) {
+// sources returns the contents of the edited and added files, by path.
+func (a *overlayBuild) sources(root string) (map[string]string, error) {
 	files := map[string]string{}
 	for _, e := range a.edits {
 		dir := filepath.Join(root, e.dir)
@@ -63,8 +63,8 @@ func (a *alteration) sources(root string) (map[string]string, error) {
 	return files, nil
 }
 
-// apply makes the edit in the one file of dir that has its place, as files has
-// it, and puts the result there.
+// apply makes the edit, which must match exactly one line in dir. files holds the results of earlier edits, and
+// apply stores its own result there.
 func (e edit) apply(dir string, files map[string]string) error {
 	paths, err := filepath.Glob(filepath.Join(dir, "*.go"))
 	if err != nil {
@@ -89,12 +89,12 @@ func (e edit) apply(dir string, files map[string]string) error {
 		}
 	}
 	if found != 1 {
-		return fmt.Errorf("%v: found %d times, not once: look for where the edit belongs now, and say so in its list", e, found)
+		return fmt.Errorf("%v: found %d times, want 1: update the edit's function and line to match the source", e, found)
 	}
 	return nil
 }
 
-// edit returns the text with the edit, and how many places it found.
+// edit returns the edited text and the number of matching lines.
 func (e edit) edit(text string) (string, int) {
 	lines := strings.Split(text, "\n")
 	inside, found := false, 0
@@ -109,25 +109,25 @@ func (e edit) edit(text string) (string, int) {
 		if e.instead != "" {
 			line = e.instead
 		}
-		// Everything stays on one line, so the numbers in a stack are true.
+		// The edit adds no line, so that stack traces have the right line numbers.
 		lines[i] = e.before + line + e.after
 	}
 	return strings.Join(lines, "\n"), found
 }
 
-func TestAlterationsFit(t *testing.T) {
+func TestOverlayEditsApply(t *testing.T) {
 	root, err := projectRoot()
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, a := range []*alteration{mortalNode, forgetfulNode, slowNode, steppedNode, patientNode} {
+	for _, a := range []*overlayBuild{killPointNode, noSyncNode, slowNode, steppedClockNode, noSizeSnapshotNode} {
 		if _, err := a.sources(root); err != nil {
 			t.Errorf("%s: %v", a.name, err)
 		}
 	}
 }
 
-func TestAnAlterationIsMadeInOnePlaceOfOneFunction(t *testing.T) {
+func TestEditMatchesOneLineOfOneFunction(t *testing.T) {
 	const source = "func (l *Log) a() {\n\tdo()\n}\n\nfunc b() {\n\tdo()\n\tonce()\n\tdo()\n}\n"
 	for name, c := range map[string]struct {
 		e    edit
@@ -142,7 +142,7 @@ func TestAnAlterationIsMadeInOnePlaceOfOneFunction(t *testing.T) {
 	} {
 		text, n := c.e.edit(source)
 		if n != c.n || !strings.Contains(text, c.want) {
-			t.Errorf("%s: %d places, and %q", name, n, text)
+			t.Errorf("%s: got %d matches and the text %q", name, n, text)
 		}
 	}
 }

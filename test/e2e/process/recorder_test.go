@@ -17,29 +17,29 @@ import (
 	"github.com/conclave-dev/conclave/test/e2e/history"
 )
 
-// A record gathers what many clients saw.
-type record struct {
+// A recorder sends the operations of many clients, and collects them in a history.
+type recorder struct {
 	began time.Time
 
 	mu      sync.Mutex
 	history history.History
-	// faults are answers that the API's contract doesn't know.
-	faults []string
+	// violations describes the responses that the API's contract doesn't allow.
+	violations []string
 	// rejected counts the writes that were certainly not applied, and failed the
 	// reads that got no answer. Neither is in the history.
 	rejected, failed int
-	// acknowledged counts writes.
+	// acknowledged counts the acknowledged writes.
 	acknowledged int
 }
 
-func newRecord() *record { return &record{began: time.Now()} }
+func newRecorder() *recorder { return &recorder{began: time.Now()} }
 
-// now is the time of the record's clock.
-func (r *record) now() time.Duration { return time.Since(r.began) }
+// now returns the time since the recording began.
+func (r *recorder) now() time.Duration { return time.Since(r.began) }
 
-// sending returns the request that an operation is.
-func sending(o history.Operation, timeout time.Duration) request {
-	r := request{method: http.MethodGet, key: o.Key, query: freshness(o), timeout: timeout}
+// requestFor returns the request that performs an operation.
+func requestFor(o history.Operation, timeout time.Duration) request {
+	r := request{method: http.MethodGet, key: o.Key, query: consistencyQuery(o), timeout: timeout}
 	switch o.Kind {
 	case history.Txn:
 		r = txnRequest(o.Txn)
@@ -53,8 +53,8 @@ func sending(o history.Operation, timeout time.Duration) request {
 	return r
 }
 
-// freshness returns what a read says of how fresh it must be.
-func freshness(o history.Operation) string {
+// consistencyQuery returns the query parameters for a read's consistency level.
+func consistencyQuery(o history.Operation) string {
 	query := "consistency=" + string(o.Level)
 	switch o.Level {
 	case "":
@@ -67,18 +67,18 @@ func freshness(o history.Operation) string {
 	return query
 }
 
-// play performs an operation at a node and records what came of it. It returns
-// the operation as recorded, and whether it was.
-func (r *record) play(c *cluster, n *node, o history.Operation, timeout time.Duration) (history.Operation, bool) {
+// execute sends an operation to a node. It returns the operation with its outcome, and whether it was added to
+// the history.
+func (r *recorder) execute(c *cluster, n *node, o history.Operation, timeout time.Duration) (history.Operation, bool) {
 	o.Start = r.now()
-	a := c.do(n, sending(o, timeout))
+	a := c.do(n, requestFor(o, timeout))
 	o.End = r.now()
-	fault := judge(&o, a)
+	violation := setOutcome(&o, a)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	switch {
-	case fault != "":
-		r.faults = append(r.faults, fmt.Sprintf("%v at node %s: %s: %v", o, n.name, fault, a))
+	case violation != "":
+		r.violations = append(r.violations, fmt.Sprintf("%v at node %s: %s: %v", o, n.name, violation, a))
 		return o, false
 	case o.Outcome == history.Rejected && o.Kind == history.Get:
 		r.failed++
@@ -94,19 +94,19 @@ func (r *record) play(c *cluster, n *node, o history.Operation, timeout time.Dur
 	return o, true
 }
 
-// judge sets what the answer says of the operation. It returns what is wrong with
-// an answer that the contract doesn't allow.
-func judge(o *history.Operation, a answer) (fault string) {
+// setOutcome fills in the operation's outcome from the response. If the API's contract doesn't allow the
+// response, it returns the reason.
+func setOutcome(o *history.Operation, a apiResponse) (violation string) {
 	if a.undelivered || o.Kind == history.Get && a.status == 0 {
 		o.Outcome = history.Rejected
 		return ""
 	}
-	if a.status == 0 { // sent, and never heard of again
+	if a.status == 0 { // The write may have been sent, but no response came.
 		o.Outcome = history.Unknown
 		return ""
 	}
 	if a.err != nil {
-		return fmt.Sprintf("an answer that can't be read: %v", a.err)
+		return fmt.Sprintf("malformed response: %v", a.err)
 	}
 	o.Revision = a.revision
 	if o.Level != "" {
@@ -118,15 +118,15 @@ func judge(o *history.Operation, a answer) (fault string) {
 	case a.status == http.StatusPreconditionFailed && o.Kind == history.Txn && len(o.Txn.Else) == 0:
 		o.Outcome, o.Revision = history.Conflict, 0
 	case a.status == http.StatusOK && o.Kind == history.Txn:
-		return judgeTxn(o, a)
+		return setTxnOutcome(o, a)
 	case a.problem != nil && a.problem.Code == "key_not_found" && (o.Kind == history.Get || o.Kind == history.Delete):
 		o.Outcome, o.Revision, o.Standing = history.Absent, 0, a.revision
 	case a.problem != nil:
-		return judgeRefusal(o, a)
+		return setErrorOutcome(o, a)
 	case o.Kind == history.Get && a.status == http.StatusOK:
 		o.Outcome, o.Revision, o.Standing, o.Value = history.Done, a.etag, a.revision, a.value
 	case o.Kind == history.Txn:
-		return "an answer that nobody expects"
+		return "unexpected response"
 	case o.Kind == history.Delete && a.status == http.StatusNoContent:
 		o.Outcome = history.Done
 	case a.status == http.StatusOK || a.status == http.StatusCreated:
@@ -134,17 +134,17 @@ func judge(o *history.Operation, a answer) (fault string) {
 			return "the write's tag is not its revision"
 		}
 	default:
-		return "an answer that nobody expects"
+		return "unexpected response"
 	}
 	return ""
 }
 
-// judgeRefusal reads the outcome of a refused operation.
-func judgeRefusal(o *history.Operation, a answer) (fault string) {
+// setErrorOutcome is setOutcome for an error response.
+func setErrorOutcome(o *history.Operation, a apiResponse) (violation string) {
 	o.Revision = 0
 	switch {
 	case a.status != http.StatusServiceUnavailable && a.status != http.StatusGatewayTimeout && a.problem.Code != "disk_full":
-		return "a refusal that nobody expects"
+		return "unexpected error response"
 	case a.problem.Outcome == "unknown" && o.Kind == history.Get:
 		return "the outcome of a read can't be unknown"
 	case a.problem.Outcome == "unknown":
@@ -157,31 +157,32 @@ func judgeRefusal(o *history.Operation, a answer) (fault string) {
 	return ""
 }
 
-// check fails the test unless a store with one copy could have given the history.
-func (r *record) check(t *testing.T) {
+// check fails the test if a response broke the API's contract, or if the history is inconsistent with a single
+// copy of the store.
+func (r *recorder) check(t *testing.T) {
 	t.Helper()
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	for i, fault := range r.faults {
-		if i == faultsShown {
-			t.Errorf("and %d more answers of the kind", len(r.faults)-i)
+	for i, violation := range r.violations {
+		if i == violationsShown {
+			t.Errorf("and %d more answers of the kind", len(r.violations)-i)
 			break
 		}
-		t.Error(fault)
+		t.Error(violation)
 	}
 	if err := r.history.Check(); err != nil {
-		t.Errorf("what the clients saw isn't what one store would do:\n%v", err)
+		t.Errorf("the clients' history is inconsistent:\n%v", err)
 	}
 	if t.Failed() {
 		r.keep(t)
 	}
 }
 
-// faultsShown is how many answers that nobody expects a test shows.
-const faultsShown = 10
+// violationsShown limits how many wrong responses a test prints.
+const violationsShown = 10
 
-// keep writes the history into files that outlive the test, and tells where.
-func (r *record) keep(t *testing.T) {
+// keep saves the history in files that outlive the test, and logs their directory.
+func (r *recorder) keep(t *testing.T) {
 	dir, err := os.MkdirTemp(os.Getenv(artifactsEnv), strings.ReplaceAll(t.Name(), "/", "-")+"-")
 	if err == nil {
 		err = r.history.Keep(dir)
@@ -193,15 +194,15 @@ func (r *record) keep(t *testing.T) {
 }
 
 // count returns how many writes have been acknowledged.
-func (r *record) count() int {
+func (r *recorder) count() int {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.acknowledged
 }
 
-// firstWriteAfter returns when the first acknowledged write ended of those that
-// began after a moment; 0 when there is none.
-func (r *record) firstWriteAfter(moment time.Duration) time.Duration {
+// firstWriteAfter returns the earliest acknowledgement time of the writes that began after a moment, or 0 if
+// there is none.
+func (r *recorder) firstWriteAfter(moment time.Duration) time.Duration {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	var first time.Duration
@@ -213,8 +214,8 @@ func (r *record) firstWriteAfter(moment time.Duration) time.Duration {
 	return first
 }
 
-// figures tells what happened in one line.
-func (r *record) figures() string {
+// summary returns the counts of operations as one line.
+func (r *recorder) summary() string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	var reads, lenient, transactions, open, conflicts int
@@ -238,7 +239,7 @@ func (r *record) figures() string {
 }
 
 // keys returns the keys that were used, sorted.
-func (r *record) keys() []string {
+func (r *recorder) keys() []string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	used := map[string]bool{}

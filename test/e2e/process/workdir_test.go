@@ -10,10 +10,10 @@ import (
 	"testing"
 )
 
-// artifactsEnv names the directory for what outlives a failed test.
+// artifactsEnv names the directory in which a failed test saves its history.
 const artifactsEnv = "CONCLAVE_E2E_ARTIFACTS"
 
-// workPattern is what the directories of all runs of these tests are called.
+// workPattern matches the work directory of any run of these tests.
 const workPattern = "conclave-e2e-*"
 
 // workDir holds everything that this run writes: programs, data and disks.
@@ -21,16 +21,15 @@ var workDir string
 
 func init() { prepare = makeWorkDir }
 
-// makeWorkDir gives this run a directory for everything, and removes those of runs
-// that were killed. Their mounts and processes ended with them: a process of these
-// tests dies with the one that started it, and what they mount is in a namespace
-// that ends with its last process.
+// makeWorkDir creates this run's work directory, and removes the directories of killed runs. Such runs leave no
+// processes or mounts: each process dies with its parent, and the mounts are in a namespace that ends with its
+// last process.
 func makeWorkDir() (clean func()) {
 	base := os.TempDir()
 	if os.Getenv(artifactsEnv) == "" {
 		os.Setenv(artifactsEnv, base)
 	}
-	sweep(base)
+	removeStaleWorkDirs(base)
 	dir, lock, err := newWorkDir(base)
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "a directory for these tests:", err)
@@ -57,9 +56,9 @@ func newWorkDir(base string) (dir string, lock *os.File, err error) {
 	return dir, lock, syscall.Flock(int(lock.Fd()), syscall.LOCK_EX)
 }
 
-// sweep removes the directories of runs that have ended without doing so. One
-// that can't be removed is left to the next run.
-func sweep(base string) {
+// removeStaleWorkDirs removes the work directories whose lock is free. If a removal fails, the next run tries
+// again.
+func removeStaleWorkDirs(base string) {
 	dirs, _ := filepath.Glob(filepath.Join(base, workPattern)) // The pattern is well-formed.
 	for _, dir := range dirs {
 		lock, err := os.Open(filepath.Join(dir, "lock"))
@@ -73,7 +72,7 @@ func sweep(base string) {
 	}
 }
 
-func TestLeftoversOfDeadRunsAreRemoved(t *testing.T) {
+func TestRemoveStaleWorkDirs(t *testing.T) {
 	base := t.TempDir()
 	dead, lock, err := newWorkDir(base)
 	if err != nil {
@@ -85,7 +84,7 @@ func TestLeftoversOfDeadRunsAreRemoved(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer lock.Close()
-	sweep(base)
+	removeStaleWorkDirs(base)
 	if _, err := os.Stat(dead); !os.IsNotExist(err) {
 		t.Errorf("the directory of a dead run: %v", err)
 	}

@@ -16,30 +16,30 @@ import (
 // insideEnv is set in a test that runs in namespaces of its own.
 const insideEnv = "CONCLAVE_E2E_INSIDE"
 
-// insideOwnNetwork runs the calling test once more, in a network and a mount
-// namespace of its own. See inside.
+// insideOwnNetwork reruns the calling test in new network and mount namespaces. See insideNamespaces.
 func insideOwnNetwork(t *testing.T) bool {
 	t.Helper()
-	return inside(t, "a network to cut", syscall.CLONE_NEWNET|syscall.CLONE_NEWNS,
+	return insideNamespaces(t, "a network to cut", syscall.CLONE_NEWNET|syscall.CLONE_NEWNS,
 		map[string]string{"ip": "iproute2", "nsenter": "util-linux", "mount": "mount"})
 }
 
-// insideOwnMounts runs the calling test once more, in a mount namespace of its
-// own, with the altered nodes that it needs. See inside.
-func insideOwnMounts(t *testing.T, programs map[string]string, altered ...*alteration) bool {
+// insideOwnMounts reruns the calling test in a new mount namespace, after building the overlay builds that it
+// needs. See insideNamespaces.
+func insideOwnMounts(t *testing.T, programs map[string]string, builds ...*overlayBuild) bool {
 	t.Helper()
-	return inside(t, "a file system to break", syscall.CLONE_NEWNS, programs, altered...)
+	return insideNamespaces(t, "a file system to break", syscall.CLONE_NEWNS, programs, builds...)
 }
 
-// inside runs the calling test once more, as a process of its own in namespaces
-// of its own, which end with it: whatever happens, no network and no mount of it
-// stays on the machine. It returns true inside; outside it returns false when the
-// other has ended, and the test is over. It calls tier.Missing where that can't be:
-// programs names what it needs, and the Debian package of each.
-func inside(t *testing.T, what string, namespaces uintptr, programs map[string]string, altered ...*alteration) bool {
+// insideNamespaces reruns the calling test as a child process in new namespaces. They end with the child, so no
+// network or mount stays on the machine.
+//
+// In the child, it returns true. In the parent, it adopts the child's result and returns false, and the test
+// should then return. programs maps each program that the test needs to its Debian package. Without root,
+// namespaces or one of the programs, it calls tier.Missing.
+func insideNamespaces(t *testing.T, what string, namespaces uintptr, programs map[string]string, builds ...*overlayBuild) bool {
 	t.Helper()
 	if os.Getenv(insideEnv) != "" {
-		// What is mounted from here on is to be seen in here alone.
+		// Keep later mounts from propagating to the parent's namespace.
 		run(t, "mount", "--make-rprivate", "/")
 		return true
 	}
@@ -56,8 +56,8 @@ func inside(t *testing.T, what string, namespaces uintptr, programs map[string]s
 	}
 	again := commandOfTest(t.Name())
 	again.Env = append(again.Env, insideEnv+"=1", nodeEnv+"="+nodeBinary(t))
-	for _, a := range altered {
-		again.Env = append(again.Env, alteredEnv+"="+filepath.Dir(alteredNode(t, a)))
+	for _, a := range builds {
+		again.Env = append(again.Env, overlayDirEnv+"="+filepath.Dir(overlayBinary(t, a)))
 	}
 	again.SysProcAttr.Cloneflags = namespaces
 	adoptResult(t, t.Name(), again)

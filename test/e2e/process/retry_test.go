@@ -10,43 +10,42 @@ import (
 	"github.com/conclave-dev/conclave/test/tier"
 )
 
-// retriesPerRound is how many requests are repeated while nothing else happens to
-// the members.
+// retriesPerRound is the number of retries between two injected faults.
 const retriesPerRound = 25
 
 func TestRetriesPastKilledLeadersAreDoneOnce(t *testing.T) {
 	tier.Long(t)
 	wanted := tier.Size(500, 5000)
-	// Snapshots are taken often, so that members know answers from them too.
+	// Frequent snapshots make members restore idempotency records from snapshots too.
 	c := startCluster(t, 3, append(tokenFile(t), "--snapshot-entries", "200")...)
 	l := startKeyedLoad(t, c)
-	var d disturbance
+	var d faultCycle
 	for l.repetitions() < wanted {
 		d.next(c, func() { l.awaitRepetitions(retriesPerRound) })
 	}
 	l.finish(t)
-	t.Logf("EVIDENCE retries with an idempotency key, %v: %s", d, l.figures())
+	t.Logf("EVIDENCE retries with an idempotency key, %v: %s", d, l.summary())
 }
 
-// A disturbance is what happens to the members of a cluster, in turns: the leader
-// is killed, the leadership is transferred, any member is killed, all are.
-type disturbance struct{ leaders, transfers, others, everyone int }
+// A faultCycle injects and counts four faults in turn: it kills the leader, transfers the leadership, kills a
+// random member, and kills all members.
+type faultCycle struct{ leaders, transfers, others, everyone int }
 
-// next does the next thing; meanwhile is called before it, and while a killed
-// member is away.
-func (d *disturbance) next(c *cluster, meanwhile func()) {
+// next injects the next fault. It calls meanwhile before the fault, and again while a single killed member is
+// down.
+func (d *faultCycle) next(c *cluster, meanwhile func()) {
 	c.t.Helper()
 	meanwhile()
 	switch (d.leaders + d.transfers + d.others + d.everyone) % 4 {
 	case 0:
 		d.leaders++
-		c.replace(c.awaitLeader(c.nodes), meanwhile)
+		c.killAndRestart(c.awaitLeader(c.nodes), meanwhile)
 	case 1:
 		d.transfers++
 		c.transfer()
 	case 2:
 		d.others++
-		c.replace(c.random(), meanwhile)
+		c.killAndRestart(c.random(), meanwhile)
 	default:
 		d.everyone++
 		each(c.nodes, (*node).kill)
@@ -55,13 +54,13 @@ func (d *disturbance) next(c *cluster, meanwhile func()) {
 	}
 }
 
-func (d disturbance) String() string {
+func (d faultCycle) String() string {
 	return fmt.Sprintf("%d times the leader, %d times any member and %d times all killed with -9, %d leaderships transferred",
 		d.leaders, d.others, d.everyone, d.transfers)
 }
 
-// replace kills a member and starts it again after a while.
-func (c *cluster) replace(victim *node, meanwhile func()) {
+// killAndRestart kills a member, calls meanwhile, restarts the member and waits until it is ready.
+func (c *cluster) killAndRestart(victim *node, meanwhile func()) {
 	c.t.Helper()
 	victim.kill()
 	meanwhile()
@@ -69,7 +68,7 @@ func (c *cluster) replace(victim *node, meanwhile func()) {
 	victim.awaitReady()
 }
 
-// transfer makes the leader hand over.
+// transfer transfers the leadership to any other member.
 func (c *cluster) transfer() {
 	c.t.Helper()
 	await(c.t, "the leadership is transferred", func() error {
@@ -77,7 +76,7 @@ func (c *cluster) transfer() {
 		if err != nil {
 			return err
 		}
-		ctx, cancel := context.WithTimeout(context.Background(), patience)
+		ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
 		defer cancel()
 		_, err = leader.admin().TransferLeadership(ctx, "")
 		return err

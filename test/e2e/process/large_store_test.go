@@ -19,24 +19,22 @@ import (
 	"github.com/conclave-dev/conclave/test/tier"
 )
 
-// manyValueBytes is the size of their values.
+// manyValueBytes is the size of each value in the large store.
 const manyValueBytes = 100
 
-// patientNode takes no snapshot because of what its log takes, so that it can be
-// restarted on its log alone.
-var patientNode = &alteration{name: "node-patient", edits: []edit{
+// noSizeSnapshotNode takes no snapshot because of its log's size, so that it can restart from its log alone.
+var noSizeSnapshotNode = &overlayBuild{name: "node-patient", edits: []edit{
 	{dir: "pkg/raft/replica", function: "withDefaults", line: "o.SnapshotBytes = 64 << 20", instead: "o.SnapshotBytes = 1 << 50"},
 }}
 
-// TestANodeOfManyKeysServesAndRestarts fills a node in transactions, restarts it on
-// its log, reads and writes while its snapshot is written, restarts it on that,
-// and then wants all keys. It logs times and memory.
-func TestANodeOfManyKeysServesAndRestarts(t *testing.T) {
+// TestLargeStoreServesAndRestarts fills a node and restarts it from its log. It reads and writes while snapshots
+// are written, restarts the node from the snapshot, and lists all keys. It logs times and memory use.
+func TestLargeStoreServesAndRestarts(t *testing.T) {
 	tier.Long(t)
 	keys := tier.Size(10_000, 1_000_000)
-	m := &many{t: t, cluster: newCluster(t, 1, append(tokenFile(t), "--snapshot-entries", "10000000")...), keys: keys}
+	m := &largeStoreFixture{t: t, cluster: newCluster(t, 1, append(tokenFile(t), "--snapshot-entries", "10000000")...), keys: keys}
 	m.node = m.cluster.nodes[0]
-	m.node.program = alteredNode(t, patientNode)
+	m.node.program = overlayBinary(t, noSizeSnapshotNode)
 	m.cluster.start()
 	m.cluster.awaitReady()
 	m.put("/v1/settings", `{"quotaBytes":1073741824}`)
@@ -48,11 +46,11 @@ func TestANodeOfManyKeysServesAndRestarts(t *testing.T) {
 
 	// Writing and verifying a snapshot get a minute, as they do from the command line.
 	ops := m.node.admin()
-	ops.HTTPClient = &http.Client{Timeout: patience, Transport: observer.Transport}
+	ops.HTTPClient = &http.Client{Timeout: waitTimeout, Transport: statusClient.Transport}
 	var took time.Duration
 	m.note("while snapshots are written: %s", m.traffic(func() {
 		for began := time.Now(); time.Since(began) < 3*time.Second; {
-			m.write(0) // A snapshot is taken of what is new.
+			m.write(0) // A snapshot needs a new entry.
 			started := time.Now()
 			if _, err := ops.Snapshot(context.Background()); err != nil {
 				t.Error(err)
@@ -70,8 +68,8 @@ func TestANodeOfManyKeysServesAndRestarts(t *testing.T) {
 	m.list()
 }
 
-// many is a node of many keys.
-type many struct {
+// largeStoreFixture is a single node with many keys.
+type largeStoreFixture struct {
 	t       *testing.T
 	cluster *cluster
 	node    *node
@@ -83,14 +81,14 @@ const manyTxn = 128
 
 func manyKey(i int) string { return fmt.Sprintf("service-%03d/key-%06d", i%1000, i) }
 
-// note logs what was found.
-func (m *many) note(format string, args ...any) {
+// note logs a measurement.
+func (m *largeStoreFixture) note(format string, args ...any) {
 	m.t.Helper()
 	m.t.Logf("EVIDENCE %d keys: %s", m.keys, fmt.Sprintf(format, args...))
 }
 
 // put puts JSON to a path.
-func (m *many) put(path, body string) {
+func (m *largeStoreFixture) put(path, body string) {
 	m.t.Helper()
 	sent, err := http.NewRequest(http.MethodPut, "http://"+m.node.http+path, strings.NewReader(body))
 	if err != nil {
@@ -107,15 +105,15 @@ func (m *many) put(path, body string) {
 	}
 }
 
-// fill puts all keys, by some clients at a time.
-func (m *many) fill() {
+// fill writes all keys from several concurrent clients.
+func (m *largeStoreFixture) fill() {
 	m.t.Helper()
 	var clients sync.WaitGroup
 	next := make(chan int)
 	for range 8 {
 		clients.Go(func() {
 			for first := range next {
-				if a := m.cluster.do(m.node, request{method: http.MethodPost, txn: true, value: m.txn(first), timeout: patience}); a.status != http.StatusOK {
+				if a := m.cluster.do(m.node, request{method: http.MethodPost, txn: true, value: m.txn(first), timeout: waitTimeout}); a.status != http.StatusOK {
 					m.t.Errorf("the transaction of key %d: %v", first, a)
 				}
 			}
@@ -131,8 +129,8 @@ func (m *many) fill() {
 	}
 }
 
-// txn is the body of a transaction that puts keys from one on.
-func (m *many) txn(first int) string {
+// txn returns the body of a transaction that puts up to manyTxn keys, starting at number first.
+func (m *largeStoreFixture) txn(first int) string {
 	type operation struct {
 		Op   string `json:"op"`
 		Key  string `json:"key"`
@@ -149,9 +147,8 @@ func (m *many) txn(first int) string {
 	return string(body)
 }
 
-// memory tells what the node's process takes now and took at most, and what of
-// it is live on the heap.
-func (m *many) memory() string {
+// memory describes the node's live heap, and its current and peak resident memory.
+func (m *largeStoreFixture) memory() string {
 	m.t.Helper()
 	if status, _ := m.node.health("/debug/pprof/heap?gc=1"); status != http.StatusOK { // Garbage doesn't count.
 		m.t.Fatalf("a profile of the heap: status %d", status)
@@ -170,24 +167,23 @@ func (m *many) memory() string {
 }
 
 // write puts a key, and read gets one.
-func (m *many) write(i int) answer {
+func (m *largeStoreFixture) write(i int) apiResponse {
 	return m.cluster.do(m.node, request{method: http.MethodPut, key: manyKey(i), value: strings.Repeat("w", manyValueBytes)})
 }
 
-func (m *many) read(i int) answer {
+func (m *largeStoreFixture) read(i int) apiResponse {
 	return m.cluster.do(m.node, request{method: http.MethodGet, key: manyKey(i)})
 }
 
-// traffic reads and writes, by one client each, for as long as during takes, and
-// tells how long that took.
-func (m *many) traffic(during func()) string {
+// traffic runs one reader and one writer until during returns, and describes their latencies.
+func (m *largeStoreFixture) traffic(during func()) string {
 	m.t.Helper()
 	done := make(chan struct{})
 	var clients sync.WaitGroup
 	report := make([]string, 2)
 	for i, one := range []struct {
 		name string
-		do   func(int) answer
+		do   func(int) apiResponse
 	}{{"put", m.write}, {"get", m.read}} {
 		clients.Go(func() {
 			var took []time.Duration
@@ -215,7 +211,7 @@ func (m *many) traffic(during func()) string {
 }
 
 // restart kills the node and starts it again.
-func (m *many) restart(on string) {
+func (m *largeStoreFixture) restart(on string) {
 	m.t.Helper()
 	m.node.kill()
 	began := time.Now()
@@ -224,8 +220,8 @@ func (m *many) restart(on string) {
 	m.note("restarted on %s, ready after %v; %s", on, time.Since(began).Round(time.Millisecond), m.memory())
 }
 
-// list reads all keys as a stream, and wants each once and in order.
-func (m *many) list() {
+// list reads all keys as a stream, and checks their order and number.
+func (m *largeStoreFixture) list() {
 	m.t.Helper()
 	sent, err := http.NewRequest(http.MethodGet, "http://"+m.node.http+"/v1/keys/"+namespace, nil)
 	if err != nil {

@@ -41,16 +41,16 @@ func (g *generatedFiles) value(i int) string {
 func (g *generatedFiles) check(c *cluster) {
 	c.t.Helper()
 	for i := pastVersions - pastKept; i < pastVersions; i++ {
-		got := c.retried(c.nodes[0], request{method: http.MethodGet, key: g.key(i), query: fmt.Sprint("revision=", g.revisions[i])})
+		got := c.doWithRetries(c.nodes[0], request{method: http.MethodGet, key: g.key(i), query: fmt.Sprint("revision=", g.revisions[i])})
 		if got.value != g.value(i) {
 			c.t.Fatalf("version %d differs: %.200s", i, got)
 		}
 	}
 }
 
-// floodsOfThePast has a request for each route that reads old versions. {n} is a revision.
+// historyFloods has a request for each route that reads old versions. {n} is a revision.
 // The writes come last, because they prune history.
-func floodsOfThePast() []flood {
+func historyFloods() []flood {
 	const busy = "overloaded memory_full"
 	return []flood{
 		{route: "GET a version", target: "/v1/kv/e2e/files/0?revision={n}"},
@@ -85,11 +85,11 @@ func TestMemoryHoldsFloodsOfAFullHistory(t *testing.T) {
 			files := &generatedFiles{changedBytes: changedBytes, base: noise(0, pastFileBytes)}
 			c := newCluster(t, 1, tokenFile(t)...)
 			n := c.nodes[0]
-			n.confine(512 << 20)
+			n.limitMemory(512 << 20)
 			c.start()
 			c.awaitReady()
-			c.survives(func() string { return files.fill(c) })
-			c.survives(func() string {
+			c.expectSurvival(func() string { return files.fill(c) })
+			c.expectSurvival(func() string {
 				n.kill()
 				n.start()
 				n.awaitReady()
@@ -97,9 +97,9 @@ func TestMemoryHoldsFloodsOfAFullHistory(t *testing.T) {
 				return "every version reads back after a restart"
 			})
 			files.checkRestored(c)
-			for _, f := range floodsOfThePast() {
+			for _, f := range historyFloods() {
 				f.first, f.span = int64(files.revisions[pastVersions-pastKept]), pastKept
-				c.survives(func() string {
+				c.expectSurvival(func() string {
 					if refusal := c.tryOnce(f); refusal != "" {
 						t.Error(refusal)
 					}
@@ -115,17 +115,17 @@ func TestMemoryHoldsFloodsOfAFullHistory(t *testing.T) {
 // fill writes the versions, and gives the channel live a withdrawn release.
 func (g *generatedFiles) fill(c *cluster) string {
 	n := c.nodes[0]
-	c.floodCall("PUT /v1/settings", fmt.Sprintf(`{"quotaBytes":%d,"historyBytes":%d}`, 14<<20, 256<<20))
+	c.callAsAdmin("PUT /v1/settings", fmt.Sprintf(`{"quotaBytes":%d,"historyBytes":%d}`, 14<<20, 256<<20))
 	c.awaitPut(n, "small", "small")
-	c.floodCall("PUT /v1/channels/e2e/live", `{"prefix":"files/"}`)
+	c.callAsAdmin("PUT /v1/channels/e2e/live", `{"prefix":"files/"}`)
 	for i := range pastVersions {
 		g.revisions = append(g.revisions, c.awaitPut(n, g.key(i), g.value(i)))
 	}
 	for _, action := range []string{fmt.Sprintf(`"start","revision":%d`, g.revisions[pastVersions-2]), `"start"`, `"withdraw","reason":"a test"`} {
-		c.floodCall("POST /v1/rollouts/e2e/live", `{"action":`+action+`}`)
+		c.callAsAdmin("POST /v1/rollouts/e2e/live", `{"action":`+action+`}`)
 	}
 	g.check(c)
-	return "a full history: " + c.floodCall("GET /v1/usage", "").value
+	return "a full history: " + c.callAsAdmin("GET /v1/usage", "").value
 }
 
 // checkRestored reads the versions from a new cluster of the same size that has c's backup.
@@ -134,9 +134,9 @@ func (g *generatedFiles) checkRestored(c *cluster) {
 	file := filepath.Join(c.t.TempDir(), "full.backup")
 	cli.save(file)
 	restored := newRestoreCluster(c.t, 1)
-	restored.nodes[0].confine(512 << 20)
+	restored.nodes[0].limitMemory(512 << 20)
 	restored.start()
-	restored.survives(func() string {
+	restored.expectSurvival(func() string {
 		cli.bootstrap(restored, file)
 		g.check(restored)
 		return "every version reads back after a restore"

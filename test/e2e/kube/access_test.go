@@ -9,10 +9,10 @@ import (
 	"github.com/conclave-dev/conclave/test/tier"
 )
 
-// useProjectedTokens runs the sample's application and two that must be refused. The
-// full form also stops the API server and restarts it with a new signing key.
-func (s *story) useProjectedTokens(t *testing.T) {
-	shop, other := s.newSite(t, "shop"), s.newSite(t, "other")
+// useProjectedTokens runs the sample's application, and two pods that must be refused. The release tier also
+// stops the API server and restarts it with a new signing key.
+func (s *suite) useProjectedTokens(t *testing.T) {
+	shop, other := s.newFixture(t, "shop"), s.newFixture(t, "other")
 	sample := shop.sample("claimName: unused")
 	documents := strings.Split(sample, "\n---\n")
 	account, pod := documents[1], documents[2]
@@ -25,7 +25,7 @@ func (s *story) useProjectedTokens(t *testing.T) {
 	shop.awaitOutput("checkout", "postgres://db")
 	refusals := shop.awaitOutput("api-token", `"cause":"audience"`) + other.awaitOutput("checkout", `"code":"forbidden"`)
 	if strings.Contains(refusals, "postgres") || strings.Contains(refusals, "not_found") {
-		t.Errorf("a pod without the right was served:\n%s", refusals)
+		t.Errorf("a pod without the permission was served:\n%s", refusals)
 	}
 	token := shop.ctl("exec", "checkout", "--", "cat", "/var/run/secrets/conclave/token")
 	shop.expect(0, token, "GET /v1/kv/pay/other", "", "403")
@@ -36,7 +36,7 @@ func (s *story) useProjectedTokens(t *testing.T) {
 	}
 
 	unseen := strings.TrimSpace(shop.ctl("create", "token", "checkout", "--audience=cfg."+shop.namespace+".svc"))
-	s.afterwards(t, "start-api")
+	s.kubeOnCleanup(t, "start-api")
 	s.run(t, "kube", "stop-api")
 	shop.put("/v1/kv/pay/db/url", `"during the outage"`)
 	time.Sleep(outage)
@@ -51,7 +51,7 @@ func (s *story) useProjectedTokens(t *testing.T) {
 	shop.create(renamed("new-key"))
 	shop.awaitOutput("new-key", "after the outage")
 	shop.awaitReason(v1.ConditionIdentityReady, v1.ReasonKeysCurrent, "")
-	s.measured("API server back with a new signing key -> a new pod reads", time.Since(began))
+	s.recordMeasurement("API server back with a new signing key -> a new pod reads", time.Since(began))
 	shop.awaitOutput("checkout", "during the outage")
 	shop.expect(0, token, "GET /v1/kv/pay/db/url", "", "200")
 	newToken := shop.ctl("exec", "new-key", "--", "cat", "/var/run/secrets/conclave/token")

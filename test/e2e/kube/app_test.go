@@ -6,7 +6,7 @@ import (
 )
 
 // loadApp gives the nodes testdata/app, as /app in the images conclave-app:e2e and conclave-app:next.
-func (s *story) loadApp(t *testing.T) {
+func (s *suite) loadApp(t *testing.T) {
 	app := filepath.Join(t.TempDir(), "app")
 	s.run(t, "env", "CGO_ENABLED=0", "go", "build", "-trimpath", "-o", app, "./testdata/app")
 	for _, tag := range []string{"e2e", "next"} {
@@ -15,7 +15,7 @@ func (s *story) loadApp(t *testing.T) {
 }
 
 // loadWeb gives the nodes testdata/web, in the images conclave-web:v1 and conclave-web:v2.
-func (s *story) loadWeb(t *testing.T) {
+func (s *suite) loadWeb(t *testing.T) {
 	web := filepath.Join(t.TempDir(), "web")
 	s.run(t, "env", "CGO_ENABLED=0", "go", "build", "-trimpath", "-ldflags=-s -w", "-o", web, "./testdata/web")
 	for _, tag := range []string{"v1", "v2"} {

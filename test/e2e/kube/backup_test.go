@@ -19,7 +19,7 @@ const controlPlaneIP = "10.99.0.1"
 
 // startS3 starts a server with a private CA. It returns the backup location, and the
 // manifest of its Secret and CA.
-func (p *site) startS3() (location, credentials string) {
+func (p *fixture) startS3() (location, credentials string) {
 	server := s3.Start(p.t, s3.Options{Host: controlPlaneIP, TLS: true})
 	ca, err := os.ReadFile(server.CAFile)
 	p.must(err)
@@ -32,29 +32,29 @@ func secretManifest(name, data string) string {
 }
 
 // withRestore enables the sample's restore line, with more fields.
-func (p *site) withRestore(sample, fields string) string {
+func (p *fixture) withRestore(sample, fields string) string {
 	return p.edit(sample, "# bootstrap: {restore: {", "bootstrap: {restore: {"+fields)
 }
 
 // fill writes the two versions of the recovery drill, a schema, a quota and a rule.
-func (p *site) fill() {
+func (p *fixture) fill() {
 	p.grant()
 	p.put("/v1/kv/pay/db/url", `"postgres://typo"`)
 	p.put("/v1/schemas/pay/limits/", `{"type": "integer"}`)
 	p.put("/v1/settings/pay", `{"quotaBytes": 1234567}`)
 }
 
-func (p *site) backUpNow(job string) {
+func (p *fixture) backUpNow(job string) {
 	p.t.Helper()
 	p.ctl("wait", "--for=create", "cronjob/cfg-backup", "--timeout=100s")
 	p.ctl("create", "job", "--from=cronjob/cfg-backup", job)
 }
 
 // checkRestored waits for the restored cluster and checks all that fill wrote.
-func (p *site) checkRestored(original v1.RaftClusterStatus, began time.Time) {
+func (p *fixture) checkRestored(original v1.RaftClusterStatus, began time.Time) {
 	p.t.Helper()
 	status := p.connect()
-	p.measured(p.namespace+": restore requested -> Ready", time.Since(began))
+	p.recordMeasurement(p.namespace+": restore requested -> Ready", time.Since(began))
 	if status.ClusterID == original.ClusterID || status.Voters != 3 || status.Restore == nil || !strings.HasPrefix(status.Restore.Name, original.ClusterID) {
 		p.t.Errorf("cluster %s became %s with %d voters, from %+v", original.ClusterID, status.ClusterID, status.Voters, status.Restore)
 	}
@@ -72,8 +72,8 @@ func (p *site) checkRestored(original v1.RaftClusterStatus, began time.Time) {
 }
 
 // restoreDeletedNamespace restores a scheduled, encrypted backup with one manifest.
-func (s *story) restoreDeletedNamespace(t *testing.T) {
-	p := s.newSite(t, "lost")
+func (s *suite) restoreDeletedNamespace(t *testing.T) {
+	p := s.newFixture(t, "lost")
 	location, credentials := p.startS3()
 	key, err := age.GenerateX25519Identity()
 	p.must(err)
@@ -81,7 +81,7 @@ func (s *story) restoreDeletedNamespace(t *testing.T) {
 	began := time.Now()
 	p.create(credentials, sample)
 	p.connect()
-	s.measured("production sample: apply -> Ready", time.Since(began))
+	s.recordMeasurement("production sample: apply -> Ready", time.Since(began))
 	p.fill()
 	schedule := "@every 10s"
 	if tier.Full() {
@@ -110,8 +110,8 @@ func (s *story) restoreDeletedNamespace(t *testing.T) {
 
 // restoreBesideOriginal first names a missing backup and removes the field. It then
 // restores into a second namespace while the original runs.
-func (s *story) restoreBesideOriginal(t *testing.T) {
-	p, drill := s.newSite(t, "original"), s.newSite(t, "drill")
+func (s *suite) restoreBesideOriginal(t *testing.T) {
+	p, drill := s.newFixture(t, "original"), s.newFixture(t, "drill")
 	location, credentials := p.startS3()
 	p.create(p.edit(credentials, s3.SecretKey, "wrong"), p.sample(location))
 	p.connect()
@@ -150,19 +150,19 @@ func (s *story) restoreBesideOriginal(t *testing.T) {
 	}
 }
 
-// restoreFromClaim deletes a cluster with its volumes. The backup claim stays.
-func (s *story) restoreFromClaim(t *testing.T) {
-	p := s.newSite(t, "claim")
+// restoreFromPVC deletes a cluster with its volumes, and restores it from the PVC that holds its backups.
+func (s *suite) restoreFromPVC(t *testing.T) {
+	p := s.newFixture(t, "claim")
 	sample := p.edit(p.sample("claimName: backups"), "size: 1Gi", "size: 1Gi\n    retention: {whenDeleted: Delete}")
 	began := time.Now()
 	p.create(sample)
 	p.connect()
-	s.measured(p.namespace+": apply -> Ready", time.Since(began))
+	s.recordMeasurement(p.namespace+": apply -> Ready", time.Since(began))
 	p.fill()
 	p.ctl("delete", "pod", "--selector", v1.LabelCluster+"="+sampleCluster)
 	began = time.Now()
 	p.connect()
-	s.measured(p.namespace+": all pods deleted -> Ready", time.Since(began))
+	s.recordMeasurement(p.namespace+": all pods deleted -> Ready", time.Since(began))
 	p.backUpNow("now")
 	p.awaitReason(v1.ConditionBackupsCurrent, v1.ReasonBackupFailed, `"backups" not found`)
 	p.create("apiVersion: v1\nkind: PersistentVolumeClaim\nmetadata: {name: backups}\nspec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}")

@@ -14,10 +14,10 @@ import (
 	v1 "github.com/conclave-dev/conclave/api/v1"
 )
 
-const backupClaim = "apiVersion: v1\nkind: PersistentVolumeClaim\nmetadata: {name: backups}\nspec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}"
+const backupPVC = "apiVersion: v1\nkind: PersistentVolumeClaim\nmetadata: {name: backups}\nspec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}"
 
 // stagedPods is a Deployment whose agents, of one version, follow the channel live. Their program prints a line at each start.
-func (p *site) stagedPods(name, version string, replicas int) string {
+func (p *fixture) stagedPods(name, version string, replicas int) string {
 	return fmt.Sprintf(`
 apiVersion: apps/v1
 kind: Deployment
@@ -49,43 +49,44 @@ spec:
 }
 
 // stagedExport is the sample export and its Deployment under the name exported, as a plain reader of the channel live.
-func (p *site) stagedExport(tree string) string {
+func (p *fixture) stagedExport(tree string) string {
 	return p.sampleFrom(tree, "configexport.yaml", "{prefix: app/}", "{prefix: app/, channel: live}", "name: app", "name: exported", "- name: exported", "- name: app")
 }
 
-func (p *site) awaitStarts(want ...string) {
+func (p *fixture) awaitStarts(want ...string) {
 	p.t.Helper()
 	p.awaitHistories("staged", `started with (\w+)`, want)
 }
 
 // awaitReaders waits until the leader knows that so many readers of the channel have accepted their document.
-func (p *site) awaitReaders(accepted int) {
+func (p *fixture) awaitReaders(accepted int) {
 	p.t.Helper()
-	p.await(p.t, fmt.Sprint(accepted, " accepted readers"), siteTimeout, func(context.Context) (bool, any) {
-		time.Sleep(20 * storyPause)
+	p.await(p.t, fmt.Sprint(accepted, " accepted readers"), fixtureTimeout, func(context.Context) (bool, any) {
+		time.Sleep(20 * pollInterval)
 		reply := p.request(0, p.adminToken, "GET /v1/readers/"+p.namespace+"?channel=live", "")
 		return strings.Contains(reply, fmt.Sprint(`"accepted":`, accepted)), reply
 	})
 }
 
-// claimedCluster is the production sample's RaftCluster. Its backups go to a claim, and its volumes are deleted with it.
-func (p *site) claimedCluster(members int) string {
+// clusterWithBackupPVC returns the production sample's RaftCluster. Its backups go to a PVC, and its volumes are
+// deleted with it.
+func (p *fixture) clusterWithBackupPVC(members int) string {
 	cluster, _, _ := strings.Cut(p.sample("claimName: backups"), "\n---")
 	return p.edit(cluster, "replicas: 3", fmt.Sprint("replicas: ", members), "size: 1Gi", "size: 1Gi\n    retention: {whenDeleted: Delete}")
 }
 
-func (p *site) deleteCluster() {
+func (p *fixture) deleteCluster() {
 	p.t.Helper()
 	p.ctl("delete", "raftcluster", sampleCluster)
 	p.ctl("wait", "--for=delete", "--timeout=100s", "pvc", "--selector="+v1.LabelCluster+"="+sampleCluster)
 }
 
 // restoreWithoutStable restores a backup of v1 when v2 is stable and one pod has v3.
-func (s *story) restoreWithoutStable(t *testing.T) {
-	p := s.newSite(t, "held")
-	cluster, commit := p.claimedCluster(1), func(greeting string) { p.create(p.configSample("configset.yaml", "hello", greeting)) }
+func (s *suite) restoreWithoutStable(t *testing.T) {
+	p := s.newFixture(t, "held")
+	cluster, commit := p.clusterWithBackupPVC(1), func(greeting string) { p.create(p.configSample("configset.yaml", "hello", greeting)) }
 	channel, _, _ := strings.Cut(p.sampleChannel(), "\n  checks:")
-	p.create(backupClaim, cluster, channel, "apiVersion: v1\nkind: ServiceAccount\nmetadata: {name: reader}")
+	p.create(backupPVC, cluster, channel, "apiVersion: v1\nkind: ServiceAccount\nmetadata: {name: reader}")
 	commit("v1")
 	p.connect()
 	p.put("/v1/access/"+p.namespace, `{"rules": [{"who": ["serviceaccount:`+p.namespace+`/reader"], "may": ["read"], "keys": ["app/"]}]}`)
@@ -111,7 +112,7 @@ func (s *story) restoreWithoutStable(t *testing.T) {
 	p.deleteCluster()
 	p.create(p.withRestore(cluster, ""))
 	message := p.awaitChannel(v1.ReasonStableLost, "3")
-	p.connect() // The members no longer hold all readers.
+	p.connect() // The restored members no longer block all readers.
 	for _, pod := range p.podsOf("staged") {
 		p.awaitOutput(pod.Name, "the restored store lacks release")
 	}
@@ -128,18 +129,18 @@ func (s *story) restoreWithoutStable(t *testing.T) {
 }
 
 // loseKeySecret deletes the production sample's Secret of keys, then the cluster, and restores it as the manual says.
-func (s *story) loseKeySecret(t *testing.T) {
-	p := s.newSite(t, "keyless")
-	cluster := p.claimedCluster(3)
-	p.create(backupClaim, cluster)
+func (s *suite) loseKeySecret(t *testing.T) {
+	p := s.newFixture(t, "keyless")
+	cluster := p.clusterWithBackupPVC(3)
+	p.create(backupPVC, cluster)
 	p.connect()
 	p.put("/v1/kv/pay/db/url", `"postgres://db"`)
 	p.backUpNow("now")
 	p.awaitReason(v1.ConditionBackupsCurrent, v1.ReasonBackupSucceeded, "")
 	awaitEviction := func(allowed bool) {
 		t.Helper()
-		p.await(t, fmt.Sprint("an eviction to be allowed: ", allowed), siteTimeout, func(ctx context.Context) (bool, any) {
-			time.Sleep(20 * storyPause)
+		p.await(t, fmt.Sprint("an eviction to be allowed: ", allowed), fixtureTimeout, func(ctx context.Context) (bool, any) {
+			time.Sleep(20 * pollInterval)
 			err := p.clientset.PolicyV1().Evictions(p.namespace).Evict(ctx, &policyv1.Eviction{
 				ObjectMeta: metav1.ObjectMeta{Namespace: p.namespace, Name: "cfg-0"}, DeleteOptions: &metav1.DeleteOptions{DryRun: []string{metav1.DryRunAll}},
 			})

@@ -24,41 +24,41 @@ import (
 )
 
 var channelRows = []row{
-	{name: "roll out staging beside prod", tier: tier.Long, needs: anOperator | cables, tell: (*story).rollOutStagingOnly},
-	{name: "check and restore channels", tier: tier.Release, needs: anOperator | cables, tell: (*story).checkAndRestoreChannels},
+	{name: "roll out staging beside prod", tier: tier.Long, needs: anOperator | nodeControl, run: (*suite).rollOutStagingOnly},
+	{name: "check and restore channels", tier: tier.Release, needs: anOperator | nodeControl, run: (*suite).checkAndRestoreChannels},
 }
 
-// checkAndRestoreChannels runs its stories side by side, because they mostly wait for bakes and scrapes.
-func (s *story) checkAndRestoreChannels(t *testing.T) {
+// checkAndRestoreChannels runs its scenarios concurrently, because they mostly wait for bakes and scrapes.
+func (s *suite) checkAndRestoreChannels(t *testing.T) {
 	s.allowRestarts(t)
 	targets := ""
 	if _, err := exec.LookPath("prometheus"); err == nil {
 		s.loadApp(t)
-		targets = (&site{story: s, t: t}).startPrometheus()
+		targets = (&fixture{suite: s, t: t}).startPrometheus()
 	}
-	var stories sync.WaitGroup
-	for name, tell := range map[string]func(*testing.T){
+	var running sync.WaitGroup
+	for name, run := range map[string]func(*testing.T){
 		"a good change passes":                func(t *testing.T) { s.passTheCheck(t, targets) },
 		"a bad change is withdrawn and fixed": func(t *testing.T) { s.withdrawOnErrorRate(t, targets) },
 		"a restore lacks the stable release":  s.restoreWithoutStable,
 		"a restore lacks the key Secret":      s.loseKeySecret,
 	} {
-		stories.Go(func() { t.Run(name, tell) })
+		running.Go(func() { t.Run(name, run) })
 	}
-	stories.Wait()
+	running.Wait()
 }
 
 // sampleChannel is the sample ConfigChannel, with two steps and a bake of 80 s.
-func (p *site) sampleChannel() string {
+func (p *fixture) sampleChannel() string {
 	return p.configSample("configchannel.yaml", `"10%", "50%", `, "", "bake: 5m", "bake: 80s")
 }
 
-// newCheckedSite runs the samples of ConfigSet, ConfigChannel and the agent, with four pods that Prometheus doesn't scrape yet.
-func (s *story) newCheckedSite(t *testing.T, name, targets string) *site {
+// newCheckedFixture runs the samples of ConfigSet, ConfigChannel and the agent, with four pods that Prometheus doesn't scrape yet.
+func (s *suite) newCheckedFixture(t *testing.T, name, targets string) *fixture {
 	if targets == "" {
 		tier.Missing(t, "needs prometheus in the PATH (Debian: prometheus)")
 	}
-	p := s.newConfigSite(t, name, 1)
+	p := s.newConfigFixture(t, name, 1)
 	p.create(p.sampleChannel())
 	p.awaitChannel(v1.ReasonSynced, "1")
 	p.create(p.configSample("agent.yaml", "- --prefix=app/", "- --prefix=app/\n        - --channel=live", "{prefix: app/}", "{prefix: app/, channel: live}",
@@ -69,8 +69,8 @@ func (s *story) newCheckedSite(t *testing.T, name, targets string) *site {
 }
 
 // passTheCheck commits before Prometheus has data. The change waits for it, and then passes.
-func (s *story) passTheCheck(t *testing.T, targets string) {
-	p := s.newCheckedSite(t, "good", targets)
+func (s *suite) passTheCheck(t *testing.T, targets string) {
+	p := s.newCheckedFixture(t, "good", targets)
 	p.create(p.configSample("configset.yaml", "hello", "welcome"))
 	p.awaitChannel(v1.ReasonChecksUnavailable, "2")
 	p.scrapeReaders(targets)
@@ -84,8 +84,8 @@ func (s *story) passTheCheck(t *testing.T, targets string) {
 
 // withdrawOnErrorRate commits a value that the application survives, so only Prometheus can notice it.
 // The fix follows while the query's window still has the errors.
-func (s *story) withdrawOnErrorRate(t *testing.T, targets string) {
-	p := s.newCheckedSite(t, "bad", targets)
+func (s *suite) withdrawOnErrorRate(t *testing.T, targets string) {
+	p := s.newCheckedFixture(t, "bad", targets)
 	p.scrapeReaders(targets)
 	p.create(p.configSample("configset.yaml", "hello", "broken"))
 	if message := p.awaitChannel(v1.ReasonWithdrawn, "2"); !strings.Contains(message, ": check errors failed 2 times in a row: the query returned 0 for reader") ||
@@ -109,16 +109,17 @@ func (s *story) withdrawOnErrorRate(t *testing.T, targets string) {
 	t.Log(p.ctl("get", "events", "--field-selector=involvedObject.kind=ConfigChannel"))
 }
 
-func (p *site) expectGreetings(want ...string) {
+func (p *fixture) expectGreetings(want ...string) {
 	p.t.Helper()
 	p.awaitHistories("reader", `greeting: (\w+)`, want)
 }
 
-// awaitHistories waits until the sorted list of what each pod of an application has printed is want.
-func (p *site) awaitHistories(application, pattern string, want []string) {
+// awaitHistories collects the matches of pattern in the log of each pod of an application, joined by spaces. It
+// waits until these strings, sorted, equal want.
+func (p *fixture) awaitHistories(application, pattern string, want []string) {
 	p.t.Helper()
-	p.await(p.t, fmt.Sprintf("pods of %s to have run %q", application, want), siteTimeout, func(ctx context.Context) (bool, any) {
-		time.Sleep(20 * storyPause)
+	p.await(p.t, fmt.Sprintf("pods of %s to have run %q", application, want), fixtureTimeout, func(ctx context.Context) (bool, any) {
+		time.Sleep(20 * pollInterval)
 		var histories []string
 		for _, pod := range p.podsOf(application) {
 			log, _ := p.clientset.CoreV1().Pods(p.namespace).GetLogs(pod.Name, &corev1.PodLogOptions{Container: "app"}).DoRaw(ctx)
@@ -137,13 +138,13 @@ func (p *site) awaitHistories(application, pattern string, want []string) {
 }
 
 // awaitChannel waits until the ConfigChannel has a reason for a generation of the ConfigSet, and returns its message.
-func (p *site) awaitChannel(reason, generation string) (message string) {
+func (p *fixture) awaitChannel(reason, generation string) (message string) {
 	p.t.Helper()
 	p.awaitField("configset/app", ".status.appliedGeneration", generation)
 	var set v1.ConfigSet
 	p.must(p.client.Get(p.t.Context(), client.ObjectKey{Namespace: p.namespace, Name: "app"}, &set))
-	p.await(p.t, "the ConfigChannel to be "+reason, 2*siteTimeout, func(ctx context.Context) (bool, any) {
-		time.Sleep(20 * storyPause)
+	p.await(p.t, "the ConfigChannel to be "+reason, 2*fixtureTimeout, func(ctx context.Context) (bool, any) {
+		time.Sleep(20 * pollInterval)
 		var live v1.ConfigChannel
 		err := p.client.Get(ctx, client.ObjectKey{Namespace: p.namespace, Name: "live"}, &live)
 		ready := meta.FindStatusCondition(live.Status.Conditions, v1.ConditionReady)
@@ -163,7 +164,7 @@ func (p *site) awaitChannel(reason, generation string) (message string) {
 
 // startPrometheus runs Prometheus with its default intervals beside the API server, and gives
 // the operator its address. It returns the folder for files that list targets.
-func (p *site) startPrometheus() (targets string) {
+func (p *fixture) startPrometheus() (targets string) {
 	listener, err := net.Listen("tcp", controlPlaneIP+":0")
 	p.must(err)
 	p.must(listener.Close())
@@ -179,13 +180,13 @@ func (p *site) startPrometheus() (targets string) {
 	return dir
 }
 
-func (p *site) podsOf(application string) []corev1.Pod {
+func (p *fixture) podsOf(application string) []corev1.Pod {
 	var pods corev1.PodList
 	p.must(p.client.List(p.t.Context(), &pods, client.InNamespace(p.namespace), client.MatchingLabels{"app.kubernetes.io/name": application}))
 	return pods.Items
 }
 
-func (p *site) scrapeReaders(targets string) {
+func (p *fixture) scrapeReaders(targets string) {
 	var list []byte
 	for _, pod := range p.podsOf("reader") {
 		list = fmt.Appendf(list, "- {targets: ['%s:8080'], labels: {namespace: %s, pod: %s}}\n", pod.Status.PodIP, p.namespace, pod.Name)

@@ -13,17 +13,17 @@ import (
 // commandTimeout bounds every command, waiting ones included.
 const commandTimeout = 2 * time.Minute
 
-// storyPause is the pause between two looks at the cluster.
-const storyPause = 50 * time.Millisecond
+// pollInterval is the time between two checks of a condition.
+const pollInterval = 50 * time.Millisecond
 
 // try runs a command and returns its standard output. Its standard error is part
 // of the error.
-func (*story) try(ctx context.Context, stdin, name string, args ...string) (string, error) {
+func (*suite) try(ctx context.Context, stdin, name string, args ...string) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, commandTimeout)
 	defer cancel()
 	command := exec.CommandContext(ctx, name, args...)
 	command.Stdin = strings.NewReader(stdin)
-	command.WaitDelay = time.Second // for what a killed command has left behind
+	command.WaitDelay = time.Second // Don't wait for the children of a killed command.
 	output, err := command.Output()
 	if err != nil {
 		text := ""
@@ -36,7 +36,7 @@ func (*story) try(ctx context.Context, stdin, name string, args ...string) (stri
 }
 
 // run is try for a command that has to succeed.
-func (s *story) run(t *testing.T, name string, args ...string) string {
+func (s *suite) run(t *testing.T, name string, args ...string) string {
 	t.Helper()
 	output, err := s.try(t.Context(), "", name, args...)
 	if err != nil {
@@ -45,39 +45,37 @@ func (s *story) run(t *testing.T, name string, args ...string) string {
 	return output
 }
 
-// kubectl runs kubectl in the namespace of the story.
-func (s *story) kubectl(t *testing.T, args ...string) string {
+// kubectl runs kubectl in testNamespace.
+func (s *suite) kubectl(t *testing.T, args ...string) string {
 	t.Helper()
-	return s.run(t, "kubectl", append([]string{"--namespace", storyNamespace}, args...)...)
+	return s.run(t, "kubectl", append([]string{"--namespace", testNamespace}, args...)...)
 }
 
-// apply applies a manifest as a user does, and returns what kubectl says about
-// it.
-func (s *story) apply(t *testing.T, manifest string) error {
+// apply applies a manifest in testNamespace. The error includes kubectl's message.
+func (s *suite) apply(t *testing.T, manifest string) error {
 	t.Helper()
-	_, err := s.try(t.Context(), manifest, "kubectl", "--namespace", storyNamespace, "apply", "--filename", "-")
+	_, err := s.try(t.Context(), manifest, "kubectl", "--namespace", testNamespace, "apply", "--filename", "-")
 	return err
 }
 
-// await looks again and again until look reports success, and fails with the
-// last thing that it saw otherwise.
-func (*story) await(t *testing.T, what string, within time.Duration, look func(context.Context) (done bool, seen any)) {
+// await calls poll until it reports done. On a timeout, it fails the test and prints the last observation.
+func (*suite) await(t *testing.T, what string, within time.Duration, poll func(context.Context) (done bool, seen any)) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), within)
 	defer cancel()
 	var last any = "nothing"
 	for {
-		done, seen := look(ctx)
+		done, seen := poll(ctx)
 		if done {
 			return
 		}
 		if ctx.Err() == nil {
-			last = seen // a look that was cut short saw only that
+			last = seen // After the timeout, seen would only be the context's error.
 		}
 		select {
 		case <-ctx.Done():
 			t.Fatalf("waited %v for %s; last seen: %v", within, what, last)
-		case <-time.After(storyPause):
+		case <-time.After(pollInterval):
 		}
 	}
 }

@@ -14,8 +14,8 @@ import (
 	"github.com/conclave-dev/conclave/test/tier"
 )
 
-// comparisonRows measure the figures of docs/understand/comparison.md.
-var comparisonRows = []row{{name: "compare with Reloader", tier: tier.Release, needs: anOperator | cables, tell: (*story).compareTools}}
+// comparisonRows measure the results in docs/understand/comparison.md.
+var comparisonRows = []row{{name: "compare with Reloader", tier: tier.Release, needs: anOperator | nodeControl, run: (*suite).compareTools}}
 
 const (
 	comparedPods   = 4
@@ -59,7 +59,7 @@ type effect struct {
 	// readyAfterDrain counts the ready pods at the end, if the change drains.
 	readyAfterDrain int
 	failures        failurePattern
-	// verdict is the end of Conclave's first rollout.
+	// verdict is the final state of the change's first rollout in Conclave.
 	verdict conclave.RolloutState
 }
 
@@ -74,7 +74,8 @@ const (
 	failByChance failurePattern = "by chance"
 )
 
-// withdrawnByConclave expects an effect of the other tools, and a withdrawal with its own effect of Conclave.
+// withdrawnByConclave returns the expected effects of a change that Conclave withdraws: own with Conclave, and
+// others with the other tools.
 func withdrawnByConclave(others, own effect) map[deployTool]effect {
 	own.verdict = conclave.RolloutWithdrawn
 	return map[deployTool]effect{byChecksum: others, byReloader: others, byConclave: own}
@@ -88,7 +89,7 @@ func deliveredByAll(others effect) map[deployTool]effect {
 	return map[deployTool]effect{byChecksum: others, byReloader: others, byConclave: own}
 }
 
-// comparedChanges has the longest first.
+// comparedChanges lists the changes, the slowest first.
 var comparedChanges = []comparedChange{
 	{name: "crash after 4 minutes", mode: "latent", want: deliveredByAll(effect{crashed: comparedPods, failures: failByChance})},
 	{name: "password", mode: "login", rotates: true, want: deliveredByAll(effect{failures: failForAWhile})},
@@ -120,37 +121,37 @@ var comparedChanges = []comparedChange{
 }
 
 // compareTools makes each change with each tool, in a namespace of its own.
-func (s *story) compareTools(t *testing.T) {
+func (s *suite) compareTools(t *testing.T) {
 	tier.Program(t, "prometheus", "Debian: prometheus")
 	s.installReloader(t)
 	s.allowRestarts(t)
 	s.loadWeb(t)
-	store := s.newSite(t, "compared")
-	w := &webSite{site: store, store: store.namespace, targets: store.startPrometheus(), patience: 2 * time.Second}
+	store := s.newFixture(t, "compared")
+	w := &webFixture{fixture: store, store: store.namespace, targets: store.startPrometheus(), requestTimeout: 2 * time.Second}
 	store.create(store.configSample("raftcluster.yaml", "access: {}", "configFrom: {namespaces: ['*']}\n  access: {mode: Enforced}"))
 	store.connect()
 	s.run(t, "kubectl", "--namespace=default", "rollout", "status", "deployment/reloader-reloader")
 
-	var scenes []webScene
+	var scenarios []webScenario
 	for _, change := range comparedChanges {
 		for _, tool := range []deployTool{byConclave, byChecksum, byReloader, byHashedName} {
 			if _, compared := change.want[tool]; !compared {
 				continue
 			}
-			scenes = append(scenes, webScene{change.name + " by " + string(tool), func(own *webSite) {
-				c := &comparedSite{webSite: own, storeSite: store, change: change, tool: tool}
-				c.play()
+			scenarios = append(scenarios, webScenario{change.name + " by " + string(tool), func(own *webFixture) {
+				c := &comparisonFixture{webFixture: own, storeFixture: store, change: change, tool: tool}
+				c.runChange()
 			}})
 		}
 	}
-	w.playBeside(t, comparedAtOnce, scenes)
+	w.runScenarios(t, comparedAtOnce, scenarios)
 	w.noteMemory("default", client.MatchingLabels{"app": "reloader-reloader"})
 	w.noteMemory(operatorNamespace, client.MatchingLabels{"app.kubernetes.io/name": "conclave-operator"})
 	w.noteMemory(store.namespace, nil)
 }
 
 // installReloader applies Reloader's own manifest, and changes only the image's name.
-func (s *story) installReloader(t *testing.T) {
+func (s *suite) installReloader(t *testing.T) {
 	file := os.Getenv(variableReloader)
 	manifest, err := os.ReadFile(file)
 	if err != nil {
@@ -166,7 +167,7 @@ func (s *story) installReloader(t *testing.T) {
 }
 
 // noteMemory notes the peak resident memory of a tool's pods. A restart would have spoiled the comparison.
-func (w *webSite) noteMemory(namespace string, labels client.MatchingLabels) {
+func (w *webFixture) noteMemory(namespace string, labels client.MatchingLabels) {
 	var pods corev1.PodList
 	w.must(w.client.List(w.t.Context(), &pods, client.InNamespace(namespace), labels))
 	for _, pod := range pods.Items {

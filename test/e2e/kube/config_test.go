@@ -19,16 +19,16 @@ import (
 
 // configRows use the samples of ConfigSet, ConfigExport and the agent, with access enforced.
 var configRows = []row{
-	{name: "deliver a ConfigSet to pods", tier: tier.Long, needs: anOperator | cables, tell: (*story).deliverConfigSet},
-	{name: "deliver files from kustomize", tier: tier.CI, needs: anOperator, tell: (*story).deliverFiles},
-	{name: "undo a bad release", tier: tier.Long, needs: anOperator | cables, tell: (*story).undoBadRelease},
-	{name: "deliver through drains and a total loss", tier: tier.Long, needs: anOperator | cables, tell: (*story).deliverThroughLosses},
-	{name: "roll out in a changing fleet", tier: tier.Release, needs: anOperator | cables, tell: (*story).rollOutInChangingFleets},
+	{name: "deliver a ConfigSet to pods", tier: tier.Long, needs: anOperator | nodeControl, run: (*suite).deliverConfigSet},
+	{name: "deliver files from kustomize", tier: tier.CI, needs: anOperator, run: (*suite).deliverFiles},
+	{name: "undo a bad release", tier: tier.Long, needs: anOperator | nodeControl, run: (*suite).undoBadRelease},
+	{name: "deliver through drains and a total loss", tier: tier.Long, needs: anOperator | nodeControl, run: (*suite).deliverThroughLosses},
+	{name: "roll out in a changing fleet", tier: tier.Release, needs: anOperator | nodeControl, run: (*suite).rollOutInChangingFleets},
 }
 
-// newConfigSite starts the production sample's cluster, without backups, and applies configset.yaml.
-func (s *story) newConfigSite(t *testing.T, name string, members int) *site {
-	p := s.newSite(t, name)
+// newConfigFixture starts the production sample's cluster, without backups, and applies configset.yaml.
+func (s *suite) newConfigFixture(t *testing.T, name string, members int) *fixture {
+	p := s.newFixture(t, name)
 	cluster, _, _ := strings.Cut(p.configSample("production.yaml", "replicas: 3", fmt.Sprint("replicas: ", members)), "\n  backup:")
 	p.create(cluster, p.configSample("configset.yaml"))
 	p.connect()
@@ -37,31 +37,31 @@ func (s *story) newConfigSite(t *testing.T, name string, members int) *site {
 	return p
 }
 
-func (p *site) configSample(name string, edits ...string) string {
+func (p *fixture) configSample(name string, edits ...string) string {
 	return p.sampleFrom("../../..", name, edits...)
 }
 
 // sampleFrom returns a sample of a source tree, for this namespace and the test's images.
-func (p *site) sampleFrom(tree, name string, edits ...string) string {
+func (p *fixture) sampleFrom(tree, name string, edits ...string) string {
 	text, err := os.ReadFile(tree + "/config/samples/" + name)
 	p.must(err)
 	return strings.NewReplacer("shop", p.namespace, "curlimages/curl:8.17.0", "conclave-curl:e2e", "conclave:dev", p.image).Replace(p.edit(string(text), edits...))
 }
 
-func (p *site) awaitField(object, path, want string) {
+func (p *fixture) awaitField(object, path, want string) {
 	p.t.Helper()
 	p.await(p.t, object+path+" to contain "+want, commandTimeout, func(ctx context.Context) (bool, any) {
-		time.Sleep(5 * storyPause)
+		time.Sleep(5 * pollInterval)
 		got, err := p.try(ctx, "", "kubectl", "--namespace", p.namespace, "get", object, "--output=jsonpath={"+path+"}")
 		return strings.Contains(got, want), fmt.Sprint(got, err)
 	})
 }
 
 // awaitPods waits until a Deployment's pods, as "READY LAST-LINE", are the sorted list want.
-func (p *site) awaitPods(deployment string, want ...string) {
+func (p *fixture) awaitPods(deployment string, want ...string) {
 	p.t.Helper()
 	p.await(p.t, fmt.Sprintf("pods of %s to be %q", deployment, want), commandTimeout, func(ctx context.Context) (bool, any) {
-		time.Sleep(10 * storyPause)
+		time.Sleep(10 * pollInterval)
 		var pods corev1.PodList
 		if err := p.client.List(ctx, &pods, client.InNamespace(p.namespace), client.MatchingLabels{"app.kubernetes.io/name": deployment}); err != nil {
 			return false, err
@@ -88,7 +88,7 @@ func lastProgramLine(log string) string {
 }
 
 // keepApplying applies a manifest every 2 s, as a GitOps tool would. stop applies it once more.
-func (p *site) keepApplying(manifest string) (stop func()) {
+func (p *fixture) keepApplying(manifest string) (stop func()) {
 	apply := func() {
 		if _, err := p.try(context.WithoutCancel(p.t.Context()), manifest, "kubectl", "--namespace", p.namespace,
 			"apply", "--server-side", "--force-conflicts", "--field-manager=git", "--filename=-"); err != nil {
@@ -110,14 +110,14 @@ func (p *site) keepApplying(manifest string) (stop func()) {
 	}
 }
 
-func (s *story) allowRestarts(t *testing.T) {
+func (s *suite) allowRestarts(t *testing.T) {
 	s.run(t, "helm", "upgrade", release, cmp.Or(os.Getenv(variableChart), "../../../charts/conclave"), "--namespace", operatorNamespace,
 		"--reuse-values", "--set", "rbac.restartWorkloads=true", "--wait", "--timeout", "100s")
 }
 
-func (s *story) deliverConfigSet(t *testing.T) {
+func (s *suite) deliverConfigSet(t *testing.T) {
 	s.allowRestarts(t)
-	p := s.newConfigSite(t, "config", 3)
+	p := s.newConfigFixture(t, "config", 3)
 	p.put("/v1/schemas/"+p.namespace+"/app/db-", `{"properties": {"size": {"maximum": 64}}}`)
 	stop := p.keepApplying(p.configSample("configexport.yaml"))
 	p.create(p.configSample("agent.yaml"))
@@ -158,8 +158,8 @@ func (s *story) deliverConfigSet(t *testing.T) {
 	t.Log(p.ctl("get", "conclave,pods"), p.ctl("logs", "deployment/reader", "--container=agent"))
 }
 
-func (s *story) undoBadRelease(t *testing.T) {
-	p := s.newConfigSite(t, "release", 1)
+func (s *suite) undoBadRelease(t *testing.T) {
+	p := s.newConfigFixture(t, "release", 1)
 	p.put("/v1/releases/"+p.namespace+"/v1", `{"prefix": "app/"}`)
 	p.create(p.configSample("configset.yaml", "hello", "broken"))
 	p.awaitField("configset/app", ".status.appliedGeneration", "2")

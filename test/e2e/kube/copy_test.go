@@ -21,14 +21,14 @@ import (
 )
 
 // copyNamespace holds the copy of the sample cluster.
-const copyNamespace = storyNamespace + "-copy"
+const copyNamespace = testNamespace + "-copy"
 
-// copyCluster restores the sample's volumes and Secrets into another namespace while
-// the original runs. The full form then follows the advice in the copy's status.
-func (s *story) copyCluster(t *testing.T) {
+// copyCluster restores the sample's volumes and Secrets into another namespace while the original runs. The
+// release tier then follows the advice in the copy's status.
+func (s *suite) copyCluster(t *testing.T) {
 	s.kubectl(t, "exec", sampleCluster+"-0", "--", "/conclave", "put", "app", "copied", "--value", "before")
 	s.restoreCopy(t)
-	w := s.startWitness(t, "while-copied", "", "--attempts=2", "--timeout=10s")
+	w := s.startWriter(t, "while-copied", "", "--attempts=2", "--timeout=10s")
 	w.mark(t, "asked")
 	inCopy := func(args ...string) string {
 		return s.run(t, "kubectl", append([]string{"--namespace", copyNamespace}, args...)...)
@@ -65,17 +65,17 @@ func (s *story) copyCluster(t *testing.T) {
 		inCopy("patch", "raftcluster", sampleCluster, "--type=merge", "--patch",
 			fmt.Sprintf(`{"spec":{"recovery":{"quorumLoss":{"survivor":%q,"confirmClusterID":%q}}}}`, sampleCluster+"-2", clone.Status.ClusterID))
 		inCopy("wait", "--for=condition=Ready", "raftcluster/"+sampleCluster, "--timeout=115s")
-		s.settled("copy: recovery requested -> Ready", began)
+		s.recordReadyTime("copy: recovery requested -> Ready", began)
 		if got, err := requestPod(t.Context(), s.pod(t, copyNamespace, sampleCluster+"-0"), http.MethodGet, "/v1/kv/app/copied", nil); string(got) != "before" {
 			t.Errorf("the recovered copy reads %q, %v", got, err)
 		}
 	}
-	s.wantNoneFailed(t, "copy", w.stop(t))
+	s.expectNoFailedWrite(t, "copy", w.stop(t))
 }
 
-// restoreCopy creates the volumes, claims and Secrets of the copy, without owners, as
+// restoreCopy creates the volumes, PVCs and Secrets of the copy, without owners, as
 // a backup tool does.
-func (s *story) restoreCopy(t *testing.T) {
+func (s *suite) restoreCopy(t *testing.T) {
 	t.Helper()
 	var images []string
 	for _, pod := range s.memberPods(t, sampleCluster) {
@@ -87,9 +87,9 @@ func (s *story) restoreCopy(t *testing.T) {
 	})
 	s.offerVolumes(t, copyNamespace, sampleCluster, images...)
 	var secrets corev1.SecretList
-	var claims corev1.PersistentVolumeClaimList
-	for _, list := range []client.ObjectList{&secrets, &claims} {
-		if err := s.client.List(t.Context(), list, client.InNamespace(storyNamespace), client.MatchingLabels{v1.LabelCluster: sampleCluster}); err != nil {
+	var pvcs corev1.PersistentVolumeClaimList
+	for _, list := range []client.ObjectList{&secrets, &pvcs} {
+		if err := s.client.List(t.Context(), list, client.InNamespace(testNamespace), client.MatchingLabels{v1.LabelCluster: sampleCluster}); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -102,16 +102,16 @@ func (s *story) restoreCopy(t *testing.T) {
 	for _, secret := range secrets.Items {
 		restore(&secret, &secret.ObjectMeta)
 	}
-	for _, claim := range claims.Items {
-		claim.Spec.VolumeName = ""
-		delete(claim.Annotations, "pv.kubernetes.io/bind-completed")
-		restore(&claim, &claim.ObjectMeta)
+	for _, pvc := range pvcs.Items {
+		pvc.Spec.VolumeName = ""
+		delete(pvc.Annotations, "pv.kubernetes.io/bind-completed")
+		restore(&pvc, &pvc.ObjectMeta)
 	}
 }
 
 // snapshotVolume returns an image of a member's volume. It pauses the member so that
 // the image is of one instant.
-func (s *story) snapshotVolume(t *testing.T, pod *corev1.Pod) string {
+func (s *suite) snapshotVolume(t *testing.T, pod *corev1.Pod) string {
 	t.Helper()
 	pid, files := containerProcesses(t, pod)[0], t.TempDir()
 	if err := syscall.Kill(pid, syscall.SIGSTOP); err != nil {

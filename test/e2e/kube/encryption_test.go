@@ -36,9 +36,9 @@ func fingerprint(key string) string {
 
 // encryptAndDeliverPassword encrypts a running cluster and rotates its key, under load.
 // Then it runs config/samples/password.yaml.
-func (s *story) encryptAndDeliverPassword(t *testing.T) {
+func (s *suite) encryptAndDeliverPassword(t *testing.T) {
 	s.allowRestarts(t)
-	p := s.newSite(t, "encrypted")
+	p := s.newFixture(t, "encrypted")
 	cluster, _, _ := strings.Cut(p.configSample("production.yaml"), "\n  encryption:")
 	p.create(cluster)
 	p.connect()
@@ -54,14 +54,14 @@ func (s *story) encryptAndDeliverPassword(t *testing.T) {
 	began := time.Now()
 	p.patch(`{"encryption": {"secretName": "cfg-keys"}}`)
 	p.awaitReason(v1.ConditionEncryptionCurrent, v1.ReasonVolumesEncrypted, fingerprint(p.keys[0]))
-	s.measured("spec.encryption -> EncryptionCurrent", time.Since(began))
+	s.recordMeasurement("spec.encryption -> EncryptionCurrent", time.Since(began))
 	p.expectMarker(false)
 
 	pods := p.ctl("get", "pods", "--output=jsonpath={.items[*].metadata.uid}")
 	began, p.keys = time.Now(), []string{newKey(), p.keys[0]}
 	p.create()
 	p.awaitReason(v1.ConditionEncryptionCurrent, v1.ReasonVolumesEncrypted, fingerprint(p.keys[0]))
-	s.measured("a new key -> EncryptionCurrent", time.Since(began))
+	s.recordMeasurement("a new key -> EncryptionCurrent", time.Since(began))
 	if now := p.ctl("get", "pods", "--output=jsonpath={.items[*].metadata.uid}"); now != pods {
 		t.Errorf("the rotation replaced pods: %s became %s", pods, now)
 	}
@@ -69,7 +69,7 @@ func (s *story) encryptAndDeliverPassword(t *testing.T) {
 	p.keys = p.keys[:1]
 	p.create()
 	p.ctl("delete", "pods", "--selector", v1.LabelCluster+"="+sampleCluster)
-	p.await(t, "three new pods", siteTimeout, func(context.Context) (bool, any) {
+	p.await(t, "three new pods", fixtureTimeout, func(context.Context) (bool, any) {
 		out := p.ctl("get", "pods", "--output=jsonpath={.items[*].status.containerStatuses[0].ready}")
 		return out == "true true true", out
 	})
@@ -78,21 +78,21 @@ func (s *story) encryptAndDeliverPassword(t *testing.T) {
 	for i, path := range written {
 		p.expect(i%len(p.members), p.adminToken, "GET "+path, "", "200", marker)
 	}
-	s.measured("writes acknowledged while encrypting and rotating, all read back", len(written))
+	s.recordMeasurement("writes acknowledged while encrypting and rotating, all read back", len(written))
 
 	p.deliverPassword()
 	p.expectMarker(false)
 }
 
 // keepWriting writes new keys to the members in turn. stop returns the paths of the acknowledged ones.
-func (p *site) keepWriting() (stop func() []string) {
+func (p *fixture) keepWriting() (stop func() []string) {
 	ctx, cancel := context.WithCancel(p.t.Context())
 	var written []string
 	var writing sync.WaitGroup
 	ca, token := p.ca, p.adminToken
 	writing.Go(func() {
 		for i := 0; ctx.Err() == nil; i++ {
-			time.Sleep(storyPause)
+			time.Sleep(pollInterval)
 			var pod corev1.Pod
 			if p.client.Get(ctx, client.ObjectKey{Namespace: p.namespace, Name: fmt.Sprint("cfg-", i%3)}, &pod) != nil || pod.Status.PodIP == "" {
 				continue
@@ -116,7 +116,7 @@ func (p *site) keepWriting() (stop func() []string) {
 }
 
 // expectMarker searches all files of each member. It repeats a search that a deleted file interrupts.
-func (p *site) expectMarker(want bool) {
+func (p *fixture) expectMarker(want bool) {
 	p.t.Helper()
 	for member := range p.members {
 		pod := p.pod(p.t, p.namespace, fmt.Sprint("cfg-", member))
@@ -134,7 +134,7 @@ func (p *site) expectMarker(want bool) {
 	}
 }
 
-func (p *site) deliverPassword() {
+func (p *fixture) deliverPassword() {
 	login := func(password string) string {
 		return p.edit(secretManifest("db-login", "password: "+password), "db-login}", `db-login, labels: {conclave.dev/import: "true"}}`)
 	}

@@ -20,25 +20,25 @@ import (
 
 // evictWithCachingDNS evicts the members in turn, each as soon as the disruption
 // budget admits it. One round evicts all three.
-func (s *story) evictWithCachingDNS(t *testing.T) {
+func (s *suite) evictWithCachingDNS(t *testing.T) {
 	servers := s.cacheDNS(t)
-	w := s.startWitness(t, "while-evicting", "", "--attempts=2", "--timeout=2s")
+	w := s.startWriter(t, "while-evicting", "", "--attempts=2", "--timeout=2s")
 	members := s.members(t)
 	w.mark(t, "asked")
 	evictions, stale, began := 3*tier.Size(1, 10), 0, time.Now()
 	var last *corev1.Pod
 	for i := range evictions {
-		pod := s.pod(t, storyNamespace, fmt.Sprintf("%s-%d", sampleCluster, i%3))
+		pod := s.pod(t, testNamespace, fmt.Sprintf("%s-%d", sampleCluster, i%3))
 		s.await(t, "the budget to admit the eviction of "+pod.Name, settleTimeout, func(ctx context.Context) (bool, any) {
-			eviction := &policyv1.Eviction{ObjectMeta: metav1.ObjectMeta{Namespace: storyNamespace, Name: pod.Name}}
-			request := s.clientset.CoreV1().RESTClient().Post().Namespace(storyNamespace).Resource("pods").Name(pod.Name)
+			eviction := &policyv1.Eviction{ObjectMeta: metav1.ObjectMeta{Namespace: testNamespace, Name: pod.Name}}
+			request := s.clientset.CoreV1().RESTClient().Post().Namespace(testNamespace).Resource("pods").Name(pod.Name)
 			err := request.SubResource("eviction").Body(eviction).MaxRetries(0).Do(ctx).Error() // a retry would wait 10 s
 			return err == nil, err
 		})
 		dnsIsStale(t, servers, pod) // puts the old address into every cache
 		if last != nil {
-			moved := s.pod(t, storyNamespace, last.Name)
-			_, err := s.clientset.CoreV1().Pods(storyNamespace).ProxyGet("https", moved.Name, "8402", "quorumz", nil).DoRaw(t.Context())
+			moved := s.pod(t, testNamespace, last.Name)
+			_, err := s.clientset.CoreV1().Pods(testNamespace).ProxyGet("https", moved.Name, "8402", "quorumz", nil).DoRaw(t.Context())
 			if err != nil || moved.UID == last.UID {
 				t.Errorf("eviction %d was admitted before %s had rejoined the quorum: %v", i+1, moved.Name, err)
 			}
@@ -50,20 +50,20 @@ func (s *story) evictWithCachingDNS(t *testing.T) {
 	}
 	s.awaitOtherPod(t, last.Name, last.UID)
 	s.awaitSize(t, 3)
-	s.settled(fmt.Sprintf("%d evictions, DNS caching for 30 s", evictions), began)
-	s.measured("  members that rejoined while DNS was stale", stale)
+	s.recordReadyTime(fmt.Sprintf("%d evictions, DNS caching for 30 s", evictions), began)
+	s.recordMeasurement("  members that rejoined while DNS was stale", stale)
 	if stale == 0 && tier.Full() { // in a single round, the records may expire by chance
 		t.Error("no member rejoined before DNS knew its new address")
 	}
 	w.mark(t, "recovered")
 	w.awaitWrites(t, enoughWrites)
-	s.wantNoneFailed(t, "evictions", w.stop(t))
+	s.expectNoFailedWrite(t, "evictions", w.stop(t))
 	s.checkMembers(t, members)
 }
 
 // cacheDNS gives CoreDNS the `ttl 30` and `cache 30` of a usual cluster for the rest
 // of the row. It checks both on each server, and returns the servers' addresses.
-func (s *story) cacheDNS(t *testing.T) (servers []string) {
+func (s *suite) cacheDNS(t *testing.T) (servers []string) {
 	t.Helper()
 	before := s.dns(t, "get", "configmap", "coredns", "--output", `jsonpath={.data.Corefile}`)
 	s.setCorefile(t, strings.NewReplacer("ttl 1\n", "ttl 30\n", "  loadbalance\n", "  loadbalance\n  cache 30\n").Replace(before))

@@ -11,13 +11,12 @@ import (
 const (
 	// evidenceTimeout bounds the gathering of evidence.
 	evidenceTimeout = 30 * time.Second
-	// evidenceBytes bounds what each command adds: its end, where the news is.
+	// evidenceBytes limits the output of each command. The end is kept, because it is the most recent part.
 	evidenceBytes = 12 << 10
 )
 
-// printEvidence adds to the output what somebody needs who wants to understand
-// why a step failed.
-func (s *story) printEvidence(t *testing.T) {
+// printEvidence logs the resources, events and pod logs that help to debug a failed row.
+func (s *suite) printEvidence(t *testing.T) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(t.Context()), evidenceTimeout)
 	defer cancel()
 	show := func(arguments ...string) {
@@ -32,21 +31,21 @@ func (s *story) printEvidence(t *testing.T) {
 	}
 	show("get", "nodes", "--output", "wide")
 	show("--namespace", operatorNamespace, "get", "all", "--output", "wide")
-	show("--namespace", storyNamespace, "get", "raftcluster,all,persistentvolumeclaim", "--output", "wide")
-	show("--namespace", storyNamespace, "get", "raftcluster", "--output", "yaml")
-	show("--namespace", storyNamespace, "get", "events", "--sort-by", ".lastTimestamp")
+	show("--namespace", testNamespace, "get", "raftcluster,all,persistentvolumeclaim", "--output", "wide")
+	show("--namespace", testNamespace, "get", "raftcluster", "--output", "yaml")
+	show("--namespace", testNamespace, "get", "events", "--sort-by", ".lastTimestamp")
 	show("--namespace", operatorNamespace, "logs", "--selector", "app.kubernetes.io/name=conclave-operator", "--tail", "80", "--prefix")
 	var pods corev1.PodList
 	if err := s.client.List(ctx, &pods); err != nil {
 		t.Log(err)
 	}
 	for _, pod := range pods.Items {
-		if pod.Namespace != storyNamespace {
+		if pod.Namespace != testNamespace {
 			continue
 		}
-		show("--namespace", storyNamespace, "logs", pod.Name, "--tail", "60")
+		show("--namespace", testNamespace, "logs", pod.Name, "--tail", "60")
 		if statuses := pod.Status.ContainerStatuses; len(statuses) > 0 && statuses[0].RestartCount > 0 {
-			show("--namespace", storyNamespace, "logs", pod.Name, "--tail", "40", "--previous")
+			show("--namespace", testNamespace, "logs", pod.Name, "--tail", "40", "--previous")
 		}
 	}
 }

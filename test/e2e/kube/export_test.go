@@ -18,54 +18,54 @@ import (
 	"github.com/conclave-dev/conclave/test/tier"
 )
 
-var exportScenes = flag.Int("export-scenes", 5, "on Kubernetes: how many scenes of ConfigExports run side by side")
+var exportConcurrency = flag.Int("export-scenes", 5, "on Kubernetes: how many scenes of ConfigExports run side by side")
 
-// exportRows has the full form. The short one is "deliver files from kustomize".
+// exportRows test ConfigExports thoroughly. The row "deliver files from kustomize" is the quick test.
 var exportRows = []row{
-	{name: "protect unmodified workloads", tier: tier.Release, needs: anOperator | cables, tell: (*story).protectWorkloads},
-	{name: "protect a chart with Helm", tier: tier.Release, needs: anOperator | cables, tell: (*story).protectChart},
+	{name: "protect unmodified workloads", tier: tier.Release, needs: anOperator | nodeControl, run: (*suite).protectWorkloads},
+	{name: "protect a chart with Helm", tier: tier.Release, needs: anOperator | nodeControl, run: (*suite).protectChart},
 }
 
-type webScene struct {
+type webScenario struct {
 	name string
-	play func(*webSite)
+	run  func(*webFixture)
 }
 
-// protectWorkloads plays the longest scenes first.
-func (s *story) protectWorkloads(t *testing.T) {
+// protectWorkloads runs the scenarios of ConfigExport rollouts, the slowest first.
+func (s *suite) protectWorkloads(t *testing.T) {
 	s.allowRestarts(t)
 	s.loadWeb(t)
-	w := &webSite{site: s.newSite(t, "exports"), patience: 10 * time.Second}
+	w := &webFixture{fixture: s.newFixture(t, "exports"), requestTimeout: 10 * time.Second}
 	if _, err := exec.LookPath("prometheus"); err == nil {
 		w.targets = w.startPrometheus()
 	}
 	w.create(w.configSample("raftcluster.yaml", "replicas: 3", "replicas: 1\n  configFrom: {namespaces: ['*']}"))
 	w.awaitReason(v1.ConditionReady, v1.ReasonAllGood, "")
 	w.store, w.member = w.namespace, w.pod(t, w.namespace, "cfg-0").Status.PodIP
-	scenes := []webScene{
-		{"helm upgrade and a budget", (*webSite).upgradeDuringTrial},
-		{"good", (*webSite).passGood},
-		{"with its image", (*webSite).rescueNewImage},
-		{"crash", (*webSite).stopCrash},
-		{"errors", (*webSite).stopErrors},
-		{"two exports", (*webSite).stopAtSecondExport},
-		{"outside", (*webSite).returnFromLastStep},
-		{"unready", (*webSite).stopUnready},
-		{"late", (*webSite).stopLateCrash},
-		{"StatefulSet unready", func(w *webSite) { w.repairStatefulSet("unready", "didn't become ready") }},
-		{"StatefulSet crash", func(w *webSite) { w.repairStatefulSet("crash", "exited with code 3") }},
-		{"a Secret, a quota, a pause and a deletion", (*webSite).endTrials},
+	scenarios := []webScenario{
+		{"helm upgrade and a budget", (*webFixture).upgradeDuringTrial},
+		{"good", (*webFixture).passGood},
+		{"with its image", (*webFixture).rescueNewImage},
+		{"crash", (*webFixture).stopCrash},
+		{"errors", (*webFixture).stopErrors},
+		{"two exports", (*webFixture).stopAtSecondExport},
+		{"outside", (*webFixture).returnFromLastStep},
+		{"unready", (*webFixture).stopUnready},
+		{"late", (*webFixture).stopLateCrash},
+		{"StatefulSet unready", func(w *webFixture) { w.repairStatefulSet("unready", "didn't become ready") }},
+		{"StatefulSet crash", func(w *webFixture) { w.repairStatefulSet("crash", "exited with code 3") }},
+		{"a Secret, a quota, a pause and a deletion", (*webFixture).endTrials},
 	}
-	w.playBeside(t, *exportScenes, scenes)
+	w.runScenarios(t, *exportConcurrency, scenarios)
 }
 
-func (w *webSite) deployProtected(channel string) {
+func (w *webFixture) deployProtected(channel string) {
 	w.t.Helper()
 	w.deploy(8, w.channel(channel), w.export("Deployment", "web", ""), webWorkload("Deployment", "web", 8, ""))
 }
 
-// expectStopped checks that only a trial pod has had the change.
-func (w *webSite) expectStopped(deleted int, message ...string) {
+// expectStopped checks that only a trial (canary) pod has had the change.
+func (w *webFixture) expectStopped(deleted int, message ...string) {
 	w.t.Helper()
 	w.awaitExport("web", append(message, v1.ReasonSynced)...)
 	w.awaitNoTrial()
@@ -73,7 +73,7 @@ func (w *webSite) expectStopped(deleted int, message ...string) {
 	w.expectUntouched(8, deleted)
 }
 
-func (w *webSite) stopCrash() {
+func (w *webFixture) stopCrash() {
 	w.deployProtected("")
 	w.commit("web/mode: crash")(conclave.RolloutWithdrawn, "rejected")
 	w.expectStopped(0, "trial pod web-trial-", "exited with code 3 (Error)")
@@ -83,7 +83,7 @@ func (w *webSite) stopCrash() {
 	w.expectNoFailedRequest()
 }
 
-func (w *webSite) stopUnready() {
+func (w *webFixture) stopUnready() {
 	w.deployProtected("timeout: 60s")
 	ended := w.commit("web/mode: unready")
 	w.awaitTrialPod(false, "")
@@ -94,8 +94,9 @@ func (w *webSite) stopUnready() {
 	w.expectNoFailedRequest()
 }
 
-// stopLateCrash can't name the pod of a request without an answer. The eight others never stopped.
-func (w *webSite) stopLateCrash() {
+// stopLateCrash checks that a change which crashes after a delay stops at the trial pod. A request without a
+// response doesn't name its pod, so the test allows the trial pod's share of such failures: one in nine.
+func (w *webFixture) stopLateCrash() {
 	w.deployProtected("")
 	w.commit("web/mode: late")(conclave.RolloutWithdrawn, "rejected")
 	w.expectStopped(0, "exited with code 4")
@@ -104,7 +105,7 @@ func (w *webSite) stopLateCrash() {
 	}
 }
 
-func (w *webSite) stopErrors() {
+func (w *webFixture) stopErrors() {
 	if w.targets == "" {
 		tier.Missing(w.t, "needs prometheus in the PATH (Debian: prometheus)")
 	}
@@ -118,7 +119,7 @@ func (w *webSite) stopErrors() {
 	}
 }
 
-func (w *webSite) passGood() {
+func (w *webFixture) passGood() {
 	w.deployProtected("")
 	ended := w.commit("web/mode: better")
 	trial := w.awaitTrialPod(true, "")
@@ -146,7 +147,7 @@ func (w *webSite) passGood() {
 }
 
 // expectBaked checks that the workload got the change a whole bake after a trial pod's creation.
-func (w *webSite) expectBaked(trial *corev1.Pod) {
+func (w *webFixture) expectBaked(trial *corev1.Pod) {
 	w.t.Helper()
 	shared := strings.Split(w.ctl("get", "deployment/web", `--output=jsonpath={.spec.template.metadata.annotations.export\.conclave\.dev/web}`), "-")[0]
 	if shared != "2" {
@@ -159,7 +160,7 @@ func (w *webSite) expectBaked(trial *corev1.Pod) {
 	}
 }
 
-func (w *webSite) returnFromLastStep() {
+func (w *webFixture) returnFromLastStep() {
 	w.deployProtected("")
 	w.commit("web/mode: outside")(conclave.RolloutWithdrawn, "rejected")
 	w.awaitExport("web", v1.ReasonSynced, "exited with code 3")
@@ -168,7 +169,7 @@ func (w *webSite) returnFromLastStep() {
 	w.awaitField("configmap/web", ".data.MODE", "good")
 }
 
-func (w *webSite) rescueNewImage() {
+func (w *webFixture) rescueNewImage() {
 	w.deployProtected("")
 	began := time.Now()
 	ended := w.commit("web/mode: better, web/token: new", w.edit(webWorkload("Deployment", "web", 8, ""), "web:v1", "web:v2\n        env: [{name: NEEDS, value: TOKEN}]"))
@@ -183,7 +184,7 @@ func (w *webSite) rescueNewImage() {
 	w.expectNoFailedRequest()
 }
 
-func (w *webSite) repairStatefulSet(mode, message string) {
+func (w *webFixture) repairStatefulSet(mode, message string) {
 	w.deploy(8, w.channel("timeout: 60s"), w.export("StatefulSet", "web", ""), webWorkload("StatefulSet", "web", 8, "serviceName: web"))
 	w.awaitExport("web", "StatefulSet web gets changes without a trial")
 	w.commit("web/mode: "+mode)(conclave.RolloutWithdrawn, "rejected")
@@ -197,13 +198,14 @@ func (w *webSite) repairStatefulSet(mode, message string) {
 	}
 }
 
-func (w *webSite) stopAtSecondExport() {
+func (w *webFixture) stopAtSecondExport() {
 	w.deploy(8+2, w.keys("web/mode: good, worker/mode: good"), w.channel(""), w.export("Deployment", "web", ""), webWorkload("Deployment", "web", 8, ""),
 		w.export("Deployment", "worker", ""), webWorkload("Deployment", "worker", 2, ""))
-	// The leader chooses the first reader, so each export is the bad one in turn, until one was second.
+	// The leader chooses which export gets the change first. So alternate the bad export, until the good one has
+	// come first.
 	for _, bad := range []string{"worker", "web", "worker", "web"} {
 		good, began := map[string]string{"web": "worker", "worker": "web"}[bad], time.Now().Truncate(time.Second)
-		w.remember()
+		w.recordBaseline()
 		r := w.commit(bad+"/mode: late, "+good+"/mode: better")(conclave.RolloutWithdrawn, "/"+bad+" rejected")
 		w.awaitExport(bad, v1.ReasonSynced, "exited with code 4")
 		w.awaitNoTrial()
@@ -218,7 +220,7 @@ func (w *webSite) stopAtSecondExport() {
 	w.t.Error("the bad export was always the first")
 }
 
-func (w *webSite) upgradeDuringTrial() {
+func (w *webFixture) upgradeDuringTrial() {
 	chart := w.t.TempDir()
 	w.must(os.Mkdir(chart+"/templates", 0o700))
 	w.must(os.WriteFile(chart+"/Chart.yaml", []byte("{apiVersion: v2, name: web, version: 1.0.0}"), 0o600))
@@ -249,7 +251,7 @@ func (w *webSite) upgradeDuringTrial() {
 	w.expectNoFailedRequest()
 }
 
-func (w *webSite) endTrials() {
+func (w *webFixture) endTrials() {
 	const quota = "apiVersion: v1\nkind: ResourceQuota\nmetadata: {name: pods}\nspec: {hard: {pods: 3}}"
 	w.deploy(2, w.channel(""), w.export("Deployment", "web", "target: Secret"), w.edit(webWorkload("Deployment", "web", 2, ""), "configMapRef", "secretRef"))
 	w.create(quota)

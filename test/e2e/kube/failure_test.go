@@ -14,17 +14,16 @@ import (
 	v1 "github.com/conclave-dev/conclave/api/v1"
 )
 
-// explainedPause is a pause of writes that is longer than an election should take,
-// even on a busy machine. It fails nothing, but somebody should look into it.
-const explainedPause = 5 * time.Second
+// suspiciousPause is a pause of writes that is longer than an election should take, even on a busy machine. It
+// doesn't fail the row, but the row prints debugging output.
+const suspiciousPause = 5 * time.Second
 
-// deleteLeaderPod deletes the leader's pod, as anyone may by accident, while a
-// writer goes on.
-func (s *story) deleteLeaderPod(t *testing.T) {
-	tr := s.startTrial(t, "while-deleting", "")
+// deleteLeaderPod deletes the leader's pod under load.
+func (s *suite) deleteLeaderPod(t *testing.T) {
+	tr := s.startFaultRun(t, "while-deleting", "")
 	leader := s.awaitLeader(t, sampleCluster+"-0", "")
-	before := s.pod(t, storyNamespace, leader).UID
-	tr.strike(t, func() { s.kubectl(t, "delete", "pod", leader, "--wait=false") })
+	before := s.pod(t, testNamespace, leader).UID
+	tr.inject(t, func() { s.kubectl(t, "delete", "pod", leader, "--wait=false") })
 	s.await(t, leader+" to be replaced and ready", settleTimeout, func(ctx context.Context) (bool, any) {
 		pods, err := s.pods(ctx, sampleCluster)
 		if err != nil {
@@ -34,35 +33,35 @@ func (s *story) deleteLeaderPod(t *testing.T) {
 		return at >= 0 && pods[at].UID != before && podReady(&pods[at]), fmt.Sprintf("%d pods", len(pods))
 	})
 	s.checkSpread(t)
-	tr.recover(t, 3)
+	tr.awaitRecovery(t, 3)
 }
 
-// cutLeaderNode pulls the cable of the leader's node while a writer on another
-// node goes on. It comes back and catches up.
-func (s *story) cutLeaderNode(t *testing.T) {
+// cutLeaderNode disconnects the leader's node while a writer runs on another node. After the reconnection, the
+// member must catch up.
+func (s *suite) cutLeaderNode(t *testing.T) {
 	leader := s.awaitLeader(t, sampleCluster+"-0", "")
-	lost := s.pod(t, storyNamespace, leader).Spec.NodeName
+	lost := s.pod(t, testNamespace, leader).Spec.NodeName
 	s.moveOperatorFrom(t, lost)
 	survivor, node := s.memberElsewhere(t, lost)
-	tr := s.startTrial(t, "while-cut", node)
+	tr := s.startFaultRun(t, "while-cut", node)
 	if now := s.awaitLeader(t, survivor, ""); now != leader {
 		t.Fatalf("%s leads instead of %s although nothing happened", now, leader)
 	}
 	number := nodeNumber(lost)
-	tr.strike(t, func() { s.run(t, "kube", "cut", number) })
-	s.goOnWithout(t, tr.witness, leader, lost, survivor)
-	tr.mend(t, func() { s.run(t, "kube", "heal", number) })
-	s.takeBack(t, leader, survivor)
+	tr.inject(t, func() { s.run(t, "kube", "cut", number) })
+	s.expectFailover(t, tr.writerPod, leader, lost, survivor)
+	tr.repair(t, func() { s.run(t, "kube", "heal", number) })
+	s.expectRejoin(t, leader, survivor)
 
-	h := tr.recover(t, 3)
-	if h.LongestPause(h.At("struck"), h.At("mended")).Length() > explainedPause {
+	h := tr.awaitRecovery(t, 3)
+	if h.LongestPause(h.At("struck"), h.At("mended")).Length() > suspiciousPause {
 		s.printEvidence(t)
 	}
-	s.measured("leader's node healed -> longest pause of writes", h.LongestPause(h.At("mended"), h.At("stopped")).Length())
+	s.recordMeasurement("leader's node healed -> longest pause of writes", h.LongestPause(h.At("mended"), h.At("stopped")).Length())
 }
 
-// goOnWithout sees the others elect a leader, write on, and the status tell so.
-func (s *story) goOnWithout(t *testing.T, w *witness, leader, lost, survivor string) {
+// expectFailover checks that the other members elect a leader and keep writing, and that the status reports it.
+func (s *suite) expectFailover(t *testing.T, w *writerPod, leader, lost, survivor string) {
 	t.Helper()
 	next := s.awaitLeader(t, survivor, leader)
 	w.awaitWrites(t, enoughWrites)
@@ -77,23 +76,22 @@ func (s *story) goOnWithout(t *testing.T, w *witness, leader, lost, survivor str
 	w.awaitWrites(t, enoughWrites)
 }
 
-// takeBack sees the member that was away catch up, without an election for its
-// sake.
-func (s *story) takeBack(t *testing.T, member, survivor string) {
+// expectRejoin checks that a reconnected member catches up without causing an election.
+func (s *suite) expectRejoin(t *testing.T, member, survivor string) {
 	t.Helper()
 	before, err := s.memberStatus(t.Context(), survivor)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := s.askMember(t.Context(), survivor, "put", "app", "missed", "--value", "while you were out"); err != nil {
+	if _, err := s.execInMember(t.Context(), survivor, "put", "app", "missed", "--value", "while you were out"); err != nil {
 		t.Fatal(err)
 	}
 	began := time.Now()
 	s.await(t, member+" to catch up", settleTimeout, func(ctx context.Context) (bool, any) {
-		value, err := s.askMember(ctx, member, "get", "app", "missed", "--consistency", "local")
+		value, err := s.execInMember(ctx, member, "get", "app", "missed", "--consistency", "local")
 		return value == "while you were out", fmt.Sprint(value, err)
 	})
-	s.measured("leader's node healed -> its member has caught up", time.Since(began))
+	s.recordMeasurement("leader's node healed -> its member has caught up", time.Since(began))
 	s.awaitCondition(t, sampleCluster, v1.ConditionReady, metav1.ConditionTrue)
 	after, err := s.memberStatus(t.Context(), survivor)
 	if err != nil {
@@ -105,8 +103,8 @@ func (s *story) takeBack(t *testing.T, member, survivor string) {
 	}
 }
 
-// memberElsewhere returns a member whose pod isn't on a node, and its node.
-func (s *story) memberElsewhere(t *testing.T, node string) (pod, elsewhere string) {
+// memberElsewhere returns the pod and node of a member that isn't on the given node.
+func (s *suite) memberElsewhere(t *testing.T, node string) (pod, elsewhere string) {
 	t.Helper()
 	pods, err := s.pods(t.Context(), sampleCluster)
 	if err != nil {
@@ -121,9 +119,8 @@ func (s *story) memberElsewhere(t *testing.T, node string) (pod, elsewhere strin
 	return "", ""
 }
 
-// awaitNode waits until Kubernetes says of a node that it is ready, or that it
-// doesn't know.
-func (s *story) awaitNode(t *testing.T, name string, ready corev1.ConditionStatus) {
+// awaitNode waits until a node's Ready condition has the given status.
+func (s *suite) awaitNode(t *testing.T, name string, ready corev1.ConditionStatus) {
 	t.Helper()
 	s.await(t, fmt.Sprintf("%s to have Ready=%s", name, ready), settleTimeout, func(ctx context.Context) (bool, any) {
 		node, err := s.clientset.CoreV1().Nodes().Get(ctx, name, metav1.GetOptions{})
@@ -139,15 +136,14 @@ func (s *story) awaitNode(t *testing.T, name string, ready corev1.ConditionStatu
 	})
 }
 
-// restartOperator replaces the operator's pod. The new one finds everything as
-// it should be and changes nothing.
-func (s *story) restartOperator(t *testing.T) {
+// restartOperator replaces the operator's pod, and checks that the new operator changes no object.
+func (s *suite) restartOperator(t *testing.T) {
 	before := s.fingerprints(t)
 	began := time.Now()
 	s.replaceOperator(t)
-	s.measured("operator's pod deleted -> the next has looked at the cluster", time.Since(began))
+	s.recordMeasurement("operator's pod deleted -> the next has looked at the cluster", time.Since(began))
 	if after := s.fingerprints(t); maps.Equal(before, after) {
-		s.measured("operator restart", fmt.Sprintf("no change in %d objects", len(after)))
+		s.recordMeasurement("operator restart", fmt.Sprintf("no change in %d objects", len(after)))
 	} else {
 		for name, was := range before {
 			if is := after[name]; is != was {
@@ -162,17 +158,16 @@ func (s *story) restartOperator(t *testing.T) {
 	}
 }
 
-// fingerprints tell, of the resource and every object of its cluster, which one
-// it is and in what version. Of a pod, whose status is the kubelet's to write,
-// they tell which one it is and how often it was restarted.
-func (s *story) fingerprints(t *testing.T) map[string]string {
+// fingerprints returns the UID and resource version of the RaftCluster and of each of its objects. For a pod, it
+// uses the restart count instead of the version, because the kubelet writes the pod's status.
+func (s *suite) fingerprints(t *testing.T) map[string]string {
 	t.Helper()
 	cluster, err := s.cluster(t.Context(), sampleCluster)
 	if err != nil {
 		t.Fatal(err)
 	}
 	prints := map[string]string{v1.KindRaftCluster + "/" + cluster.Name: string(cluster.UID) + " " + cluster.ResourceVersion}
-	objects, err := s.objects(t.Context(), sampleCluster, append(ownedKinds, claimKind)...)
+	objects, err := s.objects(t.Context(), sampleCluster, append(ownedKinds, pvcKind)...)
 	if err != nil {
 		t.Fatal(err)
 	}

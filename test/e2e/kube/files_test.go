@@ -8,9 +8,9 @@ import (
 )
 
 // deliverFiles applies config/samples/files with kubectl apply -k, and commits a bad and a good overlay.
-func (s *story) deliverFiles(t *testing.T) {
+func (s *suite) deliverFiles(t *testing.T) {
 	s.allowRestarts(t)
-	p, dir := s.newConfigSite(t, "files", 1), t.TempDir()
+	p, dir := s.newConfigFixture(t, "files", 1), t.TempDir()
 	p.must(os.CopyFS(dir, os.DirFS("../../../config")))
 	dir += "/samples/files/"
 	p.must(os.WriteFile(dir+"deployment.yaml", []byte(p.configSample("files/deployment.yaml")), 0o600))

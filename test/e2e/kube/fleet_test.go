@@ -27,11 +27,11 @@ const (
 )
 
 // rollOutInChangingFleets runs its scenarios side by side, each in its own namespace.
-func (s *story) rollOutInChangingFleets(t *testing.T) {
+func (s *suite) rollOutInChangingFleets(t *testing.T) {
 	s.loadApp(t)
 	var running sync.WaitGroup
-	var figures sync.Mutex
-	for name, tell := range map[string]func(*fleet) (figure string){
+	var mu sync.Mutex
+	for name, run := range map[string]func(*fleet) (result string){
 		"image-rolling":  func(f *fleet) string { return f.shipImageWithItsKey("RollingUpdate") },
 		"image-recreate": func(f *fleet) string { return f.shipImageWithItsKey("Recreate") },
 		"restarts":       (*fleet).restartInEachStep,
@@ -41,10 +41,10 @@ func (s *story) rollOutInChangingFleets(t *testing.T) {
 	} {
 		running.Go(func() { // t.Parallel would run only as many as there are cores.
 			t.Run(name, func(t *testing.T) {
-				figure := tell(&fleet{site: &site{story: s, t: t}, name: name})
-				figures.Lock()
-				defer figures.Unlock()
-				s.measured(name, figure)
+				result := run(&fleet{fixture: &fixture{suite: s, t: t}, name: name})
+				mu.Lock()
+				defer mu.Unlock()
+				s.recordMeasurement(name, result)
 			})
 		})
 	}
@@ -53,12 +53,13 @@ func (s *story) rollOutInChangingFleets(t *testing.T) {
 
 // A fleet is a Deployment of testdata/app on the channel "live".
 type fleet struct {
-	*site
+	*fixture
 	name, deployment string
 	// prefix is what the application prints before its greeting.
 	prefix string
-	// said is the last state of the rollout in the log, and committed the time of the last commit.
-	said      string
+	// lastLogged is the rollout's state as last logged.
+	lastLogged string
+	// committed is the time of the last commit.
 	committed time.Time
 }
 
@@ -77,9 +78,10 @@ func (f *fleet) sidecar() string {
 		"curlimages/curl:8.17.0", "conclave-app:e2e\n        env: [{name: DRAIN, value: 25s}]", "- sh\n", "- /app\n")
 }
 
-// start starts a store, the channel and the pods: those of agent.yaml, or else of agent-program.yaml.
+// start starts a store, the channel and the pods. The pods are from agent.yaml if sidecar is set, and otherwise
+// from agent-program.yaml.
 func (f *fleet) start(members int, sidecar bool) {
-	f.site = f.newConfigSite(f.t, f.name, members)
+	f.fixture = f.newConfigFixture(f.t, f.name, members)
 	f.put("/v1/access/"+f.namespace, fmt.Sprintf(
 		`{"rules": [{"who": ["serviceaccount:%s/reader", "serviceaccount:%[1]s/server"], "may": ["read"], "keys": ["app/"]}]}`, f.namespace))
 	f.create(fmt.Sprintf(`{apiVersion: conclave.dev/v1, kind: ConfigChannel, metadata: {name: live},
@@ -142,8 +144,8 @@ func (f *fleet) awaitRollout(what string, met func(*store.Rollout) bool) (rollou
 		if rollout.Progress != nil {
 			line += rollout.Progress.Waiting
 		}
-		if line != f.said {
-			f.said = line
+		if line != f.lastLogged {
+			f.lastLogged = line
 			f.t.Log(f.name, f.elapsed(), line)
 		}
 		if rollout.State != store.RolloutRunning && !met(rollout) {
@@ -165,10 +167,10 @@ func (f *fleet) awaitBake(step int) *store.Rollout {
 func (f *fleet) awaitCompletion(greeting, generation string) string {
 	f.t.Helper()
 	rollout := f.awaitRollout("completion", func(r *store.Rollout) bool { return r.State == store.RolloutCompleted })
-	figure := fmt.Sprintf("completed after %v: %s", f.elapsed(), rollout.Reason)
+	result := fmt.Sprintf("completed after %v: %s", f.elapsed(), rollout.Reason)
 	f.awaitGreeting(greeting)
 	f.awaitChannel(v1.ReasonSynced, generation)
-	return figure
+	return result
 }
 
 func (f *fleet) awaitFleet(what string, met func([]corev1.Pod) bool) {
@@ -272,6 +274,6 @@ func (f *fleet) revertInCrashBackOff() string {
 		})
 	})
 	f.commit("hello")
-	figure := f.awaitCompletion("hello", "3")
-	return fmt.Sprintf("%s; all pods ready after %v", figure, f.elapsed())
+	result := f.awaitCompletion("hello", "3")
+	return fmt.Sprintf("%s; all pods ready after %v", result, f.elapsed())
 }

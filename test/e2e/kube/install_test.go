@@ -18,24 +18,23 @@ import (
 	v1 "github.com/conclave-dev/conclave/api/v1"
 )
 
-// crdName is the name of the type that the chart installs.
+// crdName is the name of the RaftCluster CRD.
 const crdName = "raftclusters.conclave.dev"
 
-// prepare makes the namespaces of the story, both of which demand the restricted
-// Pod Security Standard, and sees to it that nothing of it stays behind. A
-// Kubernetes that knows RaftClusters already is in use by somebody, and left
-// alone.
-func (s *story) prepare(t *testing.T) {
+// prepare creates the suite's namespaces and registers its cleanup. It fails if the RaftCluster CRD already
+// exists, because that Kubernetes is in use, and the cleanup would delete the CRD.
+func (s *suite) prepare(t *testing.T) {
 	if _, err := s.crd(t.Context()); !apierrors.IsNotFound(err) {
-		t.Fatalf("want a Kubernetes without %s, since the story ends with its removal; reading it: %v", crdName, err)
+		t.Fatalf("want a Kubernetes without %s, since the test deletes it at the end; reading it: %v", crdName, err)
 	}
 	t.Cleanup(func() { s.cleanUp(t) })
 	s.createNamespaces(t)
 }
 
-// createNamespaces also works in a test's cleanup.
-func (s *story) createNamespaces(t *testing.T) {
-	for _, name := range []string{operatorNamespace, storyNamespace} {
+// createNamespaces creates the operator's and the test's namespaces, with the restricted Pod Security Standard.
+// It also works in a cleanup.
+func (s *suite) createNamespaces(t *testing.T) {
+	for _, name := range []string{operatorNamespace, testNamespace} {
 		namespace := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{
 			Name: name, Labels: map[string]string{"pod-security.kubernetes.io/enforce": "restricted"},
 		}}
@@ -45,16 +44,16 @@ func (s *story) createNamespaces(t *testing.T) {
 	}
 }
 
-// cleanUp removes what the story made, however it ended. What is gone already is
-// no error. Clusters go first: their operator should still be there.
-func (s *story) cleanUp(t *testing.T) {
+// cleanUp deletes the clusters, the chart, the CRDs and the namespaces, where they exist. The clusters go first,
+// while their operator still runs.
+func (s *suite) cleanUp(t *testing.T) {
 	ctx := context.WithoutCancel(t.Context())
 	for _, command := range [][]string{
-		{"kubectl", "--namespace", storyNamespace, "delete", "raftcluster", "--all", "--ignore-not-found", "--timeout=30s"},
+		{"kubectl", "--namespace", testNamespace, "delete", "raftcluster", "--all", "--ignore-not-found", "--timeout=30s"},
 		{"helm", "uninstall", release, "--namespace", operatorNamespace, "--ignore-not-found", "--wait"},
 		{"kubectl", "delete", "crd", crdName, "configsets.conclave.dev", "configexports.conclave.dev", "configchannels.conclave.dev",
 			"--ignore-not-found", "--timeout=30s"},
-		{"kubectl", "delete", "namespace", storyNamespace, operatorNamespace, "--ignore-not-found", "--timeout=60s"},
+		{"kubectl", "delete", "namespace", testNamespace, operatorNamespace, "--ignore-not-found", "--timeout=60s"},
 	} {
 		if _, err := s.try(ctx, "", command[0], command[1:]...); err != nil && !strings.Contains(err.Error(), "the server doesn't have a resource type") {
 			t.Logf("clean up: %v", err)
@@ -62,20 +61,20 @@ func (s *story) cleanUp(t *testing.T) {
 	}
 }
 
-// crd reads the type without its schema.
-func (s *story) crd(ctx context.Context) (*metav1.PartialObjectMetadata, error) {
+// crd reads the metadata of the RaftCluster CRD.
+func (s *suite) crd(ctx context.Context) (*metav1.PartialObjectMetadata, error) {
 	crd := new(metav1.PartialObjectMetadata)
 	crd.SetGroupVersionKind(apiextensionsv1.SchemeGroupVersion.WithKind("CustomResourceDefinition"))
 	err := s.client.Get(ctx, client.ObjectKey{Name: crdName}, crd)
 	return crd, err
 }
 
-func (s *story) installChart(t *testing.T) {
-	name, tag, _ := splitImage(s.image) // newStory has looked at it
+func (s *suite) installChart(t *testing.T) {
+	name, tag, _ := splitImage(s.image) // newSuite has checked the image.
 	began := time.Now()
 	s.run(t, "helm", "install", release, cmp.Or(os.Getenv(variableChart), "../../../charts/conclave"), "--namespace", operatorNamespace,
 		"--set-string", "image.repository="+name, "--set-string", "image.tag="+tag, "--wait", "--timeout", "100s")
-	s.measured("chart installed, operator ready", time.Since(began))
+	s.recordMeasurement("chart installed, operator ready", time.Since(began))
 	if _, err := s.crd(t.Context()); err != nil {
 		t.Error(err)
 	}
@@ -83,22 +82,21 @@ func (s *story) installChart(t *testing.T) {
 
 // testChart runs the chart's own test, which makes a cluster of one, writes and
 // reads, and leaves nothing behind.
-func (s *story) testChart(t *testing.T) {
+func (s *suite) testChart(t *testing.T) {
 	began := time.Now()
 	s.run(t, "helm", "test", release, "--namespace", operatorNamespace, "--timeout", "100s")
-	s.measured("helm test, in a cluster of one", time.Since(began))
+	s.recordMeasurement("helm test, in a cluster of one", time.Since(began))
 	s.await(t, "the test's objects to be gone", settleTimeout, func(ctx context.Context) (bool, any) {
 		left := new(v1.RaftClusterList)
 		err := s.client.List(ctx, left, client.InNamespace(operatorNamespace))
-		claims := new(corev1.PersistentVolumeClaimList)
-		err = cmp.Or(err, s.client.List(ctx, claims, client.InNamespace(operatorNamespace)))
-		return err == nil && len(left.Items)+len(claims.Items) == 0, fmt.Sprint(len(left.Items), " clusters, ", len(claims.Items), " volume claims, ", err)
+		pvcs := new(corev1.PersistentVolumeClaimList)
+		err = cmp.Or(err, s.client.List(ctx, pvcs, client.InNamespace(operatorNamespace)))
+		return err == nil && len(left.Items)+len(pvcs.Items) == 0, fmt.Sprint(len(left.Items), " clusters, ", len(pvcs.Items), " volume claims, ", err)
 	})
 }
 
-// uninstallChart ends the story: the type outlives the chart, and with it any
-// cluster that somebody may still have.
-func (s *story) uninstallChart(t *testing.T) {
+// uninstallChart uninstalls the chart. The CRD must stay, because deleting it would delete every cluster.
+func (s *suite) uninstallChart(t *testing.T) {
 	s.run(t, "helm", "uninstall", release, "--namespace", operatorNamespace, "--wait", "--timeout", "60s")
 	s.await(t, "the operator to be gone", settleTimeout, func(ctx context.Context) (bool, any) {
 		pods, err := s.operatorPods(ctx)
@@ -106,24 +104,23 @@ func (s *story) uninstallChart(t *testing.T) {
 	})
 	crd, err := s.crd(t.Context())
 	if err != nil || crd.DeletionTimestamp != nil {
-		t.Errorf("the type went with the chart: %v", err)
+		t.Errorf("the CRD was deleted with the chart: %v", err)
 	}
 }
 
-// applySample applies the first resource that a reader of the documentation
-// applies.
-func (s *story) applySample(t *testing.T) {
+// applySample applies the sample RaftCluster.
+func (s *suite) applySample(t *testing.T) {
 	t.Helper()
 	s.kubectl(t, "apply", "--filename", "../../../config/samples/raftcluster.yaml")
 }
 
-func (s *story) formCluster(t *testing.T) {
+func (s *suite) formCluster(t *testing.T) {
 	began := time.Now()
 	s.applySample(t)
 	s.awaitCondition(t, sampleCluster, v1.ConditionAvailable, metav1.ConditionTrue)
-	s.measured("apply -> Available", time.Since(began))
+	s.recordMeasurement("apply -> Available", time.Since(began))
 	s.awaitCondition(t, sampleCluster, v1.ConditionReady, metav1.ConditionTrue)
-	s.measured("apply -> Ready, all members serve", time.Since(began))
+	s.recordMeasurement("apply -> Ready, all members serve", time.Since(began))
 
 	cluster, err := s.cluster(t.Context(), sampleCluster)
 	if err != nil {
@@ -136,12 +133,11 @@ func (s *story) formCluster(t *testing.T) {
 	t.Logf("\n%s", s.kubectl(t, "get", "raftcluster,statefulset,pod,persistentvolumeclaim", "--output", "wide"))
 }
 
-// checkSpread sees to it that no two members share a node where there are enough:
-// a node that is lost must not take a quorum with it.
-func (s *story) checkSpread(t *testing.T) {
+// checkSpread checks that no two members share a node, so that losing a node can't lose the quorum.
+func (s *suite) checkSpread(t *testing.T) {
 	t.Helper()
 	if !s.ownKube {
-		return // who knows how many nodes there are, and how full
+		return // Another Kubernetes may have too few nodes with free capacity.
 	}
 	pods, err := s.pods(t.Context(), sampleCluster)
 	if err != nil {
@@ -156,13 +152,13 @@ func (s *story) checkSpread(t *testing.T) {
 	}
 }
 
-func (s *story) useCluster(t *testing.T) {
+func (s *suite) useCluster(t *testing.T) {
 	value, err := os.ReadFile("../../../config/samples/raftcluster.yaml")
 	if err != nil {
 		t.Fatal(err)
 	}
-	s.inPod(t, "put", "put", "app", "greeting", "--value", string(value))
-	if got := s.inPod(t, "get", "get", "app", "greeting"); got != string(value) {
+	s.runInPod(t, "put", "put", "app", "greeting", "--value", string(value))
+	if got := s.runInPod(t, "get", "get", "app", "greeting"); got != string(value) {
 		t.Errorf("another pod reads %q, want %q", got, value)
 	}
 }

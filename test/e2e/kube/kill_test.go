@@ -18,9 +18,8 @@ import (
 	v1 "github.com/conclave-dev/conclave/api/v1"
 )
 
-// killMember kills what runs in a member's container, as a kernel that is out of
-// memory does.
-func (s *story) killMember(t *testing.T, pod *corev1.Pod) {
+// killMember sends SIGKILL to the processes of a member's container, as the OOM killer does.
+func (s *suite) killMember(t *testing.T, pod *corev1.Pod) {
 	t.Helper()
 	killed := false
 	for _, pid := range containerProcesses(t, pod) {
@@ -58,8 +57,8 @@ func containerProcesses(t *testing.T, pod *corev1.Pod) (pids []int) {
 	return pids
 }
 
-// restarts is how often the container of each pod of the cluster was restarted.
-func (s *story) restarts(t *testing.T) map[string]int32 {
+// restarts returns the restart count of each member's container, by pod name.
+func (s *suite) restarts(t *testing.T) map[string]int32 {
 	t.Helper()
 	pods, err := s.pods(t.Context(), sampleCluster)
 	if err != nil {
@@ -72,20 +71,20 @@ func (s *story) restarts(t *testing.T) map[string]int32 {
 	return restarts
 }
 
-// awaitRestart waits until a pod's container runs and was restarted since.
-func (s *story) awaitRestart(t *testing.T, name string, since int32) *corev1.Pod {
+// awaitRestart waits until a pod's container runs with a restart count above since.
+func (s *suite) awaitRestart(t *testing.T, name string, since int32) *corev1.Pod {
 	t.Helper()
 	var pod *corev1.Pod
 	s.await(t, name+" to run again", settleTimeout, func(context.Context) (bool, any) {
-		pod = s.pod(t, storyNamespace, name)
+		pod = s.pod(t, testNamespace, name)
 		status := pod.Status.ContainerStatuses[0]
 		return status.RestartCount > since && status.State.Running != nil, fmt.Sprintf("%+v", status)
 	})
 	return pod
 }
 
-// members are the IDs of the members by their names.
-func (s *story) members(t *testing.T) map[string]string {
+// members returns the members' IDs by name.
+func (s *suite) members(t *testing.T) map[string]string {
 	t.Helper()
 	cluster, err := s.cluster(t.Context(), sampleCluster)
 	if err != nil {
@@ -98,8 +97,8 @@ func (s *story) members(t *testing.T) map[string]string {
 	return members
 }
 
-// checkMembers wants the members that were there before, and no other.
-func (s *story) checkMembers(t *testing.T, before map[string]string) {
+// checkMembers checks that the members' names and IDs are unchanged.
+func (s *suite) checkMembers(t *testing.T, before map[string]string) {
 	t.Helper()
 	if now := s.members(t); !maps.Equal(before, now) {
 		t.Errorf("the members were %v, and are %v", before, now)
@@ -107,25 +106,25 @@ func (s *story) checkMembers(t *testing.T, before map[string]string) {
 }
 
 // killLeader kills the leader's process.
-func (s *story) killLeader(t *testing.T) {
-	tr := s.startTrial(t, "while-killing", "")
+func (s *suite) killLeader(t *testing.T) {
+	tr := s.startFaultRun(t, "while-killing", "")
 	leader := s.awaitLeader(t, sampleCluster+"-0", "")
 	before, members := s.restarts(t), s.members(t)
-	tr.strike(t, func() { s.killMember(t, s.pod(t, storyNamespace, leader)) })
+	tr.inject(t, func() { s.killMember(t, s.pod(t, testNamespace, leader)) })
 	s.awaitRestart(t, leader, before[leader])
-	tr.recover(t, 3)
+	tr.awaitRecovery(t, 3)
 	s.checkMembers(t, members)
 }
 
 // killAll kills all members' processes.
-func (s *story) killAll(t *testing.T) {
-	tr := s.startTrial(t, "while-killing-all", "")
+func (s *suite) killAll(t *testing.T) {
+	tr := s.startFaultRun(t, "while-killing-all", "")
 	pods, err := s.pods(t.Context(), sampleCluster)
 	if err != nil {
 		t.Fatal(err)
 	}
 	before, members := s.restarts(t), s.members(t)
-	tr.strike(t, func() {
+	tr.inject(t, func() {
 		for i := range pods {
 			s.killMember(t, &pods[i])
 		}
@@ -133,19 +132,19 @@ func (s *story) killAll(t *testing.T) {
 	for _, pod := range pods {
 		s.awaitRestart(t, pod.Name, before[pod.Name])
 	}
-	tr.recover(t, 3)
+	tr.awaitRecovery(t, 3)
 	s.checkMembers(t, members)
 }
 
 // deleteAllPods deletes all pods of the cluster.
-func (s *story) deleteAllPods(t *testing.T) {
-	tr := s.startTrial(t, "while-deleting-all", "")
+func (s *suite) deleteAllPods(t *testing.T) {
+	tr := s.startFaultRun(t, "while-deleting-all", "")
 	before, err := s.pods(t.Context(), sampleCluster)
 	if err != nil {
 		t.Fatal(err)
 	}
 	members := s.members(t)
-	tr.strike(t, func() {
+	tr.inject(t, func() {
 		s.kubectl(t, "delete", "pod", "--selector", v1.LabelCluster+"="+sampleCluster, "--wait=false")
 	})
 	s.await(t, "all pods to be others", settleTimeout, func(ctx context.Context) (bool, any) {
@@ -155,21 +154,21 @@ func (s *story) deleteAllPods(t *testing.T) {
 		})
 		return err == nil && len(pods) == len(before) && !same, fmt.Sprint(len(pods), " pods, ", err)
 	})
-	tr.recover(t, 3)
+	tr.awaitRecovery(t, 3)
 	s.checkMembers(t, members)
 	s.checkSpread(t)
 }
 
-// crashLoop kills a follower whenever it runs, until Kubernetes lets it wait.
-func (s *story) crashLoop(t *testing.T) {
-	tr := s.startTrial(t, "while-crashing", "")
+// crashLoop kills a follower after each restart, until its pod is in CrashLoopBackOff.
+func (s *suite) crashLoop(t *testing.T) {
+	tr := s.startFaultRun(t, "while-crashing", "")
 	leader := s.awaitLeader(t, sampleCluster+"-0", "")
 	victim := sampleCluster + "-0"
 	if victim == leader {
 		victim = sampleCluster + "-1"
 	}
 	members, before := s.members(t), s.restarts(t)[victim]
-	tr.strike(t, func() { s.killMember(t, s.pod(t, storyNamespace, victim)) })
+	tr.inject(t, func() { s.killMember(t, s.pod(t, testNamespace, victim)) })
 	for i := range int32(2) {
 		s.killMember(t, s.awaitRestart(t, victim, before+i))
 		s.await(t, "the status to tell that "+victim+" crashes", settleTimeout, func(ctx context.Context) (bool, any) {
@@ -187,9 +186,9 @@ func (s *story) crashLoop(t *testing.T) {
 	}
 	s.awaitCondition(t, sampleCluster, v1.ConditionQuorumAtRisk, metav1.ConditionTrue)
 	tr.awaitWrites(t, enoughWrites)
-	tr.recover(t, 3)
+	tr.awaitRecovery(t, 3)
 	s.checkMembers(t, members)
-	s.kubectl(t, "delete", "pod", victim) // another pod isn't made to wait for what this one did
+	s.kubectl(t, "delete", "pod", victim) // A new pod starts without the back-off.
 	s.await(t, victim+" to be another and ready", settleTimeout, func(context.Context) (bool, any) {
 		pods, err := s.pods(t.Context(), sampleCluster)
 		return err == nil && len(pods) == 3 && !slices.ContainsFunc(pods, func(p corev1.Pod) bool { return !podReady(&p) }), fmt.Sprint(len(pods), err)

@@ -11,10 +11,10 @@ import (
 )
 
 // rollOutStagingOnly runs staging and prod from one ConfigSet, with a ConfigChannel for each.
-func (s *story) rollOutStagingOnly(t *testing.T) {
+func (s *suite) rollOutStagingOnly(t *testing.T) {
 	s.allowRestarts(t)
 	s.loadWeb(t)
-	w := &webSite{site: s.newSite(t, "layers")}
+	w := &webFixture{fixture: s.newFixture(t, "layers")}
 	w.store = w.namespace
 	w.create(w.configSample("raftcluster.yaml", "replicas: 3", "replicas: 1\n  configFrom: {namespaces: ['*']}"))
 	w.awaitReason(v1.ConditionReady, v1.ReasonAllGood, "")
@@ -50,7 +50,7 @@ func (s *story) rollOutStagingOnly(t *testing.T) {
 }
 
 // createEnvironment applies a channel, an export and a Deployment of two pods, all with one name.
-func (w *webSite) createEnvironment(name string) {
+func (w *webFixture) createEnvironment(name string) {
 	const channel = `prefix: app/, layers: [app/base/, app/%s/], steps: ["1", "100%%"], bake: 5s`
 	const export = "format: Env, source: {prefix: app/base/, overlays: [app/%[1]s/], channel: %[1]s}, " +
 		"restart: [{kind: Deployment, name: %[1]s}], rollout: {}"
@@ -61,7 +61,7 @@ func (w *webSite) createEnvironment(name string) {
 }
 
 // environmentHistory names an environment's last rollout, and every pod that it has had, with its restarts.
-func (w *webSite) environmentHistory(name string) string {
+func (w *webFixture) environmentHistory(name string) string {
 	history := "rollout " + w.ctl("get", "configchannel", name, "--output=jsonpath={.status.rollout.id}")
 	for _, pod := range w.pods(func(pod *corev1.Pod, _ bool) bool { return pod.Labels["app"] == name }) {
 		restarts := int32(0)

@@ -25,24 +25,24 @@ import (
 // limitRows create their own clusters, on file systems of 1 GiB.
 var limitRows = []row{
 	{
-		name: "rewrite one large key", tier: tier.Release, needs: anOperator | cables, tell: (*story).rewriteLargeKey,
-		must: "Every write of 500 KB succeeds within the sample's memory and disk. No pod restarts.",
+		name: "rewrite one large key", tier: tier.Release, needs: anOperator | nodeControl, run: (*suite).rewriteLargeKey,
+		expected: "Every write of 500 KB succeeds within the sample's memory and disk. No pod restarts.",
 	},
 	{
-		name: "run under an arbitrary UID", tier: tier.Long, needs: anOperator | cables, tell: (*story).runUnderArbitraryUID,
-		must: "The operator and members work with IDs like OpenShift's.",
+		name: "run under an arbitrary UID", tier: tier.Long, needs: anOperator | nodeControl, run: (*suite).runUnderArbitraryUID,
+		expected: "The operator and members work with IDs like OpenShift's.",
 	},
 }
 
-// rewriteLargeKey rewrites one key until the values add up to more than the memory
-// limit, and in the full form to more than twice the volume.
-func (s *story) rewriteLargeKey(t *testing.T) {
+// rewriteLargeKey rewrites one key until the values add up to more than the memory limit. In the release tier,
+// they add up to more than twice the volume.
+func (s *suite) rewriteLargeKey(t *testing.T) {
 	writes := tier.Size(1100, 5000)
 	if _, err := s.cluster(t.Context(), sampleCluster); err == nil {
 		s.edit(t, `{"spec":{"storage":{"retention":{"whenDeleted":"Delete"}}}}`)
 		s.eraseCluster(t, sampleCluster)
 	}
-	s.offerVolumes(t, storyNamespace, sampleCluster, s.formatVolume(t), s.formatVolume(t), s.formatVolume(t))
+	s.offerVolumes(t, testNamespace, sampleCluster, s.formatVolume(t), s.formatVolume(t), s.formatVolume(t))
 	s.applySample(t)
 	s.awaitSize(t, 3)
 	pods := s.memberPods(t, sampleCluster)
@@ -57,8 +57,8 @@ func (s *story) rewriteLargeKey(t *testing.T) {
 			t.Fatalf("write %d of %d: %v; restarts: %v", i+1, writes, err, s.restarts(t))
 		}
 	}
-	s.now.writes = writes
-	s.measured(fmt.Sprintf("%d writes of 500 KB to one key", writes), time.Since(began))
+	s.current.writes = writes
+	s.recordMeasurement(fmt.Sprintf("%d writes of 500 KB to one key", writes), time.Since(began))
 	for i, pod := range s.memberPods(t, sampleCluster) {
 		if got, err := requestPod(t.Context(), &pod, http.MethodGet, path, nil); err != nil || !bytes.Equal(got, value) {
 			t.Errorf("%s doesn't return the last value: %v", pod.Name, err)
@@ -66,7 +66,7 @@ func (s *story) rewriteLargeKey(t *testing.T) {
 		if pod.UID != pods[i].UID || pod.Status.ContainerStatuses[0].RestartCount != 0 {
 			t.Errorf("%s was restarted: %+v", pod.Name, pod.Status.ContainerStatuses[0])
 		}
-		s.measured("  peak resident memory of "+pod.Name, podProcessField(t, &pod, "VmHWM"))
+		s.recordMeasurement("  peak resident memory of "+pod.Name, podProcessField(t, &pod, "VmHWM"))
 	}
 }
 
@@ -87,10 +87,11 @@ func checkSampleLimits(t *testing.T, pod *corev1.Pod) {
 	}
 }
 
-// runUnderArbitraryUID leaves the operator running under that UID.
-func (s *story) runUnderArbitraryUID(t *testing.T) {
+// runUnderArbitraryUID runs the operator and a cluster under a UID like OpenShift's. The operator keeps that UID
+// after the row.
+func (s *suite) runUnderArbitraryUID(t *testing.T) {
 	const name, uid = "uid", "1000680000"
-	s.offerVolumes(t, storyNamespace, name, s.formatVolume(t), s.formatVolume(t), s.formatVolume(t))
+	s.offerVolumes(t, testNamespace, name, s.formatVolume(t), s.formatVolume(t), s.formatVolume(t))
 	s.run(t, "kubectl", "--namespace", operatorNamespace, "patch", "deployment", release, "--patch",
 		`{"spec":{"template":{"spec":{"securityContext":{"runAsUser":`+uid+`,"runAsGroup":0}}}}}`)
 	s.run(t, "kubectl", "--namespace", operatorNamespace, "rollout", "status", "deployment/"+release)
@@ -108,14 +109,14 @@ func (s *story) runUnderArbitraryUID(t *testing.T) {
 		if ids := podProcessField(t, &pod, "Uid"); !strings.HasPrefix(ids, uid) {
 			t.Errorf("%s runs as %s, want %s", pod.Name, ids, uid)
 		}
-		if got, err := s.askMember(t.Context(), pod.Name, "get", "app", "uid"); got != uid {
+		if got, err := s.execInMember(t.Context(), pod.Name, "get", "app", "uid"); got != uid {
 			t.Errorf("%s reads %q, %v", pod.Name, got, err)
 		}
 	}
 }
 
 // memberPods returns the pods of a cluster of three, sorted by name.
-func (s *story) memberPods(t *testing.T, cluster string) []corev1.Pod {
+func (s *suite) memberPods(t *testing.T, cluster string) []corev1.Pod {
 	t.Helper()
 	pods, err := s.pods(t.Context(), cluster)
 	if err != nil || len(pods) != 3 {

@@ -31,7 +31,7 @@ table ip networkpolicy {
 
 // enforceNetworkPolicy turns the cluster's NetworkPolicy into nftables rules on the members' nodes, until
 // the row ends. It uses the pods' present labels and addresses, and also admits the test to the HTTPS port.
-func (p *site) enforceNetworkPolicy() {
+func (p *fixture) enforceNetworkPolicy() {
 	p.t.Helper()
 	var policy networkingv1.NetworkPolicy
 	p.must(p.client.Get(p.t.Context(), client.ObjectKey{Namespace: p.namespace, Name: sampleCluster}, &policy))
@@ -56,7 +56,7 @@ func (p *site) enforceNetworkPolicy() {
 }
 
 // acceptRules translates an ingress rule that names its sources and TCP ports.
-func (p *site) acceptRules(ingress networkingv1.NetworkPolicyIngressRule) []string {
+func (p *fixture) acceptRules(ingress networkingv1.NetworkPolicyIngressRule) []string {
 	var rules []string
 	for _, peer := range ingress.From {
 		for _, pod := range p.selectPods(peer) {
@@ -68,8 +68,8 @@ func (p *site) acceptRules(ingress networkingv1.NetworkPolicyIngressRule) []stri
 	return rules
 }
 
-// selectPods returns the running pods that a peer of the site's NetworkPolicy selects.
-func (p *site) selectPods(peer networkingv1.NetworkPolicyPeer) []corev1.Pod {
+// selectPods returns the running pods that a peer of the cluster's NetworkPolicy selects.
+func (p *fixture) selectPods(peer networkingv1.NetworkPolicyPeer) []corev1.Pod {
 	if peer.IPBlock != nil {
 		p.t.Fatalf("got the ipBlock %v, want only selectors", peer.IPBlock)
 	}
@@ -93,20 +93,20 @@ func (p *site) selectPods(peer networkingv1.NetworkPolicyPeer) []corev1.Pod {
 	return selected
 }
 
-func (p *site) matchesLabels(selector *metav1.LabelSelector, set labels.Set) bool {
+func (p *fixture) matchesLabels(selector *metav1.LabelSelector, set labels.Set) bool {
 	parsed, err := metav1.LabelSelectorAsSelector(selector)
 	p.must(err)
 	return parsed.Matches(set)
 }
 
 // runNft runs an nftables script in the network namespace of a node of test/kube.
-func (s *story) runNft(ctx context.Context, node, script string) error {
+func (s *suite) runNft(ctx context.Context, node, script string) error {
 	_, err := s.try(ctx, script, "ip", "netns", "exec", os.Getenv(variableKube)+"-"+node, "nft", "--file", "-")
 	return err
 }
 
 // expectDropped checks that a connection from the test to a member's port times out.
-func (p *site) expectDropped(address string) {
+func (p *fixture) expectDropped(address string) {
 	p.t.Helper()
 	dialer := net.Dialer{Timeout: 300 * time.Millisecond}
 	conn, err := dialer.DialContext(p.t.Context(), "tcp", address)

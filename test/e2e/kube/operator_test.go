@@ -13,15 +13,15 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 )
 
-// operatorPods are the operator's pods, those that are going away included.
-func (s *story) operatorPods(ctx context.Context) ([]corev1.Pod, error) {
+// operatorPods lists the operator's pods, including terminating ones.
+func (s *suite) operatorPods(ctx context.Context) ([]corev1.Pod, error) {
 	var list corev1.PodList
 	err := s.client.List(ctx, &list, client.InNamespace(operatorNamespace), client.MatchingLabels{"app.kubernetes.io/name": "conclave-operator"})
 	return list.Items, err
 }
 
-// operatorPod is the operator's one pod.
-func (s *story) operatorPod(t *testing.T) *corev1.Pod {
+// operatorPod returns the operator's pod, and fails the test unless there is exactly one.
+func (s *suite) operatorPod(t *testing.T) *corev1.Pod {
 	t.Helper()
 	pods, err := s.operatorPods(t.Context())
 	if err != nil || len(pods) != 1 {
@@ -30,9 +30,8 @@ func (s *story) operatorPod(t *testing.T) *corev1.Pod {
 	return &pods[0]
 }
 
-// replaceOperator deletes the operator's pod and waits until the next one has
-// looked at the cluster.
-func (s *story) replaceOperator(t *testing.T) {
+// replaceOperator deletes the operator's pod, and waits until the new one has reconciled a RaftCluster.
+func (s *suite) replaceOperator(t *testing.T) {
 	t.Helper()
 	before := s.operatorPod(t)
 	s.run(t, "kubectl", "--namespace", operatorNamespace, "delete", "pod", before.Name)
@@ -41,14 +40,14 @@ func (s *story) replaceOperator(t *testing.T) {
 		if err != nil || len(pods) != 1 || pods[0].UID == before.UID || !podReady(&pods[0]) {
 			return false, fmt.Sprintf("%d pods, not ready, %v", len(pods), err)
 		}
-		passes, err := s.operatorPasses(ctx, pods[0].Name)
-		return passes > 0, fmt.Sprintf("%s has made %v passes, %v", pods[0].Name, passes, err)
+		reconciles, err := s.operatorReconciles(ctx, pods[0].Name)
+		return reconciles > 0, fmt.Sprintf("%s has made %v passes, %v", pods[0].Name, reconciles, err)
 	})
 }
 
-// operatorPasses is how often an operator has looked at a RaftCluster and
-// finished, from its metrics.
-func (s *story) operatorPasses(ctx context.Context, pod string) (float64, error) {
+// operatorReconciles returns how many reconciles of RaftClusters an operator has finished without an error,
+// according to its metrics.
+func (s *suite) operatorReconciles(ctx context.Context, pod string) (float64, error) {
 	metrics, err := s.clientset.CoreV1().Pods(operatorNamespace).ProxyGet("http", pod, "8080", "metrics", nil).DoRaw(ctx)
 	if err != nil {
 		return 0, err
@@ -69,10 +68,9 @@ func (s *story) operatorPasses(ctx context.Context, pod string) (float64, error)
 	return sum, nil
 }
 
-// moveOperatorFrom makes the operator run on another node than the given one, so
-// that it isn't cut off together with a member: the step is about the members,
-// and wants to see the status meanwhile.
-func (s *story) moveOperatorFrom(t *testing.T, node string) {
+// moveOperatorFrom moves the operator off a node that the row is about to cut off, so that the operator keeps
+// updating the status.
+func (s *suite) moveOperatorFrom(t *testing.T, node string) {
 	t.Helper()
 	if s.operatorPod(t).Spec.NodeName != node {
 		return

@@ -20,18 +20,18 @@ import (
 
 // pacingRows need a Kubernetes without the CRDs, and leave it so.
 var pacingRows = []row{{
-	name: "paced upgrade from 0.5.0", tier: tier.Release, needs: aWriter | cables, tell: (*story).paceUpgrade,
-	must: "Five clusters upgrade two at a time, across a restart of the operator. Waiting clusters restart nothing. No write fails.",
+	name: "paced upgrade from 0.5.0", tier: tier.Release, needs: aWriter | nodeControl, run: (*suite).paceUpgrade,
+	expected: "Five clusters upgrade two at a time, across a restart of the operator. Waiting clusters restart nothing. No write fails.",
 }, {
-	name: "downgrade to 0.5.0", tier: tier.Release, needs: cables, tell: (*story).holdDowngrade,
-	must: "The operator holds an image that lacks the feature level. A pinned cluster survives `helm rollback`. An unpinned one heals with the next upgrade.",
+	name: "downgrade to 0.5.0", tier: tier.Release, needs: nodeControl, run: (*suite).holdDowngrade,
+	expected: "The operator holds an image that lacks the feature level. A pinned cluster survives `helm rollback`. An unpinned one heals with the next upgrade.",
 }}
 
 const (
 	maxConcurrent = 2
 	pacingTimeout = 20 * time.Minute
-	// samplePause keeps the twenty requests of each sample from starving the API server.
-	samplePause = 500 * time.Millisecond
+	// sampleInterval keeps the twenty requests of each sample from starving the API server.
+	sampleInterval = 500 * time.Millisecond
 )
 
 // smallCluster has long timeouts, so that fifteen members on one machine cause no elections.
@@ -45,10 +45,11 @@ spec:
   pod: {resources: {requests: {cpu: 50m, memory: 64Mi}, limits: {memory: 512Mi}}}
 `
 
-// clusterSnapshot is what a waiting cluster must keep.
+// clusterSnapshot holds the state that must not change while a cluster waits for its upgrade.
 type clusterSnapshot struct{ pods, config, template, image string }
 
-// snapshot reads the StatefulSet last. If it has the old image, the rest was read before the upgrade.
+// snapshot returns a cluster's current clusterSnapshot. It reads the StatefulSet last: if that has the old
+// image, the rest was read before the upgrade.
 func (u *installation) snapshot(name string) clusterSnapshot {
 	var snapshot clusterSnapshot
 	pods, err := u.pods(u.t.Context(), name)
@@ -97,7 +98,7 @@ func (u *installation) runsImage(name, image string) bool {
 
 func (u *installation) awaitImage(name, image, reason string) {
 	u.t.Helper()
-	u.await(u.t, name+" to be "+reason+" with "+image, siteTimeout, func(context.Context) (bool, any) {
+	u.await(u.t, name+" to be "+reason+" with "+image, fixtureTimeout, func(context.Context) (bool, any) {
 		got := u.readyReason(name)
 		return got == reason && u.runsImage(name, image), got
 	})
@@ -115,7 +116,7 @@ func (u *installation) upgradeOperator() {
 	u.helm("upgrade", release, os.Getenv(variableChart), "--reset-then-reuse-values", "--set", values)
 }
 
-func (s *story) paceUpgrade(t *testing.T) {
+func (s *suite) paceUpgrade(t *testing.T) {
 	u := s.prepareRelease(t, releases.V050)
 	u.helm("install", release, u.chart)
 	names := []string{sampleCluster, "two", "three", "four", "five"}
@@ -123,10 +124,10 @@ func (s *story) paceUpgrade(t *testing.T) {
 		u.applyAll(fmt.Sprintf(smallCluster, name))
 	}
 	before := map[string]clusterSnapshot{}
-	var writers []*witness
+	var writers []*writerPod
 	for _, name := range names {
 		u.awaitImage(name, "conclave:"+u.from.Version, v1.ReasonAllGood)
-		w := &witness{story: s, name: "writer-" + name, target: name}
+		w := &writerPod{suite: s, name: "writer-" + name, target: name}
 		s.startClientOf(t, name, w.name, s.writerImage, "", corev1.RestartPolicyNever,
 			"/writer", "--name="+w.name, "--workers=1", "--pause=50ms", "--attempts=2", "--timeout=5s")
 		writers = append(writers, w)
@@ -140,15 +141,15 @@ func (s *story) paceUpgrade(t *testing.T) {
 	began := time.Now()
 	u.upgradeOperator()
 	u.watchPace(before)
-	s.settled("helm upgrade -> five clusters upgraded", began)
-	total := *s.now
+	s.recordReadyTime("helm upgrade -> five clusters upgraded", began)
+	total := *s.current
 	for _, w := range writers {
 		u.awaitImage(w.target, u.image, v1.ReasonAllGood)
-		s.wantNoneFailed(t, "paced upgrade of "+w.target, w.stop(t))
-		total.pause = max(total.pause, s.now.pause)
-		total.writes += s.now.writes
+		s.expectNoFailedWrite(t, "paced upgrade of "+w.target, w.stop(t))
+		total.pause = max(total.pause, s.current.pause)
+		total.writes += s.current.writes
 	}
-	*s.now = total
+	*s.current = total
 }
 
 // watchPace samples the clusters until all run the new image. It restarts the operator once, while
@@ -157,7 +158,7 @@ func (u *installation) watchPace(before map[string]clusterSnapshot) {
 	finished, saidPending := map[string]bool{}, map[string]bool{}
 	peak := 0
 	u.await(u.t, "all clusters to be upgraded", pacingTimeout, func(context.Context) (bool, any) {
-		time.Sleep(samplePause)
+		time.Sleep(sampleInterval)
 		var started []string
 		for name, want := range before {
 			switch got := u.snapshot(name); {
@@ -169,7 +170,8 @@ func (u *installation) watchPace(before map[string]clusterSnapshot) {
 				saidPending[name] = true
 			}
 		}
-		// Ends are read after starts, so a slot that passes on between the reads counts once.
+		// Check for finished upgrades after started ones. Otherwise, a slot that moves to another cluster
+		// between the reads would count twice.
 		for _, name := range started {
 			if u.runsImage(name, u.image) {
 				finished[name] = true
@@ -182,7 +184,7 @@ func (u *installation) watchPace(before map[string]clusterSnapshot) {
 		peak = max(peak, upgrading)
 		return len(finished) == len(before), fmt.Sprint("started ", started, ", finished ", finished)
 	})
-	u.measured("most clusters upgrading at a time", peak)
+	u.recordMeasurement("most clusters upgrading at a time", peak)
 	if peak != maxConcurrent {
 		u.t.Errorf("got %d clusters upgrading at a time, want %d", peak, maxConcurrent)
 	}
@@ -193,14 +195,14 @@ func (u *installation) watchPace(before map[string]clusterSnapshot) {
 
 // holdDowngrade follows the section Downgrade of docs/operate/upgrade.md, with a store at a level
 // that the release lacks.
-func (s *story) holdDowngrade(t *testing.T) {
+func (s *suite) holdDowngrade(t *testing.T) {
 	u := s.prepareRelease(t, releases.V050)
 	u.helm("install", release, u.chart)
 	u.upgradeOperator()
 	u.applyAll(fmt.Sprintf(smallCluster, sampleCluster))
 	u.awaitImage(sampleCluster, u.image, v1.ReasonAllGood)
-	s.inPod(t, "put", "put", "app", "greeting", "--value", "kept")
-	claims, err := s.objects(t.Context(), sampleCluster, claimKind)
+	s.runInPod(t, "put", "put", "app", "greeting", "--value", "kept")
+	pvcs, err := s.objects(t.Context(), sampleCluster, pvcKind)
 	u.must(err)
 	setImage := func(image, reason string) {
 		u.patch(`{"image": {"reference": "` + image + `"}}`)
@@ -214,7 +216,7 @@ func (s *story) holdDowngrade(t *testing.T) {
 
 	setImage(u.image, v1.ReasonAllGood)
 	u.helm("rollback", release, "1")
-	s.await(t, "the older operator to apply the StatefulSet", siteTimeout, func(context.Context) (bool, any) {
+	s.await(t, "the older operator to apply the StatefulSet", fixtureTimeout, func(context.Context) (bool, any) {
 		got := u.ctl("get", "statefulset/cfg", `--output=jsonpath={.metadata.annotations.conclave\.dev/image}`)
 		return got == "", got
 	})
@@ -225,8 +227,8 @@ func (s *story) holdDowngrade(t *testing.T) {
 	u.awaitField("raftcluster/cfg", ".status.members[*].version", u.from.Version)
 	u.upgradeOperator()
 	u.awaitImage(sampleCluster, u.image, v1.ReasonAllGood)
-	s.checkClaims(t, claims)
-	if got := s.inPod(t, "get", "get", "app", "greeting"); got != "kept" {
+	s.checkPVCs(t, pvcs)
+	if got := s.runInPod(t, "get", "get", "app", "greeting"); got != "kept" {
 		t.Errorf("got the value %q, want kept", got)
 	}
 }

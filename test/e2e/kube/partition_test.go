@@ -23,24 +23,24 @@ import (
 // partitionRows separate nodes from each other, but not from the API server. Kubernetes notices nothing.
 var partitionRows = []row{
 	{
-		name: "drain a node during a partition", tier: tier.Long, needs: aCluster | aWriter | cables,
-		tell: (*story).drainDuringPartition,
+		name: "drain a node during a partition", tier: tier.Long, needs: aCluster | aWriter | nodeControl,
+		run: (*suite).drainDuringPartition,
 	},
 	{
-		name: "take a cut-off member out of the Service", tier: tier.Long, needs: aCluster | cables,
-		tell: (*story).excludeCutOffMembers,
+		name: "take a cut-off member out of the Service", tier: tier.Long, needs: aCluster | nodeControl,
+		run: (*suite).excludeCutOffMembers,
 	},
 	{
-		name: "forward reads around a partition", tier: tier.Long, needs: anOperator | cables,
-		tell: (*story).forwardAroundPartition,
+		name: "forward reads around a partition", tier: tier.Long, needs: anOperator | nodeControl,
+		run: (*suite).forwardAroundPartition,
 	},
 }
 
 // partition separates one member's node from the others' nodes, until heal is called or the row ends.
-func (s *story) partition(t *testing.T, lost placed, others ...placed) (heal func()) {
+func (s *suite) partition(t *testing.T, lost placement, others ...placement) (heal func()) {
 	t.Helper()
 	for _, other := range others {
-		s.afterwards(t, "join", lost.number(), other.number())
+		s.kubeOnCleanup(t, "join", lost.number(), other.number())
 		s.run(t, "kube", "part", lost.number(), other.number())
 	}
 	return func() {
@@ -51,7 +51,7 @@ func (s *story) partition(t *testing.T, lost placed, others ...placed) (heal fun
 }
 
 // awaitEndpoints waits until exactly these members are ready endpoints of the client Service.
-func (s *story) awaitEndpoints(t *testing.T, namespace string, members ...placed) {
+func (s *suite) awaitEndpoints(t *testing.T, namespace string, members ...placement) {
 	t.Helper()
 	var want []string
 	for _, member := range members {
@@ -59,7 +59,7 @@ func (s *story) awaitEndpoints(t *testing.T, namespace string, members ...placed
 	}
 	slices.Sort(want)
 	ofService := client.MatchingLabels{discoveryv1.LabelServiceName: sampleCluster}
-	s.await(t, "the Service to have "+strings.Join(want, ", "), siteTimeout, func(ctx context.Context) (bool, any) {
+	s.await(t, "the Service to have "+strings.Join(want, ", "), fixtureTimeout, func(ctx context.Context) (bool, any) {
 		var list discoveryv1.EndpointSliceList
 		if err := s.client.List(ctx, &list, client.InNamespace(namespace), ofService); err != nil {
 			return false, err
@@ -78,14 +78,14 @@ func (s *story) awaitEndpoints(t *testing.T, namespace string, members ...placed
 }
 
 // awaitEvictable waits until the PDB admits, or refuses, a dry run of a pod's eviction.
-func (s *story) awaitEvictable(t *testing.T, pod string, want bool) {
+func (s *suite) awaitEvictable(t *testing.T, pod string, want bool) {
 	t.Helper()
 	eviction := &policyv1.Eviction{
-		ObjectMeta:    metav1.ObjectMeta{Namespace: storyNamespace, Name: pod},
+		ObjectMeta:    metav1.ObjectMeta{Namespace: testNamespace, Name: pod},
 		DeleteOptions: &metav1.DeleteOptions{DryRun: []string{metav1.DryRunAll}},
 	}
 	s.await(t, "the PDB's decision on "+pod, settleTimeout, func(ctx context.Context) (bool, any) {
-		request := s.clientset.CoreV1().RESTClient().Post().Namespace(storyNamespace).Resource("pods").Name(pod)
+		request := s.clientset.CoreV1().RESTClient().Post().Namespace(testNamespace).Resource("pods").Name(pod)
 		err := request.SubResource("eviction").Body(eviction).MaxRetries(0).Do(ctx).Error()
 		if want {
 			return err == nil, err
@@ -95,84 +95,84 @@ func (s *story) awaitEvictable(t *testing.T, pod string, want bool) {
 }
 
 // drainDuringPartition drains a healthy follower's node while the other follower is cut off, but Ready.
-func (s *story) drainDuringPartition(t *testing.T) {
-	leader, followers := s.places(t)
+func (s *suite) drainDuringPartition(t *testing.T) {
+	leader, followers := s.placements(t)
 	lost, drained := followers[0], followers[1]
 	s.moveOperatorFrom(t, lost.node)
-	tr := s.startTrial(t, "while-draining", leader.node)
-	before := s.pod(t, storyNamespace, drained.pod)
+	tr := s.startFaultRun(t, "while-draining", leader.node)
+	before := s.pod(t, testNamespace, drained.pod)
 	s.awaitEvictable(t, drained.pod, true)
 
 	var heal func()
-	tr.strike(t, func() { heal = s.partition(t, lost, leader, drained) })
+	tr.inject(t, func() { heal = s.partition(t, lost, leader, drained) })
 	s.awaitEvictable(t, drained.pod, false)
-	s.measured("partition -> the PDB refuses evictions", time.Since(tr.since))
+	s.recordMeasurement("partition -> the PDB refuses evictions", time.Since(tr.since))
 
 	t.Cleanup(func() { _, _ = s.try(context.WithoutCancel(t.Context()), "", "kubectl", "uncordon", drained.node) })
 	_, err := s.try(t.Context(), "", "kubectl", "drain", drained.node, "--pod-selector="+v1.LabelCluster, "--timeout=20s")
 	if err == nil || !strings.Contains(err.Error(), "disruption budget") {
 		t.Errorf("drain %s: got %v, want a refusal by the disruption budget", drained.node, err)
 	}
-	if now := s.pod(t, storyNamespace, drained.pod); now.UID != before.UID || now.DeletionTimestamp != nil {
+	if now := s.pod(t, testNamespace, drained.pod); now.UID != before.UID || now.DeletionTimestamp != nil {
 		t.Errorf("%s was evicted, want it to stay for the quorum", drained.pod)
 	}
-	if !podReady(s.pod(t, storyNamespace, lost.pod)) {
+	if !podReady(s.pod(t, testNamespace, lost.pod)) {
 		t.Errorf("%s is unready, want it Ready: any PDB would refuse this drain", lost.pod)
 	}
 	s.awaitEvictable(t, lost.pod, true)
 	tr.awaitWrites(t, enoughWrites)
 
-	tr.mend(t, heal)
+	tr.repair(t, heal)
 	s.awaitEvictable(t, drained.pod, true)
-	tr.recover(t, 3)
+	tr.awaitRecovery(t, 3)
 }
 
 // excludeCutOffMembers cuts off a follower, and then the leader. The operator can't reach them either.
-func (s *story) excludeCutOffMembers(t *testing.T) {
-	leader, followers := s.places(t)
+func (s *suite) excludeCutOffMembers(t *testing.T) {
+	leader, followers := s.placements(t)
 	s.excludeAndRestore(t, "follower", followers[0], leader, followers[1])
-	leader, followers = s.places(t)
+	leader, followers = s.placements(t)
 	s.excludeAndRestore(t, "leader", leader, followers...)
 }
 
-func (s *story) excludeAndRestore(t *testing.T, role string, lost placed, others ...placed) {
+func (s *suite) excludeAndRestore(t *testing.T, role string, lost placement, others ...placement) {
 	s.moveOperatorFrom(t, lost.node)
-	before := s.pod(t, storyNamespace, lost.pod)
+	before := s.pod(t, testNamespace, lost.pod)
 	heal := s.partition(t, lost, others...)
 	began := time.Now()
-	s.awaitEndpoints(t, storyNamespace, others...)
-	s.measured(role+" cut off -> out of the Service", time.Since(began))
-	if got := s.pod(t, storyNamespace, lost.pod).Annotations; got[v1.AnnotationSilentSince] == "" {
+	s.awaitEndpoints(t, testNamespace, others...)
+	s.recordMeasurement(role+" cut off -> out of the Service", time.Since(began))
+	if got := s.pod(t, testNamespace, lost.pod).Annotations; got[v1.AnnotationSilentSince] == "" {
 		t.Errorf("%s has the annotations %v, want %s", lost.pod, got, v1.AnnotationSilentSince)
 	}
-	sample := &site{story: s, t: t, namespace: storyNamespace}
+	sample := &fixture{suite: s, t: t, namespace: testNamespace}
 	sample.awaitReason(v1.ConditionMembersReady, v1.ReasonMemberStale, lost.pod)
 
 	heal()
 	began = time.Now()
-	s.awaitEndpoints(t, storyNamespace, append(others, lost)...)
-	s.measured("  healed -> back in the Service", time.Since(began))
+	s.awaitEndpoints(t, testNamespace, append(others, lost)...)
+	s.recordMeasurement("  healed -> back in the Service", time.Since(began))
 	s.awaitSize(t, 3)
-	if got := s.pod(t, storyNamespace, lost.pod).UID; got != before.UID {
+	if got := s.pod(t, testNamespace, lost.pod).UID; got != before.UID {
 		t.Errorf("%s has the UID %s, want the same pod %s", lost.pod, got, before.UID)
 	}
 }
 
 // forwardAroundPartition cuts a follower of the production sample off from the leader only. The sample
 // has peer TLS, enforced access and a NetworkPolicy, which this row enforces.
-func (s *story) forwardAroundPartition(t *testing.T) {
-	shop := s.newSite(t, "forward")
+func (s *suite) forwardAroundPartition(t *testing.T) {
+	shop := s.newFixture(t, "forward")
 	shop.create(shop.sample("claimName: unused"))
 	status := shop.connect()
 	shop.grant()
 	shop.enforceNetworkPolicy()
 	token := strings.TrimSpace(shop.ctl("create", "token", "checkout", "--audience=cfg."+shop.namespace+".svc"))
 
-	var members []placed
+	var members []placement
 	for _, member := range status.Members {
-		members = append(members, placed{member.Name, s.pod(t, shop.namespace, member.Name).Spec.NodeName})
+		members = append(members, placement{member.Name, s.pod(t, shop.namespace, member.Name).Spec.NodeName})
 	}
-	leader := slices.IndexFunc(members, func(member placed) bool { return member.pod == status.Leader })
+	leader := slices.IndexFunc(members, func(member placement) bool { return member.pod == status.Leader })
 	lost, peer := (leader+1)%3, (leader+2)%3
 	heal := s.partition(t, members[lost], members[leader])
 	shop.expect(leader, shop.adminToken, "PUT /v1/kv/pay/db/url", `"postgres://new"`, "20")
@@ -196,7 +196,7 @@ func (s *story) forwardAroundPartition(t *testing.T) {
 }
 
 // expectForwarded reads a path from a member, and checks which peer served it and a part of the body.
-func (p *site) expectForwarded(member int, token, path, wantPeer, wantPart string) {
+func (p *fixture) expectForwarded(member int, token, path, wantPeer, wantPart string) {
 	p.t.Helper()
 	ctx, cancel := context.WithTimeout(p.t.Context(), settleTimeout)
 	defer cancel()

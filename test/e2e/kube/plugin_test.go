@@ -17,9 +17,9 @@ import (
 	"github.com/conclave-dev/conclave/test/tier"
 )
 
-var pluginRows = []row{{name: "use kubectl conclave", tier: tier.Long, needs: aCluster, tell: (*story).usePlugin}}
+var pluginRows = []row{{name: "use kubectl conclave", tier: tier.Long, needs: aCluster, run: (*suite).usePlugin}}
 
-// pluginUsers has one user with the least rights that the plugin needs, and one with none.
+// pluginUsers has one user with the minimal permissions for the plugin, and one with none.
 const pluginUsers = `
 apiVersion: v1
 kind: List
@@ -43,7 +43,7 @@ items:
 `
 
 func pluginArgs(line string) []string {
-	return strings.Fields("conclave " + line + " -n " + storyNamespace)
+	return strings.Fields("conclave " + line + " -n " + testNamespace)
 }
 
 // plugin runs kubectl conclave, and checks its exit status and a part of its output.
@@ -75,7 +75,7 @@ func startPlugin(t *testing.T, line string) (next func() string, kill func()) {
 }
 
 // kubeconfigOf returns the flag that makes kubectl act as a ServiceAccount.
-func (s *story) kubeconfigOf(t *testing.T, account string) string {
+func (s *suite) kubeconfigOf(t *testing.T, account string) string {
 	config, err := clientcmd.Load([]byte(s.run(t, "kubectl", "config", "view", "--minify", "--flatten")))
 	if err != nil {
 		t.Fatal(err)
@@ -89,7 +89,7 @@ func (s *story) kubeconfigOf(t *testing.T, account string) string {
 	return " --kubeconfig=" + file
 }
 
-func (s *story) usePlugin(t *testing.T) {
+func (s *suite) usePlugin(t *testing.T) {
 	dir := t.TempDir()
 	binary, _ := filepath.Abs("../../../bin/conclave")
 	if err := os.Symlink(binary, filepath.Join(dir, "kubectl-conclave")); err != nil {
@@ -99,7 +99,7 @@ func (s *story) usePlugin(t *testing.T) {
 	if err := s.apply(t, pluginUsers); err != nil {
 		t.Fatal(err)
 	}
-	who := "serviceaccount:" + storyNamespace + "/limited"
+	who := "serviceaccount:" + testNamespace + "/limited"
 	rules := `{"mode": "enforced", "rules": [{"who": ["` + who + `"], "may": ["read", "write"], "keys": ["db/"]}]}`
 	if _, err := s.try(t.Context(), rules, "kubectl", pluginArgs("access set plugin -")...); err != nil {
 		t.Fatal(err)
@@ -130,7 +130,7 @@ func (s *story) usePlugin(t *testing.T) {
 }
 
 // restartUnderPlugin replaces the pod that a watch and the console use first.
-func (s *story) restartUnderPlugin(t *testing.T, account, who string) {
+func (s *suite) restartUnderPlugin(t *testing.T, account, who string) {
 	event, stopWatch := startPlugin(t, "watch plugin --prefix db/ --initial --authors"+account)
 	defer stopWatch()
 	address, stopConsole := startPlugin(t, "console --print-url"+account)

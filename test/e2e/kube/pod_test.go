@@ -13,27 +13,27 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 )
 
-// storyEndpoint is the address of the sample cluster for a pod in its namespace.
-const storyEndpoint = "https://" + sampleCluster + ":8443"
+// sampleEndpoint is the address of the sample cluster for a pod in its namespace.
+const sampleEndpoint = "https://" + sampleCluster + ":8443"
 
-// authoritiesDir is where such a pod finds the authorities to trust.
-const authoritiesDir = "/etc/conclave"
+// caDir is where a client pod mounts the cluster's CA bundle.
+const caDir = "/etc/conclave"
 
-// startPod starts a pod that uses the sample cluster: its command gets the
-// address in --endpoint, and the authorities to trust in CONCLAVE_CA. An empty node leaves the choice to the scheduler. The
-// pod meets the restricted Pod Security Standard, as its namespace demands.
-func (s *story) startPod(t *testing.T, name, image, node string, restart corev1.RestartPolicy, command ...string) {
+// startPod starts a client pod of the sample cluster. Its command gets the address in --endpoint, and the CA
+// bundle in CONCLAVE_CA. An empty node leaves the choice to the scheduler. The pod meets the restricted Pod
+// Security Standard.
+func (s *suite) startPod(t *testing.T, name, image, node string, restart corev1.RestartPolicy, command ...string) {
 	t.Helper()
 	s.startClientOf(t, sampleCluster, name, image, node, restart, command...)
 }
 
 // startClientOf is startPod for any RaftCluster.
-func (s *story) startClientOf(
+func (s *suite) startClientOf(
 	t *testing.T, cluster, name, image, node string, restart corev1.RestartPolicy, command ...string,
 ) {
 	t.Helper()
 	pod := &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{Namespace: storyNamespace, Name: name, Labels: map[string]string{"app.kubernetes.io/name": "e2e"}},
+		ObjectMeta: metav1.ObjectMeta{Namespace: testNamespace, Name: name, Labels: map[string]string{"app.kubernetes.io/name": "e2e"}},
 		Spec: corev1.PodSpec{
 			NodeName:                     node,
 			RestartPolicy:                restart,
@@ -48,8 +48,8 @@ func (s *story) startClientOf(
 				Image:           image,
 				ImagePullPolicy: corev1.PullIfNotPresent,
 				Command:         slices.Insert(command, 1, "--endpoint=https://"+cluster+":8443"),
-				Env:             []corev1.EnvVar{{Name: "CONCLAVE_CA", Value: authoritiesDir + "/ca.crt"}},
-				VolumeMounts:    []corev1.VolumeMount{{Name: "authorities", MountPath: authoritiesDir, ReadOnly: true}},
+				Env:             []corev1.EnvVar{{Name: "CONCLAVE_CA", Value: caDir + "/ca.crt"}},
+				VolumeMounts:    []corev1.VolumeMount{{Name: "authorities", MountPath: caDir, ReadOnly: true}},
 				// Without a request, a busy node starves the pod and its calls time out.
 				Resources: corev1.ResourceRequirements{Requests: corev1.ResourceList{corev1.ResourceCPU: resource.MustParse("100m")}},
 				SecurityContext: &corev1.SecurityContext{
@@ -73,11 +73,11 @@ func (s *story) startClientOf(
 }
 
 // awaitPhase waits until a pod is in a phase.
-func (s *story) awaitPhase(t *testing.T, name string, phase corev1.PodPhase) {
+func (s *suite) awaitPhase(t *testing.T, name string, phase corev1.PodPhase) {
 	t.Helper()
 	s.await(t, fmt.Sprintf("pod %s to be %s", name, phase), settleTimeout, func(ctx context.Context) (bool, any) {
 		pod := new(corev1.Pod)
-		err := s.client.Get(ctx, client.ObjectKey{Namespace: storyNamespace, Name: name}, pod)
+		err := s.client.Get(ctx, client.ObjectKey{Namespace: testNamespace, Name: name}, pod)
 		if err == nil && pod.Status.Phase == corev1.PodFailed {
 			t.Fatalf("pod %s failed: %s", name, s.kubectl(t, "logs", name))
 		}
@@ -85,11 +85,9 @@ func (s *story) awaitPhase(t *testing.T, name string, phase corev1.PodPhase) {
 	})
 }
 
-// inPod runs the command line in a pod of its own, as an application that
-// reaches the cluster through its Service, and returns what it prints. It starts
-// again when it fails, since a node learns of new endpoints a moment later than
-// the status.
-func (s *story) inPod(t *testing.T, name string, args ...string) string {
+// runInPod runs conclave in a new pod, which reaches the cluster through its Service, and returns the output.
+// The pod restarts on failure, because a node learns of new endpoints slightly after the status shows them.
+func (s *suite) runInPod(t *testing.T, name string, args ...string) string {
 	t.Helper()
 	s.startPod(t, name, s.image, "", corev1.RestartPolicyOnFailure, append([]string{"/conclave"}, args...)...)
 	s.awaitPhase(t, name, corev1.PodSucceeded)

@@ -23,19 +23,19 @@ import (
 
 // productionRows use config/samples/production.yaml, each in its own namespaces.
 var productionRows = []row{
-	{name: "read with projected tokens", tier: tier.Long, needs: anOperator | cables, tell: (*story).useProjectedTokens},
-	{name: "restore a deleted namespace from S3", tier: tier.Release, needs: anOperator | cables, tell: (*story).restoreDeletedNamespace},
-	{name: "restore beside the original", tier: tier.Release, needs: anOperator | cables, tell: (*story).restoreBesideOriginal},
-	{name: "restore from a volume claim", tier: tier.Release, needs: anOperator | cables, tell: (*story).restoreFromClaim},
-	{name: "encrypt and deliver a password", tier: tier.Release, needs: anOperator | cables, tell: (*story).encryptAndDeliverPassword},
+	{name: "read with projected tokens", tier: tier.Long, needs: anOperator | nodeControl, run: (*suite).useProjectedTokens},
+	{name: "restore a deleted namespace from S3", tier: tier.Release, needs: anOperator | nodeControl, run: (*suite).restoreDeletedNamespace},
+	{name: "restore beside the original", tier: tier.Release, needs: anOperator | nodeControl, run: (*suite).restoreBesideOriginal},
+	{name: "restore from a volume claim", tier: tier.Release, needs: anOperator | nodeControl, run: (*suite).restoreFromPVC},
+	{name: "encrypt and deliver a password", tier: tier.Release, needs: anOperator | nodeControl, run: (*suite).encryptAndDeliverPassword},
 }
 
-// siteTimeout covers a schedule's next minute, or a restore and its scale-out.
-const siteTimeout = 4 * time.Minute
+// fixtureTimeout covers a schedule's next minute, or a restore and its scale-out.
+const fixtureTimeout = 4 * time.Minute
 
-// site is a namespace for the production sample.
-type site struct {
-	*story
+// A fixture is a namespace of one test, usually with the production sample in it.
+type fixture struct {
+	*suite
 	t         *testing.T
 	namespace string
 	// keys are the lines of the sample's Secret of encryption keys.
@@ -45,8 +45,8 @@ type site struct {
 	members        []string
 }
 
-func (s *story) newSite(t *testing.T, name string) *site {
-	p := &site{story: s, t: t, namespace: storyNamespace + "-" + name, keys: []string{newKey()}}
+func (s *suite) newFixture(t *testing.T, name string) *fixture {
+	p := &fixture{suite: s, t: t, namespace: testNamespace + "-" + name, keys: []string{newKey()}}
 	t.Cleanup(func() {
 		commands := []string{"delete namespace --wait=false " + p.namespace}
 		if t.Failed() {
@@ -59,25 +59,26 @@ func (s *story) newSite(t *testing.T, name string) *site {
 	return p
 }
 
-func (p *site) must(err error) {
+func (p *fixture) must(err error) {
 	p.t.Helper()
 	if err != nil {
 		p.t.Fatal(err)
 	}
 }
 
-func (p *site) ctl(args ...string) string {
+// ctl runs kubectl in the fixture's namespace.
+func (p *fixture) ctl(args ...string) string {
 	p.t.Helper()
 	return p.run(p.t, "kubectl", append([]string{"--namespace", p.namespace}, args...)...)
 }
 
-func (p *site) patch(spec string) {
+func (p *fixture) patch(spec string) {
 	p.t.Helper()
 	p.ctl("patch", "raftcluster", sampleCluster, "--type=merge", `--patch={"spec":`+spec+`}`)
 }
 
 // edit replaces pairs of old and new text. Each old text must occur.
-func (p *site) edit(text string, pairs ...string) string {
+func (p *fixture) edit(text string, pairs ...string) string {
 	p.t.Helper()
 	for i := 0; i < len(pairs); i += 2 {
 		if !strings.Contains(text, pairs[i]) {
@@ -90,7 +91,7 @@ func (p *site) edit(text string, pairs ...string) string {
 
 // sample returns the sample for this namespace, with backups to a location. Its
 // schedule is too rare to interfere with a test.
-func (p *site) sample(location string) string {
+func (p *fixture) sample(location string) string {
 	text, err := os.ReadFile("../../../config/samples/production.yaml")
 	p.must(err)
 	return p.edit(string(text), "shop", p.namespace, "curlimages/curl:8.17.0", "conclave-curl:e2e", "17 3 * * *", "17 3 29 2 *",
@@ -98,7 +99,7 @@ func (p *site) sample(location string) string {
 }
 
 // create applies the namespace, the Secret of keys and the documents as one manifest.
-func (p *site) create(documents ...string) {
+func (p *fixture) create(documents ...string) {
 	p.t.Helper()
 	namespace := "apiVersion: v1\nkind: Namespace\nmetadata: {name: " + p.namespace + ", labels: {pod-security.kubernetes.io/enforce: restricted}}"
 	keys := secretManifest("cfg-keys", fmt.Sprintf("keys: %q", strings.Join(p.keys, "\n")))
@@ -111,10 +112,10 @@ func caConfigMap(name, ca string) string {
 }
 
 // awaitReason waits for a condition's reason and a part of its message.
-func (p *site) awaitReason(kind, reason, part string) (status v1.RaftClusterStatus) {
+func (p *fixture) awaitReason(kind, reason, part string) (status v1.RaftClusterStatus) {
 	p.t.Helper()
-	p.await(p.t, kind+" to be "+reason+" "+part, siteTimeout, func(ctx context.Context) (bool, any) {
-		time.Sleep(4 * storyPause)
+	p.await(p.t, kind+" to be "+reason+" "+part, fixtureTimeout, func(ctx context.Context) (bool, any) {
+		time.Sleep(4 * pollInterval)
 		var cluster v1.RaftCluster
 		if err := p.client.Get(ctx, client.ObjectKey{Namespace: p.namespace, Name: sampleCluster}, &cluster); err != nil {
 			return false, err
@@ -127,7 +128,7 @@ func (p *site) awaitReason(kind, reason, part string) (status v1.RaftClusterStat
 }
 
 // connect waits for the cluster and notes how to reach it without the API server.
-func (p *site) connect() v1.RaftClusterStatus {
+func (p *fixture) connect() v1.RaftClusterStatus {
 	p.t.Helper()
 	p.awaitReason(v1.ConditionAccessGuarded, v1.ReasonAccessEnforced, "")
 	p.awaitReason(v1.ConditionIdentityReady, v1.ReasonKeysCurrent, "")
@@ -144,7 +145,7 @@ func (p *site) connect() v1.RaftClusterStatus {
 }
 
 // request sends "METHOD PATH" to a member and returns "STATUS BODY". A body must be JSON.
-func (p *site) request(member int, token, line, body string) string {
+func (p *fixture) request(member int, token, line, body string) string {
 	p.t.Helper()
 	ctx, cancel := context.WithTimeout(p.t.Context(), settleTimeout)
 	defer cancel()
@@ -188,7 +189,7 @@ func roundTrip(ctx context.Context, address, ca, token, line, body string) (*htt
 
 // expect checks the start of a reply's status and parts of its body. It retries
 // after 503 and 504, as clients do.
-func (p *site) expect(member int, token, line, body, status string, parts ...string) {
+func (p *fixture) expect(member int, token, line, body, status string, parts ...string) {
 	p.t.Helper()
 	var reply string
 	p.await(p.t, line, settleTimeout, func(context.Context) (bool, any) {
@@ -203,22 +204,22 @@ func (p *site) expect(member int, token, line, body, status string, parts ...str
 	}
 }
 
-func (p *site) put(path, body string) {
+func (p *fixture) put(path, body string) {
 	p.t.Helper()
 	p.expect(0, p.adminToken, "PUT "+path, body, "20")
 }
 
 // grant writes the rule, the sensitive prefix and the value from the sample's comment.
-func (p *site) grant() {
+func (p *fixture) grant() {
 	p.put("/v1/access/pay", `{"sensitive": ["db/password"], "rules": [{"who": ["serviceaccount:`+p.namespace+`/checkout"], "may": ["read"], "keys": ["db/"]}]}`)
 	p.put("/v1/kv/pay/db/url", `"postgres://db"`)
 }
 
 // awaitOutput waits until an application pod prints a text, and returns its whole log.
-func (p *site) awaitOutput(pod, want string) (log string) {
+func (p *fixture) awaitOutput(pod, want string) (log string) {
 	p.t.Helper()
-	p.await(p.t, pod+" to print "+want, siteTimeout, func(ctx context.Context) (bool, any) {
-		time.Sleep(10 * storyPause)
+	p.await(p.t, pod+" to print "+want, fixtureTimeout, func(ctx context.Context) (bool, any) {
+		time.Sleep(10 * pollInterval)
 		out, err := p.clientset.CoreV1().Pods(p.namespace).GetLogs(pod, &corev1.PodLogOptions{}).DoRaw(ctx)
 		log = string(out)
 		return err == nil && strings.Contains(log, want), log[max(0, len(log)-600):]

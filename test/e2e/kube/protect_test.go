@@ -23,44 +23,44 @@ import (
 
 const helmTimeout = 8 * time.Minute
 
-// helmSite is a namespace with one release of testdata/chart.
-type helmSite struct {
-	*webSite
+// helmFixture is a namespace with one release of testdata/chart.
+type helmFixture struct {
+	*webFixture
 	// major is Helm's major version, and helm its path.
 	major int
 	helm  string
-	// bin is the folder of the command line, and home that of Helm's plugins.
+	// bin is the folder of conclave, and home is the folder of Helm's plugins.
 	bin, home string
 	// mayBeEmpty is set while an original is empty on purpose.
 	mayBeEmpty atomic.Bool
 }
 
 // protectChart runs each scenario with Helm 3 and Helm 4, all side by side.
-func (s *story) protectChart(t *testing.T) {
+func (s *suite) protectChart(t *testing.T) {
 	s.allowRestarts(t)
 	s.loadWeb(t)
-	store := s.newSite(t, "helm")
+	store := s.newFixture(t, "helm")
 	store.create(store.configSample("raftcluster.yaml", "replicas: 3", "replicas: 1\n  configFrom: {namespaces: ['*']}"))
 	store.awaitReason(v1.ConditionReady, v1.ReasonAllGood, "")
 	var running sync.WaitGroup
-	for name, scenario := range map[string]func(*helmSite){
-		"change": (*helmSite).changeAndReinstall,
-		"move":   (*helmSite).moveInAndOut,
-		"add":    (*helmSite).addAndRename,
-		"drop":   (*helmSite).emptyAndDrop,
-		"crash":  (*helmSite).deployCrash,
+	for name, scenario := range map[string]func(*helmFixture){
+		"change": (*helmFixture).changeAndReinstall,
+		"move":   (*helmFixture).moveInAndOut,
+		"add":    (*helmFixture).addAndRename,
+		"drop":   (*helmFixture).emptyAndDrop,
+		"crash":  (*helmFixture).deployCrash,
 	} {
 		for _, major := range []int{3, 4} {
 			name := fmt.Sprintf("helm%d-%s", major, name)
 			running.Go(func() {
-				t.Run(name, func(t *testing.T) { scenario(s.newHelmSite(t, name, store.namespace, major)) })
+				t.Run(name, func(t *testing.T) { scenario(s.newHelmFixture(t, name, store.namespace, major)) })
 			})
 		}
 	}
 	running.Wait()
 }
 
-func (s *story) newHelmSite(t *testing.T, name, store string, major int) *helmSite {
+func (s *suite) newHelmFixture(t *testing.T, name, store string, major int) *helmFixture {
 	helm := "helm"
 	if major == 3 {
 		helm = os.Getenv("HELM3")
@@ -71,10 +71,10 @@ func (s *story) newHelmSite(t *testing.T, name, store string, major int) *helmSi
 	if got := s.run(t, helm, "version", "--short"); !strings.HasPrefix(got, fmt.Sprintf("v%d.", major)) {
 		t.Fatalf("%s has version %s, want %d", helm, got, major)
 	}
-	w := &webSite{site: s.newSite(t, name), store: store}
+	w := &webFixture{fixture: s.newFixture(t, name), store: store}
 	bin, err := filepath.Abs("../../../bin")
 	w.must(err)
-	h := &helmSite{webSite: w, major: major, helm: helm, bin: bin, home: t.TempDir()}
+	h := &helmFixture{webFixture: w, major: major, helm: helm, bin: bin, home: t.TempDir()}
 	h.create()
 	h.watchPods()
 	h.watchCopies()
@@ -84,8 +84,9 @@ func (s *story) newHelmSite(t *testing.T, name, store string, major int) *helmSi
 	return h
 }
 
-// watchCopies checks every version of every copy, also those of trials.
-func (h *helmSite) watchCopies() {
+// watchCopies checks each version of the exported ConfigMaps, including those for trial pods. They must have the
+// original's label, and must not be empty unless mayBeEmpty is set.
+func (h *helmFixture) watchCopies() {
 	check := func(object any) {
 		copied, ok := object.(*corev1.ConfigMap)
 		if !ok || copied.Labels[v1.LabelExport]+copied.Labels[v1.LabelTrial] == "" {
@@ -109,8 +110,8 @@ func (h *helmSite) watchCopies() {
 	h.t.Cleanup(watching.Wait)
 }
 
-// command runs a program in the site's namespace. Unlike try, it may take as long as a rollout.
-func (h *helmSite) command(stdin, program string, args ...string) error {
+// command runs a program in the fixture's namespace. Unlike try, it may take as long as a rollout.
+func (h *helmFixture) command(stdin, program string, args ...string) error {
 	cmd := exec.CommandContext(h.t.Context(), program, append(args, "-n", h.namespace)...)
 	cmd.Env = append(os.Environ(), "HELM_DATA_HOME="+h.home, "PATH="+h.bin+":"+os.Getenv("PATH"))
 	cmd.Stdin = strings.NewReader(stdin)
@@ -123,16 +124,16 @@ func (h *helmSite) command(stdin, program string, args ...string) error {
 	return nil
 }
 
-func (h *helmSite) helmWait(stdin string, args ...string) error {
+func (h *helmFixture) helmWait(stdin string, args ...string) error {
 	return h.command(stdin, h.helm, append(args, "--wait", "--timeout", helmTimeout.String())...)
 }
 
-func (h *helmSite) upgrade(configMaps string, flags ...string) error {
+func (h *helmFixture) upgrade(configMaps string, flags ...string) error {
 	args := []string{"upgrade", "--install", "web", "testdata/chart", "--values", "-"}
 	return h.helmWait("maps: {"+configMaps+"}", append(args, flags...)...)
 }
 
-func (h *helmSite) postRenderer() []string {
+func (h *helmFixture) postRenderer() []string {
 	args := []string{"--raftcluster=" + h.store + "/cfg", "--name=web", "--bake=10s"}
 	if h.major == 3 {
 		args = slices.Insert(args, 0, "protect", "--post-render")
@@ -144,12 +145,13 @@ func (h *helmSite) postRenderer() []string {
 	return flags
 }
 
-func (h *helmSite) conclaveWait() error {
+func (h *helmFixture) conclaveWait() error {
 	return h.command("", filepath.Join(h.bin, "conclave"), "wait", "configset/web", "--timeout", helmTimeout.String())
 }
 
-// expectDelivered checks that the verdict didn't come before the values. Helm 4 has waited for it by itself.
-func (h *helmSite) expectDelivered(mode string) {
+// expectDelivered checks that a pod has the mode as soon as the rollout is reported as complete. Helm 4 waits
+// for that itself, and Helm 3 needs conclave wait.
+func (h *helmFixture) expectDelivered(mode string) {
 	h.t.Helper()
 	if h.major == 3 {
 		h.must(h.conclaveWait())
@@ -164,19 +166,19 @@ func (h *helmSite) expectDelivered(mode string) {
 	h.awaitField("deployment/web", ".spec.template.spec.containers[0].envFrom", "-live")
 }
 
-func (h *helmSite) deployChart(configMaps, mode string) {
+func (h *helmFixture) deployChart(configMaps, mode string) {
 	h.t.Helper()
 	h.must(h.upgrade(configMaps, h.postRenderer()...))
 	h.expectDelivered(mode)
 }
 
-func (h *helmSite) rollBack(mode string) {
+func (h *helmFixture) rollBack(mode string) {
 	h.t.Helper()
 	h.must(h.helmWait("", "rollback", "web"))
 	h.expectDelivered(mode)
 }
 
-func (h *helmSite) awaitNo(kinds string) {
+func (h *helmFixture) awaitNo(kinds string) {
 	h.t.Helper()
 	h.until("no "+kinds, func() (bool, any) {
 		left := h.ctl("get", kinds, "--output=name")
@@ -184,7 +186,7 @@ func (h *helmSite) awaitNo(kinds string) {
 	})
 }
 
-func (h *helmSite) changeAndReinstall() {
+func (h *helmFixture) changeAndReinstall() {
 	h.deployChart("a: {MODE: first}", "first")
 	h.deployChart("a: {MODE: second}", "second")
 	h.rollBack("first")
@@ -198,7 +200,7 @@ func (h *helmSite) changeAndReinstall() {
 	h.awaitNo("configsets,configchannels,configexports,configmaps")
 }
 
-func (h *helmSite) moveInAndOut() {
+func (h *helmFixture) moveInAndOut() {
 	h.must(h.upgrade("a: {MODE: plain}"))
 	h.deployChart("a: {MODE: inside}", "inside")
 	h.must(h.helmWait("", "rollback", "web"))
@@ -212,7 +214,7 @@ func (h *helmSite) moveInAndOut() {
 	h.rollBack("again")
 }
 
-func (h *helmSite) addAndRename() {
+func (h *helmFixture) addAndRename() {
 	h.deployChart("a: {MODE: base}", "base")
 	h.deployChart("a: {MODE: base}, b: {MODE: added}", "added")
 	h.rollBack("base")
@@ -220,7 +222,7 @@ func (h *helmSite) addAndRename() {
 	h.rollBack("base")
 }
 
-func (h *helmSite) emptyAndDrop() {
+func (h *helmFixture) emptyAndDrop() {
 	h.deployChart("a: {MODE: base}, b: {MODE: extra}", "extra")
 	h.mayBeEmpty.Store(true)
 	h.deployChart("a: {MODE: base}, b: {}", "base")
@@ -230,10 +232,10 @@ func (h *helmSite) emptyAndDrop() {
 	h.rollBack("extra")
 }
 
-func (h *helmSite) deployCrash() {
+func (h *helmFixture) deployCrash() {
 	h.deployChart("a: {MODE: good}", "good")
 	h.awaitExport("web-a-live", "1 of 1 pods work")
-	h.remember()
+	h.recordBaseline()
 	began := time.Now()
 	var err error
 	want := "has been rolled back"

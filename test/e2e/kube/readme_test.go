@@ -33,9 +33,9 @@ func readmeCommands(t *testing.T) string {
 
 // followReadme runs the README's commands with only the names of images replaced.
 // It leaves a Kubernetes without the operator, as it found it.
-func (s *story) followReadme(t *testing.T) {
-	p := s.newSite(t, "readme")
-	name, tag, _ := splitImage(s.image) // newStory has checked it.
+func (s *suite) followReadme(t *testing.T) {
+	p := s.newFixture(t, "readme")
+	name, tag, _ := splitImage(s.image) // newSuite has checked it.
 	commands := p.edit(readmeCommands(t), "=registry.example/conclave", "="+name, "image.tag=dev", "image.tag="+tag)
 	if s.ownKube {
 		commands = p.edit(commands, "curlimages/curl:8.17.0", "conclave-curl:e2e")
@@ -57,7 +57,7 @@ func (s *story) followReadme(t *testing.T) {
 	output, err := shell.CombinedOutput()
 	t.Logf("the README's commands print:\n%s", output)
 	p.must(err)
-	s.measured("README: helm -> read from a pod", time.Since(began))
+	s.recordMeasurement("README: helm -> read from a pod", time.Since(began))
 
 	if !strings.Contains(string(output), "\nHello\n") {
 		t.Error("the second curl didn't print Hello")

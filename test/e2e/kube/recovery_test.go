@@ -17,25 +17,25 @@ import (
 	"github.com/conclave-dev/conclave/test/tier"
 )
 
-// recoveryRows are the loss of volumes for good, of a quorum of them at last.
+// recoveryRows permanently delete the volumes of a majority of the members.
 var recoveryRows = []row{
 	{
-		name: "delete all volume claims", tier: tier.Release, needs: aCluster | aWriter, tell: (*story).loseAllClaims,
-		must: "The operator waits until you delete two pods in turn. It replaces those members, then the third.",
+		name: "delete all volume claims", tier: tier.Release, needs: aCluster | aWriter, run: (*suite).loseAllPVCs,
+		expected: "The operator waits until you delete two pods in turn. It replaces those members, then the third.",
 	},
 	{
-		name: "lose two volumes of three and recover from the third", tier: tier.Release, needs: aCluster | aWriter, tell: (*story).recoverFromSurvivor,
-		must: "Once you name the survivor, it keeps its data under a new cluster ID. Two new members join.",
+		name: "lose two volumes of three and recover from the third", tier: tier.Release, needs: aCluster | aWriter, run: (*suite).recoverFromSurvivor,
+		expected: "Once you name the survivor, it keeps its data under a new cluster ID. Two new members join.",
 	},
 }
 
-// loseAllClaims deletes the volume claims of all members, which last as long as their
-// pods do. A new member takes the place of each pod that is deleted then. When two have come, they
-// are the quorum for which the operator has waited.
-func (s *story) loseAllClaims(t *testing.T) {
-	tr := s.startTrial(t, "while-claims-go", "")
+// loseAllPVCs deletes the PVCs of all members. Each PVC stays until its pod is gone, so the operator must not
+// stop a pod. The test deletes the followers' pods in turn, and each is replaced by a new member. Those two are
+// a quorum, so the operator can then replace the leader.
+func (s *suite) loseAllPVCs(t *testing.T) {
+	tr := s.startFaultRun(t, "while-claims-go", "")
 	before := s.members(t)
-	tr.strike(t, func() {
+	tr.inject(t, func() {
 		s.kubectl(t, "delete", "persistentvolumeclaim", "--selector", v1.LabelCluster+"="+sampleCluster, "--wait=false")
 	})
 	s.await(t, "the operator to stop no pod", settleTimeout, func(ctx context.Context) (bool, any) {
@@ -43,8 +43,8 @@ func (s *story) loseAllClaims(t *testing.T) {
 		if err != nil {
 			return false, err
 		}
-		told := meta.FindStatusCondition(cluster.Status.Conditions, v1.ConditionMembersUpdated)
-		return told != nil && told.Reason == v1.ReasonRolloutBlocked, told
+		condition := meta.FindStatusCondition(cluster.Status.Conditions, v1.ConditionMembersUpdated)
+		return condition != nil && condition.Reason == v1.ReasonRolloutBlocked, condition
 	})
 	s.checkMembers(t, before)
 	leader := s.awaitLeader(t, sampleCluster+"-0", "")
@@ -55,11 +55,11 @@ func (s *story) loseAllClaims(t *testing.T) {
 		}
 	}
 	s.awaitReplaced(t, leader, before[leader])
-	tr.recover(t, 3)
+	tr.awaitRecovery(t, 3)
 }
 
-// awaitReplaced waits until a member of another ID votes under a name.
-func (s *story) awaitReplaced(t *testing.T, name, before string) {
+// awaitReplaced waits until the named member is a voter with a new ID.
+func (s *suite) awaitReplaced(t *testing.T, name, before string) {
 	t.Helper()
 	s.await(t, "a new "+name+" to vote", settleTimeout, func(ctx context.Context) (bool, any) {
 		cluster, err := s.cluster(ctx, sampleCluster)
@@ -73,17 +73,16 @@ func (s *story) awaitReplaced(t *testing.T, name, before string) {
 	})
 }
 
-// recoverFromSurvivor deletes the volumes and pods of two followers while a writer goes
-// on. The leader holds all that was acknowledged; people name it, and confirm the
-// cluster ID.
-func (s *story) recoverFromSurvivor(t *testing.T) {
-	tr := s.startTrial(t, "while-recovering", "")
+// recoverFromSurvivor deletes the volumes and pods of both followers under load. The leader has every
+// acknowledged write. As an admin would, the test names it as the survivor and confirms the cluster ID.
+func (s *suite) recoverFromSurvivor(t *testing.T) {
+	tr := s.startFaultRun(t, "while-recovering", "")
 	survivor := s.awaitLeader(t, sampleCluster+"-0", "")
 	before, err := s.cluster(t.Context(), sampleCluster)
 	if err != nil {
 		t.Fatal(err)
 	}
-	tr.strike(t, func() {
+	tr.inject(t, func() {
 		var lost []string
 		for _, member := range before.Status.Members {
 			if member.Name != survivor {
@@ -98,8 +97,8 @@ func (s *story) recoverFromSurvivor(t *testing.T) {
 		if err != nil {
 			return false, err
 		}
-		told := meta.FindStatusCondition(cluster.Status.Conditions, v1.ConditionAvailable)
-		return told != nil && told.Status == metav1.ConditionFalse && strings.Contains(told.Message, "on "+survivor+" up to entry "), told
+		condition := meta.FindStatusCondition(cluster.Status.Conditions, v1.ConditionAvailable)
+		return condition != nil && condition.Status == metav1.ConditionFalse && strings.Contains(condition.Message, "on "+survivor+" up to entry "), condition
 	})
 
 	// Without the right confirmation nothing happens.
@@ -109,10 +108,10 @@ func (s *story) recoverFromSurvivor(t *testing.T) {
 		if err != nil {
 			return false, err
 		}
-		told := meta.FindStatusCondition(cluster.Status.Conditions, v1.ConditionAvailable)
-		return told != nil && strings.Contains(told.Message, "isn't acted on"), told
+		condition := meta.FindStatusCondition(cluster.Status.Conditions, v1.ConditionAvailable)
+		return condition != nil && strings.Contains(condition.Message, "isn't acted on"), condition
 	})
-	tr.mend(t, func() { s.askForRecovery(t, survivor, before.Status.ClusterID) })
+	tr.repair(t, func() { s.askForRecovery(t, survivor, before.Status.ClusterID) })
 	s.await(t, survivor+" to lead alone", settleTimeout, func(ctx context.Context) (bool, any) {
 		cluster, err := s.cluster(ctx, sampleCluster)
 		if err != nil {
@@ -121,29 +120,29 @@ func (s *story) recoverFromSurvivor(t *testing.T) {
 		return cluster.Status.ClusterID != before.Status.ClusterID && cluster.Status.Leader == survivor &&
 			meta.IsStatusConditionTrue(cluster.Status.Conditions, v1.ConditionAvailable), fmt.Sprintf("%+v", cluster.Status)
 	})
-	s.measured("recovery asked for -> writes possible", time.Since(tr.since))
-	tr.recover(t, 3)
+	s.recordMeasurement("recovery asked for -> writes possible", time.Since(tr.since))
+	tr.awaitRecovery(t, 3)
 
 	after, err := s.cluster(t.Context(), sampleCluster)
 	if err != nil {
 		t.Fatal(err)
 	}
 	if done := after.Status.Recovery; done == nil || done.Survivor != survivor || done.FromClusterID != before.Status.ClusterID {
-		t.Errorf("the status tells of the recovery %+v", done)
+		t.Errorf("status.recovery is %+v, want the survivor and the old cluster ID", done)
 	}
-	claims, err := s.objects(t.Context(), sampleCluster, claimKind)
+	pvcs, err := s.objects(t.Context(), sampleCluster, pvcKind)
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, claim := range claims {
-		if id := claim.Annotations[v1.AnnotationClusterID]; id != after.Status.ClusterID {
-			t.Errorf("%s notes the cluster ID %q, want %q", claim.Name, id, after.Status.ClusterID)
+	for _, pvc := range pvcs {
+		if id := pvc.Annotations[v1.AnnotationClusterID]; id != after.Status.ClusterID {
+			t.Errorf("%s notes the cluster ID %q, want %q", pvc.Name, id, after.Status.ClusterID)
 		}
 	}
 }
 
 // askForRecovery fills in spec.recovery.quorumLoss.
-func (s *story) askForRecovery(t *testing.T, survivor, clusterID string) {
+func (s *suite) askForRecovery(t *testing.T, survivor, clusterID string) {
 	t.Helper()
 	patch, err := json.Marshal(map[string]any{"spec": map[string]any{"recovery": map[string]any{
 		"quorumLoss": map[string]any{"survivor": survivor, "confirmClusterID": clusterID}}}})

@@ -14,13 +14,13 @@ import (
 	v1 "github.com/conclave-dev/conclave/api/v1"
 )
 
-// raftCluster is a manifest with one line of a spec.
+// raftCluster returns the manifest of a RaftCluster with a one-line spec.
 func raftCluster(name, spec string) string {
 	return fmt.Sprintf("apiVersion: conclave.dev/v1\nkind: RaftCluster\nmetadata: {name: %s}\nspec: {%s}\n", name, spec)
 }
 
-// refuseInvalid applies what can't work. kubectl says why, at once.
-func (s *story) refuseInvalid(t *testing.T) {
+// refuseInvalid applies invalid resources. kubectl must reject each with the reason.
+func (s *suite) refuseInvalid(t *testing.T) {
 	for want, manifest := range map[string]string{
 		`spec.replicas: Unsupported value: 2: supported values: "1", "3", "5", "7"`:      raftCluster("even", "replicas: 2"),
 		"electionTimeoutMinMilliseconds must be at least five times":                     raftCluster("hasty", "raft: {heartbeatIntervalMilliseconds: 400}"),
@@ -34,10 +34,10 @@ func (s *story) refuseInvalid(t *testing.T) {
 	}
 }
 
-// nameMissingImage asks for an image that nobody has. The status says which, and
-// the cluster can be deleted all the same.
-func (s *story) nameMissingImage(t *testing.T) {
-	const image = "127.0.0.1:1/no-such-image:1" // where nobody listens, so that the refusal comes at once
+// nameMissingImage creates a cluster whose image doesn't exist. The status must name the image, and the cluster
+// must still be deletable.
+func (s *suite) nameMissingImage(t *testing.T) {
+	const image = "127.0.0.1:1/no-such-image:1" // The port is closed, so the pull fails at once.
 	err := s.apply(t, raftCluster("imageless", "replicas: 1, image: {reference: "+image+"}, storage: {retention: {whenDeleted: Delete}}"))
 	if err != nil {
 		t.Fatal(err)
@@ -57,61 +57,60 @@ func (s *story) nameMissingImage(t *testing.T) {
 	s.eraseCluster(t, "imageless")
 }
 
-// eraseCluster deletes a cluster that is to take its volumes with it, once each of them
-// belongs to it.
-func (s *story) eraseCluster(t *testing.T, name string) {
+// eraseCluster deletes a cluster whose retention is Delete, and waits until its objects and PVCs are gone. It
+// first waits until the cluster owns its PVCs.
+func (s *suite) eraseCluster(t *testing.T, name string) {
 	t.Helper()
-	s.awaitTied(t, name)
+	s.awaitPVCsOwned(t, name)
 	s.kubectl(t, "delete", "raftcluster", name)
-	s.awaitGone(t, name, append(ownedKinds, claimKind)...)
+	s.awaitGone(t, name, append(ownedKinds, pvcKind)...)
 }
 
-// awaitTied waits until a cluster's volume claims belong to the RaftCluster, and to
-// nothing else.
-func (s *story) awaitTied(t *testing.T, name string) {
+// awaitPVCsOwned waits until the RaftCluster is the only owner of each of its PVCs.
+func (s *suite) awaitPVCsOwned(t *testing.T, name string) {
 	t.Helper()
 	s.await(t, "the volume claims to belong to "+name, settleTimeout, func(ctx context.Context) (bool, any) {
 		cluster, err := s.cluster(ctx, name)
 		if err != nil {
 			return false, err
 		}
-		claims, err := s.objects(ctx, name, claimKind)
-		if err != nil || len(claims) == 0 {
+		pvcs, err := s.objects(ctx, name, pvcKind)
+		if err != nil || len(pvcs) == 0 {
 			return false, fmt.Sprint("no claims: ", err)
 		}
-		for _, claim := range claims {
-			if owners := claim.OwnerReferences; len(owners) != 1 || owners[0].UID != cluster.UID {
-				return false, fmt.Sprintf("%s belongs to %+v", claim.Name, owners)
+		for _, pvc := range pvcs {
+			if owners := pvc.OwnerReferences; len(owners) != 1 || owners[0].UID != cluster.UID {
+				return false, fmt.Sprintf("%s belongs to %+v", pvc.Name, owners)
 			}
 		}
 		return true, nil
 	})
 }
 
-// deleteAndAdopt deletes the cluster and makes it again. In between its volumes
-// are all that is left, and then it has its data again.
-func (s *story) deleteAndAdopt(t *testing.T) {
+// deleteAndAdopt deletes the cluster and creates it again. Only the PVCs must remain in between, and the new
+// cluster must have their data.
+func (s *suite) deleteAndAdopt(t *testing.T) {
 	before, err := s.cluster(t.Context(), sampleCluster)
 	if err != nil {
 		t.Fatal(err)
 	}
-	s.inPod(t, "put-before", "put", "app", "kept", "--value", "on the volumes")
+	s.runInPod(t, "put-before", "put", "app", "kept", "--value", "on the volumes")
 	s.kubectl(t, "delete", "raftcluster", sampleCluster)
 	s.awaitGone(t, sampleCluster, ownedKinds...)
-	claims, err := s.objects(t.Context(), sampleCluster, claimKind)
-	if err != nil || len(claims) != 3 {
-		t.Fatalf("want three volume claims to stay: %d, %v", len(claims), err)
+	pvcs, err := s.objects(t.Context(), sampleCluster, pvcKind)
+	if err != nil || len(pvcs) != 3 {
+		t.Fatalf("want three volume claims to stay: %d, %v", len(pvcs), err)
 	}
-	for _, claim := range claims {
-		if id := claim.Annotations[v1.AnnotationClusterID]; id != before.Status.ClusterID {
-			t.Errorf("%s notes the cluster ID %q, want %q", claim.Name, id, before.Status.ClusterID)
+	for _, pvc := range pvcs {
+		if id := pvc.Annotations[v1.AnnotationClusterID]; id != before.Status.ClusterID {
+			t.Errorf("%s notes the cluster ID %q, want %q", pvc.Name, id, before.Status.ClusterID)
 		}
 	}
 
 	began := time.Now()
 	s.applySample(t)
 	s.awaitCondition(t, sampleCluster, v1.ConditionReady, metav1.ConditionTrue)
-	s.measured("made again -> Ready, with its old volumes", time.Since(began))
+	s.recordMeasurement("made again -> Ready, with its old volumes", time.Since(began))
 	after, err := s.cluster(t.Context(), sampleCluster)
 	if err != nil {
 		t.Fatal(err)
@@ -119,19 +118,19 @@ func (s *story) deleteAndAdopt(t *testing.T) {
 	if after.UID == before.UID || after.Status.ClusterID != before.Status.ClusterID {
 		t.Errorf("cluster ID %s became %s, UID %s became %s", before.Status.ClusterID, after.Status.ClusterID, before.UID, after.UID)
 	}
-	if got := s.inPod(t, "get-again", "get", "app", "kept"); got != "on the volumes" {
+	if got := s.runInPod(t, "get-again", "get", "app", "kept"); got != "on the volumes" {
 		t.Errorf("the value from before is now %q", got)
 	}
 }
 
-// deleteWithVolumes asks for the volumes to go with the cluster. They don't go with its
-// StatefulSet.
-func (s *story) deleteWithVolumes(t *testing.T) {
+// deleteWithVolumes sets the retention to Delete. The PVCs must survive a deletion of the StatefulSet, and be
+// deleted with the RaftCluster.
+func (s *suite) deleteWithVolumes(t *testing.T) {
 	s.kubectl(t, "patch", "raftcluster", sampleCluster, "--type=merge", "--patch", `{"spec":{"storage":{"retention":{"whenDeleted":"Delete"}}}}`)
-	s.awaitTied(t, sampleCluster)
+	s.awaitPVCsOwned(t, sampleCluster)
 	s.awaitCondition(t, sampleCluster, v1.ConditionReconciling, metav1.ConditionFalse)
 	members := s.members(t)
-	claims, err := s.objects(t.Context(), sampleCluster, claimKind)
+	pvcs, err := s.objects(t.Context(), sampleCluster, pvcKind)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -149,6 +148,6 @@ func (s *story) deleteWithVolumes(t *testing.T) {
 	})
 	s.awaitSize(t, len(pods))
 	s.checkMembers(t, members)
-	s.checkClaims(t, claims)
+	s.checkPVCs(t, pvcs)
 	s.eraseCluster(t, sampleCluster)
 }

@@ -17,38 +17,38 @@ import (
 	"github.com/conclave-dev/conclave/test/tier"
 )
 
-// nextVersion is what the nodes of the other image say of themselves.
+// nextVersion is the version of the image in variableNextImage.
 const nextVersion = "99.0.0"
 
 // rolloutRows replace pods on purpose. The writers may send each request twice.
 var rolloutRows = []row{
 	{
-		name: "restart the pods one by one", tier: tier.CI, needs: aCluster | aWriter, tell: (*story).restartPods,
-		must: "The leader transfers leadership and restarts last. No write fails.",
+		name: "restart the pods one by one", tier: tier.CI, needs: aCluster | aWriter, run: (*suite).restartPods,
+		expected: "The leader transfers leadership and restarts last. No write fails.",
 	},
 	{
-		name: "upgrade to another version and back", tier: tier.Release, needs: aCluster | aWriter, tell: (*story).upgrade,
-		must: "Both versions work together. No write fails.",
+		name: "upgrade to another version and back", tier: tier.Release, needs: aCluster | aWriter, run: (*suite).upgrade,
+		expected: "Both versions work together. No write fails.",
 	},
 	{
-		name: "roll out a bad image and take it back", tier: tier.Release, needs: aCluster | aWriter, tell: (*story).rollOutBadImage,
-		must: "Only one pod gets it, and the status names that pod. No write fails.",
+		name: "roll out a bad image and take it back", tier: tier.Release, needs: aCluster | aWriter, run: (*suite).rollOutBadImage,
+		expected: "Only one pod gets it, and the status names that pod. No write fails.",
 	},
 	{
-		name: "drain the leader's node", tier: tier.Release, needs: aCluster | aWriter | cables, tell: (*story).drainNode,
-		must: "The member transfers leadership and moves with its volume. No write fails.",
+		name: "drain the leader's node", tier: tier.Release, needs: aCluster | aWriter | nodeControl, run: (*suite).drainNode,
+		expected: "The member transfers leadership and moves with its volume. No write fails.",
 	},
 }
 
 // restartPods changes restartedTime under load.
-func (s *story) restartPods(t *testing.T) {
-	w := s.startWitness(t, "while-restarting", "", "--attempts=2")
+func (s *suite) restartPods(t *testing.T) {
+	w := s.startWriter(t, "while-restarting", "", "--attempts=2")
 	before := s.podUIDs(t)
 	w.mark(t, "asked")
 	began := time.Now()
 	s.edit(t, fmt.Sprintf(`{"spec":{"restartedTime":%q}}`, began.UTC().Format(time.RFC3339)))
 	s.awaitRolledOut(t)
-	s.settled("restartedTime changed -> three pods replaced", began)
+	s.recordReadyTime("restartedTime changed -> three pods replaced", began)
 	after := s.podUIDs(t)
 	for name, uid := range before {
 		if after[name] == uid || after[name] == "" {
@@ -56,23 +56,22 @@ func (s *story) restartPods(t *testing.T) {
 		}
 	}
 	w.awaitWrites(t, enoughWrites)
-	s.wantNoneFailed(t, "restart", w.stop(t))
+	s.expectNoFailedWrite(t, "restart", w.stop(t))
 }
 
-// upgrade gives the cluster an image of another version under load, and then its
-// own again.
-func (s *story) upgrade(t *testing.T) {
+// upgrade changes the cluster to another version's image and back, under load.
+func (s *suite) upgrade(t *testing.T) {
 	image := os.Getenv(variableNextImage)
 	if image == "" {
 		tier.Missing(t, "needs %s, an image whose nodes have the version %s", variableNextImage, nextVersion)
 	}
-	w := s.startWitness(t, "while-upgrading", "", "--attempts=2")
+	w := s.startWriter(t, "while-upgrading", "", "--attempts=2")
 	first := s.versions(t)
 	w.mark(t, "asked")
 	began := time.Now()
 	s.edit(t, fmt.Sprintf(`{"spec":{"image":{"reference":%q}}}`, image))
 	s.awaitRolledOut(t)
-	s.settled("image of another version -> three pods replaced", began)
+	s.recordReadyTime("image of another version -> three pods replaced", began)
 	if now := s.versions(t); !slices.Equal(now, []string{nextVersion}) {
 		t.Errorf("members run %q, want %s", now, nextVersion)
 	}
@@ -83,12 +82,12 @@ func (s *story) upgrade(t *testing.T) {
 		t.Errorf("members run %q, want %q", now, first)
 	}
 	w.awaitWrites(t, enoughWrites)
-	s.wantNoneFailed(t, "upgrade and back", w.stop(t))
+	s.expectNoFailedWrite(t, "upgrade and back", w.stop(t))
 }
 
-// rollOutBadImage names an image that nobody has, under load, and takes it back.
-func (s *story) rollOutBadImage(t *testing.T) {
-	w := s.startWitness(t, "while-misled", "", "--attempts=2")
+// rollOutBadImage sets an image that doesn't exist and then reverts it, under load.
+func (s *suite) rollOutBadImage(t *testing.T) {
+	w := s.startWriter(t, "while-misled", "", "--attempts=2")
 	before := s.podUIDs(t)
 	w.mark(t, "asked")
 	s.edit(t, `{"spec":{"image":{"reference":"conclave.invalid/no:such","pullPolicy":"IfNotPresent"},"update":{"memberReadyTimeoutSeconds":10}}}`)
@@ -105,29 +104,28 @@ func (s *story) rollOutBadImage(t *testing.T) {
 	began := time.Now()
 	s.edit(t, `{"spec":{"image":{"reference":""},"update":{"memberReadyTimeoutSeconds":300}}}`)
 	s.awaitRolledOut(t)
-	s.settled("bad image taken back -> Ready", began)
+	s.recordReadyTime("bad image taken back -> Ready", began)
 	replaced := 0
 	for name, uid := range s.podUIDs(t) {
 		if before[name] != uid {
 			replaced++
 		} else if stopped[name] != uid {
-			t.Errorf("%s was replaced and is what it was", name)
+			t.Errorf("%s has its original UID, but didn't while the update was stopped", name)
 		}
 	}
 	if replaced != 1 {
 		t.Errorf("%d pods were replaced, want one", replaced)
 	}
 	w.awaitWrites(t, enoughWrites)
-	s.wantNoneFailed(t, "bad image", w.stop(t))
+	s.expectNoFailedWrite(t, "bad image", w.stop(t))
 }
 
-// drainNode empties the leader's node of the cluster's pods as an administrator
-// does, and lets them back.
-func (s *story) drainNode(t *testing.T) {
+// drainNode drains the leader's node under load, and then moves the member back.
+func (s *suite) drainNode(t *testing.T) {
 	leader := s.awaitLeader(t, sampleCluster+"-0", "")
-	before := s.pod(t, storyNamespace, leader)
+	before := s.pod(t, testNamespace, leader)
 	_, elsewhere := s.memberElsewhere(t, before.Spec.NodeName)
-	w := s.startWitness(t, "while-draining", elsewhere, "--attempts=2")
+	w := s.startWriter(t, "while-draining", elsewhere, "--attempts=2")
 	t.Cleanup(func() {
 		_, _ = s.try(context.WithoutCancel(t.Context()), "", "kubectl", "uncordon", before.Spec.NodeName)
 	}) // for a step that failed
@@ -135,15 +133,15 @@ func (s *story) drainNode(t *testing.T) {
 	began := time.Now()
 	s.kubectl(t, "drain", before.Spec.NodeName, "--ignore-daemonsets", "--delete-emptydir-data", "--pod-selector", v1.LabelCluster+"="+sampleCluster, "--timeout=60s")
 	s.awaitOtherPod(t, leader, before.UID)
-	s.settled("leader's node drained -> its pod ready elsewhere", began)
-	moved := s.pod(t, storyNamespace, leader)
+	s.recordReadyTime("leader's node drained -> its pod ready elsewhere", began)
+	moved := s.pod(t, testNamespace, leader)
 	if moved.Spec.NodeName == before.Spec.NodeName {
 		t.Errorf("%s is back on %s, which is drained", leader, before.Spec.NodeName)
 	}
 	s.awaitSize(t, 3)
 	w.awaitWrites(t, enoughWrites)
 	s.kubectl(t, "uncordon", before.Spec.NodeName)
-	s.wantNoneFailed(t, "drain", w.stop(t))
+	s.expectNoFailedWrite(t, "drain", w.stop(t))
 	s.kubectl(t, "delete", "pod", leader, "--wait=false") // each on a node of its own again
 	s.awaitOtherPod(t, leader, moved.UID)
 	s.awaitSize(t, 3)
@@ -151,14 +149,13 @@ func (s *story) drainNode(t *testing.T) {
 }
 
 // edit patches the sample cluster.
-func (s *story) edit(t *testing.T, patch string) {
+func (s *suite) edit(t *testing.T, patch string) {
 	t.Helper()
 	s.kubectl(t, "patch", "raftcluster", sampleCluster, "--type=merge", "--patch", patch)
 }
 
-// awaitRolledOut waits until every pod is what the present spec asks, and the
-// cluster Ready.
-func (s *story) awaitRolledOut(t *testing.T) {
+// awaitRolledOut waits until every pod matches the current spec, and the cluster is Ready.
+func (s *suite) awaitRolledOut(t *testing.T) {
 	t.Helper()
 	s.await(t, "the rollout to end", 2*settleTimeout, func(ctx context.Context) (bool, any) {
 		cluster, err := s.cluster(ctx, sampleCluster)
@@ -176,7 +173,7 @@ func (s *story) awaitRolledOut(t *testing.T) {
 }
 
 // awaitOtherPod waits until a pod has been replaced and its successor is ready.
-func (s *story) awaitOtherPod(t *testing.T, name string, before types.UID) {
+func (s *suite) awaitOtherPod(t *testing.T, name string, before types.UID) {
 	t.Helper()
 	s.await(t, name+" to be replaced and ready", settleTimeout, func(ctx context.Context) (bool, any) {
 		pods, err := s.pods(ctx, sampleCluster)
@@ -185,8 +182,8 @@ func (s *story) awaitOtherPod(t *testing.T, name string, before types.UID) {
 	})
 }
 
-// podUIDs are the cluster's pods.
-func (s *story) podUIDs(t *testing.T) map[string]types.UID {
+// podUIDs returns the UIDs of the cluster's pods, by name.
+func (s *suite) podUIDs(t *testing.T) map[string]types.UID {
 	t.Helper()
 	pods, err := s.pods(t.Context(), sampleCluster)
 	if err != nil {
@@ -199,8 +196,8 @@ func (s *story) podUIDs(t *testing.T) map[string]types.UID {
 	return uids
 }
 
-// versions are those that the status tells of the members, each once.
-func (s *story) versions(t *testing.T) []string {
+// versions returns the distinct versions of the members in the status, sorted.
+func (s *suite) versions(t *testing.T) []string {
 	t.Helper()
 	cluster, err := s.cluster(t.Context(), sampleCluster)
 	if err != nil {
@@ -214,22 +211,21 @@ func (s *story) versions(t *testing.T) []string {
 	return slices.Compact(versions)
 }
 
-// settled notes how long something took that was asked for on purpose, also for the
-// table.
-func (s *story) settled(what string, began time.Time) {
-	s.now.ready = time.Since(began)
-	s.measured(what, s.now.ready)
+// recordReadyTime records the time since began, both as a measurement and in the row's column "Ready again".
+func (s *suite) recordReadyTime(what string, began time.Time) {
+	s.current.ready = time.Since(began)
+	s.recordMeasurement(what, s.current.ready)
 }
 
-// wantNoneFailed wants every write since the mark "asked" acknowledged, and notes
-// the longest time in which none was.
-func (s *story) wantNoneFailed(t *testing.T, what string, h *history.History) {
+// expectNoFailedWrite checks that no write has failed since the mark "asked", and records the longest pause of
+// writes.
+func (s *suite) expectNoFailedWrite(t *testing.T, what string, h *history.History) {
 	t.Helper()
 	at := h.At("asked")
 	count := h.Count(at)
-	s.now.pause, s.now.writes = h.LongestPause(at, h.At("stopped")).Length(), h.Count(0).Acknowledged
-	s.measured(what+": longest pause of writes", s.now.pause)
-	s.measured("  meanwhile", count)
+	s.current.pause, s.current.writes = h.LongestPause(at, h.At("stopped")).Length(), h.Count(0).Acknowledged
+	s.recordMeasurement(what+": longest pause of writes", s.current.pause)
+	s.recordMeasurement("  meanwhile", count)
 	if count.Rejected+count.Unknown > 0 {
 		t.Errorf("%s: %v, want none that failed", what, count)
 	}

@@ -15,22 +15,21 @@ import (
 	"github.com/conclave-dev/conclave/test/tier"
 )
 
-// row is a scenario and its expected behaviour: a
-// subtest of TestKube. It leaves the sample cluster Ready with three members, or
-// says by its needs that the next row makes it anew.
+// A row is one subtest of TestKube: a scenario and its expected behaviour. Rows share one Kubernetes. If a row
+// removes the operator or the sample cluster, the next row that needs it creates it again.
 type row struct {
 	// name is the subtest's name, for -run 'TestKube/NAME' with underscores for spaces.
 	name string
 	// tier is tier.CI, tier.Long or tier.Release.
 	tier  func(testing.TB)
 	needs needs
-	tell  func(*story, *testing.T)
-	// must is the expected behaviour, for the table in docs/contribute/testing.md.
-	// A row without it has no line there.
-	must string
+	run   func(*suite, *testing.T)
+	// expected is the expected behaviour, for the table in docs/contribute/testing.md. A row without it has no
+	// line there.
+	expected string
 }
 
-// needs is what has to be there before a row is told. What is missing is made.
+// needs is the set of a row's preconditions. See provide.
 type needs int
 
 const (
@@ -38,29 +37,29 @@ const (
 	anOperator needs = 1 << iota
 	// aCluster is the sample cluster, Ready with three members, and an operator.
 	aCluster
-	// aWriter is the image of ./writer. The row is skipped without.
+	// aWriter is the image of ../writer. Without it, the row is skipped.
 	aWriter
-	// cables are nodes that can be cut off. The row is skipped without.
-	cables
+	// nodeControl is the Kubernetes of test/kube, whose nodes the test can cut off and stop. Without it, the row
+	// is skipped.
+	nodeControl
 
 	nothing needs = 0
 )
 
-// rows are all rows in the order in which they are told. Those that belong
-// together have a list in the file that tells them.
+// rows lists all rows in the order in which they run. Related rows have their own list in another file.
 var rows = slices.Concat(
 	upgradeRows,
 	pacingRows,
 	[]row{
-		{name: "follow the README", tier: tier.CI, needs: nothing, tell: (*story).followReadme},
-		{name: "install the chart", tier: tier.Long, needs: nothing, tell: (*story).installChart},
-		{name: "test the chart", tier: tier.Long, needs: anOperator, tell: (*story).testChart},
-		{name: "form a cluster of three", tier: tier.CI, needs: anOperator, tell: (*story).formCluster},
-		{name: "write in one pod and read in another", tier: tier.Long, needs: aCluster, tell: (*story).useCluster},
-		{name: "restart the operator", tier: tier.Long, needs: aCluster, tell: (*story).restartOperator},
+		{name: "follow the README", tier: tier.CI, needs: nothing, run: (*suite).followReadme},
+		{name: "install the chart", tier: tier.Long, needs: nothing, run: (*suite).installChart},
+		{name: "test the chart", tier: tier.Long, needs: anOperator, run: (*suite).testChart},
+		{name: "form a cluster of three", tier: tier.CI, needs: anOperator, run: (*suite).formCluster},
+		{name: "write in one pod and read in another", tier: tier.Long, needs: aCluster, run: (*suite).useCluster},
+		{name: "restart the operator", tier: tier.Long, needs: aCluster, run: (*suite).restartOperator},
 		{
-			name: "renew the certificates", tier: tier.CI, needs: aCluster | aWriter, tell: (*story).renewCertificates,
-			must: "All members load them without a restart. No write fails.",
+			name: "renew the certificates", tier: tier.CI, needs: aCluster | aWriter, run: (*suite).renewCertificates,
+			expected: "All members load them without a restart. No write fails.",
 		},
 	},
 	pluginRows,
@@ -70,13 +69,13 @@ var rows = slices.Concat(
 	rolloutRows,
 	[]row{
 		{
-			name: "scale to five, three, one and three", tier: tier.Release, needs: aCluster | aWriter, tell: (*story).scaleCluster,
-			must: "Scaling survives a restart of the operator. No write fails.",
+			name: "scale to five, three, one and three", tier: tier.Release, needs: aCluster | aWriter, run: (*suite).scaleCluster,
+			expected: "Scaling survives a restart of the operator. No write fails.",
 		},
-		{name: "refuse an invalid resource", tier: tier.Long, needs: aCluster, tell: (*story).refuseInvalid},
-		{name: "name an image that doesn't exist", tier: tier.Release, needs: anOperator, tell: (*story).nameMissingImage},
-		{name: "delete the cluster and take its volumes up again", tier: tier.Long, needs: aCluster, tell: (*story).deleteAndAdopt},
-		{name: "delete the cluster with its volumes", tier: tier.Long, needs: aCluster, tell: (*story).deleteWithVolumes},
+		{name: "refuse an invalid resource", tier: tier.Long, needs: aCluster, run: (*suite).refuseInvalid},
+		{name: "name an image that doesn't exist", tier: tier.Release, needs: anOperator, run: (*suite).nameMissingImage},
+		{name: "delete the cluster and take its volumes up again", tier: tier.Long, needs: aCluster, run: (*suite).deleteAndAdopt},
+		{name: "delete the cluster with its volumes", tier: tier.Long, needs: aCluster, run: (*suite).deleteWithVolumes},
 	},
 	productionRows,
 	configRows,
@@ -85,13 +84,12 @@ var rows = slices.Concat(
 	comparisonRows,
 	limitRows,
 	[]row{
-		{name: "uninstall the chart and keep the type", tier: tier.Long, needs: anOperator, tell: (*story).uninstallChart},
+		{name: "uninstall the chart and keep the type", tier: tier.Long, needs: anOperator, run: (*suite).uninstallChart},
 	},
 )
 
-// tellRow tells one row as a subtest, notes what came of it, and reports whether it
-// failed in nothing.
-func (s *story) tellRow(t *testing.T, r row) bool {
+// runRow runs a row as a subtest and records its result. It returns false if the row failed.
+func (s *suite) runRow(t *testing.T, r row) bool {
 	began := time.Now()
 	selected, skipped := false, false
 	ok := t.Run(r.name, func(t *testing.T) {
@@ -105,15 +103,15 @@ func (s *story) tellRow(t *testing.T, r row) bool {
 				s.printEvidence(t)
 			}
 		})
-		s.now, s.provided = new(outcome), false
+		s.current, s.provided = new(outcome), false
 		s.provide(t, r)
-		s.provided = r.needs != nothing // or else it is what all others need
-		r.tell(s, t)
+		s.provided = r.needs != nothing // A row without needs installs the chart, so its failure ends the suite.
+		r.run(s, t)
 	})
 	if selected {
-		s.told++
+		s.selected++
 		t.Logf("%s: %v", r.name, time.Since(began).Round(time.Millisecond))
-		s.note(r, ok, skipped)
+		s.addTableLine(r, ok, skipped)
 		s.writeTable(t)
 	}
 	return ok
@@ -124,19 +122,20 @@ func rowsAreNamed() bool {
 	return strings.Contains(flag.Lookup("test.run").Value.String(), "/")
 }
 
-// provide makes what a row needs, or skips it.
-func (s *story) provide(t *testing.T, r row) {
+// provide installs the operator and creates the sample cluster, if the row needs them. It calls tier.Missing for
+// other unmet needs.
+func (s *suite) provide(t *testing.T, r row) {
 	t.Helper()
 	if r.needs&aWriter != 0 {
 		s.needWriter(t)
 	}
-	if r.needs&cables != 0 {
-		s.needCables(t)
+	if r.needs&nodeControl != 0 {
+		s.needNodeControl(t)
 	}
 	if r.needs&(anOperator|aCluster) == 0 {
 		return
 	}
-	s.mendNodes(t)
+	s.restoreNodes(t)
 	if pods, err := s.operatorPods(t.Context()); err != nil || len(pods) == 0 {
 		s.installChart(t)
 	}
@@ -149,9 +148,8 @@ func (s *story) provide(t *testing.T, r row) {
 	s.awaitSize(t, 3)
 }
 
-// mendNodes brings back the nodes that a row which failed may have left cut off
-// or stopped.
-func (s *story) mendNodes(t *testing.T) {
+// restoreNodes reconnects and starts the nodes that a failed row may have left unready.
+func (s *suite) restoreNodes(t *testing.T) {
 	t.Helper()
 	if !s.ownKube {
 		return
@@ -164,7 +162,7 @@ func (s *story) mendNodes(t *testing.T) {
 		if node := &list.Items[i]; !nodeReady(node) {
 			number := nodeNumber(node.Name)
 			_, _ = s.try(t.Context(), "", "kube", "heal", number)
-			_, _ = s.try(t.Context(), "", "kube", "start", number) // fails on one that runs
+			_, _ = s.try(t.Context(), "", "kube", "start", number) // This fails if the node already runs.
 			s.awaitNode(t, node.Name, corev1.ConditionTrue)
 		}
 	}
@@ -177,7 +175,7 @@ func nodeReady(node *corev1.Node) bool {
 	})
 }
 
-// nodeNumber is what `kube` calls a node.
+// nodeNumber returns a node's number, as the command `kube` takes it.
 func nodeNumber(name string) string {
 	number, err := strconv.Atoi(name[len("node"):])
 	if err != nil {
@@ -186,41 +184,40 @@ func nodeNumber(name string) string {
 	return strconv.Itoa(number)
 }
 
-// trial is a fault under the eyes of a witness: strike begins it, mend ends it if
-// somebody has to, and recover waits until all is as before.
-type trial struct {
-	*witness
-	// since is the moment from which on the cluster has what it needs to become
-	// Ready: of the fault, or of the mending.
+// A faultRun injects one fault while a writer pod records its requests. Call inject, then repair if the fault
+// doesn't end by itself, and then awaitRecovery.
+type faultRun struct {
+	*writerPod
+	// since is the start of the recovery time: the last call of inject or repair.
 	since time.Time
 }
 
-// startTrial starts a writer of that name, on a node if that isn't empty.
-func (s *story) startTrial(t *testing.T, name, node string) *trial {
+// startFaultRun starts a writer pod with the given name. An empty node means any node.
+func (s *suite) startFaultRun(t *testing.T, name, node string) *faultRun {
 	t.Helper()
-	return &trial{witness: s.startWitness(t, name, node)}
+	return &faultRun{writerPod: s.startWriter(t, name, node)}
 }
 
-// strike notes the moment and does the harm.
-func (tr *trial) strike(t *testing.T, harm func()) {
+// inject marks the time in the writer's history, and causes the fault.
+func (tr *faultRun) inject(t *testing.T, fault func()) {
 	t.Helper()
 	tr.mark(t, "struck")
 	tr.since = time.Now()
-	harm()
+	fault()
 }
 
-// mend notes the moment and takes the harm away.
-func (tr *trial) mend(t *testing.T, heal func()) {
+// repair marks the time in the writer's history, and ends the fault.
+func (tr *faultRun) repair(t *testing.T, heal func()) {
 	t.Helper()
 	tr.mark(t, "mended")
 	tr.since = time.Now()
 	heal()
 }
 
-// recover waits until the cluster is Ready with so many members and writes go on,
-// has the history judged, and notes for the table how long that took. Before, the
-// row has to have seen that the status knows of the fault.
-func (tr *trial) recover(t *testing.T, replicas int) *history.History {
+// awaitRecovery waits until the cluster is Ready with the given size and writes succeed. It then checks the
+// writer's history and records the times for the table. The row must first wait until the status shows the
+// fault, or an outdated Ready would count.
+func (tr *faultRun) awaitRecovery(t *testing.T, replicas int) *history.History {
 	t.Helper()
 	tr.awaitSize(t, replicas)
 	ready := time.Since(tr.since)
@@ -229,9 +226,9 @@ func (tr *trial) recover(t *testing.T, replicas int) *history.History {
 	h := tr.stop(t)
 	struck := h.At("struck")
 	pause := h.LongestPause(struck, h.At("stopped")).Length()
-	tr.now.pause, tr.now.ready, tr.now.writes = pause, ready, h.Count(0).Acknowledged
-	tr.measured(tr.name+": longest pause of writes", pause)
-	tr.measured("  Ready again after", ready)
-	tr.measured("  meanwhile", h.Count(struck))
+	tr.current.pause, tr.current.ready, tr.current.writes = pause, ready, h.Count(0).Acknowledged
+	tr.recordMeasurement(tr.name+": longest pause of writes", pause)
+	tr.recordMeasurement("  Ready again after", ready)
+	tr.recordMeasurement("  meanwhile", h.Count(struck))
 	return h
 }

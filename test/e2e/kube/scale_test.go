@@ -12,12 +12,11 @@ import (
 	v1 "github.com/conclave-dev/conclave/api/v1"
 )
 
-// scaleCluster asks for five members, three, one and three again, while a writer
-// goes on that may send each request twice: a member is removed once nobody is led to it,
-// and refuses whoever still has a connection. The operator is replaced in the middle of
-// it, and goes on from there.
-func (s *story) scaleCluster(t *testing.T) {
-	w := s.startWitness(t, "while-scaling", "", "--attempts=2")
+// scaleCluster scales to five, three, one and three members under load. The writer may send each request twice,
+// because a removed member has left the Service but rejects requests on open connections. The operator is
+// replaced during the first step, and must resume it.
+func (s *suite) scaleCluster(t *testing.T) {
+	w := s.startWriter(t, "while-scaling", "", "--attempts=2")
 	w.mark(t, "asked")
 	asked := time.Now()
 	steps := []struct {
@@ -33,23 +32,23 @@ func (s *story) scaleCluster(t *testing.T) {
 			s.replaceOperator(t)
 		}
 		s.awaitSize(t, step.replicas)
-		s.measured("scaled "+step.mark, time.Since(began))
+		s.recordMeasurement("scaled "+step.mark, time.Since(began))
 		w.awaitWrites(t, enoughWrites)
 	}
-	s.settled("all of it", asked)
+	s.recordReadyTime("all of it", asked)
 	h := w.stop(t)
 	for i, step := range steps {
 		until := "stopped"
 		if i+1 < len(steps) {
 			until = steps[i+1].mark
 		}
-		s.measured("  longest pause of writes "+step.mark, h.LongestPause(h.At(step.mark), h.At(until)).Length())
+		s.recordMeasurement("  longest pause of writes "+step.mark, h.LongestPause(h.At(step.mark), h.At(until)).Length())
 	}
-	s.wantNoneFailed(t, "scale", h)
+	s.expectNoFailedWrite(t, "scale", h)
 }
 
 // awaitOperation waits until the operator has begun to change the membership.
-func (s *story) awaitOperation(t *testing.T) {
+func (s *suite) awaitOperation(t *testing.T) {
 	t.Helper()
 	s.await(t, "an operation to begin", settleTimeout, func(ctx context.Context) (bool, any) {
 		cluster, err := s.cluster(ctx, sampleCluster)
@@ -60,9 +59,9 @@ func (s *story) awaitOperation(t *testing.T) {
 	})
 }
 
-// awaitSize waits until so many members vote, each with a pod and a volume claim,
-// and nothing else is left.
-func (s *story) awaitSize(t *testing.T, replicas int) {
+// awaitSize waits until the cluster is Ready with exactly this many voters, pods and PVCs, and has no learner or
+// running operation.
+func (s *suite) awaitSize(t *testing.T, replicas int) {
 	t.Helper()
 	s.await(t, fmt.Sprintf("%d members", replicas), settleTimeout, func(ctx context.Context) (bool, any) {
 		cluster, err := s.cluster(ctx, sampleCluster)
@@ -72,11 +71,11 @@ func (s *story) awaitSize(t *testing.T, replicas int) {
 		status := cluster.Status
 		ready := meta.FindStatusCondition(status.Conditions, v1.ConditionReady)
 		pods, podsErr := s.pods(ctx, sampleCluster)
-		claims, claimsErr := s.objects(ctx, sampleCluster, claimKind)
+		pvcs, claimsErr := s.objects(ctx, sampleCluster, pvcKind)
 		seen := fmt.Sprintf("%d voters, %d learners, %d pods, %d claims, operation %+v, %+v, %v %v",
-			status.Voters, status.Learners, len(pods), len(claims), status.Operation, ready, podsErr, claimsErr)
+			status.Voters, status.Learners, len(pods), len(pvcs), status.Operation, ready, podsErr, claimsErr)
 		done := podsErr == nil && claimsErr == nil && ready != nil && ready.Status == "True" && ready.ObservedGeneration == cluster.Generation &&
-			int(status.Voters) == replicas && status.Learners == 0 && status.Operation == nil && len(pods) == replicas && len(claims) == replicas
+			int(status.Voters) == replicas && status.Learners == 0 && status.Operation == nil && len(pods) == replicas && len(pvcs) == replicas
 		return done, seen
 	})
 }

@@ -13,26 +13,26 @@ import (
 // failuresFile is where the table of failures goes.
 var failuresFile = flag.String("failures", "", "on Kubernetes: write what came of each row of the failure matrix into this file, docs/contribute/testing.md")
 
-// The lines of docs/contribute/testing.md between which the table stands.
+// These markers enclose the table in docs/contribute/testing.md.
 const (
 	tableBegins = "<!-- rows: written by the test -->"
 	tableEnds   = "<!-- end of rows -->"
 	tableHead   = "| scenario | expected behaviour | result | writes pause | Ready again | writes checked |\n|---|---|---|---|---|---|\n"
 )
 
-// outcome is what a row found, beyond that it failed or didn't.
+// outcome holds a row's measurements for the table.
 type outcome struct {
 	// pause is the longest time in which no write was acknowledged, from the fault on.
 	pause time.Duration
 	// ready is the time from the fault to the cluster's being Ready again.
 	ready time.Duration
-	// writes is how many acknowledged writes the history held that was judged.
+	// writes is the number of acknowledged writes in the checked history.
 	writes int
 }
 
-// note keeps the line of a row for the table.
-func (s *story) note(r row, ok, skipped bool) {
-	if r.must == "" || skipped {
+// addTableLine formats a row's line of the table, unless the row has none or was skipped.
+func (s *suite) addTableLine(r row, ok, skipped bool) {
+	if r.expected == "" || skipped {
 		return
 	}
 	result := "passes"
@@ -40,7 +40,7 @@ func (s *story) note(r row, ok, skipped bool) {
 		result = "FAILS"
 	}
 	s.lines[r.name] = fmt.Sprintf("| %s | %s | %s | %s | %s | %s |\n",
-		r.name, r.must, result, seconds(s.now.pause), seconds(s.now.ready), count(s.now.writes))
+		r.name, r.expected, result, seconds(s.current.pause), seconds(s.current.ready), count(s.current.writes))
 }
 
 // seconds prints a time for the table, and a dash for none.
@@ -59,9 +59,8 @@ func count(n int) string {
 	return fmt.Sprint(n)
 }
 
-// writeTable puts the lines of the rows that were told into failuresFile. Those of
-// the others stay as they are.
-func (s *story) writeTable(t *testing.T) {
+// writeTable updates the lines in failuresFile of the rows that have run. It keeps the lines of the other rows.
+func (s *suite) writeTable(t *testing.T) {
 	if *failuresFile == "" {
 		return
 	}
@@ -77,7 +76,7 @@ func (s *story) writeTable(t *testing.T) {
 	var lines strings.Builder
 	for _, r := range rows {
 		line := s.lines[r.name]
-		if line == "" && r.must != "" {
+		if line == "" && r.expected != "" {
 			line = old[r.name]
 		}
 		lines.WriteString(line)
@@ -88,7 +87,7 @@ func (s *story) writeTable(t *testing.T) {
 	}
 }
 
-// splitTable parts the page at its table.
+// splitTable splits the page at the table's markers.
 func splitTable(page string) (before, table, after string, err error) {
 	before, rest, begins := strings.Cut(page, tableBegins)
 	table, after, ends := strings.Cut(rest, tableEnds)
@@ -101,7 +100,7 @@ func splitTable(page string) (before, table, after string, err error) {
 // tableLine is a line of the table; it begins with the row's name.
 var tableLine = regexp.MustCompile(`(?m)^\| ([^|]+) \|.*\n`)
 
-// tableLines are the lines of a table by the names of their rows.
+// tableLines returns the lines of a table by row name.
 func tableLines(table string) map[string]string {
 	lines := make(map[string]string)
 	for _, match := range tableLine.FindAllStringSubmatch(strings.TrimPrefix(strings.TrimSpace(table)+"\n", tableHead), -1) {
@@ -110,9 +109,8 @@ func tableLines(table string) map[string]string {
 	return lines
 }
 
-// TestEveryFailureOnKubernetesIsInItsTable keeps docs/contribute/testing.md at what the rows
-// are: each has its line, which asks for the same, and no line is of a row that
-// is gone.
+// TestEveryFailureOnKubernetesIsInItsTable compares the rows with the table in docs/contribute/testing.md. Each
+// row with an expected behaviour must have a passing line with the same text, and each line must have a row.
 func TestEveryFailureOnKubernetesIsInItsTable(t *testing.T) {
 	page, err := os.ReadFile("../../../docs/contribute/testing.md")
 	if err != nil {
@@ -132,13 +130,13 @@ func TestEveryFailureOnKubernetesIsInItsTable(t *testing.T) {
 		if r.tier == nil {
 			t.Errorf("the row %q names no tier", r.name)
 		}
-		if r.must != "" && !strings.HasPrefix(lines[r.name], fmt.Sprintf("| %s | %s | passes |", r.name, r.must)) {
-			t.Errorf("want a line that %q passes and must: %s\nhave %q\ntell it with CONCLAVE_TIER=release FAILURES=docs/contribute/testing.md test/e2e/kube.sh %q", r.name, r.must, lines[r.name], r.name)
+		if r.expected != "" && !strings.HasPrefix(lines[r.name], fmt.Sprintf("| %s | %s | passes |", r.name, r.expected)) {
+			t.Errorf("want a line that %q passes and must: %s\nhave %q\nrun it with CONCLAVE_TIER=release FAILURES=docs/contribute/testing.md test/e2e/kube.sh %q", r.name, r.expected, lines[r.name], r.name)
 		}
 	}
 	for name := range lines {
 		if !names[name] {
-			t.Errorf("the line %q is of no row", name)
+			t.Errorf("the line %q matches no row", name)
 		}
 	}
 }

@@ -27,9 +27,9 @@ import (
 // team is a namespace with the samples of ConfigSet, ConfigExport and the agent. Their
 // store is the production sample in another namespace.
 type team struct {
-	*site
-	store *site
-	seen  *sightings
+	*fixture
+	store *fixture
+	seen  *observations
 	// ownCA is the certificate of the CA that the store's owner brought.
 	ownCA string
 	// set and commit are the ConfigSet's name and the number of its content in git.
@@ -40,17 +40,17 @@ type team struct {
 	revisions map[int]int64
 }
 
-// deliverThroughLosses changes the team's configuration through drains, renames and
-// a total loss. The short form drains one node and renames once.
-func (s *story) deliverThroughLosses(t *testing.T) {
+// deliverThroughLosses changes the team's configuration through drains, renames and a total loss. Below the
+// release tier, it drains one node and renames once.
+func (s *suite) deliverThroughLosses(t *testing.T) {
 	s.allowRestarts(t)
-	m := &team{site: s.newSite(t, "team"), store: s.newSite(t, "store"), set: "app", revisions: map[int]int64{}}
+	m := &team{fixture: s.newFixture(t, "team"), store: s.newFixture(t, "store"), set: "app", revisions: map[int]int64{}}
 	location, secrets := m.store.startS3()
 	secrets += "\n---\n" + m.newCA()
 	sample := m.edit(m.store.sample(location), "# tls: {", "tls: {", "# configFrom: {namespaces: [pay]}", "configFrom: {namespaces: ["+m.namespace+"]}")
 	m.store.create(secrets, sample)
 	m.create()
-	m.seen = m.recordSightings()
+	m.seen = m.recordObservations()
 	t.Cleanup(func() { t.Log(m.seen.commits()) })
 	m.checkCluster()
 	m.store.grant()
@@ -102,7 +102,7 @@ func (m *team) remoteSample(name string, edits ...string) string {
 	return m.configSample(name, append(edits, "{name: cfg}", "{name: cfg, namespace: "+m.store.namespace+"}")...)
 }
 
-// report is a command that sends a content to the sightings, and prints it.
+// report returns a shell command that sends a content to the observations' server, and prints it.
 func (m *team) report(observer, content string) string {
 	return fmt.Sprintf(`curl -sS --retry 20 --retry-all-errors --data-binary "%s" %s/%s`, content, m.seen.url, observer)
 }
@@ -137,7 +137,7 @@ func (m *team) push(spec string) {
 func (m *team) awaitReady(object client.Object, status *v1.SyncStatus, name, reason string, revision int64) {
 	m.t.Helper()
 	m.await(m.t, fmt.Sprintf("%T %s to be %s at revision %d", object, name, reason, revision), commandTimeout, func(ctx context.Context) (bool, any) {
-		time.Sleep(2 * storyPause)
+		time.Sleep(2 * pollInterval)
 		if err := m.client.Get(ctx, client.ObjectKey{Namespace: m.namespace, Name: name}, object); err != nil {
 			return false, err
 		}
@@ -167,7 +167,7 @@ func (m *team) expectCommit(what, content string) {
 }
 
 // checkDelivery waits until each status says Synced, and at once compares the content
-// with git. It then waits for the applications, and judges all sightings.
+// with git. It then waits for the applications, and checks all observations.
 func (m *team) checkDelivery() {
 	m.t.Helper()
 	revision := m.awaitSet(m.set, v1.ReasonSynced)
@@ -294,12 +294,12 @@ func (m *team) loseAndRestore(secrets, sample string) {
 	m.store.create(secrets, sample)
 	m.create(m.configSet(""), m.exportAndApp(), m.agent())
 	restored := m.checkCluster()
-	m.measured("team's store: restore requested -> Ready", time.Since(began))
+	m.recordMeasurement("team's store: restore requested -> Ready", time.Since(began))
 	if restored.ClusterID == lost.ClusterID || restored.Restore == nil || restored.Restore.Name != lost.Backup.Name {
 		m.t.Errorf("cluster %s became %s, from %+v", lost.ClusterID, restored.ClusterID, restored.Restore)
 	}
 	m.checkDelivery()
-	m.measured("  reads that members held back", stop())
+	m.recordMeasurement("  reads that members held back", stop())
 	m.store.awaitOutput("checkout", "postgres://db")
 	if after := m.appGeneration(); after != before {
 		m.t.Errorf("the restore changed the Deployment from %s to %s", before, after)
@@ -309,16 +309,16 @@ func (m *team) loseAndRestore(secrets, sample string) {
 	}
 }
 
-// pollMembers reads the team's keys from each member from the moment that its pod has
-// an address. It adds each answer to the sightings, unless that says to retry. stop
-// returns how many reads waited for ConfigSets.
+// pollMembers reads the team's keys from each member as soon as its pod has an address. It adds each response to
+// the observations, except retryable errors. stop returns how many reads were refused because the ConfigSets had
+// not caught up.
 func (m *team) pollMembers() (stop func() (held int)) {
 	token := strings.TrimSpace(m.ctl("create", "token", "reader", "--audience=cfg."+m.store.namespace+".svc"))
 	ctx, cancel := context.WithCancel(m.t.Context())
 	var polling sync.WaitGroup
 	held := 0
 	polling.Go(func() {
-		for ; ctx.Err() == nil; time.Sleep(2 * storyPause) {
+		for ; ctx.Err() == nil; time.Sleep(2 * pollInterval) {
 			pods, err := m.clientset.CoreV1().Pods(m.store.namespace).List(ctx, metav1.ListOptions{LabelSelector: v1.LabelCluster + "=" + sampleCluster})
 			for i := 0; err == nil && i < len(pods.Items); i++ {
 				if pods.Items[i].Status.PodIP == "" {

@@ -20,17 +20,17 @@ import (
 
 // upgradeRows come first, because they need a Kubernetes without the CRDs. They leave it so.
 var upgradeRows = []row{{
-	name: "upgrade from 0.2.0", tier: tier.Release, needs: aWriter | cables, tell: (*story).upgradeFrom020,
-	must: "No application restarts, also at level 5. Old agents and exports get the next change. A rollout completes. No write fails.",
+	name: "upgrade from 0.2.0", tier: tier.Release, needs: aWriter | nodeControl, run: (*suite).upgradeFrom020,
+	expected: "No application restarts, also at level 5. Old agents and exports get the next change. A rollout completes. No write fails.",
 }, {
-	name: "upgrade from 0.3.0", tier: tier.Release, needs: aWriter | cables, tell: (*story).upgradeFrom030,
-	must: "No application restarts, also at level 6. A running rollout completes with old and new agents and an export. No write fails.",
+	name: "upgrade from 0.3.0", tier: tier.Release, needs: aWriter | nodeControl, run: (*suite).upgradeFrom030,
+	expected: "No application restarts, also at level 6. A running rollout completes with old and new agents and an export. No write fails.",
 }, {
-	name: "upgrade from 0.4.0", tier: tier.Release, needs: aWriter | cables, tell: (*story).upgradeFrom040,
-	must: "No application restarts, also at level 7. A running rollout completes with old and new agents and an export. No write fails.",
+	name: "upgrade from 0.4.0", tier: tier.Release, needs: aWriter | nodeControl, run: (*suite).upgradeFrom040,
+	expected: "No application restarts, also at level 7. A running rollout completes with old and new agents and an export. No write fails.",
 }, {
-	name: "upgrade from 0.5.0", tier: tier.Release, needs: aWriter | cables, tell: (*story).upgradeFrom050,
-	must: "No application restarts. A running rollout completes with old and new agents and an export. No write fails.",
+	name: "upgrade from 0.5.0", tier: tier.Release, needs: aWriter | nodeControl, run: (*suite).upgradeFrom050,
+	expected: "No application restarts. A running rollout completes with old and new agents and an export. No write fails.",
 }}
 
 // highestLevel is the highest feature level of the work tree's node.
@@ -48,7 +48,7 @@ spec:
   containers:
   - name: app
     image: conclave-shell:VERSION
-    command: [/conclave, agent, ` + storyNamespace + `, --prefix=app/, --on-change=restart, "--endpoint=` + storyEndpoint + `",
+    command: [/conclave, agent, ` + testNamespace + `, --prefix=app/, --on-change=restart, "--endpoint=` + sampleEndpoint + `",
       --ca=/credentials/ca.crt, --client-token-file=/credentials/token, --, sh, -c, 'echo "started with $GREETING"; exec sleep 3600']
     securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
     volumeMounts: [{name: credentials, mountPath: /credentials}]
@@ -56,13 +56,13 @@ spec:
   - name: credentials
     projected:
       sources:
-      - serviceAccountToken: {audience: cfg.` + storyNamespace + `.svc, path: token}
+      - serviceAccountToken: {audience: cfg.` + testNamespace + `.svc, path: token}
       - configMap: {name: cfg-ca}
 `
 
-// installation is the story's namespace with the samples of a release.
+// installation is testNamespace with the samples of a release.
 type installation struct {
-	*site
+	*fixture
 	from releases.Release
 	// source and chart are the release's source tree and packaged chart.
 	source, chart string
@@ -70,30 +70,30 @@ type installation struct {
 	greetings []string
 }
 
-func (s *story) upgradeFrom020(t *testing.T) {
+func (s *suite) upgradeFrom020(t *testing.T) {
 	u := s.installRelease(t, releases.V020)
 	w := u.upgradeUnderLoad(func() {})
 	u.change("howdy")
 	w.mark(t, "changed")
 	u.rollOut("ahoy")
-	s.wantNoneFailed(t, "upgrade from 0.2.0", w.stop(t))
+	s.expectNoFailedWrite(t, "upgrade from 0.2.0", w.stop(t))
 }
 
-func (s *story) upgradeFrom030(t *testing.T) {
+func (s *suite) upgradeFrom030(t *testing.T) {
 	s.upgradeDuringRollout(t, releases.V030)
 }
 
-func (s *story) upgradeFrom040(t *testing.T) {
+func (s *suite) upgradeFrom040(t *testing.T) {
 	s.upgradeDuringRollout(t, releases.V040)
 }
 
-func (s *story) upgradeFrom050(t *testing.T) {
+func (s *suite) upgradeFrom050(t *testing.T) {
 	s.upgradeDuringRollout(t, releases.V050)
 }
 
 // upgradeDuringRollout upgrades during a step that selects three of four readers, so agents of both
 // versions have the candidate. A long bake keeps the rollout in that step.
-func (s *story) upgradeDuringRollout(t *testing.T, from releases.Release) {
+func (s *suite) upgradeDuringRollout(t *testing.T, from releases.Release) {
 	u := s.installRelease(t, from)
 	channel, _, _ := strings.Cut(u.sampleFrom(u.source, "configchannel.yaml", `"1", "10%", "50%"`, `"75%"`, "bake: 5m", "bake: 1h"), "\n  checks:")
 	u.applyAll(channel)
@@ -115,7 +115,7 @@ func (s *story) upgradeDuringRollout(t *testing.T, from releases.Release) {
 	began := time.Now()
 	u.ctl("patch", "configchannel/live", "--type=merge", `--patch={"spec": {"bake": "10s"}}`)
 	u.awaitChannel(v1.ReasonSynced, "3")
-	s.measured("  bake lowered to 10 s -> rolled out", time.Since(began))
+	s.recordMeasurement("  bake lowered to 10 s -> rolled out", time.Since(began))
 	u.expect(0, u.adminToken, "GET /v1/channels/"+u.namespace+"/live", "", "200", `"id":`+rollout+",", `"state":"completed"`, "every step passed")
 	u.awaitStarts("welcome howdy", "welcome howdy", "welcome howdy", "welcome howdy")
 	u.awaitPods("exported", `true howdy {"size": 8}`)
@@ -123,11 +123,11 @@ func (s *story) upgradeDuringRollout(t *testing.T, from releases.Release) {
 		t.Errorf("the channel's export left its Deployment at generation %s, want one restart", got)
 	}
 	u.expectOneStartPerGreeting()
-	s.wantNoneFailed(t, "upgrade from "+from.Version, w.stop(t))
+	s.expectNoFailedWrite(t, "upgrade from "+from.Version, w.stop(t))
 }
 
 // installRelease starts a release with its applications, and delivers one change.
-func (s *story) installRelease(t *testing.T, from releases.Release) *installation {
+func (s *suite) installRelease(t *testing.T, from releases.Release) *installation {
 	u := s.prepareRelease(t, from)
 	u.install()
 	u.change("welcome") // The Deployment now has a restart annotation of the release.
@@ -135,8 +135,8 @@ func (s *story) installRelease(t *testing.T, from releases.Release) *installatio
 }
 
 // prepareRelease finds a release's chart, and empties the Kubernetes when the test ends.
-func (s *story) prepareRelease(t *testing.T, from releases.Release) *installation {
-	u := &installation{site: &site{story: s, t: t, namespace: storyNamespace, keys: []string{newKey()}}, from: from, source: from.Source(t)}
+func (s *suite) prepareRelease(t *testing.T, from releases.Release) *installation {
+	u := &installation{fixture: &fixture{suite: s, t: t, namespace: testNamespace, keys: []string{newKey()}}, from: from, source: from.Source(t)}
 	u.chart = fmt.Sprintf("%s/%s/conclave-%[2]s.tgz", os.Getenv(variableReleasedCharts), from.Version)
 	if _, err := os.Stat(u.chart); err != nil {
 		tier.Missing(t, "needs %s; test/e2e/kube.sh provides it: %v", variableReleasedCharts, err)
@@ -144,7 +144,7 @@ func (s *story) prepareRelease(t *testing.T, from releases.Release) *installatio
 	t.Cleanup(func() {
 		if t.Failed() {
 			s.printEvidence(t)
-			t.Log(s.try(context.WithoutCancel(t.Context()), "", "kubectl", "--namespace", storyNamespace, "get", "conclave", "--output=wide"))
+			t.Log(s.try(context.WithoutCancel(t.Context()), "", "kubectl", "--namespace", testNamespace, "get", "conclave", "--output=wide"))
 		}
 		s.cleanUp(t)
 		s.createNamespaces(t)
@@ -154,11 +154,11 @@ func (s *story) prepareRelease(t *testing.T, from releases.Release) *installatio
 
 // upgradeUnderLoad follows the upgrade steps of the changelog and docs/operate/upgrade.md, and raises
 // the feature level by one, if there is a higher one. It calls check after the upgrade and after the raise.
-func (u *installation) upgradeUnderLoad(check func()) *witness {
+func (u *installation) upgradeUnderLoad(check func()) *writerPod {
 	t := u.t
 	before := u.applications()
 	t.Log(before)
-	w := u.startWitness(t, "while-upgrading", "", "--attempts=2")
+	w := u.startWriter(t, "while-upgrading", "", "--attempts=2")
 	w.mark(t, "asked")
 
 	u.backUpNow("before-upgrade")
@@ -176,7 +176,7 @@ func (u *installation) upgradeUnderLoad(check func()) *witness {
 	level, began := fmt.Sprint(u.from.Level+1), time.Now()
 	u.patch(`{"store": {"featureLevel": ` + level + `}}`)
 	u.awaitField("raftcluster/cfg", ".status.store.featureLevel", level)
-	u.measured("  featureLevel set -> level "+level, time.Since(began))
+	u.recordMeasurement("  featureLevel set -> level "+level, time.Since(began))
 	w.mark(t, "level "+level)
 	w.awaitWrites(t, enoughWrites)
 	u.expectUndisturbed("level "+level, before)
@@ -195,9 +195,9 @@ func (u *installation) install() {
 		"--set", "rbac.restartWorkloads=true", "--wait", "--timeout", "100s")
 	cluster, _, _ := strings.Cut(u.sampleFrom(u.source, "production.yaml", "17 3 * * *", "17 3 29 2 *",
 		`s3: {endpoint: "https://s3.example.com", bucket: backups, prefix: cfg, secretName: cfg-s3}`, "claimName: backups"), "\n---")
-	u.applyAll(backupClaim, secretManifest("cfg-keys", "keys: "+u.keys[0]), cluster)
+	u.applyAll(backupPVC, secretManifest("cfg-keys", "keys: "+u.keys[0]), cluster)
 	u.expectMembers(u.connect(), "conclave:"+u.from.Version)
-	u.put("/v1/access/"+witnessNamespace, `{"rules": [{"who": ["anonymous"], "may": ["read", "write"], "keys": [""]}]}`)
+	u.put("/v1/access/"+writerNamespace, `{"rules": [{"who": ["anonymous"], "may": ["read", "write"], "keys": [""]}]}`)
 	u.put("/v1/access/"+u.namespace, `{"rules": [{"who": ["serviceaccount:`+u.namespace+`/reader"], "may": ["read"], "keys": ["app/"]}]}`)
 	u.commit("hello")
 	u.ctl("wait", "--for=condition=Ready", "--timeout=100s", "configset/app")
@@ -211,11 +211,11 @@ func (u *installation) upgradeChart() {
 	_, tag, _ := splitImage(u.image)
 	began := time.Now()
 	u.run(u.t, "helm", "upgrade", release, os.Getenv(variableChart), "--namespace", operatorNamespace, "--reset-then-reuse-values", "--set", "image.tag="+tag)
-	u.await(u.t, "AllGood with the new version", siteTimeout, func(context.Context) (bool, any) {
+	u.await(u.t, "AllGood with the new version", fixtureTimeout, func(context.Context) (bool, any) {
 		status := u.awaitReason(v1.ConditionReady, v1.ReasonAllGood, "")
 		return status.CurrentVersion != u.from.Version, status.CurrentVersion
 	})
-	u.settled("helm upgrade from "+u.from.Version+" -> AllGood with the new version", began)
+	u.recordReadyTime("helm upgrade from "+u.from.Version+" -> AllGood with the new version", began)
 	u.expectMembers(u.connect(), u.image)
 	u.awaitReason(v1.ConditionCapacityAtRisk, v1.ReasonCapacitySufficient, "")
 	// The operator of 0.2.0 doesn't write this label, so the new one has seen the export.
@@ -314,6 +314,6 @@ func (u *installation) rollOut(greeting string) {
 	began, candidate := time.Now(), "true greeting: "+greeting
 	u.commit(greeting)
 	u.awaitChannel(v1.ReasonSynced, fmt.Sprint(len(u.greetings)))
-	u.measured("  commit -> rolled out, in two steps of 5 s", time.Since(began))
+	u.recordMeasurement("  commit -> rolled out, in two steps of 5 s", time.Since(began))
 	u.awaitDelivery(candidate, candidate)
 }

@@ -33,7 +33,7 @@ spec:
 `
 
 // formatVolume returns an ext4 image of 1 GiB. Flags are those of mkfs.ext4.
-func (s *story) formatVolume(t *testing.T, flags ...string) string {
+func (s *suite) formatVolume(t *testing.T, flags ...string) string {
 	t.Helper()
 	tier.Program(t, "mkfs.ext4", "Debian: e2fsprogs")
 	if _, err := os.Stat("/dev/loop-control"); err != nil {
@@ -47,7 +47,7 @@ func (s *story) formatVolume(t *testing.T, flags ...string) string {
 // offerVolumes reserves one image for each member of a cluster that doesn't exist
 // yet. Unlike the default volumes of test/kube, these enforce their size and fsGroup.
 // The cluster is deleted at the end of the row.
-func (s *story) offerVolumes(t *testing.T, namespace, cluster string, images ...string) {
+func (s *suite) offerVolumes(t *testing.T, namespace, cluster string, images ...string) {
 	t.Helper()
 	finally := func(name string, args ...string) {
 		t.Cleanup(func() {
@@ -59,11 +59,11 @@ func (s *story) offerVolumes(t *testing.T, namespace, cluster string, images ...
 	for i, image := range images {
 		device := strings.TrimSpace(s.run(t, "losetup", "--find", "--show", image))
 		finally("losetup", "--detach", device)
-		claim := fmt.Sprintf("data-%s-%d", cluster, i)
-		if err := s.apply(t, fmt.Sprintf(localVolume, namespace+"-"+claim, namespace, claim, device, i+1)); err != nil {
+		pvc := fmt.Sprintf("data-%s-%d", cluster, i)
+		if err := s.apply(t, fmt.Sprintf(localVolume, namespace+"-"+pvc, namespace, pvc, device, i+1)); err != nil {
 			t.Fatal(err)
 		}
-		finally("kubectl", "delete", "persistentvolume", namespace+"-"+claim)
+		finally("kubectl", "delete", "persistentvolume", namespace+"-"+pvc)
 	}
 	selector := "--selector=" + v1.LabelCluster + "=" + cluster
 	finally("kubectl", "--namespace", namespace, "delete", "statefulset,pod,persistentvolumeclaim", selector, "--now", "--ignore-not-found")

@@ -17,52 +17,52 @@ import (
 	"github.com/conclave-dev/conclave/test/e2e/history"
 )
 
-// witnessNamespace is the namespace of the store that writers write to.
-const witnessNamespace = "e2e"
+// writerNamespace is the namespace of the store that writers write to.
+const writerNamespace = "e2e"
 
-// enoughWrites is how many writes have to go through before the next thing is
-// done to the cluster: four workers, each many times.
+// enoughWrites is how many writes must succeed before a row's next step, so that each of the four workers has
+// written many times.
 const enoughWrites = 200
 
-// notablePause is a pause of writes that the output tells of.
+// notablePause is the shortest pause of writes that is logged.
 const notablePause = 200 * time.Millisecond
 
-// witness is a pod with test/e2e/writer in it.
-type witness struct {
-	*story
+// A writerPod runs test/e2e/writer, which sends requests and records their history.
+type writerPod struct {
+	*suite
 	name string
 	// target is the RaftCluster that it writes to.
 	target string
 }
 
-// startWitness starts a writer on a node, or on any when that is empty, and
-// returns once its writes go through. Flags are the writer's.
-func (s *story) startWitness(t *testing.T, name, node string, flags ...string) *witness {
+// startWriter starts a writer pod with extra flags, and waits until its writes succeed. An empty node means any
+// node.
+func (s *suite) startWriter(t *testing.T, name, node string, flags ...string) *writerPod {
 	t.Helper()
-	command := append([]string{"/writer", "--namespace=" + witnessNamespace, "--name=" + name}, flags...)
+	command := append([]string{"/writer", "--namespace=" + writerNamespace, "--name=" + name}, flags...)
 	s.startPod(t, name, s.writerImage, node, corev1.RestartPolicyNever, command...)
 	s.awaitPhase(t, name, corev1.PodRunning)
-	w := &witness{s, name, sampleCluster}
+	w := &writerPod{s, name, sampleCluster}
 	w.awaitWrites(t, enoughWrites)
 	return w
 }
 
-// mark notes the moment in the history.
-func (w *witness) mark(t *testing.T, name string) {
+// mark records the current time under a name in the writer's history.
+func (w *writerPod) mark(t *testing.T, name string) {
 	t.Helper()
 	w.await(t, "the writer to set a mark", settleTimeout, func(ctx context.Context) (bool, any) {
 		request := w.clientset.CoreV1().RESTClient().Post().Param("name", name)
-		err := request.Namespace(storyNamespace).Resource("pods").Name(w.name + ":8080").SubResource("proxy").Suffix("mark").Do(ctx).Error()
+		err := request.Namespace(testNamespace).Resource("pods").Name(w.name + ":8080").SubResource("proxy").Suffix("mark").Do(ctx).Error()
 		return err == nil, err
 	})
 }
 
 // awaitWrites waits until the store has acknowledged n writes since the latest
 // mark.
-func (w *witness) awaitWrites(t *testing.T, n int) {
+func (w *writerPod) awaitWrites(t *testing.T, n int) {
 	t.Helper()
 	w.await(t, fmt.Sprintf("%d more writes", n), settleTimeout, func(ctx context.Context) (bool, any) {
-		body, err := w.clientset.CoreV1().Pods(storyNamespace).ProxyGet("http", w.name, "8080", "count", nil).DoRaw(ctx)
+		body, err := w.clientset.CoreV1().Pods(testNamespace).ProxyGet("http", w.name, "8080", "count", nil).DoRaw(ctx)
 		if err != nil {
 			return false, err
 		}
@@ -72,12 +72,12 @@ func (w *witness) awaitWrites(t *testing.T, n int) {
 	})
 }
 
-// stop sets the mark "stopped" and ends the writer, reads all keys that it wrote
-// from each member, and judges the whole. It returns the history for its figures.
-func (w *witness) stop(t *testing.T) *history.History {
+// stop sets the mark "stopped" and stops the writer. It reads the writer's keys from each member, checks the
+// history with these reads, and returns it.
+func (w *writerPod) stop(t *testing.T) *history.History {
 	t.Helper()
 	w.mark(t, "stopped")
-	request := w.clientset.CoreV1().RESTClient().Post().Namespace(storyNamespace).Resource("pods")
+	request := w.clientset.CoreV1().RESTClient().Post().Namespace(testNamespace).Resource("pods")
 	body, err := request.Name(w.name + ":8080").SubResource("proxy").Suffix("stop").DoRaw(t.Context())
 	if err != nil {
 		t.Fatalf("stop the writer: %v", err)
@@ -86,16 +86,16 @@ func (w *witness) stop(t *testing.T) *history.History {
 	if err := json.Unmarshal(body, h); err != nil {
 		t.Fatalf("the writer's history: %v", err)
 	}
-	told := len(h.Operations)
+	recorded := len(h.Operations)
 	pods, err := w.pods(t.Context(), w.target)
 	if err != nil || len(pods) == 0 {
 		t.Fatalf("%d pods, %v", len(pods), err)
 	}
 	for i, pod := range pods {
-		h.Operations = append(h.Operations, w.finalReads(t, pod.Name, len(pods)+i, h.Operations[:told])...)
+		h.Operations = append(h.Operations, w.finalReads(t, pod.Name, len(pods)+i, h.Operations[:recorded])...)
 	}
 	if err := h.Check(); err != nil {
-		t.Errorf("what the writer saw isn't what one store would do:\n%v", err)
+		t.Errorf("the writer's history is inconsistent:\n%v", err)
 	}
 	t.Logf("%s: %v; every acknowledged write is there on %d members", w.name, h.Count(0), len(pods))
 	for _, mark := range h.Marks {
@@ -112,17 +112,17 @@ func (w *witness) stop(t *testing.T) *history.History {
 	return h
 }
 
-// finalReads are what one member holds of the keys that a writer wrote, as reads
-// after all that the writer did. A key that isn't there is read as absent.
-func (w *witness) finalReads(t *testing.T, pod string, worker int, told []history.Operation) []history.Operation {
+// finalReads lists the writer's keys at one member. It returns them as reads that follow all recorded
+// operations. A missing key is read as absent.
+func (w *writerPod) finalReads(t *testing.T, pod string, worker int, recorded []history.Operation) []history.Operation {
 	t.Helper()
-	output, err := w.askMember(t.Context(), pod, "list", witnessNamespace, "--prefix", w.name+"/", "--output", "json", "--timeout", "30s")
+	output, err := w.execInMember(t.Context(), pod, "list", writerNamespace, "--prefix", w.name+"/", "--output", "json", "--timeout", "30s")
 	if err != nil {
 		t.Fatal(err)
 	}
 	reads := make(map[string]history.Operation)
 	var end time.Duration
-	for _, o := range told {
+	for _, o := range recorded {
 		end = max(end, o.End)
 		reads[o.Key] = history.Operation{Key: o.Key}
 	}

@@ -15,9 +15,9 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// sightings holds every content that each observer has seen, in order. An observer
+// observations holds every content that each observer has seen, in order. An observer
 // is an application, an exported ConfigMap or a client.
-type sightings struct {
+type observations struct {
 	// url takes a POST to /OBSERVER from pods, and echoes the body as a line.
 	url string
 
@@ -25,9 +25,9 @@ type sightings struct {
 	seen map[string][]string
 }
 
-// recordSightings starts the server for pods, and watches the site's exported ConfigMaps.
-func (p *site) recordSightings() *sightings {
-	s := &sightings{seen: map[string][]string{}}
+// recordObservations starts the server for pods, and watches the fixture's exported ConfigMaps.
+func (p *fixture) recordObservations() *observations {
+	s := &observations{seen: map[string][]string{}}
 	listener, err := net.Listen("tcp", controlPlaneIP+":0")
 	p.must(err)
 	server := &httptest.Server{Listener: listener, Config: &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -54,7 +54,7 @@ func (p *site) recordSightings() *sightings {
 	return s
 }
 
-func (s *sightings) add(observer, content string) {
+func (s *observations) add(observer, content string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if seen := s.seen[observer]; len(seen) == 0 || seen[len(seen)-1] != content {
@@ -77,7 +77,7 @@ func commitOf(content string) int {
 
 // commits returns the commits that each observer saw. The error names an observer that
 // saw an incomplete content or went back.
-func (s *sightings) commits() (all map[string][]int, err error) {
+func (s *observations) commits() (all map[string][]int, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	all = map[string][]int{}

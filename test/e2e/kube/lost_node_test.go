@@ -10,33 +10,31 @@ import (
 	v1 "github.com/conclave-dev/conclave/api/v1"
 )
 
-// outOfService is the taint by which an administrator says that a node is off and
-// its pods with it.
+// outOfService is the taint with which an admin declares that a node and its pods are shut down.
 const outOfService = "node.kubernetes.io/out-of-service=nodeshutdown:NoExecute"
 
-// loseNode powers a follower's node off and, once the status tells of it, says that
-// it is out of service. The member moves. In the end the node is back, and the
-// member too.
-func (s *story) loseNode(t *testing.T) {
-	leader, followers := s.places(t)
+// loseNode powers off a follower's node. The member must move to another node, but only after the node gets the
+// outOfService taint. Finally, the row restarts the node and moves the member back.
+func (s *suite) loseNode(t *testing.T) {
+	leader, followers := s.placements(t)
 	lost := followers[0]
 	s.moveOperatorFrom(t, lost.node)
-	tr := s.startTrial(t, "while-a-node-is-lost", leader.node)
-	members, before := s.members(t), s.pod(t, storyNamespace, lost.pod)
-	s.afterwards(t, "start", lost.number())
+	tr := s.startFaultRun(t, "while-a-node-is-lost", leader.node)
+	members, before := s.members(t), s.pod(t, testNamespace, lost.pod)
+	s.kubeOnCleanup(t, "start", lost.number())
 	t.Cleanup(func() {
 		_, _ = s.try(context.WithoutCancel(t.Context()), "", "kubectl", "taint", "node", lost.node, outOfService+"-")
 	})
-	tr.strike(t, func() { s.run(t, "kube", "stop", lost.number()) })
+	tr.inject(t, func() { s.run(t, "kube", "stop", lost.number()) })
 	s.awaitNode(t, lost.node, corev1.ConditionUnknown)
 	s.awaitCondition(t, sampleCluster, v1.ConditionQuorumAtRisk, metav1.ConditionTrue)
 	tr.awaitWrites(t, enoughWrites)
-	if now := s.pod(t, storyNamespace, lost.pod); now.UID != before.UID || now.DeletionTimestamp != nil {
+	if now := s.pod(t, testNamespace, lost.pod); now.UID != before.UID || now.DeletionTimestamp != nil {
 		t.Errorf("%s was touched although its node may come back", lost.pod)
 	}
 	s.checkMembers(t, members)
 
-	tr.mend(t, func() { s.run(t, "kubectl", "taint", "node", lost.node, outOfService) })
+	tr.repair(t, func() { s.run(t, "kubectl", "taint", "node", lost.node, outOfService) })
 	s.await(t, lost.pod+" to be on another node", settleTimeout, func(ctx context.Context) (bool, any) {
 		pods, err := s.pods(ctx, sampleCluster)
 		for _, pod := range pods {
@@ -46,7 +44,7 @@ func (s *story) loseNode(t *testing.T) {
 		}
 		return false, err
 	})
-	tr.recover(t, 3)
+	tr.awaitRecovery(t, 3)
 	s.checkMembers(t, members)
 
 	s.run(t, "kubectl", "taint", "node", lost.node, outOfService+"-")
@@ -59,20 +57,20 @@ func (s *story) loseNode(t *testing.T) {
 
 // loseQuorum powers two of three nodes off, and on again. The operator stays on the
 // third, so that the status can be seen.
-func (s *story) loseQuorum(t *testing.T) {
-	leader, followers := s.places(t)
-	survivor, lost := followers[0], []placed{leader, followers[1]}
-	s.bringTo(t, survivor.node, lost)
-	tr := s.startTrial(t, "while-the-quorum-is-lost", survivor.node)
+func (s *suite) loseQuorum(t *testing.T) {
+	leader, followers := s.placements(t)
+	survivor, lost := followers[0], []placement{leader, followers[1]}
+	s.moveOperatorAndDNS(t, survivor.node, lost)
+	tr := s.startFaultRun(t, "while-the-quorum-is-lost", survivor.node)
 	members := s.members(t)
-	claims, err := s.objects(t.Context(), sampleCluster, claimKind)
+	pvcs, err := s.objects(t.Context(), sampleCluster, pvcKind)
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, p := range lost {
-		s.afterwards(t, "start", p.number())
+		s.kubeOnCleanup(t, "start", p.number())
 	}
-	tr.strike(t, func() {
+	tr.inject(t, func() {
 		for _, p := range lost {
 			s.run(t, "kube", "stop", p.number())
 		}
@@ -80,43 +78,43 @@ func (s *story) loseQuorum(t *testing.T) {
 	for _, p := range lost {
 		s.awaitNode(t, p.node, corev1.ConditionUnknown)
 	}
-	// Nobody can tell from here whether they are off, or lead where they are.
+	// The operator can't tell whether the two members are down, or have a quorum behind a partition.
 	found := s.awaitCondition(t, sampleCluster, v1.ConditionAvailable, metav1.ConditionUnknown)
 	if found.Reason != v1.ReasonMembersUnreachable {
 		t.Errorf("Available is Unknown for %s: %s", found.Reason, found.Message)
 	}
-	tr.mend(t, func() {
+	tr.repair(t, func() {
 		for _, p := range lost {
 			s.run(t, "kube", "start", p.number())
 		}
 	})
 	s.awaitCondition(t, sampleCluster, v1.ConditionAvailable, metav1.ConditionTrue)
-	tr.recover(t, 3)
+	tr.awaitRecovery(t, 3)
 	s.checkMembers(t, members)
-	s.checkClaims(t, claims)
+	s.checkPVCs(t, pvcs)
 }
 
-// checkClaims wants the volume claims that were there before.
-func (s *story) checkClaims(t *testing.T, before []metav1.PartialObjectMetadata) {
+// checkPVCs checks that each of the earlier PVCs still exists with the same UID.
+func (s *suite) checkPVCs(t *testing.T, before []metav1.PartialObjectMetadata) {
 	t.Helper()
-	now, err := s.objects(t.Context(), sampleCluster, claimKind)
+	now, err := s.objects(t.Context(), sampleCluster, pvcKind)
 	if err != nil {
 		t.Fatal(err)
 	}
 	uids := make(map[string]string)
-	for _, claim := range now {
-		uids[claim.Name] = string(claim.UID)
+	for _, pvc := range now {
+		uids[pvc.Name] = string(pvc.UID)
 	}
-	for _, claim := range before {
-		if uids[claim.Name] != string(claim.UID) {
-			t.Errorf("claim %s was %s and is %q", claim.Name, claim.UID, uids[claim.Name])
+	for _, pvc := range before {
+		if uids[pvc.Name] != string(pvc.UID) {
+			t.Errorf("claim %s was %s and is %q", pvc.Name, pvc.UID, uids[pvc.Name])
 		}
 	}
 }
 
-// bringTo makes the operator, and the DNS that it needs, run on a node and on none
-// of the others.
-func (s *story) bringTo(t *testing.T, node string, others []placed) {
+// moveOperatorAndDNS moves the operator, and the DNS that it needs, to a node. It cordons the other nodes
+// meanwhile.
+func (s *suite) moveOperatorAndDNS(t *testing.T, node string, others []placement) {
 	t.Helper()
 	for _, p := range others {
 		s.run(t, "kubectl", "cordon", p.node)

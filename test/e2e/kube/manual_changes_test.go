@@ -14,8 +14,8 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 )
 
-// scaleOperator asks for so many operators, and waits for them.
-func (s *story) scaleOperator(t *testing.T, replicas int) {
+// scaleOperator scales the operator's Deployment, and waits until exactly that many pods exist and are ready.
+func (s *suite) scaleOperator(t *testing.T, replicas int) {
 	t.Helper()
 	s.run(t, "kubectl", "--namespace", operatorNamespace, "scale", "deployment/"+release, "--replicas", strconv.Itoa(replicas))
 	s.await(t, fmt.Sprintf("%d operators", replicas), settleTimeout, func(ctx context.Context) (bool, any) {
@@ -30,21 +30,21 @@ func (s *story) scaleOperator(t *testing.T, replicas int) {
 	})
 }
 
-// oneOperatorAfterwards puts the operator's number back for a row that fails.
-func (s *story) oneOperatorAfterwards(t *testing.T) {
+// resetOperatorOnCleanup scales the operator back to one replica when the row ends, even if it fails.
+func (s *suite) resetOperatorOnCleanup(t *testing.T) {
 	t.Cleanup(func() {
 		_, _ = s.try(context.WithoutCancel(t.Context()), "", "kubectl", "--namespace", operatorNamespace, "scale", "deployment/"+release, "--replicas", "1")
 	})
 }
 
-// runWithoutOperator takes the operator away and deletes a pod meanwhile.
-func (s *story) runWithoutOperator(t *testing.T) {
-	tr := s.startTrial(t, "while-without-operator", "")
+// runWithoutOperator scales the operator to zero, and then deletes the leader's pod.
+func (s *suite) runWithoutOperator(t *testing.T) {
+	tr := s.startFaultRun(t, "while-without-operator", "")
 	leader := s.awaitLeader(t, sampleCluster+"-0", "")
-	members, before := s.members(t), s.pod(t, storyNamespace, leader)
-	s.oneOperatorAfterwards(t)
+	members, before := s.members(t), s.pod(t, testNamespace, leader)
+	s.resetOperatorOnCleanup(t)
 	s.scaleOperator(t, 0)
-	tr.strike(t, func() { s.kubectl(t, "delete", "pod", leader) })
+	tr.inject(t, func() { s.kubectl(t, "delete", "pod", leader) })
 	s.await(t, leader+" to be ready again", settleTimeout, func(ctx context.Context) (bool, any) {
 		pods, err := s.pods(ctx, sampleCluster)
 		for i := range pods {
@@ -57,29 +57,29 @@ func (s *story) runWithoutOperator(t *testing.T) {
 	ready := time.Since(tr.since)
 	tr.awaitWrites(t, enoughWrites)
 	s.scaleOperator(t, 1)
-	tr.recover(t, 3)
-	s.now.ready = ready
+	tr.awaitRecovery(t, 3)
+	s.current.ready = ready
 	s.checkMembers(t, members)
 }
 
-// leaseHolder is the operator that may act.
-func (s *story) leaseHolder(t *testing.T) string {
+// leaseHolder returns the name of the operator pod that holds the leader election lease.
+func (s *suite) leaseHolder(t *testing.T) string {
 	t.Helper()
 	names := s.run(t, "kubectl", "--namespace", operatorNamespace, "get", "lease", "--output", "jsonpath={.items[*].spec.holderIdentity}")
 	holder, _, _ := strings.Cut(strings.TrimSpace(names), "_")
 	return holder
 }
 
-// deleteOneOfTwoOperators deletes the operator that holds the lease, without the
-// time to give it up, while it adds members.
-func (s *story) deleteOneOfTwoOperators(t *testing.T) {
-	s.oneOperatorAfterwards(t)
+// deleteOneOfTwoOperators force-deletes the active operator during a scale-out, so that it has no time to
+// release its lease.
+func (s *suite) deleteOneOfTwoOperators(t *testing.T) {
+	s.resetOperatorOnCleanup(t)
 	s.scaleOperator(t, 2)
-	tr := s.startTrial(t, "while-two-operators", "")
+	tr := s.startFaultRun(t, "while-two-operators", "")
 	s.kubectl(t, "scale", "raftcluster", sampleCluster, "--replicas", "5")
 	s.awaitOperation(t)
 	holder := s.leaseHolder(t)
-	tr.strike(t, func() {
+	tr.inject(t, func() {
 		s.run(t, "kubectl", "--namespace", operatorNamespace, "delete", "pod", holder, "--grace-period=0", "--force")
 	})
 	tr.awaitSize(t, 5)
@@ -88,49 +88,48 @@ func (s *story) deleteOneOfTwoOperators(t *testing.T) {
 		t.Errorf("%s was deleted and still holds the lease", holder)
 	}
 	s.kubectl(t, "scale", "raftcluster", sampleCluster, "--replicas", "3")
-	tr.recover(t, 3)
-	s.now.ready = ready
+	tr.awaitRecovery(t, 3)
+	s.current.ready = ready
 	s.scaleOperator(t, 1)
 }
 
-// scaleByHand changes the replicas of the StatefulSet, which is not how it is done.
-func (s *story) scaleByHand(t *testing.T) {
-	tr := s.startTrial(t, "while-scaling-by-hand", "")
+// scaleByHand scales the StatefulSet instead of the RaftCluster. The operator must undo that.
+func (s *suite) scaleByHand(t *testing.T) {
+	tr := s.startFaultRun(t, "while-scaling-by-hand", "")
 	members := s.members(t)
-	claims, err := s.objects(t.Context(), sampleCluster, claimKind)
+	pvcs, err := s.objects(t.Context(), sampleCluster, pvcKind)
 	if err != nil {
 		t.Fatal(err)
 	}
-	generation := s.setGeneration(t)
+	generation := s.statefulSetGeneration(t)
 	for _, replicas := range []string{"5", "1"} {
-		tr.strike(t, func() { s.kubectl(t, "scale", "statefulset", sampleCluster, "--replicas", replicas) })
+		tr.inject(t, func() { s.kubectl(t, "scale", "statefulset", sampleCluster, "--replicas", replicas) })
 		s.await(t, "the operator to set the StatefulSet back", settleTimeout, func(ctx context.Context) (bool, any) {
 			var replicas string
-			replicas, err = s.try(ctx, "", "kubectl", "--namespace", storyNamespace, "get", "statefulset", sampleCluster, "--output", "jsonpath={.spec.replicas}")
-			return replicas == "3" && s.setGeneration(t) >= generation+2, fmt.Sprint(replicas, err)
+			replicas, err = s.try(ctx, "", "kubectl", "--namespace", testNamespace, "get", "statefulset", sampleCluster, "--output", "jsonpath={.spec.replicas}")
+			return replicas == "3" && s.statefulSetGeneration(t) >= generation+2, fmt.Sprint(replicas, err)
 		})
-		generation = s.setGeneration(t)
-		s.dropStrayClaims(t)
+		generation = s.statefulSetGeneration(t)
+		s.deleteStrayPVCs(t)
 		s.awaitSize(t, 3)
 		tr.awaitWrites(t, enoughWrites)
 	}
-	tr.recover(t, 3)
+	tr.awaitRecovery(t, 3)
 	s.checkMembers(t, members)
-	s.checkClaims(t, claims)
+	s.checkPVCs(t, pvcs)
 }
 
-// dropStrayClaims deletes the claims that the StatefulSet's controller made for pods
-// that are not asked for, once these are gone: no member ever used them, and the
-// operator deletes no claim but that of a member that it has removed.
-func (s *story) dropStrayClaims(t *testing.T) {
+// deleteStrayPVCs deletes the extra pods and PVCs from a manual scale-out of the StatefulSet. No member has used
+// these PVCs, and the operator deletes only the PVC of a member that it has removed.
+func (s *suite) deleteStrayPVCs(t *testing.T) {
 	t.Helper()
 	for _, ordinal := range []string{"-3", "-4"} {
 		s.kubectl(t, "delete", "pod,persistentvolumeclaim", "--ignore-not-found", sampleCluster+ordinal, "data-"+sampleCluster+ordinal)
 	}
 }
 
-// setGeneration counts the changes of the StatefulSet's spec.
-func (s *story) setGeneration(t *testing.T) int64 {
+// statefulSetGeneration returns the StatefulSet's generation, which counts the changes of its spec.
+func (s *suite) statefulSetGeneration(t *testing.T) int64 {
 	t.Helper()
 	sets, err := s.objects(t.Context(), sampleCluster, ownedKinds[0])
 	if err != nil || len(sets) != 1 {
@@ -139,51 +138,51 @@ func (s *story) setGeneration(t *testing.T) int64 {
 	return sets[0].Generation
 }
 
-// scaleQuickly asks for five members, one and three without waiting for any but the
-// first step.
-func (s *story) scaleQuickly(t *testing.T) {
-	tr := s.startTrial(t, "while-scaling-quickly", "")
-	tr.strike(t, func() {
+// scaleQuickly asks for five, one and three members. In between, it waits only until an operation is in
+// progress.
+func (s *suite) scaleQuickly(t *testing.T) {
+	tr := s.startFaultRun(t, "while-scaling-quickly", "")
+	tr.inject(t, func() {
 		for _, replicas := range []string{"5", "1"} {
 			s.kubectl(t, "scale", "raftcluster", sampleCluster, "--replicas", replicas)
 			s.awaitOperation(t)
 		}
 	})
 	s.kubectl(t, "scale", "raftcluster", sampleCluster, "--replicas", "3")
-	tr.recover(t, 3)
+	tr.awaitRecovery(t, 3)
 }
 
-// scaleInLeader makes a member lead that has to go, and lets it go.
-func (s *story) scaleInLeader(t *testing.T) {
+// scaleInLeader makes the last of five members the leader, and then scales to three.
+func (s *suite) scaleInLeader(t *testing.T) {
 	s.kubectl(t, "scale", "raftcluster", sampleCluster, "--replicas", "5")
 	s.awaitSize(t, 5)
 	last := sampleCluster + "-4"
-	leader := s.awaitLeader(t, sampleCluster+"-0", "") // the command asks one member alone, and only the leader can do it
-	if _, err := s.askMember(t.Context(), leader, "members", "transfer", last); err != nil {
+	// The command reaches only one member, which must be the leader.
+	leader := s.awaitLeader(t, sampleCluster+"-0", "")
+	if _, err := s.execInMember(t.Context(), leader, "members", "transfer", last); err != nil {
 		t.Fatal(err)
 	}
 	s.await(t, last+" to lead", settleTimeout, func(ctx context.Context) (bool, any) {
 		status, err := s.memberStatus(ctx, sampleCluster+"-0")
 		return err == nil && status.Leader == last, fmt.Sprint(status, err)
 	})
-	tr := s.startTrial(t, "while-scaling-in-leader", "")
-	tr.strike(t, func() { s.kubectl(t, "scale", "raftcluster", sampleCluster, "--replicas", "3") })
-	tr.recover(t, 3)
+	tr := s.startFaultRun(t, "while-scaling-in-leader", "")
+	tr.inject(t, func() { s.kubectl(t, "scale", "raftcluster", sampleCluster, "--replicas", "3") })
+	tr.awaitRecovery(t, 3)
 }
 
-// otherNamespace is where the cluster of the same name is.
-const otherNamespace = storyNamespace + "-2"
+// otherNamespace holds a second cluster with the sample cluster's name.
+const otherNamespace = testNamespace + "-2"
 
-// otherClusterID is the cluster ID in the status of the cluster of the same name,
-// once it is Ready.
-func (s *story) otherClusterID(t *testing.T) string {
+// otherClusterID waits until the cluster in otherNamespace is Ready, and returns its cluster ID.
+func (s *suite) otherClusterID(t *testing.T) string {
 	t.Helper()
 	s.run(t, "kubectl", "--namespace", otherNamespace, "wait", "--for=condition=Ready", "raftcluster/"+sampleCluster, "--timeout=90s")
 	return s.run(t, "kubectl", "--namespace", otherNamespace, "get", "raftcluster", sampleCluster, "--output", "jsonpath={.status.clusterID}")
 }
 
-// makeOther makes the cluster of the same name in the other namespace.
-func (s *story) makeOther(t *testing.T) {
+// createOtherCluster makes the cluster of the same name in the other namespace.
+func (s *suite) createOtherCluster(t *testing.T) {
 	t.Helper()
 	namespace := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{
 		Name: otherNamespace, Labels: map[string]string{"pod-security.kubernetes.io/enforce": "restricted"},
@@ -197,8 +196,8 @@ func (s *story) makeOther(t *testing.T) {
 	s.run(t, "kubectl", "--namespace", otherNamespace, "apply", "--filename", "../../../config/samples/raftcluster.yaml")
 }
 
-// awaitOtherGone waits until the other namespace is gone, and with it all in it.
-func (s *story) awaitOtherGone(t *testing.T) {
+// awaitOtherGone waits until otherNamespace is deleted.
+func (s *suite) awaitOtherGone(t *testing.T) {
 	t.Helper()
 	s.await(t, otherNamespace+" to be gone", settleTimeout, func(ctx context.Context) (bool, any) {
 		namespace := new(corev1.Namespace)
@@ -207,10 +206,10 @@ func (s *story) awaitOtherGone(t *testing.T) {
 	})
 }
 
-// sameName makes a cluster of the same name in another namespace.
-func (s *story) sameName(t *testing.T) {
-	tr := s.startTrial(t, "while-of-same-name", "")
-	if _, err := s.askMember(t.Context(), sampleCluster+"-0", "put", "app", "whose", "--value", "the first's"); err != nil {
+// reuseClusterName makes a cluster of the same name in another namespace.
+func (s *suite) reuseClusterName(t *testing.T) {
+	tr := s.startFaultRun(t, "while-of-same-name", "")
+	if _, err := s.execInMember(t.Context(), sampleCluster+"-0", "put", "app", "whose", "--value", "the first's"); err != nil {
 		t.Fatal(err)
 	}
 	first, err := s.cluster(t.Context(), sampleCluster)
@@ -218,7 +217,7 @@ func (s *story) sameName(t *testing.T) {
 		t.Fatal(err)
 	}
 	members := s.members(t)
-	tr.strike(t, func() { s.makeOther(t) })
+	tr.inject(t, func() { s.createOtherCluster(t) })
 	if id := s.otherClusterID(t); id == "" || id == first.Status.ClusterID {
 		t.Errorf("both clusters have the ID %q", id)
 	}
@@ -228,28 +227,27 @@ func (s *story) sameName(t *testing.T) {
 	if err == nil {
 		t.Errorf("the second cluster holds what was written to the first: %q", value)
 	}
-	tr.recover(t, 3)
-	s.now.ready = ready
+	tr.awaitRecovery(t, 3)
+	s.current.ready = ready
 	s.checkMembers(t, members)
 	s.run(t, "kubectl", "delete", "namespace", otherNamespace, "--wait=false")
 	s.awaitOtherGone(t)
 }
 
-// deleteNamespace deletes the other namespace with a cluster in it, and nobody there
-// to tidy up.
-func (s *story) deleteNamespace(t *testing.T) {
-	s.makeOther(t)
+// deleteNamespace deletes a namespace with a cluster in it while no operator runs.
+func (s *suite) deleteNamespace(t *testing.T) {
+	s.createOtherCluster(t)
 	s.otherClusterID(t)
-	tr := s.startTrial(t, "while-deleting-namespace", "")
+	tr := s.startFaultRun(t, "while-deleting-namespace", "")
 	members := s.members(t)
-	s.oneOperatorAfterwards(t)
+	s.resetOperatorOnCleanup(t)
 	s.scaleOperator(t, 0)
-	tr.strike(t, func() { s.run(t, "kubectl", "delete", "namespace", otherNamespace, "--wait=false") })
+	tr.inject(t, func() { s.run(t, "kubectl", "delete", "namespace", otherNamespace, "--wait=false") })
 	s.awaitOtherGone(t)
 	gone := time.Since(tr.since)
-	s.measured("namespace deleted without an operator -> gone", gone)
+	s.recordMeasurement("namespace deleted without an operator -> gone", gone)
 	s.scaleOperator(t, 1)
-	tr.recover(t, 3)
-	s.now.ready = gone
+	tr.awaitRecovery(t, 3)
+	s.current.ready = gone
 	s.checkMembers(t, members)
 }

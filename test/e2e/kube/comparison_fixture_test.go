@@ -17,12 +17,12 @@ import (
 // afterEffect is how long the test goes on watching, to see whether requests still fail.
 const afterEffect = 20 * time.Second
 
-// comparedSite makes one change with one tool.
-type comparedSite struct {
-	*webSite
-	storeSite *site
-	change    comparedChange
-	tool      deployTool
+// comparisonFixture applies one change with one tool, and records the effect.
+type comparisonFixture struct {
+	*webFixture
+	storeFixture *fixture
+	change       comparedChange
+	tool         deployTool
 	// database is the address of the server that checks passwords, if the change rotates.
 	database string
 	// earlier is the ID of the last rollout before the change.
@@ -35,7 +35,7 @@ type comparedSite struct {
 	lastFailure time.Time
 }
 
-func (c *comparedSite) play() {
+func (c *comparisonFixture) runChange() {
 	c.start()
 	c.began = time.Now()
 	c.create(c.manifests(c.change.mode, "new")...)
@@ -53,8 +53,8 @@ func (c *comparedSite) play() {
 	}
 }
 
-// start runs the Deployment and its client, and lets them come to rest.
-func (c *comparedSite) start() {
+// start runs the Deployment and its client, and waits until they are steady.
+func (c *comparisonFixture) start() {
 	mode := "good"
 	if c.change.rotates {
 		mode = c.change.mode
@@ -66,7 +66,7 @@ func (c *comparedSite) start() {
 		})
 		c.setPassword("old")
 	}
-	c.adminToken, c.ca, c.members = c.storeSite.adminToken, c.storeSite.ca, c.storeSite.members
+	c.adminToken, c.ca, c.members = c.storeFixture.adminToken, c.storeFixture.ca, c.storeFixture.members
 	if c.tool == byConclave && c.change.rotates {
 		c.put("/v1/access/"+c.namespace, `{"sensitive": ["app/web/password"]}`)
 	}
@@ -79,11 +79,11 @@ func (c *comparedSite) start() {
 		c.listTargets()
 	}
 	time.Sleep(10 * time.Second)
-	c.remember()
+	c.recordBaseline()
 	c.counted = c.results()
 }
 
-func (c *comparedSite) setPassword(password string) {
+func (c *comparisonFixture) setPassword(password string) {
 	c.await(c.t, "the database to take the password", settleTimeout, func(context.Context) (bool, any) {
 		answer := c.fetch("http://" + c.database + ":8080/rotate/" + password)
 		return answer == "rotated", answer
@@ -91,7 +91,7 @@ func (c *comparedSite) setPassword(password string) {
 }
 
 // manifests returns all that a team with this tool applies. Only a change that rotates uses the password.
-func (c *comparedSite) manifests(mode, password string) []string {
+func (c *comparisonFixture) manifests(mode, password string) []string {
 	workload := webWorkload("Deployment", "web", comparedPods, "")
 	config := "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: web}\ndata: {MODE: " + mode + "}"
 	if c.change.rotates {
@@ -113,7 +113,7 @@ func (c *comparedSite) manifests(mode, password string) []string {
 	return []string{config, workload}
 }
 
-func (c *comparedSite) conclaveResources(mode, password string) []string {
+func (c *comparisonFixture) conclaveResources(mode, password string) []string {
 	channel := c.channel(c.change.channel)
 	if !c.change.rotates {
 		return []string{c.keys("web/mode: " + mode), channel, c.export("Deployment", "web", "")}
@@ -126,8 +126,9 @@ func (c *comparedSite) conclaveResources(mode, password string) []string {
 	}
 }
 
-// watchChange records the effect and notes its figures. It asserts nothing, so a wrong effect has its figures too.
-func (c *comparedSite) watchChange() {
+// watchChange records the change's effect and measurements. It doesn't compare the effect, so an unexpected
+// effect is measured too.
+func (c *comparisonFixture) watchChange() {
 	switch {
 	case c.change.drains:
 		c.watchFor(c.change.window / 2)
@@ -156,7 +157,7 @@ func (c *comparedSite) watchChange() {
 }
 
 // hadEffect reports whether the change was withdrawn, or has arrived and caused its crashes.
-func (c *comparedSite) hadEffect() bool {
+func (c *comparisonFixture) hadEffect() bool {
 	if c.got.verdict == conclave.RolloutWithdrawn {
 		return true
 	}
@@ -164,7 +165,7 @@ func (c *comparedSite) hadEffect() bool {
 	return !rolloutRuns && c.got.arrived && c.got.crashed >= c.change.want[c.tool].crashed
 }
 
-func (c *comparedSite) watchFor(duration time.Duration) {
+func (c *comparisonFixture) watchFor(duration time.Duration) {
 	end := time.Now().Add(duration)
 	for time.Now().Before(end) {
 		time.Sleep(time.Second)
@@ -176,7 +177,7 @@ func (c *comparedSite) watchFor(duration time.Duration) {
 	}
 }
 
-func (c *comparedSite) recordPods() {
+func (c *comparisonFixture) recordPods() {
 	replaced := c.pods(func(pod *corev1.Pod, live bool) bool { return isServing(pod, live) && !c.before[pod.UID] })
 	if !c.got.arrived && len(replaced) == comparedPods {
 		c.got.arrived = true
@@ -185,7 +186,7 @@ func (c *comparedSite) recordPods() {
 	c.got.crashed = len(c.pods(func(pod *corev1.Pod, _ bool) bool { return !isTrialPod(pod) && hasRestarted(pod) }))
 }
 
-func (c *comparedSite) recordFailures() {
+func (c *comparisonFixture) recordFailures() {
 	_, failed, _ := c.requests()
 	if failed > c.failed {
 		c.failed = failed
@@ -193,7 +194,7 @@ func (c *comparedSite) recordFailures() {
 	}
 }
 
-func (c *comparedSite) recordVerdict() {
+func (c *comparisonFixture) recordVerdict() {
 	r := c.lastRollout()
 	if r.ID > c.earlier && r.State != conclave.RolloutRunning {
 		c.got.verdict = r.State
@@ -201,8 +202,9 @@ func (c *comparedSite) recordVerdict() {
 	}
 }
 
-// lastRollout asks as the admin. It returns the zero value if the member names no rollout.
-func (c *comparedSite) lastRollout() conclave.Rollout {
+// lastRollout returns the channel's last rollout, read as the admin, or the zero value if the member reports
+// none.
+func (c *comparisonFixture) lastRollout() conclave.Rollout {
 	var channel struct{ Rollout conclave.Rollout }
 	reply := c.request(0, c.adminToken, "GET /v1/channels/"+c.namespace+"/live", "")
 	if body, ok := strings.CutPrefix(reply, "200 "); ok {

@@ -33,21 +33,22 @@ const (
 	webSecurity   = `securityContext: {allowPrivilegeEscalation: false, runAsNonRoot: true, runAsUser: 65532, capabilities: {drop: [ALL]}, seccompProfile: {type: RuntimeDefault}}`
 )
 
-// webSite is a namespace with the program testdata/web behind a Service, and a client that keeps calling it.
-type webSite struct {
-	*site
+// webFixture is a namespace with the program testdata/web behind a Service, and a client that keeps calling it.
+type webFixture struct {
+	*fixture
 	// store is the namespace of the RaftCluster, and member the address of its only member.
 	store, member string
-	// targets is Prometheus's file of targets, or "".
+	// targets is the folder for Prometheus's lists of targets, or "".
 	targets string
-	// patience is how long the client waits for an answer.
-	patience time.Duration
+	// requestTimeout is the timeout of the client's requests.
+	requestTimeout time.Duration
 
 	mu sync.Mutex
-	// seen has the last state of each pod that the program has had. crashed is its first crash,
-	// and noticed when the API server showed that.
-	seen             map[types.UID]*corev1.Pod
-	live             map[types.UID]bool
+	// seen holds the last state of every pod that the program has had.
+	seen map[types.UID]*corev1.Pod
+	// live marks the pods that exist and aren't being deleted.
+	live map[types.UID]bool
+	// crashed is the time of the first crash, and noticed is when the API server reported it.
 	crashed, noticed time.Time
 	// before holds the pods, and counted the client's results, from before the change.
 	before  map[types.UID]bool
@@ -74,20 +75,20 @@ spec:
         %[5]s`, kind, name, replicas, spec, webSecurity)
 }
 
-func (w *webSite) resource(kind, name, spec string) string {
+func (w *webFixture) resource(kind, name, spec string) string {
 	return fmt.Sprintf("apiVersion: conclave.dev/v1\nkind: %s\nmetadata: {name: %s}\nspec: {cluster: {name: cfg, namespace: %s}, %s}", kind, name, w.store, spec)
 }
 
 // keys returns the ConfigSet with the keys under app/.
-func (w *webSite) keys(data string) string {
+func (w *webFixture) keys(data string) string {
 	return w.resource("ConfigSet", "app", "prefix: app/, data: {"+data+"}")
 }
 
-func (w *webSite) channel(spec string) string {
+func (w *webFixture) channel(spec string) string {
 	return w.resource("ConfigChannel", "live", `prefix: app/, steps: ["1", "100%"], bake: 60s, `+spec)
 }
 
-func (w *webSite) export(kind, name, spec string) string {
+func (w *webFixture) export(kind, name, spec string) string {
 	return w.resource("ConfigExport", name, fmt.Sprintf("format: Env, source: {prefix: app/%s/, channel: live}, restart: [{kind: %s, name: %[1]s}], rollout: {}, %[3]s", name, kind, spec))
 }
 
@@ -102,21 +103,21 @@ spec:
 }
 
 // deploy serves the first keys with the documents, which include the export web.
-func (w *webSite) deploy(pods int, documents ...string) {
+func (w *webFixture) deploy(pods int, documents ...string) {
 	w.t.Helper()
 	w.serve("good", pods, append([]string{w.keys("web/mode: good")}, documents...)...)
 	w.awaitExport("web", v1.ReasonSynced)
-	w.remember()
+	w.recordBaseline()
 }
 
 // serve applies the Service and the documents, waits for the pods, and starts the client.
-func (w *webSite) serve(mode string, pods int, documents ...string) {
+func (w *webFixture) serve(mode string, pods int, documents ...string) {
 	w.t.Helper()
 	const service = "apiVersion: v1\nkind: Service\nmetadata: {name: web}\nspec: {selector: {app: web}, ports: [{port: 8080}]}"
 	w.watchPods()
 	w.create(append([]string{service}, documents...)...)
 	w.awaitModes(mode, pods)
-	w.create(helperPod("load", w.patience.String()))
+	w.create(helperPod("load", w.requestTimeout.String()))
 	w.until("the client's first answers", func() (bool, any) {
 		w.counted = w.results()
 		return len(w.counted) >= min(pods, 8), w.counted
@@ -124,7 +125,7 @@ func (w *webSite) serve(mode string, pods int, documents ...string) {
 }
 
 // listTargets keeps Prometheus's targets equal to the pods, until the test ends.
-func (w *webSite) listTargets() {
+func (w *webFixture) listTargets() {
 	file := filepath.Join(w.targets, w.namespace+".yml")
 	var listing sync.WaitGroup
 	w.t.Cleanup(listing.Wait)
@@ -142,21 +143,22 @@ func (w *webSite) listTargets() {
 	})
 }
 
-func (w *webSite) remember() {
+// recordBaseline notes the pods that exist before a change, and forgets earlier crashes.
+func (w *webFixture) recordBaseline() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.before, w.crashed = maps.Clone(w.live), time.Time{}
 }
 
-func (w *webSite) until(what string, look func() (bool, any)) {
+func (w *webFixture) until(what string, poll func() (bool, any)) {
 	w.t.Helper()
 	w.await(w.t, what, exportTimeout, func(context.Context) (bool, any) {
-		time.Sleep(10 * storyPause)
-		return look()
+		time.Sleep(10 * pollInterval)
+		return poll()
 	})
 }
 
-func (w *webSite) watchPods() {
+func (w *webFixture) watchPods() {
 	w.seen, w.live = map[types.UID]*corev1.Pod{}, map[types.UID]bool{}
 	note := func(object any, exists bool) {
 		pod, ok := object.(*corev1.Pod)
@@ -188,7 +190,7 @@ func (w *webSite) watchPods() {
 }
 
 // pods returns the pods that have existed and match, by name.
-func (w *webSite) pods(match func(pod *corev1.Pod, live bool) bool) (found []*corev1.Pod) {
+func (w *webFixture) pods(match func(pod *corev1.Pod, live bool) bool) (found []*corev1.Pod) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for uid, pod := range w.seen {
@@ -200,14 +202,15 @@ func (w *webSite) pods(match func(pod *corev1.Pod, live bool) bool) (found []*co
 	return found
 }
 
+// isTrialPod reports whether a pod is an export's trial (canary) pod, which gets a change first.
 func isTrialPod(pod *corev1.Pod) bool { return pod.Labels[v1.LabelTrial] != "" }
 
 // newPods returns the pods outside trials that were created after the change.
-func (w *webSite) newPods() []*corev1.Pod {
+func (w *webFixture) newPods() []*corev1.Pod {
 	return w.pods(func(pod *corev1.Pod, _ bool) bool { return !isTrialPod(pod) && !w.before[pod.UID] })
 }
 
-func (w *webSite) awaitTrialPod(ready bool, otherThan types.UID) (pod *corev1.Pod) {
+func (w *webFixture) awaitTrialPod(ready bool, otherThan types.UID) (pod *corev1.Pod) {
 	w.t.Helper()
 	w.until("a trial pod", func() (bool, any) {
 		for _, pod = range w.pods(func(pod *corev1.Pod, live bool) bool {
@@ -220,7 +223,7 @@ func (w *webSite) awaitTrialPod(ready bool, otherThan types.UID) (pod *corev1.Po
 	return pod
 }
 
-func (w *webSite) fetch(url string) string {
+func (w *webFixture) fetch(url string) string {
 	request, err := http.NewRequestWithContext(w.t.Context(), http.MethodGet, url, nil)
 	w.must(err)
 	reply, err := (&http.Client{Timeout: 5 * time.Second, Transport: &http.Transport{DisableKeepAlives: true}}).Do(request)
@@ -233,7 +236,7 @@ func (w *webSite) fetch(url string) string {
 }
 
 // modes asks each pod for its mode, and counts the answers. An unready pod counts as "".
-func (w *webSite) modes() map[string]int {
+func (w *webFixture) modes() map[string]int {
 	counts := map[string]int{}
 	for _, pod := range w.pods(func(_ *corev1.Pod, live bool) bool { return live }) {
 		mode := ""
@@ -245,7 +248,7 @@ func (w *webSite) modes() map[string]int {
 	return counts
 }
 
-func (w *webSite) awaitModes(mode string, pods int) {
+func (w *webFixture) awaitModes(mode string, pods int) {
 	w.t.Helper()
 	w.until(fmt.Sprint(pods, " ready pods with mode ", mode), func() (bool, any) {
 		time.Sleep(time.Second)
@@ -255,7 +258,7 @@ func (w *webSite) awaitModes(mode string, pods int) {
 }
 
 // results returns the client's counts of "STATUS MODE POD" and "no answer".
-func (w *webSite) results() (counts map[string]int) {
+func (w *webFixture) results() (counts map[string]int) {
 	var pod corev1.Pod
 	if w.client.Get(w.t.Context(), client.ObjectKey{Namespace: w.namespace, Name: "load"}, &pod) == nil && pod.Status.PodIP != "" {
 		_ = json.Unmarshal([]byte(w.fetch("http://"+pod.Status.PodIP+":8080/")), &counts)
@@ -264,7 +267,7 @@ func (w *webSite) results() (counts map[string]int) {
 }
 
 // requests counts the requests since the change, and the failed ones by their result.
-func (w *webSite) requests() (total, failed int, failures map[string]int) {
+func (w *webFixture) requests() (total, failed int, failures map[string]int) {
 	failures = map[string]int{}
 	for result, count := range w.results() {
 		count -= w.counted[result]
@@ -278,15 +281,16 @@ func (w *webSite) requests() (total, failed int, failures map[string]int) {
 	return total, failed, failures
 }
 
-func (w *webSite) expectNoFailedRequest() {
+func (w *webFixture) expectNoFailedRequest() {
 	w.t.Helper()
 	if _, failed, failures := w.requests(); failed > 0 {
 		w.t.Errorf("requests failed: %v", failures)
 	}
 }
 
-// expectUntouched checks that so many of the first pods run, that none has restarted, and that no other was created.
-func (w *webSite) expectUntouched(pods, deleted int) {
+// expectUntouched checks that the original pods, except the deleted ones, are ready and have never restarted.
+// Apart from trial pods, only replacements of the deleted pods may have been created.
+func (w *webFixture) expectUntouched(pods, deleted int) {
 	w.t.Helper()
 	kept := w.pods(func(pod *corev1.Pod, live bool) bool {
 		return live && w.before[pod.UID] && podReady(pod) && pod.Status.ContainerStatuses[0].RestartCount == 0
@@ -297,13 +301,13 @@ func (w *webSite) expectUntouched(pods, deleted int) {
 }
 
 // deletePods deletes the oldest pods, as a drain would.
-func (w *webSite) deletePods(count int) {
+func (w *webFixture) deletePods(count int) {
 	for _, pod := range w.pods(func(pod *corev1.Pod, live bool) bool { return live && w.before[pod.UID] })[:count] {
 		w.must(w.client.Delete(w.t.Context(), pod.DeepCopy()))
 	}
 }
 
-func (w *webSite) ready(name string) string {
+func (w *webFixture) ready(name string) string {
 	var export v1.ConfigExport
 	err := w.client.Get(w.t.Context(), client.ObjectKey{Namespace: w.namespace, Name: name}, &export)
 	if c := meta.FindStatusCondition(export.Status.Conditions, v1.ConditionReady); c != nil && c.ObservedGeneration == export.Generation {
@@ -312,7 +316,7 @@ func (w *webSite) ready(name string) string {
 	return fmt.Sprint(err)
 }
 
-func (w *webSite) awaitExport(name string, parts ...string) {
+func (w *webFixture) awaitExport(name string, parts ...string) {
 	w.t.Helper()
 	w.until(fmt.Sprintf("export %s to say %q", name, parts), func() (bool, any) {
 		ready := w.ready(name)
@@ -321,14 +325,14 @@ func (w *webSite) awaitExport(name string, parts ...string) {
 	w.t.Log(w.ready(name))
 }
 
-func (w *webSite) rollout() conclave.Rollout {
+func (w *webFixture) rollout() conclave.Rollout {
 	channel := conclave.Channel{Rollout: new(conclave.Rollout)}
 	_ = json.Unmarshal([]byte(w.fetch("http://"+w.member+":8400/v1/channels/"+w.namespace+"/live")), &channel)
 	return *channel.Rollout
 }
 
 // commit applies keys and other documents, and returns a function that waits for their rollout's result.
-func (w *webSite) commit(data string, documents ...string) (await func(conclave.RolloutState, string) conclave.Rollout) {
+func (w *webFixture) commit(data string, documents ...string) (await func(conclave.RolloutState, string) conclave.Rollout) {
 	earlier := w.rollout().ID
 	w.create(append(documents, w.keys(data))...)
 	return func(state conclave.RolloutState, reason string) (r conclave.Rollout) {
@@ -351,7 +355,7 @@ func (w *webSite) commit(data string, documents ...string) (await func(conclave.
 	}
 }
 
-func (w *webSite) awaitNoTrial() {
+func (w *webFixture) awaitNoTrial() {
 	w.t.Helper()
 	w.until("no trial or copy to remain", func() (bool, any) {
 		left := w.ctl("get", "replicasets,pods,configmaps,secrets", "--selector="+v1.LabelTrial, "--output=name")
@@ -359,32 +363,32 @@ func (w *webSite) awaitNoTrial() {
 	})
 }
 
-var figuresMu sync.Mutex
+var measurementsMu sync.Mutex
 
-func (w *webSite) note(format string, args ...any) {
-	figuresMu.Lock()
-	defer figuresMu.Unlock()
+func (w *webFixture) note(format string, args ...any) {
+	measurementsMu.Lock()
+	defer measurementsMu.Unlock()
 	w.t.Logf(format, args...)
-	w.measured(w.t.Name()[strings.LastIndex(w.t.Name(), "/")+1:], fmt.Sprintf(format, args...))
+	w.recordMeasurement(w.t.Name()[strings.LastIndex(w.t.Name(), "/")+1:], fmt.Sprintf(format, args...))
 }
 
-// playBeside runs the scenes in their own namespaces, so many at a time.
-func (w *webSite) playBeside(t *testing.T, atOnce int, scenes []webScene) {
-	var playing sync.WaitGroup
-	room := make(chan struct{}, atOnce)
-	name := strings.TrimPrefix(w.namespace, storyNamespace+"-")
-	for i, scene := range scenes {
-		room <- struct{}{}
-		playing.Go(func() {
-			defer func() { <-room }()
-			t.Run(scene.name, func(t *testing.T) {
-				own := &webSite{site: w.newSite(t, fmt.Sprint(name, i)), store: w.store, member: w.member, targets: w.targets, patience: w.patience}
-				scene.play(own)
+// runScenarios runs each scenario in its own namespace, up to atOnce at a time.
+func (w *webFixture) runScenarios(t *testing.T, atOnce int, scenarios []webScenario) {
+	var running sync.WaitGroup
+	slots := make(chan struct{}, atOnce)
+	name := strings.TrimPrefix(w.namespace, testNamespace+"-")
+	for i, scenario := range scenarios {
+		slots <- struct{}{}
+		running.Go(func() {
+			defer func() { <-slots }()
+			t.Run(scenario.name, func(t *testing.T) {
+				own := &webFixture{fixture: w.newFixture(t, fmt.Sprint(name, i)), store: w.store, member: w.member, targets: w.targets, requestTimeout: w.requestTimeout}
+				scenario.run(own)
 				total, failed, _ := own.requests()
 				own.note("%d of %d requests failed", failed, total)
 			})
 		})
 		time.Sleep(5 * time.Second) // Pods that all start at once would slow each other.
 	}
-	playing.Wait()
+	running.Wait()
 }

@@ -19,7 +19,7 @@ import (
 	"github.com/conclave-dev/conclave/test/tier"
 )
 
-// Variables that tell the story where to play.
+// Environment variables that configure the suite.
 const (
 	// variableImage names the image of the product, NAME:TAG. Naming it is also
 	// the consent to install it: KUBECONFIG alone is set on many machines.
@@ -41,55 +41,53 @@ const (
 	variableKube = "CONCLAVE_KUBE_NAME"
 )
 
-// Where the story plays: the release has the name of the chart.
+// Names in Kubernetes. The Helm release has the name of the chart.
 const (
 	release           = "conclave"
 	operatorNamespace = "conclave-system"
-	storyNamespace    = "conclave-e2e"
+	testNamespace     = "conclave-e2e"
 	// sampleCluster is the name in config/samples/raftcluster.yaml.
 	sampleCluster = "cfg"
 )
 
-// story is what the rows share: a Kubernetes, what is installed on it, and what
-// the rows have measured.
-type story struct {
+// suite holds the state that the rows share: the clients of one Kubernetes, the images and the measurements.
+type suite struct {
 	image, writerImage string
 	// ownKube is set on the project's own Kubernetes, whose nodes can be cut off.
-	ownKube   bool
-	client    client.Client
-	clientset *kubernetes.Clientset
-	figures   []figure
-	// told counts the rows that this run has selected.
-	told int
-	// provided is set once the present row has what it needs.
+	ownKube      bool
+	client       client.Client
+	clientset    *kubernetes.Clientset
+	measurements []measurement
+	// selected counts the rows that this run has selected.
+	selected int
+	// provided is set once the current row's needs are met.
 	provided bool
-	// now is what the present row has found, and lines are the table's of those told.
-	now   *outcome
+	// current holds the results of the current row.
+	current *outcome
+	// lines holds the table line of each row that has run, by name.
 	lines map[string]string
 }
 
-// TestKube tells the life of a cluster on a real Kubernetes, as those see it who
-// install, use and break it. Each row finds what it needs or makes it, so that
-// any of them can be told alone: -run 'TestKube/delete_the_leader'.
+// TestKube installs, uses and breaks a cluster on a real Kubernetes. Each row sets up its own preconditions, so
+// it can run alone: -run 'TestKube/delete_the_leader'.
 func TestKube(t *testing.T) {
 	tier.AboveShort(t)
-	s := newStory(t)
+	s := newSuite(t)
 	s.prepare(t)
-	t.Cleanup(func() { s.printFigures() })
+	t.Cleanup(func() { s.printMeasurements() })
 	for _, r := range rows {
-		if !s.tellRow(t, r) && !s.provided {
-			t.Fatalf("the story ends at %q, since what it needs isn't there", r.name)
+		if !s.runRow(t, r) && !s.provided {
+			t.Fatalf("stopping after row %q, because its setup failed", r.name)
 		}
 	}
-	if s.told == 0 {
+	if s.selected == 0 {
 		t.Error("no row has that name; rows_test.go lists the rows")
 	}
 }
 
-// newStory finds the Kubernetes to play on, or skips the test with what is
-// missing.
-func newStory(t *testing.T) *story {
-	s := &story{
+// newSuite connects to the Kubernetes in KUBECONFIG. It calls tier.Missing if a variable or program is missing.
+func newSuite(t *testing.T) *suite {
+	s := &suite{
 		image: os.Getenv(variableImage), writerImage: os.Getenv(variableWriterImage), ownKube: os.Getenv(variableKube) != "",
 		lines: make(map[string]string),
 	}
@@ -105,7 +103,7 @@ func newStory(t *testing.T) *story {
 	if err != nil {
 		t.Fatal(err)
 	}
-	config.QPS = -1 // the test asks no more often than it polls
+	config.QPS = -1 // No rate limit: the poll interval already bounds the requests.
 	connections, err := rest.HTTPClientFor(config)
 	if err != nil {
 		t.Fatal(err)
@@ -123,7 +121,7 @@ func newStory(t *testing.T) *story {
 	return s
 }
 
-// splitImage parts an image's name from its tag.
+// splitImage splits NAME:TAG.
 func splitImage(image string) (name, tag string, err error) {
 	colon := strings.LastIndex(image, ":")
 	if colon <= strings.LastIndex(image, "/") || colon == len(image)-1 {
@@ -132,36 +130,35 @@ func splitImage(image string) (name, tag string, err error) {
 	return image[:colon], image[colon+1:], nil
 }
 
-// needWriter skips a row that isn't worth much without a witness.
-func (s *story) needWriter(t *testing.T) {
+// needWriter skips the row if there is no writer image.
+func (s *suite) needWriter(t *testing.T) {
 	if s.writerImage == "" {
 		tier.Missing(t, "needs %s, an image of test/e2e/writer", variableWriterImage)
 	}
 }
 
-// needCables skips a row that cuts nodes off.
-func (s *story) needCables(t *testing.T) {
+// needNodeControl skips the row unless it runs on the Kubernetes of test/kube.
+func (s *suite) needNodeControl(t *testing.T) {
 	if !s.ownKube {
 		tier.Missing(t, "needs `kube cut`, which only the Kubernetes in test/kube has")
 	}
 }
 
-// figure is something that was measured on the way.
-type figure struct{ name, value string }
+// A measurement is a named result for the final summary.
+type measurement struct{ name, value string }
 
-// measured notes a figure for the closing block.
-func (s *story) measured(name string, value any) {
+// recordMeasurement adds a result to the final summary.
+func (s *suite) recordMeasurement(name string, value any) {
 	if d, ok := value.(time.Duration); ok {
 		value = d.Round(time.Millisecond)
 	}
-	s.figures = append(s.figures, figure{name, fmt.Sprint(value)})
+	s.measurements = append(s.measurements, measurement{name, fmt.Sprint(value)})
 }
 
-// printFigures prints the closing block, whether or not the story came to its
-// end. Nothing in the test depends on these times.
-func (s *story) printFigures() {
+// printMeasurements prints the final summary, even after a failure. No assertion depends on it.
+func (s *suite) printMeasurements() {
 	width := 0
-	for _, f := range s.figures {
+	for _, f := range s.measurements {
 		width = max(width, len(f.name))
 	}
 	where := "the Kubernetes of KUBECONFIG"
@@ -169,7 +166,7 @@ func (s *story) printFigures() {
 		where = "the Kubernetes of test/kube, with the image on the nodes"
 	}
 	fmt.Printf("\nFigures, on %s:\n", where)
-	for _, f := range s.figures {
+	for _, f := range s.measurements {
 		fmt.Printf("  %-*s  %s\n", width, f.name, cmp.Or(f.value, "-"))
 	}
 	fmt.Println()

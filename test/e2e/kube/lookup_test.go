@@ -17,20 +17,20 @@ import (
 	conclave "github.com/conclave-dev/conclave/pkg/client"
 )
 
-// settleTimeout bounds the wait for a cluster to become what is asked. It is
-// generous: the times that matter are in the figures.
+// settleTimeout bounds the wait for a cluster to match its spec. It is generous, because the rows measure the
+// times that matter separately.
 const settleTimeout = 90 * time.Second
 
 // cluster reads a RaftCluster.
-func (s *story) cluster(ctx context.Context, name string) (*v1.RaftCluster, error) {
+func (s *suite) cluster(ctx context.Context, name string) (*v1.RaftCluster, error) {
 	cluster := new(v1.RaftCluster)
-	err := s.client.Get(ctx, client.ObjectKey{Namespace: storyNamespace, Name: name}, cluster)
+	err := s.client.Get(ctx, client.ObjectKey{Namespace: testNamespace, Name: name}, cluster)
 	return cluster, err
 }
 
 // awaitCondition waits until a condition of a RaftCluster's present generation
 // has a status, and returns it.
-func (s *story) awaitCondition(t *testing.T, name, conditionType string, status metav1.ConditionStatus) metav1.Condition {
+func (s *suite) awaitCondition(t *testing.T, name, conditionType string, status metav1.ConditionStatus) metav1.Condition {
 	t.Helper()
 	var found metav1.Condition
 	s.await(t, fmt.Sprintf("%s of %s to be %s", conditionType, name, status), settleTimeout, func(ctx context.Context) (bool, any) {
@@ -48,15 +48,15 @@ func (s *story) awaitCondition(t *testing.T, name, conditionType string, status 
 	return found
 }
 
-// pods are a cluster's pods.
-func (s *story) pods(ctx context.Context, cluster string) ([]corev1.Pod, error) {
+// pods lists a cluster's pods.
+func (s *suite) pods(ctx context.Context, cluster string) ([]corev1.Pod, error) {
 	var list corev1.PodList
-	err := s.client.List(ctx, &list, client.InNamespace(storyNamespace), client.MatchingLabels{v1.LabelCluster: cluster})
+	err := s.client.List(ctx, &list, client.InNamespace(testNamespace), client.MatchingLabels{v1.LabelCluster: cluster})
 	return list.Items, err
 }
 
-// pod reads a pod that has to be there.
-func (s *story) pod(t *testing.T, namespace, name string) *corev1.Pod {
+// pod reads a pod, and fails the test on an error.
+func (s *suite) pod(t *testing.T, namespace, name string) *corev1.Pod {
 	t.Helper()
 	pod := new(corev1.Pod)
 	if err := s.client.Get(t.Context(), client.ObjectKey{Namespace: namespace, Name: name}, pod); err != nil {
@@ -75,16 +75,16 @@ func podReady(pod *corev1.Pod) bool {
 	return false
 }
 
-// askMember runs the command line inside a member's pod, against that member
+// execInMember runs the command line inside a member's pod, against that member
 // alone.
-func (s *story) askMember(ctx context.Context, pod string, args ...string) (string, error) {
-	command := []string{"--namespace", storyNamespace, "exec", pod, "--container", "node", "--", "/conclave"}
+func (s *suite) execInMember(ctx context.Context, pod string, args ...string) (string, error) {
+	command := []string{"--namespace", testNamespace, "exec", pod, "--container", "node", "--", "/conclave"}
 	return s.try(ctx, "", "kubectl", append(command, args...)...)
 }
 
-// memberStatus is the cluster as one member sees it.
-func (s *story) memberStatus(ctx context.Context, pod string) (*conclave.Cluster, error) {
-	output, err := s.askMember(ctx, pod, "status", "--output", "json")
+// memberStatus returns one member's view of the cluster.
+func (s *suite) memberStatus(ctx context.Context, pod string) (*conclave.Cluster, error) {
+	output, err := s.execInMember(ctx, pod, "status", "--output", "json")
 	if err != nil {
 		return nil, err
 	}
@@ -97,7 +97,7 @@ func (s *story) memberStatus(ctx context.Context, pod string) (*conclave.Cluster
 
 // awaitLeader waits until a member names a leader other than the one given, and
 // returns it.
-func (s *story) awaitLeader(t *testing.T, asked, otherThan string) string {
+func (s *suite) awaitLeader(t *testing.T, asked, otherThan string) string {
 	t.Helper()
 	leader := ""
 	s.await(t, "a leader", settleTimeout, func(ctx context.Context) (bool, any) {
@@ -111,7 +111,8 @@ func (s *story) awaitLeader(t *testing.T, asked, otherThan string) string {
 	return leader
 }
 
-// kinds are those of all objects that a cluster owns, and of its volume claims.
+// ownedKinds lists the kinds of object that a cluster owns. pvcKind is separate, because PVCs may outlive the
+// cluster.
 var (
 	ownedKinds = []schema.GroupVersionKind{
 		{Group: "apps", Version: "v1", Kind: "StatefulSet"},
@@ -122,16 +123,16 @@ var (
 		{Version: "v1", Kind: "ServiceAccount"},
 		{Group: "policy", Version: "v1", Kind: "PodDisruptionBudget"},
 	}
-	claimKind = schema.GroupVersionKind{Version: "v1", Kind: "PersistentVolumeClaim"}
+	pvcKind = schema.GroupVersionKind{Version: "v1", Kind: "PersistentVolumeClaim"}
 )
 
 // objects lists a cluster's objects of some kinds.
-func (s *story) objects(ctx context.Context, cluster string, kinds ...schema.GroupVersionKind) ([]metav1.PartialObjectMetadata, error) {
+func (s *suite) objects(ctx context.Context, cluster string, kinds ...schema.GroupVersionKind) ([]metav1.PartialObjectMetadata, error) {
 	var objects []metav1.PartialObjectMetadata
 	for _, kind := range kinds {
 		list := new(metav1.PartialObjectMetadataList)
 		list.SetGroupVersionKind(kind)
-		err := s.client.List(ctx, list, client.InNamespace(storyNamespace), client.MatchingLabels{v1.LabelCluster: cluster})
+		err := s.client.List(ctx, list, client.InNamespace(testNamespace), client.MatchingLabels{v1.LabelCluster: cluster})
 		if err != nil {
 			return nil, fmt.Errorf("list %s: %w", kind.Kind, err)
 		}
@@ -143,8 +144,8 @@ func (s *story) objects(ctx context.Context, cluster string, kinds ...schema.Gro
 	return objects, nil
 }
 
-// awaitGone waits until nothing of some kinds is left of a cluster.
-func (s *story) awaitGone(t *testing.T, cluster string, kinds ...schema.GroupVersionKind) {
+// awaitGone waits until a cluster has no objects of the given kinds.
+func (s *suite) awaitGone(t *testing.T, cluster string, kinds ...schema.GroupVersionKind) {
 	t.Helper()
 	s.await(t, "the objects of "+cluster+" to be gone", settleTimeout, func(ctx context.Context) (bool, any) {
 		objects, err := s.objects(ctx, cluster, kinds...)

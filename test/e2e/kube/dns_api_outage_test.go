@@ -17,46 +17,46 @@ import (
 	"github.com/conclave-dev/conclave/test/e2e/history"
 )
 
-// lateCluster is a second cluster, which goes with its volumes.
-const lateCluster = "late"
+// secondCluster names a temporary cluster, whose volumes are deleted with it.
+const secondCluster = "late"
 
-// outage is how long the API server and the DNS stay away at least.
+// outage is the shortest time for which a test stops the API server or DNS.
 const outage = 20 * time.Second
 
-// dns runs kubectl on the cluster's DNS.
-func (s *story) dns(t *testing.T, args ...string) string {
+// dns runs kubectl in the namespace of CoreDNS.
+func (s *suite) dns(t *testing.T, args ...string) string {
 	t.Helper()
 	return s.run(t, "kubectl", append([]string{"--namespace", "kube-system"}, args...)...)
 }
 
-// makeLate applies the second cluster, of three members.
-func (s *story) makeLate(t *testing.T) {
+// createSecondCluster applies the second cluster, of three members.
+func (s *suite) createSecondCluster(t *testing.T) {
 	t.Helper()
-	if err := s.apply(t, raftCluster(lateCluster, "replicas: 3, storage: {retention: {whenDeleted: Delete}}")); err != nil {
+	if err := s.apply(t, raftCluster(secondCluster, "replicas: 3, storage: {retention: {whenDeleted: Delete}}")); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
-		_, _ = s.try(context.WithoutCancel(t.Context()), "", "kubectl", "--namespace", storyNamespace, "delete", "raftcluster", lateCluster, "--ignore-not-found")
+		_, _ = s.try(context.WithoutCancel(t.Context()), "", "kubectl", "--namespace", testNamespace, "delete", "raftcluster", secondCluster, "--ignore-not-found")
 	})
 }
 
-// dropLate removes the second cluster.
-func (s *story) dropLate(t *testing.T) {
+// deleteSecondCluster removes the second cluster.
+func (s *suite) deleteSecondCluster(t *testing.T) {
 	t.Helper()
-	s.eraseCluster(t, lateCluster)
+	s.eraseCluster(t, secondCluster)
 }
 
 // startWithoutDNS forms a cluster while no name resolves.
-func (s *story) startWithoutDNS(t *testing.T) {
-	tr := s.startTrial(t, "while-without-dns", "")
+func (s *suite) startWithoutDNS(t *testing.T) {
+	tr := s.startFaultRun(t, "while-without-dns", "")
 	t.Cleanup(func() {
 		_, _ = s.try(context.WithoutCancel(t.Context()), "", "kubectl", "--namespace", "kube-system", "scale", "deployment/coredns", "--replicas=2")
 	})
-	tr.strike(t, func() { s.dns(t, "scale", "deployment/coredns", "--replicas=0") })
+	tr.inject(t, func() { s.dns(t, "scale", "deployment/coredns", "--replicas=0") })
 	s.dns(t, "wait", "--for=delete", "pod", "--selector", "k8s-app=kube-dns", "--timeout=60s")
-	s.makeLate(t)
+	s.createSecondCluster(t)
 	s.await(t, "three pods to run", settleTimeout, func(ctx context.Context) (bool, any) {
-		pods, err := s.pods(ctx, lateCluster)
+		pods, err := s.pods(ctx, secondCluster)
 		running := 0
 		for _, pod := range pods {
 			if pod.Status.Phase == corev1.PodRunning {
@@ -67,10 +67,10 @@ func (s *story) startWithoutDNS(t *testing.T) {
 	})
 	time.Sleep(outage)
 	tr.awaitWrites(t, enoughWrites)
-	tr.mend(t, func() { s.dns(t, "scale", "deployment/coredns", "--replicas=2") })
-	s.awaitCondition(t, lateCluster, v1.ConditionReady, metav1.ConditionTrue)
+	tr.repair(t, func() { s.dns(t, "scale", "deployment/coredns", "--replicas=2") })
+	s.awaitCondition(t, secondCluster, v1.ConditionReady, metav1.ConditionTrue)
 	late := time.Since(tr.since)
-	pods, err := s.pods(t.Context(), lateCluster)
+	pods, err := s.pods(t.Context(), secondCluster)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -79,35 +79,35 @@ func (s *story) startWithoutDNS(t *testing.T) {
 			t.Errorf("%s was restarted %d times", pod.Name, n)
 		}
 	}
-	s.dropLate(t)
-	tr.recover(t, 3)
-	s.now.ready = late // what the row is about
-	s.measured("DNS back -> a cluster that waited for it is Ready", late)
+	s.deleteSecondCluster(t)
+	tr.awaitRecovery(t, 3)
+	s.current.ready = late // The table shows the time of the new cluster, not of the sample cluster.
+	s.recordMeasurement("DNS back -> a cluster that waited for it is Ready", late)
 }
 
-// formWithCachingDNS forms a cluster while the DNS keeps what it answered, "no such
-// name" too, for 30 seconds, as most do.
-func (s *story) formWithCachingDNS(t *testing.T) {
+// formWithCachingDNS forms a cluster while DNS caches all responses, including NXDOMAIN, for 30 seconds. Most
+// clusters have that setting.
+func (s *suite) formWithCachingDNS(t *testing.T) {
 	s.cacheDNS(t)
 	began := time.Now()
-	s.makeLate(t)
-	s.awaitCondition(t, lateCluster, v1.ConditionAvailable, metav1.ConditionTrue)
-	s.now.ready = time.Since(began)
-	s.measured("apply -> Available, DNS caching for 30 s", s.now.ready)
-	s.awaitCondition(t, lateCluster, v1.ConditionReady, metav1.ConditionTrue)
-	s.measured("apply -> Ready, DNS caching for 30 s", time.Since(began))
-	for _, pod := range s.memberPods(t, lateCluster) {
+	s.createSecondCluster(t)
+	s.awaitCondition(t, secondCluster, v1.ConditionAvailable, metav1.ConditionTrue)
+	s.current.ready = time.Since(began)
+	s.recordMeasurement("apply -> Available, DNS caching for 30 s", s.current.ready)
+	s.awaitCondition(t, secondCluster, v1.ConditionReady, metav1.ConditionTrue)
+	s.recordMeasurement("apply -> Ready, DNS caching for 30 s", time.Since(began))
+	for _, pod := range s.memberPods(t, secondCluster) {
 		if n := pod.Status.ContainerStatuses[0].RestartCount; n != 0 {
 			t.Errorf("%s was restarted %d times", pod.Name, n)
 		}
 	}
-	s.dropLate(t)
+	s.deleteSecondCluster(t)
 }
 
-// setCorefile configures the DNS anew and waits until it runs so.
-func (s *story) setCorefile(t *testing.T, text string) {
+// setCorefile replaces the configuration of CoreDNS, restarts it and waits until it is ready.
+func (s *suite) setCorefile(t *testing.T, text string) {
 	t.Helper()
-	ctx := context.WithoutCancel(t.Context()) // also at the end of a row
+	ctx := context.WithoutCancel(t.Context()) // Cleanups call this too.
 	patch, err := json.Marshal(map[string]any{"data": map[string]string{"Corefile": text}})
 	if err != nil {
 		t.Fatal(err)
@@ -123,17 +123,17 @@ func (s *story) setCorefile(t *testing.T, text string) {
 	}
 }
 
-// stopAPIServer ends the API server when the operator has begun to add members, and
-// kills a member meanwhile, which the kubelet starts again by itself.
-func (s *story) stopAPIServer(t *testing.T) {
-	leader, _ := s.places(t)
-	tr := s.startTrial(t, "while-without-api", "")
-	address := net.JoinHostPort(s.pod(t, storyNamespace, tr.name).Status.PodIP, "8080")
-	victim := s.pod(t, storyNamespace, leader.pod)
+// stopAPIServer stops the API server when the operator has begun to add members. It then kills the leader, which
+// the kubelet restarts by itself.
+func (s *suite) stopAPIServer(t *testing.T) {
+	leader, _ := s.placements(t)
+	tr := s.startFaultRun(t, "while-without-api", "")
+	address := net.JoinHostPort(s.pod(t, testNamespace, tr.name).Status.PodIP, "8080")
+	victim := s.pod(t, testNamespace, leader.pod)
 	s.kubectl(t, "scale", "raftcluster", sampleCluster, "--replicas", "5")
 	s.awaitOperation(t)
-	s.afterwards(t, "start-api")
-	tr.strike(t, func() { s.run(t, "kube", "stop-api") })
+	s.kubeOnCleanup(t, "start-api")
+	tr.inject(t, func() { s.run(t, "kube", "stop-api") })
 	s.killMember(t, victim)
 	time.Sleep(outage)
 	before := countAt(t, address)
@@ -141,16 +141,16 @@ func (s *story) stopAPIServer(t *testing.T) {
 		now := countAt(t, address)
 		return now >= before+enoughWrites, fmt.Sprintf("%d, then %d writes", before, now)
 	})
-	tr.since = time.Now() // mend would set a mark, by way of the API server
+	tr.since = time.Now() // tr.repair can't be used, because it needs the API server.
 	s.run(t, "kube", "start-api")
 	tr.awaitSize(t, 5)
 	ready := time.Since(tr.since)
 	s.kubectl(t, "scale", "raftcluster", sampleCluster, "--replicas", "3")
-	tr.recover(t, 3)
-	s.now.ready = ready
+	tr.awaitRecovery(t, 3)
+	s.current.ready = ready
 }
 
-// countAt asks a writer for its count without the API server in between.
+// countAt returns a writer pod's count of acknowledged writes, without using the API server.
 func countAt(t *testing.T, address string) int {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)

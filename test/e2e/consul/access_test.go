@@ -14,7 +14,7 @@ import (
 	"github.com/conclave-dev/conclave/test/tier"
 )
 
-func TestAccessRulesHoldThroughBothForms(t *testing.T) {
+func TestAccessRulesApplyToSidecarAndGateway(t *testing.T) {
 	tier.Long(t)
 	s := startStore(t, 1, "--initial-access-mode", "enforced")
 	app, writer := s.cli("access", "token", "create", "app"), s.cli("access", "token", "create", "writer")
@@ -62,7 +62,7 @@ func TestAccessRulesHoldThroughBothForms(t *testing.T) {
 	gateway.expect("DELETE pay/db/out/key?token="+writer, "", "200 true")
 
 	index := s.put("pay/db/url", "2")
-	results := []func() answer{sidecar.block("pay/db/url?raw", index), gateway.block("pay/db?recurse", index, forms[gateway])}
+	results := []func() apiResponse{sidecar.block("pay/db/url?raw", index), gateway.block("pay/db?recurse", index, forms[gateway])}
 	s.cli("access", "token", "delete", "app")
 	s.put("pay/db/url", "3")
 	for _, result := range results {

@@ -21,7 +21,7 @@ func TestBlockingQueries(t *testing.T) {
 		t.Run(path, func(t *testing.T) {
 			s := startStore(t, 1)
 			a := s.startAdapter()
-			poll := func(index uint64, wait string) answer {
+			poll := func(index uint64, wait string) apiResponse {
 				return a.kv(fmt.Sprintf("GET %s&index=%d&wait=%s", path, index, wait), "")
 			}
 			empty := a.expect("GET "+path, "", "404").index
@@ -124,7 +124,7 @@ func TestSizeLimits(t *testing.T) {
 	awaitText(t, func() string { return fmt.Sprintf("[%d]", a.metric("buffered_bytes")) }, "[0]")
 }
 
-func TestFiguresOfASidecar(t *testing.T) {
+func TestSidecarLatencyAndMemory(t *testing.T) {
 	tier.Release(t)
 	s := startStore(t, 3)
 	a, index := s.startAdapter(), s.put("pay/db/url", "start")

@@ -55,7 +55,7 @@ func observe(t *testing.T) *observer {
 	return o
 }
 
-// addresses replaces the manual's address of the adapter.
+// addresses returns pairs of old and new text that point the manual's snippets at the proxy.
 func (o *observer) addresses() []string {
 	_, port, _ := strings.Cut(o.address, ":")
 	return []string{"127.0.0.1:8500", "localhost:" + port, "127.0.0.1", "localhost", "8500", port}

@@ -13,11 +13,12 @@ import (
 	"github.com/conclave-dev/conclave/test/tier"
 )
 
-// exchange is a request and its summarized answer. In a request, $MODIFY is the last
+// exchange is a request and its summarized response. In a request, $MODIFY is the last
 // ModifyIndex that was read, and $INDEX the last X-Consul-Index.
 type exchange struct{ request, body, want string }
 
-var alike = []exchange{
+// sameAsConsul lists the exchanges in which the adapter and Consul agree.
+var sameAsConsul = []exchange{
 	{"GET kv/pay/db/url", "", "404 indexed"},
 	{"GET kv/pay/?recurse", "", "404 indexed"},
 	{"GET kv/pay/?keys", "", "404 indexed"},
@@ -82,8 +83,9 @@ var alike = []exchange{
 	{"GET kv/pay/new?index=$INDEX&wait=100ms", "", "200 same index [pay/new=eA==]"},
 }
 
-// different follows alike. Each has Consul's answer, and the start of its row in the manual.
-var different = []struct {
+// differentFromConsul runs after sameAsConsul. Each entry also has Consul's response, and the start of its row
+// in the manual.
+var differentFromConsul = []struct {
 	exchange
 	consul, row string
 }{
@@ -132,7 +134,7 @@ func (r *replayer) check(e exchange) {
 }
 
 // summarize shows a well-formed entry as KEY=VALUE, and anything else as it is.
-func (r *replayer) summarize(a answer) string {
+func (r *replayer) summarize(a apiResponse) string {
 	var document any
 	if a.header.Get("Content-Type") != "application/json" || json.Unmarshal([]byte(a.body), &document) != nil {
 		return a.body
@@ -149,12 +151,12 @@ func (r *replayer) summarize(a answer) string {
 	return fmt.Sprint(document)
 }
 
-func TestTheAdapterGivesTheListedAnswers(t *testing.T) {
+func TestAdapterResponses(t *testing.T) {
 	r := &replayer{t: t, address: startStore(t, 1).startAdapter().address}
-	for _, e := range alike {
+	for _, e := range sameAsConsul {
 		r.check(e)
 	}
-	for _, d := range different {
+	for _, d := range differentFromConsul {
 		r.check(d.exchange)
 		if !strings.Contains(readFile("../../../docs/reference/consul.md"), "\n| "+d.row) {
 			t.Errorf("docs/reference/consul.md doesn't list the difference %q", d.row)
@@ -165,7 +167,7 @@ func TestTheAdapterGivesTheListedAnswers(t *testing.T) {
 	}
 }
 
-func TestConsulGivesTheListedAnswers(t *testing.T) {
+func TestConsulResponses(t *testing.T) {
 	tier.Release(t)
 	program, port := tier.Program(t, "consul", "conda-forge: consul=1.7.3"), newPort()
 	start(t, t.TempDir(), nil, program, "agent", "-dev", "-node=test", "-bind="+host, "-client="+host, "-hcl", fmt.Sprintf(
@@ -173,11 +175,11 @@ func TestConsulGivesTheListedAnswers(t *testing.T) {
 			"ports {\nhttp = %d\nserver = %d\nserf_lan = %d\nserf_wan = -1\ndns = -1\ngrpc = -1\n}", port, newPort(), newPort()))
 	r := &replayer{t: t, address: fmt.Sprintf("%s:%d", host, port)}
 	awaitText(t, func() string { return send(t, "GET http://"+r.address+"/v1/catalog/services", "").body }, `"consul"`)
-	for _, e := range alike {
+	for _, e := range sameAsConsul {
 		r.check(e)
 	}
-	for _, d := range different {
+	for _, d := range differentFromConsul {
 		r.check(exchange{d.request, d.body, d.consul})
 	}
-	t.Logf("EVIDENCE Consul and the adapter answer %d requests alike, and %d as the manual lists", len(alike), len(different))
+	t.Logf("EVIDENCE Consul and the adapter answer %d requests alike, and %d as the manual lists", len(sameAsConsul), len(differentFromConsul))
 }

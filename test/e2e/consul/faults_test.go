@@ -80,7 +80,7 @@ func TestConsulTemplateKeepsItsFileThroughFaults(t *testing.T) {
 	}
 }
 
-// expectStaleReads requires that stale reads work without a quorum, and admit their age.
+// expectStaleReads requires that stale reads work without a quorum, and report their staleness.
 func (a *adapter) expectStaleReads() {
 	stale := a.expect("GET pay/db/url?raw&stale", "", "200")
 	stale = a.expect(fmt.Sprintf("GET pay/db/url?raw&stale&wait=100ms&index=%d", stale.index), "", "200")

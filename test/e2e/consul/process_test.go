@@ -20,8 +20,8 @@ import (
 	"github.com/conclave-dev/conclave/test/harness"
 )
 
-// patience limits every wait. A test that reaches it has found a fault.
-const patience = 60 * time.Second
+// waitTimeout limits every wait. Reaching it means a bug.
+const waitTimeout = 60 * time.Second
 
 var (
 	binDir string
@@ -77,7 +77,8 @@ func build(t *testing.T, name, dir, pkg string) string {
 	return program
 }
 
-// conclave also puts the program on the snippets' PATH. Its own folder would hide Node.js behind our node.
+// conclave returns the program's path, and links it into the snippets' PATH. Its own folder can't be on that
+// PATH, because Conclave's node would hide Node.js.
 func conclave(t *testing.T) string {
 	program := harness.Program(t, "conclave")
 	if err := os.Symlink(program, filepath.Join(binDir, "conclave")); !errors.Is(err, os.ErrExist) {
@@ -93,7 +94,8 @@ type process struct {
 	ended func() error
 }
 
-// newCommand passes on no variable but PATH, so that no program finds a proxy, a token or another server.
+// newCommand returns a command that inherits no variable but PATH, so that it finds no proxy, token or other
+// server.
 func newCommand(t *testing.T, dir string, env []string, line ...string) *exec.Cmd {
 	cmd := exec.Command(line[0], line[1:]...)
 	cmd.Dir = dir

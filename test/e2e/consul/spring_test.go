@@ -27,7 +27,7 @@ func TestWhatSpringNeeds(t *testing.T) {
 	tier.Long(t)
 	s := startStore(t, 3, "--initial-access-mode", "enforced")
 	a, token := s.startAdapter("--forward-tokens", "--timeout=3s"), "X-Consul-Token: "+adminToken
-	health := func(path string, headers ...string) answer {
+	health := func(path string, headers ...string) apiResponse {
 		return send(t, "GET http://"+a.address+"/v1/"+path, "", headers...)
 	}
 	index := s.put("pay/checkout/db/url", "one")
@@ -81,7 +81,7 @@ func (app *springApp) start(adapter, token string) bool {
 		"--management.endpoint.health.show-components=always")
 	ended := make(chan error, 1)
 	go func(p *process) { ended <- p.ended() }(app.process)
-	for deadline := time.Now().Add(5 * patience); !strings.Contains(app.output(), "Started App"); time.Sleep(200 * time.Millisecond) {
+	for deadline := time.Now().Add(5 * waitTimeout); !strings.Contains(app.output(), "Started App"); time.Sleep(200 * time.Millisecond) {
 		if len(ended) > 0 {
 			return false
 		}

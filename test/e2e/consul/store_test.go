@@ -30,7 +30,7 @@ type store struct {
 
 func startStore(t *testing.T, size int, flags ...string) *store {
 	t.Helper()
-	if !tier.Full() { // The figures of the release tier need the machine to themselves.
+	if !tier.Full() { // The release tier's measurements need an otherwise idle machine.
 		t.Parallel()
 	}
 	s, dir := &store{t: t, nodes: make([]*process, size)}, t.TempDir()
@@ -112,24 +112,24 @@ func (s *store) startAdapter(flags ...string) *adapter {
 }
 
 // kv sends "METHOD PATH" to the KV route.
-func (a *adapter) kv(line, body string, headers ...string) answer {
+func (a *adapter) kv(line, body string, headers ...string) apiResponse {
 	return send(a.t, strings.Replace(line, " ", " http://"+a.address+"/v1/kv/", 1), body, headers...)
 }
 
-// expect requires that the answer matches; see answer.expect.
-func (a *adapter) expect(line, body, want string, headers ...string) answer {
+// expect sends a request to the KV route and checks the response; see apiResponse.expect.
+func (a *adapter) expect(line, body, want string, headers ...string) apiResponse {
 	a.t.Helper()
 	return a.kv(line, body, headers...).expect(a.t, want)
 }
 
 // block starts a blocking query, and returns once the adapter waits for it alone.
-func (a *adapter) block(path string, index uint64, headers ...string) (result func() answer) {
+func (a *adapter) block(path string, index uint64, headers ...string) (result func() apiResponse) {
 	a.t.Helper()
 	a.awaitWaiting(0)
-	done := make(chan answer, 1)
+	done := make(chan apiResponse, 1)
 	go func() { done <- a.kv(fmt.Sprintf("GET %s&index=%d", path, index), "", headers...) }()
 	a.awaitWaiting(1)
-	return func() answer { return <-done }
+	return func() apiResponse { return <-done }
 }
 
 func (a *adapter) metric(name string) (value int) {
@@ -143,8 +143,8 @@ func (a *adapter) awaitWaiting(want int) {
 	awaitText(a.t, func() string { return fmt.Sprintf("[%d waiting]", a.metric("waiting_requests")) }, fmt.Sprintf("[%d waiting]", want))
 }
 
-// answer is a response. Without one, status is 0 and body is the error.
-type answer struct {
+// apiResponse is an HTTP response. If none arrived, status is 0 and body is the error.
+type apiResponse struct {
 	request string
 	status  int
 	header  http.Header
@@ -152,10 +152,10 @@ type answer struct {
 	index   uint64
 }
 
-func (a answer) String() string { return fmt.Sprintf("%d %s", a.status, a.body) }
+func (a apiResponse) String() string { return fmt.Sprintf("%d %s", a.status, a.body) }
 
-// expect takes a status, a space and a part of the body.
-func (a answer) expect(t *testing.T, want string) answer {
+// expect checks the response. want is a status, optionally followed by a space and a part of the body.
+func (a apiResponse) expect(t *testing.T, want string) apiResponse {
 	t.Helper()
 	if status, part, _ := strings.Cut(want, " "); status != strconv.Itoa(a.status) || !strings.Contains(a.body, part) {
 		t.Errorf("%s: got %.300s, want %s", a.request, a.String(), want)
@@ -163,7 +163,7 @@ func (a answer) expect(t *testing.T, want string) answer {
 	return a
 }
 
-func (a answer) expectIndex(t *testing.T, want uint64) {
+func (a apiResponse) expectIndex(t *testing.T, want uint64) {
 	t.Helper()
 	if a.index != want {
 		t.Errorf("%s: got index %d, want %d", a.request, a.index, want)
@@ -173,13 +173,13 @@ func (a answer) expectIndex(t *testing.T, want uint64) {
 var direct = &http.Client{Transport: &http.Transport{}, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
 
 // send sends "METHOD URL" with headers of the form "Name: value".
-func send(t *testing.T, line, body string, headers ...string) answer {
-	ctx, cancel := context.WithTimeout(t.Context(), 2*patience)
+func send(t *testing.T, line, body string, headers ...string) apiResponse {
+	ctx, cancel := context.WithTimeout(t.Context(), 2*waitTimeout)
 	defer cancel()
 	method, url, _ := strings.Cut(line, " ")
 	request, err := http.NewRequestWithContext(ctx, method, url, strings.NewReader(body))
 	if err != nil {
-		return answer{request: line, body: err.Error()}
+		return apiResponse{request: line, body: err.Error()}
 	}
 	for _, header := range headers {
 		name, value, _ := strings.Cut(header, ": ")
@@ -189,13 +189,13 @@ func send(t *testing.T, line, body string, headers ...string) answer {
 	}
 	response, err := direct.Do(request)
 	if err != nil {
-		return answer{request: line, body: err.Error()}
+		return apiResponse{request: line, body: err.Error()}
 	}
 	defer response.Body.Close()
 	text, err := io.ReadAll(response.Body)
 	if err != nil {
-		return answer{request: line, body: err.Error()}
+		return apiResponse{request: line, body: err.Error()}
 	}
 	index, _ := strconv.ParseUint(response.Header.Get("X-Consul-Index"), 10, 64)
-	return answer{line, response.StatusCode, response.Header, string(text), index}
+	return apiResponse{line, response.StatusCode, response.Header, string(text), index}
 }

@@ -12,7 +12,7 @@ import (
 	"time"
 )
 
-// These stand in a recorded contexts file for what differs between runs.
+// In a recorded contexts file, these placeholders replace the values that differ between runs.
 const (
 	endpointMark = "http://recorded.invalid"
 	homeMark     = "/recorded-home"

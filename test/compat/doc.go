@@ -18,7 +18,7 @@
 // change that breaks nobody, such as a raised limit.
 //
 // With -record, each test first records a new fixture. For a new feature level, add its
-// writes to writeStory and record the work tree:
+// writes to writeScenario and record the work tree:
 //
 //	go test ./test/compat -short -record level8 -run 'Stores|Backups|Copies'
 //

@@ -30,7 +30,7 @@ func recordExports(t *testing.T, dir string) {
 }
 
 // The status is all that an upgraded operator knows of a running rollout.
-func TestAReleasedRolloutStatusIsReadWhole(t *testing.T) {
+func TestReleasedRolloutStatusLosesNoField(t *testing.T) {
 	eachFixture(t, "exports", recordExports, func(t *testing.T, dir string) {
 		var statuses []json.RawMessage
 		check(t, json.Unmarshal([]byte(readFile(t, dir, "statuses.json")), &statuses))

@@ -15,7 +15,7 @@ import (
 	"github.com/conclave-dev/conclave/test/tier"
 )
 
-// recordReads saves the successful answers to some reads, without the store's revision.
+// recordReads saves the successful responses to some reads, without the store's revision.
 func (n *node) recordReads(dir string, reads []request) {
 	var exchanges []exchange
 	for _, r := range reads {
@@ -63,7 +63,7 @@ func mustRun(t *testing.T, line ...string) {
 func TestReleasedBackupsRestoreWhole(t *testing.T) {
 	eachFixture(t, "backups", func(t *testing.T, dir string) {
 		n := startNode(t, t.TempDir())
-		probes := slices.Concat(n.writeLongLevel7Story(), n.writeStory("saved"))
+		probes := slices.Concat(n.writeLongLevel7Scenario(), n.writeScenario("saved"))
 		reads := slices.DeleteFunc(probes, func(r request) bool {
 			return r.Method != "GET" || strings.HasPrefix(r.Path, "/v1/usage") // Usage counts the restore's revision.
 		})
@@ -118,7 +118,7 @@ func TestTheAgentStartsFromReleasedCopies(t *testing.T) {
 		}
 		uses := maps.Clone(agentUses)
 		maps.Copy(uses, level5AgentUses)
-		s := &story{node: n}
+		s := &scenario{node: n}
 		s.write(201, "PUT", "/v1/kv/pay/files/app.yaml", "db: {pool: 8}\n---\nspring.profiles: prod\ndb: {pool: 32}\n", "Content-Type", "application/yaml")
 		s.channel("pay", "live", `{"prefix":"base/"}`, `{"action":"start"}`)
 		for name, use := range uses {

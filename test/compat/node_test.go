@@ -54,11 +54,11 @@ func freeAddresses(t *testing.T) (found []string) {
 // startNode starts a node on a data directory and waits until it is ready.
 func startNode(t *testing.T, dir string, flags ...string) *node {
 	t.Helper()
-	return startNodeWith(t, program(t, "node"), dir, func(peer string) []string { return append(alone(peer), flags...) })
+	return startNodeWith(t, program(t, "node"), dir, func(peer string) []string { return append(singleMemberFlags(peer), flags...) })
 }
 
-// alone returns the flags that form a cluster of one member.
-func alone(peer string) []string {
+// singleMemberFlags returns the flags that form a cluster of one member.
+func singleMemberFlags(peer string) []string {
 	return []string{"--cluster-id", strings.Repeat("c0", 16), "--initial-peers", "a=" + peer}
 }
 
@@ -115,8 +115,8 @@ type request struct {
 	Body         string  `json:",omitempty"`
 }
 
-// An answer is the part of a response that must stay the same.
-type answer struct {
+// A stableResponse is the part of a response that must not change between releases.
+type stableResponse struct {
 	Status int
 	Header headers
 	// Document is a JSON body that the node composed. It may gain fields.
@@ -126,7 +126,7 @@ type answer struct {
 }
 
 // send sends a request to one of the node's ports.
-func (n *node) send(base string, r request) answer {
+func (n *node) send(base string, r request) stableResponse {
 	n.t.Helper()
 	sent, err := http.NewRequest(r.Method, base+r.Path, strings.NewReader(r.Body))
 	check(n.t, err)
@@ -144,7 +144,7 @@ func (n *node) send(base string, r request) answer {
 	defer reply.Body.Close()
 	body, err := io.ReadAll(reply.Body)
 	check(n.t, err)
-	a := answer{Status: reply.StatusCode, Header: headers{}}
+	a := stableResponse{Status: reply.StatusCode, Header: headers{}}
 	for _, name := range []string{"Allow", "Conclave-Author", "Conclave-Revision", "Conclave-Sensitive", "Content-Type", "ETag"} {
 		if value := reply.Header.Get(name); value != "" {
 			a.Header[name] = value
@@ -158,7 +158,7 @@ func (n *node) send(base string, r request) answer {
 }
 
 // expect sends a request to the client port and requires a status.
-func (n *node) expect(status int, r request) answer {
+func (n *node) expect(status int, r request) stableResponse {
 	n.t.Helper()
 	a := n.send(n.client, r)
 	if a.Status != status {

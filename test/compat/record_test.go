@@ -11,8 +11,8 @@ import (
 	"github.com/conclave-dev/conclave/test/compat/release"
 )
 
-// A subject is what -record makes fixtures of: a release, or the work tree's new feature level.
-type subject struct {
+// A recordTarget is the version that -record makes fixtures of: a release, or the work tree's new feature level.
+type recordTarget struct {
 	// name names the fixtures. It is empty in a run that records nothing.
 	name  string
 	level uint64
@@ -20,28 +20,28 @@ type subject struct {
 	release *release.Release
 }
 
-var recorded subject
+var recorded recordTarget
 
 func init() {
 	const usage = "first record the fixtures of a release, such as 0.5.0, or of the work tree's level, such as level8"
 	flag.Func("record", usage, recorded.set)
 }
 
-func (s *subject) set(name string) error {
+func (s *recordTarget) set(name string) error {
 	last := release.Last()
 	if name == last.Version {
-		*s = subject{name: name, level: last.Level, release: &last}
+		*s = recordTarget{name: name, level: last.Level, release: &last}
 		return nil
 	}
 	if name == fmt.Sprint("level", last.Level+1) {
-		*s = subject{name: name, level: last.Level + 1}
+		*s = recordTarget{name: name, level: last.Level + 1}
 		return nil
 	}
 	return errors.New("name the last of release.All, or the level after that release's")
 }
 
 // levelBefore returns the newest release of a lower feature level.
-func (s *subject) levelBefore(t *testing.T) release.Release {
+func (s *recordTarget) levelBefore(t *testing.T) release.Release {
 	t.Helper()
 	for _, r := range slices.Backward(release.All) {
 		if r.Level < s.level {

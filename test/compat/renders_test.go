@@ -23,7 +23,7 @@ func TestReleasedRendersKeepTheirBytesAndETags(t *testing.T) {
 		return n
 	}
 	eachFixture(t, "renders", func(t *testing.T, dir string) {
-		writes, reads := renderStory()
+		writes, reads := renderScenario()
 		writeFile(t, filepath.Join(dir, "writes.json"), compact(writes))
 		fill(startNode(t, t.TempDir()), dir).recordReads(dir, reads)
 	}, func(t *testing.T, dir string) {
@@ -103,8 +103,8 @@ var renderedValues = [][3]string{
 	{"eu/db", textType, "text replaces an object"}, {"eu/app.yaml", yamlType, "a: 1\n---\nb: 2\n"},
 }
 
-// renderStory returns writes, and reads of them in every format.
-func renderStory() (writes, reads []request) {
+// renderScenario returns writes, and reads of them in every format.
+func renderScenario() (writes, reads []request) {
 	put := func(key, mediaType, value string) {
 		writes = append(writes, request{"PUT", "/v1/kv/pay/" + (&url.URL{Path: key}).EscapedPath(), headers{"Content-Type": mediaType}, value})
 	}

@@ -13,9 +13,9 @@ func withToken(token string, requests ...request) []request {
 	return requests
 }
 
-// writeAccessStory makes the writes of feature level 3 in an enforced namespace
+// writeAccessScenario makes the writes of feature level 3 in an enforced namespace
 // and returns the requests that show them.
-func (n *node) writeAccessStory(namespace string) (probes []request) {
+func (n *node) writeAccessScenario(namespace string) (probes []request) {
 	write := func(token, method, path, body string) {
 		if a := n.send(n.client, withToken(token, request{method, path, nil, body})[0]); a.Status >= 300 {
 			n.t.Fatalf("%s %s: %+v", method, path, a)

@@ -6,14 +6,14 @@ import (
 	"time"
 )
 
-// A story sends writes as the admin, and collects the requests that show them.
-type story struct {
+// A scenario sends writes as the admin, and collects probes: the requests that read their results back.
+type scenario struct {
 	*node
 	probes []request
 }
 
 // write requires a status and returns the write's revision. header has names and values.
-func (s *story) write(status int, method, path, body string, header ...string) (revision string) {
+func (s *scenario) write(status int, method, path, body string, header ...string) (revision string) {
 	s.t.Helper()
 	r := withToken(adminToken, request{method, path, nil, body})[0]
 	for i := 0; i < len(header); i += 2 {
@@ -26,7 +26,7 @@ func (s *story) write(status int, method, path, body string, header ...string) (
 }
 
 // show adds reads that must have a status.
-func (s *story) show(status int, paths ...string) {
+func (s *scenario) show(status int, paths ...string) {
 	s.t.Helper()
 	for _, r := range withToken(adminToken, gets(paths...)...) {
 		s.expect(status, r)
@@ -34,10 +34,10 @@ func (s *story) show(status int, paths ...string) {
 	}
 }
 
-// writeLevel5Story makes the writes of feature level 5 and returns the requests that show them.
-// It needs the token of writeAccessStory.
-func (n *node) writeLevel5Story(namespace string) []request {
-	s := &story{node: n}
+// writeLevel5Scenario makes the writes of feature level 5 and returns the requests that show them.
+// It needs the token of writeAccessScenario.
+func (n *node) writeLevel5Scenario(namespace string) []request {
+	s := &scenario{node: n}
 	s.revert(namespace + "-reverted")
 	s.endRollouts(namespace + "-channels")
 	s.runRollout(namespace + "-rolling")
@@ -46,7 +46,7 @@ func (n *node) writeLevel5Story(namespace string) []request {
 	return s.probes
 }
 
-func (s *story) revert(namespace string) {
+func (s *scenario) revert(namespace string) {
 	const reason, keyed = "Conclave-Reason", "Idempotency-Key"
 	key := "/v1/kv/" + namespace + "/"
 	revert := func(status int, revision string, header ...string) string {
@@ -65,7 +65,7 @@ func (s *story) revert(namespace string) {
 }
 
 // releaseTwice makes the releases v1 and v2 of the prefix app/.
-func (s *story) releaseTwice(namespace string) {
+func (s *scenario) releaseTwice(namespace string) {
 	for i, status := range []int{201, 200} {
 		s.write(status, "PUT", "/v1/kv/"+namespace+"/app/workers", fmt.Sprint(i+1))
 		s.write(201, "PUT", fmt.Sprint("/v1/releases/", namespace, "/v", i+1), `{"prefix":"app/"}`)
@@ -73,7 +73,7 @@ func (s *story) releaseTwice(namespace string) {
 }
 
 // channel creates a channel, and applies actions to it.
-func (s *story) channel(namespace, name, policy string, actions ...string) {
+func (s *scenario) channel(namespace, name, policy string, actions ...string) {
 	s.write(200, "PUT", "/v1/channels/"+namespace+"/"+name, policy)
 	for _, action := range actions {
 		s.write(200, "POST", "/v1/rollouts/"+namespace+"/"+name, action)
@@ -86,7 +86,7 @@ const (
 )
 
 // endRollouts leaves a channel in each state but running.
-func (s *story) endRollouts(namespace string) {
+func (s *scenario) endRollouts(namespace string) {
 	s.releaseTwice(namespace)
 	s.channel(namespace, "new", `{"prefix":"app/","steps":["5%","100%"],"bakeMillis":1500,"timeoutMillis":2500,"silenceMillis":3500,
 		"tolerancePercent":7,"checks":["errors","latency"],"reporters":["token:ci"]}`)
@@ -103,7 +103,7 @@ func (s *story) endRollouts(namespace string) {
 }
 
 // runRollout leaves a rollout at its second step, after its first reader was replaced.
-func (s *story) runRollout(namespace string) {
+func (s *scenario) runRollout(namespace string) {
 	s.releaseTwice(namespace)
 	s.channel(namespace, "live", `{"prefix":"app/","steps":["1","50%","100%"],"bakeMillis":0,"silenceMillis":5000}`, startV1, startV2)
 	readers := strings.Fields("a b c d e f g h i")
@@ -144,7 +144,7 @@ func (s *story) runRollout(namespace string) {
 }
 
 // approve uses people and sensitive prefixes in rules, and leaves one approved rollout and one that waits.
-func (s *story) approve(namespace string) {
+func (s *scenario) approve(namespace string) {
 	s.write(201, "PUT", "/v1/access/"+namespace, `{"mode":"enforced","sensitive":["app/secrets/","db/"],
 		"rules":[{"who":["token:ci","person:dev@example.com","team:pay"],"may":["read"],"keys":[""]}]}`)
 	s.write(201, "PUT", "/v1/kv/"+namespace+"/app/secrets/db", `"password"`)
@@ -158,7 +158,7 @@ func (s *story) approve(namespace string) {
 }
 
 // purge removes more history than one log entry may drop.
-func (s *story) purge(namespace string) {
+func (s *scenario) purge(namespace string) {
 	key := "/v1/kv/" + namespace + "/password"
 	leaked := s.write(201, "PUT", key, `"leaked"`, "Conclave-Reason", "a mistake")
 	s.write(200, "PUT", key, `"replaced"`)
@@ -177,9 +177,10 @@ func (s *story) purge(namespace string) {
 	s.show(200, "/v1/history/"+namespace+"/password", "/v1/usage/"+namespace+"?history=1", "/v1/activity?namespace="+namespace)
 }
 
-// overflowHistory makes one namespace exceed a history of 4 MiB, so that only its floor rises.
+// overflowHistory makes one namespace exceed a history of 4 MiB, so that only its floor (the oldest readable
+// revision) rises.
 func (n *node) overflowHistory(namespace string) []request {
-	s, last := &story{node: n}, ""
+	s, last := &scenario{node: n}, ""
 	for _, key := range []string{"a", "b", "c"} {
 		last = s.write(201, "PUT", "/v1/kv/"+namespace+"/"+key, strings.Repeat("x", 3<<19), "Content-Type", "text/plain")
 	}

@@ -2,10 +2,10 @@ package compat
 
 import "strings"
 
-// writeLevel6Story makes the writes of feature level 6 and returns the requests that show them.
-// At that level, writeLevel5Story's rollouts already record their documents and events.
-func (n *node) writeLevel6Story(namespace string) []request {
-	s, fleet := &story{node: n}, namespace+"-fleet"
+// writeLevel6Scenario makes the writes of feature level 6 and returns the requests that show them.
+// At that level, writeLevel5Scenario's rollouts already record their documents and events.
+func (n *node) writeLevel6Scenario(namespace string) []request {
+	s, fleet := &scenario{node: n}, namespace+"-fleet"
 	const slow = `"bakeMillis":604800000,"timeoutMillis":604800000,"silenceMillis":300000`
 	s.releaseTwice(fleet)
 	s.channel(fleet, "held", `{"prefix":"app/"}`, startV1, startV2, `{"action":"hold","reason":"the stable release is lost"}`)

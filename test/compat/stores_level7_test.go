@@ -42,19 +42,19 @@ func TestTheLevel7BackupKeepsTheLeadersFields(t *testing.T) {
 	}
 }
 
-// writeLevel7Story makes the quick writes of feature level 7 and returns the requests that show them.
-func (n *node) writeLevel7Story(namespace string) []request {
-	s := &story{node: n}
+// writeLevel7Scenario makes the quick writes of feature level 7 and returns the requests that show them.
+func (n *node) writeLevel7Scenario(namespace string) []request {
+	s := &scenario{node: n}
 	s.retry(namespace + "-retried")
 	s.editPolicy(namespace + "-policy")
 	s.correctMerges(namespace + "-merged")
 	return s.probes
 }
 
-// writeLongLevel7Story makes the writes of level 7 that take many log entries or seconds.
+// writeLongLevel7Scenario makes the writes of level 7 that take many log entries or seconds.
 // A fixture holds them once.
-func (n *node) writeLongLevel7Story() []request {
-	s := &story{node: n}
+func (n *node) writeLongLevel7Scenario() []request {
+	s := &scenario{node: n}
 	s.exceedOldLimits("many")
 	s.startRevert("reverting")
 	s.retryOnExport("exported")
@@ -62,7 +62,7 @@ func (n *node) writeLongLevel7Story() []request {
 }
 
 // retry leaves a channel with each cause of a withdrawal, and with each kind of retry.
-func (s *story) retry(namespace string) {
+func (s *scenario) retry(namespace string) {
 	withdraw := func(cause string) string {
 		return `{"action":"withdraw","reason":"it failed","cause":"` + cause + `"}`
 	}
@@ -77,7 +77,7 @@ func (s *story) retry(namespace string) {
 
 // editPolicy causes every phrase of a policy's event, with each unit of time and a clipped text.
 // The state hash covers their wording.
-func (s *story) editPolicy(namespace string) {
+func (s *scenario) editPolicy(namespace string) {
 	s.write(201, "PUT", "/v1/access/"+namespace, `{"mode":"enforced","rules":[{"who":["token:ci","team:pay","team:sre"],"may":["read"],"keys":[""]}]}`)
 	s.channel(namespace, "live", `{"prefix":"app/`+strings.Repeat("ü", 110)+`/",
 		"checks":["errors"],"reporters":["token:ci"],"approvers":["team:pay","team:sre"]}`)
@@ -89,7 +89,7 @@ func (s *story) editPolicy(namespace string) {
 }
 
 // correctMerges renders a source of each kind that level 7 corrects.
-func (s *story) correctMerges(namespace string) {
+func (s *scenario) correctMerges(namespace string) {
 	const encrypted = "password: ENC[AES256_GCM,data:YQ==,type:str]\nsops:\n  mac: ENC[AES256_GCM,data:Yg==,type:str]\n  version: 3.9.0\n"
 	for _, file := range [][2]string{
 		{"banner.properties", "a=1\n#---\nspring.config.activate.on-profile=prod\nb=2\n# Pools\n#---\nc=3\n"},
@@ -105,7 +105,7 @@ func (s *story) correctMerges(namespace string) {
 }
 
 // exceedOldLimits makes one channel and one release more than level 6 allows.
-func (s *story) exceedOldLimits(namespace string) {
+func (s *scenario) exceedOldLimits(namespace string) {
 	s.write(201, "PUT", "/v1/kv/"+namespace+"/app/workers", "1")
 	for i := range config.MaxReleases + 1 {
 		s.write(201, "PUT", fmt.Sprint("/v1/releases/", namespace, "/v", i), `{"prefix":"app/"}`)
@@ -117,7 +117,7 @@ func (s *story) exceedOldLimits(namespace string) {
 }
 
 // startRevert leaves a running rollout that the leader has marked as a revert.
-func (s *story) startRevert(namespace string) {
+func (s *scenario) startRevert(namespace string) {
 	s.releaseTwice(namespace)
 	s.channel(namespace, "live", reportingPolicy, startV1, startV2, `{"action":"promote"}`, startV1)
 	s.reportUntil(namespace, "state=applying", "scope=trial", "first", "web")
@@ -127,7 +127,7 @@ func (s *story) startRevert(namespace string) {
 
 // retryOnExport leaves a running retry of a release that failed in an export's trial.
 // The export has accepted its second trial, and owes a verdict on the update of its workloads.
-func (s *story) retryOnExport(namespace string) {
+func (s *scenario) retryOnExport(namespace string) {
 	s.releaseTwice(namespace)
 	s.channel(namespace, "live", reportingPolicy, startV1, startV2)
 	s.reportUntil(namespace, "state=rejected; reason=crash", "scope=trial; cause=never-worked", "cause", "never-worked")
@@ -140,7 +140,7 @@ func (s *story) retryOnExport(namespace string) {
 
 // reportUntil acts as an export of the group web, until a field of the rollout has a value.
 // The export accepts the stable release, and reports the verdict and the facts on the candidate.
-func (s *story) reportUntil(namespace, verdict, facts, field string, want any) {
+func (s *scenario) reportUntil(namespace, verdict, facts, field string, want any) {
 	s.t.Helper()
 	const export = "kind=export; group=web; stable=worked"
 	render := "/v1/render/" + namespace + "?prefix=app/&channel=live"

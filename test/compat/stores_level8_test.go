@@ -2,14 +2,14 @@ package compat
 
 import "github.com/conclave-dev/conclave/pkg/config"
 
-// writeLevel8Story sets, keeps and removes layers, and returns the requests that show the result.
-func (n *node) writeLevel8Story(namespace string) []request {
+// writeLevel8Scenario sets, keeps and removes layers, and returns the requests that show the result.
+func (n *node) writeLevel8Scenario(namespace string) []request {
 	if recorded.level < config.LayersLevel {
 		return nil
 	}
 	const startNow = `{"action":"start","now":true}`
 	namespace += "-layers"
-	s := &story{node: n}
+	s := &scenario{node: n}
 	for _, layer := range []string{"base", "staging", "prod"} {
 		s.write(201, "PUT", "/v1/kv/"+namespace+"/"+layer+"/host", `"db.`+layer+`"`)
 	}

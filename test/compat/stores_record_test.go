@@ -20,7 +20,8 @@ const hashIndex = 1024
 // A storeShape is one way in which a fixture is written.
 type storeShape struct {
 	settings, snapshot bool
-	// raised is set if a release of the level before begins the store, and the node then raises its level.
+	// If raised is set, a release of a lower feature level creates the store, and the node under test then
+	// raises the level.
 	raised, encrypted bool
 	end               os.Signal
 }
@@ -83,11 +84,11 @@ func pack(t *testing.T, dir, fixture string) {
 	check(t, file.Close())
 }
 
-// beginStore starts a node on a new store, and makes the writes that precede the stories.
+// beginStore starts a node on a new store, and makes the writes that precede the scenarios.
 func beginStore(t *testing.T, dir string, shape storeShape) (n *node) {
 	const settings = `"quotaBytes":8388608,"historyBytes":4194304,"historyRevisions":430,"historyAgeMillis":1,"idempotencyWindowMillis":3600000`
 	if shape.raised {
-		n = startNodeWith(t, recorded.levelBefore(t).Program(t, "node"), filepath.Join(dir, "data"), alone)
+		n = startNodeWith(t, recorded.levelBefore(t).Program(t, "node"), filepath.Join(dir, "data"), singleMemberFlags)
 	} else {
 		n = openStore(t, dir)
 	}
@@ -95,7 +96,7 @@ func beginStore(t *testing.T, dir string, shape storeShape) (n *node) {
 		n.expect(200, request{"PUT", "/v1/settings", nil, "{" + settings + "}"})
 	}
 	n.expect(201, request{"PUT", "/v1/kv/filler/count", nil, "0"})
-	n.countTo(hashIndex - 590) // The hash must cover all stories, and history must keep the early and the late one.
+	n.countTo(hashIndex - 590) // The hash must cover all scenarios, and history must keep the early and the late one.
 	if shape.raised {
 		n.expect(201, request{"PUT", "/v1/settings/filler", nil, `{"quotaBytes":1048576}`}) // Below level 5, this revision has no namespace.
 		n.stop(syscall.SIGTERM)
@@ -110,33 +111,33 @@ func (n *node) countTo(index uint64) {
 	status, err := n.admin().Status(n.t.Context())
 	check(n.t, err)
 	if status.AppliedIndex > index {
-		n.t.Fatalf("the log is already at index %d, beyond %d; start the stories earlier", status.AppliedIndex, index)
+		n.t.Fatalf("the log is already at index %d, beyond %d; start the scenarios earlier", status.AppliedIndex, index)
 	}
 	for i := status.AppliedIndex; i < index; i++ {
 		n.expect(200, request{"PUT", "/v1/kv/filler/count", nil, fmt.Sprint(i)})
 	}
 }
 
-// fill writes the stories and returns requests that show the store without changing it.
+// fill writes the scenarios and returns requests that show the store without changing it.
 // Call unblock once the node has stopped.
 func (n *node) fill(shape storeShape) (probes []request, unblock func()) {
-	tell := func(namespace string) {
-		probes = append(probes, n.writeStory(namespace)...)
+	writeAll := func(namespace string) {
+		probes = append(probes, n.writeScenario(namespace)...)
 		if shape.settings {
 			probes = append(probes, n.overflowHistory(namespace+"-noisy")...)
 		}
 	}
-	probes = n.writeLongLevel7Story()
+	probes = n.writeLongLevel7Scenario()
 	if shape.snapshot {
-		tell("early")
+		writeAll("early")
 		n.awaitRewrite("early-purged")
 		n.snapshot()
 		unblock = n.blockSnapshots()
 	} else {
 		unblock = n.blockSnapshots()
-		tell("early")
+		writeAll("early")
 	}
-	tell("late")
+	writeAll("late")
 	n.countTo(hashIndex)
 	probes = append(probes, withToken(adminToken, gets("/v1/settings", "/v1/usage")...)...)
 	return append(probes, gets("/v1/kv/filler/count?revision=2", "/v1/history/filler/count?limit=1000")...), unblock
@@ -154,8 +155,8 @@ func (n *node) blockSnapshots() (unblock func()) {
 	}
 }
 
-// writeStory makes every kind of write in a namespace and returns the requests that show them.
-func (n *node) writeStory(namespace string) (probes []request) {
+// writeScenario makes every kind of write in a namespace and returns the requests that show them.
+func (n *node) writeScenario(namespace string) (probes []request) {
 	at := func(route, rest string) string { return "/v1/" + route + "/" + namespace + rest }
 	write := func(status int, method, path string, header headers, body string) (revision string) {
 		r := request{method, path, header, body}
@@ -192,16 +193,16 @@ func (n *node) writeStory(namespace string) (probes []request) {
 	write(200, "PATCH", at("kv", "/listen/http"), headers{"Content-Type": "application/merge-patch+json", "If-Match": "*"}, `{"port":8080,"old":null}`)
 	write(422, "PUT", at("kv", "/listen/https"), nil, `{"port":80800}`)
 
-	probes = append(probes, n.writeAccessStory(namespace+"-enforced")...)
-	probes = append(probes, n.writeReleaseStory(namespace+"-released")...)
+	probes = append(probes, n.writeAccessScenario(namespace+"-enforced")...)
+	probes = append(probes, n.writeReleaseScenario(namespace+"-released")...)
 	write(201, "PUT", at("schemas", "/draft7/"), nil, `{"$schema":"http://json-schema.org/draft-07/schema#","items":[{"type":"integer"}]}`)
 	write(201, "PUT", at("kv", "/draft7/good"), keyed("draft7"), `[1,"x"]`)
 	write(422, "PUT", at("kv", "/draft7/bad"), nil, `["x"]`)
 
-	probes = append(probes, n.writeLevel5Story(namespace)...)
-	probes = append(probes, n.writeLevel6Story(namespace)...)
-	probes = append(probes, n.writeLevel7Story(namespace)...)
-	probes = append(probes, n.writeLevel8Story(namespace)...)
+	probes = append(probes, n.writeLevel5Scenario(namespace)...)
+	probes = append(probes, n.writeLevel6Scenario(namespace)...)
+	probes = append(probes, n.writeLevel7Scenario(namespace)...)
+	probes = append(probes, n.writeLevel8Scenario(namespace)...)
 
 	write(201, "PUT", at("kv", "-large/value"), headers{"Content-Type": "text/plain"}, strings.Repeat("0123456789", 10_000))
 	write(201, "PUT", at("settings", "-large"), nil, `{"quotaBytes":1048576}`)
@@ -223,7 +224,7 @@ func gets(paths ...string) (requests []request) {
 	return requests
 }
 
-// record sends the probes and keeps their answers, without the wording of errors.
+// record sends the probes and returns their responses, without the wording of errors.
 func (n *node) record(probes []request) recording {
 	status, err := n.admin().Status(n.t.Context())
 	check(n.t, err)

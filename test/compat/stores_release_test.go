@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// writeReleaseStory makes the writes of feature level 4 and returns the requests that show them.
-func (n *node) writeReleaseStory(namespace string) (probes []request) {
+// writeReleaseScenario makes the writes of feature level 4 and returns the requests that show them.
+func (n *node) writeReleaseScenario(namespace string) (probes []request) {
 	keyed := func(status int, method, path, body string) string {
 		r := request{method, path, headers{"Authorization": "Bearer " + adminToken, "Idempotency-Key": fmt.Sprint(len(probes))}, body}
 		probes = append(probes, r)

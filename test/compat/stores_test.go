@@ -34,7 +34,7 @@ type recording struct {
 
 type exchange struct {
 	Request request
-	Answer  answer
+	Answer  stableResponse
 	// AnyRevision is set if the store may have another revision when the request is repeated.
 	AnyRevision bool `json:",omitempty"`
 }
@@ -126,7 +126,7 @@ func (n *node) snapshot() {
 	check(n.t, err)
 }
 
-// replay sends recorded requests and describes each answer that differs.
+// replay sends recorded requests and describes each response that differs.
 func (n *node) replay(exchanges []exchange) (differences []string) {
 	n.t.Helper()
 	for _, e := range exchanges {
@@ -171,7 +171,7 @@ func compact(value any) string {
 	return strings.TrimSpace(text.String())
 }
 
-func TestAnswersMayOnlyGainFields(t *testing.T) {
+func TestResponsesMayOnlyGainFields(t *testing.T) {
 	var recorded any
 	check(t, json.Unmarshal([]byte(`{"a":[{"b":1}],"c":null}`), &recorded))
 	for text, want := range map[string]bool{

@@ -11,7 +11,7 @@ import (
 	"golang.org/x/tools/go/packages"
 )
 
-// growing lists the constants that name the newest of something. Their values may change.
+// growing lists the constants that name the newest level or protocol. Their values may change.
 var growing = []string{"pkg/config.FeatureLevel", "pkg/raft/wire.MaxProtocol"}
 
 // A goAPI collects the facts of exported names.

@@ -9,7 +9,8 @@ import (
 	"testing"
 )
 
-// facts map what a user may depend on to its value, which may be empty.
+// facts describes a public surface. It maps each item that users may depend on, such as a flag, to its value,
+// which may be empty.
 type facts map[string]string
 
 const factSeparator = " => "

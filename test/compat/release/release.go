@@ -68,7 +68,7 @@ func (r Release) Program(t testing.TB, name string) string {
 	return program
 }
 
-// cachedAt returns the place of a program in a cache directory.
+// cachedAt returns the path of a program in a cache directory.
 func (r Release) cachedAt(cache, name string) string {
 	key := strings.Join([]string{r.Version, r.Commit, runtime.GOOS, runtime.GOARCH}, "-")
 	return filepath.Join(cache, "conclave", "releases", key, name)

@@ -14,7 +14,7 @@ func write(t *testing.T, path, text string) {
 	}
 }
 
-func TestBuildsAtTheSameTimeShowOnlyAWholeProgram(t *testing.T) {
+func TestConcurrentBuildsExposeNoPartialProgram(t *testing.T) {
 	program := Last().cachedAt(t.TempDir(), "node")
 	var begun, checked, builders sync.WaitGroup
 	begun.Add(2)
@@ -49,7 +49,7 @@ func TestBuildsAtTheSameTimeShowOnlyAWholeProgram(t *testing.T) {
 	}
 }
 
-func TestAnotherCommitHasAnotherPlaceInTheCache(t *testing.T) {
+func TestCachePathDependsOnCommit(t *testing.T) {
 	moved := V040
 	moved.Commit = V030.Commit
 	if place := moved.cachedAt("cache", "node"); place == V040.cachedAt("cache", "node") {

@@ -37,8 +37,8 @@ var oddSpringSettings = []setting{
 }
 
 // springEntries returns the settings of one document. Its author may prefer another spelling.
-func (d dice) springEntries(least, most int, yaml bool) []entry {
-	entries := d.entries(springSettings, least, most)
+func (d generator) springEntries(minCount, maxCount int, yaml bool) []entry {
+	entries := d.entries(springSettings, minCount, maxCount)
 	if odd := d.entries(oddSpringSettings, 1, 1)[0]; d.chance(12) && !slices.ContainsFunc(entries, func(e entry) bool {
 		return e.path[1]+"[0]" == odd.path[1]
 	}) {
@@ -61,7 +61,7 @@ func (d dice) springEntries(least, most int, yaml bool) []entry {
 	return entries
 }
 
-func (d dice) springFile(name string, first []entry, documents int) file {
+func (d generator) springFile(name string, first []entry, documents int) file {
 	yaml := !strings.HasSuffix(name, ".properties")
 	write := func(entries []entry) string {
 		if yaml {
@@ -95,12 +95,12 @@ func (d dice) springFile(name string, first []entry, documents int) file {
 }
 
 // banner returns a heading of a properties file that looks like a separator, and a setting below it.
-func (d dice) banner() string {
+func (d generator) banner() string {
 	heading := pick(d, "#---\n# Cache\n#---\n", "\n#---\n# Cache\n#---\n\n", "# Cache\n#---\n", "#---\n\n# Cache\n", "!---\n! Cache\n!---\n", "! Cache\n#---\n", " #---\n")
 	return heading + "cache.size=" + pick(d, "1", "2", "3", "4") + "\n"
 }
 
-func springSet(d dice) set {
+func springSet(d generator) set {
 	s := set{Profile: pick(d, "prod", "prod", "dev", "prod,eu", "default")}
 	extension, profiles := pick(d, ".yml", ".yml", ".properties"), strings.Split(s.Profile, ",")
 	var first []entry
@@ -153,7 +153,7 @@ var quarkusSettings = []setting{
 	{"greeting suffix", []string{"'!'", "''"}},
 }
 
-func quarkusSet(d dice) (s set) {
+func quarkusSet(d generator) (s set) {
 	extension := pick(d, ".properties", ".properties", ".properties", ".yaml")
 	for _, name := range []string{"application", "prod", "eu"}[:pick(d, 2, 2, 3)] {
 		entries := d.entries(quarkusSettings, 2, 6)

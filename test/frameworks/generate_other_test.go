@@ -20,7 +20,7 @@ var dotnetSettings = []setting{
 	{"Mail Port", []string{"25", "587"}},
 }
 
-func (d dice) json(entries []entry, indent string) string {
+func (d generator) json(entries []entry, indent string) string {
 	var members []string
 	groups(entries, func(name, value string, below []entry) {
 		if list, isList := items(value); below != nil {
@@ -38,7 +38,7 @@ func (d dice) json(entries []entry, indent string) string {
 	return "{\n" + strings.Join(members, ",\n") + pick(d, "", "", "", ",") + "\n" + indent + "}"
 }
 
-func dotnetSet(d dice) set {
+func dotnetSet(d generator) set {
 	s := set{Sources: []file{{"appsettings.json", pick(d, "", "", "\ufeff") + d.windows(d.json(d.entries(dotnetSettings, 4, 9), ""))}}}
 	for _, name := range []string{"appsettings.Production.json", "appsettings.Local.json"}[:pick(d, 1, 1, 2)] {
 		entries := d.entries(dotnetSettings, 1, 4)
@@ -79,8 +79,8 @@ var (
 )
 
 // dotenvSet writes .env files for a reader. Node.js expands no references, so its files rarely have one.
-func dotenvSet(reader string) func(dice) set {
-	return func(d dice) set {
+func dotenvSet(reader string) func(generator) set {
+	return func(d generator) set {
 		s := set{Format: pick(d, "", "", document.Env)}
 		script := reader == "bash" && d.chance(8)
 		if script {
@@ -127,7 +127,7 @@ var helmSettings = []setting{
 	{"script", []string{"|\necho a\necho b", ">-\none\ntwo"}},
 }
 
-func helmSet(d dice) (s set) {
+func helmSet(d generator) (s set) {
 	s.Beside = []file{{"defaults.yaml", d.yaml(d.entries(helmSettings, 9, 12), "")}}
 	for i, name := range []string{"values.yaml", "values-prod.yaml", "values-eu.yaml"}[:pick(d, 2, 2, 3)] {
 		entries := d.entries(helmSettings, 1, 4)

@@ -8,11 +8,12 @@ import (
 	"strings"
 )
 
-type dice struct{ *rand.Rand }
+// A generator writes random configuration files from a seed.
+type generator struct{ *rand.Rand }
 
-func (d dice) chance(percent int) bool { return d.IntN(100) < percent }
+func (d generator) chance(percent int) bool { return d.IntN(100) < percent }
 
-func pick[T any](d dice, from ...T) T { return from[d.IntN(len(from))] }
+func pick[T any](d generator, from ...T) T { return from[d.IntN(len(from))] }
 
 // A setting has a name whose levels are separated by spaces, and the values that people give it.
 // A value in brackets is a list, and an item with = is an object.
@@ -27,9 +28,9 @@ type entry struct {
 	value string
 }
 
-// entries picks between least and most settings, in the order of the catalog.
-func (d dice) entries(catalog []setting, least, most int) (entries []entry) {
-	chosen := d.Perm(len(catalog))[:least+d.IntN(most-least+1)]
+// entries picks between minCount and maxCount settings, in the order of the catalog.
+func (d generator) entries(catalog []setting, minCount, maxCount int) (entries []entry) {
+	chosen := d.Perm(len(catalog))[:minCount+d.IntN(maxCount-minCount+1)]
 	slices.Sort(chosen)
 	for _, i := range chosen {
 		entries = append(entries, entry{strings.Fields(catalog[i].name), pick(d, catalog[i].values...)})
@@ -68,7 +69,7 @@ func groups(entries []entry, visit func(name, value string, below []entry)) {
 	}
 }
 
-func (d dice) yaml(entries []entry, indent string) (text string) {
+func (d generator) yaml(entries []entry, indent string) (text string) {
 	groups(entries, func(name, value string, below []entry) {
 		if strings.ContainsAny(name, "[%") {
 			name = `"` + name + `"`
@@ -93,7 +94,7 @@ func (d dice) yaml(entries []entry, indent string) (text string) {
 	return text
 }
 
-func (d dice) properties(entries []entry) (text string) {
+func (d generator) properties(entries []entry) (text string) {
 	for _, e := range entries {
 		name, equals := strings.Join(e.path, "."), pick(d, "=", "=", "=", "=", " = ", ": ")
 		if d.chance(6) {
@@ -122,7 +123,7 @@ func camelCase(name string) string {
 }
 
 // dotted joins the first two levels of some entries, as in server.port: 80.
-func (d dice) dotted(entries []entry, percent int, separator string) []entry {
+func (d generator) dotted(entries []entry, percent int, separator string) []entry {
 	for i, e := range entries {
 		if len(e.path) > 1 && e.path[1][0] != '[' && d.chance(percent) {
 			entries[i].path = append([]string{e.path[0] + separator + e.path[1]}, e.path[2:]...)
@@ -132,7 +133,7 @@ func (d dice) dotted(entries []entry, percent int, separator string) []entry {
 }
 
 // windows gives some files CRLF.
-func (d dice) windows(text string) string {
+func (d generator) windows(text string) string {
 	if d.chance(8) {
 		return strings.ReplaceAll(text, "\n", "\r\n")
 	}

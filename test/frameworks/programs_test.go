@@ -71,8 +71,8 @@ func classPath(t *testing.T, name, version string) string {
 	}), "*")
 }
 
-func runJava(name, version string) func(*testing.T, string, []trial) string {
-	return func(t *testing.T, dir string, _ []trial) string {
+func runJava(name, version string) func(*testing.T, string, []mergeCase) string {
+	return func(t *testing.T, dir string, _ []mergeCase) string {
 		return output(t, dir, "java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-cp", classPath(t, name, version), absolute(t, "testdata", name, "Compare.java"))
 	}
 }
@@ -85,7 +85,7 @@ func dotnetProgram(t *testing.T) []string {
 	}), "lib", "dotnet", "dotnet")
 	source, err := os.ReadFile(filepath.Join("testdata", "dotnet", "Program.cs"))
 	check(t, err)
-	dir := install(t, "dotnet-app-"+trial{set: set{Mode: string(source)}}.digest(), func(dir string) []string {
+	dir := install(t, "dotnet-app-"+mergeCase{set: set{Mode: string(source)}}.digest(), func(dir string) []string {
 		project := t.TempDir()
 		check(t, os.CopyFS(project, os.DirFS(filepath.Join("testdata", "dotnet"))))
 		return []string{dotnet, "build", project, "--source", project, "--disable-build-servers", "--output", dir}
@@ -93,16 +93,16 @@ func dotnetProgram(t *testing.T) []string {
 	return []string{dotnet, filepath.Join(dir, "App.dll")}
 }
 
-func runDotnet(t *testing.T, dir string, _ []trial) string {
+func runDotnet(t *testing.T, dir string, _ []mergeCase) string {
 	return output(t, dir, append(dotnetProgram(t), "compare")...)
 }
 
-func runBash(t *testing.T, dir string, _ []trial) string {
+func runBash(t *testing.T, dir string, _ []mergeCase) string {
 	tier.Program(t, "bash", "Debian: bash")
 	return output(t, dir, "env", "-i", "HOME=/home/app", "bash", absolute(t, "testdata", "dotenv", "compare.bash"))
 }
 
-func runPython(t *testing.T, dir string, _ []trial) string {
+func runPython(t *testing.T, dir string, _ []mergeCase) string {
 	harness.Outside(t, "Debian: python3", "python3", "--version")
 	return output(t, dir, "python3", absolute(t, "testdata", "dotenv", "compare.py"), install(t, "python-dotenv-"+pythonDotenv, func(dir string) []string {
 		pip := harness.Outside(t, "Debian: python3-pip", "pip", "--version")
@@ -110,20 +110,20 @@ func runPython(t *testing.T, dir string, _ []trial) string {
 	}))
 }
 
-func runNode(t *testing.T, dir string, _ []trial) string {
+func runNode(t *testing.T, dir string, _ []mergeCase) string {
 	node := harness.Outside(t, "Debian: nodejs", "node", "--version")
 	return output(t, dir, node, absolute(t, "testdata", "dotenv", "compare.mjs"))
 }
 
-// runHelm puts each set under a name of its own in one chart, whose defaults are the file
-// beside the sources. The sources or the render come with --values.
-func runHelm(t *testing.T, dir string, trials []trial) (verdicts string) {
+// runHelm puts each set under its own name in one chart. The set's file in Beside gives the chart's defaults,
+// and the sources or the render are passed with --values.
+func runHelm(t *testing.T, dir string, cases []mergeCase) (verdicts string) {
 	helm := tier.Program(t, cmp.Or(os.Getenv("HELM"), "helm"), "or its path in HELM; bin/kube build helm builds it")
 	lineStart := regexp.MustCompile(`(?m)^`)
 	names := []string{"values.yaml", "render.yaml", "1.yaml", "2.yaml", "3.yaml"}
 	texts := make([]strings.Builder, len(names))
-	for i, tr := range trials {
-		for layer, f := range append([]file{tr.Beside[0], {Text: string(tr.result.Bytes)}}, tr.Sources...) {
+	for i, tc := range cases {
+		for layer, f := range append([]file{tc.Beside[0], {Text: string(tc.result.Bytes)}}, tc.Sources...) {
 			fmt.Fprintf(&texts[layer], "set%d:\n%s\n", i, lineStart.ReplaceAllString(strings.TrimSuffix(f.Text, "\n"), "  "))
 		}
 	}
@@ -139,7 +139,7 @@ func runHelm(t *testing.T, dir string, trials []trial) (verdicts string) {
 		return all
 	}
 	direct, merged := load("1.yaml,2.yaml,3.yaml"), load("render.yaml")
-	for i := range trials {
+	for i := range cases {
 		if want, got := direct[fmt.Sprint("set", i)], merged[fmt.Sprint("set", i)]; reflect.DeepEqual(got, want) {
 			verdicts += "equal\n"
 		} else {

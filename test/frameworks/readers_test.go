@@ -25,7 +25,7 @@ var (
 	keep    = flag.String("keep", "", "leave the sets and renders in this `directory`")
 )
 
-// realSets is the number of valid sets that each real reader judges.
+// realSets is the number of valid sets that each real reader checks.
 const realSets = 2000
 
 // recordedSets is the number of each reader's sets in testdata/answers.
@@ -40,7 +40,7 @@ type set struct {
 	Beside             []file
 	Format             document.Format
 	Profile, Separator string
-	// Mode tells the reader how to load the files.
+	// Mode selects how the reader loads the files.
 	Mode string
 }
 
@@ -54,8 +54,8 @@ func (s set) render(level uint64) (document.Result, error) {
 	})
 }
 
-// A trial is a set with its render, and a reader's verdict.
-type trial struct {
+// A mergeCase is a set with its render, and a reader's verdict.
+type mergeCase struct {
 	set
 	result  document.Result
 	refusal error
@@ -63,23 +63,24 @@ type trial struct {
 	verdict, detail string
 }
 
-func (tr trial) digest() string {
-	return fmt.Sprintf("%.4x", sha256.Sum256(fmt.Appendf(nil, "%q%q", tr.set, tr.result.Bytes)))
+func (tc mergeCase) digest() string {
+	return fmt.Sprintf("%.4x", sha256.Sum256(fmt.Appendf(nil, "%q%q", tc.set, tc.result.Bytes)))
 }
 
-func (tr trial) String() string {
-	text := fmt.Sprintf("format %q, profile %q: %s %s\n", tr.Format, tr.Profile, tr.verdict, tr.detail)
-	for _, source := range tr.Sources {
+func (tc mergeCase) String() string {
+	text := fmt.Sprintf("format %q, profile %q: %s %s\n", tc.Format, tc.Profile, tc.verdict, tc.detail)
+	for _, source := range tc.Sources {
 		text += "== " + source.Name + "\n" + source.Text
 	}
-	return fmt.Sprintf("%s== render: %v %q\n%s", text, tr.refusal, tr.result.Warnings, tr.result.Bytes)
+	return fmt.Sprintf("%s== render: %v %q\n%s", text, tc.refusal, tc.result.Warnings, tc.result.Bytes)
 }
 
+// A reader is a program that loads configuration files, such as Spring or Helm.
 type reader struct {
 	name     string
-	generate func(dice) set
-	// run returns a line for each trial that writeTrials has put into dir: its verdict, a tab and details.
-	run func(t *testing.T, dir string, trials []trial) string
+	generate func(generator) set
+	// run returns a line for each case that writeCases has put into dir: its verdict, a tab and details.
+	run func(t *testing.T, dir string, cases []mergeCase) string
 }
 
 var readers = []reader{
@@ -96,12 +97,12 @@ var readers = []reader{
 // generated returns the reader's first sets.
 func (r reader) generated(count int) (sets []set) {
 	for seed := range count {
-		sets = append(sets, r.generate(dice{rand.New(rand.NewPCG(uint64(seed), 1))}))
+		sets = append(sets, r.generate(generator{rand.New(rand.NewPCG(uint64(seed), 1))}))
 	}
 	return sets
 }
 
-// setsToRun returns the sets for the real reader. With -own, a reader without a file has none.
+// setsToRun returns the sets for the real reader. With -own, it returns nil if the reader has no file of sets.
 func (r reader) setsToRun(t *testing.T) (sets []set) {
 	if *ownSets == "" {
 		return r.generated(realSets * 11 / 10) // The reader refuses some.
@@ -115,12 +116,12 @@ func (r reader) setsToRun(t *testing.T) (sets []set) {
 	return sets
 }
 
-func trialsOf(sets []set) (trials []trial) {
+func casesOf(sets []set) (cases []mergeCase) {
 	for _, s := range sets {
 		result, err := s.render(document.NewestCorrections)
-		trials = append(trials, trial{set: s, result: result, refusal: err})
+		cases = append(cases, mergeCase{set: s, result: result, refusal: err})
 	}
-	return trials
+	return cases
 }
 
 func TestRendersMatchTheRecordedAnswers(t *testing.T) {
@@ -128,14 +129,14 @@ func TestRendersMatchTheRecordedAnswers(t *testing.T) {
 		t.Run(r.name, func(t *testing.T) {
 			text, err := os.ReadFile(filepath.Join("testdata", "answers", r.name))
 			check(t, err)
-			trials, answers := trialsOf(r.generated(recordedSets)), strings.Split(string(text), "\n")
-			for i := range trials {
+			cases, answers := casesOf(r.generated(recordedSets)), strings.Split(string(text), "\n")
+			for i := range cases {
 				digest, verdict, _ := strings.Cut(answers[i], " ")
-				if trials[i].verdict = verdict; digest != trials[i].digest() {
-					t.Fatalf("set %d or its render has changed; if that is intended, see doc.go\n%s", i, trials[i])
+				if cases[i].verdict = verdict; digest != cases[i].digest() {
+					t.Fatalf("set %d or its render has changed; if that is intended, see doc.go\n%s", i, cases[i])
 				}
 			}
-			judge(t, trials, len(trials))
+			checkVerdicts(t, cases, len(cases))
 		})
 	}
 }
@@ -150,25 +151,25 @@ func TestRealReaders(t *testing.T) {
 		}
 		started++
 		t.Run(r.name, func(t *testing.T) {
-			trials, dir := trialsOf(sets), t.TempDir()
+			cases, dir := casesOf(sets), t.TempDir()
 			if *keep != "" {
 				dir = filepath.Join(*keep, r.name)
 			}
-			writeTrials(t, dir, trials)
-			lines := strings.Split(strings.TrimSuffix(r.run(t, dir, trials), "\n"), "\n")
-			if len(lines) != len(trials) {
-				t.Fatalf("got %d answers for %d sets: %.2000q", len(lines), len(trials), lines)
+			writeCases(t, dir, cases)
+			lines := strings.Split(strings.TrimSuffix(r.run(t, dir, cases), "\n"), "\n")
+			if len(lines) != len(cases) {
+				t.Fatalf("got %d answers for %d sets: %.2000q", len(lines), len(cases), lines)
 			}
 			answers := ""
-			for i := range trials {
-				if trials[i].verdict, trials[i].detail, _ = strings.Cut(lines[i], "\t"); i < recordedSets {
-					answers += trials[i].digest() + " " + trials[i].verdict + "\n"
+			for i := range cases {
+				if cases[i].verdict, cases[i].detail, _ = strings.Cut(lines[i], "\t"); i < recordedSets {
+					answers += cases[i].digest() + " " + cases[i].verdict + "\n"
 				}
 			}
 			if *record {
 				writeFiles(t, filepath.Join("testdata", "answers"), file{r.name, answers})
 			}
-			valid, needless := judge(t, trials, realSets)
+			valid, needless := checkVerdicts(t, cases, realSets)
 			if valid < realSets && *ownSets == "" {
 				t.Errorf("the reader accepts only %d sets, want %d", valid, realSets)
 			}
@@ -182,36 +183,37 @@ func TestRealReaders(t *testing.T) {
 	}
 }
 
-// hasPlace matches a message with a key, a line and a remedy.
-var hasPlace = regexp.MustCompile(`"[^"]+".* line \d+: .*; `)
+// actionableMessage matches a message with a key, a line and a remedy.
+var actionableMessage = regexp.MustCompile(`"[^"]+".* line \d+: .*; `)
 
-// judge counts the first valid trials, up to a limit, and those of them with a needless warning.
-func judge(t *testing.T, trials []trial, limit int) (valid, needless int) {
+// checkVerdicts checks up to limit valid cases. Each must be equal, or have a warning or error with a key, a
+// line and a remedy. It returns the number of checked cases, and how many had a needless warning.
+func checkVerdicts(t *testing.T, cases []mergeCase, limit int) (valid, needless int) {
 	var equal, warned, refused, silent int
 	causes := map[string]int{}
-	for i, tr := range trials {
-		if tr.verdict == "invalid" || valid == limit {
-			if tr.verdict == "invalid" && *ownSets != "" {
-				t.Errorf("set %d is invalid: %s", i, tr.detail)
+	for i, tc := range cases {
+		if tc.verdict == "invalid" || valid == limit {
+			if tc.verdict == "invalid" && *ownSets != "" {
+				t.Errorf("set %d is invalid: %s", i, tc.detail)
 			}
 			continue
 		}
 		switch valid++; {
-		case tr.refusal != nil:
+		case tc.refusal != nil:
 			refused++
-			if !errors.Is(tr.refusal, document.ErrRender) || !hasPlace.MatchString(tr.refusal.Error()) {
-				t.Errorf("set %d: the refusal lacks key, line or remedy\n%s", i, tr)
+			if !errors.Is(tc.refusal, document.ErrRender) || !actionableMessage.MatchString(tc.refusal.Error()) {
+				t.Errorf("set %d: the refusal lacks key, line or remedy\n%s", i, tc)
 			}
-		case tr.verdict == "equal" && tr.result.Warnings == nil:
+		case tc.verdict == "equal" && tc.result.Warnings == nil:
 			equal++
-		case tr.verdict == "equal":
+		case tc.verdict == "equal":
 			needless++
-			causes[regexp.MustCompile(`^key "[^"]*"|line \d+|\(and \d+ more\)|;.*`).ReplaceAllString(tr.result.Warnings[0], "")]++
-		case slices.ContainsFunc(tr.result.Warnings, hasPlace.MatchString):
+			causes[regexp.MustCompile(`^key "[^"]*"|line \d+|\(and \d+ more\)|;.*`).ReplaceAllString(tc.result.Warnings[0], "")]++
+		case slices.ContainsFunc(tc.result.Warnings, actionableMessage.MatchString):
 			warned++
 		default:
 			if silent++; silent <= 5 {
-				t.Errorf("set %d differs without a warning that has key, line and remedy\n%s", i, tr)
+				t.Errorf("set %d differs without a warning that has key, line and remedy\n%s", i, tc)
 			}
 		}
 	}
@@ -233,7 +235,7 @@ func TestEveryCorrectionIsAnnouncedBelowItsLevel(t *testing.T) {
 				}
 				_, kind, announced := strings.Cut(strings.Join(before.Warnings, "\n"), fmt.Sprintf("from feature level %d, ", level))
 				if !announced {
-					t.Fatalf("%s, set %d changes unannounced at level %d from\n%s\n%s", r.name, i, level, before.Bytes, trial{set: s, result: after, refusal: refusal})
+					t.Fatalf("%s, set %d changes unannounced at level %d from\n%s\n%s", r.name, i, level, before.Bytes, mergeCase{set: s, result: after, refusal: refusal})
 				}
 				kinds[kind[:min(len(kind), 20)]]++
 			}
@@ -244,26 +246,26 @@ func TestEveryCorrectionIsAnnouncedBelowItsLevel(t *testing.T) {
 	}
 }
 
-// writeTrials writes N/sources/ and N/merged/ for each trial, and a line of index: N, profile,
+// writeCases writes N/sources/ and N/merged/ for each case, and a line of index: N, profile,
 // mode, the render's name, and the sources' names, separated by |.
-func writeTrials(t *testing.T, dir string, trials []trial) {
+func writeCases(t *testing.T, dir string, cases []mergeCase) {
 	var index strings.Builder
 	var sets []set
-	for i, tr := range trials {
-		name := tr.Sources[0].Name
-		if tr.Format.HasVariables() && tr.Format != document.Dotenv {
+	for i, tc := range cases {
+		name := tc.Sources[0].Name
+		if tc.Format.HasVariables() && tc.Format != document.Dotenv {
 			name = "variables"
-		} else if tr.Format == document.YAML || tr.Format == document.Properties {
-			name = "application." + string(tr.Format)
+		} else if tc.Format == document.YAML || tc.Format == document.Properties {
+			name = "application." + string(tc.Format)
 		}
-		writeFiles(t, filepath.Join(dir, fmt.Sprint(i), "sources"), slices.Concat(tr.Sources, tr.Beside)...)
-		writeFiles(t, filepath.Join(dir, fmt.Sprint(i), "merged"), append([]file{{name, string(tr.result.Bytes)}}, tr.Beside...)...)
-		fmt.Fprintf(&index, "%d|%s|%s|%s", i, tr.Profile, tr.Mode, name)
-		for _, source := range tr.Sources {
+		writeFiles(t, filepath.Join(dir, fmt.Sprint(i), "sources"), slices.Concat(tc.Sources, tc.Beside)...)
+		writeFiles(t, filepath.Join(dir, fmt.Sprint(i), "merged"), append([]file{{name, string(tc.result.Bytes)}}, tc.Beside...)...)
+		fmt.Fprintf(&index, "%d|%s|%s|%s", i, tc.Profile, tc.Mode, name)
+		for _, source := range tc.Sources {
 			index.WriteString("|" + source.Name)
 		}
 		index.WriteString("\n")
-		sets = append(sets, tr.set)
+		sets = append(sets, tc.set)
 	}
 	text, err := json.Marshal(sets)
 	check(t, err)

@@ -75,7 +75,7 @@ func TestRealRecipes(t *testing.T) {
 			}
 			program, sources, home := c.program(t), t.TempDir(), t.TempDir()
 			conclave := []string{harness.Program(t, "conclave"), "--endpoint", startNode(t)}
-			if c.name == "dotnet" { // dotnet publish leaves the project's file beside the program.
+			if c.name == "dotnet" { // dotnet publish leaves the project's file next to the program.
 				writeFiles(t, home, file{c.base.Name, `{"Greeting": "shipped"}`})
 			}
 			log := ""

@@ -1,9 +1,8 @@
 // Package dist tests what users install: a release archive, and programs from
 // go install.
 //
-// It promises that both run outside the checkout and report their version.
+// Both must run outside the checkout and report their version. The tests build only for this platform, and make
+// dist builds for the others.
 //
-// It never builds for another platform; make dist does.
-//
-// make test-long runs those tests. A short one checks that Dependabot watches every manifest.
+// make test-long runs those tests. A short test checks that Dependabot watches every manifest.
 package dist

@@ -12,9 +12,10 @@ import (
 	"github.com/conclave-dev/conclave/internal/controller/configsync"
 )
 
-// act carries out a group's decisions. All statuses come before the verdicts and the trials, so an operator that
-// dies in between finds its plan again. It returns the first member's reason of Ready, and the time until the next pass.
-func (p *pass) act(ctx context.Context, g *group, next []decision) (reason string, wait time.Duration, _ error) {
+// act executes a group's decisions. It writes all statuses before it sends verdicts or changes trials, so an
+// operator that dies in between resumes the same plan. It returns the first member's Ready reason, and the time
+// until the next reconcile.
+func (p *reconciler) act(ctx context.Context, g *group, next []decision) (reason string, wait time.Duration, _ error) {
 	for i, o := range g.members {
 		if next[i].rollout.leave {
 			p.readers.leave(ctx, o.key())
@@ -31,14 +32,14 @@ func (p *pass) act(ctx context.Context, g *group, next []decision) (reason strin
 
 	wait = never
 	for i, o := range g.members {
-		report := conclude(g, o, &next[i].delivery, &next[i].rollout)
+		report := buildReport(g, o, &next[i].delivery, &next[i].rollout)
 		after := o.export.DeepCopy()
 		after.Status = report.status
-		if err := p.driver.Report(ctx, o.export, after, &after.Status.SyncStatus, report.why); err != nil {
+		if err := p.driver.Report(ctx, o.export, after, &after.Status.SyncStatus, report.ready); err != nil {
 			return "", never, err
 		}
 		if i == 0 {
-			reason = report.why.Reason
+			reason = report.ready.Reason
 		}
 		wait = min(wait, report.wait, next[i].rollout.wait)
 	}
@@ -48,16 +49,17 @@ func (p *pass) act(ctx context.Context, g *group, next []decision) (reason strin
 	for i, o := range g.members {
 		failures = errors.Join(failures, p.cleanUp(ctx, g, o, &next[i].rollout))
 	}
-	hurry, err := p.followPlan(ctx, g, next, outdated)
+	requeueSoon, err := p.followPlan(ctx, g, next, outdated)
 	p.warnOfUnlistedUsers(ctx, g, next)
-	if hurry {
+	if requeueSoon {
 		wait = min(wait, settleTime)
 	}
 	return reason, wait, errors.Join(failures, err)
 }
 
-// saveOldContents secures each member's way back. After a refusal, no member's content changes.
-func (p *pass) saveOldContents(ctx context.Context, g *group, next []decision) error {
+// saveOldContents saves the old content of each member that may need it for a rollback. If a save fails, no
+// member's content changes.
+func (p *reconciler) saveOldContents(ctx context.Context, g *group, next []decision) error {
 	for i, o := range g.members {
 		err := p.savePrevious(ctx, o, &next[i].delivery)
 		if apierrors.IsConflict(err) || apierrors.IsAlreadyExists(err) {
@@ -66,23 +68,24 @@ func (p *pass) saveOldContents(ctx context.Context, g *group, next []decision) e
 		if err == nil {
 			continue
 		}
-		why := configsync.Because(o.target().refused, "The operator can't keep the old content in %s %s: %v", o.target().kind, o.previousName(), err)
+		condition := configsync.Because(o.target().refusedReason, "The operator can't keep the old content in %s %s: %v", o.target().kind, o.previousName(), err)
 		for j, member := range g.members {
-			next[j].delivery = keepObject(member, why)
+			next[j].delivery = keepObject(member, condition)
 		}
 	}
 	return nil
 }
 
-// writeObjects writes each member's object, and then drops needless old content. A refusal replaces that member's delivery.
-func (p *pass) writeObjects(ctx context.Context, g *group, next []decision) error {
+// writeObjects writes each member's ConfigMap or Secret, and then drops saved content that is no longer needed.
+// If a write fails, it replaces that member's delivery with one that reports the error.
+func (p *reconciler) writeObjects(ctx context.Context, g *group, next []decision) error {
 	for i, o := range g.members {
 		err := p.writeObject(ctx, o.object, next[i].delivery.object)
 		if apierrors.IsConflict(err) || apierrors.IsAlreadyExists(err) {
-			return err // Somebody else wrote it. The next pass sees how.
+			return err // Another client wrote the object. The next reconcile reads it again.
 		}
 		if err != nil {
-			next[i].delivery = keepObject(o, configsync.Because(o.target().refused, "%v", err))
+			next[i].delivery = keepObject(o, configsync.Because(o.target().refusedReason, "%v", err))
 		}
 	}
 	for i, o := range g.members {
@@ -93,7 +96,9 @@ func (p *pass) writeObjects(ctx context.Context, g *group, next []decision) erro
 	return nil
 }
 
-func (p *pass) writeObject(ctx context.Context, current, desired client.Object) error {
+// writeObject creates desired if current is nil, and otherwise patches current. It does nothing if desired is
+// nil.
+func (p *reconciler) writeObject(ctx context.Context, current, desired client.Object) error {
 	switch {
 	case desired == nil:
 		return nil

@@ -17,9 +17,10 @@ import (
 	"github.com/conclave-dev/conclave/internal/controller/configexport/trial"
 )
 
-// keepFailedPod takes the plan's failed pod out of an export's trial. One patch removes it from its
-// Services, gives it to the export, and sets a deadline, so it stops even if the operator dies.
-func (p *pass) keepFailedPod(ctx context.Context, o *observed, pods []corev1.Pod, plan *trial.Plan) error {
+// keepFailedPod detaches the plan's failed pod from its trial's ReplicaSet, so that its log outlives the trial.
+// One patch removes the pod from its Services, makes the export its owner, and sets a deadline, so the pod stops
+// even if the operator dies.
+func (p *reconciler) keepFailedPod(ctx context.Context, o *observed, pods []corev1.Pod, plan *trial.Plan) error {
 	for i := range pods {
 		pod := &pods[i]
 		controls := func(set appsv1.ReplicaSet) bool { return metav1.IsControlledBy(pod, &set) }
@@ -38,7 +39,8 @@ func (p *pass) keepFailedPod(ctx context.Context, o *observed, pods []corev1.Pod
 // stopNow is the shortest activeDeadlineSeconds.
 const stopNow int64 = 1
 
-// deadlineSeconds returns the activeDeadlineSeconds that let a pod run on for a time. They count from its start.
+// deadlineSeconds returns the activeDeadlineSeconds that let a pod run for more time from now. Kubernetes counts
+// them from the pod's start.
 func deadlineSeconds(pod *corev1.Pod, now time.Time, more time.Duration) int64 {
 	if more == 0 {
 		return stopNow
@@ -48,11 +50,11 @@ func deadlineSeconds(pod *corev1.Pod, now time.Time, more time.Duration) int64 {
 }
 
 // endKeptPods stops and deletes an export's kept pods, as the decision says.
-func (p *pass) endKeptPods(ctx context.Context, o *observed, d *rolloutDecision) (failures error) {
+func (p *reconciler) endKeptPods(ctx context.Context, o *observed, d *rolloutDecision) (failures error) {
 	for i := range o.rollout.kept {
 		pod := &o.rollout.kept[i]
 		switch {
-		case d.mode == off || slices.Contains(d.plan.Discard, pod.Name):
+		case d.mode == rolloutOff || slices.Contains(d.plan.Discard, pod.Name):
 			err := p.driver.Client.Delete(ctx, pod, client.Preconditions{UID: &pod.UID})
 			failures = errors.Join(failures, client.IgnoreNotFound(err))
 		case pod.Name == d.plan.Stop && ptr.Deref(pod.Spec.ActiveDeadlineSeconds, 0) != stopNow:
@@ -64,9 +66,9 @@ func (p *pass) endKeptPods(ctx context.Context, o *observed, d *rolloutDecision)
 	return failures
 }
 
-// patchPod puts the UID into the patch, so that it fails on another pod of the same name.
-// A resource version would conflict with the kubelet's reports of the crash.
-func (p *pass) patchPod(ctx context.Context, before, after *corev1.Pod) error {
+// patchPod patches a pod with its UID as the precondition, so it can't change another pod of the same name. A
+// resource version would conflict with the kubelet's reports of the crash.
+func (p *reconciler) patchPod(ctx context.Context, before, after *corev1.Pod) error {
 	base := before.DeepCopy()
 	base.UID = ""
 	if err := p.driver.Client.Patch(ctx, after, client.MergeFrom(base)); client.IgnoreNotFound(err) != nil {

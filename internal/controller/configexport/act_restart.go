@@ -14,27 +14,28 @@ import (
 	"github.com/conclave-dev/conclave/internal/controller/configsync"
 )
 
-// watchedField is a member of a JSON object: the label by which the operator watches a workload.
+// watchedField is the JSON fragment for the label by which the operator watches a workload.
 const watchedField = `"` + v1.LabelWatched + `":"true"`
 
-// labelField is a member of a JSON object: the label that records an export's content on a workload.
+// labelField returns the JSON fragment for the label that records which content of an export a workload runs.
 func labelField(o *observed, d *delivery) string {
 	return fmt.Sprintf("%q:%q", v1.LabelDigestPrefix+o.export.Name, digestLabel(&d.status))
 }
 
-func (p *pass) labelWorkloads(ctx context.Context, g *group, next []decision) {
+// labelWorkloads labels the workloads that need no restart. An error becomes the member's Ready condition.
+func (p *reconciler) labelWorkloads(ctx context.Context, g *group, next []decision) {
 	for i, o := range g.members {
 		d := &next[i].delivery
 		for _, name := range d.label {
 			if err := o.workloads[name].patch(ctx, p.driver.Client, `{"metadata":{"labels":{`+watchedField+`,`+labelField(o, d)+`}}}`); err != nil {
-				d.why = o.restartFailed(name, err)
+				d.ready = o.restartFailed(name, err)
 			}
 		}
 	}
 }
 
 // restartWorkloads restarts each workload once for all members. A failed restart stays pending.
-func (p *pass) restartWorkloads(ctx context.Context, g *group, next []decision) {
+func (p *reconciler) restartWorkloads(ctx context.Context, g *group, next []decision) {
 	results := map[v1.Workload]error{}
 	for i, o := range g.members {
 		d := &next[i].delivery
@@ -45,7 +46,7 @@ func (p *pass) restartWorkloads(ctx context.Context, g *group, next []decision) 
 			}
 			if err := results[name]; err != nil {
 				d.status.PendingRestarts = append(d.status.PendingRestarts, name)
-				d.why = o.restartFailed(name, err)
+				d.ready = o.restartFailed(name, err)
 				continue
 			}
 			d.status.RestartedTime = &metav1.Time{Time: o.now}
@@ -55,20 +56,21 @@ func (p *pass) restartWorkloads(ctx context.Context, g *group, next []decision) 
 	}
 }
 
-// restartPatch has the label and the stamp of each member that restarts a workload.
+// restartPatch returns the merge patch that restarts a workload. It has the digest label and the restart
+// annotation of each member that needs the restart.
 func restartPatch(g *group, next []decision, name v1.Workload) string {
 	labels := []string{watchedField}
-	var stamps []string
+	var restartAnnotations []string
 	for i, o := range g.members {
 		if d := &next[i].delivery; slices.Contains(d.restart, name) {
 			labels = append(labels, labelField(o, d))
-			stamps = append(stamps, fmt.Sprintf("%q:%q", stamp.Key(o.export), stamp.Value(o.export, &d.status)))
+			restartAnnotations = append(restartAnnotations, fmt.Sprintf("%q:%q", stamp.Key(o.export), stamp.Value(o.export, &d.status)))
 		}
 	}
-	annotations := fmt.Sprintf(`"annotations":{%s}`, strings.Join(stamps, ","))
+	annotations := fmt.Sprintf(`"annotations":{%s}`, strings.Join(restartAnnotations, ","))
 	metadata := fmt.Sprintf(`"labels":{%s}`, strings.Join(labels, ","))
 	if name.Kind == "Deployment" {
-		metadata += "," + annotations // See stamp.StateOf. The undo of another kind wouldn't revert this copy.
+		metadata += "," + annotations // For stamp.StateOf. Only a Deployment's undo reverts this copy.
 	}
 	return fmt.Sprintf(`{"metadata":{%s},"spec":{"template":{"metadata":{%s}}}}`, metadata, annotations)
 }

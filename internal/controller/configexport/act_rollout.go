@@ -18,15 +18,15 @@ import (
 	"github.com/conclave-dev/conclave/internal/controller/configsync"
 )
 
-// sendVerdicts announces each active member's new phase, and reports its verdict. outdated is set
-// if an answer of the channel differs from the one on which the plan rests.
-func (p *pass) sendVerdicts(ctx context.Context, g *group, next []decision) (outdated bool) {
+// sendVerdicts records an event for each active member's new phase, and reports its verdict to the channel.
+// outdated is set if a reply differs from the reply on which the plan was based.
+func (p *reconciler) sendVerdicts(ctx context.Context, g *group, next []decision) (outdated bool) {
 	for i, o := range g.members {
 		d := &next[i].rollout
-		if d.mode != on {
+		if d.mode != rolloutOn {
 			continue
 		}
-		p.announce(o, new(o.recordedRollout()), &d.own.Memory)
+		p.recordPhaseEvent(o, new(o.recordedRollout()), &d.memberPlan.Memory)
 		if !d.leave {
 			differs := p.link(o).sendVerdict(ctx, o, d)
 			outdated = outdated || differs
@@ -35,46 +35,47 @@ func (p *pass) sendVerdicts(ctx context.Context, g *group, next []decision) (out
 	return outdated
 }
 
-// cleanUp removes what an export no longer needs. A trial goes even if its failed pod can't be kept.
-func (p *pass) cleanUp(ctx context.Context, g *group, o *observed, d *rolloutDecision) error {
+// cleanUp removes the trials and kept pods that an export no longer needs. It deletes a trial even if keeping
+// its failed pod fails.
+func (p *reconciler) cleanUp(ctx context.Context, g *group, o *observed, d *rolloutDecision) error {
 	keepErr := p.keepFailedPod(ctx, o, g.pods, &d.plan)
 	removeErr := p.removeTrials(ctx, d.remove)
 	return errors.Join(keepErr, removeErr, p.endKeptPods(ctx, o, d))
 }
 
-// followPlan carries out the rest of the group's plan, if it has one. hurry is set if the next
-// pass already has something to do.
-func (p *pass) followPlan(ctx context.Context, g *group, next []decision, outdated bool) (hurry bool, _ error) {
-	first := slices.IndexFunc(next, func(d decision) bool { return d.rollout.mode == on })
+// followPlan deletes stuck pods, and creates or scales the trials, if the group has a plan. requeueSoon is set
+// if the next reconcile already has work to do.
+func (p *reconciler) followPlan(ctx context.Context, g *group, next []decision, outdated bool) (requeueSoon bool, _ error) {
+	first := slices.IndexFunc(next, func(d decision) bool { return d.rollout.mode == rolloutOn })
 	if first < 0 {
 		return false, nil
 	}
 	owner, d := g.members[first], &next[first].rollout
 	err := p.deleteStuck(ctx, owner, g.pods, d.plan.Stuck)
 	if !d.leave && !outdated {
-		p.link(owner).reader.refusals = p.runTrials(ctx, g, &d.plan)
+		p.link(owner).reader.trialErrors = p.runTrials(ctx, g, &d.plan)
 	}
-	before, now := owner.recordedRollout(), d.own.Memory
-	return outdated || now.Phase != before.Phase || now.Retries != before.Retries, err
+	before, after := owner.recordedRollout(), d.memberPlan.Memory
+	return outdated || after.Phase != before.Phase || after.Retries != before.Retries, err
 }
 
-func (p *pass) announce(o *observed, before, now *v1.ExportRolloutStatus) {
-	eventType, why := phaseEvent(before, now)
-	if why.Reason == eventRejected {
+func (p *reconciler) recordPhaseEvent(o *observed, before, after *v1.ExportRolloutStatus) {
+	eventType, condition := phaseEvent(before, after)
+	if condition.Reason == eventRejected {
 		RejectionsMetric.WithLabelValues(o.export.Namespace, o.export.Name).Inc()
 	}
-	if why.Reason != "" {
-		p.driver.Record(o.export, nil, eventType, why)
+	if condition.Reason != "" {
+		p.driver.Record(o.export, nil, eventType, condition)
 	}
 }
 
-// sendVerdict reports a new verdict at once, and leaves it for the next pass to repeat.
-func (l *link) sendVerdict(ctx context.Context, o *observed, d *rolloutDecision) (outdated bool) {
-	l.reader.remember(d.own.Verdict, o.now.Add(d.wait))
-	if d.own.Verdict == o.rollout.sent {
+// sendVerdict reports a changed verdict at once, and saves the verdict for the next reconcile to repeat.
+func (l *storeLink) sendVerdict(ctx context.Context, o *observed, d *rolloutDecision) (outdated bool) {
+	l.reader.remember(d.memberPlan.Verdict, o.now.Add(d.wait))
+	if d.memberPlan.Verdict == o.rollout.sent {
 		return false
 	}
-	reply, err := l.source.report(ctx, d.own.Verdict)
+	reply, err := l.source.report(ctx, d.memberPlan.Verdict)
 	if err != nil {
 		return false
 	}
@@ -83,7 +84,7 @@ func (l *link) sendVerdict(ctx context.Context, o *observed, d *rolloutDecision)
 }
 
 // removeTrials deletes ReplicaSets. Kubernetes then deletes their pods and copies.
-func (p *pass) removeTrials(ctx context.Context, sets []appsv1.ReplicaSet) error {
+func (p *reconciler) removeTrials(ctx context.Context, sets []appsv1.ReplicaSet) error {
 	var failures error
 	for i := range sets {
 		err := p.driver.Client.Delete(ctx, &sets[i], client.PropagationPolicy(metav1.DeletePropagationBackground))
@@ -92,8 +93,9 @@ func (p *pass) removeTrials(ctx context.Context, sets []appsv1.ReplicaSet) error
 	return failures
 }
 
-// deleteStuck deletes only the version of each pod that was seen unready.
-func (p *pass) deleteStuck(ctx context.Context, o *observed, pods []corev1.Pod, names []string) error {
+// deleteStuck deletes the named pods, which block an update. The preconditions protect a pod that has changed
+// since it was seen unready.
+func (p *reconciler) deleteStuck(ctx context.Context, o *observed, pods []corev1.Pod, names []string) error {
 	for i := range pods {
 		pod := &pods[i]
 		if !slices.Contains(names, pod.Name) {
@@ -108,24 +110,25 @@ func (p *pass) deleteStuck(ctx context.Context, o *observed, pods []corev1.Pod, 
 	return nil
 }
 
-// runTrials creates what the plan's trials lack. The next pass reports the refusals, and tries again.
-func (p *pass) runTrials(ctx context.Context, g *group, plan *trial.Plan) (refusals map[string]string) {
-	refusals = map[string]string{}
+// runTrials creates or scales the plan's trials, and returns the errors by trial name. The next reconcile
+// reports them, and tries again.
+func (p *reconciler) runTrials(ctx context.Context, g *group, plan *trial.Plan) (trialErrors map[string]string) {
+	trialErrors = map[string]string{}
 	for name := range plan.Trials {
 		err := p.runTrial(ctx, g, plan, name)
 		if err != nil && !apierrors.IsConflict(err) {
-			refusals[name] = fmt.Sprintf("%.400v", err)
+			trialErrors[name] = fmt.Sprintf("%.400v", err)
 		}
 	}
-	return refusals
+	return trialErrors
 }
 
 // runTrial creates the ReplicaSet, then the copies that it owns, and only then its pods.
 // A pod with an optional reference would otherwise start without the candidate.
-func (p *pass) runTrial(ctx context.Context, g *group, plan *trial.Plan, name string) error {
+func (p *reconciler) runTrial(ctx context.Context, g *group, plan *trial.Plan, name string) error {
 	active, wanted := g.active(), plan.Trials[name]
 	owner := active[0]
-	set, err := p.ensureSet(ctx, g, plan, name)
+	set, err := p.ensureReplicaSet(ctx, g, plan, name)
 	if err != nil {
 		return err
 	}
@@ -148,14 +151,14 @@ func (p *pass) runTrial(ctx context.Context, g *group, plan *trial.Plan, name st
 	}
 	event := configsync.Because("TrialStarted", "ReplicaSet %s tries release %s for Deployment %s.", name, plan.Members[0].Memory.Release, wanted.Deployment)
 	if wanted.Pods == 0 {
-		event = configsync.Because("TrialYielded", "ReplicaSet %s leaves its room to the pods of Deployment %s.", name, wanted.Deployment)
+		event = configsync.Because("TrialYielded", "ReplicaSet %s was scaled to zero, because the pods of Deployment %s need the capacity.", name, wanted.Deployment)
 	}
 	p.driver.Record(owner.export, scaled, corev1.EventTypeNormal, event)
 	return nil
 }
 
-// ensureSet returns a trial's ReplicaSet. It creates a missing one without pods.
-func (p *pass) ensureSet(ctx context.Context, g *group, plan *trial.Plan, name string) (*appsv1.ReplicaSet, error) {
+// ensureReplicaSet returns a trial's ReplicaSet. It creates a missing one without pods.
+func (p *reconciler) ensureReplicaSet(ctx context.Context, g *group, plan *trial.Plan, name string) (*appsv1.ReplicaSet, error) {
 	active := g.active()
 	owner := active[0]
 	for i := range owner.rollout.sets {
@@ -176,7 +179,7 @@ func (p *pass) ensureSet(ctx context.Context, g *group, plan *trial.Plan, name s
 }
 
 // ensureCopy creates the ConfigMap or Secret that holds an export's candidate for a trial, unless it exists.
-func (p *pass) ensureCopy(ctx context.Context, o *observed, set *appsv1.ReplicaSet, name string, candidate files) error {
+func (p *reconciler) ensureCopy(ctx context.Context, o *observed, set *appsv1.ReplicaSet, name string, candidate files) error {
 	kind := o.target().kind
 	existing := &metav1.PartialObjectMetadata{TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: string(kind)}}
 	err := p.driver.Live.Get(ctx, client.ObjectKey{Namespace: set.Namespace, Name: name}, existing)
@@ -186,7 +189,7 @@ func (p *pass) ensureCopy(ctx context.Context, o *observed, set *appsv1.ReplicaS
 	if !apierrors.IsNotFound(err) {
 		return err
 	}
-	object := o.target().empty()
+	object := o.target().newObject()
 	object.SetName(name)
 	object.SetNamespace(set.Namespace)
 	object.SetLabels(o.copyLabels(v1.LabelTrial, set.Labels[v1.LabelTrial]))

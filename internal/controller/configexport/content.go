@@ -33,7 +33,7 @@ type content struct {
 	warnings []string
 }
 
-var documents = map[v1.ExportFormat]struct {
+var documentFormats = map[v1.ExportFormat]struct {
 	format   store.Format
 	fileName string
 }{
@@ -54,7 +54,7 @@ func layersOf(source *v1.ExportSource) []string {
 func renderOptions(spec *v1.ConfigExportSpec) store.RenderOptions {
 	options := store.RenderOptions{
 		ReadOptions: store.ReadOptions{Release: spec.Source.Release}, Prefix: spec.Source.Prefix, Overlays: store.Overlay(spec.Source.Overlays...),
-		Format: documents[spec.Format].format, Names: store.Names(strings.ToLower(spec.Names)),
+		Format: documentFormats[spec.Format].format, Names: store.Names(strings.ToLower(spec.Names)),
 		Keys: store.Keys(spec.Source.Keys...), Profile: spec.Source.Profile, Separator: spec.Source.Separator, Channel: spec.Source.Channel,
 	}
 	if spec.Fallback && spec.Format == v1.ExportFiles {
@@ -63,12 +63,12 @@ func renderOptions(spec *v1.ConfigExportSpec) store.RenderOptions {
 	return options
 }
 
-// read makes a linearizable read of the source.
-func read(ctx context.Context, s *configsync.Store, spec *v1.ConfigExportSpec) (content, error) {
+// readContent makes a linearizable read of the source.
+func readContent(ctx context.Context, s *configsync.Store, spec *v1.ConfigExportSpec) (content, error) {
 	if spec.Format == v1.ExportFiles && len(spec.Source.Keys) == 0 {
 		return readFiles(ctx, s, &spec.Source)
 	}
-	form, known := documents[spec.Format]
+	form, known := documentFormats[spec.Format]
 	if !known {
 		return content{}, configsync.Because(v1.ReasonRenderFailed, "This operator doesn't know format %s. Upgrade it.", spec.Format)
 	}
@@ -82,7 +82,7 @@ func read(ctx context.Context, s *configsync.Store, spec *v1.ConfigExportSpec) (
 	c := content{files: files{}, revision: rendered.Revision, keys: rendered.Keys, sources: rendered.Sources, warnings: renderWarnings(&spec.Source, rendered)}
 	switch {
 	case spec.Fallback:
-		c.files[v1.FallbackKey], err = fallback(s, options, rendered)
+		c.files[v1.FallbackKey], err = encodeFallback(s, options, rendered)
 	case spec.Format == v1.ExportEnv:
 		c.files, err = variablesOf(rendered.Bytes)
 	case spec.Format == v1.ExportFiles:
@@ -93,8 +93,8 @@ func read(ctx context.Context, s *configsync.Store, spec *v1.ConfigExportSpec) (
 	return c, err
 }
 
-// render refuses reserved names, such as LD_PRELOAD, in every format of variables.
-// Nodes do so only for env.
+// render has a node render the source. It rejects reserved variable names, such as LD_PRELOAD. Nodes check those
+// only in the format env, so the other formats of variables need a second render.
 func render(ctx context.Context, s *configsync.Store, o store.RenderOptions) (*store.Document, error) {
 	rendered, err := s.Render(ctx, s.Namespace, o)
 	if err != nil {
@@ -147,8 +147,8 @@ func variablesOf(env []byte) (files, error) {
 	return all, nil
 }
 
-// releaseOf returns the release to read, or "". It asks a channel by a render, which
-// needs no rights on the rest of the channel's prefix.
+// releaseOf returns the release to read, or "" for the live keys. It finds a channel's release by a render,
+// which needs no permission on the rest of the channel's prefix.
 func releaseOf(ctx context.Context, s *configsync.Store, source *v1.ExportSource) (string, error) {
 	if source.Channel == "" {
 		return source.Release, nil
@@ -165,9 +165,11 @@ func releaseOf(ctx context.Context, s *configsync.Store, source *v1.ExportSource
 // renderError is a parser's or a merge's error, which may quote a value.
 type renderError struct{ error }
 
-// explain classifies an error of read. A channel may be applied together with its export.
-func explain(err error, source *v1.ExportSource, sensitive bool) configsync.Why {
-	why := configsync.Explain(err)
+// explainReadError converts an error of readContent into a Ready reason, hiding messages that may quote a
+// sensitive value. A missing channel or release counts as an empty source, because the channel may be applied
+// together with its export.
+func explainReadError(err error, source *v1.ExportSource, sensitive bool) configsync.Why {
+	condition := configsync.Explain(err)
 	_, local := errors.AsType[renderError](err)
 	switch {
 	case sensitive && (local || errors.Is(err, store.CodeRenderConflict)):
@@ -177,11 +179,12 @@ func explain(err error, source *v1.ExportSource, sensitive bool) configsync.Why 
 		return configsync.Because(v1.ReasonRenderFailed, "%v", err)
 	}
 	if source.Channel != "" && (errors.Is(err, store.CodeNoChannel) || errors.Is(err, store.CodeNoRelease)) {
-		why.Reason = v1.ReasonSourceEmpty
+		condition.Reason = v1.ReasonSourceEmpty
 	}
-	return why
+	return condition
 }
 
+// readFiles reads all keys of the source's layers at one revision, and merges them into files.
 func readFiles(ctx context.Context, s *configsync.Store, source *v1.ExportSource) (content, error) {
 	var items []store.BatchItem
 	for _, prefix := range layersOf(source) {
@@ -195,8 +198,8 @@ func readFiles(ctx context.Context, s *configsync.Store, source *v1.ExportSource
 	if err != nil {
 		return content{}, err
 	}
-	// Once the channel has moved on, unapproved content can take the release's name.
-	if now, err := releaseOf(ctx, s, source); err != nil || now != release {
+	// Check the channel again. Once it has left a release, unapproved content can take that release's name.
+	if current, err := releaseOf(ctx, s, source); err != nil || current != release {
 		return content{}, cmp.Or[error](err, configsync.Because(v1.ReasonSyncing, "Channel %s moved during the read. The operator reads it again.", source.Channel))
 	}
 	c, layers := content{files: files{}, revision: batch.Revision, keys: make([]int, len(items))}, make([]document.Layer, len(items))
@@ -221,12 +224,12 @@ func readFiles(ctx context.Context, s *configsync.Store, source *v1.ExportSource
 	for _, part := range parts {
 		c.files[part.Key] = string(part.Value)
 	}
-	c.warnings = slices.Concat(emptiedFiles(ctx, s, layers, release), warnings, overriddenFiles(layers))
+	c.warnings = slices.Concat(emptiedFileWarnings(ctx, s, layers, release), warnings, overriddenFileWarnings(layers))
 	return c, nil
 }
 
-// overriddenFiles warns of files in several layers that Merge replaces whole or rewrites.
-func overriddenFiles(layers []document.Layer) []string {
+// overriddenFileWarnings warns of files in several layers that Merge replaces whole or rewrites.
+func overriddenFileWarnings(layers []document.Layer) []string {
 	var keys []string
 	seen := map[string]bool{}
 	for _, layer := range layers {
@@ -244,16 +247,17 @@ func overriddenFiles(layers []document.Layer) []string {
 	return []string{"the keys " + configsync.NameSome(keys) + " override files, which may lose or reorder fields; name the files in source.keys"}
 }
 
-// renderWarnings returns a render's warnings, except those of missing layers and keys, which the status names itself.
+// renderWarnings returns a render's warnings, except about missing layers and keys, which the status already
+// names.
 func renderWarnings(source *v1.ExportSource, rendered *store.Document) []string {
 	coverage := document.Coverage{Prefix: source.Prefix, Overlays: source.Overlays, Files: source.Keys, Counts: rendered.Keys, Sources: rendered.Sources}
 	missing := coverage.Warnings()
 	return slices.DeleteFunc(slices.Clone(rendered.Warnings), func(warning string) bool { return slices.Contains(missing, warning) })
 }
 
-// emptiedFiles asks a node, which has the history, whether the layers' empty files had fields.
-// It asks for as many as one render takes, the last layer's first.
-func emptiedFiles(ctx context.Context, s *configsync.Store, layers []document.Layer, release string) []string {
+// emptiedFileWarnings returns warnings about empty files that used to have fields. Only a node has that history,
+// so it asks for a render of up to document.MaxFileKeys files, starting with the last layer.
+func emptiedFileWarnings(ctx context.Context, s *configsync.Store, layers []document.Layer, release string) []string {
 	var keys []string
 	for _, layer := range slices.Backward(layers) {
 		for _, part := range layer.Parts {

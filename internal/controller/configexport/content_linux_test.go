@@ -17,9 +17,9 @@ func TestVariableLimitEqualsThatOfExecve(t *testing.T) {
 		value := strings.Repeat("x", size-len("A="))
 		program := exec.CommandContext(t.Context(), "true")
 		program.Env = []string{"A=" + value}
-		_, refusal := variablesOf([]byte("A='" + value + "'\n"))
-		if err := program.Run(); (err == nil) != fits || (refusal == nil) != fits {
-			t.Errorf("%d bytes: execve returns %v, and the export %v", size, err, refusal)
+		_, message := variablesOf([]byte("A='" + value + "'\n"))
+		if err := program.Run(); (err == nil) != fits || (message == nil) != fits {
+			t.Errorf("%d bytes: execve returns %v, but the export reports %v; want both or neither to fail", size, err, message)
 		}
 	}
 }

@@ -37,59 +37,61 @@ func Setup(mgr manager.Manager, options configsync.Options, mayRestart bool) err
 		cached[&metav1.PartialObjectMetadata{TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: kind}}] = cache.ByObject{Label: labeled}
 	}
 	return configsync.Setup(mgr, options, configsync.Kind{
-		Plural: access.ConfigExports, Object: &v1.ConfigExport{}, Pass: (&controller{mayRestart: mayRestart}).pass, Delay: settleTime,
+		Plural: access.ConfigExports, Object: &v1.ConfigExport{}, Pass: (&controller{mayRestart: mayRestart}).reconcile, Delay: settleTime,
 		NewList: func() client.ObjectList { return new(v1.ConfigExportList) },
 		Cluster: func(o client.Object) v1.ClusterReference { return o.(*v1.ConfigExport).Spec.Cluster },
-		Cached:  cached, NameLabel: v1.LabelTrial, Measure: measure, Followed: followed,
+		Cached:  cached, NameLabel: v1.LabelTrial, Measure: recordMetrics, Followed: watchedKinds,
 	})
 }
 
 type controller struct {
 	mayRestart bool
 	readers    readers
-	claims     claims
-	// lagging maps the key of each export whose last edit the cache lacks to its namespace.
+	locks      exportLocks
+	// lagging has the key of each export whose last edit hasn't reached the cache. The value is the export's
+	// namespace.
 	lagging sync.Map
 }
 
-// pass has the means of one reconciliation of a group of exports. What it learns is in a group.
-type pass struct {
+// reconciler holds the clients for one reconcile of a group of exports. Its observations go into a group.
+type reconciler struct {
 	driver  *configsync.Driver
 	readers *readers
 	// links has each member's link, by its name.
-	links map[string]*link
-	// calm is set if the pass has left nothing to wait for.
-	calm bool
+	links map[string]*storeLink
+	// idle is set if the reconcile has left nothing to wait for.
+	idle bool
 }
 
-// link connects one export to its store.
-type link struct {
+// storeLink connects one export to its store.
+type storeLink struct {
 	// source is nil if the store can't be opened.
 	source source
-	// reader is nil unless the pass has asked the channel.
+	// reader is nil unless the reconcile has asked the channel.
 	reader *reader
-	// seen collects the sensitive prefixes of all reads.
-	seen store.Sensitive
+	// sensitive collects the sensitive prefixes of all reads.
+	sensitive store.Sensitive
 }
 
-func (p *pass) link(o *observed) *link { return p.links[o.export.Name] }
+func (p *reconciler) link(o *observed) *storeLink { return p.links[o.export.Name] }
 
-// never is the time until the next pass if only an event needs one.
+// never is the time until the next reconcile if only an event needs one.
 const never = time.Duration(1<<63 - 1)
 
-// pass reconciles an export's whole group if the export is the group's first, and otherwise leaves that to the first.
-func (c *controller) pass(ctx context.Context, d *configsync.Driver, key client.ObjectKey) (string, error) {
+// reconcile reconciles an export's whole group if the export is its first member. Otherwise, it enqueues the
+// first member.
+func (c *controller) reconcile(ctx context.Context, d *configsync.Driver, key client.ObjectKey) (string, error) {
 	export := new(v1.ConfigExport)
 	err := d.Live.Get(ctx, key, export)
 	if client.IgnoreNotFound(err) != nil {
 		return "", err
 	}
-	c.noteLag(ctx, d.Cache, key, export)
+	c.recordCacheLag(ctx, d.Cache, key, export)
 	if err != nil || export.DeletionTimestamp != nil {
 		c.forget(ctx, d, key)
 		return "", nil
 	}
-	names, err := groupNames(ctx, c.neighbors(d, key.Namespace), export)
+	names, err := groupNames(ctx, c.groupReader(d, key.Namespace), export)
 	if err != nil {
 		return "", err
 	}
@@ -98,54 +100,55 @@ func (c *controller) pass(ctx context.Context, d *configsync.Driver, key client.
 		names = []string{key.Name}
 	}
 	if names[0] != key.Name {
-		d.Enqueue(client.ObjectKey{Namespace: key.Namespace, Name: names[0]}, handOverTime(export, d.Period))
-		c.restAsMember(d, export, names)
+		d.Enqueue(client.ObjectKey{Namespace: key.Namespace, Name: names[0]}, groupReconcileDelay(export, d.Period))
+		c.idleMember(d, export, names)
 		return recordedReason(export), nil
 	}
-	claimed := c.claims.take(key.Namespace, names)
-	if !claimed {
+	locked := c.locks.tryLock(key.Namespace, names)
+	if !locked {
 		d.Enqueue(key, settleTime)
 		return recordedReason(export), nil
 	}
-	defer c.claims.release(key.Namespace, names)
+	defer c.locks.unlock(key.Namespace, names)
 
 	exports, err := readGroup(ctx, d.Live, export, names[1:])
 	if err != nil {
 		return "", err
 	}
-	p := &pass{driver: d, readers: &c.readers, links: map[string]*link{}}
+	p := &reconciler{driver: d, readers: &c.readers, links: map[string]*storeLink{}}
 	now := time.Now()
 	for i := range exports {
 		o := &observed{export: &exports[i], now: now, mayRestart: c.mayRestart, period: d.Period}
-		p.links[o.export.Name] = &link{source: p.openStore(ctx, o)}
+		p.links[o.export.Name] = &storeLink{source: p.openStore(ctx, o)}
 		g.members = append(g.members, o)
 	}
 	reason, wait, err := p.sync(ctx, g)
 	switch {
-	case p.calm && d.WroteStatus(): // The next decision starts from that status, and may differ.
+	case p.idle && d.WroteStatus(): // The next decision starts from that status, and may differ.
 		d.Enqueue(key, d.Period/10)
-	case p.calm:
-		c.rest(p, g, wait)
+	case p.idle:
+		c.idleGroup(p, g, wait)
 	case wait != never:
 		d.Enqueue(key, wait)
 	}
 	return reason, err
 }
 
-// forget ends the reports of a deleted export, once no pass of its group serves it any more.
+// forget ends the reports of a deleted export. It tries again later if a reconcile of the group still uses the
+// export.
 func (c *controller) forget(ctx context.Context, d *configsync.Driver, key client.ObjectKey) {
 	names := []string{key.Name}
-	claimed := c.claims.take(key.Namespace, names)
-	if !claimed {
+	locked := c.locks.tryLock(key.Namespace, names)
+	if !locked {
 		d.Enqueue(key, settleTime)
 		return
 	}
-	defer c.claims.release(key.Namespace, names)
-	c.readers.leaveForGood(ctx, key)
+	defer c.locks.unlock(key.Namespace, names)
+	c.readers.leaveDeleted(ctx, key)
 }
 
-// handOverTime returns how soon a member needs its group's pass. Only an edit is urgent.
-func handOverTime(export *v1.ConfigExport, period time.Duration) time.Duration {
+// groupReconcileDelay returns how soon a member needs its group's reconcile. Only an edit is urgent.
+func groupReconcileDelay(export *v1.ConfigExport, period time.Duration) time.Duration {
 	if export.Status.ObservedGeneration != export.Generation {
 		return 0
 	}
@@ -159,8 +162,9 @@ func recordedReason(export *v1.ConfigExport) string {
 	return v1.ReasonSyncing
 }
 
-// sync returns the first member's reason of Ready, and the time until the next pass.
-func (p *pass) sync(ctx context.Context, g *group) (reason string, wait time.Duration, _ error) {
+// sync observes, decides and acts for a group. It returns the first member's Ready reason, and the time until
+// the next reconcile.
+func (p *reconciler) sync(ctx context.Context, g *group) (reason string, wait time.Duration, _ error) {
 	if err := p.observe(ctx, g); err != nil {
 		return "", never, err
 	}
@@ -170,7 +174,7 @@ func (p *pass) sync(ctx context.Context, g *group) (reason string, wait time.Dur
 		p.warnOfWithdrawal(ctx, g, next)
 		err = errors.Join(err, p.updateOwners(ctx, g, next))
 	}
-	hurries := wait <= settleTime && wait < g.members[0].period
-	p.calm = err == nil && reason == v1.ReasonSynced && !hurries && isCalm(g, next)
+	requeuesSoon := wait <= settleTime && wait < g.members[0].period
+	p.idle = err == nil && reason == v1.ReasonSynced && !requeuesSoon && canIdle(g, next)
 	return reason, wait, err
 }

@@ -17,10 +17,10 @@ import (
 // rolloutLevel is the feature level at which the leader knows exports.
 const rolloutLevel = 6
 
-// grantRights is the remedy if the operator may not restart workloads or run trials.
-const grantRights = "Set the chart value rbac.restartWorkloads, or apply install-trials.yaml"
+// rbacRemedy is the remedy if the operator may not restart workloads or run trials.
+const rbacRemedy = "Set the chart value rbac.restartWorkloads, or apply install-trials.yaml"
 
-// decision is everything that a pass does for one export.
+// decision is everything that a reconcile does for one export.
 type decision struct {
 	delivery delivery
 	rollout  rolloutDecision
@@ -29,50 +29,52 @@ type decision struct {
 // decide chooses the content for each member's object, and how it reaches the workloads. It does no I/O.
 func decide(g *group) []decision {
 	var plan trial.Plan
-	if g.cutOff() == nil && len(g.active()) > 0 {
-		plan = trial.Pursue(g.trialInput(), g.wanted())
+	if g.unreadMember() == nil && len(g.active()) > 0 {
+		plan = trial.Pursue(g.trialInput(), g.wantedContents())
 	}
 	var all []decision
 	for _, o := range g.members {
 		rollout := decideRollout(g, o, &plan)
-		d := decideDelivery(o, g.choose(o, &rollout))
+		d := decideDelivery(o, g.chooseContent(o, &rollout))
 		o.recordCopyState(&d)
 		d.status.Unused = o.isUnused()
 		all = append(all, decision{delivery: d, rollout: rollout})
 	}
-	if slices.ContainsFunc(all, func(d decision) bool { return d.rollout.mode == on && d.delivery.changed }) {
+	if slices.ContainsFunc(all, func(d decision) bool { return d.rollout.mode == rolloutOn && d.delivery.changed }) {
 		deferRestarts(g, all)
 	}
 	return all
 }
 
-// choice is the content for an export's object, and the terms of its delivery.
-type choice struct {
-	reading
+// contentChoice is the content for an export's object, and the rules for restarting its workloads.
+type contentChoice struct {
+	readResult
 	hold holdKind
-	// noRestart is set if the pods must stay as they are. restartGap is the least time between restarts.
-	noRestart  bool
+	// noRestart is set if the pods must stay as they are.
+	noRestart bool
+	// restartGap is the minimum time between restarts.
 	restartGap time.Duration
 }
 
-func (g *group) choose(o *observed, rollout *rolloutDecision) choice {
+// chooseContent picks the stable content, the candidate or the saved old content for a member's object.
+func (g *group) chooseContent(o *observed, rollout *rolloutDecision) contentChoice {
 	switch rollout.mode {
-	case off:
-		return choice{reading: o.stable, restartGap: o.period}
-	case frozen:
-		return choice{reading: reading{failure: cmp.Or(o.readFailure(), g.cutOff().readFailure())}}
+	case rolloutOff:
+		return contentChoice{readResult: o.stable, restartGap: o.period}
+	case rolloutFrozen:
+		return contentChoice{readResult: readResult{failure: cmp.Or(o.readFailure(), g.unreadMember().readFailure())}}
 	}
-	// There is no gap, because the way back must not wait.
-	c := choice{reading: o.stable, hold: g.holdOf(o)}
+	// There is no restartGap, because a rollback must not wait.
+	c := contentChoice{readResult: o.stable, hold: g.holdOf(o)}
 	if o.stable.old {
 		c.hold = holdContent // No release has this content, so a withdrawal needs the export's copy of it.
 	}
-	if rollout.plan.Share && rollout.own.Changed {
-		c.reading = o.candidateOf(&rollout.own.Memory)
+	if rollout.plan.Share && rollout.memberPlan.Changed {
+		c.readResult = o.candidateOf(&rollout.memberPlan.Memory)
 		return c
 	}
 	if c.hold == holdContent {
-		c.reading = o.oldReading()
+		c.readResult = o.oldContent()
 	}
 	c.noRestart = !o.stable.old && o.leavesPodsAlone(c.hold)
 	return c
@@ -84,51 +86,53 @@ func deferRestarts(g *group, all []decision) {
 		if d := &all[i].delivery; len(d.restart) > 0 {
 			d.status.PendingRestarts = d.restart
 			d.restart = nil
-			d.why = o.restartPending()
+			d.ready = o.restartPending()
 			d.wait = o.period / 5
 		}
 	}
 }
 
-// hindrance says why an export can't follow a rollout. Of those that apply, the first in this list counts.
-type hindrance int
+// rolloutBlocker says why an export can't take part in a rollout. If several apply, the first in this list
+// counts.
+type rolloutBlocker int
 
 const (
-	// unhindered: none applies.
-	unhindered hindrance = iota
+	// notBlocked: the export can take part.
+	notBlocked rolloutBlocker = iota
 	// notWanted: the export has no spec.rollout, is paused, or doesn't own its object.
 	notWanted
-	// noRights: the operator may not restart workloads, or list trials.
-	noRights
+	// noPermission: the operator may not restart workloads, or list trials.
+	noPermission
 	// storeDown: the store doesn't answer.
 	storeDown
 	// storeRefuses: the store can't be used for any other cause, such as missing access.
 	storeRefuses
-	// lowLevel: the leader doesn't know exports yet.
-	lowLevel
-	// uncounted: the export isn't among the channel's reporters.
+	// storeRefuses: the store can't be used for another reason, such as a missing permission.
+	levelTooLow
+	// levelTooLow: the store's feature level is below rolloutLevel.
 	uncounted
 	// sensitiveSource: a ConfigMap would get sensitive keys.
 	sensitiveSource
 	// notSeeded: the object needs its first content, which no trial precedes.
 	notSeeded
-	// readFailed: a read of the stable content or of the candidate failed, and that says nothing about either.
+	// readFailed: a read of the stable content or of the candidate failed, for a reason other than the content.
 	readFailed
 )
 
-// hindrance also answers in the middle of an observation. What hasn't been read yet doesn't hinder.
-func (o *observed) hindrance() hindrance {
+// rolloutBlocker returns why the export can't take part in a rollout. It may be called before the observation is
+// complete, and then ignores whatever hasn't been read.
+func (o *observed) rolloutBlocker() rolloutBlocker {
 	switch {
 	case o.export.Spec.Rollout == nil || o.paused() || o.objectIsTaken():
 		return notWanted
 	case !o.mayRestart || o.rollout.forbidden:
-		return noRights
+		return noPermission
 	case configsync.Explain(o.storeErr).Reason == v1.ReasonStoreUnavailable:
 		return storeDown
 	case o.storeErr != nil:
 		return storeRefuses
 	case o.level < rolloutLevel:
-		return lowLevel
+		return levelTooLow
 	case o.rollout.uncounted:
 		return uncounted
 	case o.wouldExposeSecrets():
@@ -138,7 +142,7 @@ func (o *observed) hindrance() hindrance {
 	case o.readFailure().Reason != "":
 		return readFailed
 	}
-	return unhindered
+	return notBlocked
 }
 
 // readFailure returns the failure of a read that isn't the content's fault, or the zero value.
@@ -153,66 +157,68 @@ func (o *observed) readFailure() configsync.Why {
 	return configsync.Why{}
 }
 
-// mode says what a pass does about spec.rollout.
-type mode int
+// rolloutMode says how a reconcile treats spec.rollout.
+type rolloutMode int
 
 const (
-	// off removes the trials. The export acts as without spec.rollout.
-	off mode = iota
-	// frozen keeps the trials and the object as they are, until the store answers.
-	frozen
-	// on follows the plan.
-	on
+	// rolloutOff removes the trials. The export acts as without spec.rollout.
+	rolloutOff rolloutMode = iota
+	// rolloutFrozen keeps the trials and the object as they are, until the store answers.
+	rolloutFrozen
+	// rolloutOn follows the plan.
+	rolloutOn
 )
 
 // rolloutDecision is the part of a decision that serves spec.rollout.
 type rolloutDecision struct {
-	mode mode
+	mode rolloutMode
 	// noEffect says why spec.rollout is off, if Ready's reason doesn't say so by itself.
 	noEffect string
 	// leave is set if the export stops being a reader of its channel.
 	leave bool
-	// plan is the group's, and own the export's part of it. Both are zero unless the mode is on.
+	// plan is the group's plan. It is zero unless the mode is rolloutOn.
 	plan trial.Plan
-	own  trial.MemberPlan
+	// memberPlan is this export's part of plan.
+	memberPlan trial.MemberPlan
 	// remove lists the trials that must go.
 	remove []appsv1.ReplicaSet
-	// wait is the time until the next pass.
+	// wait is the time until the next reconcile.
 	wait time.Duration
 }
 
+// decideRollout chooses a member's rolloutMode, takes its part of the plan, and lists its obsolete trials.
 func decideRollout(g *group, o *observed, plan *trial.Plan) rolloutDecision {
 	var d rolloutDecision
-	switch o.hindrance() {
+	switch o.rolloutBlocker() {
 	case notWanted, sensitiveSource, notSeeded:
-		d = rolloutDecision{mode: off, leave: true}
-	case noRights:
-		d = rolloutDecision{mode: off, leave: true, noEffect: "the operator may not run trials. " + grantRights + "."}
+		d = rolloutDecision{mode: rolloutOff, leave: true}
+	case noPermission:
+		d = rolloutDecision{mode: rolloutOff, leave: true, noEffect: "the operator may not run trials. " + rbacRemedy + "."}
 	case storeDown:
-		d = rolloutDecision{mode: frozen}
+		d = rolloutDecision{mode: rolloutFrozen}
 	case storeRefuses:
-		d = rolloutDecision{mode: off}
-	case lowLevel:
-		d = rolloutDecision{mode: off, leave: true,
+		d = rolloutDecision{mode: rolloutOff}
+	case levelTooLow:
+		d = rolloutDecision{mode: rolloutOff, leave: true,
 			noEffect: fmt.Sprintf("it needs feature level %d. Upgrade the RaftCluster, and set its spec.store.featureLevel.", rolloutLevel)}
-	case uncounted: // It goes on asking, to notice when it counts.
-		d = rolloutDecision{mode: off,
+	case uncounted: // The export keeps reporting, to notice when the channel starts to count it.
+		d = rolloutDecision{mode: rolloutOff,
 			noEffect: fmt.Sprintf("channel %s doesn't count its reports. "+
 				"Add configexports:%s to the channel's reporters only if it lists some: a first entry excludes "+
 				"all other readers. Otherwise allow the export to read the channel's last layer.",
 				o.export.Spec.Source.Channel, o.export.Namespace)}
 	case readFailed:
-		d = rolloutDecision{mode: frozen, leave: !g.reports(o)}
-	case unhindered:
-		d = rolloutDecision{mode: frozen, leave: !g.reports(o)}
-		if g.cutOff() == nil {
-			d.mode = on
+		d = rolloutDecision{mode: rolloutFrozen, leave: !g.shouldReport(o)}
+	case notBlocked:
+		d = rolloutDecision{mode: rolloutFrozen, leave: !g.shouldReport(o)}
+		if g.unreadMember() == nil {
+			d.mode = rolloutOn
 			d.plan = *plan
-			d.own = plan.Members[slices.Index(g.active(), o)]
+			d.memberPlan = plan.Members[slices.Index(g.active(), o)]
 		}
 	}
 	for _, set := range o.rollout.sets {
-		if _, planned := d.plan.Trials[set.Name]; d.mode != frozen && !planned {
+		if _, planned := d.plan.Trials[set.Name]; d.mode != rolloutFrozen && !planned {
 			d.remove = append(d.remove, set)
 		}
 	}
@@ -220,21 +226,21 @@ func decideRollout(g *group, o *observed, plan *trial.Plan) rolloutDecision {
 	return d
 }
 
-// rolloutWait returns how soon spec.rollout needs another pass.
+// rolloutWait returns how soon spec.rollout needs another reconcile.
 func (o *observed) rolloutWait(d *rolloutDecision) time.Duration {
 	soon, advice := o.period/5, o.rollout.reply.Channel
 	switch {
-	case d.mode == off && len(d.remove) == 0 && len(o.rollout.kept) == 0:
+	case d.mode == rolloutOff && len(d.remove) == 0 && len(o.rollout.kept) == 0:
 		return never
-	case d.mode != on || d.plan.Busy:
+	case d.mode != rolloutOn || d.plan.Busy:
 		return soon
 	case advice.Silence > 0:
-		return min(o.period, advice.Silence/4) // The leader must not take the export for silent.
+		return min(o.period, advice.Silence/4) // Report well within the leader's silence timeout.
 	}
 	return o.period
 }
 
-// recordedRollout returns what the last pass has recorded, or the zero value.
+// recordedRollout returns the export's status.rollout, or the zero value.
 func (o *observed) recordedRollout() v1.ExportRolloutStatus {
 	return ptr.Deref(o.export.Status.Rollout, v1.ExportRolloutStatus{})
 }

@@ -18,32 +18,32 @@ import (
 	store "github.com/conclave-dev/conclave/pkg/client"
 )
 
-// A row of these tables edits an export at rest, and compares one decision and its report.
-// Content is a single key "mode", and a release is named after its value.
+// Each row of these tables edits an idle export, and compares one decision and its report. Content is a single
+// key "mode", and a release is named after its value.
 
 const period = 10 * time.Second
 
 var web = v1.Workload{Kind: "Deployment", Name: "web"}
 
-// lone is an export, and its group of one.
-type lone struct {
+// singleExport is an export in a group of its own.
+type singleExport struct {
 	*observed
 	group group
 }
 
 func decideAlone(o *observed) decision { return decide(&group{members: []*observed{o}})[0] }
 
-type edit func(*lone)
+type edit func(*singleExport)
 
 type given []edit
 
-func readingOf(value string) reading {
-	return reading{content: content{files: files{"mode": value}, keys: []int{1}}}
+func readingOf(value string) readResult {
+	return readResult{content: content{files: files{"mode": value}, keys: []int{1}}}
 }
 
 // observed starts from an export with spec.rollout, whose Deployment works on the stable content "old".
-func (edits given) observed() *lone {
-	o := new(lone)
+func (edits given) observed() *singleExport {
+	o := new(singleExport)
 	o.observed = &observed{level: 6, stable: readingOf("old"), now: time.Unix(1e9, 0), mayRestart: true, period: period}
 	o.group.members = []*observed{o.observed}
 	o.export = &v1.ConfigExport{ObjectMeta: metav1.ObjectMeta{Namespace: "pay", Name: "web", UID: "1"}, Spec: v1.ConfigExportSpec{
@@ -61,10 +61,10 @@ func (edits given) observed() *lone {
 
 // delivered puts a value into the object, the status and the Deployment.
 func delivered(value string) edit {
-	return func(o *lone) {
+	return func(o *singleExport) {
 		f, status := readingOf(value).content.files, &o.export.Status
 		status.Digest = o.digest(f)
-		o.object = o.desired(f, status.Digest)
+		o.object = o.desiredObject(f, status.Digest)
 		deployment := new(appsv1.Deployment)
 		deployment.Spec.Template.Annotations = map[string]string{stamp.Key(o.export): stamp.Value(o.export, status)}
 		deployment.Status.AvailableReplicas = 1
@@ -72,20 +72,20 @@ func delivered(value string) edit {
 	}
 }
 
-func stableIs(value string) edit { return func(o *lone) { o.stable = readingOf(value) } }
+func stableIs(value string) edit { return func(o *singleExport) { o.stable = readingOf(value) } }
 
 // offered makes the channel give the export the candidate "new".
-func offered(o *lone) {
+func offered(o *singleExport) {
 	reply := &o.rollout.reply
 	reply.ETag, reply.Release, reply.Candidate, reply.Channel.Rollout = "new", "new", true, 7
 	o.rollout.candidate = readingOf("new")
 }
 
-func lastStep(o *lone) { o.rollout.reply.Channel.Last = true }
+func lastStep(o *singleExport) { o.rollout.reply.Channel.Last = true }
 
-// recorded sets the phase that the last pass has recorded for the candidate "new".
+// recorded sets the phase that the last reconcile has recorded for the candidate "new".
 func recorded(phase v1.ExportPhase) edit {
-	return func(o *lone) {
+	return func(o *singleExport) {
 		o.export.Status.Rollout = &v1.ExportRolloutStatus{ID: 7, Release: "new", Digest: o.digest(readingOf("new").content.files), Phase: phase}
 		if phase == v1.ExportUpdating {
 			o.export.Status.Rollout.SharedTime = &metav1.Time{Time: o.now}
@@ -94,7 +94,7 @@ func recorded(phase v1.ExportPhase) edit {
 }
 
 // trialExists is a rollout whose trial has a ReplicaSet, and no pod yet.
-func trialExists(o *lone) {
+func trialExists(o *singleExport) {
 	offered(o)
 	recorded(v1.ExportTrial)(o)
 	for name := range decide(&o.group)[0].rollout.plan.Trials {
@@ -104,7 +104,7 @@ func trialExists(o *lone) {
 
 // trialPod adds the trial's pod, which has been ready for a time, or has crashed.
 func trialPod(ready time.Duration, crashed bool) edit {
-	return func(o *lone) {
+	return func(o *singleExport) {
 		var pod corev1.Pod
 		pod.Name, pod.OwnerReferences = "trial-pod", ownedBy(&o.rollout.sets[0], appsv1.SchemeGroupVersion.WithKind("ReplicaSet"))
 		pod.Status.Conditions = []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionTrue, LastTransitionTime: metav1.NewTime(o.now.Add(-ready))}}
@@ -115,17 +115,17 @@ func trialPod(ready time.Duration, crashed bool) edit {
 	}
 }
 
-func plain(o *lone)          { o.export.Spec.Rollout = nil }
-func pause(o *lone)          { o.export.Spec.ReconcilePolicy = v1.ReconcilePaused }
-func restartPending(o *lone) { o.export.Status.PendingRestarts = []v1.Workload{web} }
-func trialsGone(o *lone)     { o.rollout.sets = nil }
+func plain(o *singleExport)          { o.export.Spec.Rollout = nil }
+func pause(o *singleExport)          { o.export.Spec.ReconcilePolicy = v1.ReconcilePaused }
+func restartPending(o *singleExport) { o.export.Status.PendingRestarts = []v1.Workload{web} }
+func trialsGone(o *singleExport)     { o.rollout.sets = nil }
 
 func restartedAgo(d time.Duration) edit {
-	return func(o *lone) { o.export.Status.RestartedTime = &metav1.Time{Time: o.now.Add(-d)} }
+	return func(o *singleExport) { o.export.Status.RestartedTime = &metav1.Time{Time: o.now.Add(-d)} }
 }
 
 func storeFails(err error) edit {
-	return func(o *lone) { o.storeErr, o.stable = err, reading{failure: configsync.Explain(err)} }
+	return func(o *singleExport) { o.storeErr, o.stable = err, readResult{failure: configsync.Explain(err)} }
 }
 
 // outcome sums up a decision, and the report that follows if its writes succeed.
@@ -137,7 +137,7 @@ type outcome struct {
 	wait  time.Duration
 }
 
-func effects(o *lone, d *decision) (does []string) {
+func effects(o *singleExport, d *decision) (does []string) {
 	add := func(happens bool, effect string) {
 		if happens {
 			does = append(does, effect)
@@ -150,8 +150,8 @@ func effects(o *lone, d *decision) (does []string) {
 	add(len(d.delivery.status.PendingRestarts) > 0, "owe a restart")
 	add(len(d.rollout.remove) > 0, "remove the trial")
 	add(len(d.rollout.plan.Trials) > 0, "run a trial")
-	if d.rollout.mode == on {
-		_, event := phaseEvent(new(o.recordedRollout()), &d.rollout.own.Memory)
+	if d.rollout.mode == rolloutOn {
+		_, event := phaseEvent(new(o.recordedRollout()), &d.rollout.memberPlan.Memory)
 		add(event.Reason != "", "announce "+event.Reason)
 	}
 	return does
@@ -169,10 +169,10 @@ func checkRows(t *testing.T, rows []row) {
 			o := r.given.observed()
 			before := fmt.Sprint(o.export.Status.Rollout, o.export.Status.PendingRestarts, o.export.Status.Digest, o.object)
 			d := decide(&o.group)[0]
-			report := conclude(&o.group, o.observed, &d.delivery, &d.rollout)
-			got := outcome{does: strings.Join(effects(o, &d), ", "), ready: report.why.Reason, says: r.want.says, wait: min(report.wait, d.rollout.wait)}
-			if !strings.Contains(report.why.Message, r.want.says) {
-				got.says = report.why.Message
+			report := buildReport(&o.group, o.observed, &d.delivery, &d.rollout)
+			got := outcome{does: strings.Join(effects(o, &d), ", "), ready: report.ready.Reason, says: r.want.says, wait: min(report.wait, d.rollout.wait)}
+			if !strings.Contains(report.ready.Message, r.want.says) {
+				got.says = report.ready.Message
 			}
 			if record := report.status.Rollout; record != nil && record.Phase == "" {
 				got.phase = "at rest"
@@ -189,11 +189,11 @@ func checkRows(t *testing.T, rows []row) {
 	}
 }
 
-func TestRulesOfDelivery(t *testing.T) {
-	liveKeys := func(o *lone) { o.export.Spec.Source.Channel = "" }
-	workloadIs := func(w workload) edit { return func(o *lone) { o.workloads[web] = w } }
-	unavailable := func(o *lone) { o.workloads[web].object.(*appsv1.Deployment).Status.AvailableReplicas = 0 }
-	brandNew := func(o *lone) {
+func TestDecideDelivery(t *testing.T) {
+	liveKeys := func(o *singleExport) { o.export.Spec.Source.Channel = "" }
+	workloadIs := func(w workload) edit { return func(o *singleExport) { o.workloads[web] = w } }
+	unavailable := func(o *singleExport) { o.workloads[web].object.(*appsv1.Deployment).Status.AvailableReplicas = 0 }
+	brandNew := func(o *singleExport) {
 		o.object, o.export.Status, o.workloads[web] = nil, v1.ConfigExportStatus{}, workload{}
 	}
 	rows := []row{
@@ -204,14 +204,14 @@ func TestRulesOfDelivery(t *testing.T) {
 		{"the next pass restarts", given{restartPending}, outcome{"leave, restart", "Synced", "", "", period}},
 		{"at most once in a period", given{restartPending, restartedAgo(3 * time.Second)}, outcome{"leave, owe a restart", "Syncing", "", "", 7 * time.Second}},
 		{"a workload with another label is restarted", given{workloadIs(workload{digest: "other"})}, outcome{"leave, restart", "Synced", "", "", period}},
-		{"without the chart's consent it stays due", given{restartPending, func(o *lone) { o.mayRestart = false }},
+		{"without the chart's consent it stays due", given{restartPending, func(o *singleExport) { o.mayRestart = false }},
 			outcome{"leave, owe a restart", "RestartFailed", "restarts are off", "", period}},
 		{"a missing workload needs no restart", given{restartPending, workloadIs(workload{missing: true})}, outcome{"leave", "WorkloadMissing", `["Deployment/web"]`, "", period}},
 		{"one that can't be restarted is named", given{workloadIs(workload{err: errors.New("no")})}, outcome{"leave", "RestartFailed", "can't restart Deployment web: no", "", period}},
-		{"a restarted workload has 30 s", given{liveKeys, unavailable, restartedAgo(startTime - 1)}, outcome{"leave", "Synced", "", "", period}},
-		{"and then Ready warns", given{liveKeys, unavailable, restartedAgo(startTime)}, outcome{"leave", "Synced", "Deployment web is not fully available", "", period}},
-		{"an old Secret is named", given{func(o *lone) { o.oldTargetRemains = true }}, outcome{"leave", "OldTargetRemains", "kubectl -n pay delete secret web", "", period}},
-		{"an empty source changes nothing", given{func(o *lone) { o.stable.content = content{keys: []int{0}} }}, outcome{"leave", "SourceEmpty", "", "", period}},
+		{"a restarted workload has 30 s", given{liveKeys, unavailable, restartedAgo(startupGrace - 1)}, outcome{"leave", "Synced", "", "", period}},
+		{"and then Ready warns", given{liveKeys, unavailable, restartedAgo(startupGrace)}, outcome{"leave", "Synced", "Deployment web is not fully available", "", period}},
+		{"an old Secret is named", given{func(o *singleExport) { o.oldTargetRemains = true }}, outcome{"leave", "OldTargetRemains", "kubectl -n pay delete secret web", "", period}},
+		{"an empty source changes nothing", given{func(o *singleExport) { o.stable.content = content{keys: []int{0}} }}, outcome{"leave", "SourceEmpty", "", "", period}},
 	}
 	for i := range rows {
 		rows[i].given = append(rows[i].given, plain)
@@ -219,14 +219,14 @@ func TestRulesOfDelivery(t *testing.T) {
 	checkRows(t, rows)
 }
 
-func TestRulesOfTheCandidate(t *testing.T) {
+func TestDecideCandidate(t *testing.T) {
 	const soon = period / 5
 	updating := given{offered, lastStep, recorded(v1.ExportUpdating)}
 	withdrawn := given{delivered("new"), recorded(v1.ExportUpdating)}
 	and := func(base given, more ...edit) given { return append(base[:len(base):len(base)], more...) }
 	checkRows(t, []row{
 		{"at rest nothing happens", given{}, outcome{"", "Synced", "", "at rest", period}},
-		{"the export reports four times within the silence", given{func(o *lone) { o.rollout.reply.Channel.Silence = 12 * time.Second }},
+		{"the export reports four times within the silence", given{func(o *singleExport) { o.rollout.reply.Channel.Silence = 12 * time.Second }},
 			outcome{"", "Synced", "", "at rest", 3 * time.Second}},
 		{"a candidate gets a trial, and not the object", given{offered}, outcome{"run a trial", "Progressing", "waits for its pods", "Trial", soon}},
 		{"not before the last step", given{trialExists, trialPod(time.Hour, false)}, outcome{"run a trial", "Progressing", "on trial in trial-pod", "Trial", soon}},
@@ -235,56 +235,56 @@ func TestRulesOfTheCandidate(t *testing.T) {
 			outcome{"run a trial, announce Updating", "Progressing", "", "Updating", soon}},
 		{"and only the next pass writes it", updating, outcome{"write new, owe a restart", "Progressing", "getting release new", "Updating", 0}},
 		{"a failed trial is removed", given{trialExists, trialPod(0, true)}, outcome{"remove the trial, announce Rejected", "Progressing", "rejected release new", "Rejected", soon}},
-		{"a refused trial is no evidence", given{trialExists, func(o *lone) { o.rollout.refusals = map[string]string{o.rollout.sets[0].Name: "no quota"} }},
+		{"a refused trial is no evidence", given{trialExists, func(o *singleExport) { o.rollout.trialErrors = map[string]string{o.rollout.sets[0].Name: "no quota"} }},
 			outcome{"run a trial", "CandidateBlocked", "can't run: no quota", "Trial", soon}},
-		{"a candidate that the object can't hold is rejected", given{offered, func(o *lone) { o.rollout.candidate.content.files = files{"a/b": ""} }},
+		{"a candidate that the object can't hold is rejected", given{offered, func(o *singleExport) { o.rollout.candidate.content.files = files{"a/b": ""} }},
 			outcome{"announce Rejected", "Progressing", "is not a ConfigMap key", "Rejected", soon}},
-		{"so is one that doesn't render", given{offered, func(o *lone) {
-			o.rollout.candidate = reading{failure: configsync.Because(v1.ReasonRenderFailed, "Bad.")}
+		{"so is one that doesn't render", given{offered, func(o *singleExport) {
+			o.rollout.candidate = readResult{failure: configsync.Because(v1.ReasonRenderFailed, "Bad.")}
 		}},
 			outcome{"announce Rejected", "Progressing", "release new: Bad.", "Rejected", soon}},
-		{"a stable release that can't be exported still allows a trial", given{offered, func(o *lone) { o.stable = reading{failure: configsync.TooLarge()} }},
+		{"a stable release that can't be exported still allows a trial", given{offered, func(o *singleExport) { o.stable = readResult{failure: configsync.TooLarge()} }},
 			outcome{"run a trial", "TooLarge", "", "Trial", soon}},
 
 		{"a withdrawal brings back the stable content", withdrawn, outcome{"write old, owe a restart", "Progressing", "returning to the stable content", "at rest", 0}},
-		{"also if the operator died before it recorded the write", given{recorded(v1.ExportUpdating), func(o *lone) { o.object = o.desired(files{"mode": "new"}, "") }},
+		{"also if the operator died before it recorded the write", given{recorded(v1.ExportUpdating), func(o *singleExport) { o.object = o.desiredObject(files{"mode": "new"}, "") }},
 			outcome{"write old, owe a restart", "Progressing", "", "at rest", 0}},
 		{"the way back doesn't wait for the period", given{recorded(v1.ExportUpdating), restartPending, restartedAgo(time.Second)},
 			outcome{"restart", "Progressing", "", "at rest", soon}},
-		{"a replaced Deployment is restarted again", and(updating, delivered("new"), func(o *lone) { o.workloads[web] = workload{object: new(appsv1.Deployment)} }),
+		{"a replaced Deployment is restarted again", and(updating, delivered("new"), func(o *singleExport) { o.workloads[web] = workload{object: new(appsv1.Deployment)} }),
 			outcome{"restart", "Progressing", "", "Updating", soon}},
-		{"and so is one that was rolled back to the candidate", given{recorded(v1.ExportUpdating), func(o *lone) { clear(templateOf(o.workloads[web].object).Annotations) }},
+		{"and so is one that was rolled back to the candidate", given{recorded(v1.ExportUpdating), func(o *singleExport) { clear(templateOf(o.workloads[web].object).Annotations) }},
 			outcome{"restart", "Progressing", "", "at rest", soon}},
 	})
 }
 
-func TestRulesOfHindrances(t *testing.T) {
+func TestDecideRolloutBlockers(t *testing.T) {
 	const soon = period / 5
 	outage := errors.New("no route")
-	noRights := func(o *lone) { o.rollout.forbidden = true }
+	noRights := func(o *singleExport) { o.rollout.forbidden = true }
 	checkRows(t, []row{
 		{"without spec.rollout the trial goes", given{trialExists, plain}, outcome{"leave, remove the trial", "Synced", "", "Trial", soon}},
 		{"and then the record", given{trialExists, plain, trialsGone}, outcome{"leave", "Synced", "", "", period}},
 		{"a pause removes the trial", given{trialExists, pause}, outcome{"leave, remove the trial", "SyncPaused", "", "Trial", soon}},
 		{"a pause in the update warns", given{recorded(v1.ExportUpdating), pause}, outcome{"leave", "SyncPaused", "got a candidate before the pause", "Updating", never}},
-		{"somebody else's object ends the trial", given{trialExists, func(o *lone) { o.object.SetOwnerReferences(nil) }},
+		{"somebody else's object ends the trial", given{trialExists, func(o *singleExport) { o.object.SetOwnerReferences(nil) }},
 			outcome{"leave, remove the trial", "ConfigMapTaken", "", "Trial", soon}},
-		{"sensitive keys do too", given{trialExists, func(o *lone) { o.sensitive = []string{"pay/"} }}, outcome{"leave, remove the trial", "SensitiveKeys", "", "Trial", soon}},
-		{"and leave no digest in the record", given{trialExists, trialsGone, func(o *lone) { o.sensitive = []string{"pay/"} }}, outcome{"leave", "SensitiveKeys", "", "", period}},
+		{"sensitive keys do too", given{trialExists, func(o *singleExport) { o.sensitive = []string{"pay/"} }}, outcome{"leave, remove the trial", "SensitiveKeys", "", "Trial", soon}},
+		{"and leave no digest in the record", given{trialExists, trialsGone, func(o *singleExport) { o.sensitive = []string{"pay/"} }}, outcome{"leave", "SensitiveKeys", "", "", period}},
 		{"missing rights are named", given{noRights}, outcome{"leave", "RolloutUnavailable", "no effect, because the operator may not run trials", "", period}},
 		{"the export then acts as a plain one", given{noRights, stableIs("new")}, outcome{"leave, write new, owe a restart", "Syncing", "no effect", "", 0}},
-		{"a low level is named", given{func(o *lone) { o.level = 5 }}, outcome{"leave", "RolloutUnavailable", "it needs feature level 6", "", period}},
-		{"an uncounted export goes on asking", given{func(o *lone) { o.rollout.uncounted = true }},
+		{"a low level is named", given{func(o *singleExport) { o.level = 5 }}, outcome{"leave", "RolloutUnavailable", "it needs feature level 6", "", period}},
+		{"an uncounted export goes on asking", given{func(o *singleExport) { o.rollout.uncounted = true }},
 			outcome{"", "RolloutUnavailable", "Add configexports:pay to the channel's reporters only if", "", period}},
 		{"an outage keeps the trial", given{trialExists, storeFails(outage)}, outcome{"", "StoreUnavailable", "", "Trial", soon}},
 		{"a refusal ends it", given{trialExists, storeFails(configsync.Because(v1.ReasonForbidden, "No."))}, outcome{"remove the trial", "Forbidden", "", "Trial", soon}},
 		{"a failed read of the candidate neither rejects it nor takes it away",
-			given{offered, lastStep, recorded(v1.ExportUpdating), delivered("new"), func(o *lone) { o.rollout.candidate = reading{failure: configsync.Explain(outage)} }},
+			given{offered, lastStep, recorded(v1.ExportUpdating), delivered("new"), func(o *singleExport) { o.rollout.candidate = readResult{failure: configsync.Explain(outage)} }},
 			outcome{"", "StoreUnavailable", "", "Updating", soon}},
-		{"without replicas the export leaves", given{func(o *lone) { o.group.workloads[0].Replicas = 0 }}, outcome{"leave", "Synced", "it has no replicas", "at rest", period}},
-		{"at level 7 it goes on saying so", given{func(o *lone) { o.level, o.group.workloads[0].Replicas = 7, 0 }}, outcome{"", "Synced", "it has no replicas", "at rest", period}},
-		{"a group beyond the limit is named", given{func(o *lone) { o.group.tooLarge = true }}, outcome{"", "Synced", "over 32 exports", "at rest", period}},
-		{"replicas without a verdict are unprotected", given{func(o *lone) { o.group.workloads[0].NoVerdict = "it is paused" }},
+		{"without replicas the export leaves", given{func(o *singleExport) { o.group.workloads[0].Replicas = 0 }}, outcome{"leave", "Synced", "it has no replicas", "at rest", period}},
+		{"at level 7 it goes on saying so", given{func(o *singleExport) { o.level, o.group.workloads[0].Replicas = 7, 0 }}, outcome{"", "Synced", "it has no replicas", "at rest", period}},
+		{"a group beyond the limit is named", given{func(o *singleExport) { o.group.tooLarge = true }}, outcome{"", "Synced", "over 32 exports", "at rest", period}},
+		{"replicas without a verdict are unprotected", given{func(o *singleExport) { o.group.workloads[0].NoVerdict = "it is paused" }},
 			outcome{"leave", "RolloutUnavailable", "gives no verdict, because it is paused", "at rest", period}},
 	})
 }

@@ -12,12 +12,12 @@ import (
 	"github.com/conclave-dev/conclave/internal/controller/configsync"
 )
 
-// delivery is the part of a decision that brings content to the object and the workloads.
-// Its status and why hold once the writes have succeeded.
+// delivery is the part of a decision that brings content to the export's ConfigMap or Secret, and to the
+// workloads. status and ready are valid once the writes have succeeded.
 type delivery struct {
-	// object is nil if it stays unchanged.
+	// object is the ConfigMap or Secret to write, or nil if it stays unchanged.
 	object client.Object
-	// delivers is set unless an obstacle keeps the object's content as it is.
+	// delivers is false if something blocks the delivery, so that the object keeps its content.
 	delivers bool
 	// changed is set if the status records new content.
 	changed bool
@@ -25,30 +25,30 @@ type delivery struct {
 	// label lists the workloads that get their labels, without a restart.
 	label  []v1.Workload
 	status v1.ConfigExportStatus
-	why    configsync.Why
+	ready  configsync.Why
 	// wait is the time until pending restarts are due.
 	wait time.Duration
 }
 
-// decideDelivery takes two passes for a change. The first writes the object, and records the
-// restarts as pending. The second restarts, at least restartGap after the last restart.
-func decideDelivery(o *observed, chosen choice) delivery {
-	if why := o.obstacle(chosen.reading); why.Reason != "" {
-		return keepObject(o, why)
+// decideDelivery plans the delivery of the chosen content. A change takes two reconciles. The first writes the
+// object, and records the restarts as pending. The second restarts, at least restartGap after the last restart.
+func decideDelivery(o *observed, chosen contentChoice) delivery {
+	if condition := o.deliveryBlocker(chosen.readResult); condition.Reason != "" {
+		return keepObject(o, condition)
 	}
 	d := delivery{delivers: true, status: *o.export.Status.DeepCopy()}
 	o.recordHold(&d, chosen.hold)
 	status, content := &d.status, chosen.content
 	digest := o.digest(content.files)
 	if !o.isCurrent(content.files, digest) {
-		d.object = o.desired(content.files, digest)
+		d.object = o.desiredObject(content.files, digest)
 	}
 
 	status.SecretName = ""
 	if o.toSecret() || o.oldTargetRemains {
 		status.SecretName = o.export.Name
 	}
-	o.recordSources(status, chosen.reading, digest)
+	o.recordSources(status, chosen.readResult, digest)
 	if o.podsMayRunCandidate() && o.objectDiffers(content.files) {
 		// The operator may have died after it wrote a candidate that is now withdrawn.
 		// Pods may have started with it, so leaving it counts as a change.
@@ -72,20 +72,21 @@ func decideDelivery(o *observed, chosen choice) delivery {
 	switch {
 	case len(o.export.Spec.Restart) > 0 && !o.mayRestart:
 		status.PendingRestarts = needs.restart
-		d.why = configsync.Because(v1.ReasonRestartFailed, "The %s is current, but restarts are off. %s. Otherwise remove spec.restart.", o.target().kind, grantRights)
+		d.ready = configsync.Because(v1.ReasonRestartFailed, "The %s is current, but restarts are off. %s. Otherwise remove spec.restart.", o.target().kind, rbacRemedy)
 	case len(needs.restart) > 0 && (d.changed || d.wait > 0):
 		status.PendingRestarts = needs.restart
-		d.why = o.restartPending()
+		d.ready = o.restartPending()
 	default:
 		status.PendingRestarts = nil
 		d.restart = needs.restart
-		d.why = cmp.Or(o.immutableProblem(), needs.trouble, o.oldTargetTrouble(), o.sourceState(chosen.reading))
+		d.ready = cmp.Or(o.immutableProblem(), needs.problem, o.oldTargetProblem(), o.sourceState(chosen.readResult))
 	}
 	return d
 }
 
-// recordSources notes the overlays and files that the source must not lose. Those of old content are unknown.
-func (o *observed) recordSources(status *v1.ConfigExportStatus, r reading, digest string) {
+// recordSources records the overlays and files that the content came from, so that missingSource can detect
+// their loss. They are unknown for old content.
+func (o *observed) recordSources(status *v1.ConfigExportStatus, r readResult, digest string) {
 	switch {
 	case !r.old:
 		status.FilledOverlays, _ = o.overlays(r.content)
@@ -96,40 +97,42 @@ func (o *observed) recordSources(status *v1.ConfigExportStatus, r reading, diges
 	}
 }
 
-// sourceState describes the content that an object has got. For old content, it describes what should replace that.
-func (o *observed) sourceState(r reading) configsync.Why {
+// sourceState returns the Ready condition for delivered content. If the object keeps old content, it reports any
+// problem with the stable content that should replace it.
+func (o *observed) sourceState(r readResult) configsync.Why {
 	if !r.old {
-		return o.synced(r.content)
+		return o.syncedCondition(r.content)
 	}
-	return cmp.Or(o.unusable(o.stable), configsync.Because(v1.ReasonSynced, "%s %s keeps its old content.", o.target().kind, o.export.Name))
+	return cmp.Or(o.contentProblem(o.stable), configsync.Because(v1.ReasonSynced, "%s %s keeps its old content.", o.target().kind, o.export.Name))
 }
 
-// keepObject is the delivery that changes no content. Retain still takes effect, as the way out needs no store.
-func keepObject(o *observed, why configsync.Why) delivery {
+// keepObject returns a delivery that changes no content. The policy Retain still takes effect, so that users can
+// remove an export without a working store.
+func keepObject(o *observed, condition configsync.Why) delivery {
 	status := *o.export.Status.DeepCopy()
 	switch {
-	case why.Reason == v1.ReasonSyncPaused && (o.owns(o.object) || o.mayWrite(o.object) && status.Digest != ""):
+	case condition.Reason == v1.ReasonSyncPaused && (o.owns(o.object) || o.mayWrite(o.object) && status.Digest != ""):
 		// Pods may start on manual changes, so undoing those must restart them.
 		status.Digest = o.digest(filesOf(o.object))
-	case why.Reason == v1.ReasonSensitiveKeys && o.object == nil:
+	case condition.Reason == v1.ReasonSensitiveKeys && o.object == nil:
 		// The digests could confirm a guess of the deleted ConfigMap's values.
 		status.Digest, status.PreviousDigest = "", ""
 		status.Untried = nil
-	case why.Reason == v1.ReasonSensitiveKeys && status.Untried != nil:
+	case condition.Reason == v1.ReasonSensitiveKeys && status.Untried != nil:
 		status.Untried.Digest = ""
 	}
 	status.SecretName = ""
 	if o.ownsSecret() {
 		status.SecretName = o.export.Name
 	}
-	d := delivery{status: status, why: why}
+	d := delivery{status: status, ready: condition}
 	if o.mustRetain(o.object) {
-		d.object = o.retained(o.object)
+		d.object = o.withoutExportOwner(o.object)
 	}
 	return d
 }
 
-// recordChange moves a status on to new content.
+// recordChange updates a status for new content, and marks the workloads' restarts as pending.
 func recordChange(o *observed, status *v1.ConfigExportStatus, c content, digest string) {
 	// No pod has read an object that never existed.
 	if status.Digest != "" || o.objectDiffers(c.files) {
@@ -146,25 +149,25 @@ func recordChange(o *observed, status *v1.ConfigExportStatus, c content, digest 
 	status.Changes++
 }
 
-// obstacle returns why the object must stay unchanged, or the zero value.
-func (o *observed) obstacle(chosen reading) configsync.Why {
+// deliveryBlocker returns why the object must stay unchanged, or the zero value.
+func (o *observed) deliveryBlocker(chosen readResult) configsync.Why {
 	switch {
 	case o.paused():
 		return configsync.Paused()
 	case o.wouldExposeSecrets():
-		return o.sensitiveKeys()
+		return o.sensitiveKeysProblem()
 	case o.objectIsTaken():
-		return o.taken()
+		return o.takenProblem()
 	case o.isImmutable() && o.objectDiffers(chosen.content.files):
 		return o.immutableProblem()
 	case chosen.old:
 		return configsync.Why{}
 	}
-	return o.unusable(chosen)
+	return o.contentProblem(chosen)
 }
 
-// unusable returns why a reading can't be exported, or the zero value.
-func (o *observed) unusable(r reading) configsync.Why {
+// contentProblem returns why the result of a read can't be exported, or the zero value.
+func (o *observed) contentProblem(r readResult) configsync.Why {
 	if r.failure.Reason != "" {
 		return r.failure
 	}

@@ -7,8 +7,8 @@ import (
 	store "github.com/conclave-dev/conclave/pkg/client"
 )
 
-// fallback encodes a document for conclave agent --fallback.
-func fallback(s *configsync.Store, o store.RenderOptions, rendered *store.Document) (string, error) {
+// encodeFallback encodes a document for conclave agent --fallback.
+func encodeFallback(s *configsync.Store, o store.RenderOptions, rendered *store.Document) (string, error) {
 	encoded, err := store.NewCopy(o.Source(s.Namespace), s.ClusterID, rendered).Encode()
 	return string(encoded), err
 }

@@ -12,43 +12,46 @@ import (
 	"github.com/conclave-dev/conclave/internal/controller/configexport/trial"
 )
 
-// maxGroup limits the exports whose content one pass holds in memory. Those of a larger group act alone.
+// maxGroup limits the size of a group, whose content one reconcile holds in memory. The exports of a larger
+// group act alone.
 const maxGroup = 32
 
-// group is what a pass has observed of exports that act as one. Most groups have one member.
-// Its methods are questions: they do no I/O, and change nothing.
+// group holds the observed state of exports that share a channel and a workload, and so roll out changes
+// together. Most groups have one member. Its methods do no I/O, and change nothing.
 type group struct {
 	// members are sorted by name.
 	members []*observed
 	// tooLarge is set for an export that acts alone, because its group exceeds maxGroup.
 	tooLarge bool
-	// workloads are those of the active members. pods are theirs, trial pods included.
+	// workloads lists the workloads of the active members.
 	workloads []trial.Workload
-	pods      []corev1.Pod
+	// pods lists the pods of those workloads, including trial pods.
+	pods []corev1.Pod
 }
 
 // active returns the members that can follow a rollout. The first owns the trials.
 func (g *group) active() []*observed {
-	return slices.DeleteFunc(slices.Clone(g.members), func(o *observed) bool { return o.hindrance() != unhindered })
+	return slices.DeleteFunc(slices.Clone(g.members), func(o *observed) bool { return o.rolloutBlocker() != notBlocked })
 }
 
-// cutOff returns a member that the store hasn't answered, or nil. The others must not go on without it.
-func (g *group) cutOff() *observed {
+// unreadMember returns a member whose content the store failed to return, or nil. The other members must not go
+// on without it.
+func (g *group) unreadMember() *observed {
 	for _, o := range g.members {
-		if h := o.hindrance(); h == storeDown || h == readFailed {
+		if h := o.rolloutBlocker(); h == storeDown || h == readFailed {
 			return o
 		}
 	}
 	return nil
 }
 
-// reports says whether a member is a reader of its channel.
-func (g *group) reports(o *observed) bool {
+// shouldReport reports whether a member sends verdicts to its channel.
+func (g *group) shouldReport(o *observed) bool {
 	return trial.Reports(g.workloads, int(o.level)) || g.copyAwaitsManualUpdate()
 }
 
 // copyAwaitsManualUpdate reports whether an export with spec.copyOf has a workload that is paused, or has
-// OnDelete or a partition. The group then keeps reporting, so that the leader holds a change that nobody
+// OnDelete or a partition. The group then keeps reporting, so that the leader holds back a change that no pod
 // can try. It also stays Ready, or Helm would fail the upgrade that pauses the workload.
 func (g *group) copyAwaitsManualUpdate() bool {
 	isManual := func(w *trial.Workload) bool { return w.Replicas > 0 && w.NoVerdict != "" }
@@ -77,7 +80,7 @@ func (g *group) workload(name v1.Workload) workload {
 	return workload{}
 }
 
-// groupNames returns the sorted names of the exports that act as one with an export.
+// groupNames returns the sorted names of the exports in export's group.
 func groupNames(ctx context.Context, cache client.Reader, export *v1.ConfigExport) ([]string, error) {
 	var all v1.ConfigExportList
 	if export.Spec.Rollout != nil {
@@ -88,8 +91,8 @@ func groupNames(ctx context.Context, cache client.Reader, export *v1.ConfigExpor
 	return trial.Group(export, all.Items), nil
 }
 
-// readGroup returns the first export of a group and the others, which it reads afresh. It leaves
-// out those that have just left the group.
+// readGroup returns first and the other exports of its group, which it reads from the API server. It leaves out
+// exports that have just left the group.
 func readGroup(ctx context.Context, live client.Reader, first *v1.ConfigExport, others []string) ([]v1.ConfigExport, error) {
 	exports := []v1.ConfigExport{*first}
 	for _, name := range others {
@@ -106,14 +109,15 @@ func readGroup(ctx context.Context, live client.Reader, first *v1.ConfigExport, 
 	return slices.DeleteFunc(exports, func(export v1.ConfigExport) bool { return !slices.Contains(names, export.Name) }), nil
 }
 
-// claims keeps two passes from serving one export while its group changes. The zero value is empty.
-type claims struct {
+// exportLocks keeps two reconciles from handling the same export while its group changes. The zero value is
+// ready to use.
+type exportLocks struct {
 	mu   sync.Mutex
 	held map[client.ObjectKey]bool
 }
 
-// take claims all of some exports, or none.
-func (c *claims) take(namespace string, names []string) bool {
+// tryLock locks all of the named exports or none, and reports whether it succeeded.
+func (c *exportLocks) tryLock(namespace string, names []string) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if slices.ContainsFunc(names, func(name string) bool { return c.held[client.ObjectKey{Namespace: namespace, Name: name}] }) {
@@ -128,7 +132,7 @@ func (c *claims) take(namespace string, names []string) bool {
 	return true
 }
 
-func (c *claims) release(namespace string, names []string) {
+func (c *exportLocks) unlock(namespace string, names []string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, name := range names {

@@ -24,7 +24,7 @@ func (o *observed) immutableProblem() configsync.Why {
 		return configsync.Why{}
 	}
 	kind := o.target().kind
-	return configsync.Because(o.target().refused,
+	return configsync.Because(o.target().refusedReason,
 		"%s %s is immutable, so no change can reach it. Delete it, and the export creates a mutable one: %s",
 		kind, o.export.Name, o.deleteCommand(kind))
 }

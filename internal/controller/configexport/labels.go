@@ -10,8 +10,8 @@ import (
 	v1 "github.com/conclave-dev/conclave/api/v1"
 )
 
-// Admission policies demand labels, such as a team's. So each object that the operator creates
-// inherits the labels of the object that it stands in for.
+// Admission policies may require labels, such as a team's. So each object that the operator creates inherits the
+// labels of the export, and of the object that it copies.
 
 // trackingDomains are the label domains by which controllers and deploy tools find, and prune, their own objects.
 var trackingDomains = []string{
@@ -59,7 +59,8 @@ func (o *observed) objectLabels(current labels.Set) labels.Set {
 	return merged
 }
 
-// copyLabels returns the labels of a trial's copy or of the previous content: the object's, and one of the operator.
+// copyLabels returns the labels for a trial's copy or for the saved old content: the inherited labels, plus
+// key=value.
 func (o *observed) copyLabels(key, value string) labels.Set {
 	merged := inheritedLabels(o.export, o.original, o.object)
 	merged[key] = value

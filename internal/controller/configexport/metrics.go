@@ -27,10 +27,13 @@ var registerMetrics = sync.OnceValue(func() error {
 	return errors.Join(metrics.Registry.Register(RolloutMetric), metrics.Registry.Register(RejectionsMetric))
 })
 
-// rolloutReasons all mean that the shared object is what the channel gives.
+// rolloutReasons are the Ready reasons that RolloutMetric shows. They count as synced, because the export's
+// object has the content that the channel prescribes.
 var rolloutReasons = []string{v1.ReasonProgressing, v1.ReasonCandidateBlocked, v1.ReasonRolloutUnavailable, v1.ReasonWorkloadFailing}
 
-func measure(key client.ObjectKey, reason string, err error) {
+// recordMetrics records the result of a reconcile. An empty reason without an error means that the export is
+// gone.
+func recordMetrics(key client.ObjectKey, reason string, err error) {
 	if err == nil {
 		for _, other := range rolloutReasons {
 			if other != reason {

@@ -41,12 +41,12 @@ func (w *world) store(f files) {
 	w.stable.content = content{files: f, keys: []int{len(f)}, revision: w.stable.content.revision + 1}
 }
 
-// pass crashes after a number of its three steps.
-func (w *world) pass(steps int) delivery {
+// reconcile runs only the first steps of its three steps, as if the operator crashed.
+func (w *world) reconcile(steps int) delivery {
 	d := decideAlone(&w.observed).delivery
 	_, nested := w.stable.content.files["a/b"]
 	if w.stable.failure.Reason != "" || len(w.stable.content.files) == 0 || nested || w.object != nil && len(w.object.GetOwnerReferences()) == 0 {
-		w.require(d.object == nil && d.restart == nil && d.why.Reason != v1.ReasonSynced, "a bad read or a foreign ConfigMap changes nothing")
+		w.require(d.object == nil && d.restart == nil && d.ready.Reason != v1.ReasonSynced, "a bad read or a foreign ConfigMap changes nothing")
 	}
 	if d.object != nil {
 		w.owed = w.owed || w.exported != nil && !maps.Equal(w.exported, w.stable.content.files)
@@ -74,7 +74,7 @@ func (w *world) disturb(r *rand.Rand) {
 	case 2:
 		w.stable.failure = []configsync.Why{{}, {}, {Reason: v1.ReasonStoreUnavailable}}[r.IntN(3)]
 	case 3:
-		w.object = []client.Object{nil, nil, w.target().empty()}[r.IntN(3)]
+		w.object = []client.Object{nil, nil, w.target().newObject()}[r.IntN(3)]
 	case 4:
 		switch object := w.object.(type) {
 		case *corev1.ConfigMap:
@@ -85,7 +85,7 @@ func (w *world) disturb(r *rand.Rand) {
 	case 5:
 		w.now, w.mayRestart = w.now.Add(7*time.Second), r.IntN(4) > 0
 	default:
-		w.pass(1 + r.IntN(4))
+		w.reconcile(1 + r.IntN(4))
 	}
 }
 
@@ -99,20 +99,20 @@ func TestRandomEditsFailuresAndCrashes(t *testing.T) {
 			w.export.Spec.Target, w.digestKey, w.sensitive = v1.TargetSecret, []byte("key"), []string{"pay/"}
 		}
 		w.store(w.running)
-		w.pass(3)
+		w.reconcile(3)
 		r := rand.New(rand.NewPCG(seed, 0))
 		for range 100 {
 			w.disturb(r)
 		}
 		w.store(files{"a": "2"})
 		w.stable.failure, w.object, w.mayRestart, w.now = configsync.Why{}, nil, true, w.now.Add(time.Minute)
-		w.pass(3)
-		w.pass(3)
+		w.reconcile(3)
+		w.reconcile(3)
 		w.require(maps.Equal(w.running, w.stable.content.files), "the workload ends with the stored content")
 		w.store(files{"a": "2"})
 		before := w.export.Status
-		d := w.pass(3)
-		w.require(d.object == nil && d.restart == nil && reflect.DeepEqual(d.status, before) && d.why.Reason == v1.ReasonSynced, "nothing is written at rest")
+		d := w.reconcile(3)
+		w.require(d.object == nil && d.restart == nil && reflect.DeepEqual(d.status, before) && d.ready.Reason == v1.ReasonSynced, "nothing is written at rest")
 		restarts += w.restarts
 	}
 	if restarts < 2400 {

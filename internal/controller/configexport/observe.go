@@ -20,7 +20,7 @@ import (
 )
 
 // openStore returns an export's source, or sets o.storeErr. An export of live keys also gets a watch of them.
-func (p *pass) openStore(ctx context.Context, o *observed) source {
+func (p *reconciler) openStore(ctx context.Context, o *observed) source {
 	spec := &o.export.Spec
 	var watched []string
 	readsLiveKeys := spec.Source.Release == "" && spec.Source.Channel == ""
@@ -43,8 +43,8 @@ func (p *pass) openStore(ctx context.Context, o *observed) source {
 	return &storeSource{store: s, spec: *spec, reader: trial.ReaderName(o.export.Namespace, o.export.Name)}
 }
 
-// observe fills g. An error of Kubernetes ends the pass, and one of the store is part of the observation.
-func (p *pass) observe(ctx context.Context, g *group) error {
+// observe fills g. It returns errors from Kubernetes, and records errors from the store in the members.
+func (p *reconciler) observe(ctx context.Context, g *group) error {
 	for _, o := range g.members {
 		if err := p.readObjects(ctx, o); err != nil {
 			return err
@@ -62,11 +62,12 @@ func (p *pass) observe(ctx context.Context, g *group) error {
 	if err := p.readPods(ctx, g); err != nil {
 		return err
 	}
-	// The questions to the channel precede the reads of the stable release, which is therefore never older than an answer.
-	if active := g.active(); len(active) > 0 && g.reports(active[0]) {
-		greeting := trial.Greeting(g.trialSetup())
+	// Ask the channel before reading the stable release, so that the stable content is never older than the
+	// channel's reply.
+	if active := g.active(); len(active) > 0 && g.shouldReport(active[0]) {
+		initialVerdict := trial.Greeting(g.trialSetup())
 		for _, o := range active {
-			p.askChannel(ctx, g, o, greeting)
+			p.askChannel(ctx, g, o, initialVerdict)
 		}
 	}
 	p.readContents(ctx, g)
@@ -78,8 +79,9 @@ func (p *pass) observe(ctx context.Context, g *group) error {
 	return nil
 }
 
-// readContents reads each member's stable content, and what else the rollout needs.
-func (p *pass) readContents(ctx context.Context, g *group) {
+// readContents reads each member's stable content. For active members, it also reads the candidate, or else the
+// live keys while a failed pod is kept.
+func (p *reconciler) readContents(ctx context.Context, g *group) {
 	active, release := g.active(), g.offeredRelease()
 	for _, o := range g.members {
 		l := p.link(o)
@@ -90,14 +92,15 @@ func (p *pass) readContents(ctx context.Context, g *group) {
 			o.rollout.candidate = l.readRelease(ctx, o, release)
 		case o.recordedRollout().FailedPod != "":
 			keys, err := l.source.readKeys(ctx)
-			o.rollout.keys = &reading{content: keys, failure: configsync.Explain(err)}
+			o.rollout.keys = &readResult{content: keys, failure: configsync.Explain(err)}
 		}
-		o.sensitive = l.seen.Prefixes()
+		o.sensitive = l.sensitive.Prefixes()
 	}
 }
 
-// readObjects reads the export's object, and the one of the other kind if the export may own it.
-func (p *pass) readObjects(ctx context.Context, o *observed) (err error) {
+// readObjects reads the export's ConfigMap or Secret. It also looks for a leftover object of the other kind,
+// from before spec.target changed.
+func (p *reconciler) readObjects(ctx context.Context, o *observed) (err error) {
 	if _, known := targets[o.target().kind]; !known {
 		return fmt.Errorf("this operator doesn't know target %s; upgrade it", o.export.Spec.Target)
 	}
@@ -106,16 +109,16 @@ func (p *pass) readObjects(ctx context.Context, o *observed) (err error) {
 		return err
 	}
 	if !o.toSecret() && o.export.Status.SecretName == "" {
-		return nil // The export has no Secret, and may lack the right to read one.
+		return nil // The export has no Secret, and the operator may lack the permission to read one.
 	}
 	other, err := p.readObject(ctx, o.key(), o.target().other)
 	o.oldTargetRemains = o.hasWritten(other)
 	return err
 }
 
-// readObject returns nil if the object doesn't exist.
-func (p *pass) readObject(ctx context.Context, key client.ObjectKey, kind v1.ExportTarget) (client.Object, error) {
-	object := targets[kind].empty()
+// readObject returns a ConfigMap or Secret, or nil if it doesn't exist.
+func (p *reconciler) readObject(ctx context.Context, key client.ObjectKey, kind v1.ExportTarget) (client.Object, error) {
+	object := targets[kind].newObject()
 	if err := p.driver.Live.Get(ctx, key, object); err != nil {
 		return nil, client.IgnoreNotFound(err)
 	}
@@ -123,7 +126,7 @@ func (p *pass) readObject(ctx context.Context, key client.ObjectKey, kind v1.Exp
 }
 
 // readTrials lists the export's ReplicaSets and kept pods, if it may have any.
-func (p *pass) readTrials(ctx context.Context, o *observed) error {
+func (p *reconciler) readTrials(ctx context.Context, o *observed) error {
 	wanted := o.export.Spec.Rollout != nil && o.mayRestart
 	if !wanted && o.export.Status.Rollout == nil {
 		return nil
@@ -148,15 +151,16 @@ func (p *pass) readTrials(ctx context.Context, o *observed) error {
 	return err
 }
 
-// readPods observes the workloads of the active members. A workload that it can't read must not look absent.
-func (p *pass) readPods(ctx context.Context, g *group) error {
+// readPods observes the workloads of the active members, with their pods. It fails if a workload couldn't be
+// read, which would otherwise look absent.
+func (p *reconciler) readPods(ctx context.Context, g *group) error {
 	var exports []*v1.ConfigExport
 	var names []v1.Workload
 	for _, o := range g.active() {
 		o.rollout.podsListed = true
 		exports = append(exports, o.export)
 		for _, name := range o.export.Spec.Restart {
-			if w := o.workloads[name]; w.unread {
+			if w := o.workloads[name]; w.readFailed {
 				return fmt.Errorf("read %s %s: %w", name.Kind, name.Name, w.err)
 			}
 			if !slices.Contains(names, name) {
@@ -168,17 +172,17 @@ func (p *pass) readPods(ctx context.Context, g *group) error {
 	for _, name := range names {
 		w := g.workload(name)
 		if w.missing || w.err != nil {
-			continue // Ready names it.
+			continue // The Ready condition reports this workload.
 		}
 		sets, pods, err := p.listPods(ctx, exports[0].Namespace, name, w)
 		if err != nil {
 			return fmt.Errorf("list the pods of %s %s: %w", name.Kind, name.Name, err)
 		}
-		claims, err := p.readClaims(ctx, w)
+		pvcs, err := p.readPVCs(ctx, w)
 		if err != nil {
 			return fmt.Errorf("read the volume claims of %s %s: %w", name.Kind, name.Name, err)
 		}
-		g.workloads = append(g.workloads, trial.Observe(exports, w.object, trial.Objects{Sets: sets, Pods: pods, Claims: claims}))
+		g.workloads = append(g.workloads, trial.Observe(exports, w.object, trial.Objects{Sets: sets, Pods: pods, Claims: pvcs}))
 		for _, pod := range pods {
 			if !listed[pod.UID] {
 				listed[pod.UID] = true
@@ -189,8 +193,8 @@ func (p *pass) readPods(ctx context.Context, g *group) error {
 	return nil
 }
 
-// readClaims returns the existing volume claims of a Deployment. They may rule out a trial.
-func (p *pass) readClaims(ctx context.Context, w workload) (claims []corev1.PersistentVolumeClaim, _ error) {
+// readPVCs returns the existing PVCs of a Deployment. Their access modes may rule out a trial.
+func (p *reconciler) readPVCs(ctx context.Context, w workload) (pvcs []corev1.PersistentVolumeClaim, _ error) {
 	deployment, ok := w.object.(*appsv1.Deployment)
 	if !ok {
 		return nil, nil
@@ -199,21 +203,21 @@ func (p *pass) readClaims(ctx context.Context, w workload) (claims []corev1.Pers
 		if volume.PersistentVolumeClaim == nil {
 			continue
 		}
-		var claim corev1.PersistentVolumeClaim
-		err := p.driver.Live.Get(ctx, client.ObjectKey{Namespace: deployment.Namespace, Name: volume.PersistentVolumeClaim.ClaimName}, &claim)
+		var pvc corev1.PersistentVolumeClaim
+		err := p.driver.Live.Get(ctx, client.ObjectKey{Namespace: deployment.Namespace, Name: volume.PersistentVolumeClaim.ClaimName}, &pvc)
 		if client.IgnoreNotFound(err) != nil {
 			return nil, err
 		}
 		if err == nil {
-			claims = append(claims, claim)
+			pvcs = append(pvcs, pvc)
 		}
 	}
-	return claims, nil
+	return pvcs, nil
 }
 
 // listPods returns the pods that a workload's selector matches, and for a Deployment the ReplicaSets too.
-func (p *pass) listPods(ctx context.Context, namespace string, name v1.Workload, w workload) ([]appsv1.ReplicaSet, []corev1.Pod, error) {
-	labels, _ := w.pods()
+func (p *reconciler) listPods(ctx context.Context, namespace string, name v1.Workload, w workload) ([]appsv1.ReplicaSet, []corev1.Pod, error) {
+	labels, _ := w.selectorAndTemplate()
 	if labels == nil {
 		return nil, nil, nil
 	}
@@ -234,20 +238,21 @@ func (p *pass) listPods(ctx context.Context, namespace string, name v1.Workload,
 }
 
 // readStable reads the content that the spec names. A paused export reads nothing.
-func (l *link) readStable(ctx context.Context, o *observed) reading {
+func (l *storeLink) readStable(ctx context.Context, o *observed) readResult {
 	source := &o.export.Spec.Source
 	if o.paused() || o.storeErr != nil {
-		return reading{failure: explain(o.storeErr, source, l.seen.Any())}
+		return readResult{failure: explainReadError(o.storeErr, source, l.sensitive.Any())}
 	}
 	stable := l.readRelease(ctx, o, "")
-	// Only content that lacks something needs to know of an undo, which costs another request.
+	// After an undo, content may lack a file or an overlay. Checking for one costs a request, so do that only if
+	// something is missing.
 	if source.Channel != "" && stable.failure.Reason == "" && o.missingSource(stable).Reason != "" {
 		stable.undone = l.source.lastRollout(ctx).State == store.RolloutUndone
 	}
 	return stable
 }
 
-func (l *link) readRelease(ctx context.Context, o *observed, release string) reading {
-	c, err := l.source.read(store.WithSensitive(ctx, &l.seen), release)
-	return reading{content: c, failure: explain(err, &o.export.Spec.Source, l.seen.Any())}
+func (l *storeLink) readRelease(ctx context.Context, o *observed, release string) readResult {
+	c, err := l.source.read(store.WithSensitive(ctx, &l.sensitive), release)
+	return readResult{content: c, failure: explainReadError(err, &o.export.Spec.Source, l.sensitive.Any())}
 }

@@ -13,8 +13,7 @@ import (
 	store "github.com/conclave-dev/conclave/pkg/client"
 )
 
-// observed is what a pass has learned of one export. Its methods are questions: they do no I/O,
-// and change nothing.
+// observed holds the state of one export that a reconcile has read. Its methods do no I/O, and don't change it.
 type observed struct {
 	export *v1.ConfigExport
 	// object is the ConfigMap or Secret with the export's name, or nil.
@@ -35,23 +34,25 @@ type observed struct {
 	clusterID string
 	// level is the store's feature level.
 	level int64
-	// digestKey is set for a Secret. sensitive lists the sensitive prefixes that the source overlaps.
+	// digestKey is the HMAC key for the digests of a Secret.
 	digestKey []byte
+	// sensitive lists the sensitive prefixes that the source overlaps.
 	sensitive []string
 	// stable is the content that the spec names. For a channel, that is its stable release,
 	// unless copyState says otherwise.
-	stable  reading
+	stable  readResult
 	rollout observedRollout
 
 	now        time.Time
 	mayRestart bool
-	// period is the time between passes that poll, and between the restarts of a plain export.
+	// period is the polling interval, and the minimum time between the restarts of an export without
+	// spec.rollout.
 	period time.Duration
 }
 
-// reading is the result of one read of the export's source.
-type reading struct {
-	// content is void after a failure.
+// readResult is the result of one read of the export's source.
+type readResult struct {
+	// content is valid only if failure is the zero value.
 	content content
 	failure configsync.Why
 	// undone is set if the content is a channel's stable release after an undo.
@@ -60,34 +61,39 @@ type reading struct {
 	old bool
 }
 
-// observedRollout is what spec.rollout adds to a pass. An export with a hindrance may lack all but sets and kept.
+// observedRollout holds the state that is read for spec.rollout. With a rolloutBlocker, all fields but sets and
+// kept may be unset.
 type observedRollout struct {
-	// sets are the ReplicaSets of the export's trials. forbidden is set if the operator may not list them.
-	sets      []appsv1.ReplicaSet
+	// sets are the ReplicaSets of the export's trial (canary) pods.
+	sets []appsv1.ReplicaSet
+	// forbidden is set if the operator may not list ReplicaSets.
 	forbidden bool
 	// podsListed is set if the group's pods include those of the export's workloads.
 	podsListed bool
 	// kept are the failed trial pods that the export owns.
 	kept []corev1.Pod
-	// refusals holds, by a trial's name, why the API server refused one of its objects in the last pass.
-	refusals map[string]string
+	// trialErrors holds, by trial name, why the last reconcile couldn't write one of the trial's objects.
+	trialErrors map[string]string
 
-	// reply is the channel's answer to the verdict sent. uncounted is set instead if the channel ignores the export.
-	sent      store.Verdict
-	reply     store.Document
+	// sent is the verdict that askChannel reported.
+	sent store.Verdict
+	// reply is the channel's response to that report.
+	reply store.Document
+	// uncounted is set, instead of reply, if the channel ignores the export's reports.
 	uncounted bool
 	// candidate is read only if the channel offers one to a member of the group.
-	candidate reading
+	candidate readResult
 	// keys is the content of the current keys. It is read only while a failed pod is kept.
-	keys *reading
+	keys *readResult
 }
 
 func (o *observed) paused() bool { return o.export.Spec.ReconcilePolicy == v1.ReconcilePaused }
 
 func (o *observed) key() client.ObjectKey { return client.ObjectKeyFromObject(o.export) }
 
-// candidateOf returns the content that a memory's trial and update are about.
-func (o *observed) candidateOf(memory *v1.ExportRolloutStatus) reading {
+// candidateOf returns the content under test in a status.rollout: the stable content in the group's own trial,
+// and otherwise the channel's candidate.
+func (o *observed) candidateOf(memory *v1.ExportRolloutStatus) readResult {
 	if trial.IsOwn(memory) {
 		return o.stable
 	}

@@ -16,8 +16,9 @@ import (
 	store "github.com/conclave-dev/conclave/pkg/client"
 )
 
-// This file serves spec.copyOf. A release has no keys under the export's prefix if the original
-// ConfigMap is empty, but also if it was added later or deleted. Only the first case empties the copy.
+// With spec.copyOf, a ConfigSet writes an original ConfigMap to the store, and the export's object is a copy
+// that follows the channel's releases. A release has no keys under the export's prefix if the original is empty,
+// but also if the original was added later or deleted. Only the first case empties the copy.
 
 // copyState says where the object's stable content comes from.
 type copyState int
@@ -34,8 +35,9 @@ const (
 // deployDuration is the longest expected time between a deploy tool's writes of a workload and of its export.
 const deployDuration = 10 * time.Second
 
-// observeOriginal sets o.copyState, and replaces the readings that must not reach the object.
-func (p *pass) observeOriginal(ctx context.Context, g *group, o *observed) error {
+// observeOriginal reads the original if needed, and sets o.copyState. It replaces stable or candidate content
+// that must not reach the copy.
+func (p *reconciler) observeOriginal(ctx context.Context, g *group, o *observed) error {
 	hasCandidate := g.offeredRelease() != ""
 	if !o.needsOriginal(hasCandidate) {
 		return nil
@@ -57,7 +59,7 @@ func (p *pass) observeOriginal(ctx context.Context, g *group, o *observed) error
 	case o.stableIsBehind():
 		o.copyState = awaitingRelease
 		if o.stable.failure.Reason == "" {
-			o.stable = o.oldReading()
+			o.stable = o.oldContent()
 		}
 	}
 	isEmptyAlready := o.export.Status.Digest == o.digest(nil)
@@ -67,8 +69,8 @@ func (p *pass) observeOriginal(ctx context.Context, g *group, o *observed) error
 	return nil
 }
 
-// needsOriginal reports whether the object may change. An idle export must not read the
-// original, because it would then poll it.
+// needsOriginal reports whether the original must be read, because the copy may change. An idle export must not
+// read the original, because it would then poll it.
 func (o *observed) needsOriginal(hasCandidate bool) bool {
 	if o.export.Spec.CopyOf == "" || o.paused() {
 		return false
@@ -78,7 +80,7 @@ func (o *observed) needsOriginal(hasCandidate bool) bool {
 }
 
 // isEmpty reports whether the read succeeded, and found no keys.
-func (r reading) isEmpty() bool { return r.failure.Reason == "" && len(r.content.files) == 0 }
+func (r readResult) isEmpty() bool { return r.failure.Reason == "" && len(r.content.files) == 0 }
 
 // needsSeed reports whether the export has no older content that its pods could stay on.
 func (g *group) needsSeed(o *observed) bool {
@@ -91,9 +93,9 @@ func (g *group) needsSeed(o *observed) bool {
 		// At a first use, any stable keys are those of an earlier installation.
 		return isFirstUse || (o.stableIsBehind() && !o.keepsPrevious())
 	}
-	// A copy outlives moving out and a dropped ConfigMap, and may be months old when it is used again.
+	// A copy outlives the removal of its export or its original, and may be months old when it is used again.
 	isLeftover := isFirstUse && o.rollout.podsListed && o.hasWritten(o.object)
-	// The channel may have released the original's keys before this pass.
+	// The channel may have released the original's keys before this reconcile.
 	stable := o.stable.content.files
 	isOutdated := o.objectDiffers(stable) && maps.Equal(stable, filesOf(o.original))
 	return isLeftover && (hasNoRelease || o.stable.isEmpty() || isOutdated)
@@ -149,31 +151,31 @@ func (o *observed) wantsEmptyCopy() bool {
 }
 
 // readSeed reads the live keys. It fails until the ConfigSet has written the original's content there.
-func (l *link) readSeed(ctx context.Context, o *observed) reading {
+func (l *storeLink) readSeed(ctx context.Context, o *observed) readResult {
 	spec := &o.export.Spec
-	live, err := l.source.readKeys(store.WithSensitive(ctx, &l.seen))
-	o.sensitive = l.seen.Prefixes()
+	live, err := l.source.readKeys(store.WithSensitive(ctx, &l.sensitive))
+	o.sensitive = l.sensitive.Prefixes()
 	switch {
 	case err != nil:
-		return reading{failure: explain(err, &spec.Source, l.seen.Any())}
+		return readResult{failure: explainReadError(err, &spec.Source, l.sensitive.Any())}
 	case o.original == nil && !o.wantsEmptyCopy():
-		return reading{failure: configsync.Because(v1.ReasonSourceEmpty,
+		return readResult{failure: configsync.Because(v1.ReasonSourceEmpty,
 			"ConfigMap %s doesn't exist, so there is nothing to copy. Deploy it, or delete this ConfigExport.",
 			spec.CopyOf)}
 	case !maps.Equal(live.files, filesOf(o.original)):
-		return reading{failure: configsync.Because(v1.ReasonSourceEmpty,
+		return readResult{failure: configsync.Because(v1.ReasonSourceEmpty,
 			"Prefix %q doesn't have the keys of ConfigMap %s yet. If that lasts, read the condition Ready of its ConfigSet.",
 			spec.Source.Prefix, spec.CopyOf)}
 	}
-	return reading{content: live}
+	return readResult{content: live}
 }
 
 // recordCopyState adds o.copyState to a delivery.
 func (o *observed) recordCopyState(d *delivery) {
 	if !d.delivers {
 		isObsolete := o.copyState == unseeded && o.original == nil && o.isUnused() && len(o.existingWorkloads()) > 0
-		if isObsolete && d.why.Reason == v1.ReasonSourceEmpty {
-			d.why.Reason = v1.ReasonSynced
+		if isObsolete && d.ready.Reason == v1.ReasonSourceEmpty {
+			d.ready.Reason = v1.ReasonSynced
 		}
 		return
 	}
@@ -185,16 +187,16 @@ func (o *observed) recordCopyState(d *delivery) {
 			// A pod with an optional reference hasn't waited for the object.
 			d.status.PendingRestarts = o.workloadsThat(trial.UsesOptionally)
 		}
-		if d.why.Reason == v1.ReasonSynced { // The next pass looks at the channel and the pods.
-			d.why = configsync.Because(v1.ReasonSyncing, "%s %s has the live keys.", o.target().kind, o.export.Name)
+		if d.ready.Reason == v1.ReasonSynced { // The next reconcile looks at the channel and the pods.
+			d.ready = configsync.Because(v1.ReasonSyncing, "%s %s has the live keys.", o.target().kind, o.export.Name)
 			d.wait = settleTime
 		}
 	case awaitingRelease:
 		if d.status.Untried != nil {
 			d.status.Untried.Digest = "" // o.stable isn't the stable release.
 		}
-		if d.why.Reason == v1.ReasonSynced {
-			d.why.Message = o.awaitingMessage()
+		if d.ready.Reason == v1.ReasonSynced {
+			d.ready.Message = o.awaitingMessage()
 		}
 	}
 }

@@ -28,20 +28,20 @@ func filesOfMode(mode string) files {
 	return files{"mode": mode}
 }
 
-func (s *stage) lastRollout(context.Context) store.Rollout {
+func (s *fixture) lastRollout(context.Context) store.Rollout {
 	return store.Rollout{ID: s.id, State: store.RolloutState(s.result), Release: s.keys, Reason: "a check failed"}
 }
 
-// copyFixture is a stage whose export has spec.copyOf, and whose releases may lack keys.
+// copyFixture is a fixture whose export has spec.copyOf, and whose releases may lack keys.
 type copyFixture struct {
-	*stage
+	*fixture
 	clusterID string
 	// history lists each new content that the operator has written to the copy.
 	history []string
 }
 
 func newCopyFixture(t *testing.T) *copyFixture {
-	f := &copyFixture{stage: newStage(t, "Deployment", ""), clusterID: "c1"}
+	f := &copyFixture{fixture: newFixture(t, "Deployment", ""), clusterID: "c1"}
 	f.export().Spec.CopyOf = "original"
 	f.commit("good")
 	f.cluster.admit = func(old, object client.Object) error {
@@ -73,7 +73,7 @@ func (f *copyFixture) commit(mode string) {
 
 func (f *copyFixture) sync() {
 	driver := &configsync.Driver{Client: f.cluster, Live: f.cluster, Events: f}
-	p := &pass{driver: driver, readers: &f.controller.readers, links: map[string]*link{"web": {source: f}}}
+	p := &reconciler{driver: driver, readers: &f.controller.readers, links: map[string]*storeLink{"web": {source: f}}}
 	o := &observed{
 		export: f.export().DeepCopy(), clusterID: f.clusterID, level: int64(f.level),
 		now: f.now, mayRestart: true, period: 10 * time.Second,
@@ -89,7 +89,7 @@ func (f *copyFixture) advance(d time.Duration) {
 		for uid, mode := range f.runs { // The model starts a pod without a mode again and again.
 			f.runs[uid] = cmp.Or(mode, noKeys)
 		}
-		f.lead()
+		f.stepLeader()
 	}
 }
 
@@ -234,7 +234,7 @@ func TestCopyWithOptionalReference(t *testing.T) {
 
 func TestCopyLeftoverReplacedOnlyIfUnused(t *testing.T) {
 	f := newCopyFixture(t)
-	retain(f.stage)
+	retain(f.fixture)
 	f.advance(tick)
 	f.recreate()
 	f.stable = noKeys
@@ -249,7 +249,7 @@ func TestCopyLeftoverReplacedOnlyIfUnused(t *testing.T) {
 // The channel may make its first release before the export sees the keys.
 func TestCopyLeftoverReplacedAfterFirstRelease(t *testing.T) {
 	f := newCopyFixture(t)
-	retain(f.stage)
+	retain(f.fixture)
 	f.advance(tick)
 	f.redeploy("better", "better")
 	f.sync()
@@ -261,7 +261,7 @@ func TestCopyLeftoverReplacedAfterFirstRelease(t *testing.T) {
 // After a restore of the namespace, the export and the pods are new, and the original may hold a withdrawn change.
 func TestCopyLeftoverIgnoresWithdrawnKeys(t *testing.T) {
 	f := newCopyFixture(t)
-	retain(f.stage)
+	retain(f.fixture)
 	f.advance(tick)
 	f.redeploy("good", "crash")
 	f.advance(bake)

@@ -31,15 +31,16 @@ func (o *observed) ownerHash() string {
 	return fmt.Sprintf("%.16x", sha256.Sum256([]byte(o.clusterID+"/"+o.key().String())))
 }
 
-// isOrphan reports whether some export has controlled an object that now has no owner. It accepts nil.
+// isOrphan reports whether an object was controlled by an export, and now has no owner. object may be nil.
 func isOrphan(object client.Object) bool {
 	if object == nil || len(object.GetOwnerReferences()) > 0 {
 		return false
 	}
-	return canBeOffered(object) && object.GetAnnotations()[ownerAnnotation] != ""
+	return isAdoptable(object) && object.GetAnnotations()[ownerAnnotation] != ""
 }
 
-// isRestored reports whether an object is the export's, but has lost its owner reference. It accepts nil.
+// isRestored reports whether an object belongs to the export, but has lost its owner reference, as in a restore
+// from a backup. object may be nil.
 func (o *observed) isRestored(object client.Object) bool {
 	return isOrphan(object) && object.GetAnnotations()[ownerAnnotation] == o.ownerHash()
 }
@@ -60,7 +61,7 @@ func (o *observed) annotateOwner(object client.Object) {
 func (o *observed) withOwners(object client.Object) client.Object {
 	workloads := o.existingWorkloads()
 	if o.export.Spec.Retention.OwnedByWorkloads && len(workloads) > 0 {
-		object = o.retained(object)
+		object = o.withoutExportOwner(object)
 		// A workload that has left spec.restart stays an owner, because its pods may still use the object.
 		for _, name := range workloads {
 			workload := o.workloads[name].object
@@ -72,11 +73,11 @@ func (o *observed) withOwners(object client.Object) client.Object {
 		return object
 	}
 	object = copyOf(object)
-	isOffered := object.GetLabels()[v1.LabelAdopt] == o.export.Name
+	hasAdoptLabel := object.GetLabels()[v1.LabelAdopt] == o.export.Name
 	switch {
 	case o.owns(object):
 		o.annotateOwner(object)
-	case isOffered: // Removing the label must end the consent.
+	case hasAdoptLabel: // Without the annotation, removing the adopt label revokes the export's access.
 		delete(object.GetAnnotations(), ownerAnnotation)
 	case o.isRestored(object):
 		o.takeControl(object)
@@ -106,7 +107,7 @@ func addOwner(object client.Object, kind schema.GroupVersionKind, owner client.O
 
 // updateOwners corrects the owners of a group's objects. It is separate from the write of the content,
 // which must go on if the admission plugin OwnerReferencesPermissionEnforcement forbids this change.
-func (p *pass) updateOwners(ctx context.Context, g *group, next []decision) error {
+func (p *reconciler) updateOwners(ctx context.Context, g *group, next []decision) error {
 	for i, o := range g.members {
 		current := o.object
 		if written := next[i].delivery.object; written != nil {

@@ -88,7 +88,7 @@ func TestRefusedOwnersBlockNoContent(t *testing.T) {
 func TestRetainedObjectNeedsLabel(t *testing.T) {
 	f := newCopyFixture(t)
 	f.advance(tick)
-	retain(f.stage)
+	retain(f.fixture)
 	f.advance(tick)
 	delete(f.objectOf(f.export()).GetLabels(), v1.LabelAdopt)
 	f.advance(tick)

@@ -17,18 +17,20 @@ func (o *observed) owns(object client.Object) bool {
 	return object != nil && metav1.IsControlledBy(object, o.export)
 }
 
-// mayWrite reports whether an object with the export's name is the export's, or is offered to it. It accepts nil.
+// mayWrite reports whether an object belongs to the export, or has a v1.LabelAdopt that names the export. It
+// accepts nil.
 func (o *observed) mayWrite(object client.Object) bool {
-	offered := object != nil && canBeOffered(object) && object.GetLabels()[v1.LabelAdopt] == o.export.Name
-	return offered || o.owns(object) || o.isRestored(object)
+	hasAdoptLabel := object != nil && isAdoptable(object) && object.GetLabels()[v1.LabelAdopt] == o.export.Name
+	return hasAdoptLabel || o.owns(object) || o.isRestored(object)
 }
 
-// canBeOffered excludes a RaftCluster's objects, which may lack a controller and get labels from its spec.
-func canBeOffered(object client.Object) bool {
+// isAdoptable reports whether an object has no controller, and doesn't belong to a RaftCluster. A RaftCluster's
+// objects may lack a controller, and get labels from its spec.
+func isAdoptable(object client.Object) bool {
 	return metav1.GetControllerOfNoCopy(object) == nil && object.GetLabels()[v1.LabelCluster] == ""
 }
 
-// hasWritten excludes an offered object that the export hasn't taken over. It accepts nil.
+// hasWritten reports whether the export owns an object, or may write it and has done so. It accepts nil.
 func (o *observed) hasWritten(object client.Object) bool {
 	return o.owns(object) || (o.mayWrite(object) && object.GetLabels()[v1.LabelExport] == o.export.Name)
 }
@@ -36,17 +38,18 @@ func (o *observed) hasWritten(object client.Object) bool {
 // objectIsTaken reports whether an object with the export's name exists, but isn't the export's.
 func (o *observed) objectIsTaken() bool { return o.object != nil && !o.mayWrite(o.object) }
 
-func (o *observed) taken() configsync.Why {
+// takenProblem returns the Ready condition for an object that the export may not write.
+func (o *observed) takenProblem() configsync.Why {
 	if o.clusterID == "" && o.storeErr != nil && isOrphan(o.object) {
 		return configsync.Explain(o.storeErr) // Only the cluster's ID shows whether the object is the export's.
 	}
 	kind, name := o.target().kind, o.export.Name
-	why := configsync.Because(o.target().taken, "%s %s doesn't belong to this ConfigExport. Delete it, or use another name.", kind, name)
-	if !canBeOffered(o.object) {
-		return why
+	condition := configsync.Because(o.target().takenReason, "%s %s doesn't belong to this ConfigExport. Delete it, or use another name.", kind, name)
+	if !isAdoptable(o.object) {
+		return condition
 	}
-	return configsync.Because(why.Reason, "%s To let the export take it over, run: kubectl -n %s label --overwrite %s %s %s=%[4]s",
-		why.Message, o.export.Namespace, strings.ToLower(string(kind)), name, v1.LabelAdopt)
+	return configsync.Because(condition.Reason, "%s To let the export take it over, run: kubectl -n %s label --overwrite %s %s %s=%[4]s",
+		condition.Message, o.export.Namespace, strings.ToLower(string(kind)), name, v1.LabelAdopt)
 }
 
 // mustRetain reports whether an object would be deleted with the export, against its spec.
@@ -54,8 +57,9 @@ func (o *observed) mustRetain(object client.Object) bool {
 	return o.export.Spec.Retention.WhenDeleted == v1.RetentionRetain && o.owns(object)
 }
 
-// retained returns an object with the label of consent in place of the export's owner reference.
-func (o *observed) retained(object client.Object) client.Object {
+// withoutExportOwner returns a copy of an object that outlives the export. It has v1.LabelAdopt instead of the
+// export's owner reference.
+func (o *observed) withoutExportOwner(object client.Object) client.Object {
 	object = copyOf(object)
 	object.SetOwnerReferences(slices.DeleteFunc(object.GetOwnerReferences(), func(r metav1.OwnerReference) bool { return r.UID == o.export.UID }))
 	object.SetLabels(labels.Merge(object.GetLabels(), labels.Set{v1.LabelAdopt: o.export.Name}))

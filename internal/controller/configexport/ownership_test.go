@@ -14,15 +14,15 @@ import (
 	v1 "github.com/conclave-dev/conclave/api/v1"
 )
 
-func eachTarget(t *testing.T, name string, test func(*stage)) {
+func eachTarget(t *testing.T, name string, test func(*fixture)) {
 	for _, target := range []v1.ExportTarget{v1.TargetConfigMap, v1.TargetSecret} {
-		t.Run(fmt.Sprint(name, "/", target), func(t *testing.T) { test(newStage(t, "Deployment", target)) })
+		t.Run(fmt.Sprint(name, "/", target), func(t *testing.T) { test(newFixture(t, "Deployment", target)) })
 	}
 }
 
-func retain(s *stage) { s.export().Spec.Retention.WhenDeleted = v1.RetentionRetain }
+func retain(s *fixture) { s.export().Spec.Retention.WhenDeleted = v1.RetentionRetain }
 
-func TestAnExportWritesOnlyWhatIsOffered(t *testing.T) {
+func TestAdoptionNeedsLabel(t *testing.T) {
 	offer := map[string]string{v1.LabelAdopt: "web"}
 	for name, c := range map[string]struct {
 		labels     map[string]string
@@ -37,7 +37,7 @@ func TestAnExportWritesOnlyWhatIsOffered(t *testing.T) {
 		"an earlier export":            {offer, v1.KindConfigExport, false},
 		"a RaftCluster's orphan":       {map[string]string{v1.LabelAdopt: "web", v1.LabelCluster: "cfg"}, "", false},
 	} {
-		eachTarget(t, name, func(s *stage) {
+		eachTarget(t, name, func(s *fixture) {
 			s.adopt("better")
 			retain(s)
 			object := s.objectOf(s.export())
@@ -57,38 +57,38 @@ func TestAnExportWritesOnlyWhatIsOffered(t *testing.T) {
 
 func TestWhichObjectsOutliveTheirExport(t *testing.T) {
 	for name, c := range map[string]struct {
-		before func(*stage)
+		before func(*fixture)
 		stays  bool
 	}{
 		"the default": {asItIs, false},
 		"Retain":      {retain, true},
-		"adopted":     {func(s *stage) { s.adopt("good") }, true},
-		"Retain while the store is down": {func(s *stage) {
+		"adopted":     {func(s *fixture) { s.adopt("good") }, true},
+		"Retain while the store is down": {func(s *fixture) {
 			s.storeDown = true
 			retain(s)
 		}, true},
-		"Delete after Retain": {func(s *stage) {
+		"Delete after Retain": {func(s *fixture) {
 			retain(s)
 			s.run(tick)
 			s.export().Spec.Retention.WhenDeleted = v1.RetentionDelete
 		}, true},
 	} {
-		eachTarget(t, name, func(s *stage) {
+		eachTarget(t, name, func(s *fixture) {
 			uid := s.objectOf(s.export()).GetUID()
 			c.before(s)
 			s.run(tick)
 			s.storeDown = false
 			s.recreate()
 			s.step()
-			s.arrive()
+			s.awaitStable()
 			s.require((s.objectOf(s.export()).GetUID() == uid) == c.stays, fmt.Sprint("the object stays: ", c.stays))
 			s.require(s.restarts == 0, "the next export restarts nothing")
 		})
 	}
 }
 
-func TestRemovingTheLabelEndsTheConsent(t *testing.T) {
-	eachTarget(t, "in a trial", func(s *stage) {
+func TestAdoptionEndsWithoutLabel(t *testing.T) {
+	eachTarget(t, "in a trial", func(s *fixture) {
 		retain(s)
 		trialIsReady(s)
 		delete(s.objectOf(s.export()).GetLabels(), v1.LabelAdopt)
@@ -102,9 +102,9 @@ func TestRemovingTheLabelEndsTheConsent(t *testing.T) {
 }
 
 func TestAnotherObjectIsNeverTheCopyOfTheOldContent(t *testing.T) {
-	eachTarget(t, "with every label", func(s *stage) {
+	eachTarget(t, "with every label", func(s *fixture) {
 		o := &observed{export: s.export()}
-		other := o.target().empty()
+		other := o.target().newObject()
 		other.SetName(o.previousName())
 		other.SetLabels(map[string]string{v1.LabelPrevious: "web", v1.LabelAdopt: "web"})
 		files{"mode": "private"}.fill(other, false)
@@ -114,12 +114,12 @@ func TestAnotherObjectIsNeverTheCopyOfTheOldContent(t *testing.T) {
 		s.require(s.shared() == "good" && filesOf(s.objects[keyOf(other)])["mode"] == "private", "neither object changes")
 		s.untilReady("can't keep the old content")
 		delete(s.objects, keyOf(other))
-		s.arrive()
+		s.awaitStable()
 	})
 }
 
 func TestAnAdoptedSecretNeverReachesAConfigMap(t *testing.T) {
-	s := newStage(t, "Deployment", v1.TargetSecret)
+	s := newFixture(t, "Deployment", v1.TargetSecret)
 	s.adopt("crash")
 	s.untilReady("ContentRejected")
 	s.cluster.admit = func(_, object client.Object) error {
@@ -137,7 +137,7 @@ func TestARolloutNamesUnlistedUsers(t *testing.T) {
 		"":               `["Deployment/other" "CronJob/nightly"]`,
 		"DeploymentList": `["CronJob/nightly"]`,
 	} {
-		s := newStage(t, "Deployment", "")
+		s := newFixture(t, "Deployment", "")
 		s.denied = denied
 		other := s.deployment().DeepCopy()
 		other.Name, other.Spec.Replicas = "other", new(int32(0))

@@ -9,16 +9,18 @@ import (
 	v1 "github.com/conclave-dev/conclave/api/v1"
 )
 
-// Under holdContent, a second object of the same kind keeps the old content. The status names it
-// first, it is filled before the export's object changes, and it is emptied before the status
-// forgets it. The operator may not delete it, so the empty object goes with its export.
+// While an export holds back content that no pod has run (see holdContent), a second ConfigMap or Secret saves
+// the old content for a rollback. The order of writes survives a crash: the status names that object first, the
+// object is filled before the export's own object changes, and it is emptied before the status forgets it. The
+// operator has no permission to delete it, so the empty object stays until its export is deleted.
 
-// previousName has the UID, so that a re-created export doesn't meet the object of the one before.
+// previousName returns the name of the object with the old content. It includes the UID, so that a re-created
+// export doesn't find its predecessor's object.
 func (o *observed) previousName() string {
 	return fmt.Sprintf("%s-previous-%.8s", o.export.Name, o.export.UID)
 }
 
-func (p *pass) readPrevious(ctx context.Context, o *observed) (err error) {
+func (p *reconciler) readPrevious(ctx context.Context, o *observed) (err error) {
 	record := o.export.Status.Untried
 	if record == nil || record.PreviousKind == "" {
 		return nil
@@ -27,7 +29,8 @@ func (p *pass) readPrevious(ctx context.Context, o *observed) (err error) {
 	return err
 }
 
-// keepsPrevious goes by the label, because the old content may have no keys.
+// keepsPrevious reports whether old content is saved. It checks the label, because the old content may have no
+// keys.
 func (o *observed) keepsPrevious() bool {
 	return o.owns(o.previous) && o.previous.GetLabels()[v1.LabelPrevious] != ""
 }
@@ -38,12 +41,13 @@ func (o *observed) needsPrevious(next *v1.ConfigExportStatus) bool {
 	return record != nil && next.Untried != nil && record.PreviousKind != "" && record.PreviousKind == next.Untried.PreviousKind
 }
 
-// savePrevious copies the object's content, unless that is done or needless.
-func (p *pass) savePrevious(ctx context.Context, o *observed, d *delivery) error {
+// savePrevious saves the current content of the export's object, if the status asks for that and it isn't saved
+// yet.
+func (p *reconciler) savePrevious(ctx context.Context, o *observed, d *delivery) error {
 	if !d.delivers || !o.needsPrevious(&d.status) || o.keepsPrevious() {
 		return nil
 	}
-	object := o.target().empty()
+	object := o.target().newObject()
 	switch {
 	case o.previous == nil:
 		object.SetName(o.previousName())
@@ -60,7 +64,7 @@ func (p *pass) savePrevious(ctx context.Context, o *observed, d *delivery) error
 }
 
 // emptyPrevious drops old content that the export no longer needs.
-func (p *pass) emptyPrevious(ctx context.Context, o *observed, d *delivery) error {
+func (p *reconciler) emptyPrevious(ctx context.Context, o *observed, d *delivery) error {
 	if !o.keepsPrevious() || o.needsPrevious(&d.status) {
 		return nil
 	}

@@ -14,43 +14,43 @@ import (
 	"github.com/conclave-dev/conclave/internal/controller/configsync"
 )
 
-// startTime is how long a restarted workload may take before Ready names it.
-const startTime = 30 * time.Second
+// startupGrace is how long a restarted workload may be unavailable before Ready warns of it.
+const startupGrace = 30 * time.Second
 
-// report is what a pass says about the export.
-type report struct {
+// statusReport is an export's next status and Ready condition.
+type statusReport struct {
 	status v1.ConfigExportStatus
-	why    configsync.Why
-	// wait is the time until the delivery needs another pass.
+	ready  configsync.Why
+	// wait is the time until the delivery needs another reconcile.
 	wait time.Duration
 }
 
-// conclude words the report for a delivery as it turned out. It does no I/O.
-func conclude(g *group, o *observed, done *delivery, rollout *rolloutDecision) report {
-	r := report{status: done.status, wait: o.deliveryWait(done)}
-	r.status.Rollout = o.rolloutStatus(rollout, done.why)
-	why := g.readyWithRollout(rollout, done.why)
+// buildReport returns the statusReport for a delivery whose writes have been attempted. It does no I/O.
+func buildReport(g *group, o *observed, done *delivery, rollout *rolloutDecision) statusReport {
+	r := statusReport{status: done.status, wait: o.deliveryWait(done)}
+	r.status.Rollout = o.rolloutStatus(rollout, done.ready)
+	condition := g.readyWithRollout(rollout, done.ready)
 
-	sentences := []string{why.Message}
-	if untried := r.status.Untried; untried != nil && untried.PreviousKind == "" && why.Reason == v1.ReasonContentRejected {
+	sentences := []string{condition.Message}
+	if untried := r.status.Untried; untried != nil && untried.PreviousKind == "" && condition.Reason == v1.ReasonContentRejected {
 		sentences = append(sentences, fmt.Sprintf("Warning: the %s was missing, so it has the failed content, and any pod that starts gets that.", o.target().kind))
 	}
-	sentences = append(sentences, rolloutNotes(rollout, r.status.Rollout, why)...)
-	if warning := o.unavailableWarning(&done.status); warning != "" && why.Reason == v1.ReasonSynced {
+	sentences = append(sentences, rolloutNotes(rollout, r.status.Rollout, condition)...)
+	if warning := o.unavailableWarning(&done.status); warning != "" && condition.Reason == v1.ReasonSynced {
 		sentences = append(sentences, warning)
 	}
 	if g.tooLarge {
 		sentences = append(sentences, fmt.Sprintf("Warning: shared workloads connect over %d exports of this channel, so each tries changes alone. Use several channels.", maxGroup))
 	}
-	r.why = configsync.Because(why.Reason, "%s", strings.Join(sentences, " "))
+	r.ready = configsync.Because(condition.Reason, "%s", strings.Join(sentences, " "))
 	return r
 }
 
 func (o *observed) deliveryWait(done *delivery) time.Duration {
-	if done.why.Reason == v1.ReasonSyncing {
+	if done.ready.Reason == v1.ReasonSyncing {
 		return done.wait
 	}
-	// No watch reports a change of a channel or a Secret, or the end of startTime.
+	// No watch reports a change of a channel or a Secret, or the end of startupGrace.
 	followsChannel := !o.paused() && o.export.Spec.Source.Channel != ""
 	awaitsWorkload := o.justRestarted(&done.status) || o.unavailableWarning(&done.status) != ""
 	if followsChannel || o.toSecret() || awaitsWorkload {
@@ -60,7 +60,7 @@ func (o *observed) deliveryWait(done *delivery) time.Duration {
 }
 
 func (o *observed) justRestarted(status *v1.ConfigExportStatus) bool {
-	return status.RestartedTime != nil && o.now.Sub(status.RestartedTime.Time) < startTime
+	return status.RestartedTime != nil && o.now.Sub(status.RestartedTime.Time) < startupGrace
 }
 
 // unavailableWarning names the first restarted workload that lacks available pods, or is "".
@@ -70,7 +70,7 @@ func (o *observed) unavailableWarning(status *v1.ConfigExportStatus) string {
 	}
 	for _, name := range o.export.Spec.Restart {
 		w := o.workloads[name]
-		_, template := w.pods()
+		_, template := w.selectorAndTemplate()
 		if w.lacksPods() && stamp.Exists(o.export, template) {
 			return fmt.Sprintf("Warning: %s %s is not fully available after its restart. Run: kubectl -n %s rollout status %s/%[2]s",
 				name.Kind, name.Name, o.export.Namespace, strings.ToLower(name.Kind))
@@ -79,26 +79,27 @@ func (o *observed) unavailableWarning(status *v1.ConfigExportStatus) string {
 	return ""
 }
 
-// rolloutStatus returns the next status.rollout. With the mode off, the status keeps it until
-// the trials are gone, and while an export that will resume may hold a candidate.
+// rolloutStatus returns the next status.rollout. With rolloutOff, the old value stays until the trials are gone.
+// It also stays if spec.rollout may resume, as after a pause, because the workloads may have a candidate.
 func (o *observed) rolloutStatus(rollout *rolloutDecision, delivered configsync.Why) *v1.ExportRolloutStatus {
-	if rollout.mode == on {
-		return &rollout.own.Memory
+	if rollout.mode == rolloutOn {
+		return &rollout.memberPlan.Memory
 	}
 	ended := o.export.Spec.Rollout == nil || rollout.noEffect != "" || delivered.Reason == v1.ReasonSensitiveKeys
-	if rollout.mode == off && ended && len(o.rollout.sets) == 0 && len(o.rollout.kept) == 0 {
+	if rollout.mode == rolloutOff && ended && len(o.rollout.sets) == 0 && len(o.rollout.kept) == 0 {
 		return nil
 	}
 	return o.export.Status.Rollout.DeepCopy()
 }
 
-// readyWithRollout returns Ready. A failure of the delivery comes before anything about the rollout.
+// readyWithRollout returns the Ready condition. A failure of the delivery takes precedence over the rollout's
+// state.
 func (g *group) readyWithRollout(rollout *rolloutDecision, delivered configsync.Why) configsync.Why {
 	synced := delivered.Reason == v1.ReasonSynced
 	hasReplicas := slices.ContainsFunc(g.workloads, func(w trial.Workload) bool { return w.Replicas > 0 })
 	givesVerdict := slices.ContainsFunc(g.workloads, func(w trial.Workload) bool { return w.Judges() })
 	lacksVerdict := hasReplicas && !givesVerdict && !g.copyAwaitsManualUpdate()
-	unprotected := rollout.noEffect != "" || (rollout.mode == on && lacksVerdict)
+	unprotected := rollout.noEffect != "" || (rollout.mode == rolloutOn && lacksVerdict)
 	switch {
 	case rollout.plan.Reason != "" && (synced || delivered.Reason == v1.ReasonSyncing):
 		return configsync.Because(rollout.plan.Reason, "%s", rollout.plan.Message)
@@ -119,19 +120,19 @@ func rolloutNotes(rollout *rolloutDecision, status *v1.ExportRolloutStatus, read
 	return rollout.plan.Notes
 }
 
-// phaseEvent returns the event for a rollout that has entered a new phase. Without one, why is the zero value.
-func phaseEvent(before, now *v1.ExportRolloutStatus) (eventType string, why configsync.Why) {
+// phaseEvent returns the event for a rollout that has entered a new phase, or zero values if there is no event.
+func phaseEvent(before, after *v1.ExportRolloutStatus) (eventType string, condition configsync.Why) {
 	switch {
-	case now.Phase == before.Phase && now.ID == before.ID:
-	case now.Phase == v1.ExportRejected:
-		return corev1.EventTypeWarning, configsync.Because(eventRejected, "Rejected release %s: %s.", now.Release, now.Failure)
-	case now.Phase == v1.ExportUpdating && now.FailsOnStable:
-		return corev1.EventTypeWarning, configsync.Because("Rescued", "The workloads get release %s early, because they fail on the stable content.", now.Release)
-	case now.Phase == v1.ExportUpdating && len(now.Shortages) > 0:
+	case after.Phase == before.Phase && after.ID == before.ID:
+	case after.Phase == v1.ExportRejected:
+		return corev1.EventTypeWarning, configsync.Because(eventRejected, "Rejected release %s: %s.", after.Release, after.Failure)
+	case after.Phase == v1.ExportUpdating && after.FailsOnStable:
+		return corev1.EventTypeWarning, configsync.Because("Rescued", "The workloads get release %s early, because they fail on the stable content.", after.Release)
+	case after.Phase == v1.ExportUpdating && len(after.Shortages) > 0:
 		return corev1.EventTypeWarning, configsync.Because("TrialSkipped", "Deployment %s gets release %s without a trial, which found no room.",
-			now.Shortages[0].Deployment, now.Release)
-	case now.Phase == v1.ExportUpdating:
-		return corev1.EventTypeNormal, configsync.Because("Updating", "The workloads get release %s.", now.Release)
+			after.Shortages[0].Deployment, after.Release)
+	case after.Phase == v1.ExportUpdating:
+		return corev1.EventTypeNormal, configsync.Because("Updating", "The workloads get release %s.", after.Release)
 	}
 	return "", configsync.Why{}
 }

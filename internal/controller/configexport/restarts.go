@@ -13,11 +13,11 @@ import (
 	"github.com/conclave-dev/conclave/internal/controller/configsync"
 )
 
-// workloadNeeds is what the workloads lack to follow the content of a status.
+// workloadNeeds lists the workloads that need a restart, or only labels, to match the content in a status.
 type workloadNeeds struct {
 	restart, label []v1.Workload
-	// trouble says why a workload can't follow, or is the zero value.
-	trouble configsync.Why
+	// problem says why a workload can't get the content, or is the zero value.
+	problem configsync.Why
 }
 
 func (o *observed) workloadNeeds(status *v1.ConfigExportStatus) (needs workloadNeeds) {
@@ -30,15 +30,15 @@ func (o *observed) workloadNeeds(status *v1.ConfigExportStatus) (needs workloadN
 		case slices.Contains(status.PendingRestarts, name) || o.isBehind(w, status):
 			needs.restart = append(needs.restart, name)
 		case w.err != nil:
-			needs.trouble = o.restartFailed(name, w.err)
+			needs.problem = o.restartFailed(name, w.err)
 		case w.stalePod != "":
-			needs.trouble = o.missedRestart(name, w.stalePod)
+			needs.problem = o.missedRestart(name, w.stalePod)
 		case known && (w.digest == "" || w.unwatched):
 			needs.label = append(needs.label, name)
 		}
 	}
-	if needs.trouble.Reason == "" && len(missing) > 0 {
-		needs.trouble = configsync.Because(v1.ReasonWorkloadMissing, "The %s is current, but the workloads %s don't exist. Create them, or correct spec.restart.",
+	if needs.problem.Reason == "" && len(missing) > 0 {
+		needs.problem = configsync.Because(v1.ReasonWorkloadMissing, "The %s is current, but the workloads %s don't exist. Create them, or correct spec.restart.",
 			o.target().kind, configsync.NameSome(missing))
 	}
 	return needs
@@ -56,24 +56,24 @@ func (o *observed) lostRestart(w workload) bool {
 		return false
 	}
 	if w.digest == "" {
-		return true // kubectl replace drops the label and the stamp.
+		return true // kubectl replace drops the label and the restart annotation.
 	}
-	_, template := w.pods()
+	_, template := w.selectorAndTemplate()
 	if template == nil {
 		return false
 	}
-	// An undo during the update rejects the candidate, in package trial. On the way back, it can
-	// restore the stamp of the withdrawn candidate.
+	// During the update, an undo must stay, because package trial rejects the candidate for it. During a
+	// rollback, an undo can restore the withdrawn candidate's annotation, so the restart is repeated.
 	state := stamp.StateOf(o.export, w.object.GetAnnotations(), template)
 	record := o.export.Status.Rollout
 	isRunning := trial.IsOwn(record) || o.rollout.reply.Channel.Rollout == uint64(record.ID)
 	updates := record.Phase == v1.ExportUpdating && isRunning
-	onTheWayBack := record.Digest != o.export.Status.Digest && !updates
-	return state == stamp.Dropped || (state == stamp.Undone && onTheWayBack)
+	rollingBack := record.Digest != o.export.Status.Digest && !updates
+	return state == stamp.Dropped || (state == stamp.Undone && rollingBack)
 }
 
-// delivered returns the digest of the object if all workloads were restarted for it, or else "".
-func (o *observed) delivered() string {
+// deliveredDigest returns the digest of the object if all workloads were restarted for it, or else "".
+func (o *observed) deliveredDigest() string {
 	status := &o.export.Status
 	if o.object == nil || o.digest(filesOf(o.object)) != status.Digest || len(status.PendingRestarts) > 0 {
 		return ""
@@ -86,7 +86,7 @@ func (o *observed) delivered() string {
 	return status.Digest
 }
 
-// digestLabel is a workload's record of the current content. A label holds 63 characters.
+// digestLabel returns the digest of the current content, shortened to fit a label's 63 characters.
 func digestLabel(status *v1.ConfigExportStatus) string { return fmt.Sprintf("%.32s", status.Digest) }
 
 func (o *observed) restartPending() configsync.Why {
@@ -95,7 +95,7 @@ func (o *observed) restartPending() configsync.Why {
 
 func (o *observed) restartFailed(name v1.Workload, err error) configsync.Why {
 	if apierrors.IsForbidden(err) {
-		err = fmt.Errorf("%w. If it lacks rights: %s", err, grantRights)
+		err = fmt.Errorf("%w. If it lacks permissions: %s", err, rbacRemedy)
 	}
 	return configsync.Because(v1.ReasonRestartFailed, "The %s is current, but the operator can't restart %s %s: %v", o.target().kind, name.Kind, name.Name, err)
 }

@@ -12,7 +12,7 @@ import (
 func TestWorkloadListedLate(t *testing.T) {
 	for name, rollout := range map[string]*v1.ExportRollout{"with a rollout": {}, "without": nil} {
 		t.Run(name, func(t *testing.T) {
-			s := newStage(t, "Deployment", "")
+			s := newFixture(t, "Deployment", "")
 			s.export().Spec.Rollout = rollout
 			worker := &appsv1.Deployment{Spec: *s.deployment().Spec.DeepCopy()}
 			worker.Name = "worker"

@@ -20,9 +20,9 @@ import (
 
 const secondName = "web-login"
 
-// secondSource reads the same keys as the stage. Below level 7, the channel selects it only in the last step.
+// secondSource reads the same keys as the fixture. Below level 7, the channel selects it only in the last step.
 type secondSource struct {
-	*stage
+	*fixture
 	reported store.Verdict
 	cutOff   bool
 }
@@ -40,27 +40,27 @@ func (s *secondSource) report(_ context.Context, v store.Verdict) (*store.Docume
 }
 
 // withSecondExport gives the workload a Secret too. Its program crashes if the two differ.
-func withSecondExport(s *stage) {
+func withSecondExport(s *fixture) {
 	second := s.export().DeepCopy()
 	second.Name, second.Spec.Target = secondName, v1.TargetSecret
 	s.add(second)
-	s.second = &secondSource{stage: s}
+	s.second = &secondSource{fixture: s}
 	app := &templateOf(s.objects[s.workload]).Spec.Containers[0]
 	app.EnvFrom = append(app.EnvFrom, corev1.EnvFromSource{SecretRef: &corev1.SecretEnvSource{LocalObjectReference: corev1.LocalObjectReference{Name: secondName}}})
 }
 
-func atLevel(level int) func(*stage) { return func(s *stage) { s.level = level } }
+func atLevel(level int) func(*fixture) { return func(s *fixture) { s.level = level } }
 
-func asItIs(*stage)         {}
-func needyImage(s *stage)   { s.setImage("needy") }
-func revokeStable(s *stage) { s.revoked = s.stable }
+func asItIs(*fixture)         {}
+func needyImage(s *fixture)   { s.setImage("needy") }
+func revokeStable(s *fixture) { s.revoked = s.stable }
 
-func stumblingImage(s *stage) {
+func stumblingImage(s *fixture) {
 	s.setImage("stumbling")
 	s.run(90 * time.Second)
 }
 
-func noRoom(s *stage) {
+func noRoom(s *fixture) {
 	s.full = true
 	s.deployment().Spec.Strategy.RollingUpdate = &appsv1.RollingUpdateDeployment{MaxUnavailable: new(intstr.FromInt32(1))}
 }
@@ -68,7 +68,7 @@ func noRoom(s *stage) {
 // change is one rollout, and how it must end.
 type change struct {
 	kind, mode      string
-	before          func(*stage)
+	before          func(*fixture)
 	target          v1.ExportTarget
 	result, message string
 	// reached is the most pods outside the trial that may start with the candidate.
@@ -95,8 +95,8 @@ var changes = map[string]change{
 	"StatefulSet cure":    {"StatefulSet", "cure", needyImage, "", "completed", "without a trial", replicas + 1},
 }
 
-// play rolls the change out, and kills the operator at a write. stage.admit checks each write.
-func (c change) play(s *stage, killAt int, downtime time.Duration) {
+// simulate rolls the change out, and kills the operator at a write. fixture.admit checks each write.
+func (c change) simulate(s *fixture, killAt int, downtime time.Duration) {
 	c.before(s)
 	s.writes, s.killAt, s.downtime = 0, killAt, downtime
 	s.run(3 * tick)
@@ -108,47 +108,47 @@ func (c change) play(s *stage, killAt int, downtime time.Duration) {
 	s.require(s.result != "completed" || s.restarts == 1, fmt.Sprint("a change restarts the workload once, not ", s.restarts))
 	if s.result == "silent" && c.mode == "cure" {
 		s.start(c.mode) // Nothing works without it.
-		s.heard = s.downUntil
+		s.lastReport = s.downUntil
 	}
 	s.settle()
 	s.require(s.result == "silent" || strings.Contains(s.ready(), c.message), "Ready says "+c.message)
 }
 
 // eachChange runs a test for each change, at both levels, for one export and for a group.
-func eachChange(t *testing.T, test func(t *testing.T, c change, newStage func() *stage)) {
+func eachChange(t *testing.T, test func(t *testing.T, c change, newFixture func() *fixture)) {
 	for name, c := range changes {
-		for exports, option := range map[string]func(*stage){"alone": asItIs, "group": withSecondExport} {
+		for exports, option := range map[string]func(*fixture){"alone": asItIs, "group": withSecondExport} {
 			for _, level := range []int{6, 7} {
 				t.Run(fmt.Sprint(name, "/", exports, "/", level), func(t *testing.T) {
 					t.Parallel()
-					test(t, c, func() *stage { return newStage(t, c.kind, c.target, option, atLevel(level)) })
+					test(t, c, func() *fixture { return newFixture(t, c.kind, c.target, option, atLevel(level)) })
 				})
 			}
 		}
 	}
 }
 
-func TestHowEachChangeEnds(t *testing.T) {
+func TestRolloutOutcomes(t *testing.T) {
 	for name, c := range changes {
-		t.Run(name, func(t *testing.T) { c.play(newStage(t, c.kind, c.target, withSecondExport), 0, 0) })
+		t.Run(name, func(t *testing.T) { c.simulate(newFixture(t, c.kind, c.target, withSecondExport), 0, 0) })
 	}
 }
 
 func TestTheOperatorIsKilledAtEachWrite(t *testing.T) {
 	tier.Long(t)
-	eachChange(t, func(t *testing.T, c change, newStage func() *stage) {
-		whole := newStage()
-		c.play(whole, 0, 0)
+	eachChange(t, func(t *testing.T, c change, newFixture func() *fixture) {
+		whole := newFixture()
+		c.simulate(whole, 0, 0)
 		for killAt := 1; killAt <= whole.writes; killAt++ {
-			c.play(newStage(), killAt, tick)
-			c.play(newStage(), killAt, silence+4*tick)
+			c.simulate(newFixture(), killAt, tick)
+			c.simulate(newFixture(), killAt, silence+4*tick)
 		}
 		t.Logf("killed at each of %d writes", whole.writes)
 	})
 }
 
-func TestAGroupWaitsForAMemberThatIsCutOff(t *testing.T) {
-	s := newStage(t, "Deployment", "", withSecondExport)
+func TestGroupWaitsForUnreadMember(t *testing.T) {
+	s := newFixture(t, "Deployment", "", withSecondExport)
 	trialIsReady(s)
 	s.second.cutOff = true
 	s.run(3 * bake)
@@ -159,13 +159,13 @@ func TestAGroupWaitsForAMemberThatIsCutOff(t *testing.T) {
 }
 
 func TestTheLastFailedPodStaysUntilTheKeysMoveOn(t *testing.T) {
-	for name, moveOn := range map[string]func(*stage){
-		"a revert":        func(s *stage) { s.keys = s.stable },
-		"the next commit": func(s *stage) { s.start("better") },
-		"no spec.rollout": func(s *stage) { s.export().Spec.Rollout = nil },
+	for name, moveOn := range map[string]func(*fixture){
+		"a revert":        func(s *fixture) { s.keys = s.stable },
+		"the next commit": func(s *fixture) { s.start("better") },
+		"no spec.rollout": func(s *fixture) { s.export().Spec.Rollout = nil },
 	} {
 		t.Run(name, func(t *testing.T) {
-			s := newStage(t, "Deployment", "")
+			s := newFixture(t, "Deployment", "")
 			kept := func() []*corev1.Pod {
 				return slices.DeleteFunc(all[*corev1.Pod](s.cluster), func(pod *corev1.Pod) bool { return !isKept(pod) })
 			}

@@ -29,11 +29,11 @@ const (
 	replicas                     = 3
 )
 
-// stage runs the real pass against the model of Kubernetes, and a channel with the steps 1
-// and 100% which judges by the export "web". A release is named after its mode.
-type stage struct {
-	// calm is set if the last pass would let the exports rest.
-	calm bool
+// fixture runs the real reconciler against a model of Kubernetes, and of a channel with the steps 1 and 100%
+// that follows the verdicts of the export "web". A release is named after its mode.
+type fixture struct {
+	// idle is set if the last reconcile would leave the exports idle.
+	idle bool
 
 	*cluster
 	t          *testing.T
@@ -46,7 +46,7 @@ type stage struct {
 	id                              uint64
 	last, storeDown                 bool
 	verdict                         store.Verdict
-	heard, accepted                 time.Time
+	lastReport, accepted            time.Time
 	// untried is a mode that became stable without a rollout, and old the one that the pods ran before.
 	untried, old string
 	// second is the source of the export "web-login", if there is one.
@@ -56,15 +56,15 @@ type stage struct {
 	writes, killAt int
 	downtime       time.Duration
 	downUntil      time.Time
-	// held is set once a trial pod has been ready with the candidate for a bake, or for a rescue.
-	held          bool
+	// trialPassed is set once a trial pod has been ready with the candidate for a bake, or for a rescue.
+	trialPassed   bool
 	events, notes []string
 	restarts      int
 }
 
-// newStage returns a stage at rest. The options edit it before the first pod starts.
-func newStage(t *testing.T, kind string, target v1.ExportTarget, options ...func(*stage)) *stage {
-	s := &stage{t: t, level: 7, controller: &controller{mayRestart: true}, workload: kind + "/web", stable: "good", old: "good"}
+// newFixture returns an idle fixture. The options edit it before the first pod starts.
+func newFixture(t *testing.T, kind string, target v1.ExportTarget, options ...func(*fixture)) *fixture {
+	s := &fixture{t: t, level: 7, controller: &controller{mayRestart: true}, workload: kind + "/web", stable: "good", old: "good"}
 	s.cluster = &cluster{now: time.Unix(1e9, 0), objects: map[string]client.Object{}, runs: map[types.UID]string{}, admit: s.admit}
 	s.add(&v1.ConfigExport{ObjectMeta: metav1.ObjectMeta{Name: "web"}, Spec: v1.ConfigExportSpec{
 		Target: target, Source: v1.ExportSource{Channel: "live"}, Restart: []v1.Workload{{Kind: kind, Name: "web"}}, Rollout: &v1.ExportRollout{},
@@ -91,16 +91,16 @@ func newStage(t *testing.T, kind string, target v1.ExportTarget, options ...func
 	return s
 }
 
-func (s *stage) require(ok bool, rule string) {
+func (s *fixture) require(ok bool, rule string) {
 	s.t.Helper()
 	if !ok {
 		s.t.Fatalf("%s\nkilled at write %d for %v; result %q; pods %v; Ready %s", rule, s.killAt, s.downtime, s.result, s.modes(), s.ready())
 	}
 }
 
-func (s *stage) export() *v1.ConfigExport { return s.objects["ConfigExport/web"].(*v1.ConfigExport) }
+func (s *fixture) export() *v1.ConfigExport { return s.objects["ConfigExport/web"].(*v1.ConfigExport) }
 
-func (s *stage) deployment() *appsv1.Deployment { return s.objects[s.workload].(*appsv1.Deployment) }
+func (s *fixture) deployment() *appsv1.Deployment { return s.objects[s.workload].(*appsv1.Deployment) }
 
 func templateOf(workload client.Object) *corev1.PodTemplateSpec {
 	if set, ok := workload.(*appsv1.StatefulSet); ok {
@@ -109,21 +109,21 @@ func templateOf(workload client.Object) *corev1.PodTemplateSpec {
 	return &workload.(*appsv1.Deployment).Spec.Template
 }
 
-func (s *stage) setImage(image string) {
+func (s *fixture) setImage(image string) {
 	templateOf(s.objects[s.workload]).Spec.Containers[0].Image = image
 }
 
-func (s *stage) shared() string {
+func (s *fixture) shared() string {
 	return filesOf(cmp.Or(s.objects["ConfigMap/web"], s.objects["Secret/web"]))["mode"]
 }
 
-func (s *stage) ready() string {
+func (s *fixture) ready() string {
 	c := cmp.Or(meta.FindStatusCondition(s.export().Status.Conditions, v1.ConditionReady), &metav1.Condition{})
 	return c.Reason + ": " + c.Message
 }
 
 // modes lists the mode of each running pod, with "!" if it is unready and "?" if it is on trial.
-func (s *stage) modes() (modes []string) {
+func (s *fixture) modes() (modes []string) {
 	for _, pod := range all[*corev1.Pod](s.cluster) {
 		if isKept(pod) && pod.Status.Phase == corev1.PodFailed {
 			continue
@@ -134,41 +134,41 @@ func (s *stage) modes() (modes []string) {
 	return modes
 }
 
-func (s *stage) Eventf(_, _ runtime.Object, _, reason, _, format string, args ...any) {
+func (s *fixture) Eventf(_, _ runtime.Object, _, reason, _, format string, args ...any) {
 	s.notes = append(s.notes, fmt.Sprintf(format, args...))
 	s.events = append(s.events, reason)
 }
 
-func (s *stage) start(mode string) {
+func (s *fixture) start(mode string) {
 	s.keys = mode
-	s.id, s.candidate, s.result, s.last, s.accepted, s.held = s.id+1, mode, "", false, time.Time{}, false
+	s.id, s.candidate, s.result, s.last, s.accepted, s.trialPassed = s.id+1, mode, "", false, time.Time{}, false
 }
 
-func (s *stage) end(result string) {
+func (s *fixture) end(result string) {
 	if s.result = result; result == "completed" {
 		s.stable = s.candidate
 	}
 	s.candidate = ""
 }
 
-func (s *stage) read(_ context.Context, release string) (content, error) {
+func (s *fixture) read(_ context.Context, release string) (content, error) {
 	if cmp.Or(release, s.stable) == "invalid" {
 		return content{files: files{"a/b": release}, keys: []int{1}}, nil
 	}
 	return content{files: files{"mode": cmp.Or(release, s.stable)}, keys: []int{1}}, nil
 }
 
-func (s *stage) readKeys(ctx context.Context) (content, error) { return s.read(ctx, s.keys) }
+func (s *fixture) readKeys(ctx context.Context) (content, error) { return s.read(ctx, s.keys) }
 
-func (s *stage) report(_ context.Context, v store.Verdict) (*store.Document, error) {
+func (s *fixture) report(_ context.Context, v store.Verdict) (*store.Document, error) {
 	if s.storeDown || s.now.Before(s.downUntil) || v != s.verdict && s.write() != nil {
 		return nil, errKilled
 	}
-	s.verdict, s.heard = v, s.now
+	s.verdict, s.lastReport = v, s.now
 	return s.answer(v), nil
 }
 
-func (s *stage) answer(v store.Verdict) *store.Document {
+func (s *fixture) answer(v store.Verdict) *store.Document {
 	s.require(v.Facts == v.Facts.AtLevel(s.level), "a store gets only the facts of its level")
 	if s.candidate != "" && v.ETag == s.candidate && v.State == store.ReaderRejected {
 		s.end("rejected")
@@ -182,13 +182,14 @@ func (s *stage) answer(v store.Verdict) *store.Document {
 	return d
 }
 
-// lead is the leader. It begins the last step at the first acceptance, so only the export guards its bake.
-func (s *stage) lead() {
+// stepLeader models the store's leader. It begins the last step at the first acceptance, so only the export
+// enforces the trial's bake.
+func (s *fixture) stepLeader() {
 	switch v := s.verdict; {
 	case s.candidate == "" || s.storeDown || v.State == store.ReaderLeaving:
-	case s.now.Sub(s.heard) > silence && s.level == 6: // As a leader of 0.4.0 does.
+	case s.now.Sub(s.lastReport) > silence && s.level == 6: // As a leader of 0.4.0 does.
 		s.end("silent")
-	case s.now.Sub(s.heard) > silence:
+	case s.now.Sub(s.lastReport) > silence:
 		s.accepted = time.Time{}
 	case v.Facts.Waiting == store.WaitPods:
 	case v.ETag != s.candidate || v.State != store.ReaderAccepted:
@@ -202,7 +203,7 @@ func (s *stage) lead() {
 	}
 }
 
-func (s *stage) write() error {
+func (s *fixture) write() error {
 	if s.now.Before(s.downUntil) {
 		return errKilled
 	}
@@ -214,23 +215,23 @@ func (s *stage) write() error {
 }
 
 // isNew reports whether a mode needs a trial.
-func (s *stage) isNew(mode string) bool {
+func (s *fixture) isNew(mode string) bool {
 	return mode != "" && (mode == s.candidate || mode == s.untried)
 }
 
 // mayShare reports whether the shared object may get a mode. A missing one gets the stable release at once.
-func (s *stage) mayShare(mode string, missing bool) bool {
+func (s *fixture) mayShare(mode string, missing bool) bool {
 	switch {
 	case s.untried != "" && mode == s.old, missing && mode == s.stable:
 		return true
 	case s.isNew(mode):
-		return s.held || s.verdict.Facts.NoTrial
+		return s.trialPassed || s.verdict.Facts.NoTrial
 	}
 	return mode == s.stable
 }
 
-// admit checks what the operator must never do.
-func (s *stage) admit(old, object client.Object) error {
+// admit fails the test on a write that the operator must never make.
+func (s *fixture) admit(old, object client.Object) error {
 	if err := s.write(); err != nil {
 		return err
 	}
@@ -275,58 +276,58 @@ func (s *stage) admit(old, object client.Object) error {
 	return nil
 }
 
-// pass runs one pass for all exports, and returns the time until the next.
-func (s *stage) pass() time.Duration {
-	p := &pass{driver: &configsync.Driver{Client: s.cluster, Live: s.cluster, Events: s}, readers: &s.controller.readers}
-	p.links = map[string]*link{"web": {source: s}, secondName: {source: s.second}}
+// reconcile reconciles all exports, and returns the time until the next.
+func (s *fixture) reconcile() time.Duration {
+	p := &reconciler{driver: &configsync.Driver{Client: s.cluster, Live: s.cluster, Events: s}, readers: &s.controller.readers}
+	p.links = map[string]*storeLink{"web": {source: s}, secondName: {source: s.second}}
 	g := new(group)
 	for _, export := range all[*v1.ConfigExport](s.cluster) {
 		o := &observed{export: export.DeepCopy(), level: int64(s.level), digestKey: []byte("key"), now: s.now, mayRestart: true, period: 10 * time.Second}
 		g.members = append(g.members, o)
 	}
 	_, wait, err := p.sync(s.t.Context(), g)
-	s.calm = p.calm
+	s.idle = p.idle
 	s.require(err == nil || s.now.Before(s.downUntil), fmt.Sprint("a pass failed: ", err))
 	return wait
 }
 
-func (s *stage) run(d time.Duration) {
+func (s *fixture) run(d time.Duration) {
 	for end := s.now.Add(d); s.now.Before(end); s.now = s.now.Add(tick) {
 		for again := 0; again < 4 && !s.now.Before(s.downUntil); again++ {
-			if s.pass() > settleTime {
+			if s.reconcile() > settleTime {
 				break
 			}
 		}
 		s.step()
-		s.lead()
+		s.stepLeader()
 		for _, pod := range all[*corev1.Pod](s.cluster) {
 			if onTrial(pod) && isReady(pod) && s.isNew(s.runs[pod.UID]) {
 				ready := s.now.Sub(pod.Status.Conditions[0].LastTransitionTime.Time)
 				rescues := ready >= 10*time.Second && pod.Spec.Containers[0].Image == "needy" || s.revoked == s.old
-				s.held = s.held || ready >= bake || rescues
+				s.trialPassed = s.trialPassed || ready >= bake || rescues
 			}
 		}
 	}
 }
 
-func (s *stage) until(what string, done func() bool) {
+func (s *fixture) until(what string, done func() bool) {
 	s.t.Helper()
 	for end := s.now.Add(20 * time.Minute); !done(); s.run(tick) {
 		s.require(s.now.Before(end), "waited for "+what)
 	}
 }
 
-func (s *stage) untilReady(part string) {
+func (s *fixture) untilReady(part string) {
 	s.t.Helper()
 	s.until("Ready to say "+part, func() bool { return strings.Contains(s.ready(), part) })
 }
 
-func (s *stage) trials() []string {
+func (s *fixture) trials() []string {
 	return slices.DeleteFunc(slices.Collect(maps.Keys(s.objects)), func(key string) bool { return !onTrial(s.objects[key]) })
 }
 
 // settle waits for the rollout's end, and checks that all pods run the stable release, nothing remains, and nothing is written.
-func (s *stage) settle() {
+func (s *fixture) settle() {
 	s.t.Helper()
 	s.until("the rollout's end", func() bool { return s.candidate == "" })
 	s.until("all pods to run the stable release", func() bool {
@@ -343,7 +344,7 @@ func (s *stage) settle() {
 }
 
 // ran counts the pods outside trials that have started with a mode. It is called after each step.
-func (s *stage) ran(mode string, seen map[types.UID]bool) int {
+func (s *fixture) ran(mode string, seen map[types.UID]bool) int {
 	for _, pod := range all[*corev1.Pod](s.cluster) {
 		if s.runs[pod.UID] == mode && !onTrial(pod) && !isKept(pod) {
 			seen[pod.UID] = true
@@ -353,14 +354,14 @@ func (s *stage) ran(mode string, seen map[types.UID]bool) int {
 }
 
 func TestAFailureOnTheStableContentIsNeverSynced(t *testing.T) {
-	s := newStage(t, "Deployment", "")
+	s := newFixture(t, "Deployment", "")
 	s.setImage("broken")
 	s.untilReady("WorkloadFailing: Deployment web fails on the stable content: pod web-")
 	s.require(s.verdict.State == store.ReaderRejected && s.verdict.Facts.Stable == store.StableFailed, "the channel knows it")
 }
 
 func TestAPlainExportNamesARestartedWorkloadThatIsNotAvailable(t *testing.T) {
-	s := newStage(t, "Deployment", "")
+	s := newFixture(t, "Deployment", "")
 	s.export().Spec.Rollout, s.stable = nil, "crash"
 	s.untilReady("Synced: ConfigMap web is current. Warning: Deployment web is not fully available after its restart.")
 	s.stable = "better"
@@ -369,7 +370,7 @@ func TestAPlainExportNamesARestartedWorkloadThatIsNotAvailable(t *testing.T) {
 }
 
 func TestEachPhaseHasAnEvent(t *testing.T) {
-	s := newStage(t, "Deployment", "")
+	s := newFixture(t, "Deployment", "")
 	s.start("outside")
 	s.settle()
 	s.require(fmt.Sprint(s.events) == "[TrialStarted Updating Restarted Rejected ConfigWithdrawn Restarted]", fmt.Sprint("the events are ", s.events))

@@ -10,7 +10,7 @@ import (
 )
 
 // upgradeOperator starts a new operator on statuses with only the fields that 0.4.0 wrote.
-func (s *stage) upgradeOperator() {
+func (s *fixture) upgradeOperator() {
 	s.controller = &controller{mayRestart: true}
 	delete(s.objects[s.workload].GetLabels(), v1.LabelWatched)
 	for _, export := range all[*v1.ConfigExport](s.cluster) {
@@ -25,9 +25,9 @@ func (s *stage) upgradeOperator() {
 
 func TestAnUpgradeAtEachMomentOfARollout(t *testing.T) {
 	tier.Long(t)
-	eachChange(t, func(_ *testing.T, c change, newStage func() *stage) {
+	eachChange(t, func(_ *testing.T, c change, newFixture func() *fixture) {
 		for after, running := tick, true; running; after += tick {
-			s := newStage()
+			s := newFixture()
 			level := s.level
 			s.level = 6
 			c.before(s)
@@ -35,7 +35,7 @@ func TestAnUpgradeAtEachMomentOfARollout(t *testing.T) {
 			s.run(after)
 			record := s.export().Status.Rollout
 			if len(record.Habits) > 0 && record.SharedTime != nil {
-				return // 0.4.0 never updated a workload with habits.
+				return // 0.4.0 never updated a workload with baseline exits.
 			}
 			running = s.candidate != ""
 			s.upgradeOperator()
@@ -47,8 +47,8 @@ func TestAnUpgradeAtEachMomentOfARollout(t *testing.T) {
 	})
 }
 
-func TestAnUpgradeAtRestRestartsNothing(t *testing.T) {
-	s := newStage(t, "Deployment", "", withSecondExport, atLevel(6))
+func TestUpgradeWhileIdleRestartsNothing(t *testing.T) {
+	s := newFixture(t, "Deployment", "", withSecondExport, atLevel(6))
 	s.start("crash")
 	s.settle()
 	s.upgradeOperator()
@@ -60,7 +60,7 @@ func TestAnUpgradeAtRestRestartsNothing(t *testing.T) {
 
 // The name is that of test/compat/testdata/exports/0.4.0.zip. Another would replace each running trial.
 func TestATrialKeepsTheNameThatAnEarlierVersionGaveIt(t *testing.T) {
-	s := newStage(t, "Deployment", v1.TargetConfigMap)
+	s := newFixture(t, "Deployment", v1.TargetConfigMap)
 	s.setImage("needy")
 	s.start("crash")
 	s.untilReady("Trial pod web-trial-dd62f6cd-")
@@ -68,7 +68,7 @@ func TestATrialKeepsTheNameThatAnEarlierVersionGaveIt(t *testing.T) {
 
 // With another hash, an upgrade would look like an edit of every export.
 func TestTheSourceHashStaysTheSame(t *testing.T) {
-	s := newStage(t, "Deployment", "")
+	s := newFixture(t, "Deployment", "")
 	got := s.export().Status.SourceHash
 	s.require(got == "1404145b3156c8c4", "the hash is "+got)
 }

@@ -10,10 +10,10 @@ import (
 
 // missingSource returns why the content is incomplete, or the zero value. Losing an
 // overlay must not start production on the base's values.
-func (o *observed) missingSource(r reading) configsync.Why {
+func (o *observed) missingSource(r readResult) configsync.Why {
 	source := &o.export.Spec.Source
 	if o.export.Spec.CopyOf != "" {
-		return configsync.Why{} // observeOriginal has replaced a reading that must not be empty.
+		return configsync.Why{} // observeOriginal has already replaced content that must not be empty.
 	}
 	if len(source.Keys) > 0 {
 		return o.missingFile(r)
@@ -30,9 +30,9 @@ func (o *observed) missingSource(r reading) configsync.Why {
 	return configsync.Why{}
 }
 
-// mayShrink reports whether the content may lack a file or an overlay that the export has had.
-// That is so for a named release, and for a channel that goes back.
-func (o *observed) mayShrink(r reading) bool {
+// mayShrink reports whether the content may lack a file or an overlay that the export had before. That is
+// allowed for a named release, and for a channel that returns to earlier content.
+func (o *observed) mayShrink(r readResult) bool {
 	source, status := &o.export.Spec.Source, &o.export.Status
 	switch {
 	case source.Release != "":
@@ -47,7 +47,7 @@ func (o *observed) mayShrink(r reading) bool {
 }
 
 // missingFile is missingSource for an export with source.keys.
-func (o *observed) missingFile(r reading) configsync.Why {
+func (o *observed) missingFile(r readResult) configsync.Why {
 	source := &o.export.Spec.Source
 	for _, layer := range layersOf(source) {
 		for _, name := range source.Keys {
@@ -82,8 +82,9 @@ func (o *observed) overlays(c content) (filled, empty []string) {
 	return filled, empty
 }
 
-// synced describes a current object, with the names that may be misspelled and the render's warnings.
-func (o *observed) synced(c content) configsync.Why {
+// syncedCondition returns the Ready condition for a current object. It lists empty overlays and missing keys,
+// which may be misspelled, and the render's warnings.
+func (o *observed) syncedCondition(c content) configsync.Why {
 	source := &o.export.Spec.Source
 	message := fmt.Sprintf("%s %s is current.", o.target().kind, o.export.Name)
 	_, empty := o.overlays(c)

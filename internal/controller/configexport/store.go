@@ -8,13 +8,13 @@ import (
 	store "github.com/conclave-dev/conclave/pkg/client"
 )
 
-// source is an export's way to its store.
+// source is an export's client of its store.
 type source interface {
-	// read returns the export's content in a release, or for "" the one that the spec names.
+	// read returns the export's content in a release. If release is "", it reads whatever spec.source selects.
 	read(ctx context.Context, release string) (content, error)
 	// readKeys returns the export's content in the current keys.
 	readKeys(ctx context.Context) (content, error)
-	// report sends a verdict to the channel, and returns what the channel gives the export.
+	// report sends a verdict to the channel, and returns the document that the channel assigns to the export.
 	report(ctx context.Context, v store.Verdict) (*store.Document, error)
 	// lastRollout returns the channel's running or last rollout, or the zero value if that is unknown.
 	lastRollout(ctx context.Context) store.Rollout
@@ -32,13 +32,13 @@ func (s *storeSource) read(ctx context.Context, release string) (content, error)
 	if release != "" {
 		spec.Source.Release, spec.Source.Channel = release, ""
 	}
-	return read(ctx, s.store, &spec)
+	return readContent(ctx, s.store, &spec)
 }
 
 func (s *storeSource) readKeys(ctx context.Context) (content, error) {
 	spec := s.spec
 	spec.Source.Channel = ""
-	return read(ctx, s.store, &spec)
+	return readContent(ctx, s.store, &spec)
 }
 
 func (s *storeSource) report(ctx context.Context, v store.Verdict) (*store.Document, error) {

@@ -20,9 +20,9 @@ import (
 // target describes a kind of object that holds an export's content.
 type target struct {
 	kind, other v1.ExportTarget
-	// taken and refused are reasons of Ready.
-	taken, refused string
-	empty          func() client.Object
+	// takenReason is Ready's reason if the object has another owner, and refusedReason if its write fails.
+	takenReason, refusedReason string
+	newObject                  func() client.Object
 }
 
 var targets = map[v1.ExportTarget]target{
@@ -40,8 +40,9 @@ func (o *observed) wouldExposeSecrets() bool { return len(o.sensitive) > 0 && !o
 // keyIDLength is the number of characters at the start of a keyed digest that identify its key.
 const keyIDLength = 8
 
-// digest returns the public digest of content. That of a Secret is keyed. After a change
-// of the key, the Secret's content keeps its digest, so that no workload restarts.
+// digest returns the digest of content, for statuses and labels. For a Secret it is an HMAC, so that it can't
+// confirm a guessed value. After a change of the HMAC key, unchanged content keeps its digest, so that no
+// workload restarts.
 func (o *observed) digest(f files) string {
 	plain := f.digest()
 	if !o.toSecret() {
@@ -52,15 +53,15 @@ func (o *observed) digest(f files) string {
 		mac.Write([]byte(text))
 		return hex.EncodeToString(mac.Sum(nil))
 	}
-	keyID, known := keyed("key ID")[:keyIDLength], ""
+	keyID, recorded := keyed("key ID")[:keyIDLength], ""
 	if o.object != nil {
-		known = o.object.GetAnnotations()[v1.AnnotationDigest]
+		recorded = o.object.GetAnnotations()[v1.AnnotationDigest]
 	}
 	switch {
 	case o.digestKey == nil: // Only a paused export goes on without the key.
 		return o.export.Status.Digest
-	case isDigest(known) && !strings.HasPrefix(known, keyID) && filesOf(o.object).digest() == plain:
-		return known
+	case isDigest(recorded) && !strings.HasPrefix(recorded, keyID) && filesOf(o.object).digest() == plain:
+		return recorded
 	}
 	return keyID + keyed(plain)[keyIDLength:]
 }
@@ -83,9 +84,10 @@ func (o *observed) objectDiffers(f files) bool {
 	return o.object != nil && filesOf(o.object).digest() != f.digest()
 }
 
-// desired keeps the metadata that others have added.
-func (o *observed) desired(f files, digest string) client.Object {
-	object := o.target().empty()
+// desiredObject returns the export's ConfigMap or Secret with the given content. It keeps metadata that others
+// have added.
+func (o *observed) desiredObject(f files, digest string) client.Object {
+	object := o.target().newObject()
 	if o.object != nil {
 		object = copyOf(o.object)
 	} else {
@@ -100,24 +102,24 @@ func (o *observed) desired(f files, digest string) client.Object {
 	}
 	f.fill(object, false)
 	if o.mustRetain(object) {
-		return o.retained(object)
+		return o.withoutExportOwner(object)
 	}
 	return object
 }
 
 func ownedBy(owner client.Object, kind schema.GroupVersionKind) []metav1.OwnerReference {
 	reference := metav1.NewControllerRef(owner, kind)
-	reference.BlockOwnerDeletion = nil // It would need a right to the owner's finalizers.
+	reference.BlockOwnerDeletion = nil // It would need a permission on the owner's finalizers.
 	return []metav1.OwnerReference{*reference}
 }
 
-// deleteCommand deletes the export's object of a kind.
+// deleteCommand returns the kubectl command that deletes the export's object of a kind.
 func (o *observed) deleteCommand(kind v1.ExportTarget) string {
 	return fmt.Sprintf("kubectl -n %s delete %s %s", o.export.Namespace, strings.ToLower(string(kind)), o.export.Name)
 }
 
-// sensitiveKeys explains why no ConfigMap may get the content.
-func (o *observed) sensitiveKeys() configsync.Why {
+// sensitiveKeysProblem explains why no ConfigMap may get the content.
+func (o *observed) sensitiveKeysProblem() configsync.Why {
 	old := ""
 	if o.hasWritten(o.object) {
 		old = " The ConfigMap keeps its old values, so then delete it: " + o.deleteCommand(v1.TargetConfigMap)
@@ -126,8 +128,9 @@ func (o *observed) sensitiveKeys() configsync.Why {
 		"Set spec.target to Secret, or narrow spec.source.%s", configsync.NameSome(o.sensitive), old)
 }
 
-// oldTargetTrouble reports an object of the other kind that the export still owns, or is the zero value.
-func (o *observed) oldTargetTrouble() configsync.Why {
+// oldTargetProblem returns the Ready condition if the export still owns an object of the other kind, or the zero
+// value.
+func (o *observed) oldTargetProblem() configsync.Why {
 	if !o.oldTargetRemains {
 		return configsync.Why{}
 	}

@@ -26,6 +26,7 @@ func (g *group) trialSetup() *trial.Input {
 	return in
 }
 
+// trialInput converts a group's observed state into the input of package trial.
 func (g *group) trialInput() *trial.Input {
 	in := g.trialSetup()
 	in.Trials = map[string]trial.Trial{}
@@ -37,8 +38,8 @@ func (g *group) trialInput() *trial.Input {
 		for _, set := range o.rollout.sets {
 			in.Trials[set.Name] = trial.ObserveTrial(&set, g.pods)
 		}
-		for name, refusal := range o.rollout.refusals {
-			in.Trials[name] = trial.Trial{Blocked: trial.Refusal(refusal), Pods: in.Trials[name].Pods}
+		for name, message := range o.rollout.trialErrors {
+			in.Trials[name] = trial.Trial{Blocked: trial.Refusal(message), Pods: in.Trials[name].Pods}
 		}
 		for _, pod := range o.rollout.kept {
 			in.Kept = append(in.Kept, trial.ObservePod(&pod))
@@ -47,26 +48,27 @@ func (g *group) trialInput() *trial.Input {
 	return in
 }
 
-// wanted returns each active member's content in the stable release.
-func (g *group) wanted() (all []trial.Wanted) {
+// wantedContents returns each active member's content in the stable release.
+func (g *group) wantedContents() (all []trial.Wanted) {
 	for _, o := range g.active() {
 		all = append(all, trial.Wanted{Digest: o.wantedDigest(), Keys: slices.Collect(maps.Keys(o.stable.content.files))})
 	}
 	return all
 }
 
-// describeObject fills in the shared object's keys, and what keeps a change from reaching the pods.
+// describeObject sets the keys of the export's object in m, and whether writes to it fail.
 func (o *observed) describeObject(m *trial.Member) {
 	m.SharedKeys = slices.Collect(maps.Keys(filesOf(o.object)))
 	m.Immutable = o.isImmutable()
 	reason := recordedReason(o.export)
-	m.Refused = reason == o.target().refused || reason == v1.ReasonRestartFailed
+	m.Refused = reason == o.target().refusedReason || reason == v1.ReasonRestartFailed
 }
 
-// describeContent fills in what the store has answered.
+// describeContent sets the channel's reply and the content digests in m. offered says whether the group has a
+// candidate.
 func (o *observed) describeContent(m *trial.Member, offered bool) {
 	m.Document = o.rollout.reply
-	m.Delivered = o.delivered()
+	m.Delivered = o.deliveredDigest()
 	m.Stable = o.wantedDigest()
 	if keys := o.rollout.keys; keys != nil && keys.failure.Reason == "" {
 		m.KeysAreStable = maps.Equal(keys.content.files, o.stable.content.files)
@@ -74,13 +76,13 @@ func (o *observed) describeContent(m *trial.Member, offered bool) {
 	if !offered {
 		return
 	}
-	why := o.unusable(o.rollout.candidate)
+	condition := o.contentProblem(o.rollout.candidate)
 	switch {
-	case why.Reason == "":
+	case condition.Reason == "":
 		m.Candidate = o.digest(o.rollout.candidate.content.files)
 		m.Keys = slices.Collect(maps.Keys(o.rollout.candidate.content.files))
 	case m.Stable == "" && !m.Document.Candidate: // It has no content in either release, which isn't the candidate's fault.
 	default:
-		m.Invalid = strings.TrimSuffix(why.Message, ".")
+		m.Invalid = strings.TrimSuffix(condition.Message, ".")
 	}
 }

@@ -17,20 +17,21 @@ import (
 	"github.com/conclave-dev/conclave/internal/controller/configsync"
 )
 
-// maxSearched limits the workloads of each kind among which a pass looks for unlisted users.
+// maxSearched limits the workloads of each kind among which a reconcile looks for unlisted users.
 const maxSearched = 500
 
-// user is a workload or CronJob that may use an export's object.
-type user struct {
+// objectUser is a workload or CronJob that may use an export's object.
+type objectUser struct {
 	name v1.Workload
 	pod  *corev1.PodSpec
 }
 
-// warnOfUnlistedUsers names, for each member with a new candidate, the users of its object that nothing tries or restarts.
-func (p *pass) warnOfUnlistedUsers(ctx context.Context, g *group, next []decision) {
+// warnOfUnlistedUsers records a warning for each member with a new candidate, if workloads outside its
+// spec.restart use its object. Those get the change without a trial or a restart.
+func (p *reconciler) warnOfUnlistedUsers(ctx context.Context, g *group, next []decision) {
 	var starting []*observed
 	for i, o := range g.members {
-		own := &next[i].rollout.own
+		own := &next[i].rollout.memberPlan
 		if own.Changed && own.Memory.ID != 0 && own.Memory.ID != o.recordedRollout().ID {
 			starting = append(starting, o)
 		}
@@ -54,18 +55,19 @@ func (p *pass) warnOfUnlistedUsers(ctx context.Context, g *group, next []decisio
 	}
 }
 
-// listUsers skips a kind that it can't list, as with the role of 0.4.0. No rollout depends on the result.
-func (p *pass) listUsers(ctx context.Context, namespace string) (users []user) {
+// listUsers returns a namespace's workloads and CronJobs. It skips a kind that it can't list, as with the role
+// of 0.4.0. No rollout depends on the result.
+func (p *reconciler) listUsers(ctx context.Context, namespace string) (users []objectUser) {
 	add := func(item runtime.Object) error {
 		switch o := item.(type) {
 		case *appsv1.Deployment:
-			users = append(users, user{v1.Workload{Kind: "Deployment", Name: o.Name}, &o.Spec.Template.Spec})
+			users = append(users, objectUser{v1.Workload{Kind: "Deployment", Name: o.Name}, &o.Spec.Template.Spec})
 		case *appsv1.StatefulSet:
-			users = append(users, user{v1.Workload{Kind: "StatefulSet", Name: o.Name}, &o.Spec.Template.Spec})
+			users = append(users, objectUser{v1.Workload{Kind: "StatefulSet", Name: o.Name}, &o.Spec.Template.Spec})
 		case *appsv1.DaemonSet:
-			users = append(users, user{v1.Workload{Kind: "DaemonSet", Name: o.Name}, &o.Spec.Template.Spec})
+			users = append(users, objectUser{v1.Workload{Kind: "DaemonSet", Name: o.Name}, &o.Spec.Template.Spec})
 		case *batchv1.CronJob:
-			users = append(users, user{v1.Workload{Kind: "CronJob", Name: o.Name}, &o.Spec.JobTemplate.Spec.Template.Spec})
+			users = append(users, objectUser{v1.Workload{Kind: "CronJob", Name: o.Name}, &o.Spec.JobTemplate.Spec.Template.Spec})
 		}
 		return nil
 	}
@@ -75,7 +77,7 @@ func (p *pass) listUsers(ctx context.Context, namespace string) (users []user) {
 			err = meta.EachListItem(list, add)
 		}
 		if err != nil {
-			log.FromContext(ctx).Info("Not looking for all unlisted users of an export", "cause", err.Error())
+			log.FromContext(ctx).Info("Could not list workloads to check spec.restart", "cause", err.Error())
 		}
 	}
 	return users

@@ -12,15 +12,18 @@ import (
 	"github.com/conclave-dev/conclave/internal/controller/configexport/trial"
 )
 
-// holdKind says what an export does about stable content that no pod has run.
+// holdKind says how an export holds back untried content. After an edit of the export, or its takeover of an
+// existing object, the stable release can yield content that no pod has run. That content waits until it has
+// passed a trial.
 type holdKind int
 
 const (
 	// noHold: the stable content may reach the pods at once.
 	noHold holdKind = iota
-	// holdContent: the object keeps its old content, which takes the place of the stable content.
+	// holdContent: the object keeps its old content, which package trial treats as the stable content.
 	holdContent
-	// holdRestarts: the object was missing, so only running pods still have the old content.
+	// holdRestarts: the object was missing, so it gets the new content. Only running pods still have the old
+	// content, so their restart waits.
 	holdRestarts
 )
 
@@ -45,13 +48,13 @@ func (o *observed) hasNewSource() bool {
 
 // wantedDigest returns the digest of the stable content, or "" if that can't be exported.
 func (o *observed) wantedDigest() string {
-	if o.unusable(o.stable).Reason != "" {
+	if o.contentProblem(o.stable).Reason != "" {
 		return ""
 	}
 	return o.digest(o.stable.content.files)
 }
 
-// holdOf says whether an active member holds its stable content back.
+// holdOf returns how an active member holds back its stable content.
 func (g *group) holdOf(o *observed) holdKind {
 	record, isNew := o.export.Status.Untried, o.hasNewSource()
 	switch {
@@ -65,6 +68,7 @@ func (g *group) holdOf(o *observed) holdKind {
 
 	old, known := o.oldFiles()
 	differs := known && o.digest(old) != o.wantedDigest()
+	// A record without saved old content means that the last reconcile chose holdRestarts.
 	heldRestarts := record != nil && record.PreviousKind == ""
 	updating := trial.IsShared(new(o.recordedRollout()))
 	switch {
@@ -78,7 +82,8 @@ func (g *group) holdOf(o *observed) holdKind {
 	return noHold
 }
 
-// podsRunNewSource reports whether the workloads already have what the channel gives the new source.
+// podsRunNewSource reports whether the workloads already have the content that the channel assigns to the new
+// source.
 func (o *observed) podsRunNewSource() bool {
 	if o.podsMayRunCandidate() {
 		return o.rollout.reply.Candidate && o.digest(o.rollout.candidate.content.files) == o.recordedRollout().Digest
@@ -86,15 +91,15 @@ func (o *observed) podsRunNewSource() bool {
 	return o.workloadsRun(o.wantedDigest())
 }
 
-// inheritsCandidate reports whether a re-created export finds the running rollout's candidate in the
-// object that its predecessor retained. The way back is then the stable content, and not the object's.
+// inheritsCandidate reports whether a re-created export finds the running rollout's candidate in the object that
+// its predecessor retained. A rollback must then go to the stable content, not to the object's content.
 func (o *observed) inheritsCandidate() bool {
 	isRecreated := o.export.Status.Digest == "" && o.hasWritten(o.object)
 	hasCandidate := o.rollout.reply.Candidate && o.rollout.candidate.failure.Reason == ""
 	return isRecreated && hasCandidate && !o.objectDiffers(o.rollout.candidate.content.files)
 }
 
-// workloadsRun reports whether each existing workload's label records a digest.
+// workloadsRun reports whether each existing workload's label has the given digest.
 func (o *observed) workloadsRun(digest string) bool {
 	label := digestLabel(&v1.ConfigExportStatus{Digest: digest})
 	for _, w := range o.workloads {
@@ -112,7 +117,8 @@ func (g *group) anyWorkloadOf(o *observed, match func(*trial.Workload) bool) boo
 	})
 }
 
-// holdHasEnded reports whether recorded untried content has held, was replaced, or has no pods to harm.
+// holdHasEnded reports whether the content in status.untried has passed its update, was replaced, or has no pods
+// to harm.
 func (g *group) holdHasEnded(o *observed) bool {
 	attempt := o.recordedRollout().OwnTrial
 	wasRejected := attempt != nil && attempt.Failure != ""
@@ -121,15 +127,15 @@ func (g *group) holdHasEnded(o *observed) bool {
 	return o.channelHasMoved() || !hasReplicas && !wasRejected || isWritten && g.updateHasPassed()
 }
 
-// channelHasMoved reports whether the same source gives other stable content now: after a
-// rollout, a promotion, an undo or a restore. Each of these acts at once.
+// channelHasMoved reports whether the same source has different stable content now, after a rollout, a
+// promotion, an undo or a restore. Each of these takes effect at once.
 func (o *observed) channelHasMoved() bool {
-	before, now := o.export.Status.Untried.Digest, o.wantedDigest()
-	if !isDigest(before) || !isDigest(now) {
+	before, current := o.export.Status.Untried.Digest, o.wantedDigest()
+	if !isDigest(before) || !isDigest(current) {
 		return false
 	}
-	sameKey := !o.toSecret() || before[:keyIDLength] == now[:keyIDLength]
-	return sameKey && before != now
+	sameKey := !o.toSecret() || before[:keyIDLength] == current[:keyIDLength]
+	return sameKey && before != current
 }
 
 // updateHasPassed reports whether the group's update has ended well, in its own trial or in a rollout.
@@ -149,7 +155,8 @@ func (g *group) updateHasPassed() (passed bool) {
 	return passed
 }
 
-// oldFiles returns the content to keep: that of the export's copy of it, or else the object's.
+// oldFiles returns the saved old content, or else the object's current content. known is false if neither
+// exists.
 func (o *observed) oldFiles() (_ files, known bool) {
 	if o.keepsPrevious() && o.export.Status.Untried.PreviousKind == o.target().kind {
 		return filesOf(o.previous), true
@@ -157,14 +164,14 @@ func (o *observed) oldFiles() (_ files, known bool) {
 	return filesOf(o.object), o.object != nil
 }
 
-// oldReading is the content of a member under holdContent.
-func (o *observed) oldReading() reading {
+// oldContent returns the content that a member delivers under holdContent.
+func (o *observed) oldContent() readResult {
 	old, _ := o.oldFiles()
 	revision := o.export.Status.Revision
 	if record := o.export.Status.Untried; record != nil {
 		revision = record.PreviousRevision
 	}
-	return reading{content: content{files: old, revision: uint64(revision)}, old: true}
+	return readResult{content: content{files: old, revision: uint64(revision)}, old: true}
 }
 
 // podsPredateObject reports whether a container uses the object, started before it existed, and may run other content.
@@ -182,8 +189,8 @@ func (g *group) podsPredateObject(o *observed) bool {
 	})
 }
 
-// leavesPodsAlone reports whether the pods of a member with a hold still run what they ran before
-// it. They need no restart then, whatever their workloads' labels say.
+// leavesPodsAlone reports whether a member's pods still run the content from before its hold. They then need no
+// restart, whatever their workloads' labels say.
 func (o *observed) leavesPodsAlone(hold holdKind) bool {
 	status := &o.export.Status
 	switch hold {
@@ -195,13 +202,13 @@ func (o *observed) leavesPodsAlone(hold holdKind) bool {
 	return false
 }
 
-// describeHold makes the old content a member's stable content.
+// describeHold adjusts m for a hold, so that package trial sees the old content as the stable content.
 func (o *observed) describeHold(m *trial.Member, hold holdKind) {
 	switch hold {
 	case noHold:
 		return
 	case holdContent:
-		m.Stable = o.digest(o.oldReading().content.files)
+		m.Stable = o.digest(o.oldContent().content.files)
 	case holdRestarts:
 		m.Stable = unknownDigest
 	}
@@ -212,7 +219,7 @@ func (o *observed) describeHold(m *trial.Member, hold holdKind) {
 	}
 }
 
-// recordHold adds a member's hold, or its end, to a delivery that reaches the object.
+// recordHold sets or clears status.untried in a delivery, and records the source's hash.
 func (o *observed) recordHold(d *delivery, hold holdKind) {
 	d.status.SourceHash = o.sourceHash()
 	d.status.Untried = nil
@@ -221,6 +228,6 @@ func (o *observed) recordHold(d *delivery, hold holdKind) {
 	}
 	if hold == holdContent {
 		d.status.Untried.PreviousKind = o.target().kind
-		d.status.Untried.PreviousRevision = int64(o.oldReading().content.revision)
+		d.status.Untried.PreviousRevision = int64(o.oldContent().content.revision)
 	}
 }

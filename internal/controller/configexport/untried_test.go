@@ -17,20 +17,20 @@ import (
 	"github.com/conclave-dev/conclave/test/tier"
 )
 
-// bring makes a mode stable without a rollout. From then on, admit demands its trial.
-func (s *stage) bring(mode string) {
-	s.stable, s.keys, s.untried, s.held = mode, mode, mode, false
+// makeStable makes a mode stable without a rollout. From then on, admit requires a trial of it.
+func (s *fixture) makeStable(mode string) {
+	s.stable, s.keys, s.untried, s.trialPassed = mode, mode, mode, false
 }
 
 // edit points all exports at another channel, whose stable release has a mode.
-func (s *stage) edit(mode string) {
+func (s *fixture) edit(mode string) {
 	for _, export := range all[*v1.ConfigExport](s.cluster) {
 		export.Spec.Source.Channel += "2"
 	}
-	s.bring(mode)
+	s.makeStable(mode)
 }
 
-func (s *stage) objectOf(export *v1.ConfigExport) client.Object {
+func (s *fixture) objectOf(export *v1.ConfigExport) client.Object {
 	if export.Spec.Target == v1.TargetSecret {
 		return s.objects["Secret/"+export.Name]
 	}
@@ -38,14 +38,14 @@ func (s *stage) objectOf(export *v1.ConfigExport) client.Object {
 }
 
 // recreate replaces each export with a new one of the same spec.
-func (s *stage) recreate() {
+func (s *fixture) recreate() {
 	for _, export := range all[*v1.ConfigExport](s.cluster) {
 		s.add(&v1.ConfigExport{ObjectMeta: metav1.ObjectMeta{Name: export.Name}, Spec: export.Spec})
 	}
 }
 
 // adopt starts over with objects that their owner offers, and a workload that no export has touched.
-func (s *stage) adopt(mode string) {
+func (s *fixture) adopt(mode string) {
 	for _, export := range all[*v1.ConfigExport](s.cluster) {
 		object := s.objectOf(export)
 		object.SetOwnerReferences(nil)
@@ -54,27 +54,27 @@ func (s *stage) adopt(mode string) {
 		delete(s.objects[s.workload].GetLabels(), v1.LabelDigestPrefix+export.Name)
 	}
 	s.recreate()
-	s.bring(mode)
+	s.makeStable(mode)
 }
 
 // replace is adopt for an owner who deletes the objects instead.
-func (s *stage) replace(mode string) {
+func (s *fixture) replace(mode string) {
 	s.adopt(mode)
 	for _, export := range all[*v1.ConfigExport](s.cluster) {
 		delete(s.objects, keyOf(s.objectOf(export)))
 	}
 }
 
-func (s *stage) runsOnly(mode string) bool {
+func (s *fixture) runsOnly(mode string) bool {
 	return slices.Equal(s.modes(), slices.Repeat([]string{mode}, replicas))
 }
 
-func (s *stage) count(event string) int {
+func (s *fixture) count(event string) int {
 	return len(slices.DeleteFunc(slices.Clone(s.events), func(e string) bool { return e != event }))
 }
 
-// arrive waits until all pods run the stable release, and checks that no export keeps anything of the old.
-func (s *stage) arrive() {
+// awaitStable waits until all pods run the stable release, and checks that no export keeps anything of the old.
+func (s *fixture) awaitStable() {
 	s.t.Helper()
 	s.run(tick)
 	s.settle()
@@ -86,8 +86,8 @@ func (s *stage) arrive() {
 	}
 }
 
-// playUntried brings the change without a rollout, and kills the operator at a write.
-func (c change) playUntried(s *stage, bring func(*stage, string), killAt int, downtime time.Duration) {
+// simulateUntried brings the change without a rollout, and kills the operator at a write.
+func (c change) simulateUntried(s *fixture, bring func(*fixture, string), killAt int, downtime time.Duration) {
 	c.before(s)
 	s.run(3 * tick)
 	s.writes, s.killAt, s.downtime = 0, killAt, downtime
@@ -102,7 +102,7 @@ func (c change) playUntried(s *stage, bring func(*stage, string), killAt int, do
 	})
 	if c.result == "completed" {
 		s.require(s.runsOnly(c.mode), "Ready waits until all pods run the content")
-		s.arrive()
+		s.awaitStable()
 		s.require(s.restarts == 1, fmt.Sprint("the content restarts the workload once, not ", s.restarts))
 		return
 	}
@@ -113,11 +113,11 @@ func (c change) playUntried(s *stage, bring func(*stage, string), killAt int, do
 	s.require(c.reached > 0 || s.restarts == 0, "a failed trial restarts nothing")
 }
 
-var untriedWays = map[string]func(*stage, string){"edit": (*stage).edit, "adopt": (*stage).adopt, "replace": (*stage).replace}
+var untriedWays = map[string]func(*fixture, string){"edit": (*fixture).edit, "adopt": (*fixture).adopt, "replace": (*fixture).replace}
 
 // eachUntriedChange runs a test for each change, and each way in which it can come without a rollout.
-func eachUntriedChange(t *testing.T, test func(*testing.T, change, func(*stage, string))) {
-	// A missing object leaves no way back, and no content for pods that start meanwhile.
+func eachUntriedChange(t *testing.T, test func(*testing.T, change, func(*fixture, string))) {
+	// With a missing object, there is no old content for a rollback, or for pods that start meanwhile.
 	withoutObject := []string{"good", "crash", "late crash", "unready", "revoked password", "no room"}
 	for way, bring := range untriedWays {
 		for name, c := range changes {
@@ -132,50 +132,50 @@ func eachUntriedChange(t *testing.T, test func(*testing.T, change, func(*stage, 
 	}
 }
 
-func TestHowUntriedContentEnds(t *testing.T) {
+func TestOwnTrialOutcomes(t *testing.T) {
 	for way, bring := range untriedWays {
 		for _, name := range []string{"good", "crash"} {
 			c := changes[name]
-			t.Run(way+"/"+name, func(t *testing.T) { c.playUntried(newStage(t, c.kind, c.target, withSecondExport), bring, 0, 0) })
+			t.Run(way+"/"+name, func(t *testing.T) { c.simulateUntried(newFixture(t, c.kind, c.target, withSecondExport), bring, 0, 0) })
 		}
 	}
 }
 
 func TestTheOperatorIsKilledAtEachWriteOfItsOwnTrial(t *testing.T) {
 	tier.Long(t)
-	eachUntriedChange(t, func(t *testing.T, c change, bring func(*stage, string)) {
-		for _, option := range []func(*stage){atLevel(6), withSecondExport} {
-			whole := newStage(t, c.kind, c.target, option)
-			c.playUntried(whole, bring, 0, 0)
+	eachUntriedChange(t, func(t *testing.T, c change, bring func(*fixture, string)) {
+		for _, option := range []func(*fixture){atLevel(6), withSecondExport} {
+			whole := newFixture(t, c.kind, c.target, option)
+			c.simulateUntried(whole, bring, 0, 0)
 			for killAt := 1; killAt <= whole.writes; killAt++ {
-				c.playUntried(newStage(t, c.kind, c.target, option), bring, killAt, tick)
-				c.playUntried(newStage(t, c.kind, c.target, option), bring, killAt, silence+4*tick)
+				c.simulateUntried(newFixture(t, c.kind, c.target, option), bring, killAt, tick)
+				c.simulateUntried(newFixture(t, c.kind, c.target, option), bring, killAt, silence+4*tick)
 			}
 			t.Logf("killed at each of %d writes", whole.writes)
 		}
 	})
 }
 
-func rejectedEdit(s *stage, mode string) {
+func rejectedEdit(s *fixture, mode string) {
 	s.edit(mode)
 	s.untilReady("ContentRejected")
 }
 
-// afterAnEdit has stories that must each end with all pods on the stable release.
-var afterAnEdit = map[string]func(*stage){
-	"a revert of the edit restarts nothing, and clears the rejection": func(s *stage) {
+// afterAnEdit has scenarios that must each end with all pods on the stable release.
+var afterAnEdit = map[string]func(*fixture){
+	"a revert of the edit restarts nothing, and clears the rejection": func(s *fixture) {
 		rejectedEdit(s, "crash")
 		s.edit("good")
-		s.arrive()
+		s.awaitStable()
 		s.require(s.restarts == 0 && !strings.Contains(s.ready(), "rejected") && len(all[*corev1.Pod](s.cluster)) == replicas, "nothing remains")
 	},
-	"so does a revert of the keys": func(s *stage) {
+	"so does a revert of the keys": func(s *fixture) {
 		rejectedEdit(s, "crash")
 		s.start("good")
-		s.arrive()
+		s.awaitStable()
 		s.require(s.restarts == 0 && !strings.Contains(s.ready(), "rejected"), "nothing remains")
 	},
-	"a rollout starts from the old content, and returns to it": func(s *stage) {
+	"a rollout starts from the old content, and returns to it": func(s *fixture) {
 		rejectedEdit(s, "crash")
 		s.start("outside")
 		s.until("the update", func() bool { return s.shared() == "outside" })
@@ -183,17 +183,17 @@ var afterAnEdit = map[string]func(*stage){
 		s.untilReady("ContentRejected")
 		s.start("better")
 	},
-	"an edit and its keys in one commit restart once, even without a trial": func(s *stage) {
+	"an edit and its keys in one commit restart once, even without a trial": func(s *fixture) {
 		for _, export := range all[*v1.ConfigExport](s.cluster) {
 			export.Spec.Rollout.TrialPods = new(int32(0))
 		}
 		s.edit("crash")
 		s.run(3 * tick)
 		s.start("better")
-		s.arrive()
+		s.awaitStable()
 		s.require(s.restarts == 1, "only the whole commit arrives")
 	},
-	"a commit waits for the update of an edit": func(s *stage) {
+	"a commit waits for the update of an edit": func(s *fixture) {
 		s.edit("other")
 		s.untilReady("1 of 3 new pods")
 		s.start("better")
@@ -202,33 +202,33 @@ var afterAnEdit = map[string]func(*stage){
 			return s.candidate == ""
 		})
 	},
-	"a second edit is tried too": func(s *stage) {
+	"a second edit is tried too": func(s *fixture) {
 		s.edit("other")
 		s.untilReady("1 of 3 new pods")
 		rejectedEdit(s, "crash")
 		s.require(s.shared() == "good", "the object has the last content that held")
 		s.edit("better")
 	},
-	"a later edit returns to the content of the one before": func(s *stage) {
+	"a later edit returns to the content of the one before": func(s *fixture) {
 		s.edit("other")
-		s.arrive()
+		s.awaitStable()
 		s.old = "other"
 		rejectedEdit(s, "outside")
 		s.until("the way back", func() bool { return s.runsOnly("other") })
 		s.edit("other")
 	},
-	"a promotion acts at once": func(s *stage) {
+	"a promotion acts at once": func(s *fixture) {
 		rejectedEdit(s, "crash")
 		s.stable = "better"
 		s.run(tick)
 		s.require(s.shared() == "better", "the object has it")
 	},
-	"a late dependency gets a retry": func(s *stage) {
+	"a late dependency gets a retry": func(s *fixture) {
 		s.revoked = "better"
 		rejectedEdit(s, "better")
 		s.revoked = ""
 	},
-	"three retries don't flap, and an outage brings another": func(s *stage) {
+	"three retries don't flap, and an outage brings another": func(s *fixture) {
 		s.revoked = "better"
 		rejectedEdit(s, "better")
 		for range 25 * time.Minute / tick {
@@ -240,7 +240,7 @@ var afterAnEdit = map[string]func(*stage){
 		s.run(90 * time.Second)
 		s.require(slices.Equal(s.modes()[:replicas], []string{"better", "better", "better"}), "all pods work again within 90 s")
 	},
-	"evidence gets a retry only with another template": func(s *stage) {
+	"evidence gets a retry only with another template": func(s *fixture) {
 		rejectedEdit(s, "late")
 		s.run(3 * time.Minute)
 		s.require(s.count("TrialStarted") == 1, "there is no retry")
@@ -248,14 +248,14 @@ var afterAnEdit = map[string]func(*stage){
 		s.until("another trial", func() bool { return s.count("TrialStarted") == 2 })
 		s.edit("good")
 	},
-	"a deleted object returns with the old content": func(s *stage) {
+	"a deleted object returns with the old content": func(s *fixture) {
 		rejectedEdit(s, "crash")
 		delete(s.objects, "ConfigMap/web")
 		s.run(tick)
 		s.require(s.shared() == "good", "the copy has it")
 		s.edit("good")
 	},
-	"no pause, outage or scaling lets rejected content through": func(s *stage) {
+	"no pause, outage or scaling lets rejected content through": func(s *fixture) {
 		rejectedEdit(s, "late")
 		for _, set := range []func(bool){
 			func(on bool) { s.storeDown = on },
@@ -276,7 +276,7 @@ var afterAnEdit = map[string]func(*stage){
 		}
 		s.edit("good")
 	},
-	"without replicas an edit acts at once": func(s *stage) {
+	"without replicas an edit acts at once": func(s *fixture) {
 		*s.deployment().Spec.Replicas = 0
 		s.edit("better")
 		s.untried = ""
@@ -284,61 +284,61 @@ var afterAnEdit = map[string]func(*stage){
 		s.require(s.shared() == "better", "the object has it")
 		*s.deployment().Spec.Replicas = replicas
 	},
-	"content that can't be exported keeps the way back": func(s *stage) {
+	"content that can't be exported keeps the way back": func(s *fixture) {
 		s.edit("invalid")
 		s.untilReady("RenderFailed")
 		s.start("outside")
 		s.until("the way back", func() bool { return s.result == "rejected" && s.shared() == "good" && s.runsOnly("good") })
 		s.start("better")
-		s.arrive()
+		s.awaitStable()
 		s.require(s.restarts == 3, "the cure needs no second trial")
 	},
-	"a rollout cures content that replaced a missing object": func(s *stage) {
+	"a rollout cures content that replaced a missing object": func(s *fixture) {
 		s.replace("crash")
 		s.untilReady("ContentRejected")
 		s.start("better")
-		s.arrive()
+		s.awaitStable()
 		s.require(s.restarts == 1, "only the cure restarts the workload")
 	},
-	"without old content, a failed update is named, and a rollout cures it": func(s *stage) {
+	"without old content, a failed update is named, and a rollout cures it": func(s *fixture) {
 		s.replace("outside")
 		s.until("the rejection", func() bool { return s.count("Rejected") > 0 })
 		s.untilReady("WorkloadFailing")
 		s.run(3 * bake)
 		s.require(s.restarts == 1, "no further restart follows")
 		s.start("better")
-		s.held = true // It is a rescue.
+		s.trialPassed = true // It is a rescue.
 	},
-	"the first edit after an upgrade is tried": func(s *stage) {
+	"the first edit after an upgrade is tried": func(s *fixture) {
 		s.upgradeOperator()
 		s.run(tick)
 		s.edit("better")
 	},
 }
 
-func TestWhatFollowsAnEdit(t *testing.T) {
+func TestOwnTrialAfterEdit(t *testing.T) {
 	tier.Long(t)
 	for name, play := range afterAnEdit {
-		for exports, option := range map[string]func(*stage){"alone": asItIs, "group": withSecondExport} {
+		for exports, option := range map[string]func(*fixture){"alone": asItIs, "group": withSecondExport} {
 			t.Run(name+"/"+exports, func(t *testing.T) {
 				t.Parallel()
-				s := newStage(t, "Deployment", "", option)
+				s := newFixture(t, "Deployment", "", option)
 				play(s)
-				s.arrive()
+				s.awaitStable()
 			})
 		}
 	}
 }
 
 func TestContentThatThePodsRunNeedsNeitherTrialNorRestart(t *testing.T) {
-	for name, begin := range map[string]func(*stage){
-		"an edit":    func(s *stage) { s.edit("good") },
-		"a takeover": func(s *stage) { s.adopt("good") },
-		"a re-created export": func(s *stage) {
+	for name, begin := range map[string]func(*fixture){
+		"an edit":    func(s *fixture) { s.edit("good") },
+		"a takeover": func(s *fixture) { s.adopt("good") },
+		"a re-created export": func(s *fixture) {
 			s.recreate()
 			s.step()
 		},
-		"an export that no pod uses yet": func(s *stage) {
+		"an export that no pod uses yet": func(s *fixture) {
 			s.add(&corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: "chart"}, Data: map[string]string{"mode": "good"}})
 			app := &s.deployment().Spec.Template.Spec.Containers[0]
 			app.EnvFrom = app.EnvFrom[:1]
@@ -348,18 +348,18 @@ func TestContentThatThePodsRunNeedsNeitherTrialNorRestart(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			s := newStage(t, "Deployment", "", withSecondExport)
+			s := newFixture(t, "Deployment", "", withSecondExport)
 			begin(s)
 			s.run(tick)
 			s.require(strings.HasPrefix(s.ready(), "Synced"), "the export is ready at once")
-			s.arrive()
+			s.awaitStable()
 			s.require(s.restarts == 0 && s.count("TrialStarted") == 0, "no pod starts")
 		})
 	}
 }
 
-func TestAnExportThatIsRecreatedInAnUpdateKeepsItsWayBack(t *testing.T) {
-	s := newStage(t, "Deployment", "")
+func TestRecreatedExportCanRollBack(t *testing.T) {
+	s := newFixture(t, "Deployment", "")
 	s.export().Spec.Retention.WhenDeleted = v1.RetentionRetain
 	s.start("outside")
 	s.untilReady("0 of 3 new pods")
@@ -370,7 +370,7 @@ func TestAnExportThatIsRecreatedInAnUpdateKeepsItsWayBack(t *testing.T) {
 }
 
 func TestANewStableReleaseClearsARejection(t *testing.T) {
-	s := newStage(t, "Deployment", "", withSecondExport)
+	s := newFixture(t, "Deployment", "", withSecondExport)
 	s.start("crash")
 	s.settle()
 	s.require(strings.Contains(s.ready(), "rejected release crash"), "Ready names the rejection")

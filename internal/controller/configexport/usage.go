@@ -20,7 +20,7 @@ func (o *observed) existingWorkloads() []v1.Workload {
 // workloadsThat returns the existing workloads whose pod template uses the object in the given way.
 func (o *observed) workloadsThat(use func(*corev1.PodSpec, *v1.ConfigExport) bool) (names []v1.Workload) {
 	for _, name := range o.existingWorkloads() {
-		_, template := o.workloads[name].pods()
+		_, template := o.workloads[name].selectorAndTemplate()
 		if template != nil && use(&template.Spec, o.export) {
 			names = append(names, name)
 		}
@@ -28,15 +28,16 @@ func (o *observed) workloadsThat(use func(*corev1.PodSpec, *v1.ConfigExport) boo
 	return names
 }
 
-// isUnused returns status.unused. A workload whose template is unknown may use the object.
+// isUnused reports whether an export has spec.rollout, but none of its workloads uses its object. A workload
+// whose template is unknown counts as a user.
 func (o *observed) isUnused() bool {
 	if o.export.Spec.Rollout == nil {
 		return false
 	}
 	for _, name := range o.export.Spec.Restart {
 		w := o.workloads[name]
-		_, template := w.pods()
-		if !w.missing && (template == nil || w.unread) {
+		_, template := w.selectorAndTemplate()
+		if !w.missing && (template == nil || w.readFailed) {
 			return false
 		}
 	}

@@ -13,8 +13,8 @@ import (
 	store "github.com/conclave-dev/conclave/pkg/client"
 )
 
-// warnOfWithdrawal records one event on each workload that has just lost a candidate.
-func (p *pass) warnOfWithdrawal(ctx context.Context, g *group, next []decision) {
+// warnOfWithdrawal records one event on each workload whose candidate was just rejected or withdrawn.
+func (p *reconciler) warnOfWithdrawal(ctx context.Context, g *group, next []decision) {
 	warned := map[v1.Workload]bool{}
 	for i, o := range g.members {
 		release, cause := p.link(o).readWithdrawal(ctx, o, &next[i].rollout)
@@ -33,18 +33,19 @@ func (p *pass) warnOfWithdrawal(ctx context.Context, g *group, next []decision) 
 	}
 }
 
-// readWithdrawal returns the candidate that a decision gives up, and the cause. Both are empty if there is none.
-func (l *link) readWithdrawal(ctx context.Context, o *observed, d *rolloutDecision) (release, cause string) {
-	if d.mode != on {
+// readWithdrawal returns the release that was just rejected or withdrawn, and the cause. Both are empty if there
+// is none.
+func (l *storeLink) readWithdrawal(ctx context.Context, o *observed, d *rolloutDecision) (release, cause string) {
+	if d.mode != rolloutOn {
 		return "", ""
 	}
-	before, now := o.recordedRollout(), &d.own.Memory
-	isNewPhase := now.Phase != before.Phase || now.ID != before.ID
-	if isNewPhase && now.Phase == v1.ExportRejected && d.own.Changed {
-		return now.Release, now.Failure
+	before, after := o.recordedRollout(), &d.memberPlan.Memory
+	isNewPhase := after.Phase != before.Phase || after.ID != before.ID
+	if isNewPhase && after.Phase == v1.ExportRejected && d.memberPlan.Changed {
+		return after.Release, after.Failure
 	}
 	hadCandidate := before.Phase != "" && before.Phase != v1.ExportRejected && before.Digest != o.wantedDigest()
-	if !hadCandidate || now.ID == before.ID || trial.IsOwn(&before) {
+	if !hadCandidate || after.ID == before.ID || trial.IsOwn(&before) {
 		return "", ""
 	}
 	// Only the channel knows whether a check, a person or another reader has ended the rollout.

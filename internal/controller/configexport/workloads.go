@@ -30,9 +30,10 @@ type workload struct {
 	stalePod string
 	// unwatched is set if it lacks v1.LabelWatched.
 	unwatched bool
-	// err is why the operator can't restart the workload. unread is set if that is a failed read.
-	err    error
-	unread bool
+	// err is why the operator can't restart the workload.
+	err error
+	// readFailed is set if err comes from a failed read.
+	readFailed bool
 }
 
 func emptyWorkload(kind string) client.Object {
@@ -55,8 +56,8 @@ func hasWorkloadRef(object client.Object) bool {
 	return ok
 }
 
-// pods returns a workload's selector and template. It returns nil for Argo's Rollout.
-func (w workload) pods() (*metav1.LabelSelector, *corev1.PodTemplateSpec) {
+// selectorAndTemplate returns a workload's selector and template. It returns nil for Argo's Rollout.
+func (w workload) selectorAndTemplate() (*metav1.LabelSelector, *corev1.PodTemplateSpec) {
 	switch o := w.object.(type) {
 	case *appsv1.Deployment:
 		return o.Spec.Selector, &o.Spec.Template
@@ -91,7 +92,7 @@ func readWorkloads(ctx context.Context, live client.Reader, export *v1.ConfigExp
 		case apierrors.IsNotFound(err) || meta.IsNoMatchError(err):
 			w.missing = true
 		case err != nil:
-			w.err, w.unread = err, true
+			w.err, w.readFailed = err, true
 		case w.object.GetLabels()[v1.LabelCluster] != "":
 			w.err = errors.New("it belongs to a RaftCluster; remove it from spec.restart")
 		case hasWorkloadRef(w.object):
@@ -100,7 +101,7 @@ func readWorkloads(ctx context.Context, live client.Reader, export *v1.ConfigExp
 			w.digest = w.object.GetLabels()[v1.LabelDigestPrefix+export.Name]
 			w.unwatched = w.object.GetLabels()[v1.LabelWatched] == ""
 			w.stalePod, w.err = w.findStalePod(ctx, live, export)
-			w.unread = w.err != nil
+			w.readFailed = w.err != nil
 		}
 		all[name] = w
 	}
@@ -109,7 +110,7 @@ func readWorkloads(ctx context.Context, live client.Reader, export *v1.ConfigExp
 
 // findStalePod returns a pod of an unlabeled workload that has run since before the export's last restart, or "".
 func (w workload) findStalePod(ctx context.Context, live client.Reader, export *v1.ConfigExport) (string, error) {
-	labels, _ := w.pods()
+	labels, _ := w.selectorAndTemplate()
 	restarted := export.Status.RestartedTime
 	if w.digest != "" || labels == nil || restarted == nil {
 		return "", nil

@@ -14,9 +14,9 @@ func Key(export *v1.ConfigExport) string {
 	return v1.AnnotationExportPrefix + export.Name
 }
 
-// Value returns the stamp for the change that a status describes. It includes the count of changes,
-// because a pod may have started between a change and its reversal. The UID makes the stamps of a
-// re-created export differ from earlier ones.
+// Value returns the annotation's value for the change that a status describes. It includes the count of changes,
+// because a pod may have started between a change and its reversal. The UID makes the values of a re-created
+// export differ from earlier ones.
 func Value(export *v1.ConfigExport, status *v1.ConfigExportStatus) string {
 	return fmt.Sprintf("%d%s%.8s", status.Changes, contentPart(status), export.UID)
 }
@@ -30,16 +30,18 @@ func Exists(export *v1.ConfigExport, template *corev1.PodTemplateSpec) bool {
 type State int
 
 const (
-	// Current means that the template has a stamp for that content, possibly from an earlier restart.
+	// Current means that the template has the restart annotation for that content, possibly from an earlier
+	// restart.
 	Current State = iota
-	// Dropped means that only the template has lost its stamp, as in a client-side apply of empty annotations.
+	// Dropped means that only the template has lost the annotation, as in a client-side apply of empty
+	// annotations.
 	Dropped
 	// Undone means that the workload is back at a revision from before the restart.
 	Undone
 )
 
-// StateOf compares the stamps in a workload's own annotations and in its template.
-// kubectl rollout undo reverts both, and an apply never brings an older stamp.
+// StateOf returns the State of a workload's restart, from its own annotations and its template's. kubectl
+// rollout undo reverts both, and an apply never restores an older value.
 func StateOf(export *v1.ConfigExport, annotations map[string]string, template *corev1.PodTemplateSpec) State {
 	content := contentPart(&export.Status)
 	switch {

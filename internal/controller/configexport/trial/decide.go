@@ -9,6 +9,7 @@ import (
 	store "github.com/conclave-dev/conclave/pkg/client"
 )
 
+// decider holds the working state of one call of Decide.
 type decider struct {
 	in  *Input
 	now time.Time
@@ -17,14 +18,18 @@ type decider struct {
 	requireTrial bool
 	// release is the candidate that the channel offers, or "".
 	release string
-	advice  store.ChannelAdvice
-	// judges are the workloads that give a verdict, and affected those of them that the candidate changes.
-	judges, affected []*Workload
-	// stable is how each judge does on the stable content. It is empty if they don't have that content.
-	stable map[*Workload]baseline
+	// advice is the channel's policy and rollout state, merged from its replies to all members.
+	advice store.ChannelAdvice
+	// The monitored workloads give a verdict. The affected workloads are the monitored ones whose content the
+	// candidate changes.
+	monitored, affected []*Workload
+	// stable holds the health of each monitored workload on the stable content. It is nil until evaluateStable
+	// runs, and stays nil if the workloads don't have that content.
+	stable map[*Workload]stableHealth
 
-	// memory and verdict are the group's.
-	memory  v1.ExportRolloutStatus
+	// memory is the group's next status.rollout.
+	memory v1.ExportRolloutStatus
+	// verdict is the group's next report to the channel.
 	verdict store.Verdict
 	plan    Plan
 }
@@ -37,7 +42,7 @@ func newDecider(in *Input) *decider {
 	}
 	for i := range in.Workloads {
 		if w := &in.Workloads[i]; w.Judges() {
-			d.judges = append(d.judges, w)
+			d.monitored = append(d.monitored, w)
 		}
 	}
 	return d
@@ -47,7 +52,7 @@ func newDecider(in *Input) *decider {
 //
 //  1. Without a candidate, or after its rejection, keep the workloads on the stable content.
 //  2. Run a trial of each Deployment that allows one, and compare it with the Deployment's own pods.
-//  3. Once the channel allows it and the trials have held, record that, and then share the candidate.
+//  3. Once the channel allows it and the trials have passed, record that, and then share the candidate.
 //  4. Watch the workloads' update.
 func Decide(in *Input) Plan {
 	d := newDecider(in)
@@ -57,13 +62,13 @@ func Decide(in *Input) Plan {
 	case d.release != "" && d.memory.Phase == v1.ExportRejected:
 		d.repeatRejection()
 	case len(d.affected) == 0:
-		d.rest()
+		d.decideWithoutCandidate()
 	case d.invalidContent() != "":
-		d.reject(fault{store.ReasonCheck, d.invalidContent()}, store.CauseEvidence)
+		d.reject(failure{store.ReasonCheck, d.invalidContent()}, store.CauseEvidence)
 	case isShared(d.memory.Phase):
-		d.watch()
+		d.decideUpdate()
 	default:
-		d.try()
+		d.decideTrial()
 	}
 	d.planKeptPods()
 	d.plan.Notes = d.notes()
@@ -71,17 +76,18 @@ func Decide(in *Input) Plan {
 	d.plan.Busy = d.plan.Busy || confirmsFailure || d.advice.Rollout != 0 || d.memory.SharedTime != nil
 	for i := range in.Members {
 		m := &in.Members[i]
-		d.plan.Members = append(d.plan.Members, MemberPlan{Memory: d.memoryOf(m), Verdict: d.verdictOf(m), Changed: m.changes()})
+		d.plan.Members = append(d.plan.Members, MemberPlan{Memory: d.memoryOf(m), Verdict: d.verdictOf(m), Changed: m.isChanged()})
 	}
 	return d.plan
 }
 
-// readOffer sums up the channel's replies. What it offers one member, it offers the group.
+// readOffer sets release, advice and affected from the channel's replies. A candidate that is offered to one
+// member applies to the whole group.
 func (d *decider) readOffer() {
 	members := d.in.Members
 	first := slices.IndexFunc(members, func(m Member) bool { return m.Document.Candidate })
 	d.advice = members[max(first, 0)].Document.Channel
-	if first < 0 || !d.anyMember((*Member).changes) {
+	if first < 0 || !d.anyMember((*Member).isChanged) {
 		return
 	}
 	d.release = members[first].Document.Release
@@ -92,13 +98,14 @@ func (d *decider) readOffer() {
 			d.advice.NeedsTrial = d.advice.NeedsTrial || advice.NeedsTrial
 		}
 	}
-	for _, w := range d.judges {
-		if d.anyMember(func(m *Member) bool { return m.changes() && m.restarts(w) }) {
+	for _, w := range d.monitored {
+		if d.anyMember(func(m *Member) bool { return m.isChanged() && m.restarts(w) }) {
 			d.affected = append(d.affected, w)
 		}
 	}
 }
 
+// restarts reports whether the member lists w in spec.restart.
 func (m *Member) restarts(w *Workload) bool {
 	_, linked := w.Links[m.Name]
 	return linked
@@ -118,34 +125,34 @@ func (d *decider) allowsTrial(w *Workload) bool { return w.NoTrial == "" && d.tr
 // invalidContent says why a member's object can't hold the candidate, or is "".
 func (d *decider) invalidContent() string {
 	for i := range d.in.Members {
-		if why := d.in.Members[i].Invalid; why != "" {
-			return why
+		if problem := d.in.Members[i].Invalid; problem != "" {
+			return problem
 		}
 	}
 	return ""
 }
 
-func (d *decider) standardFor(w *Workload) standard {
-	return standard{now: d.now, timeout: d.advice.Timeout, habits: habits(d.memory.Habits).of(w)}
+func (d *decider) criteriaFor(w *Workload) podCriteria {
+	return podCriteria{now: d.now, timeout: d.advice.Timeout, baselineExits: baselineExits(d.memory.Habits).forWorkload(w)}
 }
 
-// rest reports how the workloads do on the stable content.
-func (d *decider) rest() {
-	d.judgeStable()
-	d.refreshHabits()
-	d.planReturn()
-	failure := d.stableFailure(d.judges)
-	updating := slices.ContainsFunc(d.judges, func(w *Workload) bool { return w.hasOutdatedPod(d.now) })
+// decideWithoutCandidate reports the workloads' health on the stable content, and completes any rollback.
+func (d *decider) decideWithoutCandidate() {
+	d.evaluateStable()
+	d.refreshBaselineExits()
+	d.planRollback()
+	failure := d.stableFailure(d.monitored)
+	updating := slices.ContainsFunc(d.monitored, func(w *Workload) bool { return w.hasOutdatedPod(d.now) })
 	switch {
-	case len(d.judges) == 0:
+	case len(d.monitored) == 0:
 	case failure.exists():
 		d.verdict.State = store.ReaderRejected
 		d.verdict.Reason = failure.reason
-		d.say(v1.ReasonWorkloadFailing, "%s. Correct its template or the keys.", failure.text)
+		d.setReady(v1.ReasonWorkloadFailing, "%s. Correct its template or the keys.", failure.text)
 	case d.memory.SharedTime != nil:
-		d.say(v1.ReasonProgressing, "The workloads are returning to the stable content.%s", d.returnObstacle())
+		d.setReady(v1.ReasonProgressing, "The workloads are returning to the stable content.%s", d.rollbackBlockedNote())
 	case d.memory.FailsOnStable:
-		d.say(v1.ReasonWorkloadFailing, "The workloads failed on the stable content, and their pods don't work yet. See why with kubectl describe pod.")
+		d.setReady(v1.ReasonWorkloadFailing, "The workloads failed on the stable content, and their pods don't work yet. See why with kubectl describe pod.")
 	case d.verdict.Facts.Stable == store.StableWorked && !updating:
 		d.verdict.State = store.ReaderAccepted
 	}
@@ -155,33 +162,33 @@ func (d *decider) rest() {
 	d.recordSetupChange()
 }
 
-// recordSetupChange asks for a retry once the workloads work with another setup than at the rejection.
-// By then, keys that were committed with the new template have replaced the rejected ones.
+// recordSetupChange asks for a retry once the workloads work with different templates or trial settings than at
+// the rejection. By then, keys that were committed with the new template have replaced the rejected keys.
 func (d *decider) recordSetupChange() {
 	m := &d.memory
-	differs := m.RejectedSetup != "" && m.RejectedSetup != d.in.setup()
-	justStarted := func(w *Workload) bool { return d.now.Sub(d.stable[w].workingSince) < holdTime }
+	differs := m.RejectedSetup != "" && m.RejectedSetup != d.in.setupHash()
+	justStarted := func(w *Workload) bool { return d.now.Sub(d.stable[w].workingSince) < confirmTime }
 	accepted := d.verdict.State == store.ReaderAccepted
-	m.SetupChanged = differs && accepted && !slices.ContainsFunc(d.judges, justStarted)
+	m.SetupChanged = differs && accepted && !slices.ContainsFunc(d.monitored, justStarted)
 	if differs && accepted && !m.SetupChanged {
 		d.plan.Busy = true
 	}
 }
 
-// warnOfNoReadyPod keeps a workload from being Synced while an obstacle, or a habit of crashing, leaves it
-// without a ready pod. That is no verdict on the stable content.
+// warnOfNoReadyPod sets Ready's reason if a workload has no ready pod, because its pods are blocked or keep
+// crashing. The export then isn't Synced, but its verdict on the stable content doesn't change.
 func (d *decider) warnOfNoReadyPod() {
-	for _, w := range d.judges {
+	for _, w := range d.monitored {
 		if w.hasReadyPod() {
 			continue
 		}
-		if obstacle := w.obstacle(d.now); obstacle.exists() {
-			d.say(v1.ReasonProgressing, "%s has no ready pod: %s. Remove that cause.", w, obstacle.Text)
+		if blocker := w.blocker(d.now); blocker.exists() {
+			d.setReady(v1.ReasonProgressing, "%s has no ready pod: %s. Remove that cause.", w, blocker.Text)
 			return
 		}
 		for _, p := range d.stablePods(w) {
 			if crash := p.lastingCrash(d.now); crash != nil {
-				d.say(v1.ReasonWorkloadFailing, "%s has no ready pod, and %s. See why with kubectl logs.", w, p.exitFault(crash).text)
+				d.setReady(v1.ReasonWorkloadFailing, "%s has no ready pod, and %s. See why with kubectl logs.", w, p.exitFailure(crash).text)
 				return
 			}
 		}
@@ -189,7 +196,7 @@ func (d *decider) warnOfNoReadyPod() {
 }
 
 // reject records a rejection. If the workloads have the candidate, the next decision takes it away.
-func (d *decider) reject(f fault, cause store.WithdrawalCause) {
+func (d *decider) reject(f failure, cause store.WithdrawalCause) {
 	m := &d.memory
 	if m.FailsOnStable && isShared(m.Phase) {
 		m.RescueFailed = true
@@ -199,31 +206,33 @@ func (d *decider) reject(f fault, cause store.WithdrawalCause) {
 	m.Reason = string(f.reason)
 	m.Failure = f.text
 	m.Cause = string(cause)
-	m.RejectedSetup = d.in.setup()
+	m.RejectedSetup = d.in.setupHash()
 	d.plan.Trials = nil
 	d.repeatRejection()
 }
 
+// repeatRejection reports the recorded rejection, and continues the rollback.
 func (d *decider) repeatRejection() {
 	m := &d.memory
 	d.verdict = store.Verdict{State: store.ReaderRejected, Reason: store.RejectReason(m.Reason)}
 	d.verdict.Facts.Cause = store.WithdrawalCause(m.Cause)
 	d.verdict.Facts.Trial = m.FailedInTrial
-	d.planReturn()
-	d.say(v1.ReasonProgressing, "The export waits for the channel to withdraw the candidate.")
+	d.planRollback()
+	d.setReady(v1.ReasonProgressing, "The export waits for the channel to withdraw the candidate.")
 }
 
-// wait gives no verdict. Any kind but WaitPods restarts the leader's bake.
+// wait reports that there is no verdict yet, and sets Ready's message. Any kind but WaitPods restarts the
+// leader's bake.
 func (d *decider) wait(kind store.ReaderWait, format string, args ...any) {
 	d.verdict.State = store.ReaderApplying
 	d.verdict.Facts.Waiting = kind
-	d.say(v1.ReasonProgressing, format, args...)
+	d.setReady(v1.ReasonProgressing, format, args...)
 	if kind == store.WaitRoom {
 		d.plan.Reason = v1.ReasonCandidateBlocked
 	}
 }
 
-func (d *decider) say(reason, format string, args ...any) {
+func (d *decider) setReady(reason, format string, args ...any) {
 	d.plan.Reason = reason
 	d.plan.Message = fmt.Sprintf(format, args...)
 }

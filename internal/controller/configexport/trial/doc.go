@@ -1,25 +1,31 @@
-// Package trial decides what ConfigExports with spec.rollout do with a candidate. It holds a
-// change back only while the change is worse than what runs.
+// Package trial decides how ConfigExports with spec.rollout test a candidate and deliver it. It holds a change
+// back only while the change is worse than the running configuration.
+//
+// The stable content is an export's render of its channel's stable release, and the candidate is its render of
+// the release that is being rolled out. A trial is a ReplicaSet of extra (canary) pods that read a copy of the
+// candidate. The shared objects are the ConfigMaps and Secrets that the workloads' own pods read. A rescue
+// delivers the candidate early to a workload that fails on the stable content. The memory is the state that
+// status.rollout carries from one decision to the next.
 //
 // Exports that share a channel and a workload form a group, and one decision serves them all.
 // Decide turns the pods and the channel's replies into the trials that should exist, the content
 // of the shared ConfigMaps and Secrets, and the next reports. It has these parts:
 //
 //	pods.go     A pod is blocked, works, fails or is starting.
-//	habits.go   An exit is no failure if pods recover from the same exit on the stable content.
+//	habits.go   A baseline exit, from which pods recover on the stable content, isn't a failure.
 //	history.go  The status counts the failures of each pod that runs the candidate.
 //	stable.go   A workload works or fails on the stable content.
-//	try.go      The trial is compared with that. room.go handles a trial without room.
+//	try.go      The trial is compared with the workload. room.go handles a lack of capacity.
 //	update.go   In the update, the first failure restarts the bake, and the second rejects.
 //	keep.go     The last failed trial pod stays, stopped, for its log.
-//	own.go      Pursue adds the group's own trial of stable content that no pod has run.
+//	own.go      The group runs its own trial of stable content that no pod has run.
 //
 // A candidate moves through these phases, which status.rollout.phase records:
 //
 //	                          no trial, and pods fail on both contents
 //	                            +------------------+
 //	                            v                  |
-//	+------+    offered     +-------+   held   +----------+   all pods   +---------+  last bake
+//	+------+    offered     +-------+  passed  +----------+   all pods   +---------+  last bake
 //	| none | -------------> | Trial | -------> | Updating | -----------> | Updated | ----------> none
 //	+------+                +-------+          +----------+   replaced   +---------+   ended
 //	                          ^   |                 |                         |
@@ -32,12 +38,12 @@
 // The shared objects hold the candidate only in Updating and Updated. If the channel ends its offer,
 // any phase but Rejected becomes none. A blocked trial or update stays in its phase.
 //
-// The workloads get a candidate only after its trial has held, or if no trial is possible. Each
-// member's status records that step before a shared object changes, so an operator that dies at
-// any write finds its way back.
+// The workloads get a candidate only after its trial has passed, or if no trial is possible. Each member's
+// status records that step before a shared object changes, so the operator can still roll back after a crash at
+// any write.
 //
-// Methods that describe something, such as track, observeRun and newPods, change nothing. The steps
-// that call them, such as updateRun and watchWorkload, write to the memory and the plan.
+// Methods that describe something, such as trackPod, observeRun and newPods, change nothing. The steps that call
+// them, such as updateRun and watchWorkload, write to the memory and the plan.
 //
 // Observe and ReplicaSet translate from and to Kubernetes objects. Nothing here does I/O or
 // reads a clock. Package configexport and the fleet simulator call it.

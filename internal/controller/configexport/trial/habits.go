@@ -8,41 +8,47 @@ import (
 )
 
 const (
-	// maxHabits limits the habits in a status.
-	maxHabits = 32
-	// maxStumbles is how many exits a habit excuses if it doesn't recur, or if the pod wasn't ready between them.
-	maxStumbles = 3
+	// maxBaselineExits limits the length of status.rollout.habits.
+	maxBaselineExits = 32
+	// maxIgnoredExits is how many exits a baseline exit can cover if it doesn't recur, or if the pod wasn't
+	// ready between them.
+	maxIgnoredExits = 3
 	// reportLag is how long after a quick restart the kubelet may report the pod as unready.
 	reportLag = 3 * time.Second
 )
 
-// habits are the exits from which pods recover on the stable content.
-type habits []v1.ExportHabit
+// baselineExits lists container exits from which pods recover on the stable content, such as one crash at
+// startup while a proxy isn't up yet. A similar exit on the candidate isn't a failure. The API calls a baseline
+// exit a habit.
+type baselineExits []v1.ExportHabit
 
-// habitsShownBy returns the habits of a pod that runs the stable content.
-// A container that has been down for grace after a crash shows none: that may be the start of an outage.
-func habitsShownBy(w *Workload, p *Pod, now time.Time, grace time.Duration) (shown habits) {
+// baselineExitsOf returns the exits of p that qualify as baseline exits: the pod was ready before or after them.
+// A crash after which the container has been down for grace doesn't qualify through the earlier readiness,
+// because it may be the start of an outage.
+func baselineExitsOf(w *Workload, p *Pod, now time.Time, grace time.Duration) (shown baselineExits) {
 	for i := range p.Exits {
 		e := &p.Exits[i]
-		longRun := e.runTime() >= holdTime
+		longRun := e.runTime() >= confirmTime
 		readyAfter := p.isSteady(now) || p.Ready && longRun
 		staysDown := e.Down && e.Code != 0 && now.Sub(e.Finished) >= grace
 		readyBefore := p.wasReadyUntil(e) && !staysDown
 		if p.Ended != "" || !readyAfter && !readyBefore {
 			continue
 		}
-		// A worker that ends by design keeps doing so, also after the pod that showed it is gone.
-		keepsItsRhythm := longRun && (e.Down || now.Sub(p.Started) <= 2*e.runTime())
+		// An exit recurs if it ended a long run, the current run isn't over twice as long, and it has either
+		// happened before or has code 0. A worker that exits by design keeps doing so, even after this pod is
+		// gone.
+		looksPeriodic := longRun && (e.Down || now.Sub(p.Started) <= 2*e.runTime())
 		shown = append(shown, v1.ExportHabit{
 			Workload: w.String(), Container: e.Container, ExitCode: e.Code, RunSeconds: int64(e.runTime().Seconds()),
-			Exits: e.Count, Recurs: keepsItsRhythm && (e.Code == 0 || e.Count > 1),
+			Exits: e.Count, Recurs: looksPeriodic && (e.Code == 0 || e.Count > 1),
 		})
 	}
 	return shown
 }
 
-// with returns a copy with more habits. A habit that resembles a known one extends it.
-func (h habits) with(more habits) habits {
+// merge returns a copy of h with more added, up to maxBaselineExits. Similar entries are combined.
+func (h baselineExits) merge(more baselineExits) baselineExits {
 	h = slices.Clone(h)
 	for _, next := range more {
 		i := h.indexOf(next)
@@ -50,56 +56,61 @@ func (h habits) with(more habits) habits {
 		case i >= 0:
 			h[i].Exits = max(h[i].Exits, next.Exits)
 			h[i].Recurs = h[i].Recurs || next.Recurs
-		case len(h) < maxHabits:
+		case len(h) < maxBaselineExits:
 			h = append(h, next)
 		}
 	}
 	return h
 }
 
-// indexOf returns the place of a habit that resembles another, or -1.
-func (h habits) indexOf(other v1.ExportHabit) int {
-	return slices.IndexFunc(h, func(known v1.ExportHabit) bool {
-		return known.Workload == other.Workload && resembles(&known, other.Container, other.ExitCode, other.RunSeconds)
+// indexOf returns the index of an entry that is similar to other, or -1.
+func (h baselineExits) indexOf(other v1.ExportHabit) int {
+	return slices.IndexFunc(h, func(recorded v1.ExportHabit) bool {
+		return recorded.Workload == other.Workload && isSimilarExit(&recorded, other.Container, other.ExitCode, other.RunSeconds)
 	})
 }
 
-func resembles(habit *v1.ExportHabit, container string, code int32, runSeconds int64) bool {
-	if habit.ExitCode == unknownCode || code == unknownCode {
-		return habit.Container == container
+// isSimilarExit reports whether an exit matches a baseline exit. The container and the code must be equal, and
+// the run times within a factor of two, or both below confirmTime. If either code is unknown, only the container
+// counts.
+func isSimilarExit(baseline *v1.ExportHabit, container string, code int32, runSeconds int64) bool {
+	if baseline.ExitCode == unknownCode || code == unknownCode {
+		return baseline.Container == container
 	}
-	shorter, longer := min(habit.RunSeconds, runSeconds), max(habit.RunSeconds, runSeconds)
-	similarTime := longer <= 2*shorter || longer < int64(holdTime.Seconds())
-	return habit.Container == container && habit.ExitCode == code && similarTime
+	shorter, longer := min(baseline.RunSeconds, runSeconds), max(baseline.RunSeconds, runSeconds)
+	similarTime := longer <= 2*shorter || longer < int64(confirmTime.Seconds())
+	return baseline.Container == container && baseline.ExitCode == code && similarTime
 }
 
-// of returns the habits of one workload.
-func (h habits) of(w *Workload) habits {
-	return slices.DeleteFunc(slices.Clone(h), func(habit v1.ExportHabit) bool { return habit.Workload != w.String() })
+// forWorkload returns the baseline exits of w.
+func (h baselineExits) forWorkload(w *Workload) baselineExits {
+	return slices.DeleteFunc(slices.Clone(h), func(baseline v1.ExportHabit) bool { return baseline.Workload != w.String() })
 }
 
-// recurring returns the habits that don't restart a bake.
-func (h habits) recurring() habits {
-	return slices.DeleteFunc(slices.Clone(h), func(habit v1.ExportHabit) bool { return !habit.Recurs })
+// recurring returns the baseline exits that keep happening. These don't restart a bake.
+func (h baselineExits) recurring() baselineExits {
+	return slices.DeleteFunc(slices.Clone(h), func(baseline v1.ExportHabit) bool { return !baseline.Recurs })
 }
 
-// cover reports whether an exit is a habit, and so no failure.
-func (h habits) cover(p *Pod, e *Exit) bool {
-	if e.Count > maxStumbles && !p.Ready && !p.wasReadyUntil(e) {
+// cover reports whether e matches a baseline exit, and so isn't a failure.
+func (h baselineExits) cover(p *Pod, e *Exit) bool {
+	// A pod that keeps exiting without getting ready is in a crash loop, whatever the baseline is.
+	if e.Count > maxIgnoredExits && !p.Ready && !p.wasReadyUntil(e) {
 		return false
 	}
-	return slices.ContainsFunc(h, func(habit v1.ExportHabit) bool {
-		oftenEnough := habit.Recurs || e.Count <= min(habit.Exits, maxStumbles)
+	return slices.ContainsFunc(h, func(baseline v1.ExportHabit) bool {
+		countIsCovered := baseline.Recurs || e.Count <= min(baseline.Exits, maxIgnoredExits)
 		runSeconds := int64(e.runTime().Seconds())
-		if habit.Recurs && e.Code == 0 {
-			runSeconds = min(runSeconds, habit.RunSeconds) // A worker that ends by design may take longer.
+		if baseline.Recurs && e.Code == 0 {
+			runSeconds = min(runSeconds, baseline.RunSeconds) // A worker that ends by design may take longer.
 		}
-		return oftenEnough && resembles(&habit, e.Container, e.Code, runSeconds)
+		return countIsCovered && isSimilarExit(&baseline, e.Container, e.Code, runSeconds)
 	})
 }
 
-// lastCrash returns an exit that is no habit, or nil: that of a container that is down, or else the latest.
-func (h habits) lastCrash(p *Pod) (last *Exit) {
+// lastCrash returns an exit of p that no baseline exit covers, or nil. It prefers a container that is still
+// down, and otherwise returns the latest exit.
+func (h baselineExits) lastCrash(p *Pod) (last *Exit) {
 	for i := range p.Exits {
 		e := &p.Exits[i]
 		switch {
@@ -113,8 +124,8 @@ func (h habits) lastCrash(p *Pod) (last *Exit) {
 	return last
 }
 
-// interrupt reports whether a pod that worked is unready only because of a habit.
-func (h habits) interrupt(p *Pod) bool {
+// explainUnready reports whether a pod that worked is unready only because of a baseline exit.
+func (h baselineExits) explainUnready(p *Pod) bool {
 	last := p.lastExit()
 	if last == nil {
 		return false
@@ -124,74 +135,76 @@ func (h habits) interrupt(p *Pod) bool {
 	return h.cover(p, last) && p.wasReadyUntil(last) && !wasReadyAgain && !otherIsUnready
 }
 
-func (h habits) include(container string) bool {
-	return slices.ContainsFunc(h, func(habit v1.ExportHabit) bool { return habit.Container == container })
+func (h baselineExits) hasContainer(container string) bool {
+	return slices.ContainsFunc(h, func(baseline v1.ExportHabit) bool { return baseline.Container == container })
 }
 
-// refreshHabits records the habits at rest, because an outage overwrites the exits that show them.
-// A workload whose pods are all steady keeps only the habits that those show, or may still show.
-func (d *decider) refreshHabits() {
+// refreshBaselineExits records the baseline exits while there is no candidate. That can't wait for a trial,
+// because a pod's status has only each container's last exit, which an outage overwrites. If all pods of a
+// workload are steady, it drops the entries that those pods neither show nor may still show.
+func (d *decider) refreshBaselineExits() {
 	if d.stable == nil {
 		return
 	}
-	var all habits
-	for _, w := range d.judges {
+	var all baselineExits
+	for _, w := range d.monitored {
 		pods := d.stablePods(w)
 		steady := slices.DeleteFunc(slices.Clone(pods), func(p *Pod) bool { return !p.isSteady(d.now) })
-		known := habits(d.memory.Habits).of(w)
-		if len(steady) >= max(len(pods), w.minimum()) {
-			known = slices.DeleteFunc(known, func(habit v1.ExportHabit) bool { return !mayStillShow(&habit, steady, d.now) })
+		recorded := baselineExits(d.memory.Habits).forWorkload(w)
+		if len(steady) >= max(len(pods), w.minAvailable()) {
+			recorded = slices.DeleteFunc(recorded, func(baseline v1.ExportHabit) bool { return !mayStillRecur(&baseline, steady, d.now) })
 		}
-		all = all.with(known)
+		all = all.merge(recorded)
 		for _, p := range steady {
-			all = all.with(habitsShownBy(w, p, d.now, 0))
+			all = all.merge(baselineExitsOf(w, p, d.now, 0))
 		}
 	}
 	d.memory.Habits = all
 }
 
-// expireRecurrences ends the recurrence of the habits that a workload's pods have outlived during a trial.
-// An incident just before the commit would otherwise excuse the candidate's crash loop.
+// expireRecurrences clears Recurs on the baseline exits that w's pods have stopped repeating during a trial.
+// Otherwise, an incident just before the commit would hide the candidate's crash loop.
 func (d *decider) expireRecurrences(w *Workload) {
 	pods := d.stablePods(w)
 	if slices.ContainsFunc(pods, func(p *Pod) bool { return !p.isSteady(d.now) }) {
 		return
 	}
 	for i := range d.memory.Habits {
-		if habit := &d.memory.Habits[i]; habit.Workload == w.String() {
-			habit.Recurs = mayStillShow(habit, pods, d.now)
+		if baseline := &d.memory.Habits[i]; baseline.Workload == w.String() {
+			baseline.Recurs = mayStillRecur(baseline, pods, d.now)
 		}
 	}
 }
 
-// mayStillShow reports whether all pods are too young to rule out a habit that recurs.
-func mayStillShow(habit *v1.ExportHabit, pods []*Pod, now time.Time) bool {
-	longestRun := 2 * time.Duration(habit.RunSeconds) * time.Second
-	return habit.Recurs && !slices.ContainsFunc(pods, func(p *Pod) bool { return now.Sub(p.Started) > longestRun })
+// mayStillRecur reports whether a baseline exit recurs, and no pod has run for over twice its run time.
+func mayStillRecur(baseline *v1.ExportHabit, pods []*Pod, now time.Time) bool {
+	longestRun := 2 * time.Duration(baseline.RunSeconds) * time.Second
+	return baseline.Recurs && !slices.ContainsFunc(pods, func(p *Pod) bool { return now.Sub(p.Started) > longestRun })
 }
 
-// learnInRescue takes habits from pods on the candidate, while no pod can show them on the stable content.
-// It takes a stumble at the start and an exit with 0. It takes a later crash only once a return to the
-// stable content has failed too: a pod that works between its crashes is then the better one.
-func (d *decider) learnInRescue(w *Workload, pods []Pod) {
+// learnExitsInRescue takes baseline exits from pods on the candidate, while no pod works on the stable content.
+// It accepts a crash at startup and an exit with code 0. It accepts a later crash only after a rollback to the
+// stable content has failed too: a pod that works between its crashes is then the better choice.
+func (d *decider) learnExitsInRescue(w *Workload, pods []Pod) {
 	if !d.memory.FailsOnStable || d.memory.FailingTime == nil || d.stable[w].works {
 		return
 	}
-	var shown habits
+	var shown baselineExits
 	for _, p := range pods {
 		if p.Ready {
 			p.Since = p.Started // A rescue may begin before the pod is steady.
 		}
 		if p.Current {
-			shown = append(shown, habitsShownBy(w, &p, d.now, recoveryTime)...)
+			shown = append(shown, baselineExitsOf(w, &p, d.now, recoveryTime)...)
 		}
 	}
 	if !d.memory.RescueFailed {
 		shown = slices.DeleteFunc(shown, isLateCrash)
 	}
-	d.memory.Habits = habits(d.memory.Habits).with(shown)
+	d.memory.Habits = baselineExits(d.memory.Habits).merge(shown)
 }
 
+// isLateCrash reports whether an exit has a nonzero code, and ended a run of at least confirmTime.
 func isLateCrash(h v1.ExportHabit) bool {
-	return h.ExitCode != 0 && h.RunSeconds >= int64(holdTime.Seconds())
+	return h.ExitCode != 0 && h.RunSeconds >= int64(confirmTime.Seconds())
 }

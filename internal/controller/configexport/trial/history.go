@@ -13,36 +13,37 @@ import (
 )
 
 const (
-	// failureInterval is how long a pod must keep failing for one more failure.
+	// failureInterval is how often a pod that keeps failing counts as another failure.
 	failureInterval = 30 * time.Second
 	// maxHistories limits the pods in a status.
 	maxHistories = 256
 )
 
-// tracked is a pod that runs the candidate, with its state and its history up to now.
-type tracked struct {
+// trackedPod is a pod that runs the candidate, with its current state and its history.
+type trackedPod struct {
 	*Pod
-	state   state
-	fault   fault
+	state   podState
+	failure failure
 	history v1.ExportPod
 }
 
-// track returns a pod with an updated copy of its history. owner is its trial or its workload.
-func (d *decider) track(w *Workload, owner string, p *Pod) tracked {
-	t := tracked{Pod: p, history: v1.ExportPod{Name: p.Name, UID: p.UID, Owner: owner}}
+// trackPod returns p with its state and an updated copy of its history. owner names its trial or its workload.
+func (d *decider) trackPod(w *Workload, owner string, p *Pod) trackedPod {
+	t := trackedPod{Pod: p, history: v1.ExportPod{Name: p.Name, UID: p.UID, Owner: owner}}
 	h := &t.history
 	if i := d.historyIndex(p); i >= 0 {
 		*h = *d.memory.Pods[i].DeepCopy()
 	}
-	s := d.standardFor(w)
+	s := d.criteriaFor(w)
+	// No timeout runs while a pod is blocked, so it starts again from now.
 	if h.Blocked {
 		h.StartTime = statusTime(d.now)
 	}
 	if h.StartTime != nil {
 		s.notBefore = h.StartTime.Time
 	}
-	t.state, t.fault = p.state(s)
-	h.Blocked = t.state == blocked
+	t.state, t.failure = p.classify(s)
+	h.Blocked = t.state == podBlocked
 
 	t.trackBake(s)
 	t.trackDeadline(s, d.advice.Bake)
@@ -50,72 +51,77 @@ func (d *decider) track(w *Workload, owner string, p *Pod) tracked {
 	return t
 }
 
-// trackBake records since when the pod has worked. A recurring habit is no break.
-func (t *tracked) trackBake(s standard) {
+// trackBake updates since when the pod has worked, whether it has ever worked, and how often it has lost its
+// readiness. A recurring baseline exit (one that keeps happening on the stable content too) doesn't interrupt
+// the working time.
+func (t *trackedPod) trackBake(s podCriteria) {
 	h := &t.history
 	last := t.lastExit()
-	workedUntilNow := h.WorkingTime != nil && !t.Ready && t.Since.Sub(h.WorkingTime.Time) >= holdTime
+	workedUntilNow := h.WorkingTime != nil && !t.Ready && t.Since.Sub(h.WorkingTime.Time) >= confirmTime
 	if workedUntilNow && last != nil && last.Started.After(h.WorkingTime.Time) {
 		workedUntilNow = false // WorkingTime spans a baseline exit, so the pod wasn't ready all that time.
 	}
 	h.Worked = h.Worked || workedUntilNow || t.isSteady(s.now)
-	justLapsed := t.state == starting && t.WasReady && (h.WorkingTime != nil || h.Lapses == 0)
-	if justLapsed && !s.habits.interrupt(t.Pod) {
+	justLapsed := t.state == podStarting && t.WasReady && (h.WorkingTime != nil || h.Lapses == 0)
+	if justLapsed && !s.baselineExits.explainUnready(t.Pod) {
 		h.Lapses++
 	}
 
 	if t.exitedUnwatched(s.now) {
 		h.WorkingTime = nil // Nothing shows whether the pod worked until that exit.
 	}
-	recurring := s.habits.recurring()
-	backFromHabit := last != nil && recurring.cover(t.Pod, last) && last.runTime() >= holdTime
+	recurring := s.baselineExits.recurring()
+	afterBaselineExit := last != nil && recurring.cover(t.Pod, last) && last.runTime() >= confirmTime
 	switch {
-	case h.WorkingTime != nil && t.state != blocked && recurring.interrupt(t.Pod):
-	case t.state != works:
+	case h.WorkingTime != nil && t.state != podBlocked && recurring.explainUnready(t.Pod):
+	case t.state != podWorking:
 		h.WorkingTime = nil
 	case !t.Ready:
 		h.WorkingTime = statusTime(s.now)
-	case h.WorkingTime == nil || !backFromHabit:
+	case h.WorkingTime == nil || !afterBaselineExit:
 		h.WorkingTime = statusTime(t.readySince())
 	}
 }
 
-// breaksBake reports whether a pod that worked has just had an exit that is excused, but not known to recur.
-// Only a whole bake after that exit tells it from a crash loop.
-func (t *tracked) breaksBake(s standard) bool {
+// restartsBake reports whether a pod that worked has just had a baseline exit that isn't known to recur. Only a
+// whole bake after that exit can rule out a crash loop.
+func (t *trackedPod) restartsBake(s podCriteria) bool {
 	last := t.lastExit()
-	if last == nil || last.runTime() < holdTime || t.state == blocked {
+	if last == nil || last.runTime() < confirmTime || t.state == podBlocked {
 		return false
 	}
-	isRecent := last.Down || s.now.Sub(last.Finished) < holdTime
-	return isRecent && s.habits.cover(t.Pod, last) && !s.habits.recurring().cover(t.Pod, last)
+	isRecent := last.Down || s.now.Sub(last.Finished) < confirmTime
+	return isRecent && s.baselineExits.cover(t.Pod, last) && !s.baselineExits.recurring().cover(t.Pod, last)
 }
 
-// exitedUnwatched reports whether a run has ended while no pass looked at the pod.
-func (t *tracked) exitedUnwatched(now time.Time) bool {
+// exitedUnwatched reports whether a container exited while the operator wasn't watching: its history lacks
+// several exits, or one that is older than confirmTime.
+func (t *trackedPod) exitedUnwatched(now time.Time) bool {
 	return slices.ContainsFunc(t.Exits, func(e Exit) bool {
 		unseen := e.Count - t.history.Exits[e.Container]
-		return unseen > 1 || unseen == 1 && now.Sub(e.Finished) > holdTime
+		return unseen > 1 || unseen == 1 && now.Sub(e.Finished) > confirmTime
 	})
 }
 
-// trackDeadline fails a pod that doesn't hold for a bake within the timeout plus a bake, as when it flaps.
-func (t *tracked) trackDeadline(s standard, bake time.Duration) {
+// trackDeadline fails a pod that hasn't worked for a whole bake within the timeout plus a bake, as when its
+// readiness flaps.
+func (t *trackedPod) trackDeadline(s podCriteria, bake time.Duration) {
 	h := &t.history
 	switch {
-	case t.state == blocked || t.heldFor(s.now) > bake:
+	case t.state == podBlocked || t.workingFor(s.now) > bake:
 		h.StartTime = nil
 		h.Lapses = 0
 	case h.StartTime == nil:
 		h.StartTime = statusTime(t.Since)
-	case t.state == starting && h.WorkingTime == nil && s.now.Sub(h.StartTime.Time)-bake >= s.timeout:
-		t.state = fails
-		t.fault = t.Pod.fault(store.ReasonProbe, fmt.Sprintf("didn't stay ready for %v within %v", bake, s.timeout+bake))
+	case t.state == podStarting && h.WorkingTime == nil && s.now.Sub(h.StartTime.Time)-bake >= s.timeout:
+		t.state = podFailing
+		t.failure = t.Pod.newFailure(store.ReasonProbe, fmt.Sprintf("didn't stay ready for %v within %v", bake, s.timeout+bake))
 	}
 }
 
-// countFailures adds the exits since the last pass, and the time for which the pod has kept failing.
-func (t *tracked) countFailures(s standard) {
+// countFailures adds a failure for each crash since the last decision, and for each failureInterval that the pod
+// keeps failing.
+func (t *trackedPod) countFailures(s podCriteria) {
 	h := &t.history
 	before := h.Failures
 	for i := range t.Exits {
@@ -128,60 +134,62 @@ func (t *tracked) countFailures(s standard) {
 			h.Exits = map[string]int32{}
 		}
 		h.Exits[e.Container] = e.Count
-		if s.habits.include(e.Container) {
-			unseen = 1 // The earlier ones may have been habits.
+		if s.baselineExits.hasContainer(e.Container) {
+			unseen = 1 // Only the last exit is visible. The earlier ones may have been baseline exits.
 		}
-		if !s.habits.cover(t.Pod, e) && t.Ended == "" {
-			t.addFailures(unseen, t.exitFault(e))
+		if !s.baselineExits.cover(t.Pod, e) && t.Ended == "" {
+			t.addFailures(unseen, t.exitFailure(e))
 		}
 	}
 	switch {
-	case t.state != fails:
+	case t.state != podFailing:
 		h.CountedTime = nil
 	case h.Failures > before:
 		h.CountedTime = statusTime(s.now)
 	case h.CountedTime == nil, t.Ended == "" && s.now.Sub(h.CountedTime.Time) >= failureInterval:
-		t.addFailures(1, t.fault)
+		t.addFailures(1, t.failure)
 		h.CountedTime = statusTime(s.now)
 	}
 }
 
-func (t *tracked) addFailures(count int32, f fault) {
+func (t *trackedPod) addFailures(count int32, f failure) {
 	t.history.Failures += count
 	t.history.Failure = f.text
 	t.history.Reason = string(f.reason)
 }
 
-// forgive drops the pod's failures, which were no evidence.
-func (t *tracked) forgive() {
+// clearFailures drops the pod's failures and its deadline. It is for failures that say nothing about the
+// candidate.
+func (t *trackedPod) clearFailures() {
 	t.history.Failures = 0
 	t.history.Failure = ""
 	t.history.Reason = ""
 	t.history.StartTime = nil
 }
 
-// heldFor returns how long the pod has worked without a break, or 0.
-func (t *tracked) heldFor(now time.Time) time.Duration {
-	if t.state != works || t.history.WorkingTime == nil {
+// workingFor returns how long the pod has worked without a break, or 0 if it doesn't work.
+func (t *trackedPod) workingFor(now time.Time) time.Duration {
+	if t.state != podWorking || t.history.WorkingTime == nil {
 		return 0
 	}
-	// Kubernetes cuts times to whole seconds.
+	// Kubernetes truncates times to whole seconds, so the pod may have worked for a second less.
 	return max(now.Sub(t.history.WorkingTime.Time)-time.Second, time.Nanosecond)
 }
 
-// isEventful reports whether the history holds something that the pod's status may not show later.
-func (t *tracked) isEventful() bool {
+// needsHistory reports whether the history holds something that the pod's status may not show later.
+func (t *trackedPod) needsHistory() bool {
 	return t.history.Failures > 0 || t.history.Blocked || len(t.Exits) > 0 || t.WasReady
 }
 
-func lastFailure(h *v1.ExportPod) fault { return fault{store.RejectReason(h.Reason), h.Failure} }
+func lastFailure(h *v1.ExportPod) failure { return failure{store.RejectReason(h.Reason), h.Failure} }
 
 func (d *decider) historyIndex(p *Pod) int {
 	return slices.IndexFunc(d.memory.Pods, func(h v1.ExportPod) bool { return h.Name == p.Name && h.UID == p.UID })
 }
 
-// recordHistories replaces the histories of one owner's pods. Failures outlive their pods.
-func (d *decider) recordHistories(owner string, pods []tracked) {
+// recordHistories replaces the histories of one owner's pods. A history with failures stays after its pod is
+// gone.
+func (d *decider) recordHistories(owner string, pods []trackedPod) {
 	present := map[[2]string]bool{}
 	var next []v1.ExportPod
 	for i := range pods {
@@ -193,6 +201,7 @@ func (d *decider) recordHistories(owner string, pods []tracked) {
 			next = append(next, h)
 		}
 	}
+	// Failed pods come first, so they survive the cut to maxHistories.
 	slices.SortFunc(next, func(a, b v1.ExportPod) int {
 		return cmp.Or(cmp.Compare(b.Failures, a.Failures), cmp.Compare(a.Name, b.Name), cmp.Compare(a.UID, b.UID))
 	})
@@ -208,5 +217,5 @@ func (d *decider) forgetHistories(owner string) {
 	d.memory.Pods = slices.DeleteFunc(d.memory.Pods, func(h v1.ExportPod) bool { return h.Owner == owner })
 }
 
-// statusTime returns a time as a status stores it.
+// statusTime truncates t to whole seconds, as the API server stores it.
 func statusTime(t time.Time) *metav1.Time { return &metav1.Time{Time: t.Truncate(time.Second)} }

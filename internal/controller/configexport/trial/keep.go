@@ -6,14 +6,15 @@ import (
 	"time"
 )
 
-// firstRestart is how long the kubelet may take for a container's first restart, which has no back-off.
-const firstRestart = 5 * time.Second
+// firstRestartDelay is how long the kubelet may take for a container's first restart, which has no back-off.
+const firstRestartDelay = 5 * time.Second
 
-// planKeptPods keeps the last failed trial pod for its log, and discards all others.
+// planKeptPods plans to keep the last failed trial pod, so that the user can read its log, and to delete all
+// other kept pods. That pod is deleted too once the change is reverted, or another pod lacks quota.
 func (d *decider) planKeptPods() {
 	m := &d.memory
-	keysMovedOn := d.advice.Rollout == 0 && !d.anyMember(func(member *Member) bool { return !member.KeysAreStable })
-	if keysMovedOn || d.somePodLacksQuota() || d.failedPod() == nil {
+	keysReverted := d.advice.Rollout == 0 && !d.anyMember(func(member *Member) bool { return !member.KeysAreStable })
+	if keysReverted || d.somePodLacksQuota() || d.failedPod() == nil {
 		m.FailedPod = ""
 		m.FailedContainer = ""
 	}
@@ -38,27 +39,30 @@ func (d *decider) planKeptPods() {
 	}
 }
 
-// somePodLacksQuota includes the trials. A stopped pod still counts for a quota of objects.
+// somePodLacksQuota reports whether a quota blocks a pod of a trial or workload. A kept pod may be the cause,
+// because even a stopped pod counts for an object quota.
 func (d *decider) somePodLacksQuota() bool {
 	for name := range d.plan.Trials {
 		if d.in.Trials[name].Blocked.Lacks == Quota {
 			return true
 		}
 	}
-	return slices.ContainsFunc(d.judges, func(w *Workload) bool { return w.Blocked.Lacks == Quota })
+	return slices.ContainsFunc(d.monitored, func(w *Workload) bool { return w.Blocked.Lacks == Quota })
 }
 
-// shouldStop lets a crashed container run until it is down again. A stopped pod keeps only its last run's log.
+// shouldStop reports whether a failed pod should stop now. A stopped pod keeps only its last run's log, so a
+// crashed container normally runs on until it is down again. It stops at once if a new trial is planned, or a
+// workload lacks capacity or has no replicas.
 func (d *decider) shouldStop(p *Pod) bool {
 	mustNotRun := slices.ContainsFunc(d.in.Workloads, func(w Workload) bool { return w.hasNoReplicas() || w.shortage().exists() })
 	last := p.lastExit()
 	if mustNotRun || last == nil || len(d.plan.Trials) > 0 {
 		return true
 	}
-	return last.Down && (last.Count > 1 || d.now.Sub(last.Finished) >= firstRestart)
+	return last.Down && (last.Count > 1 || d.now.Sub(last.Finished) >= firstRestartDelay)
 }
 
-// failedPod returns the pod that the memory names, or nil if that is gone.
+// failedPod returns the pod that status.rollout.failedPod names, or nil if it is gone.
 func (d *decider) failedPod() *Pod {
 	if kept := podNamed(d.in.Kept, d.memory.FailedPod); kept != nil {
 		return kept
@@ -98,15 +102,15 @@ func (d *decider) logCommand(p *Pod) string {
 	return command + " -c " + container
 }
 
-// noteFailedPod names a trial's failed pod for planKeptPods, unless it has no log.
-func (d *decider) noteFailedPod(r *run, name string) {
+// recordFailedPod records a trial's failed pod for planKeptPods, unless the pod has no log.
+func (d *decider) recordFailedPod(r *trialRun, name string) {
 	p := podNamed(d.in.Trials[r.name].Pods, name)
 	if p == nil || d.withMissingKey(r.workload, *p).LacksKey != "" {
 		return
 	}
 	d.memory.FailedPod = name
 	d.memory.FailedContainer = ""
-	if crash := d.standardFor(r.workload).habits.lastCrash(p); crash != nil {
+	if crash := d.criteriaFor(r.workload).baselineExits.lastCrash(p); crash != nil {
 		d.memory.FailedContainer = crash.Container
 	}
 }

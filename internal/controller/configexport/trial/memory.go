@@ -8,14 +8,18 @@ import (
 	store "github.com/conclave-dev/conclave/pkg/client"
 )
 
-// Each member's status holds the group's memory, with the member's own digest. The statuses
-// differ if the operator died between their writes, or if the group has a new member.
+// The memory is the state that one decision leaves for the next. Each member's status.rollout holds a copy, with
+// the member's own digest. The copies differ if the operator died between their writes, or if the group has a
+// new member.
 
+// isShared reports whether the ConfigMaps and Secrets that the workloads read should hold the candidate in a
+// phase.
 func isShared(phase v1.ExportPhase) bool {
 	return phase == v1.ExportUpdating || phase == v1.ExportUpdated
 }
 
-// groupMemory returns the first member's memory of the latest rollout. Any member's rejection comes before that.
+// groupMemory returns a copy of the memory with the highest rollout ID. Among equals, it prefers a rejection,
+// and then the first member.
 func groupMemory(members []Member) v1.ExportRolloutStatus {
 	best := &members[0].Memory
 	for i := range members {
@@ -28,7 +32,7 @@ func groupMemory(members []Member) v1.ExportRolloutStatus {
 	return *best.DeepCopy()
 }
 
-// refreshMemory drops what the memory holds of an earlier candidate, or of an attempt that has ended.
+// refreshMemory drops the state of an earlier candidate, or of an attempt that has ended.
 func (d *decider) refreshMemory() {
 	m, id := &d.memory, int64(d.advice.Rollout)
 	m.SharedTime = d.sharedTime()
@@ -43,9 +47,10 @@ func (d *decider) refreshMemory() {
 		return member.Memory.ID == id && member.Memory.Digest != member.Candidate
 	})
 	mayShare := d.advice.Last || d.advice.Rescue
-	// The shared objects change only once each changed member's status knows the way back.
+	// The shared objects may change only once each changed member's status records the update. Otherwise, that
+	// member wouldn't know to roll back after a crash of the operator.
 	someMemberLags := d.anyMember(func(member *Member) bool {
-		return member.changes() && (member.Memory.ID != id || !isShared(member.Memory.Phase))
+		return member.isChanged() && (member.Memory.ID != id || !isShared(member.Memory.Phase))
 	})
 	switch {
 	case id != 0 && id != m.ID, contentChanged:
@@ -60,7 +65,7 @@ func (d *decider) refreshMemory() {
 		d.forgetRollout()
 	case len(d.affected) == 0, isShared(m.Phase) && !mayShare:
 		if m.Phase == v1.ExportTrial && !m.NoTrial {
-			m.Shortages = nil // No trial looks for room until the next offer, so that time doesn't count.
+			m.Shortages = nil // No trial waits for capacity until the next offer, so that time doesn't count.
 		}
 		d.forgetAttempt()
 	case isShared(m.Phase) && someMemberLags:
@@ -72,8 +77,8 @@ func (d *decider) refreshMemory() {
 	}
 }
 
-// getsAnotherTry reports whether a rollout offers a rejected candidate again, for a reason that would
-// also retry a withdrawal: a transient cause, an outage or a new template.
+// getsAnotherTry reports whether a rollout offers a rejected candidate again, for a reason that would also retry
+// a withdrawal: a transient cause, a failure on the stable content, or a new template.
 func (d *decider) getsAnotherTry() bool {
 	m := &d.memory
 	if !m.SetAside || d.release == "" {
@@ -96,7 +101,7 @@ func (d *decider) sharedTime() (first *metav1.Time) {
 	return first
 }
 
-// forgetRollout keeps only what outlasts a rollout.
+// forgetRollout resets the memory, except for the fields that outlast a rollout.
 func (d *decider) forgetRollout() {
 	old := d.memory
 	d.memory = v1.ExportRolloutStatus{
@@ -120,17 +125,17 @@ func (d *decider) forgetAttempt() {
 	m.FailureTime = nil
 }
 
-// memoryOf returns what a member's status records.
+// memoryOf returns a member's next status.rollout.
 func (d *decider) memoryOf(member *Member) v1.ExportRolloutStatus {
 	m := *d.memory.DeepCopy()
 	m.Pods = m.Pods[:min(len(m.Pods), maxHistories)]
-	getsCandidate := isShared(m.Phase) && member.changes()
+	getsCandidate := isShared(m.Phase) && member.isChanged()
 	if !getsCandidate && member.Memory.SharedTime == nil {
-		m.SharedTime = nil // Its object needs no way back.
+		m.SharedTime = nil // This member's object has nothing to roll back.
 	}
 	switch {
 	case m.ID == 0 || d.advice.Rollout == 0:
-		m.Digest = "" // Its keys may become sensitive.
+		m.Digest = "" // The keys may become sensitive, and a plain digest could confirm a guess of their values.
 	case d.release != "":
 		m.Digest = member.Candidate
 	default:

@@ -11,14 +11,15 @@ import (
 // withMissingKey returns a copy of a pod on the candidate, marked if it mounts a key that the candidate lacks.
 func (d *decider) withMissingKey(w *Workload, p Pod) *Pod {
 	for i := range d.in.Members {
-		if m := &d.in.Members[i]; m.changes() {
+		if m := &d.in.Members[i]; m.isChanged() {
 			p.markMissingKey(w, m.Name, m.Keys)
 		}
 	}
 	return &p
 }
 
-// withMissingStableKey does the same for a pod on the stable content. Its template may need the candidate's new key.
+// withMissingStableKey returns a pod on the stable content, marked (in a copy) if it mounts a key that a shared
+// object lacks. A new template may need a key that only the candidate has.
 func (d *decider) withMissingStableKey(w *Workload, p *Pod) *Pod {
 	if !p.Current || p.hasRun() {
 		return p
@@ -40,7 +41,8 @@ func (p *Pod) markMissingKey(w *Workload, export string, keys []string) {
 	}
 }
 
-// blockOnForeignKeys marks the pods as blocked whose missing key belongs to an object outside the group.
+// blockOnForeignKeys marks a pod as blocked, instead of failing, if its missing key belongs to an object outside
+// the group.
 func blockOnForeignKeys(pods []Pod, isOwn func(kind, name string) bool) {
 	for i := range pods {
 		if p := &pods[i]; p.KeySourceName != "" && !isOwn(p.KeySourceKind, p.KeySourceName) {

@@ -15,10 +15,11 @@ import (
 	v1 "github.com/conclave-dev/conclave/api/v1"
 )
 
-// ReplicaSet returns a trial without pods. Its template is the Deployment's, with two more labels,
-// and with references to a copy in place of each changed export's object.
-// It has the template's labels, which an admission policy may demand as of the Deployment's ReplicaSets.
-// It takes none of the Deployment's own labels and annotations, by which GitOps tools prune.
+// ReplicaSet returns the ReplicaSet of a trial, scaled to zero. Its template is the Deployment's, with two more
+// labels, and refers to a copy instead of each changed export's ConfigMap or Secret.
+//
+// Like the Deployment's own ReplicaSets, it has the template's labels, which an admission policy may require. It
+// has none of the Deployment's own labels and annotations, because GitOps tools would then prune it.
 func ReplicaSet(name string, deployment *appsv1.Deployment, owner *v1.ConfigExport, changed []*v1.ConfigExport) *appsv1.ReplicaSet {
 	template, selector := deployment.Spec.Template.DeepCopy(), deployment.Spec.Selector.DeepCopy()
 	for _, export := range changed {
@@ -27,7 +28,7 @@ func ReplicaSet(name string, deployment *appsv1.Deployment, owner *v1.ConfigExpo
 		}
 	}
 	metav1.SetMetaDataLabel(&template.ObjectMeta, v1.LabelTrial, owner.Name)
-	// Affinity by matchLabelKeys must take the trial for a revision of its own.
+	// Affinity rules with matchLabelKeys must treat the trial as a separate revision.
 	metav1.SetMetaDataLabel(&template.ObjectMeta, appsv1.DefaultDeploymentUniqueLabelKey, "trial-"+hash(name))
 	return &appsv1.ReplicaSet{
 		ObjectMeta: metav1.ObjectMeta{Name: name, Namespace: owner.Namespace, Labels: maps.Clone(template.Labels)},
@@ -45,8 +46,8 @@ func CopyName(trial string, owner, export *v1.ConfigExport) string {
 	return trial + "-" + export.Name
 }
 
-// nameOf names a trial. It leaves room for a pod's suffix in 63 characters.
-func nameOf(deployment string, identity ...any) string {
+// replicaSetName returns a trial's name, which is short enough for its pods' names to fit in 63 characters.
+func replicaSetName(deployment string, identity ...any) string {
 	return strings.TrimRight(fmt.Sprintf("%.40s", deployment), ".-") + "-trial-" + hash(deployment, identity)
 }
 
@@ -54,16 +55,17 @@ func hash(parts ...any) string {
 	return fmt.Sprintf("%.4x", sha256.Sum256(fmt.Appendln(nil, parts...)))
 }
 
-// reference is a place where a pod names a ConfigMap or Secret.
+// reference is a field of a pod spec that names a ConfigMap or Secret.
 type reference struct {
 	kind v1.ExportTarget
+	// name points into the pod spec, so that ReplicaSet can rewrite it.
 	name *string
 	// items is set only for a volume.
 	items    []corev1.KeyToPath
 	optional *bool
 }
 
-// references returns the places where a pod names an export's object.
+// references returns a pod's references to an export's ConfigMap or Secret.
 func references(pod *corev1.PodSpec, export *v1.ConfigExport) []reference {
 	all := append(variableReferences(pod), volumeReferences(pod)...)
 	return slices.DeleteFunc(all, func(r reference) bool { return r.kind != targetOf(export) || *r.name != export.Name })

@@ -55,7 +55,7 @@ func TestEveryKindOfReferenceIsSwapped(t *testing.T) {
 	}
 }
 
-func TestWhatAPodsStatusMeans(t *testing.T) {
+func TestObservePodStatus(t *testing.T) {
 	const (
 		start, later = `"2026-01-01T00:00:01Z"`, `"2026-01-01T00:00:09Z"`
 		running      = `phase: Running, containerStatuses: [{name: app, state: {running: {startedAt: ` + start + `}}}], `
@@ -85,7 +85,7 @@ func TestWhatAPodsStatusMeans(t *testing.T) {
   spec: {initContainers: [{name: init}], volumes: [{name: data, persistentVolumeClaim: {claimName: data}}]}, status: {`+status+`}}`)
 		got := "absent"
 		for _, p := range ObserveTrial(new(appsv1.ReplicaSet), []corev1.Pod{*pod}).Pods {
-			_, f := p.state(standard{now: now, timeout: time.Hour})
+			_, f := p.classify(podCriteria{now: now, timeout: time.Hour})
 			got = f.text + p.Blocked.Text
 		}
 		if got != want {
@@ -120,7 +120,7 @@ func webExport() []*v1.ConfigExport {
 	return []*v1.ConfigExport{{ObjectMeta: metav1.ObjectMeta{Name: "web"}}}
 }
 
-func TestWhichClaimsAllowATrial(t *testing.T) {
+func TestObserveExclusivePVC(t *testing.T) {
 	for _, c := range []struct {
 		modes, replicas, readOnly string
 		allowed                   bool
@@ -163,8 +163,8 @@ func TestADeploymentsMinimum(t *testing.T) {
 		`replicas: 3, strategy: {rollingUpdate: {maxSurge: 0}}`:       2,
 	} {
 		w := Observe(webExport(), parse[appsv1.Deployment](t, `{spec: {`+spec+`}}`), Objects{})
-		if w.minimum() != want {
-			t.Errorf("%s: got %d, want %d", spec, w.minimum(), want)
+		if w.minAvailable() != want {
+			t.Errorf("%s: got %d, want %d", spec, w.minAvailable(), want)
 		}
 	}
 }
@@ -192,7 +192,7 @@ func TestWhichExportsFormAGroup(t *testing.T) {
 
 func TestATrialsNameLeavesRoomForItsPods(t *testing.T) {
 	long := strings.Repeat("a", 39) + "." + strings.Repeat("b", 200)
-	if name := nameOf(long, 1); len(validation.IsDNS1123Label(name+"-abcde")) > 0 || name == nameOf(long+"c", 1) || name == nameOf(long, 2) {
+	if name := replicaSetName(long, 1); len(validation.IsDNS1123Label(name+"-abcde")) > 0 || name == replicaSetName(long+"c", 1) || name == replicaSetName(long, 2) {
 		t.Errorf("the name is %s", name)
 	}
 }

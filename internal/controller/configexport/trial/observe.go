@@ -21,23 +21,25 @@ import (
 
 const noExtraPod = "it allows no extra pod"
 
-// Objects are the ReplicaSets and pods that a workload's selector matches, and the claims that its template names.
+// Objects holds the ReplicaSets and pods that a workload's selector matches, and the PVCs that its template
+// names.
 type Objects struct {
 	Sets   []appsv1.ReplicaSet
 	Pods   []corev1.Pod
 	Claims []corev1.PersistentVolumeClaim
 }
 
-// Observe describes a Deployment, StatefulSet or DaemonSet of a group of exports.
-func Observe(exports []*v1.ConfigExport, object metav1.Object, around Objects) (w Workload) {
+// Observe converts a Deployment, StatefulSet or DaemonSet of a group of exports into a Workload. It treats any
+// other object as an Argo Rollout, which gives no verdict.
+func Observe(exports []*v1.ConfigExport, object metav1.Object, related Objects) (w Workload) {
 	var template *corev1.PodTemplateSpec
 	switch o := object.(type) {
 	case *appsv1.Deployment:
-		w, template = observeDeployment(exports, o, around), &o.Spec.Template
+		w, template = observeDeployment(exports, o, related), &o.Spec.Template
 	case *appsv1.StatefulSet:
-		w, template = observeStatefulSet(o, around.Pods), &o.Spec.Template
+		w, template = observeStatefulSet(o, related.Pods), &o.Spec.Template
 	case *appsv1.DaemonSet:
-		w, template = observeDaemonSet(exports, o, around.Pods), &o.Spec.Template
+		w, template = observeDaemonSet(exports, o, related.Pods), &o.Spec.Template
 	default:
 		w, template = Workload{Kind: "Rollout", NoVerdict: "Argo Rollouts judges its update"}, new(corev1.PodTemplateSpec)
 	}
@@ -63,24 +65,24 @@ func Observe(exports []*v1.ConfigExport, object metav1.Object, around Objects) (
 	return w
 }
 
-func observeDeployment(exports []*v1.ConfigExport, o *appsv1.Deployment, around Objects) Workload {
+func observeDeployment(exports []*v1.ConfigExport, o *appsv1.Deployment, related Objects) Workload {
 	w := Workload{Kind: "Deployment", Replicas: int(ptr.Deref(o.Spec.Replicas, 1))}
-	for i := range around.Sets {
-		set := &around.Sets[i]
+	for i := range related.Sets {
+		set := &related.Sets[i]
 		if !metav1.IsControlledBy(set, o) {
 			continue
 		}
 		template := set.Spec.Template.DeepCopy()
 		delete(template.Labels, appsv1.DefaultDeploymentUniqueLabelKey)
 		current := equality.Semantic.DeepEqual(template, &o.Spec.Template)
-		w.Pods = append(w.Pods, podsOf(set, around.Pods, func(*corev1.Pod) bool { return current })...)
+		w.Pods = append(w.Pods, podsOf(set, related.Pods, func(*corev1.Pod) bool { return current })...)
 		if current {
-			w.Blocked = refusalOf(set)
+			w.Blocked = replicaSetBlocker(set)
 		}
 	}
 
-	// People pause an update that fails, so its pods must still count.
-	updating := slices.ContainsFunc(exports, hasSharedCandidate) && w.has(func(p *Pod) bool { return p.Current })
+	// Users often pause an update that is failing, so its pods must still count for the verdict.
+	updating := slices.ContainsFunc(exports, hasSharedCandidate) && w.hasPod(func(p *Pod) bool { return p.Current })
 	switch {
 	case o.Spec.Paused && updating:
 		w.Blocked = Obstacle{Text: fmt.Sprintf("Deployment %s is paused", o.Name)}
@@ -105,7 +107,7 @@ func observeDeployment(exports []*v1.ConfigExport, o *appsv1.Deployment, around 
 			w.NoTrial += ", or to another object of its group"
 		}
 	default:
-		w.NoTrial = exclusiveClaim(&o.Spec.Template.Spec, &w, around.Claims)
+		w.NoTrial = exclusivePVC(&o.Spec.Template.Spec, &w, related.Claims)
 	}
 	return w
 }
@@ -114,15 +116,15 @@ func hasSharedCandidate(export *v1.ConfigExport) bool {
 	return export.Status.Rollout != nil && export.Status.Rollout.SharedTime != nil
 }
 
-// exclusiveClaim names a volume that a trial pod must not share with the Deployment's pod, or returns "".
-func exclusiveClaim(pod *corev1.PodSpec, w *Workload, claims []corev1.PersistentVolumeClaim) string {
+// exclusivePVC returns why a trial pod must not share one of the Deployment's PVCs, or "".
+func exclusivePVC(pod *corev1.PodSpec, w *Workload, pvcs []corev1.PersistentVolumeClaim) string {
 	for _, volume := range pod.Volumes {
 		source := volume.PersistentVolumeClaim
-		i := slices.IndexFunc(claims, func(c corev1.PersistentVolumeClaim) bool { return source != nil && c.Name == source.ClaimName })
+		i := slices.IndexFunc(pvcs, func(c corev1.PersistentVolumeClaim) bool { return source != nil && c.Name == source.ClaimName })
 		if i < 0 {
 			continue
 		}
-		modes := claims[i].Spec.AccessModes
+		modes := pvcs[i].Spec.AccessModes
 		oneWriter := slices.Contains(modes, corev1.ReadWriteOnce) && !slices.Contains(modes, corev1.ReadWriteMany)
 		writesAlone := w.Replicas == 1 && !source.ReadOnly && writesTo(pod, volume.Name)
 		switch {
@@ -130,7 +132,8 @@ func exclusiveClaim(pod *corev1.PodSpec, w *Workload, claims []corev1.Persistent
 			return fmt.Sprintf("its claim %s is ReadWriteOncePod", source.ClaimName)
 		case writesAlone && oneWriter:
 			return fmt.Sprintf("its only pod writes to the ReadWriteOnce claim %s", source.ClaimName)
-		case writesAlone && w.MaxUnavailable > 0: // An owner accepts this downtime if the program locks its data.
+		// Accepting this downtime suggests that the program locks its data.
+		case writesAlone && w.MaxUnavailable > 0:
 			return fmt.Sprintf("its only pod writes to claim %s, and stops at the start of an update", source.ClaimName)
 		}
 	}
@@ -181,16 +184,16 @@ func podCount(value intstr.IntOrString, replicas int, roundUp bool) int {
 	return count
 }
 
-// ObserveTrial describes a trial's ReplicaSet. pods may include those of others.
+// ObserveTrial converts a trial's ReplicaSet into a Trial. It ignores pods that set doesn't control.
 func ObserveTrial(set *appsv1.ReplicaSet, pods []corev1.Pod) Trial {
 	own := podsOf(set, pods, func(*corev1.Pod) bool { return true })
 	isCopy := func(_, name string) bool { return strings.HasPrefix(name, set.Name) } // See CopyName.
 	blockOnForeignKeys(own, isCopy)
-	return Trial{Blocked: refusalOf(set), Pods: own}
+	return Trial{Blocked: replicaSetBlocker(set), Pods: own}
 }
 
-// refusalOf returns why the API server refuses a ReplicaSet's pods, or the zero value.
-func refusalOf(set *appsv1.ReplicaSet) Obstacle {
+// replicaSetBlocker returns why the API server refuses a ReplicaSet's pods, or the zero value.
+func replicaSetBlocker(set *appsv1.ReplicaSet) Obstacle {
 	for _, c := range set.Status.Conditions {
 		if c.Type == appsv1.ReplicaSetReplicaFailure && c.Status == corev1.ConditionTrue {
 			return Refusal(c.Message)
@@ -199,7 +202,8 @@ func refusalOf(set *appsv1.ReplicaSet) Obstacle {
 	return Obstacle{}
 }
 
-// Refusal describes the API server's refusal of an object. Only the message tells a full quota from a policy.
+// Refusal converts the API server's error for a create into a Blocker. Only the message distinguishes a full
+// quota from an admission policy.
 func Refusal(message string) Obstacle {
 	refusal := Obstacle{Text: fmt.Sprintf("%.300s", message)}
 	if strings.Contains(message, "exceeded quota") {

@@ -12,6 +12,8 @@ import (
 
 const onLostNode = "is on a node that doesn't answer"
 
+// podsOf converts the pods that owner controls, except terminating and disrupted pods. current reports whether a
+// pod has the current template.
 func podsOf(owner metav1.Object, pods []corev1.Pod, current func(*corev1.Pod) bool) (own []Pod) {
 	for i := range pods {
 		pod := &pods[i]
@@ -28,14 +30,15 @@ func hasEnded(pod *corev1.Pod) bool {
 	return pod.Status.Phase == corev1.PodFailed || pod.Status.Phase == corev1.PodSucceeded
 }
 
-// wasDisrupted reports whether a pod has ended through no fault of its own. The kubelet gives
-// a reason when it evicts or refuses a pod.
+// wasDisrupted reports whether a pod has ended for an outside cause, such as preemption or node pressure. The
+// kubelet sets status.reason when it evicts or refuses a pod.
 func wasDisrupted(pod *corev1.Pod) bool {
 	targeted := condition(pod, corev1.DisruptionTarget).Status == corev1.ConditionTrue
 	return hasEnded(pod) && (targeted || pod.Status.Reason != "" && !exceededItsStorage(pod))
 }
 
-// exceededItsStorage needs the message, because a node under pressure refuses pods with the same reason.
+// exceededItsStorage reports whether a pod was evicted for its own storage limit. It checks the message, because
+// a node under pressure refuses pods with the same reason.
 func exceededItsStorage(pod *corev1.Pod) bool {
 	return pod.Status.Reason == "Evicted" && strings.Contains(pod.Status.Message, "exceed")
 }
@@ -49,7 +52,7 @@ func condition(pod *corev1.Pod, kind corev1.PodConditionType) corev1.PodConditio
 	return corev1.PodCondition{}
 }
 
-// ObservePod describes a pod. It leaves Current unset.
+// ObservePod converts a Kubernetes pod into a Pod. It leaves Current unset.
 func ObservePod(pod *corev1.Pod) Pod {
 	ready := condition(pod, corev1.PodReady)
 	placed := cmp.Or(condition(pod, corev1.PodScheduled).LastTransitionTime, pod.CreationTimestamp)
@@ -68,7 +71,8 @@ func ObservePod(pod *corev1.Pod) Pod {
 	for i := range pod.Status.ContainerStatuses {
 		p.addContainer(&pod.Status.ContainerStatuses[i], false)
 	}
-	// Ready is False from before the first container's start. A later change to False follows a True.
+	// The Ready condition turns False before the first container starts. So if it turned False after the last
+	// start, it was True in between.
 	p.WasReady = !p.Ready && pod.Status.Phase == corev1.PodRunning && p.Since.After(p.Started)
 	switch {
 	case exceededItsStorage(pod):
@@ -76,12 +80,12 @@ func ObservePod(pod *corev1.Pod) Pod {
 	case hasEnded(pod):
 		p.Ended = "failed"
 	case !p.Ready:
-		p.Blocked = obstacleOf(pod)
+		p.Blocked = podBlocker(pod)
 	}
 	// A container that is down, unready or without its key explains the wait by itself.
 	isExplained := p.Blocked.exists() || p.isDown() || len(p.Unready) > 0 || p.LacksKey != ""
 	if pod.Status.Phase == corev1.PodPending && !isExplained {
-		p.Blocked = creationObstacle(pod)
+		p.Blocked = creationBlocker(pod)
 		p.Creating = p.Blocked.exists()
 	}
 	return p
@@ -93,7 +97,7 @@ func isSidecar(pod *corev1.Pod, name string) bool {
 	})
 }
 
-// addContainer takes in a container's status. runsOnce is set for an init container, which should exit with 0.
+// addContainer adds a container's status to p. runsOnce is set for an init container, which should exit with 0.
 func (p *Pod) addContainer(c *corev1.ContainerStatus, runsOnce bool) {
 	if c.State.Running != nil {
 		p.Running = true
@@ -145,8 +149,8 @@ func parseKeySource(message string) (kind, name string) {
 	return words[len(words)-2], name
 }
 
-// addCompletedInit takes in an init container that has exited with 0. Up to Kubernetes 1.35, the
-// kubelet forgets its failed runs, and only the restart count shows them.
+// addCompletedInit adds an init container that has exited with 0. Up to Kubernetes 1.35, the kubelet forgets its
+// failed runs, and only the restart count shows them.
 func (p *Pod) addCompletedInit(pod *corev1.Pod, c *corev1.ContainerStatus) {
 	started, finished := c.State.Terminated.StartedAt.Time, c.State.Terminated.FinishedAt.Time
 	p.Started = latest(p.Started, finished)
@@ -163,9 +167,9 @@ func (p *Pod) addCompletedInit(pod *corev1.Pod, c *corev1.ContainerStatus) {
 	}
 }
 
-// creationObstacle returns why the kubelet hasn't created a pending pod's next container. It returns the
+// creationBlocker returns why the kubelet hasn't created a pending pod's next container. It returns the
 // zero value if the runtime refused the container, because the value of a variable can cause that.
-func creationObstacle(pod *corev1.Pod) Obstacle {
+func creationBlocker(pod *corev1.Pod) Obstacle {
 	for _, c := range slices.Concat(pod.Status.InitContainerStatuses, pod.Status.ContainerStatuses) {
 		switch waiting := c.State.Waiting; {
 		case waiting == nil:
@@ -187,12 +191,13 @@ func hasClosedGate(pod *corev1.Pod) bool {
 	})
 }
 
-// obstacleOf returns why Kubernetes can't run an unready pod, or the zero value.
-func obstacleOf(pod *corev1.Pod) Obstacle {
+// podBlocker returns why Kubernetes can't run an unready pod, or the zero value.
+func podBlocker(pod *corev1.Pod) Obstacle {
 	scheduled := condition(pod, corev1.PodScheduled)
 	if scheduled.Status == corev1.ConditionFalse {
 		return Obstacle{Node, fmt.Sprintf("finds no node: %.300s", strings.TrimSuffix(cmp.Or(scheduled.Message, scheduled.Reason), "."))}
 	}
+	// When a node stops responding, Kubernetes sets its pods' Ready to False, but leaves ContainersReady.
 	if condition(pod, corev1.ContainersReady).Status == corev1.ConditionTrue && !hasClosedGate(pod) {
 		return Obstacle{Text: onLostNode}
 	}

@@ -32,23 +32,23 @@ func TestObservePodBlocked(t *testing.T) {
 	for name, c := range map[string]struct {
 		status string
 		now    int
-		want   state
+		want   podState
 	}{
-		"a usual creation":         {waiting("ContainerCreating"), 29, starting},
-		"a slow creation":          {waiting("ContainerCreating"), 30, blocked},
-		"no report of the kubelet": {`phase: Pending`, 60, blocked},
-		"an unrelated Secret":      {configError(`secret "tls" not found`), 60, blocked},
-		"an unrelated key":         {configError("couldn't find key A in Secret shop/tls"), 60, blocked},
-		"a key of the candidate":   {configError("couldn't find key A in ConfigMap shop/web-trial"), 1, fails},
-		"a refusal of the runtime": {waiting("CreateContainerError"), 60, fails},
-		"a pull after the init":    {withInit("terminated: {exitCode: 0}"), 60, blocked},
-		"a hanging init container": {withInit("running: {}"), 60, fails},
-		"a failed init container":  {withInit("terminated: {exitCode: 1}"), 60, fails},
-		"a lost node with a gate":  {withGate(`"True"`), 60, blocked},
-		"a closed gate":            {withGate(`"False"`), 60, fails},
-		"a gate that just opened":  {withGate(`"True", lastTransitionTime: "2001-09-09T01:46:45Z"`), 5, starting},
+		"a usual creation":         {waiting("ContainerCreating"), 29, podStarting},
+		"a slow creation":          {waiting("ContainerCreating"), 30, podBlocked},
+		"no report of the kubelet": {`phase: Pending`, 60, podBlocked},
+		"an unrelated Secret":      {configError(`secret "tls" not found`), 60, podBlocked},
+		"an unrelated key":         {configError("couldn't find key A in Secret shop/tls"), 60, podBlocked},
+		"a key of the candidate":   {configError("couldn't find key A in ConfigMap shop/web-trial"), 1, podFailing},
+		"a refusal of the runtime": {waiting("CreateContainerError"), 60, podFailing},
+		"a pull after the init":    {withInit("terminated: {exitCode: 0}"), 60, podBlocked},
+		"a hanging init container": {withInit("running: {}"), 60, podFailing},
+		"a failed init container":  {withInit("terminated: {exitCode: 1}"), 60, podFailing},
+		"a lost node with a gate":  {withGate(`"True"`), 60, podBlocked},
+		"a closed gate":            {withGate(`"False"`), 60, podFailing},
+		"a gate that just opened":  {withGate(`"True", lastTransitionTime: "2001-09-09T01:46:45Z"`), 5, podStarting},
 	} {
-		got, _ := observeTrialPod(t, c.status).state(standard{now: at(c.now), timeout: 20 * time.Second})
+		got, _ := observeTrialPod(t, c.status).classify(podCriteria{now: at(c.now), timeout: 20 * time.Second})
 		if got != c.want {
 			t.Errorf("%s: got state %d, want %d", name, got, c.want)
 		}
@@ -58,10 +58,10 @@ func TestObservePodBlocked(t *testing.T) {
 func TestObservePodForgottenInitRun(t *testing.T) {
 	const restarted = `conditions: [{type: Ready, status: "True"}],
   initContainerStatuses: [{name: init, restartCount: 1, state: {terminated: {exitCode: 0}}}]`
-	known := habitsShownBy(new(Workload), observeTrialPod(t, restarted), at(60), 0)
+	recorded := baselineExitsOf(new(Workload), observeTrialPod(t, restarted), at(60), 0)
 	failing := observeTrialPod(t, `initContainerStatuses: [{name: init, state: {terminated: {exitCode: 2}}}]`)
-	if got := known.lastCrash(failing); got != nil {
-		t.Errorf("with the habits %+v: got the crash %+v, want none", known, got)
+	if got := recorded.lastCrash(failing); got != nil {
+		t.Errorf("with the habits %+v: got the crash %+v, want none", recorded, got)
 	}
 	rebooted := observeTrialPod(t, restarted+`, containerStatuses: [{lastState: {terminated: {reason: Unknown}}}]`)
 	if len(rebooted.Exits) > 0 {

@@ -11,27 +11,31 @@ import (
 	store "github.com/conclave-dev/conclave/pkg/client"
 )
 
-// After an edit or a takeover, a channel's stable release can give an export content that no pod
-// has run. Member.Stable is then the old content, and the group runs its own trial. This file
-// stands in for the channel: it offers the content to Decide, times the last bake, and retries.
+// After an edit of an export, or its takeover of an existing object, the channel's stable release can give it
+// content that no pod has run. No rollout tests that content, so the group runs its own trial, with the old
+// content as Member.Stable. This file simulates the channel: it offers the new content to Decide, times the last
+// bake, and retries.
 
-// gatherTime is how long the update waits for a rollout of the keys that were committed with an edit.
-const gatherTime = 20 * time.Second
+// rolloutGracePeriod is how long the update waits for a rollout of the keys that were committed with an edit.
+const rolloutGracePeriod = 20 * time.Second
 
 // Wanted is a member's content in the channel's stable release.
 type Wanted struct {
-	// Digest is empty if the content can't be exported. Keys are the names of its entries.
+	// Digest is empty if the content can't be exported.
 	Digest string
-	Keys   []string
+	// Keys are the names of the content's entries.
+	Keys []string
 }
 
-// IsOwn reports whether a memory's candidate is untried stable content, and not a rollout's.
+// IsOwn reports whether m describes the group's own trial of untried stable content, rather than a channel's
+// rollout.
 func IsOwn(m *v1.ExportRolloutStatus) bool { return m.OwnTrial != nil && m.OwnTrial.ID == m.ID }
 
-// IsShared reports whether the workloads are meant to have a memory's candidate.
+// IsShared reports whether the workloads should have the candidate, according to m.
 func IsShared(m *v1.ExportRolloutStatus) bool { return isShared(m.Phase) }
 
-// Pursue is Decide for members whose Stable may differ from what they want. wanted has an entry for each.
+// DecideWithOwnTrial is like Decide, but also runs the group's own trial if a member's Stable differs from its
+// wanted content. wanted has an entry for each member.
 func Pursue(in *Input, wanted []Wanted) Plan {
 	var digests []string
 	untried, exportable := false, true
@@ -45,7 +49,7 @@ func Pursue(in *Input, wanted []Wanted) Plan {
 	stableHash := hash(digests)
 	in = withoutOutdatedResults(in, stableHash)
 
-	p := pursuit{in: in, wanted: wanted, memory: groupMemory(in.Members)}
+	p := ownTrialDecider{in: in, wanted: wanted, memory: groupMemory(in.Members)}
 	var plan Plan
 	if untried && exportable {
 		plan = p.decide()
@@ -53,7 +57,7 @@ func Pursue(in *Input, wanted []Wanted) Plan {
 		plan = Decide(in)
 	}
 	if untried {
-		p.explain(&plan)
+		p.setUntriedReason(&plan)
 	}
 	for i := range plan.Members {
 		m := &plan.Members[i].Memory
@@ -92,18 +96,19 @@ func (in *Input) clone() *Input {
 	return &next
 }
 
-// pursuit is one decision about untried content.
-type pursuit struct {
+// ownTrialDecider holds the working state of one decision about untried content.
+type ownTrialDecider struct {
 	in     *Input
 	wanted []Wanted
-	// memory is the group's before the decision.
+	// memory is the group's status.rollout before the decision.
 	memory v1.ExportRolloutStatus
-	// attempt is nil until the first can begin.
+	// attempt is nil until the first attempt can begin.
 	attempt *v1.ExportOwnTrial
 }
 
-// decide lets a rollout go first, since its candidate includes the edit. Only an update that makes progress goes on.
-func (p *pursuit) decide() Plan {
+// decide advances the own trial. A rollout of the channel takes precedence, since its candidate includes the
+// edit. The exception is an own trial that is already updating the workloads, and isn't blocked.
+func (p *ownTrialDecider) decide() Plan {
 	for i := range p.in.Members {
 		p.attempt = cmp.Or(p.attempt, p.in.Members[i].Memory.OwnTrial.DeepCopy())
 	}
@@ -119,27 +124,28 @@ func (p *pursuit) decide() Plan {
 	if p.attempt.RejectedTime != nil {
 		return p.followChannel()
 	}
-	plan := Decide(p.offer())
-	isBlocked := plan.Reason == v1.ReasonCandidateBlocked || verdictIn(&plan).Facts.Update == store.UpdateBlocked
+	plan := Decide(p.simulateOffer())
+	isBlocked := plan.Reason == v1.ReasonCandidateBlocked || groupVerdict(&plan).Facts.Update == store.UpdateBlocked
 	if isBlocked && p.isInRollout() {
 		return p.followChannel()
 	}
-	p.record(&plan)
+	p.recordAttempt(&plan)
 	for i := range plan.Members {
 		plan.Members[i].Verdict = stillApplying(plan.Members[i].Verdict)
 	}
 	return plan
 }
 
-func (p *pursuit) followChannel() Plan {
+// followChannel decides on the channel's real replies. The attempt's last bake must then start again.
+func (p *ownTrialDecider) followChannel() Plan {
 	if p.attempt != nil {
 		p.attempt.AcceptedTime = nil
 	}
 	return Decide(p.in)
 }
 
-// reply returns an answer of the channel that has its policy, or the zero value.
-func (p *pursuit) reply() store.Document {
+// policyReply returns the first reply that has the channel's policy, or the zero value.
+func (p *ownTrialDecider) policyReply() store.Document {
 	for i := range p.in.Members {
 		if reply := p.in.Members[i].Document; reply.Channel.Level > 0 {
 			return reply
@@ -148,30 +154,31 @@ func (p *pursuit) reply() store.Document {
 	return store.Document{}
 }
 
-// canTry reports whether the policy is known, and some pods can judge the content.
-func (p *pursuit) canTry() bool {
+// canTry reports whether the policy is known, and a workload that would get the new content gives a verdict.
+func (p *ownTrialDecider) canTry() bool {
 	for i := range p.in.Members {
 		m := &p.in.Members[i]
-		judged := slices.ContainsFunc(p.in.Workloads, func(w Workload) bool { return w.Judges() && m.restarts(&w) })
-		if judged && m.Stable != p.wanted[i].Digest {
-			return p.reply().Channel.Level > 0
+		givesVerdict := slices.ContainsFunc(p.in.Workloads, func(w Workload) bool { return w.Judges() && m.restarts(&w) })
+		if givesVerdict && m.Stable != p.wanted[i].Digest {
+			return p.policyReply().Channel.Level > 0
 		}
 	}
 	return false
 }
 
 // isInRollout reports whether the running rollout offers the group its candidate, or has done so.
-func (p *pursuit) isInRollout() bool {
-	id := p.reply().Channel.Rollout
+func (p *ownTrialDecider) isInRollout() bool {
+	id := p.policyReply().Channel.Rollout
 	offered := slices.ContainsFunc(p.in.Members, func(m Member) bool { return m.Document.Candidate })
 	return offered || id != 0 && id == uint64(p.memory.ID)
 }
 
 // beginDueAttempt begins the first attempt, or a retry.
-func (p *pursuit) beginDueAttempt() {
+func (p *ownTrialDecider) beginDueAttempt() {
 	a, id := p.attempt, p.in.Now.UnixMilli()
+	// The ID doubles as the attempt's start time, which mayUpdate reads.
 	if a == nil {
-		p.attempt = &v1.ExportOwnTrial{ID: id, Release: p.reply().Release}
+		p.attempt = &v1.ExportOwnTrial{ID: id, Release: p.policyReply().Release}
 		return
 	}
 	if a.RejectedTime == nil {
@@ -191,7 +198,7 @@ func (p *pursuit) beginDueAttempt() {
 }
 
 // lastWithdrawal describes a rejected attempt for the retry policy.
-func (p *pursuit) lastWithdrawal() *retry.Withdrawal {
+func (p *ownTrialDecider) lastWithdrawal() *retry.Withdrawal {
 	a := p.attempt
 	return &retry.Withdrawal{
 		Cause:         store.WithdrawalCause(a.Cause),
@@ -201,11 +208,11 @@ func (p *pursuit) lastWithdrawal() *retry.Withdrawal {
 		NewOutage:     p.memory.FailsOnStable && !a.TriedInOutage,
 		WorkloadFails: p.memory.FailsOnStable,
 		OutageRetries: a.OutageRetries,
-		NewTemplate:   a.Setup != p.in.setup(),
+		NewTemplate:   a.Setup != p.in.setupHash(),
 	}
 }
 
-func (p *pursuit) retryIsDue(w *retry.Withdrawal) bool {
+func (p *ownTrialDecider) retryIsDue(w *retry.Withdrawal) bool {
 	// Workloads that failed before the last attempt have nothing to recover from.
 	recovering := p.memory.SharedTime != nil && !p.attempt.TriedInOutage
 	if recovering && w.NeedsRecovery(p.in.Now) {
@@ -214,14 +221,15 @@ func (p *pursuit) retryIsDue(w *retry.Withdrawal) bool {
 	return !p.in.Now.Before(w.DueTime())
 }
 
-// mayUpdate is false while a rollout may still bring keys that belong with the edit.
-func (p *pursuit) mayUpdate() bool {
-	return p.reply().Channel.Rollout == 0 && p.in.Now.Sub(time.UnixMilli(p.attempt.ID)) >= gatherTime
+// mayUpdate reports whether the workloads may get the content. They wait while a rollout may still bring keys
+// that belong with the edit.
+func (p *ownTrialDecider) mayUpdate() bool {
+	return p.policyReply().Channel.Rollout == 0 && p.in.Now.Sub(time.UnixMilli(p.attempt.ID)) >= rolloutGracePeriod
 }
 
-// offer returns the input as if the channel offered the wanted content.
-func (p *pursuit) offer() *Input {
-	advice := p.reply().Channel
+// simulateOffer returns the input as if the channel offered the wanted content.
+func (p *ownTrialDecider) simulateOffer() *Input {
+	advice := p.policyReply().Channel
 	advice.Rollout = uint64(p.attempt.ID)
 	advice.Last = p.mayUpdate()
 	advice.Rescue = true
@@ -238,8 +246,9 @@ func (p *pursuit) offer() *Input {
 	return in
 }
 
-// verdictIn returns the group's verdict. Members whose own workloads give none leave instead.
-func verdictIn(plan *Plan) store.Verdict {
+// groupVerdict returns the group's verdict in a plan. It skips members that report leaving because their own
+// workloads give no verdict.
+func groupVerdict(plan *Plan) store.Verdict {
 	for i := range plan.Members {
 		if v := plan.Members[i].Verdict; v.State != store.ReaderLeaving {
 			return v
@@ -248,10 +257,10 @@ func verdictIn(plan *Plan) store.Verdict {
 	return store.Verdict{}
 }
 
-// record notes the attempt's rejection, or the progress of its last bake.
-func (p *pursuit) record(plan *Plan) {
-	a, m, verdict, now := p.attempt, &plan.Members[0].Memory, verdictIn(plan), p.in.Now
-	a.Setup = p.in.setup()
+// recordAttempt records the attempt's rejection, or the progress of its last bake.
+func (p *ownTrialDecider) recordAttempt(plan *Plan) {
+	a, m, verdict, now := p.attempt, &plan.Members[0].Memory, groupVerdict(plan), p.in.Now
+	a.Setup = p.in.setupHash()
 	a.TriedInOutage = m.FailsOnStable
 	switch {
 	case m.Phase == v1.ExportRejected:
@@ -262,18 +271,19 @@ func (p *pursuit) record(plan *Plan) {
 		a.FailedInTrial = m.FailedInTrial
 	case m.Phase == v1.ExportUpdated && verdict.State == store.ReaderAccepted:
 		a.AcceptedTime = cmp.Or(a.AcceptedTime, statusTime(now))
-		a.Passed = now.Sub(a.AcceptedTime.Time) >= p.reply().Channel.Bake
+		a.Passed = now.Sub(a.AcceptedTime.Time) >= p.policyReply().Channel.Bake
 		plan.Message = fmt.Sprintf("The workloads run release %s, which is in its last bake.", a.Release)
 	case verdict.Facts.Waiting != store.WaitPods:
 		a.AcceptedTime = nil
 	}
-	onlyWaits := m.NoTrial || verdict.State == store.ReaderAccepted && p.reply().Channel.Rollout != 0
+	onlyWaits := m.NoTrial || verdict.State == store.ReaderAccepted && p.policyReply().Channel.Rollout != 0
 	if m.Phase == v1.ExportTrial && onlyWaits && !p.mayUpdate() {
-		plan.Message = fmt.Sprintf("The update to release %s waits for %v, and for the end of any rollout of the channel.", a.Release, gatherTime)
+		plan.Message = fmt.Sprintf("The update to release %s waits for %v, and for the end of any rollout of the channel.", a.Release, rolloutGracePeriod)
 	}
 }
 
-// stillApplying is the report during an attempt, whose verdict says nothing about a rollout's candidate.
+// stillApplying turns the verdict of an own trial into a neutral report for the channel, because that verdict
+// says nothing about a rollout's candidate.
 func stillApplying(v store.Verdict) store.Verdict {
 	if v.State == store.ReaderLeaving {
 		return v
@@ -283,8 +293,9 @@ func stillApplying(v store.Verdict) store.Verdict {
 	}}
 }
 
-// explain keeps Ready false while content is untried. A rejection stays its reason until a retry has held.
-func (p *pursuit) explain(plan *Plan) {
+// setUntriedReason sets Ready's reason and message while content is untried. After a rejection, the reason stays
+// ContentRejected until a retry has passed its trial.
+func (p *ownTrialDecider) setUntriedReason(plan *Plan) {
 	a, m := p.attempt, &plan.Members[0].Memory
 	rejected := a != nil && a.Failure != "" && !isShared(m.Phase) && !p.isInRollout()
 	switch {
@@ -304,6 +315,6 @@ func (p *pursuit) explain(plan *Plan) {
 		plan.Reason = v1.ReasonProgressing
 		plan.Message = "The pods keep the old content until the new content can be tried."
 	case a != nil && a.ID == m.ID:
-		plan.Notes = slices.Insert(plan.Notes, 0, "An edit or a takeover brought this content, so the export tries it by itself.")
+		plan.Notes = slices.Insert(plan.Notes, 0, "This content comes from an edit or a takeover, so the export tests it without a rollout.")
 	}
 }

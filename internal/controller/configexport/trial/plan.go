@@ -11,20 +11,21 @@ import (
 type Input struct {
 	// Members are the exports of one group, sorted by name. The first owns the trials.
 	Members []Member
-	// Workloads are those of all members.
+	// Workloads lists the workloads of all members.
 	Workloads []Workload
 	// Trials has the existing trials by name.
 	Trials map[string]Trial
-	// Kept are the failed trial pods that the members own.
+	// Kept lists the failed trial pods that the members keep for their logs.
 	Kept []Pod
-	// Namespace is that of the members, and Level the store's feature level.
+	// Namespace is the members' Kubernetes namespace.
 	Namespace string
-	Level     int
-	Now       time.Time
+	// Level is the store's feature level.
+	Level int
+	Now   time.Time
 }
 
-// setup returns a hash of all that a trial depends on, besides the content.
-func (in *Input) setup() string {
+// setupHash returns a hash of the trial settings and pod templates: all inputs of a trial except the content.
+func (in *Input) setupHash() string {
 	var parts []any
 	for i := range in.Members {
 		parts = append(parts, in.Members[i].TrialPods, in.Members[i].RequireTrial)
@@ -35,7 +36,7 @@ func (in *Input) setup() string {
 	return hash(parts...)
 }
 
-// Member is one export.
+// Member is one export of a group.
 type Member struct {
 	Name, UID    string
 	TrialPods    int
@@ -44,13 +45,14 @@ type Member struct {
 	Memory v1.ExportRolloutStatus
 	// Document is the channel's reply to the last report. Its bytes are not used.
 	Document store.Document
-	// Stable and Candidate are digests of the export's content. Stable is empty if the stable
-	// release can't be exported. Invalid says why the candidate can't. If the channel offers
-	// any member a candidate, all members have that release's content as their Candidate.
+	// Stable and Candidate are digests of the export's content in the stable and the candidate release. Stable
+	// is empty if the stable release can't be exported. Candidate is set for all members if the channel offers a
+	// candidate to any of them. Invalid says why the candidate can't be exported.
 	Stable, Candidate, Invalid string
 	// Keys are the names of the candidate's entries.
 	Keys []string
-	// Delivered is the digest of the shared object, once all workloads were restarted for it.
+	// Delivered is the digest of the shared object (the ConfigMap or Secret that the workloads read). It is
+	// empty until all workloads were restarted for that content.
 	Delivered string
 	// SharedKeys are the names of the shared object's entries.
 	SharedKeys []string
@@ -62,38 +64,43 @@ type Member struct {
 	KeysAreStable bool
 }
 
-// changes reports whether the candidate differs from the member's stable content.
-func (m *Member) changes() bool {
+// isChanged reports whether the candidate differs from the member's stable content.
+func (m *Member) isChanged() bool {
 	return m.Invalid != "" || m.Candidate != "" && m.Candidate != m.Stable
 }
 
-// Plan is the next step. Write the shared objects, record each Memory, and then do the rest.
+// Plan is the result of a decision. The caller must first write the shared objects, then record each member's
+// Memory, and only then do the rest.
 type Plan struct {
 	// Share is set if the shared objects should hold the candidate instead of the stable content.
 	Share bool
 	// Members has an entry for each of Input.Members.
 	Members []MemberPlan
-	// Trials has each trial that should exist, by name. All others must go.
+	// Trials has each trial that should exist, by name. The caller deletes all others.
 	Trials map[string]TrialPlan
 	// Stuck names the unready pods that block the update or the return to the stable content. Delete them.
 	Stuck []string
-	// Keep names a failed pod to take out of its trial. It may run on for KeepRunning.
-	Keep        string
+	// Keep names a failed pod to detach from its trial and keep for its log.
+	Keep string
+	// KeepRunning is how much longer that pod may run.
 	KeepRunning time.Duration
-	// Stop names a kept pod to stop now, and Discard those to delete.
-	Stop    string
+	// Stop names a kept pod to stop now.
+	Stop string
+	// Discard names the kept pods to delete.
 	Discard []string
 	// Busy is set if the next decision is due within seconds.
 	Busy bool
-	// Reason and Message are for the condition Ready. Reason is empty at rest. Notes always apply.
+	// Reason and Message are for the condition Ready. Reason is empty if there is nothing to report.
 	Reason, Message string
-	Notes           []string
+	// Notes are further sentences for Ready's message, whatever its reason is.
+	Notes []string
 }
 
 // MemberPlan is one export's part of a plan.
 type MemberPlan struct {
+	// Memory is the export's next status.rollout.
 	Memory v1.ExportRolloutStatus
-	// Verdict is the next report.
+	// Verdict is the export's next report to the channel.
 	Verdict store.Verdict
 	// Changed is set if the trials need a copy of the member's candidate.
 	Changed bool
@@ -102,6 +109,6 @@ type MemberPlan struct {
 // TrialPlan is a trial that should exist.
 type TrialPlan struct {
 	Deployment string
-	// Pods is 0 while the trial leaves its room to the Deployment's own pods.
+	// Pods is the number of replicas. It is 0 while the Deployment's own pods need the capacity.
 	Pods int
 }

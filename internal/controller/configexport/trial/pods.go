@@ -9,9 +9,9 @@ import (
 )
 
 const (
-	// holdTime is how long something must last before it counts: a pod's readiness after an exit,
-	// a workload's failure on the stable content, and the trial of a rescue or a revert.
-	holdTime = 10 * time.Second
+	// confirmTime is how long a state must last before it counts: a pod's readiness after an exit, a workload's
+	// failure on the stable content, and the shortened trial for such a workload.
+	confirmTime = 10 * time.Second
 	// unreadyLimit is how long a pod that has been ready may be unready.
 	unreadyLimit = 30 * time.Second
 	// recoveryTime covers the kubelet's first two back-offs.
@@ -36,8 +36,8 @@ type Pod struct {
 	Running bool
 	// Creating is set if the pod waits only for the kubelet to create a container.
 	Creating bool
+	Ready    bool
 	// Since is when Ready last changed, or else when the pod got its node.
-	Ready bool
 	Since time.Time
 	// WasReady is set for an unready pod that has been ready since Started.
 	WasReady bool
@@ -51,8 +51,9 @@ type Pod struct {
 	LacksKey string
 	// KeySourceKind and KeySourceName identify the object that lacks the key, if the kubelet names it.
 	KeySourceKind, KeySourceName string
-	// Ended says why the pod has stopped for good, such as its own storage limit.
-	Ended   string
+	// Ended says why the pod has stopped permanently, such as an eviction for its storage limit.
+	Ended string
+	// Blocked says why Kubernetes can't run the pod.
 	Blocked Obstacle
 }
 
@@ -64,22 +65,23 @@ type Exit struct {
 	Started, Finished time.Time
 	// Count is how often the container has exited.
 	Count int32
-	// Down is set until it runs again.
+	// Down is set until the container runs again.
 	Down bool
 	// Restarted is when it began to run again.
 	Restarted time.Time
 }
 
-// Obstacle says why Kubernetes can't run a pod with any content. The zero value is none.
+// Blocker says why Kubernetes can't run a pod, whatever its configuration is. The zero value means that nothing
+// blocks it.
 type Obstacle struct {
 	Lacks Resource
 	Text  string
 }
 
-// Resource is a kind of room that a pod needs. It is empty for other obstacles, such as a missing image.
+// Resource is a kind of capacity that a pod lacks. It is empty for other blockers, such as a missing image.
 type Resource string
 
-// The kinds of room.
+// The kinds of capacity.
 const (
 	Node   Resource = "node"
 	Quota  Resource = "quota"
@@ -88,65 +90,70 @@ const (
 
 func (o Obstacle) exists() bool { return o.Text != "" }
 
-// state is what a pod says about its content.
-type state int
+// podState is a pod's health, as defined under "Pod states" in docs/reference/rollouts.md.
+type podState int
 
 const (
-	starting state = iota
-	blocked
-	works
-	fails
+	podStarting podState = iota
+	podBlocked
+	podWorking
+	podFailing
 )
 
-// fault is evidence against a content. The zero value is none.
-type fault struct {
+// failure describes why a pod or workload fails. The zero value means no failure.
+type failure struct {
 	reason store.RejectReason
 	text   string
 }
 
-func (f fault) exists() bool { return f.text != "" }
+func (f failure) exists() bool { return f.text != "" }
 
-// standard is what a pod is measured against.
-type standard struct {
+// podCriteria holds the parameters for classifying a pod.
+type podCriteria struct {
 	now     time.Time
 	timeout time.Duration
-	habits  habits
-	// notBefore is the earliest start of the timeout, such as the end of an obstacle.
+	// baselineExits also occur on the stable content, so they aren't failures.
+	baselineExits baselineExits
+	// notBefore is the earliest start of the timeout, such as the time when the pod was last blocked.
 	notBefore time.Time
 }
 
-// state gives a pod its state. The fault says why it fails, or from which exit it is starting again.
-func (p *Pod) state(s standard) (state, fault) {
-	crash := s.habits.lastCrash(p)
+// classify returns the pod's state; the first matching case wins. The failure says why the pod fails, or after
+// which crash it is starting again.
+func (p *Pod) classify(s podCriteria) (podState, failure) {
+	crash := s.baselineExits.lastCrash(p)
 	unreadyFor := s.now.Sub(p.Since)
 	startingFor := s.now.Sub(latest(p.Started, s.notBefore))
 	switch {
 	case p.isBlocked(s.now):
-		return blocked, fault{}
+		return podBlocked, failure{}
 	case p.Ended != "":
-		return fails, p.fault(store.ReasonCrash, p.Ended)
+		return podFailing, p.newFailure(store.ReasonCrash, p.Ended)
 	case crash != nil && crash.Down:
-		return fails, p.exitFault(crash)
-	case p.Ready && crash != nil && s.now.Sub(latest(crash.Finished, crash.Restarted)) < holdTime:
-		return starting, p.exitFault(crash) // Without a probe, a crash loop is ready after each back-off.
-	case p.Ready && !p.hasJustStumbled(s.now):
-		return works, fault{}
+		return podFailing, p.exitFailure(crash)
+	case p.Ready && crash != nil && s.now.Sub(latest(crash.Finished, crash.Restarted)) < confirmTime:
+		return podStarting, p.exitFailure(crash) // Without a probe, a crash loop is ready after each back-off.
+	case p.Ready && !p.restartedRecently(s.now):
+		return podWorking, failure{}
 	case p.LacksKey != "":
-		return fails, p.fault(store.ReasonCrash, p.LacksKey)
+		return podFailing, p.newFailure(store.ReasonCrash, p.LacksKey)
 	case p.Creating && crash == nil:
-		return starting, fault{} // It counts as blocked soon, so even a short timeout must not fail it.
-	case s.habits.interrupt(p) && (p.isDown() || startingFor < unreadyLimit):
-		return works, fault{}
+		return podStarting, failure{} // It counts as blocked soon, so even a short timeout must not fail it.
+	case s.baselineExits.explainUnready(p) && (p.isDown() || startingFor < unreadyLimit):
+		// The pod is restarting after a baseline exit, as it would on the stable content.
+		return podWorking, failure{}
 	case p.WasReady && !p.isDown() && min(unreadyFor, startingFor) >= unreadyLimit:
-		return fails, p.fault(store.ReasonProbe, fmt.Sprintf("was ready, and then unready for %v", unreadyLimit))
+		return podFailing, p.newFailure(store.ReasonProbe, fmt.Sprintf("was ready, and then unready for %v", unreadyLimit))
 	case !p.WasReady && startingFor >= s.timeout:
-		return fails, p.fault(store.ReasonProbe, fmt.Sprintf("didn't become ready within %v", s.timeout))
+		return podFailing, p.newFailure(store.ReasonProbe, fmt.Sprintf("didn't become ready within %v", s.timeout))
 	case crash != nil && !p.WasReady:
-		return starting, p.exitFault(crash)
+		return podStarting, p.exitFailure(crash)
 	}
-	return starting, fault{}
+	return podStarting, failure{}
 }
 
+// isBlocked reports whether Kubernetes can't run the pod. A wait for volumes or containers counts only after
+// createTime.
 func (p *Pod) isBlocked(now time.Time) bool {
 	isUsualWait := (p.Creating || p.Blocked.Lacks == Volume) && now.Sub(p.Started) < createTime
 	return p.Blocked.exists() && !isUsualWait
@@ -162,8 +169,8 @@ func (p *Pod) isDown() bool {
 	return false
 }
 
-// lastingCrash returns an exit with an error after which a container has been down for recoveryTime, or nil.
-// A restart after such a back-off ends it only once the pod is ready.
+// lastingCrash returns a nonzero exit after which a container was down for at least recoveryTime, or nil. After
+// such a back-off, the crash counts until the pod has been ready again.
 func (p *Pod) lastingCrash(now time.Time) *Exit {
 	for i := range p.Exits {
 		e := &p.Exits[i]
@@ -182,14 +189,14 @@ func (p *Pod) hasRun() bool { return p.Ready || p.Running || len(p.Unready) > 0 
 // startDuration returns the longest stage of a ready pod's start: an init container, or the wait for readiness.
 func (p *Pod) startDuration() time.Duration { return max(p.InitTime, p.Since.Sub(p.Started)) }
 
-// hasJustStumbled reports whether a short run has ended, and the next hasn't lasted yet. Even
-// if that is a habit, the pod may be in a crash loop.
-func (p *Pod) hasJustStumbled(now time.Time) bool {
+// restartedRecently reports whether the last run was shorter than confirmTime, and the current run still is. The
+// pod may then be in a crash loop, even if the exit is a baseline exit.
+func (p *Pod) restartedRecently(now time.Time) bool {
 	last := p.lastExit()
-	return last != nil && last.runTime() < holdTime && now.Sub(p.Started) < holdTime
+	return last != nil && last.runTime() < confirmTime && now.Sub(p.Started) < confirmTime
 }
 
-// lastExit returns nil if no container has exited.
+// lastExit returns the latest exit of any container, or nil.
 func (p *Pod) lastExit() (last *Exit) {
 	for i := range p.Exits {
 		if last == nil || p.Exits[i].Finished.After(last.Finished) {
@@ -199,16 +206,18 @@ func (p *Pod) lastExit() (last *Exit) {
 	return last
 }
 
-// readySince also notices a restart that was too quick to make the pod unready.
+// readySince returns since when a ready pod has been ready without a restart. A quick restart may not change the
+// Ready condition.
 func (p *Pod) readySince() time.Time { return latest(p.Since, p.Started) }
 
-// isSteady reports whether the pod has been ready for holdTime.
-func (p *Pod) isSteady(now time.Time) bool { return p.Ready && now.Sub(p.readySince()) >= holdTime }
+// isSteady reports whether the pod has been ready for confirmTime.
+func (p *Pod) isSteady(now time.Time) bool { return p.Ready && now.Sub(p.readySince()) >= confirmTime }
 
-// wasReadyUntil reports whether an exit ended a run of at least holdTime, and the pod's readiness with it.
+// wasReadyUntil reports whether an unready pod was ready until about the exit e, which ended a run of at least
+// confirmTime.
 func (p *Pod) wasReadyUntil(e *Exit) bool {
-	turnedUnreadyLate := !p.Ready && p.Since.Sub(e.Started) >= holdTime
-	return turnedUnreadyLate && e.runTime() >= holdTime && e.Finished.Sub(p.Since).Abs() < unreadyLimit
+	turnedUnreadyLate := !p.Ready && p.Since.Sub(e.Started) >= confirmTime
+	return turnedUnreadyLate && e.runTime() >= confirmTime && e.Finished.Sub(p.Since).Abs() < unreadyLimit
 }
 
 // hasLostReadiness reports whether an unready pod was ready in this run or the one before.
@@ -217,20 +226,20 @@ func (p *Pod) hasLostReadiness() bool {
 	return p.WasReady || last != nil && p.wasReadyUntil(last)
 }
 
-func (p *Pod) fault(reason store.RejectReason, text string) fault {
-	return fault{reason, "pod " + p.Name + " " + text}
+func (p *Pod) newFailure(reason store.RejectReason, text string) failure {
+	return failure{reason, "pod " + p.Name + " " + text}
 }
 
-// exitFault leaves out the termination message, which may quote a sensitive value.
-func (p *Pod) exitFault(e *Exit) fault {
+// exitFailure describes an exit. It leaves out the termination message, which may quote a sensitive value.
+func (p *Pod) exitFailure(e *Exit) failure {
 	if e.Code == unknownCode {
-		return p.fault(store.ReasonCrash, fmt.Sprintf("failed: container %s was restarted", e.Container))
+		return p.newFailure(store.ReasonCrash, fmt.Sprintf("failed: container %s was restarted", e.Container))
 	}
-	return p.fault(store.ReasonCrash, fmt.Sprintf("failed: container %s exited with code %d (%s)", e.Container, e.Code, e.Reason))
+	return p.newFailure(store.ReasonCrash, fmt.Sprintf("failed: container %s exited with code %d (%s)", e.Container, e.Code, e.Reason))
 }
 
-// obstacle returns Blocked with the pod's name in its text.
-func (p *Pod) obstacle() Obstacle {
+// blocker returns Blocked with the pod's name in its text.
+func (p *Pod) blocker() Obstacle {
 	return Obstacle{p.Blocked.Lacks, "pod " + p.Name + " " + p.Blocked.Text}
 }
 

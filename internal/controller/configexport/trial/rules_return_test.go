@@ -2,12 +2,12 @@ package trial
 
 import "testing"
 
-func TestRulesOfALateStartWithoutATrial(t *testing.T) {
+func TestDecideSlowStartWithoutTrial(t *testing.T) {
 	dead := neverReady.diesAt(0)
 	slow := func(int) Pod { return Pod{Started: at(-1000), Since: at(-970), Ready: true} }
-	returnsTo := func(l life) step {
-		return func(s *scene) {
-			for _, apply := range (steps{updated(dead, dead), until(9), atRest, allOwn(l)}) {
+	returnsTo := func(l podTimeline) step {
+		return func(s *fixture) {
+			for _, apply := range (steps{updated(dead, dead), until(9), noCandidate, allOwn(l)}) {
 				apply(s)
 			}
 		}
@@ -17,19 +17,19 @@ func TestRulesOfALateStartWithoutATrial(t *testing.T) {
 		{"whatever its sidecar does", steps{returnsTo(hangsFrom(10).withSidecarFrom(35)), until(50)}, "stable=failed"},
 		{"a slow one gets twice its usual time", steps{allOwn(slow), returnsTo(hangsFrom(10)), until(79)}, "!stable=failed"},
 		{"and no more", steps{allOwn(slow), returnsTo(hangsFrom(10)), until(80)}, "stable=failed"},
-		{"the timeout applies if that time is unknown", steps{allOwn(healthy.stumblesAt(-500)), returnsTo(hangsFrom(10)), until(100)}, "!stable=failed"},
+		{"the timeout applies if that time is unknown", steps{allOwn(healthy.crashesAndRecoversAt(-500)), returnsTo(hangsFrom(10)), until(100)}, "!stable=failed"},
 		{"or no container has started", steps{returnsTo(neverReady), until(100)}, "!stable=failed"},
 	})
 }
 
-func TestRulesOfARejectionInAHalt(t *testing.T) {
+func TestDecideRejectionDuringHalt(t *testing.T) {
 	early, late := tried(neverReady.diesAt(3)), tried(readyFrom(2).diesAt(15))
-	halted := func(s *scene) {
+	halted := func(s *fixture) {
 		until(20)(s)
 		s.member().Document.Candidate = false
 		until(40)(s)
 		s.member().Document.Candidate = true
-		s.tried = []life{neverReady}
+		s.tried = []podTimeline{neverReady}
 		until(42)(s)
 	}
 	checkRows(t, nil, []row{

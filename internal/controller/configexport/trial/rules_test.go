@@ -7,47 +7,47 @@ import (
 	v1 "github.com/conclave-dev/conclave/api/v1"
 )
 
-func TestAPodsState(t *testing.T) {
+func TestClassifyPod(t *testing.T) {
 	for name, c := range map[string]struct {
-		life life
+		life podTimeline
 		now  int
-		want state
+		want podState
 	}{
-		"no node, beyond the timeout":  {lacking(Node), 500, blocked},
-		"mounting its volumes":         {lacking(Volume), 29, starting},
-		"no volume":                    {lacking(Volume), 30, blocked},
-		"ready":                        {readyFrom(5), 5, works},
-		"ready just after an exit":     {healthy.stumblesAt(0), 10, starting},
-		"ready for 10 s after an exit": {healthy.stumblesAt(0), 11, works},
-		"ready after a long back-off":  {neverReady.exits(1, 1, 40, true), 42, starting},
-		"beside a sidecar's restart":   {healthy.stumblesAt(0).withSidecarFrom(40), 41, works},
-		"down":                         {healthy.diesAt(0), 0, fails},
-		"not ready yet":                {neverReady, 99, starting},
-		"not ready in time":            {neverReady, 100, fails},
-		"briefly unready":              {healthy.unreadyFrom(0), 29, starting},
-		"unready for 30 s":             {healthy.unreadyFrom(0), 30, fails},
+		"no node, beyond the timeout":  {lacking(Node), 500, podBlocked},
+		"mounting its volumes":         {lacking(Volume), 29, podStarting},
+		"no volume":                    {lacking(Volume), 30, podBlocked},
+		"ready":                        {readyFrom(5), 5, podWorking},
+		"ready just after an exit":     {healthy.crashesAndRecoversAt(0), 10, podStarting},
+		"ready for 10 s after an exit": {healthy.crashesAndRecoversAt(0), 11, podWorking},
+		"ready after a long back-off":  {neverReady.exits(1, 1, 40, true), 42, podStarting},
+		"beside a sidecar's restart":   {healthy.crashesAndRecoversAt(0).withSidecarFrom(40), 41, podWorking},
+		"down":                         {healthy.diesAt(0), 0, podFailing},
+		"not ready yet":                {neverReady, 99, podStarting},
+		"not ready in time":            {neverReady, 100, podFailing},
+		"briefly unready":              {healthy.unreadyFrom(0), 29, podStarting},
+		"unready for 30 s":             {healthy.unreadyFrom(0), 30, podFailing},
 	} {
 		p := c.life(c.now)
-		if got, _ := p.state(standard{now: at(c.now), timeout: 100 * time.Second}); got != c.want {
+		if got, _ := p.classify(podCriteria{now: at(c.now), timeout: 100 * time.Second}); got != c.want {
 			t.Errorf("%s: got state %d, want %d", name, got, c.want)
 		}
 	}
 }
 
-func TestRulesOfHabits(t *testing.T) {
-	stumbled := own(healthy.stumblesAt(-999), healthy, healthy)
-	looped := allOwn(healthy.stumblesAt(-999, -997, -995, -993, -991, -989))
+func TestDecideBaselineExits(t *testing.T) {
+	stumbled := own(healthy.crashesAndRecoversAt(-999), healthy, healthy)
+	looped := allOwn(healthy.crashesAndRecoversAt(-999, -997, -995, -993, -991, -989))
 	worker := allOwn(readyFrom(-45).exits(-5, 0, 1, true))
 	shifts := readyFrom(0).exits(40, 0, 1, true).exits(81, 0, 10, true).exits(131, 0, 20, true)
 	long := readyFrom(0).exits(95, 0, 1, true)
 	unreadyWorker := neverReady.exits(21, 0, 1, false).exits(44, 0, 1, false).
 		exits(67, 0, 1, false).exits(90, 0, 1, false)
 	noProbe := readyFrom(0).exits(2, 1, 1, true).exits(5, 1, 10, true).exits(17, 1, 20, true)
-	down, stumbler := allOwn(neverReady.loopsAt(0, 4).diesAt(8)), neverReady.stumblesAt(3)
-	crasher := readyFrom(2).stumblesAt(40)
+	down, stumbler := allOwn(neverReady.loopsAt(0, 4).diesAt(8)), neverReady.crashesAndRecoversAt(3)
+	crasher := readyFrom(2).crashesAndRecoversAt(40)
 	secondCrasher := readyFrom(62).exits(110, 1, 1, true)
-	rescueFails := func(s *scene) {
-		for _, apply := range (steps{tried(crasher), until(40), atRest, until(60), commit}) {
+	rescueFails := func(s *fixture) {
+		for _, apply := range (steps{tried(crasher), until(40), noCandidate, until(60), commit}) {
 			apply(s)
 		}
 	}
@@ -57,12 +57,12 @@ func TestRulesOfHabits(t *testing.T) {
 		return p
 	}
 	checkRows(t, nil, []row{
-		{"an exit is a failure", steps{tried(neverReady.stumblesAt(3)), until(5)}, "phase=Rejected"},
-		{"unless a stable pod recovered from the same", steps{stumbled, tried(neverReady.stumblesAt(3)), until(66)}, "phase=Updating"},
+		{"an exit is a failure", steps{tried(neverReady.crashesAndRecoversAt(3)), until(5)}, "phase=Rejected"},
+		{"unless a stable pod recovered from the same", steps{stumbled, tried(neverReady.crashesAndRecoversAt(3)), until(66)}, "phase=Updating"},
 		{"it needs the same code", steps{stumbled, tried(neverReady.exits(3, 2, 1, true)), until(5)}, "phase=Rejected"},
-		{"a similar run time", steps{stumbled, tried(readyFrom(2).stumblesAt(12)), until(13)}, "phase=Rejected"},
+		{"a similar run time", steps{stumbled, tried(readyFrom(2).crashesAndRecoversAt(12)), until(13)}, "phase=Rejected"},
 		{"but a worker may run longer", steps{worker, noTrial, updated(long, long, long), until(110)}, "state=accepted"},
-		{"as many restarts", steps{stumbled, tried(neverReady.stumblesAt(3, 6)), until(7)}, "phase=Rejected"},
+		{"as many restarts", steps{stumbled, tried(neverReady.crashesAndRecoversAt(3, 6)), until(7)}, "phase=Rejected"},
 		{"and a recovery", steps{own(neverReady.diesAt(1), healthy, healthy), tried(neverReady.diesAt(3)), until(4)}, "phase=Rejected"},
 		{"three exits without readiness can be a habit", steps{looped, tried(neverReady.loopsAt(1, 5, 9)), until(20)}, "phase=Trial & state=applying"},
 		{"a fourth never is", steps{looped, tried(neverReady.loopsAt(1, 5, 9, 13)), until(20)}, "phase=Rejected"},
@@ -71,9 +71,9 @@ func TestRulesOfHabits(t *testing.T) {
 		{"a habit's back-off is not unready", steps{worker, tried(readyFrom(2).exits(25, 0, 40, true)), until(58)}, "phase=Trial & state=accepted"},
 		{"a habit doesn't restart the bake", steps{worker, tried(shifts), until(62)}, "phase=Updating"},
 		{"habits outlive the stable pods", steps{worker, noTrial, updated(shifts, shifts, shifts), until(140)}, "phase=Updated & state=accepted"},
-		{"and an outage", steps{atRest, stumbled, until(0), allOwn(neverReady), until(1), commit, noTrial, updated(stumbler, stumbler, stumbler), until(30)}, "state=accepted"},
-		{"but not steady pods without them", steps{atRest, stumbled, until(0), allOwn(healthy), until(1), commit, tried(stumbler), until(5)}, "phase=Rejected"},
-		{"unless those are too young to show them", steps{atRest, worker, until(10), allOwn(readyFrom(-20)), until(11), commit, tried(shifts), until(45)}, "phase=Trial"},
+		{"and an outage", steps{noCandidate, stumbled, until(0), allOwn(neverReady), until(1), commit, noTrial, updated(stumbler, stumbler, stumbler), until(30)}, "state=accepted"},
+		{"but not steady pods without them", steps{noCandidate, stumbled, until(0), allOwn(healthy), until(1), commit, tried(stumbler), until(5)}, "phase=Rejected"},
+		{"unless those are too young to show them", steps{noCandidate, worker, until(10), allOwn(readyFrom(-20)), until(11), commit, tried(shifts), until(45)}, "phase=Trial"},
 		{"an exit that no pass saw restarts the bake", steps{worker, tried(shifts), until(5), operatorDown, until(70)}, "phase=Trial"},
 		{"a rescue learns a stumble from its trial", steps{down, tried(stumbler), updated(stumbler, stumbler, stumbler), until(40)}, "phase=Updated & state=accepted"},
 		{"and an exit with 0", steps{down, tried(shifts), updated(shifts, shifts, shifts), until(100)}, "phase=Updated & state=accepted"},
@@ -82,14 +82,14 @@ func TestRulesOfHabits(t *testing.T) {
 		{"which ends with the outage", steps{down, rescueFails, allOwn(healthy), tried(secondCrasher), until(150)}, "phase=Rejected"},
 		{"a crash isn't recorded before the recovery", steps{own(readyFrom(-15).diesAt(5), healthy, healthy), tried(readyFrom(2).diesAt(15)), until(15)}, "phase=Rejected"},
 		{"a habit hides no other container", steps{worker, tried(besideSickContainer), until(70)}, "phase=Trial & state=applying"},
-		{"one old crash excuses only one", steps{allOwn(healthy.stumblesAt(-980)), tried(readyFrom(2).stumblesAt(20, 41)), until(42)}, "phase=Rejected"},
+		{"one old crash excuses only one", steps{allOwn(healthy.crashesAndRecoversAt(-980)), tried(readyFrom(2).crashesAndRecoversAt(20, 41)), until(42)}, "phase=Rejected"},
 		{"a pod must come back from its habit", steps{worker, firstStep, tried(readyFrom(2).exits(40, 0, 1, false)), until(175)}, "phase=Rejected"},
 	})
 }
 
-func TestRulesOfTheStableContent(t *testing.T) {
-	dead, lapsed := neverReady.diesAt(0), healthy.unreadyFrom(0)
-	checkRows(t, steps{atRest}, []row{
+func TestDecideStableHealth(t *testing.T) {
+	dead, readinessFailure := neverReady.diesAt(0), healthy.unreadyFrom(0)
+	checkRows(t, steps{noCandidate}, []row{
 		{"all work", steps{until(0)}, "state=accepted & stable=worked & 3 of 3 pods work"},
 		{"one sick pod is not enough", steps{own(dead, healthy, healthy), until(60)}, "state=accepted & 2 of 3 pods work"},
 		{"a template without a working pod fails", steps{own(dead), until(10)}, "state=rejected & stable=failed & WorkloadFailing"},
@@ -97,25 +97,25 @@ func TestRulesOfTheStableContent(t *testing.T) {
 		{"also between two crashes", steps{own(neverReady.loopsAt(0, 8)), until(12)}, "state=rejected"},
 		{"two failing pods below the minimum", steps{own(dead, dead, healthy), until(10)}, "WorkloadFailing & 1 of 3 pods work"},
 		{"but not at the minimum", steps{oneDown, own(dead, dead, healthy, healthy), until(60)}, "state=accepted"},
-		{"no pod is ready, and one was", steps{allOwn(lapsed), until(10)}, "stable=failed"},
+		{"no pod is ready, and one was", steps{allOwn(readinessFailure), until(10)}, "stable=failed"},
 		{"a crash after a good run may pass", steps{allOwn(healthy.diesAt(0)), until(14)}, "stable=worked & !WorkloadFailing"},
 		{"but not if the pods stay down", steps{allOwn(healthy.diesAt(0)), until(25)}, "stable=failed"},
-		{"a known crash is no outage, but Ready shows it", steps{allOwn(readyFrom(-50).stumblesAt(-30, -10).diesAt(10)), until(60)}, "stable=worked & WorkloadFailing"},
-		{"until a pod is ready again", steps{allOwn(readyFrom(-50).stumblesAt(-30, -10).exits(10, 1, 40, false)), until(52)}, "WorkloadFailing"},
+		{"a known crash is no outage, but Ready shows it", steps{allOwn(readyFrom(-50).crashesAndRecoversAt(-30, -10).diesAt(10)), until(60)}, "stable=worked & WorkloadFailing"},
+		{"until a pod is ready again", steps{allOwn(readyFrom(-50).crashesAndRecoversAt(-30, -10).exits(10, 1, 40, false)), until(52)}, "WorkloadFailing"},
 		{"a first start is no failure", steps{allOwn(neverReady), until(90)}, "!stable="},
 		{"nor is a lack of nodes", steps{allOwn(lacking(Node)), until(300)}, "!stable="},
 		{"but that isn't Synced", steps{allOwn(lacking(Node)), until(0)}, "Progressing & has no ready pod"},
-		{"an outage outlasts its pods", steps{allOwn(lapsed), until(10), allOwn(neverReady), until(20)}, "stable=failed & WorkloadFailing"},
-		{"and ends when pods work", steps{allOwn(lapsed), until(10), allOwn(healthy), until(11)}, "stable=worked & state=accepted"},
+		{"an outage outlasts its pods", steps{allOwn(readinessFailure), until(10), allOwn(neverReady), until(20)}, "stable=failed & WorkloadFailing"},
+		{"and ends when pods work", steps{allOwn(readinessFailure), until(10), allOwn(healthy), until(11)}, "stable=worked & state=accepted"},
 	})
 }
 
-func TestRulesOfTheComparison(t *testing.T) {
+func TestDecideTrialOutcome(t *testing.T) {
 	dead := neverReady.diesAt(0)
 	down, degraded := allOwn(dead), own(dead, dead, healthy)
-	mountsKey := func(s *scene) { s.workload().Links["web"] = Link{MountedKeys: []string{"a"}} }
-	addsKey := func(s *scene) { s.member().Keys = []string{"a"} }
-	singleton := func(s *scene) { s.workload().Replicas = 1 }
+	mountsKey := func(s *fixture) { s.workload().Links["web"] = Link{MountedKeys: []string{"a"}} }
+	addsKey := func(s *fixture) { s.member().Keys = []string{"a"} }
+	singleton := func(s *fixture) { s.workload().Replicas = 1 }
 	slowInit := func(now int) Pod {
 		p := readyFrom(2)(now)
 		p.InitTime = time.Minute
@@ -126,15 +126,15 @@ func TestRulesOfTheComparison(t *testing.T) {
 		{"then update", steps{until(65)}, "phase=Updating & update=shared & trialPods=0"},
 		{"but only in the last step", steps{firstStep, until(300)}, "phase=Trial & state=accepted"},
 		{"a trial that never worked", steps{tried(readyFrom(2).diesAt(11)), until(20)}, "state=rejected & cause=never & scope=trial & trialPods=0"},
-		{"also if it recovered unseen", steps{tried(neverReady.stumblesAt(3, 6)), until(2), operatorDown, until(65)}, "cause=never"},
+		{"also if it recovered unseen", steps{tried(neverReady.crashesAndRecoversAt(3, 6)), until(2), operatorDown, until(65)}, "cause=never"},
 		{"one that worked is evidence", steps{tried(readyFrom(2).diesAt(12)), until(20)}, "cause=evidence"},
 		{"unless a stable pod fails too", steps{own(dead, healthy, healthy), tried(readyFrom(2).diesAt(30)), until(30)}, "cause=inconclusive"},
 		{"a singleton may hold a lock", steps{singleton, tried(dead), until(5)}, "trialPods: 0"},
 		{"level 6 has no causes", steps{level6, tried(dead), until(5)}, "state=rejected & !cause= & From feature level 7 on"},
 		{"a flapping trial has the timeout and a bake", steps{tried(flapping), until(159)}, "phase=Trial"},
 		{"and then has failed", steps{tried(flapping), until(160)}, "phase=Rejected & didn't stay ready"},
-		{"unless it works by then", steps{tried(life(flapping).then(144, readyFrom(144))), until(206)}, "phase=Updating"},
-		{"a workload that stays down after a rejection fails", steps{tried(dead), until(2), atRest, allOwn(neverReady), until(40)}, "stable=failed"},
+		{"unless it works by then", steps{tried(podTimeline(flapping).then(144, readyFrom(144))), until(206)}, "phase=Updating"},
+		{"a workload that stays down after a rejection fails", steps{tried(dead), until(2), noCandidate, allOwn(neverReady), until(40)}, "stable=failed"},
 		{"blocked time doesn't count", steps{tried(lacking("").then(200, neverReady)), until(299)}, "phase=Trial"},
 		{"the time after it does", steps{tried(lacking("").then(200, neverReady)), until(300)}, "phase=Rejected"},
 		{"a missing key is no missing volume", steps{oneDown, mountsKey, tried(lacking(Volume)), until(5)}, "phase=Rejected & can't mount key a"},
@@ -160,28 +160,28 @@ func TestRulesOfTheComparison(t *testing.T) {
 	})
 }
 
-func TestRulesOfTheUpdate(t *testing.T) {
+func TestDecideUpdate(t *testing.T) {
 	good, dead := readyFrom(2), neverReady.diesAt(0)
-	one := func(l life) step { return updated(l, good, good) }
-	tolerant := func(s *scene) { s.advice().TolerancePercent = 34 }
-	rolledBack := func(s *scene) { s.workload().Links["web"] = Link{Undone: true} }
+	one := func(l podTimeline) step { return updated(l, good, good) }
+	tolerant := func(s *fixture) { s.advice().TolerancePercent = 34 }
+	rolledBack := func(s *fixture) { s.workload().Links["web"] = Link{Undone: true} }
 	slow := func(int) Pod { return Pod{Started: at(-100), Ready: true, Since: at(-80)} }
 	evicted := func(int) Pod { return Pod{Ended: "was evicted"} }
-	failsOnBoth := func(s *scene) {
-		s.own, s.updated = []life{dead}, []life{dead, dead, dead}
+	failsOnBoth := func(s *fixture) {
+		s.own, s.updated = []podTimeline{dead}, []podTimeline{dead, dead, dead}
 		s.advice().Last = false
 	}
-	healthyWorker := func(s *scene) {
+	healthyWorker := func(s *fixture) {
 		worker := *s.workload()
-		worker.Name, worker.Pods = "worker", s.pods("worker", []life{healthy, healthy, healthy})
+		worker.Name, worker.Pods = "worker", s.pods("worker", []podTimeline{healthy, healthy, healthy})
 		s.in.Workloads = append(s.in.Workloads, worker)
 	}
 	checkRows(t, steps{noTrial}, []row{
 		{"all work", steps{one(good), until(5)}, "phase=Updated & state=accepted & update=shared & 3 of 3 pods work"},
-		{"the first failure restarts the bake", steps{one(good.stumblesAt(20)), until(25)}, "waiting=progress & starts again"},
-		{"and is survived", steps{one(good.stumblesAt(20)), until(35)}, "state=accepted"},
-		{"the second withdraws", steps{one(good.stumblesAt(20, 50)), until(50)}, "cause=evidence & !scope=trial"},
-		{"also between two passes", steps{one(good.stumblesAt(20, 40)), until(10), operatorDown, until(71)}, "phase=Rejected"},
+		{"the first failure restarts the bake", steps{one(good.crashesAndRecoversAt(20)), until(25)}, "waiting=progress & starts again"},
+		{"and is survived", steps{one(good.crashesAndRecoversAt(20)), until(35)}, "state=accepted"},
+		{"the second withdraws", steps{one(good.crashesAndRecoversAt(20, 50)), until(50)}, "cause=evidence & !scope=trial"},
+		{"also between two passes", steps{one(good.crashesAndRecoversAt(20, 40)), until(10), operatorDown, until(71)}, "phase=Rejected"},
 		{"also if the first pod is gone", steps{updated(good, good, good.diesAt(20)), until(21), updated(good.diesAt(25)), until(25)}, "phase=Rejected"},
 		{"a pod may fail for under 30 s", steps{one(good.diesAt(20)), until(49)}, "phase=Updated"},
 		{"then that is a second failure", steps{one(good.diesAt(20)), until(50)}, "phase=Rejected"},
@@ -211,15 +211,15 @@ func TestRulesOfTheUpdate(t *testing.T) {
 	})
 }
 
-func TestRulesOfRoom(t *testing.T) {
+func TestDecideWithoutCapacity(t *testing.T) {
 	full, pending := tried(lacking(Node)), own(lacking(Node), healthy, healthy)
-	retry := func(s *scene) { s.advice().NeedsTrial = true }
-	noQuota := func(s *scene) { s.workload().Blocked = Refusal("exceeded quota") }
-	noReplicas := func(s *scene) { s.workload().Replicas = 0 }
+	retry := func(s *fixture) { s.advice().NeedsTrial = true }
+	noQuota := func(s *fixture) { s.workload().Blocked = Refusal("exceeded quota") }
+	noReplicas := func(s *fixture) { s.workload().Replicas = 0 }
 	runsUnready := func(int) Pod { return Pod{Started: at(10), Since: at(10), Unready: []string{"app"}} }
-	twoPods := func(s *scene) { s.member().TrialPods = 2 }
-	selected := func(s *scene) { s.member().Document.Candidate = true }
-	deselected := func(s *scene) { s.member().Document.Candidate = false }
+	twoPods := func(s *fixture) { s.member().TrialPods = 2 }
+	selected := func(s *fixture) { s.member().Document.Candidate = true }
+	deselected := func(s *fixture) { s.member().Document.Candidate = false }
 	checkRows(t, nil, []row{
 		{"a trial waits for room", steps{oneDown, full, until(100)}, "CandidateBlocked & After 1m40s without room & !trial=none"},
 		{"for the timeout", steps{oneDown, full, until(101)}, "phase=Updating & which found no room"},
@@ -246,27 +246,27 @@ func TestRulesOfRoom(t *testing.T) {
 	})
 }
 
-func TestRulesOfOutdatedPods(t *testing.T) {
-	lapsed, pending := healthy.unreadyFrom(65), updated(lacking(Node))
+func TestDecideOutdatedPods(t *testing.T) {
+	readinessFailure, pending := healthy.unreadyFrom(65), updated(lacking(Node))
 	checkRows(t, nil, []row{
-		{"failed ones that hold the update's room are deleted", steps{pending, remaining(lapsed, lapsed, healthy), until(75)}, "stuck=[old0 old1]"},
-		{"not before 10 s", steps{pending, remaining(lapsed), until(74)}, "stuck=[]"},
-		{"not if there is room", steps{updated(neverReady), remaining(lapsed), until(90)}, "stuck=[]"},
-		{"not at the minimum", steps{oneDown, pending, remaining(lapsed, healthy, healthy), until(90)}, "stuck=[]"},
-		{"not while no pod has worked on the candidate", steps{noTrial, pending, remaining(lapsed), until(90)}, "stuck=[]"},
-		{"not if they have restarted with it", steps{pending, remaining(healthy.stumblesAt(66).diesAt(68)), until(90)}, "stuck=[]"},
+		{"failed ones that hold the update's room are deleted", steps{pending, remaining(readinessFailure, readinessFailure, healthy), until(75)}, "stuck=[old0 old1]"},
+		{"not before 10 s", steps{pending, remaining(readinessFailure), until(74)}, "stuck=[]"},
+		{"not if there is room", steps{updated(neverReady), remaining(readinessFailure), until(90)}, "stuck=[]"},
+		{"not at the minimum", steps{oneDown, pending, remaining(readinessFailure, healthy, healthy), until(90)}, "stuck=[]"},
+		{"not while no pod has worked on the candidate", steps{noTrial, pending, remaining(readinessFailure), until(90)}, "stuck=[]"},
+		{"not if they have restarted with it", steps{pending, remaining(healthy.crashesAndRecoversAt(66).diesAt(68)), until(90)}, "stuck=[]"},
 	})
 }
 
-func TestRulesOfGroups(t *testing.T) {
-	join := func(s *scene) {
+func TestDecideGroups(t *testing.T) {
+	join := func(s *fixture) {
 		second := *s.member()
 		second.Name = "web-login"
 		s.in.Members = append(s.in.Members, second)
 		s.workload().Links[second.Name] = Link{}
 	}
-	second := func(edit func(*Member)) step { return func(s *scene) { edit(&s.in.Members[1]) } }
-	unchangedWorker := func(s *scene) {
+	second := func(edit func(*Member)) step { return func(s *fixture) { edit(&s.in.Members[1]) } }
+	unchangedWorker := func(s *fixture) {
 		s.in.Members[1].Candidate = "old"
 		s.in.Workloads = append(s.in.Workloads, Workload{Kind: "Deployment", Name: "worker", Replicas: 1, Links: map[string]Link{"web-login": {}}})
 	}
@@ -281,31 +281,31 @@ func TestRulesOfGroups(t *testing.T) {
 	})
 }
 
-func TestRulesOfTheFailedPod(t *testing.T) {
-	late := readyFrom(2).stumblesAt(30)
-	kept := func(l life, second int) step {
-		return func(s *scene) {
-			atRest(s)
+func TestDecideKeepsFailedPod(t *testing.T) {
+	late := readyFrom(2).crashesAndRecoversAt(30)
+	kept := func(l podTimeline, second int) step {
+		return func(s *fixture) {
+			noCandidate(s)
 			s.now = second
-			s.in.Kept = s.pods("trial", []life{l})
-			s.pass()
+			s.in.Kept = s.pods("trial", []podTimeline{l})
+			s.reconcile()
 		}
 	}
-	noQuota := func(s *scene) { s.workload().Blocked = Refusal("exceeded quota") }
+	noQuota := func(s *fixture) { s.workload().Blocked = Refusal("exceeded quota") }
 	checkRows(t, steps{tried(late), until(30)}, []row{
 		{"it runs for at most a bake", nil, "keep=trial0 for 1m0s & `kubectl -n shop logs trial0 -c app`"},
 		{"its last run has the log", steps{kept(late, 40)}, "stop=; & -c app --previous"},
 		{"it stops when it is next down", steps{kept(late.diesAt(60), 60)}, "stop=trial0 & !--previous"},
-		{"or without replicas", steps{func(s *scene) { s.workload().Replicas = 0 }, kept(late, 40)}, "stop=trial0"},
+		{"or without replicas", steps{func(s *fixture) { s.workload().Replicas = 0 }, kept(late, 40)}, "stop=trial0"},
 		{"it goes if a real pod lacks quota", steps{noQuota, kept(late, 40)}, "discard=[trial0] & !logs"},
 	})
 }
 
-func TestHabitsOfOldIncident(t *testing.T) {
-	incident := own(healthy.stumblesAt(-980, -959, -938, -917, -896), healthy, healthy)
+func TestBaselineExitsOfOldIncident(t *testing.T) {
+	incident := own(healthy.crashesAndRecoversAt(-980, -959, -938, -917, -896), healthy, healthy)
 	good := readyFrom(2)
-	loop, once := good.stumblesAt(21, 43, 65, 87), good.stumblesAt(21)
-	recent := own(healthy.stumblesAt(-73, -52, -31, -10), healthy, healthy)
+	loop, once := good.crashesAndRecoversAt(21, 43, 65, 87), good.crashesAndRecoversAt(21)
+	recent := own(healthy.crashesAndRecoversAt(-73, -52, -31, -10), healthy, healthy)
 	checkRows(t, steps{incident}, []row{
 		{"an excused exit restarts the bake", steps{tried(once), until(80)}, "phase=Trial"},
 		{"which can end", steps{tried(once), until(85)}, "phase=Updating"},
@@ -317,10 +317,10 @@ func TestHabitsOfOldIncident(t *testing.T) {
 	})
 }
 
-func TestHabitMayExpireAfterIncident(t *testing.T) {
+func TestBaselineExitMayExpireAfterIncident(t *testing.T) {
 	for second, want := range map[int]bool{30: true, 50: false} {
-		s := newScene()
-		for _, apply := range (steps{atRest, allOwn(healthy.stumblesAt(-22, -1)), until(second)}) {
+		s := newFixture()
+		for _, apply := range (steps{noCandidate, allOwn(healthy.crashesAndRecoversAt(-22, -1)), until(second)}) {
 			apply(s)
 		}
 		if got := HabitMayExpire(&s.member().Memory); got != want {
@@ -330,22 +330,22 @@ func TestHabitMayExpireAfterIncident(t *testing.T) {
 }
 
 func TestTheUsualStartOutlastsAScaleToZero(t *testing.T) {
-	s := newScene()
-	for _, apply := range (steps{atRest, noTrial, allOwn(readyFrom(7)), until(10)}) {
+	s := newFixture()
+	for _, apply := range (steps{noCandidate, noTrial, allOwn(readyFrom(7)), until(10)}) {
 		apply(s)
 	}
 	s.workload().Replicas = 0
-	s.pass()
+	s.reconcile()
 	if got := s.member().Memory.StartSeconds; got != 7 {
 		t.Errorf("startSeconds is %d, want 7", got)
 	}
 }
 
 func TestRescueWithHealthyWorkload(t *testing.T) {
-	hungWorker := func(s *scene) {
+	hungWorker := func(s *fixture) {
 		worker := *s.workload()
 		worker.Name = "worker"
-		worker.Pods = s.pods("worker", []life{healthy.unreadyFrom(0)})
+		worker.Pods = s.pods("worker", []podTimeline{healthy.unreadyFrom(0)})
 		s.in.Workloads = append(s.in.Workloads, worker)
 	}
 	checkRows(t, steps{firstStep, hungWorker}, []row{

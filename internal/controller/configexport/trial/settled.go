@@ -7,22 +7,25 @@ import (
 	v1 "github.com/conclave-dev/conclave/api/v1"
 )
 
-// longHabit is the run time from which the full reconcile that ends each idle period notices a habit's end in time.
-const longHabit = 30 * time.Minute
+// longRunTime is the run time from which a recurring exit needs no polling. The full reconcile at the end of
+// each idle period notices soon enough that such an exit has stopped.
+const longRunTime = 30 * time.Minute
 
-// HabitMayExpire reports whether a recorded habit stops recurring if its pods just keep running.
-// An idle export would miss that, and excuse the next candidate's crash loop.
+// BaselineExitMayExpire reports whether a baseline exit (an exit that also occurs on the stable content) would
+// stop counting as recurring if the pods just kept running. An idle export would miss that moment, and then
+// ignore the next candidate's crash loop.
 func HabitMayExpire(memory *v1.ExportRolloutStatus) bool {
-	return slices.ContainsFunc(memory.Habits, func(habit v1.ExportHabit) bool {
-		return habit.Recurs && habit.RunSeconds < int64(longHabit.Seconds())
+	return slices.ContainsFunc(memory.Habits, func(baseline v1.ExportHabit) bool {
+		return baseline.Recurs && baseline.RunSeconds < int64(longRunTime.Seconds())
 	})
 }
 
-// IsSettled reports whether time alone can't change the state of a workload's pods, or show a new habit.
+// IsSettled reports whether w's pods need no polling: time alone can't change their states, or confirm a new
+// baseline exit.
 func (w *Workload) IsSettled(now time.Time) bool {
 	mayChange := func(p *Pod) bool {
-		recovers := len(p.Exits) > 0 && (p.isDown() || now.Sub(p.readySince()) < 2*holdTime)
+		recovers := len(p.Exits) > 0 && (p.isDown() || now.Sub(p.readySince()) < 2*confirmTime)
 		return !p.Ready || p.Blocked.exists() || recovers
 	}
-	return !w.has(mayChange)
+	return !w.hasPod(mayChange)
 }

@@ -9,28 +9,29 @@ import (
 	store "github.com/conclave-dev/conclave/pkg/client"
 )
 
-// baseline is how a workload does on the stable content.
-type baseline struct {
-	// working counts the pods that work, and sick those that fail or have lost their readiness.
-	working, sick int
-	// resting counts the working pods that a habit keeps unready.
-	resting int
-	// workingSince is when the first working pod of the current template began to work. works is set if there is one.
-	works        bool
+// stableHealth is a workload's health on the stable content.
+type stableHealth struct {
+	// working counts the pods that work. unhealthy counts the pods that fail or have lost their readiness.
+	working, unhealthy int
+	// restarting counts the working pods that are unready after a baseline exit.
+	restarting int
+	// works is set if a pod of the current template works.
+	works bool
+	// workingSince is when the first such pod began to work, or now if there is none.
 	workingSince time.Time
 	// failure says why the workload fails as a whole.
-	failure fault
+	failure failure
 }
 
 // hasStableContent reports whether pods of the current templates start with the stable content.
 func (d *decider) hasStableContent() bool {
-	return !d.anyMember((*Member).lacksStableContent) && !slices.ContainsFunc(d.judges, func(w *Workload) bool { return w.Stale })
+	return !d.anyMember((*Member).lacksStableContent) && !slices.ContainsFunc(d.monitored, func(w *Workload) bool { return w.Stale })
 }
 
 func (m *Member) lacksStableContent() bool { return m.Stable != "" && m.Delivered != m.Stable }
 
-// mayRunCandidate reports whether an outdated pod has started since the workloads got a candidate,
-// or has turned unready, as from a mounted file.
+// mayRunCandidate reports whether a pod of an old template may have read a candidate. That is so if it started
+// after the candidate was written, or has turned unready since, which a mounted file can cause.
 func (d *decider) mayRunCandidate(p *Pod) bool {
 	shared := d.memory.SharedTime
 	if p.Current || shared == nil {
@@ -49,57 +50,61 @@ func (d *decider) stablePods(w *Workload) (pods []*Pod) {
 	return pods
 }
 
-// provenHabits returns the habits that a workload's pods show on the stable content.
-func (d *decider) provenHabits(w *Workload) (proven habits) {
+// provenBaselineExits returns the exits from which w's pods are known to recover on the stable content.
+func (d *decider) provenBaselineExits(w *Workload) (proven baselineExits) {
 	for _, p := range d.stablePods(w) {
-		proven = proven.with(habitsShownBy(w, p, d.now, 0))
+		proven = proven.merge(baselineExitsOf(w, p, d.now, 0))
 	}
-	for _, habit := range d.likelyHabits(w) {
-		if habits(d.memory.Habits).indexOf(habit) >= 0 { // A pod has recovered from the same before.
-			proven = proven.with(habits{habit})
+	for _, baseline := range d.likelyBaselineExits(w) {
+		if baselineExits(d.memory.Habits).indexOf(baseline) >= 0 { // A pod has recovered from a similar exit before.
+			proven = proven.merge(baselineExits{baseline})
 		}
 	}
 	return proven
 }
 
-// likelyHabits also has the crashes from which a pod may be about to recover.
-func (d *decider) likelyHabits(w *Workload) (likely habits) {
+// likelyBaselineExits returns the baseline exits of w's pods, including recent crashes from which a pod may be
+// about to recover.
+func (d *decider) likelyBaselineExits(w *Workload) (likely baselineExits) {
 	for _, p := range d.stablePods(w) {
-		likely = likely.with(habitsShownBy(w, p, d.now, recoveryTime))
+		likely = likely.merge(baselineExitsOf(w, p, d.now, recoveryTime))
 	}
 	return likely
 }
 
-// judgeStable finds each judge's baseline, and records whether the group fails on the stable content.
-func (d *decider) judgeStable() {
+// evaluateStable fills d.stable, and records whether the group fails on the stable content. FailingTime marks
+// the start of a failure, and FailsOnStable is set once it has lasted for confirmTime.
+func (d *decider) evaluateStable() {
 	m := &d.memory
 	if !d.hasStableContent() {
 		m.FailingTime = nil
-		// A workload that is returning from a rescue still needs one.
+		// During the rollback of a candidate, an earlier failure on the stable content still counts.
 		m.FailsOnStable = m.FailsOnStable && m.SharedTime != nil
 		return
 	}
-	d.stable = map[*Workload]baseline{}
+	d.stable = map[*Workload]stableHealth{}
 	someFails, allWork := false, true
-	for _, w := range d.judges {
-		b := d.baselineOf(w)
-		d.stable[w] = b
-		someFails = someFails || b.failure.exists()
-		allWork = allWork && b.works
+	for _, w := range d.monitored {
+		health := d.stableHealthOf(w)
+		d.stable[w] = health
+		someFails = someFails || health.failure.exists()
+		allWork = allWork && health.works
 	}
 	switch {
 	case someFails:
 		m.FailingTime = cmp.Or(m.FailingTime, statusTime(d.now))
-		m.FailsOnStable = m.FailsOnStable || d.now.Sub(m.FailingTime.Time) >= holdTime
+		m.FailsOnStable = m.FailsOnStable || d.now.Sub(m.FailingTime.Time) >= confirmTime
 	case allWork:
 		if m.RescueFailed {
-			m.Habits = slices.DeleteFunc(m.Habits, isLateCrash) // They may be the candidate's.
+			// learnExitsInRescue may have taken them from the candidate.
+			m.Habits = slices.DeleteFunc(m.Habits, isLateCrash)
 		}
 		m.StartSeconds = d.slowestStart()
 		d.forgetStableFailure()
 		d.verdict.Facts.Stable = store.StableWorked
 	default:
-		m.FailingTime = nil // The outage lasts until pods work, so that it is one outage.
+		// FailsOnStable stays set until pods work, so that one outage doesn't count as several.
+		m.FailingTime = nil
 	}
 }
 
@@ -109,88 +114,92 @@ func (d *decider) forgetStableFailure() {
 	d.memory.RescueFailed = false
 }
 
-// stableFailure returns why one of some workloads has been failing on the stable content, or the zero value.
-func (d *decider) stableFailure(among []*Workload) fault {
+// stableFailure returns the first confirmed failure on the stable content among some workloads, or the zero
+// value.
+func (d *decider) stableFailure(among []*Workload) failure {
 	for _, w := range among {
 		if d.failsOnStable(w) {
 			f := d.stable[w].failure
-			return fault{f.reason, fmt.Sprintf("%s fails on the stable content: %s", w, f.text)}
+			return failure{f.reason, fmt.Sprintf("%s fails on the stable content: %s", w, f.text)}
 		}
 	}
-	return fault{}
+	return failure{}
 }
 
+// failsOnStable reports whether w fails on the stable content, and the group has been failing for confirmTime.
 func (d *decider) failsOnStable(w *Workload) bool {
-	return d.stable[w].failure.exists() && d.now.Sub(d.memory.FailingTime.Time) >= holdTime
+	return d.stable[w].failure.exists() && d.now.Sub(d.memory.FailingTime.Time) >= confirmTime
 }
 
-// baselineOf judges a workload's pods together. One sick pod among working ones is no failure.
-func (d *decider) baselineOf(w *Workload) baseline {
-	s := d.standardFor(w)
-	s.habits = s.habits.with(d.likelyHabits(w))
-	b := baseline{workingSince: d.now}
-	var failing []fault
-	var ofTemplate, lapsed fault
+// stableHealthOf evaluates w's pods on the stable content. One unhealthy pod among working pods doesn't fail the
+// workload.
+func (d *decider) stableHealthOf(w *Workload) stableHealth {
+	s := d.criteriaFor(w)
+	s.baselineExits = s.baselineExits.merge(d.likelyBaselineExits(w))
+	health := stableHealth{workingSince: d.now}
+	var failing []failure
+	var templateFailure, readinessFailure failure
 	for _, p := range d.stablePods(w) {
-		state, f := p.state(s)
+		state, f := p.classify(s)
 		switch {
-		case state == blocked:
-		case state == works:
-			b.addWorking(p)
+		case state == podBlocked:
+		case state == podWorking:
+			health.addWorking(p)
 		case f.exists():
-			b.sick++
+			health.unhealthy++
 			failing = append(failing, f)
-			if p.Current || w.keeps(p) {
-				ofTemplate = cmp.Or(ofTemplate, f)
+			if p.Current || w.neverReplaces(p) {
+				templateFailure = cmp.Or(templateFailure, f)
 			}
 		case p.hasLostReadiness():
-			b.sick++
+			health.unhealthy++
 		}
-		if state != blocked && p.hasLostReadiness() {
-			lapsed = cmp.Or(lapsed, f, p.fault(store.ReasonProbe, "was ready, and now no pod is"))
+		if state != podBlocked && p.hasLostReadiness() {
+			readinessFailure = cmp.Or(readinessFailure, f, p.newFailure(store.ReasonProbe, "was ready, and now no pod is"))
 		}
 	}
 	switch {
-	case ofTemplate.exists() && !b.works:
-		b.failure = ofTemplate
-	case len(failing) >= 2 && b.working < w.minimum():
-		b.failure = failing[0]
-	case lapsed.exists() && b.working == 0 && !w.hasReadyPod():
-		b.failure = lapsed
-	case !b.works:
-		b.failure = cmp.Or(d.outrunByTrial(w), d.downAfterReturn(w))
+	case templateFailure.exists() && !health.works:
+		health.failure = templateFailure
+	case len(failing) >= 2 && health.working < w.minAvailable():
+		health.failure = failing[0]
+	case readinessFailure.exists() && health.working == 0 && !w.hasReadyPod():
+		health.failure = readinessFailure
+	case !health.works:
+		health.failure = cmp.Or(d.slowerThanTrial(w), d.downAfterRollback(w))
 	}
-	return b
+	return health
 }
 
-func (b *baseline) addWorking(p *Pod) {
-	b.working++
+func (health *stableHealth) addWorking(p *Pod) {
+	health.working++
 	if !p.Ready {
-		b.resting++
+		health.restarting++
 	}
 	if !p.Current {
 		return
 	}
-	b.works = true
-	if p.Since.Before(b.workingSince) {
-		b.workingSince = p.Since
+	health.works = true
+	if p.Since.Before(health.workingSince) {
+		health.workingSince = p.Since
 	}
 }
 
-// planReturn follows the workloads back from a candidate. It clears SharedTime once no pod may run that.
-func (d *decider) planReturn() {
+// planRollback follows the workloads' return from a candidate to the stable content, and plans to delete the
+// pods that block it. It clears SharedTime once no pod may run the candidate.
+func (d *decider) planRollback() {
 	if d.memory.SharedTime == nil || !d.hasStableContent() {
 		return
 	}
 	pending := false
-	for _, w := range d.judges {
+	for _, w := range d.monitored {
 		for i := range w.Pods {
 			p := &w.Pods[i]
 			if p.Ended != "" || !d.mayRunCandidate(p) {
 				continue
 			}
 			pending = true
-			if w.keeps(p) {
+			if w.neverReplaces(p) {
 				d.plan.Stuck = append(d.plan.Stuck, p.Name)
 			}
 		}
@@ -200,11 +209,11 @@ func (d *decider) planReturn() {
 	}
 }
 
-// returnObstacle returns sentences on what holds up the way back, or "".
-func (d *decider) returnObstacle() string {
-	for _, w := range d.judges {
-		if obstacle := w.obstacle(d.now); obstacle.exists() {
-			return fmt.Sprintf(" That waits: %s. Remove that cause.", obstacle.Text)
+// rollbackBlockedNote returns sentences that say what blocks the rollback, or "".
+func (d *decider) rollbackBlockedNote() string {
+	for _, w := range d.monitored {
+		if blocker := w.blocker(d.now); blocker.exists() {
+			return fmt.Sprintf(" The rollback is blocked: %s. Remove that cause.", blocker.Text)
 		}
 	}
 	return ""

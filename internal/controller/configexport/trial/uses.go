@@ -1,10 +1,23 @@
 package trial
 
 import (
+	"slices"
+
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/utils/ptr"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
 )
 
 // Uses reports whether a pod takes variables or files from an export's object.
 func Uses(pod *corev1.PodSpec, export *v1.ConfigExport) bool { return len(references(pod, export)) > 0 }
+
+// UsesOptionally reports whether a pod has an optional reference to an export's object.
+func UsesOptionally(pod *corev1.PodSpec, export *v1.ConfigExport) bool {
+	return slices.ContainsFunc(references(pod, export), func(r reference) bool { return ptr.Deref(r.optional, false) })
+}
+
+// Requires reports whether a pod can't start without an export's object.
+func Requires(pod *corev1.PodSpec, export *v1.ConfigExport) bool {
+	return slices.ContainsFunc(references(pod, export), func(r reference) bool { return !ptr.Deref(r.optional, false) })
+}

@@ -11,48 +11,48 @@ import (
 	store "github.com/conclave-dev/conclave/pkg/client"
 )
 
-// Reports says whether a group with these workloads reports to its channel. It does if their pods
-// give a verdict, or to say that they have no replicas.
+// ShouldReport reports whether a group with these workloads sends verdicts to its channel. It does if a workload
+// gives a verdict or, from store.RetryLevel on, to say that none has replicas.
 func Reports(workloads []Workload, level int) bool {
-	judges := slices.ContainsFunc(workloads, func(w Workload) bool { return w.Judges() })
-	return judges || level >= store.RetryLevel && haveNoReplicas(workloads)
+	givesVerdict := slices.ContainsFunc(workloads, func(w Workload) bool { return w.Judges() })
+	return givesVerdict || level >= store.RetryLevel && haveNoReplicas(workloads)
 }
 
 func haveNoReplicas(workloads []Workload) bool {
 	return len(workloads) > 0 && !slices.ContainsFunc(workloads, func(w Workload) bool { return !w.hasNoReplicas() })
 }
 
-// Greeting returns each member's report if the operator has no current verdict, as after its restart.
-// It needs neither replies nor digests.
+// InitialVerdict returns the report that each member sends if the operator has no current verdict, as after its
+// restart. in needs neither replies nor digests.
 func Greeting(in *Input) store.Verdict {
 	d := newDecider(in)
 	v := d.verdict
 	v.Facts.Trial = d.memory.Phase == v1.ExportTrial && !d.runsNoTrial()
 	// The channel must hear of a rejection before it may complete the rollout untried.
-	if len(d.judges) == 0 && d.memory.Phase != v1.ExportRejected {
-		v = leaving(in.Workloads)
+	if len(d.monitored) == 0 && d.memory.Phase != v1.ExportRejected {
+		v = leavingVerdict(in.Workloads)
 	}
 	return d.withGroupFacts(v)
 }
 
-// MayRepeat reports whether a member may open a pass with its last verdict, instead of the greeting.
-// After a scale-up, repeating "no replicas" would complete a rollout untried.
+// MayRepeat reports whether a member may begin a reconcile by sending its last verdict, instead of
+// InitialVerdict. After a scale-up, repeating "no replicas" would complete a rollout untried.
 func MayRepeat(last store.Verdict, member string, workloads []Workload) bool {
 	m := Member{Name: member}
 	return !last.Facts.NoReplicas || haveNoReplicas(m.ownWorkloads(workloads))
 }
 
-// ownWorkloads returns those of a group's workloads that the member restarts.
+// ownWorkloads returns the workloads that the member restarts.
 func (m *Member) ownWorkloads(all []Workload) []Workload {
 	return slices.DeleteFunc(slices.Clone(all), func(w Workload) bool { return !m.restarts(&w) })
 }
 
-func leaving(workloads []Workload) store.Verdict {
+func leavingVerdict(workloads []Workload) store.Verdict {
 	return store.Verdict{State: store.ReaderLeaving, Facts: store.ReaderFacts{NoReplicas: haveNoReplicas(workloads)}}
 }
 
 func (d *decider) runsNoTrial() bool {
-	return d.memory.NoTrial || !slices.ContainsFunc(d.judges, d.allowsTrial)
+	return d.memory.NoTrial || !slices.ContainsFunc(d.monitored, d.allowsTrial)
 }
 
 func (d *decider) rejectsCandidate() bool {
@@ -65,8 +65,8 @@ func (d *decider) verdictOf(m *Member) store.Verdict {
 	hasCandidate := m.Document.Candidate && m.Document.Channel.Rollout == d.advice.Rollout
 	switch {
 	case hasCandidate && d.rejectsCandidate():
-	case !slices.ContainsFunc(d.judges, m.restarts):
-		v = leaving(m.ownWorkloads(d.in.Workloads))
+	case !slices.ContainsFunc(d.monitored, m.restarts):
+		v = leavingVerdict(m.ownWorkloads(d.in.Workloads))
 	case d.release != "" && !hasCandidate: // The group's verdict isn't about this member's document.
 		v = store.Verdict{State: store.ReaderAccepted, Facts: store.ReaderFacts{Stable: v.Facts.Stable, Update: v.Facts.Update}}
 		if d.memory.FailsOnStable || m.Document.Candidate {
@@ -77,7 +77,7 @@ func (d *decider) verdictOf(m *Member) store.Verdict {
 	return d.withGroupFacts(v)
 }
 
-// withGroupFacts adds the facts that all members send with each report.
+// withGroupFacts adds the attributes that all members send with each report.
 func (d *decider) withGroupFacts(v store.Verdict) store.Verdict {
 	facts := &v.Facts
 	facts.Kind = store.KindExport
@@ -89,7 +89,8 @@ func (d *decider) withGroupFacts(v store.Verdict) store.Verdict {
 		facts.Update = cmp.Or(facts.Update, store.UpdateShared)
 	}
 	switch {
-	case d.rejectsCandidate(): // The export has compared already, so the leader must not excuse it.
+	// The export has already compared both contents, so the leader must count this rejection.
+	case d.rejectsCandidate():
 		facts.Stable = store.StableWorked
 	case d.memory.FailsOnStable:
 		facts.Stable = store.StableFailed
@@ -114,7 +115,7 @@ func (d *decider) notes() (notes []string) {
 	if retry.IsTransient(store.WithdrawalCause(m.Cause)) && d.in.Level < store.RetryLevel {
 		add("From feature level %d on, a ConfigChannel retries such a change.", store.RetryLevel)
 	}
-	if len(d.judges) > 0 && m.SharedTime == nil {
+	if len(d.monitored) > 0 && m.SharedTime == nil {
 		add("%s", d.workingPodsNote())
 	}
 	for i := range d.in.Workloads {
@@ -134,16 +135,16 @@ func (d *decider) notes() (notes []string) {
 }
 
 func (d *decider) workingPodsNote() string {
-	working, resting, wanted := 0, 0, 0
-	for _, w := range d.judges {
-		b := d.baselineOf(w)
+	working, restarting, wanted := 0, 0, 0
+	for _, w := range d.monitored {
+		b := d.stableHealthOf(w)
 		working += min(b.working, w.Replicas)
-		resting += b.resting
+		restarting += b.restarting
 		wanted += w.Replicas
 	}
 	note := fmt.Sprintf("%d of %d pods work.", working, wanted)
-	if resting > 0 {
-		note += fmt.Sprintf(" That includes %d that exited after a good run, and will be unready until the restart.", resting)
+	if restarting > 0 {
+		note += fmt.Sprintf(" That includes %d that exited after a good run, and will be unready until the restart.", restarting)
 	}
 	return note
 }

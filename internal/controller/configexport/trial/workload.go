@@ -13,27 +13,29 @@ type Workload struct {
 	MaxUnavailable int
 	// Template is a hash of the pod template, without the exports' restart annotations.
 	Template string
-	// DeclaredTemplate also ignores kubectl rollout restart, which corrects nothing.
+	// DeclaredTemplate is like Template, but also ignores the annotation of kubectl rollout restart, which must
+	// not trigger a retry.
 	DeclaredTemplate string
 	// Stale is set until the workload's controller has seen the template.
 	Stale bool
 	// Links has an entry for each export that restarts the workload, by the export's name.
 	Links map[string]Link
-	// NoTrial says why the workload allows no extra pod. NoVerdict says why it can't finish an update.
+	// NoTrial says why the workload allows no trial pod. NoVerdict says why its pods give no verdict, such as an
+	// update that can't finish by itself. Both are normally empty.
 	NoTrial, NoVerdict string
 	// NoProbe is set if no container has a readiness probe.
 	NoProbe bool
 	// Blocked says why its controller can't create pods.
 	Blocked Obstacle
-	// Pods doesn't include trial pods.
+	// Pods lists the workload's own pods, without trial pods.
 	Pods []Pod
 }
 
 // Link says how a workload's template relates to one export.
 type Link struct {
-	// Undone is set if the template is from before the restart for the content of the export's object.
+	// Undone is set if the template was rolled back to before the export's restart for its current content.
 	Undone bool
-	// MountedKeys are the keys of that object without which a volume can't be mounted.
+	// MountedKeys are the keys of the export's object that the template's volumes require.
 	MountedKeys []string
 }
 
@@ -47,24 +49,26 @@ type Trial struct {
 // String returns the kind and name.
 func (w *Workload) String() string { return w.Kind + " " + w.Name }
 
-// Judges reports whether the workload's pods give a verdict.
+// GivesVerdict reports whether the health of the workload's pods counts in a rollout.
 func (w *Workload) Judges() bool { return w.Replicas > 0 && w.NoVerdict == "" }
 
-// hasNoReplicas is false for a workload whose replicas are unknown.
+// hasNoReplicas reports whether w is scaled to zero. The replicas of an Argo Rollout are unknown.
 func (w *Workload) hasNoReplicas() bool { return w.Replicas == 0 && w.Kind != "Rollout" }
 
-// minimum is how many pods must work.
-func (w *Workload) minimum() int { return max(w.Replicas-w.MaxUnavailable, 1) }
+// minAvailable returns how many pods must work.
+func (w *Workload) minAvailable() int { return max(w.Replicas-w.MaxUnavailable, 1) }
 
-// keeps reports whether the workload would never replace an outdated pod.
-func (w *Workload) keeps(p *Pod) bool { return w.Kind == "StatefulSet" && !w.Stale && !p.Ready }
+// neverReplaces reports whether w's controller would leave the outdated pod p in place. A StatefulSet's update
+// waits for an unready pod.
+func (w *Workload) neverReplaces(p *Pod) bool { return w.Kind == "StatefulSet" && !w.Stale && !p.Ready }
 
-// has ignores pods that have ended, which Kubernetes keeps but has replaced.
-func (w *Workload) has(match func(*Pod) bool) bool {
+// hasPod reports whether any pod matches. It ignores pods that have ended, which Kubernetes keeps but has
+// replaced.
+func (w *Workload) hasPod(match func(*Pod) bool) bool {
 	return slices.ContainsFunc(w.Pods, func(p Pod) bool { return p.Ended == "" && match(&p) })
 }
 
-func (w *Workload) hasReadyPod() bool { return w.has(func(p *Pod) bool { return p.Ready }) }
+func (w *Workload) hasReadyPod() bool { return w.hasPod(func(p *Pod) bool { return p.Ready }) }
 
 func (w *Workload) readyPods() (count int) {
 	for i := range w.Pods {
@@ -75,9 +79,10 @@ func (w *Workload) readyPods() (count int) {
 	return count
 }
 
-// hasOutdatedPod ignores pods that can't run, such as a DaemonSet's on a dead node.
+// hasOutdatedPod reports whether a pod still has an old template. It ignores pods that can't run, such as a
+// DaemonSet's pod on a dead node.
 func (w *Workload) hasOutdatedPod(now time.Time) bool {
-	return w.has(func(p *Pod) bool { return !p.Current && !p.isBlocked(now) })
+	return w.hasPod(func(p *Pod) bool { return !p.Current && !p.isBlocked(now) })
 }
 
 // shortage returns why one of the workload's own pods finds no node or quota, or the zero value.
@@ -87,17 +92,17 @@ func (w *Workload) shortage() Obstacle {
 	}
 	for i := range w.Pods {
 		if p := &w.Pods[i]; p.Blocked.Lacks == Node {
-			return p.obstacle()
+			return p.blocker()
 		}
 	}
 	return Obstacle{}
 }
 
-// obstacle returns why a pod of the current template can't run, or the zero value.
-func (w *Workload) obstacle(now time.Time) Obstacle {
+// blocker returns why a pod of the current template can't run, or the zero value.
+func (w *Workload) blocker(now time.Time) Obstacle {
 	for i := range w.Pods {
 		if p := &w.Pods[i]; p.Current && p.isBlocked(now) {
-			return p.obstacle()
+			return p.blocker()
 		}
 	}
 	return w.Blocked

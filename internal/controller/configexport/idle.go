@@ -16,8 +16,9 @@ import (
 	store "github.com/conclave-dev/conclave/pkg/client"
 )
 
-// followed lacks pods. A workload's status changes whenever the readiness of one does.
-var followed = []configsync.Followed{
+// watchedKinds lists the objects whose changes wake an idle export. Pods aren't needed, because a workload's
+// status changes with their readiness.
+var watchedKinds = []configsync.Followed{
 	{Kind: v1.GroupVersion.WithKind(v1.KindConfigExport), Cached: true},
 	{Kind: corev1.SchemeGroupVersion.WithKind("ConfigMap"), Label: v1.LabelExport, Cached: true},
 	{Kind: corev1.SchemeGroupVersion.WithKind("PersistentVolumeClaim")},
@@ -26,10 +27,10 @@ var followed = []configsync.Followed{
 	{Kind: appsv1.SchemeGroupVersion.WithKind("DaemonSet"), Label: v1.LabelWatched},
 }
 
-// isCalm reports whether time alone can't change a group's decisions.
-func isCalm(g *group, next []decision) bool {
+// canIdle reports whether a group needs no polling, because time alone can't change its decisions.
+func canIdle(g *group, next []decision) bool {
 	for i, o := range g.members {
-		if !o.isCalm(&next[i]) {
+		if !o.canIdle(&next[i]) {
 			return false
 		}
 	}
@@ -41,49 +42,50 @@ func isCalm(g *group, next []decision) bool {
 	return true
 }
 
-func (o *observed) isCalm(d *decision) bool {
+func (o *observed) canIdle(d *decision) bool {
 	for _, w := range o.workloads {
 		if w.lacksPods() {
 			return false
 		}
 	}
 	hasTrial := len(o.rollout.sets)+len(o.rollout.kept) > 0 || o.export.Status.Untried != nil
-	if d.delivery.why.Reason != v1.ReasonSynced || hasTrial {
+	if d.delivery.ready.Reason != v1.ReasonSynced || hasTrial {
 		return false
 	}
 	if o.export.Spec.Rollout == nil {
 		return true
 	}
-	// A rest repeats the verdict without a look at the pods. Only the acceptance of the stable
-	// release can't advance a rollout: "no replicas" would complete one untried.
-	acceptsStable := d.rollout.own.Verdict.State == store.ReaderAccepted && !o.rollout.reply.Candidate
+	// An idle export repeats its verdict without looking at the pods. That is safe only for accepting the stable
+	// release, which can't advance a rollout. "No replicas" would complete one untried.
+	acceptsStable := d.rollout.memberPlan.Verdict.State == store.ReaderAccepted && !o.rollout.reply.Candidate
 	isIdle := !d.rollout.plan.Busy && d.rollout.plan.Reason == ""
-	return d.rollout.mode == on && acceptsStable && isIdle && !trial.HabitMayExpire(&d.rollout.own.Memory)
+	return d.rollout.mode == rolloutOn && acceptsStable && isIdle && !trial.HabitMayExpire(&d.rollout.memberPlan.Memory)
 }
 
-// resting is what the check of a calm export needs. It has no values.
-type resting struct {
+// idleExport holds the state for the periodic check of an idle export. It has no configuration values.
+type idleExport struct {
 	export *v1.ConfigExport
 	// reader is nil without spec.rollout.
-	reader  *reader
-	verdict store.Verdict
-	answers string
+	reader      *reader
+	verdict     store.Verdict
+	fingerprint string
 }
 
-// storeAnswers sums up what an export has learned from its store.
-func (o *observed) storeAnswers() string {
+// storeFingerprint summarizes the store's responses to an export, so that a later check can detect a change.
+func (o *observed) storeFingerprint() string {
 	reply, c := &o.rollout.reply, &o.stable.content
 	return fmt.Sprintln(o.level, reply.ETag, reply.Candidate, reply.Channel, o.sensitive,
 		o.stable.failure.Reason, c.files.digest(), c.keys, c.sources, c.warnings)
 }
 
-// rest lets a calm group rest. wait is the time after which it would have polled.
-func (c *controller) rest(p *pass, g *group, wait time.Duration) {
-	var members []resting
+// idleGroup replaces a group's polling with a cheaper check of its members and their store. wait is the time
+// after which the group would have polled.
+func (c *controller) idleGroup(p *reconciler, g *group, wait time.Duration) {
+	var members []idleExport
 	var names []string
 	for _, o := range g.members {
 		configsync.DropValues(o.export)
-		member := resting{export: o.export, reader: p.link(o).reader, answers: o.storeAnswers()}
+		member := idleExport{export: o.export, reader: p.link(o).reader, fingerprint: o.storeFingerprint()}
 		if member.reader != nil {
 			member.verdict = member.reader.verdict
 		}
@@ -92,14 +94,14 @@ func (c *controller) rest(p *pass, g *group, wait time.Duration) {
 	}
 	d, first := p.driver, members[0].export
 	r := configsync.Rest{Unchanged: func(ctx context.Context) bool {
-		claimed := c.claims.take(first.Namespace, names)
-		if !claimed {
+		locked := c.locks.tryLock(first.Namespace, names)
+		if !locked {
 			return false
 		}
-		defer c.claims.release(first.Namespace, names)
+		defer c.locks.unlock(first.Namespace, names)
 		unchanged := c.hasGroup(ctx, d, first, names)
 		for i := 0; unchanged && i < len(members); i++ {
-			unchanged = members[i].askStore(ctx, d)
+			unchanged = members[i].storeUnchanged(ctx, d)
 		}
 		return unchanged
 	}}
@@ -109,16 +111,16 @@ func (c *controller) rest(p *pass, g *group, wait time.Duration) {
 	d.Rest(r)
 }
 
-// askStore repeats an export's report and its read, and reports whether the answers are the same.
-func (r *resting) askStore(ctx context.Context, d *configsync.Driver) bool {
-	p := &pass{driver: d}
+// storeUnchanged repeats an export's report and its read, and reports whether the responses are the same.
+func (r *idleExport) storeUnchanged(ctx context.Context, d *configsync.Driver) bool {
+	p := &reconciler{driver: d}
 	o := &observed{export: r.export}
-	l := &link{source: p.openStore(ctx, o)}
+	l := &storeLink{source: p.openStore(ctx, o)}
 	if o.storeErr != nil {
 		return false
 	}
 	if r.reader != nil {
-		reply, err := l.source.report(store.WithSensitive(ctx, &l.seen), r.verdict)
+		reply, err := l.source.report(store.WithSensitive(ctx, &l.sensitive), r.verdict)
 		if err != nil {
 			return false
 		}
@@ -126,12 +128,12 @@ func (r *resting) askStore(ctx context.Context, d *configsync.Driver) bool {
 		r.reader.remember(r.verdict, time.Now().Add(d.Period))
 	}
 	o.stable = l.readRelease(ctx, o, "")
-	o.sensitive = l.seen.Prefixes()
-	return o.storeAnswers() == r.answers
+	o.sensitive = l.sensitive.Prefixes()
+	return o.storeFingerprint() == r.fingerprint
 }
 
-// restAsMember lets an export rest while the first of its group serves it.
-func (c *controller) restAsMember(d *configsync.Driver, export *v1.ConfigExport, names []string) {
+// idleMember leaves an export idle while its group stays the same. The group's first member reconciles it.
+func (c *controller) idleMember(d *configsync.Driver, export *v1.ConfigExport, names []string) {
 	configsync.DropValues(export)
 	d.Rest(configsync.Rest{Every: d.Period, Unchanged: func(ctx context.Context) bool { return c.hasGroup(ctx, d, export, names) }})
 }
@@ -141,13 +143,13 @@ func (c *controller) hasGroup(ctx context.Context, d *configsync.Driver, export 
 	if export.Spec.Rollout != nil && c.cacheLags(export.Namespace) {
 		return false
 	}
-	now, err := groupNames(ctx, d.Cache, export)
-	return err == nil && slices.Equal(now, names)
+	current, err := groupNames(ctx, d.Cache, export)
+	return err == nil && slices.Equal(current, names)
 }
 
-// noteLag records whether the cache has missed an edit of an export, which is empty if it is gone.
-// Once the cache catches up, its event causes another pass.
-func (c *controller) noteLag(ctx context.Context, cache client.Reader, key client.ObjectKey, live *v1.ConfigExport) {
+// recordCacheLag records whether the cache has missed an edit of an export. live is empty if the export is gone.
+// Once the cache catches up, its event causes another reconcile.
+func (c *controller) recordCacheLag(ctx context.Context, cache client.Reader, key client.ObjectKey, live *v1.ConfigExport) {
 	cached := new(v1.ConfigExport)
 	_ = cache.Get(ctx, key, cached) // A failure leaves it empty.
 	if cached.UID == live.UID && cached.Generation == live.Generation {
@@ -166,8 +168,9 @@ func (c *controller) cacheLags(namespace string) bool {
 	return false
 }
 
-// neighbors returns the reader from which a pass learns its group.
-func (c *controller) neighbors(d *configsync.Driver, namespace string) client.Reader {
+// groupReader returns the client for listing a namespace's exports: the cache, or the API server while the cache
+// lags.
+func (c *controller) groupReader(d *configsync.Driver, namespace string) client.Reader {
 	if c.cacheLags(namespace) {
 		return d.Live
 	}

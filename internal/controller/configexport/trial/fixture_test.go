@@ -10,15 +10,15 @@ import (
 	store "github.com/conclave-dev/conclave/pkg/client"
 )
 
-// A row of the tables is a list of steps, which edit a scene or let time pass, and the plan that must result.
+// A row of the tables is a list of steps, which edit a fixture or let time pass, and the plan that must result.
 // Times are seconds. The bake is 60, the timeout 100, and the commit is at 0.
 
 func at(second int) time.Time { return time.Unix(1e9+int64(second), 0) }
 
-// life returns a pod as it is at a second.
-type life func(now int) Pod
+// podTimeline returns a pod's state at a given second.
+type podTimeline func(now int) Pod
 
-func readyFrom(second int) life {
+func readyFrom(second int) podTimeline {
 	return func(now int) Pod {
 		if now < second {
 			return Pod{Started: at(0), Since: at(0)}
@@ -32,8 +32,8 @@ var (
 	neverReady = readyFrom(1e6)
 )
 
-// then continues a life with another.
-func (l life) then(second int, next life) life {
+// then switches to another timeline at a second.
+func (l podTimeline) then(second int, next podTimeline) podTimeline {
 	return func(now int) Pod {
 		if now < second {
 			return l(now)
@@ -42,7 +42,7 @@ func (l life) then(second int, next life) life {
 	}
 }
 
-func (l life) unreadyFrom(second int) life {
+func (l podTimeline) unreadyFrom(second int) podTimeline {
 	return l.then(second, func(int) Pod {
 		p := l(second)
 		p.Ready, p.WasReady, p.Since = false, true, at(second)
@@ -51,7 +51,7 @@ func (l life) unreadyFrom(second int) life {
 }
 
 // exits ends the container's run with a code. After the back-off it starts again, and is ready at once if recovers is set.
-func (l life) exits(second int, code int32, backOff int, recovers bool) life {
+func (l podTimeline) exits(second int, code int32, backOff int, recovers bool) podTimeline {
 	return l.then(second, func(now int) Pod {
 		p := l(second)
 		exit := Exit{Container: "app", Code: code, Reason: "Error", Started: p.Started, Finished: at(second), Count: 1, Down: now < second+backOff}
@@ -73,16 +73,16 @@ func (l life) exits(second int, code int32, backOff int, recovers bool) life {
 	})
 }
 
-func (l life) diesAt(second int) life { return l.exits(second, 1, 1e6, false) }
+func (l podTimeline) diesAt(second int) podTimeline { return l.exits(second, 1, 1e6, false) }
 
-func (l life) stumblesAt(seconds ...int) life {
+func (l podTimeline) crashesAndRecoversAt(seconds ...int) podTimeline {
 	for _, second := range seconds {
 		l = l.exits(second, 1, 1, true)
 	}
 	return l
 }
 
-func (l life) loopsAt(seconds ...int) life {
+func (l podTimeline) loopsAt(seconds ...int) podTimeline {
 	for _, second := range seconds {
 		l = l.exits(second, 1, 3, false)
 	}
@@ -90,7 +90,7 @@ func (l life) loopsAt(seconds ...int) life {
 }
 
 // withSidecarFrom adds a second container, which last started at a second.
-func (l life) withSidecarFrom(second int) life {
+func (l podTimeline) withSidecarFrom(second int) podTimeline {
 	return l.then(second, func(now int) Pod {
 		p := l(now)
 		p.Started = at(second)
@@ -99,7 +99,7 @@ func (l life) withSidecarFrom(second int) life {
 }
 
 // hangsFrom starts its container at a second, and never gets ready.
-func hangsFrom(second int) life {
+func hangsFrom(second int) podTimeline {
 	return func(int) Pod {
 		return Pod{Started: at(second), Since: at(second), Unready: []string{"app"}, UnreadyStarted: at(second)}
 	}
@@ -111,28 +111,28 @@ func flapping(now int) Pod {
 	return Pod{Started: at(0), Ready: ready, WasReady: !ready, Since: at(now / 12 * 12)}
 }
 
-func lacking(resource Resource) life {
+func lacking(resource Resource) podTimeline {
 	return func(int) Pod {
 		return Pod{Started: at(0), Since: at(0), Blocked: Obstacle{resource, "lacks something"}}
 	}
 }
 
-// scene is an export with a Deployment of three healthy pods, in the last step of a rollout.
-type scene struct {
+// fixture is an export with a Deployment of three healthy pods, in the last step of a rollout.
+type fixture struct {
 	in   Input
 	plan Plan
 	now  int
 	// own are the Deployment's pods, updated those that replace them at once in the update, and tried those of each trial.
-	own, updated, tried []life
+	own, updated, tried []podTimeline
 	// remaining are outdated pods that outlast the update's start.
-	remaining []life
+	remaining []podTimeline
 }
 
-type step func(*scene)
+type step func(*fixture)
 
-func newScene() *scene {
+func newFixture() *fixture {
 	advice := store.ChannelAdvice{Rollout: 7, Last: true, Bake: time.Minute, Timeout: 100 * time.Second}
-	return &scene{own: []life{healthy, healthy, healthy}, tried: []life{readyFrom(2)}, in: Input{
+	return &fixture{own: []podTimeline{healthy, healthy, healthy}, tried: []podTimeline{readyFrom(2)}, in: Input{
 		Level: 7, Namespace: "shop",
 		Members: []Member{{
 			Name: "web", TrialPods: 1, Stable: "old", Candidate: "new", Delivered: "old",
@@ -142,12 +142,12 @@ func newScene() *scene {
 	}}
 }
 
-func (s *scene) member() *Member              { return &s.in.Members[0] }
-func (s *scene) workload() *Workload          { return &s.in.Workloads[0] }
-func (s *scene) advice() *store.ChannelAdvice { return &s.member().Document.Channel }
+func (s *fixture) member() *Member              { return &s.in.Members[0] }
+func (s *fixture) workload() *Workload          { return &s.in.Workloads[0] }
+func (s *fixture) advice() *store.ChannelAdvice { return &s.member().Document.Channel }
 
-func (s *scene) pods(prefix string, lives []life) (pods []Pod) {
-	for i, l := range lives {
+func (s *fixture) pods(prefix string, timelines []podTimeline) (pods []Pod) {
+	for i, l := range timelines {
 		p := l(s.now)
 		p.Name, p.Current = fmt.Sprint(prefix, i), true
 		pods = append(pods, p)
@@ -155,8 +155,8 @@ func (s *scene) pods(prefix string, lives []life) (pods []Pod) {
 	return pods
 }
 
-// pass decides once, and carries the plan out.
-func (s *scene) pass() {
+// reconcile decides once, and executes the plan.
+func (s *fixture) reconcile() {
 	s.in.Now = at(s.now)
 	s.workload().Pods = s.pods("old", s.own)
 	if s.plan.Share {
@@ -181,41 +181,41 @@ func (s *scene) pass() {
 	}
 }
 
-// until runs a pass in each second.
+// until runs a reconcile in each second.
 func until(second int) step {
-	return func(s *scene) {
+	return func(s *fixture) {
 		for ; s.now <= second; s.now++ {
-			s.pass()
+			s.reconcile()
 		}
 	}
 }
 
-func own(lives ...life) step     { return func(s *scene) { s.own = lives } }
-func allOwn(l life) step         { return own(l, l, l) }
-func tried(lives ...life) step   { return func(s *scene) { s.tried = lives } }
-func updated(lives ...life) step { return func(s *scene) { s.updated = lives } }
+func own(timelines ...podTimeline) step     { return func(s *fixture) { s.own = timelines } }
+func allOwn(l podTimeline) step             { return own(l, l, l) }
+func tried(timelines ...podTimeline) step   { return func(s *fixture) { s.tried = timelines } }
+func updated(timelines ...podTimeline) step { return func(s *fixture) { s.updated = timelines } }
 
-func remaining(lives ...life) step { return func(s *scene) { s.remaining = lives } }
+func remaining(timelines ...podTimeline) step { return func(s *fixture) { s.remaining = timelines } }
 
-func noTrial(s *scene)      { s.member().TrialPods = 0 }
-func requireTrial(s *scene) { s.member().RequireTrial = true }
-func oneDown(s *scene)      { s.workload().MaxUnavailable = 1 }
-func firstStep(s *scene)    { s.advice().Last = false }
-func lastStep(s *scene)     { s.advice().Last = true }
-func revert(s *scene)       { s.advice().Revert = true }
-func operatorDown(s *scene) { s.now += 60 }
-func level6(s *scene)       { s.in.Level = 6 }
+func noTrial(s *fixture)      { s.member().TrialPods = 0 }
+func requireTrial(s *fixture) { s.member().RequireTrial = true }
+func oneDown(s *fixture)      { s.workload().MaxUnavailable = 1 }
+func firstStep(s *fixture)    { s.advice().Last = false }
+func lastStep(s *fixture)     { s.advice().Last = true }
+func revert(s *fixture)       { s.advice().Revert = true }
+func operatorDown(s *fixture) { s.now += 60 }
+func level6(s *fixture)       { s.in.Level = 6 }
 
-func atRest(s *scene) {
+func noCandidate(s *fixture) {
 	s.member().Document.Candidate, s.member().Candidate, s.advice().Rollout = false, "", 0
 }
 
-func commit(s *scene) {
+func commit(s *fixture) {
 	s.member().Document.Candidate, s.member().Candidate, s.advice().Rollout = true, "new", 8
 }
 
 // summary has all that a row may ask for.
-func (s *scene) summary() string {
+func (s *fixture) summary() string {
 	first, pods := s.plan.Members[0], 0
 	for _, planned := range s.plan.Trials {
 		pods += planned.Pods
@@ -237,7 +237,7 @@ type row struct {
 func checkRows(t *testing.T, common steps, rows []row) {
 	for _, r := range rows {
 		t.Run(r.name, func(t *testing.T) {
-			s := newScene()
+			s := newFixture()
 			for _, apply := range slices.Concat(common, r.steps) {
 				apply(s)
 			}

@@ -8,21 +8,22 @@ import (
 	"github.com/conclave-dev/conclave/internal/controller/configchannel/decision"
 )
 
-// checks runs one round at a time, outside the passes. So a slow query occupies no worker,
-// and delays no other team's checks.
-type checks struct {
+// checkRunner runs a channel's Prometheus checks in the background, one round at a time. So a slow query
+// occupies no worker, and delays no other team's checks.
+type checkRunner struct {
 	mu       sync.Mutex
 	running  bool
 	finished *decision.Round
 }
 
-func (c *checks) last() *decision.Round {
+func (c *checkRunner) last() *decision.Round {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.finished
 }
 
-func (c *checks) markPosted(r *decision.Round) {
+// markPosted records that the leader has r's results. It stores a copy, because a finished round is read-only.
+func (c *checkRunner) markPosted(r *decision.Round) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.finished == r {
@@ -32,9 +33,9 @@ func (c *checks) markPosted(r *decision.Round) {
 	}
 }
 
-// start begins the round that follows before, unless one runs or has finished since. It calls
-// done after the round's timeout at the latest.
-func (c *checks) start(ctx context.Context, p *prometheus, r, before *decision.Round, done func()) {
+// start begins the round r. It does nothing if a round is running, or if before is no longer the last finished
+// round. Otherwise it calls done when r ends, after r.Timeout at the latest.
+func (c *checkRunner) start(ctx context.Context, p *prometheus, r, before *decision.Round, done func()) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.running || c.finished != before {
@@ -48,9 +49,9 @@ func (c *checks) start(ctx context.Context, p *prometheus, r, before *decision.R
 		var queries sync.WaitGroup
 		for i, check := range r.Checks {
 			queries.Go(func() {
-				answers[i] = p.ask(ctx, check.Query, r.Readers, time.Time{})
+				answers[i] = p.runQuery(ctx, check.Query, r.Readers, time.Time{})
 				if len(answers[i].Failing) > 0 && !r.Baseline.IsZero() {
-					answers[i].FailedBefore = p.ask(ctx, check.Query, r.Readers, r.Baseline).Failing
+					answers[i].FailedBefore = p.runQuery(ctx, check.Query, r.Readers, r.Baseline).Failing
 				}
 			})
 		}

@@ -17,7 +17,7 @@ import (
 )
 
 const (
-	// deletionTimeout leaves a pass the time to remove the finalizer when the store doesn't answer.
+	// deletionTimeout leaves a reconcile enough time to remove the finalizer when the store doesn't respond.
 	deletionTimeout = 15 * time.Second
 	readersPerPage  = 1000
 )
@@ -35,43 +35,44 @@ func setFinalizer(ctx context.Context, c client.Client, resource *v1.ConfigChann
 	return c.Patch(ctx, resource, configsync.Locked(before))
 }
 
-// finalize is the pass of a resource that is gone or being deleted.
+// finalize reconciles a resource that is gone or being deleted.
 func finalize(ctx context.Context, d *configsync.Driver, resource *v1.ConfigChannel) (string, error) {
 	if !controllerutil.ContainsFinalizer(resource, v1.FinalizerChannel) {
 		return "", nil
 	}
-	p := &deletionPass{driver: d, Deletion: decision.Deletion{Resource: resource, Now: time.Now()}}
+	p := &deletionReconciler{driver: d, Deletion: decision.Deletion{Resource: resource, Now: time.Now()}}
 	err := p.deleteIfDue(ctx)
 	p.Failure = decision.Why(configsync.Explain(err))
-	fate, why := p.Fate()
-	if fate == decision.Undecided {
+	outcome, condition := p.Fate()
+	if outcome == decision.Undecided {
 		d.Enqueue(client.ObjectKeyFromObject(resource), min(d.Period/2, time.Until(p.Deadline())))
 		after := resource.DeepCopy()
-		return why.Reason, d.Report(ctx, resource, after, &after.Status.SyncStatus, bounded(why))
+		return condition.Reason, d.Report(ctx, resource, after, &after.Status.SyncStatus, truncateMessage(condition))
 	}
-	if fate == decision.Kept {
-		d.Record(resource, nil, corev1.EventTypeWarning, bounded(why))
-		log.FromContext(ctx).Info("Kept the channel", "cause", why.Message) // A namespace that is being deleted takes no events.
+	if outcome == decision.Kept {
+		d.Record(resource, nil, corev1.EventTypeWarning, truncateMessage(condition))
+		log.FromContext(ctx).Info("Kept the channel", "cause", condition.Message) // A namespace that is being deleted takes no events.
 	}
 	return "", client.IgnoreNotFound(setFinalizer(ctx, d.Client, resource, false))
 }
 
-type deletionPass struct {
+type deletionReconciler struct {
 	decision.Deletion
 	driver *configsync.Driver
 	store  *configsync.Store
 }
 
-// deleteIfDue observes, and deletes the channel and its releases if that is their fate.
-func (p *deletionPass) deleteIfDue(ctx context.Context) error {
+// deleteIfDue reads the current state, and deletes the channel and its releases if the outcome is
+// decision.Deleted.
+func (p *deletionReconciler) deleteIfDue(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, deletionTimeout)
 	defer cancel()
-	// The cache is enough to wait, but not to delete.
+	// The cache may lack a new user of the channel, so confirm a deletion with the API server.
 	for _, list := range []configsync.Lister{p.driver.ListCached, p.driver.ListLive} {
 		if err := p.observe(ctx, list); err != nil {
 			return err
 		}
-		if fate, _ := p.Fate(); fate != decision.Deleted {
+		if outcome, _ := p.Fate(); outcome != decision.Deleted {
 			return nil
 		}
 	}
@@ -89,7 +90,7 @@ func (p *deletionPass) deleteIfDue(ctx context.Context) error {
 	return deleteReleases(ctx, s, releases.LeftBy(p.Resource))
 }
 
-func (p *deletionPass) observe(ctx context.Context, list configsync.Lister) error {
+func (p *deletionReconciler) observe(ctx context.Context, list configsync.Lister) error {
 	s, err := p.driver.Open(ctx, p.Resource, p.Resource.Spec.Namespace)
 	if err != nil {
 		return err
@@ -114,7 +115,7 @@ func (p *deletionPass) observe(ctx context.Context, list configsync.Lister) erro
 }
 
 // findReader lists the channel's readers up to the first that still reports.
-func (p *deletionPass) findReader(ctx context.Context) error {
+func (p *deletionReconciler) findReader(ctx context.Context) error {
 	options := store.ReadersOptions{Prefix: p.Resource.Spec.Prefix, Channel: p.Resource.Name, Limit: readersPerPage}
 	for {
 		page, err := p.store.Readers(ctx, p.store.Namespace, options)

@@ -5,12 +5,12 @@
 // The channel and the resource's status each record the last rollout. So a withdrawal
 // or an undo survives the loss of either.
 //
-//	controller.go  one pass: observe, decide, act, report
-//	keys.go        reading the keys, and timing their quiet
+//	controller.go  one reconcile: observe, decide, act, report
+//	keys.go        reading the keys, and noting when they last changed
 //	decision/      the decision, without clock or I/O
 //	withdrawn.go   the warning that a rollout brings withdrawn changes back
 //	deletion.go    the finalizer
-//	releases.go    deleting generated releases that nothing names
+//	releases.go    deleting generated releases that are unused
 //	neighbors.go   the ConfigSets and ConfigExports that concern a channel
 //	checks.go      running rounds of checks
 //	prometheus.go  one query; prometheus_secret.go has its credentials

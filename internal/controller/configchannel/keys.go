@@ -13,47 +13,49 @@ import (
 	store "github.com/conclave-dev/conclave/pkg/client"
 )
 
-// keys describes a channel's keys, without their values. For a sensitive key, Digest
+// keySummary describes a channel's keys, without their values. For a sensitive key, Digest
 // covers the revision, because a hash of the value could confirm a guess.
-type keys struct {
+type keySummary struct {
 	decision.Keys
 	// writes is a hash of the keys' revisions.
 	writes string
-	// clusterID is that of their store.
+	// clusterID identifies the store that the keys were read from.
 	clusterID string
-	// newestByOthers is the last write of an existing key that no ConfigSet made.
+	// newestByOthers is the highest revision of an existing key that a ConfigSet didn't write.
 	newestByOthers uint64
 }
 
-// configSetAuthor starts the author of a ConfigSet's write.
+// configSetAuthor is the prefix of the author of a ConfigSet's write.
 const configSetAuthor = "configset:"
 
-// areCommitAfter reports whether only ConfigSets have written since the keys were last quiet.
-// A mere deletion shows no author. After a restore or the operator's start, ConfigSets catch up one by one.
-func (k *keys) areCommitAfter(known *keys, quiet time.Duration) bool {
-	onlySetsWrote := k.Newest > known.Revision && k.newestByOthers <= known.Revision
-	wereWhole := known.Committed || k.Changed.Sub(known.Changed) >= quiet
-	return k.clusterID == known.clusterID && onlySetsWrote && wereWhole
+// onlyConfigSetsWrote reports whether only ConfigSets have written since the keys last stayed unchanged for
+// quiet. It is false for a mere deletion, which shows no author. It is also false after a restore or the
+// operator's start, when ConfigSets catch up one by one.
+func (k *keySummary) onlyConfigSetsWrote(previous *keySummary, quiet time.Duration) bool {
+	onlySetsWrote := k.Newest > previous.Revision && k.newestByOthers <= previous.Revision
+	wereComplete := previous.Committed || k.Changed.Sub(previous.Changed) >= quiet
+	return k.clusterID == previous.clusterID && onlySetsWrote && wereComplete
 }
 
-// readKeys reads the values only if a key was written or deleted since known.
+// readKeys returns a summary of the current keys. It reads their values only if a key was written or deleted
+// since previous.
 func readKeys(
-	ctx context.Context, s *configsync.Store, prefixes []string, known keys, quiet time.Duration,
-) (keys, error) {
-	now, err := scan(ctx, s, prefixes, false)
+	ctx context.Context, s *configsync.Store, prefixes []string, previous keySummary, quiet time.Duration,
+) (keySummary, error) {
+	current, err := scanKeys(ctx, s, prefixes, false)
 	if err != nil {
-		return known, err
+		return previous, err
 	}
-	if now.writes == known.writes {
-		known.Revision = now.Revision
-		return known, nil
+	if current.writes == previous.writes {
+		previous.Revision = current.Revision
+		return previous, nil
 	}
-	if now, err = scan(ctx, s, prefixes, true); err != nil {
-		return known, err
+	if current, err = scanKeys(ctx, s, prefixes, true); err != nil {
+		return previous, err
 	}
-	now.Changed = time.Now()
-	now.Committed = now.areCommitAfter(&known, quiet)
-	return now, nil
+	current.Changed = time.Now()
+	current.Committed = current.onlyConfigSetsWrote(&previous, quiet)
+	return current, nil
 }
 
 // listAtOneRevision yields the entries under several prefixes. o.Standing receives their revision.
@@ -73,11 +75,11 @@ func listAtOneRevision(
 	}
 }
 
-func scan(ctx context.Context, s *configsync.Store, prefixes []string, values bool) (k keys, _ error) {
-	var standing store.Standing
+func scanKeys(ctx context.Context, s *configsync.Store, prefixes []string, values bool) (k keySummary, _ error) {
+	var readMeta store.Standing
 	var seen store.Sensitive
 	writes, content := sha256.New(), sha256.New()
-	options := store.ListOptions{Values: values, ReadOptions: store.ReadOptions{Standing: &standing}}
+	options := store.ListOptions{Values: values, ReadOptions: store.ReadOptions{Standing: &readMeta}}
 	for entry, err := range listAtOneRevision(store.WithSensitive(ctx, &seen), s, prefixes, options) {
 		if err != nil {
 			return k, err
@@ -94,7 +96,7 @@ func scan(ctx context.Context, s *configsync.Store, prefixes []string, values bo
 			_, _ = fmt.Fprintf(content, "%q %q %d %s\n", entry.Key, entry.Type, len(entry.Value), entry.Value)
 		}
 	}
-	k.Revision, k.Digest = standing.Revision, fmt.Sprintf("%x", content.Sum(nil))
+	k.Revision, k.Digest = readMeta.Revision, fmt.Sprintf("%x", content.Sum(nil))
 	k.clusterID = s.ClusterID
 	k.writes = fmt.Sprintf("%s %s %x", s.ClusterID, s.Namespace, writes.Sum(nil))
 	return k, nil

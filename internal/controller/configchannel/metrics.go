@@ -15,18 +15,19 @@ var StatusMetric = metric.NewGaugeVec(metric.GaugeOpts{
 
 var registerMetrics = sync.OnceValue(func() error { return metrics.Registry.Register(StatusMetric) })
 
-// shown maps each resource to the reason of its series.
-var shown sync.Map
+// reportedReasons maps each resource to the reason label of its series.
+var reportedReasons sync.Map
 
-// measure replaces a series only if the reason changed, so that no scrape misses it.
-func measure(key client.ObjectKey, reason string, err error) {
+// recordMetrics sets a resource's series. It deletes the old series last, and only if the reason changed, so
+// that no scrape misses the resource.
+func recordMetrics(key client.ObjectKey, reason string, err error) {
 	if err != nil {
 		reason = "Unknown"
 	}
-	old, known := shown.LoadAndDelete(key)
+	old, known := reportedReasons.LoadAndDelete(key)
 	if reason != "" {
 		StatusMetric.WithLabelValues(key.Namespace, key.Name, reason).Set(1)
-		shown.Store(key, reason)
+		reportedReasons.Store(key, reason)
 	}
 	if known && old != reason {
 		StatusMetric.DeleteLabelValues(key.Namespace, key.Name, old.(string))

@@ -57,9 +57,9 @@ func (p *prometheus) prepare(request *http.Request) (*http.Client, error) {
 	return client, err
 }
 
-// expand replaces $readers by a regular expression that matches exactly these names. It
+// expandReaders replaces $readers by a regular expression that matches exactly these names. It
 // has no backslash or quote, so it means the same in each kind of PromQL string.
-func expand(query string, readers []string) string {
+func expandReaders(query string, readers []string) string {
 	if len(readers) == 0 {
 		readers = []string{"none"} // An empty expression would match every series without the label.
 	}
@@ -81,10 +81,10 @@ func expand(query string, readers []string) string {
 	return strings.ReplaceAll(query, "$readers", "("+strings.Join(names, "|")+")")
 }
 
-// ask runs an instant query about readers, at a time or else now. A problem names no label,
-// value or address, because a ConfigChannel's readers may have no access to Prometheus.
-func (p *prometheus) ask(ctx context.Context, query string, readers []string, at time.Time) decision.Answer {
-	query = expand(query, readers)
+// runQuery runs an instant query about readers at the given time, or now if that is zero. The result's Problem
+// names no label, value or address, because users who can read a ConfigChannel may have no access to Prometheus.
+func (p *prometheus) runQuery(ctx context.Context, query string, readers []string, at time.Time) decision.Answer {
+	query = expandReaders(query, readers)
 	if len(query) > maxQueryBytes {
 		return decision.Answer{Problem: "the query exceeds 256 KiB with the readers' names; use $readers less often"}
 	}
@@ -113,11 +113,11 @@ func (p *prometheus) ask(ctx context.Context, query string, readers []string, at
 	body, err := io.ReadAll(io.LimitReader(response.Body, maxReplyBytes+1))
 	switch {
 	case err != nil:
-		return decision.Answer{Problem: "Prometheus broke off its answer"}
+		return decision.Answer{Problem: "the response of Prometheus was cut off"}
 	case len(body) > maxReplyBytes:
 		return decision.Answer{Problem: "the answer exceeds 1 MiB; aggregate the series, as with max by (pod)"}
 	}
-	return evaluate(response.StatusCode, body, readers)
+	return parseResponse(response.StatusCode, body, readers)
 }
 
 // causeOf returns a network error without addresses.
@@ -136,8 +136,8 @@ type sample struct {
 	Value  [2]any
 }
 
-// evaluate reads the reply to a query about readers.
-func evaluate(status int, body []byte, readers []string) decision.Answer {
+// parseResponse converts Prometheus's HTTP response to a query about readers.
+func parseResponse(status int, body []byte, readers []string) decision.Answer {
 	var reply struct {
 		Status, ErrorType, Error string
 		Warnings                 []string

@@ -43,7 +43,7 @@ func mount(t *testing.T, dir string, files map[string]string) {
 // are made, must hold neither a credential nor the address.
 func askWith(t *testing.T, p *prometheus, s secret, query string) string {
 	mount(t, p.secretDir, s)
-	answer := p.ask(t.Context(), query, nil, time.Time{})
+	answer := p.runQuery(t.Context(), query, nil, time.Time{})
 	if text := fmt.Sprint(answer); strings.Contains(text, "private") || strings.Contains(text, "127.0.0.1") {
 		t.Errorf("the answer reveals too much: %s", text)
 	}

@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-func TestOnlySamplesOfOnePass(t *testing.T) {
+func TestRunQueryResults(t *testing.T) {
 	success := func(kind, result string) string {
 		return fmt.Sprintf(`{"status": "success", "data": {"resultType": %q, "result": %s}}`, kind, result)
 	}
@@ -60,7 +60,7 @@ func TestOnlySamplesOfOnePass(t *testing.T) {
 			w.WriteHeader(c.status)
 			_, _ = w.Write([]byte(c.body))
 		}))
-		answer := newPrometheus(PrometheusOptions{URL: server.URL + "/base/"}).ask(t.Context(), "a+b&c$readers", []string{"a", "b"}, time.Unix(1e9, 0))
+		answer := newPrometheus(PrometheusOptions{URL: server.URL + "/base/"}).runQuery(t.Context(), "a+b&c$readers", []string{"a", "b"}, time.Unix(1e9, 0))
 		server.Close()
 		got := cmp.Or(answer.Problem, fmt.Sprintf("lacking %q, failing %q", answer.Lacking, answer.Failing))
 		if !strings.Contains(got, c.want) || strings.Contains(got, "private") {
@@ -70,7 +70,7 @@ func TestOnlySamplesOfOnePass(t *testing.T) {
 }
 
 func TestReadersMatchExactly(t *testing.T) {
-	expression := expand("$readers:80", []string{"a.b", "c-1", `x"|.*\`})
+	expression := expandReaders("$readers:80", []string{"a.b", "c-1", `x"|.*\`})
 	if strings.ContainsAny(expression, "\"'`\\") {
 		t.Errorf("%s would need quoting", expression)
 	}

@@ -15,7 +15,7 @@ import (
 )
 
 // start starts a rollout of the keys. In a full namespace, it first makes room for their release.
-func (p *pass) start(ctx context.Context, options store.StartOptions) (*store.Channel, error) {
+func (p *reconciler) start(ctx context.Context, options store.StartOptions) (*store.Channel, error) {
 	s := p.store
 	channel, err := s.StartRollout(ctx, s.Namespace, p.Resource.Name, options)
 	if !errors.Is(err, store.CodeTooMany) {
@@ -32,13 +32,14 @@ func (p *pass) start(ctx context.Context, options store.StartOptions) (*store.Ch
 }
 
 // namespaceFull adds the remedy to the store's refusal of another "channel" or "release".
-func (p *pass) namespaceFull(item string, err error) configsync.Why {
+func (p *reconciler) namespaceFull(item string, err error) configsync.Why {
 	return configsync.Because(v1.ReasonStoreRefused, "Delete an unused %[1]s with conclave %[1]s delete %[2]s NAME. The store says: %[3]s",
 		item, p.store.Namespace, configsync.Explain(err).Message)
 }
 
-// dropReleases has the resource's rights. If those don't cover the namespace, it stays within the resource's prefix.
-func (p *pass) dropReleases(ctx context.Context) error {
+// dropReleases deletes unused generated releases, with the resource's permissions. If those don't cover the
+// namespace, it stays within the resource's prefix.
+func (p *reconciler) dropReleases(ctx context.Context) error {
 	err := p.dropReleasesUnder(ctx, "")
 	if errors.Is(err, store.CodeForbidden) {
 		return p.dropReleasesUnder(ctx, p.Resource.Spec.Prefix)
@@ -46,7 +47,7 @@ func (p *pass) dropReleases(ctx context.Context) error {
 	return err
 }
 
-func (p *pass) dropReleasesUnder(ctx context.Context, prefix string) error {
+func (p *reconciler) dropReleasesUnder(ctx context.Context, prefix string) error {
 	exports, err := listExports(ctx, p.driver.ListCached, p.Resource)
 	if err != nil {
 		return err
@@ -58,6 +59,7 @@ func (p *pass) dropReleasesUnder(ctx context.Context, prefix string) error {
 	if len(releases.Droppable()) == 0 {
 		return nil
 	}
+	// The cache may lack a new export that reads one of these releases.
 	if releases.Exports, err = listExports(ctx, p.driver.ListLive, p.Resource); err != nil {
 		return err
 	}
@@ -92,7 +94,8 @@ func readReleases(ctx context.Context, s *configsync.Store, prefix string, expor
 	return &decision.Releases{All: all, Channels: channels, Exports: exports}, nil
 }
 
-// deleteReleases skips a release that was deleted, or given to a channel, since it was listed.
+// deleteReleases deletes releases. It skips a release that was deleted, or given to a channel, since it was
+// listed.
 func deleteReleases(ctx context.Context, s *configsync.Store, releases []store.Release) error {
 	for _, release := range releases {
 		_, err := s.DeleteRelease(ctx, s.Namespace, release.Name, store.DeleteReleaseOptions{Prefix: release.Prefix})

@@ -11,14 +11,14 @@ import (
 
 // withdrawnWarnings names the withdrawn or undone changes that a rollout of the keys brings
 // back. An error doesn't stop the rollout, which may be the way out of an outage.
-func (p *pass) withdrawnWarnings(ctx context.Context) []decision.Why {
-	if p.Matches { // The last rollout had the same keys, so they bring nothing along.
+func (p *reconciler) withdrawnWarnings(ctx context.Context) []decision.Why {
+	if p.Matches { // The last rollout had the same keys, so no withdrawn change returns unnoticed.
 		return nil
 	}
 	keys := store.StartOptions{ChannelWriteOptions: store.ChannelWriteOptions{Prefix: p.Resource.Spec.Prefix}, Revision: p.Keys.Revision}
 	found, err := p.store.Withdrawn(ctx, p.store.Namespace, p.Resource.Name, keys)
 	if err != nil {
-		log.FromContext(ctx).Info("The rollout was not checked for withdrawn changes", "cause", err.Error())
+		log.FromContext(ctx).Info("Could not check the rollout for withdrawn changes", "cause", err.Error())
 		return nil
 	}
 	if found.Warning == "" {

@@ -12,8 +12,8 @@ import (
 // maxFailures is the number of failures in a row that withdraw a rollout.
 const maxFailures = 2
 
-// runChecks watches the running rollout, whoever started it. It turns the last round of checks
-// into passes or a failure, and asks for the next round.
+// runChecks runs the Prometheus checks of the running rollout, even if the operator didn't start it. It reports
+// the results of the last round of queries, and requests the next round when that is due.
 func (o *Observed) runChecks(n *Next) {
 	r := o.runningRollout()
 	if r == nil || r.AwaitsApproval {
@@ -32,15 +32,15 @@ func (o *Observed) runChecks(n *Next) {
 		return
 	}
 	if bakeLeft := time.Duration(r.Progress.BakeLeftMillis) * time.Millisecond; bakeLeft > 0 {
-		n.Wait = min(n.Wait, bakeLeft+o.Quiet/50) // The next pass comes just after the bake.
+		n.Wait = min(n.Wait, bakeLeft+o.Quiet/50) // Reconcile again just after the bake ends.
 	}
 	if o.roundIsDue(r, last) {
 		n.Query = o.nextRound(r, last)
 	}
 }
 
-// reportRound gives a round's verdicts to the leader and to Ready. A single failure is not posted:
-// the check just doesn't pass.
+// reportRound adds a round's results to n, for the leader and for Ready's message. A single failure isn't posted
+// to the leader: the check just doesn't pass.
 func (o *Observed) reportRound(n *Next, r *store.Rollout, round *Round) {
 	for _, result := range round.results {
 		if result.failuresInARow >= maxFailures && r.Halted == "" {
@@ -51,8 +51,8 @@ func (o *Observed) reportRound(n *Next, r *store.Rollout, round *Round) {
 		switch result.verdict() {
 		case checkFails:
 			n.Why.Message += fmt.Sprintf(" Check %s failed: %s.", result.check, result.failure)
-		case checkCannotRun: // The check falls silent, which holds the rollout.
-			n.Why.Message += fmt.Sprintf(" Check %s can't run, so the rollout waits: %s.", result.check, oneLine(result.answer.Problem))
+		case checkCannotRun: // Nothing is posted for the check, so the rollout waits.
+			n.Why.Message += fmt.Sprintf(" Check %s can't run, so the rollout waits: %s.", result.check, oneLine(result.query.Problem))
 		case checkWaits:
 			n.Why.Message += fmt.Sprintf(" Check %s waits for %s.", result.check, result.awaits)
 			if post {
@@ -66,7 +66,7 @@ func (o *Observed) reportRound(n *Next, r *store.Rollout, round *Round) {
 	}
 }
 
-func (o *Observed) failCheck(n *Next, failed result) {
+func (o *Observed) failCheck(n *Next, failed checkResult) {
 	n.Action = FailCheck
 	n.Passed, n.Pending = nil, nil
 	n.Reason = fmt.Sprintf("check %s failed %d times in a row: %s", failed.check, failed.failuresInARow, failed.failure)
@@ -103,7 +103,8 @@ func (o *Observed) newRound(readers []string) *Round {
 	return &Round{Readers: readers, Checks: o.Resource.Spec.Checks, Began: o.Now, Timeout: 2 * o.Channel.Policy.CheckInterval()}
 }
 
-// nextRound returns the round after last, which may be nil. It carries on when each reader joined.
+// nextRound returns the round after last, which may be nil. It carries over the time at which each reader was
+// first seen with the candidate.
 func (o *Observed) nextRound(r *store.Rollout, last *Round) *Round {
 	if last == nil {
 		last = new(Round)
@@ -116,18 +117,18 @@ func (o *Observed) nextRound(r *store.Rollout, last *Round) *Round {
 	round.Baseline = cmp.Or(r.Approved, r.Started)
 	round.bakeBegun = bakeHadBegun || r.Progress.BakeLeftMillis > 0
 	if timeout := o.Channel.Policy.TimeoutMillis; timeout != nil {
-		round.patience = time.Duration(*timeout) * time.Millisecond
+		round.sampleTimeout = time.Duration(*timeout) * time.Millisecond
 	}
 
-	newcomer := joining{at: o.Now}
+	newJoin := joinTime{at: o.Now}
 	if bakeHadBegun {
-		newcomer.inBakeOfStep = r.Step
+		newJoin.inBakeOfStep = r.Step
 	}
-	round.joined = map[string]joining{}
+	round.joined = map[string]joinTime{}
 	for _, name := range round.Readers {
 		joined, known := last.joined[name]
 		if !known {
-			joined = newcomer
+			joined = newJoin
 		}
 		if last.couldNotRun() {
 			joined.at = o.Now // A Prometheus that was down has no recent samples.
@@ -135,7 +136,7 @@ func (o *Observed) nextRound(r *store.Rollout, last *Round) *Round {
 		round.joined[name] = joined
 		// A query about all readers together has as much time as the newest of them.
 		if joined.at.After(round.joined[allReaders].at) {
-			round.joined[allReaders] = joining{at: joined.at}
+			round.joined[allReaders] = joinTime{at: joined.at}
 		}
 	}
 	return round

@@ -22,7 +22,7 @@ func checkedWorld() *world {
 	return w
 }
 
-// answer finishes the round that the last pass asked for, and runs a pass.
+// answer finishes the round that the last reconcile asked for, and runs a reconcile.
 func (w *world) answer(t *testing.T, a Answer) {
 	t.Helper()
 	if w.last.Query == nil {
@@ -30,7 +30,7 @@ func (w *world) answer(t *testing.T, a Answer) {
 	}
 	w.last.Query.Finish([]Answer{a}, w.o.Round)
 	w.o.Round = w.last.Query
-	w.pass()
+	w.reconcile()
 }
 
 // expect compares the reason, the posts and the message with parts of them.
@@ -53,11 +53,11 @@ func baking(t *testing.T, readers ...string) *world {
 		t.Fatalf("got %+v, and query %+v without readers", w.rollout, w.last.Query)
 	}
 	w.rollout.Step, w.rollout.Progress = 1, &store.RolloutProgress{Readers: readers, BakeLeftMillis: 300_000}
-	w.pass()
+	w.reconcile()
 	return w
 }
 
-func TestATrialGuardsTheStart(t *testing.T) {
+func TestPreflightBlocksStart(t *testing.T) {
 	for _, c := range []struct {
 		answer Answer
 		want   []string
@@ -81,10 +81,10 @@ func TestATrialGuardsTheStart(t *testing.T) {
 }
 
 func TestWithoutPrometheusOnlyARevertOrAFixStarts(t *testing.T) {
-	for story, want := range map[string]string{"c": "ChecksUnavailable", "a": "Synced", "failing c": "Release c is at step"} {
+	for scenario, want := range map[string]string{"c": "ChecksUnavailable", "a": "Synced", "failing c": "Release c is at step"} {
 		w := baking(t, "pod")
 		w.o.HasPrometheus = false
-		w.do("withdraw " + story + " wait")
+		w.do("withdraw " + scenario + " wait")
 		w.expect(t, want)
 	}
 }
@@ -106,7 +106,7 @@ func TestTwoFailuresInARowEndTheRollout(t *testing.T) {
 	w.answer(t, zero)
 	w.expect(t, "Halted")
 	w.rollout.Halted = ""
-	w.pass()
+	w.reconcile()
 	w.expect(t, "Withdrawn", "withdrawn: check errors failed 2 times in a row: the query returned 0 for reader pod")
 }
 
@@ -137,7 +137,7 @@ func TestAnOldFailureExcusesNoOtherReader(t *testing.T) {
 	w.expect(t, "pending []", "failed: the query returned 0 for reader b")
 }
 
-func TestANewcomerWithoutDataHoldsUpOnlyLaterSteps(t *testing.T) {
+func TestNewReaderWithoutDataDelaysOnlyLaterSteps(t *testing.T) {
 	w, lacking := baking(t, "a"), Answer{Lacking: []string{"new"}}
 	w.answer(t, Answer{})
 	w.rollout.Progress.Readers = []string{"a", "new"}
@@ -158,7 +158,7 @@ func TestTheEndOfTheBakeStartsARoundAtOnce(t *testing.T) {
 		t.Errorf("before the end, got the query %+v and a wait of %v", w.last.Query, w.last.Wait)
 	}
 	w.rollout.Progress.BakeLeftMillis, w.rollout.Progress.Waiting = 0, "check errors to pass after the bake"
-	if w.pass(); w.last.Query == nil {
+	if w.reconcile(); w.last.Query == nil {
 		t.Error("no query after the bake")
 	}
 }

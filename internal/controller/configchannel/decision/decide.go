@@ -1,6 +1,6 @@
 package decision
 
-// situation says what a channel needs first. Of those that apply, the first in this list counts.
+// situation says which step a channel needs. If several apply, the first in this list counts.
 type situation int
 
 const (
@@ -8,15 +8,15 @@ const (
 	needsPolicy situation = iota
 	// pausedWithoutChannel: the channel is missing, and a paused resource doesn't create it.
 	pausedWithoutChannel
-	// held: the channel serves no release.
-	held
+	// channelHeld: the channel serves no release, so its readers keep their current configuration.
+	channelHeld
 	// needsHold: a restore has lost the stable release, and no repair brings it back.
 	needsHold
-	// needsRepair: after the backup, its last rollout ended, or the channel went back by an undo.
+	// needsRepair: a restore has lost the end of a rollout, or an undo, which the operator can repeat.
 	needsRepair
 	// needsCatchingUp: the recorded rollout began after the backup, and nothing is left to repair.
 	needsCatchingUp
-	// upToDate: the store knows all that the status knows. This is the everyday case.
+	// upToDate: the store has everything that status.rollout records. This is the normal case.
 	upToDate
 )
 
@@ -27,7 +27,7 @@ func (o *Observed) situation() situation {
 	case o.Channel == nil:
 		return pausedWithoutChannel
 	case o.Channel.Held != "":
-		return held
+		return channelHeld
 	case o.mustHold():
 		return needsHold
 	case o.dueRepair().action != None:
@@ -40,7 +40,7 @@ func (o *Observed) situation() situation {
 
 // Decide returns the next step. It has at most one action.
 //
-// A paused ConfigChannel only records the last rollout, runs its checks, and holds.
+// A paused ConfigChannel only records the last rollout, runs its checks, and holds the channel after a restore.
 func Decide(o *Observed) Next {
 	n := Next{Status: *o.Status.DeepCopy(), Wait: o.Quiet}
 	if o.Failure.Reason != "" {
@@ -53,18 +53,18 @@ func Decide(o *Observed) Next {
 		n.Why = channelTaken(owner)
 		return n
 	}
-	o.showKeys(&n)
+	o.setKeysStatus(&n)
 
 	switch o.situation() {
 	case needsPolicy:
 		o.setPolicy(&n)
 		return n
 	case pausedWithoutChannel:
-		n.Why = paused
+		n.Why = pausedReason
 		return n
-	case held:
-		o.tendHold(&n)
-		o.showColumns(&n)
+	case channelHeld:
+		o.decideWhileHeld(&n)
+		o.setPrinterColumns(&n)
 		return n
 	case needsHold:
 		o.hold(&n)
@@ -74,7 +74,7 @@ func Decide(o *Observed) Next {
 	case needsCatchingUp:
 		o.catchUp(&n)
 	case upToDate:
-		o.follow(&n)
+		o.followKeys(&n)
 	}
 
 	if o.paused() {
@@ -84,15 +84,15 @@ func Decide(o *Observed) Next {
 	if n.Action == None {
 		o.runChecks(&n)
 	}
-	o.showColumns(&n)
-	o.showReplacements(&n)
-	o.showFailingReaders(&n)
+	o.setPrinterColumns(&n)
+	o.reportReplacements(&n)
+	o.reportFailingReaders(&n)
 	return n
 }
 
-// pause takes back what the situation's step chose to do, and keeps what it recorded.
+// pause cancels the action and the queries that an earlier step chose, and keeps its status changes.
 func (o *Observed) pause(n *Next) {
-	n.cancel(paused)
+	n.cancel(pausedReason)
 	n.Query = nil
 	o.markCaughtUp(n) // Readers must not wait for a repair that doesn't come.
 }

@@ -58,10 +58,10 @@ func (w *world) do(events string) {
 	for event := range strings.FieldsSeq(events) {
 		switch running := w.rollout.State == store.RolloutRunning; {
 		case event == "pass":
-			w.pass()
+			w.reconcile()
 		case event == "wait":
 			w.o.Now = w.o.Now.Add(w.o.Quiet)
-			w.pass()
+			w.reconcile()
 		case event == "guard":
 			w.channel.Policy.Approvers = []string{"team:pay"}
 		case event == "approve":
@@ -85,7 +85,7 @@ func (w *world) do(events string) {
 			w.backup = w.storeState
 		case event == "restore": // The operator may run before the ConfigSet catches up.
 			w.storeState, w.o.ClusterID, w.o.Keys.Changed = w.backup, w.o.ClusterID+"1", w.o.Now
-			w.pass()
+			w.reconcile()
 			w.write(w.git)
 		case event == "prune":
 			w.rollout.ReleaseRevision = 0
@@ -137,7 +137,7 @@ func (w *world) observe() *Observed {
 	return o
 }
 
-func (w *world) pass() {
+func (w *world) reconcile() {
 	for range MaxActions + 1 {
 		w.last = Decide(w.observe())
 		for _, warning := range w.last.Warnings {
@@ -170,20 +170,20 @@ func (w *world) pass() {
 	panic("the decision keeps acting")
 }
 
-// tell runs each story after "a wait", which makes release a stable, and ends it with two waits.
-func tell(t *testing.T, stories map[string]string) {
+// runScenarios runs each scenario after "a wait", which makes release a stable, and ends it with two waits.
+func runScenarios(t *testing.T, scenarios map[string]string) {
 	t.Helper()
-	for story, want := range stories {
+	for scenario, want := range scenarios {
 		w := newWorld()
-		w.do("a wait " + story + " wait wait")
+		w.do("a wait " + scenario + " wait wait")
 		if got := fmt.Sprintf("%s, stable %s, starts %v", w.last.Why.Reason, w.channel.Stable, w.starts); got != want {
-			t.Errorf("%q:\n got %s (%s)\nwant %s", story, got, w.last.Why.Message, want)
+			t.Errorf("%q:\n got %s (%s)\nwant %s", scenario, got, w.last.Why.Message, want)
 		}
 	}
 }
 
 func TestDecide(t *testing.T) {
-	tell(t, map[string]string{
+	runScenarios(t, map[string]string{
 		"":                                      "Synced, stable a, starts [a]",
 		"b pass c pass":                         "Progressing, stable a, starts [a c]",
 		"b pass a":                              "Synced, stable a, starts [a]",
@@ -222,7 +222,7 @@ func TestDecide(t *testing.T) {
 }
 
 func TestARestoreThatLacksTheStableRelease(t *testing.T) {
-	tell(t, map[string]string{
+	runScenarios(t, map[string]string{
 		"backup b wait complete c wait restore":                             "StableLost, stable a, starts [a b c]",
 		"backup b wait complete c wait withdraw pass restore":               "StableLost, stable a, starts [a b c]",
 		"backup b wait complete c wait withdraw pass restore d":             "StableLost, stable a, starts [a b c]",
@@ -249,7 +249,7 @@ func TestARestoreThatLacksTheStableRelease(t *testing.T) {
 }
 
 func TestWaitingReadersAndApprovers(t *testing.T) {
-	tell(t, map[string]string{
+	runScenarios(t, map[string]string{
 		"patient b wait c":                      "Progressing, stable a, starts [a b]",
 		"patient b wait c wait d wait complete": "Progressing, stable b, starts [a b d]",
 		"patient b wait c wait withdraw":        "Progressing, stable a, starts [a b c]",
@@ -276,11 +276,11 @@ func TestWaitingReadersAndApprovers(t *testing.T) {
 	})
 }
 
-// TestRefusedKeysNeverReturn loses the store or the status at random, with a pass between two losses.
+// TestRefusedKeysNeverReturn loses the store or the status at random, with a reconcile between two losses.
 func TestRefusedKeysNeverReturn(t *testing.T) {
 	events := strings.Fields("commit commit wait wait wait complete complete withdraw undo restart recreate backup backup restore")
 	for seed := range uint64(5000) {
-		random, w, story := rand.New(rand.NewPCG(seed, 0)), newWorld(), []string{}
+		random, w, scenario := rand.New(rand.NewPCG(seed, 0)), newWorld(), []string{}
 		w.o.Level = int64(5 + seed%2)
 		w.do("first wait")
 		// A status that knows more than the store is the only record.
@@ -293,20 +293,20 @@ func TestRefusedKeysNeverReturn(t *testing.T) {
 				continue
 			}
 			before, served, wasHeld := len(w.starts), w.channel.Stable, w.channel.Held != ""
-			story = append(story, event)
+			scenario = append(scenario, event)
 			w.do(event + " pass")
 			if event == "restore" && w.o.Level == 6 && !wasHeld && w.channel.Held == "" && w.channel.Stable != served {
-				t.Fatalf("%v: readers of %s get %+v", story, served, w.storeState)
+				t.Fatalf("%v: readers of %s get %+v", scenario, served, w.storeState)
 			}
 			if w.channel.Held != "" {
 				continue // Readers get nothing.
 			}
 			if refused == w.git && (len(w.starts) > before && strings.TrimSuffix(w.starts[len(w.starts)-1], "!") == refused ||
 				w.rollout.Release == refused && w.rollout.State == store.RolloutRunning || w.channel.Stable == refused) {
-				t.Fatalf("%v: %s is back: %+v", story, refused, w.storeState)
+				t.Fatalf("%v: %s is back: %+v", scenario, refused, w.storeState)
 			}
 			if w.last.Why.Reason == v1.ReasonSynced && w.channel.Stable != w.keys {
-				t.Fatalf("%v: Synced with %+v", story, w.storeState)
+				t.Fatalf("%v: Synced with %+v", scenario, w.storeState)
 			}
 			if w.rollout.Release == w.git && (w.rollout.State == store.RolloutWithdrawn || w.rollout.State == store.RolloutUndone) {
 				refused = w.git

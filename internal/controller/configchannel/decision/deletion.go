@@ -8,7 +8,7 @@ import (
 	store "github.com/conclave-dev/conclave/pkg/client"
 )
 
-// Deletion is what the fate of a channel depends on, once its ConfigChannel is being deleted.
+// Deletion is the input for deciding whether a channel is deleted together with its ConfigChannel.
 type Deletion struct {
 	// Resource, Others, Failure, ClusterID and Channel are as in Observed.
 	Resource  *v1.ConfigChannel
@@ -18,7 +18,8 @@ type Deletion struct {
 	Channel   *store.Channel
 	// Exports are the ConfigExports that read the channel's store namespace.
 	Exports []v1.ConfigExport
-	// Reader names a reader that still reports, if any. Incomplete says why the leader may not know of one.
+	// Reader names a reader that still reports, if any. Incomplete says why the leader's list of readers may be
+	// incomplete.
 	Reader, Incomplete string
 
 	Now time.Time
@@ -28,33 +29,34 @@ type Deletion struct {
 type Fate int
 
 const (
-	// Undecided holds the finalizer.
+	// Undecided keeps the finalizer.
 	Undecided Fate = iota
-	// Unclaimed lets the resource go in silence: it asks for no deletion, or never had a channel.
+	// Unclaimed removes the finalizer without an event: the resource asks for no deletion, or never had a
+	// channel.
 	Unclaimed
-	// Kept lets the resource go with a warning that the channel stays.
+	// Kept removes the finalizer, with a warning that the channel stays.
 	Kept
-	// Deleted lets the resource go once the channel and its spare releases are deleted.
+	// Deleted removes the finalizer once the channel and its unused releases are deleted.
 	Deleted
 )
 
-// Fate decides a deletion, and explains Undecided and Kept. After Deadline it is never Undecided.
+// Outcome decides a deletion, with a reason for Undecided and Kept. After Deadline it never returns Undecided.
 func (d *Deletion) Fate() (Fate, Why) {
 	resource := d.Resource
 	if resource.Spec.Retention.WhenDeleted != v1.RetentionDelete || resource.Status.ClusterID == "" {
 		return Unclaimed, Why{}
 	}
-	if obstacle := d.lastingObstacle(); obstacle != "" {
-		return Kept, d.kept(obstacle)
+	if blocker := d.permanentBlocker(); blocker != "" {
+		return Kept, d.keptReason(blocker)
 	}
-	obstacle := d.passingObstacle()
+	blocker := d.temporaryBlocker()
 	switch {
-	case obstacle == "":
+	case blocker == "":
 		return Deleted, Why{}
 	case d.Now.Before(d.Deadline()):
-		return Undecided, because(v1.ReasonProgressing, "The deletion waits up to %v, and then keeps the channel. %s", d.silence(), obstacle)
+		return Undecided, reasonf(v1.ReasonProgressing, "The deletion waits up to %v, and then keeps the channel. %s", d.silence(), blocker)
 	}
-	return Kept, d.kept(obstacle)
+	return Kept, d.keptReason(blocker)
 }
 
 // Deadline is when the finalizer stops waiting. A restart of the operator doesn't move it.
@@ -62,20 +64,20 @@ func (d *Deletion) Deadline() time.Time {
 	return d.Resource.DeletionTimestamp.Add(d.silence())
 }
 
-// Reports says whether a reader still uses the channel. An export counts by its resource instead,
-// because its last report outlives it.
+// IsActiveReader reports whether a reader still uses the channel. It is false for exports, whose last report
+// outlives them; Exports lists those instead.
 func (d *Deletion) Reports(reader *store.Reader) bool {
 	age := time.Duration(reader.AgeMillis) * time.Millisecond
 	return reader.Kind != store.KindExport && reader.State != store.ReaderLeaving && age < d.silence()
 }
 
-// silence is never nil in a resource from the API server, which sets the default.
+// silence returns spec.silence. The field is never nil, because the API server sets a default.
 func (d *Deletion) silence() time.Duration {
 	return d.Resource.Spec.Silence.Duration
 }
 
-// lastingObstacle returns a reason to keep the channel that no wait ends, or "".
-func (d *Deletion) lastingObstacle() string {
+// permanentBlocker returns a reason to keep the channel that waiting can't resolve, or "".
+func (d *Deletion) permanentBlocker() string {
 	switch {
 	case d.Resource.Spec.ReconcilePolicy == v1.ReconcilePaused:
 		return "The ConfigChannel was paused."
@@ -91,8 +93,9 @@ func (d *Deletion) lastingObstacle() string {
 	return ""
 }
 
-// passingObstacle returns a reason to keep the channel that may end with the rest of the same deployment, or "".
-func (d *Deletion) passingObstacle() string {
+// temporaryBlocker returns a reason to keep the channel that may end soon, as when its readers are being
+// uninstalled too. It returns "" if there is none.
+func (d *Deletion) temporaryBlocker() string {
 	if d.Failure.Reason != "" {
 		return d.Failure.Message
 	}
@@ -100,7 +103,7 @@ func (d *Deletion) passingObstacle() string {
 		return "" // Only releases are left.
 	}
 	for i := range d.Others {
-		if other := &d.Others[i]; d.isHeir(other) {
+		if other := &d.Others[i]; d.isNextOwner(other) {
 			return fmt.Sprintf("ConfigChannel %s/%s names it too.", other.Namespace, other.Name)
 		}
 	}
@@ -118,8 +121,8 @@ func (d *Deletion) passingObstacle() string {
 	return ""
 }
 
-// isHeir reports whether a ConfigChannel of another Kubernetes namespace is about to take the channel over.
-func (d *Deletion) isHeir(other *v1.ConfigChannel) bool {
+// isNextOwner reports whether a ConfigChannel of another Kubernetes namespace is about to take the channel over.
+func (d *Deletion) isNextOwner(other *v1.ConfigChannel) bool {
 	own := d.Resource
 	sameChannel := other.Name == own.Name && storeNamespace(other) == storeNamespace(own) && clusterOf(other) == clusterOf(own)
 	return sameChannel && other.Namespace != own.Namespace && other.DeletionTimestamp == nil
@@ -133,6 +136,6 @@ func clusterOf(resource *v1.ConfigChannel) v1.ClusterReference {
 	return cluster
 }
 
-func (d *Deletion) kept(obstacle string) Why {
-	return because("ChannelKept", "The store keeps the channel until you run conclave channel delete %s %s. %s", storeNamespace(d.Resource), d.Resource.Name, obstacle)
+func (d *Deletion) keptReason(blocker string) Why {
+	return reasonf("ChannelKept", "The store keeps the channel until you run conclave channel delete %s %s. %s", storeNamespace(d.Resource), d.Resource.Name, blocker)
 }

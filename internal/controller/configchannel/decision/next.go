@@ -7,14 +7,15 @@ import (
 	store "github.com/conclave-dev/conclave/pkg/client"
 )
 
-// MaxActions bounds a pass. The longest sequence is SetPolicy, Withdraw, Hold, StartNow and SetPolicy.
+// MaxActions limits the actions in one reconcile. The longest sequence is SetPolicy, Withdraw, Hold, StartNow
+// and SetPolicy.
 const MaxActions = 5
 
 // Action is a change of the channel.
 type Action int
 
 const (
-	// None leaves the channel as it is, and ends the pass.
+	// None leaves the channel as it is, and ends the reconcile.
 	None Action = iota
 	// SetPolicy creates the channel, or replaces its policy.
 	SetPolicy
@@ -22,13 +23,14 @@ const (
 	Start
 	// StartNow gives those keys to all readers at once. It ends a hold, but skips no approval.
 	StartNow
-	// Promote completes the running rollout. Only a repair does that.
+	// Promote completes the running rollout. It is used only to repair a restored store.
 	Promote
-	// Withdraw ends the running rollout. Only a repair does that.
+	// Withdraw ends the running rollout. It is used only to repair a restored store.
 	Withdraw
-	// FailCheck reports a failed check. The store withdraws the rollout, or halts it during a rescue.
+	// FailCheck reports a failed check. The store withdraws the rollout, or halts it if some readers work only
+	// on the candidate.
 	FailCheck
-	// Undo returns to the previous release. Only a repair does that.
+	// Undo returns to the previous release. It is used only to repair a restored store.
 	Undo
 	// Hold makes the channel serve no release, so that readers keep what they run.
 	Hold
@@ -39,28 +41,31 @@ const (
 // Next is the next step. After an action, decide again with its Status.
 type Next struct {
 	Action Action
-	// Policy goes with SetPolicy, and Reason with Withdraw, FailCheck and Hold.
+	// Policy is the argument of SetPolicy.
 	Policy store.ChannelPolicy
+	// Reason is the argument of Withdraw, FailCheck and Hold.
 	Reason string
-	// Cause goes with Withdraw and FailCheck, and Retry with the action of that name.
+	// Cause is an argument of Withdraw and FailCheck.
 	Cause store.WithdrawalCause
+	// Retry is the argument of the action Retry.
 	Retry store.RetryKind
-	// Query is a round of checks to begin, or nil. Passed and Pending name the checks to post.
-	Query           *Round
+	// Query is a round of checks to begin, or nil.
+	Query *Round
+	// Passed and Pending name the checks to post to the leader as passed, or as still waiting.
 	Passed, Pending []string
 
 	Status v1.ConfigChannelStatus
-	// Why is for the condition Ready.
+	// Ready is the reason and message of the condition Ready.
 	Why Why
 	// Notices and Warnings are events to record once the action has succeeded.
 	Notices, Warnings []Why
-	// Wait is the time until the next pass.
+	// Wait is the time until the next reconcile.
 	Wait time.Duration
 }
 
-// cancel takes back the action that an earlier step chose, with the warnings that came with it.
-func (n *Next) cancel(why Why) {
+// cancel drops the action that an earlier step chose, and its warnings.
+func (n *Next) cancel(ready Why) {
 	n.Action = None
 	n.Warnings = nil
-	n.Why = why
+	n.Why = ready
 }

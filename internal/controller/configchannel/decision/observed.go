@@ -11,17 +11,19 @@ import (
 // Observed is everything that a decision depends on.
 type Observed struct {
 	Resource *v1.ConfigChannel
-	// Status is the resource's, with what this pass has learned.
+	// Status is the resource's status, with the changes of this reconcile so far.
 	Status v1.ConfigChannelStatus
 	// Others are all ConfigChannels, which may include this one.
 	Others []v1.ConfigChannel
 	// Exports read the channel's store namespace. They are listed only after a withdrawal.
 	Exports []v1.ConfigExport
-	// Failure says why the store can't be read, or refused an action. The store's fields are then void.
+	// Failure says why the store can't be read, or refused an action. The fields that come from the store are
+	// then invalid.
 	Failure Why
-	// ClusterID changes with each restore. Level is the store's feature level.
+	// ClusterID identifies the store, and changes with each restore.
 	ClusterID string
-	Level     int64
+	// Level is the store's feature level.
+	Level int64
 	// Channel is nil if the store has none.
 	Channel *store.Channel
 	// Readers is the first page of the channel's accepted readers, or the zero value.
@@ -34,21 +36,21 @@ type Observed struct {
 	Round *Round
 
 	Now time.Time
-	// Quiet is how long the keys must stay unchanged before a start, and the longest time between passes.
+	// Quiet is how long the keys must stay unchanged before a start, and the longest time between reconciles.
 	Quiet         time.Duration
 	HasPrometheus bool
 }
 
 // Keys describes the keys under the prefix, without their values.
 type Keys struct {
-	// Revision is the store's revision at the read. Newest is the last write of an existing key.
+	// Revision is the store's revision at the read. Newest is the highest revision of an existing key.
 	Revision, Newest uint64
 	Count            int
 	// Digest is a hash of their content.
 	Digest string
 	// Changed is when the operator first saw these writes.
 	Changed time.Time
-	// Committed is set if they all came from ConfigSets.
+	// Committed is set if those writes all came from ConfigSets.
 	Committed bool
 }
 
@@ -73,13 +75,14 @@ func (o *Observed) runningRollout() *store.Rollout {
 	return r
 }
 
-// guarded reports whether the channel has approvers.
-func (o *Observed) guarded() bool {
+// needsApproval reports whether the channel has approvers.
+func (o *Observed) needsApproval() bool {
 	return len(o.Channel.Policy.Approvers) > 0
 }
 
-// quietTime is short after a ConfigSet's revision, which is a whole commit. A first release and
-// the end of a hold have no steps that would stop a part of one.
+// quietTime returns how long the keys must stay unchanged before a start. It is shorter after a ConfigSet's
+// write, which applies a whole commit at once. A first release and the end of a hold always wait in full,
+// because they have no steps that would catch a partial commit.
 func (o *Observed) quietTime() time.Duration {
 	hasSteps := o.Channel.Stable != "" && o.Channel.Held == ""
 	if o.Keys.Committed && hasSteps {
@@ -93,7 +96,7 @@ func (o *Observed) untilQuiet() time.Duration {
 	return o.Keys.Changed.Add(o.quietTime()).Sub(o.Now)
 }
 
-// failingDocuments names the documents that have a reader that fails on the stable release, and none that works.
+// failingDocuments names the reader groups in which a reader fails on the stable release, and none works.
 func (o *Observed) failingDocuments() (names []string) {
 	for _, document := range o.Readers.Documents {
 		if document.Failing > 0 && document.Working == 0 {

@@ -13,14 +13,14 @@ import (
 // keptStepsLevel is the feature level from which a rollout keeps the steps that it began with.
 const keptStepsLevel = 6
 
-// claimsChannel reports whether a resource has set its channel's policy in this cluster.
-// Only one with the right to write can do that.
+// claimsChannel reports whether a resource has set its channel's policy in this cluster. That needs the write
+// permission.
 func (o *Observed) claimsChannel(status *v1.ConfigChannelStatus) bool {
 	return status.ClusterID == o.ClusterID
 }
 
-// otherOwner returns the ConfigChannel of another Kubernetes namespace that owns the channel, or nil.
-// If two claim it, the one whose namespace sorts first keeps it.
+// otherOwner returns the ConfigChannel of another Kubernetes namespace that owns the channel, or nil. If two
+// resources claim the channel, the first namespace in sort order wins.
 func (o *Observed) otherOwner() *v1.ConfigChannel {
 	own := o.Resource
 	for i := range o.Others {
@@ -44,7 +44,7 @@ func (o *Observed) hasPolicy() bool {
 
 func (o *Observed) setPolicy(n *Next) {
 	if len(o.wantedLayers()) > 0 && o.Level < store.LayersLevel {
-		n.Why = because(v1.ReasonClusterTooOld, "spec.layers needs feature level %d. Upgrade the RaftCluster and set spec.store.featureLevel.",
+		n.Why = reasonf(v1.ReasonClusterTooOld, "spec.layers needs feature level %d. Upgrade the RaftCluster and set spec.store.featureLevel.",
 			store.LayersLevel)
 		return
 	}
@@ -94,7 +94,8 @@ func (o *Observed) wantedLayers() []string {
 	return nil
 }
 
-// storeRefusesNewSteps reports whether other steps must wait until the rollout has ended.
+// storeRefusesNewSteps reports whether a change of the policy's steps must wait until the running rollout has
+// ended.
 func (o *Observed) storeRefusesNewSteps() bool {
 	r := o.runningRollout()
 	return o.Level < keptStepsLevel && r != nil && r.Step > 0
@@ -107,7 +108,8 @@ func millis(d *metav1.Duration) *int64 {
 	return new(d.Milliseconds())
 }
 
-// samePolicy ignores the approvers, which only people with the right access set.
+// samePolicy reports whether two policies are equal. It ignores the approvers, which only people with the access
+// permission set.
 func samePolicy(a, b store.ChannelPolicy) bool {
 	return a.Prefix == b.Prefix &&
 		slices.Equal(a.Layers, b.Layers) &&

@@ -7,14 +7,14 @@ import (
 	store "github.com/conclave-dev/conclave/pkg/client"
 )
 
-// MaxReaders limits the readers that a preflight asks about.
+// MaxReaders limits the readers in a preflight, which is a test run of the checks before a rollout starts.
 const MaxReaders = 100
 
 // startAfterPreflight starts a rollout once Prometheus has evaluated each query, with data for the
 // stable release's readers. Otherwise a typing error or an outage would stop a good change halfway.
 func (o *Observed) startAfterPreflight(n *Next) {
 	if !o.HasPrometheus {
-		n.Why = because(v1.ReasonChecksUnavailable,
+		n.Why = reasonf(v1.ReasonChecksUnavailable,
 			"No rollout starts, because the operator has no Prometheus. Set the chart value prometheus.url, or remove spec.checks.")
 		return
 	}
@@ -23,10 +23,10 @@ func (o *Observed) startAfterPreflight(n *Next) {
 	if !fresh {
 		n.Query = o.newRound(o.workingReaders())
 	}
-	obstacle := preflightObstacle(last)
+	blocker := preflightBlocker(last)
 	switch {
-	case obstacle.Reason != "":
-		n.Why = obstacle // It stays until the next round has finished.
+	case blocker.Reason != "":
+		n.Why = blocker // It stays until the next round has finished.
 	case !fresh:
 		n.Why = progressing("The operator is trying the checks.")
 	default:
@@ -35,7 +35,8 @@ func (o *Observed) startAfterPreflight(n *Next) {
 	}
 }
 
-// workingReaders names the readers that work on the stable release. An export stands for its pods.
+// workingReaders names up to MaxReaders readers that work on the stable release. For an export, it names the
+// pods.
 func (o *Observed) workingReaders() (names []string) {
 	for _, reader := range o.Readers.Readers {
 		if reader.State != store.ReaderAccepted || reader.Candidate || reader.FailsOnStable {
@@ -51,18 +52,18 @@ func (o *Observed) workingReaders() (names []string) {
 	return names[:min(len(names), MaxReaders)]
 }
 
-// preflightObstacle returns why a round, which may be nil, allows no start. Otherwise it returns the zero value.
-func preflightObstacle(round *Round) Why {
+// preflightBlocker returns why a round's results prevent the start, or the zero value. round may be nil.
+func preflightBlocker(round *Round) Why {
 	if round == nil {
 		return Why{}
 	}
 	for _, result := range round.results {
-		if result.answer.Problem != "" {
-			return because(v1.ReasonChecksUnavailable, "No rollout starts, because check %s can't run: %s.", result.check, oneLine(result.answer.Problem))
+		if result.query.Problem != "" {
+			return reasonf(v1.ReasonChecksUnavailable, "No rollout starts, because check %s can't run: %s.", result.check, oneLine(result.query.Problem))
 		}
-		if len(round.Readers) > 0 && slices.Contains(result.answer.Lacking, allReaders) {
-			return because(v1.ReasonChecksUnavailable, "No rollout starts, because check %s has no data for the readers %s. Check that Prometheus scrapes them, "+
-				"that the query's labels match, and that its window spans three scrapes, as [3m] does at the default interval.", result.check, some(round.Readers))
+		if len(round.Readers) > 0 && slices.Contains(result.query.Lacking, allReaders) {
+			return reasonf(v1.ReasonChecksUnavailable, "No rollout starts, because check %s has no data for the readers %s. Check that Prometheus scrapes them, "+
+				"that the query's labels match, and that its window spans three scrapes, as [3m] does at the default interval.", result.check, quoteSome(round.Readers))
 		}
 	}
 	return Why{}
@@ -74,14 +75,14 @@ func preflightWarnings(round *Round) (warnings []Why) {
 		return nil
 	}
 	for _, result := range round.results {
-		failing, lacking := result.answer.Failing, result.answer.Lacking
+		failing, lacking := result.query.Failing, result.query.Lacking
 		switch {
 		case len(failing) > 0:
-			warnings = append(warnings, because("CheckFailsAlready",
+			warnings = append(warnings, reasonf("CheckFailsAlready",
 				"Check %s returns 0%s before the rollout, so it passes only if the change is the fix.", result.check, forReader(failing[0])))
 		case len(lacking) > 0:
-			warnings = append(warnings, because("CheckLacksReaders",
-				"Check %s has no data for the readers %s. It can't pass while one of them has the candidate and no data.", result.check, some(lacking)))
+			warnings = append(warnings, reasonf("CheckLacksReaders",
+				"Check %s has no data for the readers %s. It can't pass while one of them has the candidate and no data.", result.check, quoteSome(lacking)))
 		}
 	}
 	return warnings

@@ -10,27 +10,28 @@ import (
 	store "github.com/conclave-dev/conclave/pkg/client"
 )
 
-// operatorSubject begins the subject under which the operator acts for a ConfigChannel.
+// operatorSubject is the prefix of the subject under which the operator acts for a ConfigChannel.
 const operatorSubject = "configchannel:"
 
 func stateOf(record *v1.ChannelRollout) store.RolloutState {
 	return store.RolloutState(record.State)
 }
 
-// isRecorded reports whether the status's record is about this rollout.
+// isRecorded reports whether status.rollout (the record) describes the rollout r.
 func (o *Observed) isRecorded(r *store.Rollout) bool {
 	record := o.Status.Rollout
 	return record != nil && record.ID == int64(r.ID) && record.StartedTime.Time.Equal(r.Started)
 }
 
-// settlesKeys reports whether a record, which may be nil, is about the present keys.
-func (o *Observed) settlesKeys(record *v1.ChannelRollout) bool {
+// coversKeys reports whether a recorded rollout has delivered, tried or overridden the current keys, so that
+// they need no new rollout. record may be nil.
+func (o *Observed) coversKeys(record *v1.ChannelRollout) bool {
 	return record != nil && record.Digest == o.Keys.Digest
 }
 
-// recordOf returns the record of the store's last rollout.
+// recordOf returns the status.rollout for r, the store's last rollout.
 func (o *Observed) recordOf(r *store.Rollout) *v1.ChannelRollout {
-	digest, overrides := o.keysSettledBy(r)
+	digest, overrides := o.keysCoveredBy(r)
 	record := &v1.ChannelRollout{
 		ID:               int64(r.ID),
 		StartedTime:      metav1.NewMicroTime(r.Started),
@@ -39,7 +40,7 @@ func (o *Observed) recordOf(r *store.Rollout) *v1.ChannelRollout {
 		Reason:           r.Reason,
 		EndedBy:          r.EndedBy,
 		Stable:           o.Channel.Stable,
-		Guarded:          o.guarded(),
+		Guarded:          o.needsApproval(),
 		Digest:           digest,
 		Overrides:        overrides,
 		Replaced:         o.replacedBefore(r),
@@ -67,7 +68,8 @@ func (o *Observed) triesBefore(r *store.Rollout) (tries int32, reason string) {
 	return record.Retry + 1, record.Reason
 }
 
-// withdrawalCause remembers that a person ended the retries, even if a restore has lost that.
+// withdrawalCause returns why r was withdrawn. A recorded CausePerson wins, so that retries stay ended even if a
+// restore has lost that cause.
 func (o *Observed) withdrawalCause(r *store.Rollout) store.WithdrawalCause {
 	if o.isRecorded(r) && causeOf(o.Status.Rollout) == store.CausePerson {
 		return store.CausePerson
@@ -75,16 +77,16 @@ func (o *Observed) withdrawalCause(r *store.Rollout) store.WithdrawalCause {
 	return r.Cause
 }
 
-// keysSettledBy returns the digest of the keys that the store's last rollout settles, or "".
-// overrides is set if somebody chose a release that differs from those keys.
-func (o *Observed) keysSettledBy(r *store.Rollout) (digest string, overrides bool) {
+// keysCoveredBy returns the digest of the keys that the store's last rollout covers (see coversKeys), or "".
+// overrides is set if a person chose a release that differs from those keys.
+func (o *Observed) keysCoveredBy(r *store.Rollout) (digest string, overrides bool) {
 	switch {
 	case o.Matches:
 		return o.Keys.Digest, false
 	case o.isRecorded(r):
 		return o.Status.Rollout.Digest, o.Status.Rollout.Overrides
 	case o.Keys.Newest >= r.ID:
-		return "", false // The keys are newer than the rollout.
+		return "", false // A rollout's ID is the revision of its start, so the keys are newer.
 	case r.ReleaseRevision == 0:
 		return o.Keys.Digest, false // The release is deleted. It may have had these keys, and been withdrawn.
 	case !strings.HasPrefix(r.By, operatorSubject):
@@ -107,19 +109,19 @@ func (o *Observed) replacedBefore(r *store.Rollout) int32 {
 	return 0
 }
 
-// announce adds the event for a record whose rollout or state is new.
-func (o *Observed) announce(n *Next, record *v1.ChannelRollout) {
+// addRolloutEvent adds the event for a record whose rollout or state is new.
+func (o *Observed) addRolloutEvent(n *Next, record *v1.ChannelRollout) {
 	old := o.Status.Rollout
 	if old != nil && old.ID == record.ID && old.State == record.State {
 		return
 	}
 	switch {
 	case stateOf(record) == store.RolloutCompleted:
-		n.Notices = append(n.Notices, because("RolloutCompleted", "Release %s is stable: %s.", record.Release, record.Reason))
-	case stateOf(record) == store.RolloutWithdrawn && !o.settlesKeys(record):
+		n.Notices = append(n.Notices, reasonf("RolloutCompleted", "Release %s is stable: %s.", record.Release, record.Reason))
+	case stateOf(record) == store.RolloutWithdrawn && !o.coversKeys(record):
 		// Ready describes newer keys, so it won't report this withdrawal.
-		n.Warnings = append(n.Warnings, Why{v1.ReasonWithdrawn, withdrawal(record)})
+		n.Warnings = append(n.Warnings, Why{v1.ReasonWithdrawn, withdrawalMessage(record)})
 	case o.replacedTooOften(record):
-		n.Warnings = append(n.Warnings, Why{"RolloutsReplaced", replacements(record)})
+		n.Warnings = append(n.Warnings, Why{"RolloutsReplaced", replacementsMessage(record)})
 	}
 }

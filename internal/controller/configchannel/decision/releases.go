@@ -12,9 +12,9 @@ import (
 // maxDropped is the number of releases that one start deletes from a full namespace.
 const maxDropped = 16
 
-// Releases are those of a store namespace, with all that may name them.
+// Releases holds the releases of a store namespace, and the channels and exports that may refer to them.
 type Releases struct {
-	// All has the oldest first.
+	// All lists the releases, oldest first.
 	All      []store.Release
 	Channels []store.Channel
 	Exports  []v1.ConfigExport
@@ -22,21 +22,21 @@ type Releases struct {
 
 // LeftBy returns the releases to delete with a ConfigChannel's channel.
 func (r *Releases) LeftBy(resource *v1.ConfigChannel) []store.Release {
-	return slices.DeleteFunc(r.unnamed(), func(release store.Release) bool {
+	return slices.DeleteFunc(r.unused(), func(release store.Release) bool {
 		return release.Prefix != resource.Spec.Prefix || generatorOf(release) != resource.Name
 	})
 }
 
-// Droppable returns the releases to delete from a full namespace: the oldest that the operator
-// generated for channels that are gone. Without any, it returns one of a channel that remains.
+// Droppable returns the releases to delete from a full namespace: the oldest unused releases that the operator
+// generated for deleted channels. If there are none, it returns at most one such release of an existing channel.
 func (r *Releases) Droppable() []store.Release {
 	// A person may have chosen a name that looks generated, and pinned an agent to it.
-	spare := slices.DeleteFunc(r.unnamed(), func(release store.Release) bool {
+	generated := slices.DeleteFunc(r.unused(), func(release store.Release) bool {
 		return generatorOf(release) == "" || !strings.HasPrefix(release.Author, "configchannel:")
 	})
-	orphans := slices.DeleteFunc(slices.Clone(spare), r.hasChannel)
+	orphans := slices.DeleteFunc(slices.Clone(generated), r.hasChannel)
 	if len(orphans) == 0 {
-		return spare[:min(len(spare), 1)]
+		return generated[:min(len(generated), 1)]
 	}
 	return orphans[:min(len(orphans), maxDropped)]
 }
@@ -46,20 +46,20 @@ func (r *Releases) hasChannel(release store.Release) bool {
 	return slices.ContainsFunc(r.Channels, func(c store.Channel) bool { return c.Name == name })
 }
 
-// unnamed returns the releases that no export reads, and that no channel serves, retries or can return to.
-func (r *Releases) unnamed() []store.Release {
-	named := map[string]bool{}
+// unused returns the releases that no export reads, and that no channel serves, retries or can return to.
+func (r *Releases) unused() []store.Release {
+	used := map[string]bool{}
 	for _, channel := range r.Channels {
-		named[channel.Stable] = true
-		named[channel.Previous] = true
+		used[channel.Stable] = true
+		used[channel.Previous] = true
 		if channel.Rollout != nil {
-			named[channel.Rollout.Release] = true
+			used[channel.Rollout.Release] = true
 		}
 	}
 	for i := range r.Exports {
-		named[r.Exports[i].Spec.Source.Release] = true
+		used[r.Exports[i].Spec.Source.Release] = true
 	}
-	return slices.DeleteFunc(slices.Clone(r.All), func(release store.Release) bool { return named[release.Name] })
+	return slices.DeleteFunc(slices.Clone(r.All), func(release store.Release) bool { return used[release.Name] })
 }
 
 // generatorOf returns CHANNEL for a release named CHANNEL-rREVISION, and otherwise "".

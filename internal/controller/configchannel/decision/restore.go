@@ -5,10 +5,11 @@ import (
 	store "github.com/conclave-dev/conclave/pkg/client"
 )
 
-// After a restore, the status's record knows more than the store. The operator then has three means:
+// After a restore from a backup, status.rollout (the record) can be newer than the store. The operator then
+// takes one of three steps:
 //
 //	repair    repeats the end of the backup's last rollout, or an undo
-//	hold      keeps readers from a release that is older than the one they run
+//	hold      stops serving the channel, so that readers don't go back to an older release
 //	catchUp   decides about the keys by the record, because the store lacks their rollout
 //
 // A deleted channel looks like a restore without a backup, except that the cluster ID stays.
@@ -40,12 +41,12 @@ func (o *Observed) storeLacksEnd() bool {
 	return r.State != recorded && !storeMovedOn
 }
 
-// storeWentBack reports whether the store lacks something that the record has. The record is then not nil.
+// storeWentBack reports whether the store is behind the record. If so, the record isn't nil.
 func (o *Observed) storeWentBack() bool {
 	return o.storeLacksRollout() || o.storeLacksEnd()
 }
 
-// madeKeysStable reports whether a rollout made the keys that it settles the stable release.
+// madeKeysStable reports whether a recorded rollout completed with the keys that its digest describes.
 func madeKeysStable(record *v1.ChannelRollout) bool {
 	return stateOf(record) == store.RolloutCompleted && !record.Overrides
 }
@@ -62,13 +63,13 @@ func (o *Observed) lostStable() bool {
 		return false
 	}
 	record := o.Status.Rollout
-	onlyTheNameDiffers := madeKeysStable(record) && o.settlesKeys(record) && o.MatchesStable
+	onlyTheNameDiffers := madeKeysStable(record) && o.coversKeys(record) && o.MatchesStable
 	return !onlyTheNameDiffers
 }
 
 // lostApprovers reports whether the channel had approvers after the backup, and has none now.
 func (o *Observed) lostApprovers() bool {
-	return o.storeLacksRollout() && o.Status.Rollout.Guarded && !o.guarded()
+	return o.storeLacksRollout() && o.Status.Rollout.Guarded && !o.needsApproval()
 }
 
 // wasCaughtUp reports whether an earlier decision has called markCaughtUp in this cluster.
@@ -76,8 +77,8 @@ func (o *Observed) wasCaughtUp() bool {
 	return o.Status.CaughtUpClusterID == o.ClusterID
 }
 
-// markCaughtUp says that readers need not wait for this resource. A restored cluster waits for that
-// before it serves them, for a limited time.
+// markCaughtUp records that readers need not wait for this resource. A restored cluster waits for that mark, for
+// a limited time, before it serves them.
 func (o *Observed) markCaughtUp(n *Next) {
 	n.Status.CaughtUpClusterID = o.ClusterID
 }
@@ -89,6 +90,8 @@ type repair struct {
 	cause  store.WithdrawalCause
 }
 
+// dueRepair returns the action that brings the store's last rollout into line with the record, or the zero
+// value.
 func (o *Observed) dueRepair() repair {
 	record, r := o.Status.Rollout, o.lastRollout()
 	if r == nil || !o.storeWentBack() {
@@ -121,7 +124,7 @@ func (o *Observed) repair(n *Next) {
 	n.Why = progressing("The operator is repeating what happened after the backup.")
 }
 
-// mustHold reports whether only a hold keeps readers from an older release.
+// mustHold reports whether the channel must be held now, because readers would otherwise get an older release.
 func (o *Observed) mustHold() bool {
 	switch {
 	case o.Level < holdLevel || !o.lostStable():
@@ -139,15 +142,15 @@ func (o *Observed) hold(n *Next) {
 	n.Why = progressing("The operator is holding the channel.")
 }
 
-// tendHold is the step for a held channel. The operator ends a hold only with the keys of the
-// lost release. Any other way on is for a person to choose.
-func (o *Observed) tendHold(n *Next) {
+// decideWhileHeld is the step for a held channel. The operator ends a hold only if the keys have the content of
+// the lost stable release. Otherwise a person must decide.
+func (o *Observed) decideWhileHeld(n *Next) {
 	o.markCaughtUp(n) // The hold now protects this channel's readers.
 	if r := o.lastRollout(); r != nil && !o.storeWentBack() {
 		n.Status.Rollout = o.recordOf(r)
 	}
 	switch {
-	case o.mayEndHold() && o.settlesKeys(o.Status.Rollout):
+	case o.mayEndHold() && o.coversKeys(o.Status.Rollout):
 		makeStableAgain(n)
 	case o.mayEndHold() && o.untilQuiet() > 0:
 		n.Why = progressing("The channel is held while the keys catch up with the restore.")
@@ -168,30 +171,30 @@ func makeStableAgain(n *Next) {
 	n.Why = progressing("The operator is making the keys stable again, as they were after the backup.")
 }
 
-// catchUp takes the place of follow while the store lacks the recorded rollout. It keeps the
-// record, which alone knows how that rollout ended. The next start in the store ends this state.
+// catchUp replaces followKeys while the store lacks the recorded rollout. It keeps the record, which is the only
+// trace of how that rollout ended. The next start in the store ends this state.
 func (o *Observed) catchUp(n *Next) {
 	record, r := o.Status.Rollout, o.lastRollout()
 	if r != nil && r.State == store.RolloutUndone && o.wasCaughtUp() {
 		n.Status.Rollout.Stable = o.Channel.Stable // An undo starts no rollout, so the store stays behind.
 	}
 
-	settled := o.settlesKeys(record)
+	covered := o.coversKeys(record)
 	stableInBackup := o.Matches && r.State == store.RolloutCompleted
 	wasRollingOut := stateOf(record) == store.RolloutRunning && !record.Overrides
 	// Readers wait while the store lacks the keys that the recorded rollout gave them.
-	if !madeKeysStable(record) || (settled && stableInBackup) {
+	if !madeKeysStable(record) || (covered && stableInBackup) {
 		o.markCaughtUp(n)
 	}
 	switch {
-	case stableInBackup, o.Matches && !settled:
-		n.Why = o.describe(o.recordOf(r)) // The backup's last rollout settles the keys.
-	case !settled, wasRollingOut:
+	case stableInBackup, o.Matches && !covered:
+		n.Why = o.describeRecord(o.recordOf(r)) // The backup's last rollout has the current keys.
+	case !covered, wasRollingOut:
 		o.startWhenReady(n)
 	case madeKeysStable(record):
 		makeStableAgain(n)
 	default:
-		o.settle(n) // The keys were withdrawn, undone or overridden.
+		o.describeOrRetry(n) // The keys were withdrawn, undone or overridden.
 	}
 
 	starts := n.Action == Start || n.Action == StartNow
@@ -201,17 +204,17 @@ func (o *Observed) catchUp(n *Next) {
 	}
 }
 
-// warnOfLoss reports a lost stable release that no hold keeps from the readers.
+// warnOfLoss warns if the store has lost the stable release, and the channel isn't held.
 func (o *Observed) warnOfLoss(n *Next) {
 	// The step before may have recorded the store's stable release, which ends the loss.
 	if !o.lostStable() || n.Status.Rollout.Stable == o.Channel.Stable {
 		return
 	}
-	loss := because(v1.ReasonStableLost, "The store lacks release %s, which was stable, so readers may have older values.", o.Status.Rollout.Stable)
+	loss := reasonf(v1.ReasonStableLost, "The store lacks release %s, which was stable, so readers may have older values.", o.Status.Rollout.Stable)
 	if o.Level < holdLevel {
 		loss.Message += " At feature level 6, the operator would have held the channel."
 	}
-	// The event comes once, when the operator goes on without that release.
+	// Record the event only once, when the operator goes on without that release.
 	goesOn := n.Action == Start || n.Status.CaughtUpClusterID == o.ClusterID
 	if goesOn && !o.wasCaughtUp() {
 		n.Warnings = append(n.Warnings, loss)

@@ -23,16 +23,17 @@ func (o *Observed) allowsRetry(record *v1.ChannelRollout) bool {
 	return stateOf(record) == store.RolloutWithdrawn && retry.Allows(causeOf(record)) && hasKeys
 }
 
-// settle is the step for keys that the record settles. It describes them, and retries a withdrawal.
-func (o *Observed) settle(n *Next) {
+// describeOrRetry is the step for keys that the recorded rollout has already tried or overridden. It sets Ready,
+// and retries a withdrawal if the policy allows that.
+func (o *Observed) describeOrRetry(n *Next) {
 	record := n.Status.Rollout
 	record.NextRetryTime = nil
-	n.Why = o.describe(record)
+	n.Why = o.describeRecord(record)
 	if !o.allowsRetry(record) || o.paused() {
 		return
 	}
 	if o.outageMayBegin() {
-		n.Wait = min(n.Wait, o.Quiet/5) // The outage lasts until the retry, so a whole period is too long.
+		n.Wait = min(n.Wait, o.Quiet/5) // The workload may be down until the retry, so poll more often.
 	}
 	w := o.lastWithdrawal(&n.Status)
 	switch w.Next() {
@@ -66,13 +67,13 @@ func (o *Observed) lastWithdrawal(status *v1.ConfigChannelStatus) *retry.Withdra
 	}
 }
 
-// hasNewTemplate reports whether an export that rejected a rollout has another setup now.
-// The retry has a new ID, so a stale status can't cause a second one.
+// hasNewTemplate reports whether an export that rejected the rollout now has a different pod template or
+// spec.rollout. The retry has a new ID, so a stale status can't cause a second retry.
 func (o *Observed) hasNewTemplate(record *v1.ChannelRollout) bool {
 	return slices.ContainsFunc(o.Exports, func(export v1.ConfigExport) bool {
-		tried := export.Status.Rollout
+		exportStatus := export.Status.Rollout
 		readsChannel := export.Spec.Source.Channel == o.Resource.Name
-		return readsChannel && tried != nil && tried.ID == record.ID && tried.SetupChanged
+		return readsChannel && exportStatus != nil && exportStatus.ID == record.ID && exportStatus.SetupChanged
 	})
 }
 
@@ -87,7 +88,8 @@ func (o *Observed) outageMayBegin() bool {
 	})
 }
 
-// outageRetriesWith counts the retries that the current outages have caused, up to the store's last rollout.
+// outageRetriesWith counts the retries that the current outages (see hasOutage) have caused, including the
+// store's last rollout r.
 func (o *Observed) outageRetriesWith(r *store.Rollout) int32 {
 	before := o.Status.OutageRetries
 	if len(o.Status.Outages) == 0 || r.Retry == "" {
@@ -101,7 +103,7 @@ func (o *Observed) outageRetriesWith(r *store.Rollout) int32 {
 
 // maxRetries returns the limit of scheduled retries.
 func (o *Observed) maxRetries() int32 {
-	if o.guarded() {
+	if o.needsApproval() {
 		return 0 // Each would need an approval.
 	}
 	return ptr.Deref(o.Resource.Spec.Retries, retry.DefaultLimit)
@@ -114,20 +116,20 @@ func (o *Observed) retryOnSchedule(n *Next, w *retry.Withdrawal) {
 	record.NextRetryTime = &metav1.Time{Time: due}
 
 	name := fmt.Sprintf("Retry %d of %d", record.ScheduledRetries+1, o.maxRetries())
-	obstacle := o.retryObstacle(&n.Status, w)
+	blocker := o.retryBlocker(&n.Status, w)
 	switch {
 	case o.Now.Before(due):
 		n.Why = o.describeWithdrawn(record, fmt.Sprintf("%s comes at %s.", name, due.UTC().Format(time.RFC3339)))
 		n.Wait = min(n.Wait, due.Sub(o.Now))
-	case obstacle != "":
-		n.Why = o.describeWithdrawn(record, fmt.Sprintf("%s waits for %s.", name, obstacle))
+	case blocker != "":
+		n.Why = o.describeWithdrawn(record, fmt.Sprintf("%s waits for %s.", name, blocker))
 	default:
 		o.retry(n, store.RetryScheduled)
 	}
 }
 
-// retryObstacle says what a scheduled retry that is due waits for, or returns "".
-func (o *Observed) retryObstacle(status *v1.ConfigChannelStatus, w *retry.Withdrawal) string {
+// retryBlocker says what a scheduled retry that is due waits for, or returns "".
+func (o *Observed) retryBlocker(status *v1.ConfigChannelStatus, w *retry.Withdrawal) string {
 	switch {
 	case !o.Readers.Complete:
 		return "the leader to hear from every reader"
@@ -153,12 +155,13 @@ func (o *Observed) retry(n *Next, kind store.RetryKind) {
 	n.Retry = kind
 }
 
-// hasOutage reports whether a whole document, or an export's workload, fails on the stable release.
+// hasOutage reports whether a reader group (a document, in the API) has an outage: it fails on the stable
+// release with no working reader, or the workload of one of its exports fails there.
 func hasOutage(document store.DocumentReaders) bool {
 	return document.Failing > 0 && document.Working == 0 || document.FailingExports > 0
 }
 
-// outages names the documents that have an outage now.
+// outages names the reader groups that have an outage now.
 func (o *Observed) outages() (names []string) {
 	for _, document := range o.Readers.Documents {
 		if hasOutage(document) {
@@ -168,7 +171,8 @@ func (o *Observed) outages() (names []string) {
 	return names
 }
 
-// outagesTriedBy returns the outages in which the store's last rollout began, and that haven't ended.
+// outagesTriedBy returns the next status.outages: the reader groups that had an outage when r began, and haven't
+// recovered. Those outages don't count as new for a retry.
 func (o *Observed) outagesTriedBy(r *store.Rollout) (names []string) {
 	switch {
 	case r.State == store.RolloutCompleted:
@@ -186,14 +190,15 @@ func (o *Observed) outagesTriedBy(r *store.Rollout) (names []string) {
 	return names
 }
 
-// outageHasEnded needs a verdict from each reader. One that is still applying may fail again.
+// outageHasEnded reports whether the named reader group has recovered. That needs a verdict from each reader,
+// because a reader that is still applying may fail again.
 func (o *Observed) outageHasEnded(name string) bool {
 	ended := false
 	for _, document := range o.Readers.Documents { // Documents in two formats share a name.
 		if document.Name != name {
 			continue
 		}
-		// Beside failing readers, those that work may do so only on the candidate.
+		// While some readers fail, the others may work only because they have the candidate.
 		mayStillFail := document.Failing > 0 && o.runningRollout() != nil
 		if hasOutage(document) || mayStillFail || document.Working+document.Failing < document.Readers {
 			return false

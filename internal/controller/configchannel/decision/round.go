@@ -11,13 +11,13 @@ import (
 )
 
 const (
-	// beforeStart is the Rollout of a preflight's round.
+	// beforeStart is Round.Rollout in a preflight, the test run of the checks before a rollout.
 	beforeStart = 0
-	// allReaders takes the place of a reader's name if the query's series name none.
+	// allReaders is used as the reader's name if the query's series name no reader.
 	allReaders = ""
 )
 
-// Round is one run of all checks. It is read-only once finished.
+// Round is one run of all Prometheus checks of a channel. It is read-only once finished.
 type Round struct {
 	// Rollout is the rollout's ID, or 0 in a preflight.
 	Rollout uint64
@@ -25,44 +25,44 @@ type Round struct {
 	Readers []string
 	Checks  []v1.ChannelCheck
 	Began   time.Time
-	// Timeout limits the queries, and how long after Began their answers count.
+	// Timeout limits the queries, and how long after Began their results count.
 	Timeout time.Duration
 	// Baseline is a time before any reader had the candidate. It is zero in a preflight.
 	Baseline time.Time
 	// Posted is set once the leader knows the results.
 	Posted bool
 
-	// patience is how long a reader's first passing sample may take.
-	patience time.Duration
+	// sampleTimeout is how long a reader's first passing sample may take.
+	sampleTimeout time.Duration
 	// bakeBegun is set once the step's bake has begun.
 	bakeBegun bool
-	joined    map[string]joining
+	joined    map[string]joinTime
 	// results has an entry for each check, once the round is finished.
-	results []result
+	results []checkResult
 }
 
-// joining says when the operator first saw a reader with the candidate.
-type joining struct {
+// joinTime says when the operator first saw a reader with the candidate.
+type joinTime struct {
 	at time.Time
 	// inBakeOfStep is the step whose bake had begun before that, or 0.
 	inBakeOfStep int
 }
 
-// Answer is what Prometheus says to one query. In its lists, "" stands for all readers together.
+// QueryResult is the outcome of one Prometheus query. In its lists, "" stands for all readers together.
 type Answer struct {
-	// Problem says why the answer is no verdict.
+	// Problem says why the query gave no usable result.
 	Problem string
 	// BadSample is set if the problem is a sample other than 0 or 1. The candidate may cause that.
 	BadSample bool
-	// Lacking are the readers without a sample, and Failing those whose sample is 0.
-	// FailedBefore are those whose sample was 0 at Round.Baseline.
+	// Lacking names the readers without a sample, Failing the readers whose sample is 0, and FailedBefore the
+	// readers whose sample was 0 at Round.Baseline.
 	Lacking, Failing, FailedBefore []string
 }
 
-// result is what one check found in one round.
-type result struct {
-	check  string
-	answer Answer
+// checkResult is the outcome of one check in one round.
+type checkResult struct {
+	check string
+	query Answer
 	// failure says why the check failed, and awaits what it still needs. Both may be empty.
 	failure, awaits string
 	// conclusive is set if the failure is evidence against the candidate.
@@ -80,15 +80,15 @@ const (
 	checkWaits
 	// checkFails: a sample isn't 1, or a reader's time is up.
 	checkFails
-	// checkCannotRun: Prometheus is down, or refuses the query. That is no evidence.
+	// checkCannotRun: Prometheus is down, or refuses the query. That says nothing about the candidate.
 	checkCannotRun
 )
 
-func (r result) verdict() verdict {
+func (r checkResult) verdict() verdict {
 	switch {
 	case r.failure != "":
 		return checkFails
-	case r.answer.Problem != "":
+	case r.query.Problem != "":
 		return checkCannotRun
 	case r.awaits != "":
 		return checkWaits
@@ -111,34 +111,35 @@ func (r *Round) passed() bool {
 }
 
 func (r *Round) couldNotRun() bool {
-	return slices.ContainsFunc(r.results, func(one result) bool { return one.verdict() == checkCannotRun })
+	return slices.ContainsFunc(r.results, func(one checkResult) bool { return one.verdict() == checkCannotRun })
 }
 
-// Finish turns one answer for each check into its result. before is the round before, or nil.
-func (r *Round) Finish(answers []Answer, before *Round) {
-	for i, answer := range answers {
-		result := r.assess(r.Checks[i].Name, answer)
+// Finish evaluates the round, given a query result for each check, in order. previous is the round before, or
+// nil.
+func (r *Round) Finish(queries []Answer, previous *Round) {
+	for i, query := range queries {
+		result := r.evaluateCheck(r.Checks[i].Name, query)
 		if result.verdict() == checkFails {
 			result.failure = oneLine(result.failure)
 			result.failuresInARow = 1
-			if before.isAbout(r.Rollout, r.Checks) {
-				result.failuresInARow += before.results[i].failuresInARow
+			if previous.isAbout(r.Rollout, r.Checks) {
+				result.failuresInARow += previous.results[i].failuresInARow
 			}
 		}
 		r.results = append(r.results, result)
 	}
 }
 
-// assess gives a reader time for its first sample. It also gives time to a reader that failed
-// before the rollout: a query's window keeps the old errors after their fix has arrived.
-// Only a 0 that is new is conclusive.
-func (r *Round) assess(check string, answer Answer) result {
-	found := result{check: check, answer: answer}
-	if answer.BadSample {
-		found.failure = answer.Problem
+// evaluateCheck turns a query's result into a check's result. Only a 0 that is new since the baseline is
+// conclusive. A reader without a sample has sampleTimeout to get one. So has a reader whose sample was already
+// 0, because a query's window keeps old errors after their fix has arrived.
+func (r *Round) evaluateCheck(check string, query Answer) checkResult {
+	found := checkResult{check: check, query: query}
+	if query.BadSample {
+		found.failure = query.Problem
 	}
-	for _, name := range answer.Failing {
-		if !slices.Contains(answer.FailedBefore, name) {
+	for _, name := range query.Failing {
+		if !slices.Contains(query.FailedBefore, name) {
 			found.failure = "the query returned 0" + forReader(name)
 			found.conclusive = true
 			return found
@@ -148,10 +149,10 @@ func (r *Round) assess(check string, answer Answer) result {
 		}
 		found.awaits = "a result of 1" + forReader(name) + ", as it was 0 before the rollout"
 	}
-	for _, name := range answer.Lacking {
+	for _, name := range query.Lacking {
 		switch {
 		case r.isOverdue(name):
-			found.failure = fmt.Sprintf("the query returned no data%s within %v", forReader(name), r.patience)
+			found.failure = fmt.Sprintf("the query returned no data%s within %v", forReader(name), r.sampleTimeout)
 		case r.joined[name].inBakeOfStep == r.Step:
 			// A reader that joined during the bake doesn't hold up that step.
 		default:
@@ -161,9 +162,9 @@ func (r *Round) assess(check string, answer Answer) result {
 	return found
 }
 
-// isOverdue reports whether a reader has had its time for a passing sample.
+// isOverdue reports whether a reader's sampleTimeout has run out.
 func (r *Round) isOverdue(reader string) bool {
-	return r.Began.Sub(r.joined[reader].at) >= r.patience
+	return r.Began.Sub(r.joined[reader].at) >= r.sampleTimeout
 }
 
 func forReader(name string) string {
@@ -173,7 +174,7 @@ func forReader(name string) string {
 	return " for reader " + name
 }
 
-// oneLine makes a text fit for a withdrawal's reason.
+// oneLine truncates a text and replaces its control characters, for use in a withdrawal's reason.
 func oneLine(text string) string {
 	const maxBytes = 300
 	text = strings.ToValidUTF8(text[:min(len(text), maxBytes)], "")

@@ -112,14 +112,14 @@ func TestRulesOfChecksInARollout(t *testing.T) {
 	notANumber := decision.Answer{Problem: "NaN", BadSample: true}
 	idle, asks, passed := want{ready: "Progressing"}, want{ready: "Progressing", queries: true}, want{ready: "Progressing", passed: "errors"}
 	pending := func(says string) want { return want{ready: "Progressing", pending: "errors", says: says} }
-	newcomer := all(round(passes), baking("pod", "new"), after(interval))
+	newJoin := all(round(passes), baking("pod", "new"), after(interval))
 	newcomerLacks := round(decision.Answer{Lacking: []string{"new"}})
 	nextStep := func(o *decision.Observed) { o.Channel.Rollout.Step++ }
 	bakeEndsSoon := func(o *decision.Observed) { o.Channel.Rollout.Progress.BakeLeftMillis = 300 }
 	checkRules(t, []rule{
 		{"checks run once a reader has the candidate", given{bake}, asks},
 		{"not before", given{bake, baking()}, idle},
-		{"not before an approval", given{bake, guarded, unapproved}, want{ready: "AwaitingApproval"}},
+		{"not before an approval", given{bake, withApprovers, unapproved}, want{ready: "AwaitingApproval"}},
 		{"also in a person's rollout", given{bake, byPerson}, asks},
 		{"also in a pause", given{bake, paused}, want{ready: "SyncPaused", queries: true}},
 		{"without Prometheus nobody runs them", given{bake, noPrometheus}, idle},
@@ -155,8 +155,8 @@ func TestRulesOfChecksInARollout(t *testing.T) {
 			withdraws("inconclusive: check errors failed 2 times in a row: the query returned 0 for reader pod")},
 		{"it excuses no other reader", given{bake, baking("pod", "other"), round(decision.Answer{Failing: []string{"pod", "other"}, FailedBefore: []string{"pod"}})},
 			want{ready: "Progressing", says: "failed: the query returned 0 for reader other"}},
-		{"a reader that joined in the bake needs no sample", given{bake, newcomer, newcomerLacks}, passed},
-		{"until the next step", given{bake, newcomer, newcomerLacks, nextStep, after(interval), newcomerLacks}, pending("for reader new")},
+		{"a reader that joined in the bake needs no sample", given{bake, newJoin, newcomerLacks}, passed},
+		{"until the next step", given{bake, newJoin, newcomerLacks, nextStep, after(interval), newcomerLacks}, pending("for reader new")},
 	})
 }
 

@@ -27,7 +27,7 @@ func exportOf(source v1.ExportSource) []v1.ConfigExport {
 	return []v1.ConfigExport{{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "web"}, Spec: v1.ConfigExportSpec{Source: source}}}
 }
 
-func TestTheFateOfAChannel(t *testing.T) {
+func TestDeletionOutcome(t *testing.T) {
 	type deletion = decision.Deletion
 	namesake := func(clusterNamespace string) func(*deletion) {
 		return func(d *deletion) {
@@ -65,8 +65,8 @@ func TestTheFateOfAChannel(t *testing.T) {
 			d := newDeletion()
 			c.change(d)
 			d.Now = d.Now.Add(waited)
-			if got, why := d.Fate(); got != fate || !strings.Contains(why.Message, c.says) {
-				t.Errorf("%s, after %v: got %v, %q; want %v, %q", c.name, waited, got, why.Message, fate, c.says)
+			if got, ready := d.Fate(); got != fate || !strings.Contains(ready.Message, c.says) {
+				t.Errorf("%s, after %v: got %v, %q; want %v, %q", c.name, waited, got, ready.Message, fate, c.says)
 			}
 		}
 	}

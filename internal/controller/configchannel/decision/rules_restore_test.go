@@ -13,10 +13,10 @@ import (
 // restored gives the store a new cluster ID, and the operator has set the policy there.
 func restored(o *decision.Observed) { o.ClusterID, o.Status.ClusterID = "2", "2" }
 
-func caughtUp(o *decision.Observed)   { o.Status.CaughtUpClusterID = o.ClusterID }
-func held(o *decision.Observed)       { o.Channel.Held = "of a restore" }
-func wasGuarded(o *decision.Observed) { o.Status.Rollout.Guarded = true }
-func overrode(o *decision.Observed)   { o.Status.Rollout.Digest, o.Status.Rollout.Overrides = "a", true }
+func caughtUp(o *decision.Observed)     { o.Status.CaughtUpClusterID = o.ClusterID }
+func channelHeld(o *decision.Observed)  { o.Channel.Held = "of a restore" }
+func hadApprovers(o *decision.Observed) { o.Status.Rollout.Guarded = true }
+func overrode(o *decision.Observed)     { o.Status.Rollout.Digest, o.Status.Rollout.Overrides = "a", true }
 
 func previous(release string) edit {
 	return func(o *decision.Observed) { o.Channel.Previous = release }
@@ -39,7 +39,7 @@ func TestRulesOfRepairs(t *testing.T) {
 		{"a rollout that still ran goes on", given{backupRunsB, inStatus("b", running, "a")}, want{ready: "Progressing", says: "Release b is at step"}},
 		{"a completion is repeated", given{backupRunsB, inStatus("b", completed, "b")}, repeats(decision.Promote, "")},
 		{"also under a later rollout", given{backupRunsB, cRanOnB}, repeats(decision.Promote, "")},
-		{"but never without its approval", given{backupRunsB, inStatus("b", completed, "b"), guarded, unapproved}, holds},
+		{"but never without its approval", given{backupRunsB, inStatus("b", completed, "b"), withApprovers, unapproved}, holds},
 		{"a withdrawal is repeated with its reason", given{backupRunsB, inStatus("b", withdrawn, "a")}, repeats(decision.Withdraw, "the recorded reason")},
 		{"a replaced rollout is withdrawn", given{backupRunsB, inStatus("c", running, "a")},
 			repeats(decision.Withdraw, "a later rollout had replaced it before the store was restored")},
@@ -77,10 +77,10 @@ func TestRulesOfAStoreThatLacksTheLastRollout(t *testing.T) {
 		{"a later undo moves the recorded stable release", given{restored, caughtUp, keys("c"), inStatus("c", withdrawn, "b"), inStore("b", undone, "a")},
 			want{ready: "Withdrawn", record: `c withdrawn, stable a, settles "c"`}},
 
-		{"nothing starts without the lost approvers", given{restored, keys("b"), inStatus("b", running, "a"), wasGuarded},
+		{"nothing starts without the lost approvers", given{restored, keys("b"), inStatus("b", running, "a"), hadApprovers},
 			want{ready: "ApproversLost", says: "conclave channel set pay live --approvers"}},
-		{"not even keys that were stable", given{bBecameStable, level5, wasGuarded}, want{ready: "ApproversLost", events: "StableLost"}},
-		{"with approvers it starts", given{restored, keys("b"), inStatus("b", running, "a"), wasGuarded, guarded}, starts},
+		{"not even keys that were stable", given{bBecameStable, level5, hadApprovers}, want{ready: "ApproversLost", events: "StableLost"}},
+		{"with approvers it starts", given{restored, keys("b"), inStatus("b", running, "a"), hadApprovers, withApprovers}, starts},
 	})
 }
 
@@ -97,16 +97,16 @@ func TestRulesOfHolds(t *testing.T) {
 		{"and Ready keeps saying so", given{restored, caughtUp, level5, keys("c"), inStatus("c", withdrawn, "b")},
 			want{ready: "Withdrawn", says: "readers may have older values. At feature level 6, the operator would have held the channel."}},
 
-		{"a hold names the two ways on", given{cRanOnB, held},
+		{"a hold names the two ways on", given{cRanOnB, channelHeld},
 			stillHeld("conclave rollout start pay live --now ; for the backup's values, add: --release a")},
-		{"and warns of keys that weren't stable", given{cRanOnB, held}, stillHeld("The keys were not stable before the restore (release c: running)")},
-		{"the lost release's keys end it", given{bBecameStable, held}, want{action: decision.StartNow, ready: "Progressing"}},
-		{"it waits for changing keys to become those", given{bBecameStable, held, keys("a"), changedAgo(4 * time.Second)},
+		{"and warns of keys that weren't stable", given{cRanOnB, channelHeld}, stillHeld("The keys were not stable before the restore (release c: running)")},
+		{"the lost release's keys end it", given{bBecameStable, channelHeld}, want{action: decision.StartNow, ready: "Progressing"}},
+		{"it waits for changing keys to become those", given{bBecameStable, channelHeld, keys("a"), changedAgo(4 * time.Second)},
 			want{ready: "Progressing", says: "while the keys catch up", wait: 6 * time.Second}},
-		{"other keys don't end it", given{bBecameStable, held, keys("c")}, stillHeld("The channel is held, because of a restore.")},
-		{"nor does a paused resource", given{bBecameStable, held, paused}, stillHeld("")},
-		{"nor one whose approvers are lost", given{bBecameStable, held, wasGuarded}, stillHeld("The restore also removed the channel's approvers")},
-		{"a start that awaits approval is recorded", given{bBecameStable, held, inStore("c", running, "a"), guarded, unapproved},
+		{"other keys don't end it", given{bBecameStable, channelHeld, keys("c")}, stillHeld("The channel is held, because of a restore.")},
+		{"nor does a paused resource", given{bBecameStable, channelHeld, paused}, stillHeld("")},
+		{"nor one whose approvers are lost", given{bBecameStable, channelHeld, hadApprovers}, stillHeld("The restore also removed the channel's approvers")},
+		{"a start that awaits approval is recorded", given{bBecameStable, channelHeld, inStore("c", running, "a"), withApprovers, unapproved},
 			want{ready: "StableLost", says: "Release c waits for approval", record: `c running, stable a, settles "", guarded`}},
 	})
 }

@@ -13,8 +13,8 @@ import (
 
 func level7(o *decision.Observed) { o.Level = store.RetryLevel }
 
-// pass keeps the status of one decision for the next.
-func pass(o *decision.Observed) {
+// reconcile keeps the status of one decision for the next.
+func reconcile(o *decision.Observed) {
 	o.Matches = o.Channel.Rollout.Release == o.Keys.Digest
 	o.Status = decision.Decide(o).Status
 }
@@ -85,10 +85,10 @@ func TestRulesOfScheduledRetries(t *testing.T) {
 		{"unless the spec allows it", given{neverWorked, retriesSoFar(3), retriesAllowed(4)}, nextAfter("9m0s")},
 		{"retries: 0 allows none", given{neverWorked, retriesAllowed(0), later}, awaitsOutage},
 		{"evidence has none", given{evidence, later}, awaitsOutage},
-		{"nor has a guarded channel", given{neverWorked, guarded, later}, awaitsOutage},
+		{"nor has a guarded channel", given{neverWorked, withApprovers, later}, awaitsOutage},
 		{"nor a paused one", given{neverWorked, paused, later}, want{ready: "SyncPaused"}},
 		{"nor a release that somebody deleted", given{neverWorked, deleted, later}, staysWithdrawn},
-		{"keys equal to the stable release end the retries", given{neverWorked, pass, keys("a"), later}, starts},
+		{"keys equal to the stable release end the retries", given{neverWorked, reconcile, keys("a"), later}, starts},
 
 		{"without replicas it is put off", given{neverWorked, documents(), later}, waitsFor("a reader, or a workload with replicas")},
 		{"and until a new leader knows the readers", given{neverWorked, newLeader, due}, waitsFor("the leader")},
@@ -97,33 +97,33 @@ func TestRulesOfScheduledRetries(t *testing.T) {
 		{"but only once each document has a working reader", given{inconclusive, allStart, due}, waitsFor(`a reader of "app/" to work again`)},
 		{"or 10 minutes later", given{inconclusive, allStart, after(11 * time.Minute)}, retriesOnSchedule},
 		{"readers that failed before the last try needn't recover",
-			given{inconclusive, noReaderWorks, retried(store.RetryOutage), pass, ends(store.CauseInconclusive), due}, retriesOnSchedule},
+			given{inconclusive, noReaderWorks, retried(store.RetryOutage), reconcile, ends(store.CauseInconclusive), due}, retriesOnSchedule},
 
-		{"a restore that lost the release starts the keys instead", given{neverWorked, pass, inStore("a", completed, "a"), due}, starts},
-		{"a repeated withdrawal keeps its cause", given{neverWorked, pass, inStore("b", running, "a")},
+		{"a restore that lost the release starts the keys instead", given{neverWorked, reconcile, inStore("a", completed, "a"), due}, starts},
+		{"a repeated withdrawal keeps its cause", given{neverWorked, reconcile, inStore("b", running, "a")},
 			want{action: decision.Withdraw, reason: "its reason", cause: store.CauseNeverWorked, ready: "Progressing"}},
-		{"a restore doesn't undo a person's end of the retries", given{bFailed(store.CausePerson), pass, ends(store.CauseNeverWorked), later}, staysWithdrawn},
+		{"a restore doesn't undo a person's end of the retries", given{bFailed(store.CausePerson), reconcile, ends(store.CauseNeverWorked), later}, staysWithdrawn},
 	})
 }
 
 func TestRulesOfRetriesInAnOutage(t *testing.T) {
-	triedOnce := all(evidence, noReaderWorks, retried(store.RetryOutage), pass, ends(store.CauseEvidence))
-	rescueFails := all(oneExportFails, retried(store.RetryOutage), pass, ends(store.CauseInconclusive))
+	triedOnce := all(evidence, noReaderWorks, retried(store.RetryOutage), reconcile, ends(store.CauseEvidence))
+	rescueFails := all(oneExportFails, retried(store.RetryOutage), reconcile, ends(store.CauseInconclusive))
 	checkRules(t, []rule{
 		{"a withdrawn rescue of an export is tried again", given{evidence, rescueFails}, retriesAtOnce},
-		{"but only once", given{evidence, rescueFails, pass, rescueFails}, want{ready: "Withdrawn", says: "Retry 1 of 3 comes at"}},
+		{"but only once", given{evidence, rescueFails, reconcile, rescueFails}, want{ready: "Withdrawn", says: "Retry 1 of 3 comes at"}},
 		{"when a document begins to fail, the change may be the cure", given{evidence, noReaderWorks}, retriesAtOnce},
 		{"one export's workload is enough", given{evidence, oneExportFails}, retriesAtOnce},
 		{"one sick reader is not", given{evidence, oneIsSick}, awaitsOutage},
 		{"spec.retries doesn't limit that", given{evidence, retriesAllowed(0), noReaderWorks}, retriesAtOnce},
-		{"nor do approvers", given{evidence, guarded, noReaderWorks}, retriesAtOnce},
+		{"nor do approvers", given{evidence, withApprovers, noReaderWorks}, retriesAtOnce},
 		{"the operator may have missed the whole rollout", given{evidence, noRecord, noReaderWorks}, retriesAtOnce},
 		{"an outage gets one retry", given{triedOnce}, awaitsOutage},
-		{"it doesn't end while a reader has no verdict", given{triedOnce, oneIsApplying, pass, noReaderWorks}, awaitsOutage},
-		{"or is unknown to a new leader", given{triedOnce, allWork, newLeader, pass, noReaderWorks}, awaitsOutage},
+		{"it doesn't end while a reader has no verdict", given{triedOnce, oneIsApplying, reconcile, noReaderWorks}, awaitsOutage},
+		{"or is unknown to a new leader", given{triedOnce, allWork, newLeader, reconcile, noReaderWorks}, awaitsOutage},
 		{"or works only on the candidate",
-			given{evidence, noReaderWorks, retried(store.RetryOutage), pass, oneIsSick, pass, noReaderWorks, ends(store.CauseEvidence)}, awaitsOutage},
-		{"the next outage gets another", given{triedOnce, allWork, pass, noReaderWorks}, retriesAtOnce},
+			given{evidence, noReaderWorks, retried(store.RetryOutage), reconcile, oneIsSick, reconcile, noReaderWorks, ends(store.CauseEvidence)}, awaitsOutage},
+		{"the next outage gets another", given{triedOnce, allWork, reconcile, noReaderWorks}, retriesAtOnce},
 		{"what a person withdrew is never retried", given{bFailed(store.CausePerson), noReaderWorks}, staysWithdrawn},
 		{"nor is a withdrawal without a cause", given{bFailed(""), noReaderWorks}, staysWithdrawn},
 		{"a lower level says what it lacks", given{keys("b"), rollout("b", withdrawn, "a")}, want{ready: "Withdrawn", says: "Retries need feature level 7."}},
@@ -138,7 +138,7 @@ func TestRetryForNewTemplate(t *testing.T) {
 	}
 	edited := all(rejected, func(o *decision.Observed) { o.Exports[0].Status.Rollout.SetupChanged = true })
 	otherChannel := func(o *decision.Observed) { o.Exports[0].Spec.Source.Channel = "other" }
-	failsAgain := all(retried(store.RetryScheduled), pass, ends(store.CauseEvidence))
+	failsAgain := all(retried(store.RetryScheduled), reconcile, ends(store.CauseEvidence))
 	checkRules(t, []rule{
 		{"the same template", given{evidence, rejected}, awaitsOutage},
 		{"a new template", given{evidence, edited}, retriesOnSchedule},
@@ -163,15 +163,15 @@ func TestRetryPollsBeforeOutage(t *testing.T) {
 }
 
 func TestRulesDuringARetry(t *testing.T) {
-	retrying := all(neverWorked, pass, retried(store.RetryScheduled))
+	retrying := all(neverWorked, reconcile, retried(store.RetryScheduled))
 	accepted := func(o *decision.Observed) { o.Channel.Rollout.Accepted = true }
 	checkRules(t, []rule{
-		{"Ready keeps the reason Withdrawn", given{retrying, pass},
+		{"Ready keeps the reason Withdrawn", given{retrying, reconcile},
 			want{ready: "Withdrawn", says: "withdrawn: its reason. The operator is trying it again.", record: `b running, stable a, settles "b", retry 1`}},
 		{"also after the loss of the status", given{retrying, noRecord}, want{ready: "Withdrawn", says: "see conclave log"}},
 		{"until a reader accepts", given{retrying, accepted}, want{ready: "Progressing"}},
-		{"a wait for approval shows", given{retrying, guarded, unapproved}, want{ready: "AwaitingApproval"}},
-		{"a fix doesn't wait for it", given{retrying, patient, keys("c")}, starts},
+		{"a wait for approval shows", given{retrying, withApprovers, unapproved}, want{ready: "AwaitingApproval"}},
+		{"a fix doesn't wait for it", given{retrying, waitWhileRunning, keys("c")}, starts},
 	})
 }
 

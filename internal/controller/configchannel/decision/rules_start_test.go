@@ -30,21 +30,21 @@ func TestRulesOfOwnership(t *testing.T) {
 		}
 	}
 	owns := func(*v1.ConfigChannel) {}
-	newcomer := func(o *decision.Observed) { o.Status.ClusterID = "" }
+	newJoin := func(o *decision.Observed) { o.Status.ClusterID = "" }
 	storeDown := func(o *decision.Observed) {
 		o.Failure = decision.Why{Reason: "StoreUnavailable", Message: "No quorum."}
 	}
 	checkRules(t, []rule{
 		{"without a quorum nothing starts, and the record stays", given{keys("b"), storeDown},
 			want{ready: "StoreUnavailable", says: "No quorum.", record: `a completed, stable a, settles "a"`}},
-		{"a newcomer doesn't take an owned channel", given{newcomer, other("shop", owns)}, want{ready: "ChannelTaken", says: "ConfigChannel shop/live owns"}},
+		{"a newcomer doesn't take an owned channel", given{newJoin, other("shop", owns)}, want{ready: "ChannelTaken", says: "ConfigChannel shop/live owns"}},
 		{"of two owners the first by name keeps it", given{other("shop", owns)}, synced},
 		{"and the second gives it up", given{keys("b"), other("ads", owns)}, want{ready: "ChannelTaken"}},
 		{"a resource that never wrote owns nothing", given{other("ads", func(c *v1.ConfigChannel) { c.Status.ClusterID = "" })}, synced},
 		{"nor does a deleted one", given{other("ads", func(c *v1.ConfigChannel) { c.DeletionTimestamp = &metav1.Time{} })}, synced},
 		{"another name is another channel", given{other("ads", func(c *v1.ConfigChannel) { c.Name = "test" })}, synced},
 		{"and so is another store namespace", given{other("ads", func(c *v1.ConfigChannel) { c.Spec.Namespace = "" })}, synced},
-		{"a write of the policy proves the right to own", given{newcomer}, setsPolicy},
+		{"a write of the policy proves the right to own", given{newJoin}, setsPolicy},
 	})
 }
 
@@ -54,14 +54,14 @@ func TestRulesOfThePolicy(t *testing.T) {
 	checkRules(t, []rule{
 		{"a missing channel is created", given{noChannel}, setsPolicy},
 		{"the policy comes before a start", given{keys("b"), newBake}, setsPolicy},
-		{"approvers are no difference", given{guarded}, want{ready: "Synced", record: `a completed, stable a, settles "a", guarded`}},
+		{"approvers are no difference", given{withApprovers}, want{ready: "Synced", record: `a completed, stable a, settles "a", guarded`}},
 		{"steps change in a rollout", given{bRuns, newSteps}, setsPolicy},
 		{"at level 5 they wait for its end", given{bRuns, newSteps, level5}, want{ready: "Progressing"}},
 		{"a pause leaves the policy alone", given{paused, newBake}, want{ready: "SyncPaused"}},
 		{"a pause creates no channel", given{paused, noChannel}, want{ready: "SyncPaused"}},
 	})
 
-	o := given{guarded}.observed()
+	o := given{withApprovers}.observed()
 	o.Resource.Spec = v1.ConfigChannelSpec{
 		Prefix: "app/", Steps: []string{"1", "100%"}, Reporters: []string{"configexports:pay"}, Checks: []v1.ChannelCheck{{Name: "errors"}}, TolerancePercent: new(int32(4)),
 		Bake: &metav1.Duration{Duration: time.Second}, Timeout: &metav1.Duration{Duration: 2 * time.Second}, Silence: &metav1.Duration{Duration: 3 * time.Second},
@@ -92,19 +92,19 @@ func TestRulesOfStarting(t *testing.T) {
 		{"a pause holds changes back", given{keys("b"), paused}, want{ready: "SyncPaused"}},
 		{"a running rollout of the keys is watched closely", given{bRuns}, want{ready: "Progressing", says: "Release b is at step 1 of 2.", wait: quiet / 5}},
 		{"new keys replace a running rollout", given{bRuns, keys("c")}, starts},
-		{"and one that awaits approval", given{bRuns, guarded, unapproved, keys("c")}, starts},
+		{"and one that awaits approval", given{bRuns, withApprovers, unapproved, keys("c")}, starts},
 
-		{"with Wait the running rollout ends first", given{bRuns, patient, keys("c")}, waits},
-		{"and then the newest keys start", given{rollout("b", completed, "b"), patient, keys("c")}, starts},
-		{"a revert doesn't wait", given{bRuns, patient, keys("a")}, starts},
-		{"nothing waits for a halted rollout", given{bRuns, patient, halted, keys("c")}, starts},
-		{"a possible fix doesn't wait", given{bRuns, patient, noReaderWorks, keys("c")}, starts},
-		{"one working reader is enough to wait", given{bRuns, patient, oneReaderWorks, keys("c")}, waits},
+		{"with Wait the running rollout ends first", given{bRuns, waitWhileRunning, keys("c")}, waits},
+		{"and then the newest keys start", given{rollout("b", completed, "b"), waitWhileRunning, keys("c")}, starts},
+		{"a revert doesn't wait", given{bRuns, waitWhileRunning, keys("a")}, starts},
+		{"nothing waits for a halted rollout", given{bRuns, waitWhileRunning, halted, keys("c")}, starts},
+		{"a possible fix doesn't wait", given{bRuns, waitWhileRunning, noReaderWorks, keys("c")}, starts},
+		{"one working reader is enough to wait", given{bRuns, waitWhileRunning, oneReaderWorks, keys("c")}, waits},
 		{"even a revert must be quiet", given{bRuns, keys("a"), changedAgo(0)}, want{ready: "Progressing", says: "The keys changed."}},
 	})
 }
 
-func TestRulesOfSettledKeys(t *testing.T) {
+func TestRulesOfCoveredKeys(t *testing.T) {
 	bWithdrawn := all(keys("b"), rollout("b", withdrawn, "a"))
 	releaseDeleted := func(o *decision.Observed) { o.Channel.Rollout.ReleaseRevision = 0 }
 	endedByAnn := func(o *decision.Observed) { o.Channel.Rollout.EndedBy = "ann" }
@@ -164,7 +164,7 @@ func TestRulesOfTheStatus(t *testing.T) {
 		{"the second replacement is silent", given{cReplacesB, replaced(1)}, want{ready: "Progressing", record: `c running, stable a, settles "c", replaced 2`}},
 		{"the third warns", given{cReplacesB, replaced(2)}, want{ready: "Progressing", events: "RolloutsReplaced", says: "replaced 3 rollouts in a row"}},
 		{"only once", given{bRuns, replaced(3)}, want{ready: "Progressing", says: "replaced 3 rollouts in a row"}},
-		{"and not with Wait", given{cReplacesB, replaced(2), patient}, want{ready: "Progressing"}},
+		{"and not with Wait", given{cReplacesB, replaced(2), waitWhileRunning}, want{ready: "Progressing"}},
 		{"an end resets the count", given{cReplacesB, inStatus("b", withdrawn, "a"), replaced(2)}, want{ready: "Progressing", record: `c running, stable a, settles "c"`}},
 
 		{"a document without a working reader is not Synced", given{noReaderWorks}, want{ready: "ReadersFailing", says: `no reader of ["app/"] works with it`}},
@@ -201,7 +201,7 @@ func TestRulesOfTheColumns(t *testing.T) {
 		{"a write of equal keys does", given{shown("a", 8)}, columns{50, "", "a", -1}},
 		{"and so does a deletion", given{shown("more", 12)}, columns{50, "", "a", -1}},
 		{"a rollout shows its step, and leavers don't count", given{bRuns, counted}, columns{50, "1/2", "a", 7}},
-		{"a held channel serves no release", given{held, counted}, columns{50, "", "", 7}},
+		{"a held channel serves no release", given{channelHeld, counted}, columns{50, "", "", 7}},
 		{"an outage leaves the readers unknown", given{shown("a", 12), storeDown}, columns{12, "", "", -1}},
 	} {
 		status := decision.Decide(c.given.observed()).Status

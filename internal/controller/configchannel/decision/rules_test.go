@@ -14,10 +14,9 @@ import (
 	store "github.com/conclave-dev/conclave/pkg/client"
 )
 
-// The tests named TestRules… are tables, with a row for each rule of the manual. A row edits a
-// channel at rest, calls Decide once, and compares the answer. This file has their vocabulary.
-//
-// Keys, their digest and their release share a name: a, b, c or x, in the order of their writes.
+// The tests in rules_*_test.go are tables, with a row for each rule of the manual. A row edits an idle channel,
+// calls Decide once, and compares the result. This file has their helpers. Keys, their digest and their release
+// share a name: a, b, c or x, in the order of their writes.
 
 const (
 	quiet = 10 * time.Second
@@ -63,7 +62,7 @@ func all(edits ...edit) edit {
 	}
 }
 
-// keys have long been quiet.
+// keys sets keys that last changed long ago.
 func keys(name string) edit {
 	return func(o *decision.Observed) {
 		o.Keys = decision.Keys{Revision: 50, Newest: rolloutIDs[name] - 1, Count: 1, Digest: name, Changed: epoch}
@@ -106,17 +105,17 @@ func rollout(release string, state store.RolloutState, stable string) edit {
 	return all(inStore(release, state, stable), inStatus(release, state, stable))
 }
 
-func noRecord(o *decision.Observed)     { o.Status.Rollout = nil }
-func noRollout(o *decision.Observed)    { o.Channel.Rollout, o.Channel.Stable = nil, "" }
-func noChannel(o *decision.Observed)    { o.Channel = nil }
-func noPrometheus(o *decision.Observed) { o.HasPrometheus = false }
-func level5(o *decision.Observed)       { o.Level = 5 }
-func paused(o *decision.Observed)       { o.Resource.Spec.ReconcilePolicy = v1.ReconcilePaused }
-func patient(o *decision.Observed)      { o.Resource.Spec.WhileRunning = v1.WhileRunningWait }
-func guarded(o *decision.Observed)      { o.Channel.Policy.Approvers = []string{"team:pay"} }
-func unapproved(o *decision.Observed)   { o.Channel.Rollout.AwaitsApproval = true }
-func halted(o *decision.Observed)       { o.Channel.Rollout.Halted = "reader old rejected the candidate" }
-func byPerson(o *decision.Observed)     { o.Channel.Rollout.By = "admin" }
+func noRecord(o *decision.Observed)         { o.Status.Rollout = nil }
+func noRollout(o *decision.Observed)        { o.Channel.Rollout, o.Channel.Stable = nil, "" }
+func noChannel(o *decision.Observed)        { o.Channel = nil }
+func noPrometheus(o *decision.Observed)     { o.HasPrometheus = false }
+func level5(o *decision.Observed)           { o.Level = 5 }
+func paused(o *decision.Observed)           { o.Resource.Spec.ReconcilePolicy = v1.ReconcilePaused }
+func waitWhileRunning(o *decision.Observed) { o.Resource.Spec.WhileRunning = v1.WhileRunningWait }
+func withApprovers(o *decision.Observed)    { o.Channel.Policy.Approvers = []string{"team:pay"} }
+func unapproved(o *decision.Observed)       { o.Channel.Rollout.AwaitsApproval = true }
+func halted(o *decision.Observed)           { o.Channel.Rollout.Halted = "reader old rejected the candidate" }
+func byPerson(o *decision.Observed)         { o.Channel.Rollout.By = "admin" }
 
 // documents sets what the leader knows of the readers.
 func documents(list ...store.DocumentReaders) edit {
@@ -125,7 +124,7 @@ func documents(list ...store.DocumentReaders) edit {
 
 var noReaderWorks = documents(store.DocumentReaders{Name: "app/", Readers: 2, Failing: 2})
 
-// want is a row's answer.
+// want is a row's expected result.
 type want struct {
 	action decision.Action
 	// reason is that of a withdrawal or a hold.

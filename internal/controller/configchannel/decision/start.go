@@ -7,32 +7,32 @@ import (
 	store "github.com/conclave-dev/conclave/pkg/client"
 )
 
-// follow is the everyday step. It records the store's last rollout, and starts the next unless
-// that one settles the keys.
-func (o *Observed) follow(n *Next) {
+// followKeys is the normal step. It records the store's last rollout, and starts a new rollout unless the last
+// one has tried or overridden the current keys.
+func (o *Observed) followKeys(n *Next) {
 	o.markCaughtUp(n)
 	if r := o.lastRollout(); r != nil {
 		n.Status.Rollout = o.recordOf(r)
 		n.Status.Outages = o.outagesTriedBy(r)
 		n.Status.OutageRetries = o.outageRetriesWith(r)
-		o.announce(n, n.Status.Rollout)
+		o.addRolloutEvent(n, n.Status.Rollout)
 	}
-	if o.settlesKeys(n.Status.Rollout) {
-		o.settle(n)
+	if o.coversKeys(n.Status.Rollout) {
+		o.describeOrRetry(n)
 		return
 	}
 	o.startWhenReady(n)
 }
 
-// startWhenReady starts a rollout of the keys, or says what it waits for. Every Start passes
-// these cases, in this order. Only a restore's StartNow doesn't.
+// startWhenReady starts a rollout of the keys, or says what it waits for. Every Start goes through these cases,
+// in this order. Only the StartNow after a restore skips them.
 func (o *Observed) startWhenReady(n *Next) {
 	switch {
 	case o.Keys.Count == 0 && len(o.Resource.Spec.Layers) > 0:
-		n.Why = because(v1.ReasonNoKeys, "The layers %q have no keys, so readers keep their release. Write some.",
+		n.Why = reasonf(v1.ReasonNoKeys, "The layers %q have no keys, so readers keep their release. Write some.",
 			o.Resource.Spec.Layers)
 	case o.Keys.Count == 0:
-		n.Why = because(v1.ReasonNoKeys, "Prefix %q has no keys, so readers keep their release. Write some.", o.Resource.Spec.Prefix)
+		n.Why = reasonf(v1.ReasonNoKeys, "Prefix %q has no keys, so readers keep their release. Write some.", o.Resource.Spec.Prefix)
 	case o.waitsForRunningRollout():
 		n.Why = o.describeRunning(o.runningRollout())
 		n.Why.Message += " The keys have changed since, and wait for its end."
@@ -72,8 +72,8 @@ func (o *Observed) waitsForRunningRollout() bool {
 	return o.Resource.Spec.WhileRunning == v1.WhileRunningWait && !o.keysAreUrgent()
 }
 
-// workloadsHaveCandidate reports whether an export has written the candidate to its shared object.
-// Below RetryLevel, that shows only once the export has accepted its update.
+// workloadsHaveCandidate reports whether an export has written the candidate to the ConfigMap or Secret that its
+// workloads read. Below RetryLevel, that shows only once the export has accepted its update.
 func (o *Observed) workloadsHaveCandidate(r *store.Rollout) bool {
 	if o.Level >= store.RetryLevel {
 		return r.Shared
@@ -83,7 +83,8 @@ func (o *Observed) workloadsHaveCandidate(r *store.Rollout) bool {
 	})
 }
 
-// needsAnotherFix reports whether a document has an outage that the candidate doesn't cure.
+// needsAnotherFix reports whether a reader group fails on the stable release, and the candidate has fixed none
+// of its readers.
 func needsAnotherFix(document store.DocumentReaders) bool {
 	return hasOutage(document) && document.Rescued == 0
 }

@@ -13,8 +13,9 @@ import (
 // manyReplacements is the number of replacements in a row that gives a warning.
 const manyReplacements = 3
 
-// showKeys says which keys the status describes. Writes outside the prefix don't move its revision.
-func (o *Observed) showKeys(n *Next) {
+// setKeysStatus records the keys' digest and revision in the status. Writes outside the prefix don't change that
+// revision.
+func (o *Observed) setKeysStatus(n *Next) {
 	keysChanged := o.Status.Digest != o.Keys.Digest || o.Status.Revision < int64(o.Keys.Newest)
 	if keysChanged {
 		n.Status.Digest = o.Keys.Digest
@@ -22,8 +23,8 @@ func (o *Observed) showKeys(n *Next) {
 	}
 }
 
-// showColumns sets what kubectl get prints.
-func (o *Observed) showColumns(n *Next) {
+// setPrinterColumns sets the status fields that kubectl get prints.
+func (o *Observed) setPrinterColumns(n *Next) {
 	n.Status.Stable, n.Status.Step, n.Status.Readers = "", "", nil
 	if o.Readers.Complete {
 		counts := o.Readers.Counts
@@ -38,12 +39,14 @@ func (o *Observed) showColumns(n *Next) {
 	}
 }
 
-// stepCount falls back on the policy, because a member of 0.3.0 omits a rollout's steps.
+// stepCount returns the number of a rollout's steps. It falls back on the policy, because a member of 0.3.0
+// omits them.
 func (o *Observed) stepCount(r *store.Rollout) int {
 	return cmp.Or(len(r.Steps.List()), len(o.Channel.Policy.Steps))
 }
 
-// replacedTooOften reports whether a record, which may be nil, should advise whileRunning: Wait.
+// replacedTooOften reports whether so many rollouts were replaced in a row that Ready should advise
+// whileRunning: Wait. record may be nil.
 func (o *Observed) replacedTooOften(record *v1.ChannelRollout) bool {
 	if record == nil || o.Resource.Spec.WhileRunning == v1.WhileRunningWait {
 		return false
@@ -51,23 +54,24 @@ func (o *Observed) replacedTooOften(record *v1.ChannelRollout) bool {
 	return stateOf(record) == store.RolloutRunning && record.Replaced >= manyReplacements
 }
 
-func (o *Observed) showReplacements(n *Next) {
+func (o *Observed) reportReplacements(n *Next) {
 	if o.replacedTooOften(n.Status.Rollout) {
-		n.Why.Message += " " + replacements(n.Status.Rollout)
+		n.Why.Message += " " + replacementsMessage(n.Status.Rollout)
 	}
 }
 
-// showFailingReaders keeps Ready from saying Synced while some document has no working reader.
-func (o *Observed) showFailingReaders(n *Next) {
+// reportFailingReaders adds to Ready the reader groups that fail on the stable release and have no working
+// reader. Ready then can't be Synced.
+func (o *Observed) reportFailingReaders(n *Next) {
 	failing := o.failingDocuments()
 	synced := n.Why.Reason == v1.ReasonSynced
 	switch {
 	case len(failing) > 0 && synced:
 		n.Why = o.readersFailing(failing)
 	case len(failing) > 0:
-		n.Why.Message = fmt.Sprintf("No reader of %s works with the stable release. %s", some(failing), n.Why.Message)
+		n.Why.Message = fmt.Sprintf("No reader of %s works with the stable release. %s", quoteSome(failing), n.Why.Message)
 		if n.Why.Reason == v1.ReasonProgressing && o.runningRollout() != nil {
-			n.Why.Message += " If it doesn't cure those readers, correct the keys or their workload."
+			n.Why.Message += " If the rollout doesn't fix those readers, correct the keys or their workload."
 		}
 	case synced && o.readersMayStillFail():
 		n.Why = o.lastReady()
@@ -80,7 +84,7 @@ func (o *Observed) readersMayStillFail() bool {
 	return failedOnIt && !o.Readers.Complete
 }
 
-// lastReady returns what the status says now, or the zero value.
+// lastReady returns the recorded condition Ready, or the zero value.
 func (o *Observed) lastReady() Why {
 	ready := meta.FindStatusCondition(o.Status.Conditions, v1.ConditionReady)
 	if ready == nil {

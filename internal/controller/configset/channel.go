@@ -23,19 +23,19 @@ func (o *observed) readDelivery(ctx context.Context, live, cache client.Reader, 
 	d := delivery{channel: channel}
 	prefixes := configsync.RolledOutPrefixes(channel, o.set)
 	keys := o.declaredUnder(prefixes)
-	// A ConfigSet within one layer may be empty.
+	// A ConfigSet whose whole prefix is within one layer may be empty.
 	d.missesLayers = len(channel.Spec.Layers) > 0 && len(keys) == 0 && !slices.Contains(prefixes, o.set.Spec.Prefix)
 	d.seen = status.ClusterID == o.clusterID && status.Revision >= int64(o.lastWrite(keys))
 	d.exports, d.err = o.listExports(ctx, cache)
 	if d.err != nil || !d.seen || !covers(channel, o.set) || status.Rollout == nil {
 		return d
 	}
-	d.inStable, d.err = o.isIn(ctx, s, status.Stable, prefixes)
+	d.inStable, d.err = o.isInRelease(ctx, s, status.Stable, prefixes)
 	if d.err != nil || status.Rollout.Release == status.Stable {
 		d.inCandidate = d.inStable
 		return d
 	}
-	d.inCandidate, d.err = o.isIn(ctx, s, status.Rollout.Release, prefixes)
+	d.inCandidate, d.err = o.isInRelease(ctx, s, status.Rollout.Release, prefixes)
 	return d
 }
 
@@ -57,8 +57,8 @@ func (o *observed) lastWrite(keys []string) (revision uint64) {
 	return revision
 }
 
-// isIn reports whether a release exists, and has the ConfigSet's content under the prefixes.
-func (o *observed) isIn(ctx context.Context, s *configsync.Store, release string, prefixes []string) (bool, error) {
+// isInRelease reports whether a release exists, and has the ConfigSet's content under the prefixes.
+func (o *observed) isInRelease(ctx context.Context, s *configsync.Store, release string, prefixes []string) (bool, error) {
 	if release == "" {
 		return false, nil
 	}

@@ -15,8 +15,8 @@ import (
 // hasSources reports whether a ConfigSet takes keys from ConfigMaps or Secrets.
 func hasSources(set *v1.ConfigSet) bool { return len(set.Spec.DataFrom)+len(set.Spec.SecretData) > 0 }
 
-// readSources declares the keys of a ConfigSet that has sources. It reads them by name,
-// because a cache would grow with those of the whole Kubernetes cluster.
+// readSources reads a ConfigSet's ConfigMaps and Secrets into o.declared, or sets o.dataFailure. It gets them by
+// name, because a cache would hold all such objects of the Kubernetes cluster.
 func (o *observed) readSources(ctx context.Context, live client.Reader) {
 	if !hasSources(o.set) || o.set.DeletionTimestamp != nil {
 		return
@@ -24,15 +24,15 @@ func (o *observed) readSources(ctx context.Context, live client.Reader) {
 	var all []exchange.ConfigData
 	digest, size := exchange.NewSourceDigest(), 0
 	for _, source := range o.set.Spec.DataFrom {
-		data, why := readConfigMap(ctx, live, o.set.Namespace, source)
+		data, failure := readConfigMap(ctx, live, o.set.Namespace, source)
 		for _, item := range data.Items() {
 			size += len(item.Key) + len(item.Value)
 		}
 		if size > v1.MaxConfigBytes {
-			why = configsync.TooLarge()
+			failure = configsync.TooLarge()
 		}
-		o.dataFailure = why
-		if why.Reason != "" {
+		o.dataFailure = failure
+		if failure.Reason != "" {
 			return
 		}
 		digest.AddConfigMap(data)
@@ -55,17 +55,17 @@ func (o *observed) readSources(ctx context.Context, live client.Reader) {
 
 func readConfigMap(ctx context.Context, live client.Reader, namespace string, source v1.DataSource) (exchange.ConfigData, configsync.Why) {
 	name, configMap := source.ConfigMapName, new(corev1.ConfigMap)
-	var why configsync.Why
+	var failure configsync.Why
 	switch err := live.Get(ctx, client.ObjectKey{Namespace: namespace, Name: name}, configMap); {
 	case apierrors.IsNotFound(err) && source.Optional:
 	case apierrors.IsNotFound(err):
-		why = configsync.Because(v1.ReasonConfigMapMissing, "ConfigMap %s doesn't exist, so no key changes. Create it, or correct spec.dataFrom. "+
+		failure = configsync.Because(v1.ReasonConfigMapMissing, "ConfigMap %s doesn't exist, so no key changes. Create it, or correct spec.dataFrom. "+
 			"If kustomize generates it, add Conclave's kustomize component, which appends the hash.", name)
 	case err != nil:
-		why = configsync.Because(v1.ReasonConfigMapMissing, "The operator can't read ConfigMap %s, so no key changes: %v", name, err)
+		failure = configsync.Because(v1.ReasonConfigMapMissing, "The operator can't read ConfigMap %s, so no key changes: %v", name, err)
 	case configMap.Labels[v1.LabelExport] != "":
-		why = configsync.Because(v1.ReasonDataInvalid, "A ConfigExport writes ConfigMap %s, which could feed the keys back in a loop. "+
+		failure = configsync.Because(v1.ReasonDataInvalid, "A ConfigExport writes ConfigMap %s, which could feed the keys back in a loop. "+
 			"Name another ConfigMap in spec.dataFrom.", name)
 	}
-	return exchange.ConfigData{Origin: "ConfigMap " + name, Prefix: source.Prefix, Data: configMap.Data, BinaryData: configMap.BinaryData}, why
+	return exchange.ConfigData{Origin: "ConfigMap " + name, Prefix: source.Prefix, Data: configMap.Data, BinaryData: configMap.BinaryData}, failure
 }

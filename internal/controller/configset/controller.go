@@ -22,10 +22,10 @@ import (
 // Setup adds the ConfigSet controller to a manager.
 func Setup(mgr manager.Manager, options configsync.Options) error {
 	return configsync.Setup(mgr, options, configsync.Kind{
-		Plural: access.ConfigSets, Object: &v1.ConfigSet{}, Pass: new(controller).pass,
+		Plural: access.ConfigSets, Object: &v1.ConfigSet{}, Pass: new(controller).reconcile,
 		NewList:  func() client.ObjectList { return new(v1.ConfigSetList) },
 		Cluster:  func(o client.Object) v1.ClusterReference { return o.(*v1.ConfigSet).Spec.Cluster },
-		Followed: followed,
+		Followed: watchedKinds,
 		Awaited: map[client.Object]func(client.Object) string{
 			&v1.ConfigChannel{}: client.Object.GetName,
 			&v1.ConfigExport{}:  func(o client.Object) string { return o.(*v1.ConfigExport).Spec.Source.Channel },
@@ -35,20 +35,21 @@ func Setup(mgr manager.Manager, options configsync.Options) error {
 }
 
 type controller struct {
-	// claiming is held from the search for other owners until the cache shows the claim.
-	claiming sync.Mutex
+	// ownershipMu keeps two ConfigSets from taking overlapping prefixes at once. It is held from the search for
+	// other owners until the cache shows the new owner.
+	ownershipMu sync.Mutex
 }
 
-func (c *controller) pass(ctx context.Context, d *configsync.Driver, key client.ObjectKey) (string, error) {
+func (c *controller) reconcile(ctx context.Context, d *configsync.Driver, key client.ObjectKey) (string, error) {
 	set := new(v1.ConfigSet)
-	if err := d.Live.Get(ctx, key, set); err != nil || abandoned(set) {
+	if err := d.Live.Get(ctx, key, set); err != nil || isFinalized(set) {
 		if err = client.IgnoreNotFound(err); err == nil {
 			err = wakeWaiting(ctx, d, key)
 		}
 		return "", err
 	}
 	o := newObserved(set)
-	if err := o.findHeirs(ctx, d); err != nil {
+	if err := o.findNextOwners(ctx, d); err != nil {
 		return "", err
 	}
 	if err := o.listOthers(ctx, d.Cache); err != nil {
@@ -63,8 +64,8 @@ func (c *controller) pass(ctx context.Context, d *configsync.Driver, key client.
 	o.failure = configsync.Explain(err)
 	mayClaim := err == nil && set.Status.ClusterID != o.clusterID
 	if mayClaim {
-		c.claiming.Lock()
-		defer c.claiming.Unlock()
+		c.ownershipMu.Lock()
+		defer c.ownershipMu.Unlock()
 	}
 	// List again: a successor whose writes the read has seen is in the cache by now.
 	if err := o.listOthers(ctx, d.Cache); err != nil {
@@ -72,8 +73,8 @@ func (c *controller) pass(ctx context.Context, d *configsync.Driver, key client.
 	}
 	next := decide(o)
 	reason, err := act(ctx, d, s, o, next)
-	if err == nil && mayClaim && next.ownsIn != "" {
-		err = awaitCache(ctx, d.Cache, set, func(cached *v1.ConfigSet) bool { return cached.Status.ClusterID == next.ownsIn })
+	if err == nil && mayClaim && next.ownedClusterID != "" {
+		err = awaitCache(ctx, d.Cache, set, func(cached *v1.ConfigSet) bool { return cached.Status.ClusterID == next.ownedClusterID })
 		if set.Spec.Replaces != "" && reason == v1.ReasonSyncing {
 			d.Enqueue(client.ObjectKey{Namespace: set.Namespace, Name: set.Spec.Replaces}, 0)
 		}
@@ -82,7 +83,7 @@ func (c *controller) pass(ctx context.Context, d *configsync.Driver, key client.
 	case v1.ReasonSyncing:
 		d.Enqueue(key, 0)
 	case v1.ReasonSynced:
-		rest(d, o)
+		idleWhileSynced(d, o)
 	}
 	return reason, err
 }
@@ -94,9 +95,9 @@ func (o *observed) listOthers(ctx context.Context, cache client.Reader) error {
 	return err
 }
 
-// findHeirs reads the heirs of a ConfigSet that is being deleted. Once the cache shows
-// the deletion, it also has every ConfigSet that was created before.
-func (o *observed) findHeirs(ctx context.Context, d *configsync.Driver) error {
+// findNextOwners reads the ConfigSets that wait for the prefix of o.set, if that is being deleted. Once the
+// cache shows the deletion, it also has every ConfigSet that was created before.
+func (o *observed) findNextOwners(ctx context.Context, d *configsync.Driver) error {
 	if o.set.DeletionTimestamp == nil {
 		return nil
 	}
@@ -107,12 +108,12 @@ func (o *observed) findHeirs(ctx context.Context, d *configsync.Driver) error {
 		return err
 	}
 	for i := range o.others {
-		if !isHeir(&o.others[i], o.set) {
+		if !canTakeOver(&o.others[i], o.set) {
 			continue
 		}
-		heir := new(v1.ConfigSet)
-		if err := d.Live.Get(ctx, client.ObjectKeyFromObject(&o.others[i]), heir); err == nil {
-			o.heirs = append(o.heirs, keysOnly(ctx, d.Live, heir))
+		nextOwner := new(v1.ConfigSet)
+		if err := d.Live.Get(ctx, client.ObjectKeyFromObject(&o.others[i]), nextOwner); err == nil {
+			o.nextOwners = append(o.nextOwners, keysOnly(ctx, d.Live, nextOwner))
 		} else if client.IgnoreNotFound(err) != nil {
 			return err
 		}
@@ -120,8 +121,8 @@ func (o *observed) findHeirs(ctx context.Context, d *configsync.Driver) error {
 	return nil
 }
 
-// keysOnly returns a ConfigSet with all its keys in spec.data and no values, so that many
-// heirs take little memory. Its sources remain only if they couldn't be read.
+// keysOnly returns a ConfigSet with all its keys in spec.data and no values, to save memory. Its sources remain
+// only if they couldn't be read.
 func keysOnly(ctx context.Context, live client.Reader, set *v1.ConfigSet) *v1.ConfigSet {
 	o := newObserved(set)
 	o.readSources(ctx, live)
@@ -135,7 +136,7 @@ func keysOnly(ctx context.Context, live client.Reader, set *v1.ConfigSet) *v1.Co
 	return &v1.ConfigSet{Spec: spec}
 }
 
-// wakeWaiting schedules the ConfigSets that may have waited for one that is gone.
+// wakeWaiting enqueues the ConfigSets that may have waited for the prefix of a deleted ConfigSet.
 func wakeWaiting(ctx context.Context, d *configsync.Driver, gone client.ObjectKey) error {
 	var neighbors v1.ConfigSetList
 	err := d.Cache.List(ctx, &neighbors, client.InNamespace(gone.Namespace), client.UnsafeDisableDeepCopy)
@@ -147,7 +148,8 @@ func wakeWaiting(ctx context.Context, d *configsync.Driver, gone client.ObjectKe
 	return err
 }
 
-// checkAccess checks the right to write, or a reader could own a prefix by declaring its current values.
+// checkAccess checks that the ConfigSet may write its prefix, and then calls checkSensitive. Otherwise, a
+// ConfigSet with only the read permission could own a prefix by declaring its current values.
 func (o *observed) checkAccess(ctx context.Context, s *configsync.Store) error {
 	prefix := o.set.Spec.Prefix
 	permission, err := s.CanI(ctx, access.Need{Right: access.Write, Namespace: s.Namespace, Name: prefix, Prefix: true}, store.CanIOptions{})
@@ -167,30 +169,30 @@ func (o *observed) read(ctx context.Context, s *configsync.Store) error {
 	if err := o.checkAccess(ctx, s); err != nil {
 		return err
 	}
-	var standing store.Standing
-	for entry, err := range s.Entries(ctx, s.Namespace, store.ListOptions{Prefix: prefix, Values: true, ReadOptions: store.ReadOptions{Standing: &standing}}) {
+	var readMeta store.Standing
+	for entry, err := range s.Entries(ctx, s.Namespace, store.ListOptions{Prefix: prefix, Values: true, ReadOptions: store.ReadOptions{Standing: &readMeta}}) {
 		if err != nil {
 			return err
 		}
-		o.add(entry)
+		o.addEntry(entry)
 		if o.overflows() {
 			break
 		}
 	}
-	o.revision = standing.Revision
+	o.revision = readMeta.Revision
 	return nil
 }
 
-// act carries out a decision and reports the result.
+// act executes a decision and writes the status. It returns Ready's reason.
 func act(ctx context.Context, d *configsync.Driver, s *configsync.Store, o *observed, next decision) (string, error) {
 	set, writes := o.set, len(next.txn.Then) > 0
 	if writes {
-		result, err := s.Txn(store.WithReason(ctx, o.message(s.Level)), next.txn)
+		result, err := s.Txn(store.WithReason(ctx, o.writeMessage(s.Level)), next.txn)
 		switch {
 		case errors.Is(err, store.ErrChanged):
 			return v1.ReasonSyncing, nil
 		case err != nil:
-			o.failure = o.explain(err)
+			o.failure = o.explainTxnError(err)
 			next = decide(o)
 		default:
 			o.revision = result.Revision
@@ -206,22 +208,22 @@ func act(ctx context.Context, d *configsync.Driver, s *configsync.Store, o *obse
 	after := set.DeepCopy()
 	status := &after.Status
 	status.ObservedClusterID = o.clusterID
-	if status.ClusterID != next.ownsIn {
-		status.ClusterID, status.AppliedGeneration, status.AppliedDigest = next.ownsIn, 0, ""
+	if status.ClusterID != next.ownedClusterID {
+		status.ClusterID, status.AppliedGeneration, status.AppliedDigest = next.ownedClusterID, 0, ""
 	}
-	if next.why.Reason == v1.ReasonSynced && (writes || !o.applied(status)) {
+	if next.ready.Reason == v1.ReasonSynced && (writes || !o.applied(status)) {
 		status.Revision, status.AppliedGeneration, status.AppliedDigest = int64(o.revision), set.Generation, o.digest
 	}
 	var delivered delivery
-	if set.Spec.WaitFor != "" && next.why.Reason == v1.ReasonSynced {
+	if set.Spec.WaitFor != "" && next.ready.Reason == v1.ReasonSynced {
 		delivered = o.readDelivery(ctx, d.Live, d.Cache, s)
 	}
 	if delivered.err != nil {
 		d.Enqueue(client.ObjectKeyFromObject(set), d.Period)
 	}
 	status.UnusedCopies = delivered.unusedCopies()
-	showVerdict(after, judge(set, next.why, delivered), o.digest)
-	return next.why.Reason, d.Report(ctx, set, after, &status.SyncStatus, next.why)
+	setDeliveryConditions(after, deliveryCondition(set, next.ready, delivered), o.digest)
+	return next.ready.Reason, d.Report(ctx, set, after, &status.SyncStatus, next.ready)
 }
 
 // applied reports whether the store has accepted the declared keys before.
@@ -232,8 +234,9 @@ func (o *observed) applied(status *v1.ConfigSetStatus) bool {
 // messageLevel is the feature level from which a write may have a message.
 const messageLevel = 5
 
-// message returns what history says about the next write. spec.message describes only the spec's own change.
-func (o *observed) message(level int64) string {
+// writeMessage returns the message that the history records for the next write. spec.message is used only for a
+// change of the spec.
+func (o *observed) writeMessage(level int64) string {
 	switch status := &o.set.Status; {
 	case level < messageLevel:
 		return ""

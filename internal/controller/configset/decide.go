@@ -18,8 +18,8 @@ import (
 const (
 	// maxOperations is the limit of a transaction. It fits replacing 500 keys by 500 others.
 	maxOperations = 1000
-	// maxStrayBytes bounds what one pass reads of undeclared values.
-	maxStrayBytes = 16 << 20
+	// maxUndeclaredBytes bounds what one reconcile reads of undeclared values.
+	maxUndeclaredBytes = 16 << 20
 )
 
 // observed is everything that a decision depends on.
@@ -29,23 +29,26 @@ type observed struct {
 	others []v1.ConfigSet
 	// clusterID is empty if the RaftCluster can't be used.
 	clusterID string
-	// heirs are the ConfigSets, with their keys, that wait for the prefix of a set that is being deleted.
-	heirs []*v1.ConfigSet
-	// failure is why the prefix wasn't read. The fields below are void then.
+	// nextOwners lists the ConfigSets, with their keys, that wait for the prefix of set while it is being
+	// deleted.
+	nextOwners []*v1.ConfigSet
+	// failure is why the prefix wasn't read. The fields below are then invalid.
 	failure  configsync.Why
 	revision uint64
+	// declared has a put for each key that the ConfigSet declares.
 	declared map[string]store.Operation
-	// dataFailure is why declared is void, such as a missing ConfigMap.
+	// dataFailure is why declared can't be used, such as a missing ConfigMap.
 	dataFailure configsync.Why
 	// digest is a hash of the ConfigMaps in spec.dataFrom, and of the versions of the Secrets in spec.secretData.
 	digest string
-	// revisions has each key that was read, and equal those with the declared value.
+	// revisions has the revision of each key that was read.
 	revisions map[string]uint64
-	equal     map[string]bool
-	// strays are the keys that the ConfigSet doesn't declare.
-	strays     []string
-	strayBytes int
-	// foreign are the strays that the ConfigSet may delete only as the owner.
+	// equal is true for each key that has its declared value and type.
+	equal map[string]bool
+	// undeclared lists the stored keys that the ConfigSet doesn't declare.
+	undeclared      []string
+	undeclaredBytes int
+	// foreign lists the undeclared keys that keep the ConfigSet from taking ownership of the prefix.
 	foreign []string
 }
 
@@ -71,25 +74,26 @@ func (o *observed) declare(sources []exchange.ConfigData) {
 	}
 }
 
-// add notes a stored key without keeping its value.
-func (o *observed) add(e *store.Entry) {
+// addEntry records a stored key without keeping its value.
+func (o *observed) addEntry(e *store.Entry) {
 	o.revisions[e.Key] = e.Revision
 	if want, ok := o.declared[e.Key]; ok {
 		o.equal[e.Key] = e.Type == want.Type && bytes.Equal(e.Value, want.Value)
 		return
 	}
-	if o.leavesToHeir(e) {
+	if o.leavesToNextOwner(e) {
 		return
 	}
-	o.strays, o.strayBytes = append(o.strays, e.Key), o.strayBytes+len(e.Value)
+	o.undeclared, o.undeclaredBytes = append(o.undeclared, e.Key), o.undeclaredBytes+len(e.Value)
 	if o.set.Status.ClusterID != o.clusterID && !o.inherits(e) {
 		o.foreign = append(o.foreign, e.Key)
 	}
 }
 
-// overflows reports that one transaction can't correct the prefix, so reading stops.
+// overflows reports whether the prefix has too many keys or bytes to correct in one transaction, so that reading
+// stops.
 func (o *observed) overflows() bool {
-	return len(o.declared)+len(o.strays) > maxOperations || o.strayBytes > maxStrayBytes
+	return len(o.declared)+len(o.undeclared) > maxOperations || o.undeclaredBytes > maxUndeclaredBytes
 }
 
 func (o *observed) declaredBytes() (size int) {
@@ -111,74 +115,79 @@ func (o *observed) invalidJSON() (keys []string) {
 	return keys
 }
 
-// decision is the next step. Its other fields hold once txn has succeeded.
+// decision is the next step. Its other fields are valid once txn has succeeded.
 type decision struct {
-	txn store.Txn
-	why configsync.Why
-	// ownsIn is the next status.clusterID.
-	ownsIn    string
-	finalizer bool
+	txn   store.Txn
+	ready configsync.Why
+	// ownedClusterID is the next status.clusterID: the cluster in which the ConfigSet owns its prefix, or "".
+	ownedClusterID string
+	finalizer      bool
 }
 
+// decide returns the next step, and whether the ConfigSet needs its finalizer. It does no I/O.
 func decide(o *observed) decision {
 	set := o.set
 	d := decideKeys(o)
-	d.finalizer = set.Spec.Retention.WhenDeleted == v1.RetentionDelete && d.ownsIn != "" && d.why.Reason != v1.ReasonReplaced
+	d.finalizer = set.Spec.Retention.WhenDeleted == v1.RetentionDelete && d.ownedClusterID != "" && d.ready.Reason != v1.ReasonReplaced
 	if set.DeletionTimestamp == nil {
 		return d
 	}
-	if !d.finalizer || d.ownsIn != set.Status.ClusterID || set.Spec.ReconcilePolicy == v1.ReconcilePaused || d.why.Reason == v1.ReasonClusterMissing {
-		return decision{why: d.why}
+	// A deleted ConfigSet declares no keys, so d.txn deletes the stored keys. Drop the transaction and the
+	// finalizer if the keys should stay, aren't its own, or have no cluster any more.
+	if !d.finalizer || d.ownedClusterID != set.Status.ClusterID || set.Spec.ReconcilePolicy == v1.ReconcilePaused || d.ready.Reason == v1.ReasonClusterMissing {
+		return decision{ready: d.ready}
 	}
-	d.finalizer = d.why.Reason != v1.ReasonSynced
+	d.finalizer = d.ready.Reason != v1.ReasonSynced
 	return d
 }
 
+// decideKeys decides whether the ConfigSet owns its prefix, and which keys to write or delete.
 func decideKeys(o *observed) decision {
 	set, prefix := o.set, o.set.Spec.Prefix
 	switch successors := o.successorsOf(set); {
 	case o.failure.Reason == v1.ReasonForbidden || o.failure.Reason == v1.ReasonNamespaceNotAllowed:
-		return decision{why: o.failure} // Without the right to a prefix, it must not block others.
+		// Give up the ownership: without permission on a prefix, it must not block others.
+		return decision{ready: o.failure}
 	case len(successors) > 0:
-		return standDown(set, successors)
+		return yieldToSuccessors(set, successors)
 	case o.failure.Reason == v1.ReasonClusterMissing && set.Status.ClusterID != "":
-		return decision{ownsIn: set.Status.ClusterID, why: configsync.Because(v1.ReasonClusterMissing,
+		return decision{ownedClusterID: set.Status.ClusterID, ready: configsync.Because(v1.ReasonClusterMissing,
 			"%s To change spec.cluster, delete this ConfigSet and create it again.", o.failure.Message)}
 	case o.failure.Reason != "":
-		return decision{why: o.failure, ownsIn: set.Status.ClusterID}
+		return decision{ready: o.failure, ownedClusterID: set.Status.ClusterID}
 	}
 	d := decision{}
 	if owner := o.otherOwner(); owner != nil {
-		d.why = configsync.Because(v1.ReasonPrefixTaken, "ConfigSet %s/%s owns the overlapping prefix %q. %s",
+		d.ready = configsync.Because(v1.ReasonPrefixTaken, "ConfigSet %s/%s owns the overlapping prefix %q. %s",
 			owner.Namespace, owner.Name, owner.Spec.Prefix, takeoverAdvice(set, owner))
 		return d
 	}
 	if set.Status.ClusterID == o.clusterID {
-		d.ownsIn = o.clusterID
+		d.ownedClusterID = o.clusterID
 	}
 	switch {
 	case set.Spec.ReconcilePolicy == v1.ReconcilePaused:
-		d.why = configsync.Paused()
+		d.ready = configsync.Paused()
 	case o.dataFailure.Reason != "":
-		d.why = o.dataFailure
+		d.ready = o.dataFailure
 	case o.declaredBytes() > v1.MaxConfigBytes:
-		d.why = configsync.TooLarge()
-	case d.ownsIn == "" && len(o.foreign) > 0:
-		d.why = keysInTheWay(o.foreign)
-	case d.ownsIn == "" && o.overflows(): // The unread keys may be foreign.
-		d.why = keysInTheWay(o.strays)
-	case d.ownsIn == "":
-		d.ownsIn, d.why = o.clusterID, configsync.Because(v1.ReasonSyncing, "Took ownership of prefix %q.", prefix)
+		d.ready = configsync.TooLarge()
+	case d.ownedClusterID == "" && len(o.foreign) > 0:
+		d.ready = keysInTheWay(o.foreign)
+	case d.ownedClusterID == "" && o.overflows(): // The unread keys may be foreign.
+		d.ready = keysInTheWay(o.undeclared)
+	case d.ownedClusterID == "":
+		d.ownedClusterID, d.ready = o.clusterID, configsync.Because(v1.ReasonSyncing, "Took ownership of prefix %q.", prefix)
 	case o.overflows():
-		d.txn = o.correct(o.strays[:min(len(o.strays), maxOperations)])
-		d.why = configsync.Because(v1.ReasonSyncing, "Deleting undeclared keys in several steps.")
+		d.txn = o.syncTxn(o.undeclared[:min(len(o.undeclared), maxOperations)])
+		d.ready = configsync.Because(v1.ReasonSyncing, "Deleting undeclared keys in several steps.")
 	default:
-		d.txn = o.correct(append(slices.Sorted(maps.Keys(o.declared)), o.strays...))
-		d.why = configsync.Because(v1.ReasonSynced, "Prefix %q of store namespace %s matches the spec.", prefix, storeNamespace(set))
+		d.txn = o.syncTxn(append(slices.Sorted(maps.Keys(o.declared)), o.undeclared...))
+		d.ready = configsync.Because(v1.ReasonSynced, "Prefix %q of store namespace %s matches the spec.", prefix, storeNamespace(set))
 		if keys := o.invalidJSON(); len(keys) > 0 {
-			d.why = configsync.Because(v1.ReasonSynced, "%s The keys %s hold invalid JSON, so exports that parse them may fail. "+
+			d.ready = configsync.Because(v1.ReasonSynced, "%s The keys %s hold invalid JSON, so exports that parse them may fail. "+
 				"Format Files without overlays copies them as they are, and source.keys accepts comments. Otherwise correct them, or set spec.mediaTypes.",
-				d.why.Message, configsync.NameSome(keys))
+				d.ready.Message, configsync.NameSome(keys))
 		}
 	}
 	return d
@@ -189,8 +198,9 @@ func keysInTheWay(keys []string) configsync.Why {
 		"conclave export --format configset prints them.", configsync.NameSome(keys))
 }
 
-// correct returns the transaction that corrects keys, unless one has changed since the read.
-func (o *observed) correct(keys []string) store.Txn {
+// syncTxn returns the transaction that gives keys their declared state. It fails if one of them has changed
+// since the read.
+func (o *observed) syncTxn(keys []string) store.Txn {
 	txn := store.Txn{Namespace: storeNamespace(o.set)}
 	for _, key := range keys {
 		unchanged := store.Condition{Key: key, Revision: o.revisions[key]}
@@ -207,8 +217,8 @@ func (o *observed) correct(keys []string) store.Txn {
 	return txn
 }
 
-// otherOwner returns the oldest ConfigSet that owns an overlapping prefix, unless
-// that is o.set. Two can own one only if their statuses were restored.
+// otherOwner returns the oldest ConfigSet that owns an overlapping prefix, or nil if there is none or that is
+// o.set. A prefix can have two owners only if their statuses were restored.
 func (o *observed) otherOwner() (owner *v1.ConfigSet) {
 	if o.set.Status.ClusterID == o.clusterID {
 		owner = o.set
@@ -230,8 +240,8 @@ func overlap(a, b *v1.ConfigSet) bool {
 		(strings.HasPrefix(a.Spec.Prefix, b.Spec.Prefix) || strings.HasPrefix(b.Spec.Prefix, a.Spec.Prefix))
 }
 
-// abandoned reports that only other controllers' finalizers keep a ConfigSet.
-func abandoned(set *v1.ConfigSet) bool {
+// isFinalized reports whether a ConfigSet is being deleted, and only other controllers' finalizers keep it.
+func isFinalized(set *v1.ConfigSet) bool {
 	return set.DeletionTimestamp != nil && !slices.Contains(set.Finalizers, v1.FinalizerKeys)
 }
 

@@ -16,7 +16,7 @@ func TestSyncedNamesInvalidJSON(t *testing.T) {
 	o.clusterID = "id"
 	d := decide(o)
 	const want = `["app/a.json" "app/b.json"] hold invalid JSON, so exports that parse them may fail. Format Files without overlays copies them`
-	if d.why.Reason != v1.ReasonSynced || !strings.Contains(d.why.Message, want) || len(d.txn.Then) != len(set.Spec.Data) {
-		t.Errorf("got %#v and %d writes, want Synced with %s and all keys written", d.why, len(d.txn.Then), want)
+	if d.ready.Reason != v1.ReasonSynced || !strings.Contains(d.ready.Message, want) || len(d.txn.Then) != len(set.Spec.Data) {
+		t.Errorf("got %#v and %d writes, want Synced with %s and all keys written", d.ready, len(d.txn.Then), want)
 	}
 }

@@ -1,6 +1,6 @@
 // Package configset keeps a prefix of a store equal to a ConfigSet.
 //
-// A pass observes the store, decides without I/O, and sends at most one conditional
+// A reconcile observes the store, decides without I/O, and sends at most one conditional
 // transaction. A ConfigSet writes only after its status records that it owns the
 // prefix. It never touches a key outside the prefix, and never writes after a
 // failed read.
@@ -11,7 +11,7 @@
 // succession.go decides which keys pass from one ConfigSet to the next, after a
 // rename or a restore.
 //
-// channel.go observes the ConfigChannel of spec.waitFor, and verdict.go turns that into
+// channel.go observes the ConfigChannel of spec.waitFor, and conditions.go turns that into
 // the conditions Reconciling and Stalled.
 // exports.go adds what only the channel's exports know: untried content, and the failed pod.
 //

@@ -14,7 +14,7 @@ import (
 	store "github.com/conclave-dev/conclave/pkg/client"
 )
 
-// unreadReasons are those of an export that hasn't read its channel's stable release.
+// unreadReasons are the Ready reasons of an export that hasn't read its channel's stable release.
 var unreadReasons = []string{v1.ReasonSourceEmpty, v1.ReasonStoreRefused, v1.ReasonStoreUnavailable}
 
 // listExports returns the namespace's exports that try the ConfigSet's keys on pods, sorted by name. They are read-only.
@@ -30,6 +30,8 @@ func (o *observed) listExports(ctx context.Context, cache client.Reader) ([]v1.C
 	return exports, nil
 }
 
+// isTriedBy reports whether an export has an active spec.rollout, and reads the ConfigSet's keys through the
+// channel of spec.waitFor.
 func (o *observed) isTriedBy(export *v1.ConfigExport) bool {
 	spec := &export.Spec
 	isActive := spec.Rollout != nil && spec.ReconcilePolicy != v1.ReconcilePaused && export.DeletionTimestamp == nil
@@ -55,7 +57,8 @@ func (o *observed) declaresKeyOf(export *v1.ConfigExport) bool {
 	return false
 }
 
-// isObsolete reports whether an export's original has been dropped, so that it has nothing to deliver.
+// isObsolete reports whether an export has nothing to deliver, because the ConfigMap that it copies has been
+// dropped.
 func (o *observed) isObsolete(export *v1.ConfigExport) bool {
 	hasNoRelease := export.Status.AwaitsRelease || export.Status.Digest == ""
 	return hasNoRelease && !o.declaresKeyOf(export)
@@ -76,29 +79,29 @@ func (d delivery) unusedCopies() (names []string) {
 	return names[:min(len(names), maxUnusedCopies)]
 }
 
-// heldByExport says why stable keys haven't reached an export's pods, or returns the zero value.
-// A channel's first release is stable untried, and so is what an edited export reads.
-func (d delivery) heldByExport() configsync.Why {
-	var held configsync.Why
+// exportBlocker says why stable keys haven't reached an export's pods, or returns the zero value. An export may
+// still be trying them: no rollout tests a channel's first release, or the new source of an edited export.
+func (d delivery) exportBlocker() configsync.Why {
+	var blocker configsync.Why
 	for i := range d.exports {
 		export := &d.exports[i]
 		status := &export.Status
 		ready := meta.FindStatusCondition(status.Conditions, v1.ConditionReady)
 		switch {
 		case ready == nil || status.ObservedGeneration != export.Generation:
-			held = configsync.Because(v1.ReasonDelivering, "ConfigExport %s hasn't read the keys yet.", export.Name)
-		case ready.Reason == v1.ReasonContentRejected && rejectedForGood(status.Rollout, d.channel.Status.Stable):
+			blocker = configsync.Because(v1.ReasonDelivering, "ConfigExport %s hasn't read the keys yet.", export.Name)
+		case ready.Reason == v1.ReasonContentRejected && isFinalRejection(status.Rollout, d.channel.Status.Stable):
 			return configsync.Because(v1.ReasonContentRejected, "ConfigExport %s: %s", export.Name, ready.Message)
 		case status.Untried != nil, status.AwaitsRelease, status.Digest == "",
 			slices.Contains(unreadReasons, ready.Reason):
-			held = configsync.Because(v1.ReasonDelivering, "ConfigExport %s: %s", export.Name, ready.Message)
+			blocker = configsync.Because(v1.ReasonDelivering, "ConfigExport %s: %s", export.Name, ready.Message)
 		}
 	}
-	return held
+	return blocker
 }
 
-// rejectedForGood is withdrawnForGood for an export's own trial of a release.
-func rejectedForGood(r *v1.ExportRolloutStatus, release string) bool {
+// isFinalRejection is like isFinalWithdrawal, but for a release that an export tries by itself.
+func isFinalRejection(r *v1.ExportRolloutStatus, release string) bool {
 	if r == nil || r.OwnTrial == nil || r.OwnTrial.Release != release {
 		return false
 	}
@@ -110,9 +113,10 @@ func rejectedForGood(r *v1.ExportRolloutStatus, release string) bool {
 	return attempt.Retries > 0 || !isRetried
 }
 
-// failedPod returns the message of an export that rejected the channel's last release, or "".
-// It begins at the failed pod, and has the command for its log. The channel knows only the export's name.
-func (d delivery) failedPod() string {
+// failedPodMessage returns the Ready message of an export that rejected the channel's last release, or "". The
+// text starts where it names the failed pod, and has the command for its log. The channel's own message names
+// only the export.
+func (d delivery) failedPodMessage() string {
 	for i := range d.exports {
 		r := d.exports[i].Status.Rollout
 		ready := meta.FindStatusCondition(d.exports[i].Status.Conditions, v1.ConditionReady)

@@ -9,7 +9,7 @@ import (
 	"github.com/conclave-dev/conclave/internal/controller/configsync"
 )
 
-func TestTheVerdictOnStableKeysWaitsForExports(t *testing.T) {
+func TestDeliveryConditionWaitsForExports(t *testing.T) {
 	type status = v1.ConfigExportStatus
 	ended := new(metav1.Time)
 	tried := func(release, cause string, retries int32, rejected *metav1.Time) status {
@@ -37,13 +37,13 @@ func TestTheVerdictOnStableKeysWaitsForExports(t *testing.T) {
 		channel := &v1.ConfigChannel{Status: v1.ConfigChannelStatus{Stable: "v2"}}
 		d := delivery{channel: channel, seen: true, inStable: true, exports: []v1.ConfigExport{{Status: c.status}}}
 		set := &v1.ConfigSet{Spec: v1.ConfigSetSpec{WaitFor: "live"}}
-		if got := judge(set, configsync.Why{Reason: v1.ReasonSynced}, d); got.Reason != c.want {
+		if got := deliveryCondition(set, configsync.Why{Reason: v1.ReasonSynced}, d); got.Reason != c.want {
 			t.Errorf("%s: got %s, want %s", c.name, got.Reason, c.want)
 		}
 	}
 }
 
-func TestWhichExportsCountForTheVerdict(t *testing.T) {
+func TestDeliveryConditionSelectsExports(t *testing.T) {
 	type spec = v1.ConfigExportSpec
 	o := newObserved(&v1.ConfigSet{Spec: v1.ConfigSetSpec{Prefix: "app/", WaitFor: "live", Data: map[string]string{"web/a": "1"}}})
 	for name, c := range map[string]struct {
@@ -73,7 +73,7 @@ func TestFailedPodBeginsWithCause(t *testing.T) {
 	const message = "ConfigMap web is current. The export rejected release v2: pod web-1 failed. See its log."
 	export.Status.Conditions = []metav1.Condition{{Type: v1.ConditionReady, Message: message}}
 	channel := &v1.ConfigChannel{Status: v1.ConfigChannelStatus{Rollout: &v1.ChannelRollout{Release: "v2"}}}
-	got := delivery{channel: channel, exports: []v1.ConfigExport{export}}.failedPod()
+	got := delivery{channel: channel, exports: []v1.ConfigExport{export}}.failedPodMessage()
 	if want := "ConfigExport web: pod web-1 failed. See its log."; got != want {
 		t.Errorf("failedPod() = %q, want %q", got, want)
 	}

@@ -68,23 +68,23 @@ func (w *world) under(prefix string) map[string]string {
 	return found
 }
 
-// pass reads, lets another writer interfere if race is set, and applies the decision.
-func (w *world) pass(i int, failure string, race bool) decision {
+// reconcile reads, lets another writer interfere if race is set, and applies the decision.
+func (w *world) reconcile(i int, failure string, race bool) decision {
 	set := &w.sets[i]
 	o := newObserved(set)
 	o.others, o.clusterID, o.failure = w.sets[:], "id", configsync.Why{Reason: failure}
 	for _, name := range slices.Sorted(maps.Keys(w.under(set.Spec.Prefix))) {
-		if o.add(new(w.keys[set.Spec.Prefix+name])); o.overflows() || failure != "" {
+		if o.addEntry(new(w.keys[set.Spec.Prefix+name])); o.overflows() || failure != "" {
 			break
 		}
 	}
 	d, read := decide(o), w.revision
-	if set.Status.ClusterID == "" && d.ownsIn != "" {
+	if set.Status.ClusterID == "" && d.ownedClusterID != "" {
 		for name := range w.under(set.Spec.Prefix) {
 			w.require(set.Spec.Data[name] != "", "undeclared keys prevent ownership")
 		}
 	}
-	w.require(failure != v1.ReasonForbidden || d.ownsIn == "" && !d.finalizer, "a refused set blocks nothing")
+	w.require(failure != v1.ReasonForbidden || d.ownedClusterID == "" && !d.finalizer, "a refused set blocks nothing")
 	w.require(len(d.txn.If) <= maxOperations && len(d.txn.Then) <= maxOperations, "a transaction fits")
 	if race {
 		w.put(set.Spec.Prefix+w.digit(), "race", "")
@@ -96,10 +96,10 @@ func (w *world) pass(i int, failure string, race bool) decision {
 		w.require(failure == "" && w.keys[operation.Key].Revision <= read, "only what was read is changed")
 		w.apply(set, operation)
 	}
-	if !race && d.why.Reason == v1.ReasonSynced && set.DeletionTimestamp == nil {
+	if !race && d.ready.Reason == v1.ReasonSynced && set.DeletionTimestamp == nil {
 		w.require(maps.Equal(w.under(set.Spec.Prefix), set.Spec.Data), "one transaction makes the prefix equal to the spec")
 	}
-	if set.Status.ClusterID, set.Finalizers = d.ownsIn, nil; d.finalizer {
+	if set.Status.ClusterID, set.Finalizers = d.ownedClusterID, nil; d.finalizer {
 		set.Finalizers = []string{v1.FinalizerKeys}
 	}
 	return d
@@ -138,11 +138,11 @@ func (w *world) disturb() {
 	case 8:
 		set.Spec.Retention.WhenDeleted = v1.RetentionRetain
 	case 9, 10:
-		w.pass(i, []string{v1.ReasonStoreUnavailable, v1.ReasonForbidden, v1.ReasonClusterMissing}[w.IntN(3)], false)
+		w.reconcile(i, []string{v1.ReasonStoreUnavailable, v1.ReasonForbidden, v1.ReasonClusterMissing}[w.IntN(3)], false)
 	default:
-		w.pass(i, "", w.IntN(8) == 0)
+		w.reconcile(i, "", w.IntN(8) == 0)
 	}
-	if abandoned(&w.sets[i]) {
+	if isFinalized(&w.sets[i]) {
 		w.create(i)
 	}
 }
@@ -155,10 +155,10 @@ func TestRandomEditsOnBothSides(t *testing.T) {
 			w.disturb()
 		}
 		for n := range 18 {
-			d := w.pass(n%3, "", false)
-			w.require(n < 15 || len(d.txn.Then) == 0 && d.why.Reason != v1.ReasonSyncing, "the sets come to rest")
+			d := w.reconcile(n%3, "", false)
+			w.require(n < 15 || len(d.txn.Then) == 0 && d.ready.Reason != v1.ReasonSyncing, "the sets come to rest")
 			if set := &w.sets[n%3]; set.DeletionTimestamp != nil {
-				w.require(abandoned(set), "a deletion ends in one pass")
+				w.require(isFinalized(set), "a deletion ends in one pass")
 				w.create(n % 3)
 			}
 		}
@@ -171,11 +171,11 @@ func TestRandomEditsOnBothSides(t *testing.T) {
 
 func TestAFloodedPrefixIsCorrectedInSteps(t *testing.T) {
 	w := newWorld(t, 0)
-	w.pass(0, "", false)
+	w.reconcile(0, "", false)
 	for n := range 2500 {
 		w.put(fmt.Sprint(w.sets[0].Spec.Prefix, "-", n), "x", "")
 	}
 	for _, want := range []string{v1.ReasonSyncing, v1.ReasonSyncing, v1.ReasonSynced} {
-		w.require(w.pass(0, "", false).why.Reason == want, "the next step is "+want)
+		w.require(w.reconcile(0, "", false).ready.Reason == want, "the next step is "+want)
 	}
 }

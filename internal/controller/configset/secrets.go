@@ -24,10 +24,10 @@ func readSecrets(ctx context.Context, live client.Reader, set *v1.ConfigSet, dig
 		entry := set.Spec.SecretData[key]
 		secret := secrets[entry.Name] // One read per Secret keeps a user and its password together.
 		if secret == nil {
-			var why configsync.Why
-			secret, why = readSecret(ctx, live, client.ObjectKey{Namespace: set.Namespace, Name: entry.Name})
-			if why.Reason != "" {
-				return nil, why
+			var failure configsync.Why
+			secret, failure = readSecret(ctx, live, client.ObjectKey{Namespace: set.Namespace, Name: entry.Name})
+			if failure.Reason != "" {
+				return nil, failure
 			}
 			secrets[entry.Name] = secret
 			digest.AddSecret(string(secret.UID), secret.ResourceVersion)
@@ -41,7 +41,7 @@ func readSecrets(ctx context.Context, live client.Reader, set *v1.ConfigSet, dig
 	return values, configsync.Why{}
 }
 
-// readSecret treats a Secret without the label as missing. Otherwise a ConfigSet could
+// readSecret reads a Secret, and treats it as missing if it lacks v1.LabelImport. Otherwise a ConfigSet could
 // copy an admin token, or learn which Secrets exist.
 func readSecret(ctx context.Context, live client.Reader, key client.ObjectKey) (*corev1.Secret, configsync.Why) {
 	secret := new(corev1.Secret)
@@ -58,8 +58,8 @@ func readSecret(ctx context.Context, live client.Reader, key client.ObjectKey) (
 	return secret, configsync.Why{}
 }
 
-// checkSensitive stops the ConfigSet unless the store treats each key of spec.secretData as sensitive.
-// It asks for single keys, because a listing's header may stand for all keys when it grows long.
+// checkSensitive sets o.dataFailure unless the store treats each key of spec.secretData as sensitive. It asks
+// for single keys, because a listing's header may mark all keys as sensitive when it grows long.
 func (o *observed) checkSensitive(ctx context.Context, s *configsync.Store) error {
 	if o.set.DeletionTimestamp != nil || o.dataFailure.Reason != "" {
 		return nil
@@ -79,16 +79,17 @@ func (o *observed) checkSensitive(ctx context.Context, s *configsync.Store) erro
 	return nil
 }
 
-// explain classifies an error of the transaction. A schema's message may quote the value.
-func (o *observed) explain(err error) configsync.Why {
-	why := configsync.Explain(err)
-	if why.Reason != v1.ReasonSchemaViolation {
-		return why
+// explainTxnError converts an error of the transaction into a Ready reason. It hides a schema's message about a
+// Secret's key, which may quote the value.
+func (o *observed) explainTxnError(err error) configsync.Why {
+	failure := configsync.Explain(err)
+	if failure.Reason != v1.ReasonSchemaViolation {
+		return failure
 	}
 	for _, name := range slices.Sorted(maps.Keys(o.set.Spec.SecretData)) {
-		if key := o.set.Spec.Prefix + name; strings.Contains(why.Message, strconv.Quote(key)) || strings.Contains(why.Message, key) {
+		if key := o.set.Spec.Prefix + name; strings.Contains(failure.Message, strconv.Quote(key)) || strings.Contains(failure.Message, key) {
 			return configsync.Because(v1.ReasonSchemaViolation, "The value of key %q, from Secret %s, fails its schema. Correct the Secret.", key, o.set.Spec.SecretData[name].Name)
 		}
 	}
-	return why
+	return failure
 }

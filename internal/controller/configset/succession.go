@@ -10,22 +10,22 @@ import (
 	store "github.com/conclave-dev/conclave/pkg/client"
 )
 
-// A prefix passes from one ConfigSet to another of the same Kubernetes namespace
-// without a gap. A successor names the owner in spec.replaces and takes over at
-// once. An heir only waits, and takes over when the owner is deleted.
+// A prefix moves from one ConfigSet to another of the same Kubernetes namespace without a gap, in two ways. A
+// successor names the owner in spec.replaces, and takes over at once. Any other overlapping ConfigSet (a next
+// owner) waits, and takes over when the owner is deleted.
 
 func older(a, b *v1.ConfigSet) bool {
 	return cmp.Or(a.CreationTimestamp.Compare(b.CreationTimestamp.Time), cmp.Compare(a.UID, b.UID)) < 0
 }
 
-// isHeir reports whether next could take over keys of old.
-func isHeir(next, old *v1.ConfigSet) bool {
+// canTakeOver reports whether next could take over keys of old.
+func canTakeOver(next, old *v1.ConfigSet) bool {
 	return next.UID != old.UID && next.Namespace == old.Namespace && next.DeletionTimestamp == nil && overlap(next, old)
 }
 
 // replaces reports whether next is a successor of old. If two name each other, the newer wins.
 func replaces(next, old *v1.ConfigSet) bool {
-	return next.Spec.Replaces != "" && next.Spec.Replaces == old.Name && isHeir(next, old) &&
+	return next.Spec.Replaces != "" && next.Spec.Replaces == old.Name && canTakeOver(next, old) &&
 		old.Spec.ReconcilePolicy != v1.ReconcilePaused && (old.Spec.Replaces != next.Name || older(old, next))
 }
 
@@ -42,23 +42,24 @@ func (o *observed) successorsOf(old *v1.ConfigSet) (successors []*v1.ConfigSet) 
 	return successors
 }
 
-// standDown keeps the ownership until every successor has its own, so that no third ConfigSet gets the prefix.
-func standDown(set *v1.ConfigSet, successors []*v1.ConfigSet) decision {
+// yieldToSuccessors returns the decision for a replaced ConfigSet. It stays an owner until every successor is
+// one, so that no third ConfigSet gets the prefix.
+func yieldToSuccessors(set *v1.ConfigSet, successors []*v1.ConfigSet) decision {
 	first := slices.MinFunc(successors, func(a, b *v1.ConfigSet) int { return cmp.Compare(a.Name, b.Name) })
-	d := decision{why: configsync.Because(v1.ReasonReplaced, "ConfigSet %s replaces this one, which writes and deletes nothing. Delete this one.", first.Name)}
+	d := decision{ready: configsync.Because(v1.ReasonReplaced, "ConfigSet %s replaces this one, which writes and deletes nothing. Delete this one.", first.Name)}
 	if slices.ContainsFunc(successors, func(next *v1.ConfigSet) bool { return next.Status.ClusterID == "" }) {
-		d.ownsIn = set.Status.ClusterID
+		d.ownedClusterID = set.Status.ClusterID
 	}
 	return d
 }
 
-// competesWith reports whether another ConfigSet wants keys of o.set. A replaced
-// one yields to all successors, which lets a chain of renames end at its last.
+// competesWith reports whether another ConfigSet wants keys of o.set. A replaced ConfigSet yields to all
+// successors, so that in a chain of renames the last one wins.
 func (o *observed) competesWith(other *v1.ConfigSet) bool {
-	if other.UID == o.set.UID || abandoned(other) || !overlap(o.set, other) {
+	if other.UID == o.set.UID || isFinalized(other) || !overlap(o.set, other) {
 		return false
 	}
-	return o.set.Spec.Replaces == "" || !isHeir(o.set, other) || len(o.successorsOf(other)) == 0
+	return o.set.Spec.Replaces == "" || !canTakeOver(o.set, other) || len(o.successorsOf(other)) == 0
 }
 
 // writer returns the name of the ConfigSet of o.set's Kubernetes namespace that wrote a key.
@@ -83,14 +84,14 @@ func (o *observed) inherits(e *store.Entry) bool {
 	return inherited
 }
 
-// leavesToHeir reports whether a key stays although o.set is being deleted. The heir
-// then overwrites or deletes it in its first transaction.
-func (o *observed) leavesToHeir(e *store.Entry) bool {
+// leavesToNextOwner reports whether a key stays although o.set is being deleted. The next owner then overwrites
+// or deletes it in its first transaction.
+func (o *observed) leavesToNextOwner(e *store.Entry) bool {
 	_, byConfigSet := o.writer(e)
-	return slices.ContainsFunc(o.heirs, func(heir *v1.ConfigSet) bool {
-		name, inside := strings.CutPrefix(e.Key, heir.Spec.Prefix)
-		_, declared := heir.Spec.Data[name]
-		mayDeclare := hasSources(heir) // They couldn't be read.
+	return slices.ContainsFunc(o.nextOwners, func(nextOwner *v1.ConfigSet) bool {
+		name, inside := strings.CutPrefix(e.Key, nextOwner.Spec.Prefix)
+		_, declared := nextOwner.Spec.Data[name]
+		mayDeclare := hasSources(nextOwner) // keysOnly leaves the sources only if they couldn't be read.
 		return inside && (declared || mayDeclare || byConfigSet)
 	})
 }

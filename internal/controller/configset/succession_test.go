@@ -79,22 +79,22 @@ func TestSuccession(t *testing.T) {
 		o := newObserved(&c.sets[0])
 		o.clusterID, o.others = "id", c.sets
 		for i := range c.sets {
-			if o.set.DeletionTimestamp != nil && isHeir(&c.sets[i], o.set) {
-				o.heirs = append(o.heirs, &c.sets[i])
+			if o.set.DeletionTimestamp != nil && canTakeOver(&c.sets[i], o.set) {
+				o.nextOwners = append(o.nextOwners, &c.sets[i])
 			}
 		}
 		for _, key := range slices.Sorted(maps.Keys(c.keys)) {
-			o.add(&store.Entry{Key: key, Revision: 1, Author: c.keys[key]})
+			o.addEntry(&store.Entry{Key: key, Revision: 1, Author: c.keys[key]})
 		}
 		d := decide(o)
-		got := []string{d.why.Reason}
-		if d.ownsIn != "" {
+		got := []string{d.ready.Reason}
+		if d.ownedClusterID != "" {
 			got = append(got, "owns")
 		}
 		for _, operation := range d.txn.Then {
 			got = append(got, fmt.Sprint(operation.Op, ":", operation.Key))
 		}
-		if strings.Join(got, " ") != c.want || d.finalizer && d.why.Reason == v1.ReasonReplaced {
+		if strings.Join(got, " ") != c.want || d.finalizer && d.ready.Reason == v1.ReasonReplaced {
 			t.Errorf("%s: got %q and finalizer %v, want %s", name, got, d.finalizer, c.want)
 		}
 	}

@@ -11,15 +11,17 @@ import (
 	store "github.com/conclave-dev/conclave/pkg/client"
 )
 
-// followed lacks Secrets, which the operator may not watch.
-var followed = []configsync.Followed{
+// watchedKinds lists the objects whose changes wake an idle ConfigSet. It omits Secrets, which the operator may
+// not watch.
+var watchedKinds = []configsync.Followed{
 	{Kind: v1.GroupVersion.WithKind(v1.KindConfigSet), Cached: true},
 	{Kind: v1.GroupVersion.WithKind(v1.KindConfigChannel), Cached: true},
 	{Kind: corev1.SchemeGroupVersion.WithKind("ConfigMap")},
 }
 
-// rest lets a synced ConfigSet rest while it owns its prefix, may write there, and nobody has.
-func rest(d *configsync.Driver, synced *observed) {
+// idleWhileSynced stops polling a synced ConfigSet for as long as it owns its prefix, may write there, and no
+// key changes.
+func idleWhileSynced(d *configsync.Driver, synced *observed) {
 	set, clusterID, revisions := synced.set, synced.clusterID, synced.revisions
 	configsync.DropValues(set)
 	d.Rest(configsync.Rest{Unchanged: func(ctx context.Context) bool {

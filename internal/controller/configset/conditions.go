@@ -15,40 +15,41 @@ import (
 	store "github.com/conclave-dev/conclave/pkg/client"
 )
 
-// finalRefusals are the reasons of Ready that last until a person acts. The others may end
-// with the rest of the same deployment, as a missing ConfigMap or a taken prefix does.
-var finalRefusals = []string{
+// permanentFailures are the Ready reasons that last until a person acts. Other reasons, such as a missing
+// ConfigMap or a taken prefix, may end as the deploy tool applies its other resources.
+var permanentFailures = []string{
 	v1.ReasonSchemaViolation, v1.ReasonDataInvalid, v1.ReasonTooLarge, v1.ReasonKeysInTheWay,
 	v1.ReasonKeyNotSensitive, v1.ReasonForbidden, v1.ReasonStoreRefused,
 }
 
-// delivery is what the ConfigChannel of spec.waitFor has done with the ConfigSet's keys.
+// delivery describes how far the ConfigChannel of spec.waitFor has rolled out the ConfigSet's keys.
 type delivery struct {
-	// err says why the other fields are void.
+	// err is the error of a read. The other fields are then invalid.
 	err error
 	// channel is nil if the ConfigChannel doesn't exist.
 	channel *v1.ConfigChannel
-	// missesLayers is set if the channel has layers, and the ConfigSet no key in them.
+	// missesLayers is set if the channel has layers, and the ConfigSet has no key in them.
 	missesLayers bool
 	// seen is set if the channel's status was written after the keys.
 	seen bool
-	// inStable and inCandidate say whether the stable release, and that of the last rollout, have the keys' content.
+	// inStable is set if the stable release has the keys' content, and inCandidate if the last rollout's release
+	// has.
 	inStable, inCandidate bool
-	// exports are those of the channel that try the keys on pods.
+	// exports lists the channel's exports that try the keys on pods.
 	exports []v1.ConfigExport
 }
 
-// judge returns the reason and message of Reconciling and Stalled, or the zero value if the
-// ConfigSet has neither. d counts only if ready says that the store has the keys.
-func judge(set *v1.ConfigSet, ready configsync.Why, d delivery) configsync.Why {
+// deliveryCondition returns the reason and message of the conditions Reconciling and Stalled, on which deploy
+// tools wait. It returns the zero value if the ConfigSet has neither. d is used only if ready is Synced.
+func deliveryCondition(set *v1.ConfigSet, ready configsync.Why, d delivery) configsync.Why {
 	name := set.Spec.WaitFor
 	switch {
 	case name == "", ready.Reason == v1.ReasonReplaced:
 		return configsync.Why{}
-	case slices.Contains(finalRefusals, ready.Reason):
+	case slices.Contains(permanentFailures, ready.Reason):
 		return configsync.Because(v1.ReasonKeysRefused, "%s", ready.Message)
 	case ready.Reason != v1.ReasonSynced:
-		// Ready's message may hold a network error, which differs in each pass.
+		// Ready's message may hold a network error, which differs in each reconcile.
 		return configsync.Because(v1.ReasonDelivering, "The keys aren't synced with the store: %s.", ready.Reason)
 	case d.err != nil:
 		return configsync.Because(v1.ReasonDelivering, "The operator can't compare the keys with the releases of ConfigChannel %s: %v", name, d.err)
@@ -63,18 +64,18 @@ func judge(set *v1.ConfigSet, ready configsync.Why, d delivery) configsync.Why {
 	case !d.seen:
 		return configsync.Because(v1.ReasonDelivering, "ConfigChannel %s hasn't seen the keys yet. If that lasts, read its condition Ready.", name)
 	case d.inStable && !d.otherKeysAreRollingOut():
-		return cmp.Or(d.heldByExport(), configsync.Because(v1.ReasonDelivered, "The stable release of ConfigChannel %s has the keys.", name))
-	case d.inCandidate && withdrawnForGood(&d.channel.Status):
-		return configsync.Because(v1.ReasonKeysWithdrawn, "The change was withdrawn. %s", d.withdrawal())
+		return cmp.Or(d.exportBlocker(), configsync.Because(v1.ReasonDelivered, "The stable release of ConfigChannel %s has the keys.", name))
+	case d.inCandidate && isFinalWithdrawal(&d.channel.Status):
+		return configsync.Because(v1.ReasonKeysWithdrawn, "The change was withdrawn. %s", d.withdrawalMessage())
 	case d.inCandidate && awaitsFirstRetry(&d.channel.Status):
-		return configsync.Because(v1.ReasonDelivering, "The verdict waits for the first retry. %s", d.withdrawal())
+		return configsync.Because(v1.ReasonDelivering, "The verdict waits for the first retry. %s", d.withdrawalMessage())
 	}
 	return configsync.Because(v1.ReasonDelivering, "ConfigChannel %s: %s", name, readyMessage(d.channel))
 }
 
-// withdrawal describes the channel's withdrawal, beginning with the failed pod.
-func (d delivery) withdrawal() string {
-	return strings.TrimSpace(fmt.Sprintf("%s ConfigChannel %s: %s", d.failedPod(), d.channel.Name, readyMessage(d.channel)))
+// withdrawalMessage describes the channel's withdrawal, beginning with the failed pod.
+func (d delivery) withdrawalMessage() string {
+	return strings.TrimSpace(fmt.Sprintf("%s ConfigChannel %s: %s", d.failedPodMessage(), d.channel.Name, readyMessage(d.channel)))
 }
 
 // otherKeysAreRollingOut reports whether readers still get other content, as just after a revert.
@@ -83,9 +84,9 @@ func (d delivery) otherKeysAreRollingOut() bool {
 	return r != nil && r.State == string(store.RolloutRunning) && !d.inCandidate
 }
 
-// withdrawnForGood reports whether a deploy tool should give up on the channel's last rollout.
-// It waits for the first retry, which heals one stumble at a pod's start. Later ones take too long.
-func withdrawnForGood(status *v1.ConfigChannelStatus) bool {
+// isFinalWithdrawal reports whether a deploy tool should give up on the channel's last rollout. The tool waits
+// for the first retry, which gets past a single crash at a pod's start. Later retries take too long.
+func isFinalWithdrawal(status *v1.ConfigChannelStatus) bool {
 	r := status.Rollout
 	if r == nil || r.Digest != status.Digest {
 		return false // The channel has newer keys, so another rollout follows.
@@ -94,7 +95,7 @@ func withdrawnForGood(status *v1.ConfigChannelStatus) bool {
 	case store.RolloutWithdrawn:
 		return r.Retry > 0 || r.NextRetryTime == nil
 	case store.RolloutRunning:
-		// The verdict stands until a reader has accepted a later retry, so that Stalled doesn't flap.
+		// The withdrawal stays final until a reader has accepted a later retry, so that Stalled doesn't flap.
 		// The channel's reason then changes from Withdrawn to Progressing.
 		ready := meta.FindStatusCondition(status.Conditions, v1.ConditionReady)
 		isAccepted := ready != nil && ready.Reason == v1.ReasonProgressing
@@ -131,11 +132,12 @@ func readyMessage(channel *v1.ConfigChannel) string {
 	return ready.Message
 }
 
-// showVerdict writes judge's result to a status whose observedGeneration is still that of the pass before.
-// digest describes the sources, and is empty if there are none or they weren't read.
-func showVerdict(set *v1.ConfigSet, verdict configsync.Why, digest string) {
+// setDeliveryConditions sets Reconciling and Stalled from the result of deliveryCondition. Call it before
+// status.observedGeneration is updated. digest describes the sources, and is empty if there are none or they
+// weren't read.
+func setDeliveryConditions(set *v1.ConfigSet, condition configsync.Why, digest string) {
 	status := &set.Status
-	if verdict.Reason == "" {
+	if condition.Reason == "" {
 		status.ObservedDigest, status.FirstDigest = "", ""
 		meta.RemoveStatusCondition(&status.Conditions, v1.ConditionReconciling)
 		meta.RemoveStatusCondition(&status.Conditions, v1.ConditionStalled)
@@ -146,20 +148,20 @@ func showVerdict(set *v1.ConfigSet, verdict configsync.Why, digest string) {
 		status.FirstDigest = digest
 	}
 
-	// Sources that change in place raise no generation. A deploy tool would apply their revert,
-	// read Stalled before the operator has noticed, and fail the revert. ContentRejected never stalls
-	// for the same reason: its revert may change only the export.
+	// A ConfigMap or Secret that changes in place doesn't raise the ConfigSet's generation, so it must not cause
+	// Stalled. A deploy tool would apply the revert, read the old Stalled before the operator has noticed, and
+	// fail. ContentRejected never stalls for the same reason: its revert may change only the export.
 	changedInPlace := digest != status.FirstDigest
-	keysFailed := verdict.Reason == v1.ReasonKeysWithdrawn || verdict.Reason == v1.ReasonKeysRefused
-	stalled := keysFailed && !changedInPlace || verdict.Reason == v1.ReasonChannelMismatch
-	reconciling := !stalled && verdict.Reason != v1.ReasonDelivered
-	setCondition(set, v1.ConditionReconciling, reconciling, verdict)
-	setCondition(set, v1.ConditionStalled, stalled, verdict)
+	keysFailed := condition.Reason == v1.ReasonKeysWithdrawn || condition.Reason == v1.ReasonKeysRefused
+	stalled := keysFailed && !changedInPlace || condition.Reason == v1.ReasonChannelMismatch
+	reconciling := !stalled && condition.Reason != v1.ReasonDelivered
+	setCondition(set, v1.ConditionReconciling, reconciling, condition)
+	setCondition(set, v1.ConditionStalled, stalled, condition)
 }
 
-func setCondition(set *v1.ConfigSet, name string, holds bool, why configsync.Why) {
-	condition := metav1.Condition{Type: name, Status: metav1.ConditionFalse, Reason: why.Reason, Message: why.Message, ObservedGeneration: set.Generation}
-	if holds {
+func setCondition(set *v1.ConfigSet, name string, isTrue bool, reason configsync.Why) {
+	condition := metav1.Condition{Type: name, Status: metav1.ConditionFalse, Reason: reason.Reason, Message: reason.Message, ObservedGeneration: set.Generation}
+	if isTrue {
 		condition.Status = metav1.ConditionTrue
 	}
 	meta.SetStatusCondition(&set.Status.Conditions, condition)

@@ -15,11 +15,11 @@ import (
 	store "github.com/conclave-dev/conclave/pkg/client"
 )
 
-// siteWithPods has an API server of its own, which the operator reaches through a proxy.
-func siteWithPods(t testing.TB) *site {
+// fixtureWithPods has an API server of its own, which the operator reaches through a proxy.
+func fixtureWithPods(t testing.TB) *fixture {
 	k := startKube(t)
 	k.installCRDs(t)
-	s := k.newSite(t, 1)
+	s := k.newFixture(t, 1)
 	s.grant("restart-rules.yaml")
 	s.patchStatus(s.cluster, `{"store": {"featureLevel": 7}}`)
 	s.proxy = newProxy(t, k.env.Config)
@@ -29,7 +29,7 @@ func siteWithPods(t testing.TB) *site {
 
 // app is a protected Deployment with two pods.
 type app struct {
-	site            *site
+	site            *fixture
 	key             client.ObjectKey
 	channel, export *unstructured.Unstructured
 }
@@ -37,7 +37,7 @@ type app struct {
 // exportSpec takes an app's name.
 const exportSpec = "format: Env, source: {prefix: %s/, channel: %[1]s}, restart: [{kind: Deployment, name: %[1]s}], rollout: {}"
 
-func (s *site) newApp(namespace, name string, bake time.Duration) *app {
+func (s *fixture) newApp(namespace, name string, bake time.Duration) *app {
 	a := &app{site: s, key: client.ObjectKey{Namespace: namespace, Name: name}}
 	a.commit("first")
 	a.channel = s.apply(namespace, s.manifest("ConfigChannel", name, fmt.Sprintf(`prefix: %s/, steps: ["1", "100%%"], bake: %v`, name, bake)))

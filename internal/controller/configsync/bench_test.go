@@ -66,7 +66,7 @@ func runOperator(input string) error {
 	return mgr.Start(ctx)
 }
 
-func (s *site) startOperatorProcess() (pid int) {
+func (s *fixture) startOperatorProcess() (pid int) {
 	input, err := json.Marshal(operatorInput{s.proxy.url, s.home, s.address})
 	must(s.t, err)
 	program, err := os.Executable()
@@ -87,7 +87,7 @@ func BenchmarkOperator(b *testing.B) {
 	if *rollouts < 1 || *rollouts > *deployments {
 		b.Fatalf("-rollouts must be from 1 to -deployments, which is %d", *deployments)
 	}
-	s := siteWithPods(b)
+	s := fixtureWithPods(b)
 	pid := s.startOperatorProcess()
 	var apps []*app
 	for i := range *deployments {
@@ -98,7 +98,7 @@ func BenchmarkOperator(b *testing.B) {
 		apps = append(apps, s.newApp(namespace, fmt.Sprint("app", i), benchBake))
 	}
 	awaitSynced(apps...)
-	s.proxy.awaitRest(b)
+	s.proxy.awaitIdle(b)
 
 	before := s.proxy.reads.Load()
 	time.Sleep(time.Minute)
@@ -115,7 +115,7 @@ func BenchmarkOperator(b *testing.B) {
 }
 
 // timeVerdicts commits a mode for all apps. It returns the times from the first commit until each ConfigChannel has a reason, in order.
-func (s *site) timeVerdicts(apps []*app, mode, reason string) (times []time.Duration) {
+func (s *fixture) timeVerdicts(apps []*app, mode, reason string) (times []time.Duration) {
 	api, err := client.NewWithWatch(s.env.Config, client.Options{})
 	must(s.t, err)
 	channels := new(v1.ConfigChannelList)

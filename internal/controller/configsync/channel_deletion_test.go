@@ -13,19 +13,19 @@ import (
 )
 
 // syncedChannel applies a ConfigChannel of app/, and returns it with its stable release.
-func (s *site) syncedChannel(name, spec string) (*unstructured.Unstructured, string) {
+func (s *fixture) syncedChannel(name, spec string) (*unstructured.Unstructured, string) {
 	s.t.Helper()
 	channel := s.await(s.apply(s.pay, s.manifest("ConfigChannel", name, "prefix: app/, "+spec)), "Synced")
 	return channel, s.field(channel, "status.stable")
 }
 
-func (s *site) hasRelease(name string) bool {
+func (s *fixture) hasRelease(name string) bool {
 	releases, err := s.store.Releases(s.t.Context(), s.pay, store.ReleaseOptions{})
 	must(s.t, err)
 	return slices.ContainsFunc(releases, func(r store.Release) bool { return r.Name == name })
 }
 
-func (s *site) awaitEventText(text string) {
+func (s *fixture) awaitEventText(text string) {
 	s.t.Helper()
 	eventually(s.t, text, func() string {
 		var events eventsv1.EventList
@@ -36,7 +36,7 @@ func (s *site) awaitEventText(text string) {
 
 func (k *kube) deletedChannels(t *testing.T) {
 	const deletes = "retention: {whenDeleted: Delete}, "
-	s := k.newSite(t, 1)
+	s := k.newFixture(t, 1)
 	s.patchStatus(s.cluster, `{"store": {"featureLevel": 7}}`)
 	s.operate(quick, false)
 	s.put(s.pay, "app/a", "one")
@@ -52,7 +52,7 @@ func (k *kube) deletedChannels(t *testing.T) {
 	s.remove(retained)
 
 	live, _ := s.syncedChannel("live", deletes+"silence: 20s")
-	s.follow(t)
+	s.subscribe(t)
 	eventually(t, "1", func() string { return s.field(live, "status.readers") })
 	s.remove(live)
 	s.awaitEventText(`Reader "pod.1" still reports`)
@@ -80,7 +80,7 @@ func (k *kube) deletedChannels(t *testing.T) {
 }
 
 func (k *kube) orphanedReleases(t *testing.T) {
-	s := k.newSite(t, 1)
+	s := k.newFixture(t, 1)
 	s.patchStatus(s.cluster, `{"store": {"featureLevel": 7}}`)
 	s.operate(quick, false)
 	s.put(s.pay, "app/a", "one")

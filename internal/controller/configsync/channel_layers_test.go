@@ -12,7 +12,7 @@ import (
 
 // channelLayers gives layers to a channel that has a release, and follows a ConfigSet's waitFor.
 func (k *kube) channelLayers(t *testing.T) {
-	s := k.newSite(t, 1)
+	s := k.newFixture(t, 1)
 	s.patchStatus(s.cluster, `{"store": {"featureLevel": 8}}`)
 	s.operate(quick, false)
 	for layers, want := range map[string]string{
@@ -28,12 +28,12 @@ func (k *kube) channelLayers(t *testing.T) {
 	}
 	set := commit("base/a: one, prod/a: one, staging/a: one")
 	s.channel(s.pay, "")
-	s.equal("the first keys", s.judged(set), kstatus.CurrentStatus)
+	s.equal("the first keys", s.awaitFinalStatus(set), kstatus.CurrentStatus)
 	first := s.storedChannel().Rollout.ID
 
 	live := s.await(s.channel(s.pay, "layers: [app/base/, app/prod/]"), "Synced")
 	s.equal("the layers", strings.Join(s.storedChannel().Policy.Layers, " "), "app/base/ app/prod/")
-	s.equal("a change to staging", s.judged(commit("base/a: one, prod/a: one, staging/a: two")), kstatus.CurrentStatus)
+	s.equal("a change to staging", s.awaitFinalStatus(commit("base/a: one, prod/a: one, staging/a: two")), kstatus.CurrentStatus)
 	s.equal("the last rollout", s.storedChannel().Rollout.ID, first)
 
 	// After a revert of the layers, the withdrawn release holds only a part of the channel's keys.

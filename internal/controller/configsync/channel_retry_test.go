@@ -9,7 +9,7 @@ import (
 
 // channelRetry reports as an export whose password is committed before the database takes it.
 func (k *kube) channelRetry(t *testing.T) {
-	s := k.newSite(t, 1)
+	s := k.newFixture(t, 1)
 	s.patchStatus(s.cluster, `{"store": {"featureLevel": 7}}`)
 	s.operate(quick, false)
 	live := s.channel(s.pay, "")

@@ -25,13 +25,13 @@ import (
 )
 
 // channel applies the ConfigChannel live, with one short step.
-func (s *site) channel(namespace, spec string) *unstructured.Unstructured {
+func (s *fixture) channel(namespace, spec string) *unstructured.Unstructured {
 	s.t.Helper()
 	return s.apply(namespace, s.manifest("ConfigChannel", "live", `prefix: app/, steps: ["1"], bake: 0s, silence: 15s, `+spec))
 }
 
-// follow runs a reader of pay's channel, which rejects the value "bad". It returns the reader's document.
-func (s *site) follow(t *testing.T) *atomic.Value {
+// subscribe runs a reader of pay's channel, which rejects the value "bad". It returns the reader's document.
+func (s *fixture) subscribe(t *testing.T) *atomic.Value {
 	var running atomic.Value
 	running.Store("")
 	var following sync.WaitGroup
@@ -49,7 +49,7 @@ func (s *site) follow(t *testing.T) *atomic.Value {
 	return &running
 }
 
-func (s *site) storedChannel() *store.Channel {
+func (s *fixture) storedChannel() *store.Channel {
 	s.t.Helper()
 	channel, err := s.store.Channel(s.t.Context(), s.pay, "live", store.ChannelOptions{})
 	must(s.t, err)
@@ -57,7 +57,7 @@ func (s *site) storedChannel() *store.Channel {
 }
 
 // commit changes pay's ConfigSet, and waits until the ConfigChannel has a reason for those keys.
-func (s *site) commit(live *unstructured.Unstructured, value, reason string, parts ...string) {
+func (s *fixture) commit(live *unstructured.Unstructured, value, reason string, parts ...string) {
 	s.t.Helper()
 	before := s.field(live, "status.digest")
 	s.await(s.set(s.pay, "app", "prefix: app/, data: {a: "+value+"}"), "Synced")
@@ -66,7 +66,7 @@ func (s *site) commit(live *unstructured.Unstructured, value, reason string, par
 }
 
 func (k *kube) channelChecks(t *testing.T) {
-	s := k.newSite(t, 1)
+	s := k.newFixture(t, 1)
 	var running atomic.Pointer[atomic.Value]
 	prometheus := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		samples := `{"value": [1, "1"]}`
@@ -93,7 +93,7 @@ func (k *kube) channelChecks(t *testing.T) {
 		exports = append(exports, s.await(s.export(s.pay, strings.ToLower(format), "source: {prefix: app/, channel: live}, format: "+format), "SourceEmpty"))
 	}
 	s.commit(live, "one", "Synced")
-	running.Store(s.follow(t))
+	running.Store(s.subscribe(t))
 	eventually(t, "1", func() string { return s.field(live, "status.readers") })
 	s.commit(live, "slow", "ChecksUnavailable", "unclosed parenthesis")
 	s.await(s.channel(s.pay, `checks: [{name: up, query: "other"}]`), "ChecksUnavailable", `no data for the readers ["pod.1"]`)
@@ -117,7 +117,7 @@ func (k *kube) channelChecks(t *testing.T) {
 }
 
 func (k *kube) guardedChannel(t *testing.T) {
-	s := k.newSite(t, 1)
+	s := k.newFixture(t, 1)
 	s.patchStatus(s.cluster, `{"store": {"featureLevel": 5}}`)
 	secret, token := access.NewToken("reviewer", time.Now(), time.Now().Add(time.Hour))
 	_, err := s.store.PutAccess(t.Context(), "", &access.Document{Tokens: []access.Token{token}}, store.AccessOptions{})
@@ -159,7 +159,7 @@ func (k *kube) guardedChannel(t *testing.T) {
 
 // channelMemory restores the node's data directory from a copy.
 func (k *kube) channelMemory(t *testing.T) {
-	s := k.newSite(t, 1)
+	s := k.newFixture(t, 1)
 	s.patchStatus(s.cluster, `{"store": {"featureLevel": 5}}`)
 	dir, backup := strings.TrimPrefix(s.arguments[0][1], "--data-dir="), t.TempDir()+"/backup"
 	replace := func(from, to string) {
@@ -183,7 +183,7 @@ func (k *kube) channelMemory(t *testing.T) {
 		defer func() { s.t = t }()
 		s.operate(quick, false)
 		s.await(live, "Synced")
-		s.follow(t)
+		s.subscribe(t)
 		s.commit(live, "bad", "Withdrawn", "reader pod.1 rejected the candidate")
 	})
 	withdrawn := s.storedChannel()
@@ -223,7 +223,7 @@ func (k *kube) channelMemory(t *testing.T) {
 	s.awaitChannelMetric("")
 }
 
-func (s *site) awaitChannelMetric(reason string) {
+func (s *fixture) awaitChannelMetric(reason string) {
 	s.t.Helper()
 	eventually(s.t, "["+reason+"]", func() string {
 		families, err := metrics.Registry.Gather()
@@ -243,7 +243,7 @@ func (s *site) awaitChannelMetric(reason string) {
 // reusedReleaseName moves the channel between an export's question for its release and the
 // read of that release. Other content then takes the release's name.
 func (k *kube) reusedReleaseName(t *testing.T) {
-	s := k.newSite(t, 1)
+	s := k.newFixture(t, 1)
 	s.patchStatus(s.cluster, `{"store": {"featureLevel": 5}}`)
 	release := func(name, value string) error {
 		_, put := s.store.Put(t.Context(), s.pay, "app/a", []byte(value), store.PutOptions{Type: "text/plain"})

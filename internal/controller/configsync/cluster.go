@@ -18,8 +18,8 @@ import (
 	store "github.com/conclave-dev/conclave/pkg/client"
 )
 
-// requiredLevel excludes members that would ignore an assertion and serve the
-// operator as anonymous.
+// requiredLevel is the minimum feature level. Older members would ignore a resource's asserted identity, and
+// serve the operator as anonymous.
 const requiredLevel = 4
 
 // Store is one resource's client of a store namespace.
@@ -36,19 +36,20 @@ type Store struct {
 // Local reports whether the resource is in the RaftCluster's namespace.
 func (s *Store) Local() bool { return s.assertion.Local }
 
-// ClusterKey resolves a resource's reference.
+// ClusterKey returns the key of the RaftCluster that a resource refers to. The namespace defaults to the
+// resource's.
 func ClusterKey(resource client.Object, to v1.ClusterReference) client.ObjectKey {
 	return client.ObjectKey{Namespace: cmp.Or(to.Namespace, resource.GetNamespace()), Name: to.Name}
 }
 
-// Open returns a resource's client of a store namespace, by default its own. From
-// then on, a change under one of the prefixes triggers a pass.
+// Open returns a resource's client of a store namespace, which defaults to the resource's Kubernetes namespace.
+// From then on, a change under one of the prefixes triggers a reconcile.
 func (d *Driver) Open(ctx context.Context, resource client.Object, namespace string, prefixes ...string) (*Store, error) {
 	s, err := d.open(ctx, resource, cmp.Or(namespace, resource.GetNamespace()))
 	if err != nil {
 		prefixes = nil
 	}
-	d.watches.follow(client.ObjectKeyFromObject(resource), s, prefixes)
+	d.watches.subscribe(client.ObjectKeyFromObject(resource), s, prefixes)
 	return s, err
 }
 
@@ -85,8 +86,8 @@ func (d *Driver) open(ctx context.Context, resource client.Object, namespace str
 	if err != nil {
 		return nil, err
 	}
-	if why := admit(cluster, resource.GetNamespace(), max(requiredLevel, d.kind.Level)); why.Reason != "" {
-		return nil, why
+	if failure := admit(cluster, resource.GetNamespace(), max(requiredLevel, d.kind.Level)); failure.Reason != "" {
+		return nil, failure
 	}
 	s := &Store{ClusterID: cluster.Status.ClusterID, Namespace: namespace, Level: cluster.Status.Store.FeatureLevel, assertion: access.Assertion{
 		Kind: d.kind.Plural, Namespace: resource.GetNamespace(), Name: resource.GetName(), Local: resource.GetNamespace() == cluster.Namespace,
@@ -110,8 +111,9 @@ func admit(cluster *v1.RaftCluster, namespace string, level int64) Why {
 	return Why{}
 }
 
+// affectsResources selects the updates of a RaftCluster after which its resources need a reconcile.
 var affectsResources = predicate.TypedFuncs[*v1.RaftCluster]{UpdateFunc: func(e event.TypedUpdateEvent[*v1.RaftCluster]) bool {
-	old, now := e.ObjectOld, e.ObjectNew
-	return old.UID != now.UID || old.Generation != now.Generation || old.Status.ClusterID != now.Status.ClusterID ||
-		admit(old, old.Namespace, requiredLevel) != admit(now, now.Namespace, requiredLevel)
+	old, updated := e.ObjectOld, e.ObjectNew
+	return old.UID != updated.UID || old.Generation != updated.Generation || old.Status.ClusterID != updated.Status.ClusterID ||
+		admit(old, old.Namespace, requiredLevel) != admit(updated, updated.Namespace, requiredLevel)
 }}

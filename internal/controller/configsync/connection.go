@@ -39,11 +39,12 @@ type connection struct {
 	timedOut atomic.Pointer[time.Time]
 }
 
+// connect returns the shared connection to a cluster. A re-created cluster gets a new connection.
 func (d *Driver) connect(cluster *v1.RaftCluster) *connection {
 	key, fresh := client.ObjectKeyFromObject(cluster), &connection{driver: d, cluster: cluster}
 	fresh.transport = &http.Transport{DialContext: fresh.dial, DialTLSContext: fresh.dialTLS, MaxIdleConnsPerHost: 2 * workers, IdleConnTimeout: 30 * time.Second}
-	known, _ := d.connections.LoadOrStore(key, fresh)
-	if c, ok := known.(*connection); ok && c.cluster.UID == cluster.UID {
+	stored, _ := d.connections.LoadOrStore(key, fresh)
+	if c, ok := stored.(*connection); ok && c.cluster.UID == cluster.UID {
 		return c
 	}
 	d.connections.Store(key, fresh)
@@ -51,8 +52,8 @@ func (d *Driver) connect(cluster *v1.RaftCluster) *connection {
 }
 
 func (d *Driver) disconnect(key any) {
-	known, _ := d.connections.LoadAndDelete(key)
-	if c, ok := known.(*connection); ok {
+	stored, _ := d.connections.LoadAndDelete(key)
+	if c, ok := stored.(*connection); ok {
 		c.transport.CloseIdleConnections()
 	}
 }
@@ -60,12 +61,12 @@ func (d *Driver) disconnect(key any) {
 func (c *connection) client(assertion access.Assertion) (*store.Client, error) {
 	endpoint := resources.ClientURL(c.cluster.Name, c.cluster.Namespace, !strings.HasPrefix(c.cluster.Status.Endpoint, "http:"))
 	return store.New(store.Options{
-		Endpoints: []string{endpoint}, HTTPClient: &http.Client{Transport: asserting{c, assertion.String()}},
+		Endpoints: []string{endpoint}, HTTPClient: &http.Client{Transport: assertingTransport{c, assertion.String()}},
 		Attempts: 2, AttemptTimeout: requestTimeout, PauseMax: time.Second,
 	})
 }
 
-// dial fails at once for a period after a timeout. Otherwise the resources of one
+// dial opens a connection. After a timeout, it fails at once for one Period. Otherwise the resources of one
 // unreachable cluster would occupy every worker.
 func (c *connection) dial(ctx context.Context, network, address string) (net.Conn, error) {
 	if at := c.timedOut.Load(); at != nil && time.Since(*at) < c.driver.Period {
@@ -83,7 +84,7 @@ func (c *connection) dial(ctx context.Context, network, address string) (net.Con
 	return conn, err
 }
 
-// dialTLS reads the CAs for each connection, so it follows their rotation.
+// dialTLS opens a TLS connection. It reads the CAs each time, so it follows their rotation.
 func (c *connection) dialTLS(ctx context.Context, network, address string) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
@@ -137,14 +138,15 @@ func (c *connection) readToken(ctx context.Context) (string, error) {
 	return token, nil
 }
 
-// asserting sends the operator's token, always together with an assertion.
-type asserting struct {
+// assertingTransport adds the operator's token to each request, always together with the identity of the
+// resource for which it acts.
+type assertingTransport struct {
 	*connection
 	assertion string
 }
 
 // RoundTrip implements http.RoundTripper.
-func (a asserting) RoundTrip(request *http.Request) (*http.Response, error) {
+func (a assertingTransport) RoundTrip(request *http.Request) (*http.Response, error) {
 	token, err := a.readToken(request.Context())
 	if err != nil {
 		return nil, err

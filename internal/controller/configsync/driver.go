@@ -27,10 +27,11 @@ import (
 )
 
 const (
-	// workers bounds the resources of one kind whose values are in memory for a pass. As many may be checked at rest.
-	workers      = 4
-	passTimeout  = 30 * time.Second
-	fieldManager = "conclave-config"
+	// workers limits the concurrent reconciles of one kind, and so the values in memory. The same number of idle
+	// checks may run too.
+	workers          = 4
+	reconcileTimeout = 30 * time.Second
+	fieldManager     = "conclave-config"
 )
 
 // Options configure a controller. The zero value works.
@@ -41,7 +42,8 @@ type Options struct {
 	Period time.Duration
 	// Dial connects to a RaftCluster's client Service; default net.Dialer.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
-	// Controllers is shared by those of one operator. Without it, each waits for its next check.
+	// Controllers lets the controllers of one operator wake each other. Without it, each notices the others'
+	// changes only at its next check.
 	Controllers *Controllers
 }
 
@@ -61,55 +63,57 @@ type Kind struct {
 	NewList func() client.ObjectList
 	// Cluster returns a resource's spec.cluster.
 	Cluster func(client.Object) v1.ClusterReference
-	// Cached selects further objects to watch. Each triggers the resource of the same name,
-	// or the one that its label NameLabel names.
-	Cached    map[client.Object]cache.ByObject
+	// Cached selects further objects to watch. Each triggers the resource of the same name.
+	Cached map[client.Object]cache.ByObject
+	// NameLabel is a label by which such an object can name another resource to trigger instead.
 	NameLabel string
 	// Awaited has other kinds to watch, each with a function that returns a name, or "". A change of
 	// such an object triggers the resources of its namespace for which Awaits returns that name.
 	Awaited map[client.Object]func(client.Object) string
 	Awaits  func(client.Object) string
-	// Followed lists the objects that a resting resource needn't poll.
+	// Watched lists the objects that an idle resource needn't poll.
 	Followed []Followed
-	// Delay is the time from a change in the store to the pass.
+	// Delay is the time from a change in the store to the reconcile.
 	Delay time.Duration
 	// Level is the feature level that the kind needs, if that is above 4.
 	Level int64
-	// Measure, if set, records the result of a pass in place of SyncedMetric.
+	// Measure, if set, records the result of a reconcile instead of SyncedMetric.
 	Measure func(key client.ObjectKey, reason string, err error)
-	// Pass reconciles one resource, and returns its reason for Ready, or "" if it is gone.
+	// Reconcile reconciles one resource, and returns its reason for Ready, or "" if it is gone.
 	Pass func(context.Context, *Driver, client.ObjectKey) (reason string, err error)
 }
 
-// Driver gives a pass its clients. Each pass has its own.
+// Driver holds the clients for a reconcile. Each reconcile gets its own copy.
 type Driver struct {
 	Options
-	// Client writes. Live reads from the API server. Cache holds the kind's resources without their values.
-	Client      client.Client
+	// Client writes to the API server.
+	Client client.Client
+	// Live reads from the API server. Cache holds the kind's resources without their values.
 	Live, Cache client.Reader
 	Events      events.EventRecorder
 
-	*shared
-	// trace is Live during a pass. rest is nil unless the pass has called Rest.
-	trace       *trace
-	rest        *Rest
+	*sharedState
+	// tracker is the reader behind Live during a reconcile.
+	tracker *trackingReader
+	// idleCheck is nil unless the reconcile has called Idle.
+	idleCheck   *Rest
 	wroteStatus bool
 }
 
-// shared is what all passes of a controller have in common.
-type shared struct {
+// sharedState is common to all reconciles of a controller.
+type sharedState struct {
 	kind    Kind
 	queue   workqueue.TypedRateLimitingInterface[reconcile.Request]
 	watches *watches
-	inputs  *inputs
-	rests   rests
-	// passTimes maps a resource's key to the time.Duration of its last pass.
-	passTimes sync.Map
+	inputs  *inputIndex
+	idle    idleRunner
+	// reconcileTimes maps a resource's key to the time.Duration of its last reconcile.
+	reconcileTimes sync.Map
 	// connections maps a RaftCluster's key to its *connection.
 	connections sync.Map
 }
 
-// Setup runs a controller while the manager leads. It retries until the CRD and the rights exist.
+// Setup runs a controller while the manager leads. It retries until the CRD and the permissions exist.
 func Setup(mgr manager.Manager, o Options, kind Kind) error {
 	o.Period = cmp.Or(o.Period, 10*time.Second)
 	o.Controllers = cmp.Or(o.Controllers, new(Controllers))
@@ -124,7 +128,7 @@ func Setup(mgr manager.Manager, o Options, kind Kind) error {
 		wait.UntilWithContext(ctx, func(ctx context.Context) {
 			d := &Driver{
 				Options: o, Client: client.WithFieldOwner(mgr.GetClient(), fieldManager), Live: mgr.GetAPIReader(),
-				Events: mgr.GetEventRecorder("conclave-operator"), shared: &shared{kind: kind, rests: rests{turns: make(chan struct{}, workers)}},
+				Events: mgr.GetEventRecorder("conclave-operator"), sharedState: &sharedState{kind: kind, idle: idleRunner{semaphore: make(chan struct{}, workers)}},
 			}
 			if err := d.run(ctx, mgr); err != nil && ctx.Err() == nil && err.Error() != logged {
 				logged = err.Error()
@@ -135,8 +139,8 @@ func Setup(mgr manager.Manager, o Options, kind Kind) error {
 	}))
 }
 
-// newCache fails unless the kind can be listed. The cache is separate from the
-// manager's, which must sync before any controller starts.
+// newCache returns the controller's cache, or an error if the kind can't be listed. The cache is separate from
+// the manager's, which must sync before any controller starts.
 func (d *Driver) newCache(ctx context.Context, mgr manager.Manager) (cache.Cache, error) {
 	options := cache.Options{
 		HTTPClient: mgr.GetHTTPClient(), Scheme: mgr.GetScheme(), Mapper: mgr.GetRESTMapper(),
@@ -158,8 +162,8 @@ func withoutValues(cached any) (any, error) {
 	return cached, nil
 }
 
-// DropValues prepares a resource for a long stay in memory. It also drops the annotations,
-// where kubectl apply keeps a copy of the values.
+// DropValues removes the configuration values and managed fields from a resource that stays in memory. It also
+// drops the annotations, where kubectl apply keeps a copy of the values.
 func DropValues(object client.Object) {
 	object.SetManagedFields(nil)
 	object.SetAnnotations(nil)
@@ -168,8 +172,9 @@ func DropValues(object client.Object) {
 	}
 }
 
+// run builds the controller with its cache and watches, and runs it until ctx ends.
 func (d *Driver) run(ctx context.Context, mgr manager.Manager) error {
-	own, err := d.newCache(ctx, mgr)
+	kindCache, err := d.newCache(ctx, mgr)
 	if err != nil {
 		return err
 	}
@@ -179,11 +184,11 @@ func (d *Driver) run(ctx context.Context, mgr manager.Manager) error {
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	d.inputs = newInputs(ctx, api, d.Options, d.kind.Followed, d.inputChanged)
-	d.Cache, d.watches = own, newWatches(func(key client.ObjectKey) { d.Enqueue(key, d.kind.Delay) }, d.Period)
+	d.inputs = newInputIndex(ctx, api, d.Options, d.kind.Followed, d.inputChanged)
+	d.Cache, d.watches = kindCache, newWatches(func(key client.ObjectKey) { d.Enqueue(key, d.kind.Delay) }, d.Period)
 	defer d.close()
 	c, err := controller.NewUnmanaged(d.kind.singular(), controller.Options{
-		Reconciler: reconcile.Func(d.reconcile), MaxConcurrentReconciles: workers, ReconciliationTimeout: passTimeout,
+		Reconciler: reconcile.Func(d.reconcile), MaxConcurrentReconciles: workers, ReconciliationTimeout: reconcileTimeout,
 		RateLimiter:        workqueue.NewTypedItemExponentialFailureRateLimiter[reconcile.Request](100*time.Millisecond, d.Period),
 		SkipNameValidation: new(true), Logger: mgr.GetLogger(),
 	})
@@ -196,15 +201,15 @@ func (d *Driver) run(ctx context.Context, mgr manager.Manager) error {
 			d.Controllers.byPlural.Store(d.kind.Plural, d)
 			return nil
 		}),
-		source.Kind(own, d.kind.Object, &handler.EnqueueRequestForObject{}, predicate.GenerationChangedPredicate{}),
+		source.Kind(kindCache, d.kind.Object, &handler.EnqueueRequestForObject{}, predicate.GenerationChangedPredicate{}),
 		source.Kind(mgr.GetCache(), &v1.RaftCluster{}, handler.TypedEnqueueRequestsFromMapFunc(d.clusterChanged), affectsResources),
 	}
 	for object := range d.kind.Cached {
-		sources = append(sources, source.Kind(own, object, handler.EnqueueRequestsFromMapFunc(d.triggered)))
+		sources = append(sources, source.Kind(kindCache, object, handler.EnqueueRequestsFromMapFunc(d.requestsForCached)))
 	}
 	for object, nameOf := range d.kind.Awaited {
 		// As a Func, the source doesn't hold up the controller while its CRD is missing.
-		awaited := source.Kind(own, object, handler.EnqueueRequestsFromMapFunc(d.awaiting(nameOf)))
+		awaited := source.Kind(kindCache, object, handler.EnqueueRequestsFromMapFunc(d.requestsForAwaited(nameOf)))
 		sources = append(sources, source.Func(awaited.Start))
 	}
 	for _, s := range sources {
@@ -213,21 +218,21 @@ func (d *Driver) run(ctx context.Context, mgr manager.Manager) error {
 		}
 	}
 	stopped := make(chan error, 1)
-	go func() { stopped <- own.Start(ctx) }()
+	go func() { stopped <- kindCache.Start(ctx) }()
 	err = c.Start(ctx)
 	cancel()
 	return cmp.Or(err, <-stopped)
 }
 
-func (d *Driver) triggered(_ context.Context, object client.Object) []reconcile.Request {
+func (d *Driver) requestsForCached(_ context.Context, object client.Object) []reconcile.Request {
 	key := client.ObjectKey{Namespace: object.GetNamespace(), Name: cmp.Or(object.GetLabels()[d.kind.NameLabel], object.GetName())}
 	return []reconcile.Request{{NamespacedName: key}}
 }
 
 func (d *Driver) close() {
 	d.Controllers.byPlural.Delete(d.kind.Plural)
-	for key := range d.rests.enders.Range {
-		d.rests.end(key)
+	for key := range d.idle.stopFuncs.Range {
+		d.idle.end(key)
 	}
 	d.watches.close()
 	for key := range d.connections.Range {
@@ -242,7 +247,7 @@ func (d *Driver) clusterChanged(ctx context.Context, cluster *v1.RaftCluster) []
 	return d.requestsFor(ctx, cache.AllNamespaces, func(resource client.Object) bool { return ClusterKey(resource, d.kind.Cluster(resource)) == key })
 }
 
-func (d *Driver) awaiting(nameOf func(client.Object) string) handler.MapFunc {
+func (d *Driver) requestsForAwaited(nameOf func(client.Object) string) handler.MapFunc {
 	return func(ctx context.Context, awaited client.Object) []reconcile.Request {
 		name := nameOf(awaited)
 		if name == "" {
@@ -267,21 +272,22 @@ func (d *Driver) requestsFor(ctx context.Context, namespace string, matches func
 	return requests
 }
 
-// Enqueue schedules a pass.
+// Enqueue schedules a reconcile.
 func (d *Driver) Enqueue(key client.ObjectKey, after time.Duration) {
 	d.queue.AddAfter(reconcile.Request{NamespacedName: key}, after)
 }
 
-// reconcile polls a resource that doesn't rest, because no watch reports a new rule, schema or release.
+// reconcile calls Kind.Reconcile, and schedules the next call. A resource that isn't idle is polled, because no
+// watch reports a new access rule, schema or release.
 func (d *Driver) reconcile(ctx context.Context, request reconcile.Request) (reconcile.Result, error) {
 	key := request.NamespacedName
-	d.rests.end(key)
-	own := *d
-	own.trace = d.inputs.trace(key)
-	own.Live = own.trace
+	d.idle.end(key)
+	driver := *d
+	driver.tracker = d.inputs.beginTracking(key)
+	driver.Live = driver.tracker
 	began := time.Now()
-	reason, err := d.kind.Pass(ctx, &own, key)
-	d.passTimes.Store(key, time.Since(began))
+	reason, err := d.kind.Pass(ctx, &driver, key)
+	d.reconcileTimes.Store(key, time.Since(began))
 	d.kind.measure(key, reason, err)
 
 	period := d.Period
@@ -291,12 +297,12 @@ func (d *Driver) reconcile(ctx context.Context, request reconcile.Request) (reco
 	case err != nil:
 		return reconcile.Result{}, err
 	case reason == "":
-		d.watches.follow(key, nil, nil)
+		d.watches.subscribe(key, nil, nil)
 		d.inputs.forget(key)
-		d.passTimes.Delete(key)
+		d.reconcileTimes.Delete(key)
 		return reconcile.Result{}, nil
-	case own.rest != nil:
-		d.rests.begin(ctx, key, func(ctx context.Context) { own.restUntilChange(ctx, key) })
+	case driver.idleCheck != nil:
+		d.idle.begin(ctx, key, func(ctx context.Context) { driver.idleUntilChange(ctx, key) })
 		return reconcile.Result{}, nil
 	}
 	return reconcile.Result{RequeueAfter: wait.Jitter(period, 0.2)}, nil

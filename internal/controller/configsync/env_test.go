@@ -176,7 +176,7 @@ func (o *operator) reads(path string) *atomic.Int64 {
 	return count.(*atomic.Int64)
 }
 
-func (s *site) grant(files ...string) {
+func (s *fixture) grant(files ...string) {
 	for _, file := range files {
 		text, err := os.ReadFile(filepath.Join(root, "charts/conclave/files", file))
 		must(s.t, err)
@@ -188,8 +188,8 @@ func (s *site) grant(files ...string) {
 	}
 }
 
-// operate starts the operator for the site's namespaces.
-func (s *site) operate(period time.Duration, mayRestart bool) ctrl.Manager {
+// operate starts the operator for the fixture's namespaces.
+func (s *fixture) operate(period time.Duration, mayRestart bool) ctrl.Manager {
 	account := rest.CopyConfig(s.env.Config)
 	if s.proxy != nil {
 		account = &rest.Config{Host: s.proxy.url}
@@ -207,7 +207,7 @@ func (s *site) operate(period time.Duration, mayRestart bool) ctrl.Manager {
 }
 
 // run runs a manager until the test ends.
-func (s *site) run(mgr ctrl.Manager) {
+func (s *fixture) run(mgr ctrl.Manager) {
 	stopped := make(chan error)
 	go func() { stopped <- mgr.Start(s.t.Context()) }()
 	s.t.Cleanup(func() { must(s.t, <-stopped) })
@@ -230,7 +230,7 @@ func newOperator(account *rest.Config, address string, options configsync.Option
 }
 
 // awaitMetric waits until the operator exports exactly these series for a namespace.
-func (s *site) awaitMetric(namespace, want string) {
+func (s *fixture) awaitMetric(namespace, want string) {
 	s.t.Helper()
 	eventually(s.t, "["+want+"]", func() string {
 		families, err := metrics.Registry.Gather()

@@ -28,8 +28,8 @@ func TestEnvironmentsPageFromGit(t *testing.T) {
 	dir := t.TempDir()
 	kubeconfig, err := clientcmd.Load(k.env.KubeConfig)
 	must(t, err)
-	eu, us := k.newSite(t, 1), k.newSite(t, 1)
-	for name, s := range map[string]*site{"eu": eu, "us": us} {
+	eu, us := k.newFixture(t, 1), k.newFixture(t, 1)
+	for name, s := range map[string]*fixture{"eu": eu, "us": us} {
 		s.patchStatus(s.cluster, `{"store": {"featureLevel": 8}}`)
 		s.operate(quick, false)
 		kubeconfig.Contexts[name] = kubeconfig.Contexts[kubeconfig.CurrentContext].DeepCopy()
@@ -77,7 +77,7 @@ func readEnvironmentsPage(t *testing.T, dir string) (setUp, check, deploy string
 }
 
 // readProd runs a reader of the channel prod until the test ends. It rejects an empty pool.
-func (s *site) readProd(t *testing.T) {
+func (s *fixture) readProd(t *testing.T) {
 	options := store.FollowOptions{RenderOptions: store.RenderOptions{
 		Prefix: "app/base/", Overlays: store.Overlay("app/prod/"), Keys: store.Keys("app.yaml"),
 		Channel: "prod", Reader: "web",

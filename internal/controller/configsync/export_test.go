@@ -14,7 +14,7 @@ import (
 const webSpec = `selector: {matchLabels: {a: b}}, template: {metadata: {labels: {a: b}}, spec: {containers: [{name: app, image: app, envFrom: [{configMapRef: {name: web}}]}]}}`
 
 // release writes pay's keys, given as pairs, and starts their rollout on the channel live.
-func (s *site) release(now bool, pairs ...string) {
+func (s *fixture) release(now bool, pairs ...string) {
 	s.t.Helper()
 	for i := 0; i < len(pairs); i += 2 {
 		s.put(s.pay, pairs[i], pairs[i+1])
@@ -23,16 +23,17 @@ func (s *site) release(now bool, pairs ...string) {
 	must(s.t, err)
 }
 
-func (s *site) setReporters(reporters ...string) {
+func (s *fixture) setReporters(reporters ...string) {
 	s.t.Helper()
 	policy := store.ChannelPolicy{Prefix: "app/", Steps: []string{"1", "100%"}, SilenceMillis: new(int64(10_000)), Reporters: reporters}
 	_, err := s.store.SetChannel(s.t.Context(), s.pay, "live", policy, store.ChannelWriteOptions{})
 	must(s.t, err)
 }
 
-// rolloutNeeds supplies one need after the other, until a trial starts with the chart's rights.
+// rolloutNeeds supplies the prerequisites of spec.rollout one by one, until a trial starts with the chart's
+// permissions.
 func (k *kube) rolloutNeeds(t *testing.T) {
-	s := k.newSite(t, 1)
+	s := k.newFixture(t, 1)
 	s.operate(quick, true)
 	s.setReporters("serviceaccount:other/app")
 	s.release(true, "app/a", "one")
@@ -46,7 +47,7 @@ func (k *kube) rolloutNeeds(t *testing.T) {
 	s.release(true, "app/a", "two")
 	s.awaitData(export, "A:two")
 	s.setReporters("configexports:" + s.pay)
-	s.awaitRest(s.await(export, "Synced", "Deployment web has no readiness probe"))
+	s.awaitIdle(s.await(export, "Synced", "Deployment web has no readiness probe"))
 	s.release(false, "app/a", "three")
 	trials := func() string {
 		var sets appsv1.ReplicaSetList
@@ -69,7 +70,7 @@ func (k *kube) rolloutNeeds(t *testing.T) {
 
 // exportGroup checks that two exports find each other, and that a pause takes one out of their trial.
 func (k *kube) exportGroup(t *testing.T) {
-	s := k.newSite(t, 1)
+	s := k.newFixture(t, 1)
 	s.grant("restart-rules.yaml")
 	s.patchStatus(s.cluster, `{"store": {"featureLevel": 7}}`)
 	s.operate(quick, true)
@@ -80,7 +81,7 @@ func (k *kube) exportGroup(t *testing.T) {
 	const protected = "format: Env, source: {prefix: app/%s/, channel: live}, restart: [{kind: Deployment, name: web}], rollout: {}"
 	web := s.export(s.pay, "web", fmt.Sprintf(protected, "web"))
 	s.await(s.export(s.pay, "db", fmt.Sprintf(protected, "db")), "Synced", "db, web form a group")
-	s.awaitRest(s.await(web, "Synced", "db, web form a group"))
+	s.awaitIdle(s.await(web, "Synced", "db, web form a group"))
 
 	trialsRead := func() string {
 		var sets appsv1.ReplicaSetList
@@ -103,7 +104,7 @@ func (k *kube) exportGroup(t *testing.T) {
 }
 
 func (k *kube) undoneFile(t *testing.T) {
-	s := k.newSite(t, 1)
+	s := k.newFixture(t, 1)
 	s.operate(quick, false)
 	s.setReporters()
 	s.release(true, "app/a.yaml", "a: 1")
@@ -118,7 +119,7 @@ func (k *kube) undoneFile(t *testing.T) {
 
 // argoRollout uses a CRD with the name of Argo's, and no schema.
 func (k *kube) argoRollout(t *testing.T) {
-	s := k.newSite(t, 1)
+	s := k.newFixture(t, 1)
 	s.grant("restart-rules.yaml")
 	s.operate(quick, true)
 	s.put(s.pay, "app/a", "1")

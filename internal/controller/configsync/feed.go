@@ -25,16 +25,16 @@ const (
 	pageSize = 100
 )
 
-// Followed describes objects whose changes wake the resources that have read them.
+// WatchedKind describes objects whose changes wake the resources that have read them.
 type Followed struct {
 	Kind schema.GroupVersionKind
-	// Label, if set, limits that to the objects that have it.
+	// Label, if set, limits the watch to the objects that have this label.
 	Label string
 	// Cached is set if the controller's cache watches the objects already.
 	Cached bool
 }
 
-// feed follows the objects of one kind in one namespace, or in all. It keeps no object.
+// feed watches the metadata of one kind of object, in one namespace or in all. It caches only resource versions.
 type feed struct {
 	Followed
 	namespace string
@@ -46,7 +46,7 @@ type feed struct {
 	last listing
 }
 
-// listing has the versions of a feed's objects, as they were at a time or later.
+// listing holds the resource versions of a feed's objects, read at the time at or later.
 type listing struct {
 	versions map[client.ObjectKey]string
 	at       time.Time
@@ -55,7 +55,8 @@ type listing struct {
 
 func (f *feed) isWatching() bool { return f.Cached || f.open.Load() }
 
-// isListable is false if most objects of the feed have nothing to do with Conclave.
+// isListable reports whether listing the feed's objects is worthwhile. It isn't if most of them have nothing to
+// do with Conclave.
 func (f *feed) isListable() bool { return f.Cached || f.Label != "" }
 
 func (f *feed) selects(object client.Object) bool {
@@ -77,7 +78,7 @@ func (f *feed) readPage(ctx context.Context, limit int64, from string) (*metav1.
 	return page, f.api.List(ctx, page, options)
 }
 
-// list returns a listing that is younger than maxAge. All resources share it, and also its failure.
+// list returns a listing that is younger than maxAge. All resources share the listing, including its error.
 func (f *feed) list(ctx context.Context, maxAge time.Duration) listing {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -127,7 +128,8 @@ func (f *feed) run(ctx context.Context, retry time.Duration, opened func(), chan
 	}, retry)
 }
 
-// stream runs one watch from a version, or for "" from now. It returns the version for the next.
+// stream runs one watch from a resource version, or from now if that is "". It returns the version for the next
+// watch.
 func (f *feed) stream(ctx context.Context, version string, opened func(), changed func(client.ObjectKey)) (string, error) {
 	if version == "" {
 		page, err := f.readPage(ctx, 1, "")

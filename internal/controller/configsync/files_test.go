@@ -12,13 +12,13 @@ import (
 	store "github.com/conclave-dev/conclave/pkg/client"
 )
 
-func (s *site) configMap(name, content string) *unstructured.Unstructured {
+func (s *fixture) configMap(name, content string) *unstructured.Unstructured {
 	return s.apply(s.pay, "{apiVersion: v1, kind: ConfigMap, metadata: {name: "+name+"}, "+content+"}")
 }
 
 // filesSample applies config/samples/files as kustomize builds it. No pod runs here, so it promotes the change.
 func (k *kube) filesSample(t *testing.T) {
-	s, dir := k.newSite(t, 1), t.TempDir()
+	s, dir := k.newFixture(t, 1), t.TempDir()
 	s.patchStatus(s.cluster, `{"store": {"featureLevel": 6}}`)
 	s.grant("restart-rules.yaml")
 	s.operate(quick, true)
@@ -45,12 +45,12 @@ func (k *kube) filesSample(t *testing.T) {
 	})
 	s.awaitData(objects["ConfigExport"], "greeting: Hello\ndb:\n  host: localhost\n  pool: 64\n]")
 	s.awaitRestarts(objects["Deployment"], 1)
-	s.awaitRest(s.await(objects["ConfigExport"], "Synced"), objects["ConfigSet"])
+	s.awaitIdle(s.await(objects["ConfigExport"], "Synced"), objects["ConfigSet"])
 	s.awaitRestarts(objects["Deployment"], 1)
 }
 
 func (k *kube) dataFromConfigMaps(t *testing.T) {
-	s := k.newSite(t, 1)
+	s := k.newFixture(t, 1)
 	s.operate(quick, false)
 	const spec = "prefix: app/, retention: {whenDeleted: Delete}, dataFrom: [{configMapName: one}, {configMapName: two, prefix: d/}], "
 	const keys = "app/a=2 app/d/b=\xff app/own=x"
@@ -85,7 +85,7 @@ func (k *kube) dataFromConfigMaps(t *testing.T) {
 	s.await(s.set(s.pay, "app", "prefix: app/, dataFrom: [{configMapName: gone}], reconcilePolicy: Paused"), "SyncPaused")
 	s.equal("revision", s.revision(), before)
 
-	// An heir whose ConfigMap is missing may declare any key, even one that no ConfigSet wrote.
+	// A next owner whose ConfigMap is missing may declare any key, even a key that no ConfigSet wrote.
 	s.put(s.pay, "db/adopted", "x")
 	old := s.await(s.set(s.pay, "old", "prefix: db/, data: {adopted: x}, retention: {whenDeleted: Delete}"), "Synced")
 	heir := s.await(s.set(s.pay, "heir", "prefix: db/, dataFrom: [{configMapName: late}]"), "PrefixTaken")
@@ -97,7 +97,7 @@ func (k *kube) dataFromConfigMaps(t *testing.T) {
 }
 
 func (k *kube) exportedFiles(t *testing.T) {
-	s := k.newSite(t, 1)
+	s := k.newFixture(t, 1)
 	s.operate(slow, false)
 	const layers = "source: {prefix: base/, overlays: [prod/]"
 	const settings = layers + ", keys: [app.json, app.Production.json]"

@@ -10,56 +10,58 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 )
 
-// How long a watch's silence counts, in units of Options.Period. After that, the API server must
-// confirm an object's version: by a listing for all resources, or by name. A workload's failure
-// takes three more periods to reach its ConfigChannel, and all must fit into a minute.
+// A watch can hang unnoticed, so it is trusted only for these multiples of Options.Period. After that, the API
+// server must confirm an object's version: by a listing that all resources share, or by a read by name. A
+// workload's failure takes three more periods to reach its ConfigChannel, and the total must fit into a minute.
 const (
 	listedPeriods = 2
 	namedPeriods  = 5
 )
 
-// reference names a Kubernetes object. Without a name, it stands for a feed.
-type reference struct {
+// objectRef names a Kubernetes object. Without a name, it stands for a whole feed (the watch of a kind).
+type objectRef struct {
 	kind schema.GroupVersionKind
 	key  client.ObjectKey
 }
 
-// input is an object that a pass has read by name.
+// input is an object that a reconcile has read by name.
 type input struct {
 	// version is empty if the object didn't exist, or the read failed.
 	version   string
 	confirmed time.Time
-	// feed is nil if none reports the object's changes.
+	// feed is nil if no watch reports the object's changes.
 	feed *feed
 }
 
-// inputs wakes a resource when an object changes that its last pass has read.
-type inputs struct {
+// inputIndex records which objects each resource read in its last reconcile, and wakes the resource when one of
+// them changes.
+type inputIndex struct {
 	api client.WithWatch
 	// feeds are keyed by their kind and namespace. Each starts with the first read of its kind.
-	feeds  map[reference]func() *feed
+	feeds  map[objectRef]func() *feed
 	period time.Duration
 	wake   func(resource client.ObjectKey)
 
 	mu sync.Mutex
-	// readers has the resources that have read an object, and read the objects that a resource has read.
-	readers map[reference]map[client.ObjectKey]bool
-	read    map[client.ObjectKey][]reference
+	// readers maps an object to the resources that have read it.
+	readers map[objectRef]map[client.ObjectKey]bool
+	// objectsRead maps a resource to the objects that it has read.
+	objectsRead map[client.ObjectKey][]objectRef
 }
 
-// newInputs returns inputs whose watches end with ctx.
-func newInputs(ctx context.Context, api client.WithWatch, o Options, followed []Followed, wake func(client.ObjectKey)) *inputs {
-	all := &inputs{
-		api: api, feeds: map[reference]func() *feed{}, period: o.Period, wake: wake,
-		readers: map[reference]map[client.ObjectKey]bool{}, read: map[client.ObjectKey][]reference{},
+// newInputIndex returns an inputIndex whose watches end with ctx.
+func newInputIndex(ctx context.Context, api client.WithWatch, o Options, watched []Followed, wake func(client.ObjectKey)) *inputIndex {
+	index := &inputIndex{
+		api: api, feeds: map[objectRef]func() *feed{}, period: o.Period, wake: wake,
+		readers: map[objectRef]map[client.ObjectKey]bool{}, objectsRead: map[client.ObjectKey][]objectRef{},
 	}
-	for _, objects := range followed {
+	for _, objects := range watched {
 		for _, namespace := range o.scopes() {
 			f := &feed{Followed: objects, namespace: namespace, api: api}
-			whole := reference{f.Kind, client.ObjectKey{Namespace: namespace}}
-			opened := func() { all.wakeReaders(whole) }
-			changed := func(key client.ObjectKey) { all.wakeReaders(reference{f.Kind, key}) }
-			all.feeds[whole] = sync.OnceValue(func() *feed {
+			feedRef := objectRef{f.Kind, client.ObjectKey{Namespace: namespace}}
+			opened := func() { index.wakeReaders(feedRef) }
+			changed := func(key client.ObjectKey) { index.wakeReaders(objectRef{f.Kind, key}) }
+			index.feeds[feedRef] = sync.OnceValue(func() *feed {
 				if !f.Cached {
 					go f.run(ctx, o.Period, opened, changed)
 				}
@@ -67,57 +69,57 @@ func newInputs(ctx context.Context, api client.WithWatch, o Options, followed []
 			})
 		}
 	}
-	return all
+	return index
 }
 
-// follow makes an object's changes wake a resource. It returns the object's feed, or nil.
-func (all *inputs) follow(resource client.ObjectKey, object reference) *feed {
+// subscribe makes an object's changes wake a resource. It returns the object's feed, or nil.
+func (index *inputIndex) subscribe(resource client.ObjectKey, object objectRef) *feed {
 	for _, namespace := range []string{object.key.Namespace, metav1.NamespaceAll} {
-		whole := reference{object.kind, client.ObjectKey{Namespace: namespace}}
-		if started := all.feeds[whole]; started != nil {
-			all.addReader(resource, object)
-			all.addReader(resource, whole)
+		feedRef := objectRef{object.kind, client.ObjectKey{Namespace: namespace}}
+		if started := index.feeds[feedRef]; started != nil {
+			index.addReader(resource, object)
+			index.addReader(resource, feedRef)
 			return started()
 		}
 	}
 	return nil
 }
 
-func (all *inputs) addReader(resource client.ObjectKey, object reference) {
-	all.mu.Lock()
-	defer all.mu.Unlock()
-	if all.readers[object] == nil {
-		all.readers[object] = map[client.ObjectKey]bool{}
+func (index *inputIndex) addReader(resource client.ObjectKey, object objectRef) {
+	index.mu.Lock()
+	defer index.mu.Unlock()
+	if index.readers[object] == nil {
+		index.readers[object] = map[client.ObjectKey]bool{}
 	}
-	all.readers[object][resource] = true
-	all.read[resource] = append(all.read[resource], object)
+	index.readers[object][resource] = true
+	index.objectsRead[resource] = append(index.objectsRead[resource], object)
 }
 
-func (all *inputs) forget(resource client.ObjectKey) {
-	all.mu.Lock()
-	defer all.mu.Unlock()
-	for _, object := range all.read[resource] {
-		delete(all.readers[object], resource)
-		if len(all.readers[object]) == 0 {
-			delete(all.readers, object)
+func (index *inputIndex) forget(resource client.ObjectKey) {
+	index.mu.Lock()
+	defer index.mu.Unlock()
+	for _, object := range index.objectsRead[resource] {
+		delete(index.readers[object], resource)
+		if len(index.readers[object]) == 0 {
+			delete(index.readers, object)
 		}
 	}
-	delete(all.read, resource)
+	delete(index.objectsRead, resource)
 }
 
-func (all *inputs) wakeReaders(object reference) {
-	all.mu.Lock()
-	defer all.mu.Unlock()
-	for resource := range all.readers[object] {
-		all.wake(resource)
+func (index *inputIndex) wakeReaders(object objectRef) {
+	index.mu.Lock()
+	defer index.mu.Unlock()
+	for resource := range index.readers[object] {
+		index.wake(resource)
 	}
 }
 
 // confirm reports whether an input still has its version. It asks the API server if that is due.
-func (all *inputs) confirm(ctx context.Context, object reference, in *input) (bool, error) {
+func (index *inputIndex) confirm(ctx context.Context, object objectRef, in *input) (bool, error) {
 	watched := in.feed != nil && in.feed.isWatching()
 	listed := watched && in.feed.isListable() && in.version != ""
-	maxAge := all.period
+	maxAge := index.period
 	switch {
 	case listed:
 		maxAge *= listedPeriods
@@ -128,43 +130,43 @@ func (all *inputs) confirm(ctx context.Context, object reference, in *input) (bo
 		return true, nil
 	}
 	if listed {
-		now := in.feed.list(ctx, maxAge)
-		in.confirmed = now.at
-		return now.versions[object.key] == in.version, now.err
+		current := in.feed.list(ctx, maxAge)
+		in.confirmed = current.at
+		return current.versions[object.key] == in.version, current.err
 	}
 
 	ctx, cancel := context.WithTimeout(ctx, confirmTimeout)
 	defer cancel()
-	now := new(metav1.PartialObjectMetadata)
-	now.SetGroupVersionKind(object.kind)
+	current := new(metav1.PartialObjectMetadata)
+	current.SetGroupVersionKind(object.kind)
 	in.confirmed = time.Now()
-	err := all.api.Get(ctx, object.key, now)
-	return now.ResourceVersion == in.version, client.IgnoreNotFound(err)
+	err := index.api.Get(ctx, object.key, current)
+	return current.ResourceVersion == in.version, client.IgnoreNotFound(err)
 }
 
-// trace is the reader of one pass. It reads from the API server, and records the inputs.
-type trace struct {
+// trackingReader is the client.Reader of one reconcile. It reads from the API server, and records the inputs.
+type trackingReader struct {
 	client.Reader
-	all      *inputs
+	index    *inputIndex
 	resource client.ObjectKey
-	inputs   map[reference]*input
+	inputs   map[objectRef]*input
 }
 
-// trace begins a pass, whose inputs replace those of the pass before.
-func (all *inputs) trace(resource client.ObjectKey) *trace {
-	all.forget(resource)
-	return &trace{Reader: all.api, all: all, resource: resource, inputs: map[reference]*input{}}
+// beginTracking forgets a resource's previous inputs, and returns the reader for its next reconcile.
+func (index *inputIndex) beginTracking(resource client.ObjectKey) *trackingReader {
+	index.forget(resource)
+	return &trackingReader{Reader: index.api, index: index, resource: resource, inputs: map[objectRef]*input{}}
 }
 
-// Get implements client.Reader. It follows the object before it reads, so no change falls in between.
-func (t *trace) Get(ctx context.Context, key client.ObjectKey, into client.Object, options ...client.GetOption) error {
-	kind, err := t.all.api.GroupVersionKindFor(into)
+// Get implements client.Reader. It subscribes to the object before it reads, so it misses no change in between.
+func (t *trackingReader) Get(ctx context.Context, key client.ObjectKey, into client.Object, options ...client.GetOption) error {
+	kind, err := t.index.api.GroupVersionKindFor(into)
 	if err != nil {
 		return err
 	}
-	object := reference{kind, key}
+	object := objectRef{kind, key}
 	in := &input{confirmed: time.Now()}
-	in.feed = t.all.follow(t.resource, object)
+	in.feed = t.index.subscribe(t.resource, object)
 	if t.inputs[object] == nil { // Of two reads, the older counts.
 		t.inputs[object] = in
 	}
@@ -178,10 +180,10 @@ func (t *trace) Get(ctx context.Context, key client.ObjectKey, into client.Objec
 	return nil
 }
 
-// wrote records the version that the pass has given an input by a Locked patch.
-func (t *trace) wrote(object client.Object) {
-	kind, err := t.all.api.GroupVersionKindFor(object)
-	in := t.inputs[reference{kind, client.ObjectKeyFromObject(object)}]
+// recordWrite records the new version of an input that the reconcile has patched with an optimistic lock.
+func (t *trackingReader) recordWrite(object client.Object) {
+	kind, err := t.index.api.GroupVersionKindFor(object)
+	in := t.inputs[objectRef{kind, client.ObjectKeyFromObject(object)}]
 	if err == nil && in != nil {
 		in.version = object.GetResourceVersion()
 		in.confirmed = time.Now()
@@ -189,9 +191,9 @@ func (t *trace) wrote(object client.Object) {
 }
 
 // confirm reports whether all inputs still have their versions.
-func (t *trace) confirm(ctx context.Context) (bool, error) {
+func (t *trackingReader) confirm(ctx context.Context) (bool, error) {
 	for object, in := range t.inputs {
-		same, err := t.all.confirm(ctx, object, in)
+		same, err := t.index.confirm(ctx, object, in)
 		if err != nil || !same {
 			return false, err
 		}

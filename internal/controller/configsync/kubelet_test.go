@@ -31,7 +31,7 @@ type kubelet struct {
 	cache client.Reader
 }
 
-func (s *site) runKubelet() {
+func (s *fixture) runKubelet() {
 	mgr, err := ctrl.NewManager(s.env.Config, ctrl.Options{
 		Metrics: server.Options{BindAddress: "0"}, Controller: config.Controller{SkipNameValidation: new(true), MaxConcurrentReconciles: 4},
 	})
@@ -114,7 +114,7 @@ func (k kubelet) showPod(ctx context.Context, pod *corev1.Pod, works bool) error
 	state := corev1.ContainerState{Running: &corev1.ContainerStateRunning{StartedAt: now}}
 	if !works {
 		ready.Status = corev1.ConditionFalse
-		// The run is short, so that the exit is no habit.
+		// The run is short, so that the exit doesn't count as a baseline exit.
 		state = corev1.ContainerState{Terminated: &corev1.ContainerStateTerminated{ExitCode: 1, Reason: "Error", StartedAt: now, FinishedAt: now}}
 	}
 	pod.Status.Phase = corev1.PodRunning

@@ -15,26 +15,26 @@ import (
 	store "github.com/conclave-dev/conclave/pkg/client"
 )
 
-func (s *site) deployment(name string) *unstructured.Unstructured {
+func (s *fixture) deployment(name string) *unstructured.Unstructured {
 	return s.apply(s.home, `{apiVersion: apps/v1, kind: Deployment, metadata: {name: `+name+`}, spec: {selector: {matchLabels: {a: b}},
 		template: {metadata: {labels: {a: b}}, spec: {containers: [{name: app, image: app}]}}}}`)
 }
 
 // awaitRestarts counts a Deployment's restarts by its generation.
-func (s *site) awaitRestarts(deployment *unstructured.Unstructured, want int) {
+func (s *fixture) awaitRestarts(deployment *unstructured.Unstructured, want int) {
 	s.t.Helper()
 	eventually(s.t, fmt.Sprintf("generation %d.", want+1), func() string { return "generation " + s.field(deployment, "metadata.generation") + "." })
 }
 
 // removeExport stands in for the garbage collector, which envtest lacks.
-func (s *site) removeExport(export *unstructured.Unstructured) {
+func (s *fixture) removeExport(export *unstructured.Unstructured) {
 	s.remove(export)
 	s.remove(configMapOf(export))
 }
 
 // restored gives the cluster a new ID, while its keys are behind the ConfigSet.
 func (k *kube) restored(t *testing.T) {
-	s := k.newSite(t, 1)
+	s := k.newFixture(t, 1)
 	s.operate(slow, false)
 	s.await(s.set(s.pay, "app", `prefix: app/, data: {greeting: OLD, legacy: "on"}`), "Synced")
 	manual := s.await(s.set(s.pay, "db", "prefix: db/, data: {a: b}"), "Synced")
@@ -54,7 +54,7 @@ func (k *kube) restored(t *testing.T) {
 
 // renames proves that there is no gap by counting: each rename is one revision.
 func (k *kube) renames(t *testing.T) {
-	s := k.newSite(t, 1)
+	s := k.newFixture(t, 1)
 	s.operate(slow, false)
 	for _, policy := range []string{"Delete", "Retain"} {
 		for _, replaces := range []string{"", ", replaces: old"} {
@@ -81,7 +81,7 @@ func (k *kube) renames(t *testing.T) {
 }
 
 func (k *kube) misspellings(t *testing.T) {
-	s := k.newSite(t, 1)
+	s := k.newFixture(t, 1)
 	s.grant("restart-rules.yaml")
 	s.operate(quick, true)
 	right := s.manifest("ConfigSet", "app", "prefix: app/, data: {a: b}")
@@ -101,7 +101,7 @@ func (k *kube) misspellings(t *testing.T) {
 }
 
 func (k *kube) recreatedExports(t *testing.T) {
-	s := k.newSite(t, 1)
+	s := k.newFixture(t, 1)
 	s.grant("restart-rules.yaml")
 	s.operate(quick, true)
 	s.put(s.home, "one/a", "1")
@@ -118,11 +118,11 @@ func (k *kube) recreatedExports(t *testing.T) {
 	dropRecord(web)
 	eventually(t, "digest.conclave.dev/app:", func() string { return s.field(web, "metadata.labels") })
 	s.removeExport(export)
-	s.awaitRest(create("one/"))
+	s.awaitIdle(create("one/"))
 	s.awaitRestarts(web, 0)
 
 	s.removeExport(export)
-	s.awaitRest(create("two/"))
+	s.awaitIdle(create("two/"))
 	s.awaitRestarts(web, 1)
 	s.awaitRestarts(worker, 1)
 	eventually(t, "[web worker]", func() string {
@@ -140,13 +140,13 @@ func (k *kube) recreatedExports(t *testing.T) {
 
 	s.removeExport(export)
 	dropRecord(worker)
-	s.awaitRest(create("one/"))
+	s.awaitIdle(create("one/"))
 	s.awaitRestarts(web, 2)
 	s.awaitRestarts(worker, 1)
 }
 
 func (k *kube) pausedExport(t *testing.T) {
-	s := k.newSite(t, 1)
+	s := k.newFixture(t, 1)
 	s.grant("restart-rules.yaml")
 	s.operate(quick, true)
 	s.put(s.home, "app/a", "1")
@@ -158,7 +158,7 @@ func (k *kube) pausedExport(t *testing.T) {
 	must(t, s.api.Patch(t.Context(), export, pause, client.FieldOwner("flux-client-side-apply")))
 	s.await(s.export(s.home, "app", spec), "SyncPaused")
 	s.put(s.home, "app/a", "2")
-	s.awaitRest(export)
+	s.awaitIdle(export)
 	s.awaitData(export, "map[a:1]")
 	s.awaitRestarts(deployment, 0)
 
@@ -168,7 +168,7 @@ func (k *kube) pausedExport(t *testing.T) {
 }
 
 func (k *kube) oversizedVariable(t *testing.T) {
-	s := k.newSite(t, 1)
+	s := k.newFixture(t, 1)
 	s.operate(quick, false)
 	s.put(s.pay, "app/a", "small")
 	export := s.await(s.export(s.pay, "app", "source: {prefix: app/}, format: Env"), "Synced")
@@ -181,7 +181,7 @@ func (k *kube) oversizedVariable(t *testing.T) {
 func (k *kube) readmeThenSamples(t *testing.T) {
 	readme, err := os.ReadFile(root + "README.md")
 	must(t, err)
-	s, mayRestart := k.newSite(t, 1), strings.Contains(string(readme), "--set rbac.restartWorkloads=true")
+	s, mayRestart := k.newFixture(t, 1), strings.Contains(string(readme), "--set rbac.restartWorkloads=true")
 	if mayRestart {
 		s.grant("restart-rules.yaml")
 	}
@@ -195,7 +195,7 @@ func (k *kube) readmeThenSamples(t *testing.T) {
 }
 
 func (k *kube) messages(t *testing.T) {
-	s := k.newSite(t, 1)
+	s := k.newFixture(t, 1)
 	s.operate(quick, false)
 	expect := func(value, message string) {
 		t.Helper()

@@ -11,8 +11,8 @@ import (
 	v1 "github.com/conclave-dev/conclave/api/v1"
 )
 
-// SyncedMetric has one series per resource. It follows the passes, because a
-// status that the operator can't write may still say Ready.
+// SyncedMetric has one series per resource. It reflects the reconciles rather than the status, because a status
+// that the operator can't write may still say Ready.
 var SyncedMetric = prometheus.NewGaugeVec(prometheus.GaugeOpts{
 	Name: "conclave_config_synced", Help: "Whether a ConfigSet or ConfigExport is current: 1 or 0.",
 }, []string{"kind", "namespace", "name"})
@@ -21,7 +21,7 @@ var registerMetrics = sync.OnceValue(func() error { return metrics.Registry.Regi
 
 func (k Kind) singular() string { return strings.TrimSuffix(k.Plural, "s") }
 
-// measure records the result of a pass.
+// measure records the result of a reconcile.
 func (k Kind) measure(key client.ObjectKey, reason string, err error) {
 	if k.Measure != nil {
 		k.Measure(key, reason, err)
@@ -30,7 +30,7 @@ func (k Kind) measure(key client.ObjectKey, reason string, err error) {
 	MeasureSynced(k.singular(), key, reason, err)
 }
 
-// MeasureSynced records the result of a pass in SyncedMetric.
+// MeasureSynced records the result of a reconcile in SyncedMetric.
 func MeasureSynced(kind string, key client.ObjectKey, reason string, err error) {
 	labels := []string{kind, key.Namespace, key.Name}
 	switch {

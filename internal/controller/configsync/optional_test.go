@@ -9,7 +9,7 @@ import (
 
 // optionalSources follows a ConfigMap that comes and goes, while no workload refers to its copy.
 func (k *kube) optionalSources(t *testing.T) {
-	s := k.newSite(t, 1)
+	s := k.newFixture(t, 1)
 	s.patchStatus(s.cluster, `{"store": {"featureLevel": 7}}`)
 	s.grant("restart-rules.yaml")
 	s.operate(quick, true)
@@ -35,12 +35,12 @@ func (k *kube) optionalSources(t *testing.T) {
 }
 
 func (k *kube) stalledChannel(t *testing.T) {
-	s := k.newSite(t, 1)
+	s := k.newFixture(t, 1)
 	s.patchStatus(s.cluster, `{"store": {"featureLevel": 5}}`)
 	s.operate(quick, false)
 	live := s.channel(s.pay, "")
 	s.await(s.set(s.pay, "app", "prefix: app/web/, waitFor: live, data: {a: one}"), "Delivered")
-	s.follow(t)
+	s.subscribe(t)
 	eventually(t, "1", func() string { return s.field(live, "status.readers") })
 	for _, step := range []struct {
 		spec, verdict string

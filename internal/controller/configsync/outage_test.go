@@ -17,7 +17,7 @@ import (
 
 const outageBake = 15 * time.Second
 
-func (s *site) withinAMinute(what string, since time.Time) {
+func (s *fixture) withinAMinute(what string, since time.Time) {
 	s.t.Helper()
 	took := time.Since(since)
 	s.t.Logf("EVIDENCE %s: within %v", what, took.Round(time.Second))
@@ -36,16 +36,16 @@ func startBakes(inTrial, updated *app) {
 }
 
 // crashAll crashes the pods of three apps, and checks what the operator makes of it.
-func crashAll(resting, inTrial, updated *app, meanwhile func()) {
-	s := resting.site
-	resting.crashPods()
+func crashAll(idle, inTrial, updated *app, meanwhile func()) {
+	s := idle.site
+	idle.crashPods()
 	inTrial.crashTrial()
 	updated.crashPods()
 	meanwhile()
 	began := time.Now()
-	s.await(resting.export, "WorkloadFailing")
+	s.await(idle.export, "WorkloadFailing")
 	s.withinAMinute("a resting export shows its crash", began)
-	s.await(resting.channel, "ReadersFailing")
+	s.await(idle.channel, "ReadersFailing")
 	s.withinAMinute("its channel shows it", began)
 	s.await(inTrial.channel, "Withdrawn")
 	s.equal("writes of the object whose trial crashed", s.field(inTrial.export, "status.changes"), 1)
@@ -53,13 +53,13 @@ func crashAll(resting, inTrial, updated *app, meanwhile func()) {
 	s.awaitData(updated.export, "MODE:first")
 }
 
-func (s *site) threeApps() (resting, inTrial, updated *app) {
-	resting = s.newApp(s.shop, "resting", outageBake)
+func (s *fixture) threeApps() (idle, inTrial, updated *app) {
+	idle = s.newApp(s.shop, "resting", outageBake)
 	inTrial = s.newApp(s.pay, "tried", outageBake)
 	updated = s.newApp(s.pay, "updated", outageBake)
-	awaitSynced(resting, inTrial, updated)
-	s.proxy.awaitRest(s.t)
-	return resting, inTrial, updated
+	awaitSynced(idle, inTrial, updated)
+	s.proxy.awaitIdle(s.t)
+	return idle, inTrial, updated
 }
 
 // holdsBeyondTheBake checks that no rollout ends a step during an outage.
@@ -72,14 +72,14 @@ func holdsBeyondTheBake(inTrial, updated *app, began time.Time) {
 
 func TestWatchesThatHang(t *testing.T) {
 	tier.Long(t)
-	s := siteWithPods(t)
+	s := fixtureWithPods(t)
 	s.operate(0, true)
 	const files = "{apiVersion: v1, kind: ConfigMap, metadata: {name: files}, data: {a: %s}}"
 	s.apply(s.home, fmt.Sprintf(files, "old"))
 	s.set(s.home, "files", "prefix: files/, dataFrom: [{configMapName: files}]")
 	edited, grouped := s.newApp(s.pay, "edited", outageBake), s.newApp(s.pay, "grouped", outageBake)
 	s.export(s.pay, "joiner", "format: Env, source: {prefix: grouped/, channel: grouped}")
-	resting, inTrial, updated := s.threeApps()
+	idle, inTrial, updated := s.threeApps()
 	startBakes(inTrial, updated)
 
 	s.proxy.hangsWatches.Store(true)
@@ -88,7 +88,7 @@ func TestWatchesThatHang(t *testing.T) {
 	s.apply(s.home, fmt.Sprintf(files, "new"))
 	joiner := s.export(s.pay, "joiner", fmt.Sprintf(exportSpec, "grouped"))
 	must(t, s.api.Delete(t.Context(), configMapOf(grouped.export)))
-	crashAll(resting, inTrial, updated, func() {})
+	crashAll(idle, inTrial, updated, func() {})
 	s.await(edited.channel, "Withdrawn")
 	s.await(joiner, "Synced", "grouped, joiner form a group")
 	s.awaitData(grouped.export, "MODE:first")
@@ -98,7 +98,7 @@ func TestWatchesThatHang(t *testing.T) {
 
 func TestAChannelStaysForAnExportThatNoWatchReported(t *testing.T) {
 	tier.Long(t)
-	s := siteWithPods(t)
+	s := fixtureWithPods(t)
 	s.operate(5*quick, true)
 	s.await(s.set(s.pay, "app", "prefix: app/, data: {a: b}"), "Synced")
 	// The first deletion fills the controller's cache of exports.
@@ -114,14 +114,14 @@ func TestAChannelStaysForAnExportThatNoWatchReported(t *testing.T) {
 
 func TestAnAPIServerThatHangs(t *testing.T) {
 	tier.Long(t)
-	s := siteWithPods(t)
+	s := fixtureWithPods(t)
 	s.operate(0, true)
-	resting, inTrial, updated := s.threeApps()
+	idle, inTrial, updated := s.threeApps()
 	startBakes(inTrial, updated)
 
 	s.proxy.hangsAll.Store(true)
 	began := time.Now()
-	crashAll(resting, inTrial, updated, func() {
+	crashAll(idle, inTrial, updated, func() {
 		// The operator can't write a status now.
 		s.awaitMetric(s.shop, "configexport/resting=0 configset/resting=0")
 		s.withinAMinute("the metric of resting resources drops", began)
@@ -132,9 +132,9 @@ func TestAnAPIServerThatHangs(t *testing.T) {
 
 func TestAnAPIServerThatRestarts(t *testing.T) {
 	tier.Long(t)
-	s := siteWithPods(t)
+	s := fixtureWithPods(t)
 	s.operate(0, true)
-	resting, inTrial, updated := s.threeApps()
+	idle, inTrial, updated := s.threeApps()
 	startBakes(inTrial, updated)
 
 	began := time.Now()
@@ -143,12 +143,12 @@ func TestAnAPIServerThatRestarts(t *testing.T) {
 	// The pods crash before the operator is back, so no new watch reports it.
 	s.proxy.hangsAll.Store(true)
 	must(t, s.env.ControlPlane.APIServer.Start())
-	crashAll(resting, inTrial, updated, func() { s.proxy.hangsAll.Store(false) })
+	crashAll(idle, inTrial, updated, func() { s.proxy.hangsAll.Store(false) })
 }
 
-func TestWithoutTheRightToWatchWorkloads(t *testing.T) {
+func TestWithoutPermissionToWatchWorkloads(t *testing.T) {
 	tier.Long(t)
-	s := siteWithPods(t)
+	s := fixtureWithPods(t)
 	role := new(rbacv1.ClusterRole)
 	must(t, s.api.Get(t.Context(), client.ObjectKey{Name: s.home + "restart-rules.yaml"}, role))
 	for i := range role.Rules {
@@ -163,14 +163,14 @@ func TestWithoutTheRightToWatchWorkloads(t *testing.T) {
 	web.commit("second")
 	s.awaitData(web.export, "MODE:second")
 	awaitSynced(web)
-	s.proxy.awaitRest(t)
+	s.proxy.awaitIdle(t)
 	web.crashPods()
 	s.await(web.export, "WorkloadFailing")
 }
 
 // wokenByInputs runs an operator that never polls.
 func (k *kube) wokenByInputs(t *testing.T) {
-	s := k.newSite(t, 1)
+	s := k.newFixture(t, 1)
 	s.grant("restart-rules.yaml")
 	s.operate(slow, true)
 	set := s.await(s.set(s.pay, "app", "prefix: app/, dataFrom: [{configMapName: files}]"), "ConfigMapMissing")

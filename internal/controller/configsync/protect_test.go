@@ -9,7 +9,7 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 )
 
-func (s *site) applyFile(path string) (objects []*unstructured.Unstructured) {
+func (s *fixture) applyFile(path string) (objects []*unstructured.Unstructured) {
 	text, err := os.ReadFile(path)
 	must(s.t, err)
 	for manifest := range strings.SplitSeq(string(text), "\n---\n") {
@@ -21,7 +21,7 @@ func (s *site) applyFile(path string) (objects []*unstructured.Unstructured) {
 // protectedChart checks that the output of conclave protect becomes Ready before the patch, with exact copies.
 func (k *kube) protectedChart(t *testing.T) {
 	const chart = root + "internal/cli/protect/testdata/chart/templates/all.yaml"
-	s, dir := k.newSite(t, 1), t.TempDir()
+	s, dir := k.newFixture(t, 1), t.TempDir()
 	s.patchStatus(s.cluster, `{"store": {"featureLevel": 6}}`)
 	s.grant("restart-rules.yaml")
 	s.operate(quick, true)

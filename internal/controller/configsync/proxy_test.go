@@ -83,8 +83,8 @@ func (b hangingBody) Read(into []byte) (int, error) {
 	return n, err
 }
 
-// awaitRest waits until no export has read its pods for longer than it would poll.
-func (p *proxy) awaitRest(t testing.TB) {
+// awaitIdle waits until no export has read its pods for longer than it would poll.
+func (p *proxy) awaitIdle(t testing.TB) {
 	t.Helper()
 	reads, since := p.podReads.Load(), time.Now()
 	eventually(t, "the exports rest", func() string {

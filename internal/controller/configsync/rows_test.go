@@ -15,7 +15,7 @@ import (
 )
 
 func (k *kube) withoutCRDsOrRights(t *testing.T) {
-	s := k.emptySite(t)
+	s := k.emptyFixture(t)
 	s.grant("rules.yaml")
 	mgr := s.operate(quick, false)
 	clusters := &controller.Reconciler{
@@ -39,7 +39,7 @@ func (k *kube) withoutCRDsOrRights(t *testing.T) {
 }
 
 func (k *kube) validation(t *testing.T) {
-	s := k.emptySite(t)
+	s := k.emptyFixture(t)
 	s.set(s.pay, "old", "prefix: db/, data: {a: b}")
 	for _, c := range [][4]string{
 		{"ConfigSet", "old", "prefix: other/, data: {a: b}", "immutable"},
@@ -89,7 +89,7 @@ func (k *kube) validation(t *testing.T) {
 }
 
 func (k *kube) story(t *testing.T) {
-	s := k.newSite(t, 1)
+	s := k.newFixture(t, 1)
 	s.grant("restart-rules.yaml")
 	s.protect("", access.Enforced)
 	s.operate(slow, true)
@@ -134,7 +134,7 @@ func (k *kube) story(t *testing.T) {
 }
 
 func (k *kube) isolation(t *testing.T) {
-	s := k.newSite(t, 1)
+	s := k.newFixture(t, 1)
 	s.operate(quick, false)
 	s.put(s.pay, "db/url", "secret")
 	write, read := "namespace: "+s.pay+", prefix: db/, data: {url: shop}, retention: {whenDeleted: Delete}", "source: {prefix: db/, namespace: "+s.pay+"}"
@@ -167,7 +167,7 @@ func (k *kube) isolation(t *testing.T) {
 }
 
 func (k *kube) ownership(t *testing.T) {
-	s := k.newSite(t, 1)
+	s := k.newFixture(t, 1)
 	twins := []string{"a", "b", "c", "d"}
 	for _, name := range twins {
 		s.set(s.shop, name, "prefix: db/, data: {owner: "+name+"}")
@@ -196,7 +196,7 @@ func (k *kube) ownership(t *testing.T) {
 	s.await(s.set(s.pay, "db", spec), "Synced")
 	set := s.await(s.set(s.pay, "db", spec+", reconcilePolicy: Paused"), "SyncPaused")
 	s.put(s.pay, "db/manual", "1")
-	s.awaitRest(set)
+	s.awaitIdle(set)
 	s.patchStatus(set, "null")
 	s.await(s.set(s.pay, "db", spec), "KeysInTheWay")
 	s.awaitKeys(s.pay, "db/a=b db/manual=1 dbx=1")
@@ -210,7 +210,7 @@ func (k *kube) ownership(t *testing.T) {
 }
 
 func (k *kube) failedReads(t *testing.T) {
-	s := k.newSite(t, 1)
+	s := k.newFixture(t, 1)
 	s.operate(quick, false)
 	set := s.await(s.set(s.pay, "db", "prefix: db/, data: {a: b}, retention: {whenDeleted: Delete}"), "Synced")
 	export := s.await(s.export(s.pay, "db", "source: {prefix: db/}"), "Synced")
@@ -219,7 +219,7 @@ func (k *kube) failedReads(t *testing.T) {
 	s.await(s.export(s.pay, "theirs", "source: {prefix: db/}"), "ConfigMapTaken")
 	before := s.revision()
 	s.killNodes()
-	s.awaitRest(s.await(set, "StoreUnavailable"), s.await(export, "StoreUnavailable"))
+	s.awaitIdle(s.await(set, "StoreUnavailable"), s.await(export, "StoreUnavailable"))
 	s.awaitData(export, "map[a:b]")
 	s.awaitMetric(s.pay, "configexport/db=0 configexport/theirs=0 configset/db=0")
 	s.startNodes()
@@ -236,7 +236,7 @@ func (k *kube) failedReads(t *testing.T) {
 }
 
 func (k *kube) formats(t *testing.T) {
-	s := k.newSite(t, 1)
+	s := k.newFixture(t, 1)
 	s.operate(quick, false)
 	s.await(s.set(s.pay, "base", `prefix: app/base/, data: {a.json: '{"x":1,"z":1}', b: "it's"}`), "Synced")
 	s.remove(s.await(s.set(s.pay, "prod", `prefix: app/prod/, data: {a.json: '{"z":2}'}`), "Synced"))
@@ -259,7 +259,7 @@ func (k *kube) formats(t *testing.T) {
 	fallback := s.await(s.export(s.pay, "live", source+"}, format: JSON, fallback: true"), "Synced")
 	encoded := s.field(configMapOf(fallback), "data.fallback")
 	s.put(s.pay, "unrelated", "1")
-	s.awaitRest(s.await(pinned, "Synced"), fallback)
+	s.awaitIdle(s.await(pinned, "Synced"), fallback)
 	s.equal("fallback", s.field(configMapOf(fallback), "data.fallback"), encoded)
 
 	s.drop(s.pay, "app/prod/a.json")
@@ -272,7 +272,7 @@ func (k *kube) formats(t *testing.T) {
 }
 
 func (k *kube) workloadKinds(t *testing.T) {
-	s := k.newSite(t, 1)
+	s := k.newFixture(t, 1)
 	s.grant("restart-rules.yaml")
 	s.operate(quick, true)
 	for _, kind := range []string{"Deployment", "StatefulSet", "DaemonSet"} {
@@ -290,7 +290,7 @@ func (k *kube) workloadKinds(t *testing.T) {
 
 func (k *kube) refusedRestarts(t *testing.T) {
 	for mayRestart, want := range map[bool]string{false: "rbac.restartWorkloads", true: "forbidden"} {
-		s := k.newSite(t, 1)
+		s := k.newFixture(t, 1)
 		s.operate(quick, mayRestart)
 		app := s.sample("configexport.yaml")
 		deployment, export := s.apply(s.home, app[1]), s.apply(s.home, app[0])
@@ -302,7 +302,7 @@ func (k *kube) refusedRestarts(t *testing.T) {
 		s.equal("generation", s.field(deployment, "metadata.generation"), 1)
 		if mayRestart {
 			s.grant("restart-rules.yaml")
-			s.awaitRest(s.await(export, "Synced"))
+			s.awaitIdle(s.await(export, "Synced"))
 			s.equal("generation", s.field(deployment, "metadata.generation"), 2)
 		}
 	}

@@ -19,16 +19,16 @@ import (
 // marker is part of every sensitive value.
 const marker = "hunter2marker"
 
-func (s *site) markSensitive(prefixes ...string) {
+func (s *fixture) markSensitive(prefixes ...string) {
 	_, err := s.store.PutAccess(s.t.Context(), s.pay, &access.Document{Sensitive: prefixes}, store.AccessOptions{})
 	must(s.t, err)
 }
 
-func (s *site) secret(name, labels, data string) *unstructured.Unstructured {
+func (s *fixture) secret(name, labels, data string) *unstructured.Unstructured {
 	return s.apply(s.pay, fmt.Sprintf("{apiVersion: v1, kind: Secret, metadata: {name: %s, labels: {%s}}, stringData: {%s}}", name, labels, data))
 }
 
-func (s *site) awaitSecret(name, want string) {
+func (s *fixture) awaitSecret(name, want string) {
 	s.t.Helper()
 	eventually(s.t, "map["+want+"]", func() string {
 		var secret corev1.Secret
@@ -38,7 +38,7 @@ func (s *site) awaitSecret(name, want string) {
 }
 
 // public returns the operator's log, and all in pay that is no Secret's data.
-func (s *site) public() string {
+func (s *fixture) public() string {
 	all, err := os.ReadFile(operatorLog)
 	must(s.t, err)
 	for _, kind := range []string{"v1 ConfigMap", "v1 Secret", "v1 Event", "apps/v1 Deployment",
@@ -59,7 +59,7 @@ func (s *site) public() string {
 }
 
 // expectNoLeak also looks for the start of the plain SHA-256 of each text.
-func (s *site) expectNoLeak(hashed ...string) {
+func (s *fixture) expectNoLeak(hashed ...string) {
 	s.t.Helper()
 	secrets := []string{marker, strings.ToUpper(marker), base64.StdEncoding.EncodeToString([]byte(marker[:12]))}
 	for _, text := range hashed {
@@ -75,7 +75,7 @@ func (s *site) expectNoLeak(hashed ...string) {
 
 func (k *kube) password(t *testing.T) {
 	const imported = `conclave.dev/import: "true"`
-	s := k.newSite(t, 1)
+	s := k.newFixture(t, 1)
 	s.patchStatus(s.cluster, `{"store": {"featureLevel": 5}}`)
 	s.grant("restart-rules.yaml")
 	s.operate(quick, true)
@@ -128,7 +128,7 @@ func (k *kube) password(t *testing.T) {
 	s.expectNoLeak()
 }
 
-func (s *site) failuresQuoteNoValue() {
+func (s *fixture) failuresQuoteNoValue() {
 	_, err := s.store.AttachSchema(s.t.Context(), s.pay, "files/a/", []byte(`{"additionalProperties": false}`), store.SchemaOptions{})
 	must(s.t, err)
 	s.secret("json", `conclave.dev/import: "true"`, `j: '{"`+marker+`": "`+marker+`"}'`)
@@ -141,7 +141,7 @@ func (s *site) failuresQuoteNoValue() {
 }
 
 func (k *kube) changedTarget(t *testing.T) {
-	s := k.newSite(t, 1)
+	s := k.newFixture(t, 1)
 	s.operate(quick, false)
 	s.put(s.pay, "db/password", "old")
 	export := s.await(s.export(s.pay, "db", "source: {prefix: db/}"), "Synced")

@@ -22,8 +22,8 @@ func manyKeys(stem string, count int, value string) string {
 	return "data: {" + strings.Join(pairs, ", ") + "}"
 }
 
-// awaitRest waits for a whole pass of each resource, or for two listings of its version, and fails if the operator writes meanwhile.
-func (s *site) awaitRest(resources ...*unstructured.Unstructured) {
+// awaitIdle waits for a whole reconcile of each resource, or for two listings of its version, and fails if the operator writes meanwhile.
+func (s *fixture) awaitIdle(resources ...*unstructured.Unstructured) {
 	s.t.Helper()
 	writes, passes, deadline := s.writes.Load(), map[string]int64{}, time.Now().Add(3*time.Minute)
 	looks := func(path string) int64 {
@@ -44,7 +44,7 @@ func (s *site) awaitRest(resources ...*unstructured.Unstructured) {
 }
 
 func (k *kube) limits(t *testing.T) {
-	s := k.newSite(t, 1)
+	s := k.newFixture(t, 1)
 	s.operate(5*quick, false)
 	before := s.revision()
 	for _, stem := range []string{"a", "b"} {
@@ -84,7 +84,7 @@ func (k *kube) many(t *testing.T) {
 	if tier.Full() { // at the default periods
 		count, changes, members, period = 500, 100, 3, 0
 	}
-	s := k.newSite(t, members)
+	s := k.newFixture(t, members)
 	s.protect("", access.Enforced)
 	memory := liveMiB()
 	s.operate(period, false)
@@ -100,7 +100,7 @@ func (k *kube) many(t *testing.T) {
 		resource.SetManagedFields(nil)
 	}
 	before, began := s.revision(), time.Now()
-	s.awaitRest(all...)
+	s.awaitIdle(all...)
 	s.equal("revision at rest", s.revision(), before)
 	t.Logf("EVIDENCE %d resources of 32 KiB: watched for writes for %v; %.1f MiB of live memory", count, time.Since(began).Round(time.Second), liveMiB()-memory)
 	var took []time.Duration

@@ -20,17 +20,17 @@ import (
 
 const (
 	// maxMessageBytes fits an event's note.
-	maxMessageBytes = 1000
-	maxNamed        = 5
-	unreachable     = "Check the RaftCluster, and that the operator can reach its client Service"
+	maxMessageBytes   = 1000
+	maxNamed          = 5
+	unreachableAdvice = "Check the RaftCluster, and that the operator can reach its client Service"
 )
 
-// Why is a reason and message of the condition Ready. It can travel as an error.
+// ConditionReason is the reason and message of a condition or an event. It can be returned as an error.
 type Why struct{ Reason, Message string } // it also describes success
 
 func (w Why) Error() string { return w.Message }
 
-// Because formats a Why of bounded length.
+// Reasonf returns a ConditionReason with a formatted message of bounded length.
 func Because(reason, format string, args ...any) Why {
 	message := fmt.Sprintf(format, args...)
 	if len(message) > maxMessageBytes {
@@ -39,17 +39,17 @@ func Because(reason, format string, args ...any) Why {
 	return Why{reason, strings.ToValidUTF8(message, "")}
 }
 
-// TooLarge is the failure of a resource beyond v1.MaxConfigBytes.
+// TooLarge returns the Ready reason for a resource beyond v1.MaxConfigBytes.
 func TooLarge() Why {
 	return Because(v1.ReasonTooLarge, "The keys and values exceed 1 MiB. Split the prefix among several resources.")
 }
 
-// Paused is the state of a resource with reconcilePolicy Paused.
+// Paused returns the Ready reason for a resource with reconcilePolicy Paused.
 func Paused() Why {
 	return Because(v1.ReasonSyncPaused, "Set spec.reconcilePolicy to Managed to resume.")
 }
 
-// NameSome lists the first few keys.
+// QuoteSome quotes the first few keys, for a message.
 func NameSome(keys []string) string {
 	if len(keys) > maxNamed {
 		return fmt.Sprintf("%.80q and more", keys[:maxNamed])
@@ -57,43 +57,43 @@ func NameSome(keys []string) string {
 	return fmt.Sprintf("%.80q", keys)
 }
 
-// Explain classifies an error of Open or of a Store. Nil gives the zero value.
+// Explain converts an error of Open or of a Store into a Ready reason. It returns the zero value for nil.
 func Explain(err error) Why {
-	if why, ok := errors.AsType[Why](err); ok || err == nil {
-		return why
+	if condition, ok := errors.AsType[Why](err); ok || err == nil {
+		return condition
 	}
 	if _, ok := errors.AsType[*http.MaxBytesError](err); ok || errors.Is(err, store.CodeReplyTooLarge) {
 		return TooLarge()
 	}
-	refusal, ok := errors.AsType[*store.Error](err)
+	storeErr, ok := errors.AsType[*store.Error](err)
 	switch {
 	case !ok:
-	case refusal.Code == store.CodeForbidden || refusal.Cause == "revoked":
-		return Because(v1.ReasonForbidden, "%s", refusal.Detail)
-	case refusal.Code == store.CodeNotReady || refusal.Code == store.CodeChannelHeld:
-		return Because(v1.ReasonStoreUnavailable, "%s", cmp.Or(refusal.Detail, refusal.Title))
-	case refusal.Code == store.CodeSchema:
-		return Because(v1.ReasonSchemaViolation, "%s", refusal.Detail)
-	case refusal.Code == store.CodeRenderConflict:
-		return Because(v1.ReasonRenderFailed, "%s", refusal.Detail)
-	case refusal.Code != "" && !refusal.Retryable && refusal.Outcome == store.Rejected:
-		return Because(v1.ReasonStoreRefused, "%s", cmp.Or(refusal.Detail, refusal.Title))
+	case storeErr.Code == store.CodeForbidden || storeErr.Cause == "revoked":
+		return Because(v1.ReasonForbidden, "%s", storeErr.Detail)
+	case storeErr.Code == store.CodeNotReady || storeErr.Code == store.CodeChannelHeld:
+		return Because(v1.ReasonStoreUnavailable, "%s", cmp.Or(storeErr.Detail, storeErr.Title))
+	case storeErr.Code == store.CodeSchema:
+		return Because(v1.ReasonSchemaViolation, "%s", storeErr.Detail)
+	case storeErr.Code == store.CodeRenderConflict:
+		return Because(v1.ReasonRenderFailed, "%s", storeErr.Detail)
+	case storeErr.Code != "" && !storeErr.Retryable && storeErr.Outcome == store.Rejected:
+		return Because(v1.ReasonStoreRefused, "%s", cmp.Or(storeErr.Detail, storeErr.Title))
 	}
-	return Because(v1.ReasonStoreUnavailable, "%s: %v", unreachable, err)
+	return Because(v1.ReasonStoreUnavailable, "%s: %v", unreachableAdvice, err)
 }
 
 // Report sets Ready in status, which is part of after. It patches the status if it
 // differs from before's, and records a new failure as an event.
-func (d *Driver) Report(ctx context.Context, before, after client.Object, status *v1.SyncStatus, why Why) error {
+func (d *Driver) Report(ctx context.Context, before, after client.Object, status *v1.SyncStatus, condition Why) error {
 	old := *cmp.Or(meta.FindStatusCondition(status.Conditions, v1.ConditionReady), &metav1.Condition{})
-	if strings.HasPrefix(old.Message, unreachable) && strings.HasPrefix(why.Message, unreachable) {
-		why.Message = old.Message // Network errors differ in their ports, which is no reason to write.
+	if strings.HasPrefix(old.Message, unreachableAdvice) && strings.HasPrefix(condition.Message, unreachableAdvice) {
+		condition.Message = old.Message // Network errors differ in their ports, which is no reason to write.
 	}
 	status.ObservedGeneration = after.GetGeneration()
 	ready := metav1.Condition{
-		Type: v1.ConditionReady, Status: metav1.ConditionFalse, Reason: why.Reason, Message: why.Message, ObservedGeneration: status.ObservedGeneration,
+		Type: v1.ConditionReady, Status: metav1.ConditionFalse, Reason: condition.Reason, Message: condition.Message, ObservedGeneration: status.ObservedGeneration,
 	}
-	if why.Reason == v1.ReasonSynced {
+	if condition.Reason == v1.ReasonSynced {
 		ready.Status = metav1.ConditionTrue
 	}
 	meta.SetStatusCondition(&status.Conditions, ready)
@@ -104,26 +104,26 @@ func (d *Driver) Report(ctx context.Context, before, after client.Object, status
 		return fmt.Errorf("write the status: %w", err)
 	}
 	d.wroteStatus = true
-	if d.trace != nil {
-		d.trace.wrote(after)
+	if d.tracker != nil {
+		d.tracker.recordWrite(after)
 	}
-	switch why.Reason {
+	switch condition.Reason {
 	case old.Reason, v1.ReasonSynced, v1.ReasonSyncing, v1.ReasonProgressing:
 	case v1.ReasonAwaitingApproval:
-		d.Record(after, nil, corev1.EventTypeNormal, why)
+		d.Record(after, nil, corev1.EventTypeNormal, condition)
 	default:
-		d.Record(after, nil, corev1.EventTypeWarning, why)
+		d.Record(after, nil, corev1.EventTypeWarning, condition)
 	}
 	return nil
 }
 
 // Record emits an event about a resource. client-go merges events that differ only
 // in their message, so an event about another object must name it as related.
-func (d *Driver) Record(resource, related client.Object, eventType string, why Why) {
-	d.Events.Eventf(resource, related, eventType, why.Reason, "Sync", "%s", why.Message)
+func (d *Driver) Record(resource, related client.Object, eventType string, condition Why) {
+	d.Events.Eventf(resource, related, eventType, condition.Reason, "Sync", "%s", condition.Message)
 }
 
-// Locked is a merge patch that fails if the object has changed since before was read.
+// OptimisticPatch returns a merge patch that fails if the object has changed since before was read.
 func Locked(before client.Object) client.Patch {
 	return client.MergeFromWithOptions(before, client.MergeFromWithOptimisticLock{})
 }

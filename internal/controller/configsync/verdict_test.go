@@ -14,8 +14,8 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 )
 
-// judged follows every status of an applied ConfigSet, as Flux and Helm 4 do, and returns kstatus's first final result.
-func (s *site) judged(set *unstructured.Unstructured) kstatus.Status {
+// awaitFinalStatus follows every status of an applied ConfigSet, as Flux and Helm 4 do, and returns kstatus's first final result.
+func (s *fixture) awaitFinalStatus(set *unstructured.Unstructured) kstatus.Status {
 	s.t.Helper()
 	api, err := client.NewWithWatch(s.env.Config, client.Options{})
 	must(s.t, err)
@@ -35,14 +35,14 @@ func (s *site) judged(set *unstructured.Unstructured) kstatus.Status {
 	return s.kstatus(set)
 }
 
-func (s *site) kstatus(object *unstructured.Unstructured) kstatus.Status {
+func (s *fixture) kstatus(object *unstructured.Unstructured) kstatus.Status {
 	result, err := kstatus.Compute(object)
 	must(s.t, err)
 	return result.Status
 }
 
 // wait runs conclave wait with the real kubectl, and checks its exit status and a part of its output.
-func (s *site) wait(name string, status int, says string) {
+func (s *fixture) wait(name string, status int, says string) {
 	s.t.Helper()
 	home := s.t.TempDir()
 	kubeconfig := filepath.Join(home, "kubeconfig")
@@ -56,7 +56,7 @@ func (s *site) wait(name string, status int, says string) {
 }
 
 func (k *kube) verdicts(t *testing.T) {
-	s := k.newSite(t, 1)
+	s := k.newFixture(t, 1)
 	s.patchStatus(s.cluster, `{"store": {"featureLevel": 5}}`)
 	s.operate(quick, false)
 	commit := func(data string) *unstructured.Unstructured {
@@ -64,20 +64,20 @@ func (k *kube) verdicts(t *testing.T) {
 	}
 	set := s.await(commit("data: {a: one}"), "ChannelMissing")
 	live := s.channel(s.pay, "")
-	s.equal("the first keys", s.judged(set), kstatus.CurrentStatus)
-	running := s.follow(t)
+	s.equal("the first keys", s.awaitFinalStatus(set), kstatus.CurrentStatus)
+	running := s.subscribe(t)
 	eventually(t, "1", func() string { return s.field(live, "status.readers") })
 	s.equal("the channel is awaited", s.field(live, "status.awaited"), true)
 	stable := "one"
 	for try := range 5 {
-		s.equal("a bad change", s.judged(commit("data: {a: bad}")), kstatus.FailedStatus)
-		s.equal("its revert", s.judged(commit("data: {a: "+stable+"}")), kstatus.CurrentStatus)
+		s.equal("a bad change", s.awaitFinalStatus(commit("data: {a: bad}")), kstatus.FailedStatus)
+		s.equal("its revert", s.awaitFinalStatus(commit("data: {a: "+stable+"}")), kstatus.CurrentStatus)
 		stable = fmt.Sprint("good", try)
-		s.equal("a good change", s.judged(commit("data: {a: "+stable+"}")), kstatus.CurrentStatus)
+		s.equal("a good change", s.awaitFinalStatus(commit("data: {a: "+stable+"}")), kstatus.CurrentStatus)
 		s.equal("the reader runs it", strings.Contains(running.Load().(string), stable), true)
 	}
-	s.equal("a bad new key", s.judged(commit("data: {a: two, b: bad}")), kstatus.FailedStatus)
-	s.equal("a fix that only deletes", s.judged(commit("data: {a: two}")), kstatus.CurrentStatus)
+	s.equal("a bad new key", s.awaitFinalStatus(commit("data: {a: two, b: bad}")), kstatus.FailedStatus)
+	s.equal("a fix that only deletes", s.awaitFinalStatus(commit("data: {a: two}")), kstatus.CurrentStatus)
 
 	edit := func(data string) {
 		s.apply(s.pay, "{apiVersion: v1, kind: ConfigMap, metadata: {name: files}, data: {"+data+"}}")
@@ -100,13 +100,13 @@ func (k *kube) verdicts(t *testing.T) {
 	// A verdict on a Secret shows that the command and the operator compute the same digest.
 	s.apply(s.pay, `{apiVersion: v1, kind: Secret, metadata: {name: db, labels: {conclave.dev/import: "true"}}, stringData: {a: b}}`)
 	set = commit("dataFrom: [{configMapName: files}], secretData: {one: {name: db, key: a}, two: {name: db, key: a}}")
-	s.equal("a refusal", s.judged(set), kstatus.FailedStatus)
+	s.equal("a refusal", s.awaitFinalStatus(set), kstatus.FailedStatus)
 	s.wait("app", 1, "under no sensitive prefix")
 }
 
 // wokenByChannel runs an operator that never polls.
 func (k *kube) wokenByChannel(t *testing.T) {
-	s := k.newSite(t, 1)
+	s := k.newFixture(t, 1)
 	s.operate(slow, false)
 	set := s.await(s.set(s.pay, "app", "prefix: other/, waitFor: live, data: {a: b}"), "ChannelMissing")
 	live := s.channel(s.pay, "")
@@ -117,7 +117,7 @@ func (k *kube) wokenByChannel(t *testing.T) {
 
 // awaitedAtRest edits waitFor, which changes neither the keys nor the ConfigChannel.
 func (k *kube) awaitedAtRest(t *testing.T) {
-	s := k.newSite(t, 1)
+	s := k.newFixture(t, 1)
 	s.patchStatus(s.cluster, `{"store": {"featureLevel": 5}}`)
 	s.operate(5*quick, false)
 	s.set(s.pay, "app", "prefix: app/, data: {a: b}")

@@ -10,7 +10,7 @@ import (
 )
 
 const (
-	// minWakeDelay lets one pass see a burst of changes.
+	// minWakeDelay lets one reconcile see a burst of changes.
 	minWakeDelay = 250 * time.Millisecond
 	// wakeDelayFactor keeps a large workload whose status changes all the time from occupying a worker.
 	wakeDelayFactor = 10
@@ -22,7 +22,8 @@ type Controllers struct {
 	byPlural sync.Map
 }
 
-// Wake schedules a pass for the resources of another kind that match. They have no values.
+// Wake enqueues the matching resources of another kind. The objects that matches receives have no configuration
+// values.
 func (d *Driver) Wake(ctx context.Context, plural string, matches func(client.Object) bool) {
 	stored, _ := d.Controllers.byPlural.Load(plural)
 	other, runs := stored.(*Driver)
@@ -36,9 +37,9 @@ func (d *Driver) Wake(ctx context.Context, plural string, matches func(client.Ob
 	}
 }
 
-// inputChanged schedules a pass. The longer the resource's last pass took, the later it comes.
+// inputChanged enqueues a resource, with a delay that grows with the duration of its last reconcile.
 func (d *Driver) inputChanged(key client.ObjectKey) {
-	stored, _ := d.passTimes.Load(key)
+	stored, _ := d.reconcileTimes.Load(key)
 	took, _ := stored.(time.Duration)
 	d.Enqueue(key, min(max(wakeDelayFactor*took, minWakeDelay), d.Period))
 }

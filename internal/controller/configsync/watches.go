@@ -30,11 +30,11 @@ type topic struct {
 
 type watch struct {
 	stop context.CancelFunc
-	// followers maps resources to their prefixes.
-	followers map[client.ObjectKey][]string
+	// subscribers maps resources to their prefixes.
+	subscribers map[client.ObjectKey][]string
 }
 
-// watches turns changes in stores into passes.
+// watches watches prefixes in stores, and enqueues the resources whose keys change.
 type watches struct {
 	enqueue func(client.ObjectKey)
 	retry   time.Duration
@@ -61,15 +61,15 @@ func (s *Store) topics(prefixes []string) (topics []topic) {
 	return topics
 }
 
-// follow replaces the prefixes that a resource follows. Without prefixes, s may be nil.
-func (w *watches) follow(key client.ObjectKey, s *Store, prefixes []string) {
+// subscribe replaces the prefixes that are watched for a resource. Without prefixes, s may be nil.
+func (w *watches) subscribe(key client.ObjectKey, s *Store, prefixes []string) {
 	topics := s.topics(prefixes)
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, t := range w.wanted[key] {
 		if old := w.byTopic[t]; old != nil && !slices.Contains(topics, t) {
-			delete(old.followers, key)
-			if len(old.followers) == 0 {
+			delete(old.subscribers, key)
+			if len(old.subscribers) == 0 {
 				old.stop()
 				delete(w.byTopic, t)
 			}
@@ -86,7 +86,7 @@ func (w *watches) follow(key client.ObjectKey, s *Store, prefixes []string) {
 			}
 			w.byTopic[t] = w.start(t)
 		}
-		w.byTopic[t].followers[key] = prefixes
+		w.byTopic[t].subscribers[key] = prefixes
 	}
 }
 
@@ -104,19 +104,19 @@ func (w *watches) hasRoom(namespace string) bool {
 func (w *watches) covers(key client.ObjectKey) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return !slices.ContainsFunc(w.wanted[key], func(t topic) bool { return w.byTopic[t] == nil || w.byTopic[t].followers[key] == nil })
+	return !slices.ContainsFunc(w.wanted[key], func(t topic) bool { return w.byTopic[t] == nil || w.byTopic[t].subscribers[key] == nil })
 }
 
 func (w *watches) start(t topic) *watch {
 	ctx, stop := context.WithCancel(context.Background())
-	started := &watch{stop: stop, followers: map[client.ObjectKey][]string{}}
+	started := &watch{stop: stop, subscribers: map[client.ObjectKey][]string{}}
 	w.running.Go(func() {
 		wait.UntilWithContext(ctx, func(ctx context.Context) { w.stream(ctx, t, started) }, w.retry)
 	})
 	return started
 }
 
-// stream runs until the first final error. The followers' own reads report the cause.
+// stream runs a watch until the first final error. The subscribers' own reads report the cause.
 func (w *watches) stream(ctx context.Context, t topic, own *watch) {
 	c, err := t.connection.client(t.assertion)
 	if err != nil {
@@ -127,7 +127,7 @@ func (w *watches) stream(ctx context.Context, t topic, own *watch) {
 		return
 	}
 	all := func(string) bool { return true }
-	w.notify(own, all) // A follower may have read an earlier revision.
+	w.notify(own, all) // A subscriber may have read an earlier revision.
 	for event, err := range c.Watch(ctx, t.namespace, store.WatchOptions{Prefix: t.prefix, From: page.Revision, Initial: page.Revision == 0}) {
 		if err != nil || event.Kind == store.EventSync {
 			w.notify(own, all)
@@ -142,18 +142,18 @@ func (w *watches) stream(ctx context.Context, t topic, own *watch) {
 func (w *watches) notify(own *watch, changed func(prefix string) bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	for key, prefixes := range own.followers {
+	for key, prefixes := range own.subscribers {
 		if slices.ContainsFunc(prefixes, changed) {
 			w.enqueue(key)
 		}
 	}
 }
 
-// close ends all watches. No pass may be running.
+// close ends all watches. No reconcile may be running.
 func (w *watches) close() {
 	w.mu.Lock()
 	for _, own := range w.byTopic {
-		clear(own.followers)
+		clear(own.subscribers)
 		own.stop()
 	}
 	w.mu.Unlock()

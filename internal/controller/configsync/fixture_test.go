@@ -21,8 +21,8 @@ import (
 	store "github.com/conclave-dev/conclave/pkg/client"
 )
 
-// site is three namespaces, with the RaftCluster cfg in home. Its members are processes.
-type site struct {
+// fixture is three namespaces, with the RaftCluster cfg in home. Its members are processes.
+type fixture struct {
 	*kube
 	operator
 	t               testing.TB
@@ -38,8 +38,8 @@ type site struct {
 	store     *store.Client
 }
 
-func (k *kube) emptySite(t testing.TB) *site {
-	s := &site{kube: k, t: t}
+func (k *kube) emptyFixture(t testing.TB) *fixture {
+	s := &fixture{kube: k, t: t}
 	for _, name := range []*string{&s.home, &s.pay, &s.shop} {
 		namespace := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{GenerateName: "team-"}}
 		must(t, k.api.Create(t.Context(), namespace))
@@ -48,9 +48,9 @@ func (k *kube) emptySite(t testing.TB) *site {
 	return s
 }
 
-// newSite stands in for the RaftCluster controller, since envtest runs no pods.
-func (k *kube) newSite(t testing.TB, members int) *site {
-	s, dir := k.emptySite(t), t.TempDir()
+// newFixture stands in for the RaftCluster controller, since envtest runs no pods.
+func (k *kube) newFixture(t testing.TB, members int) *fixture {
+	s, dir := k.emptyFixture(t), t.TempDir()
 	s.grant("rules.yaml", "config-rules.yaml")
 	for _, role := range []string{"admin", "operator"} {
 		must(t, os.WriteFile(filepath.Join(dir, role), []byte(role+"-token-of-this-test"), 0o600))
@@ -98,7 +98,7 @@ func freeAddresses(t testing.TB, count int) (addresses []string) {
 	return nil
 }
 
-func (s *site) startNodes() {
+func (s *fixture) startNodes() {
 	for _, arguments := range s.arguments {
 		node := exec.CommandContext(s.t.Context(), filepath.Join(s.bin, "node"), arguments...)
 		must(s.t, node.Start())
@@ -110,7 +110,7 @@ func (s *site) startNodes() {
 	})
 }
 
-func (s *site) killNodes() {
+func (s *fixture) killNodes() {
 	for _, node := range s.nodes {
 		_ = node.Process.Kill()
 		_ = node.Wait()
@@ -119,51 +119,51 @@ func (s *site) killNodes() {
 	s.store.Close()
 }
 
-func (s *site) allow(namespaces string) {
+func (s *fixture) allow(namespaces string) {
 	s.cluster = s.apply(s.home, "{apiVersion: conclave.dev/v1, kind: RaftCluster, metadata: {name: cfg}, spec: {configFrom: {namespaces: "+namespaces+"}}}")
 }
 
-func (s *site) patchStatus(object client.Object, status string) {
+func (s *fixture) patchStatus(object client.Object, status string) {
 	must(s.t, s.api.Status().Patch(s.t.Context(), object, client.RawPatch(types.MergePatchType, []byte(`{"status":`+status+`}`))))
 }
 
 // try applies a manifest on the server side, as GitOps tools do.
-func (s *site) try(namespace, manifest string) (*unstructured.Unstructured, error) {
+func (s *fixture) try(namespace, manifest string) (*unstructured.Unstructured, error) {
 	object := new(unstructured.Unstructured)
 	must(s.t, yaml.Unmarshal([]byte(manifest), object))
 	object.SetNamespace(namespace)
 	return object, s.api.Apply(s.t.Context(), client.ApplyConfigurationFromUnstructured(object), client.FieldOwner("git"), client.ForceOwnership)
 }
 
-func (s *site) apply(namespace, manifest string) *unstructured.Unstructured {
+func (s *fixture) apply(namespace, manifest string) *unstructured.Unstructured {
 	s.t.Helper()
 	object, err := s.try(namespace, manifest)
 	must(s.t, err)
 	return object
 }
 
-func (s *site) manifest(kind, name, spec string) string {
+func (s *fixture) manifest(kind, name, spec string) string {
 	return fmt.Sprintf("{apiVersion: conclave.dev/v1, kind: %s, metadata: {name: %s}, spec: {cluster: {name: cfg, namespace: %s}, %s}}", kind, name, s.home, spec)
 }
 
-func (s *site) set(namespace, name, spec string) *unstructured.Unstructured {
+func (s *fixture) set(namespace, name, spec string) *unstructured.Unstructured {
 	s.t.Helper()
 	return s.apply(namespace, s.manifest("ConfigSet", name, spec))
 }
 
-func (s *site) export(namespace, name, spec string) *unstructured.Unstructured {
+func (s *fixture) export(namespace, name, spec string) *unstructured.Unstructured {
 	s.t.Helper()
 	return s.apply(namespace, s.manifest("ConfigExport", name, spec))
 }
 
-func (s *site) sample(name string) []string {
+func (s *fixture) sample(name string) []string {
 	text, err := os.ReadFile(root + "config/samples/" + name)
 	must(s.t, err)
 	return strings.Split(string(text), "\n---\n")
 }
 
 // field rereads an object and returns one field, or the error.
-func (s *site) field(object *unstructured.Unstructured, path string) string {
+func (s *fixture) field(object *unstructured.Unstructured, path string) string {
 	if err := s.api.Get(s.t.Context(), client.ObjectKeyFromObject(object), object); err != nil {
 		return err.Error()
 	}
@@ -172,7 +172,7 @@ func (s *site) field(object *unstructured.Unstructured, path string) string {
 }
 
 // await waits until Ready has a reason for the current generation, and a message with the parts.
-func (s *site) await(object *unstructured.Unstructured, reason string, parts ...string) *unstructured.Unstructured {
+func (s *fixture) await(object *unstructured.Unstructured, reason string, parts ...string) *unstructured.Unstructured {
 	s.t.Helper()
 	for _, want := range append(parts, fmt.Sprintf("observedGeneration:%d reason:%s ", object.GetGeneration(), reason)) {
 		eventually(s.t, want, func() string { return s.field(object, "status.conditions") })
@@ -180,7 +180,7 @@ func (s *site) await(object *unstructured.Unstructured, reason string, parts ...
 	return object
 }
 
-func (s *site) remove(object *unstructured.Unstructured) {
+func (s *fixture) remove(object *unstructured.Unstructured) {
 	s.t.Helper()
 	must(s.t, client.IgnoreNotFound(s.api.Delete(s.t.Context(), object)))
 	eventually(s.t, "not found", func() string { return s.field(object, "status") })
@@ -191,12 +191,12 @@ func configMapOf(export *unstructured.Unstructured) *unstructured.Unstructured {
 	return &unstructured.Unstructured{Object: map[string]any{"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata}}
 }
 
-func (s *site) awaitData(export *unstructured.Unstructured, want string) {
+func (s *fixture) awaitData(export *unstructured.Unstructured, want string) {
 	s.t.Helper()
 	eventually(s.t, want, func() string { return s.field(configMapOf(export), "data") })
 }
 
-func (s *site) awaitKeys(namespace, want string) {
+func (s *fixture) awaitKeys(namespace, want string) {
 	s.t.Helper()
 	eventually(s.t, "["+want+"]", func() string {
 		var pairs []string
@@ -208,26 +208,26 @@ func (s *site) awaitKeys(namespace, want string) {
 	})
 }
 
-func (s *site) put(namespace, key, value string) {
+func (s *fixture) put(namespace, key, value string) {
 	s.t.Helper()
 	_, err := s.store.Put(s.t.Context(), namespace, key, []byte(value), store.PutOptions{Type: "text/plain", IdempotencyKey: store.NewIdempotencyKey()})
 	must(s.t, err)
 }
 
-func (s *site) drop(namespace, key string) {
+func (s *fixture) drop(namespace, key string) {
 	s.t.Helper()
 	_, err := s.store.Delete(s.t.Context(), namespace, key, store.DeleteOptions{})
 	must(s.t, err)
 }
 
-func (s *site) revision() uint64 {
+func (s *fixture) revision() uint64 {
 	page, err := s.store.List(s.t.Context(), s.pay, store.ListOptions{Limit: 1})
 	must(s.t, err)
 	return page.Revision
 }
 
 // protect sets a store namespace's mode, and the rights of shop's resources on db/.
-func (s *site) protect(namespace string, mode access.Mode, rights ...access.Right) {
+func (s *fixture) protect(namespace string, mode access.Mode, rights ...access.Right) {
 	d := &access.Document{Mode: mode}
 	if len(rights) > 0 {
 		d.Rules = []access.Rule{{Who: []string{"configsets:" + s.shop, "configexports:" + s.shop}, May: rights, Keys: []string{"db/"}}}
@@ -236,7 +236,7 @@ func (s *site) protect(namespace string, mode access.Mode, rights ...access.Righ
 	must(s.t, err)
 }
 
-func (s *site) equal(what string, got, want any) {
+func (s *fixture) equal(what string, got, want any) {
 	s.t.Helper()
 	if fmt.Sprint(got) != fmt.Sprint(want) {
 		s.t.Errorf("%s: got %v, want %v", what, got, want)

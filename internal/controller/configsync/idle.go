@@ -1,0 +1,115 @@
+package configsync
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"k8s.io/apimachinery/pkg/util/wait"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+)
+
+// In units of Options.Period:
+const (
+	// watchedStorePeriods is the time between checks of a store that also has a watch.
+	watchedStorePeriods = 5
+	// A resource stays idle for between idlePeriods and twice that. It then gets a full reconcile, in case
+	// something has changed that no check covers.
+	idlePeriods = 180
+)
+
+// IdleCheck replaces the polling of a resource that has nothing to do. The resource is reconciled again after an
+// event or an Enqueue, when an object changes that it has read with Live.Get, or when Unchanged returns false.
+type Rest struct {
+	// Unchanged reports whether the reconcile's other inputs are still the same. It never runs concurrently with
+	// a reconcile of the resource. It must hold no configuration values, and must not use Live.
+	Unchanged func(context.Context) bool
+	// Every is the time between calls of Unchanged. The default suits keys whose prefixes were given to Open.
+	Every time.Duration
+}
+
+// Idle makes the resource idle once this reconcile has succeeded.
+func (d *Driver) Rest(r Rest) { d.idleCheck = &r }
+
+// WroteStatus reports whether this reconcile has changed a status.
+func (d *Driver) WroteStatus() bool { return d.wroteStatus }
+
+// idleRunner runs the checks of idle resources, without using the reconcile workers.
+type idleRunner struct {
+	// semaphore bounds the checks that run at once.
+	semaphore chan struct{}
+	// stopFuncs maps a resource's key to the func() that stops its checks.
+	stopFuncs sync.Map
+}
+
+// begin calls run in the background, until end cancels it.
+func (r *idleRunner) begin(ctx context.Context, key client.ObjectKey, run func(context.Context)) {
+	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	var running sync.WaitGroup
+	running.Go(func() { run(ctx) })
+	r.stopFuncs.Store(key, func() {
+		cancel()
+		running.Wait()
+	})
+}
+
+// end cancels a resource's checks, and waits until they have stopped.
+func (r *idleRunner) end(key any) {
+	stored, _ := r.stopFuncs.LoadAndDelete(key)
+	if end, isIdle := stored.(func()); isIdle {
+		end()
+	}
+}
+
+// idleUntilChange checks an idle resource periodically. It enqueues the resource when a check finds a change or
+// fails, or when the idle time is over.
+func (d *Driver) idleUntilChange(ctx context.Context, key client.ObjectKey) {
+	every := d.idleCheck.Every
+	switch {
+	case every > 0:
+	case d.watches.covers(key):
+		every = watchedStorePeriods * d.Period
+	default:
+		every = d.Period
+	}
+	end := time.Now().Add(wait.Jitter(idlePeriods*d.Period, 1))
+	storeChecked := time.Now()
+	for unchanged := true; unchanged && time.Now().Before(end); {
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(min(every, d.Period)):
+		}
+		withStore := time.Since(storeChecked) >= every
+		if withStore {
+			storeChecked = time.Now()
+		}
+		unchanged = d.stillIdle(ctx, key, withStore)
+	}
+	if ctx.Err() == nil {
+		d.Enqueue(key, 0)
+	}
+}
+
+// stillIdle reports whether a resource's inputs are unchanged. It checks Kubernetes first, so that an export
+// repeats no report while the API server doesn't respond.
+func (d *Driver) stillIdle(ctx context.Context, key client.ObjectKey, withStore bool) bool {
+	select {
+	case d.idle.semaphore <- struct{}{}:
+		defer func() { <-d.idle.semaphore }()
+	case <-ctx.Done():
+		return false
+	}
+	same, err := d.tracker.confirm(ctx)
+	if err != nil && ctx.Err() == nil {
+		d.kind.measure(key, "", err) // Report the failure now, because the next reconcile may hang.
+	}
+	if !same || !withStore {
+		return same
+	}
+	// Don't let a new reconcile cancel the check: an aborted report could reach the store after the reconcile's
+	// newer report.
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), requestTimeout)
+	defer cancel()
+	return d.idleCheck.Unchanged(ctx)
+}

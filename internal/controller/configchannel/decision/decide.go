@@ -4,7 +4,7 @@ package decision
 type situation int
 
 const (
-	// needsPolicy: the channel is missing, or its policy isn't the spec's.
+	// needsPolicy: the channel is missing, or its policy differs from the spec.
 	needsPolicy situation = iota
 	// pausedWithoutChannel: the channel is missing, and a paused resource doesn't create it.
 	pausedWithoutChannel

@@ -83,7 +83,7 @@ func (o *Observed) markCaughtUp(n *Next) {
 	n.Status.CaughtUpClusterID = o.ClusterID
 }
 
-// A repair is an action that repeats what happened after the backup. The zero value is none.
+// A repair is an action that repeats what happened after the backup. The zero value means no repair.
 type repair struct {
 	action Action
 	reason string

@@ -67,7 +67,7 @@ type checkResult struct {
 	failure, awaits string
 	// conclusive is set if the failure is evidence against the candidate.
 	conclusive bool
-	// failuresInARow includes this round.
+	// failuresInARow counts the consecutive rounds in which the check failed, up to this one.
 	failuresInARow int
 }
 

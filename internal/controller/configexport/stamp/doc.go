@@ -2,7 +2,7 @@
 //
 // The annotation is on the pod template, and its value is CHANGES-DIGEST-UID, such as
 // 3-9f86d081884c7d65-6ba7b810. Running workloads carry it, so its form must not change.
-// A Deployment has a copy in its own metadata, by which StateOf tells an undo from an apply.
+// A Deployment has a copy in its own metadata, by which StateOf distinguishes an undo from an apply.
 //
 // Packages configexport and trial call it.
 package stamp

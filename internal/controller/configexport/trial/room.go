@@ -72,5 +72,5 @@ func (d *decider) blockedTrialRemedy(r *trialRun) string {
 	case d.advice.NeedsTrial:
 		return "A retry needs a trial. Make room, or " + skip + "."
 	}
-	return fmt.Sprintf("After %v without room, the update begins without a trial. To go on sooner, make room, or %s.", d.advice.Timeout, skip)
+	return fmt.Sprintf("After %v without room, the update begins without the trial. To go on sooner, make room, or %s.", d.advice.Timeout, skip)
 }

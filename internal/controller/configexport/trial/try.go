@@ -239,7 +239,7 @@ func (d *decider) bakeTrials(runs []*trialRun) {
 	case !allWork:
 		d.wait(store.WaitProgress, "The trial of release %s waits for its pods to be ready, for up to %v.%s", d.release, d.advice.Timeout, d.outageRemedy())
 	case d.triesStableAgain():
-		d.wait(store.WaitRoom, "The workloads failed on release %s too, so they alternate between it and the stable content. "+
+		d.wait(store.WaitRoom, "The workloads failed on release %s too, so they try it and the stable content in turn. "+
 			"Correct their templates, the keys or what they depend on.", d.release)
 	case !rescue && slices.ContainsFunc(d.affected, d.awaitsStableHealth):
 		d.wait(store.WaitProgress, "Release %s waits until the pods show whether they work on the stable content.", d.release)

@@ -192,7 +192,7 @@ func (d *decider) stuckPods(w *Workload, newPods []trackedPod) (names []string) 
 	return names
 }
 
-// blocksUpdate reports whether an outdated pod fails, and its workload would wait for it for ever.
+// blocksUpdate reports whether an outdated pod fails, and its workload would wait for it forever.
 func (d *decider) blocksUpdate(w *Workload, p *Pod) bool {
 	state, _ := p.classify(d.criteriaFor(w))
 	return w.neverReplaces(p) && (d.memory.FailsOnStable || state == podFailing)

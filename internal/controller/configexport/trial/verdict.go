@@ -28,7 +28,7 @@ func Greeting(in *Input) store.Verdict {
 	d := newDecider(in)
 	v := d.verdict
 	v.Facts.Trial = d.memory.Phase == v1.ExportTrial && !d.runsNoTrial()
-	// The channel must hear of a rejection before it may complete the rollout untried.
+	// The channel must receive a rejection before it may complete the rollout untried.
 	if len(d.monitored) == 0 && d.memory.Phase != v1.ExportRejected {
 		v = leavingVerdict(in.Workloads)
 	}

@@ -173,7 +173,7 @@ func (s *devSettings) url(member, port int) string {
 func (s *devSettings) printExamples(out io.Writer) {
 	curl := "curl -fsS"
 	if s.tls {
-		curl += " --cacert " + filepath.Join(s.certificateDir(devAdminName), pki.FileAuthorities)
+		curl += " --cacert " + filepath.Join(s.certificateDir(devAdminName), pki.FileCABundle)
 	}
 	fmt.Fprintf(out, `Console:      %[2]s/console/
 Admin token:  %[1]s/admin-token (access commands need it)

@@ -60,11 +60,11 @@ func (s *devSettings) prepareTLS(now time.Time) error {
 }
 
 // loadCA reads the CA from its directory, or creates it if it doesn't exist.
-func (s *devSettings) loadCA(now time.Time) (*pki.Authority, error) {
+func (s *devSettings) loadCA(now time.Time) (*pki.CA, error) {
 	dir := s.certificateDir(devCADir)
 	certificate, err := os.ReadFile(filepath.Join(dir, pki.FileCertificate))
 	if errors.Is(err, fs.ErrNotExist) {
-		ca, err := pki.NewAuthority("node dev", now.Add(-devClockSkew), now.Add(devCALifetime))
+		ca, err := pki.NewCA("node dev", now.Add(-devClockSkew), now.Add(devCALifetime))
 		if err != nil {
 			return nil, err
 		}
@@ -77,11 +77,11 @@ func (s *devSettings) loadCA(now time.Time) (*pki.Authority, error) {
 	if err != nil {
 		return nil, err
 	}
-	return pki.ReadAuthority(pki.Pair{Certificate: certificate, Key: key})
+	return pki.ParseCA(pki.Pair{Certificate: certificate, Key: key})
 }
 
 // issue issues a certificate for an identity on localhost, and writes it to the holder's directory.
-func (s *devSettings) issue(ca *pki.Authority, holder string, now time.Time, identity pki.Identity) error {
+func (s *devSettings) issue(ca *pki.CA, holder string, now time.Time, identity pki.Identity) error {
 	pair, err := ca.Issue(pki.Request{
 		Identities: []pki.Identity{identity},
 		DNSNames:   []string{"localhost"}, IPs: []net.IP{net.IPv4(127, 0, 0, 1), net.IPv6loopback},
@@ -100,7 +100,7 @@ func writePair(dir string, pair pki.Pair, caBundle []byte) error {
 		return err
 	}
 	if caBundle != nil {
-		if err := os.WriteFile(filepath.Join(dir, pki.FileAuthorities), caBundle, 0o600); err != nil {
+		if err := os.WriteFile(filepath.Join(dir, pki.FileCABundle), caBundle, 0o600); err != nil {
 			return err
 		}
 	}

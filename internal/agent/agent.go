@@ -69,7 +69,7 @@ type Agent struct {
 	// announced is set once the agent has announced its readiness.
 	announced bool
 	health    health
-	tracker   verdict.Judge
+	tracker   verdict.Tracker
 	verdicts  sharedVerdict
 }
 
@@ -181,7 +181,7 @@ func (a *Agent) loop(ctx context.Context, results <-chan readResult) int {
 		a.observe()
 		a.announceReady()
 		var observationDue <-chan time.Time
-		if at := a.tracker.NextLook(); !at.IsZero() {
+		if at := a.tracker.NextObservation(); !at.IsZero() {
 			observationDue = time.After(time.Until(at))
 		}
 		var exited <-chan struct{}

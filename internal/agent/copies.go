@@ -35,7 +35,7 @@ type copies struct {
 	// denial is the store's last 401 or 403. It forbids a start from either file until a read succeeds again.
 	denial error
 	// savedState is the content of the marker files.
-	savedState verdict.Memory
+	savedState verdict.SavedState
 }
 
 type loadedCopy struct {
@@ -67,7 +67,7 @@ func (c *copies) open() error {
 	}
 	trial, _ := os.ReadFile(c.own + candidateSuffix) // A missing marker is empty.
 	failed, _ := os.ReadFile(c.own + failedSuffix)
-	c.savedState = verdict.Memory{Trial: string(trial), Failed: string(failed)}
+	c.savedState = verdict.SavedState{CandidateETag: string(trial), FailedETag: string(failed)}
 	return os.MkdirAll(filepath.Dir(c.own), 0o700)
 }
 
@@ -110,8 +110,8 @@ func (c *copies) save(document *client.Copy) error {
 
 // saveState writes the marker files. It writes FailedETag first: after a crash between the two writes, an
 // outdated FailedETag would make the next run ignore a crash with the candidate.
-func (c *copies) saveState(m verdict.Memory) error {
-	return cmp.Or(c.writeMarker(failedSuffix, &c.savedState.Failed, m.Failed), c.writeMarker(candidateSuffix, &c.savedState.Trial, m.Trial))
+func (c *copies) saveState(m verdict.SavedState) error {
+	return cmp.Or(c.writeMarker(failedSuffix, &c.savedState.FailedETag, m.FailedETag), c.writeMarker(candidateSuffix, &c.savedState.CandidateETag, m.CandidateETag))
 }
 
 // writeMarker writes text to a marker file, or removes the file if text is empty. cached holds the file's

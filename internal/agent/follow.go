@@ -135,10 +135,10 @@ func follow(ctx context.Context, c *client.Client, q request, verdicts *sharedVe
 		var meta client.Standing
 		var err error
 		if last.ETag == "" {
-			got, meta, err = q.readFirst(poll, c, tracker.On(""))
+			got, meta, err = q.readFirst(poll, c, tracker.VerdictOn(""))
 		} else {
 			wait := backoff == 0 && !interrupted && !unconfirmed
-			got, err = q.poll(poll, c, tracker.On(last.ETag), wait)
+			got, err = q.poll(poll, c, tracker.VerdictOn(last.ETag), wait)
 		}
 		if err == nil && last.ETag == "" {
 			got = q.awaitRescue(poll, c, tracker, got)
@@ -179,14 +179,14 @@ func follow(ctx context.Context, c *client.Client, q request, verdicts *sharedVe
 
 // awaitRescue waits briefly for a running rollout's candidate, if the program has failed on the first document
 // before. It returns the new document, or first if none arrives.
-func (q request) awaitRescue(ctx context.Context, c *client.Client, tracker *verdict.Judge, first *client.Document) *client.Document {
+func (q request) awaitRescue(ctx context.Context, c *client.Client, tracker *verdict.Tracker, first *client.Document) *client.Document {
 	if first.Channel.Rollout == 0 || !tracker.AwaitsRescue(verdict.Document{ETag: first.ETag, Candidate: first.Candidate}) {
 		return first
 	}
 	ctx, cancel := context.WithTimeout(ctx, verdict.RescueWait)
 	defer cancel()
 	for {
-		next, err := q.poll(ctx, c, tracker.On(first.ETag), true)
+		next, err := q.poll(ctx, c, tracker.VerdictOn(first.ETag), true)
 		if err != nil {
 			return first
 		}
@@ -197,11 +197,11 @@ func (q request) awaitRescue(ctx context.Context, c *client.Client, tracker *ver
 }
 
 // leave sends the agent's last report: the rejection that made the agent exit, or else the state leaving.
-func (q request) leave(ctx context.Context, c *client.Client, tracker *verdict.Judge, etag string, outage bool) {
-	if _, stopped := errors.AsType[stopError](context.Cause(ctx)); stopped || tracker.On(etag).State != client.ReaderRejected {
+func (q request) leave(ctx context.Context, c *client.Client, tracker *verdict.Tracker, etag string, outage bool) {
+	if _, stopped := errors.AsType[stopError](context.Cause(ctx)); stopped || tracker.VerdictOn(etag).State != client.ReaderRejected {
 		tracker.Leave()
 	}
-	v, timeout := tracker.On(etag), lastReportTimeout
+	v, timeout := tracker.VerdictOn(etag), lastReportTimeout
 	if q.render.Channel != "" {
 		timeout, outage = lastChannelReportTimeout, false
 	}

@@ -12,7 +12,7 @@ import (
 // sharedVerdict passes copies of the main loop's verdict tracker to the goroutine that polls the store.
 type sharedVerdict struct {
 	mu      sync.Mutex
-	tracker verdict.Judge
+	tracker verdict.Tracker
 	// draining is set by leave, which can't wait for the loop.
 	draining bool
 	// interrupt ends the poll that carries an older verdict.
@@ -20,14 +20,14 @@ type sharedVerdict struct {
 }
 
 // set stores a copy of the tracker, and interrupts the running poll if the verdict has changed.
-func (v *sharedVerdict) set(tracker verdict.Judge) {
+func (v *sharedVerdict) set(tracker verdict.Tracker) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	if v.draining {
 		tracker.Leave()
 	}
 	next := tracker.Verdict()
-	changed := next != v.tracker.On(next.ETag)
+	changed := next != v.tracker.VerdictOn(next.ETag)
 	v.tracker = tracker
 	if changed && v.interrupt != nil {
 		v.interrupt()
@@ -35,7 +35,7 @@ func (v *sharedVerdict) set(tracker verdict.Judge) {
 }
 
 // get returns a copy of the tracker, and registers interrupt to be called when the verdict changes.
-func (v *sharedVerdict) get(interrupt context.CancelFunc) *verdict.Judge {
+func (v *sharedVerdict) get(interrupt context.CancelFunc) *verdict.Tracker {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	v.interrupt = interrupt
@@ -64,14 +64,14 @@ func (a *Agent) observe() {
 	if a.verdicts.isDraining() {
 		a.tracker.Leave()
 	}
-	a.tracker.See(a.condition(), time.Now())
+	a.tracker.Observe(a.condition(), time.Now())
 	a.publish()
 }
 
 // publish saves the tracker's state, and then passes its verdict to the polling goroutine. The verdict is
 // reported even if the agent exits next.
 func (a *Agent) publish() {
-	if state := a.tracker.Memory(); state != a.copies.savedState {
+	if state := a.tracker.SavedState(); state != a.copies.savedState {
 		// Don't clear the error of a pending document that failed to save.
 		if err := a.copies.saveState(state); err != nil || a.pending.Copy == nil {
 			a.status.report("copy", err)
@@ -110,7 +110,7 @@ func (a *Agent) programEnded(ctx context.Context, code int) {
 
 // failToStart rejects the document with which the program can't be started.
 func (a *Agent) failToStart() {
-	a.tracker.See(verdict.ActionFails, time.Now())
+	a.tracker.Observe(verdict.ActionFails, time.Now())
 	a.publish()
 }
 
@@ -124,7 +124,7 @@ func (a *Agent) saveDocument(document version) error {
 	}
 	next := a.tracker
 	next.Use(document.verdictDocument())
-	return a.copies.saveState(next.Memory())
+	return a.copies.saveState(next.SavedState())
 }
 
 func (v version) verdictDocument() verdict.Document {

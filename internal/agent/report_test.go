@@ -70,12 +70,12 @@ func TestACandidateIsSavedOnlyOnceItIsStable(t *testing.T) {
 	expectVerdict(t, a, "new", client.ReaderRejected, client.ReasonCrash)
 	a.tracker.Leave()
 	a.publish()
-	if a = onChannel(t, o); a.copies.savedState.Trial != "new" {
+	if a = onChannel(t, o); a.copies.savedState.CandidateETag != "new" {
 		t.Error("a start from the copy removed the marker")
 	}
 	must(t, offerTagged(t, a, "new", false)) // The rollout was promoted.
 	expectCopy("new")
-	if a = onChannel(t, o); a.copies.savedState.Trial != "" {
+	if a = onChannel(t, o); a.copies.savedState.CandidateETag != "" {
 		t.Error("the marker outlived the rollout")
 	}
 }
@@ -145,7 +145,7 @@ func TestTheFirstPollAnnouncesAStartUnlessItRejectsTheCandidate(t *testing.T) {
 	o := Options{To: filepath.Join(t.TempDir(), "out"), Copy: t.TempDir()}
 	for _, want := range []client.ReaderState{client.ReaderApplying, ""} {
 		a := onChannel(t, o)
-		if got := a.verdicts.get(nil).On(""); got.State != want {
+		if got := a.verdicts.get(nil).VerdictOn(""); got.State != want {
 			t.Errorf("the first verdict is %+v, want %q", got, want)
 		}
 		must(t, os.WriteFile(a.copies.own+".trial", []byte("new"), 0o600)) // as 0.3.0 writes it
@@ -192,10 +192,10 @@ func TestAVerdictIsRepeatedAfterItInterruptsAPoll(t *testing.T) {
 	first := <-results
 	must(t, first.err)
 	expectReport("a; state=applying")
-	var tracker verdict.Judge
+	var tracker verdict.Tracker
 	tracker.Offer(verdict.Document{ETag: first.etag})
 	tracker.Use(verdict.Document{ETag: first.etag})
-	tracker.See(verdict.Works, time.Now())
+	tracker.Observe(verdict.Works, time.Now())
 	v.set(tracker)
 	expectReport("a; state=accepted")
 	expectReport("a; state=accepted") // The node may have recorded "applying" in between.
@@ -208,7 +208,7 @@ func TestAFailureOnStableOutlivesTheAgent(t *testing.T) {
 	a := onChannel(t, o)
 	must(t, offerTagged(t, a, "old", false))
 	a.programEnded(t.Context(), 1)
-	if first := onChannel(t, o).verdicts.get(nil).On(""); first.Facts.Stable != client.StableFailed || first.Facts.Unverified {
+	if first := onChannel(t, o).verdicts.get(nil).VerdictOn(""); first.Facts.Stable != client.StableFailed || first.Facts.Unverified {
 		t.Errorf("the first request says %+v", first)
 	}
 }

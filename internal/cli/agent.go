@@ -106,7 +106,7 @@ func runAgent(ctx context.Context, env *command.Env, opts agent.Options) error {
 		return err
 	}
 	for _, name := range []*string{&opts.Template, &opts.To, &opts.ToDir, &opts.PIDFile, &opts.Copy, &opts.Fallback} {
-		*name = command.TidyPath(*name)
+		*name = command.TrimPath(*name)
 	}
 	for _, text := range []*string{&opts.Status, &opts.Render.Channel, &opts.Render.Reader, &opts.Probe} {
 		*text = command.Trim(*text)
@@ -156,7 +156,7 @@ func warnOfSiblings(ctx context.Context, env *command.Env, c *client.Client, opt
 	var running sync.WaitGroup
 	running.Go(func() {
 		for _, prefix := range append([]string{opts.Render.Prefix}, opts.Render.Overlays.Prefixes()...) {
-			env.WarnIfCut(ctx, c, opts.Namespace, prefix, opts.Render.ReadOptions)
+			env.WarnIfMatchesSiblings(ctx, c, opts.Namespace, prefix, opts.Render.ReadOptions)
 		}
 	})
 	return func() { cancel(); running.Wait() }

@@ -54,7 +54,7 @@ func runConsul(ctx context.Context, env *command.Env, opts *consulapi.Options) e
 	if strings.Contains(opts.Channel, "/") {
 		return fmt.Errorf("--channel %q: expected a name without a namespace, such as live", opts.Channel)
 	}
-	opts.Timeout, opts.TLSCert, opts.TLSKey = env.Timeout, command.TidyPath(opts.TLSCert), command.TidyPath(opts.TLSKey)
+	opts.Timeout, opts.TLSCert, opts.TLSKey = env.Timeout, command.TrimPath(opts.TLSCert), command.TrimPath(opts.TLSKey)
 	opts.Listen, opts.Status = command.Trim(opts.Listen), command.Trim(opts.Status)
 	opts.Root, opts.Version = command.Trim(opts.Root), env.Version
 	log, flushLog := openDaemonLog(env)

@@ -58,7 +58,7 @@ func setContext(env *command.Env, saved *command.Contexts, name string) error {
 		if !env.Changed(flag) {
 			continue
 		}
-		*path, err = filepath.Abs(command.TidyPath(env.Cmd.Flag(flag).Value.String()))
+		*path, err = filepath.Abs(command.TrimPath(env.Cmd.Flag(flag).Value.String()))
 		if info, statErr := os.Stat(*path); err != nil || statErr != nil || !info.Mode().IsRegular() {
 			return fmt.Errorf("--%s: expected the name of an existing file", flag) // The value may be a token.
 		}

@@ -81,6 +81,6 @@ func runDiff(ctx context.Context, env *command.Env, opts *diffOptions) error {
 	if same { // otherwise the prefix matched keys, even if they are deleted now
 		env.WarnIfEmpty(ctx, c, opts.namespace, opts.Prefix, opts.ReadOptions)
 	}
-	env.WarnIfCut(ctx, c, opts.namespace, opts.Prefix, opts.ReadOptions)
+	env.WarnIfMatchesSiblings(ctx, c, opts.namespace, opts.Prefix, opts.ReadOptions)
 	return out.Flush()
 }

@@ -87,7 +87,7 @@ func (o *logOptions) check(env *command.Env) error {
 }
 
 func runLog(ctx context.Context, env *command.Env, opts *logOptions) error {
-	opts.webhookFile, opts.state = command.TidyPath(opts.webhookFile), command.TidyPath(opts.state)
+	opts.webhookFile, opts.state = command.TrimPath(opts.webhookFile), command.TrimPath(opts.state)
 	if err := opts.check(env); err != nil {
 		return err
 	}

@@ -49,7 +49,7 @@ quota as a full copy. A namespace has up to 1,500 releases, or 100 below feature
 
 func runReleaseMake(ctx context.Context, env *command.Env, opts *releaseMakeOptions) error {
 	return env.Write(ctx, env.WithKey(&opts.IdempotencyKey, func(w command.Conn) (uint64, error) {
-		env.WarnIfCut(w.Ctx, w.Client, opts.namespace, opts.Prefix, client.ReadOptions{})
+		env.WarnIfMatchesSiblings(w.Ctx, w.Client, opts.namespace, opts.Prefix, client.ReadOptions{})
 		return w.MakeRelease(w.Ctx, opts.namespace, command.Trim(opts.name), opts.MakeReleaseOptions)
 	}))
 }

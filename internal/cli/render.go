@@ -179,7 +179,7 @@ func warnLayers(ctx context.Context, env *command.Env, c *client.Client, namespa
 		if err != nil { // Only a successful reply names the empty layers.
 			env.WarnIfEmpty(ctx, c, namespace, prefix, o.ReadOptions)
 		}
-		env.WarnIfCut(ctx, c, namespace, prefix, o.ReadOptions)
+		env.WarnIfMatchesSiblings(ctx, c, namespace, prefix, o.ReadOptions)
 	}
 }
 

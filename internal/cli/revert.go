@@ -131,7 +131,7 @@ func runRevert(ctx context.Context, env *command.Env, opts *revertOptions) error
 	if result.Changed == 0 {
 		env.Notef("revision %d changed no value", revision)
 	}
-	defer rollouts.NoteWayBack(ctx, env, c)
+	defer rollouts.NotePendingRollback(ctx, env, c)
 	return env.ShowLine(result, result.Revision)
 }
 

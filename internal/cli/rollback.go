@@ -71,7 +71,7 @@ func runRollback(ctx context.Context, env *command.Env, opts *rollbackOptions) e
 	if err := defaultToReleasePrefix(ctx, env, c, opts.namespace, &opts.Prefix, client.ReadOptions{}, opts.ToRelease); err != nil {
 		return err
 	}
-	command.WarnIfRollbackCut(ctx, env, c, opts.namespace, opts.Rollback)
+	command.WarnIfRollbackMatchesSiblings(ctx, env, c, opts.namespace, opts.Rollback)
 	if !opts.yes || opts.dryRun {
 		if opts.From, err = confirmRollback(ctx, env, c, opts.namespace, opts.Rollback, opts.dryRun); err != nil || opts.From == 0 {
 			return err
@@ -92,7 +92,7 @@ func runRollback(ctx context.Context, env *command.Env, opts *rollbackOptions) e
 	if result.Changed == 0 && env.Output == command.OutputText {
 		noteEmptyDiff(ctx, env, c, opts.namespace, opts.Rollback)
 	}
-	defer rollouts.NoteWayBack(ctx, env, c)
+	defer rollouts.NotePendingRollback(ctx, env, c)
 	return env.ShowLine(result, result.Revision)
 }
 

@@ -97,7 +97,7 @@ Exit status: 0 success, 1 failure, 2 invalid usage or input, 3 not found,
 	addCommands(env, root)
 	addReasonFlags(env, root, "")
 	setDefaults(env, root)
-	command.TidyFlags(root)
+	command.NormalizeFlags(root)
 	command.ShortenHelp(root)
 	root.SetFlagErrorFunc(command.ExplainFlag)
 	return root

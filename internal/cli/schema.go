@@ -72,7 +72,7 @@ func runSchemaPut(ctx context.Context, env *command.Env, opts *schemaPutOptions)
 		if json.Valid(in.Data) {
 			document = in.Data // the schema is stored, so keep its line ends
 		}
-		env.WarnIfCut(w.Ctx, w.Client, opts.namespace, opts.prefix, client.ReadOptions{})
+		env.WarnIfMatchesSiblings(w.Ctx, w.Client, opts.namespace, opts.prefix, client.ReadOptions{})
 		return w.AttachSchema(w.Ctx, opts.namespace, opts.prefix, document, opts.SchemaOptions)
 	}))
 }

@@ -34,7 +34,7 @@ func parseTxn(in command.Input) (*client.Txn, error) {
 	}
 	for _, branch := range [][]client.Operation{txn.Then, txn.Else} {
 		for i := range branch {
-			branch[i].Op = command.TidyWord(branch[i].Op)
+			branch[i].Op = command.NormalizeWord(branch[i].Op)
 		}
 	}
 	return txn, nil
@@ -48,7 +48,7 @@ func (p *txnParser) object(txn *client.Txn) (err error) {
 	for seen := map[string]bool{}; err == nil && p.More(); {
 		p.offset = p.InputOffset()
 		token, _ := p.Token()
-		name := command.TidyWord(fmt.Sprint(token))
+		name := command.NormalizeWord(fmt.Sprint(token))
 		switch {
 		case seen[name]:
 			err = fmt.Errorf("field %q appears twice; merge the two lists", name)
@@ -68,7 +68,7 @@ func (p *txnParser) object(txn *client.Txn) (err error) {
 
 // requireValue keeps a "PUT" without a value from writing an empty one.
 func requireValue(o client.Operation) error {
-	if command.TidyWord(o.Op) == client.OpPut && o.Value == nil {
+	if command.NormalizeWord(o.Op) == client.OpPut && o.Value == nil {
 		return fmt.Errorf(`the put of key %q has no value; add "text" or "base64"`, o.Key)
 	}
 	return nil

@@ -31,7 +31,7 @@ func keepTypes(ctx context.Context, env *command.Env, c *client.Client, txn *cli
 		case errors.Is(err, client.CodeForbidden):
 			env.Warnf(`without the right to read the keys, a put can't keep its key's media type; add "type" to each put`)
 			return nil
-		case command.FinalRefusal(err):
+		case command.IsPermanentRejection(err):
 			return nil // The transaction will fail the same way, and its error names the operation.
 		case err != nil:
 			return err

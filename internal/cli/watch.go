@@ -92,7 +92,7 @@ func warnAboutWatch(ctx context.Context, env *command.Env, c *client.Client, nam
 	if o.Prefix != "" && o.From == 0 { // a replay may show keys that are deleted now
 		env.WarnIfEmpty(ctx, c, namespace, o.Prefix, o.ReadOptions)
 	}
-	env.WarnIfCut(ctx, c, namespace, o.Prefix, o.ReadOptions)
+	env.WarnIfMatchesSiblings(ctx, c, namespace, o.Prefix, o.ReadOptions)
 }
 
 // shownEvent is the JSON form of an event.

@@ -84,7 +84,7 @@ func (r *Reconciler) executeStep(ctx context.Context, o *plan.Observed, next pla
 		return r.resize(ctx, o, next.Resized(step))
 	case plan.DeleteStatefulSet:
 		return r.deleteUnchanged(ctx, o.StatefulSet())
-	case plan.StampClaims:
+	case plan.AnnotateClusterID:
 		return r.annotateClusterID(ctx, o, step)
 	case plan.MarkClaim:
 		return r.annotateClaim(ctx, o.Claims[step.Name], v1.AnnotationRemovedMember, step.MemberID)

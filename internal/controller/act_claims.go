@@ -17,7 +17,7 @@ import (
 )
 
 // annotateClusterID records the cluster ID on the step's PVCs.
-func (r *Reconciler) annotateClusterID(ctx context.Context, o *plan.Observed, step plan.StampClaims) error {
+func (r *Reconciler) annotateClusterID(ctx context.Context, o *plan.Observed, step plan.AnnotateClusterID) error {
 	for _, name := range step.Names {
 		if err := r.annotateClaim(ctx, o.Claims[name], v1.AnnotationClusterID, step.ClusterID); err != nil {
 			return err

@@ -121,7 +121,7 @@ func (r *Reconciler) adoptObjects(ctx context.Context, o *plan.Observed, step pl
 // reconcile again soon, because no Kubernetes event announces that a voter is reachable again. A failure must
 // not delay the plan's step, so it is only logged.
 func (r *Reconciler) updateEvictionGuard(ctx context.Context, o *plan.Observed, next plan.Plan) bool {
-	pdb := plan.GuardedBudget(o, next)
+	pdb := plan.GuardedPDB(o, next)
 	if pdb == nil {
 		return o.GuardsEvictions()
 	}

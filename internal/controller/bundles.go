@@ -75,7 +75,7 @@ func (r *Reconciler) copyBundles(ctx context.Context, o *plan.Observed) bool {
 }
 
 func bundleKey(o *plan.Observed, namespace string) client.ObjectKey {
-	return client.ObjectKey{Namespace: namespace, Name: resources.AuthorityConfigMapName(o.Cluster.Name)}
+	return client.ObjectKey{Namespace: namespace, Name: resources.CAConfigMapName(o.Cluster.Name)}
 }
 
 func (r *Reconciler) hasCachedBundle(ctx context.Context, o *plan.Observed, namespace string) bool {

@@ -32,7 +32,7 @@ func TestOwnCASignsAndIsCopiedToOtherNamespaces(t *testing.T) {
 	})
 	c.awaitCondition(v1.ConditionReady, metav1.ConditionFalse, v1.ReasonCASecretUnusable)
 
-	ca, err := pki.NewAuthority("own", time.Now().Add(-time.Hour), time.Now().Add(24*time.Hour))
+	ca, err := pki.NewCA("own", time.Now().Add(-time.Hour), time.Now().Add(24*time.Hour))
 	c.must(err)
 	own := named(&corev1.Secret{Type: corev1.SecretTypeTLS, Data: map[string][]byte{"tls.crt": ca.Pair.Certificate, "tls.key": ca.Pair.Key}}, c.resource(), "own")
 	c.must(e.admin.Create(t.Context(), own))

@@ -36,7 +36,7 @@ func (c *fakeCluster) storedCertificates() plan.Certificates {
 
 // checkCertificates returns a problem unless every member's certificate verifies against the CA bundle.
 func checkCertificates(c plan.Certificates, now time.Time, pods int) string {
-	trusted, err := pki.ReadAuthorities(c.Bundle())
+	trusted, err := pki.ParseCABundle(c.Bundle())
 	if err != nil {
 		return err.Error()
 	}
@@ -77,7 +77,7 @@ func TestCertificatesRenewedAndRecreated(t *testing.T) {
 	}
 	public := &corev1.ConfigMap{}
 	c.must(c.get(public, "cfg-ca"))
-	if public.Data[pki.FileAuthorities] != string(first.Bundle()) || len(public.Data) != 1 {
+	if public.Data[pki.FileCABundle] != string(first.Bundle()) || len(public.Data) != 1 {
 		t.Errorf("clients are told %v", public.Data)
 	}
 	anew := func(why string, before plan.Certificates) plan.Certificates {
@@ -211,7 +211,7 @@ func TestRenewalSurvivesFaultsOfEveryCall(t *testing.T) {
 			}
 			stored, public := c.storedCertificates(), &corev1.ConfigMap{}
 			c.must(c.get(public, "cfg-ca"))
-			if problem := checkCertificates(stored, now, v1.MaxReplicas); problem != "" || public.Data[pki.FileAuthorities] != string(stored.Bundle()) {
+			if problem := checkCertificates(stored, now, v1.MaxReplicas); problem != "" || public.Data[pki.FileCABundle] != string(stored.Bundle()) {
 				t.Fatalf("seed %d, %v after the start clients and members trust others, or %q", seed, since, problem)
 			}
 			bundles = append(bundles, string(stored.Bundle()))

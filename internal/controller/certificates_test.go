@@ -21,7 +21,7 @@ const day = 24 * time.Hour
 // TestMemberTLSVerifiesCAAndHostName asks a server over TLS.
 func TestMemberTLSVerifiesCAAndHostName(t *testing.T) {
 	authority := func(host string) (string, tls.Certificate) {
-		a, err := pki.NewAuthority("test", time.Now().Add(-time.Hour), time.Now().Add(time.Hour))
+		a, err := pki.NewCA("test", time.Now().Add(-time.Hour), time.Now().Add(time.Hour))
 		if err != nil {
 			t.Fatal(err)
 		}

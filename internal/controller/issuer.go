@@ -35,14 +35,14 @@ func (r *Reconciler) observeIdentitySecret(ctx context.Context, o *plan.Observed
 func (r *Reconciler) readProviderCA(ctx context.Context, key client.ObjectKey) (bundle, problem string) {
 	var configMap corev1.ConfigMap
 	err := r.Live.Get(ctx, key, &configMap)
-	bundle = configMap.Data[pki.FileAuthorities]
+	bundle = configMap.Data[pki.FileCABundle]
 	switch {
 	case apierrors.IsNotFound(err):
-		return "", "it doesn't exist; create it with the entry " + pki.FileAuthorities
+		return "", "it doesn't exist; create it with the entry " + pki.FileCABundle
 	case err != nil:
 		return "", err.Error()
 	case len(bundle) > providerCABytesMax || !x509.NewCertPool().AppendCertsFromPEM([]byte(bundle)):
-		return "", fmt.Sprintf("put the provider's CAs into its entry %s, as PEM of up to %d KiB", pki.FileAuthorities, providerCABytesMax>>10)
+		return "", fmt.Sprintf("put the provider's CAs into its entry %s, as PEM of up to %d KiB", pki.FileCABundle, providerCABytesMax>>10)
 	}
 	return bundle, ""
 }

@@ -87,7 +87,7 @@ func dialPlain(ctx context.Context, network, address string) (net.Conn, error) {
 // dialTLS connects to a member over TLS, and trusts only its cluster's CAs.
 func dialTLS(ctx context.Context, network, address string) (net.Conn, error) {
 	access, _ := ctx.Value(accessKey{}).(Access)
-	trusted, err := pki.ReadAuthorities([]byte(access.Authorities))
+	trusted, err := pki.ParseCABundle([]byte(access.Authorities))
 	if err != nil {
 		return nil, fmt.Errorf("read the cluster's CAs: %w", err)
 	}

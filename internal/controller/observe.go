@@ -252,7 +252,7 @@ func (r *Reconciler) observeCertificates(ctx context.Context, reader client.Read
 		return nil
 	}
 	name := o.Cluster.Name
-	public := named(&corev1.ConfigMap{}, o.Cluster, resources.AuthorityConfigMapName(name))
+	public := named(&corev1.ConfigMap{}, o.Cluster, resources.CAConfigMapName(name))
 	found, err := r.read(ctx, reader, public)
 	if err != nil {
 		return err
@@ -260,7 +260,7 @@ func (r *Reconciler) observeCertificates(ctx context.Context, reader client.Read
 	if found {
 		o.Owned[plan.OwnedKey(public, public.Name)] = public
 	}
-	if o.Certificates.Authorities, err = r.observeSecret(ctx, o, resources.AuthoritySecretName(name)); err != nil {
+	if o.Certificates.Authorities, err = r.observeSecret(ctx, o, resources.CASecretName(name)); err != nil {
 		return err
 	}
 	if o.Certificates.Leaves, err = r.observeSecret(ctx, o, resources.CertificatesSecretName(name)); err != nil {

@@ -19,7 +19,7 @@ const firstRequestGrace = time.Second
 
 // DetachedPerServed is the number of detached connections (see Detach) that use as much memory as one connection
 // in net/http.
-const ParkedPerServed = 3
+const DetachedPerServed = 3
 
 // Connections limits the open connections of one or more servers. At a limit, a new connection evicts the
 // longest-idle one, and detached connections are evicted last. A new connection has a second for its first
@@ -66,7 +66,7 @@ func NewConnections(limit int) *Connections { return NewConnectionsWithin(limit,
 // much as served connections that aren't detached.
 func NewConnectionsWithin(limit, served int) *Connections {
 	return &Connections{
-		limit: limit, budget: served * ParkedPerServed, open: map[*limitedConnection]struct{}{},
+		limit: limit, budget: served * DetachedPerServed, open: map[*limitedConnection]struct{}{},
 		handshakes: make(semaphore, handshakePermits()), waking: make(semaphore, burstPermits), resuming: make(semaphore, burstPermits),
 	}
 }
@@ -148,7 +148,7 @@ func (c *Connections) markDetachedIdle(lc *limitedConnection) bool {
 }
 
 // weight returns the weight of the open connections.
-func (c *Connections) weight() int { return c.detached + (len(c.open)-c.detached)*ParkedPerServed }
+func (c *Connections) weight() int { return c.detached + (len(c.open)-c.detached)*DetachedPerServed }
 
 // markIdle records that a connection's request has ended, which makes it the newest candidate for eviction.
 func (c *Connections) markIdle(lc *limitedConnection) {
@@ -279,7 +279,7 @@ func (c *Connections) admit(lc *limitedConnection) (evicted []*limitedConnection
 // chooseVictim returns the connection to evict in favor of lc. Without one, retryAfter is as in oldestEvictable.
 func (c *Connections) chooseVictim(lc *limitedConnection) (victim *limitedConnection, retryAfter time.Duration) {
 	// Evict nothing if lc would fit once the arriving connections are detached.
-	if c.hasRoomFor(lc, c.weight()-c.arriving*(ParkedPerServed-1)) {
+	if c.hasRoomFor(lc, c.weight()-c.arriving*(DetachedPerServed-1)) {
 		return nil, 0
 	}
 	victim, retryAfter = c.oldestEvictable()
@@ -293,7 +293,7 @@ func (c *Connections) chooseVictim(lc *limitedConnection) (victim *limitedConnec
 func (c *Connections) hasRoomFor(lc *limitedConnection, weight int) bool {
 	if lc.detached {
 		// A few may always return. Otherwise, detached connections that all have a request would deadlock.
-		return weight-1+ParkedPerServed <= c.budget || len(c.open)-c.detached < burstPermits
+		return weight-1+DetachedPerServed <= c.budget || len(c.open)-c.detached < burstPermits
 	}
-	return len(c.open) < c.limit && weight+ParkedPerServed <= c.budget
+	return len(c.open) < c.limit && weight+DetachedPerServed <= c.budget
 }

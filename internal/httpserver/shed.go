@@ -57,7 +57,7 @@ func (c *Connections) ShedSlow() int {
 // the memory limit. The caller decrements sendingDetached after the write.
 func (c *Connections) beginDetachedWrite() {
 	const interval = slowAfter / 5
-	for waited := time.Duration(0); c.sendingDetached.Load() > int64(c.budget/ParkedPerServed/2) && waited < 8*slowAfter; waited += interval {
+	for waited := time.Duration(0); c.sendingDetached.Load() > int64(c.budget/DetachedPerServed/2) && waited < 8*slowAfter; waited += interval {
 		if c.shedding.TryLock() {
 			c.ShedSlow()
 			time.AfterFunc(interval, c.shedding.Unlock)
@@ -71,7 +71,7 @@ func (c *Connections) beginDetachedWrite() {
 // It always keeps a quarter of the number that the servers may hold.
 func (c *Connections) ShedAny() int {
 	all := c.oldestFirst(func(*limitedConnection) bool { return true })
-	return reset(all[:max(0, min(len(all)/4, len(all)-c.budget/ParkedPerServed/4))])
+	return reset(all[:max(0, min(len(all)/4, len(all)-c.budget/DetachedPerServed/4))])
 }
 
 // oldestFirst returns the matching connections, ordered by the time at which

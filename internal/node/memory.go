@@ -37,7 +37,7 @@ type memoryBudget struct {
 func (m *memoryBudget) storeOptions() config.MemoryOptions {
 	b := m.options.budgets()
 	return config.MemoryOptions{
-		MaxStateBytes: b.StateBytes, MaxKeptBytes: b.KeptBytes, MaxCachedSchemaBytes: b.SchemaBytes, Reserve: m.reserve,
+		MaxStateBytes: b.StateBytes, MaxKeptBytes: b.IdempotencyBytes, MaxCachedSchemaBytes: b.SchemaBytes, Reserve: m.reserve,
 	}
 }
 

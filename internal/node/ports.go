@@ -52,7 +52,7 @@ func (n *node) clientAPIOptions() httpapi.Options {
 // newOperationsAPI returns the handler of the operations port.
 func (n *node) newOperationsAPI() (http.Handler, error) {
 	return opsapi.New(opsapi.Options{
-		Node: operations{n}, Steward: operations{n}, Metrics: n.metrics.registry,
+		Node: operations{n}, Admin: operations{n}, Metrics: n.metrics.registry,
 		AdminTokenFile: n.options.AdminTokenFile, OperatorTokenFile: n.options.OperatorTokenFile,
 		Backups: operations{n}, BackupTokenFile: n.options.BackupTokenFile, RestoreTokenFile: n.options.RestoreTokenFile,
 		ClusterID: n.options.ClusterInEffect(), Log: n.options.Logger,

@@ -17,7 +17,7 @@ import (
 // keyring issues certificates to the nodes of a test cluster and to their clients.
 type keyring struct {
 	*testCluster
-	authority *pki.Authority
+	authority *pki.CA
 	// cluster is the ID that the cluster derives from its options.
 	cluster string
 }
@@ -40,9 +40,9 @@ func (k *keyring) keyDir(i int) string { return filepath.Join(k.base, "tls-"+nod
 
 func nodeName(i int) string { return fmt.Sprintf("n%d", i) }
 
-func newCA(t *testing.T) *pki.Authority {
+func newCA(t *testing.T) *pki.CA {
 	t.Helper()
-	a, err := pki.NewAuthority("test", time.Now().Add(-time.Hour), time.Now().Add(24*time.Hour))
+	a, err := pki.NewCA("test", time.Now().Add(-time.Hour), time.Now().Add(24*time.Hour))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -63,7 +63,7 @@ func (k *keyring) request(identities ...pki.Identity) pki.Request {
 }
 
 // put writes a certificate from the first CA, and a bundle of all CAs, into a directory, file by file.
-func (k *keyring) put(dir string, r pki.Request, authorities ...*pki.Authority) {
+func (k *keyring) put(dir string, r pki.Request, authorities ...*pki.CA) {
 	k.t.Helper()
 	pair, err := authorities[0].Issue(r)
 	if err != nil {
@@ -73,7 +73,7 @@ func (k *keyring) put(dir string, r pki.Request, authorities ...*pki.Authority) 
 		k.t.Fatal(err)
 	}
 	for name, content := range map[string][]byte{
-		pki.FileCertificate: pair.Certificate, pki.FileKey: pair.Key, pki.FileAuthorities: bundle(authorities),
+		pki.FileCertificate: pair.Certificate, pki.FileKey: pair.Key, pki.FileCABundle: bundle(authorities),
 	} {
 		next := filepath.Join(dir, "next")
 		if err := os.WriteFile(next, content, 0o600); err != nil {
@@ -85,7 +85,7 @@ func (k *keyring) put(dir string, r pki.Request, authorities ...*pki.Authority) 
 	}
 }
 
-func bundle(authorities []*pki.Authority) []byte {
+func bundle(authorities []*pki.CA) []byte {
 	var all []byte
 	for _, a := range authorities {
 		all = append(all, a.Pair.Certificate...)
@@ -95,7 +95,7 @@ func bundle(authorities []*pki.Authority) []byte {
 
 // caller returns a client that trusts the CAs, presents a certificate unless r is nil, and opens a new
 // connection for each request.
-func (k *keyring) caller(r *pki.Request, authorities ...*pki.Authority) *http.Client {
+func (k *keyring) caller(r *pki.Request, authorities ...*pki.CA) *http.Client {
 	k.t.Helper()
 	config := &tls.Config{RootCAs: x509.NewCertPool()}
 	config.RootCAs.AppendCertsFromPEM(bundle(authorities))

@@ -72,7 +72,7 @@ func TestCertificateAndCARotationUnderLoad(t *testing.T) {
 			written.Add(1)
 		}
 	}()
-	for step, issuers := range [][]*pki.Authority{{old}, {old, next}, {next, old}, {next}} {
+	for step, issuers := range [][]*pki.CA{{old}, {old, next}, {next, old}, {next}} {
 		end := time.Now().Add(time.Duration(step+2) * time.Hour).Truncate(time.Second)
 		for i := range 3 {
 			r := k.node(i)
@@ -112,8 +112,8 @@ func TestStartRejectsAnotherNodesCertificate(t *testing.T) {
 		change func(*pki.Identity)
 		says   string
 	}{
-		"another node":    {func(id *pki.Identity) { id.Name = "n1" }, "/node/n1, and has to be to conclave://"},
-		"another cluster": {func(id *pki.Identity) { id.Cluster = "elsewhere" }, "made out to conclave://elsewhere/node/n0"},
+		"another node":    {func(id *pki.Identity) { id.Name = "n1" }, "/node/n1, but must be issued to conclave://"},
+		"another cluster": {func(id *pki.Identity) { id.Cluster = "elsewhere" }, "issued to conclave://elsewhere/node/n0"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			c := newTestCluster(t)

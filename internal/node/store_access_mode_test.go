@@ -76,7 +76,7 @@ func TestClientCertificatesOverTLS(t *testing.T) {
 		c.start(i)
 	}
 	c.await(1, 2, "/readyz", http.StatusOK, "")
-	holder := func(role pki.Role, ca *pki.Authority) *http.Client {
+	holder := func(role pki.Role, ca *pki.CA) *http.Client {
 		return k.caller(new(k.request(pki.Identity{Cluster: k.cluster, Role: role, Name: "ci"})), ca, k.authority, ops)
 	}
 	mesh := k.caller(new(k.request()), foreign, k.authority)

@@ -135,7 +135,7 @@ func (c *mixedCluster) startAndWrite() {
 // node chooses for this limit.
 func memoryHolding(mebibytes int64) (int64, sizing.Store) {
 	memory := sizing.Needs(sizing.Store{QuotaBytes: mebibytes << 20, HistoryBytes: mebibytes << 20}).MemoryBytes
-	return memory, sizing.Limits{MemoryBytes: memory}.Fitted()
+	return memory, sizing.Limits{MemoryBytes: memory}.AutoSize()
 }
 
 func TestNewStoreIsSizedBeforeFirstWrite(t *testing.T) {

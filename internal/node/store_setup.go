@@ -34,7 +34,7 @@ func (s *storeSettings) setUpStore(ctx context.Context) (err error) {
 	level := func() uint64 {
 		return firstLevel(s.replicator.members(), s.poller.reports.merge(s.replicator.members(), nil))
 	}
-	sizes := s.poller.smallestLimits().Fitted()
+	sizes := s.poller.smallestLimits().AutoSize()
 	if level() <= 1 && sizes == sizing.Default {
 		return nil
 	}

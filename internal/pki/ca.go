@@ -22,7 +22,7 @@ type Pair struct {
 }
 
 // CA is a certificate authority. Its key is used only to sign certificates.
-type Authority struct {
+type CA struct {
 	// Pair is the CA's own certificate and key. To trust the CA, add the certificate to ca.crt.
 	Pair        Pair
 	certificate *x509.Certificate
@@ -41,7 +41,7 @@ type Request struct {
 }
 
 // NewCA creates a self-signed CA.
-func NewAuthority(name string, notBefore, notAfter time.Time) (*Authority, error) {
+func NewCA(name string, notBefore, notAfter time.Time) (*CA, error) {
 	template := &x509.Certificate{
 		Subject:   pkix.Name{CommonName: name},
 		NotBefore: notBefore, NotAfter: notAfter,
@@ -52,11 +52,11 @@ func NewAuthority(name string, notBefore, notAfter time.Time) (*Authority, error
 	if err != nil {
 		return nil, fmt.Errorf("create a CA: %w", err)
 	}
-	return ReadAuthority(pair)
+	return ParseCA(pair)
 }
 
 // ParseCA parses a CA's certificate and key.
-func ReadAuthority(pair Pair) (*Authority, error) {
+func ParseCA(pair Pair) (*CA, error) {
 	keyPair, err := tls.X509KeyPair(pair.Certificate, pair.Key)
 	if err != nil {
 		return nil, fmt.Errorf("read a CA: %w", err)
@@ -65,14 +65,14 @@ func ReadAuthority(pair Pair) (*Authority, error) {
 	if !ok || !keyPair.Leaf.IsCA {
 		return nil, errors.New("read a CA: the certificate is not a CA certificate")
 	}
-	return &Authority{Pair: pair, certificate: keyPair.Leaf, signer: signer}, nil
+	return &CA{Pair: pair, certificate: keyPair.Leaf, signer: signer}, nil
 }
 
 // NotAfter returns when the CA expires. No certificate that it issues lasts longer.
-func (a *Authority) NotAfter() time.Time { return a.certificate.NotAfter }
+func (a *CA) NotAfter() time.Time { return a.certificate.NotAfter }
 
 // Issue generates a key and a certificate that is valid for both server and client authentication.
-func (a *Authority) Issue(r Request) (Pair, error) {
+func (a *CA) Issue(r Request) (Pair, error) {
 	template := &x509.Certificate{
 		NotBefore: r.NotBefore, NotAfter: r.NotAfter,
 		DNSNames: r.DNSNames, IPAddresses: r.IPs,

@@ -41,8 +41,8 @@ func (s *Store) withCurrentMaterial(base *tls.Config) *tls.Config {
 	outer := base.Clone()
 	outer.GetConfigForClient = func(*tls.ClientHelloInfo) (*tls.Config, error) {
 		m, config := s.Current(), base.Clone()
-		config.Certificates, config.ClientCAs = []tls.Certificate{m.Certificate}, m.Authorities
-		if m.Authorities == nil { // A nil pool would trust the system's CAs.
+		config.Certificates, config.ClientCAs = []tls.Certificate{m.Certificate}, m.CAs
+		if m.CAs == nil { // A nil pool would trust the system's CAs.
 			config.ClientCAs = x509.NewCertPool()
 			if config.ClientAuth == tls.VerifyClientCertIfGiven {
 				config.ClientAuth = tls.NoClientCert
@@ -79,7 +79,7 @@ func (s *Store) verifyServer(state tls.ConnectionState) error {
 	}
 	leaf := state.PeerCertificates[0]
 	_, err := leaf.Verify(x509.VerifyOptions{
-		Roots: s.Current().Authorities, Intermediates: intermediates, CurrentTime: s.options.Now(),
+		Roots: s.Current().CAs, Intermediates: intermediates, CurrentTime: s.options.Now(),
 		KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth},
 	})
 	if err != nil {

@@ -91,7 +91,7 @@ func isValidName(s string) bool {
 }
 
 // CheckIdentity returns an error unless the certificate was issued to id. The error names the actual holder.
-func Names(certificate *x509.Certificate, id Identity) error {
+func CheckIdentity(certificate *x509.Certificate, id Identity) error {
 	for _, actual := range Identities(certificate) {
 		if actual == id {
 			return nil
@@ -101,8 +101,8 @@ func Names(certificate *x509.Certificate, id Identity) error {
 }
 
 // RequireIdentity returns a function for Options.Check that accepts only certificates issued to id.
-func CheckNames(id Identity) func(*x509.Certificate) error {
-	return func(certificate *x509.Certificate) error { return Names(certificate, id) }
+func RequireIdentity(id Identity) func(*x509.Certificate) error {
+	return func(certificate *x509.Certificate) error { return CheckIdentity(certificate, id) }
 }
 
 // describeHolder formats a certificate's identities for an error message, or its subject if it has none.

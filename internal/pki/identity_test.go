@@ -51,12 +51,12 @@ func TestACertificateNamesEachIdentityItWasIssuedFor(t *testing.T) {
 	two := []Identity{{"c1", RoleNode, "a"}, {"c2", RoleNode, "a"}}
 	leaf := a.pair(t, Request{Identities: two}).Leaf
 	for _, id := range two {
-		if err := Names(leaf, id); err != nil {
+		if err := CheckIdentity(leaf, id); err != nil {
 			t.Error(err)
 		}
 	}
 	for _, id := range []Identity{{"c3", RoleNode, "a"}, {"c1", RoleNode, "b"}, {"c1", RoleAdmin, "a"}, {Cluster: "c1", Role: RoleOperator}} {
-		if err := Names(leaf, id); err == nil {
+		if err := CheckIdentity(leaf, id); err == nil {
 			t.Errorf("the certificate of %v holds for %v", two, id)
 		}
 	}
@@ -85,14 +85,14 @@ func TestLeafExpiresWithCA(t *testing.T) {
 	if !leaf.NotAfter.Equal(a.NotAfter()) {
 		t.Errorf("it ends at %v, its authority at %v", leaf.NotAfter, a.NotAfter())
 	}
-	if _, err := ReadAuthority(Pair{Certificate: a.Pair.Certificate}); err == nil {
+	if _, err := ParseCA(Pair{Certificate: a.Pair.Certificate}); err == nil {
 		t.Error("an authority without a key was read")
 	}
 	pair, err := a.Issue(Request{NotAfter: a.NotAfter()})
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := ReadAuthority(pair); err == nil {
+	if _, err := ParseCA(pair); err == nil {
 		t.Error("a certificate that may sign nothing was read as an authority")
 	}
 }

@@ -21,7 +21,7 @@ import (
 const (
 	FileCertificate = "tls.crt"
 	FileKey         = "tls.key"
-	FileAuthorities = "ca.crt"
+	FileCABundle    = "ca.crt"
 )
 
 // fileBytesMax bounds each file.
@@ -32,7 +32,7 @@ type Material struct {
 	// Certificate is the certificate chain and key. Its Leaf is set.
 	Certificate tls.Certificate
 	// CAs holds the trusted CAs. It is nil if the directory has no CA bundle.
-	Authorities *x509.CertPool
+	CAs *x509.CertPool
 	// raw holds the bytes of the certificate, key and CA bundle, in that order. Reload compares them to detect
 	// changes.
 	raw [3][]byte
@@ -54,9 +54,9 @@ func (m *Material) hasContent(raw [3][]byte) bool {
 // readFiles reads the certificate, key and CA bundle in dir. Unless requireCAs is set, the bundle may be
 // missing, and is then nil.
 func readFiles(dir string, requireCAs bool) (raw [3][]byte, err error) {
-	for i, name := range []string{FileCertificate, FileKey, FileAuthorities} {
+	for i, name := range []string{FileCertificate, FileKey, FileCABundle} {
 		raw[i], err = readFile(filepath.Join(dir, name))
-		if name == FileAuthorities && !requireCAs && errors.Is(err, os.ErrNotExist) {
+		if name == FileCABundle && !requireCAs && errors.Is(err, os.ErrNotExist) {
 			err = nil
 		}
 		if err != nil {
@@ -91,11 +91,11 @@ func parseMaterial(dir string, raw [3][]byte, now time.Time, usages ...x509.ExtK
 	if raw[2] == nil {
 		return m, nil
 	}
-	if m.Authorities, err = ReadAuthorities(raw[2]); err != nil {
-		return nil, fmt.Errorf("%s: %w", filepath.Join(dir, FileAuthorities), err)
+	if m.CAs, err = ParseCABundle(raw[2]); err != nil {
+		return nil, fmt.Errorf("%s: %w", filepath.Join(dir, FileCABundle), err)
 	}
 	if err := m.verifyChain(now); err != nil {
-		return nil, fmt.Errorf("%s: not issued by any of %s: %w", filepath.Join(dir, FileCertificate), FileAuthorities, err)
+		return nil, fmt.Errorf("%s: not issued by any of %s: %w", filepath.Join(dir, FileCertificate), FileCABundle, err)
 	}
 	return m, nil
 }
@@ -116,7 +116,7 @@ func checkUsage(leaf *x509.Certificate, usage x509.ExtKeyUsage) error {
 
 // ParseCABundle parses CA certificates in PEM. Every block must be a valid certificate, because a silently
 // skipped CA would only be noticed much later.
-func ReadAuthorities(text []byte) (*x509.CertPool, error) {
+func ParseCABundle(text []byte) (*x509.CertPool, error) {
 	pool, found := x509.NewCertPool(), 0
 	for rest := text; ; found++ {
 		var block *pem.Block
@@ -161,7 +161,7 @@ func (m *Material) verifyChain(now time.Time) error {
 		intermediates.AddCert(certificate)
 	}
 	_, err := leaf.Verify(x509.VerifyOptions{
-		Roots: m.Authorities, Intermediates: intermediates, CurrentTime: now,
+		Roots: m.CAs, Intermediates: intermediates, CurrentTime: now,
 		KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageAny},
 	})
 	return err

@@ -20,12 +20,12 @@ func TestParseCABundleRejectsBadBlock(t *testing.T) {
 		"garbled before another":   append(bytes.Clone(garbled), good...),
 		"cut off ahead of another": append(bytes.Clone(bad[:len(bad)/2]), append([]byte("\n"), good...)...),
 	} {
-		if _, err := ReadAuthorities(text); err == nil {
+		if _, err := ParseCABundle(text); err == nil {
 			t.Errorf("%s: it was skipped", name)
 		}
 	}
 	commented := append([]byte("# the old one\n"), append(bytes.Clone(good), append([]byte("\n# the new one\n"), bad...)...)...)
-	if _, err := ReadAuthorities(commented); err != nil {
+	if _, err := ParseCABundle(commented); err != nil {
 		t.Errorf("with comments: %v", err)
 	}
 }
@@ -37,7 +37,7 @@ func TestACertificateForTheWrongUseLeavesTheOldOneInUse(t *testing.T) {
 	put(t, dir, a.issue(t, nodeOf("c1", "a")), a)
 	clock := newClock()
 	both := []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth}
-	s, err := Open(Options{Dir: dir, Authorities: true, Usages: both, Now: clock.now})
+	s, err := Open(Options{Dir: dir, RequireCAs: true, Usages: both, Now: clock.now})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -54,14 +54,14 @@ func TestACertificateForTheWrongUseLeavesTheOldOneInUse(t *testing.T) {
 	if s.Reload(); s.Current() != before || !s.Failing() {
 		t.Errorf("in use: another, %v; failing: %v", s.Current() != before, s.Failing())
 	}
-	_, err = Open(Options{Dir: dir, Authorities: true, Usages: both, Now: clock.now})
+	_, err = Open(Options{Dir: dir, RequireCAs: true, Usages: both, Now: clock.now})
 	if err == nil || !strings.Contains(err.Error(), "may not be used by a client") {
 		t.Errorf("Open: %v, want an error that tells of clients", err)
 	}
-	if _, err := Open(Options{Dir: dir, Authorities: true, Usages: both[:1], Now: clock.now}); err != nil {
+	if _, err := Open(Options{Dir: dir, RequireCAs: true, Usages: both[:1], Now: clock.now}); err != nil {
 		t.Errorf("Open for a server: %v", err)
 	}
-	if err := os.Remove(filepath.Join(dir, FileAuthorities)); err != nil {
+	if err := os.Remove(filepath.Join(dir, FileCABundle)); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := Open(Options{Dir: dir, Usages: both[1:], Now: clock.now}); err == nil {

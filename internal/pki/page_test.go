@@ -42,7 +42,7 @@ func TestDocumentedCertificatesWork(t *testing.T) {
 		"a": {string(cluster), RoleNode, "a"}, "b": {string(cluster), RoleNode, "b"}, "c": {string(cluster), RoleNode, "c"},
 		"ann": {string(cluster), RoleAdmin, "ann"}, "deploy": {string(cluster), RoleUser, "deploy"},
 	} {
-		if stores[dir], err = Open(Options{Dir: filepath.Join(shell.Dir, dir), Authorities: true, Check: CheckNames(id)}); err != nil {
+		if stores[dir], err = Open(Options{Dir: filepath.Join(shell.Dir, dir), RequireCAs: true, Check: RequireIdentity(id)}); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -14,7 +14,7 @@ import (
 
 // ErrCALost means that the CA of existing certificates is missing or unreadable. A new CA would split the
 // cluster into members with old and with new certificates, so an administrator must decide.
-var ErrAuthorityLost = errors.New("the CA of the certificates is lost")
+var ErrCALost = errors.New("the CA of the certificates is lost")
 
 // Policy decides when a cluster's CAs and leaf certificates are renewed.
 //
@@ -25,42 +25,42 @@ type Policy struct {
 	// CALifetime and LeafLifetime are the validity periods. LeafLifetime plus twice Overlap must be at most a
 	// third of CALifetime, so that a CA outlives its leaves. A third of LeafLifetime must be at least twice
 	// Overlap, which leaves time to renew a leaf and to reload it.
-	AuthorityLife, LeafLife time.Duration
+	CALifetime, LeafLifetime time.Duration
 	// Overlap is the time between the steps of a CA rotation. All holders must reload their files within it.
-	Settle time.Duration
+	Overlap time.Duration
 	// Skew backdates each certificate's NotBefore, to tolerate clock skew. It must be less than a third of
 	// LeafLifetime.
 	Skew time.Duration
 	// RenewCAsBefore and RenewLeavesBefore force the renewal of CAs and leaves that were issued before that
 	// time. A future time has no effect yet.
-	AuthoritiesSince, LeavesSince time.Time
+	RenewCAsBefore, RenewLeavesBefore time.Time
 }
 
 // DefaultPolicy renews certificates every two months and the CA after six
 // years and eight months.
 var DefaultPolicy = Policy{
-	AuthorityLife: 10 * 365 * 24 * time.Hour,
-	LeafLife:      90 * 24 * time.Hour,
-	Settle:        24 * time.Hour,
-	Skew:          time.Hour,
+	CALifetime:   10 * 365 * 24 * time.Hour,
+	LeafLifetime: 90 * 24 * time.Hour,
+	Overlap:      24 * time.Hour,
+	Skew:         time.Hour,
 }
 
 // Validate returns an error if the durations break the rules in the fields' comments.
 func (p Policy) Validate() error {
-	if p.AuthorityLife <= 0 || p.LeafLife <= 0 || p.Settle <= 0 || p.Skew < 0 {
+	if p.CALifetime <= 0 || p.LeafLifetime <= 0 || p.Overlap <= 0 || p.Skew < 0 {
 		return errors.New("certificate policy: lifetimes and overlap must be positive, and skew must not be negative")
 	}
-	if 3*(p.LeafLife+2*p.Settle) > p.AuthorityLife || 6*p.Settle > p.LeafLife || 3*p.Skew >= p.LeafLife {
+	if 3*(p.LeafLifetime+2*p.Overlap) > p.CALifetime || 6*p.Overlap > p.LeafLifetime || 3*p.Skew >= p.LeafLifetime {
 		return fmt.Errorf("certificate policy: CA lifetime %v is too short for leaf lifetime %v, or that is too short for overlap %v or skew %v",
-			p.AuthorityLife, p.LeafLife, p.Settle, p.Skew)
+			p.CALifetime, p.LeafLifetime, p.Overlap, p.Skew)
 	}
 	return nil
 }
 
 // State holds a cluster's CAs and certificates. The zero value means that none has been issued.
-type Kept struct {
+type State struct {
 	// CAs lists the trusted CAs with their keys, oldest first.
-	Authorities []Pair
+	CAs []Pair
 	// Leaves are the certificates, by the names of their holders.
 	Leaves map[string]Pair
 	// Trust is used by Follow and Resume. Next ignores it and returns none.
@@ -68,12 +68,12 @@ type Kept struct {
 }
 
 // Bundle returns the certificates of all trusted CAs, as the content of FileCABundle.
-func (s Kept) Bundle() []byte {
+func (s State) Bundle() []byte {
 	if !s.Trust.Since.IsZero() {
 		return s.Trust.Bundle
 	}
 	var all []byte
-	for _, a := range s.Authorities {
+	for _, a := range s.CAs {
 		all = append(all, a.Certificate...)
 	}
 	return all
@@ -84,24 +84,24 @@ func (s Kept) Bundle() []byte {
 // doesn't match its request is reissued.
 //
 // The caller must store the CAs before the leaves, because a leaf is useless without its CA.
-func (p Policy) Next(now time.Time, state Kept, wanted map[string]Request) (Kept, error) {
+func (p Policy) Next(now time.Time, state State, wanted map[string]Request) (State, error) {
 	if err := p.Validate(); err != nil {
-		return Kept{}, err
+		return State{}, err
 	}
 	cas, err := parseCAs(state)
 	if err != nil {
-		return Kept{}, err
+		return State{}, err
 	}
-	trusted := slices.DeleteFunc(cas, func(a *Authority) bool {
-		return now.After(a.NotAfter()) || p.isForcedBeforeValid(now, a.certificate, p.AuthoritiesSince)
+	trusted := slices.DeleteFunc(cas, func(a *CA) bool {
+		return now.After(a.NotAfter()) || p.isForcedBeforeValid(now, a.certificate, p.RenewCAsBefore)
 	})
 	// A postdated CA stays in the bundle, but can't sign yet.
-	usable := slices.DeleteFunc(slices.Clone(trusted), func(a *Authority) bool { return isPostdated(now, a.certificate, p.AuthorityLife) })
+	usable := slices.DeleteFunc(slices.Clone(trusted), func(a *CA) bool { return isPostdated(now, a.certificate, p.CALifetime) })
 	// Step 1 of a rotation: add a new CA to the bundle.
-	if len(usable) == 0 || p.needsRenewal(now, usable[len(usable)-1].certificate, p.AuthoritiesSince) {
-		newCA, err := NewAuthority("conclave", now.Add(-p.Skew), now.Add(p.AuthorityLife))
+	if len(usable) == 0 || p.needsRenewal(now, usable[len(usable)-1].certificate, p.RenewCAsBefore) {
+		newCA, err := NewCA("conclave", now.Add(-p.Skew), now.Add(p.CALifetime))
 		if err != nil {
-			return Kept{}, err
+			return State{}, err
 		}
 		trusted, usable = sortByAge(append(trusted, newCA)), append(usable, newCA)
 	}
@@ -112,25 +112,25 @@ func (p Policy) Next(now time.Time, state Kept, wanted map[string]Request) (Kept
 	lastIssued := now // When the newest leaf was issued.
 	for _, name := range slices.Sorted(maps.Keys(wanted)) {
 		leaf := parseLeaf(state.Leaves[name])
-		if leaf != nil && !isPostdated(now, leaf, p.LeafLife) && !p.needsRenewal(now, leaf, p.LeavesSince) && leaf.CheckSignatureFrom(signer.certificate) == nil && matchesRequest(leaf, wanted[name]) {
+		if leaf != nil && !isPostdated(now, leaf, p.LeafLifetime) && !p.needsRenewal(now, leaf, p.RenewLeavesBefore) && leaf.CheckSignatureFrom(signer.certificate) == nil && matchesRequest(leaf, wanted[name]) {
 			leaves[name] = state.Leaves[name]
 			lastIssued = latest(lastIssued, p.issuedAt(leaf), len(leaves) == 1)
 			continue
 		}
 		r := wanted[name]
-		r.NotBefore, r.NotAfter = now.Add(-p.Skew), now.Add(p.LeafLife)
+		r.NotBefore, r.NotAfter = now.Add(-p.Skew), now.Add(p.LeafLifetime)
 		if leaves[name], err = signer.Issue(r); err != nil {
-			return Kept{}, fmt.Errorf("certificate of %s: %w", name, err)
+			return State{}, fmt.Errorf("certificate of %s: %w", name, err)
 		}
 		lastIssued = now
 	}
 	// Step 3: all holders have had time to load the signer's leaves, so drop the older CAs.
-	if now.Sub(lastIssued) >= p.Settle {
-		trusted = slices.DeleteFunc(trusted, func(a *Authority) bool { return a.certificate.NotBefore.Before(signer.certificate.NotBefore) })
+	if now.Sub(lastIssued) >= p.Overlap {
+		trusted = slices.DeleteFunc(trusted, func(a *CA) bool { return a.certificate.NotBefore.Before(signer.certificate.NotBefore) })
 	}
-	next := Kept{Leaves: leaves}
+	next := State{Leaves: leaves}
 	for _, a := range trusted {
-		next.Authorities = append(next.Authorities, a.Pair)
+		next.CAs = append(next.CAs, a.Pair)
 	}
 	return next, nil
 }
@@ -161,7 +161,7 @@ func (p Policy) isRenewalForced(now time.Time, c *x509.Certificate, requestedAt 
 // isForcedBeforeValid reports whether c isn't valid yet, and a renewal was requested within the last Overlap.
 // Such a recent request confirms the local clock, so the issuer's clock must have been ahead.
 func (p Policy) isForcedBeforeValid(now time.Time, c *x509.Certificate, requestedAt time.Time) bool {
-	return now.Before(c.NotBefore) && !requestedAt.After(now) && now.Sub(requestedAt) < p.Settle
+	return now.Before(c.NotBefore) && !requestedAt.After(now) && now.Sub(requestedAt) < p.Overlap
 }
 
 // isPostdated reports whether c should be replaced because it isn't valid yet, as happens if the issuer's clock
@@ -176,9 +176,9 @@ func (p Policy) issuedAt(c *x509.Certificate) time.Time { return c.NotBefore.Add
 
 // signer returns the CA that should issue leaves: the newest CA that has been in the bundle for Overlap, or else
 // the oldest CA.
-func (p Policy) signer(now time.Time, cas []*Authority) *Authority {
+func (p Policy) signer(now time.Time, cas []*CA) *CA {
 	for _, a := range slices.Backward(cas) {
-		if now.Sub(p.issuedAt(a.certificate)) >= p.Settle {
+		if now.Sub(p.issuedAt(a.certificate)) >= p.Overlap {
 			return a
 		}
 	}
@@ -186,15 +186,15 @@ func (p Policy) signer(now time.Time, cas []*Authority) *Authority {
 }
 
 // parseCAs parses the state's CAs, and returns them oldest first. Every error wraps ErrCALost.
-func parseCAs(state Kept) ([]*Authority, error) {
-	if len(state.Authorities) == 0 && len(state.Leaves) > 0 {
-		return nil, ErrAuthorityLost
+func parseCAs(state State) ([]*CA, error) {
+	if len(state.CAs) == 0 && len(state.Leaves) > 0 {
+		return nil, ErrCALost
 	}
-	var found []*Authority
-	for _, pair := range state.Authorities {
-		a, err := ReadAuthority(pair)
+	var found []*CA
+	for _, pair := range state.CAs {
+		a, err := ParseCA(pair)
 		if err != nil {
-			return nil, fmt.Errorf("%w: %w", ErrAuthorityLost, err)
+			return nil, fmt.Errorf("%w: %w", ErrCALost, err)
 		}
 		found = append(found, a)
 	}
@@ -202,8 +202,8 @@ func parseCAs(state Kept) ([]*Authority, error) {
 }
 
 // sortByAge sorts CAs in place, oldest first, and returns them.
-func sortByAge(cas []*Authority) []*Authority {
-	slices.SortStableFunc(cas, func(a, b *Authority) int { return a.certificate.NotBefore.Compare(b.certificate.NotBefore) })
+func sortByAge(cas []*CA) []*CA {
+	slices.SortStableFunc(cas, func(a, b *CA) int { return a.certificate.NotBefore.Compare(b.certificate.NotBefore) })
 	return cas
 }
 
@@ -226,7 +226,7 @@ func matchesRequest(leaf *x509.Certificate, r Request) bool {
 
 // Expires returns the earliest expiry of the wanted leaves. ok is false if one is missing or unreadable, or if
 // none is wanted.
-func (s Kept) Expires(wanted map[string]Request) (first time.Time, ok bool) {
+func (s State) Expires(wanted map[string]Request) (first time.Time, ok bool) {
 	for name := range wanted {
 		leaf := parseLeaf(s.Leaves[name])
 		if leaf == nil {

@@ -15,7 +15,7 @@ import (
 )
 
 // shortPolicy has lifetimes so short that a month covers several renewals.
-var shortPolicy = Policy{AuthorityLife: 30 * 24 * time.Hour, LeafLife: 6 * 24 * time.Hour, Settle: 24 * time.Hour, Skew: time.Hour}
+var shortPolicy = Policy{CALifetime: 30 * 24 * time.Hour, LeafLifetime: 6 * 24 * time.Hour, Overlap: 24 * time.Hour, Skew: time.Hour}
 
 // wantedNodes asks for certificates of nodes a, b and c, and of the operator.
 func wantedNodes() map[string]Request {
@@ -45,7 +45,7 @@ func TestRenewalsPreserveMutualTrust(t *testing.T) {
 	}
 	for seed := range seeds {
 		random := rand.New(rand.NewPCG(seed, 1))
-		var state Kept
+		var state State
 		var readers []*reader
 		wanted := wantedNodes()
 		for _, name := range slices.Sorted(maps.Keys(wanted)) {
@@ -62,10 +62,10 @@ func TestRenewalsPreserveMutualTrust(t *testing.T) {
 				}
 				keeperDue = now.Add(time.Duration(1+random.IntN(20)) * time.Hour)
 			}
-			if len(state.Authorities) > 1 {
+			if len(state.CAs) > 1 {
 				together++
 			}
-			for _, a := range state.Authorities {
+			for _, a := range state.CAs {
 				authorities[string(a.Certificate)] = true
 			}
 			leaves[string(state.Leaves["a"].Certificate)] = true
@@ -109,12 +109,12 @@ func verifyPeer(from, to *reader, now time.Time) error {
 }
 
 func TestNothingIsIssuedBeforeItIsDue(t *testing.T) {
-	state, err := DefaultPolicy.Next(startTime, Kept{}, wantedNodes())
+	state, err := DefaultPolicy.Next(startTime, State{}, wantedNodes())
 	if err != nil {
 		t.Fatal(err)
 	}
-	if len(state.Authorities) != 1 || len(state.Leaves) != 4 {
-		t.Fatalf("%d authorities and %d certificates are kept", len(state.Authorities), len(state.Leaves))
+	if len(state.CAs) != 1 || len(state.Leaves) != 4 {
+		t.Fatalf("%d authorities and %d certificates are kept", len(state.CAs), len(state.Leaves))
 	}
 	for day := range 60 {
 		next, err := DefaultPolicy.Next(startTime.Add(time.Duration(day)*24*time.Hour), state, wantedNodes())
@@ -134,28 +134,30 @@ func TestNothingIsIssuedBeforeItIsDue(t *testing.T) {
 			t.Errorf("the certificate of %s isn't renewed after two thirds of its life", name)
 		}
 	}
-	if !reflect.DeepEqual(next.Authorities, state.Authorities) {
+	if !reflect.DeepEqual(next.CAs, state.CAs) {
 		t.Error("the authority is another one")
 	}
 }
 
 func TestNextReissuesOnlyInvalidLeaf(t *testing.T) {
-	state, err := DefaultPolicy.Next(startTime, Kept{}, wantedNodes())
+	state, err := DefaultPolicy.Next(startTime, State{}, wantedNodes())
 	if err != nil {
 		t.Fatal(err)
 	}
 	stranger := newAuthority(t)
-	for name, change := range map[string]func(Kept, map[string]Request){
-		"another DNS name": func(_ Kept, w map[string]Request) { r := w["a"]; r.DNSNames = []string{"other"}; w["a"] = r },
-		"another identity": func(_ Kept, w map[string]Request) { w["a"] = nodeOf("c2", "a") },
-		"half a certificate": func(k Kept, _ map[string]Request) {
+	for name, change := range map[string]func(State, map[string]Request){
+		"another DNS name": func(_ State, w map[string]Request) { r := w["a"]; r.DNSNames = []string{"other"}; w["a"] = r },
+		"another identity": func(_ State, w map[string]Request) { w["a"] = nodeOf("c2", "a") },
+		"half a certificate": func(k State, _ map[string]Request) {
 			k.Leaves["a"] = Pair{k.Leaves["a"].Certificate[:100], k.Leaves["a"].Key}
 		},
-		"another's key":        func(k Kept, _ map[string]Request) { k.Leaves["a"] = Pair{k.Leaves["a"].Certificate, k.Leaves["b"].Key} },
-		"gone":                 func(k Kept, _ map[string]Request) { delete(k.Leaves, "a") },
-		"of another authority": func(k Kept, w map[string]Request) { k.Leaves["a"] = stranger.issue(t, w["a"]) },
+		"another's key": func(k State, _ map[string]Request) {
+			k.Leaves["a"] = Pair{k.Leaves["a"].Certificate, k.Leaves["b"].Key}
+		},
+		"gone":                 func(k State, _ map[string]Request) { delete(k.Leaves, "a") },
+		"of another authority": func(k State, w map[string]Request) { k.Leaves["a"] = stranger.issue(t, w["a"]) },
 	} {
-		damaged, wanted := Kept{Authorities: state.Authorities, Leaves: maps.Clone(state.Leaves)}, wantedNodes()
+		damaged, wanted := State{CAs: state.CAs, Leaves: maps.Clone(state.Leaves)}, wantedNodes()
 		change(damaged, wanted)
 		next, err := DefaultPolicy.Next(startTime.Add(time.Hour), damaged, wanted)
 		if err != nil {
@@ -166,7 +168,7 @@ func TestNextReissuesOnlyInvalidLeaf(t *testing.T) {
 		if leaf == nil || !matchesRequest(leaf, wanted["a"]) || bytes.Equal(next.Leaves["a"].Certificate, damaged.Leaves["a"].Certificate) {
 			t.Errorf("%s: the certificate is not reissued", name)
 		}
-		if !reflect.DeepEqual(next.Leaves["b"], state.Leaves["b"]) || !reflect.DeepEqual(next.Authorities, state.Authorities) {
+		if !reflect.DeepEqual(next.Leaves["b"], state.Leaves["b"]) || !reflect.DeepEqual(next.CAs, state.CAs) {
 			t.Errorf("%s: another certificate was reissued", name)
 		}
 	}
@@ -181,7 +183,7 @@ func TestNextReissuesOnlyInvalidLeaf(t *testing.T) {
 // A machine's clock was ahead when the certificates were made, and was put right.
 func TestNextReissuesPostdatedCertificates(t *testing.T) {
 	for what, at := range map[string]time.Duration{"all of it": 0, "the certificates alone": -60 * 24 * time.Hour} {
-		state := Kept{}
+		state := State{}
 		for _, now := range []time.Time{startTime.Add(at), startTime.Add(30 * 24 * time.Hour)} {
 			var err error
 			if state, err = DefaultPolicy.Next(now, state, wantedNodes()); err != nil {
@@ -216,7 +218,7 @@ func TestNextReissuesPostdatedCertificates(t *testing.T) {
 
 // The clock is at 1970, so no other machine could use a certificate issued now.
 func TestAClockThatIsFarBehindChangesNothing(t *testing.T) {
-	state, err := DefaultPolicy.Next(startTime, Kept{}, wantedNodes())
+	state, err := DefaultPolicy.Next(startTime, State{}, wantedNodes())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -226,22 +228,22 @@ func TestAClockThatIsFarBehindChangesNothing(t *testing.T) {
 }
 
 func TestNextReportsLostCA(t *testing.T) {
-	state, err := DefaultPolicy.Next(startTime, Kept{}, wantedNodes())
+	state, err := DefaultPolicy.Next(startTime, State{}, wantedNodes())
 	if err != nil {
 		t.Fatal(err)
 	}
 	for name, authorities := range map[string][]Pair{
-		"gone": nil, "without its key": {{Certificate: state.Authorities[0].Certificate}}, "broken": {{}},
+		"gone": nil, "without its key": {{Certificate: state.CAs[0].Certificate}}, "broken": {{}},
 		"a certificate that may not sign": {state.Leaves["a"]},
 	} {
-		if _, err := DefaultPolicy.Next(startTime, Kept{Authorities: authorities, Leaves: state.Leaves}, wantedNodes()); !errors.Is(err, ErrAuthorityLost) {
+		if _, err := DefaultPolicy.Next(startTime, State{CAs: authorities, Leaves: state.Leaves}, wantedNodes()); !errors.Is(err, ErrCALost) {
 			t.Errorf("%s: got %v, want ErrAuthorityLost", name, err)
 		}
 	}
 }
 
 func TestNextReplacesExpiredCA(t *testing.T) {
-	state, err := DefaultPolicy.Next(startTime, Kept{}, wantedNodes())
+	state, err := DefaultPolicy.Next(startTime, State{}, wantedNodes())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -250,7 +252,7 @@ func TestNextReplacesExpiredCA(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if len(next.Authorities) != 1 || bytes.Equal(next.Authorities[0].Certificate, state.Authorities[0].Certificate) {
+	if len(next.CAs) != 1 || bytes.Equal(next.CAs[0].Certificate, state.CAs[0].Certificate) {
 		t.Fatal("an authority that has expired is still trusted")
 	}
 	for name, pair := range next.Leaves {
@@ -262,17 +264,17 @@ func TestNextReplacesExpiredCA(t *testing.T) {
 
 func TestAPolicyThatContradictsItselfIsRefused(t *testing.T) {
 	for i, change := range []func(*Policy){
-		func(p *Policy) { p.AuthorityLife = 0 },
-		func(p *Policy) { p.LeafLife = -1 },
-		func(p *Policy) { p.Settle = 0 },
+		func(p *Policy) { p.CALifetime = 0 },
+		func(p *Policy) { p.LeafLifetime = -1 },
+		func(p *Policy) { p.Overlap = 0 },
 		func(p *Policy) { p.Skew = -1 },
-		func(p *Policy) { p.LeafLife = p.AuthorityLife / 3 },
-		func(p *Policy) { p.Skew = p.LeafLife / 3 },
-		func(p *Policy) { p.LeafLife = 5 * p.Settle },
+		func(p *Policy) { p.LeafLifetime = p.CALifetime / 3 },
+		func(p *Policy) { p.Skew = p.LeafLifetime / 3 },
+		func(p *Policy) { p.LeafLifetime = 5 * p.Overlap },
 	} {
 		p := DefaultPolicy
 		change(&p)
-		if _, err := p.Next(startTime, Kept{}, nil); err == nil {
+		if _, err := p.Next(startTime, State{}, nil); err == nil {
 			t.Error(fmt.Sprint("policy ", i, " is taken"))
 		}
 	}
@@ -285,14 +287,14 @@ func TestAPolicyThatContradictsItselfIsRefused(t *testing.T) {
 
 // The renewal is requested at a time with a fraction of a second, which certificates can't store.
 func TestForcedRenewalHappensOnce(t *testing.T) {
-	state, err := DefaultPolicy.Next(startTime, Kept{}, wantedNodes())
+	state, err := DefaultPolicy.Next(startTime, State{}, wantedNodes())
 	if err != nil {
 		t.Fatal(err)
 	}
 	wish := startTime.Add(time.Hour + 300*time.Millisecond)
 	for what, policy := range map[string]Policy{
-		"certificates":      func(p Policy) Policy { p.LeavesSince = wish; return p }(DefaultPolicy),
-		"another authority": func(p Policy) Policy { p.AuthoritiesSince = wish; return p }(DefaultPolicy),
+		"certificates":      func(p Policy) Policy { p.RenewLeavesBefore = wish; return p }(DefaultPolicy),
+		"another authority": func(p Policy) Policy { p.RenewCAsBefore = wish; return p }(DefaultPolicy),
 	} {
 		before, err := policy.Next(wish.Add(-time.Millisecond), state, wantedNodes())
 		if err != nil || !reflect.DeepEqual(before, state) {
@@ -305,7 +307,7 @@ func TestForcedRenewalHappensOnce(t *testing.T) {
 		if renewed := !reflect.DeepEqual(after.Leaves, state.Leaves); renewed != (what == "certificates") {
 			t.Errorf("the request for %s renews certificates at once: %v", what, renewed)
 		}
-		if made := len(after.Authorities) > len(state.Authorities); made != (what == "another authority") {
+		if made := len(after.CAs) > len(state.CAs); made != (what == "another authority") {
 			t.Errorf("the request for %s creates a CA: %v", what, made)
 		}
 		again, err := policy.Next(wish.Add(time.Minute), after, wantedNodes())
@@ -314,7 +316,7 @@ func TestForcedRenewalHappensOnce(t *testing.T) {
 		}
 	}
 	end, ok := state.Expires(wantedNodes())
-	if want := startTime.Add(DefaultPolicy.LeafLife); !ok || !end.Equal(want) {
+	if want := startTime.Add(DefaultPolicy.LeafLifetime); !ok || !end.Equal(want) {
 		t.Errorf("the certificates end at %v, %v; want %v", end, ok, want)
 	}
 	delete(state.Leaves, "a")
@@ -324,7 +326,7 @@ func TestForcedRenewalHappensOnce(t *testing.T) {
 }
 
 func TestForcedRenewalOfFutureCertificates(t *testing.T) {
-	next := func(p Policy, now time.Time, state Kept) Kept {
+	next := func(p Policy, now time.Time, state State) State {
 		state, err := p.Next(now, state, wantedNodes())
 		if err != nil {
 			t.Fatal(err)
@@ -333,10 +335,10 @@ func TestForcedRenewalOfFutureCertificates(t *testing.T) {
 	}
 	now := startTime.Add(time.Hour)
 	leaves, authorities := DefaultPolicy, DefaultPolicy
-	leaves.LeavesSince = now
-	authorities.AuthoritiesSince = now
+	leaves.RenewLeavesBefore = now
+	authorities.RenewCAsBefore = now
 	for yearsAhead, forced := range map[int]Policy{1: leaves, 20: authorities} {
-		future := next(DefaultPolicy, startTime.AddDate(yearsAhead, 0, 0), next(DefaultPolicy, startTime, Kept{}))
+		future := next(DefaultPolicy, startTime.AddDate(yearsAhead, 0, 0), next(DefaultPolicy, startTime, State{}))
 		renewed := next(forced, now, future)
 		if got := parseLeaf(renewed.Leaves["a"]).NotBefore; got.After(now) {
 			t.Errorf("%d years ahead: NotBefore = %v, want at most %v", yearsAhead, got, now)

@@ -15,7 +15,7 @@ func (s *Store) CAs() *x509.CertPool {
 	if s == nil {
 		return nil
 	}
-	return s.Current().Authorities
+	return s.Current().CAs
 }
 
 // RequestingConfig is like ServerConfig, but requests a client certificate and

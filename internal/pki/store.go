@@ -17,7 +17,7 @@ type Options struct {
 	Dir string
 	// RequireCAs makes the CA bundle mandatory. Even without it, Reload refuses the removal of a bundle, unless
 	// CAsUnused says that no handshake verifies peers against the bundle.
-	Authorities, AuthoritiesUnused bool
+	RequireCAs, CAsUnused bool
 	// Usages lists the extended key usages that the certificate must allow: server or client authentication.
 	Usages []x509.ExtKeyUsage
 	// Check, if not nil, can reject a certificate, for example because it was issued to another holder.
@@ -54,7 +54,7 @@ func Open(o Options) (*Store, error) {
 		o.Now = time.Now
 	}
 	s := &Store{options: o}
-	raw, err := readFiles(o.Dir, o.Authorities)
+	raw, err := readFiles(o.Dir, o.RequireCAs)
 	if err != nil {
 		return nil, err
 	}
@@ -94,8 +94,8 @@ func (s *Store) Reload() {
 	defer s.mu.Unlock()
 	defer func() { s.logExpiry(s.Current()) }()
 	// Treat a vanished CA bundle as an error. Continuing without it would change which peers are trusted.
-	mustKeepCAs := s.Current().Authorities != nil && !s.options.AuthoritiesUnused
-	raw, err := readFiles(s.options.Dir, s.options.Authorities || mustKeepCAs)
+	mustKeepCAs := s.Current().CAs != nil && !s.options.CAsUnused
+	raw, err := readFiles(s.options.Dir, s.options.RequireCAs || mustKeepCAs)
 	if err == nil && s.Current().hasContent(raw) {
 		s.failing.Store(false)
 		s.loggedError = ""

@@ -38,11 +38,11 @@ func (c *clock) set(t time.Time) { c.nanos.Store(t.UnixNano()) }
 func (c *clock) now() time.Time  { return time.Unix(0, c.nanos.Load()).UTC() }
 
 // ca is an authority of a test.
-type ca struct{ *Authority }
+type ca struct{ *CA }
 
 func newAuthority(t *testing.T) ca {
 	t.Helper()
-	a, err := NewAuthority("test", startTime, startTime.Add(1000*time.Hour))
+	a, err := NewCA("test", startTime, startTime.Add(1000*time.Hour))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -87,7 +87,7 @@ func put(t *testing.T, dir string, pair Pair, authorities ...ca) {
 	for _, a := range authorities {
 		bundle = append(bundle, a.Pair.Certificate...)
 	}
-	for name, content := range map[string][]byte{FileCertificate: pair.Certificate, FileKey: pair.Key, FileAuthorities: bundle} {
+	for name, content := range map[string][]byte{FileCertificate: pair.Certificate, FileKey: pair.Key, FileCABundle: bundle} {
 		if err := os.WriteFile(filepath.Join(dir, name), content, 0o600); err != nil {
 			t.Fatal(err)
 		}
@@ -106,9 +106,9 @@ type opened struct {
 func open(t *testing.T, dir string, id *Identity) *opened {
 	t.Helper()
 	o := &opened{dir: dir, clock: newClock()}
-	options := Options{Dir: dir, Authorities: true, Now: o.clock.now, Logger: slog.New(slog.NewTextHandler(&o.log, nil))}
+	options := Options{Dir: dir, RequireCAs: true, Now: o.clock.now, Logger: slog.New(slog.NewTextHandler(&o.log, nil))}
 	if id != nil {
-		options.Check = CheckNames(*id)
+		options.Check = RequireIdentity(*id)
 	}
 	var err error
 	if o.Store, err = Open(options); err != nil {
@@ -167,12 +167,12 @@ func TestOpenRejectsUnusableFiles(t *testing.T) {
 	good := a.issue(t, nodeOf("c1", "a"))
 	for name, spoil := range map[string]func(dir string) error{
 		"no certificate": func(dir string) error { return os.Remove(filepath.Join(dir, FileCertificate)) },
-		"no authorities": func(dir string) error { return os.Remove(filepath.Join(dir, FileAuthorities)) },
+		"no authorities": func(dir string) error { return os.Remove(filepath.Join(dir, FileCABundle)) },
 		"authorities that are none": func(dir string) error {
-			return os.WriteFile(filepath.Join(dir, FileAuthorities), []byte("none"), 0o600)
+			return os.WriteFile(filepath.Join(dir, FileCABundle), []byte("none"), 0o600)
 		},
 		"a key among the authorities": func(dir string) error {
-			return os.WriteFile(filepath.Join(dir, FileAuthorities), append(bytes.Clone(a.Pair.Certificate), good.Key...), 0o600)
+			return os.WriteFile(filepath.Join(dir, FileCABundle), append(bytes.Clone(a.Pair.Certificate), good.Key...), 0o600)
 		},
 	} {
 		dir := t.TempDir()
@@ -180,7 +180,7 @@ func TestOpenRejectsUnusableFiles(t *testing.T) {
 		if err := spoil(dir); err != nil {
 			t.Fatal(err)
 		}
-		_, err := Open(Options{Dir: dir, Authorities: true, Now: newClock().now})
+		_, err := Open(Options{Dir: dir, RequireCAs: true, Now: newClock().now})
 		if err == nil || !strings.Contains(err.Error(), dir) {
 			t.Errorf("%s: got %v, want an error that names the file", name, err)
 		}
@@ -241,7 +241,7 @@ func TestADirectoryIsSwappedAsKubernetesDoes(t *testing.T) {
 		}
 	}
 	swap("..1", a.issue(t, nodeOf("c1", "a")))
-	for _, name := range []string{FileCertificate, FileKey, FileAuthorities} {
+	for _, name := range []string{FileCertificate, FileKey, FileCABundle} {
 		if err := os.Symlink(filepath.Join("..data", name), filepath.Join(dir, name)); err != nil {
 			t.Fatal(err)
 		}
@@ -397,12 +397,12 @@ func TestReloadRefusesRemovedCABundle(t *testing.T) {
 		t.Fatal(err)
 	}
 	before := s.Current()
-	file := filepath.Join(dir, FileAuthorities)
+	file := filepath.Join(dir, FileCABundle)
 	if err := os.Remove(file); err != nil {
 		t.Fatal(err)
 	}
 	s.Reload()
-	if s.Current() != before || !s.Failing() || !strings.Contains(log.String(), FileAuthorities) {
+	if s.Current() != before || !s.Failing() || !strings.Contains(log.String(), FileCABundle) {
 		t.Errorf("without the file: replaced %t, failing %t, logged %s", s.Current() != before, s.Failing(), log.String())
 	}
 	put(t, dir, a.issue(t, nodeOf("c1", "a")), a)

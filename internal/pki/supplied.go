@@ -15,7 +15,7 @@ import (
 const maxTrustedCAs = 8
 
 // ErrCAUnusable means that a supplied CA can't issue certificates.
-var ErrAuthorityUnusable = errors.New("the CA can't issue certificates")
+var ErrCAUnusable = errors.New("the CA can't issue certificates")
 
 // Trust is the rotation state of a cluster whose CA the user supplies and renews.
 type Trust struct {
@@ -33,13 +33,13 @@ type Trust struct {
 //
 // The bundle holds the CA itself, even if it is an intermediate: its root may sign
 // for others. Certificates then carry the chain, for clients that trust only the root.
-func (p Policy) Follow(now time.Time, supplied Pair, state Kept, wanted map[string]Request) (Kept, error) {
+func (p Policy) Follow(now time.Time, supplied Pair, state State, wanted map[string]Request) (State, error) {
 	ca, chain, err := parseSuppliedCA(supplied, now)
 	if err != nil {
-		return Kept{}, fmt.Errorf("%w: %w", ErrAuthorityUnusable, err)
+		return State{}, fmt.Errorf("%w: %w", ErrCAUnusable, err)
 	}
 	trusted := slices.DeleteFunc(parseBundle(state.Trust.Bundle), func(c *x509.Certificate) bool { return now.After(c.NotAfter) })
-	next := Kept{Leaves: map[string]Pair{}, Trust: Trust{Since: state.Trust.Since}}
+	next := State{Leaves: map[string]Pair{}, Trust: Trust{Since: state.Trust.Since}}
 	if known := slices.ContainsFunc(trusted, ca.certificate.Equal); !known {
 		trusted, next.Trust.Since = append(trusted[max(0, len(trusted)-maxTrustedCAs+1):], ca.certificate), time.Time{}
 	}
@@ -47,21 +47,21 @@ func (p Policy) Follow(now time.Time, supplied Pair, state Kept, wanted map[stri
 		next.Trust.Since = now.UTC().Truncate(time.Second)
 	}
 	// Earlier CAs can be dropped once the current CA and every leaf have been in place for Overlap.
-	rotationDone := now.Sub(next.Trust.Since) >= p.Settle
+	rotationDone := now.Sub(next.Trust.Since) >= p.Overlap
 	for name, r := range wanted {
 		leaf := parseLeaf(state.Leaves[name])
 		if leaf != nil && matchesRequest(leaf, r) && p.staysInUse(now, leaf, ca, trusted, next.Trust.Since) {
 			next.Leaves[name] = state.Leaves[name]
-			rotationDone = rotationDone && now.Sub(p.issuedAt(leaf)) >= p.Settle
+			rotationDone = rotationDone && now.Sub(p.issuedAt(leaf)) >= p.Overlap
 			continue
 		}
-		r.NotBefore, r.NotAfter = now.Add(-p.Skew), now.Add(p.LeafLife)
+		r.NotBefore, r.NotAfter = now.Add(-p.Skew), now.Add(p.LeafLifetime)
 		pair, err := ca.Issue(r)
 		if err != nil {
-			return Kept{}, fmt.Errorf("%w: %w", ErrAuthorityUnusable, err)
+			return State{}, fmt.Errorf("%w: %w", ErrCAUnusable, err)
 		}
 		if err := ca.verify(pair, now); err != nil {
-			return Kept{}, fmt.Errorf("%w: the certificate of %s would be invalid: %w", ErrAuthorityUnusable, name, err)
+			return State{}, fmt.Errorf("%w: the certificate of %s would be invalid: %w", ErrCAUnusable, name, err)
 		}
 		pair.Certificate = append(pair.Certificate, chain...)
 		next.Leaves[name], rotationDone = pair, false
@@ -76,17 +76,17 @@ func (p Policy) Follow(now time.Time, supplied Pair, state Kept, wanted map[stri
 
 // Resume switches from a supplied CA back to a CA that the policy creates, in the same steps as Follow. Once the
 // result's Trust is zero, the caller goes back to calling Next.
-func (p Policy) Resume(now time.Time, state Kept, wanted map[string]Request) (Kept, error) {
-	own, err := p.Next(now, Kept{Authorities: state.Authorities}, nil)
+func (p Policy) Resume(now time.Time, state State, wanted map[string]Request) (State, error) {
+	own, err := p.Next(now, State{CAs: state.CAs}, nil)
 	if err != nil {
-		return Kept{}, err
+		return State{}, err
 	}
-	newest := own.Authorities[len(own.Authorities)-1]
+	newest := own.CAs[len(own.CAs)-1]
 	next, err := p.Follow(now, newest, state, wanted)
 	if err != nil {
-		return Kept{}, err
+		return State{}, err
 	}
-	next.Authorities = own.Authorities
+	next.CAs = own.CAs
 	if bytes.Equal(next.Trust.Bundle, newest.Certificate) {
 		next.Trust = Trust{}
 	}
@@ -94,25 +94,25 @@ func (p Policy) Resume(now time.Time, state Kept, wanted map[string]Request) (Ke
 }
 
 // staysInUse reports whether a leaf needs no replacement yet. since is when the newest CA joined the bundle.
-func (p Policy) staysInUse(now time.Time, leaf *x509.Certificate, ca *Authority, trusted []*x509.Certificate, since time.Time) bool {
+func (p Policy) staysInUse(now time.Time, leaf *x509.Certificate, ca *CA, trusted []*x509.Certificate, since time.Time) bool {
 	signedBy := func(c *x509.Certificate) bool {
 		return bytes.Equal(leaf.RawIssuer, c.RawSubject) && leaf.CheckSignatureFrom(c) == nil
 	}
 	switch {
-	case isPostdated(now, leaf, p.LeafLife), p.isForcedBeforeValid(now, leaf, p.LeavesSince):
+	case isPostdated(now, leaf, p.LeafLifetime), p.isForcedBeforeValid(now, leaf, p.RenewLeavesBefore):
 		return false
 	case !signedBy(ca.certificate):
-		return slices.ContainsFunc(trusted, signedBy) && now.Sub(since) < min(p.Settle, leaf.NotAfter.Sub(since)/2)
+		return slices.ContainsFunc(trusted, signedBy) && now.Sub(since) < min(p.Overlap, leaf.NotAfter.Sub(since)/2)
 	case leaf.NotAfter.Equal(ca.NotAfter()): // A new certificate would last no longer.
-		return !p.isRenewalForced(now, leaf, p.LeavesSince)
+		return !p.isRenewalForced(now, leaf, p.RenewLeavesBefore)
 	}
-	return !p.needsRenewal(now, leaf, p.LeavesSince)
+	return !p.needsRenewal(now, leaf, p.RenewLeavesBefore)
 }
 
 // parseSuppliedCA parses a supplied CA, and checks that it is valid now. chain holds the intermediates to append
 // to each leaf, as PEM.
-func parseSuppliedCA(pair Pair, now time.Time) (ca *Authority, chain []byte, err error) {
-	if ca, err = ReadAuthority(pair); err != nil {
+func parseSuppliedCA(pair Pair, now time.Time) (ca *CA, chain []byte, err error) {
+	if ca, err = ParseCA(pair); err != nil {
 		return nil, nil, err
 	}
 	if c := ca.certificate; now.Before(c.NotBefore) || now.After(c.NotAfter) {
@@ -128,7 +128,7 @@ func parseSuppliedCA(pair Pair, now time.Time) (ca *Authority, chain []byte, err
 
 // verify checks a new certificate as a peer would. A CA's name constraints or key
 // usage can rule it out.
-func (a *Authority) verify(pair Pair, now time.Time) error {
+func (a *CA) verify(pair Pair, now time.Time) error {
 	keyPair, err := tls.X509KeyPair(pair.Certificate, pair.Key)
 	if err != nil {
 		return err
@@ -158,4 +158,4 @@ func encodeCertificate(der []byte) []byte {
 }
 
 // Trusted returns the number of CAs in Bundle.
-func (s Kept) Trusted() int { return len(parseBundle(s.Bundle())) }
+func (s State) Trusted() int { return len(parseBundle(s.Bundle())) }

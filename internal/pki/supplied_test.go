@@ -15,14 +15,14 @@ import (
 const oneDay = 24 * time.Hour
 
 // suppliedCA is valid for a time from start. parent may be nil.
-func suppliedCA(t *testing.T, start time.Time, life time.Duration, parent *Authority, permitted ...string) *Authority {
+func suppliedCA(t *testing.T, start time.Time, life time.Duration, parent *CA, permitted ...string) *CA {
 	t.Helper()
 	template := &x509.Certificate{
 		Subject: pkix.Name{CommonName: "root"}, NotBefore: start, NotAfter: start.Add(life),
 		IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign, PermittedDNSDomains: permitted,
 	}
 	if parent == nil {
-		parent = &Authority{}
+		parent = &CA{}
 	} else {
 		template.Subject.CommonName = "intermediate"
 	}
@@ -31,16 +31,16 @@ func suppliedCA(t *testing.T, start time.Time, life time.Duration, parent *Autho
 		t.Fatal(err)
 	}
 	pair.Certificate = append(pair.Certificate, parent.Pair.Certificate...)
-	a, err := ReadAuthority(pair)
+	a, err := ParseCA(pair)
 	if err != nil {
 		t.Fatal(err)
 	}
 	return a
 }
 
-func expectTrusted(t *testing.T, bundle []byte, state Kept, now time.Time) {
+func expectTrusted(t *testing.T, bundle []byte, state State, now time.Time) {
 	t.Helper()
-	roots, err := ReadAuthorities(bundle)
+	roots, err := ParseCABundle(bundle)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -50,7 +50,7 @@ func expectTrusted(t *testing.T, bundle []byte, state Kept, now time.Time) {
 			err = errors.New("expired")
 		}
 		if err == nil {
-			err = (&Material{Certificate: both, Authorities: roots}).verifyChain(now)
+			err = (&Material{Certificate: both, CAs: roots}).verifyChain(now)
 		}
 		if err != nil {
 			t.Fatalf("%v after the start, certificate %s: %v", now.Sub(startTime), name, err)
@@ -63,19 +63,19 @@ func expectTrusted(t *testing.T, bundle []byte, state Kept, now time.Time) {
 func TestSuppliedCARotatesWithoutAGap(t *testing.T) {
 	for _, life := range []time.Duration{90 * oneDay, 6 * time.Hour} {
 		p, step, wanted := DefaultPolicy, min(life/18, 12*time.Hour), wantedNodes()
-		state, err := p.Next(startTime, Kept{}, wanted)
+		state, err := p.Next(startTime, State{}, wanted)
 		if err != nil {
 			t.Fatal(err)
 		}
-		own, supplied := state.Authorities, suppliedCA(t, startTime, life, nil)
+		own, supplied := state.CAs, suppliedCA(t, startTime, life, nil)
 		state.Trust.Bundle = state.Bundle()
 		end := startTime.Add(life * 3 / 2)
 		for now := startTime; now.Before(end) || !state.Trust.Since.IsZero(); now = now.Add(step) {
 			if now.Sub(supplied.certificate.NotBefore) > life*2/3 {
 				supplied = suppliedCA(t, now, life, nil)
 			}
-			advance := func(from Kept) Kept {
-				from.Authorities = own
+			advance := func(from State) State {
+				from.CAs = own
 				next, err := p.Resume(now, from, wanted)
 				if now.Before(end) {
 					next, err = p.Follow(now, supplied.Pair, from, wanted)
@@ -102,7 +102,7 @@ func TestSuppliedCARotatesWithoutAGap(t *testing.T) {
 func TestSuppliedIntermediateIsTheTrustAnchor(t *testing.T) {
 	root := suppliedCA(t, startTime, 900*oneDay, nil)
 	intermediate := suppliedCA(t, startTime, 400*oneDay, root)
-	state, err := DefaultPolicy.Follow(startTime, intermediate.Pair, Kept{}, wantedNodes())
+	state, err := DefaultPolicy.Follow(startTime, intermediate.Pair, State{}, wantedNodes())
 	if err != nil || !bytes.Equal(state.Bundle(), encodeCertificate(intermediate.certificate.Raw)) {
 		t.Fatalf("the bundle has %d CAs, %v", state.Trusted(), err)
 	}
@@ -123,8 +123,8 @@ func TestUnusableSuppliedCAIsRefused(t *testing.T) {
 		"valid only from":      suppliedCA(t, startTime.Add(-2*oneDay), oneDay, nil).Pair,
 		"not permitted":        suppliedCA(t, startTime, oneDay, nil, "other.test").Pair,
 	} {
-		_, err := DefaultPolicy.Follow(startTime, pair, Kept{}, map[string]Request{"a": {DNSNames: []string{"cfg.test"}}})
-		if !errors.Is(err, ErrAuthorityUnusable) || !strings.Contains(err.Error(), cause) {
+		_, err := DefaultPolicy.Follow(startTime, pair, State{}, map[string]Request{"a": {DNSNames: []string{"cfg.test"}}})
+		if !errors.Is(err, ErrCAUnusable) || !strings.Contains(err.Error(), cause) {
 			t.Errorf("got %v, want %q", err, cause)
 		}
 	}

@@ -7,11 +7,11 @@ package sizing
 const autoSizeOffset = 331
 
 // IsAutoSized reports whether the cluster chose a size, and may therefore raise it.
-func IsFitted(bytes int64) bool { return (bytes+autoSizeOffset)%mib == 0 }
+func IsAutoSized(bytes int64) bool { return (bytes+autoSizeOffset)%mib == 0 }
 
 // AutoSize returns the result of Fit, with both sizes marked as auto-sized. Default stays unmarked, because
 // sizes don't grow beyond it.
-func (l Limits) Fitted() Store {
+func (l Limits) AutoSize() Store {
 	s := l.Fit()
 	if s == Default {
 		return s
@@ -25,9 +25,9 @@ func markAutoSized(bytes int64) int64 { return bytes - autoSizeOffset }
 // Grow raises the auto-sized values of s towards AutoSize, as far as the store still fits. It never lowers a
 // size, or changes a size that a user chose.
 func (l Limits) Grow(s Store) Store {
-	target := l.Fitted()
+	target := l.AutoSize()
 	step := func(size, target int64) int64 {
-		if !IsFitted(size) || size >= target {
+		if !IsAutoSized(size) || size >= target {
 			return size
 		}
 		return min(size+mib, target)
@@ -45,7 +45,7 @@ func (l Limits) Grow(s Store) Store {
 // store gets AutoSize. Any other store may predate its limits, so it gets AutoSize only if its settings differ
 // from Default and its data fits. Otherwise it gets Default.
 func (l Limits) Reset(current, used Store) Store {
-	autoSized := l.Fitted()
+	autoSized := l.AutoSize()
 	if current.hasAutoSize() || current != Default && used.within(autoSized) {
 		return autoSized
 	}
@@ -60,11 +60,11 @@ func (l Limits) Omitted(current, used Store) Store {
 	if !current.hasAutoSize() && (!l.Holds(current) || !needed.within(l.Fit())) {
 		return Default
 	}
-	s := l.Fitted()
-	if IsFitted(current.QuotaBytes) {
+	s := l.AutoSize()
+	if IsAutoSized(current.QuotaBytes) {
 		s.QuotaBytes = current.QuotaBytes
 	}
-	if IsFitted(current.HistoryBytes) {
+	if IsAutoSized(current.HistoryBytes) {
 		s.HistoryBytes = current.HistoryBytes
 	} else if current.HistoryBytes == l.Fit().HistoryBytes {
 		s.HistoryBytes = current.HistoryBytes // Subtracting autoSizeOffset alone must not prune history.
@@ -72,7 +72,7 @@ func (l Limits) Omitted(current, used Store) Store {
 	return s
 }
 
-func (s Store) hasAutoSize() bool { return IsFitted(s.QuotaBytes) || IsFitted(s.HistoryBytes) }
+func (s Store) hasAutoSize() bool { return IsAutoSized(s.QuotaBytes) || IsAutoSized(s.HistoryBytes) }
 
 func (s Store) within(limit Store) bool {
 	return s.QuotaBytes <= limit.QuotaBytes && s.HistoryBytes <= limit.HistoryBytes

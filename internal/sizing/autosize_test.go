@@ -3,14 +3,14 @@ package sizing
 import "testing"
 
 func TestAutoSizeFitsAndGrowsToDefault(t *testing.T) {
-	s := Limits{MemoryBytes: 1}.Fitted()
+	s := Limits{MemoryBytes: 1}.AutoSize()
 	if s.QuotaBytes%mib != mib-331 {
 		t.Fatalf("the smallest fitted quota is %d; stores depend on its mark", s.QuotaBytes)
 	}
 	for size := int64(16 * mib); size <= Default.QuotaBytes; size += 4 * mib {
 		l := Needs(Store{size, size})
-		if s = l.Grow(s); s != l.Fitted() || !l.Holds(s) {
-			t.Fatalf("%+v: grown to %+v, fitted is %+v", l, s, l.Fitted())
+		if s = l.Grow(s); s != l.AutoSize() || !l.Holds(s) {
+			t.Fatalf("%+v: grown to %+v, fitted is %+v", l, s, l.AutoSize())
 		}
 	}
 	if s != Default {
@@ -27,7 +27,7 @@ func TestGrowthLeavesRoomForAChosenSize(t *testing.T) {
 
 func TestResetAndOmittedSizesPruneNoOlderStore(t *testing.T) {
 	l := Needs(Store{40 * mib, 40 * mib})
-	fitted, larger := l.Fitted(), Store{markAutoSized(200 * mib), markAutoSized(200 * mib)}
+	fitted, larger := l.AutoSize(), Store{markAutoSized(200 * mib), markAutoSized(200 * mib)}
 	full := Store{HistoryBytes: 200 * mib}
 	for name, c := range map[string]struct{ current, used, reset, omitted Store }{
 		"defaults":                 {Default, Store{}, Default, Default},

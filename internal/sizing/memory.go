@@ -5,7 +5,7 @@ func memoryFor(s Store) int64 { return 128*mib + 3*(s.QuotaBytes+s.HistoryBytes)
 
 // IdempotencyBytes returns the space for the stored results of writes with an idempotency key. They take memory
 // and snapshot space in addition to quota and history.
-func (s Store) KeptBytes() int64 { return min(256*mib, (s.QuotaBytes+s.HistoryBytes)/8) }
+func (s Store) IdempotencyBytes() int64 { return min(256*mib, (s.QuotaBytes+s.HistoryBytes)/8) }
 
 // Budgets divides a memory limit among a node's components. Zero means the component's own default.
 type Budgets struct {
@@ -16,7 +16,7 @@ type Budgets struct {
 	// it.
 	StateBytes int64
 	// IdempotencyBytes limits the stored results of writes with an idempotency key.
-	KeptBytes int64
+	IdempotencyBytes int64
 	// BodyBytes bounds request bodies, and ReplyBytes replies to batches. Each
 	// holds at least one of the largest size.
 	BodyBytes, ReplyBytes int64
@@ -37,14 +37,14 @@ func BudgetsFor(memoryBytes int64) Budgets {
 	}
 	share := func(divisor, minimum, maximum int64) int64 { return min(max(memoryBytes/divisor, minimum), maximum) }
 	return Budgets{
-		RuntimeBytes: max(memoryBytes-max(memoryBytes/8, 48*mib), memoryBytes/4*3),
-		StateBytes:   max(memoryBytes/8*5-48*mib, memoryBytes/4),
-		KeptBytes:    memoryBytes / 16,
-		BodyBytes:    share(32, 8*mib, 64*mib),
-		ReplyBytes:   share(32, 16*mib, 64*mib),
-		EventBytes:   share(64, mib, 32*mib),
-		SchemaBytes:  share(256, mib/2, 4*mib),
-		ReaderBytes:  share(16, mib, 256*mib),
-		Connections:  int(share(128<<10, 256, 24_000)),
+		RuntimeBytes:     max(memoryBytes-max(memoryBytes/8, 48*mib), memoryBytes/4*3),
+		StateBytes:       max(memoryBytes/8*5-48*mib, memoryBytes/4),
+		IdempotencyBytes: memoryBytes / 16,
+		BodyBytes:        share(32, 8*mib, 64*mib),
+		ReplyBytes:       share(32, 16*mib, 64*mib),
+		EventBytes:       share(64, mib, 32*mib),
+		SchemaBytes:      share(256, mib/2, 4*mib),
+		ReaderBytes:      share(16, mib, 256*mib),
+		Connections:      int(share(128<<10, 256, 24_000)),
 	}
 }

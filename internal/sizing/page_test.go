@@ -20,7 +20,7 @@ func TestTheSizingTablesAreCurrent(t *testing.T) {
 	for _, limit := range []int64{256, 512, 1024, 2048} {
 		b := BudgetsFor(limit * mib)
 		rows = append(rows, fmt.Sprintf("| %d MiB | %s | %s | %s | %s | %d |",
-			limit, MiB(b.StateBytes), MiB(b.KeptBytes), MiB(b.BodyBytes), MiB(b.ReplyBytes), b.Connections))
+			limit, MiB(b.StateBytes), MiB(b.IdempotencyBytes), MiB(b.BodyBytes), MiB(b.ReplyBytes), b.Connections))
 	}
 	for _, row := range rows {
 		if !strings.Contains(string(page), row) {
@@ -32,7 +32,7 @@ func TestTheSizingTablesAreCurrent(t *testing.T) {
 func TestAStoreThatFitsStaysBelowTheStateLimit(t *testing.T) {
 	for size := int64(8 * mib); size <= 64<<30; size += size / 4 {
 		b := BudgetsFor(Needs(Store{QuotaBytes: size, HistoryBytes: size}).MemoryBytes)
-		if full := 2*size + b.KeptBytes; full > b.StateBytes || b.StateBytes > b.RuntimeBytes*3/4 {
+		if full := 2*size + b.IdempotencyBytes; full > b.StateBytes || b.StateBytes > b.RuntimeBytes*3/4 {
 			t.Errorf("a store of %s has a state limit of %s and a heap of %s", MiB(full), MiB(b.StateBytes), MiB(b.RuntimeBytes))
 		}
 	}

@@ -13,7 +13,7 @@ const (
 // volumeFor returns the file system size that a member needs for a full store. It
 // counts three snapshots: the newest, the next, and one in transfer between members.
 func volumeFor(s Store) int64 {
-	snapshot := s.QuotaBytes + s.HistoryBytes + s.KeptBytes()
+	snapshot := s.QuotaBytes + s.HistoryBytes + s.IdempotencyBytes()
 	free := reservedBytes + snapshot
 	free += free / 16 // Writes resume this far above the threshold that stopped them.
 	return (free + 2*snapshot + logBytes) / usablePercent * 100

@@ -137,7 +137,7 @@ func (g *exportGroup) pollChannel(in *trial.Input) {
 	offered := noVersion
 	for i, m := range g.members {
 		if m.verdict.State == "" || !trial.MayRepeat(m.verdict, m.resource.Name, in.Workloads) {
-			m.verdict = trial.Greeting(in)
+			m.verdict = trial.InitialVerdict(in)
 		}
 		reply := g.report(m)
 		in.Members[i].Document = reply

@@ -42,7 +42,7 @@ func TestSeeds(t *testing.T) {
 	for seed := *first; seed < *first+*seeds; seed++ {
 		report := fleet.Run(seed, pods, nil)
 		all[report.Outcome] = append(all[report.Outcome], seed)
-		if report.LuckyTwin && report.Failure == "" {
+		if report.LuckyBaseline && report.Failure == "" {
 			luckyBaselines = append(luckyBaselines, seed)
 		}
 		if report.Failure != "" {

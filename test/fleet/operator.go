@@ -22,7 +22,7 @@ type operator struct {
 	status   v1.ConfigChannelStatus
 	round    *decision.Round
 	// ready is the condition Ready.
-	ready decision.Why
+	ready decision.ConditionReason
 	// keys is the version in git.
 	keys version
 	// keysRevision is the store revision of the last commit.
@@ -140,11 +140,11 @@ func (w *world) runOperator() {
 		w.nextReconcile = w.now + seconds(n.Wait)
 		w.runChecks(&n)
 		if n.Action == decision.None {
-			w.status.Conditions = []metav1.Condition{{Type: v1.ConditionReady, Reason: n.Why.Reason, Message: n.Why.Message}}
-			if n.Why.Reason != w.ready.Reason {
-				w.log("ConfigChannel is %s: %s", n.Why.Reason, n.Why.Message)
+			w.status.Conditions = []metav1.Condition{{Type: v1.ConditionReady, Reason: n.Ready.Reason, Message: n.Ready.Message}}
+			if n.Ready.Reason != w.ready.Reason {
+				w.log("ConfigChannel is %s: %s", n.Ready.Reason, n.Ready.Message)
 			}
-			w.ready = n.Why
+			w.ready = n.Ready
 			w.checkStatus()
 			w.checkRetryStatus()
 			return
@@ -225,16 +225,16 @@ func (w *world) runChecks(n *decision.Next) {
 		w.round.Posted = true
 	}
 	if n.Query != nil {
-		n.Query.Finish([]decision.Answer{w.queryPrometheus(n.Query.Readers)}, w.round)
+		n.Query.Finish([]decision.QueryResult{w.queryPrometheus(n.Query.Readers)}, w.round)
 		w.round = n.Query
 		w.nextReconcile = w.now + 1
 	}
 }
 
 // queryPrometheus simulates a check's query. It fails for the named pods that serve errors.
-func (w *world) queryPrometheus(readers []string) (answer decision.Answer) {
+func (w *world) queryPrometheus(readers []string) (answer decision.QueryResult) {
 	if w.now < w.prometheusDownUntil {
-		return decision.Answer{Problem: "Prometheus doesn't answer"}
+		return decision.QueryResult{Problem: "Prometheus doesn't answer"}
 	}
 	for _, a := range w.apps {
 		for _, p := range a.protected.pods {

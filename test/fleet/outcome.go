@@ -13,7 +13,7 @@ type Report struct {
 	Outcome Outcome
 	// LuckyBaseline is set if the baseline workload, which runs without Conclave, did better only because it
 	// restarted at another moment.
-	LuckyTwin bool
+	LuckyBaseline bool
 }
 
 // Family is a kind of scenario. Each gets half of the seeds.

@@ -208,7 +208,7 @@ func (p *pod) setCondition(condition verdict.Condition) {
 	p.runGate()
 	p.setReady(p.containersAreReady() && p.gateIsOpen())
 	if p.app.kind != export {
-		p.tracker.See(condition, p.w.time())
+		p.tracker.Observe(condition, p.w.time())
 	}
 }
 

@@ -10,8 +10,8 @@ const requestsPerSecond = 3
 
 // reader simulates a pod's client of the store: an agent, a script, or a call of client.Follow.
 type reader struct {
-	tracker    verdict.Judge
-	savedState verdict.Memory
+	tracker    verdict.Tracker
+	savedState verdict.SavedState
 	// hasCopy is set once the agent has saved a stable document.
 	hasCopy bool
 	// offered is the store's last response.
@@ -64,7 +64,7 @@ func (p *pod) report() client.Document {
 }
 
 func (p *pod) verdict() client.Verdict {
-	v := p.tracker.On(p.etag)
+	v := p.tracker.VerdictOn(p.etag)
 	switch p.app.kind {
 	case follow:
 		v.Facts.Kind = client.KindProgram
@@ -104,7 +104,7 @@ func (p *pod) receive(d client.Document) {
 // endReader ends the reader together with its program. Only an agent reports the exit, and saves state for its
 // next run.
 func (p *pod) endReader(how symptom) {
-	if p.savedState.Failed != "" && !p.candidate {
+	if p.savedState.FailedETag != "" && !p.candidate {
 		p.checkRescueDelay()
 	}
 	if how == failsLiveness {
@@ -118,9 +118,9 @@ func (p *pod) endReader(how symptom) {
 	if p.w.serves() {
 		p.report()
 	}
-	p.savedState = p.tracker.Memory()
+	p.savedState = p.tracker.SavedState()
 	if p.app.kind == oldAgent {
-		p.savedState.Failed = ""
+		p.savedState.FailedETag = ""
 	}
 }
 

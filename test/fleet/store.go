@@ -185,7 +185,7 @@ func (w *world) serveRequest(s *source, name string, p *poll, v client.Verdict) 
 	p.revision = w.channel.Revision
 	p.ends = w.now + seconds(min(p.choice.MaxWait, readertable.MaxPoll)) - w.random.IntN(3)
 	d := w.document(s, p.choice)
-	w.send(p.choice.Stamp(p.report, d.ETag == v.ETag, w.revision))
+	w.send(p.choice.Annotate(p.report, d.ETag == v.ETag, w.revision))
 	return d
 }
 
@@ -204,7 +204,7 @@ func (w *world) wake(s *source, p *poll) (d client.Document, ended bool) {
 	d = w.document(s, choice)
 	p.ends = 0
 	if choice.Rollout != 0 && d.ETag != p.verdict.ETag && p.report.State != readertable.Leaving {
-		sent := choice.Stamp(p.report, false, 0)
+		sent := choice.Annotate(p.report, false, 0)
 		sent.Sent = true
 		w.send(sent)
 	}

@@ -62,7 +62,7 @@ func Run(seed uint64, pods Pods, trace io.Writer) Report {
 	}
 	w.checkArrival()
 	w.checkEndlessWait()
-	return Report{Failure: w.failure, Outcome: outcome, LuckyTwin: w.luckyBaseline}
+	return Report{Failure: w.failure, Outcome: outcome, LuckyBaseline: w.luckyBaseline}
 }
 
 func (w *world) simulate() {

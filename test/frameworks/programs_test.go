@@ -63,9 +63,9 @@ func install(t *testing.T, name string, line func(dir string) []string) string {
 }
 
 func classPath(t *testing.T, name, version string) string {
-	harness.Outside(t, "Debian: default-jdk-headless", "java", "-version")
+	harness.ExternalProgram(t, "Debian: default-jdk-headless", "java", "-version")
 	return filepath.Join(install(t, name+"-"+version, func(dir string) []string {
-		maven := harness.Outside(t, "Debian: maven", "mvn", "--version")
+		maven := harness.ExternalProgram(t, "Debian: maven", "mvn", "--version")
 		return []string{maven, "--quiet", "--batch-mode", "--file", filepath.Join("testdata", name, "pom.xml"), "-Dreader.version=" + version,
 			"org.apache.maven.plugins:maven-dependency-plugin:3.8.1:copy-dependencies", "-DoutputDirectory=" + dir}
 	}), "*")
@@ -103,15 +103,15 @@ func runBash(t *testing.T, dir string, _ []mergeCase) string {
 }
 
 func runPython(t *testing.T, dir string, _ []mergeCase) string {
-	harness.Outside(t, "Debian: python3", "python3", "--version")
+	harness.ExternalProgram(t, "Debian: python3", "python3", "--version")
 	return output(t, dir, "python3", absolute(t, "testdata", "dotenv", "compare.py"), install(t, "python-dotenv-"+pythonDotenv, func(dir string) []string {
-		pip := harness.Outside(t, "Debian: python3-pip", "pip", "--version")
+		pip := harness.ExternalProgram(t, "Debian: python3-pip", "pip", "--version")
 		return []string{pip, "install", "--quiet", "--disable-pip-version-check", "--target", dir, "python-dotenv==" + pythonDotenv}
 	}))
 }
 
 func runNode(t *testing.T, dir string, _ []mergeCase) string {
-	node := harness.Outside(t, "Debian: nodejs", "node", "--version")
+	node := harness.ExternalProgram(t, "Debian: nodejs", "node", "--version")
 	return output(t, dir, node, absolute(t, "testdata", "dotenv", "compare.mjs"))
 }
 

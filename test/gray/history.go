@@ -97,7 +97,7 @@ func (h *historyRecorder) read(ctx context.Context, round int, baseURL string) {
 	default:
 		return // A failed read says nothing about the store.
 	}
-	op.Standing = revisionHeader(got, "Conclave-Revision")
+	op.StoreRevision = revisionHeader(got, "Conclave-Revision")
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.history.Operations = append(h.history.Operations, op)
@@ -127,7 +127,7 @@ func (h *historyRecorder) finish(ctx context.Context) *historyStats {
 		h.read(ctx, 0, m.url(clientPort))
 	}
 	if err := h.check(); err != nil {
-		keepErr := h.history.Keep(h.lab.trial.Dir)
+		keepErr := h.history.Save(h.lab.trial.Dir)
 		h.stats.Violation = errors.Join(err, keepErr).Error()
 	}
 	return &h.stats

@@ -7,12 +7,12 @@ import (
 )
 
 // Timeout is the default limit of a wait. It is far above what a busy machine needs.
-const Patience = time.Minute
+const Timeout = time.Minute
 
 // Await polls until done returns nil. After Timeout, it fails the test with done's last error.
 func Await(t testing.TB, what string, done func() error) {
 	t.Helper()
-	AwaitWithin(t, what, Patience, done)
+	AwaitWithin(t, what, Timeout, done)
 }
 
 // AwaitWithin is like Await, with the given limit. The poll interval grows from 1 ms to 50 ms.

@@ -12,10 +12,10 @@ import (
 // ExternalProgram returns the path of a third-party program. It first runs the program with probeArgs, such as
 // -version, and treats it as missing if that fails: Apple's java is only a stub, and a container may forbid
 // strace to trace. For source, see [tier.Program].
-func Outside(t testing.TB, source, name string, probeArgs ...string) string {
+func ExternalProgram(t testing.TB, source, name string, probeArgs ...string) string {
 	t.Helper()
 	path := tier.Program(t, name, source)
-	ctx, cancel := context.WithTimeout(t.Context(), Patience)
+	ctx, cancel := context.WithTimeout(t.Context(), Timeout)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, path, probeArgs...)
 	out, err := cmd.CombinedOutput()

@@ -50,7 +50,7 @@ func (w *world) sendAdminRequest() {
 	}
 	w.trace.logf(traceFault, n, "order: change %d of %s", change.Kind, memberText(change.Member.ID))
 	n.submit(func(id raft.RequestID) replica.Event { return replica.ChangeAsked{ID: id, Change: change} },
-		func(a replica.Answer) { w.countAdminResult(n, a, OrdersDone) })
+		func(a replica.Answer) { w.countAdminResult(n, a, MembershipRequestsDone) })
 	w.scenario.onMembershipChange(n)
 }
 
@@ -83,9 +83,9 @@ func (w *world) countAdminResult(n *node, a replica.Answer, done Counter) {
 	case a.Err == nil:
 		w.count(done)
 	case errors.As(a.Err, &refused):
-		w.count(OrdersRefused)
+		w.count(AdminRequestsRefused)
 		w.trace.logf(traceFault, n, "order %v", a.Err)
 	default:
-		w.count(OrdersUnknown)
+		w.count(AdminRequestsUnknown)
 	}
 }

@@ -25,18 +25,18 @@ type channel struct {
 func (c *client) drawChannel() *request {
 	random, m := c.w.random, c.w.oracle.model
 	r := &request{Operation: history.Operation{Worker: c.number, Kind: kindSetChannel, Key: fmt.Sprint("c", random.IntN(2)), Value: c.key()}}
-	r.Demand = m.channelsAt(m.revision)[r.Key].revision
+	r.ExpectedRevision = m.channelsAt(m.revision)[r.Key].revision
 	name := fmt.Sprint("r", random.IntN(4))
 	if release := m.releasesAt(m.revision)[name]; release != nil {
 		r.stable = config.ReleaseRef{Name: name, CreateRevision: release.made}
-	} else if r.Demand == 0 {
+	} else if r.ExpectedRevision == 0 {
 		r.stable = config.ReleaseRef{Name: name}
 	}
 	return r
 }
 
 func (r *request) writeChannel(ctx context.Context, s *config.Store) (config.Result, error) {
-	change := config.SetChannel{Namespace: namespace, Name: r.Key, IfRevision: r.Demand}
+	change := config.SetChannel{Namespace: namespace, Name: r.Key, IfRevision: r.ExpectedRevision}
 	if r.stable.Name != "" {
 		change.Channel = &config.Channel{Policy: config.DefaultChannelPolicy(r.Value), Stable: r.stable}
 	}
@@ -59,7 +59,7 @@ func (m *model) channelsAt(revision uint64) map[string]channel {
 func (m *model) setChannel(r *request) config.Result {
 	result := config.Result{Revision: m.revision, Current: m.channelsAt(m.revision)[r.Key].revision}
 	switch release := m.releasesAt(m.revision)[r.stable.Name]; {
-	case result.Current != r.Demand:
+	case result.Current != r.ExpectedRevision:
 		result.Outcome = config.OutcomeConflict
 	case r.stable.Name != "" && (release == nil || release.made != r.stable.CreateRevision || !strings.HasPrefix(r.Value, release.prefix)):
 		result.Outcome = config.OutcomeNoRelease

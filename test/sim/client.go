@@ -106,7 +106,7 @@ func (c *client) startOperation(n *node, r *request) {
 		w.oracle.commands[&op.command[0]] = op
 	}
 	n.after(1, op.submit)
-	w.after(w.options.Patience, op.onTimeout)
+	w.after(w.options.RequestTimeout, op.onTimeout)
 }
 
 // submit passes the request to the node's loop.
@@ -195,7 +195,7 @@ func (op *operation) checkRead(a replica.Answer) {
 	if op.node.loop.Leader() != op.node.id {
 		w.count(ReadsElsewhere)
 	}
-	op.record.Standing = view.Revision
+	op.record.StoreRevision = view.Revision
 	if e := view.Get(namespace, op.record.Key); e != nil {
 		op.record.Value, op.record.Revision = string(e.Value), e.ModRevision
 	}
@@ -242,15 +242,15 @@ func (op *operation) recordResult(o *history.Operation, r config.Result) {
 		o.Revision = r.Revision
 	}
 	t := *o.Txn
-	t.Succeeded, t.Saw = r.Txn.Succeeded, nil
+	t.Succeeded, t.Results = r.Txn.Succeeded, nil
 	for i, done := range r.Txn.Operations {
-		saw := history.Sight{}
+		saw := history.Observation{}
 		if t.Branch()[i].Kind == history.Get {
-			saw = history.Sight{Revision: done.Revision, Value: op.client.w.oracle.model.at(t.Branch()[i].Key, done.Revision).value}
+			saw = history.Observation{Revision: done.Revision, Value: op.client.w.oracle.model.at(t.Branch()[i].Key, done.Revision).value}
 		}
-		t.Saw = append(t.Saw, saw)
+		t.Results = append(t.Results, saw)
 	}
-	o.Txn, o.Standing = &t, r.Revision
+	o.Txn, o.StoreRevision = &t, r.Revision
 }
 
 // finish records the outcome and schedules the client's next operation.
@@ -284,7 +284,7 @@ func (op *operation) updateLastSeen() {
 		for i, s := range o.Txn.Branch() {
 			switch s.Kind {
 			case history.Get:
-				known[s.Key] = observation{o.Txn.Saw[i].Value, o.Txn.Saw[i].Revision}
+				known[s.Key] = observation{o.Txn.Results[i].Value, o.Txn.Results[i].Revision}
 			case history.Put:
 				known[s.Key] = observation{s.Value, o.Revision}
 			default:

@@ -43,16 +43,16 @@ const (
 	KeysMisused
 	WatchesFollowed
 	WatchesSynced
-	RevisionsTold
+	RevisionsDelivered
 	Bookmarks
 	Resyncs
 	ReadsAnswered
 	ReadsRefused
 	ReadsElsewhere
 	Conflicts
-	OrdersDone
-	OrdersRefused
-	OrdersUnknown
+	MembershipRequestsDone
+	AdminRequestsRefused
+	AdminRequestsUnknown
 	TransfersDone
 	Wipes
 	FaultCrash
@@ -70,7 +70,7 @@ const (
 	FaultClock
 	FaultForget
 	FaultFull
-	Mended
+	DisksRecovered
 	FaultTamper
 	StatesTampered
 	Parkings

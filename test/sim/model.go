@@ -126,7 +126,7 @@ func (m *model) execute(r *request) config.Result {
 	case r.Kind == kindSettings:
 		m.commit()
 		result.Changes, result.Current, m.settingsRevision = 0, m.settingsRevision, m.revision
-	case r.Kind == history.Swap && r.Demand != now.revision:
+	case r.Kind == history.Swap && r.ExpectedRevision != now.revision:
 		return config.Result{Outcome: config.OutcomeConflict, Revision: m.revision, Current: now.revision}
 	case r.Kind == history.Delete && now.version == 0:
 		return config.Result{Outcome: config.OutcomeNotFound, Revision: m.revision}

@@ -306,7 +306,7 @@ func (n *node) handle(e replica.Event) {
 	if n.batching {
 		return
 	}
-	if n.w.options.Gather > 0 && n.w.chance(n.w.options.Gather) {
+	if n.w.options.BatchChance > 0 && n.w.chance(n.w.options.BatchChance) {
 		n.batching = true
 		n.after(n.w.upTo(n.w.options.Delay/4), func() {
 			n.batching = false

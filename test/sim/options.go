@@ -61,7 +61,7 @@ type Options struct {
 	// FailStream is the probability that a snapshot transfer fails.
 	FailStream float64
 	// BatchChance is the probability that a node collects more events before it runs their effects.
-	Gather float64
+	BatchChance float64
 	// Skew is how much faster or slower than others a node's clock may go.
 	Skew float64
 
@@ -84,7 +84,7 @@ type Options struct {
 	// Think is a client's mean delay between operations.
 	Think time.Duration
 	// RequestTimeout is how long a client waits for a response.
-	Patience time.Duration
+	RequestTimeout time.Duration
 	// Reads, Transactions, Deletes and Swaps are the probabilities of these kinds of operation, tried in this
 	// order. The remaining operations are puts.
 	Reads        float64
@@ -191,7 +191,7 @@ func (o *Options) drawNetwork(r *rand.Rand) {
 	o.Shorten = pick(r, 0, 0, 0.02, 0.3)
 	o.InOrder = r.IntN(3) == 0
 	o.FailStream = pick(r, 0, 0.1, 0.5)
-	o.Gather = pick(r, 0, 0, 0.2, 0.6)
+	o.BatchChance = pick(r, 0, 0, 0.2, 0.6)
 	o.Skew = pick(r, 0, 0.02, 0.3)
 }
 
@@ -216,7 +216,7 @@ func (o *Options) drawClients(r *rand.Rand) {
 	o.Keys = 1 + r.IntN(4)
 	operations := 150 + r.IntN(350)
 	o.Think = o.Duration * time.Duration(o.Clients) / time.Duration(operations)
-	o.Patience = o.Timeout() * pick[time.Duration](r, 2, 5, 15)
+	o.RequestTimeout = o.Timeout() * pick[time.Duration](r, 2, 5, 15)
 	o.Reads = pick(r, 0.2, 0.5, 0.8)
 	o.Swaps = pick(r, 0, 0.2, 0.4)
 	o.Deletes = pick(r, 0, 0.05, 0.2)
@@ -248,7 +248,7 @@ func (o *Options) String() string {
 		o.MaxAppendBytes, o.MaxInflightAppends, o.MaxInflightBytes, o.MaxUncommittedBytes,
 		o.MaxWriteBytes, o.MaxApplyBytes, o.CacheBytes, o.SnapshotEntries, o.StallTicks, o.PauseTicks, o.MaxProposals, o.MaxReads)
 	text += fmt.Sprintf("delay %v, tail %v with %v, disk %v, apply %v, drop %v, repeat %v, shorten %v, in order %t, failing streams %v, gather %v\n",
-		o.Delay, o.TailDelay, o.TailChance, o.DiskDelay, o.ApplyDelay, o.Drop, o.Repeat, o.Shorten, o.InOrder, o.FailStream, o.Gather)
+		o.Delay, o.TailDelay, o.TailChance, o.DiskDelay, o.ApplyDelay, o.Drop, o.Repeat, o.Shorten, o.InOrder, o.FailStream, o.BatchChance)
 	text += fmt.Sprintf("a fault every %v:", o.FaultEvery)
 	for kind, weight := range o.Faults {
 		if weight > 0 {
@@ -259,5 +259,5 @@ func (o *Options) String() string {
 		o.HashEvery, o.AccessChanges, o.Releases, o.Floors, o.LargeValues)
 	text += fmt.Sprintf("; %d nodes without history checks; restore %t", o.UncheckedNodes, o.RestoreDisks)
 	return text + fmt.Sprintf("; a change every %v\n%d clients, %d keys, think %v, request timeout %v, reads %v, transactions %v, deletes %v, swaps %v, keyed %v, values up to %d B, history of %d, %d watchers every %v",
-		o.ChangeEvery, o.Clients, o.Keys, o.Think, o.Patience, o.Reads, o.Transactions, o.Deletes, o.Swaps, o.Keyed, o.ValueBytes, o.HistoryRevisions, o.Watchers, o.WatchEvery)
+		o.ChangeEvery, o.Clients, o.Keys, o.Think, o.RequestTimeout, o.Reads, o.Transactions, o.Deletes, o.Swaps, o.Keyed, o.ValueBytes, o.HistoryRevisions, o.Watchers, o.WatchEvery)
 }

@@ -188,7 +188,7 @@ func (o *oracle) clearLossIfRecovered(s *shadowDisk) {
 	}
 	if s.beforeLoss != nil {
 		s.beforeLoss = nil
-		o.w.count(Mended)
+		o.w.count(DisksRecovered)
 	}
 }
 

@@ -37,7 +37,7 @@ func (r *request) String() string {
 	text := fmt.Sprintf("%s %s %s", r.Kind, r.Key, r.Value)
 	switch r.Kind {
 	case history.Swap:
-		text += fmt.Sprintf(" in place of revision %d", r.Demand)
+		text += fmt.Sprintf(" in place of revision %d", r.ExpectedRevision)
 	case history.Txn:
 		text = r.Txn.String()
 	}
@@ -73,7 +73,7 @@ func (c *client) drawRequest() *request {
 		r.Kind = history.Delete
 	case w.chance(o.Swaps):
 		r.Kind = history.Swap
-		r.Demand, r.Demanded = c.lastSeen[r.Key].revision, c.lastSeen[r.Key].value
+		r.ExpectedRevision, r.ExpectedValue = c.lastSeen[r.Key].revision, c.lastSeen[r.Key].value
 	}
 	if r.Kind == history.Put || r.Kind == history.Swap {
 		r.Value = c.value()
@@ -192,7 +192,7 @@ func (r *request) write(ctx context.Context, s *config.Store, o *Options) (err e
 	default:
 		command := config.Put{Namespace: namespace, Key: r.Key, Value: []byte(r.Value), Idempotency: r.idempotency}
 		if r.Kind == history.Swap {
-			command.If = config.IfRevision(r.Demand)
+			command.If = config.IfRevision(r.ExpectedRevision)
 		}
 		_, err = s.Put(ctx, command)
 	}

@@ -145,11 +145,11 @@ func (p *scenarioRunner) failNewLeader(n *node) {
 func configureFigure8(o *Options, r *rand.Rand) {
 	o.Voters, o.Spares, o.ChangeEvery = 5, 0, 0
 	o.MaxAppendBytes, o.MaxInflightAppends = 1, 1
-	o.Clients, o.Patience = max(o.Clients, 4), o.Timeout()*4
+	o.Clients, o.RequestTimeout = max(o.Clients, 4), o.Timeout()*4
 	o.Drop, o.TailChance, o.Reads = 0, 0, 0.1
 	o.SnapshotEntries = 10_000
 	o.Faults, o.FaultEvery = [faultKinds]int{}, 0
-	o.Gather = 0
+	o.BatchChance = 0
 }
 
 // crashAfterPartialReplication crashes a new leader within three timeouts, and restarts it soon. Usually the

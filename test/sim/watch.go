@@ -157,7 +157,7 @@ func (t *watcher) checkRevision(got *config.Revision) {
 			t.number, t.prefix, got.Number, t.cursor, t.node, len(gotChanges), revision, changes)
 	}
 	t.cursor = revision
-	w.count(RevisionsTold)
+	w.count(RevisionsDelivered)
 	w.trace.note(traceWatchEvent, t.node, uint64(t.number), revision, uint64(len(changes)))
 }
 

@@ -10,7 +10,7 @@ import (
 func AboveShort(t testing.TB) {
 	t.Helper()
 	if isShort(Name(os.Getenv(Variable)), testing.Short()) {
-		t.Skipf("%s%s=%s, %s or %s", Elsewhere, Variable, NameCI, NameLong, NameRelease)
+		t.Skipf("%s%s=%s, %s or %s", OtherTierPrefix, Variable, NameCI, NameLong, NameRelease)
 	}
 }
 

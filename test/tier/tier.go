@@ -22,7 +22,7 @@ const (
 
 // OtherTierPrefix starts the skip message of a test that belongs to another tier. The runner doesn't count such
 // a test as skipped.
-const Elsewhere = "runs in another tier: "
+const OtherTierPrefix = "runs in another tier: "
 
 // CI puts the test into make ci.
 func CI(t testing.TB) {
@@ -64,7 +64,7 @@ func skipUnlessIncluded(t testing.TB, own Name) {
 		t.Fatal(err)
 	}
 	if !included {
-		t.Skipf("%s%s=%s", Elsewhere, Variable, own)
+		t.Skipf("%s%s=%s", OtherTierPrefix, Variable, own)
 	}
 }
 

@@ -25,11 +25,11 @@ type Setup struct {
 
 // SavedState is the state that an agent with --copy keeps across restarts. It is valid at any moment, so the
 // agent may be killed without warning.
-type Memory struct {
+type SavedState struct {
 	// CandidateETag is the ETag of a candidate that the program ran without then shutting down cleanly.
-	Trial string
+	CandidateETag string
 	// FailedETag is the ETag of the stable document on which the program failed.
-	Failed string
+	FailedETag string
 }
 
 // Document identifies a document from the store. The zero value means a saved copy of the stable document.
@@ -57,7 +57,7 @@ var reasons = [...]client.RejectReason{ActionFails: client.ReasonAction, ProbeFa
 
 // Tracker derives the agent's verdict, such as accepted or rejected, from the events of one run. A copy of a
 // Tracker is independent of the original.
-type Judge struct {
+type Tracker struct {
 	setup Setup
 	// newest is the last document from the store.
 	newest Document
@@ -75,49 +75,49 @@ type Judge struct {
 	// worked is set if the program has worked on that document, and hasn't failed on it since.
 	worked bool
 	// past holds the failures that are already known. SavedState adds those that a kill would imply now.
-	past            Memory
+	past            SavedState
 	leaving, exited bool
 	// exitStatus is the program's exit status, if condition is crashed.
 	exitStatus int
 }
 
 // Start returns the Tracker for a new run, given the state that the previous run saved.
-func Start(saved Memory, s Setup) Judge {
-	if saved.Failed != "" {
-		saved.Trial = "" // Neither release worked, so the agent runs what the channel gives it.
+func Start(saved SavedState, s Setup) Tracker {
+	if saved.FailedETag != "" {
+		saved.CandidateETag = "" // Neither release worked, so the agent runs what the channel gives it.
 	}
-	return Judge{setup: s, past: saved}
+	return Tracker{setup: s, past: saved}
 }
 
 // AwaitsRescue reports whether a start should wait for the candidate of a running rollout,
 // because the program has failed with d. Another failure would cost a whole crash back-off.
-func (t *Judge) AwaitsRescue(d Document) bool {
-	return !t.inUse && !d.Candidate && d.ETag == t.past.Failed
+func (t *Tracker) AwaitsRescue(d Document) bool {
+	return !t.inUse && !d.Candidate && d.ETag == t.past.FailedETag
 }
 
 // Offer records the store's newest document. It returns false for a candidate with which the last run crashed.
 // The agent then uses its copy.
-func (t *Judge) Offer(d Document) (usable bool) {
+func (t *Tracker) Offer(d Document) (usable bool) {
 	if d != t.newest {
 		t.newest, t.rejection = d, ""
 	}
-	if d.Candidate && d.ETag == t.past.Trial {
+	if d.Candidate && d.ETag == t.past.CandidateETag {
 		t.rejection = client.ReasonCrash
 		return false
 	}
-	t.past.Trial = ""
+	t.past.CandidateETag = ""
 	if !d.Candidate && d.ETag != t.stable {
 		t.stable = d.ETag
 		t.worked = false
-		if d.ETag != t.past.Failed {
-			t.past.Failed = ""
+		if d.ETag != t.past.FailedETag {
+			t.past.FailedETag = ""
 		}
 	}
 	return true
 }
 
 // Refuse records that a document failed its validation or --check.
-func (t *Judge) Refuse(etag string) {
+func (t *Tracker) Refuse(etag string) {
 	if etag != t.newest.ETag {
 		return
 	}
@@ -128,7 +128,7 @@ func (t *Judge) Refuse(etag string) {
 }
 
 // Use records that a document takes effect. Write SavedState to disk before the program gets the document.
-func (t *Judge) Use(d Document) {
+func (t *Tracker) Use(d Document) {
 	if d.ETag != t.used.ETag {
 		t.condition, t.proven, t.worksSince = Starting, false, time.Time{}
 	}
@@ -140,7 +140,7 @@ func (t *Judge) Use(d Document) {
 }
 
 // Observe records the program's condition. Call it after each event, and at NextObservation.
-func (t *Judge) See(c Condition, now time.Time) {
+func (t *Tracker) Observe(c Condition, now time.Time) {
 	if t.leaving || t.condition == crashed { // A program that drains may fail its probe.
 		return
 	}
@@ -156,14 +156,14 @@ func (t *Judge) See(c Condition, now time.Time) {
 	case reasons[c] != "":
 		t.failOnStable()
 	case c == Works && t.proven:
-		t.worked, t.past.Failed = true, ""
+		t.worked, t.past.FailedETag = true, ""
 	case c == Works:
 		t.worked = true
 	}
 }
 
 // NextObservation returns when Observe must be called even if the condition hasn't changed, or the zero time.
-func (t *Judge) NextLook() time.Time {
+func (t *Tracker) NextObservation() time.Time {
 	if t.proven || t.leaving || t.worksSince.IsZero() {
 		return time.Time{}
 	}
@@ -171,53 +171,53 @@ func (t *Judge) NextLook() time.Time {
 }
 
 // Exit records that the program ended by itself with the document in use.
-func (t *Judge) Exit(code int) {
+func (t *Tracker) Exit(code int) {
 	switch {
 	case t.leaving:
 	case code == 0:
 		t.leaving, t.exited = true, true
 	default:
 		t.exitStatus = code
-		t.See(crashed, time.Time{})
+		t.Observe(crashed, time.Time{})
 	}
 }
 
 // Leave records that the agent is shutting down, or that its pod drains.
-func (t *Judge) Leave() { t.leaving = true }
+func (t *Tracker) Leave() { t.leaving = true }
 
-func (t *Judge) onStable() bool { return t.inUse && !t.used.Candidate && t.used.ETag == t.stable }
+func (t *Tracker) onStable() bool { return t.inUse && !t.used.Candidate && t.used.ETag == t.stable }
 
-func (t *Judge) failOnStable() {
+func (t *Tracker) failOnStable() {
 	if t.setup.Channel {
-		t.past.Failed = cmp.Or(t.stable, t.past.Failed, unknownETag)
+		t.past.FailedETag = cmp.Or(t.stable, t.past.FailedETag, unknownETag)
 	}
 	t.worked, t.proven, t.worksSince = false, false, time.Time{}
 }
 
 // SavedState returns the state that the next run needs if this run ends now.
-func (t *Judge) Memory() Memory {
+func (t *Tracker) SavedState() SavedState {
 	saved := t.past
 	if t.used.Candidate && (!t.leaving || reasons[t.condition] != "") {
-		saved.Trial = t.used.ETag
+		saved.CandidateETag = t.used.ETag
 	}
 	// A killed agent can't record anything, so assume a failure until the program is proven. A graceful stop
 	// also counts as a failure if the program never worked.
 	unproven := t.onStable() && !t.proven && !t.exited && (!t.leaving || !t.worked)
 	if unproven && t.setup.Channel && t.setup.Supervises {
-		saved.Failed = cmp.Or(saved.Failed, t.stable, unknownETag)
+		saved.FailedETag = cmp.Or(saved.FailedETag, t.stable, unknownETag)
 	}
 	return saved
 }
 
 // Verdict returns the verdict on the newest document.
-func (t *Judge) Verdict() client.Verdict { return t.On(t.newest.ETag) }
+func (t *Tracker) Verdict() client.Verdict { return t.VerdictOn(t.newest.ETag) }
 
 // VerdictOn returns the verdict to send in a request for the document with this ETag. etag is empty in the first
 // request.
-func (t *Judge) On(etag string) client.Verdict {
+func (t *Tracker) VerdictOn(etag string) client.Verdict {
 	v := client.Verdict{ETag: etag, State: client.ReaderApplying}
 	v.Facts = client.ReaderFacts{Kind: client.KindAgent, Unverified: t.setup.Unverified, Exited: t.exited}
-	if t.past.Failed != "" {
+	if t.past.FailedETag != "" {
 		v.Facts.Stable = client.StableFailed
 	} else if t.worked && t.setup.Channel {
 		v.Facts.Stable = client.StableWorked
@@ -225,7 +225,7 @@ func (t *Judge) On(etag string) client.Verdict {
 	switch {
 	case t.leaving:
 		v.State = client.ReaderLeaving
-	case etag == "" && t.past.Trial != "":
+	case etag == "" && t.past.CandidateETag != "":
 		v.State = "" // "applying" would announce a restart. The more exact rejection follows.
 	case etag == "" || etag != t.newest.ETag:
 	case t.rejection != "":

@@ -10,7 +10,7 @@ import (
 // runEvents runs events, and returns the verdict and the memory as "STATE REASON STABLE | TRIAL FAILED".
 // A document in capitals is a candidate.
 func runEvents(t *testing.T, s Setup, events string) string {
-	j, now := Start(Memory{}, s), time.Unix(1, 0)
+	j, now := Start(SavedState{}, s), time.Unix(1, 0)
 	conditions := map[string]Condition{"works": Works, "starting": Starting, "probe": ProbeFails, "action": ActionFails}
 	for _, event := range strings.Fields(events) {
 		verb, name, _ := strings.Cut(event, ":")
@@ -27,10 +27,10 @@ func runEvents(t *testing.T, s Setup, events string) string {
 		case "copy":
 			j.Use(Document{})
 		case "works", "starting", "probe", "action":
-			j.See(conditions[verb], now)
+			j.Observe(conditions[verb], now)
 		case "hold":
-			now = j.NextLook()
-			j.See(Works, now)
+			now = j.NextObservation()
+			j.Observe(Works, now)
 		case "crash":
 			j.Exit(1)
 		case "exit":
@@ -38,15 +38,15 @@ func runEvents(t *testing.T, s Setup, events string) string {
 		case "leave":
 			j.Leave()
 		case "restart":
-			j = Start(j.Memory(), s)
+			j = Start(j.SavedState(), s)
 		default:
 			t.Fatalf("unknown event %s", event)
 		}
 	}
-	v, m := j.Verdict(), j.Memory()
+	v, m := j.Verdict(), j.SavedState()
 	exited := map[bool]string{true: "exited"}[v.Facts.Exited]
 	return strings.Join(strings.Fields(fmt.Sprint(v.State, " ", v.Reason, " ", exited, " ", v.Facts.Stable, " | ",
-		strings.ToUpper(m.Trial), " ", m.Failed)), " ")
+		strings.ToUpper(m.CandidateETag), " ", m.FailedETag)), " ")
 }
 
 func TestVerdictsAndSavedState(t *testing.T) {
@@ -98,7 +98,7 @@ func TestVerdictsAndSavedState(t *testing.T) {
 }
 
 func TestOnlyAStartWithTheFailedDocumentAwaitsRescue(t *testing.T) {
-	j := Start(Memory{Failed: "a"}, Setup{Channel: true})
+	j := Start(SavedState{FailedETag: "a"}, Setup{Channel: true})
 	if !j.AwaitsRescue(Document{ETag: "a"}) || j.AwaitsRescue(Document{ETag: "b"}) || j.AwaitsRescue(Document{ETag: "b", Candidate: true}) {
 		t.Error("AwaitsRescue should be true only for the stable document on which the program failed")
 	}
@@ -108,7 +108,7 @@ func TestOnlyAStartWithTheFailedDocumentAwaitsRescue(t *testing.T) {
 }
 
 func TestACrashReportsItsExitStatus(t *testing.T) {
-	j, d := Start(Memory{}, Setup{Supervises: true}), Document{ETag: "a"}
+	j, d := Start(SavedState{}, Setup{Supervises: true}), Document{ETag: "a"}
 	j.Offer(d)
 	j.Use(d)
 	j.Exit(139)

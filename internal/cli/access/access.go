@@ -268,7 +268,7 @@ namespaces without a mode. "conclave whoami NAMESPACE" shows the effective mode.
 
 func runMode(ctx context.Context, env *command.Env, opts *modeOptions) error {
 	namespace, word := opts.namespace, opts.mode
-	mode := access.Mode(command.TidyWord(word))
+	mode := access.Mode(command.NormalizeWord(word))
 	if !slices.Contains([]access.Mode{access.Open, access.Report, access.Enforced}, mode) {
 		return fmt.Errorf("MODE %q: expected open, report or enforced", word)
 	}

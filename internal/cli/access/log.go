@@ -45,7 +45,7 @@ func (l *auditLog) readFile(name string, stdin io.Reader) error {
 	if name == "-" {
 		return l.read("standard input", stdin)
 	}
-	file, err := os.Open(command.TidyPath(name))
+	file, err := os.Open(command.TrimPath(name))
 	if err != nil {
 		return err
 	}

@@ -132,7 +132,7 @@ func completeCanI(env *command.Env) cobra.CompletionFunc {
 
 func runCanI(ctx context.Context, env *command.Env, opts *canIOptions) error {
 	env.AdminByDefault = env.Changed("as") || env.Changed("policy")
-	need := access.Need{Right: access.Right(command.TidyWord(opts.right)), Namespace: opts.namespace, Name: opts.key}
+	need := access.Need{Right: access.Right(command.NormalizeWord(opts.right)), Namespace: opts.namespace, Name: opts.key}
 	need.Prefix = strings.HasSuffix(need.Name, "/")
 	err := cmp.Or(access.CheckRight(need.Right), command.RefuseEmpty(env.GivenFlags("as", "policy")))
 	if err == nil && opts.policyFile != "" {

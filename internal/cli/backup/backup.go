@@ -69,7 +69,7 @@ func (b *backupEnv) openLocation(ctx context.Context) (_ context.Context, end fu
 	if timeout <= 0 {
 		return nil, nil, fmt.Errorf("--timeout %v: expected a positive duration, such as 10m", timeout)
 	}
-	location = command.TidyPath(location)
+	location = command.TrimPath(location)
 	if !repository.IsS3(location) {
 		b.WarnIgnored("the location doesn't start with s3://", "s3-endpoint", "s3-region", "s3-ca", "s3-cloud-role", "s3-virtual-hosts")
 	}
@@ -84,7 +84,7 @@ func (b *backupEnv) openLocation(ctx context.Context) (_ context.Context, end fu
 			return nil, nil, fmt.Errorf("--s3-ca: %w", err)
 		}
 	}
-	if b.identities, err = backup.ReadIdentities(command.TidyPath(b.identityFile)); err != nil {
+	if b.identities, err = backup.ReadIdentities(command.TrimPath(b.identityFile)); err != nil {
 		return nil, nil, err
 	}
 	if saving := b.Cmd.Name() == "save"; location == "-" || saving && location == "/dev/stdout" {

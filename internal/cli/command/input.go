@@ -48,7 +48,7 @@ func (env *Env) ReadInput(name, kind string, limit int64) (in Input, err error) 
 		in.Name = "standard input"
 		in.Data, err = ReadLimited(env.Stdin, in.Name, kind, limit)
 	} else {
-		in.Name = TidyPath(name)
+		in.Name = TrimPath(name)
 		in.Data, err = readFileLimited(in.Name, kind, limit)
 	}
 	return in, err
@@ -102,7 +102,7 @@ func isToken(text string) bool {
 
 // ReadPEM reads a certificate or key file into the form that encoding/pem accepts.
 func ReadPEM(name string) ([]byte, error) {
-	data, err := readFileLimited(TidyPath(name), "a PEM file", pemFileBytesMax)
+	data, err := readFileLimited(TrimPath(name), "a PEM file", pemFileBytesMax)
 	if err != nil {
 		return nil, err
 	}

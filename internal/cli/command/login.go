@@ -127,7 +127,7 @@ func (l *Credentials) use(source, token string) error {
 }
 
 func (l *Credentials) useFile(source, name string) error {
-	name = TidyPath(name)
+	name = TrimPath(name)
 	token, err := ReadToken(name)
 	if errors.As(err, new(*os.PathError)) && LooksLikeToken.MatchString(name) {
 		return fmt.Errorf("%s: expected a file name; to pass the token itself, set CONCLAVE_CLIENT_TOKEN", source)

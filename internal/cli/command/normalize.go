@@ -15,16 +15,16 @@ import (
 // stringFlagCleaners lists the string flags that are cleaned. The others, such as --value
 // and --prefix, are the user's data.
 var stringFlagCleaners = map[string]func(string) string{
-	"format": TidyWord, "consistency": TidyWord, "names": TidyWord,
+	"format": NormalizeWord, "consistency": NormalizeWord, "names": NormalizeWord,
 	"type": Trim, "token": Trim, "node": Trim, "name": Trim,
-	"cluster": Trim, "namespace": Trim, "context": Trim, "service-account": Trim, "as": Trim, "pod-uid": TidyWord,
+	"cluster": Trim, "namespace": Trim, "context": Trim, "service-account": Trim, "as": Trim, "pod-uid": NormalizeWord,
 }
 
-// TidyFlags makes the flags of cmd and its subcommands accept stray white space, such as
+// NormalizeFlags makes the flags of cmd and its subcommands accept stray white space, such as
 // the CR of a script saved on Windows, and keywords in any letter case.
-func TidyFlags(cmd *cobra.Command) {
+func NormalizeFlags(cmd *cobra.Command) {
 	wrap := func(f *pflag.Flag) {
-		clean := TidyWord
+		clean := NormalizeWord
 		switch f.Value.Type() {
 		case "string":
 			clean = stringFlagCleaners[f.Name]
@@ -49,7 +49,7 @@ func TidyFlags(cmd *cobra.Command) {
 	cmd.Flags().VisitAll(wrap)
 	cmd.PersistentFlags().VisitAll(wrap)
 	for _, child := range cmd.Commands() {
-		TidyFlags(child)
+		NormalizeFlags(child)
 	}
 }
 
@@ -67,8 +67,8 @@ func Trim(text string) string {
 	return strings.TrimFunc(text, func(r rune) bool { return unicode.IsSpace(r) || r == '\ufeff' || r == '\u200b' })
 }
 
-// TidyWord trims a keyword and makes it lower case.
-func TidyWord(text string) string { return strings.ToLower(Trim(text)) }
+// NormalizeWord trims a keyword and makes it lower case.
+func NormalizeWord(text string) string { return strings.ToLower(Trim(text)) }
 
 // normalizeSubjects trims the items of a comma-separated list. It doesn't split at spaces, which a team's name
 // may contain. A list with CSV quotes is only trimmed at its ends, because a quoted name may contain commas.
@@ -87,7 +87,7 @@ var leadingDays = regexp.MustCompile(`^([\d.]+)d(\d.*)?$`)
 
 // normalizeDuration converts days, as in 90d or 1d12h, to hours, the largest unit of time.ParseDuration.
 func normalizeDuration(text string) string {
-	text = TidyWord(text)
+	text = NormalizeWord(text)
 	if match := leadingDays.FindStringSubmatch(text); match != nil {
 		if days, err := strconv.ParseFloat(match[1], 64); err == nil {
 			return strconv.FormatFloat(24*days, 'f', -1, 64) + "h" + match[2]
@@ -96,8 +96,8 @@ func normalizeDuration(text string) string {
 	return text
 }
 
-// TidyPath trims a file name, unless a file has exactly that name.
-func TidyPath(name string) string {
+// TrimPath trims a file name, unless a file has exactly that name.
+func TrimPath(name string) string {
 	if _, err := os.Lstat(name); err == nil {
 		return name
 	}

@@ -30,7 +30,7 @@ func (s *Size) Set(text string) error {
 // String formats the size in the largest unit that divides it. A size that the cluster derived from its members'
 // limits is rounded up to MiB, and labelled.
 func (s Size) String() string {
-	if sizing.IsFitted(int64(s)) {
+	if sizing.IsAutoSized(int64(s)) {
 		return fmt.Sprintf("%dMiB (fitted)", s>>20+1)
 	}
 	for _, u := range units {

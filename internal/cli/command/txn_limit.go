@@ -25,15 +25,15 @@ func TxnLimit(ctx context.Context, env *Env, c *client.Client, keys int) (int, e
 	switch cluster, err := c.Cluster(ctx); {
 	case err == nil:
 		return cluster.TxnLimit(), nil
-	case FinalRefusal(err):
+	case IsPermanentRejection(err):
 		return TxnKeysMax, nil
 	default:
 		return 0, err
 	}
 }
 
-// FinalRefusal reports whether a request had no effect and a retry would fail too.
-func FinalRefusal(err error) bool {
+// IsPermanentRejection reports whether a request had no effect and a retry would fail too.
+func IsPermanentRejection(err error) bool {
 	var failure *client.Error
 	return errors.As(err, &failure) && failure.Status != 0 && !failure.Retryable && !errors.Is(err, client.ErrOutcomeUnknown)
 }

@@ -125,7 +125,7 @@ func (env *Env) ReadAndRefuseEmptying(ctx context.Context, c *client.Client, nam
 // WarnPrefix warns if a prefix matches no key or lacks its final slash.
 func (env *Env) WarnPrefix(ctx context.Context, c *client.Client, namespace, prefix string, o client.ReadOptions) {
 	env.WarnIfEmpty(ctx, c, namespace, prefix, o)
-	env.WarnIfCut(ctx, c, namespace, prefix, o)
+	env.WarnIfMatchesSiblings(ctx, c, namespace, prefix, o)
 }
 
 // WarnIfEmpty warns if a prefix matches no key.
@@ -141,7 +141,7 @@ func (env *Env) WarnIfEmpty(ctx context.Context, c *client.Client, namespace, pr
 
 // WarnIfMatchesSiblings warns about a prefix that probably matches more than intended: "app" if keys under
 // "app/" exist, or the key "db/url" if "db/url_replica" exists too. It reports whether it warned.
-func (env *Env) WarnIfCut(ctx context.Context, c *client.Client, namespace, prefix string, o client.ReadOptions) bool {
+func (env *Env) WarnIfMatchesSiblings(ctx context.Context, c *client.Client, namespace, prefix string, o client.ReadOptions) bool {
 	if prefix == "" || strings.HasSuffix(prefix, "/") {
 		return false
 	}
@@ -158,8 +158,8 @@ func (env *Env) WarnIfCut(ctx context.Context, c *client.Client, namespace, pref
 
 // WarnIfRollbackMatchesSiblings is a stricter WarnIfMatchesSiblings. The intended key may have been deleted by
 // now, so any longer key causes a warning, at the latest revision or at the rollback's target.
-func WarnIfRollbackCut(ctx context.Context, env *Env, c *client.Client, namespace string, o client.Rollback) {
-	if o.Prefix == "" || strings.HasSuffix(o.Prefix, "/") || env.WarnIfCut(ctx, c, namespace, o.Prefix, client.ReadOptions{}) {
+func WarnIfRollbackMatchesSiblings(ctx context.Context, env *Env, c *client.Client, namespace string, o client.Rollback) {
+	if o.Prefix == "" || strings.HasSuffix(o.Prefix, "/") || env.WarnIfMatchesSiblings(ctx, c, namespace, o.Prefix, client.ReadOptions{}) {
 		return
 	}
 	for _, at := range []client.ReadOptions{{}, {Revision: o.To, Release: o.ToRelease}} {

@@ -121,7 +121,7 @@ func (c *AdminClient) findToken() (err error) {
 	case c.TokenFile == "":
 		return errors.New("credentials are required: pass --admin-token-file, set CONCLAVE_ADMIN_TOKEN, or use --cert and --cert-key over HTTPS")
 	}
-	if c.token, err = command.ReadToken(command.TidyPath(c.TokenFile)); err != nil {
+	if c.token, err = command.ReadToken(command.TrimPath(c.TokenFile)); err != nil {
 		source := "CONCLAVE_ADMIN_TOKEN_FILE"
 		if given := c.GivenFlags("admin-token-file", "token-file"); len(given) > 0 {
 			source = "--" + given[0].Name
@@ -277,7 +277,7 @@ func findMember(status *admin.Status, nameOrID string) (admin.Member, error) {
 	var found []admin.Member
 	var ids []string
 	for _, m := range status.Members {
-		if m.MemberID == command.TidyWord(nameOrID) {
+		if m.MemberID == command.NormalizeWord(nameOrID) {
 			return m, nil
 		}
 		if m.Name == command.Trim(nameOrID) {

@@ -161,7 +161,7 @@ func (o *channelSetOptions) readOrDefault(
 	if !errors.Is(err, client.CodeNoChannel) {
 		return channel, err
 	}
-	env.WarnIfCut(ctx, c, o.namespace, o.prefix, client.ReadOptions{})
+	env.WarnIfMatchesSiblings(ctx, c, o.namespace, o.prefix, client.ReadOptions{})
 	return &client.Channel{Policy: client.ChannelPolicy{Prefix: folder}}, nil
 }
 

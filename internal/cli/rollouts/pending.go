@@ -29,7 +29,7 @@ func NotePending(env *command.Env) {
 
 // NotePendingRollback replaces NotePending after a revert or rollback. It suggests the quickest way to get the
 // restored values to the readers.
-func NoteWayBack(ctx context.Context, env *command.Env, c *client.Client) {
+func NotePendingRollback(ctx context.Context, env *command.Env, c *client.Client) {
 	for _, p := range env.TakePending() {
 		notePending(env, p, rollbackHint(ctx, env, c, p))
 	}

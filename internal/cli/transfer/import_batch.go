@@ -38,7 +38,7 @@ func (i *importer) writeBatches(ctx context.Context, items []exchange.Item) erro
 		// Try the writes and deletes as one transaction. If it is rejected, the batches below find the key that
 		// fails.
 		err := i.commit(ctx, i.transaction(writes), changes)
-		if !command.FinalRefusal(err) && !errors.Is(err, client.ErrChanged) || errors.Is(err, client.ErrOutcomeUnknown) {
+		if !command.IsPermanentRejection(err) && !errors.Is(err, client.ErrChanged) || errors.Is(err, client.ErrOutcomeUnknown) {
 			return err
 		}
 	}
@@ -134,7 +134,7 @@ func (i *importer) stopAdvice(err error) string {
 	switch {
 	case i.dryRun:
 		return "this dry run wrote nothing and checked no later key"
-	case command.FinalRefusal(err) && !errors.Is(err, client.ErrChanged):
+	case command.IsPermanentRejection(err) && !errors.Is(err, client.ErrChanged):
 		return "earlier writes stay. Fix the cause, check with --dry-run, and import again; --atomic writes all keys or none"
 	}
 	return "run it again to go on"
@@ -154,7 +154,7 @@ func (i *importer) write(ctx context.Context, changes []change) error {
 			return i.recordFinished(changes, revision)
 		case single:
 			return fmt.Errorf("%s: %w", writes[0].origin, err)
-		case !command.FinalRefusal(err):
+		case !command.IsPermanentRejection(err):
 			return fmt.Errorf("batch of %d keys from %s: %w", len(writes), writes[0].origin, err)
 		}
 	}

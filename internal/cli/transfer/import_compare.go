@@ -86,7 +86,7 @@ func (i *importer) read(ctx context.Context, changes []change, found func(*chang
 				continue
 			}
 			// Single reads fit any reply limit, and find the key that was refused.
-			if !command.FinalRefusal(err) && !errors.Is(err, client.CodeOverloaded) {
+			if !command.IsPermanentRejection(err) && !errors.Is(err, client.CodeOverloaded) {
 				return err
 			}
 		}

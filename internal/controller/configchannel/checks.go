@@ -45,7 +45,7 @@ func (c *checkRunner) start(ctx context.Context, p *prometheus, r, before *decis
 	go func() {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), r.Timeout)
 		defer cancel()
-		answers := make([]decision.Answer, len(r.Checks))
+		answers := make([]decision.QueryResult, len(r.Checks))
 		var queries sync.WaitGroup
 		for i, check := range r.Checks {
 			queries.Go(func() {

@@ -31,7 +31,7 @@ func Setup(mgr manager.Manager, options configsync.Options, server PrometheusOpt
 	}
 	c := &controller{prometheus: newPrometheus(server), states: map[client.ObjectKey]*channelState{}}
 	return configsync.Setup(mgr, options, configsync.Kind{
-		Plural: access.ConfigChannels, Object: &v1.ConfigChannel{}, Pass: c.reconcile, Level: channelLevel, Measure: recordMetrics, Followed: watchedKinds,
+		Plural: access.ConfigChannels, Object: &v1.ConfigChannel{}, Reconcile: c.reconcile, Level: channelLevel, Measure: recordMetrics, Watched: watchedKinds,
 		NewList: func() client.ObjectList { return new(v1.ConfigChannelList) },
 		Cluster: func(o client.Object) v1.ClusterReference { return o.(*v1.ConfigChannel).Spec.Cluster },
 		Awaited: map[client.Object]func(client.Object) string{&v1.ConfigSet{}: channelStalledBy},
@@ -101,7 +101,7 @@ func (c *controller) reconcile(ctx context.Context, d *configsync.Driver, key cl
 			d.Enqueue(key, 0) // Another client changed the channel.
 			return v1.ReasonProgressing, nil
 		} else if err != nil {
-			p.Failure = decision.Why(configsync.Explain(err))
+			p.Failure = decision.ConditionReason(configsync.Explain(err))
 		}
 		next = decision.Decide(&p.Observed)
 	}
@@ -114,11 +114,11 @@ func (c *controller) reconcile(ctx context.Context, d *configsync.Driver, key cl
 	p.wakeOthers(ctx, state)
 	after := resource.DeepCopy()
 	after.Status = next.Status
-	if err = d.Report(ctx, resource, after, &after.Status.SyncStatus, truncateMessage(next.Why)); err == nil {
+	if err = d.Report(ctx, resource, after, &after.Status.SyncStatus, truncateMessage(next.Ready)); err == nil {
 		p.recordEvents(next)
 	}
 	c.schedule(p, state, after, next)
-	return next.Why.Reason, err
+	return next.Ready.Reason, err
 }
 
 // observe reads the cache and the store. It records an error from the store in Failure, instead of returning it.
@@ -137,7 +137,7 @@ func (c *controller) observe(ctx context.Context, d *configsync.Driver, resource
 	if p.store, err = d.Open(ctx, resource, resource.Spec.Namespace, resource.Spec.Prefix); err == nil {
 		err = p.read(ctx, state)
 	}
-	p.Failure = decision.Why(configsync.Explain(err))
+	p.Failure = decision.ConditionReason(configsync.Explain(err))
 	if record := resource.Status.Rollout; record != nil && record.State == string(store.RolloutWithdrawn) {
 		p.Exports, err = listExports(ctx, d.ListCached, resource)
 		return p, err
@@ -164,8 +164,8 @@ func (p *reconciler) prefixes() []string {
 	return slices.Sorted(slices.Values(policy.Prefixes()))
 }
 
-func truncateMessage(condition decision.Why) configsync.Why {
-	return configsync.Because(condition.Reason, "%s", condition.Message)
+func truncateMessage(condition decision.ConditionReason) configsync.ConditionReason {
+	return configsync.Reasonf(condition.Reason, "%s", condition.Message)
 }
 
 // recordEvents emits a decision's events.
@@ -192,20 +192,20 @@ func (p *reconciler) act(ctx context.Context, next decision.Next) (err error) {
 		} else if errors.Is(err, store.CodeTooMany) {
 			err = p.namespaceFull("channel", err)
 		} else if errors.Is(err, store.CodeForbidden) && len(next.Policy.Approvers) > 0 {
-			err = configsync.Because(v1.ReasonForbidden, "The channel has approvers, so only the access permission changes its policy. No rollout starts until the spec and the channel agree: "+
-				"revert the spec, or make the same change with conclave channel set %s. The store says: %s", p.Arguments(), configsync.Explain(err).Message)
+			err = configsync.Reasonf(v1.ReasonForbidden, "The channel has approvers, so only the access permission changes its policy. No rollout starts until the spec and the channel agree: "+
+				"revert the spec, or make the same change with conclave channel set %s. The store says: %s", p.CommandArgs(), configsync.Explain(err).Message)
 		}
 	case decision.Start, decision.StartNow:
 		next.Warnings = append(next.Warnings, p.withdrawnWarnings(ctx)...)
 		channel, err = p.start(ctx, store.StartOptions{ChannelWriteOptions: write, Revision: p.Keys.Revision, Now: next.Action == decision.StartNow})
 		if err == nil {
 			p.Matches = true
-			next.Notices = append(next.Notices, decision.Why{Reason: "RolloutStarted", Message: fmt.Sprintf("Rollout %d of release %s started.", channel.Rollout.ID, channel.Rollout.Release)})
+			next.Notices = append(next.Notices, decision.ConditionReason{Reason: "RolloutStarted", Message: fmt.Sprintf("Rollout %d of release %s started.", channel.Rollout.ID, channel.Rollout.Release)})
 		}
 	case decision.Retry:
 		channel, err = s.RetryRollout(ctx, s.Namespace, name, next.Retry, running)
 		if err == nil {
-			next.Notices = append(next.Notices, decision.Why{Reason: "RolloutRetried", Message: fmt.Sprintf("Rollout %d tries release %s again.", channel.Rollout.ID, channel.Rollout.Release)})
+			next.Notices = append(next.Notices, decision.ConditionReason{Reason: "RolloutRetried", Message: fmt.Sprintf("Rollout %d tries release %s again.", channel.Rollout.ID, channel.Rollout.Release)})
 		}
 	case decision.Promote:
 		channel, err = s.PromoteRollout(ctx, s.Namespace, name, running)

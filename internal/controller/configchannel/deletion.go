@@ -32,7 +32,7 @@ func setFinalizer(ctx context.Context, c client.Client, resource *v1.ConfigChann
 	} else {
 		controllerutil.RemoveFinalizer(resource, v1.FinalizerChannel)
 	}
-	return c.Patch(ctx, resource, configsync.Locked(before))
+	return c.Patch(ctx, resource, configsync.OptimisticPatch(before))
 }
 
 // finalize reconciles a resource that is gone or being deleted.
@@ -42,8 +42,8 @@ func finalize(ctx context.Context, d *configsync.Driver, resource *v1.ConfigChan
 	}
 	p := &deletionReconciler{driver: d, Deletion: decision.Deletion{Resource: resource, Now: time.Now()}}
 	err := p.deleteIfDue(ctx)
-	p.Failure = decision.Why(configsync.Explain(err))
-	outcome, condition := p.Fate()
+	p.Failure = decision.ConditionReason(configsync.Explain(err))
+	outcome, condition := p.Outcome()
 	if outcome == decision.Undecided {
 		d.Enqueue(client.ObjectKeyFromObject(resource), min(d.Period/2, time.Until(p.Deadline())))
 		after := resource.DeepCopy()
@@ -72,7 +72,7 @@ func (p *deletionReconciler) deleteIfDue(ctx context.Context) error {
 		if err := p.observe(ctx, list); err != nil {
 			return err
 		}
-		if outcome, _ := p.Fate(); outcome != decision.Deleted {
+		if outcome, _ := p.Outcome(); outcome != decision.Deleted {
 			return nil
 		}
 	}
@@ -124,7 +124,7 @@ func (p *deletionReconciler) findReader(ctx context.Context) error {
 		}
 		p.Incomplete = page.Incomplete
 		for _, reader := range page.Readers {
-			if p.Reports(&reader) {
+			if p.IsActiveReader(&reader) {
 				p.Reader = reader.Name
 				return nil
 			}

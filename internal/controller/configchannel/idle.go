@@ -17,14 +17,14 @@ import (
 // stepInterval is the polling interval for a running rollout. No watch of the store reports its steps.
 const stepInterval = 250 * time.Millisecond
 
-var watchedKinds = []configsync.Followed{{Kind: v1.GroupVersion.WithKind(v1.KindConfigChannel), Cached: true}}
+var watchedKinds = []configsync.WatchedKind{{Kind: v1.GroupVersion.WithKind(v1.KindConfigChannel), Cached: true}}
 
 // schedule arranges the next reconcile. reported is the resource with the status that this reconcile produced.
 func (c *controller) schedule(p *reconciler, state *channelState, reported *v1.ConfigChannel, last decision.Next) {
-	d, condition := p.driver, last.Why
+	d, condition := p.driver, last.Ready
 	if p.Failure.Reason == "" && isIdle(&last, d.Period) {
 		reported.ManagedFields = nil
-		d.Rest(configsync.Rest{Every: d.Period, Unchanged: func(ctx context.Context) bool { return c.staysIdle(ctx, d, state, reported, condition) }})
+		d.Idle(configsync.IdleCheck{Every: d.Period, Unchanged: func(ctx context.Context) bool { return c.staysIdle(ctx, d, state, reported, condition) }})
 		return
 	}
 	d.Enqueue(client.ObjectKeyFromObject(reported), last.Wait)
@@ -32,7 +32,7 @@ func (c *controller) schedule(p *reconciler, state *channelState, reported *v1.C
 		return
 	}
 	s, revision := p.store, p.Channel.Revision
-	d.Rest(configsync.Rest{Every: stepInterval, Unchanged: func(ctx context.Context) bool {
+	d.Idle(configsync.IdleCheck{Every: stepInterval, Unchanged: func(ctx context.Context) bool {
 		current, err := s.Channel(ctx, s.Namespace, reported.Name, store.ChannelOptions{Prefix: reported.Spec.Prefix})
 		return err == nil && current.Revision == revision
 	}})
@@ -45,13 +45,13 @@ func isIdle(next *decision.Next, period time.Duration) bool {
 }
 
 // staysIdle observes and decides without acting, and reports whether a reconcile would still change nothing.
-func (c *controller) staysIdle(ctx context.Context, d *configsync.Driver, state *channelState, resource *v1.ConfigChannel, condition decision.Why) bool {
+func (c *controller) staysIdle(ctx context.Context, d *configsync.Driver, state *channelState, resource *v1.ConfigChannel, condition decision.ConditionReason) bool {
 	p, err := c.observe(ctx, d, resource, state)
 	if err != nil {
 		return false
 	}
 	next := decision.Decide(&p.Observed)
-	return isIdle(&next, d.Period) && next.Why == condition && equality.Semantic.DeepEqual(next.Status, resource.Status)
+	return isIdle(&next, d.Period) && next.Ready == condition && equality.Semantic.DeepEqual(next.Status, resource.Status)
 }
 
 // wakeOthers enqueues the channel's exports after a change of the channel. After a ConfigSet's write, it also

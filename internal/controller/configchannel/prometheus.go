@@ -83,10 +83,10 @@ func expandReaders(query string, readers []string) string {
 
 // runQuery runs an instant query about readers at the given time, or now if that is zero. The result's Problem
 // names no label, value or address, because users who can read a ConfigChannel may have no access to Prometheus.
-func (p *prometheus) runQuery(ctx context.Context, query string, readers []string, at time.Time) decision.Answer {
+func (p *prometheus) runQuery(ctx context.Context, query string, readers []string, at time.Time) decision.QueryResult {
 	query = expandReaders(query, readers)
 	if len(query) > maxQueryBytes {
-		return decision.Answer{Problem: "the query exceeds 256 KiB with the readers' names; use $readers less often"}
+		return decision.QueryResult{Problem: "the query exceeds 256 KiB with the readers' names; use $readers less often"}
 	}
 	// Thanos would otherwise answer from the stores that it reaches. Prometheus ignores the parameter.
 	form := url.Values{"query": {query}, "partial_response": {"false"}}
@@ -95,27 +95,27 @@ func (p *prometheus) runQuery(ctx context.Context, query string, readers []strin
 	}
 	request, err := http.NewRequestWithContext(ctx, http.MethodPost, p.queryURL, strings.NewReader(form.Encode()))
 	if err != nil {
-		return decision.Answer{Problem: "the chart value prometheus.url is not a URL"}
+		return decision.QueryResult{Problem: "the chart value prometheus.url is not a URL"}
 	}
 	request.Header.Set("Content-Type", "application/x-www-form-urlencoded")
 	client, err := p.prepare(request)
 	if err != nil {
-		return decision.Answer{Problem: "the Secret of the chart value prometheus.secretName " + err.Error()}
+		return decision.QueryResult{Problem: "the Secret of the chart value prometheus.secretName " + err.Error()}
 	}
 	response, err := client.Do(request)
 	if _, untrusted := errors.AsType[*tls.CertificateVerificationError](err); untrusted {
-		return decision.Answer{Problem: "the certificate of Prometheus has an unknown CA or another name, or has expired; check ca.crt in the Secret of the chart value prometheus.secretName"}
+		return decision.QueryResult{Problem: "the certificate of Prometheus has an unknown CA or another name, or has expired; check ca.crt in the Secret of the chart value prometheus.secretName"}
 	}
 	if err != nil {
-		return decision.Answer{Problem: "Prometheus didn't answer (" + causeOf(err) + "); check the chart value prometheus.url"}
+		return decision.QueryResult{Problem: "Prometheus didn't answer (" + causeOf(err) + "); check the chart value prometheus.url"}
 	}
 	defer func() { _ = response.Body.Close() }()
 	body, err := io.ReadAll(io.LimitReader(response.Body, maxReplyBytes+1))
 	switch {
 	case err != nil:
-		return decision.Answer{Problem: "the response of Prometheus was cut off"}
+		return decision.QueryResult{Problem: "the response of Prometheus was cut off"}
 	case len(body) > maxReplyBytes:
-		return decision.Answer{Problem: "the answer exceeds 1 MiB; aggregate the series, as with max by (pod)"}
+		return decision.QueryResult{Problem: "the answer exceeds 1 MiB; aggregate the series, as with max by (pod)"}
 	}
 	return parseResponse(response.StatusCode, body, readers)
 }
@@ -137,7 +137,7 @@ type sample struct {
 }
 
 // parseResponse converts Prometheus's HTTP response to a query about readers.
-func parseResponse(status int, body []byte, readers []string) decision.Answer {
+func parseResponse(status int, body []byte, readers []string) decision.QueryResult {
 	var reply struct {
 		Status, ErrorType, Error string
 		Warnings                 []string
@@ -151,37 +151,37 @@ func parseResponse(status int, body []byte, readers []string) decision.Answer {
 	var samples []sample
 	switch {
 	case status == http.StatusUnauthorized || status == http.StatusForbidden:
-		return decision.Answer{Problem: fmt.Sprintf("Prometheus denies access with status %d; check the Secret of the chart value prometheus.secretName", status)}
+		return decision.QueryResult{Problem: fmt.Sprintf("Prometheus denies access with status %d; check the Secret of the chart value prometheus.secretName", status)}
 	case reply.ErrorType == "bad_data":
-		return decision.Answer{Problem: "Prometheus refuses the query: " + reply.Error}
+		return decision.QueryResult{Problem: "Prometheus refuses the query: " + reply.Error}
 	case reply.ErrorType != "":
-		return decision.Answer{Problem: fmt.Sprintf("Prometheus reports an error of type %.20q; run the query there to see it", reply.ErrorType)}
+		return decision.QueryResult{Problem: fmt.Sprintf("Prometheus reports an error of type %.20q; run the query there to see it", reply.ErrorType)}
 	case err != nil || status != http.StatusOK || reply.Status != "success":
-		return decision.Answer{Problem: fmt.Sprintf("the answer has status %d and is no query result; check the chart value prometheus.url", status)}
+		return decision.QueryResult{Problem: fmt.Sprintf("the answer has status %d and is no query result; check the chart value prometheus.url", status)}
 	case reply.IsPartial:
-		return decision.Answer{Problem: "Prometheus marks its answer as partial; check that all its storage nodes are up"}
+		return decision.QueryResult{Problem: "Prometheus marks its answer as partial; check that all its storage nodes are up"}
 	// Prometheus 2 lists its hints on style among the warnings.
 	case slices.ContainsFunc(reply.Warnings, func(text string) bool { return !strings.HasPrefix(text, "PromQL info:") }):
-		return decision.Answer{Problem: "Prometheus adds a warning, so the answer may be incomplete; run the query there to see it"}
+		return decision.QueryResult{Problem: "Prometheus adds a warning, so the answer may be incomplete; run the query there to see it"}
 	case reply.Data.ResultType == "vector":
 		err = json.Unmarshal(reply.Data.Result, &samples)
 	case reply.Data.ResultType == "scalar":
 		samples = make([]sample, 1)
 		err = json.Unmarshal(reply.Data.Result, &samples[0].Value)
 	default:
-		return decision.Answer{Problem: fmt.Sprintf("the query returns a %.20s; it must return an instant vector or a scalar", reply.Data.ResultType)}
+		return decision.QueryResult{Problem: fmt.Sprintf("the query returns a %.20s; it must return an instant vector or a scalar", reply.Data.ResultType)}
 	}
 	if err != nil {
-		return decision.Answer{Problem: "the answer's samples are malformed"}
+		return decision.QueryResult{Problem: "the answer's samples are malformed"}
 	}
 	return byReader(samples, readers)
 }
 
 // byReader assigns each sample to the reader that one of its labels names. If no sample
 // names a reader, they are aggregates, and no single reader can be lacking.
-func byReader(samples []sample, readers []string) (answer decision.Answer) {
+func byReader(samples []sample, readers []string) (answer decision.QueryResult) {
 	if len(samples) == 0 {
-		return decision.Answer{Lacking: []string{""}}
+		return decision.QueryResult{Lacking: []string{""}}
 	}
 	lacking := slices.Clone(readers)
 	for _, sample := range samples {
@@ -197,9 +197,9 @@ func byReader(samples []sample, readers []string) (answer decision.Answer) {
 		case "0":
 			answer.Failing = append(answer.Failing, name)
 		case "NaN":
-			return decision.Answer{BadSample: true, Problem: "the query returned NaN, as a ratio does without traffic; multiply instead, as in errors <= bool 0.01 * requests"}
+			return decision.QueryResult{BadSample: true, Problem: "the query returned NaN, as a ratio does without traffic; multiply instead, as in errors <= bool 0.01 * requests"}
 		default:
-			return decision.Answer{BadSample: true, Problem: "the query returned neither 0 nor 1; compare with bool, as in ... < bool 0.1"}
+			return decision.QueryResult{BadSample: true, Problem: "the query returned neither 0 nor 1; compare with bool, as in ... < bool 0.1"}
 		}
 	}
 	if len(lacking) < len(readers) {

@@ -78,9 +78,9 @@ func TestTheSecretGivesHeadersOrNamesItsMistake(t *testing.T) {
 
 // startPrometheus runs a server that requires TLS and the password. It returns the URL and the CA.
 func startPrometheus(t *testing.T) (url, ca string) {
-	program := harness.Outside(t, "Debian: prometheus", "prometheus", "--version")
+	program := harness.ExternalProgram(t, "Debian: prometheus", "prometheus", "--version")
 	from, until := time.Now().Add(-time.Hour), time.Now().Add(time.Hour)
-	authority, err := pki.NewAuthority("monitoring", from, until)
+	authority, err := pki.NewCA("monitoring", from, until)
 	must(t, err)
 	pair, err := authority.Issue(pki.Request{IPs: []net.IP{net.IPv4(127, 0, 0, 1)}, NotBefore: from, NotAfter: until})
 	must(t, err)

@@ -32,8 +32,8 @@ func (p *reconciler) start(ctx context.Context, options store.StartOptions) (*st
 }
 
 // namespaceFull adds the remedy to the store's refusal of another "channel" or "release".
-func (p *reconciler) namespaceFull(item string, err error) configsync.Why {
-	return configsync.Because(v1.ReasonStoreRefused, "Delete an unused %[1]s with conclave %[1]s delete %[2]s NAME. The store says: %[3]s",
+func (p *reconciler) namespaceFull(item string, err error) configsync.ConditionReason {
+	return configsync.Reasonf(v1.ReasonStoreRefused, "Delete an unused %[1]s with conclave %[1]s delete %[2]s NAME. The store says: %[3]s",
 		item, p.store.Namespace, configsync.Explain(err).Message)
 }
 
@@ -74,8 +74,8 @@ func (p *reconciler) dropReleasesUnder(ctx context.Context, prefix string) error
 	for _, release := range dropped {
 		names = append(names, release.Name)
 	}
-	p.driver.Record(p.Resource, nil, corev1.EventTypeNormal, configsync.Because("ReleasesDeleted",
-		"The store namespace had its limit of releases, so the operator deleted the unused %s.", configsync.NameSome(names)))
+	p.driver.Record(p.Resource, nil, corev1.EventTypeNormal, configsync.Reasonf("ReleasesDeleted",
+		"The store namespace had its limit of releases, so the operator deleted the unused %s.", configsync.QuoteSome(names)))
 	return nil
 }
 

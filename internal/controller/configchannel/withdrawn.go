@@ -11,7 +11,7 @@ import (
 
 // withdrawnWarnings names the withdrawn or undone changes that a rollout of the keys brings
 // back. An error doesn't stop the rollout, which may be the way out of an outage.
-func (p *reconciler) withdrawnWarnings(ctx context.Context) []decision.Why {
+func (p *reconciler) withdrawnWarnings(ctx context.Context) []decision.ConditionReason {
 	if p.Matches { // The last rollout had the same keys, so no withdrawn change returns unnoticed.
 		return nil
 	}
@@ -24,5 +24,5 @@ func (p *reconciler) withdrawnWarnings(ctx context.Context) []decision.Why {
 	if found.Warning == "" {
 		return nil
 	}
-	return []decision.Why{{Reason: "WithdrawnChangesReturn", Message: "The store warns: " + found.Warning + "."}}
+	return []decision.ConditionReason{{Reason: "WithdrawnChangesReturn", Message: "The store warns: " + found.Warning + "."}}
 }

@@ -68,7 +68,7 @@ func (p *reconciler) saveOldContents(ctx context.Context, g *group, next []decis
 		if err == nil {
 			continue
 		}
-		condition := configsync.Because(o.target().refusedReason, "The operator can't keep the old content in %s %s: %v", o.target().kind, o.previousName(), err)
+		condition := configsync.Reasonf(o.target().refusedReason, "The operator can't keep the old content in %s %s: %v", o.target().kind, o.previousName(), err)
 		for j, member := range g.members {
 			next[j].delivery = keepObject(member, condition)
 		}
@@ -85,7 +85,7 @@ func (p *reconciler) writeObjects(ctx context.Context, g *group, next []decision
 			return err // Another client wrote the object. The next reconcile reads it again.
 		}
 		if err != nil {
-			next[i].delivery = keepObject(o, configsync.Because(o.target().refusedReason, "%v", err))
+			next[i].delivery = keepObject(o, configsync.Reasonf(o.target().refusedReason, "%v", err))
 		}
 	}
 	for i, o := range g.members {
@@ -105,5 +105,5 @@ func (p *reconciler) writeObject(ctx context.Context, current, desired client.Ob
 	case current == nil:
 		return p.driver.Client.Create(ctx, desired)
 	}
-	return p.driver.Client.Patch(ctx, desired, configsync.Locked(current))
+	return p.driver.Client.Patch(ctx, desired, configsync.OptimisticPatch(current))
 }

@@ -51,7 +51,7 @@ func (p *reconciler) restartWorkloads(ctx context.Context, g *group, next []deci
 			}
 			d.status.RestartedTime = &metav1.Time{Time: o.now}
 			p.driver.Record(o.export, w.object, corev1.EventTypeNormal,
-				configsync.Because("Restarted", "Restarted %s %s for revision %d.", name.Kind, name.Name, d.status.Revision))
+				configsync.Reasonf("Restarted", "Restarted %s %s for revision %d.", name.Kind, name.Name, d.status.Revision))
 		}
 	}
 }

@@ -105,7 +105,7 @@ func (p *reconciler) deleteStuck(ctx context.Context, o *observed, pods []corev1
 			return client.IgnoreNotFound(err)
 		}
 		p.driver.Record(o.export, pod, corev1.EventTypeNormal,
-			configsync.Because("PodDeleted", "Deleted the unready pod %s, which held up the update of its workload.", pod.Name))
+			configsync.Reasonf("PodDeleted", "Deleted the unready pod %s, which held up the update of its workload.", pod.Name))
 	}
 	return nil
 }
@@ -149,9 +149,9 @@ func (p *reconciler) runTrial(ctx context.Context, g *group, plan *trial.Plan, n
 	if err := p.driver.Client.Patch(ctx, scaled, client.MergeFrom(set)); err != nil {
 		return err
 	}
-	event := configsync.Because("TrialStarted", "ReplicaSet %s tries release %s for Deployment %s.", name, plan.Members[0].Memory.Release, wanted.Deployment)
+	event := configsync.Reasonf("TrialStarted", "ReplicaSet %s tries release %s for Deployment %s.", name, plan.Members[0].Memory.Release, wanted.Deployment)
 	if wanted.Pods == 0 {
-		event = configsync.Because("TrialYielded", "ReplicaSet %s was scaled to zero, because the pods of Deployment %s need the capacity.", name, wanted.Deployment)
+		event = configsync.Reasonf("TrialYielded", "ReplicaSet %s was scaled to zero, because the pods of Deployment %s need the capacity.", name, wanted.Deployment)
 	}
 	p.driver.Record(owner.export, scaled, corev1.EventTypeNormal, event)
 	return nil

@@ -70,7 +70,7 @@ func readContent(ctx context.Context, s *configsync.Store, spec *v1.ConfigExport
 	}
 	form, known := documentFormats[spec.Format]
 	if !known {
-		return content{}, configsync.Because(v1.ReasonRenderFailed, "This operator doesn't know format %s. Upgrade it.", spec.Format)
+		return content{}, configsync.Reasonf(v1.ReasonRenderFailed, "This operator doesn't know format %s. Upgrade it.", spec.Format)
 	}
 	options := renderOptions(spec)
 	rendered, err := render(ctx, s, options)
@@ -136,10 +136,10 @@ func variablesOf(env []byte) (files, error) {
 	all := files{}
 	for _, variable := range variables {
 		if !utf8.ValidString(variable.Value) { // envFrom would skip binaryData.
-			return nil, configsync.Because(v1.ReasonRenderFailed, "Variable %s is not UTF-8. Correct the value, or use format Files.", variable.Name)
+			return nil, configsync.Reasonf(v1.ReasonRenderFailed, "Variable %s is not UTF-8. Correct the value, or use format Files.", variable.Name)
 		}
 		if size := len(variable.Name) + len("=") + len(variable.Value); size > maxVariableBytes {
-			return nil, configsync.Because(v1.ReasonRenderFailed, "Variable %s has %d bytes with its name, and Linux starts no program with more than %d. "+
+			return nil, configsync.Reasonf(v1.ReasonRenderFailed, "Variable %s has %d bytes with its name, and Linux starts no program with more than %d. "+
 				"Shorten the value, or use format Files.", variable.Name, size, maxVariableBytes)
 		}
 		all[variable.Name] = variable.Value
@@ -168,15 +168,15 @@ type renderError struct{ error }
 // explainReadError converts an error of readContent into a Ready reason, hiding messages that may quote a
 // sensitive value. A missing channel or release counts as an empty source, because the channel may be applied
 // together with its export.
-func explainReadError(err error, source *v1.ExportSource, sensitive bool) configsync.Why {
+func explainReadError(err error, source *v1.ExportSource, sensitive bool) configsync.ConditionReason {
 	condition := configsync.Explain(err)
 	_, local := errors.AsType[renderError](err)
 	switch {
 	case sensitive && (local || errors.Is(err, store.CodeRenderConflict)):
-		return configsync.Because(v1.ReasonRenderFailed, "The keys don't render, and the cause may quote a sensitive value. "+
+		return configsync.Reasonf(v1.ReasonRenderFailed, "The keys don't render, and the cause may quote a sensitive value. "+
 			"To see it, run conclave render with the options of spec.source and spec.format.")
 	case local:
-		return configsync.Because(v1.ReasonRenderFailed, "%v", err)
+		return configsync.Reasonf(v1.ReasonRenderFailed, "%v", err)
 	}
 	if source.Channel != "" && (errors.Is(err, store.CodeNoChannel) || errors.Is(err, store.CodeNoRelease)) {
 		condition.Reason = v1.ReasonSourceEmpty
@@ -200,7 +200,7 @@ func readFiles(ctx context.Context, s *configsync.Store, source *v1.ExportSource
 	}
 	// Check the channel again. Once it has left a release, unapproved content can take that release's name.
 	if current, err := releaseOf(ctx, s, source); err != nil || current != release {
-		return content{}, cmp.Or[error](err, configsync.Because(v1.ReasonSyncing, "Channel %s moved during the read. The operator reads it again.", source.Channel))
+		return content{}, cmp.Or[error](err, configsync.Reasonf(v1.ReasonSyncing, "Channel %s moved during the read. The operator reads it again.", source.Channel))
 	}
 	c, layers := content{files: files{}, revision: batch.Revision, keys: make([]int, len(items))}, make([]document.Layer, len(items))
 	for i, result := range batch.Results {
@@ -244,7 +244,7 @@ func overriddenFileWarnings(layers []document.Layer) []string {
 	if len(keys) == 0 {
 		return nil
 	}
-	return []string{"the keys " + configsync.NameSome(keys) + " override files, which may lose or reorder fields; name the files in source.keys"}
+	return []string{"the keys " + configsync.QuoteSome(keys) + " override files, which may lose or reorder fields; name the files in source.keys"}
 }
 
 // renderWarnings returns a render's warnings, except about missing layers and keys, which the status already

@@ -30,7 +30,7 @@ type decision struct {
 func decide(g *group) []decision {
 	var plan trial.Plan
 	if g.unreadMember() == nil && len(g.active()) > 0 {
-		plan = trial.Pursue(g.trialInput(), g.wantedContents())
+		plan = trial.DecideWithOwnTrial(g.trialInput(), g.wantedContents())
 	}
 	var all []decision
 	for _, o := range g.members {
@@ -146,15 +146,15 @@ func (o *observed) rolloutBlocker() rolloutBlocker {
 }
 
 // readFailure returns the failure of a read that isn't the content's fault, or the zero value.
-func (o *observed) readFailure() configsync.Why {
-	for _, failure := range []configsync.Why{o.stable.failure, o.rollout.candidate.failure} {
+func (o *observed) readFailure() configsync.ConditionReason {
+	for _, failure := range []configsync.ConditionReason{o.stable.failure, o.rollout.candidate.failure} {
 		switch failure.Reason {
 		case "", v1.ReasonRenderFailed, v1.ReasonSourceEmpty, v1.ReasonTooLarge:
 		default:
 			return failure
 		}
 	}
-	return configsync.Why{}
+	return configsync.ConditionReason{}
 }
 
 // rolloutMode says how a reconcile treats spec.rollout.

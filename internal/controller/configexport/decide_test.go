@@ -240,7 +240,7 @@ func TestDecideCandidate(t *testing.T) {
 		{"a candidate that the object can't hold is rejected", given{offered, func(o *singleExport) { o.rollout.candidate.content.files = files{"a/b": ""} }},
 			outcome{"announce Rejected", "Progressing", "is not a ConfigMap key", "Rejected", soon}},
 		{"so is one that doesn't render", given{offered, func(o *singleExport) {
-			o.rollout.candidate = readResult{failure: configsync.Because(v1.ReasonRenderFailed, "Bad.")}
+			o.rollout.candidate = readResult{failure: configsync.Reasonf(v1.ReasonRenderFailed, "Bad.")}
 		}},
 			outcome{"announce Rejected", "Progressing", "release new: Bad.", "Rejected", soon}},
 		{"a stable release that can't be exported still allows a trial", given{offered, func(o *singleExport) { o.stable = readResult{failure: configsync.TooLarge()} }},
@@ -277,7 +277,7 @@ func TestDecideRolloutBlockers(t *testing.T) {
 		{"an uncounted export goes on asking", given{func(o *singleExport) { o.rollout.uncounted = true }},
 			outcome{"", "RolloutUnavailable", "Add configexports:pay to the channel's reporters only if", "", period}},
 		{"an outage keeps the trial", given{trialExists, storeFails(outage)}, outcome{"", "StoreUnavailable", "", "Trial", soon}},
-		{"a refusal ends it", given{trialExists, storeFails(configsync.Because(v1.ReasonForbidden, "No."))}, outcome{"remove the trial", "Forbidden", "", "Trial", soon}},
+		{"a refusal ends it", given{trialExists, storeFails(configsync.Reasonf(v1.ReasonForbidden, "No."))}, outcome{"remove the trial", "Forbidden", "", "Trial", soon}},
 		{"a failed read of the candidate neither rejects it nor takes it away",
 			given{offered, lastStep, recorded(v1.ExportUpdating), delivered("new"), func(o *singleExport) { o.rollout.candidate = readResult{failure: configsync.Explain(outage)} }},
 			outcome{"", "StoreUnavailable", "", "Updating", soon}},

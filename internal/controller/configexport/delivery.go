@@ -25,7 +25,7 @@ type delivery struct {
 	// label lists the workloads that get their labels, without a restart.
 	label  []v1.Workload
 	status v1.ConfigExportStatus
-	ready  configsync.Why
+	ready  configsync.ConditionReason
 	// wait is the time until pending restarts are due.
 	wait time.Duration
 }
@@ -72,7 +72,7 @@ func decideDelivery(o *observed, chosen contentChoice) delivery {
 	switch {
 	case len(o.export.Spec.Restart) > 0 && !o.mayRestart:
 		status.PendingRestarts = needs.restart
-		d.ready = configsync.Because(v1.ReasonRestartFailed, "The %s is current, but restarts are off. %s. Otherwise remove spec.restart.", o.target().kind, rbacRemedy)
+		d.ready = configsync.Reasonf(v1.ReasonRestartFailed, "The %s is current, but restarts are off. %s. Otherwise remove spec.restart.", o.target().kind, rbacRemedy)
 	case len(needs.restart) > 0 && (d.changed || d.wait > 0):
 		status.PendingRestarts = needs.restart
 		d.ready = o.restartPending()
@@ -99,16 +99,16 @@ func (o *observed) recordSources(status *v1.ConfigExportStatus, r readResult, di
 
 // sourceState returns the Ready condition for delivered content. If the object keeps old content, it reports any
 // problem with the stable content that should replace it.
-func (o *observed) sourceState(r readResult) configsync.Why {
+func (o *observed) sourceState(r readResult) configsync.ConditionReason {
 	if !r.old {
 		return o.syncedCondition(r.content)
 	}
-	return cmp.Or(o.contentProblem(o.stable), configsync.Because(v1.ReasonSynced, "%s %s keeps its old content.", o.target().kind, o.export.Name))
+	return cmp.Or(o.contentProblem(o.stable), configsync.Reasonf(v1.ReasonSynced, "%s %s keeps its old content.", o.target().kind, o.export.Name))
 }
 
 // keepObject returns a delivery that changes no content. The policy Retain still takes effect, so that users can
 // remove an export without a working store.
-func keepObject(o *observed, condition configsync.Why) delivery {
+func keepObject(o *observed, condition configsync.ConditionReason) delivery {
 	status := *o.export.Status.DeepCopy()
 	switch {
 	case condition.Reason == v1.ReasonSyncPaused && (o.owns(o.object) || o.mayWrite(o.object) && status.Digest != ""):
@@ -150,7 +150,7 @@ func recordChange(o *observed, status *v1.ConfigExportStatus, c content, digest 
 }
 
 // deliveryBlocker returns why the object must stay unchanged, or the zero value.
-func (o *observed) deliveryBlocker(chosen readResult) configsync.Why {
+func (o *observed) deliveryBlocker(chosen readResult) configsync.ConditionReason {
 	switch {
 	case o.paused():
 		return configsync.Paused()
@@ -161,13 +161,13 @@ func (o *observed) deliveryBlocker(chosen readResult) configsync.Why {
 	case o.isImmutable() && o.objectDiffers(chosen.content.files):
 		return o.immutableProblem()
 	case chosen.old:
-		return configsync.Why{}
+		return configsync.ConditionReason{}
 	}
 	return o.contentProblem(chosen)
 }
 
 // contentProblem returns why the result of a read can't be exported, or the zero value.
-func (o *observed) contentProblem(r readResult) configsync.Why {
+func (o *observed) contentProblem(r readResult) configsync.ConditionReason {
 	if r.failure.Reason != "" {
 		return r.failure
 	}

@@ -78,11 +78,11 @@ func (f files) digest() string {
 }
 
 // check returns why a ConfigMap or Secret can't hold the files, or the zero value.
-func (f files) check(kind v1.ExportTarget) configsync.Why {
+func (f files) check(kind v1.ExportTarget) configsync.ConditionReason {
 	size := 0
 	for _, name := range slices.Sorted(maps.Keys(f)) {
 		if len(validation.IsConfigMapKey(name)) > 0 {
-			return configsync.Because(v1.ReasonRenderFailed, "%q is not a %s key, which has up to 253 letters, digits, -, _ and dots. "+
+			return configsync.Reasonf(v1.ReasonRenderFailed, "%q is not a %s key, which has up to 253 letters, digits, -, _ and dots. "+
 				"Rename the key, or use a format such as JSON.", name, kind)
 		}
 		size += len(name) + len(f[name])
@@ -90,5 +90,5 @@ func (f files) check(kind v1.ExportTarget) configsync.Why {
 	if size > v1.MaxConfigBytes {
 		return configsync.TooLarge()
 	}
-	return configsync.Why{}
+	return configsync.ConditionReason{}
 }

@@ -47,7 +47,7 @@ func (g *group) unreadMember() *observed {
 
 // shouldReport reports whether a member sends verdicts to its channel.
 func (g *group) shouldReport(o *observed) bool {
-	return trial.Reports(g.workloads, int(o.level)) || g.copyAwaitsManualUpdate()
+	return trial.ShouldReport(g.workloads, int(o.level)) || g.copyAwaitsManualUpdate()
 }
 
 // copyAwaitsManualUpdate reports whether an export with spec.copyOf has a workload that is paused, or has

@@ -18,7 +18,7 @@ import (
 
 // watchedKinds lists the objects whose changes wake an idle export. Pods aren't needed, because a workload's
 // status changes with their readiness.
-var watchedKinds = []configsync.Followed{
+var watchedKinds = []configsync.WatchedKind{
 	{Kind: v1.GroupVersion.WithKind(v1.KindConfigExport), Cached: true},
 	{Kind: corev1.SchemeGroupVersion.WithKind("ConfigMap"), Label: v1.LabelExport, Cached: true},
 	{Kind: corev1.SchemeGroupVersion.WithKind("PersistentVolumeClaim")},
@@ -59,7 +59,7 @@ func (o *observed) canIdle(d *decision) bool {
 	// release, which can't advance a rollout. "No replicas" would complete one untried.
 	acceptsStable := d.rollout.memberPlan.Verdict.State == store.ReaderAccepted && !o.rollout.reply.Candidate
 	isIdle := !d.rollout.plan.Busy && d.rollout.plan.Reason == ""
-	return d.rollout.mode == rolloutOn && acceptsStable && isIdle && !trial.HabitMayExpire(&d.rollout.memberPlan.Memory)
+	return d.rollout.mode == rolloutOn && acceptsStable && isIdle && !trial.BaselineExitMayExpire(&d.rollout.memberPlan.Memory)
 }
 
 // idleExport holds the state for the periodic check of an idle export. It has no configuration values.
@@ -93,7 +93,7 @@ func (c *controller) idleGroup(p *reconciler, g *group, wait time.Duration) {
 		names = append(names, o.export.Name)
 	}
 	d, first := p.driver, members[0].export
-	r := configsync.Rest{Unchanged: func(ctx context.Context) bool {
+	r := configsync.IdleCheck{Unchanged: func(ctx context.Context) bool {
 		locked := c.locks.tryLock(first.Namespace, names)
 		if !locked {
 			return false
@@ -108,7 +108,7 @@ func (c *controller) idleGroup(p *reconciler, g *group, wait time.Duration) {
 	if first.Spec.Source.Channel != "" {
 		r.Every = wait
 	}
-	d.Rest(r)
+	d.Idle(r)
 }
 
 // storeUnchanged repeats an export's report and its read, and reports whether the responses are the same.
@@ -135,7 +135,7 @@ func (r *idleExport) storeUnchanged(ctx context.Context, d *configsync.Driver) b
 // idleMember leaves an export idle while its group stays the same. The group's first member reconciles it.
 func (c *controller) idleMember(d *configsync.Driver, export *v1.ConfigExport, names []string) {
 	configsync.DropValues(export)
-	d.Rest(configsync.Rest{Every: d.Period, Unchanged: func(ctx context.Context) bool { return c.hasGroup(ctx, d, export, names) }})
+	d.Idle(configsync.IdleCheck{Every: d.Period, Unchanged: func(ctx context.Context) bool { return c.hasGroup(ctx, d, export, names) }})
 }
 
 // hasGroup reports whether an export's group is known to have these members.

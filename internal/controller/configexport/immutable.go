@@ -19,12 +19,12 @@ func (o *observed) isImmutable() bool {
 }
 
 // immutableProblem returns the condition Ready for an immutable object, or the zero value.
-func (o *observed) immutableProblem() configsync.Why {
+func (o *observed) immutableProblem() configsync.ConditionReason {
 	if !o.isImmutable() {
-		return configsync.Why{}
+		return configsync.ConditionReason{}
 	}
 	kind := o.target().kind
-	return configsync.Because(o.target().refusedReason,
+	return configsync.Reasonf(o.target().refusedReason,
 		"%s %s is immutable, so no change can reach it. Delete it, and the export creates a mutable one: %s",
 		kind, o.export.Name, o.deleteCommand(kind))
 }

@@ -72,7 +72,7 @@ func (w *world) disturb(r *rand.Rand) {
 	case 0, 1:
 		w.store([]files{{}, {"a": "1"}, {"a": "2"}, {"a": "1", "b": "\xff"}, {"a/b": "1"}}[r.IntN(5)])
 	case 2:
-		w.stable.failure = []configsync.Why{{}, {}, {Reason: v1.ReasonStoreUnavailable}}[r.IntN(3)]
+		w.stable.failure = []configsync.ConditionReason{{}, {}, {Reason: v1.ReasonStoreUnavailable}}[r.IntN(3)]
 	case 3:
 		w.object = []client.Object{nil, nil, w.target().newObject()}[r.IntN(3)]
 	case 4:
@@ -105,7 +105,7 @@ func TestRandomEditsFailuresAndCrashes(t *testing.T) {
 			w.disturb(r)
 		}
 		w.store(files{"a": "2"})
-		w.stable.failure, w.object, w.mayRestart, w.now = configsync.Why{}, nil, true, w.now.Add(time.Minute)
+		w.stable.failure, w.object, w.mayRestart, w.now = configsync.ConditionReason{}, nil, true, w.now.Add(time.Minute)
 		w.reconcile(3)
 		w.reconcile(3)
 		w.require(maps.Equal(w.running, w.stable.content.files), "the workload ends with the stored content")

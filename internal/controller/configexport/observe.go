@@ -65,7 +65,7 @@ func (p *reconciler) observe(ctx context.Context, g *group) error {
 	// Ask the channel before reading the stable release, so that the stable content is never older than the
 	// channel's reply.
 	if active := g.active(); len(active) > 0 && g.shouldReport(active[0]) {
-		initialVerdict := trial.Greeting(g.trialSetup())
+		initialVerdict := trial.InitialVerdict(g.trialSetup())
 		for _, o := range active {
 			p.askChannel(ctx, g, o, initialVerdict)
 		}

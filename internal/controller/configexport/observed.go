@@ -54,7 +54,7 @@ type observed struct {
 type readResult struct {
 	// content is valid only if failure is the zero value.
 	content content
-	failure configsync.Why
+	failure configsync.ConditionReason
 	// undone is set if the content is a channel's stable release after an undo.
 	undone bool
 	// old is set if the content is what the object had before an edit or a takeover. It has only files and a revision.

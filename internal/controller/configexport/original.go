@@ -159,11 +159,11 @@ func (l *storeLink) readSeed(ctx context.Context, o *observed) readResult {
 	case err != nil:
 		return readResult{failure: explainReadError(err, &spec.Source, l.sensitive.Any())}
 	case o.original == nil && !o.wantsEmptyCopy():
-		return readResult{failure: configsync.Because(v1.ReasonSourceEmpty,
+		return readResult{failure: configsync.Reasonf(v1.ReasonSourceEmpty,
 			"ConfigMap %s doesn't exist, so there is nothing to copy. Deploy it, or delete this ConfigExport.",
 			spec.CopyOf)}
 	case !maps.Equal(live.files, filesOf(o.original)):
-		return readResult{failure: configsync.Because(v1.ReasonSourceEmpty,
+		return readResult{failure: configsync.Reasonf(v1.ReasonSourceEmpty,
 			"Prefix %q doesn't have the keys of ConfigMap %s yet. If that lasts, read the condition Ready of its ConfigSet.",
 			spec.Source.Prefix, spec.CopyOf)}
 	}
@@ -188,7 +188,7 @@ func (o *observed) recordCopyState(d *delivery) {
 			d.status.PendingRestarts = o.workloadsThat(trial.UsesOptionally)
 		}
 		if d.ready.Reason == v1.ReasonSynced { // The next reconcile looks at the channel and the pods.
-			d.ready = configsync.Because(v1.ReasonSyncing, "%s %s has the live keys.", o.target().kind, o.export.Name)
+			d.ready = configsync.Reasonf(v1.ReasonSyncing, "%s %s has the live keys.", o.target().kind, o.export.Name)
 			d.wait = settleTime
 		}
 	case awaitingRelease:

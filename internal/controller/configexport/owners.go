@@ -122,7 +122,7 @@ func (p *reconciler) updateOwners(ctx context.Context, g *group, next []decision
 		}
 		err := p.writeObject(ctx, current, desired)
 		if apierrors.IsForbidden(err) || apierrors.IsInvalid(err) {
-			p.driver.Record(o.export, nil, corev1.EventTypeWarning, configsync.Because("OwnersRefused",
+			p.driver.Record(o.export, nil, corev1.EventTypeWarning, configsync.Reasonf("OwnersRefused",
 				"The operator can't set the owners of %s %s: %v. On OpenShift, grant it delete on that object.",
 				o.target().kind, o.export.Name, err))
 		} else if client.IgnoreNotFound(err) != nil {

@@ -39,16 +39,16 @@ func (o *observed) hasWritten(object client.Object) bool {
 func (o *observed) objectIsTaken() bool { return o.object != nil && !o.mayWrite(o.object) }
 
 // takenProblem returns the Ready condition for an object that the export may not write.
-func (o *observed) takenProblem() configsync.Why {
+func (o *observed) takenProblem() configsync.ConditionReason {
 	if o.clusterID == "" && o.storeErr != nil && isOrphan(o.object) {
 		return configsync.Explain(o.storeErr) // Only the cluster's ID shows whether the object is the export's.
 	}
 	kind, name := o.target().kind, o.export.Name
-	condition := configsync.Because(o.target().takenReason, "%s %s doesn't belong to this ConfigExport. Delete it, or use another name.", kind, name)
+	condition := configsync.Reasonf(o.target().takenReason, "%s %s doesn't belong to this ConfigExport. Delete it, or use another name.", kind, name)
 	if !isAdoptable(o.object) {
 		return condition
 	}
-	return configsync.Because(condition.Reason, "%s To let the export take it over, run: kubectl -n %s label --overwrite %s %s %s=%[4]s",
+	return configsync.Reasonf(condition.Reason, "%s To let the export take it over, run: kubectl -n %s label --overwrite %s %s %s=%[4]s",
 		condition.Message, o.export.Namespace, strings.ToLower(string(kind)), name, v1.LabelAdopt)
 }
 

@@ -20,7 +20,7 @@ const startupGrace = 30 * time.Second
 // statusReport is an export's next status and Ready condition.
 type statusReport struct {
 	status v1.ConfigExportStatus
-	ready  configsync.Why
+	ready  configsync.ConditionReason
 	// wait is the time until the delivery needs another reconcile.
 	wait time.Duration
 }
@@ -42,7 +42,7 @@ func buildReport(g *group, o *observed, done *delivery, rollout *rolloutDecision
 	if g.tooLarge {
 		sentences = append(sentences, fmt.Sprintf("Warning: shared workloads connect over %d exports of this channel, so each tries changes alone. Use several channels.", maxGroup))
 	}
-	r.ready = configsync.Because(condition.Reason, "%s", strings.Join(sentences, " "))
+	r.ready = configsync.Reasonf(condition.Reason, "%s", strings.Join(sentences, " "))
 	return r
 }
 
@@ -81,7 +81,7 @@ func (o *observed) unavailableWarning(status *v1.ConfigExportStatus) string {
 
 // rolloutStatus returns the next status.rollout. With rolloutOff, the old value stays until the trials are gone.
 // It also stays if spec.rollout may resume, as after a pause, because the workloads may have a candidate.
-func (o *observed) rolloutStatus(rollout *rolloutDecision, delivered configsync.Why) *v1.ExportRolloutStatus {
+func (o *observed) rolloutStatus(rollout *rolloutDecision, delivered configsync.ConditionReason) *v1.ExportRolloutStatus {
 	if rollout.mode == rolloutOn {
 		return &rollout.memberPlan.Memory
 	}
@@ -94,23 +94,23 @@ func (o *observed) rolloutStatus(rollout *rolloutDecision, delivered configsync.
 
 // readyWithRollout returns the Ready condition. A failure of the delivery takes precedence over the rollout's
 // state.
-func (g *group) readyWithRollout(rollout *rolloutDecision, delivered configsync.Why) configsync.Why {
+func (g *group) readyWithRollout(rollout *rolloutDecision, delivered configsync.ConditionReason) configsync.ConditionReason {
 	synced := delivered.Reason == v1.ReasonSynced
 	hasReplicas := slices.ContainsFunc(g.workloads, func(w trial.Workload) bool { return w.Replicas > 0 })
-	givesVerdict := slices.ContainsFunc(g.workloads, func(w trial.Workload) bool { return w.Judges() })
+	givesVerdict := slices.ContainsFunc(g.workloads, func(w trial.Workload) bool { return w.GivesVerdict() })
 	lacksVerdict := hasReplicas && !givesVerdict && !g.copyAwaitsManualUpdate()
 	unprotected := rollout.noEffect != "" || (rollout.mode == rolloutOn && lacksVerdict)
 	switch {
 	case rollout.plan.Reason != "" && (synced || delivered.Reason == v1.ReasonSyncing):
-		return configsync.Because(rollout.plan.Reason, "%s", rollout.plan.Message)
+		return configsync.Reasonf(rollout.plan.Reason, "%s", rollout.plan.Message)
 	case synced && unprotected:
-		return configsync.Why{Reason: v1.ReasonRolloutUnavailable, Message: delivered.Message}
+		return configsync.ConditionReason{Reason: v1.ReasonRolloutUnavailable, Message: delivered.Message}
 	}
 	return delivered
 }
 
 // rolloutNotes returns further sentences for Ready.
-func rolloutNotes(rollout *rolloutDecision, status *v1.ExportRolloutStatus, ready configsync.Why) []string {
+func rolloutNotes(rollout *rolloutDecision, status *v1.ExportRolloutStatus, ready configsync.ConditionReason) []string {
 	switch {
 	case rollout.noEffect != "":
 		return []string{"spec.rollout has no effect, because " + rollout.noEffect}
@@ -121,20 +121,20 @@ func rolloutNotes(rollout *rolloutDecision, status *v1.ExportRolloutStatus, read
 }
 
 // phaseEvent returns the event for a rollout that has entered a new phase, or zero values if there is no event.
-func phaseEvent(before, after *v1.ExportRolloutStatus) (eventType string, condition configsync.Why) {
+func phaseEvent(before, after *v1.ExportRolloutStatus) (eventType string, condition configsync.ConditionReason) {
 	switch {
 	case after.Phase == before.Phase && after.ID == before.ID:
 	case after.Phase == v1.ExportRejected:
-		return corev1.EventTypeWarning, configsync.Because(eventRejected, "Rejected release %s: %s.", after.Release, after.Failure)
+		return corev1.EventTypeWarning, configsync.Reasonf(eventRejected, "Rejected release %s: %s.", after.Release, after.Failure)
 	case after.Phase == v1.ExportUpdating && after.FailsOnStable:
-		return corev1.EventTypeWarning, configsync.Because("Rescued", "The workloads get release %s early, because they fail on the stable content.", after.Release)
+		return corev1.EventTypeWarning, configsync.Reasonf("Rescued", "The workloads get release %s early, because they fail on the stable content.", after.Release)
 	case after.Phase == v1.ExportUpdating && len(after.Shortages) > 0:
-		return corev1.EventTypeWarning, configsync.Because("TrialSkipped", "Deployment %s gets release %s without a trial, which found no room.",
+		return corev1.EventTypeWarning, configsync.Reasonf("TrialSkipped", "Deployment %s gets release %s without a trial, which found no room.",
 			after.Shortages[0].Deployment, after.Release)
 	case after.Phase == v1.ExportUpdating:
-		return corev1.EventTypeNormal, configsync.Because("Updating", "The workloads get release %s.", after.Release)
+		return corev1.EventTypeNormal, configsync.Reasonf("Updating", "The workloads get release %s.", after.Release)
 	}
-	return "", configsync.Why{}
+	return "", configsync.ConditionReason{}
 }
 
 // eventRejected is the reason of the event that RejectionsMetric counts.

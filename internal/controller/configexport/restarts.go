@@ -17,7 +17,7 @@ import (
 type workloadNeeds struct {
 	restart, label []v1.Workload
 	// problem says why a workload can't get the content, or is the zero value.
-	problem configsync.Why
+	problem configsync.ConditionReason
 }
 
 func (o *observed) workloadNeeds(status *v1.ConfigExportStatus) (needs workloadNeeds) {
@@ -38,8 +38,8 @@ func (o *observed) workloadNeeds(status *v1.ConfigExportStatus) (needs workloadN
 		}
 	}
 	if needs.problem.Reason == "" && len(missing) > 0 {
-		needs.problem = configsync.Because(v1.ReasonWorkloadMissing, "The %s is current, but the workloads %s don't exist. Create them, or correct spec.restart.",
-			o.target().kind, configsync.NameSome(missing))
+		needs.problem = configsync.Reasonf(v1.ReasonWorkloadMissing, "The %s is current, but the workloads %s don't exist. Create them, or correct spec.restart.",
+			o.target().kind, configsync.QuoteSome(missing))
 	}
 	return needs
 }
@@ -89,21 +89,21 @@ func (o *observed) deliveredDigest() string {
 // digestLabel returns the digest of the current content, shortened to fit a label's 63 characters.
 func digestLabel(status *v1.ConfigExportStatus) string { return fmt.Sprintf("%.32s", status.Digest) }
 
-func (o *observed) restartPending() configsync.Why {
-	return configsync.Because(v1.ReasonSyncing, "The %s is current, and a restart is pending.", o.target().kind)
+func (o *observed) restartPending() configsync.ConditionReason {
+	return configsync.Reasonf(v1.ReasonSyncing, "The %s is current, and a restart is pending.", o.target().kind)
 }
 
-func (o *observed) restartFailed(name v1.Workload, err error) configsync.Why {
+func (o *observed) restartFailed(name v1.Workload, err error) configsync.ConditionReason {
 	if apierrors.IsForbidden(err) {
 		err = fmt.Errorf("%w. If it lacks permissions: %s", err, rbacRemedy)
 	}
-	return configsync.Because(v1.ReasonRestartFailed, "The %s is current, but the operator can't restart %s %s: %v", o.target().kind, name.Kind, name.Name, err)
+	return configsync.Reasonf(v1.ReasonRestartFailed, "The %s is current, but the operator can't restart %s %s: %v", o.target().kind, name.Kind, name.Name, err)
 }
 
 // missedRestart describes a workload that joined spec.restart after a change. The operator doesn't
 // restart it, because no trial has run the content for it.
-func (o *observed) missedRestart(name v1.Workload, pod string) configsync.Why {
-	return configsync.Because(v1.ReasonCandidateBlocked,
+func (o *observed) missedRestart(name v1.Workload, pod string) configsync.ConditionReason {
+	return configsync.Reasonf(v1.ReasonCandidateBlocked,
 		"The %s is current, but %s %s was listed after the last change, so pod %s may run old values. "+
 			"Run: kubectl -n %s rollout restart %s/%s",
 		o.target().kind, name.Kind, name.Name, pod, o.export.Namespace, strings.ToLower(name.Kind), name.Name)

@@ -10,24 +10,24 @@ import (
 
 // missingSource returns why the content is incomplete, or the zero value. Losing an
 // overlay must not start production on the base's values.
-func (o *observed) missingSource(r readResult) configsync.Why {
+func (o *observed) missingSource(r readResult) configsync.ConditionReason {
 	source := &o.export.Spec.Source
 	if o.export.Spec.CopyOf != "" {
-		return configsync.Why{} // observeOriginal has already replaced content that must not be empty.
+		return configsync.ConditionReason{} // observeOriginal has already replaced content that must not be empty.
 	}
 	if len(source.Keys) > 0 {
 		return o.missingFile(r)
 	}
 	if r.content.keys[0] == 0 || len(r.content.files) == 0 {
-		return configsync.Because(v1.ReasonSourceEmpty, "Prefix %q has no keys to export. Write some, or correct spec.source.", source.Prefix)
+		return configsync.Reasonf(v1.ReasonSourceEmpty, "Prefix %q has no keys to export. Write some, or correct spec.source.", source.Prefix)
 	}
 	_, empty := o.overlays(r.content)
 	for _, overlay := range empty {
 		if slices.Contains(o.export.Status.FilledOverlays, overlay) && !o.mayShrink(r) {
-			return configsync.Because(v1.ReasonSourceEmpty, "Overlay %q was emptied. Restore its keys, or remove it from spec.source.overlays.", overlay)
+			return configsync.Reasonf(v1.ReasonSourceEmpty, "Overlay %q was emptied. Restore its keys, or remove it from spec.source.overlays.", overlay)
 		}
 	}
-	return configsync.Why{}
+	return configsync.ConditionReason{}
 }
 
 // mayShrink reports whether the content may lack a file or an overlay that the export had before. That is
@@ -47,27 +47,27 @@ func (o *observed) mayShrink(r readResult) bool {
 }
 
 // missingFile is missingSource for an export with source.keys.
-func (o *observed) missingFile(r readResult) configsync.Why {
+func (o *observed) missingFile(r readResult) configsync.ConditionReason {
 	source := &o.export.Spec.Source
 	for _, layer := range layersOf(source) {
 		for _, name := range source.Keys {
 			key := layer + name
 			deleted := slices.Contains(o.export.Status.Sources, key) && !slices.Contains(r.content.sources, key)
 			if deleted && !o.mayShrink(r) {
-				return configsync.Because(v1.ReasonSourceEmpty, "Key %q was deleted. Write it again, if only as a file without fields, "+
+				return configsync.Reasonf(v1.ReasonSourceEmpty, "Key %q was deleted. Write it again, if only as a file without fields, "+
 					"or remove its name or its layer from spec.source.", key)
 			}
 		}
 	}
 	if len(r.content.sources) == 0 {
-		return configsync.Because(v1.ReasonSourceEmpty, "None of the keys %s exists under %s. Write one, or correct spec.source.",
-			configsync.NameSome(source.Keys), configsync.NameSome(layersOf(source)))
+		return configsync.Reasonf(v1.ReasonSourceEmpty, "None of the keys %s exists under %s. Write one, or correct spec.source.",
+			configsync.QuoteSome(source.Keys), configsync.QuoteSome(layersOf(source)))
 	}
 	if len(r.content.files) == 0 {
-		return configsync.Because(v1.ReasonSourceEmpty, "The keys %s have no fields to export. Write some, or correct spec.source.",
-			configsync.NameSome(r.content.sources))
+		return configsync.Reasonf(v1.ReasonSourceEmpty, "The keys %s have no fields to export. Write some, or correct spec.source.",
+			configsync.QuoteSome(r.content.sources))
 	}
-	return configsync.Why{}
+	return configsync.ConditionReason{}
 }
 
 // overlays lists the overlays that contribute keys, and those that don't.
@@ -84,20 +84,20 @@ func (o *observed) overlays(c content) (filled, empty []string) {
 
 // syncedCondition returns the Ready condition for a current object. It lists empty overlays and missing keys,
 // which may be misspelled, and the render's warnings.
-func (o *observed) syncedCondition(c content) configsync.Why {
+func (o *observed) syncedCondition(c content) configsync.ConditionReason {
 	source := &o.export.Spec.Source
 	message := fmt.Sprintf("%s %s is current.", o.target().kind, o.export.Name)
 	_, empty := o.overlays(c)
 	if len(empty) > 0 && len(source.Keys) == 0 {
-		message += fmt.Sprintf(" The overlays %s have no keys.", configsync.NameSome(empty))
+		message += fmt.Sprintf(" The overlays %s have no keys.", configsync.QuoteSome(empty))
 	} else if len(empty) > 0 {
-		message += fmt.Sprintf(" The overlays %s have none of source.keys.", configsync.NameSome(empty))
+		message += fmt.Sprintf(" The overlays %s have none of source.keys.", configsync.QuoteSome(empty))
 	}
 	absent := slices.DeleteFunc(slices.Clone(source.Keys), func(name string) bool {
 		return slices.ContainsFunc(layersOf(source), func(layer string) bool { return slices.Contains(c.sources, layer+name) })
 	})
 	if len(absent) > 0 {
-		message += fmt.Sprintf(" No layer has the keys %s.", configsync.NameSome(absent))
+		message += fmt.Sprintf(" No layer has the keys %s.", configsync.QuoteSome(absent))
 	}
 	warnings := c.warnings
 	if len(warnings) > 0 && len(o.sensitive) > 0 {
@@ -106,5 +106,5 @@ func (o *observed) syncedCondition(c content) configsync.Why {
 	for _, warning := range warnings {
 		message += " Warning: " + warning + "."
 	}
-	return configsync.Because(v1.ReasonSynced, "%s", message)
+	return configsync.Reasonf(v1.ReasonSynced, "%s", message)
 }

@@ -119,23 +119,23 @@ func (o *observed) deleteCommand(kind v1.ExportTarget) string {
 }
 
 // sensitiveKeysProblem explains why no ConfigMap may get the content.
-func (o *observed) sensitiveKeysProblem() configsync.Why {
+func (o *observed) sensitiveKeysProblem() configsync.ConditionReason {
 	old := ""
 	if o.hasWritten(o.object) {
 		old = " The ConfigMap keeps its old values, so then delete it: " + o.deleteCommand(v1.TargetConfigMap)
 	}
-	return configsync.Because(v1.ReasonSensitiveKeys, "The source overlaps the sensitive prefixes %s, which no ConfigMap may hold. "+
-		"Set spec.target to Secret, or narrow spec.source.%s", configsync.NameSome(o.sensitive), old)
+	return configsync.Reasonf(v1.ReasonSensitiveKeys, "The source overlaps the sensitive prefixes %s, which no ConfigMap may hold. "+
+		"Set spec.target to Secret, or narrow spec.source.%s", configsync.QuoteSome(o.sensitive), old)
 }
 
 // oldTargetProblem returns the Ready condition if the export still owns an object of the other kind, or the zero
 // value.
-func (o *observed) oldTargetProblem() configsync.Why {
+func (o *observed) oldTargetProblem() configsync.ConditionReason {
 	if !o.oldTargetRemains {
-		return configsync.Why{}
+		return configsync.ConditionReason{}
 	}
 	kind, other := o.target().kind, o.target().other
-	return configsync.Because(v1.ReasonOldTargetRemains, "The %s is current, but %s %s keeps old values. Move its pods to the %[1]s, then run: %[4]s",
+	return configsync.Reasonf(v1.ReasonOldTargetRemains, "The %s is current, but %s %s keeps old values. Move its pods to the %[1]s, then run: %[4]s",
 		kind, other, o.export.Name, o.deleteCommand(other))
 }
 

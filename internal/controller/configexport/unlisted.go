@@ -48,9 +48,9 @@ func (p *reconciler) warnOfUnlistedUsers(ctx context.Context, g *group, next []d
 			}
 		}
 		if len(names) > 0 {
-			p.driver.Record(o.export, nil, corev1.EventTypeWarning, configsync.Because("UnlistedUsers",
+			p.driver.Record(o.export, nil, corev1.EventTypeWarning, configsync.Reasonf("UnlistedUsers",
 				"The workloads %s use %s %s, but aren't in spec.restart, so they get this change untried. "+
-					"Add them there, except CronJobs, which you must check yourself.", configsync.NameSome(names), o.target().kind, o.export.Name))
+					"Add them there, except CronJobs, which you must check yourself.", configsync.QuoteSome(names), o.target().kind, o.export.Name))
 		}
 	}
 }

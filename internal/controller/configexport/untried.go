@@ -60,7 +60,7 @@ func (g *group) holdOf(o *observed) holdKind {
 	switch {
 	case record == nil && (!isNew || o.podsRunNewSource() || o.inheritsCandidate()):
 		return noHold
-	case isNew && !g.anyWorkloadOf(o, (*trial.Workload).Judges):
+	case isNew && !g.anyWorkloadOf(o, (*trial.Workload).GivesVerdict):
 		return noHold
 	case !isNew && g.holdHasEnded(o):
 		return noHold

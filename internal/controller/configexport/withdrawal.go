@@ -21,7 +21,7 @@ func (p *reconciler) warnOfWithdrawal(ctx context.Context, g *group, next []deci
 		if cause == "" {
 			continue
 		}
-		event := configsync.Because("ConfigWithdrawn",
+		event := configsync.Reasonf("ConfigWithdrawn",
 			"A configuration change was withdrawn: %s. ConfigExport %s doesn't deliver release %s.",
 			strings.TrimSuffix(cause, "."), o.export.Name, release)
 		for _, name := range o.existingWorkloads() {

@@ -41,36 +41,36 @@ type delivery struct {
 
 // deliveryCondition returns the reason and message of the conditions Reconciling and Stalled, on which deploy
 // tools wait. It returns the zero value if the ConfigSet has neither. d is used only if ready is Synced.
-func deliveryCondition(set *v1.ConfigSet, ready configsync.Why, d delivery) configsync.Why {
+func deliveryCondition(set *v1.ConfigSet, ready configsync.ConditionReason, d delivery) configsync.ConditionReason {
 	name := set.Spec.WaitFor
 	switch {
 	case name == "", ready.Reason == v1.ReasonReplaced:
-		return configsync.Why{}
+		return configsync.ConditionReason{}
 	case slices.Contains(permanentFailures, ready.Reason):
-		return configsync.Because(v1.ReasonKeysRefused, "%s", ready.Message)
+		return configsync.Reasonf(v1.ReasonKeysRefused, "%s", ready.Message)
 	case ready.Reason != v1.ReasonSynced:
 		// Ready's message may hold a network error, which differs in each reconcile.
-		return configsync.Because(v1.ReasonDelivering, "The keys aren't synced with the store: %s.", ready.Reason)
+		return configsync.Reasonf(v1.ReasonDelivering, "The keys aren't synced with the store: %s.", ready.Reason)
 	case d.err != nil:
-		return configsync.Because(v1.ReasonDelivering, "The operator can't compare the keys with the releases of ConfigChannel %s: %v", name, d.err)
+		return configsync.Reasonf(v1.ReasonDelivering, "The operator can't compare the keys with the releases of ConfigChannel %s: %v", name, d.err)
 	case d.channel == nil:
-		return configsync.Because(v1.ReasonChannelMissing, "ConfigChannel %s doesn't exist. Create it, or correct spec.waitFor.", name)
+		return configsync.Reasonf(v1.ReasonChannelMissing, "ConfigChannel %s doesn't exist. Create it, or correct spec.waitFor.", name)
 	case d.missesLayers:
-		return configsync.Because(v1.ReasonChannelMismatch, "ConfigChannel %s rolls out only the layers %q, where this ConfigSet has no key. "+
+		return configsync.Reasonf(v1.ReasonChannelMismatch, "ConfigChannel %s rolls out only the layers %q, where this ConfigSet has no key. "+
 			"Name another in spec.waitFor.", name, d.channel.Spec.Layers)
 	case !covers(d.channel, set):
-		return configsync.Because(v1.ReasonChannelMismatch, "ConfigChannel %s doesn't roll out prefix %q of this cluster and store namespace. "+
+		return configsync.Reasonf(v1.ReasonChannelMismatch, "ConfigChannel %s doesn't roll out prefix %q of this cluster and store namespace. "+
 			"Name one that does in spec.waitFor.", name, set.Spec.Prefix)
 	case !d.seen:
-		return configsync.Because(v1.ReasonDelivering, "ConfigChannel %s hasn't seen the keys yet. If that lasts, read its condition Ready.", name)
+		return configsync.Reasonf(v1.ReasonDelivering, "ConfigChannel %s hasn't seen the keys yet. If that lasts, read its condition Ready.", name)
 	case d.inStable && !d.otherKeysAreRollingOut():
-		return cmp.Or(d.exportBlocker(), configsync.Because(v1.ReasonDelivered, "The stable release of ConfigChannel %s has the keys.", name))
+		return cmp.Or(d.exportBlocker(), configsync.Reasonf(v1.ReasonDelivered, "The stable release of ConfigChannel %s has the keys.", name))
 	case d.inCandidate && isFinalWithdrawal(&d.channel.Status):
-		return configsync.Because(v1.ReasonKeysWithdrawn, "The change was withdrawn. %s", d.withdrawalMessage())
+		return configsync.Reasonf(v1.ReasonKeysWithdrawn, "The change was withdrawn. %s", d.withdrawalMessage())
 	case d.inCandidate && awaitsFirstRetry(&d.channel.Status):
-		return configsync.Because(v1.ReasonDelivering, "The verdict waits for the first retry. %s", d.withdrawalMessage())
+		return configsync.Reasonf(v1.ReasonDelivering, "The verdict waits for the first retry. %s", d.withdrawalMessage())
 	}
-	return configsync.Because(v1.ReasonDelivering, "ConfigChannel %s: %s", name, readyMessage(d.channel))
+	return configsync.Reasonf(v1.ReasonDelivering, "ConfigChannel %s: %s", name, readyMessage(d.channel))
 }
 
 // withdrawalMessage describes the channel's withdrawal, beginning with the failed pod.
@@ -135,7 +135,7 @@ func readyMessage(channel *v1.ConfigChannel) string {
 // setDeliveryConditions sets Reconciling and Stalled from the result of deliveryCondition. Call it before
 // status.observedGeneration is updated. digest describes the sources, and is empty if there are none or they
 // weren't read.
-func setDeliveryConditions(set *v1.ConfigSet, condition configsync.Why, digest string) {
+func setDeliveryConditions(set *v1.ConfigSet, condition configsync.ConditionReason, digest string) {
 	status := &set.Status
 	if condition.Reason == "" {
 		status.ObservedDigest, status.FirstDigest = "", ""
@@ -159,7 +159,7 @@ func setDeliveryConditions(set *v1.ConfigSet, condition configsync.Why, digest s
 	setCondition(set, v1.ConditionStalled, stalled, condition)
 }
 
-func setCondition(set *v1.ConfigSet, name string, isTrue bool, reason configsync.Why) {
+func setCondition(set *v1.ConfigSet, name string, isTrue bool, reason configsync.ConditionReason) {
 	condition := metav1.Condition{Type: name, Status: metav1.ConditionFalse, Reason: reason.Reason, Message: reason.Message, ObservedGeneration: set.Generation}
 	if isTrue {
 		condition.Status = metav1.ConditionTrue

@@ -46,12 +46,12 @@ func TestDeliveryConditionFollowsChannel(t *testing.T) {
 		d := delivery{channel: &v1.ConfigChannel{Spec: v1.ConfigChannelSpec{Prefix: "app/"}}, seen: true, inCandidate: true}
 		d.channel.Status.Rollout = &v1.ChannelRollout{State: c.state}
 		c.change(&d)
-		if got := deliveryCondition(set, configsync.Why{Reason: v1.ReasonSynced}, d); got.Reason != c.want {
+		if got := deliveryCondition(set, configsync.ConditionReason{Reason: v1.ReasonSynced}, d); got.Reason != c.want {
 			t.Errorf("%s: got %s (%s), want %s", c.name, got.Reason, got.Message, c.want)
 		}
 	}
 	for ready, want := range map[string]string{"SchemaViolation": "KeysRefused", "ConfigMapMissing": "Delivering", "StoreUnavailable": "Delivering", "Replaced": ""} {
-		if got := deliveryCondition(set, configsync.Why{Reason: ready}, delivery{}); got.Reason != want {
+		if got := deliveryCondition(set, configsync.ConditionReason{Reason: ready}, delivery{}); got.Reason != want {
 			t.Errorf("Ready is %s: got %q, want %q", ready, got.Reason, want)
 		}
 	}
@@ -67,7 +67,7 @@ func TestDeliveryConditionDuringLaterRetry(t *testing.T) {
 		d := delivery{channel: new(v1.ConfigChannel), seen: true, inCandidate: true}
 		d.channel.Status.Rollout = &v1.ChannelRollout{State: "running", Retry: 2}
 		d.channel.Status.Conditions = []metav1.Condition{{Type: v1.ConditionReady, Reason: channelReason}}
-		if got := deliveryCondition(set, configsync.Why{Reason: v1.ReasonSynced}, d).Reason; got != want {
+		if got := deliveryCondition(set, configsync.ConditionReason{Reason: v1.ReasonSynced}, d).Reason; got != want {
 			t.Errorf("the channel has the reason %s: got %s, want %s", channelReason, got, want)
 		}
 	}
@@ -91,7 +91,7 @@ func TestOnlyAGenerationsFirstContentStalls(t *testing.T) {
 		{5, "e", "ContentRejected", "Reconciling"},
 	} {
 		set.Generation = pass.generation
-		setDeliveryConditions(set, configsync.Why{Reason: pass.reason}, pass.digest)
+		setDeliveryConditions(set, configsync.ConditionReason{Reason: pass.reason}, pass.digest)
 		set.Status.ObservedGeneration = pass.generation
 		for _, name := range []string{v1.ConditionReconciling, v1.ConditionStalled} {
 			if got := meta.IsStatusConditionTrue(set.Status.Conditions, name); got != (name == pass.want) {
@@ -116,7 +116,7 @@ func TestAWithdrawalNamesTheFailedPod(t *testing.T) {
 		d := delivery{channel: channel, seen: true, inCandidate: true, exports: []v1.ConfigExport{{}, export}}
 		for opening, nextRetry := range map[string]*metav1.Time{"The change was withdrawn. ": nil, "The verdict waits for the first retry. ": {}} {
 			channel.Status.Rollout.NextRetryTime = nextRetry
-			got := deliveryCondition(set, configsync.Why{Reason: v1.ReasonSynced}, d).Message
+			got := deliveryCondition(set, configsync.ConditionReason{Reason: v1.ReasonSynced}, d).Message
 			if got != opening+c.want+"ConfigChannel live: It has no status yet." {
 				t.Errorf("%+v: got %q", c, got)
 			}

@@ -22,10 +22,10 @@ import (
 // Setup adds the ConfigSet controller to a manager.
 func Setup(mgr manager.Manager, options configsync.Options) error {
 	return configsync.Setup(mgr, options, configsync.Kind{
-		Plural: access.ConfigSets, Object: &v1.ConfigSet{}, Pass: new(controller).reconcile,
-		NewList:  func() client.ObjectList { return new(v1.ConfigSetList) },
-		Cluster:  func(o client.Object) v1.ClusterReference { return o.(*v1.ConfigSet).Spec.Cluster },
-		Followed: watchedKinds,
+		Plural: access.ConfigSets, Object: &v1.ConfigSet{}, Reconcile: new(controller).reconcile,
+		NewList: func() client.ObjectList { return new(v1.ConfigSetList) },
+		Cluster: func(o client.Object) v1.ClusterReference { return o.(*v1.ConfigSet).Spec.Cluster },
+		Watched: watchedKinds,
 		Awaited: map[client.Object]func(client.Object) string{
 			&v1.ConfigChannel{}: client.Object.GetName,
 			&v1.ConfigExport{}:  func(o client.Object) string { return o.(*v1.ConfigExport).Spec.Source.Channel },
@@ -157,7 +157,7 @@ func (o *observed) checkAccess(ctx context.Context, s *configsync.Store) error {
 		return err
 	}
 	if !permission.Allowed && (permission.Mode == access.Enforced || !s.Local()) {
-		return configsync.Because(v1.ReasonForbidden, "%s needs read and write on prefix %q. An admin can add a rule with: conclave access edit %s",
+		return configsync.Reasonf(v1.ReasonForbidden, "%s needs read and write on prefix %q. An admin can add a rule with: conclave access edit %s",
 			permission.Who, prefix, s.Namespace)
 	}
 	return o.checkSensitive(ctx, s)
@@ -259,7 +259,7 @@ func recordWrite(d *configsync.Driver, o *observed, txn store.Txn, revision uint
 	if o.applied(&o.set.Status) {
 		eventType, reason = corev1.EventTypeWarning, "DriftCorrected"
 	}
-	d.Record(o.set, nil, eventType, configsync.Because(reason, "Revision %d changed %s.", revision, configsync.NameSome(keys)))
+	d.Record(o.set, nil, eventType, configsync.Reasonf(reason, "Revision %d changed %s.", revision, configsync.QuoteSome(keys)))
 }
 
 func setFinalizer(ctx context.Context, c client.Client, set *v1.ConfigSet, wanted bool) error {
@@ -270,7 +270,7 @@ func setFinalizer(ctx context.Context, c client.Client, set *v1.ConfigSet, wante
 	if !change(set, v1.FinalizerKeys) {
 		return nil
 	}
-	return c.Patch(ctx, set, configsync.Locked(before))
+	return c.Patch(ctx, set, configsync.OptimisticPatch(before))
 }
 
 // awaitCache waits until the cached ConfigSet meets a condition, or is gone.

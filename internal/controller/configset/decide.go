@@ -33,12 +33,12 @@ type observed struct {
 	// deleted.
 	nextOwners []*v1.ConfigSet
 	// failure is why the prefix wasn't read. The fields below are then invalid.
-	failure  configsync.Why
+	failure  configsync.ConditionReason
 	revision uint64
 	// declared has a put for each key that the ConfigSet declares.
 	declared map[string]store.Operation
 	// dataFailure is why declared can't be used, such as a missing ConfigMap.
-	dataFailure configsync.Why
+	dataFailure configsync.ConditionReason
 	// digest is a hash of the ConfigMaps in spec.dataFrom, and of the versions of the Secrets in spec.secretData.
 	digest string
 	// revisions has the revision of each key that was read.
@@ -65,7 +65,7 @@ func (o *observed) declare(sources []exchange.ConfigData) {
 	spec := &o.set.Spec
 	items, err := exchange.MergeConfigData(append([]exchange.ConfigData{{Origin: "the spec", Data: spec.Data, BinaryData: spec.BinaryData}}, sources...), spec.MediaTypes)
 	if err != nil {
-		o.dataFailure = configsync.Because(v1.ReasonDataInvalid, "%v.", err)
+		o.dataFailure = configsync.Reasonf(v1.ReasonDataInvalid, "%v.", err)
 		return
 	}
 	for _, item := range items {
@@ -118,7 +118,7 @@ func (o *observed) invalidJSON() (keys []string) {
 // decision is the next step. Its other fields are valid once txn has succeeded.
 type decision struct {
 	txn   store.Txn
-	ready configsync.Why
+	ready configsync.ConditionReason
 	// ownedClusterID is the next status.clusterID: the cluster in which the ConfigSet owns its prefix, or "".
 	ownedClusterID string
 	finalizer      bool
@@ -151,14 +151,14 @@ func decideKeys(o *observed) decision {
 	case len(successors) > 0:
 		return yieldToSuccessors(set, successors)
 	case o.failure.Reason == v1.ReasonClusterMissing && set.Status.ClusterID != "":
-		return decision{ownedClusterID: set.Status.ClusterID, ready: configsync.Because(v1.ReasonClusterMissing,
+		return decision{ownedClusterID: set.Status.ClusterID, ready: configsync.Reasonf(v1.ReasonClusterMissing,
 			"%s To change spec.cluster, delete this ConfigSet and create it again.", o.failure.Message)}
 	case o.failure.Reason != "":
 		return decision{ready: o.failure, ownedClusterID: set.Status.ClusterID}
 	}
 	d := decision{}
 	if owner := o.otherOwner(); owner != nil {
-		d.ready = configsync.Because(v1.ReasonPrefixTaken, "ConfigSet %s/%s owns the overlapping prefix %q. %s",
+		d.ready = configsync.Reasonf(v1.ReasonPrefixTaken, "ConfigSet %s/%s owns the overlapping prefix %q. %s",
 			owner.Namespace, owner.Name, owner.Spec.Prefix, takeoverAdvice(set, owner))
 		return d
 	}
@@ -177,25 +177,25 @@ func decideKeys(o *observed) decision {
 	case d.ownedClusterID == "" && o.overflows(): // The unread keys may be foreign.
 		d.ready = keysInTheWay(o.undeclared)
 	case d.ownedClusterID == "":
-		d.ownedClusterID, d.ready = o.clusterID, configsync.Because(v1.ReasonSyncing, "Took ownership of prefix %q.", prefix)
+		d.ownedClusterID, d.ready = o.clusterID, configsync.Reasonf(v1.ReasonSyncing, "Took ownership of prefix %q.", prefix)
 	case o.overflows():
 		d.txn = o.syncTxn(o.undeclared[:min(len(o.undeclared), maxOperations)])
-		d.ready = configsync.Because(v1.ReasonSyncing, "Deleting undeclared keys in several steps.")
+		d.ready = configsync.Reasonf(v1.ReasonSyncing, "Deleting undeclared keys in several steps.")
 	default:
 		d.txn = o.syncTxn(append(slices.Sorted(maps.Keys(o.declared)), o.undeclared...))
-		d.ready = configsync.Because(v1.ReasonSynced, "Prefix %q of store namespace %s matches the spec.", prefix, storeNamespace(set))
+		d.ready = configsync.Reasonf(v1.ReasonSynced, "Prefix %q of store namespace %s matches the spec.", prefix, storeNamespace(set))
 		if keys := o.invalidJSON(); len(keys) > 0 {
-			d.ready = configsync.Because(v1.ReasonSynced, "%s The keys %s hold invalid JSON, so exports that parse them may fail. "+
+			d.ready = configsync.Reasonf(v1.ReasonSynced, "%s The keys %s hold invalid JSON, so exports that parse them may fail. "+
 				"Format Files without overlays copies them as they are, and source.keys accepts comments. Otherwise correct them, or set spec.mediaTypes.",
-				d.ready.Message, configsync.NameSome(keys))
+				d.ready.Message, configsync.QuoteSome(keys))
 		}
 	}
 	return d
 }
 
-func keysInTheWay(keys []string) configsync.Why {
-	return configsync.Because(v1.ReasonKeysInTheWay, "The prefix has the undeclared keys %s. Delete them, or add them to spec.data; "+
-		"conclave export --format configset prints them.", configsync.NameSome(keys))
+func keysInTheWay(keys []string) configsync.ConditionReason {
+	return configsync.Reasonf(v1.ReasonKeysInTheWay, "The prefix has the undeclared keys %s. Delete them, or add them to spec.data; "+
+		"conclave export --format configset prints them.", configsync.QuoteSome(keys))
 }
 
 // syncTxn returns the transaction that gives keys their declared state. It fails if one of them has changed

@@ -81,20 +81,20 @@ func (d delivery) unusedCopies() (names []string) {
 
 // exportBlocker says why stable keys haven't reached an export's pods, or returns the zero value. An export may
 // still be trying them: no rollout tests a channel's first release, or the new source of an edited export.
-func (d delivery) exportBlocker() configsync.Why {
-	var blocker configsync.Why
+func (d delivery) exportBlocker() configsync.ConditionReason {
+	var blocker configsync.ConditionReason
 	for i := range d.exports {
 		export := &d.exports[i]
 		status := &export.Status
 		ready := meta.FindStatusCondition(status.Conditions, v1.ConditionReady)
 		switch {
 		case ready == nil || status.ObservedGeneration != export.Generation:
-			blocker = configsync.Because(v1.ReasonDelivering, "ConfigExport %s hasn't read the keys yet.", export.Name)
+			blocker = configsync.Reasonf(v1.ReasonDelivering, "ConfigExport %s hasn't read the keys yet.", export.Name)
 		case ready.Reason == v1.ReasonContentRejected && isFinalRejection(status.Rollout, d.channel.Status.Stable):
-			return configsync.Because(v1.ReasonContentRejected, "ConfigExport %s: %s", export.Name, ready.Message)
+			return configsync.Reasonf(v1.ReasonContentRejected, "ConfigExport %s: %s", export.Name, ready.Message)
 		case status.Untried != nil, status.AwaitsRelease, status.Digest == "",
 			slices.Contains(unreadReasons, ready.Reason):
-			blocker = configsync.Because(v1.ReasonDelivering, "ConfigExport %s: %s", export.Name, ready.Message)
+			blocker = configsync.Reasonf(v1.ReasonDelivering, "ConfigExport %s: %s", export.Name, ready.Message)
 		}
 	}
 	return blocker

@@ -37,7 +37,7 @@ func TestDeliveryConditionWaitsForExports(t *testing.T) {
 		channel := &v1.ConfigChannel{Status: v1.ConfigChannelStatus{Stable: "v2"}}
 		d := delivery{channel: channel, seen: true, inStable: true, exports: []v1.ConfigExport{{Status: c.status}}}
 		set := &v1.ConfigSet{Spec: v1.ConfigSetSpec{WaitFor: "live"}}
-		if got := deliveryCondition(set, configsync.Why{Reason: v1.ReasonSynced}, d); got.Reason != c.want {
+		if got := deliveryCondition(set, configsync.ConditionReason{Reason: v1.ReasonSynced}, d); got.Reason != c.want {
 			t.Errorf("%s: got %s, want %s", c.name, got.Reason, c.want)
 		}
 	}

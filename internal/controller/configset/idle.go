@@ -13,7 +13,7 @@ import (
 
 // watchedKinds lists the objects whose changes wake an idle ConfigSet. It omits Secrets, which the operator may
 // not watch.
-var watchedKinds = []configsync.Followed{
+var watchedKinds = []configsync.WatchedKind{
 	{Kind: v1.GroupVersion.WithKind(v1.KindConfigSet), Cached: true},
 	{Kind: v1.GroupVersion.WithKind(v1.KindConfigChannel), Cached: true},
 	{Kind: corev1.SchemeGroupVersion.WithKind("ConfigMap")},
@@ -24,7 +24,7 @@ var watchedKinds = []configsync.Followed{
 func idleWhileSynced(d *configsync.Driver, synced *observed) {
 	set, clusterID, revisions := synced.set, synced.clusterID, synced.revisions
 	configsync.DropValues(set)
-	d.Rest(configsync.Rest{Unchanged: func(ctx context.Context) bool {
+	d.Idle(configsync.IdleCheck{Unchanged: func(ctx context.Context) bool {
 		s, err := d.Open(ctx, set, set.Spec.Namespace, set.Spec.Prefix)
 		if err != nil || s.ClusterID != clusterID {
 			return false

@@ -18,13 +18,13 @@ import (
 )
 
 // readSecrets returns the values of spec.secretData, and adds the Secrets to digest.
-func readSecrets(ctx context.Context, live client.Reader, set *v1.ConfigSet, digest exchange.SourceDigest) (map[string][]byte, configsync.Why) {
+func readSecrets(ctx context.Context, live client.Reader, set *v1.ConfigSet, digest exchange.SourceDigest) (map[string][]byte, configsync.ConditionReason) {
 	values, secrets := map[string][]byte{}, map[string]*corev1.Secret{}
 	for _, key := range slices.Sorted(maps.Keys(set.Spec.SecretData)) {
 		entry := set.Spec.SecretData[key]
 		secret := secrets[entry.Name] // One read per Secret keeps a user and its password together.
 		if secret == nil {
-			var failure configsync.Why
+			var failure configsync.ConditionReason
 			secret, failure = readSecret(ctx, live, client.ObjectKey{Namespace: set.Namespace, Name: entry.Name})
 			if failure.Reason != "" {
 				return nil, failure
@@ -34,28 +34,28 @@ func readSecrets(ctx context.Context, live client.Reader, set *v1.ConfigSet, dig
 		}
 		value, ok := secret.Data[entry.Key]
 		if !ok {
-			return nil, configsync.Because(v1.ReasonSecretMissing, "Secret %s has no entry %q, so no key changes. Add it, or correct spec.secretData.", entry.Name, entry.Key)
+			return nil, configsync.Reasonf(v1.ReasonSecretMissing, "Secret %s has no entry %q, so no key changes. Add it, or correct spec.secretData.", entry.Name, entry.Key)
 		}
 		values[key] = value
 	}
-	return values, configsync.Why{}
+	return values, configsync.ConditionReason{}
 }
 
 // readSecret reads a Secret, and treats it as missing if it lacks v1.LabelImport. Otherwise a ConfigSet could
 // copy an admin token, or learn which Secrets exist.
-func readSecret(ctx context.Context, live client.Reader, key client.ObjectKey) (*corev1.Secret, configsync.Why) {
+func readSecret(ctx context.Context, live client.Reader, key client.ObjectKey) (*corev1.Secret, configsync.ConditionReason) {
 	secret := new(corev1.Secret)
 	switch err := client.IgnoreNotFound(live.Get(ctx, key, secret)); {
 	case err != nil:
-		return nil, configsync.Because(v1.ReasonSecretMissing, "The operator can't read Secret %s, so no key changes: %v", key.Name, err)
+		return nil, configsync.Reasonf(v1.ReasonSecretMissing, "The operator can't read Secret %s, so no key changes: %v", key.Name, err)
 	case secret.Labels[v1.LabelImport] != "true":
-		return nil, configsync.Because(v1.ReasonSecretMissing, "Secret %s doesn't exist or lacks its label, so no key changes. "+
+		return nil, configsync.Reasonf(v1.ReasonSecretMissing, "Secret %s doesn't exist or lacks its label, so no key changes. "+
 			"Create it, and run: kubectl -n %s label --overwrite secret %[1]s %[3]s=true", key.Name, key.Namespace, v1.LabelImport)
 	case secret.Labels[v1.LabelExport] != "":
-		return nil, configsync.Because(v1.ReasonDataInvalid, "A ConfigExport writes Secret %s, which could feed the keys back in a loop. "+
+		return nil, configsync.Reasonf(v1.ReasonDataInvalid, "A ConfigExport writes Secret %s, which could feed the keys back in a loop. "+
 			"Name another Secret in spec.secretData.", key.Name)
 	}
-	return secret, configsync.Why{}
+	return secret, configsync.ConditionReason{}
 }
 
 // checkSensitive sets o.dataFailure unless the store treats each key of spec.secretData as sensitive. It asks
@@ -71,7 +71,7 @@ func (o *observed) checkSensitive(ctx context.Context, s *configsync.Store) erro
 			return err
 		}
 		if !seen.Covers(s.Namespace, key) {
-			o.dataFailure = configsync.Because(v1.ReasonKeyNotSensitive, "Key %q is under no sensitive prefix, so no key changes. "+
+			o.dataFailure = configsync.Reasonf(v1.ReasonKeyNotSensitive, "Key %q is under no sensitive prefix, so no key changes. "+
 				"At feature level 5, an admin can mark it with: conclave access sensitive add %s -- '%s'", key, s.Namespace, strings.ReplaceAll(key, "'", `'\''`))
 			return nil
 		}
@@ -81,14 +81,14 @@ func (o *observed) checkSensitive(ctx context.Context, s *configsync.Store) erro
 
 // explainTxnError converts an error of the transaction into a Ready reason. It hides a schema's message about a
 // Secret's key, which may quote the value.
-func (o *observed) explainTxnError(err error) configsync.Why {
+func (o *observed) explainTxnError(err error) configsync.ConditionReason {
 	failure := configsync.Explain(err)
 	if failure.Reason != v1.ReasonSchemaViolation {
 		return failure
 	}
 	for _, name := range slices.Sorted(maps.Keys(o.set.Spec.SecretData)) {
 		if key := o.set.Spec.Prefix + name; strings.Contains(failure.Message, strconv.Quote(key)) || strings.Contains(failure.Message, key) {
-			return configsync.Because(v1.ReasonSchemaViolation, "The value of key %q, from Secret %s, fails its schema. Correct the Secret.", key, o.set.Spec.SecretData[name].Name)
+			return configsync.Reasonf(v1.ReasonSchemaViolation, "The value of key %q, from Secret %s, fails its schema. Correct the Secret.", key, o.set.Spec.SecretData[name].Name)
 		}
 	}
 	return failure

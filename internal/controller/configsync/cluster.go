@@ -56,11 +56,11 @@ func (d *Driver) Open(ctx context.Context, resource client.Object, namespace str
 func (d *Driver) findCluster(ctx context.Context, resource client.Object) (*v1.RaftCluster, error) {
 	key, cluster := ClusterKey(resource, d.kind.Cluster(resource)), new(v1.RaftCluster)
 	if len(d.Namespaces) > 0 && !slices.Contains(d.Namespaces, key.Namespace) {
-		return nil, Because(v1.ReasonClusterMissing, "The operator doesn't watch namespace %s. Add it to watchNamespaces, or restore the operator's Role there.", key.Namespace)
+		return nil, Reasonf(v1.ReasonClusterMissing, "The operator doesn't watch namespace %s. Add it to watchNamespaces, or restore the operator's Role there.", key.Namespace)
 	}
 	err := d.Client.Get(ctx, key, cluster)
 	if apierrors.IsNotFound(err) || cluster.DeletionTimestamp != nil {
-		return nil, Because(v1.ReasonClusterMissing, "RaftCluster %s doesn't exist. Create it, or correct spec.cluster.", key)
+		return nil, Reasonf(v1.ReasonClusterMissing, "RaftCluster %s doesn't exist. Create it, or correct spec.cluster.", key)
 	}
 	return cluster, err
 }
@@ -98,17 +98,17 @@ func (d *Driver) open(ctx context.Context, resource client.Object, namespace str
 }
 
 // admit returns why a namespace's resources can't use a cluster, or the zero value.
-func admit(cluster *v1.RaftCluster, namespace string, level int64) Why {
+func admit(cluster *v1.RaftCluster, namespace string, level int64) ConditionReason {
 	key, status := client.ObjectKeyFromObject(cluster), &cluster.Status
 	switch {
 	case !cluster.AllowsConfigFrom(namespace):
-		return Because(v1.ReasonNamespaceNotAllowed, "RaftCluster %s doesn't allow namespace %s. Add it to spec.configFrom.namespaces there.", key, namespace)
+		return Reasonf(v1.ReasonNamespaceNotAllowed, "RaftCluster %s doesn't allow namespace %s. Add it to spec.configFrom.namespaces there.", key, namespace)
 	case status.ClusterID == "" || meta.IsStatusConditionFalse(status.Conditions, v1.ConditionAvailable):
-		return Because(v1.ReasonStoreUnavailable, "RaftCluster %s is not available. Check its conditions.", key)
+		return Reasonf(v1.ReasonStoreUnavailable, "RaftCluster %s is not available. Check its conditions.", key)
 	case status.Store == nil || status.Store.FeatureLevel < level:
-		return Because(v1.ReasonClusterTooOld, "RaftCluster %s doesn't report feature level %d. Upgrade it and set spec.store.featureLevel.", key, level)
+		return Reasonf(v1.ReasonClusterTooOld, "RaftCluster %s doesn't report feature level %d. Upgrade it and set spec.store.featureLevel.", key, level)
 	}
-	return Why{}
+	return ConditionReason{}
 }
 
 // affectsResources selects the updates of a RaftCluster after which its resources need a reconcile.

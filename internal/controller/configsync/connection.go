@@ -89,10 +89,10 @@ func (c *connection) dialTLS(ctx context.Context, network, address string) (net.
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	public := new(corev1.ConfigMap)
-	if err := c.readOwned(ctx, resources.AuthorityConfigMapName(c.cluster.Name), public); err != nil {
+	if err := c.readOwned(ctx, resources.CAConfigMapName(c.cluster.Name), public); err != nil {
 		return nil, err
 	}
-	trusted, err := pki.ReadAuthorities([]byte(public.Data[pki.FileAuthorities]))
+	trusted, err := pki.ParseCABundle([]byte(public.Data[pki.FileCABundle]))
 	if err != nil {
 		return nil, fmt.Errorf("ConfigMap %s: %w", public.Name, err)
 	}

@@ -72,7 +72,7 @@ type Kind struct {
 	Awaited map[client.Object]func(client.Object) string
 	Awaits  func(client.Object) string
 	// Watched lists the objects that an idle resource needn't poll.
-	Followed []Followed
+	Watched []WatchedKind
 	// Delay is the time from a change in the store to the reconcile.
 	Delay time.Duration
 	// Level is the feature level that the kind needs, if that is above 4.
@@ -80,7 +80,7 @@ type Kind struct {
 	// Measure, if set, records the result of a reconcile instead of SyncedMetric.
 	Measure func(key client.ObjectKey, reason string, err error)
 	// Reconcile reconciles one resource, and returns its reason for Ready, or "" if it is gone.
-	Pass func(context.Context, *Driver, client.ObjectKey) (reason string, err error)
+	Reconcile func(context.Context, *Driver, client.ObjectKey) (reason string, err error)
 }
 
 // Driver holds the clients for a reconcile. Each reconcile gets its own copy.
@@ -96,7 +96,7 @@ type Driver struct {
 	// tracker is the reader behind Live during a reconcile.
 	tracker *trackingReader
 	// idleCheck is nil unless the reconcile has called Idle.
-	idleCheck   *Rest
+	idleCheck   *IdleCheck
 	wroteStatus bool
 }
 
@@ -184,7 +184,7 @@ func (d *Driver) run(ctx context.Context, mgr manager.Manager) error {
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	d.inputs = newInputIndex(ctx, api, d.Options, d.kind.Followed, d.inputChanged)
+	d.inputs = newInputIndex(ctx, api, d.Options, d.kind.Watched, d.inputChanged)
 	d.Cache, d.watches = kindCache, newWatches(func(key client.ObjectKey) { d.Enqueue(key, d.kind.Delay) }, d.Period)
 	defer d.close()
 	c, err := controller.NewUnmanaged(d.kind.singular(), controller.Options{
@@ -286,7 +286,7 @@ func (d *Driver) reconcile(ctx context.Context, request reconcile.Request) (reco
 	driver.tracker = d.inputs.beginTracking(key)
 	driver.Live = driver.tracker
 	began := time.Now()
-	reason, err := d.kind.Pass(ctx, &driver, key)
+	reason, err := d.kind.Reconcile(ctx, &driver, key)
 	d.reconcileTimes.Store(key, time.Since(began))
 	d.kind.measure(key, reason, err)
 

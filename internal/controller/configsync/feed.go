@@ -26,7 +26,7 @@ const (
 )
 
 // WatchedKind describes objects whose changes wake the resources that have read them.
-type Followed struct {
+type WatchedKind struct {
 	Kind schema.GroupVersionKind
 	// Label, if set, limits the watch to the objects that have this label.
 	Label string
@@ -36,7 +36,7 @@ type Followed struct {
 
 // feed watches the metadata of one kind of object, in one namespace or in all. It caches only resource versions.
 type feed struct {
-	Followed
+	WatchedKind
 	namespace string
 	api       client.WithWatch
 	// open is set while a watch runs.

@@ -20,7 +20,7 @@ const (
 
 // IdleCheck replaces the polling of a resource that has nothing to do. The resource is reconciled again after an
 // event or an Enqueue, when an object changes that it has read with Live.Get, or when Unchanged returns false.
-type Rest struct {
+type IdleCheck struct {
 	// Unchanged reports whether the reconcile's other inputs are still the same. It never runs concurrently with
 	// a reconcile of the resource. It must hold no configuration values, and must not use Live.
 	Unchanged func(context.Context) bool
@@ -29,7 +29,7 @@ type Rest struct {
 }
 
 // Idle makes the resource idle once this reconcile has succeeded.
-func (d *Driver) Rest(r Rest) { d.idleCheck = &r }
+func (d *Driver) Idle(r IdleCheck) { d.idleCheck = &r }
 
 // WroteStatus reports whether this reconcile has changed a status.
 func (d *Driver) WroteStatus() bool { return d.wroteStatus }

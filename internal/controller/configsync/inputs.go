@@ -50,14 +50,14 @@ type inputIndex struct {
 }
 
 // newInputIndex returns an inputIndex whose watches end with ctx.
-func newInputIndex(ctx context.Context, api client.WithWatch, o Options, watched []Followed, wake func(client.ObjectKey)) *inputIndex {
+func newInputIndex(ctx context.Context, api client.WithWatch, o Options, watched []WatchedKind, wake func(client.ObjectKey)) *inputIndex {
 	index := &inputIndex{
 		api: api, feeds: map[objectRef]func() *feed{}, period: o.Period, wake: wake,
 		readers: map[objectRef]map[client.ObjectKey]bool{}, objectsRead: map[client.ObjectKey][]objectRef{},
 	}
 	for _, objects := range watched {
 		for _, namespace := range o.scopes() {
-			f := &feed{Followed: objects, namespace: namespace, api: api}
+			f := &feed{WatchedKind: objects, namespace: namespace, api: api}
 			feedRef := objectRef{f.Kind, client.ObjectKey{Namespace: namespace}}
 			opened := func() { index.wakeReaders(feedRef) }
 			changed := func(key client.ObjectKey) { index.wakeReaders(objectRef{f.Kind, key}) }

@@ -26,31 +26,31 @@ const (
 )
 
 // ConditionReason is the reason and message of a condition or an event. It can be returned as an error.
-type Why struct{ Reason, Message string } // it also describes success
+type ConditionReason struct{ Reason, Message string } // it also describes success
 
-func (w Why) Error() string { return w.Message }
+func (w ConditionReason) Error() string { return w.Message }
 
 // Reasonf returns a ConditionReason with a formatted message of bounded length.
-func Because(reason, format string, args ...any) Why {
+func Reasonf(reason, format string, args ...any) ConditionReason {
 	message := fmt.Sprintf(format, args...)
 	if len(message) > maxMessageBytes {
 		message = message[:maxMessageBytes] + "..."
 	}
-	return Why{reason, strings.ToValidUTF8(message, "")}
+	return ConditionReason{reason, strings.ToValidUTF8(message, "")}
 }
 
 // TooLarge returns the Ready reason for a resource beyond v1.MaxConfigBytes.
-func TooLarge() Why {
-	return Because(v1.ReasonTooLarge, "The keys and values exceed 1 MiB. Split the prefix among several resources.")
+func TooLarge() ConditionReason {
+	return Reasonf(v1.ReasonTooLarge, "The keys and values exceed 1 MiB. Split the prefix among several resources.")
 }
 
 // Paused returns the Ready reason for a resource with reconcilePolicy Paused.
-func Paused() Why {
-	return Because(v1.ReasonSyncPaused, "Set spec.reconcilePolicy to Managed to resume.")
+func Paused() ConditionReason {
+	return Reasonf(v1.ReasonSyncPaused, "Set spec.reconcilePolicy to Managed to resume.")
 }
 
 // QuoteSome quotes the first few keys, for a message.
-func NameSome(keys []string) string {
+func QuoteSome(keys []string) string {
 	if len(keys) > maxNamed {
 		return fmt.Sprintf("%.80q and more", keys[:maxNamed])
 	}
@@ -58,8 +58,8 @@ func NameSome(keys []string) string {
 }
 
 // Explain converts an error of Open or of a Store into a Ready reason. It returns the zero value for nil.
-func Explain(err error) Why {
-	if condition, ok := errors.AsType[Why](err); ok || err == nil {
+func Explain(err error) ConditionReason {
+	if condition, ok := errors.AsType[ConditionReason](err); ok || err == nil {
 		return condition
 	}
 	if _, ok := errors.AsType[*http.MaxBytesError](err); ok || errors.Is(err, store.CodeReplyTooLarge) {
@@ -69,22 +69,22 @@ func Explain(err error) Why {
 	switch {
 	case !ok:
 	case storeErr.Code == store.CodeForbidden || storeErr.Cause == "revoked":
-		return Because(v1.ReasonForbidden, "%s", storeErr.Detail)
+		return Reasonf(v1.ReasonForbidden, "%s", storeErr.Detail)
 	case storeErr.Code == store.CodeNotReady || storeErr.Code == store.CodeChannelHeld:
-		return Because(v1.ReasonStoreUnavailable, "%s", cmp.Or(storeErr.Detail, storeErr.Title))
+		return Reasonf(v1.ReasonStoreUnavailable, "%s", cmp.Or(storeErr.Detail, storeErr.Title))
 	case storeErr.Code == store.CodeSchema:
-		return Because(v1.ReasonSchemaViolation, "%s", storeErr.Detail)
+		return Reasonf(v1.ReasonSchemaViolation, "%s", storeErr.Detail)
 	case storeErr.Code == store.CodeRenderConflict:
-		return Because(v1.ReasonRenderFailed, "%s", storeErr.Detail)
+		return Reasonf(v1.ReasonRenderFailed, "%s", storeErr.Detail)
 	case storeErr.Code != "" && !storeErr.Retryable && storeErr.Outcome == store.Rejected:
-		return Because(v1.ReasonStoreRefused, "%s", cmp.Or(storeErr.Detail, storeErr.Title))
+		return Reasonf(v1.ReasonStoreRefused, "%s", cmp.Or(storeErr.Detail, storeErr.Title))
 	}
-	return Because(v1.ReasonStoreUnavailable, "%s: %v", unreachableAdvice, err)
+	return Reasonf(v1.ReasonStoreUnavailable, "%s: %v", unreachableAdvice, err)
 }
 
 // Report sets Ready in status, which is part of after. It patches the status if it
 // differs from before's, and records a new failure as an event.
-func (d *Driver) Report(ctx context.Context, before, after client.Object, status *v1.SyncStatus, condition Why) error {
+func (d *Driver) Report(ctx context.Context, before, after client.Object, status *v1.SyncStatus, condition ConditionReason) error {
 	old := *cmp.Or(meta.FindStatusCondition(status.Conditions, v1.ConditionReady), &metav1.Condition{})
 	if strings.HasPrefix(old.Message, unreachableAdvice) && strings.HasPrefix(condition.Message, unreachableAdvice) {
 		condition.Message = old.Message // Network errors differ in their ports, which is no reason to write.
@@ -100,7 +100,7 @@ func (d *Driver) Report(ctx context.Context, before, after client.Object, status
 	if equality.Semantic.DeepEqual(before, after) {
 		return nil
 	}
-	if err := d.Client.Status().Patch(ctx, after, Locked(before)); err != nil {
+	if err := d.Client.Status().Patch(ctx, after, OptimisticPatch(before)); err != nil {
 		return fmt.Errorf("write the status: %w", err)
 	}
 	d.wroteStatus = true
@@ -119,11 +119,11 @@ func (d *Driver) Report(ctx context.Context, before, after client.Object, status
 
 // Record emits an event about a resource. client-go merges events that differ only
 // in their message, so an event about another object must name it as related.
-func (d *Driver) Record(resource, related client.Object, eventType string, condition Why) {
+func (d *Driver) Record(resource, related client.Object, eventType string, condition ConditionReason) {
 	d.Events.Eventf(resource, related, eventType, condition.Reason, "Sync", "%s", condition.Message)
 }
 
 // OptimisticPatch returns a merge patch that fails if the object has changed since before was read.
-func Locked(before client.Object) client.Patch {
+func OptimisticPatch(before client.Object) client.Patch {
 	return client.MergeFromWithOptions(before, client.MergeFromWithOptimisticLock{})
 }

@@ -39,7 +39,7 @@ func (m model) steps(step Step) []model {
 		late := m
 		late.late = change{step.Kind, ordinalOf(step.Member.MemberID), volumes[step.Member.MemberID]}
 		return []model{m.change(late.late), late.canonical()}
-	case StampClaims:
+	case AnnotateClusterID:
 		for _, name := range step.Names {
 			ordinal, _ := resources.ClaimOrdinal("cfg", name)
 			m.places[ordinal].stamped = true

@@ -113,7 +113,7 @@ func (w *world) take(plan Plan) {
 		store := w.Reports[step.Leader].Status.Store
 		*store = *fixture.ChangedStore(*store, step.StoreChange)
 		w.steps = append(w.steps, describeStoreChange(step.StoreChange))
-	case StampClaims:
+	case AnnotateClusterID:
 		for _, name := range step.Names {
 			metav1.SetMetaDataAnnotation(&w.Claims[name].ObjectMeta, v1.AnnotationClusterID, step.ClusterID)
 		}

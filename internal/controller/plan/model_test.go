@@ -309,7 +309,7 @@ func (m *model) next() Step {
 	id := identity{clusterID: fixture.ClusterID, bootstrapped: true, members: int32(m.recorded)}
 	in := resources.Input{Cluster: o.Cluster, InitialState: resources.StateExisting, Members: id.members}
 	if unstamped := claimsWithoutID(o, in); len(unstamped) > 0 {
-		return StampClaims{Names: unstamped}
+		return AnnotateClusterID{Names: unstamped}
 	}
 	v := deriveView(o, fixture.ClusterID)
 	if stays, ok := findPodToRejoin(o, v); ok {

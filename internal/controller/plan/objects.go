@@ -30,7 +30,7 @@ func staticObjects(in resources.Input) []Object {
 		resources.ClientService(in),
 	}
 	if len(in.Authorities) > 0 {
-		objects = append(objects, resources.AuthorityConfigMap(in))
+		objects = append(objects, resources.CAConfigMap(in))
 	}
 	if pdb := resources.PodDisruptionBudget(in); pdb != nil {
 		objects = append(objects, pdb)

@@ -28,9 +28,9 @@ func (o *Observed) GuardsEvictions() bool {
 	return guard.Closed || len(guard.Excluded) > 0
 }
 
-// GuardedBudget returns the PDB with the guard that it needs now, or nil if
+// GuardedPDB returns the PDB with the guard that it needs now, or nil if
 // there is nothing to apply.
-func GuardedBudget(o *Observed, plan Plan) *policyv1.PodDisruptionBudget {
+func GuardedPDB(o *Observed, plan Plan) *policyv1.PodDisruptionBudget {
 	live := o.disruptionBudget()
 	if live == nil || !metav1.IsControlledBy(live, o.Cluster) || o.Cluster.Spec.ReconcilePolicy == v1.ReconcilePaused {
 		return nil

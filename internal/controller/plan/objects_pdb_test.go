@@ -16,7 +16,7 @@ import (
 
 // guard applies the eviction guard, as a pass does.
 func (w *world) guard() {
-	if pdb := GuardedBudget(w.Observed, w.run()); pdb != nil {
+	if pdb := GuardedPDB(w.Observed, w.run()); pdb != nil {
 		w.apply(pdb)
 	}
 }

@@ -206,7 +206,7 @@ func decideOnObjects(o *Observed, plan Plan) Plan {
 		return plan.do(ApplyObjects{set}, explainf(v1.ReasonApplyingObjects, "applying %s", describeAll(set)))
 	}
 	if names := claimsWithoutID(o, in); len(names) > 0 {
-		return plan.do(StampClaims{names, in.ClusterID}, explainf(v1.ReasonStampingVolumes, "annotating the volume claims with the cluster ID"))
+		return plan.do(AnnotateClusterID{names, in.ClusterID}, explainf(v1.ReasonStampingVolumes, "annotating the volume claims with the cluster ID"))
 	}
 	if rejoin, ok := findPodToRejoin(o, plan.view); ok {
 		return plan.do(rejoin, explainf(v1.ReasonApplyingObjects, "adding %s back to the client Service because it remains a member", rejoin.Name))

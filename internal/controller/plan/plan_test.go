@@ -111,7 +111,7 @@ func TestNextStep(t *testing.T) {
 		"label added by others":      {func(w *world) { w.StatefulSet().Labels["theirs"] = "yes" }, nil, v1.ReasonSettled, false},
 		"claim made anew": {func(w *world) {
 			delete(w.Claims["data-cfg-1"].Annotations, v1.AnnotationClusterID)
-		}, StampClaims{}, v1.ReasonStampingVolumes, false},
+		}, AnnotateClusterID{}, v1.ReasonStampingVolumes, false},
 		"claim of another cluster": {func(w *world) {
 			w.Claims["data-cfg-1"].Annotations[v1.AnnotationClusterID] = "another"
 		}, nil, v1.ReasonClusterIDConflict, true},

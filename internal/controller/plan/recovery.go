@@ -90,7 +90,7 @@ func (p membershipPlanner) resumeRecovery(op v1.Operation) memberAction {
 	case !leads:
 		return p.recoverSurvivor(op)
 	case claimExists && !isMissingOrDeleting(claim) && claim.Annotations[v1.AnnotationClusterID] != op.ClusterID:
-		return p.do(op, StampClaims{[]string{claim.Name}, op.ClusterID}, "annotating %s with the new cluster ID", claim.Name)
+		return p.do(op, AnnotateClusterID{[]string{claim.Name}, op.ClusterID}, "annotating %s with the new cluster ID", claim.Name)
 	}
 	op.Step = v1.StepDeleteOthers
 	return p.deleteOthers(op)

@@ -20,7 +20,7 @@ func (r *recoveryWorld) checkCertificate(name string) {
 	shown, err := x509.ParseCertificate(block.Bytes)
 	if err == nil {
 		cluster := fixture.Setting(r.configFiles[r.Pods[name].UID], "cluster-id")
-		err = pki.Names(shown, pki.Identity{Cluster: cluster, Role: pki.RoleNode, Name: name})
+		err = pki.CheckIdentity(shown, pki.Identity{Cluster: cluster, Role: pki.RoleNode, Name: name})
 	}
 	if err != nil {
 		r.t.Fatalf("%s starts with a certificate of another cluster: %v", name, err)

@@ -163,13 +163,13 @@ func (DeleteStatefulSet) info(*Observed) stepInfo {
 	return stepInfo{confirmLive: true, action: actionChangeVolumes}
 }
 
-// StampClaims annotates PVCs with the cluster ID.
-type StampClaims struct {
+// AnnotateClusterID annotates PVCs with the cluster ID.
+type AnnotateClusterID struct {
 	Names     []string
 	ClusterID string
 }
 
-func (StampClaims) info(*Observed) stepInfo { return stepInfo{} }
+func (AnnotateClusterID) info(*Observed) stepInfo { return stepInfo{} }
 
 // MarkClaim annotates a retained PVC with the ID of its removed member.
 type MarkClaim struct{ Name, UID, MemberID string }

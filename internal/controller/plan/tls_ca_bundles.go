@@ -34,27 +34,27 @@ func (o *Observed) BundleNamespaces() []string {
 // BundleUpdate returns the ConfigMap to write in a namespace, given the one that is
 // there or nil. It returns neither a ConfigMap nor a problem if the copy is current.
 func BundleUpdate(o *Observed, namespace string, live *corev1.ConfigMap) (write *corev1.ConfigMap, problem string) {
-	wanted := resources.AuthorityCopy(resources.Input{Cluster: o.Cluster, Authorities: o.Certificates.Bundle()}, namespace)
-	bundle := wanted.Data[pki.FileAuthorities]
+	wanted := resources.CAConfigMapCopy(resources.Input{Cluster: o.Cluster, Authorities: o.Certificates.Bundle()}, namespace)
+	bundle := wanted.Data[pki.FileCABundle]
 	switch {
 	case live == nil:
 		return wanted, ""
 	case live.Annotations[v1.AnnotationCAOf] == wanted.Annotations[v1.AnnotationCAOf] && len(live.OwnerReferences) == 0:
 		write = live.DeepCopy()
 		resources.Inherit(write, o.Cluster.Spec.InheritedMetadata)
-		if live.Data[pki.FileAuthorities] == bundle && sameMetadata(live, write) {
+		if live.Data[pki.FileCABundle] == bundle && sameMetadata(live, write) {
 			return nil, ""
 		}
 		write.Data = wanted.Data
 		return write, ""
-	case strings.Contains(live.Data[pki.FileAuthorities], strings.TrimSpace(bundle)):
+	case strings.Contains(live.Data[pki.FileCABundle], strings.TrimSpace(bundle)):
 		return nil, "" // Another tool keeps it current, such as trust-manager.
 	}
 	return nil, fmt.Sprintf("ConfigMap %s lacks the CA and is not the operator's copy. Delete it if nothing else uses it, or add the CA to it", live.Name)
 }
 
 func bundlesCurrent(o *Observed) metav1.Condition {
-	name := resources.AuthorityConfigMapName(o.Cluster.Name)
+	name := resources.CAConfigMapName(o.Cluster.Name)
 	why := explainf(v1.ReasonBundlesCurrent, "ConfigMap %s is current in each existing namespace that spec.configFrom names", name)
 	if len(o.Bundles.Pending) > 0 {
 		why = explainf(v1.ReasonBundlesPending, "the operator has yet to update ConfigMap %s in %s", name, strings.Join(o.Bundles.Pending, ", "))

@@ -25,14 +25,14 @@ type Certificates struct {
 }
 
 // state returns the content of the two Secrets.
-func (c Certificates) state() pki.Kept { return resources.KeptCertificates(c.Authorities, c.Leaves) }
+func (c Certificates) state() pki.State { return resources.ReadCertificates(c.Authorities, c.Leaves) }
 
 // Bundle returns the PEM bundle of the CAs that members trust. Clients must trust them too.
 func (c Certificates) Bundle() []byte {
 	if c.Leaves == nil {
 		return nil
 	}
-	return c.Leaves.Data[pki.FileAuthorities]
+	return c.Leaves.Data[pki.FileCABundle]
 }
 
 // UsesTLS reports whether the members use TLS. The mode is fixed when the cluster is created, and
@@ -54,20 +54,20 @@ func (o *Observed) OpsURL(pod string) string {
 func policyOf(cluster *v1.RaftCluster) pki.Policy {
 	policy := pki.DefaultPolicy
 	if requested := cluster.Spec.TLS.CertificatesRenewedTime; requested != nil {
-		policy.LeavesSince = requested.Time
+		policy.RenewLeavesBefore = requested.Time
 	}
 	if requested := cluster.Spec.TLS.AuthorityReplacedTime; requested != nil {
-		policy.AuthoritiesSince = requested.Time
+		policy.RenewCAsBefore = requested.Time
 	}
 	return policy
 }
 
 // nextCertificates returns the CAs and certificates that the cluster should have now.
-func nextCertificates(o *Observed, in resources.Input) (pki.Kept, error) {
+func nextCertificates(o *Observed, in resources.Input) (pki.State, error) {
 	policy, current, requests := policyOf(o.Cluster), o.Certificates.state(), resources.CertificateRequests(in)
 	switch own, secret := o.Cluster.Spec.TLS.CASecretName != "", o.Certificates.Supplied; {
 	case own && secret == nil:
-		return pki.Kept{}, fmt.Errorf("%w: the Secret doesn't exist", pki.ErrAuthorityUnusable)
+		return pki.State{}, fmt.Errorf("%w: the Secret doesn't exist", pki.ErrCAUnusable)
 	case own:
 		current.Trust.Bundle = o.Certificates.Bundle() // At first, this is the operator's CA.
 		return policy.Follow(o.Now, pki.Pair{Certificate: secret.Data[pki.FileCertificate], Key: secret.Data[pki.FileKey]}, current, requests)
@@ -86,7 +86,7 @@ func NextSecrets(o *Observed, in resources.Input) (wanted [2]*corev1.Secret, dif
 	if err != nil {
 		return wanted, differs, err
 	}
-	wanted = [2]*corev1.Secret{resources.AuthoritySecret(in, next), resources.CertificatesSecret(in, next)}
+	wanted = [2]*corev1.Secret{resources.CASecret(in, next), resources.CertificatesSecret(in, next)}
 	if !current.Trust.Since.IsZero() && next.Trust.Since.IsZero() {
 		wanted[1].Data[resources.TrustedSinceKey] = []byte{} // An apply can't remove a key that a create wrote.
 	}
@@ -96,7 +96,7 @@ func NextSecrets(o *Observed, in resources.Input) (wanted [2]*corev1.Secret, dif
 			differs[i] = differs[i] || !bytes.Equal(live.Data[key], value)
 		}
 	}
-	differs[0] = o.Cluster.Spec.TLS.CASecretName == "" && (differs[0] || len(next.Authorities) != len(current.Authorities))
+	differs[0] = o.Cluster.Spec.TLS.CASecretName == "" && (differs[0] || len(next.CAs) != len(current.CAs))
 	return wanted, differs, nil
 }
 
@@ -111,7 +111,7 @@ func awaitsCA(o *Observed, in resources.Input) (explanation, bool) {
 		return explanation{}, false
 	}
 	_, err := nextCertificates(o, in)
-	return unusableCA(o, err), errors.Is(err, pki.ErrAuthorityUnusable)
+	return unusableCA(o, err), errors.Is(err, pki.ErrCAUnusable)
 }
 
 // CertificatesDue reports whether the CA or certificate Secret needs a write. It is false while the
@@ -159,12 +159,12 @@ func tlsReady(o *Observed, id identity) metav1.Condition {
 	serverErr := checkServerSecret(o)
 	until := end.UTC().Format(time.RFC3339)
 	switch {
-	case errors.Is(err, pki.ErrAuthorityUnusable):
+	case errors.Is(err, pki.ErrCAUnusable):
 		return withStatus(v1.ConditionTLSReady, unusableCA(o, err), metav1.ConditionFalse)
-	case errors.Is(err, pki.ErrAuthorityLost):
+	case errors.Is(err, pki.ErrCALost):
 		return conditionf(metav1.ConditionFalse, v1.ReasonAuthorityLost,
 			"Secret %s lacks the key of the CA that issued the certificates in Secret %s. Restore it, or delete both Secrets to get a new CA",
-			resources.AuthoritySecretName(o.Cluster.Name), resources.CertificatesSecretName(o.Cluster.Name))
+			resources.CASecretName(o.Cluster.Name), resources.CertificatesSecretName(o.Cluster.Name))
 	case err != nil:
 		return conditionf(metav1.ConditionFalse, v1.ReasonCertificatesMissing, "the operator can't issue certificates: %v", err)
 	case !ok:

@@ -31,7 +31,7 @@ func securedWorld(t *testing.T) *world {
 
 // at moves the clock to a time since the certificates were made, and lets the operator
 // do what it finds to do.
-func (w *world) at(since time.Duration) pki.Kept {
+func (w *world) at(since time.Duration) pki.State {
 	w.t.Helper()
 	w.Now, w.steps = issued.Add(since), nil
 	w.run()
@@ -90,21 +90,21 @@ func TestCARotationSteps(t *testing.T) {
 	both := w.at(time.Hour)
 	w.expectSteps("certificates", "apply ConfigMap cfg-ca")
 	w.expectCondition(v1.ConditionTLSReady, metav1.ConditionTrue, v1.ReasonReplacingAuthority)
-	if len(both.Authorities) != 2 || !bytes.Equal(both.Leaves["cfg-0"].Certificate, old.Leaves["cfg-0"].Certificate) {
-		t.Errorf("at first %d authorities are trusted, or there is another certificate already", len(both.Authorities))
+	if len(both.CAs) != 2 || !bytes.Equal(both.Leaves["cfg-0"].Certificate, old.Leaves["cfg-0"].Certificate) {
+		t.Errorf("at first %d authorities are trusted, or there is another certificate already", len(both.CAs))
 	}
 	turned := w.at(time.Hour + day)
 	w.expectSteps("certificates")
-	if len(turned.Authorities) != 2 || bytes.Equal(turned.Leaves["cfg-0"].Certificate, old.Leaves["cfg-0"].Certificate) {
-		t.Errorf("after a day %d authorities are trusted, or the certificate is the old one", len(turned.Authorities))
+	if len(turned.CAs) != 2 || bytes.Equal(turned.Leaves["cfg-0"].Certificate, old.Leaves["cfg-0"].Certificate) {
+		t.Errorf("after a day %d authorities are trusted, or the certificate is the old one", len(turned.CAs))
 	}
 	alone := w.at(time.Hour + 2*day)
 	w.expectSteps("certificates", "apply ConfigMap cfg-ca")
-	if len(alone.Authorities) != 1 || bytes.Equal(alone.Bundle(), old.Bundle()) {
+	if len(alone.CAs) != 1 || bytes.Equal(alone.Bundle(), old.Bundle()) {
 		t.Error("after two days the old authority is still trusted")
 	}
 	public := w.Owned[OwnedKey(&corev1.ConfigMap{}, "cfg-ca")].(*corev1.ConfigMap)
-	if public.Data[pki.FileAuthorities] != string(alone.Bundle()) {
+	if public.Data[pki.FileCABundle] != string(alone.Bundle()) {
 		t.Error("clients are told to trust others than members are")
 	}
 	w.at(time.Hour + 3*day)

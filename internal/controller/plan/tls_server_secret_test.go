@@ -12,7 +12,7 @@ import (
 )
 
 func TestTLSReadyChecksServerSecret(t *testing.T) {
-	ca, err := pki.NewAuthority("company", issued, issued.Add(30*day))
+	ca, err := pki.NewCA("company", issued, issued.Add(30*day))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -15,7 +15,7 @@ import (
 func TestSwitchToAnOwnCAAndBackRestartsNothing(t *testing.T) {
 	w := securedWorld(t)
 	original := w.Certificates.Bundle()
-	ca, err := pki.NewAuthority("own", issued.Add(-100*day), issued.Add(30*day))
+	ca, err := pki.NewCA("own", issued.Add(-100*day), issued.Add(30*day))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -125,7 +125,7 @@ func TestObjectsMatchGoldenFiles(t *testing.T) {
 			"secret-admin":        TokenSecret(in, AdminSecretName(in.Cluster.Name), "not-a-secret"),
 		}
 		if in.Secured {
-			objects["configmap-ca"] = AuthorityConfigMap(in)
+			objects["configmap-ca"] = CAConfigMap(in)
 		}
 		for file, object := range objects {
 			t.Run(name+"/"+file, func(t *testing.T) {

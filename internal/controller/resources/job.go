@@ -163,7 +163,7 @@ func newJobCommand(in Input, kind JobKind, verb string, location v1.BackupLocati
 	c.flag("result-file", corev1.TerminationMessagePathDefault)
 	c.fileFlag("token-file", secretFile(kind.SecretName(name), TokenKey, "token-file"))
 	if in.Secured {
-		c.fileFlag("ca", configMapFile(AuthorityConfigMapName(name), pki.FileAuthorities, "ca"))
+		c.fileFlag("ca", configMapFile(CAConfigMapName(name), pki.FileCABundle, "ca"))
 	}
 	return c
 }
@@ -177,7 +177,7 @@ func (c *jobCommand) useS3(s3 *v1.S3Location) {
 		c.arg("--s3-virtual-hosts")
 	}
 	if s3.CAConfigMapName != "" {
-		c.fileFlag("s3-ca", configMapFile(s3.CAConfigMapName, pki.FileAuthorities, "s3-ca"))
+		c.fileFlag("s3-ca", configMapFile(s3.CAConfigMapName, pki.FileCABundle, "s3-ca"))
 	}
 	if s3.SecretName == "" {
 		c.arg("--s3-cloud-role")

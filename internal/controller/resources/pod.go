@@ -184,7 +184,7 @@ func cliEnv(in Input) []corev1.EnvVar {
 		return nil
 	}
 	return []corev1.EnvVar{
-		{Name: "CONCLAVE_CA", Value: configDir + "/" + certificatesPath + "/" + pki.FileAuthorities},
+		{Name: "CONCLAVE_CA", Value: configDir + "/" + certificatesPath + "/" + pki.FileCABundle},
 		{Name: "CONCLAVE_ENDPOINT", Value: fmt.Sprintf("https://localhost:%d", PortClientTLS)},
 		{Name: "CONCLAVE_OPS", Value: fmt.Sprintf("https://localhost:%d", PortOps)},
 		{Name: "CONCLAVE_ADMIN_TOKEN_FILE", Value: configDir + "/" + adminTokenPath},

@@ -48,9 +48,9 @@ func TestInheritedMetadataOnEveryObject(t *testing.T) {
 		set, &set.Spec.Template, &set.Spec.VolumeClaimTemplates[0],
 		cron, &cron.Spec.JobTemplate, &cron.Spec.JobTemplate.Spec.Template, job, &job.Spec.Template,
 		PeersService(in), ClientService(in), ServiceAccount(in), PodDisruptionBudget(in), NetworkPolicy(in),
-		ConfigMap(in), AuthorityConfigMap(in), AuthorityCopy(in, "other"),
+		ConfigMap(in), CAConfigMap(in), CAConfigMapCopy(in, "other"),
 		TokenSecret(in, "a", "b"), IdentitySecret(in, nil, nil),
-		AuthoritySecret(in, pki.Kept{}), CertificatesSecret(in, pki.Kept{}),
+		CASecret(in, pki.State{}), CertificatesSecret(in, pki.State{}),
 	} {
 		if object.GetLabels()["team"] != "pay" || object.GetAnnotations()["note"] != "a" {
 			t.Errorf("object %d, %T: got %v and %v, want team=pay and note=a",

@@ -19,15 +19,15 @@ import (
 //   - a Secret with each member's certificate and key, which all members mount;
 //   - a ConfigMap with the CA bundle for clients.
 
-// AuthoritySecretName is the name of the Secret with the CAs and their keys.
-func AuthoritySecretName(cluster string) string { return cluster + "-ca-key" }
+// CASecretName is the name of the Secret with the CAs and their keys.
+func CASecretName(cluster string) string { return cluster + "-ca-key" }
 
 // CertificatesSecretName is the name of the Secret with the members' certificates.
 func CertificatesSecretName(cluster string) string { return cluster + "-tls" }
 
-// AuthorityConfigMapName is the name of the ConfigMap with the CAs'
+// CAConfigMapName is the name of the ConfigMap with the CAs'
 // certificates, for clients.
-func AuthorityConfigMapName(cluster string) string { return cluster + "-ca" }
+func CAConfigMapName(cluster string) string { return cluster + "-ca" }
 
 // TrustedSinceKey holds pki.Trust.Since in the certificates' Secret, in RFC 3339. It is
 // absent or empty while the cluster uses only the operator's CA.
@@ -75,19 +75,19 @@ func certificateHosts(name, namespace string) []string {
 	return []string{name, name + "." + namespace, service, service + ".cluster.local"}
 }
 
-// AuthoritySecret holds the CAs with their keys, oldest first.
-func AuthoritySecret(in Input, state pki.Kept) *corev1.Secret {
+// CASecret holds the CAs with their keys, oldest first.
+func CASecret(in Input, state pki.State) *corev1.Secret {
 	data := map[string][]byte{}
-	for i, authority := range state.Authorities {
+	for i, authority := range state.CAs {
 		putPair(data, caEntryName(i), authority)
 	}
-	return opaqueSecret(in, AuthoritySecretName(in.Cluster.Name), data)
+	return opaqueSecret(in, CASecretName(in.Cluster.Name), data)
 }
 
 // CertificatesSecret holds the members' certificates with their keys, and the
 // CAs that they trust.
-func CertificatesSecret(in Input, state pki.Kept) *corev1.Secret {
-	data := map[string][]byte{pki.FileAuthorities: state.Bundle()}
+func CertificatesSecret(in Input, state pki.State) *corev1.Secret {
+	data := map[string][]byte{pki.FileCABundle: state.Bundle()}
 	if since := state.Trust.Since; !since.IsZero() {
 		data[TrustedSinceKey] = []byte(since.UTC().Format(rfc3339))
 	}
@@ -97,20 +97,20 @@ func CertificatesSecret(in Input, state pki.Kept) *corev1.Secret {
 	return opaqueSecret(in, CertificatesSecretName(in.Cluster.Name), data)
 }
 
-// AuthorityConfigMap returns the ConfigMap with the CA bundle that clients must trust.
-func AuthorityConfigMap(in Input) *corev1.ConfigMap {
+// CAConfigMap returns the ConfigMap with the CA bundle that clients must trust.
+func CAConfigMap(in Input) *corev1.ConfigMap {
 	return &corev1.ConfigMap{
 		TypeMeta:   metav1.TypeMeta{APIVersion: "v1", Kind: "ConfigMap"},
-		ObjectMeta: objectMeta(in, AuthorityConfigMapName(in.Cluster.Name)),
-		Data:       map[string]string{pki.FileAuthorities: string(in.Authorities)},
+		ObjectMeta: objectMeta(in, CAConfigMapName(in.Cluster.Name)),
+		Data:       map[string]string{pki.FileCABundle: string(in.Authorities)},
 	}
 }
 
-// AuthorityCopy is AuthorityConfigMap for another namespace. It has no owner, because
+// CAConfigMapCopy is CAConfigMap for another namespace. It has no owner, because
 // owners can't cross namespaces, so pods there can still start after the cluster is
 // gone. It lacks LabelCluster, so a RaftCluster of the same name never adopts it.
-func AuthorityCopy(in Input, namespace string) *corev1.ConfigMap {
-	bundle := AuthorityConfigMap(in)
+func CAConfigMapCopy(in Input, namespace string) *corev1.ConfigMap {
+	bundle := CAConfigMap(in)
 	bundle.ObjectMeta = metav1.ObjectMeta{
 		Name: bundle.Name, Namespace: namespace,
 		Labels:      map[string]string{LabelManagedBy: ManagedBy},
@@ -123,36 +123,36 @@ func AuthorityCopy(in Input, namespace string) *corev1.ConfigMap {
 // certificatesProjection mounts each member's certificate, key and CA bundle in a directory named after the
 // member, as nodes expect. The parent directory gets another copy of the CA bundle.
 func certificatesProjection(in Input) corev1.VolumeProjection {
-	items := []corev1.KeyToPath{{Key: pki.FileAuthorities, Path: certificatesPath + "/" + pki.FileAuthorities}}
+	items := []corev1.KeyToPath{{Key: pki.FileCABundle, Path: certificatesPath + "/" + pki.FileCABundle}}
 	for ordinal := range int32(v1.MaxReplicas) {
 		pod := PodName(in.Cluster.Name, ordinal)
 		dir := certificatesPath + "/" + pod + "/"
 		items = append(items,
 			corev1.KeyToPath{Key: pod + certificateSuffix, Path: dir + pki.FileCertificate},
 			corev1.KeyToPath{Key: pod + keySuffix, Path: dir + pki.FileKey},
-			corev1.KeyToPath{Key: pki.FileAuthorities, Path: dir + pki.FileAuthorities})
+			corev1.KeyToPath{Key: pki.FileCABundle, Path: dir + pki.FileCABundle})
 	}
 	return corev1.VolumeProjection{Secret: &corev1.SecretProjection{
 		LocalObjectReference: corev1.LocalObjectReference{Name: CertificatesSecretName(in.Cluster.Name)}, Items: items,
 	}}
 }
 
-// ReadCertificates parses the Secrets that AuthoritySecret and CertificatesSecret built. Either may be nil. It
+// ReadCertificates parses the Secrets that CASecret and CertificatesSecret built. Either may be nil. It
 // reads the numbered CAs up to the first gap.
-func KeptCertificates(authorities, certificates *corev1.Secret) pki.Kept {
-	state := pki.Kept{Leaves: map[string]pki.Pair{}}
+func ReadCertificates(authorities, certificates *corev1.Secret) pki.State {
+	state := pki.State{Leaves: map[string]pki.Pair{}}
 	if authorities != nil {
 		for i := 0; ; i++ {
 			pair, ok := pairOf(authorities.Data, caEntryName(i))
 			if !ok {
 				break
 			}
-			state.Authorities = append(state.Authorities, pair)
+			state.CAs = append(state.CAs, pair)
 		}
 	}
 	if certificates != nil {
 		if state.Trust.Since.UnmarshalText(certificates.Data[TrustedSinceKey]) == nil {
-			state.Trust.Bundle = certificates.Data[pki.FileAuthorities]
+			state.Trust.Bundle = certificates.Data[pki.FileCABundle]
 		}
 		for key := range certificates.Data {
 			name, isKey := strings.CutSuffix(key, keySuffix)

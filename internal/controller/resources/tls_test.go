@@ -14,9 +14,9 @@ import (
 )
 
 // issueCertificates makes the certificates of a cluster.
-func issueCertificates(t *testing.T, in Input) pki.Kept {
+func issueCertificates(t *testing.T, in Input) pki.State {
 	t.Helper()
-	kept, err := pki.DefaultPolicy.Next(time.Now(), pki.Kept{}, CertificateRequests(in))
+	kept, err := pki.DefaultPolicy.Next(time.Now(), pki.State{}, CertificateRequests(in))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -26,22 +26,22 @@ func issueCertificates(t *testing.T, in Input) pki.Kept {
 func TestCertificateSecretsRoundTrip(t *testing.T) {
 	in := full()
 	kept := issueCertificates(t, in)
-	successor, err := pki.NewAuthority("successor", time.Now(), time.Now().Add(time.Hour))
+	successor, err := pki.NewCA("successor", time.Now(), time.Now().Add(time.Hour))
 	if err != nil {
 		t.Fatal(err)
 	}
-	kept.Authorities = append(kept.Authorities, successor.Pair)
-	got := KeptCertificates(AuthoritySecret(in, kept), CertificatesSecret(in, kept))
+	kept.CAs = append(kept.CAs, successor.Pair)
+	got := ReadCertificates(CASecret(in, kept), CertificatesSecret(in, kept))
 	if !reflect.DeepEqual(got, kept) {
 		t.Errorf("%d authorities and %d certificates went in, %d and %d came out, or others",
-			len(kept.Authorities), len(kept.Leaves), len(got.Authorities), len(got.Leaves))
+			len(kept.CAs), len(kept.Leaves), len(got.CAs), len(got.Leaves))
 	}
-	if got := KeptCertificates(nil, nil); len(got.Authorities)+len(got.Leaves) > 0 {
+	if got := ReadCertificates(nil, nil); len(got.CAs)+len(got.Leaves) > 0 {
 		t.Errorf("out of nothing came %+v", got)
 	}
-	broken := AuthoritySecret(in, kept)
+	broken := CASecret(in, kept)
 	delete(broken.Data, "authority-1.crt")
-	if _, err := pki.DefaultPolicy.Next(time.Now(), KeptCertificates(broken, nil), nil); err == nil {
+	if _, err := pki.DefaultPolicy.Next(time.Now(), ReadCertificates(broken, nil), nil); err == nil {
 		t.Error("an authority whose certificate is lost is passed over in silence")
 	}
 }
@@ -49,23 +49,23 @@ func TestCertificateSecretsRoundTrip(t *testing.T) {
 func TestCAKeyIsNeverMounted(t *testing.T) {
 	in := plain()
 	kept := issueCertificates(t, in)
-	key := string(kept.Authorities[0].Key)
+	key := string(kept.CAs[0].Key)
 	for name, value := range CertificatesSecret(in, kept).Data {
 		if strings.Contains(string(value), key) {
 			t.Errorf("the members' Secret holds the authority's key, as %s", name)
 		}
 	}
 	in.Authorities = kept.Bundle()
-	public := AuthorityConfigMap(in)
+	public := CAConfigMap(in)
 	for name, value := range public.Data {
 		if strings.Contains(value, "PRIVATE") {
 			t.Errorf("the ConfigMap for clients holds a private key, as %s", name)
 		}
 	}
-	if _, err := pki.ReadAuthorities([]byte(public.Data[pki.FileAuthorities])); err != nil {
+	if _, err := pki.ParseCABundle([]byte(public.Data[pki.FileCABundle])); err != nil {
 		t.Error(err)
 	}
-	if !strings.Contains(string(AuthoritySecret(in, kept).Data["authority-0.key"]), key) {
+	if !strings.Contains(string(CASecret(in, kept).Data["authority-0.key"]), key) {
 		t.Error("the authority's key is nowhere")
 	}
 }
@@ -78,13 +78,13 @@ func TestMemberCertificateLoadsInNode(t *testing.T) {
 	secret := CertificatesSecret(in, issueCertificates(t, in))
 	for _, member := range []string{"cfg-0", "cfg-6"} {
 		dir := t.TempDir()
-		for key, file := range map[string]string{member + ".crt": pki.FileCertificate, member + ".key": pki.FileKey, pki.FileAuthorities: pki.FileAuthorities} {
+		for key, file := range map[string]string{member + ".crt": pki.FileCertificate, member + ".key": pki.FileKey, pki.FileCABundle: pki.FileCABundle} {
 			if err := os.WriteFile(filepath.Join(dir, file), secret.Data[key], 0o600); err != nil {
 				t.Fatal(err)
 			}
 		}
 		self := pki.Identity{Cluster: in.ClusterID, Role: pki.RoleNode, Name: member}
-		if _, err := pki.Open(pki.Options{Dir: dir, Authorities: true, Check: pki.CheckNames(self)}); err != nil {
+		if _, err := pki.Open(pki.Options{Dir: dir, RequireCAs: true, Check: pki.RequireIdentity(self)}); err != nil {
 			t.Error(err)
 		}
 	}

@@ -19,11 +19,11 @@ const (
 var delays = []time.Duration{time.Minute, 3 * time.Minute, 9 * time.Minute}
 
 // Trigger is the reason for retrying a withdrawn change.
-type Occasion int
+type Trigger int
 
 const (
 	// None means that the change stays withdrawn for now.
-	None Occasion = iota
+	None Trigger = iota
 	// Outage means that readers fail without the change. The retry starts at once.
 	Outage
 	// NewTemplate calls for a retry at once. It counts as a scheduled retry, but may exceed their limit.
@@ -59,7 +59,7 @@ func Allows(cause store.WithdrawalCause) bool {
 }
 
 // Next returns the trigger of the next retry, or None.
-func (w *Withdrawal) Next() Occasion {
+func (w *Withdrawal) Next() Trigger {
 	// A rescue gives the change early to a workload that fails on the stable release. Withdrawing it made the
 	// workload fail again. Its export now knows that the stable content is worse, and takes that into account in
 	// the next attempt.

@@ -7,7 +7,7 @@ import (
 )
 
 func TestNextTrigger(t *testing.T) {
-	for w, want := range map[Withdrawal]Occasion{
+	for w, want := range map[Withdrawal]Trigger{
 		{Cause: store.CauseNeverWorked, Retries: 2, Limit: 3}:                    Schedule,
 		{Cause: store.CauseNeverWorked, Retries: 3, Limit: 3}:                    None,
 		{Cause: store.CauseInconclusive, Limit: 3}:                               Schedule,

@@ -15,7 +15,7 @@ type Assignment struct {
 	// These flags describe a line of a .env file. Exported is set if it starts with export. AmbiguousSpace is
 	// set for an unquoted value that a shell ends at a space, or after which Node.js keeps a tab.
 	// SpaceBeforeEquals is set if a space precedes the "=".
-	Exported, Disputed, Spaced bool
+	Exported, AmbiguousSpace, SpaceBeforeEquals bool
 }
 
 // Separator is a "#---" or "!---" between two assignments of a properties file.

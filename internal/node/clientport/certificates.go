@@ -41,8 +41,8 @@ func openCertificates(o *Options) (certificates, error) {
 		port, dir   string
 		options     pki.Options
 	}{
-		{&all.peer, "peer", o.PeerTLS, pki.Options{Authorities: true, Usages: both, Check: pki.CheckNames(self)}},
-		{&all.client, "client", o.ClientTLS, pki.Options{AuthoritiesUnused: true, Usages: serving, Check: checkHasHosts}},
+		{&all.peer, "peer", o.PeerTLS, pki.Options{RequireCAs: true, Usages: both, Check: pki.RequireIdentity(self)}},
+		{&all.client, "client", o.ClientTLS, pki.Options{CAsUnused: true, Usages: serving, Check: checkHasHosts}},
 		{&all.ops, "ops", o.OpsTLS, pki.Options{Usages: serving, Check: checkHasHosts}},
 	} {
 		cert.certificate.port = cert.port
@@ -87,7 +87,7 @@ func (p *Ports) SecurePeers(o *transport.Options) {
 	}
 	o.ServerTLS, o.ClientTLS = c.peer.PeerServerConfig(cluster), c.peer.PeerClientConfig()
 	o.Authenticate = func(presented *x509.Certificate, name string) error {
-		return pki.Names(presented, pki.Identity{Cluster: cluster, Role: pki.RoleNode, Name: name})
+		return pki.CheckIdentity(presented, pki.Identity{Cluster: cluster, Role: pki.RoleNode, Name: name})
 	}
 }
 

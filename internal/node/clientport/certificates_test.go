@@ -21,13 +21,13 @@ func TestOnlyTheOpsPortMissesARemovedCAFile(t *testing.T) {
 	}
 	dir, from, until := t.TempDir(), time.Now().Add(-time.Hour), time.Now().Add(time.Hour)
 	issueFromNewCA := func() {
-		authority, err := pki.NewAuthority("test", from, until)
+		authority, err := pki.NewCA("test", from, until)
 		check(err)
 		pair, err := authority.Issue(pki.Request{
 			Identities: []pki.Identity{{Cluster: "c", Role: pki.RoleNode, Name: "a"}}, DNSNames: []string{"localhost"}, NotBefore: from, NotAfter: until,
 		})
 		check(err)
-		for name, content := range map[string][]byte{pki.FileCertificate: pair.Certificate, pki.FileKey: pair.Key, pki.FileAuthorities: authority.Pair.Certificate} {
+		for name, content := range map[string][]byte{pki.FileCertificate: pair.Certificate, pki.FileKey: pair.Key, pki.FileCABundle: authority.Pair.Certificate} {
 			check(os.WriteFile(filepath.Join(dir, name), content, 0o600))
 		}
 	}
@@ -36,7 +36,7 @@ func TestOnlyTheOpsPortMissesARemovedCAFile(t *testing.T) {
 	check(err)
 	before := all.client.Current()
 	issueFromNewCA()
-	check(os.Remove(filepath.Join(dir, pki.FileAuthorities)))
+	check(os.Remove(filepath.Join(dir, pki.FileCABundle)))
 	all.client.Reload()
 	all.ops.Reload()
 	if all.client.Failing() || all.client.Current() == before {

@@ -51,7 +51,7 @@ type Ports struct {
 // New reads the certificates. It opens no port yet.
 func New(o Options) (_ *Ports, err error) {
 	served := cmp.Or(sizing.BudgetsFor(o.MemoryLimit).Connections, httpserver.DefaultMaxConnections)
-	clients := min(maxClients(openFileLimit()), served*httpserver.ParkedPerServed)
+	clients := min(maxClients(openFileLimit()), served*httpserver.DetachedPerServed)
 	p := &Ports{
 		options: o, maxClients: clients, requests: newRequestHistogram(),
 		Connections: httpserver.NewConnectionsWithin(clients, served), opsConnections: httpserver.NewConnections(MaxOpsConnections),

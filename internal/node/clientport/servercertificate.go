@@ -34,11 +34,11 @@ func newServerCertificate(o *Options) *serverCertificate {
 		return nil
 	}
 	s := &serverCertificate{nodeName: o.Name, options: pki.Options{
-		Dir:               strings.ReplaceAll(o.ServerTLS, namePlaceholder, o.Name),
-		AuthoritiesUnused: true,
-		Usages:            []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth},
-		Check:             checkHasHosts,
-		Logger:            o.Logger.With("port", serverLabel),
+		Dir:       strings.ReplaceAll(o.ServerTLS, namePlaceholder, o.Name),
+		CAsUnused: true,
+		Usages:    []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth},
+		Check:     checkHasHosts,
+		Logger:    o.Logger.With("port", serverLabel),
 	}}
 	s.open()
 	return s

@@ -17,7 +17,7 @@ import (
 func writeCertificate(t *testing.T, dir, issuer string, request pki.Request) {
 	t.Helper()
 	request.NotBefore, request.NotAfter = time.Now().Add(-time.Hour), time.Now().Add(time.Hour)
-	ca, err := pki.NewAuthority(issuer, request.NotBefore, request.NotAfter)
+	ca, err := pki.NewCA(issuer, request.NotBefore, request.NotAfter)
 	if err != nil {
 		t.Fatal(err)
 	}

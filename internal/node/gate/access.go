@@ -37,7 +37,7 @@ func (c *Call) SetAccess(ctx context.Context, set config.SetAccess, dryRun bool)
 func (c *Call) setAccessOnce(ctx context.Context, set config.SetAccess, dryRun bool) (config.Result, error) {
 	view, _, err := c.View(ctx, config.ReadOptions{})
 	if err != nil {
-		return config.Result{}, problem.Harmless(err)
+		return config.Result{}, problem.NotApplied(err)
 	}
 	current, revision := view.AccessDocument(set.Namespace)
 	if set.Document != nil {
@@ -59,7 +59,7 @@ func (c *Call) setAccessOnce(ctx context.Context, set config.SetAccess, dryRun b
 		return c.gate.store.SetAccess(ctx, set)
 	}
 	result, err := c.gate.store.TrySetAccess(ctx, set)
-	return result, problem.Harmless(err)
+	return result, problem.NotApplied(err)
 }
 
 // checkModes refuses changes for which the access permission isn't enough: a deletion that would weaken a

@@ -40,7 +40,7 @@ func (c *Call) Approve(view *config.View, namespace string, channel *config.Chan
 
 // checkApprover returns an error unless the caller is one of a channel's approvers.
 func (c *Call) checkApprover(namespace string, channel *config.Channel) error {
-	if err := c.CheckNamed(namespace, channel); err != nil {
+	if err := c.RequireNamedAuthors(namespace, channel); err != nil {
 		return err
 	}
 	if !c.policy.Matches(channel.Policy.Approvers, c.caller) {
@@ -51,7 +51,7 @@ func (c *Call) checkApprover(namespace string, channel *config.Channel) error {
 
 // RequireNamedAuthors returns an error if a channel has approvers, but its keys can be written without
 // credentials. One person could then make a change anonymously, and approve it under their name.
-func (c *Call) CheckNamed(namespace string, channel *config.Channel) error {
+func (c *Call) RequireNamedAuthors(namespace string, channel *config.Channel) error {
 	if !channel.Guarded() {
 		return nil
 	}
@@ -97,7 +97,7 @@ func (c *Call) recheckApproval(old *config.Channel, change *config.SetChannel) e
 		return nil
 	case !old.Guarded() || next.Rollout.State != config.RolloutNone && next.Rollout.Start == 0:
 		// The change adds approvers, or starts a rollout.
-		return c.CheckNamed(change.Namespace, next)
+		return c.RequireNamedAuthors(change.Namespace, next)
 	case next.Rollout.ApprovedBy != old.Rollout.ApprovedBy:
 		return c.checkApprover(change.Namespace, old)
 	}

@@ -73,7 +73,7 @@ func (c *Call) reportCheck(ctx context.Context, result CheckResult) error {
 	if err := c.reauthorize(nil); err != nil || c.gate.options.Rollouts == nil {
 		return err
 	}
-	return problem.Harmless(c.gate.options.Rollouts.Pass(ctx, result))
+	return problem.NotApplied(c.gate.options.Rollouts.Pass(ctx, result))
 }
 
 // Served describes the release that a channel chose for a reader.
@@ -127,7 +127,7 @@ func (c *Call) RenderChannel(
 }
 
 // IsReporter reports whether a channel's list of reporters is empty or includes the caller.
-func (c *Call) Reports(channel *config.Channel) bool {
+func (c *Call) IsReporter(channel *config.Channel) bool {
 	return len(channel.Policy.Reporters) == 0 || c.policy.Matches(channel.Policy.Reporters, c.caller)
 }
 

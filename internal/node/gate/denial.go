@@ -29,7 +29,7 @@ func (c *Call) denialError() error {
 	}
 	detail := "the request has no credentials"
 	if unmet := slices.DeleteFunc(slices.Clone(c.needs), c.May); len(unmet) > 0 {
-		detail = DescribeLack(c.policy, c.caller, unmet...) + DescribeSensitive(c.policy, unmet...)
+		detail = DescribeMissing(c.policy, c.caller, unmet...) + DescribeSensitive(c.policy, unmet...)
 	}
 	if c.caller.Name == access.Anonymous {
 		return &problem.Error{Kind: problem.Unauthenticated, Cause: problem.CauseMissing, Detail: detail}
@@ -39,7 +39,7 @@ func (c *Call) denialError() error {
 
 // DescribeMissing names the permissions that a caller lacks. It also lists the keys on which the caller does
 // have the first of them, and explains why a rule that seems to match the caller doesn't.
-func DescribeLack(policy *access.Policy, caller access.Caller, unmet ...access.Need) string {
+func DescribeMissing(policy *access.Policy, caller access.Caller, unmet ...access.Need) string {
 	text := caller.Name + " lacks " + joinTruncated(unmet, access.Need.String)
 	var grantedKeys []string
 	for _, grant := range policy.GrantsFor(caller, unmet[0].Namespace) {

@@ -14,7 +14,7 @@ import (
 // FollowOptions say where a watch starts.
 type FollowOptions struct {
 	Namespace, Prefix string
-	Fresh             config.ReadOptions
+	ReadOptions       config.ReadOptions
 	// Resumes starts the watch after the revision From instead of the current one.
 	// FromTime is that revision's time, or 0 if the client doesn't know it.
 	Resumes        bool
@@ -52,7 +52,7 @@ func (e *AccessLostError) Error() string { return "the watch lost its access: " 
 
 // Follow starts a watch and audits it. Unless the watch resumes, it starts at the returned view.
 func (c *Call) Follow(ctx context.Context, o FollowOptions) (*Follower, *config.View, config.Standing, error) {
-	view, meta, err := c.View(ctx, o.Fresh)
+	view, meta, err := c.View(ctx, o.ReadOptions)
 	if err == nil && o.Resumes && o.From > view.Revision {
 		// Either this member lags, or the cursor belongs to another store.
 		if c.gate.options.Staleness.Phase() == staleness.Stale {

@@ -69,7 +69,7 @@ func TestWaitReturnsTheDocumentAfterAChangeInAnyScope(t *testing.T) {
 		}()
 		start := time.Now()
 		scopes := []config.Scope{config.WatchPrefix("pay", "base/"), config.WatchPrefix("pay", "prod/")}
-		wait, err := call.Wait(WaitOptions{Scopes: scopes, Longest: time.Hour})
+		wait, err := call.Wait(WaitOptions{Scopes: scopes, Timeout: time.Hour})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -79,8 +79,8 @@ func TestWaitReturnsTheDocumentAfterAChangeInAnyScope(t *testing.T) {
 			revision = meta.Revision
 			return revision > 0, err
 		}
-		done, err := wait.Look(read)
-		for ; !done; done, err = wait.Look(read) {
+		done, err := wait.Poll(read)
+		for ; !done; done, err = wait.Poll(read) {
 			wait.Sleep(ctx)
 		}
 		wait.Close()

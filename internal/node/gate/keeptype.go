@@ -12,7 +12,7 @@ import (
 // ResolveMediaType returns the media type for a put with Prefer: keep-type. That is the key's current type if it
 // is JSON or YAML and the new value parses as such, and otherwise the put's own type. It reads this member's
 // state, and needs no read permission.
-func (c *Call) KeptType(ctx context.Context, put config.Put) (string, error) {
+func (c *Call) ResolveMediaType(ctx context.Context, put config.Put) (string, error) {
 	old := c.gate.store.Current().Get(put.Namespace, put.Key)
 	if old == nil || !document.IsJSON(old.MediaType) && !document.IsYAML(old.MediaType) {
 		return put.MediaType, nil

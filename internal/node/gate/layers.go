@@ -57,7 +57,7 @@ func (c *Call) mayReadAll(namespace string, prefixes ...string) bool {
 }
 
 // CanSee reports whether queryPrefix selects a channel or release, and the caller may read it.
-func (c *Call) Sees(queryPrefix string, e Extent) bool {
+func (c *Call) CanSee(queryPrefix string, e Extent) bool {
 	if len(e.Layers) == 0 {
 		return strings.HasPrefix(e.Prefix, queryPrefix) && c.mayReadAll(c.request.Namespace, e.Prefix)
 	}

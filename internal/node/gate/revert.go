@@ -16,7 +16,7 @@ const MaxReverts = 4
 // enterRevert acquires a permit of g.reverts. After a nil error, the caller must release it.
 func (g *Gate) enterRevert(ctx context.Context) error {
 	if g.reverts.Acquire(ctx, 1) != nil {
-		return problem.Harmless(fmt.Errorf("%w: %d reverts are in progress; retry", config.ErrOverloaded, MaxReverts))
+		return problem.NotApplied(fmt.Errorf("%w: %d reverts are in progress; retry", config.ErrOverloaded, MaxReverts))
 	}
 	return nil
 }
@@ -68,7 +68,7 @@ func (c *Call) Revert(ctx context.Context, r config.Revert) (config.Result, erro
 	// A retry may continue unchecked if the revision is pruned. The store can then only repeat the caller's
 	// earlier result, or refuse.
 	if _, _, _, err := c.admitRevert(ctx, r); err != nil && (r.Idempotency == "" || !errors.Is(err, config.ErrPruned)) {
-		return config.Result{}, problem.Harmless(err)
+		return config.Result{}, problem.NotApplied(err)
 	}
 	return writeValues(ctx, c, r, c.gate.store.Revert)
 }
@@ -90,5 +90,5 @@ func (c *Call) TryRevert(ctx context.Context, r config.Revert) (config.RevertPla
 		c.gate.store.MergeConflicts(ctx, view, r, plan)
 		err = c.gate.store.CheckRevert(ctx, view, r.Namespace, plan)
 	}
-	return plan, meta, problem.Harmless(err)
+	return plan, meta, problem.NotApplied(err)
 }

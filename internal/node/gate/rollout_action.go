@@ -96,7 +96,7 @@ func heldChannelRemedy(channel *config.Channel) string {
 
 // startRollout returns the channel with a rollout of the requested release or keys.
 func (c *Call) startRollout(ctx context.Context, view *config.View, queryPrefix string, channel *config.Channel, a *RolloutAction) (*config.Channel, error) {
-	if err := c.CheckNamed(c.request.Namespace, channel); err != nil { // A refused start must leave no release.
+	if err := c.RequireNamedAuthors(c.request.Namespace, channel); err != nil { // A refused start must leave no release.
 		return nil, err
 	}
 	release, err := c.releaseFor(ctx, view, queryPrefix, channel, a)

@@ -24,8 +24,8 @@ type WaitOptions struct {
 	Scopes []config.Scope
 	// Timeout limits the wait. Jitter shortens it by up to a tenth, so that clients that started together don't
 	// end together.
-	Longest time.Duration
-	Fresh   config.ReadOptions
+	Timeout     time.Duration
+	ReadOptions config.ReadOptions
 }
 
 // Wait is a read that waits for a change. Call Poll, and Sleep after each Poll that isn't done. Call Close last.
@@ -55,14 +55,14 @@ func (c *Call) Wait(o WaitOptions) (*Wait, error) {
 		return nil, err
 	}
 	c.request.Credentials.Trim()
-	timeout := time.NewTimer(o.Longest - rand.N(o.Longest/10+1))
+	timeout := time.NewTimer(o.Timeout - rand.N(o.Timeout/10+1))
 	return &Wait{call: c, slot: slot, options: o, timeout: timeout, draining: c.gate.draining, startedAt: time.Now()}, nil
 }
 
 // Poll calls read, which must read through the Call with the given options. The wait is done if read fails or
 // reports a change, if the wait has expired, or if the caller has lost its permissions.
-func (w *Wait) Look(read func(config.ReadOptions) (changed bool, err error)) (done bool, err error) {
-	readOpts := w.options.Fresh
+func (w *Wait) Poll(read func(config.ReadOptions) (changed bool, err error)) (done bool, err error) {
+	readOpts := w.options.ReadOptions
 	if w.watch != nil {
 		w.closeWatch()
 		if !w.expired && readOpts.Level != config.Bounded {
@@ -96,7 +96,7 @@ func (w *Wait) Sleep(ctx context.Context) {
 		case <-w.call.Expiry():
 		case <-w.draining:
 			w.draining = nil
-			w.timeout.Reset(min(w.options.Longest, rand.N(DrainSpread)))
+			w.timeout.Reset(min(w.options.Timeout, rand.N(DrainSpread)))
 			continue
 		case <-w.slot.Lost():
 			w.expired = true
@@ -112,7 +112,7 @@ func (w *Wait) Sleep(ctx context.Context) {
 // staleTimeout returns a channel that fires when the member's staleness ends the wait, or nil.
 // A local or session wait promises no freshness, so staleness never ends it.
 func (w *Wait) staleTimeout(phase staleness.Phase) <-chan time.Time {
-	level := w.options.Fresh.Level
+	level := w.options.ReadOptions.Level
 	if phase != staleness.Stale || level == config.Local || level == config.Session {
 		return nil
 	}
@@ -121,7 +121,7 @@ func (w *Wait) staleTimeout(phase staleness.Phase) <-chan time.Time {
 
 // untilMinimum returns the time left until the wait has lasted MinWait, or its timeout if that is less.
 func (w *Wait) untilMinimum() time.Duration {
-	return max(min(MinWait, w.options.Longest)-time.Since(w.startedAt), 0)
+	return max(min(MinWait, w.options.Timeout)-time.Since(w.startedAt), 0)
 }
 
 // SleepMinimum returns when the wait has lasted a second. Call it before relaying a peer's "unchanged",

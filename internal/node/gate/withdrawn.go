@@ -97,7 +97,7 @@ func (c *Call) Withdrawn(ctx context.Context, view *config.View, channel *config
 
 // WithdrawnWarning returns a warning if an action would bring back withdrawn changes, and otherwise "". A failed
 // search only yields a warning too, because the rollout may be the fix for an outage.
-func (c *Call) WithdrawnIn(ctx context.Context, view *config.View, channel *config.Channel, a *RolloutAction) string {
+func (c *Call) WithdrawnWarning(ctx context.Context, view *config.View, channel *config.Channel, a *RolloutAction) string {
 	release := a.Release
 	switch a.Action {
 	case "start":

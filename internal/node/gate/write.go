@@ -126,7 +126,7 @@ func (c *Call) TryAttachSchema(ctx context.Context, change config.AttachSchema) 
 	}
 	defer c.gate.LeaveParser()
 	result, err := c.gate.store.TryAttachSchema(ctx, change)
-	return result, problem.Harmless(err)
+	return result, problem.NotApplied(err)
 }
 
 // MergePatch returns an entry's value with a patch applied, and writes nothing. ctx limits
@@ -149,7 +149,7 @@ func (c *Call) TryPut(ctx context.Context, change config.Put) (config.Result, er
 	defer cancel()
 	result, err := c.gate.store.TryPut(ctx, change)
 	c.warnOfFindings(ctx, change, err)
-	return result, problem.Harmless(err)
+	return result, problem.NotApplied(err)
 }
 
 // TryRollback checks a rollback, and returns the view that it would change.
@@ -157,5 +157,5 @@ func (c *Call) TryRollback(ctx context.Context, change config.Rollback) (*config
 	ctx, cancel := c.authorize(ctx, nil)
 	defer cancel()
 	view, meta, _, err := c.gate.store.TryRollback(ctx, change)
-	return view, meta, problem.Harmless(err)
+	return view, meta, problem.NotApplied(err)
 }

@@ -49,7 +49,7 @@ func (h *Handler) ServeForwarded(ctx context.Context, w http.ResponseWriter, req
 // isMemberFailure reports whether an error describes this member, and not the request or the data.
 func isMemberFailure(err error) bool {
 	kind := problem.KindOf(err)
-	return kind.Elsewhere || kind == problem.NotCaughtUp || kind == problem.Overloaded || kind == problem.Internal
+	return kind.TryOtherMember || kind == problem.NotCaughtUp || kind == problem.Overloaded || kind == problem.Internal
 }
 
 // writeForwarded sends a peer's response, or returns an error and has written nothing.

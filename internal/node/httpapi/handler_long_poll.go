@@ -20,7 +20,7 @@ var errDetached = errors.New("the request is detached")
 // detachedConn is the connection of a long poll or watch that has been hijacked from net/http, so that waiting
 // needs little memory.
 type detachedConn struct {
-	*httpserver.Parked
+	*httpserver.Detached
 	handler *Handler
 	// stopAbort keeps Handler.End from closing the connection.
 	stopAbort func() bool
@@ -30,7 +30,7 @@ type detachedConn struct {
 // detach returns nil if it can't take the connection, as in tests that have none.
 func (h *Handler) detach(w http.ResponseWriter, r *http.Request) *detachedConn {
 	h.detached.Add(1) // Count it while net/http still tracks the request, so that End can't miss it.
-	conn := httpserver.Park(w, r)
+	conn := httpserver.Detach(w, r)
 	if conn == nil {
 		h.detached.Done()
 		return nil
@@ -69,7 +69,7 @@ func (h *Handler) poll(w http.ResponseWriter, r *http.Request, to target, o gate
 	if p.hedge != nil {
 		p.hedge.releaseRequest()
 	}
-	h.extendWriteDeadline(w, o.Longest)
+	h.extendWriteDeadline(w, o.Timeout)
 	defer func() {
 		if wait != nil {
 			wait.Close()
@@ -117,7 +117,7 @@ type longPoll struct {
 
 // readOnce reads from the store, and reports whether the poll should respond now.
 func (p *longPoll) readOnce(ctx context.Context) (done bool, err error) {
-	done, err = p.wait.Look(func(readOpts config.ReadOptions) (bool, error) { return p.read.readOnce(ctx, p.call, readOpts) })
+	done, err = p.wait.Poll(func(readOpts config.ReadOptions) (bool, error) { return p.read.readOnce(ctx, p.call, readOpts) })
 	if p.hedge != nil {
 		p.hedge.reported = true
 	}
@@ -167,12 +167,12 @@ func (p *longPoll) respondOrSleep(readOnce func(context.Context) (done bool, err
 		p.Header()["Connection"] = closeConnection
 	}
 	if err == nil {
-		err = p.read.reply(p.Parked)
+		err = p.read.reply(p.Detached)
 	} else if errors.Is(err, gate.ErrForwarded) {
-		err = p.hedge.relay(p.Parked)
+		err = p.hedge.relay(p.Detached)
 	}
 	if err = p.call.End(err); err != nil {
-		p.handler.writeError(p.Parked, &http.Request{Method: p.method, URL: &url.URL{Path: p.path}, Body: http.NoBody}, err)
+		p.handler.writeError(p.Detached, &http.Request{Method: p.method, URL: &url.URL{Path: p.path}, Body: http.NoBody}, err)
 	}
 	p.Finish()
 }

@@ -72,7 +72,7 @@ func (h *Handler) writeError(w http.ResponseWriter, r *http.Request, err error) 
 		Title: k.Title, Status: k.Status, Detail: err.Error(), Code: k.Code, Outcome: "rejected",
 		Retryable: k.Retryable, RequestID: h.gate.RequestID(err), Errors: violations(err),
 	}
-	if k.Unknown && r.Method != http.MethodGet && r.Method != http.MethodHead && !problem.IsHarmless(err) {
+	if k.MayBeApplied && r.Method != http.MethodGet && r.Method != http.MethodHead && !problem.IsNotApplied(err) {
 		p.Outcome = "unknown"
 	}
 	meta := h.gate.Standing()
@@ -109,7 +109,7 @@ func (h *Handler) writeError(w http.ResponseWriter, r *http.Request, err error) 
 		header.Set("Retry-After", strconv.Itoa(retryAfterSeconds()))
 	}
 	timedOutWhileStale := k.Status == http.StatusGatewayTimeout && h.Staleness.Phase() != staleness.Current
-	if k.Elsewhere || timedOutWhileStale {
+	if k.TryOtherMember || timedOutWhileStale {
 		// Behind a Service or load balancer, only a new connection can reach another member.
 		header["Connection"] = closeConnection
 	}

@@ -79,7 +79,7 @@ func (h *Handler) getActivity(w http.ResponseWriter, r *http.Request, to target)
 			scopes = append(scopes, config.WatchChannels(o.Namespace))
 		}
 	}
-	return h.poll(w, r, to, gate.WaitOptions{Scopes: scopes, Longest: wait.timeout, Fresh: readOpts}, read)
+	return h.poll(w, r, to, gate.WaitOptions{Scopes: scopes, Timeout: wait.timeout, ReadOptions: readOpts}, read)
 }
 
 func (a *activityRead) readOnce(ctx context.Context, call *gate.Call, readOpts config.ReadOptions) (found bool, err error) {

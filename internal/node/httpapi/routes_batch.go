@@ -82,12 +82,12 @@ func (h *Handler) readBatch(w http.ResponseWriter, r *http.Request, to target) e
 	readOpts.ReleaseNamespace = batch.Items[0].Namespace
 	view, meta, err := to.call.View(r.Context(), readOpts)
 	if err != nil {
-		return problem.Harmless(fmt.Errorf("read a batch: %w", err))
+		return problem.NotApplied(fmt.Errorf("read a batch: %w", err))
 	}
 	reply := replyBuffer{gate: h.gate, hides: sensitiveFilter(r, to)}
 	defer reply.release()
 	if err := reply.batch(&batch, view, meta.Revision); err != nil {
-		return problem.Harmless(err)
+		return problem.NotApplied(err)
 	}
 	setMetaHeaders(w.Header(), meta)
 	w.Header().Set("Content-Type", "application/json")

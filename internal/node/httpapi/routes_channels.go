@@ -174,7 +174,7 @@ func (h *Handler) listChannels(w http.ResponseWriter, r *http.Request, to target
 	}
 	var list []*config.Channel
 	for _, c := range view.Channels(to.namespace) {
-		if to.call.Sees(to.query.Get("prefix"), gate.ChannelExtent(c)) {
+		if to.call.CanSee(to.query.Get("prefix"), gate.ChannelExtent(c)) {
 			list = append(list, c)
 		}
 	}
@@ -228,7 +228,7 @@ func changeChannel(r *http.Request, to target, find channelFinder, change channe
 	for range channelAttempts {
 		view, _, err := to.call.View(ctx, config.ReadOptions{})
 		if err != nil {
-			return config.Result{}, problem.Harmless(err)
+			return config.Result{}, problem.NotApplied(err)
 		}
 		set := config.SetChannel{Namespace: to.namespace, Name: to.name}
 		old, err := find(view, to)
@@ -257,7 +257,7 @@ func replyChannel(w http.ResponseWriter, r *http.Request, to target, result conf
 	var c *config.Channel
 	if err == nil {
 		c = view.Channel(to.namespace, to.name)
-		if c == nil || !to.call.Sees(to.query.Get("prefix"), gate.ChannelExtent(c)) {
+		if c == nil || !to.call.CanSee(to.query.Get("prefix"), gate.ChannelExtent(c)) {
 			err = noChannel(to)
 		}
 	}

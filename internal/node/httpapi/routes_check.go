@@ -12,18 +12,18 @@ import (
 func (h *Handler) postCheck(w http.ResponseWriter, r *http.Request, to target) error {
 	rawBody, err := h.gate.ReadBody(r.Body, r.ContentLength, min(maxTxnBytes, h.MaxBodyBytes))
 	if err != nil {
-		return problem.Harmless(err)
+		return problem.NotApplied(err)
 	}
 	defer rawBody.Release()
 	_, txn, err := admitTxn(r.Context(), to.call, rawBody.Bytes)
 	rawBody.Bytes = nil
 	if err != nil {
-		return problem.Harmless(err)
+		return problem.NotApplied(err)
 	}
 	inspection, meta, err := to.call.Inspect(r.Context(), txn)
 	rawBody.Release()
 	if err != nil {
-		return problem.Harmless(err)
+		return problem.NotApplied(err)
 	}
 	reply := client.CheckResult{
 		Revision: meta.Revision, Accepted: inspection.Accepted, Changed: len(inspection.Changed),

@@ -38,7 +38,7 @@ func (h *Handler) getKey(w http.ResponseWriter, r *http.Request, to target) erro
 	}
 	if read.wait.timeout > 0 {
 		scopes := []config.Scope{config.WatchKey(to.namespace, to.name)}
-		return h.poll(w, r, to, gate.WaitOptions{Scopes: scopes, Longest: read.wait.timeout, Fresh: read.readOpts}, read)
+		return h.poll(w, r, to, gate.WaitOptions{Scopes: scopes, Timeout: read.wait.timeout, ReadOptions: read.readOpts}, read)
 	}
 	if read.entry, read.standing, err = to.call.Get(r.Context(), to.namespace, to.name, read.readOpts); err != nil {
 		return err
@@ -139,8 +139,8 @@ func (h *Handler) putKey(w http.ResponseWriter, r *http.Request, to target) erro
 	defer body.Release()
 	put.Value = body.Bytes
 	if slices.Contains(r.Header["Prefer"], "keep-type") {
-		if put.MediaType, err = to.call.KeptType(r.Context(), put); err != nil {
-			return problem.Harmless(err)
+		if put.MediaType, err = to.call.ResolveMediaType(r.Context(), put); err != nil {
+			return problem.NotApplied(err)
 		}
 	}
 

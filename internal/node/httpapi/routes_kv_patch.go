@@ -57,7 +57,7 @@ func (h *Handler) patchKey(w http.ResponseWriter, r *http.Request, to target) er
 			err = body.Grow(int64(len(put.Value)))
 		}
 		if err != nil {
-			return problem.Harmless(err)
+			return problem.NotApplied(err)
 		}
 		if p.dryRun {
 			return tryPut(ctx, w, to.call, put)

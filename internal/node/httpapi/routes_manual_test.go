@@ -66,7 +66,7 @@ func TestThePageOfTheAPITellsEveryError(t *testing.T) {
 		if remedies[k.Code] == "" {
 			t.Errorf("%s has no remedy", k.Code)
 		}
-		if k.Unknown {
+		if k.MayBeApplied {
 			outcome = "unknown"
 		}
 		if k.Retryable {

@@ -90,7 +90,7 @@ func (q *renderRead) report(ctx context.Context, call *gate.Call, result *render
 		// The reader's only ETag matches, so its verdict is about the current document.
 		current = true
 	}
-	call.Report(choice.Stamp(r, current, result.standing.Revision), release, choice.StableThrough())
+	call.Report(choice.Annotate(r, current, result.standing.Revision), release, choice.StableThrough())
 }
 
 // readersParameters are the query parameters of /v1/readers.
@@ -147,7 +147,7 @@ func (h *Handler) listReaders(w http.ResponseWriter, r *http.Request, to target)
 		if c != nil {
 			query.Stable = c.StableSince
 		}
-		if c == nil || !to.call.Sees(query.Prefix, gate.ChannelExtent(c)) {
+		if c == nil || !to.call.CanSee(query.Prefix, gate.ChannelExtent(c)) {
 			// The request may have been admitted by layers that the channel no longer has.
 			if err := on(queryPrefix, access.Read).admit(r.Context(), to); err != nil {
 				return err

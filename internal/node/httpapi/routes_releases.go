@@ -46,7 +46,7 @@ func visibleReleases(r *http.Request, to target) ([]*config.Release, config.Stan
 	}
 	var list []*config.Release
 	for _, release := range view.Releases(to.namespace) {
-		if to.call.Sees(to.query.Get("prefix"), gate.ReleaseExtent(release)) {
+		if to.call.CanSee(to.query.Get("prefix"), gate.ReleaseExtent(release)) {
 			list = append(list, release)
 		}
 	}

@@ -42,12 +42,12 @@ func readChannel(query url.Values) (*channelRead, error) {
 // reader waits only for the channel.
 func (q *renderRead) waitOptions(call *gate.Call) gate.WaitOptions {
 	if q.channel == nil {
-		return gate.WaitOptions{Scopes: q.Scopes(), Longest: q.wait.timeout, Fresh: q.readOpts}
+		return gate.WaitOptions{Scopes: q.Scopes(), Timeout: q.wait.timeout, ReadOptions: q.readOpts}
 	}
 	if limit := call.ChannelWait(q.Namespace, q.channel.name); q.reader != nil && limit < q.wait.timeout {
 		q.wait = waitRequest{timeout: limit}
 	}
-	return gate.WaitOptions{Scopes: []config.Scope{config.WatchChannel(q.Namespace, q.channel.name)}, Longest: q.wait.timeout, Fresh: q.readOpts}
+	return gate.WaitOptions{Scopes: []config.Scope{config.WatchChannel(q.Namespace, q.channel.name)}, Timeout: q.wait.timeout, ReadOptions: q.readOpts}
 }
 
 // render returns the document, which the caller must release.
@@ -62,7 +62,7 @@ func (q *renderRead) render(ctx context.Context, call *gate.Call, readOpts confi
 	c.served = served
 	c.sendsAdvice = err == nil && q.reader != nil && q.reader.Facts.Kind != ""
 	if c.sendsAdvice {
-		c.uncounted = !call.Reports(served.Channel) || !call.MayReport(served.Channel, q.Layers)
+		c.uncounted = !call.IsReporter(served.Channel) || !call.MayReport(served.Channel, q.Layers)
 	}
 	return doc, meta, err
 }

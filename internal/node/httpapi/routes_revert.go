@@ -59,7 +59,7 @@ func (h *Handler) postRevert(w http.ResponseWriter, r *http.Request, to target) 
 	}
 	if dryRun {
 		if err := h.gate.EnterLargeRead(r.Context()); err != nil { // A preview stays in memory until it is read.
-			return problem.Harmless(err)
+			return problem.NotApplied(err)
 		}
 		defer h.gate.LeaveLargeRead()
 		plan, meta, err := to.call.TryRevert(r.Context(), revert)

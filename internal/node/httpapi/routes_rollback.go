@@ -94,7 +94,7 @@ func tryRollback(ctx context.Context, w http.ResponseWriter, call *gate.Call, ro
 	o := config.DiffOptions{Prefix: rollback.Prefix, From: view.Revision, To: rollback.To, ToRelease: rollback.ToRelease}
 	w.Header()["Conclave-Dry-Run"] = dryRunOn
 	if err := writeDiff(w, view, meta, rollback.Namespace, o, hides); err != nil {
-		return problem.Harmless(err)
+		return problem.NotApplied(err)
 	}
 	return nil
 }

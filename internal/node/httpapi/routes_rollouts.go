@@ -92,7 +92,7 @@ func (h *Handler) postRollout(w http.ResponseWriter, r *http.Request, to target)
 		}
 		if err := body.checkUndo(c, r.Header.Get("If-Match") != ""); err != nil {
 			advised := &gate.RolloutAction{Action: "start", Release: c.Previous.Name}
-			if caveat := to.call.WithdrawnIn(ctx, view, c, advised); caveat != "" {
+			if caveat := to.call.WithdrawnWarning(ctx, view, c, advised); caveat != "" {
 				return nil, fmt.Errorf("%w; but %s", err, caveat)
 			}
 			return nil, err
@@ -100,7 +100,7 @@ func (h *Handler) postRollout(w http.ResponseWriter, r *http.Request, to target)
 		action := (*gate.RolloutAction)(&body)
 		next, err := to.call.Act(ctx, view, to.query.Get("prefix"), c, action)
 		if err == nil {
-			warning = to.call.WithdrawnIn(ctx, view, c, action)
+			warning = to.call.WithdrawnWarning(ctx, view, c, action)
 		}
 		return next, err
 	}

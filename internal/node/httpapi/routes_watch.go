@@ -59,7 +59,7 @@ func readWatch(r *http.Request, to target) (q watchRequest, err error) {
 	if q.initial, err = readFlag(to.query, "initial"); err != nil {
 		return q, err
 	}
-	if q.Fresh, err = readOptions(to.query); err != nil {
+	if q.ReadOptions, err = readOptions(to.query); err != nil {
 		return q, err
 	}
 	if to.query.Has("from") {
@@ -93,7 +93,7 @@ func readWatch(r *http.Request, to target) (q watchRequest, err error) {
 	if q.Resumes && !to.query.Has("consistency") {
 		// A resumed watch gets missing revisions as soon as this member applies them. So it needs no read
 		// barrier, which helps when many clients fail over at once.
-		q.Fresh.Level = config.Local
+		q.ReadOptions.Level = config.Local
 	}
 	return q, nil
 }

@@ -77,7 +77,7 @@ func (h *Handler) refuseWatch(w http.ResponseWriter, r *http.Request, to target,
 	resumed := q.Resumes || r.Header.Get("Last-Event-Id") == restartID
 	mayBeEventSource := r.Method == http.MethodGet && !q.ndjson && !q.wantsTimes
 	kind := problem.KindOf(startErr)
-	tryElsewhere := kind.Elsewhere || kind == problem.NotCaughtUp
+	tryElsewhere := kind.TryOtherMember || kind == problem.NotCaughtUp
 	if err != nil || !resumed || !mayBeEventSource || !tryElsewhere {
 		return startErr
 	}

@@ -119,7 +119,7 @@ func explainPermission(policy *access.Policy, caller access.Caller, need access.
 	d, who := policy.DecideFor(caller, need), caller.Name
 	result := client.Permission{Allowed: d.Allowed, Who: who, Mode: d.Mode, Rule: d.Rule(), Detail: fmt.Sprintf("%s has %s", who, need)}
 	if !d.Allowed {
-		result.Detail = gate.DescribeLack(policy, caller, need) + gate.DescribeSensitive(policy, need)
+		result.Detail = gate.DescribeMissing(policy, caller, need) + gate.DescribeSensitive(policy, need)
 		if d.Passes() {
 			result.Detail += fmt.Sprintf("; mode %s serves the request anyway", d.Mode)
 		}

@@ -12,15 +12,15 @@ import (
 )
 
 type testCA struct {
-	*pki.Authority
+	*pki.CA
 	t    *testing.T
 	pool *x509.CertPool
 }
 
 func newCA(t *testing.T) *testCA {
-	authority, err := pki.NewAuthority("test", time.Now().Add(-time.Hour), time.Now().Add(24*time.Hour))
+	authority, err := pki.NewCA("test", time.Now().Add(-time.Hour), time.Now().Add(24*time.Hour))
 	check(t, err)
-	pool, err := pki.ReadAuthorities(authority.Pair.Certificate)
+	pool, err := pki.ParseCABundle(authority.Pair.Certificate)
 	check(t, err)
 	return &testCA{authority, t, pool}
 }

@@ -146,7 +146,7 @@ func TestNewRejectsInvalidOptions(t *testing.T) {
 	const secret = "hush-0123456789abcdef"
 	for says, change := range map[string]func(o *opsapi.Options){
 		"the node is missing":                func(o *opsapi.Options) { o.Node = nil },
-		"the admin is missing":               func(o *opsapi.Options) { o.Steward = nil },
+		"the admin is missing":               func(o *opsapi.Options) { o.Admin = nil },
 		"the metrics are missing":            func(o *opsapi.Options) { o.Metrics = nil },
 		"timeout is negative":                func(o *opsapi.Options) { o.ProbeTimeout = -1 },
 		"no such file":                       func(o *opsapi.Options) { o.AdminTokenFile += ".gone" },

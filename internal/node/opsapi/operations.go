@@ -20,7 +20,7 @@ import (
 
 // Admin executes admin operations on the node. Its methods are called concurrently, and must return when ctx
 // ends. An *admin.Problem is passed on to the client. Any other error becomes an internal server error.
-type Steward interface {
+type Admin interface {
 	// ChangeMembership changes the membership, if this node leads, and returns
 	// when the change is complete.
 	ChangeMembership(ctx context.Context, change admin.Change) (admin.Membership, error)

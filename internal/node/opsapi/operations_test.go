@@ -199,7 +199,7 @@ func TestOperationTimeoutAndConcurrencyLimit(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		node := &fakeNode{fakeAdmin: fakeAdmin{block: true}}
 		o := options(t, node)
-		o.VerbTimeout = 3 * time.Second
+		o.OperationTimeout = 3 * time.Second
 		handler := port(t, o)
 		snapshot := func() admin.Problem {
 			request := httptest.NewRequest(http.MethodPost, "/admin/v1/snapshot", nil)
@@ -214,8 +214,8 @@ func TestOperationTimeoutAndConcurrencyLimit(t *testing.T) {
 				if p := snapshot(); p.Code != admin.CodeOutcomeUnknown || p.Outcome != admin.OutcomeUnknown {
 					t.Errorf("problem = %+v, want an unknown outcome", p)
 				}
-				if took := time.Since(begun); took != o.VerbTimeout {
-					t.Errorf("it took %v, want %v", took, o.VerbTimeout)
+				if took := time.Since(begun); took != o.OperationTimeout {
+					t.Errorf("it took %v, want %v", took, o.OperationTimeout)
 				}
 			})
 		}

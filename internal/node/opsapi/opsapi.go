@@ -49,7 +49,7 @@ type Options struct {
 	// Node reports health and status.
 	Node Node
 	// Admin executes admin operations.
-	Steward Steward
+	Admin Admin
 	// Metrics is the source of /metrics.
 	Metrics prometheus.Gatherer
 	// AdminTokenFile and OperatorTokenFile hold the bearer tokens of admins and of the operator: one token a
@@ -70,7 +70,7 @@ type Options struct {
 	ProbeTimeout time.Duration
 	// OperationTimeout limits each admin operation. After a timeout, the outcome is unknown. The default is 45
 	// s, below the minute that a node's server allows for a response.
-	VerbTimeout time.Duration
+	OperationTimeout time.Duration
 	// Log gets a line for each admin request; default slog.Default().
 	Log *slog.Logger
 }
@@ -81,11 +81,11 @@ func (o Options) Validate() error {
 	switch {
 	case o.Node == nil:
 		return errors.New("opsapi: the node is missing")
-	case o.Steward == nil:
+	case o.Admin == nil:
 		return errors.New("opsapi: the admin is missing")
 	case o.Metrics == nil:
 		return errors.New("opsapi: the metrics are missing")
-	case o.ProbeTimeout < 0 || o.VerbTimeout < 0:
+	case o.ProbeTimeout < 0 || o.OperationTimeout < 0:
 		return errors.New("opsapi: a timeout is negative")
 	}
 	return o.credentials().check()
@@ -102,7 +102,7 @@ func (o Options) credentials() credentials {
 // api is the handler behind New.
 type api struct {
 	node             Node
-	admin            Steward
+	admin            Admin
 	backups          Backups
 	credentials      credentials
 	clusterID        string
@@ -125,14 +125,14 @@ func New(o Options) (http.Handler, error) {
 		return nil, err
 	}
 	o.ProbeTimeout = cmp.Or(o.ProbeTimeout, 2*time.Second)
-	o.VerbTimeout = cmp.Or(o.VerbTimeout, 45*time.Second)
+	o.OperationTimeout = cmp.Or(o.OperationTimeout, 45*time.Second)
 	o.Log = cmp.Or(o.Log, slog.Default())
 	a := &api{
-		node: o.Node, admin: o.Steward, credentials: o.credentials(), clusterID: o.ClusterID, managed: o.OperatorTokenFile != "",
+		node: o.Node, admin: o.Admin, credentials: o.credentials(), clusterID: o.ClusterID, managed: o.OperatorTokenFile != "",
 		backups:      o.Backups,
 		contactPolls: make(chan struct{}, contactPollsMax),
 		crossOrigin:  http.NewCrossOriginProtection(),
-		probeTimeout: o.ProbeTimeout, operationTimeout: o.VerbTimeout, operationSlots: make(chan struct{}, operationsMax), log: o.Log,
+		probeTimeout: o.ProbeTimeout, operationTimeout: o.OperationTimeout, operationSlots: make(chan struct{}, operationsMax), log: o.Log,
 	}
 	metrics := promhttp.HandlerFor(o.Metrics, promhttp.HandlerOpts{
 		MaxRequestsInFlight: scrapesMax,

@@ -86,7 +86,7 @@ func options(t *testing.T, node *fakeNode) opsapi.Options {
 	t.Helper()
 	return opsapi.Options{
 		Node:              node,
-		Steward:           &node.fakeAdmin,
+		Admin:             &node.fakeAdmin,
 		Metrics:           prometheus.NewRegistry(),
 		AdminTokenFile:    tokenFile(t, "admin", adminToken+"\n"),
 		OperatorTokenFile: tokenFile(t, "operator", operatorToken),

@@ -33,7 +33,7 @@ func (e *notAppliedError) Unwrap() error { return e.error }
 
 // NotApplied marks the error of a request that certainly changed nothing, such as a dry run. The response's
 // outcome is then "rejected", even if the error's kind has MayBeApplied. NotApplied(nil) is nil.
-func Harmless(err error) error {
+func NotApplied(err error) error {
 	if err == nil {
 		return nil
 	}
@@ -41,7 +41,7 @@ func Harmless(err error) error {
 }
 
 // IsNotApplied reports whether NotApplied marked the error.
-func IsHarmless(err error) bool { return errors.As(err, new(*notAppliedError)) }
+func IsNotApplied(err error) bool { return errors.As(err, new(*notAppliedError)) }
 
 // RefusedError is the failure of a write that was committed to the log, and then rejected by the state machine.
 // The response carries the result's revision, so a retry with the same idempotency key gets the same response.

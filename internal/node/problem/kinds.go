@@ -13,11 +13,11 @@ type Kind struct {
 	// Code is for programs and never changes. Title is for people.
 	Code, Title string
 	// MayBeApplied means that a write may have been applied despite the error.
-	Unknown bool
+	MayBeApplied bool
 	// Retryable means that the same request may succeed a little later.
 	Retryable bool
 	// TryOtherMember means that another member may serve the request at once.
-	Elsewhere bool
+	TryOtherMember bool
 }
 
 // The kinds, in the order of their statuses.
@@ -54,17 +54,17 @@ var (
 	PreconditionRequired = declare(Kind{Status: 428, Code: "precondition_required", Title: "If-Match is required"})
 	IdempotencyFull      = declare(Kind{Status: 429, Code: "idempotency_full", Title: "Too many idempotency keys are in use", Retryable: true})
 	TooManyWatchers      = declare(Kind{Status: 429, Code: "too_many_watchers", Title: "Too many watches and waiting reads", Retryable: true})
-	Internal             = declare(Kind{Status: 500, Code: "internal", Title: "Internal error", Unknown: true})
-	NoLeader             = declare(Kind{Status: 503, Code: "no_leader", Title: "No leader is known", Retryable: true, Elsewhere: true})
+	Internal             = declare(Kind{Status: 500, Code: "internal", Title: "Internal error", MayBeApplied: true})
+	NoLeader             = declare(Kind{Status: 503, Code: "no_leader", Title: "No leader is known", Retryable: true, TryOtherMember: true})
 	Overloaded           = declare(Kind{Status: 503, Code: "overloaded", Title: "The server is overloaded", Retryable: true})
 	ChannelHeld          = declare(Kind{Status: 503, Code: "channel_held", Title: "The channel is held", Retryable: true})
-	Stopping             = declare(Kind{Status: 503, Code: "stopping", Title: "The server is shutting down", Retryable: true, Elsewhere: true})
-	Parked               = declare(Kind{Status: 503, Code: "parked", Title: "This member is parked and can't serve", Retryable: true, Elsewhere: true})
-	NotReady             = declare(Kind{Status: 503, Code: "not_ready", Title: "This member has not caught up since its start", Retryable: true, Elsewhere: true})
-	TooStale             = declare(Kind{Status: 503, Code: "too_stale", Title: "This member's state is too stale", Retryable: true, Elsewhere: true})
+	Stopping             = declare(Kind{Status: 503, Code: "stopping", Title: "The server is shutting down", Retryable: true, TryOtherMember: true})
+	Parked               = declare(Kind{Status: 503, Code: "parked", Title: "This member is parked and can't serve", Retryable: true, TryOtherMember: true})
+	NotReady             = declare(Kind{Status: 503, Code: "not_ready", Title: "This member has not caught up since its start", Retryable: true, TryOtherMember: true})
+	TooStale             = declare(Kind{Status: 503, Code: "too_stale", Title: "This member's state is too stale", Retryable: true, TryOtherMember: true})
 	SchemaRace           = declare(Kind{Status: 503, Code: "schema_race", Title: "Schemas or values changed during validation", Retryable: true})
 	// OutcomeUnknown isn't Retryable, because a repeated write could overwrite a newer value.
-	OutcomeUnknown     = declare(Kind{Status: 504, Code: "outcome_unknown", Title: "The outcome of the write is unknown", Unknown: true})
+	OutcomeUnknown     = declare(Kind{Status: 504, Code: "outcome_unknown", Title: "The outcome of the write is unknown", MayBeApplied: true})
 	RevisionNotReached = declare(Kind{Status: 504, Code: "revision_not_reached", Title: "The store hasn't reached that revision", Retryable: true})
 	NotCaughtUp        = declare(Kind{Status: 504, Code: "not_caught_up", Title: "This member did not catch up in time", Retryable: true})
 	DiskFull           = declare(Kind{Status: 507, Code: "disk_full", Title: "The disk is full"})

@@ -69,7 +69,7 @@ func (c Choice) StableThrough() uint64 {
 
 // Annotate returns the report with the choice added. current says whether the reader has the document that the
 // member rendered at revision. If not, the reader's verdict is about an outdated document, and becomes Applying.
-func (c Choice) Stamp(r readertable.Report, current bool, revision uint64) readertable.Report {
+func (c Choice) Annotate(r readertable.Report, current bool, revision uint64) readertable.Report {
 	r.Rollout, r.Step, r.Stable = c.Rollout, uint8(c.step), c.stableSince
 	if current {
 		r.Revision = revision
@@ -85,7 +85,7 @@ type selectionInput struct {
 	// name is the reader's name, or the name of its export group (exports that share a workload).
 	name   string
 	hash   uint64
-	traits readertable.Traits
+	traits readertable.PackedFacts
 	roles  roles
 	// groupRescued is set if the candidate has fixed a failing reader of the same reader group; see also
 	// exportGroupIsRescued.
@@ -123,7 +123,7 @@ func allRoles(fleet *config.Fleet) rolesByHash {
 
 func selectionInputOf(c *config.Channel, report *readertable.Report) selectionInput {
 	name := cmp.Or(report.Facts.Group, report.Name)
-	input := selectionInput{name: name, hash: c.Rollout.Hash(name), traits: report.Facts.Traits()}
+	input := selectionInput{name: name, hash: c.Rollout.Hash(name), traits: report.Facts.Pack()}
 	input.roles = rolesOf(&c.Fleet, input.hash)
 	if input.traits.NeedsRescue { // Only these readers need groupRescued.
 		entry := entryFor(&c.Fleet, groupID(&report.Request))

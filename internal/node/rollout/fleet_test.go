@@ -44,7 +44,7 @@ func (f *fleet) elect() {
 // newReport returns a report as a node makes it.
 func (f *fleet) newReport(name string, state readertable.State) readertable.Report {
 	r := readertable.Report{Name: name, Request: f.request, State: state}
-	return rollout.Choose(f.channel, &r).Stamp(r, true, 2)
+	return rollout.Choose(f.channel, &r).Annotate(r, true, 2)
 }
 
 func (f *fleet) selects(name string) bool {

@@ -79,7 +79,7 @@ func (present exportSet) hasMoved(row *readertable.Row) bool {
 func (d *decider) observeReader(row *readertable.Row, group *readerGroup, readerRoles rolesByHash) reader {
 	r := reader{row: row, group: group, lastSeen: d.tableTime(row.Seen)}
 	r.hash = d.rollout.Hash(r.selectionName())
-	input := selectionInput{name: r.selectionName(), hash: r.hash, traits: row.History.Traits, roles: readerRoles[r.hash]}
+	input := selectionInput{name: r.selectionName(), hash: r.hash, traits: row.History.PackedFacts, roles: readerRoles[r.hash]}
 	input.groupRescued = group.Rescued || exportGroupIsRescued(d.fleet, row.Group)
 	r.selected = input.isSelected(d.channel)
 	r.hasCandidate = row.Rollout == d.rollout.Start
@@ -229,4 +229,6 @@ func (d *decider) healthOfSuspect(r *reader) health {
 }
 
 // minHealthyTime returns how long an acceptance must last to show that a reader works.
-func (d *decider) minHealthyTime() time.Duration { return min(readertable.HoldTime, d.policy.Bake) }
+func (d *decider) minHealthyTime() time.Duration {
+	return min(readertable.MinHealthyTime, d.policy.Bake)
+}

@@ -137,7 +137,7 @@ func (r *reader) owesVerdict() bool {
 func (r *reader) verifies() bool { return !r.row.History.Unverified }
 
 // waitsForCapacity reports whether the reader is an export whose trial pod can't run.
-func (r *reader) waitsForCapacity() bool { return r.row.History.Waits == readertable.WaitRoom }
+func (r *reader) waitsForCapacity() bool { return r.row.History.Waits == readertable.WaitCapacity }
 
 // explainsDelay reports whether the reader says why it is still applying.
 func (r *reader) explainsDelay() bool { return r.row.History.Waits != readertable.NoWait }

@@ -37,7 +37,7 @@ func (d *decider) candidateFixesGroup(group *readerGroup) bool {
 		return false
 	}
 	return group.Rescued || d.anyReader(func(r *reader) bool {
-		return r.group == group && r.class == rescued && d.now-r.acceptedAt() >= readertable.HoldTime
+		return r.group == group && r.class == rescued && d.now-r.acceptedAt() >= readertable.MinHealthyTime
 	})
 }
 

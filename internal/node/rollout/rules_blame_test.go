@@ -65,7 +65,7 @@ var blameRules = []rule{
 		dead.quiet = true
 		report, choice := s.ask(dead)
 		report.State = readertable.Accepted
-		report = choice.Stamp(report, true, 2)
+		report = choice.Annotate(report, true, 2)
 		report.Stable = 0
 		s.deliver(report)
 		s.finish()

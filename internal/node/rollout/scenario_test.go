@@ -188,14 +188,14 @@ func (s *scenario) report(p *pod) {
 		r.State, r.Facts.Exited = readertable.Leaving, does == exits
 	}
 	p.quiet = does == freezes || does == exits || does == leaves
-	s.deliver(choice.Stamp(r, does != freezes && does != exits, 2))
+	s.deliver(choice.Annotate(r, does != freezes && does != exits, 2))
 }
 
 // leave makes a pod say once that it leaves.
 func (s *scenario) leave(p *pod) {
 	r, choice := s.ask(p)
 	r.State = readertable.Leaving
-	s.deliver(choice.Stamp(r, true, 2))
+	s.deliver(choice.Annotate(r, true, 2))
 	p.quiet = true
 }
 
@@ -203,7 +203,7 @@ func (s *scenario) leave(p *pod) {
 func (s *scenario) start(p *pod) {
 	r, choice := s.ask(p)
 	r.State, r.Started = readertable.Applying, true
-	s.deliver(choice.Stamp(r, false, 0))
+	s.deliver(choice.Annotate(r, false, 0))
 	p.quiet = false
 }
 

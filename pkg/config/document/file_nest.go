@@ -41,9 +41,9 @@ func (p *parser) parseFlat() error {
 				root, p.section.exported = &node{kind: kindObject, line: n.line, from: p.section}, true
 			}
 			p.section.exported = p.section.exported && a.Exported
-			p.file.noShell = p.file.noShell || a.Spaced
+			p.file.noShell = p.file.noShell || a.SpaceBeforeEquals
 			delete(p.file.ambiguousSpace, a.Name)
-			if a.Disputed {
+			if a.AmbiguousSpace {
 				p.file.ambiguousSpace[a.Name] = n
 			}
 			n.name, n.text, n.spelling = a.Name, a.Value, a.Raw

@@ -45,7 +45,7 @@ func (w *Workspace) Revert(before, after, current Part) (merged []byte) {
 // by its content or its name, never by its position. Other texts merge by lines, and the result must parse if
 // the current version does.
 func (w *Workspace) MergeRevert(before, after, current Part) (Part, error) {
-	parts := threeway.Versions[Part]{Then: before, Made: after, Now: current}
+	parts := threeway.Versions[Part]{Before: before, After: after, Current: current}
 	result := current
 	if after.MediaType == current.MediaType {
 		result.MediaType = before.MediaType
@@ -58,7 +58,7 @@ func (w *Workspace) MergeRevert(before, after, current Part) (Part, error) {
 		parts:     parts,
 		readAs:    current,
 		texts: threeway.Versions[string]{
-			Then: withFinalNewline(before), Made: withFinalNewline(after), Now: withFinalNewline(current),
+			Before: withFinalNewline(before), After: withFinalNewline(after), Current: withFinalNewline(current),
 		},
 	}
 	if formatOf(current) == "" { // A later upload may have lost the media type.
@@ -114,7 +114,7 @@ func (r *fileRevert) merge() ([]byte, error) {
 		return nil, err
 	}
 	if slices.Contains(trees.All(), nil) {
-		return r.mergeByLines(trees.Now != nil)
+		return r.mergeByLines(trees.Current != nil)
 	}
 	merged, conflictErr := r.mergeByFields(trees)
 	if conflictErr == nil || !r.mayHaveAliases() {
@@ -128,10 +128,10 @@ func (r *fileRevert) merge() ([]byte, error) {
 }
 
 func (r *fileRevert) parseVersions() (threeway.Versions[*node], error) {
-	before, beforeErr := r.parse(r.parts.Then.Value)
-	after, afterErr := r.parse(r.parts.Made.Value)
-	current, currentErr := r.parse(r.parts.Now.Value)
-	return threeway.Versions[*node]{Then: before, Made: after, Now: current}, errors.Join(beforeErr, afterErr, currentErr)
+	before, beforeErr := r.parse(r.parts.Before.Value)
+	after, afterErr := r.parse(r.parts.After.Value)
+	current, currentErr := r.parse(r.parts.Current.Value)
+	return threeway.Versions[*node]{Before: before, After: after, Current: current}, errors.Join(beforeErr, afterErr, currentErr)
 }
 
 // parse returns a text's documents as a list, or nil if it has no format or a syntax error.
@@ -196,7 +196,7 @@ func (r *fileRevert) mergeByFields(trees threeway.Versions[*node]) ([]byte, erro
 			}
 			wanted = append(wanted, documents)
 		}
-		lineMap = lineMapOf(trees.Made, trees.Now)
+		lineMap = lineMapOf(trees.After, trees.Current)
 		return nil
 	})
 	if err != nil {
@@ -224,27 +224,27 @@ func (r *fileRevert) mergeByFields(trees threeway.Versions[*node]) ([]byte, erro
 			return merged, nil
 		}
 	}
-	undoneAlready := !sameValue(trees.Then, trees.Made) && sameValue(wanted[0], trees.Now)
+	undoneAlready := !sameValue(trees.Before, trees.After) && sameValue(wanted[0], trees.Current)
 	if undoneAlready {
-		return r.parts.Now.Value, nil
+		return r.parts.Current.Value, nil
 	}
 	return nil, errRevertLayout
 }
 
 func bytesToMatch(trees threeway.Versions[*node]) int64 {
-	return matchBytes * (trees.Then.count() + trees.Made.count() + trees.Now.count())
+	return matchBytes * (trees.Before.count() + trees.After.count() + trees.Current.count())
 }
 
 func (r *fileRevert) textBytes() int64 {
-	return tokenBytes * int64(len(r.texts.Then)+len(r.texts.Made)+len(r.texts.Now))
+	return tokenBytes * int64(len(r.texts.Before)+len(r.texts.After)+len(r.texts.Current))
 }
 
 // restoreEnding keeps the final newline of a merged text if the current version has one. If the revision added
 // or removed that newline, restoreEnding undoes the change.
 func (r *fileRevert) restoreEnding(text string) []byte {
-	newline := hasFinalNewline(r.parts.Now)
-	if newline == hasFinalNewline(r.parts.Made) {
-		newline = hasFinalNewline(r.parts.Then)
+	newline := hasFinalNewline(r.parts.Current)
+	if newline == hasFinalNewline(r.parts.After) {
+		newline = hasFinalNewline(r.parts.Before)
 	}
 	if !newline {
 		text = strings.TrimSuffix(text, "\n")
@@ -296,8 +296,8 @@ func (r *fileRevert) mergeAsWritten(expanded threeway.Versions[*node]) ([]byte, 
 		return nil, errRevertLayout
 	}
 	return merged, r.workspace.Run(bytesToMatch(expanded), func() error {
-		if !isValidExpandedRevert(threeway.Versions[*node]{Then: soleRoot(expanded.Then), Made: soleRoot(expanded.Made),
-			Now: soleRoot(expanded.Now)}, soleRoot(got)) {
+		if !isValidExpandedRevert(threeway.Versions[*node]{Before: soleRoot(expanded.Before), After: soleRoot(expanded.After),
+			Current: soleRoot(expanded.Current)}, soleRoot(got)) {
 			return errRevertLayout
 		}
 		return nil
@@ -316,11 +316,11 @@ func soleRoot(documents *node) *node {
 // that the revision or a later change added or removed is accepted as it is, because its content follows its
 // anchors. Any other field must revert as it does without aliases.
 func isValidExpandedRevert(v threeway.Versions[*node], got *node) bool {
-	addedLater := v.Then == nil && v.Made == nil
-	addedByRevision := v.Then == nil && got == nil
-	removedLater := v.Made != nil && v.Now == nil && got == nil
-	restored := v.Made == nil && v.Now == nil && got != nil
-	isObject := cmp.Or(v.Now, v.Made, v.Then).kind == kindObject
+	addedLater := v.Before == nil && v.After == nil
+	addedByRevision := v.Before == nil && got == nil
+	removedLater := v.After != nil && v.Current == nil && got == nil
+	restored := v.After == nil && v.Current == nil && got != nil
+	isObject := cmp.Or(v.Current, v.After, v.Before).kind == kindObject
 	if isObject && (addedLater || addedByRevision || removedLater || restored) {
 		return true
 	}
@@ -329,8 +329,8 @@ func isValidExpandedRevert(v threeway.Versions[*node], got *node) bool {
 		return err == nil && sameValue(want, got)
 	}
 	for _, name := range namesInAny(v) {
-		if !isValidExpandedRevert(threeway.Versions[*node]{Then: v.Then.member(name), Made: v.Made.member(name),
-			Now: v.Now.member(name)}, got.member(name)) {
+		if !isValidExpandedRevert(threeway.Versions[*node]{Before: v.Before.member(name), After: v.After.member(name),
+			Current: v.Current.member(name)}, got.member(name)) {
 			return false
 		}
 	}

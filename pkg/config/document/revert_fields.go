@@ -29,19 +29,19 @@ func (f fieldRevert) revertDocuments(v threeway.Versions[*node]) (*node, error) 
 		return f.revertValue(documentsPath, v)
 	}
 	root, err := f.revertValue("", threeway.Versions[*node]{
-		Then: v.Then.children[0], Made: v.Made.children[0], Now: v.Now.children[0],
+		Before: v.Before.children[0], After: v.After.children[0], Current: v.Current.children[0],
 	})
-	return v.Now.withChildren([]*node{root}), err
+	return v.Current.withChildren([]*node{root}), err
 }
 
 // revertValue returns the reverted value of the field at path, or an error if a later change conflicts.
 func (f fieldRevert) revertValue(path string, v threeway.Versions[*node]) (*node, error) {
 	switch {
-	case sameValue(v.Then, v.Made):
-		return v.Now, nil
-	case sameValue(v.Now, v.Made), sameValue(v.Now, v.Then):
-		return v.Then, nil
-	case v.Now == nil:
+	case sameValue(v.Before, v.After):
+		return v.Current, nil
+	case sameValue(v.Current, v.After), sameValue(v.Current, v.Before):
+		return v.Before, nil
+	case v.Current == nil:
 		return nil, fmt.Errorf("%s was removed since", describeField(path))
 	case allOfKind(v, kindObject):
 		return f.revertObject(path, v)
@@ -56,18 +56,18 @@ func (f fieldRevert) revertValue(path string, v threeway.Versions[*node]) (*node
 // revertText merges a text of several lines, such as a script in a YAML block.
 func revertText(path string, v threeway.Versions[*node]) (*node, error) {
 	text, err := threeway.MergeLines(threeway.Versions[string]{
-		Then: v.Then.text + "\n", Made: v.Made.text + "\n", Now: v.Now.text + "\n",
+		Before: v.Before.text + "\n", After: v.After.text + "\n", Current: v.Current.text + "\n",
 	})
 	if err != nil {
 		return nil, changedSince(path)
 	}
-	return &node{kind: kindString, name: v.Now.name, tag: v.Now.tag, text: strings.TrimSuffix(text, "\n")}, nil
+	return &node{kind: kindString, name: v.Current.name, tag: v.Current.tag, text: strings.TrimSuffix(text, "\n")}, nil
 }
 
 // allOfKind reports whether all three versions exist, have the given kind, and share their YAML tag.
 func allOfKind(v threeway.Versions[*node], kind nodeKind) bool {
 	for _, n := range v.All() {
-		if n == nil || n.kind != kind || n.tag != v.Now.tag {
+		if n == nil || n.kind != kind || n.tag != v.Current.tag {
 			return false
 		}
 	}
@@ -75,11 +75,11 @@ func allOfKind(v threeway.Versions[*node], kind nodeKind) bool {
 }
 
 func (f fieldRevert) revertObject(path string, v threeway.Versions[*node]) (*node, error) {
-	before, after, current := v.Then.members(), v.Made.members(), v.Now.members()
+	before, after, current := v.Before.members(), v.After.members(), v.Current.members()
 	var members []*node
 	for _, name := range namesInAny(v) {
 		member, err := f.revertValue(memberPath(path, name), threeway.Versions[*node]{
-			Then: before[name], Made: after[name], Now: current[name],
+			Before: before[name], After: after[name], Current: current[name],
 		})
 		if err != nil {
 			return nil, err
@@ -88,13 +88,13 @@ func (f fieldRevert) revertObject(path string, v threeway.Versions[*node]) (*nod
 			members = append(members, member)
 		}
 	}
-	result := v.Now.withChildren(members)
+	result := v.Current.withChildren(members)
 	return result, f.checkNumberedItems(path, v, result)
 }
 
 // namesInAny returns the sorted names of the members that any version of an object has.
 func namesInAny(v threeway.Versions[*node]) (names []string) {
-	for _, member := range slices.Concat(v.Then.children, v.Made.children, v.Now.children) {
+	for _, member := range slices.Concat(v.Before.children, v.After.children, v.Current.children) {
 		names = append(names, member.name)
 	}
 	slices.Sort(names)

@@ -29,11 +29,11 @@ type listRevert struct {
 
 // revertList returns the reverted list at path, or an error if a later change conflicts.
 func (f fieldRevert) revertList(path string, v threeway.Versions[*node]) (*node, error) {
-	before, after, current := v.Then.children, v.Made.children, v.Now.children
+	before, after, current := v.Before.children, v.After.children, v.Current.children
 	l := &listRevert{
 		fields:   f,
 		path:     path,
-		items:    threeway.Versions[[]*node]{Then: before, Made: after, Now: current},
+		items:    threeway.Versions[[]*node]{Before: before, After: after, Current: current},
 		back:     pairItems(after, before),
 		forward:  pairItems(after, current),
 		kept:     slices.Clone(current),
@@ -52,19 +52,19 @@ func (f fieldRevert) revertList(path string, v threeway.Versions[*node]) (*node,
 			return nil, err
 		}
 	}
-	return v.Now.withChildren(l.arrange()), nil
+	return v.Current.withChildren(l.arrange()), nil
 }
 
 // restoreRemoved restores the items that the revision removed, unless a later change has added them again. It
 // reports whether Current has new items, which neither Before nor After has.
 func (l *listRevert) restoreRemoved() (hasNewItems bool, err error) {
 	removed, added := unpaired(l.back.toOld), unpaired(l.forward.toOld)
-	returned := pairItems(pick(l.items.Then, removed), pick(l.items.Now, added))
+	returned := pairItems(pick(l.items.Before, removed), pick(l.items.Current, added))
 	for i, at := range removed {
-		item, again := l.items.Then[at], returned.toUpdated[i]
+		item, again := l.items.Before[at], returned.toUpdated[i]
 		if again == threeway.NoMatch {
 			l.restored[at] = item
-		} else if !sameValue(item, l.items.Now[added[again]]) {
+		} else if !sameValue(item, l.items.Current[added[again]]) {
 			return false, changedSince(l.itemPath(added[again]))
 		}
 	}
@@ -75,12 +75,12 @@ func (l *listRevert) restoreRemoved() (hasNewItems bool, err error) {
 // one of them might be its edited form, so the revert is ambiguous.
 func (l *listRevert) revertItem(i int, hasNewItems bool) error {
 	beforeIndex, currentIndex := l.back.toUpdated[i], l.forward.toUpdated[i]
-	item := threeway.Versions[*node]{Made: l.items.Made[i]}
+	item := threeway.Versions[*node]{After: l.items.After[i]}
 	if beforeIndex != threeway.NoMatch {
-		item.Then = l.items.Then[beforeIndex]
+		item.Before = l.items.Before[beforeIndex]
 	}
 	switch {
-	case l.unmoved[i] && sameValue(item.Then, item.Made):
+	case l.unmoved[i] && sameValue(item.Before, item.After):
 		return nil
 	case l.forward.ambiguous[i], currentIndex == threeway.NoMatch && hasNewItems:
 		return ambiguousItem(l.path)
@@ -89,7 +89,7 @@ func (l *listRevert) revertItem(i int, hasNewItems bool) error {
 	case currentIndex == threeway.NoMatch:
 		return fmt.Errorf("the revision changed an item of %s that was removed since", describeField(l.path))
 	}
-	item.Now = l.items.Now[currentIndex]
+	item.Current = l.items.Current[currentIndex]
 	reverted, err := l.fields.revertValue(l.itemPath(currentIndex), item)
 	if err != nil {
 		return err
@@ -141,7 +141,7 @@ func (l *listRevert) arrange() (items []*node) {
 // behind[i] directly follows the nearest surviving item before gap i, and ahead[i] directly precedes the nearest
 // surviving item after it.
 func (l *listRevert) gaps() (behind, ahead []int) {
-	count := len(l.items.Made)
+	count := len(l.items.After)
 	behind, ahead = make([]int, count+1), make([]int, count+1)
 	for i, currentIndex := range l.forward.toUpdated {
 		behind[i+1] = behind[i]
@@ -149,7 +149,7 @@ func (l *listRevert) gaps() (behind, ahead []int) {
 			behind[i+1] = currentIndex + 1
 		}
 	}
-	ahead[count] = len(l.items.Now)
+	ahead[count] = len(l.items.Current)
 	for i, currentIndex := range slices.Backward(l.forward.toUpdated) {
 		ahead[i] = ahead[i+1]
 		if currentIndex != threeway.NoMatch {
@@ -226,7 +226,7 @@ func (f fieldRevert) checkNumberedItems(path string, v threeway.Versions[*node],
 		return nil
 	}
 	inner := fieldRevert{numberedDepth: f.numberedDepth + 1}
-	before, after, current := numberedListsOf(v.Then), numberedListsOf(v.Made), numberedListsOf(v.Now)
+	before, after, current := numberedListsOf(v.Before), numberedListsOf(v.After), numberedListsOf(v.Current)
 	reverted := numberedListsOf(result)
 	for _, prefix := range slices.Sorted(maps.Keys(current)) {
 		if !after[prefix].isConsecutive() || !current[prefix].isConsecutive() { // The numbers are names, as in ERROR_404_PAGE.
@@ -234,7 +234,7 @@ func (f fieldRevert) checkNumberedItems(path string, v threeway.Versions[*node],
 		}
 		name := strings.TrimSuffix(memberPath(path, prefix), ".")
 		want, err := inner.revertValue(name, threeway.Versions[*node]{
-			Then: before[prefix].list(), Made: after[prefix].list(), Now: current[prefix].list(),
+			Before: before[prefix].list(), After: after[prefix].list(), Current: current[prefix].list(),
 		})
 		if err != nil {
 			return err

@@ -89,7 +89,7 @@ func (o *observer) follow(path, value string, read func() string, first, changed
 
 func TestNodeJSClient(t *testing.T) {
 	tier.Long(t)
-	node := harness.Outside(t, "Debian: nodejs", "node", "--version")
+	node := harness.ExternalProgram(t, "Debian: nodejs", "node", "--version")
 	npm := tier.Program(t, "npm", "Debian: npm")
 	o, dir := observe(t), t.TempDir()
 	must(t, os.CopyFS(dir, os.DirFS("nodejs")))
@@ -104,7 +104,7 @@ func TestNodeJSClient(t *testing.T) {
 func TestPythonClient(t *testing.T) {
 	tier.Long(t)
 	const python = "/usr/bin/python3" // Another python3 on the PATH doesn't see Debian's packages.
-	harness.Outside(t, "Debian: python3-consul", python, "-c", "import consul")
+	harness.ExternalProgram(t, "Debian: python3-consul", python, "-c", "import consul")
 	o, dir := observe(t), t.TempDir()
 	o.put("pay/db/url", "one")
 	p := start(t, dir, nil, python, writeFile(t, dir, "watch.py", snippet(t, "consul.md", "import consul", o.addresses()...)))

@@ -55,8 +55,8 @@ type springApp struct {
 }
 
 func buildSpringApp(t *testing.T, boot, cloud string) *springApp {
-	javac := harness.Outside(t, "Debian: default-jdk-headless", "javac", "-version")
-	maven := harness.Outside(t, "Debian: maven", "mvn", "--version")
+	javac := harness.ExternalProgram(t, "Debian: default-jdk-headless", "javac", "-version")
+	maven := harness.ExternalProgram(t, "Debian: maven", "mvn", "--version")
 	dir := t.TempDir()
 	libraries := filepath.Join(dir, "libraries")
 	if out, err := exec.Command(maven, "--batch-mode", "--quiet", "--file", "spring/pom.xml", "-Dboot="+boot, "-Dcloud="+cloud,

@@ -107,10 +107,10 @@ func checkOrder(operations []Operation) []error {
 			}
 			byRevision[o.Revision] = o
 		}
-		if o.Kind == Get && o.Standing != 0 && o.Revision > o.Standing {
+		if o.Kind == Get && o.StoreRevision != 0 && o.Revision > o.StoreRevision {
 			problems = append(problems, fmt.Errorf("a read of the future:\n%v", o))
 		}
-		if o.Level == Session && o.isSuccessfulRead() && o.Standing < o.Demand {
+		if o.Level == Session && o.isSuccessfulRead() && o.StoreRevision < o.ExpectedRevision {
 			problems = append(problems, fmt.Errorf("a session goes back:\n%v", o))
 		}
 		if o.observedRevision() != 0 {
@@ -128,7 +128,7 @@ func checkOrder(operations []Operation) []error {
 			ended = ended[1:]
 		}
 		minRevision := newest.observedRevision()
-		if !o.Acknowledged() && o.Standing != 0 && o.Standing < minRevision || o.Acknowledged() && o.Revision <= minRevision {
+		if !o.Acknowledged() && o.StoreRevision != 0 && o.StoreRevision < minRevision || o.Acknowledged() && o.Revision <= minRevision {
 			problems = append(problems, fmt.Errorf("revisions go back:\n%v\n%v", newest, o))
 		}
 	}
@@ -140,11 +140,11 @@ func checkOrder(operations []Operation) []error {
 func (o Operation) observedRevision() uint64 {
 	switch {
 	case o.isSuccessfulRead():
-		return max(o.Standing, o.Revision)
+		return max(o.StoreRevision, o.Revision)
 	case o.Acknowledged():
 		return o.Revision
 	case o.Kind == Txn && o.Outcome == Done:
-		return o.Standing
+		return o.StoreRevision
 	default:
 		return 0
 	}
@@ -203,7 +203,7 @@ func formatOperations(operations []Operation) string {
 
 // Save writes the history into a directory. history.txt lists the operations by start time, and history.html is
 // Porcupine's visualization of each key's linearization, as far as it found one.
-func (h *History) Keep(dir string) error {
+func (h *History) Save(dir string) error {
 	ordered := slices.SortedFunc(slices.Values(h.Operations), func(a, b Operation) int { return cmp.Compare(a.Start, b.Start) })
 	var text strings.Builder
 	for _, o := range ordered {

@@ -36,7 +36,7 @@ func lost(o Operation) Operation { return failed(o, Unknown) }
 
 // swap turns o into a swap that expects the given value and revision.
 func swap(o Operation, expectedValue string, expectedRevision uint64) Operation {
-	o.Kind, o.Demanded, o.Demand = Swap, expectedValue, expectedRevision
+	o.Kind, o.ExpectedValue, o.ExpectedRevision = Swap, expectedValue, expectedRevision
 	return o
 }
 
@@ -54,7 +54,7 @@ func on(key string, o Operation) Operation {
 
 // asOf returns the read o with the given store revision.
 func asOf(storeRevision uint64, o Operation) Operation {
-	o.Standing = storeRevision
+	o.StoreRevision = storeRevision
 	return o
 }
 
@@ -157,7 +157,7 @@ func TestCheckLimitsReportedViolations(t *testing.T) {
 func TestSaveWritesEveryOperation(t *testing.T) {
 	dir := t.TempDir()
 	h := &History{Operations: []Operation{put("first", 1, 2, 1), get("", 3, 4, 0), on("l", lost(put("other", 5, 6, 0)))}}
-	if err := h.Keep(dir); err != nil {
+	if err := h.Save(dir); err != nil {
 		t.Fatal(err)
 	}
 	for _, file := range []string{"history.txt", "history.html"} {

@@ -61,7 +61,7 @@ func (c *contents) mayHaveChanged(key string, o Operation, deletesOnly bool) boo
 func (c *contents) check(operations []Operation) []error {
 	var problems []error
 	for _, o := range splitByKey(operations) {
-		if !o.isSuccessfulRead() || o.Standing == 0 {
+		if !o.isSuccessfulRead() || o.StoreRevision == 0 {
 			continue
 		}
 		if problem := c.checkRead(o); problem != "" {
@@ -82,7 +82,7 @@ func (c *contents) check(operations []Operation) []error {
 // checkRead compares a read's result with the key's version at the read's store revision. It returns "" if they
 // are compatible.
 func (c *contents) checkRead(o Operation) (problem string) {
-	want := c.at(o.Key, o.Standing)
+	want := c.at(o.Key, o.StoreRevision)
 	switch {
 	case o.absent() && want.exists && !c.mayHaveChanged(o.Key, o, true):
 		return fmt.Sprintf("a read misses what revision %d wrote", want.revision)
@@ -95,7 +95,7 @@ func (c *contents) checkRead(o Operation) (problem string) {
 // checkConditions checks that a transaction took the branch that its conditions select. It returns "" if it did,
 // or if that can't be determined.
 func (c *contents) checkConditions(o Operation) (problem string) {
-	before := o.Standing
+	before := o.StoreRevision
 	if o.Revision != 0 {
 		before = o.Revision - 1
 	}

@@ -62,15 +62,15 @@ type Operation struct {
 	Txn *Transaction `json:"txn,omitempty"`
 	// ExpectedRevision is the key revision that a swap requires, or 0 if the key must not exist. For a session
 	// read, it is the minimum store revision.
-	Demand uint64 `json:"demand,omitempty"`
+	ExpectedRevision uint64 `json:"demand,omitempty"`
 	// ExpectedValue is the value that the worker had seen at a swap's ExpectedRevision.
-	Demanded string `json:"demanded,omitempty"`
+	ExpectedValue string `json:"demanded,omitempty"`
 	// Revision is the key revision that a write created, a read returned or a conflict found. It is 0 if the key
 	// didn't exist, or if a transaction changed nothing.
 	Revision uint64 `json:"revision,omitempty"`
 	// StoreRevision is the revision of the whole store at which a read, or a transaction that changed nothing,
 	// was served. It is 0 if unknown.
-	Standing uint64 `json:"standing,omitempty"`
+	StoreRevision uint64 `json:"standing,omitempty"`
 	// Level is the consistency level that a read requested.
 	Level Level `json:"level,omitempty"`
 	// Bound is the maximum staleness of a bounded read.
@@ -117,11 +117,11 @@ func (o Operation) String() string {
 		text += fmt.Sprintf("%s %s", o.Kind, o.Key)
 	}
 	if o.Kind == Swap {
-		text += fmt.Sprintf(" in place of %q at %d", o.Demanded, o.Demand)
+		text += fmt.Sprintf(" in place of %q at %d", o.ExpectedValue, o.ExpectedRevision)
 	}
 	switch o.Level {
 	case Session:
-		text += fmt.Sprintf(" (session, from %d on)", o.Demand)
+		text += fmt.Sprintf(" (session, from %d on)", o.ExpectedRevision)
 	case Bounded:
 		text += fmt.Sprintf(" (bounded by %v, of age %v)", o.Bound, o.Age)
 	case Local:
@@ -131,9 +131,9 @@ func (o Operation) String() string {
 	case o.Error != "":
 		return text + ": " + o.Error
 	case o.Kind == Get:
-		return text + fmt.Sprintf(" at %d: %q of %d", o.Revision, o.Value, o.Standing)
+		return text + fmt.Sprintf(" at %d: %q of %d", o.Revision, o.Value, o.StoreRevision)
 	case o.Kind == Txn && o.Revision == 0:
-		return text + fmt.Sprintf(" of %d", o.Standing)
+		return text + fmt.Sprintf(" of %d", o.StoreRevision)
 	default:
 		return text + fmt.Sprintf(" at %d", o.Revision)
 	}

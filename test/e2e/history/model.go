@@ -41,10 +41,10 @@ func (s keyState) seenAt(revision uint64) (bool, any) {
 // satisfies reports whether the state meets a swap's condition. Values are unique, so comparing the expected
 // value decides this even if the revision isn't exact.
 func (s keyState) satisfies(o Operation) bool {
-	if o.Demand == 0 {
+	if o.ExpectedRevision == 0 {
 		return !s.exists
 	}
-	return s.mayBeAt(o.Demand) && s.value == o.Demanded
+	return s.mayBeAt(o.ExpectedRevision) && s.value == o.ExpectedValue
 }
 
 // model is the sequential specification of one key, for the Porcupine linearizability checker.
@@ -62,8 +62,8 @@ func step(s keyState, o Operation) (bool, any) {
 	case o.absent():
 		return !s.exists, s
 	case o.Outcome == Conflict && o.Revision == 0:
-		return !s.exists && o.Demand != 0, s
-	case o.Outcome == Conflict && o.Revision == o.Demand:
+		return !s.exists && o.ExpectedRevision != 0, s
+	case o.Outcome == Conflict && o.Revision == o.ExpectedRevision:
 		return false, s
 	case o.Outcome == Conflict:
 		return s.seenAt(o.Revision)
@@ -85,8 +85,8 @@ func stepUnknown(s keyState, o Operation) (bool, any) {
 	if o.deletes() && !s.exists || o.Kind == Swap && !s.satisfies(o) {
 		return true, s
 	}
-	if o.Kind == Swap && o.Demand != 0 {
-		s.revision, s.exact = o.Demand, true
+	if o.Kind == Swap && o.ExpectedRevision != 0 {
+		s.revision, s.exact = o.ExpectedRevision, true
 	}
 	return s.afterWrite(!o.deletes(), o.Value, o.Revision)
 }

@@ -36,10 +36,10 @@ func randomHistory(r *rand.Rand, operations, overlap int) []Operation {
 		case 3:
 			o.Kind = Swap
 			if now.exists {
-				o.Demand, o.Demanded = now.revision, now.value
+				o.ExpectedRevision, o.ExpectedValue = now.revision, now.value
 			}
 			if r.IntN(2) == 0 { // Expect the wrong revision.
-				o.Demand, o.Demanded = o.Demand+1, "other"
+				o.ExpectedRevision, o.ExpectedValue = o.ExpectedRevision+1, "other"
 				o.Outcome, o.Revision = Conflict, 0
 				if now.exists {
 					o.Revision = now.revision

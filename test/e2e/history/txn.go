@@ -16,7 +16,7 @@ type Transaction struct {
 	Succeeded bool `json:"succeeded,omitempty"`
 	// Results has an element for each step of the executed branch: the value and revision for a get, and the
 	// zero value for other steps. It is empty if the client got no response.
-	Saw []Sight `json:"saw,omitempty"`
+	Results []Observation `json:"saw,omitempty"`
 }
 
 // Condition requires a key to have a given revision. Revision 0 requires that the key doesn't exist.
@@ -34,7 +34,7 @@ type Step struct {
 }
 
 // Observation is the result of reading a key. Revision 0 means that the key doesn't exist.
-type Sight struct {
+type Observation struct {
 	Revision uint64 `json:"revision,omitempty"`
 	Value    string `json:"value,omitempty"`
 }
@@ -55,8 +55,8 @@ func (t *Transaction) String() string {
 		fmt.Fprintf(&text, " %s=%d", c.Key, c.Revision)
 	}
 	text.WriteString(" then" + stepsText(t.Then) + " else" + stepsText(t.Else))
-	if len(t.Saw) > 0 {
-		fmt.Fprintf(&text, " (succeeded: %t, saw %v)", t.Succeeded, t.Saw)
+	if len(t.Results) > 0 {
+		fmt.Fprintf(&text, " (succeeded: %t, saw %v)", t.Succeeded, t.Results)
 	}
 	return text.String()
 }
@@ -75,7 +75,7 @@ func (o Operation) splitByKey() []Operation {
 	if o.Kind != Txn {
 		return []Operation{o}
 	}
-	steps, saw := o.Txn.Branch(), o.Txn.Saw
+	steps, saw := o.Txn.Branch(), o.Txn.Results
 	switch o.Outcome {
 	case Done:
 	case Unknown:
@@ -93,7 +93,7 @@ func (o Operation) splitByKey() []Operation {
 		case s.Kind == Get && saw == nil:
 			continue
 		case s.Kind == Get:
-			part.Revision, part.Value, part.Standing = saw[i].Revision, saw[i].Value, o.readRevision()
+			part.Revision, part.Value, part.StoreRevision = saw[i].Revision, saw[i].Value, o.readRevision()
 		}
 		if s.Kind == Get || o.Outcome == Unknown || o.Revision != 0 {
 			parts = append(parts, part)
@@ -108,7 +108,7 @@ func (o Operation) readRevision() uint64 {
 	if o.Kind == Txn && o.Revision != 0 {
 		return o.Revision
 	}
-	return o.Standing
+	return o.StoreRevision
 }
 
 // splitByKey splits all transactions among operations into single-key operations.
@@ -166,7 +166,7 @@ func resolve(operations []Operation) []Operation {
 			o.Outcome, o.Revision, o.End = Done, read.Revision, max(read.End, o.Start)
 			if o.Kind == Txn {
 				t := *o.Txn
-				t.Succeeded, t.Saw = !t.wroteElse(value), nil
+				t.Succeeded, t.Results = !t.wroteElse(value), nil
 				o.Txn = &t
 			}
 			break

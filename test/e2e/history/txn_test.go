@@ -16,7 +16,7 @@ func txn(start, end time.Duration, revision uint64, t Transaction) Operation {
 
 // elseTxn returns a transaction whose conditions fail, and which reads at the given store revision.
 func elseTxn(start, end time.Duration, storeRevision uint64, t Transaction) Operation {
-	return Operation{Kind: Txn, Start: start, End: end, Standing: storeRevision, Outcome: Done, Txn: &t}
+	return Operation{Kind: Txn, Start: start, End: end, StoreRevision: storeRevision, Outcome: Done, Txn: &t}
 }
 
 // Shorthands for steps and conditions.
@@ -24,13 +24,13 @@ func puts(key, value string) Step              { return Step{Put, key, value} }
 func gets(key string) Step                     { return Step{Get, key, ""} }
 func dels(key string) Step                     { return Step{Delete, key, ""} }
 func steps(all ...Step) []Step                 { return all }
-func saw(all ...Sight) []Sight                 { return all }
+func saw(all ...Observation) []Observation     { return all }
 func is(key string, revision uint64) Condition { return Condition{key, revision} }
 func when(all ...Condition) []Condition        { return all }
 
 // at returns the read o with the given consistency level and store revision.
 func at(level Level, storeRevision uint64, o Operation) Operation {
-	o.Level, o.Standing, o.Age = level, storeRevision, -1
+	o.Level, o.StoreRevision, o.Age = level, storeRevision, -1
 	return o
 }
 
@@ -49,7 +49,7 @@ func within(bound time.Duration, storeRevision uint64, o Operation) Operation {
 
 // withMinRevision returns the session read o with a minimum revision.
 func withMinRevision(revision uint64, o Operation) Operation {
-	o.Demand = revision
+	o.ExpectedRevision = revision
 	return o
 }
 
@@ -60,8 +60,8 @@ func TestCheckAcceptsValidTransactions(t *testing.T) {
 		"a put and a delete":           {put("x", 0, 1, 1), txn(2, 3, 2, Transaction{Then: steps(dels("k"), puts("l", "b"))}), absent(Get, 4, 5), on("l", get("b", 4, 5, 2))},
 		"a delete of nothing":          {txn(2, 3, 2, Transaction{Then: steps(dels("k"), puts("l", "b"))}), absent(Get, 4, 5), put("c", 6, 7, 3)},
 		"conditions that hold":         {put("x", 0, 1, 1), txn(2, 3, 2, Transaction{If: when(is("k", 1), is("l", 0)), Then: steps(puts("k", "a"))})},
-		"one that fails":               {put("x", 0, 1, 1), elseTxn(2, 3, 1, Transaction{If: when(is("k", 0)), Then: steps(puts("k", "a")), Else: steps(gets("k")), Saw: saw(Sight{1, "x"})})},
-		"one that reads":               {put("x", 0, 1, 1), txn(2, 3, 7, Transaction{Then: steps(gets("k"), gets("m"), puts("l", "a")), Saw: saw(Sight{1, "x"}, Sight{}, Sight{})})},
+		"one that fails":               {put("x", 0, 1, 1), elseTxn(2, 3, 1, Transaction{If: when(is("k", 0)), Then: steps(puts("k", "a")), Else: steps(gets("k")), Results: saw(Observation{1, "x"})})},
+		"one that reads":               {put("x", 0, 1, 1), txn(2, 3, 7, Transaction{Then: steps(gets("k"), gets("m"), puts("l", "a")), Results: saw(Observation{1, "x"}, Observation{}, Observation{})})},
 		"one that is refused":          {put("x", 0, 1, 1), asOf(1, failed(txn(2, 3, 0, Transaction{If: when(is("k", 0)), Then: steps(puts("k", "a"))}), Conflict))},
 		"one never heard of":           {put("x", 0, 1, 1), lost(txn(2, 3, 0, both)), get("x", 4, 5, 1)},
 		"one that shows late":          {put("x", 0, 1, 1), lost(txn(2, 3, 0, both)), asOf(1, get("x", 4, 5, 1)), asOf(2, get("a", 6, 7, 2)), asOf(2, on("l", get("b", 6, 7, 2)))},
@@ -91,10 +91,10 @@ func TestCheckFindsTransactionAndLevelViolations(t *testing.T) {
 		"a condition that doesn't hold":   {[]Operation{put("x", 0, 1, 1), txn(2, 3, 2, Transaction{If: when(is("k", 0)), Then: steps(puts("l", "a"))})}, "succeeds although"},
 		"an old condition":                {[]Operation{put("x", 0, 1, 1), put("y", 2, 3, 2), txn(4, 5, 3, Transaction{If: when(is("k", 1)), Then: steps(puts("l", "a"))})}, "succeeds although"},
 		"another came between":            {[]Operation{put("x", 0, 1, 1), put("y", 2, 9, 2), txn(2, 9, 3, Transaction{If: when(is("k", 1)), Then: steps(puts("l", "a"))})}, "succeeds although"},
-		"a failure without a cause":       {[]Operation{put("x", 0, 1, 1), elseTxn(2, 3, 1, Transaction{If: when(is("k", 1)), Then: steps(puts("l", "a")), Else: steps(gets("k")), Saw: saw(Sight{1, "x"})})}, "fails although"},
+		"a failure without a cause":       {[]Operation{put("x", 0, 1, 1), elseTxn(2, 3, 1, Transaction{If: when(is("k", 1)), Then: steps(puts("l", "a")), Else: steps(gets("k")), Results: saw(Observation{1, "x"})})}, "fails although"},
 		"a refusal without a cause":       {[]Operation{put("x", 0, 1, 1), asOf(1, failed(txn(2, 3, 0, Transaction{If: when(is("k", 1)), Then: steps(puts("l", "a"))}), Conflict))}, "fails although"},
-		"a get of before":                 {[]Operation{put("x", 0, 1, 1), put("y", 2, 9, 2), txn(2, 9, 3, Transaction{Then: steps(gets("k"), puts("l", "a")), Saw: saw(Sight{1, "x"}, Sight{})})}, never},
-		"a transaction that reads of old": {[]Operation{put("x", 0, 1, 1), put("y", 2, 3, 2), elseTxn(4, 5, 1, Transaction{If: when(is("k", 0)), Then: steps(puts("l", "a")), Else: steps(gets("k")), Saw: saw(Sight{1, "x"})})}, back},
+		"a get of before":                 {[]Operation{put("x", 0, 1, 1), put("y", 2, 9, 2), txn(2, 9, 3, Transaction{Then: steps(gets("k"), puts("l", "a")), Results: saw(Observation{1, "x"}, Observation{})})}, never},
+		"a transaction that reads of old": {[]Operation{put("x", 0, 1, 1), put("y", 2, 3, 2), elseTxn(4, 5, 1, Transaction{If: when(is("k", 0)), Then: steps(puts("l", "a")), Else: steps(gets("k")), Results: saw(Observation{1, "x"})})}, back},
 		"one revision for two":            {[]Operation{put("x", 0, 9, 1), txn(0, 9, 1, Transaction{Then: steps(puts("l", "a"))})}, "two writes have one revision"},
 		"a value of two transactions":     {[]Operation{txn(0, 1, 1, both), txn(2, 3, 2, both)}, "two writes of one value"},
 		"a transaction that is lost":      {[]Operation{txn(1, 2, 5, both), get("", 3, 4, 0)}, "key k: no store"},
@@ -120,11 +120,11 @@ func TestCheckFindsTransactionAndLevelViolations(t *testing.T) {
 // unknown outcomes.
 func randomTxnHistory(r *rand.Rand, operations int) []Operation {
 	keys := []string{"k", "l", "m"}
-	states := []map[string]Sight{{}}
+	states := []map[string]Observation{{}}
 	var all []Operation
 	for i := range operations {
 		now := states[len(states)-1]
-		next := map[string]Sight{}
+		next := map[string]Observation{}
 		for key, sight := range now {
 			next[key] = sight
 		}
@@ -135,7 +135,7 @@ func randomTxnHistory(r *rand.Rand, operations int) []Operation {
 		switch r.IntN(6) {
 		case 0:
 			o.Kind, o.Value, o.Revision = Put, fmt.Sprint("v", i), revision
-			next[key] = Sight{revision, o.Value}
+			next[key] = Observation{revision, o.Value}
 		case 1, 2:
 			t := Transaction{If: when(is(key, now[key].Revision)), Then: steps(puts(key, fmt.Sprint("v", i))), Else: steps(gets(key))}
 			if other != key {
@@ -144,20 +144,20 @@ func randomTxnHistory(r *rand.Rand, operations int) []Operation {
 			o.Key, o.Kind, o.Txn = "", Txn, &t
 			if t.Succeeded = r.IntN(3) > 0; t.Succeeded {
 				o.Revision = revision
-				next[key] = Sight{revision, t.Then[0].Value}
+				next[key] = Observation{revision, t.Then[0].Value}
 				if other != key {
 					delete(next, other)
 				}
 			} else {
 				t.If[0].Revision += 1000
-				t.Saw, o.Standing = saw(now[key]), revision-1
+				t.Results, o.StoreRevision = saw(now[key]), revision-1
 			}
 		case 3:
 			storeRevision := r.IntN(len(states))
 			o = at(Local, uint64(storeRevision), o)
 			o.Revision, o.Value = states[storeRevision][key].Revision, states[storeRevision][key].Value
 		default:
-			o.Revision, o.Value, o.Standing = now[key].Revision, now[key].Value, revision-1
+			o.Revision, o.Value, o.StoreRevision = now[key].Revision, now[key].Value, revision-1
 		}
 		if o.Acknowledged() {
 			states = append(states, next)

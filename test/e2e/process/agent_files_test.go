@@ -127,7 +127,7 @@ func TestAgentSupervisesAServerUnderAStartScript(t *testing.T) {
 func TestAgentLetsAProgramReadItsTerminal(t *testing.T) {
 	tier.Long(t)
 	runInParallel(t)
-	script := harness.Outside(t, "Debian: bsdutils", "script", "--version")
+	script := harness.ExternalProgram(t, "Debian: bsdutils", "script", "--version")
 	c := startCluster(t, 1)
 	c.setKey("app/v", "1")
 	a := c.newAgent()

@@ -124,13 +124,13 @@ func needNginx(t *testing.T) string {
 	if _, err := exec.LookPath(name); err != nil {
 		name = "/usr/sbin/nginx"
 	}
-	return harness.Outside(t, "Debian: nginx", name, "-v")
+	return harness.ExternalProgram(t, "Debian: nginx", name, "-v")
 }
 
 // needStrace returns the path of strace, if it may trace here.
 func needStrace(t *testing.T) string {
 	t.Helper()
-	return harness.Outside(t, "Debian: strace", "strace", "true")
+	return harness.ExternalProgram(t, "Debian: strace", "strace", "true")
 }
 
 // needUnshare returns a command that runs a program as root of a new user namespace.
@@ -138,6 +138,6 @@ func needStrace(t *testing.T) string {
 func needUnshare(t *testing.T, flags ...string) []string {
 	t.Helper()
 	flags = append([]string{"--map-root-user"}, flags...)
-	unshare := harness.Outside(t, "Debian: util-linux", "unshare", append(flags, "true")...)
+	unshare := harness.ExternalProgram(t, "Debian: util-linux", "unshare", append(flags, "true")...)
 	return append([]string{unshare}, flags...)
 }

@@ -70,7 +70,7 @@ func newExampleFixture(t *testing.T, command []string) *exampleFixture {
 func (f *exampleFixture) enableHTTPS(n *node) string {
 	from := time.Now().Add(-time.Hour)
 	until := time.Now().Add(time.Hour)
-	ca, err := pki.NewAuthority("ca-"+n.name, from, until)
+	ca, err := pki.NewCA("ca-"+n.name, from, until)
 	mustSucceed(f.t, err)
 	pair, err := ca.Issue(pki.Request{IPs: []net.IP{net.IPv4(127, 0, 0, 1)}, NotBefore: from, NotAfter: until})
 	mustSucceed(f.t, err)

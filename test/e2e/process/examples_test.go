@@ -22,18 +22,18 @@ const examplesDir = "../../../examples/"
 
 func TestExamplePython(t *testing.T) {
 	tier.Long(t)
-	checkExample(t, harness.Outside(t, "Debian: python3", "python3", "--version"), examplesDir+"reader.py")
+	checkExample(t, harness.ExternalProgram(t, "Debian: python3", "python3", "--version"), examplesDir+"reader.py")
 }
 
 func TestExampleNodeJS(t *testing.T) {
 	tier.Long(t)
-	checkExample(t, harness.Outside(t, "Debian: nodejs", "node", "--eval", "0"), examplesDir+"reader.mjs")
+	checkExample(t, harness.ExternalProgram(t, "Debian: nodejs", "node", "--eval", "0"), examplesDir+"reader.mjs")
 }
 
 func TestExampleJava(t *testing.T) {
 	tier.Long(t)
 	// Running a source file needs the compiler, which a JRE lacks.
-	java := harness.Outside(t, "Debian: default-jdk-headless", "java", "--describe-module", "jdk.compiler")
+	java := harness.ExternalProgram(t, "Debian: default-jdk-headless", "java", "--describe-module", "jdk.compiler")
 	checkExample(t, java, examplesDir+"ConfigReader.java")
 }
 

@@ -61,7 +61,7 @@ func newTLSFleet(c *cluster) *tlsFleet {
 	must(err)
 	f := &tlsFleet{cluster: c, issuer: identitytest.WithKey(t, "RS256", key), config: &tls.Config{ServerName: "localhost", RootCAs: x509.NewCertPool()}}
 	from, until, dir := time.Now().Add(-time.Hour), time.Now().Add(24*time.Hour), t.TempDir()
-	authority, err := pki.NewAuthority("fleet", from, until)
+	authority, err := pki.NewCA("fleet", from, until)
 	must(err)
 	pair, err := authority.Issue(pki.Request{DNSNames: []string{"localhost"}, NotBefore: from, NotAfter: until})
 	must(err)
@@ -161,7 +161,7 @@ func needFiles(t testing.TB, readers int) {
 
 func TestMemoryHoldsAFullStoreAndAFleetAtItsLimit(t *testing.T) {
 	tier.Long(t)
-	readers := tier.Size(1000, sizing.BudgetsFor(512<<20).Connections*httpserver.ParkedPerServed*5/6)
+	readers := tier.Size(1000, sizing.BudgetsFor(512<<20).Connections*httpserver.DetachedPerServed*5/6)
 	needFiles(t, readers)
 	c := newConfinedCluster(t, 1, 512<<20)
 	if c == nil {

@@ -24,7 +24,7 @@ const tlsClusterID = "f0f0f0f0f0f0f0f0f0f0f0f0f0f0f0f0"
 // A tlsPartition is a partialPartition whose members serve HTTPS and verify ServiceAccount tokens.
 type tlsPartition struct {
 	*partialPartition
-	ca     *pki.Authority
+	ca     *pki.CA
 	issuer *identitytest.Issuer
 	// anonymous and admin are callers over HTTPS.
 	anonymous, admin caller
@@ -60,14 +60,14 @@ func httpsOnOwnHost(n *node) string {
 	return net.JoinHostPort(host, "8443")
 }
 
-func newCA(t testing.TB) *pki.Authority {
+func newCA(t testing.TB) *pki.CA {
 	t.Helper()
-	ca, err := pki.NewAuthority("test", time.Now().Add(-time.Hour), time.Now().Add(24*time.Hour))
+	ca, err := pki.NewCA("test", time.Now().Add(-time.Hour), time.Now().Add(24*time.Hour))
 	mustSucceed(t, err)
 	return ca
 }
 
-func issueCertificate(t testing.TB, ca *pki.Authority, role pki.Role, name string) pki.Pair {
+func issueCertificate(t testing.TB, ca *pki.CA, role pki.Role, name string) pki.Pair {
 	t.Helper()
 	pair, err := ca.Issue(pki.Request{
 		Identities: []pki.Identity{{Cluster: tlsClusterID, Role: role, Name: name}},
@@ -91,7 +91,7 @@ func (p *tlsPartition) withToken(token string) caller {
 	return caller{token: token, tls: &tls.Config{ServerName: "localhost", RootCAs: roots}}
 }
 
-func (p *tlsPartition) withCertificate(ca *pki.Authority, role pki.Role, name string) caller {
+func (p *tlsPartition) withCertificate(ca *pki.CA, role pki.Role, name string) caller {
 	p.t.Helper()
 	pair := issueCertificate(p.t, ca, role, name)
 	certificate, err := tls.X509KeyPair(pair.Certificate, pair.Key)

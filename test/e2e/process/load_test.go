@@ -136,7 +136,7 @@ func (w *worker) weakRead() history.Operation {
 	o := history.Operation{Kind: history.Get}
 	switch rand.N(3) {
 	case 0:
-		o.Level, o.Demand = history.Session, w.newest
+		o.Level, o.ExpectedRevision = history.Session, w.newest
 	case 1:
 		o.Level, o.Bound = history.Bounded, rand.N(500*time.Millisecond)
 	default:
@@ -167,7 +167,7 @@ func (w *worker) randomTxn(a, b, c string) history.Operation {
 
 // learn updates the worker's view of the keys from a completed operation.
 func (w *worker) learn(o history.Operation) {
-	w.newest = max(w.newest, o.Revision, o.Standing)
+	w.newest = max(w.newest, o.Revision, o.StoreRevision)
 	switch {
 	case o.Kind != history.Txn:
 		w.seen[o.Key] = o
@@ -175,7 +175,7 @@ func (w *worker) learn(o history.Operation) {
 		for i, step := range o.Txn.Branch() {
 			now := history.Operation{Kind: step.Kind, Outcome: history.Done, Revision: o.Revision, Value: step.Value}
 			if step.Kind == history.Get {
-				now.Revision, now.Value = o.Txn.Saw[i].Revision, o.Txn.Saw[i].Value
+				now.Revision, now.Value = o.Txn.Results[i].Revision, o.Txn.Results[i].Value
 			}
 			w.seen[step.Key] = now
 		}
@@ -212,7 +212,7 @@ func choose(last history.Operation) history.Operation {
 	case dice < 75:
 		return history.Operation{Kind: history.Delete}
 	case expectedRevision(last) != 0:
-		return history.Operation{Kind: history.Swap, Demand: last.Revision, Demanded: last.Value}
+		return history.Operation{Kind: history.Swap, ExpectedRevision: last.Revision, ExpectedValue: last.Value}
 	default:
 		return history.Operation{Kind: history.Swap}
 	}

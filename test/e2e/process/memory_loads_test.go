@@ -252,7 +252,7 @@ func (f *dataset) slowClients(n *node) string {
 		}
 		return opened
 	}
-	limit := sizing.BudgetsFor(int64(n.metric(f.t, "conclave_memory_limit_bytes"))).Connections * httpserver.ParkedPerServed
+	limit := sizing.BudgetsFor(int64(n.metric(f.t, "conclave_memory_limit_bytes"))).Connections * httpserver.DetachedPerServed
 	watches := open("/v1/watch/"+namespace+"?prefix=fill/", limit)
 	streams := open("/v1/keys/"+namespace+"?values=1", 300)
 	// A node that closes connections has room for further ones.

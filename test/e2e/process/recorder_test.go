@@ -46,7 +46,7 @@ func requestFor(o history.Operation, timeout time.Duration) request {
 		r.timeout = timeout
 	case history.Put, history.Swap:
 		r.method, r.value = http.MethodPut, o.Value
-		r.ifMatch, r.ifAbsent = o.Demand, o.Kind == history.Swap && o.Demand == 0
+		r.ifMatch, r.ifAbsent = o.ExpectedRevision, o.Kind == history.Swap && o.ExpectedRevision == 0
 	case history.Delete:
 		r.method = http.MethodDelete
 	}
@@ -60,7 +60,7 @@ func consistencyQuery(o history.Operation) string {
 	case "":
 		return ""
 	case history.Session:
-		query += "&min-revision=" + strconv.FormatUint(o.Demand, 10)
+		query += "&min-revision=" + strconv.FormatUint(o.ExpectedRevision, 10)
 	case history.Bounded:
 		query += "&max-staleness=" + o.Bound.String()
 	}
@@ -120,11 +120,11 @@ func setOutcome(o *history.Operation, a apiResponse) (violation string) {
 	case a.status == http.StatusOK && o.Kind == history.Txn:
 		return setTxnOutcome(o, a)
 	case a.problem != nil && a.problem.Code == "key_not_found" && (o.Kind == history.Get || o.Kind == history.Delete):
-		o.Outcome, o.Revision, o.Standing = history.Absent, 0, a.revision
+		o.Outcome, o.Revision, o.StoreRevision = history.Absent, 0, a.revision
 	case a.problem != nil:
 		return setErrorOutcome(o, a)
 	case o.Kind == history.Get && a.status == http.StatusOK:
-		o.Outcome, o.Revision, o.Standing, o.Value = history.Done, a.etag, a.revision, a.value
+		o.Outcome, o.Revision, o.StoreRevision, o.Value = history.Done, a.etag, a.revision, a.value
 	case o.Kind == history.Txn:
 		return "unexpected response"
 	case o.Kind == history.Delete && a.status == http.StatusNoContent:
@@ -185,7 +185,7 @@ const violationsShown = 10
 func (r *recorder) keep(t *testing.T) {
 	dir, err := os.MkdirTemp(os.Getenv(artifactsEnv), strings.ReplaceAll(t.Name(), "/", "-")+"-")
 	if err == nil {
-		err = r.history.Keep(dir)
+		err = r.history.Save(dir)
 	}
 	if err != nil {
 		t.Errorf("keep the history: %v", err)

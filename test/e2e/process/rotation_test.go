@@ -33,7 +33,7 @@ type rotationFixture struct {
 	*cluster
 	dir, adminToken, storeToken string
 	endpoints                   []string
-	ca                          *pki.Authority
+	ca                          *pki.CA
 	issuer                      *identitytest.Issuer
 	readers                     []*readerSet
 }
@@ -250,7 +250,7 @@ func (f *rotationFixture) write(name, text string) {
 
 func (f *rotationFixture) createCA(name string) {
 	var err error
-	f.ca, err = pki.NewAuthority(name, time.Now().Add(-time.Hour), time.Now().Add(time.Hour))
+	f.ca, err = pki.NewCA(name, time.Now().Add(-time.Hour), time.Now().Add(time.Hour))
 	mustSucceed(f.t, err)
 }
 

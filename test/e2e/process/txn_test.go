@@ -76,17 +76,17 @@ func setTxnOutcome(o *history.Operation, a apiResponse) (violation string) {
 		return "malformed response"
 	}
 	t := *o.Txn
-	t.Succeeded, t.Saw = reply.Succeeded, nil
+	t.Succeeded, t.Results = reply.Succeeded, nil
 	o.Txn = &t
 	if o.Outcome, o.Revision = history.Done, reply.Revision; !t.Succeeded {
-		o.Revision, o.Standing = 0, reply.Revision
+		o.Revision, o.StoreRevision = 0, reply.Revision
 	}
 	if a.revision != reply.Revision || len(reply.Results) != len(t.Branch()) {
 		return "wrong revision or number of results"
 	}
 	for i, step := range t.Branch() {
 		r := reply.Results[i]
-		var saw history.Sight
+		var saw history.Observation
 		switch {
 		case r.Op != string(step.Kind) || r.Key != step.Key:
 			return "a result of another operation"
@@ -95,9 +95,9 @@ func setTxnOutcome(o *history.Operation, a apiResponse) (violation string) {
 		case step.Kind == history.Get && (r.Entry != nil) != (r.Revision != 0), r.Entry != nil && r.Entry.Revision != r.Revision:
 			return "a result's entry doesn't match its revision"
 		case r.Entry != nil:
-			saw = history.Sight{Revision: r.Revision, Value: r.Entry.Text}
+			saw = history.Observation{Revision: r.Revision, Value: r.Entry.Text}
 		}
-		t.Saw = append(t.Saw, saw)
+		t.Results = append(t.Results, saw)
 	}
 	return ""
 }

@@ -28,7 +28,7 @@ func TestRewritesStayWithinTheVolume(t *testing.T) {
 	if tier.Full() {
 		// The test uses no idempotency keys, so history gets their share of the volume.
 		store, imageBytes, rewrites = sizing.Limits{VolumeBytes: 973 << 20}.Fit(), 1<<30, 5000
-		store.HistoryBytes += store.KeptBytes()
+		store.HistoryBytes += store.IdempotencyBytes()
 	}
 	c := newCluster(t, 3, "--memory-limit", "1GiB")
 	for _, n := range c.nodes {

@@ -93,7 +93,7 @@ func (t *tally) count(e event, printed []string) {
 		t.failed = append(t.failed, id)
 	case "skip":
 		reason := skipReason(printed)
-		if !strings.HasPrefix(reason, tier.Elsewhere) {
+		if !strings.HasPrefix(reason, tier.OtherTierPrefix) {
 			t.skips = append(t.skips, fmt.Sprintf("%s: %s", id, reason))
 		}
 		return

@@ -53,7 +53,7 @@ events lacking elsewhere failure:
 	"lacking.json": `{"Action":"output","Package":"p","Test":"TestDisk","Output":"    disk_test.go:7: needs root\n"}
 {"Action":"output","Package":"p","Test":"TestDisk","Output":"--- SKIP: TestDisk (0.00s)\n"}
 {"Action":"skip","Package":"p","Test":"TestDisk"}`,
-	"elsewhere.json": `{"Action":"output","Package":"p","Test":"TestLong","Output":"    long_test.go:7: ` + tier.Elsewhere + `long\n"}
+	"elsewhere.json": `{"Action":"output","Package":"p","Test":"TestLong","Output":"    long_test.go:7: ` + tier.OtherTierPrefix + `long\n"}
 {"Action":"skip","Package":"p","Test":"TestLong"}`,
 	"failure.json": `{"Action":"fail","Package":"p","Test":"TestWrong"}`,
 }

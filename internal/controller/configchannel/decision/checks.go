@@ -50,11 +50,11 @@ func (o *Observed) reportRound(n *Next, r *store.Rollout, round *Round) {
 		post := !round.Posted && !o.hasExpired(round) && slices.Contains(o.Channel.Policy.Checks, result.check)
 		switch result.verdict() {
 		case checkFails:
-			n.Why.Message += fmt.Sprintf(" Check %s failed: %s.", result.check, result.failure)
+			n.Ready.Message += fmt.Sprintf(" Check %s failed: %s.", result.check, result.failure)
 		case checkCannotRun: // Nothing is posted for the check, so the rollout waits.
-			n.Why.Message += fmt.Sprintf(" Check %s can't run, so the rollout waits: %s.", result.check, oneLine(result.query.Problem))
+			n.Ready.Message += fmt.Sprintf(" Check %s can't run, so the rollout waits: %s.", result.check, oneLine(result.query.Problem))
 		case checkWaits:
-			n.Why.Message += fmt.Sprintf(" Check %s waits for %s.", result.check, result.awaits)
+			n.Ready.Message += fmt.Sprintf(" Check %s waits for %s.", result.check, result.awaits)
 			if post {
 				n.Pending = append(n.Pending, result.check)
 			}

@@ -12,7 +12,7 @@ import (
 	store "github.com/conclave-dev/conclave/pkg/client"
 )
 
-var noData = Answer{Lacking: []string{""}}
+var noData = QueryResult{Lacking: []string{""}}
 
 // checkedWorld has the stable release a, one check, and a timeout of a minute.
 func checkedWorld() *world {
@@ -23,12 +23,12 @@ func checkedWorld() *world {
 }
 
 // answer finishes the round that the last reconcile asked for, and runs a reconcile.
-func (w *world) answer(t *testing.T, a Answer) {
+func (w *world) answer(t *testing.T, a QueryResult) {
 	t.Helper()
 	if w.last.Query == nil {
-		t.Fatalf("no query at %+v", w.last.Why)
+		t.Fatalf("no query at %+v", w.last.Ready)
 	}
-	w.last.Query.Finish([]Answer{a}, w.o.Round)
+	w.last.Query.Finish([]QueryResult{a}, w.o.Round)
 	w.o.Round = w.last.Query
 	w.reconcile()
 }
@@ -36,7 +36,7 @@ func (w *world) answer(t *testing.T, a Answer) {
 // expect compares the reason, the posts and the message with parts of them.
 func (w *world) expect(t *testing.T, parts ...string) {
 	t.Helper()
-	got := fmt.Sprintf("%s, passed %v, pending %v, warnings %v: %s", w.last.Why.Reason, w.last.Passed, w.last.Pending, w.events, w.last.Why.Message)
+	got := fmt.Sprintf("%s, passed %v, pending %v, warnings %v: %s", w.last.Ready.Reason, w.last.Passed, w.last.Pending, w.events, w.last.Ready.Message)
 	for _, part := range parts {
 		if !strings.Contains(got, part) {
 			t.Fatalf("got %q, want %q", got, part)
@@ -59,22 +59,22 @@ func baking(t *testing.T, readers ...string) *world {
 
 func TestPreflightBlocksStart(t *testing.T) {
 	for _, c := range []struct {
-		answer Answer
+		answer QueryResult
 		want   []string
 	}{
-		{Answer{}, []string{"Release b is at step", "warnings []"}},
-		{Answer{Problem: "a syntax\nerror"}, []string{"ChecksUnavailable", "can't run: a syntax error"}},
+		{QueryResult{}, []string{"Release b is at step", "warnings []"}},
+		{QueryResult{Problem: "a syntax\nerror"}, []string{"ChecksUnavailable", "can't run: a syntax error"}},
 		{noData, []string{"ChecksUnavailable", `no data for the readers ["pod"]`}},
-		{Answer{Lacking: []string{"pod"}}, []string{"Release b is at step", "[CheckLacksReaders]"}},
-		{Answer{Failing: []string{"pod"}}, []string{"Release b is at step", "[CheckFailsAlready]"}},
+		{QueryResult{Lacking: []string{"pod"}}, []string{"Release b is at step", "[CheckLacksReaders]"}},
+		{QueryResult{Failing: []string{"pod"}}, []string{"Release b is at step", "[CheckFailsAlready]"}},
 	} {
 		w := checkedWorld()
 		w.do("working b wait")
 		w.answer(t, c.answer)
 		w.expect(t, c.want...)
-		if w.last.Why.Reason == v1.ReasonChecksUnavailable {
+		if w.last.Ready.Reason == v1.ReasonChecksUnavailable {
 			w.do("wait wait wait")
-			w.answer(t, Answer{})
+			w.answer(t, QueryResult{})
 			w.expect(t, "Release b is at step")
 		}
 	}
@@ -90,12 +90,12 @@ func TestWithoutPrometheusOnlyARevertOrAFixStarts(t *testing.T) {
 }
 
 func TestTwoFailuresInARowEndTheRollout(t *testing.T) {
-	w, zero := baking(t, "pod"), Answer{Failing: []string{"pod"}}
+	w, zero := baking(t, "pod"), QueryResult{Failing: []string{"pod"}}
 	w.do("pause pass")
 	w.answer(t, zero)
 	w.expect(t, "SyncPaused, passed [], pending []")
 	w.do("wait wait")
-	w.answer(t, Answer{})
+	w.answer(t, QueryResult{})
 	w.expect(t, "SyncPaused, passed [errors]")
 	w.do("wait wait wait")
 	w.expect(t, "passed []") // The pass is too old to post.
@@ -111,7 +111,7 @@ func TestTwoFailuresInARowEndTheRollout(t *testing.T) {
 }
 
 func TestAReaderHasTheTimeoutForItsFirstPassingSample(t *testing.T) {
-	for says, answer := range map[string]Answer{
+	for says, answer := range map[string]QueryResult{
 		"no data within 1m0s":              noData,
 		"no data for reader b within 1m0s": {Lacking: []string{"b"}},
 		"0 for reader b":                   {Failing: []string{"b"}, FailedBefore: []string{"b"}},
@@ -133,13 +133,13 @@ func TestAReaderHasTheTimeoutForItsFirstPassingSample(t *testing.T) {
 
 func TestAnOldFailureExcusesNoOtherReader(t *testing.T) {
 	w := baking(t, "a", "b", "c")
-	w.answer(t, Answer{Failing: []string{"a", "b", "c"}, FailedBefore: []string{"a", "c"}})
+	w.answer(t, QueryResult{Failing: []string{"a", "b", "c"}, FailedBefore: []string{"a", "c"}})
 	w.expect(t, "pending []", "failed: the query returned 0 for reader b")
 }
 
 func TestNewReaderWithoutDataDelaysOnlyLaterSteps(t *testing.T) {
-	w, lacking := baking(t, "a"), Answer{Lacking: []string{"new"}}
-	w.answer(t, Answer{})
+	w, lacking := baking(t, "a"), QueryResult{Lacking: []string{"new"}}
+	w.answer(t, QueryResult{})
 	w.rollout.Progress.Readers = []string{"a", "new"}
 	w.do("wait wait")
 	w.answer(t, lacking)
@@ -153,7 +153,7 @@ func TestNewReaderWithoutDataDelaysOnlyLaterSteps(t *testing.T) {
 func TestTheEndOfTheBakeStartsARoundAtOnce(t *testing.T) {
 	w := baking(t, "a")
 	w.rollout.Progress.BakeLeftMillis = 300
-	w.answer(t, Answer{})
+	w.answer(t, QueryResult{})
 	if w.o.Round.Posted = true; w.last.Query != nil || w.last.Wait != 500*time.Millisecond {
 		t.Errorf("before the end, got the query %+v and a wait of %v", w.last.Query, w.last.Wait)
 	}

@@ -45,12 +45,12 @@ func Decide(o *Observed) Next {
 	n := Next{Status: *o.Status.DeepCopy(), Wait: o.Quiet}
 	if o.Failure.Reason != "" {
 		n.Status.Readers = nil
-		n.Why = o.Failure
+		n.Ready = o.Failure
 		return n
 	}
 	if owner := o.otherOwner(); owner != nil {
 		n.Status.ClusterID = ""
-		n.Why = channelTaken(owner)
+		n.Ready = channelTaken(owner)
 		return n
 	}
 	o.setKeysStatus(&n)
@@ -60,7 +60,7 @@ func Decide(o *Observed) Next {
 		o.setPolicy(&n)
 		return n
 	case pausedWithoutChannel:
-		n.Why = pausedReason
+		n.Ready = pausedReason
 		return n
 	case channelHeld:
 		o.decideWhileHeld(&n)

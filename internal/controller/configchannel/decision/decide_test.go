@@ -145,7 +145,7 @@ func (w *world) reconcile() {
 		}
 		switch w.o.Status = w.last.Status; w.last.Action {
 		case None:
-			w.o.Status.Conditions = []metav1.Condition{{Type: v1.ConditionReady, Reason: w.last.Why.Reason, Message: w.last.Why.Message}}
+			w.o.Status.Conditions = []metav1.Condition{{Type: v1.ConditionReady, Reason: w.last.Ready.Reason, Message: w.last.Ready.Message}}
 			return
 		case SetPolicy:
 			w.channel.Name, w.channel.Policy, w.o.Status.ClusterID = "live", w.last.Policy, w.o.ClusterID
@@ -176,8 +176,8 @@ func runScenarios(t *testing.T, scenarios map[string]string) {
 	for scenario, want := range scenarios {
 		w := newWorld()
 		w.do("a wait " + scenario + " wait wait")
-		if got := fmt.Sprintf("%s, stable %s, starts %v", w.last.Why.Reason, w.channel.Stable, w.starts); got != want {
-			t.Errorf("%q:\n got %s (%s)\nwant %s", scenario, got, w.last.Why.Message, want)
+		if got := fmt.Sprintf("%s, stable %s, starts %v", w.last.Ready.Reason, w.channel.Stable, w.starts); got != want {
+			t.Errorf("%q:\n got %s (%s)\nwant %s", scenario, got, w.last.Ready.Message, want)
 		}
 	}
 }
@@ -305,7 +305,7 @@ func TestRefusedKeysNeverReturn(t *testing.T) {
 				w.rollout.Release == refused && w.rollout.State == store.RolloutRunning || w.channel.Stable == refused) {
 				t.Fatalf("%v: %s is back: %+v", scenario, refused, w.storeState)
 			}
-			if w.last.Why.Reason == v1.ReasonSynced && w.channel.Stable != w.keys {
+			if w.last.Ready.Reason == v1.ReasonSynced && w.channel.Stable != w.keys {
 				t.Fatalf("%v: Synced with %+v", scenario, w.storeState)
 			}
 			if w.rollout.Release == w.git && (w.rollout.State == store.RolloutWithdrawn || w.rollout.State == store.RolloutUndone) {
@@ -340,8 +340,8 @@ func TestOneResourceOwnsAChannel(t *testing.T) {
 			ObjectMeta: metav1.ObjectMeta{Namespace: c.namespace, Name: "live"},
 			Spec:       v1.ConfigChannelSpec{Namespace: "pay"}, Status: v1.ConfigChannelStatus{ClusterID: c.ownsIn},
 		}}
-		if w.do(c.story + " pass"); w.last.Why.Reason != c.want {
-			t.Errorf("%+v: got %+v", c, w.last.Why)
+		if w.do(c.story + " pass"); w.last.Ready.Reason != c.want {
+			t.Errorf("%+v: got %+v", c, w.last.Ready)
 		}
 	}
 }
@@ -364,8 +364,8 @@ func TestMessagesAndWarnings(t *testing.T) {
 		{"b wait withdraw failing", `No reader of ["app/ + worker/"] works with the stable release. Release b was withdrawn`, ""},
 	} {
 		w := newWorld()
-		if w.do("a wait " + c.story + " wait wait"); !strings.Contains(w.last.Why.Message, c.says) || strings.Join(w.events, " ") != c.warnings {
-			t.Errorf("%q: got %q and the warnings %q, want %q and %q", c.story, w.last.Why.Message, w.events, c.says, c.warnings)
+		if w.do("a wait " + c.story + " wait wait"); !strings.Contains(w.last.Ready.Message, c.says) || strings.Join(w.events, " ") != c.warnings {
+			t.Errorf("%q: got %q and the warnings %q, want %q and %q", c.story, w.last.Ready.Message, w.events, c.says, c.warnings)
 		}
 	}
 }

@@ -13,7 +13,7 @@ type Deletion struct {
 	// Resource, Others, Failure, ClusterID and Channel are as in Observed.
 	Resource  *v1.ConfigChannel
 	Others    []v1.ConfigChannel
-	Failure   Why
+	Failure   ConditionReason
 	ClusterID string
 	Channel   *store.Channel
 	// Exports are the ConfigExports that read the channel's store namespace.
@@ -25,12 +25,12 @@ type Deletion struct {
 	Now time.Time
 }
 
-// Fate is what happens to the channel of a deleted ConfigChannel.
-type Fate int
+// DeletionOutcome is what happens to the channel of a deleted ConfigChannel.
+type DeletionOutcome int
 
 const (
 	// Undecided keeps the finalizer.
-	Undecided Fate = iota
+	Undecided DeletionOutcome = iota
 	// Unclaimed removes the finalizer without an event: the resource asks for no deletion, or never had a
 	// channel.
 	Unclaimed
@@ -41,10 +41,10 @@ const (
 )
 
 // Outcome decides a deletion, with a reason for Undecided and Kept. After Deadline it never returns Undecided.
-func (d *Deletion) Fate() (Fate, Why) {
+func (d *Deletion) Outcome() (DeletionOutcome, ConditionReason) {
 	resource := d.Resource
 	if resource.Spec.Retention.WhenDeleted != v1.RetentionDelete || resource.Status.ClusterID == "" {
-		return Unclaimed, Why{}
+		return Unclaimed, ConditionReason{}
 	}
 	if blocker := d.permanentBlocker(); blocker != "" {
 		return Kept, d.keptReason(blocker)
@@ -52,7 +52,7 @@ func (d *Deletion) Fate() (Fate, Why) {
 	blocker := d.temporaryBlocker()
 	switch {
 	case blocker == "":
-		return Deleted, Why{}
+		return Deleted, ConditionReason{}
 	case d.Now.Before(d.Deadline()):
 		return Undecided, reasonf(v1.ReasonProgressing, "The deletion waits up to %v, and then keeps the channel. %s", d.silence(), blocker)
 	}
@@ -66,7 +66,7 @@ func (d *Deletion) Deadline() time.Time {
 
 // IsActiveReader reports whether a reader still uses the channel. It is false for exports, whose last report
 // outlives them; Exports lists those instead.
-func (d *Deletion) Reports(reader *store.Reader) bool {
+func (d *Deletion) IsActiveReader(reader *store.Reader) bool {
 	age := time.Duration(reader.AgeMillis) * time.Millisecond
 	return reader.Kind != store.KindExport && reader.State != store.ReaderLeaving && age < d.silence()
 }
@@ -136,6 +136,6 @@ func clusterOf(resource *v1.ConfigChannel) v1.ClusterReference {
 	return cluster
 }
 
-func (d *Deletion) keptReason(blocker string) Why {
+func (d *Deletion) keptReason(blocker string) ConditionReason {
 	return reasonf("ChannelKept", "The store keeps the channel until you run conclave channel delete %s %s. %s", storeNamespace(d.Resource), d.Resource.Name, blocker)
 }

@@ -29,9 +29,9 @@ func TestDecideLayers(t *testing.T) {
 		"never used":       {given{noChannel}, decision.SetPolicy, nil, v1.ReasonProgressing},
 	} {
 		got := decision.Decide(test.given.observed())
-		if got.Action != test.action || got.Why.Reason != test.reason || !reflect.DeepEqual(got.Policy.Layers, test.sent) {
+		if got.Action != test.action || got.Ready.Reason != test.reason || !reflect.DeepEqual(got.Policy.Layers, test.sent) {
 			t.Errorf("%s: got %v, %#v and %s; want %v, %#v and %s",
-				name, got.Action, got.Policy.Layers, got.Why.Reason, test.action, test.sent, test.reason)
+				name, got.Action, got.Policy.Layers, got.Ready.Reason, test.action, test.sent, test.reason)
 		}
 	}
 }

@@ -10,15 +10,15 @@ import (
 )
 
 // ConditionReason is the reason and message of the condition Ready, or of an event.
-type Why struct{ Reason, Message string }
+type ConditionReason struct{ Reason, Message string }
 
 var pausedReason = reasonf(v1.ReasonSyncPaused, "Set spec.reconcilePolicy to Managed to resume.")
 
-func reasonf(reason, format string, args ...any) Why {
-	return Why{reason, fmt.Sprintf(format, args...)}
+func reasonf(reason, format string, args ...any) ConditionReason {
+	return ConditionReason{reason, fmt.Sprintf(format, args...)}
 }
 
-func progressing(format string, args ...any) Why {
+func progressing(format string, args ...any) ConditionReason {
 	return reasonf(v1.ReasonProgressing, format, args...)
 }
 
@@ -32,27 +32,27 @@ func quoteSome(names []string) string {
 }
 
 // CommandArgs returns the arguments that name the channel in a conclave command.
-func (o *Observed) Arguments() string {
+func (o *Observed) CommandArgs() string {
 	return storeNamespace(o.Resource) + " " + o.Resource.Name
 }
 
-func channelTaken(owner *v1.ConfigChannel) Why {
+func channelTaken(owner *v1.ConfigChannel) ConditionReason {
 	return reasonf(v1.ReasonChannelTaken, "ConfigChannel %s/%s owns this channel. Delete one of the two, or use another name.", owner.Namespace, owner.Name)
 }
 
-func (o *Observed) approversLost() Why {
+func (o *Observed) approversLost() ConditionReason {
 	return reasonf(v1.ReasonApproversLost, "A restore or deletion removed the channel's approvers, so no rollout starts. "+
-		"Set them again with conclave channel set %s --approvers SUBJECTS. To go on without approval, run: conclave rollout start %[1]s", o.Arguments())
+		"Set them again with conclave channel set %s --approvers SUBJECTS. To go on without approval, run: conclave rollout start %[1]s", o.CommandArgs())
 }
 
-func (o *Observed) readersFailing(documents []string) Why {
+func (o *Observed) readersFailing(documents []string) ConditionReason {
 	return reasonf(v1.ReasonReadersFailing, "Release %s has the keys and is stable, but no reader of %s works with it. Commit a fix or a revert. "+
 		"To see the readers, run: conclave readers list %s --channel %s", o.Channel.Stable, quoteSome(documents), storeNamespace(o.Resource), o.Resource.Name)
 }
 
 // describeHold returns Ready for a held channel, which serves no release after a restore. The message has the
 // commands that end the hold, unless such a rollout already awaits approval.
-func (o *Observed) describeHold() Why {
+func (o *Observed) describeHold() ConditionReason {
 	ready := reasonf(v1.ReasonStableLost, "The channel is held, because %s. Readers keep what they run, and new pods without a fallback wait.", o.Channel.Held)
 	if r := o.runningRollout(); r != nil && r.AwaitsApproval && !o.storeWentBack() {
 		ready.Message += " " + o.describeRunning(r).Message
@@ -64,7 +64,7 @@ func (o *Observed) describeHold() Why {
 	if o.lostApprovers() {
 		ready.Message += " The restore also removed the channel's approvers; set them again with conclave channel set."
 	}
-	ready.Message += " To give all readers the keys, run: conclave rollout start " + o.Arguments() + " --now"
+	ready.Message += " To give all readers the keys, run: conclave rollout start " + o.CommandArgs() + " --now"
 	if o.Channel.Stable != "" {
 		ready.Message += " ; for the backup's values, add: --release " + o.Channel.Stable
 	}
@@ -72,10 +72,10 @@ func (o *Observed) describeHold() Why {
 }
 
 // describeRecord returns Ready for a recorded rollout that has the current keys, or overrides them.
-func (o *Observed) describeRecord(record *v1.ChannelRollout) Why {
+func (o *Observed) describeRecord(record *v1.ChannelRollout) ConditionReason {
 	if record.Overrides {
 		return reasonf(v1.ReasonOverridden, "Somebody started release %s, which differs from the keys. %s "+
-			"Change the keys, or roll them out with: conclave rollout start %s", record.Release, o.servedMessage(), o.Arguments())
+			"Change the keys, or roll them out with: conclave rollout start %s", record.Release, o.servedMessage(), o.CommandArgs())
 	}
 	switch stateOf(record) {
 	case store.RolloutCompleted:
@@ -90,7 +90,7 @@ func (o *Observed) describeRecord(record *v1.ChannelRollout) Why {
 }
 
 // describeWithdrawn describes withdrawn keys. nextTry is a sentence about retries, or "".
-func (o *Observed) describeWithdrawn(record *v1.ChannelRollout, nextTry string) Why {
+func (o *Observed) describeWithdrawn(record *v1.ChannelRollout, nextTry string) ConditionReason {
 	state := strings.TrimSpace("The keys still hold its values. " + nextTry)
 	return reasonf(v1.ReasonWithdrawn, "%s %s %s", withdrawalMessage(record), state, o.remedy())
 }
@@ -105,18 +105,18 @@ func (o *Observed) retryLevelHint() string {
 
 // describeAttempt returns Ready for a running rollout. For a retry, the reason stays Withdrawn until a reader
 // accepts, so that Ready doesn't flap.
-func (o *Observed) describeAttempt(record *v1.ChannelRollout, r *store.Rollout) Why {
+func (o *Observed) describeAttempt(record *v1.ChannelRollout, r *store.Rollout) ConditionReason {
 	ready := o.describeRunning(r)
 	if ready.Reason != v1.ReasonProgressing || !isUnprovenRetry(r) {
 		return ready
 	}
 	return reasonf(v1.ReasonWithdrawn, "Release %s was withdrawn: %s. The operator is trying it again. %s To end the retries, run: conclave rollout withdraw %s",
-		r.Release, cmp.Or(record.EarlierReason, "see conclave log"), ready.Message, o.Arguments())
+		r.Release, cmp.Or(record.EarlierReason, "see conclave log"), ready.Message, o.CommandArgs())
 }
 
 // remedy says what to do about keys that were withdrawn or undone.
 func (o *Observed) remedy() string {
-	return o.servedMessage() + " Revert or correct the change. If it was right, try it again with: conclave rollout start " + o.Arguments()
+	return o.servedMessage() + " Revert or correct the change. If it was right, try it again with: conclave rollout start " + o.CommandArgs()
 }
 
 // servedMessage returns a sentence that names the release that readers get.
@@ -127,11 +127,11 @@ func (o *Observed) servedMessage() string {
 	return "Readers get release " + o.Channel.Stable + "."
 }
 
-func (o *Observed) describeRunning(r *store.Rollout) Why {
+func (o *Observed) describeRunning(r *store.Rollout) ConditionReason {
 	switch {
 	case r.AwaitsApproval:
 		return reasonf(v1.ReasonAwaitingApproval, "Release %s waits for approval, so no reader gets it yet. One of %s must run: conclave rollout approve %s",
-			r.Release, quoteSome(o.Channel.Policy.Approvers), o.Arguments())
+			r.Release, quoteSome(o.Channel.Policy.Approvers), o.CommandArgs())
 	case r.Halted != "":
 		return reasonf(v1.ReasonHalted, "Release %s is halted: %s. Readers that fail on release %s keep the candidate, and the others don't get it. "+
 			"It continues when no reader needs the stable release. Finish the update of the pods, or commit keys that suit both versions.", r.Release, r.Halted, o.Channel.Stable)
@@ -145,7 +145,7 @@ func (o *Observed) describeRunning(r *store.Rollout) Why {
 	for _, note := range progress.Notes {
 		message += " Note: " + strings.TrimSuffix(note, ".") + "."
 	}
-	return Why{v1.ReasonProgressing, message}
+	return ConditionReason{v1.ReasonProgressing, message}
 }
 
 func withdrawalMessage(record *v1.ChannelRollout) string {

@@ -56,16 +56,16 @@ type Next struct {
 
 	Status v1.ConfigChannelStatus
 	// Ready is the reason and message of the condition Ready.
-	Why Why
+	Ready ConditionReason
 	// Notices and Warnings are events to record once the action has succeeded.
-	Notices, Warnings []Why
+	Notices, Warnings []ConditionReason
 	// Wait is the time until the next reconcile.
 	Wait time.Duration
 }
 
 // cancel drops the action that an earlier step chose, and its warnings.
-func (n *Next) cancel(ready Why) {
+func (n *Next) cancel(ready ConditionReason) {
 	n.Action = None
 	n.Warnings = nil
-	n.Why = ready
+	n.Ready = ready
 }

@@ -19,7 +19,7 @@ type Observed struct {
 	Exports []v1.ConfigExport
 	// Failure says why the store can't be read, or refused an action. The fields that come from the store are
 	// then invalid.
-	Failure Why
+	Failure ConditionReason
 	// ClusterID identifies the store, and changes with each restore.
 	ClusterID string
 	// Level is the store's feature level.

@@ -44,13 +44,13 @@ func (o *Observed) hasPolicy() bool {
 
 func (o *Observed) setPolicy(n *Next) {
 	if len(o.wantedLayers()) > 0 && o.Level < store.LayersLevel {
-		n.Why = reasonf(v1.ReasonClusterTooOld, "spec.layers needs feature level %d. Upgrade the RaftCluster and set spec.store.featureLevel.",
+		n.Ready = reasonf(v1.ReasonClusterTooOld, "spec.layers needs feature level %d. Upgrade the RaftCluster and set spec.store.featureLevel.",
 			store.LayersLevel)
 		return
 	}
 	n.Action = SetPolicy
 	n.Policy = o.wantedPolicy()
-	n.Why = progressing("The operator is setting the channel's policy.")
+	n.Ready = progressing("The operator is setting the channel's policy.")
 }
 
 // wantedPolicy returns the spec's policy, with the channel's approvers.

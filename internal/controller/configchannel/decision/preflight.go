@@ -14,7 +14,7 @@ const MaxReaders = 100
 // stable release's readers. Otherwise a typing error or an outage would stop a good change halfway.
 func (o *Observed) startAfterPreflight(n *Next) {
 	if !o.HasPrometheus {
-		n.Why = reasonf(v1.ReasonChecksUnavailable,
+		n.Ready = reasonf(v1.ReasonChecksUnavailable,
 			"No rollout starts, because the operator has no Prometheus. Set the chart value prometheus.url, or remove spec.checks.")
 		return
 	}
@@ -26,9 +26,9 @@ func (o *Observed) startAfterPreflight(n *Next) {
 	blocker := preflightBlocker(last)
 	switch {
 	case blocker.Reason != "":
-		n.Why = blocker // It stays until the next round has finished.
+		n.Ready = blocker // It stays until the next round has finished.
 	case !fresh:
-		n.Why = progressing("The operator is trying the checks.")
+		n.Ready = progressing("The operator is trying the checks.")
 	default:
 		n.Warnings = append(n.Warnings, preflightWarnings(last)...)
 		start(n)
@@ -53,9 +53,9 @@ func (o *Observed) workingReaders() (names []string) {
 }
 
 // preflightBlocker returns why a round's results prevent the start, or the zero value. round may be nil.
-func preflightBlocker(round *Round) Why {
+func preflightBlocker(round *Round) ConditionReason {
 	if round == nil {
-		return Why{}
+		return ConditionReason{}
 	}
 	for _, result := range round.results {
 		if result.query.Problem != "" {
@@ -66,11 +66,11 @@ func preflightBlocker(round *Round) Why {
 				"that the query's labels match, and that its window spans three scrapes, as [3m] does at the default interval.", result.check, quoteSome(round.Readers))
 		}
 	}
-	return Why{}
+	return ConditionReason{}
 }
 
 // preflightWarnings names the checks that work, but are unlikely to pass.
-func preflightWarnings(round *Round) (warnings []Why) {
+func preflightWarnings(round *Round) (warnings []ConditionReason) {
 	if len(round.Readers) == 0 {
 		return nil
 	}

@@ -120,8 +120,8 @@ func (o *Observed) addRolloutEvent(n *Next, record *v1.ChannelRollout) {
 		n.Notices = append(n.Notices, reasonf("RolloutCompleted", "Release %s is stable: %s.", record.Release, record.Reason))
 	case stateOf(record) == store.RolloutWithdrawn && !o.coversKeys(record):
 		// Ready describes newer keys, so it won't report this withdrawal.
-		n.Warnings = append(n.Warnings, Why{v1.ReasonWithdrawn, withdrawalMessage(record)})
+		n.Warnings = append(n.Warnings, ConditionReason{v1.ReasonWithdrawn, withdrawalMessage(record)})
 	case o.replacedTooOften(record):
-		n.Warnings = append(n.Warnings, Why{"RolloutsReplaced", replacementsMessage(record)})
+		n.Warnings = append(n.Warnings, ConditionReason{"RolloutsReplaced", replacementsMessage(record)})
 	}
 }

@@ -121,7 +121,7 @@ func (o *Observed) repair(n *Next) {
 	n.Action = due.action
 	n.Reason = due.reason
 	n.Cause = o.causeToSend(due.cause)
-	n.Why = progressing("The operator is repeating what happened after the backup.")
+	n.Ready = progressing("The operator is repeating what happened after the backup.")
 }
 
 // mustHold reports whether the channel must be held now, because readers would otherwise get an older release.
@@ -139,7 +139,7 @@ func (o *Observed) mustHold() bool {
 func (o *Observed) hold(n *Next) {
 	n.Action = Hold
 	n.Reason = "the restored store lacks release " + o.Status.Rollout.Stable + ", which was stable"
-	n.Why = progressing("The operator is holding the channel.")
+	n.Ready = progressing("The operator is holding the channel.")
 }
 
 // decideWhileHeld is the step for a held channel. The operator ends a hold only if the keys have the content of
@@ -153,10 +153,10 @@ func (o *Observed) decideWhileHeld(n *Next) {
 	case o.mayEndHold() && o.coversKeys(o.Status.Rollout):
 		makeStableAgain(n)
 	case o.mayEndHold() && o.untilQuiet() > 0:
-		n.Why = progressing("The channel is held while the keys catch up with the restore.")
+		n.Ready = progressing("The channel is held while the keys catch up with the restore.")
 		n.Wait = o.untilQuiet()
 	default:
-		n.Why = o.describeHold()
+		n.Ready = o.describeHold()
 	}
 }
 
@@ -168,7 +168,7 @@ func (o *Observed) mayEndHold() bool {
 
 func makeStableAgain(n *Next) {
 	n.Action = StartNow
-	n.Why = progressing("The operator is making the keys stable again, as they were after the backup.")
+	n.Ready = progressing("The operator is making the keys stable again, as they were after the backup.")
 }
 
 // catchUp replaces followKeys while the store lacks the recorded rollout. It keeps the record, which is the only
@@ -188,7 +188,7 @@ func (o *Observed) catchUp(n *Next) {
 	}
 	switch {
 	case stableInBackup, o.Matches && !covered:
-		n.Why = o.describeRecord(o.recordOf(r)) // The backup's last rollout has the current keys.
+		n.Ready = o.describeRecord(o.recordOf(r)) // The backup's last rollout has the current keys.
 	case !covered, wasRollingOut:
 		o.startWhenReady(n)
 	case madeKeysStable(record):
@@ -219,7 +219,7 @@ func (o *Observed) warnOfLoss(n *Next) {
 	if goesOn && !o.wasCaughtUp() {
 		n.Warnings = append(n.Warnings, loss)
 	}
-	if n.Why.Reason != v1.ReasonProgressing {
-		n.Why.Message += " " + loss.Message
+	if n.Ready.Reason != v1.ReasonProgressing {
+		n.Ready.Message += " " + loss.Message
 	}
 }

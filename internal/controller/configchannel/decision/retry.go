@@ -28,7 +28,7 @@ func (o *Observed) allowsRetry(record *v1.ChannelRollout) bool {
 func (o *Observed) describeOrRetry(n *Next) {
 	record := n.Status.Rollout
 	record.NextRetryTime = nil
-	n.Why = o.describeRecord(record)
+	n.Ready = o.describeRecord(record)
 	if !o.allowsRetry(record) || o.paused() {
 		return
 	}
@@ -44,7 +44,7 @@ func (o *Observed) describeOrRetry(n *Next) {
 	case retry.Schedule:
 		o.retryOnSchedule(n, w)
 	case retry.None:
-		n.Why = o.describeWithdrawn(record,
+		n.Ready = o.describeWithdrawn(record,
 			"The operator tries it again only if readers begin to fail on the stable release, "+
 				"or a workload that rejected it gets a new pod template.")
 	}
@@ -119,10 +119,10 @@ func (o *Observed) retryOnSchedule(n *Next, w *retry.Withdrawal) {
 	blocker := o.retryBlocker(&n.Status, w)
 	switch {
 	case o.Now.Before(due):
-		n.Why = o.describeWithdrawn(record, fmt.Sprintf("%s comes at %s.", name, due.UTC().Format(time.RFC3339)))
+		n.Ready = o.describeWithdrawn(record, fmt.Sprintf("%s comes at %s.", name, due.UTC().Format(time.RFC3339)))
 		n.Wait = min(n.Wait, due.Sub(o.Now))
 	case blocker != "":
-		n.Why = o.describeWithdrawn(record, fmt.Sprintf("%s waits for %s.", name, blocker))
+		n.Ready = o.describeWithdrawn(record, fmt.Sprintf("%s waits for %s.", name, blocker))
 	default:
 		o.retry(n, store.RetryScheduled)
 	}

@@ -49,7 +49,7 @@ type joinTime struct {
 }
 
 // QueryResult is the outcome of one Prometheus query. In its lists, "" stands for all readers together.
-type Answer struct {
+type QueryResult struct {
 	// Problem says why the query gave no usable result.
 	Problem string
 	// BadSample is set if the problem is a sample other than 0 or 1. The candidate may cause that.
@@ -62,7 +62,7 @@ type Answer struct {
 // checkResult is the outcome of one check in one round.
 type checkResult struct {
 	check string
-	query Answer
+	query QueryResult
 	// failure says why the check failed, and awaits what it still needs. Both may be empty.
 	failure, awaits string
 	// conclusive is set if the failure is evidence against the candidate.
@@ -116,7 +116,7 @@ func (r *Round) couldNotRun() bool {
 
 // Finish evaluates the round, given a query result for each check, in order. previous is the round before, or
 // nil.
-func (r *Round) Finish(queries []Answer, previous *Round) {
+func (r *Round) Finish(queries []QueryResult, previous *Round) {
 	for i, query := range queries {
 		result := r.evaluateCheck(r.Checks[i].Name, query)
 		if result.verdict() == checkFails {
@@ -133,7 +133,7 @@ func (r *Round) Finish(queries []Answer, previous *Round) {
 // evaluateCheck turns a query's result into a check's result. Only a 0 that is new since the baseline is
 // conclusive. A reader without a sample has sampleTimeout to get one. So has a reader whose sample was already
 // 0, because a query's window keeps old errors after their fix has arrived.
-func (r *Round) evaluateCheck(check string, query Answer) checkResult {
+func (r *Round) evaluateCheck(check string, query QueryResult) checkResult {
 	found := checkResult{check: check, query: query}
 	if query.BadSample {
 		found.failure = query.Problem

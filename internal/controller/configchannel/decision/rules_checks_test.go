@@ -17,12 +17,12 @@ import (
 const interval = 15 * time.Second
 
 var (
-	passes    = decision.Answer{}
-	zero      = decision.Answer{Failing: []string{"pod"}}
-	stillZero = decision.Answer{Failing: []string{"pod"}, FailedBefore: []string{"pod"}}
-	noSample  = decision.Answer{Lacking: []string{"pod"}}
-	noData    = decision.Answer{Lacking: []string{""}}
-	broken    = decision.Answer{Problem: "a syntax\nerror"}
+	passes    = decision.QueryResult{}
+	zero      = decision.QueryResult{Failing: []string{"pod"}}
+	stillZero = decision.QueryResult{Failing: []string{"pod"}, FailedBefore: []string{"pod"}}
+	noSample  = decision.QueryResult{Lacking: []string{"pod"}}
+	noData    = decision.QueryResult{Lacking: []string{""}}
+	broken    = decision.QueryResult{Problem: "a syntax\nerror"}
 )
 
 // checks sets the checks, and a timeout of two intervals.
@@ -40,7 +40,7 @@ func checks(names ...string) edit {
 func after(d time.Duration) edit { return func(o *decision.Observed) { o.Now = o.Now.Add(d) } }
 
 // round lets Prometheus answer the round that Decide asks for, with one answer for each check.
-func round(answers ...decision.Answer) edit {
+func round(answers ...decision.QueryResult) edit {
 	return func(o *decision.Observed) {
 		asked := decision.Decide(o).Query
 		asked.Finish(answers, o.Round)
@@ -49,7 +49,7 @@ func round(answers ...decision.Answer) edit {
 }
 
 // rounds are the rounds of one check, an interval apart.
-func rounds(first decision.Answer, later ...decision.Answer) edit {
+func rounds(first decision.QueryResult, later ...decision.QueryResult) edit {
 	edits := []edit{round(first)}
 	for _, answer := range later {
 		edits = append(edits, after(interval), round(answer))
@@ -109,11 +109,11 @@ func TestRulesOfChecksInARollout(t *testing.T) {
 	withCause := func(cause store.WithdrawalCause, reason string) want {
 		return want{action: decision.FailCheck, reason: reason, cause: cause, ready: "Progressing"}
 	}
-	notANumber := decision.Answer{Problem: "NaN", BadSample: true}
+	notANumber := decision.QueryResult{Problem: "NaN", BadSample: true}
 	idle, asks, passed := want{ready: "Progressing"}, want{ready: "Progressing", queries: true}, want{ready: "Progressing", passed: "errors"}
 	pending := func(says string) want { return want{ready: "Progressing", pending: "errors", says: says} }
 	newJoin := all(round(passes), baking("pod", "new"), after(interval))
-	newcomerLacks := round(decision.Answer{Lacking: []string{"new"}})
+	newcomerLacks := round(decision.QueryResult{Lacking: []string{"new"}})
 	nextStep := func(o *decision.Observed) { o.Channel.Rollout.Step++ }
 	bakeEndsSoon := func(o *decision.Observed) { o.Channel.Rollout.Progress.BakeLeftMillis = 300 }
 	checkRules(t, []rule{
@@ -153,7 +153,7 @@ func TestRulesOfChecksInARollout(t *testing.T) {
 		{"a 0 from before the rollout waits", given{bake, rounds(stillZero, stillZero)}, pending("a result of 1 for reader pod, as it was 0 before the rollout")},
 		{"also up to the timeout", given{bake, rounds(stillZero, stillZero, stillZero, stillZero)},
 			withdraws("inconclusive: check errors failed 2 times in a row: the query returned 0 for reader pod")},
-		{"it excuses no other reader", given{bake, baking("pod", "other"), round(decision.Answer{Failing: []string{"pod", "other"}, FailedBefore: []string{"pod"}})},
+		{"it excuses no other reader", given{bake, baking("pod", "other"), round(decision.QueryResult{Failing: []string{"pod", "other"}, FailedBefore: []string{"pod"}})},
 			want{ready: "Progressing", says: "failed: the query returned 0 for reader other"}},
 		{"a reader that joined in the bake needs no sample", given{bake, newJoin, newcomerLacks}, passed},
 		{"until the next step", given{bake, newJoin, newcomerLacks, nextStep, after(interval), newcomerLacks}, pending("for reader new")},

@@ -38,7 +38,7 @@ func TestDeletionOutcome(t *testing.T) {
 	for _, c := range []struct {
 		name   string
 		change func(*deletion)
-		first  decision.Fate
+		first  decision.DeletionOutcome
 		says   string
 	}{
 		{"unused", func(*deletion) {}, decision.Deleted, ""},
@@ -51,7 +51,9 @@ func TestDeletionOutcome(t *testing.T) {
 		{"no RaftCluster", func(d *deletion) { d.Failure.Reason = v1.ReasonClusterMissing }, decision.Kept, "channel delete pay live"},
 		{"restored", func(d *deletion) { d.ClusterID = "2" }, decision.Kept, "restored"},
 		{"guarded", func(d *deletion) { d.Channel.Policy.Approvers = []string{"user:a"} }, decision.Kept, "approvers"},
-		{"no store", func(d *deletion) { d.Failure = decision.Why{Reason: v1.ReasonStoreUnavailable, Message: "down"} }, decision.Undecided, "down"},
+		{"no store", func(d *deletion) {
+			d.Failure = decision.ConditionReason{Reason: v1.ReasonStoreUnavailable, Message: "down"}
+		}, decision.Undecided, "down"},
 		{"an export", func(d *deletion) { d.Exports = exportOf(v1.ExportSource{Channel: "live"}) }, decision.Undecided, "shop/web"},
 		{"an heir", namesake("pay"), decision.Undecided, "shop/live"},
 		{"a reader", func(d *deletion) { d.Reader = "pod-1" }, decision.Undecided, "pod-1"},
@@ -61,11 +63,11 @@ func TestDeletionOutcome(t *testing.T) {
 		if last == decision.Undecided {
 			last = decision.Kept
 		}
-		for waited, fate := range map[time.Duration]decision.Fate{0: c.first, 59 * time.Second: c.first, time.Minute: last} {
+		for waited, fate := range map[time.Duration]decision.DeletionOutcome{0: c.first, 59 * time.Second: c.first, time.Minute: last} {
 			d := newDeletion()
 			c.change(d)
 			d.Now = d.Now.Add(waited)
-			if got, ready := d.Fate(); got != fate || !strings.Contains(ready.Message, c.says) {
+			if got, ready := d.Outcome(); got != fate || !strings.Contains(ready.Message, c.says) {
 				t.Errorf("%s, after %v: got %v, %q; want %v, %q", c.name, waited, got, ready.Message, fate, c.says)
 			}
 		}
@@ -80,7 +82,7 @@ func TestWhichReadersHoldADeletion(t *testing.T) {
 		{State: store.ReaderLeaving}:                          false,
 		{State: store.ReaderAccepted, Kind: store.KindExport}: false,
 	} {
-		if newDeletion().Reports(reader) != holds {
+		if newDeletion().IsActiveReader(reader) != holds {
 			t.Errorf("%+v: want %t", reader, holds)
 		}
 	}

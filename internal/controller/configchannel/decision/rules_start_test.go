@@ -32,7 +32,7 @@ func TestRulesOfOwnership(t *testing.T) {
 	owns := func(*v1.ConfigChannel) {}
 	newJoin := func(o *decision.Observed) { o.Status.ClusterID = "" }
 	storeDown := func(o *decision.Observed) {
-		o.Failure = decision.Why{Reason: "StoreUnavailable", Message: "No quorum."}
+		o.Failure = decision.ConditionReason{Reason: "StoreUnavailable", Message: "No quorum."}
 	}
 	checkRules(t, []rule{
 		{"without a quorum nothing starts, and the record stays", given{keys("b"), storeDown},

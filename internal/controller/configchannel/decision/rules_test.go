@@ -195,7 +195,7 @@ func summarize(o *decision.Observed, next decision.Next, asked want) want {
 		events = append(events, event.Reason)
 	}
 	got := want{
-		action: next.Action, ready: next.Why.Reason, events: strings.Join(events, " "),
+		action: next.Action, ready: next.Ready.Reason, events: strings.Join(events, " "),
 		passed: strings.Join(next.Passed, " "), pending: strings.Join(next.Pending, " "),
 		queries: next.Query != nil, behind: next.Status.CaughtUpClusterID != o.ClusterID, says: asked.says,
 	}
@@ -204,8 +204,8 @@ func summarize(o *decision.Observed, next decision.Next, asked want) want {
 		got.cause = next.Cause
 		got.retry = next.Retry
 	}
-	if !strings.Contains(next.Why.Message, asked.says) {
-		got.says = next.Why.Message
+	if !strings.Contains(next.Ready.Message, asked.says) {
+		got.says = next.Ready.Message
 	}
 	if asked.record != "" {
 		got.record = describeRecord(next.Status.Rollout)

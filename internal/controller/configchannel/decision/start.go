@@ -29,15 +29,15 @@ func (o *Observed) followKeys(n *Next) {
 func (o *Observed) startWhenReady(n *Next) {
 	switch {
 	case o.Keys.Count == 0 && len(o.Resource.Spec.Layers) > 0:
-		n.Why = reasonf(v1.ReasonNoKeys, "The layers %q have no keys, so readers keep their release. Write some.",
+		n.Ready = reasonf(v1.ReasonNoKeys, "The layers %q have no keys, so readers keep their release. Write some.",
 			o.Resource.Spec.Layers)
 	case o.Keys.Count == 0:
-		n.Why = reasonf(v1.ReasonNoKeys, "Prefix %q has no keys, so readers keep their release. Write some.", o.Resource.Spec.Prefix)
+		n.Ready = reasonf(v1.ReasonNoKeys, "Prefix %q has no keys, so readers keep their release. Write some.", o.Resource.Spec.Prefix)
 	case o.waitsForRunningRollout():
-		n.Why = o.describeRunning(o.runningRollout())
-		n.Why.Message += " The keys have changed since, and wait for its end."
+		n.Ready = o.describeRunning(o.runningRollout())
+		n.Ready.Message += " The keys have changed since, and wait for its end."
 	case o.untilQuiet() > 0:
-		n.Why = progressing("The keys changed. A rollout starts when they have been quiet for %v.", o.quietTime())
+		n.Ready = progressing("The keys changed. A rollout starts when they have been quiet for %v.", o.quietTime())
 		n.Wait = o.untilQuiet()
 	case o.needsPreflight():
 		o.startAfterPreflight(n)
@@ -48,7 +48,7 @@ func (o *Observed) startWhenReady(n *Next) {
 
 func start(n *Next) {
 	n.Action = Start
-	n.Why = progressing("The operator is starting a rollout.")
+	n.Ready = progressing("The operator is starting a rollout.")
 }
 
 // keysAreUrgent reports whether the keys are a revert, or may be the fix for failing readers.

@@ -56,7 +56,7 @@ func (o *Observed) replacedTooOften(record *v1.ChannelRollout) bool {
 
 func (o *Observed) reportReplacements(n *Next) {
 	if o.replacedTooOften(n.Status.Rollout) {
-		n.Why.Message += " " + replacementsMessage(n.Status.Rollout)
+		n.Ready.Message += " " + replacementsMessage(n.Status.Rollout)
 	}
 }
 
@@ -64,17 +64,17 @@ func (o *Observed) reportReplacements(n *Next) {
 // reader. Ready then can't be Synced.
 func (o *Observed) reportFailingReaders(n *Next) {
 	failing := o.failingDocuments()
-	synced := n.Why.Reason == v1.ReasonSynced
+	synced := n.Ready.Reason == v1.ReasonSynced
 	switch {
 	case len(failing) > 0 && synced:
-		n.Why = o.readersFailing(failing)
+		n.Ready = o.readersFailing(failing)
 	case len(failing) > 0:
-		n.Why.Message = fmt.Sprintf("No reader of %s works with the stable release. %s", quoteSome(failing), n.Why.Message)
-		if n.Why.Reason == v1.ReasonProgressing && o.runningRollout() != nil {
-			n.Why.Message += " If the rollout doesn't fix those readers, correct the keys or their workload."
+		n.Ready.Message = fmt.Sprintf("No reader of %s works with the stable release. %s", quoteSome(failing), n.Ready.Message)
+		if n.Ready.Reason == v1.ReasonProgressing && o.runningRollout() != nil {
+			n.Ready.Message += " If the rollout doesn't fix those readers, correct the keys or their workload."
 		}
 	case synced && o.readersMayStillFail():
-		n.Why = o.lastReady()
+		n.Ready = o.lastReady()
 	}
 }
 
@@ -85,10 +85,10 @@ func (o *Observed) readersMayStillFail() bool {
 }
 
 // lastReady returns the recorded condition Ready, or the zero value.
-func (o *Observed) lastReady() Why {
+func (o *Observed) lastReady() ConditionReason {
 	ready := meta.FindStatusCondition(o.Status.Conditions, v1.ConditionReady)
 	if ready == nil {
-		return Why{}
+		return ConditionReason{}
 	}
-	return Why{ready.Reason, ready.Message}
+	return ConditionReason{ready.Reason, ready.Message}
 }

@@ -41,7 +41,7 @@ func newDecider(in *Input) *decider {
 		d.requireTrial = d.requireTrial || in.Members[i].RequireTrial
 	}
 	for i := range in.Workloads {
-		if w := &in.Workloads[i]; w.Judges() {
+		if w := &in.Workloads[i]; w.GivesVerdict() {
 			d.monitored = append(d.monitored, w)
 		}
 	}

@@ -113,7 +113,7 @@ func flapping(now int) Pod {
 
 func lacking(resource Resource) podTimeline {
 	return func(int) Pod {
-		return Pod{Started: at(0), Since: at(0), Blocked: Obstacle{resource, "lacks something"}}
+		return Pod{Started: at(0), Since: at(0), Blocked: Blocker{resource, "lacks something"}}
 	}
 }
 

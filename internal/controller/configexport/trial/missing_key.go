@@ -35,7 +35,7 @@ func (d *decider) withMissingStableKey(w *Workload, p *Pod) *Pod {
 func (p *Pod) markMissingKey(w *Workload, export string, keys []string) {
 	for _, key := range w.Links[export].MountedKeys {
 		if !slices.Contains(keys, key) {
-			p.Blocked = Obstacle{}
+			p.Blocked = Blocker{}
 			p.LacksKey = fmt.Sprintf("can't mount key %s of export %s", key, export)
 		}
 	}
@@ -46,7 +46,7 @@ func (p *Pod) markMissingKey(w *Workload, export string, keys []string) {
 func blockOnForeignKeys(pods []Pod, isOwn func(kind, name string) bool) {
 	for i := range pods {
 		if p := &pods[i]; p.KeySourceName != "" && !isOwn(p.KeySourceKind, p.KeySourceName) {
-			p.Blocked = Obstacle{Text: p.LacksKey}
+			p.Blocked = Blocker{Text: p.LacksKey}
 			p.LacksKey = ""
 		}
 	}

@@ -85,7 +85,7 @@ func observeDeployment(exports []*v1.ConfigExport, o *appsv1.Deployment, related
 	updating := slices.ContainsFunc(exports, hasSharedCandidate) && w.hasPod(func(p *Pod) bool { return p.Current })
 	switch {
 	case o.Spec.Paused && updating:
-		w.Blocked = Obstacle{Text: fmt.Sprintf("Deployment %s is paused", o.Name)}
+		w.Blocked = Blocker{Text: fmt.Sprintf("Deployment %s is paused", o.Name)}
 	case o.Spec.Paused:
 		w.NoVerdict = "it is paused"
 	}
@@ -193,19 +193,19 @@ func ObserveTrial(set *appsv1.ReplicaSet, pods []corev1.Pod) Trial {
 }
 
 // replicaSetBlocker returns why the API server refuses a ReplicaSet's pods, or the zero value.
-func replicaSetBlocker(set *appsv1.ReplicaSet) Obstacle {
+func replicaSetBlocker(set *appsv1.ReplicaSet) Blocker {
 	for _, c := range set.Status.Conditions {
 		if c.Type == appsv1.ReplicaSetReplicaFailure && c.Status == corev1.ConditionTrue {
 			return Refusal(c.Message)
 		}
 	}
-	return Obstacle{}
+	return Blocker{}
 }
 
 // Refusal converts the API server's error for a create into a Blocker. Only the message distinguishes a full
 // quota from an admission policy.
-func Refusal(message string) Obstacle {
-	refusal := Obstacle{Text: fmt.Sprintf("%.300s", message)}
+func Refusal(message string) Blocker {
+	refusal := Blocker{Text: fmt.Sprintf("%.300s", message)}
 	if strings.Contains(message, "exceeded quota") {
 		refusal.Lacks = Quota
 	}

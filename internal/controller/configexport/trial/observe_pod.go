@@ -169,17 +169,17 @@ func (p *Pod) addCompletedInit(pod *corev1.Pod, c *corev1.ContainerStatus) {
 
 // creationBlocker returns why the kubelet hasn't created a pending pod's next container. It returns the
 // zero value if the runtime refused the container, because the value of a variable can cause that.
-func creationBlocker(pod *corev1.Pod) Obstacle {
+func creationBlocker(pod *corev1.Pod) Blocker {
 	for _, c := range slices.Concat(pod.Status.InitContainerStatuses, pod.Status.ContainerStatuses) {
 		switch waiting := c.State.Waiting; {
 		case waiting == nil:
 		case waiting.Reason == "CreateContainerError":
-			return Obstacle{}
+			return Blocker{}
 		case waiting.Reason == "CreateContainerConfigError":
-			return Obstacle{Text: fmt.Sprintf("can't start container %s (%s)", c.Name, waiting.Reason)}
+			return Blocker{Text: fmt.Sprintf("can't start container %s (%s)", c.Name, waiting.Reason)}
 		}
 	}
-	return Obstacle{Text: "waits for its image, network or volumes"}
+	return Blocker{Text: "waits for its image, network or volumes"}
 }
 
 // hasClosedGate reports whether a readiness gate keeps a pod unready. The kubelet takes a moment to see a gate open.
@@ -192,26 +192,26 @@ func hasClosedGate(pod *corev1.Pod) bool {
 }
 
 // podBlocker returns why Kubernetes can't run an unready pod, or the zero value.
-func podBlocker(pod *corev1.Pod) Obstacle {
+func podBlocker(pod *corev1.Pod) Blocker {
 	scheduled := condition(pod, corev1.PodScheduled)
 	if scheduled.Status == corev1.ConditionFalse {
-		return Obstacle{Node, fmt.Sprintf("finds no node: %.300s", strings.TrimSuffix(cmp.Or(scheduled.Message, scheduled.Reason), "."))}
+		return Blocker{Node, fmt.Sprintf("finds no node: %.300s", strings.TrimSuffix(cmp.Or(scheduled.Message, scheduled.Reason), "."))}
 	}
 	// When a node stops responding, Kubernetes sets its pods' Ready to False, but leaves ContainersReady.
 	if condition(pod, corev1.ContainersReady).Status == corev1.ConditionTrue && !hasClosedGate(pod) {
-		return Obstacle{Text: onLostNode}
+		return Blocker{Text: onLostNode}
 	}
 	for _, c := range slices.Concat(pod.Status.InitContainerStatuses, pod.Status.ContainerStatuses) {
 		if c.State.Waiting != nil && strings.Contains(c.State.Waiting.Reason, "Image") {
-			return Obstacle{Text: "can't get the image of container " + c.Name}
+			return Blocker{Text: "can't get the image of container " + c.Name}
 		}
 	}
 	// The kubelet creates a pod's sandbox once its volumes are mounted.
 	lacksSandbox := pod.Status.Phase == corev1.PodPending && condition(pod, corev1.PodReadyToStartContainers).Status == corev1.ConditionFalse
 	if lacksSandbox && slices.ContainsFunc(pod.Spec.Volumes, needsStorage) {
-		return Obstacle{Volume, "waits for its volumes"}
+		return Blocker{Volume, "waits for its volumes"}
 	}
-	return Obstacle{}
+	return Blocker{}
 }
 
 func needsStorage(v corev1.Volume) bool {

@@ -36,7 +36,7 @@ func IsShared(m *v1.ExportRolloutStatus) bool { return isShared(m.Phase) }
 
 // DecideWithOwnTrial is like Decide, but also runs the group's own trial if a member's Stable differs from its
 // wanted content. wanted has an entry for each member.
-func Pursue(in *Input, wanted []Wanted) Plan {
+func DecideWithOwnTrial(in *Input, wanted []Wanted) Plan {
 	var digests []string
 	untried, exportable := false, true
 	for i := range in.Members {
@@ -158,7 +158,7 @@ func (p *ownTrialDecider) policyReply() store.Document {
 func (p *ownTrialDecider) canTry() bool {
 	for i := range p.in.Members {
 		m := &p.in.Members[i]
-		givesVerdict := slices.ContainsFunc(p.in.Workloads, func(w Workload) bool { return w.Judges() && m.restarts(&w) })
+		givesVerdict := slices.ContainsFunc(p.in.Workloads, func(w Workload) bool { return w.GivesVerdict() && m.restarts(&w) })
 		if givesVerdict && m.Stable != p.wanted[i].Digest {
 			return p.policyReply().Channel.Level > 0
 		}

@@ -54,7 +54,7 @@ type Pod struct {
 	// Ended says why the pod has stopped permanently, such as an eviction for its storage limit.
 	Ended string
 	// Blocked says why Kubernetes can't run the pod.
-	Blocked Obstacle
+	Blocked Blocker
 }
 
 // Exit is the last exit of a container.
@@ -73,7 +73,7 @@ type Exit struct {
 
 // Blocker says why Kubernetes can't run a pod, whatever its configuration is. The zero value means that nothing
 // blocks it.
-type Obstacle struct {
+type Blocker struct {
 	Lacks Resource
 	Text  string
 }
@@ -88,7 +88,7 @@ const (
 	Volume Resource = "volume"
 )
 
-func (o Obstacle) exists() bool { return o.Text != "" }
+func (o Blocker) exists() bool { return o.Text != "" }
 
 // podState is a pod's health, as defined under "Pod states" in docs/reference/rollouts.md.
 type podState int
@@ -239,8 +239,8 @@ func (p *Pod) exitFailure(e *Exit) failure {
 }
 
 // blocker returns Blocked with the pod's name in its text.
-func (p *Pod) blocker() Obstacle {
-	return Obstacle{p.Blocked.Lacks, "pod " + p.Name + " " + p.Blocked.Text}
+func (p *Pod) blocker() Blocker {
+	return Blocker{p.Blocked.Lacks, "pod " + p.Name + " " + p.Blocked.Text}
 }
 
 func (e *Exit) runTime() time.Duration { return e.Finished.Sub(e.Started) }

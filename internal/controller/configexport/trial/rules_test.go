@@ -323,7 +323,7 @@ func TestBaselineExitMayExpireAfterIncident(t *testing.T) {
 		for _, apply := range (steps{noCandidate, allOwn(healthy.crashesAndRecoversAt(-22, -1)), until(second)}) {
 			apply(s)
 		}
-		if got := HabitMayExpire(&s.member().Memory); got != want {
+		if got := BaselineExitMayExpire(&s.member().Memory); got != want {
 			t.Errorf("%d s after a run of 20 s: HabitMayExpire = %t, want %t", second, got, want)
 		}
 	}

@@ -14,7 +14,7 @@ const longRunTime = 30 * time.Minute
 // BaselineExitMayExpire reports whether a baseline exit (an exit that also occurs on the stable content) would
 // stop counting as recurring if the pods just kept running. An idle export would miss that moment, and then
 // ignore the next candidate's crash loop.
-func HabitMayExpire(memory *v1.ExportRolloutStatus) bool {
+func BaselineExitMayExpire(memory *v1.ExportRolloutStatus) bool {
 	return slices.ContainsFunc(memory.Habits, func(baseline v1.ExportHabit) bool {
 		return baseline.Recurs && baseline.RunSeconds < int64(longRunTime.Seconds())
 	})

@@ -24,7 +24,7 @@ type trialRun struct {
 	workload *Workload
 	pods     []trackedPod
 	// blocker says why some of its pods can't run.
-	blocker Obstacle
+	blocker Blocker
 	// waived is set if the update may begin without the pods that lack capacity.
 	waived bool
 }

@@ -46,7 +46,7 @@ type updateSummary struct {
 	// outdated is set if any workload has pods of an old template, belowMinimum if it has too few working new
 	// pods, and down if it has too few ready pods of any template.
 	outdated, belowMinimum, down bool
-	blocker                      Obstacle
+	blocker                      Blocker
 	templates                    []string
 }
 

@@ -13,8 +13,8 @@ import (
 
 // ShouldReport reports whether a group with these workloads sends verdicts to its channel. It does if a workload
 // gives a verdict or, from store.RetryLevel on, to say that none has replicas.
-func Reports(workloads []Workload, level int) bool {
-	givesVerdict := slices.ContainsFunc(workloads, func(w Workload) bool { return w.Judges() })
+func ShouldReport(workloads []Workload, level int) bool {
+	givesVerdict := slices.ContainsFunc(workloads, func(w Workload) bool { return w.GivesVerdict() })
 	return givesVerdict || level >= store.RetryLevel && haveNoReplicas(workloads)
 }
 
@@ -24,7 +24,7 @@ func haveNoReplicas(workloads []Workload) bool {
 
 // InitialVerdict returns the report that each member sends if the operator has no current verdict, as after its
 // restart. in needs neither replies nor digests.
-func Greeting(in *Input) store.Verdict {
+func InitialVerdict(in *Input) store.Verdict {
 	d := newDecider(in)
 	v := d.verdict
 	v.Facts.Trial = d.memory.Phase == v1.ExportTrial && !d.runsNoTrial()
@@ -152,7 +152,7 @@ func (d *decider) workingPodsNote() string {
 // workloadNotes says which protection a workload lacks.
 func (d *decider) workloadNotes(w *Workload) (notes []string) {
 	switch {
-	case !w.Judges():
+	case !w.GivesVerdict():
 		return []string{fmt.Sprintf("%s gives no verdict, because %s.", w, cmp.Or(w.NoVerdict, "it has no replicas"))}
 	case !d.allowsTrial(w):
 		notes = append(notes, fmt.Sprintf("%s gets changes without a trial, because %s.", w, cmp.Or(w.NoTrial, "trialPods is 0")))

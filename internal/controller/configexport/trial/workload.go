@@ -26,7 +26,7 @@ type Workload struct {
 	// NoProbe is set if no container has a readiness probe.
 	NoProbe bool
 	// Blocked says why its controller can't create pods.
-	Blocked Obstacle
+	Blocked Blocker
 	// Pods lists the workload's own pods, without trial pods.
 	Pods []Pod
 }
@@ -42,7 +42,7 @@ type Link struct {
 // Trial is an existing ReplicaSet of trial pods.
 type Trial struct {
 	// Blocked says why it can't be created, or can't create pods.
-	Blocked Obstacle
+	Blocked Blocker
 	Pods    []Pod
 }
 
@@ -50,7 +50,7 @@ type Trial struct {
 func (w *Workload) String() string { return w.Kind + " " + w.Name }
 
 // GivesVerdict reports whether the health of the workload's pods counts in a rollout.
-func (w *Workload) Judges() bool { return w.Replicas > 0 && w.NoVerdict == "" }
+func (w *Workload) GivesVerdict() bool { return w.Replicas > 0 && w.NoVerdict == "" }
 
 // hasNoReplicas reports whether w is scaled to zero. The replicas of an Argo Rollout are unknown.
 func (w *Workload) hasNoReplicas() bool { return w.Replicas == 0 && w.Kind != "Rollout" }
@@ -86,7 +86,7 @@ func (w *Workload) hasOutdatedPod(now time.Time) bool {
 }
 
 // shortage returns why one of the workload's own pods finds no node or quota, or the zero value.
-func (w *Workload) shortage() Obstacle {
+func (w *Workload) shortage() Blocker {
 	if w.Blocked.Lacks == Quota {
 		return w.Blocked
 	}
@@ -95,11 +95,11 @@ func (w *Workload) shortage() Obstacle {
 			return p.blocker()
 		}
 	}
-	return Obstacle{}
+	return Blocker{}
 }
 
 // blocker returns why a pod of the current template can't run, or the zero value.
-func (w *Workload) blocker(now time.Time) Obstacle {
+func (w *Workload) blocker(now time.Time) Blocker {
 	for i := range w.Pods {
 		if p := &w.Pods[i]; p.Current && p.isBlocked(now) {
 			return p.blocker()

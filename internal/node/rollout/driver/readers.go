@@ -157,7 +157,7 @@ func (r *readers) pingMembers(ctx context.Context) {
 			if errors.Is(errs[i], transport.ErrNotServed) || errs[i] != nil && old[m.ID] {
 				stillOld[m.ID] = true
 				cause := fmt.Sprintf("member %s runs a version that forwards no reports, so upgrade it", m.Name)
-				_ = r.withTable(func(t *readertable.Table, now time.Time) { t.Doubt(cause, now) })
+				_ = r.withTable(func(t *readertable.Table, now time.Time) { t.MarkIncomplete(cause, now) })
 			}
 		}
 		old = stillOld

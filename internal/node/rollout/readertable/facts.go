@@ -54,7 +54,7 @@ const (
 	// WaitProgress means that an update of several pods makes progress.
 	WaitProgress
 	// WaitCapacity means that no pod can run to try the document, as for lack of a node or quota.
-	WaitRoom
+	WaitCapacity
 	// WaitPods means that some pods are starting or blocked. It doesn't end an earlier acceptance.
 	WaitPods
 )
@@ -74,7 +74,7 @@ const (
 // These are the header's words for each Kind, Wait, Update and cause.
 var (
 	kinds   = []string{NoFacts: "", Agent: "agent", Program: "program", Export: "export"}
-	waits   = []string{NoWait: "", WaitProgress: "progress", WaitRoom: "room", WaitPods: "pods"}
+	waits   = []string{NoWait: "", WaitProgress: "progress", WaitCapacity: "room", WaitPods: "pods"}
 	updates = []string{NoUpdate: "", UpdateShared: "shared", UpdateBlocked: "blocked"}
 	causes  = []string{"", string(config.CauseNeverWorked), string(config.CauseInconclusive), string(config.CauseEvidence), string(config.CausePerson)}
 )
@@ -147,7 +147,7 @@ func (f *Facts) validate(state State) error {
 }
 
 // PackedFacts is the compact form of Facts that each row stores. It has no strings.
-type Traits struct {
+type PackedFacts struct {
 	Kind   Kind
 	Waits  Wait
 	Update Update
@@ -171,8 +171,8 @@ type Traits struct {
 
 // Pack returns the facts in their compact form. An unknown value, as from a later version, becomes the zero
 // value.
-func (f *Facts) Traits() Traits {
-	return Traits{
+func (f *Facts) Pack() PackedFacts {
+	return PackedFacts{
 		Kind: Kind(indexOrZero(kinds, f.Kind)), Waits: Wait(indexOrZero(waits, f.Waiting)), Update: Update(indexOrZero(updates, f.Update)), NoReplicas: f.NoReplicas,
 		Exited: f.Exited, Unverified: f.Unverified, NoTrial: f.NoTrial, Trial: f.Trial, NeedsRescue: f.Stable == "failed",
 		ExitStatus: f.ExitStatus, Deleted: f.Deleted,
@@ -180,7 +180,7 @@ func (f *Facts) Traits() Traits {
 }
 
 // unpack returns the facts that a list of readers shows.
-func (t Traits) unpack(with rowTexts) Facts {
+func (t PackedFacts) unpack(with rowTexts) Facts {
 	return Facts{
 		Kind: kinds[t.Kind], Waiting: waits[t.Waits], Pods: with.pods, Group: with.group, NoReplicas: t.NoReplicas,
 		Exited: t.Exited, Unverified: t.Unverified, NoTrial: t.NoTrial, Trial: t.Trial,

@@ -4,7 +4,7 @@ import "time"
 
 const (
 	// MinHealthyTime is how long a program must run after a failure to count as working again.
-	HoldTime = 30 * time.Second
+	MinHealthyTime = 30 * time.Second
 	// MaxBackOff is how long a crashed reader may stay away. The kubelet waits up to 5 minutes.
 	MaxBackOff = 6 * time.Minute
 	// MaxReturns is how often a reader may leave and return with the candidate in one step.
@@ -30,7 +30,7 @@ const (
 // Readers.Start.
 type History struct {
 	// PackedFacts has the facts of the newest report.
-	Traits
+	PackedFacts
 	// stable is the health on the release that became stable at stableSince; see HealthOn.
 	stable Health
 	// StableAtFailure is the health on the stable release at the time of Row.Failed. If that health
@@ -81,7 +81,7 @@ func (r *row) hasLeft() bool { return states[r.state] == Leaving }
 // record adds the newest report to the row's history. Call it while the row's other fields still describe the
 // previous report.
 func (r *row) record(report *Report, seen time.Duration) {
-	facts := report.Facts.Traits()
+	facts := report.Facts.Pack()
 	r.resetOutdated(report)
 	switch {
 	case r.hasLeft() && report.State != Leaving:
@@ -93,7 +93,7 @@ func (r *row) record(report *Report, seen time.Duration) {
 	}
 	r.recordStableFact(report, facts, seen)
 	r.recordDocument(report, facts, seen)
-	r.Traits = facts
+	r.PackedFacts = facts
 	r.MemberReportsSending = report.Stable != 0
 	r.recordVerdict(report, seen)
 }
@@ -128,7 +128,7 @@ func (r *row) resetOutdated(report *Report) {
 }
 
 // recordStableFact records the health on the stable release that the reader itself reports.
-func (r *row) recordStableFact(report *Report, facts Traits, seen time.Duration) {
+func (r *row) recordStableFact(report *Report, facts PackedFacts, seen time.Duration) {
 	acceptsNewStable := r.stable == Unknown && report.State == Accepted && report.Rollout == 0
 	switch {
 	case facts.NeedsRescue && r.NeedsRescue && acceptsNewStable:
@@ -150,7 +150,7 @@ func (r *row) recordStableFact(report *Report, facts Traits, seen time.Duration)
 }
 
 // recordDocument tracks since when the reader has had its document. A change of document ends an acceptance.
-func (r *row) recordDocument(report *Report, facts Traits, seen time.Duration) {
+func (r *row) recordDocument(report *Report, facts PackedFacts, seen time.Duration) {
 	hadDocument := (r.hasDocument || r.switching) && !report.Started
 	if r.rollout != report.Rollout {
 		r.Since = seen
@@ -168,7 +168,7 @@ func (r *row) recordDocument(report *Report, facts Traits, seen time.Duration) {
 }
 
 // endsAcceptance reports whether the reader has another document now or, as an export, other pods.
-func (r *row) endsAcceptance(report *Report, facts Traits) bool {
+func (r *row) endsAcceptance(report *Report, facts PackedFacts) bool {
 	hasAnotherDocument := report.Revision == 0 && report.State != Leaving
 	switch {
 	case facts.Kind != Export:
@@ -211,7 +211,7 @@ func (r *row) recordAcceptance(rollout uint64, seen time.Duration) {
 		return
 	}
 	// After a failure, one acceptance is not enough: the program may crash again.
-	if r.stable == Unknown || seen-r.AcceptedAt >= HoldTime {
+	if r.stable == Unknown || seen-r.AcceptedAt >= MinHealthyTime {
 		r.stable = Works
 	}
 }
@@ -235,7 +235,7 @@ func (r *row) startsAgain(report *Report, seen time.Duration) bool {
 // healthy reader as failing would get it an untested candidate as a rescue.
 func (r *row) recordDeath(seen time.Duration) {
 	hadCandidate := r.rollout != 0
-	early := r.seen-r.documentSince < HoldTime
+	early := r.seen-r.documentSince < MinHealthyTime
 	switch {
 	case hadCandidate, early && r.diedEarly:
 		r.recordFailure(failure{rollout: r.rollout, reason: ReasonRestarted}, seen)

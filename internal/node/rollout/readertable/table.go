@@ -87,7 +87,7 @@ func NewTable(maxBytes int64, now time.Time) *Table {
 func (t *Table) Size() (rows int, bytes int64) { return len(t.rows), t.bytes }
 
 // MarkIncomplete records that reports of any namespace may be missing up to now.
-func (t *Table) Doubt(cause string, now time.Time) { t.since, t.gapCause = now, cause }
+func (t *Table) MarkIncomplete(cause string, now time.Time) { t.since, t.gapCause = now, cause }
 
 const gapMemory = "reports were dropped for lack of memory; raise the members' memory limit"
 
@@ -108,7 +108,7 @@ func (t *Table) Add(b *Batch, now time.Time) {
 		}
 	}
 	if lostAll {
-		t.Doubt(gapMemory, now)
+		t.MarkIncomplete(gapMemory, now)
 	}
 }
 
@@ -235,7 +235,7 @@ func (t *Table) evict(now time.Time) {
 		n.lost = now
 		gone := t.drop(name, func(*row) bool { return n.bytes > share })
 		if gone { // The namespace's entry is gone, so record the loss for the whole table.
-			t.Doubt(gapMemory, now)
+			t.MarkIncomplete(gapMemory, now)
 		}
 	}
 }
@@ -246,7 +246,7 @@ func (t *Table) Forget(now time.Time) {
 	for name, n := range t.namespaces {
 		gone := t.drop(name, func(r *row) bool { return r.seen <= oldest })
 		if gone && now.Sub(n.lost) < RefillTime {
-			t.Doubt(gapMemory, n.lost)
+			t.MarkIncomplete(gapMemory, n.lost)
 		}
 	}
 }

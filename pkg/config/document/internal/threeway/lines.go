@@ -24,7 +24,7 @@ type lineRevert struct {
 // MergeLines undoes the change from Before to After in Current, line by line. It returns an error if a later
 // change conflicts, or makes the merge ambiguous.
 func MergeLines(texts Versions[string]) (string, error) {
-	before, after, current := linesOf(texts.Then), linesOf(texts.Made), linesOf(texts.Now)
+	before, after, current := linesOf(texts.Before), linesOf(texts.After), linesOf(texts.Current)
 	undo := slideDown(after, joinSplit(after, editsBetween(after, before)))
 	later := slideDown(after, joinSplit(after, editsBetween(after, current)))
 	l := &lineRevert{
@@ -93,7 +93,7 @@ func (l *lineRevert) findAnchors() {
 	l.anchors = []int{NoMatch}
 	for i, line := range l.after {
 		anchor := l.anchors[i]
-		if len(l.positions.Made[line]) == 1 && strings.TrimSpace(line) != "" {
+		if len(l.positions.After[line]) == 1 && strings.TrimSpace(line) != "" {
 			anchor = i
 		}
 		l.anchors = append(l.anchors, anchor)
@@ -107,7 +107,7 @@ func (l *lineRevert) isAmbiguous(e edit) bool {
 	switch {
 	case anchor == NoMatch:
 		return false
-	case l.inCurrent[anchor] == NoMatch && len(l.positions.Now[l.after[anchor]]) > 0:
+	case l.inCurrent[anchor] == NoMatch && len(l.positions.Current[l.after[anchor]]) > 0:
 		return true // The anchor has moved, and left the edit's lines behind.
 	case slices.ContainsFunc(l.after[e.start:e.end], l.isUnique):
 		return false
@@ -117,7 +117,7 @@ func (l *lineRevert) isAmbiguous(e edit) bool {
 }
 
 func (l *lineRevert) isUnique(line string) bool {
-	return len(l.positions.Made[line]) == 1 && len(l.positions.Now[line]) == 1
+	return len(l.positions.After[line]) == 1 && len(l.positions.Current[line]) == 1
 }
 
 // currentLineNumber converts an index of After to a line number of Current, for an error message. That is the
@@ -137,7 +137,7 @@ func (l *lineRevert) currentLineNumber(position int) int {
 func (l *lineRevert) misplacedLine(result string) int {
 	got := PositionsOf(linesOf(result))
 	for i, line := range l.after {
-		before, after, current := len(l.positions.Then[line]), len(l.positions.Made[line]), len(l.positions.Now[line])
+		before, after, current := len(l.positions.Before[line]), len(l.positions.After[line]), len(l.positions.Current[line])
 		repeats := max(before, after, current) > 1 || strings.TrimSpace(line) == ""
 		if !repeats && len(got[line]) != min(before, current) {
 			return i

@@ -40,9 +40,9 @@ func Strategies(isJSON bool, lineMap LineMap) []Strategy {
 // laterFirst puts the later insertion first.
 func byTokens(tokenizer *regexp.Regexp, laterFirst bool) Strategy {
 	return func(texts Versions[string]) (string, bool) {
-		after := tokenizer.FindAllString(texts.Made, -1)
-		undo := slideDown(after, editsBetween(after, tokenizer.FindAllString(texts.Then, -1)))
-		later := slideDown(after, editsBetween(after, tokenizer.FindAllString(texts.Now, -1)))
+		after := tokenizer.FindAllString(texts.After, -1)
+		undo := slideDown(after, editsBetween(after, tokenizer.FindAllString(texts.Before, -1)))
+		later := slideDown(after, editsBetween(after, tokenizer.FindAllString(texts.Current, -1)))
 		if laterFirst {
 			return applyBoth(after, later, undo)
 		}
@@ -76,9 +76,9 @@ type LineMap map[int]int
 // it. If below is set, an insertion keeps its distance from the field below instead.
 func (p LineMap) followMoves(below bool) Strategy {
 	return func(texts Versions[string]) (string, bool) {
-		after, current := linesOf(texts.Made), linesOf(texts.Now)
+		after, current := linesOf(texts.After), linesOf(texts.Current)
 		fieldLines := slices.Sorted(maps.Keys(p))
-		edits := editsBetween(after, linesOf(texts.Then))
+		edits := editsBetween(after, linesOf(texts.Before))
 		var moved []edit
 		for _, e := range slideDown(after, edits) {
 			at, startsField := slices.BinarySearch(fieldLines, e.start)
@@ -105,10 +105,10 @@ func (p LineMap) followMoves(below bool) Strategy {
 func withTrailingCommas(merge Strategy) Strategy {
 	return func(texts Versions[string]) (string, bool) {
 		text, merges := merge(Versions[string]{
-			setTrailingCommas(texts.Then, true), setTrailingCommas(texts.Made, true),
-			setTrailingCommas(texts.Now, true),
+			setTrailingCommas(texts.Before, true), setTrailingCommas(texts.After, true),
+			setTrailingCommas(texts.Current, true),
 		})
-		if setTrailingCommas(texts.Now, false) == texts.Now {
+		if setTrailingCommas(texts.Current, false) == texts.Current {
 			text = setTrailingCommas(text, false)
 		}
 		return text, merges

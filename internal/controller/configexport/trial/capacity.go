@@ -15,7 +15,7 @@ func (d *decider) planCapacity(r *trialRun) {
 	if d.mustYield(r) {
 		d.plan.Trials[r.name] = TrialPlan{Deployment: w.Name}
 		shortage := w.shortage()
-		r.blocker = Obstacle{shortage.Lacks, fmt.Sprintf("the pods of %s go first, and %s", w, shortage.Text)}
+		r.blocker = Blocker{shortage.Lacks, fmt.Sprintf("the pods of %s go first, and %s", w, shortage.Text)}
 	}
 
 	m := &d.memory

@@ -14,7 +14,7 @@ import (
 //
 // Detached is the request's http.ResponseWriter. After Finish, the connection stays detached until the client's
 // next request arrives, and then returns to the server.
-type Parked struct {
+type Detached struct {
 	reply
 	limited *limitedConnection
 	// unread holds the bytes of the next request that were read already.
@@ -30,7 +30,7 @@ type Parked struct {
 // Detach hijacks a request without a body from its server. The handler must return at once, and use neither w
 // nor r again. Another goroutine then calls Finish or Abort. Detach returns nil if the request didn't come
 // through [Connections.Listen], or can't be hijacked.
-func Park(w http.ResponseWriter, r *http.Request) *Parked {
+func Detach(w http.ResponseWriter, r *http.Request) *Detached {
 	lc, _ := r.Context().Value(connectionKey{}).(*limitedConnection)
 	if lc == nil {
 		return nil
@@ -39,7 +39,7 @@ func Park(w http.ResponseWriter, r *http.Request) *Parked {
 	if err != nil {
 		return nil
 	}
-	d := &Parked{limited: lc, reply: reply{
+	d := &Detached{limited: lc, reply: reply{
 		header: w.Header(), head: r.Method == http.MethodHead, http10: !r.ProtoAtLeast(1, 1), closeAfter: r.Close,
 	}}
 	d.observe = observerOf(w)
@@ -84,28 +84,28 @@ func observerOf(w http.ResponseWriter) func(int) {
 }
 
 // Context ends when the client has closed the connection, and after Finish or Abort.
-func (d *Parked) Context() context.Context { return d.ctx }
+func (d *Detached) Context() context.Context { return d.ctx }
 
 // Wake waits for a permit to work on the request, so that one change doesn't give every detached request a deep
 // stack at once. The caller calls release when it waits again or has replied.
-func (d *Parked) Wake() (release func()) { return d.limited.connections.waking.acquire() }
+func (d *Detached) Wake() (release func()) { return d.limited.connections.waking.acquire() }
 
 // Write implements http.ResponseWriter.
-func (d *Parked) Write(data []byte) (int, error) {
+func (d *Detached) Write(data []byte) (int, error) {
 	d.limited.connections.beginDetachedWrite()
 	defer d.limited.connections.sendingDetached.Add(-1)
 	return d.reply.Write(data)
 }
 
 // FlushError sends what was written. http.ResponseController calls it.
-func (d *Parked) FlushError() error {
+func (d *Detached) FlushError() error {
 	d.limited.connections.beginDetachedWrite()
 	defer d.limited.connections.sendingDetached.Add(-1)
 	return d.flush()
 }
 
 // Finish ends the reply. The connection stays open if the client may send another request.
-func (d *Parked) Finish() {
+func (d *Detached) Finish() {
 	if d.end() != nil || d.closeAfter {
 		d.Abort()
 		return
@@ -124,13 +124,13 @@ func (d *Parked) Finish() {
 }
 
 // Abort closes the connection without completing the reply. Any goroutine may call it.
-func (d *Parked) Abort() {
+func (d *Detached) Abort() {
 	d.cancel()
 	_ = d.conn.Close()
 }
 
 // awaitInput waits until the client sends its next request or closes the connection.
-func (d *Parked) awaitInput() {
+func (d *Detached) awaitInput() {
 	if d.read() != nil {
 		d.cancel() // Don't close: a client that has only half-closed still gets the reply.
 	}
@@ -139,13 +139,13 @@ func (d *Parked) awaitInput() {
 	}
 }
 
-func (d *Parked) resume() {
+func (d *Detached) resume() {
 	d.idleTimer.Stop()
 	d.limited.listener.resume(d.limited, d.conn, d.unread)
 }
 
 // read appends a few bytes of input to unread. It returns an error only if it got none.
-func (d *Parked) read() error {
+func (d *Detached) read() error {
 	var buffer [16]byte
 	n, err := d.conn.Read(buffer[:])
 	d.unread = append(d.unread, buffer[:n]...)

@@ -119,7 +119,7 @@ func (o options) validate() error {
 		errs = append(errs, errors.New("--jwks-url must be an https URL without credentials"))
 	}
 	if u, err := url.Parse(o.prometheusURL); o.prometheusURL != "" &&
-		(err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" || u.User != nil || strings.ContainsAny(o.prometheusURL, "?#")) {
+		(err != nil || (u.Scheme != "http" && u.Scheme != "https") || u.Host == "" || u.User != nil || strings.ContainsAny(o.prometheusURL, "?#")) {
 		errs = append(errs, errors.New("--prometheus-url must be an http or https URL without credentials or query, such as http://prometheus.monitoring:9090"))
 	}
 	if o.prometheusDir != "" && o.prometheusURL == "" {

@@ -86,7 +86,7 @@ func CheckProviderURL(text string) error {
 		return errors.New("expected a URL like https://login.example.com, without a user or a fragment")
 	}
 	address, _ := netip.ParseAddr(u.Hostname())
-	if u.Scheme != "https" && (u.Scheme != "http" || !address.IsLoopback() && u.Hostname() != "localhost") {
+	if u.Scheme != "https" && (u.Scheme != "http" || (!address.IsLoopback() && u.Hostname() != "localhost")) {
 		return fmt.Errorf("%.200q must use https; only loopback may use http", text)
 	}
 	return nil

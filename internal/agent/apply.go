@@ -39,7 +39,7 @@ func (a *Agent) apply(ctx context.Context, document version, save func()) error 
 		}
 	}
 	a.logWarnings(document.Copy)
-	if changed || a.notifiesOthers() && exists(a.destination.marker()) {
+	if changed || (a.notifiesOthers() && exists(a.destination.marker())) {
 		a.scheduleNotify()
 	}
 	if changed {

@@ -99,7 +99,7 @@ func (previous layerSummary) check(d *client.Copy) error {
 		return nil
 	}
 	text := bytes.TrimSpace(d.Document) // Older nodes don't count keys.
-	if len(text) == 0 || string(text) == "{}" || len(d.Keys) > 0 && d.Keys[0] == 0 {
+	if len(text) == 0 || string(text) == "{}" || (len(d.Keys) > 0 && d.Keys[0] == 0) {
 		return fmt.Errorf("prefix %q is empty; write a key, or correct --prefix", d.Source.Prefix)
 	}
 	for i, overlay := range d.Source.Overlays {

@@ -137,7 +137,7 @@ func (c *copies) writeMarker(suffix string, cached *string, text string) (err er
 func (c *copies) deny(denial error) error {
 	c.denial = denial
 	failure, ok := errors.AsType[*client.Error](denial)
-	if c.own == "" || !ok || failure.Code != client.CodeForbidden && failure.Cause != "revoked" && failure.Cause != "unknown_token" {
+	if c.own == "" || !ok || (failure.Code != client.CodeForbidden && failure.Cause != "revoked" && failure.Cause != "unknown_token") {
 		return nil
 	}
 	defer syncDirectoryOf(c.own)

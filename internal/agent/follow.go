@@ -205,7 +205,7 @@ func (q request) leave(ctx context.Context, c *client.Client, tracker *verdict.T
 	if q.render.Channel != "" {
 		timeout, outage = lastChannelReportTimeout, false
 	}
-	if q.render.Reader == "" || etag == "" || outage && v.State == client.ReaderLeaving {
+	if q.render.Reader == "" || etag == "" || (outage && v.State == client.ReaderLeaving) {
 		return
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), timeout)

@@ -66,7 +66,7 @@ func (a *Agent) notifiesOthers() bool {
 // first attempt, so frequent changes can't starve it.
 func (a *Agent) scheduleNotify() {
 	program := a.program.Load()
-	if program == nil && !a.notifiesOthers() || a.nextNotify.due != nil && a.nextNotify.backoff == 0 {
+	if (program == nil && !a.notifiesOthers()) || (a.nextNotify.due != nil && a.nextNotify.backoff == 0) {
 		return
 	}
 	delay := rand.N(max(a.options.Spread, 1))
@@ -110,7 +110,7 @@ func (a *Agent) reportAction(err error) {
 // started, and it sets unsignalled instead. "nginx -t" creates an empty PID file.
 func (a *Agent) signalPIDFile(s os.Signal) error {
 	text, err := os.ReadFile(a.options.PIDFile)
-	a.unsignalled = errors.Is(err, fs.ErrNotExist) || err == nil && len(text) == 0
+	a.unsignalled = errors.Is(err, fs.ErrNotExist) || (err == nil && len(text) == 0)
 	if a.unsignalled {
 		return nil
 	}

@@ -40,7 +40,7 @@ func (a *Agent) resetHealth() {
 // program may be waiting for the agent, so it needs only the file.
 func (a *Agent) announceReady() {
 	ownProgram := len(a.options.Program) > 0
-	if a.announced || ownProgram && !a.health.passed {
+	if a.announced || (ownProgram && !a.health.passed) {
 		return
 	}
 	a.announced = true
@@ -97,7 +97,7 @@ func (o *Options) checkProbe() error {
 	if o.Probe == "" {
 		return nil
 	}
-	if u, err := url.Parse(o.Probe); err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" || u.User != nil {
+	if u, err := url.Parse(o.Probe); err != nil || (u.Scheme != "http" && u.Scheme != "https") || u.Host == "" || u.User != nil {
 		return errors.New("--probe must be an http:// or https:// URL without a password, such as http://127.0.0.1:8080/healthz")
 	}
 	if o.ProbeInterval <= 0 || o.ProbeGrace < 0 {

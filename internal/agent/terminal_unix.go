@@ -66,6 +66,6 @@ func (t *terminal) resume(program *process) {
 // whether it did.
 func (t *terminal) setForeground(cmd *exec.Cmd, previous *process) bool {
 	group := foreground()
-	cmd.SysProcAttr.Foreground = t.lent && (group == syscall.Getpgrp() || previous != nil && group == previous.Pid)
+	cmd.SysProcAttr.Foreground = t.lent && (group == syscall.Getpgrp() || (previous != nil && group == previous.Pid))
 	return cmd.SysProcAttr.Foreground
 }

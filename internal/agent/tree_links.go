@@ -155,7 +155,7 @@ func (r root) prune() {
 
 // unlinkIfDead removes the link of a file that the current version lacks, and the directories that this empties.
 func (r root) unlinkIfDead(path string) {
-	if info, err := os.Stat(r.join(path)); !r.hasLink(path) || err == nil && !info.IsDir() {
+	if info, err := os.Stat(r.join(path)); !r.hasLink(path) || (err == nil && !info.IsDir()) {
 		return
 	}
 	r.step()

@@ -67,7 +67,7 @@ func TestUnpackDetectsTruncationAndCorruption(t *testing.T) {
 				t.Errorf("%s cut at %d: %v", form, at, err)
 			}
 			broken := io.MultiReader(bytes.NewReader(file[:at]), iotest.ErrReader(io.ErrUnexpectedEOF))
-			if _, err := load(broken, key); err == nil || at > len(ageMagic) && errors.Is(err, ErrDamaged) {
+			if _, err := load(broken, key); err == nil || (at > len(ageMagic) && errors.Is(err, ErrDamaged)) {
 				t.Errorf("%s with a transfer that breaks at %d: %v", form, at, err)
 			}
 			changed := bytes.Clone(file)

@@ -39,7 +39,7 @@ func TestAnUnusedContextGivesAWarning(t *testing.T) {
 			var messages strings.Builder
 			run(t.Context(), g.program("", t.Output(), &messages), words(strings.ReplaceAll(c.line, "URL", g.server.URL)))
 			got := strings.ReplaceAll(messages.String(), g.server.URL, "URL")
-			if !strings.Contains(got, c.want) || c.want == "" && strings.Contains(got, "is not used") {
+			if !strings.Contains(got, c.want) || (c.want == "" && strings.Contains(got, "is not used")) {
 				t.Errorf("got %q, want %q", got, c.want)
 			}
 		})

@@ -266,7 +266,7 @@ func (f *logTailer) retry(ctx context.Context, stepName string, timeout time.Dur
 		err := step(attempt)
 		cancel()
 		failure, ok := errors.AsType[*client.Error](err)
-		if err == nil || ctx.Err() != nil || ok && failure.Code != "" && !failure.Retryable && failure.Status < http.StatusInternalServerError {
+		if err == nil || ctx.Err() != nil || (ok && failure.Code != "" && !failure.Retryable && failure.Status < http.StatusInternalServerError) {
 			return err
 		}
 		delay := backoff.Next()

@@ -64,7 +64,7 @@ func readWebhook(file string) (string, error) {
 		return "", fmt.Errorf("--webhook-file: %w", err)
 	}
 	target, err := url.Parse(command.Trim(string(text)))
-	if err != nil || target.Host == "" || target.Scheme != "https" && target.Scheme != "http" {
+	if err != nil || target.Host == "" || (target.Scheme != "https" && target.Scheme != "http") {
 		return "", fmt.Errorf("--webhook-file %s: expected one URL that starts with https:// or http://", file)
 	}
 	return target.String(), nil
@@ -174,7 +174,7 @@ func escapeForChat(text string) string {
 	}
 	for i, r := range runes {
 		out.WriteRune(r)
-		if i+1 < len(runes) && (strings.ContainsRune("@#~]<&", r) || strings.ContainsRune(".:。", r) && !unicode.IsDigit(runes[i+1])) && !unicode.IsSpace(runes[i+1]) {
+		if i+1 < len(runes) && (strings.ContainsRune("@#~]<&", r) || (strings.ContainsRune(".:。", r) && !unicode.IsDigit(runes[i+1]))) && !unicode.IsSpace(runes[i+1]) {
 			out.WriteRune('\u200b')
 		}
 	}

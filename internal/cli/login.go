@@ -107,7 +107,7 @@ func trustedProvider(ctx context.Context, env *command.Env, store login.Store, o
 		config.CA = string(pem)
 	}
 	offer, err := requestWithToken(ctx, env, "", func(ctx context.Context, c *client.Client) (*client.Login, error) { return c.Login(ctx) })
-	if errors.Is(err, client.CodeNoEndpoint) || err == nil && offer.Issuer == "" {
+	if errors.Is(err, client.CodeNoEndpoint) || (err == nil && offer.Issuer == "") {
 		return config, errors.New("this cluster offers no sign-in; an admin can set spec.access.oidc in the RaftCluster, " +
 			"or oidc in the identity file; the node's log names any mistake in that file")
 	} else if err != nil {
@@ -123,7 +123,7 @@ func trustedProvider(ctx context.Context, env *command.Env, store login.Store, o
 		}
 	}
 	session, err := store.Find(ctx, env.SessionTargets())
-	if old := session.Provider; err != nil || old.Issuer == config.Issuer && old.ClientID == config.ClientID {
+	if old := session.Provider; err != nil || (old.Issuer == config.Issuer && old.ClientID == config.ClientID) {
 		config.CA = cmp.Or(config.CA, old.CA)
 		return config, err
 	} else if old.Issuer != "" {

@@ -75,7 +75,7 @@ func TestPruneKeepsConcurrentWrites(t *testing.T) {
 				forward(w)
 			})
 			got := runCommand(t.Context(), proxy, "A=1", strings.Fields(c.command)...)
-			if got.status != c.status || c.status != exitOK && !strings.Contains(got.err, c.theirs) {
+			if got.status != c.status || (c.status != exitOK && !strings.Contains(got.err, c.theirs)) {
 				t.Errorf("got %+v, want status %d and the name of a changed key", got, c.status)
 			}
 			wantKeys(t, url, c.left)

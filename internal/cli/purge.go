@@ -144,7 +144,7 @@ func awaitDisks(ctx context.Context, env *command.Env, c *client.Client, opts *p
 		if !anyDiskIs(client.DiskUnreachable) {
 			missed = 0
 		}
-		if !anyDiskIs(client.DiskRewriting) && (missed == 0 || missed >= unreachablePollsMax) || !time.Now().Before(end) {
+		if (!anyDiskIs(client.DiskRewriting) && (missed == 0 || missed >= unreachablePollsMax)) || !time.Now().Before(end) {
 			return status, nil
 		}
 		select {

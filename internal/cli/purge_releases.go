@@ -113,7 +113,7 @@ func refuseOlderVersions(ctx context.Context, env *command.Env, c *client.Client
 	flags := command.ConnectionFlags(env)
 	for _, name := range names {
 		for _, ch := range channels {
-			if ch.Stable == name || ch.Rollout != nil && ch.Rollout.State == client.RolloutRunning && ch.Rollout.Release == name {
+			if ch.Stable == name || (ch.Rollout != nil && ch.Rollout.State == client.RolloutRunning && ch.Rollout.Release == name) {
 				rollouts.WarnOfWithdrawn(env, c, command.Pending{Namespace: opts.namespace, Channel: ch.Name})
 				steps = append(steps, fmt.Sprintf("Channel %s serves %s. Roll out the new value first: {conclave} rollout start %s %[1]s%[4]s", ch.Name, name, opts.namespace, flags))
 			}
@@ -174,7 +174,7 @@ func holdsOlder(
 	defer cancel()
 	for d, err := range c.Diff(ctx, opts.namespace, o) {
 		// The key sorts before longer keys that start with it.
-		if err != nil || opts.key != "" && d.Key != opts.key {
+		if err != nil || (opts.key != "" && d.Key != opts.key) {
 			return false, err
 		}
 		if d.Before != nil {

@@ -172,7 +172,7 @@ func explainDocument(ctx context.Context, env *command.Env, c *client.Client, na
 
 // warnLayers warns about mistyped prefixes, unless the render failed for another cause.
 func warnLayers(ctx context.Context, env *command.Env, c *client.Client, namespace string, o client.RenderOptions, err error) {
-	if err != nil && !errors.Is(err, client.CodeRenderConflict) || len(o.Keys.Names()) > 0 { // A caller may be allowed only these keys.
+	if (err != nil && !errors.Is(err, client.CodeRenderConflict)) || len(o.Keys.Names()) > 0 { // A caller may be allowed only these keys.
 		return
 	}
 	for _, prefix := range append([]string{o.Prefix}, o.Overlays.Prefixes()...) {

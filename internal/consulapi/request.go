@@ -122,14 +122,14 @@ func (q *request) setPath(path string) error {
 	q.namespace, q.release, dotted = strings.Cut(q.segment, ".")
 	// Clients test their connection with one segment, and expect 404.
 	isProbe := q.namespace != "" && q.root == "" && path == q.segment && !q.isList
-	if !isProbe && !namespaceName.MatchString(q.namespace) || dotted && q.release == "" {
+	if (!isProbe && !namespaceName.MatchString(q.namespace)) || (dotted && q.release == "") {
 		return invalid("path %.100q doesn't start with a namespace, which is a DNS label in lower case; "+
 			"give the client a prefix, as in pay/db/url. %s", path, useRoot)
 	}
 	segments := strings.Split(q.key, "/")
 	for i, segment := range segments {
 		last := i == len(segments)-1
-		if segment == "" && !last || (segment == "." || segment == "..") && (!last || !q.isList) || !utf8.ValidString(segment) {
+		if (segment == "" && !last) || ((segment == "." || segment == "..") && (!last || !q.isList)) || !utf8.ValidString(segment) {
 			return invalid(`path %.100q: a key is UTF-8, and has no empty, "." or ".." segment`, path)
 		}
 	}
@@ -147,7 +147,7 @@ func (q *request) nameOf(key string) string { return strings.TrimPrefix(q.segmen
 // sensitive db-secrets/ overlaps it.
 func (q *request) narrowToFolder(err error) bool {
 	denied := errors.Is(err, client.CodeForbidden) || errors.Is(err, client.CodeUnauthenticated)
-	if !q.isList || q.isFolder() || !denied && (q.release == "" || !errors.Is(err, client.CodeInvalid)) {
+	if !q.isList || q.isFolder() || (!denied && (q.release == "" || !errors.Is(err, client.CodeInvalid))) {
 		return false
 	}
 	q.key += "/"

@@ -51,7 +51,7 @@ func (a *Adapter) get(ctx context.Context, q *request) (*reply, error) {
 func (a *Adapter) readAtLeast(ctx context.Context, q *request, revision uint64) (*snapshot, error) {
 	if q.stale {
 		found, err := a.read(ctx, q, client.ReadOptions{Consistency: client.Local})
-		if lags := errors.Is(err, client.CodeNoRelease) || err == nil && found.standing.Revision < revision; !lags {
+		if lags := errors.Is(err, client.CodeNoRelease) || (err == nil && found.standing.Revision < revision); !lags {
 			return found, err
 		}
 	}
@@ -78,7 +78,7 @@ func (a *Adapter) block(ctx context.Context, q *request, found *snapshot) (*repl
 	seen, verified := q.index-1, true
 	for seen <= found.standing.Revision && found.newest <= seen {
 		before, since := found, seen
-		if found.immutable || !q.isList && found.newest == seen && seen != 0 {
+		if found.immutable || (!q.isList && found.newest == seen && seen != 0) {
 			since = found.standing.Revision
 		} else if !verified || found.standing.Revision-seen > replayMax {
 			since, verified = found.standing.Revision, false

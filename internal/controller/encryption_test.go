@@ -57,7 +57,7 @@ func TestTheKeySecretIsReadAndEncryptionCannotBeRemoved(t *testing.T) {
 		if err := e.admin.Status().Update(t.Context(), cluster); err != nil {
 			t.Fatal(err)
 		}
-		if err := remove(); (err == nil) != (reason == v1.ReasonEncryptionNotStarted) || err != nil && !strings.Contains(err.Error(), "encryption can't be removed") {
+		if err := remove(); (err == nil) != (reason == v1.ReasonEncryptionNotStarted) || (err != nil && !strings.Contains(err.Error(), "encryption can't be removed")) {
 			t.Errorf("removing the field at %s: %v", reason, err)
 		}
 	}

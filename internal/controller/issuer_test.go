@@ -74,7 +74,7 @@ func (p *tokenPath) expect(what, token string, want identity.Cause) {
 	request.Header.Set("Authorization", "Bearer "+token)
 	caller, err := p.node.Identify(identity.CredentialsOf(request), new(access.Policy))
 	refusal, _ := errors.AsType[*identity.Error](err)
-	if refusal == nil && (want != "" || caller.Name != "serviceaccount:"+p.namespace+"/app") || refusal != nil && refusal.Cause != want {
+	if (refusal == nil && (want != "" || caller.Name != "serviceaccount:"+p.namespace+"/app")) || (refusal != nil && refusal.Cause != want) {
 		p.t.Errorf("%s: %+v, %v; want cause %q", what, caller, err, want)
 	}
 }
@@ -190,7 +190,7 @@ func TestPeopleSignInAtTheProviderOfTheSpec(t *testing.T) {
 			request := httptest.NewRequestWithContext(t.Context(), http.MethodGet, "https://cfg/", nil)
 			request.Header.Set("Authorization", "Bearer "+provider.Token("alice@example.com", []string{"pay"}))
 			caller, err := p.node.Identify(identity.CredentialsOf(request), new(access.Policy))
-			if status := p.node.Status(); caller.Name != want || want != access.Anonymous && !caller.Teams.Has("pay") || len(status.KeyIDs) == 0 || status.FileError != "" {
+			if status := p.node.Status(); caller.Name != want || (want != access.Anonymous && !caller.Teams.Has("pay")) || len(status.KeyIDs) == 0 || status.FileError != "" {
 				return fmt.Sprintf("%+v, %v, with %+v; want %q", caller, err, status, want)
 			}
 			return ""

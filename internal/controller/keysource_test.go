@@ -64,7 +64,7 @@ func TestKeySetMustHoldTheKeyOfTheOperatorsToken(t *testing.T) {
 		noError(t, os.WriteFile(source.tokenFile, []byte(token), 0o600))
 		got := source.current(t.Context(), &plan.Observed{Cluster: &v1.RaftCluster{}, Now: time.Now()})
 		if strings.Join(slices.Sorted(maps.Keys(got.Keys)), " ") != c.keys || !strings.Contains(got.ReadError, c.problem) || (got.ReadError == "") != (c.problem == "") ||
-			slices.Contains(got.APIAudiences, "api-audience") != (c.sub == account) || c.keys == "cloud" && got.Issuer != issuer.URL+c.iss {
+			slices.Contains(got.APIAudiences, "api-audience") != (c.sub == account) || (c.keys == "cloud" && got.Issuer != issuer.URL+c.iss) {
 			t.Errorf("%s: %+v", name, got)
 		}
 	}

@@ -64,7 +64,7 @@ func rightsOf(request *http.Request, status int) []string {
 // They can be told only once all tests have run.
 func (e *environment) unusedRights() []string {
 	filtered := flag.Lookup("test.run").Value.String()+flag.Lookup("test.skip").Value.String() != ""
-	allTiers := tier.Full() || os.Getenv(tier.Variable) == "" && !testing.Short()
+	allTiers := tier.Full() || (os.Getenv(tier.Variable) == "" && !testing.Short())
 	if e.env == nil || filtered || !allTiers {
 		return nil
 	}

@@ -196,7 +196,7 @@ func TestVolumesGrowOnAnAPIServerIfTheirClassAllowsIt(t *testing.T) {
 				return "the volumes have " + c.sizes()
 			})
 			told := c.awaitCondition(v1.ConditionVolumesReady, map[string]metav1.ConditionStatus{"grows": "True", "stays": "False"}[class], want)
-			if class == "grows" && c.sizes() != "2Gi 2Gi 2Gi" || class == "stays" && !strings.Contains(told.Message, "must support resize") {
+			if (class == "grows" && c.sizes() != "2Gi 2Gi 2Gi") || (class == "stays" && !strings.Contains(told.Message, "must support resize")) {
 				t.Errorf("the volumes have %s, and %+v is told", c.sizes(), told)
 			}
 			c.awaitCondition(v1.ConditionStalled, metav1.ConditionFalse, v1.ReasonNotStalled)

@@ -235,7 +235,7 @@ func (w *walk) tickPod(set *appsv1.StatefulSet, pod *corev1.Pod, there, wanted b
 		w.must(w.admin.Update(w.t.Context(), pod))
 		return true
 	}
-	unwanted := there && !wanted || owner != nil && (!there || owner.UID != set.UID)
+	unwanted := (there && !wanted) || (owner != nil && (!there || owner.UID != set.UID))
 	if pod.DeletionTimestamp == nil && unwanted {
 		w.must(w.admin.Delete(w.t.Context(), pod))
 		return true

@@ -38,7 +38,7 @@ func (s *zoneSource) current(ctx context.Context, reader client.Reader, o *plan.
 	due, age := false, o.Now.Sub(s.tried)
 	for _, pod := range o.Pods {
 		_, known := s.last.OfNode[pod.Spec.NodeName]
-		due = due || pod.Spec.NodeName != "" && (age >= zonesInterval || !known && age >= zonesIntervalMin)
+		due = due || (pod.Spec.NodeName != "" && (age >= zonesInterval || (!known && age >= zonesIntervalMin)))
 	}
 	if !due {
 		return s.last

@@ -162,7 +162,7 @@ func (n *node) watchBackup(ctx context.Context, view *config.View, checkValid fu
 		if !guard.Pressure() || current.Revision == view.Revision {
 			lastWithoutPressure = time.Now()
 		}
-		if time.Since(lastWithoutPressure) > backupPressureTimeout || budget != 0 && retainedBytes > budget {
+		if time.Since(lastWithoutPressure) > backupPressureTimeout || (budget != 0 && retainedBytes > budget) {
 			return errors.New("memory is short, and the backup holds overwritten values; read it faster or raise the memory limit")
 		}
 	}

@@ -97,7 +97,7 @@ func (c *testCluster) change(kind admin.ChangeKind, member admin.NewMember) *adm
 			return membership
 		}
 		last = err
-		if problem := (*admin.Problem)(nil); !errors.As(err, &problem) || !problem.Retryable && problem.Code != admin.CodeNotLeader {
+		if problem := (*admin.Problem)(nil); !errors.As(err, &problem) || (!problem.Retryable && problem.Code != admin.CodeNotLeader) {
 			break
 		}
 		time.Sleep(50 * time.Millisecond)

@@ -76,7 +76,7 @@ func (m *memoryBudget) KernelBytes() int64 { return m.ports.Connections.KernelBy
 func (m *memoryBudget) Shed(lasted time.Duration, critical bool) {
 	m.ports.API.DropCaches()
 	closed := m.ports.Connections.ShedSlow()
-	if critical || closed == 0 && lasted > shedAnyAfter {
+	if critical || (closed == 0 && lasted > shedAnyAfter) {
 		closed += m.ports.Connections.ShedAny()
 	}
 	m.shedConnections.Add(uint64(closed))

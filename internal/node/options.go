@@ -240,7 +240,7 @@ func (o Options) Validate() error {
 func (o Options) validateListeners() []error {
 	var errs []error
 	for _, listener := range []struct{ flag, address string }{{"http", o.HTTP}, {"https", o.HTTPS}, {"peer", o.Peer}, {"ops", o.Ops}} {
-		if listener.flag == "https" && o.HTTPS == "" || listener.flag == "http" && o.HTTP == Off {
+		if (listener.flag == "https" && o.HTTPS == "") || (listener.flag == "http" && o.HTTP == Off) {
 			continue
 		}
 		if _, _, err := net.SplitHostPort(listener.address); err != nil {

@@ -340,7 +340,7 @@ func TestPeerTLSAcceptsOnlyClusterNodes(t *testing.T) {
 			}
 			serverErr, clientErr := handshake(t, test.server.PeerServerConfig("c1"), test.client.PeerClientConfig())
 			for side, got := range map[string][2]string{"server": {fmt.Sprint(serverErr), test.server1}, "client": {fmt.Sprint(clientErr), test.client1}} {
-				if got[1] == "" && got[0] != "<nil>" || !strings.Contains(got[0], got[1]) {
+				if (got[1] == "" && got[0] != "<nil>") || !strings.Contains(got[0], got[1]) {
 					t.Errorf("the %s says %q, want %q", side, got[0], got[1])
 				}
 			}

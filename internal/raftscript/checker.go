@@ -93,7 +93,7 @@ func (sc *safetyChecker) checkDurable(nodes []*node, n *node, e *raft.Entry) {
 // hasEntry reports whether an entry is on the disk. Compacted entries count, and so do entries that a faulty
 // disk has lost.
 func (d *disk) hasEntry(i raft.Index, t raft.Term) bool {
-	if i <= d.base.Index || d.faulty && i <= d.watermark.Index {
+	if i <= d.base.Index || (d.faulty && i <= d.watermark.Index) {
 		return true
 	}
 	return i <= d.last() && d.entries[i-1-d.base.Index].Term == t
@@ -118,7 +118,7 @@ func (sc *safetyChecker) checkSend(n *node, m *raft.Message) {
 // checkVote checks that a node's vote is durable, and that it is the node's only vote in the term.
 func (sc *safetyChecker) checkVote(n *node, term raft.Term, candidate raft.MemberID) {
 	// One Write can span two terms. A later term on disk rules out a second vote too.
-	if hard := n.disk.hardState; hard.Term < term || hard.Term == term && hard.Vote != candidate {
+	if hard := n.disk.hardState; hard.Term < term || (hard.Term == term && hard.Vote != candidate) {
 		sc.failf("%s votes in term %d, its disk holds the vote of term %d", n.name, term, hard.Term)
 	}
 	key := voteKey{term, n.id}

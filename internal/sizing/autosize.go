@@ -46,7 +46,7 @@ func (l Limits) Grow(s Store) Store {
 // from Default and its data fits. Otherwise it gets Default.
 func (l Limits) Reset(current, used Store) Store {
 	autoSized := l.AutoSize()
-	if current.hasAutoSize() || current != Default && used.within(autoSized) {
+	if current.hasAutoSize() || (current != Default && used.within(autoSized)) {
 		return autoSized
 	}
 	return Default

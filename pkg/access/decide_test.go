@@ -126,7 +126,7 @@ func compareWithModel(t *testing.T, seed uint64) (allowed, refused int) {
 		for _, need := range modelNeeds(namespace) {
 			for _, who := range append([]string{Admin}, modelCallers...) {
 				want := who == Admin || !slices.ContainsFunc(modelKeys, func(key string) bool {
-					return (key == need.Name || need.Prefix && strings.HasPrefix(key, need.Name)) && !permits[permit{who, need.Right, key}]
+					return (key == need.Name || (need.Prefix && strings.HasPrefix(key, need.Name))) && !permits[permit{who, need.Right, key}]
 				})
 				granted := slices.ContainsFunc(policy.Grants(who, namespace), func(g Grant) bool {
 					return slices.Contains(g.May, need.Right) && slices.ContainsFunc(g.Keys, need.coveredBy)

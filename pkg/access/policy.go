@@ -80,7 +80,7 @@ func (p *Policy) Mode(namespace string) Mode {
 // AuditsReads reports whether allowed reads of a namespace go to the audit log.
 func (p *Policy) AuditsReads(namespace string) bool {
 	d := p.documents[namespace]
-	return p.store.AuditReads || d != nil && d.AuditReads
+	return p.store.AuditReads || (d != nil && d.AuditReads)
 }
 
 // Token returns the holder of the store token with this SHA-256. The token may
@@ -96,7 +96,7 @@ func (p *Policy) Revoked(c Caller) bool {
 	person := strings.HasPrefix(c.Name, PersonPrefix)
 	for i := range p.store.Revocations {
 		r := &p.store.Revocations[i]
-		if (r.Who == "" || subjectMatches(r.Who, &c) || person && subjectMatchesFold(r.Who, &c)) && (r.PodUID == "" || r.PodUID == c.PodUID) &&
+		if (r.Who == "" || subjectMatches(r.Who, &c) || (person && subjectMatchesFold(r.Who, &c))) && (r.PodUID == "" || r.PodUID == c.PodUID) &&
 			(r.IssuedBefore.IsZero() || c.Issued.Before(r.IssuedBefore)) {
 			return true
 		}

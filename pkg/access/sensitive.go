@@ -28,7 +28,7 @@ func (p *Policy) Sensitive(need Need) (prefixes []string) {
 		return nil
 	}
 	for _, prefix := range d.Sensitive {
-		if strings.HasPrefix(need.Name, prefix) || (need.Prefix || need.Name == "") && strings.HasPrefix(prefix, need.Name) {
+		if strings.HasPrefix(need.Name, prefix) || ((need.Prefix || need.Name == "") && strings.HasPrefix(prefix, need.Name)) {
 			prefixes = append(prefixes, prefix)
 		}
 	}
@@ -60,7 +60,7 @@ func (p *Policy) FormatSensitive(needs []Need) string {
 func percentEncode(text string) string {
 	var out []byte
 	for _, c := range []byte(text) {
-		if 'a' <= c && c <= 'z' || 'A' <= c && c <= 'Z' || '0' <= c && c <= '9' || strings.IndexByte("-._~/", c) >= 0 {
+		if ('a' <= c && c <= 'z') || ('A' <= c && c <= 'Z') || ('0' <= c && c <= '9') || strings.IndexByte("-._~/", c) >= 0 {
 			out = append(out, c)
 		} else {
 			out = fmt.Appendf(out, "%%%02X", c)

@@ -67,7 +67,7 @@ func TestSensitivePrefixesAreCheckedAndInherited(t *testing.T) {
 		`"*.key"`: "no wildcards", `"/secrets/"`: "matches no key", `"secrets/ "`: "ends with a space", `"a\nb"`: "control characters",
 	} {
 		_, err := access.Parse("pay", []byte(`{"sensitive": [`+list+`]}`))
-		if (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
+		if (err == nil) != (want == "") || (err != nil && !strings.Contains(err.Error(), want)) {
 			t.Errorf("%s: %v, want %q", list, err, want)
 		}
 	}

@@ -88,7 +88,7 @@ func (o Options) Validate() error {
 	if o.HTTPClient != nil && o.TLS != (TLSFiles{}) {
 		return errors.New("client: set HTTPClient or TLS, not both; TLSFiles.Secure adds TLS to your own transport")
 	}
-	if o.Token != "" && o.TokenFile != "" || o.TokenFunc != nil && o.Token+o.TokenFile != "" {
+	if (o.Token != "" && o.TokenFile != "") || (o.TokenFunc != nil && o.Token+o.TokenFile != "") {
 		return errors.New("client: set only one of Token, TokenFile and TokenFunc")
 	}
 	if o.Attempts < 0 || o.PauseMax < 0 || o.AttemptTimeout < 0 {
@@ -106,7 +106,7 @@ func checkEndpoint(endpoint string) error {
 			return fmt.Errorf("client: endpoint %q: remove %s, because the client adds the API's paths itself", endpoint, "/"+path.Base(base))
 		}
 		bare := url.URL{Scheme: u.Scheme, Host: u.Host, Path: base}
-		if strings.TrimSuffix(endpoint, "/") == bare.String() && (base == "" || base != "/" && base == path.Clean(base)) {
+		if strings.TrimSuffix(endpoint, "/") == bare.String() && (base == "" || (base != "/" && base == path.Clean(base))) {
 			return nil
 		}
 	}
@@ -331,7 +331,7 @@ func (c *Client) send(ctx context.Context, endpoint string, call call, token str
 	if wasForwarded(response.Header) {
 		c.avoid(endpoint)
 	}
-	if response.StatusCode >= 200 && response.StatusCode <= 299 || response.StatusCode == http.StatusNotModified && call.unchangedOK {
+	if (response.StatusCode >= 200 && response.StatusCode <= 299) || (response.StatusCode == http.StatusNotModified && call.unchangedOK) {
 		c.reportWarnings(call, response.Header)
 		return response, nil
 	}

@@ -119,7 +119,7 @@ func prefixPath(endpoint, namespace, prefix string) (string, error) {
 	segments := strings.Split(prefix, "/")
 	for i, segment := range segments {
 		last := i == len(segments)-1
-		if segment == "" && !last || segment == "." || segment == ".." {
+		if (segment == "" && !last) || segment == "." || segment == ".." {
 			return "", fmt.Errorf("client: prefix %q: a segment between slashes is empty, %q or %q", prefix, ".", "..")
 		}
 		path += "/" + escapeSegment(segment)
@@ -133,7 +133,7 @@ func escapeSegment(s string) string {
 	var b strings.Builder
 	for i := range len(s) {
 		c := s[i]
-		if 'a' <= c && c <= 'z' || 'A' <= c && c <= 'Z' || '0' <= c && c <= '9' || strings.IndexByte("-._~", c) >= 0 {
+		if ('a' <= c && c <= 'z') || ('A' <= c && c <= 'Z') || ('0' <= c && c <= '9') || strings.IndexByte("-._~", c) >= 0 {
 			b.WriteByte(c)
 			continue
 		}

@@ -247,7 +247,7 @@ func (f *failover[T]) record(result attempt[T]) bool {
 	f.running = slices.Delete(f.running, i, i+1)
 	failure := result.failure
 	// A node's permanent rejection shows a working endpoint, just as a success does.
-	if failure == nil || failure.Code != "" && failure.Outcome == Rejected && !failure.Retryable {
+	if failure == nil || (failure.Code != "" && failure.Outcome == Rejected && !failure.Retryable) {
 		f.client.preferred.Store(int64(result.endpoint))
 	} else if !errors.Is(failure, context.Canceled) {
 		f.client.leaveAfterFailure(failure)
@@ -259,7 +259,7 @@ func (f *failover[T]) record(result attempt[T]) bool {
 	if failure.Code != "" && failure.Code != CodeStopping { // A stopped member's last response is outdated.
 		f.lastResponse = failure
 	}
-	if !f.noMoreAttempts || failure.Code != "" && !failure.Retryable {
+	if !f.noMoreAttempts || (failure.Code != "" && !failure.Retryable) {
 		f.failure = failure
 	}
 	return false
@@ -269,7 +269,7 @@ func (f *failover[T]) record(result attempt[T]) bool {
 // each full round of the endpoints. It releases the attempt's permit if another copy of the request is safe.
 func (f *failover[T]) planRetry(ctx context.Context, result attempt[T]) (backoff time.Duration, retry bool) {
 	o, failure := &f.client.options, result.failure
-	f.noMoreAttempts = f.noMoreAttempts || !failure.mayRetry(f.call) || failure.refusedByProxy() && f.started >= len(o.Endpoints)
+	f.noMoreAttempts = f.noMoreAttempts || !failure.mayRetry(f.call) || (failure.refusedByProxy() && f.started >= len(o.Endpoints))
 	if result.sent && (f.call.repeatable() || !f.noMoreAttempts) {
 		<-f.permits
 	}

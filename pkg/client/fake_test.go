@@ -115,7 +115,7 @@ func (s *fakeStore) get(w http.ResponseWriter, r *http.Request) {
 func (s *fakeStore) allowed(w http.ResponseWriter, r *http.Request, old fakeEntry, exists bool) bool {
 	match, none := r.Header.Get("If-Match"), r.Header.Get("If-None-Match")
 	current := strconv.Quote(strconv.FormatUint(old.modified, 10))
-	if none == "*" && exists || match != "" && (!exists || match != current) {
+	if (none == "*" && exists) || (match != "" && (!exists || match != current)) {
 		writeProblem(w, 412, `"code":"revision_mismatch","title":"Changed since your read","outcome":"rejected","requestId":"r-1","currentETag":`+strconv.Quote(current))
 		return false
 	}

@@ -151,7 +151,7 @@ type precondition struct {
 
 // addToHeader adds the condition to the header of a write.
 func (p precondition) addToHeader(header http.Header) error {
-	if p.revision != 0 && (p.absent || p.exists) || p.absent && p.exists {
+	if (p.revision != 0 && (p.absent || p.exists)) || (p.absent && p.exists) {
 		return errors.New("client: a write takes at most one condition")
 	}
 	switch {

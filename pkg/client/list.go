@@ -128,7 +128,7 @@ func (c *Client) Entries(ctx context.Context, namespace string, o ListOptions) i
 		}
 		for count := 0; ; count++ {
 			entry, err := lines.readEntry(count)
-			if entry == nil && err == nil || !yield(entry, err) || err != nil {
+			if (entry == nil && err == nil) || !yield(entry, err) || err != nil {
 				return
 			}
 		}

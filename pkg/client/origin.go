@@ -24,7 +24,7 @@ func checkOrigin(header http.Header) error {
 func checkStreamOrigin(call call, response *http.Response) error {
 	mediaType, _, _ := mime.ParseMediaType(response.Header.Get("Content-Type"))
 	untyped := mediaType == "" || mediaType == "text/plain"
-	if mediaType == call.header.Get("Accept") || untyped && response.ContentLength <= 0 {
+	if mediaType == call.header.Get("Accept") || (untyped && response.ContentLength <= 0) {
 		return nil
 	}
 	return checkOrigin(response.Header)

@@ -32,14 +32,14 @@ type pingLimiter struct {
 // shouldPing reports whether an attempt at an endpoint should ping first. Writes ping within the rate limit.
 // Hedged attempts, which run in parallel with another attempt of the call, ping without a limit.
 func (p *pingLimiter) shouldPing(index int, hedge, writes bool) bool {
-	if !p.enabled || !hedge && !writes {
+	if !p.enabled || (!hedge && !writes) {
 		return false
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	now := time.Now()
 	spent := max(p.refilledAt.Sub(now), 0)
-	if p.proxied[index] || !hedge && spent > (pingBurst-1)*pingInterval {
+	if p.proxied[index] || (!hedge && spent > (pingBurst-1)*pingInterval) {
 		return false
 	}
 	if !hedge {

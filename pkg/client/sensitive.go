@@ -52,7 +52,7 @@ func (s *Sensitive) Covers(namespace, key string) bool {
 	defer s.mu.Unlock()
 	for name := range s.names {
 		own, prefix, _ := strings.Cut(name, "/")
-		if name == access.AllSensitive || (namespace == "" || namespace == own) && strings.HasPrefix(key, prefix) {
+		if name == access.AllSensitive || ((namespace == "" || namespace == own) && strings.HasPrefix(key, prefix)) {
 			return true
 		}
 	}

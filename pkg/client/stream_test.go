@@ -39,7 +39,7 @@ func TestARealServerStreamsAListingOfAnyLength(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if values && string(entry.Value) != entry.Key || !values && entry.Value != nil {
+			if (values && string(entry.Value) != entry.Key) || (!values && entry.Value != nil) {
 				t.Errorf("%s has the value %q", entry.Key, entry.Value)
 			}
 			got = append(got, entry.Key)

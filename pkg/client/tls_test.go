@@ -129,7 +129,7 @@ func TestTLSVerifiesServerCertificate(t *testing.T) {
 		{"a node with TLS that is called without", strings.Replace(good, "https:", "http:", 1), "use https://"},
 	} {
 		err := readCluster(t, test.endpoint, client.TLSFiles{CA: trusted})
-		if test.says == "" && err != nil || test.says != "" && (err == nil || !strings.Contains(err.Error(), test.says)) {
+		if (test.says == "" && err != nil) || (test.says != "" && (err == nil || !strings.Contains(err.Error(), test.says))) {
 			t.Errorf("%s: got %v, want %q", test.name, err, test.says)
 		}
 	}

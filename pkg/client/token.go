@@ -55,7 +55,7 @@ func (s *tokenSource) init(o Options) (err error) {
 // previous token, if there is one, instead of waiting.
 func (s *tokenSource) get(ctx context.Context) (*loadedToken, error) {
 	token := s.current.Load()
-	if s.load == nil || time.Now().Before(token.reloadAt) || token.text != "" && len(s.loading) > 0 {
+	if s.load == nil || time.Now().Before(token.reloadAt) || (token.text != "" && len(s.loading) > 0) {
 		return token, nil
 	}
 	return s.reload(ctx, token)

@@ -110,7 +110,7 @@ func TestWritesAfterADenial(t *testing.T) {
 			c, n := withTokens(t, rotating(test.tokens), test.first, test.second)
 			_, err := c.Put(t.Context(), "pay", "k", nil, client.PutOptions{IdempotencyKey: test.key})
 			failure := new(client.Error)
-			if err != nil && !errors.As(err, &failure) || failure.Outcome != test.outcome || n.tokens != test.sent {
+			if (err != nil && !errors.As(err, &failure)) || failure.Outcome != test.outcome || n.tokens != test.sent {
 				t.Errorf("%s: sent %q and got %v", name, n.tokens, err)
 			}
 		})

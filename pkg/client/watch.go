@@ -290,7 +290,7 @@ func (w *watch) handleEvent(event *serverEvent, lines *stream) (done bool, err e
 		if body.StalenessMillis != nil {
 			w.noteStaleness(time.Now(), stalenessOf(*body.StalenessMillis))
 		}
-		if body.Revision > w.cursor || body.Revision == w.cursor && event.time != "" {
+		if body.Revision > w.cursor || (body.Revision == w.cursor && event.time != "") {
 			w.cursorTime = event.time
 		}
 		w.incomplete, w.hasCursor, w.cursor = false, true, max(w.cursor, body.Revision)

@@ -191,7 +191,7 @@ type channelModel struct {
 
 func (m *channelModel) set(change config.SetChannel, revision uint64) error {
 	old, next := m.channels[change.Name], change.Channel
-	if old == nil && change.IfRevision != 0 || old != nil && old.Revision != change.IfRevision {
+	if (old == nil && change.IfRevision != 0) || (old != nil && old.Revision != change.IfRevision) {
 		return config.ErrConflict
 	}
 	if next == nil {
@@ -215,7 +215,7 @@ func (m *channelModel) set(change config.SetChannel, revision uint64) error {
 
 func (m *channelModel) deleteRelease(ref config.ReleaseRef) error {
 	for _, c := range m.channels {
-		if c.Stable == ref || c.Rollout.Release == ref && c.Rollout.State == config.RolloutRunning {
+		if c.Stable == ref || (c.Rollout.Release == ref && c.Rollout.State == config.RolloutRunning) {
 			return config.ErrReleaseInUse
 		}
 	}
@@ -232,7 +232,7 @@ func TestChannelsAgreeWithAModel(t *testing.T) {
 		at, prefix, next := random.IntN(len(refs)), []string{"", "a/", "b/"}[random.IntN(3)], store.Revision()+1
 		_, exists := m.releases[refs[at]]
 		switch draw := random.IntN(100); {
-		case step < len(refs) || draw < 20 && !exists:
+		case step < len(refs) || (draw < 20 && !exists):
 			if step < len(refs) {
 				at = step
 			}

@@ -103,7 +103,7 @@ func (m *floorModel) compareActivity(v *config.View) {
 }
 
 func sameAsModel(e *config.Entry, want modelEntry) bool {
-	return e == nil && want == modelEntry{} || e != nil && plain(e) == want
+	return (e == nil && want == modelEntry{}) || (e != nil && plain(e) == want)
 }
 
 func wholeActivity(t *testing.T, v *config.View, o config.ActivityOptions) (all []config.ActiveRevision) {

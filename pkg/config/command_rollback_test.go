@@ -234,7 +234,7 @@ func TestDiffComparesContent(t *testing.T) {
 			c.o.Limit, c.o.After = limit, ""
 			for more := true; more; more = c.o.After != "" {
 				page, err := v.Diff("pay", c.o)
-				if err != nil || limit > 0 && len(page.Differences) > limit {
+				if err != nil || (limit > 0 && len(page.Differences) > limit) {
 					t.Fatal(page, err)
 				}
 				for _, d := range page.Differences {

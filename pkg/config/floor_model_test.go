@@ -118,7 +118,7 @@ func (m *floorModel) comparePurged(v *config.View, namespace string) {
 	for _, e := range m.keys {
 		live += strings.Count(e.value, "secret-")
 	}
-	if found := bytes.Count(snapshot(m.t, m.l.state), []byte("secret-")); v.Purged.Index != v.Index || namespace == "n0" && found != live {
+	if found := bytes.Count(snapshot(m.t, m.l.state), []byte("secret-")); v.Purged.Index != v.Index || (namespace == "n0" && found != live) {
 		m.t.Fatalf("index %d: after %+v the snapshot has %d secrets, and %d are live", v.Index, v.Purged, found, live)
 	}
 }
@@ -154,7 +154,7 @@ func (m *floorModel) compareNamespace(v *config.View, namespace string) {
 			wantVersions = append(wantVersions, number)
 		}
 		for _, c := range changesOf(v.RevisionAt(number)) {
-			if e, exists := m.past[number].keys[namespace+"/"+c.Entry.Key]; exists == c.Entry.Deleted() || exists && e != plain(c.Entry) {
+			if e, exists := m.past[number].keys[namespace+"/"+c.Entry.Key]; exists == c.Entry.Deleted() || (exists && e != plain(c.Entry)) {
 				t.Fatalf("index %d: revision %d made %+v, want %+v", v.Index, number, c.Entry, e)
 			}
 		}

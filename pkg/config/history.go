@@ -195,7 +195,7 @@ func (v *View) History(namespace, key string, upTo uint64) iter.Seq[*Entry] {
 		floor := v.Floor(namespace)
 		for p := ns.LastVersion(&v.journal, key, max(upTo, floor)); p != nil; p = v.journal.Before(p) {
 			e := p.Entry(key, v.journal.Authors)
-			if e.ModRevision > upTo || e.Deleted() && e.ModRevision <= floor || !yield(e) || e.ModRevision <= floor {
+			if e.ModRevision > upTo || (e.Deleted() && e.ModRevision <= floor) || !yield(e) || e.ModRevision <= floor {
 				return
 			}
 		}

@@ -128,7 +128,7 @@ type activityScan struct {
 func (s *activityScan) visit(r mvcc.Revision) (active ActiveRevision, shown bool) {
 	s.steps++
 	namespace := r.Namespace()
-	if s.Namespace != "" && namespace != s.Namespace || r.Number <= s.view.Floor(namespace) {
+	if (s.Namespace != "" && namespace != s.Namespace) || r.Number <= s.view.Floor(namespace) {
 		return active, false
 	}
 	active = ActiveRevision{
@@ -148,7 +148,7 @@ func (s *activityScan) visit(r mvcc.Revision) (active ActiveRevision, shown bool
 			active.Event = e
 			return active, true
 		}
-		return active, active.Reason != "" && s.Prefix == "" && len(s.Kinds) == 0 && (canReadAll || s.Caller != "" && active.Author == s.Caller)
+		return active, active.Reason != "" && s.Prefix == "" && len(s.Kinds) == 0 && (canReadAll || (s.Caller != "" && active.Author == s.Caller))
 	}
 	if !s.wants("keys") {
 		return active, false
@@ -156,7 +156,7 @@ func (s *activityScan) visit(r mvcc.Revision) (active ActiveRevision, shown bool
 	s.steps += r.Changes
 	for changeIndex := range r.Changes {
 		key := r.Key(changeIndex)
-		if !strings.HasPrefix(key, s.Prefix) || !canReadAll && !s.readable(namespace, key) {
+		if !strings.HasPrefix(key, s.Prefix) || (!canReadAll && !s.readable(namespace, key)) {
 			continue
 		}
 		active.Changed++

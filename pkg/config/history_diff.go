@@ -77,7 +77,7 @@ func (v *View) Diff(namespace string, o DiffOptions) (DiffPage, error) {
 			same++
 		} else {
 			size += valueBytes(d.Before) + valueBytes(d.After)
-			if n := len(page.Differences); n == o.Limit || n > 0 && size > maxPageValueBytes {
+			if n := len(page.Differences); n == o.Limit || (n > 0 && size > maxPageValueBytes) {
 				page.Next = last
 				break
 			}

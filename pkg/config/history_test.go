@@ -54,7 +54,7 @@ func TestHistoryListsVersionsNewestFirst(t *testing.T) {
 	}
 	for at, want := range map[uint64]string{0: "", 1: "1", 2: "1", 3: "2", 4: "", 5: "3", 6: "3"} {
 		e, err := v.GetAt("pay", "a", at)
-		if err != nil || (e == nil) != (want == "") || e != nil && string(e.Value) != want {
+		if err != nil || (e == nil) != (want == "") || (e != nil && string(e.Value) != want) {
 			t.Errorf("at %d: %+v, %v, want %q", at, e, err, want)
 		}
 	}
@@ -84,7 +84,7 @@ func TestAnEarlierRevisionIsReadAsItWas(t *testing.T) {
 		1: "a=1", 2: "a=1 b/", 3: "a=1 b/", 4: "b/", 6: "b/ e=1", 7: "b/ e=1", 0: "b/ e=1",
 	} {
 		page, meta, err := store.List(t.Context(), "pay", config.ListOptions{Delimiter: "/"}, config.ReadOptions{At: at})
-		if got := listed(page); err != nil || got != want || at != 0 && meta.Revision != at {
+		if got := listed(page); err != nil || got != want || (at != 0 && meta.Revision != at) {
 			t.Errorf("at %d: %q, %+v, %v, want %q", at, got, meta, err, want)
 		}
 	}

@@ -69,7 +69,7 @@ func (v *View) Timeline(namespace string, o TimelineOptions) (Timeline, error) {
 			summary = v.summarize(r, o.Prefix)
 			steps += r.Changes
 		}
-		if steps > timelineSteps || summary.Changed > 0 && (len(page.Revisions) == limit || size >= timelineBytes) {
+		if steps > timelineSteps || (summary.Changed > 0 && (len(page.Revisions) == limit || size >= timelineBytes)) {
 			page.Next = r.Number + 1
 			break
 		}

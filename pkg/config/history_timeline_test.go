@@ -15,7 +15,7 @@ func wholeTimeline(t *testing.T, v *config.View, namespace string, o config.Time
 	t.Helper()
 	for pages = 1; ; pages++ {
 		page, err := v.Timeline(namespace, o)
-		if err != nil || len(page.Revisions) > o.Limit || o.Before != 0 && page.Next >= o.Before {
+		if err != nil || len(page.Revisions) > o.Limit || (o.Before != 0 && page.Next >= o.Before) {
 			t.Fatalf("%+v: %d revisions, next %d, %v", o, len(page.Revisions), page.Next, err)
 		}
 		if all, o.Before = append(all, page.Revisions...), page.Next; page.Next == 0 {

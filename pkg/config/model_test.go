@@ -272,7 +272,7 @@ func (m *model) comparePast(t *testing.T, random *rand.Rand, v *config.View) {
 			key := fmt.Sprintf("k%d/%d", k/8, k%8)
 			e, err := v.GetAt(namespace, key, at)
 			expect, exists := want[namespace+"/"+key]
-			if err != nil || (e != nil) != exists || exists && plain(e) != expect {
+			if err != nil || (e != nil) != exists || (exists && plain(e) != expect) {
 				t.Fatalf("%s/%s at revision %d: %+v, %v, want %+v", namespace, key, at, e, err, expect)
 			}
 		}
@@ -300,7 +300,7 @@ func (m *model) compareRevisions(t *testing.T, v *config.View, after uint64) {
 		for _, c := range changesOf(r) {
 			path := c.Namespace + "/" + c.Entry.Key
 			changed = append(changed, path)
-			if e, exists := want.keys[path]; exists == c.Entry.Deleted() || exists && e != plain(c.Entry) || c.Entry.Author != want.author {
+			if e, exists := want.keys[path]; exists == c.Entry.Deleted() || (exists && e != plain(c.Entry)) || c.Entry.Author != want.author {
 				t.Fatalf("revision %d made of %s %+v, want %+v", number, path, c.Entry, e)
 			}
 		}
@@ -324,7 +324,7 @@ func (m *model) compareHistory(t *testing.T, v *config.View, namespace, key stri
 			}
 			at--
 		}
-		if was, exists := m.past[at].keys[path]; exists == e.Deleted() || exists && was != plain(e) {
+		if was, exists := m.past[at].keys[path]; exists == e.Deleted() || (exists && was != plain(e)) {
 			t.Fatalf("the history of %s says %+v of revision %d, want %+v", path, e, at, was)
 		}
 		at--

@@ -82,7 +82,7 @@ func (m *model) txn(t *testing.T, random *rand.Rand, l *log, one logEntry) logEn
 		want = m.commit(one.stamp.TimeMillis, "", changes...)
 	}
 	got := l.state.Apply(l.index, one.stamp, config.Origin{}, m.signed(one.command))
-	if got.Outcome != want || got.Revision != m.revision || want == config.OutcomeApplied && int(got.Changes) != len(changes) {
+	if got.Outcome != want || got.Revision != m.revision || (want == config.OutcomeApplied && int(got.Changes) != len(changes)) {
 		t.Fatalf("index %d: %+v, want outcome %d at revision %d with %d changes", l.index, got, want, m.revision, len(changes))
 	}
 	m.outcomes[want]++
@@ -124,7 +124,7 @@ func (m *model) rollback(t *testing.T, random *rand.Rand, l *log, one logEntry) 
 		t.Fatalf("index %d: %+v of revision %d at floor %d", l.index, got, r.To, floor)
 	}
 	if got.Outcome == config.OutcomePruned {
-		if r.To >= got.Current || !m.floors && known && r.To+modelRevisions/2 > before {
+		if r.To >= got.Current || (!m.floors && known && r.To+modelRevisions/2 > before) {
 			t.Fatalf("index %d: %+v of revision %d at revision %d", l.index, got, r.To, before)
 		}
 		return one
@@ -140,7 +140,7 @@ func (m *model) rollback(t *testing.T, random *rand.Rand, l *log, one logEntry) 
 	}
 	changes := m.rollbackChanges(r, target.keys)
 	want := m.commit(one.stamp.TimeMillis, r.Reason, changes...)
-	if !known || got.Outcome != want || got.Revision != m.revision || want == config.OutcomeApplied && int(got.Changes) != len(changes) {
+	if !known || got.Outcome != want || got.Revision != m.revision || (want == config.OutcomeApplied && int(got.Changes) != len(changes)) {
 		t.Fatalf("index %d: %+v, want outcome %d at revision %d with %d changes", l.index, got, want, m.revision, len(changes))
 	}
 	m.outcomes[want]++
@@ -154,7 +154,7 @@ func (m *model) rollbackChanges(r config.Rollback, were modelMap) (changes []mod
 	for _, path := range slices.Sorted(maps.Keys(everything)) {
 		now, exists := m.keys[path]
 		then, existed := were[path]
-		if !strings.HasPrefix(path, r.Namespace+"/"+r.Prefix) || exists == existed && now.value == then.value && now.mediaType == then.mediaType {
+		if !strings.HasPrefix(path, r.Namespace+"/"+r.Prefix) || (exists == existed && now.value == then.value && now.mediaType == then.mediaType) {
 			continue
 		}
 		if existed {

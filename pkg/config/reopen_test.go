@@ -26,7 +26,7 @@ func TestSkippedRevisionsStayPrunedThroughSnapshotsAndPruning(t *testing.T) {
 			t.Fatal(err)
 		}
 		view := s.View()
-		if step == 6 && view.Oldest() != 0 || step == 39 && view.Oldest() < skipped[3] {
+		if (step == 6 && view.Oldest() != 0) || (step == 39 && view.Oldest() < skipped[3]) {
 			t.Fatalf("step %d: history starts at %d", step, view.Oldest())
 		}
 		for revision, want := range issued {

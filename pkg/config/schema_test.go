@@ -94,7 +94,7 @@ func TestAllSchemasOfAKeysPrefixesHold(t *testing.T) {
 				Else: []config.Operation{{Kind: config.OperationPut, Key: c.key, Value: []byte(c.value), MediaType: "application/json"}},
 			})),
 		} {
-			if c.says == "" && err != nil || c.says != "" && (!errors.Is(err, config.ErrSchema) || !strings.Contains(err.Error(), c.says)) {
+			if (c.says == "" && err != nil) || (c.says != "" && (!errors.Is(err, config.ErrSchema) || !strings.Contains(err.Error(), c.says))) {
 				t.Errorf("%s of %s to %s: %v, want %q", name, c.value, c.key, err, c.says)
 			}
 		}

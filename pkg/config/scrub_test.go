@@ -181,7 +181,7 @@ func TestMembersThatWereUpgradedAtDifferentIndexesDoNotTakeEachOtherForWrong(t *
 		early.apply(put("b", "1"))
 		late.apply(put("b", "1"))
 		a, b := early.state.View(), late.state.View()
-		if a.Index != b.Index || a.HashVersion == b.HashVersion && a.HashVersion != 0 && a.Hash != b.Hash {
+		if a.Index != b.Index || (a.HashVersion == b.HashVersion && a.HashVersion != 0 && a.Hash != b.Hash) {
 			t.Errorf("at %d and %d the hashes are %x and %x, both of version %d", a.Index, b.Index, a.Hash, b.Hash, a.HashVersion)
 		}
 		// Nor does it help to begin from a snapshot of their own.

@@ -135,7 +135,7 @@ type onceModel struct {
 // expect returns the expected result of a proposal. It calls run for the first copy.
 func (m *onceModel) expect(from config.Origin, run func() config.Result) config.Result {
 	start := [2]uint64{from.Member, from.Boot}
-	if from.Boot < m.boot[from.Member] || from.Boot == m.boot[from.Member] && from.Sequence <= m.answered[start] {
+	if from.Boot < m.boot[from.Member] || (from.Boot == m.boot[from.Member] && from.Sequence <= m.answered[start]) {
 		return config.Result{Outcome: config.OutcomeForgotten, Revision: m.revision}
 	}
 	m.boot[from.Member] = from.Boot
@@ -175,7 +175,7 @@ func TestRandomDuplicatesApplyOnce(t *testing.T) {
 			} else if !fresh {
 				repeated++
 			}
-			if got != want || fresh && got.Revision != m.revision {
+			if got != want || (fresh && got.Revision != m.revision) {
 				t.Fatalf("seed %d, index %d: %+v returned %+v, want %+v at revision %d", seed, l.index, one.origin, got, want, m.revision)
 			}
 			plain.index++

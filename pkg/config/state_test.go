@@ -224,7 +224,7 @@ func checkPast(t *testing.T, v *config.View) {
 	for r := range revisions {
 		made := changesOf(r)[0].Entry
 		e, err := v.GetAt("pay", made.Key, r.Number)
-		if number++; err != nil || r.Number != number || (e == nil) != made.Deleted() || e != nil && !reflect.DeepEqual(e, made) {
+		if number++; err != nil || r.Number != number || (e == nil) != made.Deleted() || (e != nil && !reflect.DeepEqual(e, made)) {
 			t.Errorf("revision %d where %d belongs: %+v, %v", r.Number, number, e, err)
 		}
 		if number == v.Oldest()+10 {
@@ -250,7 +250,7 @@ func TestConcurrentReadersSeeCompleteRevisions(t *testing.T) {
 				}
 				v := l.state.View()
 				a, b := v.Get("pay", "a"), v.Get("pay", "b")
-				if (a == nil) != (b == nil) || a != nil && string(a.Value) != string(b.Value) || v.Index < last {
+				if (a == nil) != (b == nil) || (a != nil && string(a.Value) != string(b.Value)) || v.Index < last {
 					t.Errorf("index %d after %d: a %v, b %v", v.Index, last, a, b)
 					return
 				}

@@ -30,7 +30,7 @@ func TestErrorsOfReplicationSayWhatBecameOfTheWrite(t *testing.T) {
 		_, putErr := store.Put(t.Context(), *put("a", "value"))
 		_, deleteErr := store.Delete(t.Context(), *del("a"))
 		for _, err := range []error{putErr, deleteErr} {
-			if !errors.Is(err, c.want) || !errors.Is(c.from, c.want) && errors.Is(err, c.from) {
+			if !errors.Is(err, c.want) || (!errors.Is(c.from, c.want) && errors.Is(err, c.from)) {
 				t.Errorf("%v became %v, want %v alone", c.from, err, c.want)
 			}
 			if !strings.Contains(err.Error(), "pay/a") || strings.Contains(err.Error(), "value") {
@@ -385,7 +385,7 @@ func TestReadDuringHealingIsNotStale(t *testing.T) {
 				}
 			}
 			entry, _, err := store.Get(t.Context(), "pay", "a", o)
-			if err == nil && string(entry.Value) != "2" || err != nil && !errors.Is(err, config.ErrParked) {
+			if (err == nil && string(entry.Value) != "2") || (err != nil && !errors.Is(err, config.ErrParked)) {
 				t.Errorf("it read %v, %v; want 2 or ErrParked", entry, err)
 			}
 			if entry, _, err = store.Get(t.Context(), "pay", "a", o); err != nil || string(entry.Value) != "2" {

@@ -85,7 +85,7 @@ func (f *Follower) Continues(view *View) bool { return f.corrections == view.cor
 // it, Verify can't notice another store that has already passed the cursor.
 func (f *Follower) Verify(view *View, timeMillis uint64) {
 	here := view.TimeMillisAt(f.cursor)
-	f.foreign = f.cursor > view.Revision || timeMillis != 0 && here != 0 && here != timeMillis
+	f.foreign = f.cursor > view.Revision || (timeMillis != 0 && here != 0 && here != timeMillis)
 }
 
 // Next returns the next revision with its changes in scope, and never waits. whole reports

@@ -35,7 +35,7 @@ func (s *Store) submit(
 		// If this member hadn't reached AccessLevel yet, it sent no author. The idempotency record that didn't
 		// match may then be the caller's own, so retry with the author.
 		lagged := result.Outcome == OutcomeIdempotencyReused && level < AccessLevel && s.state.View().Settings.FeatureLevel >= AccessLevel
-		if result.Outcome != OutcomeAccessRace && !lagged || attempt == accessAttempts || ctx.Err() != nil {
+		if (result.Outcome != OutcomeAccessRace && !lagged) || attempt == accessAttempts || ctx.Err() != nil {
 			return result, err
 		}
 	}

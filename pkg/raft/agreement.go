@@ -119,7 +119,7 @@ type memberHashes struct {
 // update drops the stored hashes if m shows that the peer has restarted or replaced its state. It returns false
 // if m is stale, that is, from before such an event.
 func (o *memberHashes) update(m *Message) bool {
-	if m.Boot < o.boot || m.Boot == o.boot && m.Replaced < o.replaced {
+	if m.Boot < o.boot || (m.Boot == o.boot && m.Replaced < o.replaced) {
 		return false
 	}
 	if m.Boot > o.boot || m.Replaced > o.replaced {

@@ -71,7 +71,7 @@ func TestLeaderWaitsForSnapshotSavedAfterCompaction(t *testing.T) {
 	reader.base = 10
 	lacks()
 	for _, m := range sent {
-		if m.Kind == KindInstallSnapshot || m.Kind == KindAppendEntries && len(m.Entries) > 0 {
+		if m.Kind == KindInstallSnapshot || (m.Kind == KindAppendEntries && len(m.Entries) > 0) {
 			t.Fatalf("before the leader knows of the snapshot it sent %+v", m)
 		}
 	}

@@ -54,7 +54,7 @@ func (r *Raft) tickDelivery() (stepDown bool) {
 	}
 	canCommit := r.isQuorum(func(id MemberID) bool {
 		p := r.follower(id)
-		return id == r.id || isActive(p) && p.undeliveredTicks < undeliveredTimeouts*r.config.ElectionTicksMax
+		return id == r.id || (isActive(p) && p.undeliveredTicks < undeliveredTimeouts*r.config.ElectionTicksMax)
 	})
 	return !canCommit && r.isQuorum(func(id MemberID) bool {
 		p := r.follower(id)

@@ -51,7 +51,7 @@ func (r *Raft) shouldPostpone(entries []Entry) bool {
 // hasSpace reports whether a leader may append an entry: its own disk needs space, and so do enough other disks
 // for a commit. At SpaceLow, only an entry that frees space is allowed.
 func (r *Raft) hasSpace(freesSpace bool) bool {
-	return (r.space == SpacePlenty || r.space == SpaceLow && freesSpace) && r.quorumHasSpace()
+	return (r.space == SpacePlenty || (r.space == SpaceLow && freesSpace)) && r.quorumHasSpace()
 }
 
 // quorumHasSpace reports whether enough reachable voters have disk space to commit. It returns true if no
@@ -68,7 +68,7 @@ func (r *Raft) quorumHasSpace() bool {
 func (r *Raft) isQuorumWithSpace(includeSelf bool) bool {
 	return tally(r.membership(), func(id MemberID) ballot {
 		p := r.follower(id)
-		if id == r.id && includeSelf || id != r.id && p != nil && !p.diskFull && p.contactTicks < r.config.ElectionTicksMax {
+		if (id == r.id && includeSelf) || (id != r.id && p != nil && !p.diskFull && p.contactTicks < r.config.ElectionTicksMax) {
 			return ballotGranted
 		}
 		return ballotRefused
@@ -127,7 +127,7 @@ func (r *Raft) needsAppend(p *progress) bool {
 // promisedIndex returns the index up to which m promises that its sender's log is durable, or 0 if m makes no
 // such promise.
 func (m *Message) promisedIndex() Index {
-	if m.Kind == KindAppendEntriesReply && !m.Reject || m.Kind == KindRequestVote {
+	if (m.Kind == KindAppendEntriesReply && !m.Reject) || m.Kind == KindRequestVote {
 		return m.LogIndex
 	}
 	return 0
@@ -179,7 +179,7 @@ func (r *Raft) transferIfDiskUnhealthy() {
 	// log, and the other disks may fill up unnoticed.
 	full := r.space == SpaceFull && r.transferBackoff.fullTicks == 0 && r.log.committed == r.log.last
 	stalled := r.stalled() && r.transferBackoff.stallTicks == 0
-	if r.transfer != nil || !full && !stalled {
+	if r.transfer != nil || (!full && !stalled) {
 		return
 	}
 	to := r.healthiestSuccessor()

@@ -68,7 +68,7 @@ func (r *Raft) checkCandidateLog(m *Message) Reason {
 // refuses votes, so that a member that was partitioned can't depose the leader (section 6, thesis 4.2.3). A
 // leader considers itself alive until its quorum check fails.
 func (r *Raft) leaderAlive() bool {
-	return r.role == Leader || r.leader != NoMember && r.electionTicks < r.config.ElectionTicksMin
+	return r.role == Leader || (r.leader != NoMember && r.electionTicks < r.config.ElectionTicksMin)
 }
 
 // startPreVote asks the other voters whether they would elect this member, without changing any member's term
@@ -280,7 +280,7 @@ func (r *Raft) tickLeader() {
 func (r *Raft) quorumActive() bool {
 	return tally(r.membership(), func(id MemberID) ballot {
 		p := r.follower(id)
-		if id == r.id || p != nil && p.contactTicks < r.config.ElectionTicksMax {
+		if id == r.id || (p != nil && p.contactTicks < r.config.ElectionTicksMax) {
 			return ballotGranted
 		}
 		return ballotRefused

@@ -64,7 +64,7 @@ func FuzzStepSurvivesAnyMessage(f *testing.F) {
 				t.Fatalf("parked, and yet %s", after.Role)
 			}
 			if after.Term < before.Term || after.Committed < before.Committed ||
-				after.Term == before.Term && before.Vote != NoMember && after.Vote != before.Vote {
+				(after.Term == before.Term && before.Vote != NoMember && after.Vote != before.Vote) {
 				t.Fatalf("from %+v to %+v", before, after)
 			}
 		}

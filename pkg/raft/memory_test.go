@@ -81,7 +81,7 @@ func TestSlowStateMachineBoundsTheMemory(t *testing.T) {
 				r.Saved(w.ID)
 			}
 			for i := range ready.Committed {
-				if e := &ready.Committed[i]; e.Index != handed+1 || e.Index > 1 && len(e.Data) != 1000 {
+				if e := &ready.Committed[i]; e.Index != handed+1 || (e.Index > 1 && len(e.Data) != 1000) {
 					t.Fatalf("entry %d with %d bytes is handed out after %d", e.Index, len(e.Data), handed)
 				}
 				handed++
@@ -129,7 +129,7 @@ func TestALeaderKeepsEntriesInMemoryOnlyWhileAFollowerLacksThem(t *testing.T) {
 				}
 			}
 		}
-		if kept := r.log.tail.bytes / mib; r.log.applied != r.log.last || lagging && kept != 8 || !lagging && kept > 1 {
+		if kept := r.log.tail.bytes / mib; r.log.applied != r.log.last || (lagging && kept != 8) || (!lagging && kept > 1) {
 			t.Errorf("lagging %t: %d of %d entries are applied, and %d MiB are in memory", lagging, r.log.applied, r.log.last, kept)
 		}
 	}

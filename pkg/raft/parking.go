@@ -286,7 +286,7 @@ func (r *Raft) SnapshotWanted() bool {
 // a majority, the voters could not agree on a hash for repairing the parked members.
 func (r *Raft) majorityUnparked(voters []MemberID) bool {
 	return majorityTally(voters, func(id MemberID) ballot {
-		if p := r.follower(id); id == r.id && r.park.parked() || p != nil && p.parked {
+		if p := r.follower(id); (id == r.id && r.park.parked()) || (p != nil && p.parked) {
 			return ballotRefused
 		}
 		return ballotGranted

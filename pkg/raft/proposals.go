@@ -127,7 +127,7 @@ func (r *Raft) recordIfNew(m *Message) bool {
 		if f.member != m.From {
 			continue
 		}
-		if first.Boot < f.last.Boot || first.Boot == f.last.Boot && first.Sequence <= f.last.Sequence {
+		if first.Boot < f.last.Boot || (first.Boot == f.last.Boot && first.Sequence <= f.last.Sequence) {
 			return false
 		}
 		f.last = last

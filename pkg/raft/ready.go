@@ -110,7 +110,7 @@ func (r *Raft) HasReady(write bool) bool {
 	}
 	return len(o.messages) > 0 || len(o.reads) > 0 || len(o.results) > 0 ||
 		o.announceEntries || o.announceCommit || len(r.reads.unassigned) > 0 || len(r.reads.forward) > 0 ||
-		o.install == nil && r.log.applying < r.log.committed && !r.applyPaused() || r.failure != nil
+		(o.install == nil && r.log.applying < r.log.committed && !r.applyPaused()) || r.failure != nil
 }
 
 // writeDue reports whether nextWrite would return a Write.

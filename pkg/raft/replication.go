@@ -85,7 +85,7 @@ func (r *Raft) dropRemovedFollowers() {
 		if p.leavingTicks == 0 {
 			return false
 		}
-		return p.leavingTicks == 1 || p.match >= removedAt && p.sentCommit >= removedAt
+		return p.leavingTicks == 1 || (p.match >= removedAt && p.sentCommit >= removedAt)
 	})
 	for i := range r.followers {
 		if r.followers[i].leavingTicks > 0 {
@@ -392,7 +392,7 @@ func (r *Raft) handleHeartbeatReply(p *progress, m *Message) {
 func (r *Raft) handleRejectedAppend(p *progress, m *Message) {
 	// Ignore a rejection that an acknowledgement, a newer probe or a snapshot has superseded.
 	stale := m.RejectedIndex <= p.match ||
-		p.state == stateProbe && m.RejectedIndex != p.next-1 ||
+		(p.state == stateProbe && m.RejectedIndex != p.next-1) ||
 		p.state == stateSnapshot
 	if stale {
 		return

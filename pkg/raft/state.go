@@ -63,7 +63,7 @@ type LogPosition struct {
 // UpToDate reports whether a log that ends at p is at least as up to date as a log that ends at q (section
 // 5.4.1). The later last term wins. If the terms are equal, the longer log wins.
 func (p LogPosition) UpToDate(q LogPosition) bool {
-	return p.Term > q.Term || p.Term == q.Term && p.Index >= q.Index
+	return p.Term > q.Term || (p.Term == q.Term && p.Index >= q.Index)
 }
 
 // TermRun means that the entries from First on, up to the next run, are of Term.

@@ -24,7 +24,7 @@ func TestNewRejectsInvalidState(t *testing.T) {
 		}
 		damage(&s)
 		_, err := New(Config{ID: 1, Boot: 1, Random: rand.New(rand.NewPCG(1, 2)), Log: sliceReader{&disk}}, s)
-		if (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
+		if (err == nil) != (want == "") || (err != nil && !strings.Contains(err.Error(), want)) {
 			t.Errorf("the error is %v, want one that says %q", err, want)
 		}
 	}

@@ -101,5 +101,5 @@ func matches(pattern, imported string) bool {
 		return dotted && !own
 	}
 	parent, deep := strings.CutSuffix(pattern, "/...")
-	return imported == parent || deep && strings.HasPrefix(imported, parent+"/")
+	return imported == parent || (deep && strings.HasPrefix(imported, parent+"/"))
 }

@@ -25,7 +25,7 @@ func TestRulesKeepIOAndTheClockOutOfThePlanner(t *testing.T) {
 			t.Fatal(err)
 		}
 		found := CheckImports(tree, ModuleRules)
-		if want == "" && len(found) > 0 || want != "" && (len(found) != 1 || !strings.Contains(found[0].Text, want)) {
+		if (want == "" && len(found) > 0) || (want != "" && (len(found) != 1 || !strings.Contains(found[0].Text, want))) {
 			t.Errorf("%s: got %v, want %q", source, found, want)
 		}
 	}

@@ -117,7 +117,7 @@ func (r *row) fill(all []series) {
 func (r row) unbounded() bool { return r.bound == 0 && !r.count }
 
 func (r row) met() bool {
-	return len(r.failures) == 0 && (r.value == r.bound || !r.count && (r.higherIsBetter && r.value > r.bound || !r.higherIsBetter && r.value < r.bound))
+	return len(r.failures) == 0 && (r.value == r.bound || (!r.count && ((r.higherIsBetter && r.value > r.bound) || (!r.higherIsBetter && r.value < r.bound))))
 }
 
 // texts formats the result and the target.
@@ -157,7 +157,7 @@ func writeTargets(b *strings.Builder, rows []row) {
 	b.WriteString("\n| # | Workload | Conclave | Baseline | Result | Target | Met |\n|---|---|---:|---:|---:|---:|---|\n")
 	for _, r := range rows {
 		met := "yes"
-		if r.skipped || r.unbounded() && len(r.failures) == 0 {
+		if r.skipped || (r.unbounded() && len(r.failures) == 0) {
 			met = "-"
 		} else if !r.met() {
 			met = strings.Join(append([]string{"**no**"}, r.failures...), ", ")

@@ -162,7 +162,7 @@ func (p *pod) recordFailure(cause externalCause) {
 	if p.workload == p.app.protected && p.version == p.app.source.versionIn(p.w.stable()) {
 		p.app.failedOnStable = true
 	}
-	p.worked = p.worked || p.ready && now-p.readyChanged >= provenAfter
+	p.worked = p.worked || (p.ready && now-p.readyChanged >= provenAfter)
 	p.failing = true
 	p.lastCause = cause
 	p.inBaselineExit = false
@@ -213,7 +213,7 @@ func (l *workload) fails() bool {
 	}
 	templateFails := currentFailing > 0 && currentUp == 0
 	belowMinimum := failing >= 2 && up < l.app.minimum()
-	return templateFails || belowMinimum || failing > 0 && up == 0
+	return templateFails || belowMinimum || (failing > 0 && up == 0)
 }
 
 // lacksCapacity reports whether a pod of one of the sets finds no node or quota.

@@ -185,11 +185,11 @@ func (w *world) serviceIsDown() bool {
 // trial pod (limit 4). Run then supplies both, and the change must arrive.
 func (a *app) blocksRetry() bool {
 	w := a.w
-	awaitsRetry := w.attempt().withdrawn || w.attempt().retry && w.running()
+	awaitsRetry := w.attempt().withdrawn || (w.attempt().retry && w.running())
 	if a.kind != export || w.isBad(w.keys) || !awaitsRetry {
 		return false
 	}
-	return a.replicas == 0 || a.failedTrial && a.protected.lacksCapacity(a.protected.trials)
+	return a.replicas == 0 || (a.failedTrial && a.protected.lacksCapacity(a.protected.trials))
 }
 
 // allowRetry gives replicas and capacity to each app that blocks a retry.

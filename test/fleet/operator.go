@@ -129,7 +129,7 @@ func (w *world) runOperator() {
 		return
 	}
 	sawStep := w.watchesRollout && w.channel.Revision != w.wokeExportsFor
-	if w.now < w.nextReconcile && !sawStep || w.now < w.downUntil {
+	if (w.now < w.nextReconcile && !sawStep) || w.now < w.downUntil {
 		return
 	}
 	defer w.wakeExports()

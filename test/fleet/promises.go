@@ -13,12 +13,12 @@ const maxRescueDelay = 100
 // coversEachGroup reports whether the promises hold for each reader group, which here is an app. With several
 // apps, that needs config.FleetLevel and at most rollout.MaxCompared groups.
 func (w *world) coversEachGroup() bool {
-	return len(w.apps) == 1 || w.attempt().level >= config.FleetLevel && len(w.apps) <= rollout.MaxCompared
+	return len(w.apps) == 1 || (w.attempt().level >= config.FleetLevel && len(w.apps) <= rollout.MaxCompared)
 }
 
 // checkBlast checks the promise Small blast: at most one reader at a time runs a bad change.
 func (w *world) checkBlast() {
-	promised := w.change == badForAll || w.change == badForOne && w.coversEachGroup()
+	promised := w.change == badForAll || (w.change == badForOne && w.coversEachGroup())
 	if !promised || !w.running() || w.channel.Steps()[0] != config.StepOne {
 		return
 	}
@@ -104,7 +104,7 @@ func (w *world) checkEvidence() {
 	for _, a := range w.apps {
 		a.checkLastBake()
 		ran := a.longestRun[w.attempt().version]
-		exempt := result.droppedGroup && a.mayBeDropped() || a.kind == export && a.lacksReplicas()
+		exempt := (result.droppedGroup && a.mayBeDropped()) || (a.kind == export && a.lacksReplicas())
 		if a.changed && a.present && !exempt && ran < seconds(w.channel.Policy.Bake) {
 			w.fail("evidence: no reader of %s ran the change for more than %d s, but: %s", a.name, ran, reason)
 		}
@@ -121,7 +121,7 @@ func (a *app) mayBeDropped() bool {
 // lacksReplicas reports whether the app has no replicas, or has got some too late for the leader to know.
 func (a *app) lacksReplicas() bool {
 	w := a.w
-	return a.replicas == 0 || a.scaledFromZeroAt > 0 && w.now-max(a.scaledFromZeroAt, w.operatorDownUntil) <= reactionTime
+	return a.replicas == 0 || (a.scaledFromZeroAt > 0 && w.now-max(a.scaledFromZeroAt, w.operatorDownUntil) <= reactionTime)
 }
 
 // checkRescueDelay checks the promise No harm for a pod that has reported a failure on the stable release. If
@@ -183,7 +183,7 @@ func (w *world) causeOfWait() string {
 		return ""
 	case w.level < config.FleetLevel && w.outageUntil > 0:
 		return "an outage at level 5"
-	case w.channel.Fleet.Halted != "" && (ambiguous || w.seemedFailing && w.showsWithinBake()):
+	case w.channel.Fleet.Halted != "" && (ambiguous || (w.seemedFailing && w.showsWithinBake())):
 		return "a halt"
 	case w.personBlocksChange(), w.anyApp((*app).lacksCapacityToUpdate):
 		return "no room"

@@ -82,7 +82,7 @@ func (p *pod) receive(d client.Document) {
 	p.offered = d
 	offer := verdict.Document{ETag: d.ETag, Candidate: d.Candidate}
 	justStarted := p.w.now-p.main.started < seconds(verdict.RescueWait)
-	if p.removed || d.Channel.Rollout != 0 && justStarted && p.tracker.AwaitsRescue(offer) {
+	if p.removed || (d.Channel.Rollout != 0 && justStarted && p.tracker.AwaitsRescue(offer)) {
 		return
 	}
 	usable := p.tracker.Offer(offer)

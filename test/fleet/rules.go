@@ -36,7 +36,7 @@ func (a *app) checkUpdate(v version) {
 	// A revert needs only a short trial.
 	case trialSeconds >= revertBake && v.String() == w.channel.Previous.Name:
 	// A failing workload gets the candidate early (a rescue).
-	case failedJustNow && (trialSeconds > 0 || a.secondsWithoutCapacity > 0 && !a.requireTrial):
+	case failedJustNow && (trialSeconds > 0 || (a.secondsWithoutCapacity > 0 && !a.requireTrial)):
 	// The trial may be skipped if its pod found no capacity within the timeout.
 	case mayGoUntried && a.secondsWithoutCapacity >= seconds(policy.Timeout)-reactionTime:
 	default:

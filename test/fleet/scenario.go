@@ -178,10 +178,10 @@ func (w *world) chooseMixedFleet() {
 // can report this, so that the leader can rescue it with the candidate.
 func (w *world) chooseKind(documents int) readerKind {
 	k := oneOf(w, supervisor, supervisor, supervisor, sidecar, sidecar, follow, script, oldAgent, export)
-	needsRescue := w.change == reverted || len(w.apps) == 0 && w.comesWithImage()
+	needsRescue := w.change == reverted || (len(w.apps) == 0 && w.comesWithImage())
 	asksForRescue := k == supervisor || k == sidecar || k == export
 	allowsExports := w.level >= config.FleetLevel && documents <= 3
-	if needsRescue && !asksForRescue || k == export && !allowsExports {
+	if (needsRescue && !asksForRescue) || (k == export && !allowsExports) {
 		return supervisor
 	}
 	return k

@@ -80,7 +80,7 @@ func (d generator) yaml(entries []entry, indent string) (text string) {
 		switch list, isList := items(value); {
 		case below != nil:
 			text += indent + name + ":\n" + d.yaml(below, indent+"  ")
-		case isList && (len(list) == 0 || !strings.Contains(value, "=") && d.chance(40)):
+		case isList && (len(list) == 0 || (!strings.Contains(value, "=") && d.chance(40))):
 			text += indent + name + ": [" + strings.Join(list, ", ") + "]\n"
 		case isList:
 			text += indent + name + ":\n"
@@ -103,7 +103,7 @@ func (d generator) properties(entries []entry) (text string) {
 		list, isList := items(e.value)
 		if !isList {
 			text += name + equals + strings.Trim(e.value, `'"`) + "\n"
-		} else if len(list) == 0 || !strings.Contains(e.value, "=") && d.chance(50) {
+		} else if len(list) == 0 || (!strings.Contains(e.value, "=") && d.chance(50)) {
 			text += name + equals + strings.Join(list, pick(d, ",", ",", ",\\\n  ")) + "\n"
 			continue
 		}

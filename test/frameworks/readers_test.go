@@ -230,7 +230,7 @@ func TestEveryCorrectionIsAnnouncedBelowItsLevel(t *testing.T) {
 			for i, s := range r.generated(recordedSets) {
 				before, err := s.render(level - 1)
 				after, refusal := s.render(level)
-				if err != nil || refusal == nil && string(before.Bytes) == string(after.Bytes) {
+				if err != nil || (refusal == nil && string(before.Bytes) == string(after.Bytes)) {
 					continue
 				}
 				_, kind, announced := strings.Cut(strings.Join(before.Warnings, "\n"), fmt.Sprintf("from feature level %d, ", level))

@@ -80,7 +80,7 @@ func (w *world) injectRandomFault() {
 		w.wipeSpare()
 		return
 	}
-	if n == nil || n.paused || kind == faultForget && !w.mayLoseEntries(n) {
+	if n == nil || n.paused || (kind == faultForget && !w.mayLoseEntries(n)) {
 		return
 	}
 	w.injectFault(kind, n, w.about(2*w.options.Timeout()))
@@ -254,7 +254,7 @@ func (w *world) mayBeMember(n *node) bool {
 		return true
 	}
 	for _, other := range w.nodes {
-		if slices.ContainsFunc(w.oracle.disks[other.id].memberships, includesNode) || other.loop != nil && includesNode(other.loop.Membership()) {
+		if slices.ContainsFunc(w.oracle.disks[other.id].memberships, includesNode) || (other.loop != nil && includesNode(other.loop.Membership())) {
 			return true
 		}
 	}

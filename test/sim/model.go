@@ -207,7 +207,7 @@ func sameResult(a, b config.Result) bool {
 	if a != b || (x == nil) != (y == nil) {
 		return false
 	}
-	return x == nil || x.Succeeded == y.Succeeded && x.Failed == y.Failed && slices.Equal(x.Operations, y.Operations)
+	return x == nil || (x.Succeeded == y.Succeeded && x.Failed == y.Failed && slices.Equal(x.Operations, y.Operations))
 }
 
 // resultText formats a result as one line.

@@ -329,7 +329,7 @@ func (o *oracle) checkPlannedWrite(n *node, disk *shadowDisk, w *raft.Write) {
 			before = w.Entries[i-1].Term
 		case e.Index > 1:
 			var ok bool
-			if before, ok = disk.termAt(o, e.Index-1); !ok || w.TruncateFrom != 0 && e.Index > w.TruncateFrom {
+			if before, ok = disk.termAt(o, e.Index-1); !ok || (w.TruncateFrom != 0 && e.Index > w.TruncateFrom) {
 				o.w.fail("%v writes entry %s after a gap: its log ends with %d, truncated from %d", n, at(e.Index, e.Term), disk.last(), w.TruncateFrom)
 			}
 		}

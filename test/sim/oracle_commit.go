@@ -195,7 +195,7 @@ func (o *oracle) checkVote(n *node, disk *shadowDisk, m *raft.Message) {
 	} else {
 		o.w.count(Votes)
 	}
-	if disk.hard.Term < m.Term || disk.hard.Term == m.Term && disk.hard.Vote != to {
+	if disk.hard.Term < m.Term || (disk.hard.Term == m.Term && disk.hard.Vote != to) {
 		o.w.fail("%v votes for %s in term %d, its disk has term %d and vote %s", n, memberText(to), m.Term, disk.hard.Term, memberText(disk.hard.Vote))
 	}
 	vote := ballot{n.id, m.Term}
@@ -222,7 +222,7 @@ func (o *oracle) checkCandidateLog(n *node, disk *shadowDisk, m *raft.Message) {
 	}
 	for ; disk != nil; disk = disk.beforeLoss {
 		index, term := disk.end(o)
-		if term > asked.term || term == asked.term && index > asked.index {
+		if term > asked.term || (term == asked.term && index > asked.index) {
 			o.w.fail("%v, whose log ends or ended with %s, votes for %s, whose log ends with %s", n, at(index, term), memberText(m.To), at(asked.index, asked.term))
 		}
 	}

@@ -123,7 +123,7 @@ func (o *oracle) checkSavedWrite(n *node, w *raft.Write) {
 	if !w.NeedsDisk() {
 		return
 	}
-	if w.HardState.Term < s.hard.Term || w.HardState.Term == s.hard.Term && s.hard.Vote != raft.NoMember && w.HardState.Vote != s.hard.Vote {
+	if w.HardState.Term < s.hard.Term || (w.HardState.Term == s.hard.Term && s.hard.Vote != raft.NoMember && w.HardState.Vote != s.hard.Vote) {
 		o.w.fail("%v goes back from term %d and vote %s to term %d and vote %s", n,
 			s.hard.Term, memberText(s.hard.Vote), w.HardState.Term, memberText(w.HardState.Vote))
 	}
@@ -182,7 +182,7 @@ func (o *oracle) clearLossIfRecovered(s *shadowDisk) {
 	index, term := s.end(o)
 	for former := s.beforeLoss; former != nil; former = former.beforeLoss {
 		i, t := former.end(o)
-		if t > term || t == term && i > index {
+		if t > term || (t == term && i > index) {
 			return
 		}
 	}
@@ -237,7 +237,7 @@ func (o *oracle) checkOpenedState(n *node, state *raft.State) {
 	s.writing, s.prevMembership = nil, raft.MembershipAt{}
 	term, _ := s.termAt(o, s.last())
 	if state.Last != s.last() || state.HardState.Term != s.hard.Term || state.HardState.Vote != s.hard.Vote ||
-		len(state.Terms) > 0 && state.Terms[len(state.Terms)-1].Term != term {
+		(len(state.Terms) > 0 && state.Terms[len(state.Terms)-1].Term != term) {
 		o.w.fail("%v opens its disk with term %d, vote %s and a log up to %d, what it wrote is term %d, vote %s and a log up to %s", n,
 			state.HardState.Term, memberText(state.HardState.Vote), state.Last, s.hard.Term, memberText(s.hard.Vote), at(s.last(), term))
 	}

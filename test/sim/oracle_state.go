@@ -97,7 +97,7 @@ func (o *oracle) checkOrigin(op *operation, e *raft.Entry) {
 // OutcomeForgotten once the store has dropped that result.
 func (o *oracle) checkDuplicate(op *operation, e *raft.Entry, result config.Result) {
 	o.w.count(CopiesApplied)
-	if e.Origin == (raft.Origin{}) || !sameResult(result, op.result) && result.Outcome != config.OutcomeForgotten {
+	if e.Origin == (raft.Origin{}) || (!sameResult(result, op.result) && result.Outcome != config.OutcomeForgotten) {
 		o.w.fail("a command of client %d is carried out twice, at %d with %s and at %d with %s",
 			op.client.number, op.appliedAt, resultText(op.result), e.Index, resultText(result))
 	}

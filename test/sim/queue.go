@@ -25,7 +25,7 @@ type queue struct {
 
 func (q *queue) less(a, b int) bool {
 	x, y := &q.events[a], &q.events[b]
-	return x.at < y.at || x.at == y.at && x.sequence < y.sequence
+	return x.at < y.at || (x.at == y.at && x.sequence < y.sequence)
 }
 
 func (q *queue) push(e event) {

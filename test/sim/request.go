@@ -222,7 +222,7 @@ func (r *request) outcome(w *world) (o history.Operation, ok bool) {
 	applied := first
 	for _, op := range r.attempts {
 		hasResult := op.ended && op.record.Outcome != history.Unknown && op.record.Outcome != history.Rejected
-		if hasResult && op.record.Outcome == misused || r.Kind == kindSettings || needsLevel(r.Kind) {
+		if (hasResult && op.record.Outcome == misused) || r.Kind == kindSettings || needsLevel(r.Kind) {
 			return o, false
 		}
 		if hasResult && (!ok || op.record.End < o.End) {

@@ -53,7 +53,7 @@ func (w *world) anyTampered() bool {
 // anyParked reports whether any node is parked, in memory or on disk.
 func (w *world) anyParked() bool {
 	return slices.ContainsFunc(w.nodes, func(n *node) bool {
-		return w.oracle.disks[n.id].hard.Parked || n.loop != nil && n.loop.Parked() != raft.ParkNone
+		return w.oracle.disks[n.id].hard.Parked || (n.loop != nil && n.loop.Parked() != raft.ParkNone)
 	})
 }
 
@@ -70,7 +70,7 @@ func (n *node) commandOf(e *raft.Entry) []byte {
 		return nil
 	}
 	// A member that missed the level raise would stop with a fault, which is not simulated.
-	if !n.tampering || n.w.options.AccessChanges > 0 && n.machine.View().Settings.FeatureLevel < config.AccessLevel {
+	if !n.tampering || (n.w.options.AccessChanges > 0 && n.machine.View().Settings.FeatureLevel < config.AccessLevel) {
 		return e.Data
 	}
 	n.tampering, n.tampered = false, true

@@ -91,7 +91,7 @@ func (t *watcher) sync(n *node) {
 	view, model := n.machine.View(), &t.w.oracle.model
 	for _, key := range slices.Sorted(maps.Keys(model.keys)) {
 		want, got := model.at(key, view.Revision), view.Get(namespace, key)
-		if (got == nil) != (want.version == 0) || got != nil && !want.matches(got) {
+		if (got == nil) != (want.version == 0) || (got != nil && !want.matches(got)) {
 			t.w.fail("watcher %d begins at %v with revision %d, where %s is %+v; the model has %+v", t.number, n, view.Revision, key, got, want)
 		}
 	}

@@ -150,7 +150,7 @@ func (t *Tracker) Observe(c Condition, now time.Time) {
 	} else if t.worksSince.IsZero() {
 		t.worksSince = now
 	}
-	t.proven = t.proven || c == Works && now.Sub(t.worksSince) >= client.RescueHold
+	t.proven = t.proven || (c == Works && now.Sub(t.worksSince) >= client.RescueHold)
 	switch {
 	case !t.onStable():
 	case reasons[c] != "":

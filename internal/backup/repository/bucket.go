@@ -45,7 +45,7 @@ func newBucket(name, prefix string, o S3Options) (*bucket, error) {
 		return nil, fmt.Errorf("bucket %q: %w; use s3://BUCKET/PREFIX", name, err)
 	}
 	endpoint, err := url.Parse(strings.TrimSuffix(o.Endpoint, "/"))
-	if err != nil || endpoint.Scheme != "http" && endpoint.Scheme != "https" || endpoint.String() != endpoint.Scheme+"://"+endpoint.Host {
+	if err != nil || (endpoint.Scheme != "http" && endpoint.Scheme != "https") || endpoint.String() != endpoint.Scheme+"://"+endpoint.Host {
 		return nil, errors.New("--s3-endpoint: expected the server's URL without a path, such as https://s3.eu-west-1.amazonaws.com")
 	}
 	keys := credentials.NewStaticV4(o.AccessKey, o.SecretKey, o.SessionToken)
@@ -107,7 +107,7 @@ func (b *bucket) findRegion(ctx context.Context) error {
 		return err
 	}, func(err error) bool {
 		status := minio.ToErrorResponse(err).StatusCode
-		return status == 0 && !errors.As(err, new(*tls.CertificateVerificationError)) ||
+		return (status == 0 && !errors.As(err, new(*tls.CertificateVerificationError))) ||
 			status >= http.StatusInternalServerError || status == http.StatusTooManyRequests || status == http.StatusRequestTimeout
 	})
 }

@@ -160,7 +160,7 @@ func suggest(env *command.Env, log *auditLog, policy *access.Policy, widen bool)
 // enclosing folder, if the key has one.
 func ruleKey(need access.Need, widen bool) string {
 	folder := need.Name[:strings.LastIndexByte(need.Name, '/')+1]
-	if need.Prefix || strings.HasSuffix(need.Name, "*") || widen && folder != "" {
+	if need.Prefix || strings.HasSuffix(need.Name, "*") || (widen && folder != "") {
 		return folder
 	}
 	return need.Name

@@ -87,7 +87,7 @@ func (b *backupEnv) openLocation(ctx context.Context) (_ context.Context, end fu
 	if b.identities, err = backup.ReadIdentities(command.TrimPath(b.identityFile)); err != nil {
 		return nil, nil, err
 	}
-	if saving := b.Cmd.Name() == "save"; location == "-" || saving && location == "/dev/stdout" {
+	if saving := b.Cmd.Name() == "save"; location == "-" || (saving && location == "/dev/stdout") {
 		b.repository, err = b.standardStream(saving)
 	} else {
 		b.repository, err = repository.New(location, b.s3)

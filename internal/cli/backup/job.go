@@ -110,7 +110,7 @@ func (e *nodeError) Error() string {
 // isPermanent reports whether the same node would fail again.
 func (e *nodeError) isPermanent() bool {
 	var problem *admin.Problem
-	return errors.As(e.cause, &problem) && !problem.Retryable || errors.As(e.cause, new(*tls.CertificateVerificationError))
+	return (errors.As(e.cause, &problem) && !problem.Retryable) || errors.As(e.cause, new(*tls.CertificateVerificationError))
 }
 
 // onAnyNode calls attempt for each node in turn, until it succeeds or fails with an error other than nodeError.

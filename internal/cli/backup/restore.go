@@ -165,7 +165,7 @@ func (r *restorer) compare(ctx context.Context, l *loadedBackup) error {
 	err = r.EachEntry(ctx, r.client, r.namespace, client.ListOptions{Prefix: r.prefix, Values: true}, func(current *client.Entry) error {
 		want := wanted[current.Key]
 		delete(wanted, current.Key)
-		if want == nil && r.keepExtra || want != nil && want.Type == current.Type && bytes.Equal(want.Value, current.Value) {
+		if (want == nil && r.keepExtra) || (want != nil && want.Type == current.Type && bytes.Equal(want.Value, current.Value)) {
 			r.summary.Unchanged++
 			return nil
 		}

@@ -65,7 +65,7 @@ func nextBatch(changes []client.Difference, limit int) []client.Difference {
 	bytes := 0
 	for i, c := range changes {
 		bytes += len(c.Key) + entryBytes(c.After)
-		if i == limit || i > 0 && bytes > restoreBatchBytes {
+		if i == limit || (i > 0 && bytes > restoreBatchBytes) {
 			return changes[:i]
 		}
 	}

@@ -54,7 +54,7 @@ func (env *Env) warnOfUnusedContext(flag, variable string, urls []string, usesKu
 	// The current context is only a default. A flag, or running as the kubectl plugin, overrides it without a
 	// warning.
 	chosenNow := usesKube || env.Changed(flag)
-	if name == "" || named == "" && chosenNow {
+	if name == "" || (named == "" && chosenNow) {
 		return
 	}
 	at, err := saved.Find(name)

@@ -66,7 +66,7 @@ func (p *DiffPrinter) Print(d *client.Difference) error {
 	if d.Before != nil && d.After != nil && encoding != oldEncoding {
 		p.line(plain, "  encoding: %s, was %s", encoding, oldEncoding)
 	}
-	if !oldIsText || !isText || old == now && !bytes.Equal(before.Value, after.Value) {
+	if !oldIsText || !isText || (old == now && !bytes.Equal(before.Value, after.Value)) {
 		p.printBytes(before.Value, after.Value)
 		return nil
 	}

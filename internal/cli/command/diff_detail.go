@@ -105,5 +105,5 @@ func isSubtleChange(a, b []byte) bool {
 		slices.Reverse(b)
 	}
 	both := slices.Concat(a, b)
-	return len(bytes.Trim(both, " \t")) == 0 || max(len(a), len(b)) <= subtleBytes && slices.Max(both) >= utf8.RuneSelf
+	return len(bytes.Trim(both, " \t")) == 0 || (max(len(a), len(b)) <= subtleBytes && slices.Max(both) >= utf8.RuneSelf)
 }

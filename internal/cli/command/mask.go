@@ -36,7 +36,7 @@ func (env *Env) maskJSON(document []byte) ([]byte, error) {
 // maskValue copies one JSON value.
 func (env *Env) maskValue(in *jsontext.Decoder, out *jsontext.Encoder, hidden bool) error {
 	kind := in.PeekKind()
-	if _, err := copyToken(in, out); err != nil || kind != '{' && kind != '[' {
+	if _, err := copyToken(in, out); err != nil || (kind != '{' && kind != '[') {
 		return err
 	}
 	for next := in.PeekKind(); next != '}' && next != ']'; next = in.PeekKind() {
@@ -71,7 +71,7 @@ func (env *Env) maskMember(in *jsontext.Decoder, out *jsontext.Encoder, hidden b
 		return hidden, env.maskValue(in, out, hidden)
 	}
 	key, err := copyToken(in, out)
-	return hidden || err == nil && env.Hides(key.String()), err
+	return hidden || (err == nil && env.Hides(key.String())), err
 }
 
 func copyToken(in *jsontext.Decoder, out *jsontext.Encoder) (jsontext.Token, error) {

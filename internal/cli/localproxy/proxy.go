@@ -73,7 +73,7 @@ func (f *failover) RoundTrip(r *http.Request) (_ *http.Response, err error) {
 		began := time.Now()
 		response, repeatable, err := f.send(r, f.endpoints[at], body)
 		abandoned := r.Context().Err() != nil
-		if err == nil && response.StatusCode != http.StatusServiceUnavailable || abandoned && time.Since(began) < slowReply {
+		if (err == nil && response.StatusCode != http.StatusServiceUnavailable) || (abandoned && time.Since(began) < slowReply) {
 			return response, err
 		}
 		f.preferred.CompareAndSwap(at, (at+1)%count)

@@ -42,7 +42,7 @@ func TestProxy(t *testing.T) {
 			r.Host, r.Header = cmp.Or(test.host, "127.0.0.1:7"), http.Header{"Origin": {test.origin}, "Cookie": {"a=b"}}
 			w := httptest.NewRecorder()
 			proxy.ServeHTTP(w, r)
-			if w.Code != status || status == 200 && w.Body.String() != "/v1/kv/pay/a%2Fb?x=1 value" {
+			if w.Code != status || (status == 200 && w.Body.String() != "/v1/kv/pay/a%2Fb?x=1 value") {
 				t.Errorf("%s: %d %s, want %d", name, w.Code, w.Body, status)
 			}
 		}

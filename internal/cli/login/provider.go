@@ -104,7 +104,7 @@ func (p *Provider) refresh(ctx context.Context, refreshToken string) (Tokens, er
 // endsSignIn reports whether an error response means that the refresh token is no longer valid. Dex reports that
 // as invalid_request with status 400, and uses the same code with status 500 for its own failures.
 func endsSignIn(failure *oauth2.RetrieveError) bool {
-	return failure.ErrorCode == "invalid_grant" || failure.ErrorCode == "invalid_request" && failure.Response.StatusCode == http.StatusBadRequest
+	return failure.ErrorCode == "invalid_grant" || (failure.ErrorCode == "invalid_request" && failure.Response.StatusCode == http.StatusBadRequest)
 }
 
 // Revoke asks the provider to invalidate the refresh token, if it offers that.
@@ -151,7 +151,7 @@ func (p *Provider) tokensOf(reply *oauth2.Token, err error, nonce string) (Token
 	switch {
 	case err != nil || json.Unmarshal(payload, &claims) != nil || claims.Exp <= claims.Iat:
 		return Tokens{}, errors.New("the provider sent no signed ID token; enable OpenID Connect for the client, without token encryption")
-	case claims.Iss != p.discovery.Issuer || nonce != "" && claims.Nonce != nonce:
+	case claims.Iss != p.discovery.Issuer || (nonce != "" && claims.Nonce != nonce):
 		return Tokens{}, errors.New("the ID token belongs to another issuer or sign-in; run the command again")
 	}
 	// Cap the remaining time at the token's lifetime, in case the local clock is behind.

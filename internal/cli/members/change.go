@@ -127,7 +127,7 @@ func (c *AdminClient) apply(ctx context.Context, decide func(*admin.Status) (adm
 		if !errors.As(err, &problem) {
 			return nil, markUnknownOutcome(err)
 		}
-		if problem.Outcome == admin.OutcomeUnknown || !problem.Retryable && problem.Code != admin.CodeNotLeader && problem.Code != admin.CodeMembershipChanged {
+		if problem.Outcome == admin.OutcomeUnknown || (!problem.Retryable && problem.Code != admin.CodeNotLeader && problem.Code != admin.CodeMembershipChanged) {
 			return nil, err
 		}
 		select {
@@ -147,7 +147,7 @@ func (e *UnknownOutcomeError) Unwrap() error { return e.error }
 // markUnknownOutcome wraps err, unless it is a node's response or a failure to connect.
 func markUnknownOutcome(err error) error {
 	operation, problem := (*net.OpError)(nil), (*admin.Problem)(nil)
-	if errors.As(err, &problem) || errors.As(err, &operation) && operation.Op == "dial" {
+	if errors.As(err, &problem) || (errors.As(err, &operation) && operation.Op == "dial") {
 		return err
 	}
 	return &UnknownOutcomeError{err}

@@ -156,7 +156,7 @@ func compareHashes(results []nodeResult) comparison {
 			if s.hash != h.Hash && !slices.Contains(result.Differ, h.Index) {
 				result.Differ = append(result.Differ, h.Index)
 			}
-			if n := len(s.nodes); n > 1 && (n > result.Nodes || n == result.Nodes && h.Index > result.Index) {
+			if n := len(s.nodes); n > 1 && (n > result.Nodes || (n == result.Nodes && h.Index > result.Index)) {
 				result.Index, result.Nodes = h.Index, n
 			}
 		}

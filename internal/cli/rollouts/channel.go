@@ -108,7 +108,7 @@ channel, you need the access permission.`,
 
 func runChannelSet(ctx context.Context, env *command.Env, opts *channelSetOptions) error {
 	tolerance, err := strconv.ParseUint(strings.TrimSuffix(opts.tolerance, "%"), 10, 8)
-	if err != nil || tolerance != 0 && !strings.HasSuffix(opts.tolerance, "%") {
+	if err != nil || (tolerance != 0 && !strings.HasSuffix(opts.tolerance, "%")) {
 		return fmt.Errorf("--tolerance is %q; use a whole percentage such as 5%%", opts.tolerance)
 	}
 	if min(opts.bake, opts.accept, opts.silence) < 0 {

@@ -118,7 +118,7 @@ func newExporter(env *command.Env, form exchange.Format, out io.Writer, director
 	if (form == exchange.ConfigMap) != (manifest.Name != "") {
 		return nil, errors.New("--format configmap and --name must be used together")
 	}
-	if form == exchange.Directory && env.Output != command.OutputText || form == exchange.Lines && env.Output == command.OutputYAML {
+	if (form == exchange.Directory && env.Output != command.OutputText) || (form == exchange.Lines && env.Output == command.OutputYAML) {
 		env.Warnf("--output %s has no effect with --format %s; for one document, use: %s render", env.Output, form, env.ProgramName())
 	}
 	switch form {

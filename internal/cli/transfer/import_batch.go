@@ -38,7 +38,7 @@ func (i *importer) writeBatches(ctx context.Context, items []exchange.Item) erro
 		// Try the writes and deletes as one transaction. If it is rejected, the batches below find the key that
 		// fails.
 		err := i.commit(ctx, i.transaction(writes), changes)
-		if !command.IsPermanentRejection(err) && !errors.Is(err, client.ErrChanged) || errors.Is(err, client.ErrOutcomeUnknown) {
+		if (!command.IsPermanentRejection(err) && !errors.Is(err, client.ErrChanged)) || errors.Is(err, client.ErrOutcomeUnknown) {
 			return err
 		}
 	}
@@ -121,7 +121,7 @@ func nextBatch(changes []change, limit int) []change {
 			continue
 		}
 		bytes += 2*len(c.key) + len(c.options.Type) + len(c.value) // the condition repeats the key
-		if writes == limit || writes > 0 && bytes > importBatchBytes {
+		if writes == limit || (writes > 0 && bytes > importBatchBytes) {
 			return changes[:n]
 		}
 		writes++
@@ -147,7 +147,7 @@ func (i *importer) write(ctx context.Context, changes []change) error {
 	if len(writes) == 0 {
 		return i.recordFinished(changes, 0)
 	}
-	if single := len(changes) == 1; single || len(writes) > 1 && !i.dryRun { // only a put has a dry run
+	if single := len(changes) == 1; single || (len(writes) > 1 && !i.dryRun) { // only a put has a dry run
 		revision, err := i.put(ctx, writes)
 		switch {
 		case err == nil:

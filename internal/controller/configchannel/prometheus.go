@@ -68,7 +68,7 @@ func expandReaders(query string, readers []string) string {
 		var quoted strings.Builder
 		for _, c := range name {
 			switch {
-			case c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z' || c >= '0' && c <= '9' || strings.ContainsRune("_-:@/", c):
+			case (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') || strings.ContainsRune("_-:@/", c):
 				quoted.WriteRune(c)
 			case c == '.':
 				quoted.WriteString("[.]")

@@ -296,12 +296,12 @@ func (c *cluster) stepPod(pod *corev1.Pod) {
 	case app.State.Terminated != nil:
 	case container.Image == "stumbling" && app.RestartCount == 0:
 		app.RestartCount, app.LastTerminationState, app.State.Running.StartedAt = 1, exit, now
-	case mode == "crash" || mode == "mixed" || mode == "late" && age >= 30*time.Second || mode == "outside" && !onTrial(pod) ||
-		container.Image == "broken" || container.Image == "needy" && mode != "cure":
+	case mode == "crash" || mode == "mixed" || (mode == "late" && age >= 30*time.Second) || (mode == "outside" && !onTrial(pod)) ||
+		container.Image == "broken" || (container.Image == "needy" && mode != "cure"):
 		exit.Terminated.StartedAt = app.State.Running.StartedAt
 		app.State = exit
 	case mode == c.revoked:
-	case mode == "unready" || mode == "stuck" && !onTrial(pod) || mode == "fading" && age >= 20*time.Second || mode == "slow" && age < 80*time.Second:
+	case mode == "unready" || (mode == "stuck" && !onTrial(pod)) || (mode == "fading" && age >= 20*time.Second) || (mode == "slow" && age < 80*time.Second):
 	default:
 		ready = corev1.ConditionTrue
 	}

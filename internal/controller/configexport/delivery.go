@@ -111,7 +111,7 @@ func (o *observed) sourceState(r readResult) configsync.ConditionReason {
 func keepObject(o *observed, condition configsync.ConditionReason) delivery {
 	status := *o.export.Status.DeepCopy()
 	switch {
-	case condition.Reason == v1.ReasonSyncPaused && (o.owns(o.object) || o.mayWrite(o.object) && status.Digest != ""):
+	case condition.Reason == v1.ReasonSyncPaused && (o.owns(o.object) || (o.mayWrite(o.object) && status.Digest != "")):
 		// Pods may start on manual changes, so undoing those must restart them.
 		status.Digest = o.digest(filesOf(o.object))
 	case condition.Reason == v1.ReasonSensitiveKeys && o.object == nil:

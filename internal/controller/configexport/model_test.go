@@ -45,11 +45,11 @@ func (w *world) store(f files) {
 func (w *world) reconcile(steps int) delivery {
 	d := decideAlone(&w.observed).delivery
 	_, nested := w.stable.content.files["a/b"]
-	if w.stable.failure.Reason != "" || len(w.stable.content.files) == 0 || nested || w.object != nil && len(w.object.GetOwnerReferences()) == 0 {
+	if w.stable.failure.Reason != "" || len(w.stable.content.files) == 0 || nested || (w.object != nil && len(w.object.GetOwnerReferences()) == 0) {
 		w.require(d.object == nil && d.restart == nil && d.ready.Reason != v1.ReasonSynced, "a bad read or a foreign ConfigMap changes nothing")
 	}
 	if d.object != nil {
-		w.owed = w.owed || w.exported != nil && !maps.Equal(w.exported, w.stable.content.files)
+		w.owed = w.owed || (w.exported != nil && !maps.Equal(w.exported, w.stable.content.files))
 		w.object, w.exported = d.object, w.stable.content.files
 	}
 	if steps > 1 && len(d.restart) > 0 {

@@ -28,7 +28,7 @@ type secondSource struct {
 }
 
 func (s *secondSource) report(_ context.Context, v store.Verdict) (*store.Document, error) {
-	if s.cutOff || s.storeDown || s.now.Before(s.downUntil) || v != s.reported && s.write() != nil {
+	if s.cutOff || s.storeDown || s.now.Before(s.downUntil) || (v != s.reported && s.write() != nil) {
 		return nil, errKilled
 	}
 	s.reported = v
@@ -104,7 +104,7 @@ func (c change) simulate(s *fixture, killAt int, downtime time.Duration) {
 	seen := map[types.UID]bool{}
 	s.until("the rollout's end", func() bool { return s.ran(c.mode, seen) > c.reached || s.candidate == "" })
 	s.require(len(seen) <= c.reached, "the candidate reached too many pods")
-	s.require(s.result == c.result || s.result == "silent" && downtime > silence, "the result is "+c.result)
+	s.require(s.result == c.result || (s.result == "silent" && downtime > silence), "the result is "+c.result)
 	s.require(s.result != "completed" || s.restarts == 1, fmt.Sprint("a change restarts the workload once, not ", s.restarts))
 	if s.result == "silent" && c.mode == "cure" {
 		s.start(c.mode) // Nothing works without it.

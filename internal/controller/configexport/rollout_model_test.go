@@ -161,7 +161,7 @@ func (s *fixture) read(_ context.Context, release string) (content, error) {
 func (s *fixture) readKeys(ctx context.Context) (content, error) { return s.read(ctx, s.keys) }
 
 func (s *fixture) report(_ context.Context, v store.Verdict) (*store.Document, error) {
-	if s.storeDown || s.now.Before(s.downUntil) || v != s.verdict && s.write() != nil {
+	if s.storeDown || s.now.Before(s.downUntil) || (v != s.verdict && s.write() != nil) {
 		return nil, errKilled
 	}
 	s.verdict, s.lastReport = v, s.now
@@ -238,7 +238,7 @@ func (s *fixture) admit(old, object client.Object) error {
 	switch o := object.(type) {
 	case nil:
 		pod, isPod := old.(*corev1.Pod)
-		s.require(onTrial(old) || isKept(old) || isPod && !isReady(pod), "the operator deletes only trials and unready pods")
+		s.require(onTrial(old) || isKept(old) || (isPod && !isReady(pod)), "the operator deletes only trials and unready pods")
 	case *corev1.Pod:
 		s.require(onTrial(old) || isKept(old), "the operator patches only trial pods")
 		s.require(len(o.Labels) == 1 && metav1.IsControlledBy(o, s.export()) && o.Spec.ActiveDeadlineSeconds != nil, "a kept pod is the export's, in no Service, and will stop")
@@ -303,7 +303,7 @@ func (s *fixture) run(d time.Duration) {
 		for _, pod := range all[*corev1.Pod](s.cluster) {
 			if onTrial(pod) && isReady(pod) && s.isNew(s.runs[pod.UID]) {
 				ready := s.now.Sub(pod.Status.Conditions[0].LastTransitionTime.Time)
-				rescues := ready >= 10*time.Second && pod.Spec.Containers[0].Image == "needy" || s.revoked == s.old
+				rescues := (ready >= 10*time.Second && pod.Spec.Containers[0].Image == "needy") || s.revoked == s.old
 				s.trialPassed = s.trialPassed || ready >= bake || rescues
 			}
 		}

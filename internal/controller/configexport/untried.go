@@ -74,7 +74,7 @@ func (g *group) holdOf(o *observed) holdKind {
 	switch {
 	case heldRestarts && updating && !isNew:
 		return holdRestarts
-	case g.podsPredateObject(o) && (!differs || heldRestarts && !updating):
+	case g.podsPredateObject(o) && (!differs || (heldRestarts && !updating)):
 		return holdRestarts
 	case differs && (isNew || !heldRestarts):
 		return holdContent
@@ -124,7 +124,7 @@ func (g *group) holdHasEnded(o *observed) bool {
 	wasRejected := attempt != nil && attempt.Failure != ""
 	hasReplicas := g.anyWorkloadOf(o, func(w *trial.Workload) bool { return w.Replicas > 0 })
 	isWritten := o.object != nil && !o.objectDiffers(o.stable.content.files)
-	return o.channelHasMoved() || !hasReplicas && !wasRejected || isWritten && g.updateHasPassed()
+	return o.channelHasMoved() || (!hasReplicas && !wasRejected) || (isWritten && g.updateHasPassed())
 }
 
 // channelHasMoved reports whether the same source has different stable content now, after a rollout, a

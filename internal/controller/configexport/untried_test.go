@@ -121,7 +121,7 @@ func eachUntriedChange(t *testing.T, test func(*testing.T, change, func(*fixture
 	withoutObject := []string{"good", "crash", "late crash", "unready", "revoked password", "no room"}
 	for way, bring := range untriedWays {
 		for name, c := range changes {
-			if name == "invalid" || way == "replace" && !slices.Contains(withoutObject, name) {
+			if name == "invalid" || (way == "replace" && !slices.Contains(withoutObject, name)) {
 				continue
 			}
 			t.Run(way+"/"+name, func(t *testing.T) {

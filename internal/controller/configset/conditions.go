@@ -153,7 +153,7 @@ func setDeliveryConditions(set *v1.ConfigSet, condition configsync.ConditionReas
 	// fail. ContentRejected never stalls for the same reason: its revert may change only the export.
 	changedInPlace := digest != status.FirstDigest
 	keysFailed := condition.Reason == v1.ReasonKeysWithdrawn || condition.Reason == v1.ReasonKeysRefused
-	stalled := keysFailed && !changedInPlace || condition.Reason == v1.ReasonChannelMismatch
+	stalled := (keysFailed && !changedInPlace) || condition.Reason == v1.ReasonChannelMismatch
 	reconciling := !stalled && condition.Reason != v1.ReasonDelivered
 	setCondition(set, v1.ConditionReconciling, reconciling, condition)
 	setCondition(set, v1.ConditionStalled, stalled, condition)

@@ -202,7 +202,7 @@ func act(ctx context.Context, d *configsync.Driver, s *configsync.Store, o *obse
 			recordWrite(d, o, next.txn, result.Revision)
 		}
 	}
-	if err := setFinalizer(ctx, d.Client, set, next.finalizer); err != nil || set.DeletionTimestamp != nil && !next.finalizer {
+	if err := setFinalizer(ctx, d.Client, set, next.finalizer); err != nil || (set.DeletionTimestamp != nil && !next.finalizer) {
 		return "", err
 	}
 	after := set.DeepCopy()

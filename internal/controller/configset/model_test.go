@@ -84,7 +84,7 @@ func (w *world) reconcile(i int, failure string, race bool) decision {
 			w.require(set.Spec.Data[name] != "", "undeclared keys prevent ownership")
 		}
 	}
-	w.require(failure != v1.ReasonForbidden || d.ownedClusterID == "" && !d.finalizer, "a refused set blocks nothing")
+	w.require(failure != v1.ReasonForbidden || (d.ownedClusterID == "" && !d.finalizer), "a refused set blocks nothing")
 	w.require(len(d.txn.If) <= maxOperations && len(d.txn.Then) <= maxOperations, "a transaction fits")
 	if race {
 		w.put(set.Spec.Prefix+w.digit(), "race", "")
@@ -115,7 +115,7 @@ func (w *world) apply(set *v1.ConfigSet, operation store.Operation) {
 		w.put(operation.Key, string(operation.Value), operation.Type)
 		return
 	}
-	w.require(set.Spec.Data[name] == "" || set.DeletionTimestamp != nil && set.Spec.Retention.WhenDeleted == v1.RetentionDelete, "declared keys stay")
+	w.require(set.Spec.Data[name] == "" || (set.DeletionTimestamp != nil && set.Spec.Retention.WhenDeleted == v1.RetentionDelete), "declared keys stay")
 	delete(w.keys, operation.Key)
 	w.deletes++
 }
@@ -156,7 +156,7 @@ func TestRandomEditsOnBothSides(t *testing.T) {
 		}
 		for n := range 18 {
 			d := w.reconcile(n%3, "", false)
-			w.require(n < 15 || len(d.txn.Then) == 0 && d.ready.Reason != v1.ReasonSyncing, "the sets come to rest")
+			w.require(n < 15 || (len(d.txn.Then) == 0 && d.ready.Reason != v1.ReasonSyncing), "the sets come to rest")
 			if set := &w.sets[n%3]; set.DeletionTimestamp != nil {
 				w.require(isFinalized(set), "a deletion ends in one pass")
 				w.create(n % 3)

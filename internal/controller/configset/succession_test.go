@@ -94,7 +94,7 @@ func TestSuccession(t *testing.T) {
 		for _, operation := range d.txn.Then {
 			got = append(got, fmt.Sprint(operation.Op, ":", operation.Key))
 		}
-		if strings.Join(got, " ") != c.want || d.finalizer && d.ready.Reason == v1.ReasonReplaced {
+		if strings.Join(got, " ") != c.want || (d.finalizer && d.ready.Reason == v1.ReasonReplaced) {
 			t.Errorf("%s: got %q and finalizer %v, want %s", name, got, d.finalizer, c.want)
 		}
 	}

@@ -64,7 +64,7 @@ func (p *proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 
 // hang returns when a request may go on, or its client has given up.
 func (p *proxy) hang(r *http.Request) error {
-	for r.Context().Err() == nil && (p.hangsAll.Load() || p.hangsWatches.Load() && isWatch(r)) {
+	for r.Context().Err() == nil && (p.hangsAll.Load() || (p.hangsWatches.Load() && isWatch(r))) {
 		time.Sleep(50 * time.Millisecond)
 	}
 	return context.Cause(r.Context())

@@ -113,7 +113,7 @@ func IdentityUpdate(o *Observed, plan Plan) (secret *corev1.Secret, stalePods []
 	ring, live := wantedKeyring(o), o.Issuer.Secret
 	foreign := live == nil && o.Owned[OwnedKey(&corev1.Secret{}, resources.IdentitySecretName(o.Cluster.Name))] != nil
 	provider, _ := wantedProvider(o, ring)
-	if !o.UsesIdentity() || foreign || len(ring.keys) == 0 && provider == nil && ring.provider == nil ||
+	if !o.UsesIdentity() || foreign || (len(ring.keys) == 0 && provider == nil && ring.provider == nil) ||
 		o.Cluster.Spec.ReconcilePolicy == v1.ReconcilePaused || len(o.Cluster.Validate()) > 0 {
 		return nil, nil, ""
 	}
@@ -129,7 +129,7 @@ func IdentityUpdate(o *Observed, plan Plan) (secret *corev1.Secret, stalePods []
 	}
 	secret = resources.IdentitySecret(resources.Input{Cluster: o.Cluster}, mustMarshal(file), mustMarshal(ring))
 	setAppliedHash(secret)
-	if live == nil || !IsUpToDate(secret, live) && !o.isLastApplyResult(secret, live) {
+	if live == nil || (!IsUpToDate(secret, live) && !o.isLastApplyResult(secret, live)) {
 		return secret, nil, ""
 	}
 	version = AppliedHash(secret)

@@ -333,7 +333,7 @@ func (p Plan) blockCopiedCluster(o *Observed) Plan {
 	origin := copiedFrom(o, p.identity.clusterID)
 	recovering := ActiveRecovery(o.Cluster) != nil || p.membership.Reason == v1.ReasonRecoveringQuorum || p.membership.Reason == v1.ReasonRecoveryBlocked
 	alone := len(p.view.voters()) == 1
-	if origin == "" || recovering || alone && p.membership.stable { // A single member has no peers to dial.
+	if origin == "" || recovering || (alone && p.membership.stable) { // A single member has no peers to dial.
 		return p
 	}
 	remedy := "To make it a separate cluster, set spec.recovery.quorumLoss.survivor to the member with the newest log (see Available) " +

@@ -122,7 +122,7 @@ func (m model) change(c change) model {
 // refusesVote reports whether the leader knows better than to give a learner a vote:
 // one that lags, or whose node hasn't run since its volume broke.
 func (m model) refusesVote(ordinal uint8) bool {
-	return m.slow == ordinal+1 || m.broken && m.down == ordinal+1
+	return m.slow == ordinal+1 || (m.broken && m.down == ordinal+1)
 }
 
 func (m model) stopPod(i int) model {
@@ -437,7 +437,7 @@ func (m *model) learners() int {
 func (m model) settled() bool {
 	for i := range m.places {
 		at, wanted := m.places[i], i < int(m.want)
-		if (at.voter != 0) != wanted || at.pod != wanted || at.outdated || at.clients != ledHere || at.learner != 0 || wanted && at.claim != at.voter || !wanted && at.claim != 0 && at.stamped && !at.kept {
+		if (at.voter != 0) != wanted || at.pod != wanted || at.outdated || at.clients != ledHere || at.learner != 0 || (wanted && at.claim != at.voter) || (!wanted && at.claim != 0 && at.stamped && !at.kept) {
 			return false
 		}
 	}

@@ -79,7 +79,7 @@ func (p membershipPlanner) next(operation *v1.Operation) memberAction {
 	op := *operation
 	ordinal, ok := resources.PodOrdinal(p.o.Cluster.Name, op.Target)
 	switch {
-	case !ok || op.Type != v1.OperationScaleIn && ordinal >= p.replicas:
+	case !ok || (op.Type != v1.OperationScaleIn && ordinal >= p.replicas):
 		return p.begin() // The spec no longer wants this member.
 	case op.Type == v1.OperationReplace && op.Step != v1.StepRemoveMember && ordinal >= p.id.members:
 		return p.begin() // The pod is gone, so there is nothing to replace.
@@ -121,7 +121,7 @@ func (p membershipPlanner) yieldsToLost(op v1.Operation) bool {
 	case v1.StepAddPod, v1.StepAddLearner, v1.StepPromote:
 		_, waits := p.awaitsAdd(op.Target)
 		member, _ := p.member(op.Target)
-		return op.Type == v1.OperationScaleOut || !waits && !member.Promotable && member.Role != roleVoter
+		return op.Type == v1.OperationScaleOut || (!waits && !member.Promotable && member.Role != roleVoter)
 	default:
 		return false
 	}
@@ -267,7 +267,7 @@ func (p membershipPlanner) lostMember(name string) (admin.Member, bool) {
 		}
 		gone := p.podRunsOtherMember(member) || p.isSilentTooLong(member) || p.hasBadData(member)
 		if member.Role == roleLearner {
-			gone = p.podRunsOtherMember(member) || !member.Promotable && p.mayRetry(name) && (p.isSilentTooLong(member) || p.hasBadData(member) || p.isJoinOverdue(name))
+			gone = p.podRunsOtherMember(member) || (!member.Promotable && p.mayRetry(name) && (p.isSilentTooLong(member) || p.hasBadData(member) || p.isJoinOverdue(name)))
 		}
 		if gone {
 			return member, true

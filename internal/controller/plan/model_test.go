@@ -351,7 +351,7 @@ func (m model) canonical() model {
 		at.was = at.claim != 0 && (at.was || at.claim == at.voter || at.claim == at.learner)
 		at.going, at.stamped, at.foreign = at.going && at.claim != 0, at.stamped && at.claim != 0, at.foreign && at.claim != 0
 		at.kept, at.outdated = at.kept && at.claim != 0, at.outdated && at.pod
-		if !at.pod || at.claim != at.voter && at.claim != at.learner {
+		if !at.pod || (at.claim != at.voter && at.claim != at.learner) {
 			at.clients = ledHere // a pod whose member was removed never serves again, and the next one does
 		}
 	}

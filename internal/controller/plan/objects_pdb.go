@@ -76,7 +76,7 @@ func evictionGuard(o *Observed, plan Plan) resources.EvictionGuard {
 // quorum. Otherwise the guard blocks all evictions.
 func guardOfLeader(v raftView) resources.EvictionGuard {
 	unhealthy, healthy := v.unhealthyVoters(), v.countHealthyVoters("")
-	if len(unhealthy) > 0 && v.quorumUnknownReason() != "" || healthy < resources.Quorum(int32(len(v.voters()))) {
+	if (len(unhealthy) > 0 && v.quorumUnknownReason() != "") || healthy < resources.Quorum(int32(len(v.voters()))) {
 		return resources.EvictionGuard{Closed: true}
 	}
 	// During a replacement, the pod of a lost voter may already run its successor.

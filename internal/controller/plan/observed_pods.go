@@ -182,6 +182,6 @@ const startingTime = 30 * time.Second
 // and its status names no cause. Only its events can then explain the delay.
 func IsSlowToStart(pod *corev1.Pod, now time.Time) bool {
 	status := nodeContainerStatus(pod)
-	waits := status == nil || status.State.Waiting != nil && waitingReasons[status.State.Waiting.Reason] == ""
+	waits := status == nil || (status.State.Waiting != nil && waitingReasons[status.State.Waiting.Reason] == "")
 	return waits && pod.Spec.NodeName != "" && pod.DeletionTimestamp == nil && now.Sub(pod.CreationTimestamp.Time) > startingTime
 }

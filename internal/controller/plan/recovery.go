@@ -125,7 +125,7 @@ func (p membershipPlanner) deleteOthers(op v1.Operation) memberAction {
 		if !ok || member == op.Target || isRetained(claim) || isMissingOrDeleting(claim) {
 			continue
 		}
-		if clusterID := claim.Annotations[v1.AnnotationClusterID]; clusterID == op.FromClusterID || clusterID == "" && outdated[member] {
+		if clusterID := claim.Annotations[v1.AnnotationClusterID]; clusterID == op.FromClusterID || (clusterID == "" && outdated[member]) {
 			if !hasClusterLabel(p.o.Cluster, claim) {
 				return p.blocked(op, v1.ReasonVolumeOwnershipUnknown, "%s needs a new volume, but %s", member, foreignClaimMessage(p.o.Cluster, claim))
 			}

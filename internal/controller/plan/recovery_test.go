@@ -134,7 +134,7 @@ func (r *recoveryWorld) run(name, file string, claim types.UID) *admin.Status {
 	status := &admin.Status{Name: name, ClusterID: at.cluster, MemberID: at.member, Address: name + ":8401", State: admin.StateAwaitingAdd, Ready: true, Term: 5}
 	for _, member := range r.members[at.cluster] {
 		if member.MemberID == at.member {
-			at.intact = at.intact || len(r.members[at.cluster]) > 0 && at.cluster != fixture.ClusterID
+			at.intact = at.intact || (len(r.members[at.cluster]) > 0 && at.cluster != fixture.ClusterID)
 			status.State, status.Role, status.LastIndex, status.LastTerm = admin.StateRunning, "Follower", 100, 4
 			status.Members = r.members[at.cluster]
 			if r.untold {

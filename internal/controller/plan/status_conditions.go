@@ -403,7 +403,7 @@ func isBrieflyUnreachable(o *Observed, plan Plan) bool {
 func keepPrevious(o *Observed, now metav1.Condition) metav1.Condition {
 	before := meta.FindStatusCondition(o.Cluster.Status.Conditions, now.Type)
 	waits := now.Type == v1.ConditionReconciling && now.Reason == v1.ReasonWaitingForLeader
-	if before == nil || before.ObservedGeneration != o.Cluster.Generation || now.Status != metav1.ConditionUnknown && !waits {
+	if before == nil || before.ObservedGeneration != o.Cluster.Generation || (now.Status != metav1.ConditionUnknown && !waits) {
 		return now
 	}
 	return *before

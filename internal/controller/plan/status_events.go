@@ -114,7 +114,7 @@ type Event struct {
 func (p Plan) StepEvents(o *Observed) []Event {
 	t := p.Step.info(o)
 	reason, message := p.DescribeStep(o)
-	if t.action == "" || t.warnOn != "" && t.warnOn != reason {
+	if t.action == "" || (t.warnOn != "" && t.warnOn != reason) {
 		return nil
 	}
 	severity := corev1.EventTypeNormal
@@ -192,5 +192,5 @@ func isAlarming(condition metav1.Condition) bool {
 	if condition.Type == v1.ConditionMembersUpdated && condition.Reason == v1.ReasonUpdatedMemberNotReady {
 		return true // In MembersReady, the same reason is normal at every start.
 	}
-	return alarmingReasons[condition.Reason] || condition.Type == v1.ConditionStalled && condition.Status == metav1.ConditionTrue
+	return alarmingReasons[condition.Reason] || (condition.Type == v1.ConditionStalled && condition.Status == metav1.ConditionTrue)
 }

@@ -25,7 +25,7 @@ type KeySecret struct {
 // encrypted.
 func encryptionStarted(o *Observed) bool {
 	last := meta.FindStatusCondition(o.Cluster.Status.Conditions, v1.ConditionEncryptionCurrent)
-	if len(o.Cluster.Status.Members) == 0 || last != nil && last.Reason != v1.ReasonEncryptionNotStarted {
+	if len(o.Cluster.Status.Members) == 0 || (last != nil && last.Reason != v1.ReasonEncryptionNotStarted) {
 		return true
 	}
 	for _, report := range o.Reports {

@@ -46,7 +46,7 @@ func TestEncryptionStartsOnlyWhenEveryPodCanStartWithTheKey(t *testing.T) {
 		w.Cluster.Status = Status(w.Observed, w.plan())
 		w.run()
 		w.expectCondition(v1.ConditionEncryptionCurrent, "False", v1.ReasonEncryptionNotStarted)
-		if resources.HasEncryptionKeys(w.StatefulSet()) || message != "MembersUpdated" && len(w.templates) != 1 {
+		if resources.HasEncryptionKeys(w.StatefulSet()) || (message != "MembersUpdated" && len(w.templates) != 1) {
 			t.Errorf("%s: the pod template changed: %q", message, w.steps)
 		}
 		w.Cluster.Spec.Encryption = nil

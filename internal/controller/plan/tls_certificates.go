@@ -42,7 +42,7 @@ func (o *Observed) UsesTLS() bool {
 	if set == nil && config == nil {
 		return o.Cluster.Spec.TLS.Mode == v1.TLSOperator
 	}
-	return set != nil && set.Annotations[v1.AnnotationTLS] != "" || config != nil && config.Annotations[v1.AnnotationTLS] != ""
+	return (set != nil && set.Annotations[v1.AnnotationTLS] != "") || (config != nil && config.Annotations[v1.AnnotationTLS] != "")
 }
 
 // OpsURL returns the base URL of a member's operations port.

@@ -164,7 +164,7 @@ func (m retention) optionalEvents() []retention {
 		deleted.cluster, deleted.made = m.cluster+1, false
 		for i, at := range m.claims {
 			seenTo := m.made && m.next() == nil && !at.earlierSet
-			deleted.claims[i].kept = !m.erases && (seenTo || !m.made && at.kept)
+			deleted.claims[i].kept = !m.erases && (seenTo || (!m.made && at.kept))
 		}
 		after = append(after, deleted)
 	}
@@ -189,7 +189,7 @@ func (m retention) settled() bool {
 		return m.claims[0].there != m.claims[1].there
 	}
 	for _, at := range m.claims {
-		if m.erases != (at.tied == m.cluster) || !m.erases && at.announced != 0 {
+		if m.erases != (at.tied == m.cluster) || (!m.erases && at.announced != 0) {
 			return false
 		}
 	}

@@ -33,7 +33,7 @@ func correctClass(o *Observed, id identity) (Step, explanation) {
 		claim := o.Claims[name]
 		// Admission may round a PVC's size. Comparing sizes only while there is no StatefulSet
 		// avoids deleting such a PVC again and again.
-		wrong := hasAnotherClass(o, claim) || set == nil && hasAnotherSize(o, claim)
+		wrong := hasAnotherClass(o, claim) || (set == nil && hasAnotherSize(o, claim))
 		switch {
 		case isUserProvided(o.Cluster, claim) || !wrong:
 		case claim.DeletionTimestamp != nil:
@@ -60,7 +60,7 @@ func isUserProvided(cluster *v1.RaftCluster, claim *corev1.PersistentVolumeClaim
 // user-provided PVC, which would be deleted with it.
 func neverStoredData(o *Observed) bool {
 	for _, claim := range o.Claims {
-		if claim.Status.Phase != corev1.ClaimPending || claim.Spec.VolumeName != "" || isUserProvided(o.Cluster, claim) && ownedByStatefulSet(claim) {
+		if claim.Status.Phase != corev1.ClaimPending || claim.Spec.VolumeName != "" || (isUserProvided(o.Cluster, claim) && ownedByStatefulSet(claim)) {
 			return false
 		}
 	}
@@ -99,7 +99,7 @@ func ofClass(class *string) string {
 // for correctClass. Otherwise it returns the zero value.
 func classUnchangeable(o *Observed, id identity) explanation {
 	template := o.claimTemplate()
-	if template == nil || ptr.Equal(template.Spec.StorageClassName, o.Cluster.Spec.Storage.StorageClassName) || !id.bootstrapped && neverStoredData(o) {
+	if template == nil || ptr.Equal(template.Spec.StorageClassName, o.Cluster.Spec.Storage.StorageClassName) || (!id.bootstrapped && neverStoredData(o)) {
 		return explanation{}
 	}
 	var unbound []string

@@ -86,7 +86,7 @@ func Read(r io.Reader, name string, format Format, prefix string, profiles ...st
 	}
 	s := newSource(prefix)
 	s.profiles = profiles
-	if format == Properties || format == Auto && formatByName(name, data) == Properties {
+	if format == Properties || (format == Auto && formatByName(name, data) == Properties) {
 		if text, converted := flatfile.FromLatin1(data); converted {
 			data = text
 			s.note("not UTF-8, so read as ISO 8859-1 like Java", name)

@@ -27,7 +27,7 @@ func eachRecord(text []byte, name string, visit func(record []byte, origin strin
 		}
 		decoder.Reset(bytes.NewBuffer(text[start:]))
 		for first := true; first || decoder.StackDepth() > 0; first = false {
-			if kind := decoder.PeekKind(); first && kind == '[' || kind == ']' {
+			if kind := decoder.PeekKind(); (first && kind == '[') || kind == ']' {
 				if _, err := decoder.ReadToken(); err != nil {
 					return syntaxError(text, name, start, err)
 				}

@@ -77,7 +77,7 @@ func withoutJSONComments(text []byte, name string) []byte {
 	// Unless the name says JSON, the result must be valid JSON. Otherwise YAML such as {url: http://a} would
 	// lose a supposed comment.
 	mediaType, _ := TypeByExtension(name)
-	if strict := document.StrictJSON(text); mediaType == jsonType || mediaType != yamlType && json.Valid(strict) {
+	if strict := document.StrictJSON(text); mediaType == jsonType || (mediaType != yamlType && json.Valid(strict)) {
 		return strict
 	}
 	return text

@@ -83,7 +83,7 @@ func TestSamplesReadAlikeInEveryEncoding(t *testing.T) {
 		for _, text := range []string{c.text, windows, string(wide), strings.ReplaceAll(c.text, "\n", "\r")} {
 			s := mustRead(t, text, c.name, c.format)
 			remarks := fmt.Sprint(s.Notes, s.Warnings)
-			if !maps.Equal(s.pairs(), c.want) || !strings.Contains(remarks, c.remark) || c.remark == "" && remarks != "[] []" {
+			if !maps.Equal(s.pairs(), c.want) || !strings.Contains(remarks, c.remark) || (c.remark == "" && remarks != "[] []") {
 				t.Errorf("%q: got %q %s, want %q %s", text, s.pairs(), remarks, c.want, c.remark)
 			}
 		}

@@ -51,7 +51,7 @@ func (s *Source) readEtcd(text []byte, name string) error {
 		if !isEtcdHeader(response.Header) && response.KVs == nil {
 			return fmt.Errorf(`%s: field "kvs" is missing; %s`, origin, want)
 		}
-		if response.More || response.KVs == nil && nonzero(response.Count) {
+		if response.More || (response.KVs == nil && nonzero(response.Count)) {
 			return fmt.Errorf("%s: the listing is incomplete; run etcdctl get without --limit and --count-only", origin)
 		}
 		keysOnly := len(response.KVs) > 0
@@ -73,7 +73,7 @@ func (s *Source) readEtcd(text []byte, name string) error {
 
 // isEtcdHeader reports whether a header can be etcd's, which omits fields that are zero.
 func isEtcdHeader(has map[string]fieldPresent) bool {
-	return has != nil && len(has) == 0 || bool(has["revision"] || has["cluster_id"] || has["member_id"] || has["raft_term"])
+	return (has != nil && len(has) == 0) || bool(has["revision"] || has["cluster_id"] || has["member_id"] || has["raft_term"])
 }
 
 func nonzero(n json.Number) bool { return n != "" && n != "0" }

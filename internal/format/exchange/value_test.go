@@ -28,7 +28,7 @@ func TestAmbiguityWarningMatchesDecoder(t *testing.T) {
 		value, err := document.Decode([]byte(scalar), yamlType)
 		_, reading, found := strings.Cut(fmt.Sprint(textfile.AmbiguousScalars([]byte(scalar))), "Conclave reads it as ")
 		if err != nil || !found || (value == scalar) != strings.HasPrefix(reading, "a string") ||
-			scalar == "0755" && !strings.Contains(reading, fmt.Sprint("becomes ", value)) {
+			(scalar == "0755" && !strings.Contains(reading, fmt.Sprint("becomes ", value))) {
 			t.Errorf("%s is %#v (%v), but the warning says %q", scalar, value, err, reading)
 		}
 	}

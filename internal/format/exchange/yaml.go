@@ -32,7 +32,7 @@ func JSONToYAML(text []byte) ([]byte, error) {
 func escapeForYAML(text []byte) []byte {
 	var out bytes.Buffer
 	for _, r := range string(text) {
-		if r >= 0x7f && r < 0xa0 || r == 0x2028 || r == 0x2029 || r == 0xfeff || r == 0xfffe || r == 0xffff {
+		if (r >= 0x7f && r < 0xa0) || r == 0x2028 || r == 0x2029 || r == 0xfeff || r == 0xfffe || r == 0xffff {
 			fmt.Fprintf(&out, "\\u%04x", r)
 			continue
 		}

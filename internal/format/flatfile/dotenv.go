@@ -71,8 +71,8 @@ func (r Reader) readVariables(text string, cutValue func(text string, lineNumber
 		}
 		raw := strings.TrimRight(text[len(left)+1:len(text)-len(rest)], " \t\n")
 		spaced := strings.HasSuffix(left, " ")
-		ambiguousSpace := exported && !spaced && (strings.HasPrefix(raw, value) && shellWords.MatchString(value) || raw == " "+value) ||
-			strings.TrimSpace(raw) == value && strings.HasSuffix(line, "\t")
+		ambiguousSpace := (exported && !spaced && ((strings.HasPrefix(raw, value) && shellWords.MatchString(value)) || raw == " "+value)) ||
+			(strings.TrimSpace(raw) == value && strings.HasSuffix(line, "\t"))
 		if err := r.Assign(Assignment{words[0], value, raw, number, exported, ambiguousSpace, spaced}); err != nil {
 			return err
 		}

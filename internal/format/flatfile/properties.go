@@ -58,7 +58,7 @@ func (r Reader) Properties(text []byte) error {
 func (s *Separator) observeComment(rawLine, line []byte, number int, previous byte) byte {
 	dashes := string(bytes.TrimRight(line[1:], " \t\f")) == "---"
 	s.Spring = dashes && len(rawLine) == len(line) && previous != line[0]
-	if s.Spring || dashes && len(line) == 4 {
+	if s.Spring || (dashes && len(line) == 4) {
 		s.Line, s.Exact = number, s.Exact || len(line) == 4
 	}
 	if s.Spring {
@@ -103,7 +103,7 @@ func FromLatin1(data []byte) (text []byte, converted bool) {
 		return data, false
 	}
 	for i, b := range data {
-		if _, size := utf8.DecodeRune(data[i:]); size > 1 || b == 0 || b >= 0x80 && b < 0xa0 {
+		if _, size := utf8.DecodeRune(data[i:]); size > 1 || b == 0 || (b >= 0x80 && b < 0xa0) {
 			return data, false
 		}
 		text = utf8.AppendRune(text, rune(b))

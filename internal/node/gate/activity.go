@@ -34,8 +34,8 @@ func (c *Call) viewIfAnyReadable(ctx context.Context, namespace string, readOpts
 // mayReadPart reports whether the caller may read any key of a namespace.
 func (c *Call) mayReadPart(namespace string) bool {
 	reads := func(g access.Grant) bool { return slices.Contains(g.May, access.Read) }
-	return c.policy.Mode(namespace) != access.Enforced && !c.caller.Confined ||
-		c.authErr == nil && slices.ContainsFunc(c.policy.GrantsFor(c.caller, namespace), reads)
+	return (c.policy.Mode(namespace) != access.Enforced && !c.caller.Confined) ||
+		(c.authErr == nil && slices.ContainsFunc(c.policy.GrantsFor(c.caller, namespace), reads))
 }
 
 // ActivityPage is a page whose changes have no values. Summarize reads them one at a time.

@@ -69,7 +69,7 @@ func (c *Call) RequireNamedAuthors(namespace string, channel *config.Channel) er
 
 func (c *Call) checkNoAnonymousWriter(namespace, prefix string) error {
 	overlaps := func(key string) bool {
-		return strings.HasPrefix(key, prefix) || (key == "" || strings.HasSuffix(key, "/")) && strings.HasPrefix(prefix, key)
+		return strings.HasPrefix(key, prefix) || ((key == "" || strings.HasSuffix(key, "/")) && strings.HasPrefix(prefix, key))
 	}
 	for _, grant := range c.policy.Grants(access.Anonymous, namespace) {
 		if (slices.Contains(grant.May, access.Write) || slices.Contains(grant.May, access.Rollback)) && slices.ContainsFunc(grant.Keys, overlaps) {
@@ -83,7 +83,7 @@ func (c *Call) checkNoAnonymousWriter(namespace, prefix string) error {
 // channel with approvers or changes its policy.
 func (c *Call) admitApprovalPolicyChange(ctx context.Context, old *config.Channel, change *config.SetChannel) error {
 	next, need := change.Channel, access.Need{Right: access.Access, Namespace: change.Namespace, Prefix: true}
-	if !old.Guarded() && !next.Guarded() || old != nil && next != nil && old.Policy.Equal(&next.Policy) || slices.Contains(c.needs, need) {
+	if (!old.Guarded() && !next.Guarded()) || (old != nil && next != nil && old.Policy.Equal(&next.Policy)) || slices.Contains(c.needs, need) {
 		return nil
 	}
 	return c.Admit(ctx, slices.Concat(c.needs, []access.Need{need}))
@@ -95,7 +95,7 @@ func (c *Call) recheckApproval(old *config.Channel, change *config.SetChannel) e
 	switch next := change.Channel; {
 	case !next.Guarded():
 		return nil
-	case !old.Guarded() || next.Rollout.State != config.RolloutNone && next.Rollout.Start == 0:
+	case !old.Guarded() || (next.Rollout.State != config.RolloutNone && next.Rollout.Start == 0):
 		// The change adds approvers, or starts a rollout.
 		return c.RequireNamedAuthors(change.Namespace, next)
 	case next.Rollout.ApprovedBy != old.Rollout.ApprovedBy:

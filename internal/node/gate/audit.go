@@ -93,7 +93,7 @@ func (c *Call) record(err error) error {
 		d := c.policy.DecideFor(c.caller, need)
 		// In report mode, each missing permission gets a line, because rules are suggested from those lines. A
 		// denied request gets a line for only its first denied permission.
-		if v := c.decisionOf(d); v == wouldRefuse || v == denied && !denialAudited || c.decision != denied && c.shouldAudit(need) {
+		if v := c.decisionOf(d); v == wouldRefuse || (v == denied && !denialAudited) || (c.decision != denied && c.shouldAudit(need)) {
 			denialAudited = denialAudited || v == denied
 			c.audit(need, v, d.Rule(), err)
 		}

@@ -91,7 +91,7 @@ func (c *Call) redactFinding(namespace string, f config.Finding) (_ config.Findi
 // warnOfFindings adds a Conclave-Warning for each finding of a put whose dry run returned err.
 func (c *Call) warnOfFindings(ctx context.Context, put config.Put, err error) {
 	header, view := c.request.ReplyHeader, c.gate.store.Current()
-	if header == nil || err != nil && !errors.Is(err, config.ErrSchema) {
+	if header == nil || (err != nil && !errors.Is(err, config.ErrSchema)) {
 		return
 	}
 	operation := config.Operation{Kind: config.OperationPut, Key: put.Key, Value: put.Value, MediaType: put.MediaType}

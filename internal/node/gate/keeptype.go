@@ -14,7 +14,7 @@ import (
 // state, and needs no read permission.
 func (c *Call) ResolveMediaType(ctx context.Context, put config.Put) (string, error) {
 	old := c.gate.store.Current().Get(put.Namespace, put.Key)
-	if old == nil || !document.IsJSON(old.MediaType) && !document.IsYAML(old.MediaType) {
+	if old == nil || (!document.IsJSON(old.MediaType) && !document.IsYAML(old.MediaType)) {
 		return put.MediaType, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, c.gate.options.WriteTimeout)

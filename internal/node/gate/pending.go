@@ -49,7 +49,7 @@ func releaseLacksChange(view *config.View, revision *config.Revision, policy *co
 			return true
 		}
 		running, _ := pinned.GetAt(change.Namespace, change.Entry.Key, pinned.Revision) // A release is never pruned.
-		if (running == nil) != change.Entry.Deleted() || running != nil && (running.MediaType != change.Entry.MediaType || !bytes.Equal(running.Value, change.Entry.Value)) {
+		if (running == nil) != change.Entry.Deleted() || (running != nil && (running.MediaType != change.Entry.MediaType || !bytes.Equal(running.Value, change.Entry.Value))) {
 			return true
 		}
 	}

@@ -54,7 +54,7 @@ func (c *Call) Act(ctx context.Context, view *config.View, queryPrefix string, c
 func (c *Call) applyAction(ctx context.Context, view *config.View, queryPrefix string, channel *config.Channel, a *RolloutAction) (*config.Channel, error) {
 	r, namespace := &channel.Rollout, c.request.Namespace
 	switch {
-	case channel.Held != "" && (a.Action == "start" && !a.Now || a.Action == "undo" || a.Action == "retry"):
+	case channel.Held != "" && ((a.Action == "start" && !a.Now) || a.Action == "undo" || a.Action == "retry"):
 		return nil, fmt.Errorf("%w: it is held (%s); %s", rollout.ErrState, channel.Held, heldChannelRemedy(channel))
 	case a.Action == "start":
 		return c.startRollout(ctx, view, queryPrefix, channel, a)

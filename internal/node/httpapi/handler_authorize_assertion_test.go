@@ -98,7 +98,7 @@ func TestAWriteUnderAConfigSetNamesTheOwner(t *testing.T) {
 		}
 		got := send(t, a.serve(), c.request)
 		warning := got.header.Get("Conclave-Warning")
-		if got.status >= 300 || !strings.Contains(warning, c.want) || c.want == "" && warning != "" {
+		if got.status >= 300 || !strings.Contains(warning, c.want) || (c.want == "" && warning != "") {
 			t.Errorf("%s: got %d %s with the warning %q, want %q", name, got.status, got.body, warning, c.want)
 		}
 	}

@@ -28,7 +28,7 @@ func specifiedRights(method, path string) []access.Right {
 		return []access.Right{access.Right(resource)}
 	case (resource == "schemas" && method != "GET" && method != "HEAD") || resource == "rollback":
 		return []access.Right{access.Right(resource), access.Read}
-	case resource == "txn" || resource == "check" || resource == "revert" || resource == "rollouts" || method == "PATCH" || (resource == "releases" || resource == "channels") && (method == "PUT" || method == "DELETE"):
+	case resource == "txn" || resource == "check" || resource == "revert" || resource == "rollouts" || method == "PATCH" || ((resource == "releases" || resource == "channels") && (method == "PUT" || method == "DELETE")):
 		return []access.Right{access.Write, access.Read}
 	case method == "PUT" || method == "DELETE":
 		return []access.Right{access.Write}
@@ -156,7 +156,7 @@ func TestOpenAndReportServeAnyCredentials(t *testing.T) {
 		for mode, mark := range map[access.Mode]string{access.Open: "", access.Report: "would-refuse"} {
 			for _, token := range []string{"", "wrong", access.TokenPrefix + "unknown", identitytest.New(t).Token(account)} {
 				got := newPopulatedAPI(t, mode).do(as(token, q))
-				if slices.Contains(rights, access.Access) || token != "" && (q.target == "/v1/whoami" || q.target == "/v1/can-i") {
+				if slices.Contains(rights, access.Access) || (token != "" && (q.target == "/v1/whoami" || q.target == "/v1/can-i")) {
 					got.want(t, 401, "-")
 				} else if got.wantServed(t); rights != nil {
 					got.wantHeader(t, map[string]string{"Conclave-Access": mark})

@@ -68,7 +68,7 @@ func TestStalledReadersGiveWayToOtherRenders(t *testing.T) {
 	}
 	cut := 0
 	for _, response := range stalled {
-		if n, err := io.Copy(io.Discard, response.Body); isTimeout(err) || err == nil && n < 4<<20 {
+		if n, err := io.Copy(io.Discard, response.Body); isTimeout(err) || (err == nil && n < 4<<20) {
 			t.Fatalf("a reader got %d bytes and %v", n, err)
 		} else if err != nil {
 			cut++

@@ -106,7 +106,7 @@ func FuzzRead(f *testing.F) {
 				return // it may take its time
 			}
 			got := fuzzAPI(t).do(q)
-			refused := got.status == 400 || path == "/v1/render/pay" && got.status == 409
+			refused := got.status == 400 || (path == "/v1/render/pay" && got.status == 409)
 			if got.status != 200 && !refused {
 				t.Errorf("%q: status %d", q.target, got.status)
 			}

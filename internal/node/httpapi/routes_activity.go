@@ -96,7 +96,7 @@ func (a *activityRead) readOnce(ctx context.Context, call *gate.Call, readOpts c
 	for i := range a.bodies {
 		a.bodies[i] = newActivityBody(&page.Revisions[i], summaries[i])
 	}
-	return len(a.bodies) > 0 || a.next != 0 || a.events && a.floor != 0, nil // The next read wouldn't report the gap.
+	return len(a.bodies) > 0 || a.next != 0 || (a.events && a.floor != 0), nil // The next read wouldn't report the gap.
 }
 
 func (a *activityRead) reply(w http.ResponseWriter) error {

@@ -300,7 +300,7 @@ func TestRevertChecksEachKeyAndHidesUnreadable(t *testing.T) {
 			a.protect(access.Enforced)
 			a.setAccess("pay", access.Document{Rules: c.rules})
 			readsAll := slices.Contains(c.rules[0].May, access.Read)
-			if got := a.app(revertPost(query, "1")); got.status != c.status || !readsAll && strings.Contains(got.body, "hidden") {
+			if got := a.app(revertPost(query, "1")); got.status != c.status || (!readsAll && strings.Contains(got.body, "hidden")) {
 				t.Errorf("%v: status %d: %s", c.rules, got.status, got.body)
 			}
 		}

@@ -21,7 +21,7 @@ func (h *Handler) serveConsole(w http.ResponseWriter, r *http.Request) bool {
 		h.Console.ServeHTTP(w, r)
 		return true
 	}
-	if r.URL.Path != "/" && r.URL.Path != "/console" || !slices.Contains(readMethods, r.Method) {
+	if (r.URL.Path != "/" && r.URL.Path != "/console") || !slices.Contains(readMethods, r.Method) {
 		return false
 	}
 	if r.URL.Path == "/" && !prefers(r.Header["Accept"], "text/html", jsonMediaType) {

@@ -143,7 +143,7 @@ func readDiffCursor(cursor string, o *config.DiffOptions) error {
 	if fromErr != nil || toErr != nil || config.CheckKey(parts[2]) != nil {
 		return errBadCursor("not a cursor of this store; pass next from the previous page unchanged")
 	}
-	if o.FromRelease == "" && from != o.From || o.To != 0 && to != o.To || !strings.HasPrefix(parts[2], o.Prefix) {
+	if (o.FromRelease == "" && from != o.From) || (o.To != 0 && to != o.To) || !strings.HasPrefix(parts[2], o.Prefix) {
 		return errBadCursor(fmt.Sprintf("it belongs to another diff, from %d to %d", from, to))
 	}
 	o.From, o.To, o.After = from, to, parts[2]

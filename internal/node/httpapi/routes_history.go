@@ -76,7 +76,7 @@ func historyPage(view *config.View, to target, upTo uint64, limit int) (entries 
 	for e := range view.History(to.namespace, to.name, upTo) {
 		n := len(entries)
 		size += len(e.Value)
-		if n == limit || n > 0 && size > config.MaxValueBytes {
+		if n == limit || (n > 0 && size > config.MaxValueBytes) {
 			return entries, strconv.FormatUint(e.ModRevision, 10)
 		}
 		entries = append(entries, e)

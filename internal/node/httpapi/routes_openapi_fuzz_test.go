@@ -104,15 +104,15 @@ func checkOperation(t *testing.T, c *contract, a *api, r *http.Request, w *httpt
 	}
 	got := reply{w.Code, w.Header(), w.Body.String()}
 	checkEveryReply(t, got)
-	if w.Code >= 400 && w.Code != http.StatusGatewayTimeout || w.Code < 400 && (r.Method == http.MethodGet || r.Method == http.MethodHead) {
+	if (w.Code >= 400 && w.Code != http.StatusGatewayTimeout) || (w.Code < 400 && (r.Method == http.MethodGet || r.Method == http.MethodHead)) {
 		if now := a.store.Revision(); now != before {
 			t.Errorf("%s %s: status %d, and revision %d became %d", r.Method, r.URL, w.Code, before, now)
 		}
 	}
 	if w.Code >= 400 {
 		p := got.problem(t)
-		if codes := problemCodes(documented.Value); p.Status != w.Code || p.Title == "" || p.RequestID == "" || p.Outcome != "rejected" && p.Outcome != "unknown" ||
-			!slices.Contains(codes, p.Code) && !httpapi.IsInvalid(p.Code) {
+		if codes := problemCodes(documented.Value); p.Status != w.Code || p.Title == "" || p.RequestID == "" || (p.Outcome != "rejected" && p.Outcome != "unknown") ||
+			(!slices.Contains(codes, p.Code) && !httpapi.IsInvalid(p.Code)) {
 			t.Errorf("%s %s: %+v, and the codes of status %d are %v", r.Method, r.URL, p, w.Code, codes)
 		}
 		if strings.Contains(got.body, secret) {

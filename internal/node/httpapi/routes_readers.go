@@ -66,7 +66,7 @@ func (q *renderRead) parseReaderHeaders(header http.Header) error {
 func (q *renderRead) report(ctx context.Context, call *gate.Call, result *renderResult, err error) {
 	alreadyReported, unrenderable := q.reported, errors.Is(err, config.ErrRender) || errors.Is(err, config.ErrTooLarge)
 	q.reported = true
-	if q.reader == nil || q.Explain || err != nil && !unrenderable {
+	if q.reader == nil || q.Explain || (err != nil && !unrenderable) {
 		return
 	}
 	r, current, release, choice := *q.reader, false, q.readOpts.Release, rollout.Choice{}

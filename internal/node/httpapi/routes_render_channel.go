@@ -58,7 +58,7 @@ func (q *renderRead) render(ctx context.Context, call *gate.Call, readOpts confi
 	}
 	doc, meta, served, err := call.RenderChannel(ctx, q.Key, readOpts, c.name, q.reader)
 	// A reader reports only at the start of a poll, and must learn that its candidate became stable.
-	c.mustRepoll = q.reader != nil && (c.served.Release != "" && served.Choice != c.served.Choice || served.MaxWait < q.wait.timeout)
+	c.mustRepoll = q.reader != nil && ((c.served.Release != "" && served.Choice != c.served.Choice) || served.MaxWait < q.wait.timeout)
 	c.served = served
 	c.sendsAdvice = err == nil && q.reader != nil && q.reader.Facts.Kind != ""
 	if c.sendsAdvice {

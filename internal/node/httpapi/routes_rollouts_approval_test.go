@@ -205,7 +205,7 @@ func TestAnApprovalThatRacesAStartCoversNothing(t *testing.T) {
 		approval, done := r.approval(), make(chan reply)
 		go func() { done <- r.by("b", approval) }()
 		r.ok("a", actionOf("start"))
-		if got := <-done; got.status != 200 && got.status != 412 || !r.channel().AwaitsApproval() {
+		if got := <-done; (got.status != 200 && got.status != 412) || !r.channel().AwaitsApproval() {
 			t.Fatalf("the approval got %d, and the rollout is %+v", got.status, r.channel().Rollout)
 		}
 	}
@@ -375,7 +375,7 @@ func TestNoReaderGetsUnapprovedContentInRandomHistories(t *testing.T) {
 			h.step(n)
 			for _, reader := range []string{"X-Plain: curl", "Conclave-Reader: first", "Conclave-Reader: second"} {
 				got := h.by("viewer", getOf(liveRender, reader))
-				if got.status == 200 && !h.approved[got.body] || got.status != 200 && len(h.approved) > 0 {
+				if (got.status == 200 && !h.approved[got.body]) || (got.status != 200 && len(h.approved) > 0) {
 					t.Fatalf("seed %d, step %d: %s got %d %s from %+v", seed, n, reader, got.status, got.body, h.channel())
 				}
 				if strings.HasSuffix(got.header.Get("Conclave-Release"), "candidate") {

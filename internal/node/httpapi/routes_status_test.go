@@ -308,7 +308,7 @@ func checkProblem(t *testing.T, c statusCase, got reply) {
 	if p.RequestID == "" || p.Title == "" || p.Type != "/problems/"+strings.ReplaceAll(c.code, "_", "-") {
 		t.Errorf("problem %+v lacks a request ID, a title or its type", p)
 	}
-	if strings.Contains(got.body, "value-that") || strings.Contains(got.body, errBroken.Error()) && c.status == 500 {
+	if strings.Contains(got.body, "value-that") || (strings.Contains(got.body, errBroken.Error()) && c.status == 500) {
 		t.Errorf("problem %s reveals too much", got.body)
 	}
 	after, _ := strconv.Atoi(got.header.Get("Retry-After"))

@@ -178,7 +178,7 @@ func TestAWatchWhoseCursorIsPrunedIsToldToResync(t *testing.T) {
 		lines := a.watch(t, request{target: "/v1/watch/pay?from=1", header: []string{"Accept: application/x-ndjson"}})
 		for _, w := range []*testWatch{idle, late, lines} {
 			events := w.events()
-			if len(events) != 1 || events[0].String() != fmt.Sprint("resync ", oldest) || events[0].ID != "" || !w.lines && !events[0].emptyIDs {
+			if len(events) != 1 || events[0].String() != fmt.Sprint("resync ", oldest) || events[0].ID != "" || (!w.lines && !events[0].emptyIDs) {
 				t.Errorf("events %+v", events)
 			}
 			if !w.over() || w.cut {

@@ -33,7 +33,7 @@ func (a *Authenticator) identifyCertificate(t *trust, c *connection, chain []*x5
 		return a.verifyCertificate(t, chain, now)
 	}
 	v := c.certificate.Load()
-	if v == nil || v.userCAs != t.userCAs || v.adminCAs != t.adminCAs || !v.validUntil.IsZero() && !now.Before(v.validUntil) {
+	if v == nil || v.userCAs != t.userCAs || v.adminCAs != t.adminCAs || (!v.validUntil.IsZero() && !now.Before(v.validUntil)) {
 		v = &certificateResult{userCAs: t.userCAs, adminCAs: t.adminCAs}
 		v.caller, v.err = a.verifyCertificate(t, chain, now)
 		v.validUntil = v.caller.Expires

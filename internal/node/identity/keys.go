@@ -112,7 +112,7 @@ func (s *keySet) signsFor(id, issuer string) bool {
 			return true
 		}
 		claimed = claimed || named
-		takesUnclaimed = takesUnclaimed || i.Name == issuer && len(i.KeyIDs) == 0
+		takesUnclaimed = takesUnclaimed || (i.Name == issuer && len(i.KeyIDs) == 0)
 	}
 	return takesUnclaimed && !claimed
 }

@@ -32,7 +32,7 @@ func TestTheStartNamesEachMistakeInTheIdentityFile(t *testing.T) {
 		check(t, os.WriteFile(path, []byte(c.file), 0o600))
 		a := New(Options{File: path, Logger: slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelWarn}))})
 		logged := strings.ReplaceAll(log.String(), `\"`, `"`)
-		if !strings.Contains(logged, c.want) || c.want == "" && logged != "" || strings.Contains(logged, "SECRET") ||
+		if !strings.Contains(logged, c.want) || (c.want == "" && logged != "") || strings.Contains(logged, "SECRET") ||
 			(a.Status().FileError == "") != c.usable || strings.Contains(logged, "nobody can sign in") == c.usable {
 			t.Errorf("%s\nwant %q, and usable = %v; the log:\n%s", c.file, c.want, c.usable, logged)
 		}

@@ -38,7 +38,7 @@ var onlyPath = map[role]string{roleBackup: backupPath, roleRestore: restorePath}
 // while it is needed.
 func (r role) readTokens(file string) ([][]byte, error) {
 	if onlyPath[r] != "" {
-		if info, err := os.Stat(file); errors.Is(err, os.ErrNotExist) || err == nil && info.Size() == 0 {
+		if info, err := os.Stat(file); errors.Is(err, os.ErrNotExist) || (err == nil && info.Size() == 0) {
 			return nil, nil
 		}
 	}

@@ -49,5 +49,5 @@ func isLoopbackHost(hostport string) bool {
 		host = strings.Trim(hostport, "[]")
 	}
 	addr, err := netip.ParseAddr(host)
-	return host == "localhost" || err == nil && addr.Unmap().IsLoopback()
+	return host == "localhost" || (err == nil && addr.Unmap().IsLoopback())
 }

@@ -97,7 +97,7 @@ func (w *Network) CheckAddress(ctx context.Context, running *replica.Replica) {
 	if self.Address != w.Self.Address {
 		actualAddress = w.Self.Address
 	}
-	if !isMember || ip != "" && actualAddress == "" {
+	if !isMember || (ip != "" && actualAddress == "") {
 		return // nothing is recorded, or the hosts file confirms it
 	}
 	g.mu.Lock()

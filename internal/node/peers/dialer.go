@@ -171,7 +171,7 @@ func isIPAddress(host string) bool {
 // isTimeout reports whether a lookup timed out.
 func isTimeout(err error) bool {
 	failure := (*net.DNSError)(nil)
-	return errors.As(err, &failure) && failure.IsTimeout || errors.Is(err, context.DeadlineExceeded)
+	return (errors.As(err, &failure) && failure.IsTimeout) || errors.Is(err, context.DeadlineExceeded)
 }
 
 // refresh periodically resolves the peers' hosts, until ctx ends. A failed lookup keeps the cached addresses.

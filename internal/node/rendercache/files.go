@@ -111,7 +111,7 @@ func (doc *Document) unchanged(view *config.View, since, revision uint64) bool {
 	}
 	for i, source := range doc.sources {
 		entry, err := view.GetAt(doc.key.Namespace, source, revision)
-		if err != nil || entry == nil && doc.sourceRevisions[i] != 0 || entry != nil && entry.ModRevision != doc.sourceRevisions[i] {
+		if err != nil || (entry == nil && doc.sourceRevisions[i] != 0) || (entry != nil && entry.ModRevision != doc.sourceRevisions[i]) {
 			return false
 		}
 	}

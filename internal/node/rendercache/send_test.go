@@ -31,7 +31,7 @@ func (r pacedReader) Write(chunk []byte) (int, error) {
 func sendTo(t *testing.T, c *Cache, namespace string, pause time.Duration) <-chan struct{} {
 	t.Helper()
 	doc, isNew, err := c.acquire(Key{Namespace: namespace}, 0, 0)
-	if err != nil || isNew && !c.reserve(doc, testDocumentBytes) {
+	if err != nil || (isNew && !c.reserve(doc, testDocumentBytes)) {
 		t.Fatalf("no room for %s: %v", namespace, err)
 	}
 	reader := pacedReader{pause, make(chan struct{})}

@@ -72,7 +72,7 @@ func Involvement(view *config.View, namespace string, c *config.Channel, author 
 		since = stable.Revision
 	}
 	err = visitChangedKeys(view, namespace, c, func(key string, after *config.Entry) bool {
-		if after != nil && after.Author == author || wroteBetween(view, namespace, key, author, since, candidate.Revision) {
+		if (after != nil && after.Author == author) || wroteBetween(view, namespace, key, author, since, candidate.Revision) {
 			found = "changed " + key
 		}
 		return found == ""

@@ -177,7 +177,7 @@ type lateReaders struct {
 
 // isBehind reports whether a selected reader hasn't reported an acceptance at or after a time.
 func (r *reader) isBehind(at time.Duration) bool {
-	return r.isPending() || r.acceptsCandidate() && r.lastSeen < at
+	return r.isPending() || (r.acceptsCandidate() && r.lastSeen < at)
 }
 
 // lateReadersAt returns the readers that block the step, and haven't reported an acceptance at or after a time.

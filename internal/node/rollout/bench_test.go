@@ -85,7 +85,7 @@ func BenchmarkLeaderSecond(b *testing.B) {
 				}
 			}
 			b.ReportMetric((cpuTime(b)-before).Seconds()/float64(b.N), "cores")
-			if rows, _ := table.Size(); rows != readers || name == "rollout" && decision.Progress.BakeLeftMillis == 0 {
+			if rows, _ := table.Size(); rows != readers || (name == "rollout" && decision.Progress.BakeLeftMillis == 0) {
 				b.Fatalf("%d rows, progress %+v", rows, decision.Progress)
 			}
 		})

@@ -127,7 +127,7 @@ func selectionInputOf(c *config.Channel, report *readertable.Report) selectionIn
 	input.roles = rolesOf(&c.Fleet, input.hash)
 	if input.traits.NeedsRescue { // Only these readers need groupRescued.
 		entry := entryFor(&c.Fleet, groupID(&report.Request))
-		input.groupRescued = entry != nil && entry.Rescued || exportGroupIsRescued(&c.Fleet, report.Facts.Group)
+		input.groupRescued = (entry != nil && entry.Rescued) || exportGroupIsRescued(&c.Fleet, report.Facts.Group)
 	}
 	return input
 }

@@ -334,7 +334,7 @@ func TestARolloutWaitsForItsOnlyAffectedReaderToReturn(t *testing.T) {
 	f.deliver(f.newReport("restarting", readertable.Leaving))
 	in := rollout.Input{Channel: f.channel, Level: f.level, Readers: f.table.Channel("pay", "live"), Now: f.now}
 	in.Effects = map[*readertable.Request]rollout.Effect{in.Readers.Rows[0].Request: rollout.Unchanged, in.Readers.Rows[1].Request: rollout.Changed}
-	if d := rollout.Decide(in, rollout.Timers{}); d.Next != nil && d.Next.Rollout != f.channel.Rollout || !strings.Contains(d.Progress.Waiting, "restarting has left") {
+	if d := rollout.Decide(in, rollout.Timers{}); (d.Next != nil && d.Next.Rollout != f.channel.Rollout) || !strings.Contains(d.Progress.Waiting, "restarting has left") {
 		t.Errorf("decided %+v, waiting for %s", d.Next, d.Progress.Waiting)
 	}
 }

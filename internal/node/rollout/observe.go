@@ -123,7 +123,7 @@ func (d *decider) failureIsOutdated(r *reader) bool {
 	h := &r.row.History
 	beforeHaltEnded := h.FailedAt < d.timers.resumedAt
 	// It failed on both releases, as in an outage, and now works on one of them.
-	worksAgain := r.stable == works || r.hasCandidate && h.Accepts
+	worksAgain := r.stable == works || (r.hasCandidate && h.Accepts)
 	recoveredFromOutage := h.StableAtFailure == fails && worksAgain
 	// It left after its failure, and its replacement with the same name fails on the stable release.
 	replacedByAnotherImage := r.stable == fails && h.JoinedAt > h.FailedAt
@@ -131,7 +131,7 @@ func (d *decider) failureIsOutdated(r *reader) bool {
 	// candidate for a whole bake.
 	failedOnStableLater := r.stable == fails && h.FailedOnStableAt > h.FailedAt
 	bakedOnCandidate := r.hasCandidate && h.Accepts && r.lastSeen-h.AcceptedAt >= d.policy.Bake
-	return beforeHaltEnded || recoveredFromOutage || replacedByAnotherImage || failedOnStableLater && bakedOnCandidate
+	return beforeHaltEnded || recoveredFromOutage || replacedByAnotherImage || (failedOnStableLater && bakedOnCandidate)
 }
 
 // mayHaveGotCandidate reports whether a silent reader may have the candidate.

@@ -61,7 +61,7 @@ func (d *decider) missingSuspects() []uint64 {
 // belongsToSuspects reports whether the reader belongs in Fleet.Suspects. It stays there from its failure on the
 // candidate until it leaves, or fails on the stable release too.
 func (d *decider) belongsToSuspects(r *reader) bool {
-	return r.class == suspect || d.isListedSuspect(r) && r.stable != fails
+	return r.class == suspect || (d.isListedSuspect(r) && r.stable != fails)
 }
 
 // belongsToRetries reports whether a reader that fails on both releases should have the stable one again.

@@ -127,10 +127,10 @@ func (r *reader) workloadUpdate() readertable.Update {
 // election. That applies to exports, and to readers of the candidate that don't fail on the stable release,
 // until they leave.
 func (r *reader) owesVerdict() bool {
-	if r.presence == departed || r.stable == fails && !r.isExport() {
+	if r.presence == departed || (r.stable == fails && !r.isExport()) {
 		return false
 	}
-	return r.isExport() || r.hasCandidate || r.selected && r.reports()
+	return r.isExport() || r.hasCandidate || (r.selected && r.reports())
 }
 
 // verifies reports whether the reader's acceptance means that its program read the document.

@@ -135,7 +135,7 @@ const WrittenBroken = "was written, but doesn't parse as"
 // needn't parse it. The check builds no syntax tree.
 func PlainlyParses(p Part) bool {
 	format := formatOf(p)
-	return format == "" || format == JSON && json.Valid(p.Value)
+	return format == "" || (format == JSON && json.Valid(p.Value))
 }
 
 // Mistake returns a file's syntax error, or nil. The format follows from the media type, or else from the name.
@@ -153,7 +153,7 @@ func (w *Workspace) Mistake(p Part) *DecodeError {
 // before or after a name, which is a syntax error in the other formats.
 func (w *Workspace) checkAsFile(p Part) error {
 	// SOPS wraps a format that it doesn't know in JSON.
-	if hasEnvelope(p.Value) || IsEncrypted(p.Value) && json.Valid(p.Value) {
+	if hasEnvelope(p.Value) || (IsEncrypted(p.Value) && json.Valid(p.Value)) {
 		return nil
 	}
 	file := w.newFile()

@@ -43,8 +43,8 @@ func encodingOf(value []byte, mediaType string) (encoding.Encoding, []byte) {
 	}
 	// Distrust some labels if the value is valid UTF-8: some HTTP libraries label everything Latin-1, and JSON
 	// is UTF-8 by definition.
-	mayBeMislabelled := declared == charmap.Windows1252 || structured && !bytes.ContainsAny(value, "\x00\x1b")
-	if declared == unicode.UTF8 || mayBeMislabelled && utf8.Valid(value) {
+	mayBeMislabelled := declared == charmap.Windows1252 || (structured && !bytes.ContainsAny(value, "\x00\x1b"))
+	if declared == unicode.UTF8 || (mayBeMislabelled && utf8.Valid(value)) {
 		return nil, value
 	}
 	return declared, value

@@ -124,8 +124,8 @@ func (f *fileMerge) render(sources []Part) (Result, error) {
 	sourceFormat := formatOf(sources[0])
 	// A reader that asks for JSON can't take comments or a byte order mark.
 	asStored := len(sources) == 1 && !o.Explain &&
-		(o.Format == "" || o.Format == sourceFormat && (sourceFormat != JSON || json.Valid(last.Value) && utf8.Valid(last.Value)))
-	if asStored && (o.Profile == "" || sourceFormat != YAML && sourceFormat != Properties) {
+		(o.Format == "" || (o.Format == sourceFormat && (sourceFormat != JSON || (json.Valid(last.Value) && utf8.Valid(last.Value)))))
+	if asStored && (o.Profile == "" || (sourceFormat != YAML && sourceFormat != Properties)) {
 		return f.storedResult(last)
 	}
 	if o.Format == "" {
@@ -138,7 +138,7 @@ func (f *fileMerge) render(sources []Part) (Result, error) {
 	}
 	f.checkConditions()
 	if asStored && !slices.ContainsFunc(f.sections, isConditional) &&
-		(len(f.sections) <= 1 || f.inTree && f.correctsOrWarns(f.sections[1].root, fixDocuments)) {
+		(len(f.sections) <= 1 || (f.inTree && f.correctsOrWarns(f.sections[1].root, fixDocuments))) {
 		return f.storedResult(last)
 	}
 	body, err := f.combine(sources)
@@ -325,7 +325,7 @@ func (b *limitedBuffer) add(texts ...string) {
 
 // fields yields each scalar, list, empty object and deletion under its JSON pointer.
 func (n *node) fields(pointer []byte, yield func(explainedField) bool) bool {
-	if n.kind != kindObject || n.isEmpty() && pointer != nil {
+	if n.kind != kindObject || (n.isEmpty() && pointer != nil) {
 		if !yield(fieldOf(string(pointer), n.from.part, n.kind == kindDeleted)) {
 			return false
 		}

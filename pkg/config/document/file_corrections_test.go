@@ -63,7 +63,7 @@ func TestRenderValidatesMergedValue(t *testing.T) {
 		}
 		expect := func(got document.Result, err error) {
 			t.Helper()
-			if err != nil || got.BreaksSchema != breaks || breaks && !strings.HasPrefix(got.Warnings[0], `key "0/f.json" breaks its schema after the merge at "/rule" (maxProperties)`) {
+			if err != nil || got.BreaksSchema != breaks || (breaks && !strings.HasPrefix(got.Warnings[0], `key "0/f.json" breaks its schema after the merge at "/rule" (maxProperties)`)) {
 				t.Errorf("%s: got %q, %v", overlay, got.Warnings, err)
 			}
 		}

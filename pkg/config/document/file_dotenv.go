@@ -33,7 +33,7 @@ func (f *fileMerge) checkVariables(n *node) {
 			warned = true
 		}}
 		if reader.Dotenv([]byte("A="+n.spelling)) == nil && !warned &&
-			(ambiguousValue.MatchString(n.spelling) || !f.noShell && shellValue.MatchString(n.spelling)) {
+			(ambiguousValue.MatchString(n.spelling) || (!f.noShell && shellValue.MatchString(n.spelling))) {
 			f.warn(n, warnDialects)
 		}
 	}
@@ -48,7 +48,7 @@ func (f *fileMerge) checkVariables(n *node) {
 // references reports whether the value of an assignment expands a variable whose name satisfies matches.
 func (n *node) references(matches func(name string) bool) bool {
 	_, text, found := strings.Cut(n.text, "$")
-	if !found || strings.HasPrefix(strings.TrimSpace(n.spelling), "'") && !strings.Contains(n.text, "${") { // python-dotenv ignores the quotes.
+	if !found || (strings.HasPrefix(strings.TrimSpace(n.spelling), "'") && !strings.Contains(n.text, "${")) { // python-dotenv ignores the quotes.
 		return false
 	}
 	for rest := range strings.SplitSeq(text, "$") {

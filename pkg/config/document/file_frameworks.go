@@ -241,7 +241,7 @@ func isUnbindable(name string) bool {
 	if rest, ok := strings.CutPrefix(name, "logging.level."); ok {
 		key = rest
 	}
-	return strings.Contains(name, ".[") || key != relaxedName(key) || strings.ContainsAny(name, "-_") && name != strings.ToLower(name)
+	return strings.Contains(name, ".[") || key != relaxedName(key) || (strings.ContainsAny(name, "-_") && name != strings.ToLower(name))
 }
 
 // checkSpringValues warns of names and values that Spring Boot reads differently in the result's format.
@@ -249,7 +249,7 @@ func (f *fileMerge) checkSpringValues(name string, n *node) {
 	format := f.options.Format
 	switch text := cmp.Or(n.spelling, n.text); {
 	case n.kind == kindDeleted:
-	case format.HasVariables() && !n.variable && (isUnbindable(name) || n.kind == kindObject && strings.ContainsAny(name, "-_")), // an item of a list
+	case format.HasVariables() && !n.variable && (isUnbindable(name) || (n.kind == kindObject && strings.ContainsAny(name, "-_"))), // an item of a list
 		format != Properties && strings.HasSuffix(name, "[]"):
 		f.warn(n, warnUnbound)
 	case n.from.rawUTF8 && strings.ContainsFunc(text, func(r rune) bool { return r > unicode.MaxASCII }):

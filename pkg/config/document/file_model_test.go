@@ -51,7 +51,7 @@ func modelJSON(fields []modelField, depth int, nulls bool) string {
 	var members, seen []string
 	for _, f := range fields {
 		name := f.path[depth]
-		if slices.Contains(seen, name) || f.items == nil && len(f.path) == depth+1 && !nulls {
+		if slices.Contains(seen, name) || (f.items == nil && len(f.path) == depth+1 && !nulls) {
 			continue
 		}
 		seen = append(seen, name)

@@ -54,7 +54,7 @@ func (p *parser) parseFlat() error {
 	if p.file.ambiguousSpace == nil {
 		p.file.ambiguousSpace = map[string]*node{}
 	}
-	p.file.noShell = p.file.noShell || p.format == Dotenv && bytes.Contains(p.section.part.Value, []byte("\r\n"))
+	p.file.noShell = p.file.noShell || (p.format == Dotenv && bytes.Contains(p.section.part.Value, []byte("\r\n")))
 	read := reader.Dotenv
 	if p.format == Properties {
 		read = reader.Properties
@@ -236,7 +236,7 @@ func (t *nester) resolveItem(list *locatedNode, name, digits, rest string) ([]pa
 // boundaries returns the offsets at which a level of a name may end.
 func (t *nester) boundaries(name string) (ends []int) {
 	for i := 1; i < len(name)-1 && len(ends) < MaxDepth && len(t.byFlatName) > 0; i++ {
-		if t.names.variables && strings.HasPrefix(name[i:], t.names.separator) || !t.names.variables && (name[i] == '.' || name[i] == '[' && name[i-1] != '.') {
+		if (t.names.variables && strings.HasPrefix(name[i:], t.names.separator)) || (!t.names.variables && (name[i] == '.' || (name[i] == '[' && name[i-1] != '.'))) {
 			ends = append(ends, i)
 		}
 	}
@@ -274,8 +274,8 @@ func splitProperty(name string, attached bool) (path []pathStep) {
 		} else if end < 0 {
 			end = len(rest)
 		}
-		if end == 0 || end < len(rest) && rest[end] != '.' && rest[end] != '[' {
-			return []pathStep{{name: name, indexed: len(path) == 0 && attached || len(path) > 0 && path[0].indexed}}
+		if end == 0 || (end < len(rest) && rest[end] != '.' && rest[end] != '[') {
+			return []pathStep{{name: name, indexed: (len(path) == 0 && attached) || (len(path) > 0 && path[0].indexed)}}
 		}
 		path = append(path, pathStep{name: rest[:end], indexed: attached})
 		if end == len(rest) {
@@ -299,7 +299,7 @@ func isIndex(digits string) bool { return validIndex.MatchString(digits) }
 // keepType gives the string n the type of the number or boolean that it overrides, if n looks like that type.
 // Otherwise it may warn that the type changes.
 func (f *fileMerge) keepType(n, old *node) {
-	if old.kind == kindNumber && jsonNumber.MatchString(n.text) || old.kind == kindBool && (n.text == "true" || n.text == "false") {
+	if (old.kind == kindNumber && jsonNumber.MatchString(n.text)) || (old.kind == kindBool && (n.text == "true" || n.text == "false")) {
 		n.kind = old.kind
 	} else if (old.kind == kindNumber || old.kind == kindBool) && (f.framework == unknownFramework || f.framework == helm) && lineFormats[f.options.Format] == nil {
 		f.warn(n, warnNewText)

@@ -291,7 +291,7 @@ func (n *node) remove(nodes []*node) {
 func (n *node) removeSet(set map[*node]bool) (removed bool) {
 	n.children = slices.DeleteFunc(n.children, func(member *node) bool {
 		inner := member.kind == kindObject && member.removeSet(set)
-		gone := set[member] || inner && member.isEmpty()
+		gone := set[member] || (inner && member.isEmpty())
 		removed = removed || inner || gone
 		if gone {
 			delete(n.byName, member.name)
@@ -333,7 +333,7 @@ func (e *profileExpression) combination() bool {
 	match := e.operand()
 	for first := ""; len(e.tokens) > 0 && e.tokens[0] != ")"; {
 		operator := e.next()
-		e.invalid = e.invalid || operator != "&" && operator != "|" || first != "" && operator != first
+		e.invalid = e.invalid || (operator != "&" && operator != "|") || (first != "" && operator != first)
 		first = operator
 		if operator == "&" {
 			match = e.operand() && match

@@ -18,7 +18,7 @@ const (
 // expectWarning requires a warning with a text, or none if the text is empty.
 func expectWarning(t *testing.T, input any, got []string, err error, want string) {
 	t.Helper()
-	if err != nil || !strings.Contains(strings.Join(got, "\n"), want) || want == "" && len(got) > 0 {
+	if err != nil || !strings.Contains(strings.Join(got, "\n"), want) || (want == "" && len(got) > 0) {
 		t.Errorf("%q: got %q, %v; want %q", input, got, err, want)
 	}
 }

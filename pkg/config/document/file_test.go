@@ -254,7 +254,7 @@ func FuzzRenderFile(f *testing.F) {
 			if err != nil && !errors.Is(err, document.ErrRender) && !errors.Is(err, document.ErrTooLarge) {
 				t.Fatalf("%s: %v", format, err)
 			}
-			if err != nil || refusal != nil || want == nil || strings.Contains(string(got.Bytes), "spring") || format != document.YAML && format != document.TOML {
+			if err != nil || refusal != nil || want == nil || strings.Contains(string(got.Bytes), "spring") || (format != document.YAML && format != document.TOML) {
 				continue
 			}
 			if back, err := asJSON(files("c."+string(format), string(got.Bytes))); err != nil || !reflect.DeepEqual(back, want) {

@@ -209,7 +209,7 @@ func writeTOMLTable(out *limitedBuffer, table *node, path string) error {
 	var below []*node
 	for member := range table.liveChildren() {
 		isOther := func(item *node) bool { return item.kind != kindObject }
-		if member.kind == kindObject || member.kind == kindList && !member.isEmpty() && !slices.ContainsFunc(member.children, isOther) {
+		if member.kind == kindObject || (member.kind == kindList && !member.isEmpty() && !slices.ContainsFunc(member.children, isOther)) {
 			below = append(below, member)
 			continue
 		}

@@ -75,8 +75,8 @@ func (f *fileMerge) checkNulls(base, over *node) {
 			f.warn(member, warnMissingSpace)
 		case member.kind != kindNull:
 			f.checkNulls(old, member)
-		case old != nil && (old.kind == kindNull || old.kind == kindDeleted && !followsSpring):
-		case old == nil && (followsSpring || bare && (format == YAML || format == JSON)):
+		case old != nil && (old.kind == kindNull || (old.kind == kindDeleted && !followsSpring)):
+		case old == nil && (followsSpring || (bare && (format == YAML || format == JSON))):
 			member.keepsNull = f.correctsOrWarns(member, fixNewName)
 		case old == nil && (bare || format == YAML || format == JSON):
 			f.warn(member, warnDropped)

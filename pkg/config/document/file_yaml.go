@@ -237,7 +237,7 @@ func (n *node) toYAML(styled bool) *yaml.Node {
 			continue
 		}
 		above.HeadComment, above.FootComment = child.extra.head, child.extra.foot
-		if value.Kind == yaml.ScalarNode && value.Value != "" || value.Style&yaml.FlowStyle != 0 {
+		if (value.Kind == yaml.ScalarNode && value.Value != "") || value.Style&yaml.FlowStyle != 0 {
 			above = value
 		}
 		above.LineComment = child.extra.line

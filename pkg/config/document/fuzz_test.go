@@ -92,7 +92,7 @@ func FuzzYAML(f *testing.F) {
 	f.Fuzz(func(t *testing.T, data []byte) {
 		first, err := embedded(string(data), typeYAML)
 		if err != nil {
-			if !errors.Is(err, document.ErrRender) && !errors.Is(err, document.ErrTooLarge) || len(err.Error()) > 500 {
+			if (!errors.Is(err, document.ErrRender) && !errors.Is(err, document.ErrTooLarge)) || len(err.Error()) > 500 {
 				t.Fatalf("%q: %v", data, err)
 			}
 			return
@@ -108,7 +108,7 @@ func FuzzYAML(f *testing.F) {
 			t.Fatalf("%q is read as %s, which is not JSON: %v", data, first, err)
 		}
 		again, err := embedded(string(text), typeYAML)
-		if want := `{"v":` + first + "}"; err != nil && !strings.Contains(err.Error(), "nested deeper") || err == nil && again != want {
+		if want := `{"v":` + first + "}"; (err != nil && !strings.Contains(err.Error(), "nested deeper")) || (err == nil && again != want) {
 			t.Fatalf("%q is read as %s, written as %q and read again as %s, %v", data, first, text, again, err)
 		}
 	})
@@ -151,7 +151,7 @@ func FuzzRenderEnv(f *testing.F) {
 			return
 		}
 		got := unquoted(t, string(text))
-		if len(got) != 2 || !(got[0] == string(value1) && got[1] == string(value2) || got[0] == string(value2) && got[1] == string(value1)) {
+		if len(got) != 2 || !((got[0] == string(value1) && got[1] == string(value2)) || (got[0] == string(value2) && got[1] == string(value1))) {
 			t.Fatalf("%q=%q and %q=%q: %q", key1, value1, key2, value2, text)
 		}
 	})

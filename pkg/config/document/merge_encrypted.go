@@ -26,7 +26,7 @@ var envelopes = []string{"$ANSIBLE_VAULT;", "-----BEGIN AGE ENCRYPTED FILE-----"
 // IsEncrypted reports whether a value was encrypted by SOPS, Ansible Vault, age or OpenPGP. Such a file can't be
 // decrypted after a change to its fields, their order or its lines.
 func IsEncrypted(value []byte) bool {
-	return hasEnvelope(value) || sopsMAC.Match(value) && sopsSection.Match(value)
+	return hasEnvelope(value) || (sopsMAC.Match(value) && sopsSection.Match(value))
 }
 
 func hasEnvelope(value []byte) bool {

@@ -132,7 +132,7 @@ func checkExplanation(t *testing.T, layers []document.Layer, model flatModel) {
 	}
 	rest := maps.Clone(model)
 	for _, f := range explained.Fields {
-		if want, has := rest[f.Field]; has == f.Deleted || want.key != "" && want.key != f.Key {
+		if want, has := rest[f.Field]; has == f.Deleted || (want.key != "" && want.key != f.Key) {
 			t.Fatalf("%+v, want %+v in %s", f, want, model.text(""))
 		}
 		delete(rest, f.Field)

@@ -50,7 +50,7 @@ func readStable(t *testing.T, l *Log, random *rand.Rand, last raft.Index) {
 	}
 	lo := base + 1 + raft.Index(random.Uint64N(uint64(last-base)))
 	entries, err := l.Entries(lo, last+1, 64<<10)
-	if errors.Is(err, ErrDamaged) || err != nil && l.view.Load().base == base {
+	if errors.Is(err, ErrDamaged) || (err != nil && l.view.Load().base == base) {
 		t.Errorf("entries %d to %d after %d: %v", lo, last, base, err)
 	}
 	for n := range entries {

@@ -114,7 +114,7 @@ func (s *keyScan) list(dir string) (names []string) {
 	entries, err := os.ReadDir(dir)
 	s.err = errors.Join(s.err, err)
 	for _, e := range entries {
-		if !s.neededOnly || filepath.Ext(e.Name()) != tempSuffix && filepath.Ext(e.Name()) != receivedSuffix {
+		if !s.neededOnly || (filepath.Ext(e.Name()) != tempSuffix && filepath.Ext(e.Name()) != receivedSuffix) {
 			names = append(names, e.Name())
 		}
 	}

@@ -172,7 +172,7 @@ func (r *entryReader) addItem(s *sealer, i raft.Index, part int, item *badger.It
 // add takes the next record. It reports whether the entry is complete; then
 // entry, chain and data are valid until the next call.
 func (r *entryReader) add(i raft.Index, part int, value []byte) (complete bool, err error) {
-	if part != r.next || part > 0 && i != r.entry.Index {
+	if part != r.next || (part > 0 && i != r.entry.Index) {
 		return false, corruptf("entry %d: part %d in the place of part %d", i, part, r.next)
 	}
 	if part == 0 {

@@ -171,7 +171,7 @@ func swap(dir, oldCluster string) error {
 	}
 	if oldCluster != "" {
 		name := preRecoveryPrefix + oldCluster + movingSuffix
-		if len(moving) > 1 || len(moving) == 1 && moving[0] != name {
+		if len(moving) > 1 || (len(moving) == 1 && moving[0] != name) {
 			return fmt.Errorf("%s is in the way: it is from another recovery", moving[0])
 		}
 		aside := filepath.Join(dir, name)

@@ -45,7 +45,7 @@ func (l *Log) recoverState(found, skipped bool) error {
 	}
 	recovered := head{hard: hard, end: end}
 	// There is nothing to write if the stored records are still right, or if the member is new.
-	if found && !skipped && recovered == l.head && end == l.recordedEnd || !found && next == (watermark{}) {
+	if (found && !skipped && recovered == l.head && end == l.recordedEnd) || (!found && next == (watermark{})) {
 		return nil
 	}
 	return l.rebase(l.base, recovered)

@@ -100,7 +100,7 @@ func (l *Log) append(w *raft.Write) error {
 		return err
 	}
 	l.bytes += int64(report.Bytes)
-	l.needsRotation = l.needsRotation || l.bytes >= l.options.segmentBytes || l.small && l.bytes >= smallSegmentBytes
+	l.needsRotation = l.needsRotation || l.bytes >= l.options.segmentBytes || (l.small && l.bytes >= smallSegmentBytes)
 	l.publish(next)
 	if l.bytes%l.dbOptions.BaseTableSize < int64(report.Bytes) { // Badger writes a table about this often.
 		l.scheduleMaintenance()
@@ -114,7 +114,7 @@ func (l *Log) append(w *raft.Write) error {
 // Raft paper).
 func (h head) checkHardState(next raft.HardState) error {
 	old := h.hard
-	if next.Term < old.Term || next.Term == old.Term && old.Vote != raft.NoMember && next.Vote != old.Vote {
+	if next.Term < old.Term || (next.Term == old.Term && old.Vote != raft.NoMember && next.Vote != old.Vote) {
 		return fmt.Errorf("term %d with vote %s can't follow term %d with vote %s", next.Term, next.Vote, old.Term, old.Vote)
 	}
 	return nil

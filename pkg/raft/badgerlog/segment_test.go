@@ -90,7 +90,7 @@ func TestALogIsReadAcrossItsSegments(t *testing.T) {
 	l := segmented(t)
 	for _, c := range []struct{ lo, hi raft.Index }{{1, 31}, {1, 11}, {10, 12}, {10, 21}, {11, 21}, {20, 31}, {30, 31}, {31, 31}} {
 		entries, err := l.Entries(c.lo, c.hi, 1<<20)
-		if err != nil || len(entries) != int(c.hi-c.lo) || len(entries) > 0 && entries[0].Index != c.lo {
+		if err != nil || len(entries) != int(c.hi-c.lo) || (len(entries) > 0 && entries[0].Index != c.lo) {
 			t.Errorf("from %d up to %d came %d entries, error %v", c.lo, c.hi, len(entries), err)
 		}
 	}

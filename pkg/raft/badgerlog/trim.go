@@ -61,7 +61,7 @@ func (l *Log) trimTo(newest raft.SnapshotMeta) error {
 	}
 	v := l.view.Load()
 	// The newest segment can only be removed once it has a successor.
-	l.needsRotation = l.needsRotation || v.newest().first <= newest.Index && l.bytes >= memTableBytes
+	l.needsRotation = l.needsRotation || (v.newest().first <= newest.Index && l.bytes >= memTableBytes)
 	v.markObsolete(l.base.at.Index+1, newest.Index)
 	if err := l.writeBounds(v, base{at: newest, snapshots: []raft.SnapshotMeta{newest}}, l.head); err != nil {
 		return l.failure.set(fmt.Errorf("trim to %d: %w", newest.Index, err))

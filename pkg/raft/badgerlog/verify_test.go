@@ -127,7 +127,7 @@ func TestSnapshotReaderChunkSizes(t *testing.T) {
 		if _, err := w.finish(); err != nil {
 			t.Fatal(err)
 		}
-		if _, size, err := verifySnapshot(path, "c", nil); sound != (err == nil) || sound && size != int64(3*bytes) {
+		if _, size, err := verifySnapshot(path, "c", nil); sound != (err == nil) || (sound && size != int64(3*bytes)) {
 			t.Errorf("chunks of %d bytes: read %d, %v; want them read: %v", bytes, size, err, sound)
 		}
 	}

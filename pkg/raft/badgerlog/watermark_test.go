@@ -89,7 +89,7 @@ func TestAPowerCutLeavesTheLastSyncedWatermark(t *testing.T) {
 			t.Fatalf("after %d writes, %d of them synced: %v", written, synced, err)
 		}
 		found := uint64(again.current.end.index)
-		if found < synced || found > written || found > 0 && again.current != markAt(found) {
+		if found < synced || found > written || (found > 0 && again.current != markAt(found)) {
 			t.Fatalf("after %d writes, %d of them synced, the watermark is %+v", written, synced, again.current)
 		}
 	}

@@ -159,7 +159,7 @@ func (l *memoryLog) state() raft.State {
 // withWrite returns the log after a write, or an error if the write is invalid.
 func (l memoryLog) withWrite(w *raft.Write) (memoryLog, error) {
 	old, hard := l.hard, w.HardState
-	if hard.Term < old.Term || hard.Term == old.Term && old.Vote != raft.NoMember && hard.Vote != old.Vote {
+	if hard.Term < old.Term || (hard.Term == old.Term && old.Vote != raft.NoMember && hard.Vote != old.Vote) {
 		return l, fmt.Errorf("term %d with vote %s after term %d with vote %s", hard.Term, hard.Vote, old.Term, old.Vote)
 	}
 	l.hard = hard

@@ -162,7 +162,7 @@ func TestElectionsTransfersAndQueuesAreCounted(t *testing.T) {
 			default:
 				want = raft.Counts{PreVotes: status.Counts.PreVotes, Elections: status.Counts.Elections}
 			}
-			if status.Counts != want || (i == old || i == next) && want.Elections == 0 {
+			if status.Counts != want || ((i == old || i == next) && want.Elections == 0) {
 				t.Errorf("member %d counts %+v, want %+v", i, status.Counts, want)
 			}
 			if changes := r.LeaderChanges(); changes != 2 {
@@ -277,7 +277,7 @@ func TestNoWriteIsLeftWaitingByALeaderThatRemovesItself(t *testing.T) {
 			requests.Go(func() {
 				ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 				defer cancel()
-				if _, _, err := leader.Propose(ctx, []byte("write")); err != nil && !errors.Is(err, replica.ErrNoLeader) || ctx.Err() != nil {
+				if _, _, err := leader.Propose(ctx, []byte("write")); (err != nil && !errors.Is(err, replica.ErrNoLeader)) || ctx.Err() != nil {
 					t.Errorf("a write ends with %v (%v)", err, ctx.Err())
 				}
 			})

@@ -186,12 +186,12 @@ func (l *Loop) answer(a Answer) {
 // installed, because the disk then still holds the previous state.
 func (l *Loop) LastWord() *raft.Write {
 	hard := l.core.HardState(l.core.Durable())
-	installing := l.writing != nil && l.writing.Snapshot != nil || l.core.InstallPending()
+	installing := (l.writing != nil && l.writing.Snapshot != nil) || l.core.InstallPending()
 	parkedUnsaved := hard.Parked && (l.writing != nil || !l.core.SavedParked())
 	// A shutdown may drop the pending Write, and with it the commit index that it carries.
 	commitPending := l.writing != nil && l.writing.HardState.Commit == hard.Commit
 	commitUnsaved := (hard.Commit > l.core.SavedCommit() || commitPending) && l.core.Space() != raft.SpaceFull
-	if installing || !parkedUnsaved && !commitUnsaved {
+	if installing || (!parkedUnsaved && !commitUnsaved) {
 		return nil
 	}
 	return &raft.Write{HardState: hard, HardStateChanged: true}

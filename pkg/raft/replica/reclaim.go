@@ -68,7 +68,7 @@ func (l *Loop) shouldDelayWrites() bool {
 		return false
 	}
 	return s.busy || c.idleTicks < settleTicks || s.index > c.trimmedIndex ||
-		c.attempts < waitedAttempts && l.applied > s.index
+		(c.attempts < waitedAttempts && l.applied > s.index)
 }
 
 // startSnapshotOrTrim starts a snapshot or a trim if one is due. The caller ensures that neither is
@@ -82,7 +82,7 @@ func (l *Loop) startSnapshotOrTrim() {
 	}
 	due := s.due(&l.options, l.core, l.applied)
 	if short && len(s.requests) == 0 {
-		due = due && !c.failed || l.snapshotMayFree()
+		due = (due && !c.failed) || l.snapshotMayFree()
 	}
 	switch {
 	case c.trimRequested && c.measured:
@@ -93,7 +93,7 @@ func (l *Loop) startSnapshotOrTrim() {
 			return // A follower still needs that part of the log.
 		}
 		c.trimmedIndex, s.saving, l.effects.Trim = s.index, true, true
-	case due || !short && l.halfOfHeadroomUsed():
+	case due || (!short && l.halfOfHeadroomUsed()):
 		if short {
 			c.attempts++
 		}
@@ -121,10 +121,10 @@ func (l *Loop) halfOfHeadroomUsed() bool {
 // because it may have deleted most of the state.
 func (l *Loop) snapshotMayFree() bool {
 	c := &l.reclaim
-	if l.applied <= l.snapshots.index || c.failed && l.applied <= c.startIndex || !l.replayed() {
+	if l.applied <= l.snapshots.index || (c.failed && l.applied <= c.startIndex) || !l.replayed() {
 		return false
 	}
-	return c.attempts < waitedAttempts && !c.failed || c.idleTicks >= reclaimPauseTicks+reclaimPauseFactor*c.busyTicks
+	return (c.attempts < waitedAttempts && !c.failed) || c.idleTicks >= reclaimPauseTicks+reclaimPauseFactor*c.busyTicks
 }
 
 // replayed reports whether the member has applied the committed part of the log that it found at

@@ -180,7 +180,7 @@ func (t *Transport) checkHello(h *wire.Hello) wire.Refusal {
 		return wire.RefusedVersion
 	case h.ClusterID != t.options.ClusterID:
 		return wire.RefusedCluster
-	case h.From == raft.NoMember || h.From == t.options.Member && h.Purpose != wire.PurposeProbe:
+	case h.From == raft.NoMember || (h.From == t.options.Member && h.Purpose != wire.PurposeProbe):
 		return wire.RefusedMember
 	case h.To != t.options.Member && (h.To != raft.NoMember || h.Purpose != wire.PurposeBootstrap):
 		return wire.RefusedMember

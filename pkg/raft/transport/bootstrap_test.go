@@ -73,7 +73,7 @@ func TestAnnounceErrors(t *testing.T) {
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			_, err := a.Announce(context.Background(), "node-2", test.address, test.b)
-			if err == nil || test.want != nil && !errors.Is(err, test.want) {
+			if err == nil || (test.want != nil && !errors.Is(err, test.want)) {
 				t.Fatalf("got %v, want %v", err, test.want)
 			}
 			for _, text := range append(test.text, test.address) {

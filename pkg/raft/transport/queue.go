@@ -124,7 +124,7 @@ func countMessages(items []queueItem) (n int) {
 
 // full reports whether a message of the given size would exceed a limit. An empty queue accepts any size.
 func (q *queue) full(bytes int) bool {
-	return len(q.items) >= q.maxMessages || len(q.items) > 0 && q.bytes+bytes > q.maxBytes
+	return len(q.items) >= q.maxMessages || (len(q.items) > 0 && q.bytes+bytes > q.maxBytes)
 }
 
 // take waits for items, and removes and returns all of them. It returns nil if ctx ends or the idle timeout

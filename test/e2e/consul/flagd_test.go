@@ -52,7 +52,7 @@ func TestFlagdsSchemaRefusesMalformedFlags(t *testing.T) {
 	} {
 		_, err := run(t, "", s.env(), conclave(t), "put", "pay", "base/flags/other", "--type", "application/json",
 			"--value", `{"variants": {"on": true}, "defaultVariant": "on", `+rest+`}`)
-		if (err == nil) != valid || err != nil && !strings.Contains(err.Error(), "schema") {
+		if (err == nil) != valid || (err != nil && !strings.Contains(err.Error(), "schema")) {
 			t.Errorf("%s: got %v, want valid: %t", rest, err, valid)
 		}
 	}

@@ -128,7 +128,7 @@ func checkOrder(operations []Operation) []error {
 			ended = ended[1:]
 		}
 		minRevision := newest.observedRevision()
-		if !o.Acknowledged() && o.StoreRevision != 0 && o.StoreRevision < minRevision || o.Acknowledged() && o.Revision <= minRevision {
+		if (!o.Acknowledged() && o.StoreRevision != 0 && o.StoreRevision < minRevision) || (o.Acknowledged() && o.Revision <= minRevision) {
 			problems = append(problems, fmt.Errorf("revisions go back:\n%v\n%v", newest, o))
 		}
 	}

@@ -99,7 +99,7 @@ func (c *contents) checkConditions(o Operation) (problem string) {
 	if o.Revision != 0 {
 		before = o.Revision - 1
 	}
-	if o.Outcome != Done && o.Outcome != Conflict || before == 0 && o.Revision == 0 {
+	if (o.Outcome != Done && o.Outcome != Conflict) || (before == 0 && o.Revision == 0) {
 		return ""
 	}
 	allCertainlyHold := true

@@ -94,7 +94,7 @@ func (o Operation) Acknowledged() bool {
 
 // absent reports whether o is a read or a delete that found no such key.
 func (o Operation) absent() bool {
-	return o.Outcome == Absent || o.Kind == Get && o.Outcome == Done && o.Revision == 0
+	return o.Outcome == Absent || (o.Kind == Get && o.Outcome == Done && o.Revision == 0)
 }
 
 // isSuccessfulRead reports whether o is a read that returned a value or found no such key.

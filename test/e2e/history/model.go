@@ -27,7 +27,7 @@ func (s keyState) afterWrite(exists bool, value string, revision uint64) (bool, 
 
 // mayBeAt reports whether the key exists and its last write may have the given revision.
 func (s keyState) mayBeAt(revision uint64) bool {
-	return s.exists && (revision == s.revision || !s.exact && revision > s.revision)
+	return s.exists && (revision == s.revision || (!s.exact && revision > s.revision))
 }
 
 // seenAt returns whether a client may have seen the key with the given revision, and the state with that
@@ -82,7 +82,7 @@ func step(s keyState, o Operation) (bool, any) {
 // stepUnknown applies a write of unknown outcome. The case that it never happened needs no handling: the checker
 // can then order it after all other operations.
 func stepUnknown(s keyState, o Operation) (bool, any) {
-	if o.deletes() && !s.exists || o.Kind == Swap && !s.satisfies(o) {
+	if (o.deletes() && !s.exists) || (o.Kind == Swap && !s.satisfies(o)) {
 		return true, s
 	}
 	if o.Kind == Swap && o.ExpectedRevision != 0 {

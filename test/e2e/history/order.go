@@ -30,7 +30,7 @@ func checkKey(operations []Operation, limit time.Duration) porcupine.CheckResult
 // lacksRevision reports whether a call's outcome is unknown, or it is an acknowledged write without a revision.
 func lacksRevision(call porcupine.Operation) bool {
 	o := call.Input.(Operation)
-	return o.Outcome == Unknown || o.Acknowledged() && o.Revision == 0
+	return o.Outcome == Unknown || (o.Acknowledged() && o.Revision == 0)
 }
 
 // isLinearization reports whether each call is legal after the calls before it, and no call ended before an

@@ -144,7 +144,7 @@ func (s *suite) loseKeySecret(t *testing.T) {
 			err := p.clientset.PolicyV1().Evictions(p.namespace).Evict(ctx, &policyv1.Eviction{
 				ObjectMeta: metav1.ObjectMeta{Namespace: p.namespace, Name: "cfg-0"}, DeleteOptions: &metav1.DeleteOptions{DryRun: []string{metav1.DryRunAll}},
 			})
-			return allowed && err == nil || !allowed && apierrors.IsTooManyRequests(err), err
+			return (allowed && err == nil) || (!allowed && apierrors.IsTooManyRequests(err)), err
 		})
 	}
 	awaitEviction(true)

@@ -126,7 +126,7 @@ func (p *fixture) expectMarker(want bool) {
 			var err error
 			files, err = p.try(ctx, "", "grep", "-rlF", marker, data)
 			exit, _ := errors.AsType[*exec.ExitError](err)
-			return err == nil || exit != nil && exit.ExitCode() == 1, err
+			return err == nil || (exit != nil && exit.ExitCode() == 1), err
 		})
 		if want != (files != "") {
 			p.t.Errorf("the marker is in these files of %s: %q; want some: %v", pod.Name, files, want)

@@ -189,7 +189,7 @@ func (w *withdrawal) checkHistory() {
 		return int64(cursor)
 	}, int(last))
 	for value, a := range w.writes {
-		if a.served() && applied[value] != a.etag || a.denied() && applied[value] != 0 {
+		if (a.served() && applied[value] != a.etag) || (a.denied() && applied[value] != 0) {
 			w.t.Errorf("%s has revision %d in the history, but the answer was %v", value, applied[value], a)
 		}
 	}

@@ -164,7 +164,7 @@ func TestBackupAndRestoreTokensOpenOneRouteEach(t *testing.T) {
 			reply, err := c.http.Do(r)
 			mustSucceed(t, err)
 			reply.Body.Close()
-			if path == role && reply.StatusCode != allowed || path != role && reply.StatusCode != http.StatusForbidden {
+			if (path == role && reply.StatusCode != allowed) || (path != role && reply.StatusCode != http.StatusForbidden) {
 				t.Errorf("the %s token at %s: status %d", role, route, reply.StatusCode)
 			}
 		}

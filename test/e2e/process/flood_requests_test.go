@@ -184,7 +184,7 @@ func (c *cluster) callAsAdmin(line, body string) apiResponse {
 		if succeeded(a) {
 			return a
 		}
-		if a.status/100 == 4 && a.status != http.StatusTooManyRequests || time.Now().After(deadline) {
+		if (a.status/100 == 4 && a.status != http.StatusTooManyRequests) || time.Now().After(deadline) {
 			c.t.Fatalf("%.80s: %.500s", line, a)
 		}
 	}

@@ -99,7 +99,7 @@ func (c frozenCaller) run(t *testing.T, frozen *node) {
 		err := frozenCalls[c.kind](ctx, c.Client, c.key)
 		cancel()
 		took = append(took, time.Since(began).Round(time.Millisecond))
-		if err != nil || round > 0 && first.Load() == frozen.http {
+		if err != nil || (round > 0 && first.Load() == frozen.http) {
 			t.Errorf("%s, call %d: error %v, began at %v; %s is frozen", c.key, round+1, err, first.Load(), frozen.http)
 		}
 	}

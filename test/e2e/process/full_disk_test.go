@@ -232,7 +232,7 @@ func (f *fullDiskFixture) refused(n *node, o history.Operation) bool {
 	f.t.Helper()
 	a := f.cluster.do(n, requestFor(o, waitTimeout))
 	switch {
-	case a.status < 300 && a.status != 0 || a.status == http.StatusNotFound:
+	case (a.status < 300 && a.status != 0) || a.status == http.StatusNotFound:
 		return false
 	case a.status == http.StatusInsufficientStorage && a.problem.Code == "disk_full" && a.problem.Outcome == "rejected":
 		return true

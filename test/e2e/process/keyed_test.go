@@ -168,7 +168,7 @@ func (l *keyedLoad) sendWithRetries(w keyedWrite) (first apiResponse, ok bool) {
 		n := l.cluster.random()
 		a := l.cluster.do(n, w.request)
 		l.count(attempt, unknown)
-		unknown = a.status == 0 && !a.undelivered || a.problem != nil && a.problem.Outcome == "unknown"
+		unknown = (a.status == 0 && !a.undelivered) || (a.problem != nil && a.problem.Outcome == "unknown")
 		switch violation := w.checkResponse(a, first); {
 		case violation != "":
 			l.addViolation("%s %s, key %q, attempt %d at node %s: %s: %v; before: %v", w.method, w.key, w.idempotency, attempt, n.name, violation, a, first)
@@ -250,7 +250,7 @@ func (l *keyedLoad) recordResult(w keyedWrite, a apiResponse) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.results = append(l.results, completedWrite{w, a, time.Now()})
-	if a.status == http.StatusPreconditionFailed || w.txn && strings.HasPrefix(a.value, `{"succeeded":false,`) {
+	if a.status == http.StatusPreconditionFailed || (w.txn && strings.HasPrefix(a.value, `{"succeeded":false,`)) {
 		l.refused++
 		return
 	}

@@ -254,7 +254,7 @@ func (l *load) finish(t *testing.T) {
 		}
 		for _, n := range c.nodes {
 			a := c.localRead(n, key)
-			if held := a.etag; a.status != 200 && a.status != 404 || held != read.Revision || a.status == 200 && a.value != read.Value {
+			if held := a.etag; (a.status != 200 && a.status != 404) || held != read.Revision || (a.status == 200 && a.value != read.Value) {
 				t.Errorf("node %s differs: it has %v, and a linear read has %v", n.name, a, read)
 			}
 		}

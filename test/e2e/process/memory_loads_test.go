@@ -63,7 +63,7 @@ func (c *cluster) doWithRetries(n *node, r request) (a apiResponse) {
 		if a.servedBy() != "" {
 			a = apiResponse{err: fmt.Errorf("node %s forwarded the read to %s", n.name, a.servedBy())}
 		}
-		if a.undelivered || a.status != 0 && a.status != 503 && a.status != 504 && (a.problem == nil || a.problem.Code != "overloaded") {
+		if a.undelivered || (a.status != 0 && a.status != 503 && a.status != 504 && (a.problem == nil || a.problem.Code != "overloaded")) {
 			break
 		}
 	}
@@ -127,7 +127,7 @@ func (f *dataset) write(i int) request {
 func (f *dataset) fill(maxCount int) string {
 	var full bool
 	f.keys, full = f.from64Clients(f.nodes, maxCount, "quota_exceeded", f.write)
-	if !full && len(f.keys) != maxCount || len(f.keys) == 0 {
+	if (!full && len(f.keys) != maxCount) || len(f.keys) == 0 {
 		f.t.Fatalf("%d of %d writes were acknowledged", len(f.keys), maxCount)
 	}
 	f.check(f.nodes[0])
@@ -256,7 +256,7 @@ func (f *dataset) slowClients(n *node) string {
 	watches := open("/v1/watch/"+namespace+"?prefix=fill/", limit)
 	streams := open("/v1/keys/"+namespace+"?values=1", 300)
 	// A node that closes connections has room for further ones.
-	if watches < limit*5/6 || watches > limit*5/6 && n.metric(f.t, "conclave_memory_shed_connections_total") == 0 {
+	if watches < limit*5/6 || (watches > limit*5/6 && n.metric(f.t, "conclave_memory_shed_connections_total") == 0) {
 		f.t.Errorf("the node took %d watches, want %d", watches, limit*5/6)
 	}
 	for range tier.Size(4, 10) {

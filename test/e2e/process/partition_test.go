@@ -60,7 +60,7 @@ func TestPartitionPlaysScenes20To25(t *testing.T) {
 	awaitStepDown(t, c, minority, cut)
 	each(minority, func(n *node) { expectUnavailable(t, c, n, cut) })
 	client.Wait()
-	if client1.problem == nil || client1.status != http.StatusServiceUnavailable && client1.status != http.StatusGatewayTimeout {
+	if client1.problem == nil || (client1.status != http.StatusServiceUnavailable && client1.status != http.StatusGatewayTimeout) {
 		t.Errorf("client 1 wrote to a minority and got %v", client1)
 	}
 	t.Logf("client 1 was answered: %v", client1)

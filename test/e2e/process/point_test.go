@@ -219,7 +219,7 @@ func TestKilledWhileALargeWriteBeginsASegmentLosesNothing(t *testing.T) {
 			n.start()
 			n.awaitReady()
 			got := c.doWithRetries(n, request{method: http.MethodGet, key: "large"})
-			if c.localRead(n, "small").value != "before" || got.value != large && (acknowledged || got.status != http.StatusNotFound) {
+			if c.localRead(n, "small").value != "before" || (got.value != large && (acknowledged || got.status != http.StatusNotFound)) {
 				t.Errorf("a write is lost; the large one was acknowledged: %t, and reads %.100s", acknowledged, got)
 			}
 			c.awaitPut(n, "large", large)

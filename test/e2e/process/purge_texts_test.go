@@ -77,7 +77,7 @@ func TestAPurgedMarkerIsInNoFileOrThePurgeNamesItsPlace(t *testing.T) {
 			if len(found) > 0 {
 				remaining++
 			}
-			if len(found) > 0 && !(named(place) && strings.Contains(output, words)) || len(found) == 0 && named(place) && !*encrypted {
+			if (len(found) > 0 && !(named(place) && strings.Contains(output, words))) || (len(found) == 0 && named(place) && !*encrypted) {
 				t.Errorf("the marker of the %s is in %v after:\n%s", place, found, output)
 			}
 		}

@@ -97,7 +97,7 @@ func (r *recorder) execute(c *cluster, n *node, o history.Operation, timeout tim
 // setOutcome fills in the operation's outcome from the response. If the API's contract doesn't allow the
 // response, it returns the reason.
 func setOutcome(o *history.Operation, a apiResponse) (violation string) {
-	if a.undelivered || o.Kind == history.Get && a.status == 0 {
+	if a.undelivered || (o.Kind == history.Get && a.status == 0) {
 		o.Outcome = history.Rejected
 		return ""
 	}

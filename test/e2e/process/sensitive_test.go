@@ -36,7 +36,7 @@ func (m markerCLI) run(line, in, want string) string {
 		"CONCLAVE_ADMIN_TOKEN=" + adminToken, "CONCLAVE_CLIENT_TOKEN_FILE=" + filepath.Join(m.dir, "token"),
 	}
 	out, err := cmd.CombinedOutput()
-	if !strings.Contains(string(out), want) || want == "" && err != nil {
+	if !strings.Contains(string(out), want) || (want == "" && err != nil) {
 		m.t.Errorf("conclave %s lacks %q:\n%s", line, want, out)
 	}
 	return string(out)

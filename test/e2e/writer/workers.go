@@ -149,7 +149,7 @@ func (w *writer) execute(o *history.Operation, store *client.Client) {
 	}
 	o.End = time.Since(w.began)
 	o.Outcome = history.Done
-	if err == nil || o.Kind == history.Get && errors.Is(err, client.ErrNotFound) {
+	if err == nil || (o.Kind == history.Get && errors.Is(err, client.ErrNotFound)) {
 		return // A read that finds no key has succeeded too.
 	}
 	o.Error = err.Error()

@@ -301,8 +301,8 @@ func TestRefusedKeysNeverReturn(t *testing.T) {
 			if w.channel.Held != "" {
 				continue // Readers get nothing.
 			}
-			if refused == w.git && (len(w.starts) > before && strings.TrimSuffix(w.starts[len(w.starts)-1], "!") == refused ||
-				w.rollout.Release == refused && w.rollout.State == store.RolloutRunning || w.channel.Stable == refused) {
+			if refused == w.git && ((len(w.starts) > before && strings.TrimSuffix(w.starts[len(w.starts)-1], "!") == refused) ||
+				(w.rollout.Release == refused && w.rollout.State == store.RolloutRunning) || w.channel.Stable == refused) {
 				t.Fatalf("%v: %s is back: %+v", scenario, refused, w.storeState)
 			}
 			if w.last.Ready.Reason == v1.ReasonSynced && w.channel.Stable != w.keys {

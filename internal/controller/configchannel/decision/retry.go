@@ -158,7 +158,7 @@ func (o *Observed) retry(n *Next, kind store.RetryKind) {
 // hasOutage reports whether a reader group (a document, in the API) has an outage: it fails on the stable
 // release with no working reader, or the workload of one of its exports fails there.
 func hasOutage(document store.DocumentReaders) bool {
-	return document.Failing > 0 && document.Working == 0 || document.FailingExports > 0
+	return (document.Failing > 0 && document.Working == 0) || document.FailingExports > 0
 }
 
 // outages names the reader groups that have an outage now.

@@ -29,10 +29,10 @@ func baselineExitsOf(w *Workload, p *Pod, now time.Time, grace time.Duration) (s
 	for i := range p.Exits {
 		e := &p.Exits[i]
 		longRun := e.runTime() >= confirmTime
-		readyAfter := p.isSteady(now) || p.Ready && longRun
+		readyAfter := p.isSteady(now) || (p.Ready && longRun)
 		staysDown := e.Down && e.Code != 0 && now.Sub(e.Finished) >= grace
 		readyBefore := p.wasReadyUntil(e) && !staysDown
-		if p.Ended != "" || !readyAfter && !readyBefore {
+		if p.Ended != "" || (!readyAfter && !readyBefore) {
 			continue
 		}
 		// An exit recurs if it ended a long run, the current run isn't over twice as long, and it has either

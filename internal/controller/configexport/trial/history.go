@@ -99,7 +99,7 @@ func (t *trackedPod) restartsBake(s podCriteria) bool {
 func (t *trackedPod) exitedUnwatched(now time.Time) bool {
 	return slices.ContainsFunc(t.Exits, func(e Exit) bool {
 		unseen := e.Count - t.history.Exits[e.Container]
-		return unseen > 1 || unseen == 1 && now.Sub(e.Finished) > confirmTime
+		return unseen > 1 || (unseen == 1 && now.Sub(e.Finished) > confirmTime)
 	})
 }
 
@@ -197,7 +197,7 @@ func (d *decider) recordHistories(owner string, pods []trackedPod) {
 		next = append(next, pods[i].history)
 	}
 	for _, h := range d.memory.Pods {
-		if h.Owner != owner || h.Failures > 0 && !present[[2]string{h.Name, h.UID}] {
+		if h.Owner != owner || (h.Failures > 0 && !present[[2]string{h.Name, h.UID}]) {
 			next = append(next, h)
 		}
 	}

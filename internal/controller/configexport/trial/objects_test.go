@@ -110,7 +110,7 @@ func TestWhichWorkloadsAllowATrialAndAVerdict(t *testing.T) {
 		&metav1.ObjectMeta{}: "/Argo Rollouts judges its update",
 	} {
 		w := Observe(webExport(), object, Objects{})
-		if got := w.NoTrial + "/" + w.NoVerdict; got != want || !w.NoProbe && w.Kind != "Rollout" {
+		if got := w.NoTrial + "/" + w.NoVerdict; got != want || (!w.NoProbe && w.Kind != "Rollout") {
 			t.Errorf("got %q and NoProbe %v, want %q", got, w.NoProbe, want)
 		}
 	}

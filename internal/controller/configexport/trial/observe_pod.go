@@ -34,7 +34,7 @@ func hasEnded(pod *corev1.Pod) bool {
 // kubelet sets status.reason when it evicts or refuses a pod.
 func wasDisrupted(pod *corev1.Pod) bool {
 	targeted := condition(pod, corev1.DisruptionTarget).Status == corev1.ConditionTrue
-	return hasEnded(pod) && (targeted || pod.Status.Reason != "" && !exceededItsStorage(pod))
+	return hasEnded(pod) && (targeted || (pod.Status.Reason != "" && !exceededItsStorage(pod)))
 }
 
 // exceededItsStorage reports whether a pod was evicted for its own storage limit. It checks the message, because
@@ -122,7 +122,7 @@ func (p *Pod) addContainer(c *corev1.ContainerStatus, runsOnce bool) {
 		end = c.LastTerminationState.Terminated
 	}
 	// A container ends as Unknown when its node restarts.
-	if end == nil || runsOnce && end.ExitCode == 0 || strings.HasSuffix(end.Reason, "Unknown") {
+	if end == nil || (runsOnce && end.ExitCode == 0) || strings.HasSuffix(end.Reason, "Unknown") {
 		return
 	}
 	exit := Exit{

@@ -117,7 +117,7 @@ func (p *ownTrialDecider) decide() Plan {
 		p.attempt.OutageRetries = 0
 	}
 	updating := IsOwn(&p.memory) && isShared(p.memory.Phase)
-	if !p.canTry() || p.isInRollout() && !updating {
+	if !p.canTry() || (p.isInRollout() && !updating) {
 		return p.followChannel()
 	}
 	p.beginDueAttempt()
@@ -170,7 +170,7 @@ func (p *ownTrialDecider) canTry() bool {
 func (p *ownTrialDecider) isInRollout() bool {
 	id := p.policyReply().Channel.Rollout
 	offered := slices.ContainsFunc(p.in.Members, func(m Member) bool { return m.Document.Candidate })
-	return offered || id != 0 && id == uint64(p.memory.ID)
+	return offered || (id != 0 && id == uint64(p.memory.ID))
 }
 
 // beginDueAttempt begins the first attempt, or a retry.
@@ -276,7 +276,7 @@ func (p *ownTrialDecider) recordAttempt(plan *Plan) {
 	case verdict.Facts.Waiting != store.WaitPods:
 		a.AcceptedTime = nil
 	}
-	onlyWaits := m.NoTrial || verdict.State == store.ReaderAccepted && p.policyReply().Channel.Rollout != 0
+	onlyWaits := m.NoTrial || (verdict.State == store.ReaderAccepted && p.policyReply().Channel.Rollout != 0)
 	if m.Phase == v1.ExportTrial && onlyWaits && !p.mayUpdate() {
 		plan.Message = fmt.Sprintf("The update to release %s waits for %v, and for the end of any rollout of the channel.", a.Release, rolloutGracePeriod)
 	}

@@ -66,7 +66,7 @@ type Member struct {
 
 // isChanged reports whether the candidate differs from the member's stable content.
 func (m *Member) isChanged() bool {
-	return m.Invalid != "" || m.Candidate != "" && m.Candidate != m.Stable
+	return m.Invalid != "" || (m.Candidate != "" && m.Candidate != m.Stable)
 }
 
 // Plan is the result of a decision. The caller must first write the shared objects, then record each member's

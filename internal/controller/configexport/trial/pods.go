@@ -223,7 +223,7 @@ func (p *Pod) wasReadyUntil(e *Exit) bool {
 // hasLostReadiness reports whether an unready pod was ready in this run or the one before.
 func (p *Pod) hasLostReadiness() bool {
 	last := p.lastExit()
-	return p.WasReady || last != nil && p.wasReadyUntil(last)
+	return p.WasReady || (last != nil && p.wasReadyUntil(last))
 }
 
 func (p *Pod) newFailure(reason store.RejectReason, text string) failure {

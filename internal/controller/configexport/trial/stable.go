@@ -37,7 +37,7 @@ func (d *decider) mayRunCandidate(p *Pod) bool {
 	if p.Current || shared == nil {
 		return false
 	}
-	return !p.Started.Before(shared.Time) || p.WasReady && !p.Blocked.exists() && !p.Since.Before(shared.Time)
+	return !p.Started.Before(shared.Time) || (p.WasReady && !p.Blocked.exists() && !p.Since.Before(shared.Time))
 }
 
 // stablePods returns the pods of a workload that run the stable content.

@@ -178,7 +178,7 @@ func (d *decider) compareWithStable(r *trialRun) trialOutcome {
 		return trialWorse
 	case stableWorks: // The cause may have been common to all pods, and has passed.
 		return trialNeedsRestart
-	case wasInconclusive && (len(r.pods) == 0 || health.working < r.workload.minAvailable() && r.isInLongBackOff(d.now)):
+	case wasInconclusive && (len(r.pods) == 0 || (health.working < r.workload.minAvailable() && r.isInLongBackOff(d.now))):
 		return trialNeedsRestart
 	}
 	return trialInconclusive
@@ -243,7 +243,7 @@ func (d *decider) bakeTrials(runs []*trialRun) {
 			"Correct their templates, the keys or what they depend on.", d.release)
 	case !rescue && slices.ContainsFunc(d.affected, d.awaitsStableHealth):
 		d.wait(store.WaitProgress, "Release %s waits until the pods show whether they work on the stable content.", d.release)
-	case allPassed && (d.advice.Last || rescue && d.advice.Rescue):
+	case allPassed && (d.advice.Last || (rescue && d.advice.Rescue)):
 		d.beginUpdate(runs)
 	case len(working) == 0:
 		d.wait(store.WaitProgress, "The workloads get release %s in the rollout's last step.", d.release)

@@ -210,7 +210,7 @@ func (d *decider) failedPodsUsingCapacity(w *Workload) (names []string) {
 		p := &w.Pods[i]
 		runsStable := !p.Current && p.Ended == "" && p.Started.Before(shared.Time)
 		state, _ := p.classify(d.criteriaFor(w))
-		isDown := state == podFailing || state == podStarting && p.WasReady && d.now.Sub(p.Since) >= confirmTime
+		isDown := state == podFailing || (state == podStarting && p.WasReady && d.now.Sub(p.Since) >= confirmTime)
 		if runsStable && isDown && !p.Ready {
 			names = append(names, p.Name)
 		}
@@ -368,7 +368,7 @@ func (d *decider) lastBake(u *updateSummary) {
 		d.wait(store.WaitPods, "The last bake of release %s can't end, because only %d of %d pods work: %s. Remove that cause, or lower the replicas.",
 			d.release, len(u.working), u.wanted, u.blocker.Text)
 		d.plan.Reason = v1.ReasonCandidateBlocked
-	case u.belowMinimum || u.starting > 0 && canDelay:
+	case u.belowMinimum || (u.starting > 0 && canDelay):
 		d.wait(store.WaitPods, "The last bake of release %s waits for pods to be ready: %d of %d work.", d.release, len(u.working), u.wanted)
 	case u.flapping*2 > u.wanted:
 		d.wait(store.WaitPods, "The last bake of release %s waits for %d pods to stay ready for %v.", d.release, u.flapping, d.advice.Bake)

@@ -15,7 +15,7 @@ import (
 // gives a verdict or, from store.RetryLevel on, to say that none has replicas.
 func ShouldReport(workloads []Workload, level int) bool {
 	givesVerdict := slices.ContainsFunc(workloads, func(w Workload) bool { return w.GivesVerdict() })
-	return givesVerdict || level >= store.RetryLevel && haveNoReplicas(workloads)
+	return givesVerdict || (level >= store.RetryLevel && haveNoReplicas(workloads))
 }
 
 func haveNoReplicas(workloads []Workload) bool {
@@ -156,7 +156,7 @@ func (d *decider) workloadNotes(w *Workload) (notes []string) {
 		return []string{fmt.Sprintf("%s gives no verdict, because %s.", w, cmp.Or(w.NoVerdict, "it has no replicas"))}
 	case !d.allowsTrial(w):
 		notes = append(notes, fmt.Sprintf("%s gets changes without a trial, because %s.", w, cmp.Or(w.NoTrial, "trialPods is 0")))
-	case d.shortageIndex(w) >= 0 && (isShared(d.memory.Phase) || d.memory.NoTrial && d.memory.Phase == ""):
+	case d.shortageIndex(w) >= 0 && (isShared(d.memory.Phase) || (d.memory.NoTrial && d.memory.Phase == "")):
 		notes = append(notes, fmt.Sprintf("%s gets this change without a trial, which found no room.", w))
 	}
 	if w.Replicas == 1 && d.allowsTrial(w) && d.memory.Cause == string(store.CauseNeverWorked) {

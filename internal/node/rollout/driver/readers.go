@@ -154,7 +154,7 @@ func (r *readers) pingMembers(ctx context.Context) {
 		pings.Wait()
 		stillOld := map[raft.MemberID]bool{}
 		for i, m := range members {
-			if errors.Is(errs[i], transport.ErrNotServed) || errs[i] != nil && old[m.ID] {
+			if errors.Is(errs[i], transport.ErrNotServed) || (errs[i] != nil && old[m.ID]) {
 				stillOld[m.ID] = true
 				cause := fmt.Sprintf("member %s runs a version that forwards no reports, so upgrade it", m.Name)
 				_ = r.withTable(func(t *readertable.Table, now time.Time) { t.MarkIncomplete(cause, now) })

@@ -178,7 +178,7 @@ func (r *row) endsAcceptance(report *Report, facts PackedFacts) bool {
 	case report.Started:
 		return false // The operator has restarted or was slow, and hasn't looked at the pods yet.
 	}
-	return hasAnotherDocument || report.State == Applying && facts.Waits != WaitPods
+	return hasAnotherDocument || (report.State == Applying && facts.Waits != WaitPods)
 }
 
 func (r *row) forgetDocument() {

@@ -82,7 +82,7 @@ type DocumentReaders struct {
 type documentCounts map[*request]*DocumentReaders
 
 func (c documentCounts) add(r *row, state State, failing bool) {
-	if state == Leaving || state == Silent && !failing {
+	if state == Leaving || (state == Silent && !failing) {
 		return
 	}
 	d := c[r.request]

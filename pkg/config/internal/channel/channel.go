@@ -115,12 +115,12 @@ func (r *Rollout) Hash(reader string) uint64 {
 // Selects reports whether First and Cut give a reader the candidate. A reader without a name
 // never gets it. Channel.Fleet adds and removes single readers.
 func (r *Rollout) Selects(reader string) bool {
-	return r.State == RolloutRunning && reader != "" && (reader == r.First || r.Cut > 0 && r.Hash(reader) < r.Cut)
+	return r.State == RolloutRunning && reader != "" && (reader == r.First || (r.Cut > 0 && r.Hash(reader) < r.Cut))
 }
 
 // Serves reports whether a release is the channel's stable release or candidate.
 func (c *Channel) Serves(release string) bool {
-	return c.Stable.Name == release || c.Rollout.State == RolloutRunning && c.Rollout.Release.Name == release
+	return c.Stable.Name == release || (c.Rollout.State == RolloutRunning && c.Rollout.Release.Name == release)
 }
 
 // Guarded reports whether the channel's rollouts need approval. A nil channel isn't guarded.

@@ -136,7 +136,7 @@ func (p *Policy) checkLimits() error {
 
 func checkSteps(steps []Step) error {
 	for i, step := range steps {
-		if step > 100 || i > 0 && step <= steps[i-1] {
+		if step > 100 || (i > 0 && step <= steps[i-1]) {
 			return model.Invalidf("channel", "the steps %v must grow up to at most 100%%, as in 1,10%%,50%%,100%%",
 				steps)
 		}

@@ -39,7 +39,7 @@ func Decode(data, valueBuffer []byte, level, maxLevel uint64) (Command, error) {
 	}
 	kind, version := Kind(data[0]), int(data[1])
 	row := &Table[kind]
-	if version == 0 || version > len(row.Layouts) || kind == KindFirstLevel && maxLevel == model.FirstFeatureLevel ||
+	if version == 0 || version > len(row.Layouts) || (kind == KindFirstLevel && maxLevel == model.FirstFeatureLevel) ||
 		row.Layouts[version-1].Level > level {
 		return nil, fmt.Errorf("%w: kind %d, version %d", model.ErrUnknownCommand, kind, version)
 	}

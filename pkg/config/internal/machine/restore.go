@@ -125,7 +125,7 @@ func (r *frameReader) readHeader(c *contents) error {
 	}
 	if len(header.Hash) != len(c.hash) || header.Revision > model.MaxRevision || header.Oldest > header.Revision ||
 		header.FeatureLevel < model.FirstFeatureLevel ||
-		header.ScrubPart >= scrubPartsAt(header.FeatureLevel) && header.FeatureLevel <= r.maxLevel ||
+		(header.ScrubPart >= scrubPartsAt(header.FeatureLevel) && header.FeatureLevel <= r.maxLevel) ||
 		len(header.ScrubNamespace) > model.MaxNamespaceBytes || len(header.ScrubKey) > model.MaxKeyBytes {
 		return fmt.Errorf("%w: header of index %d, revisions %d to %d, feature level %d and a hash of %d bytes",
 			model.ErrBadSnapshot, header.Index, header.Oldest, header.Revision, header.FeatureLevel, len(header.Hash))

@@ -22,8 +22,8 @@ func (r *frameReader) readRevision(c *contents, fields []byte) error {
 	}
 	validNamespace := ns != nil
 	if changes == 0 {
-		validNamespace = namespace == "" || c.settings.FeatureLevel >= model.FloorLevel &&
-			model.CheckNamespace(namespace) == nil
+		validNamespace = namespace == "" || (c.settings.FeatureLevel >= model.FloorLevel &&
+			model.CheckNamespace(namespace) == nil)
 	}
 	var author, last uint64
 	if len(in.Rest) > 0 {

@@ -57,7 +57,7 @@ func (m *Machine) executeOnce(index uint64, from Origin, command []byte) model.R
 		return model.Result{Outcome: model.OutcomeMalformed, Revision: m.revision}
 	}
 	sess := m.session(from)
-	if from.Boot < sess.boot || from.Boot == sess.boot && from.Sequence <= sess.answered {
+	if from.Boot < sess.boot || (from.Boot == sess.boot && from.Sequence <= sess.answered) {
 		sess.lastIndex = index
 		return model.Result{Outcome: model.OutcomeForgotten, Revision: m.revision}
 	}

@@ -45,7 +45,7 @@ func (r *frameReader) readChannels(c *contents, section sectionFields) error {
 			return fmt.Errorf("%w: %w", model.ErrBadSnapshot, err)
 		}
 		others := r.pendingChannels[f.Namespace]
-		ordered := f.Namespace > last.Namespace || f.Namespace == last.Namespace && f.Name > last.Name
+		ordered := f.Namespace > last.Namespace || (f.Namespace == last.Namespace && f.Name > last.Name)
 		if record == nil || !ordered || f.IfRevision == 0 || f.IfRevision > c.revision ||
 			len(others) == model.ChannelLimit(c.settings.FeatureLevel) ||
 			!hasReleases(record, r.pendingReleases[f.Namespace]) || c.settings.FeatureLevel < channel.RequiredLevel(record) {

@@ -42,7 +42,7 @@ func (r *frameReader) readFloors(c *contents, section sectionFields) error {
 	if err := r.expect(framePurge, &purge); err != nil {
 		return err
 	}
-	if section.Frames == 0 || purge.Index > c.index || purge.Index != 0 && section.Revision == 0 {
+	if section.Frames == 0 || purge.Index > c.index || (purge.Index != 0 && section.Revision == 0) {
 		return fmt.Errorf("%w: the purge of revision %d ended at index %d of %d", model.ErrBadSnapshot,
 			section.Revision, purge.Index, c.index)
 	}
@@ -55,7 +55,7 @@ func (r *frameReader) readFloors(c *contents, section sectionFields) error {
 		}
 		last, _, follows := h.Floors.ByName.Max()
 		_, taken := h.Floors.ByRevision.Get(f.Revision)
-		if follows && f.Namespace <= last || f.Namespace != "" && model.CheckNamespace(f.Namespace) != nil || taken ||
+		if (follows && f.Namespace <= last) || (f.Namespace != "" && model.CheckNamespace(f.Namespace) != nil) || taken ||
 			f.Revision == 0 || f.Revision > c.revision {
 			return fmt.Errorf("%w: floor %d of %.80q follows that of %q in a store of revision %d",
 				model.ErrBadSnapshot, f.Revision, f.Namespace, last, c.revision)

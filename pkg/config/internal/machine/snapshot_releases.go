@@ -71,7 +71,7 @@ func (r *frameReader) readReleases(c *contents, section sectionFields) error {
 			return fmt.Errorf("%w: %w", model.ErrBadSnapshot, err)
 		}
 		others := r.pendingReleases[f.Namespace]
-		ordered := f.Namespace > last.Namespace || f.Namespace == last.Namespace && f.CreateRevision > last.CreateRevision
+		ordered := f.Namespace > last.Namespace || (f.Namespace == last.Namespace && f.CreateRevision > last.CreateRevision)
 		if !ordered || f.Revision >= f.CreateRevision || f.CreateRevision > c.revision || f.Keys == 0 ||
 			len(f.Author) > model.MaxAuthorBytes || len(others) == model.ReleaseLimit(c.settings.FeatureLevel) ||
 			mvcc.FindRelease(others, f.Name) != nil {

@@ -87,7 +87,7 @@ func decodeTxnResult(data []byte, level uint64) (*model.TxnResult, error) {
 		return nil, fmt.Errorf("%w: a transaction's result of %d bytes", model.ErrBadSnapshot, len(data))
 	}
 	t := &model.TxnResult{Succeeded: data[0]&1 == 1, Failed: int(data[0]>>1)<<8 | int(data[1])}
-	if t.Failed >= model.TxnLimit(level) || t.Succeeded && t.Failed != 0 {
+	if t.Failed >= model.TxnLimit(level) || (t.Succeeded && t.Failed != 0) {
 		return nil, fmt.Errorf("%w: a transaction's result names condition %d", model.ErrBadSnapshot, t.Failed)
 	}
 	t.Operations = slices.Grow(t.Operations, len(data)/each) // Spare capacity would not be charged.

@@ -45,7 +45,7 @@ func (r *frameReader) readSchemas(c *contents, ns *mvcc.Namespace, announced, re
 		if err := logcmd.CheckSchemaBytes(f.Document); err != nil {
 			return fmt.Errorf("%w: %w", model.ErrBadSnapshot, err)
 		}
-		if n := len(ns.Schemas); n > 0 && f.Prefix <= ns.Schemas[n-1].Prefix || f.Revision == 0 ||
+		if n := len(ns.Schemas); (n > 0 && f.Prefix <= ns.Schemas[n-1].Prefix) || f.Revision == 0 ||
 			f.Revision > revision {
 			return fmt.Errorf("%w: schema %d of namespace %q and its revision %d: prefix %q of revision %d",
 				model.ErrBadSnapshot, n+1, ns.Name, revision, f.Prefix, f.Revision)

@@ -58,7 +58,7 @@ func SameContent(a, b *Entry) bool {
 	if a == nil || b == nil {
 		return a == b
 	}
-	return a == b || a.MediaType == b.MediaType && bytes.Equal(a.Value, b.Value)
+	return a == b || (a.MediaType == b.MediaType && bytes.Equal(a.Value, b.Value))
 }
 
 const (

@@ -101,8 +101,8 @@ func CheckReleaseName(s string) error {
 		return Invalidf("release", "its name has %d bytes and must have 1 to %d", len(s), MaxReleaseNameBytes)
 	}
 	for i, c := range s {
-		alphanumeric := c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z' || c >= '0' && c <= '9'
-		if !alphanumeric && (i == 0 || c != '.' && c != '_' && c != '-') {
+		alphanumeric := (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9')
+		if !alphanumeric && (i == 0 || (c != '.' && c != '_' && c != '-')) {
 			return Invalidf("release", "%q at byte %d of its name: use letters and digits, and after the first also '.', '_' and '-'", c, i)
 		}
 	}

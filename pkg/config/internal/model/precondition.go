@@ -47,7 +47,7 @@ func Holds(p Precondition, current *Entry) bool {
 	case conditionExists:
 		return current != nil
 	case ConditionAtVersion:
-		return current == nil && p.number == 0 || current != nil && current.Version == p.number
+		return (current == nil && p.number == 0) || (current != nil && current.Version == p.number)
 	default:
 		return true
 	}

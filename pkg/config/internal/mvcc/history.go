@@ -61,7 +61,7 @@ type ShareTable struct {
 
 // smallerShare orders shares by size. In a tie, the share with the older first revision counts as larger.
 func smallerShare(a, b HistoryShare) bool {
-	return a.Bytes < b.Bytes || a.Bytes == b.Bytes && a.First > b.First
+	return a.Bytes < b.Bytes || (a.Bytes == b.Bytes && a.First > b.First)
 }
 
 // add counts a new revision, and returns its namespace's previous one, or 0.

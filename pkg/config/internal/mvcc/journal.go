@@ -177,7 +177,7 @@ func (j *Journal) Between(after, before uint64) iter.Seq[Revision] {
 		visit := func(_ uint64, b *block) bool {
 			end, _ := b.find(before)
 			for at := end - 1; at >= 0; at-- {
-				if r := b.at(at); r.Number <= after || b.holds(at) && !yield(r) {
+				if r := b.at(at); r.Number <= after || (b.holds(at) && !yield(r)) {
 					return false
 				}
 			}

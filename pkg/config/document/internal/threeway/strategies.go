@@ -83,7 +83,7 @@ func (p LineMap) followMoves(below bool) Strategy {
 		for _, e := range slideDown(after, edits) {
 			at, startsField := slices.BinarySearch(fieldLines, e.start)
 			inserts := e.start == e.end
-			if inserts && !below || !inserts && !startsField || at == len(fieldLines) {
+			if (inserts && !below) || (!inserts && !startsField) || at == len(fieldLines) {
 				at--
 			}
 			if at < 0 {

@@ -181,7 +181,8 @@ func (b *BackupSpec) validate(path *field.Path) field.ErrorList {
 	)
 	for i, recipient := range b.Recipients {
 		if len(recipient) > 2048 || !ageRecipient.MatchString(recipient) { // It may be a private key, so don't quote it.
-			errs = append(errs, field.Invalid(path.Child("recipients").Index(i), field.OmitValueType{}, "must be an age public key, which starts with age1"))
+			errs = append(errs, field.Invalid(path.Child("recipients").Index(i), field.OmitValueType{},
+				"must be an age public key, which starts with age1"))
 		}
 	}
 	return errs

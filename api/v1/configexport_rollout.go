@@ -38,7 +38,8 @@ type ExportRolloutStatus struct {
 	// +optional
 	Phase ExportPhase `json:"phase,omitempty"`
 
-	// failure says why the export rejected the candidate. It stays until the next rollout, or until the stable content changes.
+	// failure says why the export rejected the candidate. It stays until the next rollout, or until the stable
+	// content changes.
 	// +optional
 	Failure string `json:"failure,omitempty"`
 

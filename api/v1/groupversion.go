@@ -14,7 +14,8 @@ const KindRaftCluster = "RaftCluster"
 
 // AddToScheme registers this package's types with a scheme.
 func AddToScheme(scheme *runtime.Scheme) error {
-	scheme.AddKnownTypes(GroupVersion, &RaftCluster{}, &RaftClusterList{}, &ConfigSet{}, &ConfigSetList{}, &ConfigExport{}, &ConfigExportList{},
+	scheme.AddKnownTypes(GroupVersion, &RaftCluster{}, &RaftClusterList{}, &ConfigSet{},
+		&ConfigSetList{}, &ConfigExport{}, &ConfigExportList{},
 		&ConfigChannel{}, &ConfigChannelList{})
 	metav1.AddToGroupVersion(scheme, GroupVersion)
 	return nil

@@ -105,7 +105,8 @@ func (p *NetworkPeer) validate(path *field.Path) field.ErrorList {
 	}
 	options := metav1validation.LabelSelectorValidationOptions{}
 	errs = append(errs, metav1validation.ValidateLabelSelector(p.PodSelector, options, path.Child("podSelector"))...)
-	errs = append(errs, metav1validation.ValidateLabelSelector(p.NamespaceSelector, options, path.Child("namespaceSelector"))...)
+	errs = append(errs,
+		metav1validation.ValidateLabelSelector(p.NamespaceSelector, options, path.Child("namespaceSelector"))...)
 	if p.IPBlock == nil {
 		return errs
 	}

@@ -61,7 +61,8 @@ func (o *OIDCSpec) validate(path *field.Path) field.ErrorList {
 		return nil
 	}
 	word := func(path *field.Path, text string) field.ErrorList {
-		return append(maxLength(path, text, 253), matches(path, text, oidcWord, "must be one word of ASCII characters, without quotes")...)
+		return append(maxLength(path, text, 253),
+			matches(path, text, oidcWord, "must be one word of ASCII characters, without quotes")...)
 	}
 	errs := slices.Concat(
 		maxLength(path.Child("issuer"), o.Issuer, 2048),

@@ -151,7 +151,8 @@ func (c *ClientSpec) validate(path *field.Path) field.ErrorList {
 	errs := maxItems(hosts, len(c.Hosts), 32)
 	for i, host := range c.Hosts {
 		errs = append(errs, maxLength(hosts.Index(i), host, 253)...)
-		errs = append(errs, matches(hosts.Index(i), host, hostName, "must be a name of lower case letters, digits, '-' and '.', whose last label may be '*'")...)
+		errs = append(errs, matches(hosts.Index(i), host, hostName,
+			"must be a name of lower case letters, digits, '-' and '.', whose last label may be '*'")...)
 		if slices.Contains(c.Hosts[:i], host) {
 			errs = append(errs, field.Duplicate(hosts.Index(i), host))
 		}

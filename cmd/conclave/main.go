@@ -3,7 +3,8 @@ package main
 import (
 	"os"
 
-	_ "golang.org/x/crypto/x509roots/fallback" // The image has no CA files, and an endpoint or S3 server may have a public certificate.
+	// The image has no CA files, and an endpoint or S3 server may have a public certificate.
+	_ "golang.org/x/crypto/x509roots/fallback"
 
 	"github.com/conclave-dev/conclave/internal/buildinfo"
 	"github.com/conclave-dev/conclave/internal/cli"

@@ -46,7 +46,8 @@ func readConfig(path string, flags *pflag.FlagSet) (ignored []string, err error)
 			continue
 		}
 		if flag == nil || s.name == "config" || s.name == "help" || s.name == "version" {
-			return nil, fmt.Errorf("config: %s: line %d: there is no setting %q; node --help lists them all", path, s.line, s.name)
+			return nil, fmt.Errorf("config: %s: line %d: there is no setting %q; node --help lists them all",
+				path, s.line, s.name)
 		}
 		if flag.Changed {
 			continue

@@ -24,8 +24,10 @@ var configCases = []struct{ name, text, want string }{
 	{"an empty document", "---\n", " 0s 0 false []"},
 
 	{"an unknown setting", "name: a\nlabel: b\n", "line 2: there is no setting \"label\""},
-	{"an unknown setting that may be left out", "optional-settings: [label, name]\nname: a\nlabel: b\n", "a 0s 0 false [] port 1 left out [label]"},
-	{"another one than may be left out", "optional-settings: [label]\nlabels: b\n", "line 2: there is no setting \"labels\""},
+	{"an unknown setting that may be left out", "optional-settings: [label, name]\nname: a\nlabel: b\n",
+		"a 0s 0 false [] port 1 left out [label]"},
+	{"another one than may be left out", "optional-settings: [label]\nlabels: b\n",
+		"line 2: there is no setting \"labels\""},
 	{"a setting that no file may have", "config: x\n", "line 1: there is no setting \"config\""},
 	{"a wrong value", "name: a\n\ncount: many\n", "line 3: count:"},
 	{"a boolean of old", "wide: yes\n", "line 1: wide:"},
@@ -70,7 +72,8 @@ func TestConfigFileSetsFlags(t *testing.T) {
 				}
 			} else {
 				got = name + " " + tick.String() + " " + flags.Lookup("count").Value.String() + " " +
-					flags.Lookup("wide").Value.String() + " [" + strings.Join(peers, ",") + "] port " + flags.Lookup("port").Value.String()
+					flags.Lookup("wide").Value.String() + " [" + strings.Join(peers,
+					",") + "] port " + flags.Lookup("port").Value.String()
 				if len(ignored) > 0 {
 					got += " left out [" + strings.Join(ignored, ",") + "]"
 				}

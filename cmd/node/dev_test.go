@@ -78,7 +78,8 @@ func dev(t *testing.T, dir string, base int) {
 	c.SetOut(out)
 	c.SetErr(out)
 	go func() { ended <- c.ExecuteContext(ctx) }()
-	for deadline := time.Now().Add(time.Minute); !strings.Contains(out.String(), "Ctrl-C"); time.Sleep(20 * time.Millisecond) {
+	for deadline := time.Now().Add(time.Minute); !strings.Contains(out.String(),
+		"Ctrl-C"); time.Sleep(20 * time.Millisecond) {
 		if time.Now().After(deadline) || len(ended) > 0 {
 			t.Fatalf("node dev printed no examples: %s", out)
 		}
@@ -141,7 +142,8 @@ func TestDevAnswersWaitingReadsWhenItStops(t *testing.T) {
 	go func() { ended <- c.ExecuteContext(ctx) }()
 	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
 	get := func(port int, path, etag string) (header http.Header, text string) {
-		request, _ := http.NewRequestWithContext(t.Context(), http.MethodGet, fmt.Sprint("http://127.0.0.1:", port, path), nil)
+		request, _ := http.NewRequestWithContext(t.Context(), http.MethodGet,
+			fmt.Sprint("http://127.0.0.1:", port, path), nil)
 		if etag != "" {
 			request.Header.Set("If-None-Match", etag)
 		}

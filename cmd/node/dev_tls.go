@@ -50,7 +50,8 @@ func (s *devSettings) prepareTLS(now time.Time) error {
 			return fmt.Errorf("tls: %w", err)
 		}
 	}
-	if err := s.issue(ca, devAdminName, now, pki.Identity{Cluster: cluster, Role: pki.RoleAdmin, Name: devAdminName}); err != nil {
+	if err := s.issue(ca, devAdminName, now,
+		pki.Identity{Cluster: cluster, Role: pki.RoleAdmin, Name: devAdminName}); err != nil {
 		return fmt.Errorf("tls: %w", err)
 	}
 	trusted := x509.NewCertPool()

@@ -10,7 +10,8 @@ import (
 	"syscall"
 
 	"github.com/spf13/cobra"
-	_ "golang.org/x/crypto/x509roots/fallback" // The image has no CA files, and a sign-in provider has a public certificate.
+	// The image has no CA files, and a sign-in provider has a public certificate.
+	_ "golang.org/x/crypto/x509roots/fallback"
 
 	"github.com/conclave-dev/conclave/internal/bounded"
 	"github.com/conclave-dev/conclave/internal/buildinfo"

@@ -6,7 +6,9 @@ import (
 )
 
 func TestMemoryLimitFlag(t *testing.T) {
-	for text, want := range map[string]int64{"off": 0, "512Mi": 512 << 20, " 512 MiB": 512 << 20, "2GiB": 2 << 30, "536870912": 512 << 20} {
+	for text, want := range map[string]int64{
+		"off": 0, "512Mi": 512 << 20, " 512 MiB": 512 << 20, "2GiB": 2 << 30, "536870912": 512 << 20,
+	} {
 		if got, err := memoryLimit(text); got != want || err != nil {
 			t.Errorf("%q: got %d, %v, want %d", text, got, err, want)
 		}

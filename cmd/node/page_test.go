@@ -30,7 +30,8 @@ func pagePart(t *testing.T, name, from, to string) string {
 }
 
 func TestNodesPageListsEveryFlag(t *testing.T) {
-	listed := regexp.MustCompile(`--[a-z][a-z-]*`).FindAllString(pagePart(t, "docs/reference/node.md", "| flag |", "\n\n"), -1)
+	listed := regexp.MustCompile(`--[a-z][a-z-]*`).
+		FindAllString(pagePart(t, "docs/reference/node.md", "| flag |", "\n\n"), -1)
 	slices.Sort(listed)
 	listed = slices.Compact(listed)
 	var declared []string

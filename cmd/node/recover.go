@@ -98,7 +98,8 @@ func (s *recoverSettings) printPlan(out io.Writer) error {
 		fmt.Fprintln(out, "  ITS STATE DIFFERED from the other members': its data may be wrong")
 	}
 	if plan.MissingIndex != 0 {
-		fmt.Fprintf(out, "  ITS DISK HAS LOST entries that it had acknowledged: up to entry %d of term %d\n", plan.MissingIndex, plan.MissingTerm)
+		fmt.Fprintf(out, "  ITS DISK HAS LOST entries that it had acknowledged: up to entry %d of term %d\n",
+			plan.MissingIndex, plan.MissingTerm)
 	}
 	fmt.Fprintf(out, `
 A recovery keeps all entries up to %d, committed or not. It loses

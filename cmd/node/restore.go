@@ -48,7 +48,8 @@ file before it writes. For a backup in S3, see "conclave backup bootstrap".`,
 	f.StringVar(&o.EncryptionKeyFile, "encryption-key-file", "", "file with the keys that encrypt the new data directory")
 	f.StringVar(&o.ClusterID, "cluster-id", "", "ID of the new cluster, 32 hexadecimal digits (default: random)")
 	f.StringVar(&s.identityFile, "identity-file", "", "file with the age private key of an encrypted backup")
-	f.StringVar((*string)(&o.InitialAccessMode), "initial-access-mode", "", "raise the backup's minimum access mode to report or enforced")
+	f.StringVar((*string)(&o.InitialAccessMode), "initial-access-mode", "",
+		"raise the backup's minimum access mode to report or enforced")
 	f.StringVar(&s.memoryLimit, "memory-limit", "", "memory that the node will have, such as 512MiB, or \"off\" (default: the cgroup's limit)")
 	return c
 }

@@ -74,14 +74,16 @@ func (s *settings) addFlags(c *cobra.Command) {
 	f.StringSlice(optionalSettings, nil, "settings in --config that a version without them ignores instead of refusing the file")
 	f.StringVar(&o.Name, "name", "", "name of this node in the cluster (default: the host's name)")
 	f.StringVar(&o.DataDir, "data-dir", "", "data directory, created if missing (required)")
-	f.StringVar(&o.EncryptionKeyFile, "encryption-key-file", "", "file with base64 keys, one on each line, that encrypt the data directory for good; the first encrypts, all decrypt")
+	f.StringVar(&o.EncryptionKeyFile, "encryption-key-file", "",
+		"file with base64 keys, one on each line, that encrypt the data directory for good; the first encrypts, all decrypt")
 	f.StringVar(&o.ClusterID, "cluster-id", "", "cluster ID, 32 hexadecimal digits (default: derived from the cluster name and initial nodes)")
 	f.StringVar(&o.ClusterName, "cluster-name", "", "distinguishes clusters whose nodes have the same names (default \"conclave\")")
 	f.StringVar(&s.initialState, "initial-state", "new", "with an empty data directory: \"new\" forms a cluster, \"existing\" waits to be added to one")
 	f.StringVar(&s.initialPeers, "initial-peers", "", "all nodes of a new cluster, name=host:port,...")
 	f.StringVar(&o.RecoverFrom, "recover-from", "", "ID of the lost cluster that --cluster-id replaces; needs --recover-member")
 	f.StringVar(&o.RecoverMember, "recover-member", "", "node that recovers its data at start; other nodes with the lost cluster's data refuse to start")
-	f.StringVar(&o.DiscoveryService, "discovery-service", "", "headless service whose SRV records name the nodes of a new cluster")
+	f.StringVar(&o.DiscoveryService, "discovery-service", "",
+		"headless service whose SRV records name the nodes of a new cluster")
 	f.IntVar(&o.InitialMembers, "initial-members", 0, "number of nodes that form a new cluster, with --discovery-service")
 	f.StringVar(&o.Address, "address", "", "host:port at which the other nodes reach this one (default: from --initial-peers or --discovery-service)")
 	f.StringVar(&o.HTTP, "http", "", "address for clients, or \"off\" to serve only --https (default \":8400\")")
@@ -94,10 +96,13 @@ func (s *settings) addFlags(c *cobra.Command) {
 		"directory with a second tls.crt and tls.key for --https, for the names that it covers, except localhost and this node's")
 	f.StringVar(&o.OpsTLS, "ops-tls", "", "directory with tls.crt, tls.key and, for client certificates, ca.crt: TLS on the operations port")
 	f.StringSliceVar(&o.Hosts, "hosts", nil, "host names that clients may use, besides IP addresses and localhost; \"name.*\" matches any suffix")
-	f.StringVar(&o.AdminTokenFile, "admin-token-file", "", "file with the admins' bearer tokens, for /admin and the client ports")
-	f.StringVar(&o.OperatorTokenFile, "operator-token-file", "", "file with the operator's bearer tokens, for /admin, ConfigSets and ConfigExports")
+	f.StringVar(&o.AdminTokenFile, "admin-token-file", "",
+		"file with the admins' bearer tokens, for /admin and the client ports")
+	f.StringVar(&o.OperatorTokenFile, "operator-token-file", "",
+		"file with the operator's bearer tokens, for /admin, ConfigSets and ConfigExports")
 	f.StringVar(&o.BackupTokenFile, "backup-token-file", "", "file with bearer tokens that can only take backups")
-	f.StringVar(&o.RestoreTokenFile, "restore-token-file", "", "file with bearer tokens that can only send a backup to --restore-member")
+	f.StringVar(&o.RestoreTokenFile, "restore-token-file", "",
+		"file with bearer tokens that can only send a backup to --restore-member")
 	f.StringVar(&o.RestoreMember, "restore-member", "", "node that waits for a backup while it is empty; needs --initial-state existing and a new --cluster-id")
 	f.DurationVar(&o.HoldReaders, "hold-readers", 0, "longest time to refuse readers, except admins and ConfigSets, after the start; the operator sets it for a restore")
 	f.DurationVar(&o.ElectionTimeoutMin, "election-timeout-min", 0, "shortest election timeout (default 150ms)")
@@ -107,8 +112,10 @@ func (s *settings) addFlags(c *cobra.Command) {
 	f.DurationVar(&o.DrainPeriod, "drain-period", 0, "how long to keep serving, while reporting not ready, after a stop signal")
 	f.StringVar(&s.memoryLimit, "memory-limit", "", "memory that the node may use, such as 512MiB, or \"off\" (default: the cgroup's limit)")
 	f.StringVar(&o.IdentityFile, "identity-file", "", "JSON file with the audience, issuers and keys of ServiceAccount tokens")
-	f.StringVar(&o.PlaintextTokens, "plaintext-tokens", "", "tokens sent without TLS in enforced mode: allowed or refused (default: refused with --client-tls)")
-	f.StringVar((*string)(&o.InitialAccessMode), "initial-access-mode", "", "minimum access mode until the store has one: open, report or enforced")
+	f.StringVar(&o.PlaintextTokens, "plaintext-tokens", "",
+		"tokens sent without TLS in enforced mode: allowed or refused (default: refused with --client-tls)")
+	f.StringVar((*string)(&o.InitialAccessMode), "initial-access-mode", "",
+		"minimum access mode until the store has one: open, report or enforced")
 	f.BoolVar(&s.console, "console", true, "serve the web console at /console/ on the client ports")
 	s.log.addFlags(c)
 }

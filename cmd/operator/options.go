@@ -48,23 +48,31 @@ func parseOptions(args []string, getenv func(string) string, output io.Writer) (
 	var namespaces, ownLabels string
 	flags := flag.NewFlagSet("operator", flag.ContinueOnError)
 	flags.SetOutput(output)
-	flags.StringVar(&o.nodeImage, "node-image", getenv(envNodeImage), "node image for RaftClusters that set no spec.image (default $"+envNodeImage+")")
+	flags.StringVar(&o.nodeImage, "node-image", getenv(envNodeImage),
+		"node image for RaftClusters that set no spec.image (default $"+envNodeImage+")")
 	flags.StringVar(&namespaces, "watch-namespaces", "", "comma-separated namespaces to manage; empty for all")
 	flags.StringVar(&o.metricsAddress, "metrics-address", ":8080", "listen address of /metrics; 0 disables it")
 	flags.StringVar(&o.healthAddress, "health-address", ":8081", "listen address of /healthz and /readyz")
-	flags.BoolVar(&o.leaderElection, "leader-elect", true, "use leader election, so that only one operator replica is active")
-	flags.StringVar(&o.leaderNamespace, "leader-elect-namespace", "", "namespace of the leader election Lease; empty for the operator's namespace")
-	flags.StringVar(&o.ownNamespace, "own-namespace", "", "namespace of the operator's pods, which the members' NetworkPolicies allow; empty outside Kubernetes")
+	flags.BoolVar(&o.leaderElection, "leader-elect", true,
+		"use leader election, so that only one operator replica is active")
+	flags.StringVar(&o.leaderNamespace, "leader-elect-namespace", "",
+		"namespace of the leader election Lease; empty for the operator's namespace")
+	flags.StringVar(&o.ownNamespace, "own-namespace", "",
+		"namespace of the operator's pods, which the members' NetworkPolicies allow; empty outside Kubernetes")
 	flags.StringVar(&ownLabels, "own-labels", "", "labels of the operator's pods, as name=value,name=value; requires --own-namespace")
 	flags.IntVar(&o.concurrency, "concurrency", 10, "number of RaftClusters reconciled concurrently, 1 to 100")
 	flags.IntVar(&o.maxUpgrades, "max-concurrent-upgrades", 1,
 		"number of RaftClusters that take a new --node-image at a time; 0 for no limit")
 	flags.StringVar(&o.finalizerRole, "finalizer-role", getenv(envFinalizerRole),
-		"Role and RoleBinding in each of --watch-namespaces that allow removing finalizers when it is deleted (default $"+envFinalizerRole+")")
-	flags.BoolVar(&o.restarts, "restart-workloads", false, "let ConfigExports restart workloads of their namespace, and run trial pods")
+		"Role and RoleBinding in each of --watch-namespaces that allow removing finalizers when it is deleted (default $"+
+			envFinalizerRole+")")
+	flags.BoolVar(&o.restarts, "restart-workloads", false,
+		"let ConfigExports restart workloads of their namespace, and run trial pods")
 	flags.StringVar(&o.jwksURL, "jwks-url", "", "https URL of the keys that sign ServiceAccount tokens; empty to ask the API server, then the issuer")
-	flags.StringVar(&o.prometheusURL, "prometheus-url", "", "URL of the Prometheus that runs the checks of all ConfigChannels, such as http://prometheus.monitoring:9090")
-	flags.StringVar(&o.prometheusDir, "prometheus-secret-dir", "", "directory with credentials for that Prometheus, in the files ca.crt, token, username, password or header.NAME")
+	flags.StringVar(&o.prometheusURL, "prometheus-url", "",
+		"URL of the Prometheus that runs the checks of all ConfigChannels, such as http://prometheus.monitoring:9090")
+	flags.StringVar(&o.prometheusDir, "prometheus-secret-dir", "",
+		"directory with credentials for that Prometheus, in the files ca.crt, token, username, password or header.NAME")
 	flags.StringVar(&o.logFormat, "log-format", "json", "log format: json or text")
 	flags.TextVar(&o.logLevel, "log-level", slog.LevelInfo, "log level: debug, info, warn or error")
 	flags.BoolVar(&o.showVersion, "version", false, "print the version and exit")
@@ -115,11 +123,13 @@ func (o options) validate() error {
 	if o.maxUpgrades < 0 {
 		errs = append(errs, fmt.Errorf("--max-concurrent-upgrades %d is negative; use 0 for no limit", o.maxUpgrades))
 	}
-	if u, err := url.Parse(o.jwksURL); o.jwksURL != "" && (err != nil || u.Scheme != "https" || u.Host == "" || u.User != nil) {
+	if u, err := url.Parse(o.jwksURL); o.jwksURL != "" &&
+		(err != nil || u.Scheme != "https" || u.Host == "" || u.User != nil) {
 		errs = append(errs, errors.New("--jwks-url must be an https URL without credentials"))
 	}
 	if u, err := url.Parse(o.prometheusURL); o.prometheusURL != "" &&
-		(err != nil || (u.Scheme != "http" && u.Scheme != "https") || u.Host == "" || u.User != nil || strings.ContainsAny(o.prometheusURL, "?#")) {
+		(err != nil || (u.Scheme != "http" && u.Scheme != "https") || u.Host == "" ||
+			u.User != nil || strings.ContainsAny(o.prometheusURL, "?#")) {
 		errs = append(errs, errors.New("--prometheus-url must be an http or https URL without credentials or query, such as http://prometheus.monitoring:9090"))
 	}
 	if o.prometheusDir != "" && o.prometheusURL == "" {

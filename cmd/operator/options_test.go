@@ -23,7 +23,8 @@ func TestOptionsComeFromFlagsAndEnvironment(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if o.nodeImage != "example.test/conclave:1" || !slices.Equal(o.namespaces, []string{"a", "b"}) || o.logLevel != slog.LevelDebug || !o.leaderElection {
+	if o.nodeImage != "example.test/conclave:1" || !slices.Equal(o.namespaces, []string{"a", "b"}) ||
+		o.logLevel != slog.LevelDebug || !o.leaderElection {
 		t.Errorf("got %+v", o)
 	}
 	o, err = parseOptions([]string{"--node-image=other:2"}, getenv, io.Discard)

@@ -68,7 +68,8 @@ func serve(ctx context.Context, o options) error {
 		Name: "conclave_build_info", Help: "Always 1. The labels name the version of the program and of Go.",
 		ConstLabels: prometheus.Labels{"goversion": goruntime.Version(), "version": version},
 	}, func() float64 { return 1 }))
-	log.Info("Starting", "version", version, "nodeImage", o.nodeImage, "namespaces", o.namespaces, "concurrency", o.concurrency)
+	log.Info("Starting", "version", version, "nodeImage", o.nodeImage,
+		"namespaces", o.namespaces, "concurrency", o.concurrency)
 	return runInScope(ctx, mgr, prober, scope)
 }
 
@@ -155,7 +156,8 @@ func addControllers(mgr manager.Manager, o options, scope namespaces.Scope) erro
 		shared.Namespaces = scope.Clusters // Each controller then waits for the permissions of its own kind.
 	}
 	checks := configchannel.PrometheusOptions{URL: o.prometheusURL, SecretDir: o.prometheusDir}
-	if err := errors.Join(configset.Setup(mgr, shared), configexport.Setup(mgr, shared, o.restarts), configchannel.Setup(mgr, shared, checks)); err != nil {
+	if err := errors.Join(configset.Setup(mgr, shared), configexport.Setup(mgr, shared, o.restarts),
+		configchannel.Setup(mgr, shared, checks)); err != nil {
 		return fmt.Errorf("set up the configuration controllers: %w", err)
 	}
 	if err := controller.RegisterMetrics(mgr); err != nil {

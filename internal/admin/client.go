@@ -106,7 +106,8 @@ func (c *Client) urlFor(path string) (string, error) {
 		return "", err
 	}
 	bare := url.URL{Scheme: base.Scheme, Host: base.Host}
-	if (base.Scheme != "http" && base.Scheme != "https") || base.Host == "" || strings.TrimSuffix(c.BaseURL, "/") != bare.String() {
+	if (base.Scheme != "http" && base.Scheme != "https") || base.Host == "" ||
+		strings.TrimSuffix(c.BaseURL, "/") != bare.String() {
 		return "", errors.New("want a base URL of scheme, host and port, such as http://127.0.0.1:8402")
 	}
 	return bare.String() + path, nil
@@ -141,13 +142,15 @@ func decodeResponse(response *http.Response, result any) error {
 		}
 		problem.Status = response.StatusCode
 		return problem
-	case response.StatusCode == http.StatusBadRequest && bytes.HasPrefix(body, []byte("Client sent an HTTP request to an HTTPS server")):
+	case response.StatusCode == http.StatusBadRequest &&
+		bytes.HasPrefix(body, []byte("Client sent an HTTP request to an HTTPS server")):
 		return errors.New("the operations port uses TLS; use https://")
 	case response.StatusCode/100 == 3 && target != "":
 		return fmt.Errorf("a proxy redirects to %.200q, and the client follows no redirect; "+
 			"use that scheme and host, or exempt the operations port from the proxy's login", target)
 	case response.StatusCode != http.StatusOK:
-		return fmt.Errorf("HTTP %d without a Conclave error body: this is not the operations port of a node", response.StatusCode)
+		return fmt.Errorf("HTTP %d without a Conclave error body: this is not the operations port of a node",
+			response.StatusCode)
 	case mediaType != "application/json":
 		return fmt.Errorf("the reply is %q, not JSON: this is not the operations port of a node", mediaType)
 	}

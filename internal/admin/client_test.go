@@ -99,7 +99,8 @@ func TestClientRejectsForeignResponses(t *testing.T) {
 		"another server's refusal": {404, "text/plain", "not found", "HTTP 404 without a Conclave error body"},
 		"a broken problem":         {500, admin.ProblemType, "{", "HTTP 500 with an unreadable error body"},
 		"broken JSON":              {200, "application/json", `{"term":"many"}`, "decode the reply"},
-		"a reply without end":      {200, "application/json", `"` + strings.Repeat("x", 1<<20) + `"`, "longer than 1048576 bytes"},
+		"a reply without end": {200, "application/json",
+			`"` + strings.Repeat("x", 1<<20) + `"`, "longer than 1048576 bytes"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			client := node(t, func(w http.ResponseWriter, _ *http.Request) { reply(w, c.status, c.mediaType, c.body) })
@@ -137,7 +138,9 @@ func TestStatusEndsWithItsContext(t *testing.T) {
 }
 
 func TestBaseURLsOfAnotherFormAreRefused(t *testing.T) {
-	for _, base := range []string{"", "127.0.0.1:8402", "ftp://a", "http://", "http://a:8402/deep", "http://user@a", "http://a?x=1", "http://a\n"} {
+	for _, base := range []string{
+		"", "127.0.0.1:8402", "ftp://a", "http://", "http://a:8402/deep", "http://user@a", "http://a?x=1", "http://a\n",
+	} {
 		client := &admin.Client{BaseURL: base, Token: "t"}
 		if _, err := client.Status(t.Context()); err == nil {
 			t.Errorf("BaseURL %q was accepted, want an error", base)

@@ -20,7 +20,9 @@ func TestWithdrawnCredentialsBlockTheCopyAfterARestart(t *testing.T) {
 		first, err := build(o)
 		must(t, err)
 		must(t, offer(t, first, "1"))
-		_ = first.receive(t.Context(), readResult{err: &client.Error{Status: http.StatusUnauthorized, Code: client.CodeUnauthenticated, Cause: cause}})
+		_ = first.receive(t.Context(), readResult{
+			err: &client.Error{Status: http.StatusUnauthorized, Code: client.CodeUnauthenticated, Cause: cause},
+		})
 		second, err := build(o)
 		must(t, err)
 		must(t, second.copies.open())

@@ -79,7 +79,11 @@ func New(o Options, log *slog.Logger) (*Agent, error) {
 	if err != nil {
 		return nil, err
 	}
-	a := &Agent{options: o, log: log, status: status{log: log, version: o.Version, StaleSince: time.Now(), Problems: map[string]string{}}}
+	a := &Agent{
+		options: o,
+		log:     log,
+		status:  status{log: log, version: o.Version, StaleSince: time.Now(), Problems: map[string]string{}},
+	}
 	if a.action, err = parseAction(o); err != nil {
 		return nil, fmt.Errorf("--on-change %q: %w", o.OnChange, err)
 	}

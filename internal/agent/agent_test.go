@@ -153,7 +153,8 @@ func TestTheNewestCopyThatPassesTheCheckWins(t *testing.T) {
 		a, err := build(Options{To: dir + "/out", Copy: dir, Fallback: dir + "/fallback", Check: "grep good {}"})
 		must(t, err)
 		must(t, a.copies.save(client.NewCopy(a.copies.source, "c", &client.Document{Revision: 5, Bytes: []byte("good")})))
-		must(t, client.NewCopy(a.copies.source, "c", &client.Document{Revision: c.revision, Bytes: []byte(c.fallback)}).WriteFile(a.copies.fallback))
+		must(t, client.NewCopy(a.copies.source, "c", &client.Document{Revision: c.revision, Bytes: []byte(c.fallback)}).
+			WriteFile(a.copies.fallback))
 		if !a.applyCopy(t.Context()) || a.status.From != c.want {
 			t.Errorf("%v: started from %q", c, a.status.From)
 		}

@@ -88,7 +88,8 @@ func shellSyntax(line string, words []string) string {
 func (a *Agent) warnOfShellSyntax() {
 	warn := func(where slog.Attr, syntax string) {
 		if syntax != "" {
-			a.log.Warn("commands run without a shell, so this syntax is passed on as text; use sh -c to interpret it", where, "syntax", syntax)
+			a.log.Warn("commands run without a shell, so this syntax is passed on as text; use sh -c to interpret it", where,
+				"syntax", syntax)
 		}
 	}
 	_, action, _ := strings.Cut(a.options.OnChange, ":")

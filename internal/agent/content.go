@@ -82,7 +82,13 @@ func hasVariables(d *client.Copy) bool {
 // warnOfUnusedNames warns of a --prefix, --overlay or --key that adds nothing, and may be misspelled. Newer
 // nodes send the same warning. It isn't an error, because an environment may have no differences yet.
 func (a *Agent) warnOfUnusedNames(d *client.Copy) {
-	coverage := document.Coverage{Prefix: d.Source.Prefix, Overlays: d.Source.Overlays, Files: d.Source.Keys, Counts: d.Keys, Sources: d.Sources}
+	coverage := document.Coverage{
+		Prefix:   d.Source.Prefix,
+		Overlays: d.Source.Overlays,
+		Files:    d.Source.Keys,
+		Counts:   d.Keys,
+		Sources:  d.Sources,
+	}
 	for _, warning := range coverage.Warnings() {
 		a.Warn(warning)
 	}
@@ -119,7 +125,8 @@ func parseVariables(env []byte) ([]string, error) {
 	for i, v := range variables {
 		pairs[i] = v.Name + "=" + v.Value
 		if len(pairs[i]) > variableBytesMax {
-			return nil, fmt.Errorf("variable %s has %d bytes, over the limit of %d; use --to FILE", v.Name, len(pairs[i]), variableBytesMax)
+			return nil, fmt.Errorf("variable %s has %d bytes, over the limit of %d; use --to FILE",
+				v.Name, len(pairs[i]), variableBytesMax)
 		}
 		total += len(pairs[i]) + variableOverhead
 	}

@@ -9,11 +9,16 @@ import (
 )
 
 func TestAnEmptiedFileRemovesNoVariables(t *testing.T) {
-	o := Options{To: t.TempDir() + "/out", Render: client.RenderOptions{Keys: client.Keys("a.yaml"), Format: client.FormatEnv}}
+	o := Options{
+		To:     t.TempDir() + "/out",
+		Render: client.RenderOptions{Keys: client.Keys("a.yaml"), Format: client.FormatEnv},
+	}
 	a, err := build(o)
 	must(t, err)
 	read := func(text string) readResult {
-		return readResult{document: &client.Copy{Source: a.copies.source, Document: []byte(text), Keys: []int{1}, Sources: []string{"a.yaml"}}}
+		return readResult{
+			document: &client.Copy{Source: a.copies.source, Document: []byte(text), Keys: []int{1}, Sources: []string{"a.yaml"}},
+		}
 	}
 	must(t, a.receive(t.Context(), read("")))
 	must(t, a.receive(t.Context(), read("A='1'\n")))
@@ -31,7 +36,8 @@ func TestAMisspelledKeyOrPrefixIsWarnedOf(t *testing.T) {
 	must(t, a.receive(t.Context(), readResult{document: &client.Copy{
 		Source: a.copies.source, Document: []byte("{}"), Keys: []int{0, 1}, Sources: []string{"prod/app.json"},
 	}}))
-	if got := log.String(); strings.Count(got, "is in no layer") != 1 || !strings.Contains(got, `Prodution.json\" is in no layer`) || !strings.Contains(got, `bsae/\" has none`) {
+	if got := log.String(); strings.Count(got, "is in no layer") != 1 ||
+		!strings.Contains(got, `Prodution.json\" is in no layer`) || !strings.Contains(got, `bsae/\" has none`) {
 		t.Errorf("log:\n%s", got)
 	}
 }

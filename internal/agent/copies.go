@@ -111,7 +111,8 @@ func (c *copies) save(document *client.Copy) error {
 // saveState writes the marker files. It writes FailedETag first: after a crash between the two writes, an
 // outdated FailedETag would make the next run ignore a crash with the candidate.
 func (c *copies) saveState(m verdict.SavedState) error {
-	return cmp.Or(c.writeMarker(failedSuffix, &c.savedState.FailedETag, m.FailedETag), c.writeMarker(candidateSuffix, &c.savedState.CandidateETag, m.CandidateETag))
+	return cmp.Or(c.writeMarker(failedSuffix, &c.savedState.FailedETag, m.FailedETag),
+		c.writeMarker(candidateSuffix, &c.savedState.CandidateETag, m.CandidateETag))
 }
 
 // writeMarker writes text to a marker file, or removes the file if text is empty. cached holds the file's
@@ -137,7 +138,8 @@ func (c *copies) writeMarker(suffix string, cached *string, text string) (err er
 func (c *copies) deny(denial error) error {
 	c.denial = denial
 	failure, ok := errors.AsType[*client.Error](denial)
-	if c.own == "" || !ok || (failure.Code != client.CodeForbidden && failure.Cause != "revoked" && failure.Cause != "unknown_token") {
+	if c.own == "" || !ok ||
+		(failure.Code != client.CodeForbidden && failure.Cause != "revoked" && failure.Cause != "unknown_token") {
 		return nil
 	}
 	defer syncDirectoryOf(c.own)

@@ -25,13 +25,25 @@ func expectText(t *testing.T, name, want string) {
 
 func TestALostSourceIsRejectedAndWarningsAreShownOnce(t *testing.T) {
 	dir := t.TempDir()
-	o := Options{To: dir + "/out", Copy: dir, Render: client.RenderOptions{Keys: client.Keys("a"), Overlays: client.Overlay("prod/")}}
+	o := Options{
+		To:     dir + "/out",
+		Copy:   dir,
+		Render: client.RenderOptions{Keys: client.Keys("a"), Overlays: client.Overlay("prod/")},
+	}
 	a, err := build(o)
 	must(t, err)
 	var log strings.Builder
 	a.log = slog.New(slog.NewTextHandler(&log, nil))
 	read := func(text string, sources ...string) readResult {
-		return readResult{document: &client.Copy{Source: a.copies.source, Document: []byte(text), Keys: []int{0, 1}, Sources: sources, Warnings: []string{"careful"}}}
+		return readResult{
+			document: &client.Copy{
+				Source:   a.copies.source,
+				Document: []byte(text),
+				Keys:     []int{0, 1},
+				Sources:  sources,
+				Warnings: []string{"careful"},
+			},
+		}
 	}
 	must(t, a.receive(t.Context(), read("", "prod/a")))
 	must(t, a.receive(t.Context(), read("2", "a", "prod/a")))
@@ -55,8 +67,9 @@ func TestTheGivenPathIsRestored(t *testing.T) {
 	must(t, os.Symlink("one", dir+"/current"))
 	must(t, os.Symlink("one/etc/out", dir+"/link"))
 	for to, damages := range map[string][]string{
-		"/current/etc/out": {"rm one/etc/out", "echo 9 > one/etc/out", "rm -r one", "mv one old", "ln -sfn two current", "ln -sf $PWD/other two/etc/out"},
-		"/link":            {"rm -r one", "ln -sf two/etc/new link", "rm link"},
+		"/current/etc/out": {"rm one/etc/out", "echo 9 > one/etc/out", "rm -r one", "mv one old",
+			"ln -sfn two current", "ln -sf $PWD/other two/etc/out"},
+		"/link": {"rm -r one", "ln -sf two/etc/new link", "rm link"},
 	} {
 		a, err := build(Options{To: dir + to})
 		must(t, err)
@@ -67,7 +80,8 @@ func TestTheGivenPathIsRestored(t *testing.T) {
 			expectText(t, dir+to, "1")
 		}
 		must(t, errors.Join(os.Remove(dir+to), os.Mkdir(dir+to, 0o755)))
-		if a.maintain(t.Context()); !strings.Contains(a.status.Problems["destination"], "remove it") || a.status.StaleSince.IsZero() {
+		if a.maintain(t.Context()); !strings.Contains(a.status.Problems["destination"], "remove it") ||
+			a.status.StaleSince.IsZero() {
 			t.Errorf("problems %v, stale since %v", a.status.Problems, a.status.StaleSince)
 		}
 		must(t, errors.Join(os.Remove(dir+to), os.MkdirAll(dir+"/one/etc", 0o755)))
@@ -145,14 +159,17 @@ func TestTemplateFunctions(t *testing.T) {
 	}
 	for want, texts := range map[string][]string{
 		"toYaml": {
-			"{{.}}", "{{.l}}", "{{if .e}}{{else}}{{.o}}{{end}}", `{{define "d"}}{{.}}{{end}}{{template "d" .o}}`, "{{range .}}{{.}}{{end}}",
-			"{{print .o}}", "{{println .l}}", `{{printf "%v" .o}}`, "{{html .o}}", "{{js .l}}", "{{urlquery .o}}", "{{quote .o}}", `{{join "," .o}}`,
+			"{{.}}", "{{.l}}", "{{if .e}}{{else}}{{.o}}{{end}}",
+			`{{define "d"}}{{.}}{{end}}{{template "d" .o}}`, "{{range .}}{{.}}{{end}}",
+			"{{print .o}}", "{{println .l}}", `{{printf "%v" .o}}`, "{{html .o}}", "{{js .l}}",
+			"{{urlquery .o}}", "{{quote .o}}", `{{join "," .o}}`,
 		},
-		"one verb for each": {`{{printf "%d" .s}}`, `{{printf "%s" .n}}`, `{{printf "%d" .o.d}}`, `{{printf "%v %v" .n}}`, `{{printf "" .s}}`},
-		"no such key":       {`{{.Files.Get "x"}}`, `{{define "d"}}{{.}}{{end}}{{template "d"}}`},
-		"set x":             {`{{required "set x" .x}}`, `{{.e | required "set x"}}`},
-		"base64":            {"{{b64dec .s}}"},
-		"width":             {"{{indent -1 .s}}"},
+		"one verb for each": {`{{printf "%d" .s}}`, `{{printf "%s" .n}}`, `{{printf "%d" .o.d}}`,
+			`{{printf "%v %v" .n}}`, `{{printf "" .s}}`},
+		"no such key": {`{{.Files.Get "x"}}`, `{{define "d"}}{{.}}{{end}}{{template "d"}}`},
+		"set x":       {`{{required "set x" .x}}`, `{{.e | required "set x"}}`},
+		"base64":      {"{{b64dec .s}}"},
+		"width":       {"{{indent -1 .s}}"},
 	} {
 		for _, text := range texts {
 			_, err := render(text)
@@ -163,7 +180,8 @@ func TestTemplateFunctions(t *testing.T) {
 
 func TestShellSyntaxIsWarnedOf(t *testing.T) {
 	for line, want := range map[string]string{
-		`true $(cat pid)`: "$", `true "$HOME"`: "$", "true `id`": "`", "true *.conf": "*", "true ~/x": "~", "true # note": "#", "true\ntrue": "\n",
+		`true $(cat pid)`: "$", `true "$HOME"`: "$", "true `id`": "`", "true *.conf": "*",
+		"true ~/x": "~", "true # note": "#", "true\ntrue": "\n",
 		`true '$HOME *' "*" a~ {}`: "", `sh -ec "echo $HOME"`: "", `true -c $HOME`: "$",
 	} {
 		words, err := parseCommand(line)
@@ -172,7 +190,8 @@ func TestShellSyntaxIsWarnedOf(t *testing.T) {
 		}
 	}
 	var log strings.Builder
-	_, err := New(Options{Namespace: "pay", Wait: 1, Timeout: 1, Program: []string{"true", "--pass=secret$X", "&&", "true"}}, slog.New(slog.NewTextHandler(&log, nil)))
+	_, err := New(Options{Namespace: "pay", Wait: 1, Timeout: 1,
+		Program: []string{"true", "--pass=secret$X", "&&", "true"}}, slog.New(slog.NewTextHandler(&log, nil)))
 	if must(t, err); strings.Count(log.String(), "sh -c") != 2 || strings.Contains(log.String(), "secret") {
 		t.Errorf("want two warnings without the words:\n%s", &log)
 	}

@@ -95,7 +95,8 @@ func (q request) withDocument(ctx context.Context, c *client.Client, files *clie
 		return nil, err
 	}
 	document.ETag, document.Bytes = files.ETag, slices.Concat(document.Bytes, []byte(filesSeparator), files.Bytes)
-	document.Revision, document.Release, document.Candidate, document.Channel = files.Revision, files.Release, files.Candidate, files.Channel
+	document.Revision, document.Release, document.Candidate, document.Channel =
+		files.Revision, files.Release, files.Candidate, files.Channel
 	return document, nil
 }
 
@@ -179,8 +180,11 @@ func follow(ctx context.Context, c *client.Client, q request, verdicts *sharedVe
 
 // awaitRescue waits briefly for a running rollout's candidate, if the program has failed on the first document
 // before. It returns the new document, or first if none arrives.
-func (q request) awaitRescue(ctx context.Context, c *client.Client, tracker *verdict.Tracker, first *client.Document) *client.Document {
-	if first.Channel.Rollout == 0 || !tracker.AwaitsRescue(verdict.Document{ETag: first.ETag, Candidate: first.Candidate}) {
+func (q request) awaitRescue(
+	ctx context.Context, c *client.Client, tracker *verdict.Tracker, first *client.Document,
+) *client.Document {
+	if first.Channel.Rollout == 0 ||
+		!tracker.AwaitsRescue(verdict.Document{ETag: first.ETag, Candidate: first.Candidate}) {
 		return first
 	}
 	ctx, cancel := context.WithTimeout(ctx, verdict.RescueWait)
@@ -198,7 +202,8 @@ func (q request) awaitRescue(ctx context.Context, c *client.Client, tracker *ver
 
 // leave sends the agent's last report: the rejection that made the agent exit, or else the state leaving.
 func (q request) leave(ctx context.Context, c *client.Client, tracker *verdict.Tracker, etag string, outage bool) {
-	if _, stopped := errors.AsType[stopError](context.Cause(ctx)); stopped || tracker.VerdictOn(etag).State != client.ReaderRejected {
+	if _, stopped := errors.AsType[stopError](context.Cause(ctx)); stopped ||
+		tracker.VerdictOn(etag).State != client.ReaderRejected {
 		tracker.Leave()
 	}
 	v, timeout := tracker.VerdictOn(etag), lastReportTimeout

@@ -32,7 +32,8 @@ func Leave(ctx context.Context, address string) error {
 	if net.ParseIP(host).IsUnspecified() {
 		host = ""
 	}
-	request, err := http.NewRequestWithContext(ctx, http.MethodPut, "http://"+net.JoinHostPort(cmp.Or(host, "127.0.0.1"), port)+"/leave", nil)
+	request, err := http.NewRequestWithContext(ctx, http.MethodPut,
+		"http://"+net.JoinHostPort(cmp.Or(host, "127.0.0.1"), port)+"/leave", nil)
 	if err != nil {
 		return err
 	}

@@ -40,7 +40,8 @@ func TestStalenessMetric(t *testing.T) {
 
 func TestLoaderVariablesInsideValuesAreText(t *testing.T) {
 	for format, text := range map[client.Format]string{
-		client.FormatEnv: "A='it'\\''s\nGCONV_PATH=x'\n", client.FormatDotenv: "A=\"'\nGCONV_PATH=x\"\n", client.FormatProperties: "GCONV_PATH=x\n",
+		client.FormatEnv: "A='it'\\''s\nGCONV_PATH=x'\n", client.FormatDotenv: "A=\"'\nGCONV_PATH=x\"\n",
+		client.FormatProperties: "GCONV_PATH=x\n",
 	} {
 		if name := LoaderVariable(format, []byte(text)); name != "" {
 			t.Errorf("%s: found %s", format, name)

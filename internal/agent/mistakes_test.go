@@ -41,7 +41,9 @@ func TestTemplateMistakesNameTheRemedy(t *testing.T) {
 func TestFilesOfOtherFormatsGetJSONOnlyOnRequest(t *testing.T) {
 	dir := t.TempDir()
 	must(t, os.WriteFile(dir+"/t", []byte("{{.a}}"), 0o600))
-	for name, want := range map[string]string{"/.env": "dotenv", "/a.Properties": "--format properties", "/a.toml": "--template"} {
+	for name, want := range map[string]string{
+		"/.env": "dotenv", "/a.Properties": "--format properties", "/a.toml": "--template",
+	} {
 		_, err := build(Options{To: dir + name})
 		expectError(t, err, want)
 		_, err = build(Options{To: dir + name, Render: client.RenderOptions{Format: client.FormatJSON}})
@@ -52,12 +54,16 @@ func TestFilesOfOtherFormatsGetJSONOnlyOnRequest(t *testing.T) {
 }
 
 func TestAMistypedOverlayIsLoggedOnce(t *testing.T) {
-	a, err := build(Options{To: t.TempDir() + "/out", Render: client.RenderOptions{Overlays: client.Overlay("eu/", "typo/")}})
+	a, err := build(Options{
+		To: t.TempDir() + "/out", Render: client.RenderOptions{Overlays: client.Overlay("eu/", "typo/")},
+	})
 	must(t, err)
 	var log strings.Builder
 	a.log = slog.New(slog.NewTextHandler(&log, nil))
 	for _, text := range []string{"1", "2"} {
-		must(t, a.receive(t.Context(), readResult{document: &client.Copy{Source: a.copies.source, Document: []byte(text), Keys: []int{1, 1, 0}}}))
+		must(t, a.receive(t.Context(), readResult{
+			document: &client.Copy{Source: a.copies.source, Document: []byte(text), Keys: []int{1, 1, 0}},
+		}))
 	}
 	if got := log.String(); strings.Count(got, "matches no key") != 1 || !strings.Contains(got, `overlay \"typo/\"`) {
 		t.Errorf("want one warning, about typo/:\n%s", got)

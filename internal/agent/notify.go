@@ -51,7 +51,8 @@ func parseAction(o Options) (a action, err error) {
 	default:
 		a.signal = signalsByName[strings.TrimPrefix(strings.ToUpper(strings.TrimSpace(argument)), "SIG")]
 		if a.signal == nil {
-			err = fmt.Errorf("this system has the signals %v; use one of them, or run:COMMAND", slices.Sorted(maps.Keys(signalsByName)))
+			err = fmt.Errorf("this system has the signals %v; use one of them, or run:COMMAND",
+				slices.Sorted(maps.Keys(signalsByName)))
 		}
 	}
 	return a, err

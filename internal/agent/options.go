@@ -37,7 +37,8 @@ type Options struct {
 }
 
 var formats = []client.Format{
-	client.FormatJSON, client.FormatYAML, client.FormatEnv, client.FormatDotenv, client.FormatEnvFile, client.FormatProperties, client.FormatTOML,
+	client.FormatJSON, client.FormatYAML, client.FormatEnv, client.FormatDotenv,
+	client.FormatEnvFile, client.FormatProperties, client.FormatTOML,
 }
 
 // notJSON has the remedy for each file extension whose readers can't parse JSON. YAML readers can.
@@ -61,7 +62,8 @@ func (o *Options) complete() error {
 	if err := cmp.Or(o.checkDestination(), o.checkFirstRead(), o.completeFormat()); err != nil {
 		return err
 	}
-	if err := cmp.Or(o.checkRender(), o.checkTiming(), o.checkProbe(), o.completeReader()); err != nil || len(o.Program) == 0 {
+	if err := cmp.Or(o.checkRender(), o.checkTiming(), o.checkProbe(), o.completeReader()); err != nil ||
+		len(o.Program) == 0 {
 		return err
 	}
 	_, err := exec.LookPath(o.Program[0])
@@ -110,7 +112,8 @@ func (o *Options) completeFormat() error {
 			return fmt.Errorf("--to %s would get %s, the format of %s; pass --format %s", o.To, from, keys[0], to)
 		}
 	case notJSON[extension(o.To)] != "":
-		return fmt.Errorf("--to %s would get JSON, the default format; pass %s, or --key for a stored file", o.To, notJSON[extension(o.To)])
+		return fmt.Errorf("--to %s would get JSON, the default format; pass %s, or --key for a stored file",
+			o.To, notJSON[extension(o.To)])
 	default:
 		r.Format = client.FormatJSON
 	}

@@ -97,7 +97,8 @@ func (o *Options) checkProbe() error {
 	if o.Probe == "" {
 		return nil
 	}
-	if u, err := url.Parse(o.Probe); err != nil || (u.Scheme != "http" && u.Scheme != "https") || u.Host == "" || u.User != nil {
+	if u, err := url.Parse(o.Probe); err != nil || (u.Scheme != "http" && u.Scheme != "https") ||
+		u.Host == "" || u.User != nil {
 		return errors.New("--probe must be an http:// or https:// URL without a password, such as http://127.0.0.1:8080/healthz")
 	}
 	if o.ProbeInterval <= 0 || o.ProbeGrace < 0 {

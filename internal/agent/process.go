@@ -81,7 +81,8 @@ func (a *Agent) runCommand(ctx context.Context, words, variables []string) error
 		return err
 	}
 	defer func() { _ = p.Release() }()
-	ctx, cancel := context.WithTimeoutCause(ctx, a.options.Timeout, fmt.Errorf("it ran longer than --timeout %v", a.options.Timeout))
+	ctx, cancel := context.WithTimeoutCause(ctx, a.options.Timeout,
+		fmt.Errorf("it ran longer than --timeout %v", a.options.Timeout))
 	defer cancel()
 	select {
 	case <-p.exited:

@@ -43,7 +43,8 @@ func TestAnAgentIsReadyOnceItsOwnProgramIsHealthy(t *testing.T) {
 		reply := httptest.NewRecorder()
 		a.status.handleStatus(reply, httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/readyz", nil))
 		if got := told(); reply.Code != status || got != messages {
-			t.Errorf("%s: /readyz gives %d, and systemd got %d messages; want %d and %d", when, reply.Code, got, status, messages)
+			t.Errorf("%s: /readyz gives %d, and systemd got %d messages; want %d and %d",
+				when, reply.Code, got, status, messages)
 		}
 	}
 	start := func(o Options) *Agent {

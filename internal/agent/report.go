@@ -95,7 +95,8 @@ func (a *Agent) condition() verdict.Condition {
 
 // programIsBehind reports whether the program needs a restart to get the current content.
 func (a *Agent) programIsBehind() bool {
-	return (a.destination == nil || a.action.restart) && a.startedWith != nil && !bytes.Equal(a.startedWith.data, a.current.data)
+	return (a.destination == nil || a.action.restart) && a.startedWith != nil &&
+		!bytes.Equal(a.startedWith.data, a.current.data)
 }
 
 // programEnded records the exit of a program that the agent didn't stop.

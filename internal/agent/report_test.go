@@ -108,8 +108,13 @@ func TestVerdictFollowsCheckActionAndProbe(t *testing.T) {
 func TestContradictoryReaderOptions(t *testing.T) {
 	to := filepath.Join(t.TempDir(), "out")
 	for want, o := range map[string]Options{
-		"--on-change restart":                {Program: []string{"true"}, Render: client.RenderOptions{Channel: "live", Reader: "a"}},
-		"omit --release":                     {To: to, Render: client.RenderOptions{Channel: "live", ReadOptions: client.ReadOptions{Release: "v1"}}},
+		"--on-change restart": {
+			Program: []string{"true"}, Render: client.RenderOptions{Channel: "live", Reader: "a"},
+		},
+		"omit --release": {
+			To:     to,
+			Render: client.RenderOptions{Channel: "live", ReadOptions: client.ReadOptions{Release: "v1"}},
+		},
 		"never reports":                      {To: to, Once: true, Render: client.RenderOptions{Reader: "a"}},
 		"letters, digits":                    {To: to, Render: client.RenderOptions{Reader: "a b"}},
 		"must be an http:// or https:// URL": {To: to, Probe: "127.0.0.1:8080/healthz"},
@@ -122,11 +127,18 @@ func TestContradictoryReaderOptions(t *testing.T) {
 func TestChannelMayRemoveSource(t *testing.T) {
 	for _, keys := range [][]string{nil, {"a"}} {
 		o := Options{To: filepath.Join(t.TempDir(), "out"), Copy: t.TempDir()}
-		o.Render = client.RenderOptions{Channel: "live", Reader: "a", Keys: client.Keys(keys...), Overlays: client.Overlay("prod/")}
+		o.Render = client.RenderOptions{
+			Channel: "live", Reader: "a", Keys: client.Keys(keys...), Overlays: client.Overlay("prod/"),
+		}
 		a, err := build(o)
 		must(t, err)
 		offer := func(text string, overlaid int, candidate bool) error {
-			d := &client.Copy{Source: a.copies.source, Document: []byte(text), Keys: []int{1, overlaid}, Sources: []string{"a", "prod/a"}[:1+overlaid]}
+			d := &client.Copy{
+				Source:   a.copies.source,
+				Document: []byte(text),
+				Keys:     []int{1, overlaid},
+				Sources:  []string{"a", "prod/a"}[:1+overlaid],
+			}
 			return a.receive(t.Context(), readResult{document: d, etag: text, candidate: candidate})
 		}
 		must(t, offer("stable", 0, false))
@@ -208,7 +220,8 @@ func TestAFailureOnStableOutlivesTheAgent(t *testing.T) {
 	a := onChannel(t, o)
 	must(t, offerTagged(t, a, "old", false))
 	a.programEnded(t.Context(), 1)
-	if first := onChannel(t, o).verdicts.get(nil).VerdictOn(""); first.Facts.Stable != client.StableFailed || first.Facts.Unverified {
+	if first := onChannel(t, o).verdicts.get(nil).VerdictOn(""); first.Facts.Stable != client.StableFailed ||
+		first.Facts.Unverified {
 		t.Errorf("the first request says %+v", first)
 	}
 }
@@ -245,7 +258,8 @@ func TestOnlyTheAgentsOwnHostMakesItLeave(t *testing.T) {
 	must(t, offerTagged(t, a, "new", true))
 	own := context.WithValue(t.Context(), http.LocalAddrContextKey, &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
 	foreign := httptest.NewRecorder()
-	if a.status.handleLeave(foreign, httptest.NewRequestWithContext(own, http.MethodPut, "/leave", nil)); foreign.Code != http.StatusForbidden {
+	if a.status.handleLeave(foreign,
+		httptest.NewRequestWithContext(own, http.MethodPut, "/leave", nil)); foreign.Code != http.StatusForbidden {
 		t.Errorf("another host got status %d", foreign.Code)
 	}
 	expectVerdict(t, a, "new", client.ReaderAccepted, "")

@@ -17,7 +17,8 @@ func (a *Agent) syntaxWarnings(source client.CopySource, c *content) (warnings [
 	for _, file := range a.unparsedFiles(source, c) {
 		mistake := new(document.Workspace).Mistake(file)
 		if mistake != nil {
-			warnings = append(warnings, fmt.Sprintf("%q doesn't parse as %s: %v; to reject such a file, use --check", file.Key, document.FileFormat(file), mistake))
+			warnings = append(warnings, fmt.Sprintf("%q doesn't parse as %s: %v; to reject such a file, use --check",
+				file.Key, document.FileFormat(file), mistake))
 		}
 		if len(warnings) == syntaxWarningsMax {
 			break

@@ -44,7 +44,13 @@ func TestTheAgentWarnsOfAFileThatDoesNotParse(t *testing.T) {
 func TestTheAgentWarnsOfEachBrokenFileOfATree(t *testing.T) {
 	a, err := build(Options{ToDir: t.TempDir()})
 	must(t, err)
-	tree := &content{files: []client.TreeFile{{Path: "a.json", Bytes: []byte("{}")}, {Path: "b/c.yaml", Bytes: []byte("a: [")}, {Path: "d.conf", Bytes: []byte("{")}}}
+	tree := &content{
+		files: []client.TreeFile{
+			{Path: "a.json", Bytes: []byte("{}")},
+			{Path: "b/c.yaml", Bytes: []byte("a: [")},
+			{Path: "d.conf", Bytes: []byte("{")},
+		},
+	}
 	if got := a.syntaxWarnings(a.copies.source, tree); len(got) != 1 || !strings.Contains(got[0], "b/c.yaml") {
 		t.Errorf("got %q", got)
 	}

@@ -103,7 +103,8 @@ func readTemplateText(name string) ([]byte, error) {
 }
 
 func parseTemplate(name string, text []byte) (parsed *template.Template, readsFiles bool, err error) {
-	parsed, err = template.New(filepath.Base(name)).Option("missingkey=error").Funcs(helmFunctions()).Funcs(functions).Parse(string(text))
+	parsed, err = template.New(filepath.Base(name)).Option("missingkey=error").Funcs(helmFunctions()).Funcs(functions).
+		Parse(string(text))
 	if err != nil {
 		return nil, false, withSyntaxHint(err)
 	}
@@ -150,7 +151,9 @@ func executeTemplate(t *templateFile, document []byte) ([]byte, error) {
 }
 
 func fileText(files []client.TreeFile, name string) (string, error) {
-	i, found := slices.BinarySearchFunc(files, name, func(f client.TreeFile, name string) int { return strings.Compare(f.Path, name) })
+	i, found := slices.BinarySearchFunc(files, name, func(f client.TreeFile, name string) int {
+		return strings.Compare(f.Path, name)
+	})
 	if !found {
 		return "", safeError("no such key; write it, or name it without --prefix, such as tls/store.p12")
 	}

@@ -38,7 +38,8 @@ var functions = template.FuncMap{
 	"b64enc": withTextArgument(func(s string) string { return base64.StdEncoding.EncodeToString([]byte(s)) }),
 
 	"printf": printf, "print": withScalarArguments(fmt.Sprint), "println": withScalarArguments(fmt.Sprintln),
-	"html": withScalarArguments(template.HTMLEscaper), "js": withScalarArguments(template.JSEscaper), "urlquery": withScalarArguments(template.URLQueryEscaper),
+	"html": withScalarArguments(template.HTMLEscaper), "js": withScalarArguments(template.JSEscaper),
+	"urlquery": withScalarArguments(template.URLQueryEscaper),
 
 	printFunction: text, optionalFunction: optional,
 }

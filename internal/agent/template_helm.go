@@ -30,7 +30,8 @@ const (
 func helmFunctions() template.FuncMap {
 	library := sprig.TxtFuncMap()
 	adapted := template.FuncMap{
-		"fromJson": fromJSON, "sortAlpha": sortAlpha, "fail": func(message string) (string, error) { return "", safeError(message) },
+		"fromJson": fromJSON, "sortAlpha": sortAlpha,
+		"fail": func(message string) (string, error) { return "", safeError(message) },
 		"keys": func(object map[string]any) []any { return toList(slices.Sorted(maps.Keys(object))) },
 	}
 	for names, convert := range map[string]func(any) (any, error){

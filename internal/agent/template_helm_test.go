@@ -40,7 +40,8 @@ func TestHelmFunctions(t *testing.T) {
 			got, err = executeTemplate(&templateFile{parsed: parsed}, []byte(document))
 		}
 		reason, fails := strings.CutPrefix(want, "error: ")
-		if message := fmt.Sprint(err); (fails && !strings.Contains(message, reason)) || (!fails && string(got) != want) || strings.Contains(message, "hunter2") {
+		if message := fmt.Sprint(err); (fails && !strings.Contains(message, reason)) ||
+			(!fails && string(got) != want) || strings.Contains(message, "hunter2") {
 			t.Errorf("%s: got %q, %v; want %s", source, got, err, want)
 		}
 	}

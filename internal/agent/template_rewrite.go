@@ -111,7 +111,12 @@ func pathArguments(node parse.Node) []parse.Node {
 	start, path := fieldPath(node)
 	nodes := []parse.Node{start}
 	for _, name := range path {
-		nodes = append(nodes, &parse.StringNode{NodeType: parse.NodeString, Pos: node.Position(), Quoted: strconv.Quote(name), Text: name})
+		nodes = append(nodes, &parse.StringNode{
+			NodeType: parse.NodeString,
+			Pos:      node.Position(),
+			Quoted:   strconv.Quote(name),
+			Text:     name,
+		})
 	}
 	return nodes
 }
@@ -128,7 +133,11 @@ func fieldPath(node parse.Node) (start parse.Node, path []string) {
 }
 
 func call(function string, at parse.Pos) *parse.CommandNode {
-	return &parse.CommandNode{NodeType: parse.NodeCommand, Pos: at, Args: []parse.Node{parse.NewIdentifier(function).SetPos(at)}}
+	return &parse.CommandNode{
+		NodeType: parse.NodeCommand,
+		Pos:      at,
+		Args:     []parse.Node{parse.NewIdentifier(function).SetPos(at)},
+	}
 }
 
 func calls(command *parse.CommandNode, function string) bool {

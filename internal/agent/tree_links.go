@@ -30,7 +30,8 @@ func (r root) checkConflicts(files []client.TreeFile) error {
 	for _, f := range files {
 		for dir := filepath.Dir(f.Path); dir != "."; dir = filepath.Dir(dir) {
 			if exists(r.join(dir)) && !isDirectory(r.join(dir)) && !r.hasLink(dir) {
-				return fmt.Errorf("%s is a file or a link, but %q needs a directory there; remove it, or rename the key", r.join(dir), f.Path)
+				return fmt.Errorf("%s is a file or a link, but %q needs a directory there; remove it, or rename the key",
+					r.join(dir), f.Path)
 			}
 		}
 		if !isDirectory(r.join(f.Path)) {

@@ -152,7 +152,9 @@ func TestADamagedTreeIsRestored(t *testing.T) {
 	dir, want := t.TempDir()+"/tree", files{"a": "1", "d/b": "2"}
 	a := treeAgent(t, Options{ToDir: dir})
 	must(t, offer(t, a, archive(t, want)))
-	for _, damage := range []string{"rm a", "echo 9 > a", "rm a; echo 9 > a", "rm -r d", "rm ..data", "rm -r ..conclave-*", "rm -r $PWD"} {
+	for _, damage := range []string{
+		"rm a", "echo 9 > a", "rm a; echo 9 > a", "rm -r d", "rm ..data", "rm -r ..conclave-*", "rm -r $PWD",
+	} {
 		must(t, a.runCommand(t.Context(), []string{"sh", "-c", fmt.Sprintf("cd %s && %s", dir, damage)}, nil))
 		a.maintain(t.Context())
 		expectFiles(t, dir, want)

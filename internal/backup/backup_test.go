@@ -27,7 +27,8 @@ func must[T any](value T, err error) T {
 
 func sample(level uint64) []byte {
 	state := config.NewState()
-	state.Apply(1, config.Stamp{}, config.Origin{}, must((&config.Put{Namespace: "pay", Key: "k", Value: []byte("secret")}).Encode()))
+	state.Apply(1, config.Stamp{}, config.Origin{},
+		must((&config.Put{Namespace: "pay", Key: "k", Value: []byte("secret")}).Encode()))
 	var file bytes.Buffer
 	must(0, Write(&file, Header{Revision: 1, FeatureLevel: level}, state.Snapshot()))
 	return file.Bytes()
@@ -73,7 +74,8 @@ func TestUnpackDetectsTruncationAndCorruption(t *testing.T) {
 			changed := bytes.Clone(file)
 			changed[at] ^= 1 << (at % 8)
 			view, err := load(bytes.NewReader(changed), key)
-			unusedBit := form == "gzip" && err == nil && view.Hash == whole.Hash && string(view.Get("pay", "k").Value) == "secret"
+			unusedBit := form == "gzip" && err == nil && view.Hash == whole.Hash &&
+				string(view.Get("pay", "k").Value) == "secret"
 			if !unusedBit && !errors.Is(err, ErrDamaged) && !errors.Is(err, ErrKey) {
 				t.Errorf("%s changed at %d: %v", form, at, err)
 			}

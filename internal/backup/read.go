@@ -66,7 +66,8 @@ func NewReader(from io.Reader) (*Reader, error) {
 		return nil, Damaged("its header has a wrong checksum")
 	}
 	if found := binary.BigEndian.Uint16(r.head[len(magic):]); found != format {
-		return nil, fmt.Errorf("%w: it has format %d, and this program reads format %d; use a newer version", ErrTooNew, found, format)
+		return nil, fmt.Errorf("%w: it has format %d, and this program reads format %d; use a newer version",
+			ErrTooNew, found, format)
 	}
 	if err := json.Unmarshal(r.head[preludeBytes:end], &r.Header); err != nil {
 		return nil, Damaged("its header is invalid: %v", err)
@@ -166,7 +167,8 @@ func (r *Reader) Load(maxLevel uint64) (*config.State, error) {
 	case err != nil:
 		return nil, Damaged("before byte %d: %v", r.offset, err)
 	case state.View().Revision != r.Header.Revision:
-		return nil, Damaged("its header names revision %d, but it holds revision %d", r.Header.Revision, state.View().Revision)
+		return nil, Damaged("its header names revision %d, but it holds revision %d",
+			r.Header.Revision, state.View().Revision)
 	}
 	return state, nil
 }

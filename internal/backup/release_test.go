@@ -11,7 +11,8 @@ func TestABackupKeepsReleasesWithoutKeysOrHistory(t *testing.T) {
 	state := config.NewState()
 	for i, command := range []interface{ Encode() ([]byte, error) }{
 		&config.FirstLevel{Level: config.ReleaseLevel}, &config.Put{Namespace: "pay", Key: "k", Value: []byte("released")},
-		&config.MakeRelease{Namespace: "pay", Name: "v1"}, &config.Delete{Namespace: "pay", Key: "k"}, &config.Recover{TimeMicros: 1},
+		&config.MakeRelease{Namespace: "pay", Name: "v1"}, &config.Delete{Namespace: "pay", Key: "k"},
+		&config.Recover{TimeMicros: 1},
 	} {
 		must(0, state.Apply(uint64(i+1), config.Stamp{TimeMillis: 7}, config.Origin{}, must(command.Encode())).Err())
 	}
@@ -21,7 +22,8 @@ func TestABackupKeepsReleasesWithoutKeysOrHistory(t *testing.T) {
 	restored := must(must(NewReader(&file)).Load(config.FeatureLevel))
 	must(0, restored.Reopen(1))
 	view := must(restored.View().AtRelease("pay", "v1"))
-	if got := view.Get("pay", "k"); string(got.Value) != "released" || view.Pinned().TimeMillis != 7 || view.LiveBytes != snapshot.View().LiveBytes {
+	if got := view.Get("pay", "k"); string(got.Value) != "released" || view.Pinned().TimeMillis != 7 ||
+		view.LiveBytes != snapshot.View().LiveBytes {
 		t.Errorf("release %+v has %+v", view.Pinned(), got)
 	}
 	skipped := must((&config.MakeRelease{Namespace: "pay", Name: "v2", Revision: restored.View().Revision - 1}).Encode())
@@ -33,10 +35,12 @@ func TestABackupKeepsReleasesWithoutKeysOrHistory(t *testing.T) {
 func TestABackupKeepsARunningRollout(t *testing.T) {
 	state := config.NewState()
 	channel := &config.Channel{Policy: config.DefaultChannelPolicy(""), Rollout: config.Rollout{
-		State: config.RolloutRunning, Release: config.ReleaseRef{Name: "v1", CreateRevision: 2}, Step: 2, First: "pod-1", Cut: 77, Expected: 3,
+		State: config.RolloutRunning, Release: config.ReleaseRef{Name: "v1", CreateRevision: 2},
+		Step: 2, First: "pod-1", Cut: 77, Expected: 3,
 	}}
 	for i, command := range []interface{ Encode() ([]byte, error) }{
-		&config.FirstLevel{Level: config.ChannelLevel}, &config.Put{Namespace: "pay", Key: "k"}, &config.MakeRelease{Namespace: "pay", Name: "v1"},
+		&config.FirstLevel{Level: config.ChannelLevel}, &config.Put{Namespace: "pay", Key: "k"},
+		&config.MakeRelease{Namespace: "pay", Name: "v1"},
 		&config.SetChannel{Namespace: "pay", Name: "live", Channel: channel},
 	} {
 		must(0, state.Apply(uint64(i+1), config.Stamp{TimeMillis: 7}, config.Origin{}, must(command.Encode())).Err())

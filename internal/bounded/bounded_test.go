@@ -18,7 +18,8 @@ func TestAReadIsWholeOrRefused(t *testing.T) {
 	if data, err := ReadFile(path, 4); string(data) != "1234" || err != nil {
 		t.Errorf("at the limit: %q, %v", data, err)
 	}
-	if data, err := ReadFile(path, 3); data != nil || !errors.Is(err, ErrTooLong) || !strings.HasSuffix(err.Error(), "four is longer than 3 bytes") {
+	if data, err := ReadFile(path, 3); data != nil || !errors.Is(err, ErrTooLong) ||
+		!strings.HasSuffix(err.Error(), "four is longer than 3 bytes") {
 		t.Errorf("above the limit: %q, %v", data, err)
 	}
 }

@@ -50,7 +50,11 @@ func newAPIFixture(t *testing.T) *apiFixture {
 	running.Go(func() { log.Run(t.Context()) })
 	g.server = httptest.NewServer(handler)
 	t.Cleanup(func() { g.server.Close(); running.Wait(); file.Close() })
-	g.env = map[string]string{"CONCLAVE_ENDPOINT": g.server.URL, "CONCLAVE_OPS": g.server.URL, "CONCLAVE_ADMIN_TOKEN_FILE": "admin"}
+	g.env = map[string]string{
+		"CONCLAVE_ENDPOINT":         g.server.URL,
+		"CONCLAVE_OPS":              g.server.URL,
+		"CONCLAVE_ADMIN_TOKEN_FILE": "admin",
+	}
 	g.want("settings set --feature-level 3", "", 0, "")
 	g.save("app", g.want("access token create app", "", 0, "").out)
 	return g
@@ -71,7 +75,14 @@ func (g *apiFixture) load(name string) string {
 }
 
 func (g *apiFixture) program(in string, out, err io.Writer) command.Program {
-	return command.Program{Name: "conclave", Getenv: func(name string) string { return g.env[name] }, Stdin: strings.NewReader(in), Stdout: out, Stderr: err, Now: time.Now}
+	return command.Program{
+		Name:   "conclave",
+		Getenv: func(name string) string { return g.env[name] },
+		Stdin:  strings.NewReader(in),
+		Stdout: out,
+		Stderr: err,
+		Now:    time.Now,
+	}
 }
 
 // want runs a command, and checks its status and a part of its output.

@@ -31,7 +31,8 @@ func TestEditsAndTheStoreDocumentWarnOfMistypedNames(t *testing.T) {
 	for _, line := range []string{"access edit pay", "access edit", "access set -"} {
 		g.want(line, rule, 0, "group:team doesn't exist")
 	}
-	got := g.want("access set - --dry-run", rule+"groups: {team: ['token:app', 'token:apq']}", 0, "token:apq doesn't exist")
+	got := g.want("access set - --dry-run", rule+"groups: {team: ['token:app', 'token:apq']}",
+		0, "token:apq doesn't exist")
 	if strings.Count(got.err, "doesn't exist") != 1 {
 		t.Errorf("a defined name got a warning: %s", got.err)
 	}

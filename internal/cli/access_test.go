@@ -155,7 +155,9 @@ func TestTokenCreateUsesTheServersClock(t *testing.T) {
 }
 
 func TestADeniedRetryKeepsTheUnknownExitStatus(t *testing.T) {
-	if status := exitStatus(&client.Error{Status: 403, Code: client.CodeForbidden, Outcome: client.Unknown}); status != exitUnknown {
+	if status := exitStatus(&client.Error{
+		Status: 403, Code: client.CodeForbidden, Outcome: client.Unknown,
+	}); status != exitUnknown {
 		t.Errorf("exitStatus = %d, want exitUnknown", status)
 	}
 }
@@ -178,7 +180,10 @@ func TestSuggestFromARealAuditLog(t *testing.T) {
 	const rules = `{"rules":[{"who":["token:old"],"may":["read"],"keys":["x"]},{"who":["token:app"],"may":["read"],"keys":["db/"]},` +
 		`{"who":["token:app"],"may":["write"],"keys":["db/url","top"]}]}`
 	got := g.want("access suggest pay saved -o json", "", 0, rules)
-	for _, warning := range []string{"anonymous callers", "invalid credentials", "--widen grants read on all keys", "settings on the store", `"web"`, "damaged"} {
+	for _, warning := range []string{
+		"anonymous callers", "invalid credentials", "--widen grants read on all keys",
+		"settings on the store", `"web"`, "damaged",
+	} {
 		if !strings.Contains(got.err, warning) {
 			t.Errorf("no warning about %s", warning)
 		}
@@ -253,7 +258,9 @@ func TestAccessSetWarnsOfRemovedGroupMembersAndAuditing(t *testing.T) {
 	}
 	g.want("access set - --dry-run", "{}", 0, `group "pay": 2 would be removed, 0 kept`)
 	got = g.want("access set -", "groups: {pay: [user:a]}", 0, "")
-	for _, want := range []string{`group "pay": 1 removed, 1 kept`, `group "shop": 1 removed, 0 kept`, "auditReads: true"} {
+	for _, want := range []string{
+		`group "pay": 1 removed, 1 kept`, `group "shop": 1 removed, 0 kept`, "auditReads: true",
+	} {
 		if !strings.Contains(got.err, want) {
 			t.Errorf("standard error lacks %q: %s", want, got.err)
 		}

@@ -62,8 +62,10 @@ func agentCommand(env *command.Env) *cobra.Command {
 	flags.StringVar(&opts.Render.Reader, "reader", "", "unique `name` under which the agent reports (default: the host name)")
 	flags.StringVar(&opts.Probe, "probe", "", "`URL` that shows the program's health; three failures in a row reject the document")
 	flags.DurationVar(&opts.ProbeInterval, "probe-interval", 5*time.Second, "time between two probes")
-	flags.DurationVar(&opts.ProbeGrace, "probe-grace", 30*time.Second, "time after a start or change in which failures count only once a probe has passed")
-	flags.StringVar((*string)(&opts.Render.Format), "format", "", "json, yaml, toml, env, dotenv, env-file or properties (default: env without --to, else the --key's format or json)")
+	flags.DurationVar(&opts.ProbeGrace, "probe-grace", 30*time.Second,
+		"time after a start or change in which failures count only once a probe has passed")
+	flags.StringVar((*string)(&opts.Render.Format), "format", "",
+		"json, yaml, toml, env, dotenv, env-file or properties (default: env without --to, else the --key's format or json)")
 	flags.StringVar(&opts.Template, "template", "", "`file` with a Go template over the JSON document")
 	flags.StringVar(&opts.To, "to", "", "`file` to keep up to date")
 	flags.StringVar(&opts.ToDir, "to-dir", "", "`directory` to keep up to date, with one file per key")
@@ -72,11 +74,14 @@ func agentCommand(env *command.Env) *cobra.Command {
 	flags.StringVar(&opts.Check, "check", "", "`command` that must accept each change, run without a shell; {} is the new file or directory")
 	flags.StringVar(&opts.OnChange, "on-change", "nothing", "nothing, restart, signal:NAME or run:COMMAND")
 	flags.StringVar(&opts.PIDFile, "pid-file", "", "`file` with the ID of the process to signal, if the agent doesn't start it")
-	flags.BoolVar(&opts.ShowOutput, "show-output", false, "show the output of --check and run:COMMAND, which may contain values")
+	flags.BoolVar(&opts.ShowOutput, "show-output", false,
+		"show the output of --check and run:COMMAND, which may contain values")
 	flags.DurationVar(&opts.Settle, "settle", 0, "apply a change only after this long without another; waits at most 10 times as long")
 	flags.DurationVar(&opts.Spread, "spread", 0, "delay --on-change by a random time up to this")
-	flags.DurationVar(&opts.Grace, "grace", 25*time.Second, "time for the program to exit before it is killed; after a stop signal, it applies only if given")
-	flags.DurationVar(&opts.Wait, "wait", 10*time.Second, "time to wait for a good document at the start, before using a copy")
+	flags.DurationVar(&opts.Grace, "grace", 25*time.Second,
+		"time for the program to exit before it is killed; after a stop signal, it applies only if given")
+	flags.DurationVar(&opts.Wait, "wait", 10*time.Second,
+		"time to wait for a good document at the start, before using a copy")
 	flags.StringVar(&opts.Copy, "copy", "", "`directory` for the last good copy, and for the record of failures")
 	flags.StringVar(&opts.Fallback, "fallback", "", "`file` with a read-only copy, such as a ConfigExport's fallback")
 	flags.StringVar(&opts.Status, "status", "", "serve /readyz, /status and /metrics at this `address`, such as :8403")
@@ -87,7 +92,8 @@ func agentCommand(env *command.Env) *cobra.Command {
 	command.CompleteFlag(cmd, "consistency",
 		cobra.FixedCompletions([]string{"linear", "local"}, cobra.ShellCompDirectiveNoFileComp))
 	collect = documentFlags(env, cmd, &opts.Render)
-	command.GroupFlags(cmd, "Document", "prefix", "overlay", "key", "profile", "release", "format", "names", "separator", "template")
+	command.GroupFlags(cmd, "Document", "prefix", "overlay", "key", "profile",
+		"release", "format", "names", "separator", "template")
 	command.GroupFlags(cmd, "Destination", "to", "to-dir", "mode", "once")
 	command.GroupFlags(cmd, "Change", "check", "on-change", "pid-file", "show-output", "settle", "spread", "grace")
 	command.GroupFlags(cmd, "Rollout", "channel", "reader", "probe", "probe-interval", "probe-grace", "status")
@@ -101,7 +107,8 @@ const agentGCPercent = 25
 
 func runAgent(ctx context.Context, env *command.Env, opts agent.Options) error {
 	env.WarnIgnored("use --format", "output")
-	if err := command.RefuseEmpty(env.GivenFlags("template", "to", "to-dir", "profile", "separator", "mode", "check", "on-change", "pid-file", "copy", "fallback", "status",
+	if err := command.RefuseEmpty(env.GivenFlags("template", "to", "to-dir", "profile", "separator",
+		"mode", "check", "on-change", "pid-file", "copy", "fallback", "status",
 		"channel", "reader", "probe")); err != nil {
 		return err
 	}

@@ -18,7 +18,8 @@ func TestAgentStartsFromItsFallbackAndPicksUpTheCA(t *testing.T) {
 	secure.StartTLS()
 	t.Cleanup(secure.Close)
 	source := client.RenderOptions{Format: client.FormatJSON}.Source("pay")
-	g.check(client.NewCopy(source, "", &client.Document{Revision: 1, Bytes: []byte(`{"greeting":"saved"}`)}).WriteFile("fallback"))
+	g.check(client.NewCopy(source, "", &client.Document{Revision: 1, Bytes: []byte(`{"greeting":"saved"}`)}).
+		WriteFile("fallback"))
 
 	command := "agent pay --to out.json --wait 50ms --ca ca.crt --endpoint " + secure.URL
 	g.want(command, "", exitUsage, "ca.crt")

@@ -32,7 +32,10 @@ func TestBackupExplainsCommonMistakes(t *testing.T) {
 	for _, location := range []string{"s3:/bucket/p/", "S3:bucket", "s3//bucket/", "arn:aws:s3:::bucket"} {
 		g.want("backup save "+location, "", exitUsage, "mistyped s3://")
 	}
-	for _, location := range []string{"backup@nas:/srv/", "backup@nas:cfg.gz", "backup@nas:", "nas:/srv/", "nas:~/cfg/", "sftp:nas:cfg/", "rclone:drive:cfg"} {
+	for _, location := range []string{
+		"backup@nas:/srv/", "backup@nas:cfg.gz", "backup@nas:", "nas:/srv/",
+		"nas:~/cfg/", "sftp:nas:cfg/", "rclone:drive:cfg",
+	} {
 		g.want("backup save "+location, "", exitUsage, "names another machine")
 		g.want("backup list "+location, "", exitUsage, "names another machine")
 	}

@@ -30,7 +30,9 @@ func serveBackup(t *testing.T, file []byte) (url string, requests *atomic.Int64)
 func TestBackupPassesThroughPipes(t *testing.T) {
 	g := newAPIFixture(t)
 	var file bytes.Buffer
-	header := backup.Header{ClusterID: strings.Repeat("1", 32), FeatureLevel: 1, Revision: config.NewState().View().Revision}
+	header := backup.Header{
+		ClusterID: strings.Repeat("1", 32), FeatureLevel: 1, Revision: config.NewState().View().Revision,
+	}
 	g.check(backup.Write(&file, header, config.NewState().Snapshot()))
 	g.env["CONCLAVE_OPS"], _ = serveBackup(t, file.Bytes())
 	for _, location := range []string{"-", "/dev/stdout", "- -o json"} {

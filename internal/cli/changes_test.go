@@ -24,14 +24,23 @@ func TestEveryCommandTakesTheSameTimes(t *testing.T) {
 	now := time.Date(2025, 6, 15, 18, 6, 42, 0, time.FixedZone("", 2*3600))
 	at := func(args ...string) (status int, output string) {
 		var out bytes.Buffer
-		p := command.Program{Getenv: func(string) string { return "" }, Stdout: &out, Stderr: &out, Now: func() time.Time { return now }}
+		p := command.Program{
+			Getenv: func(string) string { return "" },
+			Stdout: &out,
+			Stderr: &out,
+			Now:    func() time.Time { return now },
+		}
 		return run(t.Context(), p, append(args, "--endpoint", url)), out.String()
 	}
-	for _, second := range []string{"2", "1h", "60m", "17:06:42", "15:06:42Z", "2025-06-15T15:06:42.9Z", "2025-06-15 15:06:42Z", "2025-06-15 17:06:42"} {
+	for _, second := range []string{
+		"2", "1h", "60m", "17:06:42", "15:06:42Z", "2025-06-15T15:06:42.9Z", "2025-06-15 15:06:42Z", "2025-06-15 17:06:42",
+	} {
 		for line, want := range map[string]string{
-			"get pay a --at": "two", "get pay a --revision": "two", "render pay --at": `"two"`, "list pay -o json --at": `"two"`, "export pay --at": `"two"`,
-			"diff pay --from": "- two\n+ three", "diff pay --from 1 --to": "- one\n+ two", "rollback pay --dry-run --to": "- three\n+ two",
-			"watch pay --count 1 --from": "3 put a", "log --count 1 --to": "one -> two",
+			"get pay a --at": "two", "get pay a --revision": "two", "render pay --at": `"two"`,
+			"list pay -o json --at": `"two"`, "export pay --at": `"two"`,
+			"diff pay --from": "- two\n+ three", "diff pay --from 1 --to": "- one\n+ two",
+			"rollback pay --dry-run --to": "- three\n+ two",
+			"watch pay --count 1 --from":  "3 put a", "log --count 1 --to": "one -> two",
 		} {
 			if status, out := at(append(strings.Fields(line), second)...); status != exitOK || !strings.Contains(out, want) {
 				t.Errorf("%s %s: status %d: %s", line, second, status, out)

@@ -213,7 +213,8 @@ func readCheckDirectory(env *command.Env, opts *checkOptions) ([]exchange.Declar
 	}
 	// Refuse a directory of manifests. They would pass as plain YAML files, and their keys would go unchecked.
 	if source.Has("kustomization.yaml") || source.Has("kustomization.yml") {
-		return nil, fmt.Errorf("%s is a kustomization; run: kubectl kustomize %[1]s | %s check %s -", opts.path, env.ProgramName(), opts.namespace)
+		return nil, fmt.Errorf("%s is a kustomization; run: kubectl kustomize %[1]s | %s check %s -",
+			opts.path, env.ProgramName(), opts.namespace)
 	}
 	for i, item := range source.Items {
 		if configSetKind.Match(item.Value) {
@@ -222,7 +223,8 @@ func readCheckDirectory(env *command.Env, opts *checkOptions) ([]exchange.Declar
 		source.Items[i].Type = cmp.Or(item.Type, exchange.GuessType(item.Key, item.Value))
 	}
 	if opts.prefix != "" && !strings.HasSuffix(opts.prefix, "/") {
-		env.Warnf("prefix %q makes keys such as %q; did you mean %q?", opts.prefix, opts.prefix+source.Items[0].Key, opts.prefix+"/")
+		env.Warnf("prefix %q makes keys such as %q; did you mean %q?",
+			opts.prefix, opts.prefix+source.Items[0].Key, opts.prefix+"/")
 	}
 	return []exchange.DeclaredSet{{Name: opts.path, Prefix: opts.prefix, Items: source.Items}}, nil
 }
@@ -308,7 +310,8 @@ func schemaProblems(s *schemacheck.Schema, part document.Part, sensitive bool) (
 		failure = failure.WithoutNames()
 	}
 	for _, v := range failure.Violations {
-		problems = append(problems, fmt.Sprintf("key %q fails the schema of prefix %q: %s %s", part.Key, s.Prefix, cmp.Or(v.InstancePointer, "the value"), v.Message))
+		problems = append(problems, fmt.Sprintf("key %q fails the schema of prefix %q: %s %s",
+			part.Key, s.Prefix, cmp.Or(v.InstancePointer, "the value"), v.Message))
 	}
 	return problems
 }

@@ -6,7 +6,8 @@ func TestCheckAppliesTheAPIServersRuleForNames(t *testing.T) {
 	g := newAPIFixture(t)
 	check := func(metadata string, status int, says string) {
 		t.Helper()
-		g.want("check pay - --syntax-only", "{apiVersion: conclave.dev/v1, kind: ConfigSet, "+metadata+"spec: {prefix: a/, data: {a: b}}}", status, says)
+		g.want("check pay - --syntax-only",
+			"{apiVersion: conclave.dev/v1, kind: ConfigSet, "+metadata+"spec: {prefix: a/, data: {a: b}}}", status, says)
 	}
 	check("", exitUsage, "ConfigSet number 1: metadata.name is missing")
 	check("metadata: {namespace: shop}, ", exitUsage, "metadata.name is missing")

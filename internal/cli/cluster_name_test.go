@@ -18,16 +18,22 @@ func newContexts(t *testing.T) *apiFixture {
 
 func TestAnUnusedContextGivesAWarning(t *testing.T) {
 	for name, c := range map[string]struct{ current, named, variable, line, want string }{
-		"two variables":                {"", "staging", "CONCLAVE_ENDPOINT", "put pay k --value 1", "CONCLAVE_CONTEXT=staging is not used: CONCLAVE_ENDPOINT sends this command to URL"},
-		"a mistyped context":           {"", "stagign", "CONCLAVE_ENDPOINT", "put pay k --value 1", "CONCLAVE_CONTEXT=stagign is not used"},
-		"the current context":          {"staging", "", "CONCLAVE_ENDPOINT", "put pay k --value 1", `the current context "staging" is not used`},
-		"a flag and a variable":        {"", "staging", "", "put pay k --value 1 --endpoint URL", "--endpoint sends this command to URL"},
-		"operations ports":             {"", "staging", "CONCLAVE_OPS", "members list", "takes no context, and goes to URL; name its cluster with --ops"},
-		"operations ports, by default": {"staging", "", "CONCLAVE_OPS", "members list", `the current context "staging" is not used`},
-		"sources that agree":           {"", "prod", "CONCLAVE_ENDPOINT", "put pay k --value 1", ""},
-		"ports of the same host":       {"prod", "", "CONCLAVE_OPS", "members list", ""},
-		"a flag and a default":         {"staging", "", "", "put pay k --value 1 --endpoint URL", ""},
-		"a variable and a default":     {"staging", "prod", "", "put pay k --value 1", ""},
+		"two variables": {"", "staging", "CONCLAVE_ENDPOINT", "put pay k --value 1",
+			"CONCLAVE_CONTEXT=staging is not used: CONCLAVE_ENDPOINT sends this command to URL"},
+		"a mistyped context": {"", "stagign", "CONCLAVE_ENDPOINT",
+			"put pay k --value 1", "CONCLAVE_CONTEXT=stagign is not used"},
+		"the current context": {"staging", "", "CONCLAVE_ENDPOINT",
+			"put pay k --value 1", `the current context "staging" is not used`},
+		"a flag and a variable": {"", "staging", "", "put pay k --value 1 --endpoint URL",
+			"--endpoint sends this command to URL"},
+		"operations ports": {"", "staging", "CONCLAVE_OPS", "members list",
+			"takes no context, and goes to URL; name its cluster with --ops"},
+		"operations ports, by default": {"staging", "", "CONCLAVE_OPS", "members list",
+			`the current context "staging" is not used`},
+		"sources that agree":       {"", "prod", "CONCLAVE_ENDPOINT", "put pay k --value 1", ""},
+		"ports of the same host":   {"prod", "", "CONCLAVE_OPS", "members list", ""},
+		"a flag and a default":     {"staging", "", "", "put pay k --value 1 --endpoint URL", ""},
+		"a variable and a default": {"staging", "prod", "", "put pay k --value 1", ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			g := newContexts(t)
@@ -64,7 +70,9 @@ func TestEveryQuestionNamesTheCluster(t *testing.T) {
 	g := newContexts(t)
 	g.want("context use prod", "", 0, "")
 	revision := strings.TrimSpace(g.want("put pay app/k --value 1", "", 0, "").out)
-	for _, line := range []string{"delete pay --prefix app/", "revert pay " + revision, "rollback pay --prefix app/ --to 1", "purge pay --admin"} {
+	for _, line := range []string{
+		"delete pay --prefix app/", "revert pay " + revision, "rollback pay --prefix app/ --to 1", "purge pay --admin",
+	} {
 		var messages strings.Builder
 		run(t.Context(), g.program("n\n", t.Output(), &messages), words(line))
 		before, _, asked := strings.Cut(messages.String(), "[y/N]")
@@ -79,7 +87,8 @@ func TestTheConsolesProxyNamesTheCluster(t *testing.T) {
 	g.want("context set prüf --endpoint "+g.server.URL+","+g.server.URL, "", 0, "")
 	g.env["CONCLAVE_CONTEXT"] = "prüf"
 	next, _ := g.start("console --print-url")
-	request, err := http.NewRequestWithContext(t.Context(), http.MethodGet, strings.TrimSuffix(next(), "console/")+"v1/cluster", nil)
+	request, err := http.NewRequestWithContext(t.Context(), http.MethodGet,
+		strings.TrimSuffix(next(), "console/")+"v1/cluster", nil)
 	g.check(err)
 	reply, err := http.DefaultClient.Do(request)
 	g.check(err)

@@ -43,7 +43,13 @@ func conclave(t *testing.T, handle http.HandlerFunc, in string, args ...string) 
 	server := httptest.NewServer(handle)
 	defer server.Close()
 	var out, err bytes.Buffer
-	p := command.Program{Name: "conclave", Getenv: environment(server.URL), Stdin: strings.NewReader(in), Stdout: &out, Stderr: &err}
+	p := command.Program{
+		Name:   "conclave",
+		Getenv: environment(server.URL),
+		Stdin:  strings.NewReader(in),
+		Stdout: &out,
+		Stderr: &err,
+	}
 	status := run(t.Context(), p, args)
 	return runResult{status, out.String(), strings.ReplaceAll(err.String(), server.URL, "ENDPOINT")}
 }
@@ -100,9 +106,10 @@ func TestPutTakesItsValueFromOnePlace(t *testing.T) {
 		in, args              string
 		wantBody, wantHeaders string
 	}{
-		"flag":      {"", "--value v", "v", "Content-Type: text/plain; charset=utf-8"},
-		"no bytes":  {"", "--value=", "", "Content-Type: text/plain; charset=utf-8"},
-		"input":     {"from input\n", "- --if-absent", "from input\n", "Content-Type: application/octet-stream|If-None-Match: *"},
+		"flag":     {"", "--value v", "v", "Content-Type: text/plain; charset=utf-8"},
+		"no bytes": {"", "--value=", "", "Content-Type: text/plain; charset=utf-8"},
+		"input": {"from input\n", "- --if-absent", "from input\n",
+			"Content-Type: application/octet-stream|If-None-Match: *"},
 		"file":      {"", file, `{"a":1}`, "Content-Type: application/json"},
 		"condition": {"", file + " --if-match 42 --type text/x", `{"a":1}`, `Content-Type: text/x|If-Match: "42"`},
 	} {
@@ -148,7 +155,8 @@ func TestListPrintsEveryEntry(t *testing.T) {
 	lines := func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Type", "application/x-ndjson")
 		_, _ = io.WriteString(w, `{"key":"a","revision":3,"version":2,"type":"text/plain"}`+"\n"+
-			`{"key":"b/long-name","revision":12345,"version":1,"type":"x/y"}`+"\n"+`{"end":true,"revision":12345,"entries":2}`+"\n")
+			`{"key":"b/long-name","revision":12345,"version":1,"type":"x/y"}`+
+			"\n"+`{"end":true,"revision":12345,"entries":2}`+"\n")
 	}
 	for args, want := range map[string]string{
 		"--names": "a\nb/long-name\n",
@@ -242,8 +250,10 @@ func TestErrorsSayWhatToDoNext(t *testing.T) {
 			w.Header().Set("Retry-After", "2")
 			refuse(503, `"code":"no_leader","outcome":"rejected","retryable":true`)(w, r)
 		}, "get pay k --timeout 1s", 1, "Try again in 2s."},
-		"another server": {func(w http.ResponseWriter, r *http.Request) { http.NotFound(w, r) }, "get pay k", 1, "is a node's client port"},
-		"nobody there":   {nil, "get pay k --endpoint http://127.0.0.1:1 --timeout 300ms", 1, "Does a node serve clients at http://127.0.0.1:1?"},
+		"another server": {func(w http.ResponseWriter, r *http.Request) { http.NotFound(w, r) },
+			"get pay k", 1, "is a node's client port"},
+		"nobody there": {nil, "get pay k --endpoint http://127.0.0.1:1 --timeout 300ms",
+			1, "Does a node serve clients at http://127.0.0.1:1?"},
 		"too slow": {func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() },
 			"get pay k --timeout 20ms", 1, "Wait longer with --timeout"},
 		"bad endpoint":      {nil, "get pay k --endpoint localhost", 2, "want scheme, host and port"},
@@ -294,7 +304,9 @@ func TestOutputThatCannotBeWrittenIsAFailure(t *testing.T) {
 }
 
 func TestHelpUsesProgramName(t *testing.T) {
-	for name, want := range map[string]string{"conclave": "conclave [command]", "kubectl-conclave": "kubectl conclave [command]"} {
+	for name, want := range map[string]string{
+		"conclave": "conclave [command]", "kubectl-conclave": "kubectl conclave [command]",
+	} {
 		var out bytes.Buffer
 		p := command.Program{Name: name, Getenv: environment(""), Stdout: &out, Stderr: io.Discard}
 		if status := run(t.Context(), p, []string{"--help"}); status != exitOK || !strings.Contains(out.String(), want) {
@@ -337,7 +349,8 @@ func TestACommandWaitsForANodeThatStarts(t *testing.T) {
 func TestUnsentWriteHasKnownOutcome(t *testing.T) {
 	got := conclave(t, func(_ http.ResponseWriter, r *http.Request) { t.Errorf("asked %s", r.URL) }, "",
 		"put", "pay", "k", "--value", "v", "--endpoint", "http://127.0.0.1:1", "--timeout", "500ms")
-	if got.status != exitFailure || !strings.Contains(got.err, "refused") || !strings.Contains(got.err, "trying for 500ms") {
+	if got.status != exitFailure || !strings.Contains(got.err, "refused") ||
+		!strings.Contains(got.err, "trying for 500ms") {
 		t.Errorf("got %+v, want status %d and the refusal", got, exitFailure)
 	}
 }

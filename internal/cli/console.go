@@ -66,7 +66,8 @@ func runConsole(ctx context.Context, env *command.Env, opts *consoleOptions) err
 	}
 	_, err = c.WhoAmI(probe, "")
 	cancel()
-	if pageWillPrompt := env.Login.Token == "" && errors.Is(err, client.CodeUnauthenticated); err != nil && !pageWillPrompt {
+	if pageWillPrompt := env.Login.Token == "" &&
+		errors.Is(err, client.CodeUnauthenticated); err != nil && !pageWillPrompt {
 		return err
 	}
 	if opts.printOnly && len(env.Endpoints) == 1 && env.Kube.Tunnel == nil && env.TLS.CA == "" && opts.port == 0 {
@@ -164,7 +165,8 @@ func loginPage(env *command.Env, address string) (page string, remove func(), er
 		return "", nil, err
 	}
 	page, remove = filepath.Join(dir, "login.html"), func() { _ = os.RemoveAll(dir) }
-	text := `<!doctype html><title>Conclave</title><meta http-equiv="refresh" content="0;url=` + html.EscapeString(address) + `">`
+	text := `<!doctype html><title>Conclave</title><meta http-equiv="refresh" content="0;url=` +
+		html.EscapeString(address) + `">`
 	if err = os.WriteFile(page, []byte(text), 0o600); err != nil {
 		remove()
 	}

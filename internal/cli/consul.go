@@ -39,8 +39,10 @@ func consulCommand(env *command.Env) *cobra.Command {
 	flags.StringVar(&opts.Datacenter, "datacenter", "dc1", "datacenter `name` that the adapter reports and accepts")
 	flags.StringVar(&opts.Channel, "channel", "", "serve the stable release of the channel with this `name`, and refuse writes")
 	flags.StringVar(&opts.Root, "root", "", "serve this `namespace`, or a folder such as pay/app, as Consul's root")
-	flags.BoolVar(&opts.ForwardTokens, "forward-tokens", false, "use each caller's token instead of an identity of the adapter")
-	flags.BoolVar(&opts.PlaintextTokens, "allow-plaintext-tokens", false, "allow --forward-tokens beyond loopback without TLS")
+	flags.BoolVar(&opts.ForwardTokens, "forward-tokens", false,
+		"use each caller's token instead of an identity of the adapter")
+	flags.BoolVar(&opts.PlaintextTokens, "allow-plaintext-tokens", false,
+		"allow --forward-tokens beyond loopback without TLS")
 	flags.StringVar(&opts.TLSCert, "tls-cert", "", "PEM `file` with the certificate for serving HTTPS")
 	flags.StringVar(&opts.TLSKey, "tls-key", "", "PEM `file` with the private key for --tls-cert")
 	return cmd
@@ -48,7 +50,8 @@ func consulCommand(env *command.Env) *cobra.Command {
 
 func runConsul(ctx context.Context, env *command.Env, opts *consulapi.Options) error {
 	env.WarnIgnored("the adapter only writes a log", "output")
-	if err := command.RefuseEmpty(env.GivenFlags("listen", "status", "datacenter", "channel", "root", "tls-cert", "tls-key")); err != nil {
+	if err := command.RefuseEmpty(env.GivenFlags("listen", "status", "datacenter",
+		"channel", "root", "tls-cert", "tls-key")); err != nil {
 		return err
 	}
 	if strings.Contains(opts.Channel, "/") {

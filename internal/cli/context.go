@@ -17,13 +17,19 @@ import (
 
 func contextCommand(env *command.Env) *cobra.Command {
 	sub := func(use, short, example string, run func(*command.Env, *command.Contexts, string) error) *cobra.Command {
-		return &cobra.Command{Use: use, Short: short, Long: short + ".", Example: "  conclave context " + example, RunE: func(cmd *cobra.Command, _ []string) error {
-			saved, err := env.ReadContexts()
-			if err != nil {
-				return err
-			}
-			return run(env, saved, cmd.Flags().Arg(0))
-		}}
+		return &cobra.Command{
+			Use:     use,
+			Short:   short,
+			Long:    short + ".",
+			Example: "  conclave context " + example,
+			RunE: func(cmd *cobra.Command, _ []string) error {
+				saved, err := env.ReadContexts()
+				if err != nil {
+					return err
+				}
+				return run(env, saved, cmd.Flags().Arg(0))
+			},
+		}
 	}
 	return command.Group(&cobra.Command{
 		Use:   "context",
@@ -35,7 +41,8 @@ A command warns if it goes to another cluster than the context's. "context set" 
 the whole context, and names the settings that it drops.`,
 		Example: "  conclave context use prod\n  CONCLAVE_CONTEXT=staging conclave log",
 	},
-		sub("set NAME", "Save --endpoint, --ca, --cert, --cert-key and --client-token-file as a context", "set prod --endpoint https://cfg:8443 --ca ca.crt", setContext),
+		sub("set NAME", "Save --endpoint, --ca, --cert, --cert-key and --client-token-file as a context",
+			"set prod --endpoint https://cfg:8443 --ca ca.crt", setContext),
 		sub("use NAME", "Make a context the current one", "use prod", useContext),
 		sub("list", "List the contexts, and mark the selected one", "list", listContexts),
 		sub("delete NAME", "Delete a context", "delete prod", deleteContext))
@@ -45,7 +52,8 @@ func setContext(env *command.Env, saved *command.Contexts, name string) error {
 	if name == "" || strings.ContainsAny(name, " \t\r\n") || !env.Changed("endpoint") {
 		return errors.New("a context needs a NAME without spaces, and --endpoint")
 	}
-	if given := env.GivenFlags("admin-token-file", "token-file", "admin", "cluster", "namespace", "context", "kubeconfig", "service-account"); len(given) > 0 {
+	if given := env.GivenFlags("admin-token-file", "token-file", "admin", "cluster", "namespace",
+		"context", "kubeconfig", "service-account"); len(given) > 0 {
 		return fmt.Errorf("a context can't hold --%s; name a token with --client-token-file", given[0].Name)
 	}
 	c, err := client.New(client.Options{Endpoints: env.Endpoints})
@@ -54,7 +62,12 @@ func setContext(env *command.Env, saved *command.Contexts, name string) error {
 	}
 	c.Close()
 	next := command.SavedContext{Name: name, Endpoints: env.Endpoints}
-	for flag, path := range map[string]*string{"ca": &next.CA, "cert": &next.Cert, "cert-key": &next.CertKey, "client-token-file": &next.TokenFile} {
+	for flag, path := range map[string]*string{
+		"ca":                &next.CA,
+		"cert":              &next.Cert,
+		"cert-key":          &next.CertKey,
+		"client-token-file": &next.TokenFile,
+	} {
 		if !env.Changed(flag) {
 			continue
 		}
@@ -65,9 +78,12 @@ func setContext(env *command.Env, saved *command.Contexts, name string) error {
 	}
 	dropped := droppedSettings(next, saved)
 	if len(dropped) > 0 {
-		env.Warnf("this replaces the context %q, and drops %s; to keep a setting, pass it again", name, strings.Join(dropped, ", "))
+		env.Warnf("this replaces the context %q, and drops %s; to keep a setting, pass it again",
+			name, strings.Join(dropped, ", "))
 	}
-	saved.Contexts = append(slices.DeleteFunc(saved.Contexts, func(c command.SavedContext) bool { return c.Name == name }), next)
+	saved.Contexts = append(slices.DeleteFunc(saved.Contexts, func(c command.SavedContext) bool {
+		return c.Name == name
+	}), next)
 	if saved.Current != name {
 		env.Notef("select it with: conclave context use %s", command.ShellWord(name))
 	}

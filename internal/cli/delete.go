@@ -74,7 +74,8 @@ func suggestPrefix(env *command.Env, w command.Conn, namespace, key string, err 
 	if err == nil || !isPrefix {
 		return err
 	}
-	return fmt.Errorf("%w\nTo delete the keys under a prefix, run: %s delete %s --prefix %s", err, env.ProgramName(), command.ShellWord(namespace), command.ShellWord(name+"/"))
+	return fmt.Errorf("%w\nTo delete the keys under a prefix, run: %s delete %s --prefix %s",
+		err, env.ProgramName(), command.ShellWord(namespace), command.ShellWord(name+"/"))
 }
 
 // deletePrefix lists the keys under a prefix, asks, and deletes them.
@@ -89,7 +90,13 @@ func deletePrefix(ctx context.Context, env *command.Env, opts *deleteOptions) er
 		return err
 	}
 	defer c.Close()
-	p := &command.Pruner{Env: env, Client: c, Namespace: namespace, DryRun: dryRun, Summary: command.DeleteSummary{DryRun: dryRun}}
+	p := &command.Pruner{
+		Env:       env,
+		Client:    c,
+		Namespace: namespace,
+		DryRun:    dryRun,
+		Summary:   command.DeleteSummary{DryRun: dryRun},
+	}
 	if err := p.List(ctx, prefix, func(string) bool { return false }); err != nil {
 		return err
 	}

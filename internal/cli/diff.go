@@ -63,7 +63,8 @@ func runDiff(ctx context.Context, env *command.Env, opts *diffOptions) error {
 		return err
 	}
 	defer cancel()
-	err = defaultToReleasePrefix(ctx, env, c, opts.namespace, &opts.Prefix, opts.ReadOptions, opts.FromRelease, opts.ToRelease)
+	err = defaultToReleasePrefix(ctx, env, c, opts.namespace, &opts.Prefix,
+		opts.ReadOptions, opts.FromRelease, opts.ToRelease)
 	if err != nil {
 		return err
 	}

@@ -34,7 +34,8 @@ type diffSide struct {
 func (s *diffSide) addFlags(env *command.Env, cmd *cobra.Command, flag, adjective string) {
 	s.flag = flag
 	layerFlag, channelFlag := flag+"-layer", flag+"-channel"
-	cmd.Flags().StringArrayVar(&s.layers, layerFlag, nil, "`folder` of the "+adjective+" environment; repeat it to merge several")
+	cmd.Flags().StringArrayVar(&s.layers, layerFlag, nil,
+		"`folder` of the "+adjective+" environment; repeat it to merge several")
 	cmd.Flags().StringVar(&s.channel, channelFlag, "", "`channel` whose stable release is the "+adjective+" environment")
 	command.CompleteFlag(cmd, layerFlag, env.CompletePrefix)
 }
@@ -147,7 +148,8 @@ func (r *sideReader) resolveChannel(ctx context.Context, side *diffSide) error {
 	side.release = channel.Stable
 	switch {
 	case channel.Stable == "":
-		return fmt.Errorf("channel %s has no stable release yet; compare its live keys with --%s-layer alone", side.channel, side.flag)
+		return fmt.Errorf("channel %s has no stable release yet; compare its live keys with --%s-layer alone",
+			side.channel, side.flag)
 	case len(side.layers) > 0:
 	case len(channel.Policy.Layers) > 0:
 		side.layers = channel.Policy.Layers
@@ -180,7 +182,8 @@ func (r *sideReader) readLayer(ctx context.Context, side *diffSide, layer string
 			r.bytes += len(entry.Key) + len(entry.Value)
 		}
 		if r.bytes > environmentBytesMax {
-			return false, fmt.Errorf("%s has more than %d bytes; name narrower folders with --%s-layer", side, environmentBytesMax, side.flag)
+			return false, fmt.Errorf("%s has more than %d bytes; name narrower folders with --%s-layer",
+				side, environmentBytesMax, side.flag)
 		}
 	}
 	return found, nil

@@ -61,7 +61,9 @@ func runEdit(ctx context.Context, env *command.Env, opts *editOptions) error {
 }
 
 // edit reads a key, runs the editor, and writes the result.
-func edit(ctx context.Context, env *command.Env, c *client.Client, namespace, key, mediaType string, strict bool) error {
+func edit(
+	ctx context.Context, env *command.Env, c *client.Client, namespace, key, mediaType string, strict bool,
+) error {
 	readCtx, cancel := context.WithTimeout(ctx, env.Timeout)
 	entry, err := c.Get(readCtx, namespace, key, client.ReadOptions{})
 	cancel()
@@ -88,7 +90,8 @@ func edit(ctx context.Context, env *command.Env, c *client.Client, namespace, ke
 		return os.RemoveAll(dir)
 	}
 	if err == nil {
-		err = cmp.Or(checkEditorChanges(env, file, entry.Value, changed, strict), env.CheckValue(file, key, changed, options.Type, strict))
+		err = cmp.Or(checkEditorChanges(env, file, entry.Value, changed, strict),
+			env.CheckValue(file, key, changed, options.Type, strict))
 	}
 	if err == nil && strict {
 		err = env.RefuseEmptying(entry, document.Part{Key: key, MediaType: options.Type, Value: changed})
@@ -96,9 +99,10 @@ func edit(ctx context.Context, env *command.Env, c *client.Client, namespace, ke
 	if err == nil {
 		var revision uint64
 		writeCtx, cancel := context.WithTimeout(ctx, env.Timeout)
-		revision, err = command.WithIdempotencyKey(writeCtx, env, &options.IdempotencyKey, func(ctx context.Context) (uint64, error) {
-			return c.Put(ctx, namespace, key, changed, options)
-		})
+		revision, err = command.WithIdempotencyKey(writeCtx, env, &options.IdempotencyKey,
+			func(ctx context.Context) (uint64, error) {
+				return c.Put(ctx, namespace, key, changed, options)
+			})
 		cancel()
 		if err == nil {
 			return errors.Join(os.RemoveAll(dir), env.ShowRevision(revision))

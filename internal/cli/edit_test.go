@@ -58,11 +58,18 @@ func TestEditLosesNoConcurrentChange(t *testing.T) {
 			env := func(name string) string {
 				return map[string]string{"EDITOR": editor, "CONCLAVE_ENDPOINT": between.URL}[name]
 			}
-			p := command.Program{Name: "conclave", Getenv: env, Stdin: strings.NewReader(""), Stdout: io.Discard, Stderr: &complaints}
+			p := command.Program{
+				Name:   "conclave",
+				Getenv: env,
+				Stdin:  strings.NewReader(""),
+				Stdout: io.Discard,
+				Stderr: &complaints,
+			}
 			if status := run(t.Context(), p, []string{"edit", "pay", "k"}); status != exitChanged {
 				t.Errorf("status %d with %s, want %d", status, complaints.String(), exitChanged)
 			}
-			if entry, err := c.Get(t.Context(), "pay", "k", client.ReadOptions{}); err != nil || string(entry.Value) != "somebody else's" {
+			if entry, err := c.Get(t.Context(), "pay", "k", client.ReadOptions{}); err != nil ||
+				string(entry.Value) != "somebody else's" {
 				t.Errorf("Get = %+v, %v: the other change is lost", entry, err)
 			}
 			kept, err := filepath.Glob(filepath.Join(os.Getenv("TMPDIR"), "conclave-edit-*", "*"))

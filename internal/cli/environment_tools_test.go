@@ -181,7 +181,8 @@ func TestDiffEnvironments(t *testing.T) {
 
 	g.want("access sensitive add shop app/prod/", "", 0, "")
 	wantDiff(layers, "modified app.yaml\n  hidden; --reveal shows it\ndeleted motd\n  hidden; --reveal shows it\n")
-	wantDiff("--from-channel prod --to-layer app/staging/ -o json", `{"key":"app.yaml","change":"modified","hidden":true}`+"\n")
+	wantDiff("--from-channel prod --to-layer app/staging/ -o json",
+		`{"key":"app.yaml","change":"modified","hidden":true}`+"\n")
 	wantDiff(layers+" --reveal", fields+"deleted motd\n- hello\n")
 }
 

@@ -32,10 +32,13 @@ func TestStoredTextCannotDriveTheTerminal(t *testing.T) {
 	g.want("put pay j/c - --type application/json", `{"a\u001b[2J\nforged":1}`, 0, "")
 	for line, shows := range map[string]string{
 		"get pay db": `evil\r\x1b[1A\u009b2K`, "get pay db -o json": `\u009b`, "render pay": `\u009b`, "export pay": `\u009b`,
-		"list pay": `a\u202eb`, "delete pay --prefix '' --dry-run": `a\u202eb`, "watch pay --count 2 --from " + from: `a\u202eb`,
-		"diff pay --from " + from: `\x1b[1A`, "rollback pay --to " + from: `\x1b[1A`, "schema put pay j/ schema": `\x1b[2J\nforged`,
+		"list pay": `a\u202eb`, "delete pay --prefix '' --dry-run": `a\u202eb`,
+		"watch pay --count 2 --from " + from: `a\u202eb`,
+		"diff pay --from " + from:            `\x1b[1A`, "rollback pay --to " + from: `\x1b[1A`,
+		"schema put pay j/ schema": `\x1b[2J\nforged`,
 	} {
-		if screen := g.onTerminal(line, ""); strings.ContainsAny(screen, "\r\x1b\u009b\u202e") || !strings.Contains(screen, shows) {
+		if screen := g.onTerminal(line, ""); strings.ContainsAny(screen, "\r\x1b\u009b\u202e") ||
+			!strings.Contains(screen, shows) {
 			t.Errorf("%s: got %q, want %q in it", line, screen, shows)
 		}
 	}

@@ -38,7 +38,14 @@ func newTestClient(t *testing.T, url string) *client.Client {
 // runCommand runs one command line against url, and returns its status and output.
 func runCommand(ctx context.Context, url, in string, args ...string) runResult {
 	var out, err bytes.Buffer
-	p := command.Program{Name: "conclave", Getenv: environment(url), Stdin: strings.NewReader(in), Stdout: &out, Stderr: &err, Now: func() time.Time { return time.Time{} }}
+	p := command.Program{
+		Name:   "conclave",
+		Getenv: environment(url),
+		Stdin:  strings.NewReader(in),
+		Stdout: &out,
+		Stderr: &err,
+		Now:    func() time.Time { return time.Time{} },
+	}
 	status := run(ctx, p, args)
 	return runResult{status, out.String(), err.String()}
 }
@@ -58,10 +65,14 @@ func storedLines(t *testing.T, c *client.Client, namespace string) (lines []stri
 // awkwardValues returns values that an export format could misinterpret.
 func awkwardValues() []string {
 	values := []string{
-		"", " ", "\n", "\n\n", "a\n", "a\n\n", "\na", " a", "a ", "\ta", "a\r\nb", "a\rb", "\r\n", "true", "null", "~", "1e3", "0x1f", "01", ".inf",
-		"2001-01-01", "- a", "a: b", "# a", "a #b", "'", "\"", "\\n", "{", "[", "|", ">", "|\n a", "---", "---\na", "...", "%a", "@a", "`a", "&a", "*a",
-		"!a", "!!binary x", "? a", ": a", "a:", "\x00", "\x01\x7f", "\u0085", "\u2028\u2029", "\ufeffa", "\ufffd", "ü€𝄞", "\xff\xfe", "a\xffb",
-		"  a\n b\n", "a\n  b\n\n\n", "a\n\tb", "<<: x", "=", "yes", "${A}", strings.Repeat("long ", 300), "a\n \nb", " \n a", "\n a\n  b",
+		"", " ", "\n", "\n\n", "a\n", "a\n\n", "\na", " a", "a ", "\ta", "a\r\nb", "a\rb",
+		"\r\n", "true", "null", "~", "1e3", "0x1f", "01", ".inf",
+		"2001-01-01", "- a", "a: b", "# a", "a #b", "'", "\"", "\\n", "{", "[", "|", ">",
+		"|\n a", "---", "---\na", "...", "%a", "@a", "`a", "&a", "*a",
+		"!a", "!!binary x", "? a", ": a", "a:", "\x00", "\x01\x7f", "\u0085", "\u2028\u2029",
+		"\ufeffa", "\ufffd", "ü€𝄞", "\xff\xfe", "a\xffb",
+		"  a\n b\n", "a\n  b\n\n\n", "a\n\tb", "<<: x", "=", "yes", "${A}",
+		strings.Repeat("long ", 300), "a\n \nb", " \n a", "\n a\n  b",
 	}
 	random := rand.New(rand.NewPCG(1, 2))
 	const alphabet = "a \n\t\r:#-'\"\\{}[]|>%&*!?,\x00é"
@@ -88,8 +99,11 @@ func TestExportImportRoundTrip(t *testing.T) {
 	}
 	want := storedLines(t, c, "pay")
 	directory := filepath.Join(t.TempDir(), "files")
-	for form, flags := range map[string][]string{"lines": nil, "directory": {"--to", directory}, "configmap": {"--name", "all"}} {
-		out := runCommand(t.Context(), url, "", append([]string{"export", "pay", "--prefix", "in/", "--format", form}, flags...)...)
+	for form, flags := range map[string][]string{
+		"lines": nil, "directory": {"--to", directory}, "configmap": {"--name", "all"},
+	} {
+		out := runCommand(t.Context(), url, "",
+			append([]string{"export", "pay", "--prefix", "in/", "--format", form}, flags...)...)
 		if out.status != exitOK {
 			t.Fatalf("export as %s: got %+v, want success", form, out)
 		}
@@ -150,7 +164,8 @@ func TestKubernetesReadsTheConfigMapThatIsExported(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if in := runCommand(t.Context(), url, string(printed), "import", "back", "-", "--format", "configmap"); in.status != exitOK {
+	if in := runCommand(t.Context(), url, string(printed), "import", "back",
+		"-", "--format", "configmap"); in.status != exitOK {
 		t.Fatalf("import: got %+v, want success", in)
 	}
 	if got, want := storedLines(t, c, "back"), storedLines(t, c, "pay"); !slices.Equal(got, want) {
@@ -246,7 +261,8 @@ func TestImportResumesAfterInterrupt(t *testing.T) {
 		return puts != 2
 	})
 	got := runCommand(ctx, counting, threeBatches(), "import", "pay", "-")
-	if got.status == exitOK || !strings.Contains(got.err, "stopped at key 2 of 3; run it again to go on") || !strings.Contains(got.out, "1 created") ||
+	if got.status == exitOK || !strings.Contains(got.err, "stopped at key 2 of 3; run it again to go on") ||
+		!strings.Contains(got.out, "1 created") ||
 		strings.Contains(got.err, "--idempotency-key") {
 		t.Errorf("got %+v, want how far it came", got)
 	}
@@ -259,7 +275,8 @@ func TestImportResumesAfterInterrupt(t *testing.T) {
 func TestAnAtomicImportIsAllOrNothing(t *testing.T) {
 	real := startNode(t)
 	c := newTestClient(t, real)
-	if _, err := c.Put(t.Context(), "pay", "a", []byte("1"), client.PutOptions{Type: "text/plain; charset=utf-8"}); err != nil {
+	if _, err := c.Put(t.Context(), "pay", "a", []byte("1"),
+		client.PutOptions{Type: "text/plain; charset=utf-8"}); err != nil {
 		t.Fatal(err)
 	}
 	// Before the transaction arrives, another client changes a key that needs no write.
@@ -278,7 +295,8 @@ func TestAnAtomicImportIsAllOrNothing(t *testing.T) {
 	}))
 	defer disturbed.Close()
 	got := runCommand(t.Context(), disturbed.URL, threeLines, "import", "pay", "-", "--atomic")
-	if keys := storedLines(t, c, "pay"); got.status != exitChanged || len(keys) != 1 || strings.Contains(got.out, "create b") {
+	if keys := storedLines(t, c, "pay"); got.status != exitChanged ||
+		len(keys) != 1 || strings.Contains(got.out, "create b") {
 		t.Errorf("got %+v with %q, want that nothing is written", got, keys)
 	}
 	got = runCommand(t.Context(), real, threeLines, "import", "pay", "-", "--atomic", "-o", "json")
@@ -290,15 +308,18 @@ func TestAnAtomicImportIsAllOrNothing(t *testing.T) {
 	for n := range command.TxnKeysMax + 1 {
 		fmt.Fprintf(&many, `{"key":"many/%d","text":"x"}`+"\n", n)
 	}
-	if got := runCommand(t.Context(), real, many.String(), "import", "pay", "-", "--atomic"); got.status != exitUsage || !strings.Contains(got.err, "without --atomic") {
+	if got := runCommand(t.Context(), real, many.String(), "import", "pay", "-", "--atomic"); got.status != exitUsage ||
+		!strings.Contains(got.err, "without --atomic") {
 		t.Errorf("%d keys: %+v, want a refusal", command.TxnKeysMax+1, got)
 	}
 	most := many.String()[:strings.LastIndex(strings.TrimSpace(many.String()), "\n")]
 	if got := runCommand(t.Context(), real, most, "import", "pay", "-", "--atomic"); got.status != exitOK {
 		t.Errorf("%d keys: %+v", command.TxnKeysMax, got)
 	}
-	big := fmt.Sprintf(`{"key":"x","text":%q}`+"\n"+`{"key":"y","text":%[1]q}`+"\n"+`{"key":"z","text":%[1]q}`, strings.Repeat("v", exchange.MaxValueBytes*3/4))
-	if got := runCommand(t.Context(), real, big, "import", "pay", "-", "--atomic"); got.status != exitUsage || !strings.Contains(got.err, "without --atomic") {
+	big := fmt.Sprintf(`{"key":"x","text":%q}`+"\n"+`{"key":"y","text":%[1]q}`+"\n"+`{"key":"z","text":%[1]q}`,
+		strings.Repeat("v", exchange.MaxValueBytes*3/4))
+	if got := runCommand(t.Context(), real, big, "import", "pay", "-", "--atomic"); got.status != exitUsage ||
+		!strings.Contains(got.err, "without --atomic") {
 		t.Errorf("too many bytes: status %d, %s, want a refusal", got.status, got.err)
 	}
 }

@@ -39,7 +39,8 @@ func exitStatus(err error) int {
 		return exitUsage
 	case errors.Is(err, repository.ErrNotFound), errors.Is(err, kubectl.ErrNotFound):
 		return exitNotFound
-	case errors.Is(err, backup.ErrDamaged), errors.As(err, &diverged), errors.As(err, &problem) && problem.Code == "damaged":
+	case errors.Is(err, backup.ErrDamaged), errors.As(err, &diverged),
+		errors.As(err, &problem) && problem.Code == "damaged":
 		return exitDamaged
 	case errors.As(err, &unknown), problem != nil && problem.Outcome == admin.OutcomeUnknown:
 		return exitUnknown

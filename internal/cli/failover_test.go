@@ -105,7 +105,8 @@ func TestAGeneratedKeyNeverMakesAWriteFail(t *testing.T) {
 				t.Errorf("%s: %+v, want revision %d", c.args, got, i+1)
 			}
 		}
-		if got := runCommand(t.Context(), endpoint, "v", "put", "pay", "k", "-", "--idempotency-key", "mine", "--timeout", "200ms"); got.status == exitOK {
+		if got := runCommand(t.Context(), endpoint, "v", "put", "pay", "k",
+			"-", "--idempotency-key", "mine", "--timeout", "200ms"); got.status == exitOK {
 			t.Errorf("the user's own key was dropped: %+v", got)
 		}
 	}
@@ -145,7 +146,8 @@ func TestMembersFindsTheSuccessorOfAFrozenLeader(t *testing.T) {
 		answer(t, "GET /admin/v1/status", status)(w, r)
 	}))
 	defer successor.Close()
-	if got := runCommand(t.Context(), frozenEndpoint(t)+","+successor.URL, "", "members", "list"); !strings.Contains(got.out, "b, term 2") {
+	if got := runCommand(t.Context(), frozenEndpoint(t)+","+successor.URL, "",
+		"members", "list"); !strings.Contains(got.out, "b, term 2") {
 		t.Errorf("got %+v, want the new leader", got)
 	}
 }
@@ -172,7 +174,8 @@ func TestMembersListShowsParkedAndFullMembers(t *testing.T) {
 	leader := httptest.NewServer(answer(t, "GET /admin/v1/status",
 		`{"role":"Leader","members":[{"memberID":"1","name":"b","progress":"replicate","parked":true,"diskFull":true}]}`))
 	defer leader.Close()
-	if got := runCommand(t.Context(), leader.URL, "", "members", "list"); !strings.Contains(got.out, "replicate, parked, disk full") {
+	if got := runCommand(t.Context(), leader.URL, "", "members",
+		"list"); !strings.Contains(got.out, "replicate, parked, disk full") {
 		t.Errorf("members list: got %+v, want a parked member with a full disk", got)
 	}
 }

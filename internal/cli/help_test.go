@@ -13,7 +13,11 @@ import (
 
 // TestHelp compares the help of every command with testdata/help. -rewrite updates that file.
 func TestHelp(t *testing.T) {
-	env := &command.Env{Program: command.Program{Name: "conclave"}, Output: command.OutputText, Endpoints: []string{command.DefaultEndpoint}}
+	env := &command.Env{
+		Program:   command.Program{Name: "conclave"},
+		Output:    command.OutputText,
+		Endpoints: []string{command.DefaultEndpoint},
+	}
 	undocumented := map[string]bool{}
 	visit(rootCommand(env), func(cmd *cobra.Command) { undocumented[cmd.CommandPath()] = true })
 	datadriven.RunTest(t, "testdata/help", func(t *testing.T, d *datadriven.TestData) string {

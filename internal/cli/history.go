@@ -48,7 +48,8 @@ func runHistory(ctx context.Context, env *command.Env, opts *historyOptions) err
 	defer cancel()
 	table := command.NewTable(env.Stdout)
 	if env.Output == command.OutputText {
-		fmt.Fprintln(table, "REVISION\tCHANGE\tTIME\tTYPE\tBYTES\t"+opts.authors.cell("AUTHOR", "\t")+"REASON") // Flush reports write errors.
+		// Flush reports write errors.
+		fmt.Fprintln(table, "REVISION\tCHANGE\tTIME\tTYPE\tBYTES\t"+opts.authors.cell("AUTHOR", "\t")+"REASON")
 	}
 	shown := 0
 	for version, err := range c.History(ctx, opts.namespace, opts.key, opts.ReadOptions) {
@@ -65,7 +66,8 @@ func runHistory(ctx context.Context, env *command.Env, opts *historyOptions) err
 				size = "hidden" // The length helps to guess a password.
 			}
 			_, err := fmt.Fprintf(table, "%d\t%s\t%s\t%s\t%s\t%s%s\n",
-				e.Revision, operation(*version), command.FormatTime(version.Time), mediaType, size, opts.authors.cell(e.Author, "\t"), cmp.Or(version.Reason, "-"))
+				e.Revision, operation(*version), command.FormatTime(version.Time), mediaType, size,
+				opts.authors.cell(e.Author, "\t"), cmp.Or(version.Reason, "-"))
 			return err
 		})
 		if err != nil {

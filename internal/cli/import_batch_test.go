@@ -94,7 +94,8 @@ func TestBatchesUseTheLimitOfTheFeatureLevel(t *testing.T) {
 	revisions(1, numberedLines(2, "b"), "import pay -", "2 changed")
 	revisions(1, numberedLines(1, "c"), "import pay - --prune", "1 changed, 0 the same, 59 deleted")
 	revisions(2, numberedLines(1500, "a"), "import pay -", "1499 created")
-	revisions(1, strings.ReplaceAll(numberedLines(1500, "a"), `00","text":"a`, `00","text":"b`), "import pay -", "15 changed")
+	revisions(1, strings.ReplaceAll(numberedLines(1500, "a"), `00","text":"a`, `00","text":"b`),
+		"import pay -", "15 changed")
 	revisions(1, numberedLines(3, strings.Repeat("x", 400<<10)), "import pay -", "3 changed")
 }
 
@@ -135,7 +136,8 @@ func TestABatchStopsAtTheKeyThatASchemaRefuses(t *testing.T) {
 	source := strings.ReplaceAll(numberedLines(100, "1"), `"text"`, `"type":"application/json","text"`)
 	alone := runCommand(t.Context(), url, strings.Split(source, "\n")[70], "import", "pay", "-")
 	wantRun(t, url, source, "import pay - --dry-run", alone.status, "stopped at key 71 of 100", "70 would be created")
-	wantRun(t, url, source, "import pay -", alone.status, "stopped at key 71 of 100", "standard input:71", "70 created", "earlier writes stay")
+	wantRun(t, url, source, "import pay -", alone.status, "stopped at key 71 of 100",
+		"standard input:71", "70 created", "earlier writes stay")
 }
 
 func TestBatchesNeedRightsOnlyOnTheirKeys(t *testing.T) {
@@ -144,5 +146,6 @@ func TestBatchesNeedRightsOnlyOnTheirKeys(t *testing.T) {
 	g.want("access mode enforced", "", exitOK, "")
 	delete(g.env, "CONCLAVE_ADMIN_TOKEN_FILE")
 	g.want("import pay - --token-file app", numberedLines(200, "a"), exitOK, "200 created")
-	g.want("import pay - --token-file app", numberedLines(200, "b")+`{"key":"z","text":""}`, exitDenied, "stopped at key 201 of 201")
+	g.want("import pay - --token-file app", numberedLines(200, "b")+`{"key":"z","text":""}`,
+		exitDenied, "stopped at key 201 of 201")
 }

@@ -66,7 +66,8 @@ func TestCredentialFilesInAnyEncoding(t *testing.T) {
 			t.Errorf("readToken = %q, %v", got, err)
 		}
 	}
-	if _, err := command.ReadToken(scratchFile(t, "token", "\nBearer x")); err == nil || !strings.Contains(err.Error(), "line 2") {
+	if _, err := command.ReadToken(scratchFile(t, "token", "\nBearer x")); err == nil ||
+		!strings.Contains(err.Error(), "line 2") {
 		t.Errorf("a token with a space: %v", err)
 	}
 	certificate, key := writeClientCertificate(t, t.TempDir())
@@ -76,7 +77,8 @@ func TestCredentialFilesInAnyEncoding(t *testing.T) {
 	for _, file := range append(savedForms(t, both), scratchFile(t, "latin1", "# Z\xfcrich\n"+both)) {
 		succeed(t, url, "", "status", "--ca", file, "--cert", file, "--cert-key", file)
 	}
-	if _, err := command.ReadPEM(scratchFile(t, "ca.cer", "\x30\x82\x01")); err == nil || !strings.Contains(err.Error(), "DER") {
+	if _, err := command.ReadPEM(scratchFile(t, "ca.cer", "\x30\x82\x01")); err == nil ||
+		!strings.Contains(err.Error(), "DER") {
 		t.Errorf("a DER file: %v", err)
 	}
 }
@@ -84,7 +86,8 @@ func TestCredentialFilesInAnyEncoding(t *testing.T) {
 func TestFlagsAndVariablesAcceptStrayWhiteSpace(t *testing.T) {
 	url := startNode(t)
 	succeed(t, " "+url+", "+url+",\r", "", "put", "pay", "k", "--value", " V\r", "--timeout", "10s\r")
-	got := succeed(t, "", "", "render", "pay", "--endpoint", url+" ,\n"+url, "--format", " JSON", "-o", "Text\r", "--revision", "1 ")
+	got := succeed(t, "", "", "render", "pay", "--endpoint", url+" ,\n"+url,
+		"--format", " JSON", "-o", "Text\r", "--revision", "1 ")
 	if got != `{"k":" V\r"}`+"\n" {
 		t.Errorf("got %q, want the value with its white space intact", got)
 	}
@@ -106,12 +109,14 @@ func TestEditReportsWhatTheEditorDid(t *testing.T) {
 		for _, flag := range []string{"--strict=false", "--strict"} {
 			succeed(t, url, c.before, "put", "pay", "k", "-", "--type", "application/yaml")
 			var output bytes.Buffer
-			status := run(t.Context(), command.Program{Getenv: env, Stdout: &output, Stderr: &output}, []string{"edit", "pay", "k", flag})
+			status := run(t.Context(), command.Program{Getenv: env, Stdout: &output, Stderr: &output},
+				[]string{"edit", "pay", "k", flag})
 			want, wantStatus := c.stored, exitOK
 			if flag == "--strict" && c.warning != "" {
 				want, wantStatus = c.before, exitUsage
 			}
-			if got := succeed(t, url, "", "get", "pay", "k"); got != want || status != wantStatus || !strings.Contains(output.String(), c.warning) ||
+			if got := succeed(t, url, "", "get", "pay", "k"); got != want || status != wantStatus ||
+				!strings.Contains(output.String(), c.warning) ||
 				strings.Contains(output.String(), "edits are saved") != (status != exitOK) {
 				t.Errorf("%q %s: stored %q, status %d, %s", c.saved, flag, got, status, &output)
 			}
@@ -124,7 +129,8 @@ func FuzzParseTxn(f *testing.F) {
 	f.Add([]byte(`{"then":1e999}`))
 	f.Fuzz(func(t *testing.T, data []byte) {
 		var located *textfile.Error
-		if txn, err := parseTxn(command.Input{Name: "f", Data: data}); txn == nil && (!errors.As(err, &located) || located.Line < 1) {
+		if txn, err := parseTxn(command.Input{Name: "f", Data: data}); txn == nil &&
+			(!errors.As(err, &located) || located.Line < 1) {
 			t.Fatalf("an error without a line: %v", err)
 		}
 	})

@@ -77,7 +77,8 @@ func listNamespaces(ctx context.Context, env *command.Env, o client.ListOptions,
 		return fmt.Errorf("NAMESPACE %w: a release belongs to one namespace", command.ErrArgumentMissing)
 	}
 	if o.Prefix != "" || o.Revision != 0 {
-		return fmt.Errorf("NAMESPACE %w: --prefix, --at and --revision select keys of one namespace", command.ErrArgumentMissing)
+		return fmt.Errorf("NAMESPACE %w: --prefix, --at and --revision select keys of one namespace",
+			command.ErrArgumentMissing)
 	}
 	ctx, cancel, c, err := env.Connect(ctx)
 	if err != nil {

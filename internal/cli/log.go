@@ -52,10 +52,12 @@ so each arrives at least once. If history lost some meanwhile, an event of kind 
 	flags.Var(&opts.to, "to", "end with this revision or time")
 	flags.IntVar(&opts.count, "count", 20, "maximum number of revisions; 0 for all")
 	command.CompleteFlag(cmd, "prefix", env.CompletePrefix)
-	flags.StringVar(&opts.Kind, "kind", "", "only these kinds, separated by commas: "+strings.Join(client.ActivityKinds(), ", "))
+	flags.StringVar(&opts.Kind, "kind", "",
+		"only these kinds, separated by commas: "+strings.Join(client.ActivityKinds(), ", "))
 	flags.BoolVarP(&opts.follow, "follow", "f", false, "wait for new revisions; start now, or after --from")
 	flags.StringVar(&opts.exec, "exec", "", "run this shell `command` for each revision, with its JSON on standard input")
-	flags.StringVar(&opts.webhookFile, "webhook-file", "", "post each revision, without values, to the Slack or Mattermost URL in this `file`")
+	flags.StringVar(&opts.webhookFile, "webhook-file", "",
+		"post each revision, without values, to the Slack or Mattermost URL in this `file`")
 	flags.StringVar(&opts.label, "label", "", "the cluster's `name` for the webhook and --exec (default: its context and address)")
 	flags.StringVar(&opts.state, "state", "", "keep the last delivered revision in this `file`, and resume after it")
 	command.ReadFlags(cmd, &opts.ReadOptions)
@@ -72,7 +74,8 @@ func (o *logOptions) check(env *command.Env) error {
 		return fmt.Errorf("--count %d: expected a number of revisions, or 0 for all", o.count)
 	case env.NArg() == 1 && o.Namespace == "":
 		return errors.New("NAMESPACE is empty; omit it for all namespaces")
-	case env.Changed("to") && o.to.Time.IsZero() && o.to.Revision <= o.from.Revision, !o.to.Time.IsZero() && o.to.Time.Before(o.from.Time):
+	case env.Changed("to") && o.to.Time.IsZero() && o.to.Revision <= o.from.Revision,
+		!o.to.Time.IsZero() && o.to.Time.Before(o.from.Time):
 		return errors.New("--to must be later than --from, and than revision 0")
 	case !o.follow && o.exec+o.webhookFile+o.state+o.label != "":
 		return errors.New("--exec, --webhook-file, --label and --state need --follow")
@@ -133,10 +136,12 @@ func runLog(ctx context.Context, env *command.Env, opts *logOptions) error {
 		o.Before = page.Next
 		if o.Before == 0 {
 			if shown == 0 {
-				env.Notef("history has no matching change that you may read%s%s", formatBound(" from ", o.Since), formatBound(" to ", o.Until))
+				env.Notef("history has no matching change that you may read%s%s",
+					formatBound(" from ", o.Since), formatBound(" to ", o.Until))
 			}
 			if page.Floor != 0 {
-				env.Notef("history no longer has the changes of %s up to revision %d", cmp.Or(o.Namespace, "some namespaces"), page.Floor)
+				env.Notef("history no longer has the changes of %s up to revision %d",
+					cmp.Or(o.Namespace, "some namespaces"), page.Floor)
 			}
 			return nil
 		}

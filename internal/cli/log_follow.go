@@ -61,7 +61,8 @@ func (f *logTailer) start(ctx context.Context) error {
 		return err
 	}
 	if cluster.FeatureLevel < eventLevel {
-		f.Warnf("the store records only writes of keys; for events, run: %s settings set --feature-level %d", f.ProgramName(), eventLevel)
+		f.Warnf("the store records only writes of keys; for events, run: %s settings set --feature-level %d",
+			f.ProgramName(), eventLevel)
 	}
 	f.warnOfEmptySelection(ctx)
 	f.recordCluster(cluster)
@@ -86,7 +87,8 @@ func (f *logTailer) warnOfEmptySelection(ctx context.Context) {
 	if f.Namespace == "" && f.Prefix != "" && f.historyLacks(ctx, client.ActivityOptions{Prefix: f.Prefix, Kind: "keys"}) {
 		f.Warnf("history has no change of a key with the prefix %q; a prefix doesn't include the namespace", f.Prefix)
 	}
-	if f.Author != "" && f.historyLacks(ctx, client.ActivityOptions{Namespace: f.Namespace, Author: f.Author, Events: true}) {
+	if f.Author != "" &&
+		f.historyLacks(ctx, client.ActivityOptions{Namespace: f.Namespace, Author: f.Author, Events: true}) {
 		f.Warnf("history has no change by %q; name the author as the log prints it, such as token:ci", f.Author)
 	}
 }
@@ -177,7 +179,12 @@ func (f *logTailer) storeWasReplaced(ctx context.Context, cluster *client.Cluste
 		return f.allMembersReplaced(cluster), nil
 	}
 	var page *client.ActivityPage
-	checkpointQuery := client.ActivityOptions{Namespace: f.Namespace, After: f.checkpoint.revision - 1, Before: f.checkpoint.revision + 1, Events: true}
+	checkpointQuery := client.ActivityOptions{
+		Namespace: f.Namespace,
+		After:     f.checkpoint.revision - 1,
+		Before:    f.checkpoint.revision + 1,
+		Events:    true,
+	}
 	err := f.retry(ctx, "reading the log", f.Timeout, func(ctx context.Context) (err error) {
 		page, err = f.client.Activity(ctx, checkpointQuery)
 		return err
@@ -208,7 +215,8 @@ func (f *logTailer) startOver(ctx context.Context, revision uint64) error {
 func (f *logTailer) deliverPage(ctx context.Context, page *client.ActivityPage, end uint64) error {
 	if page.Floor > f.reportedFloor {
 		f.reportedFloor = page.Floor
-		text := fmt.Sprintf("history no longer has changes of %s up to revision %d; some after revision %d may be missing", cmp.Or(f.Namespace, "some namespaces"), page.Floor, f.after)
+		text := fmt.Sprintf("history no longer has changes of %s up to revision %d; some after revision %d may be missing",
+			cmp.Or(f.Namespace, "some namespaces"), page.Floor, f.after)
 		if err := f.deliverGap(ctx, f.after, text); err != nil {
 			return err
 		}
@@ -228,7 +236,8 @@ func (f *logTailer) deliverPage(ctx context.Context, page *client.ActivityPage, 
 // deliverGap notifies every output that events may be missing, and moves to position.
 func (f *logTailer) deliverGap(ctx context.Context, position uint64, text string) error {
 	event := &client.ActivityEvent{Kinds: []string{"gap"}, Text: text}
-	return f.deliver(ctx, client.Activity{Revision: position, Namespace: f.Namespace, Time: time.Now().UTC(), Changes: []client.KeyChange{}, Event: event}, position)
+	return f.deliver(ctx, client.Activity{Revision: position, Namespace: f.Namespace,
+		Time: time.Now().UTC(), Changes: []client.KeyChange{}, Event: event}, position)
 }
 
 // deliver sends a revision to standard output, --exec and the webhook. It saves the position only after all of
@@ -237,10 +246,14 @@ func (f *logTailer) deliver(ctx context.Context, r client.Activity, position uin
 	cluster := cmp.Or(f.label, f.ClusterName())
 	err := f.Show(r, func() error { return f.PrintLines(describeActivity(r)) })
 	if err == nil && f.exec != "" {
-		err = f.retry(ctx, "--exec", f.Timeout, func(ctx context.Context) error { return execEvent(ctx, f.Env, f.exec, cluster, r) })
+		err = f.retry(ctx, "--exec", f.Timeout, func(ctx context.Context) error {
+			return execEvent(ctx, f.Env, f.exec, cluster, r)
+		})
 	}
 	if err == nil && f.webhookFile != "" {
-		err = f.retry(ctx, "the webhook", f.Timeout, func(ctx context.Context) error { return postEvent(ctx, f.webhookFile, cluster, r) })
+		err = f.retry(ctx, "the webhook", f.Timeout, func(ctx context.Context) error {
+			return postEvent(ctx, f.webhookFile, cluster, r)
+		})
 	}
 	if err != nil {
 		return err
@@ -248,7 +261,9 @@ func (f *logTailer) deliver(ctx context.Context, r client.Activity, position uin
 	return f.advance(position)
 }
 
-func (f *logTailer) read(ctx context.Context, after, before uint64, wait time.Duration) (page *client.ActivityPage, err error) {
+func (f *logTailer) read(
+	ctx context.Context, after, before uint64, wait time.Duration,
+) (page *client.ActivityPage, err error) {
 	o := f.ActivityOptions
 	o.After, o.Before, o.Wait = after, before, wait
 	err = f.retry(ctx, "reading the log", wait+f.Timeout, func(ctx context.Context) (err error) {
@@ -260,13 +275,16 @@ func (f *logTailer) read(ctx context.Context, after, before uint64, wait time.Du
 
 // retry repeats a step with backoff until it succeeds, ctx ends, or a node returns a permanent error. timeout
 // limits each attempt.
-func (f *logTailer) retry(ctx context.Context, stepName string, timeout time.Duration, step func(context.Context) error) error {
+func (f *logTailer) retry(
+	ctx context.Context, stepName string, timeout time.Duration, step func(context.Context) error,
+) error {
 	for backoff := (bounded.Backoff{Min: time.Second, Max: time.Minute}); ; {
 		attempt, cancel := context.WithTimeout(ctx, timeout)
 		err := step(attempt)
 		cancel()
 		failure, ok := errors.AsType[*client.Error](err)
-		if err == nil || ctx.Err() != nil || (ok && failure.Code != "" && !failure.Retryable && failure.Status < http.StatusInternalServerError) {
+		if err == nil || ctx.Err() != nil ||
+			(ok && failure.Code != "" && !failure.Retryable && failure.Status < http.StatusInternalServerError) {
 			return err
 		}
 		delay := backoff.Next()

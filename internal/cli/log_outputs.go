@@ -45,8 +45,10 @@ func execEvent(ctx context.Context, env *command.Env, line, cluster string, r cl
 		kinds = strings.Join(r.Event.Kinds, ",")
 	}
 	cmd := command.ShellCommand(ctx, line)
-	cmd.Env = append(os.Environ(), "CONCLAVE_EVENT_CLUSTER="+cluster, "CONCLAVE_EVENT_KINDS="+kinds, fmt.Sprint("CONCLAVE_EVENT_REVISION=", r.Revision))
-	cmd.Stdin, cmd.Stdout, cmd.Stderr, cmd.WaitDelay = bytes.NewReader(append(event, '\n')), env.RawErr, env.RawErr, time.Second
+	cmd.Env = append(os.Environ(), "CONCLAVE_EVENT_CLUSTER="+cluster, "CONCLAVE_EVENT_KINDS="+kinds,
+		fmt.Sprint("CONCLAVE_EVENT_REVISION=", r.Revision))
+	cmd.Stdin, cmd.Stdout, cmd.Stderr, cmd.WaitDelay =
+		bytes.NewReader(append(event, '\n')), env.RawErr, env.RawErr, time.Second
 	err := cmd.Run()
 	if cmd.ProcessState == nil || !cmd.ProcessState.Success() {
 		return errors.Join(ctx.Err(), err)
@@ -78,7 +80,8 @@ func postEvent(ctx context.Context, file, cluster string, r client.Activity) err
 	}
 	lines := describeActivity(r)
 	lines[0] += "  (cluster " + cluster + ")"
-	body, _ := json.Marshal(map[string]string{"text": escapeForChat(strings.Join(lines, "\n"))}) // A string always encodes.
+	// A string always encodes.
+	body, _ := json.Marshal(map[string]string{"text": escapeForChat(strings.Join(lines, "\n"))})
 	request, err := http.NewRequestWithContext(ctx, http.MethodPost, target, bytes.NewReader(body))
 	if err != nil {
 		return errors.New("the URL is invalid")
@@ -174,7 +177,8 @@ func escapeForChat(text string) string {
 	}
 	for i, r := range runes {
 		out.WriteRune(r)
-		if i+1 < len(runes) && (strings.ContainsRune("@#~]<&", r) || (strings.ContainsRune(".:。", r) && !unicode.IsDigit(runes[i+1]))) && !unicode.IsSpace(runes[i+1]) {
+		if i+1 < len(runes) && (strings.ContainsRune("@#~]<&", r) ||
+			(strings.ContainsRune(".:。", r) && !unicode.IsDigit(runes[i+1]))) && !unicode.IsSpace(runes[i+1]) {
 			out.WriteRune('\u200b')
 		}
 	}

@@ -51,12 +51,15 @@ func (p *position) allMembersReplaced(cluster *client.Cluster) bool {
 	if len(p.members) == 0 || len(cluster.Members) == 0 {
 		return false
 	}
-	return !slices.ContainsFunc(cluster.Members, func(m client.Member) bool { return slices.Contains(p.members, m.MemberID) })
+	return !slices.ContainsFunc(cluster.Members, func(m client.Member) bool {
+		return slices.Contains(p.members, m.MemberID)
+	})
 }
 
 // encode returns the content of the --state file. The first line is enough to resume.
 func (p *position) encode() []byte {
-	return fmt.Appendf(nil, "%d %s\nmembers %s\nwitness %d %d\n", p.after, p.clusterID, strings.Join(p.members, " "), p.checkpoint.revision, p.checkpoint.millis)
+	return fmt.Appendf(nil, "%d %s\nmembers %s\nwitness %d %d\n",
+		p.after, p.clusterID, strings.Join(p.members, " "), p.checkpoint.revision, p.checkpoint.millis)
 }
 
 // parsePosition parses the output of encode. ok is false if the text is malformed.

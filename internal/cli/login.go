@@ -37,7 +37,8 @@ flag or variable gives another credential. --timeout doesn't limit the wait for 
 	}
 	cmd.Flags().BoolVar(&opts.device, "device", false, "print a code to enter in a browser on any machine")
 	cmd.Flags().Uint16Var(&opts.port, "port", 0, "port of the redirect URI http://127.0.0.1:PORT/callback (default: a free one)")
-	cmd.Flags().StringVar(&opts.providerCA, "provider-ca", "", "PEM file with the CAs to trust for the provider (default: as last time, or system CAs)")
+	cmd.Flags().StringVar(&opts.providerCA, "provider-ca", "",
+		"PEM file with the CAs to trust for the provider (default: as last time, or system CAs)")
 	cmd.Flags().BoolVar(&opts.yes, "yes", false, "trust the provider that the cluster names without asking")
 	cmd.MarkFlagsMutuallyExclusive("device", "port")
 	return cmd
@@ -63,7 +64,8 @@ func runLogin(ctx context.Context, env *command.Env, opts *loginOptions) error {
 	if err != nil {
 		return err
 	}
-	me, err := requestWithToken(ctx, env, tokens.ID, func(ctx context.Context, c *client.Client) (*client.Identity, error) { return c.WhoAmI(ctx, "") })
+	me, err := requestWithToken(ctx, env, tokens.ID,
+		func(ctx context.Context, c *client.Client) (*client.Identity, error) { return c.WhoAmI(ctx, "") })
 	if err != nil {
 		return err
 	}
@@ -74,7 +76,8 @@ func runLogin(ctx context.Context, env *command.Env, opts *loginOptions) error {
 		env.Warnf("%s", me.Warning)
 	}
 	if tokens.Refresh == "" {
-		env.Warnf("the provider gave no refresh token, so this sign-in ends at %s; it needs the scope offline_access, a client that may use refresh tokens, and your consent", command.FormatTime(tokens.Expires))
+		env.Warnf("the provider gave no refresh token, so this sign-in ends at %s; it needs the scope offline_access, a client that may use refresh tokens, and your consent",
+			command.FormatTime(tokens.Expires))
 	}
 	for _, variable := range []string{"CONCLAVE_CLIENT_TOKEN", "CONCLAVE_CLIENT_TOKEN_FILE", "CONCLAVE_CERT"} {
 		if env.Getenv(variable) != "" {
@@ -85,7 +88,9 @@ func runLogin(ctx context.Context, env *command.Env, opts *loginOptions) error {
 }
 
 // requestWithToken sends one request with a token, under --timeout.
-func requestWithToken[T any](ctx context.Context, env *command.Env, token string, ask func(context.Context, *client.Client) (*T, error)) (*T, error) {
+func requestWithToken[T any](
+	ctx context.Context, env *command.Env, token string, ask func(context.Context, *client.Client) (*T, error),
+) (*T, error) {
 	c, err := env.OpenAs(token)
 	if err != nil {
 		return nil, err
@@ -98,7 +103,9 @@ func requestWithToken[T any](ctx context.Context, env *command.Env, token string
 
 // trustedProvider returns the cluster's OIDC provider. It asks the user before the first use, because a
 // malicious node could name another service's client ID to obtain a token for that service.
-func trustedProvider(ctx context.Context, env *command.Env, store login.Store, opts *loginOptions) (config admin.OIDC, err error) {
+func trustedProvider(
+	ctx context.Context, env *command.Env, store login.Store, opts *loginOptions,
+) (config admin.OIDC, err error) {
 	if opts.providerCA != "" {
 		pem, err := command.ReadPEM(opts.providerCA)
 		if err != nil {
@@ -106,7 +113,9 @@ func trustedProvider(ctx context.Context, env *command.Env, store login.Store, o
 		}
 		config.CA = string(pem)
 	}
-	offer, err := requestWithToken(ctx, env, "", func(ctx context.Context, c *client.Client) (*client.Login, error) { return c.Login(ctx) })
+	offer, err := requestWithToken(ctx, env, "", func(ctx context.Context, c *client.Client) (*client.Login, error) {
+		return c.Login(ctx)
+	})
 	if errors.Is(err, client.CodeNoEndpoint) || (err == nil && offer.Issuer == "") {
 		return config, errors.New("this cluster offers no sign-in; an admin can set spec.access.oidc in the RaftCluster, " +
 			"or oidc in the identity file; the node's log names any mistake in that file")
@@ -130,14 +139,17 @@ func trustedProvider(ctx context.Context, env *command.Env, store login.Store, o
 		env.Warnf("this cluster used to name the client %s at %s", old.ClientID, old.Issuer)
 	}
 	if !opts.yes {
-		err = env.Ask(fmt.Sprintf("This cluster will get your tokens for the client %s at %s.\nIs that client meant for this cluster?", config.ClientID, config.Issuer))
+		err = env.Ask(fmt.Sprintf("This cluster will get your tokens for the client %s at %s.\nIs that client meant for this cluster?",
+			config.ClientID, config.Issuer))
 	}
 	return config, err
 }
 
 func signIn(ctx context.Context, env *command.Env, provider *login.Provider, opts *loginOptions) (login.Tokens, error) {
 	if opts.device {
-		return provider.Device(ctx, func(address, code string) { fmt.Fprintf(env.Stderr, "Open %s and enter the code %s\n", address, code) })
+		return provider.Device(ctx, func(address, code string) {
+			fmt.Fprintf(env.Stderr, "Open %s and enter the code %s\n", address, code)
+		})
 	}
 	return provider.Browser(ctx, opts.port, func(address string) {
 		fmt.Fprintf(env.Stderr, "Sign in with your browser. If it doesn't open, visit this address, or use --device:\n%s\n", address)

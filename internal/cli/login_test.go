@@ -24,7 +24,10 @@ func TestASignInComesAfterFlagsAndVariablesAndBeforeTheAdminSecret(t *testing.T)
 	store := login.OpenStore(func(string) string { return dir })
 	session := login.Session{
 		Targets: []string{g.server.URL, "raftcluster:shop/cfg/"},
-		Tokens:  login.Tokens{ID: strings.TrimSpace(g.want("access token create me", "", 0, "").out), Renew: time.Now().Add(time.Hour)},
+		Tokens: login.Tokens{
+			ID:    strings.TrimSpace(g.want("access token create me", "", 0, "").out),
+			Renew: time.Now().Add(time.Hour),
+		},
 	}
 	g.check(store.Save(t.Context(), session))
 	g.want("whoami", "", 0, "token:me")

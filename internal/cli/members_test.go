@@ -39,7 +39,9 @@ func (n *opsNode) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	status, answer := http.StatusOK, any(n.status)
 	switch {
 	case r.Header.Get("Authorization") != "Bearer token-0123456789abcdef":
-		status, answer = http.StatusUnauthorized, admin.Problem{Title: "The admin endpoints need a valid token", Code: "unauthorized"}
+		status, answer = http.StatusUnauthorized, admin.Problem{
+			Title: "The admin endpoints need a valid token", Code: "unauthorized",
+		}
 	case r.URL.Path != "/admin/v1/status":
 		request := r.Method + " " + strings.TrimPrefix(r.URL.Path, "/admin/v1/")
 		n.requests = append(n.requests, strings.TrimSpace(request+" "+r.Header.Get("If-Match")+" "+string(body)))
@@ -91,9 +93,26 @@ func leaderStatus() admin.Status {
 		Name: "cfg-1", MemberID: "000000000000000b", Address: "cfg-1:8401", ClusterID: "3f0c", State: admin.StateRunning,
 		Role: "Leader", Leader: "cfg-1", LeaderID: "000000000000000b", Term: 7, Ready: true, MembershipIndex: 17,
 		Members: []admin.Member{
-			{MemberID: "000000000000000a", Name: "cfg-0", Address: "cfg-0:8401", Role: "Voter", Progress: "replicate", LagEntries: &lag, SinceContactMillis: &contact},
+			{
+				MemberID:           "000000000000000a",
+				Name:               "cfg-0",
+				Address:            "cfg-0:8401",
+				Role:               "Voter",
+				Progress:           "replicate",
+				LagEntries:         &lag,
+				SinceContactMillis: &contact,
+			},
 			{MemberID: "000000000000000b", Name: "cfg-1", Address: "cfg-1:8401", Role: "Voter"},
-			{MemberID: "000000000000000c", Name: "cfg-2", Address: "cfg-2:8401", Role: "Learner", Progress: "probe", LagEntries: &lag, SinceContactMillis: &contact, NotPromotableReason: "the member has not been heard lately"},
+			{
+				MemberID:            "000000000000000c",
+				Name:                "cfg-2",
+				Address:             "cfg-2:8401",
+				Role:                "Learner",
+				Progress:            "probe",
+				LagEntries:          &lag,
+				SinceContactMillis:  &contact,
+				NotPromotableReason: "the member has not been heard lately",
+			},
 		},
 	}
 }
@@ -141,9 +160,12 @@ func TestMembersSendsConditionalChangeToLeader(t *testing.T) {
 	for args, c := range map[string]struct{ heard, says string }{
 		"add 00000000000000dd cfg-3 cfg-3:8401": {`POST members "17" {"memberID":"00000000000000dd","name":"cfg-3","address":"cfg-3:8401"}`,
 			"added cfg-3 (00000000000000dd) as a learner; the cluster has 2 voters and 0 learners\n"},
-		"promote cfg-0":                 {`POST members/000000000000000a/promote "17"`, "cfg-0 votes; the cluster has 2 voters and 0 learners\n"},
-		"remove cfg-2 --yes":            {`DELETE members/000000000000000c "17"`, "removed cfg-2; the cluster has 2 voters and 0 learners\n"},
-		"remove 000000000000000a --yes": {`DELETE members/000000000000000a "17"`, "removed 000000000000000a; the cluster has 2 voters and 0 learners\n"},
+		"promote cfg-0": {`POST members/000000000000000a/promote "17"`,
+			"cfg-0 votes; the cluster has 2 voters and 0 learners\n"},
+		"remove cfg-2 --yes": {`DELETE members/000000000000000c "17"`,
+			"removed cfg-2; the cluster has 2 voters and 0 learners\n"},
+		"remove 000000000000000a --yes": {`DELETE members/000000000000000a "17"`,
+			"removed 000000000000000a; the cluster has 2 voters and 0 learners\n"},
 	} {
 		leader := &opsNode{status: leaderStatus(), answer: acceptChange}
 		got := runMembers(t, []*opsNode{{status: followerStatus()}, leader}, strings.Fields(args)...)
@@ -154,14 +176,20 @@ func TestMembersSendsConditionalChangeToLeader(t *testing.T) {
 }
 
 func TestAddWithPromoteWaitsUntilTheLearnerMayVote(t *testing.T) {
-	waiting := &opsNode{status: admin.Status{State: admin.StateAwaitingAdd, Name: "cfg-3", MemberID: "00000000000000dd", Address: "cfg-3:8401"}}
+	waiting := &opsNode{
+		status: admin.Status{
+			State: admin.StateAwaitingAdd, Name: "cfg-3", MemberID: "00000000000000dd", Address: "cfg-3:8401",
+		},
+	}
 	leader := &opsNode{status: leaderStatus()}
 	looks := 0
 	leader.answer = func(n *opsNode, request string) (int, any) {
 		switch looks++; {
 		case request == "POST members":
 			n.status.MembershipIndex = 18
-			n.status.Members = append(n.status.Members, admin.Member{MemberID: "00000000000000dd", Name: "cfg-3", Role: "Learner", Promotable: true})
+			n.status.Members = append(n.status.Members, admin.Member{
+				MemberID: "00000000000000dd", Name: "cfg-3", Role: "Learner", Promotable: true,
+			})
 		case looks == 2:
 			return http.StatusConflict, admin.Problem{Code: "not_caught_up", Retryable: true}
 		case looks == 3:
@@ -181,17 +209,24 @@ POST members/00000000000000dd/promote "19"`
 }
 
 func TestAddReportsLearnerAfterFailedPromotion(t *testing.T) {
-	waiting := &opsNode{status: admin.Status{State: admin.StateAwaitingAdd, Name: "cfg-3", MemberID: "00000000000000dd", Address: "cfg-3:8401"}}
+	waiting := &opsNode{
+		status: admin.Status{
+			State: admin.StateAwaitingAdd, Name: "cfg-3", MemberID: "00000000000000dd", Address: "cfg-3:8401",
+		},
+	}
 	leader := &opsNode{status: leaderStatus()}
 	leader.answer = func(n *opsNode, request string) (int, any) {
 		if request != "POST members" {
 			return http.StatusConflict, admin.Problem{Title: "A member already", Code: "already_member"}
 		}
-		n.status.Members = append(n.status.Members, admin.Member{MemberID: "00000000000000dd", Name: "cfg-3", Role: "Learner", Promotable: true})
+		n.status.Members = append(n.status.Members, admin.Member{
+			MemberID: "00000000000000dd", Name: "cfg-3", Role: "Learner", Promotable: true,
+		})
 		return acceptChange(n, request)
 	}
 	got := runMembers(t, []*opsNode{leader, waiting}, "add", "--node", "NODE-1", "--promote")
-	if want := "cfg-3 (00000000000000dd) was added as a learner, but not promoted: "; got.status != exitFailure || !strings.Contains(got.out, want) {
+	if want := "cfg-3 (00000000000000dd) was added as a learner, but not promoted: "; got.status != exitFailure ||
+		!strings.Contains(got.out, want) {
 		t.Errorf("got %+v, want status %d and %q", got, exitFailure, want)
 	}
 }
@@ -219,7 +254,10 @@ func verifyWithHash(index uint64, hash string) func(*opsNode, string) (int, any)
 
 func TestVerifyComparesTheStatesOfAllNodes(t *testing.T) {
 	tier.Long(t)
-	late := &opsNode{status: admin.Status{StateHashes: []admin.StateHash{{Index: 40, Hash: "aa"}}}, answer: verifyWithHash(39, "99")}
+	late := &opsNode{
+		status: admin.Status{StateHashes: []admin.StateHash{{Index: 40, Hash: "aa"}}},
+		answer: verifyWithHash(39, "99"),
+	}
 	got := runMembers(t, []*opsNode{{answer: verifyWithHash(40, "aa")}, late}, "verify")
 	if got.status != exitOK || !strings.Contains(got.out, "State: the same, compared on 2 nodes up to index 40") ||
 		!strings.Contains(got.out, "NODE-1   1 to 40   9000") {
@@ -232,25 +270,30 @@ func TestVerifyComparesTheStatesOfAllNodes(t *testing.T) {
 	newer := &opsNode{answer: func(*opsNode, string) (int, any) {
 		return http.StatusOK, admin.Verification{StateHashes: []admin.StateHash{{Index: 40, Version: 2, Hash: "bb"}}}
 	}}
-	got = runMembers(t, []*opsNode{{answer: verifyWithHash(40, "aa")}, {answer: verifyWithHash(40, "aa")}, newer}, "verify")
+	got = runMembers(t, []*opsNode{{answer: verifyWithHash(40, "aa")}, {answer: verifyWithHash(40, "aa")}, newer},
+		"verify")
 	if got.status != exitOK || !strings.Contains(got.out, "State: the same, compared on 2 nodes up to index 40") {
 		t.Errorf("hashes of two versions: %+v", got)
 	}
 	got = runMembers(t, []*opsNode{{answer: verifyWithHash(40, "aa")}, {answer: verifyWithHash(39, "99")}}, "verify")
-	if got.status != exitFailure || !strings.Contains(got.out, "State: NOT COMPARED") || !strings.Contains(got.out, "no two nodes reported the same index") {
+	if got.status != exitFailure || !strings.Contains(got.out, "State: NOT COMPARED") ||
+		!strings.Contains(got.out, "no two nodes reported the same index") {
 		t.Errorf("no index in common: %+v", got)
 	}
 	got = runMembers(t, []*opsNode{{answer: func(*opsNode, string) (int, any) {
 		return http.StatusConflict, admin.Problem{Code: "damaged", Title: "The data is damaged"}
 	}}}, "verify")
-	if got.status != exitDamaged || !strings.Contains(got.out, "FAILED") || !strings.Contains(got.out, "The data is damaged") {
+	if got.status != exitDamaged || !strings.Contains(got.out, "FAILED") ||
+		!strings.Contains(got.out, "The data is damaged") {
 		t.Errorf("damage: %+v", got)
 	}
 }
 
 func TestLeaderThatWasNotNamedIsNotWaitedFor(t *testing.T) {
 	looks := 0
-	first, second := &opsNode{status: followerStatus(), answer: acceptChange}, &opsNode{status: followerStatus(), answer: acceptChange}
+	first, second := &opsNode{status: followerStatus(), answer: acceptChange}, &opsNode{
+		status: followerStatus(), answer: acceptChange,
+	}
 	first.onStatus, second.status.Name = func() { looks++ }, "cfg-2"
 	got := runMembers(t, []*opsNode{first, second}, "remove", "cfg-2", "--yes")
 	if got.status != exitFailure || !strings.Contains(got.out, "cfg-1 is the leader, but is not in --ops") || looks != 1 {
@@ -269,16 +312,24 @@ func TestErrorsAboutMembersSayWhatToDoNext(t *testing.T) {
 		exit   int
 		says   string
 	}{
-		"another leads":     {followerStatus(), acceptChange, "promote cfg-2", 1, "Add the operations URL of cfg-1"},
-		"no such member":    {leaderStatus(), acceptChange, "remove cfg-9 --yes", 3, "conclave members list"},
-		"no promotion yet":  {leaderStatus(), acceptChange, "promote cfg-2", 1, "cfg-2 can't vote yet: the member has not been heard lately"},
-		"two of one name":   {twoOfOneName(), acceptChange, "remove cfg-0 --yes", 1, "2 members are named \"cfg-0\": pass an ID instead, 000000000000000a or 000000000000000d"},
-		"not confirmed":     {leaderStatus(), acceptChange, "remove cfg-2", 2, "repeat with --yes"},
-		"managed":           {leaderStatus(), refuse(409, admin.Problem{Code: "managed", Title: "An operator runs this cluster"}), "remove cfg-2 --yes", 1, "An operator runs this cluster"},
-		"unknown":           {leaderStatus(), refuse(504, admin.Problem{Code: "outcome_unknown", Outcome: "unknown"}), "remove cfg-2 --yes", 5, "Check before you retry"},
-		"not waiting":       {leaderStatus(), acceptChange, "add --node NODE-0", 1, "is not waiting to join: its state is Running"},
-		"wrong token":       {leaderStatus(), acceptChange, "list --token wrong-0123456789", 1, "admin token with --admin-token-file"},
-		"a token, silence":  {leaderStatus(), acceptChange, "list --token wrong-0123456789 --ops NODE-0,http://127.0.0.1:1", 1, "admin token with --admin-token-file"},
+		"another leads":  {followerStatus(), acceptChange, "promote cfg-2", 1, "Add the operations URL of cfg-1"},
+		"no such member": {leaderStatus(), acceptChange, "remove cfg-9 --yes", 3, "conclave members list"},
+		"no promotion yet": {leaderStatus(), acceptChange, "promote cfg-2", 1,
+			"cfg-2 can't vote yet: the member has not been heard lately"},
+		"two of one name": {twoOfOneName(), acceptChange, "remove cfg-0 --yes", 1,
+			"2 members are named \"cfg-0\": pass an ID instead, 000000000000000a or 000000000000000d"},
+		"not confirmed": {leaderStatus(), acceptChange, "remove cfg-2", 2, "repeat with --yes"},
+		"managed": {leaderStatus(),
+			refuse(409, admin.Problem{Code: "managed", Title: "An operator runs this cluster"}),
+			"remove cfg-2 --yes", 1, "An operator runs this cluster"},
+		"unknown": {leaderStatus(), refuse(504, admin.Problem{Code: "outcome_unknown", Outcome: "unknown"}),
+			"remove cfg-2 --yes", 5, "Check before you retry"},
+		"not waiting": {leaderStatus(), acceptChange, "add --node NODE-0",
+			1, "is not waiting to join: its state is Running"},
+		"wrong token": {leaderStatus(), acceptChange, "list --token wrong-0123456789",
+			1, "admin token with --admin-token-file"},
+		"a token, silence": {leaderStatus(), acceptChange, "list --token wrong-0123456789 --ops NODE-0,http://127.0.0.1:1",
+			1, "admin token with --admin-token-file"},
 		"no token":          {leaderStatus(), acceptChange, "list --token-file /dev/null", 2, "holds no token"},
 		"bad output":        {leaderStatus(), acceptChange, "list -o xml", 2, "expected text, json or yaml"},
 		"bad ops":           {leaderStatus(), acceptChange, "list --ops localhost", 2, "scheme, host and port"},
@@ -307,7 +358,8 @@ func TestMembersAdviceWithoutLeader(t *testing.T) {
 		}
 	}}
 	got := membersUntil(ctx, []*opsNode{alone}, "transfer", "--timeout", "10m")
-	if got.status != exitFailure || !strings.Contains(got.out, "no leader is known") || !strings.Contains(got.out, "A majority of the voters must run") {
+	if got.status != exitFailure || !strings.Contains(got.out, "no leader is known") ||
+		!strings.Contains(got.out, "A majority of the voters must run") {
 		t.Errorf("got %+v, want that no leader is known, and what it takes", got)
 	}
 }
@@ -326,7 +378,8 @@ func TestTheTokenComesFromTheFileThatIsNamed(t *testing.T) {
 	}
 	got := runMembers(t, []*opsNode{{status: leaderStatus()}}, "list", "--token-file", file, "-o", "json")
 	var status admin.Status
-	if err := json.Unmarshal([]byte(got.out), &status); err != nil || got.status != exitOK || status.MembershipIndex != 17 {
+	if err := json.Unmarshal([]byte(got.out), &status); err != nil ||
+		got.status != exitOK || status.MembershipIndex != 17 {
 		t.Errorf("got %+v (%v)", got, err)
 	}
 }
@@ -334,7 +387,9 @@ func TestTheTokenComesFromTheFileThatIsNamed(t *testing.T) {
 // twoOfOneName is the status of a leader while one node replaces another.
 func twoOfOneName() admin.Status {
 	status := leaderStatus()
-	status.Members = append(status.Members, admin.Member{MemberID: "000000000000000d", Name: "cfg-0", Address: "cfg-0:8401", Role: "Learner"})
+	status.Members = append(status.Members, admin.Member{
+		MemberID: "000000000000000d", Name: "cfg-0", Address: "cfg-0:8401", Role: "Learner",
+	})
 	return status
 }
 
@@ -345,7 +400,8 @@ func TestRemoveRetriesByMemberID(t *testing.T) {
 		return http.StatusPreconditionFailed, admin.Problem{Code: admin.CodeMembershipChanged}
 	}
 	got := runMembers(t, []*opsNode{leader}, "remove", "cfg-0", "--yes")
-	if want := `DELETE members/000000000000000a "17"`; got.status != exitNotFound || strings.Join(leader.requests, "\n") != want {
+	if want := `DELETE members/000000000000000a "17"`; got.status != exitNotFound ||
+		strings.Join(leader.requests, "\n") != want {
 		t.Errorf("%+v, the leader heard %q, want %q", got, leader.requests, want)
 	}
 }
@@ -368,13 +424,18 @@ func TestMembersFindsLeaderDespiteUnresponsiveNode(t *testing.T) {
 func TestAddWaitsForANodeThatIsStillStarting(t *testing.T) {
 	states := make(chan admin.Status, 2)
 	states <- admin.Status{State: admin.StateInitial}
-	states <- admin.Status{State: admin.StateAwaitingAdd, MemberID: "00000000000000dd", Name: "cfg-3", Address: "cfg-3:8401"}
+	states <- admin.Status{
+		State: admin.StateAwaitingAdd, MemberID: "00000000000000dd", Name: "cfg-3", Address: "cfg-3:8401",
+	}
 	close(states)
 	starting := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		(&opsNode{status: <-states}).ServeHTTP(w, r)
 	}))
 	defer starting.Close()
-	leader := &opsNode{status: leaderStatus(), answer: func(*opsNode, string) (int, any) { return http.StatusOK, admin.Membership{} }}
+	leader := &opsNode{
+		status: leaderStatus(),
+		answer: func(*opsNode, string) (int, any) { return http.StatusOK, admin.Membership{} },
+	}
 	got := conclave(t, leader.ServeHTTP, "", "members", "add", "--node", starting.URL)
 	if got.status != exitOK || !strings.Contains(got.out, "added cfg-3") {
 		t.Errorf("got %+v, want the node added", got)

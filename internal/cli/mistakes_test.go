@@ -14,7 +14,8 @@ func TestUndoOfALargeDeleteWorks(t *testing.T) {
 	for n := range 5 {
 		g.want(fmt.Sprintf("put pay app/%d - --type text/x", n), value, 0, "")
 	}
-	_, undo, _ := strings.Cut(g.want("delete pay --prefix app/ --yes", "", 0, "too large for one rollback").err, "with: conclave ")
+	_, undo, _ := strings.Cut(g.want("delete pay --prefix app/ --yes", "", 0, "too large for one rollback").err,
+		"with: conclave ")
 	export, rest, _ := strings.Cut(strings.TrimSpace(undo), " > ")
 	file, restore, _ := strings.Cut(rest, " && conclave ")
 	g.save(file, g.want(export, "", 0, "").out)
@@ -42,7 +43,8 @@ func TestProxyBodyLimitIsNamed(t *testing.T) {
 	got := conclave(t, func(w http.ResponseWriter, _ *http.Request) {
 		http.Error(w, "<html>", http.StatusRequestEntityTooLarge)
 	}, "", "put", "pay", "k", "--value", "v")
-	if got.status != exitFailure || !strings.Contains(got.err, "client_max_body_size") || strings.Contains(got.err, "client port") {
+	if got.status != exitFailure || !strings.Contains(got.err, "client_max_body_size") ||
+		strings.Contains(got.err, "client port") {
 		t.Errorf("got %+v, want a failure that names client_max_body_size, and not the client port", got)
 	}
 }
@@ -57,7 +59,9 @@ func TestPrefixThatIsAKeyWarnsOfSiblings(t *testing.T) {
 		t.Errorf("a key without siblings got %s", got.err)
 	}
 	g.want("put pay db/url_replica --value 2 --type application/json", "", 0, "")
-	for _, line := range []string{"list pay", "export pay", "diff pay --from " + at, "release make pay v1", "watch pay --count 1 --from " + at} {
+	for _, line := range []string{
+		"list pay", "export pay", "diff pay --from " + at, "release make pay v1", "watch pay --count 1 --from " + at,
+	} {
 		g.want(line+" --prefix db/url", "", 0, warning)
 	}
 	g.want("schema put pay db/url schema", "", 0, warning)
@@ -70,7 +74,8 @@ func TestTxnKeepsMediaTypes(t *testing.T) {
 	g.want("put pay a --value 1 --type application/json", "", 0, "")
 	g.want("put pay b --value 1 --type application/json", "", 0, "")
 	const txn = `{"then":[{"op":"put","key":"a","text":"2"},{"op":"put","key":"b","text":"2","type":"text/plain"},{"op":"put","key":"c","text":"2"}]}`
-	if first, again := g.want("txn pay - --idempotency-key k", txn, 0, ""), g.want("txn pay - --idempotency-key k", txn, 0, ""); first != again {
+	if first, again := g.want("txn pay - --idempotency-key k", txn, 0, ""),
+		g.want("txn pay - --idempotency-key k", txn, 0, ""); first != again {
 		t.Errorf("the repeat gave %+v, want %+v", again, first)
 	}
 	g.want("render pay", "", 0, `{"a":2,"b":"2","c":"2"}`)
@@ -105,7 +110,8 @@ func TestEndpointWithAPath(t *testing.T) {
 }
 
 func TestImportOfLinesSkipsFolderMarkers(t *testing.T) {
-	newAPIFixture(t).want("import pay -", `{"key":"a/","text":""}`+"\n"+`{"key":"a/b","text":"1"}`, 0, `skipped a folder marker: "a/"`)
+	newAPIFixture(t).want("import pay -", `{"key":"a/","text":""}`+"\n"+`{"key":"a/b","text":"1"}`,
+		0, `skipped a folder marker: "a/"`)
 }
 
 func TestLargeManifestsNeedServerSideApply(t *testing.T) {
@@ -113,7 +119,8 @@ func TestLargeManifestsNeedServerSideApply(t *testing.T) {
 	for size, warns := range map[int]bool{255 << 10: false, 256 << 10: true} {
 		g.want("put pay app/a -", strings.Repeat("x", size), 0, "")
 		for _, format := range []string{"configmap", "configset --raftcluster cfg"} {
-			if got := g.want("export pay --prefix app/ --name app --format "+format, "", 0, ""); strings.Contains(got.err, "--server-side") != warns {
+			if got := g.want("export pay --prefix app/ --name app --format "+format, "", 0,
+				""); strings.Contains(got.err, "--server-side") != warns {
 				t.Errorf("%s of %d bytes: %q", format, size, got.err)
 			}
 		}
@@ -131,8 +138,10 @@ func TestWritesPrintTheNodesWarningOnce(t *testing.T) {
 	defer owner.Close()
 	g.env["CONCLAVE_ENDPOINT"] = owner.URL
 	for _, step := range [][2]string{
-		{"put pay k --value {} --type application/json", ""}, {"patch pay k - --if-match '*'", `{"a":1}`}, {"delete pay k", ""},
-		{"txn pay -", `{"then":[{"op":"delete","key":"k"}]}`}, {"import pay -", "A=1\nB=2"}, {"rollback pay --to 3 --yes", ""},
+		{"put pay k --value {} --type application/json", ""},
+		{"patch pay k - --if-match '*'", `{"a":1}`}, {"delete pay k", ""},
+		{"txn pay -", `{"then":[{"op":"delete","key":"k"}]}`}, {"import pay -", "A=1\nB=2"},
+		{"rollback pay --to 3 --yes", ""},
 	} {
 		if got := g.want(step[0], step[1], 0, ""); strings.Count(got.err, "warning: a ConfigSet owns the key\n") != 1 {
 			t.Errorf("%s printed %q, want the node's warning once", step[0], got.err)

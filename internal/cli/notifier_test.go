@@ -21,7 +21,8 @@ func postTo(t *testing.T, receive http.HandlerFunc) error {
 	receiver := httptest.NewServer(receive)
 	defer receiver.Close()
 	file := filepath.Join(t.TempDir(), "url")
-	address := strings.Replace(receiver.URL, "//", "//bot:p%40ss@", 1) + "/hooks/s3cret-of-the-path?token=s3cret-of-the-query"
+	address := strings.Replace(receiver.URL, "//", "//bot:p%40ss@",
+		1) + "/hooks/s3cret-of-the-path?token=s3cret-of-the-query"
 	if err := os.WriteFile(file, []byte(address), 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -156,7 +157,9 @@ func TestFollowDetectsReplacedStoreWithSameID(t *testing.T) {
 			g.want("put pay n --value 2", "", 0, "9")
 			next, stop := g.start("log pay --follow --state at -o json")
 			next()
-			g.eventually("the position is saved", func() bool { return strings.HasPrefix(g.load("at"), "9 c1\nmembers 000000000000000a\nwitness 9 ") })
+			g.eventually("the position is saved", func() bool {
+				return strings.HasPrefix(g.load("at"), "9 c1\nmembers 000000000000000a\nwitness 9 ")
+			})
 			stop()
 			_, same, _ := strings.Cut(g.load("at"), "witness ")
 			g.save("at", fmt.Sprintf("9 c1\nmembers %s\nwitness %s", c.members, strings.ReplaceAll(c.witness, "SAME", same)))

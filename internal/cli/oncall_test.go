@@ -16,7 +16,10 @@ import (
 // newServing returns a store whose channel live serves app/v=good.
 func newServing(t *testing.T) *apiFixture {
 	g := newAPIFixture(t)
-	for _, line := range []string{"settings set --feature-level 6", "put pay app/v --value good", "channel set pay live --prefix app/", "rollout start pay live"} {
+	for _, line := range []string{
+		"settings set --feature-level 6", "put pay app/v --value good",
+		"channel set pay live --prefix app/", "rollout start pay live",
+	} {
 		g.want(line, "", 0, "")
 	}
 	return g
@@ -26,15 +29,20 @@ func TestEveryWriteUnderAChannelSaysThatReadersLackIt(t *testing.T) {
 	g := newServing(t)
 	g.save("in.json", `{"a":"1","b":"2"}`)
 	for _, c := range [][2]string{
-		{"put pay app/j.json - --type application/json", `{"a":1}`}, {"patch pay app/j.json - --if-match *", `{"a":2}`}, {"delete pay app/v", ""},
-		{"txn pay -", `{"then":[{"op":"put","key":"app/v","text":"x"}]}`}, {"import pay in.json --format nested --prefix app/", ""}, {"delete pay --prefix app/ --yes", ""},
+		{"put pay app/j.json - --type application/json", `{"a":1}`},
+		{"patch pay app/j.json - --if-match *", `{"a":2}`}, {"delete pay app/v", ""},
+		{"txn pay -", `{"then":[{"op":"put","key":"app/v","text":"x"}]}`},
+		{"import pay in.json --format nested --prefix app/", ""}, {"delete pay --prefix app/ --yes", ""},
 	} {
 		got := g.want(c[0], c[1], 0, "")
-		if strings.Count(got.err, "run: conclave rollout start pay live --prefix app/\n") != 1 || strings.Contains(got.out, "channel") {
+		if strings.Count(got.err, "run: conclave rollout start pay live --prefix app/\n") != 1 ||
+			strings.Contains(got.out, "channel") {
 			t.Errorf("%s: got %+v, want one rollout hint, on standard error only", c[0], got)
 		}
 	}
-	for _, line := range []string{"put pay other --value x", "put pay app/v --value x --dry-run", "put pay app/v --value good"} {
+	for _, line := range []string{
+		"put pay other --value x", "put pay app/v --value x --dry-run", "put pay app/v --value good",
+	} {
 		if got := g.want(line, "", 0, ""); got.err != "" {
 			t.Errorf("%s says %s", line, got.err)
 		}
@@ -45,8 +53,9 @@ func TestRollbackHintWorksWhenPasted(t *testing.T) {
 	for want, steps := range map[string][]string{
 		"rollout undo":     {"rollout start pay live --now"},
 		"rollout withdraw": {"rollout start pay live --no-wait"},
-		"--now --release":  {"rollout start pay live --now", "put pay app/w --value x", "rollout start pay live --no-wait", "rollout withdraw pay live", "delete pay app/w"},
-		"skip the steps":   {"rollout start pay live --now", "put pay app/untried --value x"},
+		"--now --release": {"rollout start pay live --now", "put pay app/w --value x",
+			"rollout start pay live --no-wait", "rollout withdraw pay live", "delete pay app/w"},
+		"skip the steps": {"rollout start pay live --now", "put pay app/untried --value x"},
 	} {
 		for _, back := range []string{"revert pay 8 --yes", "rollback pay --prefix app/v --to 4 --yes"} {
 			t.Run(want+" after "+back, func(t *testing.T) {
@@ -100,7 +109,8 @@ func TestReadersAreGroupedByWhatTheyRun(t *testing.T) {
 		{"name":"b","state":"accepted","channel":"live","revision":9,"candidate":true},{"name":"c","state":"accepted","channel":"live","revision":6},
 		{"name":"d","state":"applying"}]`), "", "readers", "list", "pay")
 	want := "channel live, candidate of revision 9, accepted: 1 of 4\nchannel live, release of revision 6, accepted: 2 of 4\nlive keys, applying: 1 of 4\n"
-	if order := strings.Join(regexp.MustCompile(`(?m)^[a-d]`).FindAllString(got.out, -1), ""); got.err != want || order != "bacd" {
+	if order := strings.Join(regexp.MustCompile(`(?m)^[a-d]`).FindAllString(got.out, -1), ""); got.err != want ||
+		order != "bacd" {
 		t.Errorf("got %+v, want the groups' counts and the order b, a, c, d", got)
 	}
 }
@@ -124,7 +134,8 @@ func TestFollowDeliversABacklogInOrderAndNamesAGap(t *testing.T) {
 	g.want("purge pay --yes --force --admin", "", 0, "")
 	g.want("schema set pay typed/ - --reason stricter", "{}", 0, "")
 	next, stop = g.start("log --follow --from 7 --state at -o json --kind schema,withdrawn")
-	if gap, event := next(), next(); !strings.Contains(gap, `"gap"`) || !strings.Contains(gap, "after revision 112") || !strings.Contains(event, "stricter") {
+	if gap, event := next(), next(); !strings.Contains(gap, `"gap"`) ||
+		!strings.Contains(gap, "after revision 112") || !strings.Contains(event, "stricter") {
 		t.Errorf("got %s and %s", gap, event)
 	}
 	stop()
@@ -153,15 +164,18 @@ func TestFollowRetriesItsOutputs(t *testing.T) {
 	next, stop := g.start(`log --follow --from 7 --webhook-file url --exec 'test -e tried || { touch tried; exit 1; }; echo $CONCLAVE_EVENT_KINDS >>events; cat >>events'`)
 	next()
 	next()
-	if body := <-bodies; !strings.HasPrefix(body, `/hook{"text":"8 `) || !strings.Contains(body, "created n") || strings.Contains(body, "plain") || strings.Contains(body, "@here") {
+	if body := <-bodies; !strings.HasPrefix(body, `/hook{"text":"8 `) || !strings.Contains(body, "created n") ||
+		strings.Contains(body, "plain") || strings.Contains(body, "@here") {
 		t.Errorf("the webhook got %s", body)
 	}
-	if stop(); !strings.HasPrefix(g.load("events"), "keys\n{\"revision\":8,") || strings.Count(g.load("events"), "\n") != 2 {
+	if stop(); !strings.HasPrefix(g.load("events"), "keys\n{\"revision\":8,") ||
+		strings.Count(g.load("events"), "\n") != 2 {
 		t.Errorf("the command got %s", g.load("events"))
 	}
 	g.save("url", "hooks.example/s3cret")
 	for _, file := range []string{"url", "https://hooks.example/s3cret"} {
-		if got := g.want("log --follow --webhook-file "+file, "", exitUsage, "expected"); strings.Contains(got.err, "s3cret") {
+		if got := g.want("log --follow --webhook-file "+file, "", exitUsage,
+			"expected"); strings.Contains(got.err, "s3cret") {
 			t.Errorf("the error quotes the URL: %s", got.err)
 		}
 	}
@@ -170,8 +184,10 @@ func TestFollowRetriesItsOutputs(t *testing.T) {
 func TestEscapeForChatPreventsMentionsAndLinks(t *testing.T) {
 	active := regexp.MustCompile(`[<>]|[@#~]\pL|\]\(|:/|:\pL|\.\pL|&[^alg]|&amp;\pL`)
 	for _, text := range []string{
-		"@channel @here @ann", "<!channel> <@U1> <https://a.example|click>", "[click](https://a.example) ![i](//a.example/i)", "~town-square #general",
-		"www.a.example a.example ann@a.example mailto:ann", "&lt;!here&gt; &#64;all", "http://10.0.0.1/", strings.Repeat("&", 9000),
+		"@channel @here @ann", "<!channel> <@U1> <https://a.example|click>",
+		"[click](https://a.example) ![i](//a.example/i)", "~town-square #general",
+		"www.a.example a.example ann@a.example mailto:ann", "&lt;!here&gt; &#64;all",
+		"http://10.0.0.1/", strings.Repeat("&", 9000),
 	} {
 		if got := escapeForChat(text); active.MatchString(got) || len([]rune(got)) > 16383 {
 			t.Errorf("%.80q became %.200q", text, got)
@@ -231,7 +247,8 @@ func TestRollbackHintForConfigSetNamesGit(t *testing.T) {
 		}
 	}
 	for _, line := range []string{"rollout undo pay live", "rollout withdraw pay live", "put pay app/v --value x"} {
-		if got := conclave(t, node, "", words(line)...); got.status != 0 || !strings.Contains(got.err, "in git") || strings.Contains(got.err, "run: ") {
+		if got := conclave(t, node, "", words(line)...); got.status != 0 ||
+			!strings.Contains(got.err, "in git") || strings.Contains(got.err, "run: ") {
 			t.Errorf("%s: got %+v, want success and advice that names git, not a command", line, got)
 		}
 	}
@@ -251,7 +268,8 @@ func TestFollowReadsANewStoreFromItsStart(t *testing.T) {
 
 func TestAnEmptyLogNamesItsRangeInUTC(t *testing.T) {
 	g := newServing(t)
-	if got := g.want("log pay --from 2001-01-01T10:00:00+02:00 --to 2001-01-01T11:00:00+02:00", "", 0, ""); !strings.Contains(got.err, "from 2001-01-01 08:00:00Z to 2001-01-01 09:00:00Z") {
+	if got := g.want("log pay --from 2001-01-01T10:00:00+02:00 --to 2001-01-01T11:00:00+02:00",
+		"", 0, ""); !strings.Contains(got.err, "from 2001-01-01 08:00:00Z to 2001-01-01 09:00:00Z") {
 		t.Errorf("log: got %+v, want the range in UTC", got)
 	}
 }

@@ -31,7 +31,8 @@ func TestValidFilesPassEveryStrictCheck(t *testing.T) {
 		g.wantSilence(line, "")
 	}
 	g.want("render all --key words.yaml --format json", "", 0, "line 2: YAML readers disagree")
-	g.want("put all words.yaml - --strict", strings.Repeat("- no\n", 30)+"- 0755\n", exitUsage, "line 31: an unquoted number")
+	g.want("put all words.yaml - --strict", strings.Repeat("- no\n", 30)+"- 0755\n",
+		exitUsage, "line 31: an unquoted number")
 	g.want("put all words.yaml - --strict", "a:\n\u00a0\u00a0b: 1\n", exitUsage, "no-break space")
 }
 

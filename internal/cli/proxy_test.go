@@ -64,11 +64,13 @@ func TestRevokeAndAgentBehindACompressingProxy(t *testing.T) {
 func TestARedirectNamesItsTarget(t *testing.T) {
 	tier.Long(t)
 	g := newAPIFixture(t)
-	ingress := httptest.NewServer(http.RedirectHandler("https://cfg.example/path?state=secret", http.StatusPermanentRedirect))
+	ingress := httptest.NewServer(http.RedirectHandler("https://cfg.example/path?state=secret",
+		http.StatusPermanentRedirect))
 	t.Cleanup(ingress.Close)
 	g.env["CONCLAVE_ENDPOINT"], g.env["CONCLAVE_OPS"] = ingress.URL, ingress.URL
 	for _, line := range []string{"get pay k", "watch pay", "export pay", "members list", "backup save cfg.gz"} {
-		if got := g.want(line, "", exitFailure, `a proxy redirects to "https://cfg.example/path"`); strings.Contains(got.err, "client port") {
+		if got := g.want(line, "", exitFailure,
+			`a proxy redirects to "https://cfg.example/path"`); strings.Contains(got.err, "client port") {
 			t.Errorf("%s blames the port: %s", line, got.err)
 		}
 	}

@@ -17,7 +17,9 @@ import (
 )
 
 // interceptFirst returns a proxy for a node. The first request with the method goes to handle.
-func interceptFirst(t *testing.T, node, method string, handle func(w http.ResponseWriter, forward func(http.ResponseWriter))) string {
+func interceptFirst(
+	t *testing.T, node, method string, handle func(w http.ResponseWriter, forward func(http.ResponseWriter)),
+) string {
 	t.Helper()
 	target, err := url.Parse(node)
 	if err != nil {
@@ -51,7 +53,8 @@ func nodeWithKeys(t *testing.T, count int) string {
 
 func wantKeys(t *testing.T, url, want string) {
 	t.Helper()
-	if got := strings.Join(strings.Fields(runCommand(t.Context(), url, "", "list", "pay", "--names").out), " "); got != want {
+	if got := strings.Join(strings.Fields(runCommand(t.Context(), url, "", "list", "pay", "--names").out),
+		" "); got != want {
 		t.Errorf("the store has the keys %q, want %q", got, want)
 	}
 }
@@ -85,7 +88,8 @@ func TestPruneKeepsConcurrentWrites(t *testing.T) {
 
 func TestPruneSurvivesALostResponse(t *testing.T) {
 	url := nodeWithKeys(t, command.TxnKeysMax+2)
-	if got := runCommand(t.Context(), url, "A=1", "import", "pay", "-", "--format=dotenv", "--prune", "--atomic"); !strings.Contains(got.err, "without --atomic") {
+	if got := runCommand(t.Context(), url, "A=1", "import", "pay",
+		"-", "--format=dotenv", "--prune", "--atomic"); !strings.Contains(got.err, "without --atomic") {
 		t.Errorf("got %+v, want a refusal", got)
 	}
 	proxy := interceptFirst(t, url, "POST", func(_ http.ResponseWriter, forward func(http.ResponseWriter)) {
@@ -94,14 +98,17 @@ func TestPruneSurvivesALostResponse(t *testing.T) {
 		panic(http.ErrAbortHandler)
 	})
 	got := runCommand(t.Context(), proxy, "A=1", "import", "pay", "-", "--format=dotenv", "--prune", "-o", "json")
-	if want := `{"created":1,"changed":0,"same":0,"deleted":130,"revision":134}` + "\n"; got.status != exitOK || got.out != want {
+	if want := `{"created":1,"changed":0,"same":0,"deleted":130,"revision":134}` + "\n"; got.status != exitOK ||
+		got.out != want {
 		t.Errorf("got %+v, want %s", got, want)
 	}
 	wantKeys(t, url, "A K000")
 }
 
 func TestExportAndPruneObeyTheTimeout(t *testing.T) {
-	for _, command := range []string{"export pay", "delete pay --prefix a/ --yes", "import pay - --format dotenv --prune"} {
+	for _, command := range []string{
+		"export pay", "delete pay --prefix a/ --yes", "import pay - --format dotenv --prune",
+	} {
 		hang := func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() }
 		server := httptest.NewServer(http.HandlerFunc(hang))
 		got := runCommand(t.Context(), server.URL, "A=1", strings.Fields(command+" --timeout 20ms")...)
@@ -117,7 +124,9 @@ func TestPrunePrintsAnUndoThatAShellCanRun(t *testing.T) {
 	url := startNode(t)
 	succeed(t, url, "A=1\nB=2", "import", "pay", "-", "--prefix", prefix)
 	before := storedLines(t, newTestClient(t, url), "pay")
-	for _, command := range []string{"delete pay --yes", "import pay - --format dotenv --prune", "import pay - --format dotenv --prune --atomic"} {
+	for _, command := range []string{
+		"delete pay --yes", "import pay - --format dotenv --prune", "import pay - --format dotenv --prune --atomic",
+	} {
 		got := runCommand(t.Context(), url, "A=9\nC=3", append(words(command), "--prefix", prefix, "--endpoint", url)...)
 		_, undo, _ := strings.Cut(got.err, "To undo, run: conclave ")
 		args, err := exec.CommandContext(t.Context(), "sh", "-c", `printf '%s\n' `+undo).Output()

@@ -84,7 +84,8 @@ func runPurge(ctx context.Context, env *command.Env, opts *purgeOptions) error {
 		return fmt.Errorf("no history of %s was removed: it was never purged, or the store is from before the purge", opts.namespace)
 	}
 	if opts.status {
-		env.Notef("the history of %s starts at revision %d; values that were replaced later still exist", opts.namespace, status.Floor)
+		env.Notef("the history of %s starts at revision %d; values that were replaced later still exist",
+			opts.namespace, status.Floor)
 	}
 	if slices.ContainsFunc(status.Members, func(d client.PurgedDisk) bool { return d.State == client.DiskOutdated }) {
 		env.Advise = func(error) string { return "Purge again: {command} " + arguments }
@@ -93,7 +94,9 @@ func runPurge(ctx context.Context, env *command.Env, opts *purgeOptions) error {
 		return fmt.Errorf("can't list the data that the purge kept: %w", err)
 	}
 	if err := env.Show(status, func() error {
-		return command.ShowTable(env, "MEMBER\tDISK", status.Members, func(d client.PurgedDisk) string { return d.Name + "\t" + string(d.State) })
+		return command.ShowTable(env, "MEMBER\tDISK", status.Members, func(d client.PurgedDisk) string {
+			return d.Name + "\t" + string(d.State)
+		})
 	}); err != nil || status.Complete {
 		return err
 	}
@@ -106,7 +109,8 @@ func purge(ctx context.Context, env *command.Env, c *client.Client, opts *purgeO
 		return fmt.Errorf("nothing was purged: %w", err)
 	}
 	if !opts.yes {
-		if err := env.Ask(fmt.Sprintf("Remove the past values of ALL keys in %s? This can't be undone.", opts.namespace)); err != nil {
+		if err := env.Ask(fmt.Sprintf("Remove the past values of ALL keys in %s? This can't be undone.",
+			opts.namespace)); err != nil {
 			return err
 		}
 	}
@@ -119,7 +123,8 @@ func purge(ctx context.Context, env *command.Env, c *client.Client, opts *purgeO
 	if err != nil {
 		return err
 	}
-	env.Notef("purged %s at revision %d; its history now starts at revision %d", opts.namespace, result.Revision, result.Floor)
+	env.Notef("purged %s at revision %d; its history now starts at revision %d",
+		opts.namespace, result.Revision, result.Floor)
 	if opts.key == "" {
 		return nil
 	}
@@ -129,7 +134,9 @@ func purge(ctx context.Context, env *command.Env, c *client.Client, opts *purgeO
 
 // awaitDisks polls the purge status until no member is still rewriting its disk, or --wait has passed.
 // Unreachable members get unreachablePollsMax polls to respond.
-func awaitDisks(ctx context.Context, env *command.Env, c *client.Client, opts *purgeOptions) (*client.PurgeStatus, error) {
+func awaitDisks(
+	ctx context.Context, env *command.Env, c *client.Client, opts *purgeOptions,
+) (*client.PurgeStatus, error) {
 	for end, missed := time.Now().Add(opts.wait), 0; ; {
 		requestCtx, cancel := context.WithTimeout(ctx, env.Timeout)
 		status, err := c.PurgeStatus(requestCtx, opts.namespace)

@@ -35,7 +35,8 @@ func checkReleases(ctx context.Context, env *command.Env, c *client.Client, opts
 	if opts.force {
 		return nil
 	}
-	return fmt.Errorf("%s has no key %q, now, in its history or in a release; check the spelling, or add --force", opts.namespace, opts.key)
+	return fmt.Errorf("%s has no key %q, now, in its history or in a release; check the spelling, or add --force",
+		opts.namespace, opts.key)
 }
 
 // checkNamespace warns, before the confirmation, of releases with past values and of a namespace without keys or
@@ -50,7 +51,8 @@ func checkNamespace(ctx context.Context, env *command.Env, c *client.Client, opt
 	ctx, cancel := context.WithTimeout(ctx, env.Timeout)
 	defer cancel()
 	// Errors are ignored here, because the purge itself reports an unavailable node.
-	if usage, err := c.NamespaceUsage(ctx, opts.namespace, client.ReadOptions{}); err == nil && usage.Bytes == 0 && !opts.force {
+	if usage, err := c.NamespaceUsage(ctx, opts.namespace, client.ReadOptions{}); err == nil &&
+		usage.Bytes == 0 && !opts.force {
 		if share, err := c.HistoryShare(ctx, opts.namespace, client.ReadOptions{}); err == nil && share.Bytes == 0 {
 			if opts.yes {
 				return fmt.Errorf("namespace %s has no keys and no history; check the spelling, or add --force to rewrite the disks anyway", opts.namespace)
@@ -91,7 +93,8 @@ func reportRetainedData(ctx context.Context, env *command.Env, c *client.Client,
 	for _, ch := range channels {
 		if ch.Rollout != nil || ch.Held != "" {
 			env.Notef("channel %s keeps its last message, reasons and names, which may quote a value; "+
-				"read them with: %s channel get %s %[1]s --output json%[4]s", ch.Name, env.ProgramName(), namespace, command.ConnectionFlags(env))
+				"read them with: %s channel get %s %[1]s --output json%[4]s", ch.Name,
+				env.ProgramName(), namespace, command.ConnectionFlags(env))
 		}
 	}
 	return err
@@ -113,9 +116,11 @@ func refuseOlderVersions(ctx context.Context, env *command.Env, c *client.Client
 	flags := command.ConnectionFlags(env)
 	for _, name := range names {
 		for _, ch := range channels {
-			if ch.Stable == name || (ch.Rollout != nil && ch.Rollout.State == client.RolloutRunning && ch.Rollout.Release == name) {
+			if ch.Stable == name ||
+				(ch.Rollout != nil && ch.Rollout.State == client.RolloutRunning && ch.Rollout.Release == name) {
 				rollouts.WarnOfWithdrawn(env, c, command.Pending{Namespace: opts.namespace, Channel: ch.Name})
-				steps = append(steps, fmt.Sprintf("Channel %s serves %s. Roll out the new value first: {conclave} rollout start %s %[1]s%[4]s", ch.Name, name, opts.namespace, flags))
+				steps = append(steps, fmt.Sprintf("Channel %s serves %s. Roll out the new value first: {conclave} rollout start %s %[1]s%[4]s",
+					ch.Name, name, opts.namespace, flags))
 			}
 		}
 	}
@@ -123,7 +128,8 @@ func refuseOlderVersions(ctx context.Context, env *command.Env, c *client.Client
 		steps = append(steps, "Add --now if the channel has no reader that reports; a rollout would wait for one.")
 	}
 	for _, name := range names {
-		steps = append(steps, fmt.Sprintf("Delete the release: {conclave} release delete %s %s%s", opts.namespace, name, flags))
+		steps = append(steps, fmt.Sprintf("Delete the release: {conclave} release delete %s %s%s",
+			opts.namespace, name, flags))
 	}
 	env.Advise = func(error) string { return strings.Join(steps, "\n") }
 	return fmt.Errorf("these releases hold an older version of %q: %s", opts.key, strings.Join(names, ", "))
@@ -131,7 +137,9 @@ func refuseOlderVersions(ctx context.Context, env *command.Env, c *client.Client
 
 // olderReleases returns the names of the releases that hold an outdated value of --key or, without that flag, of
 // any key.
-func olderReleases(ctx context.Context, env *command.Env, c *client.Client, opts *purgeOptions) (names []string, err error) {
+func olderReleases(
+	ctx context.Context, env *command.Env, c *client.Client, opts *purgeOptions,
+) (names []string, err error) {
 	listCtx, cancel := context.WithTimeout(ctx, env.Timeout)
 	defer cancel()
 	releases, err := c.Releases(listCtx, opts.namespace, client.ReleaseOptions{})

@@ -9,7 +9,9 @@ import (
 func TestPurgeStatusCoversOnlyItsNamespace(t *testing.T) {
 	g := newAPIFixture(t)
 	g.want("settings set --feature-level 5", "", 0, "")
-	for _, line := range []string{"put pay db --value hunter2", "put shop db --value hunter2", "put pay db --value rotated"} {
+	for _, line := range []string{
+		"put pay db --value hunter2", "put shop db --value hunter2", "put pay db --value rotated",
+	} {
 		g.want(line, "", 0, "")
 	}
 	g.want("purge pya --admin --yes", "", 1, "nothing was purged: namespace pya has no keys and no history")
@@ -61,12 +63,15 @@ func TestAPurgeNamesWhatWouldKeepTheLeakedValue(t *testing.T) {
 func TestAPurgesStatusFailsAfterALaterRemoval(t *testing.T) {
 	g := newAPIFixture(t)
 	g.save("schema", "{}")
-	for _, line := range []string{"settings set --feature-level 5", "put pay db --value hunter2", "release create pay v1", "put pay db --value rotated",
+	for _, line := range []string{"settings set --feature-level 5", "put pay db --value hunter2",
+		"release create pay v1", "put pay db --value rotated",
 		"schema set pay app/ schema", "channel set pay live", "put shop db --value 1"} {
 		g.want(line, "", 0, "")
 	}
 	g.want("purge pay --admin --yes", "", 0, "until you delete them and purge again: v1")
-	for _, harmless := range []string{"put pay other --value 1", "release create pay v2", "release create shop v1", "release delete shop v1"} {
+	for _, harmless := range []string{
+		"put pay other --value 1", "release create pay v2", "release create shop v1", "release delete shop v1",
+	} {
 		g.want(harmless, "", 0, "")
 		g.want("purge pay --admin --status", "", 0, "until you delete them and purge again: v1")
 	}

@@ -143,7 +143,8 @@ func (p *putter) sendStrictValue(w command.Conn) (uint64, error) {
 		if err := p.CheckValue(p.source.Name, p.key, p.source.Data, entry.Type, true); err != nil {
 			return 0, err
 		}
-		if err := p.RefuseEmptying(entry, document.Part{Key: p.key, MediaType: entry.Type, Value: p.source.Data}); err != nil {
+		if err := p.RefuseEmptying(entry,
+			document.Part{Key: p.key, MediaType: entry.Type, Value: p.source.Data}); err != nil {
 			return 0, err
 		}
 		p.checkedType = o.Type
@@ -158,7 +159,8 @@ func (p *putter) checkRenders(w command.Conn, mediaType string) error {
 	put := client.Operation{Op: client.OpPut, Key: p.key, Value: p.source.Data, Type: mediaType}
 	result, err := w.Check(w.Ctx, client.Txn{Namespace: p.namespace, Then: []client.Operation{put}})
 	switch {
-	case errors.Is(err, client.CodeNoEndpoint), errors.Is(err, client.CodeTooLarge): // an older node, or too many escapes for JSON
+	// an older node, or too many escapes for JSON
+	case errors.Is(err, client.CodeNoEndpoint), errors.Is(err, client.CodeTooLarge):
 		p.Warnf("the node didn't check the renders of the key's folder")
 		return nil
 	case err == nil && !result.OK():
@@ -218,7 +220,8 @@ func (p *putter) sendRepeatable(w command.Conn, o client.PutOptions) (uint64, er
 		}
 	}
 	for _, o.Type = range types {
-		if revision, err = w.Put(w.Ctx, p.namespace, p.key, p.source.Data, o); !errors.Is(err, client.CodeIdempotencyKeyReused) {
+		if revision, err = w.Put(w.Ctx, p.namespace, p.key, p.source.Data,
+			o); !errors.Is(err, client.CodeIdempotencyKeyReused) {
 			break
 		}
 	}

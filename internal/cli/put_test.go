@@ -34,7 +34,8 @@ func TestPutKeepsAConcurrentChangeOfTheMediaType(t *testing.T) {
 			next.ServeHTTP(w, r)
 		})
 		succeed(t, racing, "2", "put", "pay", key, "-")
-		if got := succeed(t, real, "", "get", "pay", key, "-o", "json"); !strings.Contains(got, `"type":"application/yaml","text":"2"`) {
+		if got := succeed(t, real, "", "get", "pay", key, "-o", "json"); !strings.Contains(got,
+			`"type":"application/yaml","text":"2"`) {
 			t.Errorf("get %s = %s, want the value 2 as application/yaml", key, got)
 		}
 	}

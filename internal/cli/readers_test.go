@@ -44,7 +44,8 @@ func TestReadersWaitSucceedsOnlyOnEvidence(t *testing.T) {
 func TestReadersListWarnsOfAnIncompleteTable(t *testing.T) {
 	page := readersPage(`"incomplete":"the leader is new","readers":[{"name":"a","state":"rejected","reason":"crash","revision":7,"layers":["app/"]}]`)
 	got := conclave(t, page, "", "readers", "list", "pay")
-	if !strings.Contains(strings.Join(strings.Fields(got.out), " "), "a 7 rejected (crash) - app/") || !strings.Contains(got.err, "the leader is new") {
+	if !strings.Contains(strings.Join(strings.Fields(got.out), " "), "a 7 rejected (crash) - app/") ||
+		!strings.Contains(got.err, "the leader is new") {
 		t.Errorf("got %+v, want the rejected reader and a warning about the new leader", got)
 	}
 }

@@ -83,11 +83,12 @@ func runReleaseList(ctx context.Context, env *command.Env, opts *releaseListOpti
 	if err != nil {
 		return err
 	}
-	return command.ShowTable(env, "NAME\tPREFIX\tREVISION\tKEYS\tBYTES\tTIME\tBY", releases, func(r client.Release) string {
-		prefixes := cmp.Or(strings.Join(r.Prefixes(), " + "), "''")
-		return fmt.Sprintf("%s\t%s\t%d\t%d\t%d\t%s\t%s",
-			r.Name, prefixes, r.Revision, r.Keys, r.Bytes, command.FormatTime(r.Time), cmp.Or(r.Author, "-"))
-	})
+	return command.ShowTable(env, "NAME\tPREFIX\tREVISION\tKEYS\tBYTES\tTIME\tBY",
+		releases, func(r client.Release) string {
+			prefixes := cmp.Or(strings.Join(r.Prefixes(), " + "), "''")
+			return fmt.Sprintf("%s\t%s\t%d\t%d\t%d\t%s\t%s",
+				r.Name, prefixes, r.Revision, r.Keys, r.Bytes, command.FormatTime(r.Time), cmp.Or(r.Author, "-"))
+		})
 }
 
 type releaseDeleteOptions struct {
@@ -99,7 +100,9 @@ func releaseDeleteCommand(env *command.Env) *cobra.Command {
 	var opts releaseDeleteOptions
 	cmd := &cobra.Command{
 		Use: "delete NAMESPACE NAME",
-		ValidArgsFunction: func(cmd *cobra.Command, args []string, toComplete string) ([]cobra.Completion, cobra.ShellCompDirective) {
+		ValidArgsFunction: func(cmd *cobra.Command, args []string, toComplete string) (
+			[]cobra.Completion, cobra.ShellCompDirective,
+		) {
 			if len(args) != 1 {
 				return nil, cobra.ShellCompDirectiveNoFileComp
 			}
@@ -130,7 +133,8 @@ func releasePrefixFlag(env *command.Env, cmd *cobra.Command, prefix *string) {
 // defaultToReleasePrefix sets an omitted --prefix to the narrowest prefix of the
 // named releases. It skips empty names.
 func defaultToReleasePrefix(
-	ctx context.Context, env *command.Env, c *client.Client, namespace string, prefix *string, o client.ReadOptions, names ...string,
+	ctx context.Context, env *command.Env, c *client.Client, namespace string,
+	prefix *string, o client.ReadOptions, names ...string,
 ) error {
 	ctx, cancel := context.WithTimeout(ctx, env.Timeout)
 	defer cancel()

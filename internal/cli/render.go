@@ -68,7 +68,8 @@ func renderCommand(env *command.Env) *cobra.Command {
 		RunE: command.RunE(env, runRender, &opts, &opts.namespace),
 	}
 	flags := cmd.Flags()
-	flags.StringVar((*string)(&opts.Format), "format", string(client.FormatJSON), "json, yaml, env, dotenv, env-file, properties, toml or tree; with --key, the first file's format unless given")
+	flags.StringVar((*string)(&opts.Format), "format", string(client.FormatJSON),
+		"json, yaml, env, dotenv, env-file, properties, toml or tree; with --key, the first file's format unless given")
 	flags.StringVar(&opts.schema, "schema", "", "print nothing and fail unless the document satisfies the JSON Schema in this `file`")
 	flags.BoolVar(&opts.explain, "explain", false, "print the key, revision and author of each field instead")
 	opts.collect = documentFlags(env, cmd, &opts.RenderOptions, "tree")
@@ -79,7 +80,9 @@ func renderCommand(env *command.Env) *cobra.Command {
 	cmd.MarkFlagsMutuallyExclusive("channel", "at")
 	command.ReadFlags(cmd, &opts.ReadOptions)
 	staleIfErrorFlag(cmd, &opts.ReadOptions)
-	return command.WithHints(cmd, command.Hints{client.CodeMemoryFull: "Render fewer keys with --prefix, or raise the members' memory limit."})
+	return command.WithHints(cmd, command.Hints{
+		client.CodeMemoryFull: "Render fewer keys with --prefix, or raise the members' memory limit.",
+	})
 }
 
 func runRender(ctx context.Context, env *command.Env, opts *renderOptions) error {
@@ -88,15 +91,22 @@ func runRender(ctx context.Context, env *command.Env, opts *renderOptions) error
 	if len(keys) > 0 && !env.Changed("format") {
 		opts.Format = ""
 	}
-	for name, value := range map[string]string{"profile": opts.Profile, "separator": opts.Separator, "schema": opts.schema, "channel": opts.Channel} {
+	for name, value := range map[string]string{
+		"profile":   opts.Profile,
+		"separator": opts.Separator,
+		"schema":    opts.schema,
+		"channel":   opts.Channel,
+	} {
 		if value == "" && env.Changed(name) {
 			return fmt.Errorf("--%s is empty; give it a value or omit it", name)
 		}
 	}
-	if len(keys) == 0 && opts.Format != client.FormatTree && (opts.Profile != "" || opts.Separator != "" || opts.Format == client.FormatTOML) {
+	if len(keys) == 0 && opts.Format != client.FormatTree &&
+		(opts.Profile != "" || opts.Separator != "" || opts.Format == client.FormatTOML) {
 		return errors.New("--profile, --separator and --format toml apply only to files; name the file with --key")
 	}
-	if slices.Contains([]client.Format{client.FormatJSON, client.FormatYAML, client.FormatProperties, client.FormatTOML, client.FormatTree}, opts.Format) {
+	if slices.Contains([]client.Format{client.FormatJSON, client.FormatYAML, client.FormatProperties,
+		client.FormatTOML, client.FormatTree}, opts.Format) {
 		env.WarnIgnored("it applies only to --format env, dotenv and env-file", "names")
 		opts.Names = ""
 	}
@@ -122,7 +132,9 @@ func runRender(ctx context.Context, env *command.Env, opts *renderOptions) error
 	return printDocument(ctx, env, c, opts.namespace, opts.RenderOptions)
 }
 
-func printDocument(ctx context.Context, env *command.Env, c *client.Client, namespace string, o client.RenderOptions) error {
+func printDocument(
+	ctx context.Context, env *command.Env, c *client.Client, namespace string, o client.RenderOptions,
+) error {
 	document, err := c.Render(ctx, namespace, o)
 	warnLayers(ctx, env, c, namespace, o, err)
 	if err != nil {
@@ -131,7 +143,8 @@ func printDocument(ctx context.Context, env *command.Env, c *client.Client, name
 	warnIfStale(env, o.ReadOptions)
 	warnUnusedSources(env, o, document)
 	// Nodes of version 0.2.0 don't warn about such a variable, and no node inspects a stored file.
-	if name := agent.LoaderVariable(o.Format, document.Bytes); name != "" && !strings.Contains(strings.Join(document.Warnings, ""), name) {
+	if name := agent.LoaderVariable(o.Format, document.Bytes); name != "" &&
+		!strings.Contains(strings.Join(document.Warnings, ""), name) {
 		env.Warnf("the variable %s controls the C library and can make it load code; conclave agent refuses it, so rename its key", name)
 	}
 	shown := shownDocument{Type: document.Type, ETag: document.ETag}
@@ -147,7 +160,9 @@ func printDocument(ctx context.Context, env *command.Env, c *client.Client, name
 	})
 }
 
-func explainDocument(ctx context.Context, env *command.Env, c *client.Client, namespace string, o client.RenderOptions) error {
+func explainDocument(
+	ctx context.Context, env *command.Env, c *client.Client, namespace string, o client.RenderOptions,
+) error {
 	fields, err := c.Explain(ctx, namespace, o)
 	warnLayers(ctx, env, c, namespace, o, err)
 	if err != nil {
@@ -171,8 +186,11 @@ func explainDocument(ctx context.Context, env *command.Env, c *client.Client, na
 }
 
 // warnLayers warns about mistyped prefixes, unless the render failed for another cause.
-func warnLayers(ctx context.Context, env *command.Env, c *client.Client, namespace string, o client.RenderOptions, err error) {
-	if (err != nil && !errors.Is(err, client.CodeRenderConflict)) || len(o.Keys.Names()) > 0 { // A caller may be allowed only these keys.
+func warnLayers(
+	ctx context.Context, env *command.Env, c *client.Client, namespace string, o client.RenderOptions, err error,
+) {
+	// A caller may be allowed only these keys.
+	if (err != nil && !errors.Is(err, client.CodeRenderConflict)) || len(o.Keys.Names()) > 0 {
 		return
 	}
 	for _, prefix := range append([]string{o.Prefix}, o.Overlays.Prefixes()...) {
@@ -185,7 +203,13 @@ func warnLayers(ctx context.Context, env *command.Env, c *client.Client, namespa
 
 // warnUnusedSources warns about a layer or key that adds nothing, unless the node has done so.
 func warnUnusedSources(env *command.Env, o client.RenderOptions, d *client.Document) {
-	coverage := document.Coverage{Prefix: o.Prefix, Overlays: o.Overlays.Prefixes(), Files: o.Keys.Names(), Counts: d.Keys, Sources: d.Sources}
+	coverage := document.Coverage{
+		Prefix:   o.Prefix,
+		Overlays: o.Overlays.Prefixes(),
+		Files:    o.Keys.Names(),
+		Counts:   d.Keys,
+		Sources:  d.Sources,
+	}
 	for _, warning := range coverage.Warnings() {
 		env.WarnOnce(warning)
 	}

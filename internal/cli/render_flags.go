@@ -20,7 +20,8 @@ func documentFlags(env *command.Env, cmd *cobra.Command, o *client.RenderOptions
 	formats = append([]string{"json", "yaml", "env", "dotenv", "env-file", "properties", "toml"}, formats...)
 	command.CompleteFlag(cmd, "prefix", env.CompletePrefix)
 	command.CompleteFlag(cmd, "overlay", env.CompletePrefix)
-	command.CompleteFlag(cmd, "names", cobra.FixedCompletions([]string{"upper", "keep"}, cobra.ShellCompDirectiveNoFileComp))
+	command.CompleteFlag(cmd, "names",
+		cobra.FixedCompletions([]string{"upper", "keep"}, cobra.ShellCompDirectiveNoFileComp))
 	command.CompleteFlag(cmd, "format", cobra.FixedCompletions(formats, cobra.ShellCompDirectiveNoFileComp))
 	return func() { o.Overlays, o.Keys = client.Overlay(*overlays...), client.Keys(*keys...) }
 }

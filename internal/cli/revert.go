@@ -47,7 +47,8 @@ func (e *revertConflictError) Error() string {
 	if len(keys) == 0 {
 		return fmt.Sprintf("nothing was written: keys changed after revision %d, and it is too large to merge", p.Reverts)
 	}
-	return fmt.Sprintf("nothing was written: these keys changed after revision %d: %s", p.Reverts, strings.Join(keys, ", "))
+	return fmt.Sprintf("nothing was written: these keys changed after revision %d: %s",
+		p.Reverts, strings.Join(keys, ", "))
 }
 
 func describeConflict(c client.RevertChange) string {
@@ -93,7 +94,8 @@ command prints a diff on standard error and asks for confirmation, unless you pa
 func runRevert(ctx context.Context, env *command.Env, opts *revertOptions) error {
 	revision, err := strconv.ParseUint(command.Trim(opts.revision), 10, 64)
 	if err != nil || revision == 0 {
-		return fmt.Errorf("REVISION %q: expected the number of a revision, as %s log prints it", opts.revision, env.ProgramName())
+		return fmt.Errorf("REVISION %q: expected the number of a revision, as %s log prints it",
+			opts.revision, env.ProgramName())
 	}
 	c, err := env.Open()
 	if err != nil {
@@ -113,9 +115,10 @@ func runRevert(ctx context.Context, env *command.Env, opts *revertOptions) error
 	defer cancel()
 	var result *client.RevertResult
 	if preview == nil || preview.Conflicts == 0 {
-		result, err = command.WithIdempotencyKey(ctx, env, &opts.IdempotencyKey, func(ctx context.Context) (*client.RevertResult, error) {
-			return c.Revert(ctx, opts.namespace, revision, opts.RevertOptions)
-		})
+		result, err = command.WithIdempotencyKey(ctx, env, &opts.IdempotencyKey,
+			func(ctx context.Context) (*client.RevertResult, error) {
+				return c.Revert(ctx, opts.namespace, revision, opts.RevertOptions)
+			})
 	}
 	if opts.yes && errors.Is(err, client.ErrChanged) && !errors.Is(err, client.ErrOutcomeUnknown) {
 		preview, _ = c.PreviewRevert(ctx, opts.namespace, revision) // If this fails, the conflict is returned.
@@ -161,10 +164,13 @@ func canMergeConflicts(p *client.RevertPreview) bool {
 }
 
 // writeMerged writes a preview's keys in one transaction, unless one of them has changed again.
-func writeMerged(ctx context.Context, env *command.Env, c *client.Client, p *client.RevertPreview) (*client.RevertResult, error) {
+func writeMerged(
+	ctx context.Context, env *command.Env, c *client.Client, p *client.RevertPreview,
+) (*client.RevertResult, error) {
 	txn := client.Txn{Namespace: p.Namespace}
 	for _, change := range p.Changes {
-		unchanged, op := client.Condition{Key: change.Key, Exists: new(false)}, client.Operation{Op: client.OpDelete, Key: change.Key}
+		unchanged, op := client.Condition{Key: change.Key, Exists: new(false)},
+			client.Operation{Op: client.OpDelete, Key: change.Key}
 		if change.Before != nil {
 			unchanged = client.Condition{Key: change.Key, Revision: change.Before.Revision}
 		}
@@ -176,7 +182,8 @@ func writeMerged(ctx context.Context, env *command.Env, c *client.Client, p *cli
 	if env.Cmd.Flag("reason").Value.String() == "" {
 		ctx = client.WithReason(ctx, fmt.Sprint("revert of revision ", p.Reverts))
 	}
-	result, err := command.WithIdempotencyKey(ctx, env, &txn.IdempotencyKey, func(ctx context.Context) (*client.TxnResult, error) { return c.Txn(ctx, txn) })
+	result, err := command.WithIdempotencyKey(ctx, env, &txn.IdempotencyKey,
+		func(ctx context.Context) (*client.TxnResult, error) { return c.Txn(ctx, txn) })
 	if err != nil {
 		return nil, err
 	}
@@ -185,7 +192,9 @@ func writeMerged(ctx context.Context, env *command.Env, c *client.Client, p *cli
 }
 
 // previewRevert prints a revert's diff, and returns its preview.
-func previewRevert(ctx context.Context, env *command.Env, c *client.Client, opts *revertOptions, revision uint64) (*client.RevertPreview, error) {
+func previewRevert(
+	ctx context.Context, env *command.Env, c *client.Client, opts *revertOptions, revision uint64,
+) (*client.RevertPreview, error) {
 	ctx, cancel := context.WithTimeout(ctx, env.Timeout)
 	defer cancel()
 	p, err := c.PreviewRevert(ctx, opts.namespace, revision)
@@ -206,7 +215,11 @@ func previewRevert(ctx context.Context, env *command.Env, c *client.Client, opts
 	}
 	out := command.NewDiffPrinter(env, to)
 	for _, change := range p.Changes {
-		if err := out.Print(&client.Difference{Key: change.Key, Before: change.Before, After: cmp.Or(change.Merged, change.After)}); err != nil {
+		if err := out.Print(&client.Difference{
+			Key:    change.Key,
+			Before: change.Before,
+			After:  cmp.Or(change.Merged, change.After),
+		}); err != nil {
 			return nil, err
 		}
 	}

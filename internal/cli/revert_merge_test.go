@@ -22,7 +22,9 @@ type settingsFile [4][6]string
 var (
 	sectionNames = []string{"", "db", "cache", "server"}
 	fieldNames   = []string{"enabled", "host", "port", "pool", "paths", "note"}
-	fieldValues  = []string{"1", "2", "8080", "true", "false", `"a"`, `"http://x/*"`, `"a, b: {c} # d"`, `"café"`, `[1, 2]`, `["x"]`}
+	fieldValues  = []string{
+		"1", "2", "8080", "true", "false", `"a"`, `"http://x/*"`, `"a, b: {c} # d"`, `"café"`, `[1, 2]`, `["x"]`,
+	}
 )
 
 type fileStyle struct {
@@ -105,7 +107,8 @@ func editFields(random *rand.Rand, f *settingsFile, taken map[[2]int]bool) (edit
 
 func fieldsOf(t *testing.T, key string, text []byte) (fields map[string]any) {
 	t.Helper()
-	result, err := new(document.Workspace).RenderFile([]document.Part{{Key: key, Value: text}}, document.FileOptions{Format: document.JSON})
+	result, err := new(document.Workspace).RenderFile([]document.Part{{Key: key, Value: text}},
+		document.FileOptions{Format: document.JSON})
 	if err == nil {
 		err = json.Unmarshal(result.Bytes, &fields)
 	}
@@ -150,13 +153,15 @@ func TestARevertChangesExactlyItsFieldsOrIsRefused(t *testing.T) {
 			revisions[i], err = c.Put(t.Context(), "pay", key, style.write(f), client.PutOptions{})
 			g.check(err)
 		}
-		status := run(t.Context(), g.program("y\n", io.Discard, io.Discard), words(fmt.Sprint("revert pay ", revisions[1], []string{"", " --yes"}[random.IntN(2)])))
+		status := run(t.Context(), g.program("y\n", io.Discard, io.Discard),
+			words(fmt.Sprint("revert pay ", revisions[1], []string{"", " --yes"}[random.IntN(2)])))
 		got, err := c.Get(t.Context(), "pay", key, client.ReadOptions{})
 		g.check(err)
 		if !collides {
 			ordinary++
 		}
-		switch story := fmt.Sprintf("%s\nthen\n%s\nmade\n%s\nnow\n%s\ngot\n%s", key, style.write(then), style.write(made), style.write(now), got.Value); {
+		switch story := fmt.Sprintf("%s\nthen\n%s\nmade\n%s\nnow\n%s\ngot\n%s",
+			key, style.write(then), style.write(made), style.write(now), got.Value); {
 		case status == exitChanged && got.Revision == revisions[2]:
 			if !collides {
 				if refused++; refused <= 12 {
@@ -169,7 +174,8 @@ func TestARevertChangesExactlyItsFieldsOrIsRefused(t *testing.T) {
 			sameBytes++
 		}
 	}
-	t.Logf("%d edits; of %d ordinary ones, %d were refused, and %d gave the very bytes of the model", rounds, ordinary, refused, sameBytes)
+	t.Logf("%d edits; of %d ordinary ones, %d were refused, and %d gave the very bytes of the model",
+		rounds, ordinary, refused, sameBytes)
 	if refused*20 > ordinary {
 		t.Error("more than 5 % were refused")
 	}
@@ -184,11 +190,13 @@ func TestARevertMergesAwkwardFilesOrNothing(t *testing.T) {
 	for _, c := range []struct{ key, then, made, now, want string }{
 		{"latin.properties", "a=caf\xe9\nb=1\n", "a=caf\xe9\nb=2\n", "a=th\xe9\nb=2\n", "a=th\xe9\nb=1\n"},
 		{"comment.yaml", "a: 1 # one\n", "a: 2 # one\n", "a: 2 # why\n", "a: 1 # why\n"},
-		{"anchor.yaml", "x: &x {a: 1, b: 1}\ny: *x\n", "x: &x {a: 2, b: 1}\ny: *x\n", "x: &x {a: 2, b: 3}\ny: *x\n", "x: &x {a: 1, b: 3}\ny: *x\n"},
+		{"anchor.yaml", "x: &x {a: 1, b: 1}\ny: *x\n", "x: &x {a: 2, b: 1}\ny: *x\n",
+			"x: &x {a: 2, b: 3}\ny: *x\n", "x: &x {a: 1, b: 3}\ny: *x\n"},
 		{"entangled.yaml", "x: &x 1\ny: 0\n", "x: &x 2\ny: 0\n", "x: &x 2\ny: *x\n", ""},
 		{"shadowed.env", "A=1\nB=1\n", "A=2\nB=1\n", "A=2\nB=1\nA=3\n", ""},
 		{"moved.toml", "a = 1\nb = 1\n", "a = 1\nb = 2\n", "a = 1\n[t]\nb = 2\n", ""},
-		{"comments.jsonc", "{\"a\": 1 // x\n}", "{\"a\": 1, // x\n\"b\": 1\n}", "{\"a\": 2, // x\n\"b\": 1\n}", "{\"a\": 2 // x\n}"},
+		{"comments.jsonc", "{\"a\": 1 // x\n}", "{\"a\": 1, // x\n\"b\": 1\n}",
+			"{\"a\": 2, // x\n\"b\": 1\n}", "{\"a\": 2 // x\n}"},
 		{"broken.json", `{"a":1,"b":1}`, `{"a":2,"b":1}`, `{"a":2,"b":}`, ""},
 		{"nginx.conf", "a;\nb;\nc;\n", "A;\nb;\nc;\n", "A;\nb;\nC;\n", "a;\nb;\nC;\n"},
 		{"touching.conf", "a;\nb;\n", "A;\nb;\n", "A;\nB;\n", ""},
@@ -230,7 +238,8 @@ func TestARefusedRevertNamesOnlyWhatDoesNotMerge(t *testing.T) {
 	g := newAPIFixture(t)
 	g.want("settings set --feature-level 6", "", 0, "")
 	write := func(list, variables, revision string) {
-		g.want("txn pay -", fmt.Sprintf(`{"then":[{"op":"put","key":"a.env","text":%q},{"op":"put","key":"l.yaml","text":%q}]}`, variables, list), 0, revision)
+		g.want("txn pay -", fmt.Sprintf(`{"then":[{"op":"put","key":"a.env","text":%q},{"op":"put","key":"l.yaml","text":%q}]}`,
+			variables, list), 0, revision)
 	}
 	write("flags: [{host: a, n: 1}]", "A=1\nB=1\n", "4")
 	write("flags: [{host: a, n: 2}]", "A=2\nB=1\n", "5")

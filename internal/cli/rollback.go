@@ -43,7 +43,8 @@ applies to each request, not to the prompt.`,
 	}
 	flags := cmd.Flags()
 	command.PointFlag(env, cmd, &opts.To, "to", "revision or time to restore, such as 42, 10:30 or 1h")
-	command.ReleaseFlag(cmd, &opts.ToRelease, "to-release", "to", "release to restore, instead of --to; --prefix defaults to its prefix")
+	command.ReleaseFlag(cmd, &opts.ToRelease, "to-release", "to",
+		"release to restore, instead of --to; --prefix defaults to its prefix")
 	flags.StringVar(&opts.Prefix, "prefix", "", "only keys with this prefix")
 	flags.StringVar(&opts.Reason, "reason", "", "reason to record in history")
 	flags.BoolVar(&opts.yes, "yes", false, "skip the diff and the confirmation")
@@ -68,20 +69,23 @@ func runRollback(ctx context.Context, env *command.Env, opts *rollbackOptions) e
 		return err
 	}
 	defer c.Close()
-	if err := defaultToReleasePrefix(ctx, env, c, opts.namespace, &opts.Prefix, client.ReadOptions{}, opts.ToRelease); err != nil {
+	if err := defaultToReleasePrefix(ctx, env, c, opts.namespace, &opts.Prefix,
+		client.ReadOptions{}, opts.ToRelease); err != nil {
 		return err
 	}
 	command.WarnIfRollbackMatchesSiblings(ctx, env, c, opts.namespace, opts.Rollback)
 	if !opts.yes || opts.dryRun {
-		if opts.From, err = confirmRollback(ctx, env, c, opts.namespace, opts.Rollback, opts.dryRun); err != nil || opts.From == 0 {
+		if opts.From, err = confirmRollback(ctx, env, c, opts.namespace, opts.Rollback, opts.dryRun); err != nil ||
+			opts.From == 0 {
 			return err
 		}
 	}
 	ctx, cancel := context.WithTimeout(ctx, env.Timeout)
 	defer cancel()
-	result, err := command.WithIdempotencyKey(ctx, env, &opts.IdempotencyKey, func(ctx context.Context) (*client.RollbackResult, error) {
-		return c.Rollback(ctx, opts.namespace, opts.Rollback)
-	})
+	result, err := command.WithIdempotencyKey(ctx, env, &opts.IdempotencyKey,
+		func(ctx context.Context) (*client.RollbackResult, error) {
+			return c.Rollback(ctx, opts.namespace, opts.Rollback)
+		})
 	if errors.Is(err, client.ErrChanged) {
 		env.Advise = func(error) string { return "Run {command} again to see the new diff." }
 		return explainStalePreview(ctx, c, opts.namespace, opts.Rollback, err)
@@ -98,7 +102,9 @@ func runRollback(ctx context.Context, env *command.Env, opts *rollbackOptions) e
 
 // confirmRollback prints the diff and asks for confirmation. It returns the revision that was compared, or 0 for
 // a dry run or an empty diff.
-func confirmRollback(ctx context.Context, env *command.Env, c *client.Client, namespace string, o client.Rollback, dryRun bool) (revision uint64, err error) {
+func confirmRollback(
+	ctx context.Context, env *command.Env, c *client.Client, namespace string, o client.Rollback, dryRun bool,
+) (revision uint64, err error) {
 	revision, err = previewRollback(ctx, env, c, namespace, o, dryRun)
 	if err != nil || revision == 0 || dryRun {
 		return 0, err
@@ -108,7 +114,9 @@ func confirmRollback(ctx context.Context, env *command.Env, c *client.Client, na
 
 // explainStalePreview returns an error that names a key that changed after the preview. If it finds no such key,
 // it returns cause.
-func explainStalePreview(ctx context.Context, c *client.Client, namespace string, o client.Rollback, cause error) error {
+func explainStalePreview(
+	ctx context.Context, c *client.Client, namespace string, o client.Rollback, cause error,
+) error {
 	for d, err := range c.Diff(ctx, namespace, client.DiffOptions{Prefix: o.Prefix, From: o.From}) {
 		if err != nil {
 			break
@@ -119,7 +127,9 @@ func explainStalePreview(ctx context.Context, c *client.Client, namespace string
 }
 
 // previewRollback prints a rollback's diff. It returns the revision compared, or 0 if nothing differs.
-func previewRollback(ctx context.Context, env *command.Env, c *client.Client, namespace string, o client.Rollback, dryRun bool) (uint64, error) {
+func previewRollback(
+	ctx context.Context, env *command.Env, c *client.Client, namespace string, o client.Rollback, dryRun bool,
+) (uint64, error) {
 	ctx, cancel := context.WithTimeout(ctx, env.Timeout)
 	defer cancel()
 	revision, err := c.TryRollback(ctx, namespace, o)
@@ -132,7 +142,12 @@ func previewRollback(ctx context.Context, env *command.Env, c *client.Client, na
 	}
 	out := command.NewDiffPrinter(env, to)
 	count := 0
-	for d, err := range c.Diff(ctx, namespace, client.DiffOptions{Prefix: o.Prefix, From: revision, To: o.To, ToRelease: o.ToRelease}) {
+	for d, err := range c.Diff(ctx, namespace, client.DiffOptions{
+		Prefix:    o.Prefix,
+		From:      revision,
+		To:        o.To,
+		ToRelease: o.ToRelease,
+	}) {
 		if err != nil {
 			return 0, err
 		}

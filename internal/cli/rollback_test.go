@@ -56,13 +56,20 @@ func TestARollbackUndoesNothingThatWasNotShown(t *testing.T) {
 
 func TestARollbackThatChangesNothingSaysSo(t *testing.T) {
 	var out, output bytes.Buffer
-	p := command.Program{Name: "conclave", Getenv: environment(startNode(t)), Stdin: strings.NewReader(""), Stdout: &out, Stderr: &output}
+	p := command.Program{
+		Name:   "conclave",
+		Getenv: environment(startNode(t)),
+		Stdin:  strings.NewReader(""),
+		Stdout: &out,
+		Stderr: &output,
+	}
 	if status := run(t.Context(), p, []string{"put", "pay", "k", "--value", "v"}); status != 0 {
 		t.Fatalf("status %d with %s", status, output.String())
 	}
 	out.Reset()
 	status := run(t.Context(), p, []string{"rollback", "misspelt", "--to", "1", "--yes"})
 	if status != 0 || out.String() != "1\n" || !strings.Contains(output.String(), "nothing differs from revision 1") {
-		t.Errorf("status %d with %q and %q, want the revision, and that nothing differs", status, out.String(), output.String())
+		t.Errorf("status %d with %q and %q, want the revision, and that nothing differs",
+			status, out.String(), output.String())
 	}
 }

@@ -27,7 +27,8 @@ func TestATeamsNameMayHaveSpacesAndCommas(t *testing.T) {
 		`"team:CN=pay, OU=eng",token:app`: `["team:CN=pay, OU=eng","token:app"]`,
 	} {
 		for flag, field := range map[string]string{"--approvers": `"approvers":`, "--reporter": `"reporters":`} {
-			if run(t.Context(), g.program("", t.Output(), t.Output()), []string{"channel", "set", "pay", "live", "--admin", flag, given}) != exitOK {
+			if run(t.Context(), g.program("", t.Output(), t.Output()),
+				[]string{"channel", "set", "pay", "live", "--admin", flag, given}) != exitOK {
 				t.Errorf("%s %q was refused", flag, given)
 			}
 			g.want("channel get pay live --admin -o json", "", 0, field+want)
@@ -40,7 +41,8 @@ func TestApproveShowsTheDiffAndCoversOnlyThat(t *testing.T) {
 	const approve, asApp = "rollout approve pay live --prefix app/", " --client-token-file app"
 	g.want("settings set --feature-level 5", "", 0, "")
 	g.want("channel set pay live --prefix app/ --approvers token:app --admin", "", 1, "needs the mode enforced")
-	g.want("channel set pay live --prefix app/ --approvers token:app --admin", "", 1, "run conclave access mode pay enforced")
+	g.want("channel set pay live --prefix app/ --approvers token:app --admin",
+		"", 1, "run conclave access mode pay enforced")
 	g.want("access set pay -", `{"mode":"enforced","rules":[{"who":["token:app"],"may":["read"],"keys":["app/"]}]}`, 0, "")
 	g.want("channel set pay live --prefix app/ --approvers token:app --admin", "", 0, "")
 	g.want("channel set pay live --bake 1m --admin", "", 0, "")
@@ -51,7 +53,8 @@ func TestApproveShowsTheDiffAndCoversOnlyThat(t *testing.T) {
 	g.want(approve+asApp, "y\n", 1, "nothing to approve")
 
 	g.want("put pay app/pool --value 4 --admin", "", 0, "")
-	g.want("rollout start pay live --prefix app/ --no-wait --admin", "", 0, "Ask an approver to run: conclave "+approve+"\n")
+	g.want("rollout start pay live --prefix app/ --no-wait --admin", "", 0,
+		"Ask an approver to run: conclave "+approve+"\n")
 	g.want("rollout status pay live --admin", "", 0, "waits for approval by token:app")
 	g.want(approve+" --admin", "y\n", 1, "admin is not an approver")
 	g.want(approve+asApp, "", 1, "nothing was approved")
@@ -103,11 +106,13 @@ func TestAReleaseThatTakesAnApprovedNameReachesNoReader(t *testing.T) {
 			g.want("access set pay -", `{"mode":"enforced","rules":[{"who":["token:app"],"may":["read"],"keys":[""]}]}`, 0, "")
 			admin("channel set pay live --prefix app/ --approvers token:app")
 			for _, release := range []string{"v1", "v2"} {
-				admin("put pay app/pool --value approved-"+release, "release create pay "+release, "rollout start pay live --now --no-wait --release "+release)
+				admin("put pay app/pool --value approved-"+release, "release create pay "+release,
+					"rollout start pay live --now --no-wait --release "+release)
 				g.want("rollout approve pay live --client-token-file app", "y\n", 0, "completed")
 			}
 			replace := sync.OnceFunc(func() {
-				admin("rollout undo pay live", "release delete pay v2", "put pay app/pool --value smuggled", "release create pay v2")
+				admin("rollout undo pay live", "release delete pay v2",
+					"put pay app/pool --value smuggled", "release create pay v2")
 			})
 			front := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 				if r.URL.Query().Get("release") == "v2" {
@@ -116,7 +121,8 @@ func TestAReleaseThatTakesAnApprovedNameReachesNoReader(t *testing.T) {
 				g.server.Config.Handler.ServeHTTP(w, r)
 			}))
 			t.Cleanup(front.Close)
-			if got := read(g, " --channel live --client-token-file app --endpoint "+front.URL); !strings.Contains(got, "approved-v1") || strings.Contains(got, "smuggled") {
+			if got := read(g, " --channel live --client-token-file app --endpoint "+front.URL); !strings.Contains(got,
+				"approved-v1") || strings.Contains(got, "smuggled") {
 				t.Errorf("the reader got %q", got)
 			}
 		})

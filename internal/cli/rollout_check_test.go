@@ -19,7 +19,9 @@ import (
 type eagerLeader struct{ store *config.Store }
 
 func (l eagerLeader) change(ctx context.Context, next *config.Channel) error {
-	_, err := l.store.SetChannel(ctx, config.SetChannel{Namespace: "pay", Name: "live", IfRevision: next.Revision, Channel: next})
+	_, err := l.store.SetChannel(ctx, config.SetChannel{
+		Namespace: "pay", Name: "live", IfRevision: next.Revision, Channel: next,
+	})
 	return err
 }
 
@@ -28,7 +30,8 @@ func (l eagerLeader) Progress(ctx context.Context, _ uint64) (*rollout.Progress,
 		next.Rollout.Step, next.Rollout.First = 1, "pod-1"
 		return nil, l.change(ctx, &next)
 	}
-	return &rollout.Progress{Waiting: "the bake to end", Accepted: 2, BakeLeftMillis: 3000, Readers: []string{"pod-1", "pod-2"}}, nil
+	return &rollout.Progress{Waiting: "the bake to end", Accepted: 2,
+		BakeLeftMillis: 3000, Readers: []string{"pod-1", "pod-2"}}, nil
 }
 
 func (l eagerLeader) Pass(ctx context.Context, result gate.CheckResult) error {
@@ -51,11 +54,15 @@ func TestChecksPassAndWithdraw(t *testing.T) {
 
 	g.save("good", "#!/bin/sh\ntest \"$CONCLAVE_READERS $CONCLAVE_RELEASE\" = 'pod-1,pod-2 live-r6'\n")
 	g.save("bad", "#!/bin/sh\necho 7% errors; exit 3\n")
-	for _, line := range []string{"settings set --feature-level 5", "put pay k --value 1", "channel set pay live --check errors --silence 5s", "rollout start pay live --now", "put pay k --value 2"} {
+	for _, line := range []string{
+		"settings set --feature-level 5", "put pay k --value 1", "channel set pay live --check errors --silence 5s",
+		"rollout start pay live --now", "put pay k --value 2",
+	} {
 		g.want(line, "", 0, "")
 	}
 	g.want("rollout start pay live --check errors=./good", "", 0, "live-r6 completed: errors passed")
 	g.want("put pay k --value 3", "", 0, "")
-	g.want("rollout start pay live --check errors=./bad", "", exitWithdrawn, "step 1/4 (pod-1): waiting for the bake to end (2 accepted, 3s left)")
+	g.want("rollout start pay live --check errors=./bad", "", exitWithdrawn,
+		"step 1/4 (pod-1): waiting for the bake to end (2 accepted, 3s left)")
 	g.want("rollout status pay live", "", 0, "withdrawn: check errors failed 2 times in a row")
 }

@@ -31,7 +31,8 @@ func TestChannelsFromSetToDelete(t *testing.T) {
 	run("render pay --prefix app/ --channel live", 0, "good")
 	run("rollout withdraw pay live --reason slow", 0, "--to-release live-r6")
 	run("rollout status pay live", 0, "live-r9 withdrawn: slow")
-	_, rollback, _ := strings.Cut(g.want("rollout wait pay live", "", exitWithdrawn, "withdrawn: slow").err, "run: conclave ")
+	_, rollback, _ := strings.Cut(g.want("rollout wait pay live", "", exitWithdrawn, "withdrawn: slow").err,
+		"run: conclave ")
 	run(strings.TrimSpace(rollback), 0, "- bad\n+ good")
 
 	run("rollout start pay live --release live-r9 --now", 0, "skipped the steps")
@@ -45,7 +46,8 @@ func TestChannelsFromSetToDelete(t *testing.T) {
 	run("channel list pay", 0, "live-r9")
 	run("channel delete pay live --prefix web/", exitNotFound, "no such channel")
 	run("channel delete pay live", 0, "readers that got it keep it; to return them to live-r9, run: conclave channel set pay live --prefix app/")
-	for deadline := time.Now().Add(time.Minute); !strings.Contains(g.load("audit"), `"channel":"live","method":"DELETE"`) && time.Now().Before(deadline); {
+	for deadline := time.Now().Add(time.Minute); !strings.Contains(g.load("audit"),
+		`"channel":"live","method":"DELETE"`) && time.Now().Before(deadline); {
 		time.Sleep(10 * time.Millisecond)
 	}
 	for _, method := range []string{"PUT", "start", "withdraw", "undo", "promote", "DELETE"} {

@@ -29,7 +29,11 @@ func run(ctx context.Context, p command.Program, args []string) int {
 	env := &command.Env{
 		Program: p, Output: command.OutputText,
 		Endpoints: command.SplitList(cmp.Or(raw("CONCLAVE_ENDPOINT"), command.DefaultEndpoint)),
-		TLS:       client.TLSFiles{CA: p.Getenv("CONCLAVE_CA"), Certificate: p.Getenv("CONCLAVE_CERT"), Key: p.Getenv("CONCLAVE_CERT_KEY")},
+		TLS: client.TLSFiles{
+			CA:          p.Getenv("CONCLAVE_CA"),
+			Certificate: p.Getenv("CONCLAVE_CERT"),
+			Key:         p.Getenv("CONCLAVE_CERT_KEY"),
+		},
 	}
 	defer env.Kube.Close()
 	root := rootCommand(env)
@@ -84,11 +88,15 @@ Exit status: 0 success, 1 failure, 2 invalid usage or input, 3 not found,
 		Annotations:       map[string]string{cobra.CommandDisplayNameAnnotation: env.ProgramName()},
 	}
 	flags := root.PersistentFlags()
-	flags.StringSliceVar(&env.Endpoints, "endpoint", env.Endpoints, "comma-separated client URLs of the nodes or their Service; env CONCLAVE_ENDPOINT")
+	flags.StringSliceVar(&env.Endpoints, "endpoint", env.Endpoints,
+		"comma-separated client URLs of the nodes or their Service; env CONCLAVE_ENDPOINT")
 	flags.StringVar(&env.TLS.CA, "ca", env.TLS.CA, "PEM file with the CAs to trust for HTTPS; env CONCLAVE_CA (default: system CAs)")
-	flags.StringVar(&env.TLS.Certificate, "cert", env.TLS.Certificate, "PEM file with a client certificate, used instead of a token; env CONCLAVE_CERT")
-	flags.StringVar(&env.TLS.Key, "cert-key", env.TLS.Key, "PEM file with the private key for --cert; env CONCLAVE_CERT_KEY")
-	flags.DurationVar(&env.Timeout, "timeout", 10*time.Second, "timeout for the whole command; members commands default to 1m")
+	flags.StringVar(&env.TLS.Certificate, "cert", env.TLS.Certificate,
+		"PEM file with a client certificate, used instead of a token; env CONCLAVE_CERT")
+	flags.StringVar(&env.TLS.Key, "cert-key", env.TLS.Key,
+		"PEM file with the private key for --cert; env CONCLAVE_CERT_KEY")
+	flags.DurationVar(&env.Timeout, "timeout", 10*time.Second,
+		"timeout for the whole command; members commands default to 1m")
 	flags.VarP(&env.Output, "output", "o", "output format: text, json or yaml")
 	env.Login.AddFlags(flags)
 	env.Kube.AddFlags(flags)
@@ -112,11 +120,16 @@ func addCommands(env *command.Env, root *cobra.Command) {
 			root.AddCommand(cmd)
 		}
 	}
-	group("Key", getCommand(env), putCommand(env), patchCommand(env), editCommand(env), deleteCommand(env), txnCommand(env), listCommand(env), watchCommand(env))
-	group("History", logCommand(env), historyCommand(env), diffCommand(env), revertCommand(env), rollbackCommand(env), releaseCommand(env), purgeCommand(env))
-	group("Delivery", renderCommand(env), agentCommand(env), consulCommand(env), rollouts.ReadersCommand(env), transfer.ExportCommand(env), transfer.ImportCommand(env))
-	group("Rollout", rollouts.ChannelCommand(env), rollouts.Command(env), deploy.ProtectCommand(env), deploy.WaitCommand(env))
-	group("Access", contextCommand(env), loginCommand(env), logoutCommand(env), access.WhoamiCommand(env), access.CanICommand(env), access.Command(env))
+	group("Key", getCommand(env), putCommand(env), patchCommand(env), editCommand(env),
+		deleteCommand(env), txnCommand(env), listCommand(env), watchCommand(env))
+	group("History", logCommand(env), historyCommand(env), diffCommand(env), revertCommand(env),
+		rollbackCommand(env), releaseCommand(env), purgeCommand(env))
+	group("Delivery", renderCommand(env), agentCommand(env), consulCommand(env), rollouts.ReadersCommand(env),
+		transfer.ExportCommand(env), transfer.ImportCommand(env))
+	group("Rollout", rollouts.ChannelCommand(env), rollouts.Command(env),
+		deploy.ProtectCommand(env), deploy.WaitCommand(env))
+	group("Access", contextCommand(env), loginCommand(env), logoutCommand(env),
+		access.WhoamiCommand(env), access.CanICommand(env), access.Command(env))
 	group("Store", schemaCommand(env), checkCommand(env), settingsCommand(env), usageCommand(env), consoleCommand(env))
 	group("Cluster", statusCommand(env), members.Command(env), backup.Command(env))
 	root.AddCommand(versionCommand(env))

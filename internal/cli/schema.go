@@ -43,7 +43,9 @@ It replaces the prefix's current schema. All existing values under the prefix mu
 satisfy it. The file must be JSON; it is stored as UTF-8 without a byte order mark.`,
 		Example: `  conclave schema set pay app/ app.schema.json
   echo '{"type":"object"}' | conclave schema set pay app/ - --if-absent`,
-		ValidArgsFunction: func(cmd *cobra.Command, args []string, toComplete string) ([]cobra.Completion, cobra.ShellCompDirective) {
+		ValidArgsFunction: func(cmd *cobra.Command, args []string, toComplete string) (
+			[]cobra.Completion, cobra.ShellCompDirective,
+		) {
 			if len(args) == 1 {
 				return env.CompletePrefix(cmd, args, toComplete)
 			}

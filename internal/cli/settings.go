@@ -65,7 +65,8 @@ func runSettingsGet(ctx context.Context, env *command.Env, opts *settingsGetOpti
 	}
 	warnOfSettings(env, settings)
 	return env.Show(shownSettings{settings, settings.Revision, settings.Warning}, func() error {
-		return showPairs(env, "quota", command.Size(settings.QuotaBytes), "history-age", formatMillis(settings.HistoryAgeMillis),
+		return showPairs(env, "quota", command.Size(settings.QuotaBytes),
+			"history-age", formatMillis(settings.HistoryAgeMillis),
 			"history-revisions", settings.HistoryRevisions, "history-size", command.Size(settings.HistoryBytes),
 			"idempotency-window", formatMillis(settings.IdempotencyWindowMillis), "feature-level", settings.FeatureLevel,
 			"revision", settings.Revision)
@@ -96,7 +97,8 @@ func recheckSettings(env *command.Env, w command.Conn, writeErr error) {
 		warnOfSettings(env, settings)
 	}
 	if usage, err := w.Usage(w.Ctx, client.ReadOptions{}); err == nil && usage.Bytes > usage.QuotaBytes {
-		env.Warnf("keys take %s of the quota, so writes that add data fail; delete keys or raise --quota", formatUsage(usage.Bytes, usage.QuotaBytes))
+		env.Warnf("keys take %s of the quota, so writes that add data fail; delete keys or raise --quota",
+			formatUsage(usage.Bytes, usage.QuotaBytes))
 	}
 }
 
@@ -160,10 +162,13 @@ changes by itself. If it doesn't fit, it is accepted with a warning.`,
 	flags := cmd.Flags()
 	flags.Var(&opts.to.quota, "quota", "maximum total size of live keys and values")
 	flags.DurationVar(&opts.to.historyAge, "history-age", 0, "how long to keep history, such as 168h")
-	flags.Uint64Var(&opts.to.historyRevisions, "history-revisions", 0, "number of revisions to keep, even if older than --history-age")
+	flags.Uint64Var(&opts.to.historyRevisions, "history-revisions", 0,
+		"number of revisions to keep, even if older than --history-age")
 	flags.Var(&opts.to.historySize, "history-size", "maximum size of history")
-	flags.DurationVar(&opts.to.idempotencyWindow, "idempotency-window", 0, "how long to keep the results of writes with an idempotency key")
-	flags.Uint64Var(&opts.to.featureLevel, "feature-level", 0, "feature level to enable; older versions can't run the store afterwards")
+	flags.DurationVar(&opts.to.idempotencyWindow, "idempotency-window", 0,
+		"how long to keep the results of writes with an idempotency key")
+	flags.Uint64Var(&opts.to.featureLevel, "feature-level", 0,
+		"feature level to enable; older versions can't run the store afterwards")
 	return cmd
 }
 
@@ -219,7 +224,9 @@ func checkSettings(cmd *cobra.Command, namespace bool) error {
 }
 
 // setStore changes the given settings, unless another writer changed the settings first.
-func setStore(ctx context.Context, env *command.Env, c *client.Client, to settingsFlags, changed func(string) bool) (uint64, error) {
+func setStore(
+	ctx context.Context, env *command.Env, c *client.Client, to settingsFlags, changed func(string) bool,
+) (uint64, error) {
 	settings, err := c.Settings(ctx, client.ReadOptions{})
 	if err != nil {
 		return 0, err
@@ -239,7 +246,10 @@ func setStore(ctx context.Context, env *command.Env, c *client.Client, to settin
 			set()
 		}
 	}
-	return c.PutSettings(ctx, *settings, client.SettingsOptions{IfRevision: settings.Revision, IfUnset: settings.Revision == 0})
+	return c.PutSettings(ctx, *settings, client.SettingsOptions{
+		IfRevision: settings.Revision,
+		IfUnset:    settings.Revision == 0,
+	})
 }
 
 // setNamespace sets a namespace's quota, unless another writer changed it first.

@@ -115,7 +115,8 @@ func showCluster(env *command.Env, c *client.Cluster) error {
 		return err
 	}
 	// A follower doesn't know whom the leader has heard from.
-	hasContactTimes := c.Name == c.Leader || slices.ContainsFunc(c.Members, func(m client.Member) bool { return m.SinceContactMillis != nil })
+	hasContactTimes := c.Name == c.Leader ||
+		slices.ContainsFunc(c.Members, func(m client.Member) bool { return m.SinceContactMillis != nil })
 	fmt.Fprint(table, "MEMBER\tROLE\tID")
 	if hasContactTimes {
 		fmt.Fprint(table, "\tHEARD FROM")

@@ -8,7 +8,9 @@ import (
 )
 
 func TestStatusSaysWhatLostVotersMeanForTheQuorum(t *testing.T) {
-	for reachable, want := range map[[2]bool]string{{true, true}: "", {true, false}: "one more failure", {false, false}: "no quorum"} {
+	for reachable, want := range map[[2]bool]string{
+		{true, true}: "", {true, false}: "one more failure", {false, false}: "no quorum",
+	} {
 		got := conclave(t, func(w http.ResponseWriter, r *http.Request) {
 			answer(t, "GET "+r.URL.String(), fmt.Sprintf(`{"name":"a","members":[{"name":"a","role":"Voter","reachable":true},
 				{"name":"b","role":"Voter","reachable":%t},{"name":"c","role":"Voter","reachable":%t},

@@ -33,7 +33,8 @@ func newSoloCluster() *soloCluster {
 
 func (l *soloCluster) Cluster(context.Context) (httpapi.ClusterStatus, error) {
 	return httpapi.ClusterStatus{
-		ClusterID: "c1", Name: "node-0", Version: "1.2.3", Ready: true, Leader: "node-0", Term: 7, CommitIndex: 9, AppliedIndex: 9,
+		ClusterID: "c1", Name: "node-0", Version: "1.2.3", Ready: true,
+		Leader: "node-0", Term: 7, CommitIndex: 9, AppliedIndex: 9,
 		Members: []httpapi.ClusterMember{{MemberID: "000000000000000a", Name: "node-0", Role: "Voter"}},
 	}, nil
 }

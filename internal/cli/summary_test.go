@@ -54,7 +54,8 @@ func TestASummaryOfWorkingReadersSaysNothingOfThem(t *testing.T) {
 		t.Errorf("got %+v, want the channel live with 3 readers and no rejection", got)
 	}
 	node = completedWith(readersPage(`"incomplete":"the leader is new"`))
-	if got := conclave(t, node, "", "channel", "list", "pay"); !strings.Contains(got.err, "readers may be missing: the leader is new") {
+	if got := conclave(t, node, "", "channel", "list", "pay"); !strings.Contains(got.err,
+		"readers may be missing: the leader is new") {
 		t.Errorf("channel list: got %+v, want a warning of missing readers", got)
 	}
 }

@@ -8,12 +8,16 @@ import (
 )
 
 func TestEveryWayToWriteChecksTheSyntaxByTypeOrName(t *testing.T) {
-	for key, value := range map[string]string{"a.toml": "pool = ", "a.json": `{"pool":`, "a.yaml": "a: [", "a.env": "A='x"} {
+	for key, value := range map[string]string{
+		"a.toml": "pool = ", "a.json": `{"pool":`, "a.yaml": "a: [", "a.env": "A='x",
+	} {
 		g := newAPIFixture(t)
 		g.check(os.Mkdir("dir", 0o700))
 		g.save("dir/"+key, value)
 		g.save("unnamed", value)
-		for i, line := range []string{"put NS KEY dir/KEY", "put NS KEY unnamed", "put NS KEY -", "import NS dir", `put NS KEY --value "VALUE"`} {
+		for i, line := range []string{
+			"put NS KEY dir/KEY", "put NS KEY unnamed", "put NS KEY -", "import NS dir", `put NS KEY --value "VALUE"`,
+		} {
 			namespace := fmt.Sprint("n", i)
 			args := words(strings.NewReplacer("NS", namespace, "KEY", key).Replace(line))
 			if strings.Contains(line, "VALUE") {
@@ -32,14 +36,18 @@ func TestEveryWayToWriteChecksTheSyntaxByTypeOrName(t *testing.T) {
 			}
 		}
 		// The command line doesn't check a transaction, so this warning is the node's.
-		g.want("txn pay -", fmt.Sprintf(`{"then":[{"op":"put","key":%q,"text":%q}]}`, key, value), 0, "was written, but doesn't parse as")
+		g.want("txn pay -", fmt.Sprintf(`{"then":[{"op":"put","key":%q,"text":%q}]}`, key, value),
+			0, "was written, but doesn't parse as")
 	}
 }
 
 func TestANodeDoesNotWarnOfAFileThatARenderCanRead(t *testing.T) {
 	g := newAPIFixture(t)
-	for key, value := range map[string]string{"a.json": "{} // a comment", "a.yaml": "a: 1\n---\nb: !include x\n", "a.toml": "", "a.conf": "{"} {
-		if got := g.want("txn pay -", fmt.Sprintf(`{"then":[{"op":"put","key":%q,"text":%q}]}`, key, value), 0, ""); got.err != "" {
+	for key, value := range map[string]string{
+		"a.json": "{} // a comment", "a.yaml": "a: 1\n---\nb: !include x\n", "a.toml": "", "a.conf": "{",
+	} {
+		if got := g.want("txn pay -", fmt.Sprintf(`{"then":[{"op":"put","key":%q,"text":%q}]}`, key, value),
+			0, ""); got.err != "" {
 			t.Errorf("txn on %s printed %q, want no warning", key, got.err)
 		}
 	}

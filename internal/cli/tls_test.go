@@ -77,7 +77,8 @@ func TestClientCertificateReplacesToken(t *testing.T) {
 		says   string
 	}{
 		{"with a certificate", []string{"--ca", ca, "--cert", certificate, "--cert-key", key}, exitOK, "cfg-1"},
-		{"with a token that is none", []string{"--ca", ca, "--cert", certificate, "--cert-key", key, "--token", "x"}, exitFailure, "token or certificate"},
+		{"with a token that is none", []string{"--ca", ca, "--cert", certificate, "--cert-key", key, "--token", "x"},
+			exitFailure, "token or certificate"},
 		{"without trust", []string{"--cert", certificate, "--cert-key", key}, exitFailure, "from an untrusted CA"},
 		{"without the key", []string{"--ca", ca, "--cert", certificate}, exitUsage, "give both"},
 		{"without anything", []string{"--ca", ca}, exitUsage, "--cert and --cert-key over HTTPS"},
@@ -85,7 +86,8 @@ func TestClientCertificateReplacesToken(t *testing.T) {
 	} {
 		var out bytes.Buffer
 		p := command.Program{Name: "conclave", Getenv: func(string) string { return "" }, Stdout: &out, Stderr: &out}
-		status := run(t.Context(), p, append([]string{"members", "list", "--timeout", "5s", "--ops", server.URL}, test.args...))
+		status := run(t.Context(), p,
+			append([]string{"members", "list", "--timeout", "5s", "--ops", server.URL}, test.args...))
 		if status != test.status || !strings.Contains(out.String(), test.says) {
 			t.Errorf("%s: status %d, want %d, and %q in\n%s", test.name, status, test.status, test.says, &out)
 		}

@@ -75,10 +75,11 @@ func runTxn(ctx context.Context, env *command.Env, opts *txnOptions) error {
 	if opts.dryRun {
 		return checkTxn(ctx, env, c, *txn)
 	}
-	result, err := command.WithIdempotencyKey(ctx, env, &opts.idempotencyKey, func(ctx context.Context) (*client.TxnResult, error) {
-		txn.IdempotencyKey = opts.idempotencyKey
-		return c.Txn(ctx, *txn)
-	})
+	result, err := command.WithIdempotencyKey(ctx, env, &opts.idempotencyKey,
+		func(ctx context.Context) (*client.TxnResult, error) {
+			txn.IdempotencyKey = opts.idempotencyKey
+			return c.Txn(ctx, *txn)
+		})
 	if err != nil {
 		return err
 	}

@@ -21,8 +21,10 @@ func TestEveryCommandIsInAHelpGroup(t *testing.T) {
 func TestCommonVerbsAndOldNamesFindTheSameCommand(t *testing.T) {
 	root := rootCommand(&command.Env{})
 	for verb, old := range map[string]string{
-		"set": "put", "release create": "release make", "schema set": "schema put", "access token delete": "access token remove",
-		"settings delete": "settings reset", "members create": "members add", "members delete": "members remove", "backup create": "backup save",
+		"set": "put", "release create": "release make", "schema set": "schema put",
+		"access token delete": "access token remove",
+		"settings delete":     "settings reset", "members create": "members add",
+		"members delete": "members remove", "backup create": "backup save",
 	} {
 		a, restA, _ := root.Find(words(verb))
 		b, restB, _ := root.Find(words(old))
@@ -48,7 +50,8 @@ func TestDiffShowsHunksAndColoursOnlyOnATerminal(t *testing.T) {
 		t.Errorf("got\n%s\nwant\n%s", got, want)
 	}
 	for _, line := range []string{diff, strings.Replace(diff, "diff pay --from", "rollback pay --to", 1)} {
-		if screen := g.onTerminal(line, ""); !strings.Contains(screen, "\x1b[31m- l") && !strings.Contains(screen, "\x1b[32m+ l1\x1b[0m\n") {
+		if screen := g.onTerminal(line, ""); !strings.Contains(screen, "\x1b[31m- l") &&
+			!strings.Contains(screen, "\x1b[32m+ l1\x1b[0m\n") {
 			t.Errorf("%s has no colour: %q", line, screen)
 		}
 	}
@@ -63,12 +66,17 @@ func TestDiffShowsHunksAndColoursOnlyOnATerminal(t *testing.T) {
 
 func TestCompletionOfNamespacesAndReleases(t *testing.T) {
 	g := newAPIFixture(t)
-	for _, line := range []string{"settings set --feature-level 4", "set pay k --value 1", "set shop k --value 1", "release create pay v1", "release create pay rc"} {
+	for _, line := range []string{
+		"settings set --feature-level 4", "set pay k --value 1", "set shop k --value 1",
+		"release create pay v1", "release create pay rc",
+	} {
 		g.want(line, "", 0, "")
 	}
 	for line, want := range map[string]string{
-		"get p": "pay :4", "render ''": "pay shop :4", "txn s": "shop :4", "txn shop ''": ":0", "usage s": "shop :4", "can-i read p": "pay :4",
-		"backup restore ''": ":0", "backup restore dir p": "pay :4", "access set p": "pay :0", "access mode ''": "pay shop open report enforced :4",
+		"get p": "pay :4", "render ''": "pay shop :4", "txn s": "shop :4", "txn shop ''": ":0",
+		"usage s": "shop :4", "can-i read p": "pay :4",
+		"backup restore ''": ":0", "backup restore dir p": "pay :4", "access set p": "pay :0",
+		"access mode ''":        "pay shop open report enforced :4",
 		"release delete pay ''": "v1 rc :4", "release delete pay v1 ''": ":4", "render pay --release v": "v1 :4",
 		"diff pay --from-release r": "rc :4", "rollback pay --to-release v": "v1 :4", "get --release ''": ":4",
 	} {
@@ -93,7 +101,8 @@ func TestNamespaceFlagIsExplained(t *testing.T) {
 	g.want("delete -n pay k", "", exitUsage, hint+"delete NAMESPACE")
 	g.want("list -n pay", "", exitFailure, hint+"list [NAMESPACE]")
 	g.want("list -n pay", "", exitFailure, "warning: CONCLAVE_ENDPOINT is ignored")
-	if got := g.want("list pay -n shop --cluster cfg", "", exitFailure, ""); strings.Contains(got.err, hint) || strings.Contains(got.err, "warning") {
+	if got := g.want("list pay -n shop --cluster cfg", "", exitFailure, ""); strings.Contains(got.err, hint) ||
+		strings.Contains(got.err, "warning") {
 		t.Errorf("a deliberate -n got %q", got.err)
 	}
 }

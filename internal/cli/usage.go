@@ -72,12 +72,15 @@ func runUsage(ctx context.Context, env *command.Env, opts *usageOptions) error {
 		}
 		fmt.Fprintln(env.Stdout)
 		return command.ShowTable(env, "NAMESPACE\tHISTORY\tSHARE\tFLOOR", shares, func(s client.HistoryShare) string {
-			return fmt.Sprintf("%s\t%d\t%.1f%%\t%d", s.Namespace, s.Bytes, 100*float64(s.Bytes)/float64(usage.HistoryQuotaBytes), s.Floor)
+			return fmt.Sprintf("%s\t%d\t%.1f%%\t%d",
+				s.Namespace, s.Bytes, 100*float64(s.Bytes)/float64(usage.HistoryQuotaBytes), s.Floor)
 		})
 	})
 }
 
-func showNamespaceUsage(ctx context.Context, env *command.Env, c *client.Client, usage *client.NamespaceUsage, o client.ReadOptions) error {
+func showNamespaceUsage(
+	ctx context.Context, env *command.Env, c *client.Client, usage *client.NamespaceUsage, o client.ReadOptions,
+) error {
 	share, err := c.HistoryShare(ctx, usage.Namespace, o)
 	if err != nil && !errors.Is(err, client.CodeUnsupported) {
 		return err

@@ -72,7 +72,8 @@ func runWatch(ctx context.Context, env *command.Env, opts *watchOptions) error {
 		if event.Kind == client.EventBookmark {
 			continue
 		}
-		if err := env.Show(shownEvent{event.Kind, event.Revision, event.Changes}, func() error { return showEvent(env, event, opts.authors) }); err != nil {
+		if err := env.Show(shownEvent{event.Kind, event.Revision, event.Changes},
+			func() error { return showEvent(env, event, opts.authors) }); err != nil {
 			return err
 		}
 		printed++
@@ -111,7 +112,8 @@ func showEvent(env *command.Env, event *client.Event, authors authorColumn) erro
 	}
 	for _, change := range event.Changes {
 		e := change.Entry
-		if _, err := fmt.Fprintf(env.Stdout, "%d %s %s%s\n", e.Revision, operation(change), authors.cell(e.Author, " "), e.Key); err != nil {
+		if _, err := fmt.Fprintf(env.Stdout, "%d %s %s%s\n",
+			e.Revision, operation(change), authors.cell(e.Author, " "), e.Key); err != nil {
 			return err
 		}
 	}

@@ -60,16 +60,18 @@ func TestAWithdrawnChangeIsFoundAfterLaterEdits(t *testing.T) {
 		"a removed item":            {"l: [x, y]\nb: 1\n", "l: [x]\nb: 1\n", "l: [x]\nb: 2\n", true},
 		"an indentation":            {"a:\n  b: 1\nc: 1\n", "a:\nb: 1\nc: 1\n", "a:\nb: 1\nc: 2\n", true},
 		"one of two mistakes":       {"a=4\nb=1\n", "a=0\n", "a=5\n", true},
-		"a line that occurs twice":  {"x:\n n: 0\ny:\n n: 4\n", "x:\n n: 0\ny:\n n: 0\n", "x:\n n: 0\ny:\n n: 0\nz: 1\n", true},
-		"two swapped values":        {"x:\n n: 0\ny:\n n: 4\n", "x:\n n: 4\ny:\n n: 0\n", "x:\n n: 4\ny:\n n: 0\nz: 1\n", true},
-		"a restored order":          {"allow\ndeny\n", "deny\nallow\n", "allow\ndeny\nlog\n", false},
-		"Latin-1":                   {"a=4\nb=\xe9\n", "a=0\nb=\xe9\n", "a=0\nb=\xe8\n", true},
-		"binary":                    {"\xff1", "\xff2", "\xff2", true},
-		"a corrected value":         {"4", "0", "5", false},
-		"a corrected field":         {"a: 4\nb: 1\n", "a: 0\nb: 1\n", "a: 5\nb: 1\n", false},
-		"a corrected item":          {"l: [x, y]\n", "l: [x, y, bad]\n", "l: [x, y, z]\n", false},
-		"a field that is back":      {"a=4\nb=1\n", "b=1\n", "a=5\nb=1\n", false},
-		"a restored line":           {"a: 4\nb: 1\n", "a: 0\nb: 1\n", "a: 4\nb: 2\n", false},
+		"a line that occurs twice": {"x:\n n: 0\ny:\n n: 4\n", "x:\n n: 0\ny:\n n: 0\n",
+			"x:\n n: 0\ny:\n n: 0\nz: 1\n", true},
+		"two swapped values": {"x:\n n: 0\ny:\n n: 4\n", "x:\n n: 4\ny:\n n: 0\n",
+			"x:\n n: 4\ny:\n n: 0\nz: 1\n", true},
+		"a restored order":     {"allow\ndeny\n", "deny\nallow\n", "allow\ndeny\nlog\n", false},
+		"Latin-1":              {"a=4\nb=\xe9\n", "a=0\nb=\xe9\n", "a=0\nb=\xe8\n", true},
+		"binary":               {"\xff1", "\xff2", "\xff2", true},
+		"a corrected value":    {"4", "0", "5", false},
+		"a corrected field":    {"a: 4\nb: 1\n", "a: 0\nb: 1\n", "a: 5\nb: 1\n", false},
+		"a corrected item":     {"l: [x, y]\n", "l: [x, y, bad]\n", "l: [x, y, z]\n", false},
+		"a field that is back": {"a=4\nb=1\n", "b=1\n", "a=5\nb=1\n", false},
+		"a restored line":      {"a: 4\nb: 1\n", "a: 0\nb: 1\n", "a: 4\nb: 2\n", false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			g := newServing(t)
@@ -97,7 +99,8 @@ func TestAnEarlierWithdrawalIsNamedAfterAnotherRollout(t *testing.T) {
 func TestTheLastWithdrawalIsNamedWithoutEvents(t *testing.T) {
 	g := newAPIFixture(t)
 	for _, line := range []string{
-		"settings set --feature-level 5", "put pay app/v --value good", "channel set pay live --prefix app/", "rollout start pay live", "put pay app/v --value bad",
+		"settings set --feature-level 5", "put pay app/v --value good", "channel set pay live --prefix app/",
+		"rollout start pay live", "put pay app/v --value bad",
 	} {
 		g.want(line, "", 0, "")
 	}
@@ -130,7 +133,8 @@ func TestATerminalAsksBeforeAWithdrawnChangeSkipsTheSteps(t *testing.T) {
 		p.Stdin = keyboard{strings.NewReader(c.answer)}
 		status := run(t.Context(), p, words("rollout start pay live --now"+c.flags))
 		output := screen.String()
-		if strings.Contains(output, "[y/N]") != c.asks || strings.Count(output, bringsBack) > 1 || (status != 0) != (c.serves == "good") {
+		if strings.Contains(output, "[y/N]") != c.asks || strings.Count(output, bringsBack) > 1 ||
+			(status != 0) != (c.serves == "good") {
 			t.Errorf("%+v: status %d after %s", c, status, output)
 		}
 		g.want("render pay --prefix app/ --channel live", "", 0, c.serves)

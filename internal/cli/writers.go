@@ -13,9 +13,11 @@ import (
 // start and rollout withdraw are absent: they have their own --reason, which works below feature level 5.
 var writeCommands = []string{
 	"put", "patch", "edit", "delete", "txn", "import", "revert", "purge", "backup restore",
-	"release create", "release delete", "channel set", "channel delete", "rollout approve", "rollout promote", "rollout undo",
+	"release create", "release delete", "channel set", "channel delete",
+	"rollout approve", "rollout promote", "rollout undo",
 	"schema set", "schema delete", "settings set", "settings reset",
-	"access set", "access edit", "access delete", "access mode", "access revoke", "access token create", "access token delete",
+	"access set", "access edit", "access delete", "access mode", "access revoke",
+	"access token create", "access token delete",
 	"access sensitive add", "access sensitive remove",
 }
 

@@ -55,7 +55,8 @@ func (a *Adapter) handle(w http.ResponseWriter, r *http.Request) {
 }
 
 func (r *reply) send(w http.ResponseWriter) {
-	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(sendTimeout)) // A wait outlasts the server's deadline.
+	// A wait outlasts the server's deadline.
+	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(sendTimeout))
 	header := w.Header()
 	header.Set("Content-Type", r.mediaType)
 	header.Set("Content-Length", strconv.Itoa(len(r.body)))
@@ -104,7 +105,8 @@ func (a *Adapter) route(ctx context.Context, from *caller, r *http.Request) (*re
 func (a *Adapter) checkOrigin(r *http.Request) error {
 	host := strings.TrimSuffix((&url.URL{Host: r.Host}).Hostname(), ".")
 	isHost := func(name string) bool { return strings.EqualFold(strings.TrimSuffix(name, "."), host) }
-	if _, err := netip.ParseAddr(host); err != nil && !isHost("localhost") && !slices.ContainsFunc(a.options.Hosts, isHost) {
+	if _, err := netip.ParseAddr(host); err != nil && !isHost("localhost") &&
+		!slices.ContainsFunc(a.options.Hosts, isHost) {
 		return refuse(http.StatusMisdirectedRequest, "unknown host %.100q; use an IP address, or add the name to --hosts", host)
 	}
 	if a.originCheck.Check(r) != nil {
@@ -117,7 +119,9 @@ func (a *Adapter) checkOrigin(r *http.Request) error {
 func (a *Adapter) serveInfo(ctx context.Context, r *http.Request, q *request) (*reply, error) {
 	switch r.Method + " " + r.URL.Path {
 	case "GET /v1/agent/self":
-		return jsonReply(map[string]any{"Config": map[string]string{"Datacenter": a.options.Datacenter, "NodeName": "conclave"}}), nil
+		return jsonReply(map[string]any{
+			"Config": map[string]string{"Datacenter": a.options.Datacenter, "NodeName": "conclave"},
+		}), nil
 	case "GET /v1/status/leader":
 		cluster, err := a.cluster(ctx)
 		if err != nil {

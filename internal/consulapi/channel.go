@@ -96,7 +96,9 @@ func (a *Adapter) findChannel(ctx context.Context, q *request, readOpts client.R
 
 // readChannel returns the adapter's channel if it lies under prefix, and otherwise nil. It lists the channels,
 // because reading a single channel would ask the leader for the rollout's progress.
-func (a *Adapter) readChannel(ctx context.Context, q *request, prefix string, readOpts client.ReadOptions) (*client.Channel, error) {
+func (a *Adapter) readChannel(
+	ctx context.Context, q *request, prefix string, readOpts client.ReadOptions,
+) (*client.Channel, error) {
 	channels, err := a.store.Channels(ctx, q.namespace, client.ChannelOptions{ReadOptions: readOpts, Prefix: prefix})
 	if i := slices.IndexFunc(channels, func(c client.Channel) bool { return c.Name == a.options.Channel }); i >= 0 {
 		return &channels[i], nil

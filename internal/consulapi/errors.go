@@ -31,7 +31,9 @@ func invalid(format string, args ...any) error { return refuse(http.StatusBadReq
 // own becomes 503: a 404 would empty a client's configuration, and a 400 ends a Node.js watch permanently.
 func toHTTPError(ctx context.Context, err error) *httpError {
 	if errors.Is(err, client.ErrOutcomeUnknown) {
-		return &httpError{http.StatusGatewayTimeout, "the write may have been applied or may still be; read the key before you retry: " + err.Error()}
+		return &httpError{
+			http.StatusGatewayTimeout, "the write may have been applied or may still be; read the key before you retry: " + err.Error(),
+		}
 	}
 	if refused, ok := errors.AsType[*httpError](errors.Join(context.Cause(ctx), err)); ok {
 		return refused
@@ -46,7 +48,8 @@ func toHTTPError(ctx context.Context, err error) *httpError {
 			return &httpError{http.StatusBadRequest, detail + violations(failure)}
 		case failure.Status == http.StatusBadRequest, failure.Code == client.CodeNoRelease:
 			return &httpError{http.StatusBadRequest, detail}
-		case failure.Status == http.StatusRequestEntityTooLarge, failure.Status == http.StatusTooManyRequests, failure.Status == http.StatusInsufficientStorage:
+		case failure.Status == http.StatusRequestEntityTooLarge, failure.Status == http.StatusTooManyRequests,
+			failure.Status == http.StatusInsufficientStorage:
 			return &httpError{failure.Status, detail}
 		}
 	}

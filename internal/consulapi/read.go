@@ -11,7 +11,8 @@ import (
 
 const replyBytesMax = 16 << 20
 
-var errReplyTooLarge = refuse(http.StatusRequestEntityTooLarge, "the reply would exceed %d MiB; read a longer prefix", replyBytesMax>>20)
+var errReplyTooLarge = refuse(http.StatusRequestEntityTooLarge, "the reply would exceed %d MiB; read a longer prefix",
+	replyBytesMax>>20)
 
 // pair is Consul's form of an entry.
 type pair struct {
@@ -35,7 +36,13 @@ type snapshot struct {
 }
 
 func (s *snapshot) reply(q *request, index uint64) *reply {
-	result := &reply{status: http.StatusOK, mediaType: "application/json", body: s.body, index: index, standing: s.standing}
+	result := &reply{
+		status:    http.StatusOK,
+		mediaType: "application/json",
+		body:      s.body,
+		index:     index,
+		standing:  s.standing,
+	}
 	if s.newest == 0 {
 		result.status = http.StatusNotFound
 	} else if !q.isList && q.query.Has("raw") {
@@ -72,7 +79,10 @@ func (a *Adapter) readKeys(ctx context.Context, q *request, o client.ReadOptions
 		if err != nil {
 			return nil, err
 		}
-		return &snapshot{immutable: true, standing: client.Standing{Revision: cluster.Revision, LeaderKnown: cluster.Leader != ""}}, nil
+		return &snapshot{immutable: true, standing: client.Standing{
+			Revision:    cluster.Revision,
+			LeaderKnown: cluster.Leader != "",
+		}}, nil
 	}
 	entries, err := a.readEntries(ctx, q, o)
 	if err != nil || len(entries) == 0 {

@@ -55,7 +55,13 @@ func (a *Adapter) parse(r *http.Request, from *caller) (*request, error) {
 	if err != nil { // Its text may quote a token.
 		return nil, invalid("the query is malformed; percent-encode its values")
 	}
-	q := &request{caller: from, query: query, root: a.options.Root, namesOnly: query.Has("keys"), stale: query.Has("stale")}
+	q := &request{
+		caller:    from,
+		query:     query,
+		root:      a.options.Root,
+		namesOnly: query.Has("keys"),
+		stale:     query.Has("stale"),
+	}
 	q.isList = q.namesOnly || query.Has("recurse")
 	if query.Has("acquire") || query.Has("release") {
 		return nil, refuse(http.StatusNotImplemented, "locks are not implemented: Conclave has no sessions; use a Kubernetes Lease")
@@ -66,7 +72,8 @@ func (a *Adapter) parse(r *http.Request, from *caller) (*request, error) {
 		}
 	}
 	if dc := query.Get("dc"); dc != "" && dc != a.options.Datacenter {
-		return nil, invalid("unknown datacenter %.80q; use %q, or change the adapter's --datacenter", dc, a.options.Datacenter)
+		return nil, invalid("unknown datacenter %.80q; use %q, or change the adapter's --datacenter",
+			dc, a.options.Datacenter)
 	}
 	if q.stale && query.Has("consistent") {
 		return nil, invalid("use stale or consistent, not both")
@@ -87,7 +94,8 @@ func readToken(r *http.Request, query url.Values) (string, error) {
 	}
 	token := strings.TrimSpace(cmp.Or(query.Get("token"), r.Header.Get("X-Consul-Token"), bearer))
 	if len(token) > tokenBytesMax || strings.ContainsFunc(token, func(r rune) bool { return r <= ' ' || r > '~' }) {
-		return "", refuse(http.StatusForbidden, "Permission denied: a token has at most %d ASCII characters, without spaces", tokenBytesMax)
+		return "", refuse(http.StatusForbidden, "Permission denied: a token has at most %d ASCII characters, without spaces",
+			tokenBytesMax)
 	}
 	return token, nil
 }
@@ -129,7 +137,8 @@ func (q *request) setPath(path string) error {
 	segments := strings.Split(q.key, "/")
 	for i, segment := range segments {
 		last := i == len(segments)-1
-		if (segment == "" && !last) || ((segment == "." || segment == "..") && (!last || !q.isList)) || !utf8.ValidString(segment) {
+		if (segment == "" && !last) || ((segment == "." || segment == "..") && (!last || !q.isList)) ||
+			!utf8.ValidString(segment) {
 			return invalid(`path %.100q: a key is UTF-8, and has no empty, "." or ".." segment`, path)
 		}
 	}

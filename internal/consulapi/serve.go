@@ -122,7 +122,8 @@ func (a *Adapter) Run(ctx context.Context, store *client.Client) error {
 		status := a.serve(listener, a.statusRoutes(), statusConnectionsMax, false, ended)
 		defer func() { _ = status.Close() }()
 	}
-	a.log.Info("serving the Consul KV API", "address", listener.Addr(), "forwardTokens", a.options.ForwardTokens, "channel", a.options.Channel, "root", a.options.Root)
+	a.log.Info("serving the Consul KV API", "address", listener.Addr(), "forwardTokens", a.options.ForwardTokens,
+		"channel", a.options.Channel, "root", a.options.Root)
 	select {
 	case err = <-ended:
 	case <-ctx.Done():
@@ -132,7 +133,9 @@ func (a *Adapter) Run(ctx context.Context, store *client.Client) error {
 	return cmp.Or(err, server.Shutdown(grace))
 }
 
-func (a *Adapter) serve(listener net.Listener, handler http.Handler, connections int, secure bool, ended chan<- error) *http.Server {
+func (a *Adapter) serve(
+	listener net.Listener, handler http.Handler, connections int, secure bool, ended chan<- error,
+) *http.Server {
 	server := httpserver.New(handler, a.log)
 	listener = httpserver.NewConnections(connections).Listen(server, listener)
 	if secure {

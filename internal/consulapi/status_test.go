@@ -33,7 +33,11 @@ func TestAChannelIsNotReadyBelowItsFeatureLevel(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	a := &Adapter{options: Options{Channel: "live", Timeout: time.Minute}, log: slog.New(slog.DiscardHandler), store: store}
+	a := &Adapter{
+		options: Options{Channel: "live", Timeout: time.Minute},
+		log:     slog.New(slog.DiscardHandler),
+		store:   store,
+	}
 	for path, handler := range map[string]http.HandlerFunc{"/readyz": a.ready, "/v1/kv/pay/db/url": a.handle} {
 		got := httptest.NewRecorder()
 		handler(got, httptest.NewRequestWithContext(t.Context(), http.MethodGet, "http://localhost"+path, nil))

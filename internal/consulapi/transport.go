@@ -10,7 +10,8 @@ import (
 // bufferedBytesMax limits the values and replies that all requests hold together.
 const bufferedBytesMax = 64 << 20
 
-var errBusy = refuse(http.StatusServiceUnavailable, "the adapter is buffering %d MiB for other requests; retry", bufferedBytesMax>>20)
+var errBusy = refuse(http.StatusServiceUnavailable, "the adapter is buffering %d MiB for other requests; retry",
+	bufferedBytesMax>>20)
 
 // caller holds one request's token and memory accounting. Transport finds it in the context.
 type caller struct {

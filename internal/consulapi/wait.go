@@ -25,10 +25,12 @@ const (
 )
 
 var (
-	errTooManyWaiting = refuse(http.StatusTooManyRequests, "%d requests are waiting already; watch one prefix instead of many keys, or add an adapter", waitingMax)
-	errStopping       = refuse(http.StatusServiceUnavailable, "the adapter is stopping; retry")
-	errTimeout        = errors.New("the wait timed out")
-	errWatchEnded     = errors.New("the watch reached its maximum age")
+	errTooManyWaiting = refuse(http.StatusTooManyRequests,
+		"%d requests are waiting already; watch one prefix instead of many keys, or add an adapter",
+		waitingMax)
+	errStopping   = refuse(http.StatusServiceUnavailable, "the adapter is stopping; retry")
+	errTimeout    = errors.New("the wait timed out")
+	errWatchEnded = errors.New("the watch reached its maximum age")
 )
 
 // get serves a read, which blocks if it has an index.
@@ -163,7 +165,8 @@ func (a *Adapter) awaitChange(ctx context.Context, q *request, found *snapshot, 
 		return a.awaitPrefix(ctx, q, since)
 	case found.newest == 0 && since != 0 && since < found.standing.Revision:
 		// The key is absent. It was deleted if it existed at the client's revision.
-		if entries, err := a.readEntries(ctx, q, client.ReadOptions{MinRevision: found.standing.Revision, Revision: since}); err != nil || len(entries) > 0 {
+		if entries, err := a.readEntries(ctx, q,
+			client.ReadOptions{MinRevision: found.standing.Revision, Revision: since}); err != nil || len(entries) > 0 {
 			return err
 		}
 	}
@@ -179,7 +182,11 @@ func (a *Adapter) awaitPrefix(ctx context.Context, q *request, since uint64) err
 	ctx, cancel := context.WithTimeout(ctx, watchMax)
 	defer cancel()
 	// From 0 would mean "from now". The store was empty at revision 0, so any key is a change.
-	for event, err := range a.store.Watch(ctx, q.namespace, client.WatchOptions{Prefix: q.key, From: since, Initial: since == 0}) {
+	for event, err := range a.store.Watch(ctx, q.namespace, client.WatchOptions{
+		Prefix:  q.key,
+		From:    since,
+		Initial: since == 0,
+	}) {
 		if err != nil && ctx.Err() != nil {
 			break
 		}

@@ -33,7 +33,8 @@ func (a *Adapter) write(ctx context.Context, r *http.Request, q *request) (*repl
 	case q.root == "" && q.path == q.segment && !recursive:
 		return nil, invalid("%.100q names only a namespace; write NAMESPACE/KEY, such as pay/db/url. %s", q.path, useRoot)
 	case q.release != "":
-		return nil, invalid("%.100q names a release, which can't change; write to %.100q instead. %s", q.segment, q.namespace+"/"+q.key, useRoot)
+		return nil, invalid("%.100q names a release, which can't change; write to %.100q instead. %s",
+			q.segment, q.namespace+"/"+q.key, useRoot)
 	case q.query.Has("cas") && err != nil:
 		return nil, invalid("cas %.40q is not a number; send the key's ModifyIndex, or 0 to create it", q.query.Get("cas"))
 	case q.query.Has("cas") && recursive:
@@ -45,7 +46,8 @@ func (a *Adapter) write(ctx context.Context, r *http.Request, q *request) (*repl
 	}
 	value, err := bounded.Read(meteredBody{r.Body, q.caller}, valueBytesMax)
 	if errors.Is(err, bounded.ErrTooLong) {
-		return nil, refuse(http.StatusRequestEntityTooLarge, "the value exceeds %d MiB; split it into several keys", valueBytesMax>>20)
+		return nil, refuse(http.StatusRequestEntityTooLarge, "the value exceeds %d MiB; split it into several keys",
+			valueBytesMax>>20)
 	}
 	if err != nil {
 		return nil, invalid("read the value: %v", err)
@@ -128,7 +130,8 @@ func (a *Adapter) deletePrefix(ctx context.Context, q *request) error {
 				return err
 			}
 			if len(txn.Then) == deleteKeysMax {
-				return refuse(http.StatusRequestEntityTooLarge, "%.100q has more than %d keys, and none was deleted; delete longer prefixes", q.path, deleteKeysMax)
+				return refuse(http.StatusRequestEntityTooLarge, "%.100q has more than %d keys, and none was deleted; delete longer prefixes",
+					q.path, deleteKeysMax)
 			}
 			txn.If = append(txn.If, client.Condition{Key: entry.Key, Revision: entry.Revision})
 			txn.Then = append(txn.Then, client.Operation{Op: client.OpDelete, Key: entry.Key})

@@ -58,7 +58,9 @@ func (e expansionError) reason() string {
 }
 
 // expandClaim sets a PVC's storage request to the step's size.
-func (r *Reconciler) expandClaim(ctx context.Context, claim *corev1.PersistentVolumeClaim, step plan.ExpandClaim) error {
+func (r *Reconciler) expandClaim(
+	ctx context.Context, claim *corev1.PersistentVolumeClaim, step plan.ExpandClaim,
+) error {
 	size, err := resource.ParseQuantity(step.Size)
 	if err != nil {
 		return fmt.Errorf("size of volume claim %s: %w", step.Name, err)
@@ -80,7 +82,8 @@ func (r *Reconciler) expandClaim(ctx context.Context, claim *corev1.PersistentVo
 func (r *Reconciler) setClaimOwnership(ctx context.Context, o *plan.Observed, step plan.OwnClaim) error {
 	claim := o.Claims[step.Name]
 	patch := client.MergeFromWithOptions(claim, client.MergeFromWithOptimisticLock{})
-	if err := r.Client.Patch(ctx, plan.WithOwnership(o.Cluster, claim, step.To), patch, client.FieldOwner(FieldManager)); err != nil {
+	if err := r.Client.Patch(ctx, plan.WithOwnership(o.Cluster, claim, step.To),
+		patch, client.FieldOwner(FieldManager)); err != nil {
 		return fmt.Errorf("change the owners of volume claim %s: %w", step.Name, err)
 	}
 	return nil

@@ -26,7 +26,8 @@ func (r *Reconciler) readUnchanged(ctx context.Context, observed *v1.RaftCluster
 	if err := r.Live.Get(ctx, client.ObjectKeyFromObject(observed), live); err != nil {
 		return nil, fmt.Errorf("read the resource: %w", err)
 	}
-	if live.UID != observed.UID || live.Generation != observed.Generation || !plan.SameOperation(live.Status.Operation, observed.Status.Operation) {
+	if live.UID != observed.UID || live.Generation != observed.Generation ||
+		!plan.SameOperation(live.Status.Operation, observed.Status.Operation) {
 		return nil, errOutdated
 	}
 	return live, nil
@@ -47,7 +48,11 @@ func (r *Reconciler) writeOperation(ctx context.Context, o *plan.Observed, opera
 		}
 	}
 	if ended := plan.ActiveRecovery(live); ended != nil && operation == nil {
-		after.Status.Recovery = &v1.RecoveryStatus{Survivor: ended.Target, FromClusterID: ended.FromClusterID, CompletedTime: metav1.Now().Rfc3339Copy()}
+		after.Status.Recovery = &v1.RecoveryStatus{
+			Survivor:      ended.Target,
+			FromClusterID: ended.FromClusterID,
+			CompletedTime: metav1.Now().Rfc3339Copy(),
+		}
 	}
 	after.Status.Operation = operation
 	patch := client.MergeFromWithOptions(live, client.MergeFromWithOptimisticLock{})
@@ -106,7 +111,12 @@ func (e *memberError) Error() string {
 
 // askLeader calls ask with the leader's URL and current credentials. It first checks that the spec and
 // status.operation, which justify the request, are unchanged.
-func (r *Reconciler) askLeader(ctx context.Context, o *plan.Observed, leader string, ask func(ctx context.Context, baseURL string, access Access) error) error {
+func (r *Reconciler) askLeader(
+	ctx context.Context,
+	o *plan.Observed,
+	leader string,
+	ask func(ctx context.Context, baseURL string, access Access) error,
+) error {
 	if _, err := r.readUnchanged(ctx, o.Cluster); err != nil {
 		return err
 	}

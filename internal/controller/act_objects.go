@@ -74,7 +74,8 @@ func (r *Reconciler) apply(ctx context.Context, o *plan.Observed, object, live c
 			request.SetResourceVersion(live.GetResourceVersion())
 		}
 	}
-	if err := r.Client.Apply(ctx, client.ApplyConfigurationFromUnstructured(request), client.FieldOwner(FieldManager), client.ForceOwnership); err != nil {
+	if err := r.Client.Apply(ctx, client.ApplyConfigurationFromUnstructured(request),
+		client.FieldOwner(FieldManager), client.ForceOwnership); err != nil {
 		return err
 	}
 	if !plan.IsUpToDate(object, request) {

@@ -24,7 +24,8 @@ func TestAdoptionKeepsTheCAAndTokensOnAnAPIServer(t *testing.T) {
 	}
 	c.must(e.admin.Delete(t.Context(), before))
 	for _, object := range objects {
-		c.must(e.admin.Patch(t.Context(), object, client.RawPatch("application/merge-patch+json", []byte(`{"metadata":{"ownerReferences":null}}`))))
+		c.must(e.admin.Patch(t.Context(), object,
+			client.RawPatch("application/merge-patch+json", []byte(`{"metadata":{"ownerReferences":null}}`))))
 	}
 	c = e.create(t, c.namespace, v1.RaftClusterSpec{})
 	c.awaitEvent("Adopted")
@@ -36,7 +37,8 @@ func TestAdoptionKeepsTheCAAndTokensOnAnAPIServer(t *testing.T) {
 	for _, old := range objects {
 		now := old.DeepCopyObject().(client.Object)
 		c.must(c.get(now, old.GetName()))
-		if !metav1.IsControlledBy(now, after) || now.GetGeneration() != old.GetGeneration() || !reflect.DeepEqual(plan.Content(now)["data"], plan.Content(old)["data"]) {
+		if !metav1.IsControlledBy(now, after) || now.GetGeneration() != old.GetGeneration() ||
+			!reflect.DeepEqual(plan.Content(now)["data"], plan.Content(old)["data"]) {
 			t.Errorf("%s was not adopted unchanged", plan.Describe(old))
 		}
 	}

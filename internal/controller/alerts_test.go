@@ -63,7 +63,8 @@ func TestEachAlertHasItsSectionAndEachSectionItsAlert(t *testing.T) {
 		if !strings.Contains(sections[anchor], "`"+rule.Expr+"`") {
 			t.Errorf("%s: the section %q doesn't name %s", rule.Alert, anchor, rule.Expr)
 		}
-		if severity := rule.Labels["severity"]; (severity != "critical" && severity != "warning") || rule.Annotations["summary"] == "" {
+		if severity := rule.Labels["severity"]; (severity != "critical" && severity != "warning") ||
+			rule.Annotations["summary"] == "" {
 			t.Errorf("%s has severity %q and says %q", rule.Alert, severity, rule.Annotations["summary"])
 		}
 	}

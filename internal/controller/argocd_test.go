@@ -76,16 +76,24 @@ func TestArgoCDHealthOfEveryKind(t *testing.T) {
 		var crd apiextensionsv1.CustomResourceDefinition
 		readYAML(t, path, &crd)
 		for ready, want := range map[string]string{
-			"True " + v1.ReasonSynced: "Healthy", "False " + v1.ReasonReplaced: "Healthy", "False " + v1.ReasonSyncPaused: "Suspended",
-			"False " + v1.ReasonSyncing: "Progressing", "False " + v1.ReasonRollingOut: "Progressing", "Unknown " + v1.ReasonMembersUnreachable: "Progressing",
-			"False " + v1.ReasonProgressing: "Progressing", "False " + v1.ReasonWithdrawn: "Degraded", "False " + v1.ReasonUndone: "Degraded",
-			"False " + v1.ReasonAwaitingApproval: "Suspended", "False " + v1.ReasonSecretMissing: "Progressing", "False " + v1.ReasonSensitiveKeys: "Degraded",
-			"False " + v1.ReasonCandidateBlocked: "Progressing", "False " + v1.ReasonWorkloadFailing: "Degraded", "False " + v1.ReasonContentRejected: "Degraded",
-			"False " + v1.ReasonKeysInTheWay: "Degraded", "False " + v1.ReasonQuorumLost: "Degraded", "False FutureReason": "Degraded",
+			"True " + v1.ReasonSynced: "Healthy", "False " + v1.ReasonReplaced: "Healthy",
+			"False " + v1.ReasonSyncPaused: "Suspended",
+			"False " + v1.ReasonSyncing:    "Progressing", "False " + v1.ReasonRollingOut: "Progressing",
+			"Unknown " + v1.ReasonMembersUnreachable: "Progressing",
+			"False " + v1.ReasonProgressing:          "Progressing", "False " + v1.ReasonWithdrawn: "Degraded",
+			"False " + v1.ReasonUndone:           "Degraded",
+			"False " + v1.ReasonAwaitingApproval: "Suspended", "False " + v1.ReasonSecretMissing: "Progressing",
+			"False " + v1.ReasonSensitiveKeys:    "Degraded",
+			"False " + v1.ReasonCandidateBlocked: "Progressing", "False " + v1.ReasonWorkloadFailing: "Degraded",
+			"False " + v1.ReasonContentRejected: "Degraded",
+			"False " + v1.ReasonKeysInTheWay:    "Degraded", "False " + v1.ReasonQuorumLost: "Degraded",
+			"False FutureReason": "Degraded",
 		} {
 			status, reason, _ := strings.Cut(ready, " ")
 			object := v1.ConfigSet{ObjectMeta: metav1.ObjectMeta{Generation: 2}}
-			object.Status.Conditions = []metav1.Condition{{Type: v1.ConditionReady, Status: metav1.ConditionStatus(status), Reason: reason}}
+			object.Status.Conditions = []metav1.Condition{
+				{Type: v1.ConditionReady, Status: metav1.ConditionStatus(status), Reason: reason},
+			}
 			for observed, want := range map[int64]string{1: "Progressing", 2: want} {
 				object.Status.ObservedGeneration = observed
 				if got := argoHealth(t, crd.Spec.Names.Kind, object); got != want {
@@ -121,7 +129,8 @@ func TestArgoCDHealthFollowsAConfigSetsVerdict(t *testing.T) {
 
 func TestArgoCDHealthOfKeysThatChangedInPlace(t *testing.T) {
 	for reason, want := range map[string]string{
-		v1.ReasonDelivering: "Progressing", v1.ReasonKeysWithdrawn: "Degraded", v1.ReasonKeysRefused: "Degraded", v1.ReasonContentRejected: "Degraded",
+		v1.ReasonDelivering: "Progressing", v1.ReasonKeysWithdrawn: "Degraded",
+		v1.ReasonKeysRefused: "Degraded", v1.ReasonContentRejected: "Degraded",
 	} {
 		set := v1.ConfigSet{TypeMeta: metav1.TypeMeta{Kind: v1.KindConfigSet}, ObjectMeta: metav1.ObjectMeta{Generation: 1}}
 		set.Status.ObservedGeneration = 1
@@ -137,11 +146,16 @@ func TestArgoCDHealthOfKeysThatChangedInPlace(t *testing.T) {
 
 func TestArgoCDHealthOfAnAwaitedChannel(t *testing.T) {
 	for reason, want := range map[string]string{
-		v1.ReasonWithdrawn: "Healthy", v1.ReasonUndone: "Healthy", v1.ReasonProgressing: "Progressing", v1.ReasonReadersFailing: "Degraded",
+		v1.ReasonWithdrawn: "Healthy", v1.ReasonUndone: "Healthy",
+		v1.ReasonProgressing: "Progressing", v1.ReasonReadersFailing: "Degraded",
 	} {
-		channel := v1.ConfigChannel{ObjectMeta: metav1.ObjectMeta{Generation: 1}, Status: v1.ConfigChannelStatus{Awaited: true}}
+		channel := v1.ConfigChannel{
+			ObjectMeta: metav1.ObjectMeta{Generation: 1}, Status: v1.ConfigChannelStatus{Awaited: true},
+		}
 		channel.Status.ObservedGeneration = 1
-		channel.Status.Conditions = []metav1.Condition{{Type: v1.ConditionReady, Status: metav1.ConditionFalse, Reason: reason}}
+		channel.Status.Conditions = []metav1.Condition{
+			{Type: v1.ConditionReady, Status: metav1.ConditionFalse, Reason: reason},
+		}
 		if got := argoHealth(t, v1.KindConfigChannel, channel); got != want {
 			t.Errorf("%s: got %s, want %s", reason, got, want)
 		}

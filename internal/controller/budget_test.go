@@ -18,7 +18,8 @@ func TestEvictionGuardOnAnAPIServer(t *testing.T) {
 	leader.Members = slices.Clone(leader.Members)
 	leader.Members[2].SinceContactMillis = nil
 	c.members.set(c.url(0), leader)
-	c.setPod("cfg-2", corev1.ContainerState{Running: &corev1.ContainerStateRunning{StartedAt: metav1.Now()}}, corev1.ConditionTrue)
+	c.setPod("cfg-2", corev1.ContainerState{Running: &corev1.ContainerStateRunning{StartedAt: metav1.Now()}},
+		corev1.ConditionTrue)
 	selects := func(want string) {
 		t.Helper()
 		awaitObject(c, &policyv1.PodDisruptionBudget{}, "cfg", func(budget *policyv1.PodDisruptionBudget) bool {

@@ -89,7 +89,9 @@ func (r *Reconciler) hasCachedBundle(ctx context.Context, o *plan.Observed, name
 
 // copyBundle writes one copy. It creates only where nothing exists and patches only
 // the version that it read, so it never overwrites another owner's ConfigMap.
-func (r *Reconciler) copyBundle(ctx context.Context, o *plan.Observed, namespace string) (problem string, pending error) {
+func (r *Reconciler) copyBundle(
+	ctx context.Context, o *plan.Observed, namespace string,
+) (problem string, pending error) {
 	live := &corev1.ConfigMap{}
 	err := r.Live.Get(ctx, bundleKey(o, namespace), live)
 	switch {
@@ -109,7 +111,8 @@ func (r *Reconciler) copyBundle(ctx context.Context, o *plan.Observed, namespace
 	case live == nil:
 		err = r.Client.Create(ctx, write, client.FieldOwner(FieldManager))
 	default:
-		err = r.Client.Patch(ctx, write, client.MergeFromWithOptions(live, client.MergeFromWithOptimisticLock{}), client.FieldOwner(FieldManager))
+		err = r.Client.Patch(ctx, write, client.MergeFromWithOptions(live, client.MergeFromWithOptimisticLock{}),
+			client.FieldOwner(FieldManager))
 	}
 	switch {
 	case live == nil && (apierrors.IsNotFound(err) || apierrors.HasStatusCause(err, corev1.NamespaceTerminatingCause)):

@@ -23,22 +23,30 @@ func TestOwnCASignsAndIsCopiedToOtherNamespaces(t *testing.T) {
 	team, taken, stale := e.namespace(t), e.namespace(t), e.namespace(t)
 	home := e.namespace(t)
 	configMap := func(namespace string, annotations map[string]string) *corev1.ConfigMap {
-		return &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: "cfg-ca", Namespace: namespace, Annotations: annotations}, Data: map[string]string{"ca.crt": "other"}}
+		return &corev1.ConfigMap{
+			ObjectMeta: metav1.ObjectMeta{Name: "cfg-ca", Namespace: namespace, Annotations: annotations},
+			Data:       map[string]string{"ca.crt": "other"},
+		}
 	}
 	noError(t, e.admin.Create(t.Context(), configMap(taken, map[string]string{v1.AnnotationCAOf: "elsewhere/cfg"})))
-	noError(t, e.admin.Create(t.Context(), configMap(stale, map[string]string{v1.AnnotationCAOf: home + "/cfg"}))) // of a deleted cluster
+	// of a deleted cluster
+	noError(t, e.admin.Create(t.Context(), configMap(stale, map[string]string{v1.AnnotationCAOf: home + "/cfg"})))
 	c := e.create(t, home, v1.RaftClusterSpec{
-		TLS: v1.TLSSpec{CASecretName: "own"}, ConfigFrom: v1.ConfigFromSpec{Namespaces: []string{"*", "absent", team, taken, stale}},
+		TLS:        v1.TLSSpec{CASecretName: "own"},
+		ConfigFrom: v1.ConfigFromSpec{Namespaces: []string{"*", "absent", team, taken, stale}},
 	})
 	c.awaitCondition(v1.ConditionReady, metav1.ConditionFalse, v1.ReasonCASecretUnusable)
 
 	ca, err := pki.NewCA("own", time.Now().Add(-time.Hour), time.Now().Add(24*time.Hour))
 	c.must(err)
-	own := named(&corev1.Secret{Type: corev1.SecretTypeTLS, Data: map[string][]byte{"tls.crt": ca.Pair.Certificate, "tls.key": ca.Pair.Key}}, c.resource(), "own")
+	own := named(&corev1.Secret{Type: corev1.SecretTypeTLS, Data: map[string][]byte{
+		"tls.crt": ca.Pair.Certificate, "tls.key": ca.Pair.Key,
+	}}, c.resource(), "own")
 	c.must(e.admin.Create(t.Context(), own))
 	c.start()
 	c.awaitCondition(v1.ConditionReady, metav1.ConditionTrue, v1.ReasonAllGood)
-	if got := c.awaitCondition(v1.ConditionCABundlesCurrent, metav1.ConditionFalse, v1.ReasonBundleNotWritten).Message; !strings.Contains(got, taken) || strings.Contains(got, "absent") {
+	if got := c.awaitCondition(v1.ConditionCABundlesCurrent, metav1.ConditionFalse, v1.ReasonBundleNotWritten).
+		Message; !strings.Contains(got, taken) || strings.Contains(got, "absent") {
 		t.Errorf("message: %s", got)
 	}
 	bundle := string(ca.Pair.Certificate)
@@ -74,30 +82,40 @@ func TestZonesAndBundlesWithNamespacedPermissions(t *testing.T) {
 		eventually(t, func() string {
 			r := c.reconciler()
 			r.Client, r.Live = api, api
-			if _, err := r.Reconcile(t.Context(), ctrl.Request{NamespacedName: client.ObjectKey{Namespace: home, Name: "cfg"}}); err != nil {
+			if _, err := r.Reconcile(t.Context(),
+				ctrl.Request{NamespacedName: client.ObjectKey{Namespace: home, Name: "cfg"}}); err != nil {
 				return err.Error()
 			}
 			for kind, text := range want {
-				if got := meta.FindStatusCondition(c.resource().Status.Conditions, kind); got == nil || !strings.Contains(got.Message, text) {
+				if got := meta.FindStatusCondition(c.resource().Status.Conditions, kind); got == nil ||
+					!strings.Contains(got.Message, text) {
 					return kind + " is " + got.String()
 				}
 			}
 			return ""
 		})
 	}
-	await("limited", map[string]string{v1.ConditionReconciling: "applying StatefulSet", v1.ConditionCABundlesCurrent: "watchNamespaces"})
+	await("limited", map[string]string{
+		v1.ConditionReconciling: "applying StatefulSet", v1.ConditionCABundlesCurrent: "watchNamespaces",
+	})
 	c.start()
 	for i, node := range []string{"a1", "a2", "b1", "c1"} {
 		c.must(e.admin.Create(t.Context(), &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: node}}))
 		if i < 3 {
 			pod := named(&corev1.Pod{}, c.resource(), "cfg-"+string(rune('0'+i)))
-			c.must(e.admin.SubResource("binding").Create(t.Context(), pod, &corev1.Binding{ObjectMeta: pod.ObjectMeta, Target: corev1.ObjectReference{Name: node}}))
+			c.must(e.admin.SubResource("binding").Create(t.Context(), pod, &corev1.Binding{
+				ObjectMeta: pod.ObjectMeta, Target: corev1.ObjectReference{Name: node},
+			}))
 		}
 		// The label comes after the binding, which would copy it to the pod.
-		c.must(e.admin.Update(t.Context(), &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: node, Labels: map[string]string{corev1.LabelTopologyZone: node[:1]}}}))
+		c.must(e.admin.Update(t.Context(), &corev1.Node{
+			ObjectMeta: metav1.ObjectMeta{Name: node, Labels: map[string]string{corev1.LabelTopologyZone: node[:1]}},
+		}))
 	}
 	await("limited", map[string]string{v1.ConditionQuorumAtRisk: "zones are unchecked"})
-	await(operatorAccount, map[string]string{v1.ConditionQuorumAtRisk: "zone a holds cfg-0, cfg-1", v1.ConditionCABundlesCurrent: "is current"})
+	await(operatorAccount, map[string]string{
+		v1.ConditionQuorumAtRisk: "zone a holds cfg-0, cfg-1", v1.ConditionCABundlesCurrent: "is current",
+	})
 	if got := c.resource().Status.SinglePointOfFailure; got != "zone a" {
 		t.Errorf("status.singlePointOfFailure is %q", got)
 	}

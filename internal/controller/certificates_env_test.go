@@ -114,7 +114,10 @@ func TestForeignSecretStallsCluster(t *testing.T) {
 	tier.CI(t)
 	e := apiServer(t)
 	namespace := e.namespace(t)
-	theirs := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: "cfg-tls"}, Data: map[string][]byte{"tls.key": []byte("theirs")}}
+	theirs := &corev1.Secret{
+		ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: "cfg-tls"},
+		Data:       map[string][]byte{"tls.key": []byte("theirs")},
+	}
 	if err := e.admin.Create(t.Context(), theirs); err != nil {
 		t.Fatal(err)
 	}
@@ -182,7 +185,12 @@ func TestRenewalSurvivesFaultsOfEveryCall(t *testing.T) {
 		api := apiInMemory(t, cluster)
 		f := &faults{random: rand.New(rand.NewPCG(seed, 2)), seen: map[string]client.Object{}}
 		now := issued
-		c := &fakeCluster{t: t, environment: &environment{admin: api, members: &fakeMembers{}}, namespace: cluster.Namespace, name: cluster.Name}
+		c := &fakeCluster{
+			t:           t,
+			environment: &environment{admin: api, members: &fakeMembers{}},
+			namespace:   cluster.Namespace,
+			name:        cluster.Name,
+		}
 		r := &Reconciler{
 			Client: f.client(api, true), Live: f.client(api, false), Members: faultyMembers{c.members, f},
 			Events: &events.FakeRecorder{}, DefaultImage: fixture.Image, Now: func() time.Time { return now },
@@ -211,7 +219,8 @@ func TestRenewalSurvivesFaultsOfEveryCall(t *testing.T) {
 			}
 			stored, public := c.storedCertificates(), &corev1.ConfigMap{}
 			c.must(c.get(public, "cfg-ca"))
-			if problem := checkCertificates(stored, now, v1.MaxReplicas); problem != "" || public.Data[pki.FileCABundle] != string(stored.Bundle()) {
+			if problem := checkCertificates(stored, now, v1.MaxReplicas); problem != "" ||
+				public.Data[pki.FileCABundle] != string(stored.Bundle()) {
 				t.Fatalf("seed %d, %v after the start clients and members trust others, or %q", seed, since, problem)
 			}
 			bundles = append(bundles, string(stored.Bundle()))

@@ -25,7 +25,12 @@ func TestMemberTLSVerifiesCAAndHostName(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		pair, err := a.Issue(pki.Request{DNSNames: []string{host}, IPs: []net.IP{net.ParseIP("127.0.0.1")}, NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(time.Hour)})
+		pair, err := a.Issue(pki.Request{
+			DNSNames:  []string{host},
+			IPs:       []net.IP{net.ParseIP("127.0.0.1")},
+			NotBefore: time.Now().Add(-time.Hour),
+			NotAfter:  time.Now().Add(time.Hour),
+		})
 		if err != nil {
 			t.Fatal(err)
 		}

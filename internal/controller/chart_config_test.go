@@ -20,7 +20,8 @@ func TestAnUpgradeWithOldValuesAddsTheConfigKinds(t *testing.T) {
 	i, old := bareAPIServer(t), olderChart(t)
 	values, err := os.ReadFile(filepath.Join(old, "values.yaml"))
 	if err := errors.Join(err, os.Remove(filepath.Join(old, "templates", "config-crds.yaml")),
-		os.WriteFile(filepath.Join(old, "values.yaml"), []byte(strings.Replace(string(values), "restartWorkloads: false", "", 1)), 0o600)); err != nil {
+		os.WriteFile(filepath.Join(old, "values.yaml"),
+			[]byte(strings.Replace(string(values), "restartWorkloads: false", "", 1)), 0o600)); err != nil {
 		t.Fatal(err)
 	}
 	mustHelm(t, "install", "rel", old)
@@ -44,7 +45,8 @@ func TestAnUpgradeWithOldValuesAddsTheConfigKinds(t *testing.T) {
 		if i.get(&crd, "", kind+".conclave.dev"); crd.DeletionTimestamp != nil {
 			t.Errorf("uninstalling deletes %s", crd.Name)
 		}
-		if rights := rightsIn(edit.Rules); !slices.Contains(rights, "patch "+crd.Name) || slices.Contains(rights, "patch "+kind+"/status.conclave.dev") {
+		if rights := rightsIn(edit.Rules); !slices.Contains(rights, "patch "+crd.Name) ||
+			slices.Contains(rights, "patch "+kind+"/status.conclave.dev") {
 			t.Errorf("editors have %q", rights)
 		}
 	}
@@ -52,13 +54,16 @@ func TestAnUpgradeWithOldValuesAddsTheConfigKinds(t *testing.T) {
 
 func TestChartMountsTheSecretForPrometheus(t *testing.T) {
 	tier.CI(t)
-	rendered := mustHelm(t, "template", "rel", chartDir, "--set", "prometheus.url=https://prometheus.test,prometheus.secretName=login")
+	rendered := mustHelm(t, "template", "rel", chartDir,
+		"--set", "prometheus.url=https://prometheus.test,prometheus.secretName=login")
 	pod := documents[appsv1.Deployment](t, rendered, "Deployment")[0].Spec.Template.Spec
 	volume, mount := pod.Volumes[0], pod.Containers[0].VolumeMounts[0]
-	if volume.Secret.SecretName != "login" || mount.Name != volume.Name || !slices.Contains(pod.Containers[0].Args, "--prometheus-secret-dir="+mount.MountPath) {
+	if volume.Secret.SecretName != "login" || mount.Name != volume.Name ||
+		!slices.Contains(pod.Containers[0].Args, "--prometheus-secret-dir="+mount.MountPath) {
 		t.Errorf("the operator's pod is %v", pod.String())
 	}
-	if out, _ := run(t, os.Getenv(helmVariable), "template", chartDir, "--set", "prometheus.secretName=login"); !strings.Contains(out, "needs prometheus.url") {
+	if out, _ := run(t, os.Getenv(helmVariable), "template", chartDir,
+		"--set", "prometheus.secretName=login"); !strings.Contains(out, "needs prometheus.url") {
 		t.Errorf("without a URL: %.200s", out)
 	}
 }

@@ -50,7 +50,9 @@ func bareAPIServer(t *testing.T) *installation {
 		}
 	})
 	scheme := runtime.NewScheme()
-	for _, add := range []func(*runtime.Scheme) error{clientgoscheme.AddToScheme, apiextensionsv1.AddToScheme, v1.AddToScheme} {
+	for _, add := range []func(*runtime.Scheme) error{
+		clientgoscheme.AddToScheme, apiextensionsv1.AddToScheme, v1.AddToScheme,
+	} {
 		if err := add(scheme); err != nil {
 			t.Fatal(err)
 		}
@@ -195,7 +197,8 @@ func TestChartIsInstalledUpgradedRolledBackAndUninstalled(t *testing.T) {
 func (i *installation) expectNothingOf(when, release string, lists ...client.ObjectList) {
 	i.t.Helper()
 	for _, list := range lists {
-		if err := i.admin.List(i.t.Context(), list, client.MatchingLabels{"app.kubernetes.io/instance": release}); err != nil {
+		if err := i.admin.List(i.t.Context(), list,
+			client.MatchingLabels{"app.kubernetes.io/instance": release}); err != nil {
 			i.t.Fatal(err)
 		}
 		items, err := runtime.DefaultUnstructuredConverter.ToUnstructured(list)
@@ -258,7 +261,8 @@ func TestOperatorIsInstalledFromOneFileWithoutHelm(t *testing.T) {
 	i := bareAPIServer(t)
 	file := filepath.Join(t.TempDir(), "install.yaml")
 	program := os.Getenv(helmVariable)
-	mustRun(t, "make", "-C", filepath.Join("..", ".."), "install.yaml", "IMAGE=r.test:5000/conclave:1.2.3", "INSTALL="+file, "HELM="+program)
+	mustRun(t, "make", "-C", filepath.Join("..", ".."), "install.yaml",
+		"IMAGE=r.test:5000/conclave:1.2.3", "INSTALL="+file, "HELM="+program)
 	kubectl := filepath.Join(os.Getenv(assetsVariable), "kubectl")
 	for range 2 {
 		mustRun(t, kubectl, "apply", "--server-side", "--filename", file)
@@ -269,14 +273,17 @@ func TestOperatorIsInstalledFromOneFileWithoutHelm(t *testing.T) {
 		t.Errorf("the operator runs %s", got)
 	}
 	i.makeCluster()
-	mustRun(t, "make", "-C", filepath.Join("..", ".."), "install.yaml", "INSTALL="+file, "HELM="+program, "IMAGE=conclave:1", "SET=log.level=warn,rbac.restartWorkloads=true")
+	mustRun(t, "make", "-C", filepath.Join("..", ".."), "install.yaml", "INSTALL="+file, "HELM="+program,
+		"IMAGE=conclave:1", "SET=log.level=warn,rbac.restartWorkloads=true")
 	mustRun(t, kubectl, "apply", "--server-side", "--filename", file)
 	i.get(&operator, "conclave-system", "conclave")
-	if args := strings.Join(operator.Spec.Template.Spec.Containers[0].Args, " "); !strings.Contains(args, "--restart-workloads") {
+	if args := strings.Join(operator.Spec.Template.Spec.Containers[0].Args,
+		" "); !strings.Contains(args, "--restart-workloads") {
 		t.Errorf("with SET, the operator has the arguments %s", args)
 	}
 	for _, image := range []string{"conclave", "r.test:5000/conclave", "conclave@sha256:0"} {
-		if output, err := run(t, "make", "-C", filepath.Join("..", ".."), "install.yaml", "IMAGE="+image, "INSTALL="+file+"2", "HELM="+program); err == nil {
+		if output, err := run(t, "make", "-C", filepath.Join("..", ".."), "install.yaml",
+			"IMAGE="+image, "INSTALL="+file+"2", "HELM="+program); err == nil {
 			t.Errorf("IMAGE=%s is taken: %s", image, output)
 		}
 	}

@@ -41,7 +41,8 @@ func helm(t *testing.T, args ...string) (string, error) {
 		}
 	}
 	command := exec.CommandContext(t.Context(), program, args...)
-	command.Env = append(os.Environ(), "HELM_CONFIG_HOME="+t.TempDir(), "HELM_CACHE_HOME="+t.TempDir(), "HELM_DATA_HOME="+t.TempDir())
+	command.Env = append(os.Environ(), "HELM_CONFIG_HOME="+t.TempDir(),
+		"HELM_CACHE_HOME="+t.TempDir(), "HELM_DATA_HOME="+t.TempDir())
 	output, err := command.CombinedOutput()
 	return string(output), err
 }
@@ -109,13 +110,20 @@ func TestChartPassesLint(t *testing.T) {
 // Helm parses a number in a values file as a float.
 func TestChartTakesATagOfDigitsFromAFile(t *testing.T) {
 	tier.CI(t)
-	for tag, want := range map[string]string{"20240101": "conclave:20240101", "0": "conclave:0", `"007"`: "conclave:007", `""`: "conclave:0.5.0", "null": "conclave:0.5.0"} {
+	for tag, want := range map[string]string{
+		"20240101": "conclave:20240101",
+		"0":        "conclave:0",
+		`"007"`:    "conclave:007",
+		`""`:       "conclave:0.5.0",
+		"null":     "conclave:0.5.0",
+	} {
 		values := filepath.Join(t.TempDir(), "values.yaml")
 		if err := os.WriteFile(values, []byte("image:\n  tag: "+tag+"\n"), 0o600); err != nil {
 			t.Fatal(err)
 		}
 		rendered := mustHelm(t, "template", "rel", chartDir, "--values", values)
-		if got := documents[appsv1.Deployment](t, rendered, "Deployment")[0].Spec.Template.Spec.Containers[0].Image; got != want {
+		if got := documents[appsv1.Deployment](t, rendered,
+			"Deployment")[0].Spec.Template.Spec.Containers[0].Image; got != want {
 			t.Errorf("tag: %s becomes image %s, want %s", tag, got, want)
 		}
 	}
@@ -124,7 +132,8 @@ func TestChartTakesATagOfDigitsFromAFile(t *testing.T) {
 func TestChartPassesTheKeySetURL(t *testing.T) {
 	tier.CI(t)
 	rendered := mustHelm(t, "template", "rel", chartDir, "--set", "jwksURL=https://keys.test/jwks")
-	if args := documents[appsv1.Deployment](t, rendered, "Deployment")[0].Spec.Template.Spec.Containers[0].Args; !slices.Contains(args, "--jwks-url=https://keys.test/jwks") {
+	if args := documents[appsv1.Deployment](t, rendered,
+		"Deployment")[0].Spec.Template.Spec.Containers[0].Args; !slices.Contains(args, "--jwks-url=https://keys.test/jwks") {
 		t.Errorf("the operator's arguments are %q", args)
 	}
 }
@@ -133,13 +142,16 @@ func TestChartRefusesValuesThatItDoesNotKnow(t *testing.T) {
 	tier.CI(t)
 	for _, value := range []string{
 		"bogus=1", "image.name=x", "crd.install=true", "replicaCount=many", "image.pullPolicy=Sometimes",
-		"image.digest=abc", "watchNamespaces={Not_A_Namespace}", "concurrency=0", "metrics.port=8081", "log.level=loud", "jwksURL=http://keys.test",
+		"image.digest=abc", "watchNamespaces={Not_A_Namespace}", "concurrency=0",
+		"metrics.port=8081", "log.level=loud", "jwksURL=http://keys.test",
 		"prometheus.url=prometheus:9090",
-		`podLabels.app\.kubernetes\.io/name=x`, `podLabels.helm\.sh/chart=x`, `podAnnotations.kubectl\.kubernetes\.io/default-container=x`,
+		`podLabels.app\.kubernetes\.io/name=x`, `podLabels.helm\.sh/chart=x`,
+		`podAnnotations.kubectl\.kubernetes\.io/default-container=x`,
 		"image.tag=-1", "image.repository=null", "image.pullSecrets={A B}", "fullnameOverride=1a", "serviceAccount.name=A_B",
 		"metrics.enabled=false,metrics.service.enabled=true", "rbac.create=null", "test.storageClassName=A", "test.image=x",
 	} {
-		if output, err := helm(t, "template", "rel", chartDir, "--set", value); err == nil || !strings.Contains(output, "schema") {
+		if output, err := helm(t, "template", "rel", chartDir, "--set", value); err == nil ||
+			!strings.Contains(output, "schema") {
 			t.Errorf("--set %s: got %v\n%.300s", value, err, output)
 		}
 	}
@@ -192,7 +204,9 @@ func TestChartGrantsTheShippedRulesAndNoMore(t *testing.T) {
 	if !reflect.DeepEqual(namespaces, []string{"a", "b"}) {
 		t.Errorf("the rules are granted in %q, want a and b", namespaces)
 	}
-	if got := documents[appsv1.Deployment](t, some, "Deployment")[0].Spec.Template.Spec.Containers[0].Args; !strings.Contains(strings.Join(got, " "), "--watch-namespaces=a,b") {
+	if got := documents[appsv1.Deployment](t, some,
+		"Deployment")[0].Spec.Template.Spec.Containers[0].Args; !strings.Contains(strings.Join(got, " "),
+		"--watch-namespaces=a,b") {
 		t.Errorf("the operator's arguments are %q", got)
 	}
 }
@@ -202,7 +216,8 @@ func TestChartAggregatesUserRoles(t *testing.T) {
 	tier.CI(t)
 	for _, mode := range []string{"watchNamespaces=null", "watchNamespaces={a}"} {
 		granted := map[string][]string{}
-		for _, role := range documents[rbacv1.ClusterRole](t, mustHelm(t, "template", "rel", chartDir, "--set", mode), "ClusterRole") {
+		for _, role := range documents[rbacv1.ClusterRole](t,
+			mustHelm(t, "template", "rel", chartDir, "--set", mode), "ClusterRole") {
 			for label := range role.Labels {
 				to, aggregated := strings.CutPrefix(label, "rbac.authorization.k8s.io/aggregate-to-")
 				if !aggregated {
@@ -217,7 +232,9 @@ func TestChartAggregatesUserRoles(t *testing.T) {
 			}
 		}
 		edit := []string{"create", "update", "patch", "delete", "deletecollection", "update", "patch"}
-		if want := map[string][]string{"view": {"get", "list", "watch"}, "edit": edit, "admin": edit}; !reflect.DeepEqual(granted, want) {
+		if want := map[string][]string{
+			"view": {"get", "list", "watch"}, "edit": edit, "admin": edit,
+		}; !reflect.DeepEqual(granted, want) {
 			t.Errorf("%s: granted are %v, want %v", mode, granted, want)
 		}
 	}
@@ -231,21 +248,27 @@ func TestChartAggregatesUserRoles(t *testing.T) {
 func TestChartMakesNamesOfAnyRelease(t *testing.T) {
 	tier.CI(t)
 	for release, want := range map[string]string{
-		"rel": "rel-conclave", "conclave": "conclave", "007": "r007-conclave", "1e3": "r1e3-conclave", "true": "true-conclave",
+		"rel": "rel-conclave", "conclave": "conclave", "007": "r007-conclave",
+		"1e3": "r1e3-conclave", "true": "true-conclave",
 		"a.b": "a-b-conclave", strings.Repeat("x", 53): strings.Repeat("x", 53),
 	} {
-		rendered := mustHelm(t, "template", release, chartDir, "--set", "metrics.service.enabled=true", "--set-string", "watchNamespaces={123}", "--namespace", "456")
+		rendered := mustHelm(t, "template", release, chartDir, "--set", "metrics.service.enabled=true",
+			"--set-string", "watchNamespaces={123}", "--namespace", "456")
 		deployment := documents[appsv1.Deployment](t, rendered, "Deployment")[0]
 		service := documents[corev1.Service](t, rendered, "Service")[0]
 		test := documents[v1.RaftCluster](t, rendered, v1.KindRaftCluster)[0]
 		for problem, is := range map[string]bool{
-			"Deployment is " + deployment.Name:                                                   deployment.Name != want,
-			"its namespace is " + deployment.Namespace:                                           deployment.Namespace != "456",
-			"the label is " + deployment.Spec.Selector.MatchLabels["app.kubernetes.io/instance"]: deployment.Spec.Selector.MatchLabels["app.kubernetes.io/instance"] != release,
-			"Service is " + service.Name:                                                         len(validation.IsDNS1035Label(service.Name)) > 0,
-			"the test's RaftCluster is " + test.Name:                                             len(validation.IsDNS1035Label(test.Name)) > 0 || len(test.Name) > v1.MaxNameLength,
-			"the test's namespace is " + test.Namespace:                                          test.Namespace != "123",
-			"its Role is in " + documents[rbacv1.Role](t, rendered, "Role")[0].Namespace:         documents[rbacv1.Role](t, rendered, "Role")[0].Namespace != "123",
+			"Deployment is " + deployment.Name:         deployment.Name != want,
+			"its namespace is " + deployment.Namespace: deployment.Namespace != "456",
+			"the label is " +
+				deployment.Spec.Selector.MatchLabels["app.kubernetes.io/instance"]: deployment.Spec.Selector.MatchLabels["app.kubernetes.io/instance"] != release,
+			"Service is " + service.Name: len(
+				validation.IsDNS1035Label(service.Name)) > 0,
+			"the test's RaftCluster is " +
+				test.Name: len(validation.IsDNS1035Label(test.Name)) > 0 || len(test.Name) > v1.MaxNameLength,
+			"the test's namespace is " + test.Namespace: test.Namespace != "123",
+			"its Role is in " + documents[rbacv1.Role](t, rendered, "Role")[0].Namespace: documents[rbacv1.Role](t,
+				rendered, "Role")[0].Namespace != "123",
 		} {
 			if is {
 				t.Errorf("release %s: %s", release, problem)
@@ -288,9 +311,11 @@ func TestChartGivesATokenToTheOperatorsPodsAlone(t *testing.T) {
 		mounts *bool
 		want   bool
 	}{
-		"the account":         {documents[corev1.ServiceAccount](t, rendered, "ServiceAccount")[0].AutomountServiceAccountToken, false},
-		"the operator's pods": {documents[appsv1.Deployment](t, rendered, "Deployment")[0].Spec.Template.Spec.AutomountServiceAccountToken, true},
-		"the test's pod":      {documents[corev1.Pod](t, rendered, "Pod")[0].Spec.AutomountServiceAccountToken, false},
+		"the account": {documents[corev1.ServiceAccount](t, rendered,
+			"ServiceAccount")[0].AutomountServiceAccountToken, false},
+		"the operator's pods": {documents[appsv1.Deployment](t, rendered,
+			"Deployment")[0].Spec.Template.Spec.AutomountServiceAccountToken, true},
+		"the test's pod": {documents[corev1.Pod](t, rendered, "Pod")[0].Spec.AutomountServiceAccountToken, false},
 	} {
 		if test.mounts == nil || *test.mounts != test.want {
 			t.Errorf("%s mounts a token: %v, want %v", who, test.mounts, test.want)

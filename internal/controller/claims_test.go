@@ -75,9 +75,12 @@ func TestPendingPVCReportsProvisionerWarning(t *testing.T) {
 	c.must(e.admin.Create(t.Context(), claim))
 	for i, said := range []string{"an older complaint", `storageclass.storage.k8s.io "nosuch" not found`} {
 		c.must(e.admin.Create(t.Context(), &corev1.Event{
-			ObjectMeta:     metav1.ObjectMeta{Name: fmt.Sprint("said-", i), Namespace: c.namespace},
-			InvolvedObject: corev1.ObjectReference{Kind: "PersistentVolumeClaim", Namespace: c.namespace, Name: claim.Name, UID: claim.UID},
-			Type:           corev1.EventTypeWarning, Reason: "ProvisioningFailed", Message: said, LastTimestamp: metav1.Unix(int64(1000+i), 0),
+			ObjectMeta: metav1.ObjectMeta{Name: fmt.Sprint("said-", i), Namespace: c.namespace},
+			InvolvedObject: corev1.ObjectReference{
+				Kind: "PersistentVolumeClaim", Namespace: c.namespace, Name: claim.Name, UID: claim.UID,
+			},
+			Type: corev1.EventTypeWarning, Reason: "ProvisioningFailed",
+			Message: said, LastTimestamp: metav1.Unix(int64(1000+i), 0),
 		}))
 	}
 	for ordinal := range int32(2) {

@@ -236,7 +236,11 @@ func (r *Reconciler) handleRejection(o *plan.Observed, next plan.Plan, err error
 	}
 	if rejection, ok := errors.AsType[expansionError](err); ok {
 		step := next.Step.(plan.ExpandClaim)
-		r.state.refusedExpansions.set(key, types.UID(step.UID), plan.RefusedExpansion{Size: step.Size, Message: rejection.reason(), At: o.Now})
+		r.state.refusedExpansions.set(key, types.UID(step.UID), plan.RefusedExpansion{
+			Size:    step.Size,
+			Message: rejection.reason(),
+			At:      o.Now,
+		})
 		o.RefusedExpansions = r.state.refusedExpansions.retain(key, uids(o.Claims))
 		return next, nil
 	}
@@ -245,7 +249,11 @@ func (r *Reconciler) handleRejection(o *plan.Observed, next plan.Plan, err error
 	}
 	next = next.RefusedByAPIServer(err)
 	if rejection, ok := errors.AsType[*serviceApplyError](err); ok {
-		r.state.refusedServices.set(key, o.Cluster.UID, plan.RefusedService{Hash: rejection.hash, Message: next.Why.Message, At: o.Now})
+		r.state.refusedServices.set(key, o.Cluster.UID, plan.RefusedService{
+			Hash:    rejection.hash,
+			Message: next.Why.Message,
+			At:      o.Now,
+		})
 		next.RequeueAfter = plan.RequeueAfterStep // the Service blocks no other step
 	}
 	return next, nil
@@ -279,7 +287,8 @@ func requeueResult(next plan.Plan, err error) (ctrl.Result, error) {
 func onlyOutdated(err error) bool {
 	joined, ok := err.(interface{ Unwrap() []error })
 	if !ok {
-		return errors.Is(err, errOutdated) || apierrors.IsConflict(err) || apierrors.IsAlreadyExists(err) || apierrors.IsNotFound(err)
+		return errors.Is(err, errOutdated) || apierrors.IsConflict(err) ||
+			apierrors.IsAlreadyExists(err) || apierrors.IsNotFound(err)
 	}
 	for _, part := range joined.Unwrap() {
 		if !onlyOutdated(part) {

@@ -41,10 +41,12 @@ func TestClusterBecomesReadyAndNodesLearnThatItExists(t *testing.T) {
 		claim := &corev1.PersistentVolumeClaim{}
 		c.must(c.get(claim, resources.ClaimName("cfg", ordinal)))
 		if claim.Annotations[v1.AnnotationClusterID] != status.ClusterID {
-			t.Errorf("%s carries cluster ID %q, want %q", claim.Name, claim.Annotations[v1.AnnotationClusterID], status.ClusterID)
+			t.Errorf("%s carries cluster ID %q, want %q",
+				claim.Name, claim.Annotations[v1.AnnotationClusterID], status.ClusterID)
 		}
 	}
-	if len(status.ClusterID) != 32 || status.Leader != "cfg-0" || status.Voters != 3 || status.ReadyReplicas != 3 || len(status.Members) != 3 {
+	if len(status.ClusterID) != 32 || status.Leader != "cfg-0" || status.Voters != 3 ||
+		status.ReadyReplicas != 3 || len(status.Members) != 3 {
 		t.Errorf("status is %+v", status)
 	}
 	c.awaitEvent(v1.ReasonLeaderHasQuorum)
@@ -111,7 +113,8 @@ func TestDeletedObjectsComeBack(t *testing.T) {
 		awaitObject(c, object, name, func(object client.Object) bool { return object.GetUID() != uid })
 	}
 	config := awaitObject(c, &corev1.ConfigMap{}, "cfg-config", nil)
-	if config.Annotations[v1.AnnotationClusterID] != id || !strings.Contains(config.Data["node.yaml"], "initial-state: existing") {
+	if config.Annotations[v1.AnnotationClusterID] != id ||
+		!strings.Contains(config.Data["node.yaml"], "initial-state: existing") {
 		t.Errorf("the ConfigMap came back as %v\n%s", config.Annotations, config.Data["node.yaml"])
 	}
 }
@@ -132,7 +135,9 @@ func TestEditedObjectsAreCorrected(t *testing.T) {
 	budgetBefore := budget.DeepCopy()
 	budget.Spec.MinAvailable.IntVal = 0
 	c.must(e.admin.Patch(t.Context(), budget, client.MergeFrom(budgetBefore)))
-	awaitObject(c, budget, "cfg", func(budget *policyv1.PodDisruptionBudget) bool { return budget.Spec.MinAvailable.IntVal == 2 })
+	awaitObject(c, budget, "cfg", func(budget *policyv1.PodDisruptionBudget) bool {
+		return budget.Spec.MinAvailable.IntVal == 2
+	})
 }
 
 func TestApplyRemovesUnwantedFields(t *testing.T) {
@@ -141,7 +146,9 @@ func TestApplyRemovesUnwantedFields(t *testing.T) {
 	c := e.create(t, e.namespace(t), v1.RaftClusterSpec{Client: v1.ClientSpec{Service: v1.ServiceSpec{
 		Annotations: map[string]string{"lb.test/a": "1", "lb.test/b": "2"},
 	}}})
-	service := awaitObject(c, &corev1.Service{}, "cfg", func(service *corev1.Service) bool { return service.Annotations["lb.test/b"] == "2" })
+	service := awaitObject(c, &corev1.Service{}, "cfg", func(service *corev1.Service) bool {
+		return service.Annotations["lb.test/b"] == "2"
+	})
 	before := service.DeepCopy()
 	metav1.SetMetaDataAnnotation(&service.ObjectMeta, "others.test/note", "stays")
 	c.must(e.admin.Patch(t.Context(), service, client.MergeFrom(before)))
@@ -192,7 +199,9 @@ func TestImageThatCannotBePulledIsNamedInACondition(t *testing.T) {
 	e := apiServer(t)
 	c := e.create(t, e.namespace(t), v1.RaftClusterSpec{Image: v1.ImageSpec{Reference: "registry.test/no/such:image"}})
 	c.start()
-	c.setPod("cfg-1", corev1.ContainerState{Waiting: &corev1.ContainerStateWaiting{Reason: "ImagePullBackOff", Message: "Back-off 40s"}}, corev1.ConditionFalse)
+	c.setPod("cfg-1", corev1.ContainerState{Waiting: &corev1.ContainerStateWaiting{
+		Reason: "ImagePullBackOff", Message: "Back-off 40s",
+	}}, corev1.ConditionFalse)
 	condition := c.awaitCondition(v1.ConditionMembersReady, metav1.ConditionFalse, v1.ReasonImagePullFailed)
 	for _, want := range []string{"cfg-1", "registry.test/no/such:image"} {
 		if !strings.Contains(condition.Message, want) {
@@ -254,7 +263,8 @@ func TestRecreatedClusterReusesVolumes(t *testing.T) {
 	config := awaitObject(again, &corev1.ConfigMap{}, "cfg-config", func(config *corev1.ConfigMap) bool {
 		return config.OwnerReferences[0].UID == cluster.UID
 	})
-	if config.Annotations[v1.AnnotationClusterID] != id || !strings.Contains(config.Data["node.yaml"], "initial-state: existing") {
+	if config.Annotations[v1.AnnotationClusterID] != id ||
+		!strings.Contains(config.Data["node.yaml"], "initial-state: existing") {
 		t.Errorf("the new resource starts with %v, want cluster ID %s and existing", config.Annotations, id)
 	}
 }
@@ -352,7 +362,9 @@ func TestOperatorMayNotListSecretsOrTouchOthersPods(t *testing.T) {
 			return operator.Create(t.Context(), &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "p", Namespace: "default"}})
 		},
 		"create a claim": func() error {
-			return operator.Create(t.Context(), &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Name: "c", Namespace: "default"}})
+			return operator.Create(t.Context(), &corev1.PersistentVolumeClaim{
+				ObjectMeta: metav1.ObjectMeta{Name: "c", Namespace: "default"},
+			})
 		},
 	} {
 		if err := try(); !apierrors.IsForbidden(err) {

@@ -40,24 +40,31 @@ func TestTheKeySecretIsReadAndEncryptionCannotBeRemoved(t *testing.T) {
 		t.Errorf("without the Secret: %+v", got)
 	}
 	key := diskkey.Key{1}
-	create(named(&corev1.Secret{StringData: map[string]string{"keys": base64.StdEncoding.EncodeToString(key[:])}}, cluster, "keys"))
+	create(named(&corev1.Secret{StringData: map[string]string{"keys": base64.StdEncoding.EncodeToString(key[:])}},
+		cluster, "keys"))
 	if got := observe(); !slices.Equal(got.Fingerprints, []string{key.Fingerprint()}) {
 		t.Errorf("with the Secret: %+v", got)
 	}
 	// The patch is the one that the message of EncryptionNotStarted prints.
 	remove := func() error {
-		return e.admin.Patch(t.Context(), cluster.DeepCopy(), client.RawPatch(types.MergePatchType, []byte(`{"spec":{"encryption":null}}`)), client.DryRunAll)
+		return e.admin.Patch(t.Context(), cluster.DeepCopy(),
+			client.RawPatch(types.MergePatchType, []byte(`{"spec":{"encryption":null}}`)), client.DryRunAll)
 	}
 	if err := remove(); err != nil {
 		t.Errorf("removing the field from a cluster without members: %v", err)
 	}
-	for _, reason := range []string{v1.ReasonEncryptionNotStarted, v1.ReasonEncryptionPending, v1.ReasonKeySecretUnusable, v1.ReasonVolumesEncrypted} {
+	for _, reason := range []string{
+		v1.ReasonEncryptionNotStarted, v1.ReasonEncryptionPending, v1.ReasonKeySecretUnusable, v1.ReasonVolumesEncrypted,
+	} {
 		cluster.Status.Members = []v1.MemberStatus{{Name: "cfg-0", MemberID: "0000000000000001", Role: v1.MemberVoter}}
-		meta.SetStatusCondition(&cluster.Status.Conditions, metav1.Condition{Type: v1.ConditionEncryptionCurrent, Status: metav1.ConditionFalse, Reason: reason})
+		meta.SetStatusCondition(&cluster.Status.Conditions, metav1.Condition{
+			Type: v1.ConditionEncryptionCurrent, Status: metav1.ConditionFalse, Reason: reason,
+		})
 		if err := e.admin.Status().Update(t.Context(), cluster); err != nil {
 			t.Fatal(err)
 		}
-		if err := remove(); (err == nil) != (reason == v1.ReasonEncryptionNotStarted) || (err != nil && !strings.Contains(err.Error(), "encryption can't be removed")) {
+		if err := remove(); (err == nil) != (reason == v1.ReasonEncryptionNotStarted) ||
+			(err != nil && !strings.Contains(err.Error(), "encryption can't be removed")) {
 			t.Errorf("removing the field at %s: %v", reason, err)
 		}
 	}

@@ -250,7 +250,8 @@ type countWrites struct {
 }
 
 func (c countWrites) RoundTrip(request *http.Request) (*http.Response, error) {
-	if request.Method != http.MethodGet && filepath.Base(filepath.Dir(request.URL.Path)) != "events" && filepath.Base(request.URL.Path) != "events" {
+	if request.Method != http.MethodGet && filepath.Base(filepath.Dir(request.URL.Path)) != "events" &&
+		filepath.Base(request.URL.Path) != "events" {
 		c.writes.Add(1)
 	}
 	response, err := c.next.RoundTrip(request)

@@ -87,7 +87,12 @@ func TestVolumesGrowDespiteFaultsOfEveryCall(t *testing.T) {
 			api := apiInMemory(t, cluster)
 			f := &faults{random: rand.New(rand.NewPCG(seed, 2)), seen: map[string]client.Object{}}
 			members := &fakeMembers{}
-			c := &fakeCluster{t: t, environment: &environment{admin: api, members: members}, namespace: cluster.Namespace, name: cluster.Name}
+			c := &fakeCluster{
+				t:           t,
+				environment: &environment{admin: api, members: members},
+				namespace:   cluster.Namespace,
+				name:        cluster.Name,
+			}
 			r := &Reconciler{
 				Client: f.client(api, true), Live: f.client(api, false), Members: faultyMembers{members, f},
 				Events: &events.FakeRecorder{}, DefaultImage: fixture.Image,
@@ -134,19 +139,35 @@ func TestRejectedExpansionBlocksNothing(t *testing.T) {
 	api := apiInMemory(t, cluster)
 	allowed, tries := false, 0
 	strict := interceptor.NewClient(api, interceptor.Funcs{
-		Patch: func(ctx context.Context, c client.WithWatch, object client.Object, patch client.Patch, opts ...client.PatchOption) error {
-			if claim, ok := object.(*corev1.PersistentVolumeClaim); ok && claim.Spec.Resources.Requests.Storage().String() == "2Gi" && claim.Status.Capacity.Storage().String() == "1Gi" {
+		Patch: func(
+			ctx context.Context, c client.WithWatch, object client.Object, patch client.Patch, opts ...client.PatchOption,
+		) error {
+			if claim, ok := object.(*corev1.PersistentVolumeClaim); ok &&
+				claim.Spec.Resources.Requests.Storage().String() == "2Gi" && claim.Status.Capacity.Storage().String() == "1Gi" {
 				tries++
 				if !allowed {
-					return apierrors.NewForbidden(schema.GroupResource{Resource: "persistentvolumeclaims"}, claim.Name, errors.New(words))
+					return apierrors.NewForbidden(schema.GroupResource{Resource: "persistentvolumeclaims"},
+						claim.Name, errors.New(words))
 				}
 			}
 			return c.Patch(ctx, object, patch, opts...)
 		},
 	})
 	members, now := &fakeMembers{}, time.Now()
-	c := &fakeCluster{t: t, environment: &environment{admin: api, members: members}, namespace: cluster.Namespace, name: cluster.Name}
-	r := &Reconciler{Client: strict, Live: api, Members: members, Events: &events.FakeRecorder{}, DefaultImage: fixture.Image, Now: func() time.Time { return now }}
+	c := &fakeCluster{
+		t:           t,
+		environment: &environment{admin: api, members: members},
+		namespace:   cluster.Namespace,
+		name:        cluster.Name,
+	}
+	r := &Reconciler{
+		Client:       strict,
+		Live:         api,
+		Members:      members,
+		Events:       &events.FakeRecorder{},
+		DefaultImage: fixture.Image,
+		Now:          func() time.Time { return now },
+	}
 	g := &group{}
 	passes := func() {
 		for range 60 {
@@ -174,7 +195,8 @@ func TestRejectedExpansionBlocksNothing(t *testing.T) {
 	now = now.Add(plan.RequeueStalled)
 	passes()
 	if tries != 6 || c.resource().ResourceVersion != before {
-		t.Errorf("asked %d times in two minutes, and the status has changed meanwhile: %t", tries, c.resource().ResourceVersion != before)
+		t.Errorf("asked %d times in two minutes, and the status has changed meanwhile: %t",
+			tries, c.resource().ResourceVersion != before)
 	}
 
 	c.resize(5)

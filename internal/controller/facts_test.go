@@ -28,7 +28,9 @@ func isLeftOver(claim *corev1.PersistentVolumeClaim) bool {
 }
 
 func isTied(cluster *v1.RaftCluster, claim *corev1.PersistentVolumeClaim) bool {
-	return slices.ContainsFunc(claim.OwnerReferences, func(owner metav1.OwnerReference) bool { return owner.UID == cluster.UID })
+	return slices.ContainsFunc(claim.OwnerReferences, func(owner metav1.OwnerReference) bool {
+		return owner.UID == cluster.UID
+	})
 }
 
 func goesWithCluster(cluster *v1.RaftCluster, claim *corev1.PersistentVolumeClaim) bool {

@@ -109,7 +109,13 @@ type fakeCluster struct {
 // create makes a RaftCluster in a namespace, cfg unless it is given another name.
 func (e *environment) create(t *testing.T, namespace string, spec v1.RaftClusterSpec, name ...string) *fakeCluster {
 	t.Helper()
-	c := &fakeCluster{t: t, environment: e, namespace: namespace, name: append(name, "cfg")[0], unencrypted: spec.TLS.Mode == v1.TLSDisabled}
+	c := &fakeCluster{
+		t:           t,
+		environment: e,
+		namespace:   namespace,
+		name:        append(name, "cfg")[0],
+		unencrypted: spec.TLS.Mode == v1.TLSDisabled,
+	}
 	cluster := &v1.RaftCluster{ObjectMeta: metav1.ObjectMeta{Name: c.name, Namespace: namespace}, Spec: spec}
 	c.must(e.admin.Create(t.Context(), cluster))
 	return c
@@ -156,7 +162,8 @@ func (c *fakeCluster) awaitCondition(kind string, status metav1.ConditionStatus,
 	eventually(c.t, func() string {
 		cluster := c.resource()
 		condition = meta.FindStatusCondition(cluster.Status.Conditions, kind)
-		if condition == nil || condition.Status != status || condition.Reason != reason || condition.ObservedGeneration != cluster.Generation {
+		if condition == nil || condition.Status != status || condition.Reason != reason ||
+			condition.ObservedGeneration != cluster.Generation {
 			return fmt.Sprintf("condition %s is %+v, want %s/%s", kind, condition, status, reason)
 		}
 		return ""
@@ -182,7 +189,8 @@ func (c *fakeCluster) roll(revision string) *appsv1.StatefulSet {
 	c.t.Helper()
 	set := awaitObject(c, &appsv1.StatefulSet{}, c.name, nil)
 	before := set.DeepCopy()
-	set.Status.UpdateRevision, set.Status.ObservedGeneration, set.Status.Replicas = revision, set.Generation, *set.Spec.Replicas
+	set.Status.UpdateRevision, set.Status.ObservedGeneration, set.Status.Replicas =
+		revision, set.Generation, *set.Spec.Replicas
 	c.must(c.admin.Status().Patch(c.t.Context(), set, client.MergeFrom(before)))
 	return set
 }
@@ -203,7 +211,9 @@ func (c *fakeCluster) makePod(set *appsv1.StatefulSet, ordinal int32) {
 	pod := &corev1.Pod{ObjectMeta: *set.Spec.Template.ObjectMeta.DeepCopy(), Spec: *set.Spec.Template.Spec.DeepCopy()}
 	pod.Name, pod.Namespace = resources.PodName(c.name, ordinal), c.namespace
 	pod.Labels[appsv1.ControllerRevisionHashLabelKey] = set.Status.UpdateRevision
-	pod.OwnerReferences = []metav1.OwnerReference{*metav1.NewControllerRef(set, appsv1.SchemeGroupVersion.WithKind("StatefulSet"))}
+	pod.OwnerReferences = []metav1.OwnerReference{
+		*metav1.NewControllerRef(set, appsv1.SchemeGroupVersion.WithKind("StatefulSet")),
+	}
 	pod.Spec.Volumes = append(pod.Spec.Volumes, corev1.Volume{Name: "data", VolumeSource: corev1.VolumeSource{
 		PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: resources.ClaimName(c.name, ordinal)},
 	}})
@@ -221,7 +231,9 @@ func (c *fakeCluster) setPod(name string, state corev1.ContainerState, ready cor
 	pod.Status.Phase, pod.Status.PodIP = corev1.PodRunning, membersAddress.String()
 	pod.Status.PodIPs = []corev1.PodIP{{IP: membersAddress.String()}}
 	pod.Status.Conditions = []corev1.PodCondition{{Type: corev1.PodReady, Status: ready}}
-	pod.Status.ContainerStatuses = []corev1.ContainerStatus{{Name: resources.ContainerName, State: state, Image: podImage(pod)}}
+	pod.Status.ContainerStatuses = []corev1.ContainerStatus{
+		{Name: resources.ContainerName, State: state, Image: podImage(pod)},
+	}
 	c.must(c.admin.Status().Patch(c.t.Context(), pod, client.MergeFrom(before)))
 }
 

@@ -62,7 +62,8 @@ func (f *faults) around(call func() error) error {
 func (f *faults) lag(object client.Object) {
 	key := fmt.Sprintf("%T %s", object, object.GetName())
 	before := f.seen[key]
-	if f.oneIn != 0 && before != nil && before.GetResourceVersion() != object.GetResourceVersion() && f.random.IntN(2) == 0 {
+	if f.oneIn != 0 && before != nil && before.GetResourceVersion() != object.GetResourceVersion() &&
+		f.random.IntN(2) == 0 {
 		f.stale++
 		copyInto(before, object)
 		return
@@ -85,7 +86,9 @@ func copyInto(from, to client.Object) {
 // through the cache.
 func (f *faults) client(api client.WithWatch, cached bool) client.WithWatch {
 	return interceptor.NewClient(api, interceptor.Funcs{
-		Get: func(ctx context.Context, c client.WithWatch, key client.ObjectKey, object client.Object, opts ...client.GetOption) error {
+		Get: func(
+			ctx context.Context, c client.WithWatch, key client.ObjectKey, object client.Object, opts ...client.GetOption,
+		) error {
 			err := f.around(func() error { return c.Get(ctx, key, object, opts...) })
 			if err == nil && cached {
 				f.lag(object)
@@ -101,13 +104,24 @@ func (f *faults) client(api client.WithWatch, cached bool) client.WithWatch {
 		Delete: func(ctx context.Context, c client.WithWatch, object client.Object, opts ...client.DeleteOption) error {
 			return f.around(func() error { return c.Delete(ctx, object, opts...) })
 		},
-		Patch: func(ctx context.Context, c client.WithWatch, object client.Object, patch client.Patch, opts ...client.PatchOption) error {
+		Patch: func(
+			ctx context.Context, c client.WithWatch, object client.Object, patch client.Patch, opts ...client.PatchOption,
+		) error {
 			return f.around(func() error { return c.Patch(ctx, object, patch, opts...) })
 		},
-		Apply: func(ctx context.Context, c client.WithWatch, object runtime.ApplyConfiguration, opts ...client.ApplyOption) error {
+		Apply: func(
+			ctx context.Context, c client.WithWatch, object runtime.ApplyConfiguration, opts ...client.ApplyOption,
+		) error {
 			return f.around(func() error { return c.Apply(ctx, object, opts...) })
 		},
-		SubResourcePatch: func(ctx context.Context, c client.Client, sub string, object client.Object, patch client.Patch, opts ...client.SubResourcePatchOption) error {
+		SubResourcePatch: func(
+			ctx context.Context,
+			c client.Client,
+			sub string,
+			object client.Object,
+			patch client.Patch,
+			opts ...client.SubResourcePatchOption,
+		) error {
 			return f.around(func() error { return c.SubResource(sub).Patch(ctx, object, patch, opts...) })
 		},
 	})
@@ -139,8 +153,12 @@ func apiInMemory(t *testing.T, objects ...client.Object) client.WithWatch {
 	}
 	store := fake.NewClientBuilder().WithScheme(scheme).WithObjects(objects...).
 		WithStatusSubresource(&v1.RaftCluster{}, &appsv1.StatefulSet{}, &corev1.Pod{}, &corev1.PersistentVolumeClaim{}).
-		WithIndex(&eventsv1.Event{}, "regarding.uid", func(o client.Object) []string { return []string{string(o.(*eventsv1.Event).Regarding.UID)} }).
-		WithIndex(&eventsv1.Event{}, "type", func(o client.Object) []string { return []string{o.(*eventsv1.Event).Type} }).Build()
+		WithIndex(&eventsv1.Event{}, "regarding.uid", func(o client.Object) []string {
+			return []string{string(o.(*eventsv1.Event).Regarding.UID)}
+		}).
+		WithIndex(&eventsv1.Event{}, "type", func(o client.Object) []string {
+			return []string{o.(*eventsv1.Event).Type}
+		}).Build()
 	return interceptor.NewClient(store, interceptor.Funcs{
 		Create: func(ctx context.Context, c client.WithWatch, object client.Object, opts ...client.CreateOption) error {
 			object.SetUID(uuid.NewUUID())
@@ -177,8 +195,10 @@ func (c *fakeCluster) checkVoters(g *group) {
 			continue
 		}
 		claim := &corev1.PersistentVolumeClaim{}
-		if c.get(claim, resources.ClaimName(c.name, ordinal)) != nil || idOn(claim) != member.MemberID || claim.DeletionTimestamp != nil || ordinal >= *set.Spec.Replicas {
-			c.t.Fatalf("voter %s (%s) has lost its volume or its pod: %d pods, claim %+v, after %v", member.Name, member.MemberID, *set.Spec.Replicas, claim.ObjectMeta, g.done)
+		if c.get(claim, resources.ClaimName(c.name, ordinal)) != nil || idOn(claim) != member.MemberID ||
+			claim.DeletionTimestamp != nil || ordinal >= *set.Spec.Replicas {
+			c.t.Fatalf("voter %s (%s) has lost its volume or its pod: %d pods, claim %+v, after %v",
+				member.Name, member.MemberID, *set.Spec.Replicas, claim.ObjectMeta, g.done)
 		}
 	}
 }
@@ -195,7 +215,12 @@ func TestScalingSurvivesFaultsOfEveryCall(t *testing.T) {
 			api := apiInMemory(t, cluster)
 			f := &faults{random: rand.New(rand.NewPCG(seed, 1)), seen: map[string]client.Object{}}
 			members := &fakeMembers{}
-			c := &fakeCluster{t: t, environment: &environment{admin: api, members: members}, namespace: cluster.Namespace, name: cluster.Name}
+			c := &fakeCluster{
+				t:           t,
+				environment: &environment{admin: api, members: members},
+				namespace:   cluster.Namespace,
+				name:        cluster.Name,
+			}
 			r := &Reconciler{
 				Client: f.client(api, true), Live: f.client(api, false), Members: faultyMembers{members, f},
 				Events: &events.FakeRecorder{}, DefaultImage: fixture.Image,
@@ -203,7 +228,8 @@ func TestScalingSurvivesFaultsOfEveryCall(t *testing.T) {
 			g := &group{}
 			var last error
 			pass := func() {
-				_, last = r.Reconcile(t.Context(), ctrl.Request{NamespacedName: client.ObjectKeyFromObject(cluster)}) // the next reconcile retries
+				// the next reconcile retries
+				_, last = r.Reconcile(t.Context(), ctrl.Request{NamespacedName: client.ObjectKeyFromObject(cluster)})
 				c.checkVoters(g)
 				if c.get(&appsv1.StatefulSet{}, c.name) == nil {
 					c.simulate(g)
@@ -249,8 +275,19 @@ func TestStaleCacheChangesNoVoter(t *testing.T) {
 			cluster.Spec.NetworkPolicy.Mode = v1.NetworkPolicyDisabled // the client in memory can't apply one
 			api := apiInMemory(t, cluster)
 			members := &fakeMembers{}
-			c := &fakeCluster{t: t, environment: &environment{admin: api, members: members}, namespace: cluster.Namespace, name: cluster.Name}
-			r := &Reconciler{Client: blindToDeletion(api), Live: api, Members: members, Events: &events.FakeRecorder{}, DefaultImage: fixture.Image}
+			c := &fakeCluster{
+				t:           t,
+				environment: &environment{admin: api, members: members},
+				namespace:   cluster.Namespace,
+				name:        cluster.Name,
+			}
+			r := &Reconciler{
+				Client:       blindToDeletion(api),
+				Live:         api,
+				Members:      members,
+				Events:       &events.FakeRecorder{},
+				DefaultImage: fixture.Image,
+			}
 			g := &group{}
 			passes := func(until string) {
 				for range 60 {
@@ -317,7 +354,8 @@ func (c *fakeCluster) isSettled(g *group, replicas int32) {
 	var claims corev1.PersistentVolumeClaimList
 	c.must(c.admin.List(c.t.Context(), &claims, client.InNamespace(c.namespace)))
 	voters := slices.DeleteFunc(slices.Clone(g.members), func(m admin.Member) bool { return m.Role != "Voter" })
-	if status.Voters != replicas || status.Operation != nil || len(voters) != int(replicas) || len(g.members) != int(replicas) || len(claims.Items) != int(replicas) {
+	if status.Voters != replicas || status.Operation != nil || len(voters) != int(replicas) ||
+		len(g.members) != int(replicas) || len(claims.Items) != int(replicas) {
 		c.t.Fatalf("%d replicas: %d voters told, members %+v, %d claims, operation %+v, conditions %+v",
 			replicas, status.Voters, g.members, len(claims.Items), status.Operation, status.Conditions)
 	}

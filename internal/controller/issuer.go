@@ -23,7 +23,10 @@ const providerCABytesMax = 512 << 10
 
 func (r *Reconciler) observeIdentitySecret(ctx context.Context, o *plan.Observed) (err error) {
 	if access := o.Cluster.Spec.Access; access != nil && access.OIDC != nil && access.OIDC.CAConfigMap != "" {
-		o.Issuer.ProviderCA, o.Issuer.CAProblem = r.readProviderCA(ctx, client.ObjectKey{Namespace: o.Cluster.Namespace, Name: access.OIDC.CAConfigMap})
+		o.Issuer.ProviderCA, o.Issuer.CAProblem = r.readProviderCA(ctx, client.ObjectKey{
+			Namespace: o.Cluster.Namespace,
+			Name:      access.OIDC.CAConfigMap,
+		})
 	}
 	if o.UsesIdentity() {
 		o.Issuer.Secret, err = r.observeSecret(ctx, o, resources.IdentitySecretName(o.Cluster.Name))
@@ -42,7 +45,8 @@ func (r *Reconciler) readProviderCA(ctx context.Context, key client.ObjectKey) (
 	case err != nil:
 		return "", err.Error()
 	case len(bundle) > providerCABytesMax || !x509.NewCertPool().AppendCertsFromPEM([]byte(bundle)):
-		return "", fmt.Sprintf("put the provider's CAs into its entry %s, as PEM of up to %d KiB", pki.FileCABundle, providerCABytesMax>>10)
+		return "", fmt.Sprintf("put the provider's CAs into its entry %s, as PEM of up to %d KiB",
+			pki.FileCABundle, providerCABytesMax>>10)
 	}
 	return bundle, ""
 }

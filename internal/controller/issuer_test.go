@@ -49,7 +49,8 @@ func (p *tokenPath) sync() {
 		r := p.reconciler()
 		r.Now = func() time.Time { return time.Now().Add(p.ahead) }
 		r.keys.api = discovery.NewDiscoveryClientForConfigOrDie(p.operatorConfig(operatorAccount)).RESTClient()
-		if _, err := r.Reconcile(p.t.Context(), ctrl.Request{NamespacedName: client.ObjectKey{Namespace: p.namespace, Name: p.name}}); err != nil {
+		if _, err := r.Reconcile(p.t.Context(),
+			ctrl.Request{NamespacedName: client.ObjectKey{Namespace: p.namespace, Name: p.name}}); err != nil {
 			return err.Error()
 		}
 		return r.keys.last.ReadError
@@ -63,7 +64,8 @@ func (p *tokenPath) sync() {
 func (p *tokenPath) token(spec authenticationv1.TokenRequestSpec) string {
 	p.t.Helper()
 	request := &authenticationv1.TokenRequest{Spec: spec}
-	p.must(p.admin.SubResource("token").Create(p.t.Context(), named(&corev1.ServiceAccount{}, p.resource(), "app"), request))
+	p.must(p.admin.SubResource("token").Create(p.t.Context(),
+		named(&corev1.ServiceAccount{}, p.resource(), "app"), request))
 	return request.Status.Token
 }
 
@@ -74,7 +76,8 @@ func (p *tokenPath) expect(what, token string, want identity.Cause) {
 	request.Header.Set("Authorization", "Bearer "+token)
 	caller, err := p.node.Identify(identity.CredentialsOf(request), new(access.Policy))
 	refusal, _ := errors.AsType[*identity.Error](err)
-	if (refusal == nil && (want != "" || caller.Name != "serviceaccount:"+p.namespace+"/app")) || (refusal != nil && refusal.Cause != want) {
+	if (refusal == nil && (want != "" || caller.Name != "serviceaccount:"+p.namespace+"/app")) ||
+		(refusal != nil && refusal.Cause != want) {
 		p.t.Errorf("%s: %+v, %v; want cause %q", what, caller, err, want)
 	}
 }
@@ -102,14 +105,22 @@ func (p *tokenPath) restart(issuer string, keep ...string) {
 func TestTokensOfARealAPIServer(t *testing.T) {
 	tier.Long(t)
 	e := privateAPIServer(t)
-	p := &tokenPath{fakeCluster: e.create(t, "default", v1.RaftClusterSpec{Access: &v1.AccessSpec{}}), file: filepath.Join(t.TempDir(), "identity.json")}
+	p := &tokenPath{
+		fakeCluster: e.create(t, "default", v1.RaftClusterSpec{Access: &v1.AccessSpec{}}),
+		file:        filepath.Join(t.TempDir(), "identity.json"),
+	}
 	p.node = identity.New(identity.Options{File: p.file})
-	pod := &corev1.Pod{Spec: corev1.PodSpec{ServiceAccountName: "app", Containers: []corev1.Container{{Name: "app", Image: "app"}}}}
+	pod := &corev1.Pod{
+		Spec: corev1.PodSpec{ServiceAccountName: "app", Containers: []corev1.Container{{Name: "app", Image: "app"}}},
+	}
 	p.must(e.admin.Create(t.Context(), named(&corev1.ServiceAccount{}, p.resource(), "app")))
 	p.must(e.admin.Create(t.Context(), named(pod, p.resource(), "app")))
 	type spec = authenticationv1.TokenRequestSpec
 	ours, year := []string{"cfg.default.svc"}, int64(365*24*3600)
-	first := p.token(spec{Audiences: ours, BoundObjectRef: &authenticationv1.BoundObjectReference{Kind: "Pod", APIVersion: "v1", Name: "app"}})
+	first := p.token(spec{
+		Audiences:      ours,
+		BoundObjectRef: &authenticationv1.BoundObjectReference{Kind: "Pod", APIVersion: "v1", Name: "app"},
+	})
 	p.expect("before the first pass", first, identity.NoKeys)
 	p.sync()
 	p.must(e.admin.Delete(t.Context(), pod, client.GracePeriodSeconds(0)))
@@ -118,7 +129,10 @@ func TestTokensOfARealAPIServer(t *testing.T) {
 	p.expect("the API server's audience", p.token(spec{}), identity.Audience)
 	p.expect("a year's lifetime", p.token(spec{Audiences: ours, ExpirationSeconds: &year}), identity.Lifetime)
 
-	source := keySource{api: discovery.NewDiscoveryClientForConfigOrDie(p.operatorConfig(operatorAccount)).RESTClient(), token: p.token(spec{})}
+	source := keySource{
+		api:   discovery.NewDiscoveryClientForConfigOrDie(p.operatorConfig(operatorAccount)).RESTClient(),
+		token: p.token(spec{}),
+	}
 	read := source.current(t.Context(), &plan.Observed{Cluster: &v1.RaftCluster{}, Now: time.Now()})
 	if read.ReadError != "" || read.Keys[source.ownToken().keyID] == nil || len(read.APIAudiences) == 0 {
 		t.Errorf("with a real token of the operator: %+v", read)
@@ -162,7 +176,9 @@ func TestClustersShareOneKeySetReadAndABadReplyKeepsTheLast(t *testing.T) {
 	defer server.Close()
 	source := keySource{api: discovery.NewDiscoveryClientForConfigOrDie(&rest.Config{Host: server.URL}).RESTClient()}
 	now := time.Now()
-	for i, keys := range []string{`{"keys":[{"kid":"a","use":"sig"}]}`, `{"keys":[]}`, `{"keys":[{"kid":"b","use":"enc"}]}`, "<html>"} {
+	for i, keys := range []string{
+		`{"keys":[{"kid":"a","use":"sig"}]}`, `{"keys":[]}`, `{"keys":[{"kid":"b","use":"enc"}]}`, "<html>",
+	} {
 		replies <- `{"issuer":"https://a.test"}`
 		replies <- keys
 		now = now.Add(time.Minute)
@@ -178,7 +194,10 @@ func TestClustersShareOneKeySetReadAndABadReplyKeepsTheLast(t *testing.T) {
 func TestPeopleSignInAtTheProviderOfTheSpec(t *testing.T) {
 	tier.CI(t)
 	e, provider := apiServer(t), identitytest.NewProvider(t)
-	p := &tokenPath{fakeCluster: e.create(t, e.namespace(t), v1.RaftClusterSpec{Access: &v1.AccessSpec{}}), file: filepath.Join(t.TempDir(), "identity.json")}
+	p := &tokenPath{
+		fakeCluster: e.create(t, e.namespace(t), v1.RaftClusterSpec{Access: &v1.AccessSpec{}}),
+		file:        filepath.Join(t.TempDir(), "identity.json"),
+	}
 	p.node = identity.New(identity.Options{File: p.file})
 	var running sync.WaitGroup
 	running.Go(func() { p.node.Run(t.Context()) })
@@ -190,16 +209,19 @@ func TestPeopleSignInAtTheProviderOfTheSpec(t *testing.T) {
 			request := httptest.NewRequestWithContext(t.Context(), http.MethodGet, "https://cfg/", nil)
 			request.Header.Set("Authorization", "Bearer "+provider.Token("alice@example.com", []string{"pay"}))
 			caller, err := p.node.Identify(identity.CredentialsOf(request), new(access.Policy))
-			if status := p.node.Status(); caller.Name != want || (want != access.Anonymous && !caller.Teams.Has("pay")) || len(status.KeyIDs) == 0 || status.FileError != "" {
+			if status := p.node.Status(); caller.Name != want || (want != access.Anonymous && !caller.Teams.Has("pay")) ||
+				len(status.KeyIDs) == 0 || status.FileError != "" {
 				return fmt.Sprintf("%+v, %v, with %+v; want %q", caller, err, status, want)
 			}
 			return ""
 		})
 	}
 	patch := func(oidc string) {
-		p.must(e.admin.Patch(t.Context(), p.resource(), client.RawPatch(types.MergePatchType, []byte(`{"spec":{"access":{"oidc":`+oidc+`}}}`))))
+		p.must(e.admin.Patch(t.Context(), p.resource(),
+			client.RawPatch(types.MergePatchType, []byte(`{"spec":{"access":{"oidc":`+oidc+`}}}`))))
 	}
-	patch(fmt.Sprintf(`{"issuer": %q, "clientID": %q, "caConfigMap": "login-ca"}`, provider.Config.Issuer, provider.Config.ClientID))
+	patch(fmt.Sprintf(`{"issuer": %q, "clientID": %q, "caConfigMap": "login-ca"}`,
+		provider.Config.Issuer, provider.Config.ClientID))
 	if expect(access.Anonymous); provider.Fetches.Load() != 0 {
 		t.Error("the node contacted the provider before its CA existed")
 	}

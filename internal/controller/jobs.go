@@ -27,10 +27,12 @@ func (r *Reconciler) observeJobs(ctx context.Context, o *plan.Observed) error {
 		}
 	}
 	if o.UsesBackups() {
-		o.Backups.Error = persistentErrorText(cmp.Or(r.observeCronJob(ctx, o), r.observeJobPods(ctx, o, resources.Backup, &o.Backups)))
+		o.Backups.Error = persistentErrorText(cmp.Or(r.observeCronJob(ctx, o),
+			r.observeJobPods(ctx, o, resources.Backup, &o.Backups)))
 	}
 	if o.FromBackup() {
-		o.Restore.Error = persistentErrorText(cmp.Or(r.observeRestoreJob(ctx, o), r.observeJobPods(ctx, o, resources.Restore, &o.Restore)))
+		o.Restore.Error = persistentErrorText(cmp.Or(r.observeRestoreJob(ctx, o),
+			r.observeJobPods(ctx, o, resources.Restore, &o.Restore)))
 	}
 	return nil
 }
@@ -42,7 +44,8 @@ func (r *Reconciler) observeCronJob(ctx context.Context, o *plan.Observed) error
 	}
 	o.Owned[plan.OwnedKey(cron, cron.Name)] = cron
 	var list batchv1.JobList
-	err := r.Live.List(ctx, &list, client.InNamespace(cron.Namespace), client.MatchingLabels(resources.Backup.Selector(o.Cluster.Name)))
+	err := r.Live.List(ctx, &list, client.InNamespace(cron.Namespace),
+		client.MatchingLabels(resources.Backup.Selector(o.Cluster.Name)))
 	slices.SortFunc(list.Items, func(a, b batchv1.Job) int { return oldestFirst(&a.ObjectMeta, &b.ObjectMeta) })
 	o.Backups.Jobs = list.Items
 	return err
@@ -60,9 +63,12 @@ func (r *Reconciler) observeRestoreJob(ctx context.Context, o *plan.Observed) er
 	return nil
 }
 
-func (r *Reconciler) observeJobPods(ctx context.Context, o *plan.Observed, kind resources.JobKind, jobs *plan.Jobs) error {
+func (r *Reconciler) observeJobPods(
+	ctx context.Context, o *plan.Observed, kind resources.JobKind, jobs *plan.Jobs,
+) error {
 	var list corev1.PodList
-	if err := r.Client.List(ctx, &list, client.InNamespace(o.Cluster.Namespace), client.MatchingLabels(kind.Selector(o.Cluster.Name))); err != nil {
+	if err := r.Client.List(ctx, &list, client.InNamespace(o.Cluster.Namespace),
+		client.MatchingLabels(kind.Selector(o.Cluster.Name))); err != nil {
 		return err
 	}
 	slices.SortFunc(list.Items, func(a, b corev1.Pod) int { return oldestFirst(&a.ObjectMeta, &b.ObjectMeta) })
@@ -94,7 +100,8 @@ func (r *Reconciler) changeJob(ctx context.Context, o *plan.Observed, change pla
 		return false
 	}
 	if err == nil {
-		ctrl.LoggerFrom(ctx).Info("Changed a Job", "object", plan.Describe(cmp.Or(change.Apply, change.Delete)), "deleted", change.Delete != nil)
+		ctrl.LoggerFrom(ctx).Info("Changed a Job", "object", plan.Describe(cmp.Or(change.Apply, change.Delete)),
+			"deleted", change.Delete != nil)
 	}
 	jobs.Error = persistentErrorText(err)
 	return jobs.Error == ""

@@ -34,7 +34,9 @@ func (c *fakeCluster) finishJob(job *batchv1.Job, code int32, message string) {
 	c.t.Helper()
 	pod := &corev1.Pod{ObjectMeta: job.Spec.Template.ObjectMeta, Spec: job.Spec.Template.Spec}
 	pod.GenerateName, pod.Namespace = job.Name+"-", c.namespace
-	pod.OwnerReferences = []metav1.OwnerReference{*metav1.NewControllerRef(job, batchv1.SchemeGroupVersion.WithKind("Job"))}
+	pod.OwnerReferences = []metav1.OwnerReference{
+		*metav1.NewControllerRef(job, batchv1.SchemeGroupVersion.WithKind("Job")),
+	}
 	c.must(c.admin.Create(c.t.Context(), pod))
 	pod.Status.ContainerStatuses = []corev1.ContainerStatus{{Name: "conclave", State: corev1.ContainerState{
 		Terminated: &corev1.ContainerStateTerminated{ExitCode: code, Message: message},
@@ -54,9 +56,12 @@ func TestTheBackupCronJobFollowsTheSpec(t *testing.T) {
 	c.awaitCondition(v1.ConditionBackupsCurrent, "False", v1.ReasonBackupNotScheduled)
 	c.awaitCondition(v1.ConditionReady, "True", v1.ReasonAllGood)
 	c.patchSpec(`{"backup":{"schedule":"@hourly"}}`)
-	cron := awaitObject(c, &batchv1.CronJob{}, "cfg-backup", func(cron *batchv1.CronJob) bool { return cron.Spec.Schedule == "@hourly" })
+	cron := awaitObject(c, &batchv1.CronJob{}, "cfg-backup", func(cron *batchv1.CronJob) bool {
+		return cron.Spec.Schedule == "@hourly"
+	})
 
-	job := named(&batchv1.Job{ObjectMeta: cron.Spec.JobTemplate.ObjectMeta, Spec: cron.Spec.JobTemplate.Spec}, c.resource(), "now")
+	job := named(&batchv1.Job{ObjectMeta: cron.Spec.JobTemplate.ObjectMeta, Spec: cron.Spec.JobTemplate.Spec},
+		c.resource(), "now")
 	c.must(c.admin.Create(t.Context(), job))
 	c.finishJob(job, 1, `{"error":"no room"}`)
 	c.awaitEvent(v1.ReasonBackupFailed)
@@ -73,7 +78,9 @@ func TestTheBackupCronJobFollowsTheSpec(t *testing.T) {
 func TestACorrectedSpecReplacesTheRestoreJob(t *testing.T) {
 	tier.CI(t)
 	e := apiServer(t)
-	c := e.create(t, e.namespace(t), v1.RaftClusterSpec{Bootstrap: v1.BootstrapSpec{Restore: &v1.RestoreSpec{From: backupClaim, Name: "typo"}}})
+	c := e.create(t, e.namespace(t), v1.RaftClusterSpec{
+		Bootstrap: v1.BootstrapSpec{Restore: &v1.RestoreSpec{From: backupClaim, Name: "typo"}},
+	})
 	set := c.roll("revision-1")
 	c.members.set(c.url(0), &admin.Status{Name: "cfg-0", State: admin.StateAwaitingRestore})
 	c.makeClaim(set, 0)
@@ -115,16 +122,21 @@ func TestAnOperatorWithTheReleasedRightsAndSchemaManagesClusters(t *testing.T) {
 	e.stopping, e.stopped = cancel, stopped
 	c.start()
 	c.awaitCondition(v1.ConditionReady, "True", v1.ReasonAllGood)
-	if got := c.awaitCondition(v1.ConditionBackupsCurrent, "False", v1.ReasonBackupNotScheduled); !strings.Contains(got.Message, "forbidden") {
+	if got := c.awaitCondition(v1.ConditionBackupsCurrent, "False",
+		v1.ReasonBackupNotScheduled); !strings.Contains(got.Message, "forbidden") {
 		t.Errorf("BackupsCurrent says %q", got.Message)
 	}
 
 	const schema = "/spec/versions/0/schema/openAPIV3Schema/properties/"
 	patch := []string{`{"op":"replace","path":"` + schema + `status/properties/conditions/maxItems","value":16}`}
-	for _, field := range []string{"spec.access", "spec.backup", "spec.bootstrap", "spec.client.console", "status.backup", "status.restore"} {
+	for _, field := range []string{
+		"spec.access", "spec.backup", "spec.bootstrap", "spec.client.console", "status.backup", "status.restore",
+	} {
 		patch = append(patch, fmt.Sprintf(`{"op":"remove","path":%q}`, schema+strings.ReplaceAll(field, ".", "/properties/")))
 	}
-	crd := &metav1.PartialObjectMetadata{TypeMeta: metav1.TypeMeta{APIVersion: "apiextensions.k8s.io/v1", Kind: "CustomResourceDefinition"}}
+	crd := &metav1.PartialObjectMetadata{
+		TypeMeta: metav1.TypeMeta{APIVersion: "apiextensions.k8s.io/v1", Kind: "CustomResourceDefinition"},
+	}
 	crd.Name = "raftclusters.conclave.dev"
 	c.must(e.admin.Patch(t.Context(), crd, client.RawPatch(types.JSONPatchType, []byte("["+strings.Join(patch, ",")+"]"))))
 	awaitObject(c, &v1.RaftCluster{}, "cfg", func(*v1.RaftCluster) bool { return c.resource().Spec.Backup == nil })
@@ -134,9 +146,14 @@ func TestAnOperatorWithTheReleasedRightsAndSchemaManagesClusters(t *testing.T) {
 func TestMetricsReportBackupsAndAccess(t *testing.T) {
 	cluster := v1.RaftCluster{
 		Spec: v1.RaftClusterSpec{Access: &v1.AccessSpec{Mode: ptr.To(v1.AccessEnforced)}},
-		Status: v1.RaftClusterStatus{Backup: &v1.BackupStatus{Name: "a", Time: metav1.Unix(500, 0), SizeBytes: 99}, Conditions: []metav1.Condition{
-			{Type: v1.ConditionAccessGuarded, Status: "True"}, {Type: v1.ConditionBackupsCurrent, Status: "False"}, {Type: v1.ConditionIdentityReady, Status: "Unknown"},
-		}},
+		Status: v1.RaftClusterStatus{
+			Backup: &v1.BackupStatus{Name: "a", Time: metav1.Unix(500, 0), SizeBytes: 99},
+			Conditions: []metav1.Condition{
+				{Type: v1.ConditionAccessGuarded, Status: "True"}, {Type: v1.ConditionBackupsCurrent, Status: "False"}, {
+					Type: v1.ConditionIdentityReady, Status: "Unknown",
+				},
+			},
+		},
 	}
 	elected, registry := make(chan struct{}), prometheus.NewPedanticRegistry()
 	close(elected)
@@ -145,10 +162,12 @@ func TestMetricsReportBackupsAndAccess(t *testing.T) {
 	var got []string
 	for _, family := range families {
 		for _, metric := range family.GetMetric() {
-			got = append(got, fmt.Sprint(strings.TrimPrefix(family.GetName(), "conclave_raftcluster_"), "=", metric.GetGauge().GetValue()))
+			got = append(got,
+				fmt.Sprint(strings.TrimPrefix(family.GetName(), "conclave_raftcluster_"), "=", metric.GetGauge().GetValue()))
 		}
 	}
-	if want := "backup_size_bytes=99 backup_timestamp_seconds=500 condition=1 condition=0 condition=-1"; err != nil || strings.Join(got, " ") != want {
+	if want := "backup_size_bytes=99 backup_timestamp_seconds=500 condition=1 condition=0 condition=-1"; err != nil ||
+		strings.Join(got, " ") != want {
 		t.Errorf("got %q, %v; want %s", got, err, want)
 	}
 }

@@ -134,7 +134,8 @@ func (s *keySource) discover(ctx context.Context, own ownToken, now time.Time) (
 		return plan.KeySet{}, err
 	}
 	if document.Issuer != own.issuer {
-		return plan.KeySet{}, fmt.Errorf("the discovery document of %s names another issuer, %.200q", own.issuer, document.Issuer)
+		return plan.KeySet{}, fmt.Errorf("the discovery document of %s names another issuer, %.200q",
+			own.issuer, document.Issuer)
 	}
 	return s.readURL(ctx, document.JWKSURI, own.issuer, own, now)
 }

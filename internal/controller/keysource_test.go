@@ -43,11 +43,12 @@ func TestKeySetMustHoldTheKeyOfTheOperatorsToken(t *testing.T) {
 	defer issuer.Close()
 	const account = "system:serviceaccount:a:b"
 	for name, c := range map[string]struct{ kid, iss, sub, jwksURL, keys, problem string }{
-		"listed by the API server":  {"api", "/absent", account, "", "api", ""},
-		"listed by the issuer":      {"cloud", "/good", account, "", "cloud", ""},
-		"listed at jwksURL":         {"cloud", "/absent", account, issuer.URL + "/keys", "cloud", ""},
-		"a person's token":          {"other", "/absent", "ann", "", "api", ""},
-		"listed nowhere":            {"other", "/good", account, "", "", `key "other" of the operator's own token is missing`},
+		"listed by the API server": {"api", "/absent", account, "", "api", ""},
+		"listed by the issuer":     {"cloud", "/good", account, "", "cloud", ""},
+		"listed at jwksURL":        {"cloud", "/absent", account, issuer.URL + "/keys", "cloud", ""},
+		"a person's token":         {"other", "/absent", "ann", "", "api", ""},
+		"listed nowhere": {"other", "/good", account, "", "",
+			`key "other" of the operator's own token is missing`},
 		"no discovery document":     {"cloud", "/absent", account, "", "", "set the chart value jwksURL"},
 		"another issuer's document": {"cloud", "/renamed", account, "", "", "names another issuer"},
 		"a wrong jwksURL":           {"api", "/good", account, issuer.URL + "/keys", "", "is missing"},
@@ -59,12 +60,15 @@ func TestKeySetMustHoldTheKeyOfTheOperatorsToken(t *testing.T) {
 			encode(fmt.Appendf(nil, `{"iss":%q,"sub":%q,"aud":["api-audience"]}`, issuer.URL+c.iss, c.sub)) + ".signature"
 		source := keySource{
 			api:   discovery.NewDiscoveryClientForConfigOrDie(&rest.Config{Host: api.URL, BearerToken: token}).RESTClient(),
-			token: "expired", tokenFile: filepath.Join(t.TempDir(), "token"), jwksURL: c.jwksURL, transport: issuer.Client().Transport,
+			token: "expired", tokenFile: filepath.Join(t.TempDir(), "token"),
+			jwksURL: c.jwksURL, transport: issuer.Client().Transport,
 		}
 		noError(t, os.WriteFile(source.tokenFile, []byte(token), 0o600))
 		got := source.current(t.Context(), &plan.Observed{Cluster: &v1.RaftCluster{}, Now: time.Now()})
-		if strings.Join(slices.Sorted(maps.Keys(got.Keys)), " ") != c.keys || !strings.Contains(got.ReadError, c.problem) || (got.ReadError == "") != (c.problem == "") ||
-			slices.Contains(got.APIAudiences, "api-audience") != (c.sub == account) || (c.keys == "cloud" && got.Issuer != issuer.URL+c.iss) {
+		if strings.Join(slices.Sorted(maps.Keys(got.Keys)), " ") != c.keys ||
+			!strings.Contains(got.ReadError, c.problem) || (got.ReadError == "") != (c.problem == "") ||
+			slices.Contains(got.APIAudiences, "api-audience") != (c.sub == account) ||
+			(c.keys == "cloud" && got.Issuer != issuer.URL+c.iss) {
 			t.Errorf("%s: %+v", name, got)
 		}
 	}

@@ -63,8 +63,13 @@ type crashRunner struct {
 // newOperator starts from nothing but what is stored.
 func (m *crashRunner) newOperator() {
 	m.dead = false
-	m.operator = &Reconciler{Client: m.client(m.admin.(client.WithWatch)), Live: m.client(m.admin.(client.WithWatch)), Members: crashingMembers{m},
-		Events: &events.FakeRecorder{}, DefaultImage: fixture.Image}
+	m.operator = &Reconciler{
+		Client:       m.client(m.admin.(client.WithWatch)),
+		Live:         m.client(m.admin.(client.WithWatch)),
+		Members:      crashingMembers{m},
+		Events:       &events.FakeRecorder{},
+		DefaultImage: fixture.Image,
+	}
 }
 
 // crashesAt reports whether the operator is killed at this point.
@@ -126,7 +131,9 @@ func (m *crashRunner) read(call func() error) error {
 // client is the operators' way to the API server.
 func (m *crashRunner) client(api client.WithWatch) client.WithWatch {
 	return interceptor.NewClient(api, interceptor.Funcs{
-		Get: func(ctx context.Context, c client.WithWatch, key client.ObjectKey, object client.Object, opts ...client.GetOption) error {
+		Get: func(
+			ctx context.Context, c client.WithWatch, key client.ObjectKey, object client.Object, opts ...client.GetOption,
+		) error {
 			return m.read(func() error { return c.Get(ctx, key, object, opts...) })
 		},
 		List: func(ctx context.Context, c client.WithWatch, list client.ObjectList, opts ...client.ListOption) error {
@@ -142,13 +149,24 @@ func (m *crashRunner) client(api client.WithWatch) client.WithWatch {
 				return c.Delete(ctx, object, opts...)
 			})
 		},
-		Patch: func(ctx context.Context, c client.WithWatch, object client.Object, patch client.Patch, opts ...client.PatchOption) error {
+		Patch: func(
+			ctx context.Context, c client.WithWatch, object client.Object, patch client.Patch, opts ...client.PatchOption,
+		) error {
 			return m.act(func() error { return c.Patch(ctx, object, patch, opts...) })
 		},
-		Apply: func(ctx context.Context, c client.WithWatch, object runtime.ApplyConfiguration, opts ...client.ApplyOption) error {
+		Apply: func(
+			ctx context.Context, c client.WithWatch, object runtime.ApplyConfiguration, opts ...client.ApplyOption,
+		) error {
 			return m.act(func() error { return c.Apply(ctx, object, opts...) })
 		},
-		SubResourcePatch: func(ctx context.Context, c client.Client, sub string, object client.Object, patch client.Patch, opts ...client.SubResourcePatchOption) error {
+		SubResourcePatch: func(
+			ctx context.Context,
+			c client.Client,
+			sub string,
+			object client.Object,
+			patch client.Patch,
+			opts ...client.SubResourcePatchOption,
+		) error {
 			return m.write(func() error { return c.SubResource(sub).Patch(ctx, object, patch, opts...) })
 		},
 	})
@@ -157,11 +175,15 @@ func (m *crashRunner) client(api client.WithWatch) client.WithWatch {
 // crashingMembers is the operators' way to the members.
 type crashingMembers struct{ *crashRunner }
 
-func (m crashingMembers) ChangeMembership(ctx context.Context, baseURL string, access Access, change admin.Change) error {
+func (m crashingMembers) ChangeMembership(
+	ctx context.Context, baseURL string, access Access, change admin.Change,
+) error {
 	return m.act(func() error { return m.simCluster.ChangeMembership(ctx, baseURL, access, change) })
 }
 
-func (m crashingMembers) TransferLeadership(ctx context.Context, baseURL string, access Access, successor string) error {
+func (m crashingMembers) TransferLeadership(
+	ctx context.Context, baseURL string, access Access, successor string,
+) error {
 	return m.act(func() error { return m.simCluster.TransferLeadership(ctx, baseURL, access, successor) })
 }
 
@@ -172,7 +194,9 @@ func (m *crashRunner) run() {
 	quiet := 0
 	for pass := range 400 {
 		before := m.calls
-		_, err := m.operator.Reconcile(m.t.Context(), ctrl.Request{NamespacedName: client.ObjectKey{Namespace: m.namespace, Name: m.name}})
+		_, err := m.operator.Reconcile(m.t.Context(), ctrl.Request{
+			NamespacedName: client.ObjectKey{Namespace: m.namespace, Name: m.name},
+		})
 		m.checkVoters()
 		switch {
 		case m.dead:
@@ -196,7 +220,8 @@ func (m *crashRunner) run() {
 
 func (m *crashRunner) isReady() bool {
 	cluster := m.resource()
-	return meta.IsStatusConditionTrue(cluster.Status.Conditions, v1.ConditionReady) && meta.IsStatusConditionFalse(cluster.Status.Conditions, v1.ConditionReconciling)
+	return meta.IsStatusConditionTrue(cluster.Status.Conditions, v1.ConditionReady) &&
+		meta.IsStatusConditionFalse(cluster.Status.Conditions, v1.ConditionReconciling)
 }
 
 // expectConverged checks that the cluster matches its spec.
@@ -209,8 +234,10 @@ func (m *crashRunner) expectConverged() {
 	m.must(m.admin.List(m.t.Context(), &claims, client.InNamespace(m.namespace)))
 	m.must(m.admin.List(m.t.Context(), &pods, client.InNamespace(m.namespace)))
 	want, g := int(cluster.Spec.Replicas), m.groups[cluster.Status.ClusterID]
-	if cluster.Status.Operation != nil || g == nil || len(g.members) != want || len(m.up(g)) != want || len(claims.Items) != want || len(pods.Items) != want {
-		m.t.Fatalf("ends with %d claims, %d pods, group %+v, operation %+v, conditions %+v", len(claims.Items), len(pods.Items), g, cluster.Status.Operation, cluster.Status.Conditions)
+	if cluster.Status.Operation != nil || g == nil || len(g.members) != want || len(m.up(g)) != want ||
+		len(claims.Items) != want || len(pods.Items) != want {
+		m.t.Fatalf("ends with %d claims, %d pods, group %+v, operation %+v, conditions %+v",
+			len(claims.Items), len(pods.Items), g, cluster.Status.Operation, cluster.Status.Conditions)
 	}
 	for _, pod := range pods.Items {
 		if pod.Labels[appsv1.ControllerRevisionHashLabelKey] != set.Status.UpdateRevision {
@@ -235,7 +262,8 @@ var scenarios = map[v1.OperationType]scenario{
 		m.edit(func(spec *v1.RaftClusterSpec) { spec.Replicas = 3 })
 	}, nil},
 	v1.OperationReplace: {3, func(m *crashRunner) { m.cut = "cfg-2" }, func(m *crashRunner) string {
-		if done := strings.Join(m.groups[fixture.ClusterID].done, ", "); done != "Remove cfg-2, AddLearner cfg-2, Promote cfg-2" {
+		if done := strings.Join(m.groups[fixture.ClusterID].done,
+			", "); done != "Remove cfg-2, AddLearner cfg-2, Promote cfg-2" {
 			return "the membership changed by " + done
 		}
 		return ""
@@ -252,12 +280,15 @@ var scenarios = map[v1.OperationType]scenario{
 		m.destroy(0)
 		m.destroy(2)
 		m.edit(func(spec *v1.RaftClusterSpec) {
-			spec.Recovery.QuorumLoss = v1.QuorumLossSpec{Mode: v1.QuorumLossManual, Survivor: "cfg-1", ConfirmClusterID: fixture.ClusterID}
+			spec.Recovery.QuorumLoss = v1.QuorumLossSpec{
+				Mode: v1.QuorumLossManual, Survivor: "cfg-1", ConfirmClusterID: fixture.ClusterID,
+			}
 		})
 	}, func(m *crashRunner) string {
 		status, claim := m.resource().Status, &corev1.PersistentVolumeClaim{}
 		m.must(m.get(claim, resources.ClaimName(m.name, 1)))
-		if status.ClusterID == fixture.ClusterID || status.Recovery == nil || status.Recovery.Survivor != "cfg-1" || m.disks[claim.UID].cluster != status.ClusterID {
+		if status.ClusterID == fixture.ClusterID || status.Recovery == nil || status.Recovery.Survivor != "cfg-1" ||
+			m.disks[claim.UID].cluster != status.ClusterID {
 			return fmt.Sprintf("cluster %s, recovery %+v", status.ClusterID, status.Recovery)
 		}
 		return ""
@@ -287,9 +318,11 @@ func (d scenario) perform(t *testing.T, kill func(nth int, at crashPoint) bool) 
 
 // stepsOf are the steps that each operation may come to.
 var stepsOf = map[v1.OperationType][]v1.OperationStep{
-	v1.OperationScaleOut:      {v1.StepAddPod, v1.StepAddLearner, v1.StepPromote},
-	v1.OperationScaleIn:       {v1.StepTransferLeadership, v1.StepLeaveService, v1.StepRemoveMember, v1.StepRemovePod, v1.StepDeleteClaim},
-	v1.OperationReplace:       {v1.StepRemoveMember, v1.StepDeleteClaim, v1.StepDeletePod, v1.StepAddLearner, v1.StepPromote},
+	v1.OperationScaleOut: {v1.StepAddPod, v1.StepAddLearner, v1.StepPromote},
+	v1.OperationScaleIn: {v1.StepTransferLeadership, v1.StepLeaveService,
+		v1.StepRemoveMember, v1.StepRemovePod, v1.StepDeleteClaim},
+	v1.OperationReplace: {v1.StepRemoveMember, v1.StepDeleteClaim,
+		v1.StepDeletePod, v1.StepAddLearner, v1.StepPromote},
 	v1.OperationRollOut:       {v1.StepTransferLeadership},
 	v1.OperationRecoverQuorum: {v1.StepRecoverSurvivor, v1.StepDeleteOthers},
 }
@@ -319,8 +352,12 @@ func TestOperationsResumeAfterCrashAtAnyStep(t *testing.T) {
 			}
 			t.Logf("%d moments, %d of them fatal", len(all), runs)
 			for _, step := range stepsOf[operation] {
-				counts := []int{killed[crashPoint{operation, step, afterJournal}], killed[crashPoint{operation, step, beforeAct}], killed[crashPoint{operation, step, afterAct}]}
-				t.Logf("%s at %s: killed %d times after the journal, %d before the act, %d after it", operation, step, counts[0], counts[1], counts[2])
+				counts := []int{
+					killed[crashPoint{operation, step, afterJournal}], killed[crashPoint{operation, step, beforeAct}],
+					killed[crashPoint{operation, step, afterAct}],
+				}
+				t.Logf("%s at %s: killed %d times after the journal, %d before the act, %d after it",
+					operation, step, counts[0], counts[1], counts[2])
 				if slices.Contains(counts, 0) {
 					t.Errorf("no operator was killed at one of the moments of %s", step)
 				}

@@ -60,8 +60,14 @@ func newSimCluster(t *testing.T, replicas int32) *simCluster {
 	cluster := fixture.PlaintextCluster(replicas)
 	cluster.Spec.NetworkPolicy.Mode = v1.NetworkPolicyDisabled // the client in memory can't apply one
 	return &simCluster{
-		fakeCluster: &fakeCluster{t: t, environment: &environment{admin: apiInMemory(t, cluster)}, namespace: cluster.Namespace, name: cluster.Name, unencrypted: true},
-		nodes:       map[string]*runningNode{}, configFiles: map[types.UID]string{}, disks: map[types.UID]*disk{},
+		fakeCluster: &fakeCluster{
+			t:           t,
+			environment: &environment{admin: apiInMemory(t, cluster)},
+			namespace:   cluster.Namespace,
+			name:        cluster.Name,
+			unencrypted: true,
+		},
+		nodes: map[string]*runningNode{}, configFiles: map[types.UID]string{}, disks: map[types.UID]*disk{},
 		groups: map[string]*group{}, joint: map[*group]int{}, lost: map[string]bool{},
 	}
 }
@@ -101,7 +107,8 @@ func (s *simCluster) simulate() {
 	}
 	template, err := json.Marshal(set.Spec.Template)
 	s.must(err)
-	if revision := fmt.Sprintf("%.8x", sha256.Sum256(template)); set.Status.UpdateRevision != revision || set.Status.ObservedGeneration != set.Generation || set.Status.Replicas != *set.Spec.Replicas {
+	if revision := fmt.Sprintf("%.8x", sha256.Sum256(template)); set.Status.UpdateRevision != revision ||
+		set.Status.ObservedGeneration != set.Generation || set.Status.Replicas != *set.Spec.Replicas {
 		set = s.roll(revision)
 	}
 	for ordinal := range int32(v1.MaxReplicas) {
@@ -173,7 +180,11 @@ func (s *simCluster) boot(name, file string, claim *corev1.PersistentVolumeClaim
 	case at.cluster == cluster:
 	case fixture.Setting(file, "recover-from") == at.cluster && fixture.Setting(file, "recover-member") == name:
 		at.cluster, at.member = cluster, cluster[:16]
-		s.groups[cluster] = &group{members: []admin.Member{{MemberID: at.member, Name: name, Role: roleVoter}}, index: 1, leader: at.member}
+		s.groups[cluster] = &group{
+			members: []admin.Member{{MemberID: at.member, Name: name, Role: roleVoter}},
+			index:   1,
+			leader:  at.member,
+		}
 	default:
 		return nil
 	}
@@ -211,7 +222,8 @@ func (s *simCluster) stopped() {
 func (s *simCluster) up(g *group) []string {
 	var ids []string
 	for _, member := range g.members {
-		if node := s.nodes[member.Name]; member.Role == roleVoter && node != nil && node.at.member == member.MemberID && member.Name != s.cut {
+		if node := s.nodes[member.Name]; member.Role == roleVoter && node != nil &&
+			node.at.member == member.MemberID && member.Name != s.cut {
 			ids = append(ids, member.MemberID)
 		}
 	}
@@ -247,8 +259,15 @@ func (s *simCluster) status(name string) *admin.Status {
 	if node == nil || name == s.cut {
 		return nil
 	}
-	status := &admin.Status{Name: name, ClusterID: node.at.cluster, MemberID: node.at.member, Address: name + ":8401", Version: "1.0.0",
-		State: admin.StateAwaitingAdd, Term: 3}
+	status := &admin.Status{
+		Name:      name,
+		ClusterID: node.at.cluster,
+		MemberID:  node.at.member,
+		Address:   name + ":8401",
+		Version:   "1.0.0",
+		State:     admin.StateAwaitingAdd,
+		Term:      3,
+	}
 	g := s.groups[node.at.cluster]
 	if g == nil || !slices.ContainsFunc(g.members, func(m admin.Member) bool { return m.MemberID == node.at.member }) {
 		if node.at.intact {
@@ -256,7 +275,8 @@ func (s *simCluster) status(name string) *admin.Status {
 		}
 		return status
 	}
-	status.State, status.Role, status.LastIndex, status.LastTerm, status.Members = admin.StateRunning, "Follower", 100+g.index, 3, slices.Clone(g.members)
+	status.State, status.Role, status.LastIndex, status.LastTerm, status.Members =
+		admin.StateRunning, "Follower", 100+g.index, 3, slices.Clone(g.members)
 	if !slices.Contains(s.up(g), g.leader) || !s.hasQuorum(g, "") {
 		return status
 	}
@@ -265,7 +285,8 @@ func (s *simCluster) status(name string) *admin.Status {
 	if g.leader != node.at.member {
 		return status
 	}
-	status.Role, status.CommitIndex, status.MembershipIndex, status.Joint = roleLeader, 100+g.index, g.index, s.joint[g] > 0
+	status.Role, status.CommitIndex, status.MembershipIndex, status.Joint =
+		roleLeader, 100+g.index, g.index, s.joint[g] > 0
 	for i := range status.Members {
 		member := &status.Members[i]
 		switch node := s.nodes[member.Name]; {
@@ -309,9 +330,12 @@ func (s *simCluster) ChangeMembership(_ context.Context, baseURL string, _ Acces
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.joint[g] > 0 {
-		s.t.Fatalf("%v %s is asked for while a change of voters isn't committed, after %v", change.Kind, change.Member.Name, g.done)
+		s.t.Fatalf("%v %s is asked for while a change of voters isn't committed, after %v",
+			change.Kind, change.Member.Name, g.done)
 	}
-	leaving := slices.ContainsFunc(votersOf(g), func(m admin.Member) bool { return change.Kind == admin.Remove && m.MemberID == change.Member.MemberID })
+	leaving := slices.ContainsFunc(votersOf(g), func(m admin.Member) bool {
+		return change.Kind == admin.Remove && m.MemberID == change.Member.MemberID
+	})
 	if err := g.change(change); err != nil {
 		return err
 	}
@@ -369,7 +393,8 @@ func (s *simCluster) mayDelete(object client.Object) {
 		at := s.disks[claim.UID]
 		op := plan.ActiveRecovery(s.resource())
 		givenUp := op != nil && at.cluster == op.FromClusterID && s.groups[op.ClusterID] != nil
-		if g := s.groups[at.cluster]; !givenUp && slices.ContainsFunc(g.members, func(m admin.Member) bool { return m.MemberID == at.member }) {
+		if g := s.groups[at.cluster]; !givenUp &&
+			slices.ContainsFunc(g.members, func(m admin.Member) bool { return m.MemberID == at.member }) {
 			s.t.Fatalf("the volume of member %s (%s) is deleted", object.Name, at.member)
 		}
 	}
@@ -389,9 +414,11 @@ func (s *simCluster) checkVoters() {
 	for _, member := range votersOf(g) {
 		ordinal, _ := resources.PodOrdinal(s.name, member.Name)
 		claim := &corev1.PersistentVolumeClaim{}
-		missing := s.get(claim, resources.ClaimName(s.name, ordinal)) != nil || claim.DeletionTimestamp != nil || s.disks[claim.UID].member != member.MemberID
+		missing := s.get(claim, resources.ClaimName(s.name, ordinal)) != nil ||
+			claim.DeletionTimestamp != nil || s.disks[claim.UID].member != member.MemberID
 		if !s.lost[member.MemberID] && (missing || ordinal >= *set.Spec.Replicas) {
-			s.t.Fatalf("voter %s (%s) has lost its volume or its pod: %d pods, claim %+v, after %v", member.Name, member.MemberID, *set.Spec.Replicas, claim.ObjectMeta, g.done)
+			s.t.Fatalf("voter %s (%s) has lost its volume or its pod: %d pods, claim %+v, after %v",
+				member.Name, member.MemberID, *set.Spec.Replicas, claim.ObjectMeta, g.done)
 		}
 	}
 }

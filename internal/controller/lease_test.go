@@ -73,8 +73,11 @@ func TestLeaderElectionWithChartPermissions(t *testing.T) {
 	meta := metav1.ObjectMeta{Name: account, Namespace: namespace}
 	for _, object := range []client.Object{
 		&rbacv1.Role{ObjectMeta: meta, Rules: rules},
-		&rbacv1.RoleBinding{ObjectMeta: meta, RoleRef: rbacv1.RoleRef{APIGroup: rbacv1.GroupName, Kind: "Role", Name: account},
-			Subjects: []rbacv1.Subject{{Kind: "ServiceAccount", Name: account, Namespace: "default"}}},
+		&rbacv1.RoleBinding{
+			ObjectMeta: meta,
+			RoleRef:    rbacv1.RoleRef{APIGroup: rbacv1.GroupName, Kind: "Role", Name: account},
+			Subjects:   []rbacv1.Subject{{Kind: "ServiceAccount", Name: account, Namespace: "default"}},
+		},
 	} {
 		if err := e.admin.Create(t.Context(), object); err != nil {
 			t.Fatal(err)

@@ -29,7 +29,8 @@ import (
 var (
 	manyClusters = tier.Size(20, 1000)                      // RaftClusters of three members that one operator runs
 	manyTimeout  = tier.Size(3*time.Minute, 10*time.Minute) // how long to wait for all of them
-	restPasses   = tier.Size(1, 3)                          // passes over each idle RaftCluster in which no write may happen
+	// passes over each idle RaftCluster in which no write may happen
+	restPasses = tier.Size(1, 3)
 )
 
 // memoryBoundMiB is what an operator of up to 1,000 RaftClusters may hold.
@@ -146,7 +147,8 @@ func (e *environment) settled(t *testing.T, namespace string, n int) string {
 	good := 0
 	for i := range list.Items {
 		conditions := list.Items[i].Status.Conditions
-		if meta.IsStatusConditionTrue(conditions, v1.ConditionReady) && meta.IsStatusConditionFalse(conditions, v1.ConditionReconciling) {
+		if meta.IsStatusConditionTrue(conditions, v1.ConditionReady) &&
+			meta.IsStatusConditionFalse(conditions, v1.ConditionReconciling) {
 			good++
 		}
 	}
@@ -191,7 +193,8 @@ func TestManyClustersCostAnOperatorLittle(t *testing.T) {
 		}
 		return ""
 	})
-	t.Logf("EVIDENCE a new operator has looked at all %d after %v, 99 of 100 passes within %v", n, took.Round(10*time.Millisecond), next.slowest(t))
+	t.Logf("EVIDENCE a new operator has looked at all %d after %v, 99 of 100 passes within %v",
+		n, took.Round(10*time.Millisecond), next.slowest(t))
 	e.checkIdleCost(t, "a new operator", next, n)
 	if writes := next.writes(t); writes > 0 {
 		t.Errorf("a new operator has made %v writes to clusters at rest", writes)
@@ -210,14 +213,17 @@ func (e *environment) checkIdleCost(t *testing.T, who string, operator *process,
 	if refused := operator.refused(t); refused > 0 {
 		t.Errorf("%s was refused %v requests for lack of rights", who, refused)
 	}
-	ready := operator.sum(t, "conclave_raftcluster_condition", func(labels map[string]string) bool { return labels["condition"] == v1.ConditionReady })
+	ready := operator.sum(t, "conclave_raftcluster_condition", func(labels map[string]string) bool {
+		return labels["condition"] == v1.ConditionReady
+	})
 	if ready != float64(n) {
 		t.Errorf("by the metrics of %s %v of %d RaftClusters are Ready", who, ready, n)
 	}
 	heap := operator.sum(t, "go_memstats_heap_inuse_bytes", nil) / (1 << 20)
 	resident := operator.sum(t, "process_resident_memory_bytes", nil) / (1 << 20)
 	t.Logf("EVIDENCE %s, at rest: %d passes in %v without a write, heap in use %.0f MiB, resident memory %.0f MiB, peak %d MiB, processor time %.0f s",
-		who, restPasses*n, took.Round(time.Second), heap, resident, operator.residentPeak(t), operator.sum(t, "process_cpu_seconds_total", nil))
+		who, restPasses*n, took.Round(time.Second), heap, resident, operator.residentPeak(t),
+		operator.sum(t, "process_cpu_seconds_total", nil))
 	if peak := operator.residentPeak(t); peak > memoryBoundMiB {
 		t.Errorf("%s has had %d MiB of memory, more than %d", who, peak, memoryBoundMiB)
 	}
@@ -236,8 +242,11 @@ func TestStandbyReplacesKilledOperator(t *testing.T) {
 	roleMeta := metav1.ObjectMeta{Name: "lease", Namespace: namespace}
 	for _, object := range []client.Object{
 		&rbacv1.Role{ObjectMeta: roleMeta, Rules: rules},
-		&rbacv1.RoleBinding{ObjectMeta: roleMeta, RoleRef: rbacv1.RoleRef{APIGroup: rbacv1.GroupName, Kind: "Role", Name: "lease"},
-			Subjects: []rbacv1.Subject{{Kind: "ServiceAccount", Name: operatorAccount, Namespace: "default"}}},
+		&rbacv1.RoleBinding{
+			ObjectMeta: roleMeta,
+			RoleRef:    rbacv1.RoleRef{APIGroup: rbacv1.GroupName, Kind: "Role", Name: "lease"},
+			Subjects:   []rbacv1.Subject{{Kind: "ServiceAccount", Name: operatorAccount, Namespace: "default"}},
+		},
 	} {
 		if err := e.admin.Create(t.Context(), object); err != nil {
 			t.Fatal(err)

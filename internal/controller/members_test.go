@@ -21,7 +21,8 @@ func TestMemberIsDialedAtItsPodIP(t *testing.T) {
 	members := NewHTTPMembers()
 	defer members.client.CloseIdleConnections()
 	ask := func(server *httptest.Server, host string) error {
-		_, err := members.Status(t.Context(), strings.Replace(server.URL, "127.0.0.1", host, 1), Access{Authorities: string(ca), PodIP: "127.0.0.1"})
+		_, err := members.Status(t.Context(), strings.Replace(server.URL, "127.0.0.1", host, 1),
+			Access{Authorities: string(ca), PodIP: "127.0.0.1"})
 		return err
 	}
 	for _, server := range []*httptest.Server{plain, secured} {

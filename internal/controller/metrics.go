@@ -22,7 +22,11 @@ var measuredConditions = []string{
 }
 
 // conditionValues maps a condition's status to the metric's value.
-var conditionValues = map[metav1.ConditionStatus]float64{metav1.ConditionTrue: 1, metav1.ConditionFalse: 0, metav1.ConditionUnknown: -1}
+var conditionValues = map[metav1.ConditionStatus]float64{
+	metav1.ConditionTrue:    1,
+	metav1.ConditionFalse:   0,
+	metav1.ConditionUnknown: -1,
+}
 
 var conditionMetric = prometheus.NewDesc("conclave_raftcluster_condition",
 	"Status of a RaftCluster condition: 1 is True, 0 is False, -1 is Unknown.",
@@ -32,7 +36,8 @@ var (
 	backupTimeMetric = prometheus.NewDesc("conclave_raftcluster_backup_timestamp_seconds",
 		"Unix time of a RaftCluster's last verified backup.", []string{"namespace", "name"}, nil)
 	singlePointMetric = prometheus.NewDesc("conclave_raftcluster_single_point_of_failure",
-		"Present, with value 1, while losing the node or zone in the label place would stop a RaftCluster's writes.", []string{"namespace", "name", "place"}, nil)
+		"Present, with value 1, while losing the node or zone in the label place would stop a RaftCluster's writes.",
+		[]string{"namespace", "name", "place"}, nil)
 	backupSizeMetric = prometheus.NewDesc("conclave_raftcluster_backup_size_bytes",
 		"Size in bytes of a RaftCluster's last verified backup.", []string{"namespace", "name"}, nil)
 )
@@ -88,11 +93,14 @@ func (c conditionCollector) Collect(samples chan<- prometheus.Metric) {
 	for i := range clusters.Items {
 		cluster := &clusters.Items[i]
 		if backup := cluster.Status.Backup; backup != nil && backup.Name != "" {
-			samples <- prometheus.MustNewConstMetric(backupTimeMetric, prometheus.GaugeValue, float64(backup.Time.Unix()), cluster.Namespace, cluster.Name)
-			samples <- prometheus.MustNewConstMetric(backupSizeMetric, prometheus.GaugeValue, float64(backup.SizeBytes), cluster.Namespace, cluster.Name)
+			samples <- prometheus.MustNewConstMetric(backupTimeMetric, prometheus.GaugeValue,
+				float64(backup.Time.Unix()), cluster.Namespace, cluster.Name)
+			samples <- prometheus.MustNewConstMetric(backupSizeMetric, prometheus.GaugeValue,
+				float64(backup.SizeBytes), cluster.Namespace, cluster.Name)
 		}
 		if place := cluster.Status.SinglePointOfFailure; place != "" {
-			samples <- prometheus.MustNewConstMetric(singlePointMetric, prometheus.GaugeValue, 1, cluster.Namespace, cluster.Name, place)
+			samples <- prometheus.MustNewConstMetric(singlePointMetric, prometheus.GaugeValue,
+				1, cluster.Namespace, cluster.Name, place)
 		}
 		for _, condition := range cluster.Status.Conditions {
 			if isMeasured(cluster, condition.Type) {

@@ -34,7 +34,10 @@ func TestMetricsExportConditions(t *testing.T) {
 	ill.Cluster.Name = "ill"
 	elected := make(chan struct{})
 	registry := prometheus.NewPedanticRegistry()
-	registry.MustRegister(conditionCollector{clusterLister{clusters: []v1.RaftCluster{*well.Cluster, *ill.Cluster}}, elected})
+	registry.MustRegister(conditionCollector{
+		clusterLister{clusters: []v1.RaftCluster{*well.Cluster, *ill.Cluster}},
+		elected,
+	})
 	told := func() []string {
 		families, err := registry.Gather()
 		if err != nil {

@@ -67,7 +67,8 @@ func TestDashboardAndAlertsQueryWhatTheOperatorExports(t *testing.T) {
 		configexport.RolloutMetric.WithLabelValues(namespace, "web", reason).Set(1)
 	}
 	registry.MustRegister(configexport.RolloutMetric)
-	registry.MustRegister(conditionCollector{clusterLister{clusters: clusters}, elected}, configsync.SyncedMetric, configchannel.StatusMetric)
+	registry.MustRegister(conditionCollector{clusterLister{clusters: clusters}, elected},
+		configsync.SyncedMetric, configchannel.StatusMetric)
 	ofClusters, err := registry.Gather()
 	noError(t, err)
 
@@ -103,28 +104,33 @@ func TestChartInstallsMonitoringFromOneSource(t *testing.T) {
 {"name": "pay", "namespace": "c", "tlsConfig": {"serverName": "own"}}]}}`)
 
 	rule := documents[monitoringObject](t, rendered, "PrometheusRule")[0]
-	if want := documents[monitoringObject](t, source("alerts.yaml"), "PrometheusRule")[0]; !reflect.DeepEqual(rule.Spec, want.Spec) {
+	if want := documents[monitoringObject](t, source("alerts.yaml"), "PrometheusRule")[0]; !reflect.DeepEqual(rule.Spec,
+		want.Spec) {
 		t.Error("the chart's alerts differ from config/monitoring: run make generate")
 	}
 	dashboard := documents[corev1.ConfigMap](t, rendered, "ConfigMap")[0]
 	if strings.TrimSpace(dashboard.Data["conclave.json"]) != strings.TrimSpace(source("grafana/dashboard.json")) {
 		t.Error("the chart's dashboard differs from config/monitoring: run make generate")
 	}
-	if dashboard.Namespace != "grafana" || dashboard.Labels["grafana_dashboard"] != "1" || rule.Labels["release"] != "prom" {
+	if dashboard.Namespace != "grafana" || dashboard.Labels["grafana_dashboard"] != "1" ||
+		rule.Labels["release"] != "prom" {
 		t.Errorf("dashboard %+v, alerts %+v", dashboard.ObjectMeta, rule.ObjectMeta)
 	}
 
 	const selector = "app.kubernetes.io/name: conclave-operator"
 	const variant = "\n---\nkind: PodMonitor\nspec:\n  selector: {matchLabels: {conclave.dev/cluster: pay}}\n  podMetricsEndpoints: "
-	text := strings.NewReplacer("cfg", "pay", selector, selector+"\n      app.kubernetes.io/instance: rel").Replace(source("monitors.yaml")) +
+	text := strings.NewReplacer("cfg", "pay", selector, selector+"\n      app.kubernetes.io/instance: rel").
+		Replace(source("monitors.yaml")) +
 		variant + "[{port: ops, scheme: http}]" + variant + "[{port: ops, scheme: https, tlsConfig: {serverName: own}}]"
 	got, want := documents[monitoringObject](t, rendered, "PodMonitor"), documents[monitoringObject](t, text, "PodMonitor")
 	if len(got) != len(want) {
 		t.Fatalf("%d PodMonitors, want %d", len(got), len(want))
 	}
 	for i, namespace := range []string{rule.Namespace, "a", "b", "c"} {
-		if !reflect.DeepEqual(got[i].Spec, want[i].Spec) || got[i].Namespace != namespace || got[i].Labels["release"] != "prom" {
-			t.Errorf("got %v in %s with %v, want %v in %s", got[i].Spec, got[i].Namespace, got[i].Labels, want[i].Spec, namespace)
+		if !reflect.DeepEqual(got[i].Spec, want[i].Spec) || got[i].Namespace != namespace ||
+			got[i].Labels["release"] != "prom" {
+			t.Errorf("got %v in %s with %v, want %v in %s",
+				got[i].Spec, got[i].Namespace, got[i].Labels, want[i].Spec, namespace)
 		}
 	}
 }

@@ -84,7 +84,9 @@ func (r *Reconciler) observe(ctx context.Context, key types.NamespacedName) (*pl
 }
 
 // observeThrough is observe with a choice of reader: the cache or the API server.
-func (r *Reconciler) observeThrough(ctx context.Context, key types.NamespacedName, reader client.Reader) (*plan.Observed, error) {
+func (r *Reconciler) observeThrough(
+	ctx context.Context, key types.NamespacedName, reader client.Reader,
+) (*plan.Observed, error) {
 	cluster := &v1.RaftCluster{}
 	if err := reader.Get(ctx, key, cluster); err != nil {
 		return nil, client.IgnoreNotFound(err)
@@ -163,7 +165,9 @@ func (r *Reconciler) read(ctx context.Context, reader client.Reader, object clie
 // observeSecrets notes which Secrets exist and returns the operator's access. The
 // tokens are read live, since the operator has no permission to list or watch Secrets.
 // Only the cluster's contact watcher keeps the access, until the next reconcile replaces it.
-func (r *Reconciler) observeSecrets(ctx context.Context, reader client.Reader, observed *plan.Observed) (access Access, err error) {
+func (r *Reconciler) observeSecrets(
+	ctx context.Context, reader client.Reader, observed *plan.Observed,
+) (access Access, err error) {
 	name := observed.Cluster.Name
 	for _, secretName := range plan.TokenSecrets(name) {
 		secret, err := r.observeSecret(ctx, observed, secretName)

@@ -22,7 +22,8 @@ func TestNetworkPolicyFollowsTheResource(t *testing.T) {
 		},
 	}})
 	policy := awaitObject(c, &networkingv1.NetworkPolicy{}, "cfg", nil)
-	if peers := policy.Spec.Ingress[2].From; len(peers) != 3 || peers[1].NamespaceSelector == nil || peers[2].IPBlock.Except[0] != "2001:db8:1::/48" {
+	if peers := policy.Spec.Ingress[2].From; len(peers) != 3 || peers[1].NamespaceSelector == nil ||
+		peers[2].IPBlock.Except[0] != "2001:db8:1::/48" {
 		t.Errorf("clients are let in from %+v", peers)
 	}
 	cluster := c.resource()

@@ -39,7 +39,9 @@ func TestMutatedObjectIsAppliedOncePerChange(t *testing.T) {
 		"somebody's port comes first": {admit, func(c *fakeCluster) {
 			service := &corev1.Service{}
 			c.must(c.get(service, "cfg"))
-			service.Spec.Ports = slices.Insert(service.Spec.Ports, 0, corev1.ServicePort{Name: "theirs", Port: 9000, Protocol: corev1.ProtocolTCP})
+			service.Spec.Ports = slices.Insert(service.Spec.Ports, 0, corev1.ServicePort{
+				Name: "theirs", Port: 9000, Protocol: corev1.ProtocolTCP,
+			})
 			c.must(c.admin.Update(c.t.Context(), service))
 		}},
 		"admission changes each request": {mirrored, func(*fakeCluster) {}},
@@ -48,7 +50,9 @@ func TestMutatedObjectIsAppliedOncePerChange(t *testing.T) {
 			c, r, g, passes := memoryCluster(t, 3)
 			applied := 0
 			r.Client = interceptor.NewClient(c.admin.(client.WithWatch), interceptor.Funcs{
-				Apply: func(ctx context.Context, c client.WithWatch, object runtime.ApplyConfiguration, opts ...client.ApplyOption) error {
+				Apply: func(
+					ctx context.Context, c client.WithWatch, object runtime.ApplyConfiguration, opts ...client.ApplyOption,
+				) error {
 					applied++
 					if err := test.admit(object); err != nil {
 						return err
@@ -89,7 +93,9 @@ func TestForeignServicePortBlocksNothingOnAnAPIServer(t *testing.T) {
 	c.awaitCondition(v1.ConditionReady, metav1.ConditionTrue, v1.ReasonAllGood)
 	service := &corev1.Service{}
 	c.must(c.get(service, "cfg"))
-	service.Spec.Ports = slices.Insert(service.Spec.Ports, 0, corev1.ServicePort{Name: "theirs", Port: 9000, Protocol: corev1.ProtocolTCP})
+	service.Spec.Ports = slices.Insert(service.Spec.Ports, 0, corev1.ServicePort{
+		Name: "theirs", Port: 9000, Protocol: corev1.ProtocolTCP,
+	})
 	c.must(e.admin.Update(t.Context(), service))
 	c.resize(5)
 	awaitObject(c, &appsv1.StatefulSet{}, "cfg", func(set *appsv1.StatefulSet) bool { return *set.Spec.Replicas == 4 })

@@ -73,21 +73,57 @@ var passedThrough = []string{"affinity", "topologySpreadConstraints", "toleratio
 // rulesInCEL maps the message of each CEL rule without oldSelf to changes of completeSpec that exercise the
 // rule. Other keys hold additional changes.
 var rulesInCEL = map[string]map[string][]any{
-	"set exactly one of s3 and claimName":                         {"backup.to": {map[string]any{}, map[string]any{"claimName": "a"}}, "bootstrap.restore.from.claimName": {"a"}},
-	"set secretName or serviceAccountName":                        {"backup.to.s3.secretName": {""}, "backup.to.s3": {map[string]any{"endpoint": "http://a:1", "bucket": "b", "serviceAccountName": "a"}}},
-	"must be from 1Mi to 64Gi":                                    {"store.quota": {"0", "1023Ki", "1Mi", 1048576, "64Gi", "65Gi", "100E"}, "store.history.size": {"-1Gi", "1M", "1.5Mi", "65Gi"}},
-	"caSecretName needs mode Operator":                            {"tls": {map[string]any{"mode": "Disabled", "caSecretName": "a"}, map[string]any{"mode": "Operator", "caSecretName": "a"}}},
-	"size must be above zero":                                     {"storage.size": {"0", "-1Gi", "1m"}},
-	"annotations under conclave.dev/ belong to the operator":      {"client.service.annotations": {map[string]any{"conclave.dev/x": "y"}}, "pod.annotations": {map[string]any{"conclave.dev/x": "y"}}, "jobs.annotations": {map[string]any{"conclave.dev/x": "y"}}},
-	"labels under conclave.dev/ and app.kubernetes.io/ belong to": {"jobs.labels": {map[string]any{"conclave.dev/x": "y"}}, "pod.labels": {map[string]any{"conclave.dev/x": "y"}, map[string]any{"app.kubernetes.io/x": "y"}, map[string]any{"xconclave.dev/x": "y"}}},
-	"electionTimeoutMinMilliseconds must be at least five times":  {"raft.electionTimeoutMinMilliseconds": {490, 500}, "raft.heartbeatIntervalMilliseconds": {100, 110}},
-	"electionTimeoutMaxMilliseconds must be above":                {"raft.electionTimeoutMaxMilliseconds": {500, 510}},
-	"client.plaintext can't be Disabled together with tls.mode":   {"client.plaintext": {"Disabled"}, "tls": {map[string]any{"mode": "Disabled"}}, "tls.mode": {"Disabled"}},
-	"a peer is either an ipBlock or selected by":                  {"networkPolicy.clientFrom.0.ipBlock": {map[string]any{"cidr": "10.0.0.0/8"}}, "networkPolicy.monitoringFrom.0": {map[string]any{}, map[string]any{"podSelector": map[string]any{}}}},
+	"set exactly one of s3 and claimName": {
+		"backup.to":                        {map[string]any{}, map[string]any{"claimName": "a"}},
+		"bootstrap.restore.from.claimName": {"a"},
+	},
+	"set secretName or serviceAccountName": {
+		"backup.to.s3.secretName": {""},
+		"backup.to.s3":            {map[string]any{"endpoint": "http://a:1", "bucket": "b", "serviceAccountName": "a"}},
+	},
+	"must be from 1Mi to 64Gi": {
+		"store.quota":        {"0", "1023Ki", "1Mi", 1048576, "64Gi", "65Gi", "100E"},
+		"store.history.size": {"-1Gi", "1M", "1.5Mi", "65Gi"},
+	},
+	"caSecretName needs mode Operator": {
+		"tls": {
+			map[string]any{"mode": "Disabled", "caSecretName": "a"},
+			map[string]any{"mode": "Operator", "caSecretName": "a"},
+		},
+	},
+	"size must be above zero": {"storage.size": {"0", "-1Gi", "1m"}},
+	"annotations under conclave.dev/ belong to the operator": {
+		"client.service.annotations": {map[string]any{"conclave.dev/x": "y"}},
+		"pod.annotations":            {map[string]any{"conclave.dev/x": "y"}},
+		"jobs.annotations":           {map[string]any{"conclave.dev/x": "y"}},
+	},
+	"labels under conclave.dev/ and app.kubernetes.io/ belong to": {
+		"jobs.labels": {map[string]any{"conclave.dev/x": "y"}},
+		"pod.labels": {
+			map[string]any{"conclave.dev/x": "y"},
+			map[string]any{"app.kubernetes.io/x": "y"},
+			map[string]any{"xconclave.dev/x": "y"},
+		},
+	},
+	"electionTimeoutMinMilliseconds must be at least five times": {
+		"raft.electionTimeoutMinMilliseconds": {490, 500}, "raft.heartbeatIntervalMilliseconds": {100, 110},
+	},
+	"electionTimeoutMaxMilliseconds must be above": {"raft.electionTimeoutMaxMilliseconds": {500, 510}},
+	"client.plaintext can't be Disabled together with tls.mode": {
+		"client.plaintext": {"Disabled"},
+		"tls":              {map[string]any{"mode": "Disabled"}},
+		"tls.mode":         {"Disabled"},
+	},
+	"a peer is either an ipBlock or selected by": {
+		"networkPolicy.clientFrom.0.ipBlock": {map[string]any{"cidr": "10.0.0.0/8"}},
+		"networkPolicy.monitoringFrom.0":     {map[string]any{}, map[string]any{"podSelector": map[string]any{}}},
+	},
 	"must be a block of addresses, such as": {"networkPolicy.clientFrom.1.ipBlock": {
-		block("10.0.0.0"), block("::/0"), block("10.0.0.1/8"), block("10.0.0.0/33"), block("010.0.0.0/8"), block("::ffff:10.0.0.0/104"), block("fe80::1%a/64")}},
+		block("10.0.0.0"), block("::/0"), block("10.0.0.1/8"), block("10.0.0.0/33"),
+		block("010.0.0.0/8"), block("::ffff:10.0.0.0/104"), block("fe80::1%a/64")}},
 	"each block in except must be a part of cidr": {"networkPolicy.monitoringFrom.1.ipBlock": {
-		block("10.0.0.0/8", "10.1.2.3/32"), block("10.0.0.0/8", "10.0.0.0/8"), block("10.0.0.0/8", "11.0.0.0/16"), block("10.0.0.0/8", "a"), block("10.0.0.0/8", "::/16"),
+		block("10.0.0.0/8", "10.1.2.3/32"), block("10.0.0.0/8", "10.0.0.0/8"), block("10.0.0.0/8", "11.0.0.0/16"),
+		block("10.0.0.0/8", "a"), block("10.0.0.0/8", "::/16"),
 		block("10.0.0.0/8", "0.0.0.0/0"), block("2001:db8::/32", "2001:db8:1::/48")}},
 	"serverSecretName needs mode Operator": {"tls": {
 		map[string]any{"mode": "Disabled", "serverSecretName": "a"},
@@ -187,7 +223,8 @@ func variantsOf(t *testing.T) []variant {
 		}
 	}
 	for message := range b.rules {
-		if !slices.ContainsFunc(slices.Collect(maps.Keys(rulesInCEL)), func(rule string) bool { return strings.HasPrefix(message, rule) }) {
+		if !slices.ContainsFunc(slices.Collect(maps.Keys(rulesInCEL)),
+			func(rule string) bool { return strings.HasPrefix(message, rule) }) {
 			t.Errorf("rulesInCEL has nothing for the rule %q", message)
 		}
 	}
@@ -285,7 +322,8 @@ func (b *variantBuilder) walk(schema apiextensionsv1.JSONSchemaProps, place []st
 	for _, name := range slices.Sorted(maps.Keys(schema.Properties)) {
 		fields, _ := value.(map[string]any)
 		if _, ok := fields[name]; !ok {
-			b.t.Fatalf("completeSpec lacks %s.%s: give it a valid value there, and Validate its rules", strings.Join(place, "."), name)
+			b.t.Fatalf("completeSpec lacks %s.%s: give it a valid value there, and Validate its rules",
+				strings.Join(place, "."), name)
 		}
 		b.walk(schema.Properties[name], append(slices.Clip(place), name), fields[name])
 	}
@@ -308,9 +346,11 @@ func (b *variantBuilder) walkItems(schema apiextensionsv1.JSONSchemaProps, place
 	for _, name := range slices.Sorted(maps.Keys(schema.Properties)) {
 		index := slices.IndexFunc(items, func(item any) bool { return item.(map[string]any)[name] != nil })
 		if index < 0 {
-			b.t.Fatalf("completeSpec lacks %s[].%s: give it a valid value there, and Validate its rules", strings.Join(place, "."), name)
+			b.t.Fatalf("completeSpec lacks %s[].%s: give it a valid value there, and Validate its rules",
+				strings.Join(place, "."), name)
 		}
-		b.walk(schema.Properties[name], append(slices.Clip(place), fmt.Sprint(index), name), items[index].(map[string]any)[name])
+		b.walk(schema.Properties[name], append(slices.Clip(place), fmt.Sprint(index), name),
+			items[index].(map[string]any)[name])
 	}
 }
 
@@ -340,10 +380,13 @@ func (b *variantBuilder) limits(schema apiextensionsv1.JSONSchemaProps, value an
 		values = append(values, *schema.Minimum+1, *schema.Minimum+*schema.MultipleOf)
 	}
 	if schema.MaxLength != nil {
-		values = append(values, strings.Repeat("a", int(*schema.MaxLength)), strings.Repeat("a", int(*schema.MaxLength)+1), strings.Repeat("ä", int(*schema.MaxLength)), "")
+		values = append(values, strings.Repeat("a", int(*schema.MaxLength)), strings.Repeat("a", int(*schema.MaxLength)+1),
+			strings.Repeat("ä", int(*schema.MaxLength)), "")
 	}
 	if schema.Pattern != "" && !schema.XIntOrString {
-		for _, text := range []string{" ", "a b", "-a", "a-", "A", "a.b", "a.*", "*", "*.a", "a\tb", "a\u00a0b", "a..b", "a_b"} {
+		for _, text := range []string{
+			" ", "a b", "-a", "a-", "A", "a.b", "a.*", "*", "*.a", "a\tb", "a\u00a0b", "a..b", "a_b",
+		} {
 			values = append(values, text)
 		}
 	}

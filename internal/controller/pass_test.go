@@ -68,7 +68,12 @@ func memoryCluster(t *testing.T, replicas int32) (*fakeCluster, *Reconciler, *gr
 	cluster := fixture.Cluster(replicas)
 	cluster.Spec.NetworkPolicy.Mode = v1.NetworkPolicyDisabled // the client in memory can't apply one
 	api, members := apiInMemory(t, cluster), &fakeMembers{}
-	c := &fakeCluster{t: t, environment: &environment{admin: api, members: members}, namespace: cluster.Namespace, name: cluster.Name}
+	c := &fakeCluster{
+		t:           t,
+		environment: &environment{admin: api, members: members},
+		namespace:   cluster.Namespace,
+		name:        cluster.Name,
+	}
 	r, g := c.reconciler(), &group{}
 	r.Events = &events.FakeRecorder{} // which keeps none
 	return c, r, g, func(times int) {
@@ -96,7 +101,8 @@ func TestResourceThatIsBeingDeletedIsLeftToTheGarbageCollector(t *testing.T) {
 	// This reconcile sees both.
 	eventually(t, func() string {
 		c.must(client.IgnoreNotFound(e.admin.Delete(t.Context(), named(&corev1.Service{}, cluster, "cfg"))))
-		if _, err := c.reconciler().Reconcile(t.Context(), ctrl.Request{NamespacedName: client.ObjectKeyFromObject(cluster)}); err != nil {
+		if _, err := c.reconciler().Reconcile(t.Context(),
+			ctrl.Request{NamespacedName: client.ObjectKeyFromObject(cluster)}); err != nil {
 			return err.Error()
 		}
 		if err := c.get(&corev1.Service{}, "cfg"); !apierrors.IsNotFound(err) {

@@ -27,7 +27,8 @@ func TestNewClusterIsInProgressUntilReady(t *testing.T) {
 	c := &fakeCluster{t: t, environment: e, namespace: e.namespace(t), name: "cfg"}
 	created := fromYAML(t, c.namespace, c.name, "{}")
 	c.must(e.admin.Create(t.Context(), created)) // the reply precedes the operator's first pass
-	if observed, found, _ := unstructured.NestedInt64(created.Object, "status", "observedGeneration"); !found || observed == created.GetGeneration() {
+	if observed, found, _ := unstructured.NestedInt64(created.Object, "status", "observedGeneration"); !found ||
+		observed == created.GetGeneration() {
 		t.Errorf("a new resource has the status %v", created.Object["status"])
 	}
 	c.roll("revision-1")
@@ -45,7 +46,9 @@ func TestIDsCanBeLeftToThePlatform(t *testing.T) {
 	for want, ids := range map[string]*v1.PodSecurityContext{
 		`[65532,65532,65532,"OnRootMismatch"]`: nil,
 		`[null,null,null,"Always"]`:            {},
-		`[1000680000,0,2000,"Always"]`:         {RunAsUser: ptr.To[int64](1000680000), RunAsGroup: ptr.To[int64](0), FSGroup: ptr.To[int64](2000)},
+		`[1000680000,0,2000,"Always"]`: {
+			RunAsUser: ptr.To[int64](1000680000), RunAsGroup: ptr.To[int64](0), FSGroup: ptr.To[int64](2000),
+		},
 	} {
 		c := e.create(t, e.namespace(t), v1.RaftClusterSpec{Replicas: 1, Pod: v1.PodSpec{SecurityContext: ids}})
 		pod := c.start().Spec.Template.Spec.SecurityContext // the namespace admits only restricted pods
@@ -73,7 +76,8 @@ func TestDocumentedAmbientPolicyOpensTheTunnelToMembers(t *testing.T) {
 	tunnel := slices.ContainsFunc(policy.Spec.Ingress, func(rule networkingv1.NetworkPolicyIngressRule) bool {
 		return len(rule.From) == 0 && len(rule.Ports) == 1 && rule.Ports[0].Port.IntVal == 15008
 	})
-	if !tunnel || policy.Name == "cfg" || !maps.Equal(policy.Spec.PodSelector.MatchLabels, resources.SelectorLabels("cfg")) {
+	if !tunnel || policy.Name == "cfg" ||
+		!maps.Equal(policy.Spec.PodSelector.MatchLabels, resources.SelectorLabels("cfg")) {
 		t.Errorf("the policy is %+v", policy)
 	}
 }

@@ -81,14 +81,17 @@ func runProcess(ctx context.Context, in operatorInput) error {
 		}
 	}
 	apiServer := &rest.Config{
-		Host: in.Host, QPS: -1, TLSClientConfig: rest.TLSClientConfig{CAData: in.CAData, CertData: in.CertData, KeyData: in.KeyData},
+		Host: in.Host, QPS: -1, TLSClientConfig: rest.TLSClientConfig{
+			CAData: in.CAData, CertData: in.CertData, KeyData: in.KeyData,
+		},
 		Impersonate: rest.ImpersonationConfig{UserName: "system:serviceaccount:default:" + in.Account},
 	}
 	yes := true
 	mgr, err := ctrl.NewManager(apiServer, ctrl.Options{
 		Scheme: scheme, Cache: CacheOptions(nil), Client: ClientOptions(),
 		Metrics:        server.Options{BindAddress: in.MetricsAddress},
-		LeaderElection: in.LeaderNamespace != "", LeaderElectionID: "conclave-operator", LeaderElectionNamespace: in.LeaderNamespace,
+		LeaderElection: in.LeaderNamespace != "", LeaderElectionID: "conclave-operator",
+		LeaderElectionNamespace:       in.LeaderNamespace,
 		LeaderElectionReleaseOnCancel: true,
 		Controller:                    config.Controller{EnableWarmup: &yes},
 	})
@@ -206,7 +209,8 @@ func (p *process) sum(t *testing.T, name string, ok func(labels map[string]strin
 			labels[pair.GetName()] = pair.GetValue()
 		}
 		if ok == nil || ok(labels) {
-			sum += metric.GetCounter().GetValue() + metric.GetGauge().GetValue() + float64(metric.GetHistogram().GetSampleCount())
+			sum += metric.GetCounter().GetValue() + metric.GetGauge().GetValue() +
+				float64(metric.GetHistogram().GetSampleCount())
 		}
 	}
 	return sum
@@ -216,7 +220,9 @@ func (p *process) sum(t *testing.T, name string, ok func(labels map[string]strin
 // operator had no right to.
 func (p *process) writes(t *testing.T) float64 {
 	t.Helper()
-	return p.sum(t, "rest_client_requests_total", func(labels map[string]string) bool { return labels["method"] != http.MethodGet })
+	return p.sum(t, "rest_client_requests_total", func(labels map[string]string) bool {
+		return labels["method"] != http.MethodGet
+	})
 }
 
 func (p *process) refused(t *testing.T) float64 {

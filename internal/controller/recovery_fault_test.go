@@ -60,14 +60,25 @@ func (w *quorumLoss) run(ordinal int32, name string, claim *corev1.PersistentVol
 	if w.disks[claim.UID] == "" {
 		w.disks[claim.UID] = cluster
 	}
-	status := &admin.Status{Name: name, MemberID: idOn(claim), ClusterID: cluster, Address: name + ":8401", Version: "1.0.0", Term: 2}
+	status := &admin.Status{
+		Name:      name,
+		MemberID:  idOn(claim),
+		ClusterID: cluster,
+		Address:   name + ":8401",
+		Version:   "1.0.0",
+		Term:      2,
+	}
 	switch own := w.disks[claim.UID]; {
 	case own != cluster && fixture.Setting(file, "recover-from") == own && fixture.Setting(file, "recover-member") == name:
 		if w.recovered != nil || claim.UID != w.survivor {
 			w.t.Fatalf("%s is recovered from claim %s", name, claim.UID)
 		}
 		w.disks[claim.UID] = cluster
-		w.recovered = &group{members: []admin.Member{{MemberID: idOn(claim), Name: name, Role: "Voter"}}, index: 1, leader: idOn(claim)}
+		w.recovered = &group{
+			members: []admin.Member{{MemberID: idOn(claim), Name: name, Role: "Voter"}},
+			index:   1,
+			leader:  idOn(claim),
+		}
 		w.members.setStatus(w.url(ordinal), w.recovered, status)
 	case own != cluster: // it doesn't start
 	case own != w.from:
@@ -145,7 +156,12 @@ func TestRecoverySurvivesFaultsOfEveryCall(t *testing.T) {
 			api := apiInMemory(t, cluster)
 			f := &faults{random: rand.New(rand.NewPCG(seed, 2)), seen: map[string]client.Object{}}
 			members := &fakeMembers{}
-			c := &fakeCluster{t: t, environment: &environment{admin: api, members: members}, namespace: cluster.Namespace, name: cluster.Name}
+			c := &fakeCluster{
+				t:           t,
+				environment: &environment{admin: api, members: members},
+				namespace:   cluster.Namespace,
+				name:        cluster.Name,
+			}
 			r := &Reconciler{
 				Client: f.client(api, true), Live: f.client(api, false), Members: faultyMembers{members, f},
 				Events: &events.FakeRecorder{}, DefaultImage: fixture.Image,
@@ -162,11 +178,18 @@ func TestRecoverySurvivesFaultsOfEveryCall(t *testing.T) {
 				}
 			}
 			c.isSettled(old, 3)
-			w := &quorumLoss{fakeCluster: c, from: c.resource().Status.ClusterID, disks: map[types.UID]string{}, told: map[types.UID]string{}}
+			w := &quorumLoss{
+				fakeCluster: c,
+				from:        c.resource().Status.ClusterID,
+				disks:       map[types.UID]string{},
+				told:        map[types.UID]string{},
+			}
 			w.loseQuorum()
 			asked := c.resource()
 			before := asked.DeepCopy()
-			asked.Spec.Recovery.QuorumLoss = v1.QuorumLossSpec{Mode: v1.QuorumLossManual, Survivor: "cfg-1", ConfirmClusterID: w.from}
+			asked.Spec.Recovery.QuorumLoss = v1.QuorumLossSpec{
+				Mode: v1.QuorumLossManual, Survivor: "cfg-1", ConfirmClusterID: w.from,
+			}
 			asked.Generation++ // as an API server would
 			c.must(api.Patch(t.Context(), asked, client.MergeFrom(before)))
 			for i := range 400 {
@@ -186,7 +209,8 @@ func TestRecoverySurvivesFaultsOfEveryCall(t *testing.T) {
 			}
 			c.isSettled(w.recovered, 3)
 			status := c.resource().Status
-			if status.Recovery == nil || status.Recovery.Survivor != "cfg-1" || status.Recovery.FromClusterID != w.from || status.ClusterID == w.from {
+			if status.Recovery == nil || status.Recovery.Survivor != "cfg-1" ||
+				status.Recovery.FromClusterID != w.from || status.ClusterID == w.from {
 				t.Errorf("the status tells of %+v, in cluster %s", status.Recovery, status.ClusterID)
 			}
 			t.Logf("%d calls failed, %d reads were old", f.injected, f.stale)

@@ -29,7 +29,9 @@ func TestRejectedServiceBlocksNothing(t *testing.T) {
 	c, r, g, passes := memoryCluster(t, 3)
 	allowed, asked := false, 0
 	r.Client = interceptor.NewClient(c.admin.(client.WithWatch), interceptor.Funcs{
-		Apply: func(ctx context.Context, c client.WithWatch, object runtime.ApplyConfiguration, opts ...client.ApplyOption) error {
+		Apply: func(
+			ctx context.Context, c client.WithWatch, object runtime.ApplyConfiguration, opts ...client.ApplyOption,
+		) error {
 			request := &unstructured.Unstructured{Object: object.(runtime.Unstructured).UnstructuredContent()}
 			if !allowed && request.GetKind() == "Service" && request.GetName() == "cfg" {
 				asked++
@@ -56,7 +58,8 @@ func TestRejectedServiceBlocksNothing(t *testing.T) {
 	version := c.resource().ResourceVersion
 	now = now.Add(plan.RequeueStalled)
 	if passes(60); asked != 2 || c.resource().ResourceVersion != version {
-		t.Errorf("a minute later it was asked for %d times, want twice; the status has changed: %v", asked, c.resource().ResourceVersion != version)
+		t.Errorf("a minute later it was asked for %d times, want twice; the status has changed: %v",
+			asked, c.resource().ResourceVersion != version)
 	}
 	allowed, now = true, now.Add(plan.RequeueStalled)
 	passes(60)

@@ -35,7 +35,8 @@ func (r *Reconciler) observeConfigSets(ctx context.Context, o *plan.Observed) {
 	for _, namespace := range namespaces {
 		sets, err := r.listConfigSets(ctx, o.Cluster, namespace)
 		var channels v1.ConfigChannelList
-		if err = cmp.Or(ignoreUnmanaged(err), ignoreUnmanaged(r.Live.List(ctx, &channels, client.InNamespace(namespace)))); err != nil {
+		if err = cmp.Or(ignoreUnmanaged(err),
+			ignoreUnmanaged(r.Live.List(ctx, &channels, client.InNamespace(namespace)))); err != nil {
 			ctrl.LoggerFrom(ctx).Error(err, "Could not list the ConfigSets and ConfigChannels")
 			return
 		}
@@ -58,14 +59,18 @@ func ignoreUnmanaged(err error) error {
 
 // mayUse reports whether a reference from a namespace names a cluster that allows it.
 func mayUse(cluster *v1.RaftCluster, namespace string, to v1.ClusterReference) bool {
-	return to.Name == cluster.Name && cmp.Or(to.Namespace, namespace) == cluster.Namespace && cluster.AllowsConfigFrom(namespace)
+	return to.Name == cluster.Name && cmp.Or(to.Namespace, namespace) == cluster.Namespace &&
+		cluster.AllowsConfigFrom(namespace)
 }
 
 // listConfigSets returns the ConfigSets that may write to a cluster.
-func (r *Reconciler) listConfigSets(ctx context.Context, cluster *v1.RaftCluster, namespace string) (sets []v1.ConfigSet, err error) {
+func (r *Reconciler) listConfigSets(
+	ctx context.Context, cluster *v1.RaftCluster, namespace string,
+) (sets []v1.ConfigSet, err error) {
 	for next := ""; ; {
 		var page v1.ConfigSetList
-		if err := r.Live.List(ctx, &page, client.InNamespace(namespace), client.Limit(configSetPage), client.Continue(next)); err != nil {
+		if err := r.Live.List(ctx, &page, client.InNamespace(namespace),
+			client.Limit(configSetPage), client.Continue(next)); err != nil {
 			return nil, err
 		}
 		for _, set := range page.Items {

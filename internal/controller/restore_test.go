@@ -16,17 +16,21 @@ import (
 func TestARestoredClusterReleasesReadersAfterItsConfigSets(t *testing.T) {
 	tier.CI(t)
 	e := privateAPIServer(t)
-	_, err := envtest.InstallCRDs(e.env.Config, envtest.CRDInstallOptions{Paths: []string{"../../charts/conclave/files/config-crds.yaml"}})
+	_, err := envtest.InstallCRDs(e.env.Config, envtest.CRDInstallOptions{
+		Paths: []string{"../../charts/conclave/files/config-crds.yaml"},
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
 	team, stranger := e.namespace(t), e.namespace(t)
 	c := e.create(t, e.namespace(t), v1.RaftClusterSpec{
-		Replicas: 1, Bootstrap: v1.BootstrapSpec{Restore: &v1.RestoreSpec{From: backupClaim}}, ConfigFrom: v1.ConfigFromSpec{Namespaces: []string{team}},
+		Replicas: 1, Bootstrap: v1.BootstrapSpec{Restore: &v1.RestoreSpec{From: backupClaim}},
+		ConfigFrom: v1.ConfigFromSpec{Namespaces: []string{team}},
 	})
 	declare := func(namespace, name, cluster string) *v1.ConfigSet {
 		set := &v1.ConfigSet{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name}, Spec: v1.ConfigSetSpec{
-			Cluster: v1.ClusterReference{Namespace: c.namespace, Name: cluster}, Prefix: "db/", Data: map[string]string{"url": "new"},
+			Cluster: v1.ClusterReference{Namespace: c.namespace, Name: cluster},
+			Prefix:  "db/", Data: map[string]string{"url": "new"},
 		}}
 		c.must(e.admin.Create(t.Context(), set))
 		return set
@@ -47,13 +51,15 @@ func TestARestoredClusterReleasesReadersAfterItsConfigSets(t *testing.T) {
 	c.members.set(c.url(0), member)
 	c.makeClaim(pods, 0)
 	c.makePod(pods, 0)
-	if ready := c.awaitCondition(v1.ConditionReady, "False", v1.ReasonCatchingUp); !strings.HasSuffix(ready.Message, ": "+team+"/db") {
+	if ready := c.awaitCondition(v1.ConditionReady, "False",
+		v1.ReasonCatchingUp); !strings.HasSuffix(ready.Message, ": "+team+"/db") {
 		t.Errorf("Ready says %q", ready.Message)
 	}
 	awaitConfig := func(phase string, held bool) {
 		t.Helper()
 		awaitObject(c, &corev1.ConfigMap{}, "cfg-config", func(config *corev1.ConfigMap) bool {
-			return config.Annotations[v1.AnnotationRestore] == phase && strings.Contains(config.Data["node.yaml"], "hold-readers") == held
+			return config.Annotations[v1.AnnotationRestore] == phase &&
+				strings.Contains(config.Data["node.yaml"], "hold-readers") == held
 		})
 		if c.reportOf(0).HoldsReaders != held {
 			t.Errorf("in phase %s, the member's hold is %t", phase, !held)
@@ -63,7 +69,8 @@ func TestARestoredClusterReleasesReadersAfterItsConfigSets(t *testing.T) {
 
 	set.Status.ObservedClusterID = member.ClusterID
 	set.Status.Conditions = []metav1.Condition{{
-		Type: v1.ConditionReady, Status: "True", Reason: v1.ReasonSynced, ObservedGeneration: set.Generation, LastTransitionTime: metav1.Now(),
+		Type: v1.ConditionReady, Status: "True", Reason: v1.ReasonSynced,
+		ObservedGeneration: set.Generation, LastTransitionTime: metav1.Now(),
 	}}
 	c.must(e.admin.Status().Update(t.Context(), set))
 	c.awaitCondition(v1.ConditionReady, "True", v1.ReasonAllGood)

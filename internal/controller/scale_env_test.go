@@ -37,13 +37,16 @@ func (g *group) change(change admin.Change) error {
 	switch {
 	case change.Kind == admin.AddLearner && at < 0:
 		g.members = append(g.members, admin.Member{
-			MemberID: change.Member.MemberID, Name: change.Member.Name, Address: change.Member.Address, Role: "Learner", Promotable: true})
+			MemberID: change.Member.MemberID, Name: change.Member.Name,
+			Address: change.Member.Address, Role: "Learner", Promotable: true})
 		at = len(g.members) - 1
 	case change.Kind == admin.Promote && at >= 0 && g.members[at].Role == "Learner":
 		g.members[at].Role = "Voter"
 	case change.Kind == admin.Remove && at >= 0 && g.members[at].MemberID != g.leader:
 	default:
-		return &admin.Problem{Status: 409, Code: "refused", Title: "The request is refused", Detail: fmt.Sprintf("%+v", change)}
+		return &admin.Problem{
+			Status: 409, Code: "refused", Title: "The request is refused", Detail: fmt.Sprintf("%+v", change),
+		}
 	}
 	g.index++
 	g.done = append(g.done, fmt.Sprint(change.Kind, " ", g.members[at].Name))
@@ -155,7 +158,8 @@ func (c *fakeCluster) simulateUntil(g *group, replicas int32) {
 		ready := meta.FindStatusCondition(cluster.Status.Conditions, v1.ConditionReady)
 		if ready == nil || ready.Status != metav1.ConditionTrue || ready.ObservedGeneration != cluster.Generation ||
 			cluster.Status.Voters != replicas || cluster.Status.Replicas != replicas || cluster.Status.Operation != nil {
-			return fmt.Sprintf("%d voters, %d pods, operation %+v, %+v", cluster.Status.Voters, cluster.Status.Replicas, cluster.Status.Operation, ready)
+			return fmt.Sprintf("%d voters, %d pods, operation %+v, %+v",
+				cluster.Status.Voters, cluster.Status.Replicas, cluster.Status.Operation, ready)
 		}
 		return ""
 	})

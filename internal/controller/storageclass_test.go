@@ -64,7 +64,9 @@ func (c *fakeCluster) wait() {
 		if podMissing {
 			pod = &corev1.Pod{ObjectMeta: *set.Spec.Template.ObjectMeta.DeepCopy(), Spec: *set.Spec.Template.Spec.DeepCopy()}
 			pod.Name, pod.Namespace = resources.PodName(c.name, ordinal), c.namespace
-			pod.OwnerReferences = []metav1.OwnerReference{*metav1.NewControllerRef(set, appsv1.SchemeGroupVersion.WithKind("StatefulSet"))}
+			pod.OwnerReferences = []metav1.OwnerReference{
+				*metav1.NewControllerRef(set, appsv1.SchemeGroupVersion.WithKind("StatefulSet")),
+			}
 			pod.Spec.Volumes = append(pod.Spec.Volumes, corev1.Volume{Name: "data", VolumeSource: corev1.VolumeSource{
 				PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: resources.ClaimName(c.name, ordinal)},
 			}})
@@ -96,49 +98,60 @@ func TestWrongStorageClassIsCorrectedBeforeThereIsAVolume(t *testing.T) {
 		rates = rates[1:]
 	}
 	for _, oneIn := range rates {
-		for from, to := range map[*string]*string{ptr.To("nosuch"): ptr.To("fast"), nil: ptr.To("fast"), ptr.To("slow"): nil} {
-			t.Run(fmt.Sprint(ptr.Deref(from, "default"), " to ", ptr.Deref(to, "default"), ", one call fails in ", oneIn), func(t *testing.T) {
-				cluster := fixture.Cluster(3)
-				cluster.Spec.NetworkPolicy.Mode = v1.NetworkPolicyDisabled // the client in memory can't apply one
-				cluster.Spec.Storage.StorageClassName = from
-				api := apiInMemory(t, cluster)
-				f := &faults{random: rand.New(rand.NewPCG(1, 3)), seen: map[string]client.Object{}}
-				members := &fakeMembers{}
-				c := &fakeCluster{t: t, environment: &environment{admin: api, members: members}, namespace: cluster.Namespace, name: cluster.Name}
-				r := &Reconciler{
-					Client: f.client(api, true), Live: f.client(api, false), Members: faultyMembers{members, f},
-					Events: &events.FakeRecorder{}, DefaultImage: fixture.Image,
-				}
-				passes := func(oneIn int, then func()) {
-					f.oneIn = oneIn
-					for range 60 {
-						_, err := r.Reconcile(t.Context(), ctrl.Request{NamespacedName: client.ObjectKeyFromObject(cluster)})
-						if err != nil && f.oneIn == 0 {
-							t.Fatal(err)
-						}
-						then()
+		for from, to := range map[*string]*string{
+			ptr.To("nosuch"): ptr.To("fast"), nil: ptr.To("fast"), ptr.To("slow"): nil,
+		} {
+			t.Run(fmt.Sprint(ptr.Deref(from, "default"), " to ", ptr.Deref(to, "default"), ", one call fails in ", oneIn),
+				func(t *testing.T) {
+					cluster := fixture.Cluster(3)
+					cluster.Spec.NetworkPolicy.Mode = v1.NetworkPolicyDisabled // the client in memory can't apply one
+					cluster.Spec.Storage.StorageClassName = from
+					api := apiInMemory(t, cluster)
+					f := &faults{random: rand.New(rand.NewPCG(1, 3)), seen: map[string]client.Object{}}
+					members := &fakeMembers{}
+					c := &fakeCluster{
+						t:           t,
+						environment: &environment{admin: api, members: members},
+						namespace:   cluster.Namespace,
+						name:        cluster.Name,
 					}
-				}
-				passes(0, c.wait)
-				config := &corev1.ConfigMap{}
-				c.must(c.get(config, "cfg-config"))
-				c.reclass(to)
-				passes(oneIn, c.wait)
-				passes(0, c.wait)
-				if got, want := c.classes(), strings.TrimSuffix(strings.Repeat(ptr.Deref(to, "default")+" ", 4), " "); got != want {
-					t.Fatalf("StatefulSet and claims ask for %s, want %s", got, want)
-				}
-				after := &corev1.ConfigMap{}
-				c.must(c.get(after, "cfg-config"))
-				if after.UID != config.UID || after.Annotations[v1.AnnotationClusterID] != config.Annotations[v1.AnnotationClusterID] {
-					t.Error("it has become another cluster")
-				}
-				c.must(api.DeleteAllOf(t.Context(), &corev1.PersistentVolumeClaim{}, client.InNamespace(c.namespace))) // play makes them with a volume
-				c.must(api.DeleteAllOf(t.Context(), &corev1.Pod{}, client.InNamespace(c.namespace)))
-				g := &group{}
-				passes(0, func() { c.simulate(g) })
-				c.isSettled(g, 3)
-			})
+					r := &Reconciler{
+						Client: f.client(api, true), Live: f.client(api, false), Members: faultyMembers{members, f},
+						Events: &events.FakeRecorder{}, DefaultImage: fixture.Image,
+					}
+					passes := func(oneIn int, then func()) {
+						f.oneIn = oneIn
+						for range 60 {
+							_, err := r.Reconcile(t.Context(), ctrl.Request{NamespacedName: client.ObjectKeyFromObject(cluster)})
+							if err != nil && f.oneIn == 0 {
+								t.Fatal(err)
+							}
+							then()
+						}
+					}
+					passes(0, c.wait)
+					config := &corev1.ConfigMap{}
+					c.must(c.get(config, "cfg-config"))
+					c.reclass(to)
+					passes(oneIn, c.wait)
+					passes(0, c.wait)
+					if got, want :=
+						c.classes(), strings.TrimSuffix(strings.Repeat(ptr.Deref(to, "default")+" ", 4), " "); got != want {
+						t.Fatalf("StatefulSet and claims ask for %s, want %s", got, want)
+					}
+					after := &corev1.ConfigMap{}
+					c.must(c.get(after, "cfg-config"))
+					if after.UID != config.UID ||
+						after.Annotations[v1.AnnotationClusterID] != config.Annotations[v1.AnnotationClusterID] {
+						t.Error("it has become another cluster")
+					}
+					// play makes them with a volume
+					c.must(api.DeleteAllOf(t.Context(), &corev1.PersistentVolumeClaim{}, client.InNamespace(c.namespace)))
+					c.must(api.DeleteAllOf(t.Context(), &corev1.Pod{}, client.InNamespace(c.namespace)))
+					g := &group{}
+					passes(0, func() { c.simulate(g) })
+					c.isSettled(g, 3)
+				})
 		}
 	}
 }
@@ -167,7 +180,11 @@ func TestWrongStorageClassIsCorrectedOnAnAPIServer(t *testing.T) {
 // growingClass makes a StorageClass, which other tests may have made before.
 func (e *environment) growingClass(t *testing.T, name string, growing bool) {
 	t.Helper()
-	class := &storagev1.StorageClass{ObjectMeta: metav1.ObjectMeta{Name: name}, Provisioner: "example.test/none", AllowVolumeExpansion: &growing}
+	class := &storagev1.StorageClass{
+		ObjectMeta:           metav1.ObjectMeta{Name: name},
+		Provisioner:          "example.test/none",
+		AllowVolumeExpansion: &growing,
+	}
 	if err := e.admin.Create(t.Context(), class); err != nil {
 		t.Fatal(err)
 	}
@@ -179,7 +196,9 @@ func TestVolumesGrowOnAnAPIServerIfTheirClassAllowsIt(t *testing.T) {
 	e := apiServer(t)
 	e.growingClass(t, "grows", true)
 	e.growingClass(t, "stays", false)
-	for class, want := range map[string]string{"grows": v1.ReasonAllVolumesBound, "stays": v1.ReasonVolumeExpansionRefused} {
+	for class, want := range map[string]string{
+		"grows": v1.ReasonAllVolumesBound, "stays": v1.ReasonVolumeExpansionRefused,
+	} {
 		t.Run(class, func(t *testing.T) {
 			c := e.create(t, e.namespace(t), v1.RaftClusterSpec{Storage: v1.StorageSpec{StorageClassName: ptr.To(class)}})
 			c.start()
@@ -189,14 +208,17 @@ func TestVolumesGrowOnAnAPIServerIfTheirClassAllowsIt(t *testing.T) {
 			eventually(t, func() string {
 				c.volumes()
 				for _, now := range c.resource().Status.Conditions {
-					if now.Type == v1.ConditionVolumesReady && now.Reason == want && now.ObservedGeneration == c.resource().Generation {
+					if now.Type == v1.ConditionVolumesReady && now.Reason == want &&
+						now.ObservedGeneration == c.resource().Generation {
 						return ""
 					}
 				}
 				return "the volumes have " + c.sizes()
 			})
-			told := c.awaitCondition(v1.ConditionVolumesReady, map[string]metav1.ConditionStatus{"grows": "True", "stays": "False"}[class], want)
-			if (class == "grows" && c.sizes() != "2Gi 2Gi 2Gi") || (class == "stays" && !strings.Contains(told.Message, "must support resize")) {
+			told := c.awaitCondition(v1.ConditionVolumesReady,
+				map[string]metav1.ConditionStatus{"grows": "True", "stays": "False"}[class], want)
+			if (class == "grows" && c.sizes() != "2Gi 2Gi 2Gi") ||
+				(class == "stays" && !strings.Contains(told.Message, "must support resize")) {
 				t.Errorf("the volumes have %s, and %+v is told", c.sizes(), told)
 			}
 			c.awaitCondition(v1.ConditionStalled, metav1.ConditionFalse, v1.ReasonNotStalled)

@@ -28,7 +28,12 @@ func (f *fakeMembers) ChangeStore(_ context.Context, baseURL string, _ Access, c
 		return nil
 	}
 	if change.FeatureLevel > status.Store.MaxFeatureLevel {
-		return &admin.Problem{Status: 409, Code: admin.CodeMemberTooOld, Outcome: admin.OutcomeRejected, Detail: "cfg-2 is too old"}
+		return &admin.Problem{
+			Status:  409,
+			Code:    admin.CodeMemberTooOld,
+			Outcome: admin.OutcomeRejected,
+			Detail:  "cfg-2 is too old",
+		}
 	}
 	status.Store = fixture.ChangedStore(*status.Store, change)
 	f.statuses[baseURL] = &status
@@ -57,7 +62,8 @@ func TestSpecStoreOnAnAPIServer(t *testing.T) {
 	leader.Store = fixture.Store()
 	c.members.set(c.url(0), leader)
 	set := func(store string) {
-		c.must(c.admin.Patch(t.Context(), c.resource(), client.RawPatch("application/merge-patch+json", []byte(`{"spec":{"store":`+store+`}}`))))
+		c.must(c.admin.Patch(t.Context(), c.resource(),
+			client.RawPatch("application/merge-patch+json", []byte(`{"spec":{"store":`+store+`}}`))))
 	}
 	set(`{"history":{"size":"16Mi"},"featureLevel":3}`)
 	refused := c.awaitCondition(v1.ConditionStoreConfigured, metav1.ConditionFalse, v1.ReasonSettingsRefused)

@@ -14,8 +14,11 @@ func TestTrimPod(t *testing.T) {
 		ObjectMeta: metav1.ObjectMeta{Name: "cfg-0", UID: "u", Labels: map[string]string{"a": "b"}},
 		Status:     corev1.PodStatus{Phase: corev1.PodRunning, PodIP: "10.0.0.1"},
 		Spec: corev1.PodSpec{
-			NodeName:   "n1",
-			Containers: []corev1.Container{{Name: "node", Image: "example.test/node:1"}, {Name: "beside", Image: "example.test/mesh:2"}},
+			NodeName: "n1",
+			Containers: []corev1.Container{
+				{Name: "node", Image: "example.test/node:1"},
+				{Name: "beside", Image: "example.test/mesh:2"},
+			},
 		},
 	}
 	full := pod.DeepCopy()

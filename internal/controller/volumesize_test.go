@@ -18,7 +18,9 @@ func TestRefusedExpansionIsLoweredOnAnAPIServer(t *testing.T) {
 	tier.CI(t)
 	e := apiServer(t)
 	e.growingClass(t, "limited", true)
-	c := e.create(t, e.namespace(t), v1.RaftClusterSpec{Replicas: 1, Storage: v1.StorageSpec{StorageClassName: ptr.To("limited")}})
+	c := e.create(t, e.namespace(t), v1.RaftClusterSpec{
+		Replicas: 1, Storage: v1.StorageSpec{StorageClassName: ptr.To("limited")},
+	})
 	c.start()
 	c.awaitCondition(v1.ConditionReady, metav1.ConditionTrue, v1.ReasonAllGood)
 	c.volumes()

@@ -29,7 +29,11 @@ type walkEdit struct {
 // walkEdits are drawn from with equal chances.
 var walkEdits = []walkEdit{
 	{"ask for another size", func(w *walk) { w.editSpec(w.editSize) }},
-	{"ask for another size, twice", func(w *walk) { w.editSpec(w.editSize); w.run(w.random.IntN(8)); w.editSpec(w.editSize) }},
+	{"ask for another size, twice", func(w *walk) {
+		w.editSpec(w.editSize)
+		w.run(w.random.IntN(8))
+		w.editSpec(w.editSize)
+	}},
 	{"ask for an orderly restart", func(w *walk) {
 		at := metav1.NewTime(time.Unix(1_800_000_000+w.nodes.now, 0).UTC())
 		w.editSpec(func(spec *v1.RaftClusterSpec) { spec.RestartedTime = &at })
@@ -85,7 +89,8 @@ var walkEdits = []walkEdit{
 	{"a port of their own, first in the Service", func(w *walk) {
 		service := &corev1.Service{}
 		if w.get(service, w.name) == nil && service.Spec.Ports[0].Name != "theirs" {
-			service.Spec.Ports = append([]corev1.ServicePort{{Name: "theirs", Port: 9000, Protocol: corev1.ProtocolTCP}}, service.Spec.Ports...)
+			service.Spec.Ports = append([]corev1.ServicePort{{Name: "theirs", Port: 9000, Protocol: corev1.ProtocolTCP}},
+				service.Spec.Ports...)
 			w.must(w.admin.Update(w.t.Context(), service))
 		}
 	}},
@@ -112,7 +117,8 @@ var walkEdits = []walkEdit{
 	{"write into the ConfigMap", func(w *walk) {
 		config := &corev1.ConfigMap{}
 		if w.get(config, resources.ConfigMapName(w.name)) == nil && w.nodes.index > 0 {
-			config.Data["node.yaml"] = strings.ReplaceAll(config.Data["node.yaml"], "initial-state: existing", "initial-state: new")
+			config.Data["node.yaml"] = strings.ReplaceAll(config.Data["node.yaml"],
+				"initial-state: existing", "initial-state: new")
 			w.must(w.admin.Update(w.t.Context(), config))
 		}
 	}},
@@ -131,7 +137,8 @@ func (w *walk) editSpec(edit func(*v1.RaftClusterSpec)) {
 	if err != nil && !apierrors.IsInvalid(err) {
 		w.fail("edit the spec: %v", err)
 	}
-	w.tracef("        asked for %d members with image %q, %s", cluster.Spec.Replicas, cluster.Spec.Image.Reference, cluster.Spec.ReconcilePolicy)
+	w.tracef("        asked for %d members with image %q, %s",
+		cluster.Spec.Replicas, cluster.Spec.Image.Reference, cluster.Spec.ReconcilePolicy)
 }
 
 func (w *walk) editSize(spec *v1.RaftClusterSpec) {

@@ -49,7 +49,13 @@ type walkNodes struct {
 }
 
 func newWalkNodes(random *rand.Rand) *walkNodes {
-	return &walkNodes{random: random, up: map[string]walkNode{}, held: map[string]uint64{}, was: map[string]bool{}, heard: map[string]int64{}}
+	return &walkNodes{
+		random: random,
+		up:     map[string]walkNode{},
+		held:   map[string]uint64{},
+		was:    map[string]bool{},
+		heard:  map[string]int64{},
+	}
 }
 
 // voters are the IDs of all voters, and of those that run.
@@ -109,7 +115,8 @@ func (n *walkNodes) tick() {
 		n.leader = slices.MaxFunc(running, func(a, b string) int { return int(n.held[a]) - int(n.held[b]) })
 		n.term++
 		if n.held[n.leader] < n.acknowledged {
-			n.wrong = append(n.wrong, fmt.Sprintf("%s leads with %d entries, and %d were acknowledged", n.leader, n.held[n.leader], n.acknowledged))
+			n.wrong = append(n.wrong, fmt.Sprintf("%s leads with %d entries, and %d were acknowledged",
+				n.leader, n.held[n.leader], n.acknowledged))
 		}
 		for id := range n.held { // what the leader hasn't got is no part of the log any more
 			n.held[id] = min(n.held[id], n.held[n.leader])
@@ -200,11 +207,14 @@ func (n *walkNodes) ChangeMembership(_ context.Context, baseURL string, _ Access
 			MemberID: change.Member.MemberID, Name: change.Member.Name, Address: change.Member.Address, Role: roleLearner})
 		at = len(n.members) - 1
 		n.was[change.Member.MemberID] = true
-	case change.Kind == admin.Promote && at >= 0 && n.members[at].Role == roleLearner && n.held[change.Member.MemberID] >= n.acknowledged:
+	case change.Kind == admin.Promote && at >= 0 && n.members[at].Role == roleLearner &&
+		n.held[change.Member.MemberID] >= n.acknowledged:
 		n.members[at].Role = roleVoter
 	case change.Kind == admin.Remove && at >= 0 && n.members[at].MemberID != n.leader && len(n.members) > 1:
 	default:
-		return &admin.Problem{Status: 409, Code: "refused", Title: "The request is refused", Detail: fmt.Sprintf("%+v", change)}
+		return &admin.Problem{
+			Status: 409, Code: "refused", Title: "The request is refused", Detail: fmt.Sprintf("%+v", change),
+		}
 	}
 	n.index++
 	n.done = append(n.done, fmt.Sprint(change.Kind, " ", n.members[at].Name))

@@ -73,12 +73,15 @@ func (w *walk) missing(replicas int32) string {
 	cluster := w.resource()
 	ready := meta.FindStatusCondition(cluster.Status.Conditions, v1.ConditionReady)
 	reconciling := meta.FindStatusCondition(cluster.Status.Conditions, v1.ConditionReconciling)
-	if ready == nil || ready.Status != "True" || ready.ObservedGeneration != cluster.Generation || reconciling.Status != "False" {
-		return fmt.Sprintf("%+v; %+v; operation %+v; members %+v", ready, reconciling, cluster.Status.Operation, w.nodes.members)
+	if ready == nil || ready.Status != "True" || ready.ObservedGeneration != cluster.Generation ||
+		reconciling.Status != "False" {
+		return fmt.Sprintf("%+v; %+v; operation %+v; members %+v",
+			ready, reconciling, cluster.Status.Operation, w.nodes.members)
 	}
 	voters := w.voterState()
 	if len(voters.healthy) != int(replicas) || len(w.nodes.members) != int(replicas) || cluster.Status.Operation != nil {
-		return fmt.Sprintf("members %+v, of which healthy are %v, operation %+v", w.nodes.members, w.nodes.namesOf(voters.healthy), cluster.Status.Operation)
+		return fmt.Sprintf("members %+v, of which healthy are %v, operation %+v",
+			w.nodes.members, w.nodes.namesOf(voters.healthy), cluster.Status.Operation)
 	}
 	for ordinal := replicas; ordinal < v1.MaxReplicas; ordinal++ {
 		// A volume that was never a member's may stay: somebody has scaled the StatefulSet.
@@ -89,11 +92,13 @@ func (w *walk) missing(replicas int32) string {
 	}
 	for ordinal := range replicas {
 		claim := &corev1.PersistentVolumeClaim{}
-		if err := w.get(claim, resources.ClaimName(w.name, ordinal)); err != nil || isTied(cluster, claim) != goesWithCluster(cluster, claim) {
+		if err := w.get(claim, resources.ClaimName(w.name, ordinal)); err != nil ||
+			isTied(cluster, claim) != goesWithCluster(cluster, claim) {
 			return fmt.Sprintf("volume claim %s belongs to %v (%v)", claim.Name, claim.OwnerReferences, err)
 		}
 		pod := &corev1.Pod{}
-		if err := w.get(pod, resources.PodName(w.name, ordinal)); err != nil || podImage(pod) != cluster.Spec.Image.Reference {
+		if err := w.get(pod, resources.PodName(w.name, ordinal)); err != nil ||
+			podImage(pod) != cluster.Spec.Image.Reference {
 			return fmt.Sprintf("%s runs %q (%v)", pod.Name, podImage(pod), err)
 		}
 	}
@@ -149,7 +154,8 @@ func TestRandomEditsNeverHarmACluster(t *testing.T) {
 			passes, kept, changes = passes+w.passes, kept+w.kept, changes+len(w.nodes.done)
 		})
 	}
-	t.Logf("EVIDENCE %d walks of %d edits: %d passes, %d of them with a quorum to lose, %d changes of the membership", seeds, *walkSteps, passes, kept, changes)
+	t.Logf("EVIDENCE %d walks of %d edits: %d passes, %d of them with a quorum to lose, %d changes of the membership",
+		seeds, *walkSteps, passes, kept, changes)
 }
 
 // TestRandomEditsNeverHarmAClusterOnAnAPIServer takes such walks where the schema
@@ -171,7 +177,13 @@ func TestRandomEditsNeverHarmAClusterOnAnAPIServer(t *testing.T) {
 				t.Fatal(err)
 			}
 			w := newWalk(t, e, cluster, seed, func(w *walk) *Reconciler {
-				return &Reconciler{Client: operator, Live: operator, Members: w.nodes, Events: &events.FakeRecorder{}, DefaultImage: fixture.Image}
+				return &Reconciler{
+					Client:       operator,
+					Live:         operator,
+					Members:      w.nodes,
+					Events:       &events.FakeRecorder{},
+					DefaultImage: fixture.Image,
+				}
 			})
 			w.take(*walkSteps, 0)
 			passes, kept, changes = passes+w.passes, kept+w.kept, changes+len(w.nodes.done)

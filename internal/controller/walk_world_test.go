@@ -73,7 +73,8 @@ func (w *walk) voterState() voterState {
 		s.voters = append(s.voters, member.MemberID)
 		claim, pod := &corev1.PersistentVolumeClaim{}, &corev1.Pod{}
 		ordinal, _ := resources.PodOrdinal(w.name, member.Name)
-		if w.get(claim, resources.ClaimName(w.name, ordinal)) != nil || idOn(claim) != member.MemberID || claim.DeletionTimestamp != nil {
+		if w.get(claim, resources.ClaimName(w.name, ordinal)) != nil ||
+			idOn(claim) != member.MemberID || claim.DeletionTimestamp != nil {
 			continue
 		}
 		s.claims = append(s.claims, member.MemberID)
@@ -94,7 +95,9 @@ func (s voterState) hasQuorum() bool {
 // pass runs one reconcile, and checks that its actions were safe.
 func (w *walk) pass() error {
 	before := w.voterState()
-	_, err := w.reconciler.Reconcile(w.t.Context(), ctrl.Request{NamespacedName: client.ObjectKey{Namespace: w.namespace, Name: w.name}})
+	_, err := w.reconciler.Reconcile(w.t.Context(), ctrl.Request{
+		NamespacedName: client.ObjectKey{Namespace: w.namespace, Name: w.name},
+	})
 	after := w.voterState()
 	w.passes++
 	for _, done := range w.nodes.done[before.changes:] {
@@ -140,7 +143,8 @@ func (w *walk) tick() {
 		w.tickMember(set, ordinal, there)
 	}
 	config := &corev1.ConfigMap{}
-	if w.nodes.index == 0 && there && len(w.nodes.up) == int(*set.Spec.Replicas) && w.get(config, resources.ConfigMapName(w.name)) == nil &&
+	if w.nodes.index == 0 && there && len(w.nodes.up) == int(*set.Spec.Replicas) &&
+		w.get(config, resources.ConfigMapName(w.name)) == nil &&
 		strings.Contains(config.Data["node.yaml"], "initial-state: new") {
 		w.nodes.form(config.Annotations[v1.AnnotationClusterID])
 		w.tracef("%d nodes form cluster %s", len(w.nodes.up), w.nodes.clusterID)
@@ -156,11 +160,13 @@ func (w *walk) observeSet(set *appsv1.StatefulSet) {
 	template, err := json.Marshal(set.Spec.Template)
 	w.must(err)
 	revision := fmt.Sprintf("%s-%x", w.name, sha256.Sum256(template))[:20]
-	if set.Status.UpdateRevision == revision && set.Status.ObservedGeneration == set.Generation && set.Status.Replicas == *set.Spec.Replicas {
+	if set.Status.UpdateRevision == revision && set.Status.ObservedGeneration == set.Generation &&
+		set.Status.Replicas == *set.Spec.Replicas {
 		return
 	}
 	before := set.DeepCopy()
-	set.Status.UpdateRevision, set.Status.ObservedGeneration, set.Status.Replicas = revision, set.Generation, *set.Spec.Replicas
+	set.Status.UpdateRevision, set.Status.ObservedGeneration, set.Status.Replicas =
+		revision, set.Generation, *set.Spec.Replicas
 	w.must(w.admin.Status().Patch(w.t.Context(), set, client.MergeFrom(before)))
 }
 
@@ -265,7 +271,9 @@ func (w *walk) makeWalkPod(set *appsv1.StatefulSet, ordinal int32) {
 	pod.Name, pod.Namespace = resources.PodName(w.name, ordinal), w.namespace
 	pod.Finalizers = []string{kubeletFinalizer}
 	pod.Labels[appsv1.ControllerRevisionHashLabelKey] = set.Status.UpdateRevision
-	pod.OwnerReferences = []metav1.OwnerReference{*metav1.NewControllerRef(set, appsv1.SchemeGroupVersion.WithKind("StatefulSet"))}
+	pod.OwnerReferences = []metav1.OwnerReference{
+		*metav1.NewControllerRef(set, appsv1.SchemeGroupVersion.WithKind("StatefulSet")),
+	}
 	pod.Spec.Volumes = append(pod.Spec.Volumes, corev1.Volume{Name: "data", VolumeSource: corev1.VolumeSource{
 		PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: resources.ClaimName(w.name, ordinal)},
 	}})
@@ -278,7 +286,8 @@ func (w *walk) runNode(url string, pod *corev1.Pod, claim *corev1.PersistentVolu
 	if strings.Contains(podImage(pod), badImage) {
 		delete(w.nodes.up, url)
 		if len(pod.Status.ContainerStatuses) == 0 {
-			w.setPod(pod.Name, corev1.ContainerState{Waiting: &corev1.ContainerStateWaiting{Reason: "ImagePullBackOff"}}, corev1.ConditionFalse)
+			w.setPod(pod.Name, corev1.ContainerState{Waiting: &corev1.ContainerStateWaiting{Reason: "ImagePullBackOff"}},
+				corev1.ConditionFalse)
 		}
 		return
 	}
@@ -295,7 +304,9 @@ func (w *walk) runNode(url string, pod *corev1.Pod, claim *corev1.PersistentVolu
 }
 
 // newWalk makes a cluster of three, without an operator as yet.
-func newWalk(t *testing.T, e *environment, cluster *v1.RaftCluster, seed uint64, operator func(*walk) *Reconciler) *walk {
+func newWalk(
+	t *testing.T, e *environment, cluster *v1.RaftCluster, seed uint64, operator func(*walk) *Reconciler,
+) *walk {
 	t.Helper()
 	random := rand.New(rand.NewPCG(seed, 7))
 	w := &walk{

@@ -50,7 +50,8 @@ func (r *Reconciler) readWarnings(ctx context.Context, o *plan.Observed) error {
 		}
 		o.Warnings[name] = lastEvent(events, func(event eventsv1.Event) bool {
 			// For an expanding PVC, earlier provisioning warnings are obsolete.
-			return event.Type == corev1.EventTypeWarning && (!plan.IsExpanding(claim) || strings.Contains(event.Reason, "Resize"))
+			return event.Type == corev1.EventTypeWarning &&
+				(!plan.IsExpanding(claim) || strings.Contains(event.Reason, "Resize"))
 		}).Note
 	}
 	for _, name := range slices.Sorted(maps.Keys(o.Pods)) {
@@ -83,7 +84,9 @@ func (r *Reconciler) observeCreationFailures(ctx context.Context, o *plan.Observ
 				return err
 			}
 		}
-		note := activeWarning(events, func(event eventsv1.Event) bool { return strings.Contains(event.Note, " Pod "+name+" in ") })
+		note := activeWarning(events, func(event eventsv1.Event) bool {
+			return strings.Contains(event.Note, " Pod "+name+" in ")
+		})
 		if _, reason, ok := strings.Cut(note, " error: "); ok {
 			note = reason
 		}

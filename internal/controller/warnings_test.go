@@ -54,7 +54,8 @@ func (b *fakeEventReader) note(about client.Object, second int64, kind, reason, 
 func TestWarningForMissingPod(t *testing.T) {
 	w, book := observeSettled(t), &fakeEventReader{}
 	w.StatefulSet().UID = "set"
-	book.note(w.StatefulSet(), 10, "Warning", "FailedCreate", `create Pod cfg-1 in StatefulSet cfg failed error: pods "cfg-1" is forbidden: exceeded quota`)
+	book.note(w.StatefulSet(), 10, "Warning", "FailedCreate",
+		`create Pod cfg-1 in StatefulSet cfg failed error: pods "cfg-1" is forbidden: exceeded quota`)
 	book.note(w.StatefulSet(), 11, "Normal", "SuccessfulCreate", "create Pod cfg-0 in StatefulSet cfg successful")
 	if got := warned(t, w, book, "cfg-1"); got != "" || book.asked != 0 {
 		t.Errorf("existing pod: got warning %q after %d List calls, want none", got, book.asked)
@@ -72,7 +73,9 @@ func TestWarningForMissingPod(t *testing.T) {
 func TestWarningForSlowPod(t *testing.T) {
 	w, book := observeSettled(t), &fakeEventReader{}
 	pod := w.Pods["cfg-1"]
-	pod.Status.ContainerStatuses[0].State = corev1.ContainerState{Waiting: &corev1.ContainerStateWaiting{Reason: "ContainerCreating"}}
+	pod.Status.ContainerStatuses[0].State = corev1.ContainerState{
+		Waiting: &corev1.ContainerStateWaiting{Reason: "ContainerCreating"},
+	}
 	pod.Spec.NodeName, pod.CreationTimestamp = "n1", metav1.NewTime(w.Now.Add(-10*time.Second))
 	book.note(pod, 5, "Warning", "FailedScheduling", "0/3 nodes are available")
 	book.note(pod, 6, "Normal", "Scheduled", "assigned to n1")

@@ -67,7 +67,8 @@ func NewConnections(limit int) *Connections { return NewConnectionsWithin(limit,
 func NewConnectionsWithin(limit, served int) *Connections {
 	return &Connections{
 		limit: limit, budget: served * DetachedPerServed, open: map[*limitedConnection]struct{}{},
-		handshakes: make(semaphore, handshakePermits()), waking: make(semaphore, burstPermits), resuming: make(semaphore, burstPermits),
+		handshakes: make(semaphore, handshakePermits()), waking: make(semaphore, burstPermits),
+		resuming: make(semaphore, burstPermits),
 	}
 }
 
@@ -249,7 +250,9 @@ func (c *Connections) removeLocked(lc *limitedConnection) {
 // admit gives a new or detached connection a slot in its server, and evicts others if needed. The caller must
 // close the evicted connections. If wait isn't nil, no slot was free: the caller should retry when wait is
 // closed, or after retryAfter if that is positive.
-func (c *Connections) admit(lc *limitedConnection) (evicted []*limitedConnection, wait <-chan struct{}, retryAfter time.Duration) {
+func (c *Connections) admit(lc *limitedConnection) (
+	evicted []*limitedConnection, wait <-chan struct{}, retryAfter time.Duration,
+) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if !lc.counted && !lc.admitted.IsZero() {

@@ -98,7 +98,9 @@ func TestSlowHandshakesAreAwaitedBelowTheLimit(t *testing.T) {
 	}{"below the limit": {6, 5 * time.Second, 0}, "at the limit": {2, time.Second, 1}} {
 		t.Run(name, func(t *testing.T) {
 			bubble.Test(t, func(t *testing.T) {
-				pipes, server := &pipeListener{others: make(chan net.Conn, 3)}, &http.Server{TLSConfig: &tls.Config{MinVersion: tls.VersionTLS12}}
+				pipes, server := &pipeListener{others: make(chan net.Conn, 3)}, &http.Server{
+					TLSConfig: &tls.Config{MinVersion: tls.VersionTLS12},
+				}
 				bounds := httpserver.NewConnectionsWithin(c.limit, 2)
 				limited := bounds.Listen(server, pipes)
 				defer limited.Close()

@@ -68,7 +68,8 @@ func (l *limitedListener) Accept() (net.Conn, error) {
 	}
 	limitUnsent(conn)
 	lc := &limitedConnection{
-		Conn: conn, connections: l.connections, listener: l, reads: deadline{conn: conn}, writes: deadline{conn: conn, isWrite: true},
+		Conn: conn, connections: l.connections, listener: l, reads: deadline{conn: conn},
+		writes: deadline{conn: conn, isWrite: true},
 	}
 	lc.handshaking.Store(l.secure)
 	if err := l.awaitSlot(lc); err != nil {
@@ -106,7 +107,9 @@ func (l *limitedListener) Close() (err error) {
 	l.closeOnce.Do(func() {
 		close(l.closed)
 		err = l.Listener.Close()
-		for _, lc := range l.connections.oldestFirst(func(lc *limitedConnection) bool { return lc.listener == l && lc.detached && !lc.busy.Load() }) {
+		for _, lc := range l.connections.oldestFirst(func(lc *limitedConnection) bool {
+			return lc.listener == l && lc.detached && !lc.busy.Load()
+		}) {
 			_ = lc.Close()
 		}
 	})

@@ -56,7 +56,8 @@ func (r *reply) WriteHeader(status int) {
 		version = "HTTP/1.0"
 	}
 	out := r.buffer()
-	_, _ = fmt.Fprintf(out, "%s %d %s\r\nDate: %s\r\n", version, status, http.StatusText(status), time.Now().UTC().Format(http.TimeFormat))
+	_, _ = fmt.Fprintf(out, "%s %d %s\r\nDate: %s\r\n",
+		version, status, http.StatusText(status), time.Now().UTC().Format(http.TimeFormat))
 	_ = r.header.Write(out)
 	_, _ = out.WriteString("\r\n")
 	r.header, r.observe = nil, nil // Free both, because the connection may live long.

@@ -57,7 +57,8 @@ func (c *Connections) ShedSlow() int {
 // the memory limit. The caller decrements sendingDetached after the write.
 func (c *Connections) beginDetachedWrite() {
 	const interval = slowAfter / 5
-	for waited := time.Duration(0); c.sendingDetached.Load() > int64(c.budget/DetachedPerServed/2) && waited < 8*slowAfter; waited += interval {
+	for waited := time.Duration(0); c.sendingDetached.Load() > int64(c.budget/DetachedPerServed/2) &&
+		waited < 8*slowAfter; waited += interval {
 		if c.shedding.TryLock() {
 			c.ShedSlow()
 			time.AfterFunc(interval, c.shedding.Unlock)

@@ -170,7 +170,8 @@ func (b *bootstrap) notReadyReason() string {
 	if len(b.names) == 0 {
 		return "looking for the nodes of the cluster"
 	}
-	return fmt.Sprintf("forming the cluster: %d of %d nodes have met (%s)", len(members), len(b.names), strings.Join(names, ", "))
+	return fmt.Sprintf("forming the cluster: %d of %d nodes have met (%s)",
+		len(members), len(b.names), strings.Join(names, ", "))
 }
 
 // announceFunc sends an announcement to one peer and returns the peer's own announcement.
@@ -185,7 +186,9 @@ const (
 
 // run announces this node to its peers until the bootstrap finishes. It returns the first membership, or nil if
 // this node has to wait to be added. It calls onError for each failed announcement.
-func (b *bootstrap) run(ctx context.Context, peers []Peer, announce announceFunc, onError func(Peer, error)) (*raft.Membership, error) {
+func (b *bootstrap) run(
+	ctx context.Context, peers []Peer, announce announceFunc, onError func(Peer, error),
+) (*raft.Membership, error) {
 	b.setInitialPeers(peers)
 	for {
 		if first, decided := b.outcome(); decided {
@@ -227,7 +230,8 @@ func discoverPeers(ctx context.Context, o *Options, progress func(discovery.Prog
 		return o.InitialPeers, nil
 	}
 	resolver, err := discovery.New(discovery.Options{
-		Service: o.DiscoveryService, Name: o.Name, RetryMin: 100 * time.Millisecond, RetryMax: time.Second, Progress: progress,
+		Service: o.DiscoveryService, Name: o.Name, RetryMin: 100 * time.Millisecond,
+		RetryMax: time.Second, Progress: progress,
 	})
 	if err != nil {
 		return nil, err

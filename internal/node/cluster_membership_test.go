@@ -97,7 +97,8 @@ func (c *testCluster) change(kind admin.ChangeKind, member admin.NewMember) *adm
 			return membership
 		}
 		last = err
-		if problem := (*admin.Problem)(nil); !errors.As(err, &problem) || (!problem.Retryable && problem.Code != admin.CodeNotLeader) {
+		if problem := (*admin.Problem)(nil); !errors.As(err, &problem) ||
+			(!problem.Retryable && problem.Code != admin.CodeNotLeader) {
 			break
 		}
 		time.Sleep(50 * time.Millisecond)
@@ -269,7 +270,8 @@ func TestInvalidAdminRequestsReportReason(t *testing.T) {
 	}
 	_, err := c.admin((leader+1)%3).ChangeMembership(t.Context(), admin.Change{Kind: admin.AddLearner, Member: stranger})
 	problem := (*admin.Problem)(nil)
-	if !errors.As(err, &problem) || problem.Code != admin.CodeNotLeader || problem.Leader != status.Name || problem.LeaderID != status.MemberID {
+	if !errors.As(err, &problem) || problem.Code != admin.CodeNotLeader ||
+		problem.Leader != status.Name || problem.LeaderID != status.MemberID {
 		t.Errorf("a follower answers %v, want not_leader with %s", err, status.Name)
 	}
 	if _, err := c.admin(leader).ChangeMembership(t.Context(), admin.Change{

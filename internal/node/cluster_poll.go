@@ -56,7 +56,8 @@ func reportOf(b *wire.Bootstrap) memberReport {
 		version: b.Version, appliedIndex: b.AppliedIndex, purgedRevision: b.PurgedRevision, purgeDetail: b.PurgeDetail,
 		staleCause: b.StaleCause, stalenessMillis: b.StalenessMillis,
 		forked: b.Forked, forkBackups: b.ForkBackups,
-		memoryUsedBytes: int64(min(b.MemoryUsedBytes, math.MaxInt64)), volumeUsedBytes: int64(min(b.VolumeUsedBytes, math.MaxInt64)),
+		memoryUsedBytes: int64(min(b.MemoryUsedBytes, math.MaxInt64)),
+		volumeUsedBytes: int64(min(b.VolumeUsedBytes, math.MaxInt64)),
 		limits: sizing.Limits{
 			MemoryBytes: int64(min(b.MemoryBytes, math.MaxInt64)), VolumeBytes: int64(min(b.VolumeBytes, math.MaxInt64)),
 		},
@@ -120,7 +121,9 @@ func (r *reportCache) get(id raft.MemberID) (latest memberReport, reachable *boo
 }
 
 // merge adds updates to the cache, drops the reports of former members and returns a copy of the result.
-func (r *reportCache) merge(members []raft.Member, updates map[raft.MemberID]memberReport) map[raft.MemberID]memberReport {
+func (r *reportCache) merge(
+	members []raft.Member, updates map[raft.MemberID]memberReport,
+) map[raft.MemberID]memberReport {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	merged := map[raft.MemberID]memberReport{}
@@ -164,7 +167,9 @@ func (s *statusPoller) poll(parent context.Context, members []raft.Member) map[r
 
 // pollNow implements httpapi.Options.Survey. Concurrent callers share one poll.
 func (s *statusPoller) pollNow(ctx context.Context) {
-	_, _, _ = s.onDemand.Do("", func() (any, error) { return s.poll(context.WithoutCancel(ctx), s.replicator.members()), nil })
+	_, _, _ = s.onDemand.Do("", func() (any, error) {
+		return s.poll(context.WithoutCancel(ctx), s.replicator.members()), nil
+	})
 }
 
 // smallestLimits returns the smallest memory and volume among this node and the members' latest reports.

@@ -58,7 +58,8 @@ func TestASurveyOnRequestFindsAStoppedMemberAtOnce(t *testing.T) {
 	c.stop(2)
 	_, body := sendRequest(t, http.MethodGet, "http://"+c.at(0, 0)+"/v1/cluster?survey=1", "")
 	var status httpapi.ClusterStatus
-	if json.Unmarshal([]byte(body), &status) != nil || len(status.Members) != 3 || status.Members[2].Reachable == nil || *status.Members[2].Reachable {
+	if json.Unmarshal([]byte(body), &status) != nil || len(status.Members) != 3 ||
+		status.Members[2].Reachable == nil || *status.Members[2].Reachable {
 		t.Errorf("after the third member has stopped, the first answers %s", body)
 	}
 }

@@ -51,7 +51,8 @@ func (n *node) watchRemoval(ctx context.Context, running *replica.Replica) {
 		}
 		lifecycle := n.lifecycleState()
 		if lifecycle == admin.StateRemoved && before != lifecycle {
-			n.options.Logger.Warn("this member was removed from the cluster; it no longer serves clients", "member", n.self.ID.String())
+			n.options.Logger.Warn("this member was removed from the cluster; it no longer serves clients",
+				"member", n.self.ID.String())
 		}
 		before = lifecycle
 		if !bounded.SleepAligned(ctx, removalCheckInterval) {

@@ -24,8 +24,10 @@ import (
 const keyFileInterval = time.Second
 
 var (
-	encryptionCurrentSample = metric.Gauge("conclave_encryption_current", "1 while the first key encrypts every file; 0 otherwise, and without encryption.")
-	keysMissingSample       = metric.Gauge("conclave_encryption_keys_missing", "Keys that the node's files need and its key file lacks.")
+	encryptionCurrentSample = metric.Gauge("conclave_encryption_current",
+		"1 while the first key encrypts every file; 0 otherwise, and without encryption.")
+	keysMissingSample = metric.Gauge("conclave_encryption_keys_missing",
+		"Keys that the node's files need and its key file lacks.")
 )
 
 // readKeys reads the file of --encryption-key-file. Without one, it returns no keys.

@@ -96,7 +96,8 @@ func TestEnableEncryptionUnderLoad(t *testing.T) {
 		writeKeys(t, keyFile+"-wrong", diskkey.Key{2})
 		o := c.options(0)
 		o.EncryptionKeyFile = file
-		if err := Run(t.Context(), o, nil); err == nil || ExitCode(err) != 1 || !strings.Contains(err.Error(), key.Fingerprint()) {
+		if err := Run(t.Context(), o, nil); err == nil || ExitCode(err) != 1 ||
+			!strings.Contains(err.Error(), key.Fingerprint()) {
 			t.Errorf("a start with the key file %q: %v", file, err)
 		}
 	}

@@ -21,7 +21,8 @@ func TestAFailingRewriteEndsWhenItIsNoLongerNeeded(t *testing.T) {
 		t.Fatal(err)
 	}
 	failures := 0
-	if !(&node{log: log}).rewrite(t.Context(), nil, func() bool { return failures == 0 }, func(error) { failures++ }) || failures != 1 {
+	if !(&node{log: log}).rewrite(t.Context(), nil, func() bool { return failures == 0 }, func(error) { failures++ }) ||
+		failures != 1 {
 		t.Errorf("the rewrite didn't end after its first failure, but after %d", failures)
 	}
 }

@@ -90,7 +90,8 @@ func runExamples(t *testing.T, examples []pageExample, addresses *strings.Replac
 	const mark = "\n-- the end of the example at line %d --\n"
 	var script strings.Builder
 	for _, e := range examples {
-		fmt.Fprintf(&script, "%s\nprintf '%s'\n", addresses.Replace(e.script), strings.ReplaceAll(fmt.Sprintf(mark, e.line), "\n", `\n`))
+		fmt.Fprintf(&script, "%s\nprintf '%s'\n",
+			addresses.Replace(e.script), strings.ReplaceAll(fmt.Sprintf(mark, e.line), "\n", `\n`))
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 	defer cancel()

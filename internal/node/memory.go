@@ -37,7 +37,8 @@ type memoryBudget struct {
 func (m *memoryBudget) storeOptions() config.MemoryOptions {
 	b := m.options.budgets()
 	return config.MemoryOptions{
-		MaxStateBytes: b.StateBytes, MaxKeptBytes: b.IdempotencyBytes, MaxCachedSchemaBytes: b.SchemaBytes, Reserve: m.reserve,
+		MaxStateBytes: b.StateBytes, MaxKeptBytes: b.IdempotencyBytes,
+		MaxCachedSchemaBytes: b.SchemaBytes, Reserve: m.reserve,
 	}
 }
 
@@ -90,7 +91,8 @@ func (m *memoryBudget) Shed(lasted time.Duration, critical bool) {
 // status returns the node's limits and usage.
 func (m *memoryBudget) status() *admin.Capacity {
 	c := &admin.Capacity{
-		MemoryLimitBytes: m.options.MemoryLimit, StateBytes: m.state.View().StateBytes(), StateLimitBytes: m.options.budgets().StateBytes,
+		MemoryLimitBytes: m.options.MemoryLimit, StateBytes: m.state.View().StateBytes(),
+		StateLimitBytes: m.options.budgets().StateBytes,
 	}
 	c.VolumeBytes, c.VolumeFreeBytes = m.options.volume()
 	return c

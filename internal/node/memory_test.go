@@ -85,7 +85,8 @@ func TestIdleClientsAreShedOnlyUnderLastingOrCriticalPressure(t *testing.T) {
 			m := budgetWithIdleClients(t, 8)
 			m.Shed(c.lasted, c.critical)
 			if open, _ := m.ports.Connections.Open(); open != 8-c.closed || m.shedConnections.Load() != uint64(c.closed) {
-				t.Errorf("%d of 8 connections are open and %d count as shed, want %d shed", open, m.shedConnections.Load(), c.closed)
+				t.Errorf("%d of 8 connections are open and %d count as shed, want %d shed",
+					open, m.shedConnections.Load(), c.closed)
 			}
 		})
 	}

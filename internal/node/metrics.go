@@ -60,11 +60,13 @@ func (m *metrics) observeSave(r badgerlog.SaveReport) {
 }
 
 var (
-	buildSample    = metric.Gauge("conclave_build_info", "Always 1. The labels name the version of the program and of Go.", "goversion", "version")
+	buildSample = metric.Gauge("conclave_build_info", "Always 1. The labels name the version of the program and of Go.",
+		"goversion", "version")
 	readySample    = metric.Gauge("conclave_ready", "1 while the node is ready for clients.")
 	revisionSample = metric.Gauge("conclave_store_revision", "Revision of the store on this node.")
 	keysSample     = metric.Gauge("conclave_store_keys", "Keys in the store.")
-	liveSample     = metric.Gauge("conclave_store_live_bytes", "Bytes of the keys and values in the store, as quotas count them.")
+	liveSample     = metric.Gauge("conclave_store_live_bytes",
+		"Bytes of the keys and values in the store, as quotas count them.")
 )
 
 // Describe implements prometheus.Collector. A node that forms its cluster has

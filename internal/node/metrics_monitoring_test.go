@@ -20,7 +20,8 @@ func TestDashboardAndAlertsQueryWhatNodesExport(t *testing.T) {
 	for i := range 3 {
 		c.stop(i)
 	}
-	for _, condition := range []string{"withdrawn", "overdue", "halted", "held"} { // Only a channel in trouble has a series.
+	// Only a channel in trouble has a series.
+	for _, condition := range []string{"withdrawn", "overdue", "halted", "held"} {
 		scrapes += `conclave_channel_condition{channel="live",condition="` + condition + `",store_namespace="pay"} 1` + "\n"
 	}
 	if err := promql.CheckShipped("../../config/monitoring", promql.Node, scrapes); err != nil {

@@ -18,19 +18,31 @@ var (
 	snapshotTimeSample  = metric.Gauge("conclave_snapshot_last_seconds", "Duration of the last snapshot.")
 	snapshotSizeSample  = metric.Gauge("conclave_snapshot_last_bytes", "Size of the last snapshot.")
 
-	connectedSample     = metric.Gauge("conclave_peer_connected", "1 while the control and log connections to the peer are both open.", "peer", "member")
-	roundTripSample     = metric.Gauge("conclave_peer_round_trip_seconds", "Round-trip time of the last ping to the peer.", "peer", "member")
-	connectsSample      = metric.Counter("conclave_peer_connects_total", "Connections made to the peer.", "peer", "member")
-	sentSample          = metric.Counter("conclave_peer_sent_total", "Messages sent to the peer.", "peer", "member")
-	peerReceivedSample  = metric.Counter("conclave_peer_received_total", "Messages received from the peer.", "peer", "member")
-	peerDroppedSample   = metric.Counter("conclave_peer_dropped_total", "Messages to the peer that were dropped, by reason: full, unreachable or too_large.", "peer", "member", "reason")
-	waitingSample       = metric.Gauge("conclave_peer_queue_messages", "Messages in the peer's send queue.", "peer", "member")
-	waitingBytesSample  = metric.Gauge("conclave_peer_queue_bytes", "Bytes in the peer's send queue.", "peer", "member")
-	trafficSample       = metric.Counter("conclave_peer_traffic_bytes_total", "Bytes sent to or received from the peer.", "peer", "member", "direction")
-	peerSnapshotsSample = metric.Counter("conclave_peer_snapshots_total", "Complete snapshots sent to or received from the peer.", "peer", "member", "direction")
-	acceptedSample      = metric.Gauge("conclave_peer_connections", "Open inbound connections from peers.")
-	refusedSample       = metric.Counter("conclave_peer_refused_total", "Inbound peer connections refused, by reason: handshake or limit.", "reason")
-	undeliveredSample   = metric.Counter("conclave_peer_undelivered_total", "Messages dropped because their recipient is no usable peer.")
+	connectedSample = metric.Gauge("conclave_peer_connected",
+		"1 while the control and log connections to the peer are both open.",
+		"peer", "member")
+	roundTripSample = metric.Gauge("conclave_peer_round_trip_seconds",
+		"Round-trip time of the last ping to the peer.", "peer", "member")
+	connectsSample     = metric.Counter("conclave_peer_connects_total", "Connections made to the peer.", "peer", "member")
+	sentSample         = metric.Counter("conclave_peer_sent_total", "Messages sent to the peer.", "peer", "member")
+	peerReceivedSample = metric.Counter("conclave_peer_received_total",
+		"Messages received from the peer.", "peer", "member")
+	peerDroppedSample = metric.Counter("conclave_peer_dropped_total",
+		"Messages to the peer that were dropped, by reason: full, unreachable or too_large.",
+		"peer", "member", "reason")
+	waitingSample = metric.Gauge("conclave_peer_queue_messages",
+		"Messages in the peer's send queue.", "peer", "member")
+	waitingBytesSample = metric.Gauge("conclave_peer_queue_bytes", "Bytes in the peer's send queue.", "peer", "member")
+	trafficSample      = metric.Counter("conclave_peer_traffic_bytes_total",
+		"Bytes sent to or received from the peer.", "peer", "member", "direction")
+	peerSnapshotsSample = metric.Counter("conclave_peer_snapshots_total",
+		"Complete snapshots sent to or received from the peer.", "peer", "member", "direction")
+	acceptedSample = metric.Gauge("conclave_peer_connections", "Open inbound connections from peers.")
+	refusedSample  = metric.Counter("conclave_peer_refused_total",
+		"Inbound peer connections refused, by reason: handshake or limit.",
+		"reason")
+	undeliveredSample = metric.Counter("conclave_peer_undelivered_total",
+		"Messages dropped because their recipient is no usable peer.")
 )
 
 // collectPeers reports the transport's statistics. It omits former members, which limits the label values.

@@ -62,15 +62,22 @@ var coreSamples = []struct {
 }
 
 var (
-	transfersSample = metric.Counter("conclave_raft_transfers_total", "Leadership transfers by this node, by result: done or failed.", "result")
-	lagSample       = metric.Gauge("conclave_raft_follower_lag_entries", "Log entries that the follower hasn't acknowledged. Only the leader reports it.", "peer", "member")
-	contactSample   = metric.Gauge("conclave_raft_follower_contact_seconds", "Time since the follower's last message. Only the leader reports it.", "peer", "member")
+	transfersSample = metric.Counter("conclave_raft_transfers_total",
+		"Leadership transfers by this node, by result: done or failed.",
+		"result")
+	lagSample = metric.Gauge("conclave_raft_follower_lag_entries",
+		"Log entries that the follower hasn't acknowledged. Only the leader reports it.",
+		"peer", "member")
+	contactSample = metric.Gauge("conclave_raft_follower_contact_seconds",
+		"Time since the follower's last message. Only the leader reports it.",
+		"peer", "member")
 
 	appliedSample  = metric.Gauge("conclave_raft_applied_index", "Last index applied to the store.")
 	changesSample  = metric.Counter("conclave_raft_leader_changes_total", "Leader changes that this node has seen.")
 	lengthSample   = metric.Gauge("conclave_queue_length", "Current length of an internal queue.", "queue")
 	capacitySample = metric.Gauge("conclave_queue_capacity", "Capacity of an internal queue.", "queue")
-	droppedSample  = metric.Counter("conclave_raft_received_dropped_total", "Received messages dropped because the queue was full.")
+	droppedSample  = metric.Counter("conclave_raft_received_dropped_total",
+		"Received messages dropped because the queue was full.")
 )
 
 // collectCore emits the metrics that come from the Raft core's status.

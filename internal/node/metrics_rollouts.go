@@ -14,10 +14,13 @@ import (
 const maxConditions = 100
 
 var (
-	runningRolloutsSample   = metric.Gauge("conclave_rollouts_running", "Channels whose rollout is running.")
-	overdueRolloutsSample   = metric.Gauge("conclave_rollouts_overdue", "Running rollouts that are older than all their steps may take.")
-	withdrawnRolloutsSample = metric.Gauge("conclave_rollouts_withdrawn", "Channels whose last rollout was withdrawn in the past 15 minutes.")
-	channelConditionSample  = metric.Gauge("conclave_channel_condition", "1 for each channel that is withdrawn, overdue, halted or held; at most 100 series.",
+	runningRolloutsSample = metric.Gauge("conclave_rollouts_running", "Channels whose rollout is running.")
+	overdueRolloutsSample = metric.Gauge("conclave_rollouts_overdue",
+		"Running rollouts that are older than all their steps may take.")
+	withdrawnRolloutsSample = metric.Gauge("conclave_rollouts_withdrawn",
+		"Channels whose last rollout was withdrawn in the past 15 minutes.")
+	channelConditionSample = metric.Gauge("conclave_channel_condition",
+		"1 for each channel that is withdrawn, overdue, halted or held; at most 100 series.",
 		"store_namespace", "channel", "condition")
 )
 

@@ -130,15 +130,33 @@ func (n *node) prepare() (err error) {
 	n.metrics = newMetrics(n)
 	n.replicator = &replicator{self: &n.self}
 	n.memory = &memoryBudget{options: o, state: n.state, ports: n.ports}
-	n.network = &peers.Network{Self: &n.self, Replica: &n.replicator.replica, DataDir: o.DataDir, MemoryLimit: o.MemoryLimit, Logger: o.Logger}
+	n.network = &peers.Network{
+		Self:        &n.self,
+		Replica:     &n.replicator.replica,
+		DataDir:     o.DataDir,
+		MemoryLimit: o.MemoryLimit,
+		Logger:      o.Logger,
+	}
 	n.network.Health = n.health
 	n.staleness = staleness.NewMonitor(monitoredMember{n}, staleness.Threshold(o.ElectionTimeoutMax), o.Logger)
 	n.forwarder = n.newForwarder()
-	n.poller = &statusPoller{options: o, self: &n.self, replicator: n.replicator, network: n.network, staleness: n.reportedStaleness}
+	n.poller = &statusPoller{
+		options:    o,
+		self:       &n.self,
+		replicator: n.replicator,
+		network:    n.network,
+		staleness:  n.reportedStaleness,
+	}
 	n.purger = &diskPurger{state: n.state, logger: o.Logger, poller: n.poller, pollSemaphore: make(chan struct{}, 1)}
 	n.poller.purger = n.purger
 	n.poller.forkBackups = n.forkBackupPaths
-	n.settings = &storeSettings{options: o, state: n.state, replicator: n.replicator, poller: n.poller, setupDone: make(chan struct{})}
+	n.settings = &storeSettings{
+		options:    o,
+		state:      n.state,
+		replicator: n.replicator,
+		poller:     n.poller,
+		setupDone:  make(chan struct{}),
+	}
 	n.store, err = config.NewStore(n.state, n.replicator, config.StoreOptions{
 		MaxWatches: n.ports.MaxWatches(), Ready: n.checkServable, Parked: n.replicator.checkParked,
 		Memory: n.memory.storeOptions(), BeforeFirstWrite: n.settings.awaitSetup,
@@ -148,7 +166,14 @@ func (n *node) prepare() (err error) {
 	}
 	n.settings.store = n.store
 	n.rollouts = n.newRolloutDriver()
-	n.accessMode = &minimumAccessMode{options: o, state: n.state, store: n.store, replicator: n.replicator, settings: n.settings, ports: n.ports}
+	n.accessMode = &minimumAccessMode{
+		options:    o,
+		state:      n.state,
+		store:      n.store,
+		replicator: n.replicator,
+		settings:   n.settings,
+		ports:      n.ports,
+	}
 	ops, err := n.newOperationsAPI() // It refuses a bad token file, which Open would only log.
 	if err != nil {
 		return err

@@ -222,7 +222,8 @@ func TestABoundedReadIsServedWithinItsBoundAndNoLongerWithoutAQuorum(t *testing.
 		c.start(i)
 	}
 	c.await(0, 2, "/readyz", http.StatusOK, "")
-	if code, body := sendRequest(t, http.MethodPut, "http://"+c.at(0, 0)+"/v1/kv/test/key", "v"); code != http.StatusCreated {
+	if code, body := sendRequest(t, http.MethodPut, "http://"+c.at(0, 0)+"/v1/kv/test/key",
+		"v"); code != http.StatusCreated {
 		t.Fatalf("PUT: %d %s", code, body)
 	}
 	const young, old = "/v1/kv/test/key?consistency=bounded&max-staleness=0s", "/v1/kv/test/key?consistency=bounded&max-staleness=1h"
@@ -266,7 +267,8 @@ func TestWipedNodeWaitsToBeAddedAndTheOthersGoOn(t *testing.T) {
 	}
 	c.start(2)
 	c.await(2, 2, "/readyz", http.StatusServiceUnavailable, "waiting to be added")
-	if code, body := sendRequest(t, http.MethodPut, "http://"+c.at(0, 0)+"/v1/kv/test/key", "v"); code != http.StatusCreated {
+	if code, body := sendRequest(t, http.MethodPut, "http://"+c.at(0, 0)+"/v1/kv/test/key",
+		"v"); code != http.StatusCreated {
 		t.Errorf("PUT at the others: %d %s", code, body)
 	}
 	for i := range 3 {

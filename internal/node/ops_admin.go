@@ -57,7 +57,8 @@ func parseChange(request admin.Change) (raft.Change, error) {
 		change.Kind = raft.AddLearner
 		change.Member.Name, change.Member.Address = request.Member.Name, request.Member.Address
 		if !isName(request.Member.Name) {
-			return raft.Change{}, invalidChange("name: %q is invalid; use up to 63 lower-case letters, digits and inner hyphens", request.Member.Name)
+			return raft.Change{}, invalidChange("name: %q is invalid; use up to 63 lower-case letters, digits and inner hyphens",
+				request.Member.Name)
 		}
 		if !isPeerAddress(request.Member.Address) {
 			return raft.Change{}, invalidChange("address: %.300q is not host:port", request.Member.Address)
@@ -74,7 +75,9 @@ func parseChange(request admin.Change) (raft.Change, error) {
 
 // checkQuorumAfterRemoval returns an error if too few of the remaining voters are reachable to commit a voter's
 // removal. The cluster would be stuck in joint consensus, which also blocks every later change that might help.
-func checkQuorumAfterRemoval(ctx context.Context, running *replica.Replica, leaving raft.MemberID, timeout time.Duration) error {
+func checkQuorumAfterRemoval(
+	ctx context.Context, running *replica.Replica, leaving raft.MemberID, timeout time.Duration,
+) error {
 	core, err := running.Status(ctx)
 	if err != nil || !core.Membership.IsVoter(leaving) {
 		return nil // The Raft core still validates the change.
@@ -94,7 +97,8 @@ func checkQuorumAfterRemoval(ctx context.Context, running *replica.Replica, leav
 	}
 	return &admin.Problem{
 		Status: http.StatusConflict, Code: "would_lose_quorum", Title: "The change would lose the quorum",
-		Detail: fmt.Sprintf("of the %d remaining voters, %d are reachable; restore or remove an unreachable voter first", staying, responded),
+		Detail: fmt.Sprintf("of the %d remaining voters, %d are reachable; restore or remove an unreachable voter first",
+			staying, responded),
 	}
 }
 
@@ -261,17 +265,33 @@ func (o operations) replicaProblem(err error) error {
 	case errors.Is(err, replica.ErrOutcomeUnknown):
 		return &admin.Problem{
 			Status: http.StatusGatewayTimeout, Code: admin.CodeOutcomeUnknown, Outcome: admin.OutcomeUnknown,
-			Title: "The outcome of the request is unknown", Detail: "the request may still take effect; check /admin/v1/status before you retry",
+			Title:  "The outcome of the request is unknown",
+			Detail: "the request may still take effect; check /admin/v1/status before you retry",
 		}
 	case errors.Is(err, replica.ErrOverloaded):
-		return &admin.Problem{Status: http.StatusServiceUnavailable, Code: "overloaded", Title: "The node is overloaded", Retryable: true,
-			Detail: "retry later"}
+		return &admin.Problem{
+			Status:    http.StatusServiceUnavailable,
+			Code:      "overloaded",
+			Title:     "The node is overloaded",
+			Retryable: true,
+			Detail:    "retry later",
+		}
 	case errors.Is(err, replica.ErrParked):
-		return &admin.Problem{Status: http.StatusServiceUnavailable, Code: "parked", Title: "The node is parked", Retryable: true,
-			Detail: "its state differs from the majority's; use another node"}
+		return &admin.Problem{
+			Status:    http.StatusServiceUnavailable,
+			Code:      "parked",
+			Title:     "The node is parked",
+			Retryable: true,
+			Detail:    "its state differs from the majority's; use another node",
+		}
 	case errors.Is(err, replica.ErrStopping):
-		return &admin.Problem{Status: http.StatusServiceUnavailable, Code: "stopping", Title: "The node is stopping", Retryable: true,
-			Detail: "use another node"}
+		return &admin.Problem{
+			Status:    http.StatusServiceUnavailable,
+			Code:      "stopping",
+			Title:     "The node is stopping",
+			Retryable: true,
+			Detail:    "use another node",
+		}
 	}
 	return err
 }
@@ -281,18 +301,22 @@ var rejectionDetails = map[raft.Reason]struct {
 	code, advice string
 	retryable    bool
 }{
-	raft.ReasonNotReady:          {"not_ready", "the leader was just elected; retry", true},
-	raft.ReasonTransferring:      {"transferring", "retry at the next leader", true},
-	raft.ReasonChangePending:     {"change_pending", "retry when the current membership change is complete", true},
-	raft.ReasonNotMember:         {"not_member", "conclave members list shows the members and their IDs", false},
-	raft.ReasonAlreadyMember:     {"already_member", "remove the voter of the same name first, then promote this member", false},
-	raft.ReasonNotCaughtUp:       {"not_caught_up", "the member is still receiving the log or a snapshot; retry later", true},
-	raft.ReasonNoContact:         {"no_contact", "check that the member runs and that its address is correct", true},
-	raft.ReasonLastVoter:         {"last_voter", "add and promote another member first", false},
-	raft.ReasonTooManyMembers:    {"too_many_members", "remove a member first", false},
-	raft.ReasonParked:            {"parked", "the member's state is being replaced by a snapshot; retry later", true},
-	raft.ReasonTransferFailed:    {"transfer_failed", "this node remains the leader; try another voter", true},
-	raft.ReasonMembershipChanged: {admin.CodeMembershipChanged, "read /admin/v1/status again and send its membershipIndex in If-Match", false},
+	raft.ReasonNotReady:      {"not_ready", "the leader was just elected; retry", true},
+	raft.ReasonTransferring:  {"transferring", "retry at the next leader", true},
+	raft.ReasonChangePending: {"change_pending", "retry when the current membership change is complete", true},
+	raft.ReasonNotMember:     {"not_member", "conclave members list shows the members and their IDs", false},
+	raft.ReasonAlreadyMember: {"already_member", "remove the voter of the same name first, then promote this member",
+		false},
+	raft.ReasonNotCaughtUp: {"not_caught_up", "the member is still receiving the log or a snapshot; retry later",
+		true},
+	raft.ReasonNoContact:      {"no_contact", "check that the member runs and that its address is correct", true},
+	raft.ReasonLastVoter:      {"last_voter", "add and promote another member first", false},
+	raft.ReasonTooManyMembers: {"too_many_members", "remove a member first", false},
+	raft.ReasonParked:         {"parked", "the member's state is being replaced by a snapshot; retry later", true},
+	raft.ReasonTransferFailed: {"transfer_failed", "this node remains the leader; try another voter", true},
+	raft.ReasonMembershipChanged: {admin.CodeMembershipChanged,
+		"read /admin/v1/status again and send its membershipIndex in If-Match",
+		false},
 }
 
 // rejectionProblem returns the error response for a request that Raft has rejected.

@@ -114,7 +114,9 @@ func (n *node) serveWithoutLeader(ctx context.Context, running *replica.Replica)
 
 // isolationReason explains why a quorum may be working without this member. It returns "" if the replies to the
 // member's probes indicate that the quorum is lost.
-func isolationReason(self raft.MemberID, m *raft.Membership, replies map[raft.MemberID]wire.Gossip, waited time.Duration) string {
+func isolationReason(
+	self raft.MemberID, m *raft.Membership, replies map[raft.MemberID]wire.Gossip, waited time.Duration,
+) string {
 	var unknown []string
 	for _, peer := range m.Members {
 		reply, answered := replies[peer.ID]
@@ -129,7 +131,8 @@ func isolationReason(self raft.MemberID, m *raft.Membership, replies map[raft.Me
 		}
 	}
 	if len(unknown) > len(m.Voters)/2 && waited < staleDNSTimeout {
-		return fmt.Sprintf("out of touch: %s may have a leader; waiting up to %v for DNS caches to expire", strings.Join(unknown, ", "), staleDNSTimeout)
+		return fmt.Sprintf("out of touch: %s may have a leader; waiting up to %v for DNS caches to expire",
+			strings.Join(unknown, ", "), staleDNSTimeout)
 	}
 	return ""
 }

@@ -239,12 +239,18 @@ func (o Options) Validate() error {
 // validateListeners checks the listen addresses and the TLS options that they need.
 func (o Options) validateListeners() []error {
 	var errs []error
-	for _, listener := range []struct{ flag, address string }{{"http", o.HTTP}, {"https", o.HTTPS}, {"peer", o.Peer}, {"ops", o.Ops}} {
+	for _, listener := range []struct{ flag, address string }{
+		{"http", o.HTTP},
+		{"https", o.HTTPS},
+		{"peer", o.Peer},
+		{"ops", o.Ops},
+	} {
 		if (listener.flag == "https" && o.HTTPS == "") || (listener.flag == "http" && o.HTTP == Off) {
 			continue
 		}
 		if _, _, err := net.SplitHostPort(listener.address); err != nil {
-			errs = append(errs, fmt.Errorf("%s: %q is not a listen address; use host:port or :port", listener.flag, listener.address))
+			errs = append(errs, fmt.Errorf("%s: %q is not a listen address; use host:port or :port",
+				listener.flag, listener.address))
 		}
 	}
 	if o.HTTPS != "" && o.ClientTLS == "" {
@@ -263,7 +269,8 @@ func (o Options) validateListeners() []error {
 func (o Options) validatePeers() []error {
 	var errs []error
 	switch exists := o.InitialState == InitialExisting; {
-	case len(o.InitialPeers) > 0 && o.DiscoveryService != "", !exists && len(o.InitialPeers) == 0 && o.DiscoveryService == "":
+	case len(o.InitialPeers) > 0 && o.DiscoveryService != "",
+		!exists && len(o.InitialPeers) == 0 && o.DiscoveryService == "":
 		return []error{errors.New("initial-peers, discovery-service: set exactly one of them")}
 	case len(o.InitialPeers) == 0 && o.DiscoveryService == "":
 		if o.ClusterID == "" {
@@ -282,7 +289,8 @@ func (o Options) validatePeers() []error {
 		return errs
 	}
 	if o.InitialMembers != 0 && o.InitialMembers != len(o.InitialPeers) {
-		errs = append(errs, fmt.Errorf("initial-members: %d, but initial-peers names %d", o.InitialMembers, len(o.InitialPeers)))
+		errs = append(errs, fmt.Errorf("initial-members: %d, but initial-peers names %d",
+			o.InitialMembers, len(o.InitialPeers)))
 	}
 	names := map[string]bool{}
 	for _, p := range o.InitialPeers {

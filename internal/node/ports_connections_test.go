@@ -25,8 +25,13 @@ func TestHealthAndMetricsAnswerDuringAFloodOfConnections(t *testing.T) {
 		}
 	}
 	for range 5 {
-		for path, says := range map[string]string{"/livez": "ok", "/readyz": "ok", "/metrics": `conclave_http_connections_displaced_total{port="ops"}`} {
-			if status, body := sendRequest(t, http.MethodGet, "http://"+c.at(0, 2)+path, ""); status != http.StatusOK || !strings.Contains(body, says) {
+		for path, says := range map[string]string{
+			"/livez":   "ok",
+			"/readyz":  "ok",
+			"/metrics": `conclave_http_connections_displaced_total{port="ops"}`,
+		} {
+			if status, body := sendRequest(t, http.MethodGet, "http://"+c.at(0, 2)+path, ""); status != http.StatusOK ||
+				!strings.Contains(body, says) {
 				t.Errorf("GET %s = %d %.100s", path, status, body)
 			}
 		}

@@ -110,5 +110,8 @@ func (k *keyring) caller(r *pki.Request, authorities ...*pki.CA) *http.Client {
 		}
 		config.Certificates = []tls.Certificate{both}
 	}
-	return &http.Client{Transport: &http.Transport{TLSClientConfig: config, DisableKeepAlives: true}, Timeout: 20 * time.Second}
+	return &http.Client{
+		Transport: &http.Transport{TLSClientConfig: config, DisableKeepAlives: true},
+		Timeout:   20 * time.Second,
+	}
 }

@@ -39,7 +39,8 @@ func sendWithClient(t *testing.T, client *http.Client, method, url, body string)
 func (k *keyring) awaitExpiry(i int, end time.Time) {
 	k.t.Helper()
 	for _, port := range []string{"peer", "client"} {
-		k.await(i, 2, "/metrics", http.StatusOK, fmt.Sprintf("conclave_certificate_expiry_seconds{port=%q} %v\n", port, float64(end.Unix())))
+		k.await(i, 2, "/metrics", http.StatusOK,
+			fmt.Sprintf("conclave_certificate_expiry_seconds{port=%q} %v\n", port, float64(end.Unix())))
 		k.await(i, 2, "/metrics", http.StatusOK, fmt.Sprintf("conclave_certificate_failing{port=%q} 0\n", port))
 	}
 }
@@ -96,7 +97,8 @@ func TestCertificateAndCARotationUnderLoad(t *testing.T) {
 	if written.Load() < 80 {
 		t.Errorf("only %d writes were made", written.Load())
 	}
-	if code, body := sendWithClient(t, k.caller(nil, old), http.MethodGet, "https://"+c.at(0, 0)+"/v1/cluster", ""); !strings.Contains(body, "unknown authority") {
+	if code, body := sendWithClient(t, k.caller(nil, old), http.MethodGet, "https://"+c.at(0, 0)+"/v1/cluster",
+		""); !strings.Contains(body, "unknown authority") {
 		t.Errorf("a client that trusts only the old CA got %d %s", code, body)
 	}
 	c.stop(2)
@@ -185,16 +187,20 @@ func TestOpsPortAcceptsClientCertificates(t *testing.T) {
 		{"the operator", k.caller(id(k.cluster, pki.RoleOperator, ""), k.authority), "/admin/v1/status", 200, `"name":"n0"`},
 		{"a person", k.caller(id(k.cluster, pki.RoleAdmin, "ann"), k.authority), "/admin/v1/status", 200, `"name":"n0"`},
 		{"a node", k.caller(id(k.cluster, pki.RoleNode, "n1"), k.authority), "/admin/v1/status", 401, "unauthorized"},
-		{"a person of another cluster", k.caller(id("elsewhere", pki.RoleAdmin, "ann"), k.authority), "/admin/v1/status", 401, "unauthorized"},
-		{"a person of another authority", k.caller(id(k.cluster, pki.RoleAdmin, "ann"), stranger, k.authority), "/admin/v1/status", 0, "unknown certificate authority"},
+		{"a person of another cluster", k.caller(id("elsewhere", pki.RoleAdmin, "ann"), k.authority),
+			"/admin/v1/status", 401, "unauthorized"},
+		{"a person of another authority", k.caller(id(k.cluster, pki.RoleAdmin, "ann"), stranger, k.authority),
+			"/admin/v1/status", 0, "unknown certificate authority"},
 		{"a person whose certificate has expired", k.caller(late, k.authority), "/readyz", 0, "expired certificate"},
 	} {
-		if code, body := sendWithClient(t, test.client, http.MethodGet, url+test.path, ""); code != test.code || !strings.Contains(body, test.says) {
+		if code, body := sendWithClient(t, test.client, http.MethodGet, url+test.path, ""); code != test.code ||
+			!strings.Contains(body, test.says) {
 			t.Errorf("%s: %d %s, want %d with %q", test.name, code, body, test.code, test.says)
 		}
 	}
 	plain := strings.Replace(url, "https", "http", 1)
-	if code, body := sendWithClient(t, probe, http.MethodGet, plain+"/readyz", ""); code != 400 || !strings.Contains(body, "HTTPS") {
+	if code, body := sendWithClient(t, probe, http.MethodGet, plain+"/readyz", ""); code != 400 ||
+		!strings.Contains(body, "HTTPS") {
 		t.Errorf("without TLS: %d %s, want 400 that tells of HTTPS", code, body)
 	}
 	c.stop(0)
@@ -215,10 +221,12 @@ func TestJoinOverTLSRequiresOwnName(t *testing.T) {
 	other.Name = "n9"
 	c.change(admin.AddLearner, other)
 	// The leader drops its messages for n9, because n3 responds at that address.
-	dropped := regexp.MustCompile(`conclave_peer_dropped_total{member="` + member.MemberID + `",peer="n9",reason="unreachable"} [1-9]`)
+	dropped := regexp.MustCompile(`conclave_peer_dropped_total{member="` +
+		member.MemberID + `",peer="n9",reason="unreachable"} [1-9]`)
 	refused := false
 	for range 600 {
-		if _, scrape := sendRequest(t, http.MethodGet, "http://"+c.at(c.leader(), 2)+"/metrics", ""); dropped.MatchString(scrape) {
+		if _, scrape := sendRequest(t, http.MethodGet, "http://"+c.at(c.leader(), 2)+"/metrics",
+			""); dropped.MatchString(scrape) {
 			refused = true
 			break
 		}

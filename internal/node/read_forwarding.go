@@ -47,7 +47,8 @@ func (n *node) checkForwardingMember(id uint64) error {
 	return nil
 }
 
-var forwardedSample = metric.Counter("conclave_forwarded_reads_total", "Attempts to forward a read to a peer.", "result")
+var forwardedSample = metric.Counter("conclave_forwarded_reads_total",
+	"Attempts to forward a read to a peer.", "result")
 
 func collectForwarding(ch chan<- prometheus.Metric, counts forward.Counts) {
 	forwardedSample.Emit(ch, float64(counts.Served), "served")

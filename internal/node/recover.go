@@ -135,13 +135,14 @@ func Recover(ctx context.Context, o RecoverOptions) error {
 		return err
 	}
 	to := badgerlog.Identity{Member: self.ID, ClusterID: o.ClusterID, Name: self.Name}
-	err = badgerlog.Recover(ctx, o.DataDir, to, badgerlog.Options{Logger: o.logger(), Keys: keys}, func(state raft.State, term raft.Term) []raft.Entry {
-		alone := raft.NewMembership(self)
-		return []raft.Entry{
-			{Index: state.Last + 1, Term: term, Kind: raft.EntryMembership, Membership: &alone},
-			{Index: state.Last + 2, Term: term, Kind: raft.EntryCommand, Data: data},
-		}
-	})
+	err = badgerlog.Recover(ctx, o.DataDir, to, badgerlog.Options{Logger: o.logger(), Keys: keys},
+		func(state raft.State, term raft.Term) []raft.Entry {
+			alone := raft.NewMembership(self)
+			return []raft.Entry{
+				{Index: state.Last + 1, Term: term, Kind: raft.EntryMembership, Membership: &alone},
+				{Index: state.Last + 2, Term: term, Kind: raft.EntryCommand, Data: data},
+			}
+		})
 	if err != nil {
 		return err
 	}

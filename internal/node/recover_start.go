@@ -22,7 +22,8 @@ func (o *Options) recoverAtStart(ctx context.Context) error {
 	survivor := o.Name == o.RecoverMember
 	switch {
 	case errors.Is(err, badgerlog.ErrNotFormatted) && survivor:
-		return fmt.Errorf("recover-member: data directory %s of the survivor is empty: there is nothing to recover cluster %s from", o.DataDir, o.RecoverFrom)
+		return fmt.Errorf("recover-member: data directory %s of the survivor is empty: there is nothing to recover cluster %s from",
+			o.DataDir, o.RecoverFrom)
 	case errors.Is(err, badgerlog.ErrNotFormatted), err == nil && id.ClusterID != o.RecoverFrom:
 		return nil // The directory is empty, or doesn't belong to the lost cluster.
 	case err == nil && !survivor:

@@ -39,11 +39,20 @@ func TestRecoverWithTLS(t *testing.T) {
 			if err := <-c.ended[0]; err == nil || !strings.Contains(err.Error(), "peer-tls") {
 				t.Fatalf("with a certificate of the old cluster the survivor ends with %v", err)
 			}
-		} else if err := Recover(t.Context(), RecoverOptions{DataDir: c.dir(0), ClusterID: id, Confirm: c.dir(0), AcceptDataLoss: true, Logger: c.options(0).Logger}); err != nil {
+		} else if err := Recover(t.Context(),
+			RecoverOptions{
+				DataDir:        c.dir(0),
+				ClusterID:      id,
+				Confirm:        c.dir(0),
+				AcceptDataLoss: true,
+				Logger:         c.options(0).Logger,
+			}); err != nil {
 			t.Fatal(err)
 		}
 		// One certificate may hold both IDs, the other has the new one alone.
-		both := k.request(pki.Identity{Cluster: old, Role: pki.RoleNode, Name: nodeName(0)}, pki.Identity{Cluster: id, Role: pki.RoleNode, Name: nodeName(0)})
+		both := k.request(pki.Identity{Cluster: old, Role: pki.RoleNode, Name: nodeName(0)}, pki.Identity{
+			Cluster: id, Role: pki.RoleNode, Name: nodeName(0),
+		})
 		k.put(k.keyDir(0), both, k.authority)
 		k.put(k.keyDir(1), k.node(1), k.authority)
 		if err := os.RemoveAll(c.dir(1)); err != nil {
@@ -58,7 +67,8 @@ func TestRecoverWithTLS(t *testing.T) {
 			t.Errorf("recovered as %+v", status)
 		}
 		member := c.newMember(1)
-		if _, err := c.admin(0).ChangeMembership(t.Context(), admin.Change{Kind: admin.AddLearner, Member: member}); err != nil {
+		if _, err := c.admin(0).ChangeMembership(t.Context(),
+			admin.Change{Kind: admin.AddLearner, Member: member}); err != nil {
 			t.Fatal(err)
 		}
 		c.await(1, 0, "/v1/kv/test/kept", http.StatusOK, "value")

@@ -35,7 +35,12 @@ func (n *node) runReplica(ctx context.Context) error {
 		}
 	}
 	g, ctx := errgroup.WithContext(ctx)
-	storage := guardedLog{Log: n.log, logger: n.options.Logger, deleted: &n.replicator.dataDirDeleted, stopping: ctx.Done()}
+	storage := guardedLog{
+		Log:      n.log,
+		logger:   n.options.Logger,
+		deleted:  &n.replicator.dataDirDeleted,
+		stopping: ctx.Done(),
+	}
 	running, err := replica.New(withRaftBudgets(n.options.MemoryLimit, replica.Options{
 		LoopOptions: replica.LoopOptions{
 			Core: raft.Config{
@@ -81,11 +86,15 @@ func (n *node) startMemberTasks(ctx context.Context, g *errgroup.Group, running 
 	g.Go(func() error { n.maintainSettings(ctx); return nil })
 	g.Go(func() error { n.rollouts.Run(ctx); return nil })
 	g.Go(func() error {
-		n.encryption.runRewrites(ctx, func(onError func(error)) bool { return n.rewrite(ctx, running, n.encryption.refresh, onError) })
+		n.encryption.runRewrites(ctx, func(onError func(error)) bool {
+			return n.rewrite(ctx, running, n.encryption.refresh, onError)
+		})
 		return nil
 	})
 	g.Go(func() error {
-		n.purger.runRewrites(ctx, func(needed func() bool, onError func(error)) bool { return n.rewrite(ctx, running, needed, onError) })
+		n.purger.runRewrites(ctx, func(needed func() bool, onError func(error)) bool {
+			return n.rewrite(ctx, running, needed, onError)
+		})
 		return nil
 	})
 	g.Go(func() error {
@@ -116,11 +125,13 @@ func (n *node) findCluster(ctx context.Context) (*raft.Membership, error) {
 	if derived := n.options.clusterID(); derived != n.identity.ClusterID {
 		// Nothing has formed, so nothing is lost by starting over.
 		return nil, fmt.Errorf("data directory %s was created for cluster %s, but --cluster-name and the initial "+
-			"nodes now give cluster %s. No cluster has formed yet: restore the settings of the first start, or empty the directory", n.options.DataDir, n.identity.ClusterID, derived)
+			"nodes now give cluster %s. No cluster has formed yet: restore the settings of the first start, or empty the directory",
+			n.options.DataDir, n.identity.ClusterID, derived)
 	}
 	lookups := throttledLog{logger: n.options.Logger}
 	peers, err := discoverPeers(ctx, &n.options, func(p discovery.Progress) {
-		lookups.info("discovery", "looking for the nodes of the cluster", "found", len(p.Found), "want", p.Want, "error", p.Err)
+		lookups.info("discovery", "looking for the nodes of the cluster", "found",
+			len(p.Found), "want", p.Want, "error", p.Err)
 	})
 	if err != nil {
 		return nil, err
@@ -133,7 +144,10 @@ func (n *node) findCluster(ctx context.Context) (*raft.Membership, error) {
 // saveFirstMembership writes the first membership as entry 1 and returns the log's new state. It keeps the hard
 // state, because a member may have voted before it had an entry.
 func (n *node) saveFirstMembership(first raft.Membership, hard raft.HardState) (raft.State, error) {
-	write := &raft.Write{HardState: hard, Entries: []raft.Entry{{Index: 1, Kind: raft.EntryMembership, Membership: &first}}}
+	write := &raft.Write{
+		HardState: hard,
+		Entries:   []raft.Entry{{Index: 1, Kind: raft.EntryMembership, Membership: &first}},
+	}
 	if err := n.log.Save(write); err != nil {
 		return raft.State{}, fmt.Errorf("writing the first configuration: %w", err)
 	}

@@ -46,7 +46,8 @@ func Restore(ctx context.Context, o Options, from *backup.Reader) (restored admi
 		return restored, fmt.Errorf("a restore needs an empty directory: %w", err)
 	}
 	n.self = raft.Member{ID: n.identity.Member, Name: o.Name, Address: o.Address}
-	if n.log, err = openWithKeys(o.DataDir, badgerlog.Options{Logger: n.options.Logger, LowMemory: true, Keys: keys}); err != nil {
+	if n.log, err = openWithKeys(o.DataDir,
+		badgerlog.Options{Logger: n.options.Logger, LowMemory: true, Keys: keys}); err != nil {
 		return restored, err
 	}
 	defer func() { err = errors.Join(err, n.log.Close()) }()
@@ -67,7 +68,8 @@ func (n *node) startedEmpty() bool {
 // loadBackup reads and verifies a backup, and returns the new cluster's initial state.
 func (n *node) loadBackup(from *backup.Reader) (*config.State, error) {
 	if from.Header.ClusterID == n.options.ClusterID {
-		return nil, invalidChange("the backup is from cluster %s; give the new cluster another --cluster-id", n.options.ClusterID)
+		return nil, invalidChange("the backup is from cluster %s; give the new cluster another --cluster-id",
+			n.options.ClusterID)
 	}
 	if err := n.checkBackupMemory(from.Header.StateBytes); err != nil {
 		return nil, err
@@ -135,7 +137,8 @@ func (n *node) installBackup(ctx context.Context, state *config.State, sizeBytes
 	index := raft.Index(snapshot.Index())
 	hard := raft.HardState{Term: n.log.State().HardState.Term + 1, Commit: index}
 	meta := raft.SnapshotMeta{
-		Index: index, Term: hard.Term, Membership: raft.NewMembership(n.self), MembershipIndex: index, ChainHash: randomNumber(),
+		Index: index, Term: hard.Term, Membership: raft.NewMembership(n.self),
+		MembershipIndex: index, ChainHash: randomNumber(),
 	}
 	content, writer := io.Pipe()
 	defer func() { _ = content.Close() }()
@@ -163,5 +166,10 @@ func (n *node) describeRestore(view *config.View) admin.Restored {
 	if err := n.options.limits().Check(sizesOf(view)); err != nil {
 		warnings = append(warnings, "the restored settings exceed this node: "+err.Error())
 	}
-	return admin.Restored{ClusterID: n.identity.ClusterID, Revision: view.Revision, Keys: view.Keys, Warning: strings.Join(warnings, "; ")}
+	return admin.Restored{
+		ClusterID: n.identity.ClusterID,
+		Revision:  view.Revision,
+		Keys:      view.Keys,
+		Warning:   strings.Join(warnings, "; "),
+	}
 }

@@ -34,7 +34,8 @@ func (n *node) expireHold(ctx context.Context) {
 		}
 	}
 	if n.checkReaderHold() != nil && bounded.Sleep(ctx, n.options.HoldReaders) && !n.hold.ended.Swap(true) {
-		n.options.Logger.Warn("nobody released the readers in time; they may now read values of the backup", "waited", n.options.HoldReaders)
+		n.options.Logger.Warn("nobody released the readers in time; they may now read values of the backup",
+			"waited", n.options.HoldReaders)
 	}
 }
 

@@ -88,7 +88,8 @@ func (o operations) Restore(ctx context.Context, body io.Reader) (admin.Restored
 	}
 	if !p.running.TryLock() {
 		return admin.Restored{}, &admin.Problem{
-			Status: http.StatusConflict, Code: "busy", Title: "A restore is already running", Detail: "wait for its result", Retryable: true,
+			Status: http.StatusConflict, Code: "busy", Title: "A restore is already running",
+			Detail: "wait for its result", Retryable: true,
 		}
 	}
 	defer p.running.Unlock()

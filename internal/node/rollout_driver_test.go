@@ -23,7 +23,9 @@ type channelReaders struct {
 }
 
 func (f *channelReaders) follow(ctx context.Context, store *client.Client, name string) {
-	o := client.FollowOptions{RenderOptions: client.RenderOptions{Prefix: "app/", Format: client.FormatEnvFile, Channel: "live", Reader: name}}
+	o := client.FollowOptions{
+		RenderOptions: client.RenderOptions{Prefix: "app/", Format: client.FormatEnvFile, Channel: "live", Reader: name},
+	}
 	_ = store.Follow(ctx, "pay", o, func(_ context.Context, d *client.Document) error {
 		f.mu.Lock()
 		defer f.mu.Unlock()
@@ -90,14 +92,21 @@ func TestLeaderWithdrawsBadValuesAndCompletesGoodOnes(t *testing.T) {
 			}
 			r := channel.Rollout
 			if r.State == client.RolloutRunning && r.Step > 0 {
-				_ = store.PassCheck(ctx, "pay", "live", "errors", r.Step, client.RolloutOptions{ID: r.ID}) // The rollout may have ended.
+				// The rollout may have ended.
+				_ = store.PassCheck(ctx, "pay", "live", "errors", r.Step, client.RolloutOptions{ID: r.ID})
 			} else if r.State != client.RolloutRunning && (r.State != want || !strings.Contains(r.Reason, reason)) {
 				t.Fatalf("the rollout of %q ended as %+v", value, r)
 			}
 			return r.State == want, r.Progress
 		})
 	}
-	policy := client.ChannelPolicy{Prefix: "app/", Steps: []string{"1", "100%"}, BakeMillis: new(int64(0)), SilenceMillis: new(int64(8000)), Checks: []string{"errors"}}
+	policy := client.ChannelPolicy{
+		Prefix:        "app/",
+		Steps:         []string{"1", "100%"},
+		BakeMillis:    new(int64(0)),
+		SilenceMillis: new(int64(8000)),
+		Checks:        []string{"errors"},
+	}
 	must(store.SetChannel(ctx, "pay", "live", policy, client.ChannelWriteOptions{}))
 	rollOut("old", client.RolloutCompleted, "first release")
 	f := &channelReaders{seen: map[string][]string{}}

@@ -106,7 +106,8 @@ func TestForkedNodeSavesStateAndRejoins(t *testing.T) {
 	c.awaitEqualStates()
 	path := status.ForkBackups[0]
 	wantForkBackupValue(t, path, keyFile, lost)
-	if err := ExportForkBackup(io.Discard, path, ""); err == nil || !strings.Contains(err.Error(), "--encryption-key-file") {
+	if err := ExportForkBackup(io.Discard, path, ""); err == nil ||
+		!strings.Contains(err.Error(), "--encryption-key-file") {
 		t.Errorf("ExportForkBackup without keys = %v, want an error that names the flag", err)
 	}
 

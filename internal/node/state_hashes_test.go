@@ -16,7 +16,8 @@ func TestHashOfMixedVersionsIsNotReported(t *testing.T) {
 		t.Errorf("takeUnreported() = %v, want none", fresh)
 	}
 	h.add(&config.View{Index: hashInterval, Hash: config.Hash{1}, HashVersion: config.HashVersion})
-	if fresh, all := h.takeUnreported(), h.all(config.NewState().View()); len(fresh) != 1 || fresh[0].Version != config.HashVersion || len(all) != 1 {
+	if fresh, all := h.takeUnreported(), h.all(config.NewState().View()); len(fresh) != 1 ||
+		fresh[0].Version != config.HashVersion || len(all) != 1 {
 		t.Errorf("with one hash version, takeUnreported() = %v and all() = %v", fresh, all)
 	}
 }

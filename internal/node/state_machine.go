@@ -31,9 +31,11 @@ type machine struct {
 
 func (n *node) machine() machine {
 	return machine{
-		state: n.state, hashes: &n.hashes, onMembership: n.observeMembership, parked: n.replicator.parked, commandOf: n.options.commandOf,
-		guard: n.options.MemoryGuard, fitsTwoStates: func() bool { return fitsTwoStates(n.options.budgets(), n.state.View()) },
-		saving: new(sync.Mutex),
+		state: n.state, hashes: &n.hashes, onMembership: n.observeMembership,
+		parked: n.replicator.parked, commandOf: n.options.commandOf,
+		guard:         n.options.MemoryGuard,
+		fitsTwoStates: func() bool { return fitsTwoStates(n.options.budgets(), n.state.View()) },
+		saving:        new(sync.Mutex),
 	}
 }
 
@@ -59,7 +61,8 @@ func (m machine) Apply(entries []raft.Entry) []any {
 // applyChunk applies and publishes entries, and appends their results.
 func (m machine) applyChunk(results []any, entries []raft.Entry) []any {
 	for i := range entries {
-		results = append(results, m.state.Apply(uint64(entries[i].Index), stampOf(&entries[i]), originOf(&entries[i]), m.commandOf(&entries[i])))
+		results = append(results,
+			m.state.Apply(uint64(entries[i].Index), stampOf(&entries[i]), originOf(&entries[i]), m.commandOf(&entries[i])))
 		m.hashes.afterEntry(m.state, &entries[i])
 		if entries[i].Membership != nil {
 			m.onMembership(entries[i].Membership)

@@ -64,7 +64,8 @@ func (c *testCluster) blockSnapshots(i int) (back func()) {
 
 // localValue returns the response to a local read of a key.
 func (c *testCluster) localValue(i int, key string) string {
-	_, body := sendRequest(c.t, http.MethodGet, fmt.Sprintf("http://%s/v1/kv/test/%s?consistency=local", c.at(i, 0), key), "")
+	_, body := sendRequest(c.t, http.MethodGet,
+		fmt.Sprintf("http://%s/v1/kv/test/%s?consistency=local", c.at(i, 0), key), "")
 	return body
 }
 
@@ -128,12 +129,14 @@ func (c *testCluster) awaitParked(bad, good int) {
 	c.await(bad, 2, "/readyz", http.StatusServiceUnavailable, "parked: "+why)
 	for _, level := range []string{"local", "linear", "session&min-revision=1", "bounded&max-staleness=60s"} {
 		url := fmt.Sprintf("http://%s/v1/kv/test/key?consistency=%s", c.at(bad, 0), level)
-		if code, body := sendRequest(c.t, http.MethodGet, url, ""); code != http.StatusServiceUnavailable || !strings.Contains(body, `"code":"parked"`) {
+		if code, body := sendRequest(c.t, http.MethodGet, url, ""); code != http.StatusServiceUnavailable ||
+			!strings.Contains(body, `"code":"parked"`) {
 			c.t.Errorf("a %s read is answered: %d %s", level, code, body)
 		}
 	}
 	code, body := sendRequest(c.t, http.MethodPut, "http://"+c.at(bad, 0)+"/v1/kv/test/key", "x")
-	if code != http.StatusServiceUnavailable || !strings.Contains(body, `"code":"parked"`) || !strings.Contains(body, `"outcome":"rejected"`) {
+	if code != http.StatusServiceUnavailable || !strings.Contains(body, `"code":"parked"`) ||
+		!strings.Contains(body, `"outcome":"rejected"`) {
 		c.t.Errorf("a write is answered: %d %s", code, body)
 	}
 	status := c.awaitStatus(bad, "is parked and follows another", func(s *admin.Status) bool {
@@ -142,7 +145,8 @@ func (c *testCluster) awaitParked(bad, good int) {
 	if status.Ready || status.DisagreementIndex == 0 {
 		c.t.Errorf("unexpected status of the parked node: %+v", status)
 	}
-	if _, body := sendRequest(c.t, http.MethodGet, "http://"+c.at(bad, 2)+"/metrics", ""); !strings.Contains(body, "\nconclave_raft_parked 1\n") {
+	if _, body := sendRequest(c.t, http.MethodGet, "http://"+c.at(bad, 2)+"/metrics",
+		""); !strings.Contains(body, "\nconclave_raft_parked 1\n") {
 		c.t.Error("the metrics don't report the node as parked")
 	}
 	leader := int(status.Leader[1] - '0')

@@ -117,7 +117,8 @@ func (f *minimumAccessMode) status() *admin.Access {
 	defaultMode, namespaces := f.effectiveModes(policy)
 	first := func(names []string) []string { return names[:min(len(names), admin.MaxListedNamespaces)] }
 	return &admin.Access{
-		MinimumMode: string(policy.MinimumMode()), InitialMode: string(f.initialMode(policy)), DefaultMode: string(defaultMode),
+		MinimumMode: string(policy.MinimumMode()), InitialMode: string(f.initialMode(policy)),
+		DefaultMode:    string(defaultMode),
 		OpenNamespaces: first(namespaces[access.Open]), ReportNamespaces: first(namespaces[access.Report]),
 		KeyIDs: keys.KeyIDs, IdentityError: keys.FileError, UnknownKeyTime: keys.UnknownKeyTime, SignIn: keys.SignIn,
 	}
@@ -126,7 +127,8 @@ func (f *minimumAccessMode) status() *admin.Access {
 func (o Options) validateAccess() []error {
 	var errs []error
 	if o.InitialAccessMode != "" && !slices.Contains(accessModes, o.InitialAccessMode) {
-		errs = append(errs, fmt.Errorf("initial-access-mode: %q is unknown; use open, report or enforced", o.InitialAccessMode))
+		errs = append(errs, fmt.Errorf("initial-access-mode: %q is unknown; use open, report or enforced",
+			o.InitialAccessMode))
 	}
 	if o.InitialAccessMode == access.Enforced && o.AdminTokenFile == "" && (o.OpsTLS == "" || o.ClientTLS == "") {
 		errs = append(errs, fmt.Errorf("initial-access-mode: %s needs an admin to write the first rule; set admin-token-file", access.Enforced))
@@ -138,8 +140,10 @@ func (o Options) validateAccess() []error {
 }
 
 var (
-	defaultModeSample    = metric.Gauge("conclave_access_default_mode", "1 for the mode of namespaces without their own.", "mode")
-	namespaceModesSample = metric.Gauge("conclave_access_namespaces", "Namespaces with an access document, by effective mode.", "mode")
+	defaultModeSample = metric.Gauge("conclave_access_default_mode",
+		"1 for the mode of namespaces without their own.", "mode")
+	namespaceModesSample = metric.Gauge("conclave_access_namespaces",
+		"Namespaces with an access document, by effective mode.", "mode")
 	expiringTokensSample = metric.Gauge("conclave_tokens_expiring", "Valid store tokens that expire soon.")
 )
 

@@ -26,7 +26,8 @@ func TestInitialAccessModeAppliesAtAnyLevelAndIsStoredOnce(t *testing.T) {
 	c.levels[2] = 2
 	c.startAll()
 	c.call(0, http.MethodPut, "/v1/kv/test/a", "1", http.StatusUnauthorized)
-	if a := c.status(0).Access; a.MinimumMode != "" || a.InitialMode != "enforced" || a.DefaultMode != "enforced" || !slices.Equal(a.KeyIDs, []string{issuer.KeyID}) {
+	if a := c.status(0).Access; a.MinimumMode != "" || a.InitialMode != "enforced" ||
+		a.DefaultMode != "enforced" || !slices.Equal(a.KeyIDs, []string{issuer.KeyID}) {
 		t.Errorf("status %+v", a)
 	}
 	for want, change := range map[string]admin.StoreChange{
@@ -81,7 +82,9 @@ func TestClientCertificatesOverTLS(t *testing.T) {
 	}
 	mesh := k.caller(new(k.request()), foreign, k.authority)
 	insisting := mesh.Transport.(*http.Transport).TLSClientConfig
-	insisting.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &insisting.Certificates[0], nil }
+	insisting.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
+		return &insisting.Certificates[0], nil
+	}
 	for client, want := range map[*http.Client]string{
 		holder(pki.RoleUser, k.authority):  `"user:ci"`,
 		holder(pki.RoleAdmin, ops):         `"admin"`,
@@ -90,14 +93,16 @@ func TestClientCertificatesOverTLS(t *testing.T) {
 		mesh:                               `"anonymous"`,
 	} {
 		code, body := http.StatusServiceUnavailable, ""
-		for attempt := 0; code == http.StatusServiceUnavailable && attempt < 1000 && bounded.Sleep(t.Context(), tick); attempt++ {
+		for attempt := 0; code == http.StatusServiceUnavailable && attempt < 1000 &&
+			bounded.Sleep(t.Context(), tick); attempt++ {
 			code, body = sendWithClient(t, client, http.MethodGet, "https://"+c.at(0, 0)+"/v1/whoami", "")
 		}
 		if !strings.Contains(body, want) {
 			t.Errorf("whoami = %d %s, want %s", code, body, want)
 		}
 	}
-	if code, body := sendWithClient(t, holder(pki.RoleUser, ops), http.MethodGet, "https://"+c.at(0, 2)+"/admin/v1/status", ""); code != http.StatusUnauthorized {
+	if code, body := sendWithClient(t, holder(pki.RoleUser, ops), http.MethodGet,
+		"https://"+c.at(0, 2)+"/admin/v1/status", ""); code != http.StatusUnauthorized {
 		t.Errorf("a user at /admin: %d %s", code, body)
 	}
 }

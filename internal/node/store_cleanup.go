@@ -14,7 +14,12 @@ const cleanupInterval = time.Second
 // runCleanup frees excess history and expired idempotency records until ctx ends. The store frees them only when
 // it applies an entry, and an idle store gets no entries. So the leader proposes Cleanup commands, one at a
 // time, while there is something to free.
-func runCleanup(ctx context.Context, state *config.State, isLeader func() bool, propose func(context.Context, internalCommand) (bool, error)) {
+func runCleanup(
+	ctx context.Context,
+	state *config.State,
+	isLeader func() bool,
+	propose func(context.Context, internalCommand) (bool, error),
+) {
 	index, since := uint64(0), time.Now()
 	due := func() bool {
 		view := state.View()

@@ -40,13 +40,15 @@ func TestCleanupFreesExpiredIdempotencyRecords(t *testing.T) {
 		state, last := config.NewState(), time.Now()
 		apply := func(_ context.Context, c internalCommand) (bool, error) {
 			command, err := c.Encode()
-			state.Apply(state.View().Index+1, config.Stamp{ElapsedMillis: uint64(time.Since(last).Milliseconds())}, config.Origin{}, command)
+			state.Apply(state.View().Index+1, config.Stamp{ElapsedMillis: uint64(time.Since(last).Milliseconds())},
+				config.Origin{}, command)
 			state.Publish()
 			last = time.Now()
 			return false, err
 		}
 		for i := range 1000 {
-			if _, err := apply(t.Context(), &config.Put{Namespace: "conclave", Key: "cleanup", Idempotency: fmt.Sprint(i)}); err != nil {
+			if _, err := apply(t.Context(),
+				&config.Put{Namespace: "conclave", Key: "cleanup", Idempotency: fmt.Sprint(i)}); err != nil {
 				t.Fatal(err)
 			}
 		}

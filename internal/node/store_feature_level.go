@@ -24,7 +24,8 @@ func (e *levelError) Error() string {
 		text += "; upgrade " + strings.Join(e.tooOld, ", ") + ", or choose a lower level"
 	}
 	if len(e.unreachable) > 0 {
-		text += "; no answer from " + strings.Join(e.unreachable, ", ") + ": check that each runs and is reachable, then retry"
+		text += "; no answer from " + strings.Join(e.unreachable,
+			", ") + ": check that each runs and is reachable, then retry"
 	}
 	return text
 }

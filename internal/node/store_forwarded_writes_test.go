@@ -24,7 +24,8 @@ func (w *writers) run(writer int) {
 	for w.acknowledged.Load() < w.wanted && !w.c.t.Failed() {
 		n := w.begun.Add(1)
 		url := fmt.Sprintf("http://%s/v1/kv/once/writer-%d", w.c.at(1+writer%2, 0), writer)
-		request, err := http.NewRequestWithContext(w.c.t.Context(), http.MethodPut, url, strings.NewReader(fmt.Sprint("value ", n)))
+		request, err := http.NewRequestWithContext(w.c.t.Context(), http.MethodPut,
+			url, strings.NewReader(fmt.Sprint("value ", n)))
 		if err != nil {
 			w.c.t.Error(err)
 			return

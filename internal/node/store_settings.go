@@ -41,7 +41,8 @@ func (s *storeSettings) PutSettings(ctx context.Context, put config.PutSettings)
 		defaults = s.poller.smallestLimits().Reset
 	}
 	sizes := defaults(sizesOf(view), sizing.Store{QuotaBytes: view.LiveBytes, HistoryBytes: view.HistoryBytes})
-	put.QuotaBytes, put.HistoryBytes = cmp.Or(put.QuotaBytes, sizes.QuotaBytes), cmp.Or(put.HistoryBytes, sizes.HistoryBytes)
+	put.QuotaBytes, put.HistoryBytes =
+		cmp.Or(put.QuotaBytes, sizes.QuotaBytes), cmp.Or(put.HistoryBytes, sizes.HistoryBytes)
 	return s.writeSettings(ctx, view, put)
 }
 
@@ -74,7 +75,9 @@ func (s *storeSettings) currentView(ctx context.Context) (*config.View, error) {
 
 // writeSettings writes the settings. Before it raises the feature level, it checks that all members support the
 // level. Every request that changes the store's settings goes through it.
-func (s *storeSettings) writeSettings(ctx context.Context, view *config.View, put config.PutSettings) (config.Result, error) {
+func (s *storeSettings) writeSettings(
+	ctx context.Context, view *config.View, put config.PutSettings,
+) (config.Result, error) {
 	if put.FeatureLevel > view.Settings.FeatureLevel {
 		if err := s.checkRaise(ctx, put.FeatureLevel); err != nil {
 			return config.Result{}, err
@@ -89,8 +92,9 @@ func (s *storeSettings) status() *admin.Store {
 	set := &view.Settings
 	status := &admin.Store{
 		QuotaBytes: set.QuotaBytes, HistoryBytes: set.HistoryBytes,
-		HistoryAgeMillis: set.HistoryAgeMillis, HistoryRevisions: set.HistoryRevisions, SettingsRevision: view.SettingsRevision,
-		LiveBytes: view.LiveBytes, HistoryUsedBytes: view.HistoryBytes,
+		HistoryAgeMillis: set.HistoryAgeMillis, HistoryRevisions: set.HistoryRevisions,
+		SettingsRevision: view.SettingsRevision,
+		LiveBytes:        view.LiveBytes, HistoryUsedBytes: view.HistoryBytes,
 		FeatureLevel: set.FeatureLevel, MaxFeatureLevel: s.options.maxLevel(),
 	}
 	if view.Revision > 0 { // At revision 0, the store has yet to be sized or loaded.
@@ -141,7 +145,8 @@ func (s *storeSettings) change(ctx context.Context, change admin.StoreChange) (a
 		next.FeatureLevel = cmp.Or(change.FeatureLevel, next.FeatureLevel)
 		if next.FeatureLevel < view.Settings.FeatureLevel {
 			// Refused here, so that an operator that keeps asking doesn't fill the log.
-			err = fmt.Errorf("%w: the store is at level %d, which can't be lowered; omit featureLevel", config.ErrFeatureLevel, view.Settings.FeatureLevel)
+			err = fmt.Errorf("%w: the store is at level %d, which can't be lowered; omit featureLevel",
+				config.ErrFeatureLevel, view.Settings.FeatureLevel)
 		} else if next != view.Settings {
 			_, err = s.writeSettings(ctx, view, config.PutSettings{Settings: next, If: config.IfRevision(view.SettingsRevision)})
 		}

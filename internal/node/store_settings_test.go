@@ -119,7 +119,8 @@ func (c *mixedCluster) startAndWrite() {
 		c.start(i)
 		writers.Go(func() {
 			for range 10_000 {
-				if code, _ := sendRequest(c.t, http.MethodPut, fmt.Sprintf("http://%s/v1/kv/test/k%d", c.at(i, 0), i), "v"); code/100 == 2 {
+				if code, _ := sendRequest(c.t, http.MethodPut,
+					fmt.Sprintf("http://%s/v1/kv/test/k%d", c.at(i, 0), i), "v"); code/100 == 2 {
 					return
 				}
 				time.Sleep(3 * time.Millisecond)
@@ -194,7 +195,8 @@ func TestAnExistingStoreKeepsItsSettingsAndWarns(t *testing.T) {
 	c.restart(2, small, 0)
 	c.awaitStatus(0, "warns", func(s *admin.Status) bool { return s.Store.Warning != "" })
 	header, _ := c.call(0, http.MethodGet, "/v1/settings", "", http.StatusOK)
-	if got := header.Get("Conclave-Warning"); !strings.Contains(got, sizing.MiB(fitted.HistoryBytes)) || c.store(2).SettingsRevision != 0 {
+	if got := header.Get("Conclave-Warning"); !strings.Contains(got, sizing.MiB(fitted.HistoryBytes)) ||
+		c.store(2).SettingsRevision != 0 {
 		t.Errorf("the warning is %q and the store %+v", got, c.store(2))
 	}
 	c.call(2, http.MethodPut, "/v1/settings", `{"historyRevisions":5}`, http.StatusOK)
@@ -209,7 +211,8 @@ func TestChangeStoreWritesOnlyWhatDiffers(t *testing.T) {
 	c.set(0, admin.StoreChange{QuotaBytes: 8 << 20, HistoryAgeMillis: 5000})
 	for i := range 3 {
 		got := c.set(i, admin.StoreChange{HistoryBytes: 4 << 20, HistoryRevisions: 7})
-		if got.SettingsRevision != 2 || got.QuotaBytes != 8<<20 || got.HistoryAgeMillis != 5000 || got.HistoryBytes != 4<<20 || got.HistoryRevisions != 7 {
+		if got.SettingsRevision != 2 || got.QuotaBytes != 8<<20 || got.HistoryAgeMillis != 5000 ||
+			got.HistoryBytes != 4<<20 || got.HistoryRevisions != 7 {
 			t.Errorf("through node %d: %+v", i, got)
 		}
 	}

@@ -16,7 +16,12 @@ const alpnProtocol = "http/1.1"
 // CAs, none is requested.
 func (s *Store) ServerConfig(clients tls.ClientAuthType) *tls.Config {
 	// Small first records would cost a system call each, and help no client that needs the whole reply.
-	return s.withCurrentMaterial(&tls.Config{MinVersion: tls.VersionTLS12, ClientAuth: clients, NextProtos: []string{alpnProtocol}, DynamicRecordSizingDisabled: true})
+	return s.withCurrentMaterial(&tls.Config{
+		MinVersion:                  tls.VersionTLS12,
+		ClientAuth:                  clients,
+		NextProtos:                  []string{alpnProtocol},
+		DynamicRecordSizingDisabled: true,
+	})
 }
 
 // PeerServerConfig returns the TLS configuration of the peer port. It accepts only clients whose certificate was
@@ -26,7 +31,8 @@ func (s *Store) PeerServerConfig(cluster string) *tls.Config {
 		MinVersion: tls.VersionTLS13, ClientAuth: tls.RequireAndVerifyClientCert,
 		VerifyConnection: func(state tls.ConnectionState) error {
 			if _, ok := Holder(state.PeerCertificates[0], cluster, RoleNode); !ok {
-				return fmt.Errorf("certificate %s is not of a node of cluster %s", describeHolder(state.PeerCertificates[0]), cluster)
+				return fmt.Errorf("certificate %s is not of a node of cluster %s",
+					describeHolder(state.PeerCertificates[0]), cluster)
 			}
 			return nil
 		},

@@ -55,7 +55,12 @@ func TestACertificateNamesEachIdentityItWasIssuedFor(t *testing.T) {
 			t.Error(err)
 		}
 	}
-	for _, id := range []Identity{{"c3", RoleNode, "a"}, {"c1", RoleNode, "b"}, {"c1", RoleAdmin, "a"}, {Cluster: "c1", Role: RoleOperator}} {
+	for _, id := range []Identity{
+		{"c3", RoleNode, "a"},
+		{"c1", RoleNode, "b"},
+		{"c1", RoleAdmin, "a"},
+		{Cluster: "c1", Role: RoleOperator},
+	} {
 		if err := CheckIdentity(leaf, id); err == nil {
 			t.Errorf("the certificate of %v holds for %v", two, id)
 		}
@@ -71,7 +76,8 @@ func TestACertificateNamesEachIdentityItWasIssuedFor(t *testing.T) {
 func TestIssueRejectsInvalidIdentity(t *testing.T) {
 	a := newAuthority(t)
 	for _, id := range []Identity{
-		{}, {"c1", RoleNode, ""}, {"", RoleNode, "a"}, {"c1", "root", "a"}, {"c1", RoleOperator, "x"}, {"c1", RoleNode, "a/b"}, {"c 1", RoleNode, "a"},
+		{}, {"c1", RoleNode, ""}, {"", RoleNode, "a"}, {"c1", "root", "a"}, {"c1", RoleOperator, "x"},
+		{"c1", RoleNode, "a/b"}, {"c 1", RoleNode, "a"},
 	} {
 		if _, err := a.Issue(Request{Identities: []Identity{id}, NotAfter: time.Now().Add(time.Hour)}); err == nil {
 			t.Errorf("a certificate was issued for %+v", id)

@@ -137,7 +137,8 @@ func ParseCABundle(text []byte) (*x509.CertPool, error) {
 		return nil, errors.New("it holds no certificate in PEM")
 	}
 	// pem.Decode silently skips truncated or garbled blocks, so count their markers.
-	if begun, ended := bytes.Count(text, []byte("-----BEGIN ")), bytes.Count(text, []byte("-----END ")); begun != found || ended != found {
+	if begun, ended := bytes.Count(text, []byte("-----BEGIN ")), bytes.Count(text, []byte("-----END ")); begun != found ||
+		ended != found {
 		return nil, fmt.Errorf("%d blocks begin and %d end, and only %d can be read", begun, ended, found)
 	}
 	return pool, nil

@@ -15,8 +15,9 @@ func TestParseCABundleRejectsBadBlock(t *testing.T) {
 	garbled := bytes.Clone(bad)
 	garbled[len(garbled)/2] = '!'
 	for name, text := range map[string][]byte{
-		"cut off behind another":   append(bytes.Clone(good), bad[:len(bad)/2]...),
-		"without its last line":    append(bytes.Clone(good), bytes.TrimSuffix(bad, []byte("-----END CERTIFICATE-----\n"))...),
+		"cut off behind another": append(bytes.Clone(good), bad[:len(bad)/2]...),
+		"without its last line": append(bytes.Clone(good),
+			bytes.TrimSuffix(bad, []byte("-----END CERTIFICATE-----\n"))...),
 		"garbled before another":   append(bytes.Clone(garbled), good...),
 		"cut off ahead of another": append(bytes.Clone(bad[:len(bad)/2]), append([]byte("\n"), good...)...),
 	} {
@@ -24,7 +25,8 @@ func TestParseCABundleRejectsBadBlock(t *testing.T) {
 			t.Errorf("%s: it was skipped", name)
 		}
 	}
-	commented := append([]byte("# the old one\n"), append(bytes.Clone(good), append([]byte("\n# the new one\n"), bad...)...)...)
+	commented := append([]byte("# the old one\n"),
+		append(bytes.Clone(good), append([]byte("\n# the new one\n"), bad...)...)...)
 	if _, err := ParseCABundle(commented); err != nil {
 		t.Errorf("with comments: %v", err)
 	}

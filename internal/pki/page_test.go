@@ -42,14 +42,18 @@ func TestDocumentedCertificatesWork(t *testing.T) {
 		"a": {string(cluster), RoleNode, "a"}, "b": {string(cluster), RoleNode, "b"}, "c": {string(cluster), RoleNode, "c"},
 		"ann": {string(cluster), RoleAdmin, "ann"}, "deploy": {string(cluster), RoleUser, "deploy"},
 	} {
-		if stores[dir], err = Open(Options{Dir: filepath.Join(shell.Dir, dir), RequireCAs: true, Check: RequireIdentity(id)}); err != nil {
+		if stores[dir], err = Open(Options{
+			Dir: filepath.Join(shell.Dir, dir), RequireCAs: true, Check: RequireIdentity(id),
+		}); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if server, client := handshake(t, stores["a"].PeerServerConfig(string(cluster)), stores["b"].PeerClientConfig()); server != nil || client != nil {
+	if server, client := handshake(t, stores["a"].PeerServerConfig(string(cluster)),
+		stores["b"].PeerClientConfig()); server != nil || client != nil {
 		t.Errorf("b can't reach a: %v, %v", server, client)
 	}
-	if server, _ := handshake(t, stores["a"].PeerServerConfig(string(cluster)), stores["ann"].PeerClientConfig()); server == nil {
+	if server, _ := handshake(t, stores["a"].PeerServerConfig(string(cluster)),
+		stores["ann"].PeerClientConfig()); server == nil {
 		t.Error("a takes a person for a node")
 	}
 }

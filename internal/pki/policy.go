@@ -96,7 +96,9 @@ func (p Policy) Next(now time.Time, state State, wanted map[string]Request) (Sta
 		return now.After(a.NotAfter()) || p.isForcedBeforeValid(now, a.certificate, p.RenewCAsBefore)
 	})
 	// A postdated CA stays in the bundle, but can't sign yet.
-	usable := slices.DeleteFunc(slices.Clone(trusted), func(a *CA) bool { return isPostdated(now, a.certificate, p.CALifetime) })
+	usable := slices.DeleteFunc(slices.Clone(trusted), func(a *CA) bool {
+		return isPostdated(now, a.certificate, p.CALifetime)
+	})
 	// Step 1 of a rotation: add a new CA to the bundle.
 	if len(usable) == 0 || p.needsRenewal(now, usable[len(usable)-1].certificate, p.RenewCAsBefore) {
 		newCA, err := NewCA("conclave", now.Add(-p.Skew), now.Add(p.CALifetime))
@@ -112,7 +114,8 @@ func (p Policy) Next(now time.Time, state State, wanted map[string]Request) (Sta
 	lastIssued := now // When the newest leaf was issued.
 	for _, name := range slices.Sorted(maps.Keys(wanted)) {
 		leaf := parseLeaf(state.Leaves[name])
-		if leaf != nil && !isPostdated(now, leaf, p.LeafLifetime) && !p.needsRenewal(now, leaf, p.RenewLeavesBefore) && leaf.CheckSignatureFrom(signer.certificate) == nil && matchesRequest(leaf, wanted[name]) {
+		if leaf != nil && !isPostdated(now, leaf, p.LeafLifetime) && !p.needsRenewal(now, leaf, p.RenewLeavesBefore) &&
+			leaf.CheckSignatureFrom(signer.certificate) == nil && matchesRequest(leaf, wanted[name]) {
 			leaves[name] = state.Leaves[name]
 			lastIssued = latest(lastIssued, p.issuedAt(leaf), len(leaves) == 1)
 			continue
@@ -126,7 +129,9 @@ func (p Policy) Next(now time.Time, state State, wanted map[string]Request) (Sta
 	}
 	// Step 3: all holders have had time to load the signer's leaves, so drop the older CAs.
 	if now.Sub(lastIssued) >= p.Overlap {
-		trusted = slices.DeleteFunc(trusted, func(a *CA) bool { return a.certificate.NotBefore.Before(signer.certificate.NotBefore) })
+		trusted = slices.DeleteFunc(trusted, func(a *CA) bool {
+			return a.certificate.NotBefore.Before(signer.certificate.NotBefore)
+		})
 	}
 	next := State{Leaves: leaves}
 	for _, a := range trusted {
@@ -155,7 +160,8 @@ func (p Policy) isRenewalForced(now time.Time, c *x509.Certificate, requestedAt 
 	if p.isForcedBeforeValid(now, c, requestedAt) {
 		return true
 	}
-	return !requestedAt.After(now) && p.issuedAt(c).Before(requestedAt.Truncate(time.Second)) // Certificates hold whole seconds.
+	// Certificates hold whole seconds.
+	return !requestedAt.After(now) && p.issuedAt(c).Before(requestedAt.Truncate(time.Second))
 }
 
 // isForcedBeforeValid reports whether c isn't valid yet, and a renewal was requested within the last Overlap.
@@ -219,7 +225,8 @@ func parseLeaf(pair Pair) *x509.Certificate {
 // matchesRequest reports whether leaf has exactly the identities, DNS names and IP addresses of r.
 func matchesRequest(leaf *x509.Certificate, r Request) bool {
 	byText := func(a, b Identity) int { return strings.Compare(a.String(), b.String()) }
-	return slices.Equal(slices.SortedFunc(slices.Values(Identities(leaf)), byText), slices.SortedFunc(slices.Values(r.Identities), byText)) &&
+	return slices.Equal(slices.SortedFunc(slices.Values(Identities(leaf)), byText),
+		slices.SortedFunc(slices.Values(r.Identities), byText)) &&
 		slices.Equal(slices.Sorted(slices.Values(leaf.DNSNames)), slices.Sorted(slices.Values(r.DNSNames))) &&
 		slices.EqualFunc(leaf.IPAddresses, r.IPs, net.IP.Equal)
 }

@@ -15,7 +15,12 @@ import (
 )
 
 // shortPolicy has lifetimes so short that a month covers several renewals.
-var shortPolicy = Policy{CALifetime: 30 * 24 * time.Hour, LeafLifetime: 6 * 24 * time.Hour, Overlap: 24 * time.Hour, Skew: time.Hour}
+var shortPolicy = Policy{
+	CALifetime:   30 * 24 * time.Hour,
+	LeafLifetime: 6 * 24 * time.Hour,
+	Overlap:      24 * time.Hour,
+	Skew:         time.Hour,
+}
 
 // wantedNodes asks for certificates of nodes a, b and c, and of the operator.
 func wantedNodes() map[string]Request {
@@ -165,7 +170,8 @@ func TestNextReissuesOnlyInvalidLeaf(t *testing.T) {
 			continue
 		}
 		leaf := parseLeaf(next.Leaves["a"])
-		if leaf == nil || !matchesRequest(leaf, wanted["a"]) || bytes.Equal(next.Leaves["a"].Certificate, damaged.Leaves["a"].Certificate) {
+		if leaf == nil || !matchesRequest(leaf, wanted["a"]) ||
+			bytes.Equal(next.Leaves["a"].Certificate, damaged.Leaves["a"].Certificate) {
 			t.Errorf("%s: the certificate is not reissued", name)
 		}
 		if !reflect.DeepEqual(next.Leaves["b"], state.Leaves["b"]) || !reflect.DeepEqual(next.CAs, state.CAs) {
@@ -210,7 +216,8 @@ func TestNextReissuesPostdatedCertificates(t *testing.T) {
 				}
 			}
 		}
-		if again, err := DefaultPolicy.Next(now.Add(time.Minute), next, wantedNodes()); err != nil || !reflect.DeepEqual(again, next) {
+		if again, err := DefaultPolicy.Next(now.Add(time.Minute), next, wantedNodes()); err != nil ||
+			!reflect.DeepEqual(again, next) {
 			t.Errorf("%s: a minute later it is issued once more (%v)", what, err)
 		}
 	}
@@ -222,7 +229,8 @@ func TestAClockThatIsFarBehindChangesNothing(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if next, err := DefaultPolicy.Next(time.Unix(0, 0), state, wantedNodes()); err != nil || !reflect.DeepEqual(next, state) {
+	if next, err := DefaultPolicy.Next(time.Unix(0, 0), state, wantedNodes()); err != nil ||
+		!reflect.DeepEqual(next, state) {
 		t.Errorf("something is issued in 1970 (%v)", err)
 	}
 }
@@ -236,7 +244,8 @@ func TestNextReportsLostCA(t *testing.T) {
 		"gone": nil, "without its key": {{Certificate: state.CAs[0].Certificate}}, "broken": {{}},
 		"a certificate that may not sign": {state.Leaves["a"]},
 	} {
-		if _, err := DefaultPolicy.Next(startTime, State{CAs: authorities, Leaves: state.Leaves}, wantedNodes()); !errors.Is(err, ErrCALost) {
+		if _, err := DefaultPolicy.Next(startTime, State{CAs: authorities, Leaves: state.Leaves},
+			wantedNodes()); !errors.Is(err, ErrCALost) {
 			t.Errorf("%s: got %v, want ErrAuthorityLost", name, err)
 		}
 	}

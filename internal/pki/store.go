@@ -120,7 +120,8 @@ func (s *Store) Reload() {
 	s.current.Store(next)
 	s.failing.Store(false)
 	s.loggedError, s.loggedStage = "", notExpiring
-	s.options.Logger.Info("reloaded the certificate; new connections use it", "dir", s.options.Dir, "expires", next.NotAfter())
+	s.options.Logger.Info("reloaded the certificate; new connections use it",
+		"dir", s.options.Dir, "expires", next.NotAfter())
 }
 
 // parseAndCheck parses the files and runs all checks except the check of the validity period.

@@ -87,7 +87,9 @@ func put(t *testing.T, dir string, pair Pair, authorities ...ca) {
 	for _, a := range authorities {
 		bundle = append(bundle, a.Pair.Certificate...)
 	}
-	for name, content := range map[string][]byte{FileCertificate: pair.Certificate, FileKey: pair.Key, FileCABundle: bundle} {
+	for name, content := range map[string][]byte{
+		FileCertificate: pair.Certificate, FileKey: pair.Key, FileCABundle: bundle,
+	} {
 		if err := os.WriteFile(filepath.Join(dir, name), content, 0o600); err != nil {
 			t.Fatal(err)
 		}
@@ -129,9 +131,10 @@ func TestBrokenFilesLeaveTheOldCertificateInUse(t *testing.T) {
 		"half a file":                {Pair{second.Certificate[:len(second.Certificate)/2], second.Key}, "tls.crt"},
 		"nothing":                    {Pair{}, "tls.crt"},
 		"another authority":          {stranger.issue(t, nodeOf("c1", "a")), "unknown authority"},
-		"another node":               {a.issue(t, nodeOf("c1", "b")), "issued to conclave://c1/node/b, but must be issued to conclave://c1/node/a"},
-		"another cluster":            {a.issue(t, nodeOf("c2", "a")), "conclave://c2/node/a"},
-		"nobody":                     {a.issue(t, Request{DNSNames: []string{"a"}}), "CN=a"},
+		"another node": {a.issue(t, nodeOf("c1", "b")),
+			"issued to conclave://c1/node/b, but must be issued to conclave://c1/node/a"},
+		"another cluster": {a.issue(t, nodeOf("c2", "a")), "conclave://c2/node/a"},
+		"nobody":          {a.issue(t, Request{DNSNames: []string{"a"}}), "CN=a"},
 		"expired": {a.issue(t, Request{Identities: []Identity{self}, NotAfter: startTime.Add(time.Minute)}),
 			"valid from 2030-01-01T00:00:00Z to 2030-01-01T00:01:00Z"},
 		"too large": {Pair{bytes.Repeat([]byte("x"), fileBytesMax+1), second.Key}, "longer than"},
@@ -212,7 +215,8 @@ func TestExpiryStagesAreLoggedOnce(t *testing.T) {
 		s.Reload()
 		soon, over := strings.Count(s.log.String(), "expires soon"), strings.Count(s.log.String(), "has expired")
 		if wantSoon, wantOver := min(hours/91, 1), min(hours/101, 1); soon != wantSoon || over != wantOver {
-			t.Fatalf("after %d of 100 hours, told %d times that it ends soon and %d times that it has:\n%s", hours, soon, over, &s.log)
+			t.Fatalf("after %d of 100 hours, told %d times that it ends soon and %d times that it has:\n%s",
+				hours, soon, over, &s.log)
 		}
 	}
 	put(t, dir, a.issue(t, Request{NotAfter: startTime.Add(900 * time.Hour)}), a)
@@ -324,9 +328,11 @@ func TestPeerTLSAcceptsOnlyClusterNodes(t *testing.T) {
 		{"a peer", server, store(a.issue(t, nodeOf("c1", "b")), a), time.Hour, "", ""},
 		{"a peer of another cluster under the same authority", server, store(a.issue(t, nodeOf("c2", "b")), a), time.Hour,
 			"conclave://c2/node/b is not of a node of cluster c1", "bad certificate"},
-		{"the operator", server, store(a.issue(t, Request{Identities: []Identity{{Cluster: "c1", Role: RoleOperator}}}), a), time.Hour,
+		{"the operator", server, store(a.issue(t, Request{Identities: []Identity{{Cluster: "c1", Role: RoleOperator}}}), a),
+			time.Hour,
 			"not of a node", "bad certificate"},
-		{"a peer of another authority that trusts this one", server, store(stranger.issue(t, nodeOf("c1", "b")), stranger, a), time.Hour,
+		{"a peer of another authority that trusts this one", server,
+			store(stranger.issue(t, nodeOf("c1", "b")), stranger, a), time.Hour,
 			"unknown authority", "unknown certificate authority"},
 		{"a peer that doesn't trust this authority", server, store(stranger.issue(t, nodeOf("c1", "b")), stranger), time.Hour,
 			"bad certificate", "unknown authority"},
@@ -339,7 +345,9 @@ func TestPeerTLSAcceptsOnlyClusterNodes(t *testing.T) {
 				s.clock.set(startTime.Add(test.when))
 			}
 			serverErr, clientErr := handshake(t, test.server.PeerServerConfig("c1"), test.client.PeerClientConfig())
-			for side, got := range map[string][2]string{"server": {fmt.Sprint(serverErr), test.server1}, "client": {fmt.Sprint(clientErr), test.client1}} {
+			for side, got := range map[string][2]string{
+				"server": {fmt.Sprint(serverErr), test.server1}, "client": {fmt.Sprint(clientErr), test.client1},
+			} {
 				if (got[1] == "" && got[0] != "<nil>") || !strings.Contains(got[0], got[1]) {
 					t.Errorf("the %s says %q, want %q", side, got[0], got[1])
 				}
@@ -372,7 +380,8 @@ func TestCARotationKeepsPeersConnected(t *testing.T) {
 			}
 			for from := range nodes {
 				for to := range nodes {
-					if server, client := handshake(t, nodes[to].PeerServerConfig("c1"), nodes[from].PeerClientConfig()); server != nil || client != nil {
+					if server, client := handshake(t, nodes[to].PeerServerConfig("c1"),
+						nodes[from].PeerClientConfig()); server != nil || client != nil {
 						t.Fatalf("step %d, after node %d changed: %d can't reach %d: %v, %v", step, i, from, to, client, server)
 					}
 				}
@@ -381,7 +390,8 @@ func TestCARotationKeepsPeersConnected(t *testing.T) {
 	}
 	dir := t.TempDir()
 	put(t, dir, before.issue(t, nodeOf("c1", "d")), before, after)
-	if server, client := handshake(t, nodes[0].PeerServerConfig("c1"), open(t, dir, nil).PeerClientConfig()); server == nil || client == nil {
+	if server, client := handshake(t, nodes[0].PeerServerConfig("c1"),
+		open(t, dir, nil).PeerClientConfig()); server == nil || client == nil {
 		t.Error("a node with a certificate of the old authority still gets in")
 	}
 }

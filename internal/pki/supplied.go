@@ -38,7 +38,9 @@ func (p Policy) Follow(now time.Time, supplied Pair, state State, wanted map[str
 	if err != nil {
 		return State{}, fmt.Errorf("%w: %w", ErrCAUnusable, err)
 	}
-	trusted := slices.DeleteFunc(parseBundle(state.Trust.Bundle), func(c *x509.Certificate) bool { return now.After(c.NotAfter) })
+	trusted := slices.DeleteFunc(parseBundle(state.Trust.Bundle), func(c *x509.Certificate) bool {
+		return now.After(c.NotAfter)
+	})
 	next := State{Leaves: map[string]Pair{}, Trust: Trust{Since: state.Trust.Since}}
 	if known := slices.ContainsFunc(trusted, ca.certificate.Equal); !known {
 		trusted, next.Trust.Since = append(trusted[max(0, len(trusted)-maxTrustedCAs+1):], ca.certificate), time.Time{}
@@ -94,7 +96,9 @@ func (p Policy) Resume(now time.Time, state State, wanted map[string]Request) (S
 }
 
 // staysInUse reports whether a leaf needs no replacement yet. since is when the newest CA joined the bundle.
-func (p Policy) staysInUse(now time.Time, leaf *x509.Certificate, ca *CA, trusted []*x509.Certificate, since time.Time) bool {
+func (p Policy) staysInUse(
+	now time.Time, leaf *x509.Certificate, ca *CA, trusted []*x509.Certificate, since time.Time,
+) bool {
 	signedBy := func(c *x509.Certificate) bool {
 		return bytes.Equal(leaf.RawIssuer, c.RawSubject) && leaf.CheckSignatureFrom(c) == nil
 	}
@@ -116,7 +120,8 @@ func parseSuppliedCA(pair Pair, now time.Time) (ca *CA, chain []byte, err error)
 		return nil, nil, err
 	}
 	if c := ca.certificate; now.Before(c.NotBefore) || now.After(c.NotAfter) {
-		return nil, nil, fmt.Errorf("it is valid only from %s to %s", c.NotBefore.UTC().Format(time.RFC3339), c.NotAfter.UTC().Format(time.RFC3339))
+		return nil, nil, fmt.Errorf("it is valid only from %s to %s",
+			c.NotBefore.UTC().Format(time.RFC3339), c.NotAfter.UTC().Format(time.RFC3339))
 	}
 	for _, c := range parseBundle(pair.Certificate) {
 		if !bytes.Equal(c.RawIssuer, c.RawSubject) {
@@ -136,7 +141,11 @@ func (a *CA) verify(pair Pair, now time.Time) error {
 	roots := x509.NewCertPool()
 	roots.AddCert(a.certificate)
 	for _, usage := range []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth} {
-		if _, err := keyPair.Leaf.Verify(x509.VerifyOptions{Roots: roots, CurrentTime: now, KeyUsages: []x509.ExtKeyUsage{usage}}); err != nil {
+		if _, err := keyPair.Leaf.Verify(x509.VerifyOptions{
+			Roots:       roots,
+			CurrentTime: now,
+			KeyUsages:   []x509.ExtKeyUsage{usage},
+		}); err != nil {
 			return err
 		}
 	}

@@ -108,7 +108,12 @@ func (d *scriptedRandom) IntN(n int) int {
 
 // NewCluster returns a cluster of voters with the given names.
 func NewCluster(out io.Writer, seed uint64, names ...string) *Cluster {
-	c := &Cluster{Out: out, cut: map[[2]raft.MemberID]bool{}, quiet: map[raft.MessageKind]bool{}, checker: newSafetyChecker()}
+	c := &Cluster{
+		Out:     out,
+		cut:     map[[2]raft.MemberID]bool{},
+		quiet:   map[raft.MessageKind]bool{},
+		checker: newSafetyChecker(),
+	}
 	var members []raft.Member
 	for _, name := range names {
 		n := c.addNode(name, seed)

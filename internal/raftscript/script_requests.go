@@ -58,7 +58,8 @@ func (c *Cluster) promote(n *node, args []string) error {
 	if err != nil {
 		return err
 	}
-	return c.change(n, raft.Change{Kind: raft.Promote, Member: raft.Member{ID: other.id}}, "to make "+other.name+" a voter")
+	return c.change(n, raft.Change{Kind: raft.Promote, Member: raft.Member{ID: other.id}},
+		"to make "+other.name+" a voter")
 }
 
 func (c *Cluster) remove(n *node, args []string) error {

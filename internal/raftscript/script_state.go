@@ -72,6 +72,7 @@ func parkedText(m *raft.Message) string {
 	case m.LogIndex == 0:
 		return ", parked"
 	default:
-		return fmt.Sprintf(", parked: the right value is %s, a snapshot at %d or later is wanted", hashText(&m.State), m.LogIndex)
+		return fmt.Sprintf(", parked: the right value is %s, a snapshot at %d or later is wanted",
+			hashText(&m.State), m.LogIndex)
 	}
 }

@@ -4,5 +4,6 @@
 //
 // It never imports another package.
 //
-// internal/node/httpapi appends the text. internal/cli and internal/consulapi replace it with advice about their own flags.
+// internal/node/httpapi appends the text. internal/cli and internal/consulapi replace it with advice about
+// their own flags.
 package remedy

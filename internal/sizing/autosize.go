@@ -33,7 +33,10 @@ func (l Limits) Grow(s Store) Store {
 		return min(size+mib, target)
 	}
 	for {
-		next := Store{QuotaBytes: step(s.QuotaBytes, target.QuotaBytes), HistoryBytes: step(s.HistoryBytes, target.HistoryBytes)}
+		next := Store{
+			QuotaBytes:   step(s.QuotaBytes, target.QuotaBytes),
+			HistoryBytes: step(s.HistoryBytes, target.HistoryBytes),
+		}
 		if next == s || !l.Holds(next) {
 			return s
 		}

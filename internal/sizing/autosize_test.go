@@ -20,7 +20,8 @@ func TestAutoSizeFitsAndGrowsToDefault(t *testing.T) {
 
 func TestGrowthLeavesRoomForAChosenSize(t *testing.T) {
 	l := Needs(Store{100 * mib, 20 * mib})
-	if s := l.Grow(Store{100 * mib, markAutoSized(10 * mib)}); s.QuotaBytes != 100*mib || s.HistoryBytes < markAutoSized(20*mib) || !l.Holds(s) {
+	if s := l.Grow(Store{100 * mib, markAutoSized(10 * mib)}); s.QuotaBytes != 100*mib ||
+		s.HistoryBytes < markAutoSized(20*mib) || !l.Holds(s) {
 		t.Errorf("grown to %+v", s)
 	}
 }
@@ -37,7 +38,8 @@ func TestResetAndOmittedSizesPruneNoOlderStore(t *testing.T) {
 		"one size fitted":          {Store{fitted.QuotaBytes, 200 * mib}, full, fitted, fitted},
 		"fitted to larger members": {larger, full, fitted, larger},
 	} {
-		if reset, omitted := l.Reset(c.current, c.used), l.Omitted(c.current, c.used); reset != c.reset || omitted != c.omitted {
+		if reset, omitted := l.Reset(c.current, c.used), l.Omitted(c.current, c.used); reset != c.reset ||
+			omitted != c.omitted {
 			t.Errorf("%s: reset %+v and omitted %+v, want %+v and %+v", name, reset, omitted, c.reset, c.omitted)
 		}
 	}

@@ -15,7 +15,8 @@ func TestTheSizingTablesAreCurrent(t *testing.T) {
 	var rows []string
 	for _, size := range [][2]int64{{21, 21}, {64, 64}, {128, 128}, {256, 256}, {1024, 256}} {
 		needs := Needs(Store{QuotaBytes: size[0] * mib, HistoryBytes: size[1] * mib})
-		rows = append(rows, fmt.Sprintf("| %d MiB | %d MiB | %s | %s |", size[0], size[1], MiB(needs.MemoryBytes), MiB(needs.VolumeBytes)))
+		rows = append(rows, fmt.Sprintf("| %d MiB | %d MiB | %s | %s |",
+			size[0], size[1], MiB(needs.MemoryBytes), MiB(needs.VolumeBytes)))
 	}
 	for _, limit := range []int64{256, 512, 1024, 2048} {
 		b := BudgetsFor(limit * mib)

@@ -27,13 +27,15 @@ type Assertion struct {
 	Local bool
 }
 
-var validAssertion = regexp.MustCompile(`^(configsets|configexports|configchannels):(` + labelPattern + `)(?:/([a-z0-9][-a-z0-9.]{0,252}))?(; local)?$`)
+var validAssertion = regexp.MustCompile(`^(configsets|configexports|configchannels):(` +
+	labelPattern + `)(?:/([a-z0-9][-a-z0-9.]{0,252}))?(; local)?$`)
 
 // ParseAssertion is the inverse of Assertion.String.
 func ParseAssertion(text string) (Assertion, error) {
 	match := validAssertion.FindStringSubmatch(text)
 	if match == nil {
-		return Assertion{}, fmt.Errorf("%s is %.80q; use configsets:NAMESPACE/NAME, configexports:NAMESPACE/NAME or configchannels:NAMESPACE/NAME", AssertionHeader, text)
+		return Assertion{}, fmt.Errorf("%s is %.80q; use configsets:NAMESPACE/NAME, configexports:NAMESPACE/NAME or configchannels:NAMESPACE/NAME",
+			AssertionHeader, text)
 	}
 	return Assertion{Kind: match[1], Namespace: match[2], Name: match[4], Local: match[5] != ""}, nil
 }

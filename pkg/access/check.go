@@ -54,7 +54,8 @@ func (d *Document) Check(namespace string) error {
 }
 
 func tooLarge(size int) error {
-	return fmt.Errorf("the document has %d bytes and the limit is %d; merge rules, or remove expired tokens and revocations", size, MaxDocumentBytes)
+	return fmt.Errorf("the document has %d bytes and the limit is %d; merge rules, or remove expired tokens and revocations",
+		size, MaxDocumentBytes)
 }
 
 func checkList[T any](field string, list []T, limit int, check func(T) error) error {

@@ -69,7 +69,10 @@ func (p *Policy) Decide(who string, need Need) Decision { return p.DecideFor(Cal
 // overlaps a sensitive prefix, are enforced in every mode.
 func (p *Policy) DecideFor(caller Caller, need Need) Decision {
 	who := caller.Name
-	decision := Decision{Mode: p.Mode(need.Namespace), Allowed: who == Admin || slices.Contains(builtInRights(who, need.Namespace), need.Right)}
+	decision := Decision{
+		Mode:    p.Mode(need.Namespace),
+		Allowed: who == Admin || slices.Contains(builtInRights(who, need.Namespace), need.Right),
+	}
 	if need.Right == Access || len(p.Sensitive(need)) > 0 {
 		decision.Mode = Enforced
 	}
@@ -79,7 +82,8 @@ func (p *Policy) DecideFor(caller Caller, need Need) Decision {
 	namespaces := [...]string{need.Namespace, ""}
 	for at, rules := range p.rulesFor(need.Namespace) {
 		for i := range rules {
-			if rule := &rules[i]; slices.Contains(rule.May, need.Right) && slices.ContainsFunc(rule.Keys, need.coveredBy) && p.matches(rule.Who, &caller) {
+			if rule := &rules[i]; slices.Contains(rule.May, need.Right) &&
+				slices.ContainsFunc(rule.Keys, need.coveredBy) && p.matches(rule.Who, &caller) {
 				return Decision{Allowed: true, Mode: decision.Mode, namespace: namespaces[at], rule: i + 1}
 			}
 		}

@@ -10,7 +10,10 @@ import (
 )
 
 var (
-	modelCallers = []string{Anonymous, "token:ci", "token:cix", "user:ci", "serviceaccount:shop/a", "serviceaccount:shop/b", "serviceaccount:shopx/a"}
+	modelCallers = []string{
+		Anonymous, "token:ci", "token:cix", "user:ci", "serviceaccount:shop/a",
+		"serviceaccount:shop/b", "serviceaccount:shopx/a",
+	}
 	// modelHolders spells out whom each subject means.
 	modelHolders = map[string][]string{
 		"token:ci": {"token:ci"}, "user:ci": {"user:ci"}, "serviceaccount:shop/a": {"serviceaccount:shop/a"},
@@ -126,13 +129,16 @@ func compareWithModel(t *testing.T, seed uint64) (allowed, refused int) {
 		for _, need := range modelNeeds(namespace) {
 			for _, who := range append([]string{Admin}, modelCallers...) {
 				want := who == Admin || !slices.ContainsFunc(modelKeys, func(key string) bool {
-					return (key == need.Name || (need.Prefix && strings.HasPrefix(key, need.Name))) && !permits[permit{who, need.Right, key}]
+					return (key == need.Name || (need.Prefix && strings.HasPrefix(key, need.Name))) &&
+						!permits[permit{who, need.Right, key}]
 				})
 				granted := slices.ContainsFunc(policy.Grants(who, namespace), func(g Grant) bool {
 					return slices.Contains(g.May, need.Right) && slices.ContainsFunc(g.Keys, need.coveredBy)
 				})
-				if got := policy.Decide(who, need); got.Allowed != want || granted != want || got.Mode != modelMode(documents, need) {
-					t.Fatalf("seed %d: %s, %v: got %+v, granted %v; want %v in %s", seed, who, need, got, granted, want, modelMode(documents, need))
+				if got := policy.Decide(who, need); got.Allowed != want || granted != want ||
+					got.Mode != modelMode(documents, need) {
+					t.Fatalf("seed %d: %s, %v: got %+v, granted %v; want %v in %s",
+						seed, who, need, got, granted, want, modelMode(documents, need))
 				}
 				if want {
 					allowed++

@@ -104,7 +104,8 @@ func Parse(namespace string, data []byte) (*Document, error) {
 	if _, err := decoder.Token(); d == nil || !errors.Is(err, io.EOF) {
 		return nil, errors.New(`expected one JSON object, such as {"rules": []}`)
 	}
-	if err := cmp.Or(checkDuplicateFields(json.NewDecoder(bytes.NewReader(data)), false), checkNullKeys(data), d.Check(namespace)); err != nil {
+	if err := cmp.Or(checkDuplicateFields(json.NewDecoder(bytes.NewReader(data)), false),
+		checkNullKeys(data), d.Check(namespace)); err != nil {
 		return nil, err
 	}
 	return d, nil
@@ -170,7 +171,8 @@ func decodeError(data []byte, err error) error {
 		return fmt.Errorf("line %d: %w", 1+bytes.Count(data[:syntax.Offset], []byte("\n")), err)
 	}
 	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
-		return fmt.Errorf("%.80s can't be a JSON %.40s; a document looks like %s", cmp.Or(wrong.Field, "the document"), wrong.Value, example)
+		return fmt.Errorf("%.80s can't be a JSON %.40s; a document looks like %s",
+			cmp.Or(wrong.Field, "the document"), wrong.Value, example)
 	}
 	return fmt.Errorf("%.200s; a document looks like %s", err.Error(), example)
 }

@@ -50,7 +50,13 @@ func TestParseErrors(t *testing.T) {
 }
 
 func TestOmittedFieldsAreInheritedAndEmptyListsClear(t *testing.T) {
-	current := &Document{Mode: Enforced, MinimumMode: Report, Rules: []Rule{{}}, Tokens: []Token{{}}, Revocations: []Revocation{{}}}
+	current := &Document{
+		Mode:        Enforced,
+		MinimumMode: Report,
+		Rules:       []Rule{{}},
+		Tokens:      []Token{{}},
+		Revocations: []Revocation{{}},
+	}
 	for text, want := range map[string]string{
 		`{}`: "enforced report 0 1 1",
 		`{"mode":"open","tokens":[],"revocations":[]}`: "open report 0 0 0",
@@ -63,7 +69,8 @@ func TestOmittedFieldsAreInheritedAndEmptyListsClear(t *testing.T) {
 			t.Errorf("%s encodes as %s", text, encoded)
 		}
 		d = d.Inherit(current)
-		if got := fmt.Sprintf("%s %s %d %d %d", d.Mode, d.MinimumMode, len(d.Rules), len(d.Tokens), len(d.Revocations)); got != want {
+		if got := fmt.Sprintf("%s %s %d %d %d",
+			d.Mode, d.MinimumMode, len(d.Rules), len(d.Tokens), len(d.Revocations)); got != want {
 			t.Errorf("%s: got %s, want %s", text, got, want)
 		}
 	}

@@ -87,14 +87,16 @@ func checkPerson(name string) error {
 		return unicode.In(r, unicode.L, unicode.M, unicode.N) || strings.ContainsRune(personPunctuation, r)
 	}
 	if !isProviderName(name, allowed) {
-		return fmt.Errorf("the person's name %+.80q must be 1 to %d bytes of letters, digits and %s", name, maxProviderNameBytes, personPunctuation)
+		return fmt.Errorf("the person's name %+.80q must be 1 to %d bytes of letters, digits and %s",
+			name, maxProviderNameBytes, personPunctuation)
 	}
 	return nil
 }
 
 func checkTeam(name string) error {
 	if !isProviderName(name, unicode.IsPrint) || strings.TrimSpace(name) != name {
-		return fmt.Errorf("the team's name %+.80q must be 1 to %d bytes of visible characters, with spaces only between them", name, maxProviderNameBytes)
+		return fmt.Errorf("the team's name %+.80q must be 1 to %d bytes of visible characters, with spaces only between them",
+			name, maxProviderNameBytes)
 	}
 	return nil
 }
@@ -102,7 +104,8 @@ func checkTeam(name string) error {
 func isProviderName(name string, allowed func(rune) bool) bool {
 	refused := func(r rune) bool {
 		// JSON decoders turn different invalid bytes into the same RuneError.
-		return r == utf8.RuneError || !allowed(r) || unicode.In(r, unicode.Other_Default_Ignorable_Code_Point, unicode.Variation_Selector)
+		return r == utf8.RuneError || !allowed(r) ||
+			unicode.In(r, unicode.Other_Default_Ignorable_Code_Point, unicode.Variation_Selector)
 	}
 	return name != "" && len(name) <= maxProviderNameBytes && !strings.ContainsFunc(name, refused)
 }

@@ -11,9 +11,11 @@ import (
 
 func TestNamesOfPeopleAndTeams(t *testing.T) {
 	for who, valid := range map[string]bool{
-		"person:alice@example.com": true, "person:o'neil@example.com": true, "person:zoë": true, "person:a_b.com#EXT#@c.com": true,
+		"person:alice@example.com": true, "person:o'neil@example.com": true,
+		"person:zoë": true, "person:a_b.com#EXT#@c.com": true,
 		"team:pay": true, "team:/eng/on call": true, "team:CN=pay,OU=groups": true,
-		"person:": false, "person:a b": false, "person:a\nb": false, "person:\x1b[2J": false, "person:a\u202eb": false, "person:a\u3164": false,
+		"person:": false, "person:a b": false, "person:a\nb": false, "person:\x1b[2J": false,
+		"person:a\u202eb": false, "person:a\u3164": false,
 		"person:<b>": false, "person:a\xff": false, "person:" + strings.Repeat("a", 254): false,
 		"team:": false, "team: pay": false, "team:a\nteam:b": false, "team:a\u200bb": false, "team:a\ufffd": false,
 	} {
@@ -37,20 +39,24 @@ func TestTeamsGiveRights(t *testing.T) {
 	policy := access.NewPolicy(map[string]*access.Document{"": d})
 	alice := access.Caller{Name: "person:alice", Teams: access.NewTeams("pay", "/eng/on call")}
 	bob := access.Caller{Name: "person:bob", Teams: access.NewTeams("payroll", "ops")}
-	for right, want := range map[access.Right]bool{access.Read: true, access.Write: true, access.Schemas: true, access.Access: false} {
+	for right, want := range map[access.Right]bool{
+		access.Read: true, access.Write: true, access.Schemas: true, access.Access: false,
+	} {
 		need := access.Need{Right: right, Namespace: "pay"}
 		if policy.DecideFor(alice, need).Allowed != want || policy.DecideFor(bob, need).Allowed {
 			t.Errorf("wrong decision on %s", right)
 		}
 	}
-	if !slices.Equal(policy.GroupsOf(alice), []string{"ops"}) || len(policy.GrantsFor(alice, "pay")) != 3 || len(policy.GroupsOf(bob)) != 0 {
+	if !slices.Equal(policy.GroupsOf(alice), []string{"ops"}) ||
+		len(policy.GrantsFor(alice, "pay")) != 3 || len(policy.GroupsOf(bob)) != 0 {
 		t.Errorf("groups %v, grants %v", policy.GroupsOf(alice), policy.GrantsFor(alice, "pay"))
 	}
 	if !policy.Matches([]string{"team:pay"}, alice) || policy.Matches([]string{"team:pay", "group:ops"}, bob) {
 		t.Error("wrong match")
 	}
 	revoked := policy.Revoked(alice)
-	if alice.Issued = time.Date(2031, 1, 1, 0, 0, 0, 0, time.UTC); !revoked || policy.Revoked(alice) || policy.Revoked(bob) {
+	if alice.Issued = time.Date(2031, 1, 1, 0, 0, 0, 0, time.UTC); !revoked ||
+		policy.Revoked(alice) || policy.Revoked(bob) {
 		t.Error("a revocation must cover only the person's earlier tokens")
 	}
 }

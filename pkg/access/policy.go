@@ -96,7 +96,8 @@ func (p *Policy) Revoked(c Caller) bool {
 	person := strings.HasPrefix(c.Name, PersonPrefix)
 	for i := range p.store.Revocations {
 		r := &p.store.Revocations[i]
-		if (r.Who == "" || subjectMatches(r.Who, &c) || (person && subjectMatchesFold(r.Who, &c))) && (r.PodUID == "" || r.PodUID == c.PodUID) &&
+		if (r.Who == "" || subjectMatches(r.Who, &c) || (person && subjectMatchesFold(r.Who, &c))) &&
+			(r.PodUID == "" || r.PodUID == c.PodUID) &&
 			(r.IssuedBefore.IsZero() || c.Issued.Before(r.IssuedBefore)) {
 			return true
 		}
@@ -109,11 +110,14 @@ func (p *Policy) Groups(who string) []string { return p.GroupsOf(Caller{Name: wh
 
 // GroupsOf returns the sorted names of the groups that include the caller or one of its teams.
 func (p *Policy) GroupsOf(caller Caller) []string {
-	return slices.DeleteFunc(slices.Sorted(maps.Keys(p.store.Groups)), func(group string) bool { return !p.inGroup(group, &caller) })
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(p.store.Groups)), func(group string) bool {
+		return !p.inGroup(group, &caller)
+	})
 }
 
 func (p *Policy) inGroup(group string, caller *Caller) bool {
-	if p.members[membership{group, caller.Name, false}] || p.members[membership{group, accountNamespace(caller.Name), true}] {
+	if p.members[membership{group, caller.Name, false}] ||
+		p.members[membership{group, accountNamespace(caller.Name), true}] {
 		return true
 	}
 	for subject := range caller.Teams.subjects() {

@@ -28,7 +28,8 @@ func (p *Policy) Sensitive(need Need) (prefixes []string) {
 		return nil
 	}
 	for _, prefix := range d.Sensitive {
-		if strings.HasPrefix(need.Name, prefix) || ((need.Prefix || need.Name == "") && strings.HasPrefix(prefix, need.Name)) {
+		if strings.HasPrefix(need.Name, prefix) ||
+			((need.Prefix || need.Name == "") && strings.HasPrefix(prefix, need.Name)) {
 			prefixes = append(prefixes, prefix)
 		}
 	}

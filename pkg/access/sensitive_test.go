@@ -30,7 +30,8 @@ func TestANeedThatOverlapsASensitivePrefixIsEnforced(t *testing.T) {
 		{access.Need{Right: access.Settings, Prefix: true}, ""},
 	} {
 		test.need.Namespace = "pay"
-		header, passes := p.FormatSensitive([]access.Need{test.need, test.need}), p.Decide(access.Anonymous, test.need).Passes()
+		header, passes := p.FormatSensitive([]access.Need{test.need, test.need}),
+			p.Decide(access.Anonymous, test.need).Passes()
 		if header != test.want || passes != (test.want == "") {
 			t.Errorf("%v: header %q, passes %v; want %q", test.need, header, passes, test.want)
 		}
@@ -46,12 +47,15 @@ func TestTheSensitiveHeaderCarriesAnyPrefixWithinItsLimit(t *testing.T) {
 	if want := "pay/, pay/a%20b%2Cc%2Bd%25%22%C3%BC/"; header != want {
 		t.Errorf("header %q, want %q", header, want)
 	}
-	for header, want := range map[string][]string{header: {"pay/", `pay/a b,c+d%"ü/`}, "": nil, "*": {"*"}, "pay/%zz": {"*"}, "pay": {"*"}} {
+	for header, want := range map[string][]string{
+		header: {"pay/", `pay/a b,c+d%"ü/`}, "": nil, "*": {"*"}, "pay/%zz": {"*"}, "pay": {"*"},
+	} {
 		if got := access.ParseSensitive(header); !slices.Equal(got, want) {
 			t.Errorf("%q gives %q, want %q", header, got, want)
 		}
 	}
-	if header := sensitivePolicy(strings.Repeat("ü", 256), strings.Repeat("ä", 256)).FormatSensitive(all); header != access.AllSensitive {
+	if header := sensitivePolicy(strings.Repeat("ü", 256), strings.Repeat("ä", 256)).
+		FormatSensitive(all); header != access.AllSensitive {
 		t.Errorf("a header of %d bytes", len(header))
 	}
 }
@@ -63,8 +67,10 @@ func TestSensitivePrefixesAreCheckedAndInherited(t *testing.T) {
 	}
 	for list, want := range map[string]string{
 		strings.Join(many[1:], ","): "", `"", "db/pass"`: "",
-		strings.Join(many, ","): "the limit is 16", `"a", "a"`: "sensitive[1]: \"a\" is listed twice", `null`: "sensitive[0] is null",
-		`"*.key"`: "no wildcards", `"/secrets/"`: "matches no key", `"secrets/ "`: "ends with a space", `"a\nb"`: "control characters",
+		strings.Join(many, ","): "the limit is 16", `"a", "a"`: "sensitive[1]: \"a\" is listed twice",
+		`null`:    "sensitive[0] is null",
+		`"*.key"`: "no wildcards", `"/secrets/"`: "matches no key",
+		`"secrets/ "`: "ends with a space", `"a\nb"`: "control characters",
 	} {
 		_, err := access.Parse("pay", []byte(`{"sensitive": [`+list+`]}`))
 		if (err == nil) != (want == "") || (err != nil && !strings.Contains(err.Error(), want)) {

@@ -23,7 +23,9 @@ func TestARevocationOfPeopleIgnoresLetterCase(t *testing.T) {
 		{"token:ci", Caller{Name: "token:CI", Issued: now}, false},
 		{"user:deploy", Caller{Name: "user:Deploy", Issued: now}, false},
 	} {
-		p := NewPolicy(map[string]*Document{"": {Revocations: []Revocation{{Who: c.who, IssuedBefore: now.Add(time.Second)}}}})
+		p := NewPolicy(map[string]*Document{
+			"": {Revocations: []Revocation{{Who: c.who, IssuedBefore: now.Add(time.Second)}}},
+		})
 		if p.Revoked(c.caller) != c.revoked {
 			t.Errorf("a revocation of %s: Revoked(%+v) = %v", c.who, c.caller, !c.revoked)
 		}

@@ -14,7 +14,8 @@ import (
 func TestWriteReplacesTheFileAndALeftover(t *testing.T) {
 	dir := t.TempDir()
 	name := filepath.Join(dir, "file")
-	if err := errors.Join(Write(name, []byte("old")), os.WriteFile(name+".new", nil, 0o600), Write(name, []byte("new"))); err != nil {
+	if err := errors.Join(Write(name, []byte("old")), os.WriteFile(name+".new", nil, 0o600),
+		Write(name, []byte("new"))); err != nil {
 		t.Fatal(err)
 	}
 	text, _ := os.ReadFile(name)

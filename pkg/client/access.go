@@ -76,7 +76,13 @@ func (c *Client) CanI(ctx context.Context, need access.Need, o CanIOptions) (*Pe
 		return nil, fmt.Errorf("client: can-i: %w", err)
 	}
 	header := http.Header{"Content-Type": {"application/json"}}
-	return fetch[Permission](ctx, c, call{method: http.MethodPost, path: "/v1/can-i", header: header, body: body, readOnly: true})
+	return fetch[Permission](ctx, c, call{
+		method:   http.MethodPost,
+		path:     "/v1/can-i",
+		header:   header,
+		body:     body,
+		readOnly: true,
+	})
 }
 
 // fetch sends a call and returns its decoded JSON response.
@@ -139,12 +145,19 @@ func (c *Client) Access(ctx context.Context, namespace string, o ReadOptions) (*
 
 // PutAccess replaces the access document of a namespace, or of the store for "", and
 // returns the new revision. Some unset fields keep their values: see [access.Document.Inherit].
-func (c *Client) PutAccess(ctx context.Context, namespace string, d *access.Document, o AccessOptions) (revision uint64, err error) {
+func (c *Client) PutAccess(
+	ctx context.Context, namespace string, d *access.Document, o AccessOptions,
+) (revision uint64, err error) {
 	body, err := json.Marshal(d)
 	if err != nil {
 		return 0, fmt.Errorf("client: access document: %w", err)
 	}
-	put := call{method: http.MethodPut, path: accessPath(namespace), header: http.Header{"Content-Type": {"application/json"}}, body: body}
+	put := call{
+		method: http.MethodPut,
+		path:   accessPath(namespace),
+		header: http.Header{"Content-Type": {"application/json"}},
+		body:   body,
+	}
 	put.setDryRun(o.DryRun)
 	return c.write(ctx, put, precondition{revision: o.IfRevision, absent: o.IfUnset})
 }

@@ -32,7 +32,10 @@ type ActivityOptions struct {
 
 // ActivityKinds returns "keys", which stands for writes of keys, and the kinds of events.
 func ActivityKinds() []string {
-	return []string{"keys", "started", "retried", "waiting", "approved", "completed", "withdrawn", "undone", "halted", "held", "schema", "access", "policy"}
+	return []string{
+		"keys", "started", "retried", "waiting", "approved", "completed", "withdrawn",
+		"undone", "halted", "held", "schema", "access", "policy",
+	}
 }
 
 // ActivityPage is a page of revisions, newest first.

@@ -46,7 +46,15 @@ type wireChange struct {
 
 // toWireChange converts a change to the API's JSON.
 func toWireChange(op string, e Entry) wireChange {
-	wire := wireChange{Op: op, Key: e.Key, Revision: e.Revision, CreateRevision: e.CreateRevision, Version: e.Version, Type: e.Type, Author: e.Author}
+	wire := wireChange{
+		Op:             op,
+		Key:            e.Key,
+		Revision:       e.Revision,
+		CreateRevision: e.CreateRevision,
+		Version:        e.Version,
+		Type:           e.Type,
+		Author:         e.Author,
+	}
 	wire.Text, wire.Base64 = encodeValue(e.Value)
 	return wire
 }

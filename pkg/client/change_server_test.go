@@ -32,7 +32,8 @@ func TestPatchOnRealServer(t *testing.T) {
 	if _, err := c.Patch(ctx, "pay", "app", []byte(`{"a":null}`), client.PatchOptions{IfExists: true}); err != nil {
 		t.Errorf("Patch of any revision: %v", err)
 	}
-	if entry, err := c.Get(ctx, "pay", "app", client.ReadOptions{}); err != nil || string(entry.Value) != `{"b":{"c":2,"d":3}}` || entry.Type != "application/json" {
+	if entry, err := c.Get(ctx, "pay", "app", client.ReadOptions{}); err != nil ||
+		string(entry.Value) != `{"b":{"c":2,"d":3}}` || entry.Type != "application/json" {
 		t.Errorf("Get = %+v, %v, want both patches", entry, err)
 	}
 
@@ -44,10 +45,11 @@ func TestPatchOnRealServer(t *testing.T) {
 		options    client.PatchOptions
 		is         error
 	}{
-		"no such key":         {"none", "{}", client.PatchOptions{IfExists: true}, client.ErrChanged},
-		"no JSON there":       {"text", "{}", client.PatchOptions{IfExists: true}, client.CodeNotPatchable},
-		"no JSON here":        {"app", "{", client.PatchOptions{IfExists: true}, client.CodeInvalid},
-		"named and unguarded": {"app", "{}", client.PatchOptions{IfExists: true, IdempotencyKey: "k"}, client.CodeUnsupported},
+		"no such key":   {"none", "{}", client.PatchOptions{IfExists: true}, client.ErrChanged},
+		"no JSON there": {"text", "{}", client.PatchOptions{IfExists: true}, client.CodeNotPatchable},
+		"no JSON here":  {"app", "{", client.PatchOptions{IfExists: true}, client.CodeInvalid},
+		"named and unguarded": {"app", "{}", client.PatchOptions{IfExists: true, IdempotencyKey: "k"},
+			client.CodeUnsupported},
 	} {
 		if _, err := c.Patch(ctx, "pay", refused.key, []byte(refused.patch), refused.options); !errors.Is(err, refused.is) {
 			t.Errorf("%s: %v, want %v", name, err, refused.is)
@@ -92,7 +94,8 @@ func TestSchemasOnRealServer(t *testing.T) {
 	ctx := t.Context()
 	c := realServer(t)
 	const schema = `{"required":["port"],"properties":{"port":{"type":"integer"}}}`
-	if _, err := c.Schema(ctx, "pay", "db/", client.ReadOptions{}); !errors.Is(err, client.ErrNotFound) || !errors.Is(err, client.CodeNoSchema) {
+	if _, err := c.Schema(ctx, "pay", "db/", client.ReadOptions{}); !errors.Is(err, client.ErrNotFound) ||
+		!errors.Is(err, client.CodeNoSchema) {
 		t.Errorf("Schema of a prefix without one: %v", err)
 	}
 	attach := client.SchemaOptions{IfAbsent: true, IdempotencyKey: client.NewIdempotencyKey()}
@@ -109,7 +112,9 @@ func TestSchemasOnRealServer(t *testing.T) {
 
 	_, err = c.Put(ctx, "pay", "db/main", []byte(`{"port":"x"}`), client.PutOptions{Type: "application/json"})
 	var refusal *client.Error
-	place := []client.Violation{{Pointer: "/port", SchemaPointer: "/properties/port/type", Message: "is of type string and must be integer"}}
+	place := []client.Violation{
+		{Pointer: "/port", SchemaPointer: "/properties/port/type", Message: "is of type string and must be integer"},
+	}
 	if !errors.Is(err, client.CodeSchema) || !errors.As(err, &refusal) || !reflect.DeepEqual(refusal.Violations, place) {
 		t.Errorf("a bad value: %v with %+v, want %+v", err, refusal, place)
 	}
@@ -117,10 +122,12 @@ func TestSchemasOnRealServer(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, err = c.AttachSchema(ctx, "pay", "", []byte(schema), client.SchemaOptions{})
-	if !errors.Is(err, client.CodeSchema) || !errors.As(err, &refusal) || len(refusal.Violations) != 1 || refusal.Violations[0].Key != "other" {
+	if !errors.Is(err, client.CodeSchema) || !errors.As(err, &refusal) ||
+		len(refusal.Violations) != 1 || refusal.Violations[0].Key != "other" {
 		t.Errorf("a schema that a value doesn't satisfy: %v with %+v", err, refusal.Violations)
 	}
-	if _, err := c.AttachSchema(ctx, "pay", "x", []byte(`{"type":7}`), client.SchemaOptions{}); !errors.Is(err, client.CodeInvalid) {
+	if _, err := c.AttachSchema(ctx, "pay", "x", []byte(`{"type":7}`),
+		client.SchemaOptions{}); !errors.Is(err, client.CodeInvalid) {
 		t.Errorf("no schema: %v", err)
 	}
 
@@ -131,10 +138,12 @@ func TestSchemasOnRealServer(t *testing.T) {
 		t.Fatal(err)
 	}
 	list, err := c.Schemas(ctx, "pay", client.ReadOptions{Consistency: client.Local})
-	if err != nil || len(list) != 2 || list[0].Prefix != "" || list[1].Prefix != "db/" || list[1].Bytes != len(schema) || list[0].Time.IsZero() {
+	if err != nil || len(list) != 2 || list[0].Prefix != "" || list[1].Prefix != "db/" ||
+		list[1].Bytes != len(schema) || list[0].Time.IsZero() {
 		t.Errorf("Schemas = %+v, %v, want those of all keys and of db/", list, err)
 	}
-	if _, err := c.DetachSchema(ctx, "pay", "db/", client.SchemaOptions{IfRevision: 9}); !errors.Is(err, client.ErrChanged) {
+	if _, err := c.DetachSchema(ctx, "pay", "db/",
+		client.SchemaOptions{IfRevision: 9}); !errors.Is(err, client.ErrChanged) {
 		t.Errorf("a schema of another revision: %v", err)
 	}
 	if _, err := c.DetachSchema(ctx, "pay", "db/", client.SchemaOptions{IfRevision: 1}); err != nil {
@@ -173,7 +182,8 @@ func TestSettingsOnRealServer(t *testing.T) {
 	if revision, err := c.PutSettings(ctx, changed, client.SettingsOptions{IfRevision: 1}); err != nil || revision != 2 {
 		t.Errorf("PutSettings of the settings just read: revision %d, %v", revision, err)
 	}
-	if _, err := c.PutSettings(ctx, client.Settings{QuotaBytes: 1}, client.SettingsOptions{}); !errors.Is(err, client.CodeInvalid) {
+	if _, err := c.PutSettings(ctx, client.Settings{QuotaBytes: 1},
+		client.SettingsOptions{}); !errors.Is(err, client.CodeInvalid) {
 		t.Errorf("a quota of a byte: %v", err)
 	}
 	if revision, err := c.ResetSettings(ctx, client.SettingsOptions{IfRevision: 2}); err != nil || revision != 3 {
@@ -188,11 +198,13 @@ func TestSettingsOnRealServer(t *testing.T) {
 func TestNamespaceQuotaOnRealServer(t *testing.T) {
 	ctx := t.Context()
 	c := realServer(t)
-	if _, err := c.NamespaceSettings(ctx, "pay", client.ReadOptions{}); !errors.Is(err, client.ErrNotFound) || !errors.Is(err, client.CodeNoSettings) {
+	if _, err := c.NamespaceSettings(ctx, "pay", client.ReadOptions{}); !errors.Is(err, client.ErrNotFound) ||
+		!errors.Is(err, client.CodeNoSettings) {
 		t.Errorf("NamespaceSettings of a namespace without any: %v", err)
 	}
 	quota := client.NamespaceSettings{QuotaBytes: 4096}
-	if revision, err := c.PutNamespaceSettings(ctx, "pay", quota, client.SettingsOptions{IfUnset: true}); err != nil || revision != 1 {
+	if revision, err := c.PutNamespaceSettings(ctx, "pay", quota, client.SettingsOptions{IfUnset: true}); err != nil ||
+		revision != 1 {
 		t.Fatalf("PutNamespaceSettings = %d, %v, want revision 1", revision, err)
 	}
 	quota.Revision = 1

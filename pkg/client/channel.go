@@ -103,13 +103,17 @@ func (c *Client) Channels(ctx context.Context, namespace string, o ChannelOption
 // SetChannel creates a channel or replaces its policy. An equal policy writes nothing, so the call is safe to
 // repeat. A running rollout continues under the new policy, but keeps its steps. Below feature level 6, changing
 // the steps during a rollout gives CodeChannelState.
-func (c *Client) SetChannel(ctx context.Context, namespace, name string, policy ChannelPolicy, o ChannelWriteOptions) (*Channel, error) {
+func (c *Client) SetChannel(
+	ctx context.Context, namespace, name string, policy ChannelPolicy, o ChannelWriteOptions,
+) (*Channel, error) {
 	return c.changeChannel(ctx, http.MethodPut, "/v1/channels", namespace, name, policy, o)
 }
 
 // DeleteChannel deletes a channel and returns the revision of that write. Its releases
 // stay, and its readers get CodeNoChannel.
-func (c *Client) DeleteChannel(ctx context.Context, namespace, name string, o ChannelWriteOptions) (revision uint64, err error) {
+func (c *Client) DeleteChannel(
+	ctx context.Context, namespace, name string, o ChannelWriteOptions,
+) (revision uint64, err error) {
 	remove, err := channelCall(http.MethodDelete, "/v1/channels", o.Prefix, namespace, name)
 	if err != nil {
 		return 0, err
@@ -130,7 +134,9 @@ func (c *Client) readChannels(ctx context.Context, o ChannelOptions, into any, s
 	return reply.decodeRead(get, o.ReadOptions, into)
 }
 
-func (c *Client) changeChannel(ctx context.Context, method, path, namespace, name string, body any, o ChannelWriteOptions) (*Channel, error) {
+func (c *Client) changeChannel(
+	ctx context.Context, method, path, namespace, name string, body any, o ChannelWriteOptions,
+) (*Channel, error) {
 	change, err := channelCall(method, path, o.Prefix, namespace, name)
 	if err != nil {
 		return nil, err

@@ -70,7 +70,13 @@ func (c *Client) Check(ctx context.Context, txn Txn) (*CheckResult, error) {
 	if err != nil {
 		return nil, fmt.Errorf("client: transaction: %w", err)
 	}
-	post := call{method: http.MethodPost, path: "/v1/check", body: body, header: http.Header{"Content-Type": {"application/json"}}, readOnly: true}
+	post := call{
+		method:   http.MethodPost,
+		path:     "/v1/check",
+		body:     body,
+		header:   http.Header{"Content-Type": {"application/json"}},
+		readOnly: true,
+	}
 	result := new(CheckResult)
 	if err := c.post(ctx, post, result); err != nil {
 		return nil, err

@@ -103,7 +103,8 @@ func checkEndpoint(endpoint string) error {
 	if u, err := url.Parse(endpoint); err == nil && (u.Scheme == "http" || u.Scheme == "https") && u.Host != "" {
 		base := strings.TrimSuffix(u.Path, "/")
 		if path.Base(base) == "v1" || base == "/console" {
-			return fmt.Errorf("client: endpoint %q: remove %s, because the client adds the API's paths itself", endpoint, "/"+path.Base(base))
+			return fmt.Errorf("client: endpoint %q: remove %s, because the client adds the API's paths itself",
+				endpoint, "/"+path.Base(base))
 		}
 		bare := url.URL{Scheme: u.Scheme, Host: u.Host, Path: base}
 		if strings.TrimSuffix(endpoint, "/") == bare.String() && (base == "" || (base != "/" && base == path.Clean(base))) {
@@ -331,7 +332,8 @@ func (c *Client) send(ctx context.Context, endpoint string, call call, token str
 	if wasForwarded(response.Header) {
 		c.avoid(endpoint)
 	}
-	if (response.StatusCode >= 200 && response.StatusCode <= 299) || (response.StatusCode == http.StatusNotModified && call.unchangedOK) {
+	if (response.StatusCode >= 200 && response.StatusCode <= 299) ||
+		(response.StatusCode == http.StatusNotModified && call.unchangedOK) {
 		c.reportWarnings(call, response.Header)
 		return response, nil
 	}

@@ -188,7 +188,8 @@ func TestRefusalsTellWhatBecameOfTheWrite(t *testing.T) {
 			if refusal.Outcome != c.outcome || refusal.Retryable != c.retry || refusal.RetryAfter != c.after {
 				t.Errorf("%+v, want outcome %s, retryable %v after %v", refusal, c.outcome, c.retry, c.after)
 			}
-			if text := err.Error(); !strings.Contains(text, c.says) || !strings.Contains(text, "PUT /v1/kv/pay/k") || strings.Contains(text, "hush") {
+			if text := err.Error(); !strings.Contains(text, c.says) ||
+				!strings.Contains(text, "PUT /v1/kv/pay/k") || strings.Contains(text, "hush") {
 				t.Errorf("error %q: want %q, the request, and not the value", text, c.says)
 			}
 		})
@@ -246,7 +247,8 @@ func TestRepliesThatCannotBeReadAreErrors(t *testing.T) {
 				w.Header().Set("Content-Type", c.mediaType)
 				_, _ = w.Write([]byte(c.body)) // the client may leave before the end
 			}))
-			if entry, err := store.Get(t.Context(), "pay", "k", client.ReadOptions{}); err == nil || !strings.Contains(err.Error(), c.says) {
+			if entry, err := store.Get(t.Context(), "pay", "k", client.ReadOptions{}); err == nil ||
+				!strings.Contains(err.Error(), c.says) {
 				t.Errorf("Get = %+v, %v, want an error that says %q", entry, err, c.says)
 			}
 		})
@@ -293,7 +295,9 @@ func TestInvalidRequestsAreNotSent(t *testing.T) {
 }
 
 func TestNewRejectsMalformedEndpoints(t *testing.T) {
-	for _, endpoint := range []string{"", "localhost:8400", "ftp://a", "http://", "http://a/v1", "http://u@a", "http://a?q", "http://a\x7f"} {
+	for _, endpoint := range []string{
+		"", "localhost:8400", "ftp://a", "http://", "http://a/v1", "http://u@a", "http://a?q", "http://a\x7f",
+	} {
 		if _, err := client.New(client.Options{Endpoints: []string{endpoint}}); err == nil {
 			t.Errorf("New accepted the endpoint %q", endpoint)
 		}

@@ -40,7 +40,8 @@ type CopySource struct {
 func (o RenderOptions) Source(namespace string) CopySource {
 	s := CopySource{
 		Namespace: namespace, Prefix: o.Prefix, Overlays: o.Overlays.Prefixes(), Release: o.Release, Channel: o.Channel,
-		Format: o.Format, Names: cmp.Or(o.Names, NamesUpper), Keys: o.Keys.Names(), Profile: o.Profile, Separator: o.Separator,
+		Format: o.Format, Names: cmp.Or(o.Names, NamesUpper), Keys: o.Keys.Names(),
+		Profile: o.Profile, Separator: o.Separator,
 	}
 	if len(s.Keys) == 0 {
 		s.Format = cmp.Or(s.Format, FormatJSON)

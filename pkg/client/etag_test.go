@@ -81,7 +81,8 @@ func TestETagsSurviveACompressingProxy(t *testing.T) {
 	if _, err := c.Settings(ctx, o); err != nil {
 		t.Error(err)
 	}
-	if _, err := c.Put(ctx, "pay", "pool", []byte("8"), client.PutOptions{}); err != nil { // An empty render has its own warning.
+	// An empty render has its own warning.
+	if _, err := c.Put(ctx, "pay", "pool", []byte("8"), client.PutOptions{}); err != nil {
 		t.Fatal(err)
 	}
 	if d, err := c.WaitRender(ctx, "pay", client.RenderOptions{}, ""); err != nil || strings.Contains(d.ETag, "sha256-") {
@@ -102,7 +103,11 @@ func (h handlerTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 }
 
 func clientOf(t *testing.T, warnings *warningLog, handle handlerTransport) *client.Client {
-	c, err := client.New(client.Options{Endpoints: []string{"http://127.0.0.1:1"}, HTTPClient: &http.Client{Transport: handle}, OnWarning: warnings.add})
+	c, err := client.New(client.Options{
+		Endpoints:  []string{"http://127.0.0.1:1"},
+		HTTPClient: &http.Client{Transport: handle},
+		OnWarning:  warnings.add,
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -130,7 +135,8 @@ func TestWithoutETagsTheClientPollsSlowly(t *testing.T) {
 		if requests != 14 {
 			t.Errorf("%d requests in a minute, want the first read and one every 5 s", requests)
 		}
-		if _, err := c.Access(ctx, "", client.ReadOptions{}); !errors.As(err, new(*client.Error)) || !strings.Contains(err.Error(), "no ETag; configure the proxy") {
+		if _, err := c.Access(ctx, "", client.ReadOptions{}); !errors.As(err, new(*client.Error)) ||
+			!strings.Contains(err.Error(), "no ETag; configure the proxy") {
 			t.Errorf("Access: %v", err)
 		}
 		warnings.wantOne(t, "polling")
@@ -148,7 +154,8 @@ func TestOnWarningSkipsTheWarningThatSettingsReturns(t *testing.T) {
 	if err != nil || settings.Warning != "GET" {
 		t.Fatal(settings, err)
 	}
-	if _, err := c.Put(t.Context(), "pay", "k", nil, client.PutOptions{}); err != nil || !slices.Equal(warnings.list, []string{"PUT", "second"}) {
+	if _, err := c.Put(t.Context(), "pay", "k", nil, client.PutOptions{}); err != nil ||
+		!slices.Equal(warnings.list, []string{"PUT", "second"}) {
 		t.Errorf("warnings %q, error %v", warnings.list, err)
 	}
 }

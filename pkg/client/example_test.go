@@ -188,7 +188,8 @@ func ExampleClient_Patch() {
 	defer stop()
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
-	seen, err := store.Put(ctx, "pay", "app.json", []byte(`{"pool":8,"debug":true}`), client.PutOptions{Type: "application/json"})
+	seen, err := store.Put(ctx, "pay", "app.json", []byte(`{"pool":8,"debug":true}`),
+		client.PutOptions{Type: "application/json"})
 	if err != nil {
 		log.Fatal(err)
 	}

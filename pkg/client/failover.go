@@ -269,7 +269,8 @@ func (f *failover[T]) record(result attempt[T]) bool {
 // each full round of the endpoints. It releases the attempt's permit if another copy of the request is safe.
 func (f *failover[T]) planRetry(ctx context.Context, result attempt[T]) (backoff time.Duration, retry bool) {
 	o, failure := &f.client.options, result.failure
-	f.noMoreAttempts = f.noMoreAttempts || !failure.mayRetry(f.call) || (failure.refusedByProxy() && f.started >= len(o.Endpoints))
+	f.noMoreAttempts = f.noMoreAttempts || !failure.mayRetry(f.call) ||
+		(failure.refusedByProxy() && f.started >= len(o.Endpoints))
 	if result.sent && (f.call.repeatable() || !f.noMoreAttempts) {
 		<-f.permits
 	}

@@ -86,7 +86,8 @@ func TestASlowClusterHasTheWholeDeadlineAndGetsFewCopies(t *testing.T) {
 				after(4900*time.Millisecond, respondWritten)(w, r)
 			}
 			c := members{"a": slow, "b": slow}.client(t, client.Options{})
-			if _, err := c.Put(deadlineContext(t), "pay", "k", nil, client.PutOptions{IdempotencyKey: key}); err != nil || copies.Load() != want {
+			if _, err := c.Put(deadlineContext(t), "pay", "k", nil, client.PutOptions{IdempotencyKey: key}); err != nil ||
+				copies.Load() != want {
 				t.Errorf("key %q: Put = %v after %d copies, want %d", key, err, copies.Load(), want)
 			}
 		})
@@ -101,7 +102,8 @@ func TestRejectionDoesNotCoverHedgedWrite(t *testing.T) {
 		for delay, want := range map[time.Duration]error{3 * time.Second: nil, time.Hour: client.ErrOutcomeUnknown} {
 			bubble.Test(t, func(t *testing.T) {
 				c := members{"a": after(delay, respondWritten), "b": refusal}.client(t, client.Options{})
-				if _, err := c.Put(deadlineContext(t), "pay", "k", nil, client.PutOptions{IdempotencyKey: "one"}); !errors.Is(err, want) {
+				if _, err := c.Put(deadlineContext(t), "pay", "k", nil,
+					client.PutOptions{IdempotencyKey: "one"}); !errors.Is(err, want) {
 					t.Errorf("first member answers after %v: Put = %v, want %v", delay, err, want)
 				}
 			})
@@ -128,7 +130,8 @@ func TestAWriteWithoutAKeyIsSentOnceWhenSeveralPingsAreAnswered(t *testing.T) {
 	}))
 	server.Config.DisableGeneralOptionsHandler = true
 	server.Start()
-	_, err := newClient(t, client.Options{Endpoints: []string{server.URL}}).Put(t.Context(), "pay", "k", nil, client.PutOptions{})
+	_, err := newClient(t, client.Options{Endpoints: []string{server.URL}}).Put(t.Context(),
+		"pay", "k", nil, client.PutOptions{})
 	server.Close()
 	if !errors.Is(err, client.ErrOutcomeUnknown) || writes.Load() != 1 || pings.Load() < 2 {
 		t.Errorf("Put = %v after %d pings and %d writes, want one write", err, pings.Load(), writes.Load())
@@ -227,7 +230,8 @@ func TestTagsThatAProxyWeakenedStillWork(t *testing.T) {
 	}
 	c, ctx := connect(t, proxy), t.Context()
 	_, attaching := c.AttachSchema(ctx, "pay", "db/", []byte("{}"), client.SchemaOptions{})
-	_, setting := c.PutNamespaceSettings(ctx, "pay", client.NamespaceSettings{QuotaBytes: 1 << 20}, client.SettingsOptions{})
+	_, setting := c.PutNamespaceSettings(ctx, "pay",
+		client.NamespaceSettings{QuotaBytes: 1 << 20}, client.SettingsOptions{})
 	if err := errors.Join(attaching, setting); err != nil {
 		t.Fatal(err)
 	}
@@ -237,7 +241,8 @@ func TestTagsThatAProxyWeakenedStillWork(t *testing.T) {
 	if settings, err := c.NamespaceSettings(ctx, "pay", client.ReadOptions{}); err != nil || settings.Revision != 2 {
 		t.Errorf("NamespaceSettings = %+v, %v, want revision 2", settings, err)
 	}
-	if document, err := c.Render(ctx, "pay", client.RenderOptions{}); err != nil || !strings.HasPrefix(document.ETag, `"`) {
+	if document, err := c.Render(ctx, "pay", client.RenderOptions{}); err != nil ||
+		!strings.HasPrefix(document.ETag, `"`) {
 		t.Errorf("Render = %+v, %v, want a strong tag", document, err)
 	}
 }

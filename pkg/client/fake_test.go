@@ -116,7 +116,8 @@ func (s *fakeStore) allowed(w http.ResponseWriter, r *http.Request, old fakeEntr
 	match, none := r.Header.Get("If-Match"), r.Header.Get("If-None-Match")
 	current := strconv.Quote(strconv.FormatUint(old.modified, 10))
 	if (none == "*" && exists) || (match != "" && (!exists || match != current)) {
-		writeProblem(w, 412, `"code":"revision_mismatch","title":"Changed since your read","outcome":"rejected","requestId":"r-1","currentETag":`+strconv.Quote(current))
+		writeProblem(w, 412, `"code":"revision_mismatch","title":"Changed since your read","outcome":"rejected","requestId":"r-1","currentETag":`+
+			strconv.Quote(current))
 		return false
 	}
 	return true

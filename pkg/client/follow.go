@@ -30,7 +30,9 @@ type FollowOptions struct {
 //
 // Follow returns ctx's error when ctx ends, after it has reported that the reader leaves. Before the first
 // document, it also returns any error that is not retryable.
-func (c *Client) Follow(ctx context.Context, namespace string, o FollowOptions, apply func(context.Context, *Document) error) error {
+func (c *Client) Follow(
+	ctx context.Context, namespace string, o FollowOptions, apply func(context.Context, *Document) error,
+) error {
 	if o.Reader == "" {
 		var err error
 		if o.Reader, err = os.Hostname(); err != nil {
@@ -90,7 +92,9 @@ func (c *Client) Follow(ctx context.Context, namespace string, o FollowOptions, 
 }
 
 // whileReporting runs work, and meanwhile repeats a verdict, so that the reader isn't listed as silent.
-func (c *Client) whileReporting(ctx context.Context, namespace string, o RenderOptions, v Verdict, work func() error) error {
+func (c *Client) whileReporting(
+	ctx context.Context, namespace string, o RenderOptions, v Verdict, work func() error,
+) error {
 	ctx, cancel := context.WithCancel(ctx)
 	var reporting sync.WaitGroup
 	defer reporting.Wait()

@@ -34,7 +34,9 @@ func (o *oneShotTransport) response(r *http.Request, status int) *http.Response 
 func oneShotClient(t *testing.T, mediaType string, body []byte) *client.Client {
 	t.Helper()
 	c, err := client.New(client.Options{
-		Endpoints: []string{"http://a"}, HTTPClient: &http.Client{Transport: &oneShotTransport{mediaType, append([]byte{}, body...)}}, Attempts: 1, PauseMax: 1,
+		Endpoints:  []string{"http://a"},
+		HTTPClient: &http.Client{Transport: &oneShotTransport{mediaType, append([]byte{}, body...)}},
+		Attempts:   1, PauseMax: 1,
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -61,7 +63,8 @@ func FuzzWatch(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, body []byte, initial bool) {
 		last, ended := uint64(0), false
-		for event, err := range oneShotClient(t, "text/event-stream", body).Watch(t.Context(), "pay", client.WatchOptions{Initial: initial}) {
+		for event, err := range oneShotClient(t, "text/event-stream", body).Watch(t.Context(),
+			"pay", client.WatchOptions{Initial: initial}) {
 			switch {
 			case ended:
 				t.Fatal("Watch yielded again after an error")
@@ -69,7 +72,8 @@ func FuzzWatch(f *testing.F) {
 				ended = true
 			case event.Kind == client.EventResync:
 				last = 0
-			case event.Kind == client.EventChange && event.Revision != 0 && event.Revision <= last, event.Revision != 0 && event.Revision < last:
+			case event.Kind == client.EventChange && event.Revision != 0 && event.Revision <= last,
+				event.Revision != 0 && event.Revision < last:
 				t.Fatalf("%+v follows revision %d", event, last)
 			default:
 				last = max(last, event.Revision)
@@ -83,13 +87,15 @@ func FuzzWatch(f *testing.F) {
 
 // FuzzEntries checks that a listing ends for any response body, and succeeds only if the body has an end marker.
 func FuzzEntries(f *testing.F) {
-	f.Add([]byte(`{"key":"a","text":"v"}` + "\n" + `{"key":"b","base64":"AP8="}` + "\n" + `{"end":true,"revision":4,"entries":2}` + "\n"))
+	f.Add([]byte(`{"key":"a","text":"v"}` + "\n" + `{"key":"b","base64":"AP8="}` +
+		"\n" + `{"end":true,"revision":4,"entries":2}` + "\n"))
 	f.Add([]byte(`{"end":true}` + "\n"))
 	f.Add([]byte("\n\n{}\n"))
 	f.Fuzz(func(t *testing.T, body []byte) {
 		count := 0
 		var failure error
-		for entry, err := range oneShotClient(t, "application/x-ndjson", body).Entries(t.Context(), "pay", client.ListOptions{}) {
+		for entry, err := range oneShotClient(t, "application/x-ndjson", body).Entries(t.Context(),
+			"pay", client.ListOptions{}) {
 			if failure = err; err == nil {
 				count++
 				if entry == nil {

@@ -74,7 +74,11 @@ func (c *Client) Diff(ctx context.Context, namespace string, o DiffOptions) iter
 		if o.To != 0 {
 			diff.query.Set("to", strconv.FormatUint(o.To, 10))
 		}
-		for name, value := range map[string]string{"prefix": o.Prefix, "from-release": o.FromRelease, "to-release": o.ToRelease} {
+		for name, value := range map[string]string{
+			"prefix":       o.Prefix,
+			"from-release": o.FromRelease,
+			"to-release":   o.ToRelease,
+		} {
 			if value != "" {
 				diff.query.Set(name, value)
 			}
@@ -86,7 +90,14 @@ func (c *Client) Diff(ctx context.Context, namespace string, o DiffOptions) iter
 
 // yieldPages requests each page of a listing, and yields its items. unpack returns a page's items and the next
 // cursor.
-func yieldPages[P, T any](ctx context.Context, c *Client, request call, o ReadOptions, yield func(*T, error) bool, unpack func(*P) ([]T, string)) {
+func yieldPages[P, T any](
+	ctx context.Context,
+	c *Client,
+	request call,
+	o ReadOptions,
+	yield func(*T, error) bool,
+	unpack func(*P) ([]T, string),
+) {
 	for cursor := ""; ; {
 		reply, err := c.do(ctx, request)
 		page := new(P)

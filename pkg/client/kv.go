@@ -51,7 +51,9 @@ type PutOptions struct {
 
 // Put writes one key and returns the new revision. After an error, Error.Outcome says
 // whether the write may have been applied.
-func (c *Client) Put(ctx context.Context, namespace, key string, value []byte, o PutOptions) (revision uint64, err error) {
+func (c *Client) Put(
+	ctx context.Context, namespace, key string, value []byte, o PutOptions,
+) (revision uint64, err error) {
 	header := http.Header{"Content-Type": {"application/octet-stream"}}
 	if o.Type != "" {
 		header.Set("Content-Type", o.Type)
@@ -88,7 +90,8 @@ type DeleteOptions struct {
 func (c *Client) Delete(ctx context.Context, namespace, key string, o DeleteOptions) (revision uint64, err error) {
 	header := http.Header{}
 	setIdempotencyKey(header, o.IdempotencyKey)
-	return c.writeKey(ctx, call{method: http.MethodDelete, header: header}, namespace, key, precondition{o.IfRevision, false, o.IfExists})
+	return c.writeKey(ctx, call{method: http.MethodDelete, header: header}, namespace,
+		key, precondition{o.IfRevision, false, o.IfExists})
 }
 
 // PatchOptions set the condition of a Patch.
@@ -108,7 +111,9 @@ type PatchOptions struct {
 // A null in the patch deletes a field. The media type stays. It returns ErrChanged if the
 // key doesn't exist, and CodeNotPatchable if the value isn't JSON. After an error, see
 // Error.Outcome.
-func (c *Client) Patch(ctx context.Context, namespace, key string, patch []byte, o PatchOptions) (revision uint64, err error) {
+func (c *Client) Patch(
+	ctx context.Context, namespace, key string, patch []byte, o PatchOptions,
+) (revision uint64, err error) {
 	if o.IfRevision == 0 && !o.IfExists {
 		return 0, errors.New("client: a patch needs IfRevision, or IfExists to patch any revision")
 	}
@@ -120,7 +125,9 @@ func (c *Client) Patch(ctx context.Context, namespace, key string, patch []byte,
 }
 
 // writeKey sends a Put, Delete or Patch of one key.
-func (c *Client) writeKey(ctx context.Context, write call, namespace, key string, condition precondition) (revision uint64, err error) {
+func (c *Client) writeKey(
+	ctx context.Context, write call, namespace, key string, condition precondition,
+) (revision uint64, err error) {
 	if write.path, err = entryPath(namespace, key); err != nil {
 		return 0, err
 	}

@@ -99,7 +99,12 @@ func (c *Client) Readers(ctx context.Context, namespace string, o ReadersOptions
 		return nil, errors.New("client: a namespace is needed")
 	}
 	list := call{method: http.MethodGet, path: "/v1/readers/" + escapeSegment(namespace), query: url.Values{}}
-	for name, value := range map[string]string{"prefix": o.Prefix, "channel": o.Channel, "state": string(o.State), "cursor": o.Cursor} {
+	for name, value := range map[string]string{
+		"prefix":  o.Prefix,
+		"channel": o.Channel,
+		"state":   string(o.State),
+		"cursor":  o.Cursor,
+	} {
 		if value != "" {
 			list.query.Set(name, value)
 		}
@@ -223,7 +228,12 @@ func (c *Client) readersStatus(ctx context.Context, namespace string, o WaitRead
 		return nil, err
 	}
 	// The accepted readers are all readers that haven't left, minus the page.Matching readers that are behind.
-	status := &ReadersError{Revision: o.Revision, Count: page.Matching, AtLeast: max(o.AtLeast, 1), Accepted: -page.Matching}
+	status := &ReadersError{
+		Revision: o.Revision,
+		Count:    page.Matching,
+		AtLeast:  max(o.AtLeast, 1),
+		Accepted: -page.Matching,
+	}
 	if !page.Complete {
 		status.Incomplete = cmp.Or(page.Incomplete, "the node gave no reason")
 	}
@@ -248,7 +258,8 @@ func (c *Client) readersStatus(ctx context.Context, namespace string, o WaitRead
 		return nil, err
 	}
 	// Ignore rejections of earlier revisions, because this revision may be their fix.
-	if rejected := slices.DeleteFunc(page.Readers, func(r Reader) bool { return r.Revision < o.Revision }); len(rejected) > 0 {
+	if rejected := slices.DeleteFunc(page.Readers,
+		func(r Reader) bool { return r.Revision < o.Revision }); len(rejected) > 0 {
 		status.Rejected, status.Count, status.Readers = true, len(rejected), rejected[:min(len(rejected), maxNamedReaders)]
 	}
 	return status, nil

@@ -59,7 +59,9 @@ type DeleteReleaseOptions struct {
 // MakeRelease makes a release and returns the revision of that write. It needs
 // feature level 4. It returns CodeReleaseExists if the name is taken, and ErrNotFound if
 // the prefix has no keys. After an error, see Error.Outcome.
-func (c *Client) MakeRelease(ctx context.Context, namespace, name string, o MakeReleaseOptions) (revision uint64, err error) {
+func (c *Client) MakeRelease(
+	ctx context.Context, namespace, name string, o MakeReleaseOptions,
+) (revision uint64, err error) {
 	put, err := releaseCall(http.MethodPut, "", namespace, name)
 	if err != nil {
 		return 0, err
@@ -74,7 +76,9 @@ func (c *Client) MakeRelease(ctx context.Context, namespace, name string, o Make
 
 // DeleteRelease deletes a release and returns the revision of that write. An
 // unknown name gives CodeNoRelease.
-func (c *Client) DeleteRelease(ctx context.Context, namespace, name string, o DeleteReleaseOptions) (revision uint64, err error) {
+func (c *Client) DeleteRelease(
+	ctx context.Context, namespace, name string, o DeleteReleaseOptions,
+) (revision uint64, err error) {
 	remove, err := releaseCall(http.MethodDelete, o.Prefix, namespace, name)
 	if err != nil {
 		return 0, err

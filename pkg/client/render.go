@@ -170,7 +170,12 @@ func (o RenderOptions) call(namespace string) (call, error) {
 	if namespace == "" {
 		return call{}, errors.New("client: a namespace is needed")
 	}
-	render := call{method: http.MethodGet, path: "/v1/render/" + escapeSegment(namespace), query: url.Values{}, needsETag: true}
+	render := call{
+		method:    http.MethodGet,
+		path:      "/v1/render/" + escapeSegment(namespace),
+		query:     url.Values{},
+		needsETag: true,
+	}
 	if o.Prefix != "" {
 		render.query.Set("prefix", o.Prefix)
 	}
@@ -214,7 +219,12 @@ func (o RenderOptions) parseDocument(render call, reply *reply) (*Document, erro
 	if err := cmp.Or(err, o.fillStanding(reply.header)); err != nil && !unchanged {
 		return nil, reply.decodeError(render, err)
 	}
-	d := &Document{Type: reply.header.Get("Content-Type"), ETag: documentETag(reply.header.Get("ETag")), Bytes: reply.body, Revision: revision}
+	d := &Document{
+		Type:     reply.header.Get("Content-Type"),
+		ETag:     documentETag(reply.header.Get("ETag")),
+		Bytes:    reply.body,
+		Revision: revision,
+	}
 	if unchanged {
 		d.ETag, d.Bytes = render.header.Get("If-None-Match"), nil
 	} else if d.ETag == "" {
@@ -251,8 +261,9 @@ var errNoFileRenders = errors.New("this member is too old to render keys as file
 
 // lacksFileRenders reports whether a member refused a render because it is too old to render keys as files.
 func (e *Error) lacksFileRenders() bool {
-	return e.Code == CodeUnsupported && slices.ContainsFunc([]string{`parameter "key"`, `parameter "profile"`, `parameter "separator"`, `format "tree"`},
-		func(name string) bool { return strings.Contains(e.Detail, name) })
+	return e.Code == CodeUnsupported &&
+		slices.ContainsFunc([]string{`parameter "key"`, `parameter "profile"`, `parameter "separator"`, `format "tree"`},
+			func(name string) bool { return strings.Contains(e.Detail, name) })
 }
 
 var errNoReleaseHeader = errors.New("the reply has no Conclave-Release header, so it may not come from the channel; " +

@@ -30,17 +30,21 @@ func TestFileRenderSkipsOldMember(t *testing.T) {
 		return c
 	}
 	long := strings.Repeat("é", 100) + "/b"
-	for key, value := range map[string]string{"a/x,y.env": "A=1\nB=1\n", "b/x,y.env": "B=2\n", "a/" + long: "1", "b/" + long: "\xff"} {
+	for key, value := range map[string]string{
+		"a/x,y.env": "A=1\nB=1\n", "b/x,y.env": "B=2\n", "a/" + long: "1", "b/" + long: "\xff",
+	} {
 		if _, err := open(node).Put(t.Context(), "pay", key, []byte(value), client.PutOptions{}); err != nil {
 			t.Fatal(err)
 		}
 	}
 	o := client.RenderOptions{Prefix: "a/", Overlays: client.Overlay("b/"), Keys: client.Keys("x,y.env")}
 	file, err := open(old, node).Render(t.Context(), "pay", o)
-	if err != nil || string(file.Bytes) != "A=1\nB=2\n" || !reflect.DeepEqual(file.Sources, []string{"a/x,y.env", "b/x,y.env"}) {
+	if err != nil || string(file.Bytes) != "A=1\nB=2\n" ||
+		!reflect.DeepEqual(file.Sources, []string{"a/x,y.env", "b/x,y.env"}) {
 		t.Fatalf("got %+v, %v", file, err)
 	}
-	if _, err := open(old).Render(t.Context(), "pay", o); !errors.Is(err, client.CodeUnsupported) || !strings.Contains(err.Error(), "finish the upgrade") {
+	if _, err := open(old).Render(t.Context(), "pay", o); !errors.Is(err, client.CodeUnsupported) ||
+		!strings.Contains(err.Error(), "finish the upgrade") {
 		t.Errorf("from an old member alone: %v", err)
 	}
 	o.Keys, o.Format = client.Keys(), client.FormatTree

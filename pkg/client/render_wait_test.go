@@ -59,7 +59,8 @@ func TestWaitRenderOutlastsTimeoutsAndFailures(t *testing.T) {
 	for i := range 2 {
 		got, err := c.WaitRender(ctx, "pay", o, etag)
 		want, _ := plain.Render(ctx, "pay", o) // The ETag must not depend on gzip.
-		if err != nil || !reflect.DeepEqual(got, want) || got.Revision != uint64(1+i) || !reflect.DeepEqual(got.Keys, []int{1, 0, i}) {
+		if err != nil || !reflect.DeepEqual(got, want) || got.Revision != uint64(1+i) ||
+			!reflect.DeepEqual(got.Keys, []int{1, 0, i}) {
 			t.Fatalf("got %+v (%v), want %+v", got, err, want)
 		}
 		etag = got.ETag

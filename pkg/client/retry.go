@@ -52,8 +52,10 @@ func preferResponse(earlier, last *Error, ctxErr error) *Error {
 // node, such as a login challenge or a proxy's size limit.
 func (e *Error) refusedByProxy() bool {
 	switch e.Status {
-	case http.StatusMovedPermanently, http.StatusFound, http.StatusSeeOther, http.StatusTemporaryRedirect, http.StatusPermanentRedirect,
-		http.StatusUnauthorized, http.StatusForbidden, http.StatusMethodNotAllowed, http.StatusProxyAuthRequired, http.StatusRequestEntityTooLarge:
+	case http.StatusMovedPermanently, http.StatusFound, http.StatusSeeOther,
+		http.StatusTemporaryRedirect, http.StatusPermanentRedirect,
+		http.StatusUnauthorized, http.StatusForbidden, http.StatusMethodNotAllowed,
+		http.StatusProxyAuthRequired, http.StatusRequestEntityTooLarge:
 		return e.Code == ""
 	}
 	return false

@@ -58,7 +58,8 @@ func (m members) RoundTrip(r *http.Request) (*http.Response, error) {
 			stop()
 			return nil, io.ErrUnexpectedEOF
 		}
-		return &http.Response{StatusCode: status, Header: w.header.Clone(), Body: body, Request: r, Close: w.header.Get("Connection") == "close"}, nil
+		return &http.Response{StatusCode: status, Header: w.header.Clone(), Body: body,
+			Request: r, Close: w.header.Get("Connection") == "close"}, nil
 	case <-r.Context().Done():
 		return nil, r.Context().Err()
 	}
@@ -132,12 +133,13 @@ func TestAnotherMemberIsAskedWhereTheOutcomeAllows(t *testing.T) {
 		// idempotency key, a write with one, and a read.
 		writes, named, reads bool
 	}{
-		"down":              {nil, true, true, true},
-		"without a leader":  {leaderless(1), true, true, true},
-		"hanging":           {hangs, false, true, true},
-		"breaking off":      {breaks, false, true, true},
-		"unsure":            {respondOutcomeUnknown, false, true, false},
-		"a gateway between": {func(w http.ResponseWriter, _ *http.Request) { http.Error(w, "bad gateway", 502) }, false, true, true},
+		"down":             {nil, true, true, true},
+		"without a leader": {leaderless(1), true, true, true},
+		"hanging":          {hangs, false, true, true},
+		"breaking off":     {breaks, false, true, true},
+		"unsure":           {respondOutcomeUnknown, false, true, false},
+		"a gateway between": {func(w http.ResponseWriter, _ *http.Request) { http.Error(w, "bad gateway", 502) },
+			false, true, true},
 		"refusing for good": {func(w http.ResponseWriter, _ *http.Request) {
 			writeProblem(w, 400, `"code":"malformed","outcome":"rejected"`)
 		}, false, false, false},
@@ -151,7 +153,8 @@ func TestAnotherMemberIsAskedWhereTheOutcomeAllows(t *testing.T) {
 					t.Errorf("Put = %v, want an answer of the second member: %v", err, c.writes)
 				}
 				store = members{"a": c.first, "b": respondWritten}.client(t, client.Options{})
-				if _, err := store.Put(t.Context(), "pay", "k", nil, client.PutOptions{IdempotencyKey: "one"}); (err == nil) != c.named {
+				if _, err := store.Put(t.Context(), "pay", "k", nil,
+					client.PutOptions{IdempotencyKey: "one"}); (err == nil) != c.named {
 					t.Errorf("Put with a key = %v, want an answer of the second member: %v", err, c.named)
 				}
 				store = members{"a": c.first, "b": respondFound}.client(t, client.Options{})
@@ -202,16 +205,22 @@ func TestBackoffGrowsAndHonoursRetryAfter(t *testing.T) {
 		}}
 		var pauses []time.Duration
 		var reported []*client.Error
-		store := m.client(t, client.Options{Attempts: 6, PauseMax: 4 * time.Second, OnRetry: func(failure *client.Error, pause time.Duration) {
-			pauses, reported = append(pauses, pause), append(reported, failure)
-		}})
+		store := m.client(t, client.Options{
+			Attempts: 6,
+			PauseMax: 4 * time.Second,
+			OnRetry: func(failure *client.Error, pause time.Duration) {
+				pauses, reported = append(pauses, pause), append(reported, failure)
+			},
+		})
 		began := time.Now()
 		_, err := store.Put(t.Context(), "pay", "k", nil, client.PutOptions{})
 		if !errors.Is(err, client.CodeNoLeader) || asks != 6 || len(pauses) != 5 {
 			t.Fatalf("Put = %v after %d attempts and %d pauses, want the refusal after 6 and 5", err, asks, len(pauses))
 		}
 		var sum time.Duration
-		for i, least := range []time.Duration{100 * time.Millisecond, 200 * time.Millisecond, 2 * time.Second, 4 * time.Second, 1600 * time.Millisecond} {
+		for i, least := range []time.Duration{
+			100 * time.Millisecond, 200 * time.Millisecond, 2 * time.Second, 4 * time.Second, 1600 * time.Millisecond,
+		} {
 			if pauses[i] < least || pauses[i] > least+least/4 {
 				t.Errorf("pause %d was %v, want %v and up to a quarter more", i, pauses[i], least)
 			}
@@ -304,11 +313,14 @@ func (s untracedTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 func TestUntracedTransportLeavesWriteUnknown(t *testing.T) {
 	served := 0
 	m := members{"a": func(http.ResponseWriter, *http.Request) { served++ }}
-	c, err := client.New(client.Options{Endpoints: []string{"http://a"}, HTTPClient: &http.Client{Transport: untracedTransport{m}}})
+	c, err := client.New(client.Options{
+		Endpoints: []string{"http://a"}, HTTPClient: &http.Client{Transport: untracedTransport{m}},
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := c.Put(t.Context(), "pay", "k", nil, client.PutOptions{}); !errors.Is(err, client.ErrOutcomeUnknown) || served != 1 {
+	if _, err := c.Put(t.Context(), "pay", "k", nil, client.PutOptions{}); !errors.Is(err, client.ErrOutcomeUnknown) ||
+		served != 1 {
 		t.Errorf("Put = %v after it was served %d times, want it unknown after once", err, served)
 	}
 }
@@ -374,7 +386,8 @@ func TestRollbackToFutureRevisionIsNotRetried(t *testing.T) {
 		if _, err := c.TryRollback(t.Context(), "pay", client.Rollback{To: 9999}); !errors.Is(err, client.CodeNotReached) {
 			t.Errorf("the dry run: %v", err)
 		}
-		if _, err := c.Rollback(t.Context(), "pay", client.Rollback{To: 9999}); !errors.Is(err, client.CodeNotReached) || asked != 2 {
+		if _, err := c.Rollback(t.Context(), "pay", client.Rollback{To: 9999}); !errors.Is(err, client.CodeNotReached) ||
+			asked != 2 {
 			t.Errorf("after %d requests: %v", asked, err)
 		}
 	})

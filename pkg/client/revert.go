@@ -24,7 +24,9 @@ type RevertResult struct {
 // Revert undoes one revision, as a new revision. If one of its keys no longer has the value that the revision
 // wrote, Revert changes nothing and returns ErrChanged, which names the key. It needs feature level 5. After an
 // error, see Error.Outcome.
-func (c *Client) Revert(ctx context.Context, namespace string, revision uint64, o RevertOptions) (*RevertResult, error) {
+func (c *Client) Revert(
+	ctx context.Context, namespace string, revision uint64, o RevertOptions,
+) (*RevertResult, error) {
 	post, err := revertCall(namespace, revision)
 	if err != nil {
 		return nil, err

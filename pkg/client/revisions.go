@@ -37,7 +37,9 @@ type RevisionsOptions struct {
 
 // Revisions returns the retained revisions that changed a prefix, newest first. It ends
 // after the oldest, or after an error.
-func (c *Client) Revisions(ctx context.Context, namespace string, o RevisionsOptions) iter.Seq2[*RevisionSummary, error] {
+func (c *Client) Revisions(
+	ctx context.Context, namespace string, o RevisionsOptions,
+) iter.Seq2[*RevisionSummary, error] {
 	return func(yield func(*RevisionSummary, error) bool) {
 		for before := o.Before; ; {
 			page, err := c.revisionsPage(ctx, namespace, before, o)
@@ -63,7 +65,9 @@ type revisionsPage struct {
 	Next      uint64
 }
 
-func (c *Client) revisionsPage(ctx context.Context, namespace string, before uint64, o RevisionsOptions) (*revisionsPage, error) {
+func (c *Client) revisionsPage(
+	ctx context.Context, namespace string, before uint64, o RevisionsOptions,
+) (*revisionsPage, error) {
 	path, err := namespacePath("/v1/revisions", namespace)
 	if err != nil {
 		return nil, err

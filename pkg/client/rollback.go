@@ -76,6 +76,7 @@ func (o Rollback) call(namespace string) (call, error) {
 	if err != nil {
 		return call{}, fmt.Errorf("client: rollback: %w", err)
 	}
-	return call{method: http.MethodPost, path: "/v1/rollback/" + escapeSegment(namespace), body: body, revisionMustExist: true,
+	return call{method: http.MethodPost, path: "/v1/rollback/" + escapeSegment(namespace),
+		body: body, revisionMustExist: true,
 		header: http.Header{"Content-Type": {"application/json"}}}, nil
 }

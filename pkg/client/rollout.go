@@ -160,8 +160,13 @@ func (c *Client) StartRollout(ctx context.Context, namespace, channel string, o 
 // review the Diff from its stable release to its candidate, and pass the channel's Revision.
 // It returns ErrChanged if the channel has changed since, and CodeForbidden if the caller is
 // no approver, started the rollout or wrote a part of it.
-func (c *Client) ApproveRollout(ctx context.Context, namespace, channel string, o ChannelWriteOptions) (*Channel, error) {
-	return c.postRolloutAction(ctx, namespace, channel, rolloutAction{Action: "approve", RolloutOptions: RolloutOptions{ChannelWriteOptions: o}})
+func (c *Client) ApproveRollout(
+	ctx context.Context, namespace, channel string, o ChannelWriteOptions,
+) (*Channel, error) {
+	return c.postRolloutAction(ctx, namespace, channel, rolloutAction{
+		Action:         "approve",
+		RolloutOptions: RolloutOptions{ChannelWriteOptions: o},
+	})
 }
 
 // PromoteRollout makes the candidate stable without the remaining steps. It returns
@@ -173,8 +178,14 @@ func (c *Client) PromoteRollout(ctx context.Context, namespace, channel string, 
 // WithdrawRollout returns all readers to the stable release. The reason is one line of at
 // most 512 bytes. After a withdrawal that allows a retry, it ends the retries. Otherwise it
 // returns CodeChannelState if no rollout runs.
-func (c *Client) WithdrawRollout(ctx context.Context, namespace, channel, reason string, o RolloutOptions) (*Channel, error) {
-	return c.postRolloutAction(ctx, namespace, channel, rolloutAction{Action: "withdraw", RolloutOptions: o, Reason: reason})
+func (c *Client) WithdrawRollout(
+	ctx context.Context, namespace, channel, reason string, o RolloutOptions,
+) (*Channel, error) {
+	return c.postRolloutAction(ctx, namespace, channel, rolloutAction{
+		Action:         "withdraw",
+		RolloutOptions: o,
+		Reason:         reason,
+	})
 }
 
 // UndoRollout makes the previous release stable at once. It returns CodeChannelState if
@@ -187,21 +198,35 @@ func (c *Client) UndoRollout(ctx context.Context, namespace, channel string, o R
 // ChannelPolicy.CheckInterval: the leader withdraws the rollout if a check stops reporting. It returns
 // CodeChannelState once the rollout has ended.
 func (c *Client) PassCheck(ctx context.Context, namespace, channel, check string, step int, o RolloutOptions) error {
-	_, err := c.postRolloutAction(ctx, namespace, channel, rolloutAction{Action: "pass", RolloutOptions: o, Check: check, Step: step})
+	_, err := c.postRolloutAction(ctx, namespace, channel, rolloutAction{
+		Action:         "pass",
+		RolloutOptions: o,
+		Check:          check,
+		Step:           step,
+	})
 	return err
 }
 
 // PendCheck records that a check is running, but has no result yet, so that it doesn't count as silent. The step
 // still times out unless the check passes. A member of 0.3.0 returns CodeMalformed.
 func (c *Client) PendCheck(ctx context.Context, namespace, channel, check string, step int, o RolloutOptions) error {
-	_, err := c.postRolloutAction(ctx, namespace, channel, rolloutAction{Action: "pending", RolloutOptions: o, Check: check, Step: step})
+	_, err := c.postRolloutAction(ctx, namespace, channel, rolloutAction{
+		Action:         "pending",
+		RolloutOptions: o,
+		Check:          check,
+		Step:           step,
+	})
 	return err
 }
 
 // FailCheck withdraws the rollout because a check failed. If readers need the candidate because they fail on the
 // stable release, it halts the rollout instead.
 func (c *Client) FailCheck(ctx context.Context, namespace, channel, reason string, o RolloutOptions) (*Channel, error) {
-	changed, err := c.postRolloutAction(ctx, namespace, channel, rolloutAction{Action: "fail", RolloutOptions: o, Reason: reason})
+	changed, err := c.postRolloutAction(ctx, namespace, channel, rolloutAction{
+		Action:         "fail",
+		RolloutOptions: o,
+		Reason:         reason,
+	})
 	if errors.Is(err, CodeMalformed) { // A member of 0.3.0 lacks the action.
 		return c.WithdrawRollout(ctx, namespace, channel, reason, o)
 	}
@@ -211,8 +236,14 @@ func (c *Client) FailCheck(ctx context.Context, namespace, channel, reason strin
 // HoldChannel withdraws a running rollout, and makes every read through the channel fail with CodeChannelHeld,
 // so that readers keep their current configuration. StartRollout with StartOptions.Now ends the hold. The reason
 // is one line of at most 512 bytes. It needs feature level 6.
-func (c *Client) HoldChannel(ctx context.Context, namespace, channel, reason string, o ChannelWriteOptions) (*Channel, error) {
-	return c.postRolloutAction(ctx, namespace, channel, rolloutAction{Action: "hold", RolloutOptions: RolloutOptions{ChannelWriteOptions: o}, Reason: reason})
+func (c *Client) HoldChannel(
+	ctx context.Context, namespace, channel, reason string, o ChannelWriteOptions,
+) (*Channel, error) {
+	return c.postRolloutAction(ctx, namespace, channel, rolloutAction{
+		Action:         "hold",
+		RolloutOptions: RolloutOptions{ChannelWriteOptions: o},
+		Reason:         reason,
+	})
 }
 
 type rolloutAction struct {

@@ -34,6 +34,8 @@ const (
 
 // RetryRollout starts the withdrawn release again, as a ConfigChannel does by itself. It returns
 // CodeChannelState unless the last rollout was withdrawn with a cause other than CausePerson.
-func (c *Client) RetryRollout(ctx context.Context, namespace, channel string, kind RetryKind, o RolloutOptions) (*Channel, error) {
+func (c *Client) RetryRollout(
+	ctx context.Context, namespace, channel string, kind RetryKind, o RolloutOptions,
+) (*Channel, error) {
 	return c.postRolloutAction(ctx, namespace, channel, rolloutAction{Action: "retry", RolloutOptions: o, Retry: kind})
 }

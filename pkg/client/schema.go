@@ -40,18 +40,24 @@ type SchemaOptions struct {
 // AttachSchema sets or replaces the schema of a prefix and returns the new revision. It
 // returns CodeInvalid if the document isn't a valid schema, and CodeSchema if existing
 // values break it. After an error, see Error.Outcome.
-func (c *Client) AttachSchema(ctx context.Context, namespace, prefix string, document []byte, o SchemaOptions) (revision uint64, err error) {
+func (c *Client) AttachSchema(
+	ctx context.Context, namespace, prefix string, document []byte, o SchemaOptions,
+) (revision uint64, err error) {
 	put := call{method: http.MethodPut, header: http.Header{"Content-Type": {"application/json"}}, body: document}
 	return c.writeSchema(ctx, put, namespace, prefix, o)
 }
 
 // DetachSchema removes the schema of a prefix and returns the new revision. It returns
 // ErrNotFound if the prefix has none.
-func (c *Client) DetachSchema(ctx context.Context, namespace, prefix string, o SchemaOptions) (revision uint64, err error) {
+func (c *Client) DetachSchema(
+	ctx context.Context, namespace, prefix string, o SchemaOptions,
+) (revision uint64, err error) {
 	return c.writeSchema(ctx, call{method: http.MethodDelete, header: http.Header{}}, namespace, prefix, o)
 }
 
-func (c *Client) writeSchema(ctx context.Context, write call, namespace, prefix string, o SchemaOptions) (revision uint64, err error) {
+func (c *Client) writeSchema(
+	ctx context.Context, write call, namespace, prefix string, o SchemaOptions,
+) (revision uint64, err error) {
 	if write.path, err = prefixPath("/v1/schemas/", namespace, prefix); err != nil {
 		return 0, err
 	}

@@ -25,7 +25,9 @@ func (l *soloCluster) Cluster(context.Context) (httpapi.ClusterStatus, error) {
 	return httpapi.ClusterStatus{
 		ClusterID: "c1", Name: "node-0", Version: "1.2.3", Leader: "node-0", Term: 7, CommitIndex: 9, AppliedIndex: 8,
 		NotReadyReason: "catching up",
-		Members:        []httpapi.ClusterMember{{MemberID: "000000000000000a", Name: "node-0", Role: "Voter", SinceContactMillis: new(int64)}},
+		Members: []httpapi.ClusterMember{
+			{MemberID: "000000000000000a", Name: "node-0", Role: "Voter", SinceContactMillis: new(int64)},
+		},
 	}, nil
 }
 
@@ -95,7 +97,8 @@ func TestPutOnRealServer(t *testing.T) {
 		want := &client.Entry{Namespace: "pay", Key: key, Revision: changed, CreateRevision: created,
 			Version: 2, Type: "text/x-test", Value: []byte(value)}
 		for _, consistency := range []client.Consistency{"", client.Linear, client.Local} {
-			if got, err := c.Get(ctx, "pay", key, client.ReadOptions{Consistency: consistency}); err != nil || !reflect.DeepEqual(got, want) {
+			if got, err := c.Get(ctx, "pay", key, client.ReadOptions{Consistency: consistency}); err != nil ||
+				!reflect.DeepEqual(got, want) {
 				t.Errorf("Get = %+v, %v, want %+v", got, err, want)
 			}
 		}
@@ -108,7 +111,8 @@ func TestADryRunOnARealServerWritesNothing(t *testing.T) {
 	if _, err := c.Put(ctx, "pay", "k", []byte("v"), client.PutOptions{IfAbsent: true, DryRun: true}); err != nil {
 		t.Error(err)
 	}
-	if _, err := c.Put(ctx, "pay", "k", []byte("v"), client.PutOptions{IfRevision: 1, DryRun: true}); !errors.Is(err, client.ErrChanged) {
+	if _, err := c.Put(ctx, "pay", "k", []byte("v"),
+		client.PutOptions{IfRevision: 1, DryRun: true}); !errors.Is(err, client.ErrChanged) {
 		t.Errorf("a dry run on a condition that doesn't hold: %v", err)
 	}
 	if _, err := c.Get(ctx, "pay", "k", client.ReadOptions{}); !errors.Is(err, client.ErrNotFound) {
@@ -150,13 +154,26 @@ func TestErrorsOnRealServer(t *testing.T) {
 		is      error
 		current uint64
 	}{
-		"put on an old revision":    {func() (uint64, error) { return c.Put(ctx, "pay", "k", nil, client.PutOptions{IfRevision: now + 5}) }, client.ErrChanged, now},
-		"create what exists":        {func() (uint64, error) { return c.Put(ctx, "pay", "k", nil, client.PutOptions{IfAbsent: true}) }, client.ErrChanged, now},
-		"change what is absent":     {func() (uint64, error) { return c.Put(ctx, "pay", "x", nil, client.PutOptions{IfRevision: 1}) }, client.ErrChanged, 0},
-		"delete on an old revision": {func() (uint64, error) { return c.Delete(ctx, "pay", "k", client.DeleteOptions{IfRevision: now + 5}) }, client.ErrChanged, now},
-		"delete what is absent":     {func() (uint64, error) { return c.Delete(ctx, "pay", "x", client.DeleteOptions{}) }, client.ErrNotFound, 0},
-		"a namespace without form":  {func() (uint64, error) { return c.Put(ctx, "No Name", "k", nil, client.PutOptions{}) }, nil, 0},
-		"a value that is too large": {func() (uint64, error) { return c.Put(ctx, "pay", "k", make([]byte, 2<<20+1), client.PutOptions{}) }, nil, 0},
+		"put on an old revision": {func() (uint64, error) {
+			return c.Put(ctx, "pay", "k", nil, client.PutOptions{IfRevision: now + 5})
+		}, client.ErrChanged, now},
+		"create what exists": {func() (uint64, error) {
+			return c.Put(ctx, "pay", "k", nil, client.PutOptions{IfAbsent: true})
+		}, client.ErrChanged, now},
+		"change what is absent": {func() (uint64, error) {
+			return c.Put(ctx, "pay", "x", nil, client.PutOptions{IfRevision: 1})
+		}, client.ErrChanged, 0},
+		"delete on an old revision": {func() (uint64, error) {
+			return c.Delete(ctx, "pay", "k", client.DeleteOptions{IfRevision: now + 5})
+		}, client.ErrChanged, now},
+		"delete what is absent": {func() (uint64, error) { return c.Delete(ctx, "pay", "x", client.DeleteOptions{}) },
+			client.ErrNotFound, 0},
+		"a namespace without form": {func() (uint64, error) {
+			return c.Put(ctx, "No Name", "k", nil, client.PutOptions{})
+		}, nil, 0},
+		"a value that is too large": {func() (uint64, error) {
+			return c.Put(ctx, "pay", "k", make([]byte, 2<<20+1), client.PutOptions{})
+		}, nil, 0},
 	} {
 		t.Run(name, func(t *testing.T) {
 			_, err := call.do()
@@ -167,7 +184,8 @@ func TestErrorsOnRealServer(t *testing.T) {
 			if call.is != nil && !errors.Is(err, call.is) {
 				t.Errorf("%v, want %v", err, call.is)
 			}
-			if refusal.Outcome != client.Rejected || refusal.CurrentRevision != call.current || refusal.RequestID == "" || refusal.Code == "" {
+			if refusal.Outcome != client.Rejected || refusal.CurrentRevision != call.current ||
+				refusal.RequestID == "" || refusal.Code == "" {
 				t.Errorf("%+v, want it rejected at revision %d, with a code and a request ID", refusal, call.current)
 			}
 		})
@@ -194,15 +212,19 @@ func TestARealServerRendersAPrefixAsOneDocument(t *testing.T) {
 		client.FormatYAML: {Type: "application/yaml", Bytes: []byte("db:\n  url: \"postgres://x\"\nname: \"it's\"\n")},
 		client.FormatEnv:  {Type: "text/plain; charset=utf-8", Bytes: []byte("DB_URL='postgres://x'\nNAME='it'\\''s'\n")},
 	} {
-		got, err := c.Render(ctx, "pay", client.RenderOptions{Prefix: "api/", Format: format, ReadOptions: client.ReadOptions{Standing: &standing}})
+		got, err := c.Render(ctx, "pay", client.RenderOptions{
+			Prefix: "api/", Format: format, ReadOptions: client.ReadOptions{Standing: &standing},
+		})
 		if err != nil {
 			t.Fatal(err)
 		}
 		if string(got.Bytes) != string(want.Bytes) || got.Type != want.Type || got.ETag == "" || standing.Revision != 2 {
-			t.Errorf("%s: %s (%s) with tag %s at revision %d, want %s (%s)", format, got.Bytes, got.Type, got.ETag, standing.Revision, want.Bytes, want.Type)
+			t.Errorf("%s: %s (%s) with tag %s at revision %d, want %s (%s)",
+				format, got.Bytes, got.Type, got.ETag, standing.Revision, want.Bytes, want.Type)
 		}
 	}
-	if got, err := c.Render(ctx, "pay", client.RenderOptions{ReadOptions: client.ReadOptions{Revision: 1}}); err != nil || strings.Count(string(got.Bytes), ":") > 4 {
+	if got, err := c.Render(ctx, "pay", client.RenderOptions{ReadOptions: client.ReadOptions{Revision: 1}}); err != nil ||
+		strings.Count(string(got.Bytes), ":") > 4 {
 		t.Errorf("as of revision 1: %+v, %v", got, err)
 	}
 	if _, err := c.Put(ctx, "pay", "api", nil, client.PutOptions{}); err != nil {
@@ -261,10 +283,13 @@ func TestARealServerShowsItsCluster(t *testing.T) {
 		t.Fatal(err)
 	}
 	want := &client.Cluster{
-		ClusterID: "c1", Name: "node-0", Version: "1.2.3", Leader: "node-0", Term: 7, Revision: revision, CommitIndex: 9, AppliedIndex: 8,
+		ClusterID: "c1", Name: "node-0", Version: "1.2.3", Leader: "node-0", Term: 7,
+		Revision: revision, CommitIndex: 9, AppliedIndex: 8,
 		NotReadyReason: "catching up",
 		FeatureLevel:   1,
-		Members:        []client.Member{{MemberID: "000000000000000a", Name: "node-0", Role: "Voter", SinceContactMillis: new(int64)}},
+		Members: []client.Member{
+			{MemberID: "000000000000000a", Name: "node-0", Role: "Voter", SinceContactMillis: new(int64)},
+		},
 	}
 	if !reflect.DeepEqual(got, want) {
 		t.Errorf("Cluster = %+v, want %+v", got, want)

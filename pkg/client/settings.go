@@ -91,7 +91,9 @@ func (c *Client) NamespaceSettings(ctx context.Context, namespace string, o Read
 
 // PutNamespaceSettings replaces the settings of a namespace and returns the new revision.
 // The namespace doesn't need to have keys.
-func (c *Client) PutNamespaceSettings(ctx context.Context, namespace string, settings NamespaceSettings, o SettingsOptions) (revision uint64, err error) {
+func (c *Client) PutNamespaceSettings(
+	ctx context.Context, namespace string, settings NamespaceSettings, o SettingsOptions,
+) (revision uint64, err error) {
 	path, err := namespacePath(storeSettings, namespace)
 	if err != nil {
 		return 0, err
@@ -102,7 +104,9 @@ func (c *Client) PutNamespaceSettings(ctx context.Context, namespace string, set
 
 // DeleteNamespaceSettings deletes the settings of a namespace and returns the new revision.
 // It returns ErrNotFound if the namespace has none.
-func (c *Client) DeleteNamespaceSettings(ctx context.Context, namespace string, o SettingsOptions) (revision uint64, err error) {
+func (c *Client) DeleteNamespaceSettings(
+	ctx context.Context, namespace string, o SettingsOptions,
+) (revision uint64, err error) {
 	path, err := namespacePath(storeSettings, namespace)
 	if err != nil {
 		return 0, err
@@ -111,7 +115,9 @@ func (c *Client) DeleteNamespaceSettings(ctx context.Context, namespace string, 
 }
 
 // readSettings reads settings, the revision that set them, and the node's warning.
-func (c *Client) readSettings(ctx context.Context, path string, o ReadOptions, into any) (revision uint64, warning string, err error) {
+func (c *Client) readSettings(
+	ctx context.Context, path string, o ReadOptions, into any,
+) (revision uint64, warning string, err error) {
 	reply, err := c.read(ctx, call{path: path, needsETag: true, returnsWarning: true}, o, into)
 	if err != nil {
 		return 0, "", err

@@ -51,7 +51,14 @@ func (c *Client) openStream(ctx context.Context, call call, idleTimeout time.Dur
 			if err = checkStreamOrigin(call, s.response); err == nil {
 				return s, nil
 			}
-			err = &Error{Op: call.describe(), Endpoint: endpoint, Status: s.response.StatusCode, Outcome: Rejected, Retryable: call.reconnects, Err: err}
+			err = &Error{
+				Op:        call.describe(),
+				Endpoint:  endpoint,
+				Status:    s.response.StatusCode,
+				Outcome:   Rejected,
+				Retryable: call.reconnects,
+				Err:       err,
+			}
 		}
 		defer s.close()
 		return nil, s.explainIdleTimeout(err)

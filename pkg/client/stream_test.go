@@ -44,7 +44,8 @@ func TestARealServerStreamsAListingOfAnyLength(t *testing.T) {
 			}
 			got = append(got, entry.Key)
 		}
-		if !slices.Equal(got, want) || standing.Revision != last+1 || standing.Consistency != client.Linear || !standing.LeaderKnown {
+		if !slices.Equal(got, want) || standing.Revision != last+1 ||
+			standing.Consistency != client.Linear || !standing.LeaderKnown {
 			t.Errorf("%d entries with %+v, want %d at revision %d", len(got), standing, len(want), last+1)
 		}
 	}
@@ -65,9 +66,10 @@ func TestAStreamThatIsNotWholeSaysSo(t *testing.T) {
 	for name, c := range map[string]struct{ body, says string }{
 		"cut between lines": {`{"key":"a"}` + "\n", "cut off after 1 entries"},
 		"cut in a line":     {`{"key":"a"}` + "\n" + `{"key"`, "unexpected EOF"},
-		"an entry lost":     {`{"key":"a"}` + "\n" + `{"end":true,"revision":4,"entries":2}` + "\n", "expected 2 entries, got 1"},
-		"no JSON":           {"<html>\n", "decode entry 1"},
-		"a line of no end":  {strings.Repeat(" ", 64<<20+1), "longer than 67108864 bytes"},
+		"an entry lost": {`{"key":"a"}` + "\n" + `{"end":true,"revision":4,"entries":2}` + "\n",
+			"expected 2 entries, got 1"},
+		"no JSON":          {"<html>\n", "decode entry 1"},
+		"a line of no end": {strings.Repeat(" ", 64<<20+1), "longer than 67108864 bytes"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			store := connect(t, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
@@ -116,7 +118,8 @@ func TestBatchOnRealServer(t *testing.T) {
 	}
 	old := client.ReadOptions{Revision: 2}
 	for revision, o := range map[uint64]client.ReadOptions{3: {}, 2: old} {
-		got, err := c.Batch(ctx, []client.BatchItem{{Namespace: "pay", Key: "a"}, {Namespace: "pay", Prefix: "db/"}, {Namespace: "pay", Key: "none"}, {Namespace: "pay"}}, o)
+		got, err := c.Batch(ctx, []client.BatchItem{{Namespace: "pay", Key: "a"}, {Namespace: "pay", Prefix: "db/"},
+			{Namespace: "pay", Key: "none"}, {Namespace: "pay"}}, o)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -128,7 +131,8 @@ func TestBatchOnRealServer(t *testing.T) {
 	if _, err := c.Batch(ctx, nil, client.ReadOptions{}); !errors.Is(err, client.CodeMalformed) {
 		t.Errorf("empty Batch: %v", err)
 	}
-	if _, err := c.Batch(ctx, []client.BatchItem{{Namespace: "pay", Key: "k", Prefix: "p"}}, client.ReadOptions{}); err == nil {
+	if _, err := c.Batch(ctx, []client.BatchItem{{Namespace: "pay", Key: "k", Prefix: "p"}},
+		client.ReadOptions{}); err == nil {
 		t.Error("an item with key and prefix was sent")
 	}
 }
@@ -144,7 +148,9 @@ func TestReadMetadataOnRealServer(t *testing.T) {
 	if _, err := c.Get(ctx, "pay", "k", client.ReadOptions{Consistency: client.Local, Standing: &local}); err != nil {
 		t.Fatal(err)
 	}
-	if want := (client.Standing{Revision: revision, Consistency: client.Local, LeaderKnown: true, Staleness: client.Unproven}); local != want {
+	if want := (client.Standing{
+		Revision: revision, Consistency: client.Local, LeaderKnown: true, Staleness: client.Unproven,
+	}); local != want {
 		t.Errorf("local: %+v, want %+v", local, want)
 	}
 	for level, o := range map[client.Consistency]client.ReadOptions{
@@ -161,7 +167,8 @@ func TestReadMetadataOnRealServer(t *testing.T) {
 			t.Errorf("%s: %+v", level, got)
 		}
 	}
-	if _, err := c.Get(ctx, "pay", "k", client.ReadOptions{Consistency: client.Linear, MinRevision: 1}); !errors.Is(err, client.CodeMalformed) {
+	if _, err := c.Get(ctx, "pay", "k", client.ReadOptions{Consistency: client.Linear, MinRevision: 1}); !errors.Is(err,
+		client.CodeMalformed) {
 		t.Errorf("levels that exclude each other: %v", err)
 	}
 }

@@ -129,5 +129,6 @@ func explainTLS(err error) error {
 // wantsTLS reports whether a reply is the one that Go's TLS servers give to a plain HTTP
 // request.
 func wantsTLS(status int, body []byte) bool {
-	return status == http.StatusBadRequest && strings.HasPrefix(string(body), "Client sent an HTTP request to an HTTPS server")
+	return status == http.StatusBadRequest &&
+		strings.HasPrefix(string(body), "Client sent an HTTP request to an HTTPS server")
 }

@@ -178,11 +178,16 @@ func TestFilesForTLSThatCannotBeUsedAreRefusedAtOnce(t *testing.T) {
 		"give both":                  {Certificate: certificate},
 		"private key does not match": {Certificate: certificate, Key: other},
 	} {
-		if _, err := client.New(client.Options{Endpoints: []string{"https://a"}, TLS: files}); err == nil || !strings.Contains(err.Error(), says) {
+		if _, err := client.New(client.Options{Endpoints: []string{"https://a"}, TLS: files}); err == nil ||
+			!strings.Contains(err.Error(), says) {
 			t.Errorf("%+v: got %v, want %q", files, err, says)
 		}
 	}
-	both := client.Options{Endpoints: []string{"https://a"}, HTTPClient: http.DefaultClient, TLS: client.TLSFiles{CA: certificate}}
+	both := client.Options{
+		Endpoints:  []string{"https://a"},
+		HTTPClient: http.DefaultClient,
+		TLS:        client.TLSFiles{CA: certificate},
+	}
 	if _, err := client.New(both); err == nil || !strings.Contains(err.Error(), "not both") {
 		t.Errorf("HTTPClient and TLS: got %v", err)
 	}

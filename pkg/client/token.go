@@ -135,7 +135,8 @@ func readTokenFile(name string) (string, error) {
 func cleanToken(text string) (string, error) {
 	text, _, _ = strings.Cut(strings.TrimSpace(strings.TrimPrefix(text, "\ufeff")), "\n")
 	text = strings.TrimSpace(text)
-	if text == "" || len(text) > tokenBytesMax || strings.ContainsFunc(text, func(r rune) bool { return r <= ' ' || r > '~' }) {
+	if text == "" || len(text) > tokenBytesMax ||
+		strings.ContainsFunc(text, func(r rune) bool { return r <= ' ' || r > '~' }) {
 		return "", fmt.Errorf(`expected a token of 1 to %d ASCII characters, without spaces or "Bearer"`, tokenBytesMax)
 	}
 	return text, nil

@@ -47,7 +47,8 @@ func rotating(letters string) client.Options {
 
 func denies(status int, code client.Code, cause string) http.HandlerFunc {
 	return func(w http.ResponseWriter, _ *http.Request) {
-		writeProblem(w, status, fmt.Sprintf(`"code":%q,"cause":%q,"outcome":"rejected","retryable":%t`, code, cause, code == client.CodeUnknownKey))
+		writeProblem(w, status, fmt.Sprintf(`"code":%q,"cause":%q,"outcome":"rejected","retryable":%t`,
+			code, cause, code == client.CodeUnknownKey))
 	}
 }
 
@@ -66,7 +67,9 @@ func TestTokenFileIsReadEachMinuteAndTheLastTokenStays(t *testing.T) {
 		}
 		save("\ufeffa\r\n")
 		c, n := withTokens(t, client.Options{TokenFile: file}, respondFound)
-		for _, step := range []func(){func() { save("b") }, func() {}, func() { save("") }, func() { _ = os.Remove(file) }, func() { save("c") }} {
+		for _, step := range []func(){
+			func() { save("b") }, func() {}, func() { save("") }, func() { _ = os.Remove(file) }, func() { save("c") },
+		} {
 			step()
 			if _, err := c.Get(t.Context(), "pay", "k", client.ReadOptions{}); err != nil {
 				t.Fatal(err)
@@ -80,7 +83,11 @@ func TestTokenFileIsReadEachMinuteAndTheLastTokenStays(t *testing.T) {
 }
 
 func TestInvalidTokenOptionsAreNotQuoted(t *testing.T) {
-	for _, o := range []client.Options{{Token: "Bearer s3cret"}, {Token: "s3cret", TokenFile: "f"}, {TokenFile: t.TempDir()}} {
+	for _, o := range []client.Options{
+		{Token: "Bearer s3cret"},
+		{Token: "s3cret", TokenFile: "f"},
+		{TokenFile: t.TempDir()},
+	} {
 		o.Endpoints = []string{"http://node.invalid"}
 		if _, err := client.New(o); err == nil || strings.Contains(err.Error(), "s3cret") {
 			t.Errorf("%+v: %v", o, err)
@@ -127,12 +134,14 @@ func TestCacheSurvivesTokenExpiryButNotLostPermission(t *testing.T) {
 		}
 	}
 	first := stream("", "event: sync\ndata: {\"revision\":4}", "expired")
-	second := stream("4", "event: change\nid: 5\ndata: "+`[{"op":"put","key":"k","revision":5,"by":"token:ci"}]`, "forbidden")
+	second := stream("4", "event: change\nid: 5\ndata: "+`[{"op":"put","key":"k","revision":5,"by":"token:ci"}]`,
+		"forbidden")
 	bubble.Test(t, func(t *testing.T) {
 		c, n := withTokens(t, rotating("aaab"), first, tokenExpired, tokenExpired, second, rightMissing)
 		cache := c.NewCache("pay", "")
 		err := cache.Run(t.Context())
-		if entry, ok := cache.Get("k"); !errors.Is(err, client.CodeForbidden) || !ok || entry.Author != "token:ci" || n.tokens != "aaab" {
+		if entry, ok := cache.Get("k"); !errors.Is(err, client.CodeForbidden) || !ok ||
+			entry.Author != "token:ci" || n.tokens != "aaab" {
 			t.Errorf("sent %q, got %+v and %v", n.tokens, entry, err)
 		}
 		cache = c.NewCache("pay", "")

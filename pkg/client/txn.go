@@ -113,7 +113,12 @@ func (c *Client) Txn(ctx context.Context, txn Txn) (*TxnResult, error) {
 	if err != nil {
 		return nil, fmt.Errorf("client: transaction: %w", err)
 	}
-	post := call{method: http.MethodPost, path: "/v1/txn", body: body, header: http.Header{"Content-Type": {"application/json"}}}
+	post := call{
+		method: http.MethodPost,
+		path:   "/v1/txn",
+		body:   body,
+		header: http.Header{"Content-Type": {"application/json"}},
+	}
 	setIdempotencyKey(post.header, txn.IdempotencyKey)
 	result := new(TxnResult)
 	if err := c.post(ctx, post, result); err != nil {

@@ -12,9 +12,12 @@ func TestTxnOnRealServer(t *testing.T) {
 	c := realServer(t)
 	no := false
 	txn := client.Txn{
-		Namespace:      "pay",
-		If:             []client.Condition{{Key: "a", Exists: &no}},
-		Then:           []client.Operation{{Op: client.OpPut, Key: "a", Value: []byte("\xff"), Type: "text/x"}, {Op: client.OpPut, Key: "b"}},
+		Namespace: "pay",
+		If:        []client.Condition{{Key: "a", Exists: &no}},
+		Then: []client.Operation{
+			{Op: client.OpPut, Key: "a", Value: []byte("\xff"), Type: "text/x"},
+			{Op: client.OpPut, Key: "b"},
+		},
 		Else:           []client.Operation{{Op: client.OpGet, Key: "a"}, {Op: client.OpGet, Key: "none"}},
 		IdempotencyKey: client.NewIdempotencyKey(),
 	}
@@ -26,7 +29,8 @@ func TestTxnOnRealServer(t *testing.T) {
 	}
 	txn.IdempotencyKey = ""
 	got, err := c.Txn(ctx, txn)
-	if err != nil || got.Succeeded || string(got.Results[0].Entry.Value) != "\xff" || got.Results[0].Entry.Type != "text/x" || got.Results[1].Entry != nil {
+	if err != nil || got.Succeeded || string(got.Results[0].Entry.Value) != "\xff" ||
+		got.Results[0].Entry.Type != "text/x" || got.Results[1].Entry != nil {
 		t.Errorf("Txn = %+v, %v, want a as it was written, and none absent", got, err)
 	}
 	txn.Else = nil
@@ -58,7 +62,8 @@ func TestRollbackOnRealServer(t *testing.T) {
 	}
 	back.IdempotencyKey = client.NewIdempotencyKey()
 	for range 2 { // The second request is an idempotent repeat.
-		if got, err := c.Rollback(ctx, "pay", back); err != nil || *got != (client.RollbackResult{To: 1, Revision: 4, Changed: 1}) {
+		if got, err := c.Rollback(ctx, "pay", back); err != nil ||
+			*got != (client.RollbackResult{To: 1, Revision: 4, Changed: 1}) {
 			t.Errorf("Rollback = %+v, %v, want one key changed at revision 4", got, err)
 		}
 	}

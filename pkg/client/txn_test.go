@@ -14,8 +14,12 @@ func TestTxnJSONRoundTrip(t *testing.T) {
 	want := client.Txn{
 		Namespace: "pay",
 		If:        []client.Condition{{Key: "a", Revision: 42}, {Key: "b", Exists: &yes}, {Key: "c", Version: 3}},
-		Then:      []client.Operation{{Op: client.OpPut, Key: "b", Value: []byte("x"), Type: "text/plain"}, {Op: client.OpPut, Key: "c", Value: []byte("\xff")}, {Op: client.OpDelete, Key: "d"}},
-		Else:      []client.Operation{{Op: client.OpGet, Key: "a"}},
+		Then: []client.Operation{
+			{Op: client.OpPut, Key: "b", Value: []byte("x"), Type: "text/plain"},
+			{Op: client.OpPut, Key: "c", Value: []byte("\xff")},
+			{Op: client.OpDelete, Key: "d"},
+		},
+		Else: []client.Operation{{Op: client.OpGet, Key: "a"}},
 	}
 	text, err := json.Marshal(want)
 	if err != nil {

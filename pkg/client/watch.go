@@ -224,7 +224,8 @@ func (w *watch) noteStaleness(at time.Time, staleness time.Duration) {
 // nextCall builds the request for the next connection.
 func (w *watch) nextCall() call {
 	watch := call{method: http.MethodGet, path: "/v1/watch/" + escapeSegment(w.namespace), query: url.Values{},
-		header: http.Header{"Accept": {"text/event-stream"}, "Conclave-Cursor-Time": {cmp.Or(w.cursorTime, "0")}}, reconnects: w.connected}
+		header:     http.Header{"Accept": {"text/event-stream"}, "Conclave-Cursor-Time": {cmp.Or(w.cursorTime, "0")}},
+		reconnects: w.connected}
 	if w.options.Prefix != "" {
 		watch.query.Set("prefix", w.options.Prefix)
 	}

@@ -52,7 +52,8 @@ func TestWatchInitialOnRealServer(t *testing.T) {
 			break
 		}
 	}
-	if want := []string{"change +pay/a/1 +pay/a/2", "3 sync", "4 change +pay/a/3", "6 change -pay/a/1"}; !slices.Equal(reported, want) {
+	if want := []string{"change +pay/a/1 +pay/a/2", "3 sync", "4 change +pay/a/3",
+		"6 change -pay/a/1"}; !slices.Equal(reported, want) {
 		t.Errorf("told %q, want %q", reported, want)
 	}
 	reported = nil

@@ -66,7 +66,8 @@ func event(text string) string {
 	case "put", "delete":
 		var changes []string
 		for _, key := range words[1:] {
-			changes = append(changes, fmt.Sprintf(`{"op":%q,"key":%q,"revision":%s,"text":"v"}`, words[0], key, cmp.Or(number, "9")))
+			changes = append(changes, fmt.Sprintf(`{"op":%q,"key":%q,"revision":%s,"text":"v"}`,
+				words[0], key, cmp.Or(number, "9")))
 		}
 		return id + "event: change\ndata: [" + strings.Join(changes, ",") + "]\n\n"
 	case "sync", "bookmark":
@@ -99,7 +100,9 @@ func describeEvent(e *client.Event) string {
 
 // runWatch runs a watch against two scripted members until it has yielded the given number of events. It returns
 // the events, the requests and the elapsed time.
-func runWatch(t *testing.T, o client.WatchOptions, events int, connections ...string) (reported, asked []string, took time.Duration, err error) {
+func runWatch(t *testing.T, o client.WatchOptions, events int, connections ...string) (
+	reported, asked []string, took time.Duration, err error,
+) {
 	t.Helper()
 	bubble.Test(t, func(t *testing.T) {
 		s := &watchScript{connections: connections}
@@ -131,12 +134,15 @@ func TestWatchResumesAtAnotherMember(t *testing.T) {
 		told, asked []string
 		least, most time.Duration
 	}{
-		"cut off": {client.WatchOptions{Prefix: "p/"}, []string{"5 bookmark\n6 put p/a p/b\ncut", "6 put p/a p/b\n7 delete p/a\nhang"},
-			[]string{"5 bookmark", "6 change +pay/p/a +pay/p/b", "7 change -pay/p/a"}, []string{"a  prefix=p%2F", "b 6 prefix=p%2F"}, time.Second, time.Second},
+		"cut off": {client.WatchOptions{Prefix: "p/"},
+			[]string{"5 bookmark\n6 put p/a p/b\ncut", "6 put p/a p/b\n7 delete p/a\nhang"},
+			[]string{"5 bookmark", "6 change +pay/p/a +pay/p/b", "7 change -pay/p/a"},
+			[]string{"a  prefix=p%2F", "b 6 prefix=p%2F"}, time.Second, time.Second},
 		"cut off at the very beginning of a store": {client.WatchOptions{}, []string{"0 bookmark\ncut", "1 put a\nhang"},
 			[]string{"bookmark", "1 change +pay/a"}, []string{"a", "b 0"}, time.Second, time.Second},
 		"sent away": {client.WatchOptions{From: 4}, []string{"5 put a\nbye\nhang", "6 put b\nhang"},
-			[]string{"5 change +pay/a", "6 change +pay/b"}, []string{"a 4", "b 5"}, 1840 * time.Millisecond, 1840 * time.Millisecond},
+			[]string{"5 change +pay/a", "6 change +pay/b"}, []string{"a 4", "b 5"},
+			1840 * time.Millisecond, 1840 * time.Millisecond},
 		"silent": {client.WatchOptions{From: 4}, []string{"5 put a\nhang", "6 put b\nhang"},
 			[]string{"5 change +pay/a", "6 change +pay/b"}, []string{"a 4", "b 5"}, 31 * time.Second, 31 * time.Second},
 		"silent from the start": {client.WatchOptions{From: 4, Patience: time.Second}, []string{"hang", "5 put a\nhang"},
@@ -146,11 +152,14 @@ func TestWatchResumesAtAnotherMember(t *testing.T) {
 		"what a later node says": {client.WatchOptions{From: 4}, []string{"retry: 5\nlater\n5 put a\nhang"},
 			[]string{"5 change +pay/a"}, []string{"a 4"}, 0, 0},
 		"the state": {client.WatchOptions{Initial: true}, []string{"put a\nput b\n9 sync\ncut", "10 delete a\nhang"},
-			[]string{"change +pay/a", "change +pay/b", "9 sync", "10 change -pay/a"}, []string{"a  initial=1", "b 9"}, time.Second, time.Second},
+			[]string{"change +pay/a", "change +pay/b", "9 sync", "10 change -pay/a"},
+			[]string{"a  initial=1", "b 9"}, time.Second, time.Second},
 		"cut off within the state": {client.WatchOptions{Initial: true}, []string{"put a\ncut", "put b\n9 sync\nhang"},
-			[]string{"change +pay/a", "resync", "change +pay/b", "9 sync"}, []string{"a  initial=1", "b  initial=1"}, time.Second, time.Second},
+			[]string{"change +pay/a", "resync", "change +pay/b", "9 sync"},
+			[]string{"a  initial=1", "b  initial=1"}, time.Second, time.Second},
 		"history gone": {client.WatchOptions{Initial: true}, []string{"put a\n9 sync\nresync\nhang", "put b\n99 sync\nhang"},
-			[]string{"change +pay/a", "9 sync", "resync", "change +pay/b", "99 sync"}, []string{"a  initial=1", "b  initial=1"}, time.Second, time.Second},
+			[]string{"change +pay/a", "9 sync", "resync", "change +pay/b", "99 sync"},
+			[]string{"a  initial=1", "b  initial=1"}, time.Second, time.Second},
 	} {
 		t.Run(name, func(t *testing.T) {
 			reported, asked, took, err := runWatch(t, c.options, len(c.told), c.connections...)
@@ -170,10 +179,12 @@ func TestWatchResumesAtAnotherMember(t *testing.T) {
 func TestWatchEndsOnPermanentError(t *testing.T) {
 	reported, _, _, err := runWatch(t, client.WatchOptions{From: 4}, 9, "5 put a\nresync\nhang")
 	var failure *client.Error
-	if !errors.Is(err, client.CodePruned) || !errors.As(err, &failure) || failure.OldestRevision != 900 || len(reported) != 1 {
+	if !errors.Is(err, client.CodePruned) || !errors.As(err, &failure) ||
+		failure.OldestRevision != 900 || len(reported) != 1 {
 		t.Errorf("told %q, and then %v: want CodePruned with the revision 900", reported, err)
 	}
-	if _, _, took, err := runWatch(t, client.WatchOptions{From: 4}, 9); !errors.Is(err, context.DeadlineExceeded) || took != time.Hour {
+	if _, _, took, err := runWatch(t, client.WatchOptions{From: 4}, 9); !errors.Is(err, context.DeadlineExceeded) ||
+		took != time.Hour {
 		t.Errorf("a watch of silence ended with %v after %v, want the end of its context", err, took)
 	}
 	for name, o := range map[string]client.WatchOptions{
@@ -196,7 +207,10 @@ func TestWatchEndsOnPermanentError(t *testing.T) {
 
 func TestACacheSurvivesTheLossOfAllMembers(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		s := &watchScript{connections: append([]string{"put a\nput b\n9 sync\n10 put c\n11 delete a\ncut"}, slices.Repeat([]string{"down"}, 100)...)}
+		s := &watchScript{
+			connections: append([]string{"put a\nput b\n9 sync\n10 put c\n11 delete a\ncut"},
+				slices.Repeat([]string{"down"}, 100)...),
+		}
 		store := members{"a": s.serve, "b": s.serve}.client(t, client.Options{})
 		cache := store.NewCache("pay", "")
 		if _, ok := cache.Get("a"); ok || cache.Revision() != 0 || cache.Age() != client.Unproven {
@@ -260,7 +274,9 @@ func TestCacheKeepsEntriesDuringResync(t *testing.T) {
 // the old entries.
 func TestCacheAgeGrowsDuringResync(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		s := &watchScript{connections: append([]string{"put a\n9 sync\nresync\nhang"}, slices.Repeat([]string{"put b\ncut"}, 1000)...)}
+		s := &watchScript{
+			connections: append([]string{"put a\n9 sync\nresync\nhang"}, slices.Repeat([]string{"put b\ncut"}, 1000)...),
+		}
 		cache := members{"a": s.serve, "b": s.serve}.client(t, client.Options{}).NewCache("pay", "")
 		ctx, cancel := context.WithCancel(t.Context())
 		ended := make(chan error)

@@ -124,7 +124,8 @@ func TestSetAccessAndItsDryRunAgree(t *testing.T) {
 			t.Errorf("change %d: %v, want %v; signalled: %t", i, err, c.want, signalled(changed))
 		}
 	}
-	if v := store.Current(); v.Revision != 2 || v.AccessRevision != 2 || v.AccessBytes != 0 || v.Access().Document("pay") != nil {
+	if v := store.Current(); v.Revision != 2 || v.AccessRevision != 2 ||
+		v.AccessBytes != 0 || v.Access().Document("pay") != nil {
 		t.Errorf("after the removal: %+v", v)
 	}
 }
@@ -150,7 +151,8 @@ func TestDocumentsAndAuthorsOutliveHistory(t *testing.T) {
 	}
 	fake.state.Discard()
 	for _, v := range []*config.View{v, store.Current()} {
-		if p := v.Access(); !reflect.DeepEqual(p.Document(""), fullDocument()) || p.Document("planned") == nil || v.AccessRevision != 3 {
+		if p := v.Access(); !reflect.DeepEqual(p.Document(""), fullDocument()) ||
+			p.Document("planned") == nil || v.AccessRevision != 3 {
 			t.Errorf("the policy is %+v at revision %d", p, v.AccessRevision)
 		}
 	}
@@ -163,15 +165,18 @@ func TestAccessChangesWorkWhenEverythingIsFull(t *testing.T) {
 		fake.full = true
 		for i := range fits {
 			fake.index++
-			fake.state.Apply(fake.index, config.Stamp{}, config.Origin{}, encode(t, &config.SetAccess{Namespace: fmt.Sprint("n", i), Document: d}))
+			fake.state.Apply(fake.index, config.Stamp{}, config.Origin{},
+				encode(t, &config.SetAccess{Namespace: fmt.Sprint("n", i), Document: d}))
 		}
-		if _, err := store.SetAccess(t.Context(), config.SetAccess{Namespace: "more", Document: d}); !errors.Is(err, config.ErrAccessFull) {
+		if _, err := store.SetAccess(t.Context(), config.SetAccess{Namespace: "more", Document: d}); !errors.Is(err,
+			config.ErrAccessFull) {
 			t.Errorf("document %d: %v", fits+1, err)
 		}
 		stricter := *d
 		stricter.Mode = access.Enforced
 		for _, change := range []config.SetAccess{
-			{Document: densestDocument()}, {Namespace: "n0", Document: &stricter}, {Namespace: fmt.Sprint("n", fits-1)}, {Namespace: "more", Document: d},
+			{Document: densestDocument()}, {Namespace: "n0", Document: &stricter},
+			{Namespace: fmt.Sprint("n", fits-1)}, {Namespace: "more", Document: d},
 		} {
 			if _, err := store.SetAccess(t.Context(), change); err != nil {
 				t.Errorf("with %d documents: %v", fits, err)

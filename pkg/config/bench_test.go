@@ -101,7 +101,8 @@ func BenchmarkList(b *testing.B) {
 		b.Run("delimiter"+delimiter, func(b *testing.B) {
 			b.ReportAllocs()
 			for b.Loop() {
-				page, _, err := store.List(b.Context(), "pay", config.ListOptions{Delimiter: delimiter, Prefix: "service-"}, config.ReadOptions{})
+				page, _, err := store.List(b.Context(), "pay",
+					config.ListOptions{Delimiter: delimiter, Prefix: "service-"}, config.ReadOptions{})
 				if err != nil || len(page.Entries)+len(page.Prefixes) != config.DefaultListLimit {
 					b.Fatal(page, err)
 				}

@@ -279,7 +279,8 @@ type namespaceFullError struct {
 func (e *namespaceFullError) Error() string {
 	text := fmt.Sprintf("the namespace has its limit of %d %s; delete one", e.limit(e.level), e.items)
 	if e.level < ManyChannelsLevel {
-		text += fmt.Sprintf(", or raise the feature level to %d, which allows %d", ManyChannelsLevel, e.limit(ManyChannelsLevel))
+		text += fmt.Sprintf(", or raise the feature level to %d, which allows %d",
+			ManyChannelsLevel, e.limit(ManyChannelsLevel))
 	}
 	return text
 }

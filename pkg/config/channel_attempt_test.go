@@ -11,7 +11,9 @@ import (
 
 func TestAnAttemptNeedsLevel7AndSurvivesASnapshot(t *testing.T) {
 	edits := map[string]func(*config.Channel){
-		"an awaited document": func(c *config.Channel) { c.Fleet.Documents = []config.RolloutDocument{{ID: 5, Awaited: true}} },
+		"an awaited document": func(c *config.Channel) {
+			c.Fleet.Documents = []config.RolloutDocument{{ID: 5, Awaited: true}}
+		},
 		"every field": func(c *config.Channel) {
 			c.Attempt = config.Attempt{
 				Retry: config.RetryScheduled, ScheduledRetries: 2, Accepted: true, Reverts: true, Shared: true,
@@ -23,7 +25,8 @@ func TestAnAttemptNeedsLevel7AndSurvivesASnapshot(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			for level, want := range map[uint64]error{config.FleetLevel: config.ErrFeatureLevel, config.RetryLevel: nil} {
 				store, fake := newStore(t, config.StoreOptions{})
-				fake.apply(&config.FirstLevel{Level: level}, put("a/k", "1"), makeRelease("v1", "a/", 0), put("a/k", "2"), makeRelease("v2", "a/", 0))
+				fake.apply(&config.FirstLevel{Level: level}, put("a/k", "1"), makeRelease("v1", "a/", 0),
+					put("a/k", "2"), makeRelease("v2", "a/", 0))
 				fake.apply(rollingChannel(store.Current()))
 				change := changeChannel(store, edit)
 				fails(t, want)(store.SetChannel(t.Context(), change))
@@ -51,8 +54,16 @@ func TestAnAttemptNeedsLevel7AndSurvivesASnapshot(t *testing.T) {
 
 func TestAnInvalidAttemptIsRefused(t *testing.T) {
 	longName := strings.Repeat("n", config.MaxDocumentNameBytes+1)
-	for _, attempt := range []config.Attempt{{Retry: "often"}, {Cause: "luck"}, {Failed: config.FailedDocument{Name: longName}}} {
-		change := config.SetChannel{Namespace: "pay", Name: "live", Channel: &config.Channel{Policy: config.DefaultChannelPolicy(""), Attempt: attempt}}
+	for _, attempt := range []config.Attempt{
+		{Retry: "often"},
+		{Cause: "luck"},
+		{Failed: config.FailedDocument{Name: longName}},
+	} {
+		change := config.SetChannel{
+			Namespace: "pay",
+			Name:      "live",
+			Channel:   &config.Channel{Policy: config.DefaultChannelPolicy(""), Attempt: attempt},
+		}
 		if _, err := change.Encode(); err == nil || !strings.Contains(err.Error(), "a rollout can't have the retry") {
 			t.Errorf("%+v: %v", attempt, err)
 		}

@@ -33,7 +33,8 @@ func TestTheLimitsOfANamespaceFollowTheLevel(t *testing.T) {
 		})
 		restored := config.NewState()
 		restoreInto(t, restored, fake.state)
-		if view := restored.View(); len(view.Channels("pay")) != limit.channels || len(view.Releases("pay")) != limit.releases {
+		if view := restored.View(); len(view.Channels("pay")) != limit.channels ||
+			len(view.Releases("pay")) != limit.releases {
 			t.Errorf("a snapshot of level %d lost channels or releases", level)
 		}
 	}

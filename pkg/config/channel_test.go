@@ -20,7 +20,8 @@ import (
 // channelStore has the releases v1 and v2 of a/.
 func channelStore(t testing.TB) (*config.Store, *fakeReplicator) {
 	store, fake := newStore(t, config.StoreOptions{})
-	fake.apply(&config.FirstLevel{Level: config.ChannelLevel}, put("a/k", "1"), makeRelease("v1", "a/", 0), put("a/k", "2"), makeRelease("v2", "a/", 0))
+	fake.apply(&config.FirstLevel{Level: config.ChannelLevel}, put("a/k", "1"),
+		makeRelease("v1", "a/", 0), put("a/k", "2"), makeRelease("v2", "a/", 0))
 	return store, fake
 }
 
@@ -51,8 +52,19 @@ func TestTheFleetNeedsLevel6AndSurvivesASnapshot(t *testing.T) {
 	fake.apply(rollingChannel(store.Current()))
 	change := changeChannel(store, func(c *config.Channel) {
 		c.Held, c.StableThrough = "why", 3
-		c.Fleet = config.Fleet{Steps: []config.Step{100}, Wide: true, Round: 1, Halted: "h", HaltedBy: 2, EndedBy: "e", Suspects: []uint64{3}, Retries: []uint64{4}}
-		c.Fleet.Documents = slices.Repeat([]config.RolloutDocument{{ID: 5, Name: "n", Trier: 6, Rescuer: 7, Exits: 8, Ended: true, Rescued: true}}, config.MaxRolloutDocuments)
+		c.Fleet = config.Fleet{
+			Steps:    []config.Step{100},
+			Wide:     true,
+			Round:    1,
+			Halted:   "h",
+			HaltedBy: 2,
+			EndedBy:  "e",
+			Suspects: []uint64{3},
+			Retries:  []uint64{4},
+		}
+		c.Fleet.Documents = slices.Repeat([]config.RolloutDocument{{
+			ID: 5, Name: "n", Trier: 6, Rescuer: 7, Exits: 8, Ended: true, Rescued: true,
+		}}, config.MaxRolloutDocuments)
 	})
 	fails(t, config.ErrFeatureLevel)(store.SetChannel(t.Context(), change))
 	disguised := encode(t, &change)
@@ -62,14 +74,16 @@ func TestTheFleetNeedsLevel6AndSurvivesASnapshot(t *testing.T) {
 	}
 
 	store, fake = newStore(t, config.StoreOptions{})
-	fake.apply(&config.FirstLevel{Level: config.FleetLevel}, put("a/k", "1"), makeRelease("v1", "a/", 0), put("a/k", "2"), makeRelease("v2", "a/", 0))
+	fake.apply(&config.FirstLevel{Level: config.FleetLevel}, put("a/k", "1"),
+		makeRelease("v1", "a/", 0), put("a/k", "2"), makeRelease("v2", "a/", 0))
 	fake.apply(rollingChannel(store.Current()))
 	fails(t, nil)(store.SetChannel(t.Context(), change))
 	restored := config.NewState()
 	if err := restored.Restore(bytes.NewReader(snapshot(t, fake.state))); err != nil {
 		t.Fatal(err)
 	}
-	if got := restored.View().Channel("pay", "live"); got.Held != "why" || got.StableThrough != 3 || !got.Fleet.Equal(&change.Channel.Fleet) {
+	if got := restored.View().Channel("pay", "live"); got.Held != "why" ||
+		got.StableThrough != 3 || !got.Fleet.Equal(&change.Channel.Fleet) {
 		t.Errorf("restored %+v", got)
 	}
 	change.Channel.Fleet.Documents = append(change.Channel.Fleet.Documents, config.RolloutDocument{})
@@ -135,7 +149,10 @@ func TestChannelWakesOnlyItsWaiters(t *testing.T) {
 		return w
 	}
 	own, all := watch(config.WatchChannel("pay", "live")), watch(config.WatchAll())
-	others := []*config.Watch{watch(config.WatchPrefix("pay", "")), watch(config.WatchKey("pay", "live")), watch(config.WatchChannel("pay", "test"))}
+	others := []*config.Watch{
+		watch(config.WatchPrefix("pay", "")), watch(config.WatchKey("pay", "live")),
+		watch(config.WatchChannel("pay", "test")),
+	}
 	fake.apply(rollingChannel(store.Current()))
 	<-own.Changed()
 	<-all.Changed()
@@ -200,7 +217,8 @@ func (m *channelModel) set(change config.SetChannel, revision uint64) error {
 	}
 	for i, ref := range []config.ReleaseRef{next.Stable, next.Rollout.Release} {
 		prefix, exists := m.releases[ref]
-		if (i == 0 || next.Rollout.State == config.RolloutRunning) && (!exists || !strings.HasPrefix(next.Policy.Prefix, prefix)) {
+		if (i == 0 || next.Rollout.State == config.RolloutRunning) &&
+			(!exists || !strings.HasPrefix(next.Policy.Prefix, prefix)) {
 			return config.ErrNoRelease
 		}
 	}
@@ -246,7 +264,11 @@ func TestChannelsAgreeWithAModel(t *testing.T) {
 		case draw < 95:
 			change := config.SetChannel{Namespace: "pay", Name: fmt.Sprint("c", random.IntN(3)), Channel: &config.Channel{
 				Policy: config.DefaultChannelPolicy(prefix), Stable: refs[at],
-				Rollout: config.Rollout{State: config.RolloutState(1 + draw%3), Release: refs[random.IntN(len(refs))], Cut: random.Uint64N(config.CutAll)},
+				Rollout: config.Rollout{
+					State:   config.RolloutState(1 + draw%3),
+					Release: refs[random.IntN(len(refs))],
+					Cut:     random.Uint64N(config.CutAll),
+				},
 			}}
 			if old := m.channels[change.Name]; old != nil {
 				if change.IfRevision = old.Revision - uint64(draw%10/9); draw > 75 {
@@ -260,7 +282,8 @@ func TestChannelsAgreeWithAModel(t *testing.T) {
 			restoreInto(t, fake.state, fake.state)
 		}
 		got := store.Current().Channels("pay")
-		if !slices.EqualFunc(got, slices.Sorted(maps.Keys(m.channels)), func(c *config.Channel, name string) bool { return reflect.DeepEqual(c, m.channels[name]) }) {
+		if !slices.EqualFunc(got, slices.Sorted(maps.Keys(m.channels)),
+			func(c *config.Channel, name string) bool { return reflect.DeepEqual(c, m.channels[name]) }) {
 			t.Fatalf("step %d: the store has %+v, and the model %+v", step, got, m.channels)
 		}
 	}
@@ -290,7 +313,9 @@ func TestTheLargestPolicyEventSurvivesASnapshot(t *testing.T) {
 			policy.Approvers = append(policy.Approvers, "token:"+name)
 		}
 		channel := &config.Channel{Policy: policy, Held: strings.Repeat("h", revision*config.MaxRolloutReasonBytes)}
-		fails(t, nil)(store.SetChannel(t.Context(), config.SetChannel{Namespace: "pay", Name: "live", IfRevision: uint64(revision), Channel: channel}))
+		fails(t, nil)(store.SetChannel(t.Context(), config.SetChannel{
+			Namespace: "pay", Name: "live", IfRevision: uint64(revision), Channel: channel,
+		}))
 	}
 	restored := config.NewState()
 	if err := restored.Restore(bytes.NewReader(snapshot(t, fake.state))); err != nil {
@@ -301,7 +326,8 @@ func TestTheLargestPolicyEventSurvivesASnapshot(t *testing.T) {
 		t.Fatal(err)
 	}
 	e := page.Revisions[0].Event
-	if fmt.Sprint(e.Kinds) != "[held policy]" || len(e.Cause) != config.MaxRolloutReasonBytes || !strings.Contains(e.Policy, "removed approvers token:aaa") {
+	if fmt.Sprint(e.Kinds) != "[held policy]" || len(e.Cause) != config.MaxRolloutReasonBytes ||
+		!strings.Contains(e.Policy, "removed approvers token:aaa") {
 		t.Errorf("the event is %+v", e)
 	}
 }

@@ -46,7 +46,8 @@ func (r *Revert) command() ([]byte, logcmd.WriteMeta, error) {
 // can't.
 type Undo = mvcc.Undo
 
-var errRevertTooLarge = fmt.Errorf("%w: it would restore more than %d bytes; roll back one prefix at a time", ErrTooLarge, MaxRevisionBytes)
+var errRevertTooLarge = fmt.Errorf("%w: it would restore more than %d bytes; roll back one prefix at a time",
+	ErrTooLarge, MaxRevisionBytes)
 
 // RevertPlan lists the changes that a revert would make.
 type RevertPlan struct {

@@ -42,7 +42,8 @@ func (m *floorModel) revert() (one logEntry) {
 	}
 	want, changes := config.OutcomeApplied, []modelChange(nil)
 	same := func(a, b modelMap, path string) bool {
-		return (a[path].version == 0) == (b[path].version == 0) && a[path].value == b[path].value && a[path].mediaType == b[path].mediaType
+		return (a[path].version == 0) == (b[path].version == 0) && a[path].value == b[path].value &&
+			a[path].mediaType == b[path].mediaType
 	}
 	for _, path := range target.changed {
 		switch then, existed := m.past[number-1].keys[path]; {
@@ -68,8 +69,10 @@ func (m *floorModel) revert() (one logEntry) {
 	m.reverts[want]++
 	m.l.index++
 	one.command = encode(m.t, &config.Revert{Namespace: namespace, Revision: number})
-	if got := m.l.state.Apply(m.l.index, one.stamp, config.Origin{}, m.signed(one.command)); got.Outcome != want || got.Revision != m.revision {
-		m.t.Fatalf("index %d: a revert of %d gave %+v, want outcome %d at revision %d", m.l.index, number, got, want, m.revision)
+	if got := m.l.state.Apply(m.l.index, one.stamp, config.Origin{}, m.signed(one.command)); got.Outcome != want ||
+		got.Revision != m.revision {
+		m.t.Fatalf("index %d: a revert of %d gave %+v, want outcome %d at revision %d",
+			m.l.index, number, got, want, m.revision)
 	}
 	return one
 }
@@ -82,14 +85,16 @@ func (m *floorModel) compareActivity(v *config.View) {
 			continue
 		}
 		if namespace, _, _ := strings.Cut(r.changed[0], "/"); number > v.Floor(namespace) {
-			want[number] = fmt.Sprint(r.author, "|", r.reason, "|", len(r.changed), r.changed[:min(len(r.changed), config.MaxActivityKeys)])
+			want[number] = fmt.Sprint(r.author, "|", r.reason, "|", len(r.changed),
+				r.changed[:min(len(r.changed), config.MaxActivityKeys)])
 		}
 	}
 	for _, r := range wholeActivity(m.t, v, config.ActivityOptions{Limit: 7}) {
 		var paths []string
 		for _, c := range r.Changes {
 			path := r.Namespace + "/" + c.Key
-			if paths = append(paths, path); !sameAsModel(c.Before, m.past[r.Number-1].keys[path]) || !sameAsModel(c.After, m.past[r.Number].keys[path]) {
+			if paths = append(paths, path); !sameAsModel(c.Before, m.past[r.Number-1].keys[path]) ||
+				!sameAsModel(c.After, m.past[r.Number].keys[path]) {
 				m.t.Fatalf("index %d: revision %d changed %s from %+v to %+v", v.Index, r.Number, path, c.Before, c.After)
 			}
 		}
@@ -121,7 +126,8 @@ func wholeActivity(t *testing.T, v *config.View, o config.ActivityOptions) (all 
 
 func TestReasonsAndRevertsNeedLevel5(t *testing.T) {
 	store, fake := releaseStore(t, config.StoreOptions{})
-	fails(t, config.ErrFeatureLevel)(store.Put(config.WithAuthority(t.Context(), config.Authority{Reason: "why"}), *put("a", "1")))
+	fails(t, config.ErrFeatureLevel)(store.Put(config.WithAuthority(t.Context(), config.Authority{Reason: "why"}),
+		*put("a", "1")))
 	fails(t, config.ErrFeatureLevel)(store.Revert(t.Context(), config.Revert{Namespace: "pay", Revision: 1}))
 	fails(t, nil)(store.Put(t.Context(), *put("a", "1")))
 	if !bytes.Equal(fake.proposed, encode(t, put("a", "1"))) {
@@ -137,7 +143,8 @@ func TestReasonsAndRevertsNeedLevel5(t *testing.T) {
 func TestARetryWithAnotherReasonGetsTheFirstResult(t *testing.T) {
 	l, write := newestLog(t), put("a", "1")
 	write.Idempotency = "once"
-	if first, again := l.apply(because{"first", write}), l.apply(because{"second", write}); first != again || l.state.View().ReasonAt(1) != "first" {
+	if first, again := l.apply(because{"first", write}), l.apply(because{"second", write}); first != again ||
+		l.state.View().ReasonAt(1) != "first" {
 		t.Errorf("%+v, then %+v", first, again)
 	}
 	if got := l.apply(because{"outer", because{"inner", put("a", "2")}}); got.Outcome != config.OutcomeMalformed {
@@ -174,7 +181,9 @@ func TestTimesSelectRevisionsAndActivity(t *testing.T) {
 		}
 	}
 	var numbers []uint64
-	for _, r := range wholeActivity(t, v, config.ActivityOptions{Since: time.UnixMilli(630), Until: time.UnixMilli(660), Limit: 3}) {
+	for _, r := range wholeActivity(t, v, config.ActivityOptions{
+		Since: time.UnixMilli(630), Until: time.UnixMilli(660), Limit: 3,
+	}) {
 		numbers = append(numbers, r.Number)
 	}
 	if !slices.Equal(numbers, []uint64{66, 65, 64, 63}) {
@@ -206,7 +215,8 @@ func TestDryRunsAndActivityDoBoundedWorkAt100000Keys(t *testing.T) {
 	small, large := allocations("small/db", config.FindingRender), allocations("big/new", config.FindingUnchecked)
 	l.putMany("big/b", 97_000)
 	t.Logf("allocations of a dry run: %v in a small folder, %v in a large one", small, large)
-	if s, g := allocations("small/db", config.FindingRender), allocations("big/new", config.FindingUnchecked); s > 2*small || g > 2*large {
+	if s, g := allocations("small/db", config.FindingRender),
+		allocations("big/new", config.FindingUnchecked); s > 2*small || g > 2*large {
 		t.Errorf("allocations grew from %v and %v to %v and %v", small, large, s, g)
 	}
 	asked := 0

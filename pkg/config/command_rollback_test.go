@@ -12,7 +12,8 @@ import (
 func TestARollbackWritesWhatWasAsANewRevision(t *testing.T) {
 	store, fake := newStore(t, config.StoreOptions{})
 	fake.apply(put("a/1", "old"), put("a/2", "gone"), put("a/3", "same"), put("b", "old"))
-	fake.apply(put("a/1", "new"), del("a/2"), put("a/4", "added"), put("b", "new"), put("a/3", "other"), put("a/3", "same"))
+	fake.apply(put("a/1", "new"), del("a/2"), put("a/4", "added"), put("b", "new"),
+		put("a/3", "other"), put("a/3", "same"))
 	got, err := store.Rollback(t.Context(), config.Rollback{Namespace: "pay", Prefix: "a/", To: 4, Reason: "it broke"})
 	if err != nil || got.Revision != 11 || got.Changes != 3 {
 		t.Fatalf("%+v, %v", got, err)
@@ -43,7 +44,8 @@ func TestARollbackWritesWhatWasAsANewRevision(t *testing.T) {
 	if _, err := store.Rollback(t.Context(), config.Rollback{Namespace: "pay", To: 10}); err != nil {
 		t.Error(err)
 	}
-	if page, _, _ := store.List(t.Context(), "pay", config.ListOptions{}, config.ReadOptions{}); listed(page) != "a/1=new a/3=same a/4=added b=new" {
+	if page, _, _ := store.List(t.Context(), "pay", config.ListOptions{},
+		config.ReadOptions{}); listed(page) != "a/1=new a/3=same a/4=added b=new" {
 		t.Errorf("after its undoing: %q", listed(page))
 	}
 }
@@ -72,7 +74,8 @@ func TestRollbackRejectsInvalidRequest(t *testing.T) {
 		t.Errorf("to a pruned revision: %v", err)
 	}
 	for _, r := range []config.Rollback{
-		{Namespace: "P"}, {Namespace: "pay", Prefix: "/"}, {Namespace: "pay", To: 1 << 60}, {Namespace: "pay", To: 2, From: 1},
+		{Namespace: "P"}, {Namespace: "pay", Prefix: "/"}, {Namespace: "pay", To: 1 << 60},
+		{Namespace: "pay", To: 2, From: 1},
 		{Namespace: "pay", Reason: "a\nb"}, {Namespace: "pay", Reason: strings.Repeat("r", config.MaxReasonBytes+1)},
 	} {
 		if _, err := store.Rollback(t.Context(), r); !errors.Is(err, config.ErrInvalid) {
@@ -96,7 +99,8 @@ func TestARollbackUndoesNothingThatWasWrittenSinceItWasSeen(t *testing.T) {
 	}
 	for from, current := range map[uint64]uint64{3: 4, 6: 7} {
 		var conflict *config.ConflictError
-		if _, err := rollback(from); !errors.As(err, &conflict) || *conflict != (config.ConflictError{Current: current, Revision: 7}) {
+		if _, err := rollback(from); !errors.As(err, &conflict) ||
+			*conflict != (config.ConflictError{Current: current, Revision: 7}) {
 			t.Errorf("seen at %d: %v, want a conflict with revision %d", from, err, current)
 		}
 	}
@@ -116,7 +120,8 @@ func TestRollbackAppliesLayoutVersion1(t *testing.T) {
 	l.apply(put("a/1", "old"), put("a/1", "new"))
 	l.index++
 	command := []byte("\x05\x01\x94\xa3pay\xa2a/\x01\xa3why")
-	if got := l.state.Apply(l.index, config.Stamp{}, config.Origin{}, command); got.Outcome != config.OutcomeApplied || got.Changes != 1 {
+	if got := l.state.Apply(l.index, config.Stamp{}, config.Origin{}, command); got.Outcome != config.OutcomeApplied ||
+		got.Changes != 1 {
 		t.Errorf("it did %+v, want one change", got)
 	}
 }
@@ -216,7 +221,8 @@ func TestALongHistoryKeepsRollbacksAndDifferencesShort(t *testing.T) {
 func TestDiffComparesContent(t *testing.T) {
 	l := newLog(t)
 	l.apply(put("a", "1"), put("b", "1"), put("c", "1"), put("d", "1"))
-	l.apply(put("a", "2"), del("b"), put("e", "1"), put("c", "9"), put("c", "1"), put("f", "1"), del("f"), del("d"), put("d", "1"))
+	l.apply(put("a", "2"), del("b"), put("e", "1"), put("c", "9"), put("c", "1"),
+		put("f", "1"), del("f"), del("d"), put("d", "1"))
 	l.apply(&config.Put{Namespace: "other", Key: "a", Value: []byte("1")})
 	v := l.state.View()
 	for _, c := range []struct {
@@ -293,7 +299,8 @@ func TestARollbackToAPrunedRevisionSaysSo(t *testing.T) {
 	oldest := fake.state.View().Oldest()
 	for to := range oldest {
 		var pruned *config.PrunedError
-		if _, err := store.Rollback(t.Context(), config.Rollback{Namespace: "pay", To: to}); !errors.As(err, &pruned) || pruned.Oldest != oldest {
+		if _, err := store.Rollback(t.Context(), config.Rollback{Namespace: "pay", To: to}); !errors.As(err, &pruned) ||
+			pruned.Oldest != oldest {
 			t.Errorf("to %d, with %d the oldest: %v", to, oldest, err)
 		}
 	}

@@ -13,7 +13,8 @@ import (
 // command's layout.
 func TestCommandsKeepTheirBytes(t *testing.T) {
 	for want, c := range map[string]interface{ Encode() ([]byte, error) }{
-		"0101" + "96" + "a3706179" + "a5646275726c" + "c40178" + "b86170706c69636174696f6e2f6f637465742d73747265616d" + "00" + "00": &config.Put{
+		"0101" + "96" + "a3706179" + "a5646275726c" + "c40178" +
+			"b86170706c69636174696f6e2f6f637465742d73747265616d" + "00" + "00": &config.Put{
 			Namespace: "pay", Key: "dburl", Value: []byte("x")},
 		"0101" + "96" + "a3706179" + "a161" + "c400" + "a3612f62" + "01" + "2a": &config.Put{
 			Namespace: "pay", Key: "a", Value: []byte{}, MediaType: "a/b", If: config.IfRevision(42)},

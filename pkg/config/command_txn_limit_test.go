@@ -35,7 +35,8 @@ func TestTheTransactionLimitFollowsTheLevel(t *testing.T) {
 		}
 		oldLayout := encode(t, largeTxn("k", 129))
 		oldLayout[1] = 1
-		if got := fake.state.Apply(fake.index+1, config.Stamp{}, config.Origin{}, oldLayout); got.Outcome != config.OutcomeMalformed {
+		if got := fake.state.Apply(fake.index+1, config.Stamp{}, config.Origin{},
+			oldLayout); got.Outcome != config.OutcomeMalformed {
 			t.Errorf("level %d, 129 operations in layout 1: %+v", level, got)
 		}
 	}

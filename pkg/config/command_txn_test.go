@@ -30,12 +30,22 @@ func TestATransactionIsOneRevision(t *testing.T) {
 	l := newLog(t)
 	l.apply(put("a", "1"), put("b", "1"), put("c", "1"))
 	got := l.apply(&config.Txn{
-		Namespace: "pay", If: []config.Condition{{Key: "a", Is: config.IfRevision(1)}, {Key: "x", Is: config.IfAbsent()}, {Key: "b", Is: config.IfVersion(1)}},
+		Namespace: "pay", If: []config.Condition{
+			{Key: "a", Is: config.IfRevision(1)},
+			{Key: "x", Is: config.IfAbsent()},
+			{Key: "b", Is: config.IfVersion(1)},
+		},
 		Then: []config.Operation{putOp("a", "2"), delOp("b"), getOp("c"), putOp("x", ""), delOp("none"), getOp("nil")},
 	})
-	want := config.Result{Outcome: config.OutcomeApplied, Changes: 3, Revision: 4, Txn: &config.TxnResult{Succeeded: true, Operations: []config.OperationResult{
-		{Revision: 4, CreateRevision: 1, Version: 2}, {}, {Revision: 3, CreateRevision: 3, Version: 1}, {Revision: 4, CreateRevision: 4, Version: 1}, {}, {},
-	}}}
+	want := config.Result{
+		Outcome:  config.OutcomeApplied,
+		Changes:  3,
+		Revision: 4,
+		Txn: &config.TxnResult{Succeeded: true, Operations: []config.OperationResult{
+			{Revision: 4, CreateRevision: 1, Version: 2}, {}, {Revision: 3, CreateRevision: 3, Version: 1},
+			{Revision: 4, CreateRevision: 4, Version: 1}, {}, {},
+		}},
+	}
 	if !reflect.DeepEqual(got, want) {
 		t.Errorf("%+v with %+v, want %+v", got, got.Txn, want.Txn)
 	}
@@ -52,10 +62,20 @@ func TestATransactionIsOneRevision(t *testing.T) {
 func TestAFailedConditionRunsElseOrRefuses(t *testing.T) {
 	l := newLog(t)
 	l.apply(put("a", "1"), put("a", "2"), put("b", "1"))
-	failing := []config.Condition{{Key: "b", Is: config.IfExists()}, {Key: "a", Is: config.IfVersion(1)}, {Key: "b", Is: config.IfAbsent()}}
-	txn := config.Txn{Namespace: "pay", If: failing, Then: []config.Operation{putOp("c", "then")}, Else: []config.Operation{putOp("c", "else")}}
+	failing := []config.Condition{
+		{Key: "b", Is: config.IfExists()},
+		{Key: "a", Is: config.IfVersion(1)},
+		{Key: "b", Is: config.IfAbsent()},
+	}
+	txn := config.Txn{
+		Namespace: "pay",
+		If:        failing,
+		Then:      []config.Operation{putOp("c", "then")},
+		Else:      []config.Operation{putOp("c", "else")},
+	}
 	got := l.apply(&txn)
-	if got.Outcome != config.OutcomeApplied || got.Revision != 4 || got.Txn.Succeeded || got.Txn.Failed != 1 || string(l.state.View().Get("pay", "c").Value) != "else" {
+	if got.Outcome != config.OutcomeApplied || got.Revision != 4 || got.Txn.Succeeded ||
+		got.Txn.Failed != 1 || string(l.state.View().Get("pay", "c").Value) != "else" {
 		t.Errorf("with else: %+v, %+v", got, got.Txn)
 	}
 	txn.Else = nil
@@ -71,7 +91,8 @@ func TestATransactionThatChangesNothingTakesNoRevision(t *testing.T) {
 	l := newLog(t)
 	l.apply(put("a", "1"))
 	got := l.apply(&config.Txn{Namespace: "pay", Then: []config.Operation{getOp("a"), delOp("none")}})
-	if got.Outcome != config.OutcomeApplied || got.Revision != 1 || got.Changes != 0 || got.Txn.Operations[0].Revision != 1 {
+	if got.Outcome != config.OutcomeApplied || got.Revision != 1 ||
+		got.Changes != 0 || got.Txn.Operations[0].Revision != 1 {
 		t.Errorf("%+v, %+v", got, got.Txn)
 	}
 	got = l.apply(&config.Txn{Namespace: "empty", Then: []config.Operation{getOp("a"), delOp("none")}})
@@ -84,12 +105,18 @@ func TestATransactionIsNeverPartial(t *testing.T) {
 	l := &log{t: t, state: config.NewStateWithQuota(4096)}
 	l.apply(put("a", strings.Repeat("v", 1000)))
 	before := l.state.View()
-	got := l.apply(&config.Txn{Namespace: "pay", Then: []config.Operation{putOp("b", "1"), putOp("c", strings.Repeat("v", 4000)), delOp("none")}})
-	if after := l.state.View(); got.Outcome != config.OutcomeQuota || got.Txn != nil || after.LiveBytes != before.LiveBytes || after.Keys != 1 || after.Revision != 1 {
+	got := l.apply(&config.Txn{
+		Namespace: "pay",
+		Then:      []config.Operation{putOp("b", "1"), putOp("c", strings.Repeat("v", 4000)), delOp("none")},
+	})
+	if after := l.state.View(); got.Outcome != config.OutcomeQuota || got.Txn != nil ||
+		after.LiveBytes != before.LiveBytes || after.Keys != 1 || after.Revision != 1 {
 		t.Errorf("beyond the quota: %+v, %d bytes", got, after.LiveBytes)
 	}
 	// The bytes that a transaction frees offset the bytes that it adds.
-	got = l.apply(&config.Txn{Namespace: "pay", Then: []config.Operation{putOp("b", strings.Repeat("v", 2000)), delOp("a")}})
+	got = l.apply(&config.Txn{
+		Namespace: "pay", Then: []config.Operation{putOp("b", strings.Repeat("v", 2000)), delOp("a")},
+	})
 	if got.Outcome != config.OutcomeApplied {
 		t.Errorf("within the quota: %+v", got)
 	}
@@ -112,12 +139,23 @@ func TestEncodeRejectsInvalidTransactions(t *testing.T) {
 		"it has 129 conditions": {Namespace: "pay", If: conditions, Then: one},
 		"invalid key":           {Namespace: "pay", Then: []config.Operation{getOp("a//b")}},
 		"invalid condition":     {Namespace: "pay", If: []config.Condition{{Key: "a"}}, Then: one},
-		`key "a" appears in more than one operation of a branch`: {Namespace: "pay", Then: []config.Operation{getOp("a"), delOp("a")}},
-		`key "a": only a put takes a value`:                      {Namespace: "pay", Else: []config.Operation{{Kind: config.OperationDelete, Key: "a", Value: []byte("v")}}},
-		`kind 9 of key "a" is unknown`:                           {Namespace: "pay", Then: []config.Operation{{Kind: 9, Key: "a"}}},
-		"invalid media type":                                     {Namespace: "pay", Then: []config.Operation{{Kind: config.OperationPut, Key: "a", MediaType: "text"}}},
+		`key "a" appears in more than one operation of a branch`: {
+			Namespace: "pay", Then: []config.Operation{getOp("a"), delOp("a")},
+		},
+		`key "a": only a put takes a value`: {
+			Namespace: "pay",
+			Else:      []config.Operation{{Kind: config.OperationDelete, Key: "a", Value: []byte("v")}},
+		},
+		`kind 9 of key "a" is unknown`: {
+			Namespace: "pay", Then: []config.Operation{{Kind: 9, Key: "a"}},
+		},
+		"invalid media type": {
+			Namespace: "pay",
+			Then:      []config.Operation{{Kind: config.OperationPut, Key: "a", MediaType: "text"}},
+		},
 	} {
-		if command, err := txn.Encode(); command != nil || !errors.Is(err, config.ErrInvalid) || !strings.Contains(err.Error(), says) {
+		if command, err := txn.Encode(); command != nil || !errors.Is(err, config.ErrInvalid) ||
+			!strings.Contains(err.Error(), says) {
 			t.Errorf("Encode = %v, want an error that says %q", err, says)
 		}
 	}
@@ -127,7 +165,8 @@ func TestEncodeRejectsInvalidTransactions(t *testing.T) {
 	if _, err := large.Encode(); !errors.Is(err, config.ErrTooLarge) {
 		t.Errorf("two of the largest values: %v", err)
 	}
-	if _, err := (&config.Put{Namespace: "pay", Key: "a", If: config.IfVersion(1)}).Encode(); !errors.Is(err, config.ErrInvalid) {
+	if _, err := (&config.Put{Namespace: "pay", Key: "a", If: config.IfVersion(1)}).Encode(); !errors.Is(err,
+		config.ErrInvalid) {
 		t.Errorf("a put with a condition of transactions: %v", err)
 	}
 }
@@ -135,7 +174,11 @@ func TestEncodeRejectsInvalidTransactions(t *testing.T) {
 // TestATransactionWithMoreThanItShouldHaveIsMalformed hides an element in an inner
 // array, which a decoder may pass over.
 func TestATransactionWithMoreThanItShouldHaveIsMalformed(t *testing.T) {
-	txn := config.Txn{Namespace: "pay", If: []config.Condition{{Key: "a", Is: config.IfAbsent()}}, Then: []config.Operation{putOp("a", "")}}
+	txn := config.Txn{
+		Namespace: "pay",
+		If:        []config.Condition{{Key: "a", Is: config.IfAbsent()}},
+		Then:      []config.Operation{putOp("a", "")},
+	}
 	command := encode(t, &txn)
 	condition := []byte{0x93, 0xa1, 'a', 1, 0}
 	at := bytes.Index(command, condition)
@@ -163,11 +206,18 @@ func TestATransactionWithMoreThanItShouldHaveIsMalformed(t *testing.T) {
 func TestAStoreAnswersATransactionWithWhatItReadAndWrote(t *testing.T) {
 	store, fake := newStore(t, config.StoreOptions{})
 	fake.apply(put("a", "1"), put("b", "1"))
-	result, entries, err := store.Txn(t.Context(), config.Txn{Namespace: "pay", Then: []config.Operation{getOp("a"), putOp("c", "2"), delOp("b"), getOp("none")}})
-	if err != nil || result.Revision != 3 || len(entries) != 4 || string(entries[0].Value) != "1" || string(entries[1].Value) != "2" || entries[2] != nil || entries[3] != nil {
+	result, entries, err := store.Txn(t.Context(), config.Txn{
+		Namespace: "pay", Then: []config.Operation{getOp("a"), putOp("c", "2"), delOp("b"), getOp("none")},
+	})
+	if err != nil || result.Revision != 3 || len(entries) != 4 || string(entries[0].Value) != "1" ||
+		string(entries[1].Value) != "2" || entries[2] != nil || entries[3] != nil {
 		t.Errorf("%+v, %+v, %v", result, entries, err)
 	}
-	_, _, err = store.Txn(t.Context(), config.Txn{Namespace: "pay", If: []config.Condition{{Key: "c", Is: config.IfAbsent()}}, Then: []config.Operation{delOp("a")}})
+	_, _, err = store.Txn(t.Context(), config.Txn{
+		Namespace: "pay",
+		If:        []config.Condition{{Key: "c", Is: config.IfAbsent()}},
+		Then:      []config.Operation{delOp("a")},
+	})
 	if !errors.Is(err, config.ErrConflict) || !strings.Contains(err.Error(), "transaction in pay") {
 		t.Errorf("a condition that fails: %v", err)
 	}
@@ -175,7 +225,10 @@ func TestAStoreAnswersATransactionWithWhatItReadAndWrote(t *testing.T) {
 	if _, _, err = store.Txn(t.Context(), config.Txn{Namespace: "pay", Then: []config.Operation{delOp("a")}}); err != nil {
 		t.Errorf("a transaction that deletes, on a full disk: %v", err)
 	}
-	if _, _, err = store.Txn(t.Context(), config.Txn{Namespace: "pay", Then: []config.Operation{delOp("a")}, Else: []config.Operation{putOp("a", "")}}); !errors.Is(err, config.ErrDiskFull) {
+	if _, _, err = store.Txn(t.Context(),
+		config.Txn{
+			Namespace: "pay", Then: []config.Operation{delOp("a")}, Else: []config.Operation{putOp("a", "")},
+		}); !errors.Is(err, config.ErrDiskFull) {
 		t.Errorf("a transaction that may put, on a full disk: %v", err)
 	}
 }
@@ -184,7 +237,11 @@ func TestAStoreAnswersATransactionWithWhatItReadAndWrote(t *testing.T) {
 func TestDuplicateTxnGetsFirstResult(t *testing.T) {
 	l := newLog(t)
 	from := config.Origin{Member: 7, Boot: 3, Sequence: 1}
-	txn := config.Txn{Namespace: "pay", If: []config.Condition{{Key: "a", Is: config.IfAbsent()}}, Then: []config.Operation{putOp("a", "1"), getOp("b")}}
+	txn := config.Txn{
+		Namespace: "pay",
+		If:        []config.Condition{{Key: "a", Is: config.IfAbsent()}},
+		Then:      []config.Operation{putOp("a", "1"), getOp("b")},
+	}
 	first := l.applyFrom(from, &txn)
 	from.Sequence = 2
 	refused := l.applyFrom(from, &txn)
@@ -211,7 +268,9 @@ func TestDuplicateTxnGetsFirstResult(t *testing.T) {
 func TestATransactionOfTheLargestValuesSaysThatItIsTooLarge(t *testing.T) {
 	txn := config.Txn{Namespace: "pay", Idempotency: "i"}
 	for i := range config.MaxTxnOperations {
-		txn.Then = append(txn.Then, config.Operation{Kind: config.OperationPut, Key: fmt.Sprint(i), Value: make([]byte, config.MaxValueBytes)})
+		txn.Then = append(txn.Then, config.Operation{
+			Kind: config.OperationPut, Key: fmt.Sprint(i), Value: make([]byte, config.MaxValueBytes),
+		})
 	}
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
@@ -231,12 +290,15 @@ func TestATransactionOfCountlessElementsIsRefusedAtOnce(t *testing.T) {
 	const elements = config.MaxCommandBytes - 100
 	header := binary.BigEndian.AppendUint32([]byte{0xdd}, elements)
 	nils := append(header, bytes.Repeat([]byte{0xc0}, elements)...)
-	pairs := append(binary.BigEndian.AppendUint32([]byte{0xdf}, elements/2), bytes.Repeat([]byte{0xa0, 0xc0}, elements/2)...)
+	pairs := append(binary.BigEndian.AppendUint32([]byte{0xdf}, elements/2),
+		bytes.Repeat([]byte{0xa0, 0xc0}, elements/2)...)
 	short := append([]byte{0xdc, 0, 129}, bytes.Repeat([]byte{0xc0}, 129)...)
 	none, begin := []byte{0xc0}, []byte{4, 1, 0x94, 0xa1, 'n'}
 	for name, parts := range map[string][][]byte{
-		"conditions": {begin, nils, none, none}, "operations": {begin, none, nils, none}, "alternatives": {begin, none, none, nils},
-		"a map": {begin, none, pairs, none}, "one too many": {begin, none, short, none}, "nils": {begin, none, {0x91, 0xc0}, none}, "nothing more": {begin, none, {0x91}},
+		"conditions": {begin, nils, none, none}, "operations": {begin, none, nils, none},
+		"alternatives": {begin, none, none, nils},
+		"a map":        {begin, none, pairs, none}, "one too many": {begin, none, short, none},
+		"nils": {begin, none, {0x91, 0xc0}, none}, "nothing more": {begin, none, {0x91}},
 	} {
 		l := newLog(t)
 		command := slices.Concat(parts...)

@@ -34,12 +34,14 @@ func TestAStoreCompressesLargeCommandsFromLevel6(t *testing.T) {
 	} {
 		store, fake := newStore(t, config.StoreOptions{})
 		fake.apply(&config.FirstLevel{Level: c.level})
-		if _, err := store.Put(t.Context(), *put("k", c.value)); err != nil || string(fake.state.View().Get("pay", "k").Value) != c.value {
+		if _, err := store.Put(t.Context(), *put("k", c.value)); err != nil ||
+			string(fake.state.View().Get("pay", "k").Value) != c.value {
 			t.Fatalf("%s: the value differs, error %v", name, err)
 		}
 		plain := encode(t, put("k", c.value))
 		if bytes.Equal(fake.proposed, plain) == c.compressed || config.PlainBytes(fake.proposed) != len(plain) {
-			t.Errorf("%s: a command of %d bytes was proposed as %d, with PlainBytes %d", name, len(plain), len(fake.proposed), config.PlainBytes(fake.proposed))
+			t.Errorf("%s: a command of %d bytes was proposed as %d, with PlainBytes %d",
+				name, len(plain), len(fake.proposed), config.PlainBytes(fake.proposed))
 		}
 	}
 }

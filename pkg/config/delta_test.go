@@ -52,7 +52,8 @@ func TestEditedVersionsShareMemoryButCountInFull(t *testing.T) {
 	editedFile(l, count)
 	check := func(when string) {
 		t.Helper()
-		if used, counted := heapAfterCollection()-before, l.state.View().HistoryBytes; used > plain/8 || counted < plain*9/10 {
+		if used, counted := heapAfterCollection()-before, l.state.View().HistoryBytes; used > plain/8 ||
+			counted < plain*9/10 {
 			t.Errorf("%s, %d bytes of versions take %d bytes of memory and count as %d", when, plain, used, counted)
 		}
 		runtime.KeepAlive(l)
@@ -94,7 +95,8 @@ func TestReadersOfAnOldVersionShareOneCopy(t *testing.T) {
 	}
 	editedFile(l, 10)
 	readers.Wait()
-	if config.Deltas(l.state) == 0 || slices.ContainsFunc(held, func(e *config.Entry) bool { return &e.Value[0] != &held[0].Value[0] }) {
+	if config.Deltas(l.state) == 0 ||
+		slices.ContainsFunc(held, func(e *config.Entry) bool { return &e.Value[0] != &held[0].Value[0] }) {
 		t.Error("no version is a delta, or the readers have several copies")
 	}
 }
@@ -109,7 +111,8 @@ func TestReleasesAndRevertsGetWholeOldVersions(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if string(pinned.Get("pay", "file").Value) != versions[2] || string(l.state.View().Get("pay", "file").Value) != versions[8] {
+	if string(pinned.Get("pay", "file").Value) != versions[2] ||
+		string(l.state.View().Get("pay", "file").Value) != versions[8] {
 		t.Error("the release or the revert has another value")
 	}
 }

@@ -92,7 +92,8 @@ func (s *Store) TryRollback(ctx context.Context, r Rollback) (*View, Standing, R
 		err = result.Err()
 	}
 	if err != nil {
-		return nil, Standing{}, result, fmt.Errorf("dry run of rollback of %s/%s to %s: %w", r.Namespace, r.Prefix, r.target(), err)
+		return nil, Standing{}, result, fmt.Errorf("dry run of rollback of %s/%s to %s: %w",
+			r.Namespace, r.Prefix, r.target(), err)
 	}
 	return view, meta, result, nil
 }

@@ -26,7 +26,13 @@ type folderInspection struct {
 }
 
 func (s *Store) inspectFolders(v *View, namespace string, writes []mvcc.Write, in *Inspection) {
-	f := folderInspection{view: v, namespace: namespace, workspace: s.Workspace(), writes: writes, next: map[string]*Entry{}}
+	f := folderInspection{
+		view:      v,
+		namespace: namespace,
+		workspace: s.Workspace(),
+		writes:    writes,
+		next:      map[string]*Entry{},
+	}
 	for _, w := range writes {
 		f.next[w.Next.Key] = w.Next
 	}
@@ -90,7 +96,8 @@ func (f *folderInspection) checkFolder(key string, created bool, in *Inspection)
 	if !complete {
 		if created {
 			in.Add(Finding{Kind: FindingUnchecked, Warning: true, Key: key, Message: fmt.Sprintf(
-				"the size and variable names of %s were not checked: a dry run visits at most %d keys", describeFolder(folder), maxInspectedKeys)})
+				"the size and variable names of %s were not checked: a dry run visits at most %d keys",
+				describeFolder(folder), maxInspectedKeys)})
 		}
 		return
 	}
@@ -106,7 +113,8 @@ func (f *folderInspection) checkFolder(key string, created bool, in *Inspection)
 	}
 	if size <= MaxRenderBytes && size+growth > MaxRenderBytes {
 		in.Add(Finding{Kind: FindingRender, Key: key, Message: fmt.Sprintf(
-			"the values of %s would exceed %d bytes; move some to another folder (all its renders would fail)", describeFolder(folder), MaxRenderBytes)})
+			"the values of %s would exceed %d bytes; move some to another folder (all its renders would fail)",
+			describeFolder(folder), MaxRenderBytes)})
 	}
 	if !created {
 		return
@@ -117,7 +125,8 @@ func (f *folderInspection) checkFolder(key string, created bool, in *Inspection)
 			slices.Reverse(keys)
 		}
 		finding := Finding{Kind: FindingRender, Warning: true, Key: keys[0], Message: fmt.Sprintf(
-			"%s (env renders of %s would fail)", strings.TrimPrefix(failure.Error(), ErrRender.Error()+": "), describeFolder(folder))}
+			"%s (env renders of %s would fail)",
+			strings.TrimPrefix(failure.Error(), ErrRender.Error()+": "), describeFolder(folder))}
 		if len(keys) > 1 {
 			finding.OtherKey = keys[1]
 		}

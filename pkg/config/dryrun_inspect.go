@@ -154,7 +154,9 @@ type inspectedValue struct {
 }
 
 // inspectValue checks a value against its schemas, and its syntax if it would be written.
-func (s *Store) inspectValue(ctx context.Context, v *View, namespace string, value inspectedValue, in *Inspection) error {
+func (s *Store) inspectValue(
+	ctx context.Context, v *View, namespace string, value inspectedValue, in *Inspection,
+) error {
 	e := value.Entry
 	if ctx.Err() != nil {
 		return errTooLongToValidate
@@ -199,7 +201,13 @@ func syntaxFinding(e inspectedValue, syntax *document.DecodeError) Finding {
 	if !document.IsJSON(e.MediaType) && !document.IsYAML(e.MediaType) {
 		effect = "renders that merge or convert this file would fail"
 	}
-	return Finding{Kind: FindingSyntax, Key: e.Key, Line: syntax.Line, Column: syntax.Column, Message: fmt.Sprintf("%s (%s)", syntax.Reason, effect)}
+	return Finding{
+		Kind:    FindingSyntax,
+		Key:     e.Key,
+		Line:    syntax.Line,
+		Column:  syntax.Column,
+		Message: fmt.Sprintf("%s (%s)", syntax.Reason, effect),
+	}
 }
 
 func schemaFinding(key string, line int, v Violation) Finding {

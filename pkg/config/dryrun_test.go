@@ -23,7 +23,8 @@ func TestATrialTellsWhatThePutThenDoes(t *testing.T) {
 	outcomes := map[string]int{}
 	for range 3000 {
 		p := config.Put{
-			Namespace: fmt.Sprint("n", random.IntN(3)), Key: fmt.Sprint("k", random.IntN(12)), Value: make([]byte, random.IntN(900)),
+			Namespace: fmt.Sprint("n", random.IntN(3)), Key: fmt.Sprint("k", random.IntN(12)),
+			Value: make([]byte, random.IntN(900)),
 		}
 		switch revision := store.Revision(); random.IntN(5) {
 		case 0:
@@ -69,7 +70,9 @@ func TestTryPutNeedsBarrierAndValidRequest(t *testing.T) {
 	if _, err := store.TryPut(t.Context(), config.Put{Namespace: "pay", Key: "a//b"}); !errors.Is(err, config.ErrInvalid) {
 		t.Errorf("a key that can't be: %v", err)
 	}
-	if _, err := store.TryPut(t.Context(), config.Put{Namespace: "pay", Key: "a", Value: make([]byte, config.MaxValueBytes+1)}); !errors.Is(err, config.ErrTooLarge) {
+	if _, err := store.TryPut(t.Context(),
+		config.Put{Namespace: "pay", Key: "a", Value: make([]byte, config.MaxValueBytes+1)}); !errors.Is(err,
+		config.ErrTooLarge) {
 		t.Errorf("a value too large: %v", err)
 	}
 	fake.leaderless = true
@@ -100,16 +103,24 @@ func TestTryRollbackMatchesRollback(t *testing.T) {
 		case 0:
 			_, _ = store.Delete(t.Context(), config.Delete{Namespace: "n", Key: key})
 		case 1:
-			schema := config.AttachSchema{Namespace: "n", Prefix: "a/", Document: []byte(fmt.Sprintf(`{"maxLength":%d}`, random.IntN(300)))}
+			schema := config.AttachSchema{
+				Namespace: "n", Prefix: "a/", Document: []byte(fmt.Sprintf(`{"maxLength":%d}`, random.IntN(300))),
+			}
 			_, _ = store.AttachSchema(t.Context(), schema)
 		case 2:
 			_, _ = store.DetachSchema(t.Context(), config.DetachSchema{Namespace: "n", Prefix: "a/"})
 		default:
 			value := `"` + strings.Repeat("v", random.IntN(400)) + `"`
-			_, _ = store.Put(t.Context(), config.Put{Namespace: "n", Key: key, Value: []byte(value), MediaType: "application/json"})
+			_, _ = store.Put(t.Context(), config.Put{
+				Namespace: "n", Key: key, Value: []byte(value), MediaType: "application/json",
+			})
 		}
 		revision := store.Revision()
-		r := config.Rollback{Namespace: "n", Prefix: []string{"", "a/", "b/"}[random.IntN(3)], To: revision + 1 - random.Uint64N(min(revision, 20)+2)}
+		r := config.Rollback{
+			Namespace: "n",
+			Prefix:    []string{"", "a/", "b/"}[random.IntN(3)],
+			To:        revision + 1 - random.Uint64N(min(revision, 20)+2),
+		}
 		if random.IntN(2) == 0 {
 			r.From = max(r.To, revision-random.Uint64N(min(revision, 3)+1))
 		}

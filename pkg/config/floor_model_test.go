@@ -52,7 +52,9 @@ func (m *floorModel) next(step int) (one logEntry, purged string) {
 		fallthrough
 	case draw < 20:
 		m.secrets++
-		one.command = encode(m.t, &config.Put{Namespace: namespace, Key: "k0/0", Value: []byte(value), MediaType: "text/plain"})
+		one.command = encode(m.t, &config.Put{
+			Namespace: namespace, Key: "k0/0", Value: []byte(value), MediaType: "text/plain",
+		})
 		m.apply(namespace+"/k0/0", &modelEntry{value: value, mediaType: "text/plain"}, 0, func(uint64) bool { return true })
 	case draw >= 380:
 		return m.revert(), ""
@@ -99,7 +101,8 @@ func (m *floorModel) compareFloors(before, after *config.View, purged string) {
 		case floor > max(old, everyones):
 			m.evictions++
 			for _, other := range modelNamespaces {
-				if before.HistoryBytes+added <= floorModelBytes || before.HistoryBytesOf(namespace)+added < after.HistoryBytesOf(other) {
+				if before.HistoryBytes+added <= floorModelBytes ||
+					before.HistoryBytesOf(namespace)+added < after.HistoryBytesOf(other) {
 					m.t.Fatalf("index %d: %s lost history with %d of %d bytes, and %s keeps %d", after.Index,
 						namespace, before.HistoryBytesOf(namespace), before.HistoryBytes, other, after.HistoryBytesOf(other))
 				}
@@ -118,7 +121,8 @@ func (m *floorModel) comparePurged(v *config.View, namespace string) {
 	for _, e := range m.keys {
 		live += strings.Count(e.value, "secret-")
 	}
-	if found := bytes.Count(snapshot(m.t, m.l.state), []byte("secret-")); v.Purged.Index != v.Index || (namespace == "n0" && found != live) {
+	if found := bytes.Count(snapshot(m.t, m.l.state), []byte("secret-")); v.Purged.Index != v.Index ||
+		(namespace == "n0" && found != live) {
 		m.t.Fatalf("index %d: after %+v the snapshot has %d secrets, and %d are live", v.Index, v.Purged, found, live)
 	}
 }
@@ -154,7 +158,8 @@ func (m *floorModel) compareNamespace(v *config.View, namespace string) {
 			wantVersions = append(wantVersions, number)
 		}
 		for _, c := range changesOf(v.RevisionAt(number)) {
-			if e, exists := m.past[number].keys[namespace+"/"+c.Entry.Key]; exists == c.Entry.Deleted() || (exists && e != plain(c.Entry)) {
+			if e, exists := m.past[number].keys[namespace+"/"+c.Entry.Key]; exists == c.Entry.Deleted() ||
+				(exists && e != plain(c.Entry)) {
 				t.Fatalf("index %d: revision %d made %+v, want %+v", v.Index, number, c.Entry, e)
 			}
 		}
@@ -170,7 +175,8 @@ func (m *floorModel) compareNamespace(v *config.View, namespace string) {
 		versions = append(versions, e.ModRevision)
 	}
 	if !slices.Equal(revisions, wantRevisions) || !slices.Equal(versions, wantVersions) {
-		t.Fatalf("index %d: %s has revisions %v and versions %v, want %v and %v", v.Index, namespace, revisions, versions, wantRevisions, wantVersions)
+		t.Fatalf("index %d: %s has revisions %v and versions %v, want %v and %v",
+			v.Index, namespace, revisions, versions, wantRevisions, wantVersions)
 	}
 }
 
@@ -179,7 +185,13 @@ func (m *floorModel) compareNamespace(v *config.View, namespace string) {
 func TestFloorsAndPurgesDoWhatTheModelDoes(t *testing.T) {
 	tier.Long(t)
 	m := &floorModel{t: t, random: rand.New(rand.NewPCG(3, 4)), l: &log{t: t, state: newFloorModelState()}}
-	m.model = model{keys: modelMap{}, quota: modelQuota, past: map[uint64]modelRevision{0: {}}, outcomes: map[config.Outcome]int{}, floors: true}
+	m.model = model{
+		keys:     modelMap{},
+		quota:    modelQuota,
+		past:     map[uint64]modelRevision{0: {}},
+		outcomes: map[config.Outcome]int{},
+		floors:   true,
+	}
 	m.reverts = map[config.Outcome]int{}
 	again := newFloorModelState()
 	held := again.View()
@@ -219,7 +231,8 @@ func TestFloorsAndPurgesDoWhatTheModelDoes(t *testing.T) {
 		t.Error("the test should see more of both")
 	}
 	t.Logf("reverts by outcome: %v", m.reverts)
-	if min(m.reverts[config.OutcomeApplied], m.reverts[config.OutcomeConflict], m.reverts[config.OutcomeNotFound]) < steps/500 {
+	if min(m.reverts[config.OutcomeApplied], m.reverts[config.OutcomeConflict],
+		m.reverts[config.OutcomeNotFound]) < steps/500 {
 		t.Error("the test should see more of each")
 	}
 	if !bytes.Equal(snapshot(t, m.l.state), snapshot(t, again)) || m.l.state.View().Hash != again.View().Hash {

@@ -16,7 +16,9 @@ const smallHistoryBytes = 1 << 20
 // newFloorStore returns a store at a level, with 1 MiB of history.
 func newFloorStore(t *testing.T, level uint64) (*config.Store, *fakeReplicator) {
 	store, fake := newStore(t, config.StoreOptions{})
-	fake.apply(&config.FirstLevel{Level: level}, &config.PutSettings{Settings: config.Settings{HistoryBytes: smallHistoryBytes}})
+	fake.apply(&config.FirstLevel{Level: level}, &config.PutSettings{
+		Settings: config.Settings{HistoryBytes: smallHistoryBytes},
+	})
 	return store, fake
 }
 
@@ -43,8 +45,10 @@ func TestAFloodEvictsOnlyItsOwnHistory(t *testing.T) {
 			fake.apply(put("db", "bad"))
 			fake.flood(3*smallHistoryBytes/(size+400), size)
 			v := fake.state.View()
-			if v.HistoryBytes > smallHistoryBytes || v.HistoryBytesOf("noisy") < smallHistoryBytes*3/4 || v.Floor("noisy") != v.Oldest() {
-				t.Errorf("level %d, size %d: noisy has %d of %d bytes and floor %d", level, size, v.HistoryBytesOf("noisy"), v.HistoryBytes, v.Floor("noisy"))
+			if v.HistoryBytes > smallHistoryBytes || v.HistoryBytesOf("noisy") < smallHistoryBytes*3/4 ||
+				v.Floor("noisy") != v.Oldest() {
+				t.Errorf("level %d, size %d: noisy has %d of %d bytes and floor %d",
+					level, size, v.HistoryBytesOf("noisy"), v.HistoryBytes, v.Floor("noisy"))
 			}
 			var want error
 			if level < config.FloorLevel {
@@ -77,7 +81,8 @@ func TestALoneNamespaceKeepsAsMuchAsWithoutFloors(t *testing.T) {
 			l.apply(put(fmt.Sprint("k", i%9), strings.Repeat("v", i*i%3000)))
 		}
 		if a, b := logs[0].state.View(), logs[1].state.View(); a.Oldest() != b.Oldest() || a.HistoryBytes != b.HistoryBytes {
-			t.Fatalf("write %d: history has %d bytes from %d, want %d from %d", i, a.HistoryBytes, a.Oldest(), b.HistoryBytes, b.Oldest())
+			t.Fatalf("write %d: history has %d bytes from %d, want %d from %d",
+				i, a.HistoryBytes, a.Oldest(), b.HistoryBytes, b.Oldest())
 		}
 	}
 }
@@ -85,7 +90,11 @@ func TestALoneNamespaceKeepsAsMuchAsWithoutFloors(t *testing.T) {
 func TestAPurgedValueIsInNoReply(t *testing.T) {
 	store, fake := newFloorStore(t, config.FloorLevel)
 	ctx := t.Context()
-	txn := config.Txn{Namespace: "pay", Then: []config.Operation{putOp("db", "hunter2"), putOp("gone", "hunter2")}, Idempotency: "once"}
+	txn := config.Txn{
+		Namespace:   "pay",
+		Then:        []config.Operation{putOp("db", "hunter2"), putOp("gone", "hunter2")},
+		Idempotency: "once",
+	}
 	leaked, _, err := store.Txn(ctx, txn)
 	if err != nil {
 		t.Fatal(err)
@@ -152,7 +161,8 @@ func TestALongPurgeHidesAtOnceAndDropsInSteps(t *testing.T) {
 	kept := fake.state.View().HistoryBytesOf("shop")
 	fake.apply(&config.Purge{Namespace: "pay"})
 	v := fake.state.View()
-	if !v.Purged.Pending() || !v.NeedsCleanup(0) || len(slices.Collect(v.History("pay", "k4", v.Revision))) != 1 || v.RevisionAt(v.Floor("pay")) != nil {
+	if !v.Purged.Pending() || !v.NeedsCleanup(0) || len(slices.Collect(v.History("pay", "k4", v.Revision))) != 1 ||
+		v.RevisionAt(v.Floor("pay")) != nil {
 		t.Fatalf("after one step the purge is %+v, or its history is readable", v.Purged)
 	}
 	other := fake.restored()
@@ -163,8 +173,10 @@ func TestALongPurgeHidesAtOnceAndDropsInSteps(t *testing.T) {
 		other.apply(config.Cleanup{})
 	}
 	v, data := fake.state.View(), snapshot(t, fake.state)
-	if v.Purged.Index != v.Index || v.NeedsCleanup(0) || v.HistoryBytesOf("shop") != kept || bytes.Contains(data, []byte("hunter2")) {
-		t.Errorf("at index %d the purge is %+v, and shop has %d of %d bytes", v.Index, v.Purged, v.HistoryBytesOf("shop"), kept)
+	if v.Purged.Index != v.Index || v.NeedsCleanup(0) || v.HistoryBytesOf("shop") != kept ||
+		bytes.Contains(data, []byte("hunter2")) {
+		t.Errorf("at index %d the purge is %+v, and shop has %d of %d bytes",
+			v.Index, v.Purged, v.HistoryBytesOf("shop"), kept)
 	}
 	if !bytes.Equal(data, snapshot(t, other.state)) {
 		t.Error("a state that was restored during the purge differs")
@@ -193,7 +205,8 @@ func TestARestoredOrRecoveredStoreFinishesAPendingPurge(t *testing.T) {
 		for i := 0; i < 10 && l.state.View().NeedsCleanup(0); i++ {
 			l.apply(config.Cleanup{})
 		}
-		if v := l.state.View(); v.Purged.Pending() || v.PurgeOf("pay") != purged || bytes.Contains(snapshot(t, l.state), []byte("hunter2")) {
+		if v := l.state.View(); v.Purged.Pending() || v.PurgeOf("pay") != purged ||
+			bytes.Contains(snapshot(t, l.state), []byte("hunter2")) {
 			t.Errorf("the %s store has the purge %+v, or still holds the value", name, v.Purged)
 		}
 	}
@@ -210,7 +223,8 @@ func TestTheFloorsAreBounded(t *testing.T) {
 		l.apply(&config.Put{Namespace: namespace, Key: "k"}, &config.Purge{Namespace: namespace})
 	}
 	l.idle(1, config.Stamp{})
-	if floors := strings.Count(kindsOf(payloads(snapshot(t, l.state))), "F"); floors > config.MaxFloors || l.restored().state.View().Floor("pay") != 2 {
+	if floors := strings.Count(kindsOf(payloads(snapshot(t, l.state))), "F"); floors > config.MaxFloors ||
+		l.restored().state.View().Floor("pay") != 2 {
 		t.Errorf("there are %d floors, and that of pay is %d", floors, l.state.View().Floor("pay"))
 	}
 }
@@ -230,7 +244,8 @@ func TestEvictedRevisionsAreNotTakenForSkippedOnes(t *testing.T) {
 	if v.Floor("noisy") < evicted || v.CheckRevisionIn("pay", evicted) != nil || v.CheckRevisionIn("pay", old) != nil {
 		t.Errorf("noisy has floor %d; pay at %d: %v", v.Floor("noisy"), evicted, v.CheckRevisionIn("pay", evicted))
 	}
-	if _, _, err := follow(t, store, "pay", "", old).Next(); !errors.Is(err, config.ErrPruned) || !errors.Is(v.CheckRevisionIn("pay", old+1), config.ErrPruned) {
+	if _, _, err := follow(t, store, "pay", "", old).Next(); !errors.Is(err, config.ErrPruned) ||
+		!errors.Is(v.CheckRevisionIn("pay", old+1), config.ErrPruned) {
 		t.Errorf("a watch across the restore: %v; a skipped revision: %v", err, v.CheckRevisionIn("pay", old+1))
 	}
 }

@@ -19,7 +19,8 @@ func TestTheStoresExamplesOfTheFormatsPageAreTrue(t *testing.T) {
 	l := newLog(t)
 	command := encode(t, &config.Put{Namespace: "n", Key: "k", Value: []byte("v"), MediaType: "text/plain"})
 	l.index++
-	l.state.Apply(l.index, config.Stamp{TimeMillis: 1_700_000_000_000, ElapsedMillis: 250}, config.Origin{Member: 0xa1, Boot: 7, Sequence: 2, Answered: 1}, command)
+	l.state.Apply(l.index, config.Stamp{TimeMillis: 1_700_000_000_000, ElapsedMillis: 250},
+		config.Origin{Member: 0xa1, Boot: 7, Sequence: 2, Answered: 1}, command)
 	written := map[string][]byte{
 		"put":    command,
 		"delete": encode(t, &config.Delete{Namespace: "n", Key: "k", If: config.IfRevision(42)}),
@@ -28,8 +29,10 @@ func TestTheStoresExamplesOfTheFormatsPageAreTrue(t *testing.T) {
 			Then: []config.Operation{{Kind: config.OperationPut, Key: "k", Value: []byte("v"), MediaType: "text/plain"}},
 			Else: []config.Operation{{Kind: config.OperationDelete, Key: "a"}},
 		}),
-		"rollback":           encode(t, &config.Rollback{Namespace: "n", Prefix: "a/", To: 42, Reason: "why", From: 47}),
-		"settings":           encode(t, &config.PutSettings{Settings: config.Settings{QuotaBytes: 1 << 30}, If: config.IfRevision(42)}),
+		"rollback": encode(t, &config.Rollback{Namespace: "n", Prefix: "a/", To: 42, Reason: "why", From: 47}),
+		"settings": encode(t, &config.PutSettings{
+			Settings: config.Settings{QuotaBytes: 1 << 30}, If: config.IfRevision(42),
+		}),
 		"namespace settings": encode(t, quota("n", 1<<20)),
 		"recover":            encode(t, &config.Recover{TimeMicros: 1_700_000_000_000_000}),
 		"attach schema":      encode(t, &config.AttachSchema{Namespace: "n", Prefix: "a/", Document: []byte("{}")}),
@@ -50,7 +53,9 @@ func TestTheStoresExamplesOfTheFormatsPageAreTrue(t *testing.T) {
 	written["delete release"] = encode(t, deleteRelease("v1"))
 	store, level4 := releaseStore(t, config.StoreOptions{})
 	written["level 4 payloads"] = bytes.Join(payloads(snapshot(t, level4.state))[4:7], nil)
-	fails(t, nil)(store.Rollback(t.Context(), config.Rollback{Namespace: "pay", Prefix: "a/", ToRelease: "v1", Reason: "why", From: 1}))
+	fails(t, nil)(store.Rollback(t.Context(), config.Rollback{
+		Namespace: "pay", Prefix: "a/", ToRelease: "v1", Reason: "why", From: 1,
+	}))
 	written["rollback to a release"] = level4.proposed
 	written["revert with a reason"] = encode(t, because{"why", &config.Revert{Namespace: "pay", Revision: 7}})
 	_, level5 := channelStore(t)

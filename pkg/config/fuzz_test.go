@@ -17,11 +17,21 @@ import (
 // agree on them, and unless they change something nothing may change.
 func FuzzApply(f *testing.F) {
 	for _, c := range []interface{ Encode() ([]byte, error) }{
-		put("a", "1"), put("db/url", ""), del("a"), del("none"), keyed("k", "a", "2"), &config.Delete{Namespace: "new", Key: "a", Idempotency: "k"},
-		&config.Txn{Namespace: "pay", If: []config.Condition{{Key: "a", Is: config.IfVersion(1)}}, Then: []config.Operation{putOp("b", "1"), delOp("a")}, Else: []config.Operation{getOp("a")}},
+		put("a", "1"), put("db/url", ""), del("a"), del("none"), keyed("k", "a", "2"), &config.Delete{
+			Namespace: "new", Key: "a", Idempotency: "k",
+		},
+		&config.Txn{
+			Namespace: "pay",
+			If:        []config.Condition{{Key: "a", Is: config.IfVersion(1)}},
+			Then:      []config.Operation{putOp("b", "1"), delOp("a")},
+			Else:      []config.Operation{getOp("a")},
+		},
 		&config.Rollback{Namespace: "pay", Prefix: "a", Reason: "why"},
-		&config.Put{Namespace: "pay", Key: "a", If: config.IfRevision(1)}, &config.Delete{Namespace: "pay", Key: "a", If: config.IfExists()},
-		&config.PutSettings{}, &config.PutSettings{Settings: config.Settings{QuotaBytes: 1 << 20}, If: config.IfAbsent()}, quota("pay", 1<<20), quota("new", 1<<20),
+		&config.Put{Namespace: "pay", Key: "a", If: config.IfRevision(1)}, &config.Delete{
+			Namespace: "pay", Key: "a", If: config.IfExists(),
+		},
+		&config.PutSettings{}, &config.PutSettings{Settings: config.Settings{QuotaBytes: 1 << 20}, If: config.IfAbsent()},
+		quota("pay", 1<<20), quota("new", 1<<20),
 		attach("b", anObject), attach("a", anObject), detach(""),
 	} {
 		f.Add(encode(f, c))
@@ -40,7 +50,8 @@ func FuzzApply(f *testing.F) {
 			if changed && result.Outcome != config.OutcomeApplied {
 				t.Fatalf("%x: %+v, and yet revision %d, %d keys", command, result, after.Revision, after.Keys)
 			}
-			if (result.Outcome == config.OutcomeUnknownCommand) != (l.state.Fault() != nil) || (l.state.Fault() != nil) != (after.Index == 1) {
+			if (result.Outcome == config.OutcomeUnknownCommand) != (l.state.Fault() != nil) ||
+				(l.state.Fault() != nil) != (after.Index == 1) {
 				t.Fatalf("%x: %+v, fault %v, index %d", command, result, l.state.Fault(), after.Index)
 			}
 			if l.state.Fault() != nil {
@@ -118,7 +129,10 @@ func checkRestore(t *testing.T, data []byte) {
 
 // FuzzKey compares CheckKey and CheckPrefix with the documented rule.
 func FuzzKey(f *testing.F) {
-	for _, s := range []string{"", "a", "db/url", "/", "a//b", "a/..", "./a", "\x00", "\x7f", "\xff", "\uFFFD", "é", "\u0085", strings.Repeat("k", 513)} {
+	for _, s := range []string{
+		"", "a", "db/url", "/", "a//b", "a/..", "./a", "\x00", "\x7f", "\xff",
+		"\uFFFD", "é", "\u0085", strings.Repeat("k", 513),
+	} {
 		f.Add(s)
 	}
 	f.Fuzz(func(t *testing.T, s string) {

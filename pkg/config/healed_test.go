@@ -94,7 +94,8 @@ func TestAWriteThatOnlyOthersCanApplyHasAnUnknownOutcome(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := store.Put(t.Context(), *put("a", "1")); !errors.Is(err, config.ErrOutcomeUnknown) || errors.Is(err, config.ErrParked) {
+	if _, err := store.Put(t.Context(), *put("a", "1")); !errors.Is(err, config.ErrOutcomeUnknown) ||
+		errors.Is(err, config.ErrParked) {
 		t.Errorf("it is in the log, and the caller is told %v", err)
 	}
 }

@@ -148,7 +148,8 @@ func (s *activityScan) visit(r mvcc.Revision) (active ActiveRevision, shown bool
 			active.Event = e
 			return active, true
 		}
-		return active, active.Reason != "" && s.Prefix == "" && len(s.Kinds) == 0 && (canReadAll || (s.Caller != "" && active.Author == s.Caller))
+		return active, active.Reason != "" && s.Prefix == "" && len(s.Kinds) == 0 &&
+			(canReadAll || (s.Caller != "" && active.Author == s.Caller))
 	}
 	if !s.wants("keys") {
 		return active, false

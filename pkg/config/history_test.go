@@ -47,7 +47,9 @@ func TestHistoryListsVersionsNewestFirst(t *testing.T) {
 	l := newLog(t)
 	l.apply(put("a", "1"), put("ab", "x"), put("a", "2"), del("a"), put("a", "3"), put("a/b", "y"))
 	v := l.state.View()
-	for upTo, want := range map[uint64]string{6: "5=3 4- 3=2 1=1", 5: "5=3 4- 3=2 1=1", 4: "4- 3=2 1=1", 3: "3=2 1=1", 2: "1=1", 0: ""} {
+	for upTo, want := range map[uint64]string{
+		6: "5=3 4- 3=2 1=1", 5: "5=3 4- 3=2 1=1", 4: "4- 3=2 1=1", 3: "3=2 1=1", 2: "1=1", 0: "",
+	} {
 		if got := formatHistory(v, "a", upTo); got != want {
 			t.Errorf("up to %d: %q, want %q", upTo, got, want)
 		}
@@ -66,10 +68,12 @@ func TestRevisionHasTimeAndChanges(t *testing.T) {
 	l.applyAt(config.Stamp{TimeMillis: 1600}, del("a"))
 	v := l.state.View()
 	first, second := v.RevisionAt(1), v.RevisionAt(2)
-	if first.Number != 1 || first.TimeMillis != 1700 || len(changesOf(first)) != 1 || changesOf(first)[0].Namespace != "pay" || changesOf(first)[0].Entry.TimeMillis != 1700 {
+	if first.Number != 1 || first.TimeMillis != 1700 || len(changesOf(first)) != 1 ||
+		changesOf(first)[0].Namespace != "pay" || changesOf(first)[0].Entry.TimeMillis != 1700 {
 		t.Errorf("the first revision is %+v", first)
 	}
-	if e := changesOf(second)[0].Entry; second.TimeMillis != 1600 || !e.Deleted() || e.Key != "a" || e.ModRevision != 2 || e.TimeMillis != 1600 {
+	if e := changesOf(second)[0].Entry; second.TimeMillis != 1600 || !e.Deleted() ||
+		e.Key != "a" || e.ModRevision != 2 || e.TimeMillis != 1600 {
 		t.Errorf("the second revision is %+v of %+v", second, e)
 	}
 	if v.RevisionAt(3) != nil || v.RevisionAt(0) != nil {
@@ -96,10 +100,13 @@ func TestAnEarlierRevisionIsReadAsItWas(t *testing.T) {
 	if err != nil || string(e.Value) != "1" || meta.Revision != 2 {
 		t.Errorf("a deleted key: %+v, %+v, %v", e, meta, err)
 	}
-	if _, _, err := store.Get(t.Context(), "pay", "a", config.ReadOptions{At: 8}); !errors.Is(err, config.ErrFutureRevision) || !strings.Contains(err.Error(), "requested revision 8, but this member is at revision 7") {
+	if _, _, err := store.Get(t.Context(), "pay", "a", config.ReadOptions{At: 8}); !errors.Is(err,
+		config.ErrFutureRevision) ||
+		!strings.Contains(err.Error(), "requested revision 8, but this member is at revision 7") {
 		t.Errorf("a future revision: %v", err)
 	}
-	if _, _, err := store.Get(t.Context(), "pay", "a", config.ReadOptions{At: 1 << 60}); !errors.Is(err, config.ErrInvalid) {
+	if _, _, err := store.Get(t.Context(), "pay", "a",
+		config.ReadOptions{At: 1 << 60}); !errors.Is(err, config.ErrInvalid) {
 		t.Errorf("an impossible revision: %v", err)
 	}
 }
@@ -138,7 +145,8 @@ func TestAllPagesOfAListingAreOfOneRevision(t *testing.T) {
 	fake.idle(1, config.Stamp{ElapsedMillis: 2000})
 	_, _, err = store.List(t.Context(), "pay", next, config.ReadOptions{})
 	var pruned *config.PrunedError
-	if !errors.As(err, &pruned) || !errors.Is(err, config.ErrPruned) || *pruned != (config.PrunedError{Revision: 4, Oldest: 6}) {
+	if !errors.As(err, &pruned) || !errors.Is(err, config.ErrPruned) ||
+		*pruned != (config.PrunedError{Revision: 4, Oldest: 6}) {
 		t.Errorf("a page of a pruned revision: %v", err)
 	}
 }
@@ -240,7 +248,8 @@ func TestHistoryComesThroughASnapshot(t *testing.T) {
 		t.Fatal(err)
 	}
 	v := restored.View()
-	if got := formatHistory(v, "a", 3); got != "3- 2=2 1=1" || v.RevisionAt(2).TimeMillis != 6 || changesOf(v.RevisionAt(2))[0].Entry.TimeMillis != 6 {
+	if got := formatHistory(v, "a", 3); got != "3- 2=2 1=1" || v.RevisionAt(2).TimeMillis != 6 ||
+		changesOf(v.RevisionAt(2))[0].Entry.TimeMillis != 6 {
 		t.Errorf("history %q, and of the second revision %+v", got, v.RevisionAt(2))
 	}
 }

@@ -11,7 +11,9 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
-func wholeTimeline(t *testing.T, v *config.View, namespace string, o config.TimelineOptions) (all []config.RevisionSummary, pages int) {
+func wholeTimeline(
+	t *testing.T, v *config.View, namespace string, o config.TimelineOptions,
+) (all []config.RevisionSummary, pages int) {
 	t.Helper()
 	for pages = 1; ; pages++ {
 		page, err := v.Timeline(namespace, o)
@@ -39,7 +41,8 @@ func (m *model) compareTimeline(t *testing.T, v *config.View) {
 			want = append(want, summary)
 		}
 	}
-	if got, _ := wholeTimeline(t, v, "n1", config.TimelineOptions{Prefix: "k2/", Limit: 7}); !reflect.DeepEqual(got, want) {
+	if got, _ := wholeTimeline(t, v, "n1",
+		config.TimelineOptions{Prefix: "k2/", Limit: 7}); !reflect.DeepEqual(got, want) {
 		t.Fatalf("the timeline is %+v, want %+v", got, want)
 	}
 }
@@ -55,12 +58,14 @@ func TestATimelinePageIsBounded(t *testing.T) {
 		l.apply(txn)
 	}
 	v := l.state.View()
-	if all, pages := wholeTimeline(t, v, "pay", config.TimelineOptions{Prefix: "rare", Limit: 10}); len(all) != 1 || pages != 2 {
+	if all, pages := wholeTimeline(t, v, "pay", config.TimelineOptions{Prefix: "rare", Limit: 10}); len(all) != 1 ||
+		pages != 2 {
 		t.Errorf("a rare key: %+v on %d pages", all, pages)
 	}
 	all, pages := wholeTimeline(t, v, "pay", config.TimelineOptions{Limit: 200})
 	if len(all) != 521 || pages != 7 || all[0].Changed != 128 || len(all[0].Changes) != 100 {
-		t.Errorf("%d revisions on %d pages; the newest names %d of %d keys", len(all), pages, len(all[0].Changes), all[0].Changed)
+		t.Errorf("%d revisions on %d pages; the newest names %d of %d keys",
+			len(all), pages, len(all[0].Changes), all[0].Changed)
 	}
 	for _, o := range []config.TimelineOptions{{Limit: -1}, {Limit: 201}, {Prefix: "//"}} {
 		if _, err := v.Timeline("pay", o); !errors.Is(err, config.ErrInvalid) {

@@ -25,19 +25,28 @@ func keyed(idempotency, key, value string) *config.Put {
 func TestAWriteThatIsSentAgainReturnsItsFirstResult(t *testing.T) {
 	txn := &config.Txn{Namespace: "pay", Idempotency: "txn", If: []config.Condition{{Key: "a", Is: config.IfExists()}},
 		Then: []config.Operation{putOp("b", "1"), getOp("a")}}
-	refused := &config.Txn{Namespace: "pay", Idempotency: "refused", If: []config.Condition{{Key: "none", Is: config.IfExists()}},
-		Then: []config.Operation{putOp("b", "2")}}
+	refused := &config.Txn{
+		Namespace:   "pay",
+		Idempotency: "refused",
+		If:          []config.Condition{{Key: "none", Is: config.IfExists()}},
+		Then:        []config.Operation{putOp("b", "2")},
+	}
 	conflict := keyed("conflict", "a", "3")
 	conflict.If = config.IfAbsent()
 	writes := []interface{ Encode() ([]byte, error) }{
 		keyed("create", "a", "1"), keyed("change", "a", "2"), conflict, txn, refused,
-		&config.Delete{Namespace: "pay", Key: "b", Idempotency: "delete"}, &config.Delete{Namespace: "pay", Key: "none", Idempotency: "none"},
+		&config.Delete{Namespace: "pay", Key: "b", Idempotency: "delete"}, &config.Delete{
+			Namespace: "pay", Key: "none", Idempotency: "none",
+		},
 		keyed("too much", "big", strings.Repeat("v", 3000)),
-		&config.Rollback{Namespace: "pay", To: 1, Idempotency: "back"}, &config.Rollback{Namespace: "pay", To: 1000, Idempotency: "future"},
+		&config.Rollback{Namespace: "pay", To: 1, Idempotency: "back"}, &config.Rollback{
+			Namespace: "pay", To: 1000, Idempotency: "future",
+		},
 	}
 	outcomes := []config.Outcome{
 		config.OutcomeApplied, config.OutcomeApplied, config.OutcomeConflict, config.OutcomeApplied, config.OutcomeConflict,
-		config.OutcomeApplied, config.OutcomeNotFound, config.OutcomeQuota, config.OutcomeApplied, config.OutcomeFutureRevision,
+		config.OutcomeApplied, config.OutcomeNotFound, config.OutcomeQuota,
+		config.OutcomeApplied, config.OutcomeFutureRevision,
 	}
 	l := &log{t: t, state: config.NewStateWithQuota(4000)}
 	var first []config.Result
@@ -79,13 +88,15 @@ func TestAnIdempotencyKeyBelongsToOneWriteOfANamespace(t *testing.T) {
 	mediaType := keyed("k", "a", "1")
 	mediaType.MediaType = "text/html"
 	for name, other := range map[string]*config.Put{
-		"another value": keyed("k", "a", "2"), "another key": keyed("k", "b", "1"), "a condition": condition, "another type": mediaType,
+		"another value": keyed("k", "a", "2"), "another key": keyed("k", "b", "1"),
+		"a condition": condition, "another type": mediaType,
 	} {
 		if _, err := store.Put(t.Context(), *other); !errors.Is(err, config.ErrIdempotencyReused) {
 			t.Errorf("%s: %v, want ErrIdempotencyReused", name, err)
 		}
 	}
-	if _, err := store.Delete(t.Context(), config.Delete{Namespace: "pay", Key: "a", Idempotency: "k"}); !errors.Is(err, config.ErrIdempotencyReused) {
+	if _, err := store.Delete(t.Context(), config.Delete{Namespace: "pay", Key: "a", Idempotency: "k"}); !errors.Is(err,
+		config.ErrIdempotencyReused) {
 		t.Errorf("another kind: %v", err)
 	}
 	elsewhere := keyed("k", "a", "2")
@@ -134,7 +145,8 @@ func TestIdempotencyRecordLimitPerNamespace(t *testing.T) {
 			t.Fatalf("write %d: %+v", i, got)
 		}
 	}
-	if got := one(-1); got.Outcome != config.OutcomeIdempotencyFull || !errors.Is(got.Err(), config.ErrIdempotencyFull) || got.Revision != config.MaxKeptResults {
+	if got := one(-1); got.Outcome != config.OutcomeIdempotencyFull ||
+		!errors.Is(got.Err(), config.ErrIdempotencyFull) || got.Revision != config.MaxKeptResults {
 		t.Errorf("one too many: %+v", got)
 	}
 	if got := one(7); got.Outcome != config.OutcomeApplied || got.Revision != 8 {
@@ -177,7 +189,8 @@ func TestIdempotencyKeysArePrintableASCII(t *testing.T) {
 	}
 	for _, bad := range []string{strings.Repeat("k", 256), "a\n", "\x7f", "é"} {
 		for _, c := range []interface{ Encode() ([]byte, error) }{
-			keyed(bad, "a", "1"), &config.Delete{Namespace: "pay", Key: "a", Idempotency: bad}, &config.Rollback{Namespace: "pay", Idempotency: bad},
+			keyed(bad, "a", "1"), &config.Delete{Namespace: "pay", Key: "a", Idempotency: bad},
+			&config.Rollback{Namespace: "pay", Idempotency: bad},
 			&config.Txn{Namespace: "pay", Idempotency: bad, Then: []config.Operation{getOp("a")}},
 		} {
 			if _, err := c.Encode(); !errors.Is(err, config.ErrInvalid) || !strings.Contains(err.Error(), "idempotency key") {
@@ -208,13 +221,21 @@ func TestRestoreRejectsInconsistentIdempotencyRecords(t *testing.T) {
 	}
 	refuseRearranged(t, all)
 	for name, damage := range map[string]func(kept []byte) []byte{
-		"an index that is not reached": func(k []byte) []byte { return bytes.Replace(k, []byte("\x9b\x02"), []byte("\x9b\x09"), 1) },
-		"an age that is not reached":   func(k []byte) []byte { return bytes.Replace(k, []byte("\x02\x0a"), []byte("\x02\x7f"), 1) },
-		"the key of another":           func(k []byte) []byte { return bytes.Replace(k, []byte("two"), []byte("one"), 1) },
-		"a key that can't be":          func(k []byte) []byte { return bytes.Replace(k, []byte("two"), []byte("t\x01o"), 1) },
-		"a namespace that can't be":    func(k []byte) []byte { return bytes.Replace(k, []byte("pay"), []byte("Pay"), 1) },
-		"an outcome that isn't kept":   func(k []byte) []byte { return bytes.Replace(k, []byte("\xcd\x01\x01"), []byte("\xcd\x01\x07"), 1) },
-		"a short fingerprint":          func(k []byte) []byte { return bytes.Replace(k, []byte("\xc4\x20"), []byte("\xc4\x1f"), 1) },
+		"an index that is not reached": func(k []byte) []byte {
+			return bytes.Replace(k, []byte("\x9b\x02"), []byte("\x9b\x09"), 1)
+		},
+		"an age that is not reached": func(k []byte) []byte {
+			return bytes.Replace(k, []byte("\x02\x0a"), []byte("\x02\x7f"), 1)
+		},
+		"the key of another":        func(k []byte) []byte { return bytes.Replace(k, []byte("two"), []byte("one"), 1) },
+		"a key that can't be":       func(k []byte) []byte { return bytes.Replace(k, []byte("two"), []byte("t\x01o"), 1) },
+		"a namespace that can't be": func(k []byte) []byte { return bytes.Replace(k, []byte("pay"), []byte("Pay"), 1) },
+		"an outcome that isn't kept": func(k []byte) []byte {
+			return bytes.Replace(k, []byte("\xcd\x01\x01"), []byte("\xcd\x01\x07"), 1)
+		},
+		"a short fingerprint": func(k []byte) []byte {
+			return bytes.Replace(k, []byte("\xc4\x20"), []byte("\xc4\x1f"), 1)
+		},
 	} {
 		damaged := damage(bytes.Clone(all[3]))
 		if bytes.Equal(damaged, all[3]) {

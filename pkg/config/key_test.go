@@ -39,7 +39,8 @@ func TestKeysAreSegmentsOfCleanText(t *testing.T) {
 		strings.Repeat("k", 512): "", strings.Repeat("k", 513): "513 bytes", "": "0 bytes",
 		"/a": `segment "" at byte 0`, "a/": `segment "" at byte 2`, "a//b": `segment "" at byte 2`,
 		".": `segment "." at byte 0`, "a/../b": `segment ".." at byte 2`, "a/.": `segment "." at byte 2`,
-		"a\x00b": "U+0000 at byte 1", "a\nb": "U+000A at byte 1", "\x7f": "U+007F", "\u0085": "U+0085", "ab\xff": "byte 2 (0xff)", "\xed\xa0\x80": "byte 0",
+		"a\x00b": "U+0000 at byte 1", "a\nb": "U+000A at byte 1", "\x7f": "U+007F",
+		"\u0085": "U+0085", "ab\xff": "byte 2 (0xff)", "\xed\xa0\x80": "byte 0",
 	})
 }
 

@@ -184,11 +184,14 @@ func (m *model) step(t *testing.T, random *rand.Rand, l *log) logEntry {
 		want = m.apply(path, nil, one.stamp.TimeMillis, holds)
 	} else {
 		value := m.value(random, path, "v")
-		one.command = encode(t, &config.Put{Namespace: namespace, Key: key, Value: []byte(value), MediaType: "text/plain", If: condition})
+		one.command = encode(t, &config.Put{
+			Namespace: namespace, Key: key, Value: []byte(value), MediaType: "text/plain", If: condition,
+		})
 		want = m.apply(path, &modelEntry{value: value, mediaType: "text/plain"}, one.stamp.TimeMillis, holds)
 	}
 	m.outcomes[want]++
-	if got := l.state.Apply(l.index, one.stamp, config.Origin{}, m.signed(one.command)); got.Outcome != want || got.Revision != m.revision {
+	if got := l.state.Apply(l.index, one.stamp, config.Origin{}, m.signed(one.command)); got.Outcome != want ||
+		got.Revision != m.revision {
 		t.Fatalf("index %d: %+v, want outcome %d at revision %d", l.index, got, want, m.revision)
 	}
 	return one
@@ -244,7 +247,8 @@ func (m *model) forget(t *testing.T, v *config.View) {
 		}
 	}
 	if oldest := m.past[v.Oldest()+1]; kept > modelRevisions && m.age-oldest.age > modelAgeMillis {
-		t.Fatalf("index %d: revision %d of age %d is kept at %d, beside %d others", v.Index, v.Oldest()+1, oldest.age, m.age, kept)
+		t.Fatalf("index %d: revision %d of age %d is kept at %d, beside %d others",
+			v.Index, v.Oldest()+1, oldest.age, m.age, kept)
 	}
 }
 
@@ -300,11 +304,13 @@ func (m *model) compareRevisions(t *testing.T, v *config.View, after uint64) {
 		for _, c := range changesOf(r) {
 			path := c.Namespace + "/" + c.Entry.Key
 			changed = append(changed, path)
-			if e, exists := want.keys[path]; exists == c.Entry.Deleted() || (exists && e != plain(c.Entry)) || c.Entry.Author != want.author {
+			if e, exists := want.keys[path]; exists == c.Entry.Deleted() ||
+				(exists && e != plain(c.Entry)) || c.Entry.Author != want.author {
 				t.Fatalf("revision %d made of %s %+v, want %+v", number, path, c.Entry, e)
 			}
 		}
-		if r.Number != number || r.TimeMillis != want.time || r.Reason != want.reason || r.Author != want.author || !slices.Equal(changed, want.changed) {
+		if r.Number != number || r.TimeMillis != want.time || r.Reason != want.reason ||
+			r.Author != want.author || !slices.Equal(changed, want.changed) {
 			t.Fatalf("revision %d is %+v, want %+v", number, r, want)
 		}
 	}
@@ -353,7 +359,12 @@ func newModelState() *config.State {
 func TestRandomCommandsDoWhatTheModelDoes(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 	l := &log{t: t, state: newModelState()}
-	m := &model{keys: modelMap{}, quota: modelQuota, past: map[uint64]modelRevision{0: {}}, outcomes: map[config.Outcome]int{}}
+	m := &model{
+		keys:     modelMap{},
+		quota:    modelQuota,
+		past:     map[uint64]modelRevision{0: {}},
+		outcomes: map[config.Outcome]int{},
+	}
 	again := newModelState()
 	for step := range steps {
 		if step >= steps/2 { // The second half has authors.
@@ -380,7 +391,9 @@ func TestRandomCommandsDoWhatTheModelDoes(t *testing.T) {
 			m.comparePast(t, random, l.state.View())
 		}
 	}
-	for _, outcome := range []config.Outcome{config.OutcomeApplied, config.OutcomeConflict, config.OutcomeNotFound, config.OutcomeQuota} {
+	for _, outcome := range []config.Outcome{
+		config.OutcomeApplied, config.OutcomeConflict, config.OutcomeNotFound, config.OutcomeQuota,
+	} {
 		if m.outcomes[outcome] < steps/100 {
 			t.Errorf("outcomes %v: the test should see many of each", m.outcomes)
 		}
@@ -398,7 +411,13 @@ func TestRandomCommandsDoWhatTheModelDoes(t *testing.T) {
 func TestRandomCommandsOnEditedFilesDoWhatTheModelDoes(t *testing.T) {
 	const quota = 1 << 20
 	random := rand.New(rand.NewPCG(3, 4))
-	m := &model{keys: modelMap{}, quota: quota, past: map[uint64]modelRevision{0: {}}, outcomes: map[config.Outcome]int{}, files: true}
+	m := &model{
+		keys:     modelMap{},
+		quota:    quota,
+		past:     map[uint64]modelRevision{0: {}},
+		outcomes: map[config.Outcome]int{},
+		files:    true,
+	}
 	fresh := func() *config.State {
 		s := config.NewStateWithLimits(quota, modelAgeMillis, modelRevisions, 1<<30)
 		config.SetLevel(s, config.CompressionLevel)

@@ -30,7 +30,9 @@ func (m *model) condition(random *rand.Rand, path, key string) (config.Condition
 
 // operations draws a branch of a transaction, with what it should change and
 // which paths it names.
-func (m *model) operations(random *rand.Rand, namespace string, most int) (operations []config.Operation, changes []modelChange, paths []string) {
+func (m *model) operations(random *rand.Rand, namespace string, most int) (
+	operations []config.Operation, changes []modelChange, paths []string,
+) {
 	for _, n := range random.Perm(24)[:random.IntN(most)] {
 		key := fmt.Sprintf("k%d/%d", n/8, n%8)
 		path := namespace + "/" + key
@@ -82,8 +84,10 @@ func (m *model) txn(t *testing.T, random *rand.Rand, l *log, one logEntry) logEn
 		want = m.commit(one.stamp.TimeMillis, "", changes...)
 	}
 	got := l.state.Apply(l.index, one.stamp, config.Origin{}, m.signed(one.command))
-	if got.Outcome != want || got.Revision != m.revision || (want == config.OutcomeApplied && int(got.Changes) != len(changes)) {
-		t.Fatalf("index %d: %+v, want outcome %d at revision %d with %d changes", l.index, got, want, m.revision, len(changes))
+	if got.Outcome != want || got.Revision != m.revision ||
+		(want == config.OutcomeApplied && int(got.Changes) != len(changes)) {
+		t.Fatalf("index %d: %+v, want outcome %d at revision %d with %d changes",
+			l.index, got, want, m.revision, len(changes))
 	}
 	m.outcomes[want]++
 	if want == config.OutcomeQuota {
@@ -97,7 +101,9 @@ func (m *model) txn(t *testing.T, random *rand.Rand, l *log, one logEntry) logEn
 	}
 	for i, path := range paths {
 		e := m.keys[path]
-		if got.Txn.Operations[i] != (config.OperationResult{Revision: e.modified, CreateRevision: e.created, Version: e.version}) {
+		if got.Txn.Operations[i] != (config.OperationResult{
+			Revision: e.modified, CreateRevision: e.created, Version: e.version,
+		}) {
 			t.Fatalf("index %d: operation %d on %s did %+v, want %+v", l.index, i, path, got.Txn.Operations[i], e)
 		}
 	}
@@ -107,7 +113,11 @@ func (m *model) txn(t *testing.T, random *rand.Rand, l *log, one logEntry) logEn
 // rollback draws a rollback, applies it to both and compares what they say.
 func (m *model) rollback(t *testing.T, random *rand.Rand, l *log, one logEntry) logEntry {
 	// Usually roll back a few revisions, and sometimes too far.
-	r := config.Rollback{Namespace: fmt.Sprintf("n%d", random.IntN(3)), Prefix: fmt.Sprintf("k%d", random.IntN(3)), Reason: "drawn"}
+	r := config.Rollback{
+		Namespace: fmt.Sprintf("n%d", random.IntN(3)),
+		Prefix:    fmt.Sprintf("k%d", random.IntN(3)),
+		Reason:    "drawn",
+	}
 	r.To = m.revision - min(m.revision, uint64(random.IntN(40)))
 	if random.IntN(20) == 0 {
 		r.To = m.revision - min(m.revision, uint64(random.IntN(1000)))
@@ -132,7 +142,8 @@ func (m *model) rollback(t *testing.T, random *rand.Rand, l *log, one logEntry) 
 	if seen, ok := m.past[r.From]; ok && r.From > 0 {
 		if since := m.rollbackChanges(r, seen.keys); len(since) > 0 {
 			if got.Outcome != config.OutcomeConflict || got.Revision != before || got.Current != m.keys[since[0].path].modified {
-				t.Fatalf("index %d: %+v, want a conflict at %+v, which has changed since revision %d", l.index, got, since[0], r.From)
+				t.Fatalf("index %d: %+v, want a conflict at %+v, which has changed since revision %d",
+					l.index, got, since[0], r.From)
 			}
 			m.outcomes[config.OutcomeConflict]++
 			return one
@@ -140,8 +151,10 @@ func (m *model) rollback(t *testing.T, random *rand.Rand, l *log, one logEntry) 
 	}
 	changes := m.rollbackChanges(r, target.keys)
 	want := m.commit(one.stamp.TimeMillis, r.Reason, changes...)
-	if !known || got.Outcome != want || got.Revision != m.revision || (want == config.OutcomeApplied && int(got.Changes) != len(changes)) {
-		t.Fatalf("index %d: %+v, want outcome %d at revision %d with %d changes", l.index, got, want, m.revision, len(changes))
+	if !known || got.Outcome != want || got.Revision != m.revision ||
+		(want == config.OutcomeApplied && int(got.Changes) != len(changes)) {
+		t.Fatalf("index %d: %+v, want outcome %d at revision %d with %d changes",
+			l.index, got, want, m.revision, len(changes))
 	}
 	m.outcomes[want]++
 	return one
@@ -154,7 +167,8 @@ func (m *model) rollbackChanges(r config.Rollback, were modelMap) (changes []mod
 	for _, path := range slices.Sorted(maps.Keys(everything)) {
 		now, exists := m.keys[path]
 		then, existed := were[path]
-		if !strings.HasPrefix(path, r.Namespace+"/"+r.Prefix) || (exists == existed && now.value == then.value && now.mediaType == then.mediaType) {
+		if !strings.HasPrefix(path, r.Namespace+"/"+r.Prefix) ||
+			(exists == existed && now.value == then.value && now.mediaType == then.mediaType) {
 			continue
 		}
 		if existed {

@@ -11,7 +11,9 @@ import (
 func TestAPurgeClearsTheKeyInTheScrubsCursor(t *testing.T) {
 	for level, wantKept := range map[uint64]bool{5: true, 6: false} {
 		l := newLog(t)
-		l.apply(&config.FirstLevel{Level: level}, &config.Put{Namespace: "pay", Key: "leaked-name", Value: make([]byte, 1<<20)})
+		l.apply(&config.FirstLevel{Level: level}, &config.Put{
+			Namespace: "pay", Key: "leaked-name", Value: make([]byte, 1<<20),
+		})
 		for l.index < config.ScrubInterval { // The scrub's slice ends at the large value.
 			l.apply(put(fmt.Sprint("z", l.index), ""))
 		}

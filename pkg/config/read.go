@@ -65,7 +65,9 @@ func (s *Store) List(ctx context.Context, namespace string, list ListOptions, o 
 }
 
 // listPage reads the page of a listing that begins at the key from.
-func (s *Store) listPage(ctx context.Context, namespace string, list ListOptions, from string, o ReadOptions) (Page, Standing, error) {
+func (s *Store) listPage(
+	ctx context.Context, namespace string, list ListOptions, from string, o ReadOptions,
+) (Page, Standing, error) {
 	view, meta, err := s.consistentView(ctx, o)
 	if err == nil && list.Cursor != "" && view.Revision < o.At {
 		// The previous page came from a member that is ahead of this one.
@@ -91,7 +93,13 @@ func (s *Store) listPage(ctx context.Context, namespace string, list ListOptions
 	}
 	page, last := view.list(namespace, list, from, meta.Revision)
 	if last != "" {
-		next := cursorFields{Namespace: namespace, Prefix: list.Prefix, Delimiter: list.Delimiter, Last: last, Revision: meta.Revision}
+		next := cursorFields{
+			Namespace: namespace,
+			Prefix:    list.Prefix,
+			Delimiter: list.Delimiter,
+			Last:      last,
+			Revision:  meta.Revision,
+		}
 		if page.Next, err = next.encode(); err != nil {
 			return Page{}, Standing{}, err
 		}
@@ -331,7 +339,8 @@ func (s *Store) awaitFreshness(ctx context.Context, bound time.Duration) error {
 			err = s.shareBarrier(ctx)
 		}
 		if err != nil {
-			return fmt.Errorf("%w: max-staleness is %v, and the leader did not confirm a newer state: %w", ErrTooStale, bound, err)
+			return fmt.Errorf("%w: max-staleness is %v, and the leader did not confirm a newer state: %w",
+				ErrTooStale, bound, err)
 		}
 	}
 	return nil

@@ -128,7 +128,8 @@ func TestABarrierThatFailsFailsAllWhoShareIt(t *testing.T) {
 		var readers sync.WaitGroup
 		for range 100 {
 			readers.Go(func() {
-				if _, _, err := store.Get(context.Background(), "pay", "a", bounded(time.Second)); errors.Is(err, config.ErrNoLeader) {
+				if _, _, err := store.Get(context.Background(), "pay", "a",
+					bounded(time.Second)); errors.Is(err, config.ErrNoLeader) {
 					refused.Add(1)
 				}
 			})

@@ -139,7 +139,8 @@ func (v *View) checkSession(seen uint64) error {
 		err = &PrunedError{Revision: seen, Oldest: v.oldest}
 	}
 	if err != nil {
-		return fmt.Errorf("%w and may have lost revision %d; start a new session without a minimum revision: %w", ErrSessionLost, seen, err)
+		return fmt.Errorf("%w and may have lost revision %d; start a new session without a minimum revision: %w",
+			ErrSessionLost, seen, err)
 	}
 	return nil
 }

@@ -27,7 +27,9 @@ const (
 //
 // Two searches run at a time. A search that waits too long fails with ErrOverloaded.
 // The other errors are the same as for List.
-func (s *Store) Search(ctx context.Context, namespace, text string, list ListOptions, o ReadOptions) (Page, Standing, error) {
+func (s *Store) Search(
+	ctx context.Context, namespace, text string, list ListOptions, o ReadOptions,
+) (Page, Standing, error) {
 	if err := cmp.Or(checkSearch(text, list), list.check()); err != nil {
 		return Page{}, Standing{}, err
 	}
@@ -63,7 +65,9 @@ func checkSearch(text string, list ListOptions) error {
 }
 
 // searchPages returns up to limit matches of the first full page that has any.
-func (s *Store) searchPages(ctx context.Context, namespace string, m *matcher, limit int, list ListOptions, o ReadOptions) (Page, error) {
+func (s *Store) searchPages(
+	ctx context.Context, namespace string, m *matcher, limit int, list ListOptions, o ReadOptions,
+) (Page, error) {
 	list.Limit = MaxListLimit
 	for pages := 1; ; pages++ {
 		page, _, err := s.List(ctx, namespace, list, o)

@@ -28,7 +28,8 @@ func TestSearchFindsTextAtAnyOffset(t *testing.T) {
 			t.Fatalf("wrong matches for a text at byte %d", offset)
 		}
 	}
-	if _, _, err := store.Search(t.Context(), "pay", "\xff", config.ListOptions{}, config.ReadOptions{}); !errors.Is(err, config.ErrInvalid) {
+	if _, _, err := store.Search(t.Context(), "pay", "\xff", config.ListOptions{},
+		config.ReadOptions{}); !errors.Is(err, config.ErrInvalid) {
 		t.Errorf("a search for invalid UTF-8: %v", err)
 	}
 }

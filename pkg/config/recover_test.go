@@ -21,7 +21,8 @@ func TestARecoveryMovesTheRevisionBeyondAllThatMayHaveBeenIssued(t *testing.T) {
 		}
 	}
 	after := l.state.View()
-	if e := after.Get("pay", "a"); e == nil || string(e.Value) != "1" || e.ModRevision != before.Get("pay", "a").ModRevision {
+	if e := after.Get("pay", "a"); e == nil || string(e.Value) != "1" ||
+		e.ModRevision != before.Get("pay", "a").ModRevision {
 		t.Errorf("the recoveries changed the key to %+v", e)
 	}
 	if after.Hash == before.Hash {

@@ -89,7 +89,8 @@ func (m *releaseModel) check() {
 func TestReleasesAgreeWithAModel(t *testing.T) {
 	store, fake := newStore(t, config.StoreOptions{})
 	fake.apply(&config.PutSettings{Settings: config.Settings{FeatureLevel: 4, HistoryRevisions: 80, HistoryAgeMillis: 1}})
-	m, random := &releaseModel{t, store, map[uint64]entriesByKey{}, map[string]*config.MakeRelease{}}, rand.New(rand.NewPCG(4, 4))
+	m, random := &releaseModel{t, store, map[uint64]entriesByKey{}, map[string]*config.MakeRelease{}},
+		rand.New(rand.NewPCG(4, 4))
 	for step := range 5000 {
 		key, name := fmt.Sprint(random.IntN(3), "/", random.IntN(4)), fmt.Sprint("v", random.IntN(6))
 		switch r, draw := m.releases[name], random.IntN(100); {

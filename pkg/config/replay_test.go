@@ -32,7 +32,8 @@ func (r *recording) Propose(_ context.Context, command []byte, _ bool) (config.R
 func (r *recording) write(ctx context.Context, store *config.Store) error {
 	namespace, key := fmt.Sprint("n", r.random.IntN(3)), fmt.Sprintf("%d/%d", r.random.IntN(3), r.random.IntN(3))
 	prefix := []string{"", "0/", "1/", "1/1"}[r.random.IntN(4)]
-	value := []string{"{}", `{"port": 1}`, `{"port": "x"}`, "[]", "no JSON"}[r.random.IntN(5)] + strings.Repeat(" ", r.random.IntN(400))
+	value := []string{"{}", `{"port": 1}`, `{"port": "x"}`, "[]", "no JSON"}[r.random.IntN(5)] + strings.Repeat(" ",
+		r.random.IntN(400))
 	idempotency := ""
 	if r.random.IntN(2) == 0 {
 		idempotency = fmt.Sprint(r.random.IntN(30))
@@ -41,27 +42,44 @@ func (r *recording) write(ctx context.Context, store *config.Store) error {
 	switch r.random.IntN(16) {
 	case 0:
 		document := []string{anObject, aPort, "true"}[r.random.IntN(3)]
-		_, err = store.AttachSchema(ctx, config.AttachSchema{Namespace: namespace, Prefix: prefix, Document: []byte(document), Idempotency: idempotency})
+		_, err = store.AttachSchema(ctx, config.AttachSchema{
+			Namespace: namespace, Prefix: prefix, Document: []byte(document), Idempotency: idempotency,
+		})
 	case 1:
 		_, err = store.DetachSchema(ctx, config.DetachSchema{Namespace: namespace, Prefix: prefix, Idempotency: idempotency})
 	case 2:
 		_, err = store.PutNamespaceSettings(ctx, *quota(namespace, int64(r.random.IntN(3))*2000))
 	case 3:
 		_, err = store.PutSettings(ctx, config.PutSettings{Settings: config.Settings{
-			HistoryRevisions: 1 + r.random.Uint64N(200), HistoryAgeMillis: 1, IdempotencyWindowMillis: window + r.random.Uint64N(window),
+			HistoryRevisions: 1 + r.random.Uint64N(200), HistoryAgeMillis: 1,
+			IdempotencyWindowMillis: window + r.random.Uint64N(window),
 		}})
 	case 4, 5:
 		_, err = store.Delete(ctx, config.Delete{Namespace: namespace, Key: key, Idempotency: idempotency})
 	case 6:
-		_, err = store.Rollback(ctx, config.Rollback{Namespace: namespace, Prefix: prefix, To: r.random.Uint64N(store.Revision() + 1), Idempotency: idempotency})
+		_, err = store.Rollback(ctx, config.Rollback{
+			Namespace:   namespace,
+			Prefix:      prefix,
+			To:          r.random.Uint64N(store.Revision() + 1),
+			Idempotency: idempotency,
+		})
 	case 7, 8:
 		_, _, err = store.Txn(ctx, config.Txn{
-			Namespace: namespace, If: []config.Condition{{Key: key, Is: config.IfExists()}}, Then: []config.Operation{getOp(key)},
-			Else:        []config.Operation{{Kind: config.OperationPut, Key: key, Value: []byte(value), MediaType: "application/json"}},
+			Namespace: namespace, If: []config.Condition{{Key: key, Is: config.IfExists()}},
+			Then: []config.Operation{getOp(key)},
+			Else: []config.Operation{
+				{Kind: config.OperationPut, Key: key, Value: []byte(value), MediaType: "application/json"},
+			},
 			Idempotency: idempotency,
 		})
 	default:
-		_, err = store.Put(ctx, config.Put{Namespace: namespace, Key: key, Value: []byte(value), MediaType: "application/json", Idempotency: idempotency})
+		_, err = store.Put(ctx, config.Put{
+			Namespace:   namespace,
+			Key:         key,
+			Value:       []byte(value),
+			MediaType:   "application/json",
+			Idempotency: idempotency,
+		})
 	}
 	return err
 }
@@ -79,7 +97,8 @@ func TestEveryLiveValueSatisfiesItsSchemasAndOneLogGivesOneState(t *testing.T) {
 	for range 6000 {
 		err := r.write(t.Context(), store)
 		for _, known := range []error{
-			config.ErrSchema, config.ErrQuota, config.ErrIdempotencyReused, config.ErrNotFound, config.ErrPruned, config.ErrConflict,
+			config.ErrSchema, config.ErrQuota, config.ErrIdempotencyReused,
+			config.ErrNotFound, config.ErrPruned, config.ErrConflict,
 		} {
 			if errors.Is(err, known) {
 				met[known]++
@@ -93,7 +112,9 @@ func TestEveryLiveValueSatisfiesItsSchemasAndOneLogGivesOneState(t *testing.T) {
 			checkValues(t, r.state.View())
 		}
 	}
-	for _, want := range []error{config.ErrSchema, config.ErrQuota, config.ErrIdempotencyReused, config.ErrNotFound, config.ErrPruned} {
+	for _, want := range []error{
+		config.ErrSchema, config.ErrQuota, config.ErrIdempotencyReused, config.ErrNotFound, config.ErrPruned,
+	} {
 		if met[want] < 20 {
 			t.Errorf("%q was met %d times: the test should see many of each", want, met[want])
 		}
@@ -134,7 +155,8 @@ func checkValues(t *testing.T, v *config.View) {
 			}
 			for e := range entries {
 				if err := schema.Validate(e.Value, e.MediaType); err != nil {
-					t.Fatalf("at revision %d %s/%s doesn't satisfy the schema of prefix %q: %v", v.Revision, n.Name, e.Key, attached.Prefix, err)
+					t.Fatalf("at revision %d %s/%s doesn't satisfy the schema of prefix %q: %v",
+						v.Revision, n.Name, e.Key, attached.Prefix, err)
 				}
 			}
 		}

@@ -41,7 +41,8 @@ func TestAWrongWallClockPrunesNothing(t *testing.T) {
 	l := newLog(t)
 	for i := range 12_000 {
 		l.index++
-		l.state.Apply(l.index, config.Stamp{TimeMillis: uint64(i%2) * 36_500 * days}, config.Origin{}, encode(t, put("a", "1")))
+		l.state.Apply(l.index, config.Stamp{TimeMillis: uint64(i%2) * 36_500 * days},
+			config.Origin{}, encode(t, put("a", "1")))
 	}
 	l.state.Publish()
 	if oldest := l.state.View().Oldest(); oldest != 0 {
@@ -106,7 +107,8 @@ func TestPrunedHistoryTakesNoSpace(t *testing.T) {
 	l.idle(2, config.Stamp{ElapsedMillis: 1001})
 	v := l.state.View()
 	if v.HistoryBytes != 0 || v.LiveBytes != 0 || v.Oldest() != v.Revision {
-		t.Errorf("history has %d bytes, the store %d; it reaches from %d to %d", v.HistoryBytes, v.LiveBytes, v.Oldest(), v.Revision)
+		t.Errorf("history has %d bytes, the store %d; it reaches from %d to %d",
+			v.HistoryBytes, v.LiveBytes, v.Oldest(), v.Revision)
 	}
 	if got, want := kindsOf(payloads(snapshot(t, l.state))), kindsOf(payloads(empty)); got != want {
 		t.Errorf("its snapshot holds the frames %s, want %s", got, want)
@@ -140,7 +142,8 @@ func TestASnapshotInTheMidstOfPruningChangesNothing(t *testing.T) {
 		for _, one := range []*log{l, restored} {
 			one.idle(1, config.Stamp{ElapsedMillis: 1001})
 		}
-		if l.state.View().Hash != restored.state.View().Hash || !bytes.Equal(snapshot(t, l.state), snapshot(t, restored.state)) {
+		if l.state.View().Hash != restored.state.View().Hash ||
+			!bytes.Equal(snapshot(t, l.state), snapshot(t, restored.state)) {
 			t.Fatalf("index %d: the restored state diverged", l.index)
 		}
 	}

@@ -238,7 +238,8 @@ func (s *Store) validate(ctx context.Context, v *View, namespace string, entries
 			schema, err := s.schemas.Get(SchemaID{namespace, a.Prefix, a.Revision, v.corrections}, a.Document)
 			if err != nil {
 				// A member of another release attached a schema that this release can't compile.
-				return 0, fmt.Errorf("%w: this member can't compile the schema of prefix %q; upgrade the member or replace the schema: %w", ErrSchema, a.Prefix, err)
+				return 0, fmt.Errorf("%w: this member can't compile the schema of prefix %q; upgrade the member or replace the schema: %w",
+					ErrSchema, a.Prefix, err)
 			}
 			if err := s.Workspace().Validate(schema, e.Value, document.TypeOf(e.Key, e.MediaType)); err != nil {
 				return 0, fmt.Errorf("key %q, schema of prefix %q: %w", e.Key, a.Prefix, err)
@@ -249,7 +250,9 @@ func (s *Store) validate(ctx context.Context, v *View, namespace string, entries
 }
 
 // validatorFor returns submit's validate function for entries that don't depend on the view.
-func (s *Store) validatorFor(ctx context.Context, namespace string, entries iter.Seq[*Entry]) func(*View) (uint64, error) {
+func (s *Store) validatorFor(
+	ctx context.Context, namespace string, entries iter.Seq[*Entry],
+) func(*View) (uint64, error) {
 	return func(v *View) (uint64, error) { return s.validate(ctx, v, namespace, entries) }
 }
 
@@ -265,7 +268,8 @@ func (t *Txn) values() iter.Seq[*Entry] {
 	return func(yield func(*Entry) bool) {
 		for _, branch := range [][]Operation{t.Then, t.Else} {
 			for _, o := range branch {
-				if o.Kind == OperationPut && !yield(&Entry{Key: o.Key, Value: o.Value, MediaType: mediaTypeOrDefault(o.MediaType)}) {
+				if o.Kind == OperationPut &&
+					!yield(&Entry{Key: o.Key, Value: o.Value, MediaType: mediaTypeOrDefault(o.MediaType)}) {
 					return
 				}
 			}
@@ -334,7 +338,13 @@ func (s *Store) inspectOverlay(v *View, namespace string, e *Entry, in *Inspecti
 			continue
 		}
 		if warning := s.Workspace().CheckOverlay(partOf(base), partOf(e), schema); warning != "" {
-			in.Add(Finding{Kind: FindingRender, Warning: true, Key: e.Key, OtherKey: base.Key, Message: OverlayFinding + warning})
+			in.Add(Finding{
+				Kind:     FindingRender,
+				Warning:  true,
+				Key:      e.Key,
+				OtherKey: base.Key,
+				Message:  OverlayFinding + warning,
+			})
 			return
 		}
 	}

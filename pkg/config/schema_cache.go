@@ -83,7 +83,8 @@ func (c *SchemaCache) add(id SchemaID, schema *Schema, bytes int) {
 	if c.schemas == nil {
 		c.schemas = make(map[SchemaID]*cachedSchema)
 	}
-	for len(c.schemas) > 0 && (len(c.schemas) >= maxCachedSchemas || c.bytes+bytes > cmp.Or(c.maxBytes, maxCachedSchemaBytes)) {
+	for len(c.schemas) > 0 &&
+		(len(c.schemas) >= maxCachedSchemas || c.bytes+bytes > cmp.Or(c.maxBytes, maxCachedSchemaBytes)) {
 		c.drop(c.oldest())
 	}
 	c.clock++

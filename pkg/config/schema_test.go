@@ -51,7 +51,8 @@ func (r *racing) Propose(ctx context.Context, command []byte, freesSpace bool) (
 func newRacingStore(t testing.TB) (*config.Store, *racing) {
 	t.Helper()
 	fake := &racing{
-		fakeReplicator: &fakeReplicator{log: *newLog(t)}, before: func() []interface{ Encode() ([]byte, error) } { return nil },
+		fakeReplicator: &fakeReplicator{log: *newLog(t)},
+		before:         func() []interface{ Encode() ([]byte, error) } { return nil },
 	}
 	store, err := config.NewStore(fake.state, fake, config.StoreOptions{})
 	if err != nil {
@@ -90,11 +91,15 @@ func TestAllSchemasOfAKeysPrefixesHold(t *testing.T) {
 			"put":   second(store.Put(t.Context(), *putJSON(c.key, c.value))),
 			"trial": second(store.TryPut(t.Context(), *putJSON(c.key, c.value))),
 			"transaction": third(store.Txn(t.Context(), config.Txn{
-				Namespace: "pay", If: []config.Condition{{Key: "none", Is: config.IfExists()}}, Then: []config.Operation{getOp("none")},
-				Else: []config.Operation{{Kind: config.OperationPut, Key: c.key, Value: []byte(c.value), MediaType: "application/json"}},
+				Namespace: "pay", If: []config.Condition{{Key: "none", Is: config.IfExists()}},
+				Then: []config.Operation{getOp("none")},
+				Else: []config.Operation{
+					{Kind: config.OperationPut, Key: c.key, Value: []byte(c.value), MediaType: "application/json"},
+				},
 			})),
 		} {
-			if (c.says == "" && err != nil) || (c.says != "" && (!errors.Is(err, config.ErrSchema) || !strings.Contains(err.Error(), c.says))) {
+			if (c.says == "" && err != nil) ||
+				(c.says != "" && (!errors.Is(err, config.ErrSchema) || !strings.Contains(err.Error(), c.says))) {
 				t.Errorf("%s of %s to %s: %v, want %q", name, c.value, c.key, err, c.says)
 			}
 		}
@@ -102,14 +107,16 @@ func TestAllSchemasOfAKeysPrefixesHold(t *testing.T) {
 	// Another namespace has no schemas, and a delete needs none.
 	elsewhere := put("app/a", "no JSON")
 	elsewhere.Namespace = "other"
-	if err := errors.Join(second(store.Put(t.Context(), *elsewhere)), second(store.Delete(t.Context(), *del("app/a")))); err != nil {
+	if err := errors.Join(second(store.Put(t.Context(), *elsewhere)),
+		second(store.Delete(t.Context(), *del("app/a")))); err != nil {
 		t.Error(err)
 	}
 	// Of the two, each can go.
 	if _, err := store.DetachSchema(t.Context(), *detach("")); err != nil {
 		t.Fatal(err)
 	}
-	if err := errors.Join(second(store.Put(t.Context(), *put("other", "no JSON"))), second(store.Put(t.Context(), *putJSON("app/a", `{"port": 2}`)))); err != nil {
+	if err := errors.Join(second(store.Put(t.Context(), *put("other", "no JSON"))),
+		second(store.Put(t.Context(), *putJSON("app/a", `{"port": 2}`)))); err != nil {
 		t.Error(err)
 	}
 	if _, err := store.DetachSchema(t.Context(), *detach("")); !errors.Is(err, config.ErrNotFound) {
@@ -125,7 +132,8 @@ func TestASchemaIsNotAttachedToValuesThatDontSatisfyIt(t *testing.T) {
 	store, fake := newStore(t, config.StoreOptions{})
 	var want []string
 	for i := range 25 {
-		fake.apply(putJSON(fmt.Sprintf("a/%02d", i), "1"), putJSON(fmt.Sprintf("a/%02d-good", i), "{}"), putJSON(fmt.Sprintf("b/%02d", i), "1"))
+		fake.apply(putJSON(fmt.Sprintf("a/%02d", i), "1"), putJSON(fmt.Sprintf("a/%02d-good", i), "{}"),
+			putJSON(fmt.Sprintf("b/%02d", i), "1"))
 		want = append(want, fmt.Sprintf("a/%02d", i))
 	}
 	before := fake.state.View().Revision
@@ -153,7 +161,11 @@ func TestASchemaIsNotAttachedToValuesThatDontSatisfyIt(t *testing.T) {
 	if _, err := store.AttachSchema(t.Context(), *attach("a/", anObject)); err != nil {
 		t.Errorf("without them: %v", err)
 	}
-	for says, document := range map[string]string{"invalid schema": `{"type": 5}`, "remote": `{"$ref": "https://example.org/schema"}`, "1 to 262144": ""} {
+	for says, document := range map[string]string{
+		"invalid schema": `{"type": 5}`,
+		"remote":         `{"$ref": "https://example.org/schema"}`,
+		"1 to 262144":    "",
+	} {
 		if _, err := store.AttachSchema(t.Context(), *attach("b/", document)); !errors.Is(err, config.ErrInvalid) {
 			t.Errorf("%s: %v", says, err)
 		}
@@ -185,7 +197,8 @@ func TestSchemasHaveRevisions(t *testing.T) {
 		}
 	}
 	v := l.state.View()
-	if got := v.Schemas("pay"); v.Revision != 4 || len(got) != 1 || got[0].Revision != 3 || string(got[0].Document) != aPort || v.Schema("pay", "a/") != got[0] || v.Schema("pay", "a") != nil {
+	if got := v.Schemas("pay"); v.Revision != 4 || len(got) != 1 || got[0].Revision != 3 ||
+		string(got[0].Document) != aPort || v.Schema("pay", "a/") != got[0] || v.Schema("pay", "a") != nil {
 		t.Errorf("at revision %d: %+v", v.Revision, got)
 	}
 }
@@ -242,7 +255,8 @@ func TestASchemaThatAPutOvertakesIsValidatedAgain(t *testing.T) {
 		return []interface{ Encode() ([]byte, error) }{put("b", fmt.Sprint(proposals)), other, del("c/0")}
 	}
 	fake.apply(putJSON("c/0", "{}"))
-	if _, err := store.AttachSchema(t.Context(), config.AttachSchema{Namespace: "other", Prefix: "d/", Document: []byte(anObject)}); err != nil || proposals != 1 {
+	if _, err := store.AttachSchema(t.Context(),
+		config.AttachSchema{Namespace: "other", Prefix: "d/", Document: []byte(anObject)}); err != nil || proposals != 1 {
 		t.Errorf("after %d proposals: %v", proposals, err)
 	}
 	// A recovery ends history, so all is looked at again.
@@ -273,18 +287,21 @@ func TestACommandThatNobodyValidatedIsRefusedWhereSchemasAre(t *testing.T) {
 	if kept := l.state.View().KeptResults; kept != 0 {
 		t.Errorf("%d results are kept of what can be sent again", kept)
 	}
-	if got := l.apply(&config.Txn{Namespace: "pay", Then: []config.Operation{getOp("b")}}, del("b")); got.Outcome != config.OutcomeApplied {
+	if got := l.apply(&config.Txn{Namespace: "pay", Then: []config.Operation{getOp("b")}},
+		del("b")); got.Outcome != config.OutcomeApplied {
 		t.Errorf("what writes no value: %+v", got)
 	}
 }
 
 func TestRollbackUsesCurrentSchemas(t *testing.T) {
 	store, fake := newRacingStore(t)
-	fake.apply(putJSON("a/1", "1"), putJSON("a/2", "{}"), putJSON("b", "1"), putJSON("a/1", `{"now": "good"}`), putJSON("b", "2"))
+	fake.apply(putJSON("a/1", "1"), putJSON("a/2", "{}"), putJSON("b", "1"),
+		putJSON("a/1", `{"now": "good"}`), putJSON("b", "2"))
 	if _, err := store.AttachSchema(t.Context(), *attach("a/", anObject)); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := store.Rollback(t.Context(), config.Rollback{Namespace: "pay", To: 3}); !errors.Is(err, config.ErrSchema) || !strings.Contains(err.Error(), `"a/1"`) {
+	if _, err := store.Rollback(t.Context(), config.Rollback{Namespace: "pay", To: 3}); !errors.Is(err,
+		config.ErrSchema) || !strings.Contains(err.Error(), `"a/1"`) {
 		t.Errorf("to a value that doesn't satisfy it: %v", err)
 	}
 	if _, err := store.Rollback(t.Context(), config.Rollback{Namespace: "pay", Prefix: "b", To: 3}); err != nil {
@@ -317,7 +334,8 @@ func TestAWriteThatIsSentAgainReturnsItsFirstResultUnderNewSchemas(t *testing.T)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if again, err := store.Put(t.Context(), *keyed("k", "a/1", "no JSON")); err != nil || !reflect.DeepEqual(again, first) {
+	if again, err := store.Put(t.Context(), *keyed("k", "a/1", "no JSON")); err != nil ||
+		!reflect.DeepEqual(again, first) {
 		t.Errorf("again: %+v, %v, want %+v", again, err, first)
 	}
 	if _, err := store.Put(t.Context(), *keyed("new", "a/1", "no JSON")); !errors.Is(err, config.ErrSchema) {
@@ -375,7 +393,8 @@ func TestSchemasThatContradictThemselvesAreRefused(t *testing.T) {
 		if bytes.Equal(damaged, all[4]) {
 			t.Errorf("%s: %x lacks the bytes to replace", name, all[4])
 		}
-		if err := config.NewState().Restore(bytes.NewReader(frame(slices.Replace(slices.Clone(all), 4, 5, damaged)))); !errors.Is(err, config.ErrBadSnapshot) {
+		if err := config.NewState().Restore(
+			bytes.NewReader(frame(slices.Replace(slices.Clone(all), 4, 5, damaged)))); !errors.Is(err, config.ErrBadSnapshot) {
 			t.Errorf("%s: %v, want ErrBadSnapshot", name, err)
 		}
 	}
@@ -435,7 +454,9 @@ func TestAViewHoldsItsSchemas(t *testing.T) {
 // its revision pruned, while a schema is on its way.
 func TestASchemaIsValidatedAgainWhenHistoryLacksWhatHappened(t *testing.T) {
 	store, fake := newRacingStore(t)
-	fake.apply(putJSON("a/1", "{}"), &config.PutSettings{Settings: config.Settings{HistoryAgeMillis: 1, HistoryRevisions: 1}})
+	fake.apply(putJSON("a/1", "{}"), &config.PutSettings{
+		Settings: config.Settings{HistoryAgeMillis: 1, HistoryRevisions: 1},
+	})
 	fake.before = func() []interface{ Encode() ([]byte, error) } {
 		fake.before = func() []interface{ Encode() ([]byte, error) } { return nil }
 		fake.apply(putJSON("a/2", "2"), put("b", "1"), put("b", "2"))

@@ -46,13 +46,24 @@ func TestWriteIsRejectedOnlyByCurrentSchemas(t *testing.T) {
 func TestAWriteThatSchemasRefuseDoesNothing(t *testing.T) {
 	for _, key := range []string{"", "k"} {
 		store, fake := newStore(t, config.StoreOptions{})
-		if err := errors.Join(second(store.AttachSchema(t.Context(), *attach("", anObject))), second(store.Put(t.Context(), *putJSON("a", "{}")))); err != nil {
+		if err := errors.Join(second(store.AttachSchema(t.Context(), *attach("", anObject))),
+			second(store.Put(t.Context(), *putJSON("a", "{}")))); err != nil {
 			t.Fatal(err)
 		}
 		bad := config.Operation{Kind: config.OperationPut, Key: "b", Value: []byte("[]"), MediaType: "application/json"}
 		for name, txn := range map[string]config.Txn{
-			"deletes":  {Namespace: "pay", Idempotency: key, Then: []config.Operation{delOp("a")}, Else: []config.Operation{bad}},
-			"conflict": {Namespace: "pay", Idempotency: key, If: []config.Condition{{Key: "a", Is: config.IfAbsent()}}, Then: []config.Operation{bad}},
+			"deletes": {
+				Namespace:   "pay",
+				Idempotency: key,
+				Then:        []config.Operation{delOp("a")},
+				Else:        []config.Operation{bad},
+			},
+			"conflict": {
+				Namespace:   "pay",
+				Idempotency: key,
+				If:          []config.Condition{{Key: "a", Is: config.IfAbsent()}},
+				Then:        []config.Operation{bad},
+			},
 		} {
 			if _, _, err := store.Txn(t.Context(), txn); !errors.Is(err, config.ErrSchema) {
 				t.Errorf("key %q, %s: %v, want ErrSchema", key, name, err)

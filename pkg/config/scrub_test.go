@@ -35,7 +35,9 @@ func (l *log) runScrubSlices(n int) {
 func TestABitThatFlipsInMemoryChangesTheHash(t *testing.T) {
 	stock := withManyEntries(t)
 	for _, i := range []int{0, 7777, 11_999} {
-		sound, faulty := &log{t: t, state: config.NewState(), index: stock.index}, &log{t: t, state: config.NewState(), index: stock.index}
+		sound, faulty := &log{t: t, state: config.NewState(), index: stock.index}, &log{
+			t: t, state: config.NewState(), index: stock.index,
+		}
 		restoreInto(t, sound.state, stock.state)
 		restoreInto(t, faulty.state, stock.state)
 		e := faulty.state.View().Get(fmt.Sprintf("n%d", i%5), fmt.Sprintf("k%05d", i))
@@ -55,12 +57,16 @@ func TestABitThatFlipsInMemoryChangesTheHash(t *testing.T) {
 // worth of history.
 func withEveryPart(t *testing.T) *log {
 	l := newLog(t)
-	l.apply(quota("pay", 1<<30), quota("other", 1<<30), attach("b", anObject), attach("", "true"), attach("b/", "true"), &config.PutSettings{})
+	l.apply(quota("pay", 1<<30), quota("other", 1<<30), attach("b", anObject),
+		attach("", "true"), attach("b/", "true"), &config.PutSettings{})
 	for i := range 9000 {
 		l.index++
-		l.state.Apply(l.index, config.Stamp{}, config.Origin{}, encode(t, &config.Put{Namespace: "other", Key: fmt.Sprintf("k%04d", i%3000), Value: []byte("value")}))
+		l.state.Apply(l.index, config.Stamp{}, config.Origin{},
+			encode(t, &config.Put{Namespace: "other", Key: fmt.Sprintf("k%04d", i%3000), Value: []byte("value")}))
 	}
-	l.apply(&config.Delete{Namespace: "other", Key: "k0007"}, &config.Put{Namespace: "other", Key: "a", Idempotency: "first"})
+	l.apply(&config.Delete{Namespace: "other", Key: "k0007"}, &config.Put{
+		Namespace: "other", Key: "a", Idempotency: "first",
+	})
 	return l
 }
 
@@ -146,7 +152,9 @@ func TestTheScrubComesThroughChanges(t *testing.T) {
 func TestTheHashOfAKnownLogBelongsToItsVersion(t *testing.T) {
 	l := newLog(t)
 	for i, c := range []interface{ Encode() ([]byte, error) }{
-		put("a/b", "1"), put("a/b", "2"), put("a/c", "3"), del("a/b"), &config.Put{Namespace: "pay", Key: "a/c", If: config.IfAbsent()},
+		put("a/b", "1"), put("a/b", "2"), put("a/c", "3"), del("a/b"), &config.Put{
+			Namespace: "pay", Key: "a/c", If: config.IfAbsent(),
+		},
 	} {
 		l.index++
 		l.state.Apply(l.index, config.Stamp{TimeMillis: uint64(i), ElapsedMillis: 10}, config.Origin{}, encode(t, c))
@@ -182,7 +190,8 @@ func TestMembersThatWereUpgradedAtDifferentIndexesDoNotTakeEachOtherForWrong(t *
 		late.apply(put("b", "1"))
 		a, b := early.state.View(), late.state.View()
 		if a.Index != b.Index || (a.HashVersion == b.HashVersion && a.HashVersion != 0 && a.Hash != b.Hash) {
-			t.Errorf("at %d and %d the hashes are %x and %x, both of version %d", a.Index, b.Index, a.Hash, b.Hash, a.HashVersion)
+			t.Errorf("at %d and %d the hashes are %x and %x, both of version %d",
+				a.Index, b.Index, a.Hash, b.Hash, a.HashVersion)
 		}
 		// Nor does it help to begin from a snapshot of their own.
 		restoreInto(t, early.state, early.state)

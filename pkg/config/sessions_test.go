@@ -31,12 +31,14 @@ func TestARepeatedProposalReturnsTheFirstResultAndChangesNothing(t *testing.T) {
 	if again := l.applyFrom(from, put("a", "1")); again != first || first.Outcome != config.OutcomeApplied {
 		t.Errorf("the second copy returned %+v, the first %+v", again, first)
 	}
-	if again := l.applyFrom(conflict, &config.Put{Namespace: "pay", Key: "a", If: config.IfAbsent()}); again != refused || refused.Outcome != config.OutcomeConflict {
+	if again := l.applyFrom(conflict, &config.Put{Namespace: "pay", Key: "a", If: config.IfAbsent()}); again != refused ||
+		refused.Outcome != config.OutcomeConflict {
 		t.Errorf("the second copy of a refused one returned %+v, the first %+v", again, refused)
 	}
 	after := l.state.View()
 	if after.Revision != before.Revision || string(after.Get("pay", "a").Value) != "2" {
-		t.Errorf("revision %d and value %q after a repetition at revision %d", after.Revision, after.Get("pay", "a").Value, before.Revision)
+		t.Errorf("revision %d and value %q after a repetition at revision %d",
+			after.Revision, after.Get("pay", "a").Value, before.Revision)
 	}
 }
 
@@ -154,7 +156,12 @@ func TestRandomDuplicatesApplyOnce(t *testing.T) {
 	for seed := range uint64(30) {
 		random := rand.New(rand.NewPCG(seed, 3))
 		l, plain := newLog(t), newLog(t)
-		m := &onceModel{first: map[config.Origin]config.Result{}, boot: map[uint64]uint64{}, answered: map[[2]uint64]uint64{}, values: map[string]string{}}
+		m := &onceModel{
+			first:    map[config.Origin]config.Result{},
+			boot:     map[uint64]uint64{},
+			answered: map[[2]uint64]uint64{},
+			values:   map[string]string{},
+		}
 		members := make([]proposer, 5)
 		for i := range members {
 			members[i].origin = config.Origin{Member: uint64(i + 1), Boot: 1}
@@ -176,7 +183,8 @@ func TestRandomDuplicatesApplyOnce(t *testing.T) {
 				repeated++
 			}
 			if got != want || (fresh && got.Revision != m.revision) {
-				t.Fatalf("seed %d, index %d: %+v returned %+v, want %+v at revision %d", seed, l.index, one.origin, got, want, m.revision)
+				t.Fatalf("seed %d, index %d: %+v returned %+v, want %+v at revision %d",
+					seed, l.index, one.origin, got, want, m.revision)
 			}
 			plain.index++
 			plain.state.Apply(plain.index, config.Stamp{}, one.origin, one.command)
@@ -223,7 +231,9 @@ func (p *proposer) next(random *rand.Rand, t *testing.T) copied {
 func sessions(t testing.TB) *log {
 	l := filled(t)
 	for _, from := range []config.Origin{
-		{Member: 1, Boot: 5, Sequence: 1}, {Member: 1, Boot: 5, Sequence: 9, Answered: 0}, {Member: 1, Boot: 5, Sequence: 300, Answered: 4},
+		{Member: 1, Boot: 5, Sequence: 1}, {Member: 1, Boot: 5, Sequence: 9, Answered: 0}, {
+			Member: 1, Boot: 5, Sequence: 300, Answered: 4,
+		},
 		{Member: 2, Boot: 1 << 63, Sequence: 1},
 	} {
 		l.index++

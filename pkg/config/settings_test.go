@@ -14,7 +14,9 @@ import (
 )
 
 func quota(namespace string, bytes int64) *config.PutNamespaceSettings {
-	return &config.PutNamespaceSettings{Namespace: namespace, NamespaceSettings: config.NamespaceSettings{QuotaBytes: bytes}}
+	return &config.PutNamespaceSettings{
+		Namespace: namespace, NamespaceSettings: config.NamespaceSettings{QuotaBytes: bytes},
+	}
 }
 
 func TestSettingsBeginAsTheirDefaults(t *testing.T) {
@@ -42,14 +44,20 @@ func TestSettingsBeginAsTheirDefaults(t *testing.T) {
 
 func TestSettingsOutOfBoundsAreNotEncodedAndNotApplied(t *testing.T) {
 	for says, c := range map[string]interface{ Encode() ([]byte, error) }{
-		"quotaBytes is 1048575":                 &config.PutSettings{Settings: config.Settings{QuotaBytes: 1<<20 - 1}},
-		"quotaBytes is -1":                      &config.PutSettings{Settings: config.Settings{QuotaBytes: -1}},
-		"quotaBytes is 68719476737":             &config.PutSettings{Settings: config.Settings{QuotaBytes: 64<<30 + 1}},
-		"historyAgeMillis":                      &config.PutSettings{Settings: config.Settings{HistoryAgeMillis: 11 * 365 * days}},
-		"historyRevisions is 10000001":          &config.PutSettings{Settings: config.Settings{HistoryRevisions: 10_000_001}},
-		"historyBytes is 1":                     &config.PutSettings{Settings: config.Settings{HistoryBytes: 1}},
-		"WindowMillis is 599999":                &config.PutSettings{Settings: config.Settings{IdempotencyWindowMillis: 599_999}},
-		"WindowMillis is 86400001":              &config.PutSettings{Settings: config.Settings{IdempotencyWindowMillis: days + 1}},
+		"quotaBytes is 1048575":     &config.PutSettings{Settings: config.Settings{QuotaBytes: 1<<20 - 1}},
+		"quotaBytes is -1":          &config.PutSettings{Settings: config.Settings{QuotaBytes: -1}},
+		"quotaBytes is 68719476737": &config.PutSettings{Settings: config.Settings{QuotaBytes: 64<<30 + 1}},
+		"historyAgeMillis": &config.PutSettings{
+			Settings: config.Settings{HistoryAgeMillis: 11 * 365 * days},
+		},
+		"historyRevisions is 10000001": &config.PutSettings{Settings: config.Settings{HistoryRevisions: 10_000_001}},
+		"historyBytes is 1":            &config.PutSettings{Settings: config.Settings{HistoryBytes: 1}},
+		"WindowMillis is 599999": &config.PutSettings{
+			Settings: config.Settings{IdempotencyWindowMillis: 599_999},
+		},
+		"WindowMillis is 86400001": &config.PutSettings{
+			Settings: config.Settings{IdempotencyWindowMillis: days + 1},
+		},
 		"feature level 99 is unknown":           &config.PutSettings{Settings: config.Settings{FeatureLevel: 99}},
 		"quotaBytes is 1023":                    quota("pay", 1023),
 		"invalid namespace":                     quota("Pay", 1<<20),
@@ -122,7 +130,9 @@ func TestSettingsHaveRevisionsOfTheirOwn(t *testing.T) {
 func TestANamespaceOverItsQuotaIsRefusedNewBytes(t *testing.T) {
 	store, fake := newStore(t, config.StoreOptions{})
 	full := func(namespace, key string, bytes int) error {
-		_, err := store.Put(t.Context(), config.Put{Namespace: namespace, Key: key, Value: make([]byte, bytes), MediaType: "a/b"})
+		_, err := store.Put(t.Context(), config.Put{
+			Namespace: namespace, Key: key, Value: make([]byte, bytes), MediaType: "a/b",
+		})
 		return err
 	}
 	// A namespace counts 1024, a key 128 and its bytes.
@@ -130,10 +140,13 @@ func TestANamespaceOverItsQuotaIsRefusedNewBytes(t *testing.T) {
 	if _, err := store.PutNamespaceSettings(t.Context(), *quota("pay", charge)); err != nil {
 		t.Fatal(err)
 	}
-	if err := full("pay", "a", 1001); !errors.Is(err, config.ErrQuota) || !strings.Contains(err.Error(), "for the namespace") {
+	if err := full("pay", "a", 1001); !errors.Is(err, config.ErrQuota) ||
+		!strings.Contains(err.Error(), "for the namespace") {
 		t.Errorf("one byte too many: %v", err)
 	}
-	for _, err := range []error{full("pay", "a", 1000), full("pay", "a", 1000), full("other", "a", 5000), full("pay", "a", 999)} {
+	for _, err := range []error{
+		full("pay", "a", 1000), full("pay", "a", 1000), full("other", "a", 5000), full("pay", "a", 999),
+	} {
 		if err != nil {
 			t.Error(err)
 		}
@@ -157,10 +170,12 @@ func TestANamespaceOverItsQuotaIsRefusedNewBytes(t *testing.T) {
 	if got := fake.state.View().Namespace("pay"); got.Bytes != 0 || got.Keys != 0 || got.Settings.QuotaBytes != 1024 {
 		t.Errorf("the empty namespace is %+v", got)
 	}
-	if _, err := store.PutSettings(t.Context(), config.PutSettings{Settings: config.Settings{QuotaBytes: 1 << 20}}); err != nil {
+	if _, err := store.PutSettings(t.Context(),
+		config.PutSettings{Settings: config.Settings{QuotaBytes: 1 << 20}}); err != nil {
 		t.Fatal(err)
 	}
-	if err := full("other", "c", 1<<20); !errors.Is(err, config.ErrQuota) || !strings.Contains(err.Error(), "for the whole store") {
+	if err := full("other", "c", 1<<20); !errors.Is(err, config.ErrQuota) ||
+		!strings.Contains(err.Error(), "for the whole store") {
 		t.Errorf("over the store's quota: %v", err)
 	}
 }
@@ -196,8 +211,10 @@ func TestNamespacesAreCountedExactly(t *testing.T) {
 			}
 			total, keys = total+n.Bytes, keys+n.Keys
 		}
-		if !slices.Equal(names, []string{"empty", "other", "pay", "planned"}) || total != view.LiveBytes || keys != view.Keys {
-			t.Errorf("namespaces %v of %d bytes and %d keys, want those of the view, %d and %d", names, total, keys, view.LiveBytes, view.Keys)
+		if !slices.Equal(names, []string{"empty", "other", "pay", "planned"}) ||
+			total != view.LiveBytes || keys != view.Keys {
+			t.Errorf("namespaces %v of %d bytes and %d keys, want those of the view, %d and %d",
+				names, total, keys, view.LiveBytes, view.Keys)
 		}
 		if got := view.Namespace("empty").Settings.QuotaBytes; got != 1<<30 {
 			t.Errorf("a quota of %d, want 1 GiB", got)
@@ -233,7 +250,8 @@ func TestOnlySoManyNamespacesHaveSettings(t *testing.T) {
 	}
 	restored.index = l.index
 	for _, one := range []*log{l, restored} {
-		if got := one.apply(quota("more", 1<<20)); got.Outcome != config.OutcomeTooMany || !errors.Is(got.Err(), config.ErrTooMany) {
+		if got := one.apply(quota("more", 1<<20)); got.Outcome != config.OutcomeTooMany ||
+			!errors.Is(got.Err(), config.ErrTooMany) {
 			t.Errorf("one too many: %+v", got)
 		}
 		if got := one.apply(quota("n5", 2<<20), quota("n7", 0), quota("more", 1<<20)); got.Outcome != config.OutcomeApplied {
@@ -286,7 +304,8 @@ func TestAFeatureLevelThatIsUnknownHereStopsTheState(t *testing.T) {
 	}
 	header[level] = config.FeatureLevel + 1
 	all[0] = header
-	if err := config.NewState().Restore(bytes.NewReader(frame(all))); !errors.Is(err, config.ErrBadSnapshot) || !strings.Contains(err.Error(), "run a newer program") {
+	if err := config.NewState().Restore(bytes.NewReader(frame(all))); !errors.Is(err, config.ErrBadSnapshot) ||
+		!strings.Contains(err.Error(), "run a newer program") {
 		t.Errorf("Restore = %v", err)
 	}
 }
@@ -294,7 +313,9 @@ func TestAFeatureLevelThatIsUnknownHereStopsTheState(t *testing.T) {
 func TestAFeatureLevelNeverFalls(t *testing.T) {
 	l := newLog(t)
 	config.SetLevel(l.state, 2)
-	if got := l.apply(&config.PutSettings{Settings: config.Settings{FeatureLevel: 1}}); got.Outcome != config.OutcomeFeatureLevel || !errors.Is(got.Err(), config.ErrFeatureLevel) {
+	if got := l.apply(
+		&config.PutSettings{Settings: config.Settings{FeatureLevel: 1}}); got.Outcome != config.OutcomeFeatureLevel ||
+		!errors.Is(got.Err(), config.ErrFeatureLevel) {
 		t.Errorf("%+v", got)
 	}
 	if v := l.state.View(); v.Settings.FeatureLevel != 2 || v.Revision != 0 {

@@ -18,9 +18,12 @@ import (
 // filled returns a state with a bit of everything.
 func filled(t testing.TB) *log {
 	l := newLog(t)
-	l.apply(put("a", "1"), put("a", "2"), put("empty", ""), put("bytes", "\xff\x00"), put("b/c", strings.Repeat("x", 5000)), del("a"))
+	l.apply(put("a", "1"), put("a", "2"), put("empty", ""), put("bytes", "\xff\x00"),
+		put("b/c", strings.Repeat("x", 5000)), del("a"))
 	l.apply(&config.Put{Namespace: "other", Key: "k", Value: []byte("v")})
-	l.apply(quota("other", 1<<20), quota("planned", 1<<21), &config.PutSettings{Settings: config.Settings{HistoryRevisions: 11_000}})
+	l.apply(quota("other", 1<<20), quota("planned", 1<<21), &config.PutSettings{
+		Settings: config.Settings{HistoryRevisions: 11_000},
+	})
 	l.index++
 	l.state.Apply(l.index, config.Stamp{}, config.Origin{}, nil)
 	l.state.Publish()
@@ -43,7 +46,8 @@ func TestARestoredStateIsTheSameState(t *testing.T) {
 		for _, one := range []*log{l, restored} {
 			one.apply(put("empty", "now"), del("bytes"), &config.Delete{Namespace: "other", Key: "k"})
 		}
-		if l.state.View().Hash != restored.state.View().Hash || !bytes.Equal(snapshot(t, l.state), snapshot(t, restored.state)) {
+		if l.state.View().Hash != restored.state.View().Hash ||
+			!bytes.Equal(snapshot(t, l.state), snapshot(t, restored.state)) {
 			t.Errorf("%s: the restored state diverged", name)
 		}
 	}

@@ -19,14 +19,18 @@ func TestAChangeTakesARevisionAndARefusalNone(t *testing.T) {
 		want    config.Result
 		err     error
 	}{
-		{put("a", "1"), config.Result{Outcome: config.OutcomeApplied, Changes: 1, Revision: 1, CreateRevision: 1, Version: 1}, nil},
-		{put("b", "1"), config.Result{Outcome: config.OutcomeApplied, Changes: 1, Revision: 2, CreateRevision: 2, Version: 1}, nil},
-		{put("a", "2"), config.Result{Outcome: config.OutcomeApplied, Changes: 1, Revision: 3, Current: 1, CreateRevision: 1, Version: 2}, nil},
+		{put("a", "1"),
+			config.Result{Outcome: config.OutcomeApplied, Changes: 1, Revision: 1, CreateRevision: 1, Version: 1}, nil},
+		{put("b", "1"),
+			config.Result{Outcome: config.OutcomeApplied, Changes: 1, Revision: 2, CreateRevision: 2, Version: 1}, nil},
+		{put("a", "2"), config.Result{Outcome: config.OutcomeApplied, Changes: 1,
+			Revision: 3, Current: 1, CreateRevision: 1, Version: 2}, nil},
 		{del("c"), config.Result{Outcome: config.OutcomeNotFound, Revision: 3}, config.ErrNotFound},
 		{&config.Delete{Namespace: "pay", Key: "a", If: config.IfRevision(1)},
 			config.Result{Outcome: config.OutcomeConflict, Revision: 3, Current: 3}, config.ErrConflict},
 		{del("a"), config.Result{Outcome: config.OutcomeApplied, Changes: 1, Revision: 4, Current: 3}, nil},
-		{put("a", "3"), config.Result{Outcome: config.OutcomeApplied, Changes: 1, Revision: 5, CreateRevision: 5, Version: 1}, nil},
+		{put("a", "3"),
+			config.Result{Outcome: config.OutcomeApplied, Changes: 1, Revision: 5, CreateRevision: 5, Version: 1}, nil},
 	} {
 		got := l.apply(c.command)
 		if got != c.want || !errors.Is(got.Err(), c.err) {
@@ -73,12 +77,18 @@ func TestBatchesOfAnySizeGiveTheSameState(t *testing.T) {
 
 func TestTheHashTellsLogsApart(t *testing.T) {
 	logs := map[string][]func(*config.State, uint64){
-		"nothing":       {},
-		"no-op":         {func(s *config.State, i uint64) { s.Apply(i, config.Stamp{}, config.Origin{}, nil) }},
-		"put":           {func(s *config.State, i uint64) { s.Apply(i, config.Stamp{}, config.Origin{}, encode(t, put("a", "1"))) }},
-		"another value": {func(s *config.State, i uint64) { s.Apply(i, config.Stamp{}, config.Origin{}, encode(t, put("a", "2"))) }},
-		"refused":       {func(s *config.State, i uint64) { s.Apply(i, config.Stamp{}, config.Origin{}, encode(t, del("a"))) }},
-		"malformed":     {func(s *config.State, i uint64) { s.Apply(i, config.Stamp{}, config.Origin{}, []byte{1, 1}) }},
+		"nothing": {},
+		"no-op":   {func(s *config.State, i uint64) { s.Apply(i, config.Stamp{}, config.Origin{}, nil) }},
+		"put": {func(s *config.State, i uint64) {
+			s.Apply(i, config.Stamp{}, config.Origin{}, encode(t, put("a", "1")))
+		}},
+		"another value": {func(s *config.State, i uint64) {
+			s.Apply(i, config.Stamp{}, config.Origin{}, encode(t, put("a", "2")))
+		}},
+		"refused": {func(s *config.State, i uint64) {
+			s.Apply(i, config.Stamp{}, config.Origin{}, encode(t, del("a")))
+		}},
+		"malformed": {func(s *config.State, i uint64) { s.Apply(i, config.Stamp{}, config.Origin{}, []byte{1, 1}) }},
 	}
 	seen := map[config.Hash]string{}
 	for name, steps := range logs {
@@ -109,7 +119,8 @@ func TestTheHashTellsApartWhatOneLogDid(t *testing.T) {
 func TestTheQuotaStopsGrowthAndNothingElse(t *testing.T) {
 	l := &log{t: t, state: config.NewStateWithQuota(4096)}
 	l.apply(put("a", strings.Repeat("v", 1500)), put("b", strings.Repeat("v", 1000)))
-	if got := l.apply(put("c", strings.Repeat("v", 500))); got.Outcome != config.OutcomeQuota || !errors.Is(got.Err(), config.ErrQuota) {
+	if got := l.apply(put("c", strings.Repeat("v", 500))); got.Outcome != config.OutcomeQuota ||
+		!errors.Is(got.Err(), config.ErrQuota) {
 		t.Errorf("a new key beyond the quota: %+v", got)
 	}
 	if got := l.apply(put("a", strings.Repeat("v", 2500))); got.Outcome != config.OutcomeQuota {
@@ -131,11 +142,14 @@ func TestTheQuotaStopsGrowthAndNothingElse(t *testing.T) {
 }
 
 func TestAnUnknownCommandStopsTheStateBeforeIt(t *testing.T) {
-	for name, command := range map[string][]byte{"kind": {99, 1, 0x90}, "version": {1, 2, 0x90}, "version zero": {1, 0, 0x90}} {
+	for name, command := range map[string][]byte{
+		"kind": {99, 1, 0x90}, "version": {1, 2, 0x90}, "version zero": {1, 0, 0x90},
+	} {
 		l := newLog(t)
 		l.apply(put("a", "1"))
 		before := l.state.View()
-		if got := l.state.Apply(2, config.Stamp{}, config.Origin{}, command); got.Outcome != config.OutcomeUnknownCommand || !errors.Is(got.Err(), config.ErrParked) {
+		if got := l.state.Apply(2, config.Stamp{}, config.Origin{}, command); got.Outcome != config.OutcomeUnknownCommand ||
+			!errors.Is(got.Err(), config.ErrParked) {
 			t.Errorf("%s: %+v", name, got)
 		}
 		l.state.Apply(3, config.Stamp{}, config.Origin{}, encode(t, put("a", "2")))
@@ -170,7 +184,8 @@ func TestAMalformedCommandIsPassedOver(t *testing.T) {
 	for name, command := range map[string][]byte{
 		"cut short": good[:len(good)-1], "one byte": {1}, "with a tail": append(bytes.Clone(good), 0),
 		"another array": append(long, 0xc0), "no array": {1, 1, 0xc0}, "too long": make([]byte, config.MaxCommandBytes+1),
-		"an empty namespace": {2, 1, 0x94, 0xa0, 0xa1, 'a', 0, 0}, "an unknown precondition": {2, 1, 0x94, 0xa1, 'p', 0xa1, 'a', 3, 0},
+		"an empty namespace":      {2, 1, 0x94, 0xa0, 0xa1, 'a', 0, 0},
+		"an unknown precondition": {2, 1, 0x94, 0xa1, 'p', 0xa1, 'a', 3, 0},
 	} {
 		l := newLog(t)
 		l.apply(put("a", "1"))
@@ -208,7 +223,8 @@ func TestApplyKeepsNoPartOfTheCommand(t *testing.T) {
 		command[i] = 0xee
 	}
 	l.state.Publish()
-	if e := l.state.View().Get("pay", "a"); e == nil || string(e.Value) != "value" || e.Key != "a" || e.MediaType != "text/plain" {
+	if e := l.state.View().Get("pay", "a"); e == nil || string(e.Value) != "value" ||
+		e.Key != "a" || e.MediaType != "text/plain" {
 		t.Errorf("entry %+v", e)
 	}
 }
@@ -224,7 +240,8 @@ func checkPast(t *testing.T, v *config.View) {
 	for r := range revisions {
 		made := changesOf(r)[0].Entry
 		e, err := v.GetAt("pay", made.Key, r.Number)
-		if number++; err != nil || r.Number != number || (e == nil) != made.Deleted() || (e != nil && !reflect.DeepEqual(e, made)) {
+		if number++; err != nil || r.Number != number || (e == nil) != made.Deleted() ||
+			(e != nil && !reflect.DeepEqual(e, made)) {
 			t.Errorf("revision %d where %d belongs: %+v, %v", r.Number, number, e, err)
 		}
 		if number == v.Oldest()+10 {

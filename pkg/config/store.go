@@ -80,7 +80,14 @@ func NewStore(state *State, replicator Replicator, o StoreOptions) (*Store, erro
 	if err := o.Validate(); err != nil {
 		return nil, fmt.Errorf("store options: %w", err)
 	}
-	s := &Store{state: state, replicator: replicator, maxWatches: int64(o.MaxWatches), ready: o.Ready, parked: o.Parked, now: o.Now}
+	s := &Store{
+		state:      state,
+		replicator: replicator,
+		maxWatches: int64(o.MaxWatches),
+		ready:      o.Ready,
+		parked:     o.Parked,
+		now:        o.Now,
+	}
 	if s.maxWatches == 0 {
 		s.maxWatches = DefaultMaxWatches
 	}

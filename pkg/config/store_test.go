@@ -18,12 +18,15 @@ import (
 
 func TestErrorsOfReplicationSayWhatBecameOfTheWrite(t *testing.T) {
 	for _, c := range []struct{ from, want error }{
-		{config.ErrNoLeader, config.ErrNoLeader}, {config.ErrOverloaded, config.ErrOverloaded}, {config.ErrStopping, config.ErrStopping},
-		{config.ErrTooLarge, config.ErrTooLarge}, {config.ErrDiskFull, config.ErrDiskFull}, {fmt.Errorf("why: %w", config.ErrNoLeader), config.ErrNoLeader},
+		{config.ErrNoLeader, config.ErrNoLeader}, {config.ErrOverloaded, config.ErrOverloaded},
+		{config.ErrStopping, config.ErrStopping},
+		{config.ErrTooLarge, config.ErrTooLarge}, {config.ErrDiskFull, config.ErrDiskFull},
+		{fmt.Errorf("why: %w", config.ErrNoLeader), config.ErrNoLeader},
 		{config.ErrOutcomeUnknown, config.ErrOutcomeUnknown}, {context.DeadlineExceeded, config.ErrOutcomeUnknown},
 		{context.Canceled, config.ErrOutcomeUnknown}, {errBroken, config.ErrOutcomeUnknown},
 		// These would say that nothing was applied, which replication can't know.
-		{config.ErrConflict, config.ErrOutcomeUnknown}, {config.ErrQuota, config.ErrOutcomeUnknown}, {config.ErrInvalid, config.ErrOutcomeUnknown},
+		{config.ErrConflict, config.ErrOutcomeUnknown}, {config.ErrQuota, config.ErrOutcomeUnknown},
+		{config.ErrInvalid, config.ErrOutcomeUnknown},
 	} {
 		store, fake := newStore(t, config.StoreOptions{})
 		fake.refusal = c.from
@@ -43,7 +46,9 @@ func TestErrorsOfReplicationSayWhatBecameOfTheWrite(t *testing.T) {
 func TestConflictReportsCurrentRevision(t *testing.T) {
 	store, fake := newStore(t, config.StoreOptions{})
 	fake.apply(put("b", "1"), put("a", "1"), put("b", "2"))
-	for key, want := range map[string]config.ConflictError{"a": {Current: 2, Revision: 3}, "none": {Current: 0, Revision: 3}} {
+	for key, want := range map[string]config.ConflictError{
+		"a": {Current: 2, Revision: 3}, "none": {Current: 0, Revision: 3},
+	} {
 		_, err := store.Put(t.Context(), config.Put{Namespace: "pay", Key: key, If: config.IfRevision(99)})
 		var conflict *config.ConflictError
 		if !errors.As(err, &conflict) || *conflict != want || !errors.Is(err, config.ErrConflict) {
@@ -62,7 +67,8 @@ func TestLinearReadsNeedABarrierAndLocalOnesDoNot(t *testing.T) {
 		return nil
 	}
 	e, meta, err := store.Get(t.Context(), "pay", "a", config.ReadOptions{Level: config.Local})
-	if err != nil || string(e.Value) != "1" || meta.Revision != 1 || meta.Level != config.Local || meta.Staleness != config.NeverFresh {
+	if err != nil || string(e.Value) != "1" || meta.Revision != 1 ||
+		meta.Level != config.Local || meta.Staleness != config.NeverFresh {
 		t.Errorf("local: %+v, %+v, %v", e, meta, err)
 	}
 	e, meta, err = store.Get(t.Context(), "pay", "a", config.ReadOptions{})
@@ -70,7 +76,8 @@ func TestLinearReadsNeedABarrierAndLocalOnesDoNot(t *testing.T) {
 		t.Errorf("linear: %+v, %+v, %v", e, meta, err)
 	}
 	for from, want := range map[error]error{
-		config.ErrNoLeader: config.ErrNoLeader, config.ErrOverloaded: config.ErrOverloaded, config.ErrNotCaughtUp: config.ErrNotCaughtUp,
+		config.ErrNoLeader: config.ErrNoLeader, config.ErrOverloaded: config.ErrOverloaded,
+		config.ErrNotCaughtUp:    config.ErrNotCaughtUp,
 		context.DeadlineExceeded: config.ErrNotCaughtUp, errBroken: errBroken,
 	} {
 		fake.barrier = func(context.Context) error { return from }
@@ -139,7 +146,8 @@ func TestStalenessIgnoresBarrierEndingDuringRead(t *testing.T) {
 				t.Fatalf("%v: %+v, %+v, %v", o.Level, e, meta, err)
 			}
 			if meta.Staleness != 2*time.Second {
-				t.Errorf("%v: what a write replaced 1s ago, and a barrier looked at 2s ago, has an age of %v", o.Level, meta.Staleness)
+				t.Errorf("%v: what a write replaced 1s ago, and a barrier looked at 2s ago, has an age of %v",
+					o.Level, meta.Staleness)
 			}
 		})
 	}
@@ -172,7 +180,8 @@ func TestASessionReadWaitsUntilItsRevisionIsThere(t *testing.T) {
 
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
-		if _, _, err := store.Get(ctx, "pay", "a", config.ReadOptions{Level: config.Session, MinRevision: 4}); !errors.Is(err, config.ErrNotCaughtUp) {
+		if _, _, err := store.Get(ctx, "pay", "a", config.ReadOptions{Level: config.Session, MinRevision: 4}); !errors.Is(err,
+			config.ErrNotCaughtUp) {
 			t.Errorf("a revision that doesn't come: %v", err)
 		}
 		if n := store.Topics(); n != 0 {
@@ -239,7 +248,9 @@ func TestSessionReadWakesOnConcurrentWrite(t *testing.T) {
 		var reading sync.WaitGroup
 		for range readers {
 			reading.Go(func() {
-				_, _, err := store.Get(context.Background(), "pay", "a", config.ReadOptions{Level: config.Session, MinRevision: revision + 1})
+				_, _, err := store.Get(context.Background(), "pay", "a", config.ReadOptions{
+					Level: config.Session, MinRevision: revision + 1,
+				})
 				if err != nil {
 					t.Error(err)
 				}
@@ -302,7 +313,8 @@ func TestInvalidRequestsDoNotReachReplicator(t *testing.T) {
 			return err
 		},
 		"list cursor": func() error {
-			_, _, err := store.List(t.Context(), "pay", config.ListOptions{Cursor: strings.Repeat("a", 5000)}, config.ReadOptions{})
+			_, _, err := store.List(t.Context(), "pay",
+				config.ListOptions{Cursor: strings.Repeat("a", 5000)}, config.ReadOptions{})
 			return err
 		},
 	} {
@@ -327,7 +339,8 @@ func TestAParkedMemberServesNothing(t *testing.T) {
 	}
 	defer follower.Close()
 	levels := []config.ReadOptions{
-		{Level: config.Linear}, {Level: config.Session, MinRevision: 1}, {Level: config.Bounded, MaxStaleness: time.Hour}, {Level: config.Local},
+		{Level: config.Linear}, {Level: config.Session, MinRevision: 1},
+		{Level: config.Bounded, MaxStaleness: time.Hour}, {Level: config.Local},
 	}
 	ask := func(o config.ReadOptions) error {
 		_, _, err := store.Get(t.Context(), "pay", "a", o)
@@ -348,7 +361,8 @@ func TestAParkedMemberServesNothing(t *testing.T) {
 		t.Errorf("a follower: %v, want ErrPruned", err)
 	}
 	fake.refusal = config.ErrParked
-	if _, err := store.Put(t.Context(), *put("a", "2")); !errors.Is(err, config.ErrParked) || errors.Is(err, config.ErrOutcomeUnknown) {
+	if _, err := store.Put(t.Context(), *put("a", "2")); !errors.Is(err, config.ErrParked) ||
+		errors.Is(err, config.ErrOutcomeUnknown) {
 		t.Errorf("a write: %v, want ErrParked", err)
 	}
 }

@@ -44,9 +44,22 @@ func (d *commandGenerator) command(v *config.View) interface{ Encode() ([]byte, 
 	case n < 100:
 		to := v.Revision + 2 - min(v.Revision+2, d.Uint64N(30))
 		from := d.Uint64N(2) * max(to, v.Revision-min(v.Revision, d.Uint64N(10)))
-		return &config.Rollback{Namespace: namespace, Prefix: d.prefix(), To: to, From: from, Reason: "drawn", Idempotency: idempotency}
+		return &config.Rollback{
+			Namespace:   namespace,
+			Prefix:      d.prefix(),
+			To:          to,
+			From:        from,
+			Reason:      "drawn",
+			Idempotency: idempotency,
+		}
 	case n < 200:
-		return &config.AttachSchema{Namespace: namespace, Prefix: d.prefix(), Document: fmt.Appendf(nil, `{"title": "%d"}`, d.IntN(100)), If: is, Idempotency: idempotency}
+		return &config.AttachSchema{
+			Namespace:   namespace,
+			Prefix:      d.prefix(),
+			Document:    fmt.Appendf(nil, `{"title": "%d"}`, d.IntN(100)),
+			If:          is,
+			Idempotency: idempotency,
+		}
 	case n < 400:
 		return &config.DetachSchema{Namespace: namespace, Prefix: d.prefix(), If: is, Idempotency: idempotency}
 	case n < 500:
@@ -69,7 +82,11 @@ func (d *commandGenerator) command(v *config.View) interface{ Encode() ([]byte, 
 }
 
 func (d *commandGenerator) txn(namespace, idempotency string) *config.Txn {
-	txn := &config.Txn{Namespace: namespace, Idempotency: idempotency, Else: []config.Operation{delOp(d.key())}[:d.IntN(2)]}
+	txn := &config.Txn{
+		Namespace:   namespace,
+		Idempotency: idempotency,
+		Else:        []config.Operation{delOp(d.key())}[:d.IntN(2)],
+	}
 	for range d.IntN(3) {
 		is := []config.Precondition{config.IfAbsent(), config.IfExists(), config.IfVersion(d.Uint64N(3))}[d.IntN(3)]
 		txn.If = append(txn.If, config.Condition{Key: d.key(), Is: is})
@@ -112,7 +129,9 @@ func TestARestoredMemberGoesOnLikeTheOthers(t *testing.T) {
 // permitted gives a command an author, and sometimes replaces it by an access change.
 func (d *commandGenerator) permitted(t *testing.T, command []byte, v *config.View) []byte {
 	if d.IntN(15) == 0 {
-		changes := []*config.SetAccess{grant("", "user:a"), grant(d.namespace(), "user:b"), {Namespace: d.namespace(), If: d.precondition()}}
+		changes := []*config.SetAccess{
+			grant("", "user:a"), grant(d.namespace(), "user:b"), {Namespace: d.namespace(), If: d.precondition()},
+		}
 		command = encode(t, changes[d.IntN(3)])
 	}
 	return config.Permitted(command, strings.Repeat("a", d.IntN(2)*d.IntN(200)), v)
@@ -155,7 +174,8 @@ func runTwins(t *testing.T, level uint64) map[config.Outcome]int {
 		}
 	}
 	for _, outcome := range []config.Outcome{
-		config.OutcomeApplied, config.OutcomeConflict, config.OutcomeNotFound, config.OutcomeQuota, config.OutcomeForgotten, config.OutcomePruned,
+		config.OutcomeApplied, config.OutcomeConflict, config.OutcomeNotFound,
+		config.OutcomeQuota, config.OutcomeForgotten, config.OutcomePruned,
 		config.OutcomeFutureRevision, config.OutcomeNamespaceQuota, config.OutcomeIdempotencyReused, config.OutcomeSchemaRace,
 	} {
 		if seen[outcome] < steps/3000 {

@@ -62,7 +62,8 @@ func (s *Store) newFollower(namespace, prefix string, from uint64) (*Follower, e
 	if from > model.MaxRevision {
 		return nil, model.Invalidf("revision", "%d is above the highest possible revision", from)
 	}
-	return &Follower{store: s, scope: WatchPrefix(namespace, prefix), cursor: from, corrections: s.state.View().corrections}, nil
+	return &Follower{store: s, scope: WatchPrefix(namespace, prefix), cursor: from,
+		corrections: s.state.View().corrections}, nil
 }
 
 // Cursor returns the revision from which a new follower continues this one without loss.

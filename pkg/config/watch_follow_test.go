@@ -126,7 +126,10 @@ func TestAFollowerTellsEachRevisionInScopeOnceInOrderAndWhole(t *testing.T) {
 				for range 300 {
 					switch random.IntN(6) {
 					case 0:
-						s := scope{[]string{"pay", "shop", "none"}[random.IntN(3)], []string{"", "a", "a/", "b/", "c", "x"}[random.IntN(6)], random.Uint64N(store.Revision() + 3)}
+						s := scope{
+							[]string{"pay", "shop", "none"}[random.IntN(3)], []string{"", "a", "a/", "b/", "c", "x"}[random.IntN(6)],
+							random.Uint64N(store.Revision() + 3),
+						}
 						readers = append(readers, &reader{scope: s, follower: follow(t, store, s.namespace, s.prefix, s.from)})
 					case 1, 2:
 						fake.apply(randomCommand(random))
@@ -165,7 +168,8 @@ func TestAFollowerTellsEachRevisionInScopeOnceInOrderAndWhole(t *testing.T) {
 func TestARevisionIsWholeWhenTheNamespaceSeesNoMoreOfIt(t *testing.T) {
 	store, fake := newStore(t, config.StoreOptions{})
 	fake.apply(&config.Txn{Namespace: "pay", Then: []config.Operation{
-		{Kind: config.OperationPut, Key: "a/1"}, {Kind: config.OperationPut, Key: "a/2"}, {Kind: config.OperationPut, Key: "b"},
+		{Kind: config.OperationPut, Key: "a/1"}, {Kind: config.OperationPut, Key: "a/2"},
+		{Kind: config.OperationPut, Key: "b"},
 	}})
 	for prefix, want := range map[string]struct {
 		changes int
@@ -342,7 +346,9 @@ func TestAFollowerComesBackFromALongWayBehind(t *testing.T) {
 
 func TestFollowersAreCheckedAndLimited(t *testing.T) {
 	store, _ := newStore(t, config.StoreOptions{MaxWatches: 1})
-	for name, s := range map[string]scope{"namespace": {"Pay", "", 0}, "prefix": {"pay", "/", 0}, "revision": {"pay", "", 1 << 60}} {
+	for name, s := range map[string]scope{
+		"namespace": {"Pay", "", 0}, "prefix": {"pay", "/", 0}, "revision": {"pay", "", 1 << 60},
+	} {
 		_, err := store.Follow(s.namespace, s.prefix, s.from)
 		if invalid := (*config.InvalidError)(nil); !errors.As(err, &invalid) || invalid.What != name {
 			t.Errorf("%+v: %v, want an invalid %s", s, err, name)

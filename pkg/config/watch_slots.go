@@ -50,7 +50,8 @@ func (s *Store) TakePlace(namespace string, scopes int) (*Place, error) {
 		share = &namespaceSlots{namespace: strings.Clone(namespace)}
 	}
 	if !table.makeRoom(s.maxWatches, slots, share.slots+slots) {
-		return nil, fmt.Errorf("%w: %d are open, %d of them in namespace %s", ErrTooManyWatches, table.used, share.slots, namespace)
+		return nil, fmt.Errorf("%w: %d are open, %d of them in namespace %s",
+			ErrTooManyWatches, table.used, share.slots, namespace)
 	}
 	p := &Place{store: s, share: share, slots: slots, lost: make(chan struct{})}
 	p.element = share.places.PushBack(p)

@@ -58,7 +58,8 @@ func TestTakePlaceEvictsOldestOfLargestNamespace(t *testing.T) {
 			for range 2 { // Every slot is given back.
 				places := takePlaces(t, store, c.held)
 				p, err := takePlace(store, c.newcomer)
-				if lost := lostPlaces(places); !slices.Equal(lost, c.lost) || errors.Is(err, config.ErrTooManyWatches) != (c.lost == nil) {
+				if lost := lostPlaces(places); !slices.Equal(lost, c.lost) ||
+					errors.Is(err, config.ErrTooManyWatches) != (c.lost == nil) {
 					t.Fatalf("places %v were lost, want %v; error: %v", lost, c.lost, err)
 				}
 				if err == nil {

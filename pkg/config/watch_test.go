@@ -39,8 +39,10 @@ func fired(w *config.Watch) bool {
 func TestAWatchFiresForItsScopeAlone(t *testing.T) {
 	scopes := map[string]config.Scope{
 		"all": config.WatchAll(), "key": config.WatchKey("pay", "db/url"), "absent key": config.WatchKey("pay", "db/url/new"),
-		"namesake": config.WatchKey("other", "db/url"), "prefix": config.WatchPrefix("pay", "db/"), "half a segment": config.WatchPrefix("pay", "db/u"),
-		"namespace": config.WatchPrefix("pay", ""), "other prefix": config.WatchPrefix("pay", "app/"), "prefix elsewhere": config.WatchPrefix("other", "db/"),
+		"namesake": config.WatchKey("other", "db/url"), "prefix": config.WatchPrefix("pay", "db/"),
+		"half a segment": config.WatchPrefix("pay", "db/u"),
+		"namespace":      config.WatchPrefix("pay", ""), "other prefix": config.WatchPrefix("pay", "app/"),
+		"prefix elsewhere": config.WatchPrefix("other", "db/"),
 	}
 	for name, c := range map[string]struct {
 		change interface{ Encode() ([]byte, error) }
@@ -105,7 +107,8 @@ func TestARestoreWakesEverybody(t *testing.T) {
 		run(t, store)
 		snapshot := snapshot(t, filled(t).state)
 		watches := []*config.Watch{
-			open(t, store, config.WatchAll()), open(t, store, config.WatchKey("pay", "b/c")), open(t, store, config.WatchPrefix("none", "")),
+			open(t, store, config.WatchAll()), open(t, store, config.WatchKey("pay", "b/c")),
+			open(t, store, config.WatchPrefix("none", "")),
 		}
 		if err := fake.state.Restore(bytes.NewReader(snapshot)); err != nil {
 			t.Fatal(err)
@@ -223,7 +226,8 @@ func TestAWriterDoesNotWaitForDelivery(t *testing.T) {
 func TestWatchAnyFiresForEachScope(t *testing.T) {
 	store, fake := newStore(t, config.StoreOptions{MaxWatches: 1})
 	for key, want := range map[string]bool{"a": true, "b/1": true, "b/2": true, "c": false} {
-		watch, err := store.WatchAny(config.WatchKey("pay", "a"), config.WatchPrefix("pay", "b/"), config.WatchKey("pay", "b/2"))
+		watch, err := store.WatchAny(config.WatchKey("pay", "a"),
+			config.WatchPrefix("pay", "b/"), config.WatchKey("pay", "b/2"))
 		if err != nil {
 			t.Fatal(err)
 		}

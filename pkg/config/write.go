@@ -34,7 +34,8 @@ func (s *Store) submit(
 		result, err := s.submitOnce(ctx, meta, command, effect, validate)
 		// If this member hadn't reached AccessLevel yet, it sent no author. The idempotency record that didn't
 		// match may then be the caller's own, so retry with the author.
-		lagged := result.Outcome == OutcomeIdempotencyReused && level < AccessLevel && s.state.View().Settings.FeatureLevel >= AccessLevel
+		lagged := result.Outcome == OutcomeIdempotencyReused && level < AccessLevel &&
+			s.state.View().Settings.FeatureLevel >= AccessLevel
 		if (result.Outcome != OutcomeAccessRace && !lagged) || attempt == accessAttempts || ctx.Err() != nil {
 			return result, err
 		}

@@ -105,7 +105,8 @@ func (a *admission) reserveRecord(v *View, meta logcmd.WriteMeta, command []byte
 	defer pending.mu.Unlock()
 	full := a.MaxKeptBytes != 0 && v.KeptBytes >= a.MaxKeptBytes
 	if v.Settings.FeatureLevel >= model.IdempotencyShareLevel {
-		full = used+pending.byNamespace[meta.Namespace] >= recordBytesPerFreeByte*(a.idempotencyLimit()-v.KeptBytes-pending.bytes)
+		full = used+
+			pending.byNamespace[meta.Namespace] >= recordBytesPerFreeByte*(a.idempotencyLimit()-v.KeptBytes-pending.bytes)
 	}
 	if full {
 		return 0
@@ -137,7 +138,8 @@ func (a *admission) refuseKey(v *View, namespace string) error {
 	a.refusals.Add(1)
 	if v.Settings.FeatureLevel < model.IdempotencyShareLevel {
 		return fmt.Errorf("%w: this member's memory limit allows %d MiB of kept answers; "+
-			"wait until older ones expire, send the write without a key, or raise the memory limit", ErrIdempotencyFull, a.MaxKeptBytes>>20)
+			"wait until older ones expire, send the write without a key, or raise the memory limit",
+			ErrIdempotencyFull, a.MaxKeptBytes>>20)
 	}
 	used, _ := v.idempotencyShares.Get(namespace)
 	remedy := "wait until older ones expire, or send the write without a key"

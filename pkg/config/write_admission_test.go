@@ -22,14 +22,16 @@ func TestAFullMemberRefusesWritesBeforeProposing(t *testing.T) {
 	_, tryErr := store.TryPut(t.Context(), *large)
 	_, rollbackErr := store.Rollback(t.Context(), config.Rollback{Namespace: "pay", To: 1})
 	for _, err := range []error{putErr, tryErr, rollbackErr} {
-		if !errors.Is(err, config.ErrMemoryFull) || !strings.Contains(err.Error(), "allows 4 MiB; deleted values") || fake.index != 3 {
+		if !errors.Is(err, config.ErrMemoryFull) ||
+			!strings.Contains(err.Error(), "allows 4 MiB; deleted values") || fake.index != 3 {
 			t.Errorf("at index %d: %v", fake.index, err)
 		}
 	}
 	if _, err := store.Delete(t.Context(), *del("a")); err != nil {
 		t.Errorf("delete: %v", err)
 	}
-	if _, err := store.PutSettings(t.Context(), config.PutSettings{Settings: config.Settings{HistoryBytes: 1 << 20}}); err != nil {
+	if _, err := store.PutSettings(t.Context(),
+		config.PutSettings{Settings: config.Settings{HistoryBytes: 1 << 20}}); err != nil {
 		t.Errorf("settings: %v", err)
 	}
 	for range 10 {
@@ -61,7 +63,8 @@ func TestADiscardedStateServesNothingUntilItIsRestored(t *testing.T) {
 	fake.state.Discard()
 	_, _, getErr := store.Get(t.Context(), "pay", "a", config.ReadOptions{Level: config.Local})
 	_, putErr := store.Put(t.Context(), *put("a", "3"))
-	if !errors.Is(getErr, config.ErrParked) || !errors.Is(putErr, config.ErrParked) || fake.state.View().StateBytes() != 0 {
+	if !errors.Is(getErr, config.ErrParked) || !errors.Is(putErr, config.ErrParked) ||
+		fake.state.View().StateBytes() != 0 {
 		t.Errorf("get: %v; put: %v; %d bytes", getErr, putErr, fake.state.View().StateBytes())
 	}
 	if err := fake.state.Restore(bytes.NewReader(saved)); err != nil || !bytes.Equal(snapshot(t, fake.state), saved) {
@@ -83,7 +86,8 @@ func TestLargeDocumentsNeedAReservation(t *testing.T) {
 		fake.apply(&schema)
 		_, errs["put"] = store.Put(t.Context(), write)
 		_, errs["patch"] = store.MergePatch(value, write.MediaType, []byte("{}"))
-		_, errs["render"] = store.Render([]*config.Entry{fake.state.View().Get("pay", "a")}, document.RenderOptions{Prefix: "", Format: config.RenderYAML})
+		_, errs["render"] = store.Render([]*config.Entry{fake.state.View().Get("pay", "a")},
+			document.RenderOptions{Prefix: "", Format: config.RenderYAML})
 		for what, err := range errs {
 			if !errors.Is(err, want) {
 				t.Errorf("%s of %d items: got %v, want %v", what, items, err, want)
@@ -100,7 +104,8 @@ func TestAliasesCannotExpandBeyondTheRenderLimit(t *testing.T) {
 		return func() {}, nil
 	}}})
 	value := "- &a " + strings.Repeat("x", 500_000) + "\n" + strings.Repeat("- *a\n", 1000)
-	_, err := store.Render([]*config.Entry{{Key: "a", Value: []byte(value), MediaType: "application/yaml"}}, document.RenderOptions{Prefix: "", Format: config.RenderJSON})
+	_, err := store.Render([]*config.Entry{{Key: "a", Value: []byte(value), MediaType: "application/yaml"}},
+		document.RenderOptions{Prefix: "", Format: config.RenderJSON})
 	if !errors.Is(err, config.ErrTooLarge) {
 		t.Errorf("got %v, want ErrTooLarge", err)
 	}

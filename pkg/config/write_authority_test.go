@@ -30,7 +30,9 @@ func writer(t *testing.T, who string, meanwhile func(decisions int)) context.Con
 	}})
 }
 
-var writeKinds = []string{"put", "keyed", "delete", "txn", "rollback", "attach", "detach", "quota", "settings", "access"}
+var writeKinds = []string{
+	"put", "keyed", "delete", "txn", "rollback", "attach", "detach", "quota", "settings", "access",
+}
 
 // writeOfKind makes a write that takes effect in a preparedStore.
 func writeOfKind(ctx context.Context, s *config.Store, kind string) (err error) {
@@ -80,8 +82,16 @@ func TestNoWritePassesByReplacedRules(t *testing.T) {
 		"first store document":     {commands{raise(3)}, commands{grant("", "user:b")}, ""},
 		"first namespace document": {commands{raise(3)}, commands{grant("pay", "user:b")}, ""},
 		"store document replaced":  {commands{raise(3), grant("", "user:a")}, commands{grant("", "user:b")}, ""},
-		"document replaced":        {commands{raise(3), grant("pay", "user:a")}, commands{grant("pay", "user:b")}, "settings"},
-		"older document removed":   {commands{raise(3), grant("pay", "user:a"), grant("", "user:b")}, commands{&config.SetAccess{Namespace: "pay"}}, "settings"},
+		"document replaced": {
+			commands{raise(3), grant("pay", "user:a")},
+			commands{grant("pay", "user:b")},
+			"settings",
+		},
+		"older document removed": {
+			commands{raise(3), grant("pay", "user:a"), grant("", "user:b")},
+			commands{&config.SetAccess{Namespace: "pay"}},
+			"settings",
+		},
 	} {
 		for _, kind := range writeKinds {
 			if kind == c.except {
@@ -106,7 +116,8 @@ func TestAnotherTenantDelaysNoWrite(t *testing.T) {
 		store, fake := preparedStore(t, 3)
 		fake.apply(grant("pay", "user:a"))
 		ctx := writer(t, "user:a", func(int) { fake.apply(grant("other", "user:b")) })
-		if err := writeOfKind(ctx, store, kind); err != nil || store.Current().RevisionAt(store.Revision()).Author != "user:a" {
+		if err := writeOfKind(ctx, store, kind); err != nil ||
+			store.Current().RevisionAt(store.Revision()).Author != "user:a" {
 			t.Errorf("%s: %v, %+v", kind, err, store.Current().RevisionAt(store.Revision()))
 		}
 		if _, err := store.SetAccess(ctx, *grant("", "user:a")); err != nil {
@@ -177,7 +188,8 @@ func TestInternalWritesNeedNoPermissions(t *testing.T) {
 		t.Errorf("cleanup: %+v", got)
 	}
 	command, err := l.state.View().Exempt(encode(t, &config.PutSettings{}))
-	if got := l.state.Apply(l.index+1, config.Stamp{}, config.Origin{}, command); err != nil || got.Outcome != config.OutcomeApplied {
+	if got := l.state.Apply(l.index+1, config.Stamp{}, config.Origin{}, command); err != nil ||
+		got.Outcome != config.OutcomeApplied {
 		t.Errorf("exempt settings: %+v, %v", got, err)
 	}
 }

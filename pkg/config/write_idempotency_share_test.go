@@ -28,7 +28,8 @@ func fillShare(t *testing.T, store *config.Store, namespace string) int64 {
 	before := store.Current().KeptBytes
 	for i := range 1000 {
 		if _, err := store.Put(t.Context(), keyedIn(namespace, i)); err != nil {
-			if !errors.Is(err, config.ErrIdempotencyFull) || !strings.Contains(err.Error(), "namespace "+namespace+" has used its share") {
+			if !errors.Is(err, config.ErrIdempotencyFull) ||
+				!strings.Contains(err.Error(), "namespace "+namespace+" has used its share") {
 				t.Fatal(err)
 			}
 			return store.Current().KeptBytes - before
@@ -74,7 +75,8 @@ func TestIdempotencySharesNeedLevel5(t *testing.T) {
 	for i := 0; err == nil && i < 1000; i++ {
 		_, err = store.Put(t.Context(), keyedIn("alone", i))
 	}
-	if got := store.Current().KeptBytes; !errors.Is(err, config.ErrIdempotencyFull) || got < keptRoom || got > keptRoom+400 {
+	if got := store.Current().KeptBytes; !errors.Is(err, config.ErrIdempotencyFull) ||
+		got < keptRoom || got > keptRoom+400 {
 		t.Errorf("got %v at %d bytes, want a refusal at %d", err, got, keptRoom)
 	}
 }

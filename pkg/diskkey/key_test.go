@@ -35,7 +35,8 @@ func TestParseNamesTheMistakeAndQuotesNoKey(t *testing.T) {
 		nine:                      "holds 9 keys",
 		strings.Repeat("#", 5000): "exceeds 4096 bytes",
 	} {
-		if _, err := Parse([]byte(text)); err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), good[:8]) {
+		if _, err := Parse([]byte(text)); err == nil || !strings.Contains(err.Error(), want) ||
+			strings.Contains(err.Error(), good[:8]) {
 			t.Errorf("got %v, want %q", err, want)
 		}
 	}

@@ -44,9 +44,11 @@ func TestHashComparisonParksMinority(t *testing.T) {
 		{"a lone voter has nobody to compare with", Membership{Voters: []MemberID{1}}, []hashReport{{1, 8, 9}}, ParkNone, 0},
 		{"a lone voter is right", Membership{Voters: []MemberID{2}, Learners: []MemberID{1}},
 			[]hashReport{{1, 8, 9}, {2, 8, 1}}, ParkDiffers, 8},
-		{"one half of a joint configuration is not enough", joint, []hashReport{{1, 8, 9}, {4, 8, 1}, {5, 8, 1}}, ParkNone, 8},
+		{"one half of a joint configuration is not enough", joint,
+			[]hashReport{{1, 8, 9}, {4, 8, 1}, {5, 8, 1}}, ParkNone, 8},
 		{"both halves are", joint, []hashReport{{1, 8, 9}, {4, 8, 1}, {5, 8, 1}, {2, 8, 1}, {3, 8, 1}}, ParkDiffers, 8},
-		{"the halves disagree with each other", joint, []hashReport{{1, 8, 9}, {4, 8, 1}, {5, 8, 1}, {2, 8, 2}, {3, 8, 2}}, ParkNone, 8},
+		{"the halves disagree with each other", joint,
+			[]hashReport{{1, 8, 9}, {4, 8, 1}, {5, 8, 1}, {2, 8, 2}, {3, 8, 2}}, ParkNone, 8},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			r := memberOne(t, test.among)
@@ -163,7 +165,15 @@ func TestRemoveRequiresUnparkedMajority(t *testing.T) {
 	}
 	answer := func(from MemberID, parked bool) {
 		p := r.follower(from)
-		r.Step(Message{Kind: KindAppendEntriesReply, From: from, To: 1, Term: 1, Session: p.session, Boot: 1, LogIndex: r.log.last})
+		r.Step(Message{
+			Kind:     KindAppendEntriesReply,
+			From:     from,
+			To:       1,
+			Term:     1,
+			Session:  p.session,
+			Boot:     1,
+			LogIndex: r.log.last,
+		})
 		r.Step(Message{Kind: KindHeartbeatReply, From: from, To: 1, Term: 1, Session: p.session, Boot: 1, Parked: parked})
 	}
 	answer(2, false)

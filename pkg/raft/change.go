@@ -97,7 +97,8 @@ func (r *Raft) planChange(change Change) (Membership, Reason) {
 
 // planAddLearner returns m with a new learner, or the reason for a refusal.
 func planAddLearner(m *Membership, member Member) (Membership, Reason) {
-	if member.ID == NoMember || member.Name == "" || member.Address == "" || len(member.Name)+len(member.Address) > maxMemberBytes {
+	if member.ID == NoMember || member.Name == "" || member.Address == "" ||
+		len(member.Name)+len(member.Address) > maxMemberBytes {
 		return Membership{}, ReasonInvalid
 	}
 	if _, ok := m.Member(member.ID); ok {

@@ -8,7 +8,9 @@ import (
 // newSingleVoter returns a cluster's only voter, which leads after its election timeout.
 func newSingleVoter(t *testing.T, learners ...Member) *Raft {
 	t.Helper()
-	membership := Membership{Members: append([]Member{{ID: 1, Name: "a", Address: "a:1"}}, learners...), Voters: []MemberID{1}}
+	membership := Membership{
+		Members: append([]Member{{ID: 1, Name: "a", Address: "a:1"}}, learners...), Voters: []MemberID{1},
+	}
 	for _, m := range learners {
 		membership.Learners = append(membership.Learners, m.ID)
 	}

@@ -77,7 +77,15 @@ func TestLeaderWaitsForSnapshotSavedAfterCompaction(t *testing.T) {
 	}
 	r.SnapshotSaved(SnapshotMeta{Index: 20, Term: 1, Membership: membership, MembershipIndex: 1}, 10)
 	sent = nil
-	r.Step(Message{Kind: KindHeartbeatReply, From: 2, To: 1, Term: r.Status().Term, Session: session, Boot: 9, LogIndex: 5})
+	r.Step(Message{
+		Kind:     KindHeartbeatReply,
+		From:     2,
+		To:       1,
+		Term:     r.Status().Term,
+		Session:  session,
+		Boot:     9,
+		LogIndex: 5,
+	})
 	advance()
 	for _, m := range sent {
 		if m.Kind == KindInstallSnapshot && m.Snapshot.Index == 20 {

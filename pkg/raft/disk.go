@@ -68,7 +68,8 @@ func (r *Raft) quorumHasSpace() bool {
 func (r *Raft) isQuorumWithSpace(includeSelf bool) bool {
 	return tally(r.membership(), func(id MemberID) ballot {
 		p := r.follower(id)
-		if (id == r.id && includeSelf) || (id != r.id && p != nil && !p.diskFull && p.contactTicks < r.config.ElectionTicksMax) {
+		if (id == r.id && includeSelf) ||
+			(id != r.id && p != nil && !p.diskFull && p.contactTicks < r.config.ElectionTicksMax) {
 			return ballotGranted
 		}
 		return ballotRefused

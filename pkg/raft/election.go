@@ -36,7 +36,8 @@ const learnerWaitTimeouts = 3
 // leads until an entry of its term is committed, and then steps down like a leader that
 // was removed.
 func (r *Raft) learnerMustCampaign() bool {
-	return r.refusedStaleLog && r.leaderlessTimeouts >= learnerWaitTimeouts && slices.Contains(r.membership().Learners, r.id)
+	return r.refusedStaleLog && r.leaderlessTimeouts >= learnerWaitTimeouts &&
+		slices.Contains(r.membership().Learners, r.id)
 }
 
 // hasVote reports whether this member is a voter in the active configuration, or in an earlier configuration

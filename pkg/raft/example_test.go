@@ -20,7 +20,8 @@ func Example() {
 	must(empty.Close())
 	stored, err := disk.Open()
 	must(err)
-	core, err := raft.New(raft.Config{ID: 1, Boot: 1, Random: rand.New(rand.NewPCG(1, 2)), Log: stored.Storage}, stored.State)
+	core, err := raft.New(raft.Config{ID: 1, Boot: 1, Random: rand.New(rand.NewPCG(1, 2)), Log: stored.Storage},
+		stored.State)
 	must(err)
 
 	drive := func() {

@@ -59,7 +59,8 @@ func TestForwardedProposalsAreAppendedOnceAndInTheirTermOnly(t *testing.T) {
 		before := r.Status().Last
 		reasons := forwardProposals(t, r, step.term, step.ids...)
 		if appended := int(r.Status().Last - before); appended != step.appended || !slices.Equal(reasons, step.answered) {
-			t.Errorf("%s: %d were appended and %v answered, want %d and %v", step.what, appended, reasons, step.appended, step.answered)
+			t.Errorf("%s: %d were appended and %v answered, want %d and %v",
+				step.what, appended, reasons, step.appended, step.answered)
 		}
 	}
 }
@@ -73,12 +74,14 @@ func TestLeaderDropsDuplicateOfRefusedProposal(t *testing.T) {
 	}
 	term := r.Status().Term
 	r.SetSpace(SpaceFull)
-	if reasons := forwardProposals(t, r, term, RequestID{Boot: 1, Sequence: 1}); !slices.Equal(reasons, []Reason{ReasonDiskFull}) {
+	if reasons := forwardProposals(t, r, term, RequestID{Boot: 1, Sequence: 1}); !slices.Equal(reasons,
+		[]Reason{ReasonDiskFull}) {
 		t.Fatalf("on a full disk it is answered with %v", reasons)
 	}
 	r.SetSpace(SpacePlenty)
 	before := r.Status().Last
-	if reasons := forwardProposals(t, r, term, RequestID{Boot: 1, Sequence: 1}); reasons != nil || r.Status().Last != before {
+	if reasons := forwardProposals(t, r, term, RequestID{Boot: 1, Sequence: 1}); reasons != nil ||
+		r.Status().Last != before {
 		t.Errorf("its copy is answered with %v and appended %d times", reasons, r.Status().Last-before)
 	}
 }
@@ -92,7 +95,8 @@ func TestProposalsOfARemovedMemberAreRefusedAndCopiesOfItsEarlierOnesAreNot(t *t
 		drain(t, r)
 	}
 	term := r.Status().Term
-	first, second, third := RequestID{Boot: 1, Sequence: 1}, RequestID{Boot: 1, Sequence: 2}, RequestID{Boot: 1, Sequence: 3}
+	first, second, third := RequestID{Boot: 1, Sequence: 1},
+		RequestID{Boot: 1, Sequence: 2}, RequestID{Boot: 1, Sequence: 3}
 	if reasons := forwardProposals(t, r, term, first); !slices.Equal(reasons, []Reason{ReasonNone}) {
 		t.Fatalf("a member's proposal is answered with %v", reasons)
 	}
@@ -102,7 +106,8 @@ func TestProposalsOfARemovedMemberAreRefusedAndCopiesOfItsEarlierOnesAreNot(t *t
 	if reasons := forwardProposals(t, r, term, first); reasons != nil {
 		t.Errorf("a copy of what was appended is answered with %v", reasons)
 	}
-	if reasons := forwardProposals(t, r, term, second, third); !slices.Equal(reasons, []Reason{ReasonNotMember, ReasonNotMember}) {
+	if reasons := forwardProposals(t, r, term, second, third); !slices.Equal(reasons,
+		[]Reason{ReasonNotMember, ReasonNotMember}) {
 		t.Errorf("proposals of a removed member are answered with %v", reasons)
 	}
 	if last := r.Status().Last; last != before {
@@ -114,7 +119,8 @@ func TestProposalsOfARemovedMemberAreRefusedAndCopiesOfItsEarlierOnesAreNot(t *t
 	if err != nil {
 		t.Fatal(err)
 	}
-	if len(ready.Messages) != 1 || ready.Messages[0].Kind != KindReadIndexReply || ready.Messages[0].Reason != ReasonNotMember {
+	if len(ready.Messages) != 1 || ready.Messages[0].Kind != KindReadIndexReply ||
+		ready.Messages[0].Reason != ReasonNotMember {
 		t.Errorf("a read barrier for it is answered with %+v", ready.Messages)
 	}
 }

@@ -133,7 +133,8 @@ func (f *fuzzInput) message(r *Raft) Message {
 	} else {
 		m.LogTerm = Term(f.next() % 8)
 	}
-	if r.role == Leader && m.Term == r.term && (m.Kind == KindAppendEntries || m.Kind == KindHeartbeat || m.Kind == KindInstallSnapshot) {
+	if r.role == Leader && m.Term == r.term &&
+		(m.Kind == KindAppendEntries || m.Kind == KindHeartbeat || m.Kind == KindInstallSnapshot) {
 		m.Term++
 	}
 	m.LogIndex = max(m.LogIndex, r.log.committed)

@@ -190,7 +190,8 @@ func (l *raftLog) slice(lo, hi Index, maxBytes int) ([]Entry, error) {
 
 // compact forgets the entries up to base.
 func (l *raftLog) compact(base Index) {
-	assert(base <= l.applied && base <= l.durable, "compaction to %d beyond applied %d or durable %d", base, l.applied, l.durable)
+	assert(base <= l.applied && base <= l.durable, "compaction to %d beyond applied %d or durable %d",
+		base, l.applied, l.durable)
 	if base <= l.base {
 		return
 	}

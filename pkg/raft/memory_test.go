@@ -36,7 +36,8 @@ func TestLeaderWithASlowDiskBoundsItsMemory(t *testing.T) {
 		}
 	}
 	if most := (r.config.MaxUncommittedBytes + 2*r.config.CacheBytes) / mib; taken > most || taken+refused != 300 {
-		t.Errorf("of 300 commands of 1 MiB %d were taken, of which the disk has none, and %d refused; want at most %d", taken, refused, most)
+		t.Errorf("of 300 commands of 1 MiB %d were taken, of which the disk has none, and %d refused; want at most %d",
+			taken, refused, most)
 	}
 	r.Saved(r.out.writeID)
 	for r.log.durable < r.log.last {
@@ -130,7 +131,8 @@ func TestALeaderKeepsEntriesInMemoryOnlyWhileAFollowerLacksThem(t *testing.T) {
 			}
 		}
 		if kept := r.log.tail.bytes / mib; r.log.applied != r.log.last || (lagging && kept != 8) || (!lagging && kept > 1) {
-			t.Errorf("lagging %t: %d of %d entries are applied, and %d MiB are in memory", lagging, r.log.applied, r.log.last, kept)
+			t.Errorf("lagging %t: %d of %d entries are applied, and %d MiB are in memory",
+				lagging, r.log.applied, r.log.last, kept)
 		}
 	}
 }

@@ -263,7 +263,8 @@ func (r *Raft) canRepair(p *progress) bool {
 // maybeSendRepair sends the newest snapshot to a parked follower if it satisfies the follower's request.
 // Replication to the follower continues meanwhile.
 func (r *Raft) maybeSendRepair(p *progress) {
-	if p.repairInFlight || p.repairBackoffTicks > 0 || p.state == stateSnapshot || !r.canRepair(p) || r.snapshot.Index < p.wantedSnapshot {
+	if p.repairInFlight || p.repairBackoffTicks > 0 || p.state == stateSnapshot ||
+		!r.canRepair(p) || r.snapshot.Index < p.wantedSnapshot {
 		return
 	}
 	meta := r.snapshot

@@ -309,7 +309,8 @@ func (r *Raft) compactLog(base Index) {
 
 // SnapshotMeta describes a snapshot at an applied index. The storage fills in ChainHash.
 func (r *Raft) SnapshotMeta(index Index) SnapshotMeta {
-	assert(index <= r.log.applied && index >= r.log.base, "snapshot at %d, applied %d, base %d", index, r.log.applied, r.log.base)
+	assert(index <= r.log.applied && index >= r.log.base, "snapshot at %d, applied %d, base %d",
+		index, r.log.applied, r.log.base)
 	term, _ := r.log.term(index)
 	at := r.membershipAt(index)
 	return SnapshotMeta{Index: index, Term: term, Membership: at.Membership, MembershipIndex: at.Index}

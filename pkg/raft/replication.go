@@ -46,7 +46,9 @@ func (r *Raft) truncateLog(from Index) {
 		r.memberships = r.memberships[:n-1]
 	}
 	// Drop the unsent messages that promise a removed entry.
-	r.out.messagesAfterSync = slices.DeleteFunc(r.out.messagesAfterSync, func(m Message) bool { return m.promisedIndex() >= from })
+	r.out.messagesAfterSync = slices.DeleteFunc(r.out.messagesAfterSync, func(m Message) bool {
+		return m.promisedIndex() >= from
+	})
 	assert(len(r.memberships) > 0 || r.log.last == 0, "truncation from %d left no configuration", from)
 }
 
@@ -332,7 +334,9 @@ func (r *Raft) installSnapshot(m *Message) {
 		// Nothing of the old log counts as durable any more.
 		r.out.pending[w].last = 0
 	}
-	r.out.messagesAfterSync = slices.DeleteFunc(r.out.messagesAfterSync, func(m Message) bool { return m.promisedIndex() > 0 })
+	r.out.messagesAfterSync = slices.DeleteFunc(r.out.messagesAfterSync, func(m Message) bool {
+		return m.promisedIndex() > 0
+	})
 	r.out.install, r.out.adopt, r.out.applying = meta, nil, nil
 	r.acknowledge(m, meta.Index)
 }

@@ -10,7 +10,8 @@ func (r *Raft) sendSnapshot(p *progress) {
 		p.probePaused = true
 		return
 	}
-	assert(r.snapshot.Index >= r.log.base, "log is compacted to %d but the snapshot is at %d", r.log.base, r.snapshot.Index)
+	assert(r.snapshot.Index >= r.log.base, "log is compacted to %d but the snapshot is at %d",
+		r.log.base, r.snapshot.Index)
 	meta := r.snapshot
 	r.send(Message{Kind: KindInstallSnapshot, To: p.id, Session: p.session, Snapshot: &meta})
 	p.becomeSnapshot(meta.Index)
@@ -45,6 +46,7 @@ func (r *Raft) CatchingUp() bool {
 		if p.state == stateSnapshot {
 			lastIndex = p.snapshotIndex
 		}
-		return p.id != r.id && p.leavingTicks == 0 && p.contactTicks < r.config.ElectionTicksMax && lastIndex < r.snapshot.Index
+		return p.id != r.id && p.leavingTicks == 0 && p.contactTicks < r.config.ElectionTicksMax &&
+			lastIndex < r.snapshot.Index
 	})
 }

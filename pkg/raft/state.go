@@ -44,7 +44,8 @@ func (s *State) validate() error {
 	case s.Base > s.Last:
 		return fmt.Errorf("the log begins after %d and ends at %d", s.Base, s.Last)
 	case s.Snapshot.Index < s.Base || s.Snapshot.Index > s.Last:
-		return fmt.Errorf("the newest snapshot is at %d, the log begins after %d and ends at %d", s.Snapshot.Index, s.Base, s.Last)
+		return fmt.Errorf("the newest snapshot is at %d, the log begins after %d and ends at %d",
+			s.Snapshot.Index, s.Base, s.Last)
 	case last > s.HardState.Term:
 		return fmt.Errorf("the log ends with term %d, the member is in term %d", last, s.HardState.Term)
 	case s.Faulty && s.Watermark.Term > s.HardState.Term:

@@ -122,7 +122,15 @@ func (r *Raft) Status() Status {
 		if p.id == r.id {
 			continue
 		}
-		f := FollowerStatus{ID: p.id, State: p.state.String(), Match: p.match, Next: p.next, ContactTicks: p.contactTicks, DiskFull: p.diskFull, Parked: p.parked}
+		f := FollowerStatus{
+			ID:           p.id,
+			State:        p.state.String(),
+			Match:        p.match,
+			Next:         p.next,
+			ContactTicks: p.contactTicks,
+			DiskFull:     p.diskFull,
+			Parked:       p.parked,
+		}
 		if !s.Membership.IsVoter(p.id) {
 			f.Promotion = r.checkPromotion(p)
 		}

@@ -57,7 +57,8 @@ func (r *Raft) bestSuccessor() MemberID {
 	best, match := NoMember, Index(0)
 	for i := range r.followers {
 		p := &r.followers[i]
-		if p.id == r.id || !r.membership().IsVoter(p.id) || p.contactTicks >= r.config.ElectionTicksMin || p.diskFull || p.parked {
+		if p.id == r.id || !r.membership().IsVoter(p.id) ||
+			p.contactTicks >= r.config.ElectionTicksMin || p.diskFull || p.parked {
 			continue
 		}
 		if best == NoMember || p.match > match {

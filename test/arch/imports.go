@@ -15,7 +15,10 @@ type Rules map[string]Rule
 func (r Rules) ruleFor(dir string) (merged Rule, found bool) {
 	for _, row := range slices.Sorted(maps.Keys(r)) {
 		if rule := r[row]; matches("./"+row, "./"+dir) {
-			merged = Rule{slices.Concat(merged.May, rule.May), slices.Concat(merged.Never, rule.Never), slices.Concat(merged.NeverUses, rule.NeverUses)}
+			merged = Rule{
+				slices.Concat(merged.May, rule.May), slices.Concat(merged.Never, rule.Never),
+				slices.Concat(merged.NeverUses, rule.NeverUses),
+			}
 			found = true
 		}
 	}

@@ -75,7 +75,9 @@ func resolves(tree fs.FS, link string) bool {
 // brokenLinks follows the links in all source files of a tree.
 func brokenLinks(t *testing.T, tree fs.FS) (broken []string, followed int) {
 	t.Helper()
-	skipped := []string{".git", "bin", "data", "dist", "test/console/node_modules", "test/arch/links_test.go", releasedLinks}
+	skipped := []string{
+		".git", "bin", "data", "dist", "test/console/node_modules", "test/arch/links_test.go", releasedLinks,
+	}
 	sources := []string{"", ".md", ".go", ".mod", ".sh", ".yaml", ".yml", ".json", ".tpl", ".txt"}
 	err := fs.WalkDir(tree, ".", func(name string, entry fs.DirEntry, err error) error {
 		switch skip := slices.Contains(skipped, name); {
@@ -157,7 +159,8 @@ func textAt(t *testing.T, link string) string {
 	if anchor == "" {
 		return page
 	}
-	if moved := regexp.MustCompile(`<a name="` + anchor + `"></a>\[[^\]]+\]\(([^)]+)\)`).FindStringSubmatch(page); moved != nil {
+	if moved := regexp.MustCompile(`<a name="` + anchor + `"></a>\[[^\]]+\]\(([^)]+)\)`).
+		FindStringSubmatch(page); moved != nil {
 		return textAt(t, path.Join(path.Dir(file), moved[1]))
 	}
 	// The first part is what precedes the first heading.

@@ -42,7 +42,9 @@ func (b NameBan) uses(t *Tree, f *File, spec *ast.ImportSpec) []Violation {
 		local = spec.Name.Name
 	}
 	if local == "." {
-		return []Violation{{t.position(spec), fmt.Sprintf("%s must not dot-import %s: that would hide banned names", f.Dir, b.Import)}}
+		return []Violation{
+			{t.position(spec), fmt.Sprintf("%s must not dot-import %s: that would hide banned names", f.Dir, b.Import)},
+		}
 	}
 	banned := regexp.MustCompile("^(" + b.Names + ")$")
 	var found []Violation
@@ -52,7 +54,8 @@ func (b NameBan) uses(t *Tree, f *File, spec *ast.ImportSpec) []Violation {
 			continue
 		}
 		if pkg, ok := use.X.(*ast.Ident); ok && pkg.Name == local {
-			found = append(found, Violation{t.position(use), fmt.Sprintf("%s must never use %s.%s: %s", f.Dir, b.Import, use.Sel.Name, b.Reason)})
+			found = append(found,
+				Violation{t.position(use), fmt.Sprintf("%s must never use %s.%s: %s", f.Dir, b.Import, use.Sel.Name, b.Reason)})
 		}
 	}
 	return found

@@ -14,7 +14,8 @@ func TestEveryProgramHasRootCertificates(t *testing.T) {
 			continue
 		}
 		programs++
-		if !slices.ContainsFunc(tree.Imports(dir), func(i Import) bool { return i.Path == "golang.org/x/crypto/x509roots/fallback" }) {
+		if !slices.ContainsFunc(tree.Imports(dir),
+			func(i Import) bool { return i.Path == "golang.org/x/crypto/x509roots/fallback" }) {
 			t.Errorf("%s doesn't import golang.org/x/crypto/x509roots/fallback", dir)
 		}
 	}

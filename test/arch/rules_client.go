@@ -21,10 +21,14 @@ var clientSide = Rules{
 	"internal/format/exchange": {
 		May: slices.Concat([]string{"std", "./pkg/client", "./pkg/config/document", "./internal/format/textfile",
 			"github.com/go-json-experiment/json/jsontext", "./internal/format/flatfile"}, yaml),
-		Never: []Ban{{commands, "file formats don't depend on the command line, so that the operator can use them too"}, {consensus, remoteOnly}},
+		Never: []Ban{
+			{commands, "file formats don't depend on the command line, so that the operator can use them too"},
+			{consensus, remoteOnly},
+		},
 	},
 	"internal/format/filepatch": {
-		May:   slices.Concat([]string{"std", "./pkg/config/document", "./internal/format/flatfile", "./internal/format/textfile"}, yaml),
+		May: slices.Concat([]string{"std", "./pkg/config/document",
+			"./internal/format/flatfile", "./internal/format/textfile"}, yaml),
 		Never: []Ban{{network, "it edits bytes; its caller reads and writes the key"}},
 	},
 	"internal/cli": {May: []string{"./internal/format/filepatch"}},
@@ -46,13 +50,17 @@ var clientSide = Rules{
 	},
 	"internal/agent/verdict": {May: []string{"cmp", "time", "./pkg/client"}},
 	"internal/agent": {
-		May: []string{"std", "./internal/agent/verdict", "./pkg/atomicfile", "./internal/httpserver", "./internal/format/textfile", "./pkg/client", "./pkg/config/document",
+		May: []string{"std", "./internal/agent/verdict", "./pkg/atomicfile", "./internal/httpserver",
+			"./internal/format/textfile", "./pkg/client", "./pkg/config/document",
 			"go.yaml.in/yaml/v3", "golang.org/x/sys/unix", "github.com/go-task/slim-sprig/v3"},
 		Never: []Ban{{kubernetes, "the agent runs anywhere, in little memory"}},
 	},
 	"internal/consulapi": {
-		May:   []string{"std", "./pkg/client", "./internal/httpserver", "./internal/format/exchange", "./internal/remedy"},
-		Never: []Ban{{slices.Concat(consensus, []string{"./pkg/config", "./pkg/access"}), "the adapter stores nothing and checks no permissions"}},
+		May: []string{"std", "./pkg/client", "./internal/httpserver", "./internal/format/exchange", "./internal/remedy"},
+		Never: []Ban{
+			{slices.Concat(consensus, []string{"./pkg/config", "./pkg/access"}),
+				"the adapter stores nothing and checks no permissions"},
+		},
 	},
 	"examples/go": {
 		May:   []string{"std", "./pkg/client"},
@@ -63,9 +71,12 @@ var clientSide = Rules{
 		Never: []Ban{{commands, "commands belong in internal/cli, where tests can run them"}},
 	},
 	"internal/cli/...": {
-		May: slices.Concat([]string{"std", "./internal/cli/...", "./internal/admin", "./internal/agent", "./internal/backup/...", "./internal/consulapi",
-			"./internal/format/exchange", "./internal/oidc", "./internal/remedy", "./internal/sizing", "./internal/format/textfile", "./pkg/access", "./pkg/atomicfile",
-			"./pkg/client", "./pkg/config/document", "golang.org/x/term", "github.com/aymanbagabas/go-udiff/...", "github.com/go-json-experiment/json/jsontext"}, commands),
+		May: slices.Concat([]string{"std", "./internal/cli/...", "./internal/admin",
+			"./internal/agent", "./internal/backup/...", "./internal/consulapi",
+			"./internal/format/exchange", "./internal/oidc", "./internal/remedy", "./internal/sizing",
+			"./internal/format/textfile", "./pkg/access", "./pkg/atomicfile",
+			"./pkg/client", "./pkg/config/document", "golang.org/x/term", "github.com/aymanbagabas/go-udiff/...",
+			"github.com/go-json-experiment/json/jsontext"}, commands),
 		Never: []Ban{{kubernetes, "it runs the user's kubectl, which keeps the binary small"}, {nodePackages, remoteOnly}},
 	},
 	"internal/cli/backup":     {May: []string{"./pkg/config"}},

@@ -7,7 +7,10 @@ var dataPlane = Rules{
 	"pkg/raft": {
 		May: []string{"errors", "fmt", "slices", "cmp", "strings", "strconv", "math/...", "crypto/sha256", "encoding/binary"},
 		Never: []Ban{
-			{[]string{"time", "os/...", "context", "sync/...", "log/..."}, "the algorithm is a pure state machine: no clock, no IO, no goroutine, so that the same inputs give the same outputs"},
+			{
+				[]string{"time", "os/...", "context", "sync/...", "log/..."},
+				"the algorithm is a pure state machine: no clock, no IO, no goroutine, so that the same inputs give the same outputs",
+			},
 			{[]string{"maps"}, "map iteration order must never affect the output"},
 			{network, oneTransport},
 			{badger, oneStorage},
@@ -24,7 +27,8 @@ var dataPlane = Rules{
 		Never: []Ban{{network, oneTransport}},
 	},
 	"pkg/raft/badgerlog": {
-		May:   slices.Concat([]string{"std", "./pkg/raft", "./pkg/diskkey", "./pkg/raft/wire", "golang.org/x/sys/..."}, badger, goroutines),
+		May: slices.Concat([]string{"std", "./pkg/raft", "./pkg/diskkey", "./pkg/raft/wire", "golang.org/x/sys/..."},
+			badger, goroutines),
 		Never: []Ban{{network, oneTransport}, {storePackages, notTheStore}},
 	},
 	"pkg/raft/transport": {
@@ -52,7 +56,8 @@ var dataPlane = Rules{
 	},
 	"internal/oidc": {May: []string{"std", "./internal/admin"}},
 	"pkg/config": {
-		May: slices.Concat([]string{"std", "./pkg/access", "./pkg/config/document", "./pkg/config/internal/..."}, btree, goroutines),
+		May: slices.Concat([]string{"std", "./pkg/access", "./pkg/config/document", "./pkg/config/internal/..."},
+			btree, goroutines),
 		Never: []Ban{
 			{consensus, notConsensus},
 			{[]string{"net/http/..."}, "HTTP handling belongs in internal/node/httpapi"},
@@ -62,8 +67,12 @@ var dataPlane = Rules{
 	},
 	"pkg/config/document": {
 		May: slices.Concat([]string{"std", "github.com/santhosh-tekuri/jsonschema/...", "golang.org/x/text/encoding/...",
-			"github.com/pelletier/go-toml/v2/...", "github.com/aymanbagabas/go-udiff/lcs", "./internal/format/flatfile", "./internal/format/textfile"}, yaml, goroutines),
-		Never: []Ban{{slices.Concat(consensus, []string{"./pkg/config", "net/http/..."}), "it holds pure functions of values, shared by the store and the command line"}},
+			"github.com/pelletier/go-toml/v2/...", "github.com/aymanbagabas/go-udiff/lcs",
+			"./internal/format/flatfile", "./internal/format/textfile"}, yaml, goroutines),
+		Never: []Ban{
+			{slices.Concat(consensus, []string{"./pkg/config", "net/http/..."}),
+				"it holds pure functions of values, shared by the store and the command line"},
+		},
 	},
 	"internal/format/flatfile": {
 		May:   []string{"std", "github.com/magiconair/properties"},
@@ -74,8 +83,11 @@ var dataPlane = Rules{
 		Never: []Ban{{project, "it limits the sockets of both ports and knows neither API"}},
 	},
 	"internal/pki": {
-		May:   []string{"std"},
-		Never: []Ban{{slices.Concat(nodePackages, []string{"./internal/controller/..."}), "certificates are read alike by nodes and by the operator, which share nothing else"}},
+		May: []string{"std"},
+		Never: []Ban{
+			{slices.Concat(nodePackages, []string{"./internal/controller/..."}),
+				"certificates are read alike by nodes and by the operator, which share nothing else"},
+		},
 	},
 	"internal/format/textfile": {
 		May:   slices.Concat([]string{"std", "golang.org/x/text/encoding/..."}, yaml),
@@ -86,7 +98,9 @@ var dataPlane = Rules{
 		Never: []Ban{{project, "nodes and the operator compute sizes alike, and share no other code for it"}},
 	},
 	"internal/backup": {
-		May:   []string{"std", "./pkg/config", "filippo.io/age", "github.com/klauspost/compress/gzip", "./internal/format/textfile"},
+		May: []string{
+			"std", "./pkg/config", "filippo.io/age", "github.com/klauspost/compress/gzip", "./internal/format/textfile",
+		},
 		Never: []Ban{{slices.Concat(consensus, network), "it is a file format that nodes and the command line share"}},
 	},
 	"internal/raftscript": {
@@ -94,45 +108,71 @@ var dataPlane = Rules{
 		Never: []Ban{{[]string{"testing", "net/..."}, "the node links it for the tour, and it simulates its network"}},
 	},
 	"internal/node/...": {
-		May: slices.Concat([]string{"std", "./internal/node/...", "./pkg/access", "./pkg/atomicfile", "./pkg/config/...", "./internal/admin", "./internal/httpserver",
+		May: slices.Concat([]string{"std", "./internal/node/...", "./pkg/access", "./pkg/atomicfile",
+			"./pkg/config/...", "./internal/admin", "./internal/httpserver",
 			"./internal/pki", "./internal/remedy", "./internal/sizing", "./internal/format/textfile"}, goroutines),
-		Never: []Ban{{kubernetes, notKube}, {badger, oneStorage}, {[]string{"./internal/node/identity/identitytest"}, "it is for tests"}},
+		Never: []Ban{
+			{kubernetes, notKube},
+			{badger, oneStorage},
+			{[]string{"./internal/node/identity/identitytest"}, "it is for tests"},
+		},
 	},
-	"internal/node": {May: slices.Concat([]string{"./pkg/raft", "./pkg/raft/wire", "./pkg/raft/badgerlog", "./pkg/raft/transport", "./pkg/raft/replica",
-		"./pkg/diskkey", "./internal/backup"}, prometheus)},
+	"internal/node": {
+		May: slices.Concat([]string{"./pkg/raft", "./pkg/raft/wire", "./pkg/raft/badgerlog",
+			"./pkg/raft/transport", "./pkg/raft/replica",
+			"./pkg/diskkey", "./internal/backup"}, prometheus),
+	},
 	"internal/node/audit":      {Never: []Ban{{storePackages, "values never reach the audit log"}}},
 	"internal/node/clientport": {May: slices.Concat([]string{"./pkg/raft/transport"}, prometheus)},
 	"internal/node/console":    {Never: []Ban{{project, "the console is a client of the public API"}}},
 	"internal/node/discovery":  {Never: []Ban{{consensus, "discovery runs before a cluster exists"}}},
 	"internal/node/gate": {
-		Never:     []Ban{{consensus, "the gate uses consensus only through the store"}, {[]string{"./internal/node/httpapi"}, "handlers call the gate"}},
-		NeverUses: []NameBan{{"net/http", "Request|ResponseWriter", "internal/node/httpapi parses requests and encodes replies"}},
+		Never: []Ban{
+			{consensus, "the gate uses consensus only through the store"},
+			{[]string{"./internal/node/httpapi"}, "handlers call the gate"},
+		},
+		NeverUses: []NameBan{
+			{"net/http", "Request|ResponseWriter", "internal/node/httpapi parses requests and encodes replies"},
+		},
 	},
 	"internal/node/httpapi": {
 		May:   []string{"./pkg/client", "github.com/go-json-experiment/json/..."}, // Replies encode the client's types.
 		Never: []Ban{{consensus, "a handler uses consensus only through the store"}},
 		NeverUses: []NameBan{
-			{"./pkg/config", "Store|NewStore|State|WithAuthority", "a handler reaches the store only through a gate.Call, which checks access"},
+			{"./pkg/config", "Store|NewStore|State|WithAuthority",
+				"a handler reaches the store only through a gate.Call, which checks access"},
 			{"./internal/node/rendercache", "Cache|New", "a handler renders only through a gate.Call, which checks access"},
 		},
 	},
 	"internal/node/identity": {May: []string{"./internal/oidc", "github.com/go-jose/go-jose/v4/..."}},
 	"internal/node/memory":   {Never: []Ban{{project, "it measures the process and knows nothing of what fills it"}}},
-	"internal/node/metric":   {May: prometheus, Never: []Ban{{project, "it declares metrics and knows nothing of what they measure"}}},
-	"internal/node/opsapi":   {May: slices.Concat([]string{"github.com/go-json-experiment/json/..."}, prometheus)},
-	"internal/node/peers":    {May: []string{"./pkg/raft", "./pkg/raft/replica", "./pkg/raft/transport", "./pkg/raft/wire"}},
-	"internal/node/problem":  {Never: []Ban{{network, "it classifies errors; internal/node/httpapi encodes them"}}},
+	"internal/node/metric": {
+		May:   prometheus,
+		Never: []Ban{{project, "it declares metrics and knows nothing of what they measure"}},
+	},
+	"internal/node/opsapi": {May: slices.Concat([]string{"github.com/go-json-experiment/json/..."}, prometheus)},
+	"internal/node/peers": {
+		May: []string{"./pkg/raft", "./pkg/raft/replica", "./pkg/raft/transport", "./pkg/raft/wire"},
+	},
+	"internal/node/problem": {Never: []Ban{{network, "it classifies errors; internal/node/httpapi encodes them"}}},
 	"internal/node/rollout/readertable": {
-		Never:     []Ban{{network, "it keeps reports; rollout/driver sends them"}, {[]string{"./internal/node/rollout"}, "the decision reads the table"}},
-		NeverUses: []NameBan{{"time", "Now|Since|Until|Sleep", "callers pass the time, so that tests can explore the decision"}},
+		Never: []Ban{
+			{network, "it keeps reports; rollout/driver sends them"},
+			{[]string{"./internal/node/rollout"}, "the decision reads the table"},
+		},
+		NeverUses: []NameBan{
+			{"time", "Now|Since|Until|Sleep", "callers pass the time, so that tests can explore the decision"},
+		},
 	},
 	"internal/node/rendercache": {
 		May:   []string{"github.com/klauspost/compress/flate"},
 		Never: []Ban{{network, "it keeps documents; internal/node/httpapi sends them"}},
 	},
 	"internal/node/rollout": {
-		Never:     []Ban{{network, "it decides; rollout/driver sends the reports and proposes the result"}},
-		NeverUses: []NameBan{{"time", "Now|Since|Until|Sleep", "callers pass the time, so that tests can explore the decision"}},
+		Never: []Ban{{network, "it decides; rollout/driver sends the reports and proposes the result"}},
+		NeverUses: []NameBan{
+			{"time", "Now|Since|Until|Sleep", "callers pass the time, so that tests can explore the decision"},
+		},
 	},
 	"internal/node/rollout/driver": {
 		May: []string{"./pkg/raft", "./pkg/raft/transport"},
@@ -142,11 +182,14 @@ var dataPlane = Rules{
 		}},
 	},
 	"internal/node/tour": {
-		May:   []string{"./internal/raftscript", "./pkg/raft", "./pkg/raft/testdata/scenes"},
-		Never: []Ban{{slices.Concat(storePackages, []string{"./pkg/raft/replica"}), "a visitor must not reach the real cluster"}},
+		May: []string{"./internal/raftscript", "./pkg/raft", "./pkg/raft/testdata/scenes"},
+		Never: []Ban{
+			{slices.Concat(storePackages, []string{"./pkg/raft/replica"}), "a visitor must not reach the real cluster"},
+		},
 	},
 	"cmd/node": {
-		May: slices.Concat([]string{"std", "./internal/buildinfo", "./internal/node", "./internal/pki", "./internal/node/memory", "./internal/sizing", "./internal/format/textfile",
+		May: slices.Concat([]string{"std", "./internal/buildinfo", "./internal/node", "./internal/pki",
+			"./internal/node/memory", "./internal/sizing", "./internal/format/textfile",
 			"./internal/backup", "golang.org/x/crypto/x509roots/fallback"},
 			commands, yaml, goroutines), // The dev command runs three nodes.
 		Never: []Ban{{kubernetes, notKube}},

@@ -4,7 +4,8 @@ import "slices"
 
 // configKind is the rule for the controllers that read and write a store's keys.
 var configKind = Rule{
-	May: slices.Concat([]string{"std", "./api/v1", "./pkg/access", "./pkg/client", "./pkg/config/document", "./internal/controller/configsync",
+	May: slices.Concat([]string{"std", "./api/v1", "./pkg/access", "./pkg/client",
+		"./pkg/config/document", "./internal/controller/configsync",
 		"./internal/controller/resources", "./internal/format/exchange", "./internal/pki"}, kubernetes, prometheus),
 	Never: []Ban{{slices.Concat(consensus, badger), remoteOnly}},
 }
@@ -14,25 +15,42 @@ var controlPlane = Rules{
 	"api/v1": {
 		May: []string{"std", "k8s.io/api/...", "k8s.io/apimachinery/..."},
 		Never: []Ban{
-			{[]string{"k8s.io/client-go/...", "sigs.k8s.io/controller-runtime/..."}, "users of the resource types shouldn't have to build a controller"},
+			{
+				[]string{"k8s.io/client-go/...", "sigs.k8s.io/controller-runtime/..."},
+				"users of the resource types shouldn't have to build a controller",
+			},
 			{project, "users of the resource types shouldn't have to build the project"},
 		},
 	},
 	"internal/controller/resources": {
-		May: []string{"std", "./api/v1", "./internal/pki", "k8s.io/api/...", "k8s.io/apimachinery/...", "k8s.io/utils/...", "sigs.k8s.io/yaml"},
+		May: []string{
+			"std", "./api/v1", "./internal/pki", "k8s.io/api/...", "k8s.io/apimachinery/...",
+			"k8s.io/utils/...", "sigs.k8s.io/yaml",
+		},
 		Never: []Ban{
-			{[]string{"k8s.io/client-go/...", "sigs.k8s.io/controller-runtime/..."}, "builders are pure: the same spec gives the same objects, and internal/controller sends them"},
+			{
+				[]string{"k8s.io/client-go/...", "sigs.k8s.io/controller-runtime/..."},
+				"builders are pure: the same spec gives the same objects, and internal/controller sends them",
+			},
 			{[]string{"context", "time"}, "builders are pure: nothing in an object depends on when it was built"},
 		},
 	},
 	"internal/controller/plan": {
-		May: []string{"bytes", "cmp", "crypto/sha256", "encoding/hex", "encoding/json", "errors", "fmt", "maps", "reflect", "slices",
+		May: []string{"bytes", "cmp", "crypto/sha256", "encoding/hex", "encoding/json",
+			"errors", "fmt", "maps", "reflect", "slices",
 			"strconv", "strings", "time", "./api/v1", "./internal/controller/resources", "./internal/admin", "./internal/pki",
 			"./internal/sizing", "k8s.io/api/...", "k8s.io/apimachinery/pkg/api/...", "k8s.io/apimachinery/pkg/apis/meta/...",
-			"k8s.io/apimachinery/pkg/runtime", "k8s.io/apimachinery/pkg/types", "k8s.io/apimachinery/pkg/util/version", "k8s.io/utils/ptr",
+			"k8s.io/apimachinery/pkg/runtime", "k8s.io/apimachinery/pkg/types",
+			"k8s.io/apimachinery/pkg/util/version", "k8s.io/utils/ptr",
 			"github.com/robfig/cron/v3"},
 		Never: []Ban{
-			{[]string{"k8s.io/client-go/...", "sigs.k8s.io/controller-runtime/...", "context", "net/...", "os/...", "io/...", "log/...", "sync/..."}, decidesOnly},
+			{
+				[]string{
+					"k8s.io/client-go/...", "sigs.k8s.io/controller-runtime/...", "context",
+					"net/...", "os/...", "io/...", "log/...", "sync/...",
+				},
+				decidesOnly,
+			},
 		},
 		NeverUses: []NameBan{
 			{"./internal/admin", "Client", decidesOnly},
@@ -53,7 +71,8 @@ var controlPlane = Rules{
 		Never: configKind.Never,
 	},
 	"internal/controller": {
-		May: slices.Concat([]string{"std", "./api/v1", "./internal/controller/resources", "./internal/admin", "./internal/pki",
+		May: slices.Concat([]string{"std", "./api/v1", "./internal/controller/resources",
+			"./internal/admin", "./internal/pki",
 			"./internal/controller/plan", "./internal/controller/silence", "./pkg/diskkey"}, kubernetes, prometheus, goroutines),
 		Never: []Ban{
 			{slices.Concat(consensus, storePackages), remoteOnly},
@@ -77,14 +96,17 @@ var controlPlane = Rules{
 	"internal/controller/configsync": configKind,
 	"internal/controller/configset":  configKind,
 	"internal/controller/configexport": {
-		May: append([]string{"./internal/controller/configexport/stamp", "./internal/controller/configexport/trial"}, configKind.May...), Never: configKind.Never,
+		May: append([]string{"./internal/controller/configexport/stamp", "./internal/controller/configexport/trial"},
+			configKind.May...), Never: configKind.Never,
 	},
 	"internal/controller/configexport/stamp": {
 		May: []string{"fmt", "strings", "./api/v1", "k8s.io/api/core/v1"},
 	},
 	"internal/controller/configexport/trial": {
-		May: []string{"cmp", "crypto/sha256", "encoding/json", "fmt", "maps", "slices", "strings", "time", "./api/v1", "./pkg/client",
-			"./internal/controller/configexport/stamp", "k8s.io/api/...", "k8s.io/apimachinery/pkg/api/...", "k8s.io/apimachinery/pkg/apis/meta/...",
+		May: []string{"cmp", "crypto/sha256", "encoding/json", "fmt", "maps",
+			"slices", "strings", "time", "./api/v1", "./pkg/client",
+			"./internal/controller/configexport/stamp", "k8s.io/api/...",
+			"k8s.io/apimachinery/pkg/api/...", "k8s.io/apimachinery/pkg/apis/meta/...",
 			"k8s.io/apimachinery/pkg/util/intstr", "k8s.io/utils/ptr", "./internal/controller/retry"},
 		Never: []Ban{{[]string{"k8s.io/client-go/...", "sigs.k8s.io/controller-runtime/...", "context"}, decidesOnly}},
 		NeverUses: []NameBan{

@@ -11,11 +11,14 @@ var testSupport = Rules{
 		Never: []Ban{{network, oneTransport}, {badger, oneStorage}, {storePackages, notTheStore}},
 	},
 	"internal/controller/fixture": {
-		May:   []string{"std", "./api/v1", "./internal/admin", "k8s.io/api/...", "k8s.io/apimachinery/...", "k8s.io/utils/ptr"},
+		May: []string{
+			"std", "./api/v1", "./internal/admin", "k8s.io/api/...", "k8s.io/apimachinery/...", "k8s.io/utils/ptr",
+		},
 		Never: []Ban{{[]string{"./internal/controller/..."}, "the tests of those packages import it"}},
 	},
 	"test/sim": {
-		May: slices.Concat([]string{"std", "./pkg/raft", "./pkg/raft/replica", "./pkg/raft/rafttest", "./pkg/config", "./test/e2e/history",
+		May: slices.Concat([]string{"std", "./pkg/raft", "./pkg/raft/replica",
+			"./pkg/raft/rafttest", "./pkg/config", "./test/e2e/history",
 			"./pkg/access"}, goroutines),
 		Never: []Ban{{network, "the network is simulated"}, {badger, "the disk is simulated"}},
 	},
@@ -24,8 +27,10 @@ var testSupport = Rules{
 		Never: []Ban{{project, "it runs the simulator on patched source; an imported package would be unpatched"}},
 	},
 	"test/fleet": {
-		May: []string{"std", "./api/v1", "./internal/agent/verdict", "./internal/controller/configchannel/decision", "./internal/controller/configexport/trial",
-			"./internal/controller/configexport/stamp", "./internal/node/rollout/readertable", "./internal/node/rollout", "./pkg/client", "./pkg/config", "k8s.io/api/...", "k8s.io/apimachinery/..."},
+		May: []string{"std", "./api/v1", "./internal/agent/verdict", "./internal/controller/configchannel/decision",
+			"./internal/controller/configexport/trial",
+			"./internal/controller/configexport/stamp", "./internal/node/rollout/readertable", "./internal/node/rollout",
+			"./pkg/client", "./pkg/config", "k8s.io/api/...", "k8s.io/apimachinery/..."},
 		Never: []Ban{{network, "the network is simulated"}},
 	},
 	"test/e2e": {
@@ -37,7 +42,8 @@ var testSupport = Rules{
 		Never: []Ban{{slices.Concat(consensus, badger), "an end-to-end test sees what a user sees"}},
 	},
 	"test/e2e/kube": {
-		May:   slices.Concat([]string{"std", "./api/v1", "./internal/admin", "./pkg/client", "./test/e2e/history"}, kubernetes),
+		May: slices.Concat([]string{"std", "./api/v1", "./internal/admin", "./pkg/client", "./test/e2e/history"},
+			kubernetes),
 		Never: []Ban{{slices.Concat(consensus, badger), "an end-to-end test sees what a user sees"}},
 	},
 	"test/e2e/consul": {

@@ -28,7 +28,8 @@ func TestOnlyPackageTierSkipsATest(t *testing.T) {
 			}
 			method, ok := call.Fun.(*ast.SelectorExpr)
 			if ok && slices.Contains([]string{"Skip", "Skipf", "SkipNow"}, method.Sel.Name) {
-				t.Errorf("%s: name the test's tier, or call tier.Missing: a strict run must be able to fail a skip", tree.position(call))
+				t.Errorf("%s: name the test's tier, or call tier.Missing: a strict run must be able to fail a skip",
+					tree.position(call))
 			}
 		}
 	}

@@ -111,7 +111,8 @@ func isIgnored(name string) bool {
 	if base == "." {
 		return false
 	}
-	return base == "node_modules" || base == "testdata" || base == "vendor" || strings.HasPrefix(base, ".") || strings.HasPrefix(base, "_")
+	return base == "node_modules" || base == "testdata" || base == "vendor" ||
+		strings.HasPrefix(base, ".") || strings.HasPrefix(base, "_")
 }
 
 // parse reads one file.

@@ -51,7 +51,8 @@ func TestTroubleshootingCoversEachConditionAndReason(t *testing.T) {
 	for _, condition := range slices.Sorted(maps.Keys(told)) {
 		for _, reason := range told[condition] {
 			if !slices.Contains(declared[condition], reason) {
-				t.Errorf("%s: under ### %s there is a row for %s, which isn't a reason of it in api/v1", troubleshootingPage, condition, reason)
+				t.Errorf("%s: under ### %s there is a row for %s, which isn't a reason of it in api/v1",
+					troubleshootingPage, condition, reason)
 			}
 		}
 	}

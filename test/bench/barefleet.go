@@ -38,7 +38,10 @@ func barePollsCommand() *cobra.Command {
 				if err != nil {
 					return err
 				}
-				secure, err := tls.Listen("tcp", args[1], &tls.Config{Certificates: []tls.Certificate{pair}, DynamicRecordSizingDisabled: true})
+				secure, err := tls.Listen("tcp", args[1], &tls.Config{
+					Certificates:                []tls.Certificate{pair},
+					DynamicRecordSizingDisabled: true,
+				})
 				if err != nil {
 					return err
 				}

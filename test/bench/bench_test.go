@@ -32,17 +32,23 @@ func TestLoadCountsFailuresSeparately(t *testing.T) {
 func TestLoadCountsLateOperations(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		stalled := false
-		l := load{clients: make([]client, 1), duration: time.Second, rate: 10, do: func(context.Context, client, *rand.Rand) error {
-			if !stalled {
-				stalled = true
-				time.Sleep(2 * time.Second)
-			}
-			return nil
-		}}
+		l := load{
+			clients:  make([]client, 1),
+			duration: time.Second,
+			rate:     10,
+			do: func(context.Context, client, *rand.Rand) error {
+				if !stalled {
+					stalled = true
+					time.Sleep(2 * time.Second)
+				}
+				return nil
+			},
+		}
 		all, begin := newTally(), time.Now()
 		l.work(t.Context(), 0, all, begin, begin.Add(l.duration))
 		if m := all.summary(); m.Operations != 10 || m.P50 < 1_400_000 {
-			t.Errorf("%d done, half of them within %d us; want 10, of which all but the first waited for it", m.Operations, m.P50)
+			t.Errorf("%d done, half of them within %d us; want 10, of which all but the first waited for it",
+				m.Operations, m.P50)
 		}
 	})
 }

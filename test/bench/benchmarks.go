@@ -39,7 +39,13 @@ var benchmarks = []benchmark{
 	againstValue("R1-busy", "render while other prefixes are written", documentLoad{keys: 2000, busy: true}),
 	againstValue("R2", "304 for 2,000 keys", documentLoad{keys: 2000, conditional: true}),
 	againstValue("R2-20k", "304 for 20,000 keys", documentLoad{keys: 20_000, conditional: true}),
-	{id: "R3", title: "read a prefix of 200 keys", ours: documentLoad{keys: 200}.run, workersPerConn: sharedWorkers, targets: rateOf(4)},
+	{
+		id:             "R3",
+		title:          "read a prefix of 200 keys",
+		ours:           documentLoad{keys: 200}.run,
+		workersPerConn: sharedWorkers,
+		targets:        rateOf(4),
+	},
 	{
 		id: "R4", title: "last of 5,000 waiting readers", burst: true,
 		ours:     fleet{readers: 5000, keys: 2000, gzip: true}.run,
@@ -63,7 +69,8 @@ var benchmarks = []benchmark{
 	perReader("memory per watch, 15,000 over TLS", fleetOf(15_000).watch),
 	{
 		id: "F2", title: "readers on a full member of 512 MiB", burst: true, noBaseline: true,
-		ours: fleet{readers: 13_000, keys: fleetKeys, full: true}.run, cluster: clusterConfig{members: 1, secure: true, memoryLimit: "512MiB"},
+		ours:    fleet{readers: 13_000, keys: fleetKeys, full: true}.run,
+		cluster: clusterConfig{members: 1, secure: true, memoryLimit: "512MiB"},
 		targets: []target{{metric: heldReaders, bound: 12_000}},
 	},
 	againstBare("last of 5,000 readers of 200 keys", false),
@@ -74,8 +81,9 @@ var benchmarks = []benchmark{
 	},
 	{
 		id: "F4", title: "10,000 TLS readers return after a kill", burst: true, cluster: clusterConfig{secure: true},
-		ours: reconnect{fleet: fleetOf(10_000)}.run, baseline: reconnect{fleet: fleetOf(10_000), handshakeOnly: true}.run, baselineName: "handshakes",
-		targets: []target{{metric: lastReader, bound: 2}, {title: "elections meanwhile", metric: elections, bound: 0}},
+		ours: reconnect{fleet: fleetOf(10_000)}.run, baseline: reconnect{fleet: fleetOf(10_000), handshakeOnly: true}.run,
+		baselineName: "handshakes",
+		targets:      []target{{metric: lastReader, bound: 2}, {title: "elections meanwhile", metric: elections, bound: 0}},
 	},
 	{
 		id: "F5", title: "CPU for a 304", cluster: clusterConfig{members: 1},
@@ -92,14 +100,29 @@ var benchmarks = []benchmark{
 		id: "I1", title: "CPU of an idle member", ours: idle, cluster: clusterConfig{memoryLimit: "512MiB", podTiming: true},
 		targets: []target{{metric: idleCPU, bound: 1}},
 	},
-	{id: "B1", title: "import 20,000 keys", burst: true, ours: importKeys, baseline: putKeys, baselineName: "single puts", targets: rateOf(10)},
-	{id: "W1", title: "put 256 B, 1 client", ours: workload{clients: 1, size: 256, connectTo: leader, do: put}.run, targets: rateOf(1.1)},
 	{
-		id: "W2", title: "put 256 B, 256 clients", ours: workload{clients: 256, size: 256, do: put}.run, workersPerConn: sharedWorkers, long: true,
+		id:           "B1",
+		title:        "import 20,000 keys",
+		burst:        true,
+		ours:         importKeys,
+		baseline:     putKeys,
+		baselineName: "single puts",
+		targets:      rateOf(10),
+	},
+	{
+		id:      "W1",
+		title:   "put 256 B, 1 client",
+		ours:    workload{clients: 1, size: 256, connectTo: leader, do: put}.run,
+		targets: rateOf(1.1),
+	},
+	{
+		id: "W2", title: "put 256 B, 256 clients", ours: workload{clients: 256, size: 256, do: put}.run,
+		workersPerConn: sharedWorkers, long: true,
 		targets: append(rateOf(1.1), target{id: "M1", title: "resident memory under W2", metric: memory, bound: 1}),
 	},
 	{
-		id: "M2", title: "memory of 50 files with 100 versions each", burst: true, long: true, ours: edits{files: 50, size: 50_000, versions: 100}.run,
+		id: "M2", title: "memory of 50 files with 100 versions each", burst: true, long: true,
+		ours: edits{files: 50, size: 50_000, versions: 100}.run,
 		targets: []target{
 			{metric: memory, bound: 0.2},
 			{title: "the same after a restart", metric: restarted, bound: 0.2},

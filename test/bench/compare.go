@@ -49,12 +49,22 @@ func (s compareOptions) run(ctx context.Context, programs []string) error {
 	if err := raiseFileLimit(); err != nil {
 		return err
 	}
-	p := plan{rounds: s.rounds, warmUp: asDuration(s.warmUp), duration: asDuration(s.seconds), dataDir: s.dir, cli: s.cli, log: os.Stderr}
+	p := plan{
+		rounds:   s.rounds,
+		warmUp:   asDuration(s.warmUp),
+		duration: asDuration(s.seconds),
+		dataDir:  s.dir,
+		cli:      s.cli,
+		log:      os.Stderr,
+	}
 	selected, err := selectBenchmarks(s.only)
 	for _, t := range selected {
 		var builds []contender
 		for _, program := range programs {
-			builds = append(builds, contender{conclave{program: program, dataDir: s.dir, label: program, clusterConfig: t.cluster}, t.ours})
+			builds = append(builds, contender{
+				conclave{program: program, dataDir: s.dir, label: program, clusterConfig: t.cluster},
+				t.ours,
+			})
 		}
 		r, failure := p.measure(ctx, t, builds)
 		if err = errors.Join(err, failure); ctx.Err() != nil {

@@ -99,7 +99,8 @@ func (s conclave) start(ctx context.Context) (deployment, error) {
 			args = append(args, "--memory-limit", s.memoryLimit)
 		}
 		if s.podTiming {
-			args = append(args, "--election-timeout-min", "500ms", "--election-timeout-max", "1s", "--heartbeat-interval", "100ms")
+			args = append(args, "--election-timeout-min", "500ms",
+				"--election-timeout-max", "1s", "--heartbeat-interval", "100ms")
 		}
 		c.add(name, s.program, append(args, s.flags...)...)
 	}
@@ -193,7 +194,8 @@ func (d *conclaveCluster) admin(member int) *httpClient {
 func (d *conclaveCluster) raiseQuota(ctx context.Context, bytes int64) error {
 	c := newHTTPClient("http://" + d.http[0])
 	defer c.close()
-	_, err := c.do(ctx, http.MethodPut, c.base+"/v1/settings", "application/json", fmt.Appendf(nil, `{"quotaBytes":%d}`, bytes), "")
+	_, err := c.do(ctx, http.MethodPut, c.base+"/v1/settings", "application/json",
+		fmt.Appendf(nil, `{"quotaBytes":%d}`, bytes), "")
 	return err
 }
 

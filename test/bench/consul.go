@@ -51,14 +51,16 @@ func (s consul) start(ctx context.Context) (deployment, error) {
 		"agent", "-server", "-bootstrap", "-node=a", "-data-dir=" + c.dir + "/a", "-log-level=warn",
 		"-bind=127.0.0.1", "-advertise=127.0.0.1", "-client=127.0.0.1",
 		"-hcl", "disable_update_check = true\ndisable_anonymous_signature = true\nlimits { http_max_conns_per_client = 20000 }\nperformance { raft_multiplier = 1 }",
-		"-hcl", fmt.Sprintf("ports {\nhttp = %s\nserver = %s\nserf_lan = %s\nserf_wan = -1\ndns = -1\ngrpc = -1\n}", port[0], port[1], port[2]),
+		"-hcl", fmt.Sprintf("ports {\nhttp = %s\nserver = %s\nserf_lan = %s\nserf_wan = -1\ndns = -1\ngrpc = -1\n}",
+			port[0], port[1], port[2]),
 	}
 	if s.secure {
 		if err := c.secure(1); err != nil {
 			return d, err
 		}
 		_, https, _ := net.SplitHostPort(c.https[0])
-		args = append(args, "-hcl", fmt.Sprintf("ports { https = %s }\ncert_file = %q\nkey_file = %q", https, c.dir+"/tls.crt", c.dir+"/tls.key"))
+		args = append(args, "-hcl", fmt.Sprintf("ports { https = %s }\ncert_file = %q\nkey_file = %q",
+			https, c.dir+"/tls.crt", c.dir+"/tls.key"))
 	}
 	c.add("a", s.program, args...)
 	if err := c.start(); err != nil {

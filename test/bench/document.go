@@ -125,7 +125,13 @@ func runWithWrites(ctx context.Context, d deployment, readers load) (measurement
 		return measurement{}, err
 	}
 	defer closeAll(clients)
-	writers := load{clients: clients, do: put(valueOf(256), keyCount), warmUp: readers.warmUp, duration: readers.duration, rate: busyRate}
+	writers := load{
+		clients:  clients,
+		do:       put(valueOf(256), keyCount),
+		warmUp:   readers.warmUp,
+		duration: readers.duration,
+		rate:     busyRate,
+	}
 	var (
 		writing  sync.WaitGroup
 		written  measurement

@@ -57,7 +57,8 @@ func (e edits) write(ctx context.Context, c client, file int) error {
 		if err := c.put(ctx, keyName(file), text); err != nil {
 			return err
 		}
-		lines, others := bytes.SplitAfter(text, []byte("\n")), bytes.SplitAfterN(excerpt(yamlCorpus(), 1000, random), []byte("\n"), 3)
+		lines, others := bytes.SplitAfter(text, []byte("\n")),
+			bytes.SplitAfterN(excerpt(yamlCorpus(), 1000, random), []byte("\n"), 3)
 		lines[random.IntN(len(lines))] = others[1]
 		text = slices.Concat(lines...)
 	}

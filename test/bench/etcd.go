@@ -124,7 +124,9 @@ func (d *etcdCluster) dial(member int) (*clientv3.Client, error) {
 	return clientv3.New(clientv3.Config{
 		Endpoints: []string{d.endpoints[member]}, Logger: zap.NewNop(),
 		DialTimeout: 10 * time.Second, MaxCallSendMsgSize: 16 << 20,
-		DialOptions: []grpc.DialOption{grpc.WithConnectParams(grpc.ConnectParams{Backoff: again, MinConnectTimeout: 10 * time.Second})},
+		DialOptions: []grpc.DialOption{
+			grpc.WithConnectParams(grpc.ConnectParams{Backoff: again, MinConnectTimeout: 10 * time.Second}),
+		},
 	})
 }
 

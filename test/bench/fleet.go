@@ -49,7 +49,8 @@ func (d *conclaveCluster) fetch(ctx context.Context, c *httpClient, want []pair)
 
 func (d *conclaveCluster) waiting(ctx context.Context, count int) (metrics, error) {
 	now, err := d.scrape(ctx)
-	if waiting := now.sum("conclave_http_watches") - now.sum("conclave_http_requests"); err == nil && waiting != float64(count) {
+	if waiting := now.sum("conclave_http_watches") - now.sum("conclave_http_requests"); err == nil &&
+		waiting != float64(count) {
 		err = fmt.Errorf("%.0f of %d wait", waiting, count)
 	}
 	return now, err
@@ -68,7 +69,8 @@ type fleetRun struct {
 	idle int64
 }
 
-// maxConcurrentDials is how many readers connect at a time, because thousands at once can starve a cluster's heartbeats.
+// maxConcurrentDials is how many readers connect at a time, because thousands at once can starve a
+// cluster's heartbeats.
 const maxConcurrentDials = 50
 
 // open stores the document and prepares readers for a member, or for all if member is negative.
@@ -175,7 +177,8 @@ func (f fleet) run(ctx context.Context, d deployment, p plan) (m measurement, er
 	}
 	m = r.served.summary()
 	for _, one := range changes.Rounds {
-		m.Took, m.Renders, m.Compressions = m.Took+one.Last, max(m.Renders, one.Renders), max(m.Compressions, one.Compressions)
+		m.Took, m.Renders, m.Compressions =
+			m.Took+one.Last, max(m.Renders, one.Renders), max(m.Compressions, one.Compressions)
 	}
 	m.Last = medianOf(&changes, func(m measurement) time.Duration { return m.Last })
 	m.Resident = medianOf(&changes, func(m measurement) int64 { return m.Resident })

@@ -74,7 +74,9 @@ func (c *httpClient) send(request *http.Request) (*http.Response, error) {
 
 // do sends one request and reads its reply to the end. It returns the ETag; the
 // body is in c.body. Replies of 400 and above are errors.
-func (c *httpClient) do(ctx context.Context, method, url, contentType string, body []byte, etag string) (string, error) {
+func (c *httpClient) do(
+	ctx context.Context, method, url, contentType string, body []byte, etag string,
+) (string, error) {
 	c.status = 0
 	var reader io.Reader
 	if body != nil {

@@ -146,7 +146,13 @@ func (l large) write(ctx context.Context, d deployment) (measurement, error) {
 		return measurement{}, err
 	}
 	defer closeAll(clients)
-	return load{clients: clients, do: put(valueOf(256), l.keys), warmUp: l.warmUp, duration: l.duration, rate: largePuts}.run(ctx, d)
+	return load{
+		clients:  clients,
+		do:       put(valueOf(256), l.keys),
+		warmUp:   l.warmUp,
+		duration: l.duration,
+		rate:     largePuts,
+	}.run(ctx, d)
 }
 
 // writeDuringSnapshots runs the load of puts while the members write snapshots, one after another.

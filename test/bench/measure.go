@@ -23,10 +23,23 @@ func (s settings) measure(ctx context.Context) (report, error) {
 		return report{}, err
 	}
 	duration := asDuration(s.seconds)
-	p := plan{rounds: s.rounds, maxRounds: s.maxRounds, warmUp: duration / 4, duration: duration, readers: s.readers, dataDir: s.dir, cli: s.cli, log: os.Stderr}
+	p := plan{
+		rounds:    s.rounds,
+		maxRounds: s.maxRounds,
+		warmUp:    duration / 4,
+		duration:  duration,
+		readers:   s.readers,
+		dataDir:   s.dir,
+		cli:       s.cli,
+		log:       os.Stderr,
+	}
 	ours := conclave{program: s.node, dataDir: s.dir, label: "Conclave"}
 	peer := etcd{program: s.etcd, dataDir: s.dir, label: "etcd", workersPerConn: 1}
-	rep := report{machine: describeMachine(s.dir), plan: p, versions: []string{"Conclave " + ours.version(), "etcd " + peer.version()}}
+	rep := report{
+		machine:  describeMachine(s.dir),
+		plan:     p,
+		versions: []string{"Conclave " + ours.version(), "etcd " + peer.version()},
+	}
 	for _, t := range selected {
 		if _, missing := exec.LookPath(s.consul); t.consul && missing != nil {
 			skipped := t.rows(result{})[0]
@@ -73,7 +86,8 @@ func (s settings) measureFailovers(ctx context.Context, p plan, ours conclave, p
 			all[at].System = systems[at].name()
 			all[at].Longest = append(all[at].Longest, g.Longest...)
 			all[at].Acknowledged, all[at].Lost = all[at].Acknowledged+g.Acknowledged, all[at].Lost+g.Lost
-			fmt.Fprintf(p.log, "%-12s %-22s round %d: gaps %v, %d acknowledged, %d lost\n", failoverName, systems[at].name(), round+1, g.Longest, g.Acknowledged, g.Lost)
+			fmt.Fprintf(p.log, "%-12s %-22s round %d: gaps %v, %d acknowledged, %d lost\n",
+				failoverName, systems[at].name(), round+1, g.Longest, g.Acknowledged, g.Lost)
 		}
 	}
 	rep.kills = all
@@ -98,7 +112,8 @@ func (s settings) measureLarge(ctx context.Context, p plan, ours conclave, peer 
 				return fmt.Errorf("large, %s: %w", name, err)
 			}
 			all[at].System, all[at].Keys, all[at].Rounds = name, s.keys, append(all[at].Rounds, r)
-			fmt.Fprintf(p.log, "%-12s %-20s round %d: filled in %v, %d and %d MiB, start %v\n", largeName, name, round+1, r.Filling, r.Filled>>20, r.Used>>20, r.First)
+			fmt.Fprintf(p.log, "%-12s %-20s round %d: filled in %v, %d and %d MiB, start %v\n",
+				largeName, name, round+1, r.Filling, r.Filled>>20, r.Used>>20, r.First)
 		}
 	}
 	rep.large = all

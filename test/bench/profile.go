@@ -74,7 +74,8 @@ func (s profileOptions) run(ctx context.Context, names []string) error {
 		take := func(ctx context.Context, d deployment) ([]string, error) {
 			return s.take(ctx, d.(*conclaveCluster), t.id, t.ours)
 		}
-		taken, err := onCluster(ctx, conclave{program: s.node, dataDir: s.dir, label: "Conclave", clusterConfig: t.cluster}, take)
+		taken, err := onCluster(ctx,
+			conclave{program: s.node, dataDir: s.dir, label: "Conclave", clusterConfig: t.cluster}, take)
 		if err != nil {
 			return fmt.Errorf("%s: %w", t.id, err)
 		}

@@ -144,7 +144,8 @@ func describeMachine(dir string) string {
 	if unix.Uname(&system) == nil {
 		kernel, _, _ = strings.Cut(unix.ByteSliceToString(system.Release[:]), "-")
 	}
-	return fmt.Sprintf("%d cores of %s, Linux %s, data on %s, %s", runtime.NumCPU(), model, kernel, fileSystem(dir), runtime.Version())
+	return fmt.Sprintf("%d cores of %s, Linux %s, data on %s, %s",
+		runtime.NumCPU(), model, kernel, fileSystem(dir), runtime.Version())
 }
 
 // fileSystem returns the type of the file system that holds dir, which must be absolute.

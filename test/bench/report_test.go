@@ -29,7 +29,11 @@ func TestTargetsCompareMediansWithTheBetterMode(t *testing.T) {
 	if err != nil || len(selected) != 1 {
 		t.Fatal(selected, err)
 	}
-	r := result{Series: []series{seriesOf("Conclave", 200, 6000, 5, 7000), seriesOf("etcd", 100, 1, 1, 9000), seriesOf("shared", 400, 2000)}}
+	r := result{
+		Series: []series{
+			seriesOf("Conclave", 200, 6000, 5, 7000), seriesOf("etcd", 100, 1, 1, 9000), seriesOf("shared", 400, 2000),
+		},
+	}
 	want := func(text string) {
 		t.Helper()
 		if got := (report{rows: selected[0].rows(r)}).String(); !strings.Contains(got, text) {
@@ -77,7 +81,15 @@ func TestFleetTargets(t *testing.T) {
 
 func TestF3IsSkippedWithoutConsul(t *testing.T) {
 	missing := filepath.Join(t.TempDir(), "missing")
-	rep, err := settings{rounds: 1, seconds: 1, only: []string{"F3-consul"}, dir: t.TempDir(), node: missing, etcd: missing, consul: missing}.measure(t.Context())
+	rep, err := settings{
+		rounds:  1,
+		seconds: 1,
+		only:    []string{"F3-consul"},
+		dir:     t.TempDir(),
+		node:    missing,
+		etcd:    missing,
+		consul:  missing,
+	}.measure(t.Context())
 	if err != nil || strings.Count(rep.String(), "| Consul is not installed | skipped | none | - |") != 1 {
 		t.Errorf("got %v and:\n%s", err, rep)
 	}
@@ -107,7 +119,9 @@ func TestOnlyRefusesAnUnknownName(t *testing.T) {
 
 func TestARunContinuesAfterAFailedWorkload(t *testing.T) {
 	missing := filepath.Join(t.TempDir(), "missing")
-	rep, err := settings{rounds: 1, seconds: 1, only: []string{"R3", "W1"}, dir: t.TempDir(), node: missing, etcd: missing}.measure(t.Context())
+	rep, err := settings{
+		rounds: 1, seconds: 1, only: []string{"R3", "W1"}, dir: t.TempDir(), node: missing, etcd: missing,
+	}.measure(t.Context())
 	if !errors.Is(err, os.ErrNotExist) || len(rep.rows) != 2 || !math.IsNaN(rep.rows[1].value) || rep.rows[1].met() {
 		t.Errorf("got %+v, %v; want two unmeasured rows", rep.rows, err)
 	}
@@ -120,7 +134,9 @@ func TestWrongRepliesFail(t *testing.T) {
 			io.WriteString(w, "{}")
 		}))
 		c, doc := newHTTPClient(server.URL), document{path: renderPath, etag: `"1"`, body: []byte("[]")}
-		for i, do := range []operation{get(true)(doc.body, 1), documentLoad{}.read(doc), documentLoad{conditional: true}.read(doc)} {
+		for i, do := range []operation{
+			get(true)(doc.body, 1), documentLoad{}.read(doc), documentLoad{conditional: true}.read(doc),
+		} {
 			if do(t.Context(), c, rand.New(rand.NewPCG(1, 1))) == nil {
 				t.Errorf("status %d: operation %d succeeded", status, i)
 			}
@@ -140,11 +156,13 @@ func TestSaveReplacesOnlyTheMarkedText(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "page.md")
 	rows := benchmarks[0].rows(result{Series: []series{seriesOf("Conclave", 1, 9), seriesOf(oneValue, 1, 10)}})
 	rep := report{rows: append(rows, benchmarks[1].rows(result{})...)}
-	if err := errors.Join(err, os.WriteFile(path, []byte(before+beginMarker+endMarker+after), 0o600), rep.save(path), rep.save(path)); err != nil {
+	if err := errors.Join(err, os.WriteFile(path, []byte(before+beginMarker+endMarker+after), 0o600),
+		rep.save(path), rep.save(path)); err != nil {
 		t.Fatal(err)
 	}
 	raw, err := os.ReadFile(path)
-	if page := string(raw); err != nil || !strings.HasPrefix(page, before) || !strings.HasSuffix(page, after) || strings.Count(page, "| 9/s | one value: 10/s | 0.90× |\n") != 1 {
+	if page := string(raw); err != nil || !strings.HasPrefix(page, before) || !strings.HasSuffix(page, after) ||
+		strings.Count(page, "| 9/s | one value: 10/s | 0.90× |\n") != 1 {
 		t.Errorf("got %v and:\n%s", err, page)
 	}
 }

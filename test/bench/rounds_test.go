@@ -24,7 +24,9 @@ func TestNoisyResultsGetMoreRounds(t *testing.T) {
 		{"no further rounds allowed", wild, wild, 0, time.Second, 3},
 	} {
 		after := func(rounds int) result {
-			return result{Series: []series{seriesOf("Conclave", 0, c.ours[:rounds]...), seriesOf("etcd", 0, c.theirs[:rounds]...)}}
+			return result{
+				Series: []series{seriesOf("Conclave", 0, c.ours[:rounds]...), seriesOf("etcd", 0, c.theirs[:rounds]...)},
+			}
 		}
 		p := plan{rounds: 3, maxRounds: c.maxRounds}
 		rounds := 0

@@ -75,7 +75,9 @@ func (p plan) measure(ctx context.Context, t benchmark, all []contender) (result
 		for turn := range all {
 			at := (round + turn) % len(all)
 			ctx, cancel := context.WithTimeout(ctx, p.warmUp+p.duration+roundGrace)
-			m, err := onCluster(ctx, all[at].system, func(ctx context.Context, d deployment) (measurement, error) { return all[at].work(ctx, d, p) })
+			m, err := onCluster(ctx, all[at].system, func(ctx context.Context, d deployment) (measurement, error) {
+				return all[at].work(ctx, d, p)
+			})
 			err = cmp.Or(err, ctx.Err())
 			cancel()
 			if err != nil {
@@ -93,7 +95,9 @@ func (p plan) measure(ctx context.Context, t benchmark, all []contender) (result
 }
 
 // onCluster starts a new cluster of a system, calls do with it, and removes the cluster.
-func onCluster[T any, F ~func(context.Context, deployment) (T, error)](ctx context.Context, s system, do F) (got T, err error) {
+func onCluster[T any, F ~func(context.Context, deployment) (T, error)](
+	ctx context.Context, s system, do F,
+) (got T, err error) {
 	d, err := s.start(ctx)
 	if d != nil {
 		defer func() {

@@ -32,7 +32,8 @@ func sample(keys int) []pair {
 		name := fmt.Sprintf("%s-%s-%d", word(), word(), len(all)/10)
 		for _, p := range []pair{
 			{"clientID", hex()},
-			{"database", fmt.Sprintf("postgres://%s@db-%d.example.com:5432/%s?sslmode=verify-full", name, random.IntN(40), word())},
+			{"database", fmt.Sprintf("postgres://%s@db-%d.example.com:5432/%s?sslmode=verify-full",
+				name, random.IntN(40), word())},
 			{"description", fmt.Sprintf("Sends %s and %s events to the %s service", word(), word(), word())},
 			{"enabled", fmt.Sprint(random.IntN(4) > 0)},
 			{"features", word() + "," + word() + "," + word()},

@@ -42,15 +42,23 @@ var runCredentials = sync.OnceValues(func() (*credentials, error) {
 	if err := errors.Join(errSigner, errKey); err != nil {
 		return nil, err
 	}
-	template := &x509.Certificate{IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)}, NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(24 * time.Hour)}
+	template := &x509.Certificate{
+		IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)},
+		NotBefore:   time.Now().Add(-time.Hour),
+		NotAfter:    time.Now().Add(24 * time.Hour),
+	}
 	certificate, errCertificate := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
 	private, errKey := x509.MarshalPKCS8PrivateKey(key)
-	c := &credentials{signer: signer, client: &tls.Config{MinVersion: tls.VersionTLS13, RootCAs: x509.NewCertPool()}, files: map[string][]byte{
-		"tls.crt": pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: certificate}),
-		"tls.key": pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: private}),
-		"identity.json": fmt.Appendf(nil, `{"audience":%q,"issuers":[{"name":%q}],"keys":[{"kty":"RSA","kid":"bench","alg":"RS256","use":"sig","n":%q,"e":"AQAB"}]}`,
-			audience, issuer, base64URL(signer.N.Bytes())),
-	}}
+	c := &credentials{
+		signer: signer,
+		client: &tls.Config{MinVersion: tls.VersionTLS13, RootCAs: x509.NewCertPool()},
+		files: map[string][]byte{
+			"tls.crt": pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: certificate}),
+			"tls.key": pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: private}),
+			"identity.json": fmt.Appendf(nil, `{"audience":%q,"issuers":[{"name":%q}],"keys":[{"kty":"RSA","kid":"bench","alg":"RS256","use":"sig","n":%q,"e":"AQAB"}]}`,
+				audience, issuer, base64URL(signer.N.Bytes())),
+		},
+	}
 	c.client.RootCAs.AppendCertsFromPEM(c.files["tls.crt"])
 	return c, errors.Join(errCertificate, errKey)
 })

@@ -79,7 +79,8 @@ func soakCommand() *cobra.Command {
 	flags := c.Flags()
 	flags.StringVar(&s.node, "node", "", "the node program (required)")
 	flags.StringVar(&s.dir, "dir", "", "directory for all data, on the disk to be measured (required)")
-	flags.DurationVar(&s.duration, "long", 15*time.Minute, "duration of a run, excluding the measurements of peak throughput")
+	flags.DurationVar(&s.duration, "long", 15*time.Minute,
+		"duration of a run, excluding the measurements of peak throughput")
 	flags.IntVar(&s.runs, "runs", 3, "how many times, each with a new cluster")
 	flags.StringVar(&s.document, "write", "", "file to write the tables to, instead of printing them")
 	for _, name := range []string{"node", "dir"} {
@@ -176,7 +177,9 @@ func (l load) throughput(ctx context.Context, d deployment, duration time.Durati
 
 // runWindow runs one window and appends its results. Each cycle measures the current peak throughput, and then
 // runs at soakShare of it.
-func (s *soak) runWindow(ctx context.Context, p plan, d *conclaveCluster, l load, machine *speedProbe, windowLength time.Duration) error {
+func (s *soak) runWindow(
+	ctx context.Context, p plan, d *conclaveCluster, l load, machine *speedProbe, windowLength time.Duration,
+) error {
 	before, err := stolenTime()
 	if err != nil {
 		return err
@@ -214,7 +217,8 @@ func (s *soak) runWindow(ctx context.Context, p plan, d *conclaveCluster, l load
 	w.Pace.Sort = w.Pace.Sort.Truncate(time.Microsecond) // Compare at the precision that the table shows.
 	s.Windows = append(s.Windows, w)
 	fmt.Fprintf(p.log, "%-12s %8.0f of %8.0f /s  p50 %6d us  p99 %7d us  of a second %6d us  %d MiB  term %d  sort %v  longest sync %v  stolen %v\n",
-		"soak", float64(w.Operations)/w.Took.Seconds(), w.Peak, w.P50, w.P99, w.SecondP99, w.Resident>>20, w.Term, w.Pace.Sort, w.Pace.Sync, w.Stolen)
+		"soak", float64(w.Operations)/w.Took.Seconds(), w.Peak, w.P50, w.P99, w.SecondP99,
+		w.Resident>>20, w.Term, w.Pace.Sort, w.Pace.Sync, w.Stolen)
 	return nil
 }
 
@@ -331,7 +335,8 @@ func (all soaks) document(machine, version string) string {
 		"due, and each that was due counts, however late it was done.\n\n"+
 		"The machine does more in one moment than in another. So before every %v the clients write and read as fast as they can\n"+
 		"for %v, which is the peak, and then ask for %.0f %% of that. History is full. Runs, each with a new cluster: %d.\n\n"+
-		"Machine: %s. Version: %s.\n", 100*soakShare, soakClients, soakCycle, (soakCycle / soakPeakDivisor).Round(time.Millisecond), 100*soakShare, len(all), machine, version)
+		"Machine: %s. Version: %s.\n", 100*soakShare, soakClients, soakCycle,
+		(soakCycle / soakPeakDivisor).Round(time.Millisecond), 100*soakShare, len(all), machine, version)
 	writeGoals(&b, all.checkGoals())
 	b.WriteString("\nOf a third of the time the median of its minutes counts. Memory, p99 and peak are the medians of the runs, the requests\n" +
 		"carried out those of the worst, the elections those of all:\n\n" +
@@ -342,7 +347,8 @@ func (all soaks) document(machine, version string) string {
 	}
 	b.WriteString("\nThe p99 of a second is the median of those of all seconds, which a short stall hardly changes. In the tables of the runs, the\n" +
 		"last three columns tell how fast the machine was beside the servers: the median\n" +
-		fmt.Sprintf("of the processor time that it took to sort %d numbers, the longest that a write of 256 B and fdatasync took, and the\n", speedProbeNumbers) +
+		fmt.Sprintf("of the processor time that it took to sort %d numbers, the longest that a write of 256 B and fdatasync took, and the\n",
+			speedProbeNumbers) +
 		"processor time, of all cores, that the machine's host kept from it.\n")
 	for i, s := range all {
 		fmt.Fprintf(&b, "\n## Run %d, minute by minute\n\n", i+1)

@@ -18,12 +18,24 @@ type goalResult struct {
 
 // atMost compares a value with an upper bound.
 func atMost(id, what string, value, bound float64, unit string) goalResult {
-	return goalResult{ID: id, What: what, Goal: fmt.Sprintf("at most %.4g%s", bound, unit), Figure: fmt.Sprintf("%.2f%s", value, unit), Met: value <= bound}
+	return goalResult{
+		ID:     id,
+		What:   what,
+		Goal:   fmt.Sprintf("at most %.4g%s", bound, unit),
+		Figure: fmt.Sprintf("%.2f%s", value, unit),
+		Met:    value <= bound,
+	}
 }
 
 // atLeast compares a value with a lower bound.
 func atLeast(id, what string, value, bound float64, unit string) goalResult {
-	return goalResult{ID: id, What: what, Goal: fmt.Sprintf("at least %.4g%s", bound, unit), Figure: fmt.Sprintf("%.2f%s", value, unit), Met: value >= bound}
+	return goalResult{
+		ID:     id,
+		What:   what,
+		Goal:   fmt.Sprintf("at least %.4g%s", bound, unit),
+		Figure: fmt.Sprintf("%.2f%s", value, unit),
+		Met:    value >= bound,
+	}
 }
 
 // checkGoals checks that the soaks served their load, with flat memory and latency and without elections. The

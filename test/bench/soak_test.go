@@ -34,7 +34,9 @@ func TestSoakGoalsUseMedianRun(t *testing.T) {
 	soakWith := func(last int64) *soak {
 		s := &soak{Term: 1}
 		for _, p99 := range []int64{100, 100, last} {
-			s.Windows = append(s.Windows, window{Peak: 10, Rate: 10, Took: time.Minute, Operations: 600, Resident: 100, P99: p99, Term: 1})
+			s.Windows = append(s.Windows, window{
+				Peak: 10, Rate: 10, Took: time.Minute, Operations: 600, Resident: 100, P99: p99, Term: 1,
+			})
 		}
 		return s
 	}

@@ -35,9 +35,14 @@ var (
 	elections    = metric{of: func(m measurement) float64 { return m.Elections }, count: true}
 	cpuPerRead   = metric{of: func(m measurement) float64 { return m.cpuPerThousand() * 1e6 }, unit: " ns"}
 	idleCPU      = metric{of: measurement.millicoresPerMember, unit: " m"}
-	heldReaders  = metric{of: func(m measurement) float64 { return float64(m.Readers) }, absolute: true, higherIsBetter: true}
+	heldReaders  = metric{
+		of:             func(m measurement) float64 { return float64(m.Readers) },
+		absolute:       true,
+		higherIsBetter: true,
+	}
 	readerMemory = metric{
-		of: func(m measurement) float64 { return float64(max(0, m.Resident-m.Idle)) / 1024 / float64(m.Readers) }, unit: " KiB", absolute: true,
+		of:   func(m measurement) float64 { return float64(max(0, m.Resident-m.Idle)) / 1024 / float64(m.Readers) },
+		unit: " KiB", absolute: true,
 	}
 	restartPeak = metric{
 		of: func(m measurement) float64 { return float64(m.RestartPeak) / (1 << 20) }, unit: " MiB",
@@ -117,7 +122,9 @@ func (r *row) fill(all []series) {
 func (r row) unbounded() bool { return r.bound == 0 && !r.count }
 
 func (r row) met() bool {
-	return len(r.failures) == 0 && (r.value == r.bound || (!r.count && ((r.higherIsBetter && r.value > r.bound) || (!r.higherIsBetter && r.value < r.bound))))
+	return len(r.failures) == 0 &&
+		(r.value == r.bound ||
+			(!r.count && ((r.higherIsBetter && r.value > r.bound) || (!r.higherIsBetter && r.value < r.bound))))
 }
 
 // texts formats the result and the target.
@@ -175,7 +182,8 @@ func writeResults(b *strings.Builder, rows []row) {
 		if r.ours != "" && r.theirs == "" {
 			ratio = ""
 		}
-		fmt.Fprintf(b, "| %s | %s | %s | %s | %s |\n", r.id, r.title, r.ours, r.theirs, strings.Join(append([]string{ratio}, r.failures...), ", "))
+		fmt.Fprintf(b, "| %s | %s | %s | %s | %s |\n",
+			r.id, r.title, r.ours, r.theirs, strings.Join(append([]string{ratio}, r.failures...), ", "))
 	}
 }
 

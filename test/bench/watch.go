@@ -69,7 +69,8 @@ func (l watchLoad) open(ctx context.Context, clients []client, received *deliver
 			watching.Go(func() {
 				var once sync.Once
 				report := func(err error) { once.Do(func() { opened <- err }) }
-				err := errors.Join(errors.New("a watch ended"), c.watch(ctx, "w/", func() { report(nil) }, received.receiver(l.size)))
+				err := errors.Join(errors.New("a watch ended"),
+					c.watch(ctx, "w/", func() { report(nil) }, received.receiver(l.size)))
 				if report(err); ctx.Err() == nil {
 					received.fail(err)
 				}

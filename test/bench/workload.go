@@ -77,5 +77,11 @@ func (w workload) run(ctx context.Context, d deployment, p plan) (m measurement,
 		return m, err
 	}
 	defer closeAll(clients)
-	return load{clients: clients, do: w.do(valueOf(w.size), keyCount), warmUp: p.warmUp, duration: p.duration, onWarm: p.onWarm}.run(ctx, d)
+	return load{
+		clients:  clients,
+		do:       w.do(valueOf(w.size), keyCount),
+		warmUp:   p.warmUp,
+		duration: p.duration,
+		onWarm:   p.onWarm,
+	}.run(ctx, d)
 }

@@ -57,7 +57,8 @@ func TestReleasedContextsStillReachTheirCluster(t *testing.T) {
 		writeFile(t, filepath.Join(home, file), saved)
 		writeFile(t, filepath.Join(home, "token"), adminToken)
 
-		if listed := asUser(t, home, "context", "list"); !strings.Contains(listed, n.client) || !strings.Contains(listed, "*") {
+		if listed := asUser(t, home, "context", "list"); !strings.Contains(listed, n.client) ||
+			!strings.Contains(listed, "*") {
 			t.Fatalf("no current context names %s:\n%s", n.client, listed)
 		}
 		if got := asUser(t, home, "get", "pay", "db"); strings.TrimSpace(got) != "guarded" {

@@ -24,7 +24,8 @@ func TestACopyStaysOutOfAClusterOfTheRelease(t *testing.T) {
 		ops = freeAddresses(t)
 	}
 	start := func(i int, path, name, dir string) (stop func() (log string)) {
-		cmd := exec.Command(path, "--name", name, "--data-dir", filepath.Join(base, dir), "--http", "127.0.0.1:0", "--ops", ops[i],
+		cmd := exec.Command(path, "--name", name, "--data-dir", filepath.Join(base, dir),
+			"--http", "127.0.0.1:0", "--ops", ops[i],
 			"--peer", peers[i], "--address", peers[i], "--initial-peers", fmt.Sprintf("a=%s,b=%s", peers[0], peers[1]))
 		var log strings.Builder
 		cmd.Stderr = &log

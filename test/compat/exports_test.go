@@ -21,7 +21,8 @@ func recordExports(t *testing.T, dir string) {
 	pkg := filepath.Join(root, "internal", "controller", "configexport")
 	overlay := filepath.Join(t.TempDir(), "overlay.json")
 	writeFile(t, overlay, compact(document{"Replace": document{filepath.Join(pkg, "recorder_test.go"): recorder}}))
-	cmd := exec.CommandContext(t.Context(), "go", "test", "-overlay", overlay, "-vet=off", "-count=1", "-run", "^TestRecordStatuses$")
+	cmd := exec.CommandContext(t.Context(), "go", "test", "-overlay", overlay,
+		"-vet=off", "-count=1", "-run", "^TestRecordStatuses$")
 	cmd.Dir = pkg
 	cmd.Env = append(cmd.Environ(), "RECORD_INTO="+dir)
 	if out, err := cmd.CombinedOutput(); err != nil {

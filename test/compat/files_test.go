@@ -47,7 +47,8 @@ func (n *node) expectRecordedReads(dir string, atLeast int) {
 // addCharset corrects a recorded render as env, which named no charset up to 0.4.0.
 // Its bytes and its ETag must stay as they were recorded.
 func addCharset(recorded exchange) {
-	isEnv := strings.HasPrefix(recorded.Request.Path, "/v1/render/") && strings.Contains(recorded.Request.Path, "format=env")
+	isEnv := strings.HasPrefix(recorded.Request.Path, "/v1/render/") &&
+		strings.Contains(recorded.Request.Path, "format=env")
 	if isEnv && recorded.Answer.Header["Content-Type"] == "text/plain" && utf8.Valid(recorded.Answer.Bytes) {
 		recorded.Answer.Header["Content-Type"] = "text/plain; charset=utf-8"
 	}
@@ -83,13 +84,15 @@ func TestReleasedBackupsRestoreWhole(t *testing.T) {
 
 // agentUses are the arguments of agents whose program prints what it was given.
 var agentUses = map[string][]string{
-	"file":      {"--prefix", "base/", "--overlay", "prod/", "--format", "yaml", "--to", "app.yaml", "--", "cat", "app.yaml"},
+	"file": {"--prefix", "base/", "--overlay", "prod/", "--format",
+		"yaml", "--to", "app.yaml", "--", "cat", "app.yaml"},
 	"variables": {"--prefix", "base/", "--names", "keep", "--", "printenv", "db_host", "db_pool"},
 }
 
 // level5AgentUses are the uses that 0.3.0 added. Older fixtures lack them.
 var level5AgentUses = map[string][]string{
-	"key":     {"--prefix", "files/", "--key", "app.yaml", "--profile", "prod", "--format", "env", "--names", "keep", "--separator", "__", "--", "printenv", "db__pool"},
+	"key": {"--prefix", "files/", "--key", "app.yaml", "--profile", "prod", "--format", "env",
+		"--names", "keep", "--separator", "__", "--", "printenv", "db__pool"},
 	"tree":    {"--prefix", "files/", "--to-dir", "conf", "--", "cat", "conf/app.yaml"},
 	"channel": {"--prefix", "base/", "--channel", "live", "--to", "app.json", "--", "cat", "app.json"},
 }
@@ -99,7 +102,8 @@ func runAgent(t *testing.T, dir, endpoint, wait string, use []string) string {
 	t.Helper()
 	var log strings.Builder
 	cmd := exec.CommandContext(t.Context(), program(t, "conclave"),
-		append([]string{"agent", "pay", "--endpoint", endpoint, "--wait", wait, "--copy", filepath.Join(dir, "copies")}, use...)...)
+		append([]string{"agent", "pay", "--endpoint", endpoint, "--wait", wait, "--copy", filepath.Join(dir, "copies")},
+			use...)...)
 	cmd.Dir, cmd.Env, cmd.Stderr = t.TempDir(), []string{"PATH=" + os.Getenv("PATH")}, &log
 	out, err := cmd.Output()
 	if err != nil || len(out) == 0 {
@@ -119,7 +123,8 @@ func TestTheAgentStartsFromReleasedCopies(t *testing.T) {
 		uses := maps.Clone(agentUses)
 		maps.Copy(uses, level5AgentUses)
 		s := &scenario{node: n}
-		s.write(201, "PUT", "/v1/kv/pay/files/app.yaml", "db: {pool: 8}\n---\nspring.profiles: prod\ndb: {pool: 32}\n", "Content-Type", "application/yaml")
+		s.write(201, "PUT", "/v1/kv/pay/files/app.yaml", "db: {pool: 8}\n---\nspring.profiles: prod\ndb: {pool: 32}\n",
+			"Content-Type", "application/yaml")
 		s.channel("pay", "live", `{"prefix":"base/"}`, `{"action":"start"}`)
 		for name, use := range uses {
 			writeFile(t, filepath.Join(dir, name+".txt"), runAgent(t, dir, n.client, "10s", use))
@@ -130,7 +135,8 @@ func TestTheAgentStartsFromReleasedCopies(t *testing.T) {
 			maps.Copy(uses, level5AgentUses)
 		}
 		for name, use := range uses {
-			if got, want := runAgent(t, dir, "http://"+freeAddresses(t)[0], "200ms", use), readFile(t, dir, name+".txt"); got != want {
+			if got, want := runAgent(t, dir, "http://"+freeAddresses(t)[0], "200ms", use),
+				readFile(t, dir, name+".txt"); got != want {
 				t.Errorf("%s: the program got %q, want %q", name, got, want)
 			}
 		}

@@ -54,7 +54,9 @@ func freeAddresses(t *testing.T) (found []string) {
 // startNode starts a node on a data directory and waits until it is ready.
 func startNode(t *testing.T, dir string, flags ...string) *node {
 	t.Helper()
-	return startNodeWith(t, program(t, "node"), dir, func(peer string) []string { return append(singleMemberFlags(peer), flags...) })
+	return startNodeWith(t, program(t, "node"), dir, func(peer string) []string {
+		return append(singleMemberFlags(peer), flags...)
+	})
 }
 
 // singleMemberFlags returns the flags that form a cluster of one member.
@@ -145,12 +147,15 @@ func (n *node) send(base string, r request) stableResponse {
 	body, err := io.ReadAll(reply.Body)
 	check(n.t, err)
 	a := stableResponse{Status: reply.StatusCode, Header: headers{}}
-	for _, name := range []string{"Allow", "Conclave-Author", "Conclave-Revision", "Conclave-Sensitive", "Content-Type", "ETag"} {
+	for _, name := range []string{
+		"Allow", "Conclave-Author", "Conclave-Revision", "Conclave-Sensitive", "Content-Type", "ETag",
+	} {
 		if value := reply.Header.Get(name); value != "" {
 			a.Header[name] = value
 		}
 	}
-	verbatim := a.Status == http.StatusOK && (strings.HasPrefix(r.Path, "/v1/kv/") || strings.HasPrefix(r.Path, "/v1/render/"))
+	verbatim := a.Status == http.StatusOK &&
+		(strings.HasPrefix(r.Path, "/v1/kv/") || strings.HasPrefix(r.Path, "/v1/render/"))
 	if verbatim || json.Unmarshal(body, &a.Document) != nil {
 		a.Bytes = body
 	}

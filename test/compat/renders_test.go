@@ -85,15 +85,19 @@ const (
 var renderedValues = [][3]string{
 	{"text/url", textType, "postgres://db?a=1&b=<2>"}, {"text/empty", textType, ""}, {"text/yes", textType, "yes"},
 	{"text/octal", textType, "0755"}, {"text/db/pool-size", textType, "8"}, {"text/grüße", textType, "你好 \U0001F600"},
-	{"ascii/url", textType, "postgres://db"}, {"ascii/Mixed.Case", textType, " padded "}, {"ascii/a/b/c", textType, "x=y:z#!"},
-	{"quotes/single", textType, "it's"}, {"quotes/double", textType, `say "hi"`}, {"quotes/shell", textType, "$HOME `id` \\n ${A:b}"},
+	{"ascii/url", textType, "postgres://db"}, {"ascii/Mixed.Case", textType, " padded "},
+	{"ascii/a/b/c", textType, "x=y:z#!"},
+	{"quotes/single", textType, "it's"}, {"quotes/double", textType, `say "hi"`},
+	{"quotes/shell", textType, "$HOME `id` \\n ${A:b}"},
 	{"lines/lf", textType, "one\ntwo\n"}, {"crlf/a", textType, "one\r\ntwo\r\n"}, {"bom/a", textType, "\ufeffx"},
 	{"latin1/a", textType + "; charset=iso-8859-1", "plain"}, {"binary/store.p12", "application/octet-stream", binaryMark},
 	{"json/app.json", jsonType, `{"z":1,"a":{"y":[1,{"k":null}],"b":{}},"t":true,"s":"\u2028"}`},
-	{"numbers/big", jsonType, "12345678901234567890123"}, {"numbers/float", jsonType, "1.50e+3"}, {"numbers/null", jsonType, "null"},
+	{"numbers/big", jsonType, "12345678901234567890123"}, {"numbers/float", jsonType, "1.50e+3"},
+	{"numbers/null", jsonType, "null"},
 	{"yaml/app.yaml", yamlType, "# note\nz: 0755\nbase: &b {on: yes, t: 2001-01-01}\nuse:\n  <<: *b\n  80: http\nlist: [b, a]\ntext: |\n  x\n  y\n"},
 	{"documents/app.yaml", yamlType, "a: 1\n---\na: 2\n"}, {"comments/app.json", jsonType, "{\"a\": 1} // note"},
-	{"files/app.properties", textType, "a.b=1\n"}, {"files/app.toml", textType, "a = 1\n"}, {"files/.env", textType, "A=1\n"},
+	{"files/app.properties", textType, "a.b=1\n"}, {"files/app.toml", textType, "a = 1\n"},
+	{"files/.env", textType, "A=1\n"},
 	{"names/hosts[0]", textType, "a"}, {"names/1st", textType, "b"}, {"names/with space", textType, "c"},
 	{"loader/GLIBC_TUNABLES", textType, "a"}, {"loader/GCONV_PATH", textType, "b"},
 	{"base/db", jsonType, `{"host":"dev","pool":8,"hosts":["a","b"],"old":1}`}, {"base/log/level", textType, "debug"},
@@ -106,7 +110,8 @@ var renderedValues = [][3]string{
 // renderScenario returns writes, and reads of them in every format.
 func renderScenario() (writes, reads []request) {
 	put := func(key, mediaType, value string) {
-		writes = append(writes, request{"PUT", "/v1/kv/pay/" + (&url.URL{Path: key}).EscapedPath(), headers{"Content-Type": mediaType}, value})
+		writes = append(writes,
+			request{"PUT", "/v1/kv/pay/" + (&url.URL{Path: key}).EscapedPath(), headers{"Content-Type": mediaType}, value})
 	}
 	scopes := []string{"prefix=large/", "prefix=none/", "prefix=base/&release=v1", "prefix=base/&overlay=prod/",
 		"prefix=base/&overlay=prod/&overlay=eu/", "prefix=base/&overlay=none/", "prefix=ascii", ""}
@@ -122,17 +127,22 @@ func renderScenario() (writes, reads []request) {
 	}
 	writes = append(writes, request{"PUT", "/v1/releases/pay/v1", nil, `{}`})
 	for _, scope := range scopes {
-		for _, format := range []string{"json", "yaml", "properties", "env", "dotenv", "env-file", "env&names=keep", "dotenv&names=keep", "env-file&names=keep"} {
+		for _, format := range []string{
+			"json", "yaml", "properties", "env", "dotenv", "env-file", "env&names=keep",
+			"dotenv&names=keep", "env-file&names=keep",
+		} {
 			path := "/v1/render/pay?format=" + format + strings.TrimSuffix("&"+scope, "&")
 			// Without the header, Go's client asks for gzip and decompresses the reply.
-			reads = append(reads, request{"GET", path, headers{"Accept-Encoding": "identity"}, ""}, request{"GET", path, nil, ""})
+			reads = append(reads, request{"GET", path, headers{"Accept-Encoding": "identity"}, ""},
+				request{"GET", path, nil, ""})
 		}
 	}
 	for _, file := range renderedFiles {
 		put(file[0], textType, file[1])
 	}
 	for _, scope := range fileScopes {
-		for _, format := range []string{"", "&format=json", "&format=yaml", "&format=toml", "&format=properties", "&format=env", "&format=dotenv",
+		for _, format := range []string{"", "&format=json", "&format=yaml", "&format=toml",
+			"&format=properties", "&format=env", "&format=dotenv",
 			"&format=env-file&names=keep&separator=__", "&format=tree"} {
 			reads = append(reads, request{"GET", "/v1/render/pay?" + scope + format, headers{"Accept-Encoding": "identity"}, ""})
 		}
@@ -144,9 +154,11 @@ func renderScenario() (writes, reads []request) {
 var renderedFiles = [][2]string{
 	{"one/app.yaml", "# note\ndb: &db {host: dev, max-idle: 2, mode: 0755}\ncopy: *db\nhosts: [a, b]\nold: 1\nflag: true\n"},
 	{"two/app.yaml", "db:\n  host: prod # why\nhosts: [c]\nold: null\n"},
-	{"one/app.json", "{\"Db\": {\"Host\": \"dev\", \"Pool\": 8}, \"Hosts\": [\"a\"]} // note"}, {"two/app.json", `{"Db": {"Pool": 32}, "New": {}}`},
+	{"one/app.json", "{\"Db\": {\"Host\": \"dev\", \"Pool\": 8}, \"Hosts\": [\"a\"]} // note"},
+	{"two/app.json", `{"Db": {"Pool": 32}, "New": {}}`},
 	{"one/app.toml", "title = 'x'\n[db]\nhost = 'dev'\nsince = 2001-01-01\n"}, {"two/app.toml", "db.host = 'prod'\n"},
-	{"one/app.properties", "db.host=dev\nhosts[0]=a\nname=gr\\u00fc\n"}, {"two/app.properties", "db.host : prod\r\ndb.pool 32\r\n"},
+	{"one/app.properties", "db.host=dev\nhosts[0]=a\nname=gr\\u00fc\n"},
+	{"two/app.properties", "db.host : prod\r\ndb.pool 32\r\n"},
 	{"one/.env", "DB_HOST=dev\nexport NAME='a b'\n"}, {"two/.env", "DB_HOST=\"prod\"\nFLAG=false\n"},
 	{"one/spring.yaml", "db: {pool: 8}\n---\nspring.config.activate.on-profile: prod & !eu\ndb: {pool: 32}\n"},
 	{"one/spring.properties", "pool=8\n#---\nspring.config.activate.on-profile=prod\npool=32\n"},
@@ -154,10 +166,14 @@ var renderedFiles = [][2]string{
 }
 
 var fileScopes = []string{
-	"prefix=one/&key=app.yaml", "prefix=one/&key=app.json", "prefix=one/&key=app.toml", "prefix=one/&key=app.properties", "prefix=one/&key=.env",
-	"prefix=one/&overlay=two/&key=app.yaml", "prefix=one/&overlay=two/&key=app.json", "prefix=one/&overlay=two/&key=app.toml",
-	"prefix=one/&overlay=two/&key=app.properties", "prefix=one/&overlay=two/&key=.env", "prefix=one/&overlay=two/&key=nginx.conf",
+	"prefix=one/&key=app.yaml", "prefix=one/&key=app.json", "prefix=one/&key=app.toml",
+	"prefix=one/&key=app.properties", "prefix=one/&key=.env",
+	"prefix=one/&overlay=two/&key=app.yaml", "prefix=one/&overlay=two/&key=app.json",
+	"prefix=one/&overlay=two/&key=app.toml",
+	"prefix=one/&overlay=two/&key=app.properties", "prefix=one/&overlay=two/&key=.env",
+	"prefix=one/&overlay=two/&key=nginx.conf",
 	"prefix=one/&overlay=two/&key=app.yaml&key=app.properties", "prefix=one/&overlay=two/&key=app.yaml&key=.env",
-	"prefix=one/&key=spring.yaml&profile=prod", "prefix=one/&key=spring.yaml&profile=prod,eu", "prefix=one/&key=spring.properties&profile=prod",
+	"prefix=one/&key=spring.yaml&profile=prod", "prefix=one/&key=spring.yaml&profile=prod,eu",
+	"prefix=one/&key=spring.properties&profile=prod",
 	"prefix=one/&overlay=two/",
 }

@@ -44,7 +44,8 @@ func (n *node) writeAccessScenario(namespace string) (probes []request) {
 	expect(422, keyed(adminToken))
 	expect(401, gets(key)...)
 	expect(403, withToken(storeToken, gets("/v1/keys/"+namespace)...)...)
-	expect(200, withToken(storeToken, gets(key, "/v1/history/"+namespace+"/db/url", "/v1/revisions/"+namespace+"?prefix=db/")...)...)
+	expect(200,
+		withToken(storeToken, gets(key, "/v1/history/"+namespace+"/db/url", "/v1/revisions/"+namespace+"?prefix=db/")...)...)
 	expect(200, withToken(adminToken, gets("/v1/access", document, document+"-removed")...)...)
 	return probes
 }

@@ -151,7 +151,8 @@ func (s *scenario) approve(namespace string) {
 	s.releaseTwice(namespace)
 	s.channel(namespace, "live", `{"prefix":"app/","approvers":["team:pay","token:ci"]}`)
 	revision := s.write(200, "POST", "/v1/rollouts/"+namespace+"/live", startV1)
-	s.write(200, "POST", "/v1/rollouts/"+namespace+"/live", `{"action":"approve"}`, "Authorization", "Bearer "+storeToken, "If-Match", `"`+revision+`"`)
+	s.write(200, "POST", "/v1/rollouts/"+namespace+"/live", `{"action":"approve"}`,
+		"Authorization", "Bearer "+storeToken, "If-Match", `"`+revision+`"`)
 	s.channel(namespace, "waiting", `{"prefix":"app/","approvers":["person:dev@example.com"]}`, startV2)
 	s.show(200, "/v1/access/"+namespace, "/v1/channels/"+namespace, "/v1/kv/"+namespace+"/app/secrets/db",
 		"/v1/activity?values=1&namespace="+namespace, "/v1/render/"+namespace+"?prefix=app/&channel=live")
@@ -174,7 +175,8 @@ func (s *scenario) purge(namespace string) {
 	s.write(200, "PUT", key, `"after the purge"`)
 	s.write(410, "POST", "/v1/revert/"+namespace, `{"revision":`+leaked+`}`, "Idempotency-Key", "purged")
 	s.show(410, key+"?revision="+leaked)
-	s.show(200, "/v1/history/"+namespace+"/password", "/v1/usage/"+namespace+"?history=1", "/v1/activity?namespace="+namespace)
+	s.show(200, "/v1/history/"+namespace+"/password", "/v1/usage/"+namespace+"?history=1",
+		"/v1/activity?namespace="+namespace)
 }
 
 // overflowHistory makes one namespace exceed a history of 4 MiB, so that only its floor (the oldest readable
@@ -184,7 +186,8 @@ func (n *node) overflowHistory(namespace string) []request {
 	for _, key := range []string{"a", "b", "c"} {
 		last = s.write(201, "PUT", "/v1/kv/"+namespace+"/"+key, strings.Repeat("x", 3<<19), "Content-Type", "text/plain")
 	}
-	s.write(200, "POST", "/v1/txn", `{"namespace":"`+namespace+`","then":[{"op":"delete","key":"a"},{"op":"delete","key":"b"},{"op":"delete","key":"c"}]}`)
+	s.write(200, "POST", "/v1/txn",
+		`{"namespace":"`+namespace+`","then":[{"op":"delete","key":"a"},{"op":"delete","key":"b"},{"op":"delete","key":"c"}]}`)
 	s.write(201, "PUT", "/v1/kv/"+namespace+"/a", "1")
 	s.show(410, "/v1/keys/"+namespace+"?revision="+last)
 	s.show(200, "/v1/kv/filler/count?revision="+last, "/v1/history/"+namespace+"/a", "/v1/usage?history=1")

@@ -39,7 +39,8 @@ func recordStores(t *testing.T) {
 	for name, shape := range storeShapes {
 		dir := t.TempDir()
 		if shape.encrypted {
-			writeFile(t, filepath.Join(dir, keyFile), "# Only for this fixture.\n"+base64.StdEncoding.EncodeToString([]byte("compatibility-fixture-not-secret"))+"\n")
+			writeFile(t, filepath.Join(dir, keyFile),
+				"# Only for this fixture.\n"+base64.StdEncoding.EncodeToString([]byte("compatibility-fixture-not-secret"))+"\n")
 		}
 		n := beginStore(t, dir, shape)
 		probes, unblock := n.fill(shape)
@@ -98,7 +99,8 @@ func beginStore(t *testing.T, dir string, shape storeShape) (n *node) {
 	n.expect(201, request{"PUT", "/v1/kv/filler/count", nil, "0"})
 	n.countTo(hashIndex - 590) // The hash must cover all scenarios, and history must keep the early and the late one.
 	if shape.raised {
-		n.expect(201, request{"PUT", "/v1/settings/filler", nil, `{"quotaBytes":1048576}`}) // Below level 5, this revision has no namespace.
+		// Below level 5, this revision has no namespace.
+		n.expect(201, request{"PUT", "/v1/settings/filler", nil, `{"quotaBytes":1048576}`})
 		n.stop(syscall.SIGTERM)
 		n = openStore(t, dir)
 		n.expect(200, request{"PUT", "/v1/settings", nil, fmt.Sprintf(`{%s,"featureLevel":%d}`, settings, recorded.level)})
@@ -190,7 +192,8 @@ func (n *node) writeScenario(namespace string) (probes []request) {
 	write(201, "PUT", at("schemas", "/detached/"), nil, `{"type":"string"}`)
 	write(204, "DELETE", at("schemas", "/detached/"), nil, "")
 	write(201, "PUT", at("kv", "/listen/http"), nil, `{"port":80,"old":true}`)
-	write(200, "PATCH", at("kv", "/listen/http"), headers{"Content-Type": "application/merge-patch+json", "If-Match": "*"}, `{"port":8080,"old":null}`)
+	write(200, "PATCH", at("kv", "/listen/http"), headers{"Content-Type": "application/merge-patch+json", "If-Match": "*"},
+		`{"port":8080,"old":null}`)
 	write(422, "PUT", at("kv", "/listen/https"), nil, `{"port":80800}`)
 
 	probes = append(probes, n.writeAccessScenario(namespace+"-enforced")...)
@@ -204,17 +207,21 @@ func (n *node) writeScenario(namespace string) (probes []request) {
 	probes = append(probes, n.writeLevel7Scenario(namespace)...)
 	probes = append(probes, n.writeLevel8Scenario(namespace)...)
 
-	write(201, "PUT", at("kv", "-large/value"), headers{"Content-Type": "text/plain"}, strings.Repeat("0123456789", 10_000))
+	write(201, "PUT", at("kv", "-large/value"), headers{"Content-Type": "text/plain"},
+		strings.Repeat("0123456789", 10_000))
 	write(201, "PUT", at("settings", "-large"), nil, `{"quotaBytes":1048576}`)
 	write(204, "DELETE", at("settings", "-large"), nil, "")
 	write(201, "PUT", at("settings", ""), nil, `{"quotaBytes":16384}`)
 	write(507, "PUT", at("kv", "/over-quota"), nil, strings.Repeat("1", 16384))
 
-	for _, key := range []string{"/db/url", "/db/pool", "/db/else", "/binary", "/empty", "/gr%C3%BC%C3%9Fe", "/gone", "/listen/http", "-large/value"} {
+	for _, key := range []string{
+		"/db/url", "/db/pool", "/db/else", "/binary", "/empty", "/gr%C3%BC%C3%9Fe", "/gone", "/listen/http", "-large/value",
+	} {
 		probes = append(probes, gets(at("kv", key), at("history", key))...)
 	}
-	return append(probes, gets(at("schemas", ""), at("schemas", "/listen/"), at("schemas", "/detached/"), at("settings", ""),
-		at("settings", "-large"), at("usage", ""), at("diff", "?from="+first), at("render", "?prefix=listen/"))...)
+	return append(probes,
+		gets(at("schemas", ""), at("schemas", "/listen/"), at("schemas", "/detached/"), at("settings", ""),
+			at("settings", "-large"), at("usage", ""), at("diff", "?from="+first), at("render", "?prefix=listen/"))...)
 }
 
 func gets(paths ...string) (requests []request) {

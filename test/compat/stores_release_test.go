@@ -8,7 +8,9 @@ import (
 // writeReleaseScenario makes the writes of feature level 4 and returns the requests that show them.
 func (n *node) writeReleaseScenario(namespace string) (probes []request) {
 	keyed := func(status int, method, path, body string) string {
-		r := request{method, path, headers{"Authorization": "Bearer " + adminToken, "Idempotency-Key": fmt.Sprint(len(probes))}, body}
+		r := request{
+			method, path, headers{"Authorization": "Bearer " + adminToken, "Idempotency-Key": fmt.Sprint(len(probes))}, body,
+		}
 		probes = append(probes, r)
 		return n.expect(status, r).Header["Conclave-Revision"]
 	}
@@ -27,7 +29,8 @@ func (n *node) writeReleaseScenario(namespace string) (probes []request) {
 	keyed(204, "DELETE", releases+"/gone", "")
 	keyed(404, "DELETE", releases+"/gone", "")
 	keyed(200, "POST", "/v1/rollback/"+namespace, `{"prefix":"app/","toRelease":"past"}`)
-	reads := gets(releases, key+"?release=past", "/v1/diff/"+namespace+"?prefix=app/&from-release=past&to-release=whole&limit=1000")
+	reads := gets(releases, key+"?release=past",
+		"/v1/diff/"+namespace+"?prefix=app/&from-release=past&to-release=whole&limit=1000")
 	for _, r := range reads {
 		n.expect(200, r)
 	}

@@ -136,7 +136,8 @@ func (n *node) replay(exchanges []exchange) (differences []string) {
 		}
 		if got.Status != want.Status || !reflect.DeepEqual(got.Header, want.Header) ||
 			!slices.Equal(got.Bytes, want.Bytes) || !extends(got.Document, want.Document) {
-			differences = append(differences, fmt.Sprintf("%s %s:\n got %.2000s\nwant %.2000s", e.Request.Method, e.Request.Path, compact(got), compact(want)))
+			differences = append(differences,
+				fmt.Sprintf("%s %s:\n got %.2000s\nwant %.2000s", e.Request.Method, e.Request.Path, compact(got), compact(want)))
 		}
 	}
 	return differences

@@ -25,7 +25,8 @@ type goAPI struct {
 // goFacts describes the exported API of packages. released is nil when it is being recorded.
 func goFacts(t *testing.T, root string, released facts, patterns ...string) facts {
 	t.Helper()
-	loaded, err := packages.Load(&packages.Config{Dir: root, Mode: packages.NeedName | packages.NeedTypes | packages.NeedModule}, patterns...)
+	loaded, err := packages.Load(&packages.Config{Dir: root,
+		Mode: packages.NeedName | packages.NeedTypes | packages.NeedModule}, patterns...)
 	check(t, err)
 	api := goAPI{facts{}, map[*types.TypeName]string{}}
 	exported := map[string]types.Object{}
@@ -140,9 +141,12 @@ func (a goAPI) text(t types.Type) string {
 	case *types.Map:
 		return "map[" + a.text(t.Key()) + "]" + a.text(t.Elem())
 	case *types.Chan:
-		return [...]string{types.SendRecv: "chan ", types.SendOnly: "chan<- ", types.RecvOnly: "<-chan "}[t.Dir()] + a.text(t.Elem())
+		return [...]string{
+			types.SendRecv: "chan ", types.SendOnly: "chan<- ", types.RecvOnly: "<-chan ",
+		}[t.Dir()] + a.text(t.Elem())
 	case *types.Signature:
-		return strings.TrimSuffix("func"+a.typeParameters(t.TypeParams())+a.tuple(t.Params(), t.Variadic())+" "+a.tuple(t.Results(), false), " ()")
+		return strings.TrimSuffix("func"+a.typeParameters(t.TypeParams())+a.tuple(t.Params(),
+			t.Variadic())+" "+a.tuple(t.Results(), false), " ()")
 	case *types.Struct:
 		for field := range t.Fields() {
 			parts = append(parts, field.Name()+" "+a.text(field.Type()))

@@ -125,11 +125,14 @@ func exitCodeFacts(t *testing.T, _ string) facts {
 		"missing argument":    client(n.client, "get"),
 		"missing key":         client(n.client, "get", "app", "none"),
 		"failed precondition": client(n.client, "delete", "app", "key", "--if-match", "99"),
-		"unknown outcome":     client(failWrites(t, n.client, 504, "outcome_unknown", "unknown"), "delete", "app", "key", "--timeout", "3s"),
-		"failed verification": client(n.client, "members", "verify", "--token", adminToken, "--ops", failWrites(t, n.ops, 409, "damaged", "rejected")),
-		"damaged data":        {"node", "--name", "a", "--data-dir", damaged, "--initial-peers", "a=" + at[0], "--peer", at[0], "--http", at[1], "--ops", at[2]},
-		"unknown flag":        {"node", "--no-such-flag"},
-		"bad flag value":      {"operator", "--concurrency", "many"},
+		"unknown outcome": client(failWrites(t, n.client, 504, "outcome_unknown", "unknown"),
+			"delete", "app", "key", "--timeout", "3s"),
+		"failed verification": client(n.client, "members", "verify", "--token", adminToken,
+			"--ops", failWrites(t, n.ops, 409, "damaged", "rejected")),
+		"damaged data": {"node", "--name", "a", "--data-dir", damaged, "--initial-peers",
+			"a=" + at[0], "--peer", at[0], "--http", at[1], "--ops", at[2]},
+		"unknown flag":   {"node", "--no-such-flag"},
+		"bad flag value": {"operator", "--concurrency", "many"},
 	} {
 		out, code := run(t, line...)
 		t.Logf("%s: %.200s", name, out)

@@ -42,7 +42,9 @@ func resolve(root document, value any) document {
 }
 
 // constraints are the keywords that limit the values of a field.
-var constraints = []string{"type", "pattern", "minimum", "maximum", "minLength", "maxLength", "minItems", "maxItems", "maxProperties", "not"}
+var constraints = []string{
+	"type", "pattern", "minimum", "maximum", "minLength", "maxLength", "minItems", "maxItems", "maxProperties", "not",
+}
 
 // addSchema adds the fields of a JSON Schema. In an input, which users write, a
 // newly required field is a break.
@@ -169,7 +171,8 @@ func (f facts) addOperation(api document, name string, operation document, share
 	}
 	for status, ref := range object(operation, "responses") {
 		response := resolve(api, ref)
-		for _, code := range list(object(response, "content", "application/problem+json", "schema", "properties", "code")["enum"]) {
+		for _, code := range list(object(response, "content", "application/problem+json",
+			"schema", "properties", "code")["enum"]) {
 			f[fmt.Sprint("error ", code, " ", status)] = ""
 		}
 		for header := range object(response, "headers") {

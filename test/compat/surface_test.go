@@ -65,7 +65,8 @@ func TestReleasedSurfaceIsKept(t *testing.T) {
 					current = read(t, released)
 				}
 				if found := breaks(released, current); len(found) > 0 {
-					t.Errorf("users of the release depend on these lines of %s; restore them (see doc.go):\n%s", path, strings.Join(found, "\n"))
+					t.Errorf("users of the release depend on these lines of %s; restore them (see doc.go):\n%s",
+						path, strings.Join(found, "\n"))
 				}
 			}
 		})
@@ -73,7 +74,8 @@ func TestReleasedSurfaceIsKept(t *testing.T) {
 	hold("go", func(t *testing.T, released facts) facts { return goFacts(t, root, released, "./pkg/...", "./api/...") })
 	for name, read := range map[string]func(*testing.T, string) facts{
 		"commands": commandFacts, "exit-codes": exitCodeFacts, "client-port": clientPortFacts, "ops-port": opsPortFacts,
-		"crd": crdFacts("raftclusters"), "crd-configset": crdFacts("configsets"), "crd-configexport": crdFacts("configexports"),
+		"crd": crdFacts("raftclusters"), "crd-configset": crdFacts("configsets"),
+		"crd-configexport":  crdFacts("configexports"),
 		"crd-configchannel": crdFacts("configchannels"), "chart": chartFacts, "metrics": metricFacts,
 	} {
 		hold(name, func(t *testing.T, _ facts) facts { return read(t, root) })

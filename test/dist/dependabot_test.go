@@ -11,7 +11,9 @@ import (
 )
 
 // manifests maps the name of a file with dependencies to its ecosystem in Dependabot.
-var manifests = map[string]string{"go.mod": "gomod", "package.json": "npm", "Dockerfile": "docker", "action.yaml": "github-actions"}
+var manifests = map[string]string{
+	"go.mod": "gomod", "package.json": "npm", "Dockerfile": "docker", "action.yaml": "github-actions",
+}
 
 func TestDependabotWatchesEveryManifest(t *testing.T) {
 	tree := os.DirFS("../..")

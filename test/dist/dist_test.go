@@ -44,14 +44,16 @@ func TestTheArchiveRunsACluster(t *testing.T) {
 	tier.Long(t)
 	needCheckout(t)
 	dir, name := t.TempDir(), "conclave-v9.8.7-linux-"+runtime.GOARCH
-	run(t, checkout, "env", "DIST="+dir, "VERSION=v9.8.7", "PLATFORMS=linux/"+runtime.GOARCH, "tools/dist.sh", "archives", "checksums")
+	run(t, checkout, "env", "DIST="+dir, "VERSION=v9.8.7", "PLATFORMS=linux/"+runtime.GOARCH,
+		"tools/dist.sh", "archives", "checksums")
 	if got := run(t, dir, "sha256sum", "--check", "SHA256SUMS"); got != name+".tar.gz: OK" {
 		t.Errorf("sha256sum: %s", got)
 	}
 	run(t, dir, "tar", "-xzf", name+".tar.gz")
 	writeAndRead(t, filepath.Join(dir, name), "v9.8.7")
 	run(t, filepath.Join(dir, name), "grep", "postrenderer/v1", "config/helm-plugin/conclave/plugin.yaml")
-	if got := run(t, filepath.Join(dir, name), "./kubectl-conclave", "--help"); !strings.Contains(got, "kubectl conclave [command]") {
+	if got := run(t, filepath.Join(dir, name), "./kubectl-conclave",
+		"--help"); !strings.Contains(got, "kubectl conclave [command]") {
 		t.Errorf("the plugin prints %s", got)
 	}
 }
@@ -86,7 +88,8 @@ func writeAndRead(t *testing.T, dir, version string) {
 func startCluster(t *testing.T, dir string) int {
 	for range 5 {
 		port := 10_000 + rand.N(1900)
-		node := exec.CommandContext(t.Context(), "./node", "dev", fmt.Sprint("--dir=data", port), fmt.Sprint("--base-port=", port))
+		node := exec.CommandContext(t.Context(), "./node", "dev",
+			fmt.Sprint("--dir=data", port), fmt.Sprint("--base-port=", port))
 		node.Dir, node.Stderr, node.SysProcAttr = dir, t.Output(), &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 		out, _ := node.StdoutPipe()
 		if err := node.Start(); err != nil {

@@ -115,7 +115,12 @@ func (w *world) addSource(name string, changed bool) source {
 func (w *world) addApp(k readerKind, maxReplicas int) *app {
 	a := &app{w: w, name: fmt.Sprint("app", len(w.apps))}
 	a.manifest = manifest{kind: k, strategy: oneOf(w, rollingUpdate, rollingUpdate, recreate, statefulSet), trialPods: 1}
-	a.program = program{startup: w.between(1, 8), drain: oneOf(w, 0, 2, 10, 40), changed: true, harmed: w.isBad(newVersion)}
+	a.program = program{
+		startup: w.between(1, 8),
+		drain:   oneOf(w, 0, 2, 10, 40),
+		changed: true,
+		harmed:  w.isBad(newVersion),
+	}
 	a.replicas = w.between(1, maxReplicas)
 	if k == export {
 		a.replicas = min(a.replicas, 8)

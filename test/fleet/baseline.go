@@ -50,14 +50,16 @@ func (a *app) checkFloor() {
 	if working < floor {
 		floor = min(floor, a.baseline.count((*pod).works))
 	}
-	isBelow := working < floor && w.promisesFloor() && !w.serviceIsDown() && !w.personBlocksChange() && !a.missedItsDependency()
+	isBelow := working < floor && w.promisesFloor() && !w.serviceIsDown() &&
+		!w.personBlocksChange() && !a.missedItsDependency()
 	// The shortfall breaks the promise only if the configuration causes it, not the timing of restarts or
 	// capacity.
 	byContent := isBelow && working+a.protected.count((*pod).awaitsRestart) < floor && !a.lacksCapacityToUpdate()
 	a.belowFloor = streak(a.belowFloor, isBelow)
 	a.belowByContent = streak(a.belowByContent, byContent)
 	if a.belowByContent > floorGrace {
-		w.fail("floor: for %d s, %s has had fewer working pods than its baseline workload and its minimum; now %d of %d", a.belowFloor, a.name, working, floor)
+		w.fail("floor: for %d s, %s has had fewer working pods than its baseline workload and its minimum; now %d of %d",
+			a.belowFloor, a.name, working, floor)
 	} else if a.belowFloor > floorGrace {
 		w.luckyBaseline = true
 	}
@@ -84,7 +86,8 @@ func (w *world) checkArrival() {
 		case w.anyApp((*app).lacksCapacityToUpdate):
 			w.luckyBaseline = true
 		default:
-			w.fail("arrival: the baseline workload of %s is healthy on %s, but the protected workload isn't: %s", a.name, w.keys, w.ready.Message)
+			w.fail("arrival: the baseline workload of %s is healthy on %s, but the protected workload isn't: %s",
+				a.name, w.keys, w.ready.Message)
 		}
 	}
 }

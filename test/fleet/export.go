@@ -60,7 +60,10 @@ func (g *exportGroup) addMember(name string, target v1.ExportTarget, s source) {
 	if g.app.strategy == statefulSet {
 		restart.Kind = "StatefulSet"
 	}
-	resource := &v1.ConfigExport{ObjectMeta: metadata(name, "", 0), Spec: v1.ConfigExportSpec{Target: target, Restart: []v1.Workload{restart}}}
+	resource := &v1.ConfigExport{
+		ObjectMeta: metadata(name, "", 0),
+		Spec:       v1.ConfigExportSpec{Target: target, Restart: []v1.Workload{restart}},
+	}
 	resource.Spec.Source.Channel = "live"
 	resource.Status.Digest = oldVersion.String()
 	resource.Status.Rollout = new(v1.ExportRolloutStatus)

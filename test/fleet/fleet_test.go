@@ -53,7 +53,8 @@ func TestSeeds(t *testing.T) {
 		}
 	}
 	t.Log("outcomes, with their first seeds:\n" + all.String())
-	t.Logf("%d seeds had a lucky baseline workload: %v", len(luckyBaselines), luckyBaselines[:min(len(luckyBaselines), 10)])
+	t.Logf("%d seeds had a lucky baseline workload: %v",
+		len(luckyBaselines), luckyBaselines[:min(len(luckyBaselines), 10)])
 	checkRates(t, all)
 }
 
@@ -159,7 +160,8 @@ func (all outcomes) String() string {
 		if o.OldLevel {
 			family += ", old level"
 		}
-		lines = append(lines, fmt.Sprintf("%-22s %-17s %-9s %-36s %5d %v", family, o.Keys, o.End, o.Cause, len(seeds), seeds[:min(len(seeds), 3)]))
+		lines = append(lines, fmt.Sprintf("%-22s %-17s %-9s %-36s %5d %v",
+			family, o.Keys, o.End, o.Cause, len(seeds), seeds[:min(len(seeds), 3)]))
 	}
 	slices.Sort(lines)
 	return strings.Join(lines, "\n")

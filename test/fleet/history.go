@@ -182,7 +182,8 @@ func (a *app) recordWorkload() {
 	} else {
 		a.healthyAt = a.w.now
 	}
-	if a.protected.lacksCapacity(a.protected.sets) || a.protected.lacksCapacity(a.protected.trials) || a.protected.lacksCapacityForYieldedTrial() {
+	if a.protected.lacksCapacity(a.protected.sets) || a.protected.lacksCapacity(a.protected.trials) ||
+		a.protected.lacksCapacityForYieldedTrial() {
 		a.secondsWithoutCapacity++
 	}
 }

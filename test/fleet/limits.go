@@ -207,15 +207,18 @@ func (w *world) allowRetry() {
 func (p *pod) awaitsRestart() bool {
 	backsOffAfterOutage := !p.main.up && p.lastCause == outage
 	baselineVersion := p.app.baseline.shared
-	failsLikeBaseline := p.failing && p.version == baselineVersion && p.workload.shared == baselineVersion && p.faultOn(baselineVersion).symptom != healthy
-	return !p.isTrial() && !p.works() && (p.unhealthy || p.set.image == brokenImage || backsOffAfterOutage || failsLikeBaseline)
+	failsLikeBaseline := p.failing && p.version == baselineVersion && p.workload.shared == baselineVersion &&
+		p.faultOn(baselineVersion).symptom != healthy
+	return !p.isTrial() && !p.works() &&
+		(p.unhealthy || p.set.image == brokenImage || backsOffAfterOutage || failsLikeBaseline)
 }
 
 // missedItsDependency reports whether the last retry came before the change's dependency arrived, while the
 // workload as a whole still works on the stable content (limit 2).
 func (a *app) missedItsDependency() bool {
 	last := a.w.attempt()
-	return last.withdrawn && last.externalCause == missingDependency && a.w.retries() >= scheduledRetries && !a.protected.fails()
+	return last.withdrawn && last.externalCause == missingDependency &&
+		a.w.retries() >= scheduledRetries && !a.protected.fails()
 }
 
 // keysBreakAnotherReader reports whether the change renames a key whose old name working readers still need. It

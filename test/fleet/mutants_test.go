@@ -129,7 +129,8 @@ func plant(t *testing.T, bugs []mutants.Bug) (overlay string) {
 			}
 			pkg, before := bodies(t, string(source))
 			_, after := bodies(t, text)
-			sources[filepath.Join(filepath.Dir(path), "planted.go")] = "package " + pkg + "\nimport \"os\"\nvar plantedBug = os.Getenv(\"PLANTED_BUG\")\n"
+			sources[filepath.Join(filepath.Dir(path), "planted.go")] = "package " + pkg +
+				"\nimport \"os\"\nvar plantedBug = os.Getenv(\"PLANTED_BUG\")\n"
 			for i, old := range before {
 				if after[i].text != old.text {
 					guards[path][old.at] += fmt.Sprintf("\nif plantedBug == %q {%s}\n", bug.Name, after[i].text)

@@ -49,7 +49,10 @@ func (l *workload) object() metav1.Object {
 			MaxUnavailable: new(intstr.FromInt(a.maxUnavailable)),
 		}
 	}
-	return &appsv1.Deployment{ObjectMeta: meta, Spec: appsv1.DeploymentSpec{Replicas: replicas, Template: template, Strategy: strategy}}
+	return &appsv1.Deployment{
+		ObjectMeta: meta,
+		Spec:       appsv1.DeploymentSpec{Replicas: replicas, Template: template, Strategy: strategy},
+	}
 }
 
 // newTemplate returns the pod template for the app's manifest and its exports' restart annotations.
@@ -62,9 +65,13 @@ func (a *app) newTemplate() *corev1.PodTemplateSpec {
 		template.Annotations[stamp.Key(m.resource)] = m.restartAnnotation
 		reference := corev1.LocalObjectReference{Name: m.resource.Name}
 		if m.resource.Spec.Target == v1.TargetSecret {
-			main.EnvFrom = append(main.EnvFrom, corev1.EnvFromSource{SecretRef: &corev1.SecretEnvSource{LocalObjectReference: reference}})
+			main.EnvFrom = append(main.EnvFrom, corev1.EnvFromSource{
+				SecretRef: &corev1.SecretEnvSource{LocalObjectReference: reference},
+			})
 		} else {
-			main.EnvFrom = append(main.EnvFrom, corev1.EnvFromSource{ConfigMapRef: &corev1.ConfigMapEnvSource{LocalObjectReference: reference}})
+			main.EnvFrom = append(main.EnvFrom, corev1.EnvFromSource{
+				ConfigMapRef: &corev1.ConfigMapEnvSource{LocalObjectReference: reference},
+			})
 		}
 	}
 	if a.locksVolume {

@@ -52,9 +52,13 @@ func stepNames(steps []config.Step) (names []string) {
 }
 
 func (w *world) setUpOperator(p config.ChannelPolicy) {
-	w.resource = &v1.ConfigChannel{ObjectMeta: metav1.ObjectMeta{Namespace: "pay", Name: "live"}, Spec: v1.ConfigChannelSpec{
-		Prefix: p.Prefix, Steps: stepNames(p.Steps), Bake: &metav1.Duration{Duration: p.Bake}, Timeout: &metav1.Duration{Duration: p.Timeout},
-	}}
+	w.resource = &v1.ConfigChannel{
+		ObjectMeta: metav1.ObjectMeta{Namespace: "pay", Name: "live"},
+		Spec: v1.ConfigChannelSpec{
+			Prefix: p.Prefix, Steps: stepNames(p.Steps), Bake: &metav1.Duration{Duration: p.Bake},
+			Timeout: &metav1.Duration{Duration: p.Timeout},
+		},
+	}
 	for _, name := range p.Checks {
 		w.resource.Spec.Checks = append(w.resource.Spec.Checks, v1.ChannelCheck{Name: name})
 	}
@@ -77,19 +81,39 @@ func (w *world) observe() *decision.Observed {
 	c, r := w.channel, &w.channel.Rollout
 	o := &decision.Observed{
 		Resource: w.resource, Status: w.status, ClusterID: w.clusterID, Level: int64(w.level), Round: w.round,
-		Keys:    decision.Keys{Revision: w.revision, Newest: w.keysRevision, Count: 1, Digest: w.keys.String(), Changed: w.changedAt, Committed: true},
-		Matches: r.Release.Name == w.keys.String(), MatchesStable: c.Stable.Name == w.keys.String(), Now: w.time(), Quiet: 10 * time.Second, HasPrometheus: true,
+		Keys: decision.Keys{
+			Revision:  w.revision,
+			Newest:    w.keysRevision,
+			Count:     1,
+			Digest:    w.keys.String(),
+			Changed:   w.changedAt,
+			Committed: true,
+		},
+		Matches: r.Release.Name == w.keys.String(), MatchesStable: c.Stable.Name == w.keys.String(),
+		Now: w.time(), Quiet: 10 * time.Second, HasPrometheus: true,
 	}
-	o.Channel = &client.Channel{Name: c.Name, Stable: c.Stable.Name, Previous: c.Previous.Name, Held: c.Held, Policy: client.ChannelPolicy{
-		Prefix: c.Policy.Prefix, Steps: stepNames(c.Policy.Steps), Checks: c.Policy.Checks,
-		BakeMillis: new(c.Policy.Bake.Milliseconds()), TimeoutMillis: new(c.Policy.Timeout.Milliseconds()),
-	}}
+	o.Channel = &client.Channel{
+		Name:     c.Name,
+		Stable:   c.Stable.Name,
+		Previous: c.Previous.Name,
+		Held:     c.Held,
+		Policy: client.ChannelPolicy{
+			Prefix: c.Policy.Prefix, Steps: stepNames(c.Policy.Steps), Checks: c.Policy.Checks,
+			BakeMillis: new(c.Policy.Bake.Milliseconds()), TimeoutMillis: new(c.Policy.Timeout.Milliseconds()),
+		},
+	}
 	o.Channel.Rollout = &client.Rollout{
-		ID: r.Start, State: client.RolloutState(r.State.String()), Release: r.Release.Name, ReleaseRevision: 1, By: r.Starter, Reason: r.Reason,
+		ID: r.Start, State: client.RolloutState(r.State.String()), Release: r.Release.Name,
+		ReleaseRevision: 1, By: r.Starter, Reason: r.Reason,
 		Started: time.UnixMilli(int64(r.StartMillis)), Step: int(r.Step), Halted: c.Fleet.Halted,
-		Cause: client.WithdrawalCause(c.Attempt.Cause), Retry: client.RetryKind(c.Attempt.Retry), ScheduledRetries: int(c.Attempt.ScheduledRetries),
-		Accepted: c.Attempt.Accepted, Shared: c.Attempt.Shared,
-		Progress: &client.RolloutProgress{Waiting: w.progress.Waiting, BakeLeftMillis: w.progress.BakeLeftMillis, Readers: w.progress.Readers},
+		Cause: client.WithdrawalCause(c.Attempt.Cause), Retry: client.RetryKind(c.Attempt.Retry),
+		ScheduledRetries: int(c.Attempt.ScheduledRetries),
+		Accepted:         c.Attempt.Accepted, Shared: c.Attempt.Shared,
+		Progress: &client.RolloutProgress{
+			Waiting:        w.progress.Waiting,
+			BakeLeftMillis: w.progress.BakeLeftMillis,
+			Readers:        w.progress.Readers,
+		},
 	}
 	if r.EndMillis != 0 {
 		o.Channel.Rollout.Ended = time.UnixMilli(int64(r.EndMillis))
@@ -112,11 +136,13 @@ func (w *world) listReaders() {
 	}
 	w.readersRevision = w.channel.Revision
 	w.readersAt = w.now
-	page := w.table.List(&readertable.Query{Namespace: "pay", Channel: "live", Stable: w.channel.StableSince, State: readertable.Accepted, Limit: 1}, w.time())
+	page := w.table.List(&readertable.Query{Namespace: "pay", Channel: "live",
+		Stable: w.channel.StableSince, State: readertable.Accepted, Limit: 1}, w.time())
 	w.readers = client.ReaderPage{Complete: page.Incomplete == ""}
 	for _, d := range page.Documents {
 		w.readers.Documents = append(w.readers.Documents, client.DocumentReaders{
-			Name: d.Request.Name(), Readers: d.Readers, Working: d.Working, Failing: d.Failing, FailingExports: d.FailingExports, Rescued: d.Rescued,
+			Name: d.Request.Name(), Readers: d.Readers, Working: d.Working, Failing: d.Failing,
+			FailingExports: d.FailingExports, Rescued: d.Rescued,
 		})
 	}
 }

@@ -67,7 +67,8 @@ func (w *world) checkEnd() {
 func (w *world) checkBlame() {
 	last, result, reason := w.attempt(), w.result(), w.channel.Rollout.Reason
 	// Below level 6, the leader can't give a failed reader the stable release to compare.
-	cannotCompare := last.level < config.FleetLevel && (w.change != good || w.anyApp(func(a *app) bool { return a.hadUnhealthyPod }))
+	cannotCompare := last.level < config.FleetLevel &&
+		(w.change != good || w.anyApp(func(a *app) bool { return a.hadUnhealthyPod }))
 	switch {
 	case result.blamesSilence && !result.inconclusive:
 		w.fail("blame: silence counted as evidence: %s", reason)
@@ -121,7 +122,8 @@ func (a *app) mayBeDropped() bool {
 // lacksReplicas reports whether the app has no replicas, or has got some too late for the leader to know.
 func (a *app) lacksReplicas() bool {
 	w := a.w
-	return a.replicas == 0 || (a.scaledFromZeroAt > 0 && w.now-max(a.scaledFromZeroAt, w.operatorDownUntil) <= reactionTime)
+	return a.replicas == 0 ||
+		(a.scaledFromZeroAt > 0 && w.now-max(a.scaledFromZeroAt, w.operatorDownUntil) <= reactionTime)
 }
 
 // checkRescueDelay checks the promise No harm for a pod that has reported a failure on the stable release. If

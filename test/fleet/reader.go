@@ -24,7 +24,11 @@ type reader struct {
 func (p *pod) startReader() {
 	p.etag = ""
 	p.poll = poll{}
-	p.tracker = verdict.Start(p.savedState, verdict.Setup{Channel: true, Supervises: p.app.kind == supervisor, Unverified: p.app.ignoresChanges})
+	p.tracker = verdict.Start(p.savedState, verdict.Setup{
+		Channel:    true,
+		Supervises: p.app.kind == supervisor,
+		Unverified: p.app.ignoresChanges,
+	})
 }
 
 // runReader simulates one second of the reader and its program.

@@ -81,10 +81,12 @@ func (w *world) checkStart(next *attempt) {
 	case next.retry && w.attempt().externalCause == person:
 		w.fail("retry: the operator retried what a person withdrew")
 	case next.retry && !w.restored && !retryIsJustified:
-		w.fail("retry: try %d came %d s after the withdrawal, although the stable release works", w.retries()+2, w.now-w.attempt().endedAt)
+		w.fail("retry: try %d came %d s after the withdrawal, although the stable release works",
+			w.retries()+2, w.now-w.attempt().endedAt)
 	case len(w.attempts) >= maxAttempts:
 		w.fail("retry: the channel has had %d rollouts", len(w.attempts))
-	case w.running() && next.version == nextVersion && w.anyApp((*app).sharesCandidate) && !w.anyApp((*app).updateMayBeBlocked):
+	case w.running() && next.version == nextVersion && w.anyApp((*app).sharesCandidate) &&
+		!w.anyApp((*app).updateMayBeBlocked):
 		w.fail("next commit: new keys replaced a rollout whose candidate works in real pods")
 	}
 }
@@ -93,7 +95,8 @@ func (w *world) checkStart(next *attempt) {
 func (w *world) retryIsDue() bool {
 	delays := [scheduledRetries]int{60, 180, 540}
 	done := w.retries()
-	return w.channel.Attempt.Cause != config.CauseEvidence && done < len(delays) && w.now-w.attempt().endedAt >= delays[done]
+	return w.channel.Attempt.Cause != config.CauseEvidence && done < len(delays) &&
+		w.now-w.attempt().endedAt >= delays[done]
 }
 
 // hasNewSetup reports whether an export that rejected the last rollout has had its workload edited since.
@@ -133,7 +136,8 @@ func (a *app) checkRevertTrial(v version) {
 // sharesCandidate reports whether an export's real pods get the candidate, and the operator has had time to say so.
 func (a *app) sharesCandidate() bool {
 	w := a.w
-	return a.kind == export && a.protected.shared == w.attempt().version && a.replicas > 0 && w.now-a.sharedAt > reactionTime
+	return a.kind == export && a.protected.shared == w.attempt().version &&
+		a.replicas > 0 && w.now-a.sharedAt > reactionTime
 }
 
 // updateMayBeBlocked reports whether the app updates to the candidate, and its pods have lacked capacity or

@@ -112,7 +112,8 @@ func (w *world) chooseChange() {
 			lateDependency, newPassword, newPassword, badLater, goodButReverted)
 		return
 	}
-	w.change = oneOf(w, good, good, good, good, badForAll, badForAll, badForOne, badForOne, neededByNewImage, renamed, goodWithBrokenImage, reverted)
+	w.change = oneOf(w, good, good, good, good, badForAll, badForAll, badForOne, badForOne,
+		neededByNewImage, renamed, goodWithBrokenImage, reverted)
 	if w.chance(15) {
 		w.level = oneOf[uint64](w, config.FleetLevel-1, config.FleetLevel)
 	}

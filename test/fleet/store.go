@@ -90,7 +90,8 @@ func (w *world) write(next *config.Channel, by string) {
 		w.recordEnd(r)
 	}
 	w.channel = next
-	w.log("record: %v %s step %d first %q cut %x %q held %q %+v %+v", r.State, r.Release.Name, r.Step, r.First, r.Cut, r.Reason, next.Held, next.Attempt, next.Fleet)
+	w.log("record: %v %s step %d first %q cut %x %q held %q %+v %+v",
+		r.State, r.Release.Name, r.Step, r.First, r.Cut, r.Reason, next.Held, next.Attempt, next.Fleet)
 }
 
 func (w *world) start(by string, now bool) {
@@ -173,7 +174,8 @@ func (w *world) serveRequest(s *source, name string, p *poll, v client.Verdict) 
 	f := v.Facts
 	p.verdict = v
 	p.report = readertable.Report{
-		Name: name, Request: s.request, State: readertable.State(cmp.Or(v.State, client.ReaderApplying)), Reason: string(v.Reason),
+		Name: name, Request: s.request, State: readertable.State(cmp.Or(v.State, client.ReaderApplying)),
+		Reason:  string(v.Reason),
 		Started: v.ETag == "" && v.State == client.ReaderApplying,
 		Facts: readertable.Facts{
 			Kind: string(f.Kind), Stable: string(f.Stable), Waiting: string(f.Waiting), Pods: f.Pods,
@@ -235,7 +237,8 @@ func (w *world) deliver() {
 			continue
 		}
 		if d.report.Started && slices.ContainsFunc(waiting, func(earlier delivery) bool {
-			return earlier.report.Name == d.report.Name && earlier.report.State == readertable.Leaving && earlier.report.Rollout != 0
+			return earlier.report.Name == d.report.Name && earlier.report.State == readertable.Leaving &&
+				earlier.report.Rollout != 0
 		}) {
 			// The leader sees the new pod's start before the old pod's shutdown, which looks like a kill.
 			w.recordExternalCause(vanishedReader, true)
@@ -272,7 +275,8 @@ func (w *world) runLeader() {
 func (w *world) decide() {
 	c := w.channel
 	in := rollout.Input{
-		Channel: c, Level: w.level, Readers: w.table.Channel("pay", "live"), Effects: map[*readertable.Request]rollout.Effect{},
+		Channel: c, Level: w.level, Readers: w.table.Channel("pay", "live"),
+		Effects: map[*readertable.Request]rollout.Effect{},
 		Reverts: c.Previous == c.Rollout.Release, Passes: w.passes, Now: w.time(),
 	}
 	for _, request := range in.Readers.Requests() {

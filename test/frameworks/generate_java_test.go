@@ -29,7 +29,10 @@ var springSettings = []setting{
 }
 
 var oddSpringSettings = []setting{
-	{"odd version", []string{"1.10", "0755", "yes", "off", "True", "12:30", "1e3", "0x1F", "0.0001", "2026-01-02", "08", "Grüße", "null", "~", "{}", "[a]"}},
+	{"odd version", []string{
+		"1.10", "0755", "yes", "off", "True", "12:30", "1e3", "0x1F", "0.0001",
+		"2026-01-02", "08", "Grüße", "null", "~", "{}", "[a]",
+	}},
 	{"cors [/api/**] origin", []string{"a", "b"}},
 	{"codes 404", []string{"gone", "lost"}},
 	{"logging level com.shop.OrderService", []string{"DEBUG", "ERROR"}},
@@ -79,10 +82,15 @@ func (d generator) springFile(name string, first []entry, documents int) file {
 		if !yaml && d.chance(75) {
 			separator = "#---\n"
 		} else if !yaml {
-			separator = pick(d, "#--- \n", "#---\t\n", "!---\n", "\n#---\n\n", "# next\n#---\n", "#---\n# next\n", "  #---\n", "#----\n", "# ---\n")
+			separator = pick(d, "#--- \n", "#---\t\n", "!---\n", "\n#---\n\n", "# next\n#---\n",
+				"#---\n# next\n", "  #---\n", "#----\n", "# ---\n")
 		}
-		condition := entry{[]string{"spring", "config", "activate", pick(d, "on-profile", "on-profile", "on-profile", "on-profile", "onProfile", "on_profile")},
-			pick(d, "prod", "prod", "dev", "dev", "cloud", "'!prod'", "'prod & eu'", "'dev | test'", "dev,prod", "[prod test]", "default")}
+		condition := entry{[]string{
+			"spring", "config", "activate",
+			pick(d, "on-profile", "on-profile", "on-profile", "on-profile", "onProfile", "on_profile"),
+		},
+			pick(d, "prod", "prod", "dev", "dev", "cloud", "'!prod'", "'prod & eu'",
+				"'dev | test'", "dev,prod", "[prod test]", "default")}
 		text += separator + write(append([]entry{condition}, d.springEntries(1, 4, yaml)...))
 		if !yaml && d.chance(20) {
 			text += d.banner()
@@ -96,7 +104,8 @@ func (d generator) springFile(name string, first []entry, documents int) file {
 
 // banner returns a heading of a properties file that looks like a separator, and a setting below it.
 func (d generator) banner() string {
-	heading := pick(d, "#---\n# Cache\n#---\n", "\n#---\n# Cache\n#---\n\n", "# Cache\n#---\n", "#---\n\n# Cache\n", "!---\n! Cache\n!---\n", "! Cache\n#---\n", " #---\n")
+	heading := pick(d, "#---\n# Cache\n#---\n", "\n#---\n# Cache\n#---\n\n", "# Cache\n#---\n",
+		"#---\n\n# Cache\n", "!---\n! Cache\n!---\n", "! Cache\n#---\n", " #---\n")
 	return heading + "cache.size=" + pick(d, "1", "2", "3", "4") + "\n"
 }
 
@@ -134,9 +143,14 @@ func springSet(d generator) set {
 		}
 	}
 	if d.chance(6) {
-		s.Sources = append(s.Sources, file{"prod.env", pick(d, "SERVER_PORT=81\n", "DB_MAX_POOL_SIZE=7\n", "DB_MAXPOOLSIZE=7\n", "MY_APP_ALLOWED_HOSTS_0=e\n", "DB_HOST=e\n")})
+		s.Sources = append(s.Sources,
+			file{
+				"prod.env", pick(d, "SERVER_PORT=81\n", "DB_MAX_POOL_SIZE=7\n", "DB_MAXPOOLSIZE=7\n",
+					"MY_APP_ALLOWED_HOSTS_0=e\n", "DB_HOST=e\n"),
+			})
 	}
-	s.Format = pick(d, "", "", document.Properties, document.Properties, document.Properties, document.YAML, document.EnvFile)
+	s.Format = pick(d, "", "", document.Properties, document.Properties,
+		document.Properties, document.YAML, document.EnvFile)
 	return s
 }
 

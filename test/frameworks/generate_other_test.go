@@ -33,13 +33,18 @@ func (d generator) json(entries []entry, indent string) string {
 			}
 			value = "[" + strings.Join(list, ", ") + "]"
 		}
-		members = append(members, fmt.Sprintf("%s%s  %q: %s", pick(d, "", "", "", "", indent+"  // why\n"), indent, name, value))
+		members = append(members, fmt.Sprintf("%s%s  %q: %s",
+			pick(d, "", "", "", "", indent+"  // why\n"), indent, name, value))
 	})
 	return "{\n" + strings.Join(members, ",\n") + pick(d, "", "", "", ",") + "\n" + indent + "}"
 }
 
 func dotnetSet(d generator) set {
-	s := set{Sources: []file{{"appsettings.json", pick(d, "", "", "\ufeff") + d.windows(d.json(d.entries(dotnetSettings, 4, 9), ""))}}}
+	s := set{
+		Sources: []file{
+			{"appsettings.json", pick(d, "", "", "\ufeff") + d.windows(d.json(d.entries(dotnetSettings, 4, 9), ""))},
+		},
+	}
 	for _, name := range []string{"appsettings.Production.json", "appsettings.Local.json"}[:pick(d, 1, 1, 2)] {
 		entries := d.entries(dotnetSettings, 1, 4)
 		for i, e := range entries {
@@ -60,8 +65,9 @@ func dotnetSet(d generator) set {
 	}
 	if d.chance(20) {
 		s.Separator = "__"
-		s.Sources = append(s.Sources, file{"prod.env", pick(d, "Db__Pool=9\n", "DB__POOL=9\n", "Cors__Origins__0=e\n", "Cors__Origins__1=e\n",
-			"ConnectionStrings__Main=e\n", "Db__Retry__Enabled=False\n", "New__Name=e\n", "Serilog__WriteTo__0__Name=e\n")})
+		s.Sources = append(s.Sources,
+			file{"prod.env", pick(d, "Db__Pool=9\n", "DB__POOL=9\n", "Cors__Origins__0=e\n", "Cors__Origins__1=e\n",
+				"ConnectionStrings__Main=e\n", "Db__Retry__Enabled=False\n", "New__Name=e\n", "Serilog__WriteTo__0__Name=e\n")})
 	}
 	if d.chance(30) {
 		s.Format, s.Separator = document.EnvFile, "__"
@@ -70,11 +76,18 @@ func dotnetSet(d generator) set {
 }
 
 var (
-	variableNames = []string{"DB_HOST", "DB_PORT", "DB_URL", "JAVA_OPTS", "SECRET", "DEBUG", "LOG_DIR", "http_proxy", "HTTP_PROXY", "GREETING"}
-	plainValues   = []string{"localhost", "db.internal", "5432", "true", "", "''", `""`, "'two words'", `"two words"`, "x # why", `"x" # why`,
-		"https://example.com/a?b=1", "/var/log", "a,b", "Grüße", "dG9rZW4=", `"it's"`, `'say "hi"'`, "'#fff'", "'pa$$word'", "\"one\ntwo\""}
-	references = []string{"pg://${DB_HOST}/shop", `"${DB_HOST}:${DB_PORT}"`, `"${JAVA_OPTS} -Dprod"`, "${LOG_DIR:-/tmp}/app", "$DB_HOST"}
-	oddValues  = []string{"#fff", "a#b", `"a\nb"`, `"C:\temp"`, `C:\\dir`, `a\ b`, `"say \"hi\""`, `'a\\b'`, "~/logs", "pa$1word", `"\$HOME"`, "'${DB_HOST}'",
+	variableNames = []string{
+		"DB_HOST", "DB_PORT", "DB_URL", "JAVA_OPTS", "SECRET", "DEBUG", "LOG_DIR", "http_proxy", "HTTP_PROXY", "GREETING",
+	}
+	plainValues = []string{"localhost", "db.internal", "5432", "true", "", "''",
+		`""`, "'two words'", `"two words"`, "x # why", `"x" # why`,
+		"https://example.com/a?b=1", "/var/log", "a,b", "Grüße", "dG9rZW4=", `"it's"`,
+		`'say "hi"'`, "'#fff'", "'pa$$word'", "\"one\ntwo\""}
+	references = []string{
+		"pg://${DB_HOST}/shop", `"${DB_HOST}:${DB_PORT}"`, `"${JAVA_OPTS} -Dprod"`, "${LOG_DIR:-/tmp}/app", "$DB_HOST",
+	}
+	oddValues = []string{"#fff", "a#b", `"a\nb"`, `"C:\temp"`, `C:\\dir`, `a\ b`, `"say \"hi\""`,
+		`'a\\b'`, "~/logs", "pa$1word", `"\$HOME"`, "'${DB_HOST}'",
 		"$(echo x)", "`echo x`", "a'b'", `{"a":1}`, "two words", " padded", `'it'\''s'`, "“x”", "'one\ntwo'", "x\t"}
 )
 

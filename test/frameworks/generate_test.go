@@ -88,7 +88,8 @@ func (d generator) yaml(entries []entry, indent string) (text string) {
 				text += indent + "  - " + strings.NewReplacer("=", ": ", ",", "\n"+indent+"    ").Replace(item) + "\n"
 			}
 		default:
-			text += strings.TrimRight(indent+name+": "+strings.ReplaceAll(value, "\n", "\n"+indent+"  "), " ") + pick(d, "", "", "", "", " # why") + "\n"
+			text += strings.TrimRight(indent+name+": "+strings.ReplaceAll(value, "\n", "\n"+indent+"  "),
+				" ") + pick(d, "", "", "", "", " # why") + "\n"
 		}
 	})
 	return text
@@ -109,7 +110,8 @@ func (d generator) properties(entries []entry) (text string) {
 		}
 		for i, item := range list {
 			for field := range strings.SplitSeq(item, ",") {
-				text += fmt.Sprintf("%s[%d]%s%s\n", name, i, map[bool]string{true: ".", false: equals}[strings.Contains(field, "=")], field)
+				text += fmt.Sprintf("%s[%d]%s%s\n",
+					name, i, map[bool]string{true: ".", false: equals}[strings.Contains(field, "=")], field)
 			}
 		}
 	}

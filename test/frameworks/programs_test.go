@@ -66,14 +66,16 @@ func classPath(t *testing.T, name, version string) string {
 	harness.ExternalProgram(t, "Debian: default-jdk-headless", "java", "-version")
 	return filepath.Join(install(t, name+"-"+version, func(dir string) []string {
 		maven := harness.ExternalProgram(t, "Debian: maven", "mvn", "--version")
-		return []string{maven, "--quiet", "--batch-mode", "--file", filepath.Join("testdata", name, "pom.xml"), "-Dreader.version=" + version,
+		return []string{maven, "--quiet", "--batch-mode", "--file",
+			filepath.Join("testdata", name, "pom.xml"), "-Dreader.version=" + version,
 			"org.apache.maven.plugins:maven-dependency-plugin:3.8.1:copy-dependencies", "-DoutputDirectory=" + dir}
 	}), "*")
 }
 
 func runJava(name, version string) func(*testing.T, string, []mergeCase) string {
 	return func(t *testing.T, dir string, _ []mergeCase) string {
-		return output(t, dir, "java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-cp", classPath(t, name, version), absolute(t, "testdata", name, "Compare.java"))
+		return output(t, dir, "java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-cp", classPath(t, name, version),
+			absolute(t, "testdata", name, "Compare.java"))
 	}
 }
 
@@ -81,7 +83,10 @@ func runJava(name, version string) func(*testing.T, string, []mergeCase) string 
 func dotnetProgram(t *testing.T) []string {
 	dotnet := filepath.Join(install(t, "dotnet", func(dir string) []string {
 		micromamba := tier.Program(t, "micromamba", "conda-forge: micromamba")
-		return []string{micromamba, "create", "--yes", "--quiet", "--prefix", dir, "--channel", "conda-forge", "dotnet-sdk=" + dotnetSDK, "dotnet-aspnetcore"}
+		return []string{
+			micromamba, "create", "--yes", "--quiet", "--prefix", dir, "--channel",
+			"conda-forge", "dotnet-sdk=" + dotnetSDK, "dotnet-aspnetcore",
+		}
 	}), "lib", "dotnet", "dotnet")
 	source, err := os.ReadFile(filepath.Join("testdata", "dotnet", "Program.cs"))
 	check(t, err)
@@ -104,10 +109,13 @@ func runBash(t *testing.T, dir string, _ []mergeCase) string {
 
 func runPython(t *testing.T, dir string, _ []mergeCase) string {
 	harness.ExternalProgram(t, "Debian: python3", "python3", "--version")
-	return output(t, dir, "python3", absolute(t, "testdata", "dotenv", "compare.py"), install(t, "python-dotenv-"+pythonDotenv, func(dir string) []string {
-		pip := harness.ExternalProgram(t, "Debian: python3-pip", "pip", "--version")
-		return []string{pip, "install", "--quiet", "--disable-pip-version-check", "--target", dir, "python-dotenv==" + pythonDotenv}
-	}))
+	return output(t, dir, "python3", absolute(t, "testdata", "dotenv", "compare.py"),
+		install(t, "python-dotenv-"+pythonDotenv, func(dir string) []string {
+			pip := harness.ExternalProgram(t, "Debian: python3-pip", "pip", "--version")
+			return []string{
+				pip, "install", "--quiet", "--disable-pip-version-check", "--target", dir, "python-dotenv==" + pythonDotenv,
+			}
+		}))
 }
 
 func runNode(t *testing.T, dir string, _ []mergeCase) string {

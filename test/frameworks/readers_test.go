@@ -208,7 +208,8 @@ func checkVerdicts(t *testing.T, cases []mergeCase, limit int) (valid, needless 
 			equal++
 		case tc.verdict == "equal":
 			needless++
-			causes[regexp.MustCompile(`^key "[^"]*"|line \d+|\(and \d+ more\)|;.*`).ReplaceAllString(tc.result.Warnings[0], "")]++
+			causes[regexp.MustCompile(`^key "[^"]*"|line \d+|\(and \d+ more\)|;.*`).
+				ReplaceAllString(tc.result.Warnings[0], "")]++
 		case slices.ContainsFunc(tc.result.Warnings, actionableMessage.MatchString):
 			warned++
 		default:
@@ -233,9 +234,11 @@ func TestEveryCorrectionIsAnnouncedBelowItsLevel(t *testing.T) {
 				if err != nil || (refusal == nil && string(before.Bytes) == string(after.Bytes)) {
 					continue
 				}
-				_, kind, announced := strings.Cut(strings.Join(before.Warnings, "\n"), fmt.Sprintf("from feature level %d, ", level))
+				_, kind, announced := strings.Cut(strings.Join(before.Warnings, "\n"),
+					fmt.Sprintf("from feature level %d, ", level))
 				if !announced {
-					t.Fatalf("%s, set %d changes unannounced at level %d from\n%s\n%s", r.name, i, level, before.Bytes, mergeCase{set: s, result: after, refusal: refusal})
+					t.Fatalf("%s, set %d changes unannounced at level %d from\n%s\n%s",
+						r.name, i, level, before.Bytes, mergeCase{set: s, result: after, refusal: refusal})
 				}
 				kinds[kind[:min(len(kind), 20)]]++
 			}
@@ -259,7 +262,8 @@ func writeCases(t *testing.T, dir string, cases []mergeCase) {
 			name = "application." + string(tc.Format)
 		}
 		writeFiles(t, filepath.Join(dir, fmt.Sprint(i), "sources"), slices.Concat(tc.Sources, tc.Beside)...)
-		writeFiles(t, filepath.Join(dir, fmt.Sprint(i), "merged"), append([]file{{name, string(tc.result.Bytes)}}, tc.Beside...)...)
+		writeFiles(t, filepath.Join(dir, fmt.Sprint(i), "merged"),
+			append([]file{{name, string(tc.result.Bytes)}}, tc.Beside...)...)
 		fmt.Fprintf(&index, "%d|%s|%s|%s", i, tc.Profile, tc.Mode, name)
 		for _, source := range tc.Sources {
 			index.WriteString("|" + source.Name)

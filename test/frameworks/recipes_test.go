@@ -43,7 +43,8 @@ func startNode(t *testing.T) (endpoint string) {
 	for _, listener := range listeners {
 		listener.Close()
 	}
-	start(t, "", program, "--name", "a", "--data-dir", t.TempDir(), "--http", at[0], "--ops", at[1], "--peer", at[2], "--initial-peers", "a="+at[2])
+	start(t, "", program, "--name", "a", "--data-dir", t.TempDir(), "--http", at[0],
+		"--ops", at[1], "--peer", at[2], "--initial-peers", "a="+at[2])
 	harness.Until(t, "the node is ready", func() bool {
 		reply, err := http.Get("http://" + at[1] + "/readyz")
 		return err == nil && reply.Body.Close() == nil && reply.StatusCode == http.StatusOK
@@ -62,12 +63,17 @@ func TestRealRecipes(t *testing.T) {
 		program       func(*testing.T) []string
 	}{
 		{"spring", "--prefix app/ --to-dir config --on-change restart --",
-			file{"application.yml", "greeting: Hello\ndb.max-pool-size: 8\n"}, file{"application-prod.yml", "db:\n  maxPoolSize: 32\n"},
+			file{"application.yml", "greeting: Hello\ndb.max-pool-size: 8\n"},
+			file{"application-prod.yml", "db:\n  maxPoolSize: 32\n"},
 			func(t *testing.T) []string {
-				return []string{"java", "-XX:TieredStopAtLevel=1", "-cp", classPath(t, "spring", spring4), absolute(t, "testdata", "spring", "App.java"), "--spring.profiles.active=prod"}
+				return []string{
+					"java", "-XX:TieredStopAtLevel=1", "-cp", classPath(t, "spring", spring4),
+					absolute(t, "testdata", "spring", "App.java"), "--spring.profiles.active=prod",
+				}
 			}},
 		{"dotnet", "--prefix app/ --to-dir . --on-change restart --",
-			file{"appsettings.json", `{"Greeting": "Hello", "Db": {"Pool": 8}}`}, file{"appsettings.Production.json", `{"db": {"pool": 32}}`}, dotnetProgram},
+			file{"appsettings.json", `{"Greeting": "Hello", "Db": {"Pool": 8}}`},
+			file{"appsettings.Production.json", `{"db": {"pool": 32}}`}, dotnetProgram},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			if !strings.Contains(string(manual), "conclave agent shop "+c.recipe) {

@@ -66,7 +66,8 @@ func build(name string) (string, error) {
 // test cache tracks only files that the test itself accesses, not the inputs of a go build that it starts.
 func ReadSources(root string) error {
 	for _, dir := range []string{"api", "cmd", "internal", "pkg"} {
-		if err := filepath.WalkDir(filepath.Join(root, dir), func(_ string, _ fs.DirEntry, err error) error { return err }); err != nil {
+		if err := filepath.WalkDir(filepath.Join(root, dir),
+			func(_ string, _ fs.DirEntry, err error) error { return err }); err != nil {
 			return err
 		}
 	}

@@ -20,7 +20,8 @@ func (c cache) componentsToBuild(names []string, assets string) ([]component, er
 	}
 	for _, program := range envtestPrograms {
 		if _, err := exec.LookPath(filepath.Join(assets, program)); err != nil {
-			return nil, fmt.Errorf("%s=%s lacks %s; add it, or unset the variable to have it built: %w", assetVariable, assets, program, err)
+			return nil, fmt.Errorf("%s=%s lacks %s; add it, or unset the variable to have it built: %w",
+				assetVariable, assets, program, err)
 		}
 	}
 	others := slices.DeleteFunc(slices.Clone(names), func(name string) bool { return name == envtest })

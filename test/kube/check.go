@@ -143,7 +143,8 @@ func checkNetwork(ctx context.Context) (err error) {
 		{"veth", "link add veth0 type veth peer name veth1"},
 	} {
 		if err := ip(ctx, name, feature.command); err != nil {
-			return fmt.Errorf("%s interfaces do not work (if the kernel lacks them: modprobe %s): %w", feature.what, feature.what, err)
+			return fmt.Errorf("%s interfaces do not work (if the kernel lacks them: modprobe %s): %w",
+				feature.what, feature.what, err)
 		}
 	}
 	return inNetns(name, func() error {

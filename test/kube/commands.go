@@ -31,7 +31,8 @@ func newRootCommand() *cobra.Command {
 	if set := os.Getenv(nameVariable); set != "" {
 		name = set
 	}
-	root.PersistentFlags().StringVar(&name, "name", name, "name of the cluster; clusters of different names run side by side")
+	root.PersistentFlags().StringVar(&name, "name", name,
+		"name of the cluster; clusters of different names run side by side")
 	root.AddCommand(
 		buildCommand(), upCommand(&name), downCommand(&name), doctorCommand(), envCommand(&name),
 		execCommand(&name), loadCommand(&name), imageCommand(&name),
@@ -44,7 +45,8 @@ func newRootCommand() *cobra.Command {
 		pairCommand(&name, "join A B", "Let two nodes reach each other again", node.join),
 		clusterCommand(&name, "stop-api", "End the API server at once", (*cluster).stopAPI),
 		clusterCommand(&name, "start-api", "Start the API server again and return when it answers", (*cluster).startAPI),
-		clusterCommand(&name, "new-signing-key", "Sign tokens with a new key from the next start-api on", (*cluster).newSigningKey),
+		clusterCommand(&name, "new-signing-key", "Sign tokens with a new key from the next start-api on",
+			(*cluster).newSigningKey),
 		launchCommand(), superviseCommand(&name),
 	)
 	return root
@@ -52,9 +54,10 @@ func newRootCommand() *cobra.Command {
 
 func buildCommand() *cobra.Command {
 	return &cobra.Command{
-		Use:       "build [COMPONENT...]",
-		Short:     "Build the programs of a cluster, those that are missing or out of date",
-		Long:      "Build the programs of a cluster, those that are missing or out of date.\nComponents: " + strings.Join(componentNames(), ", ") + " (default: all).",
+		Use:   "build [COMPONENT...]",
+		Short: "Build the programs of a cluster, those that are missing or out of date",
+		Long: "Build the programs of a cluster, those that are missing or out of date.\nComponents: " +
+			strings.Join(componentNames(), ", ") + " (default: all).",
 		ValidArgs: componentNames(),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			cache, err := findCache()
@@ -89,7 +92,8 @@ func upCommand(name *string) *cobra.Command {
 		},
 	}
 	cmd.Flags().IntVar(&options.Nodes, "nodes", options.Nodes, "how many nodes")
-	cmd.Flags().DurationVar(&options.EvictAfter, "evict-after", options.EvictAfter, "how long pods stay on a node that is lost")
+	cmd.Flags().DurationVar(&options.EvictAfter, "evict-after", options.EvictAfter,
+		"how long pods stay on a node that is lost")
 	return cmd
 }
 

@@ -33,7 +33,11 @@ func components() []component {
 	}
 	return []component{
 		{name: "pause", folder: "pause", programs: []program{{"pause", "."}}},
-		{name: "cni", folder: "cni", programs: []program{plugin("main", "ptp"), plugin("main", "loopback"), plugin("ipam", "host-local")}},
+		{
+			name:     "cni",
+			folder:   "cni",
+			programs: []program{plugin("main", "ptp"), plugin("main", "loopback"), plugin("ipam", "host-local")},
+		},
 		{name: "etcd", folder: "etcd", programs: []program{{"etcd", "go.etcd.io/etcd/server/v3"}}},
 		{name: "containerd", folder: "containerd", programs: []program{
 			containerd("containerd"), containerd("containerd-shim-runc-v2"), containerd("ctr"),

@@ -85,7 +85,8 @@ func (c *cluster) startControllers(onExit func(error)) error {
 		"--kube-api-qps=500", "--kube-api-burst=1000",
 	}
 	volumes := []string{c.path("volumes") + ":" + provisionerDir}
-	if err := c.startProgram("kube-controller-manager", append(c.controllerManagerArgs(), common...), volumes, onExit); err != nil {
+	if err := c.startProgram("kube-controller-manager", append(c.controllerManagerArgs(), common...),
+		volumes, onExit); err != nil {
 		return err
 	}
 	return c.startProgram("kube-scheduler", common, nil, onExit)

@@ -85,7 +85,8 @@ func (c *cluster) load(ctx context.Context, name, archive string) error {
 		return err
 	}
 	// On a busy machine, ctr can exit before it prints the name. One node's report is enough.
-	if importedNames := slices.Compact(slices.Concat(imported...)); !slices.Contains(importedNames, ctrDisplayName(fullName(name))) {
+	if importedNames := slices.Compact(slices.Concat(imported...)); !slices.Contains(importedNames,
+		ctrDisplayName(fullName(name))) {
 		return fmt.Errorf("%s does not hold %s, but %q", archive, fullName(name), importedNames)
 	}
 	return nil

@@ -85,7 +85,8 @@ func (c *cluster) newSigningKey(context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := os.WriteFile(c.path("pki", "sa.pub"), append(accepted, encodePEM("PUBLIC KEY", public)...), 0o600); err != nil {
+	if err := os.WriteFile(c.path("pki", "sa.pub"),
+		append(accepted, encodePEM("PUBLIC KEY", public)...), 0o600); err != nil {
 		return err
 	}
 	return os.WriteFile(c.path("pki", "sa.key"), private, 0o600)

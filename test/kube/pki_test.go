@@ -32,7 +32,9 @@ func TestServerCertificate(t *testing.T) {
 
 func TestKubeconfigNamesServerAndToken(t *testing.T) {
 	text := string(kubeconfig("ccl", []byte("certificate"), "secret"))
-	for _, want := range []string{"server: https://" + apiAddress, "token: secret", "Y2VydGlmaWNhdGU=", "current-context: ccl"} {
+	for _, want := range []string{
+		"server: https://" + apiAddress, "token: secret", "Y2VydGlmaWNhdGU=", "current-context: ccl",
+	} {
 		if !strings.Contains(text, want) {
 			t.Errorf("kubeconfig lacks %q:\n%s", want, text)
 		}

@@ -18,10 +18,11 @@ import (
 func (n node) supervise(ctx context.Context) error {
 	var programs sync.WaitGroup
 	programs.Go(func() { n.keepRunning("containerd", "--config", n.file("containerd.toml")) })
-	if err := waitFor(ctx, "containerd", filepath.Join(n.logs(), "containerd.log"), time.Minute, func(ctx context.Context) error {
-		_, err := n.ctr(ctx, "version")
-		return err
-	}); err != nil {
+	if err := waitFor(ctx, "containerd", filepath.Join(n.logs(), "containerd.log"),
+		time.Minute, func(ctx context.Context) error {
+			_, err := n.ctr(ctx, "version")
+			return err
+		}); err != nil {
 		return err
 	}
 	if err := n.importBaseImages(ctx); err != nil {

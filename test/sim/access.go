@@ -22,7 +22,9 @@ type accessDecision struct {
 // drawAccess returns a random change to an access document: of the whole store, of the clients' namespace, or of
 // an unrelated namespace.
 func (c *client) drawAccess() *request {
-	r := &request{Operation: history.Operation{Worker: c.number, Kind: kindAccess, Key: pick(c.w.random, "", namespace, "other")}}
+	r := &request{
+		Operation: history.Operation{Worker: c.number, Kind: kindAccess, Key: pick(c.w.random, "", namespace, "other")},
+	}
 	if r.Key == "" || c.w.chance(0.7) {
 		r.Value = c.smallValue()
 	}
@@ -33,7 +35,9 @@ func (c *client) drawAccess() *request {
 func (r *request) setAccess() config.SetAccess {
 	change := config.SetAccess{Namespace: r.Key}
 	if r.Value != "" {
-		change.Document = &access.Document{Rules: []access.Rule{{Who: []string{"user:sim"}, May: []access.Right{access.Write}, Keys: []string{r.Value}}}}
+		change.Document = &access.Document{
+			Rules: []access.Rule{{Who: []string{"user:sim"}, May: []access.Right{access.Write}, Keys: []string{r.Value}}},
+		}
 	}
 	return change
 }
@@ -67,7 +71,10 @@ func (op *operation) encode() ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	ctx := config.WithAuthority(context.Background(), config.Authority{Author: op.decided.author, Allow: func(*config.View) error { return nil }})
+	ctx := config.WithAuthority(context.Background(), config.Authority{
+		Author: op.decided.author,
+		Allow:  func(*config.View) error { return nil },
+	})
 	if err := r.write(ctx, s, &op.client.w.options); proposed.command == nil {
 		return nil, err
 	}

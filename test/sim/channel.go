@@ -9,8 +9,8 @@ import (
 	"github.com/conclave-dev/conclave/test/e2e/history"
 )
 
-// kindSetChannel changes the channel named in Key, if its revision is ExpectedRevision. Value is the channel's prefix. The
-// history checker doesn't see it.
+// kindSetChannel changes the channel named in Key, if its revision is ExpectedRevision. Value is the
+// channel's prefix. The history checker doesn't see it.
 const kindSetChannel history.Kind = "set channel"
 
 // channel is one record in the model. A deleted channel has no stable release.
@@ -24,7 +24,14 @@ type channel struct {
 // other requests may change before this one is applied.
 func (c *client) drawChannel() *request {
 	random, m := c.w.random, c.w.oracle.model
-	r := &request{Operation: history.Operation{Worker: c.number, Kind: kindSetChannel, Key: fmt.Sprint("c", random.IntN(2)), Value: c.key()}}
+	r := &request{
+		Operation: history.Operation{
+			Worker: c.number,
+			Kind:   kindSetChannel,
+			Key:    fmt.Sprint("c", random.IntN(2)),
+			Value:  c.key(),
+		},
+	}
 	r.ExpectedRevision = m.channelsAt(m.revision)[r.Key].revision
 	name := fmt.Sprint("r", random.IntN(4))
 	if release := m.releasesAt(m.revision)[name]; release != nil {
@@ -61,7 +68,8 @@ func (m *model) setChannel(r *request) config.Result {
 	switch release := m.releasesAt(m.revision)[r.stable.Name]; {
 	case result.Current != r.ExpectedRevision:
 		result.Outcome = config.OutcomeConflict
-	case r.stable.Name != "" && (release == nil || release.made != r.stable.CreateRevision || !strings.HasPrefix(r.Value, release.prefix)):
+	case r.stable.Name != "" &&
+		(release == nil || release.made != r.stable.CreateRevision || !strings.HasPrefix(r.Value, release.prefix)):
 		result.Outcome = config.OutcomeNoRelease
 	default:
 		m.commit()
@@ -88,7 +96,8 @@ func (o *oracle) checkChannels(n *node, view *config.View) {
 		o.w.fail("%v has %d channels at revision %d, and the model %d", n, len(got), view.Revision, len(want))
 	}
 	for _, c := range got {
-		if _, err := view.AtRelease(namespace, c.Stable.Name); err != nil || want[c.Name] != (channel{c.Name, c.Revision, c.Stable}) {
+		if _, err := view.AtRelease(namespace, c.Stable.Name); err != nil ||
+			want[c.Name] != (channel{c.Name, c.Revision, c.Stable}) {
 			o.w.fail("%v has channel %+v, whose release gives %v; the model has %+v", n, c, err, want[c.Name])
 		}
 		o.w.count(ChannelsRead)

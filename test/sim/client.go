@@ -59,7 +59,12 @@ type operation struct {
 }
 
 func newClient(w *world) *client {
-	return &client{w: w, number: len(w.clients) + 1, preferredSlot: w.random.IntN(len(w.nodes)), lastSeen: map[string]observation{}}
+	return &client{
+		w:             w,
+		number:        len(w.clients) + 1,
+		preferredSlot: w.random.IntN(len(w.nodes)),
+		lastSeen:      map[string]observation{},
+	}
 }
 
 // scheduleNext starts the next operation after a random think time.
@@ -91,7 +96,14 @@ func (c *client) startNext() {
 // startOperation sends a request to a node and starts the timeout.
 func (c *client) startOperation(n *node, r *request) {
 	w := c.w
-	op := &operation{client: c, request: r, node: n, incarnation: n.incarnation, commitAtStart: w.oracle.commit(), record: r.Operation}
+	op := &operation{
+		client:        c,
+		request:       r,
+		node:          n,
+		incarnation:   n.incarnation,
+		commitAtStart: w.oracle.commit(),
+		record:        r.Operation,
+	}
 	if len(r.attempts) > 0 {
 		w.count(Repetitions)
 	}
@@ -212,7 +224,8 @@ func (op *operation) checkWrite(a replica.Answer) {
 			op.client.number, op.node, a.Index, resultText(result), op.appliedAt, resultText(op.result))
 	}
 	if op.appliedAt <= op.commitAtStart {
-		w.fail("client %d is told by %v that its write is entry %d; when it asked, %d was committed", op.client.number, op.node, a.Index, op.commitAtStart)
+		w.fail("client %d is told by %v that its write is entry %d; when it asked, %d was committed",
+			op.client.number, op.node, a.Index, op.commitAtStart)
 	}
 	if op.lostRace() {
 		w.count(AccessRaces)
@@ -246,7 +259,10 @@ func (op *operation) recordResult(o *history.Operation, r config.Result) {
 	for i, done := range r.Txn.Operations {
 		saw := history.Observation{}
 		if t.Branch()[i].Kind == history.Get {
-			saw = history.Observation{Revision: done.Revision, Value: op.client.w.oracle.model.at(t.Branch()[i].Key, done.Revision).value}
+			saw = history.Observation{
+				Revision: done.Revision,
+				Value:    op.client.w.oracle.model.at(t.Branch()[i].Key, done.Revision).value,
+			}
 		}
 		t.Results = append(t.Results, saw)
 	}
@@ -260,7 +276,8 @@ func (op *operation) finish(outcome history.Outcome, text string) {
 	op.ended = true
 	op.record.Outcome, op.record.Error, op.record.End = outcome, text, w.now
 	op.count()
-	w.trace.logf(traceResponse, op.node, "client %d is told: %s %s, revision %d %s", c.number, op.record.Kind, outcome, op.record.Revision, text)
+	w.trace.logf(traceResponse, op.node, "client %d is told: %s %s, revision %d %s",
+		c.number, op.record.Kind, outcome, op.record.Revision, text)
 	if outcome != history.Unknown && outcome != history.Rejected && !op.request.answered {
 		op.request.answered = true
 		op.updateLastSeen()

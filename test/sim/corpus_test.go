@@ -47,7 +47,8 @@ func TestRunIsDeterministic(t *testing.T) {
 			traces[i] = fmt.Sprintf("%x", hash.Sum(nil))
 		}
 		if traces[0] != traces[1] || reports[0] != reports[1] {
-			t.Errorf("seed %d gave two runs: %s %016x and %s %016x", seed, traces[0], reports[0].Hash, traces[1], reports[1].Hash)
+			t.Errorf("seed %d gave two runs: %s %016x and %s %016x",
+				seed, traces[0], reports[0].Hash, traces[1], reports[1].Hash)
 		}
 		if other, same := seedByTrace[traces[0]]; same {
 			t.Errorf("seeds %d and %d gave the same run", seed, other)

@@ -254,7 +254,8 @@ func (w *world) mayBeMember(n *node) bool {
 		return true
 	}
 	for _, other := range w.nodes {
-		if slices.ContainsFunc(w.oracle.disks[other.id].memberships, includesNode) || (other.loop != nil && includesNode(other.loop.Membership())) {
+		if slices.ContainsFunc(w.oracle.disks[other.id].memberships, includesNode) ||
+			(other.loop != nil && includesNode(other.loop.Membership())) {
 			return true
 		}
 	}

@@ -72,7 +72,13 @@ func (m *model) flood() config.Result {
 	m.commit()
 	m.floods = append(m.floods, m.revision)
 	n := len(m.floods)
-	result := config.Result{Outcome: config.OutcomeApplied, Revision: m.revision, Changes: 1, CreateRevision: m.floods[0], Version: uint64(n)}
+	result := config.Result{
+		Outcome:        config.OutcomeApplied,
+		Revision:       m.revision,
+		Changes:        1,
+		CreateRevision: m.floods[0],
+		Version:        uint64(n),
+	}
 	if n > 1 {
 		result.Current = m.floods[n-2]
 	}
@@ -100,14 +106,16 @@ func (o *oracle) checkFloors(n *node, view *config.View) {
 	aged, floor := view.Floor("unused"), view.Floor(namespace)
 	own, other := m.lastPurge(namespace, view.Revision), m.lastPurge(noisy, view.Revision)
 	if kept := w.options.HistoryRevisions; (aged > 0 && (kept == 0 || aged+kept > view.Revision)) ||
-		floor < own.floor || (floor > aged && floor >= own.revision) || view.Floor(noisy) < other.floor || view.HistoryBytes > floodHistoryBytes {
+		floor < own.floor || (floor > aged && floor >= own.revision) ||
+		view.Floor(noisy) < other.floor || view.HistoryBytes > floodHistoryBytes {
 		w.fail("%v has floors %d, %d for all and %d for noisy, and %d bytes of history, at revision %d after purges %+v and %+v",
 			n, floor, aged, view.Floor(noisy), view.HistoryBytes, view.Revision, own, other)
 	}
 	for key := range m.keys {
 		for _, at := range []uint64{floor, (floor + view.Revision) / 2} {
 			want := m.at(key, at)
-			if got, err := view.GetAt(namespace, key, at); err != nil || (got == nil) != (want.version == 0) || (got != nil && !want.matches(got)) {
+			if got, err := view.GetAt(namespace, key, at); err != nil ||
+				(got == nil) != (want.version == 0) || (got != nil && !want.matches(got)) {
 				w.fail("%v reads a key at revision %d, with floor %d, otherwise than the model", n, at, floor)
 			}
 		}

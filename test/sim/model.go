@@ -164,7 +164,11 @@ func (m *model) txn(t *history.Transaction) config.Result {
 			changes = append(changes, change{key: s.Key, revision: m.revision + 1})
 			now = change{}
 		}
-		done.Operations = append(done.Operations, config.OperationResult{Revision: now.revision, CreateRevision: now.create, Version: now.version})
+		done.Operations = append(done.Operations, config.OperationResult{
+			Revision:       now.revision,
+			CreateRevision: now.create,
+			Version:        now.version,
+		})
 	}
 	if len(changes) > 0 {
 		m.commit(changes...)
@@ -189,7 +193,9 @@ func (m *model) next(prefix string, after, last uint64) (revision uint64, change
 		case inside == len(all):
 			return revision, all
 		default:
-			return revision, slices.DeleteFunc(slices.Clone(all), func(c change) bool { return !strings.HasPrefix(c.key, prefix) })
+			return revision, slices.DeleteFunc(slices.Clone(all), func(c change) bool {
+				return !strings.HasPrefix(c.key, prefix)
+			})
 		}
 	}
 	return 0, nil
@@ -197,7 +203,8 @@ func (m *model) next(prefix string, after, last uint64) (revision uint64, change
 
 // matches reports whether an entry of the store equals the change.
 func (c *change) matches(e *config.Entry) bool {
-	return e.Key == c.key && e.ModRevision == c.revision && e.CreateRevision == c.create && e.Version == c.version && string(e.Value) == c.value && e.Author == c.author
+	return e.Key == c.key && e.ModRevision == c.revision && e.CreateRevision == c.create &&
+		e.Version == c.version && string(e.Value) == c.value && e.Author == c.author
 }
 
 // sameResult reports whether two results are deeply equal.

@@ -246,9 +246,11 @@ func (o *Options) String() string {
 		o.Tick, o.ElectionTicksMin, o.ElectionTicksMax, o.HeartbeatTicks, o.Skew)
 	text += fmt.Sprintf("append %d B, in flight %d and %d B, uncommitted %d B, write %d B, apply %d B, cache %d B, snapshot after %d entries, stalled after %d ticks, pause %d, at most %d proposals and %d reads\n",
 		o.MaxAppendBytes, o.MaxInflightAppends, o.MaxInflightBytes, o.MaxUncommittedBytes,
-		o.MaxWriteBytes, o.MaxApplyBytes, o.CacheBytes, o.SnapshotEntries, o.StallTicks, o.PauseTicks, o.MaxProposals, o.MaxReads)
+		o.MaxWriteBytes, o.MaxApplyBytes, o.CacheBytes, o.SnapshotEntries,
+		o.StallTicks, o.PauseTicks, o.MaxProposals, o.MaxReads)
 	text += fmt.Sprintf("delay %v, tail %v with %v, disk %v, apply %v, drop %v, repeat %v, shorten %v, in order %t, failing streams %v, gather %v\n",
-		o.Delay, o.TailDelay, o.TailChance, o.DiskDelay, o.ApplyDelay, o.Drop, o.Repeat, o.Shorten, o.InOrder, o.FailStream, o.BatchChance)
+		o.Delay, o.TailDelay, o.TailChance, o.DiskDelay, o.ApplyDelay, o.Drop, o.Repeat,
+		o.Shorten, o.InOrder, o.FailStream, o.BatchChance)
 	text += fmt.Sprintf("a fault every %v:", o.FaultEvery)
 	for kind, weight := range o.Faults {
 		if weight > 0 {
@@ -259,5 +261,6 @@ func (o *Options) String() string {
 		o.HashEvery, o.AccessChanges, o.Releases, o.Floors, o.LargeValues)
 	text += fmt.Sprintf("; %d nodes without history checks; restore %t", o.UncheckedNodes, o.RestoreDisks)
 	return text + fmt.Sprintf("; a change every %v\n%d clients, %d keys, think %v, request timeout %v, reads %v, transactions %v, deletes %v, swaps %v, keyed %v, values up to %d B, history of %d, %d watchers every %v",
-		o.ChangeEvery, o.Clients, o.Keys, o.Think, o.RequestTimeout, o.Reads, o.Transactions, o.Deletes, o.Swaps, o.Keyed, o.ValueBytes, o.HistoryRevisions, o.Watchers, o.WatchEvery)
+		o.ChangeEvery, o.Clients, o.Keys, o.Think, o.RequestTimeout, o.Reads, o.Transactions, o.Deletes,
+		o.Swaps, o.Keyed, o.ValueBytes, o.HistoryRevisions, o.Watchers, o.WatchEvery)
 }

@@ -330,7 +330,8 @@ func (o *oracle) checkPlannedWrite(n *node, disk *shadowDisk, w *raft.Write) {
 		case e.Index > 1:
 			var ok bool
 			if before, ok = disk.termAt(o, e.Index-1); !ok || (w.TruncateFrom != 0 && e.Index > w.TruncateFrom) {
-				o.w.fail("%v writes entry %s after a gap: its log ends with %d, truncated from %d", n, at(e.Index, e.Term), disk.last(), w.TruncateFrom)
+				o.w.fail("%v writes entry %s after a gap: its log ends with %d, truncated from %d",
+					n, at(e.Index, e.Term), disk.last(), w.TruncateFrom)
 			}
 		}
 		o.checkLogMatching(n, e, before)
@@ -348,7 +349,8 @@ func (o *oracle) checkEntriesToApply(n *node, disk *shadowDisk, step *replica.Ap
 			o.checkCommit(n, disk, n.loop.Status().Term, step.Entries[len(step.Entries)-1].Index)
 		}
 		if o.committed[e.Index] != e.Term {
-			o.w.fail("State Machine Safety: %v is to apply entry %s, committed is %s", n, at(e.Index, e.Term), at(e.Index, o.committed[e.Index]))
+			o.w.fail("State Machine Safety: %v is to apply entry %s, committed is %s",
+				n, at(e.Index, e.Term), at(e.Index, o.committed[e.Index]))
 		}
 		if known := o.find(e.Index, e.Term); known == nil || !sameEntry(known, e) {
 			o.w.fail("State Machine Safety: %v is to apply another entry %s than was written", n, at(e.Index, e.Term))

@@ -13,7 +13,8 @@ func (o *oracle) checkCommit(n *node, disk *shadowDisk, term raft.Term, index ra
 		if r != nil && r.leader == n.id {
 			r.commit = max(r.commit, index)
 			if t, ok := o.leaderTerm(r, disk, index); ok && t != o.committed[index] {
-				o.w.fail("%v, which leads term %d, calls entry %s committed, but committed is %s", n, term, at(index, t), at(index, o.committed[index]))
+				o.w.fail("%v, which leads term %d, calls entry %s committed, but committed is %s",
+					n, term, at(index, t), at(index, o.committed[index]))
 			}
 		}
 		return
@@ -104,8 +105,10 @@ func (o *oracle) activeMemberships(n *node, disk *shadowDisk, r *leadership, ind
 	inMemory := current.Index > newest.Index && current.Index > disk.lastPlanned()
 	// A follower may have truncated the newest configuration in memory, but not yet on disk.
 	before := disk.membershipBefore(newest.Index)
-	truncated := current.Index == before.Index && n.loop.Status().Role == raft.Follower && sameMembership(&current.Membership, &before.Membership)
-	if !inMemory && !truncated && (current.Index != newest.Index || !sameMembership(&current.Membership, &newest.Membership)) {
+	truncated := current.Index == before.Index && n.loop.Status().Role == raft.Follower &&
+		sameMembership(&current.Membership, &before.Membership)
+	if !inMemory && !truncated &&
+		(current.Index != newest.Index || !sameMembership(&current.Membership, &newest.Membership)) {
 		o.w.fail("%v acts on the configuration of entry %d, %s, the newest in its log is that of %d, %s",
 			n, current.Index, membershipText(&current.Membership), newest.Index, membershipText(&newest.Membership))
 	}
@@ -147,7 +150,8 @@ func (o *oracle) requireQuorum(n *node, memberships []*raft.Membership, index ra
 			have = append(have, member.ID)
 		}
 	}
-	o.w.fail("%v commits entry %s, which only [%s] have on disk, of %s", n, at(index, term), membersText(have), membershipText(m))
+	o.w.fail("%v commits entry %s, which only [%s] have on disk, of %s",
+		n, at(index, term), membersText(have), membershipText(m))
 	return nil
 }
 
@@ -190,13 +194,15 @@ func (o *oracle) checkVote(n *node, disk *shadowDisk, m *raft.Message) {
 		o.voteRequests[ballot{n.id, m.Term}] = position{m.LogIndex, m.LogTerm}
 		if disk.hard.Term == m.Term && disk.logAsVoted && !disk.holds(o, m.LogIndex, m.LogTerm) {
 			index, term := disk.end(o)
-			o.w.fail("%v stands for election with a log up to %s, its disk has it up to %s", n, at(m.LogIndex, m.LogTerm), at(index, term))
+			o.w.fail("%v stands for election with a log up to %s, its disk has it up to %s",
+				n, at(m.LogIndex, m.LogTerm), at(index, term))
 		}
 	} else {
 		o.w.count(Votes)
 	}
 	if disk.hard.Term < m.Term || (disk.hard.Term == m.Term && disk.hard.Vote != to) {
-		o.w.fail("%v votes for %s in term %d, its disk has term %d and vote %s", n, memberText(to), m.Term, disk.hard.Term, memberText(disk.hard.Vote))
+		o.w.fail("%v votes for %s in term %d, its disk has term %d and vote %s",
+			n, memberText(to), m.Term, disk.hard.Term, memberText(disk.hard.Vote))
 	}
 	vote := ballot{n.id, m.Term}
 	if old, ok := o.votes[vote]; ok && old != to {
@@ -223,7 +229,8 @@ func (o *oracle) checkCandidateLog(n *node, disk *shadowDisk, m *raft.Message) {
 	for ; disk != nil; disk = disk.beforeLoss {
 		index, term := disk.end(o)
 		if term > asked.term || (term == asked.term && index > asked.index) {
-			o.w.fail("%v, whose log ends or ended with %s, votes for %s, whose log ends with %s", n, at(index, term), memberText(m.To), at(asked.index, asked.term))
+			o.w.fail("%v, whose log ends or ended with %s, votes for %s, whose log ends with %s",
+				n, at(index, term), memberText(m.To), at(asked.index, asked.term))
 		}
 	}
 }
@@ -244,7 +251,8 @@ func (o *oracle) checkAck(n *node, disk *shadowDisk, m *raft.Message) {
 	}
 	if r := o.byTerm[m.Term]; r != nil && m.LogIndex > 0 && m.LogIndex <= raft.Index(len(r.log)) {
 		if want := r.log[m.LogIndex-1]; want != 0 && want != t {
-			o.w.fail("%v acknowledges index %d, where it has %s and its leader %s", n, m.LogIndex, at(m.LogIndex, t), at(m.LogIndex, want))
+			o.w.fail("%v acknowledges index %d, where it has %s and its leader %s",
+				n, m.LogIndex, at(m.LogIndex, t), at(m.LogIndex, want))
 		}
 	}
 }

@@ -123,7 +123,8 @@ func (o *oracle) checkSavedWrite(n *node, w *raft.Write) {
 	if !w.NeedsDisk() {
 		return
 	}
-	if w.HardState.Term < s.hard.Term || (w.HardState.Term == s.hard.Term && s.hard.Vote != raft.NoMember && w.HardState.Vote != s.hard.Vote) {
+	if w.HardState.Term < s.hard.Term ||
+		(w.HardState.Term == s.hard.Term && s.hard.Vote != raft.NoMember && w.HardState.Vote != s.hard.Vote) {
 		o.w.fail("%v goes back from term %d and vote %s to term %d and vote %s", n,
 			s.hard.Term, memberText(s.hard.Vote), w.HardState.Term, memberText(w.HardState.Vote))
 	}
@@ -239,7 +240,8 @@ func (o *oracle) checkOpenedState(n *node, state *raft.State) {
 	if state.Last != s.last() || state.HardState.Term != s.hard.Term || state.HardState.Vote != s.hard.Vote ||
 		(len(state.Terms) > 0 && state.Terms[len(state.Terms)-1].Term != term) {
 		o.w.fail("%v opens its disk with term %d, vote %s and a log up to %d, what it wrote is term %d, vote %s and a log up to %s", n,
-			state.HardState.Term, memberText(state.HardState.Vote), state.Last, s.hard.Term, memberText(s.hard.Vote), at(s.last(), term))
+			state.HardState.Term, memberText(state.HardState.Vote), state.Last,
+			s.hard.Term, memberText(s.hard.Vote), at(s.last(), term))
 	}
 }
 

@@ -67,7 +67,8 @@ func (o *oracle) checkCandidacy(n *node, disk *shadowDisk) {
 // leader had written or sent by its previous step.
 func (o *oracle) checkTransfer(n *node, disk *shadowDisk, m *raft.Message) {
 	if to := o.disks[m.To]; disk.prevLeaderTerm == m.Term && to.longest() < disk.prevLastIndex {
-		o.w.fail("%v hands over to %s, whose log ends with %d, its own with %d", n, memberText(m.To), to.longest(), disk.prevLastIndex)
+		o.w.fail("%v hands over to %s, whose log ends with %d, its own with %d",
+			n, memberText(m.To), to.longest(), disk.prevLastIndex)
 	}
 }
 

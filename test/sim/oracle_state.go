@@ -19,7 +19,8 @@ func (o *oracle) application(i raft.Index) *application {
 func (o *oracle) checkApplied(n *node, e *raft.Entry, result config.Result) {
 	a := o.application(e.Index)
 	if a.known && !sameResult(a.result, result) {
-		o.w.fail("State Machine Safety: %v applies entry %s with %s, another had %s", n, at(e.Index, e.Term), resultText(result), resultText(a.result))
+		o.w.fail("State Machine Safety: %v applies entry %s with %s, another had %s",
+			n, at(e.Index, e.Term), resultText(result), resultText(a.result))
 	}
 	a.known, a.result = true, result
 	if len(e.Data) == 0 {
@@ -87,8 +88,10 @@ func (o *oracle) checkOrigin(op *operation, e *raft.Entry) {
 	}
 	s.operations[e.Origin.Sequence] = op
 	for ; s.answered < e.Origin.Answered; s.answered++ {
-		if next := s.answered + 1; next < uint64(len(s.operations)) && s.operations[next] != nil && !s.operations[next].ended {
-			o.w.fail("entry %s calls %d answered, for which client %d waits", at(e.Index, e.Term), next, s.operations[next].client.number)
+		if next := s.answered + 1; next < uint64(len(s.operations)) &&
+			s.operations[next] != nil && !s.operations[next].ended {
+			o.w.fail("entry %s calls %d answered, for which client %d waits",
+				at(e.Index, e.Term), next, s.operations[next].client.number)
 		}
 	}
 }

@@ -54,7 +54,8 @@ func (w *world) requireProgress() {
 	probes := map[raft.MemberID]*probe{}
 	for {
 		if w.now >= deadline {
-			w.fail("the healed cluster has not come to rest within %d election timeouts and %v:\n%s", livenessTimeouts, w.catchUpTime(), w.describeNodes(probes))
+			w.fail("the healed cluster has not come to rest within %d election timeouts and %v:\n%s",
+				livenessTimeouts, w.catchUpTime(), w.describeNodes(probes))
 		}
 		w.runUntil(w.now + w.options.Timeout()/2)
 		leader := w.leader()
@@ -132,9 +133,18 @@ func (p *probe) step() bool {
 	case c.current != nil:
 	case !p.wrote:
 		w.sequence++
-		c.startOperation(p.node, &request{Operation: history.Operation{Worker: c.number, Kind: history.Put, Key: "probe", Value: fmt.Sprintf("p%d", w.sequence)}})
+		c.startOperation(p.node, &request{
+			Operation: history.Operation{
+				Worker: c.number,
+				Kind:   history.Put,
+				Key:    "probe",
+				Value:  fmt.Sprintf("p%d", w.sequence),
+			},
+		})
 	default:
-		c.startOperation(p.node, &request{Operation: history.Operation{Worker: c.number, Kind: history.Get, Key: fmt.Sprintf("k%d", p.read+1)}})
+		c.startOperation(p.node, &request{
+			Operation: history.Operation{Worker: c.number, Kind: history.Get, Key: fmt.Sprintf("k%d", p.read+1)},
+		})
 	}
 	return false
 }
@@ -149,12 +159,14 @@ func (w *world) describeNodes(probes map[raft.MemberID]*probe) string {
 		}
 		s := n.loop.Status()
 		fmt.Fprintf(&text, "%v: %v of term %d, leader %s, log %d to %d, durable %d, committed %d, applied %d, %s", n,
-			s.Role, s.Term, memberText(s.Leader), s.Base, s.Last, s.Durable, s.Committed, s.Applied, membershipText(&s.Membership))
+			s.Role, s.Term, memberText(s.Leader), s.Base, s.Last, s.Durable,
+			s.Committed, s.Applied, membershipText(&s.Membership))
 		if p := probes[n.id]; p != nil {
 			fmt.Fprintf(&text, "; took a write: %t, reads: %d", p.wrote, p.read)
 		}
 		for _, f := range s.Followers {
-			fmt.Fprintf(&text, "\n    %s: %s, match %d, next %d, heard %d ticks ago", memberText(f.ID), f.State, f.Match, f.Next, f.ContactTicks)
+			fmt.Fprintf(&text, "\n    %s: %s, match %d, next %d, heard %d ticks ago",
+				memberText(f.ID), f.State, f.Match, f.Next, f.ContactTicks)
 		}
 		text.WriteString("\n")
 	}

@@ -72,7 +72,13 @@ func (m *model) makeRelease(r *request) config.Result {
 		return config.Result{Outcome: config.OutcomeNotFound, Revision: m.revision}
 	}
 	m.commit()
-	m.releases = append(m.releases, &release{name: r.Key, prefix: r.Value, author: m.author, made: m.revision, content: content})
+	m.releases = append(m.releases, &release{
+		name:    r.Key,
+		prefix:  r.Value,
+		author:  m.author,
+		made:    m.revision,
+		content: content,
+	})
 	return config.Result{Outcome: config.OutcomeApplied, Revision: m.revision}
 }
 

@@ -126,7 +126,10 @@ func (c *client) drawSteps(least int) (steps []history.Step) {
 	random := c.w.random
 	keys := random.Perm(c.w.options.Keys)
 	for _, key := range keys[:min(len(keys), least+random.IntN(3))] {
-		s := history.Step{Kind: pick(random, history.Put, history.Put, history.Get, history.Delete), Key: fmt.Sprintf("k%d", 1+key)}
+		s := history.Step{
+			Kind: pick(random, history.Put, history.Put, history.Get, history.Delete),
+			Key:  fmt.Sprintf("k%d", 1+key),
+		}
 		if s.Kind == history.Put {
 			s.Value = c.value()
 		}
@@ -149,7 +152,10 @@ func (c *client) drawResend() *request {
 	case w.chance(0.1):
 		return earlier
 	case earlier.answered && w.chance(0.02):
-		return &request{Operation: history.Operation{Worker: c.number, Kind: history.Put, Key: c.key(), Value: c.value()}, idempotency: earlier.idempotency}
+		return &request{
+			Operation:   history.Operation{Worker: c.number, Kind: history.Put, Key: c.key(), Value: c.value()},
+			idempotency: earlier.idempotency,
+		}
 	default:
 		return nil
 	}
@@ -182,7 +188,12 @@ func (r *request) write(ctx context.Context, s *config.Store, o *Options) (err e
 	case kindSetChannel:
 		_, err = r.writeChannel(ctx, s)
 	case history.Txn:
-		command := config.Txn{Namespace: namespace, Idempotency: r.idempotency, Then: operations(r.Txn.Then), Else: operations(r.Txn.Else)}
+		command := config.Txn{
+			Namespace:   namespace,
+			Idempotency: r.idempotency,
+			Then:        operations(r.Txn.Then),
+			Else:        operations(r.Txn.Else),
+		}
 		for _, c := range r.Txn.If {
 			command.If = append(command.If, config.Condition{Key: c.Key, Is: config.IfRevision(c.Revision)})
 		}
@@ -228,7 +239,8 @@ func (r *request) outcome(w *world) (o history.Operation, ok bool) {
 		if hasResult && (!ok || op.record.End < o.End) {
 			o, ok = op.record, true
 		}
-		if op.appliedAt != 0 && !op.lostRace() && (applied.appliedAt == 0 || applied.lostRace() || op.appliedAt < applied.appliedAt) {
+		if op.appliedAt != 0 && !op.lostRace() &&
+			(applied.appliedAt == 0 || applied.lostRace() || op.appliedAt < applied.appliedAt) {
 			applied = op
 		}
 	}

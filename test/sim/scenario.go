@@ -60,8 +60,16 @@ type scenarioHooks struct {
 
 func (s scenario) hooks() scenarioHooks {
 	return [scenarioKinds]scenarioHooks{
-		scenarioChurn:      {configure: configureChurn, onElected: (*scenarioRunner).failNewLeader, onFirstCommit: (*scenarioRunner).crashAfterCommit},
-		scenarioFigure8:    {configure: configureFigure8, onElected: (*scenarioRunner).crashAfterPartialReplication, onFirstCommit: (*scenarioRunner).crashAfterCommit},
+		scenarioChurn: {
+			configure:     configureChurn,
+			onElected:     (*scenarioRunner).failNewLeader,
+			onFirstCommit: (*scenarioRunner).crashAfterCommit,
+		},
+		scenarioFigure8: {
+			configure:     configureFigure8,
+			onElected:     (*scenarioRunner).crashAfterPartialReplication,
+			onFirstCommit: (*scenarioRunner).crashAfterCommit,
+		},
 		scenarioDeposed:    {configure: configureDeposed, onElected: (*scenarioRunner).isolateLater},
 		scenarioFrozen:     {configure: configureDeposed, onElected: (*scenarioRunner).freezeLater},
 		scenarioLonely:     {configure: configureLonely},

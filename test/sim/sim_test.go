@@ -109,7 +109,8 @@ func TestSeeds(t *testing.T) {
 	}
 	sum := runSeeds(next, *stop)
 	took := time.Since(began)
-	t.Logf("%d seeds in %v: %.1f a second; %.1f simulated hours; at rest after %.1f election timeouts at most", sum.runs, took.Round(time.Millisecond),
+	t.Logf("%d seeds in %v: %.1f a second; %.1f simulated hours; at rest after %.1f election timeouts at most",
+		sum.runs, took.Round(time.Millisecond),
 		float64(sum.runs)/took.Seconds(), sum.virtual.Hours(), sum.slowest)
 	t.Log(sum.counts.String())
 	reportFailures(t, sum)
@@ -123,7 +124,8 @@ func reportFailures(t *testing.T, sum tally) {
 	t.Helper()
 	for i, report := range sum.failed {
 		if i < maxShown {
-			t.Errorf("FAILED seed=%d: %s\nreplay: go test ./test/sim -run TestSeeds -seed %d -args -trace", report.Seed, report.Failure, report.Seed)
+			t.Errorf("FAILED seed=%d: %s\nreplay: go test ./test/sim -run TestSeeds -seed %d -args -trace",
+				report.Seed, report.Failure, report.Seed)
 		} else {
 			t.Errorf("FAILED seed=%d", report.Seed)
 		}

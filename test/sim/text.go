@@ -65,7 +65,8 @@ func entriesText(entries []raft.Entry) string {
 }
 
 func writeText(w *raft.Write) string {
-	text := fmt.Sprintf("write %d, term %d, vote %s, commit %d", w.ID, w.HardState.Term, memberText(w.HardState.Vote), w.HardState.Commit)
+	text := fmt.Sprintf("write %d, term %d, vote %s, commit %d",
+		w.ID, w.HardState.Term, memberText(w.HardState.Vote), w.HardState.Commit)
 	if w.TruncateFrom != 0 {
 		text += fmt.Sprintf(", removes from %d", w.TruncateFrom)
 	}

@@ -131,7 +131,8 @@ func (r *record) description() string {
 	case traceReceived:
 		return fmt.Sprintf("<- %s  %s", memberText(r.message.From), messageText(r.message))
 	case traceLost:
-		return fmt.Sprintf("lost, from %s to %s: %s", memberText(r.message.From), memberText(r.message.To), messageText(r.message))
+		return fmt.Sprintf("lost, from %s to %s: %s",
+			memberText(r.message.From), memberText(r.message.To), messageText(r.message))
 	case traceWritten:
 		return "disk: " + writeText(r.write)
 	case traceStarted:

@@ -92,7 +92,8 @@ func (t *watcher) sync(n *node) {
 	for _, key := range slices.Sorted(maps.Keys(model.keys)) {
 		want, got := model.at(key, view.Revision), view.Get(namespace, key)
 		if (got == nil) != (want.version == 0) || (got != nil && !want.matches(got)) {
-			t.w.fail("watcher %d begins at %v with revision %d, where %s is %+v; the model has %+v", t.number, n, view.Revision, key, got, want)
+			t.w.fail("watcher %d begins at %v with revision %d, where %s is %+v; the model has %+v",
+				t.number, n, view.Revision, key, got, want)
 		}
 	}
 	t.cursor, t.synced = view.Revision, true
@@ -140,7 +141,8 @@ func (t *watcher) woken() bool {
 // requireWakeup fails the run if the node has delivered a matching revision without waking the watcher.
 func (t *watcher) requireWakeup() {
 	if missed, changes := t.w.oracle.model.next(t.prefix, t.cursor, t.node.delivered); missed != 0 && !t.woken() {
-		t.w.fail("watcher %d of %q sleeps at %v after revision %d, where %d was delivered: %+v", t.number, t.prefix, t.node, t.cursor, missed, changes)
+		t.w.fail("watcher %d of %q sleeps at %v after revision %d, where %d was delivered: %+v",
+			t.number, t.prefix, t.node, t.cursor, missed, changes)
 	}
 }
 
@@ -181,7 +183,8 @@ func (t *watcher) checkPruned(err *config.PrunedError) {
 	if t.cursor < err.Oldest && err.Oldest < w.oracle.model.lastPurge(namespace, now).revision {
 		w.count(ResyncsAfterPurges)
 	} else if kept == 0 || t.cursor+kept >= now || err.Oldest <= t.cursor || err.Oldest+kept > now {
-		w.fail("watcher %d after revision %d is told by %v, which is at %d and keeps %d: %v", t.number, t.cursor, t.node, now, kept, err)
+		w.fail("watcher %d after revision %d is told by %v, which is at %d and keeps %d: %v",
+			t.number, t.cursor, t.node, now, kept, err)
 	}
 	w.count(Resyncs)
 	t.disconnect()

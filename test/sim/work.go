@@ -38,7 +38,8 @@ func (n *node) finishWrite(w *raft.Write) {
 // blocked reports whether a write must wait for disk space. The no-op entry that starts a term fits even on a
 // full disk.
 func (n *node) blocked(w *raft.Write) bool {
-	return n.space == raft.SpaceFull && slices.ContainsFunc(w.Entries, func(e raft.Entry) bool { return e.Kind != raft.EntryNoOp })
+	return n.space == raft.SpaceFull &&
+		slices.ContainsFunc(w.Entries, func(e raft.Entry) bool { return e.Kind != raft.EntryNoOp })
 }
 
 // persist makes a write durable.

@@ -53,7 +53,11 @@ const (
 	crashed
 )
 
-var reasons = [...]client.RejectReason{ActionFails: client.ReasonAction, ProbeFails: client.ReasonProbe, crashed: client.ReasonCrash}
+var reasons = [...]client.RejectReason{
+	ActionFails: client.ReasonAction,
+	ProbeFails:  client.ReasonProbe,
+	crashed:     client.ReasonCrash,
+}
 
 // Tracker derives the agent's verdict, such as accepted or rejected, from the events of one run. A copy of a
 // Tracker is independent of the original.

@@ -67,7 +67,8 @@ func TestVerdictsAndSavedState(t *testing.T) {
 		{"the next start isn't announced", program, healthy + "get:B crash restart", "| B"},
 		{"it runs the copy", program, healthy + "get:B crash restart get:B works hold", "rejected crash worked | B"},
 		{"SIGKILL counts as a crash", program, healthy + "get:B works restart get:B works hold", "rejected crash worked | B"},
-		{"a promotion overrules the crash", program, healthy + "get:B crash restart get:B get:b works hold", "accepted worked |"},
+		{"a promotion overrules the crash", program,
+			healthy + "get:B crash restart get:B get:b works hold", "accepted worked |"},
 		{"exit 0 is no acceptance", program, healthy + "get:B exit", "leaving exited worked |"},
 		{"exit 0 is no failure", program, "get:a exit restart", "applying |"},
 
@@ -81,11 +82,14 @@ func TestVerdictsAndSavedState(t *testing.T) {
 		{"a short success doesn't erase it", program, "get:a crash restart get:a works", "accepted failed | a"},
 		{"a long one does", program, "get:a crash restart get:a works hold", "accepted worked |"},
 		{"a new failure needs a new long success", sidecar, healthy + "probe works", "accepted failed | a"},
-		{"success with an older document doesn't", sidecar, healthy + "refuse:b works refuse:C works", "rejected check failed | b"},
+		{"success with an older document doesn't", sidecar,
+			healthy + "refuse:b works refuse:C works", "rejected check failed | b"},
 		{"a rescued reader keeps saying it", program, "get:a crash restart get:B works hold", "accepted failed | B a"},
 		{"until the candidate is stable", program, "get:a crash restart get:B works hold get:b works", "accepted worked |"},
-		{"and tries the candidate after each crash", program, "get:a crash restart get:B crash restart get:B works", "accepted failed | B a"},
-		{"a crash with the copy counts", program, "get:B crash restart get:B crash restart get:B works", "accepted failed | B copy"},
+		{"and tries the candidate after each crash", program,
+			"get:a crash restart get:B crash restart get:B works", "accepted failed | B a"},
+		{"a crash with the copy counts", program, "get:B crash restart get:B crash restart get:B works",
+			"accepted failed | B copy"},
 		{"also during an outage", program, "get:a crash restart copy crash restart", "applying failed | a"},
 
 		{"a draining program may fail", sidecar, healthy + "get:B works leave probe", "leaving worked |"},
@@ -99,7 +103,8 @@ func TestVerdictsAndSavedState(t *testing.T) {
 
 func TestOnlyAStartWithTheFailedDocumentAwaitsRescue(t *testing.T) {
 	j := Start(SavedState{FailedETag: "a"}, Setup{Channel: true})
-	if !j.AwaitsRescue(Document{ETag: "a"}) || j.AwaitsRescue(Document{ETag: "b"}) || j.AwaitsRescue(Document{ETag: "b", Candidate: true}) {
+	if !j.AwaitsRescue(Document{ETag: "a"}) || j.AwaitsRescue(Document{ETag: "b"}) ||
+		j.AwaitsRescue(Document{ETag: "b", Candidate: true}) {
 		t.Error("AwaitsRescue should be true only for the stable document on which the program failed")
 	}
 	if j.Use(Document{}); j.AwaitsRescue(Document{ETag: "a"}) {

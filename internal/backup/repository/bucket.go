@@ -45,7 +45,8 @@ func newBucket(name, prefix string, o S3Options) (*bucket, error) {
 		return nil, fmt.Errorf("bucket %q: %w; use s3://BUCKET/PREFIX", name, err)
 	}
 	endpoint, err := url.Parse(strings.TrimSuffix(o.Endpoint, "/"))
-	if err != nil || (endpoint.Scheme != "http" && endpoint.Scheme != "https") || endpoint.String() != endpoint.Scheme+"://"+endpoint.Host {
+	if err != nil || (endpoint.Scheme != "http" && endpoint.Scheme != "https") ||
+		endpoint.String() != endpoint.Scheme+"://"+endpoint.Host {
 		return nil, errors.New("--s3-endpoint: expected the server's URL without a path, such as https://s3.eu-west-1.amazonaws.com")
 	}
 	keys := credentials.NewStaticV4(o.AccessKey, o.SecretKey, o.SessionToken)
@@ -69,7 +70,8 @@ func newBucket(name, prefix string, o S3Options) (*bucket, error) {
 		lookup = minio.BucketLookupDNS
 	}
 	client, err := minio.NewCore(endpoint.Host, &minio.Options{
-		Creds: keys, Secure: endpoint.Scheme == "https", Region: o.Region, Transport: transport, MaxRetries: maxAttempts, BucketLookup: lookup,
+		Creds: keys, Secure: endpoint.Scheme == "https", Region: o.Region, Transport: transport,
+		MaxRetries: maxAttempts, BucketLookup: lookup,
 	})
 	if err != nil {
 		return nil, fmt.Errorf("--s3-endpoint: %w", err)
@@ -108,7 +110,8 @@ func (b *bucket) findRegion(ctx context.Context) error {
 	}, func(err error) bool {
 		status := minio.ToErrorResponse(err).StatusCode
 		return (status == 0 && !errors.As(err, new(*tls.CertificateVerificationError))) ||
-			status >= http.StatusInternalServerError || status == http.StatusTooManyRequests || status == http.StatusRequestTimeout
+			status >= http.StatusInternalServerError || status == http.StatusTooManyRequests ||
+			status == http.StatusRequestTimeout
 	})
 }
 

@@ -19,7 +19,9 @@ import (
 // behindProxy returns a repository for endpoint. Whatever host it names, every
 // connection goes to a loopback proxy in front of a real S3 server. If intercept
 // returns true, it has answered the request itself.
-func behindProxy(t *testing.T, o S3Options, intercept func(http.ResponseWriter, *http.Request) bool) (r *Repository, dir string) {
+func behindProxy(
+	t *testing.T, o S3Options, intercept func(http.ResponseWriter, *http.Request) bool,
+) (r *Repository, dir string) {
 	server := s3.Start(t, s3.Options{Domain: must(url.Parse(o.Endpoint)).Host})
 	forward := httputil.NewSingleHostReverseProxy(must(url.Parse(server.Endpoint)))
 	forward.Transport = &http.Transport{DisableKeepAlives: true, DisableCompression: true}
@@ -38,23 +40,26 @@ func behindProxy(t *testing.T, o S3Options, intercept func(http.ResponseWriter, 
 
 func TestRequestsUseTheGivenHostAndKnownLengths(t *testing.T) {
 	tier.Long(t)
-	for _, host := range []string{"s3.us-east-1.amazonaws.com", "s3.dualstack.us-east-1.amazonaws.com", "storage.googleapis.com", "s3.invalid"} {
+	for _, host := range []string{
+		"s3.us-east-1.amazonaws.com", "s3.dualstack.us-east-1.amazonaws.com", "storage.googleapis.com", "s3.invalid",
+	} {
 		t.Run(host, func(t *testing.T) {
 			var parts atomic.Int64
-			r, _ := behindProxy(t, S3Options{Endpoint: "http://" + host, VirtualHosts: host == "s3.invalid"}, func(w http.ResponseWriter, r *http.Request) bool {
-				if r.Host != "backups."+host {
-					t.Errorf("%s went to %s", r.URL, r.Host)
-				}
-				if r.Method == http.MethodPut && (r.ContentLength <= 0 || r.Header.Get("Content-Md5") == "" ||
-					strings.HasPrefix(r.Header.Get("X-Amz-Content-Sha256"), "STREAMING")) {
-					t.Errorf("PUT %s has length %d and headers %v", r.URL, r.ContentLength, r.Header)
-				}
-				fail := r.URL.Query().Has("partNumber") && parts.Add(1) == 2
-				if fail {
-					w.WriteHeader(http.StatusServiceUnavailable)
-				}
-				return fail
-			})
+			r, _ := behindProxy(t, S3Options{Endpoint: "http://" + host, VirtualHosts: host == "s3.invalid"},
+				func(w http.ResponseWriter, r *http.Request) bool {
+					if r.Host != "backups."+host {
+						t.Errorf("%s went to %s", r.URL, r.Host)
+					}
+					if r.Method == http.MethodPut && (r.ContentLength <= 0 || r.Header.Get("Content-Md5") == "" ||
+						strings.HasPrefix(r.Header.Get("X-Amz-Content-Sha256"), "STREAMING")) {
+						t.Errorf("PUT %s has length %d and headers %v", r.URL, r.ContentLength, r.Header)
+					}
+					fail := r.URL.Query().Has("partNumber") && parts.Add(1) == 2
+					if fail {
+						w.WriteHeader(http.StatusServiceUnavailable)
+					}
+					return fail
+				})
 			save(t, r, ours, 1, 1)
 			must(r.Save(t.Context(), stream(ours, 2, 2, partBytes+100, 0), nil))
 			wantRevisions(t, r, 1, 2)

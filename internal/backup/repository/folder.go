@@ -74,7 +74,8 @@ func (f folder) get(_ context.Context, name string) (io.ReadCloser, int64, error
 }
 
 func notFound(s storage, name string) error {
-	return fmt.Errorf("%w: %s doesn't exist; check the location and the name with: conclave backup list", ErrNotFound, s.locate(name))
+	return fmt.Errorf("%w: %s doesn't exist; check the location and the name with: conclave backup list",
+		ErrNotFound, s.locate(name))
 }
 
 func (f folder) list(_ context.Context, dir string, visit func(string, int64)) error {

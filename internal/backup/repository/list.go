@@ -84,7 +84,9 @@ func (r *Repository) scan(ctx context.Context, clusterID string) (backups, lefto
 			leftovers = append(leftovers, entry)
 		}
 	}
-	slices.SortFunc(backups, func(a, b Entry) int { return cmp.Or(a.Time.Compare(b.Time), cmp.Compare(a.Revision, b.Revision)) })
+	slices.SortFunc(backups, func(a, b Entry) int {
+		return cmp.Or(a.Time.Compare(b.Time), cmp.Compare(a.Revision, b.Revision))
+	})
 	return backups, leftovers, err
 }
 
@@ -140,12 +142,14 @@ func chooseNewest(backups []Entry) (string, error) {
 		}
 	}
 	if len(names) > 1 {
-		return "", fmt.Errorf("%d clusters have backups here; name a cluster ID or a backup (--name). The newest are: %s", len(names), strings.Join(names, ", "))
+		return "", fmt.Errorf("%d clusters have backups here; name a cluster ID or a backup (--name). The newest are: %s",
+			len(names), strings.Join(names, ", "))
 	}
 	// A cluster that was formed again with the same flags has the same ID.
 	highest := slices.MaxFunc(backups, func(a, b Entry) int { return cmp.Compare(a.Revision, b.Revision) })
 	if highest.Revision > backups[len(backups)-1].Revision {
-		return "", fmt.Errorf("the newest backup, %s, has a lower revision than %s; name the one to use (--name)", names[0], highest.Name)
+		return "", fmt.Errorf("the newest backup, %s, has a lower revision than %s; name the one to use (--name)",
+			names[0], highest.Name)
 	}
 	return names[0], nil
 }

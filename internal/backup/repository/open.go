@@ -51,7 +51,8 @@ func (r *Repository) open(ctx context.Context, name, want string) (*File, error)
 	if err != nil {
 		return nil, err
 	}
-	return &File{SizeBytes: size, Marked: want != "", content: content, wantSum: want, sum: sha256.New(), progress: r.Progress}, nil
+	return &File{SizeBytes: size, Marked: want != "", content: content, wantSum: want,
+		sum: sha256.New(), progress: r.Progress}, nil
 }
 
 // Read implements io.Reader.

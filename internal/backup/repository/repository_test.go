@@ -33,7 +33,12 @@ func must[T any](value T, err error) T {
 }
 
 func optionsFor(server *s3.Server) S3Options {
-	return S3Options{Endpoint: server.Endpoint, CA: must(os.ReadFile(server.CAFile)), AccessKey: s3.AccessKey, SecretKey: s3.SecretKey}
+	return S3Options{
+		Endpoint:  server.Endpoint,
+		CA:        must(os.ReadFile(server.CAFile)),
+		AccessKey: s3.AccessKey,
+		SecretKey: s3.SecretKey,
+	}
 }
 
 // onBoth runs a test on a folder and on a bucket. dir holds the repository's files.
@@ -86,7 +91,8 @@ func TestRetentionKeepsForeignFilesAndLastIntactBackups(t *testing.T) {
 	onBoth(t, func(t *testing.T, r *Repository, dir string) {
 		put := func(name string) { must(0, r.storage.put(t.Context(), name, strings.NewReader("x"), 1)) }
 		old := "20250101T000000.000Z-1.backup.gz"
-		spared := []string{old, ours + "/notes", ours + "/" + old + ".keep", ours + "/copy-" + old, ours + "/sub/" + old, ours + "0/" + old,
+		spared := []string{old, ours + "/notes", ours + "/" + old + ".keep",
+			ours + "/copy-" + old, ours + "/sub/" + old, ours + "0/" + old,
 			ours + "/20260409T000000.000Z-5.backup.gz"} // The last may still get its marker.
 		for _, name := range append([]string{ours + "/" + old}, spared...) {
 			put(name)

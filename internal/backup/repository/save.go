@@ -110,7 +110,8 @@ func (r *Repository) readBack(ctx context.Context, name, sum string) error {
 		return fmt.Errorf("%s differs from what was written; check the storage, then save again", r.Locate(name))
 	}
 	if err != nil {
-		return fmt.Errorf("read the backup back: %w; %s was kept but isn't listed, so check it with conclave backup verify, or save again", err, r.Locate(name))
+		return fmt.Errorf("read the backup back: %w; %s was kept but isn't listed, so check it with conclave backup verify, or save again",
+			err, r.Locate(name))
 	}
 	return nil
 }

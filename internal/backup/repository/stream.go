@@ -18,7 +18,10 @@ type pipe struct {
 
 // FromReader returns a repository that reads one backup from r. Messages call it name.
 func FromReader(name string, r io.Reader) *Repository {
-	return &Repository{file: name, storage: &pipe{name: name, read: func() (io.ReadCloser, error) { return io.NopCloser(r), nil }}}
+	return &Repository{
+		file:    name,
+		storage: &pipe{name: name, read: func() (io.ReadCloser, error) { return io.NopCloser(r), nil }},
+	}
 }
 
 // ToWriter returns a repository that saves one backup to w. Messages call it name.

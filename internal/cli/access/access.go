@@ -187,7 +187,8 @@ func warnOfRemovals(env *command.Env, before *client.AccessState, d *access.Docu
 		old := before.Document.Groups[group]
 		gone := slices.DeleteFunc(slices.Clone(old), func(who string) bool { return slices.Contains(d.Groups[group], who) })
 		if len(gone) > 0 {
-			env.Warnf("members of group %q: %s, %d kept", group, command.FormatCount(len(gone), "removed", dryRun), len(old)-len(gone))
+			env.Warnf("members of group %q: %s, %d kept",
+				group, command.FormatCount(len(gone), "removed", dryRun), len(old)-len(gone))
 		}
 	}
 	for _, prefix := range before.Document.Sensitive {
@@ -305,7 +306,9 @@ func warnIfStricter(env *command.Env, w command.Conn, namespace string, mode acc
 
 // updateAccess reads, changes and writes a document. After a conflict it starts again,
 // until ctx ends. change gets the node's time.
-func updateAccess(ctx context.Context, c *client.Client, namespace string, change func(*access.Document, time.Time) error) (uint64, error) {
+func updateAccess(
+	ctx context.Context, c *client.Client, namespace string, change func(*access.Document, time.Time) error,
+) (uint64, error) {
 	for {
 		state, err := c.Access(ctx, namespace, client.ReadOptions{})
 		if err != nil {

@@ -80,7 +80,14 @@ func editableAccess(d *access.Document) (name string, text []byte, err error) {
 	return "access.yaml", append([]byte(example), bytes.TrimPrefix(text, []byte("{}\n"))...), err
 }
 
-func saveAccess(ctx context.Context, env *command.Env, c *client.Client, namespace string, before *client.AccessState, edited command.Input) (uint64, error) {
+func saveAccess(
+	ctx context.Context,
+	env *command.Env,
+	c *client.Client,
+	namespace string,
+	before *client.AccessState,
+	edited command.Input,
+) (uint64, error) {
 	d, err := parseAccess(namespace, edited)
 	if err != nil {
 		return 0, err

@@ -76,7 +76,8 @@ func runSensitiveAdd(ctx context.Context, env *command.Env, opts *sensitiveOptio
 func explainSensitive(env *command.Env, w command.Conn, opts *sensitiveOptions) {
 	need := access.Need{Right: access.Read, Namespace: opts.namespace, Name: opts.prefix, Prefix: true}
 	if anyone, err := w.CanI(w.Ctx, need, client.CanIOptions{As: access.Anonymous}); err == nil && anyone.Allowed {
-		env.Warnf("everyone can still read %q, because %s names anonymous; narrow that rule with: %s access edit", opts.prefix, anyone.Rule, env.ProgramName())
+		env.Warnf("everyone can still read %q, because %s names anonymous; narrow that rule with: %s access edit",
+			opts.prefix, anyone.Rule, env.ProgramName())
 	} else if me, err := w.WhoAmI(w.Ctx, opts.namespace); err == nil && me.Mode != access.Enforced {
 		env.Warnf("%s is in mode %s, but requests that overlap %q now need a rule, as do listings, watches and renders of the whole namespace; "+
 			"add rules with: %s access edit %s", opts.namespace, me.Mode, opts.prefix, env.ProgramName(), opts.namespace)
@@ -91,7 +92,8 @@ func runSensitiveRemove(ctx context.Context, env *command.Env, opts *sensitiveOp
 		return updateAccess(w.Ctx, w.Client, opts.namespace, func(d *access.Document, _ time.Time) error {
 			at := slices.Index(d.Sensitive, opts.prefix)
 			if at < 0 {
-				return fmt.Errorf("%q is %w among the sensitive prefixes of %s; they are %q", opts.prefix, client.ErrNotFound, opts.namespace, d.Sensitive)
+				return fmt.Errorf("%q is %w among the sensitive prefixes of %s; they are %q",
+					opts.prefix, client.ErrNotFound, opts.namespace, d.Sensitive)
 			}
 			d.Sensitive = slices.Delete(d.Sensitive, at, at+1) // An empty list isn't nil, so it is sent.
 			return nil

@@ -67,7 +67,8 @@ This command also drops tokens that expired over 7 days ago, or all expired ones
 		Args:    accessArgs,
 		RunE:    command.RunE(env, runTokenCreate, &opts, &opts.name),
 	}
-	cmd.Flags().DurationVar(&opts.lifetime, "for", 90*24*time.Hour, "lifetime of the token by the cluster's clock, such as 12h or 30d")
+	cmd.Flags().DurationVar(&opts.lifetime, "for", 90*24*time.Hour,
+		"lifetime of the token by the cluster's clock, such as 12h or 30d")
 	return cmd
 }
 
@@ -97,7 +98,8 @@ func runTokenCreate(ctx context.Context, env *command.Env, opts *tokenCreateOpti
 		env.Warnf("an earlier token:%s stays valid; remove it with: %s access token delete %s", name, env.ProgramName(), id)
 	}
 	return env.Show(token, func() error {
-		fmt.Fprintf(env.Stderr, "Created token:%s with ID %s. It expires at %s and is shown only once.\n", name, token.ID, command.FormatTime(token.Expires))
+		fmt.Fprintf(env.Stderr, "Created token:%s with ID %s. It expires at %s and is shown only once.\n",
+			name, token.ID, command.FormatTime(token.Expires))
 		_, err := fmt.Fprintln(env.Stdout, token.Secret)
 		return err
 	})
@@ -155,7 +157,8 @@ func runTokenList(ctx context.Context, env *command.Env) error {
 		tokens = append(tokens, describeToken(record, policy, state.Time))
 	}
 	return command.ShowTable(env, "NAME\tID\tSTATE\tISSUED\tEXPIRES", tokens, func(t shownToken) string {
-		return fmt.Sprintf("%s\t%s\t%s\t%s\t%s", t.Name, t.ID, t.State, command.FormatTime(t.Issued), command.FormatTime(t.Expires))
+		return fmt.Sprintf("%s\t%s\t%s\t%s\t%s",
+			t.Name, t.ID, t.State, command.FormatTime(t.Issued), command.FormatTime(t.Expires))
 	})
 }
 
@@ -191,5 +194,6 @@ func runTokenRemove(ctx context.Context, env *command.Env, opts *tokenRemoveOpti
 }
 
 func noSuchToken(env *command.Env, name string) error {
-	return fmt.Errorf("token %q %w; list the tokens with: %s access token list", name, client.ErrNotFound, env.ProgramName())
+	return fmt.Errorf("token %q %w; list the tokens with: %s access token list",
+		name, client.ErrNotFound, env.ProgramName())
 }

@@ -113,13 +113,16 @@ prefix. Omit KEY to ask about the whole namespace, and NAMESPACE to ask about th
 		RunE:              command.RunE(env, runCanI, &opts, &opts.right, &opts.namespace, &opts.key),
 	}
 	cmd.Flags().StringVar(&opts.As, "as", "", "ask about this identity, such as token:ci")
-	cmd.Flags().StringVar(&opts.policyFile, "policy", "", "file with a draft of the access document, or - for standard input")
+	cmd.Flags().StringVar(&opts.policyFile, "policy", "",
+		"file with a draft of the access document, or - for standard input")
 	return cmd
 }
 
 // completeCanI completes RIGHT and KEY. command.CompleteNames adds NAMESPACE.
 func completeCanI(env *command.Env) cobra.CompletionFunc {
-	return func(cmd *cobra.Command, args []string, toComplete string) (rights []cobra.Completion, _ cobra.ShellCompDirective) {
+	return func(cmd *cobra.Command, args []string, toComplete string) (
+		rights []cobra.Completion, _ cobra.ShellCompDirective,
+	) {
 		if len(args) > 0 {
 			return env.CompleteKey(cmd, args[1:], toComplete)
 		}

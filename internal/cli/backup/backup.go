@@ -48,7 +48,8 @@ A transfer may take one hour, unless --timeout is set.`,
 	flags.StringVar(&b.s3.Region, "s3-region", "", "region of the bucket (default: ask the server)")
 	flags.StringVar(&b.s3CA, "s3-ca", "", "PEM file with the CAs to trust for S3 (default: public CAs)")
 	flags.BoolVar(&b.s3.CloudRole, "s3-cloud-role", false, "use the AWS role of the pod or machine instead of keys")
-	flags.BoolVar(&b.s3.VirtualHosts, "s3-virtual-hosts", false, "put the bucket into the host name, as BUCKET.HOST, instead of the path")
+	flags.BoolVar(&b.s3.VirtualHosts, "s3-virtual-hosts", false,
+		"put the bucket into the host name, as BUCKET.HOST, instead of the path")
 	return cmd
 }
 
@@ -71,14 +72,16 @@ func (b *backupEnv) openLocation(ctx context.Context) (_ context.Context, end fu
 	}
 	location = command.TrimPath(location)
 	if !repository.IsS3(location) {
-		b.WarnIgnored("the location doesn't start with s3://", "s3-endpoint", "s3-region", "s3-ca", "s3-cloud-role", "s3-virtual-hosts")
+		b.WarnIgnored("the location doesn't start with s3://", "s3-endpoint",
+			"s3-region", "s3-ca", "s3-cloud-role", "s3-virtual-hosts")
 	}
 	b.s3.Endpoint = command.Trim(b.s3.Endpoint)
 	b.s3.Region = command.Trim(b.s3.Region)
 	if b.s3.Endpoint == "" {
 		b.s3.Endpoint = b.Getenv("CONCLAVE_S3_ENDPOINT")
 	}
-	b.s3.AccessKey, b.s3.SecretKey, b.s3.SessionToken = b.Getenv("AWS_ACCESS_KEY_ID"), b.Getenv("AWS_SECRET_ACCESS_KEY"), b.Getenv("AWS_SESSION_TOKEN")
+	b.s3.AccessKey, b.s3.SecretKey, b.s3.SessionToken =
+		b.Getenv("AWS_ACCESS_KEY_ID"), b.Getenv("AWS_SECRET_ACCESS_KEY"), b.Getenv("AWS_SESSION_TOKEN")
 	if b.s3CA != "" {
 		if b.s3.CA, err = command.ReadPEM(b.s3CA); err != nil {
 			return nil, nil, fmt.Errorf("--s3-ca: %w", err)

@@ -69,7 +69,8 @@ The exit status is 3 for a missing backup and 6 for a damaged one.`,
 		RunE:    offlineAction(b, runVerify, &opts),
 	}
 	b.sourceFlags(cmd)
-	cmd.Flags().BoolVar(&opts.checksumOnly, "checksum-only", false, "only compare a listed backup with its .sha256 file; needs no private key")
+	cmd.Flags().BoolVar(&opts.checksumOnly, "checksum-only", false,
+		"only compare a listed backup with its .sha256 file; needs no private key")
 	cmd.MarkFlagsMutuallyExclusive("checksum-only", "identity-file")
 	return cmd
 }

@@ -33,11 +33,19 @@ type job struct {
 }
 
 // newJob declares a job's flags on cmd, and makes run its action. role is "backup" or "restore".
-func newJob[O any](b *backupEnv, cmd *cobra.Command, role string, opts *O, run func(context.Context, *job, *O) (admin.BackupResult, error)) *cobra.Command {
+func newJob[O any](
+	b *backupEnv,
+	cmd *cobra.Command,
+	role string,
+	opts *O,
+	run func(context.Context, *job, *O) (admin.BackupResult, error),
+) *cobra.Command {
 	j := &job{backupEnv: b, nodes: members.AdminClient{Env: b.Env}}
 	flags := cmd.Flags()
-	flags.StringSliceVar(&j.nodes.Ops, "ops", nil, "comma-separated operations URLs; env CONCLAVE_OPS (default "+members.DefaultOps+")")
-	flags.StringVar(&j.nodes.TokenFile, "token-file", "", "file with an admin token or a "+role+" token; env CONCLAVE_ADMIN_TOKEN_FILE")
+	flags.StringSliceVar(&j.nodes.Ops, "ops", nil,
+		"comma-separated operations URLs; env CONCLAVE_OPS (default "+members.DefaultOps+")")
+	flags.StringVar(&j.nodes.TokenFile, "token-file", "",
+		"file with an admin token or a "+role+" token; env CONCLAVE_ADMIN_TOKEN_FILE")
 	flags.StringVar(&j.resultFile, "result-file", "", "also write the result or the error to this file, as JSON")
 	flags.DurationVar(&j.retryFor, "retry-for", time.Minute, "how long to retry nodes that are unreachable or not ready")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -51,7 +59,8 @@ func newJob[O any](b *backupEnv, cmd *cobra.Command, role string, opts *O, run f
 		}
 		return errors.Join(j.writeResult(result), j.Show(result, func() error {
 			verb := map[string]string{"backup": "saved", "restore": "restored"}[role]
-			_, err := fmt.Fprintf(j.Stdout, "%s %s: revision %d, %s\n", verb, j.repository.Locate(result.Name), result.Revision, roundedSize(result.SizeBytes))
+			_, err := fmt.Fprintf(j.Stdout, "%s %s: revision %d, %s\n",
+				verb, j.repository.Locate(result.Name), result.Revision, roundedSize(result.SizeBytes))
 			return err
 		}))
 	}
@@ -68,7 +77,13 @@ func (j *job) prepareNodes(ctx context.Context) error {
 }
 
 func resultOf(e repository.Entry) admin.BackupResult {
-	return admin.BackupResult{Name: e.Name, ClusterID: e.ClusterID, Time: e.Time, Revision: e.Revision, SizeBytes: e.SizeBytes}
+	return admin.BackupResult{
+		Name:      e.Name,
+		ClusterID: e.ClusterID,
+		Time:      e.Time,
+		Revision:  e.Revision,
+		SizeBytes: e.SizeBytes,
+	}
 }
 
 // writeResult writes the result to --result-file, if given. It truncates the error and the warning to fit
@@ -110,7 +125,8 @@ func (e *nodeError) Error() string {
 // isPermanent reports whether the same node would fail again.
 func (e *nodeError) isPermanent() bool {
 	var problem *admin.Problem
-	return (errors.As(e.cause, &problem) && !problem.Retryable) || errors.As(e.cause, new(*tls.CertificateVerificationError))
+	return (errors.As(e.cause, &problem) && !problem.Retryable) ||
+		errors.As(e.cause, new(*tls.CertificateVerificationError))
 }
 
 // onAnyNode calls attempt for each node in turn, until it succeeds or fails with an error other than nodeError.

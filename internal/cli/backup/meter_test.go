@@ -15,7 +15,8 @@ func TestBackupProgressRewritesOneLine(t *testing.T) {
 	now = now.Add(meterInterval)
 	m.show("reading", 1<<20, 4<<20)
 	m.clear()
-	if want := "\rsaving 0.5 KiB\rreading 1.0 MiB of 4.0 MiB (25%)\r" + strings.Repeat(" ", 32) + "\r"; screen.String() != want {
+	if want := "\rsaving 0.5 KiB\rreading 1.0 MiB of 4.0 MiB (25%)\r" + strings.Repeat(" ",
+		32) + "\r"; screen.String() != want {
 		t.Errorf("got %q, want %q", screen.String(), want)
 	}
 }

@@ -16,11 +16,13 @@ func (p *restorePoint) resolve(l *loadedBackup, namespace string) (uint64, error
 	case p.String() == "":
 		return l.Revision, nil
 	case p.Time.After(l.Time):
-		return 0, fmt.Errorf("--at %s: the backup was taken earlier, at %s; omit --at or use a newer backup", p, l.Time.Format(time.RFC3339Nano))
+		return 0, fmt.Errorf("--at %s: the backup was taken earlier, at %s; omit --at or use a newer backup",
+			p, l.Time.Format(time.RFC3339Nano))
 	case !p.Time.IsZero():
 		return p.resolveTime(l, namespace)
 	case l.view.CheckRevisionIn(namespace, p.Revision) != nil:
-		return 0, fmt.Errorf("--at %s: the backup lacks this revision; its history runs from %d to %d", p, l.view.Floor(namespace), l.Revision)
+		return 0, fmt.Errorf("--at %s: the backup lacks this revision; its history runs from %d to %d",
+			p, l.view.Floor(namespace), l.Revision)
 	}
 	return p.Revision, nil
 }

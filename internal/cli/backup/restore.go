@@ -113,7 +113,8 @@ func runRestore(ctx context.Context, b *backupEnv, opts *restoreOptions) error {
 		}
 	}
 	return r.Show(s, func() error {
-		_, err := fmt.Fprintf(r.Stdout, "%s, %s, %d unchanged\n", command.FormatCount(s.Written, "written", s.DryRun), command.FormatCount(s.Deleted, "deleted", s.DryRun), s.Unchanged)
+		_, err := fmt.Fprintf(r.Stdout, "%s, %s, %d unchanged\n", command.FormatCount(s.Written, "written", s.DryRun),
+			command.FormatCount(s.Deleted, "deleted", s.DryRun), s.Unchanged)
 		return err
 	})
 }
@@ -146,7 +147,13 @@ func (r *restorer) backupEntries(l *loadedBackup) (map[string]*client.Entry, err
 	}
 	wanted := map[string]*client.Entry{}
 	for e := range entries {
-		wanted[e.Key] = &client.Entry{Namespace: r.namespace, Key: e.Key, Revision: e.ModRevision, Type: e.MediaType, Value: e.Value}
+		wanted[e.Key] = &client.Entry{
+			Namespace: r.namespace,
+			Key:       e.Key,
+			Revision:  e.ModRevision,
+			Type:      e.MediaType,
+			Value:     e.Value,
+		}
 	}
 	if len(wanted) == 0 {
 		return nil, fmt.Errorf("at revision %d, the backup has no keys in namespace %q with prefix %q; "+
@@ -162,19 +169,21 @@ func (r *restorer) compare(ctx context.Context, l *loadedBackup) error {
 	if err != nil {
 		return err
 	}
-	err = r.EachEntry(ctx, r.client, r.namespace, client.ListOptions{Prefix: r.prefix, Values: true}, func(current *client.Entry) error {
-		want := wanted[current.Key]
-		delete(wanted, current.Key)
-		if (want == nil && r.keepExtra) || (want != nil && want.Type == current.Type && bytes.Equal(want.Value, current.Value)) {
-			r.summary.Unchanged++
+	err = r.EachEntry(ctx, r.client, r.namespace, client.ListOptions{Prefix: r.prefix, Values: true},
+		func(current *client.Entry) error {
+			want := wanted[current.Key]
+			delete(wanted, current.Key)
+			if (want == nil && r.keepExtra) ||
+				(want != nil && want.Type == current.Type && bytes.Equal(want.Value, current.Value)) {
+				r.summary.Unchanged++
+				return nil
+			}
+			if want == nil {
+				r.summary.Deleted++
+			}
+			r.changes = append(r.changes, client.Difference{Key: current.Key, Before: current, After: want})
 			return nil
-		}
-		if want == nil {
-			r.summary.Deleted++
-		}
-		r.changes = append(r.changes, client.Difference{Key: current.Key, Before: current, After: want})
-		return nil
-	})
+		})
 	for key, want := range wanted {
 		r.changes = append(r.changes, client.Difference{Key: key, After: want})
 	}
@@ -230,7 +239,8 @@ func (r *restorer) checkSchemas(ctx context.Context, saved *config.View) error {
 		}
 	}
 	for _, c := range r.changes {
-		if c.After != nil && slices.ContainsFunc(attached, func(s client.Schema) bool { return strings.HasPrefix(c.Key, s.Prefix) }) {
+		if c.After != nil &&
+			slices.ContainsFunc(attached, func(s client.Schema) bool { return strings.HasPrefix(c.Key, s.Prefix) }) {
 			if err := r.validate(ctx, c.After); err != nil {
 				return err
 			}

@@ -78,7 +78,8 @@ func (r *restorer) writeBatch(ctx context.Context, batch []client.Difference) (r
 	defer cancel()
 	txn := client.Txn{Namespace: r.namespace}
 	for _, c := range batch {
-		unchanged, write := client.Condition{Key: c.Key, Exists: new(false)}, client.Operation{Op: client.OpDelete, Key: c.Key}
+		unchanged, write := client.Condition{Key: c.Key, Exists: new(false)},
+			client.Operation{Op: client.OpDelete, Key: c.Key}
 		if c.Before != nil {
 			unchanged = client.Condition{Key: c.Key, Revision: c.Before.Revision}
 		}
@@ -87,7 +88,9 @@ func (r *restorer) writeBatch(ctx context.Context, batch []client.Difference) (r
 		}
 		txn.If, txn.Then = append(txn.If, unchanged), append(txn.Then, write)
 	}
-	revision, err = command.WithIdempotencyKey(ctx, r.Env, &txn.IdempotencyKey, func(ctx context.Context) (uint64, error) { return r.send(ctx, txn) })
+	revision, err = command.WithIdempotencyKey(ctx, r.Env, &txn.IdempotencyKey, func(ctx context.Context) (uint64, error) {
+		return r.send(ctx, txn)
+	})
 	if err != nil {
 		return 0, command.NameConflict(ctx, r.client, txn, err)
 	}
@@ -99,7 +102,12 @@ func (r *restorer) writeBatch(ctx context.Context, batch []client.Difference) (r
 func (r *restorer) send(ctx context.Context, txn client.Txn) (uint64, error) {
 	if put, on := txn.Then[0], txn.If[0]; len(put.Value) > restoreBatchBytes {
 		return r.client.Put(ctx, txn.Namespace, put.Key, put.Value,
-			client.PutOptions{Type: put.Type, IfRevision: on.Revision, IfAbsent: on.Revision == 0, IdempotencyKey: txn.IdempotencyKey})
+			client.PutOptions{
+				Type:           put.Type,
+				IfRevision:     on.Revision,
+				IfAbsent:       on.Revision == 0,
+				IdempotencyKey: txn.IdempotencyKey,
+			})
 	}
 	result, err := r.client.Txn(ctx, txn)
 	if err != nil {

@@ -46,7 +46,8 @@ The location - writes to standard output. A backup in a pipe can't be read back.
   conclave backup save s3://backups/prod --s3-endpoint https://s3.example.org --keep-days 30 --recipient age1...`,
 	}
 	flags := cmd.Flags()
-	flags.StringVar(&opts.consistency, "consistency", "linear", "linear, or local for a node without a quorum, which may lack recent writes")
+	flags.StringVar(&opts.consistency, "consistency", "linear",
+		"linear, or local for a node without a quorum, which may lack recent writes")
 	flags.IntVar(&opts.keepDays, "keep-days", 0, "delete backups older than this many days (default: keep all)")
 	flags.StringArrayVar(&opts.keys, "recipient", nil, "encrypt for this age public key; may be repeated")
 	return newJob(b, cmd, "backup", &opts, runSave)
@@ -117,14 +118,19 @@ func (j *job) save(ctx context.Context, o *saveOptions) (admin.BackupResult, err
 func (j *job) saveFrom(ctx context.Context, node *admin.Client, o *saveOptions) (saved repository.Entry, err error) {
 	requestCtx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	idleTimer := time.AfterFunc(nodeIdleTimeout, func() { cancel(fmt.Errorf("the node sent nothing for %v", nodeIdleTimeout)) })
+	idleTimer := time.AfterFunc(nodeIdleTimeout, func() {
+		cancel(fmt.Errorf("the node sent nothing for %v", nodeIdleTimeout))
+	})
 	defer idleTimer.Stop()
 	stream, err := node.Backup(requestCtx, o.consistency == "local")
 	if err != nil {
 		return saved, &nodeError{err}
 	}
 	defer stream.Close()
-	source := &backup.Source{From: timedReader{stream, idleTimer}, Progress: func(bytes int64) { j.meter.show("saving", bytes, 0) }}
+	source := &backup.Source{
+		From:     timedReader{stream, idleTimer},
+		Progress: func(bytes int64) { j.meter.show("saving", bytes, 0) },
+	}
 	from, err := backup.NewReader(source)
 	if err == nil {
 		saved, err = j.repository.Save(ctx, from, o.recipients)

@@ -17,8 +17,11 @@ const (
 
 // OpenForAdapter returns a client for a command that serves other programs. With
 // forwardsTokens, the client has no credentials, whatever the environment holds.
-func OpenForAdapter(env *Env, forwardsTokens bool, wrap func(*http.Transport) http.RoundTripper, onWarning func(string)) (*client.Client, error) {
-	if given := env.GivenFlags("client-token-file", "admin-token-file", "token-file", "service-account", "admin"); forwardsTokens && len(given) > 0 {
+func OpenForAdapter(
+	env *Env, forwardsTokens bool, wrap func(*http.Transport) http.RoundTripper, onWarning func(string),
+) (*client.Client, error) {
+	if given := env.GivenFlags("client-token-file", "admin-token-file", "token-file",
+		"service-account", "admin"); forwardsTokens && len(given) > 0 {
 		return nil, fmt.Errorf("--forward-tokens uses only the callers' tokens; remove --%s", given[0].Name)
 	}
 	if forwardsTokens && env.TLS.Certificate != "" {

@@ -57,7 +57,8 @@ func Advice(env *Env, called *cobra.Command, err error) string {
 	case env.Advise != nil:
 		text = env.Advise(err)
 	}
-	return strings.NewReplacer(append(placeholders(called), "{conclave}", env.ProgramName(), "{command}", called.CommandPath())...).Replace(text)
+	return strings.NewReplacer(append(placeholders(called), "{conclave}", env.ProgramName(),
+		"{command}", called.CommandPath())...).Replace(text)
 }
 
 // placeholders pairs NAMESPACE and KEY with the arguments of the failed command, so that
@@ -104,7 +105,8 @@ func failureAdvice(env *Env, called *cobra.Command, failure *client.Error) strin
 	case failure.Status == 0 && env.Kube.Tunnel != nil:
 		return env.Kube.Advice()
 	case failure.Status == 0 && errors.Is(failure, context.DeadlineExceeded):
-		return fmt.Sprintf("No response from %s within %v. Wait longer with --timeout, or choose another node with --endpoint.", endpointList(env), env.Timeout)
+		return fmt.Sprintf("No response from %s within %v. Wait longer with --timeout, or choose another node with --endpoint.",
+			endpointList(env), env.Timeout)
 	case failure.Status == 0:
 		return fmt.Sprintf("Does a node serve clients at %s? Set the address with --endpoint or CONCLAVE_ENDPOINT.", endpointList(env))
 	case failure.RetryAfter > 0:
@@ -125,7 +127,8 @@ func rejectionAdvice(called *cobra.Command, failure *client.Error) string {
 		return hint(called, failure.Code)
 	case failure.Code == client.CodePruned && failure.OldestRevision != 0:
 		return fmt.Sprintf("The oldest readable revision is %d. %s", failure.OldestRevision, remedy)
-	case failure.Code == "invalid_settings" && called.Flags().Changed("feature-level"): // The member that answered may be too old.
+		// The member that answered may be too old.
+	case failure.Code == "invalid_settings" && called.Flags().Changed("feature-level"):
 		return remedies[client.CodeInvalid] + "\n" + remedies[client.CodeFeatureLevel]
 	case errors.Is(failure, client.CodeInvalid):
 		return remedies[client.CodeInvalid]
@@ -141,7 +144,8 @@ func rejectionAdvice(called *cobra.Command, failure *client.Error) string {
 
 // readBeforeRetryAdvice names the command that shows what a failed command tried to change.
 func readBeforeRetryAdvice(called *cobra.Command) string {
-	return "Read the current state before you write again: {conclave} " + cmp.Or(hint(called, ReadCommand), "list NAMESPACE")
+	return "Read the current state before you write again: {conclave} " + cmp.Or(hint(called, ReadCommand),
+		"list NAMESPACE")
 }
 
 // violationLines returns one line for each schema violation.
@@ -159,7 +163,8 @@ func violationLines(violations []client.Violation) string {
 
 // typeHint suggests --type for a --value that was sent as text.
 func typeHint(called *cobra.Command) string {
-	if called.Flag("value") == nil || !called.Flag("value").Changed || called.Flag("type") == nil || called.Flag("type").Changed {
+	if called.Flag("value") == nil || !called.Flag("value").Changed ||
+		called.Flag("type") == nil || called.Flag("type").Changed {
 		return ""
 	}
 	return "The value was sent as text. If it is JSON, add --type application/json"

@@ -14,7 +14,13 @@ func TestAdviceAfterLostHistory(t *testing.T) {
 	if got := Advice(new(Env), watch, event); got != "Use --initial." {
 		t.Errorf("after a watch's event, the advice is %q", got)
 	}
-	session := &client.Error{Status: 410, Code: client.CodePruned, Outcome: client.Rejected, OldestRevision: 9, Cause: client.CauseSessionLost}
+	session := &client.Error{
+		Status:         410,
+		Code:           client.CodePruned,
+		Outcome:        client.Rejected,
+		OldestRevision: 9,
+		Cause:          client.CauseSessionLost,
+	}
 	if got := Advice(new(Env), new(cobra.Command), session); got != "Run the command without --min-revision." {
 		t.Errorf("after a restore, the advice is %q", got)
 	}

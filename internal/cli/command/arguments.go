@@ -56,7 +56,8 @@ func ArgsFromUsage(cmd *cobra.Command, args []string) error {
 // It also says how to pass an argument that starts with a dash, and what replaces git's --message.
 func ExplainFlag(cmd *cobra.Command, err error) error {
 	unknown, ok := errors.AsType[*pflag.NotExistError](err)
-	if ok && cmd.Flag("reason") != nil && (unknown.GetSpecifiedName() == "message" || unknown.GetSpecifiedShortnames() == "m") {
+	if ok && cmd.Flag("reason") != nil &&
+		(unknown.GetSpecifiedName() == "message" || unknown.GetSpecifiedShortnames() == "m") {
 		return errors.New("there is no flag -m or --message; to record why you write, use --reason")
 	}
 	if ok && unknown.GetSpecifiedShortnames() != "" {

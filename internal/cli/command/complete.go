@@ -32,7 +32,9 @@ func CompleteNames(env *Env, cmd *cobra.Command) {
 	if at < 0 {
 		return
 	}
-	cmd.ValidArgsFunction = func(cmd *cobra.Command, args []string, toComplete string) (offered []cobra.Completion, directive cobra.ShellCompDirective) {
+	cmd.ValidArgsFunction = func(cmd *cobra.Command, args []string, toComplete string) (
+		offered []cobra.Completion, directive cobra.ShellCompDirective,
+	) {
 		if len(args) == at && words[at] == "NAMESPACE" {
 			return completeNamespaces(env, cmd, toComplete), cobra.ShellCompDirectiveNoFileComp
 		}
@@ -61,13 +63,17 @@ func completeNamespaces(env *Env, cmd *cobra.Command, toComplete string) (offere
 
 // CompleteRelease completes a release of the namespace in the first argument.
 func CompleteRelease(env *Env) cobra.CompletionFunc {
-	return func(cmd *cobra.Command, args []string, toComplete string) (offered []cobra.Completion, _ cobra.ShellCompDirective) {
+	return func(cmd *cobra.Command, args []string, toComplete string) (
+		offered []cobra.Completion, _ cobra.ShellCompDirective,
+	) {
 		if len(args) == 0 {
 			return nil, cobra.ShellCompDirectiveNoFileComp
 		}
 		QueryForCompletion(env, cmd, func(ctx context.Context, c *client.Client) {
 			// An error offers nothing.
-			releases, _ := c.Releases(ctx, args[0], client.ReleaseOptions{ReadOptions: client.ReadOptions{Consistency: client.Local}})
+			releases, _ := c.Releases(ctx, args[0], client.ReleaseOptions{
+				ReadOptions: client.ReadOptions{Consistency: client.Local},
+			})
 			for _, one := range releases {
 				if strings.HasPrefix(one.Name, toComplete) {
 					offered = append(offered, one.Name)
@@ -79,7 +85,9 @@ func CompleteRelease(env *Env) cobra.CompletionFunc {
 }
 
 // CompleteKey completes the KEY of "NAMESPACE KEY", up to the next slash.
-func (env *Env) CompleteKey(cmd *cobra.Command, args []string, toComplete string) ([]cobra.Completion, cobra.ShellCompDirective) {
+func (env *Env) CompleteKey(cmd *cobra.Command, args []string, toComplete string) (
+	[]cobra.Completion, cobra.ShellCompDirective,
+) {
 	if len(args) != 1 {
 		return nil, cobra.ShellCompDirectiveNoFileComp
 	}
@@ -87,7 +95,9 @@ func (env *Env) CompleteKey(cmd *cobra.Command, args []string, toComplete string
 }
 
 // CompleteKeyAndFile completes "NAMESPACE KEY FILE".
-func (env *Env) CompleteKeyAndFile(cmd *cobra.Command, args []string, toComplete string) ([]cobra.Completion, cobra.ShellCompDirective) {
+func (env *Env) CompleteKeyAndFile(cmd *cobra.Command, args []string, toComplete string) (
+	[]cobra.Completion, cobra.ShellCompDirective,
+) {
 	if len(args) == 2 {
 		return nil, cobra.ShellCompDirectiveDefault
 	}
@@ -111,7 +121,9 @@ func CompleteSchema(env *Env) cobra.CompletionFunc {
 }
 
 // CompletePrefix completes the value of --prefix.
-func (env *Env) CompletePrefix(cmd *cobra.Command, args []string, toComplete string) ([]cobra.Completion, cobra.ShellCompDirective) {
+func (env *Env) CompletePrefix(cmd *cobra.Command, args []string, toComplete string) (
+	[]cobra.Completion, cobra.ShellCompDirective,
+) {
 	if len(args) == 0 {
 		return nil, cobra.ShellCompDirectiveNoFileComp
 	}
@@ -119,11 +131,14 @@ func (env *Env) CompletePrefix(cmd *cobra.Command, args []string, toComplete str
 }
 
 // keysUnder completes a key of the namespace up to the next slash.
-func keysUnder(env *Env, cmd *cobra.Command, namespace, toComplete string) (offered []cobra.Completion, _ cobra.ShellCompDirective) {
+func keysUnder(env *Env, cmd *cobra.Command, namespace, toComplete string) (
+	offered []cobra.Completion, _ cobra.ShellCompDirective,
+) {
 	directive := cobra.ShellCompDirectiveNoFileComp
 	QueryForCompletion(env, cmd, func(ctx context.Context, c *client.Client) {
 		page, err := c.List(ctx, namespace, client.ListOptions{
-			ReadOptions: client.ReadOptions{Consistency: client.Local}, Prefix: toComplete, Delimiter: "/", Limit: completionItemsMax,
+			ReadOptions: client.ReadOptions{Consistency: client.Local}, Prefix: toComplete,
+			Delimiter: "/", Limit: completionItemsMax,
 		})
 		if err != nil {
 			return

@@ -138,21 +138,25 @@ func OpenForAgent(env *Env, hasCopies bool, a *agent.Agent) (*client.Client, err
 		return nil, err
 	}
 	if _, err := env.Transport(); err != nil {
-		if _, caErr := os.Stat(env.TLS.CA); !hasCopies || env.TLS.CA == "" || env.TLS.CA == clusterCA || !errors.Is(caErr, os.ErrNotExist) {
+		if _, caErr := os.Stat(env.TLS.CA); !hasCopies || env.TLS.CA == "" ||
+			env.TLS.CA == clusterCA || !errors.Is(caErr, os.ErrNotExist) {
 			return nil, err
 		}
 	}
 	transport := agent.NewTransport(env.Transport)
 	env.compareEndpoints(transport, a.Warn)
 	return env.Login.newClient(client.Options{
-		Endpoints: env.Endpoints, HTTPClient: &http.Client{Transport: transport}, Attempts: 2 * len(env.Endpoints), PauseMax: backoffMax,
+		Endpoints: env.Endpoints, HTTPClient: &http.Client{Transport: transport},
+		Attempts: 2 * len(env.Endpoints), PauseMax: backoffMax,
 		OnWarning: a.Warn, OnRetry: a.NoteRetry,
 	})
 }
 
 // EachEntry calls visit for each entry of a listing. --timeout limits each wait for the next entry, so neither a
 // long listing nor a slow visit causes a timeout.
-func (env *Env) EachEntry(ctx context.Context, c *client.Client, namespace string, o client.ListOptions, visit func(*client.Entry) error) error {
+func (env *Env) EachEntry(
+	ctx context.Context, c *client.Client, namespace string, o client.ListOptions, visit func(*client.Entry) error,
+) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	timer := time.AfterFunc(env.Timeout, cancel)
@@ -163,7 +167,8 @@ func (env *Env) EachEntry(ctx context.Context, c *client.Client, namespace strin
 			return err
 		}
 		if timedOut {
-			return fmt.Errorf("no listing from %s within %v; wait longer with --timeout, or choose another node with --endpoint", endpointList(env), env.Timeout)
+			return fmt.Errorf("no listing from %s within %v; wait longer with --timeout, or choose another node with --endpoint",
+				endpointList(env), env.Timeout)
 		}
 		if err == nil {
 			err = visit(entry)
@@ -180,13 +185,15 @@ func (env *Env) EachEntry(ctx context.Context, c *client.Client, namespace strin
 // suggested command needs them to reach the same cluster as the same caller.
 func ConnectionFlags(env *Env) (line string) {
 	for _, flag := range []struct{ name, value string }{
-		{"endpoint", strings.Join(env.Endpoints, ",")}, {"ca", env.TLS.CA}, {"cert", env.TLS.Certificate}, {"cert-key", env.TLS.Key},
+		{"endpoint", strings.Join(env.Endpoints, ",")}, {"ca", env.TLS.CA},
+		{"cert", env.TLS.Certificate}, {"cert-key", env.TLS.Key},
 	} {
 		if env.Cmd.Flags().Changed(flag.name) {
 			line += " --" + flag.name + " " + ShellWord(flag.value)
 		}
 	}
-	line += GlobalFlags(env, "cluster", "namespace", "context", "kubeconfig", "service-account", "client-token-file", "token-file")
+	line += GlobalFlags(env, "cluster", "namespace", "context", "kubeconfig",
+		"service-account", "client-token-file", "token-file")
 	if env.Login.admin {
 		line += " --admin"
 	}

@@ -78,7 +78,8 @@ func (c *Contexts) Find(name string) (int, error) {
 // cluster.
 func (env *Env) ApplyContext() error {
 	name := env.Getenv("CONCLAVE_CONTEXT")
-	if env.noContext || env.Changed("endpoint") || env.Getenv("CONCLAVE_ENDPOINT") != "" || env.kubeRequested() || strings.HasPrefix(env.Name, "kubectl-") {
+	if env.noContext || env.Changed("endpoint") || env.Getenv("CONCLAVE_ENDPOINT") != "" ||
+		env.kubeRequested() || strings.HasPrefix(env.Name, "kubectl-") {
 		return nil
 	}
 	saved, err := env.ReadContexts()
@@ -92,7 +93,8 @@ func (env *Env) ApplyContext() error {
 	c := saved.Contexts[at]
 	env.contextName = c.Name
 	env.noContext, env.Endpoints, env.TLS.CA = true, c.Endpoints, cmp.Or(env.TLS.CA, c.CA)
-	if env.TLS.Certificate == "" && !hasTokenVariable(env, "CONCLAVE_CLIENT_TOKEN") && len(env.GivenFlags("client-token-file", "admin-token-file", "token-file", "admin")) == 0 {
+	if env.TLS.Certificate == "" && !hasTokenVariable(env, "CONCLAVE_CLIENT_TOKEN") &&
+		len(env.GivenFlags("client-token-file", "admin-token-file", "token-file", "admin")) == 0 {
 		env.TLS.Certificate, env.TLS.Key, env.Login.contextFile = c.Cert, c.CertKey, c.TokenFile
 	}
 	return nil

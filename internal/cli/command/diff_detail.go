@@ -42,7 +42,8 @@ func asText(value []byte) (text, encoding string, ok bool) {
 func (p *DiffPrinter) printBytes(before, after []byte) {
 	p.line(plain, "  bytes: %d, were %d", len(after), len(before))
 	if len(before) > 0 && len(after) > 0 && !bytes.Equal(before, after) {
-		p.line(plain, "  SHA-256: %.8x, was %.8x; the first difference is at byte %d", sha256.Sum256(after), sha256.Sum256(before), commonPrefix(before, after))
+		p.line(plain, "  SHA-256: %.8x, was %.8x; the first difference is at byte %d",
+			sha256.Sum256(after), sha256.Sum256(before), commonPrefix(before, after))
 	}
 }
 
@@ -57,7 +58,8 @@ func commonPrefix(a, b []byte) (n int) {
 func Visible(text string) string {
 	var out strings.Builder
 	for _, r := range escapeLine(text) {
-		if r >= utf8.RuneSelf && (!strconv.IsPrint(r) || unicode.In(r, unicode.Variation_Selector, unicode.Other_Default_Ignorable_Code_Point)) {
+		if r >= utf8.RuneSelf &&
+			(!strconv.IsPrint(r) || unicode.In(r, unicode.Variation_Selector, unicode.Other_Default_Ignorable_Code_Point)) {
 			out.WriteString(strings.Trim(strconv.QuoteRuneToASCII(r), "'"))
 		} else {
 			out.WriteRune(r)

@@ -6,7 +6,8 @@ import (
 )
 
 func TestEscapingWriterJoinsSplitCharacters(t *testing.T) {
-	const text, want = "é\t日本😀\r\x1b[2K\u009b\u202e\x7f\xff\"\n\xe6", "é\t日本😀" + `\r\x1b[2K\u009b\u202e\x7f\xff"` + "\n" + `\xe6`
+	const text, want = "é\t日本😀\r\x1b[2K\u009b\u202e\x7f\xff\"\n\xe6", "é\t日本😀" +
+		`\r\x1b[2K\u009b\u202e\x7f\xff"` + "\n" + `\xe6`
 	for cut := range len(text) {
 		var out strings.Builder
 		w := &escapingWriter{to: &out}

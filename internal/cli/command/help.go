@@ -29,7 +29,8 @@ func ShortenHelp(root *cobra.Command) {
 	).Replace(root.UsageTemplate()))
 	topic := &cobra.Command{Use: "connection", Short: "Show the flags that every command takes"}
 	topic.SetHelpFunc(func(cmd *cobra.Command, _ []string) {
-		cmd.Print("These flags choose the cluster, the credentials and the output of any command.\n\nGlobal Flags:\n", root.PersistentFlags().FlagUsages())
+		cmd.Print("These flags choose the cluster, the credentials and the output of any command.\n\nGlobal Flags:\n",
+			root.PersistentFlags().FlagUsages())
 	})
 	root.AddCommand(topic)
 }

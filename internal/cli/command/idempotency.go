@@ -11,7 +11,9 @@ import (
 // WithIdempotencyKey runs a write that reads its idempotency key from *key. If *key is empty, it generates a
 // key, so that the write can be retried and a delayed duplicate has no effect. If the cluster lacks the capacity
 // to store a generated key, the write is repeated without a key.
-func WithIdempotencyKey[T any](ctx context.Context, env *Env, key *string, write func(context.Context) (T, error)) (T, error) {
+func WithIdempotencyKey[T any](
+	ctx context.Context, env *Env, key *string, write func(context.Context) (T, error),
+) (T, error) {
 	if *key != "" {
 		return write(ctx)
 	}
@@ -30,13 +32,16 @@ func WithIdempotencyKey[T any](ctx context.Context, env *Env, key *string, write
 
 // isKeyCapacityError reports whether a write was certainly not applied and may succeed without a key.
 func isKeyCapacityError(err error) bool {
-	return !errors.Is(err, client.ErrOutcomeUnknown) && (errors.Is(err, client.CodeIdempotencyFull) || errors.Is(err, client.CodeMemoryFull))
+	return !errors.Is(err, client.ErrOutcomeUnknown) &&
+		(errors.Is(err, client.CodeIdempotencyFull) || errors.Is(err, client.CodeMemoryFull))
 }
 
 // WithKey wraps a write in WithIdempotencyKey, for Env.Write.
 func (env *Env) WithKey(key *string, write func(Conn) (uint64, error)) func(Conn) (uint64, error) {
 	return func(w Conn) (uint64, error) {
-		return WithIdempotencyKey(w.Ctx, env, key, func(ctx context.Context) (uint64, error) { return write(Conn{w.Client, ctx}) })
+		return WithIdempotencyKey(w.Ctx, env, key, func(ctx context.Context) (uint64, error) {
+			return write(Conn{w.Client, ctx})
+		})
 	}
 }
 

@@ -37,7 +37,8 @@ type KubeTarget struct {
 func (k *KubeTarget) AddFlags(flags *pflag.FlagSet) {
 	k.TokenLifetime = 10 * time.Minute // the minimum in Kubernetes
 	flags.StringVar(&k.name, "cluster", "", "RaftCluster to reach through kubectl, instead of --endpoint")
-	flags.StringVarP(&k.config.Namespace, "namespace", "n", "", "Kubernetes namespace of the RaftCluster, not a namespace of the store")
+	flags.StringVarP(&k.config.Namespace, "namespace", "n", "",
+		"Kubernetes namespace of the RaftCluster, not a namespace of the store")
 	flags.StringVar(&k.config.Context, "context", "", "kubeconfig context of the RaftCluster")
 	flags.StringVar(&k.config.Kubeconfig, "kubeconfig", "", "kubeconfig file for kubectl")
 	flags.StringVar(&k.Account, "service-account", "", "act as this ServiceAccount, [NAMESPACE/]NAME, instead of the RaftCluster's admin")
@@ -59,7 +60,8 @@ func (k *KubeTarget) readPEM(name string) ([]byte, error) {
 
 // Advice says what to do if the tunnel gets no response.
 func (k *KubeTarget) Advice() string {
-	return fmt.Sprintf("Wait longer with --timeout, or check the members with: kubectl describe raftcluster %s -n %s", k.Cluster.Name, k.Cluster.Namespace)
+	return fmt.Sprintf("Wait longer with --timeout, or check the members with: kubectl describe raftcluster %s -n %s",
+		k.Cluster.Name, k.Cluster.Namespace)
 }
 
 func (env *Env) kubeRequested() bool { return len(env.GivenFlags(kubeFlags...)) > 0 }

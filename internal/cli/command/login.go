@@ -31,7 +31,8 @@ type Credentials struct {
 
 // AddFlags adds the flags that select a token.
 func (l *Credentials) AddFlags(flags *pflag.FlagSet) {
-	flags.StringVar(&l.clientFile, "client-token-file", "", "file with your token; env CONCLAVE_CLIENT_TOKEN_FILE or CONCLAVE_CLIENT_TOKEN")
+	flags.StringVar(&l.clientFile, "client-token-file", "",
+		"file with your token; env CONCLAVE_CLIENT_TOKEN_FILE or CONCLAVE_CLIENT_TOKEN")
 	flags.StringVar(&l.adminFile, "admin-token-file", "", "file with the admin token")
 	flags.StringVar(&l.adminFile, "token-file", "", "same as --admin-token-file")
 	flags.BoolVar(&l.admin, "admin", false, "use the admin token from CONCLAVE_ADMIN_TOKEN or CONCLAVE_ADMIN_TOKEN_FILE")
@@ -120,7 +121,8 @@ func useTokenVariable(env *Env, name string) error {
 
 func (l *Credentials) use(source, token string) error {
 	if !isToken(token) || len(token) > tokenBytesMax {
-		return fmt.Errorf(`%s: expected a token of at most %d ASCII characters, without spaces or "Bearer"`, source, tokenBytesMax)
+		return fmt.Errorf(`%s: expected a token of at most %d ASCII characters, without spaces or "Bearer"`,
+			source, tokenBytesMax)
 	}
 	l.Token = token
 	return nil
@@ -163,7 +165,8 @@ func (l *Credentials) newClient(o client.Options) (*client.Client, error) {
 
 // Denied reports whether err is an authentication or authorization failure.
 func Denied(err error) bool {
-	return errors.Is(err, client.CodeUnauthenticated) || errors.Is(err, client.CodeUnknownKey) || errors.Is(err, client.CodeForbidden)
+	return errors.Is(err, client.CodeUnauthenticated) || errors.Is(err, client.CodeUnknownKey) ||
+		errors.Is(err, client.CodeForbidden)
 }
 
 // needsPrefix reports whether a command on channels or readers asked for a whole namespace.
@@ -205,7 +208,8 @@ func deniedAdvice(env *Env, failure *client.Error) string {
 	case failure.Cause == "no_keys" && env.Kube.Account != "":
 		return "ServiceAccount tokens need spec.access in the RaftCluster. An empty one is enough: access: {}"
 	case env.Kube.secretErr != nil:
-		return fmt.Sprintf("Pass --service-account or --client-token-file. The admin token is unavailable: %v", env.Kube.secretErr)
+		return fmt.Sprintf("Pass --service-account or --client-token-file. The admin token is unavailable: %v",
+			env.Kube.secretErr)
 	case failure.Cause == "missing" && hasTokenVariable(env, "CONCLAVE_ADMIN_TOKEN"):
 		return "Add --admin to use the admin token from the environment, or pass --client-token-file."
 	case failure.Cause != "missing" && failure.Cause != "":

@@ -28,7 +28,8 @@ func (env *Env) maskJSON(document []byte) ([]byte, error) {
 		return document, nil
 	}
 	var masked bytes.Buffer
-	in, out := jsontext.NewDecoder(bytes.NewReader(document)), jsontext.NewEncoder(&masked, jsontext.PreserveRawStrings(true))
+	in, out := jsontext.NewDecoder(bytes.NewReader(document)),
+		jsontext.NewEncoder(&masked, jsontext.PreserveRawStrings(true))
 	err := env.maskValue(in, out, false)
 	return bytes.TrimSuffix(masked.Bytes(), []byte("\n")), err
 }

@@ -120,7 +120,8 @@ func (env *Env) WarnIgnored(reason string, names ...string) {
 
 // WarnUnusedTLS warns about TLS flags if no URL uses HTTPS.
 func WarnUnusedTLS(env *Env, urls []string) {
-	if !env.kubeRequested() && !slices.ContainsFunc(urls, func(url string) bool { return strings.HasPrefix(strings.ToLower(url), "https:") }) {
+	if !env.kubeRequested() &&
+		!slices.ContainsFunc(urls, func(url string) bool { return strings.HasPrefix(strings.ToLower(url), "https:") }) {
 		env.WarnIgnored("no URL starts with https://", "ca", "cert", "cert-key")
 	}
 }

@@ -86,7 +86,8 @@ func parseTime(text string, now time.Time) (time.Time, error) {
 			today = now.In(time.FixedZone("", offset))
 		}
 		on := func(day int) time.Time {
-			return time.Date(today.Year(), today.Month(), day, clock.Hour(), clock.Minute(), clock.Second(), clock.Nanosecond(), today.Location())
+			return time.Date(today.Year(), today.Month(), day, clock.Hour(), clock.Minute(),
+				clock.Second(), clock.Nanosecond(), today.Location())
 		}
 		if t := on(today.Day()); !t.After(now.Add(clockSkew)) {
 			return t, nil
@@ -152,7 +153,8 @@ func (env *Env) resolvePoints(ctx context.Context, c *client.Client) error {
 			return err
 		}
 		if revision == 0 && !p.AllowZero {
-			return fmt.Errorf("the store was empty at %s; name a later time, or a revision from: %s log", FormatTime(p.Time), env.ProgramName())
+			return fmt.Errorf("the store was empty at %s; name a later time, or a revision from: %s log",
+				FormatTime(p.Time), env.ProgramName())
 		}
 		*p.target = revision
 		env.Notef("%s is revision %d", FormatTime(p.Time), revision)

@@ -166,7 +166,8 @@ func (p *Pruner) ShowUndo(ctx context.Context, prefix string) {
 		flags = " --prefix " + ShellWord(prefix) + flags
 	}
 	file := ShellWord(fmt.Sprintf("%s-%d.jsonl", p.Namespace, revision))
-	copyBack := fmt.Sprintf("%s export %s --revision %d%s > %s && %[1]s import %[2]s %[5]s%[4]s", name, namespace, revision, flags, file)
+	copyBack := fmt.Sprintf("%s export %s --revision %d%s > %s && %[1]s import %[2]s %[5]s%[4]s",
+		name, namespace, revision, flags, file)
 	if p.Cmd.Flag("prune") != nil {
 		copyBack += " --prune"
 	}
@@ -186,7 +187,8 @@ func (p *Pruner) ShowUndo(ctx context.Context, prefix string) {
 func (p *Pruner) tryUndo(ctx context.Context, prefix string, revision uint64) error {
 	ctx, cancel := context.WithTimeout(ctx, p.Timeout)
 	defer cancel()
-	if !p.MayProbe(ctx, p.Client, access.Need{Right: access.Rollback, Namespace: p.Namespace, Name: prefix, Prefix: true}) {
+	if !p.MayProbe(ctx, p.Client,
+		access.Need{Right: access.Rollback, Namespace: p.Namespace, Name: prefix, Prefix: true}) {
 		return client.CodeForbidden
 	}
 	_, err := p.Client.TryRollback(ctx, p.Namespace, client.Rollback{To: revision, Prefix: prefix})

@@ -73,7 +73,10 @@ func (env *Env) checkReasonSupported(ctx context.Context, c *client.Client) erro
 	}
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
-	_, err := c.Activity(ctx, client.ActivityOptions{ReadOptions: client.ReadOptions{Consistency: client.Local}, After: math.MaxInt64})
+	_, err := c.Activity(ctx, client.ActivityOptions{
+		ReadOptions: client.ReadOptions{Consistency: client.Local},
+		After:       math.MaxInt64,
+	})
 	if errors.Is(err, client.CodeNoEndpoint) {
 		return errors.New("nothing was written: the node is too old to record --reason; omit it, or upgrade the cluster")
 	}

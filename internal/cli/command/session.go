@@ -67,7 +67,8 @@ func (env *Env) OpenAs(token string) (*client.Client, error) {
 		return nil, err
 	}
 	c, err := client.New(client.Options{
-		Endpoints: env.Endpoints, HTTPClient: &http.Client{Transport: transport}, Attempts: attemptsMax, PauseMax: backoffMax, Token: token,
+		Endpoints: env.Endpoints, HTTPClient: &http.Client{Transport: transport},
+		Attempts: attemptsMax, PauseMax: backoffMax, Token: token,
 	})
 	if err != nil {
 		return nil, fmt.Errorf("--endpoint or CONCLAVE_ENDPOINT: %w", err)

@@ -102,7 +102,8 @@ func (env *Env) SkipCheck(key string) {
 // RefuseEmptying warns and returns ErrStrict if a file is empty, but its stored entry, which may
 // be nil, has fields. A write without --strict gets the node's warning instead.
 func (env *Env) RefuseEmptying(stored *client.Entry, file document.Part) error {
-	if stored == nil || !document.Empties(document.Part{Key: file.Key, MediaType: stored.Type, Value: stored.Value}, file) {
+	if stored == nil ||
+		!document.Empties(document.Part{Key: file.Key, MediaType: stored.Type, Value: stored.Value}, file) {
 		return nil
 	}
 	env.Warnf("key %q has fields, but its new value is empty; %s", file.Key, document.EmptiedRemedy)
@@ -111,8 +112,11 @@ func (env *Env) RefuseEmptying(stored *client.Entry, file document.Part) error {
 
 // ReadAndRefuseEmptying reads the stored entry and calls RefuseEmptying. It returns nil if the caller may not
 // read the key.
-func (env *Env) ReadAndRefuseEmptying(ctx context.Context, c *client.Client, namespace string, file document.Part) error {
-	if !document.IsEmptyFile(file) || !env.MayProbe(ctx, c, access.Need{Right: access.Read, Namespace: namespace, Name: file.Key}) {
+func (env *Env) ReadAndRefuseEmptying(
+	ctx context.Context, c *client.Client, namespace string, file document.Part,
+) error {
+	if !document.IsEmptyFile(file) ||
+		!env.MayProbe(ctx, c, access.Need{Right: access.Read, Namespace: namespace, Name: file.Key}) {
 		return nil
 	}
 	stored, err := c.Get(ctx, namespace, file.Key, client.ReadOptions{})
@@ -141,7 +145,9 @@ func (env *Env) WarnIfEmpty(ctx context.Context, c *client.Client, namespace, pr
 
 // WarnIfMatchesSiblings warns about a prefix that probably matches more than intended: "app" if keys under
 // "app/" exist, or the key "db/url" if "db/url_replica" exists too. It reports whether it warned.
-func (env *Env) WarnIfMatchesSiblings(ctx context.Context, c *client.Client, namespace, prefix string, o client.ReadOptions) bool {
+func (env *Env) WarnIfMatchesSiblings(
+	ctx context.Context, c *client.Client, namespace, prefix string, o client.ReadOptions,
+) bool {
 	if prefix == "" || strings.HasSuffix(prefix, "/") {
 		return false
 	}
@@ -158,8 +164,11 @@ func (env *Env) WarnIfMatchesSiblings(ctx context.Context, c *client.Client, nam
 
 // WarnIfRollbackMatchesSiblings is a stricter WarnIfMatchesSiblings. The intended key may have been deleted by
 // now, so any longer key causes a warning, at the latest revision or at the rollback's target.
-func WarnIfRollbackMatchesSiblings(ctx context.Context, env *Env, c *client.Client, namespace string, o client.Rollback) {
-	if o.Prefix == "" || strings.HasSuffix(o.Prefix, "/") || env.WarnIfMatchesSiblings(ctx, c, namespace, o.Prefix, client.ReadOptions{}) {
+func WarnIfRollbackMatchesSiblings(
+	ctx context.Context, env *Env, c *client.Client, namespace string, o client.Rollback,
+) {
+	if o.Prefix == "" || strings.HasSuffix(o.Prefix, "/") ||
+		env.WarnIfMatchesSiblings(ctx, c, namespace, o.Prefix, client.ReadOptions{}) {
 		return
 	}
 	for _, at := range []client.ReadOptions{{}, {Revision: o.To, Release: o.ToRelease}} {
@@ -175,13 +184,17 @@ func warnOfSibling(env *Env, prefix, sibling string) {
 }
 
 // HasKeys reports whether a key has the prefix. It is meant for warnings, and gives up quickly.
-func (env *Env) HasKeys(ctx context.Context, c *client.Client, namespace, prefix string, o client.ReadOptions) (bool, error) {
+func (env *Env) HasKeys(
+	ctx context.Context, c *client.Client, namespace, prefix string, o client.ReadOptions,
+) (bool, error) {
 	keys, err := firstKeys(ctx, env, c, namespace, prefix, 1, o)
 	return len(keys) > 0, err
 }
 
 // firstKeys lists up to limit keys for a warning.
-func firstKeys(ctx context.Context, env *Env, c *client.Client, namespace, prefix string, limit int, o client.ReadOptions) ([]client.Entry, error) {
+func firstKeys(
+	ctx context.Context, env *Env, c *client.Client, namespace, prefix string, limit int, o client.ReadOptions,
+) ([]client.Entry, error) {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	if !env.MayProbe(ctx, c, access.Need{Right: access.Read, Namespace: namespace, Name: prefix, Prefix: true}) {

@@ -276,5 +276,6 @@ func clusterNote(plan *protect.Plan) string {
 	if cluster.Namespace == "" || cluster.Namespace == plan.Namespace {
 		return fmt.Sprintf("RaftCluster %[1]s must be in the application's namespace. If it isn't, pass --raftcluster NAMESPACE/%[1]s.", cluster.Name)
 	}
-	return fmt.Sprintf("RaftCluster %s must allow the application's namespace in spec.configFrom.namespaces.", plan.Settings.RaftCluster)
+	return fmt.Sprintf("RaftCluster %s must allow the application's namespace in spec.configFrom.namespaces.",
+		plan.Settings.RaftCluster)
 }

@@ -69,7 +69,8 @@ func Find(ctx context.Context, config Config, name string) (*Cluster, error) {
 		}
 	}
 	config = config.Pinned(ctx, r.Metadata.Namespace)
-	return &Cluster{Name: r.Metadata.Name, Namespace: config.Namespace, TLS: r.Spec.TLS.Mode != "Disabled", config: config, resource: r}, nil
+	return &Cluster{Name: r.Metadata.Name, Namespace: config.Namespace,
+		TLS: r.Spec.TLS.Mode != "Disabled", config: config, resource: r}, nil
 }
 
 func onlyCluster(all []resource) (resource, error) {
@@ -83,7 +84,8 @@ func onlyCluster(all []resource) (resource, error) {
 	for _, r := range all {
 		names = append(names, r.Metadata.Name)
 	}
-	return resource{}, fmt.Errorf("namespace %s has the RaftClusters %s; choose one with --cluster", all[0].Metadata.Namespace, strings.Join(names, ", "))
+	return resource{}, fmt.Errorf("namespace %s has the RaftClusters %s; choose one with --cluster",
+		all[0].Metadata.Namespace, strings.Join(names, ", "))
 }
 
 // pods returns the names of the members' pods, the ready members first. It includes the unready members, because

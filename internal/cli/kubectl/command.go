@@ -107,7 +107,8 @@ var forbidden = regexp.MustCompile(`(?:( "[^"]+") is )?forbidden: User ("[^"]*")
 // parseError turns kubectl's messages into an error.
 func parseError(verb, messages string) error {
 	if m := forbidden.FindStringSubmatch(messages); m != nil {
-		return fmt.Errorf("%w: user %s needs a Role with %s on %s%s in namespace %s", ErrForbidden, m[2], m[3], m[4], m[1], m[5])
+		return fmt.Errorf("%w: user %s needs a Role with %s on %s%s in namespace %s",
+			ErrForbidden, m[2], m[3], m[4], m[1], m[5])
 	}
 	messages, _, _ = strings.Cut(messages, "\nSee 'kubectl ")
 	last := messages[strings.LastIndexByte(messages, '\n')+1:]

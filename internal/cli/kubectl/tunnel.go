@@ -101,7 +101,8 @@ func (t *Tunnel) Ops() []string { return t.urls(opsPort) }
 
 func (t *Tunnel) urls(port string) (urls []string) {
 	for _, pod := range t.pods {
-		urls = append(urls, fmt.Sprintf("%s://%s.%s-peers.%s.svc:%s", t.scheme, pod, t.cluster.Name, t.cluster.Namespace, port))
+		urls = append(urls, fmt.Sprintf("%s://%s.%s-peers.%s.svc:%s",
+			t.scheme, pod, t.cluster.Name, t.cluster.Namespace, port))
 	}
 	return urls
 }
@@ -152,7 +153,9 @@ var (
 func (t *Tunnel) run(pod string, f *forward) error {
 	ctx, stop := context.WithCancelCause(t.ctx)
 	defer stop(nil)
-	startTimer := time.AfterFunc(forwardTimeout, func() { stop(fmt.Errorf("no connection to pod %s within %v", pod, forwardTimeout)) })
+	startTimer := time.AfterFunc(forwardTimeout, func() {
+		stop(fmt.Errorf("no connection to pod %s within %v", pod, forwardTimeout))
+	})
 	defer startTimer.Stop()
 	config := t.cluster.config
 	config.Stderr = &tailWriter{onWrite: func(text string) {

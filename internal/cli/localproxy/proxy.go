@@ -73,7 +73,8 @@ func (f *failover) RoundTrip(r *http.Request) (_ *http.Response, err error) {
 		began := time.Now()
 		response, repeatable, err := f.send(r, f.endpoints[at], body)
 		abandoned := r.Context().Err() != nil
-		if (err == nil && response.StatusCode != http.StatusServiceUnavailable) || (abandoned && time.Since(began) < slowReply) {
+		if (err == nil && response.StatusCode != http.StatusServiceUnavailable) ||
+			(abandoned && time.Since(began) < slowReply) {
 			return response, err
 		}
 		f.preferred.CompareAndSwap(at, (at+1)%count)
@@ -96,7 +97,9 @@ func (f *failover) send(r *http.Request, endpoint string, body []byte) (_ *http.
 		defer time.AfterFunc(readHeaderTimeout, cancel).Stop()
 	}
 	var connected atomic.Bool
-	out := r.Clone(httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { connected.Store(true) }}))
+	out := r.Clone(httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
+		GotConn: func(httptrace.GotConnInfo) { connected.Store(true) },
+	}))
 	base, err := url.Parse(strings.TrimSuffix(endpoint, "/"))
 	if err != nil {
 		return nil, true, err

@@ -40,7 +40,8 @@ func (p *Provider) Browser(ctx context.Context, port uint16, open func(address s
 	case <-ctx.Done():
 		return Tokens{}, ctx.Err()
 	case <-time.After(signInTimeout):
-		return Tokens{}, fmt.Errorf("no browser came back to %s within %v; check that the provider allows that redirect URI, or use --device", flow.config.RedirectURL, signInTimeout)
+		return Tokens{}, fmt.Errorf("no browser came back to %s within %v; check that the provider allows that redirect URI, or use --device",
+			flow.config.RedirectURL, signInTimeout)
 	case result := <-flow.done:
 		return result.tokens, result.err
 	}
@@ -70,7 +71,8 @@ type signInResult struct {
 // nextAuthURL starts a round with a new nonce and PKCE verifier, and returns its authorization URL.
 func (f *codeFlow) nextAuthURL(options ...oauth2.AuthCodeOption) string {
 	f.nonce, f.verifier = rand.Text(), oauth2.GenerateVerifier()
-	return f.config.AuthCodeURL(f.state, append(options, oauth2.S256ChallengeOption(f.verifier), oauth2.SetAuthURLParam("nonce", f.nonce))...)
+	return f.config.AuthCodeURL(f.state,
+		append(options, oauth2.S256ChallengeOption(f.verifier), oauth2.SetAuthURLParam("nonce", f.nonce))...)
 }
 
 // ServeHTTP handles the provider's redirect, and exchanges its code for tokens. A request with the wrong state
@@ -78,7 +80,8 @@ func (f *codeFlow) nextAuthURL(options ...oauth2.AuthCodeOption) string {
 func (f *codeFlow) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	query := r.URL.Query()
 	if subtle.ConstantTimeCompare([]byte(query.Get("state")), []byte(f.state)) != 1 {
-		http.Error(w, "This page belongs to another sign-in. Open the address that conclave login printed.", http.StatusBadRequest)
+		http.Error(w, "This page belongs to another sign-in. Open the address that conclave login printed.",
+			http.StatusBadRequest)
 		return
 	}
 	w.Header().Set("Cache-Control", "no-store")

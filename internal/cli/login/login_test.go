@@ -63,7 +63,8 @@ func TestFailedRefreshKeepsTheSessionAndQuotesNoToken(t *testing.T) {
 	} {
 		store, targets := newStore(t), []string{"a"}
 		check(t, store.Save(t.Context(), Session{targets, config, Tokens{ID: "old", Refresh: "SECRET"}}))
-		if token, err := store.Token(t.Context(), targets); token != "" || err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "SECRET") {
+		if token, err := store.Token(t.Context(), targets); token != "" || err == nil ||
+			!strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "SECRET") {
 			t.Errorf("Token = %q, %v; want %q", token, err, want)
 		}
 		if session, err := store.Find(t.Context(), targets); err != nil || session.Refresh != "SECRET" {
@@ -74,12 +75,16 @@ func TestFailedRefreshKeepsTheSessionAndQuotesNoToken(t *testing.T) {
 
 func TestRefreshKeepsARefreshTokenThatIsNotReplaced(t *testing.T) {
 	store, targets := newStore(t), []string{"a"}
-	check(t, store.Save(t.Context(), Session{targets, fakeProvider(t, 200, granted, `,"iat":4000000000,"exp":4000000300`), Tokens{ID: "old", Refresh: "r"}}))
+	check(t, store.Save(t.Context(),
+		Session{
+			targets, fakeProvider(t, 200, granted, `,"iat":4000000000,"exp":4000000300`), Tokens{ID: "old", Refresh: "r"},
+		}))
 	token, err := store.Token(t.Context(), targets)
 	check(t, err)
 	session, err := store.Find(t.Context(), targets)
 	check(t, err)
-	if session.ID != token || token == "old" || session.Refresh != "r" || session.Expires.Sub(session.Renew) != renewalMargin {
+	if session.ID != token || token == "old" || session.Refresh != "r" ||
+		session.Expires.Sub(session.Renew) != renewalMargin {
 		t.Errorf("session = %+v, want a new ID token, the old refresh token and the full renewal margin", session)
 	}
 	if time.Until(session.Expires) > 300*time.Second {
@@ -90,7 +95,11 @@ func TestRefreshKeepsARefreshTokenThatIsNotReplaced(t *testing.T) {
 func TestBrowserRefusesAForeignAnswer(t *testing.T) {
 	provider, err := Discover(t.Context(), fakeProvider(t, 200, granted, `,"nonce":"other"`))
 	check(t, err)
-	for answer, want := range map[string]string{"code=c": "another issuer or sign-in", "code=c&iss=other": `issuer "other"`, "error=access_denied": "access_denied"} {
+	for answer, want := range map[string]string{
+		"code=c":              "another issuer or sign-in",
+		"code=c&iss=other":    `issuer "other"`,
+		"error=access_denied": "access_denied",
+	} {
 		_, err := provider.Browser(t.Context(), 0, func(address string) {
 			u, err := url.Parse(address)
 			check(t, err)
@@ -128,7 +137,8 @@ func TestTokensGoOnlyToTheirTargets(t *testing.T) {
 	want("second", "c")
 
 	check(t, os.WriteFile(store.Path, []byte(`[{"idToken": SECRET`), 0o600))
-	if _, err := store.Token(t.Context(), []string{"c"}); err == nil || !strings.Contains(err.Error(), store.Path+" is damaged; remove it") {
+	if _, err := store.Token(t.Context(), []string{"c"}); err == nil ||
+		!strings.Contains(err.Error(), store.Path+" is damaged; remove it") {
 		t.Errorf("a damaged file: %v", err)
 	}
 	store = OpenStore(func(string) string { return "" })
@@ -155,10 +165,16 @@ func TestOnlyADeadRefreshTokenEndsTheSignIn(t *testing.T) {
 		status int
 		code   string
 		ended  bool
-	}{{400, "invalid_grant", true}, {400, "invalid_request", true}, {500, "invalid_request", false}, {400, "temporarily_unavailable", false}} {
+	}{
+		{400, "invalid_grant", true},
+		{400, "invalid_request", true},
+		{500, "invalid_request", false},
+		{400, "temporarily_unavailable", false},
+	} {
 		session := Session{Provider: fakeProvider(t, c.status, `{"error":"`+c.code+`"}`, ""), Tokens: Tokens{Refresh: "r"}}
 		if err := session.renew(t.Context()); err == nil || errors.Is(err, ErrEnded) != c.ended {
-			t.Errorf("renew after %d %s: got %v, want an error that is ErrEnded only for an invalid refresh token", c.status, c.code, err)
+			t.Errorf("renew after %d %s: got %v, want an error that is ErrEnded only for an invalid refresh token",
+				c.status, c.code, err)
 		}
 	}
 }

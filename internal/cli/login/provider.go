@@ -58,7 +58,12 @@ func Discover(ctx context.Context, c admin.OIDC) (*Provider, error) {
 	}
 	return &Provider{client: client, discovery: d, config: oauth2.Config{
 		ClientID: c.ClientID, Scopes: c.Scopes,
-		Endpoint: oauth2.Endpoint{AuthURL: d.Authorization, TokenURL: d.Token, DeviceAuthURL: d.Device, AuthStyle: oauth2.AuthStyleInParams},
+		Endpoint: oauth2.Endpoint{
+			AuthURL:       d.Authorization,
+			TokenURL:      d.Token,
+			DeviceAuthURL: d.Device,
+			AuthStyle:     oauth2.AuthStyleInParams,
+		},
 	}}, nil
 }
 
@@ -104,7 +109,8 @@ func (p *Provider) refresh(ctx context.Context, refreshToken string) (Tokens, er
 // endsSignIn reports whether an error response means that the refresh token is no longer valid. Dex reports that
 // as invalid_request with status 400, and uses the same code with status 500 for its own failures.
 func endsSignIn(failure *oauth2.RetrieveError) bool {
-	return failure.ErrorCode == "invalid_grant" || (failure.ErrorCode == "invalid_request" && failure.Response.StatusCode == http.StatusBadRequest)
+	return failure.ErrorCode == "invalid_grant" ||
+		(failure.ErrorCode == "invalid_request" && failure.Response.StatusCode == http.StatusBadRequest)
 }
 
 // Revoke asks the provider to invalidate the refresh token, if it offers that.
@@ -117,7 +123,8 @@ func (s *Session) Revoke(ctx context.Context) error {
 		return err
 	}
 	form := url.Values{"client_id": {p.config.ClientID}, "token": {s.Refresh}, "token_type_hint": {"refresh_token"}}
-	request, err := http.NewRequestWithContext(ctx, http.MethodPost, p.discovery.Revocation, strings.NewReader(form.Encode()))
+	request, err := http.NewRequestWithContext(ctx, http.MethodPost,
+		p.discovery.Revocation, strings.NewReader(form.Encode()))
 	if err != nil {
 		return err
 	}
@@ -141,7 +148,8 @@ func (p *Provider) tokensOf(reply *oauth2.Token, err error, nonce string) (Token
 	}
 	id, _ := reply.Extra("id_token").(string)
 	if len(id) > maxTokenBytes {
-		return Tokens{}, fmt.Errorf("the ID token has %d bytes and the limit is %d; filter the groups at the provider", len(id), maxTokenBytes)
+		return Tokens{}, fmt.Errorf("the ID token has %d bytes and the limit is %d; filter the groups at the provider",
+			len(id), maxTokenBytes)
 	}
 	var claims struct {
 		Iss, Nonce string
@@ -157,7 +165,8 @@ func (p *Provider) tokensOf(reply *oauth2.Token, err error, nonce string) (Token
 	// Cap the remaining time at the token's lifetime, in case the local clock is behind.
 	now := time.Now()
 	left := min(time.Unix(int64(claims.Exp), 0).Sub(now), time.Duration(claims.Exp-claims.Iat)*time.Second)
-	return Tokens{ID: id, Refresh: reply.RefreshToken, Renew: now.Add(left - min(renewalMargin, left/2)), Expires: now.Add(left)}, nil
+	return Tokens{ID: id, Refresh: reply.RefreshToken, Renew: now.Add(left - min(renewalMargin, left/2)),
+		Expires: now.Add(left)}, nil
 }
 
 // redactError rewords the error of a request to the provider. It drops the response body, which may hold tokens.

@@ -143,7 +143,9 @@ func find(sessions []Session, targets []string) *Session {
 func (s Store) Save(ctx context.Context, session Session) error {
 	return s.update(ctx, func(sessions []Session) []Session {
 		for i := range sessions {
-			sessions[i].Targets = slices.DeleteFunc(sessions[i].Targets, func(t string) bool { return slices.Contains(session.Targets, t) })
+			sessions[i].Targets = slices.DeleteFunc(sessions[i].Targets, func(t string) bool {
+				return slices.Contains(session.Targets, t)
+			})
 		}
 		sessions = append(slices.DeleteFunc(sessions, func(old Session) bool { return len(old.Targets) == 0 }), session)
 		return sessions[max(0, len(sessions)-maxSessions):]

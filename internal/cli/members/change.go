@@ -102,13 +102,18 @@ func (c *AdminClient) newMember(ctx context.Context, opts *addOptions) (admin.Ne
 		return admin.NewMember{}, err
 	}
 	if status.State != admin.StateAwaitingAdd {
-		return admin.NewMember{}, &MemberError{text: fmt.Sprintf("node %s at %s is not waiting to join: its state is %s; if it is already a learner, use `members promote`", status.Name, opts.node, status.State)}
+		return admin.NewMember{}, &MemberError{
+			text: fmt.Sprintf("node %s at %s is not waiting to join: its state is %s; if it is already a learner, use `members promote`",
+				status.Name, opts.node, status.State),
+		}
 	}
 	return admin.NewMember{MemberID: status.MemberID, Name: status.Name, Address: status.Address}, nil
 }
 
 // apply sends the change that decide returns. It starts again if the leader or the membership changes.
-func (c *AdminClient) apply(ctx context.Context, decide func(*admin.Status) (admin.Change, error)) (*admin.Membership, error) {
+func (c *AdminClient) apply(
+	ctx context.Context, decide func(*admin.Status) (admin.Change, error),
+) (*admin.Membership, error) {
 	for {
 		client, status, err := c.leader(ctx)
 		if err != nil {
@@ -127,7 +132,8 @@ func (c *AdminClient) apply(ctx context.Context, decide func(*admin.Status) (adm
 		if !errors.As(err, &problem) {
 			return nil, markUnknownOutcome(err)
 		}
-		if problem.Outcome == admin.OutcomeUnknown || (!problem.Retryable && problem.Code != admin.CodeNotLeader && problem.Code != admin.CodeMembershipChanged) {
+		if problem.Outcome == admin.OutcomeUnknown ||
+			(!problem.Retryable && problem.Code != admin.CodeNotLeader && problem.Code != admin.CodeMembershipChanged) {
 			return nil, err
 		}
 		select {

@@ -102,7 +102,8 @@ func (c *AdminClient) checkDefaultOps() error {
 			return fmt.Errorf("--endpoint names a client port, but this command needs the operations port; pass --ops, such as --ops %s://%s",
 				parsed.Scheme, net.JoinHostPort(host, "8402"))
 		default:
-			c.Warnf("using the operations port %s, not %s; pass --ops or set CONCLAVE_OPS to reach another node", DefaultOps, parsed.Redacted())
+			c.Warnf("using the operations port %s, not %s; pass --ops or set CONCLAVE_OPS to reach another node",
+				DefaultOps, parsed.Redacted())
 			return nil
 		}
 	}
@@ -137,7 +138,9 @@ func (c *AdminClient) Node(url string) *admin.Client {
 }
 
 // runE is command.RunE for a members command. It checks the shared flags and applies --timeout.
-func runE[O any](c *AdminClient, run func(context.Context, *AdminClient, *O) error, opts *O, fields ...*string) command.Action {
+func runE[O any](
+	c *AdminClient, run func(context.Context, *AdminClient, *O) error, opts *O, fields ...*string,
+) command.Action {
 	return command.RunE(c, func(ctx context.Context, c *AdminClient, opts *O) error {
 		ctx, cancel, err := c.Prepare(ctx)
 		if err != nil {
@@ -290,7 +293,10 @@ func findMember(status *admin.Status, nameOrID string) (admin.Member, error) {
 	case 1:
 		return found[0], nil
 	default:
-		return admin.Member{}, &MemberError{text: fmt.Sprintf("%d members are named %q: pass an ID instead, %s", len(found), nameOrID, strings.Join(ids, " or "))}
+		return admin.Member{}, &MemberError{
+			text: fmt.Sprintf("%d members are named %q: pass an ID instead, %s",
+				len(found), nameOrID, strings.Join(ids, " or ")),
+		}
 	}
 }
 

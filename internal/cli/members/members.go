@@ -26,7 +26,8 @@ If the operator manages the cluster, only the operator can change its membership
 	}, listCommand(c), addCommand(c), promoteCommand(c), removeCommand(c),
 		transferCommand(c), snapshotCommand(c), verifyCommand(c))
 	flags := cmd.PersistentFlags()
-	flags.StringSliceVar(&c.Ops, "ops", nil, "comma-separated operations URLs of the nodes; env CONCLAVE_OPS (default "+DefaultOps+")")
+	flags.StringSliceVar(&c.Ops, "ops", nil,
+		"comma-separated operations URLs of the nodes; env CONCLAVE_OPS (default "+DefaultOps+")")
 	flags.StringVar(&c.TokenFile, "token-file", "", "file whose first line is the admin token; env CONCLAVE_ADMIN_TOKEN_FILE")
 	flags.StringVar(&c.token, "token", "", "admin token; prefer env CONCLAVE_ADMIN_TOKEN, which process listings don't show")
 	return cmd

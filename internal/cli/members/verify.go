@@ -194,6 +194,7 @@ func (c *AdminClient) showResults(results []nodeResult, compared comparison) err
 		_, err := fmt.Fprintln(c.Stdout, "\nState: NOT COMPARED")
 		return err
 	}
-	_, err := fmt.Fprintf(c.Stdout, "\nState: %s, compared on %d nodes up to index %d\n", text, compared.Nodes, compared.Index)
+	_, err := fmt.Fprintf(c.Stdout, "\nState: %s, compared on %d nodes up to index %d\n",
+		text, compared.Nodes, compared.Index)
 	return err
 }

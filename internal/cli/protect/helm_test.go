@@ -62,7 +62,8 @@ func TestHelmAppliesThePatch(t *testing.T) {
 	var patched Manifests
 	must(t, patched.Add("Helm's output", out))
 	web := patched.workloads[0]
-	if got := strings.Join(web.configMapNames(), " "); got != "kube-root-ca.crt web-live web.files-live" || strings.Count(string(out), "-live") != 4 {
+	if got := strings.Join(web.configMapNames(), " "); got != "kube-root-ca.crt web-live web.files-live" ||
+		strings.Count(string(out), "-live") != 4 {
 		t.Errorf("the pods refer to %s:\n%s", got, out)
 	}
 	if got := web.Spec.Template.Metadata.Annotations; len(got) != 1 || got["checksum/secret"] == "" {

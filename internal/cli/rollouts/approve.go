@@ -43,11 +43,15 @@ func runRolloutApprove(ctx context.Context, env *command.Env, opts *rolloutAppro
 		return err
 	}
 	if env.Ask(fmt.Sprintf("Approve %s for the readers of channel %s?", reviewed.Rollout.Release, opts.name)) != nil {
-		return errors.New("nothing was approved, and the rollout still waits; to end it, run: " + env.ProgramName() + " rollout withdraw " + opts.arguments(env))
+		return errors.New("nothing was approved, and the rollout still waits; to end it, run: " +
+			env.ProgramName() + " rollout withdraw " + opts.arguments(env))
 	}
 	ctx, cancel := context.WithTimeout(ctx, env.Timeout)
 	defer cancel()
-	channel, err := c.ApproveRollout(ctx, opts.namespace, opts.name, client.ChannelWriteOptions{Prefix: opts.prefix, IfRevision: reviewed.Revision})
+	channel, err := c.ApproveRollout(ctx, opts.namespace, opts.name, client.ChannelWriteOptions{
+		Prefix:     opts.prefix,
+		IfRevision: reviewed.Revision,
+	})
 	if errors.Is(err, client.ErrChanged) {
 		env.Advise = func(error) string { return "Run {command} again to see the channel's new state." }
 		return fmt.Errorf("you approved nothing, because the channel changed during your review: %w", client.ErrChanged)
@@ -60,7 +64,9 @@ func runRolloutApprove(ctx context.Context, env *command.Env, opts *rolloutAppro
 
 // review prints the rollout that awaits approval, and its diff. It returns the channel as it was before the diff
 // was read, so that the approval can be conditional on that revision.
-func (o *rolloutApproveOptions) review(ctx context.Context, env *command.Env, c *client.Client) (*client.Channel, error) {
+func (o *rolloutApproveOptions) review(
+	ctx context.Context, env *command.Env, c *client.Client,
+) (*client.Channel, error) {
 	ctx, cancel := context.WithTimeout(ctx, env.Timeout)
 	defer cancel()
 	channel, err := o.read(ctx, c)
@@ -103,10 +109,18 @@ func (o *rolloutApproveOptions) printChanges(
 	ctx context.Context, c *client.Client, channel *client.Channel, prefix string, out *command.DiffPrinter,
 ) error {
 	candidate := channel.Rollout.Release
-	differences := c.Diff(ctx, o.namespace, client.DiffOptions{Prefix: prefix, FromRelease: channel.Stable, ToRelease: candidate})
+	differences := c.Diff(ctx, o.namespace, client.DiffOptions{
+		Prefix:      prefix,
+		FromRelease: channel.Stable,
+		ToRelease:   candidate,
+	})
 	if channel.Stable == "" {
 		differences = func(yield func(*client.Difference, error) bool) {
-			for e, err := range c.Entries(ctx, o.namespace, client.ListOptions{ReadOptions: client.ReadOptions{Release: candidate}, Prefix: prefix, Values: true}) {
+			for e, err := range c.Entries(ctx, o.namespace, client.ListOptions{
+				ReadOptions: client.ReadOptions{Release: candidate},
+				Prefix:      prefix,
+				Values:      true,
+			}) {
 				if err != nil {
 					yield(nil, err)
 					return

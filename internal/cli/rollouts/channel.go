@@ -46,7 +46,12 @@ func (t *channelTarget) writeOptions() client.ChannelWriteOptions {
 }
 
 // show prints the channel that get returns.
-func (t *channelTarget) show(ctx context.Context, env *command.Env, get func(context.Context, *client.Client) (*client.Channel, error), text func(*client.Channel) string) error {
+func (t *channelTarget) show(
+	ctx context.Context,
+	env *command.Env,
+	get func(context.Context, *client.Client) (*client.Channel, error),
+	text func(*client.Channel) string,
+) error {
 	ctx, cancel, c, err := env.Connect(ctx)
 	if err != nil {
 		return err
@@ -94,14 +99,17 @@ channel, you need the access permission.`,
 	flags.StringVar(&opts.prefix, "prefix", "", "the prefix that contains every layer of the channel's readers")
 	flags.StringSliceVar(&opts.layers, "layer", nil, "roll out only this `folder`; repeat it for each layer; '' for none")
 	command.CompleteFlag(cmd, "layer", env.CompletePrefix)
-	flags.StringSliceVar(&opts.steps, "steps", []string{"1", "10%", "50%", "100%"}, "growing shares of the readers; 1 is one reader")
+	flags.StringSliceVar(&opts.steps, "steps", []string{"1", "10%", "50%", "100%"},
+		"growing shares of the readers; 1 is one reader")
 	flags.DurationVar(&opts.bake, "bake", 5*time.Minute, "how long a step lasts after its readers have accepted")
 	flags.DurationVar(&opts.accept, "accept-timeout", 5*time.Minute, "how long a step waits for its readers to accept")
-	flags.DurationVar(&opts.silence, "silence", 75*time.Second, "how long a reader or check may send nothing before it counts as failed")
+	flags.DurationVar(&opts.silence, "silence", 75*time.Second,
+		"how long a reader or check may send nothing before it counts as failed")
 	flags.StringVar(&opts.tolerance, "tolerance", "1%", "the `share` of a step's readers that may fail, rounded down")
 	flags.StringSliceVar(&opts.checks, "check", nil, "`names` of the checks that must pass in every step; '' for none")
 	flags.StringSliceVar(&opts.reporters, "reporter", nil, "count only the reports of these `subjects`; '' for everyone")
-	flags.StringSliceVar(&opts.approvers, "approvers", nil, "one of these `subjects` must approve each rollout; '' for no approval")
+	flags.StringSliceVar(&opts.approvers, "approvers", nil,
+		"one of these `subjects` must approve each rollout; '' for no approval")
 	command.CompleteFlag(cmd, "prefix", env.CompletePrefix)
 	return cmd
 }

@@ -52,7 +52,8 @@ func checkFlags(checks map[string]string) string {
 // because the leader wouldn't wait for it. For rollout start, a check in the policy without a flag gets a
 // warning.
 func (o *rolloutWaitOptions) matchChecks(env *command.Env, checks map[string]string, channel *client.Channel) error {
-	wanted := slices.Compact(slices.Sorted(slices.Values(slices.AppendSeq(slices.Clone(channel.Policy.Checks), maps.Keys(checks)))))
+	wanted := slices.Compact(
+		slices.Sorted(slices.Values(slices.AppendSeq(slices.Clone(channel.Policy.Checks), maps.Keys(checks)))))
 	if len(wanted) > len(channel.Policy.Checks) {
 		target := channelTarget{o.namespace, o.name, channel.Policy.Prefix}
 		return fmt.Errorf("the channel's policy doesn't name every --check; add them with: %s channel set %s --check %s",
@@ -99,7 +100,8 @@ func (w *rolloutWaiter) runCheck(ctx context.Context, name, line string) {
 			failures, err = 0, w.client.PassCheck(report, t.namespace, t.name, name, channel.Rollout.Step, o)
 		} else if failures >= maxCheckFailures {
 			// The reason holds no output, because that may quote values.
-			_, err = w.client.FailCheck(report, t.namespace, t.name, fmt.Sprintf("check %s failed %d times in a row", name, failures), o)
+			_, err = w.client.FailCheck(report, t.namespace, t.name,
+				fmt.Sprintf("check %s failed %d times in a row", name, failures), o)
 		}
 		cancel()
 		if err != nil && ctx.Err() == nil && !errors.Is(err, client.CodeChannelState) {
@@ -113,7 +115,8 @@ func execCheck(ctx context.Context, line string, r *client.Rollout, timeout time
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	cmd := command.ShellCommand(ctx, line)
-	cmd.Env = append(os.Environ(), "CONCLAVE_READERS="+strings.Join(r.Progress.Readers, ","), "CONCLAVE_RELEASE="+r.Release)
+	cmd.Env = append(os.Environ(), "CONCLAVE_READERS="+strings.Join(r.Progress.Readers, ","),
+		"CONCLAVE_RELEASE="+r.Release)
 	var head headWriter
 	cmd.Stdout, cmd.Stderr, cmd.WaitDelay = &head, &head, time.Second
 	if err = cmd.Run(); errors.Is(err, exec.ErrWaitDelay) {

@@ -15,7 +15,8 @@ func describeRollout(channel *client.Channel) string {
 	switch r := channel.Rollout; {
 	case r == nil:
 	case r.State != client.RolloutRunning:
-		line = fmt.Sprintf("%s %s: %s", r.Release, r.State, r.Reason) + parenthesize("by ", r.EndedBy) + parenthesize("approved by ", r.ApprovedBy)
+		line = fmt.Sprintf("%s %s: %s",
+			r.Release, r.State, r.Reason) + parenthesize("by ", r.EndedBy) + parenthesize("approved by ", r.ApprovedBy)
 	case r.AwaitsApproval:
 		line = fmt.Sprintf("%s waits for approval by %s", r.Release, strings.Join(channel.Policy.Approvers, " or "))
 	default:
@@ -72,7 +73,8 @@ func describeBake(channel *client.Channel) string {
 	if r.Progress.Rescued > 0 {
 		rescued = fmt.Sprintf(", %d rescued", r.Progress.Rescued)
 	}
-	return fmt.Sprintf(" (%d accepted%s, %v left)", r.Progress.Accepted, rescued, duration(&r.Progress.BakeLeftMillis).Round(time.Second))
+	return fmt.Sprintf(" (%d accepted%s, %v left)",
+		r.Progress.Accepted, rescued, duration(&r.Progress.BakeLeftMillis).Round(time.Second))
 }
 
 // describeStatus adds the bake and the leader's notes to describeRollout.

@@ -21,11 +21,14 @@ func TestEachStateOfARolloutIsDescribed(t *testing.T) {
 		},
 	} {
 		r.Release = "v2"
-		if got := describeStatus(&client.Channel{Policy: client.ChannelPolicy{Steps: []string{"1", "100%"}}, Rollout: &r}); got != want {
+		if got := describeStatus(&client.Channel{
+			Policy: client.ChannelPolicy{Steps: []string{"1", "100%"}}, Rollout: &r,
+		}); got != want {
 			t.Errorf("got %q, want %q", got, want)
 		}
 	}
-	if got := describeRollout(&client.Channel{Held: "v2 is lost"}); !strings.Contains(got, "held") || !strings.Contains(got, "v2 is lost") {
+	if got := describeRollout(&client.Channel{Held: "v2 is lost"}); !strings.Contains(got, "held") ||
+		!strings.Contains(got, "v2 is lost") {
 		t.Errorf("a held channel: %q", got)
 	}
 }

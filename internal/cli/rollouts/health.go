@@ -53,7 +53,11 @@ func summarize(env *command.Env, c *client.Client, namespace string, channel *cl
 		}
 		return channelSummary{Channel: channel}
 	}
-	health := &readerHealth{Rejected: page.Counts[client.ReaderRejected], Silent: page.Counts[client.ReaderSilent], Incomplete: page.Incomplete}
+	health := &readerHealth{
+		Rejected:   page.Counts[client.ReaderRejected],
+		Silent:     page.Counts[client.ReaderSilent],
+		Incomplete: page.Incomplete,
+	}
 	for state, count := range page.Counts {
 		if state != client.ReaderLeaving {
 			health.Total += count
@@ -63,7 +67,8 @@ func summarize(env *command.Env, c *client.Client, namespace string, channel *cl
 		health.FailOnStable += document.Failing
 	}
 	for _, reader := range page.Readers {
-		health.rejections = append(health.rejections, fmt.Sprintf("%s: %s", reader.Name, describeRejection(reader.Reason, reader.ExitStatus)))
+		health.rejections = append(health.rejections,
+			fmt.Sprintf("%s: %s", reader.Name, describeRejection(reader.Reason, reader.ExitStatus)))
 	}
 	if health.Rejected > len(health.rejections) {
 		health.rejections = append(health.rejections, "...")

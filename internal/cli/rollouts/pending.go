@@ -74,7 +74,8 @@ func rollbackHint(ctx context.Context, env *command.Env, c *client.Client, p com
 	case channel.Rollout.State == client.RolloutCompleted:
 		return "The previous release has these values. To return to it, run: " + rolloutLine(env, p, "undo")
 	default:
-		return "The previous release has these values. To return to it, run: " + rolloutLine(env, p, "start") + " --now --release " + channel.Previous
+		return "The previous release has these values. To return to it, run: " + rolloutLine(env,
+			p, "start") + " --now --release " + channel.Previous
 	}
 	if WarnOfWithdrawn(env, c, p) {
 		return "To roll it out, run: " + rolloutLine(env, p, "start")

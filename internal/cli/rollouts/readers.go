@@ -53,7 +53,8 @@ readers run, and standard error counts each group. Without a namespace, it cover
 		RunE:    command.RunE(env, runReadersList, &opts, &opts.namespace),
 	}
 	readersFlags(env, cmd, &opts.Prefix, &opts.Channel)
-	cmd.Flags().StringVar((*string)(&opts.State), "state", "", "only readers that are applying, accepted, rejected, leaving or silent")
+	cmd.Flags().StringVar((*string)(&opts.State), "state", "",
+		"only readers that are applying, accepted, rejected, leaving or silent")
 	return cmd
 }
 
@@ -142,7 +143,10 @@ func readerRow(r client.Reader) string {
 		r.Layers[0] = cmp.Or(r.Layers[0], "''")
 		layers = strings.Join(r.Layers, " + ")
 	}
-	rows := []string{fmt.Sprintf("%s\t%s\t%s\t%s\t%s\t%ds ago\t%s", r.Name, revision, state, channel, layers, r.AgeMillis/1000, cmp.Or(r.Identity, "-"))}
+	rows := []string{
+		fmt.Sprintf("%s\t%s\t%s\t%s\t%s\t%ds ago\t%s",
+			r.Name, revision, state, channel, layers, r.AgeMillis/1000, cmp.Or(r.Identity, "-")),
+	}
 	for _, pod := range r.Pods {
 		rows = append(rows, "  pod "+pod+"\t\t\t\t\t\t") // Empty cells keep the columns of later rows aligned.
 	}
@@ -221,7 +225,8 @@ The command never succeeds while readers may be missing, such as for 45 s after 
 	readersFlags(env, cmd, &opts.Prefix, &opts.Channel)
 	cmd.Flags().Uint64Var(&opts.Revision, "revision", 0, "the revision that a write printed (required)")
 	cmd.Flags().IntVar(&opts.AtLeast, "at-least", 1, "the fewest readers that must accept it")
-	cmd.Flags().BoolVar(&opts.IgnoreSilent, "ignore-silent", false, "don't wait for readers that haven't reported for 75 s")
+	cmd.Flags().BoolVar(&opts.IgnoreSilent, "ignore-silent", false,
+		"don't wait for readers that haven't reported for 75 s")
 	cmd.Flags().DurationVar(&opts.wait, "wait", 5*time.Minute, "how long to wait")
 	return cmd
 }
@@ -249,7 +254,8 @@ func readersAdvice(missing *client.ReadersError) string {
 	if missing.Accepted == 0 && missing.Count == 0 && missing.Incomplete == "" {
 		return "; no reader matches, so check the namespace, --prefix and --channel"
 	}
-	if slices.ContainsFunc(missing.Readers, func(r client.Reader) bool { return r.Channel != "" && r.State == client.ReaderAccepted }) {
+	if slices.ContainsFunc(missing.Readers,
+		func(r client.Reader) bool { return r.Channel != "" && r.State == client.ReaderAccepted }) {
 		return "; readers of a channel get a write only through a rollout"
 	}
 	return ""

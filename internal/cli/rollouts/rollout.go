@@ -66,13 +66,15 @@ func runRolloutStart(ctx context.Context, env *command.Env, opts *rolloutStartOp
 	if err := opts.confirmNow(env); err != nil {
 		return err
 	}
-	return opts.follow(ctx, env, !opts.noWait, func(ctx context.Context, c *client.Client, _ *client.Channel) (*client.Channel, error) {
-		channel, err := c.StartRollout(ctx, opts.namespace, opts.name, opts.StartOptions)
-		if err == nil && channel.Rollout != nil && channel.Rollout.AwaitsApproval {
-			fmt.Fprintf(env.Stderr, "Ask an approver to run: %s rollout approve %s%s\n", env.ProgramName(), opts.publicArguments(), command.GlobalFlags(env, "cluster", "namespace"))
-		}
-		return channel, err
-	})
+	return opts.follow(ctx, env, !opts.noWait,
+		func(ctx context.Context, c *client.Client, _ *client.Channel) (*client.Channel, error) {
+			channel, err := c.StartRollout(ctx, opts.namespace, opts.name, opts.StartOptions)
+			if err == nil && channel.Rollout != nil && channel.Rollout.AwaitsApproval {
+				fmt.Fprintf(env.Stderr, "Ask an approver to run: %s rollout approve %s%s\n",
+					env.ProgramName(), opts.publicArguments(), command.GlobalFlags(env, "cluster", "namespace"))
+			}
+			return channel, err
+		})
 }
 
 func rolloutWaitCommand(env *command.Env) *cobra.Command {
@@ -89,12 +91,14 @@ func rolloutWaitCommand(env *command.Env) *cobra.Command {
 }
 
 func runRolloutWait(ctx context.Context, env *command.Env, opts *rolloutWaitOptions) error {
-	return opts.follow(ctx, env, true, func(_ context.Context, _ *client.Client, channel *client.Channel) (*client.Channel, error) {
-		if channel.Rollout == nil {
-			return nil, errors.New("the channel has never had a rollout; start one with: " + env.ProgramName() + " rollout start " + opts.arguments(env))
-		}
-		return channel, nil
-	})
+	return opts.follow(ctx, env, true,
+		func(_ context.Context, _ *client.Client, channel *client.Channel) (*client.Channel, error) {
+			if channel.Rollout == nil {
+				return nil, errors.New("the channel has never had a rollout; start one with: " +
+					env.ProgramName() + " rollout start " + opts.arguments(env))
+			}
+			return channel, nil
+		})
 }
 
 func rolloutStatusCommand(env *command.Env) *cobra.Command {
@@ -127,7 +131,8 @@ func rolloutPromoteCommand(env *command.Env) *cobra.Command {
 
 func runRolloutPromote(ctx context.Context, env *command.Env, opts *channelTarget) error {
 	return opts.show(ctx, env, func(ctx context.Context, c *client.Client) (*client.Channel, error) {
-		channel, err := c.PromoteRollout(ctx, opts.namespace, opts.name, client.RolloutOptions{ChannelWriteOptions: opts.writeOptions()})
+		channel, err := c.PromoteRollout(ctx, opts.namespace, opts.name,
+			client.RolloutOptions{ChannelWriteOptions: opts.writeOptions()})
 		if err == nil {
 			opts.warnOfReaders(env, c, channel)
 		}
@@ -156,7 +161,8 @@ A ConfigChannel never retries what you withdraw. Between two tries, this command
 
 func runRolloutWithdraw(ctx context.Context, env *command.Env, opts *rolloutWithdrawOptions) error {
 	return opts.withdrawOrUndo(ctx, env, func(ctx context.Context, c *client.Client) (*client.Channel, error) {
-		return c.WithdrawRollout(ctx, opts.namespace, opts.name, opts.reason, client.RolloutOptions{ChannelWriteOptions: opts.writeOptions()})
+		return c.WithdrawRollout(ctx, opts.namespace, opts.name, opts.reason,
+			client.RolloutOptions{ChannelWriteOptions: opts.writeOptions()})
 	})
 }
 
@@ -180,7 +186,9 @@ func runRolloutUndo(ctx context.Context, env *command.Env, opts *channelTarget) 
 
 // withdrawOrUndo calls act, which withdraws or undoes a rollout. It prints the result, and how to restore the
 // live keys.
-func (t *channelTarget) withdrawOrUndo(ctx context.Context, env *command.Env, act func(context.Context, *client.Client) (*client.Channel, error)) error {
+func (t *channelTarget) withdrawOrUndo(
+	ctx context.Context, env *command.Env, act func(context.Context, *client.Client) (*client.Channel, error),
+) error {
 	ctx, cancel, c, err := env.Connect(ctx)
 	if err != nil {
 		return err

@@ -45,7 +45,9 @@ func (o *rolloutWaitOptions) addFlags(env *command.Env, cmd *cobra.Command) {
 
 // follow reads the channel, calls begin, and then waits for the rollout that begin returns.
 func (o *rolloutWaitOptions) follow(
-	ctx context.Context, env *command.Env, wait bool, begin func(context.Context, *client.Client, *client.Channel) (*client.Channel, error),
+	ctx context.Context, env *command.Env, wait bool, begin func(
+		context.Context, *client.Client, *client.Channel,
+	) (*client.Channel, error),
 ) error {
 	checks, err := parseChecks(o.checks)
 	if err != nil {

@@ -36,7 +36,8 @@ func (t *channelTarget) warnOfLastWithdrawal(ctx context.Context, env *command.E
 	if last.State != client.RolloutWithdrawn && last.State != client.RolloutUndone {
 		return false
 	}
-	env.Warnf("release %s of channel %s was %s, and a rollout may bring its changes back", last.Release, t.name, last.State)
+	env.Warnf("release %s of channel %s was %s, and a rollout may bring its changes back",
+		last.Release, t.name, last.State)
 	return true
 }
 

@@ -67,7 +67,8 @@ func (c *Checker) compile(ctx context.Context, schema *Schema) error {
 	}
 	schema.Schema, err = document.CompileSchema(stored.Document)
 	if err != nil {
-		return fmt.Errorf("this version can't use the schema of prefix %q; use the same version as the nodes: %w", schema.Prefix, err)
+		return fmt.Errorf("this version can't use the schema of prefix %q; use the same version as the nodes: %w",
+			schema.Prefix, err)
 	}
 	return nil
 }

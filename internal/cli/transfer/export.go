@@ -45,7 +45,8 @@ cannot contain slashes; --output json prints a manifest as JSON.
 	flags.StringVar(&opts.Prefix, "prefix", "", "export only keys with this prefix")
 	flags.StringVar(&opts.directory, "to", "", "new or empty directory for --format directory")
 	flags.StringVar(&opts.manifest.Name, "name", "", "resource name for --format configmap or configset")
-	flags.StringVar(&opts.manifest.Cluster, "raftcluster", "", "[NAMESPACE/]NAME of the RaftCluster for --format configset")
+	flags.StringVar(&opts.manifest.Cluster, "raftcluster", "",
+		"[NAMESPACE/]NAME of the RaftCluster for --format configset")
 	exportFormats.addFlag(cmd, &opts.format)
 	command.CompleteFlag(cmd, "prefix", env.CompletePrefix)
 	command.RevisionFlag(env, cmd, &opts.ReadOptions)
@@ -59,7 +60,8 @@ func runExport(ctx context.Context, env *command.Env, opts *exportOptions) error
 		return err
 	}
 	buffer := bufio.NewWriter(env.Stdout)
-	opts.manifest.Namespace, opts.manifest.Prefix, opts.manifest.JSON = opts.namespace, opts.Prefix, env.Output == command.OutputJSON
+	opts.manifest.Namespace, opts.manifest.Prefix, opts.manifest.JSON =
+		opts.namespace, opts.Prefix, env.Output == command.OutputJSON
 	to, err := newExporter(env, form, buffer, opts.directory, opts.manifest)
 	if err != nil {
 		return err
@@ -105,7 +107,9 @@ func closeExport(env *command.Env, to exchange.Writer) error {
 }
 
 // newExporter returns the format's writer, and refuses the flags of other formats.
-func newExporter(env *command.Env, form exchange.Format, out io.Writer, directory string, manifest exchange.ConfigSetOptions) (exchange.Writer, error) {
+func newExporter(
+	env *command.Env, form exchange.Format, out io.Writer, directory string, manifest exchange.ConfigSetOptions,
+) (exchange.Writer, error) {
 	if (form == exchange.Directory) != (directory != "") {
 		return nil, errors.New("--format directory and --to must be used together")
 	}
@@ -118,8 +122,10 @@ func newExporter(env *command.Env, form exchange.Format, out io.Writer, director
 	if (form == exchange.ConfigMap) != (manifest.Name != "") {
 		return nil, errors.New("--format configmap and --name must be used together")
 	}
-	if (form == exchange.Directory && env.Output != command.OutputText) || (form == exchange.Lines && env.Output == command.OutputYAML) {
-		env.Warnf("--output %s has no effect with --format %s; for one document, use: %s render", env.Output, form, env.ProgramName())
+	if (form == exchange.Directory && env.Output != command.OutputText) ||
+		(form == exchange.Lines && env.Output == command.OutputYAML) {
+		env.Warnf("--output %s has no effect with --format %s; for one document, use: %s render",
+			env.Output, form, env.ProgramName())
 	}
 	switch form {
 	case exchange.Directory:

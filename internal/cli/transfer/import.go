@@ -144,7 +144,8 @@ func (i *importer) readSource(formatName, path string) error {
 	}
 	switch {
 	case i.prune && len(i.source.Items) == 0:
-		return fmt.Errorf("--prune: %s has no keys, so nothing was changed; to delete all keys, use %s delete --prefix", path, i.ProgramName())
+		return fmt.Errorf("--prune: %s has no keys, so nothing was changed; to delete all keys, use %s delete --prefix",
+			path, i.ProgramName())
 	case i.prune && i.source.Guessed:
 		return fmt.Errorf("--prune: %s has NAME=value lines, which may be log output, so nothing was changed; "+
 			"check it, then add --format dotenv, env-file or properties", path)
@@ -191,7 +192,8 @@ func (i *importer) run(ctx context.Context) error {
 func (s importSummary) done() int { return s.Created + s.Changed + s.Same }
 
 func (s importSummary) String() string {
-	text := fmt.Sprintf("%s, %s, %d the same", command.FormatCount(s.Created, "created", s.DryRun), command.FormatCount(s.Changed, "changed", s.DryRun), s.Same)
+	text := fmt.Sprintf("%s, %s, %d the same",
+		command.FormatCount(s.Created, "created", s.DryRun), command.FormatCount(s.Changed, "changed", s.DryRun), s.Same)
 	if s.Deleted != nil {
 		text += ", " + command.FormatCount(*s.Deleted, "deleted", s.DryRun)
 	}

@@ -64,9 +64,10 @@ func (i *importer) commit(ctx context.Context, txn client.Txn, changes []change)
 	command.AddDeletes(&txn, i.pruner.Listed)
 	revision := uint64(0)
 	if len(txn.Then) > 0 && !i.dryRun {
-		result, err := command.WithIdempotencyKey(ctx, i.Env, &txn.IdempotencyKey, func(ctx context.Context) (*client.TxnResult, error) {
-			return i.client.Txn(ctx, txn)
-		})
+		result, err := command.WithIdempotencyKey(ctx, i.Env, &txn.IdempotencyKey,
+			func(ctx context.Context) (*client.TxnResult, error) {
+				return i.client.Txn(ctx, txn)
+			})
 		if err != nil {
 			return command.NameConflict(ctx, i.client, txn, err)
 		}

@@ -34,11 +34,13 @@ func (i *importer) writeBatches(ctx context.Context, items []exchange.Item) erro
 	changes, readErr := i.compare(ctx, items)
 	writes := neededWrites(changes)
 	limit, err := command.TxnLimit(ctx, i.Env, i.client, len(writes)+len(i.pruner.Listed))
-	if err == nil && readErr == nil && !i.dryRun && len(writes) > 0 && len(i.pruner.Listed) > 0 && fitsTransaction(writes, i.pruner.Listed, limit) {
+	if err == nil && readErr == nil && !i.dryRun && len(writes) > 0 && len(i.pruner.Listed) > 0 &&
+		fitsTransaction(writes, i.pruner.Listed, limit) {
 		// Try the writes and deletes as one transaction. If it is rejected, the batches below find the key that
 		// fails.
 		err := i.commit(ctx, i.transaction(writes), changes)
-		if (!command.IsPermanentRejection(err) && !errors.Is(err, client.ErrChanged)) || errors.Is(err, client.ErrOutcomeUnknown) {
+		if (!command.IsPermanentRejection(err) && !errors.Is(err, client.ErrChanged)) ||
+			errors.Is(err, client.ErrOutcomeUnknown) {
 			return err
 		}
 	}

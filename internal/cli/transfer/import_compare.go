@@ -52,7 +52,12 @@ func (i *importer) transaction(changes []change) client.Txn {
 func (i *importer) compare(ctx context.Context, items []exchange.Item) (changes []change, strictErr error) {
 	changes = make([]change, len(items))
 	for n, item := range items {
-		changes[n] = change{key: i.prefix + item.Key, origin: item.Origin, value: item.Value, options: client.PutOptions{DryRun: i.dryRun}}
+		changes[n] = change{
+			key:     i.prefix + item.Key,
+			origin:  item.Origin,
+			value:   item.Value,
+			options: client.PutOptions{DryRun: i.dryRun},
+		}
 	}
 	read := 0
 	err := i.read(ctx, changes, func(c *change, current *client.Entry) {
@@ -67,7 +72,8 @@ func (i *importer) compare(ctx context.Context, items []exchange.Item) (changes 
 		c.same = c.isStoredIn(current)
 		strictErr = cmp.Or(strictErr, i.checkItem(item, c.options.Type))
 		if i.strict {
-			strictErr = cmp.Or(strictErr, i.RefuseEmptying(current, document.Part{Key: c.key, MediaType: c.options.Type, Value: c.value}))
+			strictErr = cmp.Or(strictErr,
+				i.RefuseEmptying(current, document.Part{Key: c.key, MediaType: c.options.Type, Value: c.value}))
 		}
 	})
 	if err != nil {

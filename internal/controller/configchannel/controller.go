@@ -31,7 +31,8 @@ func Setup(mgr manager.Manager, options configsync.Options, server PrometheusOpt
 	}
 	c := &controller{prometheus: newPrometheus(server), states: map[client.ObjectKey]*channelState{}}
 	return configsync.Setup(mgr, options, configsync.Kind{
-		Plural: access.ConfigChannels, Object: &v1.ConfigChannel{}, Reconcile: c.reconcile, Level: channelLevel, Measure: recordMetrics, Watched: watchedKinds,
+		Plural: access.ConfigChannels, Object: &v1.ConfigChannel{}, Reconcile: c.reconcile,
+		Level: channelLevel, Measure: recordMetrics, Watched: watchedKinds,
 		NewList: func() client.ObjectList { return new(v1.ConfigChannelList) },
 		Cluster: func(o client.Object) v1.ClusterReference { return o.(*v1.ConfigChannel).Spec.Cluster },
 		Awaited: map[client.Object]func(client.Object) string{&v1.ConfigSet{}: channelStalledBy},
@@ -83,7 +84,8 @@ func (c *controller) reconcile(ctx context.Context, d *configsync.Driver, key cl
 	if state == nil {
 		return finalize(ctx, d, resource)
 	}
-	if err := setFinalizer(ctx, d.Client, resource, resource.Spec.Retention.WhenDeleted == v1.RetentionDelete); err != nil {
+	if err := setFinalizer(ctx, d.Client, resource,
+		resource.Spec.Retention.WhenDeleted == v1.RetentionDelete); err != nil {
 		return "", err
 	}
 	p, err := c.observe(ctx, d, resource, state)
@@ -122,7 +124,9 @@ func (c *controller) reconcile(ctx context.Context, d *configsync.Driver, key cl
 }
 
 // observe reads the cache and the store. It records an error from the store in Failure, instead of returning it.
-func (c *controller) observe(ctx context.Context, d *configsync.Driver, resource *v1.ConfigChannel, state *channelState) (p *reconciler, err error) {
+func (c *controller) observe(
+	ctx context.Context, d *configsync.Driver, resource *v1.ConfigChannel, state *channelState,
+) (p *reconciler, err error) {
 	var all v1.ConfigChannelList
 	if err := d.Cache.List(ctx, &all, client.UnsafeDisableDeepCopy); err != nil {
 		return nil, err
@@ -131,7 +135,16 @@ func (c *controller) observe(ctx context.Context, d *configsync.Driver, resource
 	if err := d.Cache.List(ctx, &sets, client.InNamespace(resource.Namespace), client.UnsafeDisableDeepCopy); err != nil {
 		return nil, err
 	}
-	p = &reconciler{driver: d, Observed: decision.Observed{Resource: resource, Status: resource.Status, Others: all.Items, Quiet: d.Period, HasPrometheus: c.prometheus != nil}}
+	p = &reconciler{
+		driver: d,
+		Observed: decision.Observed{
+			Resource:      resource,
+			Status:        resource.Status,
+			Others:        all.Items,
+			Quiet:         d.Period,
+			HasPrometheus: c.prometheus != nil,
+		},
+	}
 	p.Status.Awaited = isAwaited(resource, sets.Items)
 	p.Status.Conditions = conditionsWithStalled(resource, sets.Items)
 	if p.store, err = d.Open(ctx, resource, resource.Spec.Namespace, resource.Spec.Prefix); err == nil {
@@ -180,7 +193,8 @@ func (p *reconciler) recordEvents(next decision.Next) {
 
 // act executes a decision's action, unless the channel has changed since it was read.
 func (p *reconciler) act(ctx context.Context, next decision.Next) (err error) {
-	s, name, channel, write := p.store, p.Resource.Name, p.Channel, store.ChannelWriteOptions{Prefix: p.Resource.Spec.Prefix}
+	s, name, channel, write := p.store, p.Resource.Name, p.Channel,
+		store.ChannelWriteOptions{Prefix: p.Resource.Spec.Prefix}
 	if channel != nil {
 		write.IfRevision = channel.Revision
 	}
@@ -193,19 +207,30 @@ func (p *reconciler) act(ctx context.Context, next decision.Next) (err error) {
 			err = p.namespaceFull("channel", err)
 		} else if errors.Is(err, store.CodeForbidden) && len(next.Policy.Approvers) > 0 {
 			err = configsync.Reasonf(v1.ReasonForbidden, "The channel has approvers, so only the access permission changes its policy. No rollout starts until the spec and the channel agree: "+
-				"revert the spec, or make the same change with conclave channel set %s. The store says: %s", p.CommandArgs(), configsync.Explain(err).Message)
+				"revert the spec, or make the same change with conclave channel set %s. The store says: %s",
+				p.CommandArgs(), configsync.Explain(err).Message)
 		}
 	case decision.Start, decision.StartNow:
 		next.Warnings = append(next.Warnings, p.withdrawnWarnings(ctx)...)
-		channel, err = p.start(ctx, store.StartOptions{ChannelWriteOptions: write, Revision: p.Keys.Revision, Now: next.Action == decision.StartNow})
+		channel, err = p.start(ctx, store.StartOptions{
+			ChannelWriteOptions: write,
+			Revision:            p.Keys.Revision,
+			Now:                 next.Action == decision.StartNow,
+		})
 		if err == nil {
 			p.Matches = true
-			next.Notices = append(next.Notices, decision.ConditionReason{Reason: "RolloutStarted", Message: fmt.Sprintf("Rollout %d of release %s started.", channel.Rollout.ID, channel.Rollout.Release)})
+			next.Notices = append(next.Notices, decision.ConditionReason{
+				Reason:  "RolloutStarted",
+				Message: fmt.Sprintf("Rollout %d of release %s started.", channel.Rollout.ID, channel.Rollout.Release),
+			})
 		}
 	case decision.Retry:
 		channel, err = s.RetryRollout(ctx, s.Namespace, name, next.Retry, running)
 		if err == nil {
-			next.Notices = append(next.Notices, decision.ConditionReason{Reason: "RolloutRetried", Message: fmt.Sprintf("Rollout %d tries release %s again.", channel.Rollout.ID, channel.Rollout.Release)})
+			next.Notices = append(next.Notices, decision.ConditionReason{
+				Reason:  "RolloutRetried",
+				Message: fmt.Sprintf("Rollout %d tries release %s again.", channel.Rollout.ID, channel.Rollout.Release),
+			})
 		}
 	case decision.Promote:
 		channel, err = s.PromoteRollout(ctx, s.Namespace, name, running)
@@ -234,12 +259,16 @@ func (p *reconciler) act(ctx context.Context, next decision.Next) (err error) {
 // postChecks reports to the leader which checks passed, and which need more time. The next reconcile repeats it
 // after an error.
 func (p *reconciler) postChecks(ctx context.Context, next decision.Next) (err error) {
-	s, options := p.store, store.RolloutOptions{ChannelWriteOptions: store.ChannelWriteOptions{Prefix: p.Resource.Spec.Prefix}, ID: p.Round.Rollout}
+	s, options := p.store, store.RolloutOptions{
+		ChannelWriteOptions: store.ChannelWriteOptions{Prefix: p.Resource.Spec.Prefix},
+		ID:                  p.Round.Rollout,
+	}
 	for _, check := range next.Passed {
 		err = cmp.Or(err, s.PassCheck(ctx, s.Namespace, p.Resource.Name, check, p.Round.Step, options))
 	}
 	for _, check := range next.Pending {
-		if pendErr := s.PendCheck(ctx, s.Namespace, p.Resource.Name, check, p.Round.Step, options); !errors.Is(pendErr, store.CodeMalformed) {
+		if pendErr := s.PendCheck(ctx, s.Namespace, p.Resource.Name, check, p.Round.Step,
+			options); !errors.Is(pendErr, store.CodeMalformed) {
 			err = cmp.Or(err, pendErr) // A member of 0.3.0 doesn't know the action.
 		}
 	}
@@ -280,7 +309,12 @@ func (p *reconciler) read(ctx context.Context, state *channelState) (err error) 
 func (p *reconciler) readReaders(ctx context.Context, state *channelState) {
 	mayNeedRetry := p.Channel.Rollout.State == store.RolloutWithdrawn
 	if mayNeedRetry || state.readersRevision != p.Channel.Revision || p.Now.Sub(state.readersAt) >= p.Quiet*9/10 {
-		options := store.ReadersOptions{Prefix: p.Resource.Spec.Prefix, Channel: p.Resource.Name, State: store.ReaderAccepted, Limit: decision.MaxReaders}
+		options := store.ReadersOptions{
+			Prefix:  p.Resource.Spec.Prefix,
+			Channel: p.Resource.Name,
+			State:   store.ReaderAccepted,
+			Limit:   decision.MaxReaders,
+		}
 		page, err := p.store.Readers(ctx, p.store.Namespace, options)
 		if err != nil {
 			log.FromContext(ctx).Error(err, "Could not list the channel's readers")

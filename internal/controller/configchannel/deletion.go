@@ -51,7 +51,8 @@ func finalize(ctx context.Context, d *configsync.Driver, resource *v1.ConfigChan
 	}
 	if outcome == decision.Kept {
 		d.Record(resource, nil, corev1.EventTypeWarning, truncateMessage(condition))
-		log.FromContext(ctx).Info("Kept the channel", "cause", condition.Message) // A namespace that is being deleted takes no events.
+		// A namespace that is being deleted takes no events.
+		log.FromContext(ctx).Info("Kept the channel", "cause", condition.Message)
 	}
 	return "", client.IgnoreNotFound(setFinalizer(ctx, d.Client, resource, false))
 }

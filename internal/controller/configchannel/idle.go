@@ -24,11 +24,15 @@ func (c *controller) schedule(p *reconciler, state *channelState, reported *v1.C
 	d, condition := p.driver, last.Ready
 	if p.Failure.Reason == "" && isIdle(&last, d.Period) {
 		reported.ManagedFields = nil
-		d.Idle(configsync.IdleCheck{Every: d.Period, Unchanged: func(ctx context.Context) bool { return c.staysIdle(ctx, d, state, reported, condition) }})
+		d.Idle(configsync.IdleCheck{
+			Every:     d.Period,
+			Unchanged: func(ctx context.Context) bool { return c.staysIdle(ctx, d, state, reported, condition) },
+		})
 		return
 	}
 	d.Enqueue(client.ObjectKeyFromObject(reported), last.Wait)
-	if p.Failure.Reason != "" || p.Channel == nil || p.Channel.Rollout == nil || p.Channel.Rollout.State != store.RolloutRunning {
+	if p.Failure.Reason != "" || p.Channel == nil || p.Channel.Rollout == nil ||
+		p.Channel.Rollout.State != store.RolloutRunning {
 		return
 	}
 	s, revision := p.store, p.Channel.Revision
@@ -45,7 +49,13 @@ func isIdle(next *decision.Next, period time.Duration) bool {
 }
 
 // staysIdle observes and decides without acting, and reports whether a reconcile would still change nothing.
-func (c *controller) staysIdle(ctx context.Context, d *configsync.Driver, state *channelState, resource *v1.ConfigChannel, condition decision.ConditionReason) bool {
+func (c *controller) staysIdle(
+	ctx context.Context,
+	d *configsync.Driver,
+	state *channelState,
+	resource *v1.ConfigChannel,
+	condition decision.ConditionReason,
+) bool {
 	p, err := c.observe(ctx, d, resource, state)
 	if err != nil {
 		return false
@@ -72,7 +82,8 @@ func (p *reconciler) wakeOthers(ctx context.Context, state *channelState) {
 
 func (p *reconciler) isReadBy(object client.Object) bool {
 	export, ok := object.(*v1.ConfigExport)
-	return ok && export.Spec.Source.Channel == p.Resource.Name && p.sharesStore(export, export.Spec.Cluster, export.Spec.Source.Namespace)
+	return ok && export.Spec.Source.Channel == p.Resource.Name &&
+		p.sharesStore(export, export.Spec.Cluster, export.Spec.Source.Namespace)
 }
 
 func (p *reconciler) isWrittenBy(object client.Object) bool {
@@ -82,5 +93,6 @@ func (p *reconciler) isWrittenBy(object client.Object) bool {
 
 // sharesStore reports whether another resource names the channel's cluster and store namespace.
 func (p *reconciler) sharesStore(other client.Object, cluster v1.ClusterReference, namespace string) bool {
-	return locationOf(other, cluster, namespace) == locationOf(p.Resource, p.Resource.Spec.Cluster, p.Resource.Spec.Namespace)
+	return locationOf(other, cluster, namespace) == locationOf(p.Resource,
+		p.Resource.Spec.Cluster, p.Resource.Spec.Namespace)
 }

@@ -18,12 +18,18 @@ func TestOnlyWritesOfConfigSetsAreACommit(t *testing.T) {
 		{"a person writes too", func(_, now *keySummary) { now.newestByOthers = 11 }, false},
 		{"a key is deleted", func(_, now *keySummary) { now.Newest = 9 }, false},
 		{"a person has just written", func(known, now *keySummary) { known.Changed = now.Changed }, false},
-		{"a ConfigSet has just written", func(known, now *keySummary) { known.Changed, known.Committed = now.Changed, true }, true},
+		{"a ConfigSet has just written", func(known, now *keySummary) {
+			known.Changed, known.Committed = now.Changed, true
+		}, true},
 		{"the store was restored", func(_, now *keySummary) { now.clusterID = "2" }, false},
 		{"the operator has started", func(known, now *keySummary) { *known, now.newestByOthers = keySummary{}, 0 }, false},
 	} {
 		known := keySummary{Keys: decision.Keys{Revision: 10, Changed: time.Unix(1e9, 0)}, clusterID: "1"}
-		now := keySummary{Keys: decision.Keys{Newest: 12, Changed: known.Changed.Add(quiet)}, clusterID: "1", newestByOthers: 5}
+		now := keySummary{
+			Keys:           decision.Keys{Newest: 12, Changed: known.Changed.Add(quiet)},
+			clusterID:      "1",
+			newestByOthers: 5,
+		}
 		row.edit(&known, &now)
 		if got := now.onlyConfigSetsWrote(&known, quiet); got != row.want {
 			t.Errorf("%s: got %v, want %v", row.name, got, row.want)

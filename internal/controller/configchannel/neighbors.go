@@ -36,7 +36,8 @@ func listExports(ctx context.Context, list configsync.Lister, channel *v1.Config
 // writesKeysOf reports whether a channel rolls out all or a part of a ConfigSet's prefix.
 func writesKeysOf(set *v1.ConfigSet, channel *v1.ConfigChannel) bool {
 	own := locationOf(channel, channel.Spec.Cluster, channel.Spec.Namespace)
-	return locationOf(set, set.Spec.Cluster, set.Spec.Namespace) == own && len(configsync.RolledOutPrefixes(channel, set)) > 0
+	return locationOf(set, set.Spec.Cluster, set.Spec.Namespace) == own &&
+		len(configsync.RolledOutPrefixes(channel, set)) > 0
 }
 
 // isAwaited reports whether at least one of sets writes the channel's keys, and all that do so name the channel

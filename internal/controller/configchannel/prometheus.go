@@ -107,7 +107,9 @@ func (p *prometheus) runQuery(ctx context.Context, query string, readers []strin
 		return decision.QueryResult{Problem: "the certificate of Prometheus has an unknown CA or another name, or has expired; check ca.crt in the Secret of the chart value prometheus.secretName"}
 	}
 	if err != nil {
-		return decision.QueryResult{Problem: "Prometheus didn't answer (" + causeOf(err) + "); check the chart value prometheus.url"}
+		return decision.QueryResult{
+			Problem: "Prometheus didn't answer (" + causeOf(err) + "); check the chart value prometheus.url",
+		}
 	}
 	defer func() { _ = response.Body.Close() }()
 	body, err := io.ReadAll(io.LimitReader(response.Body, maxReplyBytes+1))
@@ -151,13 +153,19 @@ func parseResponse(status int, body []byte, readers []string) decision.QueryResu
 	var samples []sample
 	switch {
 	case status == http.StatusUnauthorized || status == http.StatusForbidden:
-		return decision.QueryResult{Problem: fmt.Sprintf("Prometheus denies access with status %d; check the Secret of the chart value prometheus.secretName", status)}
+		return decision.QueryResult{
+			Problem: fmt.Sprintf("Prometheus denies access with status %d; check the Secret of the chart value prometheus.secretName", status),
+		}
 	case reply.ErrorType == "bad_data":
 		return decision.QueryResult{Problem: "Prometheus refuses the query: " + reply.Error}
 	case reply.ErrorType != "":
-		return decision.QueryResult{Problem: fmt.Sprintf("Prometheus reports an error of type %.20q; run the query there to see it", reply.ErrorType)}
+		return decision.QueryResult{
+			Problem: fmt.Sprintf("Prometheus reports an error of type %.20q; run the query there to see it", reply.ErrorType),
+		}
 	case err != nil || status != http.StatusOK || reply.Status != "success":
-		return decision.QueryResult{Problem: fmt.Sprintf("the answer has status %d and is no query result; check the chart value prometheus.url", status)}
+		return decision.QueryResult{
+			Problem: fmt.Sprintf("the answer has status %d and is no query result; check the chart value prometheus.url", status),
+		}
 	case reply.IsPartial:
 		return decision.QueryResult{Problem: "Prometheus marks its answer as partial; check that all its storage nodes are up"}
 	// Prometheus 2 lists its hints on style among the warnings.
@@ -169,7 +177,10 @@ func parseResponse(status int, body []byte, readers []string) decision.QueryResu
 		samples = make([]sample, 1)
 		err = json.Unmarshal(reply.Data.Result, &samples[0].Value)
 	default:
-		return decision.QueryResult{Problem: fmt.Sprintf("the query returns a %.20s; it must return an instant vector or a scalar", reply.Data.ResultType)}
+		return decision.QueryResult{
+			Problem: fmt.Sprintf("the query returns a %.20s; it must return an instant vector or a scalar",
+				reply.Data.ResultType),
+		}
 	}
 	if err != nil {
 		return decision.QueryResult{Problem: "the answer's samples are malformed"}
@@ -197,9 +208,15 @@ func byReader(samples []sample, readers []string) (answer decision.QueryResult) 
 		case "0":
 			answer.Failing = append(answer.Failing, name)
 		case "NaN":
-			return decision.QueryResult{BadSample: true, Problem: "the query returned NaN, as a ratio does without traffic; multiply instead, as in errors <= bool 0.01 * requests"}
+			return decision.QueryResult{
+				BadSample: true,
+				Problem:   "the query returned NaN, as a ratio does without traffic; multiply instead, as in errors <= bool 0.01 * requests",
+			}
 		default:
-			return decision.QueryResult{BadSample: true, Problem: "the query returned neither 0 nor 1; compare with bool, as in ... < bool 0.1"}
+			return decision.QueryResult{
+				BadSample: true,
+				Problem:   "the query returned neither 0 nor 1; compare with bool, as in ... < bool 0.1",
+			}
 		}
 	}
 	if len(lacking) < len(readers) {

@@ -33,7 +33,8 @@ func readSecret(dir string) (secret, error) {
 	s := secret{}
 	for _, entry := range entries {
 		key := entry.Name()
-		known := key == keyCA || key == keyToken || key == keyUsername || key == keyPassword || strings.HasPrefix(key, headerPrefix)
+		known := key == keyCA || key == keyToken || key == keyUsername ||
+			key == keyPassword || strings.HasPrefix(key, headerPrefix)
 		if !known {
 			continue
 		}

@@ -53,7 +53,8 @@ func askWith(t *testing.T, p *prometheus, s secret, query string) string {
 func TestTheSecretGivesHeadersOrNamesItsMistake(t *testing.T) {
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.Header.Get("Authorization") != "Bearer private" || r.Header.Get("X-Scope-Orgid") != "shop" {
-			http.Error(w, fmt.Sprintf(`{"errorType": "bad_data", "error": %q}`, r.Header.Get("Authorization")), http.StatusForbidden)
+			http.Error(w, fmt.Sprintf(`{"errorType": "bad_data", "error": %q}`, r.Header.Get("Authorization")),
+				http.StatusForbidden)
 			return
 		}
 		_, _ = w.Write([]byte(`{"status": "success", "data": {"resultType": "scalar", "result": [1, "1"]}}`))
@@ -89,12 +90,14 @@ func startPrometheus(t *testing.T) (url, ca string) {
 	address := listener.Addr().String()
 	must(t, listener.Close())
 
-	server := exec.CommandContext(t.Context(), program, "--config.file=config.yaml", "--web.config.file=web.yaml", "--storage.tsdb.path=data",
+	server := exec.CommandContext(t.Context(), program,
+		"--config.file=config.yaml", "--web.config.file=web.yaml", "--storage.tsdb.path=data",
 		"--web.listen-address="+address, "--log.level=error")
 	server.Dir, server.Stderr = t.TempDir(), t.Output()
 	mount(t, server.Dir, map[string]string{
 		"config.yaml": "{}", "tls.crt": string(pair.Certificate), "tls.key": string(pair.Key),
-		"web.yaml": "{tls_server_config: {cert_file: tls.crt, key_file: tls.key}, basic_auth_users: {conclave: '" + passwordBcrypt + "'}}",
+		"web.yaml": "{tls_server_config: {cert_file: tls.crt, key_file: tls.key}, basic_auth_users: {conclave: '" +
+			passwordBcrypt + "'}}",
 	})
 	must(t, server.Start())
 	t.Cleanup(func() { _ = server.Wait() })
@@ -106,7 +109,9 @@ func TestChecksReachPrometheusBehindTLSAndAPassword(t *testing.T) {
 	url, ca := startPrometheus(t)
 	p := newPrometheus(PrometheusOptions{URL: url, SecretDir: t.TempDir()})
 	right := secret{"ca.crt": ca, "username": "conclave", "password": password + "\n"}
-	harness.Until(t, "a check passes", func() bool { return askWith(t, p, right, "vector(1) < bool 2") == "0 failing, 0 lacking" })
+	harness.Until(t, "a check passes", func() bool {
+		return askWith(t, p, right, "vector(1) < bool 2") == "0 failing, 0 lacking"
+	})
 	for want, s := range map[string]secret{
 		"1 failing":             right,
 		"status 401":            {"ca.crt": ca, "username": "conclave", "password": "private, but old"},

@@ -53,14 +53,16 @@ func TestRunQueryResults(t *testing.T) {
 		{422, `{"status": "error", "errorType": "execution", "error": "duplicate series {team=private}"}`, `"execution"`},
 	} {
 		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			if r.URL.Path != "/base/api/v1/query" || r.PostFormValue("query") != "a+b&c(a|b)" || r.PostFormValue("time") != "2001-09-09T01:46:40Z" {
+			if r.URL.Path != "/base/api/v1/query" || r.PostFormValue("query") != "a+b&c(a|b)" ||
+				r.PostFormValue("time") != "2001-09-09T01:46:40Z" {
 				t.Errorf("got %s with %v", r.URL, r.PostForm)
 			}
 			w.Header().Set("Location", "/elsewhere")
 			w.WriteHeader(c.status)
 			_, _ = w.Write([]byte(c.body))
 		}))
-		answer := newPrometheus(PrometheusOptions{URL: server.URL + "/base/"}).runQuery(t.Context(), "a+b&c$readers", []string{"a", "b"}, time.Unix(1e9, 0))
+		answer := newPrometheus(PrometheusOptions{URL: server.URL + "/base/"}).runQuery(t.Context(),
+			"a+b&c$readers", []string{"a", "b"}, time.Unix(1e9, 0))
 		server.Close()
 		got := cmp.Or(answer.Problem, fmt.Sprintf("lacking %q, failing %q", answer.Lacking, answer.Failing))
 		if !strings.Contains(got, c.want) || strings.Contains(got, "private") {
@@ -75,7 +77,9 @@ func TestReadersMatchExactly(t *testing.T) {
 		t.Errorf("%s would need quoting", expression)
 	}
 	matcher := regexp.MustCompile("^(?:" + expression + ")$") // Prometheus anchors it too.
-	for name, want := range map[string]bool{"a.b:80": true, "c-1:80": true, "axb:80": false, "c-10:80": false, "a.b": false, "other:80": false} {
+	for name, want := range map[string]bool{
+		"a.b:80": true, "c-1:80": true, "axb:80": false, "c-10:80": false, "a.b": false, "other:80": false,
+	} {
 		if matcher.MatchString(name) != want {
 			t.Errorf("%s matches %s: %v", expression, name, !want)
 		}

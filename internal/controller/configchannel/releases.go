@@ -80,7 +80,9 @@ func (p *reconciler) dropReleasesUnder(ctx context.Context, prefix string) error
 }
 
 // readReleases lists the releases under a prefix. Only the channels under that prefix can serve them.
-func readReleases(ctx context.Context, s *configsync.Store, prefix string, exports []v1.ConfigExport) (*decision.Releases, error) {
+func readReleases(
+	ctx context.Context, s *configsync.Store, prefix string, exports []v1.ConfigExport,
+) (*decision.Releases, error) {
 	all, err := s.Releases(ctx, s.Namespace, store.ReleaseOptions{Prefix: prefix})
 	if err != nil {
 		return nil, err

@@ -15,7 +15,10 @@ func (p *reconciler) withdrawnWarnings(ctx context.Context) []decision.Condition
 	if p.Matches { // The last rollout had the same keys, so no withdrawn change returns unnoticed.
 		return nil
 	}
-	keys := store.StartOptions{ChannelWriteOptions: store.ChannelWriteOptions{Prefix: p.Resource.Spec.Prefix}, Revision: p.Keys.Revision}
+	keys := store.StartOptions{
+		ChannelWriteOptions: store.ChannelWriteOptions{Prefix: p.Resource.Spec.Prefix},
+		Revision:            p.Keys.Revision,
+	}
 	found, err := p.store.Withdrawn(ctx, p.store.Namespace, p.Resource.Name, keys)
 	if err != nil {
 		log.FromContext(ctx).Info("Could not check the rollout for withdrawn changes", "cause", err.Error())
@@ -24,5 +27,7 @@ func (p *reconciler) withdrawnWarnings(ctx context.Context) []decision.Condition
 	if found.Warning == "" {
 		return nil
 	}
-	return []decision.ConditionReason{{Reason: "WithdrawnChangesReturn", Message: "The store warns: " + found.Warning + "."}}
+	return []decision.ConditionReason{
+		{Reason: "WithdrawnChangesReturn", Message: "The store warns: " + found.Warning + "."},
+	}
 }

@@ -68,7 +68,8 @@ func (p *reconciler) saveOldContents(ctx context.Context, g *group, next []decis
 		if err == nil {
 			continue
 		}
-		condition := configsync.Reasonf(o.target().refusedReason, "The operator can't keep the old content in %s %s: %v", o.target().kind, o.previousName(), err)
+		condition := configsync.Reasonf(o.target().refusedReason, "The operator can't keep the old content in %s %s: %v",
+			o.target().kind, o.previousName(), err)
 		for j, member := range g.members {
 			next[j].delivery = keepObject(member, condition)
 		}

@@ -27,7 +27,8 @@ func (p *reconciler) labelWorkloads(ctx context.Context, g *group, next []decisi
 	for i, o := range g.members {
 		d := &next[i].delivery
 		for _, name := range d.label {
-			if err := o.workloads[name].patch(ctx, p.driver.Client, `{"metadata":{"labels":{`+watchedField+`,`+labelField(o, d)+`}}}`); err != nil {
+			if err := o.workloads[name].patch(ctx, p.driver.Client,
+				`{"metadata":{"labels":{`+watchedField+`,`+labelField(o, d)+`}}}`); err != nil {
 				d.ready = o.restartFailed(name, err)
 			}
 		}
@@ -64,7 +65,8 @@ func restartPatch(g *group, next []decision, name v1.Workload) string {
 	for i, o := range g.members {
 		if d := &next[i].delivery; slices.Contains(d.restart, name) {
 			labels = append(labels, labelField(o, d))
-			restartAnnotations = append(restartAnnotations, fmt.Sprintf("%q:%q", stamp.Key(o.export), stamp.Value(o.export, &d.status)))
+			restartAnnotations = append(restartAnnotations,
+				fmt.Sprintf("%q:%q", stamp.Key(o.export), stamp.Value(o.export, &d.status)))
 		}
 	}
 	annotations := fmt.Sprintf(`"annotations":{%s}`, strings.Join(restartAnnotations, ","))

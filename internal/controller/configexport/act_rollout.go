@@ -45,7 +45,9 @@ func (p *reconciler) cleanUp(ctx context.Context, g *group, o *observed, d *roll
 
 // followPlan deletes stuck pods, and creates or scales the trials, if the group has a plan. requeueSoon is set
 // if the next reconcile already has work to do.
-func (p *reconciler) followPlan(ctx context.Context, g *group, next []decision, outdated bool) (requeueSoon bool, _ error) {
+func (p *reconciler) followPlan(
+	ctx context.Context, g *group, next []decision, outdated bool,
+) (requeueSoon bool, _ error) {
 	first := slices.IndexFunc(next, func(d decision) bool { return d.rollout.mode == rolloutOn })
 	if first < 0 {
 		return false, nil
@@ -101,7 +103,8 @@ func (p *reconciler) deleteStuck(ctx context.Context, o *observed, pods []corev1
 		if !slices.Contains(names, pod.Name) {
 			continue
 		}
-		if err := p.driver.Client.Delete(ctx, pod, client.Preconditions{UID: &pod.UID, ResourceVersion: &pod.ResourceVersion}); err != nil {
+		if err := p.driver.Client.Delete(ctx, pod,
+			client.Preconditions{UID: &pod.UID, ResourceVersion: &pod.ResourceVersion}); err != nil {
 			return client.IgnoreNotFound(err)
 		}
 		p.driver.Record(o.export, pod, corev1.EventTypeNormal,
@@ -149,16 +152,20 @@ func (p *reconciler) runTrial(ctx context.Context, g *group, plan *trial.Plan, n
 	if err := p.driver.Client.Patch(ctx, scaled, client.MergeFrom(set)); err != nil {
 		return err
 	}
-	event := configsync.Reasonf("TrialStarted", "ReplicaSet %s tries release %s for Deployment %s.", name, plan.Members[0].Memory.Release, wanted.Deployment)
+	event := configsync.Reasonf("TrialStarted", "ReplicaSet %s tries release %s for Deployment %s.",
+		name, plan.Members[0].Memory.Release, wanted.Deployment)
 	if wanted.Pods == 0 {
-		event = configsync.Reasonf("TrialYielded", "ReplicaSet %s was scaled to zero, because the pods of Deployment %s need the capacity.", name, wanted.Deployment)
+		event = configsync.Reasonf("TrialYielded", "ReplicaSet %s was scaled to zero, because the pods of Deployment %s need the capacity.",
+			name, wanted.Deployment)
 	}
 	p.driver.Record(owner.export, scaled, corev1.EventTypeNormal, event)
 	return nil
 }
 
 // ensureReplicaSet returns a trial's ReplicaSet. It creates a missing one without pods.
-func (p *reconciler) ensureReplicaSet(ctx context.Context, g *group, plan *trial.Plan, name string) (*appsv1.ReplicaSet, error) {
+func (p *reconciler) ensureReplicaSet(
+	ctx context.Context, g *group, plan *trial.Plan, name string,
+) (*appsv1.ReplicaSet, error) {
 	active := g.active()
 	owner := active[0]
 	for i := range owner.rollout.sets {
@@ -172,14 +179,17 @@ func (p *reconciler) ensureReplicaSet(ctx context.Context, g *group, plan *trial
 			changed = append(changed, o.export)
 		}
 	}
-	original, _ := g.workload(v1.Workload{Kind: "Deployment", Name: plan.Trials[name].Deployment}).object.(*appsv1.Deployment)
+	original, _ := g.workload(v1.Workload{Kind: "Deployment", Name: plan.Trials[name].Deployment}).
+		object.(*appsv1.Deployment)
 	set := trial.ReplicaSet(name, original, owner.export, changed)
 	owner.takeControl(set)
 	return set, p.driver.Client.Create(ctx, set)
 }
 
 // ensureCopy creates the ConfigMap or Secret that holds an export's candidate for a trial, unless it exists.
-func (p *reconciler) ensureCopy(ctx context.Context, o *observed, set *appsv1.ReplicaSet, name string, candidate files) error {
+func (p *reconciler) ensureCopy(
+	ctx context.Context, o *observed, set *appsv1.ReplicaSet, name string, candidate files,
+) error {
 	kind := o.target().kind
 	existing := &metav1.PartialObjectMetadata{TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: string(kind)}}
 	err := p.driver.Live.Get(ctx, client.ObjectKey{Namespace: set.Namespace, Name: name}, existing)

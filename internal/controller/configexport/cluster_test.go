@@ -147,7 +147,9 @@ type statusWriter struct {
 
 func (c *cluster) Status() client.SubResourceWriter { return statusWriter{cluster: c} }
 
-func (s statusWriter) Patch(ctx context.Context, object client.Object, patch client.Patch, _ ...client.SubResourcePatchOption) error {
+func (s statusWriter) Patch(
+	ctx context.Context, object client.Object, patch client.Patch, _ ...client.SubResourcePatchOption,
+) error {
 	return s.cluster.Patch(ctx, object, patch)
 }
 
@@ -219,15 +221,23 @@ func (c *cluster) stepDeployment(d *appsv1.Deployment) {
 		total += *set.Spec.Replicas
 	}
 	if current == nil {
-		current = &appsv1.ReplicaSet{Spec: appsv1.ReplicaSetSpec{Replicas: new(int32(0)), Template: *d.Spec.Template.DeepCopy()}}
-		current.Name, current.Labels, current.OwnerReferences = fmt.Sprint(d.Name, "-", c.created), d.Spec.Template.Labels, ownedBy(d, schema.GroupVersionKind{})
+		current = &appsv1.ReplicaSet{
+			Spec: appsv1.ReplicaSetSpec{Replicas: new(int32(0)), Template: *d.Spec.Template.DeepCopy()},
+		}
+		current.Name, current.Labels, current.OwnerReferences =
+			fmt.Sprint(d.Name, "-", c.created), d.Spec.Template.Labels, ownedBy(d, schema.GroupVersionKind{})
 		c.add(current)
 	}
 	if len(old) > 0 && ready > *d.Spec.Replicas {
 		*old[0].Spec.Replicas, total = *old[0].Spec.Replicas-1, total-1
 	}
 	*current.Spec.Replicas = min(*d.Spec.Replicas, *current.Spec.Replicas+max(0, *d.Spec.Replicas+1-total))
-	d.Status = appsv1.DeploymentStatus{ObservedGeneration: d.Generation, AvailableReplicas: ready, Replicas: total, UpdatedReplicas: *current.Spec.Replicas}
+	d.Status = appsv1.DeploymentStatus{
+		ObservedGeneration: d.Generation,
+		AvailableReplicas:  ready,
+		Replicas:           total,
+		UpdatedReplicas:    *current.Spec.Replicas,
+	}
 }
 
 // stepStatefulSet replaces a pod only while all are ready, as OrderedReady does.
@@ -278,30 +288,42 @@ func (c *cluster) stepPod(pod *corev1.Pod) {
 		return
 	}
 	if c.full && onTrial(pod) {
-		status.Conditions = []corev1.PodCondition{{Type: corev1.PodScheduled, Status: corev1.ConditionFalse, Message: "0/3 nodes are available."}}
+		status.Conditions = []corev1.PodCondition{
+			{Type: corev1.PodScheduled, Status: corev1.ConditionFalse, Message: "0/3 nodes are available."},
+		}
 		return
 	}
 	if c.runs[pod.UID] == "" {
 		c.runs[pod.UID] = c.modeOf(&container)
 		*status = corev1.PodStatus{
-			Phase: corev1.PodRunning, Conditions: []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionFalse, LastTransitionTime: now}},
-			ContainerStatuses: []corev1.ContainerStatus{{Name: "app", State: corev1.ContainerState{Running: &corev1.ContainerStateRunning{StartedAt: now}}}},
+			Phase: corev1.PodRunning, Conditions: []corev1.PodCondition{
+				{Type: corev1.PodReady, Status: corev1.ConditionFalse, LastTransitionTime: now},
+			},
+			ContainerStatuses: []corev1.ContainerStatus{
+				{Name: "app", State: corev1.ContainerState{Running: &corev1.ContainerStateRunning{StartedAt: now}}},
+			},
 		}
 		return
 	}
 	mode, age, ready := c.runs[pod.UID], c.now.Sub(pod.CreationTimestamp.Time), corev1.ConditionFalse
 	app := &status.ContainerStatuses[0]
-	exit := corev1.ContainerState{Terminated: &corev1.ContainerStateTerminated{ExitCode: 3, Reason: "Error", StartedAt: pod.CreationTimestamp, FinishedAt: now}}
+	exit := corev1.ContainerState{
+		Terminated: &corev1.ContainerStateTerminated{
+			ExitCode: 3, Reason: "Error", StartedAt: pod.CreationTimestamp, FinishedAt: now,
+		},
+	}
 	switch {
 	case app.State.Terminated != nil:
 	case container.Image == "stumbling" && app.RestartCount == 0:
 		app.RestartCount, app.LastTerminationState, app.State.Running.StartedAt = 1, exit, now
-	case mode == "crash" || mode == "mixed" || (mode == "late" && age >= 30*time.Second) || (mode == "outside" && !onTrial(pod)) ||
+	case mode == "crash" || mode == "mixed" || (mode == "late" && age >= 30*time.Second) ||
+		(mode == "outside" && !onTrial(pod)) ||
 		container.Image == "broken" || (container.Image == "needy" && mode != "cure"):
 		exit.Terminated.StartedAt = app.State.Running.StartedAt
 		app.State = exit
 	case mode == c.revoked:
-	case mode == "unready" || (mode == "stuck" && !onTrial(pod)) || (mode == "fading" && age >= 20*time.Second) || (mode == "slow" && age < 80*time.Second):
+	case mode == "unready" || (mode == "stuck" && !onTrial(pod)) || (mode == "fading" && age >= 20*time.Second) ||
+		(mode == "slow" && age < 80*time.Second):
 	default:
 		ready = corev1.ConditionTrue
 	}

@@ -53,9 +53,11 @@ func layersOf(source *v1.ExportSource) []string {
 
 func renderOptions(spec *v1.ConfigExportSpec) store.RenderOptions {
 	options := store.RenderOptions{
-		ReadOptions: store.ReadOptions{Release: spec.Source.Release}, Prefix: spec.Source.Prefix, Overlays: store.Overlay(spec.Source.Overlays...),
-		Format: documentFormats[spec.Format].format, Names: store.Names(strings.ToLower(spec.Names)),
-		Keys: store.Keys(spec.Source.Keys...), Profile: spec.Source.Profile, Separator: spec.Source.Separator, Channel: spec.Source.Channel,
+		ReadOptions: store.ReadOptions{Release: spec.Source.Release}, Prefix: spec.Source.Prefix,
+		Overlays: store.Overlay(spec.Source.Overlays...),
+		Format:   documentFormats[spec.Format].format, Names: store.Names(strings.ToLower(spec.Names)),
+		Keys: store.Keys(spec.Source.Keys...), Profile: spec.Source.Profile,
+		Separator: spec.Source.Separator, Channel: spec.Source.Channel,
 	}
 	if spec.Fallback && spec.Format == v1.ExportFiles {
 		options.Format = "" // That of the first source, as for an agent without --format.
@@ -70,7 +72,8 @@ func readContent(ctx context.Context, s *configsync.Store, spec *v1.ConfigExport
 	}
 	form, known := documentFormats[spec.Format]
 	if !known {
-		return content{}, configsync.Reasonf(v1.ReasonRenderFailed, "This operator doesn't know format %s. Upgrade it.", spec.Format)
+		return content{}, configsync.Reasonf(v1.ReasonRenderFailed, "This operator doesn't know format %s. Upgrade it.",
+			spec.Format)
 	}
 	options := renderOptions(spec)
 	rendered, err := render(ctx, s, options)
@@ -79,7 +82,13 @@ func readContent(ctx context.Context, s *configsync.Store, spec *v1.ConfigExport
 	} else if err != nil {
 		return content{}, err
 	}
-	c := content{files: files{}, revision: rendered.Revision, keys: rendered.Keys, sources: rendered.Sources, warnings: renderWarnings(&spec.Source, rendered)}
+	c := content{
+		files:    files{},
+		revision: rendered.Revision,
+		keys:     rendered.Keys,
+		sources:  rendered.Sources,
+		warnings: renderWarnings(&spec.Source, rendered),
+	}
 	switch {
 	case spec.Fallback:
 		c.files[v1.FallbackKey], err = encodeFallback(s, options, rendered)
@@ -136,11 +145,14 @@ func variablesOf(env []byte) (files, error) {
 	all := files{}
 	for _, variable := range variables {
 		if !utf8.ValidString(variable.Value) { // envFrom would skip binaryData.
-			return nil, configsync.Reasonf(v1.ReasonRenderFailed, "Variable %s is not UTF-8. Correct the value, or use format Files.", variable.Name)
+			return nil, configsync.Reasonf(v1.ReasonRenderFailed,
+				"Variable %s is not UTF-8. Correct the value, or use format Files.",
+				variable.Name)
 		}
 		if size := len(variable.Name) + len("=") + len(variable.Value); size > maxVariableBytes {
-			return nil, configsync.Reasonf(v1.ReasonRenderFailed, "Variable %s has %d bytes with its name, and Linux starts no program with more than %d. "+
-				"Shorten the value, or use format Files.", variable.Name, size, maxVariableBytes)
+			return nil, configsync.Reasonf(v1.ReasonRenderFailed,
+				"Variable %s has %d bytes with its name, and Linux starts no program with more than %d. "+
+					"Shorten the value, or use format Files.", variable.Name, size, maxVariableBytes)
 		}
 		all[variable.Name] = variable.Value
 	}
@@ -200,9 +212,12 @@ func readFiles(ctx context.Context, s *configsync.Store, source *v1.ExportSource
 	}
 	// Check the channel again. Once it has left a release, unapproved content can take that release's name.
 	if current, err := releaseOf(ctx, s, source); err != nil || current != release {
-		return content{}, cmp.Or[error](err, configsync.Reasonf(v1.ReasonSyncing, "Channel %s moved during the read. The operator reads it again.", source.Channel))
+		return content{}, cmp.Or[error](err,
+			configsync.Reasonf(v1.ReasonSyncing, "Channel %s moved during the read. The operator reads it again.",
+				source.Channel))
 	}
-	c, layers := content{files: files{}, revision: batch.Revision, keys: make([]int, len(items))}, make([]document.Layer, len(items))
+	c, layers := content{files: files{}, revision: batch.Revision, keys: make([]int, len(items))},
+		make([]document.Layer, len(items))
 	for i, result := range batch.Results {
 		layers[i].Prefix, c.keys[i] = items[i].Prefix, len(result.Entries)
 		for _, entry := range result.Entries {
@@ -244,15 +259,25 @@ func overriddenFileWarnings(layers []document.Layer) []string {
 	if len(keys) == 0 {
 		return nil
 	}
-	return []string{"the keys " + configsync.QuoteSome(keys) + " override files, which may lose or reorder fields; name the files in source.keys"}
+	return []string{
+		"the keys " + configsync.QuoteSome(keys) + " override files, which may lose or reorder fields; name the files in source.keys",
+	}
 }
 
 // renderWarnings returns a render's warnings, except about missing layers and keys, which the status already
 // names.
 func renderWarnings(source *v1.ExportSource, rendered *store.Document) []string {
-	coverage := document.Coverage{Prefix: source.Prefix, Overlays: source.Overlays, Files: source.Keys, Counts: rendered.Keys, Sources: rendered.Sources}
+	coverage := document.Coverage{
+		Prefix:   source.Prefix,
+		Overlays: source.Overlays,
+		Files:    source.Keys,
+		Counts:   rendered.Keys,
+		Sources:  rendered.Sources,
+	}
 	missing := coverage.Warnings()
-	return slices.DeleteFunc(slices.Clone(rendered.Warnings), func(warning string) bool { return slices.Contains(missing, warning) })
+	return slices.DeleteFunc(slices.Clone(rendered.Warnings), func(warning string) bool {
+		return slices.Contains(missing, warning)
+	})
 }
 
 // emptiedFileWarnings returns warnings about empty files that used to have fields. Only a node has that history,
@@ -269,7 +294,11 @@ func emptiedFileWarnings(ctx context.Context, s *configsync.Store, layers []docu
 	if len(keys) == 0 {
 		return nil
 	}
-	tree, err := s.Render(ctx, s.Namespace, store.RenderOptions{ReadOptions: store.ReadOptions{Release: release}, Keys: store.Keys(keys...), Format: store.FormatTree})
+	tree, err := s.Render(ctx, s.Namespace, store.RenderOptions{
+		ReadOptions: store.ReadOptions{Release: release},
+		Keys:        store.Keys(keys...),
+		Format:      store.FormatTree,
+	})
 	if err != nil {
 		return nil // The export doesn't depend on this read.
 	}

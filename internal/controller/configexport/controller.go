@@ -34,10 +34,13 @@ func Setup(mgr manager.Manager, options configsync.Options, mayRestart bool) err
 		if err != nil {
 			return err
 		}
-		cached[&metav1.PartialObjectMetadata{TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: kind}}] = cache.ByObject{Label: labeled}
+		cached[&metav1.PartialObjectMetadata{
+			TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: kind},
+		}] = cache.ByObject{Label: labeled}
 	}
 	return configsync.Setup(mgr, options, configsync.Kind{
-		Plural: access.ConfigExports, Object: &v1.ConfigExport{}, Reconcile: (&controller{mayRestart: mayRestart}).reconcile, Delay: settleTime,
+		Plural: access.ConfigExports, Object: &v1.ConfigExport{},
+		Reconcile: (&controller{mayRestart: mayRestart}).reconcile, Delay: settleTime,
 		NewList: func() client.ObjectList { return new(v1.ConfigExportList) },
 		Cluster: func(o client.Object) v1.ClusterReference { return o.(*v1.ConfigExport).Spec.Cluster },
 		Cached:  cached, NameLabel: v1.LabelTrial, Measure: recordMetrics, Watched: watchedKinds,

@@ -46,12 +46,19 @@ func (edits given) observed() *singleExport {
 	o := new(singleExport)
 	o.observed = &observed{level: 6, stable: readingOf("old"), now: time.Unix(1e9, 0), mayRestart: true, period: period}
 	o.group.members = []*observed{o.observed}
-	o.export = &v1.ConfigExport{ObjectMeta: metav1.ObjectMeta{Namespace: "pay", Name: "web", UID: "1"}, Spec: v1.ConfigExportSpec{
-		Source: v1.ExportSource{Channel: "live"}, Restart: []v1.Workload{web}, Rollout: &v1.ExportRollout{},
-	}}
-	o.group.workloads = []trial.Workload{{Kind: web.Kind, Name: web.Name, Replicas: 1, Pods: []trial.Pod{{Name: "pod", Current: true, Ready: true}}}}
+	o.export = &v1.ConfigExport{
+		ObjectMeta: metav1.ObjectMeta{Namespace: "pay", Name: "web", UID: "1"},
+		Spec: v1.ConfigExportSpec{
+			Source: v1.ExportSource{Channel: "live"}, Restart: []v1.Workload{web}, Rollout: &v1.ExportRollout{},
+		},
+	}
+	o.group.workloads = []trial.Workload{
+		{Kind: web.Kind, Name: web.Name, Replicas: 1, Pods: []trial.Pod{{Name: "pod", Current: true, Ready: true}}},
+	}
 	o.group.workloads[0].Links = map[string]trial.Link{"web": {}}
-	o.rollout.reply = store.Document{ETag: "old", Channel: store.ChannelAdvice{Level: 6, Bake: time.Minute, Timeout: time.Minute}}
+	o.rollout.reply = store.Document{
+		ETag: "old", Channel: store.ChannelAdvice{Level: 6, Bake: time.Minute, Timeout: time.Minute},
+	}
 	delivered("old")(o)
 	for _, apply := range edits {
 		apply(o)
@@ -86,7 +93,9 @@ func lastStep(o *singleExport) { o.rollout.reply.Channel.Last = true }
 // recorded sets the phase that the last reconcile has recorded for the candidate "new".
 func recorded(phase v1.ExportPhase) edit {
 	return func(o *singleExport) {
-		o.export.Status.Rollout = &v1.ExportRolloutStatus{ID: 7, Release: "new", Digest: o.digest(readingOf("new").content.files), Phase: phase}
+		o.export.Status.Rollout = &v1.ExportRolloutStatus{
+			ID: 7, Release: "new", Digest: o.digest(readingOf("new").content.files), Phase: phase,
+		}
 		if phase == v1.ExportUpdating {
 			o.export.Status.Rollout.SharedTime = &metav1.Time{Time: o.now}
 		}
@@ -106,8 +115,11 @@ func trialExists(o *singleExport) {
 func trialPod(ready time.Duration, crashed bool) edit {
 	return func(o *singleExport) {
 		var pod corev1.Pod
-		pod.Name, pod.OwnerReferences = "trial-pod", ownedBy(&o.rollout.sets[0], appsv1.SchemeGroupVersion.WithKind("ReplicaSet"))
-		pod.Status.Conditions = []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionTrue, LastTransitionTime: metav1.NewTime(o.now.Add(-ready))}}
+		pod.Name, pod.OwnerReferences =
+			"trial-pod", ownedBy(&o.rollout.sets[0], appsv1.SchemeGroupVersion.WithKind("ReplicaSet"))
+		pod.Status.Conditions = []corev1.PodCondition{
+			{Type: corev1.PodReady, Status: corev1.ConditionTrue, LastTransitionTime: metav1.NewTime(o.now.Add(-ready))},
+		}
 		if crashed {
 			pod.Status.Phase = corev1.PodFailed
 		}
@@ -170,7 +182,12 @@ func checkRows(t *testing.T, rows []row) {
 			before := fmt.Sprint(o.export.Status.Rollout, o.export.Status.PendingRestarts, o.export.Status.Digest, o.object)
 			d := decide(&o.group)[0]
 			report := buildReport(&o.group, o.observed, &d.delivery, &d.rollout)
-			got := outcome{does: strings.Join(effects(o, &d), ", "), ready: report.ready.Reason, says: r.want.says, wait: min(report.wait, d.rollout.wait)}
+			got := outcome{
+				does:  strings.Join(effects(o, &d), ", "),
+				ready: report.ready.Reason,
+				says:  r.want.says,
+				wait:  min(report.wait, d.rollout.wait),
+			}
 			if !strings.Contains(report.ready.Message, r.want.says) {
 				got.says = report.ready.Message
 			}
@@ -200,18 +217,27 @@ func TestDecideDelivery(t *testing.T) {
 		{"at rest, a channel is polled", given{}, outcome{"leave", "Synced", "ConfigMap web is current.", "", period}},
 		{"and live keys are watched", given{liveKeys}, outcome{"leave", "Synced", "", "", never}},
 		{"the first content restarts nothing", given{brandNew}, outcome{"leave, write old, label", "Synced", "", "", period}},
-		{"a change first records the restart", given{stableIs("new")}, outcome{"leave, write new, owe a restart", "Syncing", "a restart is pending", "", 0}},
+		{"a change first records the restart", given{stableIs("new")},
+			outcome{"leave, write new, owe a restart", "Syncing", "a restart is pending", "", 0}},
 		{"the next pass restarts", given{restartPending}, outcome{"leave, restart", "Synced", "", "", period}},
-		{"at most once in a period", given{restartPending, restartedAgo(3 * time.Second)}, outcome{"leave, owe a restart", "Syncing", "", "", 7 * time.Second}},
-		{"a workload with another label is restarted", given{workloadIs(workload{digest: "other"})}, outcome{"leave, restart", "Synced", "", "", period}},
+		{"at most once in a period", given{restartPending, restartedAgo(3 * time.Second)},
+			outcome{"leave, owe a restart", "Syncing", "", "", 7 * time.Second}},
+		{"a workload with another label is restarted", given{workloadIs(workload{digest: "other"})},
+			outcome{"leave, restart", "Synced", "", "", period}},
 		{"without the chart's consent it stays due", given{restartPending, func(o *singleExport) { o.mayRestart = false }},
 			outcome{"leave, owe a restart", "RestartFailed", "restarts are off", "", period}},
-		{"a missing workload needs no restart", given{restartPending, workloadIs(workload{missing: true})}, outcome{"leave", "WorkloadMissing", `["Deployment/web"]`, "", period}},
-		{"one that can't be restarted is named", given{workloadIs(workload{err: errors.New("no")})}, outcome{"leave", "RestartFailed", "can't restart Deployment web: no", "", period}},
-		{"a restarted workload has 30 s", given{liveKeys, unavailable, restartedAgo(startupGrace - 1)}, outcome{"leave", "Synced", "", "", period}},
-		{"and then Ready warns", given{liveKeys, unavailable, restartedAgo(startupGrace)}, outcome{"leave", "Synced", "Deployment web is not fully available", "", period}},
-		{"an old Secret is named", given{func(o *singleExport) { o.oldTargetRemains = true }}, outcome{"leave", "OldTargetRemains", "kubectl -n pay delete secret web", "", period}},
-		{"an empty source changes nothing", given{func(o *singleExport) { o.stable.content = content{keys: []int{0}} }}, outcome{"leave", "SourceEmpty", "", "", period}},
+		{"a missing workload needs no restart", given{restartPending, workloadIs(workload{missing: true})},
+			outcome{"leave", "WorkloadMissing", `["Deployment/web"]`, "", period}},
+		{"one that can't be restarted is named", given{workloadIs(workload{err: errors.New("no")})},
+			outcome{"leave", "RestartFailed", "can't restart Deployment web: no", "", period}},
+		{"a restarted workload has 30 s", given{liveKeys, unavailable, restartedAgo(startupGrace - 1)},
+			outcome{"leave", "Synced", "", "", period}},
+		{"and then Ready warns", given{liveKeys, unavailable, restartedAgo(startupGrace)},
+			outcome{"leave", "Synced", "Deployment web is not fully available", "", period}},
+		{"an old Secret is named", given{func(o *singleExport) { o.oldTargetRemains = true }},
+			outcome{"leave", "OldTargetRemains", "kubectl -n pay delete secret web", "", period}},
+		{"an empty source changes nothing", given{func(o *singleExport) { o.stable.content = content{keys: []int{0}} }},
+			outcome{"leave", "SourceEmpty", "", "", period}},
 	}
 	for i := range rows {
 		rows[i].given = append(rows[i].given, plain)
@@ -226,34 +252,51 @@ func TestDecideCandidate(t *testing.T) {
 	and := func(base given, more ...edit) given { return append(base[:len(base):len(base)], more...) }
 	checkRows(t, []row{
 		{"at rest nothing happens", given{}, outcome{"", "Synced", "", "at rest", period}},
-		{"the export reports four times within the silence", given{func(o *singleExport) { o.rollout.reply.Channel.Silence = 12 * time.Second }},
+		{"the export reports four times within the silence",
+			given{func(o *singleExport) { o.rollout.reply.Channel.Silence = 12 * time.Second }},
 			outcome{"", "Synced", "", "at rest", 3 * time.Second}},
-		{"a candidate gets a trial, and not the object", given{offered}, outcome{"run a trial", "Progressing", "waits for its pods", "Trial", soon}},
-		{"not before the last step", given{trialExists, trialPod(time.Hour, false)}, outcome{"run a trial", "Progressing", "on trial in trial-pod", "Trial", soon}},
-		{"nor before a whole bake", given{trialExists, lastStep, trialPod(time.Minute, false)}, outcome{"run a trial", "Progressing", "", "Trial", soon}},
+		{"a candidate gets a trial, and not the object", given{offered},
+			outcome{"run a trial", "Progressing", "waits for its pods", "Trial", soon}},
+		{"not before the last step", given{trialExists, trialPod(time.Hour, false)},
+			outcome{"run a trial", "Progressing", "on trial in trial-pod", "Trial", soon}},
+		{"nor before a whole bake", given{trialExists, lastStep, trialPod(time.Minute, false)},
+			outcome{"run a trial", "Progressing", "", "Trial", soon}},
 		{"then the status records the update", given{trialExists, lastStep, trialPod(time.Hour, false)},
 			outcome{"run a trial, announce Updating", "Progressing", "", "Updating", soon}},
-		{"and only the next pass writes it", updating, outcome{"write new, owe a restart", "Progressing", "getting release new", "Updating", 0}},
-		{"a failed trial is removed", given{trialExists, trialPod(0, true)}, outcome{"remove the trial, announce Rejected", "Progressing", "rejected release new", "Rejected", soon}},
-		{"a refused trial is no evidence", given{trialExists, func(o *singleExport) { o.rollout.trialErrors = map[string]string{o.rollout.sets[0].Name: "no quota"} }},
+		{"and only the next pass writes it", updating,
+			outcome{"write new, owe a restart", "Progressing", "getting release new", "Updating", 0}},
+		{"a failed trial is removed", given{trialExists, trialPod(0, true)},
+			outcome{"remove the trial, announce Rejected", "Progressing", "rejected release new", "Rejected", soon}},
+		{"a refused trial is no evidence", given{
+			trialExists, func(o *singleExport) { o.rollout.trialErrors = map[string]string{o.rollout.sets[0].Name: "no quota"} },
+		},
 			outcome{"run a trial", "CandidateBlocked", "can't run: no quota", "Trial", soon}},
-		{"a candidate that the object can't hold is rejected", given{offered, func(o *singleExport) { o.rollout.candidate.content.files = files{"a/b": ""} }},
+		{"a candidate that the object can't hold is rejected",
+			given{offered, func(o *singleExport) { o.rollout.candidate.content.files = files{"a/b": ""} }},
 			outcome{"announce Rejected", "Progressing", "is not a ConfigMap key", "Rejected", soon}},
 		{"so is one that doesn't render", given{offered, func(o *singleExport) {
 			o.rollout.candidate = readResult{failure: configsync.Reasonf(v1.ReasonRenderFailed, "Bad.")}
 		}},
 			outcome{"announce Rejected", "Progressing", "release new: Bad.", "Rejected", soon}},
-		{"a stable release that can't be exported still allows a trial", given{offered, func(o *singleExport) { o.stable = readResult{failure: configsync.TooLarge()} }},
+		{"a stable release that can't be exported still allows a trial",
+			given{offered, func(o *singleExport) { o.stable = readResult{failure: configsync.TooLarge()} }},
 			outcome{"run a trial", "TooLarge", "", "Trial", soon}},
 
-		{"a withdrawal brings back the stable content", withdrawn, outcome{"write old, owe a restart", "Progressing", "returning to the stable content", "at rest", 0}},
-		{"also if the operator died before it recorded the write", given{recorded(v1.ExportUpdating), func(o *singleExport) { o.object = o.desiredObject(files{"mode": "new"}, "") }},
+		{"a withdrawal brings back the stable content", withdrawn,
+			outcome{"write old, owe a restart", "Progressing", "returning to the stable content", "at rest", 0}},
+		{"also if the operator died before it recorded the write",
+			given{recorded(v1.ExportUpdating), func(o *singleExport) { o.object = o.desiredObject(files{"mode": "new"}, "") }},
 			outcome{"write old, owe a restart", "Progressing", "", "at rest", 0}},
-		{"the way back doesn't wait for the period", given{recorded(v1.ExportUpdating), restartPending, restartedAgo(time.Second)},
+		{"the way back doesn't wait for the period",
+			given{recorded(v1.ExportUpdating), restartPending, restartedAgo(time.Second)},
 			outcome{"restart", "Progressing", "", "at rest", soon}},
-		{"a replaced Deployment is restarted again", and(updating, delivered("new"), func(o *singleExport) { o.workloads[web] = workload{object: new(appsv1.Deployment)} }),
+		{"a replaced Deployment is restarted again",
+			and(updating, delivered("new"), func(o *singleExport) {
+				o.workloads[web] = workload{object: new(appsv1.Deployment)}
+			}),
 			outcome{"restart", "Progressing", "", "Updating", soon}},
-		{"and so is one that was rolled back to the candidate", given{recorded(v1.ExportUpdating), func(o *singleExport) { clear(templateOf(o.workloads[web].object).Annotations) }},
+		{"and so is one that was rolled back to the candidate",
+			given{recorded(v1.ExportUpdating), func(o *singleExport) { clear(templateOf(o.workloads[web].object).Annotations) }},
 			outcome{"restart", "Progressing", "", "at rest", soon}},
 	})
 }
@@ -263,28 +306,48 @@ func TestDecideRolloutBlockers(t *testing.T) {
 	outage := errors.New("no route")
 	noRights := func(o *singleExport) { o.rollout.forbidden = true }
 	checkRows(t, []row{
-		{"without spec.rollout the trial goes", given{trialExists, plain}, outcome{"leave, remove the trial", "Synced", "", "Trial", soon}},
+		{"without spec.rollout the trial goes", given{trialExists, plain},
+			outcome{"leave, remove the trial", "Synced", "", "Trial", soon}},
 		{"and then the record", given{trialExists, plain, trialsGone}, outcome{"leave", "Synced", "", "", period}},
-		{"a pause removes the trial", given{trialExists, pause}, outcome{"leave, remove the trial", "SyncPaused", "", "Trial", soon}},
-		{"a pause in the update warns", given{recorded(v1.ExportUpdating), pause}, outcome{"leave", "SyncPaused", "got a candidate before the pause", "Updating", never}},
-		{"somebody else's object ends the trial", given{trialExists, func(o *singleExport) { o.object.SetOwnerReferences(nil) }},
+		{"a pause removes the trial", given{trialExists, pause},
+			outcome{"leave, remove the trial", "SyncPaused", "", "Trial", soon}},
+		{"a pause in the update warns", given{recorded(v1.ExportUpdating), pause},
+			outcome{"leave", "SyncPaused", "got a candidate before the pause", "Updating", never}},
+		{"somebody else's object ends the trial",
+			given{trialExists, func(o *singleExport) { o.object.SetOwnerReferences(nil) }},
 			outcome{"leave, remove the trial", "ConfigMapTaken", "", "Trial", soon}},
-		{"sensitive keys do too", given{trialExists, func(o *singleExport) { o.sensitive = []string{"pay/"} }}, outcome{"leave, remove the trial", "SensitiveKeys", "", "Trial", soon}},
-		{"and leave no digest in the record", given{trialExists, trialsGone, func(o *singleExport) { o.sensitive = []string{"pay/"} }}, outcome{"leave", "SensitiveKeys", "", "", period}},
-		{"missing rights are named", given{noRights}, outcome{"leave", "RolloutUnavailable", "no effect, because the operator may not run trials", "", period}},
-		{"the export then acts as a plain one", given{noRights, stableIs("new")}, outcome{"leave, write new, owe a restart", "Syncing", "no effect", "", 0}},
-		{"a low level is named", given{func(o *singleExport) { o.level = 5 }}, outcome{"leave", "RolloutUnavailable", "it needs feature level 6", "", period}},
+		{"sensitive keys do too", given{trialExists, func(o *singleExport) { o.sensitive = []string{"pay/"} }},
+			outcome{"leave, remove the trial", "SensitiveKeys", "", "Trial", soon}},
+		{"and leave no digest in the record",
+			given{trialExists, trialsGone, func(o *singleExport) { o.sensitive = []string{"pay/"} }},
+			outcome{"leave", "SensitiveKeys", "", "", period}},
+		{"missing rights are named", given{noRights},
+			outcome{"leave", "RolloutUnavailable", "no effect, because the operator may not run trials", "", period}},
+		{"the export then acts as a plain one", given{noRights, stableIs("new")},
+			outcome{"leave, write new, owe a restart", "Syncing", "no effect", "", 0}},
+		{"a low level is named", given{func(o *singleExport) { o.level = 5 }},
+			outcome{"leave", "RolloutUnavailable", "it needs feature level 6", "", period}},
 		{"an uncounted export goes on asking", given{func(o *singleExport) { o.rollout.uncounted = true }},
 			outcome{"", "RolloutUnavailable", "Add configexports:pay to the channel's reporters only if", "", period}},
-		{"an outage keeps the trial", given{trialExists, storeFails(outage)}, outcome{"", "StoreUnavailable", "", "Trial", soon}},
-		{"a refusal ends it", given{trialExists, storeFails(configsync.Reasonf(v1.ReasonForbidden, "No."))}, outcome{"remove the trial", "Forbidden", "", "Trial", soon}},
+		{"an outage keeps the trial", given{trialExists, storeFails(outage)},
+			outcome{"", "StoreUnavailable", "", "Trial", soon}},
+		{"a refusal ends it", given{trialExists, storeFails(configsync.Reasonf(v1.ReasonForbidden, "No."))},
+			outcome{"remove the trial", "Forbidden", "", "Trial", soon}},
 		{"a failed read of the candidate neither rejects it nor takes it away",
-			given{offered, lastStep, recorded(v1.ExportUpdating), delivered("new"), func(o *singleExport) { o.rollout.candidate = readResult{failure: configsync.Explain(outage)} }},
+			given{
+				offered, lastStep, recorded(v1.ExportUpdating), delivered("new"), func(o *singleExport) {
+					o.rollout.candidate = readResult{failure: configsync.Explain(outage)}
+				},
+			},
 			outcome{"", "StoreUnavailable", "", "Updating", soon}},
-		{"without replicas the export leaves", given{func(o *singleExport) { o.group.workloads[0].Replicas = 0 }}, outcome{"leave", "Synced", "it has no replicas", "at rest", period}},
-		{"at level 7 it goes on saying so", given{func(o *singleExport) { o.level, o.group.workloads[0].Replicas = 7, 0 }}, outcome{"", "Synced", "it has no replicas", "at rest", period}},
-		{"a group beyond the limit is named", given{func(o *singleExport) { o.group.tooLarge = true }}, outcome{"", "Synced", "over 32 exports", "at rest", period}},
-		{"replicas without a verdict are unprotected", given{func(o *singleExport) { o.group.workloads[0].NoVerdict = "it is paused" }},
+		{"without replicas the export leaves", given{func(o *singleExport) { o.group.workloads[0].Replicas = 0 }},
+			outcome{"leave", "Synced", "it has no replicas", "at rest", period}},
+		{"at level 7 it goes on saying so", given{func(o *singleExport) { o.level, o.group.workloads[0].Replicas = 7, 0 }},
+			outcome{"", "Synced", "it has no replicas", "at rest", period}},
+		{"a group beyond the limit is named", given{func(o *singleExport) { o.group.tooLarge = true }},
+			outcome{"", "Synced", "over 32 exports", "at rest", period}},
+		{"replicas without a verdict are unprotected",
+			given{func(o *singleExport) { o.group.workloads[0].NoVerdict = "it is paused" }},
 			outcome{"leave", "RolloutUnavailable", "gives no verdict, because it is paused", "at rest", period}},
 	})
 }

@@ -72,7 +72,9 @@ func decideDelivery(o *observed, chosen contentChoice) delivery {
 	switch {
 	case len(o.export.Spec.Restart) > 0 && !o.mayRestart:
 		status.PendingRestarts = needs.restart
-		d.ready = configsync.Reasonf(v1.ReasonRestartFailed, "The %s is current, but restarts are off. %s. Otherwise remove spec.restart.", o.target().kind, rbacRemedy)
+		d.ready = configsync.Reasonf(v1.ReasonRestartFailed,
+			"The %s is current, but restarts are off. %s. Otherwise remove spec.restart.",
+			o.target().kind, rbacRemedy)
 	case len(needs.restart) > 0 && (d.changed || d.wait > 0):
 		status.PendingRestarts = needs.restart
 		d.ready = o.restartPending()
@@ -103,7 +105,8 @@ func (o *observed) sourceState(r readResult) configsync.ConditionReason {
 	if !r.old {
 		return o.syncedCondition(r.content)
 	}
-	return cmp.Or(o.contentProblem(o.stable), configsync.Reasonf(v1.ReasonSynced, "%s %s keeps its old content.", o.target().kind, o.export.Name))
+	return cmp.Or(o.contentProblem(o.stable),
+		configsync.Reasonf(v1.ReasonSynced, "%s %s keeps its old content.", o.target().kind, o.export.Name))
 }
 
 // keepObject returns a delivery that changes no content. The policy Retain still takes effect, so that users can

@@ -16,7 +16,8 @@ func TestSyncedNamesEmptyOverlays(t *testing.T) {
 		`ConfigMap app is current.`:                                      {1, 1, 1},
 		`ConfigMap app is current. The overlays ["prod/"] have no keys.`: {1, 0, 1},
 	} {
-		d := decideAlone(&observed{export: export, stable: readResult{content: content{files: files{"a": "b"}, keys: keys}}}).delivery
+		d := decideAlone(&observed{export: export, stable: readResult{content: content{files: files{"a": "b"}, keys: keys}}}).
+			delivery
 		if d.ready.Reason != v1.ReasonSynced || d.ready.Message != want {
 			t.Errorf("keys %v: got %#v, want Synced with %q", keys, d.ready, want)
 		}
@@ -26,7 +27,10 @@ func TestSyncedNamesEmptyOverlays(t *testing.T) {
 func TestAnEmptiedFileIsNotExportedAsNoVariables(t *testing.T) {
 	export := new(v1.ConfigExport)
 	export.Spec.Format, export.Spec.Source.Keys = v1.ExportEnv, []string{"a.yaml"}
-	d := decideAlone(&observed{export: export, stable: readResult{content: content{files: files{}, keys: []int{1}, sources: []string{"a.yaml"}}}}).delivery
+	d := decideAlone(&observed{
+		export: export,
+		stable: readResult{content: content{files: files{}, keys: []int{1}, sources: []string{"a.yaml"}}},
+	}).delivery
 	if d.ready.Reason != v1.ReasonSourceEmpty {
 		t.Errorf("got %#v, want SourceEmpty", d.ready)
 	}
@@ -34,40 +38,55 @@ func TestAnEmptiedFileIsNotExportedAsNoVariables(t *testing.T) {
 
 func TestResumeRestartsPodsThatMayRunManualChanges(t *testing.T) {
 	app := v1.Workload{Kind: "Deployment", Name: "app"}
-	o := &observed{mayRestart: true, stable: readResult{content: content{files: files{"a": "stored"}, keys: []int{1}}}, export: &v1.ConfigExport{
-		ObjectMeta: metav1.ObjectMeta{Name: "app", UID: "1"}, Spec: v1.ConfigExportSpec{Restart: []v1.Workload{app}},
-	}}
+	o := &observed{
+		mayRestart: true,
+		stable:     readResult{content: content{files: files{"a": "stored"}, keys: []int{1}}},
+		export: &v1.ConfigExport{
+			ObjectMeta: metav1.ObjectMeta{Name: "app", UID: "1"}, Spec: v1.ConfigExportSpec{Restart: []v1.Workload{app}},
+		},
+	}
 	d := decideAlone(o).delivery
 	o.object, o.export.Status = d.object, d.status
 	o.workloads = map[v1.Workload]workload{app: {digest: digestLabel(&d.status)}}
 	o.export.Spec.ReconcilePolicy, o.object.(*corev1.ConfigMap).Data["a"] = v1.ReconcilePaused, "manual"
-	if d = decideAlone(o).delivery; d.ready.Reason != v1.ReasonSyncPaused || d.object != nil || d.restart != nil || d.label != nil {
+	if d = decideAlone(o).delivery; d.ready.Reason != v1.ReasonSyncPaused ||
+		d.object != nil || d.restart != nil || d.label != nil {
 		t.Fatalf("paused: got %+v", d)
 	}
 	o.export.Spec.ReconcilePolicy, o.export.Status = v1.ReconcileManaged, d.status
-	if d = decideAlone(o).delivery; d.object.(*corev1.ConfigMap).Data["a"] != "stored" || len(d.status.PendingRestarts) != 1 {
+	if d = decideAlone(o).delivery; d.object.(*corev1.ConfigMap).Data["a"] != "stored" ||
+		len(d.status.PendingRestarts) != 1 {
 		t.Errorf("resumed: got %+v", d)
 	}
 }
 
 func TestASecretsDigestIsKeyedAndOutlivesItsKey(t *testing.T) {
 	app := v1.Workload{Kind: "Deployment", Name: "app"}
-	o := &observed{mayRestart: true, digestKey: []byte("one"), stable: readResult{content: content{files: files{"a": "stored"}, keys: []int{1}}}, export: &v1.ConfigExport{
-		ObjectMeta: metav1.ObjectMeta{Name: "app", UID: "1"}, Spec: v1.ConfigExportSpec{Target: v1.TargetSecret, Restart: []v1.Workload{app}},
-	}}
+	o := &observed{
+		mayRestart: true,
+		digestKey:  []byte("one"),
+		stable:     readResult{content: content{files: files{"a": "stored"}, keys: []int{1}}},
+		export: &v1.ConfigExport{
+			ObjectMeta: metav1.ObjectMeta{Name: "app", UID: "1"},
+			Spec:       v1.ConfigExportSpec{Target: v1.TargetSecret, Restart: []v1.Workload{app}},
+		},
+	}
 	first := decideAlone(o).delivery
 	o.digestKey = []byte("two")
-	if plain, other := o.stable.content.files.digest(), decideAlone(o).delivery.status.Digest; !isDigest(first.status.Digest) ||
+	if plain, other := o.stable.content.files.digest(), decideAlone(o).
+		delivery.status.Digest; !isDigest(first.status.Digest) ||
 		first.status.Digest[keyIDLength:] == plain[keyIDLength:] || first.status.Digest[keyIDLength:] == other[keyIDLength:] {
 		t.Fatalf("the digests are %s and %s, and %s without a key", first.status.Digest, other, plain)
 	}
 	o.object, o.export.Status = first.object, first.status
 	o.workloads = map[v1.Workload]workload{app: {digest: digestLabel(&first.status)}}
-	if d := decideAlone(o).delivery; d.object != nil || d.ready.Reason != v1.ReasonSynced || d.status.Digest != first.status.Digest || d.restart != nil {
+	if d := decideAlone(o).delivery; d.object != nil || d.ready.Reason != v1.ReasonSynced ||
+		d.status.Digest != first.status.Digest || d.restart != nil {
 		t.Errorf("another key: got %+v", d)
 	}
 	o.stable.content.files = files{"a": "changed"}
-	if d := decideAlone(o).delivery; len(d.status.PendingRestarts) != 1 || d.object.GetAnnotations()[v1.AnnotationDigest] != d.status.Digest {
+	if d := decideAlone(o).delivery; len(d.status.PendingRestarts) != 1 ||
+		d.object.GetAnnotations()[v1.AnnotationDigest] != d.status.Digest {
 		t.Errorf("another key and other content: got %+v", d)
 	}
 	o.export.Spec.ReconcilePolicy, o.digestKey = v1.ReconcilePaused, nil
@@ -91,7 +110,12 @@ func TestAChannelMayGoBackToContentWithFewerFiles(t *testing.T) {
 		{"not on to other content", "live", []content{one, two, other}, false, v1.ReasonSourceEmpty},
 		{"not without a channel", "", []content{one, two, one}, false, v1.ReasonSourceEmpty},
 	} {
-		o := &observed{export: &v1.ConfigExport{Spec: v1.ConfigExportSpec{Source: v1.ExportSource{Channel: c.channel, Keys: []string{"a", "b"}}}}, stable: readResult{undone: c.undone}}
+		o := &observed{
+			export: &v1.ConfigExport{
+				Spec: v1.ConfigExportSpec{Source: v1.ExportSource{Channel: c.channel, Keys: []string{"a", "b"}}},
+			},
+			stable: readResult{undone: c.undone},
+		}
 		var d delivery
 		for _, o.stable.content = range c.contents {
 			d = decideAlone(o).delivery
@@ -104,7 +128,11 @@ func TestAChannelMayGoBackToContentWithFewerFiles(t *testing.T) {
 }
 
 func TestASecretKeepsNoPlainDigestOfItsConfigMap(t *testing.T) {
-	o := &observed{digestKey: []byte("key"), stable: readResult{content: content{files: files{"a": "1"}, keys: []int{1}}}, export: new(v1.ConfigExport)}
+	o := &observed{
+		digestKey: []byte("key"),
+		stable:    readResult{content: content{files: files{"a": "1"}, keys: []int{1}}},
+		export:    new(v1.ConfigExport),
+	}
 	o.export.Spec.Source.Channel = "live"
 	o.export.Status = decideAlone(o).delivery.status
 	o.export.Spec.Target = v1.TargetSecret

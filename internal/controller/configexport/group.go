@@ -93,7 +93,9 @@ func groupNames(ctx context.Context, cache client.Reader, export *v1.ConfigExpor
 
 // readGroup returns first and the other exports of its group, which it reads from the API server. It leaves out
 // exports that have just left the group.
-func readGroup(ctx context.Context, live client.Reader, first *v1.ConfigExport, others []string) ([]v1.ConfigExport, error) {
+func readGroup(
+	ctx context.Context, live client.Reader, first *v1.ConfigExport, others []string,
+) ([]v1.ConfigExport, error) {
 	exports := []v1.ConfigExport{*first}
 	for _, name := range others {
 		var export v1.ConfigExport
@@ -106,7 +108,9 @@ func readGroup(ctx context.Context, live client.Reader, first *v1.ConfigExport, 
 		}
 	}
 	names := trial.Group(first, exports)
-	return slices.DeleteFunc(exports, func(export v1.ConfigExport) bool { return !slices.Contains(names, export.Name) }), nil
+	return slices.DeleteFunc(exports, func(export v1.ConfigExport) bool {
+		return !slices.Contains(names, export.Name)
+	}), nil
 }
 
 // exportLocks keeps two reconciles from handling the same export while its group changes. The zero value is
@@ -120,7 +124,8 @@ type exportLocks struct {
 func (c *exportLocks) tryLock(namespace string, names []string) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if slices.ContainsFunc(names, func(name string) bool { return c.held[client.ObjectKey{Namespace: namespace, Name: name}] }) {
+	if slices.ContainsFunc(names,
+		func(name string) bool { return c.held[client.ObjectKey{Namespace: namespace, Name: name}] }) {
 		return false
 	}
 	if c.held == nil {

@@ -59,7 +59,8 @@ func (o *observed) canIdle(d *decision) bool {
 	// release, which can't advance a rollout. "No replicas" would complete one untried.
 	acceptsStable := d.rollout.memberPlan.Verdict.State == store.ReaderAccepted && !o.rollout.reply.Candidate
 	isIdle := !d.rollout.plan.Busy && d.rollout.plan.Reason == ""
-	return d.rollout.mode == rolloutOn && acceptsStable && isIdle && !trial.BaselineExitMayExpire(&d.rollout.memberPlan.Memory)
+	return d.rollout.mode == rolloutOn && acceptsStable && isIdle &&
+		!trial.BaselineExitMayExpire(&d.rollout.memberPlan.Memory)
 }
 
 // idleExport holds the state for the periodic check of an idle export. It has no configuration values.
@@ -135,7 +136,10 @@ func (r *idleExport) storeUnchanged(ctx context.Context, d *configsync.Driver) b
 // idleMember leaves an export idle while its group stays the same. The group's first member reconciles it.
 func (c *controller) idleMember(d *configsync.Driver, export *v1.ConfigExport, names []string) {
 	configsync.DropValues(export)
-	d.Idle(configsync.IdleCheck{Every: d.Period, Unchanged: func(ctx context.Context) bool { return c.hasGroup(ctx, d, export, names) }})
+	d.Idle(configsync.IdleCheck{
+		Every:     d.Period,
+		Unchanged: func(ctx context.Context) bool { return c.hasGroup(ctx, d, export, names) },
+	})
 }
 
 // hasGroup reports whether an export's group is known to have these members.
@@ -149,7 +153,9 @@ func (c *controller) hasGroup(ctx context.Context, d *configsync.Driver, export 
 
 // recordCacheLag records whether the cache has missed an edit of an export. live is empty if the export is gone.
 // Once the cache catches up, its event causes another reconcile.
-func (c *controller) recordCacheLag(ctx context.Context, cache client.Reader, key client.ObjectKey, live *v1.ConfigExport) {
+func (c *controller) recordCacheLag(
+	ctx context.Context, cache client.Reader, key client.ObjectKey, live *v1.ConfigExport,
+) {
 	cached := new(v1.ConfigExport)
 	_ = cache.Get(ctx, key, cached) // A failure leaves it empty.
 	if cached.UID == live.UID && cached.Generation == live.Generation {

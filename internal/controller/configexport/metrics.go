@@ -29,7 +29,9 @@ var registerMetrics = sync.OnceValue(func() error {
 
 // rolloutReasons are the Ready reasons that RolloutMetric shows. They count as synced, because the export's
 // object has the content that the channel prescribes.
-var rolloutReasons = []string{v1.ReasonProgressing, v1.ReasonCandidateBlocked, v1.ReasonRolloutUnavailable, v1.ReasonWorkloadFailing}
+var rolloutReasons = []string{
+	v1.ReasonProgressing, v1.ReasonCandidateBlocked, v1.ReasonRolloutUnavailable, v1.ReasonWorkloadFailing,
+}
 
 // recordMetrics records the result of a reconcile. An empty reason without an error means that the export is
 // gone.

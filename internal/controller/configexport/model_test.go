@@ -45,8 +45,10 @@ func (w *world) store(f files) {
 func (w *world) reconcile(steps int) delivery {
 	d := decideAlone(&w.observed).delivery
 	_, nested := w.stable.content.files["a/b"]
-	if w.stable.failure.Reason != "" || len(w.stable.content.files) == 0 || nested || (w.object != nil && len(w.object.GetOwnerReferences()) == 0) {
-		w.require(d.object == nil && d.restart == nil && d.ready.Reason != v1.ReasonSynced, "a bad read or a foreign ConfigMap changes nothing")
+	if w.stable.failure.Reason != "" || len(w.stable.content.files) == 0 || nested ||
+		(w.object != nil && len(w.object.GetOwnerReferences()) == 0) {
+		w.require(d.object == nil && d.restart == nil && d.ready.Reason != v1.ReasonSynced,
+			"a bad read or a foreign ConfigMap changes nothing")
 	}
 	if d.object != nil {
 		w.owed = w.owed || (w.exported != nil && !maps.Equal(w.exported, w.stable.content.files))
@@ -92,9 +94,15 @@ func (w *world) disturb(r *rand.Rand) {
 func TestRandomEditsFailuresAndCrashes(t *testing.T) {
 	restarts := 0
 	for seed := range uint64(2000) {
-		w := &world{t: t, seed: seed, running: files{"a": "1"}, observed: observed{period: 10 * time.Second, export: &v1.ConfigExport{
-			ObjectMeta: metav1.ObjectMeta{Name: "app", UID: "1"}, Spec: v1.ConfigExportSpec{Restart: []v1.Workload{{Kind: "Deployment", Name: "app"}}},
-		}}}
+		w := &world{
+			t:       t,
+			seed:    seed,
+			running: files{"a": "1"},
+			observed: observed{period: 10 * time.Second, export: &v1.ConfigExport{
+				ObjectMeta: metav1.ObjectMeta{Name: "app", UID: "1"},
+				Spec:       v1.ConfigExportSpec{Restart: []v1.Workload{{Kind: "Deployment", Name: "app"}}},
+			}},
+		}
 		if seed >= 1000 {
 			w.export.Spec.Target, w.digestKey, w.sensitive = v1.TargetSecret, []byte("key"), []string{"pay/"}
 		}
@@ -112,7 +120,8 @@ func TestRandomEditsFailuresAndCrashes(t *testing.T) {
 		w.store(files{"a": "2"})
 		before := w.export.Status
 		d := w.reconcile(3)
-		w.require(d.object == nil && d.restart == nil && reflect.DeepEqual(d.status, before) && d.ready.Reason == v1.ReasonSynced, "nothing is written at rest")
+		w.require(d.object == nil && d.restart == nil && reflect.DeepEqual(d.status, before) &&
+			d.ready.Reason == v1.ReasonSynced, "nothing is written at rest")
 		restarts += w.restarts
 	}
 	if restarts < 2400 {

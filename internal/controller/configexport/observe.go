@@ -117,7 +117,9 @@ func (p *reconciler) readObjects(ctx context.Context, o *observed) (err error) {
 }
 
 // readObject returns a ConfigMap or Secret, or nil if it doesn't exist.
-func (p *reconciler) readObject(ctx context.Context, key client.ObjectKey, kind v1.ExportTarget) (client.Object, error) {
+func (p *reconciler) readObject(
+	ctx context.Context, key client.ObjectKey, kind v1.ExportTarget,
+) (client.Object, error) {
 	object := targets[kind].newObject()
 	if err := p.driver.Live.Get(ctx, key, object); err != nil {
 		return nil, client.IgnoreNotFound(err)
@@ -132,7 +134,8 @@ func (p *reconciler) readTrials(ctx context.Context, o *observed) error {
 		return nil
 	}
 	var sets appsv1.ReplicaSetList
-	err := p.driver.Live.List(ctx, &sets, client.InNamespace(o.export.Namespace), client.MatchingLabels{v1.LabelTrial: o.export.Name})
+	err := p.driver.Live.List(ctx, &sets, client.InNamespace(o.export.Namespace),
+		client.MatchingLabels{v1.LabelTrial: o.export.Name})
 	if apierrors.IsForbidden(err) {
 		o.rollout.forbidden = true
 		return nil
@@ -146,7 +149,8 @@ func (p *reconciler) readTrials(ctx context.Context, o *observed) error {
 	o.rollout.sets = slices.DeleteFunc(sets.Items, func(set appsv1.ReplicaSet) bool { return !isOwn(&set) })
 
 	var kept corev1.PodList
-	err = p.driver.Live.List(ctx, &kept, client.InNamespace(o.export.Namespace), client.MatchingLabels{v1.LabelFailedTrial: o.export.Name})
+	err = p.driver.Live.List(ctx, &kept, client.InNamespace(o.export.Namespace),
+		client.MatchingLabels{v1.LabelFailedTrial: o.export.Name})
 	o.rollout.kept = slices.DeleteFunc(kept.Items, func(pod corev1.Pod) bool { return !isOwn(&pod) })
 	return err
 }
@@ -182,7 +186,8 @@ func (p *reconciler) readPods(ctx context.Context, g *group) error {
 		if err != nil {
 			return fmt.Errorf("read the volume claims of %s %s: %w", name.Kind, name.Name, err)
 		}
-		g.workloads = append(g.workloads, trial.Observe(exports, w.object, trial.Objects{Sets: sets, Pods: pods, Claims: pvcs}))
+		g.workloads = append(g.workloads,
+			trial.Observe(exports, w.object, trial.Objects{Sets: sets, Pods: pods, Claims: pvcs}))
 		for _, pod := range pods {
 			if !listed[pod.UID] {
 				listed[pod.UID] = true
@@ -204,7 +209,8 @@ func (p *reconciler) readPVCs(ctx context.Context, w workload) (pvcs []corev1.Pe
 			continue
 		}
 		var pvc corev1.PersistentVolumeClaim
-		err := p.driver.Live.Get(ctx, client.ObjectKey{Namespace: deployment.Namespace, Name: volume.PersistentVolumeClaim.ClaimName}, &pvc)
+		err := p.driver.Live.Get(ctx,
+			client.ObjectKey{Namespace: deployment.Namespace, Name: volume.PersistentVolumeClaim.ClaimName}, &pvc)
 		if client.IgnoreNotFound(err) != nil {
 			return nil, err
 		}
@@ -216,7 +222,9 @@ func (p *reconciler) readPVCs(ctx context.Context, w workload) (pvcs []corev1.Pe
 }
 
 // listPods returns the pods that a workload's selector matches, and for a Deployment the ReplicaSets too.
-func (p *reconciler) listPods(ctx context.Context, namespace string, name v1.Workload, w workload) ([]appsv1.ReplicaSet, []corev1.Pod, error) {
+func (p *reconciler) listPods(
+	ctx context.Context, namespace string, name v1.Workload, w workload,
+) ([]appsv1.ReplicaSet, []corev1.Pod, error) {
 	labels, _ := w.selectorAndTemplate()
 	if labels == nil {
 		return nil, nil, nil

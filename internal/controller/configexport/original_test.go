@@ -148,7 +148,8 @@ func TestCopySeededFromLiveKeys(t *testing.T) {
 			f.expect("added")
 			status := f.export().Status
 			f.require(!status.AwaitsRelease && status.Untried == nil, "want no hold after the rollout")
-			f.require(f.count("Restarted")+f.count("TrialStarted") == 0, fmt.Sprint("got ", f.events, ", want no restart or trial"))
+			f.require(f.count("Restarted")+f.count("TrialStarted") == 0,
+				fmt.Sprint("got ", f.events, ", want no restart or trial"))
 		}
 	}
 }

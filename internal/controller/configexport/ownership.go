@@ -44,7 +44,9 @@ func (o *observed) takenProblem() configsync.ConditionReason {
 		return configsync.Explain(o.storeErr) // Only the cluster's ID shows whether the object is the export's.
 	}
 	kind, name := o.target().kind, o.export.Name
-	condition := configsync.Reasonf(o.target().takenReason, "%s %s doesn't belong to this ConfigExport. Delete it, or use another name.", kind, name)
+	condition := configsync.Reasonf(o.target().takenReason,
+		"%s %s doesn't belong to this ConfigExport. Delete it, or use another name.",
+		kind, name)
 	if !isAdoptable(o.object) {
 		return condition
 	}
@@ -61,7 +63,9 @@ func (o *observed) mustRetain(object client.Object) bool {
 // export's owner reference.
 func (o *observed) withoutExportOwner(object client.Object) client.Object {
 	object = copyOf(object)
-	object.SetOwnerReferences(slices.DeleteFunc(object.GetOwnerReferences(), func(r metav1.OwnerReference) bool { return r.UID == o.export.UID }))
+	object.SetOwnerReferences(slices.DeleteFunc(object.GetOwnerReferences(), func(r metav1.OwnerReference) bool {
+		return r.UID == o.export.UID
+	}))
 	object.SetLabels(labels.Merge(object.GetLabels(), labels.Set{v1.LabelAdopt: o.export.Name}))
 	delete(object.GetAnnotations(), ownerAnnotation)
 	return object

@@ -47,10 +47,13 @@ func TestAdoptionNeedsLabel(t *testing.T) {
 			}
 			before, objects := clone(object), len(s.objects)
 			s.run(2 * bake)
-			s.require(equality.Semantic.DeepEqual(before, s.objectOf(s.export())) && s.restarts == 0, "the object and its pods stay as they are")
-			s.require(len(s.objects) == objects && s.export().Status.Digest == "", "the export takes neither a copy nor a digest")
+			s.require(equality.Semantic.DeepEqual(before, s.objectOf(s.export())) && s.restarts == 0,
+				"the object and its pods stay as they are")
+			s.require(len(s.objects) == objects && s.export().Status.Digest == "",
+				"the export takes neither a copy nor a digest")
 			s.require(strings.Contains(s.ready(), "Taken: "), "Ready says why")
-			s.require(strings.HasSuffix(s.ready(), " web conclave.dev/adopt=web") == c.mayOffer, "Ready advises the label only if that works")
+			s.require(strings.HasSuffix(s.ready(), " web conclave.dev/adopt=web") == c.mayOffer,
+				"Ready advises the label only if that works")
 		})
 	}
 }
@@ -95,7 +98,8 @@ func TestAdoptionEndsWithoutLabel(t *testing.T) {
 		before := clone(s.objectOf(s.export()))
 		for range 2 {
 			s.run(2 * bake)
-			s.require(equality.Semantic.DeepEqual(before, s.objectOf(s.export())) && len(s.trials()) == 0, "neither this export nor the next touches the object")
+			s.require(equality.Semantic.DeepEqual(before, s.objectOf(s.export())) && len(s.trials()) == 0,
+				"neither this export nor the next touches the object")
 			s.recreate()
 		}
 	})
@@ -149,6 +153,7 @@ func TestARolloutNamesUnlistedUsers(t *testing.T) {
 		s.start("better")
 		s.settle()
 		s.require(s.result == "completed" && s.count("UnlistedUsers") == 1, "the rollout completes, with one warning")
-		s.require(strings.Contains(fmt.Sprint(s.notes), "The workloads "+want+" use ConfigMap web"), fmt.Sprint("the events say ", s.notes))
+		s.require(strings.Contains(fmt.Sprint(s.notes), "The workloads "+want+" use ConfigMap web"),
+			fmt.Sprint("the events say ", s.notes))
 	}
 }

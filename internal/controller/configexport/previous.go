@@ -25,7 +25,8 @@ func (p *reconciler) readPrevious(ctx context.Context, o *observed) (err error) 
 	if record == nil || record.PreviousKind == "" {
 		return nil
 	}
-	o.previous, err = p.readObject(ctx, client.ObjectKey{Namespace: o.export.Namespace, Name: o.previousName()}, record.PreviousKind)
+	o.previous, err = p.readObject(ctx, client.ObjectKey{Namespace: o.export.Namespace, Name: o.previousName()},
+		record.PreviousKind)
 	return err
 }
 
@@ -38,7 +39,8 @@ func (o *observed) keepsPrevious() bool {
 // needsPrevious reports whether the recorded status and the next one both name the same copy.
 func (o *observed) needsPrevious(next *v1.ConfigExportStatus) bool {
 	record := o.export.Status.Untried
-	return record != nil && next.Untried != nil && record.PreviousKind != "" && record.PreviousKind == next.Untried.PreviousKind
+	return record != nil && next.Untried != nil && record.PreviousKind != "" &&
+		record.PreviousKind == next.Untried.PreviousKind
 }
 
 // savePrevious saves the current content of the export's object, if the status asks for that and it isn't saved

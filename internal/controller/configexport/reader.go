@@ -42,7 +42,11 @@ func (r *reader) remember(verdict store.Verdict, nextPass time.Time) {
 }
 
 func (r *reader) leavingVerdict() store.Verdict {
-	return store.Verdict{ETag: r.verdict.ETag, State: store.ReaderLeaving, Facts: store.ReaderFacts{Kind: store.KindExport}}
+	return store.Verdict{
+		ETag:  r.verdict.ETag,
+		State: store.ReaderLeaving,
+		Facts: store.ReaderFacts{Kind: store.KindExport},
+	}
 }
 
 // readers has a reader for each export that reports. The zero value is empty.

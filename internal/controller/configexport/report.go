@@ -32,15 +32,18 @@ func buildReport(g *group, o *observed, done *delivery, rollout *rolloutDecision
 	condition := g.readyWithRollout(rollout, done.ready)
 
 	sentences := []string{condition.Message}
-	if untried := r.status.Untried; untried != nil && untried.PreviousKind == "" && condition.Reason == v1.ReasonContentRejected {
-		sentences = append(sentences, fmt.Sprintf("Warning: the %s was missing, so it has the failed content, and any pod that starts gets that.", o.target().kind))
+	if untried := r.status.Untried; untried != nil && untried.PreviousKind == "" &&
+		condition.Reason == v1.ReasonContentRejected {
+		sentences = append(sentences, fmt.Sprintf("Warning: the %s was missing, so it has the failed content, and any pod that starts gets that.",
+			o.target().kind))
 	}
 	sentences = append(sentences, rolloutNotes(rollout, r.status.Rollout, condition)...)
 	if warning := o.unavailableWarning(&done.status); warning != "" && condition.Reason == v1.ReasonSynced {
 		sentences = append(sentences, warning)
 	}
 	if g.tooLarge {
-		sentences = append(sentences, fmt.Sprintf("Warning: shared workloads connect over %d exports of this channel, so each tries changes alone. Use several channels.", maxGroup))
+		sentences = append(sentences, fmt.Sprintf("Warning: shared workloads connect over %d exports of this channel, so each tries changes alone. Use several channels.",
+			maxGroup))
 	}
 	r.ready = configsync.Reasonf(condition.Reason, "%s", strings.Join(sentences, " "))
 	return r
@@ -81,7 +84,9 @@ func (o *observed) unavailableWarning(status *v1.ConfigExportStatus) string {
 
 // rolloutStatus returns the next status.rollout. With rolloutOff, the old value stays until the trials are gone.
 // It also stays if spec.rollout may resume, as after a pause, because the workloads may have a candidate.
-func (o *observed) rolloutStatus(rollout *rolloutDecision, delivered configsync.ConditionReason) *v1.ExportRolloutStatus {
+func (o *observed) rolloutStatus(
+	rollout *rolloutDecision, delivered configsync.ConditionReason,
+) *v1.ExportRolloutStatus {
 	if rollout.mode == rolloutOn {
 		return &rollout.memberPlan.Memory
 	}
@@ -94,7 +99,9 @@ func (o *observed) rolloutStatus(rollout *rolloutDecision, delivered configsync.
 
 // readyWithRollout returns the Ready condition. A failure of the delivery takes precedence over the rollout's
 // state.
-func (g *group) readyWithRollout(rollout *rolloutDecision, delivered configsync.ConditionReason) configsync.ConditionReason {
+func (g *group) readyWithRollout(
+	rollout *rolloutDecision, delivered configsync.ConditionReason,
+) configsync.ConditionReason {
 	synced := delivered.Reason == v1.ReasonSynced
 	hasReplicas := slices.ContainsFunc(g.workloads, func(w trial.Workload) bool { return w.Replicas > 0 })
 	givesVerdict := slices.ContainsFunc(g.workloads, func(w trial.Workload) bool { return w.GivesVerdict() })
@@ -125,11 +132,15 @@ func phaseEvent(before, after *v1.ExportRolloutStatus) (eventType string, condit
 	switch {
 	case after.Phase == before.Phase && after.ID == before.ID:
 	case after.Phase == v1.ExportRejected:
-		return corev1.EventTypeWarning, configsync.Reasonf(eventRejected, "Rejected release %s: %s.", after.Release, after.Failure)
+		return corev1.EventTypeWarning, configsync.Reasonf(eventRejected, "Rejected release %s: %s.",
+			after.Release, after.Failure)
 	case after.Phase == v1.ExportUpdating && after.FailsOnStable:
-		return corev1.EventTypeWarning, configsync.Reasonf("Rescued", "The workloads get release %s early, because they fail on the stable content.", after.Release)
+		return corev1.EventTypeWarning, configsync.Reasonf("Rescued",
+			"The workloads get release %s early, because they fail on the stable content.",
+			after.Release)
 	case after.Phase == v1.ExportUpdating && len(after.Shortages) > 0:
-		return corev1.EventTypeWarning, configsync.Reasonf("TrialSkipped", "Deployment %s gets release %s without a trial, which found no room.",
+		return corev1.EventTypeWarning, configsync.Reasonf("TrialSkipped",
+			"Deployment %s gets release %s without a trial, which found no room.",
 			after.Shortages[0].Deployment, after.Release)
 	case after.Phase == v1.ExportUpdating:
 		return corev1.EventTypeNormal, configsync.Reasonf("Updating", "The workloads get release %s.", after.Release)

@@ -38,7 +38,8 @@ func (o *observed) workloadNeeds(status *v1.ConfigExportStatus) (needs workloadN
 		}
 	}
 	if needs.problem.Reason == "" && len(missing) > 0 {
-		needs.problem = configsync.Reasonf(v1.ReasonWorkloadMissing, "The %s is current, but the workloads %s don't exist. Create them, or correct spec.restart.",
+		needs.problem = configsync.Reasonf(v1.ReasonWorkloadMissing,
+			"The %s is current, but the workloads %s don't exist. Create them, or correct spec.restart.",
 			o.target().kind, configsync.QuoteSome(missing))
 	}
 	return needs
@@ -97,7 +98,8 @@ func (o *observed) restartFailed(name v1.Workload, err error) configsync.Conditi
 	if apierrors.IsForbidden(err) {
 		err = fmt.Errorf("%w. If it lacks permissions: %s", err, rbacRemedy)
 	}
-	return configsync.Reasonf(v1.ReasonRestartFailed, "The %s is current, but the operator can't restart %s %s: %v", o.target().kind, name.Kind, name.Name, err)
+	return configsync.Reasonf(v1.ReasonRestartFailed, "The %s is current, but the operator can't restart %s %s: %v",
+		o.target().kind, name.Kind, name.Name, err)
 }
 
 // missedRestart describes a workload that joined spec.restart after a change. The operator doesn't

@@ -74,14 +74,17 @@ var disturbances = map[string]func(*fixture){
 	"an evicted trial pod is replaced, and bakes again": func(s *fixture) {
 		trialIsReady(s)
 		s.run(bake - 4*tick)
-		maps.DeleteFunc(s.objects, func(key string, object client.Object) bool { return strings.HasPrefix(key, "Pod/") && onTrial(object) })
+		maps.DeleteFunc(s.objects, func(key string, object client.Object) bool {
+			return strings.HasPrefix(key, "Pod/") && onTrial(object)
+		})
 	},
 	"a new template starts a new trial": func(s *fixture) {
 		trialIsReady(s)
 		s.run(bake - 4*tick)
 		s.setImage("next")
 		s.run(bake - 2*tick)
-		s.require(s.shared() == "good" && len(all[*appsv1.ReplicaSet](s.cluster)) == 3, "the new trial replaces the old, and bakes again")
+		s.require(s.shared() == "good" && len(all[*appsv1.ReplicaSet](s.cluster)) == 3,
+			"the new trial replaces the old, and bakes again")
 	},
 	"a slow update has no timeout": func(s *fixture) {
 		began := s.now
@@ -173,7 +176,8 @@ var disturbances = map[string]func(*fixture){
 		trialIsReady(s)
 		s.export().Spec.Rollout = nil
 		s.run(3 * tick)
-		s.require(len(s.trials()) == 0 && s.export().Status.Rollout == nil && s.verdict.State == store.ReaderLeaving, "nothing remains")
+		s.require(len(s.trials()) == 0 && s.export().Status.Rollout == nil && s.verdict.State == store.ReaderLeaving,
+			"nothing remains")
 		s.export().Spec.Rollout = &v1.ExportRollout{TrialPods: new(int32(2))}
 		s.until("two trial pods", func() bool { return strings.Contains(fmt.Sprint(s.modes()), "better? better?") })
 	},
@@ -204,7 +208,8 @@ func TestARolledBackDeploymentEndsOnTheStableContent(t *testing.T) {
 		s.until("a new pod", func() bool { return slices.Contains(s.modes(), "stuck!") })
 		s.undoTo(before)
 		s.settle()
-		s.require(s.result == "rejected" && strings.Contains(s.ready(), "Deployment web was rolled back"), "the change is withdrawn")
+		s.require(s.result == "rejected" && strings.Contains(s.ready(), "Deployment web was rolled back"),
+			"the change is withdrawn")
 	})
 	t.Run("in the last bake", func(t *testing.T) {
 		s := newFixture(t, "Deployment", "")
@@ -248,7 +253,8 @@ func TestADeletedExportSaysSoFromLevel7(t *testing.T) {
 	for level, deleted := range map[int]bool{6: false, 7: true} {
 		s := newFixture(t, "Deployment", "", atLevel(level))
 		s.controller.forget(t.Context(), nil, client.ObjectKey{Name: "web"})
-		s.require(s.verdict.State == store.ReaderLeaving && s.verdict.Facts.Deleted == deleted, fmt.Sprint("the last report is ", s.verdict))
+		s.require(s.verdict.State == store.ReaderLeaving && s.verdict.Facts.Deleted == deleted,
+			fmt.Sprint("the last report is ", s.verdict))
 	}
 }
 

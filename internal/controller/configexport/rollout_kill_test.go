@@ -46,7 +46,9 @@ func withSecondExport(s *fixture) {
 	s.add(second)
 	s.second = &secondSource{fixture: s}
 	app := &templateOf(s.objects[s.workload]).Spec.Containers[0]
-	app.EnvFrom = append(app.EnvFrom, corev1.EnvFromSource{SecretRef: &corev1.SecretEnvSource{LocalObjectReference: corev1.LocalObjectReference{Name: secondName}}})
+	app.EnvFrom = append(app.EnvFrom, corev1.EnvFromSource{
+		SecretRef: &corev1.SecretEnvSource{LocalObjectReference: corev1.LocalObjectReference{Name: secondName}},
+	})
 }
 
 func atLevel(level int) func(*fixture) { return func(s *fixture) { s.level = level } }
@@ -76,7 +78,9 @@ type change struct {
 }
 
 var changes = map[string]change{
-	"crash":               {"Deployment", "crash", asItIs, "", "rejected", "exited with code 3 (Error). To see why its trial failed, run `kubectl", 0},
+	"crash": {"Deployment", "crash", asItIs, "", "rejected",
+		"exited with code 3 (Error). To see why its trial failed, run `kubectl",
+		0},
 	"late crash":          {"Deployment", "late", asItIs, v1.TargetSecret, "rejected", "exited with code 3", 0},
 	"unready":             {"Deployment", "unready", asItIs, "", "rejected", "didn't become ready within 1m40s", 0},
 	"fading":              {"Deployment", "fading", asItIs, "", "rejected", "was ready, and then unready for 30s", 0},
@@ -105,7 +109,8 @@ func (c change) simulate(s *fixture, killAt int, downtime time.Duration) {
 	s.until("the rollout's end", func() bool { return s.ran(c.mode, seen) > c.reached || s.candidate == "" })
 	s.require(len(seen) <= c.reached, "the candidate reached too many pods")
 	s.require(s.result == c.result || (s.result == "silent" && downtime > silence), "the result is "+c.result)
-	s.require(s.result != "completed" || s.restarts == 1, fmt.Sprint("a change restarts the workload once, not ", s.restarts))
+	s.require(s.result != "completed" || s.restarts == 1,
+		fmt.Sprint("a change restarts the workload once, not ", s.restarts))
 	if s.result == "silent" && c.mode == "cure" {
 		s.start(c.mode) // Nothing works without it.
 		s.lastReport = s.downUntil
@@ -155,7 +160,8 @@ func TestGroupWaitsForUnreadMember(t *testing.T) {
 	s.require(s.shared() == "good" && strings.HasPrefix(s.ready(), "StoreUnavailable"), "the other member changes nothing")
 	s.second.cutOff = false
 	s.settle()
-	s.require(s.result == "completed" && s.verdict.Facts.Group != "" && s.verdict == s.second.reported, "both report one verdict")
+	s.require(s.result == "completed" && s.verdict.Facts.Group != "" && s.verdict == s.second.reported,
+		"both report one verdict")
 }
 
 func TestTheLastFailedPodStaysUntilTheKeysMoveOn(t *testing.T) {

@@ -64,10 +64,23 @@ type fixture struct {
 
 // newFixture returns an idle fixture. The options edit it before the first pod starts.
 func newFixture(t *testing.T, kind string, target v1.ExportTarget, options ...func(*fixture)) *fixture {
-	s := &fixture{t: t, level: 7, controller: &controller{mayRestart: true}, workload: kind + "/web", stable: "good", old: "good"}
-	s.cluster = &cluster{now: time.Unix(1e9, 0), objects: map[string]client.Object{}, runs: map[types.UID]string{}, admit: s.admit}
+	s := &fixture{
+		t:          t,
+		level:      7,
+		controller: &controller{mayRestart: true},
+		workload:   kind + "/web",
+		stable:     "good",
+		old:        "good",
+	}
+	s.cluster = &cluster{
+		now:     time.Unix(1e9, 0),
+		objects: map[string]client.Object{},
+		runs:    map[types.UID]string{},
+		admit:   s.admit,
+	}
 	s.add(&v1.ConfigExport{ObjectMeta: metav1.ObjectMeta{Name: "web"}, Spec: v1.ConfigExportSpec{
-		Target: target, Source: v1.ExportSource{Channel: "live"}, Restart: []v1.Workload{{Kind: kind, Name: "web"}}, Rollout: &v1.ExportRollout{},
+		Target: target, Source: v1.ExportSource{Channel: "live"},
+		Restart: []v1.Workload{{Kind: kind, Name: "web"}}, Rollout: &v1.ExportRollout{},
 	}})
 	name, own := corev1.LocalObjectReference{Name: "web"}, map[string]string{"app": "web"}
 	from := corev1.EnvFromSource{ConfigMapRef: &corev1.ConfigMapEnvSource{LocalObjectReference: name}}
@@ -75,13 +88,25 @@ func newFixture(t *testing.T, kind string, target v1.ExportTarget, options ...fu
 		from = corev1.EnvFromSource{SecretRef: &corev1.SecretEnvSource{LocalObjectReference: name}}
 	}
 	template := corev1.PodTemplateSpec{ObjectMeta: metav1.ObjectMeta{Labels: own}, Spec: corev1.PodSpec{
-		Containers: []corev1.Container{{Name: "app", Image: "plain", EnvFrom: []corev1.EnvFromSource{from}, ReadinessProbe: &corev1.Probe{}}},
+		Containers: []corev1.Container{
+			{Name: "app", Image: "plain", EnvFrom: []corev1.EnvFromSource{from}, ReadinessProbe: &corev1.Probe{}},
+		},
 	}}
-	metadata := metav1.ObjectMeta{Name: "web", Labels: map[string]string{"git": "prune"}, Annotations: map[string]string{"git": "prune"}}
+	metadata := metav1.ObjectMeta{
+		Name:        "web",
+		Labels:      map[string]string{"git": "prune"},
+		Annotations: map[string]string{"git": "prune"},
+	}
 	if selector := (&metav1.LabelSelector{MatchLabels: own}); kind == "Deployment" {
-		s.add(&appsv1.Deployment{ObjectMeta: metadata, Spec: appsv1.DeploymentSpec{Replicas: new(int32(replicas)), Selector: selector, Template: template}})
+		s.add(&appsv1.Deployment{
+			ObjectMeta: metadata,
+			Spec:       appsv1.DeploymentSpec{Replicas: new(int32(replicas)), Selector: selector, Template: template},
+		})
 	} else {
-		s.add(&appsv1.StatefulSet{ObjectMeta: metadata, Spec: appsv1.StatefulSetSpec{Replicas: new(int32(replicas)), Selector: selector, Template: template}})
+		s.add(&appsv1.StatefulSet{
+			ObjectMeta: metadata,
+			Spec:       appsv1.StatefulSetSpec{Replicas: new(int32(replicas)), Selector: selector, Template: template},
+		})
 	}
 	for _, option := range options {
 		option(s)
@@ -94,7 +119,8 @@ func newFixture(t *testing.T, kind string, target v1.ExportTarget, options ...fu
 func (s *fixture) require(ok bool, rule string) {
 	s.t.Helper()
 	if !ok {
-		s.t.Fatalf("%s\nkilled at write %d for %v; result %q; pods %v; Ready %s", rule, s.killAt, s.downtime, s.result, s.modes(), s.ready())
+		s.t.Fatalf("%s\nkilled at write %d for %v; result %q; pods %v; Ready %s",
+			rule, s.killAt, s.downtime, s.result, s.modes(), s.ready())
 	}
 }
 
@@ -128,7 +154,8 @@ func (s *fixture) modes() (modes []string) {
 		if isKept(pod) && pod.Status.Phase == corev1.PodFailed {
 			continue
 		}
-		modes = append(modes, s.runs[pod.UID]+map[bool]string{true: "?"}[onTrial(pod)]+map[bool]string{false: "!"}[isReady(pod)])
+		modes = append(modes,
+			s.runs[pod.UID]+map[bool]string{true: "?"}[onTrial(pod)]+map[bool]string{false: "!"}[isReady(pod)])
 	}
 	slices.Sort(modes)
 	return modes
@@ -174,7 +201,12 @@ func (s *fixture) answer(v store.Verdict) *store.Document {
 		s.end("rejected")
 	}
 	release, running := cmp.Or(s.candidate, s.stable), s.candidate != ""
-	d := &store.Document{ETag: release, Release: release, Candidate: running, Channel: store.ChannelAdvice{Level: s.level, Bake: bake, Timeout: timeout, Silence: silence}}
+	d := &store.Document{
+		ETag:      release,
+		Release:   release,
+		Candidate: running,
+		Channel:   store.ChannelAdvice{Level: s.level, Bake: bake, Timeout: timeout, Silence: silence},
+	}
 	if running {
 		s.last = s.last || v.Facts.NoTrial
 		d.Channel.Rollout, d.Channel.Last, d.Channel.Rescue = s.id, s.last, v.Facts.Stable == store.StableFailed
@@ -238,20 +270,25 @@ func (s *fixture) admit(old, object client.Object) error {
 	switch o := object.(type) {
 	case nil:
 		pod, isPod := old.(*corev1.Pod)
-		s.require(onTrial(old) || isKept(old) || (isPod && !isReady(pod)), "the operator deletes only trials and unready pods")
+		s.require(onTrial(old) || isKept(old) || (isPod && !isReady(pod)),
+			"the operator deletes only trials and unready pods")
 	case *corev1.Pod:
 		s.require(onTrial(old) || isKept(old), "the operator patches only trial pods")
-		s.require(len(o.Labels) == 1 && metav1.IsControlledBy(o, s.export()) && o.Spec.ActiveDeadlineSeconds != nil, "a kept pod is the export's, in no Service, and will stop")
+		s.require(len(o.Labels) == 1 && metav1.IsControlledBy(o, s.export()) && o.Spec.ActiveDeadlineSeconds != nil,
+			"a kept pod is the export's, in no Service, and will stop")
 	case *corev1.ConfigMap, *corev1.Secret:
 		mode := filesOf(o)["mode"]
 		isSecret := s.export().Spec.Target == v1.TargetSecret || strings.Contains(o.GetName(), secondName)
 		s.require((kindOf(o) == "Secret") == isSecret, "a Secret's content stays in Secrets")
-		s.require(onTrial(o) || strings.Contains(o.GetName(), "-previous-") || s.mayShare(mode, old == nil), "the shared object gets a candidate only after its trial")
+		s.require(onTrial(o) || strings.Contains(o.GetName(), "-previous-") || s.mayShare(mode, old == nil),
+			"the shared object gets a candidate only after its trial")
 	case *appsv1.ReplicaSet:
 		s.require(o.Labels["git"]+o.Annotations["git"] == "", "a trial has none of the Deployment's own metadata")
-		s.require(*o.Spec.Replicas == 0 || s.isNew(s.modeOf(&o.Spec.Template.Spec.Containers[0])), "all copies exist before the pod")
+		s.require(*o.Spec.Replicas == 0 || s.isNew(s.modeOf(&o.Spec.Template.Spec.Containers[0])),
+			"all copies exist before the pod")
 		s.require(*o.Spec.Replicas == 0 || *s.deployment().Spec.Replicas > 0, "a workload without replicas gets no pod")
-		declared, encoded := s.deployment().Spec.Template.Spec, strings.NewReplacer(o.Name+"-", "", o.Name, "web").Replace(o.Spec.Template.Spec.String())
+		declared, encoded := s.deployment().
+			Spec.Template.Spec, strings.NewReplacer(o.Name+"-", "", o.Name, "web").Replace(o.Spec.Template.Spec.String())
 		s.require(encoded == declared.String(), "a trial pod is one that the Deployment declares")
 	case *appsv1.Deployment, *appsv1.StatefulSet:
 		if !maps.Equal(templateOf(old).Annotations, templateOf(o).Annotations) {
@@ -271,18 +308,29 @@ func (s *fixture) admit(old, object client.Object) error {
 		s.require(equality.Semantic.DeepEqual(before, after), "a workload gets only the annotation and the labels")
 	}
 	if s.export().Spec.Target == v1.TargetSecret && s.candidate != "" && object != nil {
-		s.require(!strings.Contains(fmt.Sprint(object, s.export().Status.Rollout), files{"mode": s.candidate}.digest()[8:16]), "nothing holds a plain digest of a Secret")
+		s.require(!strings.Contains(fmt.Sprint(object, s.export().Status.Rollout), files{"mode": s.candidate}.digest()[8:16]),
+			"nothing holds a plain digest of a Secret")
 	}
 	return nil
 }
 
 // reconcile reconciles all exports, and returns the time until the next.
 func (s *fixture) reconcile() time.Duration {
-	p := &reconciler{driver: &configsync.Driver{Client: s.cluster, Live: s.cluster, Events: s}, readers: &s.controller.readers}
+	p := &reconciler{
+		driver:  &configsync.Driver{Client: s.cluster, Live: s.cluster, Events: s},
+		readers: &s.controller.readers,
+	}
 	p.links = map[string]*storeLink{"web": {source: s}, secondName: {source: s.second}}
 	g := new(group)
 	for _, export := range all[*v1.ConfigExport](s.cluster) {
-		o := &observed{export: export.DeepCopy(), level: int64(s.level), digestKey: []byte("key"), now: s.now, mayRestart: true, period: 10 * time.Second}
+		o := &observed{
+			export:     export.DeepCopy(),
+			level:      int64(s.level),
+			digestKey:  []byte("key"),
+			now:        s.now,
+			mayRestart: true,
+			period:     10 * time.Second,
+		}
 		g.members = append(g.members, o)
 	}
 	_, wait, err := p.sync(s.t.Context(), g)
@@ -323,15 +371,19 @@ func (s *fixture) untilReady(part string) {
 }
 
 func (s *fixture) trials() []string {
-	return slices.DeleteFunc(slices.Collect(maps.Keys(s.objects)), func(key string) bool { return !onTrial(s.objects[key]) })
+	return slices.DeleteFunc(slices.Collect(maps.Keys(s.objects)), func(key string) bool {
+		return !onTrial(s.objects[key])
+	})
 }
 
-// settle waits for the rollout's end, and checks that all pods run the stable release, nothing remains, and nothing is written.
+// settle waits for the rollout's end, and checks that all pods run the stable release, nothing remains, and
+// nothing is written.
 func (s *fixture) settle() {
 	s.t.Helper()
 	s.until("the rollout's end", func() bool { return s.candidate == "" })
 	s.until("all pods to run the stable release", func() bool {
-		return slices.Equal(s.modes(), slices.Repeat([]string{s.stable}, replicas)) && !s.now.Before(s.downUntil) && strings.HasPrefix(s.ready(), "Synced") &&
+		return slices.Equal(s.modes(), slices.Repeat([]string{s.stable}, replicas)) &&
+			!s.now.Before(s.downUntil) && strings.HasPrefix(s.ready(), "Synced") &&
 			s.verdict.State == store.ReaderAccepted && s.verdict.ETag == s.stable
 	})
 	s.until("no trial or copy to remain", func() bool { return len(s.trials()) == 0 })
@@ -357,7 +409,8 @@ func TestAFailureOnTheStableContentIsNeverSynced(t *testing.T) {
 	s := newFixture(t, "Deployment", "")
 	s.setImage("broken")
 	s.untilReady("WorkloadFailing: Deployment web fails on the stable content: pod web-")
-	s.require(s.verdict.State == store.ReaderRejected && s.verdict.Facts.Stable == store.StableFailed, "the channel knows it")
+	s.require(s.verdict.State == store.ReaderRejected && s.verdict.Facts.Stable == store.StableFailed,
+		"the channel knows it")
 }
 
 func TestAPlainExportNamesARestartedWorkloadThatIsNotAvailable(t *testing.T) {
@@ -373,5 +426,6 @@ func TestEachPhaseHasAnEvent(t *testing.T) {
 	s := newFixture(t, "Deployment", "")
 	s.start("outside")
 	s.settle()
-	s.require(fmt.Sprint(s.events) == "[TrialStarted Updating Restarted Rejected ConfigWithdrawn Restarted]", fmt.Sprint("the events are ", s.events))
+	s.require(fmt.Sprint(s.events) == "[TrialStarted Updating Restarted Rejected ConfigWithdrawn Restarted]",
+		fmt.Sprint("the events are ", s.events))
 }

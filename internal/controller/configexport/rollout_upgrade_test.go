@@ -18,7 +18,8 @@ func (s *fixture) upgradeOperator() {
 		r := export.Status.Rollout
 		export.Status.Rollout = &v1.ExportRolloutStatus{
 			ID: r.ID, Release: r.Release, Digest: r.Digest, Phase: r.Phase, Failure: r.Failure, Reason: r.Reason,
-			FailsOnStable: r.FailsOnStable, Excused: r.Excused, Retries: r.Retries, SharedTime: r.SharedTime, Progress: r.Progress,
+			FailsOnStable: r.FailsOnStable, Excused: r.Excused, Retries: r.Retries,
+			SharedTime: r.SharedTime, Progress: r.Progress,
 		}
 	}
 }

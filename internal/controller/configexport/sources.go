@@ -19,12 +19,14 @@ func (o *observed) missingSource(r readResult) configsync.ConditionReason {
 		return o.missingFile(r)
 	}
 	if r.content.keys[0] == 0 || len(r.content.files) == 0 {
-		return configsync.Reasonf(v1.ReasonSourceEmpty, "Prefix %q has no keys to export. Write some, or correct spec.source.", source.Prefix)
+		return configsync.Reasonf(v1.ReasonSourceEmpty, "Prefix %q has no keys to export. Write some, or correct spec.source.",
+			source.Prefix)
 	}
 	_, empty := o.overlays(r.content)
 	for _, overlay := range empty {
 		if slices.Contains(o.export.Status.FilledOverlays, overlay) && !o.mayShrink(r) {
-			return configsync.Reasonf(v1.ReasonSourceEmpty, "Overlay %q was emptied. Restore its keys, or remove it from spec.source.overlays.", overlay)
+			return configsync.Reasonf(v1.ReasonSourceEmpty, "Overlay %q was emptied. Restore its keys, or remove it from spec.source.overlays.",
+				overlay)
 		}
 	}
 	return configsync.ConditionReason{}
@@ -94,7 +96,9 @@ func (o *observed) syncedCondition(c content) configsync.ConditionReason {
 		message += fmt.Sprintf(" The overlays %s have none of source.keys.", configsync.QuoteSome(empty))
 	}
 	absent := slices.DeleteFunc(slices.Clone(source.Keys), func(name string) bool {
-		return slices.ContainsFunc(layersOf(source), func(layer string) bool { return slices.Contains(c.sources, layer+name) })
+		return slices.ContainsFunc(layersOf(source), func(layer string) bool {
+			return slices.Contains(c.sources, layer+name)
+		})
 	})
 	if len(absent) > 0 {
 		message += fmt.Sprintf(" No layer has the keys %s.", configsync.QuoteSome(absent))

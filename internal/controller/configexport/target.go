@@ -26,8 +26,10 @@ type target struct {
 }
 
 var targets = map[v1.ExportTarget]target{
-	v1.TargetConfigMap: {v1.TargetConfigMap, v1.TargetSecret, v1.ReasonConfigMapTaken, v1.ReasonConfigMapRefused, func() client.Object { return new(corev1.ConfigMap) }},
-	v1.TargetSecret:    {v1.TargetSecret, v1.TargetConfigMap, v1.ReasonSecretTaken, v1.ReasonSecretRefused, func() client.Object { return new(corev1.Secret) }},
+	v1.TargetConfigMap: {v1.TargetConfigMap, v1.TargetSecret, v1.ReasonConfigMapTaken,
+		v1.ReasonConfigMapRefused, func() client.Object { return new(corev1.ConfigMap) }},
+	v1.TargetSecret: {v1.TargetSecret, v1.TargetConfigMap, v1.ReasonSecretTaken,
+		v1.ReasonSecretRefused, func() client.Object { return new(corev1.Secret) }},
 }
 
 func (o *observed) target() target { return targets[cmp.Or(o.export.Spec.Target, v1.TargetConfigMap)] }
@@ -73,7 +75,8 @@ func isDigest(text string) bool {
 
 // isCurrent reports whether the object has the content and the operator's metadata.
 func (o *observed) isCurrent(f files, digest string) bool {
-	if o.object == nil || o.objectDiffers(f) || o.mustRetain(o.object) || o.object.GetLabels()[v1.LabelExport] != o.export.Name {
+	if o.object == nil || o.objectDiffers(f) || o.mustRetain(o.object) ||
+		o.object.GetLabels()[v1.LabelExport] != o.export.Name {
 		return false
 	}
 	return !o.toSecret() || o.object.GetAnnotations()[v1.AnnotationDigest] == digest

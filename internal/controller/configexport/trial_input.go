@@ -15,7 +15,12 @@ import (
 // The group must have an active member.
 func (g *group) trialSetup() *trial.Input {
 	active := g.active()
-	in := &trial.Input{Workloads: g.workloads, Namespace: active[0].export.Namespace, Level: int(active[0].level), Now: active[0].now}
+	in := &trial.Input{
+		Workloads: g.workloads,
+		Namespace: active[0].export.Namespace,
+		Level:     int(active[0].level),
+		Now:       active[0].now,
+	}
 	for _, o := range active {
 		spec := o.export.Spec.Rollout
 		in.Members = append(in.Members, trial.Member{
@@ -81,7 +86,8 @@ func (o *observed) describeContent(m *trial.Member, offered bool) {
 	case condition.Reason == "":
 		m.Candidate = o.digest(o.rollout.candidate.content.files)
 		m.Keys = slices.Collect(maps.Keys(o.rollout.candidate.content.files))
-	case m.Stable == "" && !m.Document.Candidate: // It has no content in either release, which isn't the candidate's fault.
+		// It has no content in either release, which isn't the candidate's fault.
+	case m.Stable == "" && !m.Document.Candidate:
 	default:
 		m.Invalid = strings.TrimSuffix(condition.Message, ".")
 	}

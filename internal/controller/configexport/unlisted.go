@@ -50,7 +50,8 @@ func (p *reconciler) warnOfUnlistedUsers(ctx context.Context, g *group, next []d
 		if len(names) > 0 {
 			p.driver.Record(o.export, nil, corev1.EventTypeWarning, configsync.Reasonf("UnlistedUsers",
 				"The workloads %s use %s %s, but aren't in spec.restart, so they get this change untried. "+
-					"Add them there, except CronJobs, which you must check yourself.", configsync.QuoteSome(names), o.target().kind, o.export.Name))
+					"Add them there, except CronJobs, which you must check yourself.",
+				configsync.QuoteSome(names), o.target().kind, o.export.Name))
 		}
 	}
 }
@@ -71,7 +72,9 @@ func (p *reconciler) listUsers(ctx context.Context, namespace string) (users []o
 		}
 		return nil
 	}
-	for _, list := range []client.ObjectList{new(appsv1.DeploymentList), new(appsv1.StatefulSetList), new(appsv1.DaemonSetList), new(batchv1.CronJobList)} {
+	for _, list := range []client.ObjectList{
+		new(appsv1.DeploymentList), new(appsv1.StatefulSetList), new(appsv1.DaemonSetList), new(batchv1.CronJobList),
+	} {
 		err := p.driver.Live.List(ctx, list, client.InNamespace(namespace), client.Limit(maxSearched))
 		if err == nil {
 			err = meta.EachListItem(list, add)

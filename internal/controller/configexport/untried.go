@@ -33,7 +33,8 @@ const unknownDigest = "unknown"
 // sourceHash identifies the fields of the spec that choose the content. It must be the same in every version.
 func (o *observed) sourceHash() string {
 	spec := &o.export.Spec
-	encoded, _ := json.Marshal([]any{spec.Cluster, spec.Source, o.target().kind, spec.Format, spec.FileName, spec.Names}) // They came from JSON.
+	// They came from JSON.
+	encoded, _ := json.Marshal([]any{spec.Cluster, spec.Source, o.target().kind, spec.Format, spec.FileName, spec.Names})
 	return fmt.Sprintf("%.8x", sha256.Sum256(encoded))
 }
 
@@ -197,7 +198,8 @@ func (o *observed) leavesPodsAlone(hold holdKind) bool {
 	case holdContent:
 		return !o.podsMayRunCandidate() && len(status.PendingRestarts) == 0
 	case holdRestarts:
-		return !o.podsMayRunCandidate() || status.RestartedTime == nil || status.RestartedTime.Before(status.Rollout.SharedTime)
+		return !o.podsMayRunCandidate() || status.RestartedTime == nil ||
+			status.RestartedTime.Before(status.Rollout.SharedTime)
 	}
 	return false
 }

@@ -79,7 +79,9 @@ func (s *fixture) awaitStable() {
 	s.run(tick)
 	s.settle()
 	s.until("all holds to end", func() bool {
-		return !slices.ContainsFunc(all[*v1.ConfigExport](s.cluster), func(e *v1.ConfigExport) bool { return e.Status.Untried != nil })
+		return !slices.ContainsFunc(all[*v1.ConfigExport](s.cluster), func(e *v1.ConfigExport) bool {
+			return e.Status.Untried != nil
+		})
 	})
 	for key, object := range s.objects {
 		s.require(!strings.Contains(key, "-previous-") || len(filesOf(object)) == 0, key+" is empty")
@@ -97,7 +99,8 @@ func (c change) simulateUntried(s *fixture, bring func(*fixture, string), killAt
 	seen := map[types.UID]bool{}
 	s.until("the attempt's end", func() bool {
 		s.require(s.ran(c.mode, seen) <= c.reached, "the content reached too many pods")
-		s.require(s.verdict.State != store.ReaderRejected || s.verdict.Facts.Stable == store.StableFailed, "the channel hears of no rejected candidate")
+		s.require(s.verdict.State != store.ReaderRejected || s.verdict.Facts.Stable == store.StableFailed,
+			"the channel hears of no rejected candidate")
 		return strings.HasPrefix(s.ready(), "Synced") || strings.HasPrefix(s.ready(), "ContentRejected")
 	})
 	if c.result == "completed" {
@@ -106,14 +109,18 @@ func (c change) simulateUntried(s *fixture, bring func(*fixture, string), killAt
 		s.require(s.restarts == 1, fmt.Sprint("the content restarts the workload once, not ", s.restarts))
 		return
 	}
-	s.require(strings.HasPrefix(s.ready(), "ContentRejected") && strings.Contains(s.ready(), c.message), "Ready says "+c.message)
-	s.require(strings.Contains(s.ready(), "it has the failed content") != hadObject, "Ready warns if there was no old content to keep")
+	s.require(strings.HasPrefix(s.ready(), "ContentRejected") && strings.Contains(s.ready(), c.message),
+		"Ready says "+c.message)
+	s.require(strings.Contains(s.ready(), "it has the failed content") != hadObject,
+		"Ready warns if there was no old content to keep")
 	s.until("the old content", func() bool { return s.runsOnly("good") })
 	s.require(!hadObject || s.shared() == "good", "the object has what it had")
 	s.require(c.reached > 0 || s.restarts == 0, "a failed trial restarts nothing")
 }
 
-var untriedWays = map[string]func(*fixture, string){"edit": (*fixture).edit, "adopt": (*fixture).adopt, "replace": (*fixture).replace}
+var untriedWays = map[string]func(*fixture, string){
+	"edit": (*fixture).edit, "adopt": (*fixture).adopt, "replace": (*fixture).replace,
+}
 
 // eachUntriedChange runs a test for each change, and each way in which it can come without a rollout.
 func eachUntriedChange(t *testing.T, test func(*testing.T, change, func(*fixture, string))) {
@@ -136,7 +143,9 @@ func TestOwnTrialOutcomes(t *testing.T) {
 	for way, bring := range untriedWays {
 		for _, name := range []string{"good", "crash"} {
 			c := changes[name]
-			t.Run(way+"/"+name, func(t *testing.T) { c.simulateUntried(newFixture(t, c.kind, c.target, withSecondExport), bring, 0, 0) })
+			t.Run(way+"/"+name, func(t *testing.T) {
+				c.simulateUntried(newFixture(t, c.kind, c.target, withSecondExport), bring, 0, 0)
+			})
 		}
 	}
 }
@@ -167,7 +176,8 @@ var afterAnEdit = map[string]func(*fixture){
 		rejectedEdit(s, "crash")
 		s.edit("good")
 		s.awaitStable()
-		s.require(s.restarts == 0 && !strings.Contains(s.ready(), "rejected") && len(all[*corev1.Pod](s.cluster)) == replicas, "nothing remains")
+		s.require(s.restarts == 0 && !strings.Contains(s.ready(), "rejected") && len(all[*corev1.Pod](s.cluster)) == replicas,
+			"nothing remains")
 	},
 	"so does a revert of the keys": func(s *fixture) {
 		rejectedEdit(s, "crash")
@@ -238,7 +248,8 @@ var afterAnEdit = map[string]func(*fixture){
 		s.require(s.count("TrialStarted") == 4 && !strings.Contains(s.ready(), "next try"), "there are three retries")
 		s.revoked = "good"
 		s.run(90 * time.Second)
-		s.require(slices.Equal(s.modes()[:replicas], []string{"better", "better", "better"}), "all pods work again within 90 s")
+		s.require(slices.Equal(s.modes()[:replicas], []string{"better", "better", "better"}),
+			"all pods work again within 90 s")
 	},
 	"evidence gets a retry only with another template": func(s *fixture) {
 		rejectedEdit(s, "late")

@@ -58,12 +58,18 @@ func (o *observed) lastWrite(keys []string) (revision uint64) {
 }
 
 // isInRelease reports whether a release exists, and has the ConfigSet's content under the prefixes.
-func (o *observed) isInRelease(ctx context.Context, s *configsync.Store, release string, prefixes []string) (bool, error) {
+func (o *observed) isInRelease(
+	ctx context.Context, s *configsync.Store, release string, prefixes []string,
+) (bool, error) {
 	if release == "" {
 		return false, nil
 	}
 	for _, prefix := range prefixes {
-		for _, err := range s.Diff(ctx, s.Namespace, store.DiffOptions{Prefix: prefix, FromRelease: release, To: o.revision}) {
+		for _, err := range s.Diff(ctx, s.Namespace, store.DiffOptions{
+			Prefix:      prefix,
+			FromRelease: release,
+			To:          o.revision,
+		}) {
 			if errors.Is(err, store.CodeNoRelease) || configsync.IsOutsideRelease(err) {
 				return false, nil
 			}

@@ -52,9 +52,11 @@ func deliveryCondition(set *v1.ConfigSet, ready configsync.ConditionReason, d de
 		// Ready's message may hold a network error, which differs in each reconcile.
 		return configsync.Reasonf(v1.ReasonDelivering, "The keys aren't synced with the store: %s.", ready.Reason)
 	case d.err != nil:
-		return configsync.Reasonf(v1.ReasonDelivering, "The operator can't compare the keys with the releases of ConfigChannel %s: %v", name, d.err)
+		return configsync.Reasonf(v1.ReasonDelivering, "The operator can't compare the keys with the releases of ConfigChannel %s: %v",
+			name, d.err)
 	case d.channel == nil:
-		return configsync.Reasonf(v1.ReasonChannelMissing, "ConfigChannel %s doesn't exist. Create it, or correct spec.waitFor.", name)
+		return configsync.Reasonf(v1.ReasonChannelMissing, "ConfigChannel %s doesn't exist. Create it, or correct spec.waitFor.",
+			name)
 	case d.missesLayers:
 		return configsync.Reasonf(v1.ReasonChannelMismatch, "ConfigChannel %s rolls out only the layers %q, where this ConfigSet has no key. "+
 			"Name another in spec.waitFor.", name, d.channel.Spec.Layers)
@@ -62,9 +64,11 @@ func deliveryCondition(set *v1.ConfigSet, ready configsync.ConditionReason, d de
 		return configsync.Reasonf(v1.ReasonChannelMismatch, "ConfigChannel %s doesn't roll out prefix %q of this cluster and store namespace. "+
 			"Name one that does in spec.waitFor.", name, set.Spec.Prefix)
 	case !d.seen:
-		return configsync.Reasonf(v1.ReasonDelivering, "ConfigChannel %s hasn't seen the keys yet. If that lasts, read its condition Ready.", name)
+		return configsync.Reasonf(v1.ReasonDelivering, "ConfigChannel %s hasn't seen the keys yet. If that lasts, read its condition Ready.",
+			name)
 	case d.inStable && !d.otherKeysAreRollingOut():
-		return cmp.Or(d.exportBlocker(), configsync.Reasonf(v1.ReasonDelivered, "The stable release of ConfigChannel %s has the keys.", name))
+		return cmp.Or(d.exportBlocker(),
+			configsync.Reasonf(v1.ReasonDelivered, "The stable release of ConfigChannel %s has the keys.", name))
 	case d.inCandidate && isFinalWithdrawal(&d.channel.Status):
 		return configsync.Reasonf(v1.ReasonKeysWithdrawn, "The change was withdrawn. %s", d.withdrawalMessage())
 	case d.inCandidate && awaitsFirstRetry(&d.channel.Status):
@@ -75,7 +79,8 @@ func deliveryCondition(set *v1.ConfigSet, ready configsync.ConditionReason, d de
 
 // withdrawalMessage describes the channel's withdrawal, beginning with the failed pod.
 func (d delivery) withdrawalMessage() string {
-	return strings.TrimSpace(fmt.Sprintf("%s ConfigChannel %s: %s", d.failedPodMessage(), d.channel.Name, readyMessage(d.channel)))
+	return strings.TrimSpace(fmt.Sprintf("%s ConfigChannel %s: %s",
+		d.failedPodMessage(), d.channel.Name, readyMessage(d.channel)))
 }
 
 // otherKeysAreRollingOut reports whether readers still get other content, as just after a revert.
@@ -160,7 +165,13 @@ func setDeliveryConditions(set *v1.ConfigSet, condition configsync.ConditionReas
 }
 
 func setCondition(set *v1.ConfigSet, name string, isTrue bool, reason configsync.ConditionReason) {
-	condition := metav1.Condition{Type: name, Status: metav1.ConditionFalse, Reason: reason.Reason, Message: reason.Message, ObservedGeneration: set.Generation}
+	condition := metav1.Condition{
+		Type:               name,
+		Status:             metav1.ConditionFalse,
+		Reason:             reason.Reason,
+		Message:            reason.Message,
+		ObservedGeneration: set.Generation,
+	}
 	if isTrue {
 		condition.Status = metav1.ConditionTrue
 	}

@@ -32,7 +32,9 @@ func TestDeliveryConditionFollowsChannel(t *testing.T) {
 		{"undone", "undone", "KeysWithdrawn", func(*delivery) {}},
 		{"a fix after a withdrawal", "withdrawn", "Delivering", func(d *delivery) { d.inCandidate = false }},
 		{"a fix by another ConfigSet", "withdrawn", "Delivering", func(d *delivery) { d.channel.Status.Digest = "newer" }},
-		{"a revert after a withdrawal", "withdrawn", "Delivered", func(d *delivery) { d.inStable, d.inCandidate = true, false }},
+		{"a revert after a withdrawal", "withdrawn", "Delivered", func(d *delivery) {
+			d.inStable, d.inCandidate = true, false
+		}},
 		{"a revert during a rollout", "running", "Delivering", func(d *delivery) { d.inStable, d.inCandidate = true, false }},
 		{"another ConfigSet's rollout", "running", "Delivered", func(d *delivery) { d.inStable = true }},
 		{"another ConfigSet's withdrawal", "withdrawn", "Delivered", func(d *delivery) { d.inStable = true }},
@@ -50,7 +52,12 @@ func TestDeliveryConditionFollowsChannel(t *testing.T) {
 			t.Errorf("%s: got %s (%s), want %s", c.name, got.Reason, got.Message, c.want)
 		}
 	}
-	for ready, want := range map[string]string{"SchemaViolation": "KeysRefused", "ConfigMapMissing": "Delivering", "StoreUnavailable": "Delivering", "Replaced": ""} {
+	for ready, want := range map[string]string{
+		"SchemaViolation":  "KeysRefused",
+		"ConfigMapMissing": "Delivering",
+		"StoreUnavailable": "Delivering",
+		"Replaced":         "",
+	} {
 		if got := deliveryCondition(set, configsync.ConditionReason{Reason: ready}, delivery{}); got.Reason != want {
 			t.Errorf("Ready is %s: got %q, want %q", ready, got.Reason, want)
 		}
@@ -114,7 +121,9 @@ func TestAWithdrawalNamesTheFailedPod(t *testing.T) {
 		export.Status.Rollout = &v1.ExportRolloutStatus{Release: c.release, Failure: c.failure}
 		export.Status.Conditions = []metav1.Condition{{Type: v1.ConditionReady, Message: c.failure + "."}}
 		d := delivery{channel: channel, seen: true, inCandidate: true, exports: []v1.ConfigExport{{}, export}}
-		for opening, nextRetry := range map[string]*metav1.Time{"The change was withdrawn. ": nil, "The verdict waits for the first retry. ": {}} {
+		for opening, nextRetry := range map[string]*metav1.Time{
+			"The change was withdrawn. ": nil, "The verdict waits for the first retry. ": {},
+		} {
 			channel.Status.Rollout.NextRetryTime = nextRetry
 			got := deliveryCondition(set, configsync.ConditionReason{Reason: v1.ReasonSynced}, d).Message
 			if got != opening+c.want+"ConfigChannel live: It has no status yet." {

@@ -53,19 +53,24 @@ func (o *observed) readSources(ctx context.Context, live client.Reader) {
 	o.declare(all)
 }
 
-func readConfigMap(ctx context.Context, live client.Reader, namespace string, source v1.DataSource) (exchange.ConfigData, configsync.ConditionReason) {
+func readConfigMap(ctx context.Context, live client.Reader, namespace string, source v1.DataSource) (
+	exchange.ConfigData, configsync.ConditionReason,
+) {
 	name, configMap := source.ConfigMapName, new(corev1.ConfigMap)
 	var failure configsync.ConditionReason
 	switch err := live.Get(ctx, client.ObjectKey{Namespace: namespace, Name: name}, configMap); {
 	case apierrors.IsNotFound(err) && source.Optional:
 	case apierrors.IsNotFound(err):
-		failure = configsync.Reasonf(v1.ReasonConfigMapMissing, "ConfigMap %s doesn't exist, so no key changes. Create it, or correct spec.dataFrom. "+
-			"If kustomize generates it, add Conclave's kustomize component, which appends the hash.", name)
+		failure = configsync.Reasonf(v1.ReasonConfigMapMissing,
+			"ConfigMap %s doesn't exist, so no key changes. Create it, or correct spec.dataFrom. "+
+				"If kustomize generates it, add Conclave's kustomize component, which appends the hash.", name)
 	case err != nil:
-		failure = configsync.Reasonf(v1.ReasonConfigMapMissing, "The operator can't read ConfigMap %s, so no key changes: %v", name, err)
+		failure = configsync.Reasonf(v1.ReasonConfigMapMissing, "The operator can't read ConfigMap %s, so no key changes: %v",
+			name, err)
 	case configMap.Labels[v1.LabelExport] != "":
 		failure = configsync.Reasonf(v1.ReasonDataInvalid, "A ConfigExport writes ConfigMap %s, which could feed the keys back in a loop. "+
 			"Name another ConfigMap in spec.dataFrom.", name)
 	}
-	return exchange.ConfigData{Origin: "ConfigMap " + name, Prefix: source.Prefix, Data: configMap.Data, BinaryData: configMap.BinaryData}, failure
+	return exchange.ConfigData{Origin: "ConfigMap " + name, Prefix: source.Prefix,
+		Data: configMap.Data, BinaryData: configMap.BinaryData}, failure
 }

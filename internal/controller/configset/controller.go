@@ -74,7 +74,9 @@ func (c *controller) reconcile(ctx context.Context, d *configsync.Driver, key cl
 	next := decide(o)
 	reason, err := act(ctx, d, s, o, next)
 	if err == nil && mayClaim && next.ownedClusterID != "" {
-		err = awaitCache(ctx, d.Cache, set, func(cached *v1.ConfigSet) bool { return cached.Status.ClusterID == next.ownedClusterID })
+		err = awaitCache(ctx, d.Cache, set, func(cached *v1.ConfigSet) bool {
+			return cached.Status.ClusterID == next.ownedClusterID
+		})
 		if set.Spec.Replaces != "" && reason == v1.ReasonSyncing {
 			d.Enqueue(client.ObjectKey{Namespace: set.Namespace, Name: set.Spec.Replaces}, 0)
 		}
@@ -101,7 +103,8 @@ func (o *observed) findNextOwners(ctx context.Context, d *configsync.Driver) err
 	if o.set.DeletionTimestamp == nil {
 		return nil
 	}
-	if err := awaitCache(ctx, d.Cache, o.set, func(cached *v1.ConfigSet) bool { return cached.DeletionTimestamp != nil }); err != nil {
+	if err := awaitCache(ctx, d.Cache, o.set,
+		func(cached *v1.ConfigSet) bool { return cached.DeletionTimestamp != nil }); err != nil {
 		return err
 	}
 	if err := o.listOthers(ctx, d.Cache); err != nil {
@@ -152,7 +155,8 @@ func wakeWaiting(ctx context.Context, d *configsync.Driver, gone client.ObjectKe
 // ConfigSet with only the read permission could own a prefix by declaring its current values.
 func (o *observed) checkAccess(ctx context.Context, s *configsync.Store) error {
 	prefix := o.set.Spec.Prefix
-	permission, err := s.CanI(ctx, access.Need{Right: access.Write, Namespace: s.Namespace, Name: prefix, Prefix: true}, store.CanIOptions{})
+	permission, err := s.CanI(ctx, access.Need{Right: access.Write, Namespace: s.Namespace, Name: prefix, Prefix: true},
+		store.CanIOptions{})
 	if err != nil {
 		return err
 	}
@@ -170,7 +174,11 @@ func (o *observed) read(ctx context.Context, s *configsync.Store) error {
 		return err
 	}
 	var readMeta store.Standing
-	for entry, err := range s.Entries(ctx, s.Namespace, store.ListOptions{Prefix: prefix, Values: true, ReadOptions: store.ReadOptions{Standing: &readMeta}}) {
+	for entry, err := range s.Entries(ctx, s.Namespace, store.ListOptions{
+		Prefix:      prefix,
+		Values:      true,
+		ReadOptions: store.ReadOptions{Standing: &readMeta},
+	}) {
 		if err != nil {
 			return err
 		}
@@ -202,7 +210,8 @@ func act(ctx context.Context, d *configsync.Driver, s *configsync.Store, o *obse
 			recordWrite(d, o, next.txn, result.Revision)
 		}
 	}
-	if err := setFinalizer(ctx, d.Client, set, next.finalizer); err != nil || (set.DeletionTimestamp != nil && !next.finalizer) {
+	if err := setFinalizer(ctx, d.Client, set, next.finalizer); err != nil ||
+		(set.DeletionTimestamp != nil && !next.finalizer) {
 		return "", err
 	}
 	after := set.DeepCopy()
@@ -259,7 +268,8 @@ func recordWrite(d *configsync.Driver, o *observed, txn store.Txn, revision uint
 	if o.applied(&o.set.Status) {
 		eventType, reason = corev1.EventTypeWarning, "DriftCorrected"
 	}
-	d.Record(o.set, nil, eventType, configsync.Reasonf(reason, "Revision %d changed %s.", revision, configsync.QuoteSome(keys)))
+	d.Record(o.set, nil, eventType,
+		configsync.Reasonf(reason, "Revision %d changed %s.", revision, configsync.QuoteSome(keys)))
 }
 
 func setFinalizer(ctx context.Context, c client.Client, set *v1.ConfigSet, wanted bool) error {
@@ -274,7 +284,9 @@ func setFinalizer(ctx context.Context, c client.Client, set *v1.ConfigSet, wante
 }
 
 // awaitCache waits until the cached ConfigSet meets a condition, or is gone.
-func awaitCache(ctx context.Context, cache client.Reader, set *v1.ConfigSet, met func(cached *v1.ConfigSet) bool) error {
+func awaitCache(
+	ctx context.Context, cache client.Reader, set *v1.ConfigSet, met func(cached *v1.ConfigSet) bool,
+) error {
 	return wait.PollUntilContextCancel(ctx, 2*time.Millisecond, true, func(ctx context.Context) (bool, error) {
 		cached := new(v1.ConfigSet)
 		err := cache.Get(ctx, client.ObjectKeyFromObject(set), cached)

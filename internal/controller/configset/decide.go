@@ -53,7 +53,12 @@ type observed struct {
 }
 
 func newObserved(set *v1.ConfigSet) *observed {
-	o := &observed{set: set, declared: map[string]store.Operation{}, revisions: map[string]uint64{}, equal: map[string]bool{}}
+	o := &observed{
+		set:       set,
+		declared:  map[string]store.Operation{},
+		revisions: map[string]uint64{},
+		equal:     map[string]bool{},
+	}
 	if set.DeletionTimestamp == nil && !hasSources(set) {
 		o.declare(nil)
 	}
@@ -63,7 +68,11 @@ func newObserved(set *v1.ConfigSet) *observed {
 // declare records the keys of the spec and of its sources.
 func (o *observed) declare(sources []exchange.ConfigData) {
 	spec := &o.set.Spec
-	items, err := exchange.MergeConfigData(append([]exchange.ConfigData{{Origin: "the spec", Data: spec.Data, BinaryData: spec.BinaryData}}, sources...), spec.MediaTypes)
+	items, err := exchange.MergeConfigData(append([]exchange.ConfigData{{
+		Origin:     "the spec",
+		Data:       spec.Data,
+		BinaryData: spec.BinaryData,
+	}}, sources...), spec.MediaTypes)
 	if err != nil {
 		o.dataFailure = configsync.Reasonf(v1.ReasonDataInvalid, "%v.", err)
 		return
@@ -107,7 +116,8 @@ func (o *observed) declaredBytes() (size int) {
 // doesn't parse. The store accepts them unless a schema applies.
 func (o *observed) invalidJSON() (keys []string) {
 	for key, put := range o.declared {
-		if put.Type == "application/json" && utf8.Valid(put.Value) && !json.Valid(bytes.TrimPrefix(put.Value, []byte("\ufeff"))) {
+		if put.Type == "application/json" && utf8.Valid(put.Value) &&
+			!json.Valid(bytes.TrimPrefix(put.Value, []byte("\ufeff"))) {
 			keys = append(keys, key)
 		}
 	}
@@ -128,13 +138,15 @@ type decision struct {
 func decide(o *observed) decision {
 	set := o.set
 	d := decideKeys(o)
-	d.finalizer = set.Spec.Retention.WhenDeleted == v1.RetentionDelete && d.ownedClusterID != "" && d.ready.Reason != v1.ReasonReplaced
+	d.finalizer = set.Spec.Retention.WhenDeleted == v1.RetentionDelete &&
+		d.ownedClusterID != "" && d.ready.Reason != v1.ReasonReplaced
 	if set.DeletionTimestamp == nil {
 		return d
 	}
 	// A deleted ConfigSet declares no keys, so d.txn deletes the stored keys. Drop the transaction and the
 	// finalizer if the keys should stay, aren't its own, or have no cluster any more.
-	if !d.finalizer || d.ownedClusterID != set.Status.ClusterID || set.Spec.ReconcilePolicy == v1.ReconcilePaused || d.ready.Reason == v1.ReasonClusterMissing {
+	if !d.finalizer || d.ownedClusterID != set.Status.ClusterID || set.Spec.ReconcilePolicy == v1.ReconcilePaused ||
+		d.ready.Reason == v1.ReasonClusterMissing {
 		return decision{ready: d.ready}
 	}
 	d.finalizer = d.ready.Reason != v1.ReasonSynced
@@ -183,7 +195,8 @@ func decideKeys(o *observed) decision {
 		d.ready = configsync.Reasonf(v1.ReasonSyncing, "Deleting undeclared keys in several steps.")
 	default:
 		d.txn = o.syncTxn(append(slices.Sorted(maps.Keys(o.declared)), o.undeclared...))
-		d.ready = configsync.Reasonf(v1.ReasonSynced, "Prefix %q of store namespace %s matches the spec.", prefix, storeNamespace(set))
+		d.ready = configsync.Reasonf(v1.ReasonSynced, "Prefix %q of store namespace %s matches the spec.",
+			prefix, storeNamespace(set))
 		if keys := o.invalidJSON(); len(keys) > 0 {
 			d.ready = configsync.Reasonf(v1.ReasonSynced, "%s The keys %s hold invalid JSON, so exports that parse them may fail. "+
 				"Format Files without overlays copies them as they are, and source.keys accepts comments. Otherwise correct them, or set spec.mediaTypes.",
@@ -236,7 +249,8 @@ func (o *observed) otherOwner() (owner *v1.ConfigSet) {
 }
 
 func overlap(a, b *v1.ConfigSet) bool {
-	return configsync.ClusterKey(a, a.Spec.Cluster) == configsync.ClusterKey(b, b.Spec.Cluster) && storeNamespace(a) == storeNamespace(b) &&
+	return configsync.ClusterKey(a, a.Spec.Cluster) == configsync.ClusterKey(b, b.Spec.Cluster) &&
+		storeNamespace(a) == storeNamespace(b) &&
 		(strings.HasPrefix(a.Spec.Prefix, b.Spec.Prefix) || strings.HasPrefix(b.Spec.Prefix, a.Spec.Prefix))
 }
 

@@ -17,7 +17,8 @@ import (
 // unreadReasons are the Ready reasons of an export that hasn't read its channel's stable release.
 var unreadReasons = []string{v1.ReasonSourceEmpty, v1.ReasonStoreRefused, v1.ReasonStoreUnavailable}
 
-// listExports returns the namespace's exports that try the ConfigSet's keys on pods, sorted by name. They are read-only.
+// listExports returns the namespace's exports that try the ConfigSet's keys on pods, sorted by name. They
+// are read-only.
 func (o *observed) listExports(ctx context.Context, cache client.Reader) ([]v1.ConfigExport, error) {
 	var all v1.ConfigExportList
 	if err := cache.List(ctx, &all, client.InNamespace(o.set.Namespace), client.UnsafeDisableDeepCopy); err != nil {
@@ -35,7 +36,8 @@ func (o *observed) listExports(ctx context.Context, cache client.Reader) ([]v1.C
 func (o *observed) isTriedBy(export *v1.ConfigExport) bool {
 	spec := &export.Spec
 	isActive := spec.Rollout != nil && spec.ReconcilePolicy != v1.ReconcilePaused && export.DeletionTimestamp == nil
-	if !isActive || spec.Source.Channel != o.set.Spec.WaitFor || !sharesStore(o.set, export, spec.Cluster, spec.Source.Namespace) {
+	if !isActive || spec.Source.Channel != o.set.Spec.WaitFor ||
+		!sharesStore(o.set, export, spec.Cluster, spec.Source.Namespace) {
 		return false
 	}
 	// An empty or missing ConfigMap declares no key.

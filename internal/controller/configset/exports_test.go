@@ -45,7 +45,9 @@ func TestDeliveryConditionWaitsForExports(t *testing.T) {
 
 func TestDeliveryConditionSelectsExports(t *testing.T) {
 	type spec = v1.ConfigExportSpec
-	o := newObserved(&v1.ConfigSet{Spec: v1.ConfigSetSpec{Prefix: "app/", WaitFor: "live", Data: map[string]string{"web/a": "1"}}})
+	o := newObserved(&v1.ConfigSet{
+		Spec: v1.ConfigSetSpec{Prefix: "app/", WaitFor: "live", Data: map[string]string{"web/a": "1"}},
+	})
 	for name, c := range map[string]struct {
 		change func(*spec)
 		counts bool
@@ -58,7 +60,9 @@ func TestDeliveryConditionSelectsExports(t *testing.T) {
 		"no rollout":           {func(s *spec) { s.Rollout = nil }, false},
 		"paused":               {func(s *spec) { s.ReconcilePolicy = v1.ReconcilePaused }, false},
 	} {
-		export := &v1.ConfigExport{Spec: spec{Source: v1.ExportSource{Prefix: "app/web/", Channel: "live"}, Rollout: new(v1.ExportRollout)}}
+		export := &v1.ConfigExport{
+			Spec: spec{Source: v1.ExportSource{Prefix: "app/web/", Channel: "live"}, Rollout: new(v1.ExportRollout)},
+		}
 		c.change(&export.Spec)
 		if o.isTriedBy(export) != c.counts {
 			t.Errorf("%s: want %t", name, c.counts)

@@ -107,15 +107,18 @@ func (w *world) reconcile(i int, failure string, race bool) decision {
 
 func (w *world) apply(set *v1.ConfigSet, operation store.Operation) {
 	name, inside := strings.CutPrefix(operation.Key, set.Spec.Prefix)
-	w.require(inside && set.Status.ClusterID != "" && set.Spec.ReconcilePolicy != v1.ReconcilePaused, "only a managed owner writes, in its prefix")
+	w.require(inside && set.Status.ClusterID != "" && set.Spec.ReconcilePolicy != v1.ReconcilePaused,
+		"only a managed owner writes, in its prefix")
 	for _, other := range &w.sets {
-		w.require(other.UID == set.UID || other.Status.ClusterID == "" || !strings.HasPrefix(operation.Key, other.Spec.Prefix), "a key has one owner")
+		w.require(other.UID == set.UID || other.Status.ClusterID == "" ||
+			!strings.HasPrefix(operation.Key, other.Spec.Prefix), "a key has one owner")
 	}
 	if operation.Op == store.OpPut {
 		w.put(operation.Key, string(operation.Value), operation.Type)
 		return
 	}
-	w.require(set.Spec.Data[name] == "" || (set.DeletionTimestamp != nil && set.Spec.Retention.WhenDeleted == v1.RetentionDelete), "declared keys stay")
+	w.require(set.Spec.Data[name] == "" ||
+		(set.DeletionTimestamp != nil && set.Spec.Retention.WhenDeleted == v1.RetentionDelete), "declared keys stay")
 	delete(w.keys, operation.Key)
 	w.deletes++
 }
@@ -130,7 +133,9 @@ func (w *world) disturb() {
 	case 3, 4:
 		set.Spec.Data = map[string]string{w.digit(): w.digit(), w.digit(): w.digit()}
 	case 5:
-		set.Spec.ReconcilePolicy = []v1.ReconcilePolicy{v1.ReconcileManaged, v1.ReconcileManaged, v1.ReconcilePaused}[w.IntN(3)]
+		set.Spec.ReconcilePolicy = []v1.ReconcilePolicy{
+			v1.ReconcileManaged, v1.ReconcileManaged, v1.ReconcilePaused,
+		}[w.IntN(3)]
 	case 6:
 		set.Status = v1.ConfigSetStatus{}
 	case 7:

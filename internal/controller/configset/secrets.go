@@ -18,7 +18,9 @@ import (
 )
 
 // readSecrets returns the values of spec.secretData, and adds the Secrets to digest.
-func readSecrets(ctx context.Context, live client.Reader, set *v1.ConfigSet, digest exchange.SourceDigest) (map[string][]byte, configsync.ConditionReason) {
+func readSecrets(ctx context.Context, live client.Reader, set *v1.ConfigSet, digest exchange.SourceDigest) (
+	map[string][]byte, configsync.ConditionReason,
+) {
 	values, secrets := map[string][]byte{}, map[string]*corev1.Secret{}
 	for _, key := range slices.Sorted(maps.Keys(set.Spec.SecretData)) {
 		entry := set.Spec.SecretData[key]
@@ -34,7 +36,9 @@ func readSecrets(ctx context.Context, live client.Reader, set *v1.ConfigSet, dig
 		}
 		value, ok := secret.Data[entry.Key]
 		if !ok {
-			return nil, configsync.Reasonf(v1.ReasonSecretMissing, "Secret %s has no entry %q, so no key changes. Add it, or correct spec.secretData.", entry.Name, entry.Key)
+			return nil, configsync.Reasonf(v1.ReasonSecretMissing,
+				"Secret %s has no entry %q, so no key changes. Add it, or correct spec.secretData.",
+				entry.Name, entry.Key)
 		}
 		values[key] = value
 	}
@@ -43,17 +47,23 @@ func readSecrets(ctx context.Context, live client.Reader, set *v1.ConfigSet, dig
 
 // readSecret reads a Secret, and treats it as missing if it lacks v1.LabelImport. Otherwise a ConfigSet could
 // copy an admin token, or learn which Secrets exist.
-func readSecret(ctx context.Context, live client.Reader, key client.ObjectKey) (*corev1.Secret, configsync.ConditionReason) {
+func readSecret(
+	ctx context.Context, live client.Reader, key client.ObjectKey,
+) (*corev1.Secret, configsync.ConditionReason) {
 	secret := new(corev1.Secret)
 	switch err := client.IgnoreNotFound(live.Get(ctx, key, secret)); {
 	case err != nil:
-		return nil, configsync.Reasonf(v1.ReasonSecretMissing, "The operator can't read Secret %s, so no key changes: %v", key.Name, err)
+		return nil, configsync.Reasonf(v1.ReasonSecretMissing, "The operator can't read Secret %s, so no key changes: %v",
+			key.Name, err)
 	case secret.Labels[v1.LabelImport] != "true":
-		return nil, configsync.Reasonf(v1.ReasonSecretMissing, "Secret %s doesn't exist or lacks its label, so no key changes. "+
-			"Create it, and run: kubectl -n %s label --overwrite secret %[1]s %[3]s=true", key.Name, key.Namespace, v1.LabelImport)
+		return nil, configsync.Reasonf(v1.ReasonSecretMissing,
+			"Secret %s doesn't exist or lacks its label, so no key changes. "+
+				"Create it, and run: kubectl -n %s label --overwrite secret %[1]s %[3]s=true",
+			key.Name, key.Namespace, v1.LabelImport)
 	case secret.Labels[v1.LabelExport] != "":
-		return nil, configsync.Reasonf(v1.ReasonDataInvalid, "A ConfigExport writes Secret %s, which could feed the keys back in a loop. "+
-			"Name another Secret in spec.secretData.", key.Name)
+		return nil, configsync.Reasonf(v1.ReasonDataInvalid,
+			"A ConfigExport writes Secret %s, which could feed the keys back in a loop. "+
+				"Name another Secret in spec.secretData.", key.Name)
 	}
 	return secret, configsync.ConditionReason{}
 }
@@ -67,12 +77,15 @@ func (o *observed) checkSensitive(ctx context.Context, s *configsync.Store) erro
 	for _, name := range slices.Sorted(maps.Keys(o.set.Spec.SecretData)) {
 		var seen store.Sensitive
 		key := o.set.Spec.Prefix + name
-		if _, err := s.Get(store.WithSensitive(ctx, &seen), s.Namespace, key, store.ReadOptions{}); err != nil && !errors.Is(err, store.CodeNotFound) {
+		if _, err := s.Get(store.WithSensitive(ctx, &seen), s.Namespace, key, store.ReadOptions{}); err != nil &&
+			!errors.Is(err, store.CodeNotFound) {
 			return err
 		}
 		if !seen.Covers(s.Namespace, key) {
-			o.dataFailure = configsync.Reasonf(v1.ReasonKeyNotSensitive, "Key %q is under no sensitive prefix, so no key changes. "+
-				"At feature level 5, an admin can mark it with: conclave access sensitive add %s -- '%s'", key, s.Namespace, strings.ReplaceAll(key, "'", `'\''`))
+			o.dataFailure = configsync.Reasonf(v1.ReasonKeyNotSensitive,
+				"Key %q is under no sensitive prefix, so no key changes. "+
+					"At feature level 5, an admin can mark it with: conclave access sensitive add %s -- '%s'",
+				key, s.Namespace, strings.ReplaceAll(key, "'", `'\''`))
 			return nil
 		}
 	}
@@ -87,8 +100,11 @@ func (o *observed) explainTxnError(err error) configsync.ConditionReason {
 		return failure
 	}
 	for _, name := range slices.Sorted(maps.Keys(o.set.Spec.SecretData)) {
-		if key := o.set.Spec.Prefix + name; strings.Contains(failure.Message, strconv.Quote(key)) || strings.Contains(failure.Message, key) {
-			return configsync.Reasonf(v1.ReasonSchemaViolation, "The value of key %q, from Secret %s, fails its schema. Correct the Secret.", key, o.set.Spec.SecretData[name].Name)
+		if key := o.set.Spec.Prefix + name; strings.Contains(failure.Message, strconv.Quote(key)) ||
+			strings.Contains(failure.Message, key) {
+			return configsync.Reasonf(v1.ReasonSchemaViolation,
+				"The value of key %q, from Secret %s, fails its schema. Correct the Secret.",
+				key, o.set.Spec.SecretData[name].Name)
 		}
 	}
 	return failure

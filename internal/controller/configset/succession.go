@@ -46,7 +46,10 @@ func (o *observed) successorsOf(old *v1.ConfigSet) (successors []*v1.ConfigSet) 
 // one, so that no third ConfigSet gets the prefix.
 func yieldToSuccessors(set *v1.ConfigSet, successors []*v1.ConfigSet) decision {
 	first := slices.MinFunc(successors, func(a, b *v1.ConfigSet) int { return cmp.Compare(a.Name, b.Name) })
-	d := decision{ready: configsync.Reasonf(v1.ReasonReplaced, "ConfigSet %s replaces this one, which writes and deletes nothing. Delete this one.", first.Name)}
+	d := decision{
+		ready: configsync.Reasonf(v1.ReasonReplaced, "ConfigSet %s replaces this one, which writes and deletes nothing. Delete this one.",
+			first.Name),
+	}
 	if slices.ContainsFunc(successors, func(next *v1.ConfigSet) bool { return next.Status.ClusterID == "" }) {
 		d.ownedClusterID = set.Status.ClusterID
 	}

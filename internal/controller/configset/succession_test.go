@@ -30,9 +30,13 @@ func fromShop(set *v1.ConfigSet) { set.Namespace, set.Spec.Cluster.Namespace = "
 
 // named returns a ConfigSet that declares app/key. Earlier names are older.
 func named(name string, options ...option) v1.ConfigSet {
-	set := v1.ConfigSet{ObjectMeta: metav1.ObjectMeta{Namespace: "pay", Name: name, UID: types.UID(name)}, Spec: v1.ConfigSetSpec{
-		Namespace: "pay", Prefix: "app/", Data: map[string]string{"key": name}, Retention: v1.KeyRetention{WhenDeleted: v1.RetentionDelete},
-	}}
+	set := v1.ConfigSet{
+		ObjectMeta: metav1.ObjectMeta{Namespace: "pay", Name: name, UID: types.UID(name)},
+		Spec: v1.ConfigSetSpec{
+			Namespace: "pay", Prefix: "app/", Data: map[string]string{"key": name},
+			Retention: v1.KeyRetention{WhenDeleted: v1.RetentionDelete},
+		},
+	}
 	for _, change := range options {
 		change(&set)
 	}
@@ -53,28 +57,72 @@ func TestSuccession(t *testing.T) {
 		keys authors
 		want string
 	}{
-		"own key after a restore":      {sets{named("a")}, authors{"app/x": byA}, "Syncing owns"},
-		"key of a deleted set":         {sets{named("b")}, authors{"app/x": byA}, "Syncing owns"},
-		"key of a set that moved":      {sets{named("b"), named("a", at("db/"))}, authors{"app/x": byA}, "Syncing owns"},
-		"key of a competing set":       {sets{named("b"), named("a")}, authors{"app/x": byA}, "KeysInTheWay"},
-		"key of another namespace":     {sets{named("b")}, authors{"app/x": "configset:pay2/a"}, "KeysInTheWay"},
-		"manual key":                   {sets{named("b")}, authors{"app/x": byA, "app/y": byHand}, "KeysInTheWay"},
-		"more keys than a pass reads":  {sets{named("b")}, flood, "KeysInTheWay"},
-		"successor":                    {sets{named("b", replacing("a")), named("a", owning)}, authors{"app/x": byHand}, "Syncing owns"},
-		"wider successor":              {sets{named("b", replacing("a")), named("a", owning, at("app/db/"))}, authors{"app/x": byHand}, "KeysInTheWay"},
-		"successor of a non-owner":     {sets{named("b", replacing("a")), named("a")}, authors{"app/x": byHand}, "KeysInTheWay"},
-		"successor of a paused set":    {sets{named("b", replacing("a")), named("a", owning, paused)}, nil, "PrefixTaken"},
-		"successor from elsewhere":     {sets{named("b", replacing("a"), fromShop), named("a", owning)}, nil, "PrefixTaken"},
-		"misspelled predecessor":       {sets{named("b", replacing("z")), named("a", owning)}, nil, "PrefixTaken"},
-		"end of a chain":               {sets{named("c", replacing("b")), named("b", replacing("a")), named("a", owning)}, authors{"app/x": byA}, "Syncing owns"},
-		"bystander of a rename":        {sets{named("c"), named("b", replacing("a")), named("a", owning)}, nil, "PrefixTaken"},
-		"newer of a cycle":             {sets{named("b", replacing("a")), named("a", owning, replacing("b"))}, nil, "Syncing owns"},
-		"predecessor":                  {sets{named("a", owning), named("b", replacing("a"))}, authors{"app/x": byHand}, "Replaced owns"},
-		"predecessor after the claim":  {sets{named("a", owning), named("b", owning, replacing("a"))}, nil, "Replaced"},
-		"deleted predecessor":          {sets{named("a", owning, deleted), named("b", replacing("a"))}, authors{"app/x": byHand}, "Replaced"},
-		"deleted with an heir":         {sets{named("a", owning, deleted), named("b")}, authors{"app/key": byHand, "app/x": byA, "app/y": byHand}, "Synced owns delete:app/y"},
-		"deleted with a narrower heir": {sets{named("a", owning, deleted), named("b", at("app/db/"))}, authors{"app/db/x": byA, "app/x": byA}, "Synced owns delete:app/x"},
-		"deleted with a stranger":      {sets{named("a", owning, deleted), named("b", fromShop)}, authors{"app/key": byA}, "Synced owns delete:app/key"},
+		"own key after a restore":     {sets{named("a")}, authors{"app/x": byA}, "Syncing owns"},
+		"key of a deleted set":        {sets{named("b")}, authors{"app/x": byA}, "Syncing owns"},
+		"key of a set that moved":     {sets{named("b"), named("a", at("db/"))}, authors{"app/x": byA}, "Syncing owns"},
+		"key of a competing set":      {sets{named("b"), named("a")}, authors{"app/x": byA}, "KeysInTheWay"},
+		"key of another namespace":    {sets{named("b")}, authors{"app/x": "configset:pay2/a"}, "KeysInTheWay"},
+		"manual key":                  {sets{named("b")}, authors{"app/x": byA, "app/y": byHand}, "KeysInTheWay"},
+		"more keys than a pass reads": {sets{named("b")}, flood, "KeysInTheWay"},
+		"successor": {
+			sets{named("b", replacing("a")), named("a", owning)},
+			authors{"app/x": byHand},
+			"Syncing owns",
+		},
+		"wider successor": {
+			sets{named("b", replacing("a")), named("a", owning, at("app/db/"))},
+			authors{"app/x": byHand},
+			"KeysInTheWay",
+		},
+		"successor of a non-owner": {
+			sets{named("b", replacing("a")), named("a")},
+			authors{"app/x": byHand},
+			"KeysInTheWay",
+		},
+		"successor of a paused set": {sets{named("b", replacing("a")), named("a", owning, paused)}, nil, "PrefixTaken"},
+		"successor from elsewhere":  {sets{named("b", replacing("a"), fromShop), named("a", owning)}, nil, "PrefixTaken"},
+		"misspelled predecessor":    {sets{named("b", replacing("z")), named("a", owning)}, nil, "PrefixTaken"},
+		"end of a chain": {
+			sets{named("c", replacing("b")), named("b", replacing("a")), named("a", owning)},
+			authors{"app/x": byA},
+			"Syncing owns",
+		},
+		"bystander of a rename": {
+			sets{named("c"), named("b", replacing("a")), named("a", owning)},
+			nil,
+			"PrefixTaken",
+		},
+		"newer of a cycle": {
+			sets{named("b", replacing("a")), named("a", owning, replacing("b"))},
+			nil,
+			"Syncing owns",
+		},
+		"predecessor": {
+			sets{named("a", owning), named("b", replacing("a"))},
+			authors{"app/x": byHand},
+			"Replaced owns",
+		},
+		"predecessor after the claim": {sets{named("a", owning), named("b", owning, replacing("a"))}, nil, "Replaced"},
+		"deleted predecessor": {
+			sets{named("a", owning, deleted), named("b", replacing("a"))},
+			authors{"app/x": byHand},
+			"Replaced",
+		},
+		"deleted with an heir": {
+			sets{named("a", owning, deleted), named("b")},
+			authors{"app/key": byHand, "app/x": byA, "app/y": byHand},
+			"Synced owns delete:app/y",
+		},
+		"deleted with a narrower heir": {
+			sets{named("a", owning, deleted), named("b", at("app/db/"))},
+			authors{"app/db/x": byA, "app/x": byA},
+			"Synced owns delete:app/x",
+		},
+		"deleted with a stranger": {
+			sets{named("a", owning, deleted), named("b", fromShop)},
+			authors{"app/key": byA},
+			"Synced owns delete:app/key",
+		},
 	} {
 		o := newObserved(&c.sets[0])
 		o.clusterID, o.others = "id", c.sets

@@ -40,7 +40,8 @@ const exportSpec = "format: Env, source: {prefix: %s/, channel: %[1]s}, restart:
 func (s *fixture) newApp(namespace, name string, bake time.Duration) *app {
 	a := &app{site: s, key: client.ObjectKey{Namespace: namespace, Name: name}}
 	a.commit("first")
-	a.channel = s.apply(namespace, s.manifest("ConfigChannel", name, fmt.Sprintf(`prefix: %s/, steps: ["1", "100%%"], bake: %v`, name, bake)))
+	a.channel = s.apply(namespace,
+		s.manifest("ConfigChannel", name, fmt.Sprintf(`prefix: %s/, steps: ["1", "100%%"], bake: %v`, name, bake)))
 	s.apply(namespace, strings.ReplaceAll(`{apiVersion: apps/v1, kind: Deployment, metadata: {name: NAME}, spec: {replicas: 2, selector: {matchLabels: {app: NAME}},
 		template: {metadata: {labels: {app: NAME}}, spec: {containers: [{name: app, image: app, envFrom: [{configMapRef: {name: NAME}}]}]}}}}`, "NAME", name))
 	a.export = s.export(namespace, name, fmt.Sprintf(exportSpec, name))

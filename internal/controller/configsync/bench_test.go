@@ -114,7 +114,8 @@ func BenchmarkOperator(b *testing.B) {
 	b.ReportMetric(0, "ns/op")
 }
 
-// timeVerdicts commits a mode for all apps. It returns the times from the first commit until each ConfigChannel has a reason, in order.
+// timeVerdicts commits a mode for all apps. It returns the times from the first commit until each
+// ConfigChannel has a reason, in order.
 func (s *fixture) timeVerdicts(apps []*app, mode, reason string) (times []time.Duration) {
 	api, err := client.NewWithWatch(s.env.Config, client.Options{})
 	must(s.t, err)

@@ -100,7 +100,8 @@ func (k *kube) orphanedReleases(t *testing.T) {
 	}
 	s.await(s.apply(s.pay, s.manifest("ConfigChannel", "third", "prefix: other/")), "Synced")
 	s.awaitEventText("ReleasesDeleted")
-	s.await(s.apply(s.pay, s.manifest("ConfigChannel", "fourth", "prefix: other/")), "StoreRefused", "limit of 1500 releases", "conclave release delete")
+	s.await(s.apply(s.pay, s.manifest("ConfigChannel", "fourth", "prefix: other/")),
+		"StoreRefused", "limit of 1500 releases", "conclave release delete")
 	s.equal("an unused release remains", s.hasRelease(unused), false)
 	s.equal("an export's release remains", s.hasRelease(named), true)
 }

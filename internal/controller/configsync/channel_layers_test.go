@@ -33,7 +33,8 @@ func (k *kube) channelLayers(t *testing.T) {
 
 	live := s.await(s.channel(s.pay, "layers: [app/base/, app/prod/]"), "Synced")
 	s.equal("the layers", strings.Join(s.storedChannel().Policy.Layers, " "), "app/base/ app/prod/")
-	s.equal("a change to staging", s.awaitFinalStatus(commit("base/a: one, prod/a: one, staging/a: two")), kstatus.CurrentStatus)
+	s.equal("a change to staging", s.awaitFinalStatus(commit("base/a: one, prod/a: one, staging/a: two")),
+		kstatus.CurrentStatus)
 	s.equal("the last rollout", s.storedChannel().Rollout.ID, first)
 
 	// After a revert of the layers, the withdrawn release holds only a part of the channel's keys.

@@ -30,13 +30,17 @@ func (k *kube) channelRetry(t *testing.T) {
 			verdict.ETag = document.ETag
 			verdict.Facts.Kind = store.KindExport
 			var err error
-			document, err = s.store.Report(t.Context(), s.pay, store.RenderOptions{Prefix: "app/", Channel: "live", Reader: "web"}, verdict)
+			document, err = s.store.Report(t.Context(), s.pay,
+				store.RenderOptions{Prefix: "app/", Channel: "live", Reader: "web"}, verdict)
 			must(t, err)
 			return observe()
 		})
 	}
 	works := store.Verdict{State: store.ReaderAccepted, Facts: store.ReaderFacts{Stable: store.StableWorked}}
-	trialFails := store.Verdict{State: store.ReaderRejected, Facts: store.ReaderFacts{Stable: store.StableWorked, Trial: true, Cause: store.CauseNeverWorked}}
+	trialFails := store.Verdict{
+		State: store.ReaderRejected,
+		Facts: store.ReaderFacts{Stable: store.StableWorked, Trial: true, Cause: store.CauseNeverWorked},
+	}
 	isDown := store.Verdict{State: store.ReaderRejected, Facts: store.ReaderFacts{Stable: store.StableFailed}}
 	applies := store.Verdict{State: store.ReaderApplying, Facts: store.ReaderFacts{Stable: store.StableWorked}}
 

@@ -27,7 +27,8 @@ import (
 // channel applies the ConfigChannel live, with one short step.
 func (s *fixture) channel(namespace, spec string) *unstructured.Unstructured {
 	s.t.Helper()
-	return s.apply(namespace, s.manifest("ConfigChannel", "live", `prefix: app/, steps: ["1"], bake: 0s, silence: 15s, `+spec))
+	return s.apply(namespace,
+		s.manifest("ConfigChannel", "live", `prefix: app/, steps: ["1"], bake: 0s, silence: 15s, `+spec))
 }
 
 // subscribe runs a reader of pay's channel, which rejects the value "bad". It returns the reader's document.
@@ -90,14 +91,18 @@ func (k *kube) channelChecks(t *testing.T) {
 	s.await(s.channel(s.shop, "namespace: "+s.pay), "Forbidden", "configchannels:"+s.shop)
 	var exports []*unstructured.Unstructured
 	for _, format := range []string{"Files", "EnvFile"} {
-		exports = append(exports, s.await(s.export(s.pay, strings.ToLower(format), "source: {prefix: app/, channel: live}, format: "+format), "SourceEmpty"))
+		exports = append(exports,
+			s.await(s.export(s.pay, strings.ToLower(format), "source: {prefix: app/, channel: live}, format: "+format),
+				"SourceEmpty"))
 	}
 	s.commit(live, "one", "Synced")
 	running.Store(s.subscribe(t))
 	eventually(t, "1", func() string { return s.field(live, "status.readers") })
 	s.commit(live, "slow", "ChecksUnavailable", "unclosed parenthesis")
-	s.await(s.channel(s.pay, `checks: [{name: up, query: "other"}]`), "ChecksUnavailable", `no data for the readers ["pod.1"]`)
-	live = s.await(s.channel(s.pay, `checks: [{name: up, query: 'up{pod=~"$readers"}'}]`), "Withdrawn", "check up failed 2 times in a row: the query returned 0")
+	s.await(s.channel(s.pay, `checks: [{name: up, query: "other"}]`),
+		"ChecksUnavailable", `no data for the readers ["pod.1"]`)
+	live = s.await(s.channel(s.pay, `checks: [{name: up, query: 'up{pod=~"$readers"}'}]`),
+		"Withdrawn", "check up failed 2 times in a row: the query returned 0")
 	for _, export := range exports {
 		s.awaitData(s.await(export, "Synced"), "one")
 		s.equal("changes of the export", s.field(export, "status.changes"), 1)
@@ -127,7 +132,8 @@ func (k *kube) guardedChannel(t *testing.T) {
 	defer reviewer.Close()
 	grant := func(who string, right access.Right) {
 		rules := []access.Rule{{Who: []string{who}, May: []access.Right{right}, Keys: []string{""}}}
-		_, err := s.store.PutAccess(t.Context(), s.pay, &access.Document{Mode: access.Enforced, Rules: rules}, store.AccessOptions{})
+		_, err := s.store.PutAccess(t.Context(), s.pay,
+			&access.Document{Mode: access.Enforced, Rules: rules}, store.AccessOptions{})
 		must(t, err)
 	}
 	grant("token:reviewer", access.Read)
@@ -231,7 +237,8 @@ func (s *fixture) awaitChannelMetric(reason string) {
 		var found []string
 		for _, family := range families {
 			for _, series := range family.GetMetric() {
-				if labels := series.GetLabel(); family.GetName() == "conclave_configchannel_status" && labels[1].GetValue() == s.pay {
+				if labels := series.GetLabel(); family.GetName() == "conclave_configchannel_status" &&
+					labels[1].GetValue() == s.pay {
 					found = append(found, labels[2].GetValue()) // sorted: name, namespace, reason
 				}
 			}
@@ -254,7 +261,8 @@ func (k *kube) reusedReleaseName(t *testing.T) {
 		_, err := s.store.StartRollout(t.Context(), s.pay, "live", store.StartOptions{Release: name, Now: true})
 		return err
 	}
-	_, err := s.store.SetChannel(t.Context(), s.pay, "live", store.ChannelPolicy{Prefix: "app/"}, store.ChannelWriteOptions{})
+	_, err := s.store.SetChannel(t.Context(), s.pay, "live",
+		store.ChannelPolicy{Prefix: "app/"}, store.ChannelWriteOptions{})
 	must(t, errors.Join(err, release("v1", "one"), release("v2", "two"), start("v1")))
 	reuseName := sync.OnceFunc(func() {
 		moved := start("v2")

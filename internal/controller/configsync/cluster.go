@@ -44,7 +44,9 @@ func ClusterKey(resource client.Object, to v1.ClusterReference) client.ObjectKey
 
 // Open returns a resource's client of a store namespace, which defaults to the resource's Kubernetes namespace.
 // From then on, a change under one of the prefixes triggers a reconcile.
-func (d *Driver) Open(ctx context.Context, resource client.Object, namespace string, prefixes ...string) (*Store, error) {
+func (d *Driver) Open(
+	ctx context.Context, resource client.Object, namespace string, prefixes ...string,
+) (*Store, error) {
 	s, err := d.open(ctx, resource, cmp.Or(namespace, resource.GetNamespace()))
 	if err != nil {
 		prefixes = nil
@@ -56,7 +58,8 @@ func (d *Driver) Open(ctx context.Context, resource client.Object, namespace str
 func (d *Driver) findCluster(ctx context.Context, resource client.Object) (*v1.RaftCluster, error) {
 	key, cluster := ClusterKey(resource, d.kind.Cluster(resource)), new(v1.RaftCluster)
 	if len(d.Namespaces) > 0 && !slices.Contains(d.Namespaces, key.Namespace) {
-		return nil, Reasonf(v1.ReasonClusterMissing, "The operator doesn't watch namespace %s. Add it to watchNamespaces, or restore the operator's Role there.", key.Namespace)
+		return nil, Reasonf(v1.ReasonClusterMissing, "The operator doesn't watch namespace %s. Add it to watchNamespaces, or restore the operator's Role there.",
+			key.Namespace)
 	}
 	err := d.Client.Get(ctx, key, cluster)
 	if apierrors.IsNotFound(err) || cluster.DeletionTimestamp != nil {
@@ -89,9 +92,15 @@ func (d *Driver) open(ctx context.Context, resource client.Object, namespace str
 	if failure := admit(cluster, resource.GetNamespace(), max(requiredLevel, d.kind.Level)); failure.Reason != "" {
 		return nil, failure
 	}
-	s := &Store{ClusterID: cluster.Status.ClusterID, Namespace: namespace, Level: cluster.Status.Store.FeatureLevel, assertion: access.Assertion{
-		Kind: d.kind.Plural, Namespace: resource.GetNamespace(), Name: resource.GetName(), Local: resource.GetNamespace() == cluster.Namespace,
-	}}
+	s := &Store{
+		ClusterID: cluster.Status.ClusterID,
+		Namespace: namespace,
+		Level:     cluster.Status.Store.FeatureLevel,
+		assertion: access.Assertion{
+			Kind: d.kind.Plural, Namespace: resource.GetNamespace(), Name: resource.GetName(),
+			Local: resource.GetNamespace() == cluster.Namespace,
+		},
+	}
 	s.connection = d.connect(cluster)
 	s.Client, err = s.connection.client(s.assertion)
 	return s, err
@@ -102,7 +111,8 @@ func admit(cluster *v1.RaftCluster, namespace string, level int64) ConditionReas
 	key, status := client.ObjectKeyFromObject(cluster), &cluster.Status
 	switch {
 	case !cluster.AllowsConfigFrom(namespace):
-		return Reasonf(v1.ReasonNamespaceNotAllowed, "RaftCluster %s doesn't allow namespace %s. Add it to spec.configFrom.namespaces there.", key, namespace)
+		return Reasonf(v1.ReasonNamespaceNotAllowed, "RaftCluster %s doesn't allow namespace %s. Add it to spec.configFrom.namespaces there.",
+			key, namespace)
 	case status.ClusterID == "" || meta.IsStatusConditionFalse(status.Conditions, v1.ConditionAvailable):
 		return Reasonf(v1.ReasonStoreUnavailable, "RaftCluster %s is not available. Check its conditions.", key)
 	case status.Store == nil || status.Store.FeatureLevel < level:
@@ -112,8 +122,11 @@ func admit(cluster *v1.RaftCluster, namespace string, level int64) ConditionReas
 }
 
 // affectsResources selects the updates of a RaftCluster after which its resources need a reconcile.
-var affectsResources = predicate.TypedFuncs[*v1.RaftCluster]{UpdateFunc: func(e event.TypedUpdateEvent[*v1.RaftCluster]) bool {
-	old, updated := e.ObjectOld, e.ObjectNew
-	return old.UID != updated.UID || old.Generation != updated.Generation || old.Status.ClusterID != updated.Status.ClusterID ||
-		admit(old, old.Namespace, requiredLevel) != admit(updated, updated.Namespace, requiredLevel)
-}}
+var affectsResources = predicate.TypedFuncs[*v1.RaftCluster]{
+	UpdateFunc: func(e event.TypedUpdateEvent[*v1.RaftCluster]) bool {
+		old, updated := e.ObjectOld, e.ObjectNew
+		return old.UID != updated.UID || old.Generation != updated.Generation ||
+			old.Status.ClusterID != updated.Status.ClusterID ||
+			admit(old, old.Namespace, requiredLevel) != admit(updated, updated.Namespace, requiredLevel)
+	},
+}

@@ -42,7 +42,12 @@ type connection struct {
 // connect returns the shared connection to a cluster. A re-created cluster gets a new connection.
 func (d *Driver) connect(cluster *v1.RaftCluster) *connection {
 	key, fresh := client.ObjectKeyFromObject(cluster), &connection{driver: d, cluster: cluster}
-	fresh.transport = &http.Transport{DialContext: fresh.dial, DialTLSContext: fresh.dialTLS, MaxIdleConnsPerHost: 2 * workers, IdleConnTimeout: 30 * time.Second}
+	fresh.transport = &http.Transport{
+		DialContext:         fresh.dial,
+		DialTLSContext:      fresh.dialTLS,
+		MaxIdleConnsPerHost: 2 * workers,
+		IdleConnTimeout:     30 * time.Second,
+	}
 	stored, _ := d.connections.LoadOrStore(key, fresh)
 	if c, ok := stored.(*connection); ok && c.cluster.UID == cluster.UID {
 		return c
@@ -59,7 +64,8 @@ func (d *Driver) disconnect(key any) {
 }
 
 func (c *connection) client(assertion access.Assertion) (*store.Client, error) {
-	endpoint := resources.ClientURL(c.cluster.Name, c.cluster.Namespace, !strings.HasPrefix(c.cluster.Status.Endpoint, "http:"))
+	endpoint := resources.ClientURL(c.cluster.Name, c.cluster.Namespace,
+		!strings.HasPrefix(c.cluster.Status.Endpoint, "http:"))
 	return store.New(store.Options{
 		Endpoints: []string{endpoint}, HTTPClient: &http.Client{Transport: assertingTransport{c, assertion.String()}},
 		Attempts: 2, AttemptTimeout: requestTimeout, PauseMax: time.Second,

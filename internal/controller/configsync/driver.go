@@ -128,7 +128,8 @@ func Setup(mgr manager.Manager, o Options, kind Kind) error {
 		wait.UntilWithContext(ctx, func(ctx context.Context) {
 			d := &Driver{
 				Options: o, Client: client.WithFieldOwner(mgr.GetClient(), fieldManager), Live: mgr.GetAPIReader(),
-				Events: mgr.GetEventRecorder("conclave-operator"), sharedState: &sharedState{kind: kind, idle: idleRunner{semaphore: make(chan struct{}, workers)}},
+				Events:      mgr.GetEventRecorder("conclave-operator"),
+				sharedState: &sharedState{kind: kind, idle: idleRunner{semaphore: make(chan struct{}, workers)}},
 			}
 			if err := d.run(ctx, mgr); err != nil && ctx.Err() == nil && err.Error() != logged {
 				logged = err.Error()
@@ -178,7 +179,11 @@ func (d *Driver) run(ctx context.Context, mgr manager.Manager) error {
 	if err != nil {
 		return err
 	}
-	api, err := client.NewWithWatch(mgr.GetConfig(), client.Options{HTTPClient: mgr.GetHTTPClient(), Scheme: mgr.GetScheme(), Mapper: mgr.GetRESTMapper()})
+	api, err := client.NewWithWatch(mgr.GetConfig(), client.Options{
+		HTTPClient: mgr.GetHTTPClient(),
+		Scheme:     mgr.GetScheme(),
+		Mapper:     mgr.GetRESTMapper(),
+	})
 	if err != nil {
 		return err
 	}
@@ -189,7 +194,8 @@ func (d *Driver) run(ctx context.Context, mgr manager.Manager) error {
 	defer d.close()
 	c, err := controller.NewUnmanaged(d.kind.singular(), controller.Options{
 		Reconciler: reconcile.Func(d.reconcile), MaxConcurrentReconciles: workers, ReconciliationTimeout: reconcileTimeout,
-		RateLimiter:        workqueue.NewTypedItemExponentialFailureRateLimiter[reconcile.Request](100*time.Millisecond, d.Period),
+		RateLimiter: workqueue.NewTypedItemExponentialFailureRateLimiter[reconcile.Request](100*time.Millisecond,
+			d.Period),
 		SkipNameValidation: new(true), Logger: mgr.GetLogger(),
 	})
 	if err != nil {
@@ -202,7 +208,8 @@ func (d *Driver) run(ctx context.Context, mgr manager.Manager) error {
 			return nil
 		}),
 		source.Kind(kindCache, d.kind.Object, &handler.EnqueueRequestForObject{}, predicate.GenerationChangedPredicate{}),
-		source.Kind(mgr.GetCache(), &v1.RaftCluster{}, handler.TypedEnqueueRequestsFromMapFunc(d.clusterChanged), affectsResources),
+		source.Kind(mgr.GetCache(), &v1.RaftCluster{},
+			handler.TypedEnqueueRequestsFromMapFunc(d.clusterChanged), affectsResources),
 	}
 	for object := range d.kind.Cached {
 		sources = append(sources, source.Kind(kindCache, object, handler.EnqueueRequestsFromMapFunc(d.requestsForCached)))
@@ -225,7 +232,10 @@ func (d *Driver) run(ctx context.Context, mgr manager.Manager) error {
 }
 
 func (d *Driver) requestsForCached(_ context.Context, object client.Object) []reconcile.Request {
-	key := client.ObjectKey{Namespace: object.GetNamespace(), Name: cmp.Or(object.GetLabels()[d.kind.NameLabel], object.GetName())}
+	key := client.ObjectKey{
+		Namespace: object.GetNamespace(),
+		Name:      cmp.Or(object.GetLabels()[d.kind.NameLabel], object.GetName()),
+	}
 	return []reconcile.Request{{NamespacedName: key}}
 }
 
@@ -244,7 +254,9 @@ func (d *Driver) close() {
 func (d *Driver) clusterChanged(ctx context.Context, cluster *v1.RaftCluster) []reconcile.Request {
 	key := client.ObjectKeyFromObject(cluster)
 	d.disconnect(key)
-	return d.requestsFor(ctx, cache.AllNamespaces, func(resource client.Object) bool { return ClusterKey(resource, d.kind.Cluster(resource)) == key })
+	return d.requestsFor(ctx, cache.AllNamespaces, func(resource client.Object) bool {
+		return ClusterKey(resource, d.kind.Cluster(resource)) == key
+	})
 }
 
 func (d *Driver) requestsForAwaited(nameOf func(client.Object) string) handler.MapFunc {
@@ -253,12 +265,16 @@ func (d *Driver) requestsForAwaited(nameOf func(client.Object) string) handler.M
 		if name == "" {
 			return nil
 		}
-		return d.requestsFor(ctx, awaited.GetNamespace(), func(resource client.Object) bool { return d.kind.Awaits(resource) == name })
+		return d.requestsFor(ctx, awaited.GetNamespace(), func(resource client.Object) bool {
+			return d.kind.Awaits(resource) == name
+		})
 	}
 }
 
 // requestsFor returns a request for each resource of a namespace that matches.
-func (d *Driver) requestsFor(ctx context.Context, namespace string, matches func(client.Object) bool) (requests []reconcile.Request) {
+func (d *Driver) requestsFor(
+	ctx context.Context, namespace string, matches func(client.Object) bool,
+) (requests []reconcile.Request) {
 	list := d.kind.NewList()
 	if d.Cache.List(ctx, list, client.InNamespace(namespace), client.UnsafeDisableDeepCopy) != nil {
 		return nil // The cache is starting, and will enqueue every resource.

@@ -123,7 +123,9 @@ func TestWithAnAPIServerAndNodes(t *testing.T) {
 }
 
 func (k *kube) installCRDs(t testing.TB) {
-	_, err := envtest.InstallCRDs(k.env.Config, envtest.CRDInstallOptions{Paths: []string{root + "charts/conclave/files/config-crds.yaml"}})
+	_, err := envtest.InstallCRDs(k.env.Config, envtest.CRDInstallOptions{
+		Paths: []string{root + "charts/conclave/files/config-crds.yaml"},
+	})
 	must(t, err)
 }
 
@@ -214,19 +216,27 @@ func (s *fixture) run(mgr ctrl.Manager) {
 }
 
 // newOperator returns the three controllers, which find every store at one address.
-func newOperator(account *rest.Config, address string, options configsync.Options, mayRestart bool, checks configchannel.PrometheusOptions) (ctrl.Manager, error) {
+func newOperator(
+	account *rest.Config,
+	address string,
+	options configsync.Options,
+	mayRestart bool,
+	checks configchannel.PrometheusOptions,
+) (ctrl.Manager, error) {
 	options.Controllers = new(configsync.Controllers)
 	options.Dial = func(ctx context.Context, network, _ string) (net.Conn, error) {
 		return new(net.Dialer).DialContext(ctx, network, address)
 	}
 	mgr, err := ctrl.NewManager(account, ctrl.Options{
-		Cache: controller.CacheOptions(options.Namespaces), Client: controller.ClientOptions(), Metrics: server.Options{BindAddress: "0"},
+		Cache: controller.CacheOptions(options.Namespaces), Client: controller.ClientOptions(),
+		Metrics:    server.Options{BindAddress: "0"},
 		Controller: config.Controller{SkipNameValidation: new(true)},
 	})
 	if err != nil {
 		return nil, err
 	}
-	return mgr, errors.Join(configset.Setup(mgr, options), configexport.Setup(mgr, options, mayRestart), configchannel.Setup(mgr, options, checks))
+	return mgr, errors.Join(configset.Setup(mgr, options), configexport.Setup(mgr, options, mayRestart),
+		configchannel.Setup(mgr, options, checks))
 }
 
 // awaitMetric waits until the operator exports exactly these series for a namespace.
@@ -240,7 +250,8 @@ func (s *fixture) awaitMetric(namespace, want string) {
 			for _, series := range family.GetMetric() {
 				labels := series.GetLabel() // sorted: kind, name, namespace
 				if family.GetName() == "conclave_config_synced" && labels[2].GetValue() == namespace {
-					found = append(found, fmt.Sprint(labels[0].GetValue(), "/", labels[1].GetValue(), "=", series.GetGauge().GetValue()))
+					found = append(found,
+						fmt.Sprint(labels[0].GetValue(), "/", labels[1].GetValue(), "=", series.GetGauge().GetValue()))
 				}
 			}
 		}

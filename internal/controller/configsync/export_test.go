@@ -25,7 +25,12 @@ func (s *fixture) release(now bool, pairs ...string) {
 
 func (s *fixture) setReporters(reporters ...string) {
 	s.t.Helper()
-	policy := store.ChannelPolicy{Prefix: "app/", Steps: []string{"1", "100%"}, SilenceMillis: new(int64(10_000)), Reporters: reporters}
+	policy := store.ChannelPolicy{
+		Prefix:        "app/",
+		Steps:         []string{"1", "100%"},
+		SilenceMillis: new(int64(10_000)),
+		Reporters:     reporters,
+	}
 	_, err := s.store.SetChannel(s.t.Context(), s.pay, "live", policy, store.ChannelWriteOptions{})
 	must(s.t, err)
 }
@@ -56,7 +61,8 @@ func (k *kube) rolloutNeeds(t *testing.T) {
 		for _, set := range sets.Items {
 			copied := configMapOf(export)
 			copied.SetName(set.Spec.Template.Spec.Containers[0].EnvFrom[0].ConfigMapRef.Name)
-			found = append(found, fmt.Sprint(*set.Spec.Replicas, " ", s.field(copied, "data"), " ", s.field(copied, "immutable")))
+			found = append(found,
+				fmt.Sprint(*set.Spec.Replicas, " ", s.field(copied, "data"), " ", s.field(copied, "immutable")))
 		}
 		return fmt.Sprint("trials: ", found)
 	}
@@ -123,7 +129,8 @@ func (k *kube) argoRollout(t *testing.T) {
 	s.grant("restart-rules.yaml")
 	s.operate(quick, true)
 	s.put(s.pay, "app/a", "1")
-	export := s.await(s.export(s.pay, "web", "source: {prefix: app/}, restart: [{kind: Rollout, name: web}]"), "WorkloadMissing")
+	export := s.await(s.export(s.pay, "web", "source: {prefix: app/}, restart: [{kind: Rollout, name: web}]"),
+		"WorkloadMissing")
 	crd := s.apply("", `{apiVersion: apiextensions.k8s.io/v1, kind: CustomResourceDefinition, metadata: {name: rollouts.argoproj.io}, spec: {
 		group: argoproj.io, scope: Namespaced, names: {kind: Rollout, plural: rollouts},
 		versions: [{name: v1alpha1, served: true, storage: true, schema: {openAPIV3Schema: {type: object, x-kubernetes-preserve-unknown-fields: true}}}]}}`)
@@ -137,5 +144,7 @@ func (k *kube) argoRollout(t *testing.T) {
 	rollout := s.apply(s.pay, head+webSpec+`}}`)
 	s.await(export, "Synced")
 	s.put(s.pay, "app/a", "2")
-	eventually(t, "export.conclave.dev/web:2-", func() string { return s.field(rollout, "spec.template.metadata.annotations") })
+	eventually(t, "export.conclave.dev/web:2-", func() string {
+		return s.field(rollout, "spec.template.metadata.annotations")
+	})
 }

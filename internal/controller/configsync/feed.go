@@ -74,7 +74,12 @@ func (f *feed) readPage(ctx context.Context, limit int64, from string) (*metav1.
 	ctx, cancel := context.WithTimeout(ctx, confirmTimeout)
 	defer cancel()
 	page := f.emptyList()
-	options := &client.ListOptions{Namespace: f.namespace, Limit: limit, Continue: from, Raw: &metav1.ListOptions{LabelSelector: f.Label}}
+	options := &client.ListOptions{
+		Namespace: f.namespace,
+		Limit:     limit,
+		Continue:  from,
+		Raw:       &metav1.ListOptions{LabelSelector: f.Label},
+	}
 	return page, f.api.List(ctx, page, options)
 }
 
@@ -122,7 +127,8 @@ func (f *feed) run(ctx context.Context, retry time.Duration, opened func(), chan
 		}
 		wasOpen := f.open.Swap(false)
 		if wasOpen || !logged {
-			log.FromContext(ctx).Info("Polling until a watch works", "kind", f.Kind.Kind, "namespace", f.namespace, "cause", err.Error())
+			log.FromContext(ctx).Info("Polling until a watch works", "kind", f.Kind.Kind,
+				"namespace", f.namespace, "cause", err.Error())
 		}
 		logged = true
 	}, retry)
@@ -130,7 +136,9 @@ func (f *feed) run(ctx context.Context, retry time.Duration, opened func(), chan
 
 // stream runs one watch from a resource version, or from now if that is "". It returns the version for the next
 // watch.
-func (f *feed) stream(ctx context.Context, version string, opened func(), changed func(client.ObjectKey)) (string, error) {
+func (f *feed) stream(
+	ctx context.Context, version string, opened func(), changed func(client.ObjectKey),
+) (string, error) {
 	if version == "" {
 		page, err := f.readPage(ctx, 1, "")
 		if err != nil {
@@ -141,7 +149,8 @@ func (f *feed) stream(ctx context.Context, version string, opened func(), change
 	ctx, cancel := context.WithTimeout(ctx, watchTime+confirmTimeout)
 	defer cancel()
 	changes, err := f.api.Watch(ctx, f.emptyList(), &client.ListOptions{Namespace: f.namespace, Raw: &metav1.ListOptions{
-		LabelSelector: f.Label, ResourceVersion: version, AllowWatchBookmarks: true, TimeoutSeconds: new(int64(watchTime / time.Second)),
+		LabelSelector: f.Label, ResourceVersion: version, AllowWatchBookmarks: true,
+		TimeoutSeconds: new(int64(watchTime / time.Second)),
 	}})
 	if err != nil {
 		return "", err

@@ -27,7 +27,8 @@ func (k *kube) filesSample(t *testing.T) {
 	apply := func() {
 		built := output(t, filepath.Join(os.Getenv("KUBEBUILDER_ASSETS"), "kubectl"), "kustomize", dir+"/samples/files")
 		must(t, os.WriteFile(dir+"/built.yaml", []byte(built), 0o600))
-		s.equal("check", output(t, filepath.Join(s.bin, "conclave"), "check", s.home, dir+"/built.yaml", "--endpoint=http://"+s.address),
+		s.equal("check",
+			output(t, filepath.Join(s.bin, "conclave"), "check", s.home, dir+"/built.yaml", "--endpoint=http://"+s.address),
 			"ConfigSet web: valid; keys: 2, 0 with a schema in namespace "+s.home+"\n")
 		for manifest := range strings.SplitSeq(built, "\n---\n") {
 			object := s.apply(s.home, manifest+"\n")
@@ -101,7 +102,8 @@ func (k *kube) exportedFiles(t *testing.T) {
 	s.operate(slow, false)
 	const layers = "source: {prefix: base/, overlays: [prod/]"
 	const settings = layers + ", keys: [app.json, app.Production.json]"
-	env := s.await(s.export(s.pay, "env", settings+", separator: __}, format: Env, names: Keep"), "SourceEmpty", "app.json")
+	env := s.await(s.export(s.pay, "env", settings+", separator: __}, format: Env, names: Keep"),
+		"SourceEmpty", "app.json")
 	s.put(s.pay, "base/app.json", `{"Db": {"Pool": 8, /* local */ "Host": "dev"}}`)
 	s.await(env, "Synced", "No layer has", "app.Production.json")
 	s.put(s.pay, "prod/app.Production.json", `{"Db": {"Pool": 32}}`)
@@ -111,7 +113,11 @@ func (k *kube) exportedFiles(t *testing.T) {
 	fallback := s.await(s.export(s.pay, "fallback", settings+"}, fallback: true"), "Synced")
 	saved, err := store.DecodeCopy([]byte(s.field(configMapOf(fallback), "data.fallback")))
 	must(t, err)
-	must(t, saved.CheckSource(store.RenderOptions{Prefix: "base/", Overlays: store.Overlay("prod/"), Keys: store.Keys("app.json", "app.Production.json")}.Source(s.pay)))
+	must(t, saved.CheckSource(store.RenderOptions{
+		Prefix:   "base/",
+		Overlays: store.Overlay("prod/"),
+		Keys:     store.Keys("app.json", "app.Production.json"),
+	}.Source(s.pay)))
 
 	eventually(t, "prod/", func() string { return s.field(env, "status.sources") })
 	s.drop(s.pay, "prod/app.Production.json")
@@ -127,10 +133,12 @@ func (k *kube) exportedFiles(t *testing.T) {
 	s.put(s.pay, "base/site.conf", "old")
 	s.put(s.pay, "prod/site.conf", "new")
 	s.await(s.export(s.pay, "files", layers+", keys: [app.yaml, site.conf]}"), "RenderFailed", "profile")
-	files := s.await(s.export(s.pay, "files", layers+", keys: [app.yaml, site.conf], profile: eu}"), "Synced", "Warning: ", "prod/site.conf")
+	files := s.await(s.export(s.pay, "files", layers+", keys: [app.yaml, site.conf], profile: eu}"),
+		"Synced", "Warning: ", "prod/site.conf")
 	s.awaitData(files, "map[app.yaml:a: 3\nb: 2\n site.conf:new]")
 
 	// Without keys, the bytes stay, and Ready warns.
-	s.awaitData(s.await(s.export(s.pay, "plain", layers+"}"), "Synced", "Warning: ", "prod/app.yaml"), "app.yaml:a: 3\n site.conf:new]")
+	s.awaitData(s.await(s.export(s.pay, "plain", layers+"}"), "Synced", "Warning: ", "prod/app.yaml"),
+		"app.yaml:a: 3\n site.conf:new]")
 	s.await(s.export(s.pay, "plain", layers+"}, format: Env"), "Synced", "Warning: ", "one value")
 }

@@ -62,7 +62,8 @@ func (k *kube) newFixture(t testing.TB, members int) *fixture {
 	}
 	for i := range members {
 		s.arguments = append(s.arguments, []string{
-			fmt.Sprint("--name=n", i), fmt.Sprint("--data-dir=", dir, "/", i), "--initial-peers=" + strings.Join(peers, ","), "--hosts=cfg.*",
+			fmt.Sprint("--name=n", i), fmt.Sprint("--data-dir=", dir, "/", i),
+			"--initial-peers=" + strings.Join(peers, ","), "--hosts=cfg.*",
 			"--http=" + addresses[3*i], "--peer=" + addresses[3*i+1], "--ops=" + addresses[3*i+2],
 			"--admin-token-file=" + dir + "/admin", "--operator-token-file=" + dir + "/operator",
 		})
@@ -124,7 +125,8 @@ func (s *fixture) allow(namespaces string) {
 }
 
 func (s *fixture) patchStatus(object client.Object, status string) {
-	must(s.t, s.api.Status().Patch(s.t.Context(), object, client.RawPatch(types.MergePatchType, []byte(`{"status":`+status+`}`))))
+	must(s.t, s.api.Status().Patch(s.t.Context(), object,
+		client.RawPatch(types.MergePatchType, []byte(`{"status":`+status+`}`))))
 }
 
 // try applies a manifest on the server side, as GitOps tools do.
@@ -132,7 +134,8 @@ func (s *fixture) try(namespace, manifest string) (*unstructured.Unstructured, e
 	object := new(unstructured.Unstructured)
 	must(s.t, yaml.Unmarshal([]byte(manifest), object))
 	object.SetNamespace(namespace)
-	return object, s.api.Apply(s.t.Context(), client.ApplyConfigurationFromUnstructured(object), client.FieldOwner("git"), client.ForceOwnership)
+	return object, s.api.Apply(s.t.Context(), client.ApplyConfigurationFromUnstructured(object),
+		client.FieldOwner("git"), client.ForceOwnership)
 }
 
 func (s *fixture) apply(namespace, manifest string) *unstructured.Unstructured {
@@ -143,7 +146,8 @@ func (s *fixture) apply(namespace, manifest string) *unstructured.Unstructured {
 }
 
 func (s *fixture) manifest(kind, name, spec string) string {
-	return fmt.Sprintf("{apiVersion: conclave.dev/v1, kind: %s, metadata: {name: %s}, spec: {cluster: {name: cfg, namespace: %s}, %s}}", kind, name, s.home, spec)
+	return fmt.Sprintf("{apiVersion: conclave.dev/v1, kind: %s, metadata: {name: %s}, spec: {cluster: {name: cfg, namespace: %s}, %s}}",
+		kind, name, s.home, spec)
 }
 
 func (s *fixture) set(namespace, name, spec string) *unstructured.Unstructured {
@@ -188,7 +192,9 @@ func (s *fixture) remove(object *unstructured.Unstructured) {
 
 func configMapOf(export *unstructured.Unstructured) *unstructured.Unstructured {
 	metadata := map[string]any{"namespace": export.GetNamespace(), "name": export.GetName()}
-	return &unstructured.Unstructured{Object: map[string]any{"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata}}
+	return &unstructured.Unstructured{
+		Object: map[string]any{"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata},
+	}
 }
 
 func (s *fixture) awaitData(export *unstructured.Unstructured, want string) {
@@ -210,7 +216,9 @@ func (s *fixture) awaitKeys(namespace, want string) {
 
 func (s *fixture) put(namespace, key, value string) {
 	s.t.Helper()
-	_, err := s.store.Put(s.t.Context(), namespace, key, []byte(value), store.PutOptions{Type: "text/plain", IdempotencyKey: store.NewIdempotencyKey()})
+	_, err := s.store.Put(s.t.Context(), namespace, key, []byte(value), store.PutOptions{
+		Type: "text/plain", IdempotencyKey: store.NewIdempotencyKey(),
+	})
 	must(s.t, err)
 }
 
@@ -230,7 +238,9 @@ func (s *fixture) revision() uint64 {
 func (s *fixture) protect(namespace string, mode access.Mode, rights ...access.Right) {
 	d := &access.Document{Mode: mode}
 	if len(rights) > 0 {
-		d.Rules = []access.Rule{{Who: []string{"configsets:" + s.shop, "configexports:" + s.shop}, May: rights, Keys: []string{"db/"}}}
+		d.Rules = []access.Rule{
+			{Who: []string{"configsets:" + s.shop, "configexports:" + s.shop}, May: rights, Keys: []string{"db/"}},
+		}
 	}
 	_, err := s.store.PutAccess(s.t.Context(), namespace, d, store.AccessOptions{})
 	must(s.t, err)

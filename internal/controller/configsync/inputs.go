@@ -50,7 +50,9 @@ type inputIndex struct {
 }
 
 // newInputIndex returns an inputIndex whose watches end with ctx.
-func newInputIndex(ctx context.Context, api client.WithWatch, o Options, watched []WatchedKind, wake func(client.ObjectKey)) *inputIndex {
+func newInputIndex(
+	ctx context.Context, api client.WithWatch, o Options, watched []WatchedKind, wake func(client.ObjectKey),
+) *inputIndex {
 	index := &inputIndex{
 		api: api, feeds: map[objectRef]func() *feed{}, period: o.Period, wake: wake,
 		readers: map[objectRef]map[client.ObjectKey]bool{}, objectsRead: map[client.ObjectKey][]objectRef{},
@@ -159,7 +161,9 @@ func (index *inputIndex) beginTracking(resource client.ObjectKey) *trackingReade
 }
 
 // Get implements client.Reader. It subscribes to the object before it reads, so it misses no change in between.
-func (t *trackingReader) Get(ctx context.Context, key client.ObjectKey, into client.Object, options ...client.GetOption) error {
+func (t *trackingReader) Get(
+	ctx context.Context, key client.ObjectKey, into client.Object, options ...client.GetOption,
+) error {
 	kind, err := t.index.api.GroupVersionKindFor(into)
 	if err != nil {
 		return err

@@ -33,13 +33,16 @@ type kubelet struct {
 
 func (s *fixture) runKubelet() {
 	mgr, err := ctrl.NewManager(s.env.Config, ctrl.Options{
-		Metrics: server.Options{BindAddress: "0"}, Controller: config.Controller{SkipNameValidation: new(true), MaxConcurrentReconciles: 4},
+		Metrics:    server.Options{BindAddress: "0"},
+		Controller: config.Controller{SkipNameValidation: new(true), MaxConcurrentReconciles: 4},
 	})
 	must(s.t, err)
 	k, edits := kubelet{s.api, mgr.GetCache()}, predicate.GenerationChangedPredicate{}
 	trials := predicate.NewPredicateFuncs(func(o client.Object) bool { return o.GetLabels()[v1.LabelTrial] != "" })
-	must(s.t, ctrl.NewControllerManagedBy(mgr).For(&appsv1.Deployment{}).WithEventFilter(edits).Complete(reconcile.AsReconciler(mgr.GetClient(), k)))
-	must(s.t, ctrl.NewControllerManagedBy(mgr).For(&appsv1.ReplicaSet{}).WithEventFilter(trials).Complete(reconcile.Func(k.runTrial)))
+	must(s.t, ctrl.NewControllerManagedBy(mgr).For(&appsv1.Deployment{}).WithEventFilter(edits).
+		Complete(reconcile.AsReconciler(mgr.GetClient(), k)))
+	must(s.t, ctrl.NewControllerManagedBy(mgr).For(&appsv1.ReplicaSet{}).WithEventFilter(trials).
+		Complete(reconcile.Func(k.runTrial)))
 	s.run(mgr)
 }
 
@@ -49,10 +52,14 @@ func (k kubelet) Reconcile(ctx context.Context, d *appsv1.Deployment) (reconcile
 		return reconcile.Result{RequeueAfter: time.Second}, client.IgnoreNotFound(err)
 	}
 	set := &appsv1.ReplicaSet{
-		ObjectMeta: metav1.ObjectMeta{Namespace: d.Namespace, Name: fmt.Sprint(d.Name, "-", d.Generation), Labels: d.Spec.Template.Labels},
-		Spec:       appsv1.ReplicaSetSpec{Replicas: d.Spec.Replicas, Selector: d.Spec.Selector, Template: d.Spec.Template},
+		ObjectMeta: metav1.ObjectMeta{
+			Namespace: d.Namespace, Name: fmt.Sprint(d.Name, "-", d.Generation), Labels: d.Spec.Template.Labels,
+		},
+		Spec: appsv1.ReplicaSetSpec{Replicas: d.Spec.Replicas, Selector: d.Spec.Selector, Template: d.Spec.Template},
 	}
-	set.OwnerReferences = []metav1.OwnerReference{*metav1.NewControllerRef(d, appsv1.SchemeGroupVersion.WithKind("Deployment"))}
+	set.OwnerReferences = []metav1.OwnerReference{
+		*metav1.NewControllerRef(d, appsv1.SchemeGroupVersion.WithKind("Deployment")),
+	}
 	if err := k.api.Create(ctx, set); err != nil {
 		return reconcile.Result{}, client.IgnoreAlreadyExists(err)
 	}
@@ -88,7 +95,8 @@ func (k kubelet) deletePods(ctx context.Context, namespace, set string) error {
 func (k kubelet) startPods(ctx context.Context, set *appsv1.ReplicaSet) error {
 	content := new(corev1.ConfigMap)
 	name := set.Spec.Template.Spec.Containers[0].EnvFrom[0].ConfigMapRef.Name
-	if err := k.api.Get(ctx, client.ObjectKey{Namespace: set.Namespace, Name: name}, content); client.IgnoreNotFound(err) != nil {
+	if err := k.api.Get(ctx, client.ObjectKey{Namespace: set.Namespace, Name: name},
+		content); client.IgnoreNotFound(err) != nil {
 		return err
 	}
 	for i := range *set.Spec.Replicas {
@@ -97,7 +105,9 @@ func (k kubelet) startPods(ctx context.Context, set *appsv1.ReplicaSet) error {
 		pod.Namespace = set.Namespace
 		pod.Name = fmt.Sprint(set.Name, "-", i)
 		pod.Labels[labelSet] = set.Name
-		pod.OwnerReferences = []metav1.OwnerReference{*metav1.NewControllerRef(set, appsv1.SchemeGroupVersion.WithKind("ReplicaSet"))}
+		pod.OwnerReferences = []metav1.OwnerReference{
+			*metav1.NewControllerRef(set, appsv1.SchemeGroupVersion.WithKind("ReplicaSet")),
+		}
 		if err := k.api.Create(ctx, pod); err != nil {
 			return client.IgnoreAlreadyExists(err)
 		}
@@ -115,7 +125,9 @@ func (k kubelet) showPod(ctx context.Context, pod *corev1.Pod, works bool) error
 	if !works {
 		ready.Status = corev1.ConditionFalse
 		// The run is short, so that the exit doesn't count as a baseline exit.
-		state = corev1.ContainerState{Terminated: &corev1.ContainerStateTerminated{ExitCode: 1, Reason: "Error", StartedAt: now, FinishedAt: now}}
+		state = corev1.ContainerState{
+			Terminated: &corev1.ContainerStateTerminated{ExitCode: 1, Reason: "Error", StartedAt: now, FinishedAt: now},
+		}
 	}
 	pod.Status.Phase = corev1.PodRunning
 	pod.Status.Conditions = []corev1.PodCondition{ready}

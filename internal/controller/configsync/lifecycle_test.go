@@ -23,7 +23,9 @@ func (s *fixture) deployment(name string) *unstructured.Unstructured {
 // awaitRestarts counts a Deployment's restarts by its generation.
 func (s *fixture) awaitRestarts(deployment *unstructured.Unstructured, want int) {
 	s.t.Helper()
-	eventually(s.t, fmt.Sprintf("generation %d.", want+1), func() string { return "generation " + s.field(deployment, "metadata.generation") + "." })
+	eventually(s.t, fmt.Sprintf("generation %d.", want+1), func() string {
+		return "generation " + s.field(deployment, "metadata.generation") + "."
+	})
 }
 
 // removeExport stands in for the garbage collector, which envtest lacks.
@@ -75,7 +77,8 @@ func (k *kube) renames(t *testing.T) {
 			s.remove(next)
 		}
 	}
-	if _, err := s.try(s.pay, s.manifest("ConfigSet", "self", "prefix: db/, data: {a: b}, replaces: self")); !strings.Contains(fmt.Sprint(err), "predecessor") {
+	if _, err := s.try(s.pay, s.manifest("ConfigSet", "self",
+		"prefix: db/, data: {a: b}, replaces: self")); !strings.Contains(fmt.Sprint(err), "predecessor") {
 		t.Errorf("a ConfigSet that replaces itself: got %v", err)
 	}
 }
@@ -108,7 +111,8 @@ func (k *kube) recreatedExports(t *testing.T) {
 	s.put(s.home, "two/a", "2")
 	web, worker := s.deployment("web"), s.deployment("worker")
 	create := func(prefix string) *unstructured.Unstructured {
-		return s.await(s.export(s.home, "app", "source: {prefix: "+prefix+"}, restart: [{kind: Deployment, name: web}, {kind: Deployment, name: worker}]"), "Synced")
+		return s.await(s.export(s.home, "app",
+			"source: {prefix: "+prefix+"}, restart: [{kind: Deployment, name: web}, {kind: Deployment, name: worker}]"), "Synced")
 	}
 	// Release 0.2.0 wrote no records.
 	dropRecord := func(w client.Object) {
@@ -130,7 +134,8 @@ func (k *kube) recreatedExports(t *testing.T) {
 		must(t, s.api.List(t.Context(), &events, client.InNamespace(s.home)))
 		var names []string
 		for _, event := range events.Items {
-			if event.Reason == "Restarted" && event.Related != nil && strings.Contains(event.Note, event.Related.Kind+" "+event.Related.Name) {
+			if event.Reason == "Restarted" && event.Related != nil &&
+				strings.Contains(event.Note, event.Related.Kind+" "+event.Related.Name) {
 				names = append(names, event.Related.Name)
 			}
 		}

@@ -26,7 +26,8 @@ func (k *kube) protectedChart(t *testing.T) {
 	s.grant("restart-rules.yaml")
 	s.operate(quick, true)
 	objects := s.applyFile(chart)
-	output(t, filepath.Join(s.bin, "conclave"), "protect", chart, "--raftcluster", s.home+"/cfg", "--name", "shop", "--out", dir)
+	output(t, filepath.Join(s.bin, "conclave"), "protect", chart,
+		"--raftcluster", s.home+"/cfg", "--name", "shop", "--out", dir)
 	for _, resource := range s.applyFile(dir + "/resources.yaml") {
 		s.await(resource, "Synced")
 	}

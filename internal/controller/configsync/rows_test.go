@@ -19,13 +19,15 @@ func (k *kube) withoutCRDsOrRights(t *testing.T) {
 	s.grant("rules.yaml")
 	mgr := s.operate(quick, false)
 	clusters := &controller.Reconciler{
-		Client: mgr.GetClient(), Live: mgr.GetAPIReader(), Members: controller.NewHTTPMembers(), Events: mgr.GetEventRecorder("test"), DefaultImage: "conclave",
+		Client: mgr.GetClient(), Live: mgr.GetAPIReader(), Members: controller.NewHTTPMembers(),
+		Events: mgr.GetEventRecorder("test"), DefaultImage: "conclave",
 	}
 	must(t, clusters.SetupWithManager(mgr, controller.Options{}))
 	managesClusterIn := func(namespace string) {
 		s.apply(namespace, s.sample("raftcluster.yaml")[0])
 		eventually(t, "<nil>", func() string {
-			return fmt.Sprint(s.api.Get(t.Context(), client.ObjectKey{Namespace: namespace, Name: "cfg"}, new(appsv1.StatefulSet)))
+			return fmt.Sprint(s.api.Get(t.Context(), client.ObjectKey{Namespace: namespace, Name: "cfg"},
+				new(appsv1.StatefulSet)))
 		})
 	}
 	managesClusterIn(s.pay)
@@ -73,10 +75,13 @@ func (k *kube) validation(t *testing.T) {
 		{"ConfigExport", "new", "source: {prefix: db}", "must end in /"},
 		{"ConfigExport", "new", "source: {prefix: db/, overlays: [prod]}", "must end in /"},
 		{"ConfigExport", "new", "source: {prefix: db/}, fallback: true", "set format"},
-		{"ConfigExport", "new", "source: {prefix: db/}, restart: [{kind: Deployment, name: a}], rollout: {}", "name it in source.channel"},
+		{"ConfigExport", "new", "source: {prefix: db/}, restart: [{kind: Deployment, name: a}], rollout: {}",
+			"name it in source.channel"},
 		{"ConfigExport", "new", "source: {prefix: db/, channel: live}, rollout: {}", "or DaemonSet in restart"},
-		{"ConfigExport", "new", "source: {prefix: db/, channel: live}, restart: [{kind: Rollout, name: a}], rollout: {}", "or DaemonSet in restart"},
-		{"ConfigExport", "new", "source: {prefix: db/, channel: live}, restart: [{kind: Deployment, name: a}], rollout: {trialPods: 11}", "less than or equal to 10"},
+		{"ConfigExport", "new", "source: {prefix: db/, channel: live}, restart: [{kind: Rollout, name: a}], rollout: {}",
+			"or DaemonSet in restart"},
+		{"ConfigExport", "new", "source: {prefix: db/, channel: live}, restart: [{kind: Deployment, name: a}], rollout: {trialPods: 11}",
+			"less than or equal to 10"},
 		{"ConfigExport", "new", "source: {prefix: db/, channel: live}, restart: [{kind: Deployment, name: a}], rollout: {}, format: Env, fallback: true", "remove rollout"},
 		{"ConfigExport", "new", "source: {prefix: db/}, fileName: a", "no effect"},
 		{"ConfigExport", "new", "source: {prefix: db/}, names: Keep", "applies only"},
@@ -114,10 +119,12 @@ func (k *kube) story(t *testing.T) {
 	s.awaitData(export, "GREETING:hi]")
 	s.equal("changes", s.field(export, "status.changes"), 2)
 
-	_, err = s.store.AttachSchema(t.Context(), s.home, "app/db-", []byte(`{"properties": {"size": {"maximum": 64}}}`), store.SchemaOptions{})
+	_, err = s.store.AttachSchema(t.Context(), s.home, "app/db-",
+		[]byte(`{"properties": {"size": {"maximum": 64}}}`), store.SchemaOptions{})
 	must(t, err)
 	before := s.revision()
-	s.await(s.apply(s.home, strings.NewReplacer("8}", "800}", ": hi", ": bad").Replace(set)), "SchemaViolation", "app/db-pool.json", "/size")
+	s.await(s.apply(s.home, strings.NewReplacer("8}", "800}", ": hi", ": bad").Replace(set)),
+		"SchemaViolation", "app/db-pool.json", "/size")
 	s.equal("revision", s.revision(), before)
 
 	s.await(s.apply(s.home, set), "Synced")
@@ -137,8 +144,11 @@ func (k *kube) isolation(t *testing.T) {
 	s := k.newFixture(t, 1)
 	s.operate(quick, false)
 	s.put(s.pay, "db/url", "secret")
-	write, read := "namespace: "+s.pay+", prefix: db/, data: {url: shop}, retention: {whenDeleted: Delete}", "source: {prefix: db/, namespace: "+s.pay+"}"
-	for mode, local := range map[access.Mode]string{access.Open: "Synced", access.Report: "Synced", access.Enforced: "Forbidden"} {
+	write, read := "namespace: "+s.pay+", prefix: db/, data: {url: shop}, retention: {whenDeleted: Delete}",
+		"source: {prefix: db/, namespace: "+s.pay+"}"
+	for mode, local := range map[access.Mode]string{
+		access.Open: "Synced", access.Report: "Synced", access.Enforced: "Forbidden",
+	} {
 		s.protect(s.pay, mode)
 		s.remove(s.await(s.set(s.shop, string(mode), write), "Forbidden", "configsets:"+s.shop, "access edit "+s.pay))
 		s.awaitData(s.await(s.export(s.shop, string(mode), read), "Forbidden"), "not found")
@@ -147,7 +157,8 @@ func (k *kube) isolation(t *testing.T) {
 	}
 	s.protect(s.pay, access.Open, access.Read)
 	export := s.await(s.export(s.shop, "db", read), "Synced")
-	s.await(s.export(s.shop, "layer", "format: JSON, source: {prefix: db/, overlays: [keys/], namespace: "+s.pay+"}"), "Forbidden")
+	s.await(s.export(s.shop, "layer", "format: JSON, source: {prefix: db/, overlays: [keys/], namespace: "+s.pay+"}"),
+		"Forbidden")
 	older := s.await(s.set(s.shop, "db", write), "Forbidden")
 	s.remove(s.await(s.set(s.pay, "db", "prefix: db/, data: {url: pay}"), "Synced"))
 
@@ -182,11 +193,14 @@ func (k *kube) ownership(t *testing.T) {
 	})
 	s.equal("revision after four claims", s.revision(), before+1)
 
-	for key, value := range map[string]string{"db/a": "010", "db/on": "no\r\n", "db/x/raw": "\xff", "db/empty": "", "dbx": "1"} {
+	for key, value := range map[string]string{
+		"db/a": "010", "db/on": "no\r\n", "db/x/raw": "\xff", "db/empty": "", "dbx": "1",
+	} {
 		s.put(s.pay, key, value)
 	}
 	before = s.revision()
-	s.remove(s.await(s.set(s.pay, "db", "prefix: db/, data: {a: b}, retention: {whenDeleted: Delete}"), "KeysInTheWay", "db/on"))
+	s.remove(s.await(s.set(s.pay, "db", "prefix: db/, data: {a: b}, retention: {whenDeleted: Delete}"),
+		"KeysInTheWay", "db/on"))
 	s.remove(s.await(s.apply(s.pay, output(t, s.bin+"/conclave", "--endpoint=http://"+s.address, "export", s.pay,
 		"--prefix=db/", "--format=configset", "--name=db", "--raftcluster="+s.home+"/cfg")), "Synced"))
 	s.equal("revision after adopting and retaining", s.revision(), before)
@@ -264,7 +278,8 @@ func (k *kube) formats(t *testing.T) {
 
 	s.drop(s.pay, "app/prod/a.json")
 	s.await(fallback, "SourceEmpty", "app/prod/")
-	s.awaitData(s.await(s.export(s.pay, "pinned", source+", release: v1}, format: EnvFile"), "Synced"), `A_JSON={"x":1,"z":2}`)
+	s.awaitData(s.await(s.export(s.pay, "pinned", source+", release: v1}, format: EnvFile"), "Synced"),
+		`A_JSON={"x":1,"z":2}`)
 	s.put(s.pay, "app/prod/ld_preload", "x")
 	for _, format := range []string{"Env", "Dotenv", "EnvFile"} {
 		s.await(s.export(s.pay, "live", source+"}, format: "+format), "RenderFailed", "LD_PRELOAD")
@@ -280,7 +295,8 @@ func (k *kube) workloadKinds(t *testing.T) {
 		workload := s.apply(s.home, `{apiVersion: apps/v1, kind: `+kind+`, metadata: {name: app}, spec: {selector: {matchLabels: {a: b}},
 			template: {metadata: {labels: {a: b}}, spec: {containers: [{name: app, image: app}]}}}}`)
 		s.put(s.home, name+"/a", "1")
-		export := s.await(s.export(s.home, name, "source: {prefix: "+name+"/}, restart: [{kind: "+kind+", name: app}]"), "Synced")
+		export := s.await(s.export(s.home, name, "source: {prefix: "+name+"/}, restart: [{kind: "+kind+", name: app}]"),
+			"Synced")
 		s.put(s.home, name+"/a", "2")
 		eventually(t, name+":2-", func() string { return s.field(workload, "spec.template.metadata.annotations") })
 		s.await(export, "Synced")

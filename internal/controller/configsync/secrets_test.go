@@ -25,7 +25,8 @@ func (s *fixture) markSensitive(prefixes ...string) {
 }
 
 func (s *fixture) secret(name, labels, data string) *unstructured.Unstructured {
-	return s.apply(s.pay, fmt.Sprintf("{apiVersion: v1, kind: Secret, metadata: {name: %s, labels: {%s}}, stringData: {%s}}", name, labels, data))
+	return s.apply(s.pay, fmt.Sprintf("{apiVersion: v1, kind: Secret, metadata: {name: %s, labels: {%s}}, stringData: {%s}}",
+		name, labels, data))
 }
 
 func (s *fixture) awaitSecret(name, want string) {
@@ -92,7 +93,8 @@ func (k *kube) password(t *testing.T) {
 	s.await(set, "Synced")
 	s.awaitKeys(s.pay, "app/password="+marker+" app/user=shop")
 
-	for i, spec := range []string{"source: {prefix: app/}", "source: {prefix: ''}, format: JSON", "source: {prefix: app/}, format: Env, fallback: true",
+	for i, spec := range []string{"source: {prefix: app/}", "source: {prefix: ''}, format: JSON",
+		"source: {prefix: app/}, format: Env, fallback: true",
 		"source: {prefix: base/, overlays: [app/]}, format: Dotenv", "source: {prefix: app/, channel: live}"} {
 		if i == 4 {
 			s.await(s.channel(s.pay, ""), "Synced")
@@ -102,13 +104,16 @@ func (k *kube) password(t *testing.T) {
 	}
 	foreign := s.secret("app", "", "own: value")
 	deployment := s.apply(s.pay, s.sample("configexport.yaml")[1])
-	export := s.await(s.export(s.pay, "app", "source: {prefix: app/}, target: Secret, format: Env, restart: [{kind: Deployment, name: app}]"), "SecretTaken")
+	export := s.await(s.export(s.pay, "app",
+		"source: {prefix: app/}, target: Secret, format: Env, restart: [{kind: Deployment, name: app}]"), "SecretTaken")
 	s.awaitSecret("app", "own:value")
 	s.remove(foreign)
 	s.await(export, "Synced", "Secret app is current")
 	s.awaitSecret("app", "PASSWORD:"+marker+" USER:shop")
-	s.expectNoLeak(fmt.Sprintf(`"PASSWORD" %d %s"USER" 4 shop`, len(marker), marker), fmt.Sprintf(`"password" %d %s`, len(marker), marker),
-		fmt.Sprintf("\"app/password\" %[1]q %[2]d %[3]s\n\"app/user\" %[1]q 4 shop\n", "text/plain; charset=utf-8", len(marker), marker))
+	s.expectNoLeak(fmt.Sprintf(`"PASSWORD" %d %s"USER" 4 shop`, len(marker), marker),
+		fmt.Sprintf(`"password" %d %s`, len(marker), marker),
+		fmt.Sprintf("\"app/password\" %[1]q %[2]d %[3]s\n\"app/user\" %[1]q 4 shop\n",
+			"text/plain; charset=utf-8", len(marker), marker))
 
 	s.secret("app", "", "PASSWORD: manual, MORE: x")
 	s.awaitSecret("app", "PASSWORD:"+marker+" USER:shop")
@@ -122,20 +127,24 @@ func (k *kube) password(t *testing.T) {
 	s.await(s.set(s.pay, "loop", "prefix: loop/, secretData: {a: {name: app, key: USER}}"), "SecretMissing")
 	s.secret("app", imported, "")
 	s.await(s.set(s.pay, "loop", "prefix: loop/, secretData: {a: {name: app, key: USER}}"), "DataInvalid", "loop")
-	s.await(s.set(s.pay, "app", strings.Replace(spec, "user", "password", 1)), "DataInvalid", "in both the spec and spec.secretData")
+	s.await(s.set(s.pay, "app", strings.Replace(spec, "user", "password", 1)),
+		"DataInvalid", "in both the spec and spec.secretData")
 	s.failuresQuoteNoValue()
 	eventually(t, "SchemaViolation", s.public)
 	s.expectNoLeak()
 }
 
 func (s *fixture) failuresQuoteNoValue() {
-	_, err := s.store.AttachSchema(s.t.Context(), s.pay, "files/a/", []byte(`{"additionalProperties": false}`), store.SchemaOptions{})
+	_, err := s.store.AttachSchema(s.t.Context(), s.pay, "files/a/",
+		[]byte(`{"additionalProperties": false}`), store.SchemaOptions{})
 	must(s.t, err)
 	s.secret("json", `conclave.dev/import: "true"`, `j: '{"`+marker+`": "`+marker+`"}'`)
-	s.await(s.set(s.pay, "json", "prefix: files/a/, secretData: {db.json: {name: json, key: j}}"), "SchemaViolation", "from Secret json")
+	s.await(s.set(s.pay, "json", "prefix: files/a/, secretData: {db.json: {name: json, key: j}}"),
+		"SchemaViolation", "from Secret json")
 	for i, broken := range []string{"a: *" + marker, marker + ": 1\n" + marker + ": 2", "a: !" + marker + " x\nb: ["} {
 		s.put(s.pay, fmt.Sprint("files/", i, "/a.yaml"), broken)
-		s.await(s.export(s.pay, fmt.Sprint("broken-", i), fmt.Sprintf("source: {prefix: files/%d/, keys: [a.yaml]}, target: Secret, format: JSON", i)),
+		s.await(s.export(s.pay, fmt.Sprint("broken-", i),
+			fmt.Sprintf("source: {prefix: files/%d/, keys: [a.yaml]}, target: Secret, format: JSON", i)),
 			"RenderFailed", "may quote a sensitive value")
 	}
 }
@@ -148,7 +157,8 @@ func (k *kube) changedTarget(t *testing.T) {
 	s.markSensitive("db/")
 	s.put(s.pay, "db/password", marker)
 	s.await(export, "SensitiveKeys", "kubectl -n "+s.pay+" delete configmap db")
-	export = s.await(s.export(s.pay, "db", "source: {prefix: db/}, target: Secret"), "OldTargetRemains", "delete configmap db")
+	export = s.await(s.export(s.pay, "db", "source: {prefix: db/}, target: Secret"),
+		"OldTargetRemains", "delete configmap db")
 	s.awaitSecret("db", "password:"+marker)
 	s.awaitData(export, "map[password:old]")
 	s.remove(configMapOf(export))

@@ -22,7 +22,8 @@ func manyKeys(stem string, count int, value string) string {
 	return "data: {" + strings.Join(pairs, ", ") + "}"
 }
 
-// awaitIdle waits for a whole reconcile of each resource, or for two listings of its version, and fails if the operator writes meanwhile.
+// awaitIdle waits for a whole reconcile of each resource, or for two listings of its version, and fails if
+// the operator writes meanwhile.
 func (s *fixture) awaitIdle(resources ...*unstructured.Unstructured) {
 	s.t.Helper()
 	writes, passes, deadline := s.writes.Load(), map[string]int64{}, time.Now().Add(3*time.Minute)
@@ -30,7 +31,8 @@ func (s *fixture) awaitIdle(resources ...*unstructured.Unstructured) {
 		return s.reads(path).Load() + s.reads(path[:strings.LastIndex(path, "/")]).Load()
 	}
 	for _, r := range resources {
-		path := fmt.Sprintf("/apis/conclave.dev/v1/namespaces/%s/%ss/%s", r.GetNamespace(), strings.ToLower(r.GetKind()), r.GetName())
+		path := fmt.Sprintf("/apis/conclave.dev/v1/namespaces/%s/%ss/%s",
+			r.GetNamespace(), strings.ToLower(r.GetKind()), r.GetName())
 		passes[path] = looks(path)
 	}
 	for path, before := range passes {
@@ -65,7 +67,8 @@ func (k *kube) limits(t *testing.T) {
 	var last *unstructured.Unstructured
 	for i := range 9 {
 		overlays := strings.ReplaceAll("[db/N1/, db/N2/, db/N3/, db/N4/, db/N5/, db/N6/, db/N7/, db/N8/]", "N", fmt.Sprint(i))
-		last = s.await(s.export(s.shop, fmt.Sprint("e", i), "source: {namespace: "+s.pay+", prefix: db/base/, overlays: "+overlays+"}"), "Synced")
+		last = s.await(s.export(s.shop, fmt.Sprint("e", i),
+			"source: {namespace: "+s.pay+", prefix: db/base/, overlays: "+overlays+"}"), "Synced")
 	}
 	s.put(s.pay, "db/88/a", "polled")
 	s.awaitData(last, "a:polled")
@@ -89,7 +92,8 @@ func (k *kube) many(t *testing.T) {
 	memory := liveMiB()
 	s.operate(period, false)
 	set := func(i, value int) *unstructured.Unstructured {
-		return s.set(s.pay, fmt.Sprint("r", i), fmt.Sprintf("prefix: p%d/, data: {a: v%d, b: %s}", i, value, strings.Repeat("x", 32<<10)))
+		return s.set(s.pay, fmt.Sprint("r", i),
+			fmt.Sprintf("prefix: p%d/, data: {a: v%d, b: %s}", i, value, strings.Repeat("x", 32<<10)))
 	}
 	var all []*unstructured.Unstructured
 	for i := range count / 2 {
@@ -102,7 +106,8 @@ func (k *kube) many(t *testing.T) {
 	before, began := s.revision(), time.Now()
 	s.awaitIdle(all...)
 	s.equal("revision at rest", s.revision(), before)
-	t.Logf("EVIDENCE %d resources of 32 KiB: watched for writes for %v; %.1f MiB of live memory", count, time.Since(began).Round(time.Second), liveMiB()-memory)
+	t.Logf("EVIDENCE %d resources of 32 KiB: watched for writes for %v; %.1f MiB of live memory",
+		count, time.Since(began).Round(time.Second), liveMiB()-memory)
 	var took []time.Duration
 	for n := range changes {
 		began := time.Now()
@@ -110,5 +115,6 @@ func (k *kube) many(t *testing.T) {
 		took = append(took, time.Since(began).Round(time.Millisecond))
 	}
 	slices.Sort(took)
-	t.Logf("EVIDENCE from applying a ConfigSet to the ConfigMap, %d changes: median %v, maximum %v", changes, took[changes/2], took[changes-1])
+	t.Logf("EVIDENCE from applying a ConfigSet to the ConfigMap, %d changes: median %v, maximum %v",
+		changes, took[changes/2], took[changes-1])
 }

@@ -84,14 +84,17 @@ func Explain(err error) ConditionReason {
 
 // Report sets Ready in status, which is part of after. It patches the status if it
 // differs from before's, and records a new failure as an event.
-func (d *Driver) Report(ctx context.Context, before, after client.Object, status *v1.SyncStatus, condition ConditionReason) error {
+func (d *Driver) Report(
+	ctx context.Context, before, after client.Object, status *v1.SyncStatus, condition ConditionReason,
+) error {
 	old := *cmp.Or(meta.FindStatusCondition(status.Conditions, v1.ConditionReady), &metav1.Condition{})
 	if strings.HasPrefix(old.Message, unreachableAdvice) && strings.HasPrefix(condition.Message, unreachableAdvice) {
 		condition.Message = old.Message // Network errors differ in their ports, which is no reason to write.
 	}
 	status.ObservedGeneration = after.GetGeneration()
 	ready := metav1.Condition{
-		Type: v1.ConditionReady, Status: metav1.ConditionFalse, Reason: condition.Reason, Message: condition.Message, ObservedGeneration: status.ObservedGeneration,
+		Type: v1.ConditionReady, Status: metav1.ConditionFalse, Reason: condition.Reason,
+		Message: condition.Message, ObservedGeneration: status.ObservedGeneration,
 	}
 	if condition.Reason == v1.ReasonSynced {
 		ready.Status = metav1.ConditionTrue

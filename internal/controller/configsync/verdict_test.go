@@ -14,7 +14,8 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 )
 
-// awaitFinalStatus follows every status of an applied ConfigSet, as Flux and Helm 4 do, and returns kstatus's first final result.
+// awaitFinalStatus follows every status of an applied ConfigSet, as Flux and Helm 4 do, and returns
+// kstatus's first final result.
 func (s *fixture) awaitFinalStatus(set *unstructured.Unstructured) kstatus.Status {
 	s.t.Helper()
 	api, err := client.NewWithWatch(s.env.Config, client.Options{})
@@ -47,7 +48,8 @@ func (s *fixture) wait(name string, status int, says string) {
 	home := s.t.TempDir()
 	kubeconfig := filepath.Join(home, "kubeconfig")
 	must(s.t, os.WriteFile(kubeconfig, s.env.KubeConfig, 0o600))
-	cmd := exec.CommandContext(s.t.Context(), filepath.Join(s.bin, "conclave"), "wait", "configset/"+name, "-n", s.pay, "--kubeconfig", kubeconfig, "--timeout=2m")
+	cmd := exec.CommandContext(s.t.Context(), filepath.Join(s.bin, "conclave"), "wait",
+		"configset/"+name, "-n", s.pay, "--kubeconfig", kubeconfig, "--timeout=2m")
 	cmd.Env = []string{"PATH=" + os.Getenv("KUBEBUILDER_ASSETS"), "HOME=" + home}
 	out, err := cmd.CombinedOutput()
 	if cmd.ProcessState.ExitCode() != status || !strings.Contains(string(out), says) {

@@ -104,7 +104,9 @@ func (w *watches) hasRoom(namespace string) bool {
 func (w *watches) covers(key client.ObjectKey) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return !slices.ContainsFunc(w.wanted[key], func(t topic) bool { return w.byTopic[t] == nil || w.byTopic[t].subscribers[key] == nil })
+	return !slices.ContainsFunc(w.wanted[key], func(t topic) bool {
+		return w.byTopic[t] == nil || w.byTopic[t].subscribers[key] == nil
+	})
 }
 
 func (w *watches) start(t topic) *watch {
@@ -128,13 +130,19 @@ func (w *watches) stream(ctx context.Context, t topic, own *watch) {
 	}
 	all := func(string) bool { return true }
 	w.notify(own, all) // A subscriber may have read an earlier revision.
-	for event, err := range c.Watch(ctx, t.namespace, store.WatchOptions{Prefix: t.prefix, From: page.Revision, Initial: page.Revision == 0}) {
+	for event, err := range c.Watch(ctx, t.namespace, store.WatchOptions{
+		Prefix:  t.prefix,
+		From:    page.Revision,
+		Initial: page.Revision == 0,
+	}) {
 		if err != nil || event.Kind == store.EventSync {
 			w.notify(own, all)
 			continue
 		}
 		w.notify(own, func(prefix string) bool {
-			return slices.ContainsFunc(event.Changes, func(c store.Change) bool { return strings.HasPrefix(c.Entry.Key, prefix) })
+			return slices.ContainsFunc(event.Changes, func(c store.Change) bool {
+				return strings.HasPrefix(c.Entry.Key, prefix)
+			})
 		})
 	}
 }

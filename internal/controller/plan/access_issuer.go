@@ -135,7 +135,8 @@ func IdentityUpdate(o *Observed, plan Plan) (secret *corev1.Secret, stalePods []
 	version = AppliedHash(secret)
 	for _, member := range runningMembers(o, plan) {
 		pod := o.Pods[member.Name]
-		if pod != nil && member.Access != nil && (!ring.isLoadedBy(member.Access) || lacksProvider(member, provider)) && pod.Annotations[v1.AnnotationIdentity] != version {
+		if pod != nil && member.Access != nil && (!ring.isLoadedBy(member.Access) || lacksProvider(member, provider)) &&
+			pod.Annotations[v1.AnnotationIdentity] != version {
 			stalePods = append(stalePods, pod.Name)
 		}
 	}
@@ -167,25 +168,30 @@ func explainIdentity(o *Observed, plan Plan) explanation {
 	ring, members, secret := wantedKeyring(o), runningMembers(o, plan), resources.IdentitySecretName(o.Cluster.Name)
 	switch {
 	case o.Issuer.ReadError != "":
-		return explainf(v1.ReasonKeysUnavailable, "the operator can't read the signing keys, so members keep those they have: %s", o.Issuer.ReadError)
+		return explainf(v1.ReasonKeysUnavailable, "the operator can't read the signing keys, so members keep those they have: %s",
+			o.Issuer.ReadError)
 	case o.Issuer.WriteError != "":
 		return explainf(v1.ReasonKeysUnavailable, "the operator can't write Secret %s: %s", secret, o.Issuer.WriteError)
 	case isAudienceUnsafe(o, ring):
-		return explainf(v1.ReasonAudienceUnsafe, "spec.access.audience is the API server's audience, so members use %s. Change or remove the field", defaultAudience(o))
+		return explainf(v1.ReasonAudienceUnsafe, "spec.access.audience is the API server's audience, so members use %s. Change or remove the field",
+			defaultAudience(o))
 	case len(members) == 0:
 		return explainf(v1.ReasonIdentityUnknown, "no running member reports its signing keys")
 	}
 	for _, member := range members {
 		switch {
 		case member.Access == nil:
-			return explainf(v1.ReasonIdentityUnsupported, "%s runs version %q, which verifies no tokens. Upgrade spec.image", member.Name, member.Version)
+			return explainf(v1.ReasonIdentityUnsupported, "%s runs version %q, which verifies no tokens. Upgrade spec.image",
+				member.Name, member.Version)
 		case member.Access.IdentityError != "":
 			return explainf(v1.ReasonKeysPending, "%s can't use Secret %s: %s", member.Name, secret, member.Access.IdentityError)
 		case !ring.isLoadedBy(member.Access):
-			return explainf(v1.ReasonKeysPending, "%s hasn't loaded the current signing keys from Secret %s", member.Name, secret)
+			return explainf(v1.ReasonKeysPending, "%s hasn't loaded the current signing keys from Secret %s",
+				member.Name, secret)
 		}
 	}
-	current := explainf(v1.ReasonKeysCurrent, "members accept tokens of issuer %s for audience %s; signing keys: %d", o.Issuer.Issuer, audience(o), len(ring.keys))
+	current := explainf(v1.ReasonKeysCurrent, "members accept tokens of issuer %s for audience %s; signing keys: %d",
+		o.Issuer.Issuer, audience(o), len(ring.keys))
 	if spec := accessSpec(o).OIDC; spec != nil {
 		current.Message += "; people sign in at " + spec.Issuer
 	}

@@ -124,7 +124,8 @@ func TestIdentityReadyFollowsTheMembersKeys(t *testing.T) {
 	w.Cluster.Spec.Access.Audience = "A"
 	w.publish("A k1")
 	w.expectCondition(v1.ConditionIdentityReady, "False", v1.ReasonAudienceUnsafe)
-	if file := string(w.Issuer.Secret.Data[resources.IdentityFileKey]); !strings.Contains(file, `"audience":"cfg.prod.svc"`) {
+	if file := string(w.Issuer.Secret.Data[resources.IdentityFileKey]); !strings.Contains(file,
+		`"audience":"cfg.prod.svc"`) {
 		t.Errorf("members get %s", file)
 	}
 	w.Claims["data-cfg-1"].Annotations[v1.AnnotationClusterID] = "ffff"
@@ -140,7 +141,8 @@ func TestIdentityReadyFollowsTheMembersKeys(t *testing.T) {
 func TestAudienceOfTheOperatorsTokenIsRefused(t *testing.T) {
 	w := identityWorld(t)
 	w.publish("https://oidc.test k1")
-	w.Cluster.Spec.Access.Audience, w.Issuer.APIAudiences = "https://kubernetes.default.svc", []string{"https://kubernetes.default.svc"}
+	w.Cluster.Spec.Access.Audience, w.Issuer.APIAudiences =
+		"https://kubernetes.default.svc", []string{"https://kubernetes.default.svc"}
 	w.expectCondition(v1.ConditionIdentityReady, metav1.ConditionFalse, v1.ReasonAudienceUnsafe)
 	if secret, _, _ := IdentityUpdate(w.Observed, w.plan()); secret != nil {
 		t.Errorf("members get another audience than the default: %s", secret.Data)

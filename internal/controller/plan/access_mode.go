@@ -55,7 +55,8 @@ func planAccess(o *Observed, plan Plan) (Step, explanation) {
 	case leader == nil:
 		return nil, explainf(v1.ReasonAccessUnknown, "no leader reports the access modes")
 	case (leader.Access == nil || leader.Store == nil) && raises:
-		return nil, explainf(v1.ReasonAccessUnsupported, "the store is open: the leader runs version %q, which has no access control. Upgrade spec.image", leader.Version)
+		return nil, explainf(v1.ReasonAccessUnsupported, "the store is open: the leader runs version %q, which has no access control. Upgrade spec.image",
+			leader.Version)
 	case leader.Access == nil || leader.Store == nil:
 		return nil, describeModes(o, &admin.Access{DefaultMode: modeOpen})
 	}
@@ -78,7 +79,8 @@ func planAccess(o *Observed, plan Plan) (Step, explanation) {
 	why := explainf(v1.ReasonAccessPending, "setting the minimum access mode to %s", mode)
 	if failure := o.AccessFailure; failure.Change == change {
 		if failure.Refusal != "" {
-			why = explainf(v1.ReasonAccessRefused, "the leader refuses to set the minimum access mode to %s: %s", mode, failure.Refusal)
+			why = explainf(v1.ReasonAccessRefused, "the leader refuses to set the minimum access mode to %s: %s",
+				mode, failure.Refusal)
 		}
 		if o.Now.Sub(failure.At) < storeRetryAfter {
 			return nil, why
@@ -94,11 +96,13 @@ func describeModes(o *Observed, access *admin.Access) explanation {
 	case access.DefaultMode == modeOpen:
 		return explainf(v1.ReasonAccessOpen, "namespaces are open by default: every client can read and write them. %s", remedy)
 	case len(access.OpenNamespaces) > 0:
-		return explainf(v1.ReasonAccessOpen, "open namespaces include %s. %s", strings.Join(access.OpenNamespaces, ", "), remedy)
+		return explainf(v1.ReasonAccessOpen, "open namespaces include %s. %s",
+			strings.Join(access.OpenNamespaces, ", "), remedy)
 	case access.DefaultMode == modeReport:
 		return explainf(v1.ReasonAccessReported, "the default mode is report, which refuses no request. %s", remedy)
 	case len(access.ReportNamespaces) > 0:
-		return explainf(v1.ReasonAccessReported, "namespaces in report mode include %s. %s", strings.Join(access.ReportNamespaces, ", "), remedy)
+		return explainf(v1.ReasonAccessReported, "namespaces in report mode include %s. %s",
+			strings.Join(access.ReportNamespaces, ", "), remedy)
 	case !o.UsesIdentity():
 		return explainf(v1.ReasonAccessEnforced, "all namespaces enforce their rules. Set spec.access to accept ServiceAccount tokens")
 	}

@@ -17,7 +17,8 @@ func wantedProvider(o *Observed, ring keyring) (provider *admin.OIDC, problem st
 		return nil, ""
 	}
 	provider = &admin.OIDC{
-		Issuer: spec.Issuer, ClientID: spec.ClientID, Scopes: spec.Scopes, NameClaim: spec.NameClaim, GroupsClaim: spec.GroupsClaim, CA: o.Issuer.ProviderCA,
+		Issuer: spec.Issuer, ClientID: spec.ClientID, Scopes: spec.Scopes, NameClaim: spec.NameClaim,
+		GroupsClaim: spec.GroupsClaim, CA: o.Issuer.ProviderCA,
 	}
 	if err := provider.Check(); err != nil {
 		return nil, "spec.access.oidc." + err.Error()
@@ -28,7 +29,8 @@ func wantedProvider(o *Observed, ring keyring) (provider *admin.OIDC, problem st
 	if o.Issuer.CAProblem == "" {
 		return provider, ""
 	}
-	problem = fmt.Sprintf("ConfigMap %s of spec.access.oidc.caConfigMap is unusable: %s", spec.CAConfigMap, o.Issuer.CAProblem)
+	problem = fmt.Sprintf("ConfigMap %s of spec.access.oidc.caConfigMap is unusable: %s",
+		spec.CAConfigMap, o.Issuer.CAProblem)
 	if last := ring.provider; last != nil && last.Issuer == spec.Issuer {
 		provider.CA = last.CA
 		return provider, problem + ". Members keep the last CAs"
@@ -53,11 +55,13 @@ func signInProblem(o *Observed, ring keyring, members []*admin.Status) explanati
 	for _, member := range members {
 		switch loaded := member.Access.SignIn; {
 		case lacksProvider(member, provider):
-			return explainf(v1.ReasonKeysPending, "%s hasn't loaded the current spec.access.oidc from Secret %s", member.Name, resources.IdentitySecretName(o.Cluster.Name))
+			return explainf(v1.ReasonKeysPending, "%s hasn't loaded the current spec.access.oidc from Secret %s",
+				member.Name, resources.IdentitySecretName(o.Cluster.Name))
 		case provider == nil:
 		case loaded == nil:
 			return explainf(v1.ReasonIdentityUnsupported, "%s runs version %q, which ignores spec.access.oidc. Upgrade spec.image to 0.3.0 or later, or remove the field with: "+
-				`kubectl -n %s patch raftcluster %s --type merge -p '{"spec":{"access":{"oidc":null}}}'`, member.Name, member.Version, o.Cluster.Namespace, o.Cluster.Name)
+				`kubectl -n %s patch raftcluster %s --type merge -p '{"spec":{"access":{"oidc":null}}}'`,
+				member.Name, member.Version, o.Cluster.Namespace, o.Cluster.Name)
 		case loaded.Error != "":
 			return explainf(v1.ReasonSignInUnavailable, "%s can't fetch the provider's signing keys, and holds %d. Check spec.access.oidc, and that the pod may reach the issuer: %s",
 				member.Name, loaded.Keys, loaded.Error)

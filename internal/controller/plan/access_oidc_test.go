@@ -81,7 +81,10 @@ func TestIdentityReadyFollowsTheMembersProvider(t *testing.T) {
 	spec.ClientID = "other"
 	expect(v1.ReasonKeysPending, "hasn't loaded", 3)
 
-	for issuer, message := range map[string]string{"https://api.test": "ServiceAccount tokens", "https://a.test/.well-known/openid-configuration": "/.well-known/"} {
+	for issuer, message := range map[string]string{
+		"https://api.test": "ServiceAccount tokens",
+		"https://a.test/.well-known/openid-configuration": "/.well-known/",
+	} {
 		spec.Issuer = issuer
 		expect(v1.ReasonSignInUnavailable, message, 3)
 		if file := w.identityFile(); file.OIDC != nil || len(file.Keys) != 1 {

@@ -33,7 +33,8 @@ type KeySet struct {
 func NewKeySet(issuer string, keys []json.RawMessage, at time.Time) (KeySet, error) {
 	set := KeySet{Issuer: issuer, Keys: keysByID(keys), At: at}
 	if issuer == "" || len(set.Keys) == 0 || len(set.Keys) > keysMax {
-		return KeySet{}, fmt.Errorf("found issuer %q and %d signing keys; want an issuer and 1 to %d keys", issuer, len(set.Keys), keysMax)
+		return KeySet{}, fmt.Errorf("found issuer %q and %d signing keys; want an issuer and 1 to %d keys",
+			issuer, len(set.Keys), keysMax)
 	}
 	return set, nil
 }

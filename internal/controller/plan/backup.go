@@ -82,9 +82,11 @@ func backupBlocker(o *Observed, plan Plan) explanation {
 	case foreign:
 		return explainf(v1.ReasonBackupNotScheduled, "CronJob %s doesn't belong to this RaftCluster. Delete or rename it", name)
 	case nextRun(schedule, o.Now).IsZero():
-		return explainf(v1.ReasonBackupNotScheduled, "spec.backup.schedule %q never runs. Use a schedule such as \"17 3 * * *\"", schedule)
+		return explainf(v1.ReasonBackupNotScheduled, "spec.backup.schedule %q never runs. Use a schedule such as \"17 3 * * *\"",
+			schedule)
 	case leader != nil && leader.Access == nil && plan.update.done: // One version added both backups and access control.
-		return explainf(v1.ReasonBackupNotScheduled, "the leader runs version %q, which has no backups. Upgrade spec.image", leader.Version)
+		return explainf(v1.ReasonBackupNotScheduled, "the leader runs version %q, which has no backups. Upgrade spec.image",
+			leader.Version)
 	case live == nil:
 		return explainf(v1.ReasonBackupPending, "the operator creates CronJob %s once Available and MembersUpdated are True", name)
 	}
@@ -107,11 +109,13 @@ func explainBackups(o *Observed) explanation {
 	timestamp := since.UTC().Format(time.RFC3339)
 	switch second := nextRun(schedule, nextRun(schedule, since.Time)); {
 	case o.Now.After(second.Add(backupGrace)):
-		return explainf(v1.ReasonBackupOverdue, "no backup has succeeded since %s, although two were due. See `kubectl describe cronjob %s`", timestamp, live.Name)
+		return explainf(v1.ReasonBackupOverdue, "no backup has succeeded since %s, although two were due. See `kubectl describe cronjob %s`",
+			timestamp, live.Name)
 	case last.Name == "":
 		return explainf(v1.ReasonNoBackupYet, "no backup has run yet. To take one now, run `kubectl create job --from=cronjob/%s %[1]s-now`", live.Name)
 	case last.Warning != "":
-		return explainf(v1.ReasonBackupSucceeded, "the last backup was taken at %s, with a warning: %s", timestamp, last.Warning)
+		return explainf(v1.ReasonBackupSucceeded, "the last backup was taken at %s, with a warning: %s",
+			timestamp, last.Warning)
 	}
 	return explainf(v1.ReasonBackupSucceeded, "the last backup was taken at %s", timestamp)
 }

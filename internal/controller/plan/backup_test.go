@@ -30,26 +30,33 @@ func backupWorld(t *testing.T) *world {
 }
 
 func exited(code int32, message string) corev1.ContainerState {
-	return corev1.ContainerState{Terminated: &corev1.ContainerStateTerminated{ExitCode: code, Message: message, Reason: "Error"}}
+	return corev1.ContainerState{
+		Terminated: &corev1.ContainerStateTerminated{ExitCode: code, Message: message, Reason: "Error"},
+	}
 }
 
 func (w *world) saved(name string) corev1.ContainerState {
-	return exited(0, string(mustMarshal(admin.BackupResult{Name: name, Time: w.Now.Add(time.Millisecond), Revision: 7, SizeBytes: 99})))
+	return exited(0,
+		string(mustMarshal(admin.BackupResult{Name: name, Time: w.Now.Add(time.Millisecond), Revision: 7, SizeBytes: 99})))
 }
 
 // attempt adds a pod to the newest Job.
 func (j *Jobs) attempt(state corev1.ContainerState) {
 	job := &j.Jobs[len(j.Jobs)-1]
 	j.Pods = append(j.Pods, corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{OwnerReferences: []metav1.OwnerReference{*metav1.NewControllerRef(job, job.GroupVersionKind())}},
-		Status:     corev1.PodStatus{ContainerStatuses: []corev1.ContainerStatus{{Name: "conclave", State: state}}},
+		ObjectMeta: metav1.ObjectMeta{
+			OwnerReferences: []metav1.OwnerReference{*metav1.NewControllerRef(job, job.GroupVersionKind())},
+		},
+		Status: corev1.PodStatus{ContainerStatuses: []corev1.ContainerStatus{{Name: "conclave", State: state}}},
 	})
 }
 
 func (w *world) startBackup() *batchv1.Job {
 	w.Now = w.Now.Add(time.Minute)
 	name := fmt.Sprint("job", len(w.Backups.Jobs))
-	w.Backups.Jobs = append(w.Backups.Jobs, batchv1.Job{ObjectMeta: metav1.ObjectMeta{Name: name, UID: types.UID(name), CreationTimestamp: metav1.NewTime(w.Now)}})
+	w.Backups.Jobs = append(w.Backups.Jobs, batchv1.Job{
+		ObjectMeta: metav1.ObjectMeta{Name: name, UID: types.UID(name), CreationTimestamp: metav1.NewTime(w.Now)},
+	})
 	return &w.Backups.Jobs[len(w.Backups.Jobs)-1]
 }
 
@@ -60,13 +67,17 @@ func TestBackupsCurrentFollowsTheJobs(t *testing.T) {
 	for want, state := range map[string]corev1.ContainerState{
 		": access denied":              exited(1, `{"error":"access denied"}`),
 		"exit code 2 (Error) bad flag": exited(2, "bad flag\n"),
-		"secret not found":             {Waiting: &corev1.ContainerStateWaiting{Reason: "CreateContainerConfigError", Message: "secret not found"}},
+		"secret not found": {
+			Waiting: &corev1.ContainerStateWaiting{Reason: "CreateContainerConfigError", Message: "secret not found"},
+		},
 	} {
 		w.startBackup()
 		w.Backups.attempt(state)
 		w.expectMessage(current, want)
 	}
-	w.startBackup().Status.Conditions = []batchv1.JobCondition{{Type: batchv1.JobFailed, Status: "True", Message: "deadline exceeded"}}
+	w.startBackup().Status.Conditions = []batchv1.JobCondition{
+		{Type: batchv1.JobFailed, Status: "True", Message: "deadline exceeded"},
+	}
 	w.startBackup() // A running Job doesn't hide the failure.
 	w.expectMessage(current, "Job job3: deadline exceeded")
 	w.expectCondition(current, "False", v1.ReasonBackupFailed)
@@ -78,7 +89,8 @@ func TestBackupsCurrentFollowsTheJobs(t *testing.T) {
 
 	w.Backups = Jobs{}
 	w.run()
-	if got := w.Cluster.Status.Backup; got.Name != "id/one" || got.Revision != 7 || got.SizeBytes != 99 || !got.Time.Time.Equal(w.Now) {
+	if got := w.Cluster.Status.Backup; got.Name != "id/one" || got.Revision != 7 ||
+		got.SizeBytes != 99 || !got.Time.Time.Equal(w.Now) {
 		t.Errorf("without the pod, status.backup is %+v", got)
 	}
 	w.Now = time.Date(2026, 3, 1, 14, 5, 0, 0, time.UTC)
@@ -113,7 +125,8 @@ func TestNextRunOfASchedule(t *testing.T) {
 		"5/20 * * * *": "2026-03-01 12:45", "0 1-9/4,23 * * *": "2026-03-01 23:00", "0 0 * * WED-fri": "2026-03-04 00:00",
 		"0 0 20 * 2": "2026-03-03 00:00", "0 0 */10 * 5": "2026-03-06 00:00", "0 0 29 feb *": "2028-02-29 00:00",
 		"@weekly": "2026-03-08 00:00", "@monthly": "2026-04-01 00:00", "@every 90m": "2026-03-01 14:00",
-		"0 0 30 2 *": never, "60 * * * *": never, "*/0 * * * *": never, "0 0 1 * 7": never, "@often": never, "TZ=UTC": never, "CRON_TZ=Asia/Tokyo @daily": never, "9-1 * * * *": never,
+		"0 0 30 2 *": never, "60 * * * *": never, "*/0 * * * *": never, "0 0 1 * 7": never, "@often": never,
+		"TZ=UTC": never, "CRON_TZ=Asia/Tokyo @daily": never, "9-1 * * * *": never,
 	} {
 		if got := nextRun(schedule, sunday).UTC().Format("2006-01-02 15:04"); got != want {
 			t.Errorf("%q runs at %s, want %s", schedule, got, want)

@@ -56,7 +56,8 @@ func checkOwners(o *Observed) *blocker {
 	var orphans []Object
 	for _, key := range sortedNames(o.Owned) {
 		object := o.Owned[key]
-		if _, policy := object.(*networkingv1.NetworkPolicy); policy && o.Cluster.Spec.NetworkPolicy.Mode == v1.NetworkPolicyDisabled {
+		if _, policy := object.(*networkingv1.NetworkPolicy); policy &&
+			o.Cluster.Spec.NetworkPolicy.Mode == v1.NetworkPolicyDisabled {
 			continue // The user may have their own policy of this name.
 		}
 		if _, cron := object.(*batchv1.CronJob); cron {
@@ -66,7 +67,8 @@ func checkOwners(o *Observed) *blocker {
 		case controller != nil && controller.UID == o.Cluster.UID && object.GetDeletionTimestamp() == nil:
 		case isOrphan(o.Cluster, object) && object.GetDeletionTimestamp() == nil:
 			orphans = append(orphans, object)
-		case controller != nil && controller.UID == o.Cluster.UID, isEarlierCluster(controller, o.Cluster), isOrphan(o.Cluster, object):
+		case controller != nil && controller.UID == o.Cluster.UID,
+			isEarlierCluster(controller, o.Cluster), isOrphan(o.Cluster, object):
 			leaving = append(leaving, Describe(object))
 		default:
 			foreign = append(foreign, Describe(object))
@@ -136,7 +138,8 @@ func identify(o *Observed) (identity, *blocker) {
 }
 
 // conflictAdvice tells a user how to resolve different cluster IDs without losing data.
-const conflictAdvice = "Compare the annotation " + v1.AnnotationClusterID + ` with the file "identity" on each volume, ` +
+const conflictAdvice = "Compare the annotation " + v1.AnnotationClusterID +
+	` with the file "identity" on each volume, ` +
 	"and correct it. Retain another cluster's volume before you remove its claim; see docs/operate/volumes.md"
 
 // collectIDs maps each cluster ID to the objects and PVCs that are annotated with it.
@@ -197,7 +200,8 @@ func wasBootstrapped(o *Observed) bool {
 	for _, object := range identityHolders(o) {
 		// A pending restore has the annotation too, so that an older operator forms no empty cluster.
 		annotations := object.GetAnnotations()
-		if annotations[v1.AnnotationBootstrapped] == "true" && annotations[v1.AnnotationRestore] != string(resources.RestorePending) {
+		if annotations[v1.AnnotationBootstrapped] == "true" &&
+			annotations[v1.AnnotationRestore] != string(resources.RestorePending) {
 			return true
 		}
 	}
@@ -228,7 +232,8 @@ func recordedMembers(o *Observed) (int32, bool) {
 func impliedMembers(o *Observed) int32 {
 	var members int32
 	for name, claim := range o.Claims {
-		if ordinal, ok := resources.ClaimOrdinal(o.Cluster.Name, name); ok && claim.Annotations[v1.AnnotationClusterID] != "" && !isRetained(claim) {
+		if ordinal, ok := resources.ClaimOrdinal(o.Cluster.Name, name); ok &&
+			claim.Annotations[v1.AnnotationClusterID] != "" && !isRetained(claim) {
 			members = max(members, ordinal+1)
 		}
 	}
@@ -331,7 +336,8 @@ func adoptionProblem(o *Observed) string {
 // ahead: it gives the copy a cluster ID and addresses of its own.
 func (p Plan) blockCopiedCluster(o *Observed) Plan {
 	origin := copiedFrom(o, p.identity.clusterID)
-	recovering := ActiveRecovery(o.Cluster) != nil || p.membership.Reason == v1.ReasonRecoveringQuorum || p.membership.Reason == v1.ReasonRecoveryBlocked
+	recovering := ActiveRecovery(o.Cluster) != nil || p.membership.Reason == v1.ReasonRecoveringQuorum ||
+		p.membership.Reason == v1.ReasonRecoveryBlocked
 	alone := len(p.view.voters()) == 1
 	if origin == "" || recovering || (alone && p.membership.stable) { // A single member has no peers to dial.
 		return p
@@ -341,8 +347,13 @@ func (p Plan) blockCopiedCluster(o *Observed) Plan {
 	if p.view.leader != nil { // a recovery is refused while there is a leader
 		remedy = "Its membership can't change. Keep spec.replicas as it was, or export the data and import it into a new RaftCluster"
 	}
-	p.membership = memberAction{operation: o.Cluster.Status.Operation, stalled: true, explanation: explainf(v1.ReasonCopiedFromNamespace,
-		"the volumes in namespace %s are a copy, and their membership has the addresses of namespace %s. %s", o.Cluster.Namespace, origin, remedy)}
+	p.membership = memberAction{
+		operation: o.Cluster.Status.Operation,
+		stalled:   true,
+		explanation: explainf(v1.ReasonCopiedFromNamespace,
+			"the volumes in namespace %s are a copy, and their membership has the addresses of namespace %s. %s",
+			o.Cluster.Namespace, origin, remedy),
+	}
 	p.update.leaderTransfer = memberAction{}
 	return p
 }

@@ -41,12 +41,15 @@ func TestAdoptionNeedsLabelsAndMatchingClaims(t *testing.T) {
 		change func(*world)
 		says   string
 	}{
-		"no claims":  {func(w *world) { clear(w.Claims) }, "no volume claim carries a cluster ID"},
-		"another ID": {func(w *world) { w.ConfigMap().Annotations[v1.AnnotationClusterID] = "ffff" }, "ffff on ConfigMap cfg-config"},
+		"no claims": {func(w *world) { clear(w.Claims) }, "no volume claim carries a cluster ID"},
+		"another ID": {func(w *world) { w.ConfigMap().Annotations[v1.AnnotationClusterID] = "ffff" },
+			"ffff on ConfigMap cfg-config"},
 		"mixed claims": {func(w *world) { w.Claims["data-cfg-1"].Annotations[v1.AnnotationClusterID] = "ffff" },
 			"ffff on PersistentVolumeClaim data-cfg-1"},
-		"no labels":     {func(w *world) { w.ConfigMap().Labels = nil }, "ConfigMap cfg-config already exists and doesn't belong to this RaftCluster"},
-		"another owner": {func(w *world) { w.ConfigMap().OwnerReferences = []metav1.OwnerReference{{UID: "x"}} }, "doesn't belong to this RaftCluster"},
+		"no labels": {func(w *world) { w.ConfigMap().Labels = nil },
+			"ConfigMap cfg-config already exists and doesn't belong to this RaftCluster"},
+		"another owner": {func(w *world) { w.ConfigMap().OwnerReferences = []metav1.OwnerReference{{UID: "x"}} },
+			"doesn't belong to this RaftCluster"},
 		"being deleted": {func(w *world) { w.ConfigMap().DeletionTimestamp = ptr.To(metav1.Now()) }, "is being deleted"},
 		"paused":        {func(w *world) { w.Cluster.Spec.ReconcilePolicy = v1.ReconcilePaused }, "Paused"},
 	} {

@@ -52,7 +52,9 @@ func TestCopyNamesItsOriginAndTheWayOut(t *testing.T) {
 
 func TestCopyIsRecoveredFromItsNewestMemberOnRequest(t *testing.T) {
 	w := leaderlessCopy(t)
-	w.Cluster.Spec.Recovery.QuorumLoss = v1.QuorumLossSpec{Mode: v1.QuorumLossManual, Survivor: "cfg-1", ConfirmClusterID: fixture.ClusterID}
+	w.Cluster.Spec.Recovery.QuorumLoss = v1.QuorumLossSpec{
+		Mode: v1.QuorumLossManual, Survivor: "cfg-1", ConfirmClusterID: fixture.ClusterID,
+	}
 	step, _ := Decide(w.Observed, fixture.Image).Step.(WriteOperation)
 	if op := step.Operation; op == nil || op.Type != v1.OperationRecoverQuorum || op.ClusterID == fixture.ClusterID {
 		t.Errorf("operation: %+v", op)

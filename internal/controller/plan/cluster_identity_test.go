@@ -17,7 +17,8 @@ func TestRetainedPVCsAreReused(t *testing.T) {
 	w.run()
 	config := w.ConfigMap()
 	if config.Annotations[v1.AnnotationClusterID] != fixture.ClusterID {
-		t.Errorf("the new resource has cluster ID %s, want that of the claims, %s", config.Annotations[v1.AnnotationClusterID], fixture.ClusterID)
+		t.Errorf("the new resource has cluster ID %s, want that of the claims, %s",
+			config.Annotations[v1.AnnotationClusterID], fixture.ClusterID)
 	}
 	if w.steps[1] != "apply ServiceAccount cfg" || strings.Count(strings.Join(w.steps, ","), "ConfigMap") != 1 {
 		t.Errorf("the members were told to form a cluster first: %q", w.steps)
@@ -41,9 +42,12 @@ func TestClaimsOfUnknownOwnersStopANewResource(t *testing.T) {
 			stamped(w, 1, "a")
 			metav1.SetMetaDataAnnotation(&w.addClaim(1).ObjectMeta, v1.AnnotationRemovedMember, "b")
 		}, v1.ReasonVolumeOwnershipUnknown, true, "data-cfg-1"},
-		"gap":                   {func(w *world) { stamped(w, 0, "a"); stamped(w, 3, "a") }, v1.ReasonVolumeOwnershipUnknown, true, "data-cfg-3"},
-		"two clusters":          {func(w *world) { stamped(w, 0, "a"); stamped(w, 1, "b"); stamped(w, 2, "a") }, v1.ReasonVolumeOwnershipUnknown, true, "data-cfg-1"},
-		"two of three unmarked": {func(w *world) { stamped(w, 0, "a"); w.addClaim(1); w.addClaim(2) }, v1.ReasonVolumeOwnershipUnknown, true, "data-cfg-2"},
+		"gap": {func(w *world) { stamped(w, 0, "a"); stamped(w, 3, "a") },
+			v1.ReasonVolumeOwnershipUnknown, true, "data-cfg-3"},
+		"two clusters": {func(w *world) { stamped(w, 0, "a"); stamped(w, 1, "b"); stamped(w, 2, "a") },
+			v1.ReasonVolumeOwnershipUnknown, true, "data-cfg-1"},
+		"two of three unmarked": {func(w *world) { stamped(w, 0, "a"); w.addClaim(1); w.addClaim(2) },
+			v1.ReasonVolumeOwnershipUnknown, true, "data-cfg-2"},
 		"being deleted": {func(w *world) {
 			stamped(w, 0, "a")
 			w.addClaim(0).DeletionTimestamp = &metav1.Time{Time: time.Unix(1, 0)}
@@ -51,7 +55,9 @@ func TestClaimsOfUnknownOwnersStopANewResource(t *testing.T) {
 		"about to be collected": {func(w *world) {
 			for ordinal := range int32(3) {
 				stamped(w, ordinal, "a")
-				w.addClaim(ordinal).OwnerReferences = []metav1.OwnerReference{{APIVersion: "apps/v1", Kind: "StatefulSet", Name: "cfg", UID: "gone"}}
+				w.addClaim(ordinal).OwnerReferences = []metav1.OwnerReference{
+					{APIVersion: "apps/v1", Kind: "StatefulSet", Name: "cfg", UID: "gone"},
+				}
 			}
 		}, v1.ReasonWaitingForDeletion, false, "data-cfg-2"},
 		"about to go with an earlier RaftCluster": {func(w *world) {
@@ -70,7 +76,8 @@ func TestClaimsOfUnknownOwnersStopANewResource(t *testing.T) {
 			test.claims(w)
 			plan := Decide(w.Observed, fixture.Image)
 			if plan.Step != nil || plan.Why.Reason != test.reason || plan.Stalled != test.stalled {
-				t.Errorf("step %T, %s, stalled %v; want none, %s, %v", plan.Step, plan.Why.Reason, plan.Stalled, test.reason, test.stalled)
+				t.Errorf("step %T, %s, stalled %v; want none, %s, %v",
+					plan.Step, plan.Why.Reason, plan.Stalled, test.reason, test.stalled)
 			}
 			if plan.Stalled && strings.Contains(strings.ToLower(plan.Why.Message), "delete") {
 				t.Errorf("got %q, want no advice to delete anything", plan.Why.Message)
@@ -94,7 +101,8 @@ func TestForeignObjectsDoNotLendTheirIdentity(t *testing.T) {
 	w := settledWorld(t, 3)
 	w.ConfigMap().OwnerReferences = nil
 	w.ConfigMap().Annotations[v1.AnnotationClusterID] = "planted"
-	if plan := Decide(w.Observed, fixture.Image); plan.Why.Reason != v1.ReasonNameConflict || plan.identity.clusterID != fixture.ClusterID {
+	if plan := Decide(w.Observed, fixture.Image); plan.Why.Reason != v1.ReasonNameConflict ||
+		plan.identity.clusterID != fixture.ClusterID {
 		t.Errorf("got %v with cluster ID %s", plan.Why, plan.identity.clusterID)
 	}
 }

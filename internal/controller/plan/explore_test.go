@@ -100,7 +100,8 @@ func (m model) change(c change) model {
 		return m // refused
 	case c.kind == admin.AddLearner && c.member != at.voter && at.learner == 0:
 		at.learner = c.member
-	case c.kind == admin.Promote && c.member == at.learner && at.voter == 0 && at.pod && at.claim == c.member && !m.refusesVote(c.ordinal):
+	case c.kind == admin.Promote && c.member == at.learner && at.voter == 0 &&
+		at.pod && at.claim == c.member && !m.refusesVote(c.ordinal):
 		at.voter, at.learner, m.changing = c.member, 0, true
 	case c.kind == admin.Remove && c.member == at.learner:
 		at.learner = 0
@@ -274,7 +275,8 @@ func (m model) optionalEvents(l limits) []model {
 			add(slow)
 		}
 		after = append(after, m.loseVolume(i, l)...)
-		if at := &m.places[i]; l.deleted && m.losses < l.losses && at.learner != 0 && at.claim == at.learner && at.pod && !at.going {
+		if at := &m.places[i]; l.deleted && m.losses < l.losses && at.learner != 0 &&
+			at.claim == at.learner && at.pod && !at.going {
 			deleted := m
 			deleted.places[i].going = true
 			deleted.losses++
@@ -353,7 +355,8 @@ func (m model) violation(step Step) string {
 			return "gives a vote to a member whose volume is being deleted"
 		case step.Kind == admin.Promote && int(m.slow) == int(ordinal)+1:
 			return "gives a vote to a learner that lags"
-		case step.Kind == admin.Remove && ordinal >= m.want && member == at.voter && m.healthy(int(ordinal)) && at.clients != ledElsewhere:
+		case step.Kind == admin.Remove && ordinal >= m.want && member == at.voter &&
+			m.healthy(int(ordinal)) && at.clients != ledElsewhere:
 			return "removes a voter to which clients are led"
 		case step.Kind == admin.Remove && member == at.voter:
 			if m.healthy(int(ordinal)) {
@@ -437,7 +440,8 @@ func (m *model) learners() int {
 func (m model) settled() bool {
 	for i := range m.places {
 		at, wanted := m.places[i], i < int(m.want)
-		if (at.voter != 0) != wanted || at.pod != wanted || at.outdated || at.clients != ledHere || at.learner != 0 || (wanted && at.claim != at.voter) || (!wanted && at.claim != 0 && at.stamped && !at.kept) {
+		if (at.voter != 0) != wanted || at.pod != wanted || at.outdated || at.clients != ledHere || at.learner != 0 ||
+			(wanted && at.claim != at.voter) || (!wanted && at.claim != 0 && at.stamped && !at.kept) {
 			return false
 		}
 	}

@@ -122,20 +122,32 @@ func (e *explorer) settles(m model) {
 func TestEveryReachableStateSettlesAndNoStepIsWrong(t *testing.T) {
 	tier.Long(t)
 	all := []limits{
-		{sizes: []uint8{1, 3, 5}}, {sizes: []uint8{1, 3}, losses: 1, down: true}, {sizes: []uint8{1, 3}, down: true, silent: true},
-		{sizes: []uint8{1, 3}, losses: 1, foreign: true}, {sizes: []uint8{1, 3}, stale: true}, {sizes: []uint8{1, 3}, slow: true},
+		{sizes: []uint8{1, 3, 5}}, {sizes: []uint8{1, 3}, losses: 1, down: true}, {
+			sizes: []uint8{1, 3}, down: true, silent: true,
+		},
+		{sizes: []uint8{1, 3}, losses: 1, foreign: true}, {sizes: []uint8{1, 3}, stale: true},
+		{sizes: []uint8{1, 3}, slow: true},
 		{sizes: []uint8{1, 3}, losses: 1, down: true, broken: true},
-		{sizes: []uint8{1, 3}, rolls: true}, {sizes: []uint8{1, 3}, stale: true, rolls: true}, {sizes: []uint8{3}, losses: 1, down: true, rolls: true},
+		{sizes: []uint8{1, 3}, rolls: true}, {sizes: []uint8{1, 3}, stale: true, rolls: true}, {
+			sizes: []uint8{3}, losses: 1, down: true, rolls: true,
+		},
 		{sizes: []uint8{1, 3}, stuck: true},
 	}
 	if tier.Full() {
 		all = []limits{
-			{sizes: []uint8{1, 3, 5, 7}}, {sizes: []uint8{1, 3, 5}, down: true}, {sizes: []uint8{3, 5}, losses: 1}, {sizes: []uint8{1, 3}, losses: 2, down: true},
+			{sizes: []uint8{1, 3, 5, 7}}, {sizes: []uint8{1, 3, 5}, down: true},
+			{sizes: []uint8{3, 5}, losses: 1}, {sizes: []uint8{1, 3}, losses: 2, down: true},
 			{sizes: []uint8{1, 3}, losses: 1, down: true, silent: true}, {sizes: []uint8{1, 3, 5}, losses: 1, foreign: true},
 			{sizes: []uint8{1, 3}, losses: 1, down: true, silent: true, foreign: true}, {sizes: []uint8{1, 3, 5}, stale: true},
-			{sizes: []uint8{1, 3, 5}, slow: true}, {sizes: []uint8{1, 3}, losses: 1, down: true, broken: true}, {sizes: []uint8{1, 3}, losses: 1, down: true, stale: true},
-			{sizes: []uint8{3, 5}, rolls: true}, {sizes: []uint8{1, 3}, down: true, rolls: true}, {sizes: []uint8{1, 3}, slow: true, rolls: true},
-			{sizes: []uint8{3}, down: true, silent: true, rolls: true}, {sizes: []uint8{3}, losses: 1, down: true, broken: true, rolls: true},
+			{sizes: []uint8{1, 3, 5}, slow: true}, {sizes: []uint8{1, 3}, losses: 1, down: true, broken: true}, {
+				sizes: []uint8{1, 3}, losses: 1, down: true, stale: true,
+			},
+			{sizes: []uint8{3, 5}, rolls: true}, {sizes: []uint8{1, 3}, down: true, rolls: true}, {
+				sizes: []uint8{1, 3}, slow: true, rolls: true,
+			},
+			{sizes: []uint8{3}, down: true, silent: true, rolls: true}, {
+				sizes: []uint8{3}, losses: 1, down: true, broken: true, rolls: true,
+			},
 			{sizes: []uint8{1, 3}, stale: true, rolls: true}, {sizes: []uint8{1, 3}, losses: 1, deleted: true, rolls: true},
 			{sizes: []uint8{1, 3}, losses: 1, rolls: true, stuck: true}, {sizes: []uint8{3, 5}, stuck: true},
 		}

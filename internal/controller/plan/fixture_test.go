@@ -119,7 +119,9 @@ func (w *world) take(plan Plan) {
 		}
 		w.steps = append(w.steps, "stamp")
 	case ExpandClaim:
-		w.Claims[step.Name].Spec.Resources.Requests = corev1.ResourceList{corev1.ResourceStorage: resource.MustParse(step.Size)}
+		w.Claims[step.Name].Spec.Resources.Requests = corev1.ResourceList{
+			corev1.ResourceStorage: resource.MustParse(step.Size),
+		}
 		w.steps = append(w.steps, "expand "+step.Name)
 	case OwnClaim:
 		w.Claims[step.Name] = WithOwnership(w.Cluster, w.Claims[step.Name], step.To)
@@ -254,13 +256,20 @@ func (w *world) addClaim(ordinal int32) *corev1.PersistentVolumeClaim {
 	name := resources.ClaimName("cfg", ordinal)
 	if w.Claims[name] == nil {
 		w.made++
-		spec := corev1.PersistentVolumeClaimSpec{Resources: corev1.VolumeResourceRequirements{Requests: amount(w.Cluster.Spec.Storage.Size.String())}}
+		spec := corev1.PersistentVolumeClaimSpec{
+			Resources: corev1.VolumeResourceRequirements{Requests: amount(w.Cluster.Spec.Storage.Size.String())},
+		}
 		if template := w.claimTemplate(); template != nil {
 			spec = *template.Spec.DeepCopy()
 		}
 		w.Claims[name] = &corev1.PersistentVolumeClaim{
-			ObjectMeta: metav1.ObjectMeta{Name: name, Namespace: "prod", UID: types.UID(fmt.Sprint(w.made)), Labels: resources.Labels("cfg"),
-				CreationTimestamp: metav1.NewTime(w.Now)},
+			ObjectMeta: metav1.ObjectMeta{
+				Name:              name,
+				Namespace:         "prod",
+				UID:               types.UID(fmt.Sprint(w.made)),
+				Labels:            resources.Labels("cfg"),
+				CreationTimestamp: metav1.NewTime(w.Now),
+			},
 			Spec:   spec,
 			Status: corev1.PersistentVolumeClaimStatus{Phase: corev1.ClaimBound, Capacity: spec.Resources.Requests},
 		}
@@ -280,11 +289,15 @@ func (w *world) startPod(name string) {
 	w.made++
 	w.Pods[name] = &corev1.Pod{
 		ObjectMeta: metav1.ObjectMeta{Name: name, Namespace: "prod", UID: types.UID(fmt.Sprint(w.made)),
-			Labels:          map[string]string{appsv1.ControllerRevisionHashLabelKey: w.StatefulSet().Status.UpdateRevision},
-			OwnerReferences: []metav1.OwnerReference{*metav1.NewControllerRef(w.StatefulSet(), appsv1.SchemeGroupVersion.WithKind("StatefulSet"))}},
+			Labels: map[string]string{appsv1.ControllerRevisionHashLabelKey: w.StatefulSet().Status.UpdateRevision},
+			OwnerReferences: []metav1.OwnerReference{
+				*metav1.NewControllerRef(w.StatefulSet(), appsv1.SchemeGroupVersion.WithKind("StatefulSet")),
+			}},
 		Spec: corev1.PodSpec{
-			Containers: []corev1.Container{{Name: resources.ContainerName, Image: nodeImage(&w.StatefulSet().Spec.Template.Spec)}},
-			Affinity:   w.StatefulSet().Spec.Template.Spec.Affinity,
+			Containers: []corev1.Container{
+				{Name: resources.ContainerName, Image: nodeImage(&w.StatefulSet().Spec.Template.Spec)},
+			},
+			Affinity: w.StatefulSet().Spec.Template.Spec.Affinity,
 		},
 		Status: corev1.PodStatus{
 			Conditions: []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionTrue}},
@@ -294,7 +307,8 @@ func (w *world) startPod(name string) {
 		},
 	}
 	w.Reports[name] = Report{Status: &admin.Status{
-		Name: name, MemberID: w.memberOn(name), Address: name + ":8401", Version: "1.0.0", State: admin.StateRunning, Role: "Follower", Ready: true,
+		Name: name, MemberID: w.memberOn(name), Address: name + ":8401", Version: "1.0.0",
+		State: admin.StateRunning, Role: "Follower", Ready: true,
 	}}
 }
 
@@ -324,7 +338,8 @@ func (w *world) setStates(id identity) (running []string) {
 		if status == nil {
 			continue
 		}
-		if status.State == admin.StateRunning || status.State == admin.StateAwaitingAdd || status.State == admin.StateRemoved {
+		if status.State == admin.StateRunning || status.State == admin.StateAwaitingAdd ||
+			status.State == admin.StateRemoved {
 			at := slices.IndexFunc(w.membership, func(m admin.Member) bool { return m.MemberID == status.MemberID })
 			switch {
 			case at >= 0 || w.membership == nil:
@@ -383,7 +398,8 @@ func (w *world) elect() {
 	leader := w.Reports[lead].Status
 	leader.Role, leader.CommitIndex = "Leader", 5000
 	for _, member := range w.membership {
-		if member.Name != leader.Name && slices.Contains(running, member.Name) && w.Reports[member.Name].Status.MemberID == member.MemberID {
+		if member.Name != leader.Name && slices.Contains(running, member.Name) &&
+			w.Reports[member.Name].Status.MemberID == member.MemberID {
 			member.MatchIndex, member.SinceContactMillis = 5000, ptr.To[int64](40)
 		} else if millis, ok := w.silent[member.Name]; ok {
 			member.SinceContactMillis = &millis
@@ -402,7 +418,9 @@ func (w *world) unready(name string) {
 // crash keeps a pod's program from running, for the reason that a kubelet gives.
 func (w *world) crash(name, reason string) {
 	w.unready(name)
-	w.Pods[name].Status.ContainerStatuses[0].State = corev1.ContainerState{Waiting: &corev1.ContainerStateWaiting{Reason: reason}}
+	w.Pods[name].Status.ContainerStatuses[0].State = corev1.ContainerState{
+		Waiting: &corev1.ContainerStateWaiting{Reason: reason},
+	}
 	delete(w.Reports, name)
 }
 
@@ -441,7 +459,8 @@ func (w *world) expectCondition(kind string, status metav1.ConditionStatus, reas
 			continue
 		}
 		if condition.Status != status || condition.Reason != reason {
-			w.t.Errorf("%s is %s/%s (%s), want %s/%s", kind, condition.Status, condition.Reason, condition.Message, status, reason)
+			w.t.Errorf("%s is %s/%s (%s), want %s/%s",
+				kind, condition.Status, condition.Reason, condition.Message, status, reason)
 		}
 		return
 	}

@@ -101,8 +101,12 @@ func (p membershipPlanner) next(operation *v1.Operation) memberAction {
 	case v1.StepDeletePod:
 		return p.deletePod(op)
 	default:
-		return memberAction{explanation: explainf(v1.ReasonMembershipUnknown, "the operation on %s is at step %q, which this operator doesn't know. Run the operator version that started it", op.Target, op.Step),
-			operation: operation, stalled: true}
+		return memberAction{
+			explanation: explainf(v1.ReasonMembershipUnknown, "the operation on %s is at step %q, which this operator doesn't know. Run the operator version that started it",
+				op.Target, op.Step),
+			operation: operation,
+			stalled:   true,
+		}
 	}
 }
 
@@ -155,7 +159,10 @@ func (p membershipPlanner) begin() memberAction {
 	if p.id.members < p.replicas {
 		return p.addPod(p.newOperation(v1.OperationScaleOut, resources.PodName(p.o.Cluster.Name, p.id.members)), p.id.members)
 	}
-	return memberAction{stable: true, explanation: explainf(v1.ReasonMembershipComplete, "all %d members are voters", p.replicas)}
+	return memberAction{
+		stable:      true,
+		explanation: explainf(v1.ReasonMembershipComplete, "all %d members are voters", p.replicas),
+	}
 }
 
 // joinNextPod returns the action that joins the first wanted pod whose member isn't a voter.
@@ -267,7 +274,9 @@ func (p membershipPlanner) lostMember(name string) (admin.Member, bool) {
 		}
 		gone := p.podRunsOtherMember(member) || p.isSilentTooLong(member) || p.hasBadData(member)
 		if member.Role == roleLearner {
-			gone = p.podRunsOtherMember(member) || (!member.Promotable && p.mayRetry(name) && (p.isSilentTooLong(member) || p.hasBadData(member) || p.isJoinOverdue(name)))
+			gone = p.podRunsOtherMember(member) ||
+				(!member.Promotable && p.mayRetry(name) &&
+					(p.isSilentTooLong(member) || p.hasBadData(member) || p.isJoinOverdue(name)))
 		}
 		if gone {
 			return member, true
@@ -361,7 +370,8 @@ func (p membershipPlanner) successor(leaving string) (admin.Member, bool) {
 			}
 			return 0
 		}
-		return cmp.Or(cmp.Compare(stays(a), stays(b)), cmp.Compare(a.MatchIndex, b.MatchIndex), cmp.Compare(b.Name, a.Name)) > 0
+		return cmp.Or(cmp.Compare(stays(a), stays(b)), cmp.Compare(a.MatchIndex, b.MatchIndex),
+			cmp.Compare(b.Name, a.Name)) > 0
 	}
 	for _, voter := range p.v.voters() {
 		if voter.MemberID != leaving && p.v.healthy[voter.MemberID] && (!found || better(voter, best)) {

@@ -14,10 +14,13 @@ func TestStuckCleanupBlocksNothing(t *testing.T) {
 		then func(*world)
 		want string
 	}{
-		"the scaling itself":       {func(*world) {}, "remove cfg-3, resize to 3, delete data-cfg-3"},
-		"a member's replacement":   {func(w *world) { w.loseVolume("cfg-1") }, "remove cfg-1, add cfg-1, promote cfg-1, remove cfg-3, resize to 3, delete data-cfg-3"},
-		"a rollout":                {func(w *world) { w.outdate() }, "remove cfg-3, resize to 3, delete data-cfg-3, restart cfg-1, restart cfg-2, transfer to cfg-1, restart cfg-0"},
-		"a change of mind, for it": {func(w *world) { w.Cluster.Spec.Replicas = 5; w.stuck = nil; delete(w.Pods, "cfg-4") }, "delete data-cfg-4, resize to 5, add cfg-4, promote cfg-4"},
+		"the scaling itself": {func(*world) {}, "remove cfg-3, resize to 3, delete data-cfg-3"},
+		"a member's replacement": {func(w *world) { w.loseVolume("cfg-1") },
+			"remove cfg-1, add cfg-1, promote cfg-1, remove cfg-3, resize to 3, delete data-cfg-3"},
+		"a rollout": {func(w *world) { w.outdate() },
+			"remove cfg-3, resize to 3, delete data-cfg-3, restart cfg-1, restart cfg-2, transfer to cfg-1, restart cfg-0"},
+		"a change of mind, for it": {func(w *world) { w.Cluster.Spec.Replicas = 5; w.stuck = nil; delete(w.Pods, "cfg-4") },
+			"delete data-cfg-4, resize to 5, add cfg-4, promote cfg-4"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := settledAt(t, 5)
@@ -35,7 +38,8 @@ func TestStuckCleanupBlocksNothing(t *testing.T) {
 			if got := w.memberSteps(); got != test.want {
 				t.Errorf("later:\n got %s\nwant %s", got, test.want)
 			}
-			if op := w.Cluster.Status.Operation; w.stuck != nil && (op == nil || op.Target != "cfg-4" || plan.Why.Reason != v1.ReasonScalingIn) {
+			if op := w.Cluster.Status.Operation; w.stuck != nil &&
+				(op == nil || op.Target != "cfg-4" || plan.Why.Reason != v1.ReasonScalingIn) {
 				t.Errorf("it ends with %v, and status.operation = %+v", plan.Why, op)
 			}
 			delete(w.Pods, "cfg-4") // somebody has deleted the Node

@@ -50,7 +50,8 @@ func findPodToRejoin(o *Observed, v raftView) (RejoinService, bool) {
 	for _, member := range v.leader.Members {
 		ordinal, ok := resources.PodOrdinal(o.Cluster.Name, member.Name)
 		pod := o.Pods[member.Name]
-		if ok && ordinal < o.Cluster.Spec.Replicas && pod != nil && pod.DeletionTimestamp == nil && pod.Annotations[v1.AnnotationLeftService] != "" {
+		if ok && ordinal < o.Cluster.Spec.Replicas && pod != nil && pod.DeletionTimestamp == nil &&
+			pod.Annotations[v1.AnnotationLeftService] != "" {
 			return RejoinService{pod.Name, string(pod.UID)}, true
 		}
 	}

@@ -42,7 +42,8 @@ func TestScaleInDrainsTrafficFirst(t *testing.T) {
 	w.setServiceLabel("cfg-4", resources.ComponentLeaving, noon.Format(time.RFC3339Nano))
 	for _, after := range []time.Duration{0, serviceDrainTime - 1} {
 		w.Now = noon.Add(after)
-		if plan := Decide(w.Observed, fixture.Image); plan.Step != nil || plan.Why.Reason != v1.ReasonScalingIn || plan.RequeueAfter > serviceDrainTime {
+		if plan := Decide(w.Observed, fixture.Image); plan.Step != nil ||
+			plan.Why.Reason != v1.ReasonScalingIn || plan.RequeueAfter > serviceDrainTime {
 			t.Errorf("after %v: %+v, %v; looks again in %v", after, plan.Step, plan.Why, plan.RequeueAfter)
 		}
 	}
@@ -52,7 +53,8 @@ func TestScaleInDrainsTrafficFirst(t *testing.T) {
 	}
 	w.Now = noon.Add(serviceDrainTime)
 	pdb := Decide(w.Observed, fixture.Image)
-	if apply, ok := pdb.Step.(ApplyObjects); !ok || len(apply.Objects) != 1 || Describe(apply.Objects[0]) != "PodDisruptionBudget cfg" {
+	if apply, ok := pdb.Step.(ApplyObjects); !ok || len(apply.Objects) != 1 ||
+		Describe(apply.Objects[0]) != "PodDisruptionBudget cfg" {
 		t.Errorf("after %v, the disruption budget first: %+v, %v", serviceDrainTime, pdb.Step, pdb.Why)
 	}
 	w.take(pdb)
@@ -83,7 +85,8 @@ func TestRevertedScaleInRejoinsService(t *testing.T) {
 	if strings.Contains(w.memberSteps(), "remove cfg-4") {
 		t.Errorf("cfg-4 stays, and yet: %s", w.memberSteps())
 	}
-	if pod := w.Pods["cfg-4"]; pod.Labels[resources.LabelComponent] != resources.ComponentNode || pod.Annotations[v1.AnnotationLeftService] != "" {
+	if pod := w.Pods["cfg-4"]; pod.Labels[resources.LabelComponent] != resources.ComponentNode ||
+		pod.Annotations[v1.AnnotationLeftService] != "" {
 		t.Errorf("clients aren't led to cfg-4: %v, %v", pod.Labels, pod.Annotations)
 	}
 }
@@ -101,7 +104,8 @@ func TestServiceForClientsSelectsNewPodsAndNoneThatLeaves(t *testing.T) {
 	if selector.Matches(pod) {
 		t.Errorf("%v selects %v", selector, pod)
 	}
-	if peers, _ := w.Owned[OwnedKey(&corev1.Service{}, "cfg-peers")].(*corev1.Service); !labels.SelectorFromSet(peers.Spec.Selector).Matches(pod) {
+	if peers, _ := w.Owned[OwnedKey(&corev1.Service{},
+		"cfg-peers")].(*corev1.Service); !labels.SelectorFromSet(peers.Spec.Selector).Matches(pod) {
 		t.Error("the other members don't find one that leaves")
 	}
 }

@@ -121,7 +121,8 @@ func TestFlappingNewMemberCausesNoWrites(t *testing.T) {
 	w.Reports["cfg-3"] = Report{Err: errNoAnswer}
 	w.Pods["cfg-3"].Status.ContainerStatuses[0].State = corev1.ContainerState{}
 	w.run()
-	if op := w.Cluster.Status.Operation; op == nil || op.Step != v1.StepAddLearner || op.PodUID != "" || op.TargetMemberID != "" {
+	if op := w.Cluster.Status.Operation; op == nil || op.Step != v1.StepAddLearner ||
+		op.PodUID != "" || op.TargetMemberID != "" {
 		t.Errorf("after another pod came status.operation = %+v", op)
 	}
 }

@@ -61,7 +61,8 @@ func (p membershipPlanner) isJoinOverdue(name string) bool {
 	if claim.CreationTimestamp.After(began) {
 		began = claim.CreationTimestamp.Time
 	}
-	return (ContainerRuns(pod) || isCrashing(pod)) && p.o.Now.Sub(latest(began, startedAt(pod))) >= p.replacementTimeout()<<op.Attempts
+	return (ContainerRuns(pod) || isCrashing(pod)) &&
+		p.o.Now.Sub(latest(began, startedAt(pod))) >= p.replacementTimeout()<<op.Attempts
 }
 
 // replacementTimeout is how long a member may be unusable before the operator replaces it.

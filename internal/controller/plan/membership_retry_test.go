@@ -55,7 +55,8 @@ func TestLaggingLearnerRetriedWithDoubledTimeout(t *testing.T) {
 	if got, want := w.minutes(600, "delete data-cfg-3"), []int{10, 30, 70}; !slices.Equal(got, want) {
 		t.Errorf("it was begun anew in the minutes %v, want %v", got, want)
 	}
-	if got, want := w.memberSteps(), "resize to 4, add cfg-3"+strings.Repeat(", remove cfg-3, delete data-cfg-3, delete cfg-3, add cfg-3", 3); got != want {
+	if got, want := w.memberSteps(), "resize to 4, add cfg-3"+
+		strings.Repeat(", remove cfg-3, delete data-cfg-3, delete cfg-3, add cfg-3", 3); got != want {
 		t.Errorf("steps\n got %s\nwant %s", got, want)
 	}
 	if op := w.Cluster.Status.Operation; op == nil || op.Target != "cfg-3" || op.Attempts != 3 {
@@ -78,7 +79,10 @@ func TestJoinRetriedOnlyIfNewVolumeMayHelp(t *testing.T) {
 		"it was killed for want of memory": {func(w *world) { w.setExited("cfg-3", 137, "OOMKilled", 5) }, false},
 		"it has no image":                  {func(w *world) { w.crash("cfg-3", "ErrImagePull") }, false},
 		"it finds no node":                 {func(w *world) { w.crash("cfg-3", "") }, false},
-		"its pod is being deleted":         {func(w *world) { w.Pods["cfg-3"].DeletionTimestamp = &metav1.Time{}; w.Reports["cfg-3"] = Report{} }, false},
+		"its pod is being deleted": {func(w *world) {
+			w.Pods["cfg-3"].DeletionTimestamp = &metav1.Time{}
+			w.Reports["cfg-3"] = Report{}
+		}, false},
 		"people are to decide": {func(w *world) {
 			w.Cluster.Spec.Recovery.MemberReplacement.Mode = v1.ReplacementManual
 			w.unready("cfg-3")
@@ -246,9 +250,12 @@ func TestThereIsNeverASecondLearner(t *testing.T) {
 					break
 				}
 				w.take(plan)
-				learners := slices.DeleteFunc(slices.Clone(w.membership), func(m admin.Member) bool { return m.Role != roleLearner })
+				learners := slices.DeleteFunc(slices.Clone(w.membership), func(m admin.Member) bool {
+					return m.Role != roleLearner
+				})
 				if len(learners) > 1 {
-					t.Fatalf("%s is lost after %d steps, and then there are %d learners: %s", lost, steps, len(learners), w.memberSteps())
+					t.Fatalf("%s is lost after %d steps, and then there are %d learners: %s",
+						lost, steps, len(learners), w.memberSteps())
 				}
 			}
 			if voters := deriveView(w.Observed, fixture.ClusterID).countHealthyVoters(""); voters != 3 {

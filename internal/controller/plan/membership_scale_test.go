@@ -171,7 +171,8 @@ func TestLearnerGetsItsVoteOnlyWhenTheLeaderSaysThatItMay(t *testing.T) {
 	w.membership[1].Promotable, w.membership[1].NotPromotableReason = false, "not caught up"
 	w.elect()
 	plan := w.run()
-	if strings.Contains(w.memberSteps(), "promote") || plan.Why.Reason != v1.ReasonScalingOut || !strings.Contains(plan.Why.Message, "not caught up") {
+	if strings.Contains(w.memberSteps(), "promote") || plan.Why.Reason != v1.ReasonScalingOut ||
+		!strings.Contains(plan.Why.Message, "not caught up") {
 		t.Errorf("ends with %v after %s", plan.Why, w.memberSteps())
 	}
 }
@@ -188,7 +189,8 @@ func TestRetainedVolumeIsMarkedAndNeverUsedAgain(t *testing.T) {
 	w.steps = nil
 	w.Cluster.Spec.Replicas = 3
 	plan := w.run()
-	if plan.Why.Reason != v1.ReasonVolumeRetained || !plan.Stalled || !strings.Contains(plan.Why.Message, "data-cfg-1") || w.memberSteps() != "" {
+	if plan.Why.Reason != v1.ReasonVolumeRetained || !plan.Stalled ||
+		!strings.Contains(plan.Why.Message, "data-cfg-1") || w.memberSteps() != "" {
 		t.Errorf("scaling out over a retained claim: %v, %s", plan.Why, w.memberSteps())
 	}
 	delete(w.Claims, "data-cfg-1")
@@ -304,7 +306,10 @@ func TestMemberIsNotReplacedThatMayComeBack(t *testing.T) {
 			w.Pods["cfg-2"].DeletionTimestamp = ptr.To(metav1.Now())
 		}},
 		"its image can't be fetched": {func(w *world) { w.silence("cfg-2", 900_000); w.crash("cfg-2", "ImagePullBackOff") }},
-		"its settings can't be read": {func(w *world) { w.silence("cfg-2", 900_000); w.crash("cfg-2", "CreateContainerConfigError") }},
+		"its settings can't be read": {func(w *world) {
+			w.silence("cfg-2", 900_000)
+			w.crash("cfg-2", "CreateContainerConfigError")
+		}},
 		"it is killed for want of memory": {func(w *world) {
 			w.silence("cfg-2", 900_000)
 			w.setExited("cfg-2", 137, "OOMKilled", 5)
@@ -409,7 +414,9 @@ func TestLostVolumeIsMendedWhileAnotherMemberCannotJoin(t *testing.T) {
 	}{
 		"its pod finds no node": {func(w *world) { w.crash("cfg-3", "") }, "remove cfg-1, add cfg-1, promote cfg-1"},
 		"it never catches up": {func(w *world) {
-			w.membership = append(w.membership, admin.Member{MemberID: w.memberOn("cfg-3"), Name: "cfg-3", Role: roleLearner, NotPromotableReason: "behind"})
+			w.membership = append(w.membership, admin.Member{
+				MemberID: w.memberOn("cfg-3"), Name: "cfg-3", Role: roleLearner, NotPromotableReason: "behind",
+			})
 			w.elect()
 			w.lags = map[string]bool{"cfg-3": true}
 		}, "remove cfg-1, remove cfg-3, add cfg-1, promote cfg-1, delete data-cfg-3, delete cfg-3, add cfg-3"},

@@ -38,11 +38,13 @@ func (p membershipPlanner) addPod(op v1.Operation, ordinal int32) memberAction {
 	case heldMemberData(claim): // A scale-in was abandoned before it deleted the PVC.
 		return p.deleteClaim(p.newOperation(v1.OperationScaleIn, op.Target))
 	case isRetained(claim):
-		blocked := p.blocked(op, v1.ReasonVolumeRetained, "the retained volume claim %s of a removed member blocks adding %s. Save its data if you need it, then delete the claim", claim.Name, op.Target)
+		blocked := p.blocked(op, v1.ReasonVolumeRetained, "the retained volume claim %s of a removed member blocks adding %s. Save its data if you need it, then delete the claim",
+			claim.Name, op.Target)
 		blocked.operation = nil
 		return blocked
 	case !hasClusterLabel(p.o.Cluster, claim):
-		blocked := p.blocked(op, v1.ReasonVolumeOwnershipUnknown, "the operator can't add %s: %s", op.Target, foreignClaimMessage(p.o.Cluster, claim))
+		blocked := p.blocked(op, v1.ReasonVolumeOwnershipUnknown, "the operator can't add %s: %s",
+			op.Target, foreignClaimMessage(p.o.Cluster, claim))
 		blocked.operation = nil
 		return blocked
 	}
@@ -75,7 +77,8 @@ func (p membershipPlanner) join(op v1.Operation) memberAction {
 		op = p.newOperation(v1.OperationReplace, op.Target)
 		return p.deleteClaim(op) // A removed member ID can't join again.
 	case p.o.Pods[op.Target] != nil && isMissingOrDeleting(p.o.claimOf(op.Target)):
-		return p.deleteClaim(p.newOperation(v1.OperationReplace, op.Target)) // Its PVC is gone or being deleted, and no member uses it.
+		// Its PVC is gone or being deleted, and no member uses it.
+		return p.deleteClaim(p.newOperation(v1.OperationReplace, op.Target))
 	case p.mayRetry(op.Target) && p.isJoinOverdue(op.Target):
 		op = p.newOperation(v1.OperationReplace, op.Target)
 		op.Attempts++
@@ -96,13 +99,15 @@ func (p membershipPlanner) promote(op v1.Operation, learner admin.Member) member
 	pod := p.o.Pods[op.Target]
 	switch {
 	case p.o.losesVolume(op.Target):
-		return p.do(op, p.change(admin.Remove, admin.NewMember{MemberID: learner.MemberID}), "removing learner %s, whose volume claim is being deleted", op.Target)
+		return p.do(op, p.change(admin.Remove, admin.NewMember{MemberID: learner.MemberID}),
+			"removing learner %s, whose volume claim is being deleted", op.Target)
 	case !learner.Promotable:
 		return p.withAttempts(p.wait(op, "learner %s can't vote yet: %s", op.Target, learner.NotPromotableReason))
 	case pod == nil || pod.DeletionTimestamp != nil:
 		return p.wait(op, "learner %s can't vote yet: its pod is terminating", op.Target)
 	}
-	return p.do(op, p.change(admin.Promote, admin.NewMember{MemberID: learner.MemberID}), "promoting %s to voter", op.Target)
+	return p.do(op, p.change(admin.Promote, admin.NewMember{MemberID: learner.MemberID}), "promoting %s to voter",
+		op.Target)
 }
 
 // removeMember removes a member from the Raft membership. A replacement removes the one member ID in
@@ -127,7 +132,8 @@ func (p membershipPlanner) removeMember(op v1.Operation, ordinal int32) memberAc
 	// A replacement stops if its member is no longer lost. A learner that has timed out is still
 	// removed, unless it has caught up since or is forked.
 	wanted := leaving.Role == roleVoter || leaving.Promotable || p.o.isForked(leaving.Name, leaving.MemberID)
-	if lost, ok := p.lostMember(op.Target); op.Type == v1.OperationReplace && wanted && (!ok || lost.MemberID != leaving.MemberID) {
+	if lost, ok := p.lostMember(op.Target); op.Type == v1.OperationReplace &&
+		wanted && (!ok || lost.MemberID != leaving.MemberID) {
 		return p.begin() // The member has recovered.
 	}
 	op.TargetMemberID = leaving.MemberID
@@ -143,7 +149,8 @@ func (p membershipPlanner) removeMember(op v1.Operation, ordinal int32) memberAc
 	if next, ok := p.leaveService(op); ok {
 		return next
 	}
-	return p.do(op, p.change(admin.Remove, admin.NewMember{MemberID: leaving.MemberID}), "removing %s from the cluster", op.Target)
+	return p.do(op, p.change(admin.Remove, admin.NewMember{MemberID: leaving.MemberID}), "removing %s from the cluster",
+		op.Target)
 }
 
 // transfer moves leadership away from the member that is to be removed. Raft can remove a leader,
@@ -154,7 +161,8 @@ func (p membershipPlanner) transfer(op v1.Operation) memberAction {
 	if !ok {
 		return p.waitUntilSafe(op, "the operator can't remove leader %s until another voter has caught up", op.Target)
 	}
-	return p.do(op, TransferLeadership{p.v.leader.Name, successor.MemberID}, "transferring leadership from %s to %s", op.Target, successor.Name)
+	return p.do(op, TransferLeadership{p.v.leader.Name, successor.MemberID}, "transferring leadership from %s to %s",
+		op.Target, successor.Name)
 }
 
 // removePod shrinks the StatefulSet, which deletes the removed member's pod.
@@ -226,7 +234,8 @@ func (p membershipPlanner) deleteClaim(op v1.Operation) memberAction {
 	claim := p.o.claimOf(op.Target)
 	gone := claim == nil || string(claim.UID) != op.PVCUID
 	ours := gone || hasClusterLabel(p.o.Cluster, claim)
-	retain := op.Type == v1.OperationScaleIn && (!ours || p.o.Cluster.Spec.Storage.Retention.WhenScaled == v1.RetentionRetain)
+	retain := op.Type == v1.OperationScaleIn &&
+		(!ours || p.o.Cluster.Spec.Storage.Retention.WhenScaled == v1.RetentionRetain)
 	switch {
 	case op.Type == v1.OperationReplace && (gone || isMissingOrDeleting(claim)):
 		return p.deletePod(op)
@@ -235,9 +244,11 @@ func (p membershipPlanner) deleteClaim(op v1.Operation) memberAction {
 	case claim.DeletionTimestamp != nil:
 		return p.awaitCleanup(p.wait(op, "waiting for volume claim %s to be deleted", claim.Name), claim)
 	case retain:
-		return p.do(op, MarkClaim{claim.Name, op.PVCUID, cmp.Or(op.TargetMemberID, "unknown")}, "retaining volume claim %s of a removed member", claim.Name)
+		return p.do(op, MarkClaim{claim.Name, op.PVCUID, cmp.Or(op.TargetMemberID, "unknown")},
+			"retaining volume claim %s of a removed member", claim.Name)
 	case !ours:
-		return p.blocked(op, v1.ReasonVolumeOwnershipUnknown, "%s needs a new volume, but %s", op.Target, foreignClaimMessage(p.o.Cluster, claim))
+		return p.blocked(op, v1.ReasonVolumeOwnershipUnknown, "%s needs a new volume, but %s",
+			op.Target, foreignClaimMessage(p.o.Cluster, claim))
 	}
 	return p.do(op, DeleteClaim{claim.Name, op.PVCUID}, "deleting volume claim %s", claim.Name)
 }

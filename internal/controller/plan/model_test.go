@@ -189,7 +189,9 @@ func (m *model) observe() *Observed {
 	for i := range m.places {
 		at := &m.places[i]
 		if at.claim != 0 {
-			claim := &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Name: names.claims[i], UID: types.UID(names.ids[i][at.claim])}}
+			claim := &corev1.PersistentVolumeClaim{
+				ObjectMeta: metav1.ObjectMeta{Name: names.claims[i], UID: types.UID(names.ids[i][at.claim])},
+			}
 			if !at.foreign {
 				claim.Labels = map[string]string{v1.LabelCluster: "cfg"}
 			}
@@ -240,15 +242,21 @@ func (m *model) revise(i int, pod *corev1.Pod) {
 
 // readiness are the conditions of pods, by whether they are ready.
 var readiness = map[bool][]corev1.PodCondition{
-	false: {{Type: corev1.PodReady, Status: corev1.ConditionFalse}}, true: {{Type: corev1.PodReady, Status: corev1.ConditionTrue}},
+	false: {{Type: corev1.PodReady, Status: corev1.ConditionFalse}},
+	true:  {{Type: corev1.PodReady, Status: corev1.ConditionTrue}},
 }
 
 // containers are the states of a pod's node.
 var containers = struct{ run, broken []corev1.ContainerStatus }{
-	run: []corev1.ContainerStatus{{Name: resources.ContainerName, State: corev1.ContainerState{Running: &corev1.ContainerStateRunning{}}}},
+	run: []corev1.ContainerStatus{
+		{Name: resources.ContainerName, State: corev1.ContainerState{Running: &corev1.ContainerStateRunning{}}},
+	},
 	broken: []corev1.ContainerStatus{{
-		Name: resources.ContainerName, RestartCount: 2, State: corev1.ContainerState{Waiting: &corev1.ContainerStateWaiting{Reason: "CrashLoopBackOff"}},
-		LastTerminationState: corev1.ContainerState{Terminated: &corev1.ContainerStateTerminated{ExitCode: admin.ExitDamaged}},
+		Name: resources.ContainerName, RestartCount: 2,
+		State: corev1.ContainerState{Waiting: &corev1.ContainerStateWaiting{Reason: "CrashLoopBackOff"}},
+		LastTerminationState: corev1.ContainerState{
+			Terminated: &corev1.ContainerStateTerminated{ExitCode: admin.ExitDamaged},
+		},
 	}},
 }
 
@@ -266,7 +274,8 @@ func (j *journal) operation() *v1.Operation {
 	}
 	return &v1.Operation{
 		Type: j.kind, Step: j.step, Target: names.pods[j.ordinal], TargetMemberID: names.ids[j.ordinal][j.member],
-		PVCUID: names.ids[j.ordinal][j.claim], PodUID: [...]string{podNone: "", podThis: "this", podOther: "this"}[j.pod], Attempts: int32(j.attempts),
+		PVCUID: names.ids[j.ordinal][j.claim], PodUID: [...]string{podNone: "", podThis: "this", podOther: "this"}[j.pod],
+		Attempts: int32(j.attempts),
 	}
 }
 
@@ -274,7 +283,8 @@ func (j *journal) operation() *v1.Operation {
 func (m *model) status(i int) *admin.Status {
 	at := &m.places[i]
 	status := &admin.Status{
-		Name: names.pods[i], MemberID: names.ids[i][at.claim], ClusterID: fixture.ClusterID, State: admin.StateRunning, Role: "Follower", Term: 1,
+		Name: names.pods[i], MemberID: names.ids[i][at.claim], ClusterID: fixture.ClusterID,
+		State: admin.StateRunning, Role: "Follower", Term: 1,
 	}
 	switch {
 	case at.claim != at.voter && at.claim != at.learner && at.was:
@@ -290,7 +300,8 @@ func (m *model) status(i int) *admin.Status {
 				}
 				told := admin.Member{MemberID: names.ids[j][member], Name: names.pods[j], Role: role}
 				if m.places[j].pod && m.places[j].claim == member && int(m.down) != j+1 {
-					told.MatchIndex, told.SinceContactMillis, told.Promotable = 100, ptr.To[int64](1), role == "Learner" && int(m.slow) != j+1
+					told.MatchIndex, told.SinceContactMillis, told.Promotable =
+						100, ptr.To[int64](1), role == "Learner" && int(m.slow) != j+1
 				} else if m.silent && int(m.down) == j+1 {
 					told.SinceContactMillis = ptr.To[int64](600_000)
 				}
@@ -356,7 +367,8 @@ func (m model) canonical() model {
 		}
 	}
 	m.silent, m.broken = m.silent && m.down != 0, m.broken && m.down != 0
-	if m.slow != 0 && (m.places[m.slow-1].learner == 0 || !m.places[m.slow-1].pod || m.places[m.slow-1].claim != m.places[m.slow-1].learner) {
+	if m.slow != 0 && (m.places[m.slow-1].learner == 0 || !m.places[m.slow-1].pod ||
+		m.places[m.slow-1].claim != m.places[m.slow-1].learner) {
 		m.slow = 0
 	}
 	m.overdue = m.overdue && m.slow|m.down != 0
@@ -372,7 +384,14 @@ func (m model) journalOf(op *v1.Operation) journal {
 		return journal{}
 	}
 	ordinal, _ := resources.PodOrdinal("cfg", op.Target)
-	j := journal{kind: op.Type, step: op.Step, ordinal: uint8(ordinal), member: volumes[op.TargetMemberID], claim: volumes[op.PVCUID], attempts: uint8(op.Attempts)}
+	j := journal{
+		kind:     op.Type,
+		step:     op.Step,
+		ordinal:  uint8(ordinal),
+		member:   volumes[op.TargetMemberID],
+		claim:    volumes[op.PVCUID],
+		attempts: uint8(op.Attempts),
+	}
 	switch op.PodUID {
 	case "":
 	case "another", m.podUID(int(ordinal)):

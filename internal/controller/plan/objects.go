@@ -102,7 +102,8 @@ func changedObjects(o *Observed, wanted []Object) []Object {
 	var changed []Object
 	for _, object := range wanted {
 		setAppliedHash(object)
-		if live := o.Owned[OwnedKey(object, object.GetName())]; !IsUpToDate(object, live) && !o.isLastApplyResult(object, live) {
+		if live := o.Owned[OwnedKey(object, object.GetName())]; !IsUpToDate(object, live) &&
+			!o.isLastApplyResult(object, live) {
 			changed = append(changed, object)
 		}
 	}
@@ -237,7 +238,8 @@ func missingSecrets(o *Observed) []string {
 // annotation means that the volume may hold acknowledged writes, so no PVC gets it before the
 // first leader.
 func claimsWithoutID(o *Observed, in resources.Input) []string {
-	if in.InitialState != resources.StateExisting || in.Restore == resources.RestorePending || in.Recovery != (resources.Recovery{}) {
+	if in.InitialState != resources.StateExisting || in.Restore == resources.RestorePending ||
+		in.Recovery != (resources.Recovery{}) {
 		return nil // A recovery annotates the survivor's PVC itself, and deletes the rest.
 	}
 	var names []string

@@ -61,7 +61,8 @@ func TestDisruptionBudgetHoldsBeforeAndAfterEachChangeOfTheVoters(t *testing.T) 
 		if pdb == nil {
 			t.Fatalf("%s %T %+v: %d voters and no budget", when, step, step, voters)
 		}
-		if allowed, spare := int32(len(w.Pods))-pdb.Spec.MinAvailable.IntVal, voters-resources.Quorum(voters); allowed > spare {
+		if allowed, spare := int32(len(w.Pods))-pdb.Spec.MinAvailable.IntVal,
+			voters-resources.Quorum(voters); allowed > spare {
 			t.Errorf("%s %T %+v: %d pods may go, and %d of %d voters may be missing", when, step, step, allowed, spare, voters)
 		}
 	}

@@ -215,7 +215,9 @@ func (v raftView) changeBlockedReason() string {
 
 // isMember reports whether the leader's membership has this ID.
 func (v raftView) isMember(memberID string) bool {
-	return v.leader != nil && slices.ContainsFunc(v.leader.Members, func(member admin.Member) bool { return member.MemberID == memberID })
+	return v.leader != nil && slices.ContainsFunc(v.leader.Members, func(member admin.Member) bool {
+		return member.MemberID == memberID
+	})
 }
 
 func (v raftView) isVoter(memberID string) bool {

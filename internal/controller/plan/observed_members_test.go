@@ -30,7 +30,8 @@ func TestConditionsReportFailures(t *testing.T) {
 			w.Reports["cfg-0"].Status.Members[1].SinceContactMillis = ptr.To[int64](5000)
 			w.Reports["cfg-0"].Status.Members[2].SinceContactMillis = nil
 		}, v1.ConditionAvailable, no, v1.ReasonQuorumLost},
-		"leader silent":         {func(w *world) { w.Reports["cfg-0"] = Report{Err: errNoAnswer} }, v1.ConditionAvailable, unknown, v1.ReasonLeaderUnreachable},
+		"leader silent": {func(w *world) { w.Reports["cfg-0"] = Report{Err: errNoAnswer} },
+			v1.ConditionAvailable, unknown, v1.ReasonLeaderUnreachable},
 		"all silent":            {silent, v1.ConditionAvailable, unknown, v1.ReasonMembersUnreachable},
 		"all silent, risk":      {silent, v1.ConditionQuorumAtRisk, unknown, v1.ReasonVotersUnknown},
 		"all silent, not ready": {silent, v1.ConditionReady, unknown, v1.ReasonMembersUnreachable},
@@ -49,14 +50,18 @@ func TestConditionsReportFailures(t *testing.T) {
 				report.Status.ClusterID = "another"
 			}
 		}, v1.ConditionAvailable, unknown, v1.ReasonMembersUnreachable},
-		"one lost":        {func(w *world) { w.unready("cfg-2") }, v1.ConditionQuorumAtRisk, yes, v1.ReasonOneLossStopsWrites},
+		"one lost": {func(w *world) { w.unready("cfg-2") },
+			v1.ConditionQuorumAtRisk, yes, v1.ReasonOneLossStopsWrites},
 		"one lost, works": {func(w *world) { w.unready("cfg-2") }, v1.ConditionAvailable, yes, v1.ReasonLeaderHasQuorum},
 		"one lost, sum":   {func(w *world) { w.unready("cfg-2") }, v1.ConditionReady, no, v1.ReasonMemberNotReady},
-		"two silent":      {func(w *world) { w.unready("cfg-1"); w.unready("cfg-2") }, v1.ConditionAvailable, unknown, v1.ReasonMembersUnreachable},
-		"nobody at risk":  {func(*world) {}, v1.ConditionQuorumAtRisk, no, v1.ReasonLossTolerated},
-		"pod missing":     {func(w *world) { delete(w.Pods, "cfg-1") }, v1.ConditionMembersReady, no, v1.ReasonPodMissing},
-		"crash loop":      {func(w *world) { w.crash("cfg-1", "CrashLoopBackOff") }, v1.ConditionMembersReady, no, v1.ReasonCrashLooping},
-		"bad container":   {func(w *world) { w.crash("cfg-1", "CreateContainerConfigError") }, v1.ConditionMembersReady, no, v1.ReasonPodRejected},
+		"two silent": {func(w *world) { w.unready("cfg-1"); w.unready("cfg-2") },
+			v1.ConditionAvailable, unknown, v1.ReasonMembersUnreachable},
+		"nobody at risk": {func(*world) {}, v1.ConditionQuorumAtRisk, no, v1.ReasonLossTolerated},
+		"pod missing":    {func(w *world) { delete(w.Pods, "cfg-1") }, v1.ConditionMembersReady, no, v1.ReasonPodMissing},
+		"crash loop": {func(w *world) { w.crash("cfg-1", "CrashLoopBackOff") },
+			v1.ConditionMembersReady, no, v1.ReasonCrashLooping},
+		"bad container": {func(w *world) { w.crash("cfg-1", "CreateContainerConfigError") },
+			v1.ConditionMembersReady, no, v1.ReasonPodRejected},
 		"image matters more than a crash": {func(w *world) {
 			w.crash("cfg-0", "CrashLoopBackOff")
 			w.crash("cfg-1", "InvalidImageName")
@@ -68,12 +73,17 @@ func TestConditionsReportFailures(t *testing.T) {
 		}, v1.ConditionMembersReady, no, v1.ReasonUnschedulable},
 		"volume wiped": {func(w *world) {
 			w.unready("cfg-1")
-			w.Reports["cfg-1"] = Report{Status: &admin.Status{Name: "cfg-1", ClusterID: fixture.ClusterID, MemberID: "ffff", State: admin.StateAwaitingAdd}}
+			w.Reports["cfg-1"] = Report{
+				Status: &admin.Status{Name: "cfg-1", ClusterID: fixture.ClusterID, MemberID: "ffff", State: admin.StateAwaitingAdd},
+			}
 		}, v1.ConditionMembersReady, no, v1.ReasonAwaitingAdd},
-		"claim pending": {func(w *world) { w.Claims["data-cfg-1"].Status.Phase = corev1.ClaimPending }, v1.ConditionVolumesReady, no, v1.ReasonVolumePending},
-		"claim missing": {func(w *world) { delete(w.Claims, "data-cfg-1") }, v1.ConditionVolumesReady, no, v1.ReasonVolumeMissing},
-		"volume lost":   {func(w *world) { w.Claims["data-cfg-1"].Status.Phase = corev1.ClaimLost }, v1.ConditionVolumesReady, no, v1.ReasonVolumeLost},
-		"stalled, sum":  {func(w *world) { w.Cluster.Spec.Replicas = 4 }, v1.ConditionReady, no, v1.ReasonInvalidSpec},
+		"claim pending": {func(w *world) { w.Claims["data-cfg-1"].Status.Phase = corev1.ClaimPending },
+			v1.ConditionVolumesReady, no, v1.ReasonVolumePending},
+		"claim missing": {func(w *world) { delete(w.Claims, "data-cfg-1") },
+			v1.ConditionVolumesReady, no, v1.ReasonVolumeMissing},
+		"volume lost": {func(w *world) { w.Claims["data-cfg-1"].Status.Phase = corev1.ClaimLost },
+			v1.ConditionVolumesReady, no, v1.ReasonVolumeLost},
+		"stalled, sum": {func(w *world) { w.Cluster.Spec.Replicas = 4 }, v1.ConditionReady, no, v1.ReasonInvalidSpec},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := settledWorld(t, 3)
@@ -149,7 +159,8 @@ func TestStalledClusterStaysAvailable(t *testing.T) {
 	w.expectCondition(v1.ConditionQuorumAtRisk, metav1.ConditionFalse, v1.ReasonLossTolerated)
 	w.expectCondition(v1.ConditionTLSReady, metav1.ConditionTrue, v1.ReasonCertificatesValid)
 	w.expectCondition(v1.ConditionReady, metav1.ConditionFalse, v1.ReasonClusterIDConflict)
-	if status := w.Cluster.Status; status.Leader != "cfg-0" || status.ClusterID != fixture.ClusterID || status.Voters != 3 {
+	if status := w.Cluster.Status; status.Leader != "cfg-0" ||
+		status.ClusterID != fixture.ClusterID || status.Voters != 3 {
 		t.Errorf("the status is %+v", status)
 	}
 }

@@ -97,7 +97,8 @@ func podProblem(pod *corev1.Pod) explanation {
 		case v1.ReasonImagePullFailed:
 			return explainf(reason, "pod %s can't pull image %q (%s)", pod.Name, podImage(pod), status.State.Waiting.Reason)
 		case v1.ReasonPodRejected:
-			return explainf(reason, "pod %s can't start its container (%s)%s", pod.Name, status.State.Waiting.Reason, waitingMessage(status.State.Waiting))
+			return explainf(reason, "pod %s can't start its container (%s)%s",
+				pod.Name, status.State.Waiting.Reason, waitingMessage(status.State.Waiting))
 		case v1.ReasonCrashLooping:
 			return explainf(reason, "pod %s is crash-looping%s", pod.Name, lastExit(status))
 		}
@@ -183,5 +184,6 @@ const startingTime = 30 * time.Second
 func IsSlowToStart(pod *corev1.Pod, now time.Time) bool {
 	status := nodeContainerStatus(pod)
 	waits := status == nil || (status.State.Waiting != nil && waitingReasons[status.State.Waiting.Reason] == "")
-	return waits && pod.Spec.NodeName != "" && pod.DeletionTimestamp == nil && now.Sub(pod.CreationTimestamp.Time) > startingTime
+	return waits && pod.Spec.NodeName != "" && pod.DeletionTimestamp == nil &&
+		now.Sub(pod.CreationTimestamp.Time) > startingTime
 }

@@ -33,7 +33,8 @@ func (w *world) makeStale(name string, lagEntries uint64) {
 
 func (w *world) expectReadyMessage(want string) {
 	w.t.Helper()
-	if got := meta.FindStatusCondition(w.Cluster.Status.Conditions, v1.ConditionReady); !strings.Contains(got.Message, want) {
+	if got := meta.FindStatusCondition(w.Cluster.Status.Conditions,
+		v1.ConditionReady); !strings.Contains(got.Message, want) {
 		w.t.Errorf("Ready has the message %q, want %q in it", got.Message, want)
 	}
 }

@@ -70,7 +70,8 @@ func Decide(o *Observed, defaultImage string) Plan {
 		// A member that follows a leader proves that the cluster has formed, even if that leader
 		// doesn't respond to the operator. A recovery proves it too. In both cases, no empty member may
 		// form the cluster again.
-		id.bootstrapped = id.bootstrapped || plan.view.leader != nil || plan.view.followedLeader != "" || ActiveRecovery(o.Cluster) != nil
+		id.bootstrapped = id.bootstrapped || plan.view.leader != nil ||
+			plan.view.followedLeader != "" || ActiveRecovery(o.Cluster) != nil
 		id.members = max(id.members, podsOfVoters(o, plan.view))
 		plan.identity = id
 		plan.membership = planMembership(o, id, plan.view)
@@ -180,10 +181,12 @@ func decideOnObjects(o *Observed, plan Plan) Plan {
 	plan.input = in
 	plan, set := plan.compareTemplate(o, in)
 	if missing := missingSecrets(o); len(missing) > 0 {
-		return plan.do(CreateSecrets{Names: missing, Input: in}, explainf(v1.ReasonCreatingSecrets, "creating the admin token Secrets"))
+		return plan.do(CreateSecrets{Names: missing, Input: in},
+			explainf(v1.ReasonCreatingSecrets, "creating the admin token Secrets"))
 	}
 	if CertificatesDue(o, in) {
-		return plan.do(StoreCertificates{in}, explainf(v1.ReasonRenewingCertificates, "issuing certificates that are missing or due for renewal"))
+		return plan.do(StoreCertificates{in},
+			explainf(v1.ReasonRenewingCertificates, "issuing certificates that are missing or due for renewal"))
 	}
 	if why, waits := awaitsCA(o, in); waits {
 		return plan.stall(why).wait(why, RequeueDegraded) // The operator doesn't watch Secrets.
@@ -206,10 +209,13 @@ func decideOnObjects(o *Observed, plan Plan) Plan {
 		return plan.do(ApplyObjects{set}, explainf(v1.ReasonApplyingObjects, "applying %s", describeAll(set)))
 	}
 	if names := claimsWithoutID(o, in); len(names) > 0 {
-		return plan.do(AnnotateClusterID{names, in.ClusterID}, explainf(v1.ReasonStampingVolumes, "annotating the volume claims with the cluster ID"))
+		return plan.do(AnnotateClusterID{names, in.ClusterID},
+			explainf(v1.ReasonStampingVolumes, "annotating the volume claims with the cluster ID"))
 	}
 	if rejoin, ok := findPodToRejoin(o, plan.view); ok {
-		return plan.do(rejoin, explainf(v1.ReasonApplyingObjects, "adding %s back to the client Service because it remains a member", rejoin.Name))
+		return plan.do(rejoin,
+			explainf(v1.ReasonApplyingObjects, "adding %s back to the client Service because it remains a member",
+				rejoin.Name))
 	}
 	return decideOnMembers(o, plan, in).expand(o).ownNextClaim(o).configureStore(o).configureAccess(o).takeUpgradeSlot(o)
 }

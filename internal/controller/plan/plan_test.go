@@ -18,7 +18,8 @@ func TestNewClusterIsBuiltInOrderAndSettles(t *testing.T) {
 	w := newWorld(t, 3)
 	plan := w.run()
 	w.expectSteps("secrets",
-		"apply ServiceAccount cfg", "apply ConfigMap cfg-config", "apply Service cfg-peers", "apply Service cfg", "apply PodDisruptionBudget cfg",
+		"apply ServiceAccount cfg", "apply ConfigMap cfg-config", "apply Service cfg-peers",
+		"apply Service cfg", "apply PodDisruptionBudget cfg",
 		"apply NetworkPolicy cfg", "apply StatefulSet cfg",
 		"apply ConfigMap cfg-config", // a leader was seen
 		"apply StatefulSet cfg",
@@ -26,13 +27,19 @@ func TestNewClusterIsBuiltInOrderAndSettles(t *testing.T) {
 	if !plan.Settled {
 		t.Errorf("not settled: %v", plan.Why)
 	}
-	for _, kind := range []string{v1.ConditionReady, v1.ConditionAvailable, v1.ConditionMembersReady, v1.ConditionMembersUpdated, v1.ConditionVolumesReady} {
+	for _, kind := range []string{
+		v1.ConditionReady, v1.ConditionAvailable, v1.ConditionMembersReady,
+		v1.ConditionMembersUpdated, v1.ConditionVolumesReady,
+	} {
 		w.expectStatus(kind, metav1.ConditionTrue)
 	}
-	for _, kind := range []string{v1.ConditionStalled, v1.ConditionReconciling, v1.ConditionPaused, v1.ConditionQuorumAtRisk} {
+	for _, kind := range []string{
+		v1.ConditionStalled, v1.ConditionReconciling, v1.ConditionPaused, v1.ConditionQuorumAtRisk,
+	} {
 		w.expectStatus(kind, metav1.ConditionFalse)
 	}
-	if status := w.Cluster.Status; status.ClusterID != fixture.ClusterID || status.Leader != "cfg-0" || status.Voters != 3 || status.ReadyReplicas != 3 {
+	if status := w.Cluster.Status; status.ClusterID != fixture.ClusterID || status.Leader != "cfg-0" ||
+		status.Voters != 3 || status.ReadyReplicas != 3 {
 		t.Errorf("status is %+v", status)
 	}
 }
@@ -81,8 +88,9 @@ func TestNextStep(t *testing.T) {
 			w.Cluster.Spec.ReconcilePolicy = v1.ReconcilePaused
 			delete(w.Owned, "*v1.Service/cfg")
 		}, nil, v1.ReasonPausedBySpec, false},
-		"invalid spec":   {func(w *world) { w.Cluster.Spec.Replicas = 4 }, nil, v1.ReasonInvalidSpec, true},
-		"invalid size":   {func(w *world) { w.Cluster.Spec.Storage.Size = resource.Quantity{} }, nil, v1.ReasonInvalidSpec, true},
+		"invalid spec": {func(w *world) { w.Cluster.Spec.Replicas = 4 }, nil, v1.ReasonInvalidSpec, true},
+		"invalid size": {func(w *world) { w.Cluster.Spec.Storage.Size = resource.Quantity{} },
+			nil, v1.ReasonInvalidSpec, true},
 		"more replicas":  {func(w *world) { w.Cluster.Spec.Replicas = 5 }, WriteOperation{}, v1.ReasonScalingOut, false},
 		"fewer replicas": {func(w *world) { w.Cluster.Spec.Replicas = 1 }, WriteOperation{}, v1.ReasonScalingIn, false},
 		"object of somebody else": {func(w *world) {
@@ -102,28 +110,36 @@ func TestNextStep(t *testing.T) {
 		"object on its way out": {func(w *world) {
 			w.Owned["*v1.StatefulSet/cfg"].SetDeletionTimestamp(&metav1.Time{Time: time.Unix(1, 0)})
 		}, nil, v1.ReasonWaitingForDeletion, false},
-		"Secret deleted":  {func(w *world) { delete(w.Owned, "*v1.Secret/cfg-admin") }, CreateSecrets{}, v1.ReasonCreatingSecrets, false},
-		"Service deleted": {func(w *world) { delete(w.Owned, "*v1.Service/cfg-peers") }, ApplyObjects{}, v1.ReasonApplyingObjects, false},
+		"Secret deleted": {func(w *world) { delete(w.Owned, "*v1.Secret/cfg-admin") },
+			CreateSecrets{}, v1.ReasonCreatingSecrets, false},
+		"Service deleted": {func(w *world) { delete(w.Owned, "*v1.Service/cfg-peers") },
+			ApplyObjects{}, v1.ReasonApplyingObjects, false},
 		"Service edited": {func(w *world) {
 			w.Owned["*v1.Service/cfg"].(*corev1.Service).Spec.Selector = map[string]string{"app": "other"}
 		}, ApplyObjects{}, v1.ReasonApplyingObjects, false},
-		"StatefulSet scaled by hand": {func(w *world) { *w.StatefulSet().Spec.Replicas = 1 }, ApplyObjects{}, v1.ReasonApplyingObjects, false},
-		"label added by others":      {func(w *world) { w.StatefulSet().Labels["theirs"] = "yes" }, nil, v1.ReasonSettled, false},
+		"StatefulSet scaled by hand": {func(w *world) { *w.StatefulSet().Spec.Replicas = 1 },
+			ApplyObjects{}, v1.ReasonApplyingObjects, false},
+		"label added by others": {func(w *world) { w.StatefulSet().Labels["theirs"] = "yes" },
+			nil, v1.ReasonSettled, false},
 		"claim made anew": {func(w *world) {
 			delete(w.Claims["data-cfg-1"].Annotations, v1.AnnotationClusterID)
 		}, AnnotateClusterID{}, v1.ReasonStampingVolumes, false},
 		"claim of another cluster": {func(w *world) {
 			w.Claims["data-cfg-1"].Annotations[v1.AnnotationClusterID] = "another"
 		}, nil, v1.ReasonClusterIDConflict, true},
-		"StatefulSet not seen by its controller": {func(w *world) { w.StatefulSet().Generation = 9 }, nil, v1.ReasonWaitingForStatefulSet, false},
-		"pod not ready":                          {func(w *world) { w.unready("cfg-2") }, nil, v1.ReasonWaitingForMembers, false},
-		"no leader":                              {func(w *world) { w.unready("cfg-1"); w.unready("cfg-2") }, nil, v1.ReasonWaitingForLeader, false},
+		"StatefulSet not seen by its controller": {func(w *world) { w.StatefulSet().Generation = 9 },
+			nil, v1.ReasonWaitingForStatefulSet, false},
+		"pod not ready": {func(w *world) { w.unready("cfg-2") },
+			nil, v1.ReasonWaitingForMembers, false},
+		"no leader": {func(w *world) { w.unready("cfg-1"); w.unready("cfg-2") },
+			nil, v1.ReasonWaitingForLeader, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := settledWorld(t, 3)
 			test.breakIt(w)
 			plan := Decide(w.Observed, fixture.Image)
-			if reflect.TypeOf(plan.Step) != reflect.TypeOf(test.step) || plan.Why.Reason != test.reason || plan.Stalled != test.stalled {
+			if reflect.TypeOf(plan.Step) != reflect.TypeOf(test.step) ||
+				plan.Why.Reason != test.reason || plan.Stalled != test.stalled {
 				t.Errorf("step %T, reason %s, stalled %v (%s); want %T, %s, %v",
 					plan.Step, plan.Why.Reason, plan.Stalled, plan.Why.Message, test.step, test.reason, test.stalled)
 			}
@@ -168,7 +184,8 @@ func TestLostObjectsComeBackWithTheSameIdentity(t *testing.T) {
 			}
 			w.run()
 			config := w.ConfigMap()
-			if config.Annotations[v1.AnnotationClusterID] != fixture.ClusterID || !strings.Contains(config.Data["node.yaml"], "initial-state: existing") {
+			if config.Annotations[v1.AnnotationClusterID] != fixture.ClusterID ||
+				!strings.Contains(config.Data["node.yaml"], "initial-state: existing") {
 				t.Errorf("the ConfigMap came back as %v\n%s", config.Annotations, config.Data["node.yaml"])
 			}
 		})
@@ -201,7 +218,8 @@ func TestResizeDuringBootstrapIsReported(t *testing.T) {
 	w.steps = nil
 	plan := w.run()
 	w.expectSteps()
-	if want := "all 3 initial members and then scales to 1"; plan.Why.Reason != v1.ReasonWaitingForLeader || !strings.Contains(plan.Why.Message, want) {
+	if want := "all 3 initial members and then scales to 1"; plan.Why.Reason != v1.ReasonWaitingForLeader ||
+		!strings.Contains(plan.Why.Message, want) {
 		t.Errorf("waits for %v, want %q", plan.Why, want)
 	}
 	w.startPod("cfg-2")

@@ -69,7 +69,8 @@ func planRecovery(o *Observed, id identity, v raftView) (memberAction, bool) {
 	op.Step, op.FromClusterID = v1.StepRecoverSurvivor, id.clusterID
 	op.ClusterID = newClusterID(id.clusterID, op.PVCUID)
 	op.TargetMemberID, op.PodUID = o.Reports[asked.Survivor].Status.MemberID, ""
-	return p.wait(op, "recovering from the data on %s: cluster %s becomes cluster %s", op.Target, op.FromClusterID, op.ClusterID), true
+	return p.wait(op, "recovering from the data on %s: cluster %s becomes cluster %s",
+		op.Target, op.FromClusterID, op.ClusterID), true
 }
 
 // resumeRecovery returns the next action of a recovery. Once the survivor leads, the recovery
@@ -81,7 +82,8 @@ func (p membershipPlanner) resumeRecovery(op v1.Operation) memberAction {
 	leads := p.v.leader != nil && p.v.leader.Name == op.Target
 	switch {
 	case !leads && !claimExists:
-		return p.blocked(op, v1.ReasonRecoveryBlocked, "the recovery can't continue because the volume claim of survivor %s is gone", op.Target)
+		return p.blocked(op, v1.ReasonRecoveryBlocked, "the recovery can't continue because the volume claim of survivor %s is gone",
+			op.Target)
 	case !leads && isMissingOrDeleting(claim):
 		return p.blocked(op, v1.ReasonRecoveryBlocked, "the volume claim of survivor %s is being deleted. "+
 			"Its data is lost when the pod stops, so copy the data now", op.Target)
@@ -90,7 +92,8 @@ func (p membershipPlanner) resumeRecovery(op v1.Operation) memberAction {
 	case !leads:
 		return p.recoverSurvivor(op)
 	case claimExists && !isMissingOrDeleting(claim) && claim.Annotations[v1.AnnotationClusterID] != op.ClusterID:
-		return p.do(op, AnnotateClusterID{[]string{claim.Name}, op.ClusterID}, "annotating %s with the new cluster ID", claim.Name)
+		return p.do(op, AnnotateClusterID{[]string{claim.Name}, op.ClusterID}, "annotating %s with the new cluster ID",
+			claim.Name)
 	}
 	op.Step = v1.StepDeleteOthers
 	return p.deleteOthers(op)
@@ -103,7 +106,8 @@ func (p membershipPlanner) recoverSurvivor(op v1.Operation) memberAction {
 	case pod == nil || pod.DeletionTimestamp != nil:
 		return p.wait(op, "waiting for a new pod of %s", op.Target)
 	case !slices.Contains(outdatedPods(p.o, p.id, p.o.StatefulSet()), pod):
-		return p.wait(op, "waiting for %s to lead cluster %s: %s", op.Target, op.ClusterID, cmp.Or(memberProblem(p.o, op.Target).Message, "it is ready"))
+		return p.wait(op, "waiting for %s to lead cluster %s: %s",
+			op.Target, op.ClusterID, cmp.Or(memberProblem(p.o, op.Target).Message, "it is ready"))
 	case lacking.Reason != "" && ContainerRuns(pod): // It may hold the last copy of a key.
 		return p.blocked(op, v1.ReasonRecoveryBlocked, "the recovery must restart %s, but %s", op.Target, lacking.Message)
 	}
@@ -125,9 +129,11 @@ func (p membershipPlanner) deleteOthers(op v1.Operation) memberAction {
 		if !ok || member == op.Target || isRetained(claim) || isMissingOrDeleting(claim) {
 			continue
 		}
-		if clusterID := claim.Annotations[v1.AnnotationClusterID]; clusterID == op.FromClusterID || (clusterID == "" && outdated[member]) {
+		if clusterID := claim.Annotations[v1.AnnotationClusterID]; clusterID == op.FromClusterID ||
+			(clusterID == "" && outdated[member]) {
 			if !hasClusterLabel(p.o.Cluster, claim) {
-				return p.blocked(op, v1.ReasonVolumeOwnershipUnknown, "%s needs a new volume, but %s", member, foreignClaimMessage(p.o.Cluster, claim))
+				return p.blocked(op, v1.ReasonVolumeOwnershipUnknown, "%s needs a new volume, but %s",
+					member, foreignClaimMessage(p.o.Cluster, claim))
 			}
 			return p.do(op, DeleteClaim{name, string(claim.UID)}, "deleting volume claim %s of the old cluster", name)
 		}
@@ -138,8 +144,10 @@ func (p membershipPlanner) deleteOthers(op v1.Operation) memberAction {
 			return p.do(op, DeletePod{name, string(pod.UID)}, "deleting pod %s of the old cluster", name)
 		}
 	}
-	return memberAction{explanation: explainf(v1.ReasonRecoveringQuorum, "%s is now the only member of cluster %s, with its data from cluster %s; the operator adds new members next",
-		op.Target, op.ClusterID, op.FromClusterID)}
+	return memberAction{
+		explanation: explainf(v1.ReasonRecoveringQuorum, "%s is now the only member of cluster %s, with its data from cluster %s; the operator adds new members next",
+			op.Target, op.ClusterID, op.FromClusterID),
+	}
 }
 
 // recoveryBlocker explains why the requested recovery must not begin, or returns "". One reason is
@@ -151,7 +159,8 @@ func recoveryBlocker(o *Observed, id identity, v raftView) string {
 	status, claim := o.Reports[name].Status, o.claimOf(name)
 	switch {
 	case !ok || ordinal >= id.members:
-		return fmt.Sprintf("no pod of the cluster has that name; the %d pods start at %s", id.members, resources.PodName(o.Cluster.Name, 0))
+		return fmt.Sprintf("no pod of the cluster has that name; the %d pods start at %s",
+			id.members, resources.PodName(o.Cluster.Name, 0))
 	case v.followedLeader != "" && v.followedLeader != v.isolatedLeader:
 		return "members follow " + v.followedLeader + ", which may have a quorum"
 	case isMissingOrDeleting(claim) || !isBound(claim):
@@ -174,9 +183,11 @@ func recoveryBlocker(o *Observed, id identity, v raftView) string {
 		switch {
 		case other.Faulty || other.Parked != "":
 		case !reportsLastTerm(other):
-			return fmt.Sprintf("%s runs version %q, which doesn't report the term of its last entry, so its log may be newer", other.Name, other.Version)
+			return fmt.Sprintf("%s runs version %q, which doesn't report the term of its last entry, so its log may be newer",
+				other.Name, other.Version)
 		case compareLogs(other, status) > 0:
-			return fmt.Sprintf("%s has a newer log, up to entry %d of term %d. Choose it as the survivor", other.Name, other.LastIndex, other.LastTerm)
+			return fmt.Sprintf("%s has a newer log, up to entry %d of term %d. Choose it as the survivor",
+				other.Name, other.LastIndex, other.LastTerm)
 		}
 	}
 	return oldVotersBlocker(o, id, status)
@@ -214,7 +225,8 @@ func oldVotersBlocker(o *Observed, id identity, survivor *admin.Status) string {
 				strings.Join(left, ", "))
 		}
 		if len(silent) > 0 {
-			return fmt.Sprintf("%s doesn't answer and may have a newer log. Repair it, or delete its pod and volume claim if it is permanently lost", strings.Join(silent, ", "))
+			return fmt.Sprintf("%s doesn't answer and may have a newer log. Repair it, or delete its pod and volume claim if it is permanently lost",
+				strings.Join(silent, ", "))
 		}
 	}
 	return ""
@@ -241,7 +253,9 @@ func isBound(claim *corev1.PersistentVolumeClaim) bool {
 
 // isListed reports whether a node is in the membership of its own log.
 func isListed(status *admin.Status) bool {
-	return slices.ContainsFunc(status.Members, func(member admin.Member) bool { return member.MemberID == status.MemberID })
+	return slices.ContainsFunc(status.Members, func(member admin.Member) bool {
+		return member.MemberID == status.MemberID
+	})
 }
 
 // reportsLastTerm reports whether a member's status has the term of its last entry. Older versions
@@ -260,7 +274,8 @@ func survivorCandidates(o *Observed, clusterID string) []*admin.Status {
 	var found []*admin.Status
 	for _, name := range sortedNames(o.Reports) {
 		status := o.Reports[name].Status
-		if status != nil && status.ClusterID == clusterID && status.Name == name && status.State == admin.StateRunning && isListed(status) {
+		if status != nil && status.ClusterID == clusterID && status.Name == name &&
+			status.State == admin.StateRunning && isListed(status) {
 			found = append(found, status)
 		}
 	}
@@ -286,7 +301,8 @@ func describeCandidates(o *Observed, clusterID string) string {
 		text = "; logs: on " + strings.Join(descriptions, ", on ")
 	}
 	if asked := o.Cluster.Spec.Recovery.QuorumLoss; asked.Survivor != "" && asked.ConfirmClusterID != clusterID {
-		text += fmt.Sprintf("; spec.recovery.quorumLoss is about cluster %q, not %s, and isn't acted on", asked.ConfirmClusterID, clusterID)
+		text += fmt.Sprintf("; spec.recovery.quorumLoss is about cluster %q, not %s, and isn't acted on",
+			asked.ConfirmClusterID, clusterID)
 	}
 	return text
 }

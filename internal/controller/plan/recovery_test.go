@@ -59,8 +59,13 @@ func loseVolumes(w *world, unhealthy, stay []string) *recoveryWorld {
 	t := w.t
 	t.Helper()
 	w.react = false
-	r := &recoveryWorld{world: w, disks: map[types.UID]*disk{}, configFiles: map[types.UID]string{}, away: map[string]bool{},
-		members: map[string][]admin.Member{fixture.ClusterID: w.membership}}
+	r := &recoveryWorld{
+		world:       w,
+		disks:       map[types.UID]*disk{},
+		configFiles: map[types.UID]string{},
+		away:        map[string]bool{},
+		members:     map[string][]admin.Member{fixture.ClusterID: w.membership},
+	}
 	for _, name := range unhealthy {
 		r.away[name] = true
 	}
@@ -82,7 +87,9 @@ func loseVolumes(w *world, unhealthy, stay []string) *recoveryWorld {
 
 // ask fills in the request for a recovery.
 func (r *recoveryWorld) ask(survivor string) {
-	r.Cluster.Spec.Recovery.QuorumLoss = v1.QuorumLossSpec{Mode: v1.QuorumLossManual, Survivor: survivor, ConfirmClusterID: fixture.ClusterID}
+	r.Cluster.Spec.Recovery.QuorumLoss = v1.QuorumLossSpec{
+		Mode: v1.QuorumLossManual, Survivor: survivor, ConfirmClusterID: fixture.ClusterID,
+	}
 }
 
 // simulate lets every node do what it would.
@@ -131,7 +138,15 @@ func (r *recoveryWorld) run(name, file string, claim types.UID) *admin.Status {
 		at.cluster, at.member = cluster, fmt.Sprintf("%016x", r.made)
 		r.members[cluster] = []admin.Member{{MemberID: at.member, Name: name, Role: "Voter"}}
 	}
-	status := &admin.Status{Name: name, ClusterID: at.cluster, MemberID: at.member, Address: name + ":8401", State: admin.StateAwaitingAdd, Ready: true, Term: 5}
+	status := &admin.Status{
+		Name:      name,
+		ClusterID: at.cluster,
+		MemberID:  at.member,
+		Address:   name + ":8401",
+		State:     admin.StateAwaitingAdd,
+		Ready:     true,
+		Term:      5,
+	}
 	for _, member := range r.members[at.cluster] {
 		if member.MemberID == at.member {
 			at.intact = at.intact || (len(r.members[at.cluster]) > 0 && at.cluster != fixture.ClusterID)
@@ -163,7 +178,8 @@ func (r *recoveryWorld) lead(cluster string, members []admin.Member, running map
 		}
 	}
 	at := slices.IndexFunc(here, func(m admin.Member) bool { return m.Role == "Voter" })
-	if wanted := slices.IndexFunc(here, func(m admin.Member) bool { return m.Role == "Voter" && m.Name == r.wanted }); wanted >= 0 {
+	if wanted := slices.IndexFunc(here,
+		func(m admin.Member) bool { return m.Role == "Voter" && m.Name == r.wanted }); wanted >= 0 {
 		at = wanted
 	}
 	count := len(slices.DeleteFunc(slices.Clone(here), func(m admin.Member) bool { return m.Role != "Voter" }))
@@ -260,7 +276,8 @@ func (r *recoveryWorld) expectRecovered(plan Plan, voters int32) {
 	id := plan.identity.clusterID
 	if !plan.Settled || id == fixture.ClusterID || r.Cluster.Status.Operation != nil || r.Cluster.Status.Recovery == nil ||
 		r.Cluster.Status.ClusterID != id || r.Cluster.Status.Voters != voters || len(r.members[id]) != int(voters) {
-		r.t.Fatalf("ends with %+v in cluster %s, members %+v, status %+v, after %q", plan.Why, id, r.members[id], r.Cluster.Status, r.steps)
+		r.t.Fatalf("ends with %+v in cluster %s, members %+v, status %+v, after %q",
+			plan.Why, id, r.members[id], r.Cluster.Status, r.steps)
 	}
 	for name, claim := range r.Claims {
 		if at := r.disks[claim.UID]; claim.Annotations[v1.AnnotationClusterID] != id || at.cluster != id || !at.intact {
@@ -276,7 +293,8 @@ func TestRecoveryFromChosenSurvivor(t *testing.T) {
 	r := lostQuorum(t, 3)
 	before := r.runUntilIdle()
 	condition := available(r.Observed, before)
-	if condition.Reason != v1.ReasonNoLeader || !strings.Contains(condition.Message, "on cfg-1 up to entry 100 of term 4") || len(r.memberSteps()) > 0 {
+	if condition.Reason != v1.ReasonNoLeader ||
+		!strings.Contains(condition.Message, "on cfg-1 up to entry 100 of term 4") || len(r.memberSteps()) > 0 {
 		t.Fatalf("before: %+v, steps %s", condition, r.memberSteps())
 	}
 	r.ask("cfg-1")
@@ -304,8 +322,16 @@ func TestRecoveryBlockers(t *testing.T) {
 			r.Cluster.Spec.Recovery.QuorumLoss.ConfirmClusterID = strings.Repeat("0", 32)
 			return r
 		}, `is about cluster "00000000000000000000000000000000", not 6f1e2d3c`},
-		"the survivor's name is no member's": {func(t *testing.T) *recoveryWorld { r := lostQuorum(t, 3); r.ask("cfg-3"); return r }, "no pod of the cluster has that name; the 3 pods"},
-		"the survivor is empty":              {func(t *testing.T) *recoveryWorld { r := lostQuorum(t, 3); r.ask("cfg-0"); return r }, "its volume is empty"},
+		"the survivor's name is no member's": {func(t *testing.T) *recoveryWorld {
+			r := lostQuorum(t, 3)
+			r.ask("cfg-3")
+			return r
+		}, "no pod of the cluster has that name; the 3 pods"},
+		"the survivor is empty": {func(t *testing.T) *recoveryWorld {
+			r := lostQuorum(t, 3)
+			r.ask("cfg-0")
+			return r
+		}, "its volume is empty"},
 		"the survivor doesn't answer": {func(t *testing.T) *recoveryWorld {
 			r := lostQuorum(t, 3)
 			r.ask("cfg-1")
@@ -331,7 +357,12 @@ func TestRecoveryBlockers(t *testing.T) {
 			}
 			return r
 		}, "cfg-0, cfg-1, cfg-2 may come back"},
-		"the survivor is parked": {func(t *testing.T) *recoveryWorld { r := lostQuorum(t, 3); r.ask("cfg-1"); r.parked = "cfg-1"; return r }, "its state differs"},
+		"the survivor is parked": {func(t *testing.T) *recoveryWorld {
+			r := lostQuorum(t, 3)
+			r.ask("cfg-1")
+			r.parked = "cfg-1"
+			return r
+		}, "its state differs"},
 		"it isn't told which of two holds more": {func(t *testing.T) *recoveryWorld {
 			r := lostQuorum(t, 5, "cfg-2")
 			r.ask("cfg-1")
@@ -385,7 +416,8 @@ func TestClusterThatWasNeverSeenWithALeaderIsRecovered(t *testing.T) {
 	for range 10 {
 		r.pass(neverDrop())
 		file := r.ConfigMap().Data["node.yaml"]
-		if fixture.Setting(file, "recover-from") != "" && fixture.Setting(file, "initial-state") != string(resources.StateExisting) {
+		if fixture.Setting(file, "recover-from") != "" &&
+			fixture.Setting(file, "initial-state") != string(resources.StateExisting) {
 			t.Fatalf("no node takes this: %s", file)
 		}
 		r.simulate()
@@ -417,7 +449,8 @@ func TestVolumeMadeForTheOldClusterAtTheLastMomentIsReplaced(t *testing.T) {
 func TestRecoveryBlockedByUnresponsiveVoter(t *testing.T) {
 	r := lostQuorumWithUnhealthy(t, 5, []string{"cfg-2"}, "cfg-2")
 	r.ask("cfg-1")
-	if plan := r.runUntilIdle(); ActiveRecovery(r.Cluster) != nil || !strings.Contains(plan.Why.Message, "cfg-2 doesn't answer and may have a newer log") {
+	if plan := r.runUntilIdle(); ActiveRecovery(r.Cluster) != nil ||
+		!strings.Contains(plan.Why.Message, "cfg-2 doesn't answer and may have a newer log") {
 		t.Fatalf("ends with %v after %q", plan.Why, r.steps)
 	}
 	// People give it up.
@@ -431,7 +464,9 @@ func TestRecoveryBlockedByUnresponsiveVoter(t *testing.T) {
 
 func TestRecoveryIsNotBegunUnderALeader(t *testing.T) {
 	w := settledWorld(t, 3)
-	w.Cluster.Spec.Recovery.QuorumLoss = v1.QuorumLossSpec{Mode: v1.QuorumLossManual, Survivor: "cfg-1", ConfirmClusterID: fixture.ClusterID}
+	w.Cluster.Spec.Recovery.QuorumLoss = v1.QuorumLossSpec{
+		Mode: v1.QuorumLossManual, Survivor: "cfg-1", ConfirmClusterID: fixture.ClusterID,
+	}
 	if plan := w.run(); !plan.Settled || len(w.steps) > 0 {
 		t.Errorf("ends with %v after %q", plan.Why, w.steps)
 	}

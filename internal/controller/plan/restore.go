@@ -76,7 +76,8 @@ func explainRestore(o *Observed, plan Plan) explanation {
 		return explainf(v1.ReasonRestoreFailed, "%s can't start without the keys of spec.encryption. A new key will do, because it doesn't encrypt the backup. %s",
 			member, checkEncryptionKeys(o).Message)
 	case alarmingReasons[problem.Reason] && strings.Contains(problem.Message, "restore-member"):
-		return explainf(v1.ReasonRestoreFailed, "%s can't accept a backup; check that spec.image supports restores: %s", member, problem.Message)
+		return explainf(v1.ReasonRestoreFailed, "%s can't accept a backup; check that spec.image supports restores: %s",
+			member, problem.Message)
 	case alarmingReasons[problem.Reason]:
 		return explainf(v1.ReasonRestoreFailed, "%s can't start, so it can't accept a backup: %s", member, problem.Message)
 	case len(o.Restore.Jobs) == 0 || RestoreChange(o, plan).Delete != nil:

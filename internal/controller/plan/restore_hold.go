@@ -56,7 +56,8 @@ func configSetsBehind(o *Observed, clusterID string) (names []string) {
 	}
 	for i := range o.ConfigSets.Channels {
 		// Only a recorded rollout can be newer than the backup. A paused ConfigChannel may have to hold its channel.
-		if c := &o.ConfigSets.Channels[i]; c.Status.Rollout != nil && c.Status.CaughtUpClusterID != clusterID && c.DeletionTimestamp == nil {
+		if c := &o.ConfigSets.Channels[i]; c.Status.Rollout != nil &&
+			c.Status.CaughtUpClusterID != clusterID && c.DeletionTimestamp == nil {
 			names = append(names, c.Namespace+"/"+c.Name+" (a ConfigChannel)")
 		}
 	}
@@ -75,7 +76,8 @@ func isBehind(set *v1.ConfigSet, clusterID string) bool {
 	ready := meta.FindStatusCondition(set.Status.Conditions, v1.ConditionReady)
 	return ready == nil || ready.ObservedGeneration != set.Generation || set.Status.ObservedClusterID != clusterID ||
 		ready.Reason == v1.ReasonSyncing || ready.Reason == v1.ReasonStoreUnavailable ||
-		ready.Reason == v1.ReasonConfigMapMissing || ready.Reason == v1.ReasonSecretMissing // Git may be applying it just now.
+		// Git may be applying it just now.
+		ready.Reason == v1.ReasonConfigMapMissing || ready.Reason == v1.ReasonSecretMissing
 }
 
 // catchingUp reports whether the readers of a restored cluster must still wait.
@@ -144,7 +146,14 @@ func (p Plan) HoldEvents(o *Observed) []Event {
 	}
 	message := fmt.Sprintf("readers may get values of the backup, because these ConfigSets have not caught up: %s. Check their conditions",
 		nameConfigSets(behind))
-	return []Event{{Type: corev1.EventTypeWarning, Reason: "ConfigSetsBehind", Action: actionObserve, Message: shorten(message, messageBytesMax)}}
+	return []Event{
+		{
+			Type:    corev1.EventTypeWarning,
+			Reason:  "ConfigSetsBehind",
+			Action:  actionObserve,
+			Message: shorten(message, messageBytesMax),
+		},
+	}
 }
 
 func nameConfigSets(names []string) string {

@@ -49,7 +49,8 @@ func TestARestoreScalesOutOnceItsMemberLeads(t *testing.T) {
 	w.Restore.attempt(w.saved("id/one"))
 	w.run()
 	w.Cluster.Spec.Bootstrap.Restore, w.Restore = nil, Jobs{}
-	if plan, status := w.run(), &w.Cluster.Status; !plan.Settled || status.Voters != 3 || status.Restore.Name != "id/one" || len(w.templates) != 1 {
+	if plan, status := w.run(), &w.Cluster.Status; !plan.Settled || status.Voters != 3 ||
+		status.Restore.Name != "id/one" || len(w.templates) != 1 {
 		t.Errorf("%v with %d voters and %+v after %q", plan.Why, status.Voters, status.Restore, w.steps)
 	}
 }
@@ -60,8 +61,10 @@ func TestAFailedRestoreNeverFormsAnEmptyCluster(t *testing.T) {
 		"unknown setting": func(w *world) { w.crashWithMessage("cfg-0", "Error", "node: unknown setting restore-member") },
 		"forbidden":       func(w *world) { w.Restore.Error = "forbidden" },
 		"doesn't belong":  func(w *world) { w.Restore.Jobs[0].OwnerReferences = nil },
-		"was removed":     func(w *world) { w.Cluster.Spec.Bootstrap.Restore, w.Cluster.Status = nil, v1.RaftClusterStatus{} },
-		"Set it again":    func(w *world) { w.Cluster.Spec.Bootstrap.Restore = nil; clear(w.Owned) },
+		"was removed": func(w *world) {
+			w.Cluster.Spec.Bootstrap.Restore, w.Cluster.Status = nil, v1.RaftClusterStatus{}
+		},
+		"Set it again": func(w *world) { w.Cluster.Spec.Bootstrap.Restore = nil; clear(w.Owned) },
 	} {
 		t.Run(want, func(t *testing.T) {
 			w := restoreWorld(t)
@@ -92,7 +95,8 @@ func TestARestoreIsIgnoredOnceTheClusterOrItsVolumesExist(t *testing.T) {
 	w.expectSteps()
 	w.forget()
 	w.askForRestore()
-	if plan := w.run(); !plan.Settled || w.Cluster.Status.ClusterID != fixture.ClusterID || w.Cluster.Status.Restore != nil {
+	if plan := w.run(); !plan.Settled || w.Cluster.Status.ClusterID != fixture.ClusterID ||
+		w.Cluster.Status.Restore != nil {
 		t.Errorf("with retained volumes: %v, %+v", plan.Why, w.Cluster.Status)
 	}
 	w.expectMessage(v1.ConditionAvailable, "restore is ignored")

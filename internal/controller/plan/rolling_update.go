@@ -53,26 +53,33 @@ func (r rollingUpdate) restart() Step {
 func planRollingUpdate(o *Observed, id identity, v raftView) rollingUpdate {
 	set := o.StatefulSet()
 	if set == nil || set.Status.ObservedGeneration != set.Generation || set.Status.UpdateRevision == "" {
-		return rollingUpdate{explanation: explainf(v1.ReasonNotObserved, "the StatefulSet controller hasn't observed the latest pod template yet")}
+		return rollingUpdate{
+			explanation: explainf(v1.ReasonNotObserved, "the StatefulSet controller hasn't observed the latest pod template yet"),
+		}
 	}
 	outdated := outdatedPods(o, id, set)
 	if len(outdated) == 0 {
 		if missing := missingPods(o, id); len(missing) > 0 {
-			return rollingUpdate{explanation: explainf(v1.ReasonRollingOut, "waiting for the pods of %s", strings.Join(missing, ", "))}
+			return rollingUpdate{
+				explanation: explainf(v1.ReasonRollingOut, "waiting for the pods of %s", strings.Join(missing, ", ")),
+			}
 		}
 		return rollingUpdate{done: true, explanation: explainf(v1.ReasonAllMembersUpdated, "all pods match the spec")}
 	}
 	if ActiveRecovery(o.Cluster) != nil {
 		// Leave the outdated pods alone: the recovery uses them to recognize volumes that may have been
 		// initialized for the old cluster.
-		return rollingUpdate{explanation: explainf(v1.ReasonRollingOut, "outdated pods: %d; the recovery replaces them", len(outdated))}
+		return rollingUpdate{
+			explanation: explainf(v1.ReasonRollingOut, "outdated pods: %d; the recovery replaces them", len(outdated)),
+		}
 	}
 	lacking := checkEncryptionKeys(o, sortedNames(o.Reports)...) // A running member may hold the last copy of a key.
 	for _, pod := range outdated {
 		if lacking.Reason != "" && ContainerRuns(pod) {
 			continue
 		}
-		if pod.DeletionTimestamp == nil && !o.losesVolume(pod.Name) && isIdle(o, id, v, pod) && !awaitsKubeletRestart(o, id, pod, outdated) {
+		if pod.DeletionTimestamp == nil && !o.losesVolume(pod.Name) && isIdle(o, id, v, pod) &&
+			!awaitsKubeletRestart(o, id, pod, outdated) {
 			next := restartNext(pod, outdated)
 			next.idle = true
 			return next
@@ -138,7 +145,10 @@ func keepsQuorumWithout(o *Observed, v raftView, name string) bool {
 
 // restartNext returns the rolling update that restarts the given pod now.
 func restartNext(next *corev1.Pod, outdated []*corev1.Pod) rollingUpdate {
-	return rollingUpdate{next: next, explanation: explainf(v1.ReasonRollingOut, "outdated pods: %d; replacing %s", len(outdated), next.Name)}
+	return rollingUpdate{
+		next:        next,
+		explanation: explainf(v1.ReasonRollingOut, "outdated pods: %d; replacing %s", len(outdated), next.Name),
+	}
 }
 
 // isIdle reports whether neither clients nor the quorum depend on a pod. That is so if its container
@@ -153,7 +163,8 @@ func isIdle(o *Observed, id identity, v raftView, pod *corev1.Pod) bool {
 	case PodReady(pod):
 		return false
 	case v.leader == nil:
-		return (v.followedLeader == "" || v.followedLeader == v.isolatedLeader) && !v.couldHaveLeader(id.members) && !o.LeaderSeenLately
+		return (v.followedLeader == "" || v.followedLeader == v.isolatedLeader) &&
+			!v.couldHaveLeader(id.members) && !o.LeaderSeenLately
 	}
 	limit := contactLimit(o, v.leader)
 	return !slices.ContainsFunc(v.leader.Members, func(member admin.Member) bool {
@@ -166,7 +177,8 @@ func isIdle(o *Observed, id identity, v raftView, pod *corev1.Pod) bool {
 // bad, and giving it to this pod too would take two members down.
 func awaitsKubeletRestart(o *Observed, id identity, pod *corev1.Pod, outdated []*corev1.Pod) bool {
 	status := nodeContainerStatus(pod)
-	if status == nil || status.State.Running != nil || lastTermination(status) == nil || podProblem(pod).Reason != v1.ReasonMemberNotReady {
+	if status == nil || status.State.Running != nil || lastTermination(status) == nil ||
+		podProblem(pod).Reason != v1.ReasonMemberNotReady {
 		return false
 	}
 	for ordinal := range id.members {
@@ -185,7 +197,8 @@ func describeBlockers(o *Observed, blockers []string, progress explanation) expl
 	limit := time.Duration(o.Cluster.Spec.Update.MemberReadyTimeoutSeconds) * time.Second
 	for _, name := range blockers {
 		if pod := o.Pods[name]; pod != nil && pod.DeletionTimestamp == nil && o.Now.Sub(problemSince(pod)) > limit {
-			why := cmp.Or(memberProblem(o, name).Message, "pod "+name+" is ready, but its member isn't healthy or hasn't caught up with the leader")
+			why := cmp.Or(memberProblem(o, name).Message,
+				"pod "+name+" is ready, but its member isn't healthy or hasn't caught up with the leader")
 			late = append(late, why)
 		}
 	}
@@ -308,7 +321,8 @@ func planLeaderTransfer(o *Observed, v raftView, pod *corev1.Pod, progress expla
 		attempt = int(max(0, o.Now.Sub(recordedOp.StartedTime.Time)) / limit)
 	}
 	if attempt > 0 {
-		why = explainf(v1.ReasonLeaderTransferFailed, "%s didn't transfer leadership within %v; the operator keeps its pod and retries", pod.Name, limit)
+		why = explainf(v1.ReasonLeaderTransferFailed, "%s didn't transfer leadership within %v; the operator keeps its pod and retries",
+			pod.Name, limit)
 	}
 	nextLeader := nextLeaders[attempt%len(nextLeaders)]
 	return rollingUpdate{explanation: why, leaderTransfer: memberAction{

@@ -71,7 +71,8 @@ func TestRollingUpdateSkipsUnschedulableNewPod(t *testing.T) {
 	}{
 		"the rule is dropped":       {unspread, []string{"cfg-3"}, 4},
 		"a voter finds no node too": {unspread, []string{"cfg-3", "cfg-0"}, 2},
-		"the rule stays":            {func(spec *v1.RaftClusterSpec) { spec.Image.Reference = "other" }, []string{"cfg-3"}, 4},
+		"the rule stays": {func(spec *v1.RaftClusterSpec) { spec.Image.Reference = "other" },
+			[]string{"cfg-3"}, 4},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := settledWorld(t, 3)

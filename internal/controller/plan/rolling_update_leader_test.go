@@ -53,8 +53,9 @@ func TestRollingUpdateTransfersLeadershipFirst(t *testing.T) {
 		t.Fatalf("%v isn't noted first: %+v", plan.Why, plan.Step)
 	}
 	want := v1.Operation{
-		Type: v1.OperationRollOut, Step: v1.StepTransferLeadership, Target: "cfg-0", TargetMemberID: fixture.MemberID("cfg-0"),
-		PodUID: string(uid), StartedTime: metav1.NewTime(noon),
+		Type: v1.OperationRollOut, Step: v1.StepTransferLeadership, Target: "cfg-0",
+		TargetMemberID: fixture.MemberID("cfg-0"),
+		PodUID:         string(uid), StartedTime: metav1.NewTime(noon),
 	}
 	if got := *w.Cluster.Status.Operation; got != want {
 		t.Errorf("status.operation = %+v, want %+v", got, want)
@@ -111,13 +112,15 @@ func TestLeaderTransferRetriedAfterTimeout(t *testing.T) {
 		}
 		w.expectCondition(v1.ConditionMembersUpdated, metav1.ConditionFalse, reason)
 	}
-	if want := []string{fixture.MemberID("cfg-1"), fixture.MemberID("cfg-2"), fixture.MemberID("cfg-3")}; !slices.Equal(asked, want) {
+	if want := []string{fixture.MemberID("cfg-1"), fixture.MemberID("cfg-2"),
+		fixture.MemberID("cfg-3")}; !slices.Equal(asked, want) {
 		t.Errorf("asked for %q, want %q", asked, want)
 	}
 	if strings.Contains(strings.Join(w.steps, " "), "restart") {
 		t.Errorf("steps taken: %q", w.steps)
 	}
-	if plan := Decide(w.Observed, fixture.Image); !strings.Contains(plan.update.Message, "cfg-0 didn't transfer leadership within 10s") {
+	if plan := Decide(w.Observed, fixture.Image); !strings.Contains(plan.update.Message,
+		"cfg-0 didn't transfer leadership within 10s") {
 		t.Errorf("the message is %q", plan.update.Message)
 	}
 	w.react = true
@@ -150,7 +153,8 @@ func TestLeaderTransferYieldsToMembershipChange(t *testing.T) {
 		t.Errorf("ends with %v", plan.Why)
 	}
 	steps := strings.Join(w.steps, ", ")
-	if !strings.HasSuffix(steps, "promote cfg-4, transfer to cfg-1, restart cfg-0") && !strings.Contains(steps, "promote cfg-4, apply PodDisruptionBudget cfg, transfer to cfg-1, restart cfg-0") {
+	if !strings.HasSuffix(steps, "promote cfg-4, transfer to cfg-1, restart cfg-0") &&
+		!strings.Contains(steps, "promote cfg-4, apply PodDisruptionBudget cfg, transfer to cfg-1, restart cfg-0") {
 		t.Errorf("steps taken: %s", steps)
 	}
 }
@@ -179,7 +183,8 @@ func TestRollingUpdateReportsMemberReadyTimeout(t *testing.T) {
 		naming  string
 	}{
 		"it runs and isn't ready": {func(w *world) { w.unready("cfg-1") }, v1.ReasonRollingOut, "pod cfg-1 isn't ready"},
-		"it can't start":          {func(w *world) { w.crash("cfg-1", "ImagePullBackOff"); w.elect() }, v1.ReasonRolloutBlocked, "pod cfg-1 can't pull image"},
+		"it can't start": {func(w *world) { w.crash("cfg-1", "ImagePullBackOff"); w.elect() },
+			v1.ReasonRolloutBlocked, "pod cfg-1 can't pull image"},
 		"it lags behind": {func(w *world) {
 			w.react = false
 			w.Reports["cfg-0"].Status.Members[1].MatchIndex = 1
@@ -192,7 +197,12 @@ func TestRollingUpdateReportsMemberReadyTimeout(t *testing.T) {
 			w.pass()
 			w.Pods["cfg-1"].CreationTimestamp = metav1.NewTime(noon)
 			test.breakIt(w)
-			for second, reason := range map[int]string{1: test.early, 299: test.early, 301: v1.ReasonUpdatedMemberNotReady, 4000: v1.ReasonUpdatedMemberNotReady} {
+			for second, reason := range map[int]string{
+				1:    test.early,
+				299:  test.early,
+				301:  v1.ReasonUpdatedMemberNotReady,
+				4000: v1.ReasonUpdatedMemberNotReady,
+			} {
 				w.Now = noon.Add(time.Duration(second) * time.Second)
 				w.expectCondition(v1.ConditionMembersUpdated, metav1.ConditionFalse, reason)
 				if plan := Decide(w.Observed, fixture.Image); plan.Step != nil {
@@ -200,7 +210,8 @@ func TestRollingUpdateReportsMemberReadyTimeout(t *testing.T) {
 				}
 			}
 			w.Now = noon.Add(time.Hour)
-			if told := Decide(w.Observed, fixture.Image).update.Message; !strings.Contains(told, test.naming) || !strings.Contains(told, "more than 5m0s") {
+			if told := Decide(w.Observed, fixture.Image).update.Message; !strings.Contains(told, test.naming) ||
+				!strings.Contains(told, "more than 5m0s") {
 				t.Errorf("the message is %q", told)
 			}
 			w.react, w.steps = true, nil
@@ -289,7 +300,8 @@ func TestRollingUpdateUnblocksScaleIn(t *testing.T) {
 				t.Errorf("ends with %v", plan.Why)
 			}
 			steps := strings.Join(w.steps, ", ")
-			if mended, removed := strings.Index(steps, "restart cfg-"), strings.Index(steps, "remove cfg-4"); mended < 0 || removed < mended {
+			if mended, removed := strings.Index(steps, "restart cfg-"), strings.Index(steps, "remove cfg-4"); mended < 0 ||
+				removed < mended {
 				t.Errorf("steps taken: %s", steps)
 			}
 		})

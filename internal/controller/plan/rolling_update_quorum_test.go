@@ -64,7 +64,8 @@ func TestRollingUpdateWaitsForUnknownQuorum(t *testing.T) {
 			breakIt(w.Reports["cfg-0"].Status)
 			w.react = false
 			plan := w.run() // at most the disruption budget follows
-			if strings.Contains(strings.Join(w.steps, ","), "restart") || plan.update.Reason != v1.ReasonRolloutBlocked || !strings.Contains(plan.update.Message, naming) {
+			if strings.Contains(strings.Join(w.steps, ","), "restart") || plan.update.Reason != v1.ReasonRolloutBlocked ||
+				!strings.Contains(plan.update.Message, naming) {
 				t.Errorf("takes steps %q, %s: %s", w.steps, plan.update.Reason, plan.update.Message)
 			}
 		})
@@ -123,7 +124,11 @@ func TestUnusualMemberStatesAreReported(t *testing.T) {
 	} {
 		w := settledWorld(t, 3)
 		w.unready("cfg-2")
-		w.Reports["cfg-2"] = Report{Status: &admin.Status{Name: "cfg-2", ClusterID: fixture.ClusterID, MemberID: fixture.MemberID("cfg-2"), State: state}}
+		w.Reports["cfg-2"] = Report{
+			Status: &admin.Status{
+				Name: "cfg-2", ClusterID: fixture.ClusterID, MemberID: fixture.MemberID("cfg-2"), State: state,
+			},
+		}
 		told := membersReady(w.Observed, identity{members: 3})
 		if told.Reason != want.reason || !strings.Contains(told.Message, want.text) {
 			t.Errorf("state %s is reported as %s: %s", state, told.Reason, told.Message)
@@ -138,9 +143,13 @@ func TestUnusualMemberStatesAreReported(t *testing.T) {
 // leader.
 func TestAvailableUnknownOnMinoritySide(t *testing.T) {
 	for name, told := range map[string]func(*admin.Status){
-		"that has no leader":             func(s *admin.Status) { s.Role, s.Leader = "Follower", "" },
-		"with a leader that lost touch":  func(s *admin.Status) { s.Members[1].SinceContactMillis, s.Members[2].SinceContactMillis = nil, nil },
-		"with a member that isn't added": func(s *admin.Status) { s.State, s.Role, s.Leader = admin.StateAwaitingAdd, "Follower", "" },
+		"that has no leader": func(s *admin.Status) { s.Role, s.Leader = "Follower", "" },
+		"with a leader that lost touch": func(s *admin.Status) {
+			s.Members[1].SinceContactMillis, s.Members[2].SinceContactMillis = nil, nil
+		},
+		"with a member that isn't added": func(s *admin.Status) {
+			s.State, s.Role, s.Leader = admin.StateAwaitingAdd, "Follower", ""
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := settledWorld(t, 3)
@@ -185,7 +194,9 @@ func TestFollowerReportEndsBootstrap(t *testing.T) {
 
 func TestRefusedOperatorSaysSo(t *testing.T) {
 	for want, err := range map[string]error{
-		"refuses the operator: Not known here (unauthorized)": &admin.Problem{Title: "Not known here", Code: "unauthorized", Status: 401},
+		"refuses the operator: Not known here (unauthorized)": &admin.Problem{
+			Title: "Not known here", Code: "unauthorized", Status: 401,
+		},
 		"Secret cfg-operator": NoTokenError("cfg-operator"),
 	} {
 		w := settledWorld(t, 3)

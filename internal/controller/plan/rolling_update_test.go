@@ -53,7 +53,8 @@ func TestSettingsReadAtStartAreRolledOut(t *testing.T) {
 	w := settledWorld(t, 3)
 	w.Cluster.Spec.Raft.ElectionTimeoutMaxMilliseconds = 3000
 	w.run()
-	w.expectSteps("apply ConfigMap cfg-config", "apply StatefulSet cfg", "restart cfg-1", "restart cfg-2", "transfer to cfg-1", "restart cfg-0")
+	w.expectSteps("apply ConfigMap cfg-config", "apply StatefulSet cfg", "restart cfg-1",
+		"restart cfg-2", "transfer to cfg-1", "restart cfg-0")
 }
 
 func TestChangeOfRestartedTimeRestartsThePodsInOrder(t *testing.T) {
@@ -88,8 +89,10 @@ func TestRolloutWaits(t *testing.T) {
 			delete(w.Pods, "cfg-2")
 			w.unreport("cfg-2")
 		}, "cfg-2", v1.ReasonRollingOut},
-		"for a pod that is being stopped": {func(w *world) { w.Pods["cfg-2"].DeletionTimestamp = ptr.To(metav1.Now()) }, "cfg-2", v1.ReasonRollingOut},
-		"for a leader":                    {func(w *world) { w.unready("cfg-1"); w.unready("cfg-2") }, "leader", v1.ReasonRolloutBlocked},
+		"for a pod that is being stopped": {func(w *world) { w.Pods["cfg-2"].DeletionTimestamp = ptr.To(metav1.Now()) },
+			"cfg-2", v1.ReasonRollingOut},
+		"for a leader": {func(w *world) { w.unready("cfg-1"); w.unready("cfg-2") },
+			"leader", v1.ReasonRolloutBlocked},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := settledWorld(t, 3)
@@ -186,7 +189,9 @@ func TestAPodThatStartsAgainKeepsItsTemplateWhileTheNewOneIsBad(t *testing.T) {
 	w.crash("cfg-1", "ImagePullBackOff")
 	w.steps = nil
 	w.crash("cfg-2", "") // its machine starts anew
-	w.Pods["cfg-2"].Status.ContainerStatuses[0].LastTerminationState.Terminated = &corev1.ContainerStateTerminated{ExitCode: 255, Reason: "Unknown"}
+	w.Pods["cfg-2"].Status.ContainerStatuses[0].LastTerminationState.Terminated = &corev1.ContainerStateTerminated{
+		ExitCode: 255, Reason: "Unknown",
+	}
 	w.elect()
 	w.run()
 	w.expectSteps()

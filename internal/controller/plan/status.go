@@ -20,7 +20,9 @@ func Status(o *Observed, plan Plan) v1.RaftClusterStatus {
 	if plan.identity.clusterID != "" {
 		status.ClusterID = plan.identity.clusterID
 	}
-	status.Selector = metav1.FormatLabelSelector(&metav1.LabelSelector{MatchLabels: resources.SelectorLabels(cluster.Name)})
+	status.Selector = metav1.FormatLabelSelector(&metav1.LabelSelector{
+		MatchLabels: resources.SelectorLabels(cluster.Name),
+	})
 	status.Endpoint = resources.ClientURL(cluster.Name, cluster.Namespace, o.UsesTLS())
 	status.Replicas, status.ReadyReplicas = 0, 0
 	if set := o.StatefulSet(); set != nil {

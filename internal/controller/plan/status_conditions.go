@@ -145,7 +145,8 @@ func whilePaused(c metav1.Condition, reason string) metav1.Condition {
 	if c.Status != metav1.ConditionFalse {
 		return c
 	}
-	return withStatus(c.Type, explainf(reason, "spec.reconcilePolicy is Paused; pending: %s", c.Message), metav1.ConditionFalse)
+	return withStatus(c.Type, explainf(reason, "spec.reconcilePolicy is Paused; pending: %s", c.Message),
+		metav1.ConditionFalse)
 }
 
 // readyCondition returns the Ready condition. It is True if the operator isn't stalled and all parts are
@@ -171,31 +172,39 @@ func available(o *Observed, plan Plan) metav1.Condition {
 	running := slices.ContainsFunc(sortedNames(o.Pods), func(name string) bool { return ContainerRuns(o.Pods[name]) })
 	switch v := plan.view; {
 	case v.leader != nil:
-		return conditionf(metav1.ConditionTrue, v1.ReasonLeaderHasQuorum, "%s is the leader and has a quorum%s", v.leader.Name, ignoredRestore(o)+waitingReaders(o, plan))
+		return conditionf(metav1.ConditionTrue, v1.ReasonLeaderHasQuorum, "%s is the leader and has a quorum%s",
+			v.leader.Name, ignoredRestore(o)+waitingReaders(o, plan))
 	case restorePhase(o, plan) == resources.RestorePending:
 		return withStatus(v1.ConditionAvailable, explainRestore(o, plan), metav1.ConditionFalse)
 	case !plan.identity.bootstrapped && checkEncryptionKeys(o).Reason != "":
-		return conditionf(metav1.ConditionFalse, v1.ReasonBootstrapping, "no member can start, because %s", checkEncryptionKeys(o).Message)
+		return conditionf(metav1.ConditionFalse, v1.ReasonBootstrapping, "no member can start, because %s",
+			checkEncryptionKeys(o).Message)
 	case !plan.identity.bootstrapped:
-		return conditionf(metav1.ConditionFalse, v1.ReasonBootstrapping, "the operator hasn't seen a leader yet%s%s", describeMissingInitialMembers(o, plan.identity.members), describePollError(o))
+		return conditionf(metav1.ConditionFalse, v1.ReasonBootstrapping, "the operator hasn't seen a leader yet%s%s",
+			describeMissingInitialMembers(o, plan.identity.members), describePollError(o))
 	case !running && o.Cluster.Spec.ReconcilePolicy == v1.ReconcilePaused:
 		return conditionf(metav1.ConditionFalse, v1.ReasonNoMemberRuns,
 			"no pod is running, and the operator is paused; set spec.reconcilePolicy to Managed to start the cluster")
 	case !running:
 		return conditionf(metav1.ConditionFalse, v1.ReasonNoMemberRuns, "no pod is running; see the MembersReady condition")
 	case ActiveRecovery(o.Cluster) != nil:
-		return conditionf(metav1.ConditionFalse, v1.ReasonNoLeader, "%s is not yet the leader of the recovered cluster", o.Cluster.Status.Operation.Target)
+		return conditionf(metav1.ConditionFalse, v1.ReasonNoLeader, "%s is not yet the leader of the recovered cluster",
+			o.Cluster.Status.Operation.Target)
 	case v.followedLeader != "" && v.followedLeader != v.isolatedLeader:
 		return conditionf(metav1.ConditionUnknown, v1.ReasonLeaderUnreachable,
-			"members follow %s, but the operator gets no leader status from it on port %d%s", v.followedLeader, resources.PortOps, describePollError(o))
+			"members follow %s, but the operator gets no leader status from it on port %d%s",
+			v.followedLeader, resources.PortOps, describePollError(o))
 	case v.couldHaveLeader(plan.identity.members):
 		return conditionf(metav1.ConditionUnknown, v1.ReasonMembersUnreachable,
-			"%d pods are running but don't answer the operator on port %d; they may have a leader%s", v.silent, resources.PortOps, describePollError(o))
+			"%d pods are running but don't answer the operator on port %d; they may have a leader%s",
+			v.silent, resources.PortOps, describePollError(o))
 	case v.isolatedLeader != "":
 		return conditionf(metav1.ConditionFalse, v1.ReasonQuorumLost, "leader %s lost contact with %s, so it has no quorum%s",
-			v.isolatedLeader, strings.Join(unreachableVoters(o, v.isolatedLeader), ", "), describeCandidates(o, plan.identity.clusterID))
+			v.isolatedLeader, strings.Join(unreachableVoters(o, v.isolatedLeader), ", "),
+			describeCandidates(o, plan.identity.clusterID))
 	default:
-		return conditionf(metav1.ConditionFalse, v1.ReasonNoLeader, "%d members answer, but none has a leader%s", v.responding,
+		return conditionf(metav1.ConditionFalse, v1.ReasonNoLeader, "%d members answer, but none has a leader%s",
+			v.responding,
 			describeCandidates(o, plan.identity.clusterID))
 	}
 }
@@ -212,7 +221,8 @@ func describeMissingInitialMembers(o *Observed, members int32) string {
 	if len(silent) == 0 {
 		return ""
 	}
-	return fmt.Sprintf("; the first election needs all %d members, and the operator gets no answer from %s", members, strings.Join(silent, ", "))
+	return fmt.Sprintf("; the first election needs all %d members, and the operator gets no answer from %s",
+		members, strings.Join(silent, ", "))
 }
 
 // describePollError returns a message suffix that says why a member gave no status. It reports only
@@ -301,7 +311,8 @@ func memberProblem(o *Observed, name string) explanation {
 
 // knownStates are the member states that this operator version knows.
 var knownStates = []admin.State{
-	admin.StateInitial, admin.StateAwaitingAdd, admin.StateAwaitingRestore, admin.StateRunning, admin.StateRemoved, admin.StateStopping,
+	admin.StateInitial, admin.StateAwaitingAdd, admin.StateAwaitingRestore,
+	admin.StateRunning, admin.StateRemoved, admin.StateStopping,
 }
 
 // volumesReady returns the reason and message of VolumesReady.
@@ -323,15 +334,18 @@ func volumesReady(o *Observed, id identity) explanation {
 	late := classUnchangeable(o, id)
 	switch {
 	case len(lost) > 0:
-		return explainf(v1.ReasonVolumeLost, "claim %s lost its volume. Restore the PersistentVolume if its disk still exists. Otherwise, if the other members have a quorum, delete the claim and its pod to replace the member", strings.Join(lost, ", "))
+		return explainf(v1.ReasonVolumeLost, "claim %s lost its volume. Restore the PersistentVolume if its disk still exists. Otherwise, if the other members have a quorum, delete the claim and its pod to replace the member",
+			strings.Join(lost, ", "))
 	case len(missing) > 0:
 		return explainf(v1.ReasonVolumeMissing, "volume claim %s doesn't exist", strings.Join(missing, ", "))
 	case len(deleting) > 0:
-		return explainf(v1.ReasonVolumeMissing, "claim %s is being deleted and stays until its pod has stopped", strings.Join(deleting, ", "))
+		return explainf(v1.ReasonVolumeMissing, "claim %s is being deleted and stays until its pod has stopped",
+			strings.Join(deleting, ", "))
 	case late.Reason != "":
 		return late
 	case len(pending) > 0:
-		return explainf(v1.ReasonVolumePending, "claim %s is waiting for a volume%s%s", strings.Join(pending, ", "), ofClass(o.Cluster.Spec.Storage.StorageClassName), warnings(o, pending))
+		return explainf(v1.ReasonVolumePending, "claim %s is waiting for a volume%s%s",
+			strings.Join(pending, ", "), ofClass(o.Cluster.Spec.Storage.StorageClassName), warnings(o, pending))
 	}
 	if growing := volumesGrowing(o, id.members); growing.Reason != "" {
 		return growing
@@ -377,7 +391,8 @@ func stalledCondition(plan Plan) metav1.Condition {
 	if plan.Stalled {
 		return withStatus(v1.ConditionStalled, plan.Why, metav1.ConditionTrue)
 	}
-	return withStatus(v1.ConditionStalled, explainf(v1.ReasonNotStalled, "nothing blocks the operator"), metav1.ConditionFalse)
+	return withStatus(v1.ConditionStalled, explainf(v1.ReasonNotStalled, "nothing blocks the operator"),
+		metav1.ConditionFalse)
 }
 
 func reconcilingCondition(plan Plan) metav1.Condition {
@@ -387,9 +402,11 @@ func reconcilingCondition(plan Plan) metav1.Condition {
 
 func pausedCondition(o *Observed) metav1.Condition {
 	if o.Cluster.Spec.ReconcilePolicy == v1.ReconcilePaused {
-		return withStatus(v1.ConditionPaused, explainf(v1.ReasonPausedBySpec, "spec.reconcilePolicy is Paused"), metav1.ConditionTrue)
+		return withStatus(v1.ConditionPaused, explainf(v1.ReasonPausedBySpec, "spec.reconcilePolicy is Paused"),
+			metav1.ConditionTrue)
 	}
-	return withStatus(v1.ConditionPaused, explainf(v1.ReasonManaged, "spec.reconcilePolicy is Managed"), metav1.ConditionFalse)
+	return withStatus(v1.ConditionPaused, explainf(v1.ReasonManaged, "spec.reconcilePolicy is Managed"),
+		metav1.ConditionFalse)
 }
 
 // isBrieflyUnreachable reports whether the operator has only just lost contact with the leader, and nothing
@@ -403,7 +420,8 @@ func isBrieflyUnreachable(o *Observed, plan Plan) bool {
 func keepPrevious(o *Observed, now metav1.Condition) metav1.Condition {
 	before := meta.FindStatusCondition(o.Cluster.Status.Conditions, now.Type)
 	waits := now.Type == v1.ConditionReconciling && now.Reason == v1.ReasonWaitingForLeader
-	if before == nil || before.ObservedGeneration != o.Cluster.Generation || (now.Status != metav1.ConditionUnknown && !waits) {
+	if before == nil || before.ObservedGeneration != o.Cluster.Generation ||
+		(now.Status != metav1.ConditionUnknown && !waits) {
 		return now
 	}
 	return *before

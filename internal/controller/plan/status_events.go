@@ -121,13 +121,21 @@ func (p Plan) StepEvents(o *Observed) []Event {
 	if t.warnOn != "" {
 		severity = corev1.EventTypeWarning
 	}
-	return []Event{{Type: severity, Reason: cmp.Or(t.eventReason, reason), Action: t.action, Message: message, Related: t.related}}
+	return []Event{
+		{Type: severity, Reason: cmp.Or(t.eventReason, reason), Action: t.action, Message: message, Related: t.related},
+	}
 }
 
 // AdoptionEvent returns the event for one adopted object.
 func AdoptionEvent(object Object) Event {
 	message := fmt.Sprintf("adopted %s, which had no owner", Describe(object))
-	return Event{Type: corev1.EventTypeNormal, Reason: eventAdopted, Action: actionAdopt, Message: message, Related: object}
+	return Event{
+		Type:    corev1.EventTypeNormal,
+		Reason:  eventAdopted,
+		Action:  actionAdopt,
+		Message: message,
+		Related: object,
+	}
 }
 
 // ExclusionEvent returns the event for a silent member's pod that was taken out of the client Service.
@@ -163,7 +171,12 @@ func StatusEvents(before, after v1.RaftClusterStatus) []Event {
 		events = append(events, Event{Type: severity, Reason: now.Reason, Action: actionObserve, Message: message})
 	}
 	if after.Leader != before.Leader && after.Leader != "" {
-		events = append(events, Event{Type: corev1.EventTypeNormal, Reason: eventLeaderChanged, Action: actionObserve, Message: after.Leader + " is the leader"})
+		events = append(events, Event{
+			Type:    corev1.EventTypeNormal,
+			Reason:  eventLeaderChanged,
+			Action:  actionObserve,
+			Message: after.Leader + " is the leader",
+		})
 	}
 	return events
 }
@@ -192,5 +205,6 @@ func isAlarming(condition metav1.Condition) bool {
 	if condition.Type == v1.ConditionMembersUpdated && condition.Reason == v1.ReasonUpdatedMemberNotReady {
 		return true // In MembersReady, the same reason is normal at every start.
 	}
-	return alarmingReasons[condition.Reason] || (condition.Type == v1.ConditionStalled && condition.Status == metav1.ConditionTrue)
+	return alarmingReasons[condition.Reason] ||
+		(condition.Type == v1.ConditionStalled && condition.Status == metav1.ConditionTrue)
 }

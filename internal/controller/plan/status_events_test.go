@@ -20,7 +20,8 @@ func TestEventsTellWhatMattersAndNothingTwice(t *testing.T) {
 		{"a bad image", func() { w.crash("cfg-2", "ImagePullBackOff") }, "Warning ImagePullFailed"},
 		{"the same again", func() {}, ""},
 		{"quorum lost", func() { w.unready("cfg-1") }, "Warning NoLeader"},
-		{"both are back", func() { w.startPod("cfg-1"); w.startPod("cfg-2"); w.elect() }, "Normal LeaderHasQuorum, Normal AllMembersReady, Normal LeaderChanged"},
+		{"both are back", func() { w.startPod("cfg-1"); w.startPod("cfg-2"); w.elect() },
+			"Normal LeaderHasQuorum, Normal AllMembersReady, Normal LeaderChanged"},
 		{"a bad spec", func() { w.Cluster.Spec.Replicas = 2 }, "Warning InvalidSpec"},
 		{"a good one", func() { w.Cluster.Spec.Replicas = 3 }, "Normal NotStalled"},
 	} {

@@ -28,7 +28,8 @@ func TestMissedPollLeavesStatusUnchanged(t *testing.T) {
 			t.Errorf("an answer %s missed changes the status to\n%+v\nfrom\n%+v", name, w.Cluster.Status, before)
 		}
 		w.LeaderSeenLately = false
-		w.expectCondition(v1.ConditionReady, metav1.ConditionUnknown, map[int]string{1: v1.ReasonLeaderUnreachable, 3: v1.ReasonMembersUnreachable}[len(silent)])
+		w.expectCondition(v1.ConditionReady, metav1.ConditionUnknown,
+			map[int]string{1: v1.ReasonLeaderUnreachable, 3: v1.ReasonMembersUnreachable}[len(silent)])
 		w.expectCondition(v1.ConditionQuorumAtRisk, metav1.ConditionUnknown, v1.ReasonVotersUnknown)
 	}
 }

@@ -34,7 +34,8 @@ func TestMessagesNameMemberAndRemedy(t *testing.T) {
 		kind    string
 		says    []string
 	}{
-		"one voter away": {func(w *world) { w.unready("cfg-2") }, v1.ConditionQuorumAtRisk, []string{"2 of 3 voters are healthy (unhealthy: cfg-2);"}},
+		"one voter away": {func(w *world) { w.unready("cfg-2") }, v1.ConditionQuorumAtRisk,
+			[]string{"2 of 3 voters are healthy (unhealthy: cfg-2);"}},
 		"no quorum": {func(w *world) {
 			for i := range w.Reports["cfg-0"].Status.Members {
 				w.Reports["cfg-0"].Status.Members[i].SinceContactMillis = nil
@@ -48,7 +49,9 @@ func TestMessagesNameMemberAndRemedy(t *testing.T) {
 		"a node that says why it ends": {func(w *world) {
 			w.crashWithMessage("cfg-1", "Error", "time=10:00 level=INFO msg=starting\nnode: the log is damaged\nnode: move it away\n")
 		}, v1.ConditionMembersReady, []string{"pod cfg-1 is crash-looping (last: Error, exit code 1): the log is damaged; move it away"}},
-		"an image without the program": {func(w *world) { w.crashWithMessage("cfg-1", "StartError", `exec: "/node": no such file`) },
+		"an image without the program": {func(w *world) {
+			w.crashWithMessage("cfg-1", "StartError", `exec: "/node": no such file`)
+		},
 			v1.ConditionMembersReady, []string{"exit code 1): exec: \"/node\": no such file"}},
 		"a container that is refused": {func(w *world) {
 			w.crash("cfg-1", "CreateContainerConfigError")
@@ -65,7 +68,9 @@ func TestMessagesNameMemberAndRemedy(t *testing.T) {
 		"another cluster's claim, while paused": {func(w *world) {
 			w.Claims["data-cfg-1"].Annotations[v1.AnnotationClusterID] = "ffff"
 			w.Cluster.Spec.ReconcilePolicy = v1.ReconcilePaused
-		}, v1.ConditionReconciling, []string{"the operator changes nothing", "cluster ID ffff on PersistentVolumeClaim data-cfg-1"}},
+		}, v1.ConditionReconciling, []string{
+			"the operator changes nothing", "cluster ID ffff on PersistentVolumeClaim data-cfg-1",
+		}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := settledWorld(t, 3)
@@ -84,7 +89,8 @@ func TestNewClusterNamesTheMembersThatItsFirstLeaderWaitsFor(t *testing.T) {
 	w.react = false
 	w.run()
 	w.Reports["cfg-1"] = Report{Err: errNoAnswer}
-	if told := w.message(v1.ConditionAvailable); !strings.Contains(told, "needs all 3 members, and the operator gets no answer from cfg-1") {
+	if told := w.message(v1.ConditionAvailable); !strings.Contains(told,
+		"needs all 3 members, and the operator gets no answer from cfg-1") {
 		t.Errorf("Available says %q", told)
 	}
 }

@@ -86,7 +86,8 @@ func singlePointOfFailure(o *Observed, v raftView) (failureDomain, bool) {
 	}
 	voters := int32(len(v.voters()))
 	for _, kind := range kinds {
-		if groups := domains(o, kind, v.voterNames(false)); len(groups) > 0 && int32(len(groups[0].voters)) > voters-resources.Quorum(voters) {
+		if groups := domains(o, kind, v.voterNames(false)); len(groups) > 0 &&
+			int32(len(groups[0].voters)) > voters-resources.Quorum(voters) {
 			return groups[0], true
 		}
 	}
@@ -111,10 +112,12 @@ func quorumAtRisk(o *Observed, plan Plan) metav1.Condition {
 		return withStatus(v1.ConditionQuorumAtRisk, why, conditionStatus(why.Reason != v1.ReasonLossTolerated))
 	}
 	if available(o, plan).Status == metav1.ConditionFalse {
-		return withStatus(v1.ConditionQuorumAtRisk, explainf(v1.ReasonNoQuorum, "no leader has a quorum; see the Available condition"), metav1.ConditionTrue)
+		return withStatus(v1.ConditionQuorumAtRisk,
+			explainf(v1.ReasonNoQuorum, "no leader has a quorum; see the Available condition"), metav1.ConditionTrue)
 	}
 	return withStatus(v1.ConditionQuorumAtRisk,
-		explainf(v1.ReasonVotersUnknown, "the operator can't reach a leader, so the voters' health is unknown"), metav1.ConditionUnknown)
+		explainf(v1.ReasonVotersUnknown, "the operator can't reach a leader, so the voters' health is unknown"),
+		metav1.ConditionUnknown)
 }
 
 // explainQuorum returns the reason and message of QuorumAtRisk for a cluster with a leader.
@@ -132,21 +135,25 @@ func explainQuorum(o *Observed, v raftView) explanation {
 	case spare < 0:
 		return explainf(v1.ReasonOneLossStopsWrites, "%s; writes need %d", health, quorum)
 	case spare == 0:
-		return explainf(v1.ReasonOneLossStopsWrites, "%s; one more failure stops writes. See the MembersReady condition", health)
+		return explainf(v1.ReasonOneLossStopsWrites, "%s; one more failure stops writes. See the MembersReady condition",
+			health)
 	}
 	if domain, ok := singlePointOfFailure(o, v); ok {
 		reason := v1.ReasonVotersShareNode
 		if domain.kind == v1.SpreadZones {
 			reason = v1.ReasonVotersShareZone
 		}
-		return explainf(reason, "%s, but %s holds %s, so losing it stops writes. %s", health, domain, strings.Join(domain.voters, ", "), spreadingRemedy(o, v, domain))
+		return explainf(reason, "%s, but %s holds %s, so losing it stops writes. %s",
+			health, domain, strings.Join(domain.voters, ", "), spreadingRemedy(o, v, domain))
 	}
 	nodes := domains(o, v1.SpreadNodes, v.voterNames(true))
 	switch losses := tolerableLosses(nodes, spare); {
 	case losses == 0:
-		return explainf(v1.ReasonOneLossStopsWrites, "%s; losing %s stops writes. See the MembersReady condition", health, nodes[0])
+		return explainf(v1.ReasonOneLossStopsWrites, "%s; losing %s stops writes. See the MembersReady condition",
+			health, nodes[0])
 	case losses < spare:
-		return explainf(v1.ReasonLossTolerated, "%s; the cluster can lose %d more, because voters share %s%s", health, losses, nodes[0], zoneCaveat(o, v, spare))
+		return explainf(v1.ReasonLossTolerated, "%s; the cluster can lose %d more, because voters share %s%s",
+			health, losses, nodes[0], zoneCaveat(o, v, spare))
 	}
 	return explainf(v1.ReasonLossTolerated, "%s; the cluster can lose %d more%s", health, spare, zoneCaveat(o, v, spare))
 }
@@ -185,5 +192,6 @@ func spreadingRemedy(o *Observed, v raftView, domain failureDomain) string {
 	case domain.kind == v1.SpreadZones:
 		return "Set spec.pod.spreadAcross to Zones, which restarts the pods one by one." + pinned
 	}
-	return fmt.Sprintf("With at least %d nodes, set spec.pod.spreadAcross to Nodes, which restarts the pods one by one.", o.Cluster.Spec.Replicas) + pinned
+	return fmt.Sprintf("With at least %d nodes, set spec.pod.spreadAcross to Nodes, which restarts the pods one by one.",
+		o.Cluster.Spec.Replicas) + pinned
 }

@@ -32,7 +32,8 @@ func TestQuorumAtRiskCountsNodesAndZones(t *testing.T) {
 		reason, place, message string
 	}{
 		{"a1 b1 c1", 3, v1.ReasonLossTolerated, "", "can lose 1 more"},
-		{"a1 b1 b1", 0, v1.ReasonVotersShareNode, "node b1", "node b1 holds cfg-1, cfg-2, so losing it stops writes. With at least 3 nodes, set spec.pod.spreadAcross to Nodes"},
+		{"a1 b1 b1", 0, v1.ReasonVotersShareNode, "node b1",
+			"node b1 holds cfg-1, cfg-2, so losing it stops writes. With at least 3 nodes, set spec.pod.spreadAcross to Nodes"},
 		{"a1 a1 a1", 1, v1.ReasonVotersShareNode, "node a1", "holds cfg-0, cfg-1, cfg-2"},
 		{"a1 a2 b1", 3, v1.ReasonVotersShareZone, "zone a", "Set spec.pod.spreadAcross to Zones"},
 		{"a1 a2 b1", 2, v1.ReasonLossTolerated, "", "can lose 1 more, but not all of zone a"},

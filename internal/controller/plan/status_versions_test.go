@@ -13,7 +13,8 @@ func TestStatusCurrentAndTargetVersion(t *testing.T) {
 		t.Helper()
 		status := Status(w.Observed, Decide(w.Observed, fixture.Image))
 		if status.CurrentVersion != current || status.TargetVersion != target {
-			t.Errorf("%s: %q on the way to %q, want %q and %q", when, status.CurrentVersion, status.TargetVersion, current, target)
+			t.Errorf("%s: %q on the way to %q, want %q and %q",
+				when, status.CurrentVersion, status.TargetVersion, current, target)
 		}
 	}
 	expect("at rest", "1.0.0", "1.0.0")
@@ -34,7 +35,8 @@ func TestStatusCurrentAndTargetVersion(t *testing.T) {
 
 func TestVersionsAreComparedAsVersions(t *testing.T) {
 	for _, pair := range [][2]string{
-		{"1.9.0", "1.10.0"}, {"v1.9.0", "1.9.1"}, {"1.0.0-rc.1", "1.0.0"}, {"dev", "0.0.1"}, {"dev", "dev-2"}, {"1.0.0", "v1.0.0"},
+		{"1.9.0", "1.10.0"}, {"v1.9.0", "1.9.1"}, {"1.0.0-rc.1", "1.0.0"},
+		{"dev", "0.0.1"}, {"dev", "dev-2"}, {"1.0.0", "v1.0.0"},
 	} {
 		if !isOlder(pair[0], pair[1]) || isOlder(pair[1], pair[0]) || isOlder(pair[0], pair[0]) {
 			t.Errorf("want %q older than %q, and neither than itself", pair[0], pair[1])

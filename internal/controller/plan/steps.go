@@ -85,7 +85,8 @@ type WriteOperation struct{ Operation *v1.Operation }
 
 func (s WriteOperation) info(o *Observed) stepInfo {
 	// A recovery abandons the old cluster, so it must not start if a leader or a volume is back.
-	startsRecovery := s.Operation != nil && s.Operation.Type == v1.OperationRecoverQuorum && ActiveRecovery(o.Cluster) == nil
+	startsRecovery := s.Operation != nil && s.Operation.Type == v1.OperationRecoverQuorum &&
+		ActiveRecovery(o.Cluster) == nil
 	return stepInfo{confirmLive: startsRecovery, action: actionChangeMembers, warnOn: v1.ReasonRecoveringQuorum}
 }
 
@@ -114,7 +115,10 @@ type ChangeStore struct {
 }
 
 func (s ChangeStore) info(*Observed) stepInfo {
-	return stepInfo{action: actionChangeStore, why: explainf(v1.ReasonConfiguringStore, "setting %s", describeStoreChange(s.StoreChange))}
+	return stepInfo{
+		action: actionChangeStore,
+		why:    explainf(v1.ReasonConfiguringStore, "setting %s", describeStoreChange(s.StoreChange)),
+	}
 }
 
 // LeaveService takes a pod out of the client Service.

@@ -20,15 +20,19 @@ func capacityAtRisk(o *Observed, plan Plan) metav1.Condition {
 	store := reportedStore(o, plan)
 	if store == nil {
 		return withStatus(v1.ConditionCapacityAtRisk,
-			explainf(v1.ReasonCapacityUnknown, "no member reports its capacity: none is ready, or their version is too old"), metav1.ConditionUnknown)
+			explainf(v1.ReasonCapacityUnknown, "no member reports its capacity: none is ready, or their version is too old"),
+			metav1.ConditionUnknown)
 	}
 	risks := capacityRisks(store, runningMembers(o, plan))
 	if len(risks) == 0 {
 		return withStatus(v1.ConditionCapacityAtRisk,
-			explainf(v1.ReasonCapacitySufficient, "the settings fit the members, and less than %d%% of the quota is used", nearlyFullPercent), metav1.ConditionFalse)
+			explainf(v1.ReasonCapacitySufficient, "the settings fit the members, and less than %d%% of the quota is used",
+				nearlyFullPercent), metav1.ConditionFalse)
 	}
 	if awaitsAutoSizing(store) {
-		return withStatus(v1.ConditionCapacityAtRisk, explainf(v1.ReasonCapacityUnknown, "the new store hasn't fitted its sizes to the members yet"), metav1.ConditionUnknown)
+		return withStatus(v1.ConditionCapacityAtRisk,
+			explainf(v1.ReasonCapacityUnknown, "the new store hasn't fitted its sizes to the members yet"),
+			metav1.ConditionUnknown)
 	}
 	all := risks[0]
 	for _, risk := range risks[1:] {
@@ -58,10 +62,12 @@ func capacityRisks(store *admin.Store, members []*admin.Status) []explanation {
 	var risks []explanation
 	if len(short) > 0 {
 		risks = append(risks, explainf(v1.ReasonMemoryNearlyFull, "the store uses at least %d%% of its memory on %s. "+
-			"Raise spec.pod.resources.limits.memory, lower spec.store.history.size or delete keys", nearlyFullPercent, strings.Join(short, ", ")))
+			"Raise spec.pod.resources.limits.memory, lower spec.store.history.size or delete keys",
+			nearlyFullPercent, strings.Join(short, ", ")))
 	}
 	if nearlyFull(store.LiveBytes, store.QuotaBytes) {
-		risks = append(risks, explainf(v1.ReasonQuotaNearlyUsed, "keys and values use at least %d%% of the quota of %s. Delete keys or raise spec.store.quota",
+		risks = append(risks, explainf(v1.ReasonQuotaNearlyUsed,
+			"keys and values use at least %d%% of the quota of %s. Delete keys or raise spec.store.quota",
 			nearlyFullPercent, sizing.MiB(store.QuotaBytes)))
 	}
 	if err := smallest.Check(sizing.Store{QuotaBytes: store.QuotaBytes, HistoryBytes: store.HistoryBytes}); err != nil {
@@ -88,12 +94,14 @@ func oomAdvice(o *Observed) string {
 	}
 	settings, limit := "quota and history", "the node's free memory"
 	if store := o.Cluster.Status.Store; store != nil {
-		settings = "quota (" + sizing.MiB(store.Quota.Value()) + ") and history (" + sizing.MiB(store.History.Size.Value()) + ")"
+		settings = "quota (" + sizing.MiB(store.Quota.Value()) + ") and history (" +
+			sizing.MiB(store.History.Size.Value()) + ")"
 	}
 	if memory, ok := o.Cluster.Spec.Pod.Resources.Limits[corev1.ResourceMemory]; ok {
 		limit = "the memory limit (" + memory.String() + ")"
 	}
-	return strings.Join(killed, ", ") + " ran out of memory, probably because the store's " + settings + " don't fit " + limit +
+	return strings.Join(killed, ", ") + " ran out of memory, probably because the store's " +
+		settings + " don't fit " + limit +
 		": raise the memory in spec.pod.resources or, while there is a leader, lower spec.store.history.size and spec.store.quota"
 }
 

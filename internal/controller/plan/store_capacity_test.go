@@ -23,11 +23,26 @@ func TestCapacityWarnsAndLeavesTheClusterReady(t *testing.T) {
 		says     []string
 	}{
 		"no limits": {reason: v1.ReasonCapacitySufficient},
-		"exact fit": {admin.Capacity{MemoryLimitBytes: needs.MemoryBytes, VolumeBytes: needs.VolumeBytes}, quota * 89 / 100, v1.ReasonCapacitySufficient, nil},
+		"exact fit": {
+			admin.Capacity{MemoryLimitBytes: needs.MemoryBytes, VolumeBytes: needs.VolumeBytes},
+			quota * 89 / 100,
+			v1.ReasonCapacitySufficient,
+			nil,
+		},
 		"small memory": {admin.Capacity{MemoryLimitBytes: tight.MemoryBytes}, 0, v1.ReasonSettingsTooLarge,
 			[]string{sizing.MiB(needs.MemoryBytes), sizing.MiB(tight.Fit().QuotaBytes), "limits.memory"}},
-		"small volume": {admin.Capacity{VolumeBytes: needs.VolumeBytes - 1}, 0, v1.ReasonSettingsTooLarge, []string{sizing.MiB(needs.VolumeBytes), "spec.storage.size"}},
-		"quota":        {admin.Capacity{}, quota * 91 / 100, v1.ReasonQuotaNearlyUsed, []string{"quota of 64 MiB", "spec.store.quota"}},
+		"small volume": {
+			admin.Capacity{VolumeBytes: needs.VolumeBytes - 1},
+			0,
+			v1.ReasonSettingsTooLarge,
+			[]string{sizing.MiB(needs.VolumeBytes), "spec.storage.size"},
+		},
+		"quota": {
+			admin.Capacity{},
+			quota * 91 / 100,
+			v1.ReasonQuotaNearlyUsed,
+			[]string{"quota of 64 MiB", "spec.store.quota"},
+		},
 		"state and quota": {admin.Capacity{StateBytes: 900, StateLimitBytes: 1000}, quota, v1.ReasonMemoryNearlyFull,
 			[]string{"on cfg-2.", "quota of 64 MiB"}},
 	} {
@@ -35,7 +50,8 @@ func TestCapacityWarnsAndLeavesTheClusterReady(t *testing.T) {
 			w, store := storeWorld(t)
 			w.Reports["cfg-2"].Status.Capacity, store.LiveBytes = &test.follower, test.live
 			w.run()
-			w.expectCondition(v1.ConditionCapacityAtRisk, conditionStatus(test.reason != v1.ReasonCapacitySufficient), test.reason)
+			w.expectCondition(v1.ConditionCapacityAtRisk,
+				conditionStatus(test.reason != v1.ReasonCapacitySufficient), test.reason)
 			w.expectMessage(v1.ConditionCapacityAtRisk, test.says...)
 			w.expectCondition(v1.ConditionReady, "True", v1.ReasonAllGood)
 			if test.reason != v1.ReasonCapacitySufficient {
@@ -68,7 +84,8 @@ func TestOOMKillNamesQuotaHistoryAndLimit(t *testing.T) {
 	}
 	w.run()
 	w.Cluster.Spec.Pod.Resources.Limits = corev1.ResourceList{corev1.ResourceMemory: *fixture.Quantity("128Mi")}
-	w.expectMessage(v1.ConditionMembersReady, "cfg-0, cfg-1, cfg-2 ran out of memory", "quota (64 MiB) and history (32 MiB)",
+	w.expectMessage(v1.ConditionMembersReady, "cfg-0, cfg-1, cfg-2 ran out of memory",
+		"quota (64 MiB) and history (32 MiB)",
 		"limit (128Mi)", "spec.pod.resources", "spec.store.history.size")
 }
 

@@ -54,11 +54,13 @@ func encryptionBlocker(o *Observed, plan Plan, defaultImage string) string {
 		case o.Reports[name].Status == nil:
 			return name + " doesn't answer. Repair it"
 		case !isNewerThan020(o.Reports[name].Status):
-			return fmt.Sprintf("%s runs version %q and reports no support for it. Upgrade spec.image to 0.3.0 or later", name, o.Reports[name].Status.Version)
+			return fmt.Sprintf("%s runs version %q and reports no support for it. Upgrade spec.image to 0.3.0 or later",
+				name, o.Reports[name].Status.Version)
 		}
 	}
 	if len(o.KeySecret.Fingerprints) == 0 {
-		return fmt.Sprintf("Secret %s is unusable (%s). Correct it", o.Cluster.Spec.Encryption.SecretName, o.KeySecret.Problem)
+		return fmt.Sprintf("Secret %s is unusable (%s). Correct it",
+			o.Cluster.Spec.Encryption.SecretName, o.KeySecret.Problem)
 	}
 	return ""
 }
@@ -80,7 +82,8 @@ func checkEncryptionKeys(o *Observed, members ...string) explanation {
 		}
 		for _, key := range status.Encryption.InUse {
 			if key != admin.KeyNone && key != admin.KeyUnknown && !slices.Contains(o.KeySecret.Fingerprints, key) {
-				return explainf(v1.ReasonEncryptionKeyMissing, "Secret %s lacks the key %s, which %s needs to start again; put that key back", secret, key, name)
+				return explainf(v1.ReasonEncryptionKeyMissing, "Secret %s lacks the key %s, which %s needs to start again; put that key back",
+					secret, key, name)
 			}
 		}
 	}
@@ -100,7 +103,8 @@ func encryptionCurrent(o *Observed, plan Plan) metav1.Condition {
 	}
 	if plan.keysWithheldReason != "" {
 		return is(explainf(v1.ReasonEncryptionNotStarted, "encryption hasn't started, because %s, or remove the field with: "+
-			`kubectl -n %s patch raftcluster %s --type merge -p '{"spec":{"encryption":null}}'`, plan.keysWithheldReason, o.Cluster.Namespace, o.Cluster.Name))
+			`kubectl -n %s patch raftcluster %s --type merge -p '{"spec":{"encryption":null}}'`,
+			plan.keysWithheldReason, o.Cluster.Namespace, o.Cluster.Name))
 	}
 	if why := checkEncryptionKeys(o, sortedNames(o.Reports)...); why.Reason != "" {
 		return is(why)
@@ -125,9 +129,11 @@ func encryptionCurrent(o *Observed, plan Plan) metav1.Condition {
 	}
 	switch {
 	case len(pending) > 0:
-		return is(explainf(v1.ReasonEncryptionPending, "key %s doesn't encrypt all files yet, so keep every key: %s", first, strings.Join(pending, "; ")))
+		return is(explainf(v1.ReasonEncryptionPending, "key %s doesn't encrypt all files yet, so keep every key: %s",
+			first, strings.Join(pending, "; ")))
 	case len(leftovers) > 0:
-		return is(explainf(v1.ReasonLeftoversRemain, "set-aside directories are plain or have another key; save what you need, then delete them from the volumes: %s", strings.Join(leftovers, "; ")))
+		return is(explainf(v1.ReasonLeftoversRemain, "set-aside directories are plain or have another key; save what you need, then delete them from the volumes: %s",
+			strings.Join(leftovers, "; ")))
 	case len(silent) > 0:
 		why := explainf(v1.ReasonEncryptionUnknown, "no status from %s, so keep every key", strings.Join(silent, ", "))
 		if len(o.Cluster.Status.Members) == 0 {
@@ -135,5 +141,6 @@ func encryptionCurrent(o *Observed, plan Plan) metav1.Condition {
 		}
 		return withStatus(v1.ConditionEncryptionCurrent, why, metav1.ConditionUnknown)
 	}
-	return is(explainf(v1.ReasonVolumesEncrypted, "key %s encrypts all files of every member; no member needs another key", first))
+	return is(explainf(v1.ReasonVolumesEncrypted, "key %s encrypts all files of every member; no member needs another key",
+		first))
 }

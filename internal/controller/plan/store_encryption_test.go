@@ -23,7 +23,8 @@ func (w *world) useKey(key string) {
 // askForEncryption adds the field and its Secret to a cluster whose members know a feature level.
 func (w *world) askForEncryption(level uint64) {
 	w.Cluster.Status = Status(w.Observed, w.plan())
-	w.Cluster.Spec.Encryption, w.KeySecret = &v1.EncryptionSpec{SecretName: "keys"}, KeySecret{Fingerprints: []string{"old"}}
+	w.Cluster.Spec.Encryption, w.KeySecret =
+		&v1.EncryptionSpec{SecretName: "keys"}, KeySecret{Fingerprints: []string{"old"}}
 	for _, report := range w.Reports {
 		report.Status.Store = fixture.Store()
 		report.Status.Store.MaxFeatureLevel = level
@@ -42,7 +43,8 @@ func TestEncryptionStartsOnlyWhenEveryPodCanStartWithTheKey(t *testing.T) {
 		w := settledWorld(t, 3)
 		w.askForEncryption(5)
 		disturb(w)
-		w.expectMessage(v1.ConditionEncryptionCurrent, message, `kubectl -n prod patch raftcluster cfg --type merge -p '{"spec":{"encryption":null}}'`)
+		w.expectMessage(v1.ConditionEncryptionCurrent, message,
+			`kubectl -n prod patch raftcluster cfg --type merge -p '{"spec":{"encryption":null}}'`)
 		w.Cluster.Status = Status(w.Observed, w.plan())
 		w.run()
 		w.expectCondition(v1.ConditionEncryptionCurrent, "False", v1.ReasonEncryptionNotStarted)
@@ -58,7 +60,8 @@ func TestEncryptionStartsOnlyWhenEveryPodCanStartWithTheKey(t *testing.T) {
 
 func TestANewClusterAndARecreatedStatefulSetGetTheKeysAtOnce(t *testing.T) {
 	w := newWorld(t, 3)
-	w.Cluster.Spec.Encryption, w.KeySecret = &v1.EncryptionSpec{SecretName: "keys"}, KeySecret{Fingerprints: []string{"old"}}
+	w.Cluster.Spec.Encryption, w.KeySecret =
+		&v1.EncryptionSpec{SecretName: "keys"}, KeySecret{Fingerprints: []string{"old"}}
 	w.Cluster.Status = Status(w.Observed, w.run())
 	if len(w.templates) != 1 || !resources.HasEncryptionKeys(w.StatefulSet()) {
 		t.Errorf("a new cluster had pods without keys: %q", w.steps)
@@ -73,7 +76,8 @@ func TestANewClusterAndARecreatedStatefulSetGetTheKeysAtOnce(t *testing.T) {
 func TestARecoveryRestartsNoSurvivorThatHoldsTheLastCopyOfAKey(t *testing.T) {
 	for _, begun := range []bool{false, true} {
 		w := newWorld(t, 3)
-		w.Cluster.Spec.Encryption, w.KeySecret = &v1.EncryptionSpec{SecretName: "keys"}, KeySecret{Fingerprints: []string{"old"}}
+		w.Cluster.Spec.Encryption, w.KeySecret =
+			&v1.EncryptionSpec{SecretName: "keys"}, KeySecret{Fingerprints: []string{"old"}}
 		w.Cluster.Status = Status(w.Observed, w.run())
 		r := loseVolumes(w, nil, nil)
 		r.ask("cfg-1")
@@ -154,7 +158,8 @@ func TestNoMemberIsRestartedWhileTheSecretLacksItsKey(t *testing.T) {
 
 func TestAClusterWhoseMembersCouldNotStartAgainIsNotReadyAndAllowsNoEviction(t *testing.T) {
 	for reason, secret := range map[string]KeySecret{
-		v1.ReasonKeySecretUnusable: {Problem: "it doesn't exist"}, v1.ReasonEncryptionKeyMissing: {Fingerprints: []string{"new"}},
+		v1.ReasonKeySecretUnusable:    {Problem: "it doesn't exist"},
+		v1.ReasonEncryptionKeyMissing: {Fingerprints: []string{"new"}},
 	} {
 		w := settledWorld(t, 3)
 		w.askForEncryption(5)
@@ -179,7 +184,8 @@ func TestANewClusterNamesItsMissingKeySecret(t *testing.T) {
 		if w.react = false; restores {
 			w.askForRestore()
 		}
-		w.Cluster.Spec.Encryption, w.KeySecret = &v1.EncryptionSpec{SecretName: "keys"}, KeySecret{Problem: "it doesn't exist"}
+		w.Cluster.Spec.Encryption, w.KeySecret =
+			&v1.EncryptionSpec{SecretName: "keys"}, KeySecret{Problem: "it doesn't exist"}
 		w.run()
 		w.crashWithMessage("cfg-0", "Error", "node: open /etc/conclave/keys: no such file")
 		ready := meta.FindStatusCondition(Status(w.Observed, w.run()).Conditions, v1.ConditionReady)

@@ -47,7 +47,8 @@ func reportedStore(o *Observed, plan Plan) *admin.Store {
 func runningMembers(o *Observed, plan Plan) []*admin.Status {
 	var members []*admin.Status
 	for _, name := range sortedNames(o.Reports) {
-		if status := o.Reports[name].Status; status != nil && status.ClusterID == plan.identity.clusterID && status.State == admin.StateRunning {
+		if status := o.Reports[name].Status; status != nil && status.ClusterID == plan.identity.clusterID &&
+			status.State == admin.StateRunning {
 			members = append(members, status)
 		}
 	}
@@ -112,7 +113,8 @@ func planStore(o *Observed, plan Plan) (Step, explanation) {
 			leader.Name, leader.Version)
 	case change.FeatureLevel != 0 && (!runsWantedImage || !plan.membership.stable):
 		// The pods that are still to come may run an older image.
-		return nil, explainf(v1.ReasonSettingsPending, "setting %s waits until MembersUpdated and MembershipStable are True", what)
+		return nil, explainf(v1.ReasonSettingsPending, "setting %s waits until MembersUpdated and MembershipStable are True",
+			what)
 	}
 	why := explainf(v1.ReasonSettingsPending, "setting %s", what)
 	if failure := o.StoreFailure; failure.Change == change {
@@ -189,7 +191,8 @@ func storeStatus(o *Observed, plan Plan) *v1.StoreStatus {
 	return &v1.StoreStatus{
 		Quota: kib(store.QuotaBytes),
 		History: v1.HistoryStatus{
-			Size: kib(store.HistoryBytes), AgeSeconds: int64((store.HistoryAgeMillis + 999) / 1000), Revisions: int64(store.HistoryRevisions),
+			Size: kib(store.HistoryBytes), AgeSeconds: int64((store.HistoryAgeMillis + 999) / 1000),
+			Revisions: int64(store.HistoryRevisions),
 		},
 		FeatureLevel: int64(store.FeatureLevel),
 	}

@@ -26,11 +26,18 @@ func TestSpecStoreChangesOnlyItsFieldsAndRestartsNothing(t *testing.T) {
 		want []string
 	}{
 		"empty, with a newer level known": {},
-		"already in effect":               {spec: v1.StoreSpec{History: v1.HistorySpec{Size: fixture.Quantity("32Mi")}, FeatureLevel: ptr.To[int64](1)}},
-		"quota":                           {v1.StoreSpec{Quota: fixture.Quantity("64Mi")}, []string{"quota to 64Mi"}},
-		"history": {v1.StoreSpec{History: v1.HistorySpec{Size: fixture.Quantity("1Mi"), AgeSeconds: ptr.To[int64](5), Revisions: ptr.To[int64](7)}},
+		"already in effect": {
+			spec: v1.StoreSpec{History: v1.HistorySpec{Size: fixture.Quantity("32Mi")}, FeatureLevel: ptr.To[int64](1)},
+		},
+		"quota": {v1.StoreSpec{Quota: fixture.Quantity("64Mi")}, []string{"quota to 64Mi"}},
+		"history": {v1.StoreSpec{
+			History: v1.HistorySpec{Size: fixture.Quantity("1Mi"), AgeSeconds: ptr.To[int64](5), Revisions: ptr.To[int64](7)},
+		},
 			[]string{"history.size to 1Mi, history.ageSeconds to 5, history.revisions to 7"}},
-		"level last": {v1.StoreSpec{Quota: fixture.Quantity("8Mi"), FeatureLevel: ptr.To[int64](2)}, []string{"quota to 8Mi", "featureLevel to 2"}},
+		"level last": {
+			v1.StoreSpec{Quota: fixture.Quantity("8Mi"), FeatureLevel: ptr.To[int64](2)},
+			[]string{"quota to 8Mi", "featureLevel to 2"},
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w, _ := storeWorld(t)
@@ -51,11 +58,15 @@ func TestFeatureLevelIsNotSent(t *testing.T) {
 		status metav1.ConditionStatus
 		reason string
 	}{
-		"to lower it":      {func(_ *world, store *admin.Store) { store.FeatureLevel = 3 }, "True", v1.ReasonSettingsApplied},
-		"to an old leader": {func(w *world, _ *admin.Store) { w.Reports["cfg-0"].Status.Store = nil }, "False", v1.ReasonSettingsUnsupported},
-		"without a leader": {func(w *world, _ *admin.Store) { w.isolate("cfg-1", "cfg-2") }, "Unknown", v1.ReasonSettingsUnknown},
-		"during a rollout": {func(w *world, _ *admin.Store) { w.StatefulSet().Generation++ }, "False", v1.ReasonSettingsPending},
-		"while paused":     {func(w *world, _ *admin.Store) { w.Cluster.Spec.ReconcilePolicy = v1.ReconcilePaused }, "False", v1.ReasonSettingsPending},
+		"to lower it": {func(_ *world, store *admin.Store) { store.FeatureLevel = 3 }, "True", v1.ReasonSettingsApplied},
+		"to an old leader": {func(w *world, _ *admin.Store) { w.Reports["cfg-0"].Status.Store = nil },
+			"False", v1.ReasonSettingsUnsupported},
+		"without a leader": {func(w *world, _ *admin.Store) { w.isolate("cfg-1", "cfg-2") },
+			"Unknown", v1.ReasonSettingsUnknown},
+		"during a rollout": {func(w *world, _ *admin.Store) { w.StatefulSet().Generation++ },
+			"False", v1.ReasonSettingsPending},
+		"while paused": {func(w *world, _ *admin.Store) { w.Cluster.Spec.ReconcilePolicy = v1.ReconcilePaused },
+			"False", v1.ReasonSettingsPending},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w, store := storeWorld(t)

@@ -34,7 +34,8 @@ func (o *Observed) BundleNamespaces() []string {
 // BundleUpdate returns the ConfigMap to write in a namespace, given the one that is
 // there or nil. It returns neither a ConfigMap nor a problem if the copy is current.
 func BundleUpdate(o *Observed, namespace string, live *corev1.ConfigMap) (write *corev1.ConfigMap, problem string) {
-	wanted := resources.CAConfigMapCopy(resources.Input{Cluster: o.Cluster, Authorities: o.Certificates.Bundle()}, namespace)
+	wanted := resources.CAConfigMapCopy(resources.Input{Cluster: o.Cluster, Authorities: o.Certificates.Bundle()},
+		namespace)
 	bundle := wanted.Data[pki.FileCABundle]
 	switch {
 	case live == nil:
@@ -57,7 +58,8 @@ func bundlesCurrent(o *Observed) metav1.Condition {
 	name := resources.CAConfigMapName(o.Cluster.Name)
 	why := explainf(v1.ReasonBundlesCurrent, "ConfigMap %s is current in each existing namespace that spec.configFrom names", name)
 	if len(o.Bundles.Pending) > 0 {
-		why = explainf(v1.ReasonBundlesPending, "the operator has yet to update ConfigMap %s in %s", name, strings.Join(o.Bundles.Pending, ", "))
+		why = explainf(v1.ReasonBundlesPending, "the operator has yet to update ConfigMap %s in %s",
+			name, strings.Join(o.Bundles.Pending, ", "))
 	}
 	var problems []string
 	for _, namespace := range sortedNames(o.Bundles.Problems) {

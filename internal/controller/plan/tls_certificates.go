@@ -42,7 +42,8 @@ func (o *Observed) UsesTLS() bool {
 	if set == nil && config == nil {
 		return o.Cluster.Spec.TLS.Mode == v1.TLSOperator
 	}
-	return (set != nil && set.Annotations[v1.AnnotationTLS] != "") || (config != nil && config.Annotations[v1.AnnotationTLS] != "")
+	return (set != nil && set.Annotations[v1.AnnotationTLS] != "") ||
+		(config != nil && config.Annotations[v1.AnnotationTLS] != "")
 }
 
 // OpsURL returns the base URL of a member's operations port.
@@ -70,7 +71,8 @@ func nextCertificates(o *Observed, in resources.Input) (pki.State, error) {
 		return pki.State{}, fmt.Errorf("%w: the Secret doesn't exist", pki.ErrCAUnusable)
 	case own:
 		current.Trust.Bundle = o.Certificates.Bundle() // At first, this is the operator's CA.
-		return policy.Follow(o.Now, pki.Pair{Certificate: secret.Data[pki.FileCertificate], Key: secret.Data[pki.FileKey]}, current, requests)
+		return policy.Follow(o.Now, pki.Pair{Certificate: secret.Data[pki.FileCertificate], Key: secret.Data[pki.FileKey]},
+			current, requests)
 	case !current.Trust.Since.IsZero():
 		return policy.Resume(o.Now, current, requests)
 	}
@@ -150,7 +152,8 @@ func tlsReady(o *Observed, id identity) metav1.Condition {
 	case !o.UsesTLS():
 		return conditionf(metav1.ConditionFalse, v1.ReasonTLSDisabled, "spec.tls.mode is Disabled: nothing is encrypted")
 	case id.clusterID == "":
-		return conditionf(metav1.ConditionUnknown, v1.ReasonCertificatesMissing, "the operator can't issue certificates until it knows the cluster ID; see the Reconciling condition")
+		return conditionf(metav1.ConditionUnknown, v1.ReasonCertificatesMissing,
+			"the operator can't issue certificates until it knows the cluster ID; see the Reconciling condition")
 	}
 	current := o.Certificates.state()
 	in := resources.Input{Cluster: o.Cluster, ClusterID: id.clusterID, Secured: true}
@@ -166,20 +169,26 @@ func tlsReady(o *Observed, id identity) metav1.Condition {
 			"Secret %s lacks the key of the CA that issued the certificates in Secret %s. Restore it, or delete both Secrets to get a new CA",
 			resources.CASecretName(o.Cluster.Name), resources.CertificatesSecretName(o.Cluster.Name))
 	case err != nil:
-		return conditionf(metav1.ConditionFalse, v1.ReasonCertificatesMissing, "the operator can't issue certificates: %v", err)
+		return conditionf(metav1.ConditionFalse, v1.ReasonCertificatesMissing,
+			"the operator can't issue certificates: %v", err)
 	case !ok:
-		return conditionf(metav1.ConditionFalse, v1.ReasonCertificatesMissing, "Secret %s lacks certificates", resources.CertificatesSecretName(o.Cluster.Name))
+		return conditionf(metav1.ConditionFalse, v1.ReasonCertificatesMissing, "Secret %s lacks certificates",
+			resources.CertificatesSecretName(o.Cluster.Name))
 	case o.Now.After(end):
-		return conditionf(metav1.ConditionFalse, v1.ReasonCertificatesExpired, "a certificate in Secret %s expired at %s, so members reject each other. The operator renews it when the RaftCluster is neither Paused nor Stalled",
+		return conditionf(metav1.ConditionFalse, v1.ReasonCertificatesExpired,
+			"a certificate in Secret %s expired at %s, so members reject each other. The operator renews it when the RaftCluster is neither Paused nor Stalled",
 			resources.CertificatesSecretName(o.Cluster.Name), until)
 	case serverErr != nil:
 		return conditionf(metav1.ConditionFalse, v1.ReasonServerSecretUnusable,
 			"Secret %s of spec.tls.serverSecretName: %v. Give it a valid server certificate in %s, and its key in %s",
 			o.Cluster.Spec.TLS.ServerSecretName, serverErr, pki.FileCertificate, pki.FileKey)
 	case differs[0] || differs[1]:
-		return conditionf(metav1.ConditionTrue, v1.ReasonRenewalDue, "all certificates are valid until %s, and a renewal is due", until)
+		return conditionf(metav1.ConditionTrue, v1.ReasonRenewalDue,
+			"all certificates are valid until %s, and a renewal is due", until)
 	case current.Trusted() > 1:
-		return conditionf(metav1.ConditionTrue, v1.ReasonReplacingAuthority, "all certificates are valid until %s, and members trust %d CAs during the CA rotation", until, current.Trusted())
+		return conditionf(metav1.ConditionTrue, v1.ReasonReplacingAuthority,
+			"all certificates are valid until %s, and members trust %d CAs during the CA rotation",
+			until, current.Trusted())
 	default:
 		return conditionf(metav1.ConditionTrue, v1.ReasonCertificatesValid, "all certificates are valid until %s", until)
 	}

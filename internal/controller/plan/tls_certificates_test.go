@@ -41,8 +41,10 @@ func (w *world) at(since time.Duration) pki.State {
 func TestCertificatesAreMadeBeforeAnyPodNeedsThem(t *testing.T) {
 	w := securedWorld(t)
 	w.expectSteps("secrets", "certificates",
-		"apply ServiceAccount cfg", "apply ConfigMap cfg-config", "apply Service cfg-peers", "apply Service cfg", "apply ConfigMap cfg-ca",
-		"apply PodDisruptionBudget cfg", "apply NetworkPolicy cfg", "apply StatefulSet cfg", "apply ConfigMap cfg-config", "apply StatefulSet cfg", "stamp")
+		"apply ServiceAccount cfg", "apply ConfigMap cfg-config", "apply Service cfg-peers",
+		"apply Service cfg", "apply ConfigMap cfg-ca",
+		"apply PodDisruptionBudget cfg", "apply NetworkPolicy cfg", "apply StatefulSet cfg",
+		"apply ConfigMap cfg-config", "apply StatefulSet cfg", "stamp")
 	w.expectCondition(v1.ConditionTLSReady, metav1.ConditionTrue, v1.ReasonCertificatesValid)
 	w.expectCondition(v1.ConditionReady, metav1.ConditionTrue, v1.ReasonAllGood)
 	if got := w.Cluster.Status.Endpoint; got != "https://cfg.prod.svc:8443" {
@@ -117,7 +119,9 @@ func TestCARotationSteps(t *testing.T) {
 func TestCARotationResumesAfterInterruption(t *testing.T) {
 	for _, since := range []time.Duration{0, time.Hour, time.Hour + day, time.Hour + 2*day} {
 		w := newWorld(t, 3)
-		w.Cluster.Spec.TLS = v1.TLSSpec{Mode: v1.TLSOperator, AuthorityReplacedTime: &metav1.Time{Time: issued.Add(time.Hour)}}
+		w.Cluster.Spec.TLS = v1.TLSSpec{
+			Mode: v1.TLSOperator, AuthorityReplacedTime: &metav1.Time{Time: issued.Add(time.Hour)},
+		}
 		for _, earlier := range []time.Duration{0, time.Hour, time.Hour + day} {
 			if earlier < since {
 				w.at(earlier)

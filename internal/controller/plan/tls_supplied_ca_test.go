@@ -25,7 +25,9 @@ func TestSwitchToAnOwnCAAndBackRestartsNothing(t *testing.T) {
 	w.expectCondition(v1.ConditionTLSReady, metav1.ConditionFalse, v1.ReasonCASecretUnusable)
 	w.expectCondition(v1.ConditionStalled, metav1.ConditionFalse, v1.ReasonNotStalled)
 
-	w.Certificates.Supplied = &corev1.Secret{Data: map[string][]byte{"tls.crt": ca.Pair.Certificate, "tls.key": ca.Pair.Key}}
+	w.Certificates.Supplied = &corev1.Secret{
+		Data: map[string][]byte{"tls.crt": ca.Pair.Certificate, "tls.key": ca.Pair.Key},
+	}
 	rotate := func(start time.Duration, want []byte) {
 		t.Helper()
 		w.at(start)

@@ -56,13 +56,17 @@ func TestUpgradeWhileSlotsAreTaken(t *testing.T) {
 		image    string
 		restarts int
 	}{
-		"an older operator's StatefulSet": {func(w *world) { delete(w.StatefulSet().Annotations, annotationImage) }, oldImage, 0},
-		"a deleted StatefulSet":           {func(w *world) { delete(w.Owned, OwnedKey(w.StatefulSet(), "cfg")) }, oldImage, 0},
-		"a scale-out":                     {func(w *world) { w.Cluster.Spec.Replicas = 5 }, oldImage, 0},
-		"an edit of the pods":             {func(w *world) { w.Cluster.Spec.Pod.PriorityClassName = "high" }, oldImage, 3},
-		"an image in the spec":            {func(w *world) { w.Cluster.Spec.Image.Reference = "own" }, "own", 3},
-		"a higher limit":                  {func(w *world) { w.UpgradeSlots.Limit = 2 }, fixture.Image, 3},
-		"no limit":                        {func(w *world) { w.UpgradeSlots.Limit = 0 }, fixture.Image, 3},
+		"an older operator's StatefulSet": {func(w *world) {
+			delete(w.StatefulSet().Annotations, annotationImage)
+		}, oldImage, 0},
+		"a deleted StatefulSet": {func(w *world) {
+			delete(w.Owned, OwnedKey(w.StatefulSet(), "cfg"))
+		}, oldImage, 0},
+		"a scale-out":          {func(w *world) { w.Cluster.Spec.Replicas = 5 }, oldImage, 0},
+		"an edit of the pods":  {func(w *world) { w.Cluster.Spec.Pod.PriorityClassName = "high" }, oldImage, 3},
+		"an image in the spec": {func(w *world) { w.Cluster.Spec.Image.Reference = "own" }, "own", 3},
+		"a higher limit":       {func(w *world) { w.UpgradeSlots.Limit = 2 }, fixture.Image, 3},
+		"no limit":             {func(w *world) { w.UpgradeSlots.Limit = 0 }, fixture.Image, 3},
 		"a revert of an older operator's update": {func(w *world) {
 			w.Pods["cfg-0"].Spec.Containers[0].Image = fixture.Image
 		}, fixture.Image, 3},

@@ -79,7 +79,10 @@ func TestLearnerGetsNoVoteWhileItsVolumeOrItsPodIsBeingDeleted(t *testing.T) {
 	}{
 		"its volume claim": {func(w *world) { w.deleteClaim("data-cfg-1") }, func(*world) {},
 			"remove cfg-1", "delete cfg-1, add cfg-1, promote cfg-1, resize to 3, add cfg-2, promote cfg-2"},
-		"its pod": {func(w *world) { w.Pods["cfg-1"].DeletionTimestamp = &metav1.Time{} }, func(w *world) { w.startPod("cfg-1"); w.elect() },
+		"its pod": {func(w *world) { w.Pods["cfg-1"].DeletionTimestamp = &metav1.Time{} }, func(w *world) {
+			w.startPod("cfg-1")
+			w.elect()
+		},
 			"", "promote cfg-1, resize to 3, add cfg-2, promote cfg-2"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -136,7 +139,8 @@ func TestRecoveryWarnsOfTerminatingSurvivorPVC(t *testing.T) {
 	r.deleteClaim("data-cfg-1")
 	pod := r.Pods["cfg-1"]
 	plan := r.runUntilIdle()
-	if plan.Why.Reason != v1.ReasonRecoveryBlocked || !strings.Contains(plan.Why.Message, "copy the data now") || r.Pods["cfg-1"] != pod {
+	if plan.Why.Reason != v1.ReasonRecoveryBlocked ||
+		!strings.Contains(plan.Why.Message, "copy the data now") || r.Pods["cfg-1"] != pod {
 		t.Errorf("ends with %v after %q", plan.Why, r.steps)
 	}
 }
@@ -157,7 +161,9 @@ func TestStatefulSetComesBackThoughAClaimOfAPodThatRunsIsBeingDeleted(t *testing
 		t.Fatalf("there is no StatefulSet: %v", Decide(w.Observed, fixture.Image).Why)
 	}
 	for _, pod := range w.Pods { // its controller adopts them
-		pod.OwnerReferences = []metav1.OwnerReference{*metav1.NewControllerRef(w.StatefulSet(), appsv1.SchemeGroupVersion.WithKind("StatefulSet"))}
+		pod.OwnerReferences = []metav1.OwnerReference{
+			*metav1.NewControllerRef(w.StatefulSet(), appsv1.SchemeGroupVersion.WithKind("StatefulSet")),
+		}
 	}
 	w.expectMembers(w.run(), 3)
 	if w.losesVolume("cfg-2") {
@@ -179,7 +185,8 @@ func TestClusterWhoseVolumeClaimsWereAllDeletedIsRenewedPodByPod(t *testing.T) {
 		w.startPod(name)
 		w.elect()
 		w.run()
-		if want := "remove " + name + ", add " + name + ", promote " + name; !strings.Contains(strings.Join(w.steps, ", "), want) {
+		if want := "remove " + name + ", add " + name + ", promote " +
+			name; !strings.Contains(strings.Join(w.steps, ", "), want) {
 			t.Fatalf("after the pod of %s was deleted the steps are %v", name, w.steps)
 		}
 		w.steps = nil

@@ -43,7 +43,8 @@ func planExpansion(o *Observed, members int32) expansion {
 	var excessive *corev1.PersistentVolumeClaim
 	for ordinal := range members {
 		claim := o.Claims[resources.ClaimName(o.Cluster.Name, ordinal)]
-		if claim == nil || !hasClusterLabel(o.Cluster, claim) || claim.DeletionTimestamp != nil || claim.Status.Phase != corev1.ClaimBound {
+		if claim == nil || !hasClusterLabel(o.Cluster, claim) || claim.DeletionTimestamp != nil ||
+			claim.Status.Phase != corev1.ClaimBound {
 			continue
 		}
 		asked := claim.Spec.Resources.Requests[corev1.ResourceStorage]
@@ -81,7 +82,8 @@ func resizeFailed(claim *corev1.PersistentVolumeClaim) bool {
 			return true
 		}
 	}
-	return claim.Status.AllocatedResourceStatuses[corev1.ResourceStorage] == corev1.PersistentVolumeClaimControllerResizeInfeasible
+	return claim.Status.AllocatedResourceStatuses[corev1.ResourceStorage] ==
+		corev1.PersistentVolumeClaimControllerResizeInfeasible
 }
 
 // IsExpanding reports whether a bound PVC requests more than its volume's capacity.
@@ -132,13 +134,17 @@ func volumesGrowing(o *Observed, members int32) explanation {
 	}
 	switch {
 	case len(refused) > 0:
-		return explainf(v1.ReasonVolumeExpansionRefused, "the API server refused to expand claim %s to %s%s", strings.Join(e.small, ", "), e.size.String(), detailsOf(messages, refused))
+		return explainf(v1.ReasonVolumeExpansionRefused, "the API server refused to expand claim %s to %s%s",
+			strings.Join(e.small, ", "), e.size.String(), detailsOf(messages, refused))
 	case len(e.growing) > len(e.onNode):
-		return explainf(v1.ReasonVolumeExpanding, "the volume of claim %s is expanding%s%s", strings.Join(e.growing, ", "), detailsOf(resizeErrors(o), e.growing), warnings(o, e.growing))
+		return explainf(v1.ReasonVolumeExpanding, "the volume of claim %s is expanding%s%s",
+			strings.Join(e.growing, ", "), detailsOf(resizeErrors(o), e.growing), warnings(o, e.growing))
 	case len(e.growing) > 0:
-		return explainf(v1.ReasonVolumeExpanding, "claim %s is waiting for its node to resize the file system%s", strings.Join(e.growing, ", "), warnings(o, e.growing))
+		return explainf(v1.ReasonVolumeExpanding, "claim %s is waiting for its node to resize the file system%s",
+			strings.Join(e.growing, ", "), warnings(o, e.growing))
 	case len(e.small) > 0:
-		return explainf(v1.ReasonVolumeExpanding, "claim %s is waiting for expansion to %s", strings.Join(e.small, ", "), e.size.String())
+		return explainf(v1.ReasonVolumeExpanding, "claim %s is waiting for expansion to %s",
+			strings.Join(e.small, ", "), e.size.String())
 	}
 	return explanation{}
 }
@@ -148,7 +154,8 @@ func resizeErrors(o *Observed) map[string]string {
 	messages := map[string]string{}
 	for name, claim := range o.Claims {
 		for _, condition := range claim.Status.Conditions {
-			failed := condition.Type == corev1.PersistentVolumeClaimControllerResizeError || condition.Type == corev1.PersistentVolumeClaimNodeResizeError
+			failed := condition.Type == corev1.PersistentVolumeClaimControllerResizeError ||
+				condition.Type == corev1.PersistentVolumeClaimNodeResizeError
 			if failed && condition.Status == corev1.ConditionTrue {
 				messages[name] = condition.Message
 			}

@@ -108,11 +108,13 @@ func TestFailedExpansionIsReported(t *testing.T) {
 	w.Cluster.Spec.Storage.Size = resource.MustParse("2Gi")
 	w.run()
 	w.Claims["data-cfg-0"].Status.Conditions = []corev1.PersistentVolumeClaimCondition{{
-		Type: corev1.PersistentVolumeClaimControllerResizeError, Status: corev1.ConditionTrue, Message: "the pool is exhausted"}}
+		Type:   corev1.PersistentVolumeClaimControllerResizeError,
+		Status: corev1.ConditionTrue, Message: "the pool is exhausted"}}
 	w.run()
 	w.expectSteps("expand data-cfg-0")
 	told := meta.FindStatusCondition(w.Cluster.Status.Conditions, v1.ConditionVolumesReady)
-	if told.Reason != v1.ReasonVolumeExpanding || !strings.Contains(told.Message, "data-cfg-0 is expanding: the pool is exhausted") {
+	if told.Reason != v1.ReasonVolumeExpanding ||
+		!strings.Contains(told.Message, "data-cfg-0 is expanding: the pool is exhausted") {
 		t.Errorf("unexpected condition %+v", told)
 	}
 }

@@ -122,11 +122,20 @@ func (m growth) quantity(gib uint8) resource.Quantity {
 func (m growth) next() Step {
 	cluster := fixture.Cluster(int32(m.count))
 	cluster.Spec.Storage.Size = m.quantity(m.want)
-	o := &Observed{Cluster: cluster, Claims: map[string]*corev1.PersistentVolumeClaim{}, RefusedExpansions: map[types.UID]RefusedExpansion{}}
+	o := &Observed{
+		Cluster:           cluster,
+		Claims:            map[string]*corev1.PersistentVolumeClaim{},
+		RefusedExpansions: map[types.UID]RefusedExpansion{},
+	}
 	for i, at := range m.claims[:m.count] {
-		claim := &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Name: names.claims[i], UID: types.UID(names.claims[i]), Labels: resources.Labels("cfg")}}
+		claim := &corev1.PersistentVolumeClaim{
+			ObjectMeta: metav1.ObjectMeta{
+				Name: names.claims[i], UID: types.UID(names.claims[i]), Labels: resources.Labels("cfg"),
+			},
+		}
 		claim.Spec.Resources.Requests = corev1.ResourceList{corev1.ResourceStorage: m.quantity(at.asked)}
-		claim.Status.Phase, claim.Status.Capacity = corev1.ClaimBound, corev1.ResourceList{corev1.ResourceStorage: m.quantity(at.has)}
+		claim.Status.Phase, claim.Status.Capacity =
+			corev1.ClaimBound, corev1.ResourceList{corev1.ResourceStorage: m.quantity(at.has)}
 		if at.onNode {
 			fixture.AwaitNodeResize(claim)
 		}
@@ -306,17 +315,29 @@ const (
 func (m correction) next() Step {
 	cluster := fixture.Cluster(2)
 	cluster.Spec.Storage.StorageClassName = ptr.To(string(m.want))
-	o := &Observed{Cluster: cluster, Owned: map[string]Object{}, Pods: map[string]*corev1.Pod{}, Claims: map[string]*corev1.PersistentVolumeClaim{}}
+	o := &Observed{
+		Cluster: cluster,
+		Owned:   map[string]Object{},
+		Pods:    map[string]*corev1.Pod{},
+		Claims:  map[string]*corev1.PersistentVolumeClaim{},
+	}
 	size := corev1.VolumeResourceRequirements{Requests: amount("1Gi")}
 	if m.set != noClass {
 		set := &appsv1.StatefulSet{ObjectMeta: metav1.ObjectMeta{Name: "cfg", UID: "set"}}
-		set.Spec.VolumeClaimTemplates = []corev1.PersistentVolumeClaim{{Spec: corev1.PersistentVolumeClaimSpec{StorageClassName: ptr.To(string(m.set)), Resources: size}}}
+		set.Spec.VolumeClaimTemplates = []corev1.PersistentVolumeClaim{
+			{Spec: corev1.PersistentVolumeClaimSpec{StorageClassName: ptr.To(string(m.set)), Resources: size}},
+		}
 		o.Owned[OwnedKey(set, "cfg")] = set
 	}
 	for i, at := range m.places {
 		if at.claim != noClass {
-			claim := &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Name: names.claims[i], UID: types.UID(names.claims[i]), Labels: resources.Labels("cfg")}}
-			claim.Spec.StorageClassName, claim.Spec.Resources, claim.Status.Phase = ptr.To(string(at.claim)), size, corev1.ClaimPending
+			claim := &corev1.PersistentVolumeClaim{
+				ObjectMeta: metav1.ObjectMeta{
+					Name: names.claims[i], UID: types.UID(names.claims[i]), Labels: resources.Labels("cfg"),
+				},
+			}
+			claim.Spec.StorageClassName, claim.Spec.Resources, claim.Status.Phase =
+				ptr.To(string(at.claim)), size, corev1.ClaimPending
 			if at.bound {
 				claim.Spec.VolumeName, claim.Status.Phase = "volume", corev1.ClaimBound
 			}
@@ -489,7 +510,8 @@ func (m correction) settled() bool {
 func TestClassIsCorrectedFromEveryReachableStateAndNothingIsLost(t *testing.T) {
 	for _, erases := range []bool{false, true} {
 		t.Run(fmt.Sprintf("claims go with their StatefulSet: %v", erases), func(t *testing.T) {
-			t.Logf("%d states", exploreVolumes(t, correction{erases: erases, want: wrongClass}, correction{erases: erases, want: rightClass}))
+			t.Logf("%d states",
+				exploreVolumes(t, correction{erases: erases, want: wrongClass}, correction{erases: erases, want: rightClass}))
 		})
 	}
 }

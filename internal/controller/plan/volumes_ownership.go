@@ -38,7 +38,9 @@ func shouldDeleteWithCluster(cluster *v1.RaftCluster, claim *corev1.PersistentVo
 
 // isOwnedByCluster reports whether a PVC has an owner reference to this RaftCluster.
 func isOwnedByCluster(cluster *v1.RaftCluster, claim *corev1.PersistentVolumeClaim) bool {
-	return slices.ContainsFunc(claim.OwnerReferences, func(owner metav1.OwnerReference) bool { return owner.UID == cluster.UID })
+	return slices.ContainsFunc(claim.OwnerReferences, func(owner metav1.OwnerReference) bool {
+		return owner.UID == cluster.UID
+	})
 }
 
 // belongsToEarlier reports whether a PVC belongs to an earlier RaftCluster of the same name.
@@ -65,11 +67,14 @@ func hasStaleSetOwner(o *Observed, claim *corev1.PersistentVolumeClaim) bool {
 	}
 	policy := set.Spec.PersistentVolumeClaimRetentionPolicy
 	return policy != nil && policy.WhenDeleted == appsv1.RetainPersistentVolumeClaimRetentionPolicyType &&
-		slices.ContainsFunc(claim.OwnerReferences, func(owner metav1.OwnerReference) bool { return isSetOf(o.Cluster, &owner) })
+		slices.ContainsFunc(claim.OwnerReferences, func(owner metav1.OwnerReference) bool {
+			return isSetOf(o.Cluster, &owner)
+		})
 }
 
 func isSetOf(cluster *v1.RaftCluster, owner *metav1.OwnerReference) bool {
-	return owner.Kind == "StatefulSet" && owner.APIVersion == appsv1.SchemeGroupVersion.String() && owner.Name == cluster.Name
+	return owner.Kind == "StatefulSet" && owner.APIVersion == appsv1.SchemeGroupVersion.String() &&
+		owner.Name == cluster.Name
 }
 
 // memberClaims returns the sorted names of the PVCs of current and former members, except those
@@ -132,7 +137,9 @@ func (p Plan) ownNextClaim(o *Observed) Plan {
 // describeOwnedClaims returns a message suffix that names the PVCs which would now be deleted with
 // the RaftCluster.
 func describeOwnedClaims(o *Observed) string {
-	names := slices.DeleteFunc(sortedNames(o.Claims), func(name string) bool { return !isOwnedByCluster(o.Cluster, o.Claims[name]) })
+	names := slices.DeleteFunc(sortedNames(o.Claims), func(name string) bool {
+		return !isOwnedByCluster(o.Cluster, o.Claims[name])
+	})
 	if len(names) == 0 {
 		return ""
 	}
@@ -142,7 +149,9 @@ func describeOwnedClaims(o *Observed) string {
 // WithOwnership returns a copy of a PVC in the given state. It keeps unrelated owners. The owner
 // reference sets neither controller nor blockOwnerDeletion, so the RaftCluster's deletion doesn't
 // wait for the PVC.
-func WithOwnership(cluster *v1.RaftCluster, claim *corev1.PersistentVolumeClaim, to Ownership) *corev1.PersistentVolumeClaim {
+func WithOwnership(
+	cluster *v1.RaftCluster, claim *corev1.PersistentVolumeClaim, to Ownership,
+) *corev1.PersistentVolumeClaim {
 	claim = claim.DeepCopy()
 	claim.OwnerReferences = slices.DeleteFunc(claim.OwnerReferences, func(owner metav1.OwnerReference) bool {
 		return owner.UID == cluster.UID || isEarlierCluster(&owner, cluster) || isSetOf(cluster, &owner)

@@ -46,22 +46,34 @@ type retained struct {
 func clusterUID(number uint8) types.UID { return types.UID(fmt.Sprint("cluster-", number)) }
 
 func (m retention) observe() *Observed {
-	o := &Observed{Cluster: fixture.Cluster(2), Owned: map[string]Object{}, Claims: map[string]*corev1.PersistentVolumeClaim{}}
+	o := &Observed{
+		Cluster: fixture.Cluster(2),
+		Owned:   map[string]Object{},
+		Claims:  map[string]*corev1.PersistentVolumeClaim{},
+	}
 	o.Cluster.UID = clusterUID(m.cluster)
 	if m.erases {
 		o.Cluster.Spec.Storage.Retention.WhenDeleted = v1.RetentionDelete
 	}
 	if m.made {
 		set := &appsv1.StatefulSet{ObjectMeta: metav1.ObjectMeta{Name: "cfg",
-			OwnerReferences: []metav1.OwnerReference{*metav1.NewControllerRef(o.Cluster, v1.GroupVersion.WithKind(v1.KindRaftCluster))}}}
+			OwnerReferences: []metav1.OwnerReference{
+				*metav1.NewControllerRef(o.Cluster, v1.GroupVersion.WithKind(v1.KindRaftCluster)),
+			}}}
 		o.Owned[OwnedKey(set, "cfg")] = set
 	}
 	for i, at := range m.claims {
 		if !at.there {
 			continue
 		}
-		claim := &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Name: names.claims[i], UID: types.UID(names.claims[i]), Labels: resources.Labels("cfg"),
-			Annotations: map[string]string{v1.AnnotationClusterID: fixture.ClusterID}}}
+		claim := &corev1.PersistentVolumeClaim{
+			ObjectMeta: metav1.ObjectMeta{
+				Name:        names.claims[i],
+				UID:         types.UID(names.claims[i]),
+				Labels:      resources.Labels("cfg"),
+				Annotations: map[string]string{v1.AnnotationClusterID: fixture.ClusterID},
+			},
+		}
 		if at.announced != 0 {
 			claim.Annotations[v1.AnnotationGoesWith] = string(clusterUID(at.announced))
 		}
@@ -69,7 +81,9 @@ func (m retention) observe() *Observed {
 			claim.OwnerReferences = append(claim.OwnerReferences, owner(clusterUID(at.tied)))
 		}
 		if at.earlierSet {
-			claim.OwnerReferences = append(claim.OwnerReferences, metav1.OwnerReference{APIVersion: "apps/v1", Kind: "StatefulSet", Name: "cfg", UID: "set"})
+			claim.OwnerReferences = append(claim.OwnerReferences, metav1.OwnerReference{
+				APIVersion: "apps/v1", Kind: "StatefulSet", Name: "cfg", UID: "set",
+			})
 		}
 		o.Claims[claim.Name] = claim
 	}
@@ -198,6 +212,11 @@ func (m retention) settled() bool {
 
 func TestRetentionIsFollowedFromEveryReachableStateAndNothingIsLostThatWasToStay(t *testing.T) {
 	fresh := retention{cluster: 1}
-	earlier := retention{cluster: 1, made: true, erases: true, claims: [2]retained{{there: true, earlierSet: true}, {there: true, earlierSet: true}}}
+	earlier := retention{
+		cluster: 1,
+		made:    true,
+		erases:  true,
+		claims:  [2]retained{{there: true, earlierSet: true}, {there: true, earlierSet: true}},
+	}
 	t.Logf("%d states", exploreVolumes(t, fresh, earlier))
 }

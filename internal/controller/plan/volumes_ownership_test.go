@@ -27,11 +27,14 @@ func TestVolumesGoWithTheRaftClusterWhileTheSpecSaysSo(t *testing.T) {
 	w.Claims["data-cfg-1"].OwnerReferences = []metav1.OwnerReference{theirs}
 	w.Cluster.Spec.Storage.Retention.WhenDeleted = v1.RetentionDelete
 	w.run()
-	w.expectSteps("announced data-cfg-0", "tied data-cfg-0", "announced data-cfg-1", "tied data-cfg-1", "announced data-cfg-2", "tied data-cfg-2")
-	if got := w.Claims["data-cfg-1"].OwnerReferences; !slices.Equal(got, []metav1.OwnerReference{theirs, owner(w.Cluster.UID)}) {
+	w.expectSteps("announced data-cfg-0", "tied data-cfg-0", "announced data-cfg-1",
+		"tied data-cfg-1", "announced data-cfg-2", "tied data-cfg-2")
+	if got := w.Claims["data-cfg-1"].OwnerReferences; !slices.Equal(got,
+		[]metav1.OwnerReference{theirs, owner(w.Cluster.UID)}) {
 		t.Errorf("claim data-cfg-1 belongs to %+v", got)
 	}
-	if got := w.message(v1.ConditionVolumesReady); !strings.HasSuffix(got, "; deleted with the RaftCluster: data-cfg-0, data-cfg-1, data-cfg-2") {
+	if got := w.message(v1.ConditionVolumesReady); !strings.HasSuffix(got,
+		"; deleted with the RaftCluster: data-cfg-0, data-cfg-1, data-cfg-2") {
 		t.Errorf("unexpected message: %s", got)
 	}
 	w.steps = nil
@@ -58,7 +61,8 @@ func TestOwnedPVCsListedDespiteOtherProblems(t *testing.T) {
 			w.Cluster.Spec.Storage.Retention.WhenDeleted = v1.RetentionDelete
 			w.run()
 			breakIt(w)
-			if got := w.message(v1.ConditionVolumesReady); !strings.HasSuffix(got, "; deleted with the RaftCluster: data-cfg-0, data-cfg-1, data-cfg-2") {
+			if got := w.message(v1.ConditionVolumesReady); !strings.HasSuffix(got,
+				"; deleted with the RaftCluster: data-cfg-0, data-cfg-1, data-cfg-2") {
 				t.Errorf("unexpected message: %s", got)
 			}
 		})
@@ -104,7 +108,8 @@ func TestUserPVCsOutliveCluster(t *testing.T) {
 			w.expectSteps("announced data-cfg-1", "tied data-cfg-1", "announced data-cfg-2", "tied data-cfg-2")
 			change(w.Claims["data-cfg-2"])
 			w.run()
-			w.expectSteps("announced data-cfg-1", "tied data-cfg-1", "announced data-cfg-2", "tied data-cfg-2", "free data-cfg-2")
+			w.expectSteps("announced data-cfg-1", "tied data-cfg-1", "announced data-cfg-2",
+				"tied data-cfg-2", "free data-cfg-2")
 		})
 	}
 }
@@ -113,7 +118,9 @@ func TestUserPVCsOutliveCluster(t *testing.T) {
 func TestClaimsThatAreNoMembersKeepTheirOwners(t *testing.T) {
 	w := settledWorld(t, 1)
 	for name, owners := range map[string][]metav1.OwnerReference{"exports": {owner(w.Cluster.UID)}, "reports": nil} {
-		w.Claims[name] = &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Name: name, Labels: resources.Labels("cfg"), OwnerReferences: owners}}
+		w.Claims[name] = &corev1.PersistentVolumeClaim{
+			ObjectMeta: metav1.ObjectMeta{Name: name, Labels: resources.Labels("cfg"), OwnerReferences: owners},
+		}
 	}
 	w.run()
 	w.Cluster.Spec.Storage.Retention.WhenDeleted = v1.RetentionDelete
@@ -170,8 +177,11 @@ func TestVolumeWithoutAPodIsTakenFromTheStatefulSetOfAnEarlierOperator(t *testin
 	w := settledWorld(t, 1)
 	claim := w.addClaim(1)
 	claim.Annotations = map[string]string{v1.AnnotationClusterID: fixture.ClusterID, v1.AnnotationRemovedMember: "1"}
-	claim.OwnerReferences = []metav1.OwnerReference{*metav1.NewControllerRef(w.StatefulSet(), appsv1.SchemeGroupVersion.WithKind("StatefulSet"))}
-	w.StatefulSet().Spec.PersistentVolumeClaimRetentionPolicy.WhenDeleted = appsv1.DeletePersistentVolumeClaimRetentionPolicyType
+	claim.OwnerReferences = []metav1.OwnerReference{
+		*metav1.NewControllerRef(w.StatefulSet(), appsv1.SchemeGroupVersion.WithKind("StatefulSet")),
+	}
+	w.StatefulSet().
+		Spec.PersistentVolumeClaimRetentionPolicy.WhenDeleted = appsv1.DeletePersistentVolumeClaimRetentionPolicyType
 	w.run()
 	w.expectSteps("apply StatefulSet cfg", "free data-cfg-1") // its controller would take it back before
 	if owners := w.Claims["data-cfg-1"].OwnerReferences; len(owners) > 0 {

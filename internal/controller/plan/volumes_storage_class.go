@@ -23,10 +23,12 @@ func correctClass(o *Observed, id identity) (Step, explanation) {
 	}
 	set, template := o.StatefulSet(), o.claimTemplate()
 	if template != nil && !ptr.Equal(template.Spec.StorageClassName, o.Cluster.Spec.Storage.StorageClassName) {
-		return DeleteStatefulSet{string(set.UID)}, explainf(v1.ReasonCorrectingStorageClass, "deleting StatefulSet %s, which requests volumes%s", set.Name, ofClass(template.Spec.StorageClassName))
+		return DeleteStatefulSet{string(set.UID)}, explainf(v1.ReasonCorrectingStorageClass,
+			"deleting StatefulSet %s, which requests volumes%s", set.Name, ofClass(template.Spec.StorageClassName))
 	}
 	if template != nil && hasAnotherSize(o, template) {
-		return DeleteStatefulSet{string(set.UID)}, explainf(v1.ReasonCorrectingStorageClass, "deleting StatefulSet %s, which requests volumes of %s", set.Name, template.Spec.Resources.Requests.Storage())
+		return DeleteStatefulSet{string(set.UID)}, explainf(v1.ReasonCorrectingStorageClass,
+			"deleting StatefulSet %s, which requests volumes of %s", set.Name, template.Spec.Resources.Requests.Storage())
 	}
 	var deleting []string
 	for _, name := range sortedNames(o.Claims) {
@@ -39,8 +41,9 @@ func correctClass(o *Observed, id identity) (Step, explanation) {
 		case claim.DeletionTimestamp != nil:
 			deleting = append(deleting, name)
 		default:
-			return DeleteUnboundClaim{name, string(claim.UID)}, explainf(v1.ReasonCorrectingStorageClass, "deleting claim %s, which requests %s%s",
-				name, claim.Spec.Resources.Requests.Storage(), ofClass(claim.Spec.StorageClassName))
+			return DeleteUnboundClaim{name, string(claim.UID)},
+				explainf(v1.ReasonCorrectingStorageClass, "deleting claim %s, which requests %s%s",
+					name, claim.Spec.Resources.Requests.Storage(), ofClass(claim.Spec.StorageClassName))
 		}
 	}
 	if len(deleting) > 0 {
@@ -60,7 +63,8 @@ func isUserProvided(cluster *v1.RaftCluster, claim *corev1.PersistentVolumeClaim
 // user-provided PVC, which would be deleted with it.
 func neverStoredData(o *Observed) bool {
 	for _, claim := range o.Claims {
-		if claim.Status.Phase != corev1.ClaimPending || claim.Spec.VolumeName != "" || (isUserProvided(o.Cluster, claim) && ownedByStatefulSet(claim)) {
+		if claim.Status.Phase != corev1.ClaimPending || claim.Spec.VolumeName != "" ||
+			(isUserProvided(o.Cluster, claim) && ownedByStatefulSet(claim)) {
 			return false
 		}
 	}
@@ -99,7 +103,8 @@ func ofClass(class *string) string {
 // for correctClass. Otherwise it returns the zero value.
 func classUnchangeable(o *Observed, id identity) explanation {
 	template := o.claimTemplate()
-	if template == nil || ptr.Equal(template.Spec.StorageClassName, o.Cluster.Spec.Storage.StorageClassName) || (!id.bootstrapped && neverStoredData(o)) {
+	if template == nil || ptr.Equal(template.Spec.StorageClassName, o.Cluster.Spec.Storage.StorageClassName) ||
+		(!id.bootstrapped && neverStoredData(o)) {
 		return explanation{}
 	}
 	var unbound []string

@@ -92,14 +92,17 @@ func TestStatefulSetStaysUntilNoPersonsClaimGoesWithIt(t *testing.T) {
 			claim, set := w.Claims["data-cfg-0"], w.StatefulSet()
 			claim.Status.Phase = corev1.ClaimPending
 			set.Spec.PersistentVolumeClaimRetentionPolicy.WhenDeleted = appsv1.DeletePersistentVolumeClaimRetentionPolicyType
-			claim.OwnerReferences = []metav1.OwnerReference{{APIVersion: "apps/v1", Kind: "StatefulSet", Name: set.Name, UID: set.UID}}
+			claim.OwnerReferences = []metav1.OwnerReference{
+				{APIVersion: "apps/v1", Kind: "StatefulSet", Name: set.Name, UID: set.UID},
+			}
 			w.Cluster.Spec.Storage.StorageClassName = ptr.To("fast")
 			if step := Decide(w.Observed, fixture.Image).Step; step != (DeleteStatefulSet{string(set.UID)}) {
 				t.Fatalf("with the cluster's own claim alone the step is %#v", step)
 			}
 			change(claim)
 			plan := Decide(w.Observed, fixture.Image)
-			for ; plan.Step != nil && plan.Step != (DeleteStatefulSet{string(set.UID)}); plan = Decide(w.Observed, fixture.Image) {
+			for ; plan.Step != nil &&
+				plan.Step != (DeleteStatefulSet{string(set.UID)}); plan = Decide(w.Observed, fixture.Image) {
 				w.take(plan)
 			}
 			if claim = w.Claims["data-cfg-0"]; len(claim.OwnerReferences) > 0 {

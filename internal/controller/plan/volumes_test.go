@@ -36,7 +36,8 @@ func TestScaleOutRejectsForeignPVC(t *testing.T) {
 	w.takeFrom("data-cfg-3")
 	w.Cluster.Spec.Replicas = 5
 	plan := w.run()
-	if got := w.memberSteps(); got != "" || !plan.Stalled || plan.Why.Reason != v1.ReasonVolumeOwnershipUnknown || !strings.Contains(plan.Why.Message, "data-cfg-3") {
+	if got := w.memberSteps(); got != "" || !plan.Stalled || plan.Why.Reason != v1.ReasonVolumeOwnershipUnknown ||
+		!strings.Contains(plan.Why.Message, "data-cfg-3") {
 		t.Errorf("steps %s, %+v", got, plan.Why)
 	}
 	// Whoever made it gives it to the cluster.
@@ -51,7 +52,8 @@ func TestReplacementKeepsForeignPVC(t *testing.T) {
 	w.membership = slices.DeleteFunc(w.membership, func(m admin.Member) bool { return m.MemberID == id }) // by hand
 	w.elect()
 	plan := w.run()
-	if got := w.memberSteps(); got != "" || !plan.Stalled || plan.Why.Reason != v1.ReasonVolumeOwnershipUnknown || !strings.Contains(plan.Why.Message, "data-cfg-1") {
+	if got := w.memberSteps(); got != "" || !plan.Stalled || plan.Why.Reason != v1.ReasonVolumeOwnershipUnknown ||
+		!strings.Contains(plan.Why.Message, "data-cfg-1") {
 		t.Errorf("steps %s, %+v", got, plan.Why)
 	}
 	w.Claims["data-cfg-1"].Labels = resources.Labels("cfg")
@@ -67,7 +69,8 @@ func TestRecoveryKeepsForeignPVC(t *testing.T) {
 	r.takeFrom("data-cfg-0")
 	r.ask("cfg-1")
 	plan := r.runUntilIdle()
-	if !plan.Stalled || plan.Why.Reason != v1.ReasonVolumeOwnershipUnknown || !strings.Contains(plan.Why.Message, "data-cfg-0") || strings.Contains(r.memberSteps(), "delete data-cfg-0") {
+	if !plan.Stalled || plan.Why.Reason != v1.ReasonVolumeOwnershipUnknown ||
+		!strings.Contains(plan.Why.Message, "data-cfg-0") || strings.Contains(r.memberSteps(), "delete data-cfg-0") {
 		t.Errorf("%+v after %s", plan.Why, r.memberSteps())
 	}
 	r.Claims["data-cfg-0"].Labels = resources.Labels("cfg")
@@ -128,7 +131,8 @@ func TestResourceMadeAgainWaitsForTheOldPodsAndTakesUpTheirVolumes(t *testing.T)
 			t.Errorf("while the old pods stop: %s", step)
 		}
 	}
-	if got := w.ConfigMap().Annotations; got[v1.AnnotationClusterID] != fixture.ClusterID || got[v1.AnnotationBootstrapped] != "true" {
+	if got := w.ConfigMap().Annotations; got[v1.AnnotationClusterID] != fixture.ClusterID ||
+		got[v1.AnnotationBootstrapped] != "true" {
 		t.Errorf("the new members are told %v", got)
 	}
 	for name, pod := range before {

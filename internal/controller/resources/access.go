@@ -19,7 +19,10 @@ func IdentitySecretName(cluster string) string { return cluster + "-issuer" }
 // IdentitySecret holds the nodes' identity file and the operator's record of
 // withdrawn keys. It is a Secret because anyone who can edit it can impersonate any pod.
 func IdentitySecret(in Input, file, state []byte) *corev1.Secret {
-	return opaqueSecret(in, IdentitySecretName(in.Cluster.Name), map[string][]byte{IdentityFileKey: file, IdentityStateKey: state})
+	return opaqueSecret(in, IdentitySecretName(in.Cluster.Name), map[string][]byte{
+		IdentityFileKey:  file,
+		IdentityStateKey: state,
+	})
 }
 
 func consoleDisabled(in Input) bool {

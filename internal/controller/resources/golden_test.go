@@ -29,15 +29,19 @@ func plain() Input {
 				Replicas:        3,
 				Image:           v1.ImageSpec{PullPolicy: corev1.PullIfNotPresent},
 				ReconcilePolicy: v1.ReconcileManaged,
-				Storage:         v1.StorageSpec{Size: resource.MustParse("1Gi"), Retention: v1.RetentionSpec{WhenDeleted: v1.RetentionRetain}},
+				Storage: v1.StorageSpec{
+					Size: resource.MustParse("1Gi"), Retention: v1.RetentionSpec{WhenDeleted: v1.RetentionRetain},
+				},
 				Raft: v1.RaftSpec{
 					ElectionTimeoutMinMilliseconds: 500,
 					ElectionTimeoutMaxMilliseconds: 1000,
 					HeartbeatIntervalMilliseconds:  100,
 					SnapshotThresholdEntries:       50000,
 				},
-				TLS:           v1.TLSSpec{Mode: v1.TLSDisabled},
-				Client:        v1.ClientSpec{Plaintext: v1.PlaintextEnabled, Service: v1.ServiceSpec{Type: corev1.ServiceTypeClusterIP}},
+				TLS: v1.TLSSpec{Mode: v1.TLSDisabled},
+				Client: v1.ClientSpec{
+					Plaintext: v1.PlaintextEnabled, Service: v1.ServiceSpec{Type: corev1.ServiceTypeClusterIP},
+				},
 				NetworkPolicy: v1.NetworkPolicySpec{Mode: v1.NetworkPolicyManaged},
 				Pod:           v1.PodSpec{TerminationGracePeriodSeconds: 30},
 			},
@@ -47,7 +51,9 @@ func plain() Input {
 		Members:      3,
 		Voters:       3,
 		DefaultImage: "example.test/conclave:1.0.0",
-		Operator:     OperatorPods{Namespace: "ops", Labels: map[string]string{"app.kubernetes.io/name": "conclave-operator"}},
+		Operator: OperatorPods{
+			Namespace: "ops", Labels: map[string]string{"app.kubernetes.io/name": "conclave-operator"},
+		},
 	}
 }
 
@@ -70,14 +76,23 @@ func full() Input {
 	spec.Raft.ElectionTimeoutMaxMilliseconds = 2000
 	spec.Client = v1.ClientSpec{
 		Plaintext: v1.PlaintextEnabled, Hosts: []string{"config.example.test"},
-		Service: v1.ServiceSpec{Type: corev1.ServiceTypeLoadBalancer, Annotations: map[string]string{"lb.test/internal": "true"}},
+		Service: v1.ServiceSpec{
+			Type: corev1.ServiceTypeLoadBalancer, Annotations: map[string]string{"lb.test/internal": "true"},
+		},
 	}
 	spec.NetworkPolicy.ClientFrom = []v1.NetworkPeer{
-		{NamespaceSelector: &metav1.LabelSelector{MatchLabels: map[string]string{"team": "shop"}}, PodSelector: &metav1.LabelSelector{}},
+		{
+			NamespaceSelector: &metav1.LabelSelector{MatchLabels: map[string]string{"team": "shop"}},
+			PodSelector:       &metav1.LabelSelector{},
+		},
 		{IPBlock: &v1.IPBlock{CIDR: "10.0.0.0/8", Except: []string{"10.9.0.0/16"}}},
 	}
 	spec.NetworkPolicy.MonitoringFrom = []v1.NetworkPeer{
-		{NamespaceSelector: &metav1.LabelSelector{MatchLabels: map[string]string{"kubernetes.io/metadata.name": "monitoring"}}},
+		{
+			NamespaceSelector: &metav1.LabelSelector{
+				MatchLabels: map[string]string{"kubernetes.io/metadata.name": "monitoring"},
+			},
+		},
 	}
 	spec.Pod = v1.PodSpec{
 		Labels:      map[string]string{"team": "platform"},
@@ -88,7 +103,9 @@ func full() Input {
 		},
 		Affinity: &corev1.Affinity{NodeAffinity: &corev1.NodeAffinity{
 			RequiredDuringSchedulingIgnoredDuringExecution: &corev1.NodeSelector{NodeSelectorTerms: []corev1.NodeSelectorTerm{{
-				MatchExpressions: []corev1.NodeSelectorRequirement{{Key: "disk", Operator: corev1.NodeSelectorOpIn, Values: []string{"ssd"}}},
+				MatchExpressions: []corev1.NodeSelectorRequirement{
+					{Key: "disk", Operator: corev1.NodeSelectorOpIn, Values: []string{"ssd"}},
+				},
 			}}},
 		}},
 		TopologySpreadConstraints: []corev1.TopologySpreadConstraint{

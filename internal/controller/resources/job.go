@@ -184,9 +184,13 @@ func (c *jobCommand) useS3(s3 *v1.S3Location) {
 		return
 	}
 	for _, key := range []string{"AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY", "AWS_SESSION_TOKEN"} {
-		c.env = append(c.env, corev1.EnvVar{Name: key, ValueFrom: &corev1.EnvVarSource{SecretKeyRef: &corev1.SecretKeySelector{
-			LocalObjectReference: corev1.LocalObjectReference{Name: s3.SecretName}, Key: key, Optional: ptr.To(key == "AWS_SESSION_TOKEN"),
-		}}})
+		c.env = append(c.env, corev1.EnvVar{
+			Name: key,
+			ValueFrom: &corev1.EnvVarSource{SecretKeyRef: &corev1.SecretKeySelector{
+				LocalObjectReference: corev1.LocalObjectReference{Name: s3.SecretName},
+				Key:                  key, Optional: ptr.To(key == "AWS_SESSION_TOKEN"),
+			}},
+		})
 	}
 }
 
@@ -209,7 +213,11 @@ func (c *jobCommand) fileFlag(name string, file corev1.VolumeProjection) {
 func (c *jobCommand) jobSpec(in Input) batchv1.JobSpec {
 	pod, container, volumes := in.Cluster.Spec.Pod, c.container(in), []corev1.Volume{filesVolume(c.files)}
 	if c.claim != "" {
-		container.VolumeMounts = append(container.VolumeMounts, corev1.VolumeMount{Name: "backups", MountPath: backupsDir, ReadOnly: c.kind == Restore})
+		container.VolumeMounts = append(container.VolumeMounts, corev1.VolumeMount{
+			Name:      "backups",
+			MountPath: backupsDir,
+			ReadOnly:  c.kind == Restore,
+		})
 		volumes = append(volumes, corev1.Volume{Name: "backups", VolumeSource: corev1.VolumeSource{
 			PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: c.claim},
 		}})

@@ -57,8 +57,10 @@ func operatorPeers(in Input) []networkingv1.NetworkPolicyPeer {
 		return nil
 	}
 	return []networkingv1.NetworkPolicyPeer{{
-		NamespaceSelector: &metav1.LabelSelector{MatchLabels: map[string]string{corev1.LabelMetadataName: in.Operator.Namespace}},
-		PodSelector:       &metav1.LabelSelector{MatchLabels: in.Operator.Labels},
+		NamespaceSelector: &metav1.LabelSelector{
+			MatchLabels: map[string]string{corev1.LabelMetadataName: in.Operator.Namespace},
+		},
+		PodSelector: &metav1.LabelSelector{MatchLabels: in.Operator.Labels},
 	}}
 }
 
@@ -69,7 +71,9 @@ func operationsPeers(in Input) []networkingv1.NetworkPolicyPeer {
 		return nil
 	}
 	for _, kind := range in.JobKinds() {
-		peers = append(peers, networkingv1.NetworkPolicyPeer{PodSelector: &metav1.LabelSelector{MatchLabels: kind.Selector(in.Cluster.Name)}})
+		peers = append(peers, networkingv1.NetworkPolicyPeer{
+			PodSelector: &metav1.LabelSelector{MatchLabels: kind.Selector(in.Cluster.Name)},
+		})
 	}
 	return append(peers, networkPeers(in.Cluster.Spec.NetworkPolicy.MonitoringFrom)...)
 }
@@ -77,7 +81,10 @@ func operationsPeers(in Input) []networkingv1.NetworkPolicyPeer {
 func ingress(from []networkingv1.NetworkPolicyPeer, ports ...int32) networkingv1.NetworkPolicyIngressRule {
 	rule := networkingv1.NetworkPolicyIngressRule{From: from}
 	for _, port := range ports {
-		rule.Ports = append(rule.Ports, networkingv1.NetworkPolicyPort{Port: ptr.To(intstr.FromInt32(port)), Protocol: ptr.To(corev1.ProtocolTCP)})
+		rule.Ports = append(rule.Ports, networkingv1.NetworkPolicyPort{
+			Port:     ptr.To(intstr.FromInt32(port)),
+			Protocol: ptr.To(corev1.ProtocolTCP),
+		})
 	}
 	return rule
 }

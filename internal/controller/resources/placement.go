@@ -30,7 +30,10 @@ func affinity(in Input) *corev1.Affinity {
 		rules.PodAntiAffinity = &corev1.PodAntiAffinity{}
 	}
 	required := &rules.PodAntiAffinity.RequiredDuringSchedulingIgnoredDuringExecution
-	*required = append(*required, corev1.PodAffinityTerm{TopologyKey: corev1.LabelHostname, LabelSelector: memberSelector(in)})
+	*required = append(*required, corev1.PodAffinityTerm{
+		TopologyKey:   corev1.LabelHostname,
+		LabelSelector: memberSelector(in),
+	})
 	return rules
 }
 

@@ -21,7 +21,8 @@ func TestSpreadAcrossAddsRequiredRules(t *testing.T) {
 		spec := in.Cluster.Spec.DeepCopy()
 		pod := StatefulSet(in).Spec.Template.Spec
 		terms := pod.Affinity.PodAntiAffinity.RequiredDuringSchedulingIgnoredDuringExecution
-		if len(terms) != 1 || terms[0].TopologyKey != corev1.LabelHostname || terms[0].LabelSelector.MatchLabels[v1.LabelCluster] != "cfg" {
+		if len(terms) != 1 || terms[0].TopologyKey != corev1.LabelHostname ||
+			terms[0].LabelSelector.MatchLabels[v1.LabelCluster] != "cfg" {
 			t.Errorf("required anti-affinity: %+v", terms)
 		}
 		var hard []corev1.TopologySpreadConstraint
@@ -30,7 +31,8 @@ func TestSpreadAcrossAddsRequiredRules(t *testing.T) {
 				hard = append(hard, c)
 			}
 		}
-		if len(hard) != 1 || hard[0].MaxSkew != 1 || *hard[0].MinDomains != 3 || hard[0].TopologyKey != corev1.LabelTopologyZone {
+		if len(hard) != 1 || hard[0].MaxSkew != 1 || *hard[0].MinDomains != 3 ||
+			hard[0].TopologyKey != corev1.LabelTopologyZone {
 			t.Errorf("hard constraints: %+v", hard)
 		}
 		if (pod.Affinity.NodeAffinity == nil) != (spec.Pod.Affinity == nil) || !reflect.DeepEqual(*spec, in.Cluster.Spec) {

@@ -119,11 +119,16 @@ const encryptionArgument = "--encryption-key-file=" + configDir + "/" + encrypti
 
 // HasEncryptionKeys reports whether a StatefulSet's pods get the keys of spec.encryption.
 func HasEncryptionKeys(set *appsv1.StatefulSet) bool {
-	return slices.ContainsFunc(set.Spec.Template.Spec.Containers, func(c corev1.Container) bool { return slices.Contains(c.Args, encryptionArgument) })
+	return slices.ContainsFunc(set.Spec.Template.Spec.Containers, func(c corev1.Container) bool {
+		return slices.Contains(c.Args, encryptionArgument)
+	})
 }
 
 // restartOnResize is needed because a node reads its memory limit only at startup.
-var restartOnResize = corev1.ContainerResizePolicy{ResourceName: corev1.ResourceMemory, RestartPolicy: corev1.RestartContainer}
+var restartOnResize = corev1.ContainerResizePolicy{
+	ResourceName:  corev1.ResourceMemory,
+	RestartPolicy: corev1.RestartContainer,
+}
 
 func resizePolicy(in Input) []corev1.ContainerResizePolicy {
 	if !in.RestartOnResize {
@@ -196,7 +201,11 @@ func cliEnv(in Input) []corev1.EnvVar {
 func probe(in Input, path string, periodSeconds, timeoutSeconds, failures int32) *corev1.Probe {
 	return &corev1.Probe{
 		ProbeHandler: corev1.ProbeHandler{
-			HTTPGet: &corev1.HTTPGetAction{Path: path, Port: intstr.FromString("ops"), Scheme: corev1.URIScheme(strings.ToUpper(scheme(in.Secured)))},
+			HTTPGet: &corev1.HTTPGetAction{
+				Path:   path,
+				Port:   intstr.FromString("ops"),
+				Scheme: corev1.URIScheme(strings.ToUpper(scheme(in.Secured))),
+			},
 		},
 		PeriodSeconds:    periodSeconds,
 		TimeoutSeconds:   timeoutSeconds,

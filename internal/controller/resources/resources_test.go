@@ -65,7 +65,8 @@ func TestNodeConfigDuringRecovery(t *testing.T) {
 		t.Errorf("without a recovery: %s", file)
 	}
 	in.Recovery = Recovery{From: strings.Repeat("0", 32), Survivor: "cfg-1"}
-	if file := ConfigMap(in).Data["node.yaml"]; !strings.Contains(file, "recover-from: \""+in.Recovery.From+"\"\nrecover-member: cfg-1\n") {
+	if file := ConfigMap(in).Data["node.yaml"]; !strings.Contains(file,
+		"recover-from: \""+in.Recovery.From+"\"\nrecover-member: cfg-1\n") {
 		t.Errorf("with one: %s", file)
 	}
 }
@@ -126,7 +127,15 @@ func TestSpreadConstraintsKeepAnEmptyListEmpty(t *testing.T) {
 
 // A quantity that the API server rounds would otherwise be applied again in every reconcile.
 func TestQuantitiesRoundedLikeAPIServer(t *testing.T) {
-	for given, kept := range map[string]string{"100u": "1m", "1500u": "2m", "1n": "1m", "1m": "1m", "0.5": "500m", "1Gi": "1Gi", "1000000001n": "1001m"} {
+	for given, kept := range map[string]string{
+		"100u":        "1m",
+		"1500u":       "2m",
+		"1n":          "1m",
+		"1m":          "1m",
+		"0.5":         "500m",
+		"1Gi":         "1Gi",
+		"1000000001n": "1001m",
+	} {
 		in := plain()
 		amount := resource.MustParse(given)
 		in.Cluster.Spec.Storage.Size = amount

@@ -21,7 +21,13 @@ func PeersService(in Input) *corev1.Service {
 			Selector:                 SelectorLabels(in.Cluster.Name),
 			Ports: []corev1.ServicePort{
 				{Name: "peer", Port: PortPeer, TargetPort: intstr.FromString("peer"), Protocol: corev1.ProtocolTCP},
-				{Name: "ops", Port: PortOps, TargetPort: intstr.FromString("ops"), Protocol: corev1.ProtocolTCP, AppProtocol: ptr.To(scheme(in.Secured))},
+				{
+					Name:        "ops",
+					Port:        PortOps,
+					TargetPort:  intstr.FromString("ops"),
+					Protocol:    corev1.ProtocolTCP,
+					AppProtocol: ptr.To(scheme(in.Secured)),
+				},
 			},
 		},
 	}
@@ -55,11 +61,13 @@ func ClientService(in Input) *corev1.Service {
 func clientPorts(in Input) (ports []corev1.ServicePort) {
 	if in.Plaintext() {
 		ports = append(ports, corev1.ServicePort{
-			Name: "http", Port: PortClient, TargetPort: intstr.FromString("http"), Protocol: corev1.ProtocolTCP, AppProtocol: ptr.To("http")})
+			Name: "http", Port: PortClient, TargetPort: intstr.FromString("http"),
+			Protocol: corev1.ProtocolTCP, AppProtocol: ptr.To("http")})
 	}
 	if in.Secured {
 		ports = append(ports, corev1.ServicePort{
-			Name: "https", Port: PortClientTLS, TargetPort: intstr.FromString("https"), Protocol: corev1.ProtocolTCP, AppProtocol: ptr.To("https")})
+			Name: "https", Port: PortClientTLS, TargetPort: intstr.FromString("https"),
+			Protocol: corev1.ProtocolTCP, AppProtocol: ptr.To("https")})
 	}
 	return ports
 }

@@ -78,7 +78,11 @@ func TestMemberCertificateLoadsInNode(t *testing.T) {
 	secret := CertificatesSecret(in, issueCertificates(t, in))
 	for _, member := range []string{"cfg-0", "cfg-6"} {
 		dir := t.TempDir()
-		for key, file := range map[string]string{member + ".crt": pki.FileCertificate, member + ".key": pki.FileKey, pki.FileCABundle: pki.FileCABundle} {
+		for key, file := range map[string]string{
+			member + ".crt":  pki.FileCertificate,
+			member + ".key":  pki.FileKey,
+			pki.FileCABundle: pki.FileCABundle,
+		} {
 			if err := os.WriteFile(filepath.Join(dir, file), secret.Data[key], 0o600); err != nil {
 				t.Fatal(err)
 			}
@@ -95,7 +99,8 @@ func TestMemberCertificateLoadsInNode(t *testing.T) {
 	}
 	for _, host := range []string{
 		"cfg", "cfg.prod", "cfg.prod.svc", "cfg.prod.svc.cluster.local", "cfg-1.cfg-peers", "cfg-1.cfg-peers.prod.svc",
-		PodHost("cfg", "prod", "cfg-1"), "cfg-1.cfg-peers.prod.svc.cluster.local", "config.example.org", "10.1.2.3", "localhost",
+		PodHost("cfg", "prod", "cfg-1"), "cfg-1.cfg-peers.prod.svc.cluster.local",
+		"config.example.org", "10.1.2.3", "localhost",
 	} {
 		if err := leaf.VerifyHostname(host); err != nil {
 			t.Error(err)

@@ -112,7 +112,8 @@ func (c *configMapWriter) Close() error {
 			return err
 		}
 		if len(types) > annotationBytesMax {
-			return fmt.Errorf("the media types exceed the annotation limit of %d bytes; select fewer keys with --prefix", annotationBytesMax)
+			return fmt.Errorf("the media types exceed the annotation limit of %d bytes; select fewer keys with --prefix",
+				annotationBytesMax)
 		}
 		c.manifest.Metadata.Annotations = map[string]strictString{typesAnnotation: strictString(types)}
 	}
@@ -160,7 +161,8 @@ func (s *Source) readConfigMaps(data []byte, name string) error {
 func (m *manifest) addTo(s *Source, origin string) error {
 	for _, field := range slices.Sorted(maps.Keys(m.Other)) {
 		if field != "immutable" {
-			s.warn(origin, fmt.Sprintf("ignored the unknown field %q near line %d; check its spelling and indentation", shorten(field), m.Other[field].Line))
+			s.warn(origin, fmt.Sprintf("ignored the unknown field %q near line %d; check its spelling and indentation",
+				shorten(field), m.Other[field].Line))
 		}
 	}
 	if m.Kind == "List" || m.Kind == "ConfigMapList" {
@@ -176,7 +178,8 @@ func (m *manifest) addTo(s *Source, origin string) error {
 		return nil
 	}
 	if m.Kind != "ConfigMap" || m.APIVersion != "v1" {
-		return fmt.Errorf("%s: kind %q of %q is not a v1 ConfigMap; correct or remove the document", origin, m.Kind, m.APIVersion)
+		return fmt.Errorf("%s: kind %q of %q is not a v1 ConfigMap; correct or remove the document",
+			origin, m.Kind, m.APIVersion)
 	}
 	var types mediaTypes
 	if m.Metadata != nil {

@@ -42,7 +42,8 @@ func NewConfigSetWriter(out io.Writer, o ConfigSetOptions) (Writer, error) {
 		cluster = map[string]string{"namespace": namespace, "name": name}
 	}
 	return &configSetWriter{manifestOutput: manifestOutput{out: out, asJSON: o.JSON}, options: o, spec: configSetSpec{
-		Cluster: cluster, Namespace: o.Namespace, Prefix: o.Prefix, Data: map[string]string{}, BinaryData: map[string][]byte{},
+		Cluster: cluster, Namespace: o.Namespace, Prefix: o.Prefix,
+		Data: map[string]string{}, BinaryData: map[string][]byte{},
 	}}, nil
 }
 
@@ -57,7 +58,8 @@ func (c *configSetWriter) Add(i Item) error {
 	c.keys++
 	c.bytes += len(i.Key) + len(i.Value)
 	if c.bytes > configMapBytesMax || c.keys > configSetKeysMax {
-		return fmt.Errorf("a ConfigSet holds at most %d keys and %d bytes; select fewer with --prefix", configSetKeysMax, configMapBytesMax)
+		return fmt.Errorf("a ConfigSet holds at most %d keys and %d bytes; select fewer with --prefix",
+			configSetKeysMax, configMapBytesMax)
 	}
 	c.spec.MediaTypes.record(i)
 	if utf8.Valid(i.Value) {
@@ -72,6 +74,11 @@ func (c *configSetWriter) Close() error {
 	if c.keys == 0 {
 		return fmt.Errorf("prefix %q has no keys, and a ConfigSet needs one; check the namespace and --prefix", c.spec.Prefix)
 	}
-	manifest := map[string]any{"apiVersion": "conclave.dev/v1", "kind": "ConfigSet", "metadata": metadata{Name: c.options.Name}, "spec": c.spec}
+	manifest := map[string]any{
+		"apiVersion": "conclave.dev/v1",
+		"kind":       "ConfigSet",
+		"metadata":   metadata{Name: c.options.Name},
+		"spec":       c.spec,
+	}
 	return c.write(manifest)
 }

@@ -47,7 +47,8 @@ func MergeConfigData(origins []ConfigData, types map[string]string) (items []Ite
 			} else if duplicate && origin.Origin == SecretOrigin {
 				return nil, fmt.Errorf("key %q is in both %s and %s; remove one", item.Key, first, item.Origin)
 			} else if duplicate {
-				return nil, fmt.Errorf("key %q is in both %s and %s; remove one, or give the ConfigMap a prefix in spec.dataFrom", item.Key, first, item.Origin)
+				return nil, fmt.Errorf("key %q is in both %s and %s; remove one, or give the ConfigMap a prefix in spec.dataFrom",
+					item.Key, first, item.Origin)
 			}
 			declaredIn[item.Key] = item.Origin
 			item.Type = cmp.Or(types[item.Key], GuessType(item.Key, item.Value))

@@ -137,7 +137,8 @@ func readObjects(data []byte, name string) (objects []*kubeObject, err error) {
 		if err != nil {
 			return nil, fmt.Errorf("%s, document %d: not a Kubernetes manifest: %w", name, number, redactYAMLError(err))
 		}
-		objects = append(append(objects, found), slices.DeleteFunc(items, func(item *kubeObject) bool { return item == nil })...)
+		objects = append(append(objects, found),
+			slices.DeleteFunc(items, func(item *kubeObject) bool { return item == nil })...)
 	}
 	return nil, fmt.Errorf("%s has more than %d manifests; check it in parts", name, manifestsMax)
 }
@@ -166,7 +167,8 @@ func (spec *declaredSpec) items(namespace string, configMaps map[string][]*kubeO
 	case len(items) == 0:
 		return nil, errors.New("it declares no key; set spec.data or spec.dataFrom")
 	case checked.Bytes > configMapBytesMax:
-		return nil, fmt.Errorf("its keys and values have %d bytes, and the limit is %d; split the prefix", checked.Bytes, configMapBytesMax)
+		return nil, fmt.Errorf("its keys and values have %d bytes, and the limit is %d; split the prefix",
+			checked.Bytes, configMapBytesMax)
 	}
 	return slices.DeleteFunc(items, func(item Item) bool { return item.Origin == SecretOrigin }), nil
 }
@@ -194,7 +196,8 @@ func (spec *declaredSpec) origins(namespace string, configMaps map[string][]*kub
 			return nil, fmt.Errorf("ConfigMap %s of spec.dataFrom is not in the input; add it, "+
 				"or Conclave's kustomize component if its name has gained a hash", source.ConfigMapName)
 		}
-		data, err := decodeConfigData("ConfigMap "+source.ConfigMapName, source.Prefix, &named[at].Data, &named[at].BinaryData)
+		data, err := decodeConfigData("ConfigMap "+source.ConfigMapName,
+			source.Prefix, &named[at].Data, &named[at].BinaryData)
 		if err != nil {
 			return nil, err
 		}

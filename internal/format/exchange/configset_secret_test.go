@@ -14,7 +14,8 @@ func TestKeysFromSecretsAreCheckedByNameOnly(t *testing.T) {
 		"secretData: {p: {secretName: db, key: p}}":         "takes exactly the name",
 		"secretData: {../p: {name: db, key: p}}":            "../p",
 	} {
-		found, err := ReadResources([]byte("{apiVersion: conclave.dev/v1, kind: ConfigSet, metadata: {name: db}, spec: {prefix: db/, "+spec+"}}"), "input")
+		found, err := ReadResources([]byte("{apiVersion: conclave.dev/v1, kind: ConfigSet, metadata: {name: db}, spec: {prefix: db/, "+
+			spec+"}}"), "input")
 		if err != nil || len(found.Sets) != 1 {
 			t.Fatal(found, err)
 		}

@@ -38,10 +38,12 @@ func (s *Source) readLines(text []byte, name string) error {
 			return fmt.Errorf(`%s: the entry needs a "key"; to split a document into keys, use --format nested`, origin)
 		}
 		if entry.Value == nil && isHidden(record) {
-			return fmt.Errorf("%s: the value of %q is hidden, because the key is sensitive; make the file with conclave export, or with --reveal", origin, shorten(entry.Key))
+			return fmt.Errorf("%s: the value of %q is hidden, because the key is sensitive; make the file with conclave export, or with --reveal",
+				origin, shorten(entry.Key))
 		}
 		if entry.Value == nil {
-			return fmt.Errorf(`%s: the entry of %q has no value; add "text" or "base64", or use --format consul for a "value" in base64`, origin, shorten(entry.Key))
+			return fmt.Errorf(`%s: the entry of %q has no value; add "text" or "base64", or use --format consul for a "value" in base64`,
+				origin, shorten(entry.Key))
 		}
 		s.noteUnknownFields(record)
 		if s.skipFolderMarker(entry.Key, entry.Value) {
@@ -52,13 +54,17 @@ func (s *Source) readLines(text []byte, name string) error {
 }
 
 // entryFields are the fields of an API entry, in lower case.
-var entryFields = []string{"namespace", "key", "revision", "createrevision", "version", "type", "text", "base64", "by", "size", "time"}
+var entryFields = []string{
+	"namespace", "key", "revision", "createrevision", "version", "type", "text", "base64", "by", "size", "time",
+}
 
 // noteUnknownFields reports misspelled fields, such as contentType for type.
 func (s *Source) noteUnknownFields(record []byte) {
 	var fields map[string]json.RawMessage
 	_ = json.Unmarshal(record, &fields) // The record already parsed as an entry.
-	maps.DeleteFunc(fields, func(name string, _ json.RawMessage) bool { return slices.Contains(entryFields, strings.ToLower(name)) })
+	maps.DeleteFunc(fields, func(name string, _ json.RawMessage) bool {
+		return slices.Contains(entryFields, strings.ToLower(name))
+	})
 	for _, name := range slices.Sorted(maps.Keys(fields)) {
 		s.note("ignored unknown fields (an entry has key, type, and text or base64)", name)
 	}

@@ -33,7 +33,8 @@ func (s *Source) readNested(text []byte, name string) error {
 		return tooLarge(name+" with its aliases expanded", maxTextBytes)
 	}
 	if field, found := firstInvalidSegment(object); found {
-		return fmt.Errorf("%s: field %q can't be a key segment; rename it, or store the file whole with conclave put", name, shorten(field))
+		return fmt.Errorf("%s: field %q can't be a key segment; rename it, or store the file whole with conclave put",
+			name, shorten(field))
 	}
 	if mediaType == yamlType {
 		for _, w := range textfile.AmbiguousScalars(text) {

@@ -27,7 +27,9 @@ func TestSpringRepositoryImportsAndRenders(t *testing.T) {
 }
 
 func TestImportReadsWhatRenderWrites(t *testing.T) {
-	for written, read := range map[config.RenderFormat]Format{"env": Dotenv, "dotenv": Dotenv, "env-file": EnvFile, "properties": Properties} {
+	for written, read := range map[config.RenderFormat]Format{
+		"env": Dotenv, "dotenv": Dotenv, "env-file": EnvFile, "properties": Properties,
+	} {
 		random, carried := rand.New(rand.NewPCG(3, 3)), 0
 		for range 1000 {
 			want := strings.TrimLeft(randomText(random, "\n"), "\ufeff") // render drops a byte order mark

@@ -105,7 +105,8 @@ func (s *Source) Has(key string) bool {
 // addSize adds an item's size to Bytes, and returns an error if the item or the import exceeds a limit.
 func (s *Source) addSize(i Item) error {
 	if len(i.Value) > MaxValueBytes {
-		return fmt.Errorf("%s: the value of %q exceeds the limit of %d bytes; split it into several keys", i.Origin, i.Key, MaxValueBytes)
+		return fmt.Errorf("%s: the value of %q exceeds the limit of %d bytes; split it into several keys",
+			i.Origin, i.Key, MaxValueBytes)
 	}
 	s.Bytes += len(i.Key) + len(i.Value)
 	if s.Bytes > maxBytes || len(s.Items) == maxItems {

@@ -11,11 +11,13 @@ import (
 
 func TestAnImportRefusesTheKeysAndTypesThatNodesRefuse(t *testing.T) {
 	keys := []string{
-		"", "a", "a/b", "/a", "a/", "a//b", ".", "..", "a/./b", "a/..", "..a", "a\nb", "a\x7f", "a\u0085", "ü", "a\xff", "\ufffd", "a b", "é/%2f?#",
+		"", "a", "a/b", "/a", "a/", "a//b", ".", "..", "a/./b", "a/..", "..a", "a\nb",
+		"a\x7f", "a\u0085", "ü", "a\xff", "\ufffd", "a b", "é/%2f?#",
 		strings.Repeat("k", 512), strings.Repeat("k", 513), strings.Repeat("é", 256), strings.Repeat("é", 256) + "x",
 	}
 	types := []string{
-		"a", "a/b", "text/plain", "text/plain; charset=utf-8", "text/plain; charset", "text/", "/x", "text plain/x", "a/b;", "a/b; c=\"d e\"",
+		"a", "a/b", "text/plain", "text/plain; charset=utf-8", "text/plain; charset",
+		"text/", "/x", "text plain/x", "a/b;", "a/b; c=\"d e\"",
 		"a/b\n", "a/ü", "a/b; x=1; x=2", "a/" + strings.Repeat("b", 253), "a/" + strings.Repeat("b", 254),
 	}
 	random := rand.New(rand.NewPCG(3, 4))
@@ -64,7 +66,8 @@ func TestAnExportNeverWritesOneKeyOverAnother(t *testing.T) {
 		t.Fatal(err)
 	}
 	// On a case-insensitive file system, this file is the same as a/foo.
-	if err := d.Add(Item{Key: "a/Foo", Value: []byte("2")}); err == nil || !strings.Contains(err.Error(), `"a/Foo" can't be a file here`) {
+	if err := d.Add(Item{Key: "a/Foo", Value: []byte("2")}); err == nil ||
+		!strings.Contains(err.Error(), `"a/Foo" can't be a file here`) {
 		t.Errorf("a file that is there already: %v", err)
 	}
 	if err := d.Close(); err != nil {

@@ -73,7 +73,8 @@ func (s *Source) readEtcd(text []byte, name string) error {
 
 // isEtcdHeader reports whether a header can be etcd's, which omits fields that are zero.
 func isEtcdHeader(has map[string]fieldPresent) bool {
-	return (has != nil && len(has) == 0) || bool(has["revision"] || has["cluster_id"] || has["member_id"] || has["raft_term"])
+	return (has != nil && len(has) == 0) ||
+		bool(has["revision"] || has["cluster_id"] || has["member_id"] || has["raft_term"])
 }
 
 func nonzero(n json.Number) bool { return n != "" && n != "0" }

@@ -33,7 +33,10 @@ func CheckKey(key string, value []byte, mediaType string) (warnings []textfile.W
 	if HasSyntax(key, "") {
 		effect = fmt.Sprintf("can't be read as %s", document.FileFormat(file))
 	}
-	return append(warnings, textfile.Warning{Line: max(1, mistake.Line), Message: effect + ": " + mistake.WithoutNames().Reason})
+	return append(warnings, textfile.Warning{
+		Line:    max(1, mistake.Line),
+		Message: effect + ": " + mistake.WithoutNames().Reason,
+	})
 }
 
 // HasSyntax reports whether CheckKey checks a key's value.

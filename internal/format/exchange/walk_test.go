@@ -32,7 +32,14 @@ func TestDirectoryArtefacts(t *testing.T) {
 	const version = "..2026_01_02_03_04_05.678"
 	for notes, c := range map[string]struct{ files, want pairs }{
 		`[skipped version control data: ".git" and 3 more]`: {
-			pairs{".git/config": "token", "sub/.git": "gitdir", "sub/.SVN/x": "", "sub/CVS/Entries": "", "cvs/a": "1", ".gitignore": "2"},
+			pairs{
+				".git/config":     "token",
+				"sub/.git":        "gitdir",
+				"sub/.SVN/x":      "",
+				"sub/CVS/Entries": "",
+				"cvs/a":           "1",
+				".gitignore":      "2",
+			},
 			pairs{"cvs/a": "1", ".gitignore": "2"},
 		},
 		`[skipped the internal files of a Kubernetes volume: "` + version + `" and 1 more]`: {
@@ -67,7 +74,8 @@ func TestDirectoryRefusesUnsafeLinks(t *testing.T) {
 		"that contains it":     {"in/d/a": "-> .."},
 		"more than 1000 links": doubling,
 	} {
-		if _, err := ReadPath(filepath.Join(tree(t, files), "in"), Auto, ""); err == nil || !strings.Contains(err.Error(), want) {
+		if _, err := ReadPath(filepath.Join(tree(t, files), "in"), Auto, ""); err == nil ||
+			!strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want %s", err, want)
 		}
 	}

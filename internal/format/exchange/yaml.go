@@ -56,7 +56,8 @@ func restyle(node *yaml.Node) {
 		}
 	case plainLines.MatchString(node.Value):
 		node.Style = yaml.LiteralStyle
-	case node.Tag == "!!str" && !yaml11Bool.MatchString(node.Value) && !strings.ContainsFunc(node.Value, func(r rune) bool { return r < ' ' || r > '~' }):
+	case node.Tag == "!!str" && !yaml11Bool.MatchString(node.Value) &&
+		!strings.ContainsFunc(node.Value, func(r rune) bool { return r < ' ' || r > '~' }):
 		node.Style = 0 // the encoder quotes numbers and the like
 	}
 	for _, child := range node.Content {

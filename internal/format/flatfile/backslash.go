@@ -24,7 +24,8 @@ func propertyLosesBackslash(line string) bool {
 // dotenvLosesBackslash reports whether \n between double quotes was probably meant as text:
 // it starts a Windows path, or other backslashes in the value are text.
 func dotenvLosesBackslash(raw string) bool {
-	return strings.Contains(raw, `\n`) && (escapedPath.MatchString(`"`+raw) || strings.Contains(commonEscapes.Replace(raw), `\`))
+	return strings.Contains(raw, `\n`) &&
+		(escapedPath.MatchString(`"`+raw) || strings.Contains(commonEscapes.Replace(raw), `\`))
 }
 
 var (

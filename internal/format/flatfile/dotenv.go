@@ -46,7 +46,9 @@ func isQuoted(value string) bool {
 
 // readVariables reads assignments. cutValue splits the text after "=" into the value
 // and the following lines.
-func (r Reader) readVariables(text string, cutValue func(text string, lineNumber int) (value, rest string, err error)) error {
+func (r Reader) readVariables(
+	text string, cutValue func(text string, lineNumber int) (value, rest string, err error),
+) error {
 	for number := 1; text != ""; {
 		line, rest, _ := strings.Cut(text, "\n")
 		if trimmed := strings.TrimFunc(line, IsBlank); trimmed == "" || trimmed[0] == '#' {
@@ -71,7 +73,8 @@ func (r Reader) readVariables(text string, cutValue func(text string, lineNumber
 		}
 		raw := strings.TrimRight(text[len(left)+1:len(text)-len(rest)], " \t\n")
 		spaced := strings.HasSuffix(left, " ")
-		ambiguousSpace := (exported && !spaced && ((strings.HasPrefix(raw, value) && shellWords.MatchString(value)) || raw == " "+value)) ||
+		ambiguousSpace := (exported && !spaced &&
+			((strings.HasPrefix(raw, value) && shellWords.MatchString(value)) || raw == " "+value)) ||
 			(strings.TrimSpace(raw) == value && strings.HasSuffix(line, "\t"))
 		if err := r.Assign(Assignment{words[0], value, raw, number, exported, ambiguousSpace, spaced}); err != nil {
 			return err

@@ -79,7 +79,8 @@ func TestCheckNamesLineAndCause(t *testing.T) {
 		{yaml, "z: 0\na:\n  b: 1\n  c: 2\n  - d\ne: 1\n", "line 5: invalid YAML"},
 		{yaml, "a: 1\nb: *secret\nc: 1\n", "line 2: invalid YAML: an alias without"},
 	} {
-		if got := fmt.Sprint(Check([]byte(c.value), c.mediaType)); !strings.Contains(got, c.want) || strings.Contains(got, "secret") {
+		if got := fmt.Sprint(Check([]byte(c.value), c.mediaType)); !strings.Contains(got, c.want) ||
+			strings.Contains(got, "secret") {
 			t.Errorf("Check(%.60q) = %s, want %q", c.value, got, c.want)
 		}
 	}

@@ -71,7 +71,8 @@ func For(caller access.Caller, need access.Need) Entry {
 // truncatedCopy returns a copy of bounded size that shares no memory with a request.
 func (e Entry) truncatedCopy() Entry {
 	clip := func(s string) string { return strings.Clone(s[:min(len(s), maxFieldBytes)]) }
-	e.RequestID, e.Who, e.Right, e.Namespace, e.Key = clip(e.RequestID), clip(e.Who), clip(e.Right), clip(e.Namespace), clip(e.Key)
+	e.RequestID, e.Who, e.Right, e.Namespace, e.Key =
+		clip(e.RequestID), clip(e.Who), clip(e.Right), clip(e.Namespace), clip(e.Key)
 	e.Release, e.Channel, e.Method = clip(e.Release), clip(e.Channel), clip(e.Method)
 	if e.Prefix != nil {
 		e.Prefix = new(clip(*e.Prefix))

@@ -34,7 +34,8 @@ const namePlaceholder = "{name}"
 // openCertificates reads the certificates that the options name.
 func openCertificates(o *Options) (certificates, error) {
 	var all certificates
-	serving, both := []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}, []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth}
+	serving, both := []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth},
+		[]x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth}
 	self := pki.Identity{Cluster: o.ClusterID, Role: pki.RoleNode, Name: o.Name}
 	for _, cert := range []struct {
 		certificate *certificate
@@ -112,8 +113,11 @@ func (c certificate) serverTLS(clients tls.ClientAuthType) *tls.Config {
 }
 
 var (
-	expirySample  = metric.Gauge("conclave_certificate_expiry_seconds", "Expiry of the certificate in use, as Unix time.", "port")
-	failingSample = metric.Gauge("conclave_certificate_failing", "1 while the certificate on disk is unusable and the node keeps the previous one.", "port")
+	expirySample = metric.Gauge("conclave_certificate_expiry_seconds",
+		"Expiry of the certificate in use, as Unix time.", "port")
+	failingSample = metric.Gauge("conclave_certificate_failing",
+		"1 while the certificate on disk is unusable and the node keeps the previous one.",
+		"port")
 )
 
 // collect reports each certificate's expiry and state.

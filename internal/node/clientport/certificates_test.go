@@ -24,10 +24,15 @@ func TestOnlyTheOpsPortMissesARemovedCAFile(t *testing.T) {
 		authority, err := pki.NewCA("test", from, until)
 		check(err)
 		pair, err := authority.Issue(pki.Request{
-			Identities: []pki.Identity{{Cluster: "c", Role: pki.RoleNode, Name: "a"}}, DNSNames: []string{"localhost"}, NotBefore: from, NotAfter: until,
+			Identities: []pki.Identity{{Cluster: "c", Role: pki.RoleNode, Name: "a"}},
+			DNSNames:   []string{"localhost"}, NotBefore: from, NotAfter: until,
 		})
 		check(err)
-		for name, content := range map[string][]byte{pki.FileCertificate: pair.Certificate, pki.FileKey: pair.Key, pki.FileCABundle: authority.Pair.Certificate} {
+		for name, content := range map[string][]byte{
+			pki.FileCertificate: pair.Certificate,
+			pki.FileKey:         pair.Key,
+			pki.FileCABundle:    authority.Pair.Certificate,
+		} {
 			check(os.WriteFile(filepath.Join(dir, name), content, 0o600))
 		}
 	}

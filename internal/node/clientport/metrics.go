@@ -17,17 +17,22 @@ import (
 )
 
 var (
-	connectionsSample  = metric.Gauge("conclave_http_connections", "Open connections to a port.", "port")
-	displacedSample    = metric.Counter("conclave_http_connections_displaced_total", "Connections closed at the connection limit because they had no request.", "port")
+	connectionsSample = metric.Gauge("conclave_http_connections", "Open connections to a port.", "port")
+	displacedSample   = metric.Counter("conclave_http_connections_displaced_total",
+		"Connections closed at the connection limit because they had no request.",
+		"port")
 	servingSample      = metric.Gauge("conclave_http_requests", "Requests in progress, excluding waits and streams.")
 	httpWaitingSample  = metric.Gauge("conclave_http_watches", "Watches, and requests that wait for a change.")
-	waitingLimitSample = metric.Gauge("conclave_http_watches_limit", "The most watches and waiting requests that the node takes.")
-	streamsSample      = metric.Gauge("conclave_http_streams", "Listings being streamed.")
-	encodedSample      = metric.Gauge("conclave_http_encoded_bytes", "Bytes in the watch event cache.")
-	encodingsSample    = metric.Counter("conclave_http_encodings_total", "Revisions encoded for the watch event cache.")
-	renderedSample     = metric.Gauge("conclave_http_rendered_bytes", "Bytes of rendered documents that are cached or being sent.")
-	rendersSample      = metric.Counter("conclave_renders_total", "Documents rendered. Cache hits don't count.")
-	gzippedSample      = metric.Counter("conclave_render_compressions_total", "Rendered documents compressed. Cache hits don't count.")
+	waitingLimitSample = metric.Gauge("conclave_http_watches_limit",
+		"The most watches and waiting requests that the node takes.")
+	streamsSample   = metric.Gauge("conclave_http_streams", "Listings being streamed.")
+	encodedSample   = metric.Gauge("conclave_http_encoded_bytes", "Bytes in the watch event cache.")
+	encodingsSample = metric.Counter("conclave_http_encodings_total", "Revisions encoded for the watch event cache.")
+	renderedSample  = metric.Gauge("conclave_http_rendered_bytes",
+		"Bytes of rendered documents that are cached or being sent.")
+	rendersSample = metric.Counter("conclave_renders_total", "Documents rendered. Cache hits don't count.")
+	gzippedSample = metric.Counter("conclave_render_compressions_total",
+		"Rendered documents compressed. Cache hits don't count.")
 )
 
 // Collect sends the metrics of the ports to a scrape.
@@ -53,13 +58,18 @@ func (p *Ports) Collect(ch chan<- prometheus.Metric) {
 }
 
 var (
-	decisionsSample       = metric.Counter("conclave_access_decisions_total", "Access decisions. Open mode makes none.", "decision")
-	auditDroppedSample    = metric.Counter("conclave_audit_dropped_total", "Audit entries lost to a limit or a failed write.")
-	unauthenticatedSample = metric.Counter("conclave_authentication_failures_total", "Requests with invalid credentials, in any mode.", "cause")
+	decisionsSample = metric.Counter("conclave_access_decisions_total",
+		"Access decisions. Open mode makes none.", "decision")
+	auditDroppedSample = metric.Counter("conclave_audit_dropped_total",
+		"Audit entries lost to a limit or a failed write.")
+	unauthenticatedSample = metric.Counter("conclave_authentication_failures_total",
+		"Requests with invalid credentials, in any mode.", "cause")
 	cachedTokensSample    = metric.Gauge("conclave_identity_cached_tokens", "Verified ServiceAccount tokens in the cache.")
-	identityFailingSample = metric.Gauge("conclave_identity_file_failing", "1 while the identity file is missing or invalid.")
-	signingKeysSample     = metric.Gauge("conclave_identity_keys", "Keys that verify ServiceAccount tokens.")
-	verificationsSample   = metric.Counter("conclave_identity_verifications_total", "Signature checks of tokens and client certificates.")
+	identityFailingSample = metric.Gauge("conclave_identity_file_failing",
+		"1 while the identity file is missing or invalid.")
+	signingKeysSample   = metric.Gauge("conclave_identity_keys", "Keys that verify ServiceAccount tokens.")
+	verificationsSample = metric.Counter("conclave_identity_verifications_total",
+		"Signature checks of tokens and client certificates.")
 )
 
 func (p *Ports) collectCallers(ch chan<- prometheus.Metric) {
@@ -89,7 +99,11 @@ func newRequestHistogram() *prometheus.HistogramVec {
 // withMetrics wraps a handler to record the duration of each request.
 func (p *Ports) withMetrics(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		recorder := &statusWriter{ResponseWriter: w, status: http.StatusOK, timing: timing{p.requests, routeOf(r), methodOf(r), time.Now()}}
+		recorder := &statusWriter{
+			ResponseWriter: w,
+			status:         http.StatusOK,
+			timing:         timing{p.requests, routeOf(r), methodOf(r), time.Now()},
+		}
 		next.ServeHTTP(recorder, r)
 		if !recorder.detached {
 			recorder.observe(recorder.status)

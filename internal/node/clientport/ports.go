@@ -54,7 +54,8 @@ func New(o Options) (_ *Ports, err error) {
 	clients := min(maxClients(openFileLimit()), served*httpserver.DetachedPerServed)
 	p := &Ports{
 		options: o, maxClients: clients, requests: newRequestHistogram(),
-		Connections: httpserver.NewConnectionsWithin(clients, served), opsConnections: httpserver.NewConnections(MaxOpsConnections),
+		Connections:    httpserver.NewConnectionsWithin(clients, served),
+		opsConnections: httpserver.NewConnections(MaxOpsConnections),
 	}
 	p.certificates, err = openCertificates(&o)
 	return p, err

@@ -44,7 +44,8 @@ func (p *Ports) Serve(ctx context.Context) error {
 // serveListener serves one port until ctx ends, over TLS if tlsConfig is not nil. Running requests may continue
 // until graceCtx ends.
 func (p *Ports) serveListener(
-	ctx, graceCtx context.Context, l net.Listener, connections *httpserver.Connections, h http.Handler, tlsConfig *tls.Config,
+	ctx, graceCtx context.Context, l net.Listener, connections *httpserver.Connections,
+	h http.Handler, tlsConfig *tls.Config,
 ) error {
 	server := httpserver.New(h, p.options.Logger)
 	server.TLSConfig, server.ConnContext = tlsConfig, identity.ConnContext

@@ -81,7 +81,8 @@ var assets = sync.OnceValues(func() (map[string]*asset, error) {
 func Handler(tour http.Handler, tokenOrigin func() string) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		header := w.Header()
-		header.Set("Content-Security-Policy", strings.Replace(securityPolicy, ownOrigin, strings.TrimSpace(ownOrigin+" "+tokenOrigin()), 1))
+		header.Set("Content-Security-Policy",
+			strings.Replace(securityPolicy, ownOrigin, strings.TrimSpace(ownOrigin+" "+tokenOrigin()), 1))
 		header.Set("X-Content-Type-Options", "nosniff")
 		header.Set("Referrer-Policy", "same-origin")
 		header.Set("Cache-Control", "no-cache")

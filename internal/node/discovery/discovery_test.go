@@ -83,16 +83,25 @@ func TestPeersRejectsInvalidResponses(t *testing.T) {
 		answer answer
 		says   string
 	}{
-		"a name that does not exist":   {noSuchName, "no such host"},
-		"a server that fails":          {failure, "server misbehaving"},
-		"no records":                   {pods(), "cfg-peers.prod.svc"},
-		"too many records":             {pods(many...), "17 records, and at most 16"},
-		"a target of another service":  {answer{targets: []target{{"cfg-0.other.prod.svc.", 8401}}}, "not a name directly below"},
-		"a target two levels below":    {answer{targets: []target{{"a.b." + service + ".", 8401}}}, "not a name directly below"},
+		"a name that does not exist": {noSuchName, "no such host"},
+		"a server that fails":        {failure, "server misbehaving"},
+		"no records":                 {pods(), "cfg-peers.prod.svc"},
+		"too many records":           {pods(many...), "17 records, and at most 16"},
+		"a target of another service": {
+			answer{targets: []target{{"cfg-0.other.prod.svc.", 8401}}},
+			"not a name directly below",
+		},
+		"a target two levels below": {
+			answer{targets: []target{{"a.b." + service + ".", 8401}}},
+			"not a name directly below",
+		},
 		"the service itself as target": {answer{targets: []target{{service + ".", 8401}}}, "not a name directly below"},
-		"a look-alike of the service":  {answer{targets: []target{{"cfg-0." + service + "x.", 8401}}}, "not a name directly below"},
-		"port 0":                       {answer{targets: []target{{host, 0}}}, "port 0"},
-		"two ports for one peer":       {answer{targets: []target{{host, 8401}, {host, 9401}}}, "two ports"},
+		"a look-alike of the service": {
+			answer{targets: []target{{"cfg-0." + service + "x.", 8401}}},
+			"not a name directly below",
+		},
+		"port 0":                 {answer{targets: []target{{host, 0}}}, "port 0"},
+		"two ports for one peer": {answer{targets: []target{{host, 8401}, {host, 9401}}}, "two ports"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			peers, err := newResolver(t, serve(t, c.answer), nil).Peers(t.Context())
@@ -156,11 +165,20 @@ func TestAwaitTakesOnlyPodsOfTheStatefulSetThatFormTheCluster(t *testing.T) {
 		script []answer
 		want   []string
 	}{
-		"a pod without a name of its own": {"cfg-1", []answer{pods("10-0-0-7", "cfg-0", "cfg-1"), pods("10-0-0-7", "cfg-0", "cfg-1", "cfg-2")}, []string{"cfg-0", "cfg-1", "cfg-2"}},
-		"another StatefulSet's pods":      {"cfg-1", []answer{pods("cfg-0", "cfg-1", "other-0", "other-1", "other-2"), pods("cfg-0", "cfg-1", "cfg-2", "other-2")}, []string{"cfg-0", "cfg-1", "cfg-2"}},
-		"more pods than were asked for":   {"cfg-1", []answer{pods("cfg-0", "cfg-1", "cfg-3", "cfg-4"), pods("cfg-0", "cfg-1", "cfg-2", "cfg-3")}, []string{"cfg-0", "cfg-1", "cfg-2"}},
-		"numbers of another form":         {"cfg-0", []answer{pods("cfg-0", "cfg-01", "cfg-+1", "cfg-2"), pods("cfg-0", "cfg-1", "cfg-2")}, []string{"cfg-0", "cfg-1", "cfg-2"}},
-		"a name without a number":         {"red", []answer{pods("red", "green"), pods("red", "green", "blue")}, []string{"blue", "green", "red"}},
+		"a pod without a name of its own": {"cfg-1",
+			[]answer{pods("10-0-0-7", "cfg-0", "cfg-1"), pods("10-0-0-7", "cfg-0", "cfg-1", "cfg-2")},
+			[]string{"cfg-0", "cfg-1", "cfg-2"}},
+		"another StatefulSet's pods": {"cfg-1",
+			[]answer{pods("cfg-0", "cfg-1", "other-0", "other-1", "other-2"), pods("cfg-0", "cfg-1", "cfg-2", "other-2")},
+			[]string{"cfg-0", "cfg-1", "cfg-2"}},
+		"more pods than were asked for": {"cfg-1",
+			[]answer{pods("cfg-0", "cfg-1", "cfg-3", "cfg-4"), pods("cfg-0", "cfg-1", "cfg-2", "cfg-3")},
+			[]string{"cfg-0", "cfg-1", "cfg-2"}},
+		"numbers of another form": {"cfg-0",
+			[]answer{pods("cfg-0", "cfg-01", "cfg-+1", "cfg-2"), pods("cfg-0", "cfg-1", "cfg-2")},
+			[]string{"cfg-0", "cfg-1", "cfg-2"}},
+		"a name without a number": {"red", []answer{pods("red", "green"), pods("red", "green", "blue")},
+			[]string{"blue", "green", "red"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			server := serve(t, c.script...)

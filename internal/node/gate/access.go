@@ -68,7 +68,8 @@ func (c *Call) checkModes(view *config.View, set *config.SetAccess) error {
 	mode, fallback := c.policy.Mode(set.Namespace), c.policy.DefaultMode()
 	switch {
 	case set.Document == nil && access.Stricter(mode, fallback) != fallback:
-		return InvalidAccess(fmt.Sprintf("deleting it would lower the mode of %s from %s to %s; set that mode first", set.Namespace, mode, fallback))
+		return InvalidAccess(fmt.Sprintf("deleting it would lower the mode of %s from %s to %s; set that mode first",
+			set.Namespace, mode, fallback))
 	case set.Document == nil && len(c.policy.Sensitive(access.Need{Namespace: set.Namespace})) > 0:
 		return InvalidAccess(fmt.Sprintf("deleting it would expose the sensitive prefixes of %s; remove them first", set.Namespace))
 	case set.Namespace == "" && set.Document.MinimumMode != view.Access().MinimumMode() && c.caller.Name != access.Admin:
@@ -120,7 +121,8 @@ func (c *Call) AdmitQuestion(ctx context.Context, namespace string, needs []acce
 		return config.Standing{}, err
 	}
 	_, meta, err := c.View(ctx, config.ReadOptions{Level: config.Local})
-	if err == nil && c.authErr != nil && (c.authFailureCause() != identity.Plaintext || c.policy.Mode(namespace) == access.Enforced) {
+	if err == nil && c.authErr != nil &&
+		(c.authFailureCause() != identity.Plaintext || c.policy.Mode(namespace) == access.Enforced) {
 		c.decision = denied
 		c.request.ReplyHeader.Del("Conclave-Access")
 		err = c.denialError()

@@ -11,7 +11,9 @@ import (
 
 // viewIfAnyReadable returns a view if the client may read at least one key of a namespace. The calling code must
 // then pass the keys that it uses to Admit.
-func (c *Call) viewIfAnyReadable(ctx context.Context, namespace string, readOpts config.ReadOptions) (*config.View, config.Standing, error) {
+func (c *Call) viewIfAnyReadable(
+	ctx context.Context, namespace string, readOpts config.ReadOptions,
+) (*config.View, config.Standing, error) {
 	c.request.AllowAnonymous = true
 	if err := c.Admit(ctx, nil); err != nil {
 		return nil, config.Standing{}, err
@@ -46,7 +48,9 @@ type ActivityPage struct {
 
 // Activity returns a page of the changes that the caller may read. It passes the page's keys to Admit, so that
 // the audit log has them. If events is set, the page includes the events that the caller may see.
-func (c *Call) Activity(ctx context.Context, o config.ActivityOptions, events bool, readOpts config.ReadOptions) (ActivityPage, config.Standing, error) {
+func (c *Call) Activity(
+	ctx context.Context, o config.ActivityOptions, events bool, readOpts config.ReadOptions,
+) (ActivityPage, config.Standing, error) {
 	view, meta, err := c.viewIfAnyReadable(ctx, o.Namespace, readOpts)
 	if err != nil {
 		return ActivityPage{}, meta, err
@@ -120,7 +124,9 @@ func (c *Call) Summarize(ctx context.Context, page ActivityPage, values bool) ([
 }
 
 // RevisionIn returns the revision of a namespace at a time.
-func (c *Call) RevisionIn(ctx context.Context, namespace string, t time.Time, readOpts config.ReadOptions) (uint64, config.Standing, error) {
+func (c *Call) RevisionIn(
+	ctx context.Context, namespace string, t time.Time, readOpts config.ReadOptions,
+) (uint64, config.Standing, error) {
 	view, meta, err := c.viewIfAnyReadable(ctx, namespace, readOpts)
 	if err != nil {
 		return 0, meta, err

@@ -44,7 +44,8 @@ func (c *Call) checkApprover(namespace string, channel *config.Channel) error {
 		return err
 	}
 	if !c.policy.Matches(channel.Policy.Approvers, c.caller) {
-		return problem.Forbidden.Because("%s is not an approver of channel %s; ask %s", c.caller.Name, channel.Name, strings.Join(channel.Policy.Approvers, " or "))
+		return problem.Forbidden.Because("%s is not an approver of channel %s; ask %s",
+			c.caller.Name, channel.Name, strings.Join(channel.Policy.Approvers, " or "))
 	}
 	return nil
 }
@@ -69,11 +70,14 @@ func (c *Call) RequireNamedAuthors(namespace string, channel *config.Channel) er
 
 func (c *Call) checkNoAnonymousWriter(namespace, prefix string) error {
 	overlaps := func(key string) bool {
-		return strings.HasPrefix(key, prefix) || ((key == "" || strings.HasSuffix(key, "/")) && strings.HasPrefix(prefix, key))
+		return strings.HasPrefix(key, prefix) ||
+			((key == "" || strings.HasSuffix(key, "/")) && strings.HasPrefix(prefix, key))
 	}
 	for _, grant := range c.policy.Grants(access.Anonymous, namespace) {
-		if (slices.Contains(grant.May, access.Write) || slices.Contains(grant.May, access.Rollback)) && slices.ContainsFunc(grant.Keys, overlaps) {
-			return problem.ChannelState.Because("approval needs named authors, but a rule lets anonymous change keys in %s/%s; remove that rule, or the approvers", namespace, prefix)
+		if (slices.Contains(grant.May, access.Write) || slices.Contains(grant.May, access.Rollback)) &&
+			slices.ContainsFunc(grant.Keys, overlaps) {
+			return problem.ChannelState.Because("approval needs named authors, but a rule lets anonymous change keys in %s/%s; remove that rule, or the approvers",
+				namespace, prefix)
 		}
 	}
 	return nil
@@ -83,7 +87,8 @@ func (c *Call) checkNoAnonymousWriter(namespace, prefix string) error {
 // channel with approvers or changes its policy.
 func (c *Call) admitApprovalPolicyChange(ctx context.Context, old *config.Channel, change *config.SetChannel) error {
 	next, need := change.Channel, access.Need{Right: access.Access, Namespace: change.Namespace, Prefix: true}
-	if (!old.Guarded() && !next.Guarded()) || (old != nil && next != nil && old.Policy.Equal(&next.Policy)) || slices.Contains(c.needs, need) {
+	if (!old.Guarded() && !next.Guarded()) || (old != nil && next != nil && old.Policy.Equal(&next.Policy)) ||
+		slices.Contains(c.needs, need) {
 		return nil
 	}
 	return c.Admit(ctx, slices.Concat(c.needs, []access.Need{need}))

@@ -33,7 +33,8 @@ func (g *Gate) Decisions() Decisions {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return Decisions{
-		Allowed: c.decisions[allowed].Load(), Refused: c.decisions[denied].Load(), WouldRefuse: c.decisions[wouldRefuse].Load(),
+		Allowed: c.decisions[allowed].Load(), Refused: c.decisions[denied].Load(),
+		WouldRefuse:     c.decisions[wouldRefuse].Load(),
 		Unauthenticated: maps.Clone(c.causes),
 	}
 }
@@ -93,7 +94,8 @@ func (c *Call) record(err error) error {
 		d := c.policy.DecideFor(c.caller, need)
 		// In report mode, each missing permission gets a line, because rules are suggested from those lines. A
 		// denied request gets a line for only its first denied permission.
-		if v := c.decisionOf(d); v == wouldRefuse || (v == denied && !denialAudited) || (c.decision != denied && c.shouldAudit(need)) {
+		if v := c.decisionOf(d); v == wouldRefuse || (v == denied && !denialAudited) ||
+			(c.decision != denied && c.shouldAudit(need)) {
 			denialAudited = denialAudited || v == denied
 			c.audit(need, v, d.Rule(), err)
 		}
@@ -113,7 +115,12 @@ func (c *Call) shouldAudit(need access.Need) bool {
 	return c.request.Changes && (need.Right != access.Write || c.request.Release != "" || c.request.Channel != "")
 }
 
-var auditDecisions = [...]string{unchecked: audit.Allowed, allowed: audit.Allowed, wouldRefuse: audit.WouldRefuse, denied: audit.Refused}
+var auditDecisions = [...]string{
+	unchecked:   audit.Allowed,
+	allowed:     audit.Allowed,
+	wouldRefuse: audit.WouldRefuse,
+	denied:      audit.Refused,
+}
 
 // audit writes one line to the audit log.
 func (c *Call) audit(need access.Need, v decision, rule string, err error) {
@@ -125,7 +132,8 @@ func (c *Call) audit(need access.Need, v decision, rule string, err error) {
 		caller = invalid.Caller
 	}
 	entry := audit.For(caller, need)
-	entry.RequestID, entry.Decision, entry.Rule, entry.Cause, entry.Outcome = c.requestID, auditDecisions[v], rule, string(c.authFailureCause()), "ok"
+	entry.RequestID, entry.Decision, entry.Rule, entry.Cause, entry.Outcome =
+		c.requestID, auditDecisions[v], rule, string(c.authFailureCause()), "ok"
 	if c.request.Release != "" || c.request.Channel != "" || c.request.Method == ActionPurge {
 		entry.Release, entry.Channel, entry.Method = c.request.Release, c.request.Channel, c.request.Method
 	}

@@ -67,7 +67,8 @@ func (g *Gate) Begin(ctx context.Context, r Request) *Call {
 	c := callPool.Get().(*Call)
 	c.gate, c.request = g, r
 	c.identify(g.policy(g.store.Current()))
-	if c.authFailureCause() == identity.UnknownToken && (r.Changes || c.policy.Mode(r.Namespace) != access.Open) && r.Credentials.HasStoreToken() {
+	if c.authFailureCause() == identity.UnknownToken && (r.Changes || c.policy.Mode(r.Namespace) != access.Open) &&
+		r.Credentials.HasStoreToken() {
 		// The token may be new. Its first write must have an author, in open mode too.
 		c.catchUp(ctx)
 	}

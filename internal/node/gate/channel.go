@@ -104,11 +104,13 @@ func (c *Call) RenderChannel(
 		case channel == nil || !coversLayers(channel, key.Layers):
 			return nil, meta, served, c.noChannelError(key.Namespace, name, channel)
 		case channel.Held != "":
-			return nil, meta, served, problem.ChannelHeld.Because("channel %s is held (%s); %s", name, channel.Held, heldChannelRemedy(channel))
+			return nil, meta, served, problem.ChannelHeld.Because("channel %s is held (%s); %s",
+				name, channel.Held, heldChannelRemedy(channel))
 		}
 		served = (Served{Choice: rollout.Choose(channel, reader), Channel: channel, Level: view.Settings.FeatureLevel})
 		if served.Release == "" {
-			return nil, meta, served, fmt.Errorf("%w: channel %s has none yet; its first rollout must start and complete", config.ErrNoRelease, name)
+			return nil, meta, served, fmt.Errorf("%w: channel %s has none yet; its first rollout must start and complete",
+				config.ErrNoRelease, name)
 		}
 		stable := ""
 		if served.Rollout != 0 { // After an error, the document counts as changed.
@@ -132,9 +134,12 @@ func (c *Call) IsReporter(channel *config.Channel) bool {
 }
 
 // releaseETag returns the ETag of a release's document, or "" if it doesn't render. Errors are temporary.
-func (g *Gate) releaseETag(ctx context.Context, deadline time.Time, key rendercache.Key, view *config.View, release string) (tag string, breaksSchema bool, err error) {
+func (g *Gate) releaseETag(
+	ctx context.Context, deadline time.Time, key rendercache.Key, view *config.View, release string,
+) (tag string, breaksSchema bool, err error) {
 	doc, err := g.renderRelease(ctx, deadline, key, view, release)
-	if errors.Is(err, rendercache.ErrAbandoned) || errors.Is(err, config.ErrOverloaded) || errors.Is(err, config.ErrMemoryFull) {
+	if errors.Is(err, rendercache.ErrAbandoned) || errors.Is(err, config.ErrOverloaded) ||
+		errors.Is(err, config.ErrMemoryFull) {
 		return "", false, err
 	} else if err != nil {
 		return "", false, nil // A permanent render failure is a result, not an error.
@@ -156,7 +161,9 @@ func coversLayers(channel *config.Channel, layers string) bool {
 	return true
 }
 
-func (g *Gate) renderRelease(ctx context.Context, deadline time.Time, key rendercache.Key, view *config.View, release string) (*rendercache.Document, error) {
+func (g *Gate) renderRelease(
+	ctx context.Context, deadline time.Time, key rendercache.Key, view *config.View, release string,
+) (*rendercache.Document, error) {
 	pinned, err := view.AtRelease(key.Namespace, release)
 	if err != nil {
 		return nil, err
@@ -167,7 +174,9 @@ func (g *Gate) renderRelease(ctx context.Context, deadline time.Time, key render
 
 // Compare reports how a channel's candidate release would change the document that a reader requests. It reveals
 // no value, so it needs no Call. Errors are temporary.
-func (g *Gate) Compare(ctx context.Context, view *config.View, channel *config.Channel, r *readertable.Request) (rollout.Effect, error) {
+func (g *Gate) Compare(
+	ctx context.Context, view *config.View, channel *config.Channel, r *readertable.Request,
+) (rollout.Effect, error) {
 	if !coversLayers(channel, r.Layers) {
 		return rollout.Unchanged, nil
 	}
@@ -176,7 +185,8 @@ func (g *Gate) Compare(ctx context.Context, view *config.View, channel *config.C
 	var breaksSchema [2]bool
 	for i, release := range []string{channel.Stable.Name, channel.Rollout.Release.Name} {
 		var err error
-		if tags[i], breaksSchema[i], err = g.releaseETag(ctx, time.Now().Add(g.options.ReadTimeout), key, view, release); err != nil {
+		if tags[i], breaksSchema[i], err = g.releaseETag(ctx, time.Now().Add(g.options.ReadTimeout),
+			key, view, release); err != nil {
 			return rollout.Uncompared, err
 		}
 	}

@@ -29,9 +29,17 @@ func TestACandidateThatBreaksASchemaOnceMergedIsBroken(t *testing.T) {
 		put("prod/flag", overlay)
 		must(g.store.MakeRelease(ctx, config.MakeRelease{Namespace: "pay", Name: name}))
 	}
-	must(g.store.AttachSchema(ctx, config.AttachSchema{Namespace: "pay", Prefix: "base/", Document: []byte(`{"maxProperties":1}`)}))
-	request := &readertable.Request{Namespace: "pay", Layers: "base/" + rendercache.LayerSeparator + "prod/", Format: "json"}
-	for names, want := range map[[2]string]rollout.Effect{{"good", "bad"}: rollout.Broken, {"bad", "good"}: rollout.Changed, {"bad", "worse"}: rollout.Changed} {
+	must(g.store.AttachSchema(ctx, config.AttachSchema{
+		Namespace: "pay", Prefix: "base/", Document: []byte(`{"maxProperties":1}`),
+	}))
+	request := &readertable.Request{
+		Namespace: "pay", Layers: "base/" + rendercache.LayerSeparator + "prod/", Format: "json",
+	}
+	for names, want := range map[[2]string]rollout.Effect{
+		{"good", "bad"}:  rollout.Broken,
+		{"bad", "good"}:  rollout.Changed,
+		{"bad", "worse"}: rollout.Changed,
+	} {
 		var channel config.Channel
 		channel.Stable.Name, channel.Rollout.Release.Name = names[0], names[1]
 		if got, err := g.Compare(ctx, g.store.Current(), &channel, request); got != want || err != nil {

@@ -82,7 +82,8 @@ func (c *Call) redact(err error) error {
 	for _, need := range c.needs {
 		// A rollback validates stored values, so a lack of memory can name their keys too.
 		revealing := ((k == problem.SchemaViolation || k == problem.RevisionMismatch) && need.Right == access.Write) ||
-			((k == problem.SchemaViolation || k == problem.MemoryFull || k == problem.Overloaded) && need.Right == access.Rollback)
+			((k == problem.SchemaViolation || k == problem.MemoryFull || k == problem.Overloaded) &&
+				need.Right == access.Rollback)
 		need.Right = access.Read
 		if !revealing || c.May(need) {
 			continue

@@ -73,7 +73,8 @@ func (c *Call) Follow(ctx context.Context, o FollowOptions) (*Follower, *config.
 	if !follower.Continues(view) {
 		follower.Close()
 		slot.Release()
-		return nil, nil, meta, fmt.Errorf("watch %s/%s: %w: a snapshot replaced the state", o.Namespace, o.Prefix, config.ErrParked)
+		return nil, nil, meta, fmt.Errorf("watch %s/%s: %w: a snapshot replaced the state",
+			o.Namespace, o.Prefix, config.ErrParked)
 	}
 	if o.Resumes {
 		follower.Verify(view, o.FromTime)

@@ -21,7 +21,14 @@ func newGate(t *testing.T) *Gate {
 	if err != nil {
 		t.Fatal(err)
 	}
-	g, err := New(Options{Store: store, ReadTimeout: time.Minute, WriteTimeout: time.Minute, MaxRequests: 1, MaxDocuments: 1, MaxRenderedBytes: 64 << 20})
+	g, err := New(Options{
+		Store:            store,
+		ReadTimeout:      time.Minute,
+		WriteTimeout:     time.Minute,
+		MaxRequests:      1,
+		MaxDocuments:     1,
+		MaxRenderedBytes: 64 << 20,
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -57,7 +64,8 @@ func TestWaitReturnsTheDocumentAfterAChangeInAnyScope(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		g, ctx := newGate(t), t.Context()
 		call := g.Begin(ctx, Request{})
-		if err := errors.Join(g.Enter(), call.Admit(ctx, []access.Need{{Right: access.Read, Namespace: "pay", Prefix: true}})); err != nil {
+		if err := errors.Join(g.Enter(),
+			call.Admit(ctx, []access.Need{{Right: access.Read, Namespace: "pay", Prefix: true}})); err != nil {
 			t.Fatal(err)
 		}
 		var whileWaiting Load
@@ -102,7 +110,8 @@ func TestRevertsAboveTheLimitWaitAndAreRefused(t *testing.T) {
 			}
 		}
 		_, err := g.Begin(ctx, Request{}).Revert(ctx, revert)
-		if tryErr := last(g.Begin(ctx, Request{}).TryRevert(ctx, revert)); !errors.Is(err, config.ErrOverloaded) || !errors.Is(tryErr, config.ErrOverloaded) {
+		if tryErr := last(g.Begin(ctx, Request{}).TryRevert(ctx, revert)); !errors.Is(err, config.ErrOverloaded) ||
+			!errors.Is(tryErr, config.ErrOverloaded) {
 			t.Errorf("the revert got %v, and its dry run %v", err, tryErr)
 		}
 		g.reverts.Release(1)

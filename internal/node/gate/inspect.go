@@ -35,7 +35,8 @@ func (c *Call) Inspect(ctx context.Context, txn config.Txn) (Inspection, config.
 }
 
 func (c *Call) inspect(ctx context.Context, view *config.View, txn config.Txn) (Inspection, error) {
-	ctx, cancel := context.WithTimeout(config.WithAuthority(ctx, config.Authority{Reason: c.request.Reason}), c.gate.options.WriteTimeout)
+	ctx, cancel := context.WithTimeout(config.WithAuthority(ctx, config.Authority{Reason: c.request.Reason}),
+		c.gate.options.WriteTimeout)
 	defer cancel()
 	if err := c.gate.EnterParser(ctx); err != nil {
 		return Inspection{}, err
@@ -75,7 +76,8 @@ func (c *Call) inspect(ctx context.Context, view *config.View, txn config.Txn) (
 func (c *Call) redactFinding(namespace string, f config.Finding) (_ config.Finding, shown bool) {
 	read := access.Need{Right: access.Read, Namespace: namespace, Name: f.Key}
 	if f.Kind == config.FindingSchema && !c.May(read) {
-		return config.Finding{Kind: f.Kind, Key: f.Key, Message: fmt.Sprintf("%v; the details need %s", config.ErrSchema, read)}, true
+		return config.Finding{Kind: f.Kind, Key: f.Key,
+			Message: fmt.Sprintf("%v; the details need %s", config.ErrSchema, read)}, true
 	}
 	read.Name = f.OtherKey
 	if f.OtherKey == "" || c.May(read) {
@@ -83,7 +85,8 @@ func (c *Call) redactFinding(namespace string, f config.Finding) (_ config.Findi
 	}
 	// A caller that may write the other key could learn that it exists from a conditional write. An overlay
 	// finding would also reveal something about its value.
-	shown = !strings.HasPrefix(f.Message, config.OverlayFinding) && c.May(access.Need{Right: access.Write, Namespace: namespace, Name: f.OtherKey})
+	shown = !strings.HasPrefix(f.Message, config.OverlayFinding) &&
+		c.May(access.Need{Right: access.Write, Namespace: namespace, Name: f.OtherKey})
 	f.OtherKey, f.Message = "", "the key collides with one that you may not read; rename it (renders of their folder would fail)"
 	return f, shown
 }

@@ -77,7 +77,8 @@ func (g *Gate) Compressors() rendercache.Compressors { return g.renders.Compress
 // ReserveReply counts bytes of a buffered reply against MaxReplyBytes until ReleaseReply.
 func (g *Gate) ReserveReply(bytes int) error {
 	if !g.replies.TryAcquire(int64(bytes)) {
-		return fmt.Errorf("%w: replies in progress use this member's limit of %d bytes", config.ErrOverloaded, g.options.MaxReplyBytes)
+		return fmt.Errorf("%w: replies in progress use this member's limit of %d bytes",
+			config.ErrOverloaded, g.options.MaxReplyBytes)
 	}
 	return nil
 }

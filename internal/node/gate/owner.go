@@ -35,7 +35,8 @@ func (c *Call) warnOfOwner(number uint64) {
 	for change := range revision.Changes() {
 		key := change.Entry.Key
 		if name, ok := search.ownerOf(change.Namespace, key); ok {
-			header.Add("Conclave-Warning", fmt.Sprintf("key %+.200q is %s", key, managedBy(c.visibleOwner(change.Namespace, key, name))))
+			header.Add("Conclave-Warning",
+				fmt.Sprintf("key %+.200q is %s", key, managedBy(c.visibleOwner(change.Namespace, key, name))))
 			return
 		}
 		if search.lookups >= maxOwnerLookups {
@@ -84,7 +85,8 @@ func (s *ownerSearch) ownerOf(namespace, key string) (name string, ok bool) {
 			return name, true
 		}
 	}
-	for end := strings.LastIndexByte(key, '/'); end >= 0 && !s.unowned[key[:end+1]]; end = strings.LastIndexByte(key[:end], '/') {
+	for end := strings.LastIndexByte(key, '/'); end >= 0 &&
+		!s.unowned[key[:end+1]]; end = strings.LastIndexByte(key[:end], '/') {
 		if name, ok = s.ownerOfDirectory(namespace, key[:end+1]); ok {
 			return name, true
 		}
@@ -101,7 +103,8 @@ func (s *ownerSearch) ownerOfDirectory(namespace, directory string) (name string
 	}
 	seen := 0
 	for entry := range entries {
-		if name, ok = strings.CutPrefix(entry.Author, configSetAuthor); ok && !strings.Contains(entry.Key[len(directory):], "/") {
+		if name, ok = strings.CutPrefix(entry.Author, configSetAuthor); ok &&
+			!strings.Contains(entry.Key[len(directory):], "/") {
 			return name, true
 		}
 		seen++

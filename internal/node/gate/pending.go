@@ -39,7 +39,9 @@ func (c *Call) addPendingHeaders(number uint64) {
 }
 
 // releaseLacksChange reports whether a release differs from a revision's writes to a channel's keys.
-func releaseLacksChange(view *config.View, revision *config.Revision, policy *config.ChannelPolicy, release string) bool {
+func releaseLacksChange(
+	view *config.View, revision *config.Revision, policy *config.ChannelPolicy, release string,
+) bool {
 	for change := range revision.Changes() {
 		if !policy.Covers(change.Entry.Key) {
 			continue
@@ -49,7 +51,9 @@ func releaseLacksChange(view *config.View, revision *config.Revision, policy *co
 			return true
 		}
 		running, _ := pinned.GetAt(change.Namespace, change.Entry.Key, pinned.Revision) // A release is never pruned.
-		if (running == nil) != change.Entry.Deleted() || (running != nil && (running.MediaType != change.Entry.MediaType || !bytes.Equal(running.Value, change.Entry.Value))) {
+		if (running == nil) != change.Entry.Deleted() ||
+			(running != nil &&
+				(running.MediaType != change.Entry.MediaType || !bytes.Equal(running.Value, change.Entry.Value))) {
 			return true
 		}
 	}

@@ -39,7 +39,9 @@ func (c *Call) View(ctx context.Context, readOpts config.ReadOptions) (*config.V
 }
 
 // Get returns a key's entry, or nil if the key is absent.
-func (c *Call) Get(ctx context.Context, namespace, key string, readOpts config.ReadOptions) (*config.Entry, config.Standing, error) {
+func (c *Call) Get(
+	ctx context.Context, namespace, key string, readOpts config.ReadOptions,
+) (*config.Entry, config.Standing, error) {
 	entry, meta, err := c.gate.store.Get(ctx, namespace, key, c.withLimits(readOpts))
 	if err := c.reauthorize(err); err != nil {
 		return nil, meta, err
@@ -48,7 +50,9 @@ func (c *Call) Get(ctx context.Context, namespace, key string, readOpts config.R
 }
 
 // List returns a page of keys. Unless search is empty, the page has only its matches.
-func (c *Call) List(ctx context.Context, namespace, search string, list config.ListOptions, readOpts config.ReadOptions) (page config.Page, meta config.Standing, err error) {
+func (c *Call) List(
+	ctx context.Context, namespace, search string, list config.ListOptions, readOpts config.ReadOptions,
+) (page config.Page, meta config.Standing, err error) {
 	readOpts = c.withLimits(readOpts)
 	ctx, cancel := context.WithTimeout(ctx, readOpts.Timeout+listGrace)
 	defer cancel()
@@ -65,11 +69,14 @@ func (c *Call) List(ctx context.Context, namespace, search string, list config.L
 
 // Render returns a rendered document, which the caller must release. It sets key.At and key.Release from
 // readOpts.
-func (c *Call) Render(ctx context.Context, key rendercache.Key, readOpts config.ReadOptions) (*rendercache.Document, config.Standing, error) {
+func (c *Call) Render(ctx context.Context, key rendercache.Key, readOpts config.ReadOptions) (
+	*rendercache.Document, config.Standing, error,
+) {
 	for deadline := time.Now().Add(c.gate.options.ReadTimeout); ; {
 		view, meta, err := c.View(ctx, readOpts)
 		if err != nil {
-			return nil, meta, fmt.Errorf("render %s/%s: %w", key.Namespace, strings.ReplaceAll(key.Layers, rendercache.LayerSeparator, " + "), err)
+			return nil, meta, fmt.Errorf("render %s/%s: %w",
+				key.Namespace, strings.ReplaceAll(key.Layers, rendercache.LayerSeparator, " + "), err)
 		}
 		key.At = readOpts.At
 		key.Release = 0

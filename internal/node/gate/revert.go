@@ -23,7 +23,9 @@ func (g *Gate) enterRevert(ctx context.Context) error {
 
 // admitRevert plans a revert, and checks the caller's permissions on its keys. Each key needs the read
 // permission, and either write or rollback.
-func (c *Call) admitRevert(ctx context.Context, r config.Revert) (*config.View, config.Standing, config.RevertPlan, error) {
+func (c *Call) admitRevert(ctx context.Context, r config.Revert) (
+	*config.View, config.Standing, config.RevertPlan, error,
+) {
 	view, meta, err := c.viewIfAnyReadable(ctx, r.Namespace, config.ReadOptions{})
 	if err != nil {
 		return nil, meta, config.RevertPlan{}, err

@@ -36,14 +36,17 @@ type RolloutAction struct {
 
 // Act applies an action to a channel, and returns the new record for SetChannel. The channel must come from
 // Call.Channel with the same queryPrefix. A start may create and delete releases.
-func (c *Call) Act(ctx context.Context, view *config.View, queryPrefix string, channel *config.Channel, a *RolloutAction) (*config.Channel, error) {
+func (c *Call) Act(
+	ctx context.Context, view *config.View, queryPrefix string, channel *config.Channel, a *RolloutAction,
+) (*config.Channel, error) {
 	next, err := c.applyAction(ctx, view, queryPrefix, channel, a)
 	if err != nil || next == channel {
 		return next, err
 	}
 	level := view.Settings.FeatureLevel
 	changesEnd := next.Rollout.State != channel.Rollout.State || next.Attempt.Cause != channel.Attempt.Cause
-	endsOnRequest := changesEnd && next.Rollout.State > config.RolloutRunning && a.Action != "start" && a.Action != ActionApprove
+	endsOnRequest := changesEnd && next.Rollout.State > config.RolloutRunning &&
+		a.Action != "start" && a.Action != ActionApprove
 	if endsOnRequest && level >= config.FleetLevel {
 		next.Fleet.EndedBy = c.author()
 	}
@@ -51,7 +54,9 @@ func (c *Call) Act(ctx context.Context, view *config.View, queryPrefix string, c
 }
 
 // applyAction returns the channel after an action, or rollout.ErrState if its state doesn't allow the action.
-func (c *Call) applyAction(ctx context.Context, view *config.View, queryPrefix string, channel *config.Channel, a *RolloutAction) (*config.Channel, error) {
+func (c *Call) applyAction(
+	ctx context.Context, view *config.View, queryPrefix string, channel *config.Channel, a *RolloutAction,
+) (*config.Channel, error) {
 	r, namespace := &channel.Rollout, c.request.Namespace
 	switch {
 	case channel.Held != "" && ((a.Action == "start" && !a.Now) || a.Action == "undo" || a.Action == "retry"):
@@ -69,33 +74,44 @@ func (c *Call) applyAction(ctx context.Context, view *config.View, queryPrefix s
 	case a.Action == "withdraw" && !a.Cause.AllowsRetry() && rollout.AllowsRetry(channel):
 		return rollout.EndRetries(channel), nil
 	case r.State == config.RolloutCompleted && a.Action == "withdraw" && channel.Previous != config.ReleaseRef{}:
-		return nil, fmt.Errorf("%w: release %s is already stable; undo returns to the previous one", rollout.ErrState, r.Release.Name)
+		return nil, fmt.Errorf("%w: release %s is already stable; undo returns to the previous one",
+			rollout.ErrState, r.Release.Name)
 	case r.State != config.RolloutRunning:
 		return nil, fmt.Errorf("%w: no rollout is running (last state: %v)", rollout.ErrState, r.State)
 	case a.Action == ActionApprove:
 		return c.Approve(view, namespace, channel)
 	case a.Action == "promote" && channel.AwaitsApproval():
-		return nil, fmt.Errorf("%w: release %s must first be approved by %s", rollout.ErrState, r.Release.Name, strings.Join(channel.Policy.Approvers, " or "))
+		return nil, fmt.Errorf("%w: release %s must first be approved by %s",
+			rollout.ErrState, r.Release.Name, strings.Join(channel.Policy.Approvers, " or "))
 	case a.Action == "promote":
 		return rollout.Complete(channel, "it was promoted on request"), nil
 	case a.Action == "withdraw":
-		return rollout.Withdraw(channel, cmp.Or(a.Reason, "it was withdrawn on request"), cmp.Or(a.Cause, config.CausePerson)), nil
+		return rollout.Withdraw(channel, cmp.Or(a.Reason, "it was withdrawn on request"),
+			cmp.Or(a.Cause, config.CausePerson)), nil
 	case a.Action == "fail":
 		return rollout.Fail(channel, a.Reason, cmp.Or(a.Cause, config.CauseEvidence)), nil
 	case !slices.Contains(channel.Policy.Checks, a.Check) || a.Step > r.Step:
 		return nil, fmt.Errorf("%w: it is at step %d and has the checks %q", rollout.ErrState, r.Step, channel.Policy.Checks)
 	}
 	// Only the actions pass and pending remain.
-	return channel, c.reportCheck(ctx, CheckResult{Start: r.Start, Step: a.Step, Check: a.Check, Pending: a.Action == "pending"})
+	return channel, c.reportCheck(ctx, CheckResult{
+		Start:   r.Start,
+		Step:    a.Step,
+		Check:   a.Check,
+		Pending: a.Action == "pending",
+	})
 }
 
 // heldChannelRemedy says how to resume a held channel, which serves no release.
 func heldChannelRemedy(channel *config.Channel) string {
-	return "run conclave rollout start with --now to serve the live keys, or with --now --release " + cmp.Or(channel.Stable.Name, "NAME") + " to serve that release"
+	return "run conclave rollout start with --now to serve the live keys, or with --now --release " +
+		cmp.Or(channel.Stable.Name, "NAME") + " to serve that release"
 }
 
 // startRollout returns the channel with a rollout of the requested release or keys.
-func (c *Call) startRollout(ctx context.Context, view *config.View, queryPrefix string, channel *config.Channel, a *RolloutAction) (*config.Channel, error) {
+func (c *Call) startRollout(
+	ctx context.Context, view *config.View, queryPrefix string, channel *config.Channel, a *RolloutAction,
+) (*config.Channel, error) {
 	if err := c.RequireNamedAuthors(c.request.Namespace, channel); err != nil { // A refused start must leave no release.
 		return nil, err
 	}
@@ -116,7 +132,9 @@ func (c *Call) startRollout(ctx context.Context, view *config.View, queryPrefix 
 
 // releaseFor returns the release that a start rolls out. If the action names none, releaseFor reuses the
 // candidate or the stable release if its values are the same, and otherwise creates a release.
-func (c *Call) releaseFor(ctx context.Context, view *config.View, queryPrefix string, channel *config.Channel, a *RolloutAction) (config.ReleaseRef, error) {
+func (c *Call) releaseFor(
+	ctx context.Context, view *config.View, queryPrefix string, channel *config.Channel, a *RolloutAction,
+) (config.ReleaseRef, error) {
 	namespace, none := c.request.Namespace, config.ReleaseRef{}
 	if a.Release != "" {
 		release, err := NamedRelease(view, namespace, queryPrefix, channel, a.Release)
@@ -170,7 +188,9 @@ func NamedRelease(
 
 // deleteSurplus deletes old generated releases to make room for a channel's next one. A caller with permissions
 // on only the channel's layers deletes only that channel's releases.
-func (c *Call) deleteSurplus(ctx context.Context, view *config.View, queryPrefix string, channel *config.Channel) error {
+func (c *Call) deleteSurplus(
+	ctx context.Context, view *config.View, queryPrefix string, channel *config.Channel,
+) error {
 	namespace := c.request.Namespace
 	admittedByPrefix := slices.Equal(c.needs, layerNeeds(namespace, access.Write, queryPrefix))
 	limit := config.ReleaseLimit(view.Settings.FeatureLevel)

@@ -28,7 +28,8 @@ func (c *Call) setSensitiveHeader() {
 // sensitive prefix prevents that. Otherwise it returns "".
 func DescribeSensitive(policy *access.Policy, unmet ...access.Need) string {
 	for _, need := range unmet {
-		if prefixes, mode := policy.Sensitive(need), policy.Mode(need.Namespace); len(prefixes) > 0 && mode != access.Enforced {
+		if prefixes, mode := policy.Sensitive(need), policy.Mode(need.Namespace); len(prefixes) > 0 &&
+			mode != access.Enforced {
 			return fmt.Sprintf("; prefix %q is sensitive, so a request that overlaps it needs a rule, also in mode %s; "+
 				"ask for other keys, or use credentials that have a rule", prefixes[0], mode)
 		}

@@ -30,7 +30,8 @@ func (c *Call) warnOfSyntax(ctx context.Context, number uint64) {
 		}
 		if c.becameEmpty(view, change.Namespace, file, number) {
 			warnings++
-			header.Add("Conclave-Warning", fmt.Sprintf("key %+.100q had fields, and is empty now; %s", file.Key, document.EmptiedRemedy))
+			header.Add("Conclave-Warning",
+				fmt.Sprintf("key %+.100q had fields, and is empty now; %s", file.Key, document.EmptiedRemedy))
 			continue
 		}
 		syntaxErr, err := c.findSyntaxError(ctx, file)
@@ -61,7 +62,8 @@ func (c *Call) becameEmpty(view *config.View, namespace string, file document.Pa
 func (c *Call) findEmptied(view *config.View, txn config.Txn, found *Inspection) {
 	for _, o := range slices.Concat(txn.Then, txn.Else) {
 		file := document.Part{Key: o.Key, MediaType: o.MediaType, Value: o.Value}
-		if o.Kind == config.OperationPut && c.becameEmpty(view, txn.Namespace, file, view.Revision) && slices.Contains(found.Changed, o.Key) {
+		if o.Kind == config.OperationPut && c.becameEmpty(view, txn.Namespace, file, view.Revision) &&
+			slices.Contains(found.Changed, o.Key) {
 			found.Add(config.Finding{Kind: config.FindingRender, Warning: true, Key: o.Key,
 				Message: "the file had fields, and would be empty; " + document.EmptiedRemedy})
 		}
@@ -81,7 +83,9 @@ func (c *Call) findSyntaxError(ctx context.Context, file document.Part) (*docume
 }
 
 // writeValues calls write, and then warns of syntax errors in the written values.
-func writeValues[T any](ctx context.Context, c *Call, change T, method func(context.Context, T) (config.Result, error)) (config.Result, error) {
+func writeValues[T any](
+	ctx context.Context, c *Call, change T, method func(context.Context, T) (config.Result, error),
+) (config.Result, error) {
 	result, err := write(ctx, c, change, method)
 	if err == nil && result.Changes > 0 {
 		c.warnOfSyntax(ctx, result.Revision)

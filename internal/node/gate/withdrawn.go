@@ -52,7 +52,9 @@ type reversal struct {
 
 // Withdrawn finds the withdrawn changes that a rollout of a release would bring back. If release is empty, it
 // checks the keys at a revision, where 0 is the newest. The call must have been admitted for the channel.
-func (c *Call) Withdrawn(ctx context.Context, view *config.View, channel *config.Channel, release string, revision uint64) (Withdrawn, error) {
+func (c *Call) Withdrawn(
+	ctx context.Context, view *config.View, channel *config.Channel, release string, revision uint64,
+) (Withdrawn, error) {
 	namespace := c.request.Namespace
 	found := Withdrawn{Changes: []WithdrawnChange{}}
 	reversals := reversalsOf(view, namespace, channel)
@@ -97,7 +99,9 @@ func (c *Call) Withdrawn(ctx context.Context, view *config.View, channel *config
 
 // WithdrawnWarning returns a warning if an action would bring back withdrawn changes, and otherwise "". A failed
 // search only yields a warning too, because the rollout may be the fix for an outage.
-func (c *Call) WithdrawnWarning(ctx context.Context, view *config.View, channel *config.Channel, a *RolloutAction) string {
+func (c *Call) WithdrawnWarning(
+	ctx context.Context, view *config.View, channel *config.Channel, a *RolloutAction,
+) string {
 	release := a.Release
 	switch a.Action {
 	case "start":
@@ -149,7 +153,8 @@ func reversalsOf(view *config.View, namespace string, channel *config.Channel) (
 		switch {
 		case release == nil:
 		case state != "completed":
-			reversals = append(reversals, reversal{end.Release, state, release, cmp.Or(open(end.Stable), stable), slices.Clip(knownGood)})
+			reversals = append(reversals,
+				reversal{end.Release, state, release, cmp.Or(open(end.Stable), stable), slices.Clip(knownGood)})
 			undone[end.Release] = undone[end.Release] || state == "undone"
 		case !undone[end.Release]:
 			knownGood = append(knownGood, release)
@@ -175,7 +180,11 @@ func rolloutEnds(view *config.View, namespace string, channel *config.Channel) (
 	last := &channel.Rollout
 	reversed := last.State == config.RolloutWithdrawn || last.State == config.RolloutUndone
 	if reversed && len(ends) == 0 {
-		ends = append(ends, config.Event{Kinds: []string{last.State.String()}, Release: last.Release.Name, Stable: channel.Stable.Name})
+		ends = append(ends, config.Event{
+			Kinds:   []string{last.State.String()},
+			Release: last.Release.Name,
+			Stable:  channel.Stable.Name,
+		})
 	}
 	return ends
 }

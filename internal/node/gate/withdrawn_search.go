@@ -115,7 +115,9 @@ func (s *changeSearch) changeOf(good, bad *config.Entry) map[string]tokenCounts 
 			added[fieldName(token)] = true
 		}
 	}
-	maps.DeleteFunc(change, func(token string, c tokenCounts) bool { return c.after < c.before && added[fieldName(token)] })
+	maps.DeleteFunc(change, func(token string, c tokenCounts) bool {
+		return c.after < c.before && added[fieldName(token)]
+	})
 	return change
 }
 

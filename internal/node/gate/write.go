@@ -20,20 +20,26 @@ func (c *Call) StartWrite(ctx context.Context) (context.Context, context.CancelF
 
 // authorize returns the context for a write. It makes the store check the call against the rules under which
 // each proposal will be applied. extraCheck may be nil.
-func (c *Call) authorize(ctx context.Context, extraCheck func(*config.View) error) (context.Context, context.CancelFunc) {
+func (c *Call) authorize(
+	ctx context.Context, extraCheck func(*config.View) error,
+) (context.Context, context.CancelFunc) {
 	author := c.author()
-	return c.StartWrite(config.WithAuthority(ctx, config.Authority{Author: author, Reason: c.request.Reason, Allow: func(view *config.View) error {
-		if err := c.checkAccess(view); err != nil {
-			return err
-		}
-		if now := c.author(); now != "" && now != author {
-			return fmt.Errorf("%w: this member learned of the credential during the write", config.ErrOverloaded)
-		}
-		if extraCheck != nil {
-			return extraCheck(view)
-		}
-		return nil
-	}}))
+	return c.StartWrite(config.WithAuthority(ctx, config.Authority{
+		Author: author,
+		Reason: c.request.Reason,
+		Allow: func(view *config.View) error {
+			if err := c.checkAccess(view); err != nil {
+				return err
+			}
+			if now := c.author(); now != "" && now != author {
+				return fmt.Errorf("%w: this member learned of the credential during the write", config.ErrOverloaded)
+			}
+			if extraCheck != nil {
+				return extraCheck(view)
+			}
+			return nil
+		},
+	}))
 }
 
 // author returns the name that history records for the caller's writes, or "" for anonymous.
@@ -46,7 +52,9 @@ func (c *Call) author() string {
 
 // write passes a change to a method of the store, with the call's authorization and timeout. After a change of
 // keys, it adds the headers about ConfigSets and pending channels.
-func write[T any](ctx context.Context, c *Call, change T, method func(context.Context, T) (config.Result, error)) (config.Result, error) {
+func write[T any](
+	ctx context.Context, c *Call, change T, method func(context.Context, T) (config.Result, error),
+) (config.Result, error) {
 	ctx, cancel := c.authorize(ctx, nil)
 	defer cancel()
 	result, err := method(ctx, change)

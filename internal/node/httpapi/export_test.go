@@ -56,7 +56,8 @@ type Route struct {
 // Routes returns the route table.
 func Routes() (list []Route) {
 	for _, row := range routes {
-		list = append(list, Route{row.methods, row.path, row.query, row.headers, row.body != noBody, row.body == jsonBody, row.needs.rights})
+		list = append(list,
+			Route{row.methods, row.path, row.query, row.headers, row.body != noBody, row.body == jsonBody, row.needs.rights})
 	}
 	return list
 }

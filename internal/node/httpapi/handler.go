@@ -78,7 +78,9 @@ func (h *Handler) Decisions() Decisions { return h.gate.Decisions() }
 
 // Compare reports how a channel's candidate release would change the document that a reader requests. It shares
 // the cache and the limits of renders.
-func (h *Handler) Compare(ctx context.Context, view *config.View, c *config.Channel, r *readertable.Request) (rollout.Effect, error) {
+func (h *Handler) Compare(
+	ctx context.Context, view *config.View, c *config.Channel, r *readertable.Request,
+) (rollout.Effect, error) {
 	return h.gate.Compare(ctx, view, c, r)
 }
 

@@ -39,7 +39,9 @@ func wantAudit(t *testing.T, log string, want ...string) {
 		if e.Prefix != nil {
 			e.Key = *e.Prefix + "*"
 		}
-		got = append(got, strings.TrimSpace(strings.Join([]string{e.Decision, e.Who, e.Right, e.Namespace + "/" + e.Key, e.Outcome, e.Cause}, " ")))
+		got = append(got,
+			strings.TrimSpace(strings.Join([]string{e.Decision, e.Who, e.Right,
+				e.Namespace + "/" + e.Key, e.Outcome, e.Cause}, " ")))
 	}
 	if !slices.Equal(got, want) {
 		t.Errorf("audit %q, want %q", got, want)
@@ -75,13 +77,16 @@ func TestTheAuditHasRefusalsChangesAndRequestedReads(t *testing.T) {
 	reply{body: refusal}.wantText(t, id)
 	a.protect(access.Enforced, access.Rights()...)
 	for _, q := range []request{
-		getOf("/v1/kv/pay/a"), jsonPut("/v1/kv/pay/a", "2"), getOf("/v1/settings"), jsonPost("/v1/rollback/pay?dry-run=1", `{"to":1}`),
+		getOf("/v1/kv/pay/a"), jsonPut("/v1/kv/pay/a", "2"), getOf("/v1/settings"),
+		jsonPost("/v1/rollback/pay?dry-run=1", `{"to":1}`),
 		jsonPost("/v1/rollback/pay", `{"to":1}`), jsonPut("/v1/schemas/pay/x/", "{}"), deleteOf("/v1/settings/pay"),
-		jsonPut("/v1/access", `{"minimumMode":"open"}`), jsonPut("/v1/access/pay", `{"auditReads":true}`), getOf("/v1/kv/pay/a"),
+		jsonPut("/v1/access", `{"minimumMode":"open"}`),
+		jsonPut("/v1/access/pay", `{"auditReads":true}`), getOf("/v1/kv/pay/a"),
 	} {
 		a.app(q)
 	}
-	wantAudit(t, log(), "allowed token:app rollback pay/* ok", "allowed token:app schemas pay/x/* ok", "allowed token:app settings pay/* settings_not_found",
+	wantAudit(t, log(), "allowed token:app rollback pay/* ok", "allowed token:app schemas pay/x/* ok",
+		"allowed token:app settings pay/* settings_not_found",
 		"allowed token:app access /* forbidden", "allowed token:app access pay/* ok", "allowed token:app read pay/a ok")
 }
 
@@ -103,8 +108,10 @@ func TestTokensAndValuesReachNoLog(t *testing.T) {
 		log := a.startAudit()
 		for _, token := range []string{adminToken, appToken, "secret", "secret.secret.secret"} {
 			for _, q := range []request{
-				jsonPut("/v1/schemas/pay/x/", `{"additionalProperties":{"type":"integer"}}`), jsonPut("/v1/kv/pay/x/a", `{"secret":"secret"}`),
-				jsonPost("/v1/txn", `{"secret":1}`), jsonPut("/v1/access", `{"mode":"secret"}`), getOf("/v1/keys/pay?search=secret&limit=secret"),
+				jsonPut("/v1/schemas/pay/x/", `{"additionalProperties":{"type":"integer"}}`),
+				jsonPut("/v1/kv/pay/x/a", `{"secret":"secret"}`),
+				jsonPost("/v1/txn", `{"secret":1}`), jsonPut("/v1/access", `{"mode":"secret"}`),
+				getOf("/v1/keys/pay?search=secret&limit=secret"),
 				getOf("/v1/kv/pay/a?" + appToken), getOf("/v1/kv/pay/a", "If-Match: "+appToken),
 			} {
 				a.do(as(token, q))
@@ -125,7 +132,11 @@ func BenchmarkGuardedGet(b *testing.B) {
 	for _, c := range []struct {
 		name, token string
 		mode        access.Mode
-	}{{"none", "", access.Open}, {"store", appToken, access.Enforced}, {"serviceaccount", a.issuer.Token(account), access.Enforced}} {
+	}{
+		{"none", "", access.Open},
+		{"store", appToken, access.Enforced},
+		{"serviceaccount", a.issuer.Token(account), access.Enforced},
+	} {
 		b.Run(c.name, func(b *testing.B) {
 			a.protect(c.mode, access.Read)
 			q := as(c.token, getOf("http://127.0.0.1/v1/kv/pay/a?consistency=local"))
@@ -147,7 +158,9 @@ func TestTheAuditNamesAChangedRelease(t *testing.T) {
 	withRelease(a)
 	a.protect(access.Enforced, access.Read, access.Write)
 	log := a.startAudit()
-	for method, q := range map[string]request{"PUT": jsonPut("/v1/releases/pay/v2", "{}"), "DELETE": deleteOf("/v1/releases/pay/v1")} {
+	for method, q := range map[string]request{
+		"PUT": jsonPut("/v1/releases/pay/v2", "{}"), "DELETE": deleteOf("/v1/releases/pay/v1"),
+	} {
 		a.app(q)
 		line := log()
 		wantAudit(t, line, "allowed token:app write pay/* ok")

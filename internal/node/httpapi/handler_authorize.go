@@ -26,7 +26,8 @@ func (h *Handler) authorizeAndServe(row *route, w http.ResponseWriter, r *http.R
 	}
 	request := gate.Request{
 		Credentials: identity.CredentialsOf(r), ReplyHeader: w.Header(), Namespace: to.namespace, Method: r.Method,
-		AllowAnonymous: row.needs.scope == anyCaller, Changes: !slices.Contains(readMethods, r.Method) && !to.query.Has("dry-run"),
+		AllowAnonymous: row.needs.scope == anyCaller,
+		Changes:        !slices.Contains(readMethods, r.Method) && !to.query.Has("dry-run"),
 	}
 	request.Changes = request.Changes && row.path != "/v1/check"
 	if !slices.Contains(readMethods, r.Method) {

@@ -47,7 +47,9 @@ func TestOnlyTheOperatorAssertsAndOnlyWithinTheRules(t *testing.T) {
 			{appToken, "configsets:pay/db", "GET", "/v1/kv/pay/a", 401},
 			{"", "configsets:pay/db; local", "PUT", "/v1/kv/pay/a", 401},
 		} {
-			got := a.do(as(c.token, request{method: c.method, target: c.target, header: []string{"Conclave-Assert: " + c.assertion}}))
+			got := a.do(as(c.token, request{
+				method: c.method, target: c.target, header: []string{"Conclave-Assert: " + c.assertion},
+			}))
 			if got.status != c.status {
 				t.Errorf("mode %s, %+v: got %d %s", mode, c, got.status, got.body)
 			}
@@ -60,7 +62,9 @@ func TestOnlyTheOperatorAssertsAndOnlyWithinTheRules(t *testing.T) {
 func TestAnAssertedWatchEndsWithItsRuleInOpenMode(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		a := newOperatorAPI(t, access.Open)
-		a.setAccess("pay", access.Document{Rules: []access.Rule{{Who: []string{"configexports:shop"}, May: []access.Right{access.Read}, Keys: []string{""}}}})
+		a.setAccess("pay", access.Document{
+			Rules: []access.Rule{{Who: []string{"configexports:shop"}, May: []access.Right{access.Read}, Keys: []string{""}}},
+		})
 		w := a.watch(t, as(operatorToken, getOf("/v1/watch/pay?from=1", "Conclave-Assert: configexports:shop")))
 		a.protect(access.Open)
 		w.want()
@@ -74,22 +78,29 @@ func TestAWriteUnderAConfigSetNamesTheOwner(t *testing.T) {
 	post := func(target, body string) request {
 		return request{method: "POST", target: target, header: []string{"Content-Type: application/json"}, body: body}
 	}
-	patch := request{method: "PATCH", target: "/v1/kv/pay/app/db/url", header: []string{"Content-Type: application/merge-patch+json", "If-Match: *"}, body: `{"a":1}`}
+	patch := request{
+		method: "PATCH",
+		target: "/v1/kv/pay/app/db/url",
+		header: []string{"Content-Type: application/merge-patch+json", "If-Match: *"},
+		body:   `{"a":1}`,
+	}
 	for name, c := range map[string]struct {
 		request
 		want string
 	}{
-		"put":         {as(adminToken, jsonPut("/v1/kv/pay/app/db/url", "2")), `key "app/db/url" is ` + owner},
-		"new key":     {as(adminToken, jsonPut("/v1/kv/pay/app/db/more/%C3%A9", "2")), `key "app/db/more/\u00e9" is ` + owner},
-		"patch":       {as(adminToken, patch), owner},
-		"delete":      {as(adminToken, deleteOf("/v1/kv/pay/app/db/url")), owner},
-		"transaction": {as(adminToken, post("/v1/txn", `{"namespace":"pay","then":[{"op":"delete","key":"a"},{"op":"delete","key":"app/db/url"}]}`)), owner},
-		"rollback":    {as(adminToken, post("/v1/rollback/pay", `{"to":1,"prefix":"app/"}`)), owner},
-		"no reader":   {as(appToken, jsonPut("/v1/kv/pay/app/db/url", "2")), "managed by a ConfigSet,"},
-		"above":       {as(adminToken, jsonPut("/v1/kv/pay/app/name", "2")), ""},
-		"beside":      {as(adminToken, jsonPut("/v1/kv/pay/app/db2/url", "2")), ""},
-		"no change":   {as(adminToken, post("/v1/txn", `{"namespace":"pay","then":[{"op":"get","key":"app/db/url"}]}`)), ""},
-		"the owner":   {as(operatorToken, jsonPut("/v1/kv/pay/app/db/url", "2", "Conclave-Assert: configsets:pay/db")), ""},
+		"put": {as(adminToken, jsonPut("/v1/kv/pay/app/db/url", "2")), `key "app/db/url" is ` + owner},
+		"new key": {as(adminToken, jsonPut("/v1/kv/pay/app/db/more/%C3%A9", "2")),
+			`key "app/db/more/\u00e9" is ` + owner},
+		"patch":  {as(adminToken, patch), owner},
+		"delete": {as(adminToken, deleteOf("/v1/kv/pay/app/db/url")), owner},
+		"transaction": {as(adminToken,
+			post("/v1/txn", `{"namespace":"pay","then":[{"op":"delete","key":"a"},{"op":"delete","key":"app/db/url"}]}`)), owner},
+		"rollback":  {as(adminToken, post("/v1/rollback/pay", `{"to":1,"prefix":"app/"}`)), owner},
+		"no reader": {as(appToken, jsonPut("/v1/kv/pay/app/db/url", "2")), "managed by a ConfigSet,"},
+		"above":     {as(adminToken, jsonPut("/v1/kv/pay/app/name", "2")), ""},
+		"beside":    {as(adminToken, jsonPut("/v1/kv/pay/app/db2/url", "2")), ""},
+		"no change": {as(adminToken, post("/v1/txn", `{"namespace":"pay","then":[{"op":"get","key":"app/db/url"}]}`)), ""},
+		"the owner": {as(operatorToken, jsonPut("/v1/kv/pay/app/db/url", "2", "Conclave-Assert: configsets:pay/db")), ""},
 	} {
 		a := newOperatorAPI(t, access.Enforced)
 		a.grant("", access.Write)

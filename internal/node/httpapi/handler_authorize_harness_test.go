@@ -61,11 +61,17 @@ func appMay(key string, rights ...access.Right) []access.Rule {
 // protect sets the store's document: a mode, appToken for an hour, and its permissions everywhere.
 func (a *api) protect(mode access.Mode, rights ...access.Right) {
 	if a.store.Current().Settings.FeatureLevel < 3 {
-		if _, err := a.store.PutSettings(a.t.Context(), config.PutSettings{Settings: config.Settings{FeatureLevel: 3}}); err != nil {
+		if _, err := a.store.PutSettings(a.t.Context(),
+			config.PutSettings{Settings: config.Settings{FeatureLevel: 3}}); err != nil {
 			a.t.Fatal(err)
 		}
 	}
-	token := access.Token{Name: "app", SHA256: access.HashToken(appToken), Issued: time.Now(), Expires: time.Now().Add(time.Hour)}
+	token := access.Token{
+		Name:    "app",
+		SHA256:  access.HashToken(appToken),
+		Issued:  time.Now(),
+		Expires: time.Now().Add(time.Hour),
+	}
 	a.setAccess("", access.Document{Mode: mode, Rules: appMay("", rights...), Tokens: []access.Token{token}})
 }
 
@@ -117,7 +123,9 @@ func (l accessLoss) apply(a *api) {
 
 // as replaces a request's token. The empty one removes it.
 func as(token string, q request) request {
-	q.header = slices.DeleteFunc(slices.Clone(q.header), func(line string) bool { return strings.HasPrefix(line, "Authorization:") })
+	q.header = slices.DeleteFunc(slices.Clone(q.header), func(line string) bool {
+		return strings.HasPrefix(line, "Authorization:")
+	})
 	if token != "" {
 		q.header = append(q.header, "Authorization: Bearer "+token)
 	}
@@ -138,7 +146,9 @@ func routeOf(q request) httpapi.Route {
 	path, _, _ := strings.Cut(q.target, "?")
 	pattern, _ := httpapi.PathOf(path)
 	rows := httpapi.Routes()
-	return rows[slices.IndexFunc(rows, func(row httpapi.Route) bool { return row.Path == pattern && slices.Contains(row.Methods, q.method) })]
+	return rows[slices.IndexFunc(rows, func(row httpapi.Route) bool {
+		return row.Path == pattern && slices.Contains(row.Methods, q.method)
+	})]
 }
 
 func (r reply) wantText(t testing.TB, parts ...string) {

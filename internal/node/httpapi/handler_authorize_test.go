@@ -28,7 +28,8 @@ func specifiedRights(method, path string) []access.Right {
 		return []access.Right{access.Right(resource)}
 	case (resource == "schemas" && method != "GET" && method != "HEAD") || resource == "rollback":
 		return []access.Right{access.Right(resource), access.Read}
-	case resource == "txn" || resource == "check" || resource == "revert" || resource == "rollouts" || method == "PATCH" || ((resource == "releases" || resource == "channels") && (method == "PUT" || method == "DELETE")):
+	case resource == "txn" || resource == "check" || resource == "revert" || resource == "rollouts" || method == "PATCH" ||
+		((resource == "releases" || resource == "channels") && (method == "PUT" || method == "DELETE")):
 		return []access.Right{access.Write, access.Read}
 	case method == "PUT" || method == "DELETE":
 		return []access.Right{access.Write}
@@ -156,7 +157,8 @@ func TestOpenAndReportServeAnyCredentials(t *testing.T) {
 		for mode, mark := range map[access.Mode]string{access.Open: "", access.Report: "would-refuse"} {
 			for _, token := range []string{"", "wrong", access.TokenPrefix + "unknown", identitytest.New(t).Token(account)} {
 				got := newPopulatedAPI(t, mode).do(as(token, q))
-				if slices.Contains(rights, access.Access) || (token != "" && (q.target == "/v1/whoami" || q.target == "/v1/can-i")) {
+				if slices.Contains(rights, access.Access) ||
+					(token != "" && (q.target == "/v1/whoami" || q.target == "/v1/can-i")) {
 					got.want(t, 401, "-")
 				} else if got.wantServed(t); rights != nil {
 					got.wantHeader(t, map[string]string{"Conclave-Access": mark})
@@ -169,7 +171,9 @@ func TestOpenAndReportServeAnyCredentials(t *testing.T) {
 func TestAnEnforcedNamespaceLeavesOtherClientsAlone(t *testing.T) {
 	a := newPopulatedAPI(t, access.Open)
 	a.setAccess("shop", access.Document{Mode: access.Enforced})
-	for target, status := range map[string]int{"/v1/kv/pay/a": 200, "/v1/cluster": 200, "/v1/kv/shop/a": 401, "/v1/settings": 401} {
+	for target, status := range map[string]int{
+		"/v1/kv/pay/a": 200, "/v1/cluster": 200, "/v1/kv/shop/a": 401, "/v1/settings": 401,
+	} {
 		a.do(getOf(target)).want(t, status, "-")
 	}
 }
@@ -177,11 +181,16 @@ func TestAnEnforcedNamespaceLeavesOtherClientsAlone(t *testing.T) {
 func TestARuleCoversOnlyItsKeyOrFolder(t *testing.T) {
 	a := newEnforcedAPI(t)
 	a.setAccess("pay", access.Document{Rules: append(appMay("db/", access.Read), appMay("app", access.Read)...)})
-	for prefix, status := range map[string]int{"db/": 200, "db/u": 200, "db": 403, "db0": 403, "app": 403, "app/": 403, "": 403} {
-		for _, route := range []string{"keys/pay?", "keys/pay?search=x&", "render/pay?", "watch/pay?", "diff/pay?from=0&", "revisions/pay?"} {
+	for prefix, status := range map[string]int{
+		"db/": 200, "db/u": 200, "db": 403, "db0": 403, "app": 403, "app/": 403, "": 403,
+	} {
+		for _, route := range []string{
+			"keys/pay?", "keys/pay?search=x&", "render/pay?", "watch/pay?", "diff/pay?from=0&", "revisions/pay?",
+		} {
 			a.app(request{method: "HEAD", target: "/v1/" + route + "prefix=" + prefix}).want(t, status, "-")
 		}
-		a.app(jsonPost("/v1/batch", `{"items":[{"namespace":"pay","key":"app"},{"namespace":"pay","prefix":"`+prefix+`"}]}`)).want(t, status, "-")
+		a.app(jsonPost("/v1/batch", `{"items":[{"namespace":"pay","key":"app"},{"namespace":"pay","prefix":"`+prefix+`"}]}`)).
+			want(t, status, "-")
 	}
 	a.app(getOf("/v1/usage/pay")).want(t, 403, "-")
 	a.app(getOf("/v1/keys/pay")).wantText(t, `it has read on \"db/\", \"app\"`)
@@ -192,11 +201,13 @@ func TestAuthorizedPathIsServedPath(t *testing.T) {
 	a.put("db/url", "1")
 	a.grant("db/", access.Read)
 	for path, status := range map[string]int{
-		"db%2Furl": 200, "db/../a": 400, "db/%2E%2E/a": 400, "db/%252E%252E/a": 404, "a/": 400, "a;db/url": 403, "DB/url": 403,
+		"db%2Furl": 200, "db/../a": 400, "db/%2E%2E/a": 400, "db/%252E%252E/a": 404,
+		"a/": 400, "a;db/url": 403, "DB/url": 403,
 	} {
 		a.app(getOf("/v1/kv/pay/"+path)).want(t, status, "-")
 	}
-	a.do(getOf("/v1/kv/pay/a", "User-Agent: conclave-node", "X-Forwarded-For: 127.0.0.1", "Conclave-Author: admin")).want(t, 401, "-")
+	a.do(getOf("/v1/kv/pay/a", "User-Agent: conclave-node", "X-Forwarded-For: 127.0.0.1", "Conclave-Author: admin")).
+		want(t, 401, "-")
 }
 
 func TestTxnNeedsPermissionsForBothBranches(t *testing.T) {
@@ -210,7 +221,8 @@ func TestTxnNeedsPermissionsForBothBranches(t *testing.T) {
 		a.app(jsonPost("/v1/txn", put+","+rest+"}")).wantText(t, "lacks "+lack)
 	}
 	a.app(jsonPost("/v1/txn", put+"}")).want(t, 200,
-		fmt.Sprintf(`{"succeeded":true,"revision":%[1]d,"results":[{"op":"put","key":"a","revision":%[1]d}]}`, a.store.Revision()))
+		fmt.Sprintf(`{"succeeded":true,"revision":%[1]d,"results":[{"op":"put","key":"a","revision":%[1]d}]}`,
+			a.store.Revision()))
 }
 
 func TestAWriterWithoutReadLearnsNoStoredData(t *testing.T) {
@@ -221,8 +233,10 @@ func TestAWriterWithoutReadLearnsNoStoredData(t *testing.T) {
 	a.do(jsonPut("/v1/schemas/pay/", `{"required":["hidden"]}`)).want(t, 201, "")
 	stored := regexp.MustCompile(`hidden|currentETag|revision 3`)
 	for status, requests := range map[int][]request{
-		403: {patchOf(`{"hidden":null}`, "If-Match: *"), jsonPost("/v1/rollback/pay?dry-run=1", `{"to":0}`), jsonPost("/v1/rollback/pay", `{"from":2,"to":2}`)},
-		412: {deleteOf("/v1/kv/pay/a", `If-Match: "1"`), jsonPut("/v1/kv/pay/a", "1", "If-None-Match: *"), jsonPut("/v1/kv/pay/a?dry-run=1", "1", `If-Match: W/"1"`)},
+		403: {patchOf(`{"hidden":null}`, "If-Match: *"), jsonPost("/v1/rollback/pay?dry-run=1", `{"to":0}`),
+			jsonPost("/v1/rollback/pay", `{"from":2,"to":2}`)},
+		412: {deleteOf("/v1/kv/pay/a", `If-Match: "1"`), jsonPut("/v1/kv/pay/a", "1", "If-None-Match: *"),
+			jsonPut("/v1/kv/pay/a?dry-run=1", "1", `If-Match: W/"1"`)},
 		422: {
 			jsonPut("/v1/kv/pay/a", "{}"), jsonPut("/v1/kv/pay/a?dry-run=1", "{}"), jsonPost("/v1/rollback/pay", `{"to":1}`),
 			jsonPost("/v1/txn", `{"namespace":"pay","then":[{"op":"put","key":"a","type":"application/json","text":"{}"}]}`),
@@ -248,7 +262,8 @@ func TestTheDecisionComesBeforeEveryCache(t *testing.T) {
 	if got := a.do(as(adminToken, keyed)); got.status == 201 {
 		t.Error("another caller got the stored result of the idempotency key")
 	}
-	cached := []request{keyed, getOf("/v1/render/pay"), getOf("/v1/render/pay", "If-None-Match: *"), getOf("/v1/kv/pay/a", `If-None-Match: "1"`),
+	cached := []request{keyed, getOf("/v1/render/pay"), getOf("/v1/render/pay", "If-None-Match: *"),
+		getOf("/v1/kv/pay/a", `If-None-Match: "1"`),
 		getOf("/v1/kv/pay/a?revision=1", `If-Match: "1"`)}
 	for _, q := range cached {
 		a.app(q).wantServed(t)
@@ -264,7 +279,9 @@ func TestInvalidCredentialsAre401WithTheirCause(t *testing.T) {
 		a := newEnforcedAPI(t)
 		q := getOf("/v1/kv/pay/a")
 		a.do(q).wantHeader(t, map[string]string{"WWW-Authenticate": `Bearer realm="conclave"`})
-		a.setAccess("pay", access.Document{Rules: []access.Rule{{Who: []string{"anonymous"}, May: []access.Right{access.Read}, Keys: []string{""}}}})
+		a.setAccess("pay", access.Document{
+			Rules: []access.Rule{{Who: []string{"anonymous"}, May: []access.Right{access.Read}, Keys: []string{""}}},
+		})
 		a.do(q).want(t, 200, "-")
 		time.Sleep(2 * time.Hour)
 		for cause, token := range map[string]string{

@@ -69,7 +69,8 @@ func TestIdleWatchesAndWaitsEndWithTheirToken(t *testing.T) {
 			wantEnded(t, waits, 401)
 		}
 		revision := a.put("a", "2")
-		a.watch(t, as(a.issuer.Token(account), getOf("/v1/watch/pay", "Last-Event-ID: 1"))).want(fmt.Sprintf("change %d: a=2", revision))
+		a.watch(t, as(a.issuer.Token(account), getOf("/v1/watch/pay", "Last-Event-ID: 1"))).
+			want(fmt.Sprintf("change %d: a=2", revision))
 	})
 }
 

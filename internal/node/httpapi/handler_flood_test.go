@@ -29,9 +29,10 @@ var slowRequests = map[string]string{
 	"watch":    "GET /v1/watch/pay?initial=1 HTTP/1.1\r\nHost: localhost\r\n\r\n",
 	"batch":    "POST /v1/batch HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\nContent-Length: 44\r\n\r\n" + `{"items":[{"namespace":"pay","key":"k1"}  ]}`,
 	"txn":      "POST /v1/txn HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\nContent-Length: 52\r\n\r\n" + `{"namespace":"pay","then":[{"op":"get","key":"k1"}]}`,
-	"body":     "PUT /v1/kv/pay/new HTTP/1.1\r\nHost: localhost\r\nContent-Length: 2097152\r\n\r\n" + strings.Repeat("v", 1<<20),
-	"head":     "PUT /v1/kv/pay/new HTTP/1.1\r\nHost: localhost\r\nX: ",
-	"nothing":  "",
+	"body": "PUT /v1/kv/pay/new HTTP/1.1\r\nHost: localhost\r\nContent-Length: 2097152\r\n\r\n" +
+		strings.Repeat("v", 1<<20),
+	"head":    "PUT /v1/kv/pay/new HTTP/1.1\r\nHost: localhost\r\nX: ",
+	"nothing": "",
 }
 
 // floodClients is the number of slow clients of each of 13 kinds. Under the race detector, thirty take so long

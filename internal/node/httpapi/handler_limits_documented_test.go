@@ -84,8 +84,12 @@ func probes() (list []probe) {
 			case "prefix":
 				add("key or prefix", 400, "invalid_prefix", "", func(i int) request { return asking("prefix=" + n(i)) }, 512)
 			case "limit":
-				add("maximum page size", 400, "invalid_limit", "", func(i int) request { return asking(fmt.Sprint("limit=", i)) }, 1000)
-				add("query", 400, "malformed", "8192", func(i int) request { return asking("limit=" + strings.Repeat("0", i-7) + "1") }, 8192)
+				add("maximum page size", 400, "invalid_limit", "", func(i int) request {
+					return asking(fmt.Sprint("limit=", i))
+				}, 1000)
+				add("query", 400, "malformed", "8192", func(i int) request {
+					return asking("limit=" + strings.Repeat("0", i-7) + "1")
+				}, 8192)
 			case "wait":
 				add("wait for a change", 400, "unsupported", "", func(i int) request {
 					q := asking(fmt.Sprintf("wait=%dms", i))
@@ -100,7 +104,9 @@ func probes() (list []probe) {
 		for _, name := range o.Headers {
 			switch {
 			case name == "Idempotency-Key":
-				add("idempotency key", 400, "invalid_idempotency_key", "", func(i int) request { return with("Idempotency-Key: " + n(i)) }, 255)
+				add("idempotency key", 400, "invalid_idempotency_key", "", func(i int) request {
+					return with("Idempotency-Key: " + n(i))
+				}, 255)
 			case name == "If-None-Match" && o.method == "GET":
 				add("entity tags in one header", 400, "malformed", "entity tags", func(i int) request {
 					return with("If-None-Match: " + strings.TrimSuffix(strings.Repeat(`"x",`, i), ","))
@@ -127,7 +133,10 @@ func jsonProbes(o operation, q request) []probe {
 	limit, most := "settings body", 4<<10
 	switch o.Path {
 	case "/v1/access", "/v1/access/{namespace}":
-		return []probe{{"access document", bodied(strings.Repeat(" ", 256<<10)), bodied(strings.Repeat(" ", 256<<10+1)), 413, "too_large", ""}}
+		return []probe{
+			{"access document", bodied(strings.Repeat(" ", 256<<10)),
+				bodied(strings.Repeat(" ", 256<<10+1)), 413, "too_large", ""},
+		}
 	case "/v1/releases/{namespace}/{name}":
 		limit = "release body"
 	case "/v1/channels/{namespace}/{channel}", "/v1/rollouts/{namespace}/{channel}":
@@ -153,20 +162,28 @@ func bodyProbes() (list []probe) {
 	add := func(limit string, status int, code string, make func(n int) request, most int) {
 		list = append(list, probe{limit, make(most), make(most + 1), status, code, ""})
 	}
-	add("value", 413, "too_large", func(i int) request { return request{method: "PUT", target: "/v1/kv/pay/v", body: n(i)} }, config.MaxValueBytes)
-	add("value", 413, "too_large", func(i int) request { return txnPost(`"then":[{"op":"put","key":"v","text":"` + n(i) + `"}]`) }, config.MaxValueBytes)
+	add("value", 413, "too_large",
+		func(i int) request { return request{method: "PUT", target: "/v1/kv/pay/v", body: n(i)} }, config.MaxValueBytes)
+	add("value", 413, "too_large",
+		func(i int) request { return txnPost(`"then":[{"op":"put","key":"v","text":"` + n(i) + `"}]`) }, config.MaxValueBytes)
 	add("media type", 400, "invalid_media_type", func(i int) request {
 		return request{method: "PUT", target: "/v1/kv/pay/v", header: []string{"Content-Type: a/" + n(i-2)}}
 	}, 255)
-	add("schema", 413, "too_large", func(i int) request { return jsonPut("/v1/schemas/pay/s/", "{}"+strings.Repeat(" ", i-2)) }, 256<<10)
+	add("schema", 413, "too_large", func(i int) request {
+		return jsonPut("/v1/schemas/pay/s/", "{}"+strings.Repeat(" ", i-2))
+	}, 256<<10)
 	add("key or prefix", 400, "invalid_key", func(i int) request {
 		return jsonPost("/v1/batch", `{"items":[{"namespace":"pay","key":"`+n(i)+`"}]}`)
 	}, 512)
-	add("key or prefix", 400, "invalid_prefix", func(i int) request { return jsonPost("/v1/rollback/pay", `{"to":0,"prefix":"`+n(i)+`"}`) }, 512)
+	add("key or prefix", 400, "invalid_prefix", func(i int) request {
+		return jsonPost("/v1/rollback/pay", `{"to":0,"prefix":"`+n(i)+`"}`)
+	}, 512)
 	add("namespace name", 400, "invalid_namespace", func(i int) request {
 		return jsonPost("/v1/txn", `{"namespace":"`+n(i)+`","then":[{"op":"get","key":"a"}]}`)
 	}, 63)
-	add("rollback reason", 400, "invalid_reason", func(i int) request { return jsonPost("/v1/rollback/pay", `{"to":0,"reason":"`+n(i)+`"}`) }, 1024)
+	add("rollback reason", 400, "invalid_reason", func(i int) request {
+		return jsonPost("/v1/rollback/pay", `{"to":0,"reason":"`+n(i)+`"}`)
+	}, 1024)
 	each := func(i int, one func(int) string) string {
 		var all []string
 		for k := range i {
@@ -181,7 +198,8 @@ func bodyProbes() (list []probe) {
 		return txnPost(`"then":[` + each(i, func(k int) string { return fmt.Sprintf(`{"op":"get","key":"k%d"}`, k) }) + `]`)
 	}, 128)
 	add("the same below feature level 4", 400, "invalid_transaction", func(i int) request {
-		return txnPost(`"if":[` + each(i, func(k int) string { return fmt.Sprintf(`{"key":"k%d","exists":false}`, k) }) + `],"then":[{"op":"get","key":"a"}]`)
+		return txnPost(`"if":[` + each(i,
+			func(k int) string { return fmt.Sprintf(`{"key":"k%d","exists":false}`, k) }) + `],"then":[{"op":"get","key":"a"}]`)
 	}, 128)
 	return list
 }
@@ -278,7 +296,8 @@ func TestEveryDocumentedLimitHasTest(t *testing.T) {
 
 func TestEveryLimitOfARequestIsMetExactly(t *testing.T) {
 	a := newAPI(t, nil)
-	if _, err := a.store.Put(t.Context(), config.Put{Namespace: "pay", Key: "a", Value: []byte(`{}`), MediaType: "application/json"}); err != nil {
+	if _, err := a.store.Put(t.Context(),
+		config.Put{Namespace: "pay", Key: "a", Value: []byte(`{}`), MediaType: "application/json"}); err != nil {
 		t.Fatal(err)
 	}
 	base := a.serve()
@@ -324,7 +343,8 @@ func TestStoredDataLimitsAreExact(t *testing.T) {
 	last := a.put("many/one-more", "")
 	send(t, base, back("many/", before)).wantProblem(t, 413, "too_large")
 	a.remove("many/one-more")
-	send(t, base, back("many/", before)).want(t, 200, fmt.Sprintf(`{"to":%d,"revision":%d,"changed":%d}`, before, last+2, config.MaxRevisionChanges))
+	send(t, base, back("many/", before)).want(t, 200,
+		fmt.Sprintf(`{"to":%d,"revision":%d,"changed":%d}`, before, last+2, config.MaxRevisionChanges))
 
 	var full uint64
 	for i := range 5 {
@@ -364,7 +384,8 @@ func TestHostileDocumentsAreRefused(t *testing.T) {
 	}
 	send(t, base, jsonPut("/v1/schemas/pay/", deep[450_000:550_000])).wantProblem(t, 400, "invalid_schema")
 	for _, schema := range []string{
-		`{"pattern":"(a{1,1000}){1,1000}"}`, `{"pattern":"(?=a)"}`, `{"pattern":"((("}`, `{"$ref":"file:///etc/passwd"}`, `{"$dynamicRef":"http://evil.example/"}`,
+		`{"pattern":"(a{1,1000}){1,1000}"}`, `{"pattern":"(?=a)"}`, `{"pattern":"((("}`,
+		`{"$ref":"file:///etc/passwd"}`, `{"$dynamicRef":"http://evil.example/"}`,
 	} {
 		send(t, base, jsonPut("/v1/schemas/pay/", schema)).wantProblem(t, 400, "invalid_schema")
 	}
@@ -375,12 +396,15 @@ func TestHostileDocumentsAreRefused(t *testing.T) {
 		q := request{method: "PUT", target: "/v1/kv/pay/hostile", header: []string{"Content-Type: " + mediaType}, body: body}
 		send(t, base, q).wantProblem(t, 422, "schema_violation")
 	}
-	send(t, base, patchOf(strings.Repeat(`{"a":`, 200_000)+"1"+strings.Repeat("}", 200_000), "If-Match: *")).wantProblem(t, 400, "invalid_merge_patch")
+	send(t, base, patchOf(strings.Repeat(`{"a":`, 200_000)+"1"+strings.Repeat("}", 200_000), "If-Match: *")).wantProblem(t,
+		400, "invalid_merge_patch")
 	send(t, base, request{method: "DELETE", target: "/v1/schemas/pay/"}).want(t, 204, "")
-	if _, err := a.store.Put(t.Context(), config.Put{Namespace: "pay", Key: "hostile", Value: []byte(bomb), MediaType: "application/yaml"}); err != nil {
+	if _, err := a.store.Put(t.Context(),
+		config.Put{Namespace: "pay", Key: "hostile", Value: []byte(bomb), MediaType: "application/yaml"}); err != nil {
 		t.Fatal(err)
 	}
-	send(t, base, request{method: "GET", target: "/v1/render/pay?prefix=" + url.QueryEscape("host")}).wantProblem(t, 409, "render_conflict")
+	send(t, base, request{method: "GET", target: "/v1/render/pay?prefix=" + url.QueryEscape("host")}).wantProblem(t,
+		409, "render_conflict")
 	for _, cursor := range []string{"x", "AAAA", strings.Repeat("A", 4000), "gqFh", "!!!!", url.QueryEscape("\x00\xff")} {
 		for _, target := range []string{"/v1/keys/pay?cursor=", "/v1/history/pay/a?cursor=", "/v1/diff/pay?from=0&cursor="} {
 			send(t, base, request{method: "GET", target: target + cursor}).wantProblem(t, 400, "invalid_cursor")

@@ -45,12 +45,13 @@ func TestBodiesAreLimitedInSizeAndTime(t *testing.T) {
 		late bool
 	}{
 		"announced too long": {head + fmt.Sprintf("Content-Length: %d\r\n\r\n", config.MaxValueBytes+1), 413, true},
-		"chunked too long":   {head + "Transfer-Encoding: chunked\r\n\r\n" + fmt.Sprintf("%x\r\n%s\r\n0\r\n\r\n", config.MaxValueBytes+1, strings.Repeat("v", config.MaxValueBytes+1)), 413, false},
-		"chunked":            {head + "Transfer-Encoding: chunked\r\n\r\n1\r\nv\r\n0\r\n\r\n", 201, false},
-		"never sent":         {head + "Content-Length: 5\r\n\r\nv", 400, true},
-		"never ended":        {head + "Transfer-Encoding: chunked\r\n\r\n1\r\nv\r\n", 400, true},
-		"refused unread":     {strings.Replace(head, "/a ", "/ ", 1) + "Content-Length: 5\r\n\r\nv", 400, true},
-		"header too long":    {head + "X-Long: " + strings.Repeat("x", 64<<10) + "\r\n\r\n", 431, false},
+		"chunked too long": {head + "Transfer-Encoding: chunked\r\n\r\n" + fmt.Sprintf("%x\r\n%s\r\n0\r\n\r\n",
+			config.MaxValueBytes+1, strings.Repeat("v", config.MaxValueBytes+1)), 413, false},
+		"chunked":         {head + "Transfer-Encoding: chunked\r\n\r\n1\r\nv\r\n0\r\n\r\n", 201, false},
+		"never sent":      {head + "Content-Length: 5\r\n\r\nv", 400, true},
+		"never ended":     {head + "Transfer-Encoding: chunked\r\n\r\n1\r\nv\r\n", 400, true},
+		"refused unread":  {strings.Replace(head, "/a ", "/ ", 1) + "Content-Length: 5\r\n\r\nv", 400, true},
+		"header too long": {head + "X-Long: " + strings.Repeat("x", 64<<10) + "\r\n\r\n", 431, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			base := patient
@@ -139,9 +140,12 @@ func TestHostNamesAreMatchedWithoutCasePortOrFinalDot(t *testing.T) {
 	})
 	a.put("a", "1")
 	for host, allowed := range map[string]bool{
-		"localhost": true, "localhost:8400": true, "LOCALHOST": true, "127.0.0.1:8400": true, "[::1]:8400": true, "::1": true, "10.1.2.3": true,
-		"cfg": true, "CFG:8400": true, "cfg.": true, "cfg.prod.svc.cluster.local": true, "cfg.prod.svc.cluster.local.:8400": true, "api.example.com": true,
-		"": false, "cfg.prod.svc": false, "cfg.prod.svc.": false, "cfg.prod.svc..": false, "cfgx": false, "x.cfg": false, "evil.example": false,
+		"localhost": true, "localhost:8400": true, "LOCALHOST": true, "127.0.0.1:8400": true,
+		"[::1]:8400": true, "::1": true, "10.1.2.3": true,
+		"cfg": true, "CFG:8400": true, "cfg.": true, "cfg.prod.svc.cluster.local": true,
+		"cfg.prod.svc.cluster.local.:8400": true, "api.example.com": true,
+		"": false, "cfg.prod.svc": false, "cfg.prod.svc.": false, "cfg.prod.svc..": false,
+		"cfgx": false, "x.cfg": false, "evil.example": false,
 		"localhost.evil.example": false, "127.0.0.1.evil.example": false, "cfg.prod.svcevil.example": false, "a:b:c": false,
 	} {
 		status := 421

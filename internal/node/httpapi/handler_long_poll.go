@@ -117,7 +117,9 @@ type longPoll struct {
 
 // readOnce reads from the store, and reports whether the poll should respond now.
 func (p *longPoll) readOnce(ctx context.Context) (done bool, err error) {
-	done, err = p.wait.Poll(func(readOpts config.ReadOptions) (bool, error) { return p.read.readOnce(ctx, p.call, readOpts) })
+	done, err = p.wait.Poll(func(readOpts config.ReadOptions) (bool, error) {
+		return p.read.readOnce(ctx, p.call, readOpts)
+	})
 	if p.hedge != nil {
 		p.hedge.reported = true
 	}

@@ -15,7 +15,8 @@ import (
 )
 
 func aPoll(method, version string, revision uint64, more string) string {
-	return fmt.Sprintf("%s /v1/kv/pay/a?wait=10m %s\r\nHost: localhost\r\nIf-None-Match: \"%d\"\r\n%s\r\n", method, version, revision, more)
+	return fmt.Sprintf("%s /v1/kv/pay/a?wait=10m %s\r\nHost: localhost\r\nIf-None-Match: \"%d\"\r\n%s\r\n",
+		method, version, revision, more)
 }
 
 // overBoth runs a test over plain TCP and over TLS. Each request must show the handler which one it uses.
@@ -41,7 +42,10 @@ func overBoth(t *testing.T, test func(t *testing.T, a *api, bounds *httpserver.C
 			test(t, a, bounds, func() client {
 				c := dial(t, server.Listener.Addr().String())
 				if secure {
-					c.Conn = tls.Client(c.Conn, &tls.Config{RootCAs: server.Client().Transport.(*http.Transport).TLSClientConfig.RootCAs, ServerName: "example.com"})
+					c.Conn = tls.Client(c.Conn, &tls.Config{
+						RootCAs:    server.Client().Transport.(*http.Transport).TLSClientConfig.RootCAs,
+						ServerName: "example.com",
+					})
 					c.Reader = bufio.NewReader(c.Conn)
 				}
 				return c
@@ -52,7 +56,10 @@ func overBoth(t *testing.T, test func(t *testing.T, a *api, bounds *httpserver.C
 
 func (a *api) awaitWaiting(t *testing.T, n int) {
 	t.Helper()
-	waitFor(t, fmt.Sprint(n, " waiting readers"), func() bool { l := a.handler.Load(); return l.Waiting == int64(n) && l.Requests == 0 })
+	waitFor(t, fmt.Sprint(n, " waiting readers"), func() bool {
+		l := a.handler.Load()
+		return l.Waiting == int64(n) && l.Requests == 0
+	})
 }
 
 func TestConnectionServesFurtherRequestsAfterAPoll(t *testing.T) {
@@ -90,7 +97,8 @@ func TestRequestsPipelinedBehindAPollAreServedInOrder(t *testing.T) {
 		const gets = 150 // They exceed net/http's read buffer.
 		for _, together := range []bool{true, false} {
 			c, revision := connect(), a.put("a", "0")
-			first, rest := aPoll("GET", "HTTP/1.1", revision, ""), aPoll("GET", "HTTP/1.1", revision+1, "")+strings.Repeat(aGet, gets)
+			first, rest := aPoll("GET", "HTTP/1.1", revision, ""),
+				aPoll("GET", "HTTP/1.1", revision+1, "")+strings.Repeat(aGet, gets)
 			if together {
 				first, rest = first+rest, ""
 			}

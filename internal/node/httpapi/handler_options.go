@@ -191,7 +191,8 @@ func (o Options) withDefaults() Options {
 
 func (o *Options) forGate() gate.Options {
 	g := gate.Options{
-		Store: o.Store, Identity: o.Identity, Audit: o.Audit, InitialAccessMode: o.InitialAccessMode, Hold: o.Hold, Readers: o.Readers,
+		Store: o.Store, Identity: o.Identity, Audit: o.Audit, InitialAccessMode: o.InitialAccessMode,
+		Hold: o.Hold, Readers: o.Readers,
 		Rollouts: o.Rollouts, Staleness: o.Staleness,
 		ReadTimeout: o.ReadTimeout, WriteTimeout: o.WriteTimeout,
 		MaxRequests: o.MaxRequests, MaxStreams: o.MaxStreams, MaxDocuments: o.MaxDocuments,

@@ -9,11 +9,13 @@ import (
 
 func TestSheddingClosesSlowReadersBeforeOthers(t *testing.T) {
 	large := make([]byte, 64<<20)
-	address, bounds := boundedServer(t, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.Write(large) }), 12)
+	address, bounds := boundedServer(t,
+		http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.Write(large) }), 12)
 	idle := []client{dial(t, address), dial(t, address), dial(t, address), dial(t, address)}
 	slow := dial(t, address)
 	slow.sendText(t, aGet)
-	for deadline := time.Now().Add(time.Minute); bounds.KernelBytes() == 0 || bounds.ShedSlow() == 0; time.Sleep(time.Millisecond) {
+	for deadline := time.Now().Add(time.Minute); bounds.KernelBytes() == 0 ||
+		bounds.ShedSlow() == 0; time.Sleep(time.Millisecond) {
 		if time.Now().After(deadline) {
 			t.Fatal("the slow reader was not found")
 		}

@@ -92,7 +92,9 @@ func TestLostQuorumKeepsWatchesOpen(t *testing.T) {
 }
 
 func TestStartingMemberKeepsEventSourceAlive(t *testing.T) {
-	a := newAPI(t, func(o *config.StoreOptions, _ *httpapi.Options) { o.Ready = func() error { return config.ErrNotReady } })
+	a := newAPI(t, func(o *config.StoreOptions, _ *httpapi.Options) {
+		o.Ready = func() error { return config.ErrNotReady }
+	})
 	base := a.serve()
 	got := send(t, base, getOf("/v1/watch/pay", "Last-Event-ID: 0"))
 	if got.status != 200 || !strings.Contains(got.body, "event: bye\ndata: {\"reason\":\"not_ready\"") {

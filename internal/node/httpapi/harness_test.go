@@ -217,7 +217,9 @@ func closeAtEnd(t testing.TB, server *httptest.Server) {
 // put writes a key directly to the store, and returns its revision.
 func (a *api) put(key, value string) uint64 {
 	a.t.Helper()
-	result, err := a.store.Put(context.Background(), config.Put{Namespace: "pay", Key: key, Value: []byte(value), MediaType: "text/plain"})
+	result, err := a.store.Put(context.Background(), config.Put{
+		Namespace: "pay", Key: key, Value: []byte(value), MediaType: "text/plain",
+	})
 	if err != nil {
 		a.t.Fatal(err)
 	}

@@ -10,7 +10,8 @@ import (
 
 // taggedTargets are the resources that have ETags.
 var taggedTargets = []string{
-	"/v1/kv/pay/a", "/v1/kv/pay/a?meta=1", "/v1/render/pay", "/v1/schemas/pay/db/", "/v1/settings", "/v1/settings/pay", "/openapi.json",
+	"/v1/kv/pay/a", "/v1/kv/pay/a?meta=1", "/v1/render/pay", "/v1/schemas/pay/db/",
+	"/v1/settings", "/v1/settings/pay", "/openapi.json",
 }
 
 // createTagged creates the schema and the settings among taggedTargets.
@@ -22,7 +23,8 @@ func createTagged(a *api) {
 func readMismatches() (list []statusCase) {
 	for _, target := range taggedTargets {
 		list = append(list, statusCase{
-			name: "read of another tag at " + target, request: request{method: "GET", target: target, header: []string{`If-Match: "77"`}},
+			name:    "read of another tag at " + target,
+			request: request{method: "GET", target: target, header: []string{`If-Match: "77"`}},
 			prepare: createTagged, status: 412, code: "revision_mismatch", outcome: "rejected",
 		})
 	}
@@ -52,14 +54,16 @@ func TestIfMatchOnARead(t *testing.T) {
 			}
 		}
 	}
-	send(t, base, request{method: "GET", target: "/v1/kv/pay/none", header: []string{"If-Match: *"}}).wantProblem(t, 404, "key_not_found")
+	send(t, base, request{method: "GET", target: "/v1/kv/pay/none", header: []string{"If-Match: *"}}).wantProblem(t,
+		404, "key_not_found")
 }
 
 func TestEmptyElementsOfATagListAreIgnored(t *testing.T) {
 	a := newAPI(t, nil)
 	for _, list := range []string{`%s,`, `,%s`, ` , ,%s , ,`} {
 		tags := fmt.Sprintf(list, quoted(a.put("a", "1")))
-		a.do(request{method: "GET", target: "/v1/kv/pay/a", header: []string{`If-None-Match: "77",,` + tags}}).want(t, 304, "")
+		a.do(request{method: "GET", target: "/v1/kv/pay/a", header: []string{`If-None-Match: "77",,` + tags}}).want(t,
+			304, "")
 		a.do(request{method: "PUT", target: "/v1/kv/pay/a", header: []string{"If-Match: " + tags}}).want(t, 200, "")
 	}
 	// A list without a tag must not make the write unconditional.
@@ -71,8 +75,11 @@ func TestAWeakTagIsNamedAsTheCauseOfA412(t *testing.T) {
 	a.put("a", "{}")
 	const weak = `If-Match: W/"1"`
 	for _, q := range []request{
-		jsonPut("/v1/kv/pay/a", "{}", weak), patchOf("{}", weak), jsonPut("/v1/schemas/pay/db/", "{}", weak), jsonPut("/v1/settings", "{}", weak),
-		{method: "DELETE", target: "/v1/kv/pay/a", header: []string{weak}}, {method: "GET", target: "/v1/kv/pay/a", header: []string{weak}},
+		jsonPut("/v1/kv/pay/a", "{}", weak), patchOf("{}", weak), jsonPut("/v1/schemas/pay/db/", "{}", weak),
+		jsonPut("/v1/settings", "{}", weak),
+		{method: "DELETE", target: "/v1/kv/pay/a", header: []string{weak}}, {
+			method: "GET", target: "/v1/kv/pay/a", header: []string{weak},
+		},
 	} {
 		got := a.do(q)
 		got.wantProblem(t, 412, "revision_mismatch")
@@ -99,7 +106,8 @@ func TestAcceptIsRankedByWeight(t *testing.T) {
 			c.other + ";q=0.1, image/png":                     c.other,
 			c.standard + ", " + strings.ToUpper(c.other):      c.other,
 		} {
-			got := a.do(request{method: "HEAD", target: c.target, header: []string{"Accept: " + accept}}).header.Get("Content-Type")
+			got := a.do(request{method: "HEAD", target: c.target, header: []string{"Accept: " + accept}}).
+				header.Get("Content-Type")
 			if !strings.HasPrefix(got, want) {
 				t.Errorf("%s with Accept %q is %s, want %s", c.target, accept, got, want)
 			}
@@ -115,7 +123,10 @@ func TestAnEventSourceWithAPrunedFromRecovers(t *testing.T) {
 		// An EventSource reconnects to the same URL with the last ID that it saw.
 		lastID := ""
 		connect := func() (kinds string) {
-			q := request{target: "/v1/watch/pay?from=1", header: []string{"Accept: text/event-stream", "Last-Event-ID: " + lastID}}
+			q := request{
+				target: "/v1/watch/pay?from=1",
+				header: []string{"Accept: text/event-stream", "Last-Event-ID: " + lastID},
+			}
 			for _, e := range a.watch(t, q).events() {
 				kinds += e.Event + " "
 				if e.ID != "" || e.emptyIDs {

@@ -15,14 +15,17 @@ import (
 )
 
 // documentedStatuses lists every status that the API may send for any input.
-var documentedStatuses = []int{200, 201, 204, 304, 400, 403, 404, 405, 409, 412, 413, 415, 421, 422, 428, 429, 503, 504, 507}
+var documentedStatuses = []int{
+	200, 201, 204, 304, 400, 403, 404, 405, 409, 412, 413, 415, 421, 422, 428, 429, 503, 504, 507,
+}
 
 // FuzzRequest sends arbitrary bytes as the head of a request. Whatever net/http
 // takes for a request must get a documented answer, and a key that was written
 // must be there to read under the same path.
 func FuzzRequest(f *testing.F) {
 	for _, c := range slices.Concat(successes(), clientErrorCases(), schemaCases(), settingsCases()) {
-		f.Add(c.method+" "+c.target+" HTTP/1.1\r\nHost: localhost\r\n"+strings.Join(c.header, "\r\n"), c.body[:min(len(c.body), 100)])
+		f.Add(c.method+" "+c.target+" HTTP/1.1\r\nHost: localhost\r\n"+strings.Join(c.header, "\r\n"),
+			c.body[:min(len(c.body), 100)])
 	}
 	f.Add("PUT http://localhost/v1/kv/pay/a HTTP/1.1\r\nHost: x", "v")
 	f.Add("OPTIONS * HTTP/1.1\r\nHost: localhost", "")
@@ -46,7 +49,8 @@ func FuzzRequest(f *testing.F) {
 		}
 		if r.Method == http.MethodPut && w.Code < 300 && strings.HasPrefix(r.URL.Path, "/v1/kv/") {
 			again := r.Clone(context.Background())
-			again.Method, again.URL.RawQuery, again.Header, again.Body, again.ContentLength = http.MethodGet, "", nil, http.NoBody, 0
+			again.Method, again.URL.RawQuery, again.Header, again.Body, again.ContentLength =
+				http.MethodGet, "", nil, http.NoBody, 0
 			read := httptest.NewRecorder()
 			a.handler.ServeHTTP(read, again)
 			if read.Code != 200 || read.Body.String() != body || read.Header().Get("Etag") != w.Header().Get("Etag") {
@@ -61,8 +65,10 @@ func FuzzRequest(f *testing.F) {
 func FuzzBatch(f *testing.F) {
 	c := sharedContract(f)
 	for _, seed := range []string{
-		`{"items":[{"namespace":"pay","key":"a"},{"namespace":"pay","prefix":""}]}`, `{"items":[{"namespace":"pay","key":"\ud83d\ude00"}]}`,
-		`{"items":[{"namespace":"pay","key":"a","key":"b"}]}`, `{"Items":[{"namespace":"pay","key":"\ud800"}]}`, `{"items":[{"key":1.5e9}]}`, `[[[[{}]]]]`, "",
+		`{"items":[{"namespace":"pay","key":"a"},{"namespace":"pay","prefix":""}]}`,
+		`{"items":[{"namespace":"pay","key":"\ud83d\ude00"}]}`,
+		`{"items":[{"namespace":"pay","key":"a","key":"b"}]}`, `{"Items":[{"namespace":"pay","key":"\ud800"}]}`,
+		`{"items":[{"key":1.5e9}]}`, `[[[[{}]]]]`, "",
 	} {
 		f.Add(seed)
 	}
@@ -74,7 +80,8 @@ func FuzzBatch(f *testing.F) {
 			c.check(t, q, got)
 			var asked struct{ Items []any }
 			var answered struct{ Results []any }
-			if json.Unmarshal([]byte(body), &asked) != nil || json.Unmarshal([]byte(got.body), &answered) != nil || len(asked.Items) != len(answered.Results) {
+			if json.Unmarshal([]byte(body), &asked) != nil || json.Unmarshal([]byte(got.body), &answered) != nil ||
+				len(asked.Items) != len(answered.Results) {
 				t.Errorf("%q is answered with %q", body, got.body)
 			}
 		case 400:
@@ -92,7 +99,10 @@ func FuzzBatch(f *testing.F) {
 // FuzzRead sends reads with arbitrary queries and headers. An accepted read must be valid by openapi.json.
 func FuzzRead(f *testing.F) {
 	c := sharedContract(f)
-	for _, query := range []string{"consistency=bounded&max-staleness=2s", "meta=1", "values=1&limit=3&prefix=a", "consistency=session&min-revision=1", "max-staleness=1h1.5m", "format=env&prefix=a"} {
+	for _, query := range []string{
+		"consistency=bounded&max-staleness=2s", "meta=1", "values=1&limit=3&prefix=a",
+		"consistency=session&min-revision=1", "max-staleness=1h1.5m", "format=env&prefix=a",
+	} {
 		f.Add(query, "application/x-ndjson")
 		f.Add(query, "application/vnd.conclave.entry+json;q=0.3")
 	}
@@ -118,12 +128,17 @@ func FuzzRead(f *testing.F) {
 // FuzzPatch sends arbitrary bytes as a merge patch. A patch must be idempotent, and leave valid JSON.
 func FuzzPatch(f *testing.F) {
 	c := sharedContract(f)
-	for _, seed := range []string{`{"a":null,"b":{"c":[1]}}`, `[1e400]`, `{"a":{"a":{"x":1.50}},"a":1}`, `null`, `"\ud800"`, ``, ` {} `} {
+	for _, seed := range []string{
+		`{"a":null,"b":{"c":[1]}}`, `[1e400]`, `{"a":{"a":{"x":1.50}},"a":1}`, `null`, `"\ud800"`, ``, ` {} `,
+	} {
 		f.Add(seed)
 	}
 	f.Fuzz(func(t *testing.T, patch string) {
 		a := fuzzAPI(t)
-		if _, err := a.store.Put(t.Context(), config.Put{Namespace: "pay", Key: "a", Value: []byte(`{"a":{"a":1},"b":[2]}`), MediaType: "application/json"}); err != nil {
+		if _, err := a.store.Put(t.Context(),
+			config.Put{
+				Namespace: "pay", Key: "a", Value: []byte(`{"a":{"a":1},"b":[2]}`), MediaType: "application/json",
+			}); err != nil {
 			t.Fatal(err)
 		}
 		var values []string

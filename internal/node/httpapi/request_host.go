@@ -66,5 +66,6 @@ func crossOriginError(r *http.Request, cause error) error {
 		return problem.CrossOrigin.Because("a web page of another origin sent the request: %v", cause)
 	}
 	return problem.CrossOrigin.Because("the page's origin %.100q differs from the request's host %.100q. If a proxy serves the console, "+
-		"make it pass the host on (nginx: proxy_set_header Host $http_host;) and add that name to the node's --hosts", r.Header.Get("Origin"), r.Host)
+		"make it pass the host on (nginx: proxy_set_header Host $http_host;) and add that name to the node's --hosts",
+		r.Header.Get("Origin"), r.Host)
 }

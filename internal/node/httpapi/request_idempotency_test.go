@@ -32,7 +32,12 @@ func TestIdempotentRetryGetsFirstResult(t *testing.T) {
 		if method == "PATCH" {
 			header = append(header, "Content-Type: application/merge-patch+json")
 		}
-		return request{method: method, target: "/v1/kv/pay/" + key, body: body, header: append(header, "Idempotency-Key: one")}
+		return request{
+			method: method,
+			target: "/v1/kv/pay/" + key,
+			body:   body,
+			header: append(header, "Idempotency-Key: one"),
+		}
 	}
 	for name, c := range map[string]struct {
 		request request

@@ -32,7 +32,10 @@ func (h *Handler) serveIfMatch(row *route, w http.ResponseWriter, r *http.Reques
 		return err
 	}
 	current := w.Header().Get("Etag")
-	for _, name := range []string{"Etag", "Vary", "Content-Encoding", "Conclave-Keys", "Conclave-Release", "Conclave-Channel", "Conclave-Sources", "Conclave-Warning"} {
+	for _, name := range []string{
+		"Etag", "Vary", "Content-Encoding", "Conclave-Keys", "Conclave-Release",
+		"Conclave-Channel", "Conclave-Sources", "Conclave-Warning",
+	} {
 		w.Header().Del(name)
 	}
 	return match.explainWeakTag(&mismatchError{current})

@@ -59,7 +59,8 @@ func decodeJSON(data []byte, into any) error {
 		return jsonError(data, err)
 	}
 	// Allow line breaks in base64, because the base64 command writes them.
-	return jsonError(data, json.Unmarshal(data, into, json.RejectUnknownMembers(true), legacy.ParseBytesWithLooseRFC4648(true)))
+	return jsonError(data,
+		json.Unmarshal(data, into, json.RejectUnknownMembers(true), legacy.ParseBytesWithLooseRFC4648(true)))
 }
 
 // checkShape scans a JSON value, and refuses deep nesting, long arrays, null and trailing data.
@@ -113,10 +114,13 @@ func jsonError(data []byte, err error) error {
 	if corrupt, ok := errors.AsType[base64.CorruptInputError](err); ok {
 		return fmt.Errorf("field %.200q, near byte %d: %w", jsonErr.JSONPointer, jsonErr.ByteOffset, corrupt)
 	}
-	if t := jsonErr.GoType; jsonErr.JSONKind == jsontext.KindNumber && t != nil && t.Kind() >= reflect.Int && t.Kind() <= reflect.Uint64 {
-		return fmt.Errorf("field %.200q, near byte %d: unexpected number; write a whole number in the field's range, without a point or an exponent", jsonErr.JSONPointer, jsonErr.ByteOffset)
+	if t := jsonErr.GoType; jsonErr.JSONKind == jsontext.KindNumber && t != nil &&
+		t.Kind() >= reflect.Int && t.Kind() <= reflect.Uint64 {
+		return fmt.Errorf("field %.200q, near byte %d: unexpected number; write a whole number in the field's range, without a point or an exponent",
+			jsonErr.JSONPointer, jsonErr.ByteOffset)
 	}
-	return fmt.Errorf("field %.200q, near byte %d: unexpected %s", jsonErr.JSONPointer, jsonErr.ByteOffset, jsonKinds[jsonErr.JSONKind])
+	return fmt.Errorf("field %.200q, near byte %d: unexpected %s",
+		jsonErr.JSONPointer, jsonErr.ByteOffset, jsonKinds[jsonErr.JSONKind])
 }
 
 // jsonKinds names the JSON types for error messages.

@@ -11,7 +11,8 @@ func TestANumberThatIsNotWrittenAsAWholeOneGetsARemedy(t *testing.T) {
 	for _, number := range []string{"2.0", "2e0", "-2", "99999999999999999999"} {
 		got := send(t, base, jsonPost("/v1/revert/pay", `{"revision":`+number+`}`))
 		got.wantProblem(t, 400, "malformed")
-		if detail := got.problem(t).Detail; !strings.Contains(detail, `"/revision"`) || !strings.Contains(detail, "write a whole number") {
+		if detail := got.problem(t).Detail; !strings.Contains(detail, `"/revision"`) ||
+			!strings.Contains(detail, "write a whole number") {
 			t.Errorf("%s: %s", number, detail)
 		}
 	}

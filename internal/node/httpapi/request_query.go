@@ -34,7 +34,8 @@ func readQuery(r *http.Request, allowed ...string) (url.Values, error) {
 			if len(allowed) > 0 {
 				offered = strings.Join(allowed, ", ")
 			}
-			return nil, problem.Unsupported.Because("query parameter %.80q is not supported on this %s; supported: %s", name, r.Method, offered)
+			return nil, problem.Unsupported.Because("query parameter %.80q is not supported on this %s; supported: %s",
+				name, r.Method, offered)
 		}
 		// Only a render's overlay and key may be repeated.
 		if len(values) > 1 && name != "overlay" && (name != "key" || !slices.Contains(allowed, "overlay")) {

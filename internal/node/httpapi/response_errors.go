@@ -189,7 +189,8 @@ func (p *problemBody) addRemedy(k *problem.Kind, err error) {
 		return // Each cause names its own remedy.
 	}
 	switch k {
-	case problem.Malformed, problem.Unsupported, problem.Invalid, problem.UnsupportedMediaType, problem.FeatureLevel, problem.DiskFull, problem.MemoryFull:
+	case problem.Malformed, problem.Unsupported, problem.Invalid, problem.UnsupportedMediaType,
+		problem.FeatureLevel, problem.DiskFull, problem.MemoryFull:
 	// These details name a more specific remedy.
 	case problem.Internal:
 		// The cause goes only to the log.

@@ -35,7 +35,8 @@ func TestGzipFollowsTheWeights(t *testing.T) {
 	a := newAPI(t, nil)
 	a.put("a", strings.Repeat("v", 2000))
 	for accept, want := range map[string]string{
-		"gzip": "gzip", "br, GZIP ; q=0.1": "gzip", "x-gzip": "gzip", "*": "gzip", "gzip, identity": "gzip", "gzip;q=0.5, *;q=0": "gzip",
+		"gzip": "gzip", "br, GZIP ; q=0.1": "gzip", "x-gzip": "gzip", "*": "gzip",
+		"gzip, identity": "gzip", "gzip;q=0.5, *;q=0": "gzip",
 		"": "", "br": "", "gzip;q=0": "", "*, gzip;q=0.000": "", "gzip;q=0.5, identity": "", "gzip;q=0.5, *": "", "*;q=0": "",
 	} {
 		if got := a.do(getOf("/v1/render/pay", "Accept-Encoding: "+accept)).header.Get("Content-Encoding"); got != want {
@@ -92,12 +93,15 @@ func TestConditionsWorkAcrossEncodings(t *testing.T) {
 		t.Fatal("two encodings share the strong tag", plain)
 	}
 	for _, c := range []struct{ accept, known, want string }{
-		{"gzip", plain, plain}, {"gzip", zipped, zipped}, {"gzip", "W/" + zipped, zipped}, {"gzip", plain + "," + zipped, zipped},
+		{"gzip", plain, plain}, {"gzip", zipped, zipped}, {"gzip", "W/" + zipped, zipped},
+		{"gzip", plain + "," + zipped, zipped},
 		{"gzip", "*", zipped}, {"identity", zipped, plain}, {"identity", zipped + "," + plain, plain},
 	} {
 		got := ask("Accept-Encoding: "+c.accept, "If-None-Match: "+c.known)
 		got.want(t, 304, "")
-		got.wantHeader(t, map[string]string{"Etag": c.want, "Vary": "Accept-Encoding", "Content-Encoding": "", "Conclave-Keys": "1"})
+		got.wantHeader(t, map[string]string{
+			"Etag": c.want, "Vary": "Accept-Encoding", "Content-Encoding": "", "Conclave-Keys": "1",
+		})
 	}
 	ask("If-Match: "+zipped).want(t, 200, "-")
 	ask("If-Match: "+plain, withGzip).want(t, 200, "-")
@@ -127,11 +131,14 @@ func TestStalledStreamsHoldNoCompressor(t *testing.T) {
 	base, before := a.serve(), liveHeapBytes()
 	const streams = 6
 	for range streams {
-		dial(t, base).sendText(t, "GET /v1/keys/pay?values=1 HTTP/1.1\r\nHost: localhost\r\nAccept: application/x-ndjson\r\n"+withGzip+"\r\n\r\n")
+		dial(t, base).sendText(t,
+			"GET /v1/keys/pay?values=1 HTTP/1.1\r\nHost: localhost\r\nAccept: application/x-ndjson\r\n"+withGzip+"\r\n\r\n")
 	}
 	waitFor(t, "the streams", func() bool { return a.handler.Load().Streams == streams })
 	a.do(getOf("/v1/render/pay?prefix=text/", withGzip)).wantHeader(t, map[string]string{"Content-Encoding": "gzip"})
-	waitFor(t, "3 MiB for compressors and 256 KiB a stream", func() bool { return liveHeapBytes()-before < 3<<20+streams*256<<10 })
+	waitFor(t, "3 MiB for compressors and 256 KiB a stream", func() bool {
+		return liveHeapBytes()-before < 3<<20+streams*256<<10
+	})
 	if open := a.handler.Load().Streams; open != streams {
 		t.Errorf("%d streams are open, want %d", open, streams)
 	}

@@ -165,7 +165,9 @@ func (d *jsonWriter) array(name string, n int, item func(i int)) {
 
 // writeList responds with a namespace's items in an array field. It encodes one item at a time, because together
 // they may take megabytes.
-func writeList[Item, Body any](w http.ResponseWriter, meta config.Standing, namespace, name string, items []Item, describe func(Item) Body) {
+func writeList[Item, Body any](
+	w http.ResponseWriter, meta config.Standing, namespace, name string, items []Item, describe func(Item) Body,
+) {
 	d := newJSONWriter(w, meta, jsonMediaType)
 	d.openObject(map[string]string{"namespace": namespace})
 	d.array(name, len(items), func(i int) { d.value(describe(items[i])) })

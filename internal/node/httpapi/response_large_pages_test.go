@@ -29,7 +29,8 @@ func TestUnreadLargePagesAreLimited(t *testing.T) {
 		a.put("a", "1")
 		large := request{method: "GET", target: "/v1/diff/pay?from=0&limit=1000"}
 		for range gate.MaxLargeReads {
-			go a.handler.ServeHTTP(unreadReply{httptest.NewRecorder(), resume}, httptest.NewRequest("GET", "http://localhost/v1/keys/pay?limit=101", nil))
+			go a.handler.ServeHTTP(unreadReply{httptest.NewRecorder(), resume},
+				httptest.NewRequest("GET", "http://localhost/v1/keys/pay?limit=101", nil))
 		}
 		synctest.Wait()
 		a.do(large).wantProblem(t, http.StatusServiceUnavailable, "overloaded")

@@ -73,7 +73,8 @@ var routes = []route{
 		needs: on(pathKey, access.Read), serve: (*Handler).getKey, hedged: true,
 	},
 	{
-		methods: []string{http.MethodPut}, path: "/v1/kv/{namespace}/{key}", query: []string{"dry-run"}, headers: idempotentWriteHeaders, body: valueBody,
+		methods: []string{http.MethodPut}, path: "/v1/kv/{namespace}/{key}", query: []string{"dry-run"},
+		headers: idempotentWriteHeaders, body: valueBody,
 		needs: on(pathKey, access.Write), serve: (*Handler).putKey,
 	},
 	{
@@ -102,7 +103,13 @@ var routes = []route{
 		methods: readMethods, path: "/v1/readers/{namespace}", query: readersParameters,
 		needs: on(prefixOrChannel, access.Read), serve: (*Handler).listReaders,
 	},
-	{methods: readMethods, path: watchPath, query: watchParameters, needs: on(queryPrefix, access.Read), serve: (*Handler).watch},
+	{
+		methods: readMethods,
+		path:    watchPath,
+		query:   watchParameters,
+		needs:   on(queryPrefix, access.Read),
+		serve:   (*Handler).watch,
+	},
 	{
 		methods: readMethods, path: "/v1/history/{namespace}/{key}", query: historyParameters,
 		needs: on(pathKey, access.Read), serve: (*Handler).getHistory,
@@ -111,15 +118,39 @@ var routes = []route{
 		methods: readMethods, path: "/v1/revisions/{namespace}", query: revisionsParameters,
 		needs: on(queryPrefix, access.Read), serve: (*Handler).listRevisions,
 	},
-	{methods: readMethods, path: "/v1/activity", query: activityParameters, needs: on(anyCaller), serve: (*Handler).getActivity},
-	{methods: readMethods, path: "/v1/revision-at/{namespace}", query: revisionAtParameters, needs: on(anyCaller), serve: (*Handler).getRevisionAt},
-	{methods: []string{http.MethodPost}, path: "/v1/check", body: jsonBody, needs: on(inBody, access.Read, access.Write), serve: (*Handler).postCheck},
+	{
+		methods: readMethods,
+		path:    "/v1/activity",
+		query:   activityParameters,
+		needs:   on(anyCaller),
+		serve:   (*Handler).getActivity,
+	},
+	{
+		methods: readMethods,
+		path:    "/v1/revision-at/{namespace}",
+		query:   revisionAtParameters,
+		needs:   on(anyCaller),
+		serve:   (*Handler).getRevisionAt,
+	},
+	{
+		methods: []string{http.MethodPost},
+		path:    "/v1/check",
+		body:    jsonBody,
+		needs:   on(inBody, access.Read, access.Write),
+		serve:   (*Handler).postCheck,
+	},
 	{
 		methods: []string{http.MethodPost}, path: "/v1/revert/{namespace}", query: []string{"dry-run"},
 		headers: []string{"Idempotency-Key"}, body: jsonBody,
 		needs: on(inBody, access.Write, access.Read), serve: (*Handler).postRevert,
 	},
-	{methods: readMethods, path: "/v1/diff/{namespace}", query: diffParameters, needs: on(queryPrefix, access.Read), serve: (*Handler).getDiff},
+	{
+		methods: readMethods,
+		path:    "/v1/diff/{namespace}",
+		query:   diffParameters,
+		needs:   on(queryPrefix, access.Read),
+		serve:   (*Handler).getDiff,
+	},
 	{
 		methods: []string{http.MethodPost}, path: "/v1/txn", headers: []string{"Idempotency-Key"}, body: jsonBody,
 		needs: on(inBody, access.Read, access.Write), serve: (*Handler).postTxn,
@@ -138,11 +169,13 @@ var routes = []route{
 		needs: on(prefixOrReleases, access.Read), serve: (*Handler).getRelease,
 	},
 	{
-		methods: []string{http.MethodPut}, path: "/v1/releases/{namespace}/{name}", headers: []string{"Idempotency-Key"}, body: jsonBody,
+		methods: []string{http.MethodPut}, path: "/v1/releases/{namespace}/{name}",
+		headers: []string{"Idempotency-Key"}, body: jsonBody,
 		needs: on(inBody, access.Write, access.Read), serve: (*Handler).putRelease,
 	},
 	{
-		methods: []string{http.MethodDelete}, path: "/v1/releases/{namespace}/{name}", query: []string{"prefix"}, headers: []string{"Idempotency-Key"},
+		methods: []string{http.MethodDelete}, path: "/v1/releases/{namespace}/{name}",
+		query: []string{"prefix"}, headers: []string{"Idempotency-Key"},
 		needs: on(queryPrefix, access.Write, access.Read), serve: (*Handler).deleteRelease,
 	},
 	{
@@ -154,15 +187,18 @@ var routes = []route{
 		needs: on(prefixOrChannel, access.Read), serve: (*Handler).getChannel,
 	},
 	{
-		methods: []string{http.MethodPut}, path: "/v1/channels/{namespace}/{channel}", query: []string{"prefix"}, headers: conditionalHeaders, body: jsonBody,
+		methods: []string{http.MethodPut}, path: "/v1/channels/{namespace}/{channel}",
+		query: []string{"prefix"}, headers: conditionalHeaders, body: jsonBody,
 		needs: on(inBody, access.Write, access.Read), serve: (*Handler).putChannel,
 	},
 	{
-		methods: []string{http.MethodDelete}, path: "/v1/channels/{namespace}/{channel}", query: []string{"prefix"}, headers: conditionalHeaders,
+		methods: []string{http.MethodDelete}, path: "/v1/channels/{namespace}/{channel}",
+		query: []string{"prefix"}, headers: conditionalHeaders,
 		needs: on(queryPrefix, access.Write, access.Read), serve: (*Handler).deleteChannel,
 	},
 	{
-		methods: []string{http.MethodPost}, path: "/v1/rollouts/{namespace}/{channel}", query: []string{"prefix"}, headers: conditionalHeaders, body: jsonBody,
+		methods: []string{http.MethodPost}, path: "/v1/rollouts/{namespace}/{channel}",
+		query: []string{"prefix"}, headers: conditionalHeaders, body: jsonBody,
 		needs: on(inBody, access.Write, access.Read), serve: (*Handler).postRollout,
 	},
 	{
@@ -174,7 +210,8 @@ var routes = []route{
 		needs: on(pathPrefix, access.Read), serve: (*Handler).getSchema,
 	},
 	{
-		methods: []string{http.MethodPut}, path: "/v1/schemas/{namespace}/{prefix}", query: []string{"dry-run"}, headers: idempotentWriteHeaders, body: jsonBody,
+		methods: []string{http.MethodPut}, path: "/v1/schemas/{namespace}/{prefix}",
+		query: []string{"dry-run"}, headers: idempotentWriteHeaders, body: jsonBody,
 		needs: on(pathPrefix, access.Schemas, access.Read), serve: (*Handler).putSchema,
 	},
 	{
@@ -205,20 +242,44 @@ var routes = []route{
 		methods: []string{http.MethodDelete}, path: "/v1/settings/{namespace}", headers: conditionalHeaders,
 		needs: on(wholeNamespace, access.Settings), serve: (*Handler).deleteNamespaceSettings,
 	},
-	{methods: readMethods, path: "/v1/namespaces", query: namespacesParameters, needs: on(anyCaller), serve: (*Handler).listNamespaces},
-	{methods: readMethods, path: "/v1/usage", query: usageParameters, needs: on(wholeNamespace, access.Read), serve: (*Handler).getUsage},
+	{
+		methods: readMethods,
+		path:    "/v1/namespaces",
+		query:   namespacesParameters,
+		needs:   on(anyCaller),
+		serve:   (*Handler).listNamespaces,
+	},
+	{
+		methods: readMethods,
+		path:    "/v1/usage",
+		query:   usageParameters,
+		needs:   on(wholeNamespace, access.Read),
+		serve:   (*Handler).getUsage,
+	},
 	{
 		methods: readMethods, path: "/v1/usage/{namespace}", query: usageParameters,
 		needs: on(wholeNamespace, access.Read), serve: (*Handler).getNamespaceUsage,
 	},
-	{methods: []string{http.MethodPost}, path: "/v1/purge/{namespace}", needs: on(wholeNamespace, access.Access), serve: (*Handler).postPurge},
-	{methods: readMethods, path: "/v1/purge/{namespace}", query: readParameters, needs: on(wholeNamespace, access.Access), serve: (*Handler).getPurge},
+	{
+		methods: []string{http.MethodPost},
+		path:    "/v1/purge/{namespace}",
+		needs:   on(wholeNamespace, access.Access),
+		serve:   (*Handler).postPurge,
+	},
+	{
+		methods: readMethods,
+		path:    "/v1/purge/{namespace}",
+		query:   readParameters,
+		needs:   on(wholeNamespace, access.Access),
+		serve:   (*Handler).getPurge,
+	},
 	{
 		methods: readMethods, path: "/v1/access", query: readParameters, headers: conditionalHeaders,
 		needs: on(wholeNamespace, access.Access), serve: (*Handler).getAccess,
 	},
 	{
-		methods: []string{http.MethodPut}, path: "/v1/access", query: []string{"dry-run"}, headers: conditionalHeaders, body: jsonBody,
+		methods: []string{http.MethodPut}, path: "/v1/access", query: []string{"dry-run"},
+		headers: conditionalHeaders, body: jsonBody,
 		needs: on(wholeNamespace, access.Access), serve: (*Handler).putAccess,
 	},
 	{
@@ -226,18 +287,44 @@ var routes = []route{
 		needs: on(wholeNamespace, access.Access), serve: (*Handler).getAccess,
 	},
 	{
-		methods: []string{http.MethodPut}, path: "/v1/access/{namespace}", query: []string{"dry-run"}, headers: conditionalHeaders, body: jsonBody,
+		methods: []string{http.MethodPut}, path: "/v1/access/{namespace}",
+		query: []string{"dry-run"}, headers: conditionalHeaders, body: jsonBody,
 		needs: on(wholeNamespace, access.Access), serve: (*Handler).putAccess,
 	},
 	{
-		methods: []string{http.MethodDelete}, path: "/v1/access/{namespace}", query: []string{"dry-run"}, headers: conditionalHeaders,
+		methods: []string{http.MethodDelete}, path: "/v1/access/{namespace}",
+		query: []string{"dry-run"}, headers: conditionalHeaders,
 		needs: on(wholeNamespace, access.Access), serve: (*Handler).deleteAccess,
 	},
-	{methods: readMethods, path: "/v1/whoami", query: []string{"namespace"}, needs: on(anyIdentity), serve: (*Handler).getWhoami},
-	{methods: []string{http.MethodPost}, path: "/v1/can-i", body: jsonBody, needs: on(anyIdentity), serve: (*Handler).postCanI},
-	{methods: readMethods, path: "/v1/cluster", query: []string{"survey"}, needs: on(anyIdentity), serve: (*Handler).getCluster},
+	{
+		methods: readMethods,
+		path:    "/v1/whoami",
+		query:   []string{"namespace"},
+		needs:   on(anyIdentity),
+		serve:   (*Handler).getWhoami,
+	},
+	{
+		methods: []string{http.MethodPost},
+		path:    "/v1/can-i",
+		body:    jsonBody,
+		needs:   on(anyIdentity),
+		serve:   (*Handler).postCanI,
+	},
+	{
+		methods: readMethods,
+		path:    "/v1/cluster",
+		query:   []string{"survey"},
+		needs:   on(anyIdentity),
+		serve:   (*Handler).getCluster,
+	},
 	{methods: readMethods, path: "/v1/login", needs: on(public), serve: (*Handler).getLogin},
-	{methods: readMethods, path: "/openapi.json", headers: conditionalHeaders, needs: on(public), serve: (*Handler).getOpenAPI},
+	{
+		methods: readMethods,
+		path:    "/openapi.json",
+		headers: conditionalHeaders,
+		needs:   on(public),
+		serve:   (*Handler).getOpenAPI,
+	},
 }
 
 // resource groups the routes of one path pattern. A pattern without variables matches only itself. A pattern

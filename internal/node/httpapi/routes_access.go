@@ -77,7 +77,8 @@ func (h *Handler) changeAccess(w http.ResponseWriter, r *http.Request, to target
 	if err != nil {
 		return err
 	}
-	result, err := to.call.SetAccess(r.Context(), config.SetAccess{Namespace: to.namespace, Document: document, If: condition}, dryRun)
+	result, err := to.call.SetAccess(r.Context(),
+		config.SetAccess{Namespace: to.namespace, Document: document, If: condition}, dryRun)
 	// An absent document reads as {}, so deleting it succeeds.
 	if err != nil && !errors.Is(err, config.ErrNotFound) {
 		return err

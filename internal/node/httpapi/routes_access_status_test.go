@@ -20,8 +20,10 @@ func withDocuments(a *api) {
 // accessWriteFaults are the faults of a write that reads first.
 func accessWriteFaults() []statusCase {
 	list := append(writeFaults(),
-		failure("whose read fails", func(f *fakeReplicator) { f.barrier = errBroken }, request{}, 500, "internal", "rejected", false),
-		failure("whose read is late", func(f *fakeReplicator) { f.barrier = config.ErrNotCaughtUp }, request{}, 504, "not_caught_up", "rejected", true))
+		failure("whose read fails", func(f *fakeReplicator) { f.barrier = errBroken },
+			request{}, 500, "internal", "rejected", false),
+		failure("whose read is late", func(f *fakeReplicator) { f.barrier = config.ErrNotCaughtUp },
+			request{}, 504, "not_caught_up", "rejected", true))
 	for i, d := range list {
 		list[i].fault = nil
 		list[i].prepare = func(a *api) {
@@ -79,22 +81,27 @@ func accessCases() (list []statusCase) {
 	}
 	canI := func(fields string) request { return jsonPost("/v1/can-i", `{"right":"read"`+fields+"}") }
 	add(200, "", slices.Concat(gets(), puts("{}"))...)
-	add(200, "", getOf("/v1/whoami"), getOf("/v1/login"), canI(""), getOf("/v1/revisions/pay"), jsonPut("/v1/access?dry-run=1", "{}"))
+	add(200, "", getOf("/v1/whoami"), getOf("/v1/login"), canI(""),
+		getOf("/v1/revisions/pay"), jsonPut("/v1/access?dry-run=1", "{}"))
 	add(201, "", jsonPut("/v1/access/new", "{}"))
 	add(204, "", deleteOf("/v1/access/pay"), deleteOf("/v1/access/none"))
 	add(304, "", gets("If-None-Match: *")...)
 	add(400, "invalid_namespace", getOf("/v1/access/Pay"), jsonPut("/v1/access/", "{}"), deleteOf("/v1/access/"),
 		getOf("/v1/whoami?namespace=Pay"), getOf("/v1/revisions/Pay"), canI(`,"key":"a"`))
-	add(400, "invalid_access_document", append(puts(`{"mode":"on"}`), jsonPut("/v1/access", `{"rules":[],"rules":[]}`), canI(`,"policy":{"rule":[]}`))...)
+	add(400, "invalid_access_document",
+		append(puts(`{"mode":"on"}`), jsonPut("/v1/access", `{"rules":[],"rules":[]}`), canI(`,"policy":{"rule":[]}`))...)
 	add(400, "invalid_key", canI(`,"namespace":"pay","key":"a/"`))
 	add(400, "invalid_prefix", canI(`,"namespace":"pay","prefix":"/"`), getOf("/v1/revisions/pay?prefix=/"))
 	add(400, "invalid_limit", getOf("/v1/revisions/pay?limit=1001"))
-	add(400, "malformed", canI(`,"as":"app"`), canI(`,"namespace":"pay","key":"a","prefix":""`), getOf("/v1/revisions/pay?before=x"))
+	add(400, "malformed", canI(`,"as":"app"`), canI(`,"namespace":"pay","key":"a","prefix":""`),
+		getOf("/v1/revisions/pay?before=x"))
 	add(403, "forbidden", canI(`,"as":"token:other"`))
 	list[len(list)-1].request = as(appToken, list[len(list)-1].request)
 	const stale = `If-Match: "77"`
-	add(412, "revision_mismatch", append(slices.Concat(gets(stale), puts("{}", stale)), deleteOf("/v1/access/pay", stale))...)
-	add(413, "too_large", append(puts(strings.Repeat(" ", access.MaxDocumentBytes+1)), canI(strings.Repeat(" ", 300<<10)))...)
+	add(412, "revision_mismatch",
+		append(slices.Concat(gets(stale), puts("{}", stale)), deleteOf("/v1/access/pay", stale))...)
+	add(413, "too_large",
+		append(puts(strings.Repeat(" ", access.MaxDocumentBytes+1)), canI(strings.Repeat(" ", 300<<10)))...)
 	for _, q := range append(puts("{}"), canI("")) {
 		q.header = nil
 		add(415, "unsupported_media_type", q)

@@ -32,7 +32,8 @@ func TestAdminCannotBeLockedOutAndOwnsTheMinimumMode(t *testing.T) {
 	a.app(getOf("/v1/access")).wantProblem(t, 403, "forbidden") // The token stays; its rule is gone.
 	a.do(as(adminToken, jsonPut("/v1/access", `{"tokens":[],"groups":{"ops":[]}}`))).want(t, 200, "")
 	a.app(getOf("/v1/access")).wantProblem(t, 401, "unauthenticated")
-	a.do(as(adminToken, getOf("/v1/access"))).wantText(t, `"mode":"enforced","minimumMode":"enforced","groups":{"ops":[]}}`)
+	a.do(as(adminToken, getOf("/v1/access"))).wantText(t,
+		`"mode":"enforced","minimumMode":"enforced","groups":{"ops":[]}}`)
 }
 
 func TestWhoamiAndCanIExplainTheRules(t *testing.T) {
@@ -49,7 +50,8 @@ func TestWhoamiAndCanIExplainTheRules(t *testing.T) {
 		{adminToken, `"as":"user:ci"`, `"allowed":false`},
 		{adminToken, `"as":"user:ci",` + draft, `"allowed":true`},
 	} {
-		send(t, base, as(c.token, jsonPost("/v1/can-i", `{"right":"read","namespace":"pay",`+c.fields+"}"))).wantText(t, c.want)
+		send(t, base, as(c.token, jsonPost("/v1/can-i", `{"right":"read","namespace":"pay",`+c.fields+"}"))).
+			wantText(t, c.want)
 	}
 }
 
@@ -61,7 +63,8 @@ func TestNamespacesAreThoseThatTheCallerCanUse(t *testing.T) {
 	a.setAccess("protected", access.Document{Mode: access.Enforced})
 	a.setAccess("public", access.Document{Mode: access.Open})
 	const public = `{"namespaces":[{"namespace":"public","keys":0,"bytes":0,"schemas":0}]}`
-	send(t, base, as(appToken, getOf("/v1/namespaces?limit=1"))).want(t, 200, `{"namespaces":[{"namespace":"pay"}],"next":"public"}`)
+	send(t, base, as(appToken, getOf("/v1/namespaces?limit=1"))).want(t, 200,
+		`{"namespaces":[{"namespace":"pay"}],"next":"public"}`)
 	a.app(getOf("/v1/namespaces?cursor=public")).want(t, 200, public)
 	a.do(getOf("/v1/namespaces")).want(t, 200, public)
 	if got := a.do(as(adminToken, getOf("/v1/namespaces"))).body; strings.Count(got, `"keys"`) != 4 {
@@ -91,7 +94,8 @@ func TestRevisionsShowOnlyThePrefix(t *testing.T) {
 	a.putTogether(values)
 	a.putTogether(map[string]string{"db/0": "", "other": "2"})
 	a.put("other", "3")
-	send(t, base, getOf("/v1/revisions/pay?prefix=db/&limit=1")).wantText(t, `"changes":[{"key":"db/0","deleted":true}],"changed":1}],"next":2}`)
+	send(t, base, getOf("/v1/revisions/pay?prefix=db/&limit=1")).wantText(t,
+		`"changes":[{"key":"db/0","deleted":true}],"changed":1}],"next":2}`)
 	last := send(t, base, getOf("/v1/revisions/pay?prefix=db/&before=2"))
 	if last.wantText(t, `"changed":101}]}`); strings.Count(last.body, `"key":"db/`) != 100 {
 		t.Errorf("want 100 keys: %s", last.body)
@@ -116,7 +120,12 @@ func TestANewWildcardIsRefusedAndAStoredOneStaysEditable(t *testing.T) {
 		body := `{"rules":[{"who":["token:app"],"may":["read"],"keys":["old/*/env/","` + key + `"]}]}`
 		for _, q := range []request{
 			jsonPut("/v1/access/pay", body),
-			{method: "POST", target: "/v1/can-i", header: []string{"Content-Type: application/json"}, body: `{"right":"read","namespace":"pay","policy":` + body + `}`},
+			{
+				method: "POST",
+				target: "/v1/can-i",
+				header: []string{"Content-Type: application/json"},
+				body:   `{"right":"read","namespace":"pay","policy":` + body + `}`,
+			},
 		} {
 			got := a.do(as(adminToken, q))
 			if got.status != status {

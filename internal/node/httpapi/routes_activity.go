@@ -82,7 +82,9 @@ func (h *Handler) getActivity(w http.ResponseWriter, r *http.Request, to target)
 	return h.poll(w, r, to, gate.WaitOptions{Scopes: scopes, Timeout: wait.timeout, ReadOptions: readOpts}, read)
 }
 
-func (a *activityRead) readOnce(ctx context.Context, call *gate.Call, readOpts config.ReadOptions) (found bool, err error) {
+func (a *activityRead) readOnce(
+	ctx context.Context, call *gate.Call, readOpts config.ReadOptions,
+) (found bool, err error) {
 	page, meta, err := call.Activity(ctx, a.options, a.events, readOpts)
 	if err != nil {
 		return false, fmt.Errorf("read the activity: %w", err)
@@ -126,7 +128,8 @@ func readActivity(query url.Values) (o config.ActivityOptions, err error) {
 	}
 	for _, kind := range o.Kinds {
 		if !slices.Contains(client.ActivityKinds(), kind) {
-			return o, problem.Malformed.Because("kind %.80q is unknown; name each of these at most once: %s", kind, strings.Join(client.ActivityKinds(), ","))
+			return o, problem.Malformed.Because("kind %.80q is unknown; name each of these at most once: %s",
+				kind, strings.Join(client.ActivityKinds(), ","))
 		}
 	}
 	if o.Limit, err = readLimit(query); err != nil {
@@ -169,7 +172,8 @@ func readTime(query url.Values, name string) (time.Time, error) {
 	}
 	t, err := time.Parse(time.RFC3339, query.Get(name))
 	if err != nil || t.Unix() < 0 {
-		return t, problem.Malformed.Because("%s %.80q is not an RFC 3339 time from 1970 on, such as 2026-01-31T10:30:00Z; write + as %%2B", name, query.Get(name))
+		return t, problem.Malformed.Because("%s %.80q is not an RFC 3339 time from 1970 on, such as 2026-01-31T10:30:00Z; write + as %%2B",
+			name, query.Get(name))
 	}
 	return t, nil
 }
@@ -197,7 +201,8 @@ func newActivityBody(r *config.ActiveRevision, summaries []gate.ChangeSummary) a
 	if e := r.Event; len(e.Kinds) > 0 {
 		body.Reason = cmp.Or(r.Reason, e.Cause)
 		body.Event = &client.ActivityEvent{
-			Kinds: e.Kinds, Text: describeEvent(e), Prefix: e.Prefix, Channel: e.Channel, Release: e.Release, Stable: e.Stable, Rollout: e.Rollout,
+			Kinds: e.Kinds, Text: describeEvent(e), Prefix: e.Prefix, Channel: e.Channel,
+			Release: e.Release, Stable: e.Stable, Rollout: e.Rollout,
 		}
 	}
 	for i, c := range r.Changes {

@@ -16,7 +16,8 @@ import (
 // events returns a caller's events, oldest first, as "kinds|author|reason|text".
 func (r review) events(who, query string) string {
 	var lines []string
-	for _, row := range slices.Backward(decoded[sdk.ActivityPage](r.t.(*testing.T), r.ok(who, getOf("/v1/activity?events=1"+query))).Revisions) {
+	for _, row := range slices.Backward(decoded[sdk.ActivityPage](r.t.(*testing.T),
+		r.ok(who, getOf("/v1/activity?events=1"+query))).Revisions) {
 		if e := row.Event; e != nil {
 			lines = append(lines, strings.Join([]string{strings.Join(e.Kinds, "+"), row.Author, row.Reason, e.Text}, "|"))
 		}
@@ -65,7 +66,8 @@ held|token:a|restored|channel live is held, and serves no release`
 		t.Errorf("two kinds select %s", got.body)
 	}
 	r.refused("viewer", getOf("/v1/activity?kind=withdrawal"), 400, "withdrawn")
-	if got := r.ok("viewer", getOf("/v1/activity")); strings.Contains(got.body, "event") || strings.Contains(got.body, "live") || !strings.Contains(got.body, `"errors rose"`) {
+	if got := r.ok("viewer", getOf("/v1/activity")); strings.Contains(got.body, "event") ||
+		strings.Contains(got.body, "live") || !strings.Contains(got.body, `"errors rose"`) {
 		t.Errorf("without the parameter: %s", got.body)
 	}
 	r.by("admin", request{method: "POST", target: "/v1/purge/pay"})
@@ -81,10 +83,15 @@ func TestActivityEventNeedsPermissionOnSubject(t *testing.T) {
 	r.ok("a", jsonPut("/v1/schemas/pay/typed/", `{}`))
 	r.editAccess(func(d *access.Document) {
 		d.Rules[0].Who = []string{"token:a"}
-		d.Rules = append(d.Rules, access.Rule{Who: []string{"token:b"}, May: []access.Right{access.Read, access.Schemas}, Keys: []string{"app/db/"}})
+		d.Rules = append(d.Rules, access.Rule{
+			Who:  []string{"token:b"},
+			May:  []access.Right{access.Read, access.Schemas},
+			Keys: []string{"app/db/"},
+		})
 	})
 	for _, c := range [][3]string{
-		{"admin", "", "started+waiting schema access"}, {"admin", "&prefix=app/k", "started+waiting access"}, {"admin", "&namespace=shop", ""},
+		{"admin", "", "started+waiting schema access"}, {"admin", "&prefix=app/k", "started+waiting access"},
+		{"admin", "&namespace=shop", ""},
 		{"a", "", "started+waiting schema"}, {"viewer", "", "started+waiting schema"}, {"b", "", ""},
 	} {
 		var kinds []string
@@ -121,7 +128,12 @@ func TestAnEventEndsAWaitAndNeedsItsFeatureLevel(t *testing.T) {
 func TestAWriteNamesTheChannelsThatLackIt(t *testing.T) {
 	r := newReview(t)
 	r.publish("good")
-	for _, c := range [][3]string{{"app/k", "bad", "pay/live/app%2F"}, {"other", "x", ""}, {"app/k", "good", ""}, {"app/new", "x", "pay/live/app%2F"}} {
+	for _, c := range [][3]string{
+		{"app/k", "bad", "pay/live/app%2F"},
+		{"other", "x", ""},
+		{"app/k", "good", ""},
+		{"app/new", "x", "pay/live/app%2F"},
+	} {
 		r.ok("a", writeOf(c[0], c[1])).wantHeader(t, map[string]string{"Conclave-Pending": c[2]})
 	}
 	r.editAccess(func(d *access.Document) { d.Rules[0].May = []access.Right{access.Write} })
@@ -135,7 +147,8 @@ func TestTheFeedSaysHowAPolicyChanged(t *testing.T) {
 	r.ok("admin", jsonPut("/v1/settings", `{"featureLevel":7}`))
 	r.ok("a", jsonPut(channel, `{"prefix":"web/","bakeMillis":60000,"checks":["x","y"]}`))
 	r.ok("a", jsonPut(channel, `{"prefix":"web/","bakeMillis":60000,"checks":["y","x"]}`)) // It means the same.
-	r.ok("b", jsonPut(channel, `{"prefix":"web/","bakeMillis":0,"steps":["100%"],"checks":["y","z"]}`, "Conclave-Reason: hurry"))
+	r.ok("b", jsonPut(channel, `{"prefix":"web/","bakeMillis":0,"steps":["100%"],"checks":["y","z"]}`,
+		"Conclave-Reason: hurry"))
 	r.ok("b", request{method: "DELETE", target: channel})
 	r.ok("a", writeOf("app/k", "1"))
 	r.ok("a", actionOf("start"))

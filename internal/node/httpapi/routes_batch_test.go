@@ -23,11 +23,15 @@ func TestBatchReturnsItemsInOrderAtOneRevision(t *testing.T) {
 		{"namespace":"pay","key":"api/url"}, {"namespace":"pay","prefix":"db/"}, {"namespace":"pay","key":"db"},
 		{"namespace":"other","prefix":""}, {"prefix":"db/us","namespace":"pay"}]}`))
 	entry := func(key string, revision int) string {
-		return fmt.Sprintf(`{"namespace":"pay","key":%q,"revision":%d,"createRevision":%d,"version":1,"type":"text/plain","text":"v-%s"}`, key, revision, revision, key)
+		return fmt.Sprintf(`{"namespace":"pay","key":%q,"revision":%d,"createRevision":%d,"version":1,"type":"text/plain","text":"v-%s"}`,
+			key, revision, revision, key)
 	}
-	got.want(t, 200, `{"revision":3,"results":[{"entry":`+entry("api/url", 3)+`},{"entries":[`+entry("db/url", 1)+`,`+entry("db/user", 2)+
-		`]},{"entry":null},{"entries":[]},{"entries":[`+entry("db/user", 2)+"]}]}\n")
-	got.wantHeader(t, map[string]string{"Conclave-Revision": "3", "Conclave-Consistency": "linear", "Content-Type": "application/json"})
+	got.want(t, 200,
+		`{"revision":3,"results":[{"entry":`+entry("api/url", 3)+`},{"entries":[`+entry("db/url", 1)+`,`+entry("db/user", 2)+
+			`]},{"entry":null},{"entries":[]},{"entries":[`+entry("db/user", 2)+"]}]}\n")
+	got.wantHeader(t, map[string]string{
+		"Conclave-Revision": "3", "Conclave-Consistency": "linear", "Content-Type": "application/json",
+	})
 }
 
 func TestBatchAtPastRevision(t *testing.T) {
@@ -35,7 +39,8 @@ func TestBatchAtPastRevision(t *testing.T) {
 	a.put("a", "old")
 	a.put("b", "old")
 	a.put("a", "new")
-	got := send(t, a.serve(), jsonPost("/v1/batch?revision=1", `{"items":[{"namespace":"pay","key":"a"},{"namespace":"pay","key":"b"},{"namespace":"pay","prefix":""}]}`))
+	got := send(t, a.serve(), jsonPost("/v1/batch?revision=1",
+		`{"items":[{"namespace":"pay","key":"a"},{"namespace":"pay","key":"b"},{"namespace":"pay","prefix":""}]}`))
 	entry := `{"namespace":"pay","key":"a","revision":1,"createRevision":1,"version":1,"type":"text/plain","text":"old"}`
 	got.want(t, 200, `{"revision":1,"results":[{"entry":`+entry+`},{"entry":null},{"entries":[`+entry+"]}]}\n")
 	got.wantHeader(t, map[string]string{"Conclave-Revision": "1"})
@@ -71,10 +76,11 @@ func TestBatchSizeLimits(t *testing.T) {
 		code   string
 	}{
 		"as many of the longest as may be": {full, 200, ""},
-		"one more":                         {`{"items":[` + strings.Repeat(`{"namespace":"a","key":"a"},`, 256) + `{"namespace":"a","key":"a"}]}`, 400, "malformed"},
-		"none":                             {`{"items":[]}`, 400, "malformed"},
-		"at the limit of bytes":            {full + strings.Repeat(" ", limit-len(full)), 200, ""},
-		"beyond it":                        {full + strings.Repeat(" ", limit-len(full)+1), 413, "too_large"},
+		"one more": {`{"items":[` + strings.Repeat(`{"namespace":"a","key":"a"},`,
+			256) + `{"namespace":"a","key":"a"}]}`, 400, "malformed"},
+		"none":                  {`{"items":[]}`, 400, "malformed"},
+		"at the limit of bytes": {full + strings.Repeat(" ", limit-len(full)), 200, ""},
+		"beyond it":             {full + strings.Repeat(" ", limit-len(full)+1), 413, "too_large"},
 	} {
 		got := send(t, base, jsonPost("/v1/batch", c.body))
 		if got.status != c.status {
@@ -119,7 +125,8 @@ func TestRepliesInMemoryAreLimitedTogether(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer connection.Close()
-	fmt.Fprintf(connection, "POST /v1/batch HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\nContent-Length: %d\r\n\r\n%s", len(bigBatch.body), bigBatch.body)
+	fmt.Fprintf(connection, "POST /v1/batch HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\nContent-Length: %d\r\n\r\n%s",
+		len(bigBatch.body), bigBatch.body)
 	response, err := http.ReadResponse(bufio.NewReader(connection), nil)
 	if err != nil || response.StatusCode != 200 {
 		t.Fatalf("%v, %v", response, err)
@@ -166,12 +173,21 @@ func TestABodyOfJSONIsReadStrictly(t *testing.T) {
 	} {
 		got := send(t, base, jsonPost("/v1/batch", body))
 		got.wantProblem(t, 400, "malformed")
-		if p := got.problem(t); !strings.Contains(p.Detail, says) || strings.Contains(p.Detail, "7654321") || len(p.Detail) > 600 {
+		if p := got.problem(t); !strings.Contains(p.Detail, says) ||
+			strings.Contains(p.Detail, "7654321") || len(p.Detail) > 600 {
 			t.Errorf("%.100q: detail %q, want one that says %q", body, p.Detail, says)
 		}
 	}
-	for _, body := range []string{item(`"key":"\ud83d\ude00"`), item(`"key":"\\ud800"`), item(`"key":"😀"`), item(`"prefix":""`), " \n" + item(`"key":"a"`) + "\t"} {
+	for _, body := range []string{
+		item(`"key":"\ud83d\ude00"`), item(`"key":"\\ud800"`), item(`"key":"😀"`),
+		item(`"prefix":""`), " \n" + item(`"key":"a"`) + "\t",
+	} {
 		send(t, base, jsonPost("/v1/batch", body)).want(t, 200, "-")
 	}
-	send(t, base, request{method: "POST", target: "/v1/batch", header: []string{"Content-Type: Application/JSON; charset=utf-8"}, body: item(`"key":"a"`)}).want(t, 200, "-")
+	send(t, base, request{
+		method: "POST",
+		target: "/v1/batch",
+		header: []string{"Content-Type: Application/JSON; charset=utf-8"},
+		body:   item(`"key":"a"`),
+	}).want(t, 200, "-")
 }

@@ -103,7 +103,11 @@ func (b *policyBody) policy() (config.ChannelPolicy, error) {
 		}
 		p.Steps = append(p.Steps, step)
 	}
-	for to, millis := range map[*time.Duration]*uint64{&p.Bake: b.BakeMillis, &p.Timeout: b.TimeoutMillis, &p.Silence: b.SilenceMillis} {
+	for to, millis := range map[*time.Duration]*uint64{
+		&p.Bake:    b.BakeMillis,
+		&p.Timeout: b.TimeoutMillis,
+		&p.Silence: b.SilenceMillis,
+	} {
 		if millis != nil {
 			*to = time.Duration(min(*millis, math.MaxInt64/1_000_000)) * time.Millisecond
 		}
@@ -120,11 +124,19 @@ func describeChannel(view *config.View, namespace string, c *config.Channel) cha
 	clock := func(millis uint64) string {
 		return time.UnixMilli(int64(millis)).UTC().Format(time.RFC3339Nano)
 	}
-	body := channelBody{Name: c.Name, Revision: c.Revision, Stable: c.Stable.Name, StableSince: c.StableSince, Previous: c.Previous.Name, Policy: policyBody{
-		Prefix: p.Prefix, BakeMillis: millis(p.Bake), TimeoutMillis: millis(p.Timeout), SilenceMillis: millis(p.Silence),
-		TolerancePercent: &p.TolerancePercent, Checks: append([]string{}, p.Checks...), Reporters: append([]string{}, p.Reporters...),
-		Approvers: append([]string{}, p.Approvers...), Steps: stepNames(p.Steps), Layers: p.Layers,
-	}}
+	body := channelBody{
+		Name:        c.Name,
+		Revision:    c.Revision,
+		Stable:      c.Stable.Name,
+		StableSince: c.StableSince,
+		Previous:    c.Previous.Name,
+		Policy: policyBody{
+			Prefix: p.Prefix, BakeMillis: millis(p.Bake), TimeoutMillis: millis(p.Timeout), SilenceMillis: millis(p.Silence),
+			TolerancePercent: &p.TolerancePercent, Checks: append([]string{}, p.Checks...),
+			Reporters: append([]string{}, p.Reporters...),
+			Approvers: append([]string{}, p.Approvers...), Steps: stepNames(p.Steps), Layers: p.Layers,
+		},
+	}
 	body.Held = c.Held
 	if r.State == config.RolloutNone {
 		return body
@@ -132,8 +144,10 @@ func describeChannel(view *config.View, namespace string, c *config.Channel) cha
 	body.Rollout = &rolloutBody{
 		ID: r.Start, State: r.State.String(), Release: r.Release.Name, Started: clock(r.StartMillis), By: r.Starter,
 		Step: r.Step, First: r.First, Expected: r.Expected, Reason: r.Reason, Message: r.Message, Now: r.Now,
-		AwaitsApproval: c.AwaitsApproval(), ApprovedBy: r.ApprovedBy, Steps: stepNames(c.Steps()), EndedBy: c.Fleet.EndedBy, Halted: c.Fleet.Halted,
-		Cause: c.Attempt.Cause, Retry: c.Attempt.Retry, ScheduledRetries: c.Attempt.ScheduledRetries, Accepted: c.Attempt.Accepted, Shared: c.Attempt.Shared,
+		AwaitsApproval: c.AwaitsApproval(), ApprovedBy: r.ApprovedBy, Steps: stepNames(c.Steps()),
+		EndedBy: c.Fleet.EndedBy, Halted: c.Fleet.Halted,
+		Cause: c.Attempt.Cause, Retry: c.Attempt.Retry, ScheduledRetries: c.Attempt.ScheduledRetries,
+		Accepted: c.Attempt.Accepted, Shared: c.Attempt.Shared,
 	}
 	if r.ApprovedBy != "" {
 		body.Rollout.Approved = clock(r.ApprovedMillis)
@@ -178,7 +192,9 @@ func (h *Handler) listChannels(w http.ResponseWriter, r *http.Request, to target
 			list = append(list, c)
 		}
 	}
-	writeList(w, meta, to.namespace, "channels", list, func(c *config.Channel) channelBody { return describeChannel(view, to.namespace, c) })
+	writeList(w, meta, to.namespace, "channels", list, func(c *config.Channel) channelBody {
+		return describeChannel(view, to.namespace, c)
+	})
 	return nil
 }
 
@@ -248,7 +264,8 @@ func changeChannel(r *http.Request, to target, find channelFinder, change channe
 			return result, err
 		}
 	}
-	return config.Result{}, fmt.Errorf("%w: channel %s kept changing during the request; retry", config.ErrOverloaded, to.name)
+	return config.Result{}, fmt.Errorf("%w: channel %s kept changing during the request; retry",
+		config.ErrOverloaded, to.name)
 }
 
 // replyChannel responds to a change with this member's current record of the channel.
@@ -285,7 +302,8 @@ func (h *Handler) putChannel(w http.ResponseWriter, r *http.Request, to target) 
 		return err
 	}
 	if !strings.HasPrefix(policy.Prefix, within) {
-		return problem.Malformed.Because("the body's prefix %.200q must start with the query's prefix %.200q", policy.Prefix, within)
+		return problem.Malformed.Because("the body's prefix %.200q must start with the query's prefix %.200q",
+			policy.Prefix, within)
 	}
 	if err := on(queryPrefix, access.Write, access.Read).admit(r.Context(), to); err != nil {
 		return err
@@ -293,7 +311,8 @@ func (h *Handler) putChannel(w http.ResponseWriter, r *http.Request, to target) 
 	removesLayers := false
 	replace := func(_ context.Context, view *config.View, old *config.Channel) (*config.Channel, error) {
 		if old == nil && view.Channel(to.namespace, to.name) != nil {
-			return nil, problem.ChannelState.Because("channel %s exists outside the prefix %q; choose another name, or delete that channel first", to.name, within)
+			return nil, problem.ChannelState.Because("channel %s exists outside the prefix %q; choose another name, or delete that channel first",
+				to.name, within)
 		}
 		next := policy
 		if old != nil && body.Layers == nil {
@@ -312,7 +331,8 @@ func (h *Handler) putChannel(w http.ResponseWriter, r *http.Request, to target) 
 			"with conclave release create, and roll it out with conclave rollout start --release",
 			to.name, policy.Prefix)
 	case errors.Is(err, config.ErrNoRelease):
-		return problem.ChannelState.Because("the releases of channel %s don't hold the prefix %q; delete the channel and create it again", to.name, policy.Prefix)
+		return problem.ChannelState.Because("the releases of channel %s don't hold the prefix %q; delete the channel and create it again",
+			to.name, policy.Prefix)
 	case err != nil:
 		return err
 	}

@@ -49,22 +49,31 @@ func channelCases() (list []statusCase) {
 		return q
 	}
 	uses := func(path string) []request {
-		return []request{getOf("/v1/channels/" + path), deleteOf("/v1/channels/" + path), jsonPost("/v1/rollouts/"+path, start)}
+		return []request{
+			getOf("/v1/channels/" + path), deleteOf("/v1/channels/" + path), jsonPost("/v1/rollouts/"+path, start),
+		}
 	}
-	add(200, "", getOf("/v1/channels/pay"), getOf(liveChannel), jsonPut(other, "{}"), act(start), getOf("/v1/render/pay?channel=live"))
+	add(200, "", getOf("/v1/channels/pay"), getOf(liveChannel), jsonPut(other, "{}"),
+		act(start), getOf("/v1/render/pay?channel=live"))
 	add(204, "", deleteOf(liveChannel))
 	add(400, "invalid_namespace", append(uses("P/live"), getOf("/v1/channels/P"), jsonPut("/v1/channels/P/live", "{}"))...)
-	add(400, "invalid_prefix", append(uses("pay/live?prefix=/"), getOf("/v1/channels/pay?prefix=/"), jsonPut(other, `{"prefix":"/"}`))...)
-	add(400, "invalid_channel", append(uses("pay/a!"), getOf("/v1/render/pay?channel="), jsonPut(other, `{"steps":["2"]}`), jsonPut(other, `{"steps":[]}`))...)
+	add(400, "invalid_prefix",
+		append(uses("pay/live?prefix=/"), getOf("/v1/channels/pay?prefix=/"), jsonPut(other, `{"prefix":"/"}`))...)
+	add(400, "invalid_channel", append(uses("pay/a!"), getOf("/v1/render/pay?channel="),
+		jsonPut(other, `{"steps":["2"]}`), jsonPut(other, `{"steps":[]}`))...)
 	add(400, "invalid_release", act(`{"action":"start","release":"!"}`))
-	add(400, "malformed", getOf("/v1/render/pay?channel=live&release=v1"), jsonPut(other+"?prefix=a", "{}"), act(`{"action":"go"}`),
+	add(400, "malformed", getOf("/v1/render/pay?channel=live&release=v1"),
+		jsonPut(other+"?prefix=a", "{}"), act(`{"action":"go"}`),
 		act(`{"action":"undo","now":true}`), act(`{"action":"pass"}`), act(`{"action":"withdraw","reason":"a\nb"}`),
 		act(`{"action":"start","release":"v1","revision":1}`))
 	add(404, "no_channel", append(uses("pay/other"), getOf("/v1/render/pay?channel=other"))...)
 	add(404, "no_channel", uses("pay/live?prefix=a")...)
 	add(404, "no_release", act(`{"action":"start","release":"v2"}`))
-	add(404, "key_not_found", jsonPost("/v1/rollouts/pay/empty", start))[0].prepare = func(a *api) { a.do(jsonPut("/v1/channels/pay/empty", `{"prefix":"none/"}`)) }
-	add(409, "channel_state", act(`{"action":"promote"}`), act(`{"action":"withdraw"}`), act(`{"action":"undo"}`), jsonPut(liveChannel, `{"prefix":"a"}`))
+	add(404, "key_not_found", jsonPost("/v1/rollouts/pay/empty", start))[0].prepare = func(a *api) {
+		a.do(jsonPut("/v1/channels/pay/empty", `{"prefix":"none/"}`))
+	}
+	add(409, "channel_state", act(`{"action":"promote"}`), act(`{"action":"withdraw"}`),
+		act(`{"action":"undo"}`), jsonPut(liveChannel, `{"prefix":"a"}`))
 	const hold = `{"action":"hold","reason":"a restore"}`
 	add(409, "feature_level", act(hold))
 	add(400, "malformed", act(`{"action":"hold"}`), act(`{"action":"fail"}`), act(`{"action":"pending"}`))
@@ -73,18 +82,24 @@ func channelCases() (list []statusCase) {
 		a.do(act(hold))
 	}
 	add(409, "channel_state", act(start))[0].prepare = held
-	list = append(list, failure("a held channel", nil, getOf("/v1/render/pay?channel=live"), 503, "channel_held", "rejected", true))
+	list = append(list,
+		failure("a held channel", nil, getOf("/v1/render/pay?channel=live"), 503, "channel_held", "rejected", true))
 	list[len(list)-1].prepare = held
 	add(409, "release_in_use", deleteOf("/v1/releases/pay/first"))
-	add(409, "release_exists", act(`{"action":"start","revision":6}`))[0].prepare = func(a *api) { a.do(jsonPut("/v1/releases/pay/live-r6", `{"prefix":"a"}`)) }
+	add(409, "release_exists", act(`{"action":"start","revision":6}`))[0].prepare = func(a *api) {
+		a.do(jsonPut("/v1/releases/pay/live-r6", `{"prefix":"a"}`))
+	}
 	add(410, "pruned", act(`{"action":"start","revision":1}`))[0].prepare = resetHistory
 	const stale = `If-Match: "77"`
 	add(412, "revision_mismatch", jsonPut(liveChannel, "{}", stale), deleteOf(liveChannel, stale), act(start, stale))
 	add(413, "too_large", jsonPut(other, "{}"+strings.Repeat(" ", 16<<10)), act(start+strings.Repeat(" ", 16<<10)))
 	add(415, "unsupported_encoding", jsonPut(other, "{}", "Content-Encoding: gzip"), act(start, "Content-Encoding: gzip"))
-	add(415, "unsupported_media_type", request{method: "PUT", target: other, body: "{}"}, request{method: "POST", target: liveRollout, body: start})
+	add(415, "unsupported_media_type", request{method: "PUT", target: other, body: "{}"}, request{
+		method: "POST", target: liveRollout, body: start,
+	})
 	add(504, "revision_not_reached", act(`{"action":"start","revision":99}`))
-	for i, late := 0, add(504, "not_caught_up", jsonPut(other, "{}"), deleteOf(liveChannel), act(start)); i < len(late); i++ {
+	for i, late := 0, add(504, "not_caught_up", jsonPut(other, "{}"),
+		deleteOf(liveChannel), act(start)); i < len(late); i++ {
 		late[i].fault = func(f *fakeReplicator) { f.barrier = config.ErrNotCaughtUp }
 	}
 	for _, q := range []request{jsonPut(other, "{}"), act(start)} {

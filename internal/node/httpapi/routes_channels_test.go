@@ -35,7 +35,8 @@ func rollingOut(t *testing.T) *api {
 func (a *api) giveCandidate(reader string) {
 	next := *a.store.Current().Channel("pay", "live")
 	next.Rollout.Step, next.Rollout.First, next.Rollout.Expected = 1, reader, 1
-	if _, err := a.store.SetChannel(a.t.Context(), config.SetChannel{Namespace: "pay", Name: "live", IfRevision: next.Revision, Channel: &next}); err != nil {
+	if _, err := a.store.SetChannel(a.t.Context(),
+		config.SetChannel{Namespace: "pay", Name: "live", IfRevision: next.Revision, Channel: &next}); err != nil {
 		a.t.Error(err)
 	}
 }
@@ -44,10 +45,15 @@ func TestOnlySelectedReadersGetTheCandidate(t *testing.T) {
 	a := rollingOut(t)
 	table := a.keepReaders()
 	a.giveCandidate("first")
-	for reader, release := range map[string]string{"X-Plain: curl": "live-r3", "Conclave-Reader: other": "live-r3", "Conclave-Reader: first": "live-r6; candidate"} {
+	for reader, release := range map[string]string{
+		"X-Plain: curl":          "live-r3",
+		"Conclave-Reader: other": "live-r3",
+		"Conclave-Reader: first": "live-r6; candidate",
+	} {
 		got := a.do(getOf(liveRender, reader))
 		got.wantHeader(t, map[string]string{
-			"Conclave-Release": release, "Conclave-Revision": fmt.Sprint(a.store.Revision()), "Vary": "Accept-Encoding, Conclave-Reader, Conclave-Reader-Facts",
+			"Conclave-Release": release, "Conclave-Revision": fmt.Sprint(a.store.Revision()),
+			"Vary": "Accept-Encoding, Conclave-Reader, Conclave-Reader-Facts",
 		})
 		if strings.Contains(got.body, "2") != strings.Contains(release, "candidate") {
 			t.Errorf("%s got %s from %s", reader, got.body, release)
@@ -105,8 +111,10 @@ func TestAReaderWithFactsGetsAdvice(t *testing.T) {
 	a.giveCandidate("first")
 	const reader, policy = "Conclave-Reader: first", "level=5; bake-ms=300000; timeout-ms=300000; silence-ms=75000; tolerance=1; rollout=8"
 	a.do(getOf(liveRender, reader)).wantHeader(t, map[string]string{"Conclave-Channel": ""})
-	a.do(getOf(liveRender, reader, "Conclave-Reader-Facts: kind=agent; stable=failed")).wantHeader(t, map[string]string{"Conclave-Channel": policy + "; rescue"})
-	if got := a.do(getOf("/v1/readers/pay?channel=live")).body; !strings.Contains(got, `"failsOnStable":true,"kind":"agent"`) ||
+	a.do(getOf(liveRender, reader, "Conclave-Reader-Facts: kind=agent; stable=failed")).wantHeader(t,
+		map[string]string{"Conclave-Channel": policy + "; rescue"})
+	if got := a.do(getOf("/v1/readers/pay?channel=live")).
+		body; !strings.Contains(got, `"failsOnStable":true,"kind":"agent"`) ||
 		!strings.Contains(got, `"documents":[{"name":"app/","readers":1,"working":0,"failing":1}]`) {
 		t.Errorf("the readers are %s", got)
 	}
@@ -117,7 +125,8 @@ func TestAReaderWithFactsGetsAdvice(t *testing.T) {
 func TestADocumentThatEqualsTheStableOneIsNoCandidate(t *testing.T) {
 	a := rollingOut(t)
 	a.giveCandidate("first")
-	a.do(getOf("/v1/render/pay?channel=live&prefix=app/unchanged/", "Conclave-Reader: first")).wantHeader(t, map[string]string{"Conclave-Release": "live-r3"})
+	a.do(getOf("/v1/render/pay?channel=live&prefix=app/unchanged/", "Conclave-Reader: first")).wantHeader(t,
+		map[string]string{"Conclave-Release": "live-r3"})
 }
 
 func TestOnlyAStartWithoutStepsEndsAHold(t *testing.T) {
@@ -126,7 +135,8 @@ func TestOnlyAStartWithoutStepsEndsAHold(t *testing.T) {
 	a.do(jsonPost(liveRollout, `{"action":"hold","reason":"a restore"}`))
 	a.do(jsonPut(liveChannel, `{"prefix":"app/","bakeMillis":1}`))
 	a.do(getOf(liveRender)).wantProblem(t, 503, "channel_held")
-	if c := a.store.Current().Channel("pay", "live"); c.Rollout.State != config.RolloutWithdrawn || c.Stable.Name != "live-r3" {
+	if c := a.store.Current().Channel("pay", "live"); c.Rollout.State != config.RolloutWithdrawn ||
+		c.Stable.Name != "live-r3" {
 		t.Errorf("the held channel is %+v", c)
 	}
 	a.do(jsonPost(liveRollout, `{"action":"start","release":"live-r3","now":true}`))
@@ -157,7 +167,8 @@ func TestStartReusesAndPrunesReleases(t *testing.T) {
 	}
 	a.put("app/a", "1")
 	a.do(jsonPost(liveRollout, startKeys))
-	if c := a.store.Current().Channel("pay", "live"); c.Rollout.State != config.RolloutCompleted || c.Stable.Name != "live-r3" || c.StableSince != 5 {
+	if c := a.store.Current().Channel("pay", "live"); c.Rollout.State != config.RolloutCompleted ||
+		c.Stable.Name != "live-r3" || c.StableSince != 5 {
 		t.Errorf("starting the stable values gave %+v", c)
 	}
 }
@@ -178,7 +189,8 @@ func TestChannelNeedsPermissionsOnItsPrefix(t *testing.T) {
 	for _, granted := range []string{"web/", "app/sub/"} {
 		a.grant(granted, access.Read, access.Write)
 		before := a.store.Revision()
-		for _, q := range slices.Concat(attempts("?prefix="), attempts("?prefix=app/"), []request{jsonPut(liveChannel, `{"prefix":"app/"}`)}) {
+		for _, q := range slices.Concat(attempts("?prefix="), attempts("?prefix=app/"),
+			[]request{jsonPut(liveChannel, `{"prefix":"app/"}`)}) {
 			a.do(as(appToken, q)).wantProblem(t, 403, "forbidden")
 		}
 		for _, q := range attempts("?prefix=" + granted) {
@@ -187,7 +199,8 @@ func TestChannelNeedsPermissionsOnItsPrefix(t *testing.T) {
 			}
 		}
 		a.do(as(appToken, jsonPut(liveChannel, `{"prefix":"`+granted+`"}`))).wantProblem(t, 409, "channel_state")
-		if list := a.do(as(appToken, getOf("/v1/channels/pay?prefix="+granted))); strings.Contains(list.body, "live") || a.store.Revision() != before {
+		if list := a.do(as(appToken, getOf("/v1/channels/pay?prefix="+granted))); strings.Contains(list.body, "live") ||
+			a.store.Revision() != before {
 			t.Errorf("rights on %s list %s, and made %d revisions", granted, list.body, a.store.Revision()-before)
 		}
 	}
@@ -195,7 +208,8 @@ func TestChannelNeedsPermissionsOnItsPrefix(t *testing.T) {
 	a.do(as(appToken, jsonPost(liveRollout+"?prefix=app/", `{"action":"promote"}`))).wantProblem(t, 403, "forbidden")
 	a.grant("app/", access.Read, access.Write)
 	a.do(as(adminToken, jsonPut("/v1/releases/pay/wide", "{}")))
-	a.do(as(appToken, jsonPost(liveRollout+"?prefix=app/", `{"action":"start","release":"wide"}`))).wantProblem(t, 404, "no_release")
+	a.do(as(appToken, jsonPost(liveRollout+"?prefix=app/", `{"action":"start","release":"wide"}`))).wantProblem(t,
+		404, "no_release")
 	a.do(as(appToken, jsonPost(liveRollout+"?prefix=app/", `{"action":"promote"}`))).wantServed(t)
 }
 
@@ -215,7 +229,8 @@ func TestAnUndoAfterAWithdrawalNeedsACondition(t *testing.T) {
 		a.do(jsonPost(liveRollout, `{"action":"withdraw"}`))
 		a.do(jsonPost(liveRollout, `{"action":"undo"}`)).wantProblem(t, 409, "channel_state")
 		before := a.store.Current().Channel("pay", "live")
-		if got := a.do(conditional(before)); got.status != 200 || a.store.Current().Channel("pay", "live").Stable != before.Previous {
+		if got := a.do(conditional(before)); got.status != 200 ||
+			a.store.Current().Channel("pay", "live").Stable != before.Previous {
 			t.Errorf("status %d: %s", got.status, got.body)
 		}
 	}

@@ -41,13 +41,19 @@ func changeCases() (list []statusCase) {
 	}
 	const op = `{"op":"put","key":"a","text":"2"}`
 	check, revert := checkPost(`"then":[`+op+`]`), revertPost("", "1")
-	add(200, "", check, revertPost("?dry-run=1", "1"), getOf("/v1/activity?values=1"), getOf("/v1/activity?after=1&wait=1ms"),
+	add(200, "", check, revertPost("?dry-run=1", "1"), getOf("/v1/activity?values=1"),
+		getOf("/v1/activity?after=1&wait=1ms"),
 		getOf(revisionAt), getOf("/v1/keys/pay?times=1"))
-	add(400, "malformed", getOf("/v1/activity?since=1h"), getOf("/v1/activity?wait=1s"), getOf("/v1/revision-at/pay"), revertPost("", "0"),
-		revertPost("", "1", "Conclave-Reason: 50% more"), revertPost("", "1", "Conclave-Reason: a%0Ab"), revertPost("", "1", "Conclave-Reason: %FF"),
-		revertPost("", "1", "Conclave-Reason: "+strings.Repeat("x", config.MaxReasonBytes+1)), revertPost("", "1", "Conclave-Reason: a", "Conclave-Reason: b"))
-	add(400, "unsupported", getOf("/v1/activity?after=1&wait=1s&limit=101"), getOf("/v1/keys/pay?times=1", "Accept: application/x-ndjson"), revertPost("?dry-run=1", "1", "Idempotency-Key: x"))
-	add(400, "invalid_namespace", getOf("/v1/activity?namespace="), getOf("/v1/revision-at/Pay"), jsonPost("/v1/revert/Pay", "{}"),
+	add(400, "malformed", getOf("/v1/activity?since=1h"), getOf("/v1/activity?wait=1s"),
+		getOf("/v1/revision-at/pay"), revertPost("", "0"),
+		revertPost("", "1", "Conclave-Reason: 50% more"), revertPost("", "1", "Conclave-Reason: a%0Ab"),
+		revertPost("", "1", "Conclave-Reason: %FF"),
+		revertPost("", "1", "Conclave-Reason: "+strings.Repeat("x", config.MaxReasonBytes+1)),
+		revertPost("", "1", "Conclave-Reason: a", "Conclave-Reason: b"))
+	add(400, "unsupported", getOf("/v1/activity?after=1&wait=1s&limit=101"),
+		getOf("/v1/keys/pay?times=1", "Accept: application/x-ndjson"), revertPost("?dry-run=1", "1", "Idempotency-Key: x"))
+	add(400, "invalid_namespace", getOf("/v1/activity?namespace="),
+		getOf("/v1/revision-at/Pay"), jsonPost("/v1/revert/Pay", "{}"),
 		jsonPost("/v1/check", `{"namespace":"Pay","then":[`+op+`]}`))
 	add(400, "invalid_prefix", getOf("/v1/activity?prefix=/"))
 	add(400, "invalid_limit", getOf("/v1/activity?limit=1001"))
@@ -70,7 +76,8 @@ func changeCases() (list []statusCase) {
 	prepare = func(a *api) { withReasons(a); a.put("a", "later") }
 	add(412, "revision_mismatch", revert)
 	prepare = func(a *api) { withReasons(a); resetHistory(a) }
-	add(410, "pruned", revert, revertPost("", "1", "Idempotency-Key: x"), getOf("/v1/revision-at/pay?time=1970-01-01T00:00:00Z"))
+	add(410, "pruned", revert, revertPost("", "1", "Idempotency-Key: x"),
+		getOf("/v1/revision-at/pay?time=1970-01-01T00:00:00Z"))
 	prepare = func(a *api) {
 		a.do(jsonPut("/v1/kv/pay/a", "2"))
 		a.do(jsonPut("/v1/schemas/pay/", `{"type":"number"}`))
@@ -91,7 +98,8 @@ func changeCases() (list []statusCase) {
 	prepare = func(a *api) { a.protect(access.Enforced) }
 	add(403, "forbidden", as(appToken, getOf("/v1/activity?namespace=pay")), as(appToken, getOf(revisionAt)))
 	prepare = nil
-	add(507, "memory_full", checkPost(`"then":[{"op":"put","key":"a","type":"application/json","text":"`+strings.Repeat(" ", 1<<20)+`1"}]`))
+	add(507, "memory_full",
+		checkPost(`"then":[{"op":"put","key":"a","type":"application/json","text":"`+strings.Repeat(" ", 1<<20)+`1"}]`))
 	list[len(list)-1].options = func(o *config.StoreOptions, _ *httpapi.Options) {
 		o.Memory.Reserve = func(int64) (func(), error) { return nil, config.ErrMemoryFull }
 	}
@@ -101,7 +109,8 @@ func changeCases() (list []statusCase) {
 // reasonsBelowTheirLevel sends a reason with every write to a store at level 4.
 func reasonsBelowTheirLevel() (list []statusCase) {
 	for _, q := range validRequests() {
-		if q.method == http.MethodGet || strings.Contains("/v1/batch /v1/can-i /v1/check "+liveChannel+liveRollout, q.target) {
+		if q.method == http.MethodGet ||
+			strings.Contains("/v1/batch /v1/can-i /v1/check "+liveChannel+liveRollout, q.target) {
 			continue
 		}
 		q.header = append([]string{"Conclave-Reason: why"}, q.header...)

@@ -35,7 +35,8 @@ func thenOps(ops ...string) string { return `"then":[` + strings.Join(ops, ",") 
 func brief(r sdk.CheckResult) string {
 	var lines []string
 	for _, f := range r.Findings {
-		lines = append(lines, strings.TrimSpace(fmt.Sprintf("%s %s %s %d:%d %s", f.Kind, f.Severity, f.Key, f.Line, f.Column, f.OtherKey)))
+		lines = append(lines,
+			strings.TrimSpace(fmt.Sprintf("%s %s %s %d:%d %s", f.Kind, f.Severity, f.Key, f.Line, f.Column, f.OtherKey)))
 	}
 	return strings.Join(lines, "; ")
 }
@@ -60,14 +61,17 @@ func TestACheckPredictsTheWriteAndTheRender(t *testing.T) {
 		{thenOps(putOp("typed/a", yaml, "a: 1\ndb:\n  name: x\n")), "schema error typed/a 2:0"},
 		{thenOps(putOp("typed/a", text, "x")), "schema error typed/a 0:0"},
 		{thenOps(putOp("app/ok", text, "x")) + `,"else":[` + putOp("typed/a", text, "x") + `]`, "schema error typed/a 0:0"},
-		{`"if":[{"key":"app/db/password","exists":false}],` + thenOps(putOp("app/ok", text, "x")), "conflict error app/db/password 0:0"},
-		{`"if":[{"key":"none","exists":true}],` + thenOps(putOp("app/db", text, "x")) + `,"else":[{"op":"get","key":"a"}]`, ""},
+		{`"if":[{"key":"app/db/password","exists":false}],` + thenOps(putOp("app/ok", text, "x")),
+			"conflict error app/db/password 0:0"},
+		{`"if":[{"key":"none","exists":true}],` + thenOps(putOp("app/db", text, "x")) +
+			`,"else":[{"op":"get","key":"a"}]`, ""},
 		{thenOps(putOp("app/big", text, strings.Repeat("x", 1<<20))), "store error  0:0"},
 	} {
 		a := newAPI(t, nil)
 		a.put("app/db/password", "hunter2")
 		a.do(jsonPut("/v1/settings/pay", `{"quotaBytes":1048576}`)).want(t, 201, "")
-		a.do(jsonPut("/v1/schemas/pay/typed/", `{"properties":{"db":{"required":["pools"],"properties":{"pools":{"type":"array","items":{"maximum":64}}}}}}`)).want(t, 201, "")
+		a.do(jsonPut("/v1/schemas/pay/typed/",
+			`{"properties":{"db":{"required":["pools"],"properties":{"pools":{"type":"array","items":{"maximum":64}}}}}}`)).want(t, 201, "")
 		before := a.fake.proposals
 		got := decoded[sdk.CheckResult](t, send(t, a.serve(), checkPost(c.body)))
 		if brief(got) != c.want || a.fake.proposals != before {
@@ -82,7 +86,8 @@ func TestACheckPredictsTheWriteAndTheRender(t *testing.T) {
 }
 
 func TestACheckReadsAFileByItsName(t *testing.T) {
-	got := newAPI(t, nil).do(checkPost(thenOps(putOp("a.toml", "text/plain", "a = 1\nb = = 2\n"), putOp("b.yaml", "text/plain", "a: \"x\n"))))
+	got := newAPI(t, nil).
+		do(checkPost(thenOps(putOp("a.toml", "text/plain", "a = 1\nb = = 2\n"), putOp("b.yaml", "text/plain", "a: \"x\n"))))
 	if found := brief(decoded[sdk.CheckResult](t, got)); found != "syntax error a.toml 2:5; syntax error b.yaml 1:4" {
 		t.Error(found)
 	}
@@ -100,7 +105,8 @@ func TestADryRunOfAPutKeepsItsStatusAndWarns(t *testing.T) {
 		"typed/a": {422, "{\n\"x\": 1}", `key "typed/a", line 2: /x is not allowed`},
 	} {
 		got := send(t, a.serve(), jsonPut("/v1/kv/pay/"+url.PathEscape(key)+"?dry-run=1", want.body))
-		if warning := got.header.Get("Conclave-Warning"); got.status != want.status || !strings.HasPrefix(warning, want.warning) {
+		if warning := got.header.Get("Conclave-Warning"); got.status != want.status ||
+			!strings.HasPrefix(warning, want.warning) {
 			t.Errorf("%s: status %d, warning %s", key, got.status, warning)
 		}
 	}
@@ -114,11 +120,13 @@ func TestACheckNamesTheConfigSetAndHidesWhatTheCallerMayNotRead(t *testing.T) {
 		t.Fatal(err)
 	}
 	a.do(as(adminToken, jsonPut("/v1/schemas/pay/typed/", `{"required":["hidden"]}`))).want(t, 201, "")
-	q := checkPost(thenOps(putOp("app/db/new", "text/plain", "x"), putOp("app", "text/plain", "x"), putOp("typed/a", "application/json", "{}")))
+	q := checkPost(thenOps(putOp("app/db/new", "text/plain", "x"), putOp("app", "text/plain", "x"),
+		putOp("typed/a", "application/json", "{}")))
 	a.app(q).wantText(t, `"configSet":"pay/app"`, `"otherKey":"app/db/hidden"`, `lacks \"hidden\"`)
 	a.protect(access.Enforced, access.Write)
 	got := a.app(q)
-	if got.wantText(t, "a ConfigSet", "may not read", "the details need"); strings.Contains(got.body, "hidden") || strings.Contains(got.body, "pay/app") {
+	if got.wantText(t, "a ConfigSet", "may not read", "the details need"); strings.Contains(got.body, "hidden") ||
+		strings.Contains(got.body, "pay/app") {
 		t.Error(got.body)
 	}
 }
@@ -133,7 +141,12 @@ func TestFindingsQuoteNoMemberOfASensitiveValue(t *testing.T) {
 		"secret/.env": {"text/plain", "A=1\nhunter2 x"}, "secret/a.json": {"text/plain", `{"hunter2":1,"hunter2":2}`},
 	} {
 		check := a.do(as(adminToken, checkPost(thenOps(putOp(key, value[0], value[1])))))
-		put := a.do(as(adminToken, request{method: "PUT", target: "/v1/kv/pay/" + key + "?dry-run=1", header: []string{"Content-Type: " + value[0]}, body: value[1]}))
+		put := a.do(as(adminToken, request{
+			method: "PUT",
+			target: "/v1/kv/pay/" + key + "?dry-run=1",
+			header: []string{"Content-Type: " + value[0]},
+			body:   value[1],
+		}))
 		if check.wantText(t, `"line":`); strings.Contains(fmt.Sprint(check, put), "hunter2") {
 			t.Errorf("%v\n%v", check, put)
 		}
@@ -150,17 +163,22 @@ func TestAReasonComesBackEverywhere(t *testing.T) {
 	for _, q := range []request{
 		jsonPut("/v1/kv/pay/a", "{}"), patchOf(`{"w":1}`, "If-Match: *"), deleteOf("/v1/kv/pay/gone"),
 		txnPost(thenOps(putOp("b", "text/plain", "x"))), jsonPost("/v1/rollback/pay", `{"to":4}`), revertPost("", "7"),
-		jsonPut("/v1/schemas/pay/x/", "{}"), jsonPut("/v1/settings/pay", `{"quotaBytes":1048576}`), jsonPut("/v1/releases/pay/v1", "{}"),
+		jsonPut("/v1/schemas/pay/x/", "{}"), jsonPut("/v1/settings/pay", `{"quotaBytes":1048576}`),
+		jsonPut("/v1/releases/pay/v1", "{}"),
 		jsonPut(liveChannel, "{}"), as(adminToken, jsonPut("/v1/access/pay", "{}")),
 	} {
 		q.header = append(q.header, header)
 		a.do(q).wantServed(t)
-		if got := decoded[sdk.ActivityPage](t, a.do(getOf("/v1/activity?limit=1"))); got.Revisions[0].Revision != got.Revision || got.Revisions[0].Reason != reason {
+		if got := decoded[sdk.ActivityPage](t,
+			a.do(getOf("/v1/activity?limit=1"))); got.Revisions[0].Revision != got.Revision ||
+			got.Revisions[0].Reason != reason {
 			t.Errorf("%s %s: %+v", q.method, q.target, got)
 		}
 	}
 	a.handler.Drain()
-	for _, target := range []string{"history/pay/a", "history/pay/gone", "revisions/pay", "diff/pay?from=1", "keys/pay?times=1"} {
+	for _, target := range []string{
+		"history/pay/a", "history/pay/gone", "revisions/pay", "diff/pay?from=1", "keys/pay?times=1",
+	} {
 		a.do(getOf("/v1/"+target)).wantText(t, `"reason":`+string(want))
 	}
 	if got := a.do(getOf("/v1/keys/pay")); strings.Contains(got.body, "reason") || strings.Contains(got.body, "time") {
@@ -191,7 +209,8 @@ func activityKeys(t *testing.T, a *api, token, query string) string {
 func TestActivityShowsOnlyWhatTheCallerMayRead(t *testing.T) {
 	a := newEnforcedAPI(t)
 	a.grant("db/", access.Read, access.Write)
-	a.do(as(adminToken, txnPost(thenOps(putOp("db/pool", "text/plain", "32"), putOp("other", "text/plain", "x"))))).want(t, 200, "-")
+	a.do(as(adminToken, txnPost(thenOps(putOp("db/pool", "text/plain", "32"), putOp("other", "text/plain", "x"))))).want(t,
+		200, "-")
 	a.do(as(adminToken, jsonPut("/v1/kv/shop/b", "1"))).want(t, 201, "")
 	a.app(jsonPut("/v1/kv/pay/db/url", "1")).want(t, 201, "")
 	for _, c := range [][3]string{
@@ -216,14 +235,18 @@ func TestActivitySummarizesValuesButNoSensitiveOnes(t *testing.T) {
 	withReasons(a)
 	a.setAccess("pay", access.Document{Sensitive: []string{"secret/"}})
 	for _, pool := range []string{"32", "2"} {
-		a.do(as(adminToken, txnPost(thenOps(putOp("pool", "text/plain", pool), putOp("secret/pin", "text/plain", "hunter"+pool),
-			putOp("app.yaml", "application/yaml", "db:\n  name: x\n  pool: "+pool+"\nv"+pool+": [1]\n"), putOp("long", "text/plain", strings.Repeat(pool, 99)))))).want(t, 200, "-")
+		a.do(as(adminToken,
+			txnPost(thenOps(putOp("pool", "text/plain", pool), putOp("secret/pin", "text/plain", "hunter"+pool),
+				putOp("app.yaml", "application/yaml", "db:\n  name: x\n  pool: "+pool+"\nv"+pool+": [1]\n"),
+				putOp("long", "text/plain", strings.Repeat(pool, 99)))))).want(t, 200, "-")
 	}
 	send(t, a.serve(), as(adminToken, getOf("/v1/activity?values=1"))).wantText(t,
 		`{"key":"pool","change":"modified","before":"32","after":"2"}`, `{"key":"pool","change":"created","after":"32"}`,
-		`{"key":"secret/pin","change":"modified","sensitive":true}`, `{"key":"long","change":"created"}`, `"after":"`+strings.Repeat("2", 80)+`..."`,
+		`{"key":"secret/pin","change":"modified","sensitive":true}`, `{"key":"long","change":"created"}`,
+		`"after":"`+strings.Repeat("2", 80)+`..."`,
 		`"fields":[{"path":"db.pool","before":"32","after":"2"},{"path":"v2","after":"[1]"},{"path":"v32","before":"[1]"}],"changedFields":3`)
-	if got := a.do(getOf("/v1/activity?values=1&namespace=pay")); got.status != 200 || strings.Contains(got.body, "secret") {
+	if got := a.do(getOf("/v1/activity?values=1&namespace=pay")); got.status != 200 ||
+		strings.Contains(got.body, "secret") {
 		t.Errorf("anonymous gets %s", got.body)
 	}
 }
@@ -245,7 +268,8 @@ func TestActivityWaitsForAChangeThatTheCallerMayRead(t *testing.T) {
 			t.Fatalf("a hidden change ended the wait: %s", (<-replies).body)
 		}
 		start, revision := time.Now(), a.put("db/pool", "2")
-		if page := decoded[sdk.ActivityPage](t, <-replies); len(page.Revisions) != 1 || page.Revision != revision || time.Since(start) != 0 {
+		if page := decoded[sdk.ActivityPage](t, <-replies); len(page.Revisions) != 1 ||
+			page.Revision != revision || time.Since(start) != 0 {
 			t.Errorf("%+v after %v", page, time.Since(start))
 		}
 		(<-wait("")).want(t, 200, fmt.Sprintf(`{"revision":%d,"revisions":[]}`, revision))
@@ -260,12 +284,14 @@ func TestARevertUndoesOneRevisionAndStopsAtALaterChange(t *testing.T) {
 	withReasons(a)
 	a.put("pool", "32")
 	a.put("gone", "back")
-	a.do(txnPost(thenOps(putOp("pool", "text/plain", "2"), putOp("new", "text/plain", "x"), `{"op":"delete","key":"gone"}`))).want(t, 200, "-")
+	a.do(txnPost(thenOps(putOp("pool", "text/plain", "2"), putOp("new", "text/plain", "x"),
+		`{"op":"delete","key":"gone"}`))).want(t, 200, "-")
 	a.put("later", "stays")
 	a.put("new", "edited")
 
 	preview := decoded[sdk.RevertPreview](t, send(t, a.serve(), revertPost("?dry-run=1", "4")))
-	if first := preview.Changes[0]; preview.Changed != 3 || preview.Conflicts != 1 || first.Key != "new" || !first.Conflict || string(preview.Changes[1].After.Value) != "32" {
+	if first := preview.Changes[0]; preview.Changed != 3 || preview.Conflicts != 1 || first.Key != "new" ||
+		!first.Conflict || string(preview.Changes[1].After.Value) != "32" {
 		t.Errorf("%+v", preview)
 	}
 	got := a.do(revertPost("", "4"))
@@ -300,7 +326,8 @@ func TestRevertChecksEachKeyAndHidesUnreadable(t *testing.T) {
 			a.protect(access.Enforced)
 			a.setAccess("pay", access.Document{Rules: c.rules})
 			readsAll := slices.Contains(c.rules[0].May, access.Read)
-			if got := a.app(revertPost(query, "1")); got.status != c.status || (!readsAll && strings.Contains(got.body, "hidden")) {
+			if got := a.app(revertPost(query, "1")); got.status != c.status ||
+				(!readsAll && strings.Contains(got.body, "hidden")) {
 				t.Errorf("%v: status %d: %s", c.rules, got.status, got.body)
 			}
 		}

@@ -20,6 +20,7 @@ func TestTheConsoleIsServedBehindTheHostAndOriginChecks(t *testing.T) {
 	}
 	a.do(request{method: "GET", target: "/console/app.js"}).want(t, 200, "/console/app.js")
 	a.do(request{method: "GET", target: "/", header: []string{"Accept: */*"}}).wantProblem(t, 404, "no_such_endpoint")
-	a.do(request{method: "GET", target: "/console/", header: []string{"Host: other.example"}}).wantProblem(t, 421, "unknown_host")
+	a.do(request{method: "GET", target: "/console/", header: []string{"Host: other.example"}}).wantProblem(t,
+		421, "unknown_host")
 	a.do(jsonPost("/console/x", "{}", "Sec-Fetch-Site: cross-site")).wantProblem(t, 403, "cross_origin")
 }

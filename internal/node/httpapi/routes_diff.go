@@ -29,7 +29,8 @@ func newDifferenceHead(view *config.View, namespace string, d config.Difference,
 }
 
 // diffParameters are the query parameters of a diff.
-var diffParameters = append([]string{"from", "to", "from-release", "to-release", "prefix", "limit", "cursor"}, readParameters...)
+var diffParameters = append([]string{"from", "to", "from-release", "to-release", "prefix", "limit", "cursor"},
+	readParameters...)
 
 // readDiff parses a diff's query. A To of 0 means the newest revision.
 func readDiff(to target) (o config.DiffOptions, err error) {
@@ -94,7 +95,14 @@ func (h *Handler) getDiff(w http.ResponseWriter, r *http.Request, to target) err
 }
 
 // writeDiff sends one page of the diff between two revisions.
-func writeDiff(w http.ResponseWriter, view *config.View, meta config.Standing, namespace string, o config.DiffOptions, hides hideFunc) error {
+func writeDiff(
+	w http.ResponseWriter,
+	view *config.View,
+	meta config.Standing,
+	namespace string,
+	o config.DiffOptions,
+	hides hideFunc,
+) error {
 	page, err := view.Diff(namespace, o)
 	if err != nil {
 		return fmt.Errorf("diff of %s/%s: %w", namespace, o.Prefix, err)

@@ -62,7 +62,8 @@ func TestHistoryListsVersionsNewestFirst(t *testing.T) {
 	if whole.shown() != "5=3 4- 3=2 1=1" || whole.Key != "a" || whole.Revision != 5 || whole.Next != "" {
 		t.Errorf("the history is %q, %+v", whole.shown(), whole)
 	}
-	if e := whole.Entries[2]; e.CreateRevision != 1 || e.Version != 2 || e.Type != "text/plain" || e.Time != "1970-01-01T00:00:00Z" {
+	if e := whole.Entries[2]; e.CreateRevision != 1 || e.Version != 2 ||
+		e.Type != "text/plain" || e.Time != "1970-01-01T00:00:00Z" {
 		t.Errorf("an entry is %+v", e)
 	}
 	var pages []string
@@ -112,7 +113,8 @@ func (p diffPage) shown() string {
 		if c.After != nil {
 			after = *c.After.Text
 		}
-		if want := map[[2]bool]string{{true, true}: "modified", {false, true}: "created", {true, false}: "deleted"}[[2]bool{c.Before != nil, c.After != nil}]; c.Change != want {
+		if want := map[[2]bool]string{{true, true}: "modified", {false, true}: "created",
+			{true, false}: "deleted"}[[2]bool{c.Before != nil, c.After != nil}]; c.Change != want {
 			out = append(out, "("+c.Change+" is wrong)")
 		}
 		out = append(out, c.Key+":"+before+">"+after)
@@ -128,8 +130,9 @@ func TestDiffListsChangedKeys(t *testing.T) {
 	a.putTogether(map[string]string{"db/a": "2", "db/b": "", "db/c": "new", "same": "2"})
 	a.put("same", "1")
 	for query, want := range map[string]string{
-		"from=3": "db/a:1>2 db/b:1> db/c:>new", "from=3&prefix=db/b": "db/b:1>", "from=4&to=3&prefix=db/": "db/a:2>1 db/b:>1 db/c:new>",
-		"from=0&to=1": "db/a:>1", "from=5": "", "from=3&to=4&prefix=same": "same:1>2",
+		"from=3": "db/a:1>2 db/b:1> db/c:>new", "from=3&prefix=db/b": "db/b:1>",
+		"from=4&to=3&prefix=db/": "db/a:2>1 db/b:>1 db/c:new>",
+		"from=0&to=1":            "db/a:>1", "from=5": "", "from=3&to=4&prefix=same": "same:1>2",
 	} {
 		var page diffPage
 		a.read("/v1/diff/pay?"+query, &page)
@@ -158,7 +161,8 @@ func TestAllPagesOfADiffCompareTheSameRevisions(t *testing.T) {
 		cursor = "&cursor=" + url.QueryEscape(page.Next)
 		a.put("k4", "changed between the pages")
 		a.do(request{method: "GET", target: "/v1/diff/pay?from=1&limit=2" + cursor}).wantProblem(t, 400, "invalid_cursor")
-		a.do(request{method: "GET", target: "/v1/diff/pay?from=0&prefix=x&limit=2" + cursor}).wantProblem(t, 400, "invalid_cursor")
+		a.do(request{method: "GET", target: "/v1/diff/pay?from=0&prefix=x&limit=2" + cursor}).wantProblem(t,
+			400, "invalid_cursor")
 	}
 	if want := []string{"k0:>1 k1:>1", "k2:>1 k3:>1", "k4:>1"}; !slices.Equal(got, want) {
 		t.Errorf("the pages are %q, want %q", got, want)
@@ -170,14 +174,24 @@ func TestAReadOfThePastIsAsOfItsRevision(t *testing.T) {
 	a.put("a", "1")
 	a.put("a", "2")
 	a.putTogether(map[string]string{"a": "", "b": "x"})
-	for target, want := range map[string]string{"/v1/kv/pay/a?revision=1": "1", "/v1/kv/pay/a?revision=2": "2", "/v1/kv/pay/b?revision=3": "x"} {
+	for target, want := range map[string]string{
+		"/v1/kv/pay/a?revision=1": "1", "/v1/kv/pay/a?revision=2": "2", "/v1/kv/pay/b?revision=3": "x",
+	} {
 		got := a.do(request{method: "GET", target: target})
 		got.want(t, 200, want)
-		got.wantHeader(t, map[string]string{"Conclave-Revision": target[len(target)-1:], "Etag": quoted(map[string]uint64{"1": 1, "2": 2, "x": 3}[want])})
+		got.wantHeader(t, map[string]string{
+			"Conclave-Revision": target[len(target)-1:],
+			"Etag":              quoted(map[string]uint64{"1": 1, "2": 2, "x": 3}[want]),
+		})
 	}
 	a.do(request{method: "GET", target: "/v1/kv/pay/a?revision=3"}).wantProblem(t, 404, "key_not_found")
-	a.do(request{method: "GET", target: "/v1/kv/pay/a?revision=2", header: []string{`If-None-Match: "2"`, "Prefer: wait=60"}}).want(t, 304, "")
-	a.do(request{method: "GET", target: "/v1/kv/pay/a?revision=2&wait=1s", header: []string{`If-None-Match: "2"`}}).wantProblem(t, 400, "malformed")
+	a.do(request{
+		method: "GET",
+		target: "/v1/kv/pay/a?revision=2",
+		header: []string{`If-None-Match: "2"`, "Prefer: wait=60"},
+	}).want(t, 304, "")
+	a.do(request{method: "GET", target: "/v1/kv/pay/a?revision=2&wait=1s", header: []string{`If-None-Match: "2"`}}).
+		wantProblem(t, 400, "malformed")
 	var listing struct{ Entries []struct{ Key, Text string } }
 	a.read("/v1/keys/pay?revision=2&values=1", &listing)
 	if len(listing.Entries) != 1 || listing.Entries[0].Text != "2" {

@@ -11,7 +11,8 @@ import (
 )
 
 // listParameters are the query parameters of a listing.
-var listParameters = append([]string{"prefix", "delimiter", "limit", "cursor", "values", "revision", "release", "search", "times"}, readParameters...)
+var listParameters = append([]string{"prefix", "delimiter", "limit", "cursor", "values",
+	"revision", "release", "search", "times"}, readParameters...)
 
 // listKeys serves /v1/keys/{namespace}, a page at a time or as one stream.
 func (h *Handler) listKeys(w http.ResponseWriter, r *http.Request, to target) error {
@@ -55,7 +56,8 @@ func (h *Handler) listKeys(w http.ResponseWriter, r *http.Request, to target) er
 		}
 	}
 	reply := h.newListingReply(w, r)
-	writePage(newJSONWriter(reply, meta, jsonMediaType).withFilter(sensitiveFilter(r, to)), to.namespace, &page, meta.Revision, list.Values, reasons)
+	writePage(newJSONWriter(reply, meta, jsonMediaType).withFilter(sensitiveFilter(r, to)),
+		to.namespace, &page, meta.Revision, list.Values, reasons)
 	reply.end()
 	return nil
 }
@@ -113,7 +115,8 @@ func readLimit(query url.Values) (int, error) {
 	}
 	limit, err := strconv.Atoi(query.Get("limit"))
 	if err != nil || limit == 0 {
-		return 0, problem.Malformed.Because("limit %.80q is not a number from 1 to %d", query.Get("limit"), config.MaxListLimit)
+		return 0, problem.Malformed.Because("limit %.80q is not a number from 1 to %d",
+			query.Get("limit"), config.MaxListLimit)
 	}
 	return limit, nil
 }

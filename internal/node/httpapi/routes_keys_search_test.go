@@ -31,7 +31,9 @@ func searchPages(t *testing.T, a *api, query string) (pages []string) {
 
 func TestSearchMatchesKeysAndTextInAnyCase(t *testing.T) {
 	a := newAPI(t, nil)
-	a.putTogether(map[string]string{"a/Pool": "1", "b": "none", "c": "the POOL", "d": "pool\xff", "e": "pool", "f": "οδος"})
+	a.putTogether(map[string]string{
+		"a/Pool": "1", "b": "none", "c": "the POOL", "d": "pool\xff", "e": "pool", "f": "οδος",
+	})
 	for query, want := range map[string]string{
 		"search=pOOl": "a/Pool c e", "search=pool&limit=1": "a/Pool|c|e", "search=pool&limit=2": "a/Pool c|e",
 		"search=pool&prefix=a/": "a/Pool", "search=.*": "", "search=" + url.QueryEscape("ΟΔΟΣ"): "f",
@@ -40,7 +42,12 @@ func TestSearchMatchesKeysAndTextInAnyCase(t *testing.T) {
 			t.Errorf("%s: got %q, want %q", query, got, want)
 		}
 	}
-	for query, code := range map[string]string{"a&delimiter=/": "unsupported", n(513): "malformed", "%ff": "malformed", "a&limit=-1": "invalid_limit"} {
+	for query, code := range map[string]string{
+		"a&delimiter=/": "unsupported",
+		n(513):          "malformed",
+		"%ff":           "malformed",
+		"a&limit=-1":    "invalid_limit",
+	} {
 		a.do(request{method: "GET", target: "/v1/keys/pay?search=" + query}).wantProblem(t, 400, code)
 	}
 }

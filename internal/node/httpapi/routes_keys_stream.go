@@ -36,10 +36,13 @@ type streamEnd struct {
 // streamKeys sends a whole listing at one revision, with one line for each entry. It encodes lines only as fast
 // as the client reads them. Because that may take long, the request counts against MaxStreams instead of
 // MaxRequests.
-func (h *Handler) streamKeys(w http.ResponseWriter, r *http.Request, to target, list config.ListOptions, readOpts config.ReadOptions) error {
+func (h *Handler) streamKeys(
+	w http.ResponseWriter, r *http.Request, to target, list config.ListOptions, readOpts config.ReadOptions,
+) error {
 	for _, name := range []string{"limit", "cursor", "delimiter", "search"} {
 		if to.query.Has(name) {
-			return problem.Unsupported.Because("query parameter %s is not supported with %s, which has no pages", name, streamMediaType)
+			return problem.Unsupported.Because("query parameter %s is not supported with %s, which has no pages",
+				name, streamMediaType)
 		}
 	}
 	if err := config.CheckPrefix(list.Prefix); err != nil {
@@ -75,7 +78,8 @@ func (h *Handler) streamKeys(w http.ResponseWriter, r *http.Request, to target, 
 			lines.abort()
 		}
 	}
-	if err := errors.Join(lines.write(streamEnd{End: true, Revision: meta.Revision, Entries: count}), lines.buffer.Flush()); err != nil {
+	if err := errors.Join(lines.write(streamEnd{End: true, Revision: meta.Revision, Entries: count}),
+		lines.buffer.Flush()); err != nil {
 		lines.abort()
 	}
 	reply.end()

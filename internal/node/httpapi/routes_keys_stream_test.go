@@ -50,7 +50,11 @@ func TestAStreamHoldsTheWholeListingAndSaysSo(t *testing.T) {
 	a.put("l", "another prefix")
 	base := a.serve()
 	got := send(t, base, ndjson("GET", "/v1/keys/pay?prefix=k/&values=1"))
-	got.wantHeader(t, map[string]string{"Content-Type": "application/x-ndjson", "Conclave-Revision": fmt.Sprint(n + 1), "Content-Length": ""})
+	got.wantHeader(t, map[string]string{
+		"Content-Type":      "application/x-ndjson",
+		"Conclave-Revision": fmt.Sprint(n + 1),
+		"Content-Length":    "",
+	})
 	list := lines(t, got.body)
 	if end := list[len(list)-1]; len(list) != n+1 || !end.End || end.Revision != n+1 || end.Entries != n {
 		t.Fatalf("%d lines, the last is %+v", len(list), end)
@@ -60,18 +64,21 @@ func TestAStreamHoldsTheWholeListingAndSaysSo(t *testing.T) {
 			t.Fatalf("line %d is %+v", i, line)
 		}
 	}
-	if without := lines(t, send(t, base, ndjson("GET", "/v1/keys/pay?prefix=l")).body); len(without) != 2 || without[0].Text != nil {
+	if without := lines(t, send(t, base, ndjson("GET", "/v1/keys/pay?prefix=l")).body); len(without) != 2 ||
+		without[0].Text != nil {
 		t.Errorf("%+v, want a line without its value and the end", without)
 	}
-	send(t, base, ndjson("GET", "/v1/keys/empty")).want(t, 200, fmt.Sprintf("{\"end\":true,\"revision\":%d,\"entries\":0}\n", n+1))
+	send(t, base, ndjson("GET", "/v1/keys/empty")).want(t, 200,
+		fmt.Sprintf("{\"end\":true,\"revision\":%d,\"entries\":0}\n", n+1))
 	send(t, base, ndjson("HEAD", "/v1/keys/pay")).want(t, 200, "")
 }
 
 func TestListingStreamsOnlyOnRequest(t *testing.T) {
 	base := newAPI(t, nil).serve()
 	for accept, want := range map[string]string{
-		"*/*": "application/json", "application/*": "application/json", "application/json": "application/json", "application/x-ndjson;q=0": "application/json",
-		"application/x-ndjson": "application/x-ndjson", "text/html, application/x-ndjson;q=0.5": "application/x-ndjson",
+		"*/*": "application/json", "application/*": "application/json", "application/json": "application/json",
+		"application/x-ndjson;q=0": "application/json",
+		"application/x-ndjson":     "application/x-ndjson", "text/html, application/x-ndjson;q=0.5": "application/x-ndjson",
 	} {
 		got := send(t, base, request{method: "GET", target: "/v1/keys/pay", header: []string{"Accept: " + accept}})
 		got.wantHeader(t, map[string]string{"Content-Type": want, "Vary": "Accept"})
@@ -141,7 +148,8 @@ func TestAStreamShowsOneRevisionAndGathersNothing(t *testing.T) {
 		return nil
 	})
 	body := w.Body.String()
-	if !strings.HasSuffix(body, "{\"end\":true,\"revision\":10,\"entries\":10}\n") || strings.Contains(body, "changed") || strings.Contains(body, `"new"`) || cut {
+	if !strings.HasSuffix(body, "{\"end\":true,\"revision\":10,\"entries\":10}\n") ||
+		strings.Contains(body, "changed") || strings.Contains(body, `"new"`) || cut {
 		t.Errorf("the stream shows what came after it began, and ends with %q", body[max(0, len(body)-100):])
 	}
 	if pieces < 150 || a.handler.Serving() != 0 {
@@ -160,7 +168,8 @@ func TestAStreamGoesOnAsLongAsItsReaderTakesSomething(t *testing.T) {
 			time.Sleep(29 * time.Second)
 			return nil
 		})
-		if list := lines(t, strings.ReplaceAll(w.Body.String(), strings.Repeat("v", 1<<20), "")); len(list) != 2 || !list[1].End || cut {
+		if list := lines(t, strings.ReplaceAll(w.Body.String(), strings.Repeat("v", 1<<20), "")); len(list) != 2 ||
+			!list[1].End || cut {
 			t.Errorf("%d lines, cut %v", len(list), cut)
 		}
 	})

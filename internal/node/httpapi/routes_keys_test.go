@@ -51,7 +51,8 @@ func TestAListingShowsKeysWithoutValuesUnlessAsked(t *testing.T) {
 	a.put("db/url", "v2")
 	base := a.serve()
 	p := list(t, base, "")
-	if e := p.Entries[0]; p.Namespace != "pay" || p.Revision != 2 || e.Key != "db/url" || e.Revision != 2 || e.Type != "text/plain" || e.Text != nil || p.Next != "" {
+	if e := p.Entries[0]; p.Namespace != "pay" || p.Revision != 2 || e.Key != "db/url" ||
+		e.Revision != 2 || e.Type != "text/plain" || e.Text != nil || p.Next != "" {
 		t.Errorf("page %+v", p)
 	}
 	if e := list(t, base, "?values=1").Entries[0]; e.Text == nil || *e.Text != "v2" {
@@ -122,9 +123,11 @@ func TestACursorContinuesOnlyItsOwnListing(t *testing.T) {
 	base := a.serve()
 	cursor := list(t, base, "?prefix=a&limit=1").Next
 	for _, query := range []string{"?prefix=b&limit=1", "?limit=1", "?prefix=a&delimiter=/"} {
-		send(t, base, request{method: "GET", target: "/v1/keys/pay" + query + "&cursor=" + cursor}).wantProblem(t, 400, "invalid_cursor")
+		send(t, base, request{method: "GET", target: "/v1/keys/pay" + query + "&cursor=" + cursor}).wantProblem(t,
+			400, "invalid_cursor")
 	}
-	send(t, base, request{method: "GET", target: "/v1/keys/other?prefix=a&cursor=" + cursor}).wantProblem(t, 400, "invalid_cursor")
+	send(t, base, request{method: "GET", target: "/v1/keys/other?prefix=a&cursor=" + cursor}).wantProblem(t,
+		400, "invalid_cursor")
 	if got := list(t, base, "?prefix=a&cursor="+cursor).keys(); !slices.Equal(got, []string{"a/2"}) {
 		t.Errorf("keys %q", got)
 	}

@@ -38,7 +38,8 @@ func (h *Handler) getKey(w http.ResponseWriter, r *http.Request, to target) erro
 	}
 	if read.wait.timeout > 0 {
 		scopes := []config.Scope{config.WatchKey(to.namespace, to.name)}
-		return h.poll(w, r, to, gate.WaitOptions{Scopes: scopes, Timeout: read.wait.timeout, ReadOptions: read.readOpts}, read)
+		return h.poll(w, r, to,
+			gate.WaitOptions{Scopes: scopes, Timeout: read.wait.timeout, ReadOptions: read.readOpts}, read)
 	}
 	if read.entry, read.standing, err = to.call.Get(r.Context(), to.namespace, to.name, read.readOpts); err != nil {
 		return err
@@ -46,7 +47,9 @@ func (h *Handler) getKey(w http.ResponseWriter, r *http.Request, to target) erro
 	return read.reply(w)
 }
 
-func (k *keyRead) readOnce(ctx context.Context, call *gate.Call, readOpts config.ReadOptions) (changed bool, err error) {
+func (k *keyRead) readOnce(
+	ctx context.Context, call *gate.Call, readOpts config.ReadOptions,
+) (changed bool, err error) {
 	k.entry, k.standing, err = call.Get(ctx, k.namespace, k.key, readOpts)
 	_, changed = k.changed(k.entry)
 	return changed, err
@@ -189,7 +192,12 @@ func (h *Handler) deleteKey(w http.ResponseWriter, r *http.Request, to target) e
 	if err != nil {
 		return err
 	}
-	result, err := to.call.Delete(r.Context(), config.Delete{Namespace: to.namespace, Key: to.name, If: condition, Idempotency: idempotency})
+	result, err := to.call.Delete(r.Context(), config.Delete{
+		Namespace:   to.namespace,
+		Key:         to.name,
+		If:          condition,
+		Idempotency: idempotency,
+	})
 	if err != nil {
 		return err
 	}

@@ -66,7 +66,8 @@ func TestPatchesOfWhateverTheValueIsDoNotUndoEachOther(t *testing.T) {
 		})
 	}
 	all.Wait()
-	send(t, base, request{method: "GET", target: "/v1/kv/pay/a"}).want(t, 200, `{"0":true,"1":true,"2":true,"3":true,"4":true,"5":true}`)
+	send(t, base, request{method: "GET", target: "/v1/kv/pay/a"}).want(t, 200,
+		`{"0":true,"1":true,"2":true,"3":true,"4":true,"5":true}`)
 }
 
 func TestADryRunOfAPatchWritesNothing(t *testing.T) {
@@ -91,7 +92,9 @@ func TestARefusedPatchTellsWhyAndQuotesNothing(t *testing.T) {
 	a.putJSON("deep", strings.Repeat("[", 100)+`"secret"`+strings.Repeat("]", 100))
 	a.putJSON("a", `{}`)
 	base := a.serve()
-	for key, says := range map[string]string{"text": `"text/plain"`, "broken": "byte 13", "deep": "nested deeper than 64"} {
+	for key, says := range map[string]string{
+		"text": `"text/plain"`, "broken": "byte 13", "deep": "nested deeper than 64",
+	} {
 		got := send(t, base, withTarget(patchOf(`{}`, "If-Match: *"), "/v1/kv/pay/"+key))
 		got.wantProblem(t, 409, "not_patchable")
 		if detail := got.problem(t).Detail; !strings.Contains(detail, says) || strings.Contains(got.body, "secret") {
@@ -103,7 +106,12 @@ func TestARefusedPatchTellsWhyAndQuotesNothing(t *testing.T) {
 	if strings.Contains(got.body, "secret") {
 		t.Errorf("the patch is quoted: %s", got.body)
 	}
-	got = send(t, base, request{method: "PATCH", target: "/v1/kv/pay/a", header: []string{"If-Match: *", "Content-Type: application/json-patch+json"}, body: "[]"})
+	got = send(t, base, request{
+		method: "PATCH",
+		target: "/v1/kv/pay/a",
+		header: []string{"If-Match: *", "Content-Type: application/json-patch+json"},
+		body:   "[]",
+	})
 	got.wantProblem(t, 415, "unsupported_media_type")
 	got.wantHeader(t, map[string]string{"Accept-Patch": "application/merge-patch+json"})
 	send(t, base, patchOf(`{"x":"`+strings.Repeat("v", config.MaxValueBytes-8)+`"}`, "If-Match: *")).want(t, 200, "")
@@ -126,7 +134,12 @@ func TestAPatchThatMayHaveBeenAppliedBeforeIsNotCalledRejected(t *testing.T) {
 
 // patchOf returns a patch of the fixture's existing key.
 func patchOf(body string, header ...string) request {
-	return request{method: "PATCH", target: "/v1/kv/pay/a", header: append(header, "Content-Type: application/merge-patch+json"), body: body}
+	return request{
+		method: "PATCH",
+		target: "/v1/kv/pay/a",
+		header: append(header, "Content-Type: application/merge-patch+json"),
+		body:   body,
+	}
 }
 
 // withTarget returns the request with another target.
@@ -143,18 +156,24 @@ func patchErrorCases() (list []statusCase) {
 	at := func(method, target string, header ...string) request {
 		return request{method: method, target: target, header: header}
 	}
-	add(400, "invalid_idempotency_key", at("PUT", "/v1/kv/pay/a", "Idempotency-Key: "), at("DELETE", "/v1/kv/pay/a", "Idempotency-Key: \xc3\xa9"),
+	add(400, "invalid_idempotency_key", at("PUT", "/v1/kv/pay/a", "Idempotency-Key: "),
+		at("DELETE", "/v1/kv/pay/a", "Idempotency-Key: \xc3\xa9"),
 		patchOf("{}", `If-Match: "1"`, "Idempotency-Key: "+strings.Repeat("k", 256)))
-	add(400, "malformed", at("PUT", "/v1/kv/pay/a", "Idempotency-Key: x", "Idempotency-Key: y"), patchOf("{}", "If-Match: 1"), patchOf("{}", `If-Match: "1"`, "If-Match: x"))
-	add(400, "unsupported", patchOf("{}", "If-Match: *", "Idempotency-Key: x"), patchOf("{}", `If-Match: "1", "2"`), patchOf("{}", `If-Match: "1"`, "If-None-Match: *"))
-	add(400, "invalid_merge_patch", patchOf(`{"w":`, `If-Match: "1"`), patchOf("", `If-Match: "1"`), patchOf(`{"w":1,"w":2}`, `If-Match: "1"`))
+	add(400, "malformed", at("PUT", "/v1/kv/pay/a", "Idempotency-Key: x", "Idempotency-Key: y"),
+		patchOf("{}", "If-Match: 1"), patchOf("{}", `If-Match: "1"`, "If-Match: x"))
+	add(400, "unsupported", patchOf("{}", "If-Match: *", "Idempotency-Key: x"),
+		patchOf("{}", `If-Match: "1", "2"`), patchOf("{}", `If-Match: "1"`, "If-None-Match: *"))
+	add(400, "invalid_merge_patch", patchOf(`{"w":`, `If-Match: "1"`),
+		patchOf("", `If-Match: "1"`), patchOf(`{"w":1,"w":2}`, `If-Match: "1"`))
 	add(404, "key_not_found", withTarget(patchOf("{}", `If-Match: "0"`), "/v1/kv/pay/none"))
-	add(412, "revision_mismatch", patchOf("{}", `If-Match: "0"`), patchOf("{}", `If-Match: W/"1"`), patchOf("{}", `If-Match: "2"`),
+	add(412, "revision_mismatch", patchOf("{}", `If-Match: "0"`),
+		patchOf("{}", `If-Match: W/"1"`), patchOf("{}", `If-Match: "2"`),
 		withTarget(patchOf("{}", "If-Match: *"), "/v1/kv/pay/none"))
 	add(400, "invalid_namespace", withTarget(patchOf("{}", "If-Match: *"), "/v1/kv/Pay/a"))
 	add(400, "invalid_key", withTarget(patchOf("{}", "If-Match: *"), "/v1/kv/pay/a/"))
 	add(413, "too_large", patchOf(strings.Repeat(" ", config.MaxValueBytes+1), `If-Match: "1"`))
-	add(415, "unsupported_media_type", at("PATCH", "/v1/kv/pay/a", `If-Match: "1"`, "Content-Type: application/json"), at("PATCH", "/v1/kv/pay/a"))
+	add(415, "unsupported_media_type", at("PATCH", "/v1/kv/pay/a", `If-Match: "1"`, "Content-Type: application/json"),
+		at("PATCH", "/v1/kv/pay/a"))
 	add(415, "unsupported_encoding", patchOf("{}", `If-Match: "1"`, "Content-Encoding: gzip"))
 	add(428, "precondition_required", patchOf("{}"), patchOf("{}", "Idempotency-Key: x"))
 	return list

@@ -20,7 +20,9 @@ func TestAValueComesBackByteForByteWithItsTypeAndTag(t *testing.T) {
 		"/v1/kv/pay/big":          strings.Repeat("0123456789abcdef", config.MaxValueBytes/16),
 		"/v1/kv/pay/a%20b/%C3%A9": "a name with a space and an accent",
 	} {
-		put := send(t, base, request{method: "PUT", target: target, body: value, header: []string{"Content-Type: text/x-test; a=b"}})
+		put := send(t, base, request{
+			method: "PUT", target: target, body: value, header: []string{"Content-Type: text/x-test; a=b"},
+		})
 		put.want(t, 201, "")
 		revision := put.header.Get("Conclave-Revision")
 		put.wantHeader(t, map[string]string{"Etag": `"` + revision + `"`, "Conclave-Consistency": "linear"})
@@ -38,7 +40,8 @@ func TestAValueComesBackByteForByteWithItsTypeAndTag(t *testing.T) {
 func TestAPutWithoutATypeIsAnOctetStream(t *testing.T) {
 	base := newAPI(t, nil).serve()
 	send(t, base, request{method: "PUT", target: "/v1/kv/pay/a", body: "v"}).want(t, 201, "")
-	send(t, base, request{method: "GET", target: "/v1/kv/pay/a"}).wantHeader(t, map[string]string{"Content-Type": "application/octet-stream"})
+	send(t, base, request{method: "GET", target: "/v1/kv/pay/a"}).wantHeader(t,
+		map[string]string{"Content-Type": "application/octet-stream"})
 }
 
 func TestAnEncodedSlashIsASlashAndPercentIsDecodedOnce(t *testing.T) {
@@ -55,8 +58,11 @@ func TestHeadIsGetWithoutTheBody(t *testing.T) {
 	a := newAPI(t, nil)
 	a.put("a", "value")
 	base := a.serve()
-	for _, target := range []string{"/v1/kv/pay/a", "/v1/kv/pay/a?meta=1", "/v1/keys/pay", "/v1/cluster", "/v1/kv/pay/none"} {
-		get, head := send(t, base, request{method: "GET", target: target}), send(t, base, request{method: "HEAD", target: target})
+	for _, target := range []string{
+		"/v1/kv/pay/a", "/v1/kv/pay/a?meta=1", "/v1/keys/pay", "/v1/cluster", "/v1/kv/pay/none",
+	} {
+		get, head := send(t, base, request{method: "GET", target: target}),
+			send(t, base, request{method: "HEAD", target: target})
 		head.want(t, get.status, "")
 		for _, name := range []string{"Content-Length", "Content-Type", "Etag", "Conclave-Revision"} {
 			if got, want := head.header.Get(name), get.header.Get(name); got != want {
@@ -81,7 +87,9 @@ func TestCompareAndSetLetsOneWriterWin(t *testing.T) {
 	first := a.put("a", "1")
 	base := a.serve()
 	put := func(tag, value string) reply {
-		return send(t, base, request{method: "PUT", target: "/v1/kv/pay/a", body: value, header: []string{"If-Match: " + tag}})
+		return send(t, base, request{
+			method: "PUT", target: "/v1/kv/pay/a", body: value, header: []string{"If-Match: " + tag},
+		})
 	}
 	second := put(quoted(first), "2")
 	second.want(t, 200, "")
@@ -108,7 +116,11 @@ func TestTheEnvelopeHoldsEverythingAndHasItsOwnTag(t *testing.T) {
 	tag := strings.TrimSuffix(quoted(revision), `"`) + `.meta"`
 	for _, q := range []request{
 		{method: "GET", target: "/v1/kv/pay/db/url?meta=1"},
-		{method: "GET", target: "/v1/kv/pay/db/url", header: []string{"Accept: text/html;q=0.1, application/vnd.conclave.entry+json;q=0.5"}},
+		{
+			method: "GET",
+			target: "/v1/kv/pay/db/url",
+			header: []string{"Accept: text/html;q=0.1, application/vnd.conclave.entry+json;q=0.5"},
+		},
 	} {
 		got := send(t, base, q)
 		got.wantHeader(t, map[string]string{"Etag": tag, "Content-Type": "application/vnd.conclave.entry+json"})
@@ -125,10 +137,19 @@ func TestTheEnvelopeHoldsEverythingAndHasItsOwnTag(t *testing.T) {
 			}
 		}
 	}
-	send(t, base, request{method: "GET", target: "/v1/kv/pay/db/url", header: []string{"Accept: application/vnd.conclave.entry+json;q=0, */*"}}).
+	send(t, base, request{
+		method: "GET",
+		target: "/v1/kv/pay/db/url",
+		header: []string{"Accept: application/vnd.conclave.entry+json;q=0, */*"},
+	}).
 		want(t, 200, "new <&>")
-	send(t, base, request{method: "GET", target: "/v1/kv/pay/db/url?meta=1", header: []string{"If-None-Match: " + quoted(revision)}}).want(t, 200, "-")
-	send(t, base, request{method: "GET", target: "/v1/kv/pay/db/url?meta=1", header: []string{"If-None-Match: " + tag}}).want(t, 304, "")
+	send(t, base, request{
+		method: "GET",
+		target: "/v1/kv/pay/db/url?meta=1",
+		header: []string{"If-None-Match: " + quoted(revision)},
+	}).want(t, 200, "-")
+	send(t, base, request{method: "GET", target: "/v1/kv/pay/db/url?meta=1", header: []string{"If-None-Match: " + tag}}).
+		want(t, 304, "")
 }
 
 func TestAnEnvelopeShowsBytesThatAreNoTextAsBase64(t *testing.T) {
@@ -137,13 +158,15 @@ func TestAnEnvelopeShowsBytesThatAreNoTextAsBase64(t *testing.T) {
 	a.put("empty", "")
 	base := a.serve()
 	var e struct{ Text, Base64 *string }
-	if err := json.Unmarshal([]byte(send(t, base, request{method: "GET", target: "/v1/kv/pay/a?meta=1"}).body), &e); err != nil {
+	if err := json.Unmarshal([]byte(send(t, base, request{method: "GET", target: "/v1/kv/pay/a?meta=1"}).body),
+		&e); err != nil {
 		t.Fatal(err)
 	}
 	if e.Text != nil || e.Base64 == nil || *e.Base64 != base64.StdEncoding.EncodeToString([]byte("\xff\x00")) {
 		t.Errorf("text %v, base64 %v", e.Text, e.Base64)
 	}
-	if got := send(t, base, request{method: "GET", target: "/v1/kv/pay/empty?meta=1"}); !strings.Contains(got.body, `"text":""`) {
+	if got := send(t, base, request{method: "GET", target: "/v1/kv/pay/empty?meta=1"}); !strings.Contains(got.body,
+		`"text":""`) {
 		t.Errorf("an empty value is shown as %s, want an empty text", got.body)
 	}
 }
@@ -160,7 +183,11 @@ func TestIfNoneMatchTakesListsWeakTagsAndStar(t *testing.T) {
 		got.want(t, status, map[int]string{200: "1", 304: ""}[status])
 		got.wantHeader(t, map[string]string{"Etag": tag})
 	}
-	several := send(t, base, request{method: "GET", target: "/v1/kv/pay/a", header: []string{`If-None-Match: "9"`, "If-None-Match: " + tag}})
+	several := send(t, base, request{
+		method: "GET",
+		target: "/v1/kv/pay/a",
+		header: []string{`If-None-Match: "9"`, "If-None-Match: " + tag},
+	})
 	several.want(t, 304, "")
 }
 
@@ -173,8 +200,10 @@ func TestAnAbsentKeyHasOneTagUntilItIsWritten(t *testing.T) {
 		got.wantHeader(t, map[string]string{"Etag": `"0"`})
 		a.put("other", "v")
 	}
-	send(t, base, request{method: "GET", target: "/v1/kv/pay/none", header: []string{`If-None-Match: "0"`}}).want(t, 304, "")
-	send(t, base, request{method: "GET", target: "/v1/kv/pay/none", header: []string{"If-None-Match: *"}}).wantProblem(t, 404, "key_not_found")
+	send(t, base, request{method: "GET", target: "/v1/kv/pay/none", header: []string{`If-None-Match: "0"`}}).want(t,
+		304, "")
+	send(t, base, request{method: "GET", target: "/v1/kv/pay/none", header: []string{"If-None-Match: *"}}).wantProblem(t,
+		404, "key_not_found")
 }
 
 func TestLocalReadsAreServedWithoutAQuorumAndTellTheirAge(t *testing.T) {
@@ -187,7 +216,9 @@ func TestLocalReadsAreServedWithoutAQuorumAndTellTheirAge(t *testing.T) {
 	before.want(t, 200, "1")
 	before.wantHeader(t, map[string]string{"Conclave-Staleness-Ms": "unknown", "Conclave-Consistency": "local"})
 
-	send(t, base, request{method: "GET", target: "/v1/kv/pay/a"}).wantHeader(t, map[string]string{"Conclave-Staleness-Ms": "", "Conclave-Consistency": "linear"})
+	send(t, base, request{method: "GET", target: "/v1/kv/pay/a"}).wantHeader(t, map[string]string{
+		"Conclave-Staleness-Ms": "", "Conclave-Consistency": "linear",
+	})
 	clock.advance(1500*time.Millisecond + time.Nanosecond)
 	send(t, base, local).wantHeader(t, map[string]string{"Conclave-Staleness-Ms": "1501"})
 	bounded := func(max string) reply {
@@ -215,7 +246,9 @@ func TestASessionReadWaitsForItsRevision(t *testing.T) {
 	base := a.serve()
 	answer := make(chan reply)
 	go func() {
-		got, err := trySend(t.Context(), base, request{method: "GET", target: "/v1/kv/pay/a?consistency=session&min-revision=2"})
+		got, err := trySend(t.Context(), base, request{
+			method: "GET", target: "/v1/kv/pay/a?consistency=session&min-revision=2",
+		})
 		if err != nil {
 			t.Error(err)
 		}
@@ -237,7 +270,9 @@ func TestPutDryRun(t *testing.T) {
 	}
 	over := try("/v1/kv/pay/a", "2", `If-Match: "1"`)
 	over.want(t, 200, "")
-	over.wantHeader(t, map[string]string{"Conclave-Revision": "1", "Conclave-Dry-Run": "1", "Etag": "", "Conclave-Consistency": "linear"})
+	over.wantHeader(t, map[string]string{
+		"Conclave-Revision": "1", "Conclave-Dry-Run": "1", "Etag": "", "Conclave-Consistency": "linear",
+	})
 	try("/v1/kv/pay/new", "2").want(t, 201, "")
 	conflict := try("/v1/kv/pay/a", "2", `If-Match: "7"`)
 	conflict.wantProblem(t, 412, "revision_mismatch")

@@ -36,7 +36,10 @@ func (h *Handler) listNamespaces(w http.ResponseWriter, r *http.Request, to targ
 	}
 	cursor := to.query.Get("cursor")
 	if cursor != "" && config.CheckNamespace(cursor) != nil {
-		return &config.InvalidError{What: "cursor", Reason: fmt.Sprintf("%.80q is not a cursor; pass next from the previous page unchanged", cursor)}
+		return &config.InvalidError{
+			What:   "cursor",
+			Reason: fmt.Sprintf("%.80q is not a cursor; pass next from the previous page unchanged", cursor),
+		}
 	}
 	view, meta, err := viewFor(r, to)
 	if err != nil {
@@ -64,5 +67,11 @@ func (h *Handler) listNamespaces(w http.ResponseWriter, r *http.Request, to targ
 }
 
 func usageOf(n config.Namespace) namespaceUsageBody {
-	return namespaceUsageBody{Namespace: n.Name, Keys: n.Keys, Bytes: n.Bytes, QuotaBytes: n.Settings.QuotaBytes, Schemas: n.Schemas}
+	return namespaceUsageBody{
+		Namespace:  n.Name,
+		Keys:       n.Keys,
+		Bytes:      n.Bytes,
+		QuotaBytes: n.Settings.QuotaBytes,
+		Schemas:    n.Schemas,
+	}
 }

@@ -35,7 +35,8 @@ func allOperations() (list []operation) {
 
 // aim returns the path of the operation for a namespace and a second name.
 func (o operation) aim(namespace, name string) string {
-	names := strings.NewReplacer("{namespace}", url.PathEscape(namespace), "{name}", url.PathEscape(name), "{channel}", url.PathEscape(name),
+	names := strings.NewReplacer("{namespace}", url.PathEscape(namespace), "{name}",
+		url.PathEscape(name), "{channel}", url.PathEscape(name),
 		"{key}", url.PathEscape(name), "{prefix}", url.PathEscape(name))
 	return names.Replace(o.Path)
 }
@@ -45,7 +46,8 @@ func (o operation) aim(namespace, name string) string {
 // nothing, and no request may leak resources.
 func FuzzOperation(f *testing.F) {
 	operations := allOperations()
-	for _, d := range slices.Concat(successes(), clientErrorCases(), schemaCases(), settingsCases(), watchErrorCases(), accessCases()) {
+	for _, d := range slices.Concat(successes(), clientErrorCases(), schemaCases(),
+		settingsCases(), watchErrorCases(), accessCases()) {
 		where, err := url.Parse(d.target)
 		if err != nil {
 			continue
@@ -64,7 +66,8 @@ func FuzzOperation(f *testing.F) {
 		if strings.ContainsAny(query, " \r\n\t\x00#") || strings.Contains(header, "\r\n\r\n") {
 			return // which is another request
 		}
-		head := o.method + " " + o.aim(namespace, name) + "?" + query + " HTTP/1.1\r\nHost: localhost\r\n" + strings.Trim(header, "\r\n") + "\r\n\r\n"
+		head := o.method + " " + o.aim(namespace,
+			name) + "?" + query + " HTTP/1.1\r\nHost: localhost\r\n" + strings.Trim(header, "\r\n") + "\r\n\r\n"
 		r, err := http.ReadRequest(bufio.NewReader(strings.NewReader(strings.Replace(head, "\r\n\r\n\r\n", "\r\n\r\n", 1))))
 		if err != nil {
 			return // net/http refuses it
@@ -85,7 +88,8 @@ func FuzzOperation(f *testing.F) {
 // once.
 func withoutWaiting(r *http.Request) *http.Request {
 	query := r.URL.Query()
-	if !strings.HasPrefix(r.URL.Path, "/v1/watch/") && !query.Has("wait") && !query.Has("min-revision") && r.Header.Get("Prefer") == "" {
+	if !strings.HasPrefix(r.URL.Path, "/v1/watch/") && !query.Has("wait") &&
+		!query.Has("min-revision") && r.Header.Get("Prefer") == "" {
 		return r
 	}
 	gone, leave := context.WithCancel(context.Background())
@@ -104,14 +108,16 @@ func checkOperation(t *testing.T, c *contract, a *api, r *http.Request, w *httpt
 	}
 	got := reply{w.Code, w.Header(), w.Body.String()}
 	checkEveryReply(t, got)
-	if (w.Code >= 400 && w.Code != http.StatusGatewayTimeout) || (w.Code < 400 && (r.Method == http.MethodGet || r.Method == http.MethodHead)) {
+	if (w.Code >= 400 && w.Code != http.StatusGatewayTimeout) ||
+		(w.Code < 400 && (r.Method == http.MethodGet || r.Method == http.MethodHead)) {
 		if now := a.store.Revision(); now != before {
 			t.Errorf("%s %s: status %d, and revision %d became %d", r.Method, r.URL, w.Code, before, now)
 		}
 	}
 	if w.Code >= 400 {
 		p := got.problem(t)
-		if codes := problemCodes(documented.Value); p.Status != w.Code || p.Title == "" || p.RequestID == "" || (p.Outcome != "rejected" && p.Outcome != "unknown") ||
+		if codes := problemCodes(documented.Value); p.Status != w.Code || p.Title == "" ||
+			p.RequestID == "" || (p.Outcome != "rejected" && p.Outcome != "unknown") ||
 			(!slices.Contains(codes, p.Code) && !httpapi.IsInvalid(p.Code)) {
 			t.Errorf("%s %s: %+v, and the codes of status %d are %v", r.Method, r.URL, p, w.Code, codes)
 		}
@@ -119,7 +125,8 @@ func checkOperation(t *testing.T, c *contract, a *api, r *http.Request, w *httpt
 			t.Errorf("%s %s: %s", r.Method, r.URL, got.body)
 		}
 	}
-	if length := w.Header().Get("Content-Length"); length != "" && r.Method != http.MethodHead && length != strconv.Itoa(w.Body.Len()) {
+	if length := w.Header().Get("Content-Length"); length != "" &&
+		r.Method != http.MethodHead && length != strconv.Itoa(w.Body.Len()) {
 		t.Errorf("%s %s: %d bytes are said to be %s", r.Method, r.URL, w.Body.Len(), length)
 	}
 	if l, n := a.handler.Load(), a.store.Watching(); l.Requests != 0 || l.Streams != 0 || n != 0 {

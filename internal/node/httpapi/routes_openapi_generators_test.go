@@ -18,12 +18,14 @@ func TestTheDocumentGivesGeneratorsNoEmptyType(t *testing.T) {
 		}
 		fields, _ := value.(map[string]any)
 		types, _ := fields["type"].([]any)
-		if (fields["type"] == "object" || slices.Contains(types, any("object"))) && fields["properties"] == nil && fields["additionalProperties"] == nil {
+		if (fields["type"] == "object" || slices.Contains(types, any("object"))) &&
+			fields["properties"] == nil && fields["additionalProperties"] == nil {
 			t.Errorf("%s: an object needs properties or additionalProperties", at)
 		}
 		forms, _ := fields["content"].(map[string]any)
 		for mediaType, form := range forms {
-			if described, _ := form.(map[string]any); described["schema"] == nil && len(forms) > 1 && forms["*/*"] == nil { // */* is a user's value
+			// */* is a user's value
+			if described, _ := form.(map[string]any); described["schema"] == nil && len(forms) > 1 && forms["*/*"] == nil {
 				t.Errorf("%s: %s needs a schema", at, mediaType)
 			}
 		}
@@ -32,7 +34,8 @@ func TestTheDocumentGivesGeneratorsNoEmptyType(t *testing.T) {
 		}
 	}
 	var document any
-	if err := json.Unmarshal([]byte(newAPI(t, nil).do(request{method: "GET", target: "/openapi.json"}).body), &document); err != nil {
+	if err := json.Unmarshal([]byte(newAPI(t, nil).do(request{method: "GET", target: "/openapi.json"}).body),
+		&document); err != nil {
 		t.Fatal(err)
 	}
 	walk("#", document)

@@ -54,6 +54,7 @@ func (h *Handler) getPurge(w http.ResponseWriter, r *http.Request, to target) er
 	if err != nil {
 		return fmt.Errorf("get the status of the purge: %w", err)
 	}
-	body.Complete = len(body.Members) > 0 && !slices.ContainsFunc(body.Members, func(d PurgedDisk) bool { return d.State != DiskRewritten })
+	body.Complete = len(body.Members) > 0 &&
+		!slices.ContainsFunc(body.Members, func(d PurgedDisk) bool { return d.State != DiskRewritten })
 	return writeJSON(w, meta, body)
 }

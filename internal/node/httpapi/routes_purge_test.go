@@ -27,7 +27,13 @@ func purgeCases() []statusCase {
 	return slices.Concat([]statusCase{
 		{name: "purge", request: purgeOf("pay"), status: 200, prepare: withChannel},
 		{name: "no purge yet", request: as(adminToken, getOf(purgePay)), status: 200},
-		{name: "disks", request: as(adminToken, getOf(purgePay)), status: 200, options: disks, prepare: func(a *api) { withChannel(a); a.do(purgeOf("pay")) }},
+		{
+			name:    "disks",
+			request: as(adminToken, getOf(purgePay)),
+			status:  200,
+			options: disks,
+			prepare: func(a *api) { withChannel(a); a.do(purgeOf("pay")) },
+		},
 		{name: "shares", request: getOf("/v1/usage?history=1"), status: 200},
 		{name: "share", request: getOf("/v1/usage/pay?history=1"), status: 200},
 		failure("purge below its level", nil, purgeOf("pay"), 409, "feature_level", "rejected", false),
@@ -47,10 +53,14 @@ func TestAFloodLeavesEveryRouteToAnotherNamespacesHistory(t *testing.T) {
 	}
 	expect := func(namespace string, status int) {
 		t.Helper()
-		for _, target := range []string{"kv/%s/db?revision=%d", "keys/%s?revision=%d", "render/%s?revision=%d", "diff/%s?from=%d", "diff/%s?from=%d&to=%[2]d"} {
+		for _, target := range []string{
+			"kv/%s/db?revision=%d", "keys/%s?revision=%d", "render/%s?revision=%d",
+			"diff/%s?from=%d", "diff/%s?from=%d&to=%[2]d",
+		} {
 			a.do(getOf("/v1/"+fmt.Sprintf(target, namespace, good))).want(t, status, "-")
 		}
-		a.do(jsonPost(fmt.Sprint("/v1/batch?revision=", good), `{"items":[{"namespace":"shop","key":"a"},{"namespace":"`+namespace+`","key":"db"}]}`)).want(t, status, "-")
+		a.do(jsonPost(fmt.Sprint("/v1/batch?revision=", good),
+			`{"items":[{"namespace":"shop","key":"a"},{"namespace":"`+namespace+`","key":"db"}]}`)).want(t, status, "-")
 		a.do(jsonPost("/v1/rollback/"+namespace+"?dry-run=1", fmt.Sprintf(`{"to":%d}`, good))).want(t, status, "-")
 	}
 	expect("pay", 200)

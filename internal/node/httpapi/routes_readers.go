@@ -97,7 +97,9 @@ func (q *renderRead) report(ctx context.Context, call *gate.Call, result *render
 var readersParameters = append([]string{"prefix", "channel", "state", "behind", "limit", "cursor"}, readParameters...)
 
 // readerStates are the states that a listing shows.
-var readerStates = []readertable.State{readertable.Applying, readertable.Accepted, readertable.Rejected, readertable.Leaving, readertable.Silent}
+var readerStates = []readertable.State{
+	readertable.Applying, readertable.Accepted, readertable.Rejected, readertable.Leaving, readertable.Silent,
+}
 
 type readersBody struct {
 	Complete   bool                      `json:"complete"`
@@ -188,9 +190,11 @@ func (h *Handler) listReaders(w http.ResponseWriter, r *http.Request, to target)
 func describeReader(call *gate.Call, row *readertable.Listed) readerBody {
 	request, f := row.Request, &row.Facts
 	body := readerBody{
-		Name: row.Name, Identity: row.Identity, State: row.State, Reason: row.Reason, ExitStatus: f.ExitStatus, Revision: row.Revision,
+		Name: row.Name, Identity: row.Identity, State: row.State, Reason: row.Reason,
+		ExitStatus: f.ExitStatus, Revision: row.Revision,
 		Channel: request.Channel, Candidate: row.Rollout != 0, Format: request.Format, FailsOnStable: row.FailsOnStable,
-		Kind: f.Kind, Unverified: f.Unverified, Trial: f.Trial, NoTrial: f.NoTrial, Waiting: f.Waiting, Group: f.Group, NoReplicas: f.NoReplicas,
+		Kind: f.Kind, Unverified: f.Unverified, Trial: f.Trial, NoTrial: f.NoTrial,
+		Waiting: f.Waiting, Group: f.Group, NoReplicas: f.NoReplicas,
 	}
 	if f.Pods != "" {
 		body.Pods = strings.Split(f.Pods, ",")
@@ -213,13 +217,21 @@ func mayRead(call *gate.Call, request *readertable.Request) bool {
 }
 
 func readReadersQuery(namespace string, query url.Values) (q readertable.Query, err error) {
-	q = readertable.Query{Namespace: namespace, Prefix: query.Get("prefix"), Channel: query.Get("channel"), State: readertable.State(query.Get("state"))}
+	q = readertable.Query{
+		Namespace: namespace,
+		Prefix:    query.Get("prefix"),
+		Channel:   query.Get("channel"),
+		State:     readertable.State(query.Get("state")),
+	}
 	if q.Limit, err = readLimit(query); err != nil {
 		return q, err
 	}
 	q.Limit = cmp.Or(q.Limit, config.DefaultListLimit)
 	if q.Limit < 1 || q.Limit > config.MaxListLimit {
-		return q, &config.InvalidError{What: "limit", Reason: fmt.Sprintf("%d is outside 1 to %d", q.Limit, config.MaxListLimit)}
+		return q, &config.InvalidError{
+			What:   "limit",
+			Reason: fmt.Sprintf("%d is outside 1 to %d", q.Limit, config.MaxListLimit),
+		}
 	}
 	if query.Has("channel") && q.Channel == "" {
 		return q, problem.Malformed.Because("query parameter channel is empty; name a channel or omit it")
@@ -237,7 +249,10 @@ func readReadersQuery(namespace string, query url.Values) (q readertable.Query, 
 		request, numberErr := strconv.ParseUint(number, 10, 64)
 		who, textErr := base64.RawURLEncoding.DecodeString(text)
 		if !cut || numberErr != nil || textErr != nil {
-			return q, &config.InvalidError{What: "cursor", Reason: fmt.Sprintf("%.80q is not a cursor; pass next from the previous page unchanged", cursor)}
+			return q, &config.InvalidError{
+				What:   "cursor",
+				Reason: fmt.Sprintf("%.80q is not a cursor; pass next from the previous page unchanged", cursor),
+			}
 		}
 		q.After = readertable.Cursor{Who: string(who), Request: request}
 	}

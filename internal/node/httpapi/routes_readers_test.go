@@ -58,7 +58,8 @@ func TestAVerdictCountsOnlyForTheCurrentDocument(t *testing.T) {
 	revision := a.put("other", "1")
 	check(304, fmt.Sprint("accepted ", revision, " <nil>"), getOf(render, accepted, tag))
 	check(304, "accepted 2 <nil>", getOf(render+"&release=v1", accepted, tag))
-	check(304, fmt.Sprint("rejected ", revision, " probe"), getOf(render, "Conclave-Reader: r; state=rejected; reason=probe", tag))
+	check(304, fmt.Sprint("rejected ", revision, " probe"),
+		getOf(render, "Conclave-Reader: r; state=rejected; reason=probe", tag))
 	a.put("app/a", "2")
 	check(200, applying, getOf(render, accepted, tag))
 	check(200, "leaving <nil> <nil>", getOf(render, "Conclave-Reader: r; state=leaving", tag))
@@ -78,7 +79,8 @@ func TestAWaitReportsOnceAndEndsWithinThirtySeconds(t *testing.T) {
 		if waited := time.Since(start); waited > readertable.MaxPoll {
 			t.Errorf("waited %v", waited)
 		}
-		a.do(getOf("/v1/readers/pay")).wantText(t, fmt.Sprint(`"ageMillis":`, time.Since(start).Milliseconds()), `"complete":false`)
+		a.do(getOf("/v1/readers/pay")).wantText(t,
+			fmt.Sprint(`"ageMillis":`, time.Since(start).Milliseconds()), `"complete":false`)
 	})
 }
 
@@ -94,7 +96,8 @@ func TestReadersNeedTheRightToReadThePrefix(t *testing.T) {
 		t.Fatalf("refused requests left %d rows", rows)
 	}
 	a.do(as(adminToken, getOf("/v1/render/pay?prefix=db/", "Conclave-Reader: hidden-reader"))).want(t, 200, "{}\n")
-	a.do(as(adminToken, getOf("/v1/render/pay?prefix=hidden-layer/&overlay=app/", "Conclave-Reader: layered"))).want(t, 200, "{}\n")
+	a.do(as(adminToken, getOf("/v1/render/pay?prefix=hidden-layer/&overlay=app/", "Conclave-Reader: layered"))).want(t,
+		200, "{}\n")
 	a.app(getOf("/v1/readers/pay?prefix=db/")).wantProblem(t, 403, "forbidden")
 	a.app(getOf("/v1/readers/pay")).wantProblem(t, 403, "forbidden")
 	a.do(getOf("/v1/readers/pay?prefix=app/")).wantProblem(t, 401, "unauthenticated")

@@ -33,7 +33,8 @@ func usesOfRelease(name string) []request {
 		getOf("/v1/releases/pay/" + name), getOf("/v1/kv/pay/a?release=" + name), oneKey("?release=" + name),
 		getOf("/v1/keys/pay?release=" + name), getOf("/v1/render/pay?release=" + name),
 		getOf("/v1/diff/pay?from-release=" + name), getOf("/v1/diff/pay?from=0&to-release=" + name),
-		jsonPost("/v1/rollback/pay", `{"toRelease":"`+name+`"}`), jsonPost("/v1/rollback/pay?dry-run=1", `{"toRelease":"`+name+`"}`),
+		jsonPost("/v1/rollback/pay", `{"toRelease":"`+name+`"}`),
+		jsonPost("/v1/rollback/pay?dry-run=1", `{"toRelease":"`+name+`"}`),
 	}
 }
 
@@ -53,8 +54,10 @@ func releaseCases() (list []statusCase) {
 	add(400, "invalid_release", jsonPost("/v1/rollback/pay", `{"to":1,"toRelease":"v1"}`))
 	add(400, "malformed", jsonPut(v2, `{"revision":0}`), oneKey("?release=v1&revision=1"),
 		getOf("/v1/kv/pay/a?release=v1&wait=1s"), getOf("/v1/diff/pay?from=1&from-release=v1"))
-	add(400, "invalid_namespace", getOf("/v1/releases/P"), getOf("/v1/releases/P/v"), deleteOf("/v1/releases/P/v"), jsonPut("/v1/releases/P/v", "{}"))
-	add(400, "invalid_prefix", getOf("/v1/releases/pay?prefix=/"), getOf(v1+"?prefix=/"), deleteOf(v1+"?prefix=/"), jsonPut(v2, `{"prefix":"/"}`))
+	add(400, "invalid_namespace", getOf("/v1/releases/P"), getOf("/v1/releases/P/v"),
+		deleteOf("/v1/releases/P/v"), jsonPut("/v1/releases/P/v", "{}"))
+	add(400, "invalid_prefix", getOf("/v1/releases/pay?prefix=/"), getOf(v1+"?prefix=/"),
+		deleteOf(v1+"?prefix=/"), jsonPut(v2, `{"prefix":"/"}`))
 	add(400, "invalid_idempotency_key", deleteOf(v1, "Idempotency-Key: é"), jsonPut(v2, "{}", "Idempotency-Key: é"))
 	add(400, "invalid_revision", jsonPut(v2, `{"revision":18446744073709551615}`))
 	add(404, "key_not_found", jsonPut(v2, `{"prefix":"typo/"}`))
@@ -65,7 +68,9 @@ func releaseCases() (list []statusCase) {
 	add(415, "unsupported_media_type", request{method: "PUT", target: v2, body: "{}"})
 	add(504, "revision_not_reached", jsonPut(v2, `{"revision":99}`))
 	add(507, "too_many", jsonPut(v2, "{}")).fault = func(f *fakeReplicator) { f.outcome = config.OutcomeTooMany }
-	add(507, "quota_exceeded", jsonPut(v2, "{}")).prepare = func(a *api) { a.do(jsonPut("/v1/settings/pay", `{"quotaBytes":4096}`)) }
+	add(507, "quota_exceeded", jsonPut(v2, "{}")).prepare = func(a *api) {
+		a.do(jsonPut("/v1/settings/pay", `{"quotaBytes":4096}`))
+	}
 	list = afterRelease(list)
 	add(409, "feature_level", jsonPut(v2, "{}"), deleteOf(v1), jsonPost("/v1/rollback/pay", `{"toRelease":"v1"}`))
 	return list

@@ -24,7 +24,9 @@ func TestEveryReadOfAReleaseOutlivesKeysAndHistory(t *testing.T) {
 	} {
 		send(t, base, q).wantText(t, "released")
 	}
-	for _, target := range []string{"/v1/keys/pay?release=v1&values=1", "/v1/keys/pay?release=v1&values=1&search=rel", "/v1/diff/pay?from-release=v1"} {
+	for _, target := range []string{
+		"/v1/keys/pay?release=v1&values=1", "/v1/keys/pay?release=v1&values=1&search=rel", "/v1/diff/pay?from-release=v1",
+	} {
 		_, rest, _ := strings.Cut(send(t, base, getOf(target+"&limit=1")).body, `"next":"`)
 		cursor, _, _ := strings.Cut(rest, `"`)
 		send(t, base, getOf(target+"&limit=1&cursor="+cursor)).wantText(t, `"key":"b"`, "released")
@@ -46,7 +48,8 @@ func TestReleaseGivesNoPermissionsOrPartialResults(t *testing.T) {
 	a.protect(access.Enforced)
 	a.grant("app/", access.Read, access.Write)
 	app := func(q request) reply { return a.do(as(appToken, q)) }
-	for _, q := range append(usesOfRelease("v1"), deleteOf("/v1/releases/pay/v1"), jsonPut("/v1/releases/pay/v2", `{"prefix":"app"}`)) {
+	for _, q := range append(usesOfRelease("v1"), deleteOf("/v1/releases/pay/v1"),
+		jsonPut("/v1/releases/pay/v2", `{"prefix":"app"}`)) {
 		app(q).wantProblem(t, 403, "forbidden")
 	}
 	app(getOf("/v1/kv/pay/app/k?release=v1")).want(t, 200, "own")

@@ -18,7 +18,8 @@ import (
 
 // renderParameters are the query parameters of a rendered prefix.
 var renderParameters = append([]string{
-	"prefix", "overlay", "key", "profile", "separator", "format", "names", "explain", "wait", "revision", "release", "channel",
+	"prefix", "overlay", "key", "profile", "separator", "format", "names",
+	"explain", "wait", "revision", "release", "channel",
 }, readParameters...)
 
 // renderRead is a parsed request to render a prefix as one document, with its latest result. It implements
@@ -58,7 +59,9 @@ func (h *Handler) getRender(w http.ResponseWriter, r *http.Request, to target) e
 	return read.reply(w)
 }
 
-func (q *renderRead) readOnce(ctx context.Context, call *gate.Call, readOpts config.ReadOptions) (changed bool, err error) {
+func (q *renderRead) readOnce(
+	ctx context.Context, call *gate.Call, readOpts config.ReadOptions,
+) (changed bool, err error) {
 	q.result, changed, err = q.renderAndCompare(ctx, call, readOpts)
 	q.report(ctx, call, &q.result, err)
 	return changed || q.channel.endsWait(), err
@@ -67,7 +70,8 @@ func (q *renderRead) readOnce(ctx context.Context, call *gate.Call, readOpts con
 func (q *renderRead) reply(w http.ResponseWriter) error {
 	if q.result.missing {
 		return &absentError{standing: q.result.standing, etag: absentTag[0], cause: fmt.Errorf(
-			"%w: no layer has the file (looked for %.1024q); write it, or correct key, prefix and overlay", config.ErrNotFound, clipKeys(q.Sources()))}
+			"%w: no layer has the file (looked for %.1024q); write it, or correct key, prefix and overlay",
+			config.ErrNotFound, clipKeys(q.Sources()))}
 	}
 	q.send(w, q.result)
 	return nil
@@ -86,7 +90,8 @@ func readRender(r *http.Request, to target) (*renderRead, error) {
 		read.Format = config.RenderFormat(query.Get("format"))
 	}
 	if query.Has("format") && read.Format.MediaType() == "" {
-		return nil, problem.Unsupported.Because("format %.80q is not supported; use json, yaml, env, dotenv, env-file, properties, toml or tree", read.Format)
+		return nil, problem.Unsupported.Because("format %.80q is not supported; use json, yaml, env, dotenv, env-file, properties, toml or tree",
+			read.Format)
 	}
 	if err := readFileOptions(&read.Key, query); err != nil {
 		return nil, err
@@ -117,7 +122,11 @@ func readRender(r *http.Request, to target) (*renderRead, error) {
 
 // renderKey returns the layers and files that a request names.
 func renderKey(to target) rendercache.Key {
-	key := rendercache.Key{Namespace: to.namespace, Layers: to.query.Get("prefix"), Files: strings.Join(to.query["key"], rendercache.LayerSeparator)}
+	key := rendercache.Key{
+		Namespace: to.namespace,
+		Layers:    to.query.Get("prefix"),
+		Files:     strings.Join(to.query["key"], rendercache.LayerSeparator),
+	}
 	for _, overlay := range to.query["overlay"] {
 		key.Layers += rendercache.LayerSeparator + overlay
 	}
@@ -183,7 +192,9 @@ type renderResult struct {
 }
 
 // renderAndCompare renders the document, and reports whether it is new to the client.
-func (q *renderRead) renderAndCompare(ctx context.Context, call *gate.Call, readOpts config.ReadOptions) (result renderResult, changed bool, err error) {
+func (q *renderRead) renderAndCompare(ctx context.Context, call *gate.Call, readOpts config.ReadOptions) (
+	result renderResult, changed bool, err error,
+) {
 	doc, meta, err := q.render(ctx, call, readOpts)
 	if err != nil {
 		return renderResult{standing: meta}, false, err
@@ -191,10 +202,21 @@ func (q *renderRead) renderAndCompare(ctx context.Context, call *gate.Call, read
 	meta.Level = q.readOpts.Level // A wait keeps the requested level; see gate.Wait.
 	if doc.Absent {
 		defer doc.Release()
-		result = renderResult{tag: absentTag, keyCounts: doc.KeyCounts, missing: !q.ifNoneMatch.includes(absentTag[0], false), standing: meta}
+		result = renderResult{
+			tag:       absentTag,
+			keyCounts: doc.KeyCounts,
+			missing:   !q.ifNoneMatch.includes(absentTag[0], false),
+			standing:  meta,
+		}
 		return result, result.missing, nil
 	}
-	result = renderResult{doc: doc, keyCounts: doc.KeyCounts, sources: doc.Sources, compress: q.gzip && len(doc.Plain.Body) >= minGzipBytes, standing: meta}
+	result = renderResult{
+		doc:       doc,
+		keyCounts: doc.KeyCounts,
+		sources:   doc.Sources,
+		compress:  q.gzip && len(doc.Plain.Body) >= minGzipBytes,
+		standing:  meta,
+	}
 	result.tag = q.matchingTag(doc.Plain.Tag, result.compress)
 	if result.tag != nil {
 		doc.Release() // A wait need not keep the document in memory.

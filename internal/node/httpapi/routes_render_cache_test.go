@@ -48,20 +48,30 @@ func (h *cacheHistory) step() (kind string, err error) {
 	ctx, state := h.t.Context(), h.fake.state
 	folder := h.pick("base/", "prod/", "eu/", "other/")
 	key := folder + h.pick("a", "a", "b", "b", "c", "c", "d/e", "a/conflict")
-	kind = h.pick("put", "put", "put", "put", "delete", "delete", "rollback", "prune", "release", "unrelease", "rights", "save",
+	kind = h.pick("put", "put", "put", "put", "delete", "delete", "rollback",
+		"prune", "release", "unrelease", "rights", "save",
 		h.pick("install", "heal", "restore"))
 	switch kind {
 	case "put":
 		value := h.pick("1", "null", `{"x":1}`, `{"y":2}`, `"`+strings.Repeat("long", 300)+`"`)
-		_, err = h.store.Put(ctx, config.Put{Namespace: h.pick("pay", "pay", "shop"), Key: key, Value: []byte(value), MediaType: "application/json"})
+		_, err = h.store.Put(ctx, config.Put{
+			Namespace: h.pick("pay", "pay", "shop"),
+			Key:       key,
+			Value:     []byte(value),
+			MediaType: "application/json",
+		})
 	case "delete":
 		_, err = h.store.Delete(ctx, config.Delete{Namespace: "pay", Key: key})
 	case "rollback":
-		_, err = h.store.Rollback(ctx, config.Rollback{Namespace: "pay", Prefix: h.pick("", folder), To: h.store.Revision() - h.Uint64N(4)})
+		_, err = h.store.Rollback(ctx, config.Rollback{
+			Namespace: "pay", Prefix: h.pick("", folder), To: h.store.Revision() - h.Uint64N(4),
+		})
 	case "prune":
 		h.ageHistory()
 	case "release":
-		_, err = h.store.MakeRelease(ctx, config.MakeRelease{Namespace: "pay", Name: "r", Prefix: h.pick("", "base/"), Revision: state.View().Oldest()})
+		_, err = h.store.MakeRelease(ctx, config.MakeRelease{
+			Namespace: "pay", Name: "r", Prefix: h.pick("", "base/"), Revision: state.View().Oldest(),
+		})
 	case "unrelease":
 		_, err = h.store.DeleteRelease(ctx, config.DeleteRelease{Namespace: "pay", Name: "r"})
 	case "rights":
@@ -190,7 +200,8 @@ func TestAChangeIsRenderedAndCompressedOnceFor5000Waiters(t *testing.T) {
 		for _, p := range waiters[1:] {
 			(<-p.answer).want(t, 200, first.body)
 		}
-		if load := a.handler.Load(); load.Renders != 2 || load.Compressions != 2 || !strings.Contains(first.decoded(t), `"7":"2"`) {
+		if load := a.handler.Load(); load.Renders != 2 || load.Compressions != 2 ||
+			!strings.Contains(first.decoded(t), `"7":"2"`) {
 			t.Errorf("%+v, want 2 renders, 2 compressions and the new value", load)
 		}
 	})
@@ -252,7 +263,9 @@ func BenchmarkRenderHit(b *testing.B) {
 		"value": "/v1/kv/pay/base/1?consistency=local", "document": "/v1/render/pay?prefix=base/&consistency=local",
 		"file": "/v1/render/pay?prefix=dev/&overlay=prod/&key=app.yaml&consistency=local",
 	} {
-		for status, header := range map[string]string{"200": withGzip, "304": "If-None-Match: " + a.do(getOf(target, withGzip)).header.Get("ETag")} {
+		for status, header := range map[string]string{
+			"200": withGzip, "304": "If-None-Match: " + a.do(getOf(target, withGzip)).header.Get("ETag"),
+		} {
 			b.Run(name+"/"+status, func(b *testing.B) {
 				r, w := httptest.NewRequest(http.MethodGet, "http://localhost"+target, nil), &discard{header: http.Header{}}
 				setHeader(r, []string{header})

@@ -47,18 +47,25 @@ func (q *renderRead) waitOptions(call *gate.Call) gate.WaitOptions {
 	if limit := call.ChannelWait(q.Namespace, q.channel.name); q.reader != nil && limit < q.wait.timeout {
 		q.wait = waitRequest{timeout: limit}
 	}
-	return gate.WaitOptions{Scopes: []config.Scope{config.WatchChannel(q.Namespace, q.channel.name)}, Timeout: q.wait.timeout, ReadOptions: q.readOpts}
+	return gate.WaitOptions{
+		Scopes:      []config.Scope{config.WatchChannel(q.Namespace, q.channel.name)},
+		Timeout:     q.wait.timeout,
+		ReadOptions: q.readOpts,
+	}
 }
 
 // render returns the document, which the caller must release.
-func (q *renderRead) render(ctx context.Context, call *gate.Call, readOpts config.ReadOptions) (*rendercache.Document, config.Standing, error) {
+func (q *renderRead) render(ctx context.Context, call *gate.Call, readOpts config.ReadOptions) (
+	*rendercache.Document, config.Standing, error,
+) {
 	c := q.channel
 	if c == nil {
 		return call.Render(ctx, q.Key, readOpts)
 	}
 	doc, meta, served, err := call.RenderChannel(ctx, q.Key, readOpts, c.name, q.reader)
 	// A reader reports only at the start of a poll, and must learn that its candidate became stable.
-	c.mustRepoll = q.reader != nil && ((c.served.Release != "" && served.Choice != c.served.Choice) || served.MaxWait < q.wait.timeout)
+	c.mustRepoll = q.reader != nil &&
+		((c.served.Release != "" && served.Choice != c.served.Choice) || served.MaxWait < q.wait.timeout)
 	c.served = served
 	c.sendsAdvice = err == nil && q.reader != nil && q.reader.Facts.Kind != ""
 	if c.sendsAdvice {

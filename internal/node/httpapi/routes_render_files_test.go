@@ -25,13 +25,16 @@ func TestAKeyIsRenderedAsAFile(t *testing.T) {
 	got := ask("&key=%C3%A4,.env")
 	got.want(t, 200, "z: 3 # c\na: 4\n")
 	got.wantHeader(t, map[string]string{
-		"Content-Type": "application/yaml", "Conclave-Keys": "1,2", "Conclave-Sources": "base/app.yaml,prod/app.yaml,prod/%C3%A4%2C.env",
+		"Content-Type": "application/yaml", "Conclave-Keys": "1,2",
+		"Conclave-Sources": "base/app.yaml,prod/app.yaml,prod/%C3%A4%2C.env",
 	})
 	ask("&format=env-file&names=keep").want(t, 200, "z=3\na=2\n")
 	ask("&release=r").want(t, 200, "z:   1 # c\na: 2\n")
 	for query, code := range map[string]string{
-		"&key=": "invalid_key", "&key=../x": "invalid_key", "&key=app.yaml": "malformed", strings.Repeat("&key=x", 8): "malformed",
-		"&profile=": "malformed", "&profile=!a": "invalid_profile", "&separator=-": "invalid_separator", "&format=": "unsupported",
+		"&key=": "invalid_key", "&key=../x": "invalid_key", "&key=app.yaml": "malformed",
+		strings.Repeat("&key=x", 8): "malformed",
+		"&profile=":                 "malformed", "&profile=!a": "invalid_profile",
+		"&separator=-": "invalid_separator", "&format=": "unsupported",
 	} {
 		ask(query).wantProblem(t, 400, code)
 	}

@@ -29,7 +29,8 @@ func TestLayersAreReadAtOneRevisionAndExplained(t *testing.T) {
 	got.want(t, 200, `{"fields":[{"field":"/a","key":"base/a","revision":4},{"field":"/b","key":"prod/b","revision":6,"by":"token:app"}]}`+"\n")
 	got.wantHeader(t, map[string]string{"Content-Type": "application/json"})
 	for query, code := range map[string]string{
-		"&overlay=": "malformed", strings.Repeat("&overlay=x/", 7): "malformed", "&explain=no": "malformed", "&overlay=a%00b": "invalid_prefix",
+		"&overlay=": "malformed", strings.Repeat("&overlay=x/", 7): "malformed",
+		"&explain=no": "malformed", "&overlay=a%00b": "invalid_prefix",
 	} {
 		ask(query).wantProblem(t, 400, code)
 	}
@@ -66,7 +67,9 @@ func TestEveryLayerNeedsRead(t *testing.T) {
 				t.Fatal(<-p.answer)
 			}
 			allow(rest...)
-			for _, got := range []reply{<-p.answer, a.app(getOf(layered)), a.app(getOf(layered, known)), a.app(getOf(layered + "&explain=true"))} {
+			for _, got := range []reply{
+				<-p.answer, a.app(getOf(layered)), a.app(getOf(layered, known)), a.app(getOf(layered + "&explain=true")),
+			} {
 				got.want(t, 403, "-")
 				got.wantHeader(t, map[string]string{"Conclave-Keys": "", "Etag": ""})
 			}

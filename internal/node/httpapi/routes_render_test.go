@@ -41,7 +41,9 @@ func TestAPrefixIsRenderedInEachFormatWithItsType(t *testing.T) {
 	} {
 		got := send(t, base, request{method: "GET", target: "/v1/render/pay?prefix=api/" + format})
 		got.want(t, 200, want[0])
-		got.wantHeader(t, map[string]string{"Content-Type": want[1], "Conclave-Revision": "3", "Conclave-Consistency": "linear"})
+		got.wantHeader(t, map[string]string{
+			"Content-Type": want[1], "Conclave-Revision": "3", "Conclave-Consistency": "linear",
+		})
 		head := send(t, base, request{method: "HEAD", target: "/v1/render/pay?prefix=api/" + format})
 		head.want(t, 200, "")
 		head.wantHeader(t, map[string]string{"Etag": got.header.Get("ETag"), "Content-Length": fmt.Sprint(len(want[0]))})
@@ -66,11 +68,19 @@ func TestTheTagOfARenderedPrefixChangesExactlyWhenItsBytesDo(t *testing.T) {
 			}
 		}
 		tags[tag] = got.body
-		send(t, base, request{method: "GET", target: "/v1/render/pay?prefix=api/" + query, header: []string{"If-None-Match: " + tag}}).want(t, 304, "")
+		send(t, base, request{
+			method: "GET",
+			target: "/v1/render/pay?prefix=api/" + query,
+			header: []string{"If-None-Match: " + tag},
+		}).want(t, 304, "")
 	}
 	for _, change := range []func(){
-		func() {}, func() { a.put("api/a", "1") }, func() { a.put("api/a", "1") }, func() { a.put("api/a", "2") }, func() { a.put("other", "1") },
-		func() { a.put("api/b", "1") }, func() { a.remove("api/b") }, func() { a.put("api/a", "1") }, func() { a.remove("api/a") },
+		func() {}, func() { a.put("api/a", "1") }, func() { a.put("api/a", "1") }, func() { a.put("api/a", "2") }, func() {
+			a.put("other", "1")
+		},
+		func() { a.put("api/b", "1") }, func() { a.remove("api/b") }, func() { a.put("api/a", "1") }, func() {
+			a.remove("api/a")
+		},
 	} {
 		change()
 		readOnce("")
@@ -90,7 +100,9 @@ func TestRenderAtPastRevision(t *testing.T) {
 	a.put("a", "2")
 	a.remove("b")
 	base := a.serve()
-	for revision, want := range map[int]string{1: `{"a":"1"}`, 2: `{"a":"1","b":"1"}`, 3: `{"a":"2","b":"1"}`, 4: `{"a":"2"}`} {
+	for revision, want := range map[int]string{
+		1: `{"a":"1"}`, 2: `{"a":"1","b":"1"}`, 3: `{"a":"2","b":"1"}`, 4: `{"a":"2"}`,
+	} {
 		got := send(t, base, request{method: "GET", target: fmt.Sprint("/v1/render/pay?revision=", revision)})
 		got.want(t, 200, want+"\n")
 		got.wantHeader(t, map[string]string{"Conclave-Revision": fmt.Sprint(revision)})
@@ -105,14 +117,16 @@ func TestKeysThatCannotBeOneDocumentAreNamedWithoutTheirValues(t *testing.T) {
 	a.put("one/a_b", "secret")
 	a.put("shell/path", "secret")
 	a.put("nul/a", "sec\x00ret")
-	if _, err := a.store.Put(t.Context(), config.Put{Namespace: "pay", Key: "type/a", Value: []byte(`{"secret`), MediaType: "application/json"}); err != nil {
+	if _, err := a.store.Put(t.Context(),
+		config.Put{Namespace: "pay", Key: "type/a", Value: []byte(`{"secret`), MediaType: "application/json"}); err != nil {
 		t.Fatal(err)
 	}
 	base := a.serve()
 	for query, keys := range map[string][]string{
 		"prefix=leaf/": {`"leaf/a"`, `"leaf/a/b"`}, "prefix=leaf/&format=yaml": {`"leaf/a"`, `"leaf/a/b"`},
-		"prefix=one/&format=env": {`"one/a-b"`, `"one/a_b"`}, "prefix=shell/&format=env": {`"shell/path"`}, "prefix=nul/&format=env": {`"nul/a"`},
-		"prefix=type/": {`"type/a"`},
+		"prefix=one/&format=env": {`"one/a-b"`, `"one/a_b"`}, "prefix=shell/&format=env": {`"shell/path"`},
+		"prefix=nul/&format=env": {`"nul/a"`},
+		"prefix=type/":           {`"type/a"`},
 	} {
 		for range 2 { // The second response comes from the cache.
 			got := send(t, base, request{method: "GET", target: "/v1/render/pay?" + query})
@@ -220,7 +234,8 @@ func TestRenderedPrefixesInMemoryAreLimitedTogether(t *testing.T) {
 	value := strings.Repeat("v", config.MaxValueBytes)
 	for i := range 40 {
 		a.put(fmt.Sprintf("%d/value", i), value)
-		a.do(request{method: "GET", target: fmt.Sprintf("/v1/render/pay?prefix=%d/", i)}).want(t, 200, `{"value":"`+value+"\"}\n")
+		a.do(request{method: "GET", target: fmt.Sprintf("/v1/render/pay?prefix=%d/", i)}).want(t,
+			200, `{"value":"`+value+"\"}\n")
 		if held := a.handler.RenderedBytes(); held > most || held < config.MaxValueBytes {
 			t.Fatalf("after %d documents %d bytes are held", i+1, held)
 		}
@@ -242,8 +257,10 @@ func renderErrorCases() (list []statusCase) {
 	add(400, "invalid_prefix", at("/v1/render/pay?prefix=/a"))
 	add(400, "invalid_revision", at("/v1/render/pay?revision=10000000000000000"))
 	add(400, "unsupported", at("/v1/render/pay?names=keep"), at("/v1/render/pay?format=env&names=lower"))
-	add(400, "unsupported", at("/v1/render/pay?format=toml"), at("/v1/render/pay?format="), at("/v1/render/pay?wait=1s", `If-Match: "1"`))
-	add(400, "malformed", at("/v1/render/pay?wait=1s"), at("/v1/render/pay?revision=0"), at("/v1/render/pay?wait=1s&revision=1", "If-None-Match: *"))
+	add(400, "unsupported", at("/v1/render/pay?format=toml"), at("/v1/render/pay?format="),
+		at("/v1/render/pay?wait=1s", `If-Match: "1"`))
+	add(400, "malformed", at("/v1/render/pay?wait=1s"), at("/v1/render/pay?revision=0"),
+		at("/v1/render/pay?wait=1s&revision=1", "If-None-Match: *"))
 	add(400, "invalid_key", at("/v1/render/pay?key=/a"))
 	add(400, "invalid_profile", at("/v1/render/pay?key=a&profile=!a"))
 	add(400, "invalid_separator", at("/v1/render/pay?key=a&separator=-"))

@@ -72,7 +72,11 @@ func (h *Handler) postRevert(w http.ResponseWriter, r *http.Request, to target) 
 	if err != nil {
 		return err
 	}
-	return writeJSON(w, metaOfWrite(result), client.RevertResult{Reverted: revert.Revision, Revision: result.Revision, Changed: int(result.Changes)})
+	return writeJSON(w, metaOfWrite(result), client.RevertResult{
+		Reverted: revert.Revision,
+		Revision: result.Revision,
+		Changed:  int(result.Changes),
+	})
 }
 
 // writePreview responds to a revert's dry run with the changes that the revert would make.
@@ -94,7 +98,8 @@ func writePreview(w http.ResponseWriter, meta config.Standing, revert config.Rev
 	d := newJSONWriter(w, meta, jsonMediaType)
 	d.openObject(previewHead{
 		Namespace: revert.Namespace, Reverts: revert.Revision, Revision: meta.Revision,
-		Time: formatMillis(plan.TimeMillis), By: plan.Author, Reason: plan.Reason, Changed: len(plan.Undos), Conflicts: plan.Conflicts,
+		Time: formatMillis(plan.TimeMillis), By: plan.Author, Reason: plan.Reason,
+		Changed: len(plan.Undos), Conflicts: plan.Conflicts,
 	})
 	d.array("changes", len(shown), func(i int) {
 		u := shown[i]

@@ -55,7 +55,12 @@ func (h *Handler) postRollback(w http.ResponseWriter, r *http.Request, to target
 	if err := h.readJSON(r, maxRollbackBytes, &body); err != nil {
 		return err
 	}
-	rollback := config.Rollback{Namespace: to.namespace, Prefix: body.Prefix, Reason: body.Reason, Idempotency: idempotency}
+	rollback := config.Rollback{
+		Namespace:   to.namespace,
+		Prefix:      body.Prefix,
+		Reason:      body.Reason,
+		Idempotency: idempotency,
+	}
 	if err := body.setTarget(&rollback); err != nil {
 		return err
 	}
@@ -81,12 +86,18 @@ func (h *Handler) postRollback(w http.ResponseWriter, r *http.Request, to target
 	if rollback.ToRelease != "" {
 		rollback.To = result.Current
 	}
-	return writeJSON(w, metaOfWrite(result), client.RollbackResult{To: rollback.To, Revision: result.Revision, Changed: int(result.Changes)})
+	return writeJSON(w, metaOfWrite(result), client.RollbackResult{
+		To:       rollback.To,
+		Revision: result.Revision,
+		Changed:  int(result.Changes),
+	})
 }
 
 // tryRollback serves the dry run of a rollback. It responds with the first page of the changes that the rollback
 // would make. GET /v1/diff serves the other pages.
-func tryRollback(ctx context.Context, w http.ResponseWriter, call *gate.Call, rollback config.Rollback, hides hideFunc) error {
+func tryRollback(
+	ctx context.Context, w http.ResponseWriter, call *gate.Call, rollback config.Rollback, hides hideFunc,
+) error {
 	view, meta, err := call.TryRollback(ctx, rollback)
 	if err != nil {
 		return err

@@ -24,7 +24,8 @@ func (b *actionBody) check() error {
 	fields := "rollout"
 	switch b.Action {
 	case "start":
-		used, fields = actionBody{Action: b.Action, Now: b.Now, Release: b.Release, Reason: b.Reason}, "now, reason, and either release or revision"
+		used, fields = actionBody{Action: b.Action, Now: b.Now, Release: b.Release, Reason: b.Reason},
+			"now, reason, and either release or revision"
 		if b.Release == "" {
 			used.Revision = b.Revision
 		}
@@ -62,7 +63,8 @@ func (b *actionBody) check() error {
 		return problem.Malformed.Because("the body: %s takes only %s", b.Action, fields)
 	}
 	if len(b.Reason) > config.MaxRolloutReasonBytes || strings.ContainsFunc(b.Reason, unicode.IsControl) {
-		return problem.Malformed.Because("the body: reason must be one line of at most %d bytes", config.MaxRolloutReasonBytes)
+		return problem.Malformed.Because("the body: reason must be one line of at most %d bytes",
+			config.MaxRolloutReasonBytes)
 	}
 	return nil
 }
@@ -141,7 +143,8 @@ func (b *actionBody) admit(r *http.Request, to target) error {
 // checkUndo refuses an undo after a withdrawal, unless the request names the rollout or has If-Match. The caller
 // probably wants to undo the withdrawn change, but would revert the good change before it.
 func (b *actionBody) checkUndo(c *config.Channel, conditional bool) error {
-	if b.Action != "undo" || b.Rollout != 0 || conditional || c.Rollout.State != config.RolloutWithdrawn || c.Previous.Name == "" {
+	if b.Action != "undo" || b.Rollout != 0 || conditional ||
+		c.Rollout.State != config.RolloutWithdrawn || c.Previous.Name == "" {
 		return nil
 	}
 	return fmt.Errorf("%w: release %s was withdrawn, so readers already get %s; to go further back, start the release %s and skip the steps",

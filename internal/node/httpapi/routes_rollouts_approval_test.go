@@ -28,12 +28,25 @@ type review struct{ *api }
 func newReview(t *testing.T) review {
 	r := review{newAPI(t, nil)}
 	r.do(jsonPut("/v1/settings", `{"featureLevel":5}`))
-	d := access.Document{Mode: access.Enforced, Groups: map[string][]string{"pay": {"token:a", "token:b", "token:c", "token:viewer"}}, Rules: []access.Rule{
-		{Who: []string{"token:a", "token:b", "token:c", "token:outsider"}, May: []access.Right{access.Read, access.Write, access.Rollback, access.Schemas}, Keys: []string{""}},
-		{Who: []string{"token:viewer"}, May: []access.Right{access.Read}, Keys: []string{""}},
-	}}
+	d := access.Document{
+		Mode:   access.Enforced,
+		Groups: map[string][]string{"pay": {"token:a", "token:b", "token:c", "token:viewer"}},
+		Rules: []access.Rule{
+			{
+				Who:  []string{"token:a", "token:b", "token:c", "token:outsider"},
+				May:  []access.Right{access.Read, access.Write, access.Rollback, access.Schemas},
+				Keys: []string{""},
+			},
+			{Who: []string{"token:viewer"}, May: []access.Right{access.Read}, Keys: []string{""}},
+		},
+	}
 	for _, name := range []string{"a", "b", "c", "outsider", "viewer"} {
-		d.Tokens = append(d.Tokens, access.Token{Name: name, SHA256: access.HashToken(access.TokenPrefix + name), Issued: time.Now(), Expires: time.Now().Add(time.Hour)})
+		d.Tokens = append(d.Tokens, access.Token{
+			Name:    name,
+			SHA256:  access.HashToken(access.TokenPrefix + name),
+			Issued:  time.Now(),
+			Expires: time.Now().Add(time.Hour),
+		})
 	}
 	r.setAccess("", d)
 	r.ok("admin", jsonPut(liveChannel, guardedPolicy))
@@ -60,7 +73,8 @@ func (r review) refused(who string, q request, status int, says string) {
 	r.t.Helper()
 	before := r.store.Revision()
 	if got := r.by(who, q); got.status != status || !strings.Contains(got.body, says) || r.store.Revision() != before {
-		r.t.Errorf("%s %s %s by %s: %d %s; want %d, %q and no revision", q.method, q.target, q.body, who, got.status, got.body, status, says)
+		r.t.Errorf("%s %s %s by %s: %d %s; want %d, %q and no revision",
+			q.method, q.target, q.body, who, got.status, got.body, status, says)
 	}
 }
 
@@ -100,10 +114,14 @@ func TestNobodyApprovesTheirOwnChange(t *testing.T) {
 		change func(review)
 		says   string
 	}{
-		"starter": {func(r review) { r.ok("b", writeOf("app/k", "new")); r.ok("a", actionOf("start")) }, "started the rollout"},
+		"starter": {func(r review) { r.ok("b", writeOf("app/k", "new")); r.ok("a", actionOf("start")) },
+			"started the rollout"},
 		"author":  {func(r review) { r.ok("a", writeOf("app/k", "new")) }, "changed app/k"},
 		"creator": {func(r review) { r.ok("a", writeOf("app/new", "1")) }, "changed app/new"},
-		"deleter": {func(r review) { r.ok("b", writeOf("app/new", "1")); r.ok("a", deleteOf("/v1/kv/pay/app/k")) }, "changed app/k"},
+		"deleter": {func(r review) {
+			r.ok("b", writeOf("app/new", "1"))
+			r.ok("a", deleteOf("/v1/kv/pay/app/k"))
+		}, "changed app/k"},
 		"earlier editor": {func(r review) {
 			r.ok("a", writeOf("app/k", "new"))
 			r.ok("b", writeOf("app/k", "new, and more"))
@@ -156,7 +174,8 @@ func TestNobodyApprovesTheirOwnChange(t *testing.T) {
 func TestTheFirstReleaseAndShortcutsWaitForApproval(t *testing.T) {
 	r := newReview(t)
 	r.ok("a", writeOf("app/k", "first"))
-	r.ok("b", jsonPost(liveRollout, `{"action":"start","reason":"why"}`)).wantText(t, `"awaitsApproval":true`, `"message":"why"`)
+	r.ok("b", jsonPost(liveRollout, `{"action":"start","reason":"why"}`)).wantText(t,
+		`"awaitsApproval":true`, `"message":"why"`)
 	r.refused("viewer", getOf(liveRender, "Conclave-Reader: first"), 404, "no_release")
 	r.refused("a", r.approval(), 403, "changed app/k")
 	r.ok("viewer", r.approval()).wantText(t, `"state":"completed"`)
@@ -172,7 +191,8 @@ func TestTheFirstReleaseAndShortcutsWaitForApproval(t *testing.T) {
 	}
 	forged := *r.channel()
 	forged.Rollout.First = "first"
-	if _, err := r.store.SetChannel(t.Context(), config.SetChannel{Namespace: "pay", Name: "live", IfRevision: forged.Revision, Channel: &forged}); err == nil {
+	if _, err := r.store.SetChannel(t.Context(),
+		config.SetChannel{Namespace: "pay", Name: "live", IfRevision: forged.Revision, Channel: &forged}); err == nil {
 		t.Error("the store gave a reader the unapproved candidate")
 	}
 	r.wantServed("first")
@@ -222,7 +242,8 @@ func TestChangingApproversNeedsAccessPermission(t *testing.T) {
 	for _, mode := range []access.Mode{access.Enforced, access.Report, access.Open} {
 		r.editAccess(func(d *access.Document) { d.Mode = mode })
 		for _, q := range []request{
-			deleteOf(liveChannel), jsonPut(liveChannel, `{"prefix":"app/"}`), jsonPut(liveChannel, `{"prefix":"app/","approvers":["token:outsider"]}`),
+			deleteOf(liveChannel), jsonPut(liveChannel, `{"prefix":"app/"}`),
+			jsonPut(liveChannel, `{"prefix":"app/","approvers":["token:outsider"]}`),
 			jsonPut("/v1/channels/pay/other", guardedPolicy),
 		} {
 			r.refused("a", q, 403, "lacks access")
@@ -232,7 +253,9 @@ func TestChangingApproversNeedsAccessPermission(t *testing.T) {
 	r.refused("b", actionOf("start"), 409, "needs the mode enforced")
 	r.refused("admin", jsonPut("/v1/channels/pay/other", guardedPolicy), 409, "needs the mode enforced")
 	r.editAccess(func(d *access.Document) { d.Mode = access.Enforced })
-	r.setAccess("pay", access.Document{Rules: []access.Rule{{Who: []string{"anonymous"}, May: []access.Right{access.Write}, Keys: []string{"app/k"}}}})
+	r.setAccess("pay", access.Document{
+		Rules: []access.Rule{{Who: []string{"anonymous"}, May: []access.Right{access.Write}, Keys: []string{"app/k"}}},
+	})
 	r.refused("b", r.approval(), 409, "lets anonymous change keys")
 	r.wantServed("first")
 	r.ok("admin", jsonPut(liveChannel, `{"prefix":"app/"}`)).wantText(t, `"state":"completed"`)
@@ -291,7 +314,8 @@ func (h *reviewHistory) step(n int) {
 	case 0, 1:
 		h.by(who, writeOf(key, fmt.Sprintf("%d by token:%s", n, who)))
 	case 2:
-		h.by(who, jsonPost(liveRollout, `{"action":"start"`+h.pick("", `,"now":true`)+h.pick("", "", `,"release":"`+name+`"`)+"}"))
+		h.by(who, jsonPost(liveRollout,
+			`{"action":"start"`+h.pick("", `,"now":true`)+h.pick("", "", `,"release":"`+name+`"`)+"}"))
 	case 3:
 		h.by(who, actionOf(h.pick("promote", "promote", "withdraw", "undo", "undo")))
 	case 4:
@@ -306,7 +330,9 @@ func (h *reviewHistory) step(n int) {
 		h.editAccess(func(d *access.Document) { d.Mode = access.Mode(h.pick("enforced", "enforced", "enforced", "open")) })
 	case 7, 8:
 		if c := h.channel(); c.AwaitsApproval() {
-			h.seen[who] = seenRequest{h.approval(), h.release(c.Stable.Name), h.release(c.Rollout.Release.Name), c.Rollout.Starter}
+			h.seen[who] = seenRequest{
+				h.approval(), h.release(c.Stable.Name), h.release(c.Rollout.Release.Name), c.Rollout.Starter,
+			}
 		}
 		if h.random.IntN(3) > 0 {
 			h.approve(who)
@@ -338,7 +364,9 @@ func (h *reviewHistory) approve(who string) {
 	if json.Unmarshal([]byte(seen.stable), &before) != nil || json.Unmarshal([]byte(seen.candidate), &after) != nil {
 		h.t.Fatalf("unreadable documents in %+v", seen)
 	}
-	maps.DeleteFunc(after, func(key, value string) bool { return before[key] == value || !strings.HasSuffix(value, "token:"+who) })
+	maps.DeleteFunc(after, func(key, value string) bool {
+		return before[key] == value || !strings.HasSuffix(value, "token:"+who)
+	})
 	if who == "outsider" || seen.starter == "token:"+who || len(after) > 0 {
 		h.t.Fatalf("%s approved %+v", who, seen)
 	}
@@ -351,7 +379,11 @@ func (h *reviewHistory) lead() {
 	if c.Rollout.State != config.RolloutRunning {
 		return
 	}
-	in := rollout.Input{Channel: c, Now: now, Effects: map[*readertable.Request]rollout.Effect{request: rollout.Effect(h.random.IntN(2)) + rollout.Unchanged}}
+	in := rollout.Input{
+		Channel: c,
+		Now:     now,
+		Effects: map[*readertable.Request]rollout.Effect{request: rollout.Effect(h.random.IntN(2)) + rollout.Unchanged},
+	}
 	for _, name := range []string{"first", "second"} {
 		row := readertable.Row{Name: name, Request: request, State: readertable.Accepted, Seen: now}
 		if c.Rollout.Selects(name) {
@@ -360,7 +392,8 @@ func (h *reviewHistory) lead() {
 		in.Readers.Rows = append(in.Readers.Rows, row)
 	}
 	if next := rollout.Decide(in, rollout.Timers{}).Next; next != nil {
-		if _, err := h.store.SetChannel(h.t.Context(), config.SetChannel{Namespace: "pay", Name: "live", IfRevision: c.Revision, Channel: next}); err != nil {
+		if _, err := h.store.SetChannel(h.t.Context(),
+			config.SetChannel{Namespace: "pay", Name: "live", IfRevision: c.Revision, Channel: next}); err != nil {
 			h.t.Fatal(err)
 		}
 	}
@@ -386,7 +419,10 @@ func TestNoReaderGetsUnapprovedContentInRandomHistories(t *testing.T) {
 		}
 	}
 	t.Log(counts)
-	for _, what := range []string{"approvals with 200", "approvals with 403", "approvals with 409", "approvals with 412", "reads of a candidate", "steps in state undone"} {
+	for _, what := range []string{
+		"approvals with 200", "approvals with 403", "approvals with 409", "approvals with 412",
+		"reads of a candidate", "steps in state undone",
+	} {
 		if counts[what] == 0 {
 			t.Errorf("the histories have no %s", what)
 		}

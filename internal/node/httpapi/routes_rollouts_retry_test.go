@@ -20,7 +20,8 @@ func TestTheCauseOfAWithdrawalDecidesOnARetry(t *testing.T) {
 		retries     bool
 	}{
 		{"a failed check", "7", []string{fail}, config.CauseEvidence, true},
-		{"a check without data", "7", []string{`{"action":"fail","reason":"no data","cause":"inconclusive"}`}, config.CauseInconclusive, true},
+		{"a check without data", "7", []string{`{"action":"fail","reason":"no data","cause":"inconclusive"}`},
+			config.CauseInconclusive, true},
 		{"a person", "7", []string{withdraw}, config.CausePerson, false},
 		{"a person after a check", "7", []string{fail, withdraw}, config.CausePerson, false},
 		{"a person in a retry", "7", []string{fail, retry, withdraw}, config.CausePerson, false},

@@ -72,7 +72,9 @@ func (h *Handler) getSchema(w http.ResponseWriter, r *http.Request, to target) e
 }
 
 // writeWithETag sends a body with its ETag, or 304 if the client already has it.
-func writeWithETag(w http.ResponseWriter, meta config.Standing, ifNoneMatch *tagList, tag, mediaType string, document []byte) error {
+func writeWithETag(
+	w http.ResponseWriter, meta config.Standing, ifNoneMatch *tagList, tag, mediaType string, document []byte,
+) error {
 	header := w.Header()
 	setMetaHeaders(header, meta)
 	header["Etag"] = []string{tag}

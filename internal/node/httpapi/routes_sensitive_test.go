@@ -13,7 +13,8 @@ import (
 // withSecrets is an open store in which only token:app has rights, and pay/secrets/ is sensitive.
 func withSecrets(t *testing.T) *api {
 	a := newAPI(t, nil)
-	if _, err := a.store.PutSettings(t.Context(), config.PutSettings{Settings: config.Settings{FeatureLevel: config.SensitiveLevel}}); err != nil {
+	if _, err := a.store.PutSettings(t.Context(),
+		config.PutSettings{Settings: config.Settings{FeatureLevel: config.SensitiveLevel}}); err != nil {
 		t.Fatal(err)
 	}
 	a.putTogether(map[string]string{"app/url": "hunter2", "secrets/db": "hunter2"})
@@ -29,7 +30,8 @@ func (r reply) wantSensitive(t testing.TB, want string) {
 
 func TestEveryRouteOfKeysEnforcesAndNamesASensitivePrefix(t *testing.T) {
 	everyRoute(t, func(t *testing.T, q request, rights []access.Right) {
-		ofKeys := strings.Contains(q.target+q.body, "pay") && rights != nil && !slices.Contains(rights, access.Settings) && !slices.Contains(rights, access.Access)
+		ofKeys := strings.Contains(q.target+q.body, "pay") && rights != nil &&
+			!slices.Contains(rights, access.Settings) && !slices.Contains(rights, access.Access)
 		if !ofKeys || strings.HasPrefix(q.target, "/v1/revision-at/") { // Its reply is one number.
 			return
 		}
@@ -53,7 +55,8 @@ func TestOnlyRequestsThatOverlapASensitivePrefixChange(t *testing.T) {
 	a := withSecrets(t)
 	a.app(jsonPut("/v1/releases/pay/v1", "{}")).want(t, 201, "-")
 	for target, header := range map[string]string{
-		"/v1/kv/pay/app/url": "", "/v1/keys/pay?prefix=app/": "", "/v1/render/pay?prefix=app/": "", "/v1/settings/pay": "", "/v1/namespaces": "",
+		"/v1/kv/pay/app/url": "", "/v1/keys/pay?prefix=app/": "", "/v1/render/pay?prefix=app/": "",
+		"/v1/settings/pay": "", "/v1/namespaces": "",
 		"/v1/render/pay?key=app/url":                         "",
 		"/v1/kv/pay/secrets/absent":                          "pay/secrets/",
 		"/v1/kv/pay/secrets/db?release=v1":                   "pay/secrets/",
@@ -78,12 +81,14 @@ func TestOnlyRequestsThatOverlapASensitivePrefixChange(t *testing.T) {
 		}
 	}
 	a.setAccess("shop", access.Document{Sensitive: []string{"a b/"}})
-	a.app(jsonPost("/v1/batch", `{"items":[{"namespace":"shop","key":"a b/c"},{"namespace":"pay","prefix":"s"}]}`)).wantSensitive(t, "pay/secrets/, shop/a%20b/")
+	a.app(jsonPost("/v1/batch", `{"items":[{"namespace":"shop","key":"a b/c"},{"namespace":"pay","prefix":"s"}]}`)).
+		wantSensitive(t, "pay/secrets/, shop/a%20b/")
 }
 
 func TestSearchMatchesOnlyTheNamesOfSensitiveKeys(t *testing.T) {
 	a := withSecrets(t)
-	if got := a.app(getOf("/v1/keys/pay?search=hunter")); !strings.Contains(got.body, "app/url") || strings.Contains(got.body, "secrets/db") {
+	if got := a.app(getOf("/v1/keys/pay?search=hunter")); !strings.Contains(got.body, "app/url") ||
+		strings.Contains(got.body, "secrets/db") {
 		t.Errorf("a search for the value gives %s", got.body)
 	}
 	a.app(getOf("/v1/keys/pay?search=DB")).wantText(t, "secrets/db")
@@ -94,7 +99,8 @@ func TestSensitivePrefixesStayUntilTheyAreRemovedByName(t *testing.T) {
 	a.app(jsonPut("/v1/access/pay", `{"rules":[]}`)).want(t, 200, "-")
 	a.app(getOf("/v1/access/pay")).wantText(t, `"sensitive":["secrets/"]`)
 	a.app(deleteOf("/v1/access/pay")).wantText(t, "would expose the sensitive prefixes")
-	a.app(jsonPost("/v1/can-i", `{"right":"read","namespace":"pay","as":"anonymous"}`)).wantText(t, `"mode":"enforced"`, "is sensitive")
+	a.app(jsonPost("/v1/can-i", `{"right":"read","namespace":"pay","as":"anonymous"}`)).wantText(t,
+		`"mode":"enforced"`, "is sensitive")
 	a.app(jsonPut("/v1/access/pay", `{"sensitive":[]}`)).want(t, 200, "-")
 	a.do(getOf("/v1/kv/pay/secrets/db")).want(t, 200, "hunter2")
 }
@@ -134,9 +140,16 @@ func TestErrorsQuoteNoNameFromASensitiveValue(t *testing.T) {
 		a.app(jsonPut(schema, closed)).want(t, 201, "")
 		check("put", a.app(jsonPut(key, value)), "schema_violation")
 		check("dry run", a.app(jsonPut(key+"?dry-run=1", value)), "schema_violation")
-		patch := request{method: "PATCH", target: key, body: value, header: []string{"Content-Type: application/merge-patch+json", "If-Match: " + good}}
+		patch := request{
+			method: "PATCH",
+			target: key,
+			body:   value,
+			header: []string{"Content-Type: application/merge-patch+json", "If-Match: " + good},
+		}
 		check("patch", a.app(patch), "schema_violation")
-		check("txn", a.app(jsonPost("/v1/txn", `{"namespace":"pay","then":[{"op":"put","key":"`+prefix+`x/a","type":"application/json","text":"{\"hunter2\":1}"}]}`)), "schema_violation")
+		check("txn",
+			a.app(jsonPost("/v1/txn", `{"namespace":"pay","then":[{"op":"put","key":"`+prefix+
+				`x/a","type":"application/json","text":"{\"hunter2\":1}"}]}`)), "schema_violation")
 		check("rollback", a.app(jsonPost("/v1/rollback/pay", `{"prefix":"`+prefix+`","to":`+bad+`}`)), "schema_violation")
 		a.app(jsonPut("/v1/kv/pay/"+prefix+"twice.json", `{"hunter2": 1, "hunter2": 2}`))
 		check("render", a.app(getOf("/v1/render/pay?format=yaml&key=twice.json&prefix="+prefix)), "render_conflict")
@@ -157,14 +170,16 @@ func TestAReplyLeavesOutSensitiveValuesOnRequest(t *testing.T) {
 	}
 	for _, q := range []request{
 		getOf("/v1/keys/pay?values=1"), getOf("/v1/history/pay/secrets/db"), getOf("/v1/diff/pay?from-release=v1"),
-		post("/v1/batch", `{"items":[{"namespace":"pay","prefix":""}]}`), post("/v1/rollback/pay?dry-run=1", `{"toRelease":"v1"}`),
+		post("/v1/batch", `{"items":[{"namespace":"pay","prefix":""}]}`),
+		post("/v1/rollback/pay?dry-run=1", `{"toRelease":"v1"}`),
 	} {
 		if body := a.app(q).body; !strings.Contains(body, `"text":"changed"`) || strings.Contains(body, "hidden") {
 			t.Errorf("%s without the header: %s", q.target, body)
 		}
 		q.header = append(q.header, "Prefer: hide-sensitive")
 		body := a.app(q).body
-		if strings.Contains(body, `"text":"changed"`) || !strings.Contains(body, `"hidden":true`) || strings.Contains(body, "app/url") != strings.Contains(body, `"text":"public"`) {
+		if strings.Contains(body, `"text":"changed"`) || !strings.Contains(body, `"hidden":true`) ||
+			strings.Contains(body, "app/url") != strings.Contains(body, `"text":"public"`) {
 			t.Errorf("%s: %s", q.target, body)
 		}
 	}

@@ -51,7 +51,9 @@ type namespaceSettingsBody struct {
 }
 
 // writeSettings sends settings with their revision as the ETag.
-func writeSettings(w http.ResponseWriter, meta config.Standing, ifNoneMatch *tagList, revision uint64, settings any) error {
+func writeSettings(
+	w http.ResponseWriter, meta config.Standing, ifNoneMatch *tagList, revision uint64, settings any,
+) error {
 	document, err := json.Marshal(settings)
 	if err != nil {
 		return fmt.Errorf("encode settings: %w", err)
@@ -154,7 +156,11 @@ func (h *Handler) putNamespaceSettings(w http.ResponseWriter, r *http.Request, t
 	if body.QuotaBytes == 0 {
 		return problem.Malformed.Because("the body: quotaBytes is required; use DELETE to remove the quota")
 	}
-	result, err := to.call.PutNamespaceSettings(r.Context(), config.PutNamespaceSettings{Namespace: to.namespace, NamespaceSettings: config.NamespaceSettings(body), If: condition})
+	result, err := to.call.PutNamespaceSettings(r.Context(), config.PutNamespaceSettings{
+		Namespace:         to.namespace,
+		NamespaceSettings: config.NamespaceSettings(body),
+		If:                condition,
+	})
 	if err != nil {
 		return err
 	}
@@ -168,7 +174,8 @@ func (h *Handler) deleteNamespaceSettings(w http.ResponseWriter, r *http.Request
 	if err != nil {
 		return err
 	}
-	result, err := to.call.PutNamespaceSettings(r.Context(), config.PutNamespaceSettings{Namespace: to.namespace, If: condition})
+	result, err := to.call.PutNamespaceSettings(r.Context(),
+		config.PutNamespaceSettings{Namespace: to.namespace, If: condition})
 	if errors.Is(err, config.ErrNotFound) {
 		return problem.Refused(result, noSettings(to))
 	}

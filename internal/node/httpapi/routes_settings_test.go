@@ -33,7 +33,10 @@ func TestSettingsAreReadReplacedOnConditionAndReset(t *testing.T) {
 	got := send(t, base, get)
 	got.want(t, 200, changed)
 	got.wantHeader(t, map[string]string{"Etag": `"1"`})
-	send(t, base, request{method: "GET", target: "/v1/settings?consistency=local", header: []string{`If-None-Match: "1"`}}).want(t, 304, "")
+	send(t, base, request{
+		method: "GET", target: "/v1/settings?consistency=local", header: []string{`If-None-Match: "1"`},
+	}).
+		want(t, 304, "")
 
 	// An omitted setting returns to its default.
 	send(t, base, jsonPut("/v1/settings", `{"quotaBytes":1048576}`)).want(t, 200, "")
@@ -65,7 +68,8 @@ func TestANamespaceHasAQuotaWhileItsSettingsSaySo(t *testing.T) {
 	send(t, base, withTarget(big, "/v1/kv/shop/a")).want(t, 201, "")
 	send(t, base, jsonPut("/v1/settings/pay", `{"quotaBytes":8192}`, `If-Match: "1"`)).want(t, 200, "")
 	send(t, base, big).want(t, 201, "")
-	send(t, base, request{method: "DELETE", target: "/v1/settings/pay", header: []string{`If-Match: "1"`}}).wantProblem(t, 412, "revision_mismatch")
+	send(t, base, request{method: "DELETE", target: "/v1/settings/pay", header: []string{`If-Match: "1"`}}).wantProblem(t,
+		412, "revision_mismatch")
 	send(t, base, request{method: "DELETE", target: "/v1/settings/pay"}).want(t, 204, "")
 	send(t, base, request{method: "DELETE", target: "/v1/settings/pay"}).wantProblem(t, 404, "settings_not_found")
 	send(t, base, get).wantProblem(t, 404, "settings_not_found")
@@ -84,18 +88,26 @@ func TestUsageIncludesQuotas(t *testing.T) {
 		}
 		return u
 	}
-	send(t, base, request{method: "GET", target: "/v1/usage/none"}).want(t, 200, `{"namespace":"none","keys":0,"bytes":0,"schemas":0}`)
+	send(t, base, request{method: "GET", target: "/v1/usage/none"}).want(t, 200,
+		`{"namespace":"none","keys":0,"bytes":0,"schemas":0}`)
 	a.put("a", "1")
 	a.put("a", "2")
-	send(t, base, request{method: "PUT", target: "/v1/kv/shop/a", body: strings.Repeat("v", 1000), header: []string{"Idempotency-Key: x"}}).want(t, 201, "")
+	send(t, base, request{
+		method: "PUT",
+		target: "/v1/kv/shop/a",
+		body:   strings.Repeat("v", 1000),
+		header: []string{"Idempotency-Key: x"},
+	}).want(t, 201, "")
 	send(t, base, jsonPut("/v1/settings/shop", `{"quotaBytes":4096}`)).want(t, 201, "")
 	send(t, base, jsonPut("/v1/schemas/shop/none/", "true")).want(t, 201, "")
 	whole, pay, shop := usage("/v1/usage"), usage("/v1/usage/pay"), usage("/v1/usage/shop?consistency=local")
-	if whole["keys"] != 2.0 || pay["keys"] != 1.0 || shop["keys"] != 1.0 || shop["quotaBytes"] != 4096.0 || pay["quotaBytes"] != nil || shop["schemas"] != 1.0 {
+	if whole["keys"] != 2.0 || pay["keys"] != 1.0 || shop["keys"] != 1.0 || shop["quotaBytes"] != 4096.0 ||
+		pay["quotaBytes"] != nil || shop["schemas"] != 1.0 {
 		t.Errorf("the store has %v, pay %v, shop %v", whole, pay, shop)
 	}
 	sum := pay["bytes"].(float64) + shop["bytes"].(float64)
-	if whole["bytes"] != sum || shop["bytes"].(float64) < 1000 || whole["quotaBytes"] != 268435456.0 || whole["historyBytes"] == 0.0 || whole["idempotencyKeys"] != 1.0 {
+	if whole["bytes"] != sum || shop["bytes"].(float64) < 1000 || whole["quotaBytes"] != 268435456.0 ||
+		whole["historyBytes"] == 0.0 || whole["idempotencyKeys"] != 1.0 {
 		t.Errorf("the store has %v, pay %v, shop %v", whole, pay, shop)
 	}
 }
@@ -105,7 +117,8 @@ func TestUsageIncludesQuotas(t *testing.T) {
 func FuzzSettings(f *testing.F) {
 	c := sharedContract(f)
 	for _, seed := range []string{
-		defaultSettings, `{}`, `{"quotaBytes":1048576,"featureLevel":0}`, `{"quotaBytes":null}`, `{"historyBytes":-1}`, `{"historyRevisions":1e3}`,
+		defaultSettings, `{}`, `{"quotaBytes":1048576,"featureLevel":0}`, `{"quotaBytes":null}`,
+		`{"historyBytes":-1}`, `{"historyRevisions":1e3}`,
 		`{"quotaBytes":1.5}`, `[]`, `null`, ``, `{"quotaBytes":18446744073709551616}`,
 	} {
 		f.Add(seed)
@@ -150,7 +163,12 @@ func settingsCases() (list []statusCase) {
 		{name: "put settings", request: at("PUT", all), status: 200},
 		{name: "reset settings", request: at("DELETE", all), status: 204},
 		{name: "settings of a namespace", request: at("GET", one), status: 200, prepare: putNamespaceSettings},
-		{name: "unchanged settings of a namespace", request: at("GET", one, "If-None-Match: *"), status: 304, prepare: putNamespaceSettings},
+		{
+			name:    "unchanged settings of a namespace",
+			request: at("GET", one, "If-None-Match: *"),
+			status:  304,
+			prepare: putNamespaceSettings,
+		},
 		{name: "first settings of a namespace", request: at("PUT", one), status: 201},
 		{name: "other settings of a namespace", request: at("PUT", one), status: 200, prepare: putNamespaceSettings},
 		{name: "no more settings of a namespace", request: at("DELETE", one), status: 204, prepare: putNamespaceSettings},
@@ -158,15 +176,18 @@ func settingsCases() (list []statusCase) {
 		{name: "namespaces", request: at("GET", "/v1/namespaces?limit=1&cursor=a"), status: 200},
 		{name: "usage", request: at("GET", "/v1/usage"), status: 200},
 		{name: "usage of a namespace", request: at("GET", "/v1/usage/pay"), status: 200, prepare: putNamespaceSettings},
-		failure("settings of a lower level", outcome(config.OutcomeFeatureLevel), at("PUT", all), 409, "feature_level", "rejected", false),
+		failure("settings of a lower level", outcome(config.OutcomeFeatureLevel),
+			at("PUT", all), 409, "feature_level", "rejected", false),
 		failure("settings of too many", outcome(config.OutcomeTooMany), at("PUT", one), 507, "too_many", "rejected", false),
 	}
 	for _, target := range []string{all, one} {
 		list = slices.Concat(list,
 			errorCases(400, "invalid_settings", jsonPut(target, `{"quotaBytes":1}`), jsonPut(target, `{"quotaBytes":-1}`)),
-			errorCases(400, "malformed", jsonPut(target, `{"quotaBytes":"1"}`), jsonPut(target, `{"quota":1}`), jsonPut(target, ``), jsonPut(target, `[]`),
+			errorCases(400, "malformed", jsonPut(target, `{"quotaBytes":"1"}`),
+				jsonPut(target, `{"quota":1}`), jsonPut(target, ``), jsonPut(target, `[]`),
 				at("GET", target, "If-None-Match: 1"), at("DELETE", target, "If-Match: 1"), at("PUT", target, "If-Match: 1")),
-			errorCases(400, "unsupported", at("PUT", target, "Idempotency-Key: x"), at("DELETE", target, "Idempotency-Key: x"), at("GET", target+"?wait=1s")),
+			errorCases(400, "unsupported", at("PUT", target, "Idempotency-Key: x"),
+				at("DELETE", target, "Idempotency-Key: x"), at("GET", target+"?wait=1s")),
 			errorCases(412, "revision_mismatch", at("PUT", target, `If-Match: "9"`), at("DELETE", target, `If-Match: "9"`)),
 			errorCases(413, "too_large", jsonPut(target, strings.Repeat(" ", 4<<10+1))),
 			errorCases(415, "unsupported_media_type", request{method: "PUT", target: target, body: "{}"}),
@@ -174,10 +195,12 @@ func settingsCases() (list []statusCase) {
 			errorCases(405, "method_not_allowed", at("POST", target), at("PATCH", target)))
 	}
 	return slices.Concat(list,
-		errorCases(400, "malformed", jsonPut(one, "{}"), jsonPut(one, `{"quotaBytes":0}`), jsonPut(one, `{"quotaBytes":null}`)),
+		errorCases(400, "malformed", jsonPut(one, "{}"), jsonPut(one, `{"quotaBytes":0}`),
+			jsonPut(one, `{"quotaBytes":null}`)),
 		errorCases(400, "invalid_settings", jsonPut(all, fmt.Sprintf(`{"featureLevel":%d}`, config.FeatureLevel+1))),
 		errorCases(404, "settings_not_found", at("GET", one), at("DELETE", one)),
-		errorCases(400, "invalid_namespace", at("GET", "/v1/settings/"), at("PUT", "/v1/settings/Pay"), at("DELETE", "/v1/settings/pay/a"), at("GET", "/v1/usage/Pay")),
+		errorCases(400, "invalid_namespace", at("GET", "/v1/settings/"), at("PUT", "/v1/settings/Pay"),
+			at("DELETE", "/v1/settings/pay/a"), at("GET", "/v1/usage/Pay")),
 		errorCases(400, "invalid_limit", at("GET", "/v1/namespaces?limit=1001"), at("GET", "/v1/namespaces?limit=-1")),
 		errorCases(400, "invalid_namespace", at("GET", "/v1/readers/P")),
 		errorCases(400, "invalid_prefix", at("GET", "/v1/readers/pay?prefix=/")),

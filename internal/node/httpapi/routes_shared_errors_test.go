@@ -155,12 +155,14 @@ func readFaults() (list []statusCase) {
 	barrier(config.ErrNoLeader, 503, "too_stale", "?consistency=bounded&max-staleness=1s")
 	barrier(errBroken, 500, "internal", "")
 	return append(list, statusCase{
-		name: "before it has caught up", request: request{target: "?consistency=local"}, status: 503, code: "not_ready", retry: true,
+		name: "before it has caught up", request: request{target: "?consistency=local"},
+		status: 503, code: "not_ready", retry: true,
 		options: func(o *config.StoreOptions, _ *httpapi.Options) { o.Ready = func() error { return config.ErrNotReady } },
 	}, statusCase{
 		name: "of a parked member", status: 503, code: "parked", retry: true, fault: park,
 	}, statusCase{
-		name: "with too many that wait", request: request{target: "?consistency=session&min-revision=99"}, status: 429, code: "too_many_watchers", retry: true,
+		name: "with too many that wait", request: request{target: "?consistency=session&min-revision=99"},
+		status: 429, code: "too_many_watchers", retry: true,
 		options: func(o *config.StoreOptions, _ *httpapi.Options) { o.MaxWatches = 1 },
 		prepare: func(a *api) {
 			watch, err := a.store.Watch(config.WatchAll())
@@ -201,7 +203,10 @@ func writeFaults() (list []statusCase) {
 
 // keyedFaults returns the failures that every write with an idempotency key can have.
 func keyedFaults() (list []statusCase) {
-	for code, outcome := range map[string]config.Outcome{"idempotency_full": config.OutcomeIdempotencyFull, "idempotency_key_reused": config.OutcomeIdempotencyReused} {
+	for code, outcome := range map[string]config.Outcome{
+		"idempotency_full":       config.OutcomeIdempotencyFull,
+		"idempotency_key_reused": config.OutcomeIdempotencyReused,
+	} {
 		list = append(list, statusCase{
 			name: "that is refused: " + code, fault: func(f *fakeReplicator) { f.outcome = outcome },
 			status: 422, code: code, outcome: "rejected",

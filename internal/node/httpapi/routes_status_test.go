@@ -45,10 +45,29 @@ func successes() []statusCase {
 		{name: "bounded read", request: at("GET", "/v1/kv/pay/a?consistency=bounded&max-staleness=1h"), status: 200},
 		{name: "list", request: at("GET", "/v1/keys/pay"), status: 200},
 		{name: "stream", request: at("GET", "/v1/keys/pay?values=1", "Accept: application/x-ndjson"), status: 200},
-		{name: "watch until a drain", request: at("GET", "/v1/watch/pay?initial=1"), status: 200, prepare: func(a *api) { a.handler.Drain() }},
-		{name: "watch until a drain in lines", request: at("GET", "/v1/watch/pay?from=0", "Accept: application/x-ndjson"), status: 200, prepare: func(a *api) { a.handler.Drain() }},
-		{name: "watch from what is pruned", request: at("GET", "/v1/watch/pay", "Last-Event-ID: 0"), status: 200, prepare: resetHistory},
-		{name: "batch", request: jsonPost("/v1/batch", `{"items":[{"namespace":"pay","key":"a"},{"namespace":"pay","key":"b"},{"namespace":"pay","prefix":""},{"namespace":"no","prefix":"x/"}]}`), status: 200},
+		{
+			name:    "watch until a drain",
+			request: at("GET", "/v1/watch/pay?initial=1"),
+			status:  200,
+			prepare: func(a *api) { a.handler.Drain() },
+		},
+		{
+			name:    "watch until a drain in lines",
+			request: at("GET", "/v1/watch/pay?from=0", "Accept: application/x-ndjson"),
+			status:  200,
+			prepare: func(a *api) { a.handler.Drain() },
+		},
+		{
+			name:    "watch from what is pruned",
+			request: at("GET", "/v1/watch/pay", "Last-Event-ID: 0"),
+			status:  200,
+			prepare: resetHistory,
+		},
+		{
+			name:    "batch",
+			request: jsonPost("/v1/batch", `{"items":[{"namespace":"pay","key":"a"},{"namespace":"pay","key":"b"},{"namespace":"pay","prefix":""},{"namespace":"no","prefix":"x/"}]}`),
+			status:  200,
+		},
 		{name: "batch of the past", request: oneKey("?revision=1&consistency=local"), status: 200},
 		{name: "render", request: at("GET", "/v1/render/pay"), status: 200},
 		{name: "render as YAML", request: at("GET", "/v1/render/pay?format=yaml&consistency=local"), status: 200},
@@ -84,13 +103,18 @@ func clientErrorCases() []statusCase {
 	at := func(method, target string, header ...string) request {
 		return request{method: method, target: target, header: header}
 	}
-	add(400, "invalid_namespace", at("GET", "/v1/kv/Pay/a"), at("PUT", "/v1/kv/-pay/a"), at("GET", "/v1/kv/"), at("GET", "/v1/keys/pay/a"),
-		at("DELETE", "/v1/kv/Pay/a"), jsonPost("/v1/batch", `{"items":[{"namespace":"pay","key":"a"},{"namespace":"","key":"a"}]}`))
-	add(400, "invalid_key", at("DELETE", "/v1/kv/pay/a/"), jsonPost("/v1/batch", `{"items":[{"namespace":"pay","key":""}]}`),
+	add(400, "invalid_namespace", at("GET", "/v1/kv/Pay/a"), at("PUT", "/v1/kv/-pay/a"),
+		at("GET", "/v1/kv/"), at("GET", "/v1/keys/pay/a"),
+		at("DELETE", "/v1/kv/Pay/a"),
+		jsonPost("/v1/batch", `{"items":[{"namespace":"pay","key":"a"},{"namespace":"","key":"a"}]}`))
+	add(400, "invalid_key", at("DELETE", "/v1/kv/pay/a/"),
+		jsonPost("/v1/batch", `{"items":[{"namespace":"pay","key":""}]}`),
 		at("GET", "/v1/kv/pay"), at("GET", "/v1/kv/pay/"), at("GET", "/v1/kv/pay/a//b"), at("PUT", "/v1/kv/pay/../b"),
-		at("GET", "/v1/kv/pay/a%2F%2E%2E"), at("GET", "/v1/kv/pay/%00"), at("GET", "/v1/kv/pay/%FF"), at("PUT", "/v1/kv/pay/"+strings.Repeat("k", 513)))
+		at("GET", "/v1/kv/pay/a%2F%2E%2E"), at("GET", "/v1/kv/pay/%00"), at("GET", "/v1/kv/pay/%FF"),
+		at("PUT", "/v1/kv/pay/"+strings.Repeat("k", 513)))
 	add(400, "invalid_media_type", at("PUT", "/v1/kv/pay/a", "Content-Type: text"))
-	add(400, "invalid_prefix", at("GET", "/v1/keys/pay?prefix=/a"), at("GET", "/v1/keys/pay?prefix=/a", "Accept: application/x-ndjson"),
+	add(400, "invalid_prefix", at("GET", "/v1/keys/pay?prefix=/a"),
+		at("GET", "/v1/keys/pay?prefix=/a", "Accept: application/x-ndjson"),
 		jsonPost("/v1/batch", `{"items":[{"namespace":"pay","prefix":"/"}]}`))
 	add(400, "invalid_delimiter", at("GET", "/v1/keys/pay?delimiter=."))
 	add(400, "invalid_limit", at("GET", "/v1/keys/pay?limit=1001"))
@@ -98,40 +122,67 @@ func clientErrorCases() []statusCase {
 	add(400, "malformed", at("GET", "/v1/kv/pay/a", "If-None-Match: 42"), at("PUT", "/v1/kv/pay/a", `If-Match: "1`),
 		at("PUT", "/v1/kv/pay/a", `If-Match: "1"`, "If-None-Match: *"), at("GET", "/v1/kv/pay/a?meta=2"),
 		at("GET", "/v1/kv/pay/a?wait=60s"), at("GET", "/v1/kv/pay/a?wait=soon", `If-None-Match: "1"`),
-		at("GET", "/v1/kv/pay/a?consistency=session"), at("GET", "/v1/kv/pay/a?min-revision=1"), at("GET", "/v1/kv/pay/a?meta=1&meta=1"),
+		at("GET", "/v1/kv/pay/a?consistency=session"), at("GET", "/v1/kv/pay/a?min-revision=1"),
+		at("GET", "/v1/kv/pay/a?meta=1&meta=1"),
 		at("GET", "/v1/kv/pay/a?consistency=bounded"), at("GET", "/v1/kv/pay/a?max-staleness=1s"),
-		at("GET", "/v1/kv/pay/a?consistency=bounded&max-staleness=2"), at("GET", "/v1/kv/pay/a?consistency=bounded&max-staleness=-2s"),
+		at("GET", "/v1/kv/pay/a?consistency=bounded&max-staleness=2"),
+		at("GET", "/v1/kv/pay/a?consistency=bounded&max-staleness=-2s"),
 		oneKey("?revision=0"), oneKey("?revision=-1"), oneKey("?revision="), at("PUT", "/v1/kv/pay/a?dry-run=yes"),
-		at("GET", "/v1/kv/pay/a?consistency=session&min-revision=x"), at("GET", "/v1/keys/pay?limit=0"), at("GET", "/v1/kv/pay/a?%zz=1"))
+		at("GET", "/v1/kv/pay/a?consistency=session&min-revision=x"),
+		at("GET", "/v1/keys/pay?limit=0"), at("GET", "/v1/kv/pay/a?%zz=1"))
 	add(400, "unsupported", at("GET", "/v1/kv/pay/a?consistency=eventual"),
-		at("DELETE", "/v1/kv/pay/a?dry-run=1"), at("GET", "/v1/kv/pay/a", "Idempotency-Key: x"), at("PUT", "/v1/kv/pay/a?dry-run=1", "Idempotency-Key: x"),
-		at("GET", "/v1/kv/pay/a?wait=1s", `If-Match: "1"`), at("PUT", "/v1/kv/pay/a", `If-Match: "1", "2"`), at("PUT", "/v1/kv/pay/a", `If-None-Match: "1"`),
-		at("PUT", "/v1/kv/pay/a", "Content-Range: bytes 0-0/1"), request{method: "DELETE", target: "/v1/kv/pay/a", body: "x"}, request{method: "GET", target: "/v1/kv/pay/a", body: "x"},
-		at("GET", "/v1/kv/pay/a?wait=11m", `If-None-Match: "1"`), at("GET", "/v1/keys/pay", `If-None-Match: "1"`), at("GET", "/v1/cluster?x=1"),
+		at("DELETE", "/v1/kv/pay/a?dry-run=1"), at("GET", "/v1/kv/pay/a", "Idempotency-Key: x"),
+		at("PUT", "/v1/kv/pay/a?dry-run=1", "Idempotency-Key: x"),
+		at("GET", "/v1/kv/pay/a?wait=1s", `If-Match: "1"`), at("PUT", "/v1/kv/pay/a", `If-Match: "1", "2"`),
+		at("PUT", "/v1/kv/pay/a", `If-None-Match: "1"`),
+		at("PUT", "/v1/kv/pay/a", "Content-Range: bytes 0-0/1"), request{method: "DELETE", target: "/v1/kv/pay/a", body: "x"},
+		request{method: "GET", target: "/v1/kv/pay/a", body: "x"},
+		at("GET", "/v1/kv/pay/a?wait=11m", `If-None-Match: "1"`),
+		at("GET", "/v1/keys/pay", `If-None-Match: "1"`), at("GET", "/v1/cluster?x=1"),
 		at("GET", "/v1/cluster", `If-Match: "1"`), at("GET", "/v1/keys/pay?limit=1", "Accept: application/x-ndjson"),
-		at("GET", "/v1/keys/pay?delimiter=/", "Accept: application/x-ndjson"), at("GET", "/v1/keys/pay?cursor=x", "Accept: application/x-ndjson"))
-	add(403, "cross_origin", at("PUT", "/v1/kv/pay/a", "Sec-Fetch-Site: cross-site"), at("DELETE", "/v1/kv/pay/a", "Origin: http://evil.example"))
+		at("GET", "/v1/keys/pay?delimiter=/", "Accept: application/x-ndjson"),
+		at("GET", "/v1/keys/pay?cursor=x", "Accept: application/x-ndjson"))
+	add(403, "cross_origin", at("PUT", "/v1/kv/pay/a", "Sec-Fetch-Site: cross-site"),
+		at("DELETE", "/v1/kv/pay/a", "Origin: http://evil.example"))
 	add(404, "key_not_found", at("GET", "/v1/kv/pay/none"), at("DELETE", "/v1/kv/pay/none"))
-	add(404, "no_such_endpoint", at("GET", "/"), at("GET", "/v1/kv"), at("GET", "/v2/kv/pay/a"), at("GET", "/v1/cluster/"), at("GET", "//v1/kv/pay/a"))
-	add(405, "method_not_allowed", at("POST", "/v1/kv/pay/a"), at("PATCH", "/v1/keys/pay"), at("OPTIONS", "/v1/kv/pay/a"), request{method: "POST", target: "/v1/kv/pay/a", body: "x"}, at("PUT", "/v1/keys/pay"), at("DELETE", "/v1/cluster"))
+	add(404, "no_such_endpoint", at("GET", "/"), at("GET", "/v1/kv"), at("GET", "/v2/kv/pay/a"),
+		at("GET", "/v1/cluster/"), at("GET", "//v1/kv/pay/a"))
+	add(405, "method_not_allowed", at("POST", "/v1/kv/pay/a"), at("PATCH", "/v1/keys/pay"), at("OPTIONS", "/v1/kv/pay/a"),
+		request{method: "POST", target: "/v1/kv/pay/a", body: "x"}, at("PUT", "/v1/keys/pay"), at("DELETE", "/v1/cluster"))
 	add(504, "revision_not_reached", oneKey("?revision=2"))
 	list[len(list)-1].retry = true
 	add(400, "invalid_revision", oneKey("?revision=10000000000000000"))
-	add(412, "revision_mismatch", at("PUT", "/v1/kv/pay/a", `If-Match: "9"`), at("PUT", "/v1/kv/pay/a", "If-None-Match: *"),
+	add(412, "revision_mismatch", at("PUT", "/v1/kv/pay/a", `If-Match: "9"`),
+		at("PUT", "/v1/kv/pay/a", "If-None-Match: *"),
 		at("DELETE", "/v1/kv/pay/a", `If-Match: "9"`), at("DELETE", "/v1/kv/pay/none", "If-Match: *"),
 		at("PUT", "/v1/kv/pay/a", `If-Match: W/"1"`), at("PUT", "/v1/kv/pay/a", `If-Match: "01"`))
-	add(413, "too_large", request{method: "PUT", target: "/v1/kv/pay/a", body: strings.Repeat("v", config.MaxValueBytes+1)})
-	add(413, "too_large", request{method: "PUT", target: "/v1/kv/pay/a", body: strings.Repeat("v", 2*config.MaxValueBytes)})
-	add(404, "no_such_endpoint", request{method: "PUT", target: "/v1/kw/pay/a", body: strings.Repeat("v", 2*config.MaxValueBytes)})
+	add(413, "too_large", request{
+		method: "PUT", target: "/v1/kv/pay/a", body: strings.Repeat("v", config.MaxValueBytes+1),
+	})
+	add(413, "too_large", request{
+		method: "PUT", target: "/v1/kv/pay/a", body: strings.Repeat("v", 2*config.MaxValueBytes),
+	})
+	add(404, "no_such_endpoint", request{
+		method: "PUT", target: "/v1/kw/pay/a", body: strings.Repeat("v", 2*config.MaxValueBytes),
+	})
 	add(413, "too_large", jsonPost("/v1/batch", strings.Repeat(" ", 1<<20+1)))
-	add(415, "unsupported_media_type", request{method: "POST", target: "/v1/batch", header: []string{"Content-Type: text/plain"}, body: `{"items":[]}`},
+	add(415, "unsupported_media_type", request{
+		method: "POST",
+		target: "/v1/batch",
+		header: []string{"Content-Type: text/plain"},
+		body:   `{"items":[]}`,
+	},
 		request{method: "POST", target: "/v1/batch", body: `{"items":[]}`})
-	add(415, "unsupported_encoding", jsonPost("/v1/batch", "x", "Content-Encoding: gzip"), at("PUT", "/v1/kv/pay/a", "Content-Encoding: gzip"))
-	add(421, "unknown_host", at("GET", "/v1/kv/pay/a", "Host: evil.example"), at("PUT", "/v1/kv/pay/a", "Host: cfg.prod.svcx"))
+	add(415, "unsupported_encoding", jsonPost("/v1/batch", "x", "Content-Encoding: gzip"),
+		at("PUT", "/v1/kv/pay/a", "Content-Encoding: gzip"))
+	add(421, "unknown_host", at("GET", "/v1/kv/pay/a", "Host: evil.example"),
+		at("PUT", "/v1/kv/pay/a", "Host: cfg.prod.svcx"))
 	return slices.Concat(list, watchErrorCases(), pastErrorCases(), txnErrorCases(), renderErrorCases(), patchErrorCases())
 }
 
-func failure(name string, fault func(*fakeReplicator), q request, status int, code, outcome string, retry bool) statusCase {
+func failure(
+	name string, fault func(*fakeReplicator), q request, status int, code, outcome string, retry bool,
+) statusCase {
 	return statusCase{name: name, fault: fault, request: q, status: status, code: code, outcome: outcome, retry: retry}
 }
 
@@ -154,10 +205,14 @@ func failures() []statusCase {
 	barrier := func(err error) func(*fakeReplicator) { return func(f *fakeReplicator) { f.barrier = err } }
 	lose := func(err error) func(*fakeReplicator) { return func(f *fakeReplicator) { f.loss = err } }
 	return []statusCase{
-		failure("render without memory", barrier(config.ErrMemoryFull), request{method: "GET", target: "/v1/render/pay"}, 507, "memory_full", "rejected", false),
-		failure("patch that is late", barrier(config.ErrNotCaughtUp), patchOf("{}", `If-Match: "1"`), 504, "not_caught_up", "rejected", true),
-		failure("patch whose reading fails", barrier(errBroken), patchOf("{}", `If-Match: "1"`), 500, "internal", "rejected", false),
-		failure("patch beyond the quota", func(f *fakeReplicator) { f.outcome = config.OutcomeQuota }, patchOf("{}", `If-Match: "1"`), 507, "quota_exceeded", "rejected", false),
+		failure("render without memory", barrier(config.ErrMemoryFull),
+			request{method: "GET", target: "/v1/render/pay"}, 507, "memory_full", "rejected", false),
+		failure("patch that is late", barrier(config.ErrNotCaughtUp), patchOf("{}", `If-Match: "1"`),
+			504, "not_caught_up", "rejected", true),
+		failure("patch whose reading fails", barrier(errBroken), patchOf("{}", `If-Match: "1"`),
+			500, "internal", "rejected", false),
+		failure("patch beyond the quota", func(f *fakeReplicator) { f.outcome = config.OutcomeQuota },
+			patchOf("{}", `If-Match: "1"`), 507, "quota_exceeded", "rejected", false),
 		{
 			name: "patch of what isn't JSON", request: withTarget(patchOf("{}", `If-Match: "2"`), "/v1/kv/pay/text"),
 			status: 409, code: "not_patchable", outcome: "rejected", prepare: func(a *api) { a.put("text", "{}") },
@@ -166,7 +221,8 @@ func failures() []statusCase {
 		failure("put under overload", refuse(config.ErrOverloaded), put, 503, "overloaded", "rejected", true),
 		failure("put while stopping", refuse(config.ErrStopping), put, 503, "stopping", "rejected", true),
 		failure("put that replication finds too large", refuse(config.ErrTooLarge), put, 413, "too_large", "rejected", false),
-		failure("put with an error that replication may not return", refuse(config.ErrQuota), put, 504, "outcome_unknown", "unknown", false),
+		failure("put with an error that replication may not return", refuse(config.ErrQuota),
+			put, 504, "outcome_unknown", "unknown", false),
 		failure("put whose answer is lost", lose(config.ErrOutcomeUnknown), put, 504, "outcome_unknown", "unknown", false),
 		failure("put with an error nobody knows", lose(errBroken), put, 504, "outcome_unknown", "unknown", false),
 		failure("put on a full disk", full, put, 507, "disk_full", "rejected", false),
@@ -177,16 +233,19 @@ func failures() []statusCase {
 		failure("trial that is late", barrier(config.ErrNotCaughtUp), trial, 504, "not_caught_up", "rejected", true),
 		failure("trial without a leader", barrier(config.ErrNoLeader), trial, 503, "no_leader", "rejected", true),
 		failure("trial with an error nobody knows", barrier(errBroken), trial, 500, "internal", "rejected", false),
-		failure("put beyond the quota", func(f *fakeReplicator) { f.outcome = config.OutcomeQuota }, put, 507, "quota_exceeded", "rejected", false),
+		failure("put beyond the quota", func(f *fakeReplicator) { f.outcome = config.OutcomeQuota },
+			put, 507, "quota_exceeded", "rejected", false),
 		{
-			name: "batch of what is forgotten", request: oneKey("?revision=1"), status: 410, code: "pruned", outcome: "rejected", prepare: resetHistory,
+			name: "batch of what is forgotten", request: oneKey("?revision=1"), status: 410,
+			code: "pruned", outcome: "rejected", prepare: resetHistory,
 		},
 		{
 			name: "render of what is forgotten", request: request{method: "GET", target: "/v1/render/pay?revision=1"},
 			status: 410, code: "pruned", outcome: "rejected", prepare: resetHistory,
 		},
 		{
-			name: "render of too much", request: request{method: "GET", target: "/v1/render/pay"}, status: 413, code: "reply_too_large", outcome: "rejected",
+			name: "render of too much", request: request{method: "GET", target: "/v1/render/pay"},
+			status: 413, code: "reply_too_large", outcome: "rejected",
 			prepare: func(a *api) {
 				for i := range 9 {
 					a.put(fmt.Sprint("big/", i), strings.Repeat("v", config.MaxValueBytes))
@@ -205,30 +264,37 @@ func failures() []statusCase {
 				}
 			},
 		},
-		failure("bounded get without a leader", barrier(config.ErrNoLeader), request{method: "GET", target: "/v1/kv/pay/a?consistency=bounded&max-staleness=1h"}, 503, "too_stale", "rejected", true),
+		failure("bounded get without a leader", barrier(config.ErrNoLeader),
+			request{method: "GET", target: "/v1/kv/pay/a?consistency=bounded&max-staleness=1h"},
+			503, "too_stale", "rejected", true),
 	}
 }
 
 func timeouts() []statusCase {
 	return []statusCase{
 		{
-			name: "patch with all turns taken", request: patchOf("{}", `If-Match: "1"`), status: 503, code: "overloaded", outcome: "rejected", retry: true,
+			name: "patch with all turns taken", request: patchOf("{}", `If-Match: "1"`),
+			status: 503, code: "overloaded", outcome: "rejected", retry: true,
 			prepare: func(a *api) { a.handler.OccupyDocuments(2) }, timesOut: true,
 		},
 		{
-			name: "put that nobody answers", fault: func(f *fakeReplicator) { f.silence = true }, request: request{method: "PUT", target: "/v1/kv/pay/a", body: "v"},
-			status: 504, code: "outcome_unknown", outcome: "unknown", timesOut: true,
+			name: "put that nobody answers", fault: func(f *fakeReplicator) { f.silence = true },
+			request: request{method: "PUT", target: "/v1/kv/pay/a", body: "v"},
+			status:  504, code: "outcome_unknown", outcome: "unknown", timesOut: true,
 		},
 		{
-			name: "get of a session that is ahead", request: request{method: "GET", target: "/v1/kv/pay/a?consistency=session&min-revision=99"},
-			status: 504, code: "not_caught_up", outcome: "rejected", retry: true, timesOut: true,
+			name:    "get of a session that is ahead",
+			request: request{method: "GET", target: "/v1/kv/pay/a?consistency=session&min-revision=99"},
+			status:  504, code: "not_caught_up", outcome: "rejected", retry: true, timesOut: true,
 		},
 	}
 }
 
 func TestEveryStatusIsAnsweredAsDocumented(t *testing.T) {
 	tier.CI(t)
-	for _, one := range slices.Concat(successes(), clientErrorCases(), failures(), timeouts(), schemaCases(), releaseCases(), channelCases(), settingsCases(), purgeCases(), changeCases(), faultsEverywhere(), readMismatches(), accessCases(), accessErrorCases(t)) {
+	for _, one := range slices.Concat(successes(), clientErrorCases(), failures(), timeouts(), schemaCases(),
+		releaseCases(), channelCases(), settingsCases(), purgeCases(), changeCases(),
+		faultsEverywhere(), readMismatches(), accessCases(), accessErrorCases(t)) {
 		one.run(t)
 		if one.method == http.MethodGet {
 			one.method, one.name = http.MethodHead, "HEAD: "+one.name
@@ -249,7 +315,13 @@ func (d statusCase) run(t *testing.T) {
 				d.options(s, o)
 			}
 		})
-		if _, err := a.store.Put(t.Context(), config.Put{Namespace: "pay", Key: "a", Value: []byte(`{"v":"value-that-nobody-else-may-see"}`), MediaType: "application/json"}); err != nil {
+		if _, err := a.store.Put(t.Context(),
+			config.Put{
+				Namespace: "pay",
+				Key:       "a",
+				Value:     []byte(`{"v":"value-that-nobody-else-may-see"}`),
+				MediaType: "application/json",
+			}); err != nil {
 			t.Fatal(err)
 		}
 		if d.fault != nil {
@@ -279,7 +351,8 @@ func (d statusCase) run(t *testing.T) {
 func checkEveryReply(t *testing.T, got reply) {
 	t.Helper()
 	got.wantHeader(t, map[string]string{
-		"X-Content-Type-Options": "nosniff", "Content-Security-Policy": "sandbox", "Cache-Control": "private, no-cache, no-transform",
+		"X-Content-Type-Options": "nosniff", "Content-Security-Policy": "sandbox",
+		"Cache-Control":   "private, no-cache, no-transform",
 		"Conclave-Leader": "known",
 	})
 	if _, err := strconv.ParseUint(got.header.Get("Conclave-Revision"), 10, 64); err != nil {
@@ -342,7 +415,8 @@ func TestAQuotaThatIsFullIs507AndDeletesGoOn(t *testing.T) {
 	base := a.serve()
 	got := send(t, base, request{method: "PUT", target: "/v1/kv/pay/one-more", body: value})
 	got.wantProblem(t, 507, "quota_exceeded")
-	send(t, base, request{method: "PUT", target: "/v1/kv/pay/one-more?dry-run=1", body: value}).wantProblem(t, 507, "quota_exceeded")
+	send(t, base, request{method: "PUT", target: "/v1/kv/pay/one-more?dry-run=1", body: value}).wantProblem(t,
+		507, "quota_exceeded")
 	send(t, base, request{method: "PUT", target: "/v1/kv/pay/small", body: "v"}).want(t, 201, "")
 	send(t, base, request{method: "DELETE", target: "/v1/kv/pay/big/0"}).want(t, 204, "")
 	send(t, base, request{method: "PUT", target: "/v1/kv/pay/one-more", body: value}).want(t, 201, "")

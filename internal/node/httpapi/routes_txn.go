@@ -173,7 +173,11 @@ func (h *Handler) postTxn(w http.ResponseWriter, r *http.Request, to target) err
 	d.value(result.Txn.Succeeded)
 	d.revision("revision", result.Revision)
 	d.array("results", len(executed), func(i int) {
-		d.openObject(client.OperationResult{Op: executed[i].Op, Key: executed[i].Key, Revision: result.Txn.Operations[i].Revision})
+		d.openObject(client.OperationResult{
+			Op:       executed[i].Op,
+			Key:      executed[i].Key,
+			Revision: result.Txn.Operations[i].Revision,
+		})
 		// A get also returns its entry, if the entry is still known and fits the response.
 		if e := entries[i]; e != nil && executed[i].Op == "get" {
 			size += len(e.Value)

@@ -59,7 +59,8 @@ func TestATransactionChangesItsKeysAsOneRevision(t *testing.T) {
 
 func TestTxnAppliesOncePerIdempotencyKey(t *testing.T) {
 	a := newAPI(t, nil)
-	q := jsonPost("/v1/txn", `{"namespace":"pay","if":[{"key":"a","exists":false}],"then":[{"op":"put","key":"a","text":"1"}]}`, "Idempotency-Key: once")
+	q := jsonPost("/v1/txn", `{"namespace":"pay","if":[{"key":"a","exists":false}],"then":[{"op":"put","key":"a","text":"1"}]}`,
+		"Idempotency-Key: once")
 	first := a.do(q)
 	a.put("b", "between")
 	second := a.do(q)
@@ -76,13 +77,17 @@ func TestARollbackShowsWhatItWouldDoAndDoesIt(t *testing.T) {
 	a.putTogether(map[string]string{"db/a": "2", "db/b": "", "db/c": "new", "else": "2"})
 	const body = `{"to":3,"prefix":"db/","reason":"it was wrong"}`
 	var would diffPage
-	a.post("/v1/rollback/pay?dry-run=1", body, &would).wantHeader(t, map[string]string{"Conclave-Revision": "4", "Conclave-Dry-Run": "1"})
+	a.post("/v1/rollback/pay?dry-run=1", body, &would).wantHeader(t, map[string]string{
+		"Conclave-Revision": "4", "Conclave-Dry-Run": "1",
+	})
 	const want = "db/a:2>1 db/b:>1 db/c:new>"
 	if would.shown() != want || would.From != 4 || would.To != 3 || a.store.Revision() != 4 {
 		t.Errorf("the dry run returned %q", would.shown())
 	}
 	var done struct{ To, Revision, Changed uint64 }
-	a.post("/v1/rollback/pay", body, &done).wantHeader(t, map[string]string{"Conclave-Revision": "5", "Conclave-Dry-Run": ""})
+	a.post("/v1/rollback/pay", body, &done).wantHeader(t, map[string]string{
+		"Conclave-Revision": "5", "Conclave-Dry-Run": "",
+	})
 	if done.To != 3 || done.Revision != 5 || done.Changed != 3 {
 		t.Errorf("the rollback returned %+v", done)
 	}
@@ -141,7 +146,9 @@ func TestTheChangesOfARevisionAreInTheOrderOfItsTransaction(t *testing.T) {
 	send(t, base, jsonPost("/v1/txn", `{"namespace":"pay","then":[{"op":"delete","key":"c"},{"op":"put","key":"d","text":"1"},{"op":"put","key":"a","text":"2"}]}`)).want(t, 200, "-")
 	send(t, base, jsonPost("/v1/rollback/pay", `{"to":1}`)).want(t, 200, "-")
 	a.handler.Drain()
-	got := send(t, base, request{method: "GET", target: "/v1/watch/pay?from=0", header: []string{"Accept: application/x-ndjson"}})
+	got := send(t, base, request{
+		method: "GET", target: "/v1/watch/pay?from=0", header: []string{"Accept: application/x-ndjson"},
+	})
 	for i, want := range []string{"b c a", "c d a", "a c d"} {
 		var line struct{ Changes []struct{ Key string } }
 		if err := json.Unmarshal([]byte(strings.Split(got.body, "\n")[i]), &line); err != nil {

@@ -52,7 +52,8 @@ type watchRequest struct {
 // readWatch parses a watch request. The header Last-Event-ID overrides the query, because a browser reconnects
 // with its original URL.
 func readWatch(r *http.Request, to target) (q watchRequest, err error) {
-	q.Namespace, q.Prefix, q.ndjson = to.namespace, to.query.Get("prefix"), prefers(r.Header["Accept"], streamMediaType, eventsMediaType)
+	q.Namespace, q.Prefix, q.ndjson =
+		to.namespace, to.query.Get("prefix"), prefers(r.Header["Accept"], streamMediaType, eventsMediaType)
 	if err := config.CheckPrefix(q.Prefix); err != nil {
 		return q, err
 	}
@@ -86,7 +87,8 @@ func readWatch(r *http.Request, to target) (q watchRequest, err error) {
 	}
 	if text := r.Header.Get(cursorTimeHeader); text != "" {
 		if q.FromTime, err = strconv.ParseUint(text, 10, 64); err != nil {
-			return q, problem.Malformed.Because("%s %.80q is not the time of an event; send 0 if you have none", cursorTimeHeader, text)
+			return q, problem.Malformed.Because("%s %.80q is not the time of an event; send 0 if you have none",
+				cursorTimeHeader, text)
 		}
 		q.wantsTimes = !q.ndjson
 	}
@@ -139,7 +141,8 @@ func (h *Handler) watch(w http.ResponseWriter, r *http.Request, to target) error
 func (s *watchStream) serveDetached(conn *detachedConn, initial *config.View) {
 	defer func() { conn.release(recover()) }()
 	defer s.follower.Close()
-	s.out = newEventWriter(replySink{conn, http.NewResponseController(conn)}, s.request.ndjson, s.handler.WatchWriteTimeout)
+	s.out = newEventWriter(replySink{conn, http.NewResponseController(conn)},
+		s.request.ndjson, s.handler.WatchWriteTimeout)
 	if err := s.run(conn.Context(), initial); err != nil {
 		conn.Abort() // The client must not mistake this for a clean end.
 		return

@@ -62,7 +62,8 @@ func TestAWatchOfAnOldClientHasNoChunks(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer response.Body.Close()
-	if e, ok := readEvent(t, bufio.NewReader(response.Body), true); !ok || e.Event != "bookmark" || len(response.TransferEncoding) > 0 {
+	if e, ok := readEvent(t, bufio.NewReader(response.Body), true); !ok ||
+		e.Event != "bookmark" || len(response.TransferEncoding) > 0 {
 		t.Errorf("%v, %v, encoded as %q", e, ok, response.TransferEncoding)
 	}
 }

@@ -50,7 +50,8 @@ func TestManyWatchesOfOnePrefix(t *testing.T) {
 	base := a.serve()
 	before := memoryInUse()
 	child := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^TestManyWatchesOfOnePrefix$", "-test.count=1")
-	child.Env = append(os.Environ(), "WATCHERS="+fmt.Sprint(*watchersFlag), "WRITES="+fmt.Sprint(*writesFlag), "PAUSE="+pauseFlag.String(), "SLOW="+fmt.Sprint(*slowFlag), "ADDRESS="+strings.TrimPrefix(base, "http://"))
+	child.Env = append(os.Environ(), "WATCHERS="+fmt.Sprint(*watchersFlag), "WRITES="+fmt.Sprint(*writesFlag),
+		"PAUSE="+pauseFlag.String(), "SLOW="+fmt.Sprint(*slowFlag), "ADDRESS="+strings.TrimPrefix(base, "http://"))
 	child.Stderr = os.Stderr
 	output, err := child.StdoutPipe()
 	if err != nil {
@@ -92,8 +93,10 @@ func TestManyWatchesOfOnePrefix(t *testing.T) {
 	}
 	n := uint64(*watchersFlag)
 	t.Logf("%d watches (%d of them slow), %d writes in %v: delivered to the fast after %v (p50), %v (p99), %v (most), to the slow %v (most)",
-		n, report.Slow, *writesFlag, writing.Round(time.Millisecond), micros(report.P50Micros), micros(report.P99Micros), micros(report.MaxMicros), micros(report.SlowMaxMicro))
-	t.Logf("memory a watch: %d bytes idle, %d active; %v of CPU time for %d events; %d encodings made", idle/n, active/n, used.Round(time.Millisecond), report.Events, a.handler.EncodingsMade())
+		n, report.Slow, *writesFlag, writing.Round(time.Millisecond), micros(report.P50Micros),
+		micros(report.P99Micros), micros(report.MaxMicros), micros(report.SlowMaxMicro))
+	t.Logf("memory a watch: %d bytes idle, %d active; %v of CPU time for %d events; %d encodings made",
+		idle/n, active/n, used.Round(time.Millisecond), report.Events, a.handler.EncodingsMade())
 }
 
 func micros(n int64) time.Duration { return time.Duration(n) * time.Microsecond }
@@ -157,7 +160,8 @@ func runClientsOfManyWatches(t *testing.T, n int) {
 		}
 	}
 	slices.Sort(delays)
-	report.P50Micros, report.P99Micros, report.MaxMicros = delays[len(delays)/2], delays[len(delays)*99/100], delays[len(delays)-1]
+	report.P50Micros, report.P99Micros, report.MaxMicros =
+		delays[len(delays)/2], delays[len(delays)*99/100], delays[len(delays)-1]
 	out, err := json.Marshal(report)
 	if err != nil {
 		t.Fatal(err)

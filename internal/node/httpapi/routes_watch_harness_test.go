@@ -162,7 +162,14 @@ func (a *api) watch(t testing.TB, q request) *testWatch { return a.slowWatch(t, 
 func (a *api) slowWatch(t testing.TB, q request, pause time.Duration) *testWatch {
 	t.Helper()
 	ctx, leave := context.WithCancel(context.Background())
-	w := &testWatch{t: t, leave: leave, ended: make(chan struct{}), header: http.Header{}, pause: pause, deadline: time.Now().Add(time.Hour)}
+	w := &testWatch{
+		t:        t,
+		leave:    leave,
+		ended:    make(chan struct{}),
+		header:   http.Header{},
+		pause:    pause,
+		deadline: time.Now().Add(time.Hour),
+	}
 	r := httptest.NewRequest("GET", q.target, nil).WithContext(ctx)
 	r.Host = "localhost"
 	setHeader(r, q.header)

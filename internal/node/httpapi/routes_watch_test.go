@@ -24,7 +24,14 @@ func TestAWatchSendsEachRevisionAsOneEvent(t *testing.T) {
 				a.put("before", "1")
 				w := a.watch(t, request{target: "/v1/watch/pay", header: []string{"Accept: " + accept}})
 				w.want("bookmark 1")
-				for name, want := range map[string]string{"Content-Type": accept, "X-Accel-Buffering": "no", "Cache-Control": "private, no-cache, no-transform", "Conclave-Revision": "1", "Conclave-Consistency": "linear", "Vary": "Accept"} {
+				for name, want := range map[string]string{
+					"Content-Type":         accept,
+					"X-Accel-Buffering":    "no",
+					"Cache-Control":        "private, no-cache, no-transform",
+					"Conclave-Revision":    "1",
+					"Conclave-Consistency": "linear",
+					"Vary":                 "Accept",
+				} {
 					if got := w.header.Get(name); got != want {
 						t.Errorf("header %s is %q, want %q", name, got, want)
 					}
@@ -39,7 +46,8 @@ func TestAWatchSendsEachRevisionAsOneEvent(t *testing.T) {
 					t.Fatalf("events %v", events)
 				}
 				c := events[0].Changes[0]
-				if c.Op != "put" || c.Key != "app" || c.Revision != 4 || c.CreateRevision != 3 || c.Version != 2 || c.Type != "text/plain" || *c.Text != "" {
+				if c.Op != "put" || c.Key != "app" || c.Revision != 4 || c.CreateRevision != 3 ||
+					c.Version != 2 || c.Type != "text/plain" || *c.Text != "" {
 					t.Errorf("the change is %+v", c)
 				}
 			})
@@ -178,7 +186,8 @@ func TestAWatchWhoseCursorIsPrunedIsToldToResync(t *testing.T) {
 		lines := a.watch(t, request{target: "/v1/watch/pay?from=1", header: []string{"Accept: application/x-ndjson"}})
 		for _, w := range []*testWatch{idle, late, lines} {
 			events := w.events()
-			if len(events) != 1 || events[0].String() != fmt.Sprint("resync ", oldest) || events[0].ID != "" || (!w.lines && !events[0].emptyIDs) {
+			if len(events) != 1 || events[0].String() != fmt.Sprint("resync ", oldest) ||
+				events[0].ID != "" || (!w.lines && !events[0].emptyIDs) {
 				t.Errorf("events %+v", events)
 			}
 			if !w.over() || w.cut {
@@ -211,7 +220,8 @@ func TestADrainSendsWatchesAwayOneByOne(t *testing.T) {
 		for _, w := range watches {
 			events := w.events()
 			e := events[len(events)-1]
-			if e.String() != "bye draining" || e.ReconnectAfterMs < 0 || e.ReconnectAfterMs >= 2000 || e.Retry != strconv.Itoa(e.ReconnectAfterMs) || w.cut {
+			if e.String() != "bye draining" || e.ReconnectAfterMs < 0 || e.ReconnectAfterMs >= 2000 ||
+				e.Retry != strconv.Itoa(e.ReconnectAfterMs) || w.cut {
 				t.Fatalf("the last event is %+v", e)
 			}
 			waits[e.ReconnectAfterMs] = true
@@ -384,5 +394,9 @@ func TestHeadersOfAWatchWithoutTheWatch(t *testing.T) {
 	base := newAPI(t, nil).serve()
 	got := send(t, base, request{method: "HEAD", target: "/v1/watch/pay?initial=1"})
 	got.want(t, 200, "")
-	got.wantHeader(t, map[string]string{"Content-Type": "text/event-stream; charset=utf-8", "X-Accel-Buffering": "no", "Conclave-Revision": "0"})
+	got.wantHeader(t, map[string]string{
+		"Content-Type":      "text/event-stream; charset=utf-8",
+		"X-Accel-Buffering": "no",
+		"Conclave-Revision": "0",
+	})
 }

@@ -117,7 +117,13 @@ func (h *Handler) postCanI(w http.ResponseWriter, r *http.Request, to target) er
 // explainPermission says whether a policy gives a caller a permission, and why.
 func explainPermission(policy *access.Policy, caller access.Caller, need access.Need) client.Permission {
 	d, who := policy.DecideFor(caller, need), caller.Name
-	result := client.Permission{Allowed: d.Allowed, Who: who, Mode: d.Mode, Rule: d.Rule(), Detail: fmt.Sprintf("%s has %s", who, need)}
+	result := client.Permission{
+		Allowed: d.Allowed,
+		Who:     who,
+		Mode:    d.Mode,
+		Rule:    d.Rule(),
+		Detail:  fmt.Sprintf("%s has %s", who, need),
+	}
 	if !d.Allowed {
 		result.Detail = gate.DescribeMissing(policy, caller, need) + gate.DescribeSensitive(policy, need)
 		if d.Passes() {

@@ -15,7 +15,8 @@ func (a *Authenticator) HasOperator() bool { return len(a.trust.Load().operators
 func (t *trust) identifyAssertion(c *Credentials) (access.Caller, *Error) {
 	token, ok := strings.CutPrefix(c.authorization, "Bearer ")
 	if !ok || !t.operators[sha256.Sum256([]byte(token))] {
-		return anonymous, fail(UnknownToken, "%s needs the operator's token; remove the header, or check --operator-token-file", access.AssertionHeader)
+		return anonymous, fail(UnknownToken, "%s needs the operator's token; remove the header, or check --operator-token-file",
+			access.AssertionHeader)
 	}
 	assertion, err := access.ParseAssertion(strings.Join(c.assertion, ", "))
 	if err != nil {

@@ -28,12 +28,15 @@ type certificateResult struct {
 
 // identifyCertificate returns the holder of a client certificate. It caches the result in the connection, which
 // may be nil.
-func (a *Authenticator) identifyCertificate(t *trust, c *connection, chain []*x509.Certificate, now time.Time) (access.Caller, *Error) {
+func (a *Authenticator) identifyCertificate(
+	t *trust, c *connection, chain []*x509.Certificate, now time.Time,
+) (access.Caller, *Error) {
 	if c == nil {
 		return a.verifyCertificate(t, chain, now)
 	}
 	v := c.certificate.Load()
-	if v == nil || v.userCAs != t.userCAs || v.adminCAs != t.adminCAs || (!v.validUntil.IsZero() && !now.Before(v.validUntil)) {
+	if v == nil || v.userCAs != t.userCAs || v.adminCAs != t.adminCAs ||
+		(!v.validUntil.IsZero() && !now.Before(v.validUntil)) {
 		v = &certificateResult{userCAs: t.userCAs, adminCAs: t.adminCAs}
 		v.caller, v.err = a.verifyCertificate(t, chain, now)
 		v.validUntil = v.caller.Expires
@@ -60,7 +63,11 @@ func (a *Authenticator) verifyCertificate(t *trust, chain []*x509.Certificate, n
 	case len(chain) > maxChain:
 		return anonymous, fail(Malformed, "the chain has %d certificates; the limit is %d", len(chain), maxChain)
 	}
-	caller := access.Caller{Name: access.Admin, TokenID: fmt.Sprintf("certificate:%.64s:%.40s", id.Name, leaf.SerialNumber.Text(16)), Issued: leaf.NotBefore}
+	caller := access.Caller{
+		Name:    access.Admin,
+		TokenID: fmt.Sprintf("certificate:%.64s:%.40s", id.Name, leaf.SerialNumber.Text(16)),
+		Issued:  leaf.NotBefore,
+	}
 	roots, flag := []*x509.CertPool{t.adminCAs}, "--ops-tls"
 	if id.Role == pki.RoleUser {
 		caller.Name, roots, flag = "user:"+id.Name, append(roots, t.userCAs), "--client-tls"
@@ -78,7 +85,8 @@ func (a *Authenticator) verifyCertificate(t *trust, chain []*x509.Certificate, n
 			return caller, nil
 		}
 	}
-	return anonymous, fail(Issuer, "the certificate of %s is not trusted: %.200s; issue it for clientAuth from a CA in ca.crt of %s", caller.Name, err, flag)
+	return anonymous, fail(Issuer, "the certificate of %s is not trusted: %.200s; issue it for clientAuth from a CA in ca.crt of %s",
+		caller.Name, err, flag)
 }
 
 // verifyChain verifies a client's chain, and returns the earliest expiry of its certificates.
@@ -88,7 +96,8 @@ func verifyChain(chain []*x509.Certificate, roots *x509.CertPool, now time.Time)
 		intermediates.AddCert(c)
 	}
 	verified, err := chain[0].Verify(x509.VerifyOptions{
-		Roots: roots, Intermediates: intermediates, CurrentTime: now, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
+		Roots: roots, Intermediates: intermediates, CurrentTime: now,
+		KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
 	})
 	if err != nil {
 		return time.Time{}, err

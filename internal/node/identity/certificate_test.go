@@ -63,7 +63,9 @@ func TestConnectionIsVerifiedOnceAndStillLosesItsIdentity(t *testing.T) {
 		Expired: func(f *fixture, _ *testCA) { f.now = f.now.Add(2 * time.Hour) },
 		Issuer:  func(f *fixture, ca *testCA) { ca.pool = nil; f.Reload() },
 		Revoked: func(f *fixture, _ *testCA) {
-			f.policy = f.policy.With("", &access.Document{Revocations: []access.Revocation{{Who: "user:ci", IssuedBefore: f.now}}})
+			f.policy = f.policy.With("", &access.Document{
+				Revocations: []access.Revocation{{Who: "user:ci", IssuedBefore: f.now}},
+			})
 		},
 	} {
 		ca := newCA(t)

@@ -64,7 +64,8 @@ func teamsOf(claims map[string]any, claim string) (access.Teams, *Error) {
 	case value == nil && (sources[claim] != nil || (claim == "groups" && claims["hasgroups"] != nil)):
 		return access.Teams{}, fail(Groups, "the ID token names a source instead of listing the claim %s; filter the groups at the provider", claim)
 	case len(list) > maxTeams:
-		return access.Teams{}, fail(Groups, "the ID token lists %d groups and the limit is %d; filter the groups at the provider", len(list), maxTeams)
+		return access.Teams{}, fail(Groups, "the ID token lists %d groups and the limit is %d; filter the groups at the provider",
+			len(list), maxTeams)
 	case !isList && value != nil:
 		list = []any{value}
 	}

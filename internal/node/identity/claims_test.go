@@ -11,18 +11,22 @@ func TestAClaimIsANameOrAPath(t *testing.T) {
 	type object = map[string]any
 	f, p := withProvider(t)
 	token := p.Token(email, nil,
-		claim("realm_access", object{"roles": []string{"realm"}}), claim("resource_access", object{"cfg.shop": object{"roles": []string{"client"}}}),
-		claim("https://example.com/groups", []string{"url"}), claim("a.b", "flat"), claim("a", object{"b": "nested"}), claim("profile", object{"login": "al"}))
+		claim("realm_access", object{"roles": []string{"realm"}}),
+		claim("resource_access", object{"cfg.shop": object{"roles": []string{"client"}}}),
+		claim("https://example.com/groups", []string{"url"}), claim("a.b", "flat"),
+		claim("a", object{"b": "nested"}), claim("profile", object{"login": "al"}))
 	p.Config.NameClaim = "profile.login"
 	for path, team := range map[string]string{
-		"realm_access.roles": "realm", "resource_access.cfg.shop.roles": "client", "https://example.com/groups": "url", "a.b": "flat",
+		"realm_access.roles": "realm", "resource_access.cfg.shop.roles": "client",
+		"https://example.com/groups": "url", "a.b": "flat",
 		"realm_access.role": "", "realm_access.roles.0": "", "realm_access.": "", "groups": "",
 	} {
 		p.Config.GroupsClaim = path
 		f.publish(p.Trust)
 		f.tick(0)
 		caller := f.accepts(withBearer(token), "person:al")
-		if warning := Warning(caller); caller.Teams != access.NewTeams(team) || strings.Contains(warning, "lacks the claim "+path+";") != (team == "") {
+		if warning := Warning(caller); caller.Teams != access.NewTeams(team) ||
+			strings.Contains(warning, "lacks the claim "+path+";") != (team == "") {
 			t.Errorf("%s: teams %q, warning %q", path, caller.Teams.Names(), warning)
 		}
 	}

@@ -61,11 +61,13 @@ func (e *Error) withCaller(caller *access.Caller) *Error {
 }
 
 func expired(end, now time.Time) *Error {
-	return fail(Expired, "the credential expired at %s and the node's time is %s; reread its file or get a new one", formatTime(end), formatTime(now))
+	return fail(Expired, "the credential expired at %s and the node's time is %s; reread its file or get a new one",
+		formatTime(end), formatTime(now))
 }
 
 func notYetValid(start, now time.Time) *Error {
-	return fail(NotYetValid, "the credential is valid from %s and the node's time is %s; check the clocks", formatTime(start), formatTime(now))
+	return fail(NotYetValid, "the credential is valid from %s and the node's time is %s; check the clocks",
+		formatTime(start), formatTime(now))
 }
 
 func formatTime(t time.Time) string { return t.UTC().Format(time.RFC3339) }

@@ -115,14 +115,17 @@ func (a *Authenticator) Identify(c Credentials, policy *access.Policy) (access.C
 
 // identifyBearer returns the holder of a bearer token. It looks tokens up by SHA-256, so its timing reveals
 // nothing about a valid token.
-func (a *Authenticator) identifyBearer(t *trust, c *connection, header string, policy *access.Policy, now time.Time) (access.Caller, *Error) {
+func (a *Authenticator) identifyBearer(
+	t *trust, c *connection, header string, policy *access.Policy, now time.Time,
+) (access.Caller, *Error) {
 	scheme, token, _ := strings.Cut(header, " ")
 	token = strings.TrimSpace(token)
 	if !strings.EqualFold(scheme, "Bearer") || token == "" {
 		return anonymous, fail(Malformed, "the Authorization header has no bearer token; send Authorization: Bearer TOKEN")
 	}
 	if len(token) > MaxTokenBytes {
-		return anonymous, fail(Malformed, "the token has %d bytes and the limit is %d; check the token file, or filter the groups at the sign-in provider", len(token), MaxTokenBytes)
+		return anonymous, fail(Malformed, "the token has %d bytes and the limit is %d; check the token file, or filter the groups at the sign-in provider",
+			len(token), MaxTokenBytes)
 	}
 	sum := c.hash(header, token)
 	if caller := t.keys.cache.get(sum); caller != nil && now.Before(caller.Expires) {

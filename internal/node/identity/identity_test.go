@@ -93,7 +93,9 @@ func TestOnlyACredentialGivesAnIdentity(t *testing.T) {
 	f.accepts(&http.Request{RemoteAddr: "127.0.0.1:1", Header: http.Header{
 		"User-Agent": {"conclave-node"}, "X-Remote-User": {"admin"}, "Cookie": {"token=" + adminToken},
 	}}, access.Anonymous)
-	for _, header := range []string{"Bearer", "Bearer  ", "Basic " + adminToken, adminToken, "Bearer " + strings.Repeat("x", MaxTokenBytes+1)} {
+	for _, header := range []string{
+		"Bearer", "Bearer  ", "Basic " + adminToken, adminToken, "Bearer " + strings.Repeat("x", MaxTokenBytes+1),
+	} {
 		f.refuses(&http.Request{Header: http.Header{"Authorization": {header}}}, Malformed)
 	}
 	f.accepts(&http.Request{Header: http.Header{"Authorization": {"bearer  " + adminToken}}}, access.Admin)
@@ -117,7 +119,9 @@ func TestThereIsNoDefaultCredential(t *testing.T) {
 func TestAdminTokensFollowTheirFileAndNoDocument(t *testing.T) {
 	const next = "next-0123456789abcdef"
 	f := newFixture(t)
-	f.policy = f.policy.With("", &access.Document{Tokens: []access.Token{{Name: "x", SHA256: access.HashToken(adminToken), Expires: f.now}}})
+	f.policy = f.policy.With("", &access.Document{
+		Tokens: []access.Token{{Name: "x", SHA256: access.HashToken(adminToken), Expires: f.now}},
+	})
 	f.write(f.options.AdminTokenFile, next)
 	f.accepts(withBearer(adminToken), access.Admin) // A request reads no file.
 	f.policy = new(access.Policy)

@@ -138,10 +138,12 @@ func checkFile(f *admin.IdentityFile) error {
 		return errors.New("oidc: issuer is also in issuers; people and ServiceAccounts need different issuers")
 	case f.Audience == "" && (f.OIDC == nil || len(f.Issuers) > 0):
 		return errors.New("audience is required, unless the file has only oidc")
-	case len(f.Issuers) == 0 && len(f.Keys) > 0, slices.ContainsFunc(f.Issuers, func(i admin.Issuer) bool { return i.Name == "" }):
+	case len(f.Issuers) == 0 && len(f.Keys) > 0,
+		slices.ContainsFunc(f.Issuers, func(i admin.Issuer) bool { return i.Name == "" }):
 		return errors.New(`issuers needs entries like {"name": "https://kubernetes.default.svc"}`)
 	case len(f.Issuers) > maxIssuers || len(f.Keys) > maxKeys:
-		return fmt.Errorf("%d issuers and %d keys; the limits are %d and %d", len(f.Issuers), len(f.Keys), maxIssuers, maxKeys)
+		return fmt.Errorf("%d issuers and %d keys; the limits are %d and %d",
+			len(f.Issuers), len(f.Keys), maxIssuers, maxKeys)
 	case slices.ContainsFunc(f.Issuers, func(i admin.Issuer) bool { return i.Name == f.Audience }):
 		return errors.New("audience equals an issuer, which would admit tokens for the API server; use the Service's name")
 	case f.TokenLifetimeMaxSeconds < 0:

@@ -20,7 +20,10 @@ func TestKeyWithoutUseCountsAndSkippedKeysAreExplained(t *testing.T) {
 		return bytes.Replace(f.issuer.Key, []byte(old), []byte(replacement), 1)
 	}
 	f.publish(func(file *admin.IdentityFile) {
-		file.Keys = []json.RawMessage{with(`"use"`, `"note"`), with(`"sig"`, `"enc"`), with(`"kid"`, `"note"`), with(`"use"`, `"key_ops":["encrypt"],"note"`)}
+		file.Keys = []json.RawMessage{
+			with(`"use"`, `"note"`), with(`"sig"`, `"enc"`), with(`"kid"`, `"note"`),
+			with(`"use"`, `"key_ops":["encrypt"],"note"`),
+		}
 	})
 	f.accepts(withBearer(f.issuer.Token(account)), checkout)
 	for _, want := range []string{"keys[1]: use is", "keys[2]: kid is missing", "keys[3]: key_ops"} {

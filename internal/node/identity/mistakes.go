@@ -23,13 +23,19 @@ func describeDecodeError(raw []byte, err error) error {
 	if syntax, ok := errors.AsType[*json.SyntaxError](err); ok {
 		err = fmt.Errorf("line %d: %w", line(max(syntax.Offset-1, 0)), err)
 	} else if typeErr, ok := errors.AsType[*json.UnmarshalTypeError](err); ok && typeErr.Field != "" {
-		return fmt.Errorf("line %d: %s has the JSON type %s; expected %s", line(typeErr.Offset), typeErr.Field, typeErr.Value, jsonType(typeErr.Type))
+		return fmt.Errorf("line %d: %s has the JSON type %s; expected %s",
+			line(typeErr.Offset), typeErr.Field, typeErr.Value, jsonType(typeErr.Type))
 	}
 	return fmt.Errorf("expected a JSON object with oidc, or with audience, issuers and keys: %w", err)
 }
 
 func jsonType(t reflect.Type) string {
-	return map[reflect.Kind]string{reflect.String: "a string", reflect.Int64: "a whole number", reflect.Slice: "a list", reflect.Struct: "an object"}[t.Kind()]
+	return map[reflect.Kind]string{
+		reflect.String: "a string",
+		reflect.Int64:  "a whole number",
+		reflect.Slice:  "a list",
+		reflect.Struct: "an object",
+	}[t.Kind()]
 }
 
 // unknownFields describes the fields of a valid JSON text that an identity file doesn't have.
@@ -79,7 +85,8 @@ func logUnusable(logger *slog.Logger, problem string, current *keySet) {
 }
 
 func logLoaded(logger *slog.Logger, keys *keySet) {
-	logger.Info("loaded the identity file", "audience", keys.file.Audience, "keys", len(keys.byID), "skipped", len(keys.skipped), "signIn", keys.file.OIDC != nil)
+	logger.Info("loaded the identity file", "audience", keys.file.Audience, "keys", len(keys.byID),
+		"skipped", len(keys.skipped), "signIn", keys.file.OIDC != nil)
 	for _, reason := range keys.unknown {
 		logger.Warn("ignored a field of the identity file; correct or remove it", "reason", reason)
 	}

@@ -14,7 +14,9 @@ func TestTheStartNamesEachMistakeInTheIdentityFile(t *testing.T) {
 		file, want string
 		usable     bool
 	}{
-		{`{"oidc": {` + provider + `, "groupClaim": "roles"}}`, `oidc.groupClaim" is none of issuer, clientID, scopes, nameClaim, groupsClaim, ca`, true},
+		{`{"oidc": {` + provider + `, "groupClaim": "roles"}}`,
+			`oidc.groupClaim" is none of issuer, clientID, scopes, nameClaim, groupsClaim, ca`,
+			true},
 		{`{"oidc": {` + provider + `, "clientSecret": "SECRET"}}`, `oidc.clientSecret`, true},
 		{`{"oidc": {` + provider + `}, "groupsClaim": "roles"}`, `groupsClaim" is none of audience`, true},
 		{`{"audience": "a", "odic": {` + provider + `}}`, `odic" is none of`, true},
@@ -23,14 +25,19 @@ func TestTheStartNamesEachMistakeInTheIdentityFile(t *testing.T) {
 		{`{"audience": "a", "issuers": [{"name": "i", "until": "2030-01-01T00:00:00Z"}]}`, "", true},
 		{`{` + provider + `}`, `only oidc; the field "clientID" is none of`, false},
 		{`{"oidc": {"issuer": "https://127.0.0.1:1", "client_id": "c"}}`, `the field "oidc.client_id"`, false},
-		{"{\"oidc\": {\n" + provider + ",\n\"scopes\": \"email groups\"}}", "line 3: oidc.scopes has the JSON type string; expected a list", false},
+		{"{\"oidc\": {\n" + provider + ",\n\"scopes\": \"email groups\"}}",
+			"line 3: oidc.scopes has the JSON type string; expected a list",
+			false},
 		{"{\"oidc\": {\n" + provider + ",\n}}", "line 3: invalid character '}'", false},
 		{"oidc:\n  issuer: x", "expected a JSON object", false},
 	} {
 		var log strings.Builder
 		path := filepath.Join(t.TempDir(), "identity.json")
 		check(t, os.WriteFile(path, []byte(c.file), 0o600))
-		a := New(Options{File: path, Logger: slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelWarn}))})
+		a := New(Options{
+			File:   path,
+			Logger: slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelWarn})),
+		})
 		logged := strings.ReplaceAll(log.String(), `\"`, `"`)
 		if !strings.Contains(logged, c.want) || (c.want == "" && logged != "") || strings.Contains(logged, "SECRET") ||
 			(a.Status().FileError == "") != c.usable || strings.Contains(logged, "nobody can sign in") == c.usable {

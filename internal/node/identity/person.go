@@ -55,10 +55,12 @@ func checkIDToken(token *signedToken, config *admin.OIDC, now time.Time) (access
 	party, named := all["azp"]
 	switch {
 	case !c.Audience.Contains(config.ClientID):
-		return anonymous, fail(Audience, "the token's audience is %.200q; send an ID token for the client %q", strings.Join(c.Audience, ","), config.ClientID)
+		return anonymous, fail(Audience, "the token's audience is %.200q; send an ID token for the client %q",
+			strings.Join(c.Audience, ","), config.ClientID)
 	case (named || len(c.Audience) > 1) && party != config.ClientID:
 		return anonymous, fail(Audience, "the token's claim azp doesn't name the client %q; %s", config.ClientID, signInAgain)
-	case err != nil || c.Subject == "" || c.Expiry == nil || c.IssuedAt == nil || all["events"] != nil || strings.HasSuffix(strings.ToLower(kind), "+jwt"):
+	case err != nil || c.Subject == "" || c.Expiry == nil || c.IssuedAt == nil ||
+		all["events"] != nil || strings.HasSuffix(strings.ToLower(kind), "+jwt"):
 		return anonymous, fail(Malformed, "the token is not an ID token with sub, exp and iat; send the provider's id_token, not its access token")
 	}
 	issued, expires := c.IssuedAt.Time().UTC(), c.Expiry.Time().UTC()
@@ -66,16 +68,24 @@ func checkIDToken(token *signedToken, config *admin.OIDC, now time.Time) (access
 	start := slices.MaxFunc([]time.Time{issued, c.NotBefore.Time()}, time.Time.Compare)
 	switch {
 	case expires.Sub(issued) > maxIDTokenSeconds*time.Second:
-		return anonymous, fail(Lifetime, "the ID token's lifetime is %.0f seconds and the limit is %d; shorten it at the provider", expires.Sub(issued).Seconds(), maxIDTokenSeconds)
+		return anonymous, fail(Lifetime, "the ID token's lifetime is %.0f seconds and the limit is %d; shorten it at the provider",
+			expires.Sub(issued).Seconds(), maxIDTokenSeconds)
 	case now.Add(leeway).Before(start):
 		return anonymous, notYetValid(start, now)
 	case !now.Before(expires):
-		return anonymous, fail(Expired, "the ID token expired at %s and the node's time is %s; %s", formatTime(expires), formatTime(now), signInAgain)
+		return anonymous, fail(Expired, "the ID token expired at %s and the node's time is %s; %s",
+			formatTime(expires), formatTime(now), signInAgain)
 	}
 	name, badName := personName(all, cmp.Or(config.NameClaim, "email"))
 	groupsClaim := cmp.Or(config.GroupsClaim, "groups")
 	teams, badTeams := teamsOf(all, groupsClaim)
-	caller := access.Caller{Name: name, Teams: teams, TokenID: hex.EncodeToString(token.sum[:6]), Issued: issued, Expires: expires}
+	caller := access.Caller{
+		Name:    name,
+		Teams:   teams,
+		TokenID: hex.EncodeToString(token.sum[:6]),
+		Issued:  issued,
+		Expires: expires,
+	}
 	if claimAt(all, groupsClaim) == nil {
 		caller.MissingClaim = groupsClaim
 	}

@@ -45,10 +45,16 @@ func TestKeysSignOnlyForTheirIssuer(t *testing.T) {
 	other, spare := identitytest.New(t), identitytest.New(t)
 	f.publish(func(file *admin.IdentityFile) {
 		file.OIDC, file.Keys = &p.Config, append(file.Keys, other.Key, spare.Key)
-		file.Issuers = []admin.Issuer{{Name: identitytest.Name, KeyIDs: []string{f.issuer.KeyID}}, {Name: "other", KeyIDs: []string{other.KeyID}}, {Name: "plain"}}
+		file.Issuers = []admin.Issuer{
+			{Name: identitytest.Name, KeyIDs: []string{f.issuer.KeyID}},
+			{Name: "other", KeyIDs: []string{other.KeyID}},
+			{Name: "plain"},
+		}
 	})
 	f.tick(0)
-	signers := map[string]*identitytest.Issuer{identitytest.Name: f.issuer, "other": other, "plain": spare, "provider": p.Signer.Load()}
+	signers := map[string]*identitytest.Issuer{
+		identitytest.Name: f.issuer, "other": other, "plain": spare, "provider": p.Signer.Load(),
+	}
 	for _, issuer := range []string{identitytest.Name, "other", "plain"} {
 		for owner, signer := range signers {
 			if r := withBearer(signer.Token(account, claim("iss", issuer))); owner == issuer {
@@ -60,7 +66,8 @@ func TestKeysSignOnlyForTheirIssuer(t *testing.T) {
 	}
 	asProvider := func(c map[string]any) { c["iss"], c["aud"] = p.Config.Issuer, identitytest.ClientID }
 	f.refuses(withBearer(p.Signer.Load().Token(account, asProvider)), Name)
-	f.refuses(withBearer(f.issuer.Token(account, asProvider, claim("email", email), claim("email_verified", true))), UnknownKey)
+	f.refuses(withBearer(f.issuer.Token(account, asProvider, claim("email", email), claim("email_verified", true))),
+		UnknownKey)
 	if at := f.Status().UnknownKeyTime; !at.IsZero() {
 		t.Error("a person's token makes the operator fetch the API server's keys")
 	}
@@ -74,19 +81,23 @@ func TestClaimsOfIDTokens(t *testing.T) {
 		t.Errorf("teams: %q", caller.Teams.Names())
 	}
 	both := claim("aud", []string{"api", identitytest.ClientID})
-	if !f.accepts(withBearer(p.Token(email, nil, both, claim("azp", identitytest.ClientID), claim("email_verified", "true"), claim("groups", "pay"))), alice).Teams.Has("pay") {
+	if !f.accepts(withBearer(p.Token(email, nil, both, claim("azp", identitytest.ClientID),
+		claim("email_verified", "true"), claim("groups", "pay"))), alice).Teams.Has("pay") {
 		t.Error("a single group is lost")
 	}
 	for cause, edits := range map[Cause][]func(map[string]any){
-		Audience:        {claim("aud", "wiki"), both, claim("azp", "wiki"), claim("azp", []string{identitytest.ClientID})},
-		Issuer:          {claim("iss", p.Config.Issuer+"/")},
-		Malformed:       {claim("sub", ""), claim("exp", nil), claim("iat", nil), claim("events", map[string]any{})},
-		Expired:         {f.valid(-600, 0)},
-		NotYetValid:     {f.valid(61, 600), claim("nbf", f.now.Unix()+61), claim("iat", f.now.Unix()+61)},
-		Lifetime:        {f.valid(0, 90_001)},
-		Name:            {claim("email", nil), claim("email", 7), claim("email", "a\n{\"audit\":true}"), claim("email", "a\u202e@b")},
-		UnverifiedEmail: {claim("email_verified", false), claim("email_verified", nil), claim("email_verified", "false"), claim("email_verified", []bool{true})},
-		Groups:          {claim("groups", []int{1}), claim("groups", slices.Repeat([]string{"a"}, 201)), claim("_claim_names", map[string]string{"groups": "src1"})},
+		Audience:    {claim("aud", "wiki"), both, claim("azp", "wiki"), claim("azp", []string{identitytest.ClientID})},
+		Issuer:      {claim("iss", p.Config.Issuer+"/")},
+		Malformed:   {claim("sub", ""), claim("exp", nil), claim("iat", nil), claim("events", map[string]any{})},
+		Expired:     {f.valid(-600, 0)},
+		NotYetValid: {f.valid(61, 600), claim("nbf", f.now.Unix()+61), claim("iat", f.now.Unix()+61)},
+		Lifetime:    {f.valid(0, 90_001)},
+		Name: {claim("email", nil), claim("email", 7),
+			claim("email", "a\n{\"audit\":true}"), claim("email", "a\u202e@b")},
+		UnverifiedEmail: {claim("email_verified", false), claim("email_verified", nil),
+			claim("email_verified", "false"), claim("email_verified", []bool{true})},
+		Groups: {claim("groups", []int{1}), claim("groups", slices.Repeat([]string{"a"}, 201)),
+			claim("_claim_names", map[string]string{"groups": "src1"})},
 	} {
 		for _, edit := range edits {
 			f.refuses(withBearer(p.Token(email, nil, edit)), cause)
@@ -98,7 +109,9 @@ func TestClaimsOfIDTokens(t *testing.T) {
 
 	cached := withBearer(p.Token(email, nil, f.valid(0, 300)))
 	f.accepts(cached, alice)
-	f.policy = access.NewPolicy(map[string]*access.Document{"": {Revocations: []access.Revocation{{Who: alice, IssuedBefore: f.now.Add(time.Second)}}}})
+	f.policy = access.NewPolicy(map[string]*access.Document{
+		"": {Revocations: []access.Revocation{{Who: alice, IssuedBefore: f.now.Add(time.Second)}}},
+	})
 	f.refuses(cached, Revoked)
 	f.now = f.now.Add(300 * time.Second)
 	f.refuses(cached, Expired)
@@ -114,7 +127,8 @@ func TestFileWithOnlyAProvider(t *testing.T) {
 	if caller := f.accepts(token, "person:id-"+email); caller.Teams != access.NewTeams("ops") {
 		t.Errorf("teams: %q", caller.Teams.Names())
 	}
-	if login := f.Login(); !slices.Equal(login.Scopes, []string{"openid", "roles"}) || login.TokenEndpoint != p.Config.Issuer+"/token" || f.TokenOrigin() != p.Config.Issuer {
+	if login := f.Login(); !slices.Equal(login.Scopes, []string{"openid", "roles"}) ||
+		login.TokenEndpoint != p.Config.Issuer+"/token" || f.TokenOrigin() != p.Config.Issuer {
 		t.Errorf("Login = %+v", login)
 	}
 	f.refuses(withBearer(f.issuer.Token(account)), NoKeys)
@@ -176,7 +190,8 @@ func TestBrokenProvider(t *testing.T) {
 		return func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, body) }
 	}
 	document := func(keysURL, rest string) http.HandlerFunc {
-		return reply(fmt.Sprintf(`{"issuer":%q,"authorization_endpoint":%[1]q,"token_endpoint":%[1]q,"jwks_uri":%q%s}`, p.Config.Issuer, keysURL, rest))
+		return reply(fmt.Sprintf(`{"issuer":%q,"authorization_endpoint":%[1]q,"token_endpoint":%[1]q,"jwks_uri":%q%s}`,
+			p.Config.Issuer, keysURL, rest))
 	}
 	token := func() *http.Request { return withBearer(p.Token(email, nil, f.valid(0, 600))) }
 	p.Broken.Store(new(http.HandlerFunc(http.NotFound)))

@@ -64,7 +64,12 @@ type providerKeys struct {
 }
 
 func (a *Authenticator) newProvider(config *admin.OIDC) *provider {
-	p := &provider{config: *config, client: oidc.NewClient(config.CA), logger: a.options.Logger, notifyChanged: a.notifyChanged}
+	p := &provider{
+		config:        *config,
+		client:        oidc.NewClient(config.CA),
+		logger:        a.options.Logger,
+		notifyChanged: a.notifyChanged,
+	}
 	p.ctx, p.stop = context.WithCancel(context.Background())
 	p.state.Store(&providerState{keys: new(providerKeys)})
 	return p
@@ -128,7 +133,8 @@ func (p *provider) refresh() {
 	}
 	p.state.Store(next)
 	if next.err != "" && old.err == "" {
-		p.logger.Warn("can't fetch the sign-in provider's keys; retrying", "issuer", p.config.Issuer, "error", next.err, "keys", len(next.keys.byID))
+		p.logger.Warn("can't fetch the sign-in provider's keys; retrying", "issuer", p.config.Issuer,
+			"error", next.err, "keys", len(next.keys.byID))
 	} else if next.err == "" && (old.err != "" || next.keys != old.keys) {
 		p.logger.Info("fetched the sign-in provider's keys", "issuer", p.config.Issuer, "keys", len(next.keys.byID))
 	}
@@ -190,13 +196,20 @@ func (a *Authenticator) Login() Login {
 	scopes := slices.Clone(p.config.Scopes)
 	if len(scopes) == 0 {
 		scopes = slices.DeleteFunc([]string{"email", "profile", "groups", "offline_access"}, func(scope string) bool {
-			return !slices.Contains(d.Scopes, scope) && (len(d.Scopes) > 0 || scope == "groups") // groups is not a standard scope
+			// groups is not a standard scope
+			return !slices.Contains(d.Scopes, scope) && (len(d.Scopes) > 0 || scope == "groups")
 		})
 	}
 	if !slices.Contains(scopes, "openid") {
 		scopes = slices.Insert(scopes, 0, "openid")
 	}
-	return Login{Issuer: p.config.Issuer, ClientID: p.config.ClientID, Scopes: scopes, AuthorizationEndpoint: d.Authorization, TokenEndpoint: d.Token}
+	return Login{
+		Issuer:                p.config.Issuer,
+		ClientID:              p.config.ClientID,
+		Scopes:                scopes,
+		AuthorizationEndpoint: d.Authorization,
+		TokenEndpoint:         d.Token,
+	}
 }
 
 // TokenOrigin returns the origin at which a browser gets tokens, or "" without a provider. It never waits.

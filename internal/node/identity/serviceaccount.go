@@ -31,7 +31,9 @@ type object struct {
 }
 
 // identifyServiceAccount verifies and caches a token. The costly signature check comes last.
-func (a *Authenticator) identifyServiceAccount(keys *keySet, token *signedToken, now time.Time) (access.Caller, *Error) {
+func (a *Authenticator) identifyServiceAccount(
+	keys *keySet, token *signedToken, now time.Time,
+) (access.Caller, *Error) {
 	if len(keys.byID) == 0 {
 		return anonymous, noAccountKeys()
 	}
@@ -64,9 +66,12 @@ func noAccountKeys() *Error {
 // with the issuer, whichever ends first.
 func (c *claims) check(f *admin.IdentityFile, now time.Time) (access.Caller, *Error) {
 	if !c.Audience.Contains(f.Audience) {
-		return anonymous, fail(Audience, "the token's audience is %.200q; request one with the audience %q", strings.Join(c.Audience, ","), f.Audience)
+		return anonymous, fail(Audience, "the token's audience is %.200q; request one with the audience %q",
+			strings.Join(c.Audience, ","), f.Audience)
 	}
-	at := slices.IndexFunc(f.Issuers, func(i admin.Issuer) bool { return i.Name == c.Issuer && (i.Until.IsZero() || now.Before(i.Until)) })
+	at := slices.IndexFunc(f.Issuers, func(i admin.Issuer) bool {
+		return i.Name == c.Issuer && (i.Until.IsZero() || now.Before(i.Until))
+	})
 	if at < 0 {
 		return anonymous, fail(Issuer, "the issuer %.200q is not accepted; get a new token from the Kubernetes cluster that runs this store", c.Issuer)
 	}
@@ -97,7 +102,8 @@ func (c *claims) checkTimes(maxSeconds int64, now time.Time) *Error {
 	start := max(*c.NotBefore, *c.IssuedAt)
 	switch lifetime := int64(*c.Expiry - *c.IssuedAt); {
 	case lifetime > maxSeconds:
-		return fail(Lifetime, "the token's lifetime is %d seconds and the limit is %d; lower expirationSeconds", lifetime, maxSeconds)
+		return fail(Lifetime, "the token's lifetime is %d seconds and the limit is %d; lower expirationSeconds",
+			lifetime, maxSeconds)
 	case now.Add(leeway).Before(start.Time()):
 		return notYetValid(start.Time(), now)
 	case !now.Add(-leeway).Before(c.Expiry.Time()):

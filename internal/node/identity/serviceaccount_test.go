@@ -39,7 +39,9 @@ func TestEveryAlgorithmOfTheAPIServer(t *testing.T) {
 	var err error
 	keys["RS256"], err = rsa.GenerateKey(rand.Reader, 2048)
 	check(t, err)
-	for name, curve := range map[string]elliptic.Curve{"ES256": elliptic.P256(), "ES384": elliptic.P384(), "ES512": elliptic.P521()} {
+	for name, curve := range map[string]elliptic.Curve{
+		"ES256": elliptic.P256(), "ES384": elliptic.P384(), "ES512": elliptic.P521(),
+	} {
 		keys[name], err = ecdsa.GenerateKey(curve, rand.Reader)
 		check(t, err)
 	}
@@ -89,7 +91,8 @@ func TestClocksMayDifferByAMinute(t *testing.T) {
 	f := newFixture(t)
 	f.accepts(withBearer(f.issuer.Token(account, f.valid(60, 660))), checkout)
 	err := f.refuses(withBearer(f.issuer.Token(account, f.valid(61, 661))), NotYetValid)
-	if !strings.Contains(err.Detail, formatTime(f.now)) || !strings.Contains(err.Detail, formatTime(f.now.Add(61*time.Second))) {
+	if !strings.Contains(err.Detail, formatTime(f.now)) ||
+		!strings.Contains(err.Detail, formatTime(f.now.Add(61*time.Second))) {
 		t.Errorf("the error lacks a time: %v", err)
 	}
 	late := withBearer(f.issuer.Token(account, f.valid(-659, -59)))
@@ -100,7 +103,8 @@ func TestClocksMayDifferByAMinute(t *testing.T) {
 
 func TestRecreatedAccountKeepsItsName(t *testing.T) {
 	f := newFixture(t)
-	before, after := f.accepts(withBearer(f.issuer.Token(account)), checkout), f.accepts(withBearer(f.issuer.Token(account)), checkout)
+	before, after := f.accepts(withBearer(f.issuer.Token(account)), checkout),
+		f.accepts(withBearer(f.issuer.Token(account)), checkout)
 	if before.UID == after.UID {
 		t.Errorf("both have the UID %q", before.UID)
 	}
@@ -109,7 +113,10 @@ func TestRecreatedAccountKeepsItsName(t *testing.T) {
 func TestRevocationReachesCachedTokens(t *testing.T) {
 	f := newFixture(t)
 	older, newer := withBearer(f.issuer.Token(account, f.valid(-10, 600))), withBearer(f.issuer.Token(account))
-	for _, r := range []access.Revocation{{PodUID: f.accepts(older, checkout).PodUID}, {Who: checkout, IssuedBefore: f.now}} {
+	for _, r := range []access.Revocation{
+		{PodUID: f.accepts(older, checkout).PodUID},
+		{Who: checkout, IssuedBefore: f.now},
+	} {
 		f.policy = f.policy.With("", &access.Document{Revocations: []access.Revocation{r}})
 		f.refuses(older, Revoked)
 		f.accepts(newer, checkout)
@@ -162,7 +169,8 @@ func TestOnlySigningKeysCount(t *testing.T) {
 	f, other := newFixture(t), identitytest.New(t)
 	f.publish(func(file *admin.IdentityFile) {
 		file.Keys = append(file.Keys, f.issuer.Key, bytes.Replace(other.Key, []byte(`"sig"`), []byte(`"x509-svid"`), 1),
-			json.RawMessage(`{"kty":"future","use":"sig","kid":"a"}`), json.RawMessage(`{"kty":"oct","use":"sig","kid":"b","k":"AAAA"}`))
+			json.RawMessage(`{"kty":"future","use":"sig","kid":"a"}`),
+			json.RawMessage(`{"kty":"oct","use":"sig","kid":"b","k":"AAAA"}`))
 	})
 	f.refuses(withBearer(other.Token(account)), UnknownKey)
 	if s := f.Status(); s.FileError != "" || !slices.Equal(s.KeyIDs, []string{f.issuer.KeyID}) {

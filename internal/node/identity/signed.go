@@ -51,7 +51,8 @@ func (a *Authenticator) identifyJWT(t *trust, text string, sum [32]byte, now tim
 	case token.claims.Issuer == p.config.Issuer:
 		return a.identifyPerson(p, token, now)
 	case token.claims.Kubernetes.Namespace == "":
-		return anonymous, fail(Issuer, "the issuer %.200q is not accepted; sign in at %s with conclave login", token.claims.Issuer, p.config.Issuer)
+		return anonymous, fail(Issuer, "the issuer %.200q is not accepted; sign in at %s with conclave login",
+			token.claims.Issuer, p.config.Issuer)
 	case t.keys.byID[token.keyID()] == nil && p.state.Load().keys.byID[token.keyID()] != nil:
 		return anonymous, wrongIssuerKeyError(token)
 	}
@@ -70,5 +71,6 @@ func (a *Authenticator) verify(token *signedToken, key publicKey) *Error {
 }
 
 func wrongIssuerKeyError(token *signedToken) *Error {
-	return fail(Issuer, "the key %.80q doesn't sign for the issuer %.200q; get a new token from that issuer", token.keyID(), token.claims.Issuer)
+	return fail(Issuer, "the key %.80q doesn't sign for the issuer %.200q; get a new token from that issuer",
+		token.keyID(), token.claims.Issuer)
 }

@@ -60,7 +60,13 @@ func (a *Authenticator) Reload() {
 	a.reloadMu.Lock()
 	defer a.reloadMu.Unlock()
 	o, old := &a.options, a.trust.Load()
-	next := &trust{keys: old.keys, provider: old.provider, userCAs: pool(o.UserCAs), adminCAs: pool(o.AdminCAs), changed: make(chan struct{})}
+	next := &trust{
+		keys:     old.keys,
+		provider: old.provider,
+		userCAs:  pool(o.UserCAs),
+		adminCAs: pool(o.AdminCAs),
+		changed:  make(chan struct{}),
+	}
 	if keys, err := readKeys(o.File, old.keys); err != nil {
 		next.keysError = "identity file " + o.File + ": " + err.Error()
 		if next.keysError != old.keysError {
@@ -112,7 +118,8 @@ func (a *Authenticator) notifyChanged() {
 
 func (t *trust) equal(u *trust) bool {
 	return t.keys == u.keys && t.keysError == u.keysError && t.adminError == u.adminError &&
-		t.userCAs == u.userCAs && t.adminCAs == u.adminCAs && maps.Equal(t.admins, u.admins) && maps.Equal(t.operators, u.operators)
+		t.userCAs == u.userCAs && t.adminCAs == u.adminCAs && maps.Equal(t.admins, u.admins) &&
+		maps.Equal(t.operators, u.operators)
 }
 
 func pool(current func() *x509.CertPool) *x509.CertPool {
@@ -159,7 +166,12 @@ func (a *Authenticator) Status() Status {
 	}
 	if p := t.provider; p != nil {
 		state := p.state.Load()
-		s.SignIn = &admin.SignInStatus{Issuer: p.config.Issuer, Digest: p.config.Digest(), Keys: len(state.keys.byID), Error: state.err}
+		s.SignIn = &admin.SignInStatus{
+			Issuer: p.config.Issuer,
+			Digest: p.config.Digest(),
+			Keys:   len(state.keys.byID),
+			Error:  state.err,
+		}
 		s.CachedTokens += state.keys.cache.len()
 	}
 	if at := a.lastUnknownKeyTime.Load(); at != nil {

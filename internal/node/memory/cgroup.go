@@ -54,7 +54,8 @@ func listContains(list, name string) bool { return slices.Contains(strings.Split
 // selects cgroup v2.
 func ownGroup(groups, controller string) (group string, found bool) {
 	for line := range strings.Lines(groups) {
-		if fields := strings.SplitN(strings.TrimSpace(line), ":", 3); len(fields) == 3 && listContains(fields[1], controller) {
+		if fields := strings.SplitN(strings.TrimSpace(line), ":", 3); len(fields) == 3 &&
+			listContains(fields[1], controller) {
 			return fields[2], true
 		}
 	}

@@ -23,8 +23,15 @@ func status(t *testing.T, o opsapi.Options, authorization string) int {
 }
 
 func TestTheClientOfPackageAdminReadsTheStatus(t *testing.T) {
-	want := admin.Status{Name: "cfg-0", Managed: true, State: admin.StateRunning, Role: "Follower", Leader: "cfg-1", Term: 3,
-		Members: []admin.Member{{MemberID: "000000000000000a", Name: "cfg-0", Role: "Voter"}}}
+	want := admin.Status{
+		Name:    "cfg-0",
+		Managed: true,
+		State:   admin.StateRunning,
+		Role:    "Follower",
+		Leader:  "cfg-1",
+		Term:    3,
+		Members: []admin.Member{{MemberID: "000000000000000a", Name: "cfg-0", Role: "Voter"}},
+	}
 	server := httptest.NewServer(port(t, options(t, &fakeNode{status: want})))
 	defer server.Close()
 	for _, token := range []string{adminToken, operatorToken} {
@@ -93,7 +100,8 @@ func TestATokenIsChangedByChangingItsFile(t *testing.T) {
 	const next = "Bearer next-0123456789abcdef"
 	expect := func(when, authorization string, want int) {
 		t.Helper()
-		if response, _ := ask(handler, "GET", "/admin/v1/status", "Authorization: "+authorization); response.StatusCode != want {
+		if response, _ := ask(handler, "GET", "/admin/v1/status",
+			"Authorization: "+authorization); response.StatusCode != want {
 			t.Errorf("%s: HTTP %d, want %d", when, response.StatusCode, want)
 		}
 	}
@@ -145,19 +153,29 @@ func TestTokensAreNeitherLoggedNorShown(t *testing.T) {
 func TestNewRejectsInvalidOptions(t *testing.T) {
 	const secret = "hush-0123456789abcdef"
 	for says, change := range map[string]func(o *opsapi.Options){
-		"the node is missing":                func(o *opsapi.Options) { o.Node = nil },
-		"the admin is missing":               func(o *opsapi.Options) { o.Admin = nil },
-		"the metrics are missing":            func(o *opsapi.Options) { o.Metrics = nil },
-		"timeout is negative":                func(o *opsapi.Options) { o.ProbeTimeout = -1 },
-		"no such file":                       func(o *opsapi.Options) { o.AdminTokenFile += ".gone" },
-		"holds no token":                     func(o *opsapi.Options) { o.AdminTokenFile = tokenFile(t, "f", " \n\n") },
-		"line 2: a token has 16":             func(o *opsapi.Options) { o.AdminTokenFile = tokenFile(t, "f", secret+"\nshort") },
-		"visible ASCII":                      func(o *opsapi.Options) { o.AdminTokenFile = tokenFile(t, "f", secret+" "+secret) },
-		"has 17 tokens":                      func(o *opsapi.Options) { o.AdminTokenFile = tokenFile(t, "f", strings.Repeat(secret+"\n", 17)) },
-		"it is longer than 16416":            func(o *opsapi.Options) { o.AdminTokenFile = tokenFile(t, "f", strings.Repeat(secret, 2000)) },
+		"the node is missing":     func(o *opsapi.Options) { o.Node = nil },
+		"the admin is missing":    func(o *opsapi.Options) { o.Admin = nil },
+		"the metrics are missing": func(o *opsapi.Options) { o.Metrics = nil },
+		"timeout is negative":     func(o *opsapi.Options) { o.ProbeTimeout = -1 },
+		"no such file":            func(o *opsapi.Options) { o.AdminTokenFile += ".gone" },
+		"holds no token":          func(o *opsapi.Options) { o.AdminTokenFile = tokenFile(t, "f", " \n\n") },
+		"line 2: a token has 16": func(o *opsapi.Options) {
+			o.AdminTokenFile = tokenFile(t, "f", secret+"\nshort")
+		},
+		"visible ASCII": func(o *opsapi.Options) {
+			o.AdminTokenFile = tokenFile(t, "f", secret+" "+secret)
+		},
+		"has 17 tokens": func(o *opsapi.Options) {
+			o.AdminTokenFile = tokenFile(t, "f", strings.Repeat(secret+"\n", 17))
+		},
+		"it is longer than 16416": func(o *opsapi.Options) {
+			o.AdminTokenFile = tokenFile(t, "f", strings.Repeat(secret, 2000))
+		},
 		"shares a token with the role admin": func(o *opsapi.Options) { o.OperatorTokenFile = tokenFile(t, "f", adminToken) },
 		"is a directory":                     func(o *opsapi.Options) { o.AdminTokenFile = t.TempDir() },
-		"a token has 16 to 1024 by":          func(o *opsapi.Options) { o.AdminTokenFile = tokenFile(t, "f", strings.Repeat("x", 1025)) },
+		"a token has 16 to 1024 by": func(o *opsapi.Options) {
+			o.AdminTokenFile = tokenFile(t, "f", strings.Repeat("x", 1025))
+		},
 	} {
 		o := options(t, &fakeNode{})
 		change(&o)

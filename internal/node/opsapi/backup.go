@@ -99,7 +99,8 @@ func newTransfer(w http.ResponseWriter, r *http.Request) *transfer {
 func (t *transfer) extend(setDeadline func(time.Time) error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	_ = setDeadline(time.Now().Add(min(stallTimeout, time.Until(t.end)))) // The next read or write reports a closed connection.
+	// The next read or write reports a closed connection.
+	_ = setDeadline(time.Now().Add(min(stallTimeout, time.Until(t.end))))
 }
 
 // abort makes a blocked write, and all later writes, fail.

@@ -23,8 +23,8 @@ func certifiedOptions(t *testing.T, node *fakeNode) opsapi.Options {
 	return o
 }
 
-// requestWithCertificate returns a request with an admin's client certificate that expires at leafEnd, from a CA that expires
-// at authorityEnd.
+// requestWithCertificate returns a request with an admin's client certificate that expires at leafEnd, from
+// a CA that expires at authorityEnd.
 func requestWithCertificate(method, path string, leafEnd, authorityEnd time.Time) *http.Request {
 	leaf := &x509.Certificate{
 		URIs:     []*url.URL{{Scheme: "conclave", Host: "c1", Path: "/admin/ann"}},
@@ -61,7 +61,9 @@ func TestCertificateExpiresOnOpenConnection(t *testing.T) {
 func TestCrossOriginRequestIsRejected(t *testing.T) {
 	soon := time.Now().Add(time.Hour)
 	for _, path := range []string{"/admin/v1/members/000000000000000a/promote", "/admin/v1/snapshot", "/admin/v1/verify"} {
-		for _, header := range []string{"Sec-Fetch-Site: cross-site", "Sec-Fetch-Site: same-site", "Origin: https://elsewhere.example.org", "Origin: null"} {
+		for _, header := range []string{
+			"Sec-Fetch-Site: cross-site", "Sec-Fetch-Site: same-site", "Origin: https://elsewhere.example.org", "Origin: null",
+		} {
 			node := &fakeNode{}
 			r := requestWithCertificate(http.MethodPost, path, soon, soon)
 			name, value, _ := strings.Cut(header, ": ")
@@ -74,7 +76,8 @@ func TestCrossOriginRequestIsRejected(t *testing.T) {
 				t.Errorf("POST %s with %s: calls = %q, want none", path, header, node.calls)
 			}
 		}
-		response, body := send(port(t, certifiedOptions(t, &fakeNode{})), requestWithCertificate(http.MethodPost, path, soon, soon))
+		response, body := send(port(t, certifiedOptions(t, &fakeNode{})),
+			requestWithCertificate(http.MethodPost, path, soon, soon))
 		if response.StatusCode != http.StatusOK {
 			t.Errorf("POST %s by a program: HTTP %d %s", path, response.StatusCode, body)
 		}
@@ -87,7 +90,8 @@ func TestLogNamesClientCertificate(t *testing.T) {
 	o.Log = slog.New(slog.NewTextHandler(&log, nil)) // at the level that nodes run at
 	soon := time.Now().Add(time.Hour)
 	send(port(t, o), requestWithCertificate(http.MethodPost, "/admin/v1/snapshot", soon, soon))
-	if !strings.Contains(log.String(), "request completed") || !strings.Contains(log.String(), "certificate=conclave://c1/admin/ann role=admin") {
+	if !strings.Contains(log.String(), "request completed") ||
+		!strings.Contains(log.String(), "certificate=conclave://c1/admin/ann role=admin") {
 		t.Errorf("logged %s, want that ann did it", &log)
 	}
 }

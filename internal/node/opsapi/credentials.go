@@ -64,7 +64,8 @@ func (c credentials) check() error {
 		}
 		for _, token := range tokens {
 			if other, taken := owner[string(token)]; taken && other != source.role {
-				return fmt.Errorf("token file %s shares a token with the role %s; give each role its own tokens", source.file, other)
+				return fmt.Errorf("token file %s shares a token with the role %s; give each role its own tokens",
+					source.file, other)
 			}
 			owner[string(token)] = source.role
 		}

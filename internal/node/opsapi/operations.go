@@ -70,11 +70,17 @@ func (a *api) addLearner(ctx context.Context, r *http.Request) (any, error) {
 }
 
 func (a *api) promote(ctx context.Context, r *http.Request) (any, error) {
-	return a.changeMembership(ctx, r, admin.Change{Kind: admin.Promote, Member: admin.NewMember{MemberID: r.PathValue("id")}})
+	return a.changeMembership(ctx, r, admin.Change{
+		Kind:   admin.Promote,
+		Member: admin.NewMember{MemberID: r.PathValue("id")},
+	})
 }
 
 func (a *api) remove(ctx context.Context, r *http.Request) (any, error) {
-	return a.changeMembership(ctx, r, admin.Change{Kind: admin.Remove, Member: admin.NewMember{MemberID: r.PathValue("id")}})
+	return a.changeMembership(ctx, r, admin.Change{
+		Kind:   admin.Remove,
+		Member: admin.NewMember{MemberID: r.PathValue("id")},
+	})
 }
 
 // changeMembership makes a membership change, conditional on the membership index in If-Match if that is

@@ -98,16 +98,24 @@ verify`
 }
 
 func TestAdminProblemsPassThrough(t *testing.T) {
-	refusal := &admin.Problem{Status: 409, Code: "not_leader", Title: "This node is not the leader", Leader: "cfg-1", LeaderID: "b"}
+	refusal := &admin.Problem{
+		Status:   409,
+		Code:     "not_leader",
+		Title:    "This node is not the leader",
+		Leader:   "cfg-1",
+		LeaderID: "b",
+	}
 	node := &fakeNode{fakeAdmin: fakeAdmin{err: refusal}}
 	response, body := post(t, options(t, node), "/admin/v1/snapshot", "")
 	p := problem(t, response, body)
-	if p.Status != 409 || p.Code != "not_leader" || p.Leader != "cfg-1" || p.LeaderID != "b" || p.Outcome != admin.OutcomeRejected {
+	if p.Status != 409 || p.Code != "not_leader" || p.Leader != "cfg-1" ||
+		p.LeaderID != "b" || p.Outcome != admin.OutcomeRejected {
 		t.Errorf("problem = %+v", p)
 	}
 	node.err = errors.New("the disk burns")
 	response, body = post(t, options(t, node), "/admin/v1/snapshot", "")
-	if p := problem(t, response, body); p.Status != 500 || p.Outcome != admin.OutcomeUnknown || !strings.Contains(p.Detail, "burns") {
+	if p := problem(t, response, body); p.Status != 500 || p.Outcome != admin.OutcomeUnknown ||
+		!strings.Contains(p.Detail, "burns") {
 		t.Errorf("problem = %+v, want a failure with an unknown outcome", p)
 	}
 }
@@ -134,7 +142,11 @@ func TestOnlyOperatorChangesManagedMembership(t *testing.T) {
 		}
 		return problem(t, response, body)
 	}
-	changes := [][2]string{{"POST", "/admin/v1/members"}, {"DELETE", "/admin/v1/members/a"}, {"POST", "/admin/v1/members/a/promote"}}
+	changes := [][2]string{
+		{"POST", "/admin/v1/members"},
+		{"DELETE", "/admin/v1/members/a"},
+		{"POST", "/admin/v1/members/a/promote"},
+	}
 	for _, change := range changes {
 		if p := ask(change[0], change[1], adminToken); p.Status != 409 || p.Code != "managed" {
 			t.Errorf("%s %s by a person: %+v, want managed", change[0], change[1], p)
@@ -186,7 +198,8 @@ func TestMalformedRequestsAreRejected(t *testing.T) {
 			request.Header.Set(name, value)
 		}
 		response, body := send(port(t, options(t, node)), request)
-		if p := problem(t, response, body); p.Status != c.status || !strings.Contains(p.Detail, c.says) || p.Outcome != admin.OutcomeRejected {
+		if p := problem(t, response, body); p.Status != c.status ||
+			!strings.Contains(p.Detail, c.says) || p.Outcome != admin.OutcomeRejected {
 			t.Errorf("%s: %+v, want %d that says %q", name, p, c.status, c.says)
 		}
 		if len(node.calls) != 0 {

@@ -131,7 +131,8 @@ func TestDialFailsFastForUnknownHost(t *testing.T) {
 func TestEachAddressOfAPeerIsTried(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		f := &fakeNetwork{names: map[string][]string{"b.svc": {"fd00::2", "10.0.0.2"}}, up: []string{"10.0.0.2:8401"}}
-		if _, err := reach(t, f.dialer(), "b.svc:8401"); err != nil || !slices.Equal(f.dialled, []string{"[fd00::2]:8401", "10.0.0.2:8401"}) {
+		if _, err := reach(t, f.dialer(), "b.svc:8401"); err != nil ||
+			!slices.Equal(f.dialled, []string{"[fd00::2]:8401", "10.0.0.2:8401"}) {
 			t.Errorf("dialled %v: %v", f.dialled, err)
 		}
 	})

@@ -53,8 +53,9 @@ func (w *Network) shareGossip(o *transport.Options) {
 		running := w.Replica.Load()
 		current, ready := w.Health()
 		return wire.Gossip{
-			Process: w.gossip.process, HasLeader: running != nil && running.Leader() != raft.NoMember, Locations: locations.all(),
-			Current: current, Ready: ready,
+			Process: w.gossip.process, HasLeader: running != nil && running.Leader() != raft.NoMember,
+			Locations: locations.all(),
+			Current:   current, Ready: ready,
 		}
 	}
 }

@@ -55,7 +55,11 @@ func TestLocationsSurviveARestartAndASlowClock(t *testing.T) {
 
 func TestLocationsAreValidatedAndBounded(t *testing.T) {
 	l := newLocationTable("a", "")
-	l.merge([]wire.Location{{Host: "b", IP: "name"}, {Host: "c", IP: "127.0.0.1"}, {Host: strings.Repeat("d", 256), IP: "10.0.0.1"}})
+	l.merge([]wire.Location{
+		{Host: "b", IP: "name"},
+		{Host: "c", IP: "127.0.0.1"},
+		{Host: strings.Repeat("d", 256), IP: "10.0.0.1"},
+	})
 	if all := l.all(); len(all) != 0 {
 		t.Errorf("kept %v", all)
 	}

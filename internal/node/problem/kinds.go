@@ -22,26 +22,39 @@ type Kind struct {
 
 // The kinds, in the order of their statuses.
 var (
-	Malformed            = declare(Kind{Status: 400, Code: "malformed", Title: "Malformed request"})
-	Unsupported          = declare(Kind{Status: 400, Code: "unsupported", Title: "Unsupported option"})
-	Invalid              = declare(Kind{Status: 400, Code: "invalid", Title: "Invalid request"})
-	Unauthenticated      = declare(Kind{Status: 401, Code: "unauthenticated", Title: "No valid credentials"})
-	UnknownSigningKey    = declare(Kind{Status: 401, Code: "unknown_key", Title: "The token's signing key is unknown", Retryable: true})
-	Forbidden            = declare(Kind{Status: 403, Code: "forbidden", Title: "The caller lacks a right"})
-	CrossOrigin          = declare(Kind{Status: 403, Code: "cross_origin", Title: "Cross-origin request refused"})
-	NoEndpoint           = declare(Kind{Status: 404, Code: "no_such_endpoint", Title: "No such endpoint"})
-	KeyNotFound          = declare(Kind{Status: 404, Code: "key_not_found", Title: "No such key"})
-	SchemaNotFound       = declare(Kind{Status: 404, Code: "schema_not_found", Title: "No such schema"})
-	SettingsNotFound     = declare(Kind{Status: 404, Code: "settings_not_found", Title: "The namespace has no settings"})
-	NoRelease            = declare(Kind{Status: 404, Code: "no_release", Title: "No such release"})
-	NoChannel            = declare(Kind{Status: 404, Code: "no_channel", Title: "No such channel"})
-	MethodNotAllowed     = declare(Kind{Status: 405, Code: "method_not_allowed", Title: "Method not allowed"})
-	RenderConflict       = declare(Kind{Status: 409, Code: "render_conflict", Title: "The keys can't be rendered in this format"})
-	NotPatchable         = declare(Kind{Status: 409, Code: "not_patchable", Title: "The value is not patchable JSON"})
-	FeatureLevel         = declare(Kind{Status: 409, Code: "feature_level", Title: "Not allowed at this feature level"})
-	ReleaseExists        = declare(Kind{Status: 409, Code: "release_exists", Title: "The release exists"})
-	ReleaseInUse         = declare(Kind{Status: 409, Code: "release_in_use", Title: "A channel serves the release"})
-	ChannelState         = declare(Kind{Status: 409, Code: "channel_state", Title: "The channel's state doesn't allow this"})
+	Malformed         = declare(Kind{Status: 400, Code: "malformed", Title: "Malformed request"})
+	Unsupported       = declare(Kind{Status: 400, Code: "unsupported", Title: "Unsupported option"})
+	Invalid           = declare(Kind{Status: 400, Code: "invalid", Title: "Invalid request"})
+	Unauthenticated   = declare(Kind{Status: 401, Code: "unauthenticated", Title: "No valid credentials"})
+	UnknownSigningKey = declare(Kind{
+		Status:    401,
+		Code:      "unknown_key",
+		Title:     "The token's signing key is unknown",
+		Retryable: true,
+	})
+	Forbidden        = declare(Kind{Status: 403, Code: "forbidden", Title: "The caller lacks a right"})
+	CrossOrigin      = declare(Kind{Status: 403, Code: "cross_origin", Title: "Cross-origin request refused"})
+	NoEndpoint       = declare(Kind{Status: 404, Code: "no_such_endpoint", Title: "No such endpoint"})
+	KeyNotFound      = declare(Kind{Status: 404, Code: "key_not_found", Title: "No such key"})
+	SchemaNotFound   = declare(Kind{Status: 404, Code: "schema_not_found", Title: "No such schema"})
+	SettingsNotFound = declare(Kind{Status: 404, Code: "settings_not_found", Title: "The namespace has no settings"})
+	NoRelease        = declare(Kind{Status: 404, Code: "no_release", Title: "No such release"})
+	NoChannel        = declare(Kind{Status: 404, Code: "no_channel", Title: "No such channel"})
+	MethodNotAllowed = declare(Kind{Status: 405, Code: "method_not_allowed", Title: "Method not allowed"})
+	RenderConflict   = declare(Kind{
+		Status: 409,
+		Code:   "render_conflict",
+		Title:  "The keys can't be rendered in this format",
+	})
+	NotPatchable  = declare(Kind{Status: 409, Code: "not_patchable", Title: "The value is not patchable JSON"})
+	FeatureLevel  = declare(Kind{Status: 409, Code: "feature_level", Title: "Not allowed at this feature level"})
+	ReleaseExists = declare(Kind{Status: 409, Code: "release_exists", Title: "The release exists"})
+	ReleaseInUse  = declare(Kind{Status: 409, Code: "release_in_use", Title: "A channel serves the release"})
+	ChannelState  = declare(Kind{
+		Status: 409,
+		Code:   "channel_state",
+		Title:  "The channel's state doesn't allow this",
+	})
 	Pruned               = declare(Kind{Status: 410, Code: "pruned", Title: "The revision is pruned"})
 	RevisionMismatch     = declare(Kind{Status: 412, Code: "revision_mismatch", Title: "Changed since your read"})
 	TooLarge             = declare(Kind{Status: 413, Code: "too_large", Title: "The value or body is too large"})
@@ -49,28 +62,105 @@ var (
 	UnsupportedEncoding  = declare(Kind{Status: 415, Code: "unsupported_encoding", Title: "Unsupported Content-Encoding"})
 	UnsupportedMediaType = declare(Kind{Status: 415, Code: "unsupported_media_type", Title: "Unsupported Content-Type"})
 	UnknownHost          = declare(Kind{Status: 421, Code: "unknown_host", Title: "Unknown host name"})
-	SchemaViolation      = declare(Kind{Status: 422, Code: "schema_violation", Title: "The value doesn't satisfy the schema of its prefix"})
-	IdempotencyKeyReused = declare(Kind{Status: 422, Code: "idempotency_key_reused", Title: "The idempotency key belongs to another write"})
+	SchemaViolation      = declare(Kind{
+		Status: 422,
+		Code:   "schema_violation",
+		Title:  "The value doesn't satisfy the schema of its prefix",
+	})
+	IdempotencyKeyReused = declare(Kind{
+		Status: 422,
+		Code:   "idempotency_key_reused",
+		Title:  "The idempotency key belongs to another write",
+	})
 	PreconditionRequired = declare(Kind{Status: 428, Code: "precondition_required", Title: "If-Match is required"})
-	IdempotencyFull      = declare(Kind{Status: 429, Code: "idempotency_full", Title: "Too many idempotency keys are in use", Retryable: true})
-	TooManyWatchers      = declare(Kind{Status: 429, Code: "too_many_watchers", Title: "Too many watches and waiting reads", Retryable: true})
-	Internal             = declare(Kind{Status: 500, Code: "internal", Title: "Internal error", MayBeApplied: true})
-	NoLeader             = declare(Kind{Status: 503, Code: "no_leader", Title: "No leader is known", Retryable: true, TryOtherMember: true})
-	Overloaded           = declare(Kind{Status: 503, Code: "overloaded", Title: "The server is overloaded", Retryable: true})
-	ChannelHeld          = declare(Kind{Status: 503, Code: "channel_held", Title: "The channel is held", Retryable: true})
-	Stopping             = declare(Kind{Status: 503, Code: "stopping", Title: "The server is shutting down", Retryable: true, TryOtherMember: true})
-	Parked               = declare(Kind{Status: 503, Code: "parked", Title: "This member is parked and can't serve", Retryable: true, TryOtherMember: true})
-	NotReady             = declare(Kind{Status: 503, Code: "not_ready", Title: "This member has not caught up since its start", Retryable: true, TryOtherMember: true})
-	TooStale             = declare(Kind{Status: 503, Code: "too_stale", Title: "This member's state is too stale", Retryable: true, TryOtherMember: true})
-	SchemaRace           = declare(Kind{Status: 503, Code: "schema_race", Title: "Schemas or values changed during validation", Retryable: true})
+	IdempotencyFull      = declare(Kind{
+		Status:    429,
+		Code:      "idempotency_full",
+		Title:     "Too many idempotency keys are in use",
+		Retryable: true,
+	})
+	TooManyWatchers = declare(Kind{
+		Status:    429,
+		Code:      "too_many_watchers",
+		Title:     "Too many watches and waiting reads",
+		Retryable: true,
+	})
+	Internal = declare(Kind{Status: 500, Code: "internal", Title: "Internal error", MayBeApplied: true})
+	NoLeader = declare(Kind{
+		Status:         503,
+		Code:           "no_leader",
+		Title:          "No leader is known",
+		Retryable:      true,
+		TryOtherMember: true,
+	})
+	Overloaded = declare(Kind{
+		Status:    503,
+		Code:      "overloaded",
+		Title:     "The server is overloaded",
+		Retryable: true,
+	})
+	ChannelHeld = declare(Kind{Status: 503, Code: "channel_held", Title: "The channel is held", Retryable: true})
+	Stopping    = declare(Kind{
+		Status:         503,
+		Code:           "stopping",
+		Title:          "The server is shutting down",
+		Retryable:      true,
+		TryOtherMember: true,
+	})
+	Parked = declare(Kind{
+		Status:         503,
+		Code:           "parked",
+		Title:          "This member is parked and can't serve",
+		Retryable:      true,
+		TryOtherMember: true,
+	})
+	NotReady = declare(Kind{
+		Status:         503,
+		Code:           "not_ready",
+		Title:          "This member has not caught up since its start",
+		Retryable:      true,
+		TryOtherMember: true,
+	})
+	TooStale = declare(Kind{
+		Status:         503,
+		Code:           "too_stale",
+		Title:          "This member's state is too stale",
+		Retryable:      true,
+		TryOtherMember: true,
+	})
+	SchemaRace = declare(Kind{
+		Status:    503,
+		Code:      "schema_race",
+		Title:     "Schemas or values changed during validation",
+		Retryable: true,
+	})
 	// OutcomeUnknown isn't Retryable, because a repeated write could overwrite a newer value.
-	OutcomeUnknown     = declare(Kind{Status: 504, Code: "outcome_unknown", Title: "The outcome of the write is unknown", MayBeApplied: true})
-	RevisionNotReached = declare(Kind{Status: 504, Code: "revision_not_reached", Title: "The store hasn't reached that revision", Retryable: true})
-	NotCaughtUp        = declare(Kind{Status: 504, Code: "not_caught_up", Title: "This member did not catch up in time", Retryable: true})
-	DiskFull           = declare(Kind{Status: 507, Code: "disk_full", Title: "The disk is full"})
-	MemoryFull         = declare(Kind{Status: 507, Code: "memory_full", Title: "The memory limit is reached"})
-	TooMany            = declare(Kind{Status: 507, Code: "too_many", Title: "Too many schemas, releases, channels or namespace settings"})
-	QuotaExceeded      = declare(Kind{Status: 507, Code: "quota_exceeded", Title: "Quota exceeded"})
+	OutcomeUnknown = declare(Kind{
+		Status:       504,
+		Code:         "outcome_unknown",
+		Title:        "The outcome of the write is unknown",
+		MayBeApplied: true,
+	})
+	RevisionNotReached = declare(Kind{
+		Status:    504,
+		Code:      "revision_not_reached",
+		Title:     "The store hasn't reached that revision",
+		Retryable: true,
+	})
+	NotCaughtUp = declare(Kind{
+		Status:    504,
+		Code:      "not_caught_up",
+		Title:     "This member did not catch up in time",
+		Retryable: true,
+	})
+	DiskFull   = declare(Kind{Status: 507, Code: "disk_full", Title: "The disk is full"})
+	MemoryFull = declare(Kind{Status: 507, Code: "memory_full", Title: "The memory limit is reached"})
+	TooMany    = declare(Kind{
+		Status: 507,
+		Code:   "too_many",
+		Title:  "Too many schemas, releases, channels or namespace settings",
+	})
+	QuotaExceeded = declare(Kind{Status: 507, Code: "quota_exceeded", Title: "Quota exceeded"})
 )
 
 var declared []*Kind

@@ -77,7 +77,9 @@ func (c *Cache) Stats() (bytes, renders, compressions int64) {
 
 // Get returns the document at a revision of the view, or a newer one. The caller must release it. Get fails with
 // the render's error, config.ErrOverloaded or ErrAbandoned.
-func (c *Cache) Get(ctx context.Context, deadline time.Time, key Key, view *config.View, revision uint64) (*Document, error) {
+func (c *Cache) Get(
+	ctx context.Context, deadline time.Time, key Key, view *config.View, revision uint64,
+) (*Document, error) {
 	key.featureLevel = view.Settings.FeatureLevel
 	if key.Files != "" || strings.Contains(key.Layers, LayerSeparator) {
 		key.schemaRevision = view.SchemaRevision(key.Namespace)
@@ -131,7 +133,8 @@ func (c *Cache) acquire(key Key, generation, revision uint64) (doc *Document, is
 	}
 	// These strings would keep the whole request line in memory.
 	key.Namespace, key.Layers = strings.Clone(key.Namespace), strings.Clone(key.Layers)
-	key.Files, key.Profile, key.Separator = strings.Clone(key.Files), strings.Clone(key.Profile), strings.Clone(key.Separator)
+	key.Files, key.Profile, key.Separator =
+		strings.Clone(key.Files), strings.Clone(key.Profile), strings.Clone(key.Separator)
 	key.Format = config.RenderFormat(strings.Clone(string(key.Format)))
 	doc = &Document{
 		cache: c, key: key, prefixes: strings.Split(key.Layers, LayerSeparator), sources: key.Sources(),

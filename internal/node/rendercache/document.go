@@ -130,7 +130,8 @@ type renderJob struct {
 func (c *Cache) build(ctx context.Context, doc *Document, j renderJob) {
 	doc.err = ErrAbandoned
 	defer func() {
-		if errors.Is(doc.err, ErrAbandoned) || errors.Is(doc.err, config.ErrOverloaded) || errors.Is(doc.err, config.ErrMemoryFull) {
+		if errors.Is(doc.err, ErrAbandoned) || errors.Is(doc.err, config.ErrOverloaded) ||
+			errors.Is(doc.err, config.ErrMemoryFull) {
 			c.drop(doc)
 		}
 		close(doc.done)
@@ -153,7 +154,9 @@ func (c *Cache) build(ctx context.Context, doc *Document, j renderJob) {
 }
 
 // listEntries lists the entries of each layer, and adds the lists to the document's memory.
-func (c *Cache) listEntries(ctx context.Context, doc *Document, view *config.View) (layers [][]config.Reference, listBytes int64, err error) {
+func (c *Cache) listEntries(ctx context.Context, doc *Document, view *config.View) (
+	layers [][]config.Reference, listBytes int64, err error,
+) {
 	if c.listings.Acquire(ctx, 1) != nil {
 		return nil, 0, ErrAbandoned
 	}

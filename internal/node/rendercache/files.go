@@ -97,7 +97,14 @@ func (k Key) Scopes() (scopes []config.Scope) {
 
 // FileOptions returns the options for a file or tree.
 func (k Key) FileOptions() document.FileOptions {
-	return document.FileOptions{Format: k.Format, KeepCase: k.KeepCase, Separator: k.Separator, Profile: k.Profile, Explain: k.Explain, FeatureLevel: k.featureLevel}
+	return document.FileOptions{
+		Format:       k.Format,
+		KeepCase:     k.KeepCase,
+		Separator:    k.Separator,
+		Profile:      k.Profile,
+		Explain:      k.Explain,
+		FeatureLevel: k.featureLevel,
+	}
 }
 
 // unchanged reports whether the document's keys are the same at a revision as at an
@@ -111,7 +118,8 @@ func (doc *Document) unchanged(view *config.View, since, revision uint64) bool {
 	}
 	for i, source := range doc.sources {
 		entry, err := view.GetAt(doc.key.Namespace, source, revision)
-		if err != nil || (entry == nil && doc.sourceRevisions[i] != 0) || (entry != nil && entry.ModRevision != doc.sourceRevisions[i]) {
+		if err != nil || (entry == nil && doc.sourceRevisions[i] != 0) ||
+			(entry != nil && entry.ModRevision != doc.sourceRevisions[i]) {
 			return false
 		}
 	}
@@ -146,7 +154,8 @@ func (c *Cache) buildFiles(ctx context.Context, doc *Document, j renderJob) erro
 	if doc.Absent {
 		return nil
 	} else if size > config.MaxRenderBytes {
-		return problem.ReplyTooLarge.Because("the sources hold more than %d bytes; use fewer keys or overlays", config.MaxRenderBytes)
+		return problem.ReplyTooLarge.Because("the sources hold more than %d bytes; use fewer keys or overlays",
+			config.MaxRenderBytes)
 	}
 	doc.Sources = []string{strings.Join(found, ",")}
 	return c.render(ctx, doc, j, func() []document.Layer { return layers })

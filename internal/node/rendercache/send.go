@@ -56,7 +56,9 @@ func (doc *Document) Send(w io.Writer, body []byte, abort func()) {
 }
 
 // acquireOrShed calls acquire. If memory is short, it aborts stalled readers and retries.
-func (c *Cache) acquireOrShed(ctx context.Context, key Key, generation, revision uint64) (doc *Document, isNew bool, err error) {
+func (c *Cache) acquireOrShed(
+	ctx context.Context, key Key, generation, revision uint64,
+) (doc *Document, isNew bool, err error) {
 	try := func() bool {
 		doc, isNew, err = c.acquire(key, generation, revision)
 		return err == nil

@@ -106,7 +106,8 @@ func TestOversizedDocumentFailsWithoutShedding(t *testing.T) {
 			t.Fatal(err)
 		}
 		began := time.Now() // The clock is simulated.
-		if err := cache.reserveOrShed(t.Context(), doc, cache.limit); !errors.Is(err, config.ErrOverloaded) || time.Since(began) != 0 {
+		if err := cache.reserveOrShed(t.Context(), doc, cache.limit); !errors.Is(err, config.ErrOverloaded) ||
+			time.Since(began) != 0 {
 			t.Errorf("after %v: %v", time.Since(began), err)
 		}
 		time.Sleep(10 * time.Hour)

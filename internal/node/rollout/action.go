@@ -111,9 +111,11 @@ func Undo(c *config.Channel, releases []*config.Release) (*config.Channel, error
 	case c.Previous == config.ReleaseRef{}:
 		return nil, fmt.Errorf("%w: it has no previous release; start the release that you want, and skip the steps", ErrState)
 	case !slices.ContainsFunc(releases, func(r *config.Release) bool { return r.Ref() == c.Previous }):
-		return nil, fmt.Errorf("%w: its previous release %s was deleted; start the release that you want, and skip the steps", ErrState, c.Previous.Name)
+		return nil, fmt.Errorf("%w: its previous release %s was deleted; start the release that you want, and skip the steps",
+			ErrState, c.Previous.Name)
 	}
-	next := endRollout(c, config.RolloutUndone, fmt.Sprintf("the channel returned from %s to %s", c.Stable.Name, c.Previous.Name))
+	next := endRollout(c, config.RolloutUndone,
+		fmt.Sprintf("the channel returned from %s to %s", c.Stable.Name, c.Previous.Name))
 	next.Stable = c.Previous
 	next.Previous = config.ReleaseRef{}
 	next.StableThrough = 0

@@ -36,11 +36,13 @@ func SetPolicy(c *config.Channel, policy config.ChannelPolicy, level uint64) (*c
 	switch {
 	case !next.Guarded():
 	case !c.Guarded() && running:
-		return nil, fmt.Errorf("%w: release %s is rolling out without approval; add approvers after it ends, or withdraw it", ErrState, c.Rollout.Release.Name)
+		return nil, fmt.Errorf("%w: release %s is rolling out without approval; add approvers after it ends, or withdraw it",
+			ErrState, c.Rollout.Release.Name)
 	case !c.Guarded():
 		next.Previous = config.ReleaseRef{} // It was never approved, so an undo must not return to it.
 	case !strings.HasPrefix(policy.Prefix, c.Policy.Prefix) && (running || c.Stable.Name != ""):
-		return nil, fmt.Errorf("%w: its approvals cover only the prefix %q; create another channel for %q", ErrState, c.Policy.Prefix, policy.Prefix)
+		return nil, fmt.Errorf("%w: its approvals cover only the prefix %q; create another channel for %q",
+			ErrState, c.Policy.Prefix, policy.Prefix)
 	}
 	return skipSteps(&next), nil
 }
@@ -82,7 +84,9 @@ func Involvement(view *config.View, namespace string, c *config.Channel, author 
 
 // visitChangedKeys visits the keys that the candidate changes for the channel's readers, until
 // visit returns false. after is nil for a deleted key.
-func visitChangedKeys(view *config.View, namespace string, c *config.Channel, visit func(key string, after *config.Entry) bool) error {
+func visitChangedKeys(
+	view *config.View, namespace string, c *config.Channel, visit func(key string, after *config.Entry) bool,
+) error {
 	if c.Stable.Name == "" {
 		return visitCandidateKeys(view, namespace, c, visit)
 	}

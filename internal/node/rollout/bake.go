@@ -163,7 +163,10 @@ func (d *decider) awaitedCheck(end time.Duration) string {
 func (d *decider) waitForCheck(check string, end time.Duration) *config.Channel {
 	waitingFor := checkToPass(check) + " after the bake"
 	if d.now-end > d.policy.Timeout && d.checksCanTimeOut() {
-		return d.stop(&stopReason{text: fmt.Sprintf("timed out after %v waiting for %s", d.policy.Timeout, waitingFor), cause: config.CauseInconclusive})
+		return d.stop(&stopReason{
+			text:  fmt.Sprintf("timed out after %v waiting for %s", d.policy.Timeout, waitingFor),
+			cause: config.CauseInconclusive,
+		})
 	}
 	return d.wait(waitingFor)
 }

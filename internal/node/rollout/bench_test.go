@@ -55,7 +55,13 @@ func BenchmarkLeaderSecond(b *testing.B) {
 	const readers = 100_000
 	channel := &config.Channel{Policy: config.DefaultChannelPolicy("app/"), StableSince: 400}
 	channel.Policy.Bake = 7 * 24 * time.Hour
-	channel.Rollout = config.Rollout{State: config.RolloutRunning, Start: 474, Step: 3, Cut: config.CutAll / 2, Expected: readers * 49 / 100}
+	channel.Rollout = config.Rollout{
+		State:    config.RolloutRunning,
+		Start:    474,
+		Step:     3,
+		Cut:      config.CutAll / 2,
+		Expected: readers * 49 / 100,
+	}
 	batches := fleetBatches(b, readers, &channel.Rollout)
 	for _, name := range []string{"reports", "rollout"} {
 		b.Run(name, func(b *testing.B) {

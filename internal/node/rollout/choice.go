@@ -38,7 +38,12 @@ func refillTime(p *config.ChannelPolicy) time.Duration { return p.Silence * 3 / 
 
 // Choose selects the release for the reader that sent report. A nil report gets the stable release.
 func Choose(c *config.Channel, report *readertable.Report) Choice {
-	choice := Choice{Release: c.Stable.Name, MaxWait: longestPoll(&c.Policy), stableSince: c.StableSince, stableThrough: c.StableThrough}
+	choice := Choice{
+		Release:       c.Stable.Name,
+		MaxWait:       longestPoll(&c.Policy),
+		stableSince:   c.StableSince,
+		stableThrough: c.StableThrough,
+	}
 	if report == nil || c.Rollout.State != config.RolloutRunning {
 		return choice
 	}
@@ -135,7 +140,9 @@ func selectionInputOf(c *config.Channel, report *readertable.Report) selectionIn
 // exportGroupIsRescued reports whether the exports that share a workload should follow a rescue. They request
 // different documents and must all get one release, so the rescue of any reader group counts.
 func exportGroupIsRescued(fleet *config.Fleet, exportGroup string) bool {
-	return exportGroup != "" && slices.ContainsFunc(fleet.Documents, func(entry config.RolloutDocument) bool { return entry.Rescued })
+	return exportGroup != "" && slices.ContainsFunc(fleet.Documents, func(entry config.RolloutDocument) bool {
+		return entry.Rescued
+	})
 }
 
 // isSelected reports whether a reader gets the candidate of a running rollout. The first case that applies decides.

@@ -36,7 +36,8 @@ func (f *fleet) simulate(readers int, behave behaviour) (expected []uint64) {
 		for i := range readers {
 			if name := fmt.Sprint("pod-", i); behave(f, name) != "" {
 				f.deliver(f.newReport(name, behave(f, name)))
-			} else if sent := f.newReport(name, readertable.Applying); sent.Rollout != 0 && !had[name] { // Its last poll ends with the candidate.
+				// Its last poll ends with the candidate.
+			} else if sent := f.newReport(name, readertable.Applying); sent.Rollout != 0 && !had[name] {
 				sent.Sent = true
 				f.deliver(sent)
 			}
@@ -84,7 +85,9 @@ func TestRolloutEnds(t *testing.T) {
 	}{
 		{"completed: every step passed", 25, accepts, nil, []uint64{1, 3, 13, 25}},
 		{"completed: every step passed", 1, accepts, nil, []uint64{1, 1, 1, 1}},
-		{"completed: it changes no reader's document", 3, accepts, func(f *fleet) { f.effects["app/"] = rollout.Unchanged }, nil},
+		{"completed: it changes no reader's document", 3, accepts, func(f *fleet) {
+			f.effects["app/"] = rollout.Unchanged
+		}, nil},
 		{"running: a reader that reports", 0, accepts, nil, nil},
 		{"withdrawn: the candidate doesn't render", 3, accepts, func(f *fleet) { f.effects["app/"] = rollout.Broken }, nil},
 		{"rejected the candidate", 9, withCandidate(readertable.Rejected), nil, []uint64{1}},
@@ -93,12 +96,15 @@ func TestRolloutEnds(t *testing.T) {
 		{"completed: every step passed", 1, leavesOnce(readertable.Accepted), nil, []uint64{1, 1, 1, 1}},
 		{"restarted with the candidate", 9, keepsRestarting, nil, []uint64{1}},
 		{"withdrawn: inconclusive: 3 readers in a row left", 9, leavesOnce(""), nil, []uint64{1}},
-		{"withdrawn: inconclusive: check errors didn't pass for 20s", 9, accepts, func(f *fleet) { f.channel.Policy.Checks = []string{"errors"} }, []uint64{1}},
+		{"withdrawn: inconclusive: check errors didn't pass for 20s", 9, accepts, func(f *fleet) {
+			f.channel.Policy.Checks = []string{"errors"}
+		}, []uint64{1}},
 		{"running: a silent reader", 0, accepts, func(f *fleet) {
 			f.deliver(f.newReport("frozen", readertable.Accepted))
 			f.now = f.now.Add(time.Minute)
 		}, nil},
-		{"completed: every step passed", 3, func(f *fleet, name string) readertable.State { // The rollout fixes a rejected release.
+		// The rollout fixes a rejected release.
+		{"completed: every step passed", 3, func(f *fleet, name string) readertable.State {
 			if f.selects(name) {
 				return readertable.Accepted
 			}
@@ -110,7 +116,8 @@ func TestRolloutEnds(t *testing.T) {
 			c.prepare(f)
 		}
 		expected, r := f.simulate(c.readers, c.behave), &f.channel.Rollout
-		if got := fmt.Sprint(r.State, ": ", r.Reason, f.progress.Waiting); !strings.Contains(got, c.want) || !slices.Equal(expected, c.expected) {
+		if got := fmt.Sprint(r.State, ": ", r.Reason, f.progress.Waiting); !strings.Contains(got, c.want) ||
+			!slices.Equal(expected, c.expected) {
 			t.Errorf("got %q after steps of %v readers, want %q after %v", got, expected, c.want, c.expected)
 		}
 	}
@@ -157,7 +164,8 @@ func TestARolloutKeepsItsSteps(t *testing.T) {
 		t.Errorf("at level 5, SetPolicy returned %v, want ErrState", err)
 	}
 	edited, err := rollout.SetPolicy(f.channel, policy, config.FleetLevel)
-	if err != nil || len(edited.Steps()) != 3 || len(rollout.Start(edited, config.ReleaseRef{Name: "v3"}, false).Steps()) != 1 {
+	if err != nil || len(edited.Steps()) != 3 ||
+		len(rollout.Start(edited, config.ReleaseRef{Name: "v3"}, false).Steps()) != 1 {
 		t.Errorf("at level 6, the edit gave %+v, %v", edited, err)
 	}
 }
@@ -180,7 +188,9 @@ func TestCompletionReasonListsCaveats(t *testing.T) {
 			f.deliver(gone)
 		}
 	}
-	for _, want := range []string{"every step passed", "1 of 100 readers, such as pod-7", "without a working reader: app/batch/", "--on-change nothing"} {
+	for _, want := range []string{
+		"every step passed", "1 of 100 readers, such as pod-7", "without a working reader: app/batch/", "--on-change nothing",
+	} {
 		if got := f.channel.Rollout.Reason; !strings.Contains(got, want) {
 			t.Errorf("the reason %q lacks %q", got, want)
 		}
@@ -201,7 +211,12 @@ func TestEveryChannelCanKeepGeneratingReleases(t *testing.T) {
 				if len(releases) == config.MaxReleases {
 					t.Fatalf("with %d channels, %s finds the namespace full", len(channels), c.Name)
 				}
-				made := &config.Release{Name: rollout.GeneratedName(c.Name, revision), Prefix: c.Policy.Prefix, Revision: revision, CreateRevision: revision}
+				made := &config.Release{
+					Name:           rollout.GeneratedName(c.Name, revision),
+					Prefix:         c.Policy.Prefix,
+					Revision:       revision,
+					CreateRevision: revision,
+				}
 				releases, c.Previous, c.Stable = append(releases, made), c.Stable, made.Ref()
 			}
 		}
@@ -215,7 +230,9 @@ func TestUndoNeedsTheSamePreviousRelease(t *testing.T) {
 	if err != nil || undone.Stable.Name != "v1" {
 		t.Fatalf("got %+v, %v", undone, err)
 	}
-	for c, releases := range map[*config.Channel][]*config.Release{running: v1, undone: v1, done: {{Name: "v1", CreateRevision: 9}}} {
+	for c, releases := range map[*config.Channel][]*config.Release{
+		running: v1, undone: v1, done: {{Name: "v1", CreateRevision: 9}},
+	} {
 		if _, err := rollout.Undo(c, releases); !errors.Is(err, rollout.ErrState) {
 			t.Errorf("undo of %+v gave %v", c, err)
 		}
@@ -224,7 +241,8 @@ func TestUndoNeedsTheSamePreviousRelease(t *testing.T) {
 
 func TestOverdue(t *testing.T) {
 	c := newFleet(config.StepOne, 100).channel
-	if plan := time.Unix(2*(40+10+20), 0); rollout.Overdue(c, plan) || !rollout.Overdue(c, plan.Add(time.Second)) || rollout.Overdue(rollout.Withdraw(c, "", ""), plan.Add(time.Hour)) {
+	if plan := time.Unix(2*(40+10+20), 0); rollout.Overdue(c, plan) || !rollout.Overdue(c, plan.Add(time.Second)) ||
+		rollout.Overdue(rollout.Withdraw(c, "", ""), plan.Add(time.Hour)) {
 		t.Error("only a running rollout past 140 s is overdue")
 	}
 }
@@ -333,15 +351,20 @@ func TestARolloutWaitsForItsOnlyAffectedReaderToReturn(t *testing.T) {
 	f.deliver(other)
 	f.deliver(f.newReport("restarting", readertable.Leaving))
 	in := rollout.Input{Channel: f.channel, Level: f.level, Readers: f.table.Channel("pay", "live"), Now: f.now}
-	in.Effects = map[*readertable.Request]rollout.Effect{in.Readers.Rows[0].Request: rollout.Unchanged, in.Readers.Rows[1].Request: rollout.Changed}
-	if d := rollout.Decide(in, rollout.Timers{}); (d.Next != nil && d.Next.Rollout != f.channel.Rollout) || !strings.Contains(d.Progress.Waiting, "restarting has left") {
+	in.Effects = map[*readertable.Request]rollout.Effect{
+		in.Readers.Rows[0].Request: rollout.Unchanged, in.Readers.Rows[1].Request: rollout.Changed,
+	}
+	if d := rollout.Decide(in, rollout.Timers{}); (d.Next != nil && d.Next.Rollout != f.channel.Rollout) ||
+		!strings.Contains(d.Progress.Waiting, "restarting has left") {
 		t.Errorf("decided %+v, waiting for %s", d.Next, d.Progress.Waiting)
 	}
 }
 
 // An edit of an export's format or source gives it another request.
 func TestRolloutIgnoresOldGroupOfMovedExport(t *testing.T) {
-	for name, want := range map[string]config.RolloutState{"web": config.RolloutCompleted, "other": config.RolloutRunning} {
+	for name, want := range map[string]config.RolloutState{
+		"web": config.RolloutCompleted, "other": config.RolloutRunning,
+	} {
 		f := newFleet(config.StepOne, 100)
 		report := func(name, format string, state readertable.State) {
 			r := f.newReport(name, state)

@@ -20,7 +20,13 @@ type features struct {
 
 func featuresAt(level uint64) features {
 	fleet := level >= config.FleetLevel
-	return features{tryEachGroup: fleet, rescue: fleet, pinToStable: fleet, askForReports: fleet, recordAttempt: level >= config.RetryLevel}
+	return features{
+		tryEachGroup:  fleet,
+		rescue:        fleet,
+		pinToStable:   fleet,
+		askForReports: fleet,
+		recordAttempt: level >= config.RetryLevel,
+	}
 }
 
 // AtLevel returns c without its Attempt if the feature level can't store that field. c may be nil.

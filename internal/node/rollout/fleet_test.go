@@ -28,8 +28,18 @@ type fleet struct {
 func newFleet(steps ...config.Step) *fleet {
 	policy := config.DefaultChannelPolicy("app/")
 	policy.Steps, policy.Bake, policy.Timeout, policy.Silence = steps, 10*time.Second, 40*time.Second, 20*time.Second
-	f := &fleet{level: config.RetryLevel, now: time.Unix(1e9, 0), effects: map[string]rollout.Effect{}, request: readertable.Request{Namespace: "pay", Channel: "live", Layers: "app/"}}
-	stable := &config.Channel{Name: "live", Policy: policy, StableSince: 1, Stable: config.ReleaseRef{Name: "v1", CreateRevision: 1}}
+	f := &fleet{
+		level:   config.RetryLevel,
+		now:     time.Unix(1e9, 0),
+		effects: map[string]rollout.Effect{},
+		request: readertable.Request{Namespace: "pay", Channel: "live", Layers: "app/"},
+	}
+	stable := &config.Channel{
+		Name:        "live",
+		Policy:      policy,
+		StableSince: 1,
+		Stable:      config.ReleaseRef{Name: "v1", CreateRevision: 1},
+	}
 	f.channel = rollout.Start(stable, config.ReleaseRef{Name: "v2", CreateRevision: 2}, false)
 	f.channel.Rollout.Start = 3
 	f.elect()
@@ -63,7 +73,14 @@ func (f *fleet) effectOn(layers string) rollout.Effect {
 }
 
 func (f *fleet) decide() rollout.Decision {
-	in := rollout.Input{Channel: f.channel, Level: f.level, Readers: f.table.Channel("pay", "live"), Passes: f.passes, Now: f.now, Effects: map[*readertable.Request]rollout.Effect{}}
+	in := rollout.Input{
+		Channel: f.channel,
+		Level:   f.level,
+		Readers: f.table.Channel("pay", "live"),
+		Passes:  f.passes,
+		Now:     f.now,
+		Effects: map[*readertable.Request]rollout.Effect{},
+	}
 	for _, request := range in.Readers.Requests() {
 		in.Effects[request] = f.effectOn(request.Layers)
 	}

@@ -182,7 +182,9 @@ func (d *decider) updateGroups() {
 		// Add no entry yet. It could give a reader an unapproved candidate, or belong to an unchanged document.
 		d.groups = slices.DeleteFunc(d.groups, func(group *readerGroup) bool { return !group.recorded })
 	}
-	somePassed := slices.ContainsFunc(d.groups, func(group *readerGroup) bool { return group.Passed || group.evidence().baked })
+	somePassed := slices.ContainsFunc(d.groups, func(group *readerGroup) bool {
+		return group.Passed || group.evidence().baked
+	})
 	for _, group := range d.groups {
 		if !group.Passed {
 			group.Exits = max(group.Exits, uint64(group.exited))

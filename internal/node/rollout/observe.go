@@ -79,7 +79,12 @@ func (present exportSet) hasMoved(row *readertable.Row) bool {
 func (d *decider) observeReader(row *readertable.Row, group *readerGroup, readerRoles rolesByHash) reader {
 	r := reader{row: row, group: group, lastSeen: d.tableTime(row.Seen)}
 	r.hash = d.rollout.Hash(r.selectionName())
-	input := selectionInput{name: r.selectionName(), hash: r.hash, traits: row.History.PackedFacts, roles: readerRoles[r.hash]}
+	input := selectionInput{
+		name:   r.selectionName(),
+		hash:   r.hash,
+		traits: row.History.PackedFacts,
+		roles:  readerRoles[r.hash],
+	}
 	input.groupRescued = group.Rescued || exportGroupIsRescued(d.fleet, row.Group)
 	r.selected = input.isSelected(d.channel)
 	r.hasCandidate = row.Rollout == d.rollout.Start

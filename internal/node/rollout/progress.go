@@ -88,7 +88,9 @@ func (d *decider) caveats() (notes []string) {
 		notes = append(notes, fmt.Sprintf("the policy tolerated the failure of %d of %d readers, such as %s",
 			d.all.regressed, d.rollout.Expected, d.all.regressedExample.name()))
 	}
-	if names := d.groupNames(func(group *readerGroup) bool { return group.phase(everyGroup) == scaledToZero }); names != "" {
+	if names := d.groupNames(func(group *readerGroup) bool {
+		return group.phase(everyGroup) == scaledToZero
+	}); names != "" {
 		notes = append(notes, "untried for lack of replicas: "+names)
 	}
 	if names := d.groupNames(func(group *readerGroup) bool { return group.Dropped && group.isDeleted() }); names != "" {
@@ -98,7 +100,8 @@ func (d *decider) caveats() (notes []string) {
 		notes = append(notes, fmt.Sprintf("dropped after %v without a working reader: %s", dropAfter, names))
 	}
 	if d.overflowRequests > 0 && !d.in.Comparing {
-		notes = append(notes, fmt.Sprintf("%d documents beyond the %d most common were not tried first", d.overflowRequests, MaxCompared))
+		notes = append(notes, fmt.Sprintf("%d documents beyond the %d most common were not tried first",
+			d.overflowRequests, MaxCompared))
 	}
 	if e := d.all.evidence(); e.baked && !e.verified && len(d.policy.Checks) == 0 {
 		notes = append(notes, "no reader could tell whether its program read the change (--on-change nothing)")

@@ -20,7 +20,9 @@ func GeneratedName(channel string, revision uint64) string {
 // Surplus returns the generated releases to delete before c generates another. If the namespace has reached
 // limit, its maximum number of releases, that includes releases of other channels under the prefix within.
 // Surplus never returns a release that a channel serves or can return to.
-func Surplus(c *config.Channel, within string, releases []*config.Release, channels []*config.Channel, limit int) (surplus []*config.Release) {
+func Surplus(
+	c *config.Channel, within string, releases []*config.Release, channels []*config.Channel, limit int,
+) (surplus []*config.Release) {
 	kept := min(KeptReleases, limit/max(1, len(channels)))
 	full := len(releases) >= limit
 	for _, owner := range channels {
@@ -41,7 +43,9 @@ func Surplus(c *config.Channel, within string, releases []*config.Release, chann
 			generated = generated[:excess]
 		}
 		unused := slices.DeleteFunc(generated, func(r *config.Release) bool {
-			return slices.ContainsFunc(channels, func(c *config.Channel) bool { return c.Serves(r.Name) || c.Previous == r.Ref() })
+			return slices.ContainsFunc(channels, func(c *config.Channel) bool {
+				return c.Serves(r.Name) || c.Previous == r.Ref()
+			})
 		})
 		surplus = append(surplus, unused[:min(excess, len(unused))]...)
 	}

@@ -113,7 +113,11 @@ func (s *scenario) add(document string, n int) []*pod {
 	}
 	var added []*pod
 	for i := range n {
-		added = append(added, &pod{name: fmt.Sprint(document, "-", first+i), document: document, facts: readertable.Facts{Kind: "agent"}})
+		added = append(added, &pod{
+			name:     fmt.Sprint(document, "-", first+i),
+			document: document,
+			facts:    readertable.Facts{Kind: "agent"},
+		})
 	}
 	s.pods = append(s.pods, added...)
 	return added
@@ -313,5 +317,6 @@ func (s *scenario) expectCandidateReaders(names string) {
 
 func (s *scenario) expectReached(names string) {
 	s.t.Helper()
-	s.equal("the readers that ever had the candidate", cmp.Or(strings.Join(slices.Sorted(maps.Keys(s.reached)), " "), "nobody"), names)
+	s.equal("the readers that ever had the candidate",
+		cmp.Or(strings.Join(slices.Sorted(maps.Keys(s.reached)), " "), "nobody"), names)
 }

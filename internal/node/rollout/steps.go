@@ -56,7 +56,8 @@ func (d *decider) awaitRecordedGroup() *config.Channel {
 	if d.unaffected == 0 || d.now-d.timers.stepSince < dropAfter {
 		return d.wait("a reader of " + name)
 	}
-	return Complete(d.channel, fmt.Sprintf("it changes no remaining reader's document; dropped after %v without a working reader: %s", dropAfter, name))
+	return Complete(d.channel, fmt.Sprintf("it changes no remaining reader's document; dropped after %v without a working reader: %s",
+		dropAfter, name))
 }
 
 // skipsToLastStep reports whether to skip the earlier steps, because no reader can try the candidate in them. If

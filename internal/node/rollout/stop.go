@@ -129,7 +129,8 @@ func (d *decider) groupStopReason(group *readerGroup) *stopReason {
 		text := fmt.Sprintf("readers of %s repeatedly exited with status 0 right after they got the candidate; see their logs", group.Name)
 		return &stopReason{text: text, cause: config.CauseEvidence, group: group}
 	}
-	text := fmt.Sprintf("%d readers in a row left %s after they got the candidate; see their logs", group.Exits, group.Name)
+	text := fmt.Sprintf("%d readers in a row left %s after they got the candidate; see their logs",
+		group.Exits, group.Name)
 	return &stopReason{text: text, cause: config.CauseInconclusive, group: group}
 }
 

@@ -24,7 +24,11 @@ func TestDecide(t *testing.T) {
 			{0, staleAlone, Stale, ready}, {9, staleAlone, Stale, ready}, {10, staleAlone, QuorumLost, ready},
 			{11, healthy, Current, ready}, {12, staleAlone, Stale, ready},
 		},
-		"late proof": {{0, staleAlone, Stale, ready}, {10, staleAlone, QuorumLost, ready}, {11, staleWithPeer, Stale, unready}},
+		"late proof": {
+			{0, staleAlone, Stale, ready},
+			{10, staleAlone, QuorumLost, ready},
+			{11, staleWithPeer, Stale, unready},
+		},
 		"proof expires": {
 			{0, staleWithPeer, Stale, unready}, {60, staleWithPeer, Stale, unready},
 			{61, staleAlone, Stale, ready}, {70, staleAlone, QuorumLost, ready},

@@ -13,7 +13,9 @@ func isDetail(e raftscript.Event, v raftscript.View) bool {
 	member := memberOf(v, e.Node)
 	isCommand := func(entry raft.Entry) bool { return entry.Kind == raft.EntryCommand }
 	isNoOp := func(index raft.Index) bool {
-		return !slices.ContainsFunc(member.Log, func(entry raftscript.EntryView) bool { return entry.Index == index && entry.Command != "" })
+		return !slices.ContainsFunc(member.Log, func(entry raftscript.EntryView) bool {
+			return entry.Index == index && entry.Command != ""
+		})
 	}
 	switch e.Kind {
 	case raftscript.Saved:

@@ -85,7 +85,9 @@ func TestRandomSessionsOfFullLengthPlay(t *testing.T) {
 		random, down := rand.New(rand.NewPCG(seed, 0)), map[string]bool{}
 		var actions []string
 		for range maxActions {
-			verbs := []string{"write ", "write ", "crash ", "cut ", "slow ", "fast ", "fast ", "heal", "wait 100", "wait 400", "wait 400"}
+			verbs := []string{
+				"write ", "write ", "crash ", "cut ", "slow ", "fast ", "fast ", "heal", "wait 100", "wait 400", "wait 400",
+			}
 			action, member := verbs[random.IntN(len(verbs))], string(rune('A'+random.IntN(5)))
 			if down[member] {
 				action = "restart "

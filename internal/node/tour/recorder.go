@@ -99,7 +99,9 @@ func (r *recorder) observe(e raftscript.Event) {
 	r.findDropped(before)
 	for _, s := range narrate(r.round, before) {
 		// A client's message arrives within one moment.
-		r.inFlight = slices.DeleteFunc(r.inFlight, func(f message) bool { return r.client(f.From) != nil || r.client(f.To) != nil })
+		r.inFlight = slices.DeleteFunc(r.inFlight, func(f message) bool {
+			return r.client(f.From) != nil || r.client(f.To) != nil
+		})
 		for _, e := range s.events {
 			r.track(e)
 		}
@@ -113,7 +115,9 @@ func (r *recorder) findDropped(before raftscript.View) {
 	for _, previous := range before.Members {
 		log := memberOf(r.view, previous.Name).Log
 		for _, e := range previous.Log {
-			kept := slices.ContainsFunc(log, func(now raftscript.EntryView) bool { return now.Index == e.Index && now.Term == e.Term })
+			kept := slices.ContainsFunc(log, func(now raftscript.EntryView) bool {
+				return now.Index == e.Index && now.Term == e.Term
+			})
 			if !kept && e.Command != "" {
 				r.dropped = append(r.dropped, droppedWrite{previous.Name, e})
 			}
@@ -130,7 +134,14 @@ func (r *recorder) track(e raftscript.Event) {
 	switch e.Kind {
 	case raftscript.Sent:
 		words := describeMessage(e.Message)
-		r.send(message{From: e.Node, To: e.Peer, Kind: words.kind, Label: words.label, Lost: e.Lost, Detail: isDetail(e, r.view)})
+		r.send(message{
+			From:   e.Node,
+			To:     e.Peer,
+			Kind:   words.kind,
+			Label:  words.label,
+			Lost:   e.Lost,
+			Detail: isDetail(e, r.view),
+		})
 	case raftscript.Asked:
 		r.dropped = nil
 		r.clients = append(r.clients, client{Name: e.Peer, Command: e.Text, State: "waiting", member: e.Node})

@@ -71,7 +71,8 @@ func TestTheTourShowsEveryTestedState(t *testing.T) {
 			states++
 			sofar, err := allScenes[i].record(blocks[:j])
 			check(t, err)
-			if got, want := stateLines(served.Moments[len(sofar.Moments)-1]), leaderColumn.ReplaceAllString(b.output, ""); got != want {
+			if got, want := stateLines(served.Moments[len(sofar.Moments)-1]),
+				leaderColumn.ReplaceAllString(b.output, ""); got != want {
 				t.Errorf("scene %d shows\n%swant\n%s", i+1, got, want)
 			}
 		}

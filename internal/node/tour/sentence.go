@@ -53,7 +53,8 @@ func (s sentence) String() string {
 	if len(s.actors) > 1 {
 		form = "$2"
 	}
-	text := strings.NewReplacer("$whom", joinNames(peers), "$who", joinNames(s.actors)).Replace(pluralForms.ReplaceAllString(s.template, form))
+	text := strings.NewReplacer("$whom", joinNames(peers), "$who", joinNames(s.actors)).
+		Replace(pluralForms.ReplaceAllString(s.template, form))
 	switch {
 	case len(unreached) == len(peers):
 		text += ", but nothing arrives"

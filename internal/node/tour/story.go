@@ -64,7 +64,13 @@ func recordProblem() (recording, error) {
 		{"Two replicas keep copies of one value, so that it survives if one of them fails.",
 			[]string{"cluster A", "elect A"}, []string{"cluster B", "elect B"}, nil},
 		{"Two clients write at the same time, each to a different replica.", nil, nil, []message{
-			{ID: 1, From: "client-1", To: "A", Kind: "client", Label: first}, {ID: 2, From: "client-2", To: "B", Kind: "client", Label: second}}},
+			{ID: 1, From: "client-1", To: "A", Kind: "client", Label: first}, {
+				ID:    2,
+				From:  "client-2",
+				To:    "B",
+				Kind:  "client",
+				Label: second,
+			}}},
 		{"Each replica applies its client's write, and passes it on to the other.",
 			[]string{"propose A client-1 " + first}, []string{"propose B client-2 " + second}, []message{
 				{ID: 3, From: "A", To: "B", Kind: "log", Label: first}, {ID: 4, From: "B", To: "A", Kind: "log", Label: second}}},
@@ -72,7 +78,10 @@ func recordProblem() (recording, error) {
 			[]string{"propose A B " + second}, []string{"propose B A " + first}, nil},
 		{"Replicas must agree on one order of writes, even when machines and networks fail. That is what Raft does.", nil, nil, nil},
 	}
-	problem := recording{Title: "Two replicas disagree", Summary: "Copies of a value are easy to make. Keeping them equal is the hard part."}
+	problem := recording{
+		Title:   "Two replicas disagree",
+		Summary: "Copies of a value are easy to make. Keeping them equal is the hard part.",
+	}
 	a, b := newRecorder(), newRecorder()
 	for i, step := range steps {
 		for r, commands := range map[*recorder][]string{a: step.a, b: step.b} {
@@ -80,7 +89,11 @@ func recordProblem() (recording, error) {
 				return recording{}, fmt.Errorf("chapter %q: %w", problem.Title, err)
 			}
 		}
-		m := moment{Text: step.text, Messages: step.messages, View: raftscript.View{Members: slices.Concat(a.view.Members, b.view.Members)}}
+		m := moment{
+			Text:     step.text,
+			Messages: step.messages,
+			View:     raftscript.View{Members: slices.Concat(a.view.Members, b.view.Members)},
+		}
 		for j, member := range m.Members {
 			m.Members[j] = asReplica(member)
 		}
@@ -89,7 +102,10 @@ func recordProblem() (recording, error) {
 			if len(m.Members[0].Log) == 0 {
 				state = "waiting"
 			}
-			m.Clients = []client{{Name: "client-1", Command: first, State: state}, {Name: "client-2", Command: second, State: state}}
+			m.Clients = []client{
+				{Name: "client-1", Command: first, State: state},
+				{Name: "client-2", Command: second, State: state},
+			}
 		}
 		problem.Moments = append(problem.Moments, m)
 	}

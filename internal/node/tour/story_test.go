@@ -29,7 +29,8 @@ func picture(m moment) (text string) {
 				log = append(log, e.Command+map[bool]string{false: "?"}[e.Committed])
 			}
 		}
-		text += fmt.Sprintf("    %s %-9s term %d  vote %s  value %s  timeout %3d  [%s]\n", member.Name, member.Role, member.Term,
+		text += fmt.Sprintf("    %s %-9s term %d  vote %s  value %s  timeout %3d  [%s]\n",
+			member.Name, member.Role, member.Term,
 			cmp.Or(member.Vote, "-"), cmp.Or(member.Value, "-"), member.LeftMillis, strings.Join(log, ", "))
 	}
 	var rest []string

@@ -174,7 +174,8 @@ func describeMessage(m *raft.Message) messageWords {
 	case raft.KindRequestVote:
 		return request("vote", "vote?", fmt.Sprintf("asks $whom for their votes in term %d", m.Term))
 	case raft.KindRequestVoteReply:
-		return reply("vote", "vote", "[votes|vote] for $whom and [restarts its timeout|restart their timeouts]", "[refuses|refuse] to vote for $whom")
+		return reply("vote", "vote", "[votes|vote] for $whom and [restarts its timeout|restart their timeouts]",
+			"[refuses|refuse] to vote for $whom")
 	case raft.KindAppendEntries:
 		if len(m.Entries) == 0 {
 			return request("log", "commit", fmt.Sprintf("tells $whom that the log is committed up to entry %d", m.Commit))
@@ -187,11 +188,13 @@ func describeMessage(m *raft.Message) messageWords {
 		}
 		return request("log", label, "sends "+describeEntries(m.Entries)+" to $whom")
 	case raft.KindAppendEntriesReply:
-		return reply("log", "stored", fmt.Sprintf("[confirms|confirm] to $whom that entry %d is on disk", m.LogIndex), "[rejects|reject] the entries from $whom")
+		return reply("log", "stored", fmt.Sprintf("[confirms|confirm] to $whom that entry %d is on disk", m.LogIndex),
+			"[rejects|reject] the entries from $whom")
 	case raft.KindHeartbeat:
 		return request("heartbeat", "beat", fmt.Sprintf("sends a heartbeat for term %d to $whom", m.Term))
 	case raft.KindHeartbeatReply:
-		return reply("heartbeat", "ok", "[answers|answer] $whom and [restarts its election timeout|restart their election timeouts]", "[rejects|reject] the heartbeat from $whom")
+		return reply("heartbeat", "ok", "[answers|answer] $whom and [restarts its election timeout|restart their election timeouts]",
+			"[rejects|reject] the heartbeat from $whom")
 	case raft.KindPropose:
 		return request("client", "write", "forwards the write to its leader, $whom")
 	case raft.KindProposeReply:

@@ -91,7 +91,8 @@ func yamlColumn(text []byte, start, end int) int {
 			ends = append(ends, at)
 		}
 	}
-	return min(len(ends), 1+sort.Search(len(ends), func(i int) bool { return firstYAMLError(text[:ends[i]]).Error() == whole.Error() }))
+	return min(len(ends),
+		1+sort.Search(len(ends), func(i int) bool { return firstYAMLError(text[:ends[i]]).Error() == whole.Error() }))
 }
 
 var pointerUnescapes = strings.NewReplacer("~1", "/", "~0", "~")

@@ -55,7 +55,10 @@ func TestDecodeErrorsGiveTheLine(t *testing.T) {
 }
 
 func TestValidationTakesOnePlainDocument(t *testing.T) {
-	for _, c := range [][3]string{{"a\n---\nb", typeYAML, "more than one YAML"}, {"\ufeff1", typeJSON, "byte order mark"}} {
+	for _, c := range [][3]string{
+		{"a\n---\nb", typeYAML, "more than one YAML"},
+		{"\ufeff1", typeJSON, "byte order mark"},
+	} {
 		if got := describeViolations(t, compile(t, "true").Validate([]byte(c[0]), c[1])); !strings.Contains(got, c[2]) {
 			t.Errorf("%q: got %q, want %q", c[0], got, c[2])
 		}

@@ -81,7 +81,8 @@ func TestYAMLThatJSONCannotRepresentIsRefused(t *testing.T) {
 		strings.Repeat("#", 1<<20+1):            "is 1048576 bytes",
 	} {
 		got, err := embedded(yaml, typeYAML)
-		if !errors.Is(err, document.ErrRender) || !strings.Contains(err.Error(), says) || strings.Contains(err.Error(), "secret") {
+		if !errors.Is(err, document.ErrRender) || !strings.Contains(err.Error(), says) ||
+			strings.Contains(err.Error(), "secret") {
 			t.Errorf("%.60q: %.60s, %v, want an ErrRender that says %q", yaml, got, err, says)
 		}
 	}
@@ -120,7 +121,8 @@ func TestJSONIsReadStrictly(t *testing.T) {
 			}
 			continue
 		}
-		if !errors.Is(err, document.ErrRender) || !strings.Contains(err.Error(), says) || strings.Contains(err.Error(), "secret") {
+		if !errors.Is(err, document.ErrRender) || !strings.Contains(err.Error(), says) ||
+			strings.Contains(err.Error(), "secret") {
 			t.Errorf("%.60q: %v, want an ErrRender that says %q", json, err, says)
 		}
 	}

@@ -96,8 +96,10 @@ var namesInReasons = []struct {
 	quoting *regexp.Regexp
 	hidden  string
 }{
-	{regexp.MustCompile(`(?s)^(line \d+: ).*(; change the field, or use another format)$`), "${1}the format can't carry this field$2"},
-	{regexp.MustCompile(`(?s)^(line \d+: this field and the one at line \d+) are both .*`), "$1 get the same name; rename one"},
+	{regexp.MustCompile(`(?s)^(line \d+: ).*(; change the field, or use another format)$`),
+		"${1}the format can't carry this field$2"},
+	{regexp.MustCompile(`(?s)^(line \d+: this field and the one at line \d+) are both .*`),
+		"$1 get the same name; rename one"},
 	{regexp.MustCompile(noEquals), noEqualsUnquoted},
 	{regexp.MustCompile(`(line \d+: [^"]*)"(?:[^"\\]|\\.)+"`), `$1"*"`},
 }

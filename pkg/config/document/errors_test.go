@@ -28,19 +28,23 @@ func TestWithoutNamesKeepsTheLineOfARenderError(t *testing.T) {
 		wrong, ok := errors.AsType[*document.RenderError](err)
 		if !ok || !strings.Contains(strings.ToLower(err.Error()), "hunter") {
 			t.Errorf("%q: %v, want an error with the name", test.text, err)
-		} else if got := wrong.WithoutNames().Error(); strings.Contains(strings.ToLower(got), "hunter") || !strings.Contains(got, test.want) {
+		} else if got := wrong.WithoutNames().Error(); strings.Contains(strings.ToLower(got), "hunter") ||
+			!strings.Contains(got, test.want) {
 			t.Errorf("%q: %s, want %q", test.text, got, test.want)
 		}
 	}
 }
 
 func TestWithoutNamesStillSaysThatAnEqualsSignIsMissing(t *testing.T) {
-	_, err := new(document.Workspace).RenderFile([]document.Part{{Key: "a.env", Value: []byte("hunter2")}}, document.FileOptions{Format: document.JSON})
+	_, err := new(document.Workspace).RenderFile([]document.Part{{Key: "a.env", Value: []byte("hunter2")}},
+		document.FileOptions{Format: document.JSON})
 	wrong, ok := errors.AsType[*document.RenderError](err)
 	if !ok {
 		t.Fatal(err)
 	}
-	for _, hidden := range []string{wrong.WithoutNames().Reason, (&document.DecodeError{Reason: wrong.Reason}).WithoutNames().Reason} {
+	for _, hidden := range []string{
+		wrong.WithoutNames().Reason, (&document.DecodeError{Reason: wrong.Reason}).WithoutNames().Reason,
+	} {
 		if !strings.Contains(hidden, "no equals sign") {
 			t.Error(hidden)
 		}
@@ -50,7 +54,8 @@ func TestWithoutNamesStillSaysThatAnEqualsSignIsMissing(t *testing.T) {
 func TestWithoutNamesKeepsTheNamesOfTheSchema(t *testing.T) {
 	for _, test := range []struct{ schema, value, want string }{
 		{`{"properties": {"db": {"additionalProperties": false}}}`, `{"db": {"hunter2": 1}}`, `at "/db/*": is not allowed`},
-		{`{"additionalProperties": {"properties": {"port": {"type": "integer"}}}}`, `{"hunter2": {"port": "hunter2"}}`, `at "/*/port": is of type string`},
+		{`{"additionalProperties": {"properties": {"port": {"type": "integer"}}}}`,
+			`{"hunter2": {"port": "hunter2"}}`, `at "/*/port": is of type string`},
 		{`{"propertyNames": {"maxLength": 2}}`, `{"hunter2": 1}`, `at "/*": has a name that`},
 		{`{"type": "object"}`, `"hunter2"`, `at "": is of type string`},
 	} {

@@ -47,11 +47,13 @@ const maxProfileBytes = 256
 func (o FileOptions) Check() error {
 	switch {
 	case o.Format != "" && o.Format.MediaType() == "":
-		return invalid("format", "%q is unknown; use json, yaml, toml, env, dotenv, env-file or properties", clip(string(o.Format)))
+		return invalid("format", "%q is unknown; use json, yaml, toml, env, dotenv, env-file or properties",
+			clip(string(o.Format)))
 	case !validSeparator.MatchString(o.Separator):
 		return invalid("separator", "%q can't be part of a variable's name; use up to 8 letters, digits or _, such as __", clip(o.Separator))
 	case len(o.Profile) > maxProfileBytes || !validProfile.MatchString(o.Profile):
-		return invalid("profile", "%q is not a list of names; use up to %d bytes, such as prod,eu", clip(o.Profile), maxProfileBytes)
+		return invalid("profile", "%q is not a list of names; use up to %d bytes, such as prod,eu",
+			clip(o.Profile), maxProfileBytes)
 	}
 	return nil
 }
@@ -109,22 +111,25 @@ func (f *fileMerge) render(sources []Part) (Result, error) {
 	o, last := &f.options, &sources[len(sources)-1]
 	if at := slices.IndexFunc(sources, func(p Part) bool { return formatOf(p) == "" }); at >= 0 {
 		if o.Format != "" {
-			return Result{}, &RenderError{[]string{sources[at].Key}, fmt.Sprintf("has no fields to write as %s; omit the format, "+
-				"or end its name in .json, .yaml, .toml, .properties or .env", o.Format)}
+			return Result{}, &RenderError{[]string{sources[at].Key},
+				fmt.Sprintf("has no fields to write as %s; omit the format, "+
+					"or end its name in .json, .yaml, .toml, .properties or .env", o.Format)}
 		}
 		if len(sources) > 1 {
 			f.warnings.add(last.Key, warnReplaces)
 		}
 		return f.storedResult(last)
 	}
-	if lastReplacesEncrypted(sources, o.Format) && f.correctsOrWarns(&node{from: &section{part: last}, line: 1}, fixEncrypted) {
+	if lastReplacesEncrypted(sources, o.Format) &&
+		f.correctsOrWarns(&node{from: &section{part: last}, line: 1}, fixEncrypted) {
 		f.warnings.add(last.Key, warnEncryptedWhole)
 		return f.storedResult(last)
 	}
 	sourceFormat := formatOf(sources[0])
 	// A reader that asks for JSON can't take comments or a byte order mark.
 	asStored := len(sources) == 1 && !o.Explain &&
-		(o.Format == "" || (o.Format == sourceFormat && (sourceFormat != JSON || (json.Valid(last.Value) && utf8.Valid(last.Value)))))
+		(o.Format == "" ||
+			(o.Format == sourceFormat && (sourceFormat != JSON || (json.Valid(last.Value) && utf8.Valid(last.Value)))))
 	if asStored && (o.Profile == "" || (sourceFormat != YAML && sourceFormat != Properties)) {
 		return f.storedResult(last)
 	}
@@ -154,10 +159,13 @@ func (f *fileMerge) combine(sources []Part) (_ []byte, err error) {
 	if field := f.findPastedName(); field != nil {
 		f.warn(field, warnPastedName)
 	}
-	for _, n := range slices.SortedFunc(maps.Values(f.ambiguousSpace), func(a, b *node) int { return int(a.order - b.order) }) {
+	for _, n := range slices.SortedFunc(maps.Values(f.ambiguousSpace), func(a, b *node) int {
+		return int(a.order - b.order)
+	}) {
 		f.warn(n, warnSpace)
 	}
-	if o.Format == Dotenv && o.Separator == "" && !o.Explain && !slices.ContainsFunc(f.sections, func(s *section) bool { return s.format != Dotenv }) {
+	if o.Format == Dotenv && o.Separator == "" && !o.Explain &&
+		!slices.ContainsFunc(f.sections, func(s *section) bool { return s.format != Dotenv }) {
 		if lines := f.orderVariables(); lines != nil {
 			return f.writeVariables(lines)
 		}
@@ -253,7 +261,8 @@ func (f *fileMerge) merge(first *Part) (root *node, err error) {
 		return nil, err
 	}
 	for i, s := range active {
-		if imports := s.root.property("spring.config.import"); len(imports) > 0 && (i < len(active)-1 || f.options.Format.HasVariables()) {
+		if imports := s.root.property("spring.config.import"); len(imports) > 0 &&
+			(i < len(active)-1 || f.options.Format.HasVariables()) {
 			f.warn(imports[0], warnImport)
 		}
 		if lineFormats[s.format] != nil {
@@ -267,7 +276,10 @@ func (f *fileMerge) merge(first *Part) (root *node, err error) {
 		case root == nil:
 			root = s.root
 		case (root.kind == kindObject) != (s.root.kind == kindObject):
-			return nil, &RenderError{[]string{root.from.part.Key, s.part.Key}, "can't be merged, because only one is an object; give both fields at the top"}
+			return nil, &RenderError{
+				[]string{root.from.part.Key, s.part.Key},
+				"can't be merged, because only one is an object; give both fields at the top",
+			}
 		default:
 			f.checkNulls(root, s.root)
 			err = f.workspace.Run(s.root.count()*nodeBytes, func() error { return mergeNodes(root, s.root) })

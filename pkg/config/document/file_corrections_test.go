@@ -22,24 +22,33 @@ func TestCorrectionsBeginWithTheirLevel(t *testing.T) {
 		before, after string
 	}{
 		{files("a.properties", "a=1\n#--- \n"+condition+"on-profile=prod\nb=2\n"), dev, "", "a=1\n"},
-		{files("a.yml", "a: 1\n---\n"+condition+"onProfile: prod\na: 2\n"), dev, "a=2\n" + condition + "onProfile=prod\n", "a=1\n"},
-		{files("a.properties", "a=1\n#---\n"+condition+"on-profile=dev\n"+condition+"on-profile=prod\na=2\n"), dev, "a=2\n", "a=1\n"},
+		{files("a.yml", "a: 1\n---\n"+condition+"onProfile: prod\na: 2\n"), dev,
+			"a=2\n" + condition + "onProfile=prod\n", "a=1\n"},
+		{files("a.properties", "a=1\n#---\n"+condition+"on-profile=dev\n"+condition+"on-profile=prod\na=2\n"),
+			dev, "a=2\n", "a=1\n"},
 		{files("a.yml", "db: {a: 1}\npw: x\n", "b.yml", "db:\npw:\n"), dev, "", "db.a=1\npw=\n"},
-		{files("a.yml", "max-size: 5\n", "b.yml", "maxSize: 50\n"), dev, "max-size=5\nmaxSize=50\n", "max-size=50\nmaxSize=50\n"},
-		{files("a.yml", "a: 1\n", "b.yml", "volumes:\n  store:\n"), fileOptions{}, "a: 1\nvolumes: {}\n", "a: 1\nvolumes:\n  store:\n"},
-		{files("a.env", "URL=x\n", "b.env", "HOST=h\nURL=${HOST}/y\n"), fileOptions{}, "URL=${HOST}/y\nHOST=h\n", "URL=x\nHOST=h\nURL=${HOST}/y\n"},
+		{files("a.yml", "max-size: 5\n", "b.yml", "maxSize: 50\n"), dev,
+			"max-size=5\nmaxSize=50\n", "max-size=50\nmaxSize=50\n"},
+		{files("a.yml", "a: 1\n", "b.yml", "volumes:\n  store:\n"), fileOptions{},
+			"a: 1\nvolumes: {}\n", "a: 1\nvolumes:\n  store:\n"},
+		{files("a.env", "URL=x\n", "b.env", "HOST=h\nURL=${HOST}/y\n"), fileOptions{},
+			"URL=${HOST}/y\nHOST=h\n", "URL=x\nHOST=h\nURL=${HOST}/y\n"},
 	} {
 		before, err := renderFile(c.sources, c.options)
-		if err != nil || string(before.Bytes) != c.before || !strings.Contains(fmt.Sprint(before.Warnings), "from feature level 6") {
-			t.Errorf("%s, before: got %q, %q, %v; want %q and a warning", c.sources[0].Value, before.Bytes, before.Warnings, err, c.before)
+		if err != nil || string(before.Bytes) != c.before ||
+			!strings.Contains(fmt.Sprint(before.Warnings), "from feature level 6") {
+			t.Errorf("%s, before: got %q, %q, %v; want %q and a warning",
+				c.sources[0].Value, before.Bytes, before.Warnings, err, c.before)
 		}
 		c.options.Corrected = true
-		if after, err := renderFile(c.sources, c.options); err != nil || string(after.Bytes) != c.after || after.Warnings != nil {
+		if after, err := renderFile(c.sources, c.options); err != nil ||
+			string(after.Bytes) != c.after || after.Warnings != nil {
 			t.Errorf("%s, after: got %q, %q, %v; want %q", c.sources[0].Value, after.Bytes, after.Warnings, err, c.after)
 		}
 	}
 	for _, corrected := range []bool{false, true} {
-		got, err := new(document.Workspace).RenderTree(layersOf("0/routes.yaml yaml name: first\n---\nname: second"), fileOptions{Profile: "dev", Corrected: corrected})
+		got, err := new(document.Workspace).RenderTree(layersOf("0/routes.yaml yaml name: first\n---\nname: second"),
+			fileOptions{Profile: "dev", Corrected: corrected})
 		if err != nil || strings.Contains(string(got.Bytes), "first") != corrected || (got.Warnings == nil) != corrected {
 			t.Errorf("a tree, corrected %v: got %q, %v", corrected, got.Warnings, err)
 		}
@@ -63,7 +72,8 @@ func TestRenderValidatesMergedValue(t *testing.T) {
 		}
 		expect := func(got document.Result, err error) {
 			t.Helper()
-			if err != nil || got.BreaksSchema != breaks || (breaks && !strings.HasPrefix(got.Warnings[0], `key "0/f.json" breaks its schema after the merge at "/rule" (maxProperties)`)) {
+			if err != nil || got.BreaksSchema != breaks ||
+				(breaks && !strings.HasPrefix(got.Warnings[0], `key "0/f.json" breaks its schema after the merge at "/rule" (maxProperties)`)) {
 				t.Errorf("%s: got %q, %v", overlay, got.Warnings, err)
 			}
 		}
@@ -77,7 +87,8 @@ func TestRenderValidatesMergedValue(t *testing.T) {
 	}
 	for _, c := range [][3]string{
 		{"prod/flags/f", "base/flags/", "base/flags/f"}, {"shop/eu/f", "shop/base/", "shop/base/f"},
-		{"base/f", "base/", ""}, {"prod/f", "database/", ""}, {"prod/other", "base/flags/", ""}, {"pay/eu/f", "shop/base/", ""},
+		{"base/f", "base/", ""}, {"prod/f", "database/", ""},
+		{"prod/other", "base/flags/", ""}, {"pay/eu/f", "shop/base/", ""},
 	} {
 		if got := document.BaseKey(c[0], c[1]); got != c[2] {
 			t.Errorf("BaseKey(%q): got %q", c, got)
@@ -89,9 +100,12 @@ func TestOverlayKeysThatMissTheirTargetAreWarnedOf(t *testing.T) {
 	for want, layers := range map[string][]document.Layer{
 		`key "0/h[1]" is an item of a list`: layersOf("0/h[0] text a", "0/h[1] text b", "1/h[0] text c"),
 		`key "1/maxSize" has a name that`:   layersOf("0/max-size text 1", "1/maxSize text 2"),
-		"":                                  layersOf("0/codes[404] text a", "0/db/host text a", "1/codes[500] text b", "1/db.host text b"),
+		"": layersOf("0/codes[404] text a",
+			"0/db/host text a", "1/codes[500] text b", "1/db.host text b"),
 	} {
-		got, err := new(document.Workspace).RenderKeys(layers[0].Parts, document.RenderOptions{Prefix: "0/", Overlays: layers[1:], Format: document.Properties})
+		got, err := new(document.Workspace).RenderKeys(layers[0].Parts, document.RenderOptions{
+			Prefix: "0/", Overlays: layers[1:], Format: document.Properties,
+		})
 		if err != nil || len(got.Warnings) != min(1, len(want)) || !strings.HasPrefix(strings.Join(got.Warnings, ""), want) {
 			t.Errorf("got %q, %v; want %s", got.Warnings, err, want)
 		}
@@ -111,7 +125,8 @@ func TestLongNamesAndAliasesStopAtTheLimit(t *testing.T) {
 			t.Errorf("got %.200v", err)
 		}
 	}
-	if _, err := document.Decode([]byte("a: &a "+long+"\nb: ["+strings.Repeat("*a,", 40_000)+"]"), "application/yaml"); !strings.Contains(fmt.Sprint(err), "aliases expanded") {
+	if _, err := document.Decode([]byte("a: &a "+long+"\nb: ["+strings.Repeat("*a,", 40_000)+"]"),
+		"application/yaml"); !strings.Contains(fmt.Sprint(err), "aliases expanded") {
 		t.Errorf("got %.200v", err)
 	}
 }
@@ -119,17 +134,23 @@ func TestLongNamesAndAliasesStopAtTheLimit(t *testing.T) {
 // FuzzBoundedWork repeats the middle of a source, and gives every parser and writer the result.
 func FuzzBoundedWork(f *testing.F) {
 	extensions := []string{".yaml", ".json", ".toml", ".properties", ".env"}
-	formats := []document.Format{document.YAML, document.JSON, document.TOML, document.Properties, document.Dotenv, document.Env, document.EnvFile}
+	formats := []document.Format{
+		document.YAML, document.JSON, document.TOML, document.Properties, document.Dotenv, document.Env, document.EnvFile,
+	}
 	for i, parts := range [][3]string{
-		{"a: &a {b: 1}\nc: [", "*a, ", "]"}, {`{"`, "n", `":{"a":[1,2]}}`}, {"", "[[a.b]]\nc=1\n", ""}, {"", "%x,y.a[0]=1\n#--- \n", ""}, {"A=1\n", "A=${A}x\n", ""},
+		{"a: &a {b: 1}\nc: [", "*a, ", "]"}, {`{"`, "n", `":{"a":[1,2]}}`}, {"", "[[a.b]]\nc=1\n", ""},
+		{"", "%x,y.a[0]=1\n#--- \n", ""}, {"A=1\n", "A=${A}x\n", ""},
 	} {
 		for format := range formats {
 			f.Add(parts[0], parts[1], parts[2], uint16(50), uint8(i), uint8(format))
 		}
 	}
 	f.Fuzz(func(t *testing.T, head, middle, tail string, count uint16, from, to uint8) {
-		text, name := head+strings.Repeat(middle, min(int(count), (128<<10)/(1+len(middle))))+tail, extensions[int(from)%len(extensions)]
-		options := fileOptions{Format: formats[int(to)%len(formats)], Profile: []string{"", "x"}[to>>7], Corrected: from < 128}
+		text, name := head+strings.Repeat(middle, min(int(count), (128<<10)/(1+len(middle))))+tail,
+			extensions[int(from)%len(extensions)]
+		options := fileOptions{
+			Format: formats[int(to)%len(formats)], Profile: []string{"", "x"}[to>>7], Corrected: from < 128,
+		}
 		limit := time.AfterFunc(*inputTime, func() { panic("the render doesn't end") })
 		defer limit.Stop()
 		if _, err := renderFile(files("a"+name, text, "b"+name, head+middle+tail), options); err != nil &&

@@ -48,12 +48,15 @@ func (f *fileMerge) checkVariables(n *node) {
 // references reports whether the value of an assignment expands a variable whose name satisfies matches.
 func (n *node) references(matches func(name string) bool) bool {
 	_, text, found := strings.Cut(n.text, "$")
-	if !found || (strings.HasPrefix(strings.TrimSpace(n.spelling), "'") && !strings.Contains(n.text, "${")) { // python-dotenv ignores the quotes.
+	// python-dotenv ignores the quotes.
+	if !found || (strings.HasPrefix(strings.TrimSpace(n.spelling), "'") && !strings.Contains(n.text, "${")) {
 		return false
 	}
 	for rest := range strings.SplitSeq(text, "$") {
 		rest = strings.TrimPrefix(rest, "{")
-		after := strings.TrimLeftFunc(rest, func(r rune) bool { return r == '_' || unicode.IsLetter(r) || unicode.IsDigit(r) })
+		after := strings.TrimLeftFunc(rest, func(r rune) bool {
+			return r == '_' || unicode.IsLetter(r) || unicode.IsDigit(r)
+		})
 		if matches(rest[:len(rest)-len(after)]) {
 			return true
 		}
@@ -76,7 +79,8 @@ func (f *fileMerge) orderVariables() (lines []*node) {
 			if known && lines[at-1].spelling == a.spelling && !strings.Contains(a.spelling, "$") {
 				continue // The same value again changes nothing for the lines that use it.
 			}
-			if known && a.references(func(name string) bool { return positions[name] >= at }) && f.correctsOrWarns(a, fixReference) {
+			if known && a.references(func(name string) bool { return positions[name] >= at }) &&
+				f.correctsOrWarns(a, fixReference) {
 				known, moved = false, true
 			}
 			if !known {

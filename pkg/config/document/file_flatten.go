@@ -105,7 +105,8 @@ func overrideFields(fields []flatField, noun string) ([]flatField, error) {
 		case f.from.rank > kept[at].from.rank, f.from.rank == kept[at].from.rank && kept[at].kind == kindDeleted:
 			kept[at] = f
 		case f.from.rank == kept[at].from.rank && f.kind != kindDeleted:
-			return nil, f.errorf("this field and the one at line %d are both the %s %s; rename one", kept[at].line, noun, clip(f.name))
+			return nil, f.errorf("this field and the one at line %d are both the %s %s; rename one",
+				kept[at].line, noun, clip(f.name))
 		}
 	}
 	return kept, nil
@@ -128,7 +129,8 @@ func (f *fileMerge) flatten(root *node) ([]flatField, error) {
 			return nil, errRenderTooLarge
 		}
 		for i, field := range list.fields {
-			if expand && format.HasVariables() && field.name != "" && (format == Env || (field.name[0] <= '9' && !field.variable)) {
+			if expand && format.HasVariables() && field.name != "" &&
+				(format == Env || (field.name[0] <= '9' && !field.variable)) {
 				list.fields[i].name = variableName(field.name, true)
 			}
 		}
@@ -223,7 +225,8 @@ func (f flatField) assignment(format Format) (string, error) {
 // Separator, as .NET does, looks names up exactly. For .NET, it also warns of nulls.
 func (f *fileMerge) checkExactNames(parent *node) {
 	for n := range parent.liveChildren() {
-		if !n.indexed && !n.variable && (variableName("_"+n.name, true)[1:] != n.name || (f.framework == dotnet && strings.Contains(n.name, "__"))) {
+		if !n.indexed && !n.variable &&
+			(variableName("_"+n.name, true)[1:] != n.name || (f.framework == dotnet && strings.Contains(n.name, "__"))) {
 			f.warn(n, warnRenamed)
 		} else if n.kind == kindNull && f.framework == dotnet {
 			f.warn(n, "null becomes an empty text in a variable; remove the field, or deliver the file")

@@ -27,7 +27,9 @@ func TestCheckFile(t *testing.T) {
 // Helm charts often have a production file that repeats the defaults, with their empty values.
 func TestOverlayThatRepeatsTheBaseChangesNothing(t *testing.T) {
 	const values = "backend:\ntls:\n  secretName:\n  port: 443\n"
-	for format, want := range map[document.Format]string{document.YAML: values, document.Properties: "backend=\ntls.secretName=\ntls.port=443\n"} {
+	for format, want := range map[document.Format]string{
+		document.YAML: values, document.Properties: "backend=\ntls.secretName=\ntls.port=443\n",
+	} {
 		got, err := renderFile(files("values.yaml", values, "values-prod.yaml", values), fileOptions{Format: format})
 		if err != nil || string(got.Bytes) != want {
 			t.Errorf("%s: got %q, %v; want %q", format, got.Bytes, err, want)
@@ -47,7 +49,8 @@ func TestExactVariableNamesWarnOfChangedCharacters(t *testing.T) {
 		{`{"LogLevel": {"Default": "Warning"}, "Hosts": ["a"], "max_idle": 1}`, exact, 0},
 		{`{"max-idle": 2}`, fileOptions{Format: document.Env}, 0},
 	} {
-		if got, err := renderFile(files("appsettings.json", c.text), c.options); err != nil || len(got.Warnings) != c.warnings {
+		if got, err := renderFile(files("appsettings.json", c.text), c.options); err != nil ||
+			len(got.Warnings) != c.warnings {
 			t.Errorf("%s: got %q, %v; want %d warnings", c.text, got.Warnings, err, c.warnings)
 		}
 	}

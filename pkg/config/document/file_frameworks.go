@@ -136,7 +136,8 @@ func (f *fileMerge) reconcileSpellings(fields []flatField) error {
 		case f.spellingIsHarmless(field, last):
 		case f.framework != spring:
 			f.warn(last.node, warnSpellings)
-		case (field.kind != last.kind || field.kind == kindList || field.text != last.text) && f.correctsOrWarns(last.node, fixSpelling):
+		case (field.kind != last.kind || field.kind == kindList || field.text != last.text) &&
+			f.correctsOrWarns(last.node, fixSpelling):
 			f.budget.nodes += int(last.count())
 			if f.budget.nodes > maxRenderNodes {
 				return errRenderTooLarge
@@ -218,7 +219,9 @@ func (f *fileMerge) checkProfileLines(fields []flatField) {
 		profiles, rest := cut(field.name)
 		for _, profile := range profiles {
 			for _, later := range []*node{named[rest], named["%"+profile+"."+rest]} {
-				if later != nil && later.from.rank > field.from.rank && (later.text != field.text || listItem.MatchString(field.name)) && (active == nil || slices.Contains(active, profile)) {
+				if later != nil && later.from.rank > field.from.rank &&
+					(later.text != field.text || listItem.MatchString(field.name)) &&
+					(active == nil || slices.Contains(active, profile)) {
 					f.warn(field.node, warnProfileLine)
 				}
 			}
@@ -241,7 +244,8 @@ func isUnbindable(name string) bool {
 	if rest, ok := strings.CutPrefix(name, "logging.level."); ok {
 		key = rest
 	}
-	return strings.Contains(name, ".[") || key != relaxedName(key) || (strings.ContainsAny(name, "-_") && name != strings.ToLower(name))
+	return strings.Contains(name, ".[") || key != relaxedName(key) ||
+		(strings.ContainsAny(name, "-_") && name != strings.ToLower(name))
 }
 
 // checkSpringValues warns of names and values that Spring Boot reads differently in the result's format.
@@ -249,12 +253,15 @@ func (f *fileMerge) checkSpringValues(name string, n *node) {
 	format := f.options.Format
 	switch text := cmp.Or(n.spelling, n.text); {
 	case n.kind == kindDeleted:
-	case format.HasVariables() && !n.variable && (isUnbindable(name) || (n.kind == kindObject && strings.ContainsAny(name, "-_"))), // an item of a list
+		// an item of a list
+	case format.HasVariables() && !n.variable &&
+		(isUnbindable(name) || (n.kind == kindObject && strings.ContainsAny(name, "-_"))),
 		format != Properties && strings.HasSuffix(name, "[]"):
 		f.warn(n, warnUnbound)
 	case n.from.rawUTF8 && strings.ContainsFunc(text, func(r rune) bool { return r > unicode.MaxASCII }):
 		f.warn(n, warnLatin1)
-	case n.from.format == YAML && lineFormats[format] != nil && n.style == 0, n.from.format != YAML && format == YAML && n.kind == kindNumber:
+	case n.from.format == YAML && lineFormats[format] != nil && n.style == 0,
+		n.from.format != YAML && format == YAML && n.kind == kindNumber:
 		if respelledByJava.MatchString(text) && !keptByJava.MatchString(text) {
 			f.warn(n, warnScalar)
 		}

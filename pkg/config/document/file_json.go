@@ -93,7 +93,8 @@ func (p *parser) jsonToken(tokens *json.Decoder) (token json.Token, line int, er
 		rest := p.text[min(offset, len(p.text)):]
 		offset += len(rest) - len(bytes.TrimLeft(rest, " \t\n"))
 		cause := pastedCause(bytes.TrimLeft(rest, " \t\r\n,:"))
-		return nil, 0, badLine(p.lineAt(offset), "%s", cmp.Or(cause, "invalid JSON at or near this line; check its commas, quotes and brackets"))
+		return nil, 0, badLine(p.lineAt(offset), "%s",
+			cmp.Or(cause, "invalid JSON at or near this line; check its commas, quotes and brackets"))
 	}
 	return token, p.lineAt(offset), nil
 }

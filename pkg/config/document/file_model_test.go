@@ -57,7 +57,8 @@ func modelJSON(fields []modelField, depth int, nulls bool) string {
 		seen = append(seen, name)
 		value := f.json()
 		if len(f.path) > depth+1 {
-			value = modelJSON(slices.DeleteFunc(slices.Clone(fields), func(o modelField) bool { return o.path[depth] != name }), depth+1, nulls)
+			value = modelJSON(slices.DeleteFunc(slices.Clone(fields), func(o modelField) bool { return o.path[depth] != name }),
+				depth+1, nulls)
 		}
 		members = append(members, fmt.Sprintf("%q:%s", name, value))
 	}
@@ -158,15 +159,20 @@ func TestAMergedFileItsFlatFormsAndExplainAgreeWithAModel(t *testing.T) {
 				variableKeys = append(variableKeys, line[:strings.Index(line, "=")]+" "+f.key+" false")
 			}
 		}
-		if !slices.ContainsFunc(model, func(f modelField) bool { return f.items == nil }) { // The model forgets the place of a deletion.
+		// The model forgets the place of a deletion.
+		if !slices.ContainsFunc(model, func(f modelField) bool { return f.items == nil }) {
 			same("json", []string{strings.Join(strings.Fields(merged), "")}, []string{modelJSON(model, 0, false)})
 		}
-		same("json's fields", strings.Fields(render(files("m.json", merged), fileOptions{Format: document.Properties})), properties)
-		same("yaml", []string{render(files("m.yaml", render(sources, fileOptions{Format: document.YAML})), asJSON)}, []string{merged})
+		same("json's fields", strings.Fields(render(files("m.json", merged), fileOptions{Format: document.Properties})),
+			properties)
+		same("yaml", []string{render(files("m.yaml", render(sources, fileOptions{Format: document.YAML})), asJSON)},
+			[]string{merged})
 		same("properties", strings.Fields(render(sources, fileOptions{Format: document.Properties})), properties)
 		same("variables", strings.Fields(render(sources, fileOptions{Format: document.EnvFile})), variables)
 		same("explain", explained(document.JSON), pointers)
-		same("explain variables", slices.DeleteFunc(explained(document.EnvFile), func(s string) bool { return strings.HasSuffix(s, "true") }), variableKeys)
+		same("explain variables", slices.DeleteFunc(explained(document.EnvFile), func(s string) bool {
+			return strings.HasSuffix(s, "true")
+		}), variableKeys)
 	}
 }
 

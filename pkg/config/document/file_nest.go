@@ -111,10 +111,15 @@ type nester struct {
 // nest replaces a flat section's assignments with a tree. If base, the merge of the earlier sources, has a field
 // with the same flat name, the assignment takes that field's path: DB_POOL overrides db.pool. base may be nil.
 func (f *fileMerge) nest(s *section, base *node) error {
-	t := &nester{file: f, names: FileOptions{Separator: f.options.Separator}.flatNames(s.format), byFlatName: map[string]*locatedNode{}}
+	t := &nester{
+		file:       f,
+		names:      FileOptions{Separator: f.options.Separator}.flatNames(s.format),
+		byFlatName: map[string]*locatedNode{},
+	}
 	size, assignments := int64(0), s.root.children
 	for _, a := range assignments {
-		size += nodeBytes * int64(1+strings.Count(a.name, ".")+strings.Count(a.name, "[")+strings.Count(a.name, t.names.separator))
+		size += nodeBytes * int64(1+strings.Count(a.name, ".")+strings.Count(a.name,
+			"[")+strings.Count(a.name, t.names.separator))
 	}
 	size = min(size, MaxNodes*nodeBytes)
 	if base != nil {
@@ -125,7 +130,8 @@ func (f *fileMerge) nest(s *section, base *node) error {
 			t.index("", &locatedNode{node: base})
 		}
 		if f.indexedNodes > maxIndexedNodes || t.nameBytes > MaxRenderBytes {
-			return fmt.Errorf("%w: %q and the other flat sources override too many fields; use fewer sources", ErrTooLarge, s.part.Key)
+			return fmt.Errorf("%w: %q and the other flat sources override too many fields; use fewer sources",
+				ErrTooLarge, s.part.Key)
 		}
 		root := &node{kind: kindObject, line: s.root.line, from: s}
 		for _, a := range assignments {
@@ -157,7 +163,8 @@ func (t *nester) index(name string, at *locatedNode) {
 	if t.nameBytes > MaxRenderBytes {
 		return
 	}
-	if key := t.key(name); at.parent != nil && (t.byFlatName[key] == nil || t.byFlatName[key].node.from.rank <= at.node.from.rank) {
+	if key := t.key(name); at.parent != nil &&
+		(t.byFlatName[key] == nil || t.byFlatName[key].node.from.rank <= at.node.from.rank) {
 		t.byFlatName[key] = at
 	}
 	for i, child := range at.node.children {
@@ -191,7 +198,8 @@ func (t *nester) find(name string) *locatedNode {
 
 // resolve returns the path of a name, and the earlier value whose type it should keep.
 func (t *nester) resolve(name string) ([]pathStep, *node) {
-	if at := t.find(name); at != nil && (!t.names.variables || at.node.kind != kindObject || at.node.isEmpty() || at.node.ownValue != nil) {
+	if at := t.find(name); at != nil &&
+		(!t.names.variables || at.node.kind != kindObject || at.node.isEmpty() || at.node.ownValue != nil) {
 		return at.path(), at.node
 	}
 	// No field has the whole name, so look for the longest prefix that names one.
@@ -236,7 +244,8 @@ func (t *nester) resolveItem(list *locatedNode, name, digits, rest string) ([]pa
 // boundaries returns the offsets at which a level of a name may end.
 func (t *nester) boundaries(name string) (ends []int) {
 	for i := 1; i < len(name)-1 && len(ends) < MaxDepth && len(t.byFlatName) > 0; i++ {
-		if (t.names.variables && strings.HasPrefix(name[i:], t.names.separator)) || (!t.names.variables && (name[i] == '.' || (name[i] == '[' && name[i-1] != '.'))) {
+		if (t.names.variables && strings.HasPrefix(name[i:], t.names.separator)) ||
+			(!t.names.variables && (name[i] == '.' || (name[i] == '[' && name[i-1] != '.'))) {
 			ends = append(ends, i)
 		}
 	}
@@ -299,9 +308,11 @@ func isIndex(digits string) bool { return validIndex.MatchString(digits) }
 // keepType gives the string n the type of the number or boolean that it overrides, if n looks like that type.
 // Otherwise it may warn that the type changes.
 func (f *fileMerge) keepType(n, old *node) {
-	if (old.kind == kindNumber && jsonNumber.MatchString(n.text)) || (old.kind == kindBool && (n.text == "true" || n.text == "false")) {
+	if (old.kind == kindNumber && jsonNumber.MatchString(n.text)) ||
+		(old.kind == kindBool && (n.text == "true" || n.text == "false")) {
 		n.kind = old.kind
-	} else if (old.kind == kindNumber || old.kind == kindBool) && (f.framework == unknownFramework || f.framework == helm) && lineFormats[f.options.Format] == nil {
+	} else if (old.kind == kindNumber || old.kind == kindBool) &&
+		(f.framework == unknownFramework || f.framework == helm) && lineFormats[f.options.Format] == nil {
 		f.warn(n, warnNewText)
 	}
 }
@@ -321,7 +332,14 @@ func (t *nester) insert(at *node, path []pathStep, value *node) error {
 			if err := t.file.budget.addNode(0); err != nil {
 				return value.errorf("%v, with the other sources; split the file", err)
 			}
-			next = &node{kind: kindObject, indexed: s.indexed, variable: s.variable, line: value.line, order: value.order, from: value.from}
+			next = &node{
+				kind:     kindObject,
+				indexed:  s.indexed,
+				variable: s.variable,
+				line:     value.line,
+				order:    value.order,
+				from:     value.from,
+			}
 			at.add(s.name, next)
 		case last && next.kind == kindObject:
 			next.ownValue = value

@@ -69,7 +69,9 @@ func (s *section) effectiveConditions() []*node {
 	for _, c := range conditions {
 		last[c.name] = c
 	}
-	return slices.DeleteFunc(conditions, func(c *node) bool { return s.springRules && s.format == Properties && last[c.name] != c })
+	return slices.DeleteFunc(conditions, func(c *node) bool {
+		return s.springRules && s.format == Properties && last[c.name] != c
+	})
 }
 
 // checkConditions finds the profile conditions that 0.3.0 read differently from Spring Boot. It sets springRules
@@ -90,7 +92,8 @@ func (f *fileMerge) checkConditions() {
 			f.warn(found[0], "the document depends on a profile, but the result has its fields; set profile, such as prod or default")
 		default:
 			s.springRules = f.correctsOrWarns(found[0], fixCondition)
-			if own := s.activation(onProfile); slices.ContainsFunc(own, func(c *node) bool { return c.name != own[0].name && !strings.Contains(c.name, "[") }) {
+			if own := s.activation(onProfile); slices.ContainsFunc(own,
+				func(c *node) bool { return c.name != own[0].name && !strings.Contains(c.name, "[") }) {
 				f.warn(own[0], "the document has two conditions, and Spring Boot would use only one; check the #--- between them")
 			}
 		}
@@ -363,7 +366,11 @@ func (e *profileExpression) operand() bool {
 // DecodeProfile is like Decode, but first merges the documents that Spring profiles select. profile lists the
 // active profiles, separated by commas.
 func DecodeProfile(value []byte, mediaType, profile string) (any, error) {
-	merged, err := new(Workspace).RenderFile([]Part{{MediaType: mediaType, Value: value}}, FileOptions{Format: JSON, Profile: profile, FeatureLevel: NewestCorrections})
+	merged, err := new(Workspace).RenderFile([]Part{{MediaType: mediaType, Value: value}}, FileOptions{
+		Format:       JSON,
+		Profile:      profile,
+		FeatureLevel: NewestCorrections,
+	})
 	if renderErr, ok := errors.AsType[*RenderError](err); ok {
 		return nil, badDocument("%s", renderErr.Reason)
 	} else if err != nil {

@@ -31,8 +31,10 @@ func TestTheCorrectionsOfLevel7(t *testing.T) {
 	}{
 		{files("a.properties", local+"#---\n# Heading\n#---\nb=3\n"), "dev", "a=1\nb=3\n", "a=1\n"},
 		{files("a.properties", local+"  #---\nb=3\n"), "dev", "a=1\nb=3\n", "a=1\n"},
-		{files("a.properties", "spring.profiles.default=local\n"+local), "default", "spring.profiles.default=local\na=1\n", "spring.profiles.default=local\na=2\n"},
-		{files("a.properties", local, "b.yml", "spring.profiles.active: local"), "default", "a=1\nspring.profiles.active=local\n", "a=2\nspring.profiles.active=local\n"},
+		{files("a.properties", "spring.profiles.default=local\n"+local), "default",
+			"spring.profiles.default=local\na=1\n", "spring.profiles.default=local\na=2\n"},
+		{files("a.properties", local, "b.yml", "spring.profiles.active: local"), "default",
+			"a=1\nspring.profiles.active=local\n", "a=2\nspring.profiles.active=local\n"},
 		{files("a.env", "USER=x\n"+sopsDotenv, "b.env", sopsDotenv), "", "USER=x\n" + sopsDotenv, sopsDotenv},
 		{files("a.yml", vault, "b.yml", vault), "", "$ANSIBLE_VAULT;1.1;AES256 3132 3334\n", vault},
 	} {
@@ -40,7 +42,8 @@ func TestTheCorrectionsOfLevel7(t *testing.T) {
 		expectWarning(t, c.sources, before.Warnings, err, "from feature level 7")
 		after, err := renderFile(c.sources, fileOptions{Profile: c.profile, FeatureLevel: 7})
 		if err != nil || string(before.Bytes) != c.before || string(after.Bytes) != c.after {
-			t.Errorf("%q: got %q, then %q, %v; want %q, then %q", c.sources[0].Value, before.Bytes, after.Bytes, err, c.before, c.after)
+			t.Errorf("%q: got %q, then %q, %v; want %q, then %q",
+				c.sources[0].Value, before.Bytes, after.Bytes, err, c.before, c.after)
 		}
 	}
 }
@@ -60,7 +63,8 @@ func TestAFileLosesNothingSilently(t *testing.T) {
 		{files("a.json", sopsJSON, "b.json", sopsJSON), fileOptions{}, "replaces the earlier sources whole"},
 		{files("a.yml", quotesSOPS, "b.yml", quotesSOPS), fileOptions{}, ""},
 		{files("a.yml", "kind: A\n---\nkind: B\n"), noProfile, "line 3: the documents of this file become one"},
-		{files("a.yml", "spring.profiles.active: ${STAGE}\n---\nspring.profiles: x\n"), noProfile, "only the program can resolve"},
+		{files("a.yml", "spring.profiles.active: ${STAGE}\n---\nspring.profiles: x\n"),
+			noProfile, "only the program can resolve"},
 		{files("a.properties", "a=1\n#---\n# Heading\nb=1\n"), asJSON, ""},
 		{files("a.yml", "db: {a: 1}", "b.yml", "db:\n  a: 2\n\u00a0\u00a0b: 3\n"), fileOptions{}, "line 3: a no-break space"},
 		{files("a.properties", "a=1", "b.properties", "a\u00a0= 2"), fileOptions{}, "line 1: a no-break space"},
@@ -68,7 +72,8 @@ func TestAFileLosesNothingSilently(t *testing.T) {
 		{files("a.yml", "a: 1", "b.yml", "text: |\n  \u00a0b: 1\n'c\u00a0': 5\u00a0kg\n"), fileOptions{}, ""},
 		{files("a.yml", "db: {a: 1}", "b.yml", "db:\n  a:\u00a02\n"), fileOptions{}, "no plain space follows its colon"},
 		{files("a.yml", "a: 1\ntls: off\n"), asJSON, "line 2: YAML readers disagree"},
-		{files("a.properties", "spring.profiles.default=prod\nspring.config.activate.on-profile=prod\n", "b.properties", "a=1"), fileOptions{Profile: "default"}, "ignores a default profile"},
+		{files("a.properties", "spring.profiles.default=prod\nspring.config.activate.on-profile=prod\n",
+			"b.properties", "a=1"), fileOptions{Profile: "default"}, "ignores a default profile"},
 		{files("a.yml", "mode: 0755\n"), fileOptions{Format: document.TOML}, "YAML readers disagree"},
 		{files("a.yml", "on: 'no'\nsince: 2020-01-01\nmask: 0x1F\n"), asJSON, ""},
 		{files("a.yml", "tls: off", "b.yml", "mode: 0755"), fileOptions{}, ""},
@@ -106,9 +111,11 @@ func TestOnlyAFileWithFieldsCanBeEmptied(t *testing.T) {
 		key, before, after string
 		want               bool
 	}{
-		{"a.yaml", "- x", "", true}, {"a.json", "/* c */ {\"a\":1}", "\n", true}, {"a.toml", "a = 1", "\ufeff\r\n", true}, {".env", "A=", "", true},
+		{"a.yaml", "- x", "", true}, {"a.json", "/* c */ {\"a\":1}", "\n", true},
+		{"a.toml", "a = 1", "\ufeff\r\n", true}, {".env", "A=", "", true},
 		{"a.yaml", "a: 1", "{}", false}, {"a.yaml", "a: 1", "# none", false}, {"a.yaml", "---\n{} # a: 1\n", "", false},
-		{"a.json", "{ // \"a\":1\n}", "", false}, {"a.properties", "! a=1", "", false}, {"spring.env", "prod", "", false}, {"password", "a=b", "", false},
+		{"a.json", "{ // \"a\":1\n}", "", false}, {"a.properties", "! a=1", "", false},
+		{"spring.env", "prod", "", false}, {"password", "a=b", "", false},
 	} {
 		if got := document.Empties(files(c.key, c.before)[0], files(c.key, c.after)[0]); got != c.want {
 			t.Errorf("%+v: got %v", c, got)

@@ -73,7 +73,9 @@ func (p *parser) invalidTOML() *DecodeError {
 
 // tomlParent follows a dotted key, and creates missing tables. It returns the innermost table, the key's last
 // name and the depth.
-func (p *parser) tomlParent(table *node, e *unstable.Node, by tableOrigin, depth int) (_ *node, name string, _ int, err error) {
+func (p *parser) tomlParent(
+	table *node, e *unstable.Node, by tableOrigin, depth int,
+) (_ *node, name string, _ int, err error) {
 	for key := e.Key(); key.Next(); {
 		name = string(key.Node().Data)
 		p.lineAt(int(key.Node().Raw.Offset))
@@ -151,7 +153,8 @@ func (p *parser) tomlPair(table *node, e *unstable.Node, depth int) error {
 var tomlKinds = map[unstable.Kind]nodeKind{
 	unstable.Array: kindList, unstable.InlineTable: kindObject, unstable.String: kindString, unstable.Bool: kindBool,
 	unstable.Integer: kindNumber, unstable.Float: kindNumber,
-	unstable.LocalDate: kindTime, unstable.LocalTime: kindTime, unstable.LocalDateTime: kindTime, unstable.DateTime: kindTime,
+	unstable.LocalDate: kindTime, unstable.LocalTime: kindTime,
+	unstable.LocalDateTime: kindTime, unstable.DateTime: kindTime,
 }
 
 func (p *parser) tomlValue(e *unstable.Node, depth int) (*node, error) {
@@ -209,7 +212,8 @@ func writeTOMLTable(out *limitedBuffer, table *node, path string) error {
 	var below []*node
 	for member := range table.liveChildren() {
 		isOther := func(item *node) bool { return item.kind != kindObject }
-		if member.kind == kindObject || (member.kind == kindList && !member.isEmpty() && !slices.ContainsFunc(member.children, isOther)) {
+		if member.kind == kindObject ||
+			(member.kind == kindList && !member.isEmpty() && !slices.ContainsFunc(member.children, isOther)) {
 			below = append(below, member)
 			continue
 		}

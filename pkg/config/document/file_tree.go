@@ -153,7 +153,8 @@ func (n *node) errorf(reason string, args ...any) error {
 func (n *node) checkFormat(format Format) error {
 	switch {
 	case n.ownValue != nil && lineFormats[format] == nil:
-		return n.ownValue.errorf("%q is both a value and the parent of other fields, which %s can't carry; use the format properties", clip(n.name), format)
+		return n.ownValue.errorf("%q is both a value and the parent of other fields, which %s can't carry; use the format properties",
+			clip(n.name), format)
 	case format == YAML:
 		return nil
 	case n.tag != "" && !standardTags[n.tag]:
@@ -167,7 +168,8 @@ func (n *node) checkFormat(format Format) error {
 }
 
 var standardTags = map[string]bool{
-	"!!str": true, "!!int": true, "!!float": true, "!!bool": true, "!!null": true, "!!timestamp": true, "!!seq": true, "!!map": true,
+	"!!str": true, "!!int": true, "!!float": true, "!!bool": true, "!!null": true,
+	"!!timestamp": true, "!!seq": true, "!!map": true,
 }
 
 // measure checks all nodes against a format, and adds up their size.
@@ -195,7 +197,8 @@ func (n *node) measure(format Format, size *documentSize, depth int) error {
 func mergeNodes(base, over *node) error {
 	flat := lineFormats[over.from.format] != nil
 	switch {
-	case over.kind == kindNull && (base.kind == kindNull || over.keepsNull): // An overlay that repeats the base changes nothing.
+	// An overlay that repeats the base changes nothing.
+	case over.kind == kindNull && (base.kind == kindNull || over.keepsNull):
 		base.replace(over)
 	case over.kind == kindNull:
 		base.replace(over)

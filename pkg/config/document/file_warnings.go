@@ -122,7 +122,8 @@ func (f *fileMerge) checkProfiles(active map[string]bool, added []*node) {
 	}
 	named := listedNames(&node{text: f.options.Profile})
 	for _, value := range added {
-		if !f.inTree && slices.ContainsFunc(listedNames(value), func(name string) bool { return !mentioned[name] && !slices.Contains(named, name) }) {
+		if !f.inTree && slices.ContainsFunc(listedNames(value),
+			func(name string) bool { return !mentioned[name] && !slices.Contains(named, name) }) {
 			f.warn(value, warnAddedName)
 		}
 	}

@@ -19,11 +19,14 @@ func TestProbableMistakesInFilesCauseOneWarning(t *testing.T) {
 		options fileOptions
 		want    string
 	}{
-		{files("a.yaml", base, "b.yaml", "x: 1\ndb:\n#  pool: 3\n"), env, `key "b.yaml" line 2: a name without a value deletes`},
-		{files("a.yaml", base, "b.yaml", "db:\n  pool:\n  password:\n"), env, `key "b.yaml" line 2: a name without a value deletes`},
+		{files("a.yaml", base, "b.yaml", "x: 1\ndb:\n#  pool: 3\n"), env,
+			`key "b.yaml" line 2: a name without a value deletes`},
+		{files("a.yaml", base, "b.yaml", "db:\n  pool:\n  password:\n"), env,
+			`key "b.yaml" line 2: a name without a value deletes`},
 		{files("a.yaml", base, "b.yaml", "db:\n  pool:\n", "c.yaml", "db:\n"), env, `key "b.yaml" (and 1 more) line 2: `},
 		{files("a.yaml", base, "b.yaml", "db: {pool: null, password: ~}\nproxy:\n"), env, ""},
-		{files("a.yaml", base, "b.yaml", "x: 1\nnew:\n"), env, `key "b.yaml" line 2: this null has no earlier field to delete`},
+		{files("a.yaml", base, "b.yaml", "x: 1\nnew:\n"), env,
+			`key "b.yaml" line 2: this null has no earlier field to delete`},
 		{files("a.yaml", base, "b.json", `{"db": null}`), env, ""},
 
 		{files(".env", "A=1\nCOLOR=#fff\nB=a#b\n"), env, `key ".env" line 2: # stays in the value, but Node.js`},
@@ -40,7 +43,8 @@ func TestProbableMistakesInFilesCauseOneWarning(t *testing.T) {
 		{files("a.yml", "a: 1"), fileOptions{Profile: "prod"}, ""},
 	} {
 		got, err := renderFile(c.sources, c.options)
-		if err != nil || len(got.Warnings) != min(1, len(c.want)) || !strings.HasPrefix(strings.Join(got.Warnings, ""), c.want) {
+		if err != nil || len(got.Warnings) != min(1, len(c.want)) ||
+			!strings.HasPrefix(strings.Join(got.Warnings, ""), c.want) {
 			t.Errorf("%q: got %q, %v; want %s", c.sources[len(c.sources)-1].Value, got.Warnings, err, c.want)
 		}
 	}

@@ -84,7 +84,8 @@ func (n *node) setYAMLScalar(y *yaml.Node) {
 	case nil:
 		if err == nil {
 			n.kind, n.text = kindNull, ""
-		} else if name := strings.ToLower(strings.Replace(y.Value, ".", "", 1)); y.ShortTag() == "!!float" && isSpecialNumber(name) {
+		} else if name := strings.ToLower(strings.Replace(y.Value, ".", "", 1)); y.ShortTag() == "!!float" &&
+			isSpecialNumber(name) {
 			n.kind, n.text = kindSpecial, name
 		}
 	}
@@ -211,7 +212,8 @@ func writeYAML(out *limitedBuffer, root *node) error {
 }
 
 func sameYAML(a, b *yaml.Node) bool {
-	return a.Kind == b.Kind && a.Value == b.Value && a.ShortTag() == b.ShortTag() && slices.EqualFunc(a.Content, b.Content, sameYAML)
+	return a.Kind == b.Kind && a.Value == b.Value && a.ShortTag() == b.ShortTag() &&
+		slices.EqualFunc(a.Content, b.Content, sameYAML)
 }
 
 // toYAML converts a node for the YAML library. If styled is set, it keeps comments and styles.

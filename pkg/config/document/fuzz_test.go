@@ -18,7 +18,8 @@ func FuzzSchema(f *testing.F) {
 		{`{"type":"object","properties":{"a":{"$ref":"#/$defs/p"}},"$defs":{"p":{"minimum":1}}}`, `{"a":0}`},
 		{`{"oneOf":[{"enum":[1,"x"]},{"not":{"const":null}}],"unevaluatedItems":false}`, `[1]`},
 		{`{"$dynamicAnchor":"n","items":{"$dynamicRef":"#n"},"uniqueItems":true,"contains":true,"maxContains":1}`, `[[1,1],[]]`},
-		{`{"patternProperties":{"^a":false},"additionalProperties":{"pattern":"x+$"},"propertyNames":{"minLength":2}}`, `{"a":1,"bb":"y"}`},
+		{`{"patternProperties":{"^a":false},"additionalProperties":{"pattern":"x+$"},"propertyNames":{"minLength":2}}`,
+			`{"a":1,"bb":"y"}`},
 		{`{"if":{"multipleOf":0.1},"then":{"maximum":1e400},"else":{"dependentSchemas":{"a":false}}}`, `1e-400`},
 		{`{"$schema":"http://json-schema.org/draft-04/schema#","items":[{"$ref":"#"}],"additionalItems":false}`, `[[1,2]]`},
 		{`{"$schema":"https://json-schema.org/draft/2019-09/schema","$recursiveAnchor":true,"items":{"$recursiveRef":"#"}}`, `[[]]`},
@@ -42,7 +43,8 @@ func FuzzSchema(f *testing.F) {
 		if strings.Contains(first, "  doesn't satisfy the schema") && !strings.Contains(first, "too many steps") {
 			t.Fatalf("%q of %q is refused, but the error has no violation", value, source)
 		}
-		if again := describeViolations(t, s.Validate(value, mediaType)); again != first || len(first) > document.MaxViolations*1000 {
+		if again := describeViolations(t, s.Validate(value, mediaType)); again != first ||
+			len(first) > document.MaxViolations*1000 {
 			t.Fatalf("%q of %q: %q and then %q", value, source, first, again)
 		}
 	})
@@ -50,7 +52,9 @@ func FuzzSchema(f *testing.F) {
 
 // FuzzJSON compares the JSON that a render embeds with the standard library's decoding.
 func FuzzJSON(f *testing.F) {
-	for _, s := range []string{`{"a":[1,-0.5e3,"x\u0000\ud83d\ude00",null,true,{}]}`, `[1,]`, `{"a":1,"a":2}`, ` "<\u2028>" `, `1e999`, `01`, "\xff"} {
+	for _, s := range []string{
+		`{"a":[1,-0.5e3,"x\u0000\ud83d\ude00",null,true,{}]}`, `[1,]`, `{"a":1,"a":2}`, ` "<\u2028>" `, `1e999`, `01`, "\xff",
+	} {
 		f.Add([]byte(s))
 	}
 	f.Fuzz(func(t *testing.T, data []byte) {
@@ -85,8 +89,10 @@ func FuzzJSON(f *testing.F) {
 
 // FuzzYAML checks that any YAML that decodes survives a round trip through the encoder.
 func FuzzYAML(f *testing.F) {
-	for _, s := range []string{"a: &a {b: [1, 0x1F, 1e999, .5, 09, 1_0]}\nc: {<<: *a, d: yes}\n", "- |\n x\n- >-\n y\n- 'z'\n- \"\\x01\\u2028\"\n", "&a [*a]", "? a\n: - b\n",
-		"!!int 12", "- 2026-11-23\n- 12:30:45\n- ~\n", "%YAML 1.1\n---\na\n...\n", "{a: 1, a: 2}", "\t", "a: b: c", "- - - x", "\ufeffa: 1"} {
+	for _, s := range []string{"a: &a {b: [1, 0x1F, 1e999, .5, 09, 1_0]}\nc: {<<: *a, d: yes}\n",
+		"- |\n x\n- >-\n y\n- 'z'\n- \"\\x01\\u2028\"\n", "&a [*a]", "? a\n: - b\n",
+		"!!int 12", "- 2026-11-23\n- 12:30:45\n- ~\n", "%YAML 1.1\n---\na\n...\n",
+		"{a: 1, a: 2}", "\t", "a: b: c", "- - - x", "\ufeffa: 1"} {
 		f.Add([]byte(s))
 	}
 	f.Fuzz(func(t *testing.T, data []byte) {
@@ -108,7 +114,8 @@ func FuzzYAML(f *testing.F) {
 			t.Fatalf("%q is read as %s, which is not JSON: %v", data, first, err)
 		}
 		again, err := embedded(string(text), typeYAML)
-		if want := `{"v":` + first + "}"; (err != nil && !strings.Contains(err.Error(), "nested deeper")) || (err == nil && again != want) {
+		if want := `{"v":` + first + "}"; (err != nil && !strings.Contains(err.Error(), "nested deeper")) ||
+			(err == nil && again != want) {
 			t.Fatalf("%q is read as %s, written as %q and read again as %s, %v", data, first, text, again, err)
 		}
 	})
@@ -151,7 +158,8 @@ func FuzzRenderEnv(f *testing.F) {
 			return
 		}
 		got := unquoted(t, string(text))
-		if len(got) != 2 || !((got[0] == string(value1) && got[1] == string(value2)) || (got[0] == string(value2) && got[1] == string(value1))) {
+		if len(got) != 2 ||
+			!((got[0] == string(value1) && got[1] == string(value2)) || (got[0] == string(value2) && got[1] == string(value1))) {
 			t.Fatalf("%q=%q and %q=%q: %q", key1, value1, key2, value2, text)
 		}
 	})

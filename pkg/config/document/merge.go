@@ -212,7 +212,10 @@ func (m *keyMerge) checkShapes() error {
 			} else if object, ok := value.(map[string]any); ok && len(object) == 0 {
 				delete(m.values, folder)
 			} else if ok {
-				return &RenderError{[]string{parent.Key, child.Key}, "are an object and its field in different layers, which only json and yaml can merge"}
+				return &RenderError{
+					[]string{parent.Key, child.Key},
+					"are an object and its field in different layers, which only json and yaml can merge",
+				}
 			}
 		}
 	}
@@ -227,7 +230,9 @@ func (m *keyMerge) overrideNames(o RenderOptions) {
 		name = rename(name)
 		last[name] = max(last[name], bits.Len(value.layers))
 	}
-	maps.DeleteFunc(m.values, func(name string, value *mergedValue) bool { return bits.Len(value.layers) < last[rename(name)] })
+	maps.DeleteFunc(m.values, func(name string, value *mergedValue) bool {
+		return bits.Len(value.layers) < last[rename(name)]
+	})
 }
 
 func (m *keyMerge) parts() []namedPart {

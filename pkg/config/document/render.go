@@ -145,7 +145,8 @@ func (w *Workspace) RenderKeys(entries []Part, o RenderOptions) (Result, error) 
 func (w *Workspace) render(entries []Part, o RenderOptions, warns *warnings) (document []byte, err error) {
 	format := o.Format
 	if format != JSON && format != YAML && lineFormats[format] == nil {
-		return nil, invalid("format", "%q is unknown; use json, yaml, env, dotenv, env-file or properties", clip(string(format)))
+		return nil, invalid("format", "%q is unknown; use json, yaml, env, dotenv, env-file or properties",
+			clip(string(format)))
 	}
 	layers, err := w.nameLayers(append([]Layer{{o.Prefix, entries}}, o.Overlays...))
 	if err != nil {

@@ -38,8 +38,13 @@ func (w *Workspace) RenderTree(layers []Layer, o FileOptions) (Result, error) {
 		if err := checkFileName(name, sources); err != nil {
 			return Result{}, err
 		}
-		merge := &fileMerge{workspace: w, options: FileOptions{Profile: o.Profile, Separator: o.Separator, FeatureLevel: o.level()},
-			warnings: warns, validator: validator, inTree: true}
+		merge := &fileMerge{
+			workspace: w,
+			options:   FileOptions{Profile: o.Profile, Separator: o.Separator, FeatureLevel: o.level()},
+			warnings:  warns,
+			validator: validator,
+			inTree:    true,
+		}
 		file, err := merge.render(sources[name])
 		if err != nil {
 			return Result{}, err
@@ -112,7 +117,8 @@ func (w *warnings) checkFileNames(layers []Layer) {
 func checkFileName(name string, sources map[string][]Part) error {
 	key := sources[name][0].Key
 	for segment := range strings.SplitSeq(name, "/") {
-		if segment == "" || segment == "." || strings.HasPrefix(segment, "..") || len(segment) > maxFileNameBytes || strings.ContainsAny(segment, "\\\x00") {
+		if segment == "" || segment == "." || strings.HasPrefix(segment, "..") ||
+			len(segment) > maxFileNameBytes || strings.ContainsAny(segment, "\\\x00") {
 			return &RenderError{[]string{key}, fmt.Sprintf(`can't be a file: each segment needs 1 to %d bytes, no backslash, `+
 				`and must not be "." or start with ".."; rename the key`, maxFileNameBytes)}
 		}
@@ -132,7 +138,13 @@ func (w *Workspace) archive(names []string, files [][]byte, size int) ([]byte, e
 		out.Grow(size)
 		archive := tar.NewWriter(out)
 		for i, name := range names {
-			header := &tar.Header{Name: name, Mode: 0o644, Size: int64(len(files[i])), ModTime: time.Unix(0, 0), Format: tar.FormatPAX}
+			header := &tar.Header{
+				Name:    name,
+				Mode:    0o644,
+				Size:    int64(len(files[i])),
+				ModTime: time.Unix(0, 0),
+				Format:  tar.FormatPAX,
+			}
 			if err := archive.WriteHeader(header); err != nil {
 				return err
 			}

@@ -22,14 +22,19 @@ func renderVariable(t *testing.T, key, value string) string {
 
 func TestNoKeyBecomesAVariableThatShellsActOn(t *testing.T) {
 	for _, key := range []string{
-		"path", "PATH", "ifs", "env", "bash/env", "ps4", "PS1", "prompt-command", "bash_func_ls%%", "BASH.FUNC/ls()", "shellopts", "bashopts", "uid", "euid", "ppid",
-		"bash/versinfo/x", "ld/preload", "ld.library.path", "dyld/insert-libraries", "cdpath", "globignore", "optind", "tmout", "posixly-correct", "random", "-", "é",
+		"path", "PATH", "ifs", "env", "bash/env", "ps4", "PS1", "prompt-command", "bash_func_ls%%",
+		"BASH.FUNC/ls()", "shellopts", "bashopts", "uid", "euid", "ppid",
+		"bash/versinfo/x", "ld/preload", "ld.library.path", "dyld/insert-libraries", "cdpath",
+		"globignore", "optind", "tmout", "posixly-correct", "random", "-", "é",
 	} {
 		if line := renderVariable(t, key, "v"); line != "" {
 			t.Errorf("the key %q is rendered as %q", key, line)
 		}
 	}
-	for _, key := range []string{"db/url", "home", "user", "host", "hostname", "shell", "lang", "lc/all", "tz", "term", "bashful", "paths", "ps", "ps5", "ids/uid", "x-", "java/opts"} {
+	for _, key := range []string{
+		"db/url", "home", "user", "host", "hostname", "shell", "lang", "lc/all", "tz", "term",
+		"bashful", "paths", "ps", "ps5", "ids/uid", "x-", "java/opts",
+	} {
 		if renderVariable(t, key, "v") == "" {
 			t.Errorf("the key %q can't be rendered", key)
 		}
@@ -39,7 +44,9 @@ func TestNoKeyBecomesAVariableThatShellsActOn(t *testing.T) {
 // TestEnvRefusesOrPreservesShellVariables takes the names of all variables that
 // a shell has at its start: each is refused, or evaluates to what was stored.
 func TestEnvRefusesOrPreservesShellVariables(t *testing.T) {
-	for shell, list := range map[string]string{"bash": "compgen -v", "dash": "set | sed 's/=.*//'", "sh": "set | sed 's/=.*//'"} {
+	for shell, list := range map[string]string{
+		"bash": "compgen -v", "dash": "set | sed 's/=.*//'", "sh": "set | sed 's/=.*//'",
+	} {
 		path, err := exec.LookPath(shell)
 		if err != nil {
 			continue // every system has sh

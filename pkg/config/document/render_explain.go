@@ -104,7 +104,8 @@ func walkFields(path []byte, value any, layers []layerCursor, yield func(explain
 		}
 		pointer := append(append(path, '/'), pointerEscapes.Replace(name)...)
 		inner, _ := member.(map[string]any)
-		if (len(inner) == 0 && !yield(fieldOf(string(pointer), last.from, !present))) || !walkFields(pointer, member, below, yield) {
+		if (len(inner) == 0 && !yield(fieldOf(string(pointer), last.from, !present))) ||
+			!walkFields(pointer, member, below, yield) {
 			return false
 		}
 	}

@@ -146,7 +146,8 @@ func (c Coverage) Warnings() (lines []string) {
 		case isEmpty:
 			lines = append(lines, fmt.Sprintf("overlay %s %s; %s", quoteKey(layer), lack, spellingRemedy("overlay", layer)))
 		case i > 0 && strings.TrimSuffix(layer, "/") == strings.TrimSuffix(c.Prefix, "/"):
-			lines = append(lines, fmt.Sprintf("overlay %s is the base itself; name another prefix, or remove it", quoteKey(layer)))
+			lines = append(lines, fmt.Sprintf("overlay %s is the base itself; name another prefix, or remove it",
+				quoteKey(layer)))
 		}
 	}
 	for _, file := range c.Files {

@@ -219,7 +219,8 @@ func TestLimitsCoverAllLayersTogether(t *testing.T) {
 		full, layers := errors.New("full"), repeat(8, `0/a json "`+strings.Repeat("v", 50_000)+`"`)
 		for overlays, want := range map[int]error{1: nil, 8: full} {
 			w := document.Workspace{Reserve: func(int64) (func(), error) { return nil, full }}
-			if _, err := w.Render(nil, document.RenderOptions{Format: format, Overlays: layers[:overlays]}); !errors.Is(err, want) {
+			if _, err := w.Render(nil,
+				document.RenderOptions{Format: format, Overlays: layers[:overlays]}); !errors.Is(err, want) {
 				t.Errorf("%s, memory for %d overlays: %v", format, overlays, err)
 			}
 		}
@@ -229,7 +230,8 @@ func TestLimitsCoverAllLayersTogether(t *testing.T) {
 		members[i] = i
 	}
 	wide, _ := json.Marshal(map[string]any{strings.Repeat("n", 1<<20): members})
-	if _, err := renderLayers(layersOf("0/a json "+string(wide)), document.JSON, true); !errors.Is(err, document.ErrTooLarge) {
+	if _, err := renderLayers(layersOf("0/a json "+string(wide)), document.JSON,
+		true); !errors.Is(err, document.ErrTooLarge) {
 		t.Errorf("an explanation of 1 GB: %v", err)
 	}
 }
@@ -242,7 +244,9 @@ func TestParseEnvReversesRender(t *testing.T) {
 			t.Errorf("got %q (%v), want %q", got, err, want)
 		}
 	}
-	for _, bad := range []string{"PATH='x'\n", "LD_PRELOAD='x'\n", "A=1\n", "A='1\n", "A='1'", "='1'\n", "A B='1'\n", "A='\x00'\n", "A='1'x\n"} {
+	for _, bad := range []string{
+		"PATH='x'\n", "LD_PRELOAD='x'\n", "A=1\n", "A='1\n", "A='1'", "='1'\n", "A B='1'\n", "A='\x00'\n", "A='1'x\n",
+	} {
 		if _, err := document.ParseEnv([]byte("Z='\n'\n" + bad)); err == nil || !strings.HasPrefix(err.Error(), "line 3:") {
 			t.Errorf("%q: %v", bad, err)
 		}

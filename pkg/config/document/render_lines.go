@@ -71,7 +71,9 @@ func (o RenderOptions) naming() (noun string, rename func(string) string) {
 }
 
 func sortByName(parts []namedPart) {
-	slices.SortFunc(parts, func(a, b namedPart) int { return cmp.Or(cmp.Compare(a.name, b.name), cmp.Compare(a.Key, b.Key)) })
+	slices.SortFunc(parts, func(a, b namedPart) int {
+		return cmp.Or(cmp.Compare(a.name, b.name), cmp.Compare(a.Key, b.Key))
+	})
 }
 
 // formatAssignment returns a part's line in a format, or an error if the format can't carry it.
@@ -129,7 +131,8 @@ func dotenvLine(name, value string) (string, error) {
 		return name + "='" + value + "'\n", nil
 	case !strings.ContainsAny(value, `"\$`):
 		return name + `="` + value + "\"\n", nil
-	case !strings.ContainsAny(value, "\n#$") && !strings.ContainsAny(value[:1], "'\"`") && strings.TrimSpace(value) == value:
+	case !strings.ContainsAny(value, "\n#$") && !strings.ContainsAny(value[:1], "'\"`") &&
+		strings.TrimSpace(value) == value:
 		return name + "=" + value + "\n", nil
 	}
 	return "", errors.New("has a mix of quotes and special characters that dotenv can't carry")
@@ -198,7 +201,9 @@ var shellPrefixes = []string{"BASH_", "LD_", "DYLD_"}
 // isShellReserved reports whether a shell or the dynamic loader gives a variable a special meaning, so that it
 // can't carry a plain setting.
 func isShellReserved(name string) bool {
-	return shellNames[name] || slices.ContainsFunc(shellPrefixes, func(prefix string) bool { return strings.HasPrefix(name, prefix) })
+	return shellNames[name] || slices.ContainsFunc(shellPrefixes, func(prefix string) bool {
+		return strings.HasPrefix(name, prefix)
+	})
 }
 
 // propertyLine writes a line for java.util.Properties. It is pure ASCII, so readers

@@ -63,7 +63,8 @@ func runReader(t *testing.T, program string, args ...string) []byte {
 	path, err := exec.LookPath(program)
 	if err != nil {
 		cache, _ := os.UserCacheDir() // The test Kubernetes has a kubectl.
-		path, err = exec.LookPath(filepath.Join(cmp.Or(os.Getenv("CONCLAVE_KUBE_CACHE"), filepath.Join(cache, "conclave-kube")), "bin", program))
+		path, err = exec.LookPath(filepath.Join(cmp.Or(os.Getenv("CONCLAVE_KUBE_CACHE"),
+			filepath.Join(cache, "conclave-kube")), "bin", program))
 	}
 	if err != nil {
 		tier.Missing(t, "needs %s in the PATH", program)
@@ -104,7 +105,8 @@ func readWithNode(t *testing.T, path string) map[string]string {
 func readWithKubectl(t *testing.T, path string) map[string]string {
 	server := httptest.NewServer(http.NotFoundHandler()) // keeps kubectl away from any real cluster
 	defer server.Close()
-	out := runReader(t, "kubectl", "--server", server.URL, "create", "configmap", "c", "--from-env-file", path, "--dry-run=client", "-o", "json")
+	out := runReader(t, "kubectl", "--server", server.URL, "create", "configmap", "c",
+		"--from-env-file", path, "--dry-run=client", "-o", "json")
 	return parse[struct{ Data map[string]string }](t, out).Data
 }
 
@@ -114,13 +116,15 @@ func readWithJava(t *testing.T, path string) map[string]string {
 	if err != nil || !bytes.Contains(modules, []byte("jdk.compiler")) {
 		tier.Missing(t, "needs a java with a compiler (Debian: default-jdk-headless)")
 	}
-	return parse[map[string]string](t, runReader(t, "java", "-XX:TieredStopAtLevel=1", "testdata/ReadProperties.java", path))
+	return parse[map[string]string](t,
+		runReader(t, "java", "-XX:TieredStopAtLevel=1", "testdata/ReadProperties.java", path))
 }
 
 func TestRealReadersGetTheStoredValues(t *testing.T) {
 	tier.CI(t)
 	for format, read := range map[document.Format]func(*testing.T, string) map[string]string{
-		document.Env: readWithShell, document.Dotenv: readWithNode, document.EnvFile: readWithKubectl, document.Properties: readWithJava,
+		document.Env: readWithShell, document.Dotenv: readWithNode,
+		document.EnvFile: readWithKubectl, document.Properties: readWithJava,
 	} {
 		t.Run(string(format), func(t *testing.T) {
 			path, want := randomFile(t, format)

@@ -35,7 +35,8 @@ var application = entries(
 
 func TestEntriesRenderAsOneDocument(t *testing.T) {
 	for format, want := range map[document.Format]string{
-		document.JSON: `{"2fa.on-é":"1","db":{"password":"it's $(rm -rf ~) ` + "`x`" + ` \"y\" \\ \n","url":"postgres://db:5432/app"},` +
+		document.JSON: `{"2fa.on-é":"1","db":{"password":"it's $(rm -rf ~) ` + "`x`" +
+			` \"y\" \\ \n","url":"postgres://db:5432/app"},` +
 			`"empty":"","flag":"no","limits":{"a":[true,null,"x<y"],"n":123456789012345678901,"z":1.50},` +
 			`"rules":{"a":{},"b":[1,"yes",{"c":16}]},"tls":{"key":{"base64":"/wAB"}}}` + "\n",
 		document.YAML: `"2fa.on-é": "1"
@@ -88,7 +89,8 @@ _2FA_ON__='1'
 			t.Errorf("%s of nothing: %q, %v", format, got, err)
 		}
 	}
-	if got, err := render(entries("api/x", "text/plain", "1"), "ap", document.JSON); err != nil || string(got) != `{"i":{"x":"1"}}`+"\n" {
+	if got, err := render(entries("api/x", "text/plain", "1"), "ap", document.JSON); err != nil ||
+		string(got) != `{"i":{"x":"1"}}`+"\n" {
 		t.Errorf("a prefix may end within a segment: %s, %v", got, err)
 	}
 }
@@ -100,14 +102,17 @@ func TestEntriesThatCantBeRenderedAreNamed(t *testing.T) {
 		entries []document.Part
 		says    string
 	}{
-		{document.JSON, entries("a/b/c", text, "", "a/b", text, "", "a/b-", text, ""), `"a/b" and "a/b/c" conflict: the first is both a value`},
+		{document.JSON, entries("a/b/c", text, "", "a/b", text, "", "a/b-", text, ""),
+			`"a/b" and "a/b/c" conflict: the first is both a value`},
 		{document.YAML, entries("a/b", "application/json", "{}", "a/b/c/d", text, ""), `"a/b" and "a/b/c/d" conflict`},
 		{document.JSON, entries("a/b/c", text, "", "ab", text, ""), `"ab" and "a/b/c" conflict`},
 		{document.YAML, entries("a/b", text, "", "ab", text, ""), `"a/b" and "ab" have the same name without the prefix`},
 		{document.JSON, entries("a", text, ""), `"a" equals the prefix`},
 		{document.Env, entries("a", text, ""), `"a" equals the prefix`},
-		{document.JSON, entries("a/x", "application/json", "secret"), `"a/x" doesn't match its media type: line 1: invalid JSON at byte`},
-		{document.Env, entries("a/db.url", text, "", "a/db/url", text, ""), `"a/db.url" and "a/db/url" are both the variable DB_URL`},
+		{document.JSON, entries("a/x", "application/json", "secret"),
+			`"a/x" doesn't match its media type: line 1: invalid JSON at byte`},
+		{document.Env, entries("a/db.url", text, "", "a/db/url", text, ""),
+			`"a/db.url" and "a/db/url" are both the variable DB_URL`},
 		{document.Env, entries("a/xé", text, "", "a/xü", text, ""), `are both the variable X_`},
 		{document.Env, entries("a/1", text, "", "a/_1", text, ""), `"a/1" and "a/_1" are both the variable _1`},
 		{document.Env, entries("a/x", text, "secret\x00"), `"a/x" has a NUL byte`},
@@ -119,12 +124,14 @@ func TestEntriesThatCantBeRenderedAreNamed(t *testing.T) {
 	} {
 		got, err := render(c.entries, prefix, c.format)
 		var found *document.RenderError
-		if !errors.Is(err, document.ErrRender) || !errors.As(err, &found) || len(found.Keys) == 0 || !strings.Contains(err.Error(), c.says) ||
+		if !errors.Is(err, document.ErrRender) || !errors.As(err, &found) ||
+			len(found.Keys) == 0 || !strings.Contains(err.Error(), c.says) ||
 			strings.Contains(err.Error(), "secret") || got != nil {
 			t.Errorf("%s: %q, %v, want an ErrRender that says %q", c.format, got, err, c.says)
 		}
 	}
-	if _, err := render(nil, "", "toml"); !errors.Is(err, document.ErrInvalid) || !strings.Contains(err.Error(), `"toml" is unknown; use json`) {
+	if _, err := render(nil, "", "toml"); !errors.Is(err, document.ErrInvalid) ||
+		!strings.Contains(err.Error(), `"toml" is unknown; use json`) {
 		t.Error(err)
 	}
 	if _, err := render(entries("b", text, ""), "a", document.JSON); err == nil {
@@ -171,15 +178,21 @@ func randomValue(r *rand.Rand, alphabet []string) string {
 }
 
 // specialStrings have a special meaning to a shell, to YAML or to JSON.
-var specialStrings = []string{"'", `'\''`, `"`, "`id`", "$HOME", "$(id)", "${x}", `\`, `\n`, "\n", "\r", "\t", " ", ";", "&", "|", ">", "#", "*", "~", "!", "=", "\x01", "\x7f", "\xff",
-	"\xc3", "é", "\u2028", "\ufeff", "😀", "- ", ": ", "? ", "---\n", "...", "<<", "%", "@", "{", "}", "[", "]", ",", "0", "1e5", "yes", "null", "a", "\x85"}
+var specialStrings = []string{"'", `'\''`, `"`, "`id`", "$HOME", "$(id)", "${x}", `\`, `\n`, "\n", "\r",
+	"\t", " ", ";", "&", "|", ">", "#", "*", "~", "!", "=", "\x01", "\x7f", "\xff",
+	"\xc3", "é", "\u2028", "\ufeff", "😀", "- ", ": ", "? ", "---\n", "...", "<<", "%", "@",
+	"{", "}", "[", "]", ",", "0", "1e5", "yes", "null", "a", "\x85"}
 
 func TestRenderIsTheSameInAnyOrderAndAsJSONAndYAML(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	for round := range 300 {
 		var all []document.Part
 		for i := range r.IntN(10) {
-			e := document.Part{Key: fmt.Sprintf("p/%s%d", []string{"", "a/", "b/c/"}[r.IntN(3)], i), Value: []byte(randomValue(r, specialStrings)), MediaType: "text/plain"}
+			e := document.Part{
+				Key:       fmt.Sprintf("p/%s%d", []string{"", "a/", "b/c/"}[r.IntN(3)], i),
+				Value:     []byte(randomValue(r, specialStrings)),
+				MediaType: "text/plain",
+			}
 			if r.IntN(2) == 0 {
 				e.MediaType = "application/json"
 				e.Value, _ = json.Marshal(map[string]any{string(e.Value): []any{string(e.Value), i, nil}})
@@ -202,7 +215,8 @@ func TestRenderIsTheSameInAnyOrderAndAsJSONAndYAML(t *testing.T) {
 		}
 		again, err := embedded(rendered[document.YAML], typeYAML)
 		if err != nil || again+"\n" != rendered[document.JSON] {
-			t.Fatalf("round %d: %v\n%q\nread back as\n%s\nwant\n%s", round, err, rendered[document.YAML], again, rendered[document.JSON])
+			t.Fatalf("round %d: %v\n%q\nread back as\n%s\nwant\n%s",
+				round, err, rendered[document.YAML], again, rendered[document.JSON])
 		}
 	}
 }

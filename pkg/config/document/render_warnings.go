@@ -92,7 +92,8 @@ func (w *warnings) checkYAML(key string, d *yamlDecoder) {
 // checkVariable warns of a variable that controls glibc's loader.
 func (w *warnings) checkVariable(key, name string, format Format) {
 	if format.HasVariables() && (name == "GLIBC_TUNABLES" || name == "GCONV_PATH") {
-		w.add(key, "is refused by conclave agent: the variable "+name+" controls the C library and can make it load code; rename it")
+		w.add(key, "is refused by conclave agent: the variable "+name+
+			" controls the C library and can make it load code; rename it")
 	}
 }
 

@@ -10,7 +10,9 @@ import (
 func TestVariablesOfTheLoaderAreWarnedOf(t *testing.T) {
 	keys := []document.Part{{Key: "gconv/path", Value: []byte("x")}}
 	file := []document.Part{{Key: "a.yaml", Value: []byte("glibc: {tunables: x}")}}
-	for format, want := range map[document.Format]int{document.Env: 1, document.Dotenv: 1, document.EnvFile: 1, document.Properties: 0} {
+	for format, want := range map[document.Format]int{
+		document.Env: 1, document.Dotenv: 1, document.EnvFile: 1, document.Properties: 0,
+	} {
 		fromKeys, err := new(document.Workspace).RenderKeys(keys, document.RenderOptions{Format: format})
 		if got := strings.Join(fromKeys.Warnings, ""); err != nil || strings.Count(got, "GCONV_PATH") != want {
 			t.Errorf("keys as %s: warnings %q, %v", format, got, err)

@@ -131,7 +131,8 @@ func (r *fileRevert) parseVersions() (threeway.Versions[*node], error) {
 	before, beforeErr := r.parse(r.parts.Before.Value)
 	after, afterErr := r.parse(r.parts.After.Value)
 	current, currentErr := r.parse(r.parts.Current.Value)
-	return threeway.Versions[*node]{Before: before, After: after, Current: current}, errors.Join(beforeErr, afterErr, currentErr)
+	return threeway.Versions[*node]{Before: before, After: after, Current: current},
+		errors.Join(beforeErr, afterErr, currentErr)
 }
 
 // parse returns a text's documents as a list, or nil if it has no format or a syntax error.

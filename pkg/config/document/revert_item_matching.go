@@ -113,7 +113,9 @@ func (p *pairing) pairByUniqueValues(names, updatedNames []string) {
 
 // reorders reports whether two paired items have changed their order.
 func (p *pairing) reorders() bool {
-	return !slices.IsSorted(slices.DeleteFunc(slices.Clone(p.toUpdated), func(j int) bool { return j == threeway.NoMatch }))
+	return !slices.IsSorted(slices.DeleteFunc(slices.Clone(p.toUpdated), func(j int) bool {
+		return j == threeway.NoMatch
+	}))
 }
 
 func describeEach(items []*node, describe func(*node) string) []string {

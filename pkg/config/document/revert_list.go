@@ -215,7 +215,12 @@ func numberedListsOf(object *node) map[string]numberedItems {
 			lists[prefix][number] = &node{kind: kindObject}
 		}
 		item := lists[prefix][number]
-		item.children = append(item.children, &node{kind: member.kind, name: member.name[at[1]:], text: member.text, tag: member.tag})
+		item.children = append(item.children, &node{
+			kind: member.kind,
+			name: member.name[at[1]:],
+			text: member.text,
+			tag:  member.tag,
+		})
 	}
 	return lists
 }
@@ -229,7 +234,8 @@ func (f fieldRevert) checkNumberedItems(path string, v threeway.Versions[*node],
 	before, after, current := numberedListsOf(v.Before), numberedListsOf(v.After), numberedListsOf(v.Current)
 	reverted := numberedListsOf(result)
 	for _, prefix := range slices.Sorted(maps.Keys(current)) {
-		if !after[prefix].isConsecutive() || !current[prefix].isConsecutive() { // The numbers are names, as in ERROR_404_PAGE.
+		// The numbers are names, as in ERROR_404_PAGE.
+		if !after[prefix].isConsecutive() || !current[prefix].isConsecutive() {
 			continue
 		}
 		name := strings.TrimSuffix(memberPath(path, prefix), ".")

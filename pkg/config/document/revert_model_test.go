@@ -148,7 +148,9 @@ func newListHistory(seed int) *listHistory {
 		idField: []string{"name", "host"}[h.IntN(2)],
 		fields:  []string{"id", "zone", "enabled", "weight"}[:1+h.IntN(4)],
 	}
-	h.Shuffle(len(h.layout.fields), func(i, j int) { h.layout.fields[i], h.layout.fields[j] = h.layout.fields[j], h.layout.fields[i] })
+	h.Shuffle(len(h.layout.fields), func(i, j int) {
+		h.layout.fields[i], h.layout.fields[j] = h.layout.fields[j], h.layout.fields[i]
+	})
 	return h
 }
 
@@ -220,7 +222,8 @@ func orderOf(items []modelItem, others ...map[string]modelItem) (ids []string) {
 
 // checkRevert returns what is wrong with the result of a revert, or "".
 func checkRevert(beforeList, afterList, currentList, gotList []modelItem) string {
-	before, after, current, got := byIdentity(beforeList), byIdentity(afterList), byIdentity(currentList), byIdentity(gotList)
+	before, after, current, got :=
+		byIdentity(beforeList), byIdentity(afterList), byIdentity(currentList), byIdentity(gotList)
 	if len(got) != len(gotList) {
 		return "an item appears twice"
 	}
@@ -282,7 +285,9 @@ func TestARevertChangesNoItemThatItsRevisionDidNotTouch(t *testing.T) {
 	}
 	t.Logf("of %d histories of each syntax, these merged: %v", histories/6, merged)
 	// Many histories truly conflict. These floors keep a revert that refuses everything from passing.
-	for syntax, percent := range map[string]int{"json": 50, "yaml": 50, "toml": 50, "properties": 15, "env": 15, "template": 15} {
+	for syntax, percent := range map[string]int{
+		"json": 50, "yaml": 50, "toml": 50, "properties": 15, "env": 15, "template": 15,
+	} {
 		if merged[syntax]*100 < percent*histories/6 {
 			t.Errorf("fewer than %d %% of the histories of %s merged", percent, syntax)
 		}

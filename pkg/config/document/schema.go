@@ -137,7 +137,9 @@ func (w *Workspace) validateDecoded(s *Schema, document any, spent *int) error {
 	finished := s.steps.runWithin(maxSchemaSteps, func() { satisfies = s.negated.Validate(document) != nil })
 	*spent += maxSchemaSteps - s.steps.left
 	if !finished {
-		return &SchemaError{Violations: []Violation{{Message: "takes too many steps to validate; simplify the schema or split the value"}}}
+		return &SchemaError{
+			Violations: []Violation{{Message: "takes too many steps to validate; simplify the schema or split the value"}},
+		}
 	}
 	if satisfies {
 		return nil
@@ -233,7 +235,9 @@ func (noLoader) Load(string) (any, error) { return nil, errors.New("nothing is l
 // evaluated. It uses the library's hook for the keyword format, which is free because formats are only
 // annotations here. The library evaluates enum and const before that hook, so instrument moves them into an
 // extension, which runs later.
-func (c *schemaCompiler) instrument(ctx *jsonschema.CompilerContext, keywords map[string]any) (jsonschema.SchemaExt, error) {
+func (c *schemaCompiler) instrument(
+	ctx *jsonschema.CompilerContext, keywords map[string]any,
+) (jsonschema.SchemaExt, error) {
 	if c.rootCompiled {
 		return nil, nil // The negation needs no instrumenting.
 	}

@@ -40,7 +40,8 @@ func (j *mergeValidator) check(key string, merged any) error {
 		if schemaErr, ok := errors.AsType[*SchemaError](err); ok && !j.warnings.breaksSchema() {
 			first := schemaErr.Violations[0].WithoutNames()
 			cause := fmt.Sprintf("%s at %.100s (%.30s); correct the overlay, or set the field that it replaces to null", warnSchema,
-				strconv.QuoteToASCII(first.InstancePointer), cmp.Or(first.SchemaPointer[strings.LastIndexByte(first.SchemaPointer, '/')+1:], "schema"))
+				strconv.QuoteToASCII(first.InstancePointer),
+				cmp.Or(first.SchemaPointer[strings.LastIndexByte(first.SchemaPointer, '/')+1:], "schema"))
 			// It goes first, because headers may omit later warnings.
 			*j.warnings = slices.Insert(*j.warnings, 0, warning{cause: cause, firstKey: key, lastKey: key})
 		} else if ok {

@@ -27,7 +27,8 @@ func describeViolations(t testing.TB, err error) string {
 		return ""
 	}
 	var found *document.SchemaError
-	if !errors.Is(err, document.ErrSchema) || !errors.As(err, &found) || len(found.Violations) == 0 || len(found.Violations) > document.MaxViolations {
+	if !errors.Is(err, document.ErrSchema) || !errors.As(err, &found) || len(found.Violations) == 0 ||
+		len(found.Violations) > document.MaxViolations {
 		t.Fatalf("%v is no ErrSchema with 1 to %d violations", err, document.MaxViolations)
 	}
 	var lines []string
@@ -45,14 +46,19 @@ func TestValidateLocatesViolations(t *testing.T) {
 		{`{"type":["integer","null"]}`, `1.5`, " /type is of type number and must be null or integer"},
 		{`{"properties":{"a/b":{"properties":{"~":{"type":"string"}}}}}`, `{"a/b":{"~":1}}`,
 			"/a~1b/~0 /properties/a~1b/properties/~0/type is of type number and must be string"},
-		{`{"properties":{"é %":{"type":"string"}}}`, `{"é %":1}`, "/é % /properties/é %/type is of type number and must be string"},
-		{`{"$ref":"#/$defs/port","$defs":{"port":{"minimum":1,"maximum":65535.5}}}`, `70000`, " /$defs/port/maximum is more than 65535.5"},
-		{`{"$id":"https://a.example/s","$ref":"port","$defs":{"p":{"$id":"port","exclusiveMinimum":1}}}`, `1`, " /$defs/p/exclusiveMinimum is not more than 1"},
-		{`{"$defs":{"p":{"$anchor":"port","exclusiveMaximum":9}},"items":{"$ref":"#port"}}`, `[1,9]`, "/1 /$defs/p/exclusiveMaximum is not less than 9"},
+		{`{"properties":{"é %":{"type":"string"}}}`, `{"é %":1}`,
+			"/é % /properties/é %/type is of type number and must be string"},
+		{`{"$ref":"#/$defs/port","$defs":{"port":{"minimum":1,"maximum":65535.5}}}`,
+			`70000`, " /$defs/port/maximum is more than 65535.5"},
+		{`{"$id":"https://a.example/s","$ref":"port","$defs":{"p":{"$id":"port","exclusiveMinimum":1}}}`,
+			`1`, " /$defs/p/exclusiveMinimum is not more than 1"},
+		{`{"$defs":{"p":{"$anchor":"port","exclusiveMaximum":9}},"items":{"$ref":"#port"}}`,
+			`[1,9]`, "/1 /$defs/p/exclusiveMaximum is not less than 9"},
 		{`{"required":["a","b"],"additionalProperties":false,"properties":{"a":{}}}`, `{"c":1,"d":2}`, ` /required lacks "a", "b"
 /c /additionalProperties is not allowed: the schema has no such property
 /d /additionalProperties is not allowed: the schema has no such property`},
-		{`{"propertyNames":{"maxLength":2,"pattern":"^a"}}`, `{"abc":1}`, "/abc /propertyNames/maxLength has a name that has more than 2 characters"},
+		{`{"propertyNames":{"maxLength":2,"pattern":"^a"}}`, `{"abc":1}`,
+			"/abc /propertyNames/maxLength has a name that has more than 2 characters"},
 		{`{"dependentRequired":{"a":["b"]}}`, `{"a":1}`, ` /dependentRequired/a lacks "b", which "a" requires`},
 		{`{"oneOf":[{"type":"string"},{"minimum":2}]}`, `1`, ` /oneOf satisfies none of the alternatives
  /oneOf/0/type is of type number and must be string
@@ -61,16 +67,20 @@ func TestValidateLocatesViolations(t *testing.T) {
 		{`{"anyOf":[{"not":{}},false]}`, `1`, ` /anyOf satisfies none of the alternatives
  /anyOf/0 satisfies a schema that it must not satisfy
  /anyOf/1 is not allowed`},
-		{`{"if":{"type":"object"},"then":{"minProperties":1,"maxProperties":0}}`, `{}`, " /then/minProperties has fewer than 1 members"},
+		{`{"if":{"type":"object"},"then":{"minProperties":1,"maxProperties":0}}`,
+			`{}`, " /then/minProperties has fewer than 1 members"},
 		{`{"maxProperties":0}`, `{"a":1}`, " /maxProperties has more than 0 members"},
-		{`{"minItems":2,"prefixItems":[{"const":1}]}`, `[2]`, " /minItems has fewer than 2 items\n/0 /prefixItems/0/const differs from the required constant"},
+		{`{"minItems":2,"prefixItems":[{"const":1}]}`, `[2]`,
+			" /minItems has fewer than 2 items\n/0 /prefixItems/0/const differs from the required constant"},
 		{`{"maxItems":1,"uniqueItems":true}`, `[1,1.0]`, " /maxItems has more than 1 items\n /uniqueItems has equal items at 0 and 1"},
-		{`{"contains":{"const":1},"minContains":2}`, `[1,2]`, " /minContains has fewer than 2 matching items\n/1 /contains/const differs from the required constant"},
+		{`{"contains":{"const":1},"minContains":2}`, `[1,2]`,
+			" /minContains has fewer than 2 matching items\n/1 /contains/const differs from the required constant"},
 		{`{"contains":{"const":1},"maxContains":1}`, `[1,1]`, " /maxContains has more than 1 matching items"},
 		{`{"enum":["a","b"],"minLength":3}`, `"c"`, " /enum is not one of the 2 allowed values\n /minLength has fewer than 3 characters"},
 		{`{"minLength":3,"pattern":"^x"}`, `"é"`, " /minLength has fewer than 3 characters\n /pattern doesn't match the pattern"},
 		{`{"multipleOf":0.1}`, `0.35`, " /multipleOf is not a multiple of 0.1"},
-		{`{"unevaluatedProperties":false,"allOf":[{"properties":{"a":true}}]}`, `{"a":1,"b":2}`, "/b /unevaluatedProperties is not allowed"},
+		{`{"unevaluatedProperties":false,"allOf":[{"properties":{"a":true}}]}`,
+			`{"a":1,"b":2}`, "/b /unevaluatedProperties is not allowed"},
 		{`{"format":"email","contentMediaType":"application/json"}`, `"{"`, ""},
 		{`{"$schema":"https://json-schema.org/draft/2020-12/schema","unknown":1}`, `1`, ""},
 		{`{"$ref":"#"}`, `1`, "  can't be checked: the schema has a reference cycle"},
@@ -89,7 +99,8 @@ func TestSchemaTakesJSONAndYAML(t *testing.T) {
 	s := compile(t, `{"properties":{"port":{"type":"integer"}},"required":["port"]}`)
 	for mediaType, yaml := range map[string]bool{
 		"application/json": false, "application/vnd.x+json; v=1": false, "Application/JSON": false,
-		"application/yaml": true, "application/x-yaml": true, "text/yaml;charset=utf-8": true, "text/x-yaml": true, "application/x+yaml": true,
+		"application/yaml": true, "application/x-yaml": true, "text/yaml;charset=utf-8": true,
+		"text/x-yaml": true, "application/x+yaml": true,
 	} {
 		good, bad := `{"port":1}`, `{"port":"x"}`
 		if yaml {
@@ -98,12 +109,14 @@ func TestSchemaTakesJSONAndYAML(t *testing.T) {
 		if err := s.Validate([]byte(good), mediaType); err != nil {
 			t.Errorf("%s: %v", mediaType, err)
 		}
-		if got := describeViolations(t, s.Validate([]byte(bad), mediaType)); got != "/port /properties/port/type is of type string and must be integer" {
+		if got := describeViolations(t,
+			s.Validate([]byte(bad), mediaType)); got != "/port /properties/port/type is of type string and must be integer" {
 			t.Errorf("%s: %s", mediaType, got)
 		}
 	}
 	for _, mediaType := range []string{"application/octet-stream", "text/plain", "application/jsonx", "json", ""} {
-		if got := describeViolations(t, compile(t, "true").Validate([]byte("1"), mediaType)); !strings.Contains(got, "needs a JSON or YAML") {
+		if got := describeViolations(t, compile(t, "true").Validate([]byte("1"), mediaType)); !strings.Contains(got,
+			"needs a JSON or YAML") {
 			t.Errorf("%s: %q", mediaType, got)
 		}
 	}
@@ -169,28 +182,32 @@ func TestBadSchemasAreRefusedWithAPointer(t *testing.T) {
 		`{"properties":{"a/b":{"minimum":"x"}}}`: `at "/properties/a~1b/minimum": is of type string and must be number`,
 		`{"items":{"pattern":"(?=x)"}}`:          `at "/items/pattern": is not an RE2 regular expression: invalid or unsupported Perl syntax`,
 		`{"patternProperties":{"[":{}}}`:         `at "/patternProperties/[": has a name that is not an RE2 regular expression`,
-		`{"pattern":"` + strings.Repeat("a", 1025) + `"}`:                                                                       "it has 1025 bytes; the limit is 1024",
-		`{"allOf":[{"pattern":"(.{1,300}){1,3}"},` + strings.Repeat(`{"pattern":"`+"x{1000}"+`"},`, 1) + patterns(100) + `{}]}`: "patterns are too large in total",
-		`{"$ref":"other.json"}`:                                                                     alone,
-		`{"$ref":"https://example.com/x"}`:                                                          alone,
-		`{"$ref":"file:///etc/passwd"}`:                                                             alone,
-		`{"$dynamicRef":"conclave:///opposite"}`:                                                    alone,
-		`{"$ref":"conclave:///opposite#/not"}`:                                                      alone,
-		`{"$ref":"https://json-schema.org/draft/2020-12/schema"}`:                                   alone,
-		`{"$ref":"#/$defs/none"}`:                                                                   `"#/$defs/none" not found`,
-		`{"$ref":"#none"}`:                                                                          `"#none" not found`,
-		`{"$schema":"http://json-schema.org/draft-03/schema#"}`:                                     `at "/$schema": $schema may only be`,
-		`{"$schema":"https://example.com/own"}`:                                                     `at "/$schema": $schema may only be`,
-		`{"properties":{"a":{"$schema":"http://json-schema.org/draft-03/schema#"}}}`:                alone,
-		`{"$defs":{"a":{"$anchor":"q"},"b":{"$anchor":"q"}}}`:                                       `duplicate anchor "q"`,
-		strings.Repeat(`{"not":`, 65) + "true" + strings.Repeat("}", 65):                            "deeper than 64",
-		`{"allOf":[` + strings.Repeat(`{"title":""},`, document.MaxSubschemas-1) + `{"title":""}]}`: "more than 2000 subschemas",
-		`{"allOf":[` + strings.Repeat("{},", document.MaxSchemaNodes-2) + `true]}`:                  "the limit is 10000",
-		`{"title":"` + strings.Repeat("x", document.MaxSchemaBytes) + `"}`:                          "the limit is 262144",
+		`{"pattern":"` + strings.Repeat("a", 1025) +
+			`"}`: "it has 1025 bytes; the limit is 1024",
+		`{"allOf":[{"pattern":"(.{1,300}){1,3}"},` + strings.Repeat(`{"pattern":"`+"x{1000}"+`"},`,
+			1) + patterns(100) + `{}]}`: "patterns are too large in total",
+		`{"$ref":"other.json"}`:                                                      alone,
+		`{"$ref":"https://example.com/x"}`:                                           alone,
+		`{"$ref":"file:///etc/passwd"}`:                                              alone,
+		`{"$dynamicRef":"conclave:///opposite"}`:                                     alone,
+		`{"$ref":"conclave:///opposite#/not"}`:                                       alone,
+		`{"$ref":"https://json-schema.org/draft/2020-12/schema"}`:                    alone,
+		`{"$ref":"#/$defs/none"}`:                                                    `"#/$defs/none" not found`,
+		`{"$ref":"#none"}`:                                                           `"#none" not found`,
+		`{"$schema":"http://json-schema.org/draft-03/schema#"}`:                      `at "/$schema": $schema may only be`,
+		`{"$schema":"https://example.com/own"}`:                                      `at "/$schema": $schema may only be`,
+		`{"properties":{"a":{"$schema":"http://json-schema.org/draft-03/schema#"}}}`: alone,
+		`{"$defs":{"a":{"$anchor":"q"},"b":{"$anchor":"q"}}}`:                        `duplicate anchor "q"`,
+		strings.Repeat(`{"not":`, 65) + "true" + strings.Repeat("}", 65):             "deeper than 64",
+		`{"allOf":[` + strings.Repeat(`{"title":""},`,
+			document.MaxSubschemas-1) + `{"title":""}]}`: "more than 2000 subschemas",
+		`{"allOf":[` + strings.Repeat("{},", document.MaxSchemaNodes-2) + `true]}`: "the limit is 10000",
+		`{"title":"` + strings.Repeat("x", document.MaxSchemaBytes) + `"}`:         "the limit is 262144",
 	} {
 		_, err := document.CompileSchema([]byte(schema))
 		var invalid *document.InvalidError
-		if !errors.As(err, &invalid) || invalid.What != "schema" || !strings.Contains(err.Error(), says) || len(err.Error()) > 1000 {
+		if !errors.As(err, &invalid) || invalid.What != "schema" ||
+			!strings.Contains(err.Error(), says) || len(err.Error()) > 1000 {
 			t.Errorf("%.100s: %v, want an InvalidError that says %q", schema, err, says)
 		}
 	}
@@ -232,14 +249,19 @@ func TestValidateStopsAtStepLimit(t *testing.T) {
 		"dependentSchemas":        {doubling("dependentSchemas", notRoot, `false`), `{"a":1,"b":2}`},
 		"at each level of values": {`{"properties":{"a":{"allOf":[{"$ref":"#"},{"$ref":"#"},{"$ref":"#"}]}}}`, deep(60)},
 		"pattern":                 {`{"pattern":"(x+x+)+y{1,400}(x?){1,500}$"}`, `"` + strings.Repeat("x", 2_000_000) + `"`},
-		"uniqueItems":             {`{"uniqueItems":true,"items":{"$ref":"#"}}`, strings.Repeat("[", 60) + strings.Repeat("1,", 20000) + "1" + strings.Repeat("]", 60)},
-		"uniqueItems of few":      {`{"items":{"uniqueItems":true}}`, "[" + strings.Repeat("[1,2,3,4,5,6,7,8,9,10,11,12,13,14,15,16,17,18,19],", 10000) + "1]"},
-		"enum":                    {`{"items":{"enum":[` + strings.Repeat("0,", 9000) + `1]}}`, "[" + strings.Repeat("2,", 10000) + "1]"},
+		"uniqueItems": {`{"uniqueItems":true,"items":{"$ref":"#"}}`,
+			strings.Repeat("[", 60) + strings.Repeat("1,", 20000) + "1" + strings.Repeat("]", 60)},
+		"uniqueItems of few": {`{"items":{"uniqueItems":true}}`,
+			"[" + strings.Repeat("[1,2,3,4,5,6,7,8,9,10,11,12,13,14,15,16,17,18,19],", 10000) + "1]"},
+		"enum": {`{"items":{"enum":[` + strings.Repeat("0,", 9000) + `1]}}`,
+			"[" + strings.Repeat("2,", 10000) + "1]"},
 	} {
 		if testing.Short() && name != "allOf" && name != "pattern" && name != "uniqueItems" {
 			continue // each takes seconds
 		}
-		if got := describeViolations(t, compile(t, c.schema).Validate([]byte(c.value), typeJSON)); got != "  takes too many steps to validate; simplify the schema or split the value" {
+		if got := describeViolations(t,
+			compile(t, c.schema).Validate([]byte(c.value),
+				typeJSON)); got != "  takes too many steps to validate; simplify the schema or split the value" {
 			t.Errorf("%s: %q", name, got)
 		}
 	}
@@ -249,7 +271,9 @@ func TestValidateStopsAtStepLimit(t *testing.T) {
 	if got := describeViolations(t, s.Validate([]byte("["+many+"1]"), typeJSON)); got != "" {
 		t.Error(got)
 	}
-	if got := describeViolations(t, s.Validate([]byte("["+many+"11]"), typeJSON)); got != "  doesn't satisfy the schema; locating the violation takes too many steps" {
+	if got := describeViolations(t,
+		s.Validate([]byte("["+many+"11]"),
+			typeJSON)); got != "  doesn't satisfy the schema; locating the violation takes too many steps" {
 		t.Error(got)
 	}
 	if got := describeViolations(t, s.Validate([]byte("[11]"), typeJSON)); got != "/0 /items/maximum is more than 9" {

@@ -156,7 +156,8 @@ func lineName(index int) string { return fmt.Sprintf("line %d", index+1) }
 
 // documents parses a file, if the budget allows it.
 func (s *Summarizer) documents(p *Part) []*section {
-	if formatOf(*p) == "" || len(p.Value) > MaxSummaryValueBytes || s.bytes+len(p.Value) > summaryBytes || s.nodes >= summaryNodes {
+	if formatOf(*p) == "" || len(p.Value) > MaxSummaryValueBytes ||
+		s.bytes+len(p.Value) > summaryBytes || s.nodes >= summaryNodes {
 		return nil
 	}
 	file, start := s.Workspace.newFile(), MaxNodes-summaryNodes+s.nodes
@@ -212,7 +213,8 @@ func (s *Summary) compare(path string, old, next *node) {
 // may repeat that text many times.
 func (n *node) hash(seed maphash.Seed) uint64 {
 	const textBytes = 256
-	sum := maphash.String(seed, n.name[:min(len(n.name), textBytes)]) ^ 31*maphash.String(seed, n.text[:min(len(n.text), textBytes)])
+	sum := maphash.String(seed, n.name[:min(len(n.name), textBytes)]) ^ 31*maphash.String(seed,
+		n.text[:min(len(n.text), textBytes)])
 	for _, child := range n.children {
 		sum = 31*sum + child.hash(seed)
 	}
@@ -387,7 +389,8 @@ func distinguish(old, next string) (string, string) {
 	switch {
 	case lookAlike(old, next):
 		quote = strconv.QuoteToASCII
-	case strings.ContainsFunc(old+next, unicode.IsControl), !utf8.ValidString(old), !utf8.ValidString(next), onlyBlanksDiffer(old, next):
+	case strings.ContainsFunc(old+next, unicode.IsControl), !utf8.ValidString(old),
+		!utf8.ValidString(next), onlyBlanksDiffer(old, next):
 		quote = strconv.Quote
 	}
 	return quote(excerpt(old, start)), quote(excerpt(next, start))
@@ -431,7 +434,8 @@ func lookAlike(old, next string) bool {
 		return false
 	}
 	for i := range a {
-		otherAlphabet := unicode.IsLetter(a[i]) && unicode.IsLetter(b[i]) && unicode.Is(unicode.Latin, a[i]) != unicode.Is(unicode.Latin, b[i])
+		otherAlphabet := unicode.IsLetter(a[i]) && unicode.IsLetter(b[i]) &&
+			unicode.Is(unicode.Latin, a[i]) != unicode.Is(unicode.Latin, b[i])
 		if a[i] != b[i] && !otherAlphabet {
 			return false
 		}

@@ -49,7 +49,8 @@ func TestAliasesUseUpASummarizersBudgetOnlyOnce(t *testing.T) {
 	}
 	s := &document.Summarizer{Workspace: new(document.Workspace)}
 	summarized(s, "a.yaml", aliases, aliases+"b: 1\n")
-	if allocations := testing.AllocsPerRun(1, func() { summarized(s, "a.yaml", aliases, aliases+"b: 1\n") }); allocations > 100 {
+	if allocations := testing.AllocsPerRun(1,
+		func() { summarized(s, "a.yaml", aliases, aliases+"b: 1\n") }); allocations > 100 {
 		t.Errorf("%v allocations after the budget's end", allocations)
 	}
 	if got := summarized(s, "pool", "32", "2"); got != "32>2" {
@@ -96,8 +97,11 @@ func TestASummaryShowsAShortChangeWithTwoDifferentSides(t *testing.T) {
 
 func TestASummaryShowsAChangeOfOnlyTheMediaType(t *testing.T) {
 	s := &document.Summarizer{Workspace: new(document.Workspace)}
-	got := s.Summarize(&document.Part{MediaType: "text/plain", Value: []byte("1")}, &document.Part{MediaType: "application/json", Value: []byte("1")})
-	if got.Before != nil || len(got.Fields) != 1 || got.Fields[0].Path != "media type" || *got.Fields[0].After != "application/json" {
+	got := s.Summarize(&document.Part{MediaType: "text/plain", Value: []byte("1")}, &document.Part{
+		MediaType: "application/json", Value: []byte("1"),
+	})
+	if got.Before != nil || len(got.Fields) != 1 || got.Fields[0].Path != "media type" ||
+		*got.Fields[0].After != "application/json" {
 		t.Errorf("got %+v", got)
 	}
 }
@@ -109,7 +113,8 @@ func FuzzSummary(f *testing.F) {
 	f.Add("a: "+strings.Repeat("é", 60)+"1", "a: "+strings.Repeat("é", 60))
 	f.Fuzz(func(t *testing.T, before, after string) {
 		s := &document.Summarizer{Workspace: new(document.Workspace)}
-		got := s.Summarize(&document.Part{Key: "a.yaml", Value: []byte(before)}, &document.Part{Key: "a.yaml", Value: []byte(after)})
+		got := s.Summarize(&document.Part{Key: "a.yaml", Value: []byte(before)},
+			&document.Part{Key: "a.yaml", Value: []byte(after)})
 		for _, sides := range append(got.Fields, document.FieldChange{Before: got.Before, After: got.After}) {
 			if sides.Before != nil && sides.After != nil && *sides.Before == *sides.After {
 				t.Errorf("both sides of %q are %q", sides.Path, *sides.Before)

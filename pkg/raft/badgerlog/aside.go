@@ -34,7 +34,8 @@ func (l *Log) setAside(reason error) error {
 	if err := moveFile(filepath.Join(l.dir, logDirectory), to); err != nil {
 		return fmt.Errorf("set the damaged log aside: %w", err)
 	}
-	l.options.Logger.Error("the log is unusable; it was set aside and replaced by an empty one", "directory", to, "error", reason)
+	l.options.Logger.Error("the log is unusable; it was set aside and replaced by an empty one",
+		"directory", to, "error", reason)
 	for numbers = append(numbers, number); len(numbers) > maxAsideLogs; numbers = numbers[1:] {
 		err = errors.Join(err, os.RemoveAll(l.asidePath(numbers[0])))
 	}

@@ -82,7 +82,9 @@ func (w *concurrentWriter) step() {
 	hard := raft.HardState{Term: raft.Term(w.steps)}
 	last := raft.Index(w.stable.Load())
 	save(w.t, w.l, raft.Write{HardState: hard, Entries: commands(hard.Term, last+1, last+300, 200)})
-	save(w.t, w.l, raft.Write{HardState: hard, TruncateFrom: last + 101, Entries: commands(hard.Term, last+101, last+150, 100)})
+	save(w.t, w.l, raft.Write{
+		HardState: hard, TruncateFrom: last + 101, Entries: commands(hard.Term, last+101, last+150, 100),
+	})
 	save(w.t, w.l, raft.Write{HardState: hard, TruncateFrom: last + 101})
 	last += 100
 	w.stable.Store(uint64(last))
@@ -116,7 +118,8 @@ func TestStatsCountSavesAndSnapshots(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if err := l.ReceiveSnapshot(t.Context(), raft.SnapshotMeta{Index: 500, Term: 1}, strings.NewReader("state")); err != nil {
+	if err := l.ReceiveSnapshot(t.Context(), raft.SnapshotMeta{Index: 500, Term: 1},
+		strings.NewReader("state")); err != nil {
 		t.Fatal(err)
 	}
 	s, err := l.Stats()

@@ -133,7 +133,8 @@ func TestOpenIgnoresEmptyFile(t *testing.T) {
 			}
 			l = openLog(t, dir)
 			if state := l.State(); state.Faulty || state.Last != had || had == 0 || len(l.SetAside()) != 0 {
-				t.Errorf("beside %s of no length the log of %d entries ends with %d; faulty: %v, set aside: %v", name, had, state.Last, state.Faulty, l.SetAside())
+				t.Errorf("beside %s of no length the log of %d entries ends with %d; faulty: %v, set aside: %v",
+					name, had, state.Last, state.Faulty, l.SetAside())
 			}
 		})
 	}
@@ -269,7 +270,8 @@ func TestALogThatCannotBeUsedBeginsAgainAtASnapshot(t *testing.T) {
 	dir := snapshotLog(t)
 	foreign := filepath.Join(dir, "snapshots", "00000000000000000001-00000000000000000200.snap")
 	data, err := os.ReadFile(filepath.Join(dir, "snapshots", "00000000000000000001-00000000000000000080.snap"))
-	if err := errors.Join(err, os.WriteFile(foreign, data, 0o600), os.Remove(filepath.Join(dir, "log", "00000001", "MANIFEST"))); err != nil {
+	if err := errors.Join(err, os.WriteFile(foreign, data, 0o600),
+		os.Remove(filepath.Join(dir, "log", "00000001", "MANIFEST"))); err != nil {
 		t.Fatal(err)
 	}
 	l := openLog(t, dir)

@@ -88,7 +88,8 @@ func needPageOut(t *testing.T, dir string) {
 	}
 	defer func() { _ = unix.Munmap(mapped) }()
 	clear(mapped)
-	if unix.Msync(mapped, unix.MS_SYNC) != nil || unix.Madvise(mapped, unix.MADV_PAGEOUT) != nil || residentBytes(t, regexp.QuoteMeta(f.Name())) > size/2 {
+	if unix.Msync(mapped, unix.MS_SYNC) != nil || unix.Madvise(mapped, unix.MADV_PAGEOUT) != nil ||
+		residentBytes(t, regexp.QuoteMeta(f.Name())) > size/2 {
 		tier.Missing(t, "the kernel doesn't page out files in %v", dir)
 	}
 }
@@ -109,7 +110,12 @@ func TestWrittenTablesLeaveMemoryAndStayReadable(t *testing.T) {
 	const writes, size = 192, 256 << 10 // less than a segment
 	entries := make([]raft.Entry, writes)
 	for i := range entries {
-		entries[i] = raft.Entry{Index: raft.Index(i + 1), Term: 1, Kind: raft.EntryCommand, Data: bytes.Repeat([]byte{byte(i)}, size)}
+		entries[i] = raft.Entry{
+			Index: raft.Index(i + 1),
+			Term:  1,
+			Kind:  raft.EntryCommand,
+			Data:  bytes.Repeat([]byte{byte(i)}, size),
+		}
 		if err := l.Save(&raft.Write{HardState: raft.HardState{Term: 1}, Entries: entries[i : i+1]}); err != nil {
 			t.Fatal(err)
 		}

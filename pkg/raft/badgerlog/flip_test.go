@@ -193,7 +193,8 @@ func openCorrupted(t *testing.T, dir, what string, end position) string {
 	entries, _ := l.Entries(state.Base+1, state.Last+1, 1<<20)
 	for i := range entries {
 		e := &entries[i]
-		if want := commands(e.Term, e.Index, e.Index, 40)[0]; !bytes.Equal(e.Data, want.Data) || (e.Term != 3 && e.Index < 36) {
+		if want := commands(e.Term, e.Index, e.Index, 40)[0]; !bytes.Equal(e.Data, want.Data) ||
+			(e.Term != 3 && e.Index < 36) {
 			t.Errorf("%s: entry %d of term %d is not what was saved", what, e.Index, e.Term)
 		}
 	}

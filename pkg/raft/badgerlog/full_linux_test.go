@@ -78,7 +78,8 @@ func TestLogSurvivesFullDisk(t *testing.T) {
 		t.Fatal(err)
 	}
 	if state := l.State(); state.Faulty || state.Last != last || state.HardState.Term != term {
-		t.Fatalf("after opening the log ends with entry %d in term %d, faulty: %t", state.Last, state.HardState.Term, state.Faulty)
+		t.Fatalf("after opening the log ends with entry %d in term %d, faulty: %t",
+			state.Last, state.HardState.Term, state.Faulty)
 	}
 	works()
 	if err := os.Remove(ballast); err != nil {

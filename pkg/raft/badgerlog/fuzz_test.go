@@ -60,7 +60,8 @@ func FuzzRecords(f *testing.F) {
 func FuzzIdentity(f *testing.F) {
 	f.Add(string(Identity{Member: 1, ClusterID: "cluster", Name: "node-0"}.encode()))
 	f.Fuzz(func(t *testing.T, text string) {
-		if id, err := parseIdentity(text); err == nil && string(id.encode()) != text && string(id.encodeAs(sealedIdentityFormat)) != text {
+		if id, err := parseIdentity(text); err == nil && string(id.encode()) != text &&
+			string(id.encodeAs(sealedIdentityFormat)) != text {
 			t.Errorf("%q was read as %+v", text, id)
 		}
 	})

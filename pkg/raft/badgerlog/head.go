@@ -136,7 +136,11 @@ func decodeProof(v []byte, flags uint16) (proof raft.StateHash, err error) {
 		return proof, corruptf("the head record has %d bytes behind its end, expected %d", len(v), length)
 	}
 	if length > 0 {
-		proof = raft.StateHash{Index: raft.Index(binary.BigEndian.Uint64(v)), Version: binary.BigEndian.Uint32(v[8:]), Sum: [32]byte(v[12:])}
+		proof = raft.StateHash{
+			Index:   raft.Index(binary.BigEndian.Uint64(v)),
+			Version: binary.BigEndian.Uint32(v[8:]),
+			Sum:     [32]byte(v[12:]),
+		}
 	}
 	return proof, nil
 }

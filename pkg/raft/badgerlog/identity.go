@@ -147,7 +147,8 @@ func missingIdentityError(dir string) error {
 		}
 		switch e.Name() {
 		// Left by an interrupted Format.
-		case lockFile, startsFile, startsFile + tempSuffix, watermarkName, watermarkName + tempSuffix, identityFile + tempSuffix:
+		case lockFile, startsFile, startsFile + tempSuffix, watermarkName,
+			watermarkName + tempSuffix, identityFile + tempSuffix:
 		default:
 			return fmt.Errorf("directory %s holds %q but no identity file, so it is not a data directory: "+
 				"name an empty directory, or restore the identity file", dir, e.Name())
@@ -187,7 +188,8 @@ func parseIdentity(text string) (Identity, error) {
 	var id Identity
 	var member string
 	if len(lines) == 5 {
-		_, err = fmt.Sscanf(strings.Join(lines[1:4], "\n"), "member %s\ncluster %q\nname %q", &member, &id.ClusterID, &id.Name)
+		_, err = fmt.Sscanf(strings.Join(lines[1:4], "\n"), "member %s\ncluster %q\nname %q",
+			&member, &id.ClusterID, &id.Name)
 	}
 	if err == nil {
 		id.Member, err = raft.ParseMemberID(member)

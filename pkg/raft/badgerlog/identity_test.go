@@ -132,7 +132,8 @@ func edit(dir, old, with string) error {
 
 func TestDirectoriesThatCannotBeFormatted(t *testing.T) {
 	dir := formatted(t)
-	if err := badgerlog.Format(dir, identity); err == nil || !strings.Contains(err.Error(), "already belongs to member 0000000000000007") {
+	if err := badgerlog.Format(dir, identity); err == nil ||
+		!strings.Contains(err.Error(), "already belongs to member 0000000000000007") {
 		t.Errorf("formatting twice gave %v", err)
 	}
 	foreign := t.TempDir()

@@ -85,7 +85,8 @@ func checkKeys(dir string, id Identity, keys []diskkey.Key) error {
 		return fmt.Errorf("%w: data directory %s needs the key with fingerprint %s, but %s; add it to the key file and start again; the data is unchanged",
 			ErrKeyMissing, dir, strings.Join(missing, " and "), given)
 	case len(keys) == 0 && hasSealedFormat(dir, id):
-		return fmt.Errorf("%w: data directory %s is encrypted, but %s; encryption can't be turned off", ErrKeyMissing, dir, given)
+		return fmt.Errorf("%w: data directory %s is encrypted, but %s; encryption can't be turned off",
+			ErrKeyMissing, dir, given)
 	}
 	return nil
 }

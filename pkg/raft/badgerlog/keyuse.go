@@ -155,7 +155,8 @@ func (s *keyScan) scanSegments(dir string) {
 		l, err := readLabel(filepath.Join(dir, name))
 		if !errors.Is(err, os.ErrNotExist) {
 			s.add(l.fingerprint(), err)
-		} else if slices.ContainsFunc(s.list(filepath.Join(dir, name)), func(f string) bool { return f != labelFile+tempSuffix }) {
+		} else if slices.ContainsFunc(s.list(filepath.Join(dir, name)),
+			func(f string) bool { return f != labelFile+tempSuffix }) {
 			s.add(Plain, nil)
 		}
 	}

@@ -65,7 +65,8 @@ func outlivesKill(t *testing.T, rounds int) {
 			t.Fatalf("round %d: %v", round, err)
 		}
 		state := l.State()
-		t.Logf("round %d: saved %+v, found entries %d to %d, snapshot at %d", round, saved, state.Base+1, state.Last, state.Snapshot.Index)
+		t.Logf("round %d: saved %+v, found entries %d to %d, snapshot at %d",
+			round, saved, state.Base+1, state.Last, state.Snapshot.Index)
 		switch {
 		case state.Faulty:
 			t.Fatalf("round %d: the log ends at %d and is faulty, its watermark is %+v", round, state.Last, state.Watermark)

@@ -93,7 +93,8 @@ func readRecord(txn *badger.Txn, key []byte) ([]byte, error) {
 func (l *Log) scanValidPrefix() error {
 	lastVerified, err := l.scan(l.recordedEnd.index)
 	if errors.Is(err, ErrDamaged) {
-		l.options.Logger.Error("the log is damaged; keeping the entries before the damage", "kept", lastVerified, "error", err)
+		l.options.Logger.Error("the log is damaged; keeping the entries before the damage",
+			"kept", lastVerified, "error", err)
 		_, err = l.scan(lastVerified)
 	}
 	return err
@@ -218,7 +219,8 @@ func (s *scanner) finishEntry() error {
 		s.obsolete.parts[e.Index] = s.reader.parts
 	}
 	if e.Membership != nil {
-		s.log.state.Memberships = append(s.log.state.Memberships, raft.MembershipAt{Index: e.Index, Membership: *e.Membership})
+		s.log.state.Memberships = append(s.log.state.Memberships,
+			raft.MembershipAt{Index: e.Index, Membership: *e.Membership})
 	}
 	s.end = position{index: e.Index, term: e.Term, chain: s.log.hasher.extend(s.end.chain, &e, s.reader.data)}
 	s.view = *s.view.withEntries(s.view.last, []raft.Entry{e}, []uint64{s.end.chain})

@@ -33,7 +33,9 @@ const (
 // The directory is unchanged until the whole new log is durable. It then has no identity for
 // a moment; if the process dies there, repeat the call. Recover returns ErrDiskFull if there
 // is no space for both logs. It fails while another process uses the directory.
-func Recover(ctx context.Context, dir string, to Identity, options Options, final func(raft.State, raft.Term) []raft.Entry) error {
+func Recover(
+	ctx context.Context, dir string, to Identity, options Options, final func(raft.State, raft.Term) []raft.Entry,
+) error {
 	if err := to.Validate(); err != nil {
 		return err
 	}
@@ -47,7 +49,8 @@ func Recover(ctx context.Context, dir string, to Identity, options Options, fina
 		return lockAndSwap(dir, Identity{}, 0)
 	}
 	if old.ClusterID == to.ClusterID || old.Member == to.Member {
-		return fmt.Errorf("data directory %s is of member %s of cluster %s: a recovery makes another member of another cluster", dir, old.Member, old.ClusterID)
+		return fmt.Errorf("data directory %s is of member %s of cluster %s: a recovery makes another member of another cluster",
+			dir, old.Member, old.ClusterID)
 	}
 	// The swap renames a directory to this name. Check it now, because a swap that fails there can't be undone.
 	before := filepath.Join(dir, preRecoveryPrefix+old.ClusterID)
@@ -208,7 +211,8 @@ func (l *Log) removeRecovery() error {
 	if current, err := ReadIdentity(l.dir); err != nil || current != l.identity {
 		return errors.Join(errors.New("the directory was recovered meanwhile: start again"), err)
 	}
-	return errors.Join(os.RemoveAll(filepath.Join(l.dir, recoveryBuilding)), os.RemoveAll(filepath.Join(l.dir, recoveryReady)))
+	return errors.Join(os.RemoveAll(filepath.Join(l.dir, recoveryBuilding)),
+		os.RemoveAll(filepath.Join(l.dir, recoveryReady)))
 }
 
 // moveDataFiles moves a data directory's own files, apart from except, to another directory on the same disk.

@@ -38,7 +38,9 @@ func survivorWith(t *testing.T, snapshots ...raft.Index) string {
 	l := reopened(t, dir)
 	old := raft.NewMembership(raft.Member{ID: 1, Name: "node-0"}, raft.Member{ID: 2, Name: "node-1"})
 	entries := append([]raft.Entry{{Index: 1, Kind: raft.EntryMembership, Membership: &old}}, commands(3, 2, 30, 50)...)
-	save(t, l, raft.Write{HardState: raft.HardState{Term: 4, Vote: 2, Commit: 25}, HardStateChanged: true, Entries: entries})
+	save(t, l, raft.Write{
+		HardState: raft.HardState{Term: 4, Vote: 2, Commit: 25}, HardStateChanged: true, Entries: entries,
+	})
 	for _, at := range snapshots {
 		meta := raft.SnapshotMeta{Index: at, Term: 3, Membership: old, MembershipIndex: 1}
 		if _, err := l.SaveSnapshot(meta, func(w io.Writer) error {
@@ -75,11 +77,13 @@ func requireRecovered(t *testing.T, dir string) {
 	t.Helper()
 	l := reopened(t, dir)
 	state := l.State()
-	if l.Identity() != recoveredIdentity || state.Faulty || state.Last != 31 || state.Base != 20 || state.Snapshot.Index != 20 ||
+	if l.Identity() != recoveredIdentity || state.Faulty || state.Last != 31 ||
+		state.Base != 20 || state.Snapshot.Index != 20 ||
 		state.HardState != (raft.HardState{Term: 5, Vote: recoveredIdentity.Member, Commit: 25}) {
 		t.Errorf("%v holds %+v", l.Identity(), state)
 	}
-	if at := state.Memberships[len(state.Memberships)-1]; at.Index != 31 || len(at.Membership.Members) != 1 || !at.Membership.IsVoter(9) {
+	if at := state.Memberships[len(state.Memberships)-1]; at.Index != 31 ||
+		len(at.Membership.Members) != 1 || !at.Membership.IsVoter(9) {
 		t.Errorf("the last membership is %+v", at)
 	}
 	entries, err := l.Entries(21, 31, 1<<20)
@@ -109,7 +113,8 @@ func TestARecoveryKeepsTheLogAndSetsTheOldFilesAside(t *testing.T) {
 	if state := l.State(); l.Identity() != lostIdentity || state.Last != 30 || state.Faulty {
 		t.Errorf("aside is %v with %+v", l.Identity(), state)
 	}
-	if err := Recover(t.Context(), dir, recoveredIdentity, silent, finalEntries); err == nil || !strings.Contains(err.Error(), "another member of another cluster") {
+	if err := Recover(t.Context(), dir, recoveredIdentity, silent, finalEntries); err == nil ||
+		!strings.Contains(err.Error(), "another member of another cluster") {
 		t.Errorf("a second recovery to the same cluster: %v", err)
 	}
 }
@@ -117,7 +122,8 @@ func TestARecoveryKeepsTheLogAndSetsTheOldFilesAside(t *testing.T) {
 func TestARecoveryOfADirectoryInUseChangesNothing(t *testing.T) {
 	dir := survivor(t)
 	l := reopened(t, dir)
-	if err := Recover(t.Context(), dir, recoveredIdentity, silent, finalEntries); err == nil || !strings.Contains(err.Error(), "in use by process") {
+	if err := Recover(t.Context(), dir, recoveredIdentity, silent, finalEntries); err == nil ||
+		!strings.Contains(err.Error(), "in use by process") {
 		t.Errorf("Recover beside a running node: %v", err)
 	}
 	if err := l.Close(); err != nil {
@@ -180,7 +186,8 @@ func TestARecoveryThatWasInterruptedIsFinishedByTheSameCommand(t *testing.T) {
 			if name, err := Recovering(dir); err != nil || name != "node-0" {
 				t.Errorf("after %d steps the node is %q, %v", made, name, err)
 			}
-			if err := Recover(t.Context(), dir, Identity{Member: 8, ClusterID: "other", Name: "node-0"}, silent, finalEntries); err == nil {
+			if err := Recover(t.Context(), dir, Identity{Member: 8, ClusterID: "other", Name: "node-0"},
+				silent, finalEntries); err == nil {
 				t.Errorf("after %d steps the recovery was finished as another one", made)
 			}
 		}
@@ -242,7 +249,8 @@ func TestRecoverRefusesEarlierRecoveryFiles(t *testing.T) {
 	if err := os.MkdirAll(filepath.Join(dir, "before-recovery-old", "log"), 0o700); err != nil {
 		t.Fatal(err)
 	}
-	if err := Recover(t.Context(), dir, recoveredIdentity, silent, finalEntries); err == nil || !strings.Contains(err.Error(), "is in the way") {
+	if err := Recover(t.Context(), dir, recoveredIdentity, silent, finalEntries); err == nil ||
+		!strings.Contains(err.Error(), "is in the way") {
 		t.Errorf("Recover where an earlier one left its files: %v", err)
 	}
 	if id, err := ReadIdentity(dir); err != nil || id != lostIdentity {

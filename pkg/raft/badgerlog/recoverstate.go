@@ -152,7 +152,8 @@ func (l *Log) raiseWatermark() error {
 		next.end = old.end
 	} else if l.faulty {
 		l.faulty = false
-		l.options.Logger.Info("the log has all acknowledged entries again; the member is no longer faulty", "last", next.end.index)
+		l.options.Logger.Info("the log has all acknowledged entries again; the member is no longer faulty",
+			"last", next.end.index)
 	}
 	if err := l.watermark.write(next); err != nil {
 		return err

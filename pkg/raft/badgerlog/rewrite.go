@@ -106,7 +106,8 @@ func (l *Log) removeAbandoned() error {
 
 // syncRemovals makes the removal of segments and snapshots durable.
 func (l *Log) syncRemovals() error {
-	return errors.Join(syncDirectory(filepath.Join(l.dir, logDirectory)), syncDirectory(filepath.Join(l.dir, snapshotDirectory)))
+	return errors.Join(syncDirectory(filepath.Join(l.dir, logDirectory)),
+		syncDirectory(filepath.Join(l.dir, snapshotDirectory)))
 }
 
 // parseSegmentNumber returns the number in a segment's directory name, which may end with tempSuffix.

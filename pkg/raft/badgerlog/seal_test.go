@@ -48,7 +48,10 @@ func openKeyed(t testing.TB, dir string, keys ...diskkey.Key) *badgerlog.Log {
 // saveMarked saves entry i with the marker, and a snapshot at i if asked.
 func saveMarked(t *testing.T, l *badgerlog.Log, i raft.Index, snapshot bool) {
 	t.Helper()
-	noError(t, l.Save(&raft.Write{HardState: raft.HardState{Term: 1}, Entries: []raft.Entry{{Index: i, Term: 1, Kind: raft.EntryCommand, Data: marker}}}))
+	noError(t, l.Save(&raft.Write{
+		HardState: raft.HardState{Term: 1},
+		Entries:   []raft.Entry{{Index: i, Term: 1, Kind: raft.EntryCommand, Data: marker}},
+	}))
 	if snapshot {
 		_, err := l.SaveSnapshot(raft.SnapshotMeta{Index: i, Term: 1}, func(w io.Writer) error {
 			_, err := w.Write(bytes.Repeat(marker, 30_000))
@@ -160,7 +163,8 @@ func TestAMissingKeyChangesNoByteAndIsNoDamage(t *testing.T) {
 			needed diskkey.Key
 		}{{nil, oldKey}, {[]diskkey.Key{{3}}, newKey}, {[]diskkey.Key{oldKey}, newKey}, {[]diskkey.Key{newKey}, oldKey}} {
 			_, err := badgerlog.Open(dir, withKeys(c.keys...))
-			if !errors.Is(err, badgerlog.ErrKeyMissing) || errors.Is(err, badgerlog.ErrDamaged) || !strings.Contains(err.Error(), c.needed.Fingerprint()) {
+			if !errors.Is(err, badgerlog.ErrKeyMissing) || errors.Is(err, badgerlog.ErrDamaged) ||
+				!strings.Contains(err.Error(), c.needed.Fingerprint()) {
 				t.Errorf("with keys %v: %v", c.keys, err)
 			}
 		}
@@ -200,7 +204,8 @@ func TestARecoveryEncryptsTheNewLogAndReportsTheOldOne(t *testing.T) {
 	saveMarked(t, l, 2, false)
 	noError(t, l.Close())
 	to := badgerlog.Identity{Member: 8, ClusterID: "next", Name: identity.Name}
-	noError(t, badgerlog.Recover(t.Context(), dir, to, withKeys(oldKey), func(raft.State, raft.Term) []raft.Entry { return nil }))
+	noError(t, badgerlog.Recover(t.Context(), dir, to, withKeys(oldKey),
+		func(raft.State, raft.Term) []raft.Entry { return nil }))
 	use := wantKeyUse(t, openKeyed(t, dir, oldKey), oldKey.Fingerprint())
 	if !slices.Equal(use.Leftovers, []string{"before-recovery-cluster"}) {
 		t.Fatalf("leftovers: %v", use.Leftovers)

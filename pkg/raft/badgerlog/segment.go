@@ -83,7 +83,11 @@ func segmentNumbers(dir string) ([]int, error) {
 // openSegment opens or creates a segment. small applies only to a new segment, with Options.LowMemory.
 // ErrDamaged means that the segment is corrupt. System errors, such as a full disk, don't wrap ErrDamaged.
 func (l *Log) openSegment(number int, small bool) (*segment, error) {
-	s := &segment{number: number, dir: filepath.Join(l.dir, logDirectory, fmt.Sprintf("%08d", number)), obsolete: newObsoleteRanges()}
+	s := &segment{
+		number:   number,
+		dir:      filepath.Join(l.dir, logDirectory, fmt.Sprintf("%08d", number)),
+		obsolete: newObsoleteRanges(),
+	}
 	_, statErr := os.Stat(s.dir)
 	s.small = small && l.options.LowMemory && errors.Is(statErr, os.ErrNotExist)
 	if err := makeDirectory(s.dir); err != nil {
@@ -279,7 +283,9 @@ func (l *Log) runMaintenance() {
 func (l *Log) maintainSegments() error {
 	l.maintenanceMu.Lock()
 	defer l.maintenanceMu.Unlock()
-	for _, step := range []func() error{l.removeObsoleteSegments, l.rotateIfNeeded, l.removeObsoleteSegments, l.releaseMemtables, l.releaseTables} {
+	for _, step := range []func() error{
+		l.removeObsoleteSegments, l.rotateIfNeeded, l.removeObsoleteSegments, l.releaseMemtables, l.releaseTables,
+	} {
 		if err := step(); err != nil {
 			return err
 		}

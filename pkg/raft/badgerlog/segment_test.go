@@ -88,7 +88,16 @@ func expectLog(t *testing.T, l *Log, expected []raft.Entry) {
 
 func TestALogIsReadAcrossItsSegments(t *testing.T) {
 	l := segmented(t)
-	for _, c := range []struct{ lo, hi raft.Index }{{1, 31}, {1, 11}, {10, 12}, {10, 21}, {11, 21}, {20, 31}, {30, 31}, {31, 31}} {
+	for _, c := range []struct{ lo, hi raft.Index }{
+		{1, 31},
+		{1, 11},
+		{10, 12},
+		{10, 21},
+		{11, 21},
+		{20, 31},
+		{30, 31},
+		{31, 31},
+	} {
 		entries, err := l.Entries(c.lo, c.hi, 1<<20)
 		if err != nil || len(entries) != int(c.hi-c.lo) || (len(entries) > 0 && entries[0].Index != c.lo) {
 			t.Errorf("from %d up to %d came %d entries, error %v", c.lo, c.hi, len(entries), err)
@@ -110,7 +119,12 @@ func TestALogIsCutBeforeItsNewestSegment(t *testing.T) {
 		t.Run(fmt.Sprint("from ", c.from), func(t *testing.T) {
 			l := segmented(t)
 			last := c.from + 1
-			save(t, l, raft.Write{HardState: raft.HardState{Term: 2}, HardStateChanged: true, TruncateFrom: c.from, Entries: commands(2, c.from, last, 60)})
+			save(t, l, raft.Write{
+				HardState:        raft.HardState{Term: 2},
+				HardStateChanged: true,
+				TruncateFrom:     c.from,
+				Entries:          commands(2, c.from, last, 60),
+			})
 			awaitSegments(t, l, func() bool { return segmentsOf(t, l) == c.segments })
 			expectLog(t, l, append(commands(1, 1, c.from-1, 50), commands(2, c.from, last, 60)...))
 		})
@@ -123,7 +137,8 @@ func TestCompactedSegmentIsRemoved(t *testing.T) {
 		snapshot raft.Index
 		segments string
 	}{{9, "1 2 3"}, {10, "1 2 3"}, {15, "2 3"}, {25, "2 3"}, {26, "3"}, {27, "3"}} {
-		if _, err := l.SaveSnapshot(raft.SnapshotMeta{Index: c.snapshot, Term: 1}, func(io.Writer) error { return nil }); err != nil {
+		if _, err := l.SaveSnapshot(raft.SnapshotMeta{Index: c.snapshot, Term: 1},
+			func(io.Writer) error { return nil }); err != nil {
 			t.Fatal(err)
 		}
 		awaitSegments(t, l, func() bool { return segmentsOf(t, l) == c.segments })
@@ -207,7 +222,8 @@ func TestOpenToleratesPartlyCreatedSegment(t *testing.T) {
 			}
 			l, logged := reopenSmall(t, l.dir)
 			if state := l.State(); state.Faulty || state.Last != 30 || len(l.SetAside()) > 0 {
-				t.Errorf("beside a segment that ends with %d zeros of %s the log ends with entry %d, faulty %t: %s", zeros, last, state.Last, state.Faulty, logged)
+				t.Errorf("beside a segment that ends with %d zeros of %s the log ends with entry %d, faulty %t: %s",
+					zeros, last, state.Last, state.Faulty, logged)
 			}
 			if err := l.Close(); err != nil {
 				t.Fatal(err)
@@ -324,7 +340,8 @@ func TestNewerSegmentOverridesOlder(t *testing.T) {
 			got = append(got, fmt.Sprint(p.first))
 		}
 		if got := strings.Join(got, " "); got != c.want {
-			t.Errorf("of segments that begin with %d, in a log after %d, those speak that begin with %s; expected %s", c.firsts, c.base, got, c.want)
+			t.Errorf("of segments that begin with %d, in a log after %d, those speak that begin with %s; expected %s",
+				c.firsts, c.base, got, c.want)
 		}
 	}
 }

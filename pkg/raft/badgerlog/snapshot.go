@@ -83,7 +83,9 @@ func (l *Log) beginSnapshot(meta raft.SnapshotMeta) (chain, installs uint64, err
 }
 
 // writeSnapshot writes a snapshot file atomically and durably, and returns its size.
-func (l *Log) writeSnapshot(meta raft.SnapshotMeta, suffix string, write func(io.Writer) error) (size int64, err error) {
+func (l *Log) writeSnapshot(
+	meta raft.SnapshotMeta, suffix string, write func(io.Writer) error,
+) (size int64, err error) {
 	path := l.snapshotPath(meta, suffix)
 	w, err := createSnapshot(path+tempSuffix, l.identity.ClusterID, l.keyring(), meta, l.checkSnapshotAbort)
 	if err != nil {
@@ -182,7 +184,8 @@ func (l *Log) adopt(w *raft.Write) error {
 	}
 	v := l.view.Load()
 	if meta.Index < v.base || meta.Index > v.last || v.term(meta.Index) != meta.Term {
-		return fmt.Errorf("a snapshot at %d of term %d can't be adopted by a log from %d to %d", meta.Index, meta.Term, v.base, v.last)
+		return fmt.Errorf("a snapshot at %d of term %d can't be adopted by a log from %d to %d",
+			meta.Index, meta.Term, v.base, v.last)
 	}
 	if v.chain(meta.Index) != meta.ChainHash {
 		return corruptf("the snapshot at %d is of another log: the chain hash differs", meta.Index)

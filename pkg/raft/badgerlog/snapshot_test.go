@@ -81,7 +81,8 @@ func TestOnlyTheLastSnapshotsAreKept(t *testing.T) {
 		}
 	}
 	for at := raft.Index(200); at <= 205; at++ {
-		if err := l.ReceiveSnapshot(t.Context(), raft.SnapshotMeta{Index: at, Term: 1}, strings.NewReader("state")); err != nil {
+		if err := l.ReceiveSnapshot(t.Context(), raft.SnapshotMeta{Index: at, Term: 1},
+			strings.NewReader("state")); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -45,7 +45,9 @@ type snapshotWriter struct {
 const hurriedSyncChunks = 32
 
 // createSnapshot begins a snapshot file at path, replacing what is there.
-func createSnapshot(path, clusterID string, keys keyring, meta raft.SnapshotMeta, checkAbort func(uint32) error) (*snapshotWriter, error) {
+func createSnapshot(
+	path, clusterID string, keys keyring, meta raft.SnapshotMeta, checkAbort func(uint32) error,
+) (*snapshotWriter, error) {
 	s, err := keys.newSealer()
 	if err != nil {
 		return nil, err
@@ -61,7 +63,8 @@ func createSnapshot(path, clusterID string, keys keyring, meta raft.SnapshotMeta
 	if _, err := f.Write(h); err != nil {
 		return nil, errors.Join(err, f.Close(), os.Remove(path))
 	}
-	return &snapshotWriter{file: f, sealer: s, chunk: make([]byte, chunkHeader, chunkHeader+chunkBytes), checkAbort: checkAbort}, nil
+	return &snapshotWriter{file: f, sealer: s, chunk: make([]byte, chunkHeader, chunkHeader+chunkBytes),
+		checkAbort: checkAbort}, nil
 }
 
 // Write adds data to the snapshot.

@@ -189,7 +189,9 @@ func TestTheLargestWritesFit(t *testing.T) {
 func memberships() []raft.Entry {
 	var members []raft.Member
 	for i := range 16 {
-		members = append(members, raft.Member{ID: raft.MemberID(1<<60 + i), Name: strings.Repeat("n", 63), Address: strings.Repeat("a", 255)})
+		members = append(members, raft.Member{
+			ID: raft.MemberID(1<<60 + i), Name: strings.Repeat("n", 63), Address: strings.Repeat("a", 255),
+		})
 	}
 	m := raft.NewMembership(members...)
 	m.Outgoing = m.Voters

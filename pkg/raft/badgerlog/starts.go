@@ -66,7 +66,8 @@ func readStarts(path string) (uint64, error) {
 		return 0, err
 	}
 	var starts uint64
-	if _, err := fmt.Sscanf(string(data), "starts %d\n", &starts); err != nil || string(encodeStarts(starts)) != string(data) {
+	if _, err := fmt.Sscanf(string(data), "starts %d\n", &starts); err != nil ||
+		string(encodeStarts(starts)) != string(data) {
 		return 0, fmt.Errorf("%w: it holds %q", ErrDamaged, data)
 	}
 	return starts, nil

@@ -85,7 +85,9 @@ func appendTo(path, text string) error {
 
 func TestBootGrowsAfterRestore(t *testing.T) {
 	bootAt := func(dir string, year int) uint64 {
-		l, err := badgerlog.Open(dir, badgerlog.Options{Logger: quiet(), StartTime: time.Date(year, 1, 1, 0, 0, 0, 0, time.UTC)})
+		l, err := badgerlog.Open(dir, badgerlog.Options{
+			Logger: quiet(), StartTime: time.Date(year, 1, 1, 0, 0, 0, 0, time.UTC),
+		})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -44,7 +44,8 @@ var tamperings = []tampering{
 		return replaceEntry(txn, raft.Entry{Index: 5, Term: 3, Kind: raft.EntryCommand, Data: []byte("other")}, l.chainOf(5))
 	}, "entry 6 follows another log", 4, false},
 	{"another last entry", func(l *Log, txn *badger.Txn) error {
-		return replaceEntry(txn, raft.Entry{Index: 10, Term: 3, Kind: raft.EntryCommand, Data: []byte("other")}, l.chainOf(10))
+		return replaceEntry(txn, raft.Entry{Index: 10, Term: 3, Kind: raft.EntryCommand, Data: []byte("other")},
+			l.chainOf(10))
 	}, "its chain hash or its term differs", 9, false},
 	{"an entry that was overwritten", func(_ *Log, txn *badger.Txn) error {
 		return replaceEntry(txn, raft.Entry{Index: 5, Term: 2, Kind: raft.EntryCommand}, 1234)
@@ -199,7 +200,8 @@ func TestDamageBeforeTheNewestSnapshotIsPassedOver(t *testing.T) {
 				var logged string
 				l, logged = reopenSmall(t, l.dir)
 				state := l.State()
-				if state.Snapshot.Index != c.snapshot || state.Last != c.last || state.Faulty != (c.last < 40) || state.HardState.Vote != 9 {
+				if state.Snapshot.Index != c.snapshot || state.Last != c.last ||
+					state.Faulty != (c.last < 40) || state.HardState.Vote != 9 {
 					t.Errorf("opened again: %t: the newest snapshot is at %d, the log is (%d,%d], faulty %t: %s",
 						again, state.Snapshot.Index, state.Base, state.Last, state.Faulty, logged)
 				}
@@ -226,7 +228,8 @@ func expectConsistent(t *testing.T, l *Log) {
 	if state.Base == state.Last {
 		return
 	}
-	if entries, err := l.Entries(state.Base+1, state.Last+1, 1<<20); err != nil || len(entries) != int(state.Last-state.Base) {
+	if entries, err := l.Entries(state.Base+1, state.Last+1, 1<<20); err != nil ||
+		len(entries) != int(state.Last-state.Base) {
 		t.Errorf("of the log (%d,%d] came %d entries, error %v", state.Base, state.Last, len(entries), err)
 	}
 }
@@ -249,7 +252,8 @@ func TestEntriesRejectsResurrectedEntry(t *testing.T) {
 	}); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := l.Entries(5, 6, 1); !errors.Is(err, ErrDamaged) || !strings.Contains(err.Error(), "entry 5 is of term 2 and was written in term 3") {
+	if _, err := l.Entries(5, 6, 1); !errors.Is(err, ErrDamaged) ||
+		!strings.Contains(err.Error(), "entry 5 is of term 2 and was written in term 3") {
 		t.Errorf("reading gave %v", err)
 	}
 }

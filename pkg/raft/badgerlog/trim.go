@@ -38,7 +38,8 @@ func (l *Log) trim() error {
 	}
 	newest := v.snapshots[len(v.snapshots)-1]
 	if newest.Index > v.base {
-		if _, _, err := verifySnapshot(l.snapshotPath(newest, snapshotSuffix), l.identity.ClusterID, l.keyring()); err != nil {
+		if _, _, err := verifySnapshot(l.snapshotPath(newest, snapshotSuffix),
+			l.identity.ClusterID, l.keyring()); err != nil {
 			return fmt.Errorf("verify the snapshot at %d before trimming: %w", newest.Index, err)
 		}
 	}

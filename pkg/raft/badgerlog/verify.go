@@ -85,7 +85,13 @@ func (v *view) verify(ctx context.Context, txn *badger.Txn, result *Verification
 	}
 	ranges = liveRanges(ranges, b.at.Index)
 	result.First, result.Last = b.at.Index+1, h.end.index
-	c := verifier{reader: entryReader{reuseBuffer: true}, next: result.First, term: b.at.Term, chain: b.at.ChainHash, hasher: newChainHasher()}
+	c := verifier{
+		reader: entryReader{reuseBuffer: true},
+		next:   result.First,
+		term:   b.at.Term,
+		chain:  b.at.ChainHash,
+		hasher: newChainHasher(),
+	}
 	for n, p := range ranges {
 		c.sealer = p.sealer
 		if n == len(ranges)-1 {

@@ -21,7 +21,12 @@ func TestVerifyReadsTheLogAndItsSnapshot(t *testing.T) {
 	}
 	save(t, l, raft.Write{HardState: raft.HardState{Term: 3}, Entries: commands(3, 1, 30, 50)})
 	for _, at := range []raft.Index{10, 20} {
-		meta := raft.SnapshotMeta{Index: at, Term: 3, Membership: raft.NewMembership(raft.Member{ID: 1, Name: "a"}), MembershipIndex: 1}
+		meta := raft.SnapshotMeta{
+			Index:           at,
+			Term:            3,
+			Membership:      raft.NewMembership(raft.Member{ID: 1, Name: "a"}),
+			MembershipIndex: 1,
+		}
 		if _, err := l.SaveSnapshot(meta, func(w io.Writer) error {
 			_, err := w.Write(make([]byte, 3*chunkBytes))
 			return err
@@ -30,7 +35,8 @@ func TestVerifyReadsTheLogAndItsSnapshot(t *testing.T) {
 		}
 	}
 	v, err := l.Verify(t.Context())
-	if err != nil || v.First != 11 || v.Last != 30 || v.Bytes < 20*50 || v.SnapshotIndex != 20 || v.SnapshotBytes != 3*chunkBytes {
+	if err != nil || v.First != 11 || v.Last != 30 || v.Bytes < 20*50 ||
+		v.SnapshotIndex != 20 || v.SnapshotBytes != 3*chunkBytes {
 		t.Errorf("Verify = %+v, %v; want entries 11 to 30 and the snapshot at 20", v, err)
 	}
 
@@ -64,7 +70,8 @@ func TestVerifyFindsRecordsThatAreNotWhatWasWritten(t *testing.T) {
 			return replaceEntry(txn, raft.Entry{Index: 5, Term: 3, Kind: raft.EntryCommand, Data: []byte("other")}, l.chainOf(5))
 		},
 		"its chain hash differs": func(l *Log, txn *badger.Txn) error {
-			return replaceEntry(txn, raft.Entry{Index: 10, Term: 3, Kind: raft.EntryCommand, Data: []byte("other")}, l.chainOf(10))
+			return replaceEntry(txn, raft.Entry{Index: 10, Term: 3, Kind: raft.EntryCommand, Data: []byte("other")},
+				l.chainOf(10))
 		},
 		"entry 5 of term 2 follows one of term 3": func(l *Log, txn *badger.Txn) error {
 			return replaceEntry(txn, raft.Entry{Index: 5, Term: 2, Kind: raft.EntryCommand}, l.chainOf(5))

@@ -74,7 +74,8 @@ func decodeSlot(v []byte, id Identity) (sequence uint64, w watermark, err error)
 		return 0, w, corruptf("wrong checksum")
 	}
 	if format := binary.BigEndian.Uint16(v[4:]); format != watermarkFormat {
-		return 0, w, fmt.Errorf("it has format %d and this program knows format %d: run a newer version", format, sealedWatermarkFormat)
+		return 0, w, fmt.Errorf("it has format %d and this program knows format %d: run a newer version",
+			format, sealedWatermarkFormat)
 	}
 	length := int(binary.BigEndian.Uint16(v[6:]))
 	if length > clusterIDBytesMax {

@@ -52,7 +52,11 @@ func memoryWatermark() (*watermarkFile, *memorySlots) {
 
 // markAt is a watermark that is easy to tell from others.
 func markAt(n uint64) watermark {
-	return watermark{end: position{index: raft.Index(n), term: raft.Term(n / 3), chain: n * 7}, term: raft.Term(n / 2), vote: raft.MemberID(n)}
+	return watermark{
+		end:  position{index: raft.Index(n), term: raft.Term(n / 3), chain: n * 7},
+		term: raft.Term(n / 2),
+		vote: raft.MemberID(n),
+	}
 }
 
 // A power cut leaves each slot as it was when it was last synced, as it is now,
@@ -186,7 +190,8 @@ func TestTheWatermarkIsSyncedWithTermAndVoteAndElseInTheBackground(t *testing.T)
 		{"a term", raft.Write{HardState: raft.HardState{Term: 1}, HardStateChanged: true}, true},
 		{"a vote", raft.Write{HardState: raft.HardState{Term: 1, Vote: 3}, HardStateChanged: true}, true},
 		{"more entries", raft.Write{HardState: raft.HardState{Term: 1, Vote: 3}, Entries: commands(1, 6, 9, 10)}, false},
-		{"a truncation", raft.Write{HardState: raft.HardState{Term: 1, Vote: 3}, TruncateFrom: 8, Entries: commands(1, 8, 10, 10)}, true},
+		{"a truncation",
+			raft.Write{HardState: raft.HardState{Term: 1, Vote: 3}, TruncateFrom: 8, Entries: commands(1, 8, 10, 10)}, true},
 	} {
 		save(t, l, step.write)
 		if got := disk.wasSynced(); got != step.want {
@@ -278,9 +283,13 @@ func TestTheLogIsComparedWithTheWatermark(t *testing.T) {
 			raft.HardState{Term: 5, Vote: 9, Parked: true}, false, false},
 		{"a longer log", func(uint64) watermark { return watermark{end: position{index: 11, term: 3}, term: 5, vote: 9} },
 			raft.HardState{Term: 5, Vote: 9}, true, false},
-		{"a shorter log of a later term", func(uint64) watermark { return watermark{end: position{index: 9, term: 4}, term: 5, vote: 9} },
+		{"a shorter log of a later term", func(uint64) watermark {
+			return watermark{end: position{index: 9, term: 4}, term: 5, vote: 9}
+		},
 			raft.HardState{Term: 5, Vote: 9}, true, false},
-		{"a longer log of an earlier term", func(uint64) watermark { return watermark{end: position{index: 11, term: 2}, term: 5, vote: 9} },
+		{"a longer log of an earlier term", func(uint64) watermark {
+			return watermark{end: position{index: 11, term: 2}, term: 5, vote: 9}
+		},
 			raft.HardState{Term: 5, Vote: 9}, false, false},
 		{"another log of the same length", func(h uint64) watermark { return watermark{end: same(h + 1), term: 5, vote: 9} },
 			raft.HardState{Term: 5, Vote: 9}, true, true},
@@ -290,7 +299,11 @@ func TestTheLogIsComparedWithTheWatermark(t *testing.T) {
 	} {
 		t.Run(c.what, func(t *testing.T) {
 			l := openSmall(t, Options{})
-			save(t, l, raft.Write{HardState: raft.HardState{Term: 5, Vote: 9}, HardStateChanged: true, Entries: commands(3, 1, 10, 50)})
+			save(t, l, raft.Write{
+				HardState:        raft.HardState{Term: 5, Vote: 9},
+				HardStateChanged: true,
+				Entries:          commands(3, 1, 10, 50),
+			})
 			mark := c.mark(l.head.end.chain)
 			if err := l.Close(); err != nil {
 				t.Fatal(err)

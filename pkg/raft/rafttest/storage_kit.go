@@ -184,7 +184,8 @@ func (k *storageKit) wantSnapshot(index raft.Index, data string) raft.SnapshotMe
 	k.must(err, "read snapshot")
 	k.must(r.Close(), "close snapshot")
 	if meta.Index != index || string(got) != data {
-		k.t.Fatalf("the newest snapshot is at %d with %d bytes, expected at %d with %d bytes", meta.Index, len(got), index, len(data))
+		k.t.Fatalf("the newest snapshot is at %d with %d bytes, expected at %d with %d bytes",
+			meta.Index, len(got), index, len(data))
 	}
 	return meta
 }
@@ -193,7 +194,11 @@ func (k *storageKit) wantSnapshot(index raft.Index, data string) raft.SnapshotMe
 func voters(ids ...raft.MemberID) raft.Membership {
 	m := raft.Membership{Voters: ids}
 	for _, id := range ids {
-		m.Members = append(m.Members, raft.Member{ID: id, Name: fmt.Sprintf("node-%d", id), Address: fmt.Sprintf("node-%d:8401", id)})
+		m.Members = append(m.Members, raft.Member{
+			ID:      id,
+			Name:    fmt.Sprintf("node-%d", id),
+			Address: fmt.Sprintf("node-%d:8401", id),
+		})
 	}
 	return m
 }

@@ -14,7 +14,11 @@ var crashTests = []storageTest{
 		k.hard = raft.HardState{Term: 2, Vote: 3}
 		k.save(raft.Write{HardStateChanged: true, TruncateFrom: 5, Entries: commands(2, 5, 700)})
 		k.crash()
-		k.wantState(raft.State{HardState: k.hard, Last: 700, Terms: []raft.TermRun{{}, {Term: 1, First: 1}, {Term: 2, First: 5}}})
+		k.wantState(raft.State{
+			HardState: k.hard,
+			Last:      700,
+			Terms:     []raft.TermRun{{}, {Term: 1, First: 1}, {Term: 2, First: 5}},
+		})
 		k.wantEntries(append(commands(1, 1, 4), commands(2, 5, 700)...)...)
 	}},
 	{"a crash while a snapshot is written leaves the one before", func(k *storageKit) {

@@ -34,7 +34,11 @@ var logTests = []storageTest{
 		k.wantEntries(want...)
 		k.reopen()
 		k.wantEntries(want...)
-		k.wantState(raft.State{HardState: k.hard, Last: 300, Terms: []raft.TermRun{{Term: 0}, {Term: 1, First: 1}, {Term: 2, First: 11}}})
+		k.wantState(raft.State{
+			HardState: k.hard,
+			Last:      300,
+			Terms:     []raft.TermRun{{Term: 0}, {Term: 1, First: 1}, {Term: 2, First: 11}},
+		})
 	}},
 	{"a truncation removes the later entries and their terms", testTruncation},
 	{"truncation, entries and hard state are one write", func(k *storageKit) {
@@ -42,7 +46,11 @@ var logTests = []storageTest{
 		k.hard = raft.HardState{Term: 3, Vote: 7, Commit: 4}
 		k.save(raft.Write{HardStateChanged: true, TruncateFrom: 6, Entries: commands(3, 6, 8)})
 		k.reopen()
-		k.wantState(raft.State{HardState: k.hard, Last: 8, Terms: []raft.TermRun{{}, {Term: 1, First: 1}, {Term: 3, First: 6}}})
+		k.wantState(raft.State{
+			HardState: k.hard,
+			Last:      8,
+			Terms:     []raft.TermRun{{}, {Term: 1, First: 1}, {Term: 3, First: 6}},
+		})
 		k.wantEntries(append(commands(1, 1, 5), commands(3, 6, 8)...)...)
 	}},
 	{"a large entry is replaced by a small one and comes again", func(k *storageKit) {
@@ -190,13 +198,17 @@ func testRefusals(k *storageKit) {
 	}{
 		{"a gap", raft.HardState{Term: 5, Vote: 1}, raft.Write{Entries: commands(5, 12, 12)}},
 		{"an overlap", raft.HardState{Term: 5, Vote: 1}, raft.Write{Entries: commands(5, 10, 12)}},
-		{"a gap inside", raft.HardState{Term: 5, Vote: 1}, raft.Write{Entries: slices.Concat(commands(5, 11, 11), commands(5, 13, 13))}},
+		{"a gap inside", raft.HardState{Term: 5, Vote: 1}, raft.Write{
+			Entries: slices.Concat(commands(5, 11, 11), commands(5, 13, 13)),
+		}},
 		{"a falling term", raft.HardState{Term: 5, Vote: 1}, raft.Write{Entries: commands(4, 11, 11)}},
 		{"a truncation behind the end", raft.HardState{Term: 5, Vote: 1}, raft.Write{TruncateFrom: 12}},
 		{"an old term", raft.HardState{Term: 4, Vote: 1}, raft.Write{HardStateChanged: true}},
 		{"a second vote", raft.HardState{Term: 5, Vote: 2}, raft.Write{HardStateChanged: true}},
 		{"a vote taken back", raft.HardState{Term: 5}, raft.Write{HardStateChanged: true}},
-		{"a snapshot that was not received", raft.HardState{Term: 5, Vote: 1}, raft.Write{Snapshot: &raft.SnapshotMeta{Index: 20, Term: 5}}},
+		{"a snapshot that was not received", raft.HardState{Term: 5, Vote: 1}, raft.Write{
+			Snapshot: &raft.SnapshotMeta{Index: 20, Term: 5},
+		}},
 	} {
 		good := raft.HardState{Term: 5, Vote: 1}
 		if k.State.Last == 0 {

@@ -109,7 +109,12 @@ func walkStorage(k *storageKit, seed uint64, steps int) {
 func (k *storageKit) newModel() *storageModel {
 	k.t.Helper()
 	k.reopen()
-	m := &storageModel{hard: k.State.HardState, last: k.State.Last, entries: map[raft.Index]raft.Entry{}, data: map[raft.Index]string{}}
+	m := &storageModel{
+		hard:    k.State.HardState,
+		last:    k.State.Last,
+		entries: map[raft.Index]raft.Entry{},
+		data:    map[raft.Index]string{},
+	}
 	if k.State.Last > 0 {
 		k.hard.Term = m.hard.Term + 1
 		meta := snapshotAt(m.last+1000, k.hard.Term)

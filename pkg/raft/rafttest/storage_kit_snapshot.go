@@ -183,7 +183,8 @@ var snapshotTests = []storageTest{
 		k.reopen()
 		k.wantSnapshot(20, "at 20")
 		k.wantState(raft.State{HardState: k.hard, Snapshot: snapshotAt(20, 2), Base: 20, Last: 20,
-			Terms: []raft.TermRun{{Term: 2, First: 20}}, Memberships: []raft.MembershipAt{{Index: 1, Membership: voters(1, 2, 3)}}})
+			Terms:       []raft.TermRun{{Term: 2, First: 20}},
+			Memberships: []raft.MembershipAt{{Index: 1, Membership: voters(1, 2, 3)}}})
 	}},
 	{"equal logs have equal chain hashes", testChainHash},
 }
@@ -251,7 +252,8 @@ func testInstall(k *storageKit) {
 			k.t.Fatal("an entry came from an empty log")
 		}
 		want := raft.State{HardState: k.hard, Snapshot: snapshotAt(at, 2), Base: at, Last: at,
-			Terms: []raft.TermRun{{Term: 2, First: at}}, Memberships: []raft.MembershipAt{{Index: 1, Membership: voters(1, 2, 3)}}}
+			Terms:       []raft.TermRun{{Term: 2, First: at}},
+			Memberships: []raft.MembershipAt{{Index: 1, Membership: voters(1, 2, 3)}}}
 		k.reopen()
 		k.wantState(want)
 		k.append(3, at+1, at+50)
@@ -287,7 +289,8 @@ func testAdoption(k *storageKit) {
 	k.append(1, 111, 120)
 	k.wantEntries(commands(1, 61, 120)...)
 	want := raft.State{HardState: k.hard, Snapshot: right, Base: 60, Last: 120,
-		Terms: []raft.TermRun{{Term: 1, First: 60}}, Memberships: []raft.MembershipAt{{Index: 1, Membership: voters(1, 2, 3)}}}
+		Terms:       []raft.TermRun{{Term: 1, First: 60}},
+		Memberships: []raft.MembershipAt{{Index: 1, Membership: voters(1, 2, 3)}}}
 	k.crash()
 	k.wantState(want)
 	k.wantSnapshot(60, "right at 60")

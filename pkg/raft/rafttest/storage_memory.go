@@ -171,7 +171,8 @@ func (l memoryLog) withWrite(w *raft.Write) (memoryLog, error) {
 		keep = w.TruncateFrom - 1
 	}
 	if keep < l.base.Index || keep > l.last() {
-		return l, fmt.Errorf("truncation behind entry %d of a log that holds entries after %d up to %d", keep, l.base.Index, l.last())
+		return l, fmt.Errorf("truncation behind entry %d of a log that holds entries after %d up to %d",
+			keep, l.base.Index, l.last())
 	}
 	if keep < l.last() {
 		// Clip, so that appending doesn't overwrite the entries of other copies.
@@ -356,7 +357,9 @@ func (s *memoryStorage) ChainHash(index raft.Index) (uint64, bool) {
 	return chain, true
 }
 
-func (s *memoryStorage) SaveSnapshot(meta raft.SnapshotMeta, write func(io.Writer) error) (first raft.Index, err error) {
+func (s *memoryStorage) SaveSnapshot(
+	meta raft.SnapshotMeta, write func(io.Writer) error,
+) (first raft.Index, err error) {
 	faults, err := s.beginSave()
 	if err != nil {
 		return 0, err
@@ -365,7 +368,8 @@ func (s *memoryStorage) SaveSnapshot(meta raft.SnapshotMeta, write func(io.Write
 	err = s.withLog(func(l *memoryLog) error {
 		newest, _ := l.newest()
 		if s.snapshotting || meta.Index <= newest.meta.Index || meta.Index > l.last() {
-			return fmt.Errorf("a snapshot at %d of a log from %d to %d, another running: %t", meta.Index, newest.meta.Index, l.last(), s.snapshotting)
+			return fmt.Errorf("a snapshot at %d of a log from %d to %d, another running: %t",
+				meta.Index, newest.meta.Index, l.last(), s.snapshotting)
 		}
 		term, chain := l.at(meta.Index)
 		if term != meta.Term {

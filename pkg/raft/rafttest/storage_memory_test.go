@@ -30,7 +30,10 @@ func openMemory(t *testing.T, disk *rafttest.MemoryDisk) rafttest.OpenedStorage 
 }
 
 func entry(i raft.Index) *raft.Write {
-	return &raft.Write{HardState: raft.HardState{Term: 1}, Entries: []raft.Entry{{Index: i, Term: 1, Kind: raft.EntryCommand}}}
+	return &raft.Write{
+		HardState: raft.HardState{Term: 1},
+		Entries:   []raft.Entry{{Index: i, Term: 1, Kind: raft.EntryCommand}},
+	}
 }
 
 func writeNothing(io.Writer) error { return nil }

@@ -118,7 +118,8 @@ func TestAChangeMeantForAnotherMembershipIsRefused(t *testing.T) {
 		status, err := leader.Status(t.Context())
 		must(t, err)
 		if status.MembershipIndex != leader.Membership().Index || status.MembershipIndex <= before.Index {
-			t.Errorf("the status has the membership of index %d, the member that of %d", status.MembershipIndex, leader.Membership().Index)
+			t.Errorf("the status has the membership of index %d, the member that of %d",
+				status.MembershipIndex, leader.Membership().Index)
 		}
 		for _, f := range status.Followers {
 			want := raft.ReasonNone
@@ -195,7 +196,10 @@ func TestMembershipChangeOvertakenBySnapshot(t *testing.T) {
 	term := n.lead()
 	before := n.loop.Membership().Membership
 	id := raft.RequestID{Boot: 1, Sequence: 1 << 63}
-	n.loop.Handle(replica.ChangeAsked{ID: id, Change: raft.Change{Kind: raft.AddLearner, Member: raft.Member{ID: 77, Name: "x", Address: "x:1"}}})
+	n.loop.Handle(replica.ChangeAsked{
+		ID:     id,
+		Change: raft.Change{Kind: raft.AddLearner, Member: raft.Member{ID: 77, Name: "x", Address: "x:1"}},
+	})
 	if _, answers := n.work(); len(answers) > 0 {
 		t.Fatalf("a change that nobody heard of is answered: %+v", answers)
 	}
@@ -230,7 +234,9 @@ func TestRemovedMemberRefusesRequests(t *testing.T) {
 		at := (c.leader() + 1) % 3
 		gone := c.replicas[at]
 		must(t, awaitTerm(t, gone))
-		must(t, leader.ChangeMembership(t.Context(), raft.Change{Kind: raft.Remove, Member: raft.Member{ID: raft.MemberID(at + 1)}}))
+		must(t, leader.ChangeMembership(t.Context(), raft.Change{
+			Kind: raft.Remove, Member: raft.Member{ID: raft.MemberID(at + 1)},
+		}))
 		for _, pause := range []time.Duration{0, time.Minute} {
 			time.Sleep(pause)
 			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
@@ -268,7 +274,8 @@ func TestNoWriteIsLeftWaitingByALeaderThatRemovesItself(t *testing.T) {
 		var requests sync.WaitGroup
 		requests.Go(func() {
 			time.Sleep(20 * time.Millisecond)
-			if err := leader.ChangeMembership(t.Context(), raft.Change{Kind: raft.Remove, Member: raft.Member{ID: raft.MemberID(at + 1)}}); err != nil {
+			if err := leader.ChangeMembership(t.Context(),
+				raft.Change{Kind: raft.Remove, Member: raft.Member{ID: raft.MemberID(at + 1)}}); err != nil {
 				t.Errorf("it isn't removed: %v", err)
 			}
 		})
@@ -277,7 +284,8 @@ func TestNoWriteIsLeftWaitingByALeaderThatRemovesItself(t *testing.T) {
 			requests.Go(func() {
 				ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 				defer cancel()
-				if _, _, err := leader.Propose(ctx, []byte("write")); (err != nil && !errors.Is(err, replica.ErrNoLeader)) || ctx.Err() != nil {
+				if _, _, err := leader.Propose(ctx, []byte("write")); (err != nil && !errors.Is(err, replica.ErrNoLeader)) ||
+					ctx.Err() != nil {
 					t.Errorf("a write ends with %v (%v)", err, ctx.Err())
 				}
 			})

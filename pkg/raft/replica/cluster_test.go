@@ -99,7 +99,9 @@ func newWorld(t *testing.T, seed uint64, size int) *world {
 			continue
 		}
 		w.open(n)
-		must(t, n.storage.Save(&raft.Write{Entries: []raft.Entry{{Index: 1, Kind: raft.EntryMembership, Membership: &first}}}))
+		must(t, n.storage.Save(&raft.Write{
+			Entries: []raft.Entry{{Index: 1, Kind: raft.EntryMembership, Membership: &first}},
+		}))
 		must(t, n.disk.Crash())
 		w.start(n)
 	}

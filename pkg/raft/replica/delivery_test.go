@@ -44,7 +44,9 @@ func TestALeaderStepsDownOnlyIfItsEntriesAreLost(t *testing.T) {
 				leader, follower := raft.MemberID(was+1), raft.MemberID((was+1)%3+1)
 				c.network.setLose(func(m *raft.Message) bool { return tc.lose != nil && tc.lose(m, leader, follower) })
 				for _, i := range []int{(was + 1) % 3, (was + 2) % 3} {
-					c.disks[i].SetFaults(rafttest.StorageFaults{BeforeSave: func(*raft.Write) error { time.Sleep(tc.saveTime); return nil }})
+					c.disks[i].SetFaults(rafttest.StorageFaults{
+						BeforeSave: func(*raft.Write) error { time.Sleep(tc.saveTime); return nil },
+					})
 				}
 				before, err := c.replicas[was].Status(t.Context())
 				must(t, err)

@@ -177,7 +177,9 @@ func TestReadsGoOnWhenALeaderIsElectedOnFullDisks(t *testing.T) {
 			g.set(raft.SpaceFull)
 		}
 		time.Sleep(soon)
-		c.network.setLose(func(m *raft.Message) bool { return m.From == raft.MemberID(was+1) || m.To == raft.MemberID(was+1) })
+		c.network.setLose(func(m *raft.Message) bool {
+			return m.From == raft.MemberID(was+1) || m.To == raft.MemberID(was+1)
+		})
 		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
 		defer cancel()
 		for i, r := range c.replicas {

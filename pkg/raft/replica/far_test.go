@@ -14,7 +14,8 @@ import (
 func TestReadIsAnsweredByALeaderThatIsFarAway(t *testing.T) {
 	const away = 40
 	first := raft.NewMembership(
-		raft.Member{ID: 1, Name: "a", Address: "a:1"}, raft.Member{ID: 2, Name: "b", Address: "b:1"}, raft.Member{ID: 3, Name: "c", Address: "c:1"})
+		raft.Member{ID: 1, Name: "a", Address: "a:1"}, raft.Member{ID: 2, Name: "b", Address: "b:1"},
+		raft.Member{ID: 3, Name: "c", Address: "c:1"})
 	disk := rafttest.NewMemoryDisk()
 	seedDisk(t, disk, &first)
 	opened, err := disk.Open()
@@ -49,7 +50,9 @@ func TestReadIsAnsweredByALeaderThatIsFarAway(t *testing.T) {
 			return
 		}
 		if reads := asked[tick-away]; reads != nil {
-			loop.Handle(replica.Received{Message: raft.Message{Kind: raft.KindReadIndexReply, From: 2, To: 1, Term: 1, Reads: reads}})
+			loop.Handle(replica.Received{
+				Message: raft.Message{Kind: raft.KindReadIndexReply, From: 2, To: 1, Term: 1, Reads: reads},
+			})
 		}
 		loop.Handle(replica.Tick{})
 	}

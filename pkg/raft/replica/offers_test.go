@@ -19,7 +19,12 @@ func TestProposalIsRetriedAfterLaterTermSnapshot(t *testing.T) {
 	if len(first) != 1 {
 		t.Fatalf("a proposal is sent on as %+v", first)
 	}
-	n.receive(raft.Message{Kind: raft.KindProposeReply, From: 2, Term: 5, Results: []raft.ProposalResult{{ID: first[0].ID, Index: 20, Term: 5}}})
+	n.receive(raft.Message{
+		Kind:    raft.KindProposeReply,
+		From:    2,
+		Term:    5,
+		Results: []raft.ProposalResult{{ID: first[0].ID, Index: 20, Term: 5}},
+	})
 	n.work()
 	n.receive(raft.Message{Kind: raft.KindInstallSnapshot, From: 3, Term: 6, Snapshot: &raft.SnapshotMeta{
 		Index: 15, Term: 6, Membership: n.loop.Membership().Membership, MembershipIndex: 1,
@@ -62,13 +67,19 @@ func TestUncertainProposalBacksOffAfterRefusal(t *testing.T) {
 				}
 				for _, p := range forwardedProposals(sent) {
 					offered, last = offered+1, i
-					n.receive(raft.Message{Kind: raft.KindProposeReply, From: leader, Term: term, Results: []raft.ProposalResult{{ID: p.ID, Reason: reason}}})
+					n.receive(raft.Message{
+						Kind:    raft.KindProposeReply,
+						From:    leader,
+						Term:    term,
+						Results: []raft.ProposalResult{{ID: p.ID, Reason: reason}},
+					})
 				}
 			}
 		}
 		run(1000)
 		if offered < 5 || offered > 15 || last < 850 {
-			t.Errorf("%s: within 1000 ticks it is offered again %d times, the last time at %d; want 5 to 15 times up to the end", reason, offered, last)
+			t.Errorf("%s: within 1000 ticks it is offered again %d times, the last time at %d; want 5 to 15 times up to the end",
+				reason, offered, last)
 		}
 		offered = 0
 		leader, term = 3, 6

@@ -62,7 +62,9 @@ func TestForwardedProposalOutlivesTheLossOfMessages(t *testing.T) {
 		"the leader's word":      func(m *raft.Message, _ raft.MemberID) bool { return m.Kind == raft.KindProposeReply },
 		"all that comes from it": func(m *raft.Message, leader raft.MemberID) bool { return m.From == leader },
 		"all that goes to it":    func(m *raft.Message, leader raft.MemberID) bool { return m.To == leader },
-		"both":                   func(m *raft.Message, leader raft.MemberID) bool { return m.From == leader || m.To == leader },
+		"both": func(m *raft.Message, leader raft.MemberID) bool {
+			return m.From == leader || m.To == leader
+		},
 		"its word and what it appended": func(m *raft.Message, leader raft.MemberID) bool {
 			return m.From == leader && m.Kind != raft.KindHeartbeat
 		},
@@ -160,7 +162,8 @@ func TestProposalsInFlightAreBounded(t *testing.T) {
 		c.close()
 		for i := range seen.entries {
 			e := &seen.entries[i]
-			if o := e.Origin; e.Kind == raft.EntryCommand && (o.Sequence <= o.Answered || o.Sequence-o.Answered > raft.MaxUnanswered) {
+			if o := e.Origin; e.Kind == raft.EntryCommand &&
+				(o.Sequence <= o.Answered || o.Sequence-o.Answered > raft.MaxUnanswered) {
 				t.Fatalf("entry %d is named %+v", e.Index, o)
 			}
 		}
@@ -238,7 +241,8 @@ func TestProposalInARestoredSnapshotIsAnswered(t *testing.T) {
 			w.settle(1)
 		}
 		if leader.loop.Status().Base < 20 || w.proposals[command].told {
-			t.Fatalf("%s: the leader's log begins after %d, and the follower was told %t", name, leader.loop.Status().Base, w.proposals[command].told)
+			t.Fatalf("%s: the leader's log begins after %d, and the follower was told %t",
+				name, leader.loop.Status().Base, w.proposals[command].told)
 		}
 		w.healNetwork()
 		w.settle(30)
@@ -246,7 +250,8 @@ func TestProposalInARestoredSnapshotIsAnswered(t *testing.T) {
 			t.Errorf("%s: told %t, %v; carried out at %v", name, o.told, o.err, o.applied)
 		}
 		if now := leader.loop.Status(); now.Term != term || follower.loop.Status().SnapshotIndex == 0 {
-			t.Fatalf("%s: the term went from %d to %d, and the follower's snapshot is %d", name, term, now.Term, follower.loop.Status().SnapshotIndex)
+			t.Fatalf("%s: the term went from %d to %d, and the follower's snapshot is %d",
+				name, term, now.Term, follower.loop.Status().SnapshotIndex)
 		}
 	}
 }

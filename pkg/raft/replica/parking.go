@@ -98,6 +98,7 @@ func (r *Replica) publishParking() {
 	case raft.ParkNone:
 		r.options.Logger.Info("the member is no longer parked", "applied", uint64(r.loop.Applied()))
 	default:
-		r.options.Logger.Error("the member is parked and serves nothing", "reason", now.String(), "applied", uint64(r.loop.Applied()))
+		r.options.Logger.Error("the member is parked and serves nothing",
+			"reason", now.String(), "applied", uint64(r.loop.Applied()))
 	}
 }

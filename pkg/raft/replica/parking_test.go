@@ -76,7 +76,9 @@ type snapshotNetwork struct {
 func (c *snapshotNetwork) Send(messages []raft.Message) { c.network.Send(messages) }
 
 // SendSnapshot implements replica.Sender.
-func (c *snapshotNetwork) SendSnapshot(m raft.Message, open func() (raft.SnapshotMeta, io.ReadCloser, error), done func(error)) {
+func (c *snapshotNetwork) SendSnapshot(
+	m raft.Message, open func() (raft.SnapshotMeta, io.ReadCloser, error), done func(error),
+) {
 	go func() {
 		c.mu.Lock()
 		closed, storage := c.closed, c.storages[m.To]

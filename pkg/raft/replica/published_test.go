@@ -17,7 +17,11 @@ func TestReplacedMembershipIsPublished(t *testing.T) {
 		c.network.setLose(func(*raft.Message) bool { return true })
 		first := c.replicas[0].Membership().Membership
 		with := func(id raft.MemberID) *raft.Membership {
-			m := raft.Membership{Members: append([]raft.Member(nil), first.Members...), Voters: first.Voters, Learners: []raft.MemberID{id}}
+			m := raft.Membership{
+				Members:  append([]raft.Member(nil), first.Members...),
+				Voters:   first.Voters,
+				Learners: []raft.MemberID{id},
+			}
 			m.Members = append(m.Members, raft.Member{ID: id, Name: "new", Address: "x:1"})
 			return &m
 		}

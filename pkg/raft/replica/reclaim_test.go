@@ -76,7 +76,8 @@ func TestAUselessSnapshotIsRepeatedOnlyAfterAChange(t *testing.T) {
 			disk.fails.Store(tc.fails)
 			disk.set(raft.SpaceLow)
 			time.Sleep(time.Minute)
-			if _, _, err := r.Propose(t.Context(), []byte("x")); !errors.Is(err, replica.ErrDiskFull) || disk.snapshots.Load() != 1 {
+			if _, _, err := r.Propose(t.Context(), []byte("x")); !errors.Is(err, replica.ErrDiskFull) ||
+				disk.snapshots.Load() != 1 {
 				t.Errorf("%+v: %v after %d snapshots, want ErrDiskFull after 1", tc, err, disk.snapshots.Load())
 			}
 			disk.fails.Store(false)
@@ -112,7 +113,8 @@ func TestReceivedMessagesAreBoundedInBytes(t *testing.T) {
 			idle.Receive(raft.Message{Kind: raft.KindHeartbeat})
 		}
 		if c.replicas[0].Dropped() != 0 || idle.Dropped() != 8 {
-			t.Errorf("a running replica dropped %d messages and an idle one %d, want 0 and 8", c.replicas[0].Dropped(), idle.Dropped())
+			t.Errorf("a running replica dropped %d messages and an idle one %d, want 0 and 8",
+				c.replicas[0].Dropped(), idle.Dropped())
 		}
 	})
 }

@@ -250,7 +250,8 @@ func TestTooMuchIsRefusedAtOnce(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, func(o *replica.Options) { o.MaxProposals = 4 })
 		c.leader()
-		if _, _, err := c.replicas[0].Propose(t.Context(), make([]byte, raft.DefaultMaxCommandBytes+1)); !errors.Is(err, replica.ErrTooLarge) {
+		if _, _, err := c.replicas[0].Propose(t.Context(),
+			make([]byte, raft.DefaultMaxCommandBytes+1)); !errors.Is(err, replica.ErrTooLarge) {
 			t.Errorf("a command over the limit: %v, want %v", err, replica.ErrTooLarge)
 		}
 		stall, release := rafttest.StallSave()

@@ -102,7 +102,9 @@ func (s *singleMember) propose(entries int) {
 	s.t.Helper()
 	for range entries {
 		s.sequence++
-		s.loop.Handle(replica.Proposed{ID: raft.RequestID{Boot: s.boot, Sequence: 1<<63 + s.sequence}, Data: make([]byte, 1000)})
+		s.loop.Handle(replica.Proposed{
+			ID: raft.RequestID{Boot: s.boot, Sequence: 1<<63 + s.sequence}, Data: make([]byte, 1000),
+		})
 	}
 	s.tick(1)
 }

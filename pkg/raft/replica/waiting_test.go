@@ -23,7 +23,9 @@ func TestReadsThatGaveUpAreForgotten(t *testing.T) {
 		if len(sent) == 0 || sent[len(sent)-1].Kind != raft.KindReadIndex {
 			t.Fatalf("read %d: sent %+v, want the question to the leader", i, sent)
 		}
-		n.receive(raft.Message{Kind: raft.KindReadIndexReply, From: 2, Term: 1, LogIndex: 1000, Reads: sent[len(sent)-1].Reads})
+		n.receive(raft.Message{
+			Kind: raft.KindReadIndexReply, From: 2, Term: 1, LogIndex: 1000, Reads: sent[len(sent)-1].Reads,
+		})
 		n.work()
 		n.loop.Handle(replica.Cancelled{ID: id})
 		if err := n.onlyAnswer(id); err != replica.ErrNotCaughtUp {

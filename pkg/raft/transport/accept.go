@@ -43,7 +43,8 @@ func (t *Transport) handleConn(conn net.Conn) {
 		t.turnedAway.Add(1)
 		_ = conn.Close()
 		if suppressed, ok := t.refusalLog.allow(); ok {
-			t.logger().Warn("connection refused: too many peer connections", "from", conn.RemoteAddr(), "connections", t.connections.Load(),
+			t.logger().Warn("connection refused: too many peer connections",
+				"from", conn.RemoteAddr(), "connections", t.connections.Load(),
 				"handshaking", t.handshaking.Load(), "suppressed", suppressed)
 		}
 		return
@@ -78,7 +79,8 @@ func (t *Transport) serve(conn net.Conn) {
 	}
 	p, err := t.register(s, &hello)
 	if err != nil {
-		t.logger().Warn("connection refused", "from", conn.RemoteAddr(), "peer", hello.Name, "member", hello.From, "error", err)
+		t.logger().Warn("connection refused", "from", conn.RemoteAddr(),
+			"peer", hello.Name, "member", hello.From, "error", err)
 		return
 	}
 	defer t.unregister(s, p, hello.Purpose)
@@ -233,7 +235,8 @@ func (t *Transport) register(s *session, h *wire.Hello) (*peer, error) {
 	}
 	p.control.notePeerSeen()
 	p.log.notePeerSeen()
-	if err := s.finishHandshake(&p.traffic, wire.MaxFrameBytes, 2*t.options.IdleTimeout, t.options.WriteTimeout); err != nil {
+	if err := s.finishHandshake(&p.traffic, wire.MaxFrameBytes, 2*t.options.IdleTimeout,
+		t.options.WriteTimeout); err != nil {
 		t.unregister(s, p, h.Purpose)
 		return nil, err
 	}

@@ -50,7 +50,9 @@ func BenchmarkAppends(b *testing.B) {
 			from, arrived := pair(b)
 			m := raft.Message{Kind: raft.KindAppendEntries, From: 1, To: 2, Term: 7}
 			for i := range size.entries {
-				m.Entries = append(m.Entries, raft.Entry{Index: raft.Index(i + 1), Term: 7, Kind: raft.EntryCommand, Data: make([]byte, size.bytes)})
+				m.Entries = append(m.Entries, raft.Entry{
+					Index: raft.Index(i + 1), Term: 7, Kind: raft.EntryCommand, Data: make([]byte, size.bytes),
+				})
 			}
 			batch := []raft.Message{m}
 			b.SetBytes(int64(size.entries * size.bytes))

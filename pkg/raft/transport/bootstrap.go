@@ -70,7 +70,8 @@ func (t *Transport) announce(ctx context.Context, to destination, b wire.Bootstr
 	if p == nil {
 		return wire.Bootstrap{}, fmt.Errorf("%w: the node calls itself member %v", ErrWrongMember, welcome.Member)
 	}
-	if err := s.finishHandshake(&p.traffic, wire.MaxBootstrapBytes, t.options.HandshakeTimeout, t.options.HandshakeTimeout); err != nil {
+	if err := s.finishHandshake(&p.traffic, wire.MaxBootstrapBytes, t.options.HandshakeTimeout,
+		t.options.HandshakeTimeout); err != nil {
 		return wire.Bootstrap{}, withContextCause(ctx, err)
 	}
 	if err := s.send(func(w *wire.Writer) error { return w.WriteBootstrap(&b) }); err != nil {

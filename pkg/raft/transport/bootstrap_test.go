@@ -65,7 +65,8 @@ func TestAnnounceErrors(t *testing.T) {
 		want          error
 		text          []string
 	}{
-		{"another cluster", elsewhere.Address().String(), introduction(1), transport.ErrClusterMismatch, []string{`"cluster"`, `"elsewhere"`}},
+		{"another cluster", elsewhere.Address().String(), introduction(1),
+			transport.ErrClusterMismatch, []string{`"cluster"`, `"elsewhere"`}},
 		{"itself", a.Address().String(), introduction(1), transport.ErrWrongMember, []string{"both sides are"}},
 		{"not served", closed.Address().String(), introduction(1), transport.ErrNotServed, []string{"bootstrap"}},
 		{"another's answer", impostor.Address().String(), introduction(1), transport.ErrProtocol, nil},
@@ -125,7 +126,8 @@ func TestAnnounceReportsTheDiallersError(t *testing.T) {
 	a := start(t, d, 1, func(o *transport.Options) {
 		o.Dial = func(context.Context, string, string) (net.Conn, error) { return nil, errors.New("no way out") }
 	})
-	if _, err := a.Announce(context.Background(), "node-2", "peer:1", introduction(1)); err == nil || !strings.Contains(err.Error(), "no way out") {
+	if _, err := a.Announce(context.Background(), "node-2", "peer:1", introduction(1)); err == nil ||
+		!strings.Contains(err.Error(), "no way out") {
 		t.Errorf("got %v, want the dialler's error", err)
 	}
 }
@@ -146,7 +148,8 @@ func TestConcurrentAnnouncementsAreAllAnswered(t *testing.T) {
 		calls.Go(func() {
 			own := introduction(1)
 			own.Address = fmt.Sprintf("call:%d", i)
-			if got, err := a.Announce(t.Context(), "node-2", b.Address().String(), own); err != nil || got.Address != own.Address {
+			if got, err := a.Announce(t.Context(), "node-2", b.Address().String(), own); err != nil ||
+				got.Address != own.Address {
 				t.Errorf("%s got the answer to %q and the error %v", own.Address, got.Address, err)
 			}
 		})

@@ -23,7 +23,9 @@ type destination struct {
 }
 
 // dialAddress connects to one address and runs the handshake.
-func (t *Transport) dialAddress(ctx context.Context, to destination, purpose wire.Purpose) (*session, wire.Welcome, error) {
+func (t *Transport) dialAddress(
+	ctx context.Context, to destination, purpose wire.Purpose,
+) (*session, wire.Welcome, error) {
 	deadline := time.Now().Add(t.options.HandshakeTimeout)
 	ctx, cancel := context.WithDeadlineCause(ctx, deadline, fmt.Errorf("no answer within %v", t.options.HandshakeTimeout))
 	defer cancel()
@@ -46,7 +48,9 @@ func (t *Transport) dialAddress(ctx context.Context, to destination, purpose wir
 }
 
 // clientHandshake runs the dialing side of the handshake: TLS, if configured, and then Hello and Welcome.
-func (t *Transport) clientHandshake(ctx context.Context, conn net.Conn, to destination, purpose wire.Purpose) (*session, wire.Welcome, error) {
+func (t *Transport) clientHandshake(
+	ctx context.Context, conn net.Conn, to destination, purpose wire.Purpose,
+) (*session, wire.Welcome, error) {
 	if t.options.ClientTLS != nil {
 		tlsConn := tls.Client(conn, t.options.ClientTLS)
 		if err := tlsConn.HandshakeContext(ctx); err != nil {
@@ -115,7 +119,8 @@ func refusalError(hello *wire.Hello, welcome *wire.Welcome) error {
 	case wire.RefusedVersion:
 		return fmt.Errorf("%w: the dialling side speaks %d to %d", ErrVersion, hello.MinProtocol, hello.MaxProtocol)
 	case wire.RefusedCluster:
-		return fmt.Errorf("%w: the dialling side's is %q, that of %q is %q", ErrClusterMismatch, hello.ClusterID, welcome.Name, welcome.ClusterID)
+		return fmt.Errorf("%w: the dialling side's is %q, that of %q is %q",
+			ErrClusterMismatch, hello.ClusterID, welcome.Name, welcome.ClusterID)
 	case wire.RefusedMember:
 		if hello.From == welcome.Member {
 			return fmt.Errorf("%w: both sides are %v", ErrWrongMember, hello.From)

@@ -51,7 +51,8 @@ func TestWrongMemberAtAnAddressIsNotTakenForTheRightOne(t *testing.T) {
 
 // hello introduces member 1 to member 2, for the connections of tests.
 var hello = wire.Hello{
-	MinProtocol: 1, MaxProtocol: 1, ClusterID: "cluster", Purpose: wire.PurposeLog, From: 1, To: 2, Name: "node-1", Address: "a:1",
+	MinProtocol: 1, MaxProtocol: 1, ClusterID: "cluster", Purpose: wire.PurposeLog,
+	From: 1, To: 2, Name: "node-1", Address: "a:1",
 }
 
 // sendHello connects to n and sends h. It returns the answer.
@@ -119,7 +120,8 @@ func TestEachRefusalHasItsReason(t *testing.T) {
 			h := hello
 			test.change(&h)
 			conn, welcome := sendHello(t, b, h)
-			if welcome.Refusal != test.want || welcome.Member != 2 || welcome.ClusterID != "cluster" || welcome.Name != "node-2" {
+			if welcome.Refusal != test.want || welcome.Member != 2 ||
+				welcome.ClusterID != "cluster" || welcome.Name != "node-2" {
 				t.Errorf("got %+v, want refusal %d by member 2", welcome, test.want)
 			}
 			if test.want == wire.NotRefused && welcome.Protocol != 1 {

@@ -145,7 +145,8 @@ func (o *Options) Validate() error {
 	for _, text := range []struct{ name, value string }{
 		{"ClusterID", o.ClusterID}, {"Name", o.Name}, {"Address", o.Address},
 	} {
-		rejectIf(len(text.value) > maxTextBytes, "%s has %d bytes, at most %d are allowed", text.name, len(text.value), maxTextBytes)
+		rejectIf(len(text.value) > maxTextBytes, "%s has %d bytes, at most %d are allowed",
+			text.name, len(text.value), maxTextBytes)
 	}
 	rejectIf(o.Receive == nil, "Receive is missing")
 	rejectIf((o.Listener == nil) == (o.ListenAddress == ""), "Listener or ListenAddress: exactly one must be set")
@@ -167,7 +168,8 @@ func (o *Options) Validate() error {
 		{"SnapshotBytesPerSecond", int64(o.SnapshotBytesPerSecond), 64 << 10},
 		{"MaxSnapshotBytes", o.MaxSnapshotBytes, 1}, {"SnapshotTimeout", int64(o.SnapshotTimeout), 1},
 	} {
-		rejectIf(number.value != 0 && number.value < number.least, "%s is %d; the minimum is %d", number.name, number.value, number.least)
+		rejectIf(number.value != 0 && number.value < number.least, "%s is %d; the minimum is %d",
+			number.name, number.value, number.least)
 	}
 	return errors.Join(errs...)
 }

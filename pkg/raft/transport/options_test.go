@@ -23,13 +23,15 @@ func TestOptionsThatCannotBeUsedAreRefusedByName(t *testing.T) {
 		t.Fatalf("refused: %v", o.Validate())
 	}
 	for name, change := range map[string]func(*transport.Options){
-		"Member":              func(o *transport.Options) { o.Member = 0 },
-		"ClusterID":           func(o *transport.Options) { o.ClusterID = "" },
-		"Name":                func(o *transport.Options) { o.Name = strings.Repeat("n", 256) },
-		"Address":             func(o *transport.Options) { o.Address = strings.Repeat("a", 256) },
-		"Receive":             func(o *transport.Options) { o.Receive = nil },
-		"ListenAddress":       func(o *transport.Options) { o.ListenAddress = "" },
-		"ClientTLS":           func(o *transport.Options) { o.ServerTLS = &tls.Config{ClientAuth: tls.RequireAndVerifyClientCert} },
+		"Member":        func(o *transport.Options) { o.Member = 0 },
+		"ClusterID":     func(o *transport.Options) { o.ClusterID = "" },
+		"Name":          func(o *transport.Options) { o.Name = strings.Repeat("n", 256) },
+		"Address":       func(o *transport.Options) { o.Address = strings.Repeat("a", 256) },
+		"Receive":       func(o *transport.Options) { o.Receive = nil },
+		"ListenAddress": func(o *transport.Options) { o.ListenAddress = "" },
+		"ClientTLS": func(o *transport.Options) {
+			o.ServerTLS = &tls.Config{ClientAuth: tls.RequireAndVerifyClientCert}
+		},
 		"client certificates": func(o *transport.Options) { o.ServerTLS, o.ClientTLS = &tls.Config{}, &tls.Config{} },
 		"without host names": func(o *transport.Options) {
 			o.ServerTLS = &tls.Config{ClientAuth: tls.RequireAndVerifyClientCert}

@@ -134,7 +134,8 @@ func (c *chunkReader) next() ([]byte, error) {
 func (c *chunkReader) expectEnd() error {
 	if n, err := c.Read(make([]byte, 1)); err != io.EOF {
 		if err == nil {
-			err = fmt.Errorf("stored before its end, at byte %d of at least %d", c.offset-uint64(len(c.rest))-uint64(n), c.offset)
+			err = fmt.Errorf("stored before its end, at byte %d of at least %d",
+				c.offset-uint64(len(c.rest))-uint64(n), c.offset)
 		}
 		return err
 	}

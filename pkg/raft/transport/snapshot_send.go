@@ -21,7 +21,9 @@ var errUnreadable = errors.New("can't read snapshot")
 // that snapshot's metadata. It returns at once. done is called exactly once, on another goroutine, with nil if
 // the receiver has stored the snapshot; it must return quickly. A second concurrent snapshot to the same member
 // fails with ErrBusy.
-func (t *Transport) SendSnapshot(m raft.Message, open func() (raft.SnapshotMeta, io.ReadCloser, error), done func(error)) {
+func (t *Transport) SendSnapshot(
+	m raft.Message, open func() (raft.SnapshotMeta, io.ReadCloser, error), done func(error),
+) {
 	started := t.start(func() { done(t.sendSnapshot(m, open)) })
 	if !started {
 		// The transport is closed, so Close can't wait for this goroutine. Use one anyway, because done may send
@@ -60,7 +62,9 @@ func (t *Transport) sendSnapshot(m raft.Message, open func() (raft.SnapshotMeta,
 
 // streamSnapshot connects, streams and waits for the result. It returns how
 // many bytes of the snapshot were written.
-func (t *Transport) streamSnapshot(p *peer, m raft.Message, open func() (raft.SnapshotMeta, io.ReadCloser, error)) (uint64, error) {
+func (t *Transport) streamSnapshot(
+	p *peer, m raft.Message, open func() (raft.SnapshotMeta, io.ReadCloser, error),
+) (uint64, error) {
 	to, err := t.destination(p)
 	if err != nil {
 		return 0, err

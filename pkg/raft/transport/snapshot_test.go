@@ -53,8 +53,16 @@ type transfer struct {
 // startTransfer sends r from one node to another as the snapshot at index 70.
 func startTransfer(from, to *node, r io.Reader) *transfer {
 	s := &transfer{done: make(chan error, 10)}
-	s.message = raft.Message{Kind: raft.KindInstallSnapshot, From: from.id, To: to.id, Term: 3, Snapshot: &raft.SnapshotMeta{Index: 50, Term: 2}}
-	s.meta = raft.SnapshotMeta{Index: 70, Term: 3, ChainHash: 99, Membership: raft.Membership{Voters: []raft.MemberID{1, 2}}}
+	s.message = raft.Message{
+		Kind:     raft.KindInstallSnapshot,
+		From:     from.id,
+		To:       to.id,
+		Term:     3,
+		Snapshot: &raft.SnapshotMeta{Index: 50, Term: 2},
+	}
+	s.meta = raft.SnapshotMeta{
+		Index: 70, Term: 3, ChainHash: 99, Membership: raft.Membership{Voters: []raft.MemberID{1, 2}},
+	}
 	from.SendSnapshot(s.message, func() (raft.SnapshotMeta, io.ReadCloser, error) {
 		return s.meta, closer{r, func() { s.closed.Add(1) }}, nil
 	}, func(err error) { s.done <- err })
@@ -149,10 +157,12 @@ func TestSnapshotWithMissingOrRepeatedPiecesIsNotStored(t *testing.T) {
 	const chunk = "0123456789"
 	for name, write := range map[string]func(*wire.Writer) error{
 		"a chunk is missing": func(w *wire.Writer) error {
-			return errors.Join(w.WriteSnapshotChunk(0, []byte(chunk)), w.WriteSnapshotChunk(20, []byte(chunk)), w.WriteSnapshotEnd(30))
+			return errors.Join(w.WriteSnapshotChunk(0, []byte(chunk)),
+				w.WriteSnapshotChunk(20, []byte(chunk)), w.WriteSnapshotEnd(30))
 		},
 		"a chunk is repeated": func(w *wire.Writer) error {
-			return errors.Join(w.WriteSnapshotChunk(0, []byte(chunk)), w.WriteSnapshotChunk(0, []byte(chunk)), w.WriteSnapshotEnd(20))
+			return errors.Join(w.WriteSnapshotChunk(0, []byte(chunk)),
+				w.WriteSnapshotChunk(0, []byte(chunk)), w.WriteSnapshotEnd(20))
 		},
 		"it ends too early": func(w *wire.Writer) error {
 			return errors.Join(w.WriteSnapshotChunk(0, []byte(chunk)), w.WriteSnapshotEnd(20))

@@ -115,10 +115,12 @@ func TestTLSPeersMustBeWhoTheySay(t *testing.T) {
 		logged string
 	}{
 		{"server with another's certificate", ca.options(t, "node-1"), ca.options(t, "node-3"), "node-3"},
-		{"client with another's certificate", ca.options(t, "node-3"), ca.options(t, "node-2"), "not the member it should be"},
+		{"client with another's certificate", ca.options(t, "node-3"),
+			ca.options(t, "node-2"), "not the member it should be"},
 		{"client of another authority", other.options(t, "node-1"), ca.options(t, "node-2"), "unknown authority"},
 		{"server of another authority", ca.options(t, "node-1"), other.options(t, "node-2"), "unknown authority"},
-		{"client with another's name and its certificate", renamed(ca.options(t, "node-3"), "node-3"), ca.options(t, "node-2"), `node \"node-3\" calls itself`},
+		{"client with another's name and its certificate", renamed(ca.options(t, "node-3"), "node-3"),
+			ca.options(t, "node-2"), `node \"node-3\" calls itself`},
 		{"client without TLS", nil, ca.options(t, "node-2"), "the peer doesn't speak TLS"},
 		{"server without TLS", ca.options(t, "node-1"), nil, "the peer speaks TLS, and this node doesn't"},
 		{"server without TLS is suspected", ca.options(t, "node-1"), nil, "does it speak TLS?"},
@@ -148,7 +150,8 @@ func TestAnnounceVerifiesPeerName(t *testing.T) {
 	if _, err := a.Announce(t.Context(), "node-2", b.Address().String(), introduction(1)); err != nil {
 		t.Error(err)
 	}
-	if _, err := a.Announce(t.Context(), "node-3", b.Address().String(), introduction(1)); !errors.Is(err, transport.ErrWrongMember) {
+	if _, err := a.Announce(t.Context(), "node-3", b.Address().String(),
+		introduction(1)); !errors.Is(err, transport.ErrWrongMember) {
 		t.Errorf("node-3 was meant and node-2 answered: got %v, want ErrWrongMember", err)
 	}
 }
@@ -220,7 +223,8 @@ func TestBootstrapNameMustMatchCertificate(t *testing.T) {
 		t.Errorf("node-1 introduced node-3: got %v, and it was handed on %d times", err, asked.Load())
 	}
 	eventually(t, "the reason is logged", func() bool { return b.log.count(`node \"node-1\" speaks for \"node-3\"`) > 0 })
-	if _, err := a.Announce(t.Context(), "node-2", b.Address().String(), introduction(1)); !errors.Is(err, transport.ErrWrongMember) {
+	if _, err := a.Announce(t.Context(), "node-2", b.Address().String(),
+		introduction(1)); !errors.Is(err, transport.ErrWrongMember) {
 		t.Errorf("node-2 answered for node-3: got %v, want ErrWrongMember", err)
 	}
 }

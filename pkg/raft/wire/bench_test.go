@@ -12,11 +12,21 @@ import (
 
 // appendOf returns an append of n entries with the given bytes of data each.
 func appendOf(n, dataBytes int) raft.Message {
-	m := raft.Message{Kind: raft.KindAppendEntries, From: 1 << 60, To: 1 << 61, Term: 7, LogIndex: 100_000, LogTerm: 7, Commit: 99_990}
+	m := raft.Message{
+		Kind:     raft.KindAppendEntries,
+		From:     1 << 60,
+		To:       1 << 61,
+		Term:     7,
+		LogIndex: 100_000,
+		LogTerm:  7,
+		Commit:   99_990,
+	}
 	for i := range n {
 		m.Entries = append(m.Entries, raft.Entry{
 			Index: raft.Index(100_001 + i), Term: 7, Kind: raft.EntryCommand, Data: make([]byte, dataBytes),
-			Origin:     raft.Origin{Member: 1 << 60, Boot: 3<<32 | 1, Sequence: uint64(90_001 + i), Answered: uint64(90_000 + i/2)},
+			Origin: raft.Origin{
+				Member: 1 << 60, Boot: 3<<32 | 1, Sequence: uint64(90_001 + i), Answered: uint64(90_000 + i/2),
+			},
 			TimeMillis: 1_700_000_000_000, ElapsedMillis: 1,
 		})
 	}

@@ -90,8 +90,9 @@ func (w *Writer) WriteBootstrap(b *Bootstrap) error {
 
 		MaxFeatureLevel: b.MaxFeatureLevel, FirstFeatureLevel: b.FirstFeatureLevel,
 		MemoryBytes: b.MemoryBytes, VolumeBytes: b.VolumeBytes,
-		Version: b.Version, AppliedIndex: b.AppliedIndex, MemoryUsedBytes: b.MemoryUsedBytes, VolumeUsedBytes: b.VolumeUsedBytes,
-		PurgedRevision: b.PurgedRevision, PurgeDetail: b.PurgeDetail,
+		Version: b.Version, AppliedIndex: b.AppliedIndex, MemoryUsedBytes: b.MemoryUsedBytes,
+		VolumeUsedBytes: b.VolumeUsedBytes,
+		PurgedRevision:  b.PurgedRevision, PurgeDetail: b.PurgeDetail,
 		StaleCause: b.StaleCause, StalenessMillis: b.StalenessMillis,
 		Forked: b.Forked, ForkBackups: b.ForkBackups,
 	}
@@ -118,8 +119,9 @@ func (f *Frame) Bootstrap() (Bootstrap, error) {
 
 		MaxFeatureLevel: v.MaxFeatureLevel, FirstFeatureLevel: v.FirstFeatureLevel,
 		MemoryBytes: v.MemoryBytes, VolumeBytes: v.VolumeBytes,
-		Version: v.Version, AppliedIndex: v.AppliedIndex, MemoryUsedBytes: v.MemoryUsedBytes, VolumeUsedBytes: v.VolumeUsedBytes,
-		PurgedRevision: v.PurgedRevision, PurgeDetail: v.PurgeDetail,
+		Version: v.Version, AppliedIndex: v.AppliedIndex, MemoryUsedBytes: v.MemoryUsedBytes,
+		VolumeUsedBytes: v.VolumeUsedBytes,
+		PurgedRevision:  v.PurgedRevision, PurgeDetail: v.PurgeDetail,
 		StaleCause: v.StaleCause, StalenessMillis: v.StalenessMillis,
 		Forked: v.Forked, ForkBackups: v.ForkBackups,
 	}

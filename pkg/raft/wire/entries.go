@@ -70,7 +70,8 @@ func (e *Entries) encode() error {
 		// Check the size before the conversion to 32 bits can truncate it.
 		size += len(entry.Data)
 		if size > MaxFrameBytes {
-			return fmt.Errorf("encode entries from %d: %w: over %d bytes of data", e.entries[0].Index, ErrTooLarge, MaxFrameBytes)
+			return fmt.Errorf("encode entries from %d: %w: over %d bytes of data",
+				e.entries[0].Index, ErrTooLarge, MaxFrameBytes)
 		}
 		heads[i] = entryHead{
 			Index: entry.Index, Term: entry.Term, Kind: entry.Kind, DataBytes: uint32(len(entry.Data)),

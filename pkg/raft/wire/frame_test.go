@@ -63,7 +63,8 @@ func TestFrameFormatIsUnchanged(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	payload, err := hex.DecodeString("9298050302" + "05c094000000000000" + "9806030100c094000000000000" + hex.EncodeToString([]byte("hello")))
+	payload, err := hex.DecodeString("9298050302" + "05c094000000000000" +
+		"9806030100c094000000000000" + hex.EncodeToString([]byte("hello")))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -71,7 +72,17 @@ func TestFrameFormatIsUnchanged(t *testing.T) {
 		t.Errorf("got  %x\nwant %x", got, want)
 	}
 	hello := written(t, func(w *wire.Writer) error {
-		return w.WriteHello(&wire.Hello{MinProtocol: 1, MaxProtocol: 1, ClusterID: "c", Purpose: 2, From: 1, To: 2, Boot: 3, Name: "n", Address: "a"})
+		return w.WriteHello(&wire.Hello{
+			MinProtocol: 1,
+			MaxProtocol: 1,
+			ClusterID:   "c",
+			Purpose:     2,
+			From:        1,
+			To:          2,
+			Boot:        3,
+			Name:        "n",
+			Address:     "a",
+		})
 	})
 	control, err = hex.DecodeString("990101a1630201" + "0203a16ea161")
 	if err != nil {
@@ -137,7 +148,8 @@ func TestReaderNamesWhatIsWrong(t *testing.T) {
 	}{
 		{"an HTTP request", []byte("GET / HTTP/1.1\r\n\r\n"), wire.ErrNotProtocol, `GET / HTTP/1.1\r\n`},
 		{"a short line", []byte("QUIT\r\n"), wire.ErrNotProtocol, "QUIT"},
-		{"a TLS client", []byte("\x16\x03\x01\x02\x00\x01\x00\x01\xfc\x03\x03abcde"), wire.ErrNotProtocol, "the peer speaks TLS"},
+		{"a TLS client", []byte("\x16\x03\x01\x02\x00\x01\x00\x01\xfc\x03\x03abcde"),
+			wire.ErrNotProtocol, "the peer speaks TLS"},
 		{"a TLS server", []byte("\x15\x03\x01\x00\x02\x02\x46"), wire.ErrNotProtocol, "the peer speaks TLS"},
 		{"later layout", with(1, 2), wire.ErrVersion, "2"},
 		{"kind zero", with(2, 0), wire.ErrKind, "kind 0"},

@@ -42,7 +42,9 @@ func FuzzDecodeMembership(f *testing.F) {
 }
 
 func FuzzDecodeSnapshotMeta(f *testing.F) {
-	m := raft.SnapshotMeta{Index: 300, Term: 7, Membership: raft.Membership{Voters: []raft.MemberID{1}}, ChainHash: 1 << 63}
+	m := raft.SnapshotMeta{
+		Index: 300, Term: 7, Membership: raft.Membership{Voters: []raft.MemberID{1}}, ChainHash: 1 << 63,
+	}
 	data, err := wire.EncodeSnapshotMeta(&m)
 	if err != nil {
 		f.Fatal(err)
@@ -60,7 +62,8 @@ func FuzzDecodeSnapshotMeta(f *testing.F) {
 func FuzzReader(f *testing.F) {
 	f.Add([]byte("GET / HTTP/1.1\r\n\r\n"))
 	f.Add(frame(wire.KindPing, nil, nil))
-	f.Add(append(frame(wire.KindSnapshotChunk, []byte{0x91, 7}, []byte("data")), frame(wire.KindSnapshotEnd, []byte{0x91, 11}, nil)...))
+	f.Add(append(frame(wire.KindSnapshotChunk, []byte{0x91, 7}, []byte("data")),
+		frame(wire.KindSnapshotEnd, []byte{0x91, 11}, nil)...))
 	f.Fuzz(func(t *testing.T, data []byte) {
 		r := wire.NewReader(bytes.NewReader(data), 1<<16)
 		read := 0
@@ -90,11 +93,13 @@ func FuzzFrame(f *testing.F) {
 	}
 	f.Add(uint8(wire.KindMessage), data[wire.HeaderBytes:split], data[split:])
 	for kind, write := range map[wire.Kind]func(w *wire.Writer) error{
-		wire.KindHello:          func(w *wire.Writer) error { return w.WriteHello(&wire.Hello{ClusterID: "c", Purpose: 1}) },
-		wire.KindWelcome:        func(w *wire.Writer) error { return w.WriteWelcome(&wire.Welcome{Name: "n"}) },
-		wire.KindBootstrap:      func(w *wire.Writer) error { return w.WriteBootstrap(&wire.Bootstrap{Name: "n"}) },
-		wire.KindSnapshotEnd:    func(w *wire.Writer) error { return w.WriteSnapshotEnd(7) },
-		wire.KindSnapshotResult: func(w *wire.Writer) error { return w.WriteSnapshotResult(wire.SnapshotResult{Problem: "p"}) },
+		wire.KindHello:       func(w *wire.Writer) error { return w.WriteHello(&wire.Hello{ClusterID: "c", Purpose: 1}) },
+		wire.KindWelcome:     func(w *wire.Writer) error { return w.WriteWelcome(&wire.Welcome{Name: "n"}) },
+		wire.KindBootstrap:   func(w *wire.Writer) error { return w.WriteBootstrap(&wire.Bootstrap{Name: "n"}) },
+		wire.KindSnapshotEnd: func(w *wire.Writer) error { return w.WriteSnapshotEnd(7) },
+		wire.KindSnapshotResult: func(w *wire.Writer) error {
+			return w.WriteSnapshotResult(wire.SnapshotResult{Problem: "p"})
+		},
 	} {
 		f.Add(uint8(kind), written(f, write)[wire.HeaderBytes:], []byte(nil))
 	}
@@ -123,7 +128,9 @@ func decodeAny(t *testing.T, f *wire.Frame) {
 	case wire.KindSnapshotEnd:
 		checkFrame(t, f, (*wire.Frame).SnapshotEnd, func(w *wire.Writer, v *uint64) error { return w.WriteSnapshotEnd(*v) })
 	case wire.KindSnapshotResult:
-		checkFrame(t, f, (*wire.Frame).SnapshotResult, func(w *wire.Writer, v *wire.SnapshotResult) error { return w.WriteSnapshotResult(*v) })
+		checkFrame(t, f, (*wire.Frame).SnapshotResult, func(w *wire.Writer, v *wire.SnapshotResult) error {
+			return w.WriteSnapshotResult(*v)
+		})
 	case wire.KindSnapshotChunk:
 		if _, data, err := f.SnapshotChunk(); err == nil && len(data) > wire.MaxChunkBytes {
 			t.Fatalf("a chunk of %d bytes was accepted", len(data))
@@ -131,7 +138,9 @@ func decodeAny(t *testing.T, f *wire.Frame) {
 	}
 }
 
-func checkFrame[T any](t *testing.T, f *wire.Frame, decode func(*wire.Frame) (T, error), write func(*wire.Writer, *T) error) {
+func checkFrame[T any](
+	t *testing.T, f *wire.Frame, decode func(*wire.Frame) (T, error), write func(*wire.Writer, *T) error,
+) {
 	t.Helper()
 	value, err := decode(f)
 	if err != nil {

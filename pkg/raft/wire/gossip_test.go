@@ -14,12 +14,27 @@ import (
 
 func TestGossipFitsTheHandshakeAndIsOptionalOnBothSides(t *testing.T) {
 	long := strings.Repeat("x", 255)
-	hello := wire.Hello{MinProtocol: 1, MaxProtocol: 2, ClusterID: long, Purpose: 3, From: 4, To: 5, Boot: 6, Name: long, Address: long}
+	hello := wire.Hello{
+		MinProtocol: 1,
+		MaxProtocol: 2,
+		ClusterID:   long,
+		Purpose:     3,
+		From:        4,
+		To:          5,
+		Boot:        6,
+		Name:        long,
+		Address:     long,
+	}
 	welcome := wire.Welcome{Protocol: 1, Refusal: 2, ClusterID: long, Member: 3, Boot: 4, Name: long}
-	sent := wire.Gossip{Process: 7, HasLeader: true, Locations: slices.Repeat([]wire.Location{{Host: long, IP: "10.0.0.1", Version: math.MaxUint64}}, 40)}
+	sent := wire.Gossip{
+		Process:   7,
+		HasLeader: true,
+		Locations: slices.Repeat([]wire.Location{{Host: long, IP: "10.0.0.1", Version: math.MaxUint64}}, 40),
+	}
 	var stream bytes.Buffer
 	w, r := wire.NewWriter(&stream), wire.NewReader(&stream, wire.MaxHelloBytes)
-	if err := errors.Join(w.WriteHelloGossip(&hello, sent), w.WriteWelcomeGossip(&welcome, sent), w.WriteHello(&hello), w.WriteWelcome(&welcome)); err != nil {
+	if err := errors.Join(w.WriteHelloGossip(&hello, sent), w.WriteWelcomeGossip(&welcome, sent),
+		w.WriteHello(&hello), w.WriteWelcome(&welcome)); err != nil {
 		t.Fatal(err)
 	}
 	sent.Locations = sent.Locations[:11]

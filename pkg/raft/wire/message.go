@@ -216,7 +216,12 @@ func (v *message) raft() raft.Message {
 		}
 	}
 	for _, r := range v.Results {
-		m.Results = append(m.Results, raft.ProposalResult{ID: raft.RequestID(r.ID), Index: r.Index, Term: r.Term, Reason: r.Reason})
+		m.Results = append(m.Results, raft.ProposalResult{
+			ID:     raft.RequestID(r.ID),
+			Index:  r.Index,
+			Term:   r.Term,
+			Reason: r.Reason,
+		})
 	}
 	for _, id := range v.Reads {
 		m.Reads = append(m.Reads, raft.RequestID(id))

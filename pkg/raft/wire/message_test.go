@@ -81,11 +81,19 @@ func TestMessagesThatShareEntriesEqualThoseThatDoNot(t *testing.T) {
 }
 
 func TestEntriesAreSharedByConcurrentWriters(t *testing.T) {
-	entries := []raft.Entry{{Index: 1, Kind: raft.EntryNoOp}, {Index: 2, Kind: raft.EntryCommand, Data: []byte("x")}, {Index: 3, Kind: raft.EntryNoOp}}
+	entries := []raft.Entry{
+		{Index: 1, Kind: raft.EntryNoOp},
+		{Index: 2, Kind: raft.EntryCommand, Data: []byte("x")},
+		{Index: 3, Kind: raft.EntryNoOp},
+	}
 	shared := wire.NewEntries(entries)
 	var group sync.WaitGroup
 	for writer := range 4 {
-		m := raft.Message{To: raft.MemberID(writer), Entries: entries, Proposals: []raft.Proposal{{Data: bytes.Repeat([]byte{byte(writer)}, 50)}}}
+		m := raft.Message{
+			To:        raft.MemberID(writer),
+			Entries:   entries,
+			Proposals: []raft.Proposal{{Data: bytes.Repeat([]byte{byte(writer)}, 50)}},
+		}
 		want := written(t, func(w *wire.Writer) error { return w.WriteMessage(&m, nil) })
 		group.Go(func() {
 			var b bytes.Buffer
@@ -212,7 +220,8 @@ func TestMessageDecoderNamesWhatIsWrong(t *testing.T) {
 		{"no payload", control, nil, wire.ErrMalformed},
 		{"not an array", []byte{0xa1, 'x'}, nil, wire.ErrMalformed},
 		{"kind out of range", []byte{0x91, 0xcd, 1, 0}, nil, wire.ErrMalformed},
-		{"hash of a state too short", []byte("\xdc\x00\x16\x0f\x01\x02\x03\x00\x00\x00\x00\x00\xc2\x00\xc2\x00\xc0\xc0\xc0\xc0\x00\x00\x01\xc4\x01\xab\xc2"), nil, wire.ErrMalformed},
+		{"hash of a state too short",
+			[]byte("\xdc\x00\x16\x0f\x01\x02\x03\x00\x00\x00\x00\x00\xc2\x00\xc2\x00\xc0\xc0\xc0\xc0\x00\x00\x01\xc4\x01\xab\xc2"), nil, wire.ErrMalformed},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			f := next(t, frame(wire.KindMessage, test.control, test.payload))

@@ -33,7 +33,8 @@ func TestAccessRulesApplyToSidecarAndGateway(t *testing.T) {
 		a.expect("GET pay/db?keys", "", `200 ["pay/db/url"]`, token)
 		a.expect("PUT pay/db/out/key", "1", "200 true", token)
 		a.expect("DELETE pay/db/out/?recurse", "", "200 true", token)
-		for _, line := range []string{"GET pay/db2", "GET pay/none", "GET pay?recurse", "GET pay/?keys", "GET shop/key", "GET pay/db2?index=1",
+		for _, line := range []string{"GET pay/db2", "GET pay/none", "GET pay?recurse",
+			"GET pay/?keys", "GET shop/key", "GET pay/db2?index=1",
 			"PUT pay/db/url", "PUT pay/db/url?cas=0", "DELETE pay/db/url", "DELETE pay/db/url?cas=0", "DELETE pay/db/?recurse"} {
 			a.expect(line, "", "403 Permission denied: ", token)
 		}
@@ -62,7 +63,9 @@ func TestAccessRulesApplyToSidecarAndGateway(t *testing.T) {
 	gateway.expect("DELETE pay/db/out/key?token="+writer, "", "200 true")
 
 	index := s.put("pay/db/url", "2")
-	results := []func() apiResponse{sidecar.block("pay/db/url?raw", index), gateway.block("pay/db?recurse", index, forms[gateway])}
+	results := []func() apiResponse{
+		sidecar.block("pay/db/url?raw", index), gateway.block("pay/db?recurse", index, forms[gateway]),
+	}
 	s.cli("access", "token", "delete", "app")
 	s.put("pay/db/url", "3")
 	for _, result := range results {
@@ -72,7 +75,8 @@ func TestAccessRulesApplyToSidecarAndGateway(t *testing.T) {
 
 	s.nodes[0].kill()
 	gateway.expect("GET pay/db/url?token="+writer, "", "503 unavailable")
-	if log := sidecar.output() + gateway.output(); !strings.Contains(log, "request failed") || strings.Contains(log, writer) || strings.Contains(log, app) {
+	if log := sidecar.output() + gateway.output(); !strings.Contains(log, "request failed") ||
+		strings.Contains(log, writer) || strings.Contains(log, app) {
 		t.Errorf("want a logged failure without a token:\n%s", log)
 	}
 }
@@ -83,7 +87,8 @@ func TestWebPagesAreRefused(t *testing.T) {
 	a.expect("GET pay/page", "", "421 --hosts", "Host: other.example")
 	a.expect("PUT pay/page", "<script>", "200 true", "Host: Consul.shop.svc.:8501")
 	header := a.expect("GET pay/page?raw", "", "200 <script>").header
-	if header.Get("Content-Type") != "text/plain" || header.Get("X-Content-Type-Options") != "nosniff" || header.Get("Content-Security-Policy") != "sandbox" {
+	if header.Get("Content-Type") != "text/plain" || header.Get("X-Content-Type-Options") != "nosniff" ||
+		header.Get("Content-Security-Policy") != "sandbox" {
 		t.Errorf("a browser could run a raw value: %v", header)
 	}
 }
@@ -97,10 +102,15 @@ func TestTheGatewayServesTLSAndUsesNoTokenOfItsOwn(t *testing.T) {
 	address, roots := newAddress(), x509.NewCertPool()
 	roots.AddCert(lender.Certificate())
 	p := start(t, dir, s.env(), conclave(t), "consul", "--forward-tokens", "--listen", address,
-		"--tls-cert", writeFile(t, dir, "tls.crt", string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: lender.Certificate().Raw}))),
+		"--tls-cert", writeFile(t, dir, "tls.crt",
+			string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: lender.Certificate().Raw}))),
 		"--tls-key", writeFile(t, dir, "tls.key", string(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key}))))
 	awaitText(t, p.output, "serving")
-	secure := http.Client{Transport: &http.Transport{DisableKeepAlives: true, TLSClientConfig: &tls.Config{RootCAs: roots, ServerName: "example.com"}}}
+	secure := http.Client{
+		Transport: &http.Transport{
+			DisableKeepAlives: true, TLSClientConfig: &tls.Config{RootCAs: roots, ServerName: "example.com"},
+		},
+	}
 	for token, want := range map[string]int{"": 403, adminToken: 404} {
 		response, err := secure.Get("https://" + address + "/v1/kv/pay/key?token=" + token)
 		must(t, err)

@@ -61,7 +61,8 @@ func TestAnIndexOlderThanHistoryWaitsAndThenAdvances(t *testing.T) {
 	var latest uint64
 	await(t, "history is pruned", func() error {
 		latest = s.put("pay/other", "x")
-		if _, err := s.List(t.Context(), "pay", client.ListOptions{ReadOptions: client.ReadOptions{Revision: old}}); err == nil {
+		if _, err := s.List(t.Context(), "pay",
+			client.ListOptions{ReadOptions: client.ReadOptions{Revision: old}}); err == nil {
 			return fmt.Errorf("revision %d is readable", old)
 		}
 		return nil
@@ -83,7 +84,8 @@ func TestReleases(t *testing.T) {
 	index := a.expect("GET pay.v1.2/db?recurse", "", `200 "pay.v1.2/db/url"`).index
 	s.put("pay/db/url", "three")
 	a.expect(fmt.Sprintf("GET pay.v1.2/db/?recurse&wait=100ms&index=%d", index), "", "200 b25l").expectIndex(t, index)
-	for _, line := range []string{"GET pay.v2/db/url", "GET pay.v2/db/?keys", "GET pay.v1.2/api/url", "GET pay.v1.2/?recurse", "GET pay./db/url",
+	for _, line := range []string{"GET pay.v2/db/url", "GET pay.v2/db/?keys",
+		"GET pay.v1.2/api/url", "GET pay.v1.2/?recurse", "GET pay./db/url",
 		"PUT pay.v1.2/db/url", "DELETE pay.v1.2/db/?recurse"} {
 		a.expect(line, "", "400")
 	}
@@ -97,7 +99,8 @@ func TestWritesGetAMediaTypeAndObeySchemas(t *testing.T) {
 	a.expect("PUT pay/app/pool", `{"size": 8}`, "200 true", "Content-Type: text/html")
 	a.expect("PUT pay/app/db.yaml", "host: db", "200 true")
 	a.expect("PUT pay/app/pool", "8", "400 object")
-	if got, want := s.cli("render", "pay", "--prefix", "app/"), `{"db.yaml":{"host":"db"},"pool":{"size":8}}`; strings.Join(strings.Fields(got), "") != want {
+	if got, want := s.cli("render", "pay", "--prefix", "app/"),
+		`{"db.yaml":{"host":"db"},"pool":{"size":8}}`; strings.Join(strings.Fields(got), "") != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
 }

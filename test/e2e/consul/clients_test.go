@@ -44,7 +44,8 @@ func observe(t *testing.T) *observer {
 		proxy.ServeHTTP(w, r)
 		wait, _ := time.ParseDuration(r.URL.Query().Get("wait"))
 		got := w.Header().Get("X-Consul-Index")
-		if timedOut := got == asked && time.Since(began) > cmp.Or(wait, time.Minute)/2; cmp.Or(asked, "0") != "0" && got != "" && !timedOut {
+		if timedOut := got == asked && time.Since(began) > cmp.Or(wait, time.Minute)/2; cmp.Or(asked, "0") != "0" &&
+			got != "" && !timedOut {
 			o.mu.Lock()
 			defer o.mu.Unlock()
 			o.wakes = append(o.wakes, got)
@@ -67,7 +68,9 @@ func (o *observer) follow(path, value string, read func() string, first, changed
 	o.t.Helper()
 	awaitText(o.t, read, first)
 	var want []string
-	for i, write := range []func() uint64{func() uint64 { return o.put(path, value) }, func() uint64 { return o.remove(path) }} {
+	for i, write := range []func() uint64{
+		func() uint64 { return o.put(path, value) }, func() uint64 { return o.remove(path) },
+	} {
 		o.adapter.awaitWaiting(1)
 		for _, elsewhere := range []string{"pay/api/url", "pay2/db/url", "traefik2/http/key", "shop/db/url"} {
 			o.put(elsewhere, strconv.Itoa(i))
@@ -93,12 +96,15 @@ func TestNodeJSClient(t *testing.T) {
 	npm := tier.Program(t, "npm", "Debian: npm")
 	o, dir := observe(t), t.TempDir()
 	must(t, os.CopyFS(dir, os.DirFS("nodejs")))
-	if out, err := exec.Command(npm, "ci", "--prefer-offline", "--no-update-notifier", "--prefix", dir).CombinedOutput(); err != nil {
+	if out, err := exec.Command(npm, "ci", "--prefer-offline", "--no-update-notifier", "--prefix", dir).
+		CombinedOutput(); err != nil {
 		t.Fatalf("npm ci: %v\n%s", err, out)
 	}
 	o.put("pay/db/url", "one")
-	p := start(t, dir, nil, node, writeFile(t, dir, "watch.js", snippet(t, "consul.md", `require("consul")`, o.addresses()...)))
-	o.follow("pay/db/url", "two", p.output, "pay/db/url=one\n", "pay/db/url=one\npay/db/url=two\n", "pay/db/url=one\npay/db/url=two\nno keys\n")
+	p := start(t, dir, nil, node,
+		writeFile(t, dir, "watch.js", snippet(t, "consul.md", `require("consul")`, o.addresses()...)))
+	o.follow("pay/db/url", "two", p.output, "pay/db/url=one\n", "pay/db/url=one\npay/db/url=two\n",
+		"pay/db/url=one\npay/db/url=two\nno keys\n")
 }
 
 func TestPythonClient(t *testing.T) {
@@ -107,15 +113,19 @@ func TestPythonClient(t *testing.T) {
 	harness.ExternalProgram(t, "Debian: python3-consul", python, "-c", "import consul")
 	o, dir := observe(t), t.TempDir()
 	o.put("pay/db/url", "one")
-	p := start(t, dir, nil, python, writeFile(t, dir, "watch.py", snippet(t, "consul.md", "import consul", o.addresses()...)))
-	o.follow("pay/db/url", "two", p.output, "pay/db/url=one\n", "pay/db/url=one\npay/db/url=two\n", "pay/db/url=one\npay/db/url=two\nno keys\n")
+	p := start(t, dir, nil, python,
+		writeFile(t, dir, "watch.py", snippet(t, "consul.md", "import consul", o.addresses()...)))
+	o.follow("pay/db/url", "two", p.output, "pay/db/url=one\n", "pay/db/url=one\npay/db/url=two\n",
+		"pay/db/url=one\npay/db/url=two\nno keys\n")
 }
 
 // startTemplate runs consul-template, and returns a reader of every file that it has written, one a line.
 func startTemplate(t *testing.T, extra string, addresses ...string) (history func() string) {
 	dir := t.TempDir()
-	config := strings.Replace(snippet(t, "consul.md", "range tree", addresses...), "template {", "template {\ncommand = \"(cat db.conf; echo) >> history\"", 1)
-	start(t, dir, nil, build(t, "consul-template", "template", "github.com/hashicorp/consul-template"), "-config", writeFile(t, dir, "db.hcl", config+extra))
+	config := strings.Replace(snippet(t, "consul.md", "range tree", addresses...), "template {",
+		"template {\ncommand = \"(cat db.conf; echo) >> history\"", 1)
+	start(t, dir, nil, build(t, "consul-template", "template", "github.com/hashicorp/consul-template"),
+		"-config", writeFile(t, dir, "db.hcl", config+extra))
 	return func() string { return "^" + readFile(filepath.Join(dir, "history")) + "$" }
 }
 
@@ -123,7 +133,8 @@ func TestConsulTemplate(t *testing.T) {
 	tier.Long(t)
 	o := observe(t)
 	o.put("pay/db/url", "one")
-	o.follow("pay/db/url", "two", startTemplate(t, "", o.addresses()...), "^url=one;\n$", "^url=one;\nurl=two;\n$", "^url=one;\nurl=two;\n\n$")
+	o.follow("pay/db/url", "two", startTemplate(t, "", o.addresses()...), "^url=one;\n$",
+		"^url=one;\nurl=two;\n$", "^url=one;\nurl=two;\n\n$")
 }
 
 func TestConsulCommand(t *testing.T) {
@@ -136,11 +147,14 @@ func TestConsulCommand(t *testing.T) {
 	o.follow("pay/db/url", "two", p.output, encode("postgres://db"), encode("two"), "\nnull\n")
 
 	for _, step := range [][2]string{
-		{"put -cas -modify-index=1 pay/db/url one", "CAS failed"}, {"put pay/db/url one", "Success"}, {"get pay/db/url", "one"},
+		{"put -cas -modify-index=1 pay/db/url one", "CAS failed"},
+		{"put pay/db/url one", "Success"}, {"get pay/db/url", "one"},
 		{"put pay/db/url two", "Success"}, {"export pay/db/", encode("two")}, {"get -keys pay/", "pay/api/\npay/db/"},
-		{"delete -recurse pay/db/", "Success"}, {"get pay/db/url", "No key exists"}, {"put -acquire -session=1 pay/lock x", "501"},
+		{"delete -recurse pay/db/", "Success"}, {"get pay/db/url", "No key exists"},
+		{"put -acquire -session=1 pay/lock x", "501"},
 	} {
-		out, err := run(t, "", []string{"CONSUL_HTTP_ADDR=" + o.adapter.address}, append([]string{program, "kv"}, strings.Fields(step[0])...)...)
+		out, err := run(t, "", []string{"CONSUL_HTTP_ADDR=" + o.adapter.address},
+			append([]string{program, "kv"}, strings.Fields(step[0])...)...)
 		if !strings.Contains(fmt.Sprint(out, err), step[1]) {
 			t.Errorf("consul kv %s: got %q and %v, want %q", step[0], out, err, step[1])
 		}
@@ -156,8 +170,9 @@ func TestTraefik(t *testing.T) {
 		t.Cleanup(server.Close)
 		return strings.Replace(server.URL, "127.0.0.1", "localhost", 1)
 	}
-	script := snippet(t, "consul.md", "--providers.consul", append([]string{"http://127.0.0.1:8080", backend("one"), "127.0.0.1:8000",
-		web + " --global.checknewversion=false --global.sendanonymoususage=false"}, o.addresses()...)...)
+	script := snippet(t, "consul.md",
+		"--providers.consul", append([]string{"http://127.0.0.1:8080", backend("one"), "127.0.0.1:8000",
+			web + " --global.checknewversion=false --global.sendanonymoususage=false"}, o.addresses()...)...)
 	start(t, t.TempDir(), o.env(), "sh", "-ec", script)
 	o.follow("traefik/http/services/shop/loadbalancer/servers/0/url", backend("two"),
 		func() string { return send(t, "GET http://"+web+"/shop", "").String() }, "200 one", "200 two", "404 ")

@@ -103,7 +103,11 @@ var differentFromConsul = []struct {
 	{exchange{"PUT kv/pay/new?cas=x", "", "400"}, "500", "A malformed `cas`"},
 	{exchange{"GET session/list", "", "501"}, "200 indexed []", "Sessions, locks"},
 	{exchange{"PUT kv/pay/lock?release=00000000-0000-0000-0000-000000000000", "", "501"}, "200 false", "Sessions, locks"},
-	{exchange{"PUT txn", `[{"KV":{"Verb":"delete","Key":"pay/none"}}]`, "501"}, "200 map[Errors:<nil> Results:[]]", "Sessions, locks"},
+	{
+		exchange{"PUT txn", `[{"KV":{"Verb":"delete","Key":"pay/none"}}]`, "501"},
+		"200 map[Errors:<nil> Results:[]]",
+		"Sessions, locks",
+	},
 }
 
 // replayer sends exchanges to one server.
@@ -116,7 +120,8 @@ type replayer struct {
 func (r *replayer) check(e exchange) {
 	r.t.Helper()
 	line := strings.NewReplacer("$INDEX", fmt.Sprint(r.index), "$MODIFY", fmt.Sprint(r.modify)).Replace(e.request)
-	a := send(r.t, strings.Replace(line, " ", " http://"+r.address+"/v1/", 1), e.body, "Content-Type: application/x-www-form-urlencoded")
+	a := send(r.t, strings.Replace(line, " ", " http://"+r.address+"/v1/", 1),
+		e.body, "Content-Type: application/x-www-form-urlencoded")
 	got := strconv.Itoa(a.status)
 	if strings.Contains(e.request, "$INDEX") && a.index == r.index {
 		got += " same index"
@@ -144,7 +149,8 @@ func (r *replayer) summarize(a apiResponse) string {
 		entry, _ := item.(map[string]any)
 		created, _ := entry["CreateIndex"].(float64)
 		modified, _ := entry["ModifyIndex"].(float64)
-		if len(entry) == 6 && entry["Flags"] == 0.0 && entry["LockIndex"] == 0.0 && 0 < created && created <= modified && uint64(modified) <= a.index {
+		if len(entry) == 6 && entry["Flags"] == 0.0 && entry["LockIndex"] == 0.0 &&
+			0 < created && created <= modified && uint64(modified) <= a.index {
 			items[i], r.modify = fmt.Sprint(entry["Key"], "=", entry["Value"]), uint64(modified)
 		}
 	}
@@ -162,7 +168,9 @@ func TestAdapterResponses(t *testing.T) {
 			t.Errorf("docs/reference/consul.md doesn't list the difference %q", d.row)
 		}
 	}
-	for path, want := range map[string]string{"agent/self": `200 "Datacenter":"dc1"`, "status/leader": `200 "a"`, "catalog/services": "200 {}"} {
+	for path, want := range map[string]string{
+		"agent/self": `200 "Datacenter":"dc1"`, "status/leader": `200 "a"`, "catalog/services": "200 {}",
+	} {
 		send(t, "GET http://"+r.address+"/v1/"+path, "").expect(t, want)
 	}
 }
@@ -181,5 +189,6 @@ func TestConsulResponses(t *testing.T) {
 	for _, d := range differentFromConsul {
 		r.check(exchange{d.request, d.body, d.consul})
 	}
-	t.Logf("EVIDENCE Consul and the adapter answer %d requests alike, and %d as the manual lists", len(sameAsConsul), len(differentFromConsul))
+	t.Logf("EVIDENCE Consul and the adapter answer %d requests alike, and %d as the manual lists",
+		len(sameAsConsul), len(differentFromConsul))
 }

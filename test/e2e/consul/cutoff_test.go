@@ -79,7 +79,9 @@ func TestBlockingQueriesLeaveACutOffMember(t *testing.T) {
 	tier.Release(t)
 	s := startStore(t, 3)
 	cut, index := s.relayFirstMember(), s.put("pay/db/url", "one")
-	results := []func() apiResponse{s.startAdapter().block("pay/db/url?", index), s.startAdapter().block("pay/db/?recurse", index)}
+	results := []func() apiResponse{
+		s.startAdapter().block("pay/db/url?", index), s.startAdapter().block("pay/db/?recurse", index),
+	}
 	cut()
 	index = s.put("pay/db/url", "two")
 	for _, result := range results {

@@ -58,7 +58,8 @@ func TestConsulTemplateKeepsItsFileThroughFaults(t *testing.T) {
 	}
 	send(t, "GET "+a.status+"/readyz", "").expect(t, "503 unavailable")
 	send(t, "GET "+a.status+"/livez", "").expect(t, "200 ok")
-	s.startNode(0, "--data-dir", t.TempDir(), "--initial-state", "existing", "--cluster-id", strings.Repeat("ab", 16), "--restore-member", "a", "--hold-readers", "3s")
+	s.startNode(0, "--data-dir", t.TempDir(), "--initial-state", "existing",
+		"--cluster-id", strings.Repeat("ab", 16), "--restore-member", "a", "--hold-readers", "3s")
 	awaitRefusals(503)
 	s.cli("backup", "bootstrap", backups, "--ops", s.ops[0])
 	expect("with-a-quorum")

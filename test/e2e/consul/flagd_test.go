@@ -19,7 +19,8 @@ func TestFlagdTakesAChangeFromALayer(t *testing.T) {
 	must(t, err)
 	token := s.cli("access", "token", "create", "flagd")
 	s.setRules(`{"who": ["token:flagd"], "may": ["read"], "keys": ["base/", "prod/", "flags.json"]}`)
-	sources := snippet(t, "flags.md", `"provider"`, "http://cfg:8400", s.endpoints[0], `"interval"`, `"authHeader": "Bearer `+token+`", "interval"`)
+	sources := snippet(t, "flags.md", `"provider"`, "http://cfg:8400", s.endpoints[0],
+		`"interval"`, `"authHeader": "Bearer `+token+`", "interval"`)
 	program := build(t, "flagd", "flagd", ".")
 	flagd := start(t, "", nil, program, sources, "new-checkout")
 	awaitText(t, flagd.output, "new-checkout true <nil>\n")
@@ -28,7 +29,8 @@ func TestFlagdTakesAChangeFromALayer(t *testing.T) {
 
 	document := s.cli("render", "pay", "--prefix", "base/")
 	s.cli("put", "pay", "flags.json", "--type", "application/json", "--value", document)
-	whole := start(t, "", nil, program, strings.Replace(sources, "render/pay?prefix=base/&overlay=prod/", "kv/pay/flags.json", 1), "new-checkout")
+	whole := start(t, "", nil, program,
+		strings.Replace(sources, "render/pay?prefix=base/&overlay=prod/", "kv/pay/flags.json", 1), "new-checkout")
 	awaitText(t, whole.output, "new-checkout false <nil>\n")
 
 	s.cli("put", "pay", "prod/flags/new-checkout", "--type", "application/json", "--value", `{"defaultVariant": "none"}`)
@@ -40,10 +42,12 @@ func TestFlagdsSchemaRefusesMalformedFlags(t *testing.T) {
 	tier.Program(t, "jq", "Debian: jq")
 	s, dir := startStore(t, 1), t.TempDir()
 	build(t, "flagd", "flagd", ".") // downloads the schemas
-	module, err := exec.Command("go", "list", "-C", "flagd", "-m", "-f", "{{.Dir}}", "github.com/open-feature/flagd-schemas").Output()
+	module, err := exec.Command("go", "list", "-C", "flagd", "-m", "-f", "{{.Dir}}",
+		"github.com/open-feature/flagd-schemas").Output()
 	must(t, err)
 	must(t, os.CopyFS(dir, os.DirFS(filepath.Join(strings.TrimSpace(string(module)), "json"))))
-	_, err = run(t, dir, s.env(), "sh", "-ec", snippet(t, "flags.md", "jq -s")+snippet(t, "flags.md", "put pay base/flags/"))
+	_, err = run(t, dir, s.env(), "sh",
+		"-ec", snippet(t, "flags.md", "jq -s")+snippet(t, "flags.md", "put pay base/flags/"))
 	must(t, err)
 	for rest, valid := range map[string]bool{
 		`"state": "ENABLED", "targeting": {"if": [{"ends_with": [{"var": "email"}, "@example.com"]}, "on", null]}`: true,
@@ -63,7 +67,8 @@ func TestFlagdsNodeJSProviderReadsTheAgentsFile(t *testing.T) {
 	npm := tier.Program(t, "npm", "Debian: npm")
 	s, dir := startStore(t, 1), t.TempDir()
 	must(t, os.CopyFS(dir, os.DirFS("flagd-node")))
-	if out, err := exec.Command(npm, "ci", "--prefer-offline", "--no-update-notifier", "--prefix", dir).CombinedOutput(); err != nil {
+	if out, err := exec.Command(npm, "ci", "--prefer-offline", "--no-update-notifier", "--prefix", dir).
+		CombinedOutput(); err != nil {
 		t.Fatalf("npm ci: %v\n%s", err, out)
 	}
 	_, err := run(t, "", s.env(), "sh", "-ec", snippet(t, "flags.md", "put pay base/flags/"))

@@ -68,7 +68,8 @@ func build(t *testing.T, name, dir, pkg string) string {
 	t.Helper()
 	program := filepath.Join(binDir, name)
 	once, _ := builds.LoadOrStore(name, sync.OnceValue(func() error {
-		if out, err := exec.Command("go", "build", "-C", dir, "-ldflags=-s -w", "-o", program, pkg).CombinedOutput(); err != nil {
+		if out, err := exec.Command("go", "build", "-C", dir, "-ldflags=-s -w", "-o", program, pkg).
+			CombinedOutput(); err != nil {
 			return fmt.Errorf("build %s: %w\n%s", name, err, out)
 		}
 		return nil
@@ -99,7 +100,8 @@ type process struct {
 func newCommand(t *testing.T, dir string, env []string, line ...string) *exec.Cmd {
 	cmd := exec.Command(line[0], line[1:]...)
 	cmd.Dir = dir
-	cmd.Env = append([]string{"PATH=" + binDir + ":" + os.Getenv("PATH"), "HOME=" + t.TempDir(), "CHECKPOINT_DISABLE=1"}, env...)
+	cmd.Env = append([]string{"PATH=" + binDir + ":" + os.Getenv("PATH"),
+		"HOME=" + t.TempDir(), "CHECKPOINT_DISABLE=1"}, env...)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
 	return cmd
 }
@@ -162,7 +164,8 @@ func writeFile(t *testing.T, dir, name, text string) string {
 // snippet returns the first code block of a page that contains a text. Its addresses become the test's.
 func snippet(t *testing.T, page, contains string, oldnew ...string) string {
 	t.Helper()
-	for _, block := range regexp.MustCompile("(?s)```\\w+\n(.*?)```\n").FindAllStringSubmatch(readFile("../../../docs/use/"+page), -1) {
+	for _, block := range regexp.MustCompile("(?s)```\\w+\n(.*?)```\n").
+		FindAllStringSubmatch(readFile("../../../docs/use/"+page), -1) {
 		if !strings.Contains(block[1], contains) {
 			continue
 		}

@@ -10,7 +10,10 @@ import (
 func TestRootServesOneNamespace(t *testing.T) {
 	s := startStore(t, 1)
 	plain, a, folder := s.startAdapter(), s.startAdapter("--root", "pay"), s.startAdapter("--root", "/pay/Shop.Api/")
-	for _, line := range []string{"GET ?recurse", "GET Shop.Api/Production?recurse", "PUT Shop.Api/Production", "GET shop.api/production", "PUT shop.api/production", "PUT key"} {
+	for _, line := range []string{
+		"GET ?recurse", "GET Shop.Api/Production?recurse", "PUT Shop.Api/Production",
+		"GET shop.api/production", "PUT shop.api/production", "PUT key",
+	} {
 		plain.expect(line, "", "400 --root NAMESPACE")
 	}
 	plain.expect("PUT Shop.Api/Production", "", "400 give the client a prefix")
@@ -41,7 +44,12 @@ func TestAnEqualValueTakesNoRevision(t *testing.T) {
 	s.setRules(`{"who": ["token:reader"], "may": ["read"], "keys": [""]}`)
 	a, admin := s.startAdapter("--forward-tokens"), "X-Consul-Token: "+adminToken
 	index := s.put("pay/db/url", "one")
-	for query, want := range map[string]string{"": "200 true", fmt.Sprint("cas=", index): "200 true", "cas=0": "200 false", fmt.Sprint("cas=", index-1): "200 false"} {
+	for query, want := range map[string]string{
+		"":                          "200 true",
+		fmt.Sprint("cas=", index):   "200 true",
+		"cas=0":                     "200 false",
+		fmt.Sprint("cas=", index-1): "200 false",
+	} {
 		a.expect("PUT pay/db/url?"+query, "one", want, admin)
 	}
 	a.expect("PUT pay/db/url", "one", "403 Permission denied", reader)

@@ -59,8 +59,10 @@ func buildSpringApp(t *testing.T, boot, cloud string) *springApp {
 	maven := harness.ExternalProgram(t, "Debian: maven", "mvn", "--version")
 	dir := t.TempDir()
 	libraries := filepath.Join(dir, "libraries")
-	if out, err := exec.Command(maven, "--batch-mode", "--quiet", "--file", "spring/pom.xml", "-Dboot="+boot, "-Dcloud="+cloud,
-		"org.apache.maven.plugins:maven-dependency-plugin:3.8.1:build-classpath", "-Dmdep.outputFile="+libraries).CombinedOutput(); err != nil {
+	if out, err := exec.Command(maven, "--batch-mode", "--quiet", "--file", "spring/pom.xml",
+		"-Dboot="+boot, "-Dcloud="+cloud,
+		"org.apache.maven.plugins:maven-dependency-plugin:3.8.1:build-classpath", "-Dmdep.outputFile="+libraries).
+		CombinedOutput(); err != nil {
 		t.Fatalf("mvn: %v\n%s", err, out)
 	}
 	app := &springApp{t: t, classPath: dir + ":" + readFile(libraries)}
@@ -74,14 +76,18 @@ func (app *springApp) start(adapter, token string) bool {
 	t, dir, address := app.t, app.t.TempDir(), newAddress()
 	adapterHost, adapterPort, _ := strings.Cut(adapter, ":")
 	_, port, _ := strings.Cut(address, ":")
-	writeFile(t, dir, "application.properties", snippet(t, "consul.md", "spring.config.import", "127.0.0.1", adapterHost, "8500", adapterPort))
+	writeFile(t, dir, "application.properties",
+		snippet(t, "consul.md", "spring.config.import", "127.0.0.1", adapterHost, "8500", adapterPort))
 	app.url = "http://" + address
-	app.process = start(t, dir, nil, "java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-cp", app.classPath, "app.App", "--server.address="+host,
-		"--server.port="+port, "--spring.cloud.consul.config.acl-token="+token, "--management.endpoints.web.exposure.include=health,refresh",
+	app.process = start(t, dir, nil, "java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-cp", app.classPath,
+		"app.App", "--server.address="+host,
+		"--server.port="+port, "--spring.cloud.consul.config.acl-token="+token,
+		"--management.endpoints.web.exposure.include=health,refresh",
 		"--management.endpoint.health.show-components=always")
 	ended := make(chan error, 1)
 	go func(p *process) { ended <- p.ended() }(app.process)
-	for deadline := time.Now().Add(5 * waitTimeout); !strings.Contains(app.output(), "Started App"); time.Sleep(200 * time.Millisecond) {
+	for deadline := time.Now().Add(5 * waitTimeout); !strings.Contains(app.output(),
+		"Started App"); time.Sleep(200 * time.Millisecond) {
 		if len(ended) > 0 {
 			return false
 		}

@@ -37,9 +37,12 @@ func startStore(t *testing.T, size int, flags ...string) *store {
 	var peers []string
 	for i := range size {
 		name, api, peer, ops := string(rune('a'+i)), newAddress(), newAddress(), newAddress()
-		peers, s.endpoints, s.ops = append(peers, name+"="+peer), append(s.endpoints, "http://"+api), append(s.ops, "http://"+ops)
-		s.args = append(s.args, append([]string{harness.Program(t, "node"), "--name", name, "--data-dir", filepath.Join(dir, name),
-			"--http", api, "--peer", peer, "--ops", ops, "--admin-token-file", writeFile(t, dir, "token", adminToken)}, flags...))
+		peers, s.endpoints, s.ops = append(peers, name+"="+peer),
+			append(s.endpoints, "http://"+api), append(s.ops, "http://"+ops)
+		s.args = append(s.args,
+			append([]string{harness.Program(t, "node"), "--name", name, "--data-dir", filepath.Join(dir, name),
+				"--http", api, "--peer", peer, "--ops", ops, "--admin-token-file", writeFile(t, dir, "token", adminToken)},
+				flags...))
 	}
 	for i := range size {
 		s.args[i] = append(s.args[i], "--initial-peers", strings.Join(peers, ","))
@@ -77,7 +80,9 @@ func (s *store) cli(args ...string) string {
 func (s *store) put(path, value string) uint64 {
 	s.t.Helper()
 	namespace, key, _ := strings.Cut(path, "/")
-	revision, err := s.Put(s.t.Context(), namespace, key, []byte(value), client.PutOptions{Type: "text/plain", IdempotencyKey: client.NewIdempotencyKey()})
+	revision, err := s.Put(s.t.Context(), namespace, key, []byte(value), client.PutOptions{
+		Type: "text/plain", IdempotencyKey: client.NewIdempotencyKey(),
+	})
 	must(s.t, err)
 	return revision + 1
 }
@@ -85,7 +90,8 @@ func (s *store) put(path, value string) uint64 {
 func (s *store) remove(path string) uint64 {
 	s.t.Helper()
 	namespace, key, _ := strings.Cut(path, "/")
-	revision, err := s.Delete(s.t.Context(), namespace, key, client.DeleteOptions{IdempotencyKey: client.NewIdempotencyKey()})
+	revision, err := s.Delete(s.t.Context(), namespace, key,
+		client.DeleteOptions{IdempotencyKey: client.NewIdempotencyKey()})
 	must(s.t, err)
 	return revision + 1
 }
@@ -140,7 +146,8 @@ func (a *adapter) metric(name string) (value int) {
 
 func (a *adapter) awaitWaiting(want int) {
 	a.t.Helper()
-	awaitText(a.t, func() string { return fmt.Sprintf("[%d waiting]", a.metric("waiting_requests")) }, fmt.Sprintf("[%d waiting]", want))
+	awaitText(a.t, func() string { return fmt.Sprintf("[%d waiting]", a.metric("waiting_requests")) },
+		fmt.Sprintf("[%d waiting]", want))
 }
 
 // apiResponse is an HTTP response. If none arrived, status is 0 and body is the error.
@@ -170,7 +177,10 @@ func (a apiResponse) expectIndex(t *testing.T, want uint64) {
 	}
 }
 
-var direct = &http.Client{Transport: &http.Transport{}, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
+var direct = &http.Client{
+	Transport:     &http.Transport{},
+	CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+}
 
 // send sends "METHOD URL" with headers of the form "Name: value".
 func send(t *testing.T, line, body string, headers ...string) apiResponse {

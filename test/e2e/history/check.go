@@ -51,7 +51,8 @@ func (h *History) checkWithin(limit time.Duration) error {
 			undecided = fmt.Errorf("key %s: %w", key, ErrUndecided)
 			break
 		}
-		problems = append(problems, fmt.Errorf("key %s: no store with one copy answers like this:\n%s", key, formatOperations(byKey[key])))
+		problems = append(problems, fmt.Errorf("key %s: no store with one copy answers like this:\n%s",
+			key, formatOperations(byKey[key])))
 	}
 	if len(problems) == 0 {
 		return undecided
@@ -128,7 +129,8 @@ func checkOrder(operations []Operation) []error {
 			ended = ended[1:]
 		}
 		minRevision := newest.observedRevision()
-		if (!o.Acknowledged() && o.StoreRevision != 0 && o.StoreRevision < minRevision) || (o.Acknowledged() && o.Revision <= minRevision) {
+		if (!o.Acknowledged() && o.StoreRevision != 0 && o.StoreRevision < minRevision) ||
+			(o.Acknowledged() && o.Revision <= minRevision) {
 			problems = append(problems, fmt.Errorf("revisions go back:\n%v\n%v", newest, o))
 		}
 	}
@@ -204,7 +206,9 @@ func formatOperations(operations []Operation) string {
 // Save writes the history into a directory. history.txt lists the operations by start time, and history.html is
 // Porcupine's visualization of each key's linearization, as far as it found one.
 func (h *History) Save(dir string) error {
-	ordered := slices.SortedFunc(slices.Values(h.Operations), func(a, b Operation) int { return cmp.Compare(a.Start, b.Start) })
+	ordered := slices.SortedFunc(slices.Values(h.Operations), func(a, b Operation) int {
+		return cmp.Compare(a.Start, b.Start)
+	})
 	var text strings.Builder
 	for _, o := range ordered {
 		fmt.Fprintln(&text, o)

@@ -54,7 +54,9 @@ func (c *contents) at(key string, revision uint64) version {
 // mayHaveChanged reports whether a write of unknown outcome to key began before o ended. With deletesOnly, it
 // considers only deletes.
 func (c *contents) mayHaveChanged(key string, o Operation, deletesOnly bool) bool {
-	return slices.ContainsFunc(c.unknownWrites[key], func(w Operation) bool { return w.Start <= o.End && (!deletesOnly || w.deletes()) })
+	return slices.ContainsFunc(c.unknownWrites[key], func(w Operation) bool {
+		return w.Start <= o.End && (!deletesOnly || w.deletes())
+	})
 }
 
 // check verifies every read whose store revision is known, and the conditions of every transaction.

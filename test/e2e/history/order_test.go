@@ -139,9 +139,10 @@ func TestOrderByRevisionLinearizesValidHistories(t *testing.T) {
 
 func TestIsLinearizationRejectsInvalidOrders(t *testing.T) {
 	for name, order := range map[string][]Operation{
-		"a read is stale":                    {put("a", 0, 1, 1), get("a", 4, 5, 1), put("b", 2, 3, 2)},
-		"a write is lost":                    {put("a", 0, 1, 1), put("b", 2, 3, 2), get("a", 4, 5, 1)},
-		"a write happens twice":              {put("a", 0, 1, 1), put("b", 0, 9, 2), get("b", 2, 3, 2), put("a", 0, 1, 1), get("a", 4, 5, 1)},
+		"a read is stale": {put("a", 0, 1, 1), get("a", 4, 5, 1), put("b", 2, 3, 2)},
+		"a write is lost": {put("a", 0, 1, 1), put("b", 2, 3, 2), get("a", 4, 5, 1)},
+		"a write happens twice": {put("a", 0, 1, 1), put("b", 0, 9, 2),
+			get("b", 2, 3, 2), put("a", 0, 1, 1), get("a", 4, 5, 1)},
 		"writes are in another order":        {put("b", 2, 3, 2), put("a", 0, 1, 1)},
 		"revisions are in another order":     {put("b", 0, 9, 2), put("a", 0, 9, 1)},
 		"a read comes before its write":      {get("a", 0, 9, 1), put("a", 0, 9, 1)},
@@ -168,7 +169,8 @@ func concurrentWrites() []Operation {
 		all = append(all, put(fmt.Sprint("v", number), time.Duration(i), time.Duration(1000+number), uint64(1+number)))
 	}
 	for number := 0; number < writes; number += 5 {
-		all = append(all, get(fmt.Sprint("v", number), time.Duration(500+number), time.Duration(999+number), uint64(1+number)))
+		all = append(all,
+			get(fmt.Sprint("v", number), time.Duration(500+number), time.Duration(999+number), uint64(1+number)))
 	}
 	return all
 }

@@ -56,20 +56,41 @@ func withMinRevision(revision uint64, o Operation) Operation {
 func TestCheckAcceptsValidTransactions(t *testing.T) {
 	both := Transaction{Then: steps(puts("k", "a"), puts("l", "b"))}
 	for name, operations := range map[string][]Operation{
-		"two keys at once":             {txn(1, 2, 5, both), get("a", 3, 4, 5), on("l", get("b", 3, 4, 5))},
-		"a put and a delete":           {put("x", 0, 1, 1), txn(2, 3, 2, Transaction{Then: steps(dels("k"), puts("l", "b"))}), absent(Get, 4, 5), on("l", get("b", 4, 5, 2))},
-		"a delete of nothing":          {txn(2, 3, 2, Transaction{Then: steps(dels("k"), puts("l", "b"))}), absent(Get, 4, 5), put("c", 6, 7, 3)},
-		"conditions that hold":         {put("x", 0, 1, 1), txn(2, 3, 2, Transaction{If: when(is("k", 1), is("l", 0)), Then: steps(puts("k", "a"))})},
-		"one that fails":               {put("x", 0, 1, 1), elseTxn(2, 3, 1, Transaction{If: when(is("k", 0)), Then: steps(puts("k", "a")), Else: steps(gets("k")), Results: saw(Observation{1, "x"})})},
-		"one that reads":               {put("x", 0, 1, 1), txn(2, 3, 7, Transaction{Then: steps(gets("k"), gets("m"), puts("l", "a")), Results: saw(Observation{1, "x"}, Observation{}, Observation{})})},
-		"one that is refused":          {put("x", 0, 1, 1), asOf(1, failed(txn(2, 3, 0, Transaction{If: when(is("k", 0)), Then: steps(puts("k", "a"))}), Conflict))},
-		"one never heard of":           {put("x", 0, 1, 1), lost(txn(2, 3, 0, both)), get("x", 4, 5, 1)},
-		"one that shows late":          {put("x", 0, 1, 1), lost(txn(2, 3, 0, both)), asOf(1, get("x", 4, 5, 1)), asOf(2, get("a", 6, 7, 2)), asOf(2, on("l", get("b", 6, 7, 2)))},
-		"one that may have deleted":    {put("x", 0, 1, 1), lost(txn(2, 3, 0, Transaction{Then: steps(dels("k"), puts("l", "b"))})), asOf(2, absent(Get, 4, 5))},
-		"one of which else happened":   {lost(txn(1, 2, 0, Transaction{If: when(is("k", 9)), Then: steps(puts("k", "a")), Else: steps(puts("k", "b"), puts("l", "c"))})), asOf(3, get("b", 4, 5, 3)), asOf(3, on("l", get("c", 4, 5, 3)))},
-		"old reads that don't deny it": {put("x", 0, 1, 1), put("y", 2, 3, 2), at(Local, 1, get("x", 4, 5, 1)), at(Session, 1, get("x", 4, 5, 1)), within(4, 1, get("x", 5, 6, 1)), aged(4, at(Local, 1, get("x", 5, 6, 1)))},
-		"a session that goes on":       {put("x", 0, 1, 1), put("y", 2, 3, 2), withMinRevision(2, at(Session, 2, get("y", 4, 5, 2)))},
-		"an old read of what is gone":  {put("x", 0, 1, 1), del(2, 3, 2), at(Local, 1, get("x", 4, 5, 1)), at(Local, 2, absent(Get, 6, 7))},
+		"two keys at once": {txn(1, 2, 5, both), get("a", 3, 4, 5), on("l", get("b", 3, 4, 5))},
+		"a put and a delete": {put("x", 0, 1, 1), txn(2, 3, 2, Transaction{Then: steps(dels("k"), puts("l", "b"))}),
+			absent(Get, 4, 5), on("l", get("b", 4, 5, 2))},
+		"a delete of nothing": {txn(2, 3, 2, Transaction{Then: steps(dels("k"), puts("l", "b"))}),
+			absent(Get, 4, 5), put("c", 6, 7, 3)},
+		"conditions that hold": {put("x", 0, 1, 1),
+			txn(2, 3, 2, Transaction{If: when(is("k", 1), is("l", 0)), Then: steps(puts("k", "a"))})},
+		"one that fails": {put("x", 0, 1, 1),
+			elseTxn(2, 3, 1, Transaction{
+				If:      when(is("k", 0)),
+				Then:    steps(puts("k", "a")),
+				Else:    steps(gets("k")),
+				Results: saw(Observation{1, "x"}),
+			})},
+		"one that reads": {put("x", 0, 1, 1),
+			txn(2, 3, 7, Transaction{
+				Then:    steps(gets("k"), gets("m"), puts("l", "a")),
+				Results: saw(Observation{1, "x"}, Observation{}, Observation{}),
+			})},
+		"one that is refused": {put("x", 0, 1, 1),
+			asOf(1, failed(txn(2, 3, 0, Transaction{If: when(is("k", 0)), Then: steps(puts("k", "a"))}), Conflict))},
+		"one never heard of": {put("x", 0, 1, 1), lost(txn(2, 3, 0, both)), get("x", 4, 5, 1)},
+		"one that shows late": {put("x", 0, 1, 1), lost(txn(2, 3, 0, both)), asOf(1, get("x", 4, 5, 1)),
+			asOf(2, get("a", 6, 7, 2)), asOf(2, on("l", get("b", 6, 7, 2)))},
+		"one that may have deleted": {put("x", 0, 1, 1),
+			lost(txn(2, 3, 0, Transaction{Then: steps(dels("k"), puts("l", "b"))})), asOf(2, absent(Get, 4, 5))},
+		"one of which else happened": {lost(txn(1, 2, 0, Transaction{
+			If: when(is("k", 9)), Then: steps(puts("k", "a")), Else: steps(puts("k", "b"), puts("l", "c")),
+		})), asOf(3, get("b", 4, 5, 3)), asOf(3, on("l", get("c", 4, 5, 3)))},
+		"old reads that don't deny it": {put("x", 0, 1, 1), put("y", 2, 3, 2), at(Local, 1, get("x", 4, 5, 1)),
+			at(Session, 1, get("x", 4, 5, 1)), within(4, 1, get("x", 5, 6, 1)), aged(4, at(Local, 1, get("x", 5, 6, 1)))},
+		"a session that goes on": {put("x", 0, 1, 1), put("y", 2, 3, 2),
+			withMinRevision(2, at(Session, 2, get("y", 4, 5, 2)))},
+		"an old read of what is gone": {put("x", 0, 1, 1), del(2, 3, 2),
+			at(Local, 1, get("x", 4, 5, 1)), at(Local, 2, absent(Get, 6, 7))},
 	} {
 		if err := (&History{Operations: operations}).Check(); err != nil {
 			t.Errorf("%s: %v", name, err)
@@ -84,30 +105,121 @@ func TestCheckFindsTransactionAndLevelViolations(t *testing.T) {
 		operations []Operation
 		want       string
 	}{
-		"half of it is lost":              {[]Operation{txn(1, 2, 5, both), asOf(5, get("a", 3, 4, 5)), asOf(5, on("l", absent(Get, 3, 4)))}, missed},
-		"half of one that shows is lost":  {[]Operation{lost(txn(1, 2, 0, both)), asOf(5, get("a", 3, 4, 5)), asOf(5, on("l", absent(Get, 3, 4)))}, missed},
-		"halves at two revisions":         {[]Operation{lost(txn(1, 2, 0, both)), asOf(6, get("a", 3, 4, 5)), asOf(6, on("l", get("b", 3, 4, 6)))}, never},
-		"both branches":                   {[]Operation{lost(txn(1, 2, 0, Transaction{If: when(is("m", 9)), Then: steps(puts("k", "a")), Else: steps(puts("l", "b"))})), asOf(5, get("a", 3, 4, 5)), asOf(5, on("l", get("b", 3, 4, 5)))}, never},
-		"a condition that doesn't hold":   {[]Operation{put("x", 0, 1, 1), txn(2, 3, 2, Transaction{If: when(is("k", 0)), Then: steps(puts("l", "a"))})}, "succeeds although"},
-		"an old condition":                {[]Operation{put("x", 0, 1, 1), put("y", 2, 3, 2), txn(4, 5, 3, Transaction{If: when(is("k", 1)), Then: steps(puts("l", "a"))})}, "succeeds although"},
-		"another came between":            {[]Operation{put("x", 0, 1, 1), put("y", 2, 9, 2), txn(2, 9, 3, Transaction{If: when(is("k", 1)), Then: steps(puts("l", "a"))})}, "succeeds although"},
-		"a failure without a cause":       {[]Operation{put("x", 0, 1, 1), elseTxn(2, 3, 1, Transaction{If: when(is("k", 1)), Then: steps(puts("l", "a")), Else: steps(gets("k")), Results: saw(Observation{1, "x"})})}, "fails although"},
-		"a refusal without a cause":       {[]Operation{put("x", 0, 1, 1), asOf(1, failed(txn(2, 3, 0, Transaction{If: when(is("k", 1)), Then: steps(puts("l", "a"))}), Conflict))}, "fails although"},
-		"a get of before":                 {[]Operation{put("x", 0, 1, 1), put("y", 2, 9, 2), txn(2, 9, 3, Transaction{Then: steps(gets("k"), puts("l", "a")), Results: saw(Observation{1, "x"}, Observation{})})}, never},
-		"a transaction that reads of old": {[]Operation{put("x", 0, 1, 1), put("y", 2, 3, 2), elseTxn(4, 5, 1, Transaction{If: when(is("k", 0)), Then: steps(puts("l", "a")), Else: steps(gets("k")), Results: saw(Observation{1, "x"})})}, back},
-		"one revision for two":            {[]Operation{put("x", 0, 9, 1), txn(0, 9, 1, Transaction{Then: steps(puts("l", "a"))})}, "two writes have one revision"},
-		"a value of two transactions":     {[]Operation{txn(0, 1, 1, both), txn(2, 3, 2, both)}, "two writes of one value"},
-		"a transaction that is lost":      {[]Operation{txn(1, 2, 5, both), get("", 3, 4, 0)}, "key k: no store"},
+		"half of it is lost": {
+			[]Operation{txn(1, 2, 5, both), asOf(5, get("a", 3, 4, 5)), asOf(5, on("l", absent(Get, 3, 4)))},
+			missed,
+		},
+		"half of one that shows is lost": {
+			[]Operation{lost(txn(1, 2, 0, both)), asOf(5, get("a", 3, 4, 5)), asOf(5, on("l", absent(Get, 3, 4)))},
+			missed,
+		},
+		"halves at two revisions": {
+			[]Operation{lost(txn(1, 2, 0, both)), asOf(6, get("a", 3, 4, 5)), asOf(6, on("l", get("b", 3, 4, 6)))},
+			never,
+		},
+		"both branches": {
+			[]Operation{
+				lost(txn(1, 2, 0, Transaction{If: when(is("m", 9)), Then: steps(puts("k", "a")), Else: steps(puts("l", "b"))})),
+				asOf(5, get("a", 3, 4, 5)), asOf(5, on("l", get("b", 3, 4, 5))),
+			},
+			never,
+		},
+		"a condition that doesn't hold": {
+			[]Operation{put("x", 0, 1, 1), txn(2, 3, 2, Transaction{If: when(is("k", 0)), Then: steps(puts("l", "a"))})},
+			"succeeds although",
+		},
+		"an old condition": {
+			[]Operation{
+				put("x", 0, 1, 1), put("y", 2, 3, 2), txn(4, 5, 3, Transaction{If: when(is("k", 1)), Then: steps(puts("l", "a"))}),
+			},
+			"succeeds although",
+		},
+		"another came between": {
+			[]Operation{
+				put("x", 0, 1, 1), put("y", 2, 9, 2), txn(2, 9, 3, Transaction{If: when(is("k", 1)), Then: steps(puts("l", "a"))}),
+			},
+			"succeeds although",
+		},
+		"a failure without a cause": {
+			[]Operation{
+				put("x", 0, 1, 1), elseTxn(2, 3, 1, Transaction{
+					If:      when(is("k", 1)),
+					Then:    steps(puts("l", "a")),
+					Else:    steps(gets("k")),
+					Results: saw(Observation{1, "x"}),
+				}),
+			},
+			"fails although",
+		},
+		"a refusal without a cause": {
+			[]Operation{
+				put("x", 0, 1, 1),
+				asOf(1, failed(txn(2, 3, 0, Transaction{If: when(is("k", 1)), Then: steps(puts("l", "a"))}), Conflict)),
+			},
+			"fails although",
+		},
+		"a get of before": {
+			[]Operation{
+				put("x", 0, 1, 1), put("y", 2, 9, 2),
+				txn(2, 9, 3, Transaction{Then: steps(gets("k"), puts("l", "a")), Results: saw(Observation{1, "x"}, Observation{})}),
+			},
+			never,
+		},
+		"a transaction that reads of old": {
+			[]Operation{
+				put("x", 0, 1, 1), put("y", 2, 3, 2),
+				elseTxn(4, 5, 1, Transaction{
+					If:      when(is("k", 0)),
+					Then:    steps(puts("l", "a")),
+					Else:    steps(gets("k")),
+					Results: saw(Observation{1, "x"}),
+				}),
+			},
+			back,
+		},
+		"one revision for two": {
+			[]Operation{put("x", 0, 9, 1), txn(0, 9, 1, Transaction{Then: steps(puts("l", "a"))})},
+			"two writes have one revision",
+		},
+		"a value of two transactions": {[]Operation{txn(0, 1, 1, both), txn(2, 3, 2, both)}, "two writes of one value"},
+		"a transaction that is lost":  {[]Operation{txn(1, 2, 5, both), get("", 3, 4, 0)}, "key k: no store"},
 
-		"a session that goes back":               {[]Operation{put("x", 0, 1, 1), put("y", 2, 3, 2), withMinRevision(2, at(Session, 1, get("x", 4, 5, 1)))}, "a session goes back"},
-		"a session that sees what never was":     {[]Operation{put("x", 0, 1, 1), put("y", 2, 3, 2), at(Session, 2, get("x", 4, 5, 1))}, never},
-		"a local read of two revisions":          {[]Operation{put("x", 0, 1, 1), on("l", put("y", 2, 3, 2)), at(Local, 2, absent(Get, 4, 5))}, missed},
-		"a local read that sees what is deleted": {[]Operation{put("x", 0, 1, 1), del(2, 3, 2), at(Local, 2, get("x", 4, 5, 1))}, never},
-		"an age that is understated":             {[]Operation{put("x", 0, 1, 1), put("y", 2, 3, 2), aged(1, at(Local, 1, get("x", 5, 6, 1)))}, back},
-		"an age of zero that is understated":     {[]Operation{put("x", 0, 1, 1), put("y", 2, 3, 2), aged(0, at(Session, 1, get("x", 5, 6, 1)))}, back},
-		"a bound that is passed":                 {[]Operation{put("x", 0, 1, 1), put("y", 2, 3, 2), within(1, 1, get("x", 5, 6, 1))}, back},
-		"a bounded read of a smaller age":        {[]Operation{put("x", 0, 1, 1), put("y", 2, 3, 2), aged(1, within(9, 1, get("x", 5, 6, 1)))}, back},
-		"a linear read after a local one":        {[]Operation{put("x", 0, 1, 1), put("y", 2, 9, 2), at(Local, 2, get("y", 3, 4, 2)), asOf(1, get("x", 5, 6, 1))}, back},
+		"a session that goes back": {
+			[]Operation{put("x", 0, 1, 1), put("y", 2, 3, 2), withMinRevision(2, at(Session, 1, get("x", 4, 5, 1)))},
+			"a session goes back",
+		},
+		"a session that sees what never was": {
+			[]Operation{put("x", 0, 1, 1), put("y", 2, 3, 2), at(Session, 2, get("x", 4, 5, 1))},
+			never,
+		},
+		"a local read of two revisions": {
+			[]Operation{put("x", 0, 1, 1), on("l", put("y", 2, 3, 2)), at(Local, 2, absent(Get, 4, 5))},
+			missed,
+		},
+		"a local read that sees what is deleted": {
+			[]Operation{put("x", 0, 1, 1), del(2, 3, 2), at(Local, 2, get("x", 4, 5, 1))},
+			never,
+		},
+		"an age that is understated": {
+			[]Operation{put("x", 0, 1, 1), put("y", 2, 3, 2), aged(1, at(Local, 1, get("x", 5, 6, 1)))},
+			back,
+		},
+		"an age of zero that is understated": {
+			[]Operation{put("x", 0, 1, 1), put("y", 2, 3, 2), aged(0, at(Session, 1, get("x", 5, 6, 1)))},
+			back,
+		},
+		"a bound that is passed": {
+			[]Operation{put("x", 0, 1, 1), put("y", 2, 3, 2), within(1, 1, get("x", 5, 6, 1))},
+			back,
+		},
+		"a bounded read of a smaller age": {
+			[]Operation{put("x", 0, 1, 1), put("y", 2, 3, 2), aged(1, within(9, 1, get("x", 5, 6, 1)))},
+			back,
+		},
+		"a linear read after a local one": {
+			[]Operation{put("x", 0, 1, 1), put("y", 2, 9, 2), at(Local, 2, get("y", 3, 4, 2)), asOf(1, get("x", 5, 6, 1))},
+			back,
+		},
 	} {
 		err := (&History{Operations: c.operations}).Check()
 		if err == nil || !strings.Contains(err.Error(), c.want) {
@@ -137,7 +249,11 @@ func randomTxnHistory(r *rand.Rand, operations int) []Operation {
 			o.Kind, o.Value, o.Revision = Put, fmt.Sprint("v", i), revision
 			next[key] = Observation{revision, o.Value}
 		case 1, 2:
-			t := Transaction{If: when(is(key, now[key].Revision)), Then: steps(puts(key, fmt.Sprint("v", i))), Else: steps(gets(key))}
+			t := Transaction{
+				If:   when(is(key, now[key].Revision)),
+				Then: steps(puts(key, fmt.Sprint("v", i))),
+				Else: steps(gets(key)),
+			}
 			if other != key {
 				t.If, t.Then = append(t.If, is(other, now[other].Revision)), append(t.Then, dels(other))
 			}

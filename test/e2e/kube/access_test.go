@@ -20,7 +20,8 @@ func (s *suite) useProjectedTokens(t *testing.T) {
 	shop.create(sample, shop.edit(renamed("api-token"), "audience: cfg."+shop.namespace+".svc, ", ""))
 	shop.connect()
 	shop.grant()
-	other.create(caConfigMap("cfg-ca", shop.ca), shop.edit(account+"\n---\n"+pod, "namespace: "+shop.namespace, "namespace: "+other.namespace))
+	other.create(caConfigMap("cfg-ca", shop.ca),
+		shop.edit(account+"\n---\n"+pod, "namespace: "+shop.namespace, "namespace: "+other.namespace))
 
 	shop.awaitOutput("checkout", "postgres://db")
 	refusals := shop.awaitOutput("api-token", `"cause":"audience"`) + other.awaitOutput("checkout", `"code":"forbidden"`)

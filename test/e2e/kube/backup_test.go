@@ -23,8 +23,10 @@ func (p *fixture) startS3() (location, credentials string) {
 	server := s3.Start(p.t, s3.Options{Host: controlPlaneIP, TLS: true})
 	ca, err := os.ReadFile(server.CAFile)
 	p.must(err)
-	return fmt.Sprintf("s3: {endpoint: %q, bucket: %s, prefix: cfg, secretName: cfg-s3, caConfigMapName: s3-ca}", server.Endpoint, s3.Bucket),
-		caConfigMap("s3-ca", string(ca)) + "\n---\n" + secretManifest("cfg-s3", "AWS_ACCESS_KEY_ID: "+s3.AccessKey+", AWS_SECRET_ACCESS_KEY: "+s3.SecretKey)
+	return fmt.Sprintf("s3: {endpoint: %q, bucket: %s, prefix: cfg, secretName: cfg-s3, caConfigMapName: s3-ca}",
+			server.Endpoint, s3.Bucket),
+		caConfigMap("s3-ca", string(ca)) + "\n---\n" + secretManifest("cfg-s3",
+			"AWS_ACCESS_KEY_ID: "+s3.AccessKey+", AWS_SECRET_ACCESS_KEY: "+s3.SecretKey)
 }
 
 func secretManifest(name, data string) string {
@@ -55,8 +57,10 @@ func (p *fixture) checkRestored(original v1.RaftClusterStatus, began time.Time) 
 	p.t.Helper()
 	status := p.connect()
 	p.recordMeasurement(p.namespace+": restore requested -> Ready", time.Since(began))
-	if status.ClusterID == original.ClusterID || status.Voters != 3 || status.Restore == nil || !strings.HasPrefix(status.Restore.Name, original.ClusterID) {
-		p.t.Errorf("cluster %s became %s with %d voters, from %+v", original.ClusterID, status.ClusterID, status.Voters, status.Restore)
+	if status.ClusterID == original.ClusterID || status.Voters != 3 || status.Restore == nil ||
+		!strings.HasPrefix(status.Restore.Name, original.ClusterID) {
+		p.t.Errorf("cluster %s became %s with %d voters, from %+v",
+			original.ClusterID, status.ClusterID, status.Voters, status.Restore)
 	}
 	p.awaitReason(v1.ConditionEncryptionCurrent, v1.ReasonVolumesEncrypted, fingerprint(p.keys[0]))
 	for member := range p.members {
@@ -100,10 +104,12 @@ func (s *suite) restoreDeletedNamespace(t *testing.T) {
 	oldAdmin := p.adminToken
 	p.ctl("delete", "namespace", p.namespace)
 	began = time.Now()
-	p.create(credentials, secretManifest("age", "identity: "+key.String()), p.withRestore(sample, "identitySecretName: age, "))
+	p.create(credentials, secretManifest("age", "identity: "+key.String()),
+		p.withRestore(sample, "identitySecretName: age, "))
 	p.checkRestored(original, began)
 	p.expect(0, oldAdmin, "GET /v1/kv/pay/db/url", "", "401")
-	if log := p.awaitOutput("checkout", "postgres://typo"); strings.Contains(log, "not_found") || strings.Contains(log, "forbidden") {
+	if log := p.awaitOutput("checkout", "postgres://typo"); strings.Contains(log, "not_found") ||
+		strings.Contains(log, "forbidden") {
 		t.Errorf("the application saw an empty store:\n%s", log)
 	}
 }
@@ -128,7 +134,8 @@ func (s *suite) restoreBesideOriginal(t *testing.T) {
 	drill.create(credentials, drill.withRestore(sample, "name: "+strings.Repeat("f", 32)+", "))
 	drill.awaitReason(v1.ConditionAvailable, v1.ReasonRestoreFailed, "no such backup")
 	drill.create(sample)
-	if status := drill.awaitReason(v1.ConditionAvailable, v1.ReasonRestoreFailed, "was removed"); status.Replicas != 1 || status.ReadyReplicas != 0 {
+	if status := drill.awaitReason(v1.ConditionAvailable, v1.ReasonRestoreFailed, "was removed"); status.Replicas != 1 ||
+		status.ReadyReplicas != 0 {
 		t.Errorf("without a backup, %d of %d pods serve", status.ReadyReplicas, status.Replicas)
 	}
 	began := time.Now()

@@ -16,7 +16,8 @@ import (
 
 const backupPVC = "apiVersion: v1\nkind: PersistentVolumeClaim\nmetadata: {name: backups}\nspec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}"
 
-// stagedPods is a Deployment whose agents, of one version, follow the channel live. Their program prints a line at each start.
+// stagedPods is a Deployment whose agents, of one version, follow the channel live. Their program prints a
+// line at each start.
 func (p *fixture) stagedPods(name, version string, replicas int) string {
 	return fmt.Sprintf(`
 apiVersion: apps/v1
@@ -50,7 +51,8 @@ spec:
 
 // stagedExport is the sample export and its Deployment under the name exported, as a plain reader of the channel live.
 func (p *fixture) stagedExport(tree string) string {
-	return p.sampleFrom(tree, "configexport.yaml", "{prefix: app/}", "{prefix: app/, channel: live}", "name: app", "name: exported", "- name: exported", "- name: app")
+	return p.sampleFrom(tree, "configexport.yaml", "{prefix: app/}", "{prefix: app/, channel: live}",
+		"name: app", "name: exported", "- name: exported", "- name: app")
 }
 
 func (p *fixture) awaitStarts(want ...string) {
@@ -72,7 +74,8 @@ func (p *fixture) awaitReaders(accepted int) {
 // deleted with it.
 func (p *fixture) clusterWithBackupPVC(members int) string {
 	cluster, _, _ := strings.Cut(p.sample("claimName: backups"), "\n---")
-	return p.edit(cluster, "replicas: 3", fmt.Sprint("replicas: ", members), "size: 1Gi", "size: 1Gi\n    retention: {whenDeleted: Delete}")
+	return p.edit(cluster, "replicas: 3", fmt.Sprint("replicas: ", members), "size: 1Gi",
+		"size: 1Gi\n    retention: {whenDeleted: Delete}")
 }
 
 func (p *fixture) deleteCluster() {
@@ -84,12 +87,15 @@ func (p *fixture) deleteCluster() {
 // restoreWithoutStable restores a backup of v1 when v2 is stable and one pod has v3.
 func (s *suite) restoreWithoutStable(t *testing.T) {
 	p := s.newFixture(t, "held")
-	cluster, commit := p.clusterWithBackupPVC(1), func(greeting string) { p.create(p.configSample("configset.yaml", "hello", greeting)) }
+	cluster, commit := p.clusterWithBackupPVC(1), func(greeting string) {
+		p.create(p.configSample("configset.yaml", "hello", greeting))
+	}
 	channel, _, _ := strings.Cut(p.sampleChannel(), "\n  checks:")
 	p.create(backupPVC, cluster, channel, "apiVersion: v1\nkind: ServiceAccount\nmetadata: {name: reader}")
 	commit("v1")
 	p.connect()
-	p.put("/v1/access/"+p.namespace, `{"rules": [{"who": ["serviceaccount:`+p.namespace+`/reader"], "may": ["read"], "keys": ["app/"]}]}`)
+	p.put("/v1/access/"+p.namespace,
+		`{"rules": [{"who": ["serviceaccount:`+p.namespace+`/reader"], "may": ["read"], "keys": ["app/"]}]}`)
 	p.awaitChannel(v1.ReasonSynced, "1")
 	p.create(p.stagedPods("staged", "e2e", 4), p.stagedExport("../../.."))
 	p.awaitStarts("v1", "v1", "v1", "v1")
@@ -122,7 +128,8 @@ func (s *suite) restoreWithoutStable(t *testing.T) {
 
 	_, command, _ := strings.Cut(message, "run: conclave ")
 	command, _, _ = strings.Cut(command, " ;")
-	s.run(t, "env", append([]string{"../../../bin/conclave", "--cluster=" + sampleCluster, "--namespace=" + p.namespace}, strings.Fields(command)...)...)
+	s.run(t, "env", append([]string{"../../../bin/conclave", "--cluster=" + sampleCluster, "--namespace=" + p.namespace},
+		strings.Fields(command)...)...)
 	p.awaitChannel(v1.ReasonSynced, "3")
 	p.awaitStarts("v1 v2 v3", "v1 v2 v3", "v1 v2 v3", "v1 v2 v3")
 	p.awaitPods("exported", `true v3 {"size": 8}`)
@@ -142,7 +149,8 @@ func (s *suite) loseKeySecret(t *testing.T) {
 		p.await(t, fmt.Sprint("an eviction to be allowed: ", allowed), fixtureTimeout, func(ctx context.Context) (bool, any) {
 			time.Sleep(20 * pollInterval)
 			err := p.clientset.PolicyV1().Evictions(p.namespace).Evict(ctx, &policyv1.Eviction{
-				ObjectMeta: metav1.ObjectMeta{Namespace: p.namespace, Name: "cfg-0"}, DeleteOptions: &metav1.DeleteOptions{DryRun: []string{metav1.DryRunAll}},
+				ObjectMeta:    metav1.ObjectMeta{Namespace: p.namespace, Name: "cfg-0"},
+				DeleteOptions: &metav1.DeleteOptions{DryRun: []string{metav1.DryRunAll}},
 			})
 			return (allowed && err == nil) || (!allowed && apierrors.IsTooManyRequests(err)), err
 		})
@@ -160,7 +168,8 @@ func (s *suite) loseKeySecret(t *testing.T) {
 	p.create()
 	p.connect()
 	p.expect(0, p.adminToken, "GET /v1/kv/pay/db/url", "", "200", "postgres://db")
-	if reasons := p.ctl("get", "events", "--output=jsonpath={.items[*].reason}"); strings.Contains(reasons, v1.ReasonSettingsTooLarge) {
+	if reasons := p.ctl("get", "events", "--output=jsonpath={.items[*].reason}"); strings.Contains(reasons,
+		v1.ReasonSettingsTooLarge) {
 		t.Errorf("a new cluster had the events %s", reasons)
 	}
 }

@@ -24,8 +24,18 @@ import (
 )
 
 var channelRows = []row{
-	{name: "roll out staging beside prod", tier: tier.Long, needs: anOperator | nodeControl, run: (*suite).rollOutStagingOnly},
-	{name: "check and restore channels", tier: tier.Release, needs: anOperator | nodeControl, run: (*suite).checkAndRestoreChannels},
+	{
+		name:  "roll out staging beside prod",
+		tier:  tier.Long,
+		needs: anOperator | nodeControl,
+		run:   (*suite).rollOutStagingOnly,
+	},
+	{
+		name:  "check and restore channels",
+		tier:  tier.Release,
+		needs: anOperator | nodeControl,
+		run:   (*suite).checkAndRestoreChannels,
+	},
 }
 
 // checkAndRestoreChannels runs its scenarios concurrently, because they mostly wait for bakes and scrapes.
@@ -53,7 +63,8 @@ func (p *fixture) sampleChannel() string {
 	return p.configSample("configchannel.yaml", `"10%", "50%", `, "", "bake: 5m", "bake: 80s")
 }
 
-// newCheckedFixture runs the samples of ConfigSet, ConfigChannel and the agent, with four pods that Prometheus doesn't scrape yet.
+// newCheckedFixture runs the samples of ConfigSet, ConfigChannel and the agent, with four pods that
+// Prometheus doesn't scrape yet.
 func (s *suite) newCheckedFixture(t *testing.T, name, targets string) *fixture {
 	if targets == "" {
 		tier.Missing(t, "needs prometheus in the PATH (Debian: prometheus)")
@@ -61,7 +72,8 @@ func (s *suite) newCheckedFixture(t *testing.T, name, targets string) *fixture {
 	p := s.newConfigFixture(t, name, 1)
 	p.create(p.sampleChannel())
 	p.awaitChannel(v1.ReasonSynced, "1")
-	p.create(p.configSample("agent.yaml", "- --prefix=app/", "- --prefix=app/\n        - --channel=live", "{prefix: app/}", "{prefix: app/, channel: live}",
+	p.create(p.configSample("agent.yaml", "- --prefix=app/", "- --prefix=app/\n        - --channel=live", "{prefix: app/}",
+		"{prefix: app/, channel: live}",
 		"  selector:", "  replicas: 4\n  selector:", "curlimages/curl:8.17.0", "conclave-app:e2e", "- sh\n", "- /app\n"))
 	p.awaitPods("reader", slices.Repeat([]string{"true greeting: hello"}, 4)...)
 	p.awaitField("configchannel/live", ".status.readers", "4")
@@ -79,7 +91,8 @@ func (s *suite) passTheCheck(t *testing.T, targets string) {
 	t.Logf("targets added -> Synced, in two steps of 80 s: %v", time.Since(began))
 	p.expectGreetings("hello welcome", "hello welcome", "hello welcome", "hello welcome")
 	p.awaitField("configmap/reader-fallback", ".data", "welcome")
-	t.Log(p.ctl("get", "configchannel", "--output=wide"), p.ctl("get", "events", "--field-selector=involvedObject.kind=ConfigChannel"))
+	t.Log(p.ctl("get", "configchannel", "--output=wide"),
+		p.ctl("get", "events", "--field-selector=involvedObject.kind=ConfigChannel"))
 }
 
 // withdrawOnErrorRate commits a value that the application survives, so only Prometheus can notice it.
@@ -88,7 +101,8 @@ func (s *suite) withdrawOnErrorRate(t *testing.T, targets string) {
 	p := s.newCheckedFixture(t, "bad", targets)
 	p.scrapeReaders(targets)
 	p.create(p.configSample("configset.yaml", "hello", "broken"))
-	if message := p.awaitChannel(v1.ReasonWithdrawn, "2"); !strings.Contains(message, ": check errors failed 2 times in a row: the query returned 0 for reader") ||
+	if message := p.awaitChannel(v1.ReasonWithdrawn, "2"); !strings.Contains(message,
+		": check errors failed 2 times in a row: the query returned 0 for reader") ||
 		strings.Contains(message, "inconclusive") {
 		t.Errorf("the status says: %s", message)
 	}
@@ -118,23 +132,26 @@ func (p *fixture) expectGreetings(want ...string) {
 // waits until these strings, sorted, equal want.
 func (p *fixture) awaitHistories(application, pattern string, want []string) {
 	p.t.Helper()
-	p.await(p.t, fmt.Sprintf("pods of %s to have run %q", application, want), fixtureTimeout, func(ctx context.Context) (bool, any) {
-		time.Sleep(20 * pollInterval)
-		var histories []string
-		for _, pod := range p.podsOf(application) {
-			log, _ := p.clientset.CoreV1().Pods(p.namespace).GetLogs(pod.Name, &corev1.PodLogOptions{Container: "app"}).DoRaw(ctx)
-			var values []string
-			for _, match := range regexp.MustCompile(pattern).FindAllSubmatch(log, -1) {
-				values = append(values, string(match[1]))
+	p.await(p.t, fmt.Sprintf("pods of %s to have run %q", application, want),
+		fixtureTimeout, func(ctx context.Context) (bool, any) {
+			time.Sleep(20 * pollInterval)
+			var histories []string
+			for _, pod := range p.podsOf(application) {
+				log, _ := p.clientset.CoreV1().Pods(p.namespace).GetLogs(pod.Name, &corev1.PodLogOptions{Container: "app"}).
+					DoRaw(ctx)
+				var values []string
+				for _, match := range regexp.MustCompile(pattern).FindAllSubmatch(log, -1) {
+					values = append(values, string(match[1]))
+				}
+				if slices.ContainsFunc(pod.Status.ContainerStatuses,
+					func(c corev1.ContainerStatus) bool { return c.RestartCount > 0 }) {
+					values = append(values, "(the container restarted)")
+				}
+				histories = append(histories, strings.Join(values, " "))
 			}
-			if slices.ContainsFunc(pod.Status.ContainerStatuses, func(c corev1.ContainerStatus) bool { return c.RestartCount > 0 }) {
-				values = append(values, "(the container restarted)")
-			}
-			histories = append(histories, strings.Join(values, " "))
-		}
-		slices.Sort(histories)
-		return slices.Equal(histories, want), histories
-	})
+			slices.Sort(histories)
+			return slices.Equal(histories, want), histories
+		})
 }
 
 // awaitChannel waits until the ConfigChannel has a reason for a generation of the ConfigSet, and returns its message.
@@ -154,7 +171,8 @@ func (p *fixture) awaitChannel(reason, generation string) (message string) {
 		if ready.Message != message {
 			p.t.Log(time.Now().Format(time.TimeOnly), ready.Reason, ready.Message)
 		}
-		if message = ready.Message; ready.Reason == v1.ReasonWithdrawn && reason != v1.ReasonWithdrawn && live.Status.Rollout.ID > set.Status.Revision {
+		if message = ready.Message; ready.Reason == v1.ReasonWithdrawn && reason != v1.ReasonWithdrawn &&
+			live.Status.Rollout.ID > set.Status.Revision {
 			p.t.Fatalf("want %s", reason)
 		}
 		return ready.Reason == reason, ready
@@ -169,27 +187,32 @@ func (p *fixture) startPrometheus() (targets string) {
 	p.must(err)
 	p.must(listener.Close())
 	dir, address := p.t.TempDir(), listener.Addr().String()
-	p.must(os.WriteFile(dir+"/config.yaml", []byte(`{scrape_configs: [{job_name: app, file_sd_configs: [{files: ["*.yml"]}]}]}`), 0o600))
-	server := exec.CommandContext(p.t.Context(), "prometheus", "--config.file="+dir+"/config.yaml", "--storage.tsdb.path="+dir+"/data",
+	p.must(os.WriteFile(dir+"/config.yaml",
+		[]byte(`{scrape_configs: [{job_name: app, file_sd_configs: [{files: ["*.yml"]}]}]}`), 0o600))
+	server := exec.CommandContext(p.t.Context(), "prometheus",
+		"--config.file="+dir+"/config.yaml", "--storage.tsdb.path="+dir+"/data",
 		"--web.listen-address="+address, "--log.level=warn")
 	server.Stderr = os.Stderr
 	p.must(server.Start())
 	p.t.Cleanup(func() { _ = server.Wait() })
-	p.run(p.t, "helm", "upgrade", release, cmp.Or(os.Getenv(variableChart), "../../../charts/conclave"), "--namespace", operatorNamespace,
+	p.run(p.t, "helm", "upgrade", release, cmp.Or(os.Getenv(variableChart), "../../../charts/conclave"),
+		"--namespace", operatorNamespace,
 		"--reuse-values", "--set", "prometheus.url=http://"+address, "--wait", "--timeout", "100s")
 	return dir
 }
 
 func (p *fixture) podsOf(application string) []corev1.Pod {
 	var pods corev1.PodList
-	p.must(p.client.List(p.t.Context(), &pods, client.InNamespace(p.namespace), client.MatchingLabels{"app.kubernetes.io/name": application}))
+	p.must(p.client.List(p.t.Context(), &pods, client.InNamespace(p.namespace),
+		client.MatchingLabels{"app.kubernetes.io/name": application}))
 	return pods.Items
 }
 
 func (p *fixture) scrapeReaders(targets string) {
 	var list []byte
 	for _, pod := range p.podsOf("reader") {
-		list = fmt.Appendf(list, "- {targets: ['%s:8080'], labels: {namespace: %s, pod: %s}}\n", pod.Status.PodIP, p.namespace, pod.Name)
+		list = fmt.Appendf(list, "- {targets: ['%s:8080'], labels: {namespace: %s, pod: %s}}\n",
+			pod.Status.PodIP, p.namespace, pod.Name)
 	}
 	p.must(os.WriteFile(filepath.Join(targets, p.namespace+".yml"), list, 0o600))
 }

@@ -95,7 +95,8 @@ func (c *comparisonFixture) manifests(mode, password string) []string {
 	workload := webWorkload("Deployment", "web", comparedPods, "")
 	config := "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: web}\ndata: {MODE: " + mode + "}"
 	if c.change.rotates {
-		workload = c.edit(workload, "configMapRef", "secretRef", "envFrom:", "env: [{name: DATABASE, value: '"+c.database+"'}]\n        envFrom:")
+		workload = c.edit(workload, "configMapRef", "secretRef", "envFrom:",
+			"env: [{name: DATABASE, value: '"+c.database+"'}]\n        envFrom:")
 		config = secretManifest("web", "MODE: "+mode+", PASSWORD: "+password)
 	}
 	hash := fmt.Sprintf("%.5x", sha256.Sum256([]byte(config)))
@@ -106,7 +107,8 @@ func (c *comparisonFixture) manifests(mode, password string) []string {
 		config = c.edit(config, "{name: web}", "{name: web-"+hash+"}")
 		workload = c.edit(workload, "Ref: {name: web}", "Ref: {name: web-"+hash+"}")
 	case byReloader:
-		workload = c.edit(workload, "metadata: {name: web}", "metadata: {name: web, annotations: {reloader.stakater.com/auto: 'true'}}")
+		workload = c.edit(workload, "metadata: {name: web}",
+			"metadata: {name: web, annotations: {reloader.stakater.com/auto: 'true'}}")
 	case byConclave:
 		return append(c.conclaveResources(mode, password), workload)
 	}
@@ -120,7 +122,8 @@ func (c *comparisonFixture) conclaveResources(mode, password string) []string {
 	}
 	return []string{
 		c.edit(secretManifest("login", "password: "+password), "login}", "login, labels: {conclave.dev/import: 'true'}}"),
-		c.resource("ConfigSet", "app", "prefix: app/, data: {web/mode: "+mode+"}, secretData: {web/password: {name: login, key: password}}"),
+		c.resource("ConfigSet", "app",
+			"prefix: app/, data: {web/mode: "+mode+"}, secretData: {web/password: {name: login, key: password}}"),
 		channel,
 		c.export("Deployment", "web", "target: Secret"),
 	}

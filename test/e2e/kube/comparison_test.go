@@ -15,7 +15,9 @@ import (
 )
 
 // comparisonRows measure the results in docs/understand/comparison.md.
-var comparisonRows = []row{{name: "compare with Reloader", tier: tier.Release, needs: anOperator | nodeControl, run: (*suite).compareTools}}
+var comparisonRows = []row{
+	{name: "compare with Reloader", tier: tier.Release, needs: anOperator | nodeControl, run: (*suite).compareTools},
+}
 
 const (
 	comparedPods   = 4
@@ -91,7 +93,11 @@ func deliveredByAll(others effect) map[deployTool]effect {
 
 // comparedChanges lists the changes, the slowest first.
 var comparedChanges = []comparedChange{
-	{name: "crash after 4 minutes", mode: "latent", want: deliveredByAll(effect{crashed: comparedPods, failures: failByChance})},
+	{
+		name: "crash after 4 minutes",
+		mode: "latent",
+		want: deliveredByAll(effect{crashed: comparedPods, failures: failByChance}),
+	},
 	{name: "password", mode: "login", rotates: true, want: deliveredByAll(effect{failures: failForAWhile})},
 	{name: "probed password", mode: "probed", rotates: true, want: deliveredByAll(effect{failures: failForAWhile})},
 	{name: "good", mode: "better", want: deliveredByAll(effect{failures: failNever})},
@@ -102,11 +108,14 @@ var comparedChanges = []comparedChange{
 	},
 	{
 		name: "crash after 30 s", mode: "late", window: 2 * time.Minute,
-		want: withdrawnByConclave(effect{arrived: true, crashed: comparedPods, failures: failByChance}, effect{failures: failByChance}),
+		want: withdrawnByConclave(effect{arrived: true, crashed: comparedPods, failures: failByChance},
+			effect{failures: failByChance}),
 	},
 	{
 		name: "unready", mode: "unready", drains: true, window: 2 * time.Minute, channel: "timeout: 60s",
-		want: withdrawnByConclave(effect{readyAfterDrain: 1, failures: failNever}, effect{readyAfterDrain: comparedPods, failures: failNever}),
+		want: withdrawnByConclave(effect{readyAfterDrain: 1, failures: failNever}, effect{
+			readyAfterDrain: comparedPods, failures: failNever,
+		}),
 	},
 	{
 		name: "crash", mode: "crash", drains: true, window: 2 * time.Minute,
@@ -127,8 +136,14 @@ func (s *suite) compareTools(t *testing.T) {
 	s.allowRestarts(t)
 	s.loadWeb(t)
 	store := s.newFixture(t, "compared")
-	w := &webFixture{fixture: store, store: store.namespace, targets: store.startPrometheus(), requestTimeout: 2 * time.Second}
-	store.create(store.configSample("raftcluster.yaml", "access: {}", "configFrom: {namespaces: ['*']}\n  access: {mode: Enforced}"))
+	w := &webFixture{
+		fixture:        store,
+		store:          store.namespace,
+		targets:        store.startPrometheus(),
+		requestTimeout: 2 * time.Second,
+	}
+	store.create(store.configSample("raftcluster.yaml", "access: {}",
+		"configFrom: {namespaces: ['*']}\n  access: {mode: Enforced}"))
 	store.connect()
 	s.run(t, "kubectl", "--namespace=default", "rollout", "status", "deployment/reloader-reloader")
 

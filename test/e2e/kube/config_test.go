@@ -19,20 +19,37 @@ import (
 
 // configRows use the samples of ConfigSet, ConfigExport and the agent, with access enforced.
 var configRows = []row{
-	{name: "deliver a ConfigSet to pods", tier: tier.Long, needs: anOperator | nodeControl, run: (*suite).deliverConfigSet},
+	{
+		name:  "deliver a ConfigSet to pods",
+		tier:  tier.Long,
+		needs: anOperator | nodeControl,
+		run:   (*suite).deliverConfigSet,
+	},
 	{name: "deliver files from kustomize", tier: tier.CI, needs: anOperator, run: (*suite).deliverFiles},
 	{name: "undo a bad release", tier: tier.Long, needs: anOperator | nodeControl, run: (*suite).undoBadRelease},
-	{name: "deliver through drains and a total loss", tier: tier.Long, needs: anOperator | nodeControl, run: (*suite).deliverThroughLosses},
-	{name: "roll out in a changing fleet", tier: tier.Release, needs: anOperator | nodeControl, run: (*suite).rollOutInChangingFleets},
+	{
+		name:  "deliver through drains and a total loss",
+		tier:  tier.Long,
+		needs: anOperator | nodeControl,
+		run:   (*suite).deliverThroughLosses,
+	},
+	{
+		name:  "roll out in a changing fleet",
+		tier:  tier.Release,
+		needs: anOperator | nodeControl,
+		run:   (*suite).rollOutInChangingFleets,
+	},
 }
 
 // newConfigFixture starts the production sample's cluster, without backups, and applies configset.yaml.
 func (s *suite) newConfigFixture(t *testing.T, name string, members int) *fixture {
 	p := s.newFixture(t, name)
-	cluster, _, _ := strings.Cut(p.configSample("production.yaml", "replicas: 3", fmt.Sprint("replicas: ", members)), "\n  backup:")
+	cluster, _, _ := strings.Cut(p.configSample("production.yaml", "replicas: 3", fmt.Sprint("replicas: ", members)),
+		"\n  backup:")
 	p.create(cluster, p.configSample("configset.yaml"))
 	p.connect()
-	p.put("/v1/access/"+p.namespace, `{"rules": [{"who": ["serviceaccount:`+p.namespace+`/reader"], "may": ["read"], "keys": ["app/"]}]}`)
+	p.put("/v1/access/"+p.namespace,
+		`{"rules": [{"who": ["serviceaccount:`+p.namespace+`/reader"], "may": ["read"], "keys": ["app/"]}]}`)
 	p.awaitField("configset/app", ".status.conditions", "Synced")
 	return p
 }
@@ -45,7 +62,9 @@ func (p *fixture) configSample(name string, edits ...string) string {
 func (p *fixture) sampleFrom(tree, name string, edits ...string) string {
 	text, err := os.ReadFile(tree + "/config/samples/" + name)
 	p.must(err)
-	return strings.NewReplacer("shop", p.namespace, "curlimages/curl:8.17.0", "conclave-curl:e2e", "conclave:dev", p.image).Replace(p.edit(string(text), edits...))
+	return strings.NewReplacer("shop", p.namespace, "curlimages/curl:8.17.0",
+		"conclave-curl:e2e", "conclave:dev", p.image).
+		Replace(p.edit(string(text), edits...))
 }
 
 func (p *fixture) awaitField(object, path, want string) {
@@ -60,21 +79,24 @@ func (p *fixture) awaitField(object, path, want string) {
 // awaitPods waits until a Deployment's pods, as "READY LAST-LINE", are the sorted list want.
 func (p *fixture) awaitPods(deployment string, want ...string) {
 	p.t.Helper()
-	p.await(p.t, fmt.Sprintf("pods of %s to be %q", deployment, want), commandTimeout, func(ctx context.Context) (bool, any) {
-		time.Sleep(10 * pollInterval)
-		var pods corev1.PodList
-		if err := p.client.List(ctx, &pods, client.InNamespace(p.namespace), client.MatchingLabels{"app.kubernetes.io/name": deployment}); err != nil {
-			return false, err
-		}
-		var got []string
-		for _, pod := range pods.Items {
-			log, _ := p.clientset.CoreV1().Pods(p.namespace).GetLogs(pod.Name, &corev1.PodLogOptions{Container: "app", TailLines: new(int64(10))}).DoRaw(ctx)
-			ready := slices.ContainsFunc(pod.Status.ContainerStatuses, func(c corev1.ContainerStatus) bool { return c.Ready })
-			got = append(got, fmt.Sprint(ready, " ", lastProgramLine(string(log))))
-		}
-		slices.Sort(got)
-		return slices.Equal(got, want), got
-	})
+	p.await(p.t, fmt.Sprintf("pods of %s to be %q", deployment, want),
+		commandTimeout, func(ctx context.Context) (bool, any) {
+			time.Sleep(10 * pollInterval)
+			var pods corev1.PodList
+			if err := p.client.List(ctx, &pods, client.InNamespace(p.namespace),
+				client.MatchingLabels{"app.kubernetes.io/name": deployment}); err != nil {
+				return false, err
+			}
+			var got []string
+			for _, pod := range pods.Items {
+				log, _ := p.clientset.CoreV1().Pods(p.namespace).GetLogs(pod.Name,
+					&corev1.PodLogOptions{Container: "app", TailLines: new(int64(10))}).DoRaw(ctx)
+				ready := slices.ContainsFunc(pod.Status.ContainerStatuses, func(c corev1.ContainerStatus) bool { return c.Ready })
+				got = append(got, fmt.Sprint(ready, " ", lastProgramLine(string(log))))
+			}
+			slices.Sort(got)
+			return slices.Equal(got, want), got
+		})
 }
 
 // lastProgramLine skips the log lines of an agent that runs the program. The two write in any order.
@@ -111,7 +133,8 @@ func (p *fixture) keepApplying(manifest string) (stop func()) {
 }
 
 func (s *suite) allowRestarts(t *testing.T) {
-	s.run(t, "helm", "upgrade", release, cmp.Or(os.Getenv(variableChart), "../../../charts/conclave"), "--namespace", operatorNamespace,
+	s.run(t, "helm", "upgrade", release, cmp.Or(os.Getenv(variableChart), "../../../charts/conclave"),
+		"--namespace", operatorNamespace,
 		"--reuse-values", "--set", "rbac.restartWorkloads=true", "--wait", "--timeout", "100s")
 }
 
@@ -166,7 +189,8 @@ func (s *suite) undoBadRelease(t *testing.T) {
 	p.put("/v1/releases/"+p.namespace+"/v2", `{"prefix": "app/"}`)
 	deploy := func(name string) {
 		const probe = `readinessProbe: {periodSeconds: 2, timeoutSeconds: 10, exec: {command: [sh, -c, 'case $(cat /config/app.yaml) in *broken*) exit 1; esac']}}`
-		p.create(p.configSample("agent.yaml", "- --prefix=app/", "- --prefix=app/\n        - --release="+name, "{prefix: app/}", "{prefix: app/, release: v1}",
+		p.create(p.configSample("agent.yaml", "- --prefix=app/", "- --prefix=app/\n        - --release="+name,
+			"{prefix: app/}", "{prefix: app/, release: v1}",
 			"  selector:", "  replicas: 2\n  selector:", "- name: app\n", "- name: app\n        "+probe+"\n"))
 	}
 	const good, bad = "true greeting: hello", "false greeting: broken"

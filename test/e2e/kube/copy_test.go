@@ -41,7 +41,8 @@ func (s *suite) copyCluster(t *testing.T) {
 			return false, err
 		}
 		stalled := meta.FindStatusCondition(clone.Status.Conditions, v1.ConditionStalled)
-		return stalled != nil && stalled.Reason == v1.ReasonCopiedFromNamespace && strings.Contains(stalled.Message, "quorumLoss"), clone.Status.Conditions
+		return stalled != nil && stalled.Reason == v1.ReasonCopiedFromNamespace &&
+			strings.Contains(stalled.Message, "quorumLoss"), clone.Status.Conditions
 	})
 	originals := s.memberPods(t, sampleCluster)
 	for _, pod := range originals {
@@ -63,10 +64,12 @@ func (s *suite) copyCluster(t *testing.T) {
 	if tier.Full() {
 		began := time.Now()
 		inCopy("patch", "raftcluster", sampleCluster, "--type=merge", "--patch",
-			fmt.Sprintf(`{"spec":{"recovery":{"quorumLoss":{"survivor":%q,"confirmClusterID":%q}}}}`, sampleCluster+"-2", clone.Status.ClusterID))
+			fmt.Sprintf(`{"spec":{"recovery":{"quorumLoss":{"survivor":%q,"confirmClusterID":%q}}}}`,
+				sampleCluster+"-2", clone.Status.ClusterID))
 		inCopy("wait", "--for=condition=Ready", "raftcluster/"+sampleCluster, "--timeout=115s")
 		s.recordReadyTime("copy: recovery requested -> Ready", began)
-		if got, err := requestPod(t.Context(), s.pod(t, copyNamespace, sampleCluster+"-0"), http.MethodGet, "/v1/kv/app/copied", nil); string(got) != "before" {
+		if got, err := requestPod(t.Context(), s.pod(t, copyNamespace, sampleCluster+"-0"),
+			http.MethodGet, "/v1/kv/app/copied", nil); string(got) != "before" {
 			t.Errorf("the recovered copy reads %q, %v", got, err)
 		}
 	}
@@ -89,7 +92,8 @@ func (s *suite) restoreCopy(t *testing.T) {
 	var secrets corev1.SecretList
 	var pvcs corev1.PersistentVolumeClaimList
 	for _, list := range []client.ObjectList{&secrets, &pvcs} {
-		if err := s.client.List(t.Context(), list, client.InNamespace(testNamespace), client.MatchingLabels{v1.LabelCluster: sampleCluster}); err != nil {
+		if err := s.client.List(t.Context(), list, client.InNamespace(testNamespace),
+			client.MatchingLabels{v1.LabelCluster: sampleCluster}); err != nil {
 			t.Fatal(err)
 		}
 	}

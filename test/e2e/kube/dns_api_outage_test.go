@@ -32,11 +32,13 @@ func (s *suite) dns(t *testing.T, args ...string) string {
 // createSecondCluster applies the second cluster, of three members.
 func (s *suite) createSecondCluster(t *testing.T) {
 	t.Helper()
-	if err := s.apply(t, raftCluster(secondCluster, "replicas: 3, storage: {retention: {whenDeleted: Delete}}")); err != nil {
+	if err := s.apply(t,
+		raftCluster(secondCluster, "replicas: 3, storage: {retention: {whenDeleted: Delete}}")); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
-		_, _ = s.try(context.WithoutCancel(t.Context()), "", "kubectl", "--namespace", testNamespace, "delete", "raftcluster", secondCluster, "--ignore-not-found")
+		_, _ = s.try(context.WithoutCancel(t.Context()), "", "kubectl", "--namespace", testNamespace,
+			"delete", "raftcluster", secondCluster, "--ignore-not-found")
 	})
 }
 
@@ -50,7 +52,8 @@ func (s *suite) deleteSecondCluster(t *testing.T) {
 func (s *suite) startWithoutDNS(t *testing.T) {
 	tr := s.startFaultRun(t, "while-without-dns", "")
 	t.Cleanup(func() {
-		_, _ = s.try(context.WithoutCancel(t.Context()), "", "kubectl", "--namespace", "kube-system", "scale", "deployment/coredns", "--replicas=2")
+		_, _ = s.try(context.WithoutCancel(t.Context()), "", "kubectl", "--namespace", "kube-system",
+			"scale", "deployment/coredns", "--replicas=2")
 	})
 	tr.inject(t, func() { s.dns(t, "scale", "deployment/coredns", "--replicas=0") })
 	s.dns(t, "wait", "--for=delete", "pod", "--selector", "k8s-app=kube-dns", "--timeout=60s")

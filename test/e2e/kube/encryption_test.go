@@ -94,12 +94,14 @@ func (p *fixture) keepWriting() (stop func() []string) {
 		for i := 0; ctx.Err() == nil; i++ {
 			time.Sleep(pollInterval)
 			var pod corev1.Pod
-			if p.client.Get(ctx, client.ObjectKey{Namespace: p.namespace, Name: fmt.Sprint("cfg-", i%3)}, &pod) != nil || pod.Status.PodIP == "" {
+			if p.client.Get(ctx, client.ObjectKey{Namespace: p.namespace, Name: fmt.Sprint("cfg-", i%3)}, &pod) != nil ||
+				pod.Status.PodIP == "" {
 				continue
 			}
 			attempt, done := context.WithTimeout(ctx, 2*time.Second)
 			path := fmt.Sprint("/v1/kv/pay/load/", i)
-			if reply, err := send(attempt, pod.Status.PodIP, ca, token, "PUT "+path, `"`+marker+`"`); err == nil && strings.HasPrefix(reply, "20") {
+			if reply, err := send(attempt, pod.Status.PodIP, ca, token, "PUT "+path, `"`+marker+`"`); err == nil &&
+				strings.HasPrefix(reply, "20") {
 				written = append(written, path)
 			}
 			done()
@@ -136,22 +138,26 @@ func (p *fixture) expectMarker(want bool) {
 
 func (p *fixture) deliverPassword() {
 	login := func(password string) string {
-		return p.edit(secretManifest("db-login", "password: "+password), "db-login}", `db-login, labels: {conclave.dev/import: "true"}}`)
+		return p.edit(secretManifest("db-login", "password: "+password), "db-login}",
+			`db-login, labels: {conclave.dev/import: "true"}}`)
 	}
 	p.create(p.configSample("password.yaml"))
 	p.put("/v1/access/"+p.namespace, `{"sensitive": ["db/password"]}`)
 	for _, password := range []string{marker, marker + "-rotated"} {
 		// A client-side apply would copy the password into an annotation.
-		_, err := p.try(p.t.Context(), login(password), "kubectl", "--namespace", p.namespace, "apply", "--server-side", "--filename=-")
+		_, err := p.try(p.t.Context(), login(password), "kubectl", "--namespace", p.namespace,
+			"apply", "--server-side", "--filename=-")
 		p.must(err)
 		p.awaitPods("db-user", fmt.Sprintf("true checkout has a password of %d characters", len(password)))
 		if got := p.ctl("exec", "deployment/db-user", "--", "sh", "-c", "echo $PASSWORD"); got != password+"\n" {
 			p.t.Errorf("the pod has the password %q, want %q", got, password)
 		}
 	}
-	public := p.ctl("get", "conclave,configmaps,events,deployments,pods", "--output=yaml") + p.ctl("get", "secrets", "--output=jsonpath={.items[*].metadata}") +
+	public := p.ctl("get", "conclave,configmaps,events,deployments,pods", "--output=yaml") + p.ctl("get",
+		"secrets", "--output=jsonpath={.items[*].metadata}") +
 		p.ctl("logs", "--selector", v1.LabelCluster, "--tail=-1") +
-		p.run(p.t, "kubectl", "--namespace", operatorNamespace, "logs", "--selector=app.kubernetes.io/instance="+release, "--tail=-1")
+		p.run(p.t, "kubectl", "--namespace", operatorNamespace, "logs",
+			"--selector=app.kubernetes.io/instance="+release, "--tail=-1")
 	if at := strings.Index(public, marker); at >= 0 {
 		p.t.Errorf("the password is public: %s", public[max(0, at-300):at+len(marker)])
 	}

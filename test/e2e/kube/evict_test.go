@@ -38,7 +38,8 @@ func (s *suite) evictWithCachingDNS(t *testing.T) {
 		dnsIsStale(t, servers, pod) // puts the old address into every cache
 		if last != nil {
 			moved := s.pod(t, testNamespace, last.Name)
-			_, err := s.clientset.CoreV1().Pods(testNamespace).ProxyGet("https", moved.Name, "8402", "quorumz", nil).DoRaw(t.Context())
+			_, err := s.clientset.CoreV1().Pods(testNamespace).ProxyGet("https", moved.Name, "8402", "quorumz", nil).
+				DoRaw(t.Context())
 			if err != nil || moved.UID == last.UID {
 				t.Errorf("eviction %d was admitted before %s had rejoined the quorum: %v", i+1, moved.Name, err)
 			}
@@ -66,10 +67,12 @@ func (s *suite) evictWithCachingDNS(t *testing.T) {
 func (s *suite) cacheDNS(t *testing.T) (servers []string) {
 	t.Helper()
 	before := s.dns(t, "get", "configmap", "coredns", "--output", `jsonpath={.data.Corefile}`)
-	s.setCorefile(t, strings.NewReplacer("ttl 1\n", "ttl 30\n", "  loadbalance\n", "  loadbalance\n  cache 30\n").Replace(before))
+	s.setCorefile(t,
+		strings.NewReplacer("ttl 1\n", "ttl 30\n", "  loadbalance\n", "  loadbalance\n  cache 30\n").Replace(before))
 	t.Cleanup(func() { s.setCorefile(t, before) })
 	var pods corev1.PodList
-	if err := s.client.List(t.Context(), &pods, client.InNamespace("kube-system"), client.MatchingLabels{"k8s-app": "kube-dns"}); err != nil {
+	if err := s.client.List(t.Context(), &pods, client.InNamespace("kube-system"),
+		client.MatchingLabels{"k8s-app": "kube-dns"}); err != nil {
 		t.Fatal(err)
 	}
 	for _, pod := range pods.Items {

@@ -34,7 +34,8 @@ func (s *suite) printEvidence(t *testing.T) {
 	show("--namespace", testNamespace, "get", "raftcluster,all,persistentvolumeclaim", "--output", "wide")
 	show("--namespace", testNamespace, "get", "raftcluster", "--output", "yaml")
 	show("--namespace", testNamespace, "get", "events", "--sort-by", ".lastTimestamp")
-	show("--namespace", operatorNamespace, "logs", "--selector", "app.kubernetes.io/name=conclave-operator", "--tail", "80", "--prefix")
+	show("--namespace", operatorNamespace, "logs", "--selector", "app.kubernetes.io/name=conclave-operator",
+		"--tail", "80", "--prefix")
 	var pods corev1.PodList
 	if err := s.client.List(ctx, &pods); err != nil {
 		t.Log(err)

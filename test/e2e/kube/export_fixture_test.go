@@ -76,7 +76,8 @@ spec:
 }
 
 func (w *webFixture) resource(kind, name, spec string) string {
-	return fmt.Sprintf("apiVersion: conclave.dev/v1\nkind: %s\nmetadata: {name: %s}\nspec: {cluster: {name: cfg, namespace: %s}, %s}", kind, name, w.store, spec)
+	return fmt.Sprintf("apiVersion: conclave.dev/v1\nkind: %s\nmetadata: {name: %s}\nspec: {cluster: {name: cfg, namespace: %s}, %s}",
+		kind, name, w.store, spec)
 }
 
 // keys returns the ConfigSet with the keys under app/.
@@ -89,7 +90,8 @@ func (w *webFixture) channel(spec string) string {
 }
 
 func (w *webFixture) export(kind, name, spec string) string {
-	return w.resource("ConfigExport", name, fmt.Sprintf("format: Env, source: {prefix: app/%s/, channel: live}, restart: [{kind: %s, name: %[1]s}], rollout: {}, %[3]s", name, kind, spec))
+	return w.resource("ConfigExport", name, fmt.Sprintf("format: Env, source: {prefix: app/%s/, channel: live}, restart: [{kind: %s, name: %[1]s}], rollout: {}, %[3]s",
+		name, kind, spec))
 }
 
 // helperPod runs testdata/web in the role of that name.
@@ -179,9 +181,11 @@ func (w *webFixture) watchPods() {
 		}
 	}
 	_, informer := toolscache.NewInformerWithOptions(toolscache.InformerOptions{
-		ListerWatcher: toolscache.NewFilteredListWatchFromClient(w.clientset.CoreV1().RESTClient(), "pods", w.namespace, func(o *metav1.ListOptions) { o.LabelSelector = "app" }),
-		ObjectType:    &corev1.Pod{}, Handler: toolscache.ResourceEventHandlerFuncs{
-			AddFunc: func(o any) { note(o, true) }, UpdateFunc: func(_, o any) { note(o, true) }, DeleteFunc: func(o any) { note(o, false) },
+		ListerWatcher: toolscache.NewFilteredListWatchFromClient(w.clientset.CoreV1().RESTClient(), "pods",
+			w.namespace, func(o *metav1.ListOptions) { o.LabelSelector = "app" }),
+		ObjectType: &corev1.Pod{}, Handler: toolscache.ResourceEventHandlerFuncs{
+			AddFunc: func(o any) { note(o, true) }, UpdateFunc: func(_, o any) { note(o, true) },
+			DeleteFunc: func(o any) { note(o, false) },
 		},
 	})
 	var watching sync.WaitGroup
@@ -214,7 +218,8 @@ func (w *webFixture) awaitTrialPod(ready bool, otherThan types.UID) (pod *corev1
 	w.t.Helper()
 	w.until("a trial pod", func() (bool, any) {
 		for _, pod = range w.pods(func(pod *corev1.Pod, live bool) bool {
-			return live && isTrialPod(pod) && pod.UID != otherThan && pod.Status.Phase == corev1.PodRunning && podReady(pod) == ready
+			return live && isTrialPod(pod) && pod.UID != otherThan &&
+				pod.Status.Phase == corev1.PodRunning && podReady(pod) == ready
 		}) {
 			return true, nil
 		}
@@ -260,7 +265,8 @@ func (w *webFixture) awaitModes(mode string, pods int) {
 // results returns the client's counts of "STATUS MODE POD" and "no answer".
 func (w *webFixture) results() (counts map[string]int) {
 	var pod corev1.Pod
-	if w.client.Get(w.t.Context(), client.ObjectKey{Namespace: w.namespace, Name: "load"}, &pod) == nil && pod.Status.PodIP != "" {
+	if w.client.Get(w.t.Context(), client.ObjectKey{Namespace: w.namespace, Name: "load"}, &pod) == nil &&
+		pod.Status.PodIP != "" {
 		_ = json.Unmarshal([]byte(w.fetch("http://"+pod.Status.PodIP+":8080/")), &counts)
 	}
 	return counts
@@ -296,7 +302,8 @@ func (w *webFixture) expectUntouched(pods, deleted int) {
 		return live && w.before[pod.UID] && podReady(pod) && pod.Status.ContainerStatuses[0].RestartCount == 0
 	})
 	if created := len(w.newPods()); len(kept) != pods-deleted || created != deleted {
-		w.t.Errorf("%d of %d pods are untouched, and %d were created after %d were deleted", len(kept), pods, created, deleted)
+		w.t.Errorf("%d of %d pods are untouched, and %d were created after %d were deleted",
+			len(kept), pods, created, deleted)
 	}
 }
 
@@ -310,7 +317,8 @@ func (w *webFixture) deletePods(count int) {
 func (w *webFixture) ready(name string) string {
 	var export v1.ConfigExport
 	err := w.client.Get(w.t.Context(), client.ObjectKey{Namespace: w.namespace, Name: name}, &export)
-	if c := meta.FindStatusCondition(export.Status.Conditions, v1.ConditionReady); c != nil && c.ObservedGeneration == export.Generation {
+	if c := meta.FindStatusCondition(export.Status.Conditions, v1.ConditionReady); c != nil &&
+		c.ObservedGeneration == export.Generation {
 		return c.Reason + ": " + c.Message
 	}
 	return fmt.Sprint(err)
@@ -332,7 +340,9 @@ func (w *webFixture) rollout() conclave.Rollout {
 }
 
 // commit applies keys and other documents, and returns a function that waits for their rollout's result.
-func (w *webFixture) commit(data string, documents ...string) (await func(conclave.RolloutState, string) conclave.Rollout) {
+func (w *webFixture) commit(data string, documents ...string) (
+	await func(conclave.RolloutState, string) conclave.Rollout,
+) {
 	earlier := w.rollout().ID
 	w.create(append(documents, w.keys(data))...)
 	return func(state conclave.RolloutState, reason string) (r conclave.Rollout) {
@@ -342,14 +352,16 @@ func (w *webFixture) commit(data string, documents ...string) (await func(concla
 			return r.ID > earlier && r.State != conclave.RolloutRunning, fmt.Sprint(r.Progress, w.ready("web"))
 		})
 		if r.State != state || !strings.Contains(r.Reason, reason) {
-			w.t.Fatalf("the rollout is %s, because %s; want %s and %q; the export says %s", r.State, r.Reason, state, reason, w.ready("web"))
+			w.t.Fatalf("the rollout is %s, because %s; want %s and %q; the export says %s",
+				r.State, r.Reason, state, reason, w.ready("web"))
 		}
 		w.note("%s after %.0f s: %s", r.State, r.Ended.Sub(r.Started).Seconds(), r.Reason)
 		w.mu.Lock()
 		crashed, noticed := w.crashed, w.noticed
 		w.mu.Unlock()
 		if state == conclave.RolloutWithdrawn && !crashed.IsZero() {
-			w.note("from the crash, cut to whole seconds, to the withdrawal: %.1f s; from the kubelet's report: %.1f s", r.Ended.Sub(crashed).Seconds(), r.Ended.Sub(noticed).Seconds())
+			w.note("from the crash, cut to whole seconds, to the withdrawal: %.1f s; from the kubelet's report: %.1f s",
+				r.Ended.Sub(crashed).Seconds(), r.Ended.Sub(noticed).Seconds())
 		}
 		return r
 	}
@@ -382,7 +394,13 @@ func (w *webFixture) runScenarios(t *testing.T, atOnce int, scenarios []webScena
 		running.Go(func() {
 			defer func() { <-slots }()
 			t.Run(scenario.name, func(t *testing.T) {
-				own := &webFixture{fixture: w.newFixture(t, fmt.Sprint(name, i)), store: w.store, member: w.member, targets: w.targets, requestTimeout: w.requestTimeout}
+				own := &webFixture{
+					fixture:        w.newFixture(t, fmt.Sprint(name, i)),
+					store:          w.store,
+					member:         w.member,
+					targets:        w.targets,
+					requestTimeout: w.requestTimeout,
+				}
 				scenario.run(own)
 				total, failed, _ := own.requests()
 				own.note("%d of %d requests failed", failed, total)

@@ -22,7 +22,12 @@ var exportConcurrency = flag.Int("export-scenes", 5, "on Kubernetes: how many sc
 
 // exportRows test ConfigExports thoroughly. The row "deliver files from kustomize" is the quick test.
 var exportRows = []row{
-	{name: "protect unmodified workloads", tier: tier.Release, needs: anOperator | nodeControl, run: (*suite).protectWorkloads},
+	{
+		name:  "protect unmodified workloads",
+		tier:  tier.Release,
+		needs: anOperator | nodeControl,
+		run:   (*suite).protectWorkloads,
+	},
 	{name: "protect a chart with Helm", tier: tier.Release, needs: anOperator | nodeControl, run: (*suite).protectChart},
 }
 
@@ -114,7 +119,8 @@ func (w *webFixture) stopErrors() {
 	w.commit("web/mode: errors")(conclave.RolloutWithdrawn, "check errors failed 2 times in a row: the query returned 0")
 	w.expectStopped(0)
 	_, failed, failures := w.requests()
-	if trial := w.pods(func(pod *corev1.Pod, _ bool) bool { return isTrialPod(pod) }); len(trial) != 1 || failed == 0 || failures["500 errors "+trial[0].Name] != failed {
+	if trial := w.pods(func(pod *corev1.Pod, _ bool) bool { return isTrialPod(pod) }); len(trial) != 1 ||
+		failed == 0 || failures["500 errors "+trial[0].Name] != failed {
 		w.t.Errorf("with %d trial pods, these requests failed: %v", len(trial), failures)
 	}
 }
@@ -125,7 +131,8 @@ func (w *webFixture) passGood() {
 	trial := w.awaitTrialPod(true, "")
 	w.until("conclave readers to name the trial pod", func() (bool, any) {
 		time.Sleep(2 * time.Second)
-		list, err := w.try(w.t.Context(), "", "../../../bin/conclave", "readers", "list", w.namespace, "--endpoint=http://"+w.member+":8400")
+		list, err := w.try(w.t.Context(), "", "../../../bin/conclave", "readers",
+			"list", w.namespace, "--endpoint=http://"+w.member+":8400")
 		return strings.Contains(list, trial.Name) || w.rollout().Step > 1, fmt.Sprint(list, err)
 	})
 	if w.rollout().Step > 1 {
@@ -138,7 +145,8 @@ func (w *webFixture) passGood() {
 	w.awaitExport("web", v1.ReasonSynced)
 	w.expectNoFailedRequest()
 	versions := func() string {
-		return w.ctl("get", "configexport/web", "configmap/web", "deployment/web", "--output=jsonpath={.items[*].metadata.resourceVersion}")
+		return w.ctl("get", "configexport/web", "configmap/web", "deployment/web",
+			"--output=jsonpath={.items[*].metadata.resourceVersion}")
 	}
 	before := versions()
 	if time.Sleep(25 * time.Second); versions() != before {
@@ -149,12 +157,14 @@ func (w *webFixture) passGood() {
 // expectBaked checks that the workload got the change a whole bake after a trial pod's creation.
 func (w *webFixture) expectBaked(trial *corev1.Pod) {
 	w.t.Helper()
-	shared := strings.Split(w.ctl("get", "deployment/web", `--output=jsonpath={.spec.template.metadata.annotations.export\.conclave\.dev/web}`), "-")[0]
+	shared := strings.Split(w.ctl("get", "deployment/web",
+		`--output=jsonpath={.spec.template.metadata.annotations.export\.conclave\.dev/web}`), "-")[0]
 	if shared != "2" {
 		w.t.Errorf("the Deployment was restarted for change %q, want 2", shared)
 	}
 	for _, pod := range w.newPods() {
-		if after := pod.CreationTimestamp.Sub(trial.CreationTimestamp.Time); pod.Annotations[v1.AnnotationExportPrefix+"web"] != "" && after < exportBake {
+		if after := pod.CreationTimestamp.Sub(trial.CreationTimestamp.Time); pod.Annotations[v1.AnnotationExportPrefix+
+			"web"] != "" && after < exportBake {
 			w.t.Errorf("pod %s got the change %v after the trial began", pod.Name, after)
 		}
 	}
@@ -172,7 +182,8 @@ func (w *webFixture) returnFromLastStep() {
 func (w *webFixture) rescueNewImage() {
 	w.deployProtected("")
 	began := time.Now()
-	ended := w.commit("web/mode: better, web/token: new", w.edit(webWorkload("Deployment", "web", 8, ""), "web:v1", "web:v2\n        env: [{name: NEEDS, value: TOKEN}]"))
+	ended := w.commit("web/mode: better, web/token: new",
+		w.edit(webWorkload("Deployment", "web", 8, ""), "web:v1", "web:v2\n        env: [{name: NEEDS, value: TOKEN}]"))
 	trial := w.awaitTrialPod(true, "")
 	w.awaitField("events", ".items[*].reason", "Rescued")
 	w.note("from the trial pod's creation to the rescue: %.0f s", time.Since(trial.CreationTimestamp.Time).Seconds())
@@ -185,7 +196,8 @@ func (w *webFixture) rescueNewImage() {
 }
 
 func (w *webFixture) repairStatefulSet(mode, message string) {
-	w.deploy(8, w.channel("timeout: 60s"), w.export("StatefulSet", "web", ""), webWorkload("StatefulSet", "web", 8, "serviceName: web"))
+	w.deploy(8, w.channel("timeout: 60s"), w.export("StatefulSet", "web", ""),
+		webWorkload("StatefulSet", "web", 8, "serviceName: web"))
 	w.awaitExport("web", "StatefulSet web gets changes without a trial")
 	w.commit("web/mode: "+mode)(conclave.RolloutWithdrawn, "rejected")
 	w.awaitExport("web", v1.ReasonSynced, message)
@@ -199,7 +211,8 @@ func (w *webFixture) repairStatefulSet(mode, message string) {
 }
 
 func (w *webFixture) stopAtSecondExport() {
-	w.deploy(8+2, w.keys("web/mode: good, worker/mode: good"), w.channel(""), w.export("Deployment", "web", ""), webWorkload("Deployment", "web", 8, ""),
+	w.deploy(8+2, w.keys("web/mode: good, worker/mode: good"), w.channel(""),
+		w.export("Deployment", "web", ""), webWorkload("Deployment", "web", 8, ""),
 		w.export("Deployment", "worker", ""), webWorkload("Deployment", "worker", 2, ""))
 	// The leader chooses which export gets the change first. So alternate the bad export, until the good one has
 	// come first.
@@ -224,8 +237,9 @@ func (w *webFixture) upgradeDuringTrial() {
 	chart := w.t.TempDir()
 	w.must(os.Mkdir(chart+"/templates", 0o700))
 	w.must(os.WriteFile(chart+"/Chart.yaml", []byte("{apiVersion: v2, name: web, version: 1.0.0}"), 0o600))
-	w.must(os.WriteFile(chart+"/templates/web.yaml", []byte(w.edit(webWorkload("Deployment", "web", 8, ""), "web:v1", "web:{{ .Values.tag }}")+
-		"\n---\napiVersion: policy/v1\nkind: PodDisruptionBudget\nmetadata: {name: web}\nspec: {maxUnavailable: 25%, selector: {matchLabels: {app: web}}}"), 0o600))
+	w.must(os.WriteFile(chart+"/templates/web.yaml",
+		[]byte(w.edit(webWorkload("Deployment", "web", 8, ""), "web:v1", "web:{{ .Values.tag }}")+
+			"\n---\napiVersion: policy/v1\nkind: PodDisruptionBudget\nmetadata: {name: web}\nspec: {maxUnavailable: 25%, selector: {matchLabels: {app: web}}}"), 0o600))
 	install := func(tag string) {
 		w.run(w.t, "helm", "upgrade", "--install", "web", chart, "--namespace", w.namespace, "--set", "tag="+tag)
 	}
@@ -235,7 +249,9 @@ func (w *webFixture) upgradeDuringTrial() {
 	ended := w.commit("web/mode: better")
 	first := w.awaitTrialPod(true, "")
 	w.until("the budget to allow the trial pod's eviction", func() (bool, any) {
-		err := w.clientset.PolicyV1().Evictions(w.namespace).Evict(w.t.Context(), &policyv1.Eviction{ObjectMeta: metav1.ObjectMeta{Namespace: w.namespace, Name: first.Name}})
+		err := w.clientset.PolicyV1().Evictions(w.namespace).Evict(w.t.Context(), &policyv1.Eviction{
+			ObjectMeta: metav1.ObjectMeta{Namespace: w.namespace, Name: first.Name},
+		})
 		return err == nil, err
 	})
 	second := w.awaitTrialPod(true, first.UID)
@@ -253,7 +269,8 @@ func (w *webFixture) upgradeDuringTrial() {
 
 func (w *webFixture) endTrials() {
 	const quota = "apiVersion: v1\nkind: ResourceQuota\nmetadata: {name: pods}\nspec: {hard: {pods: 3}}"
-	w.deploy(2, w.channel(""), w.export("Deployment", "web", "target: Secret"), w.edit(webWorkload("Deployment", "web", 2, ""), "configMapRef", "secretRef"))
+	w.deploy(2, w.channel(""), w.export("Deployment", "web", "target: Secret"),
+		w.edit(webWorkload("Deployment", "web", 2, ""), "configMapRef", "secretRef"))
 	w.create(quota)
 	w.commit("web/mode: better")
 	w.awaitExport("web", v1.ReasonCandidateBlocked, "exceeded quota", "trialPods")
@@ -262,7 +279,8 @@ func (w *webFixture) endTrials() {
 	if got := w.fetch("http://" + first.Status.PodIP + ":8080/"); !strings.HasPrefix(got, "better ") {
 		w.t.Errorf("the trial pod answers %q", got)
 	}
-	if copies := w.ctl("get", "configmaps,secrets", "--selector="+v1.LabelTrial, "--output=name"); !strings.HasPrefix(copies, "secret/web-trial-") {
+	if copies := w.ctl("get", "configmaps,secrets", "--selector="+v1.LabelTrial,
+		"--output=name"); !strings.HasPrefix(copies, "secret/web-trial-") {
 		w.t.Errorf("the copies are %s", copies)
 	}
 	w.create(w.export("Deployment", "web", "target: Secret, reconcilePolicy: Paused"))

@@ -57,7 +57,8 @@ func (s *suite) cutLeaderNode(t *testing.T) {
 	if h.LongestPause(h.At("struck"), h.At("mended")).Length() > suspiciousPause {
 		s.printEvidence(t)
 	}
-	s.recordMeasurement("leader's node healed -> longest pause of writes", h.LongestPause(h.At("mended"), h.At("stopped")).Length())
+	s.recordMeasurement("leader's node healed -> longest pause of writes",
+		h.LongestPause(h.At("mended"), h.At("stopped")).Length())
 }
 
 // expectFailover checks that the other members elect a leader and keep writing, and that the status reports it.
@@ -83,7 +84,8 @@ func (s *suite) expectRejoin(t *testing.T, member, survivor string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := s.execInMember(t.Context(), survivor, "put", "app", "missed", "--value", "while you were out"); err != nil {
+	if _, err := s.execInMember(t.Context(), survivor, "put", "app", "missed",
+		"--value", "while you were out"); err != nil {
 		t.Fatal(err)
 	}
 	began := time.Now()
@@ -166,7 +168,9 @@ func (s *suite) fingerprints(t *testing.T) map[string]string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	prints := map[string]string{v1.KindRaftCluster + "/" + cluster.Name: string(cluster.UID) + " " + cluster.ResourceVersion}
+	prints := map[string]string{
+		v1.KindRaftCluster + "/" + cluster.Name: string(cluster.UID) + " " + cluster.ResourceVersion,
+	}
 	objects, err := s.objects(t.Context(), sampleCluster, append(ownedKinds, pvcKind)...)
 	if err != nil {
 		t.Fatal(err)

@@ -14,9 +14,11 @@ func (s *suite) deliverFiles(t *testing.T) {
 	p.must(os.CopyFS(dir, os.DirFS("../../../config")))
 	dir += "/samples/files/"
 	p.must(os.WriteFile(dir+"deployment.yaml", []byte(p.configSample("files/deployment.yaml")), 0o600))
-	p.must(os.WriteFile(dir+"conclave.yaml", []byte(p.configSample("files/conclave.yaml", "bake: 1m", "bake: 2s\n  silence: 20s")), 0o600))
+	p.must(os.WriteFile(dir+"conclave.yaml",
+		[]byte(p.configSample("files/conclave.yaml", "bake: 1m", "bake: 2s\n  silence: 20s")), 0o600))
 	commit := func(pool string) {
-		p.must(os.WriteFile(dir+"prod/application.yaml", []byte(p.configSample("files/prod/application.yaml", "32", pool)), 0o600))
+		p.must(os.WriteFile(dir+"prod/application.yaml",
+			[]byte(p.configSample("files/prod/application.yaml", "32", pool)), 0o600))
 		p.ctl("apply", "--kustomize", dir)
 	}
 	expect := func(pool, generation string) {

@@ -73,8 +73,10 @@ func (f *fleet) program(edits ...string) string {
 
 // sidecar returns agent.yaml for testdata/app, which drains for longer than three probes take.
 func (f *fleet) sidecar() string {
-	return f.configSample("agent.yaml", "- --prefix=app/", "- --prefix=app/\n        - --channel=live\n        - --probe=http://127.0.0.1:8080/healthz",
-		"{prefix: app/}", "{prefix: app/, channel: live}", "  selector:", fmt.Sprintf("  replicas: %d\n  selector:", fleetPods),
+	return f.configSample("agent.yaml",
+		"- --prefix=app/", "- --prefix=app/\n        - --channel=live\n        - --probe=http://127.0.0.1:8080/healthz",
+		"{prefix: app/}", "{prefix: app/, channel: live}", "  selector:",
+		fmt.Sprintf("  replicas: %d\n  selector:", fleetPods),
 		"curlimages/curl:8.17.0", "conclave-app:e2e\n        env: [{name: DRAIN, value: 25s}]", "- sh\n", "- /app\n")
 }
 
@@ -105,7 +107,9 @@ func (f *fleet) start(members int, sidecar bool) {
 
 func (f *fleet) awaitGreeting(greeting string) {
 	f.t.Helper()
-	f.awaitFleet("every pod to be ready", func(pods []corev1.Pod) bool { return len(pods) == fleetPods && countReady(pods) == fleetPods })
+	f.awaitFleet("every pod to be ready", func(pods []corev1.Pod) bool {
+		return len(pods) == fleetPods && countReady(pods) == fleetPods
+	})
 	f.awaitPods(f.deployment, slices.Repeat([]string{"true " + f.prefix + greeting}, fleetPods)...)
 }
 
@@ -178,8 +182,10 @@ func (f *fleet) awaitFleet(what string, met func([]corev1.Pod) bool) {
 	f.await(f.t, what, fleetTimeout, func(ctx context.Context) (bool, any) {
 		time.Sleep(time.Second / 2)
 		var pods corev1.PodList
-		err := f.client.List(ctx, &pods, client.InNamespace(f.namespace), client.MatchingLabels{"app.kubernetes.io/name": f.deployment})
-		return err == nil && met(pods.Items), fmt.Sprint(countReady(pods.Items), " of ", len(pods.Items), " pods are ready; ", err)
+		err := f.client.List(ctx, &pods, client.InNamespace(f.namespace),
+			client.MatchingLabels{"app.kubernetes.io/name": f.deployment})
+		return err == nil && met(pods.Items), fmt.Sprint(countReady(pods.Items),
+			" of ", len(pods.Items), " pods are ready; ", err)
 	})
 }
 
@@ -195,8 +201,9 @@ func countReady(pods []corev1.Pod) (n int) {
 // shipImageWithItsKey commits an image that crashes without a key, and that key.
 func (f *fleet) shipImageWithItsKey(strategy string) string {
 	f.start(1, false)
-	f.commit("hello\n    feature: enabled", f.program("conclave-app:e2e", "conclave-app:next\n        env: [{name: NEEDS, value: FEATURE}]",
-		"  selector:", "  strategy: {type: "+strategy+"}\n  selector:"))
+	f.commit("hello\n    feature: enabled",
+		f.program("conclave-app:e2e", "conclave-app:next\n        env: [{name: NEEDS, value: FEATURE}]",
+			"  selector:", "  strategy: {type: "+strategy+"}\n  selector:"))
 	fewest := fleetPods
 	f.awaitFleet("the update to end", func(pods []corev1.Pod) bool {
 		fewest = min(fewest, countReady(pods))
@@ -207,7 +214,8 @@ func (f *fleet) shipImageWithItsKey(strategy string) string {
 	if strategy == "RollingUpdate" && (fewest < 2 || updated >= fleetSteps*fleetBake) {
 		f.t.Errorf("%d pods were ready at worst, and the update took %v; want at least 2, and less than the bakes", fewest, updated)
 	}
-	return fmt.Sprintf("updated after %v, with at least %d pods ready; %s", updated, fewest, f.awaitCompletion("hello", "2"))
+	return fmt.Sprintf("updated after %v, with at least %d pods ready; %s",
+		updated, fewest, f.awaitCompletion("hello", "2"))
 }
 
 // restartInEachStep uses sidecars, whose probes fail while their pods drain.
@@ -244,7 +252,8 @@ func (f *fleet) drainTheLeadersNode() string {
 	f.ctl("label", "pods", "--all", "drained=true") // The other scenarios keep their pods.
 	f.ctl("drain", node, "--delete-emptydir-data", "--pod-selector=drained=true", "--timeout=100s")
 	uncordon()
-	return fmt.Sprintf("evicted %s and %s; %s", leader.Name, slices.Sorted(maps.Keys(evicted)), f.awaitCompletion("welcome", "2"))
+	return fmt.Sprintf("evicted %s and %s; %s",
+		leader.Name, slices.Sorted(maps.Keys(evicted)), f.awaitCompletion("welcome", "2"))
 }
 
 // scaleToZeroAndBack leaves the rollout without readers for longer than the policy's silence.

@@ -51,11 +51,13 @@ func (s *suite) cleanUp(t *testing.T) {
 	for _, command := range [][]string{
 		{"kubectl", "--namespace", testNamespace, "delete", "raftcluster", "--all", "--ignore-not-found", "--timeout=30s"},
 		{"helm", "uninstall", release, "--namespace", operatorNamespace, "--ignore-not-found", "--wait"},
-		{"kubectl", "delete", "crd", crdName, "configsets.conclave.dev", "configexports.conclave.dev", "configchannels.conclave.dev",
+		{"kubectl", "delete", "crd", crdName, "configsets.conclave.dev",
+			"configexports.conclave.dev", "configchannels.conclave.dev",
 			"--ignore-not-found", "--timeout=30s"},
 		{"kubectl", "delete", "namespace", testNamespace, operatorNamespace, "--ignore-not-found", "--timeout=60s"},
 	} {
-		if _, err := s.try(ctx, "", command[0], command[1:]...); err != nil && !strings.Contains(err.Error(), "the server doesn't have a resource type") {
+		if _, err := s.try(ctx, "", command[0], command[1:]...); err != nil &&
+			!strings.Contains(err.Error(), "the server doesn't have a resource type") {
 			t.Logf("clean up: %v", err)
 		}
 	}
@@ -72,7 +74,8 @@ func (s *suite) crd(ctx context.Context) (*metav1.PartialObjectMetadata, error) 
 func (s *suite) installChart(t *testing.T) {
 	name, tag, _ := splitImage(s.image) // newSuite has checked the image.
 	began := time.Now()
-	s.run(t, "helm", "install", release, cmp.Or(os.Getenv(variableChart), "../../../charts/conclave"), "--namespace", operatorNamespace,
+	s.run(t, "helm", "install", release, cmp.Or(os.Getenv(variableChart), "../../../charts/conclave"),
+		"--namespace", operatorNamespace,
 		"--set-string", "image.repository="+name, "--set-string", "image.tag="+tag, "--wait", "--timeout", "100s")
 	s.recordMeasurement("chart installed, operator ready", time.Since(began))
 	if _, err := s.crd(t.Context()); err != nil {
@@ -91,7 +94,8 @@ func (s *suite) testChart(t *testing.T) {
 		err := s.client.List(ctx, left, client.InNamespace(operatorNamespace))
 		pvcs := new(corev1.PersistentVolumeClaimList)
 		err = cmp.Or(err, s.client.List(ctx, pvcs, client.InNamespace(operatorNamespace)))
-		return err == nil && len(left.Items)+len(pvcs.Items) == 0, fmt.Sprint(len(left.Items), " clusters, ", len(pvcs.Items), " volume claims, ", err)
+		return err == nil && len(left.Items)+len(pvcs.Items) == 0,
+			fmt.Sprint(len(left.Items), " clusters, ", len(pvcs.Items), " volume claims, ", err)
 	})
 }
 
@@ -126,7 +130,8 @@ func (s *suite) formCluster(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if status := cluster.Status; status.Voters != 3 || status.ReadyReplicas != 3 || len(status.Members) != 3 || status.Leader == "" {
+	if status := cluster.Status; status.Voters != 3 || status.ReadyReplicas != 3 ||
+		len(status.Members) != 3 || status.Leader == "" {
 		t.Errorf("want three voters, all ready, and a leader: %+v", status)
 	}
 	s.checkSpread(t)

@@ -191,6 +191,7 @@ func (s *suite) crashLoop(t *testing.T) {
 	s.kubectl(t, "delete", "pod", victim) // A new pod starts without the back-off.
 	s.await(t, victim+" to be another and ready", settleTimeout, func(context.Context) (bool, any) {
 		pods, err := s.pods(t.Context(), sampleCluster)
-		return err == nil && len(pods) == 3 && !slices.ContainsFunc(pods, func(p corev1.Pod) bool { return !podReady(&p) }), fmt.Sprint(len(pods), err)
+		return err == nil && len(pods) == 3 &&
+			!slices.ContainsFunc(pods, func(p corev1.Pod) bool { return !podReady(&p) }), fmt.Sprint(len(pods), err)
 	})
 }

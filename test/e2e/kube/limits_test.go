@@ -29,7 +29,8 @@ var limitRows = []row{
 		expected: "Every write of 500 KB succeeds within the sample's memory and disk. No pod restarts.",
 	},
 	{
-		name: "run under an arbitrary UID", tier: tier.Long, needs: anOperator | nodeControl, run: (*suite).runUnderArbitraryUID,
+		name: "run under an arbitrary UID", tier: tier.Long, needs: anOperator | nodeControl,
+		run:      (*suite).runUnderArbitraryUID,
 		expected: "The operator and members work with IDs like OpenShift's.",
 	},
 }
@@ -83,7 +84,8 @@ func checkSampleLimits(t *testing.T, pod *corev1.Pod) {
 	}
 	var volume syscall.Statfs_t
 	if err := syscall.Statfs(root+memberData, &volume); err != nil || volume.Blocks*uint64(volume.Bsize) > 1<<30 {
-		t.Fatalf("%s has a volume of %d blocks of %d bytes, want at most 1 GiB: %v", pod.Name, volume.Blocks, volume.Bsize, err)
+		t.Fatalf("%s has a volume of %d blocks of %d bytes, want at most 1 GiB: %v",
+			pod.Name, volume.Blocks, volume.Bsize, err)
 	}
 }
 
@@ -141,7 +143,8 @@ func podProcessField(t *testing.T, pod *corev1.Pod, field string) string {
 func requestPod(ctx context.Context, pod *corev1.Pod, method, path string, body []byte) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, commandTimeout)
 	defer cancel()
-	request, err := http.NewRequestWithContext(ctx, method, "http://"+net.JoinHostPort(pod.Status.PodIP, "8400")+path, bytes.NewReader(body))
+	request, err := http.NewRequestWithContext(ctx, method,
+		"http://"+net.JoinHostPort(pod.Status.PodIP, "8400")+path, bytes.NewReader(body))
 	if err != nil {
 		return nil, err
 	}

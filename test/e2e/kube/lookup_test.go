@@ -30,21 +30,24 @@ func (s *suite) cluster(ctx context.Context, name string) (*v1.RaftCluster, erro
 
 // awaitCondition waits until a condition of a RaftCluster's present generation
 // has a status, and returns it.
-func (s *suite) awaitCondition(t *testing.T, name, conditionType string, status metav1.ConditionStatus) metav1.Condition {
+func (s *suite) awaitCondition(
+	t *testing.T, name, conditionType string, status metav1.ConditionStatus,
+) metav1.Condition {
 	t.Helper()
 	var found metav1.Condition
-	s.await(t, fmt.Sprintf("%s of %s to be %s", conditionType, name, status), settleTimeout, func(ctx context.Context) (bool, any) {
-		cluster, err := s.cluster(ctx, name)
-		if err != nil {
-			return false, err
-		}
-		condition := meta.FindStatusCondition(cluster.Status.Conditions, conditionType)
-		if condition == nil {
-			return false, "no such condition"
-		}
-		found = *condition
-		return condition.Status == status && condition.ObservedGeneration == cluster.Generation, found
-	})
+	s.await(t, fmt.Sprintf("%s of %s to be %s", conditionType, name, status),
+		settleTimeout, func(ctx context.Context) (bool, any) {
+			cluster, err := s.cluster(ctx, name)
+			if err != nil {
+				return false, err
+			}
+			condition := meta.FindStatusCondition(cluster.Status.Conditions, conditionType)
+			if condition == nil {
+				return false, "no such condition"
+			}
+			found = *condition
+			return condition.Status == status && condition.ObservedGeneration == cluster.Generation, found
+		})
 	return found
 }
 
@@ -127,7 +130,9 @@ var (
 )
 
 // objects lists a cluster's objects of some kinds.
-func (s *suite) objects(ctx context.Context, cluster string, kinds ...schema.GroupVersionKind) ([]metav1.PartialObjectMetadata, error) {
+func (s *suite) objects(
+	ctx context.Context, cluster string, kinds ...schema.GroupVersionKind,
+) ([]metav1.PartialObjectMetadata, error) {
 	var objects []metav1.PartialObjectMetadata
 	for _, kind := range kinds {
 		list := new(metav1.PartialObjectMetadataList)

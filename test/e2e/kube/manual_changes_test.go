@@ -17,7 +17,8 @@ import (
 // scaleOperator scales the operator's Deployment, and waits until exactly that many pods exist and are ready.
 func (s *suite) scaleOperator(t *testing.T, replicas int) {
 	t.Helper()
-	s.run(t, "kubectl", "--namespace", operatorNamespace, "scale", "deployment/"+release, "--replicas", strconv.Itoa(replicas))
+	s.run(t, "kubectl", "--namespace", operatorNamespace, "scale",
+		"deployment/"+release, "--replicas", strconv.Itoa(replicas))
 	s.await(t, fmt.Sprintf("%d operators", replicas), settleTimeout, func(ctx context.Context) (bool, any) {
 		pods, err := s.operatorPods(ctx)
 		ready := 0
@@ -33,7 +34,8 @@ func (s *suite) scaleOperator(t *testing.T, replicas int) {
 // resetOperatorOnCleanup scales the operator back to one replica when the row ends, even if it fails.
 func (s *suite) resetOperatorOnCleanup(t *testing.T) {
 	t.Cleanup(func() {
-		_, _ = s.try(context.WithoutCancel(t.Context()), "", "kubectl", "--namespace", operatorNamespace, "scale", "deployment/"+release, "--replicas", "1")
+		_, _ = s.try(context.WithoutCancel(t.Context()), "", "kubectl", "--namespace", operatorNamespace,
+			"scale", "deployment/"+release, "--replicas", "1")
 	})
 }
 
@@ -65,7 +67,8 @@ func (s *suite) runWithoutOperator(t *testing.T) {
 // leaseHolder returns the name of the operator pod that holds the leader election lease.
 func (s *suite) leaseHolder(t *testing.T) string {
 	t.Helper()
-	names := s.run(t, "kubectl", "--namespace", operatorNamespace, "get", "lease", "--output", "jsonpath={.items[*].spec.holderIdentity}")
+	names := s.run(t, "kubectl", "--namespace", operatorNamespace, "get", "lease",
+		"--output", "jsonpath={.items[*].spec.holderIdentity}")
 	holder, _, _ := strings.Cut(strings.TrimSpace(names), "_")
 	return holder
 }
@@ -106,7 +109,8 @@ func (s *suite) scaleByHand(t *testing.T) {
 		tr.inject(t, func() { s.kubectl(t, "scale", "statefulset", sampleCluster, "--replicas", replicas) })
 		s.await(t, "the operator to set the StatefulSet back", settleTimeout, func(ctx context.Context) (bool, any) {
 			var replicas string
-			replicas, err = s.try(ctx, "", "kubectl", "--namespace", testNamespace, "get", "statefulset", sampleCluster, "--output", "jsonpath={.spec.replicas}")
+			replicas, err = s.try(ctx, "", "kubectl", "--namespace", testNamespace, "get",
+				"statefulset", sampleCluster, "--output", "jsonpath={.spec.replicas}")
 			return replicas == "3" && s.statefulSetGeneration(t) >= generation+2, fmt.Sprint(replicas, err)
 		})
 		generation = s.statefulSetGeneration(t)
@@ -124,7 +128,8 @@ func (s *suite) scaleByHand(t *testing.T) {
 func (s *suite) deleteStrayPVCs(t *testing.T) {
 	t.Helper()
 	for _, ordinal := range []string{"-3", "-4"} {
-		s.kubectl(t, "delete", "pod,persistentvolumeclaim", "--ignore-not-found", sampleCluster+ordinal, "data-"+sampleCluster+ordinal)
+		s.kubectl(t, "delete", "pod,persistentvolumeclaim", "--ignore-not-found", sampleCluster+ordinal,
+			"data-"+sampleCluster+ordinal)
 	}
 }
 
@@ -177,8 +182,10 @@ const otherNamespace = testNamespace + "-2"
 // otherClusterID waits until the cluster in otherNamespace is Ready, and returns its cluster ID.
 func (s *suite) otherClusterID(t *testing.T) string {
 	t.Helper()
-	s.run(t, "kubectl", "--namespace", otherNamespace, "wait", "--for=condition=Ready", "raftcluster/"+sampleCluster, "--timeout=90s")
-	return s.run(t, "kubectl", "--namespace", otherNamespace, "get", "raftcluster", sampleCluster, "--output", "jsonpath={.status.clusterID}")
+	s.run(t, "kubectl", "--namespace", otherNamespace, "wait",
+		"--for=condition=Ready", "raftcluster/"+sampleCluster, "--timeout=90s")
+	return s.run(t, "kubectl", "--namespace", otherNamespace, "get", "raftcluster",
+		sampleCluster, "--output", "jsonpath={.status.clusterID}")
 }
 
 // createOtherCluster makes the cluster of the same name in the other namespace.
@@ -209,7 +216,8 @@ func (s *suite) awaitOtherGone(t *testing.T) {
 // reuseClusterName makes a cluster of the same name in another namespace.
 func (s *suite) reuseClusterName(t *testing.T) {
 	tr := s.startFaultRun(t, "while-of-same-name", "")
-	if _, err := s.execInMember(t.Context(), sampleCluster+"-0", "put", "app", "whose", "--value", "the first's"); err != nil {
+	if _, err := s.execInMember(t.Context(), sampleCluster+"-0", "put", "app",
+		"whose", "--value", "the first's"); err != nil {
 		t.Fatal(err)
 	}
 	first, err := s.cluster(t.Context(), sampleCluster)
@@ -222,7 +230,8 @@ func (s *suite) reuseClusterName(t *testing.T) {
 		t.Errorf("both clusters have the ID %q", id)
 	}
 	ready := time.Since(tr.since)
-	value, err := s.try(t.Context(), "", "kubectl", "--namespace", otherNamespace, "exec", sampleCluster+"-0", "--container", "node", "--",
+	value, err := s.try(t.Context(), "", "kubectl", "--namespace", otherNamespace,
+		"exec", sampleCluster+"-0", "--container", "node", "--",
 		"/conclave", "get", "app", "whose")
 	if err == nil {
 		t.Errorf("the second cluster holds what was written to the first: %q", value)

@@ -21,23 +21,28 @@ var failureRows = []row{
 		expected: "The same members return with their volumes.",
 	},
 	{
-		name: "let a member crash again and again", tier: tier.Release, needs: aCluster | aWriter | nodeControl, run: (*suite).crashLoop,
+		name: "let a member crash again and again", tier: tier.Release,
+		needs: aCluster | aWriter | nodeControl, run: (*suite).crashLoop,
 		expected: "The status names it and reports `QuorumAtRisk`. No member is replaced.",
 	},
 	{
-		name: "cut off the leader's node", tier: tier.CI, needs: aCluster | aWriter | nodeControl, run: (*suite).cutLeaderNode,
+		name: "cut off the leader's node", tier: tier.CI, needs: aCluster | aWriter | nodeControl,
+		run:      (*suite).cutLeaderNode,
 		expected: "The others elect a leader. The member later catches up without an election.",
 	},
 	{
-		name: "cut off a follower's node", tier: tier.Release, needs: aCluster | aWriter | nodeControl, run: (*suite).cutFollowerNode,
+		name: "cut off a follower's node", tier: tier.Release,
+		needs: aCluster | aWriter | nodeControl, run: (*suite).cutFollowerNode,
 		expected: "The leader and term don't change, even when it returns.",
 	},
 	{
-		name: "let a follower hear nothing of the leader", tier: tier.Release, needs: aCluster | aWriter | nodeControl, run: (*suite).muteLeaderToOne,
+		name: "let a follower hear nothing of the leader", tier: tier.Release,
+		needs: aCluster | aWriter | nodeControl, run: (*suite).muteLeaderToOne,
 		expected: "The leader and term don't change.",
 	},
 	{
-		name: "let nobody hear the leader", tier: tier.Release, needs: aCluster | aWriter | nodeControl, run: (*suite).muteLeader,
+		name: "let nobody hear the leader", tier: tier.Release,
+		needs: aCluster | aWriter | nodeControl, run: (*suite).muteLeader,
 		expected: "The others elect a new leader.",
 	},
 	{
@@ -45,27 +50,33 @@ var failureRows = []row{
 		expected: "The member moves with its volume, but only after the node gets the out-of-service taint.",
 	},
 	{
-		name: "lose the quorum and get it back", tier: tier.Release, needs: aCluster | aWriter | nodeControl, run: (*suite).loseQuorum,
+		name: "lose the quorum and get it back", tier: tier.Release,
+		needs: aCluster | aWriter | nodeControl, run: (*suite).loseQuorum,
 		expected: "`Available` is Unknown meanwhile. The operator deletes and replaces nothing.",
 	},
 	{
-		name: "take the DNS away while a cluster starts", tier: tier.Release, needs: aCluster | aWriter | nodeControl, run: (*suite).startWithoutDNS,
+		name: "take the DNS away while a cluster starts", tier: tier.Release,
+		needs: aCluster | aWriter | nodeControl, run: (*suite).startWithoutDNS,
 		expected: "It forms without a restart once names resolve. A running cluster keeps serving.",
 	},
 	{
-		name: "form a cluster while the DNS caches for 30 seconds", tier: tier.Release, needs: anOperator | nodeControl, run: (*suite).formWithCachingDNS,
+		name: "form a cluster while the DNS caches for 30 seconds", tier: tier.Release,
+		needs: anOperator | nodeControl, run: (*suite).formWithCachingDNS,
 		expected: "It forms without a restart.",
 	},
 	{
-		name: "evict members while the DNS caches for 30 seconds", tier: tier.Release, needs: aCluster | aWriter | nodeControl, run: (*suite).evictWithCachingDNS,
+		name: "evict members while the DNS caches for 30 seconds", tier: tier.Release,
+		needs: aCluster | aWriter | nodeControl, run: (*suite).evictWithCachingDNS,
 		expected: "The disruption budget preserves the quorum. No write fails.",
 	},
 	{
-		name: "copy volumes and Secrets to another namespace", tier: tier.Release, needs: aCluster | aWriter | nodeControl, run: (*suite).copyCluster,
+		name: "copy volumes and Secrets to another namespace", tier: tier.Release,
+		needs: aCluster | aWriter | nodeControl, run: (*suite).copyCluster,
 		expected: "The original is undisturbed. The copy reports the cause, and a recovery makes it a separate cluster.",
 	},
 	{
-		name: "take the API server away in the middle of a scale-out", tier: tier.Release, needs: aCluster | aWriter | nodeControl, run: (*suite).stopAPIServer,
+		name: "take the API server away in the middle of a scale-out", tier: tier.Release,
+		needs: aCluster | aWriter | nodeControl, run: (*suite).stopAPIServer,
 		expected: "The cluster survives a killed leader meanwhile. The scale-out then resumes.",
 	},
 	{
@@ -73,7 +84,8 @@ var failureRows = []row{
 		expected: "The cluster serves. A deleted pod returns as the same member.",
 	},
 	{
-		name: "delete one of two operators while scaling", tier: tier.Release, needs: aCluster | aWriter, run: (*suite).deleteOneOfTwoOperators,
+		name: "delete one of two operators while scaling", tier: tier.Release,
+		needs: aCluster | aWriter, run: (*suite).deleteOneOfTwoOperators,
 		expected: "The other finishes. No voter is lost or changed twice.",
 	},
 	{
@@ -89,11 +101,13 @@ var failureRows = []row{
 		expected: "It transfers leadership before its removal.",
 	},
 	{
-		name: "make a cluster of the same name in another namespace", tier: tier.Release, needs: aCluster | aWriter, run: (*suite).reuseClusterName,
+		name: "make a cluster of the same name in another namespace", tier: tier.Release,
+		needs: aCluster | aWriter, run: (*suite).reuseClusterName,
 		expected: "Each has its own cluster ID and data.",
 	},
 	{
-		name: "delete a namespace while no operator runs", tier: tier.Release, needs: aCluster | aWriter, run: (*suite).deleteNamespace,
+		name: "delete a namespace while no operator runs", tier: tier.Release,
+		needs: aCluster | aWriter, run: (*suite).deleteNamespace,
 		expected: "The deletion completes. A cluster in another namespace keeps serving.",
 	},
 }

@@ -30,12 +30,15 @@ func (p *fixture) recordObservations() *observations {
 	s := &observations{seen: map[string][]string{}}
 	listener, err := net.Listen("tcp", controlPlaneIP+":0")
 	p.must(err)
-	server := &httptest.Server{Listener: listener, Config: &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if content, err := io.ReadAll(r.Body); err == nil {
-			s.add(r.URL.Path[1:], string(content))
-			_, _ = fmt.Fprintf(w, "%s\n", content)
-		}
-	})}}
+	server := &httptest.Server{
+		Listener: listener,
+		Config: &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if content, err := io.ReadAll(r.Body); err == nil {
+				s.add(r.URL.Path[1:], string(content))
+				_, _ = fmt.Fprintf(w, "%s\n", content)
+			}
+		})},
+	}
 	server.Start()
 	s.url = server.URL
 	p.t.Cleanup(server.Close)
@@ -45,7 +48,8 @@ func (p *fixture) recordObservations() *observations {
 	var watching sync.WaitGroup
 	watching.Go(func() {
 		for change := range changes.ResultChan() {
-			if config, ok := change.Object.(*corev1.ConfigMap); ok && (config.Name == "app" || config.Name == "reader-fallback") {
+			if config, ok := change.Object.(*corev1.ConfigMap); ok &&
+				(config.Name == "app" || config.Name == "reader-fallback") {
 				s.add("configmap/"+config.Name, fmt.Sprint(config.Data))
 			}
 		}

@@ -16,7 +16,9 @@ import (
 // operatorPods lists the operator's pods, including terminating ones.
 func (s *suite) operatorPods(ctx context.Context) ([]corev1.Pod, error) {
 	var list corev1.PodList
-	err := s.client.List(ctx, &list, client.InNamespace(operatorNamespace), client.MatchingLabels{"app.kubernetes.io/name": "conclave-operator"})
+	err := s.client.List(ctx, &list, client.InNamespace(operatorNamespace), client.MatchingLabels{
+		"app.kubernetes.io/name": "conclave-operator",
+	})
 	return list.Items, err
 }
 

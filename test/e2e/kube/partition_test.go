@@ -207,6 +207,7 @@ func (p *fixture) expectForwarded(member int, token, path, wantPeer, wantPart st
 	p.must(err)
 	peer := response.Header.Get("Conclave-Served-By")
 	if response.StatusCode != http.StatusOK || peer != wantPeer || !strings.Contains(string(body), wantPart) {
-		p.t.Errorf("GET %s: got %d %s from %q, want 200 %s from %q", path, response.StatusCode, body, peer, wantPart, wantPeer)
+		p.t.Errorf("GET %s: got %d %s from %q, want 200 %s from %q",
+			path, response.StatusCode, body, peer, wantPart, wantPeer)
 	}
 }

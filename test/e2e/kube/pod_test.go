@@ -33,7 +33,9 @@ func (s *suite) startClientOf(
 ) {
 	t.Helper()
 	pod := &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{Namespace: testNamespace, Name: name, Labels: map[string]string{"app.kubernetes.io/name": "e2e"}},
+		ObjectMeta: metav1.ObjectMeta{
+			Namespace: testNamespace, Name: name, Labels: map[string]string{"app.kubernetes.io/name": "e2e"},
+		},
 		Spec: corev1.PodSpec{
 			NodeName:                     node,
 			RestartPolicy:                restart,
@@ -51,16 +53,21 @@ func (s *suite) startClientOf(
 				Env:             []corev1.EnvVar{{Name: "CONCLAVE_CA", Value: caDir + "/ca.crt"}},
 				VolumeMounts:    []corev1.VolumeMount{{Name: "authorities", MountPath: caDir, ReadOnly: true}},
 				// Without a request, a busy node starves the pod and its calls time out.
-				Resources: corev1.ResourceRequirements{Requests: corev1.ResourceList{corev1.ResourceCPU: resource.MustParse("100m")}},
+				Resources: corev1.ResourceRequirements{
+					Requests: corev1.ResourceList{corev1.ResourceCPU: resource.MustParse("100m")},
+				},
 				SecurityContext: &corev1.SecurityContext{
 					AllowPrivilegeEscalation: ptr.To(false),
 					ReadOnlyRootFilesystem:   ptr.To(true),
 					Capabilities:             &corev1.Capabilities{Drop: []corev1.Capability{"ALL"}},
 				},
 			}},
-			Volumes: []corev1.Volume{{Name: "authorities", VolumeSource: corev1.VolumeSource{ConfigMap: &corev1.ConfigMapVolumeSource{
-				LocalObjectReference: corev1.LocalObjectReference{Name: cluster + "-ca"},
-			}}}},
+			Volumes: []corev1.Volume{{
+				Name: "authorities",
+				VolumeSource: corev1.VolumeSource{ConfigMap: &corev1.ConfigMapVolumeSource{
+					LocalObjectReference: corev1.LocalObjectReference{Name: cluster + "-ca"},
+				}},
+			}},
 		},
 	}
 	if err := s.client.Create(t.Context(), pod); err != nil {

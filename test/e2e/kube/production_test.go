@@ -23,11 +23,36 @@ import (
 
 // productionRows use config/samples/production.yaml, each in its own namespaces.
 var productionRows = []row{
-	{name: "read with projected tokens", tier: tier.Long, needs: anOperator | nodeControl, run: (*suite).useProjectedTokens},
-	{name: "restore a deleted namespace from S3", tier: tier.Release, needs: anOperator | nodeControl, run: (*suite).restoreDeletedNamespace},
-	{name: "restore beside the original", tier: tier.Release, needs: anOperator | nodeControl, run: (*suite).restoreBesideOriginal},
-	{name: "restore from a volume claim", tier: tier.Release, needs: anOperator | nodeControl, run: (*suite).restoreFromPVC},
-	{name: "encrypt and deliver a password", tier: tier.Release, needs: anOperator | nodeControl, run: (*suite).encryptAndDeliverPassword},
+	{
+		name:  "read with projected tokens",
+		tier:  tier.Long,
+		needs: anOperator | nodeControl,
+		run:   (*suite).useProjectedTokens,
+	},
+	{
+		name:  "restore a deleted namespace from S3",
+		tier:  tier.Release,
+		needs: anOperator | nodeControl,
+		run:   (*suite).restoreDeletedNamespace,
+	},
+	{
+		name:  "restore beside the original",
+		tier:  tier.Release,
+		needs: anOperator | nodeControl,
+		run:   (*suite).restoreBesideOriginal,
+	},
+	{
+		name:  "restore from a volume claim",
+		tier:  tier.Release,
+		needs: anOperator | nodeControl,
+		run:   (*suite).restoreFromPVC,
+	},
+	{
+		name:  "encrypt and deliver a password",
+		tier:  tier.Release,
+		needs: anOperator | nodeControl,
+		run:   (*suite).encryptAndDeliverPassword,
+	},
 }
 
 // fixtureTimeout covers a schedule's next minute, or a restore and its scale-out.
@@ -50,10 +75,13 @@ func (s *suite) newFixture(t *testing.T, name string) *fixture {
 	t.Cleanup(func() {
 		commands := []string{"delete namespace --wait=false " + p.namespace}
 		if t.Failed() {
-			commands = []string{"describe conclave", "get pod,job,event", "logs --prefix --tail=15 --selector=" + v1.LabelCluster, commands[0]}
+			commands = []string{
+				"describe conclave", "get pod,job,event", "logs --prefix --tail=15 --selector=" + v1.LabelCluster, commands[0],
+			}
 		}
 		for _, command := range commands {
-			t.Log(s.try(context.WithoutCancel(t.Context()), "", "kubectl", strings.Fields(command+" --namespace "+p.namespace)...))
+			t.Log(s.try(context.WithoutCancel(t.Context()), "", "kubectl",
+				strings.Fields(command+" --namespace "+p.namespace)...))
 		}
 	})
 	return p
@@ -94,16 +122,19 @@ func (p *fixture) edit(text string, pairs ...string) string {
 func (p *fixture) sample(location string) string {
 	text, err := os.ReadFile("../../../config/samples/production.yaml")
 	p.must(err)
-	return p.edit(string(text), "shop", p.namespace, "curlimages/curl:8.17.0", "conclave-curl:e2e", "17 3 * * *", "17 3 29 2 *",
+	return p.edit(string(text), "shop", p.namespace, "curlimages/curl:8.17.0",
+		"conclave-curl:e2e", "17 3 * * *", "17 3 29 2 *",
 		`s3: {endpoint: "https://s3.example.com", bucket: backups, prefix: cfg, secretName: cfg-s3}`, location)
 }
 
 // create applies the namespace, the Secret of keys and the documents as one manifest.
 func (p *fixture) create(documents ...string) {
 	p.t.Helper()
-	namespace := "apiVersion: v1\nkind: Namespace\nmetadata: {name: " + p.namespace + ", labels: {pod-security.kubernetes.io/enforce: restricted}}"
+	namespace := "apiVersion: v1\nkind: Namespace\nmetadata: {name: " + p.namespace +
+		", labels: {pod-security.kubernetes.io/enforce: restricted}}"
 	keys := secretManifest("cfg-keys", fmt.Sprintf("keys: %q", strings.Join(p.keys, "\n")))
-	_, err := p.try(p.t.Context(), strings.Join(append([]string{namespace, keys}, documents...), "\n---\n"), "kubectl", "--namespace", p.namespace, "apply", "--filename=-")
+	_, err := p.try(p.t.Context(), strings.Join(append([]string{namespace, keys}, documents...), "\n---\n"),
+		"kubectl", "--namespace", p.namespace, "apply", "--filename=-")
 	p.must(err)
 }
 
@@ -122,7 +153,8 @@ func (p *fixture) awaitReason(kind, reason, part string) (status v1.RaftClusterS
 		}
 		status = cluster.Status
 		c := meta.FindStatusCondition(status.Conditions, kind)
-		return c != nil && c.Reason == reason && strings.Contains(c.Message, part) && c.ObservedGeneration == cluster.Generation, c
+		return c != nil && c.Reason == reason && strings.Contains(c.Message, part) &&
+			c.ObservedGeneration == cluster.Generation, c
 	})
 	return status
 }
@@ -172,7 +204,8 @@ func roundTrip(ctx context.Context, address, ca, token, line, body string) (*htt
 	if strings.HasPrefix(path, "/admin/") {
 		port = "8402"
 	}
-	request, err := http.NewRequestWithContext(ctx, method, "https://"+net.JoinHostPort(address, port)+path, strings.NewReader(body))
+	request, err := http.NewRequestWithContext(ctx, method,
+		"https://"+net.JoinHostPort(address, port)+path, strings.NewReader(body))
 	if err != nil {
 		return nil, err
 	}
@@ -211,7 +244,8 @@ func (p *fixture) put(path, body string) {
 
 // grant writes the rule, the sensitive prefix and the value from the sample's comment.
 func (p *fixture) grant() {
-	p.put("/v1/access/pay", `{"sensitive": ["db/password"], "rules": [{"who": ["serviceaccount:`+p.namespace+`/checkout"], "may": ["read"], "keys": ["db/"]}]}`)
+	p.put("/v1/access/pay", `{"sensitive": ["db/password"], "rules": [{"who": ["serviceaccount:`+
+		p.namespace+`/checkout"], "may": ["read"], "keys": ["db/"]}]}`)
 	p.put("/v1/kv/pay/db/url", `"postgres://db"`)
 }
 

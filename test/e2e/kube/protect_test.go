@@ -101,9 +101,10 @@ func (h *helmFixture) watchCopies() {
 	}
 	api := h.clientset.CoreV1().RESTClient()
 	_, informer := toolscache.NewInformerWithOptions(toolscache.InformerOptions{
-		ListerWatcher: toolscache.NewFilteredListWatchFromClient(api, "configmaps", h.namespace, func(*metav1.ListOptions) {}),
-		ObjectType:    &corev1.ConfigMap{},
-		Handler:       toolscache.ResourceEventHandlerFuncs{AddFunc: check, UpdateFunc: func(_, o any) { check(o) }},
+		ListerWatcher: toolscache.NewFilteredListWatchFromClient(api, "configmaps",
+			h.namespace, func(*metav1.ListOptions) {}),
+		ObjectType: &corev1.ConfigMap{},
+		Handler:    toolscache.ResourceEventHandlerFuncs{AddFunc: check, UpdateFunc: func(_, o any) { check(o) }},
 	})
 	var watching sync.WaitGroup
 	watching.Go(func() { informer.RunWithContext(h.t.Context()) })

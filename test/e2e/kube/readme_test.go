@@ -62,7 +62,8 @@ func (s *suite) followReadme(t *testing.T) {
 	if !strings.Contains(string(output), "\nHello\n") {
 		t.Error("the second curl didn't print Hello")
 	}
-	if got := p.ctl("get", "statefulset/cfg", "--output=jsonpath={.status.readyReplicas} {.spec.serviceName}"); got != "3 cfg-peers" {
+	if got := p.ctl("get", "statefulset/cfg",
+		"--output=jsonpath={.status.readyReplicas} {.spec.serviceName}"); got != "3 cfg-peers" {
 		t.Errorf("the StatefulSet's ready pods and Service are %q, want 3 and cfg-peers", got)
 	}
 	if got := p.ctl("get", "service/cfg-peers", "--output=jsonpath={.spec.clusterIP}"); got != "None" {

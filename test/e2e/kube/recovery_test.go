@@ -24,7 +24,8 @@ var recoveryRows = []row{
 		expected: "The operator waits until you delete two pods in turn. It replaces those members, then the third.",
 	},
 	{
-		name: "lose two volumes of three and recover from the third", tier: tier.Release, needs: aCluster | aWriter, run: (*suite).recoverFromSurvivor,
+		name: "lose two volumes of three and recover from the third", tier: tier.Release,
+		needs: aCluster | aWriter, run: (*suite).recoverFromSurvivor,
 		expected: "Once you name the survivor, it keeps its data under a new cluster ID. Two new members join.",
 	},
 }
@@ -69,7 +70,8 @@ func (s *suite) awaitReplaced(t *testing.T, name, before string) {
 		votes := slices.ContainsFunc(cluster.Status.Members, func(member v1.MemberStatus) bool {
 			return member.Name == name && member.MemberID != before && member.Role == v1.MemberVoter
 		})
-		return votes && meta.IsStatusConditionTrue(cluster.Status.Conditions, v1.ConditionMembershipStable), cluster.Status.Members
+		return votes && meta.IsStatusConditionTrue(cluster.Status.Conditions,
+			v1.ConditionMembershipStable), cluster.Status.Members
 	})
 }
 
@@ -98,7 +100,8 @@ func (s *suite) recoverFromSurvivor(t *testing.T) {
 			return false, err
 		}
 		condition := meta.FindStatusCondition(cluster.Status.Conditions, v1.ConditionAvailable)
-		return condition != nil && condition.Status == metav1.ConditionFalse && strings.Contains(condition.Message, "on "+survivor+" up to entry "), condition
+		return condition != nil && condition.Status == metav1.ConditionFalse &&
+			strings.Contains(condition.Message, "on "+survivor+" up to entry "), condition
 	})
 
 	// Without the right confirmation nothing happens.
@@ -127,7 +130,8 @@ func (s *suite) recoverFromSurvivor(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if done := after.Status.Recovery; done == nil || done.Survivor != survivor || done.FromClusterID != before.Status.ClusterID {
+	if done := after.Status.Recovery; done == nil || done.Survivor != survivor ||
+		done.FromClusterID != before.Status.ClusterID {
 		t.Errorf("status.recovery is %+v, want the survivor and the old cluster ID", done)
 	}
 	pvcs, err := s.objects(t.Context(), sampleCluster, pvcKind)

@@ -22,11 +22,13 @@ func raftCluster(name, spec string) string {
 // refuseInvalid applies invalid resources. kubectl must reject each with the reason.
 func (s *suite) refuseInvalid(t *testing.T) {
 	for want, manifest := range map[string]string{
-		`spec.replicas: Unsupported value: 2: supported values: "1", "3", "5", "7"`:      raftCluster("even", "replicas: 2"),
-		"electionTimeoutMinMilliseconds must be at least five times":                     raftCluster("hasty", "raft: {heartbeatIntervalMilliseconds: 400}"),
-		"the name must be a DNS-1035 label":                                              raftCluster("1st", "replicas: 1"),
-		`unknown field "spec.replica"`:                                                   raftCluster("typo", "replica: 3"),
-		"storageClassName can't be changed, set or removed once the cluster has members": raftCluster(sampleCluster, "storage: {storageClassName: other}"),
+		`spec.replicas: Unsupported value: 2: supported values: "1", "3", "5", "7"`: raftCluster("even", "replicas: 2"),
+		"electionTimeoutMinMilliseconds must be at least five times": raftCluster("hasty",
+			"raft: {heartbeatIntervalMilliseconds: 400}"),
+		"the name must be a DNS-1035 label": raftCluster("1st", "replicas: 1"),
+		`unknown field "spec.replica"`:      raftCluster("typo", "replica: 3"),
+		"storageClassName can't be changed, set or removed once the cluster has members": raftCluster(sampleCluster,
+			"storage: {storageClassName: other}"),
 	} {
 		if err := s.apply(t, manifest); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want it to mention %q, for\n%s", err, want, manifest)
@@ -38,7 +40,8 @@ func (s *suite) refuseInvalid(t *testing.T) {
 // must still be deletable.
 func (s *suite) nameMissingImage(t *testing.T) {
 	const image = "127.0.0.1:1/no-such-image:1" // The port is closed, so the pull fails at once.
-	err := s.apply(t, raftCluster("imageless", "replicas: 1, image: {reference: "+image+"}, storage: {retention: {whenDeleted: Delete}}"))
+	err := s.apply(t,
+		raftCluster("imageless", "replicas: 1, image: {reference: "+image+"}, storage: {retention: {whenDeleted: Delete}}"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -116,7 +119,8 @@ func (s *suite) deleteAndAdopt(t *testing.T) {
 		t.Fatal(err)
 	}
 	if after.UID == before.UID || after.Status.ClusterID != before.Status.ClusterID {
-		t.Errorf("cluster ID %s became %s, UID %s became %s", before.Status.ClusterID, after.Status.ClusterID, before.UID, after.UID)
+		t.Errorf("cluster ID %s became %s, UID %s became %s",
+			before.Status.ClusterID, after.Status.ClusterID, before.UID, after.UID)
 	}
 	if got := s.runInPod(t, "get-again", "get", "app", "kept"); got != "on the volumes" {
 		t.Errorf("the value from before is now %q", got)
@@ -126,7 +130,8 @@ func (s *suite) deleteAndAdopt(t *testing.T) {
 // deleteWithVolumes sets the retention to Delete. The PVCs must survive a deletion of the StatefulSet, and be
 // deleted with the RaftCluster.
 func (s *suite) deleteWithVolumes(t *testing.T) {
-	s.kubectl(t, "patch", "raftcluster", sampleCluster, "--type=merge", "--patch", `{"spec":{"storage":{"retention":{"whenDeleted":"Delete"}}}}`)
+	s.kubectl(t, "patch", "raftcluster", sampleCluster,
+		"--type=merge", "--patch", `{"spec":{"storage":{"retention":{"whenDeleted":"Delete"}}}}`)
 	s.awaitPVCsOwned(t, sampleCluster)
 	s.awaitCondition(t, sampleCluster, v1.ConditionReconciling, metav1.ConditionFalse)
 	members := s.members(t)
@@ -144,7 +149,8 @@ func (s *suite) deleteWithVolumes(t *testing.T) {
 		stays := slices.ContainsFunc(now, func(pod corev1.Pod) bool {
 			return slices.ContainsFunc(pods, func(before corev1.Pod) bool { return before.UID == pod.UID })
 		})
-		return err == nil && len(now) == len(pods) && !stays, fmt.Sprintf("%d pods, some from before: %v, %v", len(now), stays, err)
+		return err == nil && len(now) == len(pods) &&
+			!stays, fmt.Sprintf("%d pods, some from before: %v, %v", len(now), stays, err)
 	})
 	s.awaitSize(t, len(pods))
 	s.checkMembers(t, members)

@@ -31,7 +31,8 @@ var rolloutRows = []row{
 		expected: "Both versions work together. No write fails.",
 	},
 	{
-		name: "roll out a bad image and take it back", tier: tier.Release, needs: aCluster | aWriter, run: (*suite).rollOutBadImage,
+		name: "roll out a bad image and take it back", tier: tier.Release,
+		needs: aCluster | aWriter, run: (*suite).rollOutBadImage,
 		expected: "Only one pod gets it, and the status names that pod. No write fails.",
 	},
 	{
@@ -131,7 +132,8 @@ func (s *suite) drainNode(t *testing.T) {
 	}) // for a step that failed
 	w.mark(t, "asked")
 	began := time.Now()
-	s.kubectl(t, "drain", before.Spec.NodeName, "--ignore-daemonsets", "--delete-emptydir-data", "--pod-selector", v1.LabelCluster+"="+sampleCluster, "--timeout=60s")
+	s.kubectl(t, "drain", before.Spec.NodeName,
+		"--ignore-daemonsets", "--delete-emptydir-data", "--pod-selector", v1.LabelCluster+"="+sampleCluster, "--timeout=60s")
 	s.awaitOtherPod(t, leader, before.UID)
 	s.recordReadyTime("leader's node drained -> its pod ready elsewhere", began)
 	moved := s.pod(t, testNamespace, leader)

@@ -69,12 +69,18 @@ var rows = slices.Concat(
 	rolloutRows,
 	[]row{
 		{
-			name: "scale to five, three, one and three", tier: tier.Release, needs: aCluster | aWriter, run: (*suite).scaleCluster,
+			name: "scale to five, three, one and three", tier: tier.Release,
+			needs: aCluster | aWriter, run: (*suite).scaleCluster,
 			expected: "Scaling survives a restart of the operator. No write fails.",
 		},
 		{name: "refuse an invalid resource", tier: tier.Long, needs: aCluster, run: (*suite).refuseInvalid},
 		{name: "name an image that doesn't exist", tier: tier.Release, needs: anOperator, run: (*suite).nameMissingImage},
-		{name: "delete the cluster and take its volumes up again", tier: tier.Long, needs: aCluster, run: (*suite).deleteAndAdopt},
+		{
+			name:  "delete the cluster and take its volumes up again",
+			tier:  tier.Long,
+			needs: aCluster,
+			run:   (*suite).deleteAndAdopt,
+		},
 		{name: "delete the cluster with its volumes", tier: tier.Long, needs: aCluster, run: (*suite).deleteWithVolumes},
 	},
 	productionRows,

@@ -74,8 +74,10 @@ func (s *suite) awaitSize(t *testing.T, replicas int) {
 		pvcs, claimsErr := s.objects(ctx, sampleCluster, pvcKind)
 		seen := fmt.Sprintf("%d voters, %d learners, %d pods, %d claims, operation %+v, %+v, %v %v",
 			status.Voters, status.Learners, len(pods), len(pvcs), status.Operation, ready, podsErr, claimsErr)
-		done := podsErr == nil && claimsErr == nil && ready != nil && ready.Status == "True" && ready.ObservedGeneration == cluster.Generation &&
-			int(status.Voters) == replicas && status.Learners == 0 && status.Operation == nil && len(pods) == replicas && len(pvcs) == replicas
+		done := podsErr == nil && claimsErr == nil && ready != nil && ready.Status == "True" &&
+			ready.ObservedGeneration == cluster.Generation &&
+			int(status.Voters) == replicas && status.Learners == 0 && status.Operation == nil &&
+			len(pods) == replicas && len(pvcs) == replicas
 		return done, seen
 	})
 }

@@ -115,7 +115,8 @@ func newSuite(t *testing.T) *suite {
 	if err := v1.AddToScheme(clientgoscheme.Scheme); err != nil {
 		t.Fatal(err)
 	}
-	if s.client, err = client.New(config, client.Options{Scheme: clientgoscheme.Scheme, HTTPClient: connections}); err != nil {
+	if s.client, err = client.New(config,
+		client.Options{Scheme: clientgoscheme.Scheme, HTTPClient: connections}); err != nil {
 		t.Fatal(err)
 	}
 	return s

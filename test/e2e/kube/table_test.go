@@ -103,7 +103,8 @@ var tableLine = regexp.MustCompile(`(?m)^\| ([^|]+) \|.*\n`)
 // tableLines returns the lines of a table by row name.
 func tableLines(table string) map[string]string {
 	lines := make(map[string]string)
-	for _, match := range tableLine.FindAllStringSubmatch(strings.TrimPrefix(strings.TrimSpace(table)+"\n", tableHead), -1) {
+	for _, match := range tableLine.FindAllStringSubmatch(strings.TrimPrefix(strings.TrimSpace(table)+"\n",
+		tableHead), -1) {
 		lines[match[1]] = match[0]
 	}
 	return lines
@@ -131,7 +132,8 @@ func TestEveryFailureOnKubernetesIsInItsTable(t *testing.T) {
 			t.Errorf("the row %q names no tier", r.name)
 		}
 		if r.expected != "" && !strings.HasPrefix(lines[r.name], fmt.Sprintf("| %s | %s | passes |", r.name, r.expected)) {
-			t.Errorf("want a line that %q passes and must: %s\nhave %q\nrun it with CONCLAVE_TIER=release FAILURES=docs/contribute/testing.md test/e2e/kube.sh %q", r.name, r.expected, lines[r.name], r.name)
+			t.Errorf("want a line that %q passes and must: %s\nhave %q\nrun it with CONCLAVE_TIER=release FAILURES=docs/contribute/testing.md test/e2e/kube.sh %q",
+				r.name, r.expected, lines[r.name], r.name)
 		}
 	}
 	for name := range lines {

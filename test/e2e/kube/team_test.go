@@ -47,14 +47,16 @@ func (s *suite) deliverThroughLosses(t *testing.T) {
 	m := &team{fixture: s.newFixture(t, "team"), store: s.newFixture(t, "store"), set: "app", revisions: map[int]int64{}}
 	location, secrets := m.store.startS3()
 	secrets += "\n---\n" + m.newCA()
-	sample := m.edit(m.store.sample(location), "# tls: {", "tls: {", "# configFrom: {namespaces: [pay]}", "configFrom: {namespaces: ["+m.namespace+"]}")
+	sample := m.edit(m.store.sample(location), "# tls: {", "tls: {", "# configFrom: {namespaces: [pay]}",
+		"configFrom: {namespaces: ["+m.namespace+"]}")
 	m.store.create(secrets, sample)
 	m.create()
 	m.seen = m.recordObservations()
 	t.Cleanup(func() { t.Log(m.seen.commits()) })
 	m.checkCluster()
 	m.store.grant()
-	m.store.put("/v1/access/"+m.namespace, `{"rules": [{"who": ["serviceaccount:`+m.namespace+`/reader"], "may": ["read"], "keys": ["app/"]}]}`)
+	m.store.put("/v1/access/"+m.namespace,
+		`{"rules": [{"who": ["serviceaccount:`+m.namespace+`/reader"], "may": ["read"], "keys": ["app/"]}]}`)
 	m.push("")
 	m.create(m.exportAndApp(), m.agent())
 	m.checkDelivery()
@@ -94,7 +96,8 @@ func (m *team) newCA() string {
 	private, err := x509.MarshalECPrivateKey(key)
 	m.must(err)
 	m.ownCA = string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: certificate}))
-	return secretManifest("cfg-own-ca", fmt.Sprintf("tls.crt: %q, tls.key: %q", m.ownCA, pem.EncodeToMemory(&pem.Block{Type: "EC PRIVATE KEY", Bytes: private})))
+	return secretManifest("cfg-own-ca", fmt.Sprintf("tls.crt: %q, tls.key: %q",
+		m.ownCA, pem.EncodeToMemory(&pem.Block{Type: "EC PRIVATE KEY", Bytes: private})))
 }
 
 // remoteSample returns a sample that names the store's namespace.
@@ -108,7 +111,8 @@ func (m *team) report(observer, content string) string {
 }
 
 func (m *team) exportAndApp() string {
-	return m.remoteSample("configexport.yaml", `echo "$GREETING $DB_POOL_JSON"`, m.report("app", "$DROPPED$DB_POOL_JSON $GREETING"))
+	return m.remoteSample("configexport.yaml", `echo "$GREETING $DB_POOL_JSON"`,
+		m.report("app", "$DROPPED$DB_POOL_JSON $GREETING"))
 }
 
 func (m *team) agent() string {
@@ -136,14 +140,16 @@ func (m *team) push(spec string) {
 // awaitReady waits until a ConfigSet's or ConfigExport's Ready has a reason, at a revision or later.
 func (m *team) awaitReady(object client.Object, status *v1.SyncStatus, name, reason string, revision int64) {
 	m.t.Helper()
-	m.await(m.t, fmt.Sprintf("%T %s to be %s at revision %d", object, name, reason, revision), commandTimeout, func(ctx context.Context) (bool, any) {
-		time.Sleep(2 * pollInterval)
-		if err := m.client.Get(ctx, client.ObjectKey{Namespace: m.namespace, Name: name}, object); err != nil {
-			return false, err
-		}
-		ready := meta.FindStatusCondition(status.Conditions, v1.ConditionReady)
-		return ready != nil && ready.Reason == reason && ready.ObservedGeneration == object.GetGeneration() && status.Revision >= revision, *status
-	})
+	m.await(m.t, fmt.Sprintf("%T %s to be %s at revision %d", object, name, reason, revision),
+		commandTimeout, func(ctx context.Context) (bool, any) {
+			time.Sleep(2 * pollInterval)
+			if err := m.client.Get(ctx, client.ObjectKey{Namespace: m.namespace, Name: name}, object); err != nil {
+				return false, err
+			}
+			ready := meta.FindStatusCondition(status.Conditions, v1.ConditionReady)
+			return ready != nil && ready.Reason == reason && ready.ObservedGeneration == object.GetGeneration() &&
+				status.Revision >= revision, *status
+		})
 }
 
 func (m *team) awaitSet(name, reason string) (revision int64) {
@@ -174,7 +180,8 @@ func (m *team) checkDelivery() {
 	revision = cmp.Or(m.revisions[m.commit], revision)
 	m.revisions[m.commit] = revision
 	for member := range m.store.members {
-		m.expectCommit("the store", m.store.request(member, m.store.adminToken, "GET /v1/render/"+m.namespace+"?prefix=app/", ""))
+		m.expectCommit("the store",
+			m.store.request(member, m.store.adminToken, "GET /v1/render/"+m.namespace+"?prefix=app/", ""))
 	}
 	for _, name := range []string{"app", "reader-fallback"} {
 		m.awaitExport(name, v1.ReasonSynced, revision)
@@ -198,7 +205,8 @@ func (m *team) awaitApplications() {
 // readyMembers maps each Kubernetes node with a ready member to that member's address.
 func (m *team) readyMembers(ctx context.Context) map[string]string {
 	var pods corev1.PodList
-	_ = m.client.List(ctx, &pods, client.InNamespace(m.store.namespace), client.MatchingLabels{v1.LabelCluster: sampleCluster})
+	_ = m.client.List(ctx, &pods, client.InNamespace(m.store.namespace),
+		client.MatchingLabels{v1.LabelCluster: sampleCluster})
 	addresses := map[string]string{}
 	for _, pod := range pods.Items {
 		if podReady(&pod) {
@@ -212,7 +220,8 @@ func (m *team) readyMembers(ctx context.Context) map[string]string {
 func (m *team) checkCluster() v1.RaftClusterStatus {
 	m.t.Helper()
 	status := m.store.connect()
-	if nodes := m.readyMembers(m.t.Context()); len(nodes) != 3 || status.Voters != 3 || !meta.IsStatusConditionFalse(status.Conditions, v1.ConditionQuorumAtRisk) {
+	if nodes := m.readyMembers(m.t.Context()); len(nodes) != 3 || status.Voters != 3 ||
+		!meta.IsStatusConditionFalse(status.Conditions, v1.ConditionQuorumAtRisk) {
 		m.t.Fatalf("ready members are on %v, and the status is %+v", nodes, status)
 	}
 	if !strings.Contains(m.store.ca, m.ownCA) {
@@ -228,7 +237,8 @@ func (m *team) drain(node string) {
 	m.ctl("drain", node, "--ignore-daemonsets", "--delete-emptydir-data", "--force", "--timeout=110s")
 	status := m.store.awaitReason(v1.ConditionMembersReady, v1.ReasonUnschedulable, "")
 	nodes := m.readyMembers(m.t.Context())
-	if len(nodes) != 2 || nodes[node] != "" || status.ReadyReplicas != 2 || meta.IsStatusConditionTrue(status.Conditions, v1.ConditionReady) {
+	if len(nodes) != 2 || nodes[node] != "" || status.ReadyReplicas != 2 ||
+		meta.IsStatusConditionTrue(status.Conditions, v1.ConditionReady) {
 		m.t.Fatalf("with %s drained, ready members are on %v, and the status is %+v", node, nodes, status)
 	}
 	m.await(m.t, "QuorumAtRisk with "+node+" drained", settleTimeout, func(context.Context) (bool, any) {
@@ -319,13 +329,16 @@ func (m *team) pollMembers() (stop func() (held int)) {
 	held := 0
 	polling.Go(func() {
 		for ; ctx.Err() == nil; time.Sleep(2 * pollInterval) {
-			pods, err := m.clientset.CoreV1().Pods(m.store.namespace).List(ctx, metav1.ListOptions{LabelSelector: v1.LabelCluster + "=" + sampleCluster})
+			pods, err := m.clientset.CoreV1().Pods(m.store.namespace).List(ctx, metav1.ListOptions{
+				LabelSelector: v1.LabelCluster + "=" + sampleCluster,
+			})
 			for i := 0; err == nil && i < len(pods.Items); i++ {
 				if pods.Items[i].Status.PodIP == "" {
 					continue
 				}
 				limited, done := context.WithTimeout(ctx, time.Second)
-				reply, err := send(limited, pods.Items[i].Status.PodIP, m.ownCA, token, "GET /v1/render/"+m.namespace+"?prefix=app/&consistency=local", "")
+				reply, err := send(limited, pods.Items[i].Status.PodIP, m.ownCA, token,
+					"GET /v1/render/"+m.namespace+"?prefix=app/&consistency=local", "")
 				done()
 				if strings.Contains(reply, "ConfigSets have caught up") {
 					held++

@@ -45,7 +45,8 @@ func (s *suite) renewCertificates(t *testing.T) {
 	w.awaitWrites(t, enoughWrites)
 	s.runInPod(t, "after-renewal", "list", writerNamespace, "--prefix", "while-renewing/shared/")
 	for _, pod := range before {
-		if now := s.pod(t, testNamespace, pod.Name); now.UID != pod.UID || now.Status.ContainerStatuses[0].RestartCount != pod.Status.ContainerStatuses[0].RestartCount {
+		if now := s.pod(t, testNamespace, pod.Name); now.UID != pod.UID ||
+			now.Status.ContainerStatuses[0].RestartCount != pod.Status.ContainerStatuses[0].RestartCount {
 			t.Errorf("%s was restarted", pod.Name)
 		}
 	}

@@ -95,7 +95,8 @@ func (s *suite) upgradeFrom050(t *testing.T) {
 // versions have the candidate. A long bake keeps the rollout in that step.
 func (s *suite) upgradeDuringRollout(t *testing.T, from releases.Release) {
 	u := s.installRelease(t, from)
-	channel, _, _ := strings.Cut(u.sampleFrom(u.source, "configchannel.yaml", `"1", "10%", "50%"`, `"75%"`, "bake: 5m", "bake: 1h"), "\n  checks:")
+	channel, _, _ := strings.Cut(u.sampleFrom(u.source, "configchannel.yaml", `"1", "10%", "50%"`,
+		`"75%"`, "bake: 5m", "bake: 1h"), "\n  checks:")
 	u.applyAll(channel)
 	u.awaitChannel(v1.ReasonSynced, "2")
 	u.applyAll(u.stagedPods("old", from.Version, 2), u.stagedPods("new", "e2e", 2), u.stagedExport(u.source))
@@ -109,14 +110,16 @@ func (s *suite) upgradeDuringRollout(t *testing.T, from releases.Release) {
 	rollout := u.ctl("get", "configchannel/live", "--output=jsonpath={.status.rollout.id}")
 
 	w := u.upgradeUnderLoad(func() {
-		u.expect(0, u.adminToken, "GET /v1/channels/"+u.namespace+"/live", "", "200", `"id":`+rollout+",", `"state":"running"`, `"step":1`)
+		u.expect(0, u.adminToken, "GET /v1/channels/"+u.namespace+"/live", "", "200",
+			`"id":`+rollout+",", `"state":"running"`, `"step":1`)
 		u.awaitStarts(midway...)
 	})
 	began := time.Now()
 	u.ctl("patch", "configchannel/live", "--type=merge", `--patch={"spec": {"bake": "10s"}}`)
 	u.awaitChannel(v1.ReasonSynced, "3")
 	s.recordMeasurement("  bake lowered to 10 s -> rolled out", time.Since(began))
-	u.expect(0, u.adminToken, "GET /v1/channels/"+u.namespace+"/live", "", "200", `"id":`+rollout+",", `"state":"completed"`, "every step passed")
+	u.expect(0, u.adminToken, "GET /v1/channels/"+u.namespace+"/live", "", "200",
+		`"id":`+rollout+",", `"state":"completed"`, "every step passed")
 	u.awaitStarts("welcome howdy", "welcome howdy", "welcome howdy", "welcome howdy")
 	u.awaitPods("exported", `true howdy {"size": 8}`)
 	if got := u.ctl("get", "deployment/exported", "--output=jsonpath={.metadata.generation}"); got != "2" {
@@ -136,7 +139,11 @@ func (s *suite) installRelease(t *testing.T, from releases.Release) *installatio
 
 // prepareRelease finds a release's chart, and empties the Kubernetes when the test ends.
 func (s *suite) prepareRelease(t *testing.T, from releases.Release) *installation {
-	u := &installation{fixture: &fixture{suite: s, t: t, namespace: testNamespace, keys: []string{newKey()}}, from: from, source: from.Source(t)}
+	u := &installation{
+		fixture: &fixture{suite: s, t: t, namespace: testNamespace, keys: []string{newKey()}},
+		from:    from,
+		source:  from.Source(t),
+	}
 	u.chart = fmt.Sprintf("%s/%s/conclave-%[2]s.tgz", os.Getenv(variableReleasedCharts), from.Version)
 	if _, err := os.Stat(u.chart); err != nil {
 		tier.Missing(t, "needs %s; test/e2e/kube.sh provides it: %v", variableReleasedCharts, err)
@@ -144,7 +151,8 @@ func (s *suite) prepareRelease(t *testing.T, from releases.Release) *installatio
 	t.Cleanup(func() {
 		if t.Failed() {
 			s.printEvidence(t)
-			t.Log(s.try(context.WithoutCancel(t.Context()), "", "kubectl", "--namespace", testNamespace, "get", "conclave", "--output=wide"))
+			t.Log(s.try(context.WithoutCancel(t.Context()), "", "kubectl",
+				"--namespace", testNamespace, "get", "conclave", "--output=wide"))
 		}
 		s.cleanUp(t)
 		s.createNamespaces(t)
@@ -194,14 +202,17 @@ func (u *installation) install() {
 	u.run(u.t, "helm", "install", release, u.chart, "--namespace", operatorNamespace,
 		"--set", "rbac.restartWorkloads=true", "--wait", "--timeout", "100s")
 	cluster, _, _ := strings.Cut(u.sampleFrom(u.source, "production.yaml", "17 3 * * *", "17 3 29 2 *",
-		`s3: {endpoint: "https://s3.example.com", bucket: backups, prefix: cfg, secretName: cfg-s3}`, "claimName: backups"), "\n---")
+		`s3: {endpoint: "https://s3.example.com", bucket: backups, prefix: cfg, secretName: cfg-s3}`, "claimName: backups"),
+		"\n---")
 	u.applyAll(backupPVC, secretManifest("cfg-keys", "keys: "+u.keys[0]), cluster)
 	u.expectMembers(u.connect(), "conclave:"+u.from.Version)
 	u.put("/v1/access/"+writerNamespace, `{"rules": [{"who": ["anonymous"], "may": ["read", "write"], "keys": [""]}]}`)
-	u.put("/v1/access/"+u.namespace, `{"rules": [{"who": ["serviceaccount:`+u.namespace+`/reader"], "may": ["read"], "keys": ["app/"]}]}`)
+	u.put("/v1/access/"+u.namespace,
+		`{"rules": [{"who": ["serviceaccount:`+u.namespace+`/reader"], "may": ["read"], "keys": ["app/"]}]}`)
 	u.commit("hello")
 	u.ctl("wait", "--for=condition=Ready", "--timeout=100s", "configset/app")
-	u.applyAll(u.sampleFrom(u.source, "configexport.yaml"), u.sampleFrom(u.source, "agent.yaml", "conclave:dev", "conclave:"+u.from.Version),
+	u.applyAll(u.sampleFrom(u.source, "configexport.yaml"),
+		u.sampleFrom(u.source, "agent.yaml", "conclave:dev", "conclave:"+u.from.Version),
 		u.edit(runnerPod, "VERSION", u.from.Version))
 	u.awaitDelivery("true greeting: hello")
 }
@@ -210,7 +221,8 @@ func (u *installation) install() {
 func (u *installation) upgradeChart() {
 	_, tag, _ := splitImage(u.image)
 	began := time.Now()
-	u.run(u.t, "helm", "upgrade", release, os.Getenv(variableChart), "--namespace", operatorNamespace, "--reset-then-reuse-values", "--set", "image.tag="+tag)
+	u.run(u.t, "helm", "upgrade", release, os.Getenv(variableChart), "--namespace", operatorNamespace,
+		"--reset-then-reuse-values", "--set", "image.tag="+tag)
 	u.await(u.t, "AllGood with the new version", fixtureTimeout, func(context.Context) (bool, any) {
 		status := u.awaitReason(v1.ConditionReady, v1.ReasonAllGood, "")
 		return status.CurrentVersion != u.from.Version, status.CurrentVersion
@@ -226,8 +238,10 @@ func (u *installation) upgradeChart() {
 func (u *installation) expectMembers(status v1.RaftClusterStatus, image string) {
 	u.t.Helper()
 	for _, pod := range u.memberPods(u.t, sampleCluster) {
-		if got := pod.Status.ContainerStatuses[0]; pod.Spec.Containers[0].Image != image || !got.Ready || got.RestartCount != 0 {
-			u.t.Fatalf("the status says AllGood with version %s, but %s has %+v; want %s, ready and never restarted", status.CurrentVersion, pod.Name, got, image)
+		if got := pod.Status.ContainerStatuses[0]; pod.Spec.Containers[0].Image != image ||
+			!got.Ready || got.RestartCount != 0 {
+			u.t.Fatalf("the status says AllGood with version %s, but %s has %+v; want %s, ready and never restarted",
+				status.CurrentVersion, pod.Name, got, image)
 		}
 	}
 	if status.Store == nil || status.Store.FeatureLevel != int64(u.from.Level) {
@@ -261,8 +275,10 @@ func (u *installation) awaitDelivery(readers ...string) {
 // restarted the exported Deployment or the agent's program.
 func (u *installation) expectOneStartPerGreeting() {
 	u.t.Helper()
-	u.ctl("wait", "--for=condition=Ready", "--timeout=100s", "raftcluster/cfg", "configset/app", "configexport/app", "configexport/reader-fallback")
-	if got := u.ctl("get", "deployment/app", "--output=jsonpath={.metadata.generation}"); got != fmt.Sprint(len(u.greetings)) {
+	u.ctl("wait", "--for=condition=Ready", "--timeout=100s", "raftcluster/cfg",
+		"configset/app", "configexport/app", "configexport/reader-fallback")
+	if got := u.ctl("get", "deployment/app",
+		"--output=jsonpath={.metadata.generation}"); got != fmt.Sprint(len(u.greetings)) {
 		u.t.Errorf("the Deployment has generation %s after the greetings %q", got, u.greetings)
 	}
 	var starts []string
@@ -284,10 +300,12 @@ func (u *installation) applications() string {
 			continue
 		}
 		for _, c := range slices.Concat(pod.Status.InitContainerStatuses, pod.Status.ContainerStatuses) {
-			fmt.Fprintf(&text, "%s %s: %s %s, %d restarts, running %v\n", pod.Name, pod.UID, c.Name, c.ContainerID, c.RestartCount, c.State.Running != nil)
+			fmt.Fprintf(&text, "%s %s: %s %s, %d restarts, running %v\n",
+				pod.Name, pod.UID, c.Name, c.ContainerID, c.RestartCount, c.State.Running != nil)
 		}
 	}
-	return text.String() + u.ctl("get", "deployment/app", "deployment/reader", "configmap/app", "configmap/reader-fallback",
+	return text.String() + u.ctl("get", "deployment/app", "deployment/reader",
+		"configmap/app", "configmap/reader-fallback",
 		`--output=jsonpath={range .items[*]}{.kind} {.metadata.name} {.metadata.uid}: {.spec.template}{.data}{"\n"}{end}`)
 }
 
@@ -302,7 +320,8 @@ func (u *installation) expectUndisturbed(step, before string) {
 // rollOut moves the reader to new agents on a channel, and rolls a greeting out to them.
 func (u *installation) rollOut(greeting string) {
 	u.t.Helper()
-	channel, _, _ := strings.Cut(u.configSample("configchannel.yaml", `"10%", "50%", `, "", "bake: 5m", "bake: 5s"), "\n  checks:")
+	channel, _, _ := strings.Cut(u.configSample("configchannel.yaml", `"10%", "50%", `, "", "bake: 5m", "bake: 5s"),
+		"\n  checks:")
 	u.applyAll(channel)
 	u.awaitChannel(v1.ReasonSynced, fmt.Sprint(len(u.greetings)))
 	u.applyAll(u.configSample("agent.yaml", "- --prefix=app/", "- --prefix=app/\n        - --channel=live",

@@ -66,11 +66,13 @@ func (s *suite) offerVolumes(t *testing.T, namespace, cluster string, images ...
 		finally("kubectl", "delete", "persistentvolume", namespace+"-"+pvc)
 	}
 	selector := "--selector=" + v1.LabelCluster + "=" + cluster
-	finally("kubectl", "--namespace", namespace, "delete", "statefulset,pod,persistentvolumeclaim", selector, "--now", "--ignore-not-found")
+	finally("kubectl", "--namespace", namespace, "delete", "statefulset,pod,persistentvolumeclaim",
+		selector, "--now", "--ignore-not-found")
 	finally("kubectl", "--namespace", namespace, "delete", "raftcluster", cluster, "--ignore-not-found")
 	t.Cleanup(func() {
 		if t.Failed() {
-			logs, err := s.try(context.WithoutCancel(t.Context()), "", "kubectl", "--namespace", namespace, "logs", selector, "--prefix", "--tail=30")
+			logs, err := s.try(context.WithoutCancel(t.Context()), "", "kubectl",
+				"--namespace", namespace, "logs", selector, "--prefix", "--tail=30")
 			t.Log(logs, err)
 		}
 	})

@@ -52,7 +52,8 @@ func (w *writerPod) mark(t *testing.T, name string) {
 	t.Helper()
 	w.await(t, "the writer to set a mark", settleTimeout, func(ctx context.Context) (bool, any) {
 		request := w.clientset.CoreV1().RESTClient().Post().Param("name", name)
-		err := request.Namespace(testNamespace).Resource("pods").Name(w.name + ":8080").SubResource("proxy").Suffix("mark").Do(ctx).Error()
+		err := request.Namespace(testNamespace).Resource("pods").Name(w.name + ":8080").SubResource("proxy").Suffix("mark").
+			Do(ctx).Error()
 		return err == nil, err
 	})
 }
@@ -103,10 +104,13 @@ func (w *writerPod) stop(t *testing.T) *history.History {
 	}
 	for _, pause := range h.Pauses(0, h.At("stopped")) {
 		if pause.Length() >= notablePause {
-			t.Logf("  %v: nothing acknowledged for %v", pause.From.Round(time.Millisecond), pause.Length().Round(time.Millisecond))
+			t.Logf("  %v: nothing acknowledged for %v",
+				pause.From.Round(time.Millisecond), pause.Length().Round(time.Millisecond))
 		}
 	}
-	for _, o := range slices.DeleteFunc(slices.Clone(h.Operations), func(o history.Operation) bool { return o.Error == "" }) {
+	for _, o := range slices.DeleteFunc(slices.Clone(h.Operations), func(o history.Operation) bool {
+		return o.Error == ""
+	}) {
 		t.Logf("  failed: %v", o)
 	}
 	return h
@@ -116,7 +120,8 @@ func (w *writerPod) stop(t *testing.T) *history.History {
 // operations. A missing key is read as absent.
 func (w *writerPod) finalReads(t *testing.T, pod string, worker int, recorded []history.Operation) []history.Operation {
 	t.Helper()
-	output, err := w.execInMember(t.Context(), pod, "list", writerNamespace, "--prefix", w.name+"/", "--output", "json", "--timeout", "30s")
+	output, err := w.execInMember(t.Context(), pod, "list", writerNamespace,
+		"--prefix", w.name+"/", "--output", "json", "--timeout", "30s")
 	if err != nil {
 		t.Fatal(err)
 	}

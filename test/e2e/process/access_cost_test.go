@@ -53,7 +53,8 @@ func BenchmarkTokenCost(b *testing.B) {
 					cpu[turn] = c.cpuPerRead(b, variants[turn])
 				}
 				for unit, value := range map[string]float64{
-					"none-us": cpu[0], "token-us": cpu[1], "token-%": 100 * (cpu[1]/cpu[0] - 1), "ignored-header-%": 100 * (cpu[2]/cpu[0] - 1),
+					"none-us": cpu[0], "token-us": cpu[1], "token-%": 100 * (cpu[1]/cpu[0] - 1),
+					"ignored-header-%": 100 * (cpu[2]/cpu[0] - 1),
 				} {
 					results[unit] = append(results[unit], value)
 				}

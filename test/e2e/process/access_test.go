@@ -115,7 +115,8 @@ type authoredEvent struct {
 // watchAs passes on the events after a revision until take returns false or the stream ends.
 func (c *cluster) watchAs(ctx context.Context, token string, after uint64, take func(authoredEvent) bool) apiResponse {
 	reply, err := c.open(ctx, c.random(), apiCall{
-		token: token, line: fmt.Sprintf("GET /v1/watch/%s?from=%d", namespace, after), header: map[string]string{"Accept": "application/x-ndjson"},
+		token: token, line: fmt.Sprintf("GET /v1/watch/%s?from=%d", namespace, after),
+		header: map[string]string{"Accept": "application/x-ndjson"},
 	})
 	if err != nil {
 		return apiResponse{err: err}

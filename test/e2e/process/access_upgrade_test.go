@@ -21,7 +21,8 @@ func TestAccessIsAdoptedAfterAnUpgradeWithoutARefusal(t *testing.T) {
 	tier.Long(t)
 	released, issuer, flags := firstReleasedNode(t), identitytest.New(t), tokenFile(t)
 	c := newCluster(t, 3, flags...)
-	oldCLI, cli := c.commandLine(compat.V010.Program(t, "conclave")), c.commandLine(buildCLI(t), "--client-token-file", flags[1])
+	oldCLI, cli := c.commandLine(compat.V010.Program(t, "conclave")),
+		c.commandLine(buildCLI(t), "--client-token-file", flags[1])
 	current := nodeBinary(t)
 	for _, n := range c.nodes {
 		n.program = released
@@ -57,7 +58,8 @@ func TestAccessIsAdoptedAfterAnUpgradeWithoutARefusal(t *testing.T) {
 	cli("", "settings", "set", "--feature-level", "3")
 	ciToken := strings.TrimSpace(cli("", "access", "token", "create", "ci", "--for", "1h"))
 	apps.add(ciToken, "PUT /v1/kv/pay/db/url", "PUT /v1/kv/pay/app.json")
-	cli(`{"rules": [{"who": ["anonymous"], "may": ["read"], "keys": ["public/"]}]}`, "access", "set", "pay", "-") // Never suggested.
+	// Never suggested.
+	cli(`{"rules": [{"who": ["anonymous"], "may": ["read"], "keys": ["public/"]}]}`, "access", "set", "pay", "-")
 	cli("", "access", "mode", "pay", "report")
 	apps.awaitPasses()
 	rules := cli(c.logs(), "access", "suggest", "pay")
@@ -68,7 +70,11 @@ func TestAccessIsAdoptedAfterAnUpgradeWithoutARefusal(t *testing.T) {
 		t.Errorf("the released client read %q", got)
 	}
 	apps.stop()
-	for token, line := range map[string]string{"": "GET /v1/kv/pay/db/url", podToken: "PUT /v1/kv/pay/db/url", ciToken: "PUT /v1/kv/pay/private/key"} {
+	for token, line := range map[string]string{
+		"":       "GET /v1/kv/pay/db/url",
+		podToken: "PUT /v1/kv/pay/db/url",
+		ciToken:  "PUT /v1/kv/pay/private/key",
+	} {
 		if a := c.awaitCall(apiCall{token: token, line: line}); !a.denied() {
 			t.Errorf("%s: %v under the rules %s", line, a, rules)
 		}
@@ -144,7 +150,10 @@ func TestAccessPageExamplesRun(t *testing.T) {
 	c := startCluster(t, 1, flags...)
 	shell := exec.Command("sh", "-exc", strings.Join(shellExamples(t, "../../../docs/access.md"), "\n"))
 	shell.Dir = t.TempDir()
-	shell.Env = []string{"PATH=" + filepath.Dir(buildCLI(t)), "CONCLAVE_ENDPOINT=http://" + c.nodes[0].http, "CONCLAVE_CLIENT_TOKEN_FILE=" + flags[1]}
+	shell.Env = []string{
+		"PATH=" + filepath.Dir(buildCLI(t)), "CONCLAVE_ENDPOINT=http://" + c.nodes[0].http,
+		"CONCLAVE_CLIENT_TOKEN_FILE=" + flags[1],
+	}
 	if out, err := shell.CombinedOutput(); err != nil || !strings.Contains(string(out), "token:ci") {
 		t.Errorf("%v\n%s", err, out)
 	}

@@ -19,7 +19,8 @@ import (
 func TestAccessWithdrawnWhileMembersAreKilled(t *testing.T) {
 	tier.Long(t)
 	issuer := identitytest.New(t)
-	c := startCluster(t, 3, append(tokenFile(t), "--identity-file", issuer.File, "--snapshot-entries", "200", "--log-level", "debug")...)
+	c := startCluster(t, 3,
+		append(tokenFile(t), "--identity-file", issuer.File, "--snapshot-entries", "200", "--log-level", "debug")...)
 	var tokens []string
 	var written, refused, byes int64
 	rounds := tier.Size(3, 45)
@@ -60,7 +61,13 @@ type withdrawal struct {
 
 func newWithdrawal(c *cluster, issuer *identitytest.Issuer, round int) *withdrawal {
 	name := fmt.Sprint("app-", round)
-	w := &withdrawal{cluster: c, who: "serviceaccount:shop/" + name, token: issuer.Token("shop/" + name), path: "/v1/access", writes: map[string]apiResponse{}}
+	w := &withdrawal{
+		cluster: c,
+		who:     "serviceaccount:shop/" + name,
+		token:   issuer.Token("shop/" + name),
+		path:    "/v1/access",
+		writes:  map[string]apiResponse{},
+	}
 	switch round % 3 {
 	case 0: // The rule is removed.
 		w.path += "/" + namespace
@@ -71,9 +78,13 @@ func newWithdrawal(c *cluster, issuer *identitytest.Issuer, round int) *withdraw
 	default:
 		w.document.Revocations = []access.Revocation{{Who: w.who, IssuedBefore: time.Now()}}
 	}
-	w.granted = c.setAccess("/v1/access/"+namespace, &access.Document{Mode: access.Enforced, AuditReads: true, Rules: []access.Rule{
-		{Who: []string{w.who}, May: []access.Right{access.Read, access.Write}, Keys: []string{""}},
-	}})
+	w.granted = c.setAccess("/v1/access/"+namespace, &access.Document{
+		Mode:       access.Enforced,
+		AuditReads: true,
+		Rules: []access.Rule{
+			{Who: []string{w.who}, May: []access.Right{access.Read, access.Write}, Keys: []string{""}},
+		},
+	})
 	return w
 }
 

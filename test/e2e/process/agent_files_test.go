@@ -105,7 +105,8 @@ func TestAgentSupervisesAServerUnderAStartScript(t *testing.T) {
 	runInParallel(t)
 	c := startCluster(t, 1)
 	c.setKey("app/v", "1")
-	a := c.newAgent("--on-change=restart", "--", "sh", "-c", `trap 'echo script HUP >> $DIR/events' HUP; sh $DIR/server & while :; do wait; done`)
+	a := c.newAgent("--on-change=restart", "--", "sh",
+		"-c", `trap 'echo script HUP >> $DIR/events' HUP; sh $DIR/server & while :; do wait; done`)
 	a.write("server", `
 		trap 'echo server HUP >> $DIR/events' HUP
 		trap 'sleep 0.3; echo closed $V >> $DIR/events; exit' TERM

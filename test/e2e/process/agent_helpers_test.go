@@ -102,7 +102,8 @@ func (a agentProcess) glob(pattern string) []string {
 
 func (a agentProcess) awaitNoLeftovers() {
 	a.t.Helper()
-	a.awaitText("temporary files", func() string { return fmt.Sprint(a.glob(".*"), a.glob("copy/*.new")) }, strings.Contains, "[] []")
+	a.awaitText("temporary files", func() string { return fmt.Sprint(a.glob(".*"), a.glob("copy/*.new")) },
+		strings.Contains, "[] []")
 }
 
 func (c *cluster) mustCall(line, body string) {

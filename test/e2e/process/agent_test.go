@@ -53,7 +53,8 @@ func TestAgentWithNginx(t *testing.T) {
 	a.awaitPage(a.http, "size 1m")
 	good, pid := a.read("nginx.conf"), a.read("nginx.pid")
 	for _, bad := range [][3]string{
-		{"PUT", "size", "--check"}, {"DELETE", "size", "is empty"}, {"PUT", "other", "no such key"}, {"PUT", "other/below", "render_conflict"},
+		{"PUT", "size", "--check"}, {"DELETE", "size", "is empty"}, {"PUT", "other", "no such key"},
+		{"PUT", "other/below", "render_conflict"},
 	} {
 		c.mustCall(bad[0]+" /v1/kv/e2e/app/"+bad[1], map[string]string{"PUT": secretValue}[bad[0]])
 		a.awaitStatus(bad[2])
@@ -159,7 +160,9 @@ func TestAgentWithLayersReleasesAndFallback(t *testing.T) {
 	c.nodes[0].kill()
 	good := live.read("copy/" + filepath.Base(live.glob("copy/*")[0]))
 	fresh := c.newAgent(append(flags, "--fallback=DIR/fallback", "--wait=100ms")...)
-	for _, unusable := range []string{"", good[:len(good)-1], pinned.read("copy/" + filepath.Base(pinned.glob("copy/*")[0]))} {
+	for _, unusable := range []string{
+		"", good[:len(good)-1], pinned.read("copy/" + filepath.Base(pinned.glob("copy/*")[0])),
+	} {
 		fresh.write("fallback", unusable)
 		fresh.start()
 		fresh.expectExit(75)
@@ -186,7 +189,9 @@ func TestAgentRotatesItsTokenAndUsesNoCopyAfterADenial(t *testing.T) {
 	a.start()
 	a.awaitFile("out", "A=1\n")
 	a.write("token", issuer.Token("shop/new"))
-	c.setAccess("/v1/access", &access.Document{Revocations: []access.Revocation{{Who: "serviceaccount:shop/old", IssuedBefore: time.Now()}}})
+	c.setAccess("/v1/access", &access.Document{
+		Revocations: []access.Revocation{{Who: "serviceaccount:shop/old", IssuedBefore: time.Now()}},
+	})
 	c.awaitCall(apiCall{token: adminToken, line: "PUT /v1/kv/e2e/app/a", body: "2"})
 	a.awaitFile("out", "A=2\n")
 

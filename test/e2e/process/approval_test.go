@@ -47,7 +47,8 @@ func TestAgentsOfAGuardedChannelRunOnlyApprovedValues(t *testing.T) {
 	}
 	leaderWaits := func() {
 		await(t, "the leader decides to wait", func() error {
-			if a := c.call(c.random(), apiCall{token: adminToken, line: "GET /v1/channels/e2e/live"}); !strings.Contains(a.value, `"waiting":"approval"`) {
+			if a := c.call(c.random(), apiCall{token: adminToken, line: "GET /v1/channels/e2e/live"}); !strings.Contains(a.value,
+				`"waiting":"approval"`) {
 				return fmt.Errorf("%v", a)
 			}
 			return nil
@@ -56,7 +57,8 @@ func TestAgentsOfAGuardedChannelRunOnlyApprovedValues(t *testing.T) {
 
 	start("unapproved-first")
 	for i := range 3 {
-		a := c.newAgent("--channel=live", fmt.Sprint("--reader=pod-", i), tokenOf("pod"), "--on-change=restart", "--", "sh", "-c", fleetProgram)
+		a := c.newAgent("--channel=live", fmt.Sprint("--reader=pod-", i), tokenOf("pod"),
+			"--on-change=restart", "--", "sh", "-c", fleetProgram)
 		a.start()
 		agents = append(agents, a)
 	}

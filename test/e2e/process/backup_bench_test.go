@@ -41,7 +41,8 @@ func (c *cluster) readLatencies(work func()) []time.Duration {
 		var latencies []time.Duration
 		for ; ctx.Err() == nil; time.Sleep(time.Millisecond) {
 			began := time.Now()
-			if a := c.do(c.nodes[0], request{method: http.MethodGet, key: fmt.Sprint("fill/", rand.N(backupBenchKeys))}); !succeeded(a) {
+			if a := c.do(c.nodes[0],
+				request{method: http.MethodGet, key: fmt.Sprint("fill/", rand.N(backupBenchKeys))}); !succeeded(a) {
 				c.t.Errorf("read: %v", a)
 			}
 			latencies = append(latencies, time.Since(began))

@@ -54,7 +54,8 @@ func TestBackupFaultsNeverMakeAnEmptyOrPartialCluster(t *testing.T) {
 		mustSucceed(t, err)
 		return file
 	}
-	packed, foreign, good := object(), object("--recipient", other.Recipient().String()), object("--recipient", key.Recipient().String())
+	packed, foreign, good := object(), object("--recipient", other.Recipient().String()),
+		object("--recipient", key.Recipient().String())
 	cli.expect(0, "matches its checksum", "backup", "verify", backupBucket, "--checksum-only")
 	cli.expect(1, "--identity-file", "backup", "verify", backupBucket)
 	plain, err := io.ReadAll(c.openBackup(c.nodes[0]))
@@ -84,7 +85,8 @@ func TestBackupFaultsNeverMakeAnEmptyOrPartialCluster(t *testing.T) {
 		if fault.file != nil {
 			mustSucceed(t, os.WriteFile(file, fault.file, 0o600))
 		}
-		t.Log(cli.on(n).expect(fault.status, fault.message, "backup", "bootstrap", "s3://backups/case.gz", "--identity-file", keyFile))
+		t.Log(cli.on(n).expect(fault.status, fault.message, "backup", "bootstrap",
+			"s3://backups/case.gz", "--identity-file", keyFile))
 		waiting.requireAwaitingRestore()
 		dir := t.TempDir()
 		out, err := exec.Command(nodeBinary(t), "restore", file, "--name", "a", "--data-dir", dir, "--address", n.peer,
@@ -110,7 +112,8 @@ func (c *cluster) expectBadStreamsRejected(plain []byte) {
 	} {
 		for _, stream := range streams {
 			var problem *admin.Problem
-			if _, err := client.Restore(c.t.Context(), bytes.NewReader(stream)); !errors.As(err, &problem) || problem.Code != code {
+			if _, err := client.Restore(c.t.Context(), bytes.NewReader(stream)); !errors.As(err, &problem) ||
+				problem.Code != code {
 				c.t.Errorf("got %v, want %s", err, code)
 			}
 			c.requireAwaitingRestore()

@@ -28,11 +28,13 @@ func TestBackupOfFormat1RestoresUnderAnAccessFloor(t *testing.T) {
 		if floor.offline {
 			files, _ := filepath.Glob(backupFixture + "*/*.gz")
 			restore := func() string {
-				out, _ := exec.Command(nodeBinary(t), "restore", files[0], "--name", n.name, "--data-dir", n.dir, "--address", n.peer,
+				out, _ := exec.Command(nodeBinary(t), "restore", files[0], "--name", n.name,
+					"--data-dir", n.dir, "--address", n.peer,
 					"--cluster-id", restoredClusterID, "--initial-access-mode", floor.flag).CombinedOutput()
 				return string(out)
 			}
-			if first, second := restore(), restore(); !strings.Contains(first, "later revocation") || !strings.Contains(second, "already holds a store") {
+			if first, second := restore(), restore(); !strings.Contains(first, "later revocation") ||
+				!strings.Contains(second, "already holds a store") {
 				t.Fatalf("node restore said:\n%s\nand then:\n%s", first, second)
 			}
 		}
@@ -76,7 +78,9 @@ func bootstrapFromFixture(t *testing.T, n *node) {
 	ctx, cancel := context.WithTimeout(t.Context(), 5*waitTimeout)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, program, "backup", "bootstrap", backupFixture)
-	cmd.Env = []string{"CONCLAVE_ENDPOINT=http://" + n.http, "CONCLAVE_OPS=http://" + n.ops, "CONCLAVE_ADMIN_TOKEN=" + adminToken}
+	cmd.Env = []string{
+		"CONCLAVE_ENDPOINT=http://" + n.http, "CONCLAVE_OPS=http://" + n.ops, "CONCLAVE_ADMIN_TOKEN=" + adminToken,
+	}
 	out, err := cmd.CombinedOutput()
 	if err != nil || !strings.Contains(string(out), "later revocation") {
 		t.Fatalf("conclave backup bootstrap: %v, want a warning about a later revocation:\n%s", err, out)

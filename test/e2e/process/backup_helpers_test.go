@@ -62,7 +62,8 @@ func (b backupCLI) command(args ...string) *exec.Cmd {
 	line := slices.Concat(b.wrap, []string{program}, args)
 	cmd := exec.CommandContext(ctx, line[0], line[1:]...)
 	cmd.Env = []string{
-		"CONCLAVE_ENDPOINT=http://" + b.cluster.nodes[0].http, "CONCLAVE_OPS=" + strings.Join(ops, ","), "CONCLAVE_ADMIN_TOKEN=" + adminToken,
+		"CONCLAVE_ENDPOINT=http://" + b.cluster.nodes[0].http, "CONCLAVE_OPS=" + strings.Join(ops, ","),
+		"CONCLAVE_ADMIN_TOKEN=" + adminToken,
 		"CONCLAVE_S3_ENDPOINT=" + b.s3.Endpoint, "AWS_ACCESS_KEY_ID=" + s3.AccessKey, "AWS_SECRET_ACCESS_KEY=" + s3.SecretKey,
 	}
 	return cmd
@@ -115,7 +116,9 @@ func (c *cluster) requireAwaitingRestore() {
 	if status.State != admin.StateAwaitingRestore || status.Ready {
 		c.t.Fatalf("the node is %s, ready: %t", status.State, status.Ready)
 	}
-	for _, a := range []apiResponse{c.localRead(c.nodes[0], "k"), c.do(c.nodes[0], request{method: http.MethodPut, key: "k", timeout: waitTimeout})} {
+	for _, a := range []apiResponse{
+		c.localRead(c.nodes[0], "k"), c.do(c.nodes[0], request{method: http.MethodPut, key: "k", timeout: waitTimeout}),
+	} {
 		if a.status != http.StatusServiceUnavailable {
 			c.t.Fatalf("a waiting node answered %v", a)
 		}

@@ -30,7 +30,9 @@ func (h heldCaller) expect(n *node, line, body string, status int, part string) 
 	await(h.t, line, func() error {
 		sent, err := http.NewRequestWithContext(h.t.Context(), method, "http://"+n.http+path, strings.NewReader(body))
 		mustSucceed(h.t, err)
-		for name, value := range map[string]string{"Authorization": h.token, access.AssertionHeader: h.assertion, "Content-Type": "application/json"} {
+		for name, value := range map[string]string{
+			"Authorization": h.token, access.AssertionHeader: h.assertion, "Content-Type": "application/json",
+		} {
 			if value != "" {
 				sent.Header.Set(name, value)
 			}
@@ -41,7 +43,8 @@ func (h heldCaller) expect(n *node, line, body string, status int, part string) 
 		}
 		defer reply.Body.Close()
 		text, err := io.ReadAll(io.LimitReader(reply.Body, 4096))
-		if got = fmt.Sprintf("%d %s", reply.StatusCode, text); reply.StatusCode >= 500 && !strings.Contains(got, "ConfigSets") {
+		if got = fmt.Sprintf("%d %s", reply.StatusCode, text); reply.StatusCode >= 500 &&
+			!strings.Contains(got, "ConfigSets") {
 			return fmt.Errorf("got %s", got)
 		}
 		return err
@@ -78,7 +81,8 @@ func TestARestoredMemberHoldsReadersUntilItIsReleased(t *testing.T) {
 	c.start()
 	cli.bootstrap(c, backupBucket)
 	anonymous, asAdmin := heldCaller{cluster: c}, heldCaller{c, "Bearer " + adminToken, ""}
-	set, export := heldCaller{c, "Bearer " + holdOperatorToken, "configsets:e2e/app"}, heldCaller{c, "Bearer " + holdOperatorToken, "configexports:e2e/app"}
+	set, export := heldCaller{c, "Bearer " + holdOperatorToken, "configsets:e2e/app"},
+		heldCaller{c, "Bearer " + holdOperatorToken, "configexports:e2e/app"}
 	for _, n := range c.nodes {
 		anonymous.expectHeld(n)
 		n.kill()

@@ -49,7 +49,8 @@ func TestBackupRestoresKeysIntoARunningStore(t *testing.T) {
 	if now := c.localRead(n, "outside").revision; now != unchanged {
 		t.Fatalf("a refused restore wrote revision %d", now)
 	}
-	restore(0, "1 written, 0 deleted", "--prefix", "db/", "--at", between.Format(time.RFC3339Nano), "--keep-extra", "--yes")
+	restore(0, "1 written, 0 deleted", "--prefix", "db/",
+		"--at", between.Format(time.RFC3339Nano), "--keep-extra", "--yes")
 	restore(0, "0 written, 3 deleted, 1 unchanged", "--prefix", "db/", "--at", fmt.Sprint(early), "--yes")
 	cli.expect(0, "early", "get", namespace, "db/url")
 	cli.expect(0, "new", "get", namespace, "outside")
@@ -91,7 +92,8 @@ func TestBackupRestoreNeverOverwritesAConcurrentWrite(t *testing.T) {
 		fmt.Fprintln(keyboard, "yes")
 		out, _ := io.ReadAll(screen)
 		err = restore.Wait()
-		if a := c.localRead(n, key); restore.ProcessState.ExitCode() != 4 || !strings.Contains(string(out), `"`+key+`"`) || a.revision != revision {
+		if a := c.localRead(n, key); restore.ProcessState.ExitCode() != 4 ||
+			!strings.Contains(string(out), `"`+key+`"`) || a.revision != revision {
 			t.Errorf("%s: %v: %s; the key is %v", key, err, out, a)
 		}
 	}

@@ -45,7 +45,8 @@ func TestMemoryOfTheSampleHoldsABackupAndItsRestore(t *testing.T) {
 	}
 	overwrite(1)
 	c.expectSurvival(func() string {
-		return fmt.Sprintf("a full store of %d keys is saved to S3 as %d MiB", len(keys), cli.save(backupBucket).SizeBytes>>20)
+		return fmt.Sprintf("a full store of %d keys is saved to S3 as %d MiB",
+			len(keys), cli.save(backupBucket).SizeBytes>>20)
 	})
 	c.expectSurvival(func() string {
 		stream := c.openBackup(c.nodes[0])

@@ -69,7 +69,8 @@ func TestBackupsHoldEveryWriteWhileMembersAreKilled(t *testing.T) {
 	if checked == 0 {
 		t.Error("no write was checked")
 	}
-	t.Logf("EVIDENCE backups under load, each with a member killed: %d restored, %d checks of acknowledged writes", len(began), checked)
+	t.Logf("EVIDENCE backups under load, each with a member killed: %d restored, %d checks of acknowledged writes",
+		len(began), checked)
 }
 
 func TestBackupRestoresHistoryAndRefusesLostRevisions(t *testing.T) {
@@ -95,7 +96,8 @@ func TestBackupRestoresHistoryAndRefusesLostRevisions(t *testing.T) {
 		cli.expect(1, "not_empty", "backup", "bootstrap", backupBucket)
 		cli.expect(1, "pruned", "rollback", namespace, "--to", fmt.Sprint(lost), "--yes")
 		for revision, want := range map[uint64]int{first: 200, saved: 200, lost: 410} {
-			if a := c.do(n, request{method: http.MethodGet, key: "k", query: fmt.Sprint("revision=", revision)}); a.status != want {
+			if a := c.do(n,
+				request{method: http.MethodGet, key: "k", query: fmt.Sprint("revision=", revision)}); a.status != want {
 				t.Errorf("revision %d: %v, want %d", revision, a, want)
 			}
 			c.requireResync(n, revision)
@@ -116,7 +118,8 @@ func TestBackupRestoresHistoryAndRefusesLostRevisions(t *testing.T) {
 func (c *cluster) requireResync(n *node, cursor uint64) {
 	ctx, cancel := context.WithTimeout(c.t.Context(), waitTimeout)
 	defer cancel()
-	watch, err := http.NewRequestWithContext(ctx, http.MethodGet, fmt.Sprintf("http://%s/v1/watch/%s?from=%d", n.http, namespace, cursor), nil)
+	watch, err := http.NewRequestWithContext(ctx, http.MethodGet,
+		fmt.Sprintf("http://%s/v1/watch/%s?from=%d", n.http, namespace, cursor), nil)
 	mustSucceed(c.t, err)
 	reply, err := c.http.Do(watch)
 	mustSucceed(c.t, err)
@@ -146,12 +149,15 @@ func TestBackupAndRestoreTokensOpenOneRouteEach(t *testing.T) {
 	runInParallel(t)
 	dir := t.TempDir()
 	c := startCluster(t, 1, "--backup-token-file", dir+"/backup", "--restore-token-file", dir+"/restore")
-	routes := []string{"GET backup", "POST restore", "GET status", "POST members", "DELETE members/1", "POST members/1/promote",
+	routes := []string{"GET backup", "POST restore", "GET status", "POST members",
+		"DELETE members/1", "POST members/1/promote",
 		"POST transfer", "POST snapshot", "POST verify", "POST store"}
 	for role, allowed := range map[string]int{"backup": http.StatusOK, "restore": http.StatusConflict} {
 		token := role + "-token-of-this-test"
 		var problem *admin.Problem
-		_, err := (&admin.Client{BaseURL: "http://" + c.nodes[0].ops, Token: token, HTTPClient: c.http}).Backup(t.Context(), false)
+		_, err := (&admin.Client{
+			BaseURL: "http://" + c.nodes[0].ops, Token: token, HTTPClient: c.http,
+		}).Backup(t.Context(), false)
 		if !errors.As(err, &problem) || problem.Status != http.StatusUnauthorized {
 			t.Errorf("before the token file exists: %v", err)
 		}
@@ -176,10 +182,12 @@ func TestBackupDrillRunsFromThePage(t *testing.T) {
 	dir := t.TempDir()
 	program, err := cliBinary()
 	mustSucceed(t, err)
-	mustSucceed(t, errors.Join(os.Mkdir(dir+"/bin", 0o700), os.Symlink(program, dir+"/bin/conclave"), os.Symlink(nodeBinary(t), dir+"/bin/node")))
+	mustSucceed(t, errors.Join(os.Mkdir(dir+"/bin", 0o700), os.Symlink(program, dir+"/bin/conclave"),
+		os.Symlink(nodeBinary(t), dir+"/bin/node")))
 	script := "exec > output 2>&1\n" + strings.Join(shellExamples(t, "../../../docs/operate/backups.md"), "")
 	// timeout ends the whole process group, even if this test is killed.
-	shell := exec.Command("timeout", "-s", "KILL", fmt.Sprint(2*waitTimeout.Seconds()), "bash", "-ec", strings.ReplaceAll(script, "127.0.0.1", loopback()))
+	shell := exec.Command("timeout", "-s", "KILL", fmt.Sprint(2*waitTimeout.Seconds()),
+		"bash", "-ec", strings.ReplaceAll(script, "127.0.0.1", loopback()))
 	shell.Dir, shell.Env = dir, []string{"PATH=" + dir + "/bin:" + os.Getenv("PATH"), "TMPDIR=" + dir}
 	shell.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	mustSucceed(t, shell.Start())

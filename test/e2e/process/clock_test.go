@@ -20,8 +20,10 @@ const clockEnv = "CONCLAVE_CLOCK_FILE"
 // steppedClockNode is a node whose wall clock has an adjustable offset. The edit is in Go's own time.Now, so it
 // affects every linked package. The monotonic clock is unchanged, as when an admin sets the machine's clock.
 var steppedClockNode = &overlayBuild{
-	name:  "node-stepped",
-	edits: []edit{{dir: "std:time", function: "Now", line: "sec, nsec, mono := runtimeNow()", after: "; sec += wallStep.Load()"}},
+	name: "node-stepped",
+	edits: []edit{
+		{dir: "std:time", function: "Now", line: "sec, nsec, mono := runtimeNow()", after: "; sec += wallStep.Load()"},
+	},
 	common: `
 import (
 	"sync/atomic"
@@ -179,7 +181,8 @@ func (c *cluster) stepIdleClock(n *node, step time.Duration) {
 	a := c.localRead(n, "probe")
 	oldest := time.Since(began) + time.Millisecond // The age has whole milliseconds.
 	if a.value != "value" || a.age < 0 || a.age > oldest {
-		c.t.Errorf("after a step of %v, a local read at node %s has the age %v, want at most %v: %v", step, n.name, a.age, oldest, a)
+		c.t.Errorf("after a step of %v, a local read at node %s has the age %v, want at most %v: %v",
+			step, n.name, a.age, oldest, a)
 	}
 }
 

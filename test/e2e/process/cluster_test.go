@@ -161,7 +161,8 @@ func (c *cluster) awaitAgreement() {
 			if i == 0 {
 				first = view
 			}
-			if view.AppliedIndex != view.CommitIndex || view.AppliedIndex != first.AppliedIndex || view.Revision != first.Revision {
+			if view.AppliedIndex != view.CommitIndex || view.AppliedIndex != first.AppliedIndex ||
+				view.Revision != first.Revision {
 				return fmt.Errorf("node %s has applied %d of %d and is at revision %d; node %s has applied %d and is at %d",
 					n.name, view.AppliedIndex, view.CommitIndex, view.Revision, c.nodes[0].name, first.AppliedIndex, first.Revision)
 			}

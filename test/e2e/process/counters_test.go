@@ -56,7 +56,8 @@ func (b *counterLoad) key(writer int) string { return fmt.Sprintf("%s/%d", b.nam
 func (b *counterLoad) write(ctx context.Context, writer int) {
 	for number := 1; ctx.Err() == nil; number++ {
 		o := history.Operation{
-			Worker: clients + 1 + writer, Kind: history.Put, Key: b.key(writer), Value: fmt.Sprintf("%s %d", b.key(writer), number),
+			Worker: clients + 1 + writer, Kind: history.Put, Key: b.key(writer),
+			Value: fmt.Sprintf("%s %d", b.key(writer), number),
 		}
 		if o, ok := b.l.recorder.execute(b.l.cluster, b.l.randomMember(), o, b.l.timeout); ok && o.Acknowledged() {
 			b.mu.Lock()
@@ -72,7 +73,8 @@ func (b *counterLoad) write(ctx context.Context, writer int) {
 func (b *counterLoad) lost(t testing.TB, n *node, before time.Duration) (lost, of int) {
 	t.Helper()
 	for writer := range counterWriters {
-		read, ok := b.l.recorder.execute(b.l.cluster, n, history.Operation{Worker: clients, Kind: history.Get, Key: b.key(writer)}, waitTimeout)
+		read, ok := b.l.recorder.execute(b.l.cluster, n,
+			history.Operation{Worker: clients, Kind: history.Get, Key: b.key(writer)}, waitTimeout)
 		if !ok {
 			t.Fatalf("the read of %s at node %s was not answered", b.key(writer), n.name)
 		}

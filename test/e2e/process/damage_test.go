@@ -40,7 +40,8 @@ func TestDamagedFilesLoseNothing(t *testing.T) {
 	c.start()
 	c.awaitReady()
 	d := &corrupter{
-		t: t, cluster: c, load: startLoad(t, c, requestTimeout), random: rand.New(rand.NewPCG(seed, 0)), outcomes: map[string]map[string]int{},
+		t: t, cluster: c, load: startLoad(t, c, requestTimeout), random: rand.New(rand.NewPCG(seed, 0)),
+		outcomes: map[string]map[string]int{},
 	}
 	for round := 0; d.wantsRound(round); round++ {
 		d.round(round)
@@ -55,7 +56,8 @@ func TestDamagedFilesLoseNothing(t *testing.T) {
 			t.Logf("EVIDENCE damaged files, %-24s %-38s %d", kind+":", outcome, count)
 		}
 	}
-	t.Logf("EVIDENCE damaged files: %d files, seed %d, 0 of %d counted writes lost; %s", damaged, seed, d.counted, d.load.recorder.summary())
+	t.Logf("EVIDENCE damaged files: %d files, seed %d, 0 of %d counted writes lost; %s",
+		damaged, seed, d.counted, d.load.recorder.summary())
 }
 
 // A corrupter corrupts one file in each round, and records how the member reacts.
@@ -182,7 +184,9 @@ func (d *corrupter) awaitOutcome(victim, third *node, logOffset int64) (outcome 
 
 // expectNoLeaderOrNoLoss watches the corrupted member and the third member, which lacks the last writes. If they
 // elect a leader, it must have every acknowledged write.
-func (d *corrupter) expectNoLeaderOrNoLoss(counters *counterLoad, victim, third *node, killed time.Duration, what string) {
+func (d *corrupter) expectNoLeaderOrNoLoss(
+	counters *counterLoad, victim, third *node, killed time.Duration, what string,
+) {
 	d.t.Helper()
 	for end := time.Now().Add(manyElections); time.Now().Before(end); time.Sleep(pollInterval) {
 		if _, err := d.cluster.leaderOf([]*node{victim, third}); err == nil {

@@ -31,7 +31,8 @@ func (v versions) check(c *cluster) {
 	c.t.Helper()
 	for _, n := range c.nodes {
 		for revision, want := range v {
-			if a := c.doWithRetries(n, request{method: http.MethodGet, key: "file", query: fmt.Sprint("revision=", revision)}); a.value != want {
+			if a := c.doWithRetries(n,
+				request{method: http.MethodGet, key: "file", query: fmt.Sprint("revision=", revision)}); a.value != want {
 				c.t.Fatalf("node %s has another value at revision %d: %.200s", n.name, revision, a)
 			}
 		}
@@ -72,7 +73,8 @@ func TestEditedFilesOutliveAReturnToTheReleaseAndLevel6(t *testing.T) {
 
 	restart(c.nodes[0], "")
 	await(t, "raise the level", func() error {
-		if a := c.call(c.nodes[0], apiCall{token: adminToken, line: "PUT /v1/settings", body: `{"featureLevel":6}`}); !succeeded(a) {
+		if a := c.call(c.nodes[0],
+			apiCall{token: adminToken, line: "PUT /v1/settings", body: `{"featureLevel":6}`}); !succeeded(a) {
 			return fmt.Errorf("%v", a)
 		}
 		return nil
@@ -115,7 +117,12 @@ func TestMemoryHoldsFloodsOfHistoryReadsAndCompressedValues(t *testing.T) {
 		{route: "GET a watch", target: "/v1/watch/e2e?from={n}"},
 		{route: "GET a render", target: "/v1/render/e2e?prefix=files/&revision={n}", refusal: "overloaded memory_full"},
 		{route: "GET the activity", target: "/v1/activity?values=1&before={n}"},
-		{route: "PUT one letter", target: "/v1/kv/e2e/files/0", header: "Content-Type: text/plain\r\n", body: numbered(0, config.MaxValueBytes)},
+		{
+			route:  "PUT one letter",
+			target: "/v1/kv/e2e/files/0",
+			header: "Content-Type: text/plain\r\n",
+			body:   numbered(0, config.MaxValueBytes),
+		},
 	} {
 		f.first, f.span = int64(last)-kept, kept
 		c.expectSurvival(func() string {

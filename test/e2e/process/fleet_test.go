@@ -35,7 +35,8 @@ type tlsFleet struct {
 	*cluster
 	issuer *identitytest.Issuer
 	config *tls.Config
-	// current counts the readers that have the document of the latest change. failed counts lost connections and error replies.
+	// current counts the readers that have the document of the latest change. failed counts lost connections
+	// and error replies.
 	current, failed atomic.Int64
 	latest          atomic.Pointer[string]
 	running         sync.WaitGroup
@@ -59,7 +60,11 @@ func newTLSFleet(c *cluster) *tlsFleet {
 	}
 	key, err := rsa.GenerateKey(rand.Reader, 2048)
 	must(err)
-	f := &tlsFleet{cluster: c, issuer: identitytest.WithKey(t, "RS256", key), config: &tls.Config{ServerName: "localhost", RootCAs: x509.NewCertPool()}}
+	f := &tlsFleet{
+		cluster: c,
+		issuer:  identitytest.WithKey(t, "RS256", key),
+		config:  &tls.Config{ServerName: "localhost", RootCAs: x509.NewCertPool()},
+	}
 	from, until, dir := time.Now().Add(-time.Hour), time.Now().Add(24*time.Hour), t.TempDir()
 	authority, err := pki.NewCA("fleet", from, until)
 	must(err)
@@ -145,7 +150,8 @@ func (f *tlsFleet) awaitReaders(count int, nodes ...*node) {
 			return
 		}
 		if time.Now().After(deadline) {
-			f.t.Fatalf("of %d readers, %d have the document and %.0f wait; %d failures", count, f.current.Load(), waiting, f.failed.Load())
+			f.t.Fatalf("of %d readers, %d have the document and %.0f wait; %d failures",
+				count, f.current.Load(), waiting, f.failed.Load())
 		}
 	}
 }
@@ -213,7 +219,8 @@ func TestKilledMembersReadersReturnWithoutAnElection(t *testing.T) {
 	followers[0].kill()
 	writes := 0
 	for ; f.current.Load() < readers && time.Since(began) < 4*waitTimeout; time.Sleep(10 * time.Millisecond) {
-		if writes++; !succeeded(f.do(leader, request{method: http.MethodPut, key: "beside", value: fmt.Sprint(writes), timeout: waitTimeout})) {
+		if writes++; !succeeded(f.do(leader,
+			request{method: http.MethodPut, key: "beside", value: fmt.Sprint(writes), timeout: waitTimeout})) {
 			t.Fatalf("write %d failed", writes)
 		}
 	}

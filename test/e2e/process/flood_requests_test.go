@@ -55,7 +55,8 @@ var (
 		return fmt.Sprintf(`"p%d":{"description":%q}`, i, numbered(i, 100))
 	}) + `}}`
 	largeRules = `{"rules":[` + joined(access.MaxRules, func(i int) string {
-		return fmt.Sprintf(`{"who":["anonymous"],"may":["read"],"keys":[%s]}`, joined(20, func(j int) string { return fmt.Sprintf(`"%d/%d"`, i, j) }))
+		return fmt.Sprintf(`{"who":["anonymous"],"may":["read"],"keys":[%s]}`,
+			joined(20, func(j int) string { return fmt.Sprintf(`"%d/%d"`, i, j) }))
 	}) + `]}`
 )
 
@@ -74,7 +75,11 @@ func largestReads(before floodRevisions) []flood {
 		{route: key, target: "/v1/kv/e2e/fill/0?meta=1"},
 		{route: keys, variant: "page", target: "/v1/keys/long?limit=1000&values=1", header: gzip},
 		{route: keys, variant: "stream", target: "/v1/keys/e2e?values=1", header: lines},
-		{route: keys, variant: "search that misses", target: "/v1/keys/e2e?search=" + strings.Repeat("z", config.MaxSearchBytes)},
+		{
+			route:   keys,
+			variant: "search that misses",
+			target:  "/v1/keys/e2e?search=" + strings.Repeat("z", config.MaxSearchBytes),
+		},
 		{route: keys, variant: "search that hits", target: "/v1/keys/long?limit=1000&values=1&search=V"},
 		{route: "POST /v1/batch", variant: "large reply", target: "/v1/batch", refusal: "reply_too_large",
 			body: `{"items":[` + joined(256, func(int) string { return `{"namespace":"many","prefix":""}` }) + `]}`},
@@ -82,10 +87,30 @@ func largestReads(before floodRevisions) []flood {
 			body: batch(func(i int) string { return fmt.Sprintf(`{"namespace":"long","key":%q}`, longKey(i)) })},
 		{route: render, variant: "many keys", target: "/v1/render/many?overlay={n}/&explain=1", header: gzip},
 		{route: render, variant: "large value", target: "/v1/render/docs?prefix=json/&overlay={n}/&format=yaml"},
-		{route: render, variant: "merged YAML", target: "/v1/render/files?overlay={n}/&key=0.yaml&key=1.yaml", refusal: "memory_full overloaded"},
-		{route: render, variant: "variables", target: "/v1/render/files?overlay={n}/&key=0.yaml&key=1.yaml&key=2.toml&key=3.properties&format=env", refusal: "memory_full overloaded"},
-		{route: render, variant: "tree", target: "/v1/render/e2e?prefix=fill/&overlay={n}/&format=tree" + largestTree(), header: gzip},
-		{route: render, variant: "wait for files", target: "/v1/render/files?wait=1s" + mostSources(), header: "If-None-Match: \"0\"\r\n"},
+		{
+			route:   render,
+			variant: "merged YAML",
+			target:  "/v1/render/files?overlay={n}/&key=0.yaml&key=1.yaml",
+			refusal: "memory_full overloaded",
+		},
+		{
+			route:   render,
+			variant: "variables",
+			target:  "/v1/render/files?overlay={n}/&key=0.yaml&key=1.yaml&key=2.toml&key=3.properties&format=env",
+			refusal: "memory_full overloaded",
+		},
+		{
+			route:   render,
+			variant: "tree",
+			target:  "/v1/render/e2e?prefix=fill/&overlay={n}/&format=tree" + largestTree(),
+			header:  gzip,
+		},
+		{
+			route:   render,
+			variant: "wait for files",
+			target:  "/v1/render/files?wait=1s" + mostSources(),
+			header:  "If-None-Match: \"0\"\r\n",
+		},
 		{route: render, variant: "new readers", target: "/v1/render/long?prefix={n}" + strings.Repeat("p", 480),
 			header: "Conclave-Reader: " + strings.Repeat("r", 253) + "\r\n"},
 		{route: "GET /v1/readers/{namespace}", target: "/v1/readers/long?limit=1000"},
@@ -113,7 +138,11 @@ func largestReads(before floodRevisions) []flood {
 		{route: "GET /v1/access", target: "/v1/access"},
 		{route: "GET /v1/access/{namespace}", target: "/v1/access/ruled"},
 		{route: "GET /v1/whoami", target: "/v1/whoami?namespace=ruled"},
-		{route: "POST /v1/can-i", target: "/v1/can-i", body: `{"right":"read","namespace":"ruled","as":"anonymous","policy":` + largeRules + `}`},
+		{
+			route:  "POST /v1/can-i",
+			target: "/v1/can-i",
+			body:   `{"right":"read","namespace":"ruled","as":"anonymous","policy":` + largeRules + `}`,
+		},
 		{route: "GET /v1/cluster", target: "/v1/cluster"},
 		{route: "GET /v1/login", target: "/v1/login"},
 		{route: "GET /openapi.json", target: "/openapi.json"},
@@ -141,19 +170,50 @@ func largestWrites(before floodRevisions) []flood {
 	const rollback, key = "POST /v1/rollback/{namespace}", " /v1/kv/{namespace}/{key}"
 	back := padded(fmt.Sprintf(`{"to":%d}`, before.many), 16<<10)
 	revert := fmt.Sprintf(`{"revision":%d}`, before.long)
-	gets := `{"namespace":"long","then":[` + joined(1000, func(i int) string { return fmt.Sprintf(`{"op":"get","key":%q}`, longKey(i)) }) + `]}`
+	gets := `{"namespace":"long","then":[` + joined(1000, func(i int) string {
+		return fmt.Sprintf(`{"op":"get","key":%q}`, longKey(i))
+	}) + `]}`
 	return []flood{
 		{route: rollback, variant: "dry run", target: "/v1/rollback/many?dry-run=1", body: back},
 		{route: rollback, target: "/v1/rollback/many", body: back},
-		{route: "POST /v1/rollouts/{namespace}/{channel}", target: "/v1/rollouts/many/live", body: padded(`{"action":"start"}`, 16<<10), refusal: "quota_exceeded"},
-		{route: "PUT /v1/channels/{namespace}/{channel}", target: "/v1/channels/long/c{n}", body: padded(largePolicy, 16<<10), refusal: "too_many"},
+		{
+			route:   "POST /v1/rollouts/{namespace}/{channel}",
+			target:  "/v1/rollouts/many/live",
+			body:    padded(`{"action":"start"}`, 16<<10),
+			refusal: "quota_exceeded",
+		},
+		{
+			route:   "PUT /v1/channels/{namespace}/{channel}",
+			target:  "/v1/channels/long/c{n}",
+			body:    padded(largePolicy, 16<<10),
+			refusal: "too_many",
+		},
 		{route: "DELETE /v1/channels/{namespace}/{channel}", target: "/v1/channels/long/c{n}", refusal: "no_channel"},
-		{route: "PUT /v1/releases/{namespace}/{name}", target: "/v1/releases/many/r{n}", body: `{"prefix":"0/"}`, refusal: "quota_exceeded"},
+		{
+			route:   "PUT /v1/releases/{namespace}/{name}",
+			target:  "/v1/releases/many/r{n}",
+			body:    `{"prefix":"0/"}`,
+			refusal: "quota_exceeded",
+		},
 		{route: "DELETE /v1/releases/{namespace}/{name}", target: "/v1/releases/long/r{n}"},
-		{route: "PUT /v1/schemas/{namespace}/{prefix}", target: "/v1/schemas/docs/json/", body: padded(largeSchema, config.MaxSchemaBytes)},
-		{route: "PUT" + key, target: "/v1/kv/e2e/fill/0", header: "Content-Type: application/octet-stream\r\n", body: numbered(0, config.MaxValueBytes)},
+		{
+			route:  "PUT /v1/schemas/{namespace}/{prefix}",
+			target: "/v1/schemas/docs/json/",
+			body:   padded(largeSchema, config.MaxSchemaBytes),
+		},
+		{
+			route:  "PUT" + key,
+			target: "/v1/kv/e2e/fill/0",
+			header: "Content-Type: application/octet-stream\r\n",
+			body:   numbered(0, config.MaxValueBytes),
+		},
 		{route: "PUT" + key, variant: "under a schema", target: "/v1/kv/docs/json/1", body: largeObject},
-		{route: "PATCH" + key, target: "/v1/kv/docs/json/1", header: "If-Match: *\r\nContent-Type: application/merge-patch+json\r\n", body: largeObject},
+		{
+			route:  "PATCH" + key,
+			target: "/v1/kv/docs/json/1",
+			header: "If-Match: *\r\nContent-Type: application/merge-patch+json\r\n",
+			body:   largeObject,
+		},
 		{route: "POST /v1/revert/{namespace}", variant: "dry run", target: "/v1/revert/long?dry-run=1", body: revert},
 		{route: "POST /v1/revert/{namespace}", target: "/v1/revert/long", body: revert, refusal: "revision_mismatch"},
 		{route: "POST /v1/check", target: "/v1/check", body: padded(putAll("long", 1000, longKey, numbered(0, 3500)), 8<<20)},
@@ -161,7 +221,11 @@ func largestWrites(before floodRevisions) []flood {
 		{route: "POST /v1/txn", variant: "puts", target: "/v1/txn", refusal: "quota_exceeded",
 			body: padded(putAll("long", 1000, longKey, numbered(0, 3500)), 8<<20)},
 		{route: "PUT /v1/access", target: "/v1/access", body: padded(largeRules, access.MaxDocumentBytes)},
-		{route: "PUT /v1/access/{namespace}", target: "/v1/access/ruled{n}", body: padded(largeRules, access.MaxDocumentBytes)},
+		{
+			route:  "PUT /v1/access/{namespace}",
+			target: "/v1/access/ruled{n}",
+			body:   padded(largeRules, access.MaxDocumentBytes),
+		},
 		{route: "DELETE /v1/access/{namespace}", target: "/v1/access/ruled{n}"},
 		{route: "DELETE /v1/schemas/{namespace}/{prefix}", target: "/v1/schemas/checked/" + longKey(0)},
 		{route: "PUT /v1/settings/{namespace}", target: "/v1/settings/n{n}", body: padded(`{"quotaBytes":1048576}`, 4<<10)},
@@ -174,7 +238,9 @@ func largestWrites(before floodRevisions) []flood {
 }
 
 // largePolicy has the most reporters that a channel may have.
-var largePolicy = `{"reporters":[` + joined(config.MaxChannelItems, func(i int) string { return `"user:` + numbered(i, 200) + `"` }) + `]}`
+var largePolicy = `{"reporters":[` + joined(config.MaxChannelItems, func(i int) string {
+	return `"user:` + numbered(i, 200) + `"`
+}) + `]}`
 
 // callAsAdmin sends a request as admin until it succeeds.
 func (c *cluster) callAsAdmin(line, body string) apiResponse {
@@ -198,7 +264,8 @@ func (c *cluster) fillForFloods() (before floodRevisions) {
 	large.churn(c.nodes, 64)
 	manyKeys := func(thousands int, value string) (revision uint64) {
 		for t := range thousands {
-			revision = c.callAsAdmin("POST /v1/txn", putAll("many", 1000, func(i int) string { return fmt.Sprintf("%d/k%d-%d", t/10, t, i) }, value)).revision
+			revision = c.callAsAdmin("POST /v1/txn",
+				putAll("many", 1000, func(i int) string { return fmt.Sprintf("%d/k%d-%d", t/10, t, i) }, value)).revision
 		}
 		return revision
 	}
@@ -211,7 +278,8 @@ func (c *cluster) fillForFloods() (before floodRevisions) {
 	manyKeys(config.MaxRevisionChanges/1000, "new")
 	before.long = c.callAsAdmin("POST /v1/txn", putAll("long", 1000, longKey, numbered(0, 1000))).revision
 	for round := range 20 {
-		c.callAsAdmin("POST /v1/txn", putAll("long", 100, func(i int) string { return longKey(round%10*100 + i) }, numbered(round+1, 1000)))
+		c.callAsAdmin("POST /v1/txn",
+			putAll("long", 100, func(i int) string { return longKey(round%10*100 + i) }, numbered(round+1, 1000)))
 	}
 	for i := range tier.Size(100, 1000) {
 		c.callAsAdmin("PUT /v1/kv/versions/k", numbered(i, 2000))
@@ -223,7 +291,9 @@ func (c *cluster) fillForFloods() (before floodRevisions) {
 	for i := range tier.Size(20, config.MaxSchemas) {
 		c.callAsAdmin("PUT /v1/schemas/checked/"+longKey(i), "{}")
 	}
-	for name, line := range map[string]string{"0.yaml": "a%d: 1 #c\n", "1.yaml": "b%d: 1 #c\n", "2.toml": "c%d=1\n", "3.properties": "d%d=1\n"} {
+	for name, line := range map[string]string{
+		"0.yaml": "a%d: 1 #c\n", "1.yaml": "b%d: 1 #c\n", "2.toml": "c%d=1\n", "3.properties": "d%d=1\n",
+	} {
 		var file strings.Builder
 		for i := range 62_000 { // Together they have nearly the most values of one file.
 			fmt.Fprintf(&file, line, i)

@@ -94,7 +94,9 @@ func (c frozenCaller) run(t *testing.T, frozen *node) {
 	for round := range frozenRounds {
 		var first atomic.Value
 		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
-		ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GetConn: func(address string) { first.CompareAndSwap(nil, address) }})
+		ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
+			GetConn: func(address string) { first.CompareAndSwap(nil, address) },
+		})
 		began := time.Now()
 		err := frozenCalls[c.kind](ctx, c.Client, c.key)
 		cancel()
@@ -132,7 +134,8 @@ func TestClientsSkipFrozenMember(t *testing.T) {
 		var callers []frozenCaller
 		for kind := range frozenCalls {
 			callers = append(callers,
-				newFrozenCaller(t, kind, role+"/members/"+kind, "http://"+order[0].http, "http://"+order[1].http, "http://"+order[2].http),
+				newFrozenCaller(t, kind, role+"/members/"+kind, "http://"+order[0].http,
+					"http://"+order[1].http, "http://"+order[2].http),
 				newFrozenCaller(t, kind, role+"/service/"+kind, roundRobin(t, order)))
 		}
 		freeze(t, frozen)
@@ -145,7 +148,8 @@ func TestClientsSkipFrozenMember(t *testing.T) {
 		c.awaitAgreement()
 		for _, caller := range callers {
 			want := 1 + map[string]uint64{"put": frozenRounds, "keyed-put": frozenRounds}[caller.kind]
-			if entry, err := caller.Get(t.Context(), "frozen", caller.key, client.ReadOptions{}); err != nil || entry.Version != want {
+			if entry, err := caller.Get(t.Context(), "frozen", caller.key, client.ReadOptions{}); err != nil ||
+				entry.Version != want {
 				t.Errorf("%s after the member woke: %+v, %v, want version %d", caller.key, entry, err, want)
 			}
 		}

@@ -175,16 +175,20 @@ func (f *fullDiskFixture) checkAllFull() {
 	f.load.use(c.nodes)
 	c.awaitPut(c.nodes[0], "to-delete", "value")
 	steps := f.fillUntil("a put is refused", func(n *node) bool {
-		return f.refused(n, history.Operation{Kind: history.Put, Key: "more", Value: fmt.Sprint("more ", time.Now().UnixNano())})
+		return f.refused(n, history.Operation{
+			Kind: history.Put, Key: "more", Value: fmt.Sprint("more ", time.Now().UnixNano()),
+		})
 	})
 	f.expectReads()
-	if a := c.do(c.nodes[1], request{method: http.MethodDelete, key: "to-delete", timeout: waitTimeout}); a.status != http.StatusNoContent {
+	if a := c.do(c.nodes[1],
+		request{method: http.MethodDelete, key: "to-delete", timeout: waitTimeout}); a.status != http.StatusNoContent {
 		f.t.Errorf("a delete, where puts are refused: %v", a)
 	}
 	more := f.fillUntil("a delete is refused", func(n *node) bool {
 		return f.refused(n, history.Operation{Kind: history.Delete, Key: "never-written"})
 	})
-	f.logResult("all full: puts refused with 507 after %d MiB, deletes after %d MiB of %d", steps*fillStep>>20, (steps+more)*fillStep>>20, smallDiskBytes>>20)
+	f.logResult("all full: puts refused with 507 after %d MiB, deletes after %d MiB of %d",
+		steps*fillStep>>20, (steps+more)*fillStep>>20, smallDiskBytes>>20)
 	for _, n := range c.nodes {
 		f.disks[n].fillCompletely()
 	}

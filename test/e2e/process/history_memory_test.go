@@ -41,7 +41,9 @@ func (g *generatedFiles) value(i int) string {
 func (g *generatedFiles) check(c *cluster) {
 	c.t.Helper()
 	for i := pastVersions - pastKept; i < pastVersions; i++ {
-		got := c.doWithRetries(c.nodes[0], request{method: http.MethodGet, key: g.key(i), query: fmt.Sprint("revision=", g.revisions[i])})
+		got := c.doWithRetries(c.nodes[0], request{
+			method: http.MethodGet, key: g.key(i), query: fmt.Sprint("revision=", g.revisions[i]),
+		})
 		if got.value != g.value(i) {
 			c.t.Fatalf("version %d differs: %.200s", i, got)
 		}
@@ -70,8 +72,18 @@ func historyFloods() []flood {
 		{route: "POST a rollback's dry run", target: "/v1/rollback/e2e?dry-run=1", body: `{"to":{n}}`},
 		{route: "POST a revert's dry run", target: "/v1/revert/e2e?dry-run=1", body: `{"revision":{n}}`},
 		{route: "POST a revert", target: "/v1/revert/e2e", body: `{"revision":{n}}`, refusal: "revision_mismatch"},
-		{route: "POST a rollout", target: "/v1/rollouts/e2e/live", body: `{"action":"start","revision":{n}}`, refusal: "quota_exceeded pruned"},
-		{route: "PUT a release", target: "/v1/releases/e2e/r{n}", body: `{"prefix":"files/","revision":{n}}`, refusal: "quota_exceeded pruned"},
+		{
+			route:   "POST a rollout",
+			target:  "/v1/rollouts/e2e/live",
+			body:    `{"action":"start","revision":{n}}`,
+			refusal: "quota_exceeded pruned",
+		},
+		{
+			route:   "PUT a release",
+			target:  "/v1/releases/e2e/r{n}",
+			body:    `{"prefix":"files/","revision":{n}}`,
+			refusal: "quota_exceeded pruned",
+		},
 		{route: "POST a rollback", target: "/v1/rollback/e2e", body: `{"to":{n}}`, refusal: "pruned"},
 	}
 }
@@ -121,7 +133,9 @@ func (g *generatedFiles) fill(c *cluster) string {
 	for i := range pastVersions {
 		g.revisions = append(g.revisions, c.awaitPut(n, g.key(i), g.value(i)))
 	}
-	for _, action := range []string{fmt.Sprintf(`"start","revision":%d`, g.revisions[pastVersions-2]), `"start"`, `"withdraw","reason":"a test"`} {
+	for _, action := range []string{
+		fmt.Sprintf(`"start","revision":%d`, g.revisions[pastVersions-2]), `"start"`, `"withdraw","reason":"a test"`,
+	} {
 		c.callAsAdmin("POST /v1/rollouts/e2e/live", `{"action":`+action+`}`)
 	}
 	g.check(c)

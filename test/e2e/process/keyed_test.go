@@ -116,7 +116,8 @@ func (l *keyedLoad) choose(client, sequence int, chain uint64) keyedWrite {
 	case 3:
 		return singleKeyWrite(name, put(shared), request{}, http.StatusCreated, http.StatusOK)
 	case 4:
-		return singleKeyWrite(name, put(contested), request{ifAbsent: true}, http.StatusCreated, http.StatusPreconditionFailed)
+		return singleKeyWrite(name, put(contested), request{ifAbsent: true},
+			http.StatusCreated, http.StatusPreconditionFailed)
 	case 5:
 		key := fmt.Sprintf("chain/%d", client)
 		if chain == 0 {
@@ -124,7 +125,8 @@ func (l *keyedLoad) choose(client, sequence int, chain uint64) keyedWrite {
 		}
 		return singleKeyWrite(name, put(key), request{ifMatch: chain}, http.StatusOK)
 	case 6: // A transaction over several prefixes, which deletes the key of case 2.
-		return txnWrite(name, own(sequence), false, put(own(sequence)), watchChange{Op: "delete", Key: own(sequence - 4)}, put(shared))
+		return txnWrite(name, own(sequence), false, put(own(sequence)),
+			watchChange{Op: "delete", Key: own(sequence - 4)}, put(shared))
 	default:
 		return txnWrite(name, contested, true, put(contested), put(own(sequence)))
 	}
@@ -171,7 +173,8 @@ func (l *keyedLoad) sendWithRetries(w keyedWrite) (first apiResponse, ok bool) {
 		unknown = (a.status == 0 && !a.undelivered) || (a.problem != nil && a.problem.Outcome == "unknown")
 		switch violation := w.checkResponse(a, first); {
 		case violation != "":
-			l.addViolation("%s %s, key %q, attempt %d at node %s: %s: %v; before: %v", w.method, w.key, w.idempotency, attempt, n.name, violation, a, first)
+			l.addViolation("%s %s, key %q, attempt %d at node %s: %s: %v; before: %v",
+				w.method, w.key, w.idempotency, attempt, n.name, violation, a, first)
 			return a, false
 		case a.status == 0 || needsRetry(a):
 			time.Sleep(rand.N(5 * time.Millisecond))
@@ -218,7 +221,8 @@ func sameResult(a, first apiResponse) bool {
 	if a.problem != nil && first.problem != nil {
 		return a.status == first.status && a.etag == first.etag && *a.problem == *first.problem
 	}
-	return a.problem == first.problem && a.status == first.status && a.etag == first.etag && a.revision == first.revision && a.value == first.value
+	return a.problem == first.problem && a.status == first.status && a.etag == first.etag &&
+		a.revision == first.revision && a.value == first.value
 }
 
 // lastWrite returns a write of a key under the prefix that no client uses.
@@ -258,7 +262,8 @@ func (l *keyedLoad) recordResult(w keyedWrite, a apiResponse) {
 		l.transactions++
 	}
 	if other, twice := l.commits[a.revision]; twice {
-		l.violations = append(l.violations, fmt.Sprintf("two writes have revision %d: %s and %s", a.revision, other.idempotency, w.idempotency))
+		l.violations = append(l.violations,
+			fmt.Sprintf("two writes have revision %d: %s and %s", a.revision, other.idempotency, w.idempotency))
 	}
 	l.commits[a.revision] = w
 }
@@ -333,7 +338,9 @@ const (
 // restarted since then.
 func (l *keyedLoad) resendOldWrites() {
 	l.t.Helper()
-	recent := slices.DeleteFunc(slices.Clone(l.results), func(a completedWrite) bool { return time.Since(a.at) > resendMaxAge })
+	recent := slices.DeleteFunc(slices.Clone(l.results), func(a completedWrite) bool {
+		return time.Since(a.at) > resendMaxAge
+	})
 	rand.Shuffle(len(recent), func(i, j int) { recent[i], recent[j] = recent[j], recent[i] })
 	for _, one := range recent[:min(len(recent), resendCount)] {
 		await(l.t, "an answer is given again", func() error {
@@ -342,7 +349,8 @@ func (l *keyedLoad) resendOldWrites() {
 			a := l.cluster.do(n, one.request)
 			l.count(1, false)
 			if violation := one.checkResponse(a, one.response); violation != "" {
-				l.addViolation("%s %s, key %q, asked at node %s in the end: %s: %v; before: %v", one.method, one.key, one.idempotency, n.name, violation, a, one.response)
+				l.addViolation("%s %s, key %q, asked at node %s in the end: %s: %v; before: %v",
+					one.method, one.key, one.idempotency, n.name, violation, a, one.response)
 			} else if a.status == 0 || needsRetry(a) {
 				return errors.New(a.String())
 			}

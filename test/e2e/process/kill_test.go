@@ -62,7 +62,9 @@ func TestKilledMembersLoseNothing(t *testing.T) {
 // writeLarge starts a write for which the members of a new cluster must begin a log segment.
 func (l *load) writeLarge() (wait func()) {
 	var writing sync.WaitGroup
-	o := history.Operation{Worker: 2 * clients, Kind: history.Put, Key: "large", Value: noise(int(loadIDs.Add(1)), 200<<10)}
+	o := history.Operation{
+		Worker: 2 * clients, Kind: history.Put, Key: "large", Value: noise(int(loadIDs.Add(1)), 200<<10),
+	}
 	writing.Go(func() { l.recorder.execute(l.cluster, l.randomMember(), o, l.timeout) })
 	return writing.Wait
 }

@@ -24,7 +24,12 @@ const manyValueBytes = 100
 
 // noSizeSnapshotNode takes no snapshot because of its log's size, so that it can restart from its log alone.
 var noSizeSnapshotNode = &overlayBuild{name: "node-patient", edits: []edit{
-	{dir: "pkg/raft/replica", function: "withDefaults", line: "o.SnapshotBytes = 64 << 20", instead: "o.SnapshotBytes = 1 << 50"},
+	{
+		dir:      "pkg/raft/replica",
+		function: "withDefaults",
+		line:     "o.SnapshotBytes = 64 << 20",
+		instead:  "o.SnapshotBytes = 1 << 50",
+	},
 }}
 
 // TestLargeStoreServesAndRestarts fills a node and restarts it from its log. It reads and writes while snapshots
@@ -32,7 +37,11 @@ var noSizeSnapshotNode = &overlayBuild{name: "node-patient", edits: []edit{
 func TestLargeStoreServesAndRestarts(t *testing.T) {
 	tier.Long(t)
 	keys := tier.Size(10_000, 1_000_000)
-	m := &largeStoreFixture{t: t, cluster: newCluster(t, 1, append(tokenFile(t), "--snapshot-entries", "10000000")...), keys: keys}
+	m := &largeStoreFixture{
+		t:       t,
+		cluster: newCluster(t, 1, append(tokenFile(t), "--snapshot-entries", "10000000")...),
+		keys:    keys,
+	}
 	m.node = m.cluster.nodes[0]
 	m.node.program = overlayBinary(t, noSizeSnapshotNode)
 	m.cluster.start()
@@ -113,7 +122,9 @@ func (m *largeStoreFixture) fill() {
 	for range 8 {
 		clients.Go(func() {
 			for first := range next {
-				if a := m.cluster.do(m.node, request{method: http.MethodPost, txn: true, value: m.txn(first), timeout: waitTimeout}); a.status != http.StatusOK {
+				if a := m.cluster.do(m.node, request{
+					method: http.MethodPost, txn: true, value: m.txn(first), timeout: waitTimeout,
+				}); a.status != http.StatusOK {
 					m.t.Errorf("the transaction of key %d: %v", first, a)
 				}
 			}
@@ -168,7 +179,9 @@ func (m *largeStoreFixture) memory() string {
 
 // write puts a key, and read gets one.
 func (m *largeStoreFixture) write(i int) apiResponse {
-	return m.cluster.do(m.node, request{method: http.MethodPut, key: manyKey(i), value: strings.Repeat("w", manyValueBytes)})
+	return m.cluster.do(m.node, request{
+		method: http.MethodPut, key: manyKey(i), value: strings.Repeat("w", manyValueBytes),
+	})
 }
 
 func (m *largeStoreFixture) read(i int) apiResponse {
@@ -201,7 +214,8 @@ func (m *largeStoreFixture) traffic(during func()) string {
 			}
 			slices.Sort(took)
 			report[i] = fmt.Sprintf("%d %ss, median %v, 99th percentile %v, longest %v", len(took), one.name,
-				took[len(took)/2].Round(time.Microsecond), took[len(took)*99/100].Round(10*time.Microsecond), took[len(took)-1].Round(100*time.Microsecond))
+				took[len(took)/2].Round(time.Microsecond), took[len(took)*99/100].Round(10*time.Microsecond),
+				took[len(took)-1].Round(100*time.Microsecond))
 		})
 	}
 	during()

@@ -16,7 +16,8 @@ const slowDisk = 50 * time.Millisecond
 var slowNode = &overlayBuild{
 	name: "node-slow",
 	edits: []edit{{
-		dir: inReplica, function: "runStorage", line: "if err := r.options.Storage.Save(w); err != nil {", before: "time.Sleep(slowDisk); ",
+		dir: inReplica, function: "runStorage", line: "if err := r.options.Storage.Save(w); err != nil {",
+		before: "time.Sleep(slowDisk); ",
 	}},
 	common: `
 import (

@@ -93,7 +93,8 @@ type worker struct {
 func (l *load) work(ctx context.Context, client int, loadID string) {
 	w := &worker{client: client, loadID: loadID, seen: map[string]history.Operation{}}
 	for ctx.Err() == nil {
-		if o, ok := l.recorder.execute(l.cluster, l.randomMember(), w.choose(l.keyGeneration.Load()), l.timeout); ok && o.Outcome != history.Unknown {
+		if o, ok := l.recorder.execute(l.cluster, l.randomMember(), w.choose(l.keyGeneration.Load()), l.timeout); ok &&
+			o.Outcome != history.Unknown {
 			w.learn(o)
 		}
 		select {
@@ -248,13 +249,15 @@ func (l *load) finish(t *testing.T) {
 	}
 	c.awaitAgreement()
 	for _, key := range l.recorder.keys() {
-		read, ok := l.recorder.execute(c, c.random(), history.Operation{Worker: clients, Kind: history.Get, Key: key}, waitTimeout)
+		read, ok := l.recorder.execute(c, c.random(),
+			history.Operation{Worker: clients, Kind: history.Get, Key: key}, waitTimeout)
 		if !ok {
 			t.Errorf("the last read of %s was not answered", key)
 		}
 		for _, n := range c.nodes {
 			a := c.localRead(n, key)
-			if held := a.etag; (a.status != 200 && a.status != 404) || held != read.Revision || (a.status == 200 && a.value != read.Value) {
+			if held := a.etag; (a.status != 200 && a.status != 404) || held != read.Revision ||
+				(a.status == 200 && a.value != read.Value) {
 				t.Errorf("node %s differs: it has %v, and a linear read has %v", n.name, a, read)
 			}
 		}

@@ -46,7 +46,8 @@ func needShell(t *testing.T) {
 // shellIn returns a command that runs a script in a folder, and writes its output to a file there.
 // timeout ends the whole process group, even if this test is killed.
 func shellIn(dir, output, script string) *exec.Cmd {
-	shell := exec.Command("timeout", "-s", "KILL", fmt.Sprint(2*waitTimeout.Seconds()), "bash", "-ec", "exec > "+output+" 2>&1\n"+script)
+	shell := exec.Command("timeout", "-s", "KILL", fmt.Sprint(2*waitTimeout.Seconds()),
+		"bash", "-ec", "exec > "+output+" 2>&1\n"+script)
 	shell.Dir = dir
 	shell.Env = []string{"PATH=" + os.Getenv("PATH"), "TMPDIR=" + dir}
 	shell.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}

@@ -63,7 +63,8 @@ func (c *cluster) doWithRetries(n *node, r request) (a apiResponse) {
 		if a.servedBy() != "" {
 			a = apiResponse{err: fmt.Errorf("node %s forwarded the read to %s", n.name, a.servedBy())}
 		}
-		if a.undelivered || (a.status != 0 && a.status != 503 && a.status != 504 && (a.problem == nil || a.problem.Code != "overloaded")) {
+		if a.undelivered ||
+			(a.status != 0 && a.status != 503 && a.status != 504 && (a.problem == nil || a.problem.Code != "overloaded")) {
 			break
 		}
 	}
@@ -72,7 +73,9 @@ func (c *cluster) doWithRetries(n *node, r request) (a apiResponse) {
 
 // from64Clients sends requests 0 to count-1 concurrently, and stops at the first failure, which must have the
 // error code refusal. It returns the numbers of the acknowledged requests, and whether one failed.
-func (c *cluster) from64Clients(nodes []*node, count int, refusal string, nth func(int) request) (acknowledged []int, refused bool) {
+func (c *cluster) from64Clients(
+	nodes []*node, count int, refusal string, nth func(int) request,
+) (acknowledged []int, refused bool) {
 	var (
 		clients sync.WaitGroup
 		mu      sync.Mutex
@@ -252,7 +255,8 @@ func (f *dataset) slowClients(n *node) string {
 		}
 		return opened
 	}
-	limit := sizing.BudgetsFor(int64(n.metric(f.t, "conclave_memory_limit_bytes"))).Connections * httpserver.DetachedPerServed
+	limit := sizing.BudgetsFor(int64(n.metric(f.t, "conclave_memory_limit_bytes"))).
+		Connections * httpserver.DetachedPerServed
 	watches := open("/v1/watch/"+namespace+"?prefix=fill/", limit)
 	streams := open("/v1/keys/"+namespace+"?values=1", 300)
 	// A node that closes connections has room for further ones.
@@ -292,7 +296,8 @@ func (c *cluster) largeDocuments() string {
 	aliases := "- &a " + strings.Repeat("x", 500_000) + "\n" + strings.Repeat("- *a\n", 100_000)
 	for _, put := range [][3]string{
 		{"kv/docs/json/1", "json", objects}, {"kv/docs/json/2", "json", objects}, {"kv/docs/yaml/1", "yaml", list},
-		{"kv/docs/aliases/1", "yaml", aliases}, {"kv/docs/small/1", "yaml", "a: 1"}, {"schemas/docs/checked/", "json", `{"items":{"type":"string"}}`},
+		{"kv/docs/aliases/1", "yaml", aliases}, {"kv/docs/small/1", "yaml", "a: 1"},
+		{"schemas/docs/checked/", "json", `{"items":{"type":"string"}}`},
 	} {
 		if status := call(http.MethodPut, put[0], "application/"+put[1], put[2]); status != 201 {
 			c.t.Fatalf("PUT %s: %d", put[0], status)
@@ -312,7 +317,8 @@ func (c *cluster) largeDocuments() string {
 		all.Go(func() { statuses[i] = call(one[0], one[1], one[2], one[3]) })
 	}
 	all.Wait()
-	if status := call(http.MethodGet, "render/docs?prefix=small/", "", ""); status != 200 || slices.Contains(statuses, 500) {
+	if status := call(http.MethodGet, "render/docs?prefix=small/", "", ""); status != 200 ||
+		slices.Contains(statuses, 500) {
 		c.t.Errorf("large documents got %v, and a small one then got %d", statuses, status)
 	}
 	return fmt.Sprint("the largest documents got ", statuses)

@@ -120,7 +120,9 @@ func TestMemoryHoldsTheStoreThatKilledTheRelease(t *testing.T) {
 		// 256 MiB of history hold 536 such values. One more write may have been applied.
 		oldest := max(1, acknowledged-535)
 		for revision := oldest; revision <= acknowledged; revision++ {
-			a := c.do(n, request{method: http.MethodGet, key: "one", query: fmt.Sprint("revision=", revision), timeout: waitTimeout})
+			a := c.do(n, request{
+				method: http.MethodGet, key: "one", query: fmt.Sprint("revision=", revision), timeout: waitTimeout,
+			})
 			if a.value != rewrite(revision).value {
 				t.Fatalf("revision %d: %.200s", revision, a)
 			}
@@ -141,7 +143,8 @@ func (c *cluster) refusesUntilHistoryIsLowered() string {
 	for i := 0; i < 100 && a.problem == nil; i++ {
 		a = c.do(n, request{method: http.MethodPut, key: fmt.Sprint("more/", i), value: value, timeout: waitTimeout})
 	}
-	if a.problem == nil || a.problem.Code != "memory_full" || a.problem.Outcome != "rejected" || !strings.Contains(a.problem.Detail, "272 MiB") {
+	if a.problem == nil || a.problem.Code != "memory_full" || a.problem.Outcome != "rejected" ||
+		!strings.Contains(a.problem.Detail, "272 MiB") {
 		c.t.Fatalf("want memory_full with the limit, got %v", a)
 	}
 	for _, method := range []string{http.MethodGet, http.MethodDelete} {

@@ -36,7 +36,9 @@ func insideOwnMounts(t *testing.T, programs map[string]string, builds ...*overla
 // In the child, it returns true. In the parent, it adopts the child's result and returns false, and the test
 // should then return. programs maps each program that the test needs to its Debian package. Without root,
 // namespaces or one of the programs, it calls tier.Missing.
-func insideNamespaces(t *testing.T, what string, namespaces uintptr, programs map[string]string, builds ...*overlayBuild) bool {
+func insideNamespaces(
+	t *testing.T, what string, namespaces uintptr, programs map[string]string, builds ...*overlayBuild,
+) bool {
 	t.Helper()
 	if os.Getenv(insideEnv) != "" {
 		// Keep later mounts from propagating to the parent's namespace.

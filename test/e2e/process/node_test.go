@@ -211,5 +211,6 @@ func (n *node) logTail() string {
 
 // isCrashLine reports whether a line starts a crash report of the Go runtime.
 func isCrashLine(line string) bool {
-	return strings.HasPrefix(line, "panic: ") || strings.HasPrefix(line, "fatal error: ") || strings.HasPrefix(line, "unexpected fault address ")
+	return strings.HasPrefix(line, "panic: ") || strings.HasPrefix(line, "fatal error: ") ||
+		strings.HasPrefix(line, "unexpected fault address ")
 }

@@ -72,7 +72,11 @@ func TestWebhookGetsRolloutEventsDespiteKills(t *testing.T) {
 	const secret = "hunter2"
 	c := startCluster(t, 3, tokenFile(t)...)
 	c.setAccess("/v1/access/e2e", &access.Document{Mode: access.Enforced, Sensitive: []string{"app/secret/"}})
-	c.awaitCall(apiCall{token: adminToken, line: "PUT /v1/channels/e2e/live", body: `{"prefix":"app/","approvers":["serviceaccounts:shop"]}`})
+	c.awaitCall(apiCall{
+		token: adminToken,
+		line:  "PUT /v1/channels/e2e/live",
+		body:  `{"prefix":"app/","approvers":["serviceaccounts:shop"]}`,
+	})
 	program, err := cliBinary()
 	mustSucceed(t, err)
 	webhook := new(webhookReceiver)
@@ -84,7 +88,8 @@ func TestWebhookGetsRolloutEventsDespiteKills(t *testing.T) {
 	follower.write("token", adminToken)
 	endpoints := slices.DeleteFunc(follower.args, func(arg string) bool { return !strings.HasPrefix(arg, "--endpoint=") })
 	connection := append(endpoints, "--admin-token-file", follower.path("token"), "--timeout=1m")
-	follower.args = append([]string{"log", "--follow", "--webhook-file", follower.path("url"), "--state", follower.path("state")}, connection...)
+	follower.args = append([]string{"log", "--follow", "--webhook-file", follower.path("url"),
+		"--state", follower.path("state")}, connection...)
 	follower.start()
 	follower.awaitText("the first position", func() string { return follower.read("state") }, strings.HasSuffix, "\n")
 	conclave := c.commandLine(program, connection...)
@@ -92,7 +97,8 @@ func TestWebhookGetsRolloutEventsDespiteKills(t *testing.T) {
 	rounds := tier.Size(1, 5) // Each kills log --follow and the leader once.
 	var want []string
 	for round := range rounds {
-		conclave("", "put", namespace, "app/secret/pin", "--value", fmt.Sprint(secret, round), "--reason", fmt.Sprintf("put %d!", round))
+		conclave("", "put", namespace, "app/secret/pin", "--value", fmt.Sprint(secret, round),
+			"--reason", fmt.Sprintf("put %d!", round))
 		webhook.await(t, &webhook.messages, fmt.Sprintf("put %d!", round))
 		webhook.stall(true)
 		conclave("", "rollout", "start", namespace, "live", "--no-wait", "--reason", fmt.Sprintf("start-%d!", round))
@@ -108,17 +114,20 @@ func TestWebhookGetsRolloutEventsDespiteKills(t *testing.T) {
 		webhook.await(t, &webhook.messages, fmt.Sprintf("stop-%d!", round))
 		leader.start()
 		leader.awaitReady()
-		want = append(want, fmt.Sprintf("start-%d!", round), "waits for approval", fmt.Sprintf("stop-%d!", round), "was withdrawn")
+		want = append(want, fmt.Sprintf("start-%d!", round), "waits for approval",
+			fmt.Sprintf("stop-%d!", round), "was withdrawn")
 	}
 	follower.kill()
 	receiver.Close()
-	got := regexp.MustCompile(`st\w+-\d+!|waits for approval|was withdrawn`).FindAllString(strings.Join(slices.Compact(webhook.messages), "\n"), -1)
+	got := regexp.MustCompile(`st\w+-\d+!|waits for approval|was withdrawn`).
+		FindAllString(strings.Join(slices.Compact(webhook.messages), "\n"), -1)
 	if !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 	log, err := os.ReadFile(follower.log)
 	mustSucceed(t, err)
-	if sent := strings.Join(webhook.seen, "\n"); strings.Contains(sent+string(log), secret) || strings.Contains(sent, "@channel") || !strings.Contains(sent, "secret/pin (sensitive)") {
+	if sent := strings.Join(webhook.seen, "\n"); strings.Contains(sent+string(log), secret) ||
+		strings.Contains(sent, "@channel") || !strings.Contains(sent, "secret/pin (sensitive)") {
 		t.Errorf("the webhook got\n%s\nand the log has\n%s", sent, log)
 	}
 	t.Logf("%d rounds: the receiver took %d messages of %d attempts", rounds, len(webhook.messages), len(webhook.seen))
@@ -137,7 +146,8 @@ func TestTheLogWorksBetweenThisVersionAndOneWithoutEvents(t *testing.T) {
 	released("", "put", namespace, "app/v", "--value", "bad")
 	released("", "rollout", "start", namespace, "live", "--now")
 	released("", "rollout", "undo", namespace, "live", "--reason", "latency rose")
-	if got := conclave("", "log"); strings.Count(got, "channel live: release ") != 3 || !strings.Contains(got, "latency rose\n    channel live: ") {
+	if got := conclave("", "log"); strings.Count(got, "channel live: release ") != 3 ||
+		!strings.Contains(got, "latency rose\n    channel live: ") {
 		t.Errorf("this version shows\n%s", got)
 	}
 	want := regexp.MustCompile(`^\d+ .* latency rose\n\d+ .*\n    modified app/v: good -> bad\n\d+ .*\n    created app/v: good\n$`)
@@ -169,10 +179,12 @@ func TestTheNodeAndTheAgentTellSystemdWhenTheyAreReady(t *testing.T) {
 		mustSucceed(t, socket.SetReadDeadline(time.Now().Add(waitTimeout)))
 		size, _, err := socket.ReadFrom(message)
 		mustSucceed(t, err)
-		if status, _, err := get("http://" + n.ops + "/readyz"); string(message[:size]) != "READY=1" || status != http.StatusOK {
+		if status, _, err := get("http://" + n.ops + "/readyz"); string(message[:size]) != "READY=1" ||
+			status != http.StatusOK {
 			t.Errorf("%s sent %q while /readyz gives %d, %v", n.name, message[:size], status, err)
 		}
-		if _, body, _ := get("http://" + n.ops + "/metrics"); !regexp.MustCompile(`conclave_build_info{goversion="go.+",version=".+"} 1`).MatchString(body) {
+		if _, body, _ := get("http://" + n.ops +
+			"/metrics"); !regexp.MustCompile(`conclave_build_info{goversion="go.+",version=".+"} 1`).MatchString(body) {
 			t.Errorf("%s has no build info", n.name)
 		}
 	}

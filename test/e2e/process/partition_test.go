@@ -51,7 +51,8 @@ func TestPartitionPlaysScenes20To25(t *testing.T) {
 	elected := c.awaitLeader(majority)
 	view, err := c.view(elected)
 	if err != nil || view.Term <= began.Term {
-		t.Errorf("the majority's leader %s is of term %d (%v), after the minority's of term %d", elected.name, view.Term, err, began.Term)
+		t.Errorf("the majority's leader %s is of term %d (%v), after the minority's of term %d",
+			elected.name, view.Term, err, began.Term)
 	}
 	// Scene 23: client 2 writes 8 to the other side, and it is committed.
 	revision := c.put(elected, "value", "8")
@@ -60,7 +61,8 @@ func TestPartitionPlaysScenes20To25(t *testing.T) {
 	awaitStepDown(t, c, minority, cut)
 	each(minority, func(n *node) { expectUnavailable(t, c, n, cut) })
 	client.Wait()
-	if client1.problem == nil || (client1.status != http.StatusServiceUnavailable && client1.status != http.StatusGatewayTimeout) {
+	if client1.problem == nil ||
+		(client1.status != http.StatusServiceUnavailable && client1.status != http.StatusGatewayTimeout) {
 		t.Errorf("client 1 wrote to a minority and got %v", client1)
 	}
 	t.Logf("client 1 was answered: %v", client1)

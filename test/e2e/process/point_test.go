@@ -39,44 +39,188 @@ const (
 // allKillPoints lists the points, roughly in the order in which a member and a write reach them. The process
 // dies just before each edit's line.
 var allKillPoints = []killPoint{
-	{name: "a file of the new directory written, not named", forming: true, edit: edit{dir: inLog, function: "replaceFile", line: "return moveFile(path+tempSuffix, path)"}},
-	{name: "directory there, identity not", forming: true, edit: edit{dir: inLog, function: "Format", line: "if err == nil {"}},
-	{name: "identity there, log not", forming: true, edit: edit{dir: inLog, function: "openSegment", line: "if s.db, err = openDB(options); err != nil && !isSystemError(err) {"}},
-	{name: "first configuration agreed, not saved", forming: true, edit: edit{dir: inNode, function: "saveFirstMembership", line: "if err := n.log.Save(write); err != nil {"}},
-	{name: "first configuration saved, not used", forming: true, edit: edit{dir: inNode, function: "saveFirstMembership", line: "return raft.State{"}},
-	{name: "sent, not saved", edit: edit{dir: inReplica, function: "runStorage", line: "if err := r.options.Storage.Save(w); err != nil {"}},
+	{
+		name:    "a file of the new directory written, not named",
+		forming: true,
+		edit:    edit{dir: inLog, function: "replaceFile", line: "return moveFile(path+tempSuffix, path)"},
+	},
+	{
+		name:    "directory there, identity not",
+		forming: true,
+		edit:    edit{dir: inLog, function: "Format", line: "if err == nil {"},
+	},
+	{
+		name:    "identity there, log not",
+		forming: true,
+		edit: edit{
+			dir:      inLog,
+			function: "openSegment",
+			line:     "if s.db, err = openDB(options); err != nil && !isSystemError(err) {",
+		},
+	},
+	{
+		name:    "first configuration agreed, not saved",
+		forming: true,
+		edit:    edit{dir: inNode, function: "saveFirstMembership", line: "if err := n.log.Save(write); err != nil {"},
+	},
+	{
+		name:    "first configuration saved, not used",
+		forming: true,
+		edit:    edit{dir: inNode, function: "saveFirstMembership", line: "return raft.State{"},
+	},
+	{
+		name: "sent, not saved",
+		edit: edit{dir: inReplica, function: "runStorage", line: "if err := r.options.Storage.Save(w); err != nil {"},
+	},
 	{name: "put together, not committed", edit: edit{dir: inLog, function: "append", line: "sync, err := l.commit(b)"}},
-	{name: "on disk, the watermark behind", edit: edit{dir: inLog, function: "append", line: "if err := l.raiseWatermark(); err != nil {"}},
+	{
+		name: "on disk, the watermark behind",
+		edit: edit{dir: inLog, function: "append", line: "if err := l.raiseWatermark(); err != nil {"},
+	},
 	{name: "on disk, the log doesn't know", edit: edit{dir: inLog, function: "append", line: "l.publish(next)"}},
-	{name: "saved, the loop doesn't know", edit: edit{dir: inReplica, function: "runStorage", line: "r.report(Saved{ID: w.ID})"}},
+	{
+		name: "saved, the loop doesn't know",
+		edit: edit{dir: inReplica, function: "runStorage", line: "r.report(Saved{ID: w.ID})"},
+	},
 	{name: "saved, messages not sent", edit: edit{dir: inReplica, function: "handleSaved", line: "l.send(w.Messages)"}},
-	{name: "committed, not applied", edit: edit{dir: inReplica, function: "runStateMachine", line: "results := r.options.StateMachine.Apply(next.apply.Entries)"}},
-	{name: "applied, not answered", edit: edit{dir: inReplica, function: "runStateMachine", line: "r.report(Applied{Work: next.apply, Results: results, Hashes: hashes, Stuck: stuck})"}},
-	{name: "watermark lowered, log not cut", conflicting: true, edit: edit{dir: inLog, function: "append", line: "b := l.newBatch()"}},
-	{name: "log cut, the watermark behind", conflicting: true, edit: edit{dir: inLog, function: "append", line: "l.publish(next)"}},
+	{
+		name: "committed, not applied",
+		edit: edit{
+			dir:      inReplica,
+			function: "runStateMachine",
+			line:     "results := r.options.StateMachine.Apply(next.apply.Entries)",
+		},
+	},
+	{
+		name: "applied, not answered",
+		edit: edit{
+			dir:      inReplica,
+			function: "runStateMachine",
+			line:     "r.report(Applied{Work: next.apply, Results: results, Hashes: hashes, Stuck: stuck})",
+		},
+	},
+	{
+		name:        "watermark lowered, log not cut",
+		conflicting: true,
+		edit:        edit{dir: inLog, function: "append", line: "b := l.newBatch()"},
+	},
+	{
+		name:        "log cut, the watermark behind",
+		conflicting: true,
+		edit:        edit{dir: inLog, function: "append", line: "l.publish(next)"},
+	},
 	{name: "snapshot file half there", edit: edit{dir: inLog, function: "writeSnapshot", line: "size, err = w.finish()"}},
-	{name: "snapshot file there, its record not", edit: edit{dir: inLog, function: "SaveSnapshot", line: "if err := l.compact(meta, installs); err != nil {"}},
-	{name: "snapshot's record there, old file not removed", edit: edit{dir: inLog, function: "SaveSnapshot", line: "l.removeReplaced()"}},
-	{name: "old snapshot without its name, not removed", edit: edit{dir: inLog, function: "removeReplaced", line: "l.mu.Unlock()"}},
-	{name: "snapshot received, not installed", lagging: true, edit: edit{dir: inLog, function: "install", line: "meta, err := l.receivedSnapshot(w)"}},
-	{name: "received snapshot moved, its record not there", lagging: true, edit: edit{dir: inLog, function: "install", line: "l.installs++"}},
-	{name: "installed, not restored", lagging: true, edit: edit{dir: inReplica, function: "runStateMachine", line: "size, err := r.restore(*next.apply.Restore)"}},
-	{name: "watermark half resealed", rotating: true, edit: edit{dir: inLog, function: "reseal", line: "if err := f.syncSlots(); err != nil {"}},
-	{name: "watermark resealed, no new segment", rotating: true, edit: edit{dir: inLog, function: "useFirstKey", line: "l.mu.Lock()"}},
-	{name: "segment labelled, not opened", rotating: true, edit: edit{dir: inLog, function: "openSegment", line: "if s.db, err = openDB(options); err != nil && !isSystemError(err) {"}},
-	{name: "segment opened, not written", rotating: true, edit: edit{dir: inLog, function: "beginSegment", line: "if err := s.wal.preallocate(); err != nil {"}},
+	{
+		name: "snapshot file there, its record not",
+		edit: edit{dir: inLog, function: "SaveSnapshot", line: "if err := l.compact(meta, installs); err != nil {"},
+	},
+	{
+		name: "snapshot's record there, old file not removed",
+		edit: edit{dir: inLog, function: "SaveSnapshot", line: "l.removeReplaced()"},
+	},
+	{
+		name: "old snapshot without its name, not removed",
+		edit: edit{dir: inLog, function: "removeReplaced", line: "l.mu.Unlock()"},
+	},
+	{
+		name:    "snapshot received, not installed",
+		lagging: true,
+		edit:    edit{dir: inLog, function: "install", line: "meta, err := l.receivedSnapshot(w)"},
+	},
+	{
+		name:    "received snapshot moved, its record not there",
+		lagging: true,
+		edit:    edit{dir: inLog, function: "install", line: "l.installs++"},
+	},
+	{
+		name:    "installed, not restored",
+		lagging: true,
+		edit:    edit{dir: inReplica, function: "runStateMachine", line: "size, err := r.restore(*next.apply.Restore)"},
+	},
+	{
+		name:     "watermark half resealed",
+		rotating: true,
+		edit:     edit{dir: inLog, function: "reseal", line: "if err := f.syncSlots(); err != nil {"},
+	},
+	{
+		name:     "watermark resealed, no new segment",
+		rotating: true,
+		edit:     edit{dir: inLog, function: "useFirstKey", line: "l.mu.Lock()"},
+	},
+	{
+		name:     "segment labelled, not opened",
+		rotating: true,
+		edit: edit{
+			dir:      inLog,
+			function: "openSegment",
+			line:     "if s.db, err = openDB(options); err != nil && !isSystemError(err) {",
+		},
+	},
+	{
+		name:     "segment opened, not written",
+		rotating: true,
+		edit:     edit{dir: inLog, function: "beginSegment", line: "if err := s.wal.preallocate(); err != nil {"},
+	},
 	{name: "rewrite not begun", rotating: true, edit: edit{dir: inLog, function: "BeginRewrite", line: "l.mu.Lock()"}},
-	{name: "rewrite's entry committed, no snapshot", rotating: true, edit: edit{dir: inNode, function: "finishRewrite", line: "index, err := running.TakeSnapshot(ctx)"}},
-	{name: "rewrite's snapshot half there", rotating: true, edit: edit{dir: inLog, function: "writeSnapshot", line: "size, err = w.finish()"}},
-	{name: "rewrite's snapshot there, its record not", rotating: true, edit: edit{dir: inLog, function: "SaveSnapshot", line: "if err := l.compact(meta, installs); err != nil {"}},
-	{name: "rewrite's snapshot taken, log not trimmed", rotating: true, edit: edit{dir: inLog, function: "trim", line: "if err := l.trimTo(newest); err != nil {"}},
-	{name: "log trimmed, old snapshot not removed", rotating: true, edit: edit{dir: inLog, function: "trim", line: "l.removeReplaced()"}},
-	{name: "old snapshot removed, old segments not", rotating: true, edit: edit{dir: inLog, function: "trim", line: "return l.maintainSegments()"}},
-	{name: "old segment without its name, not removed", rotating: true, edit: edit{dir: inLog, function: "removeSegmentFiles", line: "return os.RemoveAll(dir + tempSuffix)"}},
-	{name: "normal segment made, not opened", growing: true, edit: edit{dir: inLog, function: "openSegment", line: "if s.db, err = openDB(options); err != nil && !isSystemError(err) {"}},
-	{name: "normal segment opened, without a head", growing: true, edit: edit{dir: inLog, function: "beginSegment", line: "if err := s.wal.preallocate(); err != nil {"}},
-	{name: "normal segment begun, large write not", growing: true, edit: edit{dir: inLog, function: "makeRoomFor", line: "l.mu.Lock()"}},
-	{name: "small segment closed, not reopened", growing: true, edit: edit{dir: inLog, function: "reopen", line: "db, err := openDB(o)"}},
+	{
+		name:     "rewrite's entry committed, no snapshot",
+		rotating: true,
+		edit:     edit{dir: inNode, function: "finishRewrite", line: "index, err := running.TakeSnapshot(ctx)"},
+	},
+	{
+		name:     "rewrite's snapshot half there",
+		rotating: true,
+		edit:     edit{dir: inLog, function: "writeSnapshot", line: "size, err = w.finish()"},
+	},
+	{
+		name:     "rewrite's snapshot there, its record not",
+		rotating: true,
+		edit:     edit{dir: inLog, function: "SaveSnapshot", line: "if err := l.compact(meta, installs); err != nil {"},
+	},
+	{
+		name:     "rewrite's snapshot taken, log not trimmed",
+		rotating: true,
+		edit:     edit{dir: inLog, function: "trim", line: "if err := l.trimTo(newest); err != nil {"},
+	},
+	{
+		name:     "log trimmed, old snapshot not removed",
+		rotating: true,
+		edit:     edit{dir: inLog, function: "trim", line: "l.removeReplaced()"},
+	},
+	{
+		name:     "old snapshot removed, old segments not",
+		rotating: true,
+		edit:     edit{dir: inLog, function: "trim", line: "return l.maintainSegments()"},
+	},
+	{
+		name:     "old segment without its name, not removed",
+		rotating: true,
+		edit:     edit{dir: inLog, function: "removeSegmentFiles", line: "return os.RemoveAll(dir + tempSuffix)"},
+	},
+	{
+		name:    "normal segment made, not opened",
+		growing: true,
+		edit: edit{
+			dir:      inLog,
+			function: "openSegment",
+			line:     "if s.db, err = openDB(options); err != nil && !isSystemError(err) {",
+		},
+	},
+	{
+		name:    "normal segment opened, without a head",
+		growing: true,
+		edit:    edit{dir: inLog, function: "beginSegment", line: "if err := s.wal.preallocate(); err != nil {"},
+	},
+	{
+		name:    "normal segment begun, large write not",
+		growing: true,
+		edit:    edit{dir: inLog, function: "makeRoomFor", line: "l.mu.Lock()"},
+	},
+	{
+		name:    "small segment closed, not reopened",
+		growing: true,
+		edit:    edit{dir: inLog, function: "reopen", line: "db, err := openDB(o)"},
+	},
 }
 
 // pointEnv names the file that arms a killPointNode. The file holds an index into allKillPoints, and the number
@@ -219,7 +363,8 @@ func TestKilledWhileALargeWriteBeginsASegmentLosesNothing(t *testing.T) {
 			n.start()
 			n.awaitReady()
 			got := c.doWithRetries(n, request{method: http.MethodGet, key: "large"})
-			if c.localRead(n, "small").value != "before" || (got.value != large && (acknowledged || got.status != http.StatusNotFound)) {
+			if c.localRead(n, "small").value != "before" ||
+				(got.value != large && (acknowledged || got.status != http.StatusNotFound)) {
 				t.Errorf("a write is lost; the large one was acknowledged: %t, and reads %.100s", acknowledged, got)
 			}
 			c.awaitPut(n, "large", large)
@@ -243,7 +388,8 @@ func newKillPointCluster(t *testing.T) *cluster {
 func (c *cluster) keepLittleHistory() {
 	c.t.Helper()
 	settings := strings.NewReader(`{"historyAgeMillis":1,"historyRevisions":100}`)
-	sent, err := http.NewRequestWithContext(c.t.Context(), http.MethodPut, "http://"+c.nodes[0].http+"/v1/settings", settings)
+	sent, err := http.NewRequestWithContext(c.t.Context(), http.MethodPut,
+		"http://"+c.nodes[0].http+"/v1/settings", settings)
 	if err != nil {
 		c.t.Fatal(err)
 	}

@@ -56,7 +56,8 @@ func testPowerCuts(t *testing.T, data fileSystem) {
 		t.Error("no counted write was acknowledged before a cut")
 	}
 	t.Logf("EVIDENCE power cuts with the data on %s: %d cuts of all three members at one instant, %d of %d counted writes lost that were "+
-		"acknowledged before; clones took at most %v; %s", data.name, rounds, p.lost, p.counted, p.longest, p.load.recorder.summary())
+		"acknowledged before; clones took at most %v; %s", data.name, rounds, p.lost,
+		p.counted, p.longest, p.load.recorder.summary())
 }
 
 func TestPowerCutFindsANodeThatDoesNotSync(t *testing.T) {
@@ -194,7 +195,15 @@ func (r *recorder) forgetSince(moment time.Duration) {
 
 func TestHistoryCheckAfterPowerCut(t *testing.T) {
 	op := func(kind history.Kind, value string, revision uint64, start, end time.Duration) history.Operation {
-		return history.Operation{Kind: kind, Key: "k", Value: value, Revision: revision, Start: start, End: end, Outcome: history.Done}
+		return history.Operation{
+			Kind:     kind,
+			Key:      "k",
+			Value:    value,
+			Revision: revision,
+			Start:    start,
+			End:      end,
+			Outcome:  history.Done,
+		}
 	}
 	for name, c := range map[string]struct {
 		later history.Operation // after a cut at 10

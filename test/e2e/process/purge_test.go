@@ -69,7 +69,8 @@ func requireMarker(t *testing.T, cli backupCLI, marker string) {
 	for _, n := range c.nodes {
 		cli.on(n).expect(0, "", "members", "snapshot")
 		found := filesHolding(t, marker, n)
-		if !*encrypted && (len(found) < 2 || !slices.ContainsFunc(found, func(path string) bool { return strings.HasSuffix(path, ".snap") })) {
+		if !*encrypted &&
+			(len(found) < 2 || !slices.ContainsFunc(found, func(path string) bool { return strings.HasSuffix(path, ".snap") })) {
 			t.Fatalf("before the purge, the search finds the marker only in %v", found)
 		}
 	}
@@ -93,7 +94,8 @@ func TestAPurgedValueIsInNoFileAndNoLaterBackup(t *testing.T) {
 		t.Helper()
 		for _, n := range c.nodes {
 			for _, line := range reads {
-				if a := c.call(n, apiCall{token: adminToken, line: line}); a.status == 0 || strings.Contains(a.value, marker) != leaked {
+				if a := c.call(n, apiCall{token: adminToken, line: line}); a.status == 0 ||
+					strings.Contains(a.value, marker) != leaked {
 					t.Fatalf("%s at node %s: %v", line, n.name, a)
 				}
 			}
@@ -138,10 +140,12 @@ func TestAPurgedValueIsInNoFileAndNoLaterBackup(t *testing.T) {
 	cli.expect(0, "old", "get", "shop", "db", "--revision", fmt.Sprint(kept))
 	l.awaitWrites(20)
 	l.finish(t)
-	if found := filesHolding(t, marker, c.nodes...); len(found) > 0 || rewrites < 3 || strings.Count(c.logs(), "rewriting the disk after a purge") != rewrites {
+	if found := filesHolding(t, marker, c.nodes...); len(found) > 0 || rewrites < 3 ||
+		strings.Count(c.logs(), "rewriting the disk after a purge") != rewrites {
 		t.Errorf("after %d rewrites and a restart, the marker is in %v, or a member rewrote its disk again", rewrites, found)
 	}
-	t.Logf("EVIDENCE purge with a member down: the marker is in no file and no later backup of 3 members; %s", l.recorder.summary())
+	t.Logf("EVIDENCE purge with a member down: the marker is in no file and no later backup of 3 members; %s",
+		l.recorder.summary())
 }
 
 func TestKilledAtEachStepOfAPurgeLosesNothing(t *testing.T) {

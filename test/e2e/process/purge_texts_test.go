@@ -32,16 +32,20 @@ func markEveryText(cli backupCLI) (remove func()) {
 	token := newToken("author")
 	author := func(args ...string) { cli.expect(0, "", append(args, "--client-token-file", token)...) }
 	prefix, channel := mk("prefix")+"/", mk("channel")
-	admin("access", "set", "pay", file("rules", `{"rules":[{"who":["token:`+mk("subject")+`"],"may":["read"],"keys":["`+mk("rule")+`/"]}]}`))
+	admin("access", "set", "pay",
+		file("rules", `{"rules":[{"who":["token:`+mk("subject")+`"],"may":["read"],"keys":["`+mk("rule")+`/"]}]}`))
 	author("schema", "set", "pay", mk("checked")+"/", file("schema", `{"title":"`+mk("schema")+`"}`))
 	author("put", "pay", prefix+mk("key"), "--value", mk("released"), "--type", "text/"+mk("releasedtype"))
 	author("release", "create", "pay", mk("release"), "--prefix", prefix)
-	admin("channel", "set", "pay", channel, "--prefix", prefix, "--check", mk("check"), "--reporter", "token:"+mk("reporter"))
+	admin("channel", "set", "pay", channel, "--prefix", prefix, "--check", mk("check"),
+		"--reporter", "token:"+mk("reporter"))
 	author("rollout", "start", "pay", channel, "--release", mk("release"), "--now")
-	author("put", "pay", prefix+mk("key"), "--value", mk("value"), "--type", "text/"+mk("type"), "--reason", mk("reason"), "--idempotency-key", mk("idempotency"))
+	author("put", "pay", prefix+mk("key"), "--value", mk("value"), "--type", "text/"+mk("type"),
+		"--reason", mk("reason"), "--idempotency-key", mk("idempotency"))
 	author("release", "create", "pay", mk("candidate"), "--prefix", prefix)
 	author("rollout", "start", "pay", channel, "--release", mk("candidate"), "--no-wait", "--reason", mk("message"))
-	cli.expect(0, "", "rollout", "withdraw", "pay", channel, "--reason", mk("withdrawal"), "--client-token-file", newToken("ender"))
+	cli.expect(0, "", "rollout", "withdraw", "pay", channel, "--reason", mk("withdrawal"),
+		"--client-token-file", newToken("ender"))
 	cli.cluster.callAsAdmin("POST /v1/rollouts/pay/"+channel, `{"action":"hold","reason":"`+mk("hold")+`"}`)
 	cli.expect(4, "", "put", "pay", prefix+mk("key"), "--value", mk("refused"), "--if-absent")
 	admin("access", "token", "delete", mk("ender")) // Only history and the channel keep this name.
@@ -61,9 +65,11 @@ func TestAPurgedMarkerIsInNoFileOrThePurgeNamesItsPlace(t *testing.T) {
 	const release, channel = "until you delete them and purge again: mk-release-x", "channel mk-channel-x keeps its"
 	// namedBy has the words that name each place while its text is current. The purge removes the others.
 	namedBy := map[string]string{
-		"key": "current keys", "value": "current keys", "type": "current keys", "prefix": "current keys", "author": "their authors",
+		"key": "current keys", "value": "current keys", "type": "current keys",
+		"prefix": "current keys", "author": "their authors",
 		"released": release, "releasedtype": release, "release": release, "candidate": "releases",
-		"channel": channel, "message": channel, "withdrawal": channel, "ender": channel, "hold": channel, "check": "channels", "reporter": "channels",
+		"channel": channel, "message": channel, "withdrawal": channel, "ender": channel,
+		"hold": channel, "check": "channels", "reporter": "channels",
 		"schema": "schemas", "checked": "schemas", "subject": "access rules", "rule": "access rules",
 		"idempotency": "idempotency keys", "reason": "", "refused": "",
 	}
@@ -77,7 +83,8 @@ func TestAPurgedMarkerIsInNoFileOrThePurgeNamesItsPlace(t *testing.T) {
 			if len(found) > 0 {
 				remaining++
 			}
-			if (len(found) > 0 && !(named(place) && strings.Contains(output, words))) || (len(found) == 0 && named(place) && !*encrypted) {
+			if (len(found) > 0 && !(named(place) && strings.Contains(output, words))) ||
+				(len(found) == 0 && named(place) && !*encrypted) {
 				t.Errorf("the marker of the %s is in %v after:\n%s", place, found, output)
 			}
 		}
@@ -88,10 +95,14 @@ func TestAPurgedMarkerIsInNoFileOrThePurgeNamesItsPlace(t *testing.T) {
 			t.Fatalf("before the purge, no file has the marker of the %s", place)
 		}
 	}
-	current := expect(cli.expect(0, "rewritten", "purge", "pay", "--admin", "--yes"), func(place string) bool { return namedBy[place] != "" })
+	current := expect(cli.expect(0, "rewritten", "purge", "pay", "--admin", "--yes"), func(place string) bool {
+		return namedBy[place] != ""
+	})
 	remove()
 	cli.expect(1, "outdated", "purge", "pay", "--admin", "--status")
-	removed := expect(cli.expect(0, "rewritten", "purge", "pay", "--admin", "--yes"), func(place string) bool { return place == "idempotency" })
+	removed := expect(cli.expect(0, "rewritten", "purge", "pay", "--admin", "--yes"), func(place string) bool {
+		return place == "idempotency"
+	})
 	t.Logf("EVIDENCE purge of markers in %d kinds of text: %d stay while they are current and %d after their removal, each named; the others are in no file",
 		len(namedBy), current, removed)
 }

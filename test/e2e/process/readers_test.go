@@ -52,7 +52,8 @@ func TestAgentsFailedProbeWithdrawsARollout(t *testing.T) {
 	store, err := client.New(client.Options{Endpoints: []string{"http://" + c.nodes[0].http}})
 	mustSucceed(t, err)
 	defer store.Close()
-	_, err = store.SetChannel(t.Context(), namespace, "live", client.ChannelPolicy{Prefix: "app/", SilenceMillis: new(fleetSilence.Milliseconds())}, client.ChannelWriteOptions{})
+	_, err = store.SetChannel(t.Context(), namespace, "live",
+		client.ChannelPolicy{Prefix: "app/", SilenceMillis: new(fleetSilence.Milliseconds())}, client.ChannelWriteOptions{})
 	mustSucceed(t, err)
 	rollOut := func(value string) {
 		c.setKey("app/mode", value)
@@ -60,7 +61,8 @@ func TestAgentsFailedProbeWithdrawsARollout(t *testing.T) {
 		mustSucceed(t, err)
 	}
 	rollOut("good")
-	a := c.newAgent("--channel=live", "--reader=sidecar", "--to=DIR/out", "--template=DIR/template", "--probe-interval=100ms", "--probe-grace=0s")
+	a := c.newAgent("--channel=live", "--reader=sidecar", "--to=DIR/out",
+		"--template=DIR/template", "--probe-interval=100ms", "--probe-grace=0s")
 	a.write("template", `{{.mode}} {{.Files.Get "mode"}}`)
 	program := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		if text, _ := os.ReadFile(a.path("out")); string(text) == "bad bad" {

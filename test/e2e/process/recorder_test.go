@@ -143,7 +143,8 @@ func setOutcome(o *history.Operation, a apiResponse) (violation string) {
 func setErrorOutcome(o *history.Operation, a apiResponse) (violation string) {
 	o.Revision = 0
 	switch {
-	case a.status != http.StatusServiceUnavailable && a.status != http.StatusGatewayTimeout && a.problem.Code != "disk_full":
+	case a.status != http.StatusServiceUnavailable && a.status != http.StatusGatewayTimeout &&
+		a.problem.Code != "disk_full":
 		return "unexpected error response"
 	case a.problem.Outcome == "unknown" && o.Kind == history.Get:
 		return "the outcome of a read can't be unknown"

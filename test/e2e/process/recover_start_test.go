@@ -35,7 +35,8 @@ func TestRecoveryAtTheStartIsFinishedHoweverOftenItIsKilled(t *testing.T) {
 
 	const id = "0123456789abcdef0123456789abcdef"
 	for _, n := range c.nodes {
-		n.args = append(n.args, "--initial-state", "existing", "--cluster-id", id, "--recover-from", before.ClusterID, "--recover-member", survivor.name)
+		n.args = append(n.args, "--initial-state", "existing", "--cluster-id", id,
+			"--recover-from", before.ClusterID, "--recover-member", survivor.name)
 	}
 	kills := killInRecovery(t, survivor)
 	if kills < 3 {
@@ -47,7 +48,8 @@ func TestRecoveryAtTheStartIsFinishedHoweverOftenItIsKilled(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if after.ClusterID != id || after.MemberID == before.MemberID || len(after.Members) != 1 || after.LastTerm <= before.LastTerm {
+	if after.ClusterID != id || after.MemberID == before.MemberID ||
+		len(after.Members) != 1 || after.LastTerm <= before.LastTerm {
 		t.Fatalf("%+v was recovered as %+v", before, after)
 	}
 	if a := c.do(survivor, request{method: http.MethodGet, key: "kept"}); a.value != "value" || a.etag != newest {
@@ -55,7 +57,8 @@ func TestRecoveryAtTheStartIsFinishedHoweverOftenItIsKilled(t *testing.T) {
 	}
 
 	away.start()
-	if err := away.wait(); err == nil || !strings.Contains(away.logTail(), "was replaced by a recovery from "+survivor.name) {
+	if err := away.wait(); err == nil ||
+		!strings.Contains(away.logTail(), "was replaced by a recovery from "+survivor.name) {
 		t.Errorf("a member of the lost cluster with its disk ended with %v, and said: %s", err, away.logTail())
 	}
 	survivor.stop()
@@ -96,7 +99,8 @@ func killInRecovery(t *testing.T, n *node) (kills int) {
 			if len(left) > 0 {
 				break
 			}
-			if _, err := os.Stat(filepath.Join(n.dir, "identity")); len(done) == 1 && err == nil && !strings.HasSuffix(done[0], ".moving") {
+			if _, err := os.Stat(filepath.Join(n.dir, "identity")); len(done) == 1 &&
+				err == nil && !strings.HasSuffix(done[0], ".moving") {
 				return kills
 			}
 			if time.Since(begun) > waitTimeout {

@@ -19,7 +19,8 @@ import (
 func recoverNode(t *testing.T, n *node, flags ...string) (string, error) {
 	t.Helper()
 	flags = append(flags, n.keyFlags()...)
-	output, err := exec.Command(nodeBinary(t), append([]string{"recover", "--data-dir", n.dir}, flags...)...).CombinedOutput()
+	output, err := exec.Command(nodeBinary(t), append([]string{"recover", "--data-dir", n.dir}, flags...)...).
+		CombinedOutput()
 	return string(output), err
 }
 
@@ -42,7 +43,8 @@ func TestSurvivorOfALostMajorityIsRecoveredAndGrowsAgain(t *testing.T) {
 
 	const id = "0123456789abcdef0123456789abcdef"
 	confirmed := []string{"--cluster-id", id, "--confirm", survivor.dir, "--accept-data-loss"}
-	if output, err := recoverNode(t, survivor, confirmed...); err == nil || !strings.Contains(output, "in use by process") {
+	if output, err := recoverNode(t, survivor, confirmed...); err == nil ||
+		!strings.Contains(output, "in use by process") {
 		t.Fatalf("recovering a running node: %v\n%s", err, output)
 	}
 	for _, n := range c.nodes {
@@ -51,7 +53,8 @@ func TestSurvivorOfALostMajorityIsRecoveredAndGrowsAgain(t *testing.T) {
 	wiped.wipe()
 	survivor.start()
 	await(t, "the survivor answers", func() error { _, err := survivor.status(); return err })
-	if a := c.do(survivor, request{method: http.MethodPut, key: "kept", value: "alone", timeout: manyElections}); a.status == http.StatusOK {
+	if a := c.do(survivor,
+		request{method: http.MethodPut, key: "kept", value: "alone", timeout: manyElections}); a.status == http.StatusOK {
 		t.Fatalf("one member of three wrote: %v", a)
 	}
 	survivor.stop()
@@ -79,7 +82,8 @@ func TestSurvivorOfALostMajorityIsRecoveredAndGrowsAgain(t *testing.T) {
 	if a := c.do(survivor, request{method: http.MethodGet, key: "kept"}); a.value != "value" || a.etag != newest {
 		t.Errorf("the key is %v, its last write was %d", a, newest)
 	}
-	if next := c.put(survivor, "new", "value"); next < newest+1_000_000_000 || next < uint64(time.Now().Add(-time.Hour).UnixMicro()) {
+	if next := c.put(survivor, "new", "value"); next < newest+1_000_000_000 ||
+		next < uint64(time.Now().Add(-time.Hour).UnixMicro()) {
 		t.Errorf("the first new revision is %d, the last old one was %d", next, newest)
 	}
 	await(t, "the member of old is told why", func() error {
@@ -101,7 +105,10 @@ func expectConfirmationRequired(t *testing.T, n *node, id string) {
 	if err != nil {
 		t.Fatalf("recover without a cluster ID: %v\n%s", err, shown)
 	}
-	for _, part := range []string{"last entry", "known to be committed up to", "b, member ", "c, member ", "Nothing was recovered", "--accept-data-loss"} {
+	for _, part := range []string{
+		"last entry", "known to be committed up to", "b, member ", "c, member ",
+		"Nothing was recovered", "--accept-data-loss",
+	} {
 		if !strings.Contains(shown, part) {
 			t.Errorf("it doesn't show %q:\n%s", part, shown)
 		}
@@ -123,7 +130,8 @@ func expectConfirmationRequired(t *testing.T, n *node, id string) {
 // expectNoWrite expects that a node without its cluster writes nothing.
 func expectNoWrite(t *testing.T, c *cluster, n *node) {
 	t.Helper()
-	if a := c.do(n, request{method: http.MethodPut, key: "kept", value: "by a node of old", timeout: manyElections}); a.status == http.StatusOK || a.status == http.StatusCreated {
+	if a := c.do(n, request{method: http.MethodPut, key: "kept", value: "by a node of old",
+		timeout: manyElections}); a.status == http.StatusOK || a.status == http.StatusCreated {
 		t.Errorf("a member of the lost cluster wrote: %v", a)
 	}
 }

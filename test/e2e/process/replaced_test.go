@@ -34,7 +34,9 @@ func TestCacheDropsEntriesOfReplacedStore(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			c := startCluster(t, 1)
 			n, gate := c.nodes[0], &gatedTransport{next: c.http.Transport}
-			reader, err := client.New(client.Options{Endpoints: []string{"http://" + n.http}, HTTPClient: &http.Client{Transport: gate}})
+			reader, err := client.New(client.Options{
+				Endpoints: []string{"http://" + n.http}, HTTPClient: &http.Client{Transport: gate},
+			})
 			mustSucceed(t, err)
 			ctx, stop := context.WithTimeout(t.Context(), waitTimeout)
 			var running sync.WaitGroup

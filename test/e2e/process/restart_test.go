@@ -112,7 +112,8 @@ func TestWipedMajorityFormsNoEmptyCluster(t *testing.T) {
 				}
 				return nil
 			})
-			if a := c.do(keeper, request{method: http.MethodPut, key: "kept", value: "new", timeout: requestTimeout}); a.status == http.StatusOK {
+			if a := c.do(keeper,
+				request{method: http.MethodPut, key: "kept", value: "new", timeout: requestTimeout}); a.status == http.StatusOK {
 				t.Errorf("one member of three wrote: %v", a)
 			}
 		})

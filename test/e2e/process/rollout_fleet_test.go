@@ -53,7 +53,8 @@ func startFleet(t *testing.T, size int) *fleet {
 	mustSucceed(t, command.wait())
 	for i := range size {
 		name := fmt.Sprint("pod-", i)
-		a := f.newAgent("--channel=live", "--reader="+name, "--copy=DIR/copy", "--on-change=restart", "--", "sh", "-c", fleetProgram, "sh", f.crashes)
+		a := f.newAgent("--channel=live", "--reader="+name, "--copy=DIR/copy", "--on-change=restart", "--", "sh",
+			"-c", fleetProgram, "sh", f.crashes)
 		a.name = name
 		a.setWait("3s")
 		// Spread the agents over the members.
@@ -99,7 +100,8 @@ func (f *fleet) startRollout(value string, bake time.Duration) *node {
 	f.setKey("app/mode", value)
 	f.await("set the channel", func() error {
 		_, err := f.store.SetChannel(f.t.Context(), namespace, "live", client.ChannelPolicy{
-			Prefix: "app/", Steps: []string{"1", "50%", "100%"}, BakeMillis: new(bake.Milliseconds()), SilenceMillis: new(fleetSilence.Milliseconds()),
+			Prefix: "app/", Steps: []string{"1", "50%", "100%"}, BakeMillis: new(bake.Milliseconds()),
+			SilenceMillis: new(fleetSilence.Milliseconds()),
 		}, client.ChannelWriteOptions{})
 		return err
 	})
@@ -142,7 +144,9 @@ func (f *fleet) awaitChannel(what string, met func(*client.Rollout) bool) (chann
 
 func (f *fleet) awaitEnd(state client.RolloutState, reason string) *client.Channel {
 	f.t.Helper()
-	channel := f.awaitChannel("the end of the rollout", func(r *client.Rollout) bool { return r.State != client.RolloutRunning })
+	channel := f.awaitChannel("the end of the rollout", func(r *client.Rollout) bool {
+		return r.State != client.RolloutRunning
+	})
 	if r := channel.Rollout; r.State != state || !strings.Contains(r.Reason, reason) {
 		f.t.Fatalf("the rollout is %s: %s; want %s: %s", r.State, r.Reason, state, reason)
 	}
@@ -154,7 +158,8 @@ func (f *fleet) awaitEnd(state client.RolloutState, reason string) *client.Chann
 func (f *fleet) awaitFirst(value string) (first int) {
 	f.t.Helper()
 	f.await("a program gets "+value, func() error {
-		if first = slices.IndexFunc(f.agents, func(a agentProcess) bool { return strings.Contains(a.read("runs"), "\n"+value+"\n") }); first < 0 {
+		if first = slices.IndexFunc(f.agents,
+			func(a agentProcess) bool { return strings.Contains(a.read("runs"), "\n"+value+"\n") }); first < 0 {
 			return errors.New("none has")
 		}
 		return nil

@@ -147,7 +147,9 @@ func TestARolloutRescuesAProgramThatNeedsIt(t *testing.T) {
 	f.awaitRuns()
 	a.start()
 	f.agents = append(f.agents, a)
-	f.awaitChannel("the rescue", func(r *client.Rollout) bool { return r.Progress != nil && r.Progress.Rescued == 1 && r.Step == 1 })
+	f.awaitChannel("the rescue", func(r *client.Rollout) bool {
+		return r.Progress != nil && r.Progress.Rescued == 1 && r.Step == 1
+	})
 	a.awaitFile("mode", "cure\n")
 	f.agents = f.agents[:2]
 	f.awaitRuns()

@@ -48,7 +48,8 @@ func TestBulkCommandsScaleLinearly(t *testing.T) {
 		run.commands()
 		for name, bytes := range run.allocated {
 			if smaller != nil && bytes > 3*smaller[name] {
-				t.Errorf("%s allocates %.0f bytes per key with %d keys, and %.0f with a tenth of them", name, bytes, keys, smaller[name])
+				t.Errorf("%s allocates %.0f bytes per key with %d keys, and %.0f with a tenth of them",
+					name, bytes, keys, smaller[name])
 			}
 		}
 		smaller = run.allocated
@@ -59,7 +60,8 @@ func TestBulkCommandsScaleLinearly(t *testing.T) {
 func (r *scaleRun) commands() {
 	write := func(value string) (revision uint64) {
 		for t := range r.keys / 1000 {
-			revision = r.callAsAdmin("POST /v1/txn", putAll(namespace, 1000, func(i int) string { return fmt.Sprintf("app/%d-%d", i, t) }, value)).revision
+			revision = r.callAsAdmin("POST /v1/txn",
+				putAll(namespace, 1000, func(i int) string { return fmt.Sprintf("app/%d-%d", i, t) }, value)).revision
 		}
 		return revision
 	}

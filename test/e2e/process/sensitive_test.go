@@ -46,7 +46,8 @@ func (m markerCLI) run(line, in, want string) string {
 const binaryMarker = secretValue + "\xff"
 
 func hasMarker(text string) bool {
-	return strings.Contains(text, secretValue) || strings.Contains(text, base64.StdEncoding.EncodeToString([]byte(binaryMarker)))
+	return strings.Contains(text, secretValue) ||
+		strings.Contains(text, base64.StdEncoding.EncodeToString([]byte(binaryMarker)))
 }
 
 // fill writes the marker as text, bytes and a member name, with a history, a release and a backup.
@@ -94,7 +95,9 @@ func (m markerCLI) expectMasking(first, second string) {
 			m.t.Errorf("conclave %s --reveal hides the marker:\n%s", line, out)
 		}
 	}
-	for _, line := range []string{"get NS app/secrets/db", "get NS app/secrets/db -o json", "render NS --prefix app/", "export NS"} {
+	for _, line := range []string{
+		"get NS app/secrets/db", "get NS app/secrets/db -o json", "render NS --prefix app/", "export NS",
+	} {
 		m.run(line, "", secretValue)
 	}
 	m.run("export NS --prefix app/secrets/open/ --format configmap --name a", "", "the values of sensitive keys (1)")
@@ -124,10 +127,13 @@ func (m markerCLI) expectQuietErrors() {
 	put := `{"op": "put", "key": "app/secrets/%s", "type": "application/json", "text": %q}`
 	twice := `{"` + secretValue + `": 1, "` + secretValue + `": 2}`
 	txn := fmt.Sprintf(`{"namespace": %q, "then": [`+put+", "+put+"]}", namespace, "closed/a", named, "new.json", twice)
-	if a := m.call(m.nodes[0], apiCall{token: adminToken, line: "POST /v1/check", body: txn}); !strings.Contains(a.value, `"schema"`) || hasMarker(a.value) {
+	if a := m.call(m.nodes[0], apiCall{token: adminToken, line: "POST /v1/check", body: txn}); !strings.Contains(a.value,
+		`"schema"`) || hasMarker(a.value) {
 		m.t.Errorf("a check gives %v: %s", a, a.value)
 	}
-	if a := m.call(m.nodes[0], apiCall{token: adminToken, line: "GET /v1/keys/" + namespace + "?search=" + secretValue[:12]}); !a.served() || !strings.Contains(a.value, `"entries":[]`) {
+	if a := m.call(m.nodes[0],
+		apiCall{token: adminToken, line: "GET /v1/keys/" + namespace + "?search=" + secretValue[:12]}); !a.served() ||
+		!strings.Contains(a.value, `"entries":[]`) {
 		m.t.Errorf("a search for the marker gives %v", a)
 	}
 }
@@ -135,7 +141,9 @@ func (m markerCLI) expectQuietErrors() {
 // expectConsul starts an adapter without credentials, and returns what it has logged and counted.
 func (m markerCLI) expectConsul() string {
 	adapter := m.newAgent()
-	adapter.args = []string{"consul", "--listen", adapter.http, "--status", adapter.ops, "--endpoint", "http://" + m.nodes[0].http}
+	adapter.args = []string{
+		"consul", "--listen", adapter.http, "--status", adapter.ops, "--endpoint", "http://" + m.nodes[0].http,
+	}
 	adapter.start()
 	keys := adapter.http + "/v1/kv/" + namespace
 	adapter.awaitPage(keys+"/app/url?raw", "public-2")
@@ -166,7 +174,8 @@ func TestASensitiveValueAppearsOnlyWhereItIsAskedFor(t *testing.T) {
 	c := startCluster(t, 1, "--admin-token-file", backupTestFile(t, adminToken), "--log-level", "debug")
 	m := markerCLI{c, t.TempDir()}
 	first, second := m.fill()
-	agent := c.newAgent("--to=DIR/app.json", "--reader=a", "--client-token-file", filepath.Join(m.dir, "token")) // Its cleanup searches its log.
+	// Its cleanup searches its log.
+	agent := c.newAgent("--to=DIR/app.json", "--reader=a", "--client-token-file", filepath.Join(m.dir, "token"))
 	agent.start()
 	agent.awaitText("the file", func() string { return agent.read("app.json") }, strings.Contains, secretValue)
 	m.run("readers wait NS --revision "+first, "", "")

@@ -45,7 +45,8 @@ func TestLaggingFollowerCatchesUpBySnapshot(t *testing.T) {
 			t.Errorf("the follower's snapshot is of %v, though node %s had nothing before %v", got, n.name, oldest[n])
 		}
 	}
-	if first, snapshot := follower.metric(t, "conclave_raft_first_index"), follower.metric(t, "conclave_raft_snapshot_index"); first > snapshot+1 {
+	if first, snapshot := follower.metric(t, "conclave_raft_first_index"),
+		follower.metric(t, "conclave_raft_snapshot_index"); first > snapshot+1 {
 		t.Errorf("the follower's log begins at %v, and its snapshot ends at %v", first, snapshot)
 	}
 	l.awaitWrites(300) // Snapshots go on being taken.

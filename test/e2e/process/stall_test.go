@@ -104,7 +104,8 @@ func (r *recorder) longestPause(since time.Duration) time.Duration {
 func (d *disks) freeze(disk int) (thaw func()) {
 	d.t.Helper()
 	// This shell keeps the disk frozen while its standard input is open.
-	holder := exec.Command("sh", "-c", `fsfreeze -f "$1" && echo frozen && read -r _; fsfreeze -u "$1"`, "sh", d.mounts[disk])
+	holder := exec.Command("sh", "-c", `fsfreeze -f "$1" && echo frozen && read -r _; fsfreeze -u "$1"`,
+		"sh", d.mounts[disk])
 	// In its own process group, the shell survives a Ctrl-C and can still thaw the disk.
 	holder.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	input, err := holder.StdinPipe()

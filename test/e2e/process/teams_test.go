@@ -110,10 +110,12 @@ func TestTeamsShareANode(t *testing.T) {
 	writers.Wait()
 	c.callAsAdmin("POST /v1/rollback/pay", fmt.Sprintf(`{"to":%d}`, good))
 	readUsage()
-	if shares := usage.History; len(shares) != 2 || shares[0].Floor <= good || shares[1].Floor != 0 || c.callAsAdmin("GET /v1/kv/pay/db", "").value != `"good"` {
+	if shares := usage.History; len(shares) != 2 || shares[0].Floor <= good || shares[1].Floor != 0 ||
+		c.callAsAdmin("GET /v1/kv/pay/db", "").value != `"good"` {
 		t.Errorf("the rollback failed, or the shares are wrong: %+v", shares)
 	}
 	t.Logf("EVIDENCE two teams: beside %d watches and %d writes of 1 MiB and %d small ones in %v, into %d MiB of history, "+
 		"%d of %[6]d watches and keyed writes and the rollback succeeded; shares %+v",
-		watches, large.Load(), small.Load(), time.Since(began).Round(time.Second), usage.HistoryQuotaBytes>>20, rounds, usage.History)
+		watches, large.Load(), small.Load(), time.Since(began).Round(time.Second),
+		usage.HistoryQuotaBytes>>20, rounds, usage.History)
 }

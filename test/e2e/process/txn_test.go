@@ -92,7 +92,8 @@ func setTxnOutcome(o *history.Operation, a apiResponse) (violation string) {
 			return "a result of another operation"
 		case step.Kind == history.Put && r.Revision != reply.Revision, step.Kind == history.Delete && r.Revision != 0:
 			return "a result of another revision"
-		case step.Kind == history.Get && (r.Entry != nil) != (r.Revision != 0), r.Entry != nil && r.Entry.Revision != r.Revision:
+		case step.Kind == history.Get && (r.Entry != nil) != (r.Revision != 0),
+			r.Entry != nil && r.Entry.Revision != r.Revision:
 			return "a result's entry doesn't match its revision"
 		case r.Entry != nil:
 			saw = history.Observation{Revision: r.Revision, Value: r.Entry.Text}

@@ -91,7 +91,12 @@ func (c *cluster) rewriteOneKey(phase string, nodes []*node, clients, count, siz
 	start, padding := time.Now(), noise(0, size)[8:]
 	for i := range count {
 		g.Go(func() error {
-			put := request{method: http.MethodPut, key: "rewritten", value: fmt.Sprintf("%08d%s", i, padding), timeout: waitTimeout}
+			put := request{
+				method:  http.MethodPut,
+				key:     "rewritten",
+				value:   fmt.Sprintf("%08d%s", i, padding),
+				timeout: waitTimeout,
+			}
 			for ; ; time.Sleep(time.Second) {
 				a := c.do(nodes[i%len(nodes)], put)
 				if a.status == http.StatusOK || a.status == http.StatusCreated {

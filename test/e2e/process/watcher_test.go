@@ -275,7 +275,9 @@ func (w *watcher) check(t *testing.T, l *keyedLoad) {
 func filterEvents(events []watchEvent, prefix string, after uint64) []watchEvent {
 	var some []watchEvent
 	for _, e := range events {
-		e.changes = slices.DeleteFunc(slices.Clone(e.changes), func(c watchChange) bool { return !strings.HasPrefix(c.Key, prefix) })
+		e.changes = slices.DeleteFunc(slices.Clone(e.changes), func(c watchChange) bool {
+			return !strings.HasPrefix(c.Key, prefix)
+		})
 		if len(e.changes) > 0 && e.revision > after {
 			some = append(some, e)
 		}

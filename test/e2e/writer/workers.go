@@ -87,7 +87,9 @@ func start(ctx context.Context, o options) (*writer, error) {
 // address. This is safe because a Service keeps its address. A lookup for each connection would put DNS failures
 // into the history: a lost node may take a DNS server with it, and a lookup sent there blocks the process's
 // other lookups for ten seconds.
-func newPinnedDialer(ctx context.Context, endpoint string) (func(context.Context, string, string) (net.Conn, error), error) {
+func newPinnedDialer(ctx context.Context, endpoint string) (
+	func(context.Context, string, string) (net.Conn, error), error,
+) {
 	u, err := url.Parse(endpoint)
 	if err != nil || u.Port() == "" {
 		return nil, fmt.Errorf("--endpoint %q: want http://HOST:PORT", endpoint)

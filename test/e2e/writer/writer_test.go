@@ -80,7 +80,9 @@ func TestWriterRecordsHistory(t *testing.T) {
 	s := &store{entries: map[string]string{}}
 	server := httptest.NewServer(s)
 	defer server.Close()
-	w, err := start(t.Context(), options{endpoint: server.URL, namespace: "e2e", name: "a", workers: 3, attempts: 1, timeout: time.Minute})
+	w, err := start(t.Context(), options{
+		endpoint: server.URL, namespace: "e2e", name: "a", workers: 3, attempts: 1, timeout: time.Minute,
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -107,9 +109,13 @@ func TestWriterRecordsHistory(t *testing.T) {
 }
 
 func TestWriterRecordsUnknownWithoutResponse(t *testing.T) {
-	server := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }))
+	server := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {
+		panic(http.ErrAbortHandler)
+	}))
 	defer server.Close()
-	w, err := start(t.Context(), options{endpoint: server.URL, namespace: "e2e", name: "a", workers: 1, attempts: 1, timeout: time.Minute})
+	w, err := start(t.Context(), options{
+		endpoint: server.URL, namespace: "e2e", name: "a", workers: 1, attempts: 1, timeout: time.Minute,
+	})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -38,7 +38,10 @@ func exporterOf(expr string) Exporter {
 func CheckShipped(dir string, exporter Exporter, scrape string) error {
 	var problems []error
 	exported := parseScrape(scrape)
-	for file, parse := range map[string]func([]byte) ([]query, error){"grafana/dashboard.json": dashboardQueries, "alerts.yaml": alertQueries} {
+	for file, parse := range map[string]func([]byte) ([]query, error){
+		"grafana/dashboard.json": dashboardQueries,
+		"alerts.yaml":            alertQueries,
+	} {
 		text, err := os.ReadFile(filepath.Join(dir, file))
 		if err != nil {
 			return err

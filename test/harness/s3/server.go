@@ -127,6 +127,7 @@ func writeCertificate(tb testing.TB, host, certificateFile, keyFile string) {
 	check(tb, err)
 	private, err := x509.MarshalPKCS8PrivateKey(key)
 	check(tb, err)
-	check(tb, os.WriteFile(certificateFile, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: certificate}), 0o600))
+	check(tb, os.WriteFile(certificateFile,
+		pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: certificate}), 0o600))
 	check(tb, os.WriteFile(keyFile, pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: private}), 0o600))
 }

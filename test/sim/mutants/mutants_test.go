@@ -163,7 +163,8 @@ func TestHunt(t *testing.T) {
 			t.Error(err)
 			continue
 		}
-		t.Logf("%s %-28s seed %4d, %v: %s", bug.Number, bug.Name, catch.Seed, catch.Took.Round(time.Second), cell(catch.Oracle))
+		t.Logf("%s %-28s seed %4d, %v: %s",
+			bug.Number, bug.Name, catch.Seed, catch.Took.Round(time.Second), cell(catch.Oracle))
 		if catch.Seed == 0 {
 			t.Errorf("%s was not caught within %d seeds", bug.Name, budget)
 		}

@@ -65,9 +65,13 @@ func TestAPhaseThatSkipsNeverPasses(t *testing.T) {
 		fails   bool
 		want    []string
 	}{
-		{"good events", "1", false, []string{`good .* passed\n`, `3.0 s  p TestSlow\n +0.1 s  p TestQuick\n`, `\n3 passed, 0 failed, 0 skipped\n$`}},
+		{"good events", "1", false, []string{
+			`good .* passed\n`, `3.0 s  p TestSlow\n +0.1 s  p TestQuick\n`, `\n3 passed, 0 failed, 0 skipped\n$`,
+		}},
 		{"elsewhere", "1", false, []string{`elsewhere .* passed\n`, `\n0 passed, 0 failed, 0 skipped\n$`}},
-		{"script good", "", false, []string{`script .* skipped\n`, `\nSKIPPED: the console: needs Chromium\n0 passed, 0 failed, 1 skipped\n$`}},
+		{"script good", "", false, []string{
+			`script .* skipped\n`, `\nSKIPPED: the console: needs Chromium\n0 passed, 0 failed, 1 skipped\n$`,
+		}},
 		{"lacking", "", false, []string{`lacking .* skipped\n`, `\nSKIPPED: p TestDisk: needs root\n.*\n$`}},
 		{"script", "1", true, []string{`script .* FAILED\n`}},
 		{"lacking", "1", true, []string{`lacking .* FAILED\n`}},

@@ -52,7 +52,8 @@ func (o *Observed) reportRound(n *Next, r *store.Rollout, round *Round) {
 		case checkFails:
 			n.Ready.Message += fmt.Sprintf(" Check %s failed: %s.", result.check, result.failure)
 		case checkCannotRun: // Nothing is posted for the check, so the rollout waits.
-			n.Ready.Message += fmt.Sprintf(" Check %s can't run, so the rollout waits: %s.", result.check, oneLine(result.query.Problem))
+			n.Ready.Message += fmt.Sprintf(" Check %s can't run, so the rollout waits: %s.",
+				result.check, oneLine(result.query.Problem))
 		case checkWaits:
 			n.Ready.Message += fmt.Sprintf(" Check %s waits for %s.", result.check, result.awaits)
 			if post {
@@ -100,7 +101,12 @@ func (o *Observed) hasExpired(round *Round) bool {
 }
 
 func (o *Observed) newRound(readers []string) *Round {
-	return &Round{Readers: readers, Checks: o.Resource.Spec.Checks, Began: o.Now, Timeout: 2 * o.Channel.Policy.CheckInterval()}
+	return &Round{
+		Readers: readers,
+		Checks:  o.Resource.Spec.Checks,
+		Began:   o.Now,
+		Timeout: 2 * o.Channel.Policy.CheckInterval(),
+	}
 }
 
 // nextRound returns the round after last, which may be nil. It carries over the time at which each reader was

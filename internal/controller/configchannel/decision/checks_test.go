@@ -17,7 +17,8 @@ var noData = QueryResult{Lacking: []string{""}}
 // checkedWorld has the stable release a, one check, and a timeout of a minute.
 func checkedWorld() *world {
 	w := newWorld()
-	w.o.Resource.Spec.Checks, w.o.Resource.Spec.Timeout = []v1.ChannelCheck{{Name: "errors", Query: "up"}}, &metav1.Duration{Duration: time.Minute}
+	w.o.Resource.Spec.Checks, w.o.Resource.Spec.Timeout =
+		[]v1.ChannelCheck{{Name: "errors", Query: "up"}}, &metav1.Duration{Duration: time.Minute}
 	w.do("a wait")
 	return w
 }
@@ -36,7 +37,8 @@ func (w *world) answer(t *testing.T, a QueryResult) {
 // expect compares the reason, the posts and the message with parts of them.
 func (w *world) expect(t *testing.T, parts ...string) {
 	t.Helper()
-	got := fmt.Sprintf("%s, passed %v, pending %v, warnings %v: %s", w.last.Ready.Reason, w.last.Passed, w.last.Pending, w.events, w.last.Ready.Message)
+	got := fmt.Sprintf("%s, passed %v, pending %v, warnings %v: %s",
+		w.last.Ready.Reason, w.last.Passed, w.last.Pending, w.events, w.last.Ready.Message)
 	for _, part := range parts {
 		if !strings.Contains(got, part) {
 			t.Fatalf("got %q, want %q", got, part)
@@ -81,7 +83,9 @@ func TestPreflightBlocksStart(t *testing.T) {
 }
 
 func TestWithoutPrometheusOnlyARevertOrAFixStarts(t *testing.T) {
-	for scenario, want := range map[string]string{"c": "ChecksUnavailable", "a": "Synced", "failing c": "Release c is at step"} {
+	for scenario, want := range map[string]string{
+		"c": "ChecksUnavailable", "a": "Synced", "failing c": "Release c is at step",
+	} {
 		w := baking(t, "pod")
 		w.o.HasPrometheus = false
 		w.do("withdraw " + scenario + " wait")

@@ -36,8 +36,13 @@ type world struct {
 }
 
 func newWorld() *world {
-	w := &world{o: Observed{ClusterID: "1", Level: 6, Quiet: 10 * time.Second, Now: time.Unix(1e9, 0), HasPrometheus: true}}
-	w.o.Resource = &v1.ConfigChannel{ObjectMeta: metav1.ObjectMeta{Namespace: "pay", Name: "live"}, Spec: v1.ConfigChannelSpec{Prefix: "app/"}}
+	w := &world{
+		o: Observed{ClusterID: "1", Level: 6, Quiet: 10 * time.Second, Now: time.Unix(1e9, 0), HasPrometheus: true},
+	}
+	w.o.Resource = &v1.ConfigChannel{
+		ObjectMeta: metav1.ObjectMeta{Namespace: "pay", Name: "live"},
+		Spec:       v1.ConfigChannelSpec{Prefix: "app/"},
+	}
 	return w
 }
 
@@ -46,7 +51,14 @@ func (w *world) start(release, by string, now bool) {
 		panic("a held channel refuses a start with steps")
 	}
 	w.revision, w.o.Now = w.revision+1, w.o.Now.Add(time.Millisecond)
-	w.rollout = store.Rollout{ID: w.revision, State: store.RolloutRunning, Release: release, ReleaseRevision: 1, By: by, Started: w.o.Now}
+	w.rollout = store.Rollout{
+		ID:              w.revision,
+		State:           store.RolloutRunning,
+		Release:         release,
+		ReleaseRevision: 1,
+		By:              by,
+		Started:         w.o.Now,
+	}
 	w.rollout.Now, w.rollout.AwaitsApproval = now, len(w.channel.Policy.Approvers) > 0 && w.channel.Stable != release
 	if now || w.channel.Stable == "" || w.channel.Stable == release {
 		w.do("complete")
@@ -100,10 +112,19 @@ func (w *world) do(events string) {
 		case event == "halt":
 			w.rollout.Halted = "reader old rejected the candidate"
 		case event == "failing":
-			w.o.Readers = store.ReaderPage{Complete: true, Documents: []store.DocumentReaders{{Name: "app/ + worker/", Readers: 2, Failing: 2}, {Name: "app/", Readers: 2, Working: 1, Failing: 1}}}
+			w.o.Readers = store.ReaderPage{
+				Complete: true,
+				Documents: []store.DocumentReaders{
+					{Name: "app/ + worker/", Readers: 2, Failing: 2},
+					{Name: "app/", Readers: 2, Working: 1, Failing: 1},
+				},
+			}
 		case event == "working":
-			w.o.Readers = store.ReaderPage{Complete: true, Counts: map[store.ReaderState]int{store.ReaderAccepted: 3, store.ReaderLeaving: 1},
-				Readers: []store.Reader{{Name: "pod", State: store.ReaderAccepted}}}
+			w.o.Readers = store.ReaderPage{
+				Complete: true,
+				Counts:   map[store.ReaderState]int{store.ReaderAccepted: 3, store.ReaderLeaving: 1},
+				Readers:  []store.Reader{{Name: "pod", State: store.ReaderAccepted}},
+			}
 		case event == "election":
 			w.o.Readers = store.ReaderPage{}
 		case event == "empty":
@@ -126,7 +147,13 @@ func (w *world) write(keys string) {
 
 func (w *world) observe() *Observed {
 	o := &w.o
-	o.Keys = Keys{Revision: w.revision, Newest: w.written, Count: len(w.keys), Digest: "sum-" + w.keys, Changed: o.Keys.Changed}
+	o.Keys = Keys{
+		Revision: w.revision,
+		Newest:   w.written,
+		Count:    len(w.keys),
+		Digest:   "sum-" + w.keys,
+		Changed:  o.Keys.Changed,
+	}
 	o.MatchesStable = w.channel.Stable == w.keys && w.keys != ""
 	o.Channel, o.Matches = nil, w.rollout.ReleaseRevision != 0 && w.rollout.Release == w.keys
 	if w.channel.Name != "" {
@@ -145,7 +172,9 @@ func (w *world) reconcile() {
 		}
 		switch w.o.Status = w.last.Status; w.last.Action {
 		case None:
-			w.o.Status.Conditions = []metav1.Condition{{Type: v1.ConditionReady, Reason: w.last.Ready.Reason, Message: w.last.Ready.Message}}
+			w.o.Status.Conditions = []metav1.Condition{
+				{Type: v1.ConditionReady, Reason: w.last.Ready.Reason, Message: w.last.Ready.Message},
+			}
 			return
 		case SetPolicy:
 			w.channel.Name, w.channel.Policy, w.o.Status.ClusterID = "live", w.last.Policy, w.o.ClusterID
@@ -308,7 +337,8 @@ func TestRefusedKeysNeverReturn(t *testing.T) {
 			if w.last.Ready.Reason == v1.ReasonSynced && w.channel.Stable != w.keys {
 				t.Fatalf("%v: Synced with %+v", scenario, w.storeState)
 			}
-			if w.rollout.Release == w.git && (w.rollout.State == store.RolloutWithdrawn || w.rollout.State == store.RolloutUndone) {
+			if w.rollout.Release == w.git &&
+				(w.rollout.State == store.RolloutWithdrawn || w.rollout.State == store.RolloutUndone) {
 				refused = w.git
 			}
 		}
@@ -348,15 +378,19 @@ func TestOneResourceOwnsAChannel(t *testing.T) {
 
 func TestMessagesAndWarnings(t *testing.T) {
 	for _, c := range []struct{ story, says, warnings string }{
-		{"backup b wait complete c wait withdraw pass restore", "lacks release b, which was stable. Readers keep what they run, and new pods without a fallback wait. " +
-			"The keys were not stable before the restore (release c: withdrawn), so check them first. " +
-			"To give all readers the keys, run: conclave rollout start pay live --now ; for the backup's values, add: --release a", ""},
-		{"level5 backup b wait complete c wait withdraw pass restore", "The store lacks release b, which was stable, so readers may have older values. At feature level 6", "StableLost"},
+		{"backup b wait complete c wait withdraw pass restore",
+			"lacks release b, which was stable. Readers keep what they run, and new pods without a fallback wait. " +
+				"The keys were not stable before the restore (release c: withdrawn), so check them first. " +
+				"To give all readers the keys, run: conclave rollout start pay live --now ; for the backup's values, add: --release a", ""},
+		{"level5 backup b wait complete c wait withdraw pass restore",
+			"The store lacks release b, which was stable, so readers may have older values. At feature level 6",
+			"StableLost"},
 		{"level5 backup b wait complete c wait restore", "Release c is at step", "StableLost"},
 		{"level5 backup b wait complete pass c restore", "Release c is at step", "StableLost"},
 		{"level5 backup b wait complete pass restore", "Release b has the keys, and is stable.", ""},
 		{"b wait c wait d wait", "Release d is at step", ""},
-		{"b wait c wait d wait e wait", "replaced 3 rollouts in a row before they could end. To let each rollout end, set spec.whileRunning to Wait.", "RolloutsReplaced"},
+		{"b wait c wait d wait e wait", "replaced 3 rollouts in a row before they could end. To let each rollout end, set spec.whileRunning to Wait.",
+			"RolloutsReplaced"},
 		{"b wait c wait d wait complete pass e wait f wait", "Release f is at step", ""},
 		{"patient b wait c", "The keys have changed since, and wait for its end.", ""},
 		{"patient b wait c wait withdraw", "Release c is at step", "Withdrawn"},
@@ -364,8 +398,10 @@ func TestMessagesAndWarnings(t *testing.T) {
 		{"b wait withdraw failing", `No reader of ["app/ + worker/"] works with the stable release. Release b was withdrawn`, ""},
 	} {
 		w := newWorld()
-		if w.do("a wait " + c.story + " wait wait"); !strings.Contains(w.last.Ready.Message, c.says) || strings.Join(w.events, " ") != c.warnings {
-			t.Errorf("%q: got %q and the warnings %q, want %q and %q", c.story, w.last.Ready.Message, w.events, c.says, c.warnings)
+		if w.do("a wait " + c.story + " wait wait"); !strings.Contains(w.last.Ready.Message, c.says) ||
+			strings.Join(w.events, " ") != c.warnings {
+			t.Errorf("%q: got %q and the warnings %q, want %q and %q",
+				c.story, w.last.Ready.Message, w.events, c.says, c.warnings)
 		}
 	}
 }
@@ -377,7 +413,8 @@ func TestColumnsAndAnEditOfTheSteps(t *testing.T) {
 		w.do("a wait working b wait")
 		w.rollout.Step, w.rollout.Steps, w.o.Resource.Spec.Steps = 2, "1,100%", []string{"1"}
 		w.do("pass")
-		if s := w.o.Status; s.Step != "2/2" || s.Stable != "a" || *s.Readers != 3 || !slices.Equal(w.channel.Policy.Steps, want) {
+		if s := w.o.Status; s.Step != "2/2" || s.Stable != "a" || *s.Readers != 3 ||
+			!slices.Equal(w.channel.Policy.Steps, want) {
 			t.Errorf("level %d: the status is %+v with the steps %q", level, s, w.channel.Policy.Steps)
 		}
 		w.do("complete election pass")

@@ -54,7 +54,8 @@ func (d *Deletion) Outcome() (DeletionOutcome, ConditionReason) {
 	case blocker == "":
 		return Deleted, ConditionReason{}
 	case d.Now.Before(d.Deadline()):
-		return Undecided, reasonf(v1.ReasonProgressing, "The deletion waits up to %v, and then keeps the channel. %s", d.silence(), blocker)
+		return Undecided, reasonf(v1.ReasonProgressing, "The deletion waits up to %v, and then keeps the channel. %s",
+			d.silence(), blocker)
 	}
 	return Kept, d.keptReason(blocker)
 }
@@ -124,7 +125,8 @@ func (d *Deletion) temporaryBlocker() string {
 // isNextOwner reports whether a ConfigChannel of another Kubernetes namespace is about to take the channel over.
 func (d *Deletion) isNextOwner(other *v1.ConfigChannel) bool {
 	own := d.Resource
-	sameChannel := other.Name == own.Name && storeNamespace(other) == storeNamespace(own) && clusterOf(other) == clusterOf(own)
+	sameChannel := other.Name == own.Name && storeNamespace(other) == storeNamespace(own) &&
+		clusterOf(other) == clusterOf(own)
 	return sameChannel && other.Namespace != own.Namespace && other.DeletionTimestamp == nil
 }
 
@@ -137,5 +139,6 @@ func clusterOf(resource *v1.ConfigChannel) v1.ClusterReference {
 }
 
 func (d *Deletion) keptReason(blocker string) ConditionReason {
-	return reasonf("ChannelKept", "The store keeps the channel until you run conclave channel delete %s %s. %s", storeNamespace(d.Resource), d.Resource.Name, blocker)
+	return reasonf("ChannelKept", "The store keeps the channel until you run conclave channel delete %s %s. %s",
+		storeNamespace(d.Resource), d.Resource.Name, blocker)
 }

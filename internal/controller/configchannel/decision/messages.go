@@ -37,7 +37,8 @@ func (o *Observed) CommandArgs() string {
 }
 
 func channelTaken(owner *v1.ConfigChannel) ConditionReason {
-	return reasonf(v1.ReasonChannelTaken, "ConfigChannel %s/%s owns this channel. Delete one of the two, or use another name.", owner.Namespace, owner.Name)
+	return reasonf(v1.ReasonChannelTaken, "ConfigChannel %s/%s owns this channel. Delete one of the two, or use another name.",
+		owner.Namespace, owner.Name)
 }
 
 func (o *Observed) approversLost() ConditionReason {
@@ -47,19 +48,22 @@ func (o *Observed) approversLost() ConditionReason {
 
 func (o *Observed) readersFailing(documents []string) ConditionReason {
 	return reasonf(v1.ReasonReadersFailing, "Release %s has the keys and is stable, but no reader of %s works with it. Commit a fix or a revert. "+
-		"To see the readers, run: conclave readers list %s --channel %s", o.Channel.Stable, quoteSome(documents), storeNamespace(o.Resource), o.Resource.Name)
+		"To see the readers, run: conclave readers list %s --channel %s",
+		o.Channel.Stable, quoteSome(documents), storeNamespace(o.Resource), o.Resource.Name)
 }
 
 // describeHold returns Ready for a held channel, which serves no release after a restore. The message has the
 // commands that end the hold, unless such a rollout already awaits approval.
 func (o *Observed) describeHold() ConditionReason {
-	ready := reasonf(v1.ReasonStableLost, "The channel is held, because %s. Readers keep what they run, and new pods without a fallback wait.", o.Channel.Held)
+	ready := reasonf(v1.ReasonStableLost, "The channel is held, because %s. Readers keep what they run, and new pods without a fallback wait.",
+		o.Channel.Held)
 	if r := o.runningRollout(); r != nil && r.AwaitsApproval && !o.storeWentBack() {
 		ready.Message += " " + o.describeRunning(r).Message
 		return ready
 	}
 	if record := o.Status.Rollout; o.coversKeys(record) && !madeKeysStable(record) {
-		ready.Message += fmt.Sprintf(" The keys were not stable before the restore (release %s: %s), so check them first.", record.Release, record.State)
+		ready.Message += fmt.Sprintf(" The keys were not stable before the restore (release %s: %s), so check them first.",
+			record.Release, record.State)
 	}
 	if o.lostApprovers() {
 		ready.Message += " The restore also removed the channel's approvers; set them again with conclave channel set."
@@ -75,7 +79,8 @@ func (o *Observed) describeHold() ConditionReason {
 func (o *Observed) describeRecord(record *v1.ChannelRollout) ConditionReason {
 	if record.Overrides {
 		return reasonf(v1.ReasonOverridden, "Somebody started release %s, which differs from the keys. %s "+
-			"Change the keys, or roll them out with: conclave rollout start %s", record.Release, o.servedMessage(), o.CommandArgs())
+			"Change the keys, or roll them out with: conclave rollout start %s",
+			record.Release, o.servedMessage(), o.CommandArgs())
 	}
 	switch stateOf(record) {
 	case store.RolloutCompleted:
@@ -83,7 +88,8 @@ func (o *Observed) describeRecord(record *v1.ChannelRollout) ConditionReason {
 	case store.RolloutWithdrawn:
 		return o.describeWithdrawn(record, o.retryLevelHint())
 	case store.RolloutUndone:
-		return reasonf(v1.ReasonUndone, "%s undid release %s. The keys still hold its values. %s", cmp.Or(record.EndedBy, "Somebody"), record.Release, o.remedy())
+		return reasonf(v1.ReasonUndone, "%s undid release %s. The keys still hold its values. %s",
+			cmp.Or(record.EndedBy, "Somebody"), record.Release, o.remedy())
 	default:
 		return o.describeAttempt(record, o.Channel.Rollout)
 	}
@@ -134,7 +140,8 @@ func (o *Observed) describeRunning(r *store.Rollout) ConditionReason {
 			r.Release, quoteSome(o.Channel.Policy.Approvers), o.CommandArgs())
 	case r.Halted != "":
 		return reasonf(v1.ReasonHalted, "Release %s is halted: %s. Readers that fail on release %s keep the candidate, and the others don't get it. "+
-			"It continues when no reader needs the stable release. Finish the update of the pods, or commit keys that suit both versions.", r.Release, r.Halted, o.Channel.Stable)
+			"It continues when no reader needs the stable release. Finish the update of the pods, or commit keys that suit both versions.",
+			r.Release, r.Halted, o.Channel.Stable)
 	}
 	progress := cmp.Or(r.Progress, new(store.RolloutProgress))
 	message := fmt.Sprintf("Release %s is at step %d of %d", r.Release, r.Step, o.stepCount(r))

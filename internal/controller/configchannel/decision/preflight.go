@@ -59,11 +59,13 @@ func preflightBlocker(round *Round) ConditionReason {
 	}
 	for _, result := range round.results {
 		if result.query.Problem != "" {
-			return reasonf(v1.ReasonChecksUnavailable, "No rollout starts, because check %s can't run: %s.", result.check, oneLine(result.query.Problem))
+			return reasonf(v1.ReasonChecksUnavailable, "No rollout starts, because check %s can't run: %s.",
+				result.check, oneLine(result.query.Problem))
 		}
 		if len(round.Readers) > 0 && slices.Contains(result.query.Lacking, allReaders) {
 			return reasonf(v1.ReasonChecksUnavailable, "No rollout starts, because check %s has no data for the readers %s. Check that Prometheus scrapes them, "+
-				"that the query's labels match, and that its window spans three scrapes, as [3m] does at the default interval.", result.check, quoteSome(round.Readers))
+				"that the query's labels match, and that its window spans three scrapes, as [3m] does at the default interval.",
+				result.check, quoteSome(round.Readers))
 		}
 	}
 	return ConditionReason{}
@@ -79,10 +81,12 @@ func preflightWarnings(round *Round) (warnings []ConditionReason) {
 		switch {
 		case len(failing) > 0:
 			warnings = append(warnings, reasonf("CheckFailsAlready",
-				"Check %s returns 0%s before the rollout, so it passes only if the change is the fix.", result.check, forReader(failing[0])))
+				"Check %s returns 0%s before the rollout, so it passes only if the change is the fix.",
+				result.check, forReader(failing[0])))
 		case len(lacking) > 0:
 			warnings = append(warnings, reasonf("CheckLacksReaders",
-				"Check %s has no data for the readers %s. It can't pass while one of them has the candidate and no data.", result.check, quoteSome(lacking)))
+				"Check %s has no data for the readers %s. It can't pass while one of them has the candidate and no data.",
+				result.check, quoteSome(lacking)))
 		}
 	}
 	return warnings

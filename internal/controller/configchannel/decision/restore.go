@@ -210,7 +210,8 @@ func (o *Observed) warnOfLoss(n *Next) {
 	if !o.lostStable() || n.Status.Rollout.Stable == o.Channel.Stable {
 		return
 	}
-	loss := reasonf(v1.ReasonStableLost, "The store lacks release %s, which was stable, so readers may have older values.", o.Status.Rollout.Stable)
+	loss := reasonf(v1.ReasonStableLost, "The store lacks release %s, which was stable, so readers may have older values.",
+		o.Status.Rollout.Stable)
 	if o.Level < holdLevel {
 		loss.Message += " At feature level 6, the operator would have held the channel."
 	}

@@ -81,11 +81,18 @@ func TestRulesOfChecksBeforeAStart(t *testing.T) {
 	checkRules(t, []rule{
 		{"the operator first tries each query", given{change}, trying},
 		{"with data it starts", given{change, round(passes)}, starts},
-		{"without data the change waits", given{change, round(noData)}, want{ready: "ChecksUnavailable", says: `check errors has no data for the readers ["pod"]`}},
+		{"without data the change waits", given{change, round(noData)}, want{
+			ready: "ChecksUnavailable", says: `check errors has no data for the readers ["pod"]`,
+		}},
 		{"without readers no data is needed", given{checks("errors"), keys("b"), round(noData)}, starts},
-		{"a broken query starts nothing", given{change, round(broken)}, want{ready: "ChecksUnavailable", says: "check errors can't run: a syntax error."}},
-		{"and is tried again", given{change, round(broken), after(2 * interval)}, want{ready: "ChecksUnavailable", queries: true}},
-		{"each check counts", given{change, checks("errors", "latency"), round(zero, broken)}, want{ready: "ChecksUnavailable", says: "check latency can't run"}},
+		{"a broken query starts nothing", given{change, round(broken)}, want{
+			ready: "ChecksUnavailable", says: "check errors can't run: a syntax error.",
+		}},
+		{"and is tried again", given{change, round(broken), after(2 * interval)},
+			want{ready: "ChecksUnavailable", queries: true}},
+		{"each check counts", given{change, checks("errors", "latency"), round(zero, broken)}, want{
+			ready: "ChecksUnavailable", says: "check latency can't run",
+		}},
 		{"a check that fails already only warns", given{change, round(zero)}, startsWith("CheckFailsAlready")},
 		{"and so does a reader without data", given{change, round(noSample)}, startsWith("CheckLacksReaders")},
 		{"an old answer doesn't count", given{change, round(zero), after(2 * interval)}, trying},
@@ -93,7 +100,9 @@ func TestRulesOfChecksBeforeAStart(t *testing.T) {
 		{"nor one to other checks", given{change, round(passes), checks("latency")}, trying},
 		{"a pause asks nothing", given{change, paused}, want{ready: "SyncPaused"}},
 
-		{"without Prometheus nothing starts", given{change, noPrometheus}, want{ready: "ChecksUnavailable", says: "prometheus.url"}},
+		{"without Prometheus nothing starts", given{change, noPrometheus}, want{
+			ready: "ChecksUnavailable", says: "prometheus.url",
+		}},
 		{"except the first release", given{change, noPrometheus, noRollout, noRecord}, starts},
 		{"a replacement", given{change, noPrometheus, bRuns, keys("c")}, starts},
 		{"a revert", given{change, noPrometheus, rollout("b", withdrawn, "a"), keys("a")}, starts},
@@ -110,7 +119,8 @@ func TestRulesOfChecksInARollout(t *testing.T) {
 		return want{action: decision.FailCheck, reason: reason, cause: cause, ready: "Progressing"}
 	}
 	notANumber := decision.QueryResult{Problem: "NaN", BadSample: true}
-	idle, asks, passed := want{ready: "Progressing"}, want{ready: "Progressing", queries: true}, want{ready: "Progressing", passed: "errors"}
+	idle, asks, passed := want{ready: "Progressing"}, want{ready: "Progressing", queries: true},
+		want{ready: "Progressing", passed: "errors"}
 	pending := func(says string) want { return want{ready: "Progressing", pending: "errors", says: says} }
 	newJoin := all(round(passes), baking("pod", "new"), after(interval))
 	newcomerLacks := round(decision.QueryResult{Lacking: []string{"new"}})
@@ -125,38 +135,58 @@ func TestRulesOfChecksInARollout(t *testing.T) {
 		{"without Prometheus nobody runs them", given{bake, noPrometheus}, idle},
 		{"they run every 15 s", given{bake, round(passes), posted, after(interval)}, asks},
 		{"and no sooner", given{bake, round(passes), posted, after(interval - time.Second)}, idle},
-		{"the operator wakes at the bake's end", given{bake, round(passes), posted, bakeEndsSoon}, want{ready: "Progressing", wait: 500 * time.Millisecond}},
+		{"the operator wakes at the bake's end", given{bake, round(passes), posted, bakeEndsSoon}, want{
+			ready: "Progressing", wait: 500 * time.Millisecond,
+		}},
 		{"a bake ends with a new pass", given{bake, round(passes), posted, bakeEnded}, asks},
 		{"a failure isn't repeated early for that", given{bake, round(zero), posted, bakeEnded}, idle},
 
 		{"all samples 1 is a pass", given{bake, round(passes)}, passed},
 		{"an old pass isn't posted", given{bake, round(passes), after(2 * interval)}, asks},
-		{"nor one of another rollout", given{bake, round(passes), keys("c"), rollout("c", running, "a"), baking("pod")}, asks},
-		{"nor one that the policy lacks", given{bake, round(passes), paused, func(o *decision.Observed) { o.Channel.Policy.Checks = nil }}, want{ready: "SyncPaused"}},
-		{"one failure only shows", given{bake, round(zero)}, want{ready: "Progressing", says: "Check errors failed: the query returned 0 for reader pod."}},
-		{"two in a row withdraw", given{bake, rounds(zero, zero)}, withdraws("check errors failed 2 times in a row: the query returned 0 for reader pod")},
-		{"a pass between them resets the count", given{bake, rounds(zero, passes, zero)}, idle},
-		{"a withdrawal posts no pass", given{bake, checks("latency", "errors"), round(passes, zero), after(interval), round(passes, zero)},
+		{"nor one of another rollout",
+			given{bake, round(passes), keys("c"), rollout("c", running, "a"), baking("pod")}, asks},
+		{"nor one that the policy lacks",
+			given{bake, round(passes), paused, func(o *decision.Observed) { o.Channel.Policy.Checks = nil }},
+			want{ready: "SyncPaused"}},
+		{"one failure only shows", given{bake, round(zero)}, want{
+			ready: "Progressing", says: "Check errors failed: the query returned 0 for reader pod.",
+		}},
+		{"two in a row withdraw", given{bake, rounds(zero, zero)},
 			withdraws("check errors failed 2 times in a row: the query returned 0 for reader pod")},
-		{"a halted rollout isn't withdrawn", given{bake, halted, rounds(zero, zero)}, want{ready: "Halted", says: "Check errors failed"}},
+		{"a pass between them resets the count", given{bake, rounds(zero, passes, zero)}, idle},
+		{"a withdrawal posts no pass",
+			given{bake, checks("latency", "errors"), round(passes, zero), after(interval), round(passes, zero)},
+			withdraws("check errors failed 2 times in a row: the query returned 0 for reader pod")},
+		{"a halted rollout isn't withdrawn", given{bake, halted, rounds(zero, zero)}, want{
+			ready: "Halted", says: "Check errors failed",
+		}},
 		{"a failure is evidence", given{level7, bake, rounds(zero, zero)},
 			withCause(store.CauseEvidence, "check errors failed 2 times in a row: the query returned 0 for reader pod")},
 		{"another value is inconclusive", given{level7, bake, rounds(notANumber, notANumber)},
 			withCause(store.CauseInconclusive, "inconclusive: check errors failed 2 times in a row: NaN")},
-		{"an error holds the rollout", given{bake, rounds(broken, broken)}, want{ready: "Progressing", says: "Check errors can't run, so the rollout waits: a syntax error."}},
-		{"and uses up no reader's time", given{bake, rounds(broken, broken, broken, noSample, noSample)}, pending("waits for the first data")},
+		{"an error holds the rollout", given{bake, rounds(broken, broken)}, want{
+			ready: "Progressing", says: "Check errors can't run, so the rollout waits: a syntax error.",
+		}},
+		{"and uses up no reader's time", given{bake, rounds(broken, broken, broken, noSample, noSample)},
+			pending("waits for the first data")},
 
-		{"a reader without a sample waits", given{bake, rounds(noSample, noSample)}, pending("waits for the first data for reader pod.")},
+		{"a reader without a sample waits", given{bake, rounds(noSample, noSample)},
+			pending("waits for the first data for reader pod.")},
 		{"up to the timeout", given{bake, rounds(noSample, noSample, noSample, noSample)},
 			withdraws("inconclusive: check errors failed 2 times in a row: the query returned no data for reader pod within 30s")},
 		{"so does a query without any", given{bake, rounds(noData)}, pending("waits for the first data.")},
-		{"a 0 from before the rollout waits", given{bake, rounds(stillZero, stillZero)}, pending("a result of 1 for reader pod, as it was 0 before the rollout")},
+		{"a 0 from before the rollout waits", given{bake, rounds(stillZero, stillZero)},
+			pending("a result of 1 for reader pod, as it was 0 before the rollout")},
 		{"also up to the timeout", given{bake, rounds(stillZero, stillZero, stillZero, stillZero)},
 			withdraws("inconclusive: check errors failed 2 times in a row: the query returned 0 for reader pod")},
-		{"it excuses no other reader", given{bake, baking("pod", "other"), round(decision.QueryResult{Failing: []string{"pod", "other"}, FailedBefore: []string{"pod"}})},
+		{"it excuses no other reader", given{
+			bake, baking("pod", "other"),
+			round(decision.QueryResult{Failing: []string{"pod", "other"}, FailedBefore: []string{"pod"}}),
+		},
 			want{ready: "Progressing", says: "failed: the query returned 0 for reader other"}},
 		{"a reader that joined in the bake needs no sample", given{bake, newJoin, newcomerLacks}, passed},
-		{"until the next step", given{bake, newJoin, newcomerLacks, nextStep, after(interval), newcomerLacks}, pending("for reader new")},
+		{"until the next step", given{bake, newJoin, newcomerLacks, nextStep, after(interval), newcomerLacks},
+			pending("for reader new")},
 	})
 }
 
@@ -184,10 +214,12 @@ func TestRulesOfWhatAQueryAsks(t *testing.T) {
 		)}, []string{"web", "works"}, time.Time{}},
 		{"up to 100", given{readers(many...)}, firstHundred[:100], time.Time{}},
 		{"in a rollout, the candidate's readers since its start", given{bRuns, baking("pod")}, []string{"pod"}, startOf("b")},
-		{"or since its approval", given{bRuns, baking("pod"), func(o *decision.Observed) { o.Channel.Rollout.Approved = approval }}, []string{"pod"}, approval},
+		{"or since its approval", given{bRuns, baking("pod"),
+			func(o *decision.Observed) { o.Channel.Rollout.Approved = approval }}, []string{"pod"}, approval},
 	} {
 		query := decision.Decide(given{checks("errors"), keys("b"), all(c.given...)}.observed()).Query
-		if query == nil || !slices.Equal(query.Readers, c.readers) || !query.Baseline.Equal(c.baseline) || query.Timeout != 2*interval {
+		if query == nil || !slices.Equal(query.Readers, c.readers) ||
+			!query.Baseline.Equal(c.baseline) || query.Timeout != 2*interval {
 			t.Errorf("%s: got %+v, want the readers %q and the baseline %v", c.name, query, c.readers, c.baseline)
 		}
 	}

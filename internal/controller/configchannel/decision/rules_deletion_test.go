@@ -20,11 +20,19 @@ func newDeletion() *decision.Deletion {
 	resource.Spec = v1.ConfigChannelSpec{Prefix: "app/", Silence: &metav1.Duration{Duration: time.Minute}}
 	resource.Spec.Retention.WhenDeleted = v1.RetentionDelete
 	resource.Status.ClusterID = "1"
-	return &decision.Deletion{Resource: resource, Others: []v1.ConfigChannel{*resource}, ClusterID: "1", Channel: new(store.Channel), Now: at.Time}
+	return &decision.Deletion{
+		Resource:  resource,
+		Others:    []v1.ConfigChannel{*resource},
+		ClusterID: "1",
+		Channel:   new(store.Channel),
+		Now:       at.Time,
+	}
 }
 
 func exportOf(source v1.ExportSource) []v1.ConfigExport {
-	return []v1.ConfigExport{{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "web"}, Spec: v1.ConfigExportSpec{Source: source}}}
+	return []v1.ConfigExport{
+		{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "web"}, Spec: v1.ConfigExportSpec{Source: source}},
+	}
 }
 
 func TestDeletionOutcome(t *testing.T) {
@@ -32,7 +40,9 @@ func TestDeletionOutcome(t *testing.T) {
 	namesake := func(clusterNamespace string) func(*deletion) {
 		return func(d *deletion) {
 			spec := v1.ConfigChannelSpec{Namespace: "pay", Cluster: v1.ClusterReference{Namespace: clusterNamespace}}
-			d.Others = append(d.Others, v1.ConfigChannel{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "live"}, Spec: spec})
+			d.Others = append(d.Others, v1.ConfigChannel{
+				ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "live"}, Spec: spec,
+			})
 		}
 	}
 	for _, c := range []struct {
@@ -43,18 +53,22 @@ func TestDeletionOutcome(t *testing.T) {
 	}{
 		{"unused", func(*deletion) {}, decision.Deleted, ""},
 		{"only releases are left", func(d *deletion) { d.Channel = nil }, decision.Deleted, ""},
-		{"another channel's export", func(d *deletion) { d.Exports = exportOf(v1.ExportSource{Channel: "other"}) }, decision.Deleted, ""},
+		{"another channel's export", func(d *deletion) { d.Exports = exportOf(v1.ExportSource{Channel: "other"}) },
+			decision.Deleted, ""},
 		{"a namesake in another cluster", namesake(""), decision.Deleted, ""},
-		{"changed to Retain", func(d *deletion) { d.Resource.Spec.Retention.WhenDeleted = v1.RetentionRetain }, decision.Unclaimed, ""},
+		{"changed to Retain", func(d *deletion) { d.Resource.Spec.Retention.WhenDeleted = v1.RetentionRetain },
+			decision.Unclaimed, ""},
 		{"never the owner", func(d *deletion) { d.Resource.Status.ClusterID = "" }, decision.Unclaimed, ""},
 		{"paused", func(d *deletion) { d.Resource.Spec.ReconcilePolicy = v1.ReconcilePaused }, decision.Kept, "paused"},
-		{"no RaftCluster", func(d *deletion) { d.Failure.Reason = v1.ReasonClusterMissing }, decision.Kept, "channel delete pay live"},
+		{"no RaftCluster", func(d *deletion) { d.Failure.Reason = v1.ReasonClusterMissing },
+			decision.Kept, "channel delete pay live"},
 		{"restored", func(d *deletion) { d.ClusterID = "2" }, decision.Kept, "restored"},
 		{"guarded", func(d *deletion) { d.Channel.Policy.Approvers = []string{"user:a"} }, decision.Kept, "approvers"},
 		{"no store", func(d *deletion) {
 			d.Failure = decision.ConditionReason{Reason: v1.ReasonStoreUnavailable, Message: "down"}
 		}, decision.Undecided, "down"},
-		{"an export", func(d *deletion) { d.Exports = exportOf(v1.ExportSource{Channel: "live"}) }, decision.Undecided, "shop/web"},
+		{"an export", func(d *deletion) { d.Exports = exportOf(v1.ExportSource{Channel: "live"}) },
+			decision.Undecided, "shop/web"},
 		{"an heir", namesake("pay"), decision.Undecided, "shop/live"},
 		{"a reader", func(d *deletion) { d.Reader = "pod-1" }, decision.Undecided, "pod-1"},
 		{"a new leader", func(d *deletion) { d.Incomplete = "the leader is new" }, decision.Undecided, "the leader is new"},
@@ -63,7 +77,9 @@ func TestDeletionOutcome(t *testing.T) {
 		if last == decision.Undecided {
 			last = decision.Kept
 		}
-		for waited, fate := range map[time.Duration]decision.DeletionOutcome{0: c.first, 59 * time.Second: c.first, time.Minute: last} {
+		for waited, fate := range map[time.Duration]decision.DeletionOutcome{
+			0: c.first, 59 * time.Second: c.first, time.Minute: last,
+		} {
 			d := newDeletion()
 			c.change(d)
 			d.Now = d.Now.Add(waited)
@@ -91,8 +107,10 @@ func TestWhichReadersHoldADeletion(t *testing.T) {
 func TestWhichReleasesAreDeleted(t *testing.T) {
 	const operator = "configchannel:pay/any"
 	r := &decision.Releases{
-		Channels: []store.Channel{{Name: "web", Previous: "web-r1", Stable: "live-r6", Rollout: &store.Rollout{Release: "web-r2"}}},
-		Exports:  exportOf(v1.ExportSource{Release: "live-r5"}),
+		Channels: []store.Channel{
+			{Name: "web", Previous: "web-r1", Stable: "live-r6", Rollout: &store.Rollout{Release: "web-r2"}},
+		},
+		Exports: exportOf(v1.ExportSource{Release: "live-r5"}),
 	}
 	add := func(name, prefix, author string) {
 		r.All = append(r.All, store.Release{Name: name, Prefix: prefix, Author: author, Revision: uint64(len(r.All) + 1)})

@@ -26,26 +26,42 @@ var (
 	bBecameStable = all(restored, keys("b"), inStatus("b", completed, "b"))
 	// cRanOnB is the manual's example: b became stable, and c was rolling out.
 	cRanOnB = all(restored, keys("c"), inStatus("c", running, "b"))
-	holds   = want{action: decision.Hold, reason: "the restored store lacks release b, which was stable", ready: "Progressing", behind: true}
+	holds   = want{
+		action: decision.Hold,
+		reason: "the restored store lacks release b, which was stable",
+		ready:  "Progressing",
+		behind: true,
+	}
 )
 
 func TestRulesOfRepairs(t *testing.T) {
 	backupRunsB := all(restored, keys("b"), inStore("b", running, "a"))
 	repeats := func(action decision.Action, reason string) want {
-		return want{action: action, reason: reason, ready: "Progressing", says: "repeating what happened after the backup", behind: true}
+		return want{
+			action: action,
+			reason: reason,
+			ready:  "Progressing",
+			says:   "repeating what happened after the backup",
+			behind: true,
+		}
 	}
 	checkRules(t, []rule{
 		{"a complete backup needs nothing", given{restored}, synced},
-		{"a rollout that still ran goes on", given{backupRunsB, inStatus("b", running, "a")}, want{ready: "Progressing", says: "Release b is at step"}},
+		{"a rollout that still ran goes on", given{backupRunsB, inStatus("b", running, "a")}, want{
+			ready: "Progressing", says: "Release b is at step",
+		}},
 		{"a completion is repeated", given{backupRunsB, inStatus("b", completed, "b")}, repeats(decision.Promote, "")},
 		{"also under a later rollout", given{backupRunsB, cRanOnB}, repeats(decision.Promote, "")},
-		{"but never without its approval", given{backupRunsB, inStatus("b", completed, "b"), withApprovers, unapproved}, holds},
-		{"a withdrawal is repeated with its reason", given{backupRunsB, inStatus("b", withdrawn, "a")}, repeats(decision.Withdraw, "the recorded reason")},
+		{"but never without its approval",
+			given{backupRunsB, inStatus("b", completed, "b"), withApprovers, unapproved}, holds},
+		{"a withdrawal is repeated with its reason", given{backupRunsB, inStatus("b", withdrawn, "a")},
+			repeats(decision.Withdraw, "the recorded reason")},
 		{"a replaced rollout is withdrawn", given{backupRunsB, inStatus("c", running, "a")},
 			repeats(decision.Withdraw, "a later rollout had replaced it before the store was restored")},
 		{"so is one that was undone", given{backupRunsB, inStatus("b", undone, "a")},
 			repeats(decision.Withdraw, "it had been undone before the store was restored")},
-		{"an undo is repeated", given{restored, keys("b"), inStore("b", completed, "b"), previous("a"), inStatus("b", undone, "a")}, repeats(decision.Undo, "")},
+		{"an undo is repeated", given{restored, keys("b"), inStore("b", completed, "b"),
+			previous("a"), inStatus("b", undone, "a")}, repeats(decision.Undo, "")},
 		{"a person's undo is no loss", given{keys("b"), inStatus("b", completed, "b"), inStore("b", undone, "a")},
 			want{ready: "Undone", record: `b undone, stable a, settles "b"`}},
 		{"a pause repairs nothing, and keeps the record", given{backupRunsB, inStatus("b", withdrawn, "a"), paused},
@@ -54,7 +70,9 @@ func TestRulesOfRepairs(t *testing.T) {
 }
 
 func TestRulesOfAStoreThatLacksTheLastRollout(t *testing.T) {
-	stableAgain := want{action: decision.StartNow, ready: "Progressing", says: "making the keys stable again", behind: true}
+	stableAgain := want{
+		action: decision.StartNow, ready: "Progressing", says: "making the keys stable again", behind: true,
+	}
 	startedLater := func(o *decision.Observed) { o.Channel.Rollout.Started = epoch.Add(time.Minute) }
 	recordSettlesA := func(o *decision.Observed) { o.Status.Rollout.Digest = "a" }
 	checkRules(t, []rule{
@@ -63,24 +81,34 @@ func TestRulesOfAStoreThatLacksTheLastRollout(t *testing.T) {
 			want{action: decision.StartNow, ready: "Progressing"}},
 		{"unless the backup has them as stable", given{restored, inStatus("b", completed, "a"), recordSettlesA}, synced},
 		{"readers wait for a ConfigSet to write them again", given{bBecameStable, level5, keys("a")},
-			want{ready: "Synced", says: "The store lacks release b, which was stable", behind: true, record: `b completed, stable b, settles "b"`}},
+			want{
+				ready:  "Synced",
+				says:   "The store lacks release b, which was stable",
+				behind: true,
+				record: `b completed, stable b, settles "b"`,
+			}},
 		{"withdrawn keys don't start again", given{restored, keys("b"), inStatus("b", withdrawn, "a")},
 			want{ready: "Withdrawn", record: `b withdrawn, stable a, settles "b"`}},
 		{"nor do undone keys", given{restored, keys("b"), inStatus("b", undone, "a")}, want{ready: "Undone"}},
-		{"nor overridden keys", given{restored, inStatus("x", running, "a"), overrode, noRollout, level5}, want{ready: "Overridden", events: "StableLost"}},
+		{"nor overridden keys", given{restored, inStatus("x", running, "a"), overrode, noRollout, level5},
+			want{ready: "Overridden", events: "StableLost"}},
 		{"keys that were rolling out start again", given{restored, keys("b"), inStatus("b", running, "a")}, starts},
 		{"newer keys start", given{restored, keys("c"), inStatus("b", withdrawn, "a")}, starts},
 		{"without the status, the keys go through the steps", given{restored, keys("b"), noRecord},
 			want{action: decision.Start, ready: "Progressing", events: "RolloutCompleted"}},
 		{"a new cluster's rollout is newer, though its revision is lower", given{bBecameStable, keys("a"), startedLater},
 			want{ready: "Synced", events: "RolloutCompleted", record: `a completed, stable a, settles "a"`}},
-		{"a later undo moves the recorded stable release", given{restored, caughtUp, keys("c"), inStatus("c", withdrawn, "b"), inStore("b", undone, "a")},
+		{"a later undo moves the recorded stable release",
+			given{restored, caughtUp, keys("c"), inStatus("c", withdrawn, "b"), inStore("b", undone, "a")},
 			want{ready: "Withdrawn", record: `c withdrawn, stable a, settles "c"`}},
 
 		{"nothing starts without the lost approvers", given{restored, keys("b"), inStatus("b", running, "a"), hadApprovers},
 			want{ready: "ApproversLost", says: "conclave channel set pay live --approvers"}},
-		{"not even keys that were stable", given{bBecameStable, level5, hadApprovers}, want{ready: "ApproversLost", events: "StableLost"}},
-		{"with approvers it starts", given{restored, keys("b"), inStatus("b", running, "a"), hadApprovers, withApprovers}, starts},
+		{"not even keys that were stable", given{bBecameStable, level5, hadApprovers}, want{
+			ready: "ApproversLost", events: "StableLost",
+		}},
+		{"with approvers it starts", given{restored, keys("b"), inStatus("b", running, "a"), hadApprovers, withApprovers},
+			starts},
 	})
 }
 
@@ -91,22 +119,33 @@ func TestRulesOfHolds(t *testing.T) {
 		{"also if the keys are that release", given{bBecameStable}, holds},
 		{"also in a pause", given{cRanOnB, paused}, holds},
 		{"a pause holds what it may not repair", given{bBecameStable, inStore("b", running, "a"), paused}, holds},
-		{"equal values under another name are no loss", given{restored, inStatus("b", completed, "b"), func(o *decision.Observed) { o.Status.Rollout.Digest = "a" }}, synced},
+		{"equal values under another name are no loss",
+			given{restored, inStatus("b", completed, "b"), func(o *decision.Observed) { o.Status.Rollout.Digest = "a" }},
+			synced},
 		{"once readers have the older release, a hold is too late", given{cRanOnB, caughtUp}, starts},
-		{"level 5 can only warn", given{cRanOnB, level5}, want{action: decision.Start, ready: "Progressing", events: "StableLost"}},
+		{"level 5 can only warn", given{cRanOnB, level5}, want{
+			action: decision.Start, ready: "Progressing", events: "StableLost",
+		}},
 		{"and Ready keeps saying so", given{restored, caughtUp, level5, keys("c"), inStatus("c", withdrawn, "b")},
 			want{ready: "Withdrawn", says: "readers may have older values. At feature level 6, the operator would have held the channel."}},
 
 		{"a hold names the two ways on", given{cRanOnB, channelHeld},
 			stillHeld("conclave rollout start pay live --now ; for the backup's values, add: --release a")},
-		{"and warns of keys that weren't stable", given{cRanOnB, channelHeld}, stillHeld("The keys were not stable before the restore (release c: running)")},
-		{"the lost release's keys end it", given{bBecameStable, channelHeld}, want{action: decision.StartNow, ready: "Progressing"}},
-		{"it waits for changing keys to become those", given{bBecameStable, channelHeld, keys("a"), changedAgo(4 * time.Second)},
+		{"and warns of keys that weren't stable", given{cRanOnB, channelHeld},
+			stillHeld("The keys were not stable before the restore (release c: running)")},
+		{"the lost release's keys end it", given{bBecameStable, channelHeld}, want{
+			action: decision.StartNow, ready: "Progressing",
+		}},
+		{"it waits for changing keys to become those",
+			given{bBecameStable, channelHeld, keys("a"), changedAgo(4 * time.Second)},
 			want{ready: "Progressing", says: "while the keys catch up", wait: 6 * time.Second}},
-		{"other keys don't end it", given{bBecameStable, channelHeld, keys("c")}, stillHeld("The channel is held, because of a restore.")},
+		{"other keys don't end it", given{bBecameStable, channelHeld, keys("c")},
+			stillHeld("The channel is held, because of a restore.")},
 		{"nor does a paused resource", given{bBecameStable, channelHeld, paused}, stillHeld("")},
-		{"nor one whose approvers are lost", given{bBecameStable, channelHeld, hadApprovers}, stillHeld("The restore also removed the channel's approvers")},
-		{"a start that awaits approval is recorded", given{bBecameStable, channelHeld, inStore("c", running, "a"), withApprovers, unapproved},
+		{"nor one whose approvers are lost", given{bBecameStable, channelHeld, hadApprovers},
+			stillHeld("The restore also removed the channel's approvers")},
+		{"a start that awaits approval is recorded",
+			given{bBecameStable, channelHeld, inStore("c", running, "a"), withApprovers, unapproved},
 			want{ready: "StableLost", says: "Release c waits for approval", record: `c running, stable a, settles "", guarded`}},
 	})
 }

@@ -90,19 +90,24 @@ func TestRulesOfScheduledRetries(t *testing.T) {
 		{"nor a release that somebody deleted", given{neverWorked, deleted, later}, staysWithdrawn},
 		{"keys equal to the stable release end the retries", given{neverWorked, reconcile, keys("a"), later}, starts},
 
-		{"without replicas it is put off", given{neverWorked, documents(), later}, waitsFor("a reader, or a workload with replicas")},
+		{"without replicas it is put off", given{neverWorked, documents(), later},
+			waitsFor("a reader, or a workload with replicas")},
 		{"and until a new leader knows the readers", given{neverWorked, newLeader, due}, waitsFor("the leader")},
 		{"an inconclusive withdrawal is tried again", given{inconclusive, due}, retriesOnSchedule},
 		{"also beside a sick reader, which may need the change", given{inconclusive, oneIsSick, due}, retriesOnSchedule},
-		{"but only once each document has a working reader", given{inconclusive, allStart, due}, waitsFor(`a reader of "app/" to work again`)},
+		{"but only once each document has a working reader", given{inconclusive, allStart, due},
+			waitsFor(`a reader of "app/" to work again`)},
 		{"or 10 minutes later", given{inconclusive, allStart, after(11 * time.Minute)}, retriesOnSchedule},
 		{"readers that failed before the last try needn't recover",
-			given{inconclusive, noReaderWorks, retried(store.RetryOutage), reconcile, ends(store.CauseInconclusive), due}, retriesOnSchedule},
+			given{inconclusive, noReaderWorks, retried(store.RetryOutage), reconcile, ends(store.CauseInconclusive), due},
+			retriesOnSchedule},
 
-		{"a restore that lost the release starts the keys instead", given{neverWorked, reconcile, inStore("a", completed, "a"), due}, starts},
+		{"a restore that lost the release starts the keys instead",
+			given{neverWorked, reconcile, inStore("a", completed, "a"), due}, starts},
 		{"a repeated withdrawal keeps its cause", given{neverWorked, reconcile, inStore("b", running, "a")},
 			want{action: decision.Withdraw, reason: "its reason", cause: store.CauseNeverWorked, ready: "Progressing"}},
-		{"a restore doesn't undo a person's end of the retries", given{bFailed(store.CausePerson), reconcile, ends(store.CauseNeverWorked), later}, staysWithdrawn},
+		{"a restore doesn't undo a person's end of the retries",
+			given{bFailed(store.CausePerson), reconcile, ends(store.CauseNeverWorked), later}, staysWithdrawn},
 	})
 }
 
@@ -111,7 +116,9 @@ func TestRulesOfRetriesInAnOutage(t *testing.T) {
 	rescueFails := all(oneExportFails, retried(store.RetryOutage), reconcile, ends(store.CauseInconclusive))
 	checkRules(t, []rule{
 		{"a withdrawn rescue of an export is tried again", given{evidence, rescueFails}, retriesAtOnce},
-		{"but only once", given{evidence, rescueFails, reconcile, rescueFails}, want{ready: "Withdrawn", says: "Retry 1 of 3 comes at"}},
+		{"but only once", given{evidence, rescueFails, reconcile, rescueFails}, want{
+			ready: "Withdrawn", says: "Retry 1 of 3 comes at",
+		}},
 		{"when a document begins to fail, the change may be the cure", given{evidence, noReaderWorks}, retriesAtOnce},
 		{"one export's workload is enough", given{evidence, oneExportFails}, retriesAtOnce},
 		{"one sick reader is not", given{evidence, oneIsSick}, awaitsOutage},
@@ -119,14 +126,18 @@ func TestRulesOfRetriesInAnOutage(t *testing.T) {
 		{"nor do approvers", given{evidence, withApprovers, noReaderWorks}, retriesAtOnce},
 		{"the operator may have missed the whole rollout", given{evidence, noRecord, noReaderWorks}, retriesAtOnce},
 		{"an outage gets one retry", given{triedOnce}, awaitsOutage},
-		{"it doesn't end while a reader has no verdict", given{triedOnce, oneIsApplying, reconcile, noReaderWorks}, awaitsOutage},
+		{"it doesn't end while a reader has no verdict",
+			given{triedOnce, oneIsApplying, reconcile, noReaderWorks}, awaitsOutage},
 		{"or is unknown to a new leader", given{triedOnce, allWork, newLeader, reconcile, noReaderWorks}, awaitsOutage},
 		{"or works only on the candidate",
-			given{evidence, noReaderWorks, retried(store.RetryOutage), reconcile, oneIsSick, reconcile, noReaderWorks, ends(store.CauseEvidence)}, awaitsOutage},
+			given{evidence, noReaderWorks, retried(store.RetryOutage), reconcile, oneIsSick,
+				reconcile, noReaderWorks, ends(store.CauseEvidence)}, awaitsOutage},
 		{"the next outage gets another", given{triedOnce, allWork, reconcile, noReaderWorks}, retriesAtOnce},
 		{"what a person withdrew is never retried", given{bFailed(store.CausePerson), noReaderWorks}, staysWithdrawn},
 		{"nor is a withdrawal without a cause", given{bFailed(""), noReaderWorks}, staysWithdrawn},
-		{"a lower level says what it lacks", given{keys("b"), rollout("b", withdrawn, "a")}, want{ready: "Withdrawn", says: "Retries need feature level 7."}},
+		{"a lower level says what it lacks", given{keys("b"), rollout("b", withdrawn, "a")}, want{
+			ready: "Withdrawn", says: "Retries need feature level 7.",
+		}},
 	})
 }
 
@@ -167,7 +178,11 @@ func TestRulesDuringARetry(t *testing.T) {
 	accepted := func(o *decision.Observed) { o.Channel.Rollout.Accepted = true }
 	checkRules(t, []rule{
 		{"Ready keeps the reason Withdrawn", given{retrying, reconcile},
-			want{ready: "Withdrawn", says: "withdrawn: its reason. The operator is trying it again.", record: `b running, stable a, settles "b", retry 1`}},
+			want{
+				ready:  "Withdrawn",
+				says:   "withdrawn: its reason. The operator is trying it again.",
+				record: `b running, stable a, settles "b", retry 1`,
+			}},
 		{"also after the loss of the status", given{retrying, noRecord}, want{ready: "Withdrawn", says: "see conclave log"}},
 		{"until a reader accepts", given{retrying, accepted}, want{ready: "Progressing"}},
 		{"a wait for approval shows", given{retrying, withApprovers, unapproved}, want{ready: "AwaitingApproval"}},

@@ -37,13 +37,18 @@ func TestRulesOfOwnership(t *testing.T) {
 	checkRules(t, []rule{
 		{"without a quorum nothing starts, and the record stays", given{keys("b"), storeDown},
 			want{ready: "StoreUnavailable", says: "No quorum.", record: `a completed, stable a, settles "a"`}},
-		{"a newcomer doesn't take an owned channel", given{newJoin, other("shop", owns)}, want{ready: "ChannelTaken", says: "ConfigChannel shop/live owns"}},
+		{"a newcomer doesn't take an owned channel", given{newJoin, other("shop", owns)}, want{
+			ready: "ChannelTaken", says: "ConfigChannel shop/live owns",
+		}},
 		{"of two owners the first by name keeps it", given{other("shop", owns)}, synced},
 		{"and the second gives it up", given{keys("b"), other("ads", owns)}, want{ready: "ChannelTaken"}},
-		{"a resource that never wrote owns nothing", given{other("ads", func(c *v1.ConfigChannel) { c.Status.ClusterID = "" })}, synced},
-		{"nor does a deleted one", given{other("ads", func(c *v1.ConfigChannel) { c.DeletionTimestamp = &metav1.Time{} })}, synced},
+		{"a resource that never wrote owns nothing",
+			given{other("ads", func(c *v1.ConfigChannel) { c.Status.ClusterID = "" })}, synced},
+		{"nor does a deleted one", given{other("ads", func(c *v1.ConfigChannel) { c.DeletionTimestamp = &metav1.Time{} })},
+			synced},
 		{"another name is another channel", given{other("ads", func(c *v1.ConfigChannel) { c.Name = "test" })}, synced},
-		{"and so is another store namespace", given{other("ads", func(c *v1.ConfigChannel) { c.Spec.Namespace = "" })}, synced},
+		{"and so is another store namespace",
+			given{other("ads", func(c *v1.ConfigChannel) { c.Spec.Namespace = "" })}, synced},
 		{"a write of the policy proves the right to own", given{newJoin}, setsPolicy},
 	})
 }
@@ -54,7 +59,9 @@ func TestRulesOfThePolicy(t *testing.T) {
 	checkRules(t, []rule{
 		{"a missing channel is created", given{noChannel}, setsPolicy},
 		{"the policy comes before a start", given{keys("b"), newBake}, setsPolicy},
-		{"approvers are no difference", given{withApprovers}, want{ready: "Synced", record: `a completed, stable a, settles "a", guarded`}},
+		{"approvers are no difference", given{withApprovers}, want{
+			ready: "Synced", record: `a completed, stable a, settles "a", guarded`,
+		}},
 		{"steps change in a rollout", given{bRuns, newSteps}, setsPolicy},
 		{"at level 5 they wait for its end", given{bRuns, newSteps, level5}, want{ready: "Progressing"}},
 		{"a pause leaves the policy alone", given{paused, newBake}, want{ready: "SyncPaused"}},
@@ -63,12 +70,16 @@ func TestRulesOfThePolicy(t *testing.T) {
 
 	o := given{withApprovers}.observed()
 	o.Resource.Spec = v1.ConfigChannelSpec{
-		Prefix: "app/", Steps: []string{"1", "100%"}, Reporters: []string{"configexports:pay"}, Checks: []v1.ChannelCheck{{Name: "errors"}}, TolerancePercent: new(int32(4)),
-		Bake: &metav1.Duration{Duration: time.Second}, Timeout: &metav1.Duration{Duration: 2 * time.Second}, Silence: &metav1.Duration{Duration: 3 * time.Second},
+		Prefix: "app/", Steps: []string{"1", "100%"}, Reporters: []string{"configexports:pay"},
+		Checks: []v1.ChannelCheck{{Name: "errors"}}, TolerancePercent: new(int32(4)),
+		Bake: &metav1.Duration{Duration: time.Second}, Timeout: &metav1.Duration{Duration: 2 * time.Second},
+		Silence: &metav1.Duration{Duration: 3 * time.Second},
 	}
 	policy := store.ChannelPolicy{
-		Prefix: "app/", Steps: []string{"1", "100%"}, Reporters: []string{"configexports:pay"}, Checks: []string{"errors"}, TolerancePercent: new(4),
-		BakeMillis: new(int64(1000)), TimeoutMillis: new(int64(2000)), SilenceMillis: new(int64(3000)), Approvers: []string{"team:pay"},
+		Prefix: "app/", Steps: []string{"1", "100%"}, Reporters: []string{"configexports:pay"},
+		Checks: []string{"errors"}, TolerancePercent: new(4),
+		BakeMillis: new(int64(1000)), TimeoutMillis: new(int64(2000)),
+		SilenceMillis: new(int64(3000)), Approvers: []string{"team:pay"},
 	}
 	if got := decision.Decide(o).Policy; !reflect.DeepEqual(got, policy) {
 		t.Errorf("got %+v, want the spec's policy with the channel's approvers", got)
@@ -80,7 +91,9 @@ func TestRulesOfStarting(t *testing.T) {
 	oneReaderWorks := documents(store.DocumentReaders{Name: "app/", Readers: 2, Working: 1, Failing: 1})
 	waits := want{ready: "Progressing", says: "The keys have changed since, and wait for its end."}
 	checkRules(t, []rule{
-		{"stable keys need nothing", given{}, want{ready: "Synced", says: "Release a has the keys, and is stable.", wait: quiet}},
+		{"stable keys need nothing", given{}, want{
+			ready: "Synced", says: "Release a has the keys, and is stable.", wait: quiet,
+		}},
 		{"the first keys start", given{noRollout, noRecord}, starts},
 		{"changed keys wait until they are quiet", given{keys("b"), changedAgo(3 * time.Second)},
 			want{ready: "Progressing", says: "quiet for 10s", wait: 7 * time.Second}},
@@ -90,7 +103,9 @@ func TestRulesOfStarting(t *testing.T) {
 		{"quiet keys start", given{keys("b"), changedAgo(quiet)}, starts},
 		{"an empty prefix starts nothing", given{noKeys}, want{ready: "NoKeys", says: `Prefix "app/" has no keys`}},
 		{"a pause holds changes back", given{keys("b"), paused}, want{ready: "SyncPaused"}},
-		{"a running rollout of the keys is watched closely", given{bRuns}, want{ready: "Progressing", says: "Release b is at step 1 of 2.", wait: quiet / 5}},
+		{"a running rollout of the keys is watched closely", given{bRuns}, want{
+			ready: "Progressing", says: "Release b is at step 1 of 2.", wait: quiet / 5,
+		}},
 		{"new keys replace a running rollout", given{bRuns, keys("c")}, starts},
 		{"and one that awaits approval", given{bRuns, withApprovers, unapproved, keys("c")}, starts},
 
@@ -100,7 +115,9 @@ func TestRulesOfStarting(t *testing.T) {
 		{"nothing waits for a halted rollout", given{bRuns, waitWhileRunning, halted, keys("c")}, starts},
 		{"a possible fix doesn't wait", given{bRuns, waitWhileRunning, noReaderWorks, keys("c")}, starts},
 		{"one working reader is enough to wait", given{bRuns, waitWhileRunning, oneReaderWorks, keys("c")}, waits},
-		{"even a revert must be quiet", given{bRuns, keys("a"), changedAgo(0)}, want{ready: "Progressing", says: "The keys changed."}},
+		{"even a revert must be quiet", given{bRuns, keys("a"), changedAgo(0)}, want{
+			ready: "Progressing", says: "The keys changed.",
+		}},
 	})
 }
 
@@ -110,29 +127,52 @@ func TestRulesOfCoveredKeys(t *testing.T) {
 	endedByAnn := func(o *decision.Observed) { o.Channel.Rollout.EndedBy = "ann" }
 	writtenAgain := func(o *decision.Observed) { o.Keys.Newest = 45 }
 	xOverrides := all(inStore("x", completed, "x"), byPerson)
-	overrideRecorded := all(inStatus("x", completed, "x"), func(o *decision.Observed) { o.Status.Rollout.Digest, o.Status.Rollout.Overrides = "a", true })
+	overrideRecorded := all(inStatus("x", completed, "x"), func(o *decision.Observed) {
+		o.Status.Rollout.Digest, o.Status.Rollout.Overrides = "a", true
+	})
 	checkRules(t, []rule{
 		{"keys that were withdrawn without a cause are never retried", given{level7, bWithdrawn},
 			want{ready: "Withdrawn", says: "Release b was withdrawn: its reason. The keys still hold its values. Readers get release a. " +
 				"Revert or correct the change. If it was right, try it again with: conclave rollout start pay live"}},
 		{"not when they are written again", given{bWithdrawn, writtenAgain}, want{ready: "Withdrawn"}},
-		{"not when the status is lost", given{bWithdrawn, noRecord}, want{ready: "Withdrawn", record: `b withdrawn, stable a, settles "b"`}},
+		{"not when the status is lost", given{bWithdrawn, noRecord}, want{
+			ready: "Withdrawn", record: `b withdrawn, stable a, settles "b"`,
+		}},
 		{"not when the release is deleted", given{bWithdrawn, releaseDeleted, writtenAgain}, want{ready: "Withdrawn"}},
-		{"not when both are gone", given{bWithdrawn, releaseDeleted, noRecord}, want{ready: "Withdrawn", record: `b withdrawn, stable a, settles "b"`}},
-		{"a withdrawal names its author", given{bWithdrawn, endedByAnn}, want{ready: "Withdrawn", says: "withdrawn by ann: its reason."}},
-		{"a withdrawn first release leaves none", given{rollout("a", withdrawn, "")}, want{ready: "Withdrawn", says: "The channel has no release for its readers."}},
+		{"not when both are gone", given{bWithdrawn, releaseDeleted, noRecord}, want{
+			ready: "Withdrawn", record: `b withdrawn, stable a, settles "b"`,
+		}},
+		{"a withdrawal names its author", given{bWithdrawn, endedByAnn}, want{
+			ready: "Withdrawn", says: "withdrawn by ann: its reason.",
+		}},
+		{"a withdrawn first release leaves none", given{rollout("a", withdrawn, "")}, want{
+			ready: "Withdrawn", says: "The channel has no release for its readers.",
+		}},
 		{"a fix starts after a withdrawal", given{bWithdrawn, keys("c")}, starts},
 		{"and so does a revert", given{bWithdrawn, keys("a")}, starts},
-		{"a person may retry", given{keys("b"), inStatus("b", withdrawn, "a"), inStore("b", running, "a"), byPerson, func(o *decision.Observed) { o.Channel.Rollout.ID = 45 }},
+		{"a person may retry", given{
+			keys("b"), inStatus("b", withdrawn, "a"), inStore("b", running, "a"), byPerson, func(o *decision.Observed) {
+				o.Channel.Rollout.ID = 45
+			},
+		},
 			want{ready: "Progressing", record: `b running, stable a, settles "b"`}},
-		{"undone keys are not retried", given{keys("b"), rollout("b", undone, "a")}, want{ready: "Undone", says: "Somebody undid release b."}},
+		{"undone keys are not retried", given{keys("b"), rollout("b", undone, "a")}, want{
+			ready: "Undone", says: "Somebody undid release b.",
+		}},
 
 		{"a person's release overrides the keys of its time", given{xOverrides},
 			want{ready: "Overridden", events: "RolloutCompleted", record: `x completed, stable x, settles "a", overrides`}},
-		{"also when they are written again", given{xOverrides, overrideRecorded, writtenAgain}, want{ready: "Overridden", says: "Somebody started release x"}},
+		{"also when they are written again", given{xOverrides, overrideRecorded, writtenAgain}, want{
+			ready: "Overridden", says: "Somebody started release x",
+		}},
 		{"but not later keys", given{xOverrides, overrideRecorded, keys("b"), writtenAgain}, starts},
 		{"nor keys written before the operator saw it", given{xOverrides, keys("b"), writtenAgain},
-			want{action: decision.Start, ready: "Progressing", events: "RolloutCompleted", record: `x completed, stable x, settles ""`}},
+			want{
+				action: decision.Start,
+				ready:  "Progressing",
+				events: "RolloutCompleted",
+				record: `x completed, stable x, settles ""`,
+			}},
 	})
 }
 
@@ -144,7 +184,9 @@ func TestRulesOfTheStatus(t *testing.T) {
 	}
 	wasFailing := func(o *decision.Observed) {
 		o.Status.Stable = "a"
-		o.Status.Conditions = []metav1.Condition{{Type: v1.ConditionReady, Reason: v1.ReasonReadersFailing, Message: "As before."}}
+		o.Status.Conditions = []metav1.Condition{
+			{Type: v1.ConditionReady, Reason: v1.ReasonReadersFailing, Message: "As before."},
+		}
 	}
 	fourApprovers := func(o *decision.Observed) { o.Channel.Policy.Approvers = []string{"a", "b", "c", "d"} }
 	checkRules(t, []rule{
@@ -157,18 +199,34 @@ func TestRulesOfTheStatus(t *testing.T) {
 			want{action: decision.Start, ready: "Progressing", events: "Withdrawn"}},
 		{"Ready says what the leader waits for", given{bRuns, progress},
 			want{ready: "Progressing", says: "Release b is at step 1 of 2, and waits for the bake to end. Note: one. Note: two."}},
-		{"a halt has its reason", given{bRuns, halted}, want{ready: "Halted", says: "Release b is halted: reader old rejected the candidate."}},
+		{"a halt has its reason", given{bRuns, halted}, want{
+			ready: "Halted", says: "Release b is halted: reader old rejected the candidate.",
+		}},
 		{"an approval names who can give it", given{bRuns, fourApprovers, unapproved},
-			want{ready: "AwaitingApproval", says: `One of ["a" "b" "c"] and 1 more must run: conclave rollout approve pay live`, wait: quiet}},
+			want{
+				ready: "AwaitingApproval",
+				says:  `One of ["a" "b" "c"] and 1 more must run: conclave rollout approve pay live`,
+				wait:  quiet,
+			}},
 
-		{"the second replacement is silent", given{cReplacesB, replaced(1)}, want{ready: "Progressing", record: `c running, stable a, settles "c", replaced 2`}},
-		{"the third warns", given{cReplacesB, replaced(2)}, want{ready: "Progressing", events: "RolloutsReplaced", says: "replaced 3 rollouts in a row"}},
+		{"the second replacement is silent", given{cReplacesB, replaced(1)}, want{
+			ready: "Progressing", record: `c running, stable a, settles "c", replaced 2`,
+		}},
+		{"the third warns", given{cReplacesB, replaced(2)}, want{
+			ready: "Progressing", events: "RolloutsReplaced", says: "replaced 3 rollouts in a row",
+		}},
 		{"only once", given{bRuns, replaced(3)}, want{ready: "Progressing", says: "replaced 3 rollouts in a row"}},
 		{"and not with Wait", given{cReplacesB, replaced(2), waitWhileRunning}, want{ready: "Progressing"}},
-		{"an end resets the count", given{cReplacesB, inStatus("b", withdrawn, "a"), replaced(2)}, want{ready: "Progressing", record: `c running, stable a, settles "c"`}},
+		{"an end resets the count", given{cReplacesB, inStatus("b", withdrawn, "a"), replaced(2)}, want{
+			ready: "Progressing", record: `c running, stable a, settles "c"`,
+		}},
 
-		{"a document without a working reader is not Synced", given{noReaderWorks}, want{ready: "ReadersFailing", says: `no reader of ["app/"] works with it`}},
-		{"other reasons name it first", given{bRuns, noReaderWorks}, want{ready: "Progressing", says: `No reader of ["app/"] works with the stable release. Release b`}},
+		{"a document without a working reader is not Synced", given{noReaderWorks}, want{
+			ready: "ReadersFailing", says: `no reader of ["app/"] works with it`,
+		}},
+		{"other reasons name it first", given{bRuns, noReaderWorks}, want{
+			ready: "Progressing", says: `No reader of ["app/"] works with the stable release. Release b`,
+		}},
 		{"an election doesn't hide it", given{wasFailing}, want{ready: "ReadersFailing", says: "As before."}},
 		{"a complete list of readers ends it", given{wasFailing, documents()}, synced},
 		{"and so does another stable release", given{wasFailing, keys("b"), rollout("b", completed, "b")}, synced},
@@ -184,7 +242,9 @@ func TestRulesOfTheColumns(t *testing.T) {
 	}
 	counted := func(o *decision.Observed) {
 		o.Readers.Complete = true
-		o.Readers.Counts = map[store.ReaderState]int{store.ReaderAccepted: 1, store.ReaderApplying: 2, store.ReaderRejected: 4, store.ReaderLeaving: 8}
+		o.Readers.Counts = map[store.ReaderState]int{
+			store.ReaderAccepted: 1, store.ReaderApplying: 2, store.ReaderRejected: 4, store.ReaderLeaving: 8,
+		}
 	}
 	shown := func(digest string, revision int64) edit {
 		return func(o *decision.Observed) {

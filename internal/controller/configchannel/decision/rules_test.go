@@ -41,7 +41,10 @@ type given []edit
 
 func (edits given) observed() *decision.Observed {
 	o := &decision.Observed{
-		Resource:  &v1.ConfigChannel{ObjectMeta: metav1.ObjectMeta{Namespace: "pay", Name: "live"}, Spec: v1.ConfigChannelSpec{Prefix: "app/"}},
+		Resource: &v1.ConfigChannel{
+			ObjectMeta: metav1.ObjectMeta{Namespace: "pay", Name: "live"},
+			Spec:       v1.ConfigChannelSpec{Prefix: "app/"},
+		},
 		Status:    v1.ConfigChannelStatus{ClusterID: "1", CaughtUpClusterID: "1"},
 		Channel:   &store.Channel{Name: "live", Policy: store.ChannelPolicy{Prefix: "app/"}},
 		ClusterID: "1", Level: 6, Now: epoch.Add(time.Hour), Quiet: quiet, HasPrometheus: true,
@@ -94,7 +97,8 @@ func inStore(release string, state store.RolloutState, stable string) edit {
 func inStatus(release string, state store.RolloutState, stable string) edit {
 	return func(o *decision.Observed) {
 		o.Status.Rollout = &v1.ChannelRollout{
-			ID: int64(rolloutIDs[release]), StartedTime: metav1.NewMicroTime(startOf(release)), Release: release, State: string(state),
+			ID: int64(rolloutIDs[release]), StartedTime: metav1.NewMicroTime(startOf(release)),
+			Release: release, State: string(state),
 			Stable: stable, Digest: release, Reason: "the recorded reason",
 		}
 	}

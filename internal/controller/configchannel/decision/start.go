@@ -32,7 +32,8 @@ func (o *Observed) startWhenReady(n *Next) {
 		n.Ready = reasonf(v1.ReasonNoKeys, "The layers %q have no keys, so readers keep their release. Write some.",
 			o.Resource.Spec.Layers)
 	case o.Keys.Count == 0:
-		n.Ready = reasonf(v1.ReasonNoKeys, "Prefix %q has no keys, so readers keep their release. Write some.", o.Resource.Spec.Prefix)
+		n.Ready = reasonf(v1.ReasonNoKeys, "Prefix %q has no keys, so readers keep their release. Write some.",
+			o.Resource.Spec.Prefix)
 	case o.waitsForRunningRollout():
 		n.Ready = o.describeRunning(o.runningRollout())
 		n.Ready.Message += " The keys have changed since, and wait for its end."

@@ -28,7 +28,8 @@ func (o *Observed) setPrinterColumns(n *Next) {
 	n.Status.Stable, n.Status.Step, n.Status.Readers = "", "", nil
 	if o.Readers.Complete {
 		counts := o.Readers.Counts
-		n.Status.Readers = new(int32(counts[store.ReaderAccepted] + counts[store.ReaderApplying] + counts[store.ReaderRejected]))
+		n.Status.Readers = new(
+			int32(counts[store.ReaderAccepted] + counts[store.ReaderApplying] + counts[store.ReaderRejected]))
 	}
 	if o.Channel.Held != "" {
 		return
@@ -69,7 +70,8 @@ func (o *Observed) reportFailingReaders(n *Next) {
 	case len(failing) > 0 && synced:
 		n.Ready = o.readersFailing(failing)
 	case len(failing) > 0:
-		n.Ready.Message = fmt.Sprintf("No reader of %s works with the stable release. %s", quoteSome(failing), n.Ready.Message)
+		n.Ready.Message = fmt.Sprintf("No reader of %s works with the stable release. %s",
+			quoteSome(failing), n.Ready.Message)
 		if n.Ready.Reason == v1.ReasonProgressing && o.runningRollout() != nil {
 			n.Ready.Message += " If the rollout doesn't fix those readers, correct the keys or their workload."
 		}
@@ -78,7 +80,8 @@ func (o *Observed) reportFailingReaders(n *Next) {
 	}
 }
 
-// readersMayStillFail reports whether readers failed on this stable release, and a new leader hasn't heard from all yet.
+// readersMayStillFail reports whether readers failed on this stable release, and a new leader hasn't heard
+// from all yet.
 func (o *Observed) readersMayStillFail() bool {
 	failedOnIt := o.lastReady().Reason == v1.ReasonReadersFailing && o.Status.Stable == o.Channel.Stable
 	return failedOnIt && !o.Readers.Complete

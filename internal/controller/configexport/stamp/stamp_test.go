@@ -12,7 +12,8 @@ func TestAStampKeepsItsReleasedForm(t *testing.T) {
 	export := new(v1.ConfigExport)
 	export.Name, export.UID = "web", "6ba7b810-9dad-11d1-80b4-00c04fd430c8"
 	export.Status.Changes, export.Status.Digest = 3, "9f86d081884c7d659a2feaa0c55ad015"
-	if key, value := Key(export), Value(export, &export.Status); key != "export.conclave.dev/web" || value != "3-9f86d081884c7d65-6ba7b810" {
+	if key, value := Key(export), Value(export, &export.Status); key != "export.conclave.dev/web" ||
+		value != "3-9f86d081884c7d65-6ba7b810" {
 		t.Errorf("got %s: %s", key, value)
 	}
 	const current, older = "3-9f86d081884c7d65-6ba7b810", "2-60303ae22b998861-6ba7b810"

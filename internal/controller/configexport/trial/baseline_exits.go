@@ -66,7 +66,8 @@ func (h baselineExits) merge(more baselineExits) baselineExits {
 // indexOf returns the index of an entry that is similar to other, or -1.
 func (h baselineExits) indexOf(other v1.ExportHabit) int {
 	return slices.IndexFunc(h, func(recorded v1.ExportHabit) bool {
-		return recorded.Workload == other.Workload && isSimilarExit(&recorded, other.Container, other.ExitCode, other.RunSeconds)
+		return recorded.Workload == other.Workload &&
+			isSimilarExit(&recorded, other.Container, other.ExitCode, other.RunSeconds)
 	})
 }
 
@@ -84,7 +85,9 @@ func isSimilarExit(baseline *v1.ExportHabit, container string, code int32, runSe
 
 // forWorkload returns the baseline exits of w.
 func (h baselineExits) forWorkload(w *Workload) baselineExits {
-	return slices.DeleteFunc(slices.Clone(h), func(baseline v1.ExportHabit) bool { return baseline.Workload != w.String() })
+	return slices.DeleteFunc(slices.Clone(h), func(baseline v1.ExportHabit) bool {
+		return baseline.Workload != w.String()
+	})
 }
 
 // recurring returns the baseline exits that keep happening. These don't restart a bake.
@@ -152,7 +155,9 @@ func (d *decider) refreshBaselineExits() {
 		steady := slices.DeleteFunc(slices.Clone(pods), func(p *Pod) bool { return !p.isSteady(d.now) })
 		recorded := baselineExits(d.memory.Habits).forWorkload(w)
 		if len(steady) >= max(len(pods), w.minAvailable()) {
-			recorded = slices.DeleteFunc(recorded, func(baseline v1.ExportHabit) bool { return !mayStillRecur(&baseline, steady, d.now) })
+			recorded = slices.DeleteFunc(recorded, func(baseline v1.ExportHabit) bool {
+				return !mayStillRecur(&baseline, steady, d.now)
+			})
 		}
 		all = all.merge(recorded)
 		for _, p := range steady {

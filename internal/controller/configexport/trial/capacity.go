@@ -21,7 +21,8 @@ func (d *decider) planCapacity(r *trialRun) {
 	m := &d.memory
 	i := d.shortageIndex(w)
 	// A pod that was just created may still turn out to have no node.
-	hasCapacity := len(r.pods) >= d.trialPods && !slices.ContainsFunc(r.pods, func(t trackedPod) bool { return !t.hasRun() })
+	hasCapacity := len(r.pods) >= d.trialPods &&
+		!slices.ContainsFunc(r.pods, func(t trackedPod) bool { return !t.hasRun() })
 	switch {
 	case r.blocker.Lacks != "" && i < 0:
 		m.Shortages = append(m.Shortages, v1.ExportShortage{Deployment: w.Name, Time: *statusTime(d.now)})
@@ -33,7 +34,9 @@ func (d *decider) planCapacity(r *trialRun) {
 }
 
 func (d *decider) shortageIndex(w *Workload) int {
-	return slices.IndexFunc(d.memory.Shortages, func(s v1.ExportShortage) bool { return w.Kind == "Deployment" && s.Deployment == w.Name })
+	return slices.IndexFunc(d.memory.Shortages, func(s v1.ExportShortage) bool {
+		return w.Kind == "Deployment" && s.Deployment == w.Name
+	})
 }
 
 // mustYield reports whether a trial must scale to zero, because the workload's own pods lack capacity. A trial
@@ -72,5 +75,6 @@ func (d *decider) blockedTrialRemedy(r *trialRun) string {
 	case d.advice.NeedsTrial:
 		return "A retry needs a trial. Make room, or " + skip + "."
 	}
-	return fmt.Sprintf("After %v without room, the update begins without the trial. To go on sooner, make room, or %s.", d.advice.Timeout, skip)
+	return fmt.Sprintf("After %v without room, the update begins without the trial. To go on sooner, make room, or %s.",
+		d.advice.Timeout, skip)
 }

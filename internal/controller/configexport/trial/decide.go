@@ -35,7 +35,12 @@ type decider struct {
 }
 
 func newDecider(in *Input) *decider {
-	d := &decider{in: in, now: in.Now, memory: groupMemory(in.Members), verdict: store.Verdict{State: store.ReaderApplying}}
+	d := &decider{
+		in:      in,
+		now:     in.Now,
+		memory:  groupMemory(in.Members),
+		verdict: store.Verdict{State: store.ReaderApplying},
+	}
 	for i := range in.Members {
 		d.trialPods = max(d.trialPods, in.Members[i].TrialPods)
 		d.requireTrial = d.requireTrial || in.Members[i].RequireTrial
@@ -76,7 +81,11 @@ func Decide(in *Input) Plan {
 	d.plan.Busy = d.plan.Busy || confirmsFailure || d.advice.Rollout != 0 || d.memory.SharedTime != nil
 	for i := range in.Members {
 		m := &in.Members[i]
-		d.plan.Members = append(d.plan.Members, MemberPlan{Memory: d.memoryOf(m), Verdict: d.verdictOf(m), Changed: m.isChanged()})
+		d.plan.Members = append(d.plan.Members, MemberPlan{
+			Memory:  d.memoryOf(m),
+			Verdict: d.verdictOf(m),
+			Changed: m.isChanged(),
+		})
 	}
 	return d.plan
 }
@@ -188,7 +197,8 @@ func (d *decider) warnOfNoReadyPod() {
 		}
 		for _, p := range d.stablePods(w) {
 			if crash := p.lastingCrash(d.now); crash != nil {
-				d.setReady(v1.ReasonWorkloadFailing, "%s has no ready pod, and %s. See why with kubectl logs.", w, p.exitFailure(crash).text)
+				d.setReady(v1.ReasonWorkloadFailing, "%s has no ready pod, and %s. See why with kubectl logs.",
+					w, p.exitFailure(crash).text)
 				return
 			}
 		}

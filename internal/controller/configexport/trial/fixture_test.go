@@ -50,11 +50,20 @@ func (l podTimeline) unreadyFrom(second int) podTimeline {
 	})
 }
 
-// exits ends the container's run with a code. After the back-off it starts again, and is ready at once if recovers is set.
+// exits ends the container's run with a code. After the back-off it starts again, and is ready at once if
+// recovers is set.
 func (l podTimeline) exits(second int, code int32, backOff int, recovers bool) podTimeline {
 	return l.then(second, func(now int) Pod {
 		p := l(second)
-		exit := Exit{Container: "app", Code: code, Reason: "Error", Started: p.Started, Finished: at(second), Count: 1, Down: now < second+backOff}
+		exit := Exit{
+			Container: "app",
+			Code:      code,
+			Reason:    "Error",
+			Started:   p.Started,
+			Finished:  at(second),
+			Count:     1,
+			Down:      now < second+backOff,
+		}
 		if last := p.lastExit(); last != nil {
 			exit.Count += last.Count
 		}
@@ -222,7 +231,8 @@ func (s *fixture) summary() string {
 	}
 	return fmt.Sprintf("phase=%s; state=%s; %s; trialPods=%d; retries=%d; keep=%s for %v; stop=%s; discard=%v; stuck=%v; %s: %s %s",
 		first.Memory.Phase, first.Verdict.State, first.Verdict.Facts, pods, first.Memory.Retries,
-		s.plan.Keep, s.plan.KeepRunning, s.plan.Stop, s.plan.Discard, s.plan.Stuck, s.plan.Reason, s.plan.Message, strings.Join(s.plan.Notes, " "))
+		s.plan.Keep, s.plan.KeepRunning, s.plan.Stop, s.plan.Discard, s.plan.Stuck,
+		s.plan.Reason, s.plan.Message, strings.Join(s.plan.Notes, " "))
 }
 
 type steps []step

@@ -33,7 +33,8 @@ func areLinked(a, b *v1.ConfigExport) bool {
 }
 
 func triesChanges(export *v1.ConfigExport) bool {
-	return export.Spec.Rollout != nil && export.Spec.ReconcilePolicy != v1.ReconcilePaused && export.DeletionTimestamp == nil
+	return export.Spec.Rollout != nil && export.Spec.ReconcilePolicy != v1.ReconcilePaused &&
+		export.DeletionTimestamp == nil
 }
 
 // channelID identifies a channel among all stores.

@@ -115,7 +115,8 @@ func (t *trackedPod) trackDeadline(s podCriteria, bake time.Duration) {
 		h.StartTime = statusTime(t.Since)
 	case t.state == podStarting && h.WorkingTime == nil && s.now.Sub(h.StartTime.Time)-bake >= s.timeout:
 		t.state = podFailing
-		t.failure = t.Pod.newFailure(store.ReasonProbe, fmt.Sprintf("didn't stay ready for %v within %v", bake, s.timeout+bake))
+		t.failure = t.Pod.newFailure(store.ReasonProbe,
+			fmt.Sprintf("didn't stay ready for %v within %v", bake, s.timeout+bake))
 	}
 }
 
@@ -210,7 +211,9 @@ func (d *decider) recordHistories(owner string, pods []trackedPod) {
 
 // failedPods returns the histories of one owner's pods that have failed, most failures first.
 func (d *decider) failedPods(owner string) []v1.ExportPod {
-	return slices.DeleteFunc(slices.Clone(d.memory.Pods), func(h v1.ExportPod) bool { return h.Owner != owner || h.Failures == 0 })
+	return slices.DeleteFunc(slices.Clone(d.memory.Pods), func(h v1.ExportPod) bool {
+		return h.Owner != owner || h.Failures == 0
+	})
 }
 
 func (d *decider) forgetHistories(owner string) {

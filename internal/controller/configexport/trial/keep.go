@@ -54,7 +54,9 @@ func (d *decider) somePodLacksQuota() bool {
 // crashed container normally runs on until it is down again. It stops at once if a new trial is planned, or a
 // workload lacks capacity or has no replicas.
 func (d *decider) shouldStop(p *Pod) bool {
-	mustNotRun := slices.ContainsFunc(d.in.Workloads, func(w Workload) bool { return w.hasNoReplicas() || w.shortage().exists() })
+	mustNotRun := slices.ContainsFunc(d.in.Workloads, func(w Workload) bool {
+		return w.hasNoReplicas() || w.shortage().exists()
+	})
 	last := p.lastExit()
 	if mustNotRun || last == nil || len(d.plan.Trials) > 0 {
 		return true

@@ -105,7 +105,8 @@ func (d *decider) sharedTime() (first *metav1.Time) {
 func (d *decider) forgetRollout() {
 	old := d.memory
 	d.memory = v1.ExportRolloutStatus{
-		SharedTime: old.SharedTime, FailingTime: old.FailingTime, FailsOnStable: old.FailsOnStable, RescueFailed: old.RescueFailed,
+		SharedTime: old.SharedTime, FailingTime: old.FailingTime,
+		FailsOnStable: old.FailsOnStable, RescueFailed: old.RescueFailed,
 		FailedPod: old.FailedPod, Habits: old.Habits, StartSeconds: old.StartSeconds,
 	}
 	if old.FailedPod != "" {

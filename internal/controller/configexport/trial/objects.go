@@ -20,7 +20,9 @@ import (
 //
 // Like the Deployment's own ReplicaSets, it has the template's labels, which an admission policy may require. It
 // has none of the Deployment's own labels and annotations, because GitOps tools would then prune it.
-func ReplicaSet(name string, deployment *appsv1.Deployment, owner *v1.ConfigExport, changed []*v1.ConfigExport) *appsv1.ReplicaSet {
+func ReplicaSet(
+	name string, deployment *appsv1.Deployment, owner *v1.ConfigExport, changed []*v1.ConfigExport,
+) *appsv1.ReplicaSet {
 	template, selector := deployment.Spec.Template.DeepCopy(), deployment.Spec.Selector.DeepCopy()
 	for _, export := range changed {
 		for _, r := range references(&template.Spec, export) {
@@ -33,7 +35,8 @@ func ReplicaSet(name string, deployment *appsv1.Deployment, owner *v1.ConfigExpo
 	return &appsv1.ReplicaSet{
 		ObjectMeta: metav1.ObjectMeta{Name: name, Namespace: owner.Namespace, Labels: maps.Clone(template.Labels)},
 		Spec: appsv1.ReplicaSetSpec{
-			Replicas: new(int32(0)), Selector: metav1.AddLabelToSelector(selector, v1.LabelTrial, owner.Name), Template: *template,
+			Replicas: new(int32(0)), Selector: metav1.AddLabelToSelector(selector, v1.LabelTrial, owner.Name),
+			Template: *template,
 		},
 	}
 }
@@ -76,7 +79,11 @@ func variableReferences(pod *corev1.PodSpec) (all []reference) {
 		for _, from := range c.EnvFrom {
 			switch {
 			case from.ConfigMapRef != nil:
-				all = append(all, reference{kind: v1.TargetConfigMap, name: &from.ConfigMapRef.Name, optional: from.ConfigMapRef.Optional})
+				all = append(all, reference{
+					kind:     v1.TargetConfigMap,
+					name:     &from.ConfigMapRef.Name,
+					optional: from.ConfigMapRef.Optional,
+				})
 			case from.SecretRef != nil:
 				all = append(all, reference{kind: v1.TargetSecret, name: &from.SecretRef.Name, optional: from.SecretRef.Optional})
 			}
@@ -85,9 +92,17 @@ func variableReferences(pod *corev1.PodSpec) (all []reference) {
 			from := ptr.Deref(variable.ValueFrom, corev1.EnvVarSource{})
 			switch {
 			case from.ConfigMapKeyRef != nil:
-				all = append(all, reference{kind: v1.TargetConfigMap, name: &from.ConfigMapKeyRef.Name, optional: from.ConfigMapKeyRef.Optional})
+				all = append(all, reference{
+					kind:     v1.TargetConfigMap,
+					name:     &from.ConfigMapKeyRef.Name,
+					optional: from.ConfigMapKeyRef.Optional,
+				})
 			case from.SecretKeyRef != nil:
-				all = append(all, reference{kind: v1.TargetSecret, name: &from.SecretKeyRef.Name, optional: from.SecretKeyRef.Optional})
+				all = append(all, reference{
+					kind:     v1.TargetSecret,
+					name:     &from.SecretKeyRef.Name,
+					optional: from.SecretKeyRef.Optional,
+				})
 			}
 		}
 	}

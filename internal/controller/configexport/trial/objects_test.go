@@ -34,7 +34,9 @@ func TestEveryKindOfReferenceIsSwapped(t *testing.T) {
 	named := func(configMap, secret string) *corev1.PodSpec {
 		return parse[corev1.PodSpec](t, strings.NewReplacer("MAP", configMap, "SECRET", secret).Replace(pod))
 	}
-	for target, want := range map[v1.ExportTarget]*corev1.PodSpec{"": named("copy", "web"), v1.TargetSecret: named("web", "copy")} {
+	for target, want := range map[v1.ExportTarget]*corev1.PodSpec{
+		"": named("copy", "web"), v1.TargetSecret: named("web", "copy"),
+	} {
 		deployment := parse[appsv1.Deployment](t, `{metadata: {labels: {git: x}}, spec: {selector: {matchLabels: {a: b}}, template: {metadata: {labels: {a: b}}}}}`)
 		deployment.Spec.Template.Spec = *named("web", "web")
 		before := deployment.String()
@@ -46,7 +48,8 @@ func TestEveryKindOfReferenceIsSwapped(t *testing.T) {
 		if got := set.Spec.Template.Spec.String(); got != want.String() {
 			t.Errorf("target %q:\ngot  %s\nwant %s", target, got, want)
 		}
-		if got := metav1.FormatLabelSelector(set.Spec.Selector); got != "a=b,conclave.dev/trial=web" || deployment.String() != before {
+		if got := metav1.FormatLabelSelector(set.Spec.Selector); got != "a=b,conclave.dev/trial=web" ||
+			deployment.String() != before {
 			t.Errorf("the selector is %s, or the Deployment has changed", got)
 		}
 		if !maps.Equal(set.Labels, set.Spec.Template.Labels) {
@@ -63,10 +66,13 @@ func TestObservePodStatus(t *testing.T) {
 	)
 	now := time.Date(2026, 1, 1, 0, 1, 0, 0, time.UTC)
 	for status, want := range map[string]string{
-		running + `conditions: [{type: Ready, status: "True"}]`:                                                                  "",
-		running + `conditions: [{type: Ready, status: "False", lastTransitionTime: ` + start + `}]`:                              "",
-		running + `conditions: [` + unready + `]`:                                                                                "pod p was ready, and then unready for 30s",
-		running + `conditions: [` + unready + `, {type: ContainersReady, status: "True"}]`:                                       "is on a node that doesn't answer",
+		running + `conditions: [{type: Ready, status: "True"}]`: "",
+		running + `conditions: [{type: Ready, status: "False", lastTransitionTime: ` +
+			start + `}]`: "",
+		running + `conditions: [` + unready +
+			`]`: "pod p was ready, and then unready for 30s",
+		running + `conditions: [` + unready +
+			`, {type: ContainersReady, status: "True"}]`: "is on a node that doesn't answer",
 		`conditions: [{type: PodScheduled, status: "False", message: No room.}]`:                                                 "finds no node: No room",
 		`containerStatuses: [{name: app, state: {waiting: {reason: ImagePullBackOff}}}]`:                                         "can't get the image of container app",
 		`containerStatuses: [{name: app, lastState: {terminated: {exitCode: 137, reason: OOMKilled, message: x}}}]`:              "pod p failed: container app exited with code 137 (OOMKilled)",
@@ -98,15 +104,19 @@ func TestWhichWorkloadsAllowATrialAndAVerdict(t *testing.T) {
 	const template = `template: {spec: {containers: [{name: app, envFrom: [{configMapRef: {name: web}}]}]}}`
 	deployment := func(spec string) metav1.Object { return parse[appsv1.Deployment](t, `{spec: {`+spec+`}}`) }
 	for object, want := range map[metav1.Object]string{
-		deployment(template + `, strategy: {rollingUpdate: {maxSurge: 10%}}`):                     "/",
-		deployment(template + `, strategy: {rollingUpdate: {maxSurge: 0%}}`):                      "its maxSurge is 0/",
-		deployment(template + `, strategy: {rollingUpdate: {maxSurge: 0}}`):                       "its maxSurge is 0/",
-		deployment(template + `, strategy: {type: Recreate}`):                                     "its strategy is Recreate/",
-		deployment(template + `, paused: true`):                                                   "/it is paused",
-		deployment(""):                                                                            "its pods don't refer to ConfigMap web/",
-		parse[appsv1.StatefulSet](t, `{spec: {updateStrategy: {rollingUpdate: {partition: 1}}}}`): "it allows no extra pod/its update has a partition",
-		parse[appsv1.StatefulSet](t, `{spec: {updateStrategy: {type: OnDelete}}}`):                "it allows no extra pod/its strategy is OnDelete",
-		parse[appsv1.DaemonSet](t, `{spec: {updateStrategy: {type: OnDelete}}}`):                  "it allows no extra pod/its strategy is OnDelete",
+		deployment(template + `, strategy: {rollingUpdate: {maxSurge: 10%}}`): "/",
+		deployment(template + `, strategy: {rollingUpdate: {maxSurge: 0%}}`):  "its maxSurge is 0/",
+		deployment(template + `, strategy: {rollingUpdate: {maxSurge: 0}}`):   "its maxSurge is 0/",
+		deployment(template +
+			`, strategy: {type: Recreate}`): "its strategy is Recreate/",
+		deployment(template + `, paused: true`): "/it is paused",
+		deployment(""):                          "its pods don't refer to ConfigMap web/",
+		parse[appsv1.StatefulSet](t,
+			`{spec: {updateStrategy: {rollingUpdate: {partition: 1}}}}`): "it allows no extra pod/its update has a partition",
+		parse[appsv1.StatefulSet](t,
+			`{spec: {updateStrategy: {type: OnDelete}}}`): "it allows no extra pod/its strategy is OnDelete",
+		parse[appsv1.DaemonSet](t,
+			`{spec: {updateStrategy: {type: OnDelete}}}`): "it allows no extra pod/its strategy is OnDelete",
 		&metav1.ObjectMeta{}: "/Argo Rollouts judges its update",
 	} {
 		w := Observe(webExport(), object, Objects{})
@@ -192,7 +202,8 @@ func TestWhichExportsFormAGroup(t *testing.T) {
 
 func TestATrialsNameLeavesRoomForItsPods(t *testing.T) {
 	long := strings.Repeat("a", 39) + "." + strings.Repeat("b", 200)
-	if name := replicaSetName(long, 1); len(validation.IsDNS1123Label(name+"-abcde")) > 0 || name == replicaSetName(long+"c", 1) || name == replicaSetName(long, 2) {
+	if name := replicaSetName(long, 1); len(validation.IsDNS1123Label(name+"-abcde")) > 0 ||
+		name == replicaSetName(long+"c", 1) || name == replicaSetName(long, 2) {
 		t.Errorf("the name is %s", name)
 	}
 }

@@ -120,7 +120,9 @@ func hasSharedCandidate(export *v1.ConfigExport) bool {
 func exclusivePVC(pod *corev1.PodSpec, w *Workload, pvcs []corev1.PersistentVolumeClaim) string {
 	for _, volume := range pod.Volumes {
 		source := volume.PersistentVolumeClaim
-		i := slices.IndexFunc(pvcs, func(c corev1.PersistentVolumeClaim) bool { return source != nil && c.Name == source.ClaimName })
+		i := slices.IndexFunc(pvcs, func(c corev1.PersistentVolumeClaim) bool {
+			return source != nil && c.Name == source.ClaimName
+		})
 		if i < 0 {
 			continue
 		}
@@ -142,13 +144,20 @@ func exclusivePVC(pod *corev1.PodSpec, w *Workload, pvcs []corev1.PersistentVolu
 
 func writesTo(pod *corev1.PodSpec, volume string) bool {
 	return slices.ContainsFunc(slices.Concat(pod.InitContainers, pod.Containers), func(c corev1.Container) bool {
-		mounts := slices.ContainsFunc(c.VolumeMounts, func(m corev1.VolumeMount) bool { return m.Name == volume && !m.ReadOnly })
+		mounts := slices.ContainsFunc(c.VolumeMounts, func(m corev1.VolumeMount) bool {
+			return m.Name == volume && !m.ReadOnly
+		})
 		return mounts || slices.ContainsFunc(c.VolumeDevices, func(d corev1.VolumeDevice) bool { return d.Name == volume })
 	})
 }
 
 func observeStatefulSet(o *appsv1.StatefulSet, pods []corev1.Pod) Workload {
-	w := Workload{Kind: "StatefulSet", Replicas: int(ptr.Deref(o.Spec.Replicas, 1)), Stale: o.Status.ObservedGeneration < o.Generation, NoTrial: noExtraPod}
+	w := Workload{
+		Kind:     "StatefulSet",
+		Replicas: int(ptr.Deref(o.Spec.Replicas, 1)),
+		Stale:    o.Status.ObservedGeneration < o.Generation,
+		NoTrial:  noExtraPod,
+	}
 	w.Pods = podsOf(o, pods, func(p *corev1.Pod) bool {
 		return !w.Stale && p.Labels[appsv1.ControllerRevisionHashLabelKey] == o.Status.UpdateRevision
 	})

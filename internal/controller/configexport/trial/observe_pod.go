@@ -111,7 +111,8 @@ func (p *Pod) addContainer(c *corev1.ContainerStatus, runsOnce bool) {
 		}
 	}
 	waiting := c.State.Waiting
-	if waiting != nil && waiting.Reason == "CreateContainerConfigError" && strings.HasPrefix(waiting.Message, "couldn't find key") {
+	if waiting != nil && waiting.Reason == "CreateContainerConfigError" &&
+		strings.HasPrefix(waiting.Message, "couldn't find key") {
 		p.LacksKey = fmt.Sprintf("can't start container %s: %.300s", c.Name, waiting.Message)
 		p.KeySourceKind, p.KeySourceName = parseKeySource(waiting.Message)
 	}
@@ -127,7 +128,8 @@ func (p *Pod) addContainer(c *corev1.ContainerStatus, runsOnce bool) {
 	}
 	exit := Exit{
 		Container: c.Name, Code: end.ExitCode, Reason: cmp.Or(end.Reason, "no reason"),
-		Started: end.StartedAt.Time, Finished: end.FinishedAt.Time, Count: c.RestartCount, Down: c.State.Running == nil && !completed,
+		Started: end.StartedAt.Time, Finished: end.FinishedAt.Time, Count: c.RestartCount,
+		Down: c.State.Running == nil && !completed,
 	}
 	if c.State.Running != nil {
 		exit.Restarted = c.State.Running.StartedAt.Time
@@ -195,7 +197,9 @@ func hasClosedGate(pod *corev1.Pod) bool {
 func podBlocker(pod *corev1.Pod) Blocker {
 	scheduled := condition(pod, corev1.PodScheduled)
 	if scheduled.Status == corev1.ConditionFalse {
-		return Blocker{Node, fmt.Sprintf("finds no node: %.300s", strings.TrimSuffix(cmp.Or(scheduled.Message, scheduled.Reason), "."))}
+		return Blocker{
+			Node, fmt.Sprintf("finds no node: %.300s", strings.TrimSuffix(cmp.Or(scheduled.Message, scheduled.Reason), ".")),
+		}
 	}
 	// When a node stops responding, Kubernetes sets its pods' Ready to False, but leaves ContainersReady.
 	if condition(pod, corev1.ContainersReady).Status == corev1.ConditionTrue && !hasClosedGate(pod) {
@@ -207,7 +211,8 @@ func podBlocker(pod *corev1.Pod) Blocker {
 		}
 	}
 	// The kubelet creates a pod's sandbox once its volumes are mounted.
-	lacksSandbox := pod.Status.Phase == corev1.PodPending && condition(pod, corev1.PodReadyToStartContainers).Status == corev1.ConditionFalse
+	lacksSandbox := pod.Status.Phase == corev1.PodPending &&
+		condition(pod, corev1.PodReadyToStartContainers).Status == corev1.ConditionFalse
 	if lacksSandbox && slices.ContainsFunc(pod.Spec.Volumes, needsStorage) {
 		return Blocker{Volume, "waits for its volumes"}
 	}

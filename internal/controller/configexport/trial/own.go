@@ -158,7 +158,9 @@ func (p *ownTrialDecider) policyReply() store.Document {
 func (p *ownTrialDecider) canTry() bool {
 	for i := range p.in.Members {
 		m := &p.in.Members[i]
-		givesVerdict := slices.ContainsFunc(p.in.Workloads, func(w Workload) bool { return w.GivesVerdict() && m.restarts(&w) })
+		givesVerdict := slices.ContainsFunc(p.in.Workloads, func(w Workload) bool {
+			return w.GivesVerdict() && m.restarts(&w)
+		})
 		if givesVerdict && m.Stable != p.wanted[i].Digest {
 			return p.policyReply().Channel.Level > 0
 		}
@@ -278,7 +280,8 @@ func (p *ownTrialDecider) recordAttempt(plan *Plan) {
 	}
 	onlyWaits := m.NoTrial || (verdict.State == store.ReaderAccepted && p.policyReply().Channel.Rollout != 0)
 	if m.Phase == v1.ExportTrial && onlyWaits && !p.mayUpdate() {
-		plan.Message = fmt.Sprintf("The update to release %s waits for %v, and for the end of any rollout of the channel.", a.Release, rolloutGracePeriod)
+		plan.Message = fmt.Sprintf("The update to release %s waits for %v, and for the end of any rollout of the channel.",
+			a.Release, rolloutGracePeriod)
 	}
 }
 
@@ -289,7 +292,8 @@ func stillApplying(v store.Verdict) store.Verdict {
 		return v
 	}
 	return store.Verdict{ETag: v.ETag, State: store.ReaderApplying, Facts: store.ReaderFacts{
-		Kind: v.Facts.Kind, Group: v.Facts.Group, NoTrial: v.Facts.NoTrial, Stable: v.Facts.Stable, Waiting: store.WaitProgress,
+		Kind: v.Facts.Kind, Group: v.Facts.Group, NoTrial: v.Facts.NoTrial,
+		Stable: v.Facts.Stable, Waiting: store.WaitProgress,
 	}}
 }
 

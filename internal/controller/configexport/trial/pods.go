@@ -235,7 +235,8 @@ func (p *Pod) exitFailure(e *Exit) failure {
 	if e.Code == unknownCode {
 		return p.newFailure(store.ReasonCrash, fmt.Sprintf("failed: container %s was restarted", e.Container))
 	}
-	return p.newFailure(store.ReasonCrash, fmt.Sprintf("failed: container %s exited with code %d (%s)", e.Container, e.Code, e.Reason))
+	return p.newFailure(store.ReasonCrash,
+		fmt.Sprintf("failed: container %s exited with code %d (%s)", e.Container, e.Code, e.Reason))
 }
 
 // blocker returns Blocked with the pod's name in its text.

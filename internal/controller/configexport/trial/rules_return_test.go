@@ -17,7 +17,8 @@ func TestDecideSlowStartWithoutTrial(t *testing.T) {
 		{"whatever its sidecar does", steps{returnsTo(hangsFrom(10).withSidecarFrom(35)), until(50)}, "stable=failed"},
 		{"a slow one gets twice its usual time", steps{allOwn(slow), returnsTo(hangsFrom(10)), until(79)}, "!stable=failed"},
 		{"and no more", steps{allOwn(slow), returnsTo(hangsFrom(10)), until(80)}, "stable=failed"},
-		{"the timeout applies if that time is unknown", steps{allOwn(healthy.crashesAndRecoversAt(-500)), returnsTo(hangsFrom(10)), until(100)}, "!stable=failed"},
+		{"the timeout applies if that time is unknown",
+			steps{allOwn(healthy.crashesAndRecoversAt(-500)), returnsTo(hangsFrom(10)), until(100)}, "!stable=failed"},
 		{"or no container has started", steps{returnsTo(neverReady), until(100)}, "!stable=failed"},
 	})
 }

@@ -21,7 +21,8 @@ func (d *decider) slowerThanTrial(w *Workload) failure {
 	for _, trialPod := range d.in.Trials[d.trialName(w)].Pods {
 		needed := trialPod.startDuration()
 		for _, p := range d.stablePods(w) {
-			isLate := p.Current && !p.Ready && !p.Blocked.exists() && d.now.Sub(latest(p.Since, p.startingSince())) >= needed+unreadyLimit
+			isLate := p.Current && !p.Ready && !p.Blocked.exists() &&
+				d.now.Sub(latest(p.Since, p.startingSince())) >= needed+unreadyLimit
 			if isLate && trialPod.isSteady(d.now) {
 				return p.newFailure(store.ReasonProbe, "doesn't get ready, unlike the trial pod")
 			}

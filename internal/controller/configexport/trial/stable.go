@@ -25,7 +25,8 @@ type stableHealth struct {
 
 // hasStableContent reports whether pods of the current templates start with the stable content.
 func (d *decider) hasStableContent() bool {
-	return !d.anyMember((*Member).lacksStableContent) && !slices.ContainsFunc(d.monitored, func(w *Workload) bool { return w.Stale })
+	return !d.anyMember((*Member).lacksStableContent) &&
+		!slices.ContainsFunc(d.monitored, func(w *Workload) bool { return w.Stale })
 }
 
 func (m *Member) lacksStableContent() bool { return m.Stable != "" && m.Delivered != m.Stable }

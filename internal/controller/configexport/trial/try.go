@@ -67,7 +67,8 @@ func (d *decider) decideTrial() {
 		return
 	}
 	if !d.readyForTrial() {
-		d.wait(store.WaitProgress, "The workloads must return to the stable content before release %s is tried.%s", d.release, d.rollbackBlockedNote())
+		d.wait(store.WaitProgress, "The workloads must return to the stable content before release %s is tried.%s",
+			d.release, d.rollbackBlockedNote())
 		return
 	}
 	runs := d.planRuns()
@@ -106,7 +107,8 @@ func (d *decider) outageRemedy() string {
 // doesn't wait for the pods' rollback.
 func (d *decider) readyForTrial() bool {
 	cannotReturn := d.stableFailure(d.monitored).exists() || d.rollbackBlockedNote() != ""
-	mayBeTheFix := d.memory.FailsOnStable && !slices.ContainsFunc(d.affected, func(w *Workload) bool { return !d.allowsTrial(w) })
+	mayBeTheFix := d.memory.FailsOnStable &&
+		!slices.ContainsFunc(d.affected, func(w *Workload) bool { return !d.allowsTrial(w) })
 	return !d.anyMember((*Member).lacksStableContent) && (d.memory.SharedTime == nil || cannotReturn || mayBeTheFix)
 }
 
@@ -222,7 +224,8 @@ func (d *decider) bakeTrials(runs []*trialRun) {
 	allWork, allPassed := true, true
 	for _, r := range runs {
 		if r.blocker.exists() && !r.waived {
-			d.wait(store.WaitRoom, "The trial of release %s can't run: %s. %s", d.release, r.blocker.Text, d.blockedTrialRemedy(r))
+			d.wait(store.WaitRoom, "The trial of release %s can't run: %s. %s",
+				d.release, r.blocker.Text, d.blockedTrialRemedy(r))
 			return
 		}
 		working = append(working, r.workingPods()...)
@@ -237,7 +240,8 @@ func (d *decider) bakeTrials(runs []*trialRun) {
 	}
 	switch {
 	case !allWork:
-		d.wait(store.WaitProgress, "The trial of release %s waits for its pods to be ready, for up to %v.%s", d.release, d.advice.Timeout, d.outageRemedy())
+		d.wait(store.WaitProgress, "The trial of release %s waits for its pods to be ready, for up to %v.%s",
+			d.release, d.advice.Timeout, d.outageRemedy())
 	case d.triesStableAgain():
 		d.wait(store.WaitRoom, "The workloads failed on release %s too, so they try it and the stable content in turn. "+
 			"Correct their templates, the keys or what they depend on.", d.release)
@@ -249,7 +253,8 @@ func (d *decider) bakeTrials(runs []*trialRun) {
 		d.wait(store.WaitProgress, "The workloads get release %s in the rollout's last step.", d.release)
 	default:
 		d.verdict.State = store.ReaderAccepted
-		d.setReady(v1.ReasonProgressing, "Release %s is on trial in %s.", d.release, strings.Join(working[:min(len(working), maxNamedPods)], ", "))
+		d.setReady(v1.ReasonProgressing, "Release %s is on trial in %s.",
+			d.release, strings.Join(working[:min(len(working), maxNamedPods)], ", "))
 	}
 }
 
@@ -336,5 +341,7 @@ func (r *trialRun) failedOnlyAtStartup(name string) bool {
 }
 
 func (r *trialRun) isInLongBackOff(now time.Time) bool {
-	return slices.ContainsFunc(r.pods, func(t trackedPod) bool { return t.isDown() && now.Sub(t.lastExit().Finished) >= maxBackOff })
+	return slices.ContainsFunc(r.pods, func(t trackedPod) bool {
+		return t.isDown() && now.Sub(t.lastExit().Finished) >= maxBackOff
+	})
 }

@@ -185,7 +185,8 @@ func (d *decider) stuckPods(w *Workload, newPods []trackedPod) (names []string) 
 			names = append(names, p.Name)
 		}
 	}
-	candidateWorks := d.hadTrial(w) || slices.ContainsFunc(newPods, func(t trackedPod) bool { return t.state == podWorking })
+	candidateWorks := d.hadTrial(w) ||
+		slices.ContainsFunc(newPods, func(t trackedPod) bool { return t.state == podWorking })
 	if candidateWorks && w.readyPods() < w.minAvailable() {
 		names = append(names, d.failedPodsUsingCapacity(w)...)
 	}
@@ -333,18 +334,21 @@ func (d *decider) awaitUpdate(u *updateSummary) {
 	switch {
 	case idle && u.blocker.exists() && stalledFor >= stallTime:
 		d.verdict.Facts.Update = store.UpdateBlocked
-		d.wait(store.WaitRoom, "The update to release %s can't go on: %s. Remove that cause, or commit other keys.", d.release, u.blocker.Text)
+		d.wait(store.WaitRoom, "The update to release %s can't go on: %s. Remove that cause, or commit other keys.",
+			d.release, u.blocker.Text)
 	case idle && stalledFor > d.advice.Timeout:
 		d.verdict.Facts.Update = store.UpdateBlocked
 		d.wait(store.WaitRoom, "The update to release %s makes no progress, but no new pod fails. "+
 			"Look for an old pod that is unready or slow to stop, and delete it.", d.release)
 	default:
-		d.wait(store.WaitProgress, "The workloads are getting release %s: %d of %d new pods are ready.", d.release, d.memory.Progress.Ready, u.wanted)
+		d.wait(store.WaitProgress, "The workloads are getting release %s: %d of %d new pods are ready.",
+			d.release, d.memory.Progress.Ready, u.wanted)
 	}
 	// An update without a new pod only waits for an old one to stop.
 	looksBroken := u.young == 0 && (!idle || d.memory.FailsOnStable)
 	if u.down && len(u.working) == 0 && looksBroken && stalledFor >= stallTime {
-		d.verdict.Facts.Update = store.UpdateBlocked // No working pod would lose the candidate, and the next keys may be the fix.
+		// No working pod would lose the candidate, and the next keys may be the fix.
+		d.verdict.Facts.Update = store.UpdateBlocked
 	}
 }
 
@@ -357,7 +361,8 @@ func (d *decider) lastBake(u *updateSummary) {
 	canDelay := d.in.Level >= store.RetryLevel
 	switch {
 	case u.failures > 0 && (justFailed || u.recovering > 0):
-		d.wait(store.WaitProgress, "The last bake of release %s starts again, because %s. One more failure rejects it.", d.release, u.failure.text)
+		d.wait(store.WaitProgress, "The last bake of release %s starts again, because %s. One more failure rejects it.",
+			d.release, u.failure.text)
 	case u.ignoredExit.exists():
 		d.wait(store.WaitProgress, "The last bake of release %s starts again, because %s.",
 			d.release, u.ignoredExit.text)
@@ -369,11 +374,14 @@ func (d *decider) lastBake(u *updateSummary) {
 			d.release, len(u.working), u.wanted, u.blocker.Text)
 		d.plan.Reason = v1.ReasonCandidateBlocked
 	case u.belowMinimum || (u.starting > 0 && canDelay):
-		d.wait(store.WaitPods, "The last bake of release %s waits for pods to be ready: %d of %d work.", d.release, len(u.working), u.wanted)
+		d.wait(store.WaitPods, "The last bake of release %s waits for pods to be ready: %d of %d work.",
+			d.release, len(u.working), u.wanted)
 	case u.flapping*2 > u.wanted:
-		d.wait(store.WaitPods, "The last bake of release %s waits for %d pods to stay ready for %v.", d.release, u.flapping, d.advice.Bake)
+		d.wait(store.WaitPods, "The last bake of release %s waits for %d pods to stay ready for %v.",
+			d.release, u.flapping, d.advice.Bake)
 	default:
 		d.verdict.State = store.ReaderAccepted
-		d.setReady(v1.ReasonProgressing, "The workloads run release %s, which isn't stable yet. %d of %d pods work.", d.release, len(u.working), u.wanted)
+		d.setReady(v1.ReasonProgressing, "The workloads run release %s, which isn't stable yet. %d of %d pods work.",
+			d.release, len(u.working), u.wanted)
 	}
 }

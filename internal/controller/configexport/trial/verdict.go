@@ -68,7 +68,10 @@ func (d *decider) verdictOf(m *Member) store.Verdict {
 	case !slices.ContainsFunc(d.monitored, m.restarts):
 		v = leavingVerdict(m.ownWorkloads(d.in.Workloads))
 	case d.release != "" && !hasCandidate: // The group's verdict isn't about this member's document.
-		v = store.Verdict{State: store.ReaderAccepted, Facts: store.ReaderFacts{Stable: v.Facts.Stable, Update: v.Facts.Update}}
+		v = store.Verdict{
+			State: store.ReaderAccepted,
+			Facts: store.ReaderFacts{Stable: v.Facts.Stable, Update: v.Facts.Update},
+		}
 		if d.memory.FailsOnStable || m.Document.Candidate {
 			v.State = store.ReaderApplying
 		}
@@ -155,7 +158,8 @@ func (d *decider) workloadNotes(w *Workload) (notes []string) {
 	case !w.GivesVerdict():
 		return []string{fmt.Sprintf("%s gives no verdict, because %s.", w, cmp.Or(w.NoVerdict, "it has no replicas"))}
 	case !d.allowsTrial(w):
-		notes = append(notes, fmt.Sprintf("%s gets changes without a trial, because %s.", w, cmp.Or(w.NoTrial, "trialPods is 0")))
+		notes = append(notes, fmt.Sprintf("%s gets changes without a trial, because %s.",
+			w, cmp.Or(w.NoTrial, "trialPods is 0")))
 	case d.shortageIndex(w) >= 0 && (isShared(d.memory.Phase) || (d.memory.NoTrial && d.memory.Phase == "")):
 		notes = append(notes, fmt.Sprintf("%s gets this change without a trial, which found no room.", w))
 	}

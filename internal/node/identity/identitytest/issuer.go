@@ -47,7 +47,8 @@ func New(t testing.TB) *Issuer {
 func WithKey(t testing.TB, algorithm string, key crypto.Signer) *Issuer {
 	i := &Issuer{t: t, File: filepath.Join(t.TempDir(), "identity.json"), KeyID: randomText(43)}
 	var err error
-	i.signer, err = jose.NewSigner(jose.SigningKey{Algorithm: jose.SignatureAlgorithm(algorithm), Key: jose.JSONWebKey{Key: key, KeyID: i.KeyID}}, nil)
+	i.signer, err = jose.NewSigner(jose.SigningKey{Algorithm: jose.SignatureAlgorithm(algorithm),
+		Key: jose.JSONWebKey{Key: key, KeyID: i.KeyID}}, nil)
 	check(t, err)
 	i.Key, err = jose.JSONWebKey{Key: key.Public(), KeyID: i.KeyID, Algorithm: algorithm, Use: "sig"}.MarshalJSON()
 	check(t, err)

@@ -33,7 +33,11 @@ func NewProvider(t testing.TB) *Provider {
 	p.Signer.Store(New(t))
 	server := httptest.NewTLSServer(http.HandlerFunc(p.serve))
 	t.Cleanup(server.Close)
-	p.Config = admin.OIDC{Issuer: server.URL, ClientID: ClientID, CA: string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw}))}
+	p.Config = admin.OIDC{
+		Issuer:   server.URL,
+		ClientID: ClientID,
+		CA:       string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw})),
+	}
 	return p
 }
 
@@ -42,7 +46,12 @@ func (p *Provider) serve(w http.ResponseWriter, r *http.Request) {
 	document := map[string]any{"keys": []json.RawMessage{p.Signer.Load().Key}}
 	if r.URL.Path != "/keys" {
 		p.Fetches.Add(1)
-		document = map[string]any{"issuer": base, "authorization_endpoint": base + "/auth", "token_endpoint": base + "/token", "jwks_uri": base + "/keys"}
+		document = map[string]any{
+			"issuer":                 base,
+			"authorization_endpoint": base + "/auth",
+			"token_endpoint":         base + "/token",
+			"jwks_uri":               base + "/keys",
+		}
 	}
 	if broken := p.Broken.Load(); broken != nil {
 		(*broken)(w, r)
@@ -59,6 +68,7 @@ func (p *Provider) Token(email string, groups []string, edits ...func(claims map
 	return p.Signer.Load().Token("", append([]func(map[string]any){func(c map[string]any) {
 		delete(c, "kubernetes.io")
 		delete(c, "nbf")
-		c["iss"], c["aud"], c["sub"], c["email"], c["email_verified"], c["groups"] = p.Config.Issuer, ClientID, "id-"+email, email, true, groups
+		c["iss"], c["aud"], c["sub"], c["email"], c["email_verified"], c["groups"] =
+			p.Config.Issuer, ClientID, "id-"+email, email, true, groups
 	}}, edits...)...)
 }

@@ -187,7 +187,9 @@ func filterByReporters(rows []readertable.Row, reporters []string, policy *acces
 
 // addEffects sets in.Effects, in.RenderFailures and in.Comparing. It compares only the requests that aren't in
 // cache, and returns the cache for the next decision.
-func (r *rollouts) addEffects(ctx context.Context, view *config.View, in *rollout.Input, cache map[readertable.Request]rollout.Effect) map[readertable.Request]rollout.Effect {
+func (r *rollouts) addEffects(
+	ctx context.Context, view *config.View, in *rollout.Input, cache map[readertable.Request]rollout.Effect,
+) map[readertable.Request]rollout.Effect {
 	nextCache := map[readertable.Request]rollout.Effect{}
 	in.Effects = map[*readertable.Request]rollout.Effect{}
 	in.RenderFailures = map[*readertable.Request]string{}
@@ -217,7 +219,12 @@ func (r *rollouts) propose(ctx context.Context, namespace string, old, next *con
 		return false
 	}
 	log := r.logger.With("namespace", namespace, "channel", old.Name, "release", old.Rollout.Release.Name)
-	_, err := r.store.SetChannel(ctx, config.SetChannel{Namespace: namespace, Name: old.Name, IfRevision: old.Revision, Channel: next})
+	_, err := r.store.SetChannel(ctx, config.SetChannel{
+		Namespace:  namespace,
+		Name:       old.Name,
+		IfRevision: old.Revision,
+		Channel:    next,
+	})
 	switch proposed := &next.Rollout; {
 	case err != nil:
 		log.Info("the rollout's next record wasn't written; deciding again", "error", err)

@@ -14,15 +14,27 @@ func TestOnlyReportersCount(t *testing.T) {
 	if got := filterByReporters(slices.Clone(rows), nil, &access.Policy{}); len(got) != 3 {
 		t.Errorf("without reporters, got %v, want all rows", got)
 	}
-	if got := filterByReporters(slices.Clone(rows), []string{"serviceaccounts:pay"}, &access.Policy{}); !slices.Equal(got, rows[:1]) {
+	if got := filterByReporters(slices.Clone(rows), []string{"serviceaccounts:pay"},
+		&access.Policy{}); !slices.Equal(got, rows[:1]) {
 		t.Errorf("filterByReporters = %v, want %v", got, rows[:1])
 	}
 	table, now := readertable.NewTable(1<<20, time.Now()), time.Now()
 	table.Add(&readertable.Batch{Reports: []readertable.Report{
-		{Identity: "person:alice", Teams: "on call\npay", Name: "a", Request: readertable.Request{Namespace: "pay", Channel: "live"}},
-		{Identity: "person:bob", Teams: "payroll", Name: "b", Request: readertable.Request{Namespace: "pay", Channel: "live"}},
+		{
+			Identity: "person:alice",
+			Teams:    "on call\npay",
+			Name:     "a",
+			Request:  readertable.Request{Namespace: "pay", Channel: "live"},
+		},
+		{
+			Identity: "person:bob",
+			Teams:    "payroll",
+			Name:     "b",
+			Request:  readertable.Request{Namespace: "pay", Channel: "live"},
+		},
 	}}, now)
-	if got := filterByReporters(table.Channel("pay", "live").Rows, []string{"team:pay"}, &access.Policy{}); len(got) != 1 || got[0].Identity != "person:alice" {
+	if got := filterByReporters(table.Channel("pay", "live").Rows, []string{"team:pay"},
+		&access.Policy{}); len(got) != 1 || got[0].Identity != "person:alice" {
 		t.Errorf("filterByReporters = %v, want alice", got)
 	}
 	table.Forget(now.Add(readertable.ForgetAfter))

@@ -76,7 +76,10 @@ var (
 	kinds   = []string{NoFacts: "", Agent: "agent", Program: "program", Export: "export"}
 	waits   = []string{NoWait: "", WaitProgress: "progress", WaitCapacity: "room", WaitPods: "pods"}
 	updates = []string{NoUpdate: "", UpdateShared: "shared", UpdateBlocked: "blocked"}
-	causes  = []string{"", string(config.CauseNeverWorked), string(config.CauseInconclusive), string(config.CauseEvidence), string(config.CausePerson)}
+	causes  = []string{
+		"", string(config.CauseNeverWorked), string(config.CauseInconclusive),
+		string(config.CauseEvidence), string(config.CausePerson),
+	}
 )
 
 // factValues lists the allowed values of each parameter, except pods and group.
@@ -116,8 +119,10 @@ func ParseFacts(header string, state State) (Facts, error) {
 		ExitStatus: exitStatus(given["x-status"]),
 
 		Kind: given["kind"], Stable: given["stable"], Waiting: given["waiting"], Pods: strings.Clone(given["pods"]),
-		Exited: given["exit"] != "", Unverified: given["acceptance"] != "", NoTrial: given["trial"] != "", Trial: given["scope"] != "",
-		Cause: given["cause"], Group: strings.Clone(given["group"]), Update: given["update"], NoReplicas: given["replicas"] != "",
+		Exited: given["exit"] != "", Unverified: given["acceptance"] != "",
+		NoTrial: given["trial"] != "", Trial: given["scope"] != "",
+		Cause: given["cause"], Group: strings.Clone(given["group"]),
+		Update: given["update"], NoReplicas: given["replicas"] != "",
 		Deleted: given["export"] != "",
 	}
 	return f, f.validate(state)
@@ -173,7 +178,8 @@ type PackedFacts struct {
 // value.
 func (f *Facts) Pack() PackedFacts {
 	return PackedFacts{
-		Kind: Kind(indexOrZero(kinds, f.Kind)), Waits: Wait(indexOrZero(waits, f.Waiting)), Update: Update(indexOrZero(updates, f.Update)), NoReplicas: f.NoReplicas,
+		Kind: Kind(indexOrZero(kinds, f.Kind)), Waits: Wait(indexOrZero(waits, f.Waiting)),
+		Update: Update(indexOrZero(updates, f.Update)), NoReplicas: f.NoReplicas,
 		Exited: f.Exited, Unverified: f.Unverified, NoTrial: f.NoTrial, Trial: f.Trial, NeedsRescue: f.Stable == "failed",
 		ExitStatus: f.ExitStatus, Deleted: f.Deleted,
 	}

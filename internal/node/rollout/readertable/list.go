@@ -129,7 +129,8 @@ func (t *Table) List(q *Query, now time.Time) Page {
 	n := t.namespaces[q.Namespace]
 	page := Page{Counts: map[State]int{}, Now: now}
 	if since, cause := t.gapOf(n); now.Sub(since) < RefillTime {
-		page.Incomplete = fmt.Sprintf("%s; all readers will have reported in %v at the earliest", cause, (RefillTime - now.Sub(since)).Round(time.Second))
+		page.Incomplete = fmt.Sprintf("%s; all readers will have reported in %v at the earliest",
+			cause, (RefillTime - now.Sub(since)).Round(time.Second))
 	}
 	silentCutoff := now.Sub(t.start) - SilentAfter
 	// Collect one extra row, which shows whether another page follows.

@@ -59,7 +59,8 @@ func ParseReport(header string) (Report, error) {
 	name, parameters, _ := strings.Cut(header, ";")
 	r := Report{Name: strings.TrimSpace(name), State: Applying}
 	if invalidName(r.Name) {
-		return r, fmt.Errorf("the name %.80q must have 1 to %d letters, digits and characters of . _ - : @ /", r.Name, MaxNameBytes)
+		return r, fmt.Errorf("the name %.80q must have 1 to %d letters, digits and characters of . _ - : @ /",
+			r.Name, MaxNameBytes)
 	}
 	seen := map[string]bool{}
 	for parameter := range strings.SplitSeq(parameters, ";") {
@@ -97,7 +98,8 @@ func invalidNameRune(c rune) bool {
 }
 
 func (r *Request) textBytes() int64 {
-	return int64(len(r.Namespace) + len(r.Channel) + len(r.Layers) + len(r.Keys) + len(r.Format) + len(r.Profile) + len(r.Separator))
+	return int64(len(r.Namespace) + len(r.Channel) + len(r.Layers) + len(r.Keys) +
+		len(r.Format) + len(r.Profile) + len(r.Separator))
 }
 
 // fairShare returns the largest share such that the sizes, each cut to it, fit the budget.

@@ -41,7 +41,8 @@ type Request struct {
 }
 
 func (r *Request) compare(other *Request) int {
-	return cmp.Or(cmp.Compare(r.Layers, other.Layers), cmp.Compare(r.Keys, other.Keys), cmp.Compare(r.Format, other.Format))
+	return cmp.Or(cmp.Compare(r.Layers, other.Layers), cmp.Compare(r.Keys, other.Keys),
+		cmp.Compare(r.Format, other.Format))
 }
 
 // Name returns a display name for the request's document: its last layer, followed by its files.

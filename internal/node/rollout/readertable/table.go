@@ -79,7 +79,8 @@ type namespace struct {
 func NewTable(maxBytes int64, now time.Time) *Table {
 	return &Table{
 		maxBytes: maxBytes, start: now, since: now, gapCause: "the leader is new",
-		rows: map[rowKey]*row{}, requests: map[Request]*request{}, namespaces: map[string]*namespace{}, texts: map[*row]rowTexts{},
+		rows: map[rowKey]*row{}, requests: map[Request]*request{},
+		namespaces: map[string]*namespace{}, texts: map[*row]rowTexts{},
 	}
 }
 

@@ -15,7 +15,11 @@ import (
 var tableStart = time.Unix(1_000_000, 0)
 
 func verdictOf(namespace, name string, state readertable.State) readertable.Report {
-	return readertable.Report{Name: name, State: state, Request: readertable.Request{Namespace: namespace, Channel: "live", Layers: "app/", Format: "json"}}
+	return readertable.Report{
+		Name:    name,
+		State:   state,
+		Request: readertable.Request{Namespace: namespace, Channel: "live", Layers: "app/", Format: "json"},
+	}
 }
 
 func addReports(table *readertable.Table, after time.Duration, reports ...readertable.Report) {
@@ -45,7 +49,8 @@ func TestTheFactsOfLevel7(t *testing.T) {
 		// atLevel6 is what a member of 0.4.0 gets.
 		atLevel6 string
 	}{
-		{readertable.Rejected, client.ReaderFacts{Cause: client.CauseNeverWorked, Group: "g"}, readertable.Facts{Cause: "never-worked", Group: "g"}, "kind=export"},
+		{readertable.Rejected, client.ReaderFacts{Cause: client.CauseNeverWorked, Group: "g"},
+			readertable.Facts{Cause: "never-worked", Group: "g"}, "kind=export"},
 		{readertable.Leaving, client.ReaderFacts{NoReplicas: true}, readertable.Facts{NoReplicas: true}, "kind=export"},
 		{readertable.Leaving, client.ReaderFacts{Deleted: true}, readertable.Facts{Deleted: true}, "kind=export"},
 		{readertable.Applying, client.ReaderFacts{Waiting: client.WaitPods, Update: client.UpdateBlocked},
@@ -63,21 +68,36 @@ func TestTheFactsOfLevel7(t *testing.T) {
 
 func TestParseFacts(t *testing.T) {
 	sent := client.ReaderFacts{
-		Kind: client.KindExport, Stable: client.StableFailed, Unverified: true, NoTrial: true, Trial: true, Waiting: client.WaitRoom, Pods: client.JoinPods([]string{"b", "a"}),
+		Kind: client.KindExport, Stable: client.StableFailed, Unverified: true, NoTrial: true, Trial: true,
+		Waiting: client.WaitRoom, Pods: client.JoinPods([]string{"b", "a"}),
 	}
-	want := readertable.Facts{Kind: "export", Stable: "failed", Unverified: true, NoTrial: true, Trial: true, Waiting: "room", Pods: "a,b"}
+	want := readertable.Facts{
+		Kind:       "export",
+		Stable:     "failed",
+		Unverified: true,
+		NoTrial:    true,
+		Trial:      true,
+		Waiting:    "room",
+		Pods:       "a,b",
+	}
 	if got, err := readertable.ParseFacts(sent.String()+"; x-later=1", readertable.Applying); err != nil || got != want {
 		t.Errorf("got %+v, %v", got, err)
 	}
 	for header, field := range map[string]string{
-		"": "kind", "kind=pod": "kind", "kind=agent; kind=agent": "kind", "kind=agent; stabel=failed": "stabel", "kind=agent; stable": "stable",
-		"kind=agent; exit=1": "exit", "kind=agent; exit=0": "exit", "kind=export; waiting=room": "waiting", "kind=agent; trial=none": "trial",
-		"kind=export; group=a b": "group", "kind=agent; group=a": "kind=export", "kind=export; cause=luck": "cause", "kind=export; update=soon": "update",
-		"kind=export; cause=evidence": "state=rejected", "kind=export; replicas=0": "state=leaving", "kind=export; replicas=1": "replicas",
+		"": "kind", "kind=pod": "kind", "kind=agent; kind=agent": "kind",
+		"kind=agent; stabel=failed": "stabel", "kind=agent; stable": "stable",
+		"kind=agent; exit=1": "exit", "kind=agent; exit=0": "exit",
+		"kind=export; waiting=room": "waiting", "kind=agent; trial=none": "trial",
+		"kind=export; group=a b": "group", "kind=agent; group=a": "kind=export",
+		"kind=export; cause=luck": "cause", "kind=export; update=soon": "update",
+		"kind=export; cause=evidence": "state=rejected", "kind=export; replicas=0": "state=leaving",
+		"kind=export; replicas=1":     "replicas",
 		"kind=export; export=deleted": "state=leaving",
-		"kind=export; pods=":          "pods", "kind=export; pods=a b": "pods", "kind=export; pods=a" + strings.Repeat(",a", client.MaxReaderPods): "pods",
+		"kind=export; pods=":          "pods", "kind=export; pods=a b": "pods",
+		"kind=export; pods=a" + strings.Repeat(",a", client.MaxReaderPods): "pods",
 	} {
-		if _, err := readertable.ParseFacts(header, readertable.Accepted); err == nil || !strings.Contains(err.Error(), field) {
+		if _, err := readertable.ParseFacts(header, readertable.Accepted); err == nil ||
+			!strings.Contains(err.Error(), field) {
 			t.Errorf("%q gave %v, want an error about %s", header, err, field)
 		}
 	}
@@ -94,14 +114,18 @@ func TestTableKeepsFailuresAndIgnoresLateVerdicts(t *testing.T) {
 		events []event
 		want   string
 	}{
-		"rejection":         {[]event{{readertable.Rejected, 7, 0}, {readertable.Accepted, 0, 0}}, "accepted 7 "},
-		"late rejection":    {[]event{{readertable.Applying, 7, 0}, {readertable.Rejected, 7, late}}, "applying 7 "},
-		"late acceptance":   {[]event{{readertable.Applying, 7, 0}, {readertable.Accepted, 7, late}}, "applying 0 "},
-		"return":            {[]event{{readertable.Leaving, 7, 0}, {readertable.Applying, 7, 0}}, "applying 0 "},
-		"third return":      {slices.Repeat([]event{{readertable.Leaving, 7, 0}, {readertable.Applying, 7, 0}}, 3), "applying 7 restarted"},
+		"rejection":       {[]event{{readertable.Rejected, 7, 0}, {readertable.Accepted, 0, 0}}, "accepted 7 "},
+		"late rejection":  {[]event{{readertable.Applying, 7, 0}, {readertable.Rejected, 7, late}}, "applying 7 "},
+		"late acceptance": {[]event{{readertable.Applying, 7, 0}, {readertable.Accepted, 7, late}}, "applying 0 "},
+		"return":          {[]event{{readertable.Leaving, 7, 0}, {readertable.Applying, 7, 0}}, "applying 0 "},
+		"third return": {slices.Repeat([]event{{readertable.Leaving, 7, 0}, {readertable.Applying, 7, 0}}, 3),
+			"applying 7 restarted"},
 		"overtaking return": {[]event{{readertable.Applying, 7, 0}, {readertable.Leaving, 7, late}}, "applying 0 "},
-		"repeated leave":    {[]event{{readertable.Leaving, 7, 0}, {readertable.Leaving, 7, 0}, {readertable.Accepted, 7, late}}, "leaving 0 "},
-		"return on stable":  {[]event{{readertable.Leaving, 0, 0}, {readertable.Accepted, 7, 0}}, "accepted 0 "},
+		"repeated leave": {
+			[]event{{readertable.Leaving, 7, 0}, {readertable.Leaving, 7, 0}, {readertable.Accepted, 7, late}},
+			"leaving 0 ",
+		},
+		"return on stable": {[]event{{readertable.Leaving, 0, 0}, {readertable.Accepted, 7, 0}}, "accepted 0 "},
 	} {
 		table := readertable.NewTable(1<<20, tableStart)
 		for i, e := range c.events {
@@ -192,7 +216,8 @@ func TestFullTableEvictsFromLargestNamespace(t *testing.T) {
 			t.Errorf("the table takes %d bytes of heap, above its limit of %d", used, limit)
 		}
 		now := tableStart.Add(time.Minute)
-		small, large := table.List(&readertable.Query{Namespace: "small"}, now), table.List(&readertable.Query{Namespace: "large"}, now)
+		small, large := table.List(&readertable.Query{Namespace: "small"}, now),
+			table.List(&readertable.Query{Namespace: "large"}, now)
 		if small.Matching != 100 || small.Incomplete != "" || large.Matching < 5000 || large.Incomplete == "" {
 			t.Errorf("small has %d rows (%q), large %d (%q)", small.Matching, small.Incomplete, large.Matching, large.Incomplete)
 		}
@@ -214,8 +239,10 @@ func TestFullOutboxEvictsFromLargestNamespace(t *testing.T) {
 		table.Add(&batch, now)
 		delivered()
 	}
-	small, large := table.List(&readertable.Query{Namespace: "small"}, now), table.List(&readertable.Query{Namespace: "large"}, now)
-	if small.Matching != 1 || small.Incomplete != "" || large.Matching < 2000 || large.Matching > 4000 || large.Incomplete == "" {
+	small, large := table.List(&readertable.Query{Namespace: "small"}, now),
+		table.List(&readertable.Query{Namespace: "large"}, now)
+	if small.Matching != 1 || small.Incomplete != "" || large.Matching < 2000 ||
+		large.Matching > 4000 || large.Incomplete == "" {
 		t.Fatalf("small has %d rows (%q), large %d (%q)", small.Matching, small.Incomplete, large.Matching, large.Incomplete)
 	}
 	if seen := small.Rows[0].Seen; !seen.Equal(tableStart) {
@@ -246,7 +273,9 @@ func TestARejectionOfTheAwaitedRevisionNeverFallsSilent(t *testing.T) {
 	crashed := verdictOf("pay", "a", readertable.Rejected)
 	crashed.Revision = 5
 	addReports(table, 0, crashed)
-	for behind, want := range map[uint64]readertable.State{0: readertable.Silent, 5: readertable.Rejected, 6: readertable.Silent} {
+	for behind, want := range map[uint64]readertable.State{
+		0: readertable.Silent, 5: readertable.Rejected, 6: readertable.Silent,
+	} {
 		page := table.List(&readertable.Query{Namespace: "pay", Behind: behind}, tableStart.Add(2*readertable.SilentAfter))
 		if page.Counts[want] != 1 || page.Rows[0].State != want {
 			t.Errorf("behind %d: %+v, want %s", behind, page, want)
@@ -271,9 +300,11 @@ func TestARescuedReaderWorksOnceItsCandidateIsStable(t *testing.T) {
 		{readertable.Accepted, 0, after, "failed", true},
 	} {
 		report, at := verdictOf("pay", "a", step.state), time.Duration(i)*time.Second
-		report.Revision, report.Rollout, report.Stable, report.Facts = 5, step.rollout, step.stable, readertable.Facts{Kind: "agent", Stable: step.fact}
+		report.Revision, report.Rollout, report.Stable, report.Facts =
+			5, step.rollout, step.stable, readertable.Facts{Kind: "agent", Stable: step.fact}
 		addReports(table, at, report)
-		page := table.List(&readertable.Query{Namespace: "pay", Channel: "live", Stable: step.stable, Limit: 1}, tableStart.Add(at))
+		page := table.List(&readertable.Query{Namespace: "pay", Channel: "live", Stable: step.stable, Limit: 1},
+			tableStart.Add(at))
 		if page.Rows[0].FailsOnStable != step.fails || (page.Documents[0].Failing == 1) != step.fails {
 			t.Errorf("after report %d, got %+v and %+v", i, page.Rows[0], page.Documents[0])
 		}

@@ -45,7 +45,13 @@ func RolloutEvent(old, next *Channel, revision uint64) Event {
 	if started && r.Release == old.Stable && oldRollout.State != RolloutRunning && old.Held == "" {
 		return Event{} // Every reader has the release already.
 	}
-	e := Event{Prefix: next.Policy.Prefix, Channel: next.Name, Release: r.Release.Name, Stable: next.Stable.Name, Rollout: cmp.Or(r.Start, revision)}
+	e := Event{
+		Prefix:  next.Policy.Prefix,
+		Channel: next.Name,
+		Release: r.Release.Name,
+		Stable:  next.Stable.Name,
+		Rollout: cmp.Or(r.Start, revision),
+	}
 	add := func(happened bool, kind, cause string) {
 		if happened {
 			e.Kinds, e.Cause = append(e.Kinds, kind), cmp.Or(e.Cause, cause)

@@ -202,7 +202,8 @@ func (in *channelReader) readAttempt(a *Attempt) error {
 	a.ScheduledRetries = in.Uvarint()
 	unpackFlags(in.Uvarint(), a.flags()...)
 	if !a.Retry.Valid() || !a.Cause.Valid() || len(a.Failed.Name) > MaxDocumentNameBytes {
-		return model.Invalidf("channel", "a rollout can't have the retry %.20q, the cause %.20q and the failed document %.80q", a.Retry, a.Cause, a.Failed.Name)
+		return model.Invalidf("channel", "a rollout can't have the retry %.20q, the cause %.20q and the failed document %.80q",
+			a.Retry, a.Cause, a.Failed.Name)
 	}
 	return nil
 }

@@ -86,9 +86,10 @@ var Table = [256]Row{
 	KindDetachSchema:         {New: empty[DetachSchema], Layouts: []Layout{{4, 1, 0}}},
 	KindFirstLevel:           {New: empty[FirstLevel], Layouts: []Layout{{1, 1, 0}}},
 	KindWithPermit:           {New: empty[WithPermit], Layouts: []Layout{{5, model.AccessLevel, 0}}},
-	KindSetAccess:            {New: empty[SetAccess], Layouts: []Layout{{4, model.AccessLevel, 0}, {4, model.SensitiveLevel, 0}}}, // 2 has sensitive prefixes
-	KindMakeRelease:          {New: empty[MakeRelease], Layouts: makeReleaseLayouts, Bulk: true},
-	KindDeleteRelease:        {New: empty[DeleteRelease], Layouts: []Layout{{3, model.ReleaseLevel, 0}}},
+	// 2 has sensitive prefixes
+	KindSetAccess:     {New: empty[SetAccess], Layouts: []Layout{{4, model.AccessLevel, 0}, {4, model.SensitiveLevel, 0}}},
+	KindMakeRelease:   {New: empty[MakeRelease], Layouts: makeReleaseLayouts, Bulk: true},
+	KindDeleteRelease: {New: empty[DeleteRelease], Layouts: []Layout{{3, model.ReleaseLevel, 0}}},
 	KindReleaseRollback: {
 		New: empty[ReleaseRollback], Layouts: []Layout{{6, model.ReleaseLevel, model.MaxRevisionBytes}}, Bulk: true,
 	},

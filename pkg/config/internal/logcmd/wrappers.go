@@ -52,7 +52,12 @@ func (meta WriteMeta) Wrap(command []byte) ([]byte, error) {
 	if meta == (WriteMeta{Namespace: meta.Namespace}) {
 		return command, nil
 	}
-	fields := WithMeta{Namespace: meta.Namespace, Idempotency: meta.Idempotency, Validated: meta.Validated, Command: command}
+	fields := WithMeta{
+		Namespace:   meta.Namespace,
+		Idempotency: meta.Idempotency,
+		Validated:   meta.Validated,
+		Command:     command,
+	}
 	if meta.Idempotency != "" {
 		fields.Fingerprint = meta.Fingerprint[:]
 	}

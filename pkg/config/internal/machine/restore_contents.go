@@ -27,7 +27,8 @@ func (r *frameReader) readNamespace(c *contents, previous string, fields []byte)
 			model.ErrBadSnapshot, announced.Name, announced.Keys, announced.SettingsRevision, previous)
 	}
 	ns := mvcc.NewNamespace(announced.Name)
-	ns.Settings, ns.SettingsRevision = model.NamespaceSettings{QuotaBytes: announced.QuotaBytes}, announced.SettingsRevision
+	ns.Settings, ns.SettingsRevision =
+		model.NamespaceSettings{QuotaBytes: announced.QuotaBytes}, announced.SettingsRevision
 	if set {
 		c.configured++
 	}
@@ -129,7 +130,8 @@ func (r *frameReader) readEnd(c *contents, checksum uint32, fields []byte) error
 			len(r.pendingReleases), len(r.pendingChannels))
 	}
 	read := endFields{
-		Sessions: uint64(len(c.sessions)), Kept: uint64(c.idempotency.byIndex.Len()), Namespaces: uint64(c.namespaces.Len()), Keys: uint64(c.keys), Bytes: c.bytes,
+		Sessions: uint64(len(c.sessions)), Kept: uint64(c.idempotency.byIndex.Len()),
+		Namespaces: uint64(c.namespaces.Len()), Keys: uint64(c.keys), Bytes: c.bytes,
 		Revisions: uint64(c.history.Journal.Length), HistoryBytes: c.history.Bytes, Checksum: checksum,
 	}
 	var unused string

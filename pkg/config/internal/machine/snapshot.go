@@ -138,7 +138,8 @@ type (
 
 // frameFieldCounts are the lengths of those arrays.
 var frameFieldCounts = map[frameKind]int{
-	frameHeader: 11, frameSettings: 6, frameSession: 6, frameTxnResult: 2, frameIdempotency: 11, frameNamespace: 6, frameSchema: 4, frameEnd: 8,
+	frameHeader: 11, frameSettings: 6, frameSession: 6, frameTxnResult: 2,
+	frameIdempotency: 11, frameNamespace: 6, frameSchema: 4, frameEnd: 8,
 	frameSection: 2, frameAccess: 3, frameAuthor: 2, frameRelease: 8, frameChannel: 4, framePurge: 1, frameFloor: 2,
 	frameLayers: 1,
 }
@@ -194,7 +195,8 @@ func (s *Snapshot) write(out *frameWriter) error {
 	set := &s.view.Settings
 	if err := out.writeFrame(frameSettings, &settingsFrameFields{
 		Revision: s.view.SettingsRevision, QuotaBytes: set.QuotaBytes, HistoryAgeMillis: set.HistoryAgeMillis,
-		HistoryRevisions: set.HistoryRevisions, HistoryBytes: set.HistoryBytes, IdempotencyWindowMillis: set.IdempotencyWindowMillis,
+		HistoryRevisions: set.HistoryRevisions, HistoryBytes: set.HistoryBytes,
+		IdempotencyWindowMillis: set.IdempotencyWindowMillis,
 	}); err != nil {
 		return err
 	}
@@ -233,7 +235,8 @@ func (s *Snapshot) writeSessions(out *frameWriter) error {
 		sess := &s.sessions[i]
 		results, txns := sess.encodeResults()
 		if err := out.writeFrame(frameSession, &sessionFields{
-			Member: sess.member, Boot: sess.boot, Answered: sess.answered, Used: sess.lastIndex, Results: results, Txns: uint64(len(txns)),
+			Member: sess.member, Boot: sess.boot, Answered: sess.answered, Used: sess.lastIndex,
+			Results: results, Txns: uint64(len(txns)),
 		}); err != nil {
 			return err
 		}

@@ -42,7 +42,8 @@ func (r *frameReader) readAccess(c *contents, section sectionFields) error {
 			return fmt.Errorf("%w: %w", model.ErrBadSnapshot, err)
 		}
 		last, _, follows := c.access.Documents.Max()
-		if (follows && f.Namespace <= last) || f.Revision == 0 || f.Revision > section.Revision || !c.access.fits(f.Namespace, d) {
+		if (follows && f.Namespace <= last) || f.Revision == 0 ||
+			f.Revision > section.Revision || !c.access.fits(f.Namespace, d) {
 			return fmt.Errorf("%w: the access document of %q, revision %d of %d, is out of order or over the limits",
 				model.ErrBadSnapshot, f.Namespace, f.Revision, section.Revision)
 		}

@@ -169,10 +169,15 @@ func (r *frameReader) readIdempotencyRecord(c *contents, fields []byte) error {
 	if err := errors.Join(model.CheckNamespace(f.Namespace), model.CheckIdempotencyKey(f.Key)); err != nil {
 		return fmt.Errorf("%w: %w", model.ErrBadSnapshot, err)
 	}
-	k := &idempotencyRecord{index: f.Index, ageMillis: f.AgeMillis, name: idempotencyKey{f.Namespace, f.Key}, result: model.Result{
-		Outcome: model.Outcome(f.Verdict), Changes: uint32(f.Verdict >> 8),
-		Revision: f.Revision, Current: f.Current, CreateRevision: f.CreateRevision, Version: f.Version,
-	}}
+	k := &idempotencyRecord{
+		index:     f.Index,
+		ageMillis: f.AgeMillis,
+		name:      idempotencyKey{f.Namespace, f.Key},
+		result: model.Result{
+			Outcome: model.Outcome(f.Verdict), Changes: uint32(f.Verdict >> 8),
+			Revision: f.Revision, Current: f.Current, CreateRevision: f.CreateRevision, Version: f.Version,
+		},
+	}
 	var last idempotencyRecord
 	if _, before, ok := c.idempotency.byIndex.Max(); ok {
 		last = *before

@@ -48,7 +48,8 @@ func CountersForTest(m *Machine) Counters {
 		NamespaceBytes: map[string]int64{},
 	}
 	m.namespaces.Scan(func(name string, ns *mvcc.Namespace) bool {
-		c.NamespaceKeys[name], c.NamespaceOlder[name], c.NamespaceBytes[name] = ns.Entries.Len(), ns.Tombstones.Len(), ns.Bytes
+		c.NamespaceKeys[name], c.NamespaceOlder[name], c.NamespaceBytes[name] =
+			ns.Entries.Len(), ns.Tombstones.Len(), ns.Bytes
 		return true
 	})
 	c.AccessBytes, c.AuthorBytes = m.access.bytes, m.authors.Bytes

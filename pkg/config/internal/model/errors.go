@@ -92,7 +92,8 @@ func (e *ConflictError) Error() string {
 	if e.Current == 0 {
 		return fmt.Sprintf("%v: it does not exist at revision %d", ErrConflict, e.Revision)
 	}
-	return fmt.Sprintf("%[1]v: it was last written at revision %[3]d, and the store is at revision %[2]d", ErrConflict, e.Revision, e.Current)
+	return fmt.Sprintf("%[1]v: it was last written at revision %[3]d, and the store is at revision %[2]d",
+		ErrConflict, e.Revision, e.Current)
 }
 
 // Is makes errors.Is(err, ErrConflict) hold.

@@ -28,7 +28,8 @@ func Pack(e *model.Entry, changeIndex int, author uint64) PackedEntry {
 	var numbers [6 * binary.MaxVarintLen64]byte
 	head := numbers[:0]
 	for _, n := range [...]uint64{
-		e.ModRevision, e.ModRevision - e.CreateRevision, e.Version, e.TimeMillis, author<<changeIndexBits | uint64(changeIndex), uint64(len(mediaType)),
+		e.ModRevision, e.ModRevision - e.CreateRevision, e.Version, e.TimeMillis,
+		author<<changeIndexBits | uint64(changeIndex), uint64(len(mediaType)),
 	} {
 		head = binary.AppendUvarint(head, n)
 	}

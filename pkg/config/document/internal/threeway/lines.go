@@ -42,7 +42,8 @@ func MergeLines(texts Versions[string]) (string, error) {
 	}
 	text, _ := applyBoth(after, pending, later) // checkEdits has ruled out overlapping edits.
 	if line := l.misplacedLine(text); line != NoMatch {
-		return "", fmt.Errorf("the revision moved or changed lines that changed again, at or near line %d", l.currentLineNumber(line))
+		return "", fmt.Errorf("the revision moved or changed lines that changed again, at or near line %d",
+			l.currentLineNumber(line))
 	}
 	return text, nil
 }
@@ -69,7 +70,8 @@ func (l *lineRevert) checkEdits(undo, later []edit) (pending []edit, err error) 
 }
 
 func (l *lineRevert) ambiguityError(position int) error {
-	return fmt.Errorf("it is unclear whether line %d still belongs to what the revision changed", l.currentLineNumber(position))
+	return fmt.Errorf("it is unclear whether line %d still belongs to what the revision changed",
+		l.currentLineNumber(position))
 }
 
 func linesOf(text string) []string { return slices.Collect(strings.Lines(text)) }

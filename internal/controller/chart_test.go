@@ -261,7 +261,8 @@ func TestChartMakesNamesOfAnyRelease(t *testing.T) {
 			"Deployment is " + deployment.Name:         deployment.Name != want,
 			"its namespace is " + deployment.Namespace: deployment.Namespace != "456",
 			"the label is " +
-				deployment.Spec.Selector.MatchLabels["app.kubernetes.io/instance"]: deployment.Spec.Selector.MatchLabels["app.kubernetes.io/instance"] != release,
+				deployment.Spec.Selector.MatchLabels["app.kubernetes.io/instance"]: deployment.Spec.Selector.
+				MatchLabels["app.kubernetes.io/instance"] != release,
 			"Service is " + service.Name: len(
 				validation.IsDNS1035Label(service.Name)) > 0,
 			"the test's RaftCluster is " +

@@ -91,15 +91,17 @@ func rightsIn(rules []rbacv1.PolicyRule) []string {
 
 func TestPermissionsOfRequests(t *testing.T) {
 	for line, want := range map[string]string{
-		"GET /api/v1/namespaces/a/secrets/s 200":                                   "get secrets",
-		"GET /api/v1/pods?watch=true 200":                                          "list pods, watch pods",
-		"GET /apis/events.k8s.io/v1/namespaces/a/events 200":                       "list events.events.k8s.io",
-		"PATCH /apis/apps/v1/namespaces/a/statefulsets/s 201":                      "create statefulsets.apps, patch statefulsets.apps",
+		"GET /api/v1/namespaces/a/secrets/s 200":             "get secrets",
+		"GET /api/v1/pods?watch=true 200":                    "list pods, watch pods",
+		"GET /apis/events.k8s.io/v1/namespaces/a/events 200": "list events.events.k8s.io",
+
+		"PATCH /apis/apps/v1/namespaces/a/statefulsets/s 201": "create statefulsets.apps, patch statefulsets.apps",
+
 		"PATCH /apis/conclave.dev/v1/namespaces/a/raftclusters/c/status 200":       "patch raftclusters/status.conclave.dev",
 		"DELETE /api/v1/namespaces/a/pods/p 200":                                   "delete pods",
 		"PUT /apis/coordination.k8s.io/v1/namespaces/a/leases/conclave-operator 1": "update leases.coordination.k8s.io",
-		"GET /apis/apps/v1 200":                                                    "",
-		"GET /api/v1 200":                                                          "",
+		"GET /apis/apps/v1 200": "",
+		"GET /api/v1 200":       "",
 	} {
 		method, rest, _ := strings.Cut(line, " ")
 		url, status, _ := strings.Cut(rest, " ")

@@ -226,7 +226,8 @@ func TestABoundedReadIsServedWithinItsBoundAndNoLongerWithoutAQuorum(t *testing.
 		"v"); code != http.StatusCreated {
 		t.Fatalf("PUT: %d %s", code, body)
 	}
-	const young, old = "/v1/kv/test/key?consistency=bounded&max-staleness=0s", "/v1/kv/test/key?consistency=bounded&max-staleness=1h"
+	const young = "/v1/kv/test/key?consistency=bounded&max-staleness=0s"
+	const old = "/v1/kv/test/key?consistency=bounded&max-staleness=1h"
 	for i := range 3 {
 		c.await(i, 0, young, http.StatusOK, "v")
 		c.await(i, 0, old, http.StatusOK, "v")

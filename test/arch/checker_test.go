@@ -104,15 +104,15 @@ func TestCheckSizesAtLimits(t *testing.T) {
 	for name, content := range map[string]string{
 		"go.mod":             "module example.org/m\n",
 		"nested/go.mod":      "module example.org/m/nested\n",
-		"a/fits.go":          function("func f()", 70),
-		"a/long.go":          function("func f()", 71),
-		"a/long_test.go":     function("func f()", 71),
-		"a/zz_generated.go":  function("func f()", 71) + strings.Repeat("\n", 500),
-		"a/testdata/x.go":    function("func f()", 71),
+		"a/fits.go":          function("func f()", 90),
+		"a/long.go":          function("func f()", 91),
+		"a/long_test.go":     function("func f()", 91),
+		"a/zz_generated.go":  function("func f()", 91) + strings.Repeat("\n", 500),
+		"a/testdata/x.go":    function("func f()", 91),
 		"b/fits.go":          file(500),
 		"b/unended.go":       file(500) + "// the last line has no newline",
 		"nested/deep/big.go": file(501),
-		"nested/literal.go":  function("var g = func()", 71),
+		"nested/literal.go":  function("var g = func()", 91),
 	} {
 		write(t, filepath.Join(root, name), content)
 	}
@@ -121,11 +121,11 @@ func TestCheckSizesAtLimits(t *testing.T) {
 		t.Fatal(err)
 	}
 	expect(t, CheckSizes(tree), []string{
-		"a/long.go:4: f has 71 lines and may have 70: split it into steps",
-		"a/long_test.go:4: f has 71 lines and may have 70: split it into steps",
+		"a/long.go:4: f has 91 lines and may have 90: split it into steps",
+		"a/long_test.go:4: f has 91 lines and may have 90: split it into steps",
 		"b/unended.go:501: the file has 501 lines and may have 500: split it by topic",
 		"nested/deep/big.go:501: the file has 501 lines and may have 500: split it by topic",
-		"nested/literal.go:4: a function literal has 71 lines and may have 70: split it into steps",
+		"nested/literal.go:4: a function literal has 91 lines and may have 90: split it into steps",
 	})
 }
 

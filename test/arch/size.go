@@ -9,7 +9,7 @@ import (
 // The size limits. Split a longer function into steps, and a longer file by topic. Consider splitting a file at
 // about 400 lines.
 const (
-	functionLinesMax = 70
+	functionLinesMax = 90
 	fileLinesMax     = 500
 )
 

@@ -45,6 +45,7 @@ type File struct {
 	Nested bool
 
 	syntax *ast.File
+	source string
 }
 
 // Test reports whether the file is compiled into tests only.
@@ -135,6 +136,7 @@ func (t *Tree) parse(name string) (*File, error) {
 		Package: syntax.Name.Name,
 		Lines:   lines,
 		syntax:  syntax,
+		source:  string(source),
 	}, nil
 }
 

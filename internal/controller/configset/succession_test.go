@@ -43,7 +43,14 @@ func named(name string, options ...option) v1.ConfigSet {
 	return set
 }
 
-func TestSuccession(t *testing.T) {
+// In a successionCase, the first set decides. want is its reason, whether it owns, and its operations.
+type successionCase struct {
+	sets []v1.ConfigSet
+	keys map[string]string
+	want string
+}
+
+func successionCases() map[string]successionCase {
 	type sets = []v1.ConfigSet
 	type authors = map[string]string
 	const byA, byHand = "configset:pay/a", "admin"
@@ -51,12 +58,7 @@ func TestSuccession(t *testing.T) {
 	for n := range maxOperations + 1 {
 		flood[fmt.Sprint("app/", n)] = byA
 	}
-	// The first set decides. want is its reason, whether it owns, and its operations.
-	for name, c := range map[string]struct {
-		sets sets
-		keys authors
-		want string
-	}{
+	return map[string]successionCase{
 		"own key after a restore":     {sets{named("a")}, authors{"app/x": byA}, "Syncing owns"},
 		"key of a deleted set":        {sets{named("b")}, authors{"app/x": byA}, "Syncing owns"},
 		"key of a set that moved":     {sets{named("b"), named("a", at("db/"))}, authors{"app/x": byA}, "Syncing owns"},
@@ -123,7 +125,11 @@ func TestSuccession(t *testing.T) {
 			authors{"app/key": byA},
 			"Synced owns delete:app/key",
 		},
-	} {
+	}
+}
+
+func TestSuccession(t *testing.T) {
+	for name, c := range successionCases() {
 		o := newObserved(&c.sets[0])
 		o.clusterID, o.others = "id", c.sets
 		for i := range c.sets {

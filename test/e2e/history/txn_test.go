@@ -98,129 +98,138 @@ func TestCheckAcceptsValidTransactions(t *testing.T) {
 	}
 }
 
-func TestCheckFindsTransactionAndLevelViolations(t *testing.T) {
-	both := Transaction{Then: steps(puts("k", "a"), puts("l", "b"))}
-	const missed, never, back = "a read misses", "a read sees what was not there", "revisions go back"
-	for name, c := range map[string]struct {
-		operations []Operation
-		want       string
-	}{
-		"half of it is lost": {
-			[]Operation{txn(1, 2, 5, both), asOf(5, get("a", 3, 4, 5)), asOf(5, on("l", absent(Get, 3, 4)))},
-			missed,
-		},
-		"half of one that shows is lost": {
-			[]Operation{lost(txn(1, 2, 0, both)), asOf(5, get("a", 3, 4, 5)), asOf(5, on("l", absent(Get, 3, 4)))},
-			missed,
-		},
-		"halves at two revisions": {
-			[]Operation{lost(txn(1, 2, 0, both)), asOf(6, get("a", 3, 4, 5)), asOf(6, on("l", get("b", 3, 4, 6)))},
-			never,
-		},
-		"both branches": {
-			[]Operation{
-				lost(txn(1, 2, 0, Transaction{If: when(is("m", 9)), Then: steps(puts("k", "a")), Else: steps(puts("l", "b"))})),
-				asOf(5, get("a", 3, 4, 5)), asOf(5, on("l", get("b", 3, 4, 5))),
-			},
-			never,
-		},
-		"a condition that doesn't hold": {
-			[]Operation{put("x", 0, 1, 1), txn(2, 3, 2, Transaction{If: when(is("k", 0)), Then: steps(puts("l", "a"))})},
-			"succeeds although",
-		},
-		"an old condition": {
-			[]Operation{
-				put("x", 0, 1, 1), put("y", 2, 3, 2), txn(4, 5, 3, Transaction{If: when(is("k", 1)), Then: steps(puts("l", "a"))}),
-			},
-			"succeeds although",
-		},
-		"another came between": {
-			[]Operation{
-				put("x", 0, 1, 1), put("y", 2, 9, 2), txn(2, 9, 3, Transaction{If: when(is("k", 1)), Then: steps(puts("l", "a"))}),
-			},
-			"succeeds although",
-		},
-		"a failure without a cause": {
-			[]Operation{
-				put("x", 0, 1, 1), elseTxn(2, 3, 1, Transaction{
-					If:      when(is("k", 1)),
-					Then:    steps(puts("l", "a")),
-					Else:    steps(gets("k")),
-					Results: saw(Observation{1, "x"}),
-				}),
-			},
-			"fails although",
-		},
-		"a refusal without a cause": {
-			[]Operation{
-				put("x", 0, 1, 1),
-				asOf(1, failed(txn(2, 3, 0, Transaction{If: when(is("k", 1)), Then: steps(puts("l", "a"))}), Conflict)),
-			},
-			"fails although",
-		},
-		"a get of before": {
-			[]Operation{
-				put("x", 0, 1, 1), put("y", 2, 9, 2),
-				txn(2, 9, 3, Transaction{Then: steps(gets("k"), puts("l", "a")), Results: saw(Observation{1, "x"}, Observation{})}),
-			},
-			never,
-		},
-		"a transaction that reads of old": {
-			[]Operation{
-				put("x", 0, 1, 1), put("y", 2, 3, 2),
-				elseTxn(4, 5, 1, Transaction{
-					If:      when(is("k", 0)),
-					Then:    steps(puts("l", "a")),
-					Else:    steps(gets("k")),
-					Results: saw(Observation{1, "x"}),
-				}),
-			},
-			back,
-		},
-		"one revision for two": {
-			[]Operation{put("x", 0, 9, 1), txn(0, 9, 1, Transaction{Then: steps(puts("l", "a"))})},
-			"two writes have one revision",
-		},
-		"a value of two transactions": {[]Operation{txn(0, 1, 1, both), txn(2, 3, 2, both)}, "two writes of one value"},
-		"a transaction that is lost":  {[]Operation{txn(1, 2, 5, both), get("", 3, 4, 0)}, "key k: no store"},
+// These are parts of the messages of Check.
+const (
+	readMisses       = "a read misses"
+	readInvents      = "a read sees what was not there"
+	revisionGoesBack = "revisions go back"
+)
 
-		"a session that goes back": {
-			[]Operation{put("x", 0, 1, 1), put("y", 2, 3, 2), withMinRevision(2, at(Session, 1, get("x", 4, 5, 1)))},
-			"a session goes back",
+var putBoth = Transaction{Then: steps(puts("k", "a"), puts("l", "b"))}
+
+var txnViolations = map[string]struct {
+	operations []Operation
+	want       string
+}{
+	"half of it is lost": {
+		[]Operation{txn(1, 2, 5, putBoth), asOf(5, get("a", 3, 4, 5)), asOf(5, on("l", absent(Get, 3, 4)))},
+		readMisses,
+	},
+	"half of one that shows is lost": {
+		[]Operation{lost(txn(1, 2, 0, putBoth)), asOf(5, get("a", 3, 4, 5)), asOf(5, on("l", absent(Get, 3, 4)))},
+		readMisses,
+	},
+	"halves at two revisions": {
+		[]Operation{lost(txn(1, 2, 0, putBoth)), asOf(6, get("a", 3, 4, 5)), asOf(6, on("l", get("b", 3, 4, 6)))},
+		readInvents,
+	},
+	"both branches": {
+		[]Operation{
+			lost(txn(1, 2, 0, Transaction{If: when(is("m", 9)), Then: steps(puts("k", "a")), Else: steps(puts("l", "b"))})),
+			asOf(5, get("a", 3, 4, 5)), asOf(5, on("l", get("b", 3, 4, 5))),
 		},
-		"a session that sees what never was": {
-			[]Operation{put("x", 0, 1, 1), put("y", 2, 3, 2), at(Session, 2, get("x", 4, 5, 1))},
-			never,
+		readInvents,
+	},
+	"a condition that doesn't hold": {
+		[]Operation{put("x", 0, 1, 1), txn(2, 3, 2, Transaction{If: when(is("k", 0)), Then: steps(puts("l", "a"))})},
+		"succeeds although",
+	},
+	"an old condition": {
+		[]Operation{
+			put("x", 0, 1, 1), put("y", 2, 3, 2), txn(4, 5, 3, Transaction{If: when(is("k", 1)), Then: steps(puts("l", "a"))}),
 		},
-		"a local read of two revisions": {
-			[]Operation{put("x", 0, 1, 1), on("l", put("y", 2, 3, 2)), at(Local, 2, absent(Get, 4, 5))},
-			missed,
+		"succeeds although",
+	},
+	"another came between": {
+		[]Operation{
+			put("x", 0, 1, 1), put("y", 2, 9, 2), txn(2, 9, 3, Transaction{If: when(is("k", 1)), Then: steps(puts("l", "a"))}),
 		},
-		"a local read that sees what is deleted": {
-			[]Operation{put("x", 0, 1, 1), del(2, 3, 2), at(Local, 2, get("x", 4, 5, 1))},
-			never,
+		"succeeds although",
+	},
+	"a failure without a cause": {
+		[]Operation{
+			put("x", 0, 1, 1), elseTxn(2, 3, 1, Transaction{
+				If:      when(is("k", 1)),
+				Then:    steps(puts("l", "a")),
+				Else:    steps(gets("k")),
+				Results: saw(Observation{1, "x"}),
+			}),
 		},
-		"an age that is understated": {
-			[]Operation{put("x", 0, 1, 1), put("y", 2, 3, 2), aged(1, at(Local, 1, get("x", 5, 6, 1)))},
-			back,
+		"fails although",
+	},
+	"a refusal without a cause": {
+		[]Operation{
+			put("x", 0, 1, 1),
+			asOf(1, failed(txn(2, 3, 0, Transaction{If: when(is("k", 1)), Then: steps(puts("l", "a"))}), Conflict)),
 		},
-		"an age of zero that is understated": {
-			[]Operation{put("x", 0, 1, 1), put("y", 2, 3, 2), aged(0, at(Session, 1, get("x", 5, 6, 1)))},
-			back,
+		"fails although",
+	},
+	"a get of before": {
+		[]Operation{
+			put("x", 0, 1, 1), put("y", 2, 9, 2),
+			txn(2, 9, 3, Transaction{Then: steps(gets("k"), puts("l", "a")), Results: saw(Observation{1, "x"}, Observation{})}),
 		},
-		"a bound that is passed": {
-			[]Operation{put("x", 0, 1, 1), put("y", 2, 3, 2), within(1, 1, get("x", 5, 6, 1))},
-			back,
+		readInvents,
+	},
+	"a transaction that reads of old": {
+		[]Operation{
+			put("x", 0, 1, 1), put("y", 2, 3, 2),
+			elseTxn(4, 5, 1, Transaction{
+				If:      when(is("k", 0)),
+				Then:    steps(puts("l", "a")),
+				Else:    steps(gets("k")),
+				Results: saw(Observation{1, "x"}),
+			}),
 		},
-		"a bounded read of a smaller age": {
-			[]Operation{put("x", 0, 1, 1), put("y", 2, 3, 2), aged(1, within(9, 1, get("x", 5, 6, 1)))},
-			back,
-		},
-		"a linear read after a local one": {
-			[]Operation{put("x", 0, 1, 1), put("y", 2, 9, 2), at(Local, 2, get("y", 3, 4, 2)), asOf(1, get("x", 5, 6, 1))},
-			back,
-		},
-	} {
+		revisionGoesBack,
+	},
+	"one revision for two": {
+		[]Operation{put("x", 0, 9, 1), txn(0, 9, 1, Transaction{Then: steps(puts("l", "a"))})},
+		"two writes have one revision",
+	},
+	"a value of two transactions": {[]Operation{txn(0, 1, 1, putBoth), txn(2, 3, 2, putBoth)}, "two writes of one value"},
+	"a transaction that is lost":  {[]Operation{txn(1, 2, 5, putBoth), get("", 3, 4, 0)}, "key k: no store"},
+
+	"a session that goes back": {
+		[]Operation{put("x", 0, 1, 1), put("y", 2, 3, 2), withMinRevision(2, at(Session, 1, get("x", 4, 5, 1)))},
+		"a session goes back",
+	},
+	"a session that sees what never was": {
+		[]Operation{put("x", 0, 1, 1), put("y", 2, 3, 2), at(Session, 2, get("x", 4, 5, 1))},
+		readInvents,
+	},
+	"a local read of two revisions": {
+		[]Operation{put("x", 0, 1, 1), on("l", put("y", 2, 3, 2)), at(Local, 2, absent(Get, 4, 5))},
+		readMisses,
+	},
+	"a local read that sees what is deleted": {
+		[]Operation{put("x", 0, 1, 1), del(2, 3, 2), at(Local, 2, get("x", 4, 5, 1))},
+		readInvents,
+	},
+	"an age that is understated": {
+		[]Operation{put("x", 0, 1, 1), put("y", 2, 3, 2), aged(1, at(Local, 1, get("x", 5, 6, 1)))},
+		revisionGoesBack,
+	},
+	"an age of zero that is understated": {
+		[]Operation{put("x", 0, 1, 1), put("y", 2, 3, 2), aged(0, at(Session, 1, get("x", 5, 6, 1)))},
+		revisionGoesBack,
+	},
+	"a bound that is passed": {
+		[]Operation{put("x", 0, 1, 1), put("y", 2, 3, 2), within(1, 1, get("x", 5, 6, 1))},
+		revisionGoesBack,
+	},
+	"a bounded read of a smaller age": {
+		[]Operation{put("x", 0, 1, 1), put("y", 2, 3, 2), aged(1, within(9, 1, get("x", 5, 6, 1)))},
+		revisionGoesBack,
+	},
+	"a linear read after a local one": {
+		[]Operation{put("x", 0, 1, 1), put("y", 2, 9, 2), at(Local, 2, get("y", 3, 4, 2)), asOf(1, get("x", 5, 6, 1))},
+		revisionGoesBack,
+	},
+}
+
+func TestCheckFindsTransactionAndLevelViolations(t *testing.T) {
+	for name, c := range txnViolations {
 		err := (&History{Operations: c.operations}).Check()
 		if err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: got %v, want it to mention %q", name, err, c.want)

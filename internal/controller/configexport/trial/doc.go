@@ -11,14 +11,14 @@
 // Decide turns the pods and the channel's replies into the trials that should exist, the content
 // of the shared ConfigMaps and Secrets, and the next reports. It has these parts:
 //
-//	pods.go     A pod is blocked, works, fails or is starting.
-//	baseline_exits.go   A baseline exit, from which pods recover on the stable content, isn't a failure.
-//	history.go  The status counts the failures of each pod that runs the candidate.
-//	stable.go   A workload works or fails on the stable content.
-//	try.go      The trial is compared with the workload. capacity.go handles a lack of capacity.
-//	update.go   In the update, the first failure restarts the bake, and the second rejects.
-//	keep.go     The last failed trial pod stays, stopped, for its log.
-//	own.go      The group runs its own trial of stable content that no pod has run.
+//	pods.go            A pod is blocked, works, fails or is starting.
+//	baseline_exits.go  A baseline exit, from which pods recover on the stable content, isn't a failure.
+//	history.go         The status counts the failures of each pod that runs the candidate.
+//	stable.go          A workload works or fails on the stable content.
+//	try.go             The trial is compared with the workload. capacity.go handles a lack of capacity.
+//	update.go          In the update, the first failure restarts the bake, and the second rejects.
+//	keep.go            The last failed trial pod stays, stopped, for its log.
+//	own.go             The group runs its own trial of stable content that no pod has run.
 //
 // A candidate moves through these phases, which status.rollout.phase records:
 //

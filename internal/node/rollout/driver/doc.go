@@ -8,7 +8,7 @@
 //	driver.go        Driver, and what it needs from the node
 //	leader_calls.go  calls from any member to the leader
 //	readers.go       sends the reports, and keeps the leader's table
-//	rollouts.go      the leader's loop of decisions
+//	rollouts.go      runs each decision when it is due; ../decide.go sets that interval
 //
 // internal/node creates and runs the [Driver]. The gate calls it for clients' requests.
 package driver

@@ -8,6 +8,7 @@ import (
 	"math"
 	"net/http/httptrace"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -70,7 +71,7 @@ func (i *importer) create(ctx context.Context, changes []change) (revision uint6
 	// net/http silently resends a request that has an idempotency key, so count the copies on the wire.
 	var copies atomic.Int32
 	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{WroteHeaderField: func(name string, _ []string) {
-		if name == "Idempotency-Key" {
+		if strings.EqualFold(name, "Idempotency-Key") { // HTTP/2 reports names in lower case.
 			copies.Add(1)
 		}
 	}})

@@ -21,17 +21,27 @@ func (j *job) preferNewestNode(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
 	statuses := make([]admin.Status, len(j.nodes.Ops))
+	failures := make([]error, len(j.nodes.Ops))
 	var requests sync.WaitGroup
 	for i, url := range j.nodes.Ops {
 		node := j.nodes.Node(url)
 		// An error leaves the status empty. A backup token isn't allowed to read the status.
 		requests.Go(func() {
-			if status, err := node.Status(ctx); err == nil {
-				statuses[i] = *status
+			status, err := node.Status(ctx)
+			if err != nil {
+				failures[i] = err
+				return
 			}
+			statuses[i] = *status
 		})
 	}
 	requests.Wait()
+	if !slices.Contains(failures, nil) {
+		j.Warnf("can't read any node's status, so the backup comes from the first node that responds, "+
+			"which may not have the newest state; check --ops, and pass an admin token with --token-file: %v",
+			failures[0])
+		return
+	}
 	j.nodes.Ops = newestFirst(j.nodes.Ops, statuses)
 }
 

@@ -104,7 +104,9 @@ func (j *job) save(ctx context.Context, o *saveOptions) (admin.BackupResult, err
 		saved.Time = now // A node whose clock is ahead must not expire recent backups.
 	}
 	deleted, err := j.repository.Prune(ctx, saved, time.Duration(o.keepDays)*24*time.Hour)
-	if err != nil {
+	if err != nil && result.Warning != "" {
+		result.Warning += "; and retention reports: " + err.Error()
+	} else if err != nil {
 		result.Warning = "the backup is saved, but retention reports: " + err.Error()
 	}
 	j.meter.clear()

@@ -112,27 +112,57 @@ func refuseOlderVersions(ctx context.Context, env *command.Env, c *client.Client
 	if err != nil {
 		return err
 	}
-	var steps []string
+	steps := rolloutSteps(env, c, opts.namespace, channels, names)
 	flags := command.ConnectionFlags(env)
-	for _, name := range names {
-		for _, ch := range channels {
-			if ch.Stable == name ||
-				(ch.Rollout != nil && ch.Rollout.State == client.RolloutRunning && ch.Rollout.Release == name) {
-				rollouts.WarnOfWithdrawn(env, c, command.Pending{Namespace: opts.namespace, Channel: ch.Name})
-				steps = append(steps, fmt.Sprintf("Channel %s serves %s. Roll out the new value first: {conclave} rollout start %s %[1]s%[4]s",
-					ch.Name, name, opts.namespace, flags))
-			}
-		}
-	}
-	if len(steps) > 0 {
-		steps = append(steps, "Add --now if the channel has no reader that reports; a rollout would wait for one.")
-	}
 	for _, name := range names {
 		steps = append(steps, fmt.Sprintf("Delete the release: {conclave} release delete %s %s%s",
 			opts.namespace, name, flags))
 	}
 	env.Advise = func(error) string { return strings.Join(steps, "\n") }
 	return fmt.Errorf("these releases hold an older version of %q: %s", opts.key, strings.Join(names, ", "))
+}
+
+// rolloutSteps suggests one rollout for each channel that serves any of the releases.
+func rolloutSteps(
+	env *command.Env, c *client.Client, namespace string, channels []client.Channel, releases []string,
+) (steps []string) {
+	hasChecks := false
+	for i := range channels {
+		ch := &channels[i]
+		served := servedReleases(ch, releases)
+		if len(served) == 0 {
+			continue
+		}
+		rollouts.WarnOfWithdrawn(env, c, command.Pending{Namespace: namespace, Channel: ch.Name})
+		var step strings.Builder
+		fmt.Fprintf(&step, "Channel %s serves %s. Roll out the new value first: ", ch.Name, strings.Join(served, " and "))
+		fmt.Fprintf(&step, "{conclave} rollout start %s %s%s", namespace, ch.Name, command.ConnectionFlags(env))
+		for _, check := range ch.Policy.Checks {
+			// The policy has no commands. rollout start rejects an empty one, but it would run a placeholder.
+			step.WriteString(" --check " + command.ShellWord(check) + "=")
+			hasChecks = true
+		}
+		steps = append(steps, step.String())
+	}
+	if len(steps) > 0 {
+		steps = append(steps, "Add --now if the channel has no reader that reports; a rollout would wait for one.")
+	}
+	if hasChecks {
+		steps = append(steps, "Put each check's command after its =. "+
+			"Omit --check with --now, or if something else runs the check.")
+	}
+	return steps
+}
+
+// servedReleases returns those of the releases that are a channel's stable release or its candidate.
+func servedReleases(ch *client.Channel, releases []string) (served []string) {
+	running := ch.Rollout != nil && ch.Rollout.State == client.RolloutRunning
+	for _, name := range releases {
+		if ch.Stable == name || (running && ch.Rollout.Release == name) {
+			served = append(served, name)
+		}
+	}
+	return served
 }
 
 // olderReleases returns the names of the releases that hold an outdated value of --key or, without that flag, of

@@ -6,6 +6,28 @@ import (
 	"testing"
 )
 
+func TestPurgeSuggestsOneRolloutWithTheChannelsChecks(t *testing.T) {
+	g := newAPIFixture(t)
+	for _, line := range []string{
+		"settings set --feature-level 7",
+		"put pay db --value hunter2",
+		"channel set pay live",
+		"rollout start pay live",
+		"channel set pay live --check errors,latency",
+		"put pay other --value 1",
+		"rollout start pay live --no-wait",
+		"put pay db --value rotated",
+	} {
+		g.want(line, "", 0, "")
+	}
+	const suggested = "rollout start pay live --admin --check errors= --check latency="
+	got := g.want("purge pay --admin --key db --yes", "", 1, suggested+"\n")
+	if strings.Count(got.err, "rollout start") != 1 || strings.Count(got.err, "release delete") != 2 {
+		t.Errorf("want one rollout and two deletions, got:\n%s", got.err)
+	}
+	g.want(suggested, "", exitUsage, "use NAME=COMMAND")
+}
+
 func TestPurgeStatusCoversOnlyItsNamespace(t *testing.T) {
 	g := newAPIFixture(t)
 	g.want("settings set --feature-level 5", "", 0, "")

@@ -112,8 +112,8 @@ func (t *Transport) streamSnapshot(
 func (t *Transport) streamChunks(s *session, r io.Reader, result chan error) (written uint64, err error) {
 	buffer := make([]byte, chunkBytes)
 	for {
-		n, readErr := io.ReadFull(r, buffer)
-		if readErr != nil && readErr != io.EOF && readErr != io.ErrUnexpectedEOF {
+		n, readErr := fillChunk(r, buffer)
+		if readErr != nil && readErr != io.EOF { //nolint:errorlint // A wrapped EOF is a failure.
 			return written, fmt.Errorf("%w: %w", errUnreadable, readErr)
 		}
 		if n > 0 {
@@ -132,6 +132,17 @@ func (t *Transport) streamChunks(s *session, r io.Reader, result chan error) (wr
 			return written, fmt.Errorf("%w: a result before the end", ErrProtocol)
 		}
 	}
+}
+
+// fillChunk reads until the buffer is full or r returns an error. Unlike io.ReadFull, it returns that error
+// unchanged, so that a short last chunk differs from r's own io.ErrUnexpectedEOF.
+func fillChunk(r io.Reader, buffer []byte) (filled int, err error) {
+	for filled < len(buffer) && err == nil {
+		var n int
+		n, err = r.Read(buffer[filled:])
+		filled += n
+	}
+	return filled, err
 }
 
 // readResult returns nil if the receiver says that it stored the snapshot.

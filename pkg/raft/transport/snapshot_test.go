@@ -216,6 +216,19 @@ func TestBrokenOffSnapshotIsNotStored(t *testing.T) {
 	checkNothingArrived(t, b, w)
 }
 
+func TestTruncatedSnapshotIsNotSentAsComplete(t *testing.T) {
+	d := newDirectory()
+	w := newSnapshotSink()
+	a, b := start(t, d, 1, nil), start(t, d, 2, w.options)
+	truncated := io.MultiReader(bytes.NewReader(content(600<<10)), iotest.ErrReader(io.ErrUnexpectedEOF))
+	s := startTransfer(a, b, truncated)
+	if err := await(t, s.done); !errors.Is(err, io.ErrUnexpectedEOF) {
+		t.Fatalf("got %v, want the reader's error", err)
+	}
+	await(t, w.failed)
+	checkNothingArrived(t, b, w)
+}
+
 func TestSnapshotThatCannotBeReadIsNotSent(t *testing.T) {
 	d := newDirectory()
 	w := newSnapshotSink()

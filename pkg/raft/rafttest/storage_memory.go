@@ -386,7 +386,7 @@ func (s *memoryStorage) SaveSnapshot(
 	if err == nil {
 		err = injectFault(faults.BeforeSnapshotCounts, &meta)
 	}
-	return first, errors.Join(err, s.withLog(func(l *memoryLog) error {
+	storeErr := s.withLog(func(l *memoryLog) error {
 		s.snapshotting = false
 		// Drop this snapshot if a received snapshot was installed while it was being written.
 		if err == nil && l.installs == before {
@@ -394,7 +394,8 @@ func (s *memoryStorage) SaveSnapshot(
 		}
 		first = l.base.Index + 1
 		return nil
-	}))
+	})
+	return first, errors.Join(err, storeErr)
 }
 
 // Trim removes the older snapshot and the log up to the newest.

@@ -9,7 +9,7 @@ import (
 )
 
 // parts are the keys of status.Problems.
-var parts = []string{"store", "document", "copy", "on-change", "destination", "template"}
+var parts = []string{"store", "document", "copy", "on-change", "destination", "template", "probe"}
 
 // metrics serves GET /metrics. It writes Prometheus's text format itself, because
 // the client library would cost every sidecar memory for a few gauges.

@@ -38,6 +38,22 @@ func TestStalenessMetric(t *testing.T) {
 	must(t, promql.CheckShipped("../../config/monitoring", promql.Agent, expect("after the next change", false)))
 }
 
+func TestFailedProbeIsFailingButNotStale(t *testing.T) {
+	a, err := build(Options{To: t.TempDir() + "/out"})
+	must(t, err)
+	must(t, offer(t, a, "1"))
+	for range probeFailures {
+		a.finishProbe(errors.New("--probe got status 500"))
+	}
+	reply := httptest.NewRecorder()
+	a.status.metrics(reply, nil)
+	for _, want := range []string{`conclave_agent_failing{part="probe"} 1`, "conclave_agent_stale_seconds 0.000"} {
+		if !strings.Contains(reply.Body.String(), want) {
+			t.Errorf("want %s in:\n%s", want, reply.Body)
+		}
+	}
+}
+
 func TestLoaderVariablesInsideValuesAreText(t *testing.T) {
 	for format, text := range map[client.Format]string{
 		client.FormatEnv: "A='it'\\''s\nGCONV_PATH=x'\n", client.FormatDotenv: "A=\"'\nGCONV_PATH=x\"\n",

@@ -66,7 +66,10 @@ func (s *status) report(part string, err error) {
 
 // trackStaleness updates StaleSince. The caller holds the lock.
 func (s *status) trackStaleness() {
-	failing := slices.ContainsFunc(parts, func(part string) bool { return part != "copy" && s.Problems[part] != "" })
+	failing := slices.ContainsFunc(parts, func(part string) bool {
+		delivers := part != "copy" && part != "probe" // The document stays current while these two fail.
+		return delivers && s.Problems[part] != ""
+	})
 	switch {
 	case s.From == fromStore && !failing:
 		s.StaleSince = time.Time{}

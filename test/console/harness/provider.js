@@ -11,7 +11,7 @@ import { click, see } from './page.js';
 
 if (!URL.parse) {
   console.log('SKIPPED: sign-in and approval: the test provider needs Node.js 20.18 or later');
-  process.exit(0);
+  process.exit(process.env.STRICT === '1' ? 1 : 0);
 }
 
 const CLIENT = 'conclave';

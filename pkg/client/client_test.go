@@ -247,9 +247,13 @@ func TestRepliesThatCannotBeReadAreErrors(t *testing.T) {
 				w.Header().Set("Content-Type", c.mediaType)
 				_, _ = w.Write([]byte(c.body)) // the client may leave before the end
 			}))
-			if entry, err := store.Get(t.Context(), "pay", "k", client.ReadOptions{}); err == nil ||
-				!strings.Contains(err.Error(), c.says) {
-				t.Errorf("Get = %+v, %v, want an error that says %q", entry, err, c.says)
+			entry, err := store.Get(t.Context(), "pay", "k", client.ReadOptions{})
+			var failure *client.Error
+			if !errors.As(err, &failure) || !strings.Contains(err.Error(), c.says) {
+				t.Fatalf("Get = %+v, %v, want an error that says %q", entry, err, c.says)
+			}
+			if !strings.HasPrefix(failure.Endpoint, "http://") {
+				t.Errorf("Endpoint = %q, want the server's URL", failure.Endpoint)
 			}
 		})
 	}

@@ -130,5 +130,11 @@ func (r *reply) decodeRead(call call, o ReadOptions, value any) error {
 
 // decodeError returns the error for a successful reply that can't be decoded.
 func (r *reply) decodeError(call call, err error) error {
-	return &Error{Op: call.describe(), Status: r.status, Outcome: outcomeWithoutResponse(call), Err: err}
+	return &Error{
+		Op:       call.describe(),
+		Endpoint: r.endpoint,
+		Status:   r.status,
+		Outcome:  outcomeWithoutResponse(call),
+		Err:      err,
+	}
 }

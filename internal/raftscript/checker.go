@@ -13,7 +13,7 @@ type safetyChecker struct {
 	votes   map[voteKey]raft.MemberID
 	// history holds the first entry that any node applied at each index.
 	history map[raft.Index]raft.Entry
-	// values holds the register's correct value after each index.
+	// values holds the correct value of the state machine, a single register, after each index.
 	values map[raft.Index]string
 	// violations lists the failures since the last call of takeError.
 	violations []string
@@ -61,6 +61,7 @@ func (sc *safetyChecker) checkApplied(nodes []*node, n *node, e *raft.Entry) {
 		sc.checkDurable(nodes, n, e)
 	}
 	value, recorded := sc.values[e.Index]
+	// A script has corrupted a tampered node's value on purpose, so that value is neither recorded nor checked.
 	if !recorded && !n.tampered {
 		value = n.value
 		sc.values[e.Index] = value
@@ -90,8 +91,8 @@ func (sc *safetyChecker) checkDurable(nodes []*node, n *node, e *raft.Entry) {
 	}
 }
 
-// hasEntry reports whether an entry is on the disk. Compacted entries count, and so do entries that a faulty
-// disk has lost.
+// hasEntry reports whether an entry is on the disk. Compacted entries count, and so do entries that the disk
+// saved and a script then made it lose.
 func (d *disk) hasEntry(i raft.Index, t raft.Term) bool {
 	if i <= d.base.Index || (d.faulty && i <= d.watermark.Index) {
 		return true

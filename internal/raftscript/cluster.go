@@ -20,10 +20,10 @@ type Cluster struct {
 	nodes []*node
 	// inFlight holds the undelivered messages, in the order in which they were sent.
 	inFlight []raft.Message
-	// cut marks the directed links, as {from, to}, that drop all messages.
-	cut map[[2]raft.MemberID]bool
-	// holds lists the rules that delay messages.
-	holds []holdRule
+	// cutLinks marks the directed links, as {from, to}, that drop all messages.
+	cutLinks map[[2]raft.MemberID]bool
+	// holdRules lists the rules that delay messages.
+	holdRules []holdRule
 	// held contains the delayed messages until the script releases them.
 	held []raft.Message
 	// quiet marks the kinds of message that the transcript omits.
@@ -31,7 +31,8 @@ type Cluster struct {
 	// observe, unless nil, receives every event.
 	observe func(Event)
 	// mute omits all events from the transcript.
-	mute   bool
+	mute bool
+	// millis is the virtual time.
 	millis int
 	// limits is the template for every node's configuration.
 	limits  raft.Config
@@ -52,17 +53,20 @@ type node struct {
 	name string
 	id   raft.MemberID
 	// spare nodes are not part of the first configuration.
-	spare   bool
-	core    *raft.Raft
-	disk    *disk
-	random  *scriptedRandom
+	spare bool
+	// core is nil while the node is down.
+	core   *raft.Raft
+	disk   *disk
+	random *scriptedRandom
+	// value is the register's value after the entry at applied.
 	value   string
 	applied raft.Index
 	// tampered is set if a script has changed value without a log entry.
 	tampered bool
-	role     raft.Role
-	leader   raft.MemberID
-	waiting  []waiter
+	// role and leader are as recordRole last saw them.
+	role    raft.Role
+	leader  raft.MemberID
+	waiting []waiter
 	// outcomes maps each client to the result of its last request.
 	outcomes map[string]string
 	// slowDisk keeps Writes pending until the script finishes them.
@@ -94,25 +98,25 @@ type scriptedRandom struct {
 }
 
 // IntN returns the next fixed result, or a random one.
-func (d *scriptedRandom) IntN(n int) int {
-	if len(d.fixed) == 0 {
-		if d.constant != nil {
-			return min(*d.constant, n-1)
+func (r *scriptedRandom) IntN(n int) int {
+	if len(r.fixed) == 0 {
+		if r.constant != nil {
+			return min(*r.constant, n-1)
 		}
-		return d.fallback.IntN(n)
+		return r.fallback.IntN(n)
 	}
-	v := d.fixed[0]
-	d.fixed = d.fixed[1:]
+	v := r.fixed[0]
+	r.fixed = r.fixed[1:]
 	return min(v, n-1)
 }
 
 // NewCluster returns a cluster of voters with the given names.
 func NewCluster(out io.Writer, seed uint64, names ...string) *Cluster {
 	c := &Cluster{
-		Out:     out,
-		cut:     map[[2]raft.MemberID]bool{},
-		quiet:   map[raft.MessageKind]bool{},
-		checker: newSafetyChecker(),
+		Out:      out,
+		cutLinks: map[[2]raft.MemberID]bool{},
+		quiet:    map[raft.MessageKind]bool{},
+		checker:  newSafetyChecker(),
 	}
 	var members []raft.Member
 	for _, name := range names {
@@ -258,6 +262,7 @@ func (c *Cluster) Process(n *node) (bool, error) {
 	if n.core == nil || n.paused || !n.core.HasReady(true) {
 		return false, nil
 	}
+	// true asks for a Write too. A slow disk queues it in pendingWrites.
 	ready, err := n.core.Ready(true)
 	if err != nil {
 		return false, err
@@ -366,6 +371,7 @@ func (c *Cluster) handleResult(n *node, result raft.ProposalResult) {
 		n.waiting = slices.Delete(n.waiting, i, i+1)
 		return
 	}
+	// A success without an entry is the result of a leadership transfer.
 	if result.Index == 0 {
 		c.replyToClient(n, w.client, fmt.Sprintf("handed over to term %d", result.Term))
 		n.waiting = slices.Delete(n.waiting, i, i+1)

@@ -16,9 +16,9 @@ type disk struct {
 	entries []raft.Entry
 	// snapshot describes the newest snapshot.
 	snapshot raft.SnapshotMeta
-	// value is the register's value in that snapshot.
+	// value is the content of that snapshot. The state machine is a single string, the register.
 	value string
-	// tampered is set if the snapshot was taken from a tampered state.
+	// tampered is set if the snapshot was taken from a state that a script had corrupted.
 	tampered bool
 	// receivedValue is the register's value in the last snapshot that a leader sent.
 	receivedValue string

@@ -32,10 +32,12 @@ func (c *Cluster) Deliver() bool {
 			continue
 		}
 		moved = true
-		if n.core == nil || c.cut[[2]raft.MemberID{m.From, m.To}] {
+		if n.core == nil || c.cutLinks[[2]raft.MemberID{m.From, m.To}] {
 			continue
 		}
 		if m.Kind == raft.KindInstallSnapshot {
+			// The message has only the snapshot's metadata. Take its content from the checker's record of
+			// correct states.
 			n.disk.receivedValue = c.checker.values[m.Snapshot.Index]
 			c.snapshotSent(&m, true)
 		}
@@ -59,9 +61,9 @@ func (c *Cluster) sendAll(messages []raft.Message) {
 		c.checker.checkSend(c.byID(m.From), &m)
 		fate := ""
 		switch {
-		case c.byID(m.To).core == nil || c.cut[[2]raft.MemberID{m.From, m.To}]:
+		case c.byID(m.To).core == nil || c.cutLinks[[2]raft.MemberID{m.From, m.To}]:
 			fate = "  (lost)"
-		case slices.ContainsFunc(c.holds, func(h holdRule) bool { return h.matches(&m) }):
+		case slices.ContainsFunc(c.holdRules, func(h holdRule) bool { return h.matches(&m) }):
 			fate = "  (held up)"
 		}
 		if !c.quiet[m.Kind] {

@@ -19,6 +19,7 @@ type command struct {
 	run     func(c *Cluster, step *Step, args []string) error
 }
 
+// scriptCommands holds the commands by name. rafttest.RunScript documents their arguments.
 var scriptCommands = map[string]command{
 	"timeouts": {1, func(c *Cluster, step *Step, _ []string) error { return c.setTimeouts(step) }},
 	"start":    {0, onEachNode(func(c *Cluster, n *node) error { return c.Start(n.name) })},
@@ -141,7 +142,7 @@ func newScriptCluster(step *Step) (*Cluster, error) {
 	seed := uint64(1)
 	var names, spares []string
 	var limits raft.Config
-	var every raft.Index
+	var hashEvery raft.Index
 	for _, a := range step.CmdArgs {
 		switch {
 		case len(a.Vals) == 0:
@@ -160,7 +161,7 @@ func newScriptCluster(step *Step) (*Cluster, error) {
 			continue
 		}
 		if a.Key == "hashes" {
-			every = raft.Index(v)
+			hashEvery = raft.Index(v)
 			continue
 		}
 		limit, ok := limitNames[a.Key]
@@ -170,7 +171,7 @@ func newScriptCluster(step *Step) (*Cluster, error) {
 		*limit(&limits) = v
 	}
 	c := NewCluster(nil, seed, names...)
-	c.limits, c.hashEvery = limits, every
+	c.limits, c.hashEvery = limits, hashEvery
 	for _, name := range spares {
 		c.addSpare(name, seed)
 	}
@@ -241,6 +242,7 @@ func (c *Cluster) elect(step *Step, name string) error {
 	out, observe := c.Out, c.observe
 	c.Out, c.observe = io.Discard, nil
 	defer func() { c.Out, c.observe = out, observe }()
+	// An argument such as A=150 sets A's later timeouts during this election.
 	for _, a := range step.CmdArgs[1:] {
 		n, err := c.node(a.Key)
 		if err != nil {
@@ -253,6 +255,7 @@ func (c *Cluster) elect(step *Step, name string) error {
 		n.random.constant = &draw
 	}
 	for _, n := range c.nodes {
+		// The draws 15 and 0 give timeouts of 300 ms and 150 ms (see timeoutDraw).
 		n.random.fixed = []int{15, 15, 15}
 		if n.name == name {
 			n.random.fixed = []int{0, 0, 0}

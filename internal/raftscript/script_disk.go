@@ -9,6 +9,9 @@ import (
 	"github.com/conclave-dev/conclave/pkg/raft"
 )
 
+// This file implements the script commands that simulate disk faults, such as "damage A 5". Each method gets the
+// node that the command names, and the remaining arguments.
+
 // requireStopped returns an error if the node is running.
 func requireStopped(n *node) error {
 	if n.core != nil {

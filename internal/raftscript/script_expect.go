@@ -142,6 +142,7 @@ func (c *Cluster) checkAssertion(line string) (bool, string, error) {
 // verb "leads" has no object, so actualValue sets one.
 func (c *Cluster) actualValue(n *node, verb string, object *string) (string, error) {
 	if verb == "told" {
+		// The client's name is the object's first word, except for "the operator".
 		client, _, _ := strings.Cut(strings.TrimPrefix(*object, "the "), " ")
 		if client == "operator" {
 			client = operator
@@ -184,6 +185,8 @@ func (c *Cluster) actualValue(n *node, verb string, object *string) (string, err
 	case "probes", "replicates", "snapshots":
 		for _, f := range s.Followers {
 			if c.nameOf(f.ID) == *object {
+				// The verb starts with the state that it asserts: "probes" asserts "probe". Return the object if
+				// that holds, and otherwise the actual state.
 				return map[bool]string{true: *object, false: f.State}[strings.HasPrefix(verb, f.State)], nil
 			}
 		}

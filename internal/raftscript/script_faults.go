@@ -77,6 +77,7 @@ func (c *Cluster) writeLog(step *Step, args []string) error {
 		}
 		n.disk.hardState.Term = raft.Term(term)
 	}
+	// The option term=N sets a current term other than the last entry's.
 	for _, a := range step.CmdArgs {
 		if a.Key == "term" {
 			term, err := strconv.Atoi(a.Vals[0])
@@ -103,7 +104,8 @@ func (c *Cluster) setPaused(n *node, paused bool) error {
 	return nil
 }
 
-// partition cuts every link between the given groups.
+// partition cuts every link between the groups in the arguments, such as "A,B C", and restores all other links.
+// A node that isn't named joins the first group.
 func (c *Cluster) partition(step *Step) error {
 	group := map[raft.MemberID]int{}
 	var sides []string
@@ -120,7 +122,7 @@ func (c *Cluster) partition(step *Step) error {
 	}
 	for _, a := range c.nodes {
 		for _, b := range c.nodes {
-			c.cut[[2]raft.MemberID{a.id, b.id}] = group[a.id] != group[b.id]
+			c.cutLinks[[2]raft.MemberID{a.id, b.id}] = group[a.id] != group[b.id]
 		}
 	}
 	c.emit(Event{Kind: Partitioned, Text: strings.Join(sides, " and ")})
@@ -147,7 +149,7 @@ func (c *Cluster) cutLink(args []string, cut bool) error {
 	if err != nil {
 		return err
 	}
-	c.cut[link] = cut
+	c.cutLinks[link] = cut
 	if cut {
 		c.logf("nothing from %s reaches %s", args[0], args[1])
 	} else {
@@ -157,7 +159,7 @@ func (c *Cluster) cutLink(args []string, cut bool) error {
 }
 
 func (c *Cluster) healAll() error {
-	clear(c.cut)
+	clear(c.cutLinks)
 	c.emit(Event{Kind: Healed})
 	c.logf("the network is whole again")
 	return nil
@@ -189,7 +191,7 @@ func (c *Cluster) holdLink(args []string) error {
 		}
 		h.kinds = append(h.kinds, kind)
 	}
-	c.holds = append(c.holds, h)
+	c.holdRules = append(c.holdRules, h)
 	return nil
 }
 
@@ -241,6 +243,6 @@ func (c *Cluster) release(args []string, mode string) error {
 	}
 	c.inFlight = append(c.inFlight, freed...)
 	c.held = rest
-	c.holds = slices.DeleteFunc(c.holds, func(h holdRule) bool { return h.link == link })
+	c.holdRules = slices.DeleteFunc(c.holdRules, func(h holdRule) bool { return h.link == link })
 	return nil
 }

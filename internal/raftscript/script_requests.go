@@ -8,6 +8,9 @@ import (
 	"github.com/conclave-dev/conclave/pkg/raft"
 )
 
+// This file implements the script commands that send requests to a node, such as "promote A D". A method's n is
+// the node that gets the request (A), and its args are the remaining words (D).
+
 // operator is the name of the client that requests membership changes and leadership transfers.
 const operator = "the operator"
 
@@ -70,6 +73,7 @@ func (c *Cluster) remove(n *node, args []string) error {
 	return c.change(n, raft.Change{Kind: raft.Remove, Member: raft.Member{ID: other.id}}, "to remove "+other.name)
 }
 
+// change submits a membership change to n. what describes it in the transcript.
 func (c *Cluster) change(n *node, change raft.Change, what string) error {
 	if n.core == nil {
 		return fmt.Errorf("%s does not run", n.name)
@@ -79,6 +83,8 @@ func (c *Cluster) change(n *node, change raft.Change, what string) error {
 	return nil
 }
 
+// transfer asks n to transfer its leadership to the node args[0], or without an argument to a node of its
+// choice.
 func (c *Cluster) transfer(n *node, args []string) error {
 	if n.core == nil {
 		return fmt.Errorf("%s does not run", n.name)

@@ -7,6 +7,9 @@ import (
 	"github.com/conclave-dev/conclave/pkg/raft"
 )
 
+// This file simulates state machines that diverge. Each node's state is one string, the register. Nodes compare
+// hashes of their states. A node whose state is wrong is parked (quarantined) until a snapshot repairs it.
+
 // reportHash passes a node's state hash to its core at every multiple of hashEvery. The register's value serves
 // as the hash.
 func (c *Cluster) reportHash(n *node) {
@@ -60,6 +63,7 @@ func (c *Cluster) snapshotIfWanted(n *node) error {
 	if !n.core.SnapshotWanted() || n.core.Durable() < n.applied {
 		return nil
 	}
+	// The argument is the number of applied entries to keep in the log: all of them.
 	return c.snapshot(n, []string{fmt.Sprint(n.applied - n.disk.base.Index)})
 }
 

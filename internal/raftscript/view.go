@@ -62,7 +62,7 @@ func (r *Runner) View() (View, error) {
 
 func (c *Cluster) viewOf(n *node) (m MemberView, err error) {
 	m = MemberView{Name: n.name, Role: Down, Term: n.disk.hardState.Term, SlowDisk: n.slowDisk, Log: []EntryView{}}
-	m.Side = slices.IndexFunc(c.nodes, func(to *node) bool { return !c.cut[[2]raft.MemberID{n.id, to.id}] })
+	m.Side = slices.IndexFunc(c.nodes, func(to *node) bool { return !c.cutLinks[[2]raft.MemberID{n.id, to.id}] })
 	vote, entries, committed := n.disk.hardState.Vote, n.disk.entries, n.applied
 	if n.core != nil {
 		s := n.core.Status()

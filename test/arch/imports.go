@@ -96,6 +96,7 @@ func matchesAny(patterns []string, imported string) bool {
 // matches reports whether the pattern matches the import.
 func matches(pattern, imported string) bool {
 	first, _, _ := strings.Cut(imported, "/")
+	// Only standard packages have no dot in their first path element.
 	own, dotted := first == ".", strings.Contains(first, ".")
 	switch pattern {
 	case "std":

@@ -2,6 +2,10 @@ package arch
 
 import "slices"
 
+// These are import rules, keyed by package folder. May lists the allowed imports, and Never the banned ones with
+// a reason. In a pattern, "std" is the standard library, "./" the module's root, and "/..." a whole subtree.
+// rules.go defines the shared groups of patterns and the shared reasons.
+
 // clientSide has the rules for the packages that call nodes.
 var clientSide = Rules{
 	"cmd/...":      {May: []string{"./internal/bounded"}},

@@ -2,6 +2,10 @@ package arch
 
 import "slices"
 
+// These are import rules, keyed by package folder. May lists the allowed imports, and Never the banned ones with
+// a reason. In a pattern, "std" is the standard library, "./" the module's root, and "/..." a whole subtree.
+// rules.go defines the shared groups of patterns and the shared reasons.
+
 // dataPlane has the rules for the packages of a node, from the Raft algorithm up.
 var dataPlane = Rules{
 	"pkg/raft": {

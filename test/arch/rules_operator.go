@@ -2,8 +2,12 @@ package arch
 
 import "slices"
 
-// configKind is the rule for the controllers that read and write a store's keys.
-var configKind = Rule{
+// These are import rules, keyed by package folder. May lists the allowed imports, and Never the banned ones with
+// a reason. In a pattern, "std" is the standard library, "./" the module's root, and "/..." a whole subtree.
+// rules.go defines the shared groups of patterns and the shared reasons.
+
+// configControllerRule is the rule for the controllers that read and write a store's keys.
+var configControllerRule = Rule{
 	May: slices.Concat([]string{"std", "./api/v1", "./pkg/access", "./pkg/client",
 		"./pkg/config/document", "./internal/controller/configsync",
 		"./internal/controller/resources", "./internal/format/exchange", "./internal/pki"}, kubernetes, prometheus),
@@ -67,8 +71,8 @@ var controlPlane = Rules{
 		NeverUses: []NameBan{{"./pkg/client", "Client|New", decidesOnly}, {"time", "Now|Since|Until|Sleep|After", noClock}},
 	},
 	"internal/controller/configchannel": {
-		May:   slices.Concat(configKind.May, []string{"./internal/controller/configchannel/decision"}),
-		Never: configKind.Never,
+		May:   slices.Concat(configControllerRule.May, []string{"./internal/controller/configchannel/decision"}),
+		Never: configControllerRule.Never,
 	},
 	"internal/controller": {
 		May: slices.Concat([]string{"std", "./api/v1", "./internal/controller/resources",
@@ -93,11 +97,11 @@ var controlPlane = Rules{
 		May:   []string{"std", "./internal/admin"},
 		Never: []Ban{{kubernetes, "the benchmark of broken members runs it without Kubernetes"}},
 	},
-	"internal/controller/configsync": configKind,
-	"internal/controller/configset":  configKind,
+	"internal/controller/configsync": configControllerRule,
+	"internal/controller/configset":  configControllerRule,
 	"internal/controller/configexport": {
 		May: append([]string{"./internal/controller/configexport/stamp", "./internal/controller/configexport/trial"},
-			configKind.May...), Never: configKind.Never,
+			configControllerRule.May...), Never: configControllerRule.Never,
 	},
 	"internal/controller/configexport/stamp": {
 		May: []string{"fmt", "strings", "./api/v1", "k8s.io/api/core/v1"},

@@ -2,6 +2,10 @@ package arch
 
 import "slices"
 
+// These are import rules, keyed by package folder. May lists the allowed imports, and Never the banned ones with
+// a reason. In a pattern, "std" is the standard library, "./" the module's root, and "/..." a whole subtree.
+// rules.go defines the shared groups of patterns and the shared reasons.
+
 // testSupport has the rules for packages that only tests use. The rules of shipped packages don't allow
 // importing them.
 var testSupport = Rules{

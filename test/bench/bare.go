@@ -31,7 +31,8 @@ func bareCommand() *cobra.Command {
 	}
 }
 
-// replaceWithBare puts a bare server at each member's address. It repeats the member's 304 for a document.
+// replaceWithBare kills the members, and starts the server of bareCommand at each one's address. That server
+// repeats the headers of a member's 304 for the document.
 func (d *conclaveCluster) replaceWithBare(ctx context.Context, c *httpClient, doc document) error {
 	ask := func(ctx context.Context) error { return documentLoad{conditional: true}.read(doc)(ctx, c, nil) }
 	if err := ask(ctx); err != nil {

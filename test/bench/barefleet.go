@@ -15,16 +15,20 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// barePolls is a minimal long-poll server, the baseline of benchmark F3. It holds one value, and responds to
-// each waiting poll with one write of prepared bytes. It has no net/http server, log, disk or access check.
+// barePolls is a minimal long-poll server. It is the baseline for the time that Conclave takes to send a change
+// to thousands of readers (benchmark F3). It holds one value, and responds to each waiting poll with one write
+// of prepared bytes. It has no net/http server, log, disk or access check.
 type barePolls struct {
 	current atomic.Pointer[bareVersion]
 	waiting atomic.Int64
 }
 
+// bareVersion is one version of the value.
 type bareVersion struct {
-	number   int
-	reply    []byte
+	number int
+	// reply is the complete HTTP response for a poll.
+	reply []byte
+	// replaced is closed once the next version is current.
 	replaced chan struct{}
 }
 
@@ -83,20 +87,21 @@ func (b *barePolls) serve(conn net.Conn) {
 // respond returns the raw response to a request. A PUT stores its body, and a poll blocks until the next PUT.
 // Any other request gets the number of waiting polls.
 func (b *barePolls) respond(r *http.Request, body []byte) []byte {
-	now := b.current.Load()
+	current := b.current.Load()
 	switch {
 	case r.Method == http.MethodPut:
 		next := &bareVersion{replaced: make(chan struct{})}
-		if now != nil {
-			next.number = now.number + 1
-			defer close(now.replaced)
+		if current != nil {
+			next.number = current.number + 1
+			// The close is deferred, so that the polls wake only after next is stored.
+			defer close(current.replaced)
 		}
 		next.reply = bareReply(next.number, body)
 		b.current.Store(next)
 		return bareReply(next.number, nil)
 	case r.Header.Get("If-None-Match") != "":
 		b.waiting.Add(1)
-		<-now.replaced
+		<-current.replaced
 		b.waiting.Add(-1)
 		return b.current.Load().reply
 	}
@@ -110,7 +115,8 @@ func bareReply(version int, body []byte) []byte {
 // bareFleetServer is a cluster whose only member was replaced by barePolls.
 type bareFleetServer struct{ *conclaveCluster }
 
-func (d bareFleetServer) waiting(ctx context.Context, count int) (metrics, error) {
+// checkWaiting returns an error unless count polls wait. The bare server has no metrics.
+func (d bareFleetServer) checkWaiting(ctx context.Context, count int) (metrics, error) {
 	c := d.admin(0)
 	defer c.close()
 	_, err := c.do(ctx, http.MethodGet, c.base, "", nil, "")

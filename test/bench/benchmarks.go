@@ -34,6 +34,9 @@ const (
 
 const oneValue = "one value"
 
+// benchmarks lists all benchmarks. A target's bound is usually a ratio of Conclave's result to the baseline's:
+// {metric: lastReader, bound: 1.5} allows 1.5 times the baseline's time. The bounds of counts, readerMemory and
+// heldReaders are absolute (see targets.go).
 var benchmarks = []benchmark{
 	againstValue("R1", "render 2,000 unchanged keys", documentLoad{keys: 2000}),
 	againstValue("R1-busy", "render while other prefixes are written", documentLoad{keys: 2000, busy: true}),
@@ -44,7 +47,7 @@ var benchmarks = []benchmark{
 		title:          "read a prefix of 200 keys",
 		ours:           documentLoad{keys: 200}.run,
 		workersPerConn: sharedWorkers,
-		targets:        rateOf(4),
+		targets:        minThroughputRatio(4),
 	},
 	{
 		id: "R4", title: "last of 5,000 waiting readers", burst: true,
@@ -107,18 +110,23 @@ var benchmarks = []benchmark{
 		ours:         importKeys,
 		baseline:     putKeys,
 		baselineName: "single puts",
-		targets:      rateOf(10),
+		targets:      minThroughputRatio(10),
 	},
 	{
 		id:      "W1",
 		title:   "put 256 B, 1 client",
 		ours:    workload{clients: 1, size: 256, connectTo: leader, do: put}.run,
-		targets: rateOf(1.1),
+		targets: minThroughputRatio(1.1),
 	},
 	{
 		id: "W2", title: "put 256 B, 256 clients", ours: workload{clients: 256, size: 256, do: put}.run,
 		workersPerConn: sharedWorkers, long: true,
-		targets: append(rateOf(1.1), target{id: "M1", title: "resident memory under W2", metric: memory, bound: 1}),
+		targets: append(minThroughputRatio(1.1), target{
+			id:     "M1",
+			title:  "resident memory under W2",
+			metric: memory,
+			bound:  1,
+		}),
 	},
 	{
 		id: "M2", title: "memory of 50 files with 100 versions each", burst: true, long: true,
@@ -133,11 +141,11 @@ var benchmarks = []benchmark{
 	largeValues("W3-random", "put 64 KiB of random bytes, 64 clients", randomCorpus, 0.9),
 	{
 		id: "W4", title: "linearizable get, 256 clients", workersPerConn: sharedWorkers,
-		ours: workload{clients: 256, size: 256, connectTo: leader, do: get(true)}.run, targets: rateOf(1.1),
+		ours: workload{clients: 256, size: 256, connectTo: leader, do: get(true)}.run, targets: minThroughputRatio(1.1),
 	},
 	{
 		id: "W5", title: "local get, 256 clients", workersPerConn: sharedWorkers,
-		ours: workload{clients: 256, size: 256, do: get(false)}.run, targets: rateOf(1.1),
+		ours: workload{clients: 256, size: 256, do: get(false)}.run, targets: minThroughputRatio(1.1),
 	},
 	{
 		id: "W7", title: "delivery p99, 5,000 watchers", workersPerConn: sharedWatchers,
@@ -145,13 +153,21 @@ var benchmarks = []benchmark{
 	},
 }
 
-func rateOf(lowest float64) []target { return []target{{metric: rate, bound: lowest}} }
+// minThroughputRatio returns the target that Conclave's throughput is at least lowest times the baseline's.
+func minThroughputRatio(lowest float64) []target { return []target{{metric: rate, bound: lowest}} }
 
 // againstValue compares a rendered prefix with one value of the same bytes.
 func againstValue(id, title string, l documentLoad) benchmark {
 	value := l
 	value.asValue = true
-	return benchmark{id: id, title: title, ours: l.run, baseline: value.run, baselineName: oneValue, targets: rateOf(0.8)}
+	return benchmark{
+		id:           id,
+		title:        title,
+		ours:         l.run,
+		baseline:     value.run,
+		baselineName: oneValue,
+		targets:      minThroughputRatio(0.8),
+	}
 }
 
 // fleetKeys is the size of the document in F1 to F4.
@@ -159,6 +175,7 @@ const fleetKeys = 200
 
 func fleetOf(readers int) fleet { return fleet{readers: readers, keys: fleetKeys} }
 
+// perReader returns a benchmark of the memory that each waiting reader costs, in KiB.
 func perReader(title string, ours workloadFunc) benchmark {
 	return benchmark{
 		id: "F1", title: title, ours: ours, burst: true, noBaseline: true, cluster: clusterConfig{members: 1, secure: true},
@@ -166,6 +183,7 @@ func perReader(title string, ours workloadFunc) benchmark {
 	}
 }
 
+// againstBare returns a benchmark that compares Conclave's long polls with those of a minimal server.
 func againstBare(title string, secure bool) benchmark {
 	return benchmark{
 		id: "F3", title: title, ours: fleetOf(5000).run, burst: true, cluster: clusterConfig{members: 1, secure: secure},
@@ -179,35 +197,35 @@ func againstBare(title string, secure bool) benchmark {
 func largeValues(id, title string, corpus func() []byte, lowest float64) benchmark {
 	return benchmark{
 		id: id, title: title, workersPerConn: sharedWorkers, long: true, cluster: clusterConfig{quota: largeQuota},
-		ours: workload{clients: 64, size: 64 << 10, do: putExcerpts(corpus)}.run, targets: rateOf(lowest),
+		ours: workload{clients: 64, size: 64 << 10, do: putExcerpts(corpus)}.run, targets: minThroughputRatio(lowest),
 	}
 }
 
 // contenders returns Conclave first, then its baselines.
-func (t benchmark) contenders(ours conclave, peer etcd, consulProgram string) []contender {
-	ours.clusterConfig = t.cluster
-	all := []contender{{ours, t.ours}}
-	if t.noBaseline {
+func (b benchmark) contenders(ours conclave, etcdSystem etcd, consulProgram string) []contender {
+	ours.clusterConfig = b.cluster
+	all := []contender{{ours, b.ours}}
+	if b.noBaseline {
 		return all
 	}
-	if t.consul {
-		return append(all, contender{consul{program: consulProgram, dataDir: ours.dataDir, secure: t.cluster.secure}, t.ours})
+	if b.consul {
+		return append(all, contender{consul{program: consulProgram, dataDir: ours.dataDir, secure: b.cluster.secure}, b.ours})
 	}
-	if t.baseline != nil {
-		ours.label = t.baselineName
-		return append(all, contender{ours, t.baseline})
+	if b.baseline != nil {
+		ours.label = b.baselineName
+		return append(all, contender{ours, b.baseline})
 	}
-	all = append(all, contender{peer, t.ours})
-	if t.workersPerConn > 0 {
-		peer.label, peer.workersPerConn = "etcd shared", t.workersPerConn
-		all = append(all, contender{peer, t.ours})
+	all = append(all, contender{etcdSystem, b.ours})
+	if b.workersPerConn > 0 {
+		etcdSystem.label, etcdSystem.workersPerConn = "etcd shared", b.workersPerConn
+		all = append(all, contender{etcdSystem, b.ours})
 	}
 	return all
 }
 
 // timed returns the plan with this benchmark's durations.
-func (t benchmark) timed(p plan) plan {
-	if !t.long {
+func (b benchmark) timed(p plan) plan {
+	if !b.long {
 		p.warmUp, p.duration = p.warmUp*3/5, p.duration*3/5
 	}
 	return p

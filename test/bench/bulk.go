@@ -30,7 +30,8 @@ func importKeys(ctx context.Context, d deployment, p plan) (measurement, error) 
 	})
 }
 
-// putKeys writes the same keys one by one over one connection, until the planned time ends.
+// putKeys is the baseline of importKeys. It writes the same keys one by one over one connection, for at most
+// p.duration.
 func putKeys(ctx context.Context, d deployment, p plan) (measurement, error) {
 	pairs := sample(bulkKeys)
 	return timeBulk(ctx, d, func(c *httpClient) ([]pair, error) {

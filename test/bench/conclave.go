@@ -59,6 +59,8 @@ type conclaveCluster struct {
 // adminToken is the admin token of all benchmark clusters.
 const adminToken = "only-for-measurements"
 
+// start starts a new cluster, and waits until it serves. If it returns both a cluster and an error, the caller
+// must still remove the cluster.
 func (s conclave) start(ctx context.Context) (deployment, error) {
 	c, err := newCluster(s.dataDir, "conclave")
 	if err != nil {
@@ -108,7 +110,7 @@ func (s conclave) start(ctx context.Context) (deployment, error) {
 		return d, err
 	}
 	if err = d.await(ctx); err == nil && s.secure {
-		err = d.enforce(ctx)
+		err = d.enforceAccess(ctx)
 	}
 	if err != nil || s.quota == 0 {
 		return d, err
@@ -124,6 +126,7 @@ func (d *conclaveCluster) processes() *cluster { return d.cluster }
 // startTimeout limits a member's start, including the time to load a large store.
 const startTimeout = 5 * time.Minute
 
+// await waits until every running member serves a linearizable read. The key needn't exist.
 func (d *conclaveCluster) await(ctx context.Context) error {
 	for i, s := range d.servers {
 		if s.cmd == nil {
@@ -145,6 +148,7 @@ func (d *conclaveCluster) await(ctx context.Context) error {
 	return nil
 }
 
+// leader returns the index of a running member that any member names as the leader.
 func (d *conclaveCluster) leader(ctx context.Context) (int, error) {
 	for i, s := range d.servers {
 		if s.cmd == nil {

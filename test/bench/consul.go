@@ -88,6 +88,7 @@ func (d consulServer) publish(ctx context.Context, c *httpClient, pairs []pair) 
 	return nil
 }
 
+// fetch lists the sample's prefix and verifies it. The returned path is a blocking query for the next change.
 func (d consulServer) fetch(ctx context.Context, c *httpClient, want []pair) (doc document, err error) {
 	path := "/v1/kv/" + namespace + "/" + samplePrefix + "?recurse"
 	if _, err := c.do(ctx, http.MethodGet, c.base+path, "", nil, ""); err != nil {
@@ -111,9 +112,9 @@ func (d consulServer) fetch(ctx context.Context, c *httpClient, want []pair) (do
 	return document{path: path + "&index=" + c.header.Get("X-Consul-Index"), body: bytes.Clone(c.body.Bytes())}, nil
 }
 
-// waiting fails unless the server is idle, which it takes to mean that all readers are waiting. It doesn't use
+// checkWaiting fails unless the server is idle, which it takes to mean that all readers are waiting. It doesn't use
 // Consul's gauge of waiting readers, which lags by 10 s.
-func (d consulServer) waiting(context.Context, int) (metrics, error) {
+func (d consulServer) checkWaiting(context.Context, int) (metrics, error) {
 	before, err := d.cpu()
 	if err != nil {
 		return nil, err

@@ -23,10 +23,11 @@ const (
 type document struct {
 	path, etag string
 	body       []byte
+	// plainBytes is the body's uncompressed size.
 	plainBytes int
 }
 
-// render fetches the sample's prefix and verifies it.
+// render fetches all keys under samplePrefix as one JSON document, and checks that it holds exactly want.
 func (c *httpClient) render(ctx context.Context, want []pair) (doc document, err error) {
 	if doc.etag, err = c.do(ctx, http.MethodGet, c.base+renderPath, "", nil, ""); err != nil {
 		return doc, err
@@ -59,6 +60,7 @@ type documentLoad struct {
 	bare bool
 }
 
+// run stores the keys, and measures how fast clients, spread over all members, read them.
 func (l documentLoad) run(ctx context.Context, d deployment, p plan) (m measurement, err error) {
 	clients, err := connectAll(d, documentClients, -1)
 	if err != nil {
@@ -71,6 +73,7 @@ func (l documentLoad) run(ctx context.Context, d deployment, p plan) (m measurem
 	}
 	readers := load{clients: clients, warmUp: p.warmUp, duration: p.duration, onWarm: p.onWarm}
 	ours, ok := d.(*conclaveCluster)
+	// etcd renders no documents. Its counterpart is a range read.
 	if !ok {
 		readers.do = func(ctx context.Context, c client, _ *rand.Rand) error { return c.(*etcdClient).readRange(ctx, pairs) }
 		return readers.run(ctx, d)
@@ -111,6 +114,7 @@ func (l documentLoad) read(doc document) operation {
 	return func(ctx context.Context, reader client, _ *rand.Rand) error {
 		c := reader.(*httpClient)
 		_, err := c.do(ctx, http.MethodGet, c.base+doc.path, "", nil, etag)
+		// The status must be 304 if and only if the request was conditional.
 		if err == nil && (!bytes.Equal(c.body.Bytes(), want) || l.conditional != (c.status == http.StatusNotModified)) {
 			err = fmt.Errorf("GET %s: wrong reply %d %.80q", doc.path, c.status, c.body.Bytes())
 		}

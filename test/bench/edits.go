@@ -49,8 +49,10 @@ func (e edits) run(ctx context.Context, d deployment, p plan) (m measurement, er
 	return m, err
 }
 
+// original returns a file's first version.
 func (e edits) original(file int) []byte { return yamlCorpus()[file*e.size:][:e.size] }
 
+// write puts all versions of one file.
 func (e edits) write(ctx context.Context, c client, file int) error {
 	random, text := rand.New(rand.NewPCG(uint64(file), 2)), e.original(file) // repeatable data
 	for range e.versions {
@@ -59,6 +61,7 @@ func (e edits) write(ctx context.Context, c client, file int) error {
 		}
 		lines, others := bytes.SplitAfter(text, []byte("\n")),
 			bytes.SplitAfterN(excerpt(yamlCorpus(), 1000, random), []byte("\n"), 3)
+		// An excerpt starts in the middle of a line, so its second line is the first complete one.
 		lines[random.IntN(len(lines))] = others[1]
 		text = slices.Concat(lines...)
 	}

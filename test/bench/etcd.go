@@ -120,12 +120,12 @@ func (d *etcdCluster) await(ctx context.Context) error {
 // dial connects to a member. It retries every 5 ms, because gRPC's default backoff of a second or more would
 // distort the measured recovery times.
 func (d *etcdCluster) dial(member int) (*clientv3.Client, error) {
-	again := backoff.Config{BaseDelay: 5 * time.Millisecond, Multiplier: 1, MaxDelay: 5 * time.Millisecond}
+	retryBackoff := backoff.Config{BaseDelay: 5 * time.Millisecond, Multiplier: 1, MaxDelay: 5 * time.Millisecond}
 	return clientv3.New(clientv3.Config{
 		Endpoints: []string{d.endpoints[member]}, Logger: zap.NewNop(),
 		DialTimeout: 10 * time.Second, MaxCallSendMsgSize: 16 << 20,
 		DialOptions: []grpc.DialOption{
-			grpc.WithConnectParams(grpc.ConnectParams{Backoff: again, MinConnectTimeout: 10 * time.Second}),
+			grpc.WithConnectParams(grpc.ConnectParams{Backoff: retryBackoff, MinConnectTimeout: 10 * time.Second}),
 		},
 	})
 }
@@ -153,18 +153,18 @@ func (d *etcdCluster) leader(ctx context.Context) (int, error) {
 func (d *etcdCluster) connect(member int) (client, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	at := d.shared[member]
-	if at == nil || at.freeSlots == 0 {
+	conn := d.shared[member]
+	if conn == nil || conn.freeSlots == 0 {
 		c, err := d.dial(member)
 		if err != nil {
 			return nil, err
 		}
-		at = &sharedConnection{client: c, freeSlots: d.workersPerConn}
-		d.shared[member] = at
+		conn = &sharedConnection{client: c, freeSlots: d.workersPerConn}
+		d.shared[member] = conn
 	}
-	at.freeSlots--
-	at.users++
-	return &etcdClient{d: d, member: member, conn: at}, nil
+	conn.freeSlots--
+	conn.users++
+	return &etcdClient{d: d, member: member, conn: conn}, nil
 }
 
 // etcdClient is one worker's use of a connection.
@@ -248,4 +248,5 @@ func (c *etcdClient) watch(ctx context.Context, prefix string, ready func(), cha
 	return ctx.Err()
 }
 
+// init silences gRPC's log.
 func init() { grpclog.SetLoggerV2(grpclog.NewLoggerV2(io.Discard, io.Discard, io.Discard)) }

@@ -129,9 +129,9 @@ func (f failover) write(ctx context.Context, d deployment, worker int, acks *ack
 // acknowledgements.
 func (f failover) killLeader(ctx context.Context, d deployment, acks *acknowledgements) (time.Duration, error) {
 	time.Sleep(2 * time.Second) // Let the cluster stabilize.
-	var at int
+	var leaderIndex int
 	err := await(ctx, failoverTimeout, "leader", func(ctx context.Context) (err error) {
-		at, err = d.leader(ctx)
+		leaderIndex, err = d.leader(ctx)
 		return err
 	})
 	if err != nil {
@@ -141,22 +141,23 @@ func (f failover) killLeader(ctx context.Context, d deployment, acks *acknowledg
 	acks.longest, acks.last = 0, time.Now()
 	before := acks.count
 	acks.mu.Unlock()
-	d.processes().servers[at].kill()
+	d.processes().servers[leaderIndex].kill()
 	time.Sleep(2 * time.Second)
 	var gap time.Duration
 	err = await(ctx, failoverTimeout, "writes after the kill", func(context.Context) error {
 		acks.mu.Lock()
 		defer acks.mu.Unlock()
 		gap = acks.longest
-		if rest := time.Since(acks.last); acks.count < before+int64(f.rate/2) || rest > time.Second {
-			return fmt.Errorf("%d writes since, the last %v ago", acks.count-before, rest)
+		// Writes have resumed once half a second's worth was acknowledged, the last one within the past second.
+		if sinceLast := time.Since(acks.last); acks.count < before+int64(f.rate/2) || sinceLast > time.Second {
+			return fmt.Errorf("%d writes since, the last %v ago", acks.count-before, sinceLast)
 		}
 		return nil
 	})
 	if err != nil {
 		return 0, err
 	}
-	if err := d.processes().servers[at].start(); err != nil {
+	if err := d.processes().servers[leaderIndex].start(); err != nil {
 		return 0, err
 	}
 	return gap, d.await(ctx)

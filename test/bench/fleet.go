@@ -21,7 +21,7 @@ import (
 type fleet struct {
 	readers, keys int
 	gzip          bool
-	// asValue makes them wait on one value that is as large as the compressed document.
+	// asValue makes the readers wait on a single key instead, whose value is the document's bytes as sent.
 	asValue bool
 	// full fills the store first, and drops the readers that the member refuses.
 	full bool
@@ -35,8 +35,8 @@ type publisher interface {
 	publish(ctx context.Context, c *httpClient, pairs []pair) error
 	// fetch reads the sample's prefix and verifies it.
 	fetch(ctx context.Context, c *httpClient, want []pair) (document, error)
-	// waiting fails unless count readers wait.
-	waiting(ctx context.Context, count int) (metrics, error)
+	// checkWaiting returns the members' metrics, and an error unless exactly count readers wait for a change.
+	checkWaiting(ctx context.Context, count int) (metrics, error)
 }
 
 func (d *conclaveCluster) publish(ctx context.Context, c *httpClient, pairs []pair) error {
@@ -47,8 +47,10 @@ func (d *conclaveCluster) fetch(ctx context.Context, c *httpClient, want []pair)
 	return c.render(ctx, want)
 }
 
-func (d *conclaveCluster) waiting(ctx context.Context, count int) (metrics, error) {
+func (d *conclaveCluster) checkWaiting(ctx context.Context, count int) (metrics, error) {
 	now, err := d.scrape(ctx)
+	// The first gauge counts waiting requests and the second active ones, so the check also fails while any
+	// request is still being processed.
 	if waiting := now.sum("conclave_http_watches") - now.sum("conclave_http_requests"); err == nil &&
 		waiting != float64(count) {
 		err = fmt.Errorf("%.0f of %d wait", waiting, count)
@@ -61,12 +63,15 @@ type fleetRun struct {
 	fleet
 	cluster publisher
 	writer  *httpClient
+	// clients holds one client for each reader.
 	clients []*httpClient
-	pairs   []pair
-	doc     document
-	served  *tally
-	// idle is the servers' resident memory before the first reader connects.
-	idle int64
+	// pairs holds the current keys, and doc the response that every reader must get for them.
+	pairs []pair
+	doc   document
+	// served counts the readers' correct and failed responses.
+	served *tally
+	// idleMemory is the servers' resident memory before the first reader connects.
+	idleMemory int64
 }
 
 // maxConcurrentDials is how many readers connect at a time, because thousands at once can starve a
@@ -101,6 +106,7 @@ func (f fleet) open(ctx context.Context, d deployment, p plan, member int) (*fle
 	if err == nil && f.full {
 		err = fillQuota(ctx, r.writer)
 	}
+	// Only a secure Conclave cluster gives the writer a token, and then the readers need tokens too.
 	if err == nil && r.writer.token != "" {
 		err = d.processes().credentials.sign(r.readers)
 	}
@@ -115,7 +121,7 @@ func (f fleet) open(ctx context.Context, d deployment, p plan, member int) (*fle
 		}
 		r.clients = append(r.clients, r.reader(i, at, semaphore))
 	}
-	r.idle, err = d.processes().resident()
+	r.idleMemory, err = d.processes().resident()
 	return r, err
 }
 
@@ -182,7 +188,7 @@ func (f fleet) run(ctx context.Context, d deployment, p plan) (m measurement, er
 	}
 	m.Last = medianOf(&changes, func(m measurement) time.Duration { return m.Last })
 	m.Resident = medianOf(&changes, func(m measurement) int64 { return m.Resident })
-	m.Idle, m.Readers = r.idle, len(r.clients)
+	m.Idle, m.Readers = r.idleMemory, len(r.clients)
 	return m, nil
 }
 
@@ -264,12 +270,13 @@ func (r *fleetRun) verify(c *httpClient, took time.Duration, err error) {
 func (r *fleetRun) awaitReaders(ctx context.Context, ended *atomic.Int64) (now metrics, err error) {
 	err = await(ctx, 3*opTimeout, "readers", func(ctx context.Context) (err error) {
 		time.Sleep(100 * time.Millisecond) // a scrape costs the nodes CPU
-		now, err = r.cluster.waiting(ctx, len(r.clients)-int(ended.Load()))
+		now, err = r.cluster.checkWaiting(ctx, len(r.clients)-int(ended.Load()))
 		return err
 	})
 	return now, err
 }
 
+// write changes the document by appending a character to one value.
 func (r *fleetRun) write(ctx context.Context) (err error) {
 	if r.asValue {
 		r.doc, err = r.writer.putDocument(ctx, append(r.doc.body, '0'))

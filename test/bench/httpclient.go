@@ -72,8 +72,8 @@ func (c *httpClient) send(request *http.Request) (*http.Response, error) {
 	return c.client.Do(request)
 }
 
-// do sends one request and reads its reply to the end. It returns the ETag; the
-// body is in c.body. Replies of 400 and above are errors.
+// do sends one request and reads its reply to the end. etag, unless empty, is sent as If-None-Match. do returns
+// the reply's ETag, and leaves its body in c.body. A status of 400 or above is an error.
 func (c *httpClient) do(
 	ctx context.Context, method, url, contentType string, body []byte, etag string,
 ) (string, error) {
@@ -116,6 +116,7 @@ func (c *httpClient) put(ctx context.Context, key string, value []byte) error {
 	return err
 }
 
+// get returns a key's value, which is valid until the next request, or nil if the key doesn't exist.
 func (c *httpClient) get(ctx context.Context, key string, linearizable bool) ([]byte, error) {
 	url := c.url(key)
 	if !linearizable {
@@ -175,6 +176,7 @@ func (c *httpClient) watch(ctx context.Context, prefix string, ready func(), cha
 			return err
 		}
 		if at := bytes.Index(line, textFieldPrefix); at >= 0 && bytes.HasPrefix(line, []byte("data:")) {
+			// The slice starts with the value, and also includes the rest of the line.
 			changed(line[at+len(textFieldPrefix):])
 		}
 	}

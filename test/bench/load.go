@@ -143,6 +143,8 @@ func (l load) work(ctx context.Context, number int, all *tally, begin, end time.
 		case err != nil:
 			all.fail(err)
 			time.Sleep(time.Millisecond) // Don't spin: a member that is down refuses connections at once.
+		// With a rate, count the operations that were due after the warm-up. Without one, count those that ended
+		// between begin and end.
 		case l.rate > 0 && !start.Before(begin), l.rate == 0 && done.After(begin) && !done.After(end):
 			all.note(done.Sub(start))
 			if l.onLatency != nil {

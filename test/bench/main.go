@@ -27,7 +27,7 @@ type settings struct {
 	keys, readers int
 	cli, consul   string
 	node, etcd    string
-	dir, document string
+	dir, pagePath string
 }
 
 func main() {
@@ -60,7 +60,7 @@ func command() *cobra.Command {
 	flags.StringVar(&s.node, "node", "", "the node program (required)")
 	flags.StringVar(&s.etcd, "etcd", "", "the etcd program (required)")
 	flags.StringVar(&s.dir, "dir", "", "directory for all data, on the disk to be measured (required)")
-	flags.StringVar(&s.document, "write", "", "page that a full run updates")
+	flags.StringVar(&s.pagePath, "write", "", "page that a full run updates")
 	for _, name := range []string{"node", "etcd", "dir"} {
 		if err := c.MarkFlagRequired(name); err != nil {
 			panic(err) // the flag is defined above
@@ -78,11 +78,12 @@ func (s settings) run(ctx context.Context) error {
 	if s.rounds < 1 || s.seconds <= 0 || s.keys < 1 {
 		return errors.New("--rounds, --seconds and --keys must be above 0")
 	}
+	// A partial or shortened run must not update the manual.
 	if len(s.only) > 0 || s.readers > 0 || s.rounds < fullRounds || s.seconds < fullSeconds {
-		s.document = ""
+		s.pagePath = ""
 	}
-	if s.document != "" {
-		if _, _, err := readPage(s.document); err != nil {
+	if s.pagePath != "" {
+		if _, _, err := readPage(s.pagePath); err != nil {
 			return err
 		}
 	}
@@ -109,10 +110,10 @@ func (s settings) run(ctx context.Context) error {
 	if !report.empty() {
 		fmt.Print(report.String())
 	}
-	if s.document == "" || ctx.Err() != nil {
+	if s.pagePath == "" || ctx.Err() != nil {
 		return err
 	}
-	return errors.Join(err, report.save(s.document))
+	return errors.Join(err, report.save(s.pagePath))
 }
 
 // raiseFileLimit raises the limit of open files to the hard limit, for this process and its children.

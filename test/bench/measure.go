@@ -34,50 +34,53 @@ func (s settings) measure(ctx context.Context) (report, error) {
 		log:       os.Stderr,
 	}
 	ours := conclave{program: s.node, dataDir: s.dir, label: "Conclave"}
-	peer := etcd{program: s.etcd, dataDir: s.dir, label: "etcd", workersPerConn: 1}
+	etcdSystem := etcd{program: s.etcd, dataDir: s.dir, label: "etcd", workersPerConn: 1}
 	rep := report{
 		machine:  describeMachine(s.dir),
 		plan:     p,
-		versions: []string{"Conclave " + ours.version(), "etcd " + peer.version()},
+		versions: []string{"Conclave " + ours.version(), "etcd " + etcdSystem.version()},
 	}
-	for _, t := range selected {
-		if _, missing := exec.LookPath(s.consul); t.consul && missing != nil {
-			skipped := t.rows(result{})[0]
+	for _, bench := range selected {
+		// A benchmark against Consul gets a "skipped" row if Consul isn't installed.
+		if _, lookErr := exec.LookPath(s.consul); bench.consul && lookErr != nil {
+			skipped := bench.rows(result{})[0]
 			skipped.skipped, skipped.theirs = true, "Consul is not installed"
 			rep.rows = append(rep.rows, skipped)
 			continue
 		}
-		r, failure := t.timed(p).measure(ctx, t, t.contenders(ours, peer, s.consul))
+		r, failure := bench.timed(p).measure(ctx, bench, bench.contenders(ours, etcdSystem, s.consul))
 		if ctx.Err() != nil {
 			return rep, errors.Join(err, ctx.Err())
 		}
 		if failure != nil {
 			fmt.Fprintln(p.log, failure)
 		}
-		rep.rows, err = append(rep.rows, t.rows(r)...), errors.Join(err, failure)
+		rep.rows, err = append(rep.rows, bench.rows(r)...), errors.Join(err, failure)
 	}
-	err = errors.Join(err, s.measureFailovers(ctx, p, ours, peer, &rep), s.measureLarge(ctx, p, ours, peer, &rep))
+	err = errors.Join(err, s.measureFailovers(ctx, p, ours, etcdSystem, &rep),
+		s.measureLarge(ctx, p, ours, etcdSystem, &rep))
 	return rep, err
 }
 
 // killsPerRound is how many leaders are killed in a round.
 const killsPerRound = 4
 
-// measureFailovers measures for how long a killed leader stops writes, with the
-// nodes' own election timeouts, with those of a RaftCluster, and with etcd's.
-func (s settings) measureFailovers(ctx context.Context, p plan, ours conclave, peer etcd, rep *report) error {
+// measureFailovers measures for how long a killed leader stops writes. It compares Conclave with its default
+// election timeouts, Conclave with the longer ones that the operator sets, and etcd.
+func (s settings) measureFailovers(ctx context.Context, p plan, ours conclave, etcdSystem etcd, rep *report) error {
 	if !slices.Contains(s.only, failoverName) {
 		return nil
 	}
-	quick, wide := ours, ours
-	quick.label = "Conclave, 150-300 ms"
-	wide.label = "Conclave, 500-1000 ms"
-	wide.podTiming = true
-	peer.label = "etcd, 1000 ms"
-	systems := []system{quick, wide, peer}
+	shortTimeouts, longTimeouts := ours, ours
+	shortTimeouts.label = "Conclave, 150-300 ms"
+	longTimeouts.label = "Conclave, 500-1000 ms"
+	longTimeouts.podTiming = true
+	etcdSystem.label = "etcd, 1000 ms"
+	systems := []system{shortTimeouts, longTimeouts, etcdSystem}
 	all := make([]failoverResult, len(systems))
 	for round := range p.rounds {
 		for turn := range systems {
+			// Rotate the order, so that no system always runs first.
 			at := (round + turn) % len(systems)
 			g, err := onCluster(ctx, systems[at], failover{kills: killsPerRound, clients: 64, rate: 1000}.measure)
 			if err != nil {
@@ -96,12 +99,12 @@ func (s settings) measureFailovers(ctx context.Context, p plan, ours conclave, p
 
 // measureLarge measures stores of many keys. The systems take turns, each on a
 // cluster that is filled for that round.
-func (s settings) measureLarge(ctx context.Context, p plan, ours conclave, peer etcd, rep *report) error {
+func (s settings) measureLarge(ctx context.Context, p plan, ours conclave, etcdSystem etcd, rep *report) error {
 	if !slices.Contains(s.only, largeName) {
 		return nil
 	}
 	ours.quota = largeQuota
-	systems := []system{ours, peer}
+	systems := []system{ours, etcdSystem}
 	all := make([]largeResult, len(systems))
 	for round := range p.rounds {
 		for turn := range systems {
@@ -124,14 +127,14 @@ func (s settings) measureLarge(ctx context.Context, p plan, ours conclave, peer 
 // R1 selects R1-busy too. An unknown name is an error, unless it is in others.
 func selectBenchmarks(only []string, others ...string) (selected []benchmark, err error) {
 	known := slices.Clone(others)
-	for _, t := range benchmarks {
-		family, _, _ := strings.Cut(t.id, "-")
+	for _, bench := range benchmarks {
+		family, _, _ := strings.Cut(bench.id, "-")
 		names := []string{family}
-		for _, r := range t.rows(result{}) {
+		for _, r := range bench.rows(result{}) {
 			names = append(names, r.id)
 		}
 		if len(only) == 0 || slices.ContainsFunc(names, func(name string) bool { return slices.Contains(only, name) }) {
-			selected = append(selected, t)
+			selected = append(selected, bench)
 		}
 		known = append(known, names...)
 	}

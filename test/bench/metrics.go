@@ -16,6 +16,7 @@ const (
 // metrics holds each running member's metrics page.
 type metrics []string
 
+// scrape fetches /metrics from every running member.
 func (d *conclaveCluster) scrape(ctx context.Context) (all metrics, err error) {
 	for i, address := range d.ops {
 		if d.servers[i].cmd == nil {

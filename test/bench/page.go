@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// A full run replaces the text between these markers.
+// A full run of the benchmarks replaces the text between these markers in a Markdown page of the manual.
 const (
 	beginMarker = "<!-- make bench: begin -->"
 	endMarker   = "<!-- make bench: end -->"

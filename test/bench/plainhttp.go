@@ -24,6 +24,7 @@ type plainRead struct {
 	want []byte
 }
 
+// newPlainRead prepares the request in the API of d's system: etcd's JSON gateway, Consul or Conclave.
 func newPlainRead(d deployment, member int, key string, value []byte) plainRead {
 	const get = "GET /v1/kv/%s/%s%s HTTP/1.1\r\nHost: localhost\r\n\r\n"
 	const post = "POST /v3/kv/range HTTP/1.1\r\nHost: localhost\r\nContent-Length: %d\r\n\r\n%s"

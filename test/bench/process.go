@@ -43,9 +43,12 @@ type server struct {
 	name string
 	path string
 	args []string
-	log  string
+	// log is the path of the file that gets the process's output.
+	log string
 
-	cmd   *exec.Cmd
+	// cmd is nil before start and after kill.
+	cmd *exec.Cmd
+	// ended is closed when the process has exited.
 	ended chan struct{}
 	// earlierCPU is the CPU time of this server's earlier processes.
 	earlierCPU time.Duration

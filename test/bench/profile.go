@@ -32,18 +32,18 @@ const (
 
 // profileCommand returns the subcommand that profiles a node under load.
 func profileCommand() *cobra.Command {
-	var s profileOptions
+	var o profileOptions
 	c := &cobra.Command{
 		Use: "profile WORKLOAD...", Short: "Take profiles of a node under load: CPU, allocations and blocking",
 		Args: cobra.MinimumNArgs(1),
-		RunE: func(c *cobra.Command, args []string) error { return s.run(c.Context(), args) },
+		RunE: func(c *cobra.Command, args []string) error { return o.run(c.Context(), args) },
 	}
 	flags := c.Flags()
-	flags.StringVar(&s.node, "node", "", "the node program (required)")
-	flags.StringVar(&s.dir, "dir", "", "directory for all data, on the disk to be measured (required)")
-	flags.StringVar(&s.into, "into", "", "directory for the profiles (required)")
-	flags.IntVar(&s.seconds, "seconds", 10, "length of the CPU and allocation profiles")
-	flags.IntVar(&s.warmUp, "warm", 1, "seconds of warm-up; two minutes fill the history")
+	flags.StringVar(&o.node, "node", "", "the node program (required)")
+	flags.StringVar(&o.dir, "dir", "", "directory for all data, on the disk to be measured (required)")
+	flags.StringVar(&o.into, "into", "", "directory for the profiles (required)")
+	flags.IntVar(&o.seconds, "seconds", 10, "length of the CPU and allocation profiles")
+	flags.IntVar(&o.warmUp, "warm", 1, "seconds of warm-up; two minutes fill the history")
 	for _, name := range []string{"node", "dir", "into"} {
 		if err := c.MarkFlagRequired(name); err != nil {
 			panic(err) // the flag is defined above
@@ -53,11 +53,11 @@ func profileCommand() *cobra.Command {
 }
 
 // run takes the profiles of each workload on a cluster of its own.
-func (s profileOptions) run(ctx context.Context, names []string) error {
-	if s.seconds < 1 || s.warmUp < 0 {
+func (o profileOptions) run(ctx context.Context, names []string) error {
+	if o.seconds < 1 || o.warmUp < 0 {
 		return errors.New("--seconds must be above 0, and --warm not below")
 	}
-	if err := os.MkdirAll(s.into, 0o755); err != nil {
+	if err := os.MkdirAll(o.into, 0o755); err != nil {
 		return err
 	}
 	if err := raiseFileLimit(); err != nil {
@@ -67,17 +67,17 @@ func (s profileOptions) run(ctx context.Context, names []string) error {
 	if err != nil {
 		return err
 	}
-	for _, t := range selected {
-		if t.burst {
-			return fmt.Errorf("%s is too short to profile; use a steady workload such as R1 or W2", t.id)
+	for _, bench := range selected {
+		if bench.burst {
+			return fmt.Errorf("%s is too short to profile; use a steady workload such as R1 or W2", bench.id)
 		}
 		take := func(ctx context.Context, d deployment) ([]string, error) {
-			return s.take(ctx, d.(*conclaveCluster), t.id, t.ours)
+			return o.take(ctx, d.(*conclaveCluster), bench.id, bench.ours)
 		}
 		taken, err := onCluster(ctx,
-			conclave{program: s.node, dataDir: s.dir, label: "Conclave", clusterConfig: t.cluster}, take)
+			conclave{program: o.node, dataDir: o.dir, label: "Conclave", clusterConfig: bench.cluster}, take)
 		if err != nil {
-			return fmt.Errorf("%s: %w", t.id, err)
+			return fmt.Errorf("%s: %w", bench.id, err)
 		}
 		for _, path := range taken {
 			if err := printTop(ctx, path); err != nil {
@@ -90,7 +90,7 @@ func (s profileOptions) run(ctx context.Context, names []string) error {
 
 // take puts the load on the cluster and takes the profiles of the leader. It
 // returns their paths.
-func (s profileOptions) take(ctx context.Context, d *conclaveCluster, name string, run workloadFunc) ([]string, error) {
+func (o profileOptions) take(ctx context.Context, d *conclaveCluster, name string, run workloadFunc) ([]string, error) {
 	member, err := d.leader(ctx)
 	if err != nil {
 		return nil, err
@@ -98,8 +98,8 @@ func (s profileOptions) take(ctx context.Context, d *conclaveCluster, name strin
 	begun, ended := make(chan struct{}), make(chan error, 1)
 	// The profiles are taken one at a time, so that none includes another's overhead. Two extra seconds let the
 	// last download finish before the load ends.
-	duration := time.Duration(2*s.seconds+traceSeconds+2) * time.Second
-	p := plan{warmUp: time.Duration(s.warmUp) * time.Second, duration: duration, onWarm: func() { close(begun) }}
+	duration := time.Duration(2*o.seconds+traceSeconds+2) * time.Second
+	p := plan{warmUp: time.Duration(o.warmUp) * time.Second, duration: duration, onWarm: func() { close(begun) }}
 	go func() {
 		_, err := run(ctx, d, p)
 		ended <- err
@@ -113,8 +113,8 @@ func (s profileOptions) take(ctx context.Context, d *conclaveCluster, name strin
 	for _, one := range []struct {
 		file, of string
 		seconds  int
-	}{{"cpu.pb.gz", "profile", s.seconds}, {allocations, "allocs", s.seconds}, {"trace", "trace", traceSeconds}} {
-		path := filepath.Join(s.into, name+"-"+one.file)
+	}{{"cpu.pb.gz", "profile", o.seconds}, {allocations, "allocs", o.seconds}, {"trace", "trace", traceSeconds}} {
+		path := filepath.Join(o.into, name+"-"+one.file)
 		url := fmt.Sprintf("http://%s/debug/pprof/%s?seconds=%d", d.ops[member], one.of, one.seconds)
 		if errOne := download(ctx, url, path); errOne != nil {
 			err = errors.Join(err, errOne)
@@ -126,8 +126,9 @@ func (s profileOptions) take(ctx context.Context, d *conclaveCluster, name strin
 	if err != nil {
 		return nil, err
 	}
+	// Replace the execution trace in the list with the blocking profile that is derived from it.
 	trace := taken[len(taken)-1]
-	taken[len(taken)-1] = filepath.Join(s.into, name+"-"+blocking)
+	taken[len(taken)-1] = filepath.Join(o.into, name+"-"+blocking)
 	return taken, writeBlockingProfile(ctx, trace, taken[len(taken)-1])
 }
 

@@ -15,7 +15,8 @@ import (
 // other two members at once.
 type reconnect struct {
 	fleet
-	// handshakeOnly makes each reader close its new connection after the TLS handshake.
+	// handshakeOnly makes each reader close its new connection after the TLS handshake. This is the baseline:
+	// the cost of the handshakes alone.
 	handshakeOnly bool
 }
 
@@ -35,20 +36,24 @@ func (l reconnect) run(ctx context.Context, d deployment, p plan) (m measurement
 	defer polling.Wait()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	var returned, repeated, none atomic.Int64
+	// reconnected counts the readers that a surviving member has served, and failedPolls their later failures.
+	// noneEnded stays 0, to make awaitReaders wait for every reader.
+	var reconnected, failedPolls, noneEnded atomic.Int64
 	arrived := make([]time.Time, r.readers)
 	for i, c := range r.clients {
 		polling.Go(func() {
 			_ = c.poll(ctx, r.doc) // The poll fails when the member is killed.
+			// Half of the readers go to each surviving member.
 			next := l.retry(ctx, r, i, (victim+1+i%2)%nodes)
 			defer func() { next.close() }()
 			arrived[i] = time.Now()
-			for returned.Add(1); !l.handshakeOnly; time.Sleep(100 * time.Millisecond) {
+			// Poll again, as a real reader would, so that the survivors keep carrying the load.
+			for reconnected.Add(1); !l.handshakeOnly; time.Sleep(100 * time.Millisecond) {
 				err := next.poll(ctx, r.doc)
 				if err == nil || ctx.Err() != nil {
 					return
 				}
-				if repeated.Add(1) == 1 {
+				if failedPolls.Add(1) == 1 {
 					fmt.Fprintln(p.log, "F4: the first poll that is repeated:", err)
 				}
 				// A reader dials only once, so it needs a new client after a lost connection.
@@ -57,19 +62,20 @@ func (l reconnect) run(ctx context.Context, d deployment, p plan) (m measurement
 			}
 		})
 	}
-	if _, err := r.awaitReaders(ctx, &returned); err != nil || returned.Load() > 0 {
+	if _, err := r.awaitReaders(ctx, &reconnected); err != nil || reconnected.Load() > 0 {
 		return m, errors.Join(errors.New("not all readers wait before the kill"), err)
 	}
 	before, errBefore := ours.status(ctx, leader)
 	began := time.Now()
 	ours.servers[victim].kill()
-	for ; returned.Load() < int64(r.readers); time.Sleep(10 * time.Millisecond) {
+	// Writes to an unrelated key must keep succeeding while the readers reconnect.
+	for ; reconnected.Load() < int64(r.readers); time.Sleep(10 * time.Millisecond) {
 		if err := r.writer.put(ctx, "beside", []byte(time.Now().String())); err != nil {
 			r.served.fail(err)
 		}
 	}
 	if !l.handshakeOnly {
-		_, err = r.awaitReaders(ctx, &none)
+		_, err = r.awaitReaders(ctx, &noneEnded)
 	}
 	after, errAfter := ours.status(ctx, leader)
 	m = r.served.summary()

@@ -154,6 +154,7 @@ func fileSystem(dir string) string {
 	if err != nil {
 		return "unknown"
 	}
+	// The longest mount point that contains dir wins.
 	best, kind := "", "unknown"
 	for line := range strings.Lines(string(raw)) {
 		fields := strings.Fields(line)

@@ -12,8 +12,10 @@ const (
 	extraRoundsTimeout = 2 * time.Minute
 )
 
-// wantsRound reports whether a workload gets another round, after those in r.
-func (p plan) wantsRound(t benchmark, r result, took time.Duration) bool {
+// wantsRound reports whether a benchmark should be measured once more. r holds the rounds so far, and took is
+// their total time. Beyond p.rounds, rounds are added while the ratio of Conclave's result to the baseline's is
+// too noisy.
+func (p plan) wantsRound(bench benchmark, r result, took time.Duration) bool {
 	done := len(r.Series[0].Rounds)
 	switch {
 	case done < p.rounds:
@@ -25,7 +27,7 @@ func (p plan) wantsRound(t benchmark, r result, took time.Duration) bool {
 	case took > extraRoundsTimeout:
 		return false
 	}
-	for _, one := range t.rows(r) {
+	for _, one := range bench.rows(r) {
 		if one.margin > tolerance {
 			return true
 		}

@@ -30,7 +30,7 @@ func TestNoisyResultsGetMoreRounds(t *testing.T) {
 		}
 		p := plan{rounds: 3, maxRounds: c.maxRounds}
 		rounds := 0
-		for p.wantsRound(benchmark{targets: rateOf(1)}, after(rounds), time.Duration(rounds)*c.round) {
+		for p.wantsRound(benchmark{targets: minThroughputRatio(1)}, after(rounds), time.Duration(rounds)*c.round) {
 			rounds++
 		}
 		if rounds != c.want {
@@ -41,7 +41,7 @@ func TestNoisyResultsGetMoreRounds(t *testing.T) {
 
 func TestAnUncertainRatioShowsItsMargin(t *testing.T) {
 	r := result{Series: []series{seriesOf("Conclave", 0, 160, 200, 240), seriesOf("etcd", 0, 100, 100, 100)}}
-	got := report{rows: benchmark{targets: rateOf(1)}.rows(r)}.String()
+	got := report{rows: benchmark{targets: minThroughputRatio(1)}.rows(r)}.String()
 	if want := "| 2.00× ± 23 % |"; !strings.Contains(got, want) {
 		t.Errorf("the table lacks %q:\n%s", want, got)
 	}

@@ -13,7 +13,7 @@ type plan struct {
 	// rounds is the minimum number of rounds. A workload with noisy results gets up to maxRounds.
 	rounds, maxRounds int
 	warmUp, duration  time.Duration
-	// readers, if above 0, limits the size of a fleet.
+	// readers, if above 0, caps the number of readers in the workloads that have thousands.
 	readers int
 	// dataDir is the directory of all data.
 	dataDir string
@@ -65,13 +65,13 @@ type contender struct {
 
 // measure runs the contenders one after another in each round, each on a new cluster. The order rotates between
 // rounds, so that no contender always runs first.
-func (p plan) measure(ctx context.Context, t benchmark, all []contender) (result, error) {
-	r := result{ID: t.id, Title: t.title}
+func (p plan) measure(ctx context.Context, bench benchmark, all []contender) (result, error) {
+	r := result{ID: bench.id, Title: bench.title}
 	for _, c := range all {
 		r.Series = append(r.Series, series{System: c.name()})
 	}
 	began := time.Now()
-	for round := 0; p.wantsRound(t, r, time.Since(began)); round++ {
+	for round := 0; p.wantsRound(bench, r, time.Since(began)); round++ {
 		for turn := range all {
 			at := (round + turn) % len(all)
 			ctx, cancel := context.WithTimeout(ctx, p.warmUp+p.duration+roundGrace)
@@ -81,11 +81,11 @@ func (p plan) measure(ctx context.Context, t benchmark, all []contender) (result
 			err = cmp.Or(err, ctx.Err())
 			cancel()
 			if err != nil {
-				return result{}, fmt.Errorf("%s, %s, round %d: %w", t.id, all[at].name(), round+1, err)
+				return result{}, fmt.Errorf("%s, %s, round %d: %w", bench.id, all[at].name(), round+1, err)
 			}
 			r.Series[at].Rounds = append(r.Series[at].Rounds, m)
 			fmt.Fprintf(p.log, "%-12s %-20s round %d: %8.0f /s  p50 %6d us  p99 %7d us  CPU %6.3f s/1,000  failed %d\n",
-				t.id, all[at].name(), round+1, m.throughput(), m.P50, m.P99, m.cpuPerThousand(), m.Failed)
+				bench.id, all[at].name(), round+1, m.throughput(), m.P50, m.P99, m.cpuPerThousand(), m.Failed)
 			if m.failure != nil {
 				fmt.Fprintf(p.log, "             for example: %v\n", m.failure)
 			}
@@ -99,10 +99,11 @@ func onCluster[T any, F ~func(context.Context, deployment) (T, error)](
 	ctx context.Context, s system, do F,
 ) (got T, err error) {
 	d, err := s.start(ctx)
+	// A start that fails halfway also returns a cluster, which must be removed.
 	if d != nil {
 		defer func() {
-			if removed := d.processes().remove(); err == nil {
-				err = removed
+			if removeErr := d.processes().remove(); err == nil {
+				err = removeErr
 			}
 		}()
 	}

@@ -28,9 +28,12 @@ var base64URL = base64.RawURLEncoding.EncodeToString
 
 // credentials are a server certificate, and an issuer of ServiceAccount tokens.
 type credentials struct {
-	files  map[string][]byte
+	// files holds the servers' certificate, key and token settings, by file name.
+	files map[string][]byte
+	// client trusts that certificate.
 	client *tls.Config
 	signer *rsa.PrivateKey
+	// tokens holds a JWT for each reader, signed with signer.
 	tokens []string
 }
 
@@ -96,8 +99,9 @@ func (c *cluster) secure(members int) (err error) {
 	return err
 }
 
-// enforce lets only the readers' tokens and the admin token read the namespace.
-func (d *conclaveCluster) enforce(ctx context.Context) error {
+// enforceAccess lets only the readers' tokens and the admin token read the namespace, and checks that a read
+// without a token is refused.
+func (d *conclaveCluster) enforceAccess(ctx context.Context) error {
 	c := d.admin(0)
 	defer c.close()
 	url := c.base + "/v1/access/" + namespace

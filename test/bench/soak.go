@@ -25,7 +25,8 @@ const (
 	soakWindow = time.Minute
 	// soakWindows is the minimum number of windows. A short soak shortens its windows to reach it.
 	soakWindows = 15
-	// Before the soak, clients run at full speed for 1/soakFillDivisor of its duration, to fill the history.
+	// Before the soak, clients run at full speed for 1/soakFillDivisor of its duration, to fill the store's
+	// history of old revisions.
 	soakFillDivisor = 5
 	// soakCycle is how long the load runs at one rate before the peak is measured again.
 	soakCycle = 2 * time.Second
@@ -56,6 +57,7 @@ type window struct {
 	Resident int64
 	// Term is the Raft term at the end of the window.
 	Term uint64
+	// Pace is the speed of the machine's CPU and disk during the window.
 	Pace machineSpeed
 	// Stolen is the machine's CPU steal time during the window.
 	Stolen time.Duration
@@ -63,7 +65,7 @@ type window struct {
 
 // soakOptions holds the flags of the soak subcommand.
 type soakOptions struct {
-	node, dir, document string
+	node, dir, pagePath string
 	duration            time.Duration
 	runs                int
 }
@@ -82,7 +84,7 @@ func soakCommand() *cobra.Command {
 	flags.DurationVar(&s.duration, "long", 15*time.Minute,
 		"duration of a run, excluding the measurements of peak throughput")
 	flags.IntVar(&s.runs, "runs", 3, "how many times, each with a new cluster")
-	flags.StringVar(&s.document, "write", "", "file to write the tables to, instead of printing them")
+	flags.StringVar(&s.pagePath, "write", "", "file to write the tables to, instead of printing them")
 	for _, name := range []string{"node", "dir"} {
 		if err := c.MarkFlagRequired(name); err != nil {
 			panic(err) // the flag is defined above
@@ -116,15 +118,15 @@ func (s soakOptions) run(ctx context.Context) error {
 			return err
 		}
 		all = append(all, one)
-		if s.document == "" {
+		if s.pagePath == "" {
 			continue
 		}
 		// Save the results so far, in case a later run fails.
-		if err := os.WriteFile(s.document, []byte(all.document(describeMachine(s.dir), ours.version())), 0o644); err != nil {
+		if err := os.WriteFile(s.pagePath, []byte(all.document(describeMachine(s.dir), ours.version())), 0o644); err != nil {
 			return err
 		}
 	}
-	if s.document == "" {
+	if s.pagePath == "" {
 		fmt.Print(all.document(describeMachine(s.dir), ours.version()))
 	}
 	return nil
@@ -184,6 +186,7 @@ func (s *soak) runWindow(
 	if err != nil {
 		return err
 	}
+	// Discard the samples from before this window.
 	machine.take()
 	var w window
 	seen := newLatencies()
@@ -284,10 +287,10 @@ func (s *soak) drift(extract func(window) int64) float64 {
 }
 
 // Metrics for drift.
-func residentOf(w window) int64 { return w.Resident }
-func p99Of(w window) int64      { return w.P99 }
-func secondOf(w window) int64   { return w.SecondP99 }
-func peakOf(w window) int64     { return int64(w.Peak) }
+func residentOf(w window) int64  { return w.Resident }
+func p99Of(w window) int64       { return w.P99 }
+func secondP99Of(w window) int64 { return w.SecondP99 }
+func peakOf(w window) int64      { return int64(w.Peak) }
 
 // served returns the fraction of the scheduled requests that succeeded.
 func (s *soak) served() float64 {
@@ -343,7 +346,7 @@ func (all soaks) document(machine, version string) string {
 		"| run | memory | p99 | p99 of a second | peak | young peak/s | failed |\n|---:|---:|---:|---:|---:|---:|---:|\n")
 	for i, s := range all {
 		fmt.Fprintf(&b, "| %d | %.2fx | %.2fx | %.2fx | %.2fx | %.0f | %d |\n", i+1, s.drift(residentOf), s.drift(p99Of),
-			s.drift(secondOf), s.drift(peakOf), s.Young, s.Failed)
+			s.drift(secondP99Of), s.drift(peakOf), s.Young, s.Failed)
 	}
 	b.WriteString("\nThe p99 of a second is the median of those of all seconds, which a short stall hardly changes. In the tables of the runs, the\n" +
 		"last three columns tell how fast the machine was beside the servers: the median\n" +

@@ -5,6 +5,9 @@ import (
 	"strings"
 )
 
+// A soak is a long run at a fixed fraction of the cluster's peak throughput. This file compares the results of
+// several soaks with their goals.
+
 // goalResult compares a goal with the measured value.
 type goalResult struct {
 	// ID names the workload.
@@ -41,6 +44,8 @@ func atLeast(id, what string, value, bound float64, unit string) goalResult {
 // checkGoals checks that the soaks served their load, with flat memory and latency and without elections. The
 // load follows the peak throughput, so the peak must not fall by more than the machine's noise either.
 func (all soaks) checkGoals() []goalResult {
+	// drift returns the median, over all soaks, of a metric's ratio between the last and the middle third of a
+	// soak.
 	drift := func(extract func(window) int64) float64 {
 		values := make([]float64, len(all))
 		for i, s := range all {

@@ -14,8 +14,8 @@ type metric struct {
 	unit string
 	// higherIsBetter is set if more is better.
 	higherIsBetter bool
-	// count is set if the highest value of all rounds must equal the bound.
-	count bool
+	// isCount is set for a number of events. Its highest value in any round must equal the bound.
+	isCount bool
 	// absolute is set if the bound applies to the median. Other metrics are ratios to a baseline.
 	absolute bool
 	// ownBaseline, if set, takes the baseline from the same measurement.
@@ -30,9 +30,9 @@ var (
 	restarted    = metric{of: func(m measurement) float64 { return float64(m.Restarted) / (1 << 20) }, unit: " MiB"}
 	p99          = metric{of: func(m measurement) float64 { return float64(m.P99) / 1000 }, unit: " ms"}
 	lastReader   = metric{of: func(m measurement) float64 { return m.Last.Seconds() * 1000 }, unit: " ms"}
-	renders      = metric{of: func(m measurement) float64 { return m.Renders }, count: true}
-	compressions = metric{of: func(m measurement) float64 { return m.Compressions }, count: true}
-	elections    = metric{of: func(m measurement) float64 { return m.Elections }, count: true}
+	renders      = metric{of: func(m measurement) float64 { return m.Renders }, isCount: true}
+	compressions = metric{of: func(m measurement) float64 { return m.Compressions }, isCount: true}
+	elections    = metric{of: func(m measurement) float64 { return m.Elections }, isCount: true}
 	cpuPerRead   = metric{of: func(m measurement) float64 { return m.cpuPerThousand() * 1e6 }, unit: " ns"}
 	idleCPU      = metric{of: measurement.millicoresPerMember, unit: " m"}
 	heldReaders  = metric{
@@ -65,7 +65,7 @@ type target struct {
 // row is one line of the results table: a target and its measured value.
 type row struct {
 	target
-	// ours and theirs are absolute values with their spread.
+	// ours and theirs are the formatted values of Conclave and the baseline, with their spread.
 	ours, theirs string
 	// value is the ratio, median or count, or NaN if it wasn't measured.
 	value float64
@@ -78,9 +78,9 @@ type row struct {
 }
 
 // rows compares a benchmark's result with each of its targets. A result without series gives unmeasured rows.
-func (t benchmark) rows(r result) (rows []row) {
-	for _, goal := range t.targets {
-		goal.id, goal.title = cmp.Or(goal.id, t.id), cmp.Or(goal.title, t.title)
+func (bench benchmark) rows(r result) (rows []row) {
+	for _, goal := range bench.targets {
+		goal.id, goal.title = cmp.Or(goal.id, bench.id), cmp.Or(goal.title, bench.title)
 		one := row{target: goal, value: math.NaN()}
 		if len(r.Series) > 0 {
 			one.fill(r.Series)
@@ -90,7 +90,8 @@ func (t benchmark) rows(r result) (rows []row) {
 	return rows
 }
 
-// fill compares the first series with the best of the others.
+// fill sets the row's values. all[0] is Conclave's series. For a ratio, the baseline is the best of the other
+// series, unless the metric has its own.
 func (r *row) fill(all []series) {
 	for _, s := range all {
 		if failed := s.failed(); failed > 0 {
@@ -99,7 +100,7 @@ func (r *row) fill(all []series) {
 	}
 	ours := all[0].values(r.of)
 	r.ours = withSpread(ours, r.unit)
-	if r.count {
+	if r.isCount {
 		r.value = slices.Max(ours)
 		return
 	}
@@ -119,12 +120,15 @@ func (r *row) fill(all []series) {
 	r.margin = marginOf(ours, best.values(of))
 }
 
-func (r row) unbounded() bool { return r.bound == 0 && !r.count }
+// unbounded reports whether the row has no target, and is only reported.
+func (r row) unbounded() bool { return r.bound == 0 && !r.isCount }
 
+// met reports whether no operation failed and the value meets the bound. A count must equal the bound, and any
+// other value may also be better. NaN meets no bound.
 func (r row) met() bool {
 	return len(r.failures) == 0 &&
 		(r.value == r.bound ||
-			(!r.count && ((r.higherIsBetter && r.value > r.bound) || (!r.higherIsBetter && r.value < r.bound))))
+			(!r.isCount && ((r.higherIsBetter && r.value > r.bound) || (!r.higherIsBetter && r.value < r.bound))))
 }
 
 // texts formats the result and the target.
@@ -134,10 +138,10 @@ func (r row) texts() (value, goal string) {
 		sign = "≥ "
 	}
 	switch {
-	case r.count:
-		value, goal = grouped(r.value), grouped(r.bound)
+	case r.isCount:
+		value, goal = withThousands(r.value), withThousands(r.bound)
 	case r.absolute:
-		value, goal = grouped(r.value)+r.unit, sign+grouped(r.bound)+r.unit
+		value, goal = withThousands(r.value)+r.unit, sign+withThousands(r.bound)+r.unit
 	default:
 		value, goal = fmt.Sprintf("%.2f×", r.value), fmt.Sprintf("%s%g×", sign, r.bound)
 	}
@@ -189,15 +193,15 @@ func writeResults(b *strings.Builder, rows []row) {
 
 // withSpread formats the median, and the range if the values differ.
 func withSpread(values []float64, unit string) string {
-	text := grouped(median(values)) + unit
-	if lowest, highest := grouped(slices.Min(values)), grouped(slices.Max(values)); lowest != highest {
+	text := withThousands(median(values)) + unit
+	if lowest, highest := withThousands(slices.Min(values)), withThousands(slices.Max(values)); lowest != highest {
 		text += " (" + lowest + "–" + highest + ")"
 	}
 	return text
 }
 
-// grouped rounds a positive number and separates its thousands.
-func grouped(value float64) string {
+// withThousands rounds a positive number and separates its thousands.
+func withThousands(value float64) string {
 	text := fmt.Sprintf("%.0f", value)
 	for at := len(text) - 3; at > 0; at -= 3 {
 		text = text[:at] + "," + text[at:]

@@ -11,7 +11,8 @@ import (
 // corpusBytes is the size of the text from which large values are cut. Two values seldom overlap.
 const corpusBytes = 8 << 20
 
-// yamlCorpus is the sample as YAML. It compresses about four times with gzip.
+// yamlCorpus returns corpusBytes of generated service configuration as YAML. It compresses about four times with
+// gzip.
 var yamlCorpus = sync.OnceValue(func() (text []byte) {
 	last := ""
 	for _, p := range sample(corpusBytes / 40) {
@@ -24,6 +25,7 @@ var yamlCorpus = sync.OnceValue(func() (text []byte) {
 	return text[:corpusBytes]
 })
 
+// randomCorpus returns corpusBytes that don't compress. They are the same in every run.
 var randomCorpus = sync.OnceValue(func() []byte {
 	text := make([]byte, corpusBytes)
 	_, _ = rand.NewChaCha8([32]byte{}).Read(text) // it never fails
@@ -35,7 +37,8 @@ func excerpt(corpus []byte, size int, random *rand.Rand) []byte {
 	return corpus[random.IntN(len(corpus)-size):][:size]
 }
 
-// putExcerpts is like put, but writes a different excerpt of the corpus each time.
+// putExcerpts is like put, but writes a different excerpt of the corpus each time. It uses only the length of
+// the given value.
 func putExcerpts(corpus func() []byte) func([]byte, int) operation {
 	return func(value []byte, keys int) operation {
 		text := corpus()

@@ -30,6 +30,7 @@ var watchStart = time.Now()
 // deliveries counts the events of writes made after since.
 type deliveries struct {
 	*tally
+	// since is a timestamp in nanoseconds after watchStart.
 	since, count atomic.Int64
 }
 
@@ -61,7 +62,8 @@ func (d *deliveries) awaitCount(ctx context.Context, want int) error {
 	})
 }
 
-// open starts the watches in groups.
+// open starts a watch on each client, maxConcurrentDials at a time, and returns once all are established. A
+// watch that ends before ctx counts as a failure.
 func (l watchLoad) open(ctx context.Context, clients []client, received *deliveries, watching *sync.WaitGroup) error {
 	for group := range slices.Chunk(clients, maxConcurrentDials) {
 		opened := make(chan error, len(group))
@@ -98,6 +100,7 @@ func (l watchLoad) run(ctx context.Context, d deployment, p plan) (m measurement
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	received := deliveries{tally: newTally()}
+	// Count no event during the warm-up.
 	received.since.Store(math.MaxInt64)
 	if err := l.open(ctx, clients, &received, &watching); err != nil {
 		return m, err
@@ -120,14 +123,14 @@ func (l watchLoad) run(ctx context.Context, d deployment, p plan) (m measurement
 	if err != nil {
 		return m, err
 	}
-	missing := received.awaitCount(ctx, writes*l.watchers)
+	deliveryErr := received.awaitCount(ctx, writes*l.watchers)
 	after, errAfter := d.processes().cpu()
 	resident, errResident := d.processes().resident()
 	received.mu.Lock()
 	defer received.mu.Unlock()
 	m = received.summary()
 	m.Took, m.CPU, m.Resident = max(p.duration, time.Since(began)), after-before, resident
-	m.Failed, m.failure = max(m.Failed, int64(writes*l.watchers)-m.Operations), errors.Join(m.failure, missing)
+	m.Failed, m.failure = max(m.Failed, int64(writes*l.watchers)-m.Operations), errors.Join(m.failure, deliveryErr)
 	return m, errors.Join(errBefore, errAfter, errResident)
 }
 
@@ -171,11 +174,11 @@ func (f fleet) watch(ctx context.Context, d deployment, p plan) (m measurement, 
 	if err != nil {
 		return m, err
 	}
-	missing := received.awaitCount(ctx, writes*r.readers)
+	deliveryErr := received.awaitCount(ctx, writes*r.readers)
 	received.mu.Lock()
 	defer received.mu.Unlock()
 	m = received.summary()
-	m.Took, m.Idle, m.Readers = time.Since(began), r.idle, r.readers
+	m.Took, m.Idle, m.Readers = time.Since(began), r.idleMemory, r.readers
 	m.Resident, err = d.processes().resident()
-	return m, errors.Join(err, missing)
+	return m, errors.Join(err, deliveryErr)
 }

@@ -14,7 +14,8 @@ type workload struct {
 	// size is the size of each value, in bytes.
 	size      int
 	connectTo routing
-	do        func(value []byte, keys int) operation
+	// do creates the operation that the workers repeat, from a value and the number of keys. put is an example.
+	do func(value []byte, keys int) operation
 }
 
 // routing selects the members to which clients connect.
@@ -33,12 +34,14 @@ func (p routing) member(ctx context.Context, d deployment) (int, error) {
 	return d.leader(ctx)
 }
 
+// put returns an operation that writes value to a random key.
 func put(value []byte, keys int) operation {
 	return func(ctx context.Context, c client, random *rand.Rand) error {
 		return c.put(ctx, keyName(random.IntN(keys)), value)
 	}
 }
 
+// get returns a constructor like put. Its operation reads a random key and checks the value.
 func get(linearizable bool) func([]byte, int) operation {
 	return func(want []byte, keys int) operation {
 		return func(ctx context.Context, c client, random *rand.Rand) error {
@@ -64,6 +67,7 @@ func mixed(reads float64) func([]byte, int) operation {
 	}
 }
 
+// run fills the store with keyCount keys, and then measures the load.
 func (w workload) run(ctx context.Context, d deployment, p plan) (m measurement, err error) {
 	if err := fill(ctx, d, 0, keyCount, valueOf(256)); err != nil {
 		return m, err

@@ -16,6 +16,10 @@ import (
 	"github.com/conclave-dev/conclave/pkg/client"
 )
 
+// This file defines the clients that read Conclave during a fault. All follow the reference key, a counter that
+// the harness increments every second. Each read gives an observation: the counter's value, and whether the
+// client was warned that the value may be stale.
+
 // The sidecars listen in the clients' namespace.
 const (
 	agentAddress   = "127.0.0.1:32200"
@@ -25,6 +29,7 @@ const (
 // normalCacheStaleness is the documented maximum of Cache.Staleness on an up-to-date member.
 const normalCacheStaleness = 12 * time.Second
 
+// These patterns capture a number from a render, a watch event, a watch bookmark and the agent's metrics.
 var (
 	renderedValuePattern     = regexp.MustCompile(`"n": ?"(\d+)"`)
 	watchedValuePattern      = regexp.MustCompile(`"text":"(\d+)"`)
@@ -32,6 +37,7 @@ var (
 	agentStalenessPattern    = regexp.MustCompile(`(?m)^conclave_agent_stale_seconds (\S+)$`)
 )
 
+// readers returns a reader for each way to read Conclave, and one writer.
 func (s conclave) readers(ctx context.Context) ([]*reader, error) {
 	goGet, goGetErr := newGoGetReader()
 	goCache, goCacheErr := startGoCache(ctx)
@@ -71,6 +77,7 @@ func conclaveRead(r request) readFunc {
 	}
 }
 
+// conclaveLongPoll returns a read that waits for the key to differ from the previous response.
 func conclaveLongPoll(keyURL string) readFunc {
 	poll := request{url: keyURL} // The first request only fetches an ETag.
 	return func(ctx context.Context, c *http.Client) (observation, error) {
@@ -106,6 +113,7 @@ func (w *conclaveWatch) request() request {
 	return request{url: serviceURL + "/v1/watch/" + storeNamespace + "?prefix=" + referencePrefix + "&" + w.position}
 }
 
+// consume parses one line of Server-Sent Events. A bookmark has no value, but reports the member's staleness.
 func (w *conclaveWatch) consume(line string) (observation, bool) {
 	field, content, _ := strings.Cut(line, ": ")
 	switch field {

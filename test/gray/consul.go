@@ -80,7 +80,8 @@ func consulRead(url string) readFunc {
 	}
 }
 
-// blockingQuery returns Consul's long poll of a URL that already has a query.
+// blockingQuery returns a read that waits for a change since the previous response. url must already contain
+// "?".
 func blockingQuery(url string) readFunc {
 	var index int64
 	return func(ctx context.Context, c *http.Client) (observation, error) {
@@ -92,6 +93,8 @@ func blockingQuery(url string) readFunc {
 	}
 }
 
+// consulObservation parses a response. A server without a leader, or without recent contact with it, counts as
+// having warned the reader that the value may be stale.
 func consulObservation(got response) observation {
 	noLeader := got.header.Get("X-Consul-Knownleader") == "false"
 	noContact := parseNumber(got.header.Get("X-Consul-Lastcontact")) >= warningThreshold.Milliseconds()

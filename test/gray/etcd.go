@@ -60,6 +60,7 @@ func (etcd) isReady(ctx context.Context, c *http.Client, m *member) bool {
 	return err == nil
 }
 
+// isLeader reports whether the member's status names its own ID as the leader.
 func (etcd) isLeader(ctx context.Context, c *http.Client, m *member) bool {
 	status := request{method: http.MethodPost, url: m.url(clientPort) + "/v3/maintenance/status", body: "{}"}
 	got, err := status.send(ctx, c)
@@ -75,6 +76,7 @@ func (etcd) put(ctx context.Context, c *http.Client, baseURL, key, value string)
 func (s etcd) readers(context.Context) ([]*reader, error) {
 	linearizable := fmt.Sprintf(`{"key":%q}`, toBase64(referenceKey))
 	serializable := fmt.Sprintf(`{"key":%q,"serializable":true}`, toBase64(referenceKey))
+	// With this header, a member that has no leader fails the request.
 	requireLeader := http.Header{"Grpc-Metadata-Hasleader": {"true"}}
 	return []*reader{
 		newOneShotReader(plainReader, plainPeriod, etcdRange(linearizable, nil)),
@@ -107,6 +109,7 @@ func (w *etcdWatch) request() request {
 	return request{method: http.MethodPost, url: serviceURL + "/v3/watch", header: w.header, body: body}
 }
 
+// consume parses one JSON line of the stream. It reports false for a line without a result, such as an error.
 func (w *etcdWatch) consume(line string) (observation, bool) {
 	if revision := parseNumber(lastMatch(etcdRevisionPattern, line)); revision != 0 {
 		w.nextRevision = revision + 1

@@ -39,14 +39,15 @@ var faultGroups = []string{
 type fault struct {
 	name        string
 	description string
-	group       string
+	// group is one of faultGroups, or "" to leave the fault out of the table of readers.
+	group string
 	// apply starts the fault, and registers its end with onHeal. Its context ends with the fault.
 	apply func(context.Context, *lab) error
 	// followerOnly is set if the fault has no variant that hits the leader.
 	followerOnly bool
 	// loopDevices gives each member its own file system on a block device.
 	loopDevices bool
-	// bulkWrites adds a large write to each reference write.
+	// bulkWrites adds a write of 32 KiB each second during the fault.
 	bulkWrites bool
 }
 

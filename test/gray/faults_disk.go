@@ -14,6 +14,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
+// This file creates the members' volumes, and breaks the disk of one member, the victim. Each fault registers
+// its undo step with onHeal.
+
 // makeVolumes gives each member a directory in memory, so that trials don't compete for a disk.
 func (l *lab) makeVolumes() error {
 	dir, err := os.MkdirTemp("", l.trial.Namespace+"-")
@@ -63,6 +66,7 @@ func hangDisk(_ context.Context, l *lab) error {
 }
 
 func slowDisk(_ context.Context, l *lab) error {
+	// Allow two writes a second.
 	return l.throttle("blkio.throttle.write_iops_device", 2)
 }
 
@@ -115,6 +119,7 @@ func fillDisk(_ context.Context, l *lab) error {
 	defer file.Close()
 	l.onHeal(func() error { return os.Remove(file.Name()) })
 	var size int64
+	// Halve the step whenever it doesn't fit, until not even a block does.
 	for step := int64(64 << 20); step >= blockSize; {
 		err := syscall.Fallocate(int(file.Fd()), 0, size, step)
 		switch {

@@ -10,6 +10,9 @@ import (
 	"time"
 )
 
+// These faults break the network of one member, the victim. Every member has its own network namespace. Each
+// fault registers its undo step with onHeal.
+
 // nodeGracePeriod is how long Kubernetes takes to mark the pods of a lost host unready.
 const nodeGracePeriod = 45 * time.Second
 
@@ -101,6 +104,8 @@ func cutLink(a, b *member) error {
 	return errors.Join(a.filterFrom([]*member{b}, "drop"), b.filterFrom([]*member{a}, "drop"))
 }
 
+// loseHost drops all of the victim's traffic. Its pod stays ready for nodeGracePeriod, as on a host that has
+// vanished.
 func loseHost(ctx context.Context, l *lab) error {
 	l.victim.hostLost.Store(true)
 	l.onHeal(func() error {

@@ -8,6 +8,10 @@ import (
 	"time"
 )
 
+// These faults kill, suspend or restart processes. The victim is the member that was chosen for the fault. A
+// simulated kubelet restarts a member's process unless member.down is set. onHeal registers a step that runs
+// when the fault ends.
+
 func killVictim(_ context.Context, l *lab) error {
 	return l.kill(l.victim)
 }
@@ -50,6 +54,8 @@ func rollingRestart(ctx context.Context, l *lab) error {
 	if err != nil {
 		return err
 	}
+	// Conclave keeps serving for drainPeriod after SIGTERM. The other systems get the same time before the
+	// signal.
 	_, drainsItself := l.system.(conclave)
 	for _, m := range append(l.peersOf(leader), leader) {
 		m.down.Store(true)

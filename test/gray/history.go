@@ -14,6 +14,9 @@ import (
 	"github.com/conclave-dev/conclave/test/e2e/history"
 )
 
+// This file checks that Conclave stays linearizable while one member, the victim, has a fault. A history is the
+// record of all reads and writes of one key, with their times and results.
+
 // historyPeriod is the time between the starts of two rounds of a history.
 const historyPeriod = 500 * time.Millisecond
 
@@ -127,8 +130,8 @@ func (h *historyRecorder) finish(ctx context.Context) *historyStats {
 		h.read(ctx, 0, m.url(clientPort))
 	}
 	if err := h.check(); err != nil {
-		keepErr := h.history.Save(h.lab.trial.Dir)
-		h.stats.Violation = errors.Join(err, keepErr).Error()
+		saveErr := h.history.Save(h.lab.trial.Dir)
+		h.stats.Violation = errors.Join(err, saveErr).Error()
 	}
 	return &h.stats
 }

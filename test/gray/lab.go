@@ -28,11 +28,12 @@ const (
 
 // A lab is the running state of one trial: a cluster, its readers and one fault.
 type lab struct {
-	trial     trial
-	system    system
-	service   *service
-	members   []*member
-	readers   []*reader
+	trial   trial
+	system  system
+	service *service
+	members []*member
+	readers []*reader
+	// reference records when each value of the counter that the readers follow was written.
 	reference referenceLog
 	// victim is the member that the fault hits.
 	victim *member
@@ -45,6 +46,7 @@ type lab struct {
 	healSteps []func() error
 	cleanups  []func() error
 
+	// mu guards the fields below.
 	mu         sync.Mutex
 	faultStart time.Time
 	events     []string

@@ -9,7 +9,8 @@ import (
 	"syscall"
 )
 
-// errSetup marks a trial that failed before its fault began. The trial's process then exits with exitSetup.
+// errSetup marks a trial (one fault on one new cluster) that failed before its fault began. The trial's child
+// process then exits with exitSetup, so that the parent can start the trial again.
 var errSetup = errors.New("setup failed")
 
 const exitSetup = 3

@@ -24,18 +24,22 @@ var (
 )
 
 const (
+	// gracePeriod is the time from SIGTERM to SIGKILL.
 	gracePeriod = 30 * time.Second
+	// drainPeriod is how long a deleted pod keeps serving.
 	drainPeriod = 5 * time.Second
 )
 
 // A member simulates one pod and its kubelet.
 type member struct {
-	lab       *lab
-	name      string
-	ip        string
+	lab  *lab
+	name string
+	ip   string
+	// namespace is the pod's network namespace.
 	namespace string
-	volume    string
-	process   atomic.Pointer[process]
+	// volume is the directory of its data.
+	volume  string
+	process atomic.Pointer[process]
 	// ready is the pod's Ready condition.
 	ready atomic.Bool
 	// down keeps the kubelet from restarting the process and from marking the pod ready.
@@ -76,6 +80,7 @@ func (m *member) supervise(ctx context.Context) {
 		m.setReady(false)
 		if !m.down.Load() {
 			sleep(ctx, backoff)
+			// The delays are 1 s, 10 s, 20 s, 40 s and so on.
 			backoff = max(2*backoff, 10*time.Second)
 		}
 		for m.down.Load() && ctx.Err() == nil {
@@ -102,6 +107,7 @@ func (m *member) runContainer(ctx context.Context) {
 	}
 }
 
+// runProbes runs the startup probe until it passes, and then the liveness and readiness probes until ctx ends.
 func (m *member) runProbes(ctx context.Context, p *process) {
 	restart := func() {
 		m.lab.logEvent(m, "failed its liveness probe")

@@ -8,11 +8,11 @@ import (
 	"slices"
 )
 
-// Each trial has this subnet on its own bridge, with no route to anywhere else.
+// Each trial (one fault on one new cluster) has this subnet on its own bridge, with no route to anywhere else.
 const (
 	// clientIP is where the readers and the operator run. It is also the Service's address.
 	clientIP = "10.77.0.1"
-	// kubeletIP is the source of the probes and of the reference writes. No fault drops its packets.
+	// kubeletIP is the source of the probes and of the harness's own writes. No fault drops its packets.
 	kubeletIP = "10.77.0.2"
 
 	clientPort  = "32000"
@@ -29,8 +29,8 @@ func memberIP(index int) string {
 	return fmt.Sprintf("10.77.0.%d", 11+index)
 }
 
-func memberNamespace(clients, name string) string {
-	return clients + "-" + name
+func memberNamespace(clientNamespace, name string) string {
+	return clientNamespace + "-" + name
 }
 
 // bridgePort returns the name of the bridge's interface that leads to a member.
@@ -39,8 +39,8 @@ func bridgePort(name string) string {
 }
 
 // makeNetwork creates the clients' namespace, which holds the bridge, and a namespace for each member.
-func makeNetwork(clients string) error {
-	err := addNamespace(clients,
+func makeNetwork(clientNamespace string) error {
+	err := addNamespace(clientNamespace,
 		"link add br0 address 02:00:00:00:00:01 type bridge",
 		"link set br0 up",
 		"address add "+clientIP+"/24 dev br0",
@@ -49,14 +49,14 @@ func makeNetwork(clients string) error {
 		return err
 	}
 	for i, name := range memberNames {
-		err := addNamespace(memberNamespace(clients, name),
-			"link add eth0 type veth peer name "+bridgePort(name)+" netns "+clients,
+		err := addNamespace(memberNamespace(clientNamespace, name),
+			"link add eth0 type veth peer name "+bridgePort(name)+" netns "+clientNamespace,
 			"link set eth0 up",
 			"address add "+memberIP(i)+"/24 dev eth0")
 		if err != nil {
 			return err
 		}
-		if err := runIP(clients, "link set "+bridgePort(name)+" master br0 up"); err != nil {
+		if err := runIP(clientNamespace, "link set "+bridgePort(name)+" master br0 up"); err != nil {
 			return err
 		}
 	}
@@ -72,11 +72,11 @@ func addNamespace(namespace string, setup ...string) error {
 
 // removeNetwork deletes a trial's namespaces. It ignores errors, because a failed makeNetwork leaves only some
 // of them.
-func removeNetwork(clients string) {
+func removeNetwork(clientNamespace string) {
 	for _, name := range memberNames {
-		_ = execute("ip", "netns", "delete", memberNamespace(clients, name))
+		_ = execute("ip", "netns", "delete", memberNamespace(clientNamespace, name))
 	}
-	_ = execute("ip", "netns", "delete", clients)
+	_ = execute("ip", "netns", "delete", clientNamespace)
 }
 
 func runIP(namespace string, commands ...string) error {

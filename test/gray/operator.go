@@ -30,11 +30,13 @@ func (l *lab) makeOperatorToken() error {
 // Only the pods are simulated. It uses the readers' address, so a lost host or lost packets affect it too.
 func (l *lab) runOperator(ctx context.Context) {
 	httpClient := newKeepAliveClient(clientIP, 0)
+	// poll long-polls a member for its contacts with its peers.
 	poll := func(ctx context.Context, name, after string) (admin.Contacts, error) {
 		m := l.members[slices.Index(memberNames, name)]
 		client := admin.Client{BaseURL: m.url(opsPort), Token: l.operatorToken, HTTPClient: httpClient}
 		return client.AwaitContacts(ctx, after)
 	}
+	// The watcher signals a change here, so that the next decision needn't wait for decisionPeriod.
 	changed := make(chan struct{}, 1)
 	watcher := silence.NewWatcher(poll, func() {
 		select {

@@ -13,7 +13,7 @@ import (
 	"time"
 )
 
-// options holds the command line.
+// options holds the command line. parseOptions describes the flags.
 type options struct {
 	// programs holds the path of each system's server.
 	programs map[string]string
@@ -84,8 +84,8 @@ func selectScenarios(arguments []string) ([]scenario, error) {
 	return selected, nil
 }
 
-// planTrials returns the trials to run, without their directories. The systems alternate, so that they
-// share the machine's noise.
+// planTrials returns the trials to run, without their directories. A trial is one run of one fault on one
+// system. The systems alternate, so that they share the machine's noise.
 func planTrials(o options) ([]trial, error) {
 	if o.runs < 1 || o.parallel < 1 || o.duration <= 0 {
 		return nil, fmt.Errorf("got -runs %d, -parallel %d and -for %v; each must be positive",

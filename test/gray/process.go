@@ -14,7 +14,7 @@ import (
 	"time"
 )
 
-// A process is a program that runs in the background of a trial.
+// A process is a server or sidecar that runs in the background. exited is closed when it has exited.
 type process struct {
 	*os.Process
 	exited chan struct{}

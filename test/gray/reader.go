@@ -58,11 +58,13 @@ type reader struct {
 	waits bool
 	// writes is set for the client that only writes.
 	writes bool
-	run    func(context.Context)
-	lab    *lab
+	// run makes the client's requests until its context ends.
+	run func(context.Context)
+	lab *lab
 
-	mu     sync.Mutex
-	stats  readerStats
+	mu    sync.Mutex
+	stats readerStats
+	// latest is the value that the reader holds now, and whether it was warned of staleness.
 	latest observation
 	// latestStart is the start time of the request that returned latest.
 	latestStart time.Time
@@ -94,6 +96,7 @@ func (r *reader) record(start time.Time, seen observation, err error) {
 	r.updateLatest(start, seen, err)
 	offset, beganInFault := r.lab.faultOffset(start)
 	_, endedInFault := r.lab.faultOffset(time.Now())
+	// Only requests during the fault count. A waiting request may have begun before the fault.
 	counts := beganInFault || (r.waits && endedInFault)
 	if !counts {
 		return
@@ -115,6 +118,8 @@ func (r *reader) record(start time.Time, seen observation, err error) {
 	r.stats.Errors[errorKind(err)]++
 }
 
+// updateLatest updates the value that the reader holds. After an error, the reader keeps its value and counts as
+// warned. The caller holds r.mu.
 func (r *reader) updateLatest(start time.Time, seen observation, err error) {
 	if start.Before(r.latestStart) {
 		return // A late response doesn't replace a newer one.

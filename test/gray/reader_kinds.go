@@ -10,6 +10,10 @@ import (
 	"time"
 )
 
+// A reader is a client that follows a counter while the cluster has a fault, and records its failures and how
+// stale its value gets. The kinds differ in how they use connections, which decides whether they stay on a
+// broken member.
+
 // The names of the readers that the summary or the tests use.
 const (
 	plainReader        = "GET"

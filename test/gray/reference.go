@@ -59,7 +59,8 @@ func (r *referenceLog) age(value int64) time.Duration {
 	return time.Since(r.times[newer])
 }
 
-// writeReference increments the reference key each second, directly at one of the victim's peers.
+// writeReference increments the reference key each second, until ctx ends. It bypasses the Service and the
+// victim (the member that the fault hits), and switches to the other peer after a failure.
 func (l *lab) writeReference(ctx context.Context) {
 	client := newClient(kubeletIP, 2*time.Second)
 	peers := l.peersOf(l.victim)

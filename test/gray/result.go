@@ -17,10 +17,12 @@ import (
 
 const resultFile = "result.json"
 
-// A result holds the measurements of one trial. In JSON, its durations are nanoseconds.
+// A result holds the measurements of one trial: one fault on one new cluster. In JSON, its durations are
+// nanoseconds.
 type result struct {
 	trial
-	Version    string
+	Version string
+	// Victim is the name of the member that the fault hit.
 	Victim     string
 	FaultStart time.Time
 	// Jitter is the longest delay of the harness's own timer. It shows how busy the machine was.
@@ -34,8 +36,9 @@ type result struct {
 	OutsideAtHeal []string
 	// NeverReturned lists the members that were still outside when the trial ended.
 	NeverReturned []string
-	// History is nil for etcd and Consul.
+	// History is the result of the linearizability check. It is nil for etcd and Consul.
 	History *historyStats
+	// Events lists what happened to the members since the fault began, such as "6.2s a unready".
 	Events  []string
 	Readers []readerStats
 }

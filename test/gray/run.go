@@ -16,8 +16,10 @@ import (
 // startInterval spreads the CPU time that starting clusters need.
 const startInterval = 2 * time.Second
 
-// run runs the trials that the command line names, and prints the summary of all stored results.
+// run runs the trials that the command line names, and prints the summary of all stored results. A trial applies
+// one fault to one new cluster.
 func run(ctx context.Context) error {
+	// Each trial runs in a child copy of this program, which takes this branch.
 	if encoded := os.Getenv(trialVariable); encoded != "" {
 		return runInNamespace(ctx, encoded)
 	}

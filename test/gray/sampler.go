@@ -10,11 +10,12 @@ import (
 
 const samplePeriod = 200 * time.Millisecond
 
-// A sampler regularly measures the age of each reader's value, and which members are outside the Service.
-// Its fields may be read after stop.
+// A sampler regularly measures how stale each reader's value is, and for how long each member is missing from
+// the simulated Kubernetes Service. Its fields may be read after stop.
 type sampler struct {
-	cancel  context.CancelFunc
-	running chan struct{}
+	cancel context.CancelFunc
+	// done is closed when the sampler's goroutine has returned.
+	done chan struct{}
 	// jitter is the longest delay of the sampler's timer.
 	jitter      time.Duration
 	timeOutside map[string]time.Duration
@@ -22,9 +23,9 @@ type sampler struct {
 
 func startSampler(ctx context.Context, l *lab) *sampler {
 	ctx, cancel := context.WithCancel(ctx)
-	s := &sampler{cancel: cancel, running: make(chan struct{}), timeOutside: map[string]time.Duration{}}
+	s := &sampler{cancel: cancel, done: make(chan struct{}), timeOutside: map[string]time.Duration{}}
 	go func() {
-		defer close(s.running)
+		defer close(s.done)
 		previous := time.Now()
 		every(ctx, samplePeriod, func() {
 			elapsed := time.Since(previous)
@@ -43,7 +44,7 @@ func startSampler(ctx context.Context, l *lab) *sampler {
 
 func (s *sampler) stop() {
 	s.cancel()
-	<-s.running
+	<-s.done
 }
 
 // watchElections logs an event whenever a member starts to call itself the leader, until ctx ends.

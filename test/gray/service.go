@@ -69,6 +69,7 @@ func (s *service) writeRules() {
 	// Without a rule that uses connection tracking, the kernel would stop translating established connections.
 	rules := []string{"ct state new counter"}
 	if len(choices) > 0 {
+		// The rule redirects a new connection to a random one of the choices.
 		rules = append(rules, fmt.Sprintf("ip daddr %s tcp dport %s dnat to numgen random mod %d map { %s } : %s",
 			clientIP, servicePort, len(choices), strings.Join(choices, ", "), clientPort))
 	}

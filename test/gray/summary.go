@@ -10,6 +10,10 @@ import (
 	"strings"
 )
 
+// This file formats the results of all trials as Markdown. A trial applies one fault to one member, the victim,
+// while several kinds of reader follow a counter. A value's age is the time since a newer value was
+// acknowledged. The age is "unwarned" while the reader has had neither an error nor a staleness warning.
+
 // writePage replaces the text between these markers.
 const (
 	beginMarker = "<!-- make bench-gray: begin -->"
@@ -66,6 +70,7 @@ func (rs resultSet) failureTable() string {
 			continue
 		}
 		title := "`" + s.label() + "`"
+		// Only a fault's first row has its description.
 		if s.Role == followerRole {
 			title += " " + s.fault().description
 		}
@@ -73,6 +78,7 @@ func (rs resultSet) failureTable() string {
 		if s.Fault != noQuorum {
 			continue
 		}
+		// Without a quorum, also show the readers that accept stale values.
 		for _, reader := range []string{localReader, staleIfErrorReader} {
 			table += tableRow("The same, "+reader, append(rs.failureCells(s, reader), "", ""))
 		}
@@ -151,6 +157,7 @@ func (rs resultSet) readerCell(system, reader, group string) string {
 	if len(ages) == 0 {
 		return notMeasured
 	}
+	// These two readers make a request each second, so their cell shows failures. The others wait for changes.
 	if reader == keepAliveReader || reader == goGetReader {
 		return fmt.Sprintf("%.0f s, %.0f failed", slices.Max(ages), slices.Max(meansOf(failureCount)))
 	}

@@ -32,8 +32,10 @@ var (
 type system interface {
 	// command returns the command line of a member.
 	command(*member) []string
+	// isLive and isReady are the member's liveness and readiness probes.
 	isLive(context.Context, *http.Client, *member) bool
 	isReady(context.Context, *http.Client, *member) bool
+	// isLeader reports whether the member considers itself the leader.
 	isLeader(context.Context, *http.Client, *member) bool
 	put(ctx context.Context, c *http.Client, baseURL, key, value string) error
 	// readers returns the system's kinds of client, and starts the sidecars that they need.

@@ -18,12 +18,12 @@ import (
 const (
 	// trialVariable holds a trial as JSON, and tells a copy of this program to run it.
 	trialVariable = "GRAY_TRIAL"
-	// setupAttempts limits how often a trial starts. On a busy machine, an election can change the victim's
-	// role before the fault. A trial whose fault has begun is never repeated.
+	// setupAttempts limits how often a trial starts. On a busy machine, an election can change the role of the
+	// member that the fault is about to hit. A trial whose fault has begun is never repeated.
 	setupAttempts = 3
 )
 
-// A trial is one run of one scenario on one system.
+// A trial is one run of one scenario (a fault, on the leader or a follower) on one system.
 type trial struct {
 	scenario
 	System string

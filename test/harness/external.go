@@ -9,9 +9,11 @@ import (
 	"github.com/conclave-dev/conclave/test/tier"
 )
 
-// ExternalProgram returns the path of a third-party program. It first runs the program with probeArgs, such as
-// -version, and treats it as missing if that fails: Apple's java is only a stub, and a container may forbid
-// strace to trace. For source, see [tier.Program].
+// ExternalProgram returns the path of a third-party program, and skips the test if the program is missing (see
+// [tier.Missing]). source says where to get it, such as "Debian: curl".
+//
+// It first runs the program with probeArgs, such as -version, and treats it as missing if that fails: Apple's
+// java is only a stub, and a container may forbid strace to trace.
 func ExternalProgram(t testing.TB, source, name string, probeArgs ...string) string {
 	t.Helper()
 	path := tier.Program(t, name, source)

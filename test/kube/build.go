@@ -109,6 +109,7 @@ func (c cache) build(ctx context.Context, wanted []component) error {
 	return nil
 }
 
+// buildOne builds a component's programs from the module in folder, and then records sum as its fingerprint.
 func (c cache) buildOne(ctx context.Context, component component, folder, sum string) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, buildTimeout, fmt.Errorf("not within %v", buildTimeout))
 	defer cancel()

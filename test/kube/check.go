@@ -50,7 +50,7 @@ func checkPrograms() error {
 		{"umount", "mount"},
 	} {
 		if _, err := exec.LookPath(needed.program); err != nil {
-			errs = append(errs, missing(needed.program, needed.packaged))
+			errs = append(errs, missingProgramError(needed.program, needed.packaged))
 		}
 	}
 	if _, err := findRunc(); err != nil {
@@ -59,7 +59,7 @@ func checkPrograms() error {
 	return errors.Join(errs...)
 }
 
-func missing(program, packaged string) error {
+func missingProgramError(program, packaged string) error {
 	return fmt.Errorf("%s is missing; apt-get install %s", program, packaged)
 }
 
@@ -67,7 +67,7 @@ func missing(program, packaged string) error {
 func findRunc() (string, error) {
 	found, err := exec.LookPath("runc")
 	if err != nil {
-		return "", missing("runc", "runc")
+		return "", missingProgramError("runc", "runc")
 	}
 	return filepath.Abs(found)
 }
@@ -80,6 +80,7 @@ func checkCgroups() error {
 	}
 	if !isUnified() {
 		for _, controller := range []string{"cpu", "cpuacct", "cpuset", "memory", "pids"} {
+			// Several controllers can share a mount point, such as "cpu,cpuacct".
 			if !slices.ContainsFunc(roots, func(root string) bool {
 				return slices.Contains(strings.Split(filepath.Base(root), ","), controller)
 			}) {

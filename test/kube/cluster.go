@@ -90,7 +90,9 @@ func (c *cluster) path(elements ...string) string {
 	return filepath.Join(append([]string{stateRoot, c.name}, elements...)...)
 }
 
-func (c *cluster) kubeconfig() string   { return c.path("kubeconfig") }
+func (c *cluster) kubeconfig() string { return c.path("kubeconfig") }
+
+// tool returns the path of the cluster's own copy of this program.
 func (c *cluster) tool() string         { return c.path("bin", toolName) }
 func (c *cluster) log(of string) string { return c.path("log", of+".log") }
 

@@ -33,6 +33,7 @@ func newRootCommand() *cobra.Command {
 	}
 	root.PersistentFlags().StringVar(&name, "name", name,
 		"name of the cluster; clusters of different names run side by side")
+	// The subcommands get a pointer to name, because the flag is parsed only later.
 	root.AddCommand(
 		buildCommand(), upCommand(&name), downCommand(&name), doctorCommand(), envCommand(&name),
 		execCommand(&name), loadCommand(&name), imageCommand(&name),

@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// nodeCommand returns a command that acts on one node.
+// nodeCommand returns a command that acts on one node. name points to the value of --name, the cluster's name.
 func nodeCommand(name *string, use, short string, do func(node, context.Context) error) *cobra.Command {
 	return &cobra.Command{
 		Use:   use,
@@ -87,18 +87,18 @@ func findNodes(name string, numbers []string) ([]node, error) {
 
 // launchCommand returns the hidden command that starts a process in a cgroup and namespaces. See cluster.launch.
 func launchCommand() *cobra.Command {
-	var l processSpec
+	var spec processSpec
 	cmd := &cobra.Command{
 		Use:    "_launch -- COMMAND...",
 		Hidden: true,
 		RunE: func(_ *cobra.Command, args []string) error {
-			l.argv = args
-			return l.enterAndExec()
+			spec.argv = args
+			return spec.enterAndExec()
 		},
 	}
-	cmd.Flags().StringVar(&l.group, "group", "", "cgroup")
-	cmd.Flags().StringVar(&l.netns, "netns", "", "network namespace")
-	cmd.Flags().StringArrayVar(&l.binds, "bind", nil, "FROM:TO")
+	cmd.Flags().StringVar(&spec.group, "group", "", "cgroup")
+	cmd.Flags().StringVar(&spec.netns, "netns", "", "network namespace")
+	cmd.Flags().StringArrayVar(&spec.binds, "bind", nil, "FROM:TO")
 	return cmd
 }
 

@@ -86,6 +86,7 @@ func componentNames() []string {
 	return names
 }
 
+// kubernetesLdflags returns the linker flags that set kubernetesVersion.
 func kubernetesLdflags() string {
 	numbers := strings.Split(strings.TrimPrefix(kubernetesVersion, "v"), ".")
 	const variable = "k8s.io/component-base/version."

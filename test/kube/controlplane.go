@@ -92,6 +92,7 @@ func (c *cluster) startControllers(onExit func(error)) error {
 	return c.startProgram("kube-scheduler", common, nil, onExit)
 }
 
+// startProgram starts a daemon of the control plane. binds holds its private bind mounts, as FROM:TO.
 func (c *cluster) startProgram(name string, args, binds []string, onExit func(error)) error {
 	return c.launch(processSpec{
 		group: c.controlPlaneCgroup(),

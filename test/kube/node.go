@@ -61,7 +61,7 @@ func (n node) powerOn(onExit func(error)) error {
 	if err := makeCgroup(n.systemCgroup()); err != nil {
 		return err
 	}
-	own := map[string]string{
+	mounts := map[string]string{
 		n.file("run"):     "/run/containerd",
 		n.file("kubelet"): "/var/lib/kubelet",
 		n.file("cni-lib"): "/var/lib/cni",
@@ -69,7 +69,7 @@ func (n node) powerOn(onExit func(error)) error {
 		n.path("volumes"): provisionerDir, // all nodes see all volumes, as on network storage
 	}
 	var binds []string
-	for from, to := range own {
+	for from, to := range mounts {
 		for _, folder := range []string{from, to} {
 			if err := os.MkdirAll(folder, 0o755); err != nil {
 				return err
@@ -82,7 +82,8 @@ func (n node) powerOn(onExit func(error)) error {
 		netns: n.netns(),
 		binds: binds,
 		log:   n.log(n.hostname()),
-		argv:  []string{n.tool(), "_node", "--name", n.name, strconv.Itoa(n.number)},
+		// The hidden command `_node` runs node.supervise.
+		argv: []string{n.tool(), "_node", "--name", n.name, strconv.Itoa(n.number)},
 	}, onExit)
 }
 

@@ -31,27 +31,27 @@ type processSpec struct {
 // launch starts a daemon that outlives kube. With cgroup v1, a parent can't start a child directly in a cgroup.
 // So launch runs the hidden command `_launch`, which enters the cgroup and the namespaces and then execs the
 // daemon. It calls onExit if the daemon exits while kube is still running.
-func (c *cluster) launch(l processSpec, onExit func(error)) error {
-	log, err := os.OpenFile(l.log, os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o644)
+func (c *cluster) launch(spec processSpec, onExit func(error)) error {
+	log, err := os.OpenFile(spec.log, os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o644)
 	if err != nil {
 		return err
 	}
 	defer func() { _ = log.Close() }()
-	args := []string{"_launch", "--group", l.group, "--netns", l.netns}
-	for _, bind := range l.binds {
+	args := []string{"_launch", "--group", spec.group, "--netns", spec.netns}
+	for _, bind := range spec.binds {
 		args = append(args, "--bind", bind)
 	}
-	cmd := exec.Command(c.tool(), append(append(args, "--"), l.argv...)...)
+	cmd := exec.Command(c.tool(), append(append(args, "--"), spec.argv...)...)
 	cmd.Env = c.daemonEnv()
 	cmd.Dir = "/"
 	cmd.Stdout, cmd.Stderr = log, log
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true} // Ctrl-C in the terminal must not reach it.
 	if err := cmd.Start(); err != nil {
-		return fmt.Errorf("start %s: %w", l.argv[0], err)
+		return fmt.Errorf("start %s: %w", spec.argv[0], err)
 	}
 	go func() { // This goroutine runs until the daemon or kube exits.
 		_ = cmd.Wait() // Any exit is an error, and ProcessState has the details.
-		onExit(fmt.Errorf("%s ended (%v); its log is %s", filepath.Base(l.argv[0]), cmd.ProcessState, l.log))
+		onExit(fmt.Errorf("%s ended (%v); its log is %s", filepath.Base(spec.argv[0]), cmd.ProcessState, spec.log))
 	}()
 	return nil
 }
@@ -67,26 +67,26 @@ func (c *cluster) daemonEnv() []string {
 }
 
 // enterAndExec implements `_launch`. It enters the cgroup and the namespaces, and execs the command.
-func (l processSpec) enterAndExec() error {
-	if len(l.argv) == 0 {
+func (spec processSpec) enterAndExec() error {
+	if len(spec.argv) == 0 {
 		return errors.New("no command")
 	}
 	if err := closeInheritedFilesOnExec(); err != nil {
 		return err
 	}
-	if err := joinCgroup(l.group); err != nil {
+	if err := joinCgroup(spec.group); err != nil {
 		return err
 	}
 	runtime.LockOSThread() // namespaces are per thread, and the thread that calls exec becomes the process
-	if err := enterNetns(l.netns); err != nil {
+	if err := enterNetns(spec.netns); err != nil {
 		return err
 	}
-	if len(l.binds) > 0 {
-		if err := bindFolders(l.binds); err != nil {
+	if len(spec.binds) > 0 {
+		if err := bindFolders(spec.binds); err != nil {
 			return err
 		}
 	}
-	return execute(l.argv)
+	return execute(spec.argv)
 }
 
 // closeInheritedFilesOnExec lets the next program inherit only the three standard streams.

@@ -9,13 +9,19 @@ import (
 	"github.com/conclave-dev/conclave/test/e2e/history"
 )
 
+// This file simulates changes to access documents, which hold the permissions of a namespace or of the whole
+// store. A node authorizes a write against its own, possibly stale, documents. If one of them changes before the
+// write is applied, the store must refuse the write. The model, the simulator's reference store, predicts this.
+
 // kindAccess changes the access document of the namespace in Key. The history checker doesn't see it.
 const kindAccess history.Kind = "access"
 
 // accessDecision records the state on which a node authorized a write.
 type accessDecision struct {
+	// author is the author to record for the write, or "" for none.
 	author string
-	// documents holds the revisions of the documents that cover the write.
+	// documents holds the revisions of the access documents that cover the write, by namespace. The namespace ""
+	// is the whole store, and revision 0 means that there is no document.
 	documents map[string]uint64
 }
 
@@ -42,12 +48,13 @@ func (r *request) setAccess() config.SetAccess {
 	return change
 }
 
-// encode returns the command that a Store would propose, given the node's possibly stale state. A request that
-// needs a higher feature level is turned into a settings change.
+// encode returns the command that a Store would propose, given the node's possibly stale state, and sets
+// op.authorization. If the store's feature level is still too low for the request, encode turns the request into
+// a settings change that raises the level.
 func (op *operation) encode() ([]byte, error) {
 	r, view := op.request, op.node.machine.View()
 	hasLevel := view.Settings.FeatureLevel >= config.AccessLevel
-	if needsLevel(r.Kind) && !hasLevel {
+	if needsFeatureLevel(r.Kind) && !hasLevel {
 		r.Kind, op.record.Kind = kindSettings, kindSettings // This raises the level.
 	}
 	scope := namespace
@@ -57,14 +64,14 @@ func (op *operation) encode() ([]byte, error) {
 	case kindAccess, kindPurge, kindFlood:
 		scope = r.Key
 	}
-	_, store := view.AccessDocument("")
-	_, own := view.AccessDocument(scope)
-	op.decided.documents = map[string]uint64{"": store, scope: own}
+	_, storeDocument := view.AccessDocument("")
+	_, scopeDocument := view.AccessDocument(scope)
+	op.authorization.documents = map[string]uint64{"": storeDocument, scope: scopeDocument}
 	// Below the access feature level, a write loses its author, and a Store then repeats it if it has an
 	// idempotency key. The simulated clients don't, so they give such a write an author only once the author
 	// can't be lost.
-	if hasLevel && (r.idempotency == "" || store != 0) {
-		op.decided.author = fmt.Sprint("user:", op.client.number)
+	if hasLevel && (r.idempotency == "" || storeDocument != 0) {
+		op.authorization.author = fmt.Sprint("user:", op.client.number)
 	}
 	var proposed commandRecorder
 	s, err := config.NewStore(op.node.machine, &proposed, config.StoreOptions{})
@@ -72,9 +79,10 @@ func (op *operation) encode() ([]byte, error) {
 		return nil, err
 	}
 	ctx := config.WithAuthority(context.Background(), config.Authority{
-		Author: op.decided.author,
+		Author: op.authorization.author,
 		Allow:  func(*config.View) error { return nil },
 	})
+	// The recorder makes every proposal fail, so err matters only if nothing was proposed.
 	if err := r.write(ctx, s, &op.client.w.options); proposed.command == nil {
 		return nil, err
 	}
@@ -92,12 +100,12 @@ func (c *commandRecorder) Propose(_ context.Context, command []byte, _ bool) (co
 	return config.Result{}, config.ErrOutcomeUnknown
 }
 
-// lostRace reports whether Apply refused the command because the access rules had changed since it was
+// lostAccessRace reports whether Apply refused the command because the access rules had changed since it was
 // authorized.
-func (op *operation) lostRace() bool { return op.result.Outcome == config.OutcomeAccessRace }
+func (op *operation) lostAccessRace() bool { return op.result.Outcome == config.OutcomeAccessRace }
 
-// applyDecided applies a request, unless an access document that authorized it has changed.
-func (m *model) applyDecided(r *request, d accessDecision) config.Result {
+// applyIfAuthorized applies a request, unless an access document that authorized it has changed.
+func (m *model) applyIfAuthorized(r *request, d accessDecision) config.Result {
 	for name, revision := range d.documents {
 		if m.documents[name] != revision {
 			return config.Result{Outcome: config.OutcomeAccessRace, Revision: m.revision}
@@ -107,12 +115,13 @@ func (m *model) applyDecided(r *request, d accessDecision) config.Result {
 	return m.apply(r)
 }
 
+// setAccess sets or removes an access document. The model keeps only the document's revision.
 func (m *model) setAccess(r *request) config.Result {
 	current := m.documents[r.Key]
 	if r.Value == "" && current == 0 {
 		return config.Result{Outcome: config.OutcomeNotFound, Revision: m.revision}
 	}
-	m.commit()
+	m.addRevision()
 	if m.documents[r.Key] = m.revision; r.Value == "" {
 		delete(m.documents, r.Key)
 	}

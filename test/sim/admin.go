@@ -7,12 +7,12 @@ import (
 	"github.com/conclave-dev/conclave/pkg/raft/replica"
 )
 
-// scheduleAdminRequest sends admin requests at random intervals until the safety phase ends.
+// scheduleAdminRequest sends admin requests at random intervals, until the faults end.
 func (w *world) scheduleAdminRequest() {
 	if w.options.ChangeEvery == 0 {
 		return
 	}
-	w.after(w.about(w.options.ChangeEvery), func() {
+	w.after(w.randomAround(w.options.ChangeEvery), func() {
 		if w.healed {
 			return
 		}
@@ -69,6 +69,7 @@ func (w *world) drawChange(active *raft.Membership) (raft.Change, bool) {
 		return raft.Change{Kind: raft.Promote, Member: target.member()}, true
 	case !active.IsVoter(target.id):
 		return raft.Change{Kind: raft.Remove, Member: target.member()}, true
+	// Remove a voter often if more than two exist, and otherwise rarely.
 	case len(active.Voters) > 2 && w.chance(0.6), w.chance(0.1):
 		return raft.Change{Kind: raft.Remove, Member: target.member()}, true
 	default:
@@ -77,14 +78,14 @@ func (w *world) drawChange(active *raft.Membership) (raft.Change, bool) {
 }
 
 // countAdminResult counts the result of an admin request. done is the counter for success.
-func (w *world) countAdminResult(n *node, a replica.Answer, done Counter) {
+func (w *world) countAdminResult(n *node, answer replica.Answer, done Counter) {
 	var refused *replica.RefusedError
 	switch {
-	case a.Err == nil:
+	case answer.Err == nil:
 		w.count(done)
-	case errors.As(a.Err, &refused):
+	case errors.As(answer.Err, &refused):
 		w.count(AdminRequestsRefused)
-		w.trace.logf(traceFault, n, "order %v", a.Err)
+		w.trace.logf(traceFault, n, "order %v", answer.Err)
 	default:
 		w.count(AdminRequestsUnknown)
 	}

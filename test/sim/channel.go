@@ -9,6 +9,10 @@ import (
 	"github.com/conclave-dev/conclave/test/e2e/history"
 )
 
+// This file simulates channels. A channel is a named pointer to a release, an immutable copy of the keys under a
+// prefix. The release that it points to is its "stable" release. Clients change channels at random, and each
+// node's channels must match the model, the simulator's reference store.
+
 // kindSetChannel changes the channel named in Key, if its revision is ExpectedRevision. Value is the
 // channel's prefix. The history checker doesn't see it.
 const kindSetChannel history.Kind = "set channel"
@@ -20,8 +24,11 @@ type channel struct {
 	stable   config.ReleaseRef
 }
 
-// drawChannel moves or deletes a channel. It starts from the model's present state, which
-// other requests may change before this one is applied.
+// drawChannel returns a request that points a channel at a random release. If that release doesn't exist, the
+// request deletes the channel. If the channel doesn't exist either, the request names the missing release, and
+// must fail.
+//
+// drawChannel looks at the model's present state, which other requests may change before this one is applied.
 func (c *client) drawChannel() *request {
 	random, m := c.w.random, c.w.oracle.model
 	r := &request{
@@ -50,6 +57,7 @@ func (r *request) writeChannel(ctx context.Context, s *config.Store) (config.Res
 	return s.SetChannel(ctx, change)
 }
 
+// channelsAt returns the channels that exist at a revision, by name.
 func (m *model) channelsAt(revision uint64) map[string]channel {
 	found := map[string]channel{}
 	for _, c := range m.channels {
@@ -63,16 +71,18 @@ func (m *model) channelsAt(revision uint64) map[string]channel {
 	return found
 }
 
+// setChannel applies a kindSetChannel request, and returns the result that the store must give.
 func (m *model) setChannel(r *request) config.Result {
 	result := config.Result{Revision: m.revision, Current: m.channelsAt(m.revision)[r.Key].revision}
 	switch release := m.releasesAt(m.revision)[r.stable.Name]; {
 	case result.Current != r.ExpectedRevision:
 		result.Outcome = config.OutcomeConflict
+	// The release must exist, must not have been recreated, and must cover the channel's prefix.
 	case r.stable.Name != "" &&
 		(release == nil || release.made != r.stable.CreateRevision || !strings.HasPrefix(r.Value, release.prefix)):
 		result.Outcome = config.OutcomeNoRelease
 	default:
-		m.commit()
+		m.addRevision()
 		m.channels = append(m.channels, channel{r.Key, m.revision, r.stable})
 		result.Outcome, result.Revision = config.OutcomeApplied, m.revision
 	}

@@ -37,25 +37,30 @@ type observation struct {
 
 // operation is one attempt to run a request on one node, with its result.
 type operation struct {
-	client      *client
-	request     *request
-	node        *node
+	client  *client
+	request *request
+	node    *node
+	// incarnation identifies the run of the node's process to which the request was sent.
 	incarnation int
 	id          raft.RequestID
 	// submitted is set once the node has the request. ended is set once the client has a response or has stopped
 	// waiting.
 	submitted, ended bool
-	command          []byte
-	decided          accessDecision
+	// command is the encoded write, or nil for a read.
+	command []byte
+	// authorization records the access documents that the node had when it encoded the write.
+	authorization accessDecision
 	// commitAtStart is the cluster's commit index when the operation began. A successful response must reflect
 	// at least this index.
 	commitAtStart raft.Index
-	record        history.Operation
+	// record is the attempt as the client saw it, in the form that the linearizability checker takes.
+	record history.Operation
 	// appliedAt is the log index of the command, or 0 until a node applies it.
 	appliedAt raft.Index
 	// appliedTime is when the command was first applied.
 	appliedTime time.Duration
-	result      config.Result
+	// result is the state machine's result at appliedAt.
+	result config.Result
 }
 
 func newClient(w *world) *client {
@@ -68,9 +73,9 @@ func newClient(w *world) *client {
 }
 
 // scheduleNext starts the next operation after a random think time.
-func (c *client) scheduleNext() { c.w.after(c.w.about(c.w.options.Think), c.startNext) }
+func (c *client) scheduleNext() { c.w.after(c.w.randomAround(c.w.options.Think), c.startNext) }
 
-// startNext picks a node, and sends it a new or repeated request. It does nothing after the safety phase.
+// startNext picks a node, and sends it a new or repeated request. It does nothing once the faults have ended.
 func (c *client) startNext() {
 	if c.w.healed {
 		return
@@ -101,7 +106,7 @@ func (c *client) startOperation(n *node, r *request) {
 		request:       r,
 		node:          n,
 		incarnation:   n.incarnation,
-		commitAtStart: w.oracle.commit(),
+		commitAtStart: w.oracle.commitIndex(),
 		record:        r.Operation,
 	}
 	if len(r.attempts) > 0 {
@@ -115,6 +120,7 @@ func (c *client) startOperation(n *node, r *request) {
 		var err error
 		op.command, err = op.encode()
 		n.must(err)
+		// The oracle recognizes the command in log entries by the address of its first byte.
 		w.oracle.commands[&op.command[0]] = op
 	}
 	n.after(1, op.submit)
@@ -227,7 +233,7 @@ func (op *operation) checkWrite(a replica.Answer) {
 		w.fail("client %d is told by %v that its write is entry %d; when it asked, %d was committed",
 			op.client.number, op.node, a.Index, op.commitAtStart)
 	}
-	if op.lostRace() {
+	if op.lostAccessRace() {
 		w.count(AccessRaces)
 	}
 	op.recordResult(&op.record, result)
@@ -244,13 +250,14 @@ func (op *operation) recordResult(o *history.Operation, r config.Result) {
 	case config.OutcomeNotFound, config.OutcomeNoRelease:
 		o.Outcome, o.Revision = history.Absent, 0
 	case config.OutcomeIdempotencyReused:
-		o.Outcome, o.Revision = misused, 0
+		o.Outcome, o.Revision = outcomeKeyMisused, 0
 	default:
 		o.Outcome, o.Revision = history.Rejected, 0
 	}
 	if o.Kind != history.Txn || r.Txn == nil {
 		return
 	}
+	// A transaction that changed nothing has no revision of its own.
 	if o.Revision = 0; r.Changes > 0 {
 		o.Revision = r.Revision
 	}
@@ -259,6 +266,7 @@ func (op *operation) recordResult(o *history.Operation, r config.Result) {
 	for i, done := range r.Txn.Operations {
 		saw := history.Observation{}
 		if t.Branch()[i].Kind == history.Get {
+			// The result has only the revision that was read, so the value comes from the model.
 			saw = history.Observation{
 				Revision: done.Revision,
 				Value:    op.client.w.oracle.model.at(t.Branch()[i].Key, done.Revision).value,
@@ -292,7 +300,8 @@ func (op *operation) finish(outcome history.Outcome, text string) {
 func (op *operation) updateLastSeen() {
 	known, o := op.client.lastSeen, &op.record
 	switch {
-	case o.Outcome != history.Done && o.Outcome != history.Absent, needsLevel(o.Kind):
+	// A conflict reveals no value, and the kinds that need a feature level don't touch the clients' keys.
+	case o.Outcome != history.Done && o.Outcome != history.Absent, needsFeatureLevel(o.Kind):
 	case o.Kind == history.Delete:
 		known[o.Key] = observation{}
 	case o.Kind != history.Txn:
@@ -311,6 +320,7 @@ func (op *operation) updateLastSeen() {
 	}
 }
 
+// count adds the operation's outcome to the run's statistics.
 func (op *operation) count() {
 	w, get := op.client.w, op.record.Kind == history.Get
 	switch op.record.Outcome {
@@ -325,7 +335,7 @@ func (op *operation) count() {
 		}
 	case history.Conflict:
 		w.count(Conflicts)
-	case misused:
+	case outcomeKeyMisused:
 		w.count(KeysMisused)
 	default:
 		if get {

@@ -9,7 +9,8 @@ import (
 // about an event that never happened in it.
 type Counter int
 
-// The counters.
+// The counters. counterNames describes them, in the same order. Each Fault counter counts the injections of one
+// faultKind.
 const (
 	Elections Counter = iota
 	Campaigns
@@ -20,6 +21,7 @@ const (
 	Snapshots
 	Installs
 	Restores
+	// A stream is the transfer of a snapshot. A late stream arrived although its sender saw it fail.
 	Streams
 	StreamsFailed
 	StreamsLate
@@ -37,6 +39,7 @@ const (
 	WritesRefusedFull
 	WritesUnknown
 	WritesUnknownApplied
+	// CopiesApplied counts the applications of a command's duplicate in the log.
 	CopiesApplied
 	Transactions
 	Repetitions
@@ -48,6 +51,7 @@ const (
 	Resyncs
 	ReadsAnswered
 	ReadsRefused
+	// ReadsElsewhere counts the reads that a node other than the leader served.
 	ReadsElsewhere
 	Conflicts
 	MembershipRequestsDone
@@ -73,20 +77,24 @@ const (
 	DisksRecovered
 	FaultTamper
 	StatesTampered
+	// Parkings counts the members that were quarantined for a corrupt state.
 	Parkings
+	// Adoptions counts the snapshots that a member installed while it kept its log.
 	Adoptions
 	AccessRaces
 	PrunedReleasesRead
 	ChannelsRead
 	Purges
+	// Evictions counts how often the history's size limit removed old revisions.
 	Evictions
 	ResyncsAfterPurges
 	CompressedCommands
 	ForksSaved
-	counters
+	// numCounters is the number of counters.
+	numCounters
 )
 
-var counterNames = [counters]string{
+var counterNames = [numCounters]string{
 	"elections", "candidacies", "votes", "acknowledged appends", "committed configurations", "truncations",
 	"snapshots", "installed snapshots", "restores", "snapshot streams",
 	"failed streams", "streams that arrived all the same",
@@ -110,7 +118,7 @@ var counterNames = [counters]string{
 func (c Counter) String() string { return counterNames[c] }
 
 // Counts holds the value of every Counter.
-type Counts [counters]uint64
+type Counts [numCounters]uint64
 
 func (w *world) count(c Counter) { w.counts[c]++ }
 
@@ -123,7 +131,7 @@ func (c *Counts) Add(other *Counts) {
 
 // String lists all counts, separated by commas.
 func (c *Counts) String() string {
-	texts := make([]string, counters)
+	texts := make([]string, numCounters)
 	for i, n := range c {
 		texts[i] = fmt.Sprintf("%d %v", n, Counter(i))
 	}

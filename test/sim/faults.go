@@ -19,15 +19,19 @@ const (
 	faultBridge
 	faultOneWay
 	faultSlowLinks
+	// faultStall keeps a disk from completing any write.
 	faultStall
 	faultSlowDisk
 	faultSlowApply
 	faultBurst
+	// faultClock changes a node's clock speed and wall time.
 	faultClock
+	// faultForget makes a disk lose log entries that it had saved.
 	faultForget
 	faultFull
 	faultWipe
-	// faultTamper must come last, because drawFaults draws only the kinds before it.
+	// faultTamper corrupts a node's state in memory. It must come last, because drawFaults draws only the kinds
+	// before it.
 	faultTamper
 	faultKinds
 )
@@ -45,12 +49,12 @@ var faultCounters = [faultKinds]Counter{
 // String is the fault's name.
 func (k faultKind) String() string { return faultNames[k] }
 
-// scheduleFault injects faults at random intervals until the safety phase ends.
+// scheduleFault injects faults at random intervals, until the run heals all faults for its liveness check.
 func (w *world) scheduleFault() {
 	if w.options.FaultEvery == 0 {
 		return
 	}
-	w.after(w.about(w.options.FaultEvery), func() {
+	w.after(w.randomAround(w.options.FaultEvery), func() {
 		if w.healed {
 			return
 		}
@@ -83,7 +87,7 @@ func (w *world) injectRandomFault() {
 	if n == nil || n.paused || (kind == faultForget && !w.mayLoseEntries(n)) {
 		return
 	}
-	w.injectFault(kind, n, w.about(2*w.options.Timeout()))
+	w.injectFault(kind, n, w.randomAround(2*w.options.Timeout()))
 }
 
 // injectFault injects a fault of duration d into a running node.
@@ -136,6 +140,7 @@ func (w *world) restart(n *node, d time.Duration) {
 	w.startLater(n, d/8)
 }
 
+// startLater starts a stopped node after d, unless something else has started it meanwhile.
 func (w *world) startLater(n *node, d time.Duration) {
 	incarnation := n.incarnation
 	w.after(d, func() {
@@ -158,6 +163,7 @@ func (w *world) pause(n *node, d time.Duration) {
 
 // split partitions the nodes into two random groups.
 func (w *world) split(d time.Duration) {
+	// Bit i selects the group of node i.
 	side := w.random.Uint64()
 	for a, one := range w.nodes {
 		for b, other := range w.nodes {
@@ -170,6 +176,7 @@ func (w *world) split(d time.Duration) {
 
 // bridge partitions the nodes into two random groups, but leaves n connected to both.
 func (w *world) bridge(n *node, d time.Duration) {
+	// Bit i selects the group of node i.
 	side := w.random.Uint64()
 	for a, one := range w.nodes {
 		for b, other := range w.nodes {
@@ -203,12 +210,12 @@ func (w *world) slowLinks(n *node, d time.Duration) {
 }
 
 func (w *world) slowDisk(n *node, d time.Duration) {
-	n.diskSlow = w.upTo(w.options.Timeout())
+	n.diskSlow = w.randomUpTo(w.options.Timeout())
 	w.after(d, func() { n.diskSlow = 0 })
 }
 
 func (w *world) slowApply(n *node, d time.Duration) {
-	n.applySlow = w.upTo(w.options.Timeout())
+	n.applySlow = w.randomUpTo(w.options.Timeout())
 	w.after(d, func() { n.applySlow = 0 })
 }
 
@@ -237,7 +244,7 @@ func (w *world) wipeSpare() {
 			n.crash()
 		}
 		n.wipe()
-		w.startLater(n, w.about(w.options.Timeout()))
+		w.startLater(n, w.randomAround(w.options.Timeout()))
 		return
 	}
 }

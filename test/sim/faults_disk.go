@@ -16,6 +16,7 @@ func (w *world) mayLoseEntries(n *node) bool {
 		for _, half := range [][]raft.MemberID{m.Voters, m.Outgoing} {
 			faulty := 0
 			for _, id := range half {
+				// beforeLoss is set while a disk hasn't recovered the entries that it lost.
 				if id == n.id || w.oracle.disks[id].beforeLoss != nil {
 					faulty++
 				}
@@ -63,9 +64,11 @@ func (w *world) loseEntries(n *node, d time.Duration) {
 	n.crash()
 	o, disk := &w.oracle, w.oracle.disks[n.id]
 	if disk.oldCopy != nil && w.chance(0.3) {
+		// Forget reverts the log to the copy that an earlier start of the node saved.
 		n.must(n.disk.Forget())
 		o.recordLoss(n, disk.oldCopy)
 	} else if last := disk.last(); last > n.base {
+		// Lose the last 1 to 12 entries, but none that was already compacted.
 		from := max(n.base+1, last-min(raft.Index(w.random.IntN(12)), last-n.base-1))
 		n.must(n.disk.LoseFrom(from))
 		rest := disk.clone()
@@ -80,6 +83,7 @@ func (w *world) fillDisk(n *node, d time.Duration) {
 	n.setSpace(pick(w.random, raft.SpaceLow, raft.SpaceFull, raft.SpaceFull))
 	disk := n.disk
 	w.after(d, func() {
+		// A wipe may have replaced the disk meanwhile.
 		if n.disk == disk {
 			n.setSpace(raft.SpacePlenty)
 		}
@@ -94,6 +98,6 @@ func (n *node) setSpace(space raft.Space) {
 	}
 	n.space = space
 	if n.loop != nil {
-		n.after(n.w.upTo(100*time.Millisecond), func() { n.handle(replica.SpaceMeasured{Space: n.space}) })
+		n.after(n.w.randomUpTo(100*time.Millisecond), func() { n.handle(replica.SpaceMeasured{Space: n.space}) })
 	}
 }

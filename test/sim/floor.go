@@ -9,13 +9,17 @@ import (
 	"github.com/conclave-dev/conclave/test/e2e/history"
 )
 
+// This file tests how the store drops old revisions. A namespace's floor is its oldest readable revision. Three
+// things raise it: pruning by age, a purge that a client requests, and the history's size limit. To reach that
+// limit, clients "flood" a second namespace with large values. The model is the simulator's reference store.
+
 const (
 	// kindPurge purges the history of the namespace in Key. The history checker doesn't see it.
 	kindPurge history.Kind = "purge"
-	// kindFlood writes a large value to the namespace noisy. The history checker doesn't see it either.
+	// kindFlood writes a large value to noisyNamespace. The history checker doesn't see it either.
 	kindFlood history.Kind = "flood"
 
-	noisy = "noisy"
+	noisyNamespace = "noisy"
 	// floodHistoryBytes is the smallest history that the settings allow. The clients' own
 	// namespace never holds half of it.
 	floodHistoryBytes = 1 << 20
@@ -23,8 +27,8 @@ const (
 
 var floodValue = make([]byte, floodHistoryBytes/4)
 
-// purge is a purge in the model. A namespace's floor is its oldest readable revision. A purge must raise it to
-// at least floor, the revision of the namespace's last key change.
+// purge is a purge in the model, applied at revision. It must raise the namespace's floor to at least floor, the
+// revision of the namespace's last key change.
 type purge struct {
 	namespace       string
 	revision, floor uint64
@@ -37,19 +41,19 @@ func (o *Options) drawFloors() {
 	}
 }
 
-func (c *client) drawFloor() *request {
-	r := &request{Operation: history.Operation{Worker: c.number, Kind: kindFlood, Key: noisy}}
+func (c *client) drawPurgeOrFlood() *request {
+	r := &request{Operation: history.Operation{Worker: c.number, Kind: kindFlood, Key: noisyNamespace}}
 	if c.w.chance(0.25) {
-		r.Kind, r.Key = kindPurge, pick(c.w.random, namespace, namespace, noisy)
+		r.Kind, r.Key = kindPurge, pick(c.w.random, namespace, namespace, noisyNamespace)
 	}
 	return r
 }
 
-func (r *request) writeFloor(ctx context.Context, s *config.Store) (config.Result, error) {
+func (r *request) writePurgeOrFlood(ctx context.Context, s *config.Store) (config.Result, error) {
 	if r.Kind == kindPurge {
 		return s.Purge(ctx, config.Purge{Namespace: r.Key})
 	}
-	return s.Put(ctx, config.Put{Namespace: noisy, Key: "k", Value: floodValue})
+	return s.Put(ctx, config.Put{Namespace: noisyNamespace, Key: "k", Value: floodValue})
 }
 
 // purge applies a purge. It doesn't predict Result.Current, because the model doesn't prune by age. checkFloors
@@ -63,13 +67,14 @@ func (m *model) purge(r *request) config.Result {
 	} else if len(m.floods) > 0 {
 		p.floor = m.floods[len(m.floods)-1]
 	}
-	m.commit()
+	m.addRevision()
 	m.purges = append(m.purges, p)
 	return config.Result{Outcome: config.OutcomeApplied, Revision: m.revision}
 }
 
+// flood applies a kindFlood request. All floods write the same key.
 func (m *model) flood() config.Result {
-	m.commit()
+	m.addRevision()
 	m.floods = append(m.floods, m.revision)
 	n := len(m.floods)
 	result := config.Result{
@@ -103,14 +108,20 @@ func (o *oracle) checkFloors(n *node, view *config.View) {
 		return
 	}
 	// A namespace without writes has only the floor that pruning by age gives to all namespaces.
-	aged, floor := view.Floor("unused"), view.Floor(namespace)
-	own, other := m.lastPurge(namespace, view.Revision), m.lastPurge(noisy, view.Revision)
-	if kept := w.options.HistoryRevisions; (aged > 0 && (kept == 0 || aged+kept > view.Revision)) ||
-		floor < own.floor || (floor > aged && floor >= own.revision) ||
-		view.Floor(noisy) < other.floor || view.HistoryBytes > floodHistoryBytes {
+	ageFloor, floor := view.Floor("unused"), view.Floor(namespace)
+	clientPurge, noisyPurge := m.lastPurge(namespace, view.Revision), m.lastPurge(noisyNamespace, view.Revision)
+	// The run fails if:
+	//   - pruning by age has left fewer revisions than the settings keep;
+	//   - a namespace's floor is below the floor that its last purge requires;
+	//   - the clients' floor is higher than both age and their last purge explain; or
+	//   - the history exceeds its size limit.
+	if kept := w.options.HistoryRevisions; (ageFloor > 0 && (kept == 0 || ageFloor+kept > view.Revision)) ||
+		floor < clientPurge.floor || (floor > ageFloor && floor >= clientPurge.revision) ||
+		view.Floor(noisyNamespace) < noisyPurge.floor || view.HistoryBytes > floodHistoryBytes {
 		w.fail("%v has floors %d, %d for all and %d for noisy, and %d bytes of history, at revision %d after purges %+v and %+v",
-			n, floor, aged, view.Floor(noisy), view.HistoryBytes, view.Revision, own, other)
+			n, floor, ageFloor, view.Floor(noisyNamespace), view.HistoryBytes, view.Revision, clientPurge, noisyPurge)
 	}
+	// Every key must match the model at the floor, and halfway from there to the present.
 	for key := range m.keys {
 		for _, at := range []uint64{floor, (floor + view.Revision) / 2} {
 			want := m.at(key, at)
@@ -123,7 +134,8 @@ func (o *oracle) checkFloors(n *node, view *config.View) {
 	if _, err := view.GetAt(namespace, "k1", floor-1); floor > 0 && !errors.Is(err, config.ErrPruned) {
 		w.fail("%v reads below its floor %d: %v", n, floor, err)
 	}
-	if evicted := view.Floor(noisy); evicted > max(aged, other.revision, o.evicted) {
+	// Count each new floor that neither age nor a purge explains. The size limit has caused it.
+	if evicted := view.Floor(noisyNamespace); evicted > max(ageFloor, noisyPurge.revision, o.evicted) {
 		o.evicted = evicted
 		w.count(Evictions)
 	}

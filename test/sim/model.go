@@ -22,7 +22,7 @@ type model struct {
 	byIdempotencyKey map[string]*request
 	// settingsRevision is the revision of the last settings change.
 	settingsRevision uint64
-	// documents holds the revisions of the access documents.
+	// documents holds the revision of each namespace's access document.
 	documents map[string]uint64
 	// releases holds all releases, including deleted ones.
 	releases []*release
@@ -30,7 +30,7 @@ type model struct {
 	channels []channel
 	// purges holds all purges, oldest first.
 	purges []purge
-	// floods holds the revisions that wrote to the namespace noisy.
+	// floods holds the revisions of the large writes that fill the history (see floor.go).
 	floods []uint64
 	// author is the author of the request being applied.
 	author string
@@ -38,8 +38,10 @@ type model struct {
 
 // change is a key's state after a revision. Version 0 means that the key doesn't exist.
 type change struct {
-	key                       string
-	value, author             string
+	key           string
+	value, author string
+	// revision made the change, create is the revision that created the key, and version counts the puts since
+	// then.
 	revision, create, version uint64
 }
 
@@ -67,7 +69,7 @@ func (m *model) current(key string) change {
 	return now
 }
 
-// put returns the change that a put would make at the next revision. It doesn't commit the change.
+// put returns the change that a put would make at the next revision. It doesn't record the change.
 func (m *model) put(key, value string) change {
 	next := change{key: key, value: value, revision: m.revision + 1, create: m.revision + 1, version: 1}
 	if now := m.current(key); now.version > 0 {
@@ -76,8 +78,8 @@ func (m *model) put(key, value string) change {
 	return next
 }
 
-// commit records the changes as the next revision.
-func (m *model) commit(changes ...change) {
+// addRevision records the changes as the next revision. A write that changes no key passes none.
+func (m *model) addRevision(changes ...change) {
 	m.revision++
 	m.revisions = append(m.revisions, changes)
 	for i, c := range changes {
@@ -104,6 +106,8 @@ func (m *model) apply(r *request) config.Result {
 	}
 }
 
+// execute applies a request without regard to its idempotency key, and returns the result that the store must
+// give.
 func (m *model) execute(r *request) config.Result {
 	if r.Kind == history.Txn {
 		return m.txn(r.Txn)
@@ -124,17 +128,17 @@ func (m *model) execute(r *request) config.Result {
 	case r.Kind == kindFlood:
 		return m.flood()
 	case r.Kind == kindSettings:
-		m.commit()
+		m.addRevision()
 		result.Changes, result.Current, m.settingsRevision = 0, m.settingsRevision, m.revision
 	case r.Kind == history.Swap && r.ExpectedRevision != now.revision:
 		return config.Result{Outcome: config.OutcomeConflict, Revision: m.revision, Current: now.revision}
 	case r.Kind == history.Delete && now.version == 0:
 		return config.Result{Outcome: config.OutcomeNotFound, Revision: m.revision}
 	case r.Kind == history.Delete:
-		m.commit(change{key: r.Key, revision: m.revision + 1})
+		m.addRevision(change{key: r.Key, revision: m.revision + 1})
 	default:
 		next := m.put(r.Key, r.Value)
-		m.commit(next)
+		m.addRevision(next)
 		result.CreateRevision, result.Version = next.create, next.version
 	}
 	return result
@@ -149,6 +153,7 @@ func (m *model) txn(t *history.Transaction) config.Result {
 	if failed >= 0 {
 		steps = t.Else
 	}
+	// Then is never empty, so a condition has failed and there is no Else branch.
 	if len(steps) == 0 {
 		result.Outcome, result.Current = config.OutcomeConflict, m.current(t.If[failed].Key).revision
 		return result
@@ -171,7 +176,7 @@ func (m *model) txn(t *history.Transaction) config.Result {
 		})
 	}
 	if len(changes) > 0 {
-		m.commit(changes...)
+		m.addRevision(changes...)
 		result.Revision, result.Changes = m.revision, uint32(len(changes))
 	}
 	return result

@@ -46,12 +46,12 @@ func (w *world) cutLink(from, to *node, d time.Duration) {
 
 // delay draws how long a message takes.
 func (w *world) delay(l *link) time.Duration {
-	d := w.upTo(w.options.Delay)
+	d := w.randomUpTo(w.options.Delay)
 	if l.slowUntil > w.now {
-		d += l.extraDelay + w.upTo(l.extraJitter)
+		d += l.extraDelay + w.randomUpTo(l.extraJitter)
 	}
 	if w.chance(w.options.TailChance) && !w.healed {
-		d += w.upTo(w.options.TailDelay)
+		d += w.randomUpTo(w.options.TailDelay)
 	}
 	if w.options.InOrder {
 		d = max(d, l.lastArrival+1-w.now)
@@ -74,6 +74,7 @@ func (w *world) send(from *node, m *raft.Message) {
 	case w.isCut(from, to):
 		w.count(MessagesCut)
 		return
+	// Once the faults have ended, no message is dropped or duplicated.
 	case w.healed:
 	case w.chance(w.options.Drop):
 		w.count(MessagesDropped)
@@ -135,19 +136,22 @@ func (w *world) stream(from *node, m raft.Message) {
 		w.fail("%v announces a snapshot and has none: %v", from, err)
 	}
 	m.Snapshot = &meta
-	to, toLife := w.node(m.To), 0
+	to, toIncarnation := w.node(m.To), 0
 	if to != nil {
-		toLife = to.incarnation
+		toIncarnation = to.incarnation
 	}
-	ended := func(err error) {
+	reportToSender := func(err error) {
 		if err != nil {
 			w.count(StreamsFailed)
 		}
 		from.handle(replica.SnapshotSent{To: m.To, Err: err})
 	}
-	takes := w.upTo(w.options.Delay) * 4
+	transferTime := w.randomUpTo(w.options.Delay) * 4
+	// arrive stores the snapshot at the receiver. It fails if the receiver has been wiped, has exited, is
+	// paused, has a full disk, or is cut off.
 	arrive := func() error {
-		if w.node(m.To) != to || to.incarnation != toLife || to.paused || to.space == raft.SpaceFull || w.isCut(from, to) {
+		if w.node(m.To) != to || to.incarnation != toIncarnation || to.paused ||
+			to.space == raft.SpaceFull || w.isCut(from, to) {
 			return errStreamBroken
 		}
 		if err := to.storage.ReceiveSnapshot(context.Background(), meta, file); err != nil {
@@ -158,14 +162,14 @@ func (w *world) stream(from *node, m raft.Message) {
 	}
 	switch {
 	case to == nil || to.loop == nil || w.isCut(from, to):
-		from.after(takes, func() { ended(errStreamBroken) })
+		from.after(transferTime, func() { reportToSender(errStreamBroken) })
 	case w.healed || !w.chance(w.options.FailStream):
-		from.after(takes, func() { ended(arrive()) })
+		from.after(transferTime, func() { reportToSender(arrive()) })
 	default:
-		from.after(takes, func() { ended(errStreamBroken) })
+		from.after(transferTime, func() { reportToSender(errStreamBroken) })
 		if w.chance(0.5) {
 			// The sender sees a failure, but the receiver still processes the snapshot later.
-			to.after(takes+w.upTo(4*w.options.Timeout()), func() {
+			to.after(transferTime+w.randomUpTo(4*w.options.Timeout()), func() {
 				if arrive() == nil {
 					w.count(StreamsLate)
 				}

@@ -18,7 +18,8 @@ const idsPerGeneration = 16
 
 // node is a simulated machine: a disk and, while it is up, a process.
 type node struct {
-	w    *world
+	w *world
+	// slot is the node's index in world.nodes. Unlike id, it survives a wipe.
 	slot int
 	id   raft.MemberID
 	disk *rafttest.MemoryDisk
@@ -30,8 +31,10 @@ type node struct {
 	loop    *replica.Loop
 	storage rafttest.OpenedStorage
 	machine *config.State
-	store   *config.Store
-	boot    uint64
+	// store serves only watches. Reads and writes go directly to loop.
+	store *config.Store
+	// boot is a number that identifies this process start among those of all nodes.
+	boot uint64
 	// writing is the disk write in flight, or nil.
 	writing    *raft.Write
 	applyQueue []applyStep
@@ -87,10 +90,11 @@ type node struct {
 	pending map[raft.RequestID]func(replica.Answer)
 }
 
-// applyStep is one task for the state machine. If view is set, the task is to freeze a view for a snapshot.
+// applyStep is one task for the state machine. If freezeView is set, the task is to freeze a view for a
+// snapshot.
 type applyStep struct {
 	replica.ApplyWork
-	view bool
+	freezeView bool
 }
 
 func newNode(w *world, slot int) *node {
@@ -165,6 +169,7 @@ func (n *node) start() {
 	n.boot = w.boots
 	core := w.options.core()
 	core.ID, core.Log = n.id, n.storage.Storage
+	// A core without Chain can't detect a forked history.
 	if n.slot >= w.options.UncheckedNodes {
 		core.Chain = n.storage.Storage.(raft.ChainReader)
 	}
@@ -192,8 +197,9 @@ func (n *node) start() {
 			n.after(n.tick, next)
 		}
 	}
-	n.after(w.upTo(n.tick), next)
-	// A third of the seeds trim when space is low, half of those after every snapshot.
+	n.after(w.randomUpTo(n.tick), next)
+	// A third of the seeds also trim the log up to its newest snapshot when disk space is low. With Tight, half
+	// of those seeds trim after every snapshot.
 	if seed := w.options.Seed; seed%3 == 2 {
 		n.loop.Handle(replica.HeadroomMeasured{Tight: seed%2 == 0})
 	}
@@ -212,12 +218,12 @@ func (n *node) setClock() {
 	if skew := n.w.options.Skew; skew > 0 && !n.w.healed {
 		n.tick = time.Duration(float64(n.tick) * (1 + skew*(2*n.w.random.Float64()-1)))
 	}
-	n.wallOffset = n.w.upTo(time.Hour)
+	n.wallOffset = n.w.randomUpTo(time.Hour)
 }
 
 // crash kills the process. A write in flight may be lost, or be saved wholly or partly without being reported.
 func (n *node) crash() {
-	if n.writing != nil && !n.blocked(n.writing) && n.w.chance(0.5) {
+	if n.writing != nil && !n.lacksSpaceFor(n.writing) && n.w.chance(0.5) {
 		n.w.count(CrashesAfterWrite)
 		n.persist(n.maybeTear(n.writing))
 	} else if n.writing != nil {
@@ -243,9 +249,10 @@ func (n *node) maybeTear(w *raft.Write) *raft.Write {
 
 // stop shuts the process down gracefully.
 func (n *node) stop() {
-	if n.writing != nil && !n.blocked(n.writing) {
+	if n.writing != nil && !n.lacksSpaceFor(n.writing) {
 		n.persist(n.writing)
 	}
+	// Fail the requests in flight, and save the loop's final write, if it has one.
 	n.dispatchResponses(n.loop.Abandon())
 	if last := n.loop.LastWord(); last != nil {
 		n.w.oracle.checkPlannedWrite(n, n.w.oracle.disks[n.id], last)
@@ -308,7 +315,7 @@ func (n *node) handle(e replica.Event) {
 	}
 	if n.w.options.BatchChance > 0 && n.w.chance(n.w.options.BatchChance) {
 		n.batching = true
-		n.after(n.w.upTo(n.w.options.Delay/4), func() {
+		n.after(n.w.randomUpTo(n.w.options.Delay/4), func() {
 			n.batching = false
 			n.runEffects()
 		})
@@ -340,7 +347,7 @@ func (n *node) runEffects() {
 		n.applyQueue = append(n.applyQueue, applyStep{ApplyWork: step})
 	}
 	if effects.TakeSnapshot {
-		n.applyQueue = append(n.applyQueue, applyStep{view: true})
+		n.applyQueue = append(n.applyQueue, applyStep{freezeView: true})
 	}
 	if effects.SaveSnapshot != nil {
 		n.saveSnapshot(effects.SaveSnapshot)

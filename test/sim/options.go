@@ -19,7 +19,7 @@ type Options struct {
 	Voters int
 	// Spares is the number of further nodes, which start with empty disks.
 	Spares int
-	// Duration is the length of the safety phase.
+	// Duration is the length of the safety phase, in which faults are injected.
 	Duration time.Duration
 
 	// Tick is the length of a tick, the unit of the three fields below.
@@ -69,14 +69,15 @@ type Options struct {
 	Faults [faultKinds]int
 	// FaultEvery is the mean time between random faults, or 0 for none.
 	FaultEvery time.Duration
-	Scenario   scenario
+	// Scenario is a pattern of correlated faults, in addition to the random ones.
+	Scenario scenario
 	// HashEvery is the number of log entries between comparisons of the members' state hashes, or 0 for none.
 	HashEvery raft.Index
 	// ChangeEvery is the mean time between requests to change the membership or the leader, or 0 for none.
 	ChangeEvery time.Duration
 	// UncheckedNodes is how many nodes, from the first on, don't check for forked histories, as in 0.5.0.
 	UncheckedNodes int
-	// RestoreDisks adds the restore phase.
+	// RestoreDisks ends the run by restoring all disks from copies of different moments (restore.go).
 	RestoreDisks bool
 
 	Clients int
@@ -98,7 +99,8 @@ type Options struct {
 	AccessChanges float64
 	// Releases is the chance to make or delete a release, or to change a channel. It needs AccessChanges.
 	Releases float64
-	// Floors is the chance to purge, or to flood history from another namespace. It needs Releases.
+	// Floors is the chance to raise the oldest readable revision, by a purge or by filling the history from
+	// another namespace (floor.go). It needs Releases.
 	Floors float64
 	// LargeValues is the chance of a value that is compressed in the log. It needs AccessChanges,
 	// and more history than a run with Floors has.
@@ -138,7 +140,7 @@ func Draw(seed uint64) Options {
 	return o
 }
 
-// pick chooses one of several values.
+// pick chooses one of several values. Callers repeat a value to make it more likely.
 func pick[T any](r *rand.Rand, values ...T) T { return values[r.IntN(len(values))] }
 
 func (o *Options) drawTimes(r *rand.Rand) {
@@ -152,6 +154,7 @@ func (o *Options) drawTimes(r *rand.Rand) {
 // Timeout returns the longest election timeout. Most other durations of a run are derived from it.
 func (o *Options) Timeout() time.Duration { return time.Duration(o.ElectionTicksMax) * o.Tick }
 
+// drawLimits starts with generous limits, and shrinks some of them so far that a short run reaches them.
 func (o *Options) drawLimits(r *rand.Rand) {
 	o.MaxAppendBytes, o.MaxWriteBytes, o.MaxApplyBytes = 1<<20, 4<<20, 4<<20
 	o.MaxInflightAppends, o.MaxInflightBytes = 256, 16<<20

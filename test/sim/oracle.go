@@ -34,7 +34,8 @@ import (
 //   - A forked member is repaired, and no other member counts as forked (restore.go).
 //   - Responses and watch events are correct (operation, watcher).
 type oracle struct {
-	w     *world
+	w *world
+	// disks holds the oracle's own record of what each member has saved.
 	disks map[raft.MemberID]*shadowDisk
 	// leaderships holds the leaders' terms, in the order in which they were observed.
 	leaderships []*leadership
@@ -61,7 +62,7 @@ type oracle struct {
 	proposals map[bootID]*bootProposals
 	// model predicts the store's results.
 	model model
-	// evicted is the highest floor (oldest readable revision) that the size limit gave the namespace noisy.
+	// evicted is the highest floor (oldest readable revision) that the history's size limit gave noisyNamespace.
 	evicted uint64
 }
 
@@ -73,6 +74,7 @@ type seenEntry struct {
 
 // application is the result of applying one log entry.
 type application struct {
+	// known is set once a node has applied the entry.
 	known  bool
 	result config.Result
 	// operation is the client operation that proposed the entry.
@@ -123,12 +125,12 @@ func (o *oracle) begin(first *raft.Entry) {
 	o.memberships = []raft.MembershipAt{{Index: first.Index, Membership: *first.Membership}}
 }
 
-// commit returns the highest commit index that any leader has announced.
-func (o *oracle) commit() raft.Index { return raft.Index(len(o.committed) - 1) }
+// commitIndex returns the highest commit index that any leader has announced.
+func (o *oracle) commitIndex() raft.Index { return raft.Index(len(o.committed) - 1) }
 
-// checkLogMatching checks that e, and the term before it, match any earlier entry with the same index and term.
-// It records e if it is new.
-func (o *oracle) checkLogMatching(n *node, e *raft.Entry, before raft.Term) {
+// checkLogMatching checks that e, and the term of its predecessor, match any earlier entry with the same index
+// and term. It records e if it is new. n is nil for the cluster's first entry.
+func (o *oracle) checkLogMatching(n *node, e *raft.Entry, prevTerm raft.Term) {
 	for int(e.Index) >= len(o.entries) {
 		o.entries = append(o.entries, nil)
 	}
@@ -137,13 +139,13 @@ func (o *oracle) checkLogMatching(n *node, e *raft.Entry, before raft.Term) {
 		if known.entry.Term != e.Term {
 			continue
 		}
-		if known.prevTerm != before || !sameEntry(&known.entry, e) {
+		if known.prevTerm != prevTerm || !sameEntry(&known.entry, e) {
 			o.w.fail("Log Matching: %v has another entry %s than was seen before, or another before it: %s after term %d, not %s after term %d",
-				n, at(e.Index, e.Term), entryText(e), before, entryText(&known.entry), known.prevTerm)
+				n, positionText(e.Index, e.Term), entryText(e), prevTerm, entryText(&known.entry), known.prevTerm)
 		}
 		return
 	}
-	o.entries[e.Index] = append(o.entries[e.Index], seenEntry{*e, before})
+	o.entries[e.Index] = append(o.entries[e.Index], seenEntry{*e, prevTerm})
 	if e.Kind == raft.EntryMembership && n != nil {
 		o.newMemberships = append(o.newMemberships, e)
 	}
@@ -219,7 +221,9 @@ func (o *oracle) checkEffects(n *node, effects *replica.Effects) {
 	o.recordStep(n, disk)
 }
 
-// checkMessage checks a message that a node is about to send.
+// checkMessage checks a message that a node is about to send. It also maintains disk.rejectedStaleLog, which
+// checkCandidacy needs: refusing a vote to a candidate with a stale log sets it, and accepting a leader clears
+// it.
 func (o *oracle) checkMessage(n *node, disk *shadowDisk, m *raft.Message) {
 	if m.From != n.id {
 		o.w.fail("%v sends a message from %s", n, memberText(m.From))
@@ -227,15 +231,15 @@ func (o *oracle) checkMessage(n *node, disk *shadowDisk, m *raft.Message) {
 	switch m.Kind {
 	case raft.KindAppendEntries:
 		o.checkElectionSafety(n, disk, m)
-		r := o.byTerm[m.Term]
-		before := m.LogTerm
+		lead := o.byTerm[m.Term]
+		prevTerm := m.LogTerm
 		for i := range m.Entries {
 			e := &m.Entries[i]
-			o.checkLogMatching(n, e, before)
-			before = e.Term
-			o.checkAppendOnly(r, e.Index, e.Term)
+			o.checkLogMatching(n, e, prevTerm)
+			prevTerm = e.Term
+			o.checkAppendOnly(lead, e.Index, e.Term)
 		}
-		o.checkAppendOnly(r, m.LogIndex, m.LogTerm)
+		o.checkAppendOnly(lead, m.LogIndex, m.LogTerm)
 		o.checkCommit(n, disk, m.Term, m.Commit)
 	case raft.KindHeartbeat:
 		o.checkElectionSafety(n, disk, m)
@@ -260,10 +264,11 @@ func (o *oracle) checkMessage(n *node, disk *shadowDisk, m *raft.Message) {
 	case raft.KindHeartbeatReply:
 		disk.rejectedStaleLog = disk.rejectedStaleLog && m.Reject
 	case raft.KindAppendEntriesReply:
+		// Every reply accepts the leader, except a refusal of its term.
 		disk.rejectedStaleLog = disk.rejectedStaleLog && m.Reject && m.Reason == raft.ReasonOldTerm
 		o.checkAck(n, disk, m)
 	case raft.KindReadIndexReply:
-		if !m.Reject && m.LogIndex > o.commit() {
+		if !m.Reject && m.LogIndex > o.commitIndex() {
 			o.checkCommit(n, disk, n.loop.Status().Term, m.LogIndex)
 		}
 	}
@@ -271,20 +276,21 @@ func (o *oracle) checkMessage(n *node, disk *shadowDisk, m *raft.Message) {
 
 // checkElectionSafety handles a message that only leaders send. It checks that the term has no other leader.
 func (o *oracle) checkElectionSafety(n *node, disk *shadowDisk, m *raft.Message) {
-	r := o.byTerm[m.Term]
-	if r == nil {
+	lead := o.byTerm[m.Term]
+	if lead == nil {
 		o.checkNewLeader(n, disk, m.Term)
 		return
 	}
-	if r.leader != n.id {
-		o.w.fail("Election Safety: term %d is led by %s and by %v", m.Term, memberText(r.leader), n)
+	if lead.leader != n.id {
+		o.w.fail("Election Safety: term %d is led by %s and by %v", m.Term, memberText(lead.leader), n)
 	}
 }
 
 // checkNewLeader checks Leader Completeness for the leader of a new term, records the leader, and notifies the
 // scenario.
 func (o *oracle) checkNewLeader(n *node, disk *shadowDisk, term raft.Term) *leadership {
-	r := &leadership{term: term, leader: n.id}
+	lead := &leadership{term: term, leader: n.id}
+	// By Log Matching, it is enough to check the last entry that an earlier term committed.
 	var required raft.Index = 1
 	for _, other := range o.leaderships {
 		// A leader may lack entries that a later term has already committed.
@@ -294,49 +300,49 @@ func (o *oracle) checkNewLeader(n *node, disk *shadowDisk, term raft.Term) *lead
 	}
 	if have, ok := disk.termAt(o, required); !ok || have != o.committed[required] {
 		o.w.fail("Leader Completeness: %v leads term %d without entry %s, which is committed; its disk has a log up to %d and term %d there",
-			n, term, at(required, o.committed[required]), disk.last(), have)
+			n, term, positionText(required, o.committed[required]), disk.last(), have)
 	}
-	o.byTerm[term] = r
-	o.leaderships = append(o.leaderships, r)
+	o.byTerm[term] = lead
+	o.leaderships = append(o.leaderships, lead)
 	o.w.count(Elections)
 	o.w.scenario.onElected(n)
-	return r
+	return lead
 }
 
 // checkAppendOnly records that a leader's entry i has term t, and checks that the leader sent no other term for
 // it.
-func (o *oracle) checkAppendOnly(r *leadership, i raft.Index, t raft.Term) {
+func (o *oracle) checkAppendOnly(lead *leadership, i raft.Index, t raft.Term) {
 	if i == 0 {
 		return
 	}
-	if i > raft.Index(len(r.log)) {
-		r.log = append(r.log, make([]raft.Term, int(i)-len(r.log))...)
+	if i > raft.Index(len(lead.log)) {
+		lead.log = append(lead.log, make([]raft.Term, int(i)-len(lead.log))...)
 	}
-	if old := r.log[i-1]; old != 0 && old != t {
+	if old := lead.log[i-1]; old != 0 && old != t {
 		o.w.fail("Leader Append-Only: %s, which leads term %d, sends entry %s and had sent %s",
-			memberText(r.leader), r.term, at(i, t), at(i, old))
+			memberText(lead.leader), lead.term, positionText(i, t), positionText(i, old))
 	}
-	r.log[i-1] = t
+	lead.log[i-1] = t
 }
 
 // checkPlannedWrite checks a write's entries and commit index before the write reaches the disk.
 func (o *oracle) checkPlannedWrite(n *node, disk *shadowDisk, w *raft.Write) {
 	for i := range w.Entries {
 		e := &w.Entries[i]
-		before := raft.Term(0)
+		prevTerm := raft.Term(0)
 		switch {
 		case i > 0:
-			before = w.Entries[i-1].Term
+			prevTerm = w.Entries[i-1].Term
 		case e.Index > 1:
 			var ok bool
-			if before, ok = disk.termAt(o, e.Index-1); !ok || (w.TruncateFrom != 0 && e.Index > w.TruncateFrom) {
+			if prevTerm, ok = disk.termAt(o, e.Index-1); !ok || (w.TruncateFrom != 0 && e.Index > w.TruncateFrom) {
 				o.w.fail("%v writes entry %s after a gap: its log ends with %d, truncated from %d",
-					n, at(e.Index, e.Term), disk.last(), w.TruncateFrom)
+					n, positionText(e.Index, e.Term), disk.last(), w.TruncateFrom)
 			}
 		}
-		o.checkLogMatching(n, e, before)
+		o.checkLogMatching(n, e, prevTerm)
 	}
-	if w.HardState.Commit > o.commit() {
+	if w.HardState.Commit > o.commitIndex() {
 		o.checkCommit(n, disk, w.HardState.Term, w.HardState.Commit)
 	}
 }
@@ -345,15 +351,15 @@ func (o *oracle) checkPlannedWrite(n *node, disk *shadowDisk, w *raft.Write) {
 func (o *oracle) checkEntriesToApply(n *node, disk *shadowDisk, step *replica.ApplyWork) {
 	for i := range step.Entries {
 		e := &step.Entries[i]
-		if e.Index > o.commit() {
+		if e.Index > o.commitIndex() {
 			o.checkCommit(n, disk, n.loop.Status().Term, step.Entries[len(step.Entries)-1].Index)
 		}
 		if o.committed[e.Index] != e.Term {
 			o.w.fail("State Machine Safety: %v is to apply entry %s, committed is %s",
-				n, at(e.Index, e.Term), at(e.Index, o.committed[e.Index]))
+				n, positionText(e.Index, e.Term), positionText(e.Index, o.committed[e.Index]))
 		}
 		if known := o.find(e.Index, e.Term); known == nil || !sameEntry(known, e) {
-			o.w.fail("State Machine Safety: %v is to apply another entry %s than was written", n, at(e.Index, e.Term))
+			o.w.fail("State Machine Safety: %v is to apply another entry %s than was written", n, positionText(e.Index, e.Term))
 		}
 	}
 }

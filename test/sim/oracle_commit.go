@@ -4,39 +4,44 @@ import (
 	"github.com/conclave-dev/conclave/pkg/raft"
 )
 
+// This file checks commits, votes and acknowledgements against the shadow disks, the oracle's own record of what
+// each member has saved. The oracle sees a node only once in each step, when the node emits its messages and
+// writes. A step can cover several events, so some checks must allow for states in between.
+
 // checkCommit checks a commit index that a member sends, saves or applies. If the index is the highest so far,
 // the member must have been a leader and a quorum must have the entry on disk. checkCommit then extends
 // o.committed.
 func (o *oracle) checkCommit(n *node, disk *shadowDisk, term raft.Term, index raft.Index) {
-	r := o.byTerm[term]
-	if index <= o.commit() {
-		if r != nil && r.leader == n.id {
-			r.commit = max(r.commit, index)
-			if t, ok := o.leaderTerm(r, disk, index); ok && t != o.committed[index] {
+	lead := o.byTerm[term]
+	if index <= o.commitIndex() {
+		if lead != nil && lead.leader == n.id {
+			lead.commit = max(lead.commit, index)
+			if t, ok := o.leaderTerm(lead, disk, index); ok && t != o.committed[index] {
 				o.w.fail("%v, which leads term %d, calls entry %s committed, but committed is %s",
-					n, term, at(index, t), at(index, o.committed[index]))
+					n, term, positionText(index, t), positionText(index, o.committed[index]))
 			}
 		}
 		return
 	}
 	switch {
-	case r == nil && n.loop.Leader() == n.id:
+	case lead == nil && n.loop.Leader() == n.id:
 		// A leader without peers sends no messages, so this commit is the first sign of its election.
-		r = o.checkNewLeader(n, disk, term)
-	case r == nil || r.leader != n.id:
+		lead = o.checkNewLeader(n, disk, term)
+	case lead == nil || lead.leader != n.id:
 		// A leader may commit and be deposed within one batch of events. The commit then belongs to the last
 		// term that it led.
-		r = o.lastLeadership(n.id)
+		lead = o.lastLeadership(n.id)
 	}
-	if r == nil {
-		o.w.fail("%v takes index %d for committed in term %d, no leader has claimed more than %d", n, index, term, o.commit())
+	if lead == nil {
+		o.w.fail("%v takes index %d for committed in term %d, no leader has claimed more than %d",
+			n, index, term, o.commitIndex())
 	}
-	t, ok := o.leaderTerm(r, disk, index)
+	t, ok := o.leaderTerm(lead, disk, index)
 	if !ok {
 		o.w.fail("%v commits index %d in term %d, where nobody has an entry of it", n, index, term)
 	}
-	holder := o.requireQuorum(n, o.activeMemberships(n, disk, r, index), index, t)
-	for i := o.commit() + 1; i <= index; i++ {
+	holder := o.requireQuorum(n, o.activeMemberships(n, disk, lead, index), index, t)
+	for i := o.commitIndex() + 1; i <= index; i++ {
 		t, _ := holder.termAt(o, i)
 		o.committed = append(o.committed, t)
 		if e := o.find(i, t); e != nil && e.Kind == raft.EntryMembership {
@@ -44,10 +49,10 @@ func (o *oracle) checkCommit(n *node, disk *shadowDisk, term raft.Term, index ra
 			o.w.count(MembershipChanges)
 		}
 	}
-	if r.commit == 0 {
+	if lead.commit == 0 {
 		o.w.scenario.onFirstCommit(n)
 	}
-	r.commit = max(r.commit, index)
+	lead.commit = max(lead.commit, index)
 	o.w.trace.note(traceCommitted, n, uint64(index), uint64(term), 0)
 }
 
@@ -63,14 +68,14 @@ func (o *oracle) lastLeadership(id raft.MemberID) *leadership {
 
 // leaderTerm returns the term of entry i in a leader's log. It returns false if the leader has neither written
 // nor sent the entry.
-func (o *oracle) leaderTerm(r *leadership, disk *shadowDisk, i raft.Index) (raft.Term, bool) {
+func (o *oracle) leaderTerm(lead *leadership, disk *shadowDisk, i raft.Index) (raft.Term, bool) {
 	if w := disk.writing; w != nil {
 		if len(w.Entries) > 0 && i >= w.Entries[0].Index && i <= w.Entries[len(w.Entries)-1].Index {
 			return w.Entries[i-w.Entries[0].Index].Term, true
 		}
 	}
-	if i <= raft.Index(len(r.log)) && i > 0 && r.log[i-1] != 0 {
-		return r.log[i-1], true
+	if i <= raft.Index(len(lead.log)) && i > 0 && lead.log[i-1] != 0 {
+		return lead.log[i-1], true
 	}
 	return disk.termAt(o, i)
 }
@@ -78,9 +83,9 @@ func (o *oracle) leaderTerm(r *leadership, disk *shadowDisk, i raft.Index) (raft
 // committedIn returns the first term whose leader announced entry i as committed.
 func (o *oracle) committedIn(i raft.Index) raft.Term {
 	var first raft.Term
-	for _, r := range o.leaderships {
-		if r.commit >= i && (first == 0 || r.term < first) {
-			first = r.term
+	for _, lead := range o.leaderships {
+		if lead.commit >= i && (first == 0 || lead.term < first) {
+			first = lead.term
 		}
 	}
 	return first
@@ -89,7 +94,7 @@ func (o *oracle) committedIn(i raft.Index) raft.Term {
 // activeMemberships returns the configurations under which a leader may have committed index since its previous
 // step: the current one, the one at that step, and any transient one in between. It also checks that the current
 // configuration is the newest in the log, unless the disk lags behind memory.
-func (o *oracle) activeMemberships(n *node, disk *shadowDisk, r *leadership, index raft.Index) []*raft.Membership {
+func (o *oracle) activeMemberships(n *node, disk *shadowDisk, lead *leadership, index raft.Index) []*raft.Membership {
 	newest := disk.membership()
 	if w := disk.writing; w != nil {
 		if w.TruncateFrom != 0 && newest.Index >= w.TruncateFrom {
@@ -102,6 +107,7 @@ func (o *oracle) activeMemberships(n *node, disk *shadowDisk, r *leadership, ind
 		}
 	}
 	current := n.loop.Membership()
+	// A newer configuration may be in memory, beyond all entries that were written so far.
 	inMemory := current.Index > newest.Index && current.Index > disk.lastPlanned()
 	// A follower may have truncated the newest configuration in memory, but not yet on disk.
 	before := disk.membershipBefore(newest.Index)
@@ -113,7 +119,7 @@ func (o *oracle) activeMemberships(n *node, disk *shadowDisk, r *leadership, ind
 			n, current.Index, membershipText(&current.Membership), newest.Index, membershipText(&newest.Membership))
 	}
 	active := []*raft.Membership{&current.Membership, &disk.prevMembership.Membership}
-	if transient := o.transientMembership(n, disk, r, index); transient != nil {
+	if transient := o.transientMembership(n, disk, lead, index); transient != nil {
 		active = append(active, transient)
 	}
 	return active
@@ -122,13 +128,14 @@ func (o *oracle) activeMemberships(n *node, disk *shadowDisk, r *leadership, ind
 // transientMembership returns a configuration that a leader may have appended and truncated since its previous
 // step, or nil. Once a leader commits a joint configuration, it appends and uses the final one (Raft paper,
 // section 6). If it is deposed right then, it truncates that entry before writing or sending it.
-func (o *oracle) transientMembership(n *node, disk *shadowDisk, r *leadership, index raft.Index) *raft.Membership {
+func (o *oracle) transientMembership(n *node, disk *shadowDisk, lead *leadership, index raft.Index) *raft.Membership {
 	joint := n.loop.Membership()
 	if !joint.Membership.IsJoint() || n.loop.Status().Role == raft.Leader {
 		return nil
 	}
+	// Look for an entry of the leader's term that has committed the joint configuration.
 	for i := joint.Index; i < index; i++ {
-		if t, ok := o.leaderTerm(r, disk, i); ok && t == r.term && o.quorum(&joint.Membership, i, t) != nil {
+		if t, ok := o.leaderTerm(lead, disk, i); ok && t == lead.term && o.quorum(&joint.Membership, i, t) != nil {
 			return &raft.Membership{Voters: joint.Membership.Voters}
 		}
 	}
@@ -151,7 +158,7 @@ func (o *oracle) requireQuorum(n *node, memberships []*raft.Membership, index ra
 		}
 	}
 	o.w.fail("%v commits entry %s, which only [%s] have on disk, of %s",
-		n, at(index, term), membersText(have), membershipText(m))
+		n, positionText(index, term), membersText(have), membershipText(m))
 	return nil
 }
 
@@ -164,6 +171,7 @@ func (o *oracle) quorum(m *raft.Membership, index raft.Index, term raft.Term) *s
 		for _, id := range half {
 			if disk := o.disks[id]; disk.holdsOrLost(o, index, term) {
 				have++
+				// If the disk has lost the entry, go back to its log from before the loss.
 				for holder = disk; !holder.holds(o, index, term); {
 					holder = holder.beforeLoss
 				}
@@ -185,6 +193,7 @@ func (o *oracle) checkVote(n *node, disk *shadowDisk, m *raft.Message) {
 	if m.Kind == raft.KindRequestVote {
 		to = n.id
 		o.w.count(Campaigns)
+		// A candidacy that began with a PreVote was checked then.
 		if m.Term != disk.preVoteTerm {
 			o.checkCandidacy(n, disk)
 		}
@@ -192,17 +201,18 @@ func (o *oracle) checkVote(n *node, disk *shadowDisk, m *raft.Message) {
 			o.w.fail("%v stands for election, and its disk has lost what it had acknowledged", n)
 		}
 		o.voteRequests[ballot{n.id, m.Term}] = position{m.LogIndex, m.LogTerm}
-		if disk.hard.Term == m.Term && disk.logAsVoted && !disk.holds(o, m.LogIndex, m.LogTerm) {
+		if disk.hardState.Term == m.Term && disk.logAsVoted && !disk.holds(o, m.LogIndex, m.LogTerm) {
 			index, term := disk.end(o)
 			o.w.fail("%v stands for election with a log up to %s, its disk has it up to %s",
-				n, at(m.LogIndex, m.LogTerm), at(index, term))
+				n, positionText(m.LogIndex, m.LogTerm), positionText(index, term))
 		}
 	} else {
 		o.w.count(Votes)
 	}
-	if disk.hard.Term < m.Term || (disk.hard.Term == m.Term && disk.hard.Vote != to) {
+	// The vote must be on disk. A later term on disk rules out a second vote too.
+	if disk.hardState.Term < m.Term || (disk.hardState.Term == m.Term && disk.hardState.Vote != to) {
 		o.w.fail("%v votes for %s in term %d, its disk has term %d and vote %s",
-			n, memberText(to), m.Term, disk.hard.Term, memberText(disk.hard.Vote))
+			n, memberText(to), m.Term, disk.hardState.Term, memberText(disk.hardState.Vote))
 	}
 	vote := ballot{n.id, m.Term}
 	if old, ok := o.votes[vote]; ok && old != to {
@@ -219,18 +229,18 @@ func (o *oracle) checkVote(n *node, disk *shadowDisk, m *raft.Message) {
 // log that the voter saw is unknown, and the check is skipped. A voter that has lost entries must also compare
 // with its log from before the loss.
 func (o *oracle) checkCandidateLog(n *node, disk *shadowDisk, m *raft.Message) {
-	asked, ok := o.voteRequests[ballot{m.To, m.Term}]
+	candidateEnd, ok := o.voteRequests[ballot{m.To, m.Term}]
 	if !ok {
 		o.w.fail("%v votes for %s in term %d, which has not asked", n, memberText(m.To), m.Term)
 	}
-	if disk.hard.Term != m.Term || !disk.logAsVoted {
+	if disk.hardState.Term != m.Term || !disk.logAsVoted {
 		return
 	}
 	for ; disk != nil; disk = disk.beforeLoss {
 		index, term := disk.end(o)
-		if term > asked.term || (term == asked.term && index > asked.index) {
+		if term > candidateEnd.term || (term == candidateEnd.term && index > candidateEnd.index) {
 			o.w.fail("%v, whose log ends or ended with %s, votes for %s, whose log ends with %s",
-				n, at(index, term), memberText(m.To), at(asked.index, asked.term))
+				n, positionText(index, term), memberText(m.To), positionText(candidateEnd.index, candidateEnd.term))
 		}
 	}
 }
@@ -238,21 +248,21 @@ func (o *oracle) checkCandidateLog(n *node, disk *shadowDisk, m *raft.Message) {
 // checkAck checks that an acknowledged entry is on the sender's disk and matches the leader's entry. It ignores
 // an acknowledgement for a term that the sender's disk has already left.
 func (o *oracle) checkAck(n *node, disk *shadowDisk, m *raft.Message) {
-	if m.Reject || disk.hard.Term > m.Term {
+	if m.Reject || disk.hardState.Term > m.Term {
 		return
 	}
 	o.w.count(Acknowledgements)
-	if disk.hard.Term < m.Term {
-		o.w.fail("%v acknowledges entries in term %d, its disk has term %d", n, m.Term, disk.hard.Term)
+	if disk.hardState.Term < m.Term {
+		o.w.fail("%v acknowledges entries in term %d, its disk has term %d", n, m.Term, disk.hardState.Term)
 	}
 	t, ok := disk.termAt(o, m.LogIndex)
 	if !ok {
 		o.w.fail("%v acknowledges index %d, its disk has a log up to %d", n, m.LogIndex, disk.last())
 	}
-	if r := o.byTerm[m.Term]; r != nil && m.LogIndex > 0 && m.LogIndex <= raft.Index(len(r.log)) {
-		if want := r.log[m.LogIndex-1]; want != 0 && want != t {
+	if lead := o.byTerm[m.Term]; lead != nil && m.LogIndex > 0 && m.LogIndex <= raft.Index(len(lead.log)) {
+		if want := lead.log[m.LogIndex-1]; want != 0 && want != t {
 			o.w.fail("%v acknowledges index %d, where it has %s and its leader %s",
-				n, m.LogIndex, at(m.LogIndex, t), at(m.LogIndex, want))
+				n, m.LogIndex, positionText(m.LogIndex, t), positionText(m.LogIndex, want))
 		}
 	}
 }

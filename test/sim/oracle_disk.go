@@ -8,8 +8,8 @@ import (
 
 // shadowDisk is the oracle's copy of a member's disk, built from the completed writes. It outlives the member.
 type shadowDisk struct {
-	id   raft.MemberID
-	hard raft.HardState
+	id        raft.MemberID
+	hardState raft.HardState
 	// base is the index of the last installed snapshot. Compaction doesn't change it.
 	base raft.Index
 	// terms holds the terms of the entries after base.
@@ -25,7 +25,7 @@ type shadowDisk struct {
 	// prevLeaderTerm is the last term that the member had led by that step.
 	prevLeaderTerm raft.Term
 	// rejectedStaleLog is set if the member refused its vote to a candidate whose log was behind, and hasn't
-	// accepted a leader since.
+	// accepted a leader since. Even a learner may campaign then.
 	rejectedStaleLog bool
 	// preVoteTerm is the term of the member's last PreVote.
 	preVoteTerm raft.Term
@@ -123,15 +123,17 @@ func (o *oracle) checkSavedWrite(n *node, w *raft.Write) {
 	if !w.NeedsDisk() {
 		return
 	}
-	if w.HardState.Term < s.hard.Term ||
-		(w.HardState.Term == s.hard.Term && s.hard.Vote != raft.NoMember && w.HardState.Vote != s.hard.Vote) {
+	// The term must not decrease, and a vote must not change within its term.
+	if w.HardState.Term < s.hardState.Term ||
+		(w.HardState.Term == s.hardState.Term && s.hardState.Vote != raft.NoMember && w.HardState.Vote != s.hardState.Vote) {
 		o.w.fail("%v goes back from term %d and vote %s to term %d and vote %s", n,
-			s.hard.Term, memberText(s.hard.Vote), w.HardState.Term, memberText(w.HardState.Vote))
+			s.hardState.Term, memberText(s.hardState.Vote), w.HardState.Term, memberText(w.HardState.Vote))
 	}
-	if w.HardState.Vote != raft.NoMember && (w.HardState.Vote != s.hard.Vote || w.HardState.Term != s.hard.Term) {
+	if w.HardState.Vote != raft.NoMember &&
+		(w.HardState.Vote != s.hardState.Vote || w.HardState.Term != s.hardState.Term) {
 		s.logAsVoted = true
 	}
-	s.hard = w.HardState
+	s.hardState = w.HardState
 	switch {
 	case w.Snapshot != nil && w.KeepLog:
 		o.checkAdoption(n, s, w.Snapshot)
@@ -155,8 +157,8 @@ func (o *oracle) checkSavedWrite(n *node, w *raft.Write) {
 // checkTruncation checks that a write may remove the entries that it truncates, and removes them from s.
 func (o *oracle) checkTruncation(n *node, s *shadowDisk, w *raft.Write) {
 	from := w.TruncateFrom
-	if from <= o.commit() && from <= s.last() && s.holds(o, from, o.committed[from]) && !o.followsEarlierLeader(w) {
-		o.w.fail("%v removes entry %s, which is committed", n, at(from, o.committed[from]))
+	if from <= o.commitIndex() && from <= s.last() && s.holds(o, from, o.committed[from]) && !o.followsEarlierLeader(w) {
+		o.w.fail("%v removes entry %s, which is committed", n, positionText(from, o.committed[from]))
 	}
 	if from <= s.base {
 		o.w.fail("%v removes entries from %d on, its log begins after %d", n, from, s.base)
@@ -175,7 +177,7 @@ func (o *oracle) recordLoss(n *node, rest *shadowDisk) {
 	s.beforeLoss, s.logAsVoted = former, false
 	o.clearLossIfRecovered(s)
 	last, term := s.end(o)
-	o.w.trace.logf(traceFault, n, "the disk comes back with a log up to %s", at(last, term))
+	o.w.trace.logf(traceFault, n, "the disk comes back with a log up to %s", positionText(last, term))
 }
 
 // clearLossIfRecovered clears s.beforeLoss once the log is at least as up to date as before every loss.
@@ -199,8 +201,9 @@ func (o *oracle) checkInstall(n *node, s *shadowDisk, meta *raft.SnapshotMeta) {
 	o.checkSnapshotMeta(n, meta)
 	if last := s.last(); meta.Index < last {
 		for i := last; i > meta.Index && i > s.base; i-- {
-			if i <= o.commit() && s.holds(o, i, o.committed[i]) {
-				o.w.fail("%v installs a snapshot at %d over entry %s, which is committed", n, meta.Index, at(i, o.committed[i]))
+			if i <= o.commitIndex() && s.holds(o, i, o.committed[i]) {
+				o.w.fail("%v installs a snapshot at %d over entry %s, which is committed",
+					n, meta.Index, positionText(i, o.committed[i]))
 			}
 		}
 	}
@@ -212,18 +215,18 @@ func (o *oracle) checkInstall(n *node, s *shadowDisk, meta *raft.SnapshotMeta) {
 // committed the entry. Such a truncation is legal: that leader may lack the entry, and a member that still
 // follows it wasn't part of the quorum that committed the entry.
 func (o *oracle) followsEarlierLeader(w *raft.Write) bool {
-	in := o.committedIn(w.TruncateFrom)
-	if w.HardState.Term < in {
+	commitTerm := o.committedIn(w.TruncateFrom)
+	if w.HardState.Term < commitTerm {
 		return true
 	}
 	// The member may have learned of the later term between the truncation and this write.
-	return len(w.Entries) > 0 && w.Entries[0].Term != o.committed[w.TruncateFrom] && w.Entries[0].Term < in
+	return len(w.Entries) > 0 && w.Entries[0].Term != o.committed[w.TruncateFrom] && w.Entries[0].Term < commitTerm
 }
 
 // checkSnapshotMeta checks a snapshot's index, term and configuration against the committed log.
 func (o *oracle) checkSnapshotMeta(n *node, meta *raft.SnapshotMeta) {
-	if meta.Index > o.commit() || o.committed[meta.Index] != meta.Term {
-		o.w.fail("%v has a snapshot at %s, which is not committed", n, at(meta.Index, meta.Term))
+	if meta.Index > o.commitIndex() || o.committed[meta.Index] != meta.Term {
+		o.w.fail("%v has a snapshot at %s, which is not committed", n, positionText(meta.Index, meta.Term))
 	}
 	want := o.membershipAt(meta.Index)
 	if meta.MembershipIndex != want.Index || !sameMembership(&meta.Membership, &want.Membership) {
@@ -237,11 +240,11 @@ func (o *oracle) checkOpenedState(n *node, state *raft.State) {
 	s := o.disks[n.id]
 	s.writing, s.prevMembership = nil, raft.MembershipAt{}
 	term, _ := s.termAt(o, s.last())
-	if state.Last != s.last() || state.HardState.Term != s.hard.Term || state.HardState.Vote != s.hard.Vote ||
+	if state.Last != s.last() || state.HardState.Term != s.hardState.Term || state.HardState.Vote != s.hardState.Vote ||
 		(len(state.Terms) > 0 && state.Terms[len(state.Terms)-1].Term != term) {
 		o.w.fail("%v opens its disk with term %d, vote %s and a log up to %d, what it wrote is term %d, vote %s and a log up to %s", n,
 			state.HardState.Term, memberText(state.HardState.Vote), state.Last,
-			s.hard.Term, memberText(s.hard.Vote), at(s.last(), term))
+			s.hardState.Term, memberText(s.hardState.Vote), positionText(s.last(), term))
 	}
 }
 

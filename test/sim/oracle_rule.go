@@ -19,13 +19,15 @@ func (o *oracle) checkMembershipChange(n *node, disk *shadowDisk, e *raft.Entry)
 	if s.Role != raft.Leader || s.Term != e.Term {
 		return
 	}
-	r := o.byTerm[e.Term]
-	if r == nil {
-		r = &leadership{term: e.Term, leader: n.id}
+	lead := o.byTerm[e.Term]
+	if lead == nil {
+		lead = &leadership{term: e.Term, leader: n.id}
 	}
-	if t, ok := o.leaderTerm(r, disk, s.Committed); ok && t != e.Term {
-		o.w.fail("%v changes the membership by entry %s, and has committed no entry of its term", n, at(e.Index, e.Term))
+	if t, ok := o.leaderTerm(lead, disk, s.Committed); ok && t != e.Term {
+		o.w.fail("%v changes the membership by entry %s, and has committed no entry of its term",
+			n, positionText(e.Index, e.Term))
 	}
+	// Only a joint configuration adds voters.
 	if !e.Membership.IsJoint() {
 		return
 	}
@@ -34,8 +36,9 @@ func (o *oracle) checkMembershipChange(n *node, disk *shadowDisk, e *raft.Entry)
 			continue
 		}
 		// A learner with an empty log has never matched the leader's log, however small its lag.
-		if held := o.disks[id].longest(); held == 0 || held+maxPromotionLag < e.Index-1 {
-			o.w.fail("%v makes %s a voter by entry %s, whose log ends with %d", n, memberText(id), at(e.Index, e.Term), held)
+		if lastIndex := o.disks[id].longest(); lastIndex == 0 || lastIndex+maxPromotionLag < e.Index-1 {
+			o.w.fail("%v makes %s a voter by entry %s, whose log ends with %d",
+				n, memberText(id), positionText(e.Index, e.Term), lastIndex)
 		}
 	}
 }
@@ -76,8 +79,8 @@ func (o *oracle) checkTransfer(n *node, disk *shadowDisk, m *raft.Message) {
 func (o *oracle) recordStep(n *node, disk *shadowDisk) {
 	disk.prevMembership = n.loop.Membership()
 	disk.prevLastIndex, disk.prevLeaderTerm = disk.lastPlanned(), 0
-	if r := o.lastLeadership(n.id); r != nil {
-		disk.prevLeaderTerm = r.term
-		disk.prevLastIndex = max(disk.prevLastIndex, raft.Index(len(r.log)))
+	if lead := o.lastLeadership(n.id); lead != nil {
+		disk.prevLeaderTerm = lead.term
+		disk.prevLastIndex = max(disk.prevLastIndex, raft.Index(len(lead.log)))
 	}
 }

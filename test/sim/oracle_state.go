@@ -6,6 +6,9 @@ import (
 	"github.com/conclave-dev/conclave/test/e2e/history"
 )
 
+// This file checks the state machines against each other and against the model, the simulator's reference store.
+// An entry's origin names its proposer and a sequence number, so that the store can detect a duplicate.
+
 // application returns the record for index i, and creates it if necessary.
 func (o *oracle) application(i raft.Index) *application {
 	for int(i) >= len(o.applications) {
@@ -20,7 +23,7 @@ func (o *oracle) checkApplied(n *node, e *raft.Entry, result config.Result) {
 	a := o.application(e.Index)
 	if a.known && !sameResult(a.result, result) {
 		o.w.fail("State Machine Safety: %v applies entry %s with %s, another had %s",
-			n, at(e.Index, e.Term), resultText(result), resultText(a.result))
+			n, positionText(e.Index, e.Term), resultText(result), resultText(a.result))
 	}
 	a.known, a.result = true, result
 	if len(e.Data) == 0 {
@@ -31,17 +34,19 @@ func (o *oracle) checkApplied(n *node, e *raft.Entry, result config.Result) {
 	o.checkOrigin(op, e)
 	switch {
 	case op == nil:
-		o.w.fail("%v applies entry %s, which no client sent", n, at(e.Index, e.Term))
+		o.w.fail("%v applies entry %s, which no client sent", n, positionText(e.Index, e.Term))
 	case op.appliedAt != 0 && op.appliedAt != e.Index:
 		o.checkDuplicate(op, e, result)
-	case op.ended && op.record.Outcome == history.Rejected && !op.lostRace():
+	// A command that lost a race with an access change is in the log, but has no effect.
+	case op.ended && op.record.Outcome == history.Rejected && !op.lostAccessRace():
 		o.w.fail("client %d was told %q, and yet its command is applied at %d", op.client.number, op.record.Error, e.Index)
 	}
 	if op.appliedAt == 0 {
 		if config.PlainBytes(e.Data) > len(e.Data) {
 			o.w.count(CompressedCommands)
 		}
-		want := o.model.applyDecided(op.request, op.decided)
+		want := o.model.applyIfAuthorized(op.request, op.authorization)
+		// The model doesn't predict Current for a purge. checkFloors checks the purge's effect instead.
 		if op.request.Kind == kindPurge && want.Outcome == config.OutcomeApplied {
 			want.Current = result.Current
 			o.w.count(Purges)
@@ -64,7 +69,8 @@ type bootID struct {
 type bootProposals struct {
 	// operations holds the proposals by their sequence, nil where none was seen.
 	operations []*operation
-	// answered is the highest Origin.Answered seen in an entry.
+	// answered is the highest Origin.Answered seen in an entry. The proposer waits for no proposal up to this
+	// sequence number.
 	answered uint64
 }
 
@@ -74,24 +80,24 @@ func (o *oracle) checkOrigin(op *operation, e *raft.Entry) {
 	if op == nil || e.Origin == (raft.Origin{}) {
 		return
 	}
-	name := bootID{e.Origin.Member, e.Origin.Boot}
-	s := o.proposals[name]
-	if s == nil {
-		s = &bootProposals{}
-		o.proposals[name] = s
+	proposer := bootID{e.Origin.Member, e.Origin.Boot}
+	proposals := o.proposals[proposer]
+	if proposals == nil {
+		proposals = &bootProposals{}
+		o.proposals[proposer] = proposals
 	}
-	for uint64(len(s.operations)) <= e.Origin.Sequence {
-		s.operations = append(s.operations, nil)
+	for uint64(len(proposals.operations)) <= e.Origin.Sequence {
+		proposals.operations = append(proposals.operations, nil)
 	}
-	if other := s.operations[e.Origin.Sequence]; other != nil && other != op {
+	if other := proposals.operations[e.Origin.Sequence]; other != nil && other != op {
 		o.w.fail("commands of clients %d and %d are both named %+v", other.client.number, op.client.number, e.Origin)
 	}
-	s.operations[e.Origin.Sequence] = op
-	for ; s.answered < e.Origin.Answered; s.answered++ {
-		if next := s.answered + 1; next < uint64(len(s.operations)) &&
-			s.operations[next] != nil && !s.operations[next].ended {
+	proposals.operations[e.Origin.Sequence] = op
+	for ; proposals.answered < e.Origin.Answered; proposals.answered++ {
+		if next := proposals.answered + 1; next < uint64(len(proposals.operations)) &&
+			proposals.operations[next] != nil && !proposals.operations[next].ended {
 			o.w.fail("entry %s calls %d answered, for which client %d waits",
-				at(e.Index, e.Term), next, s.operations[next].client.number)
+				positionText(e.Index, e.Term), next, proposals.operations[next].client.number)
 		}
 	}
 }
@@ -107,7 +113,8 @@ func (o *oracle) checkDuplicate(op *operation, e *raft.Entry, result config.Resu
 }
 
 // checkPublished compares a node's published state with the model and with other nodes' states at the same
-// index. It then schedules the notification of watches. Tampered and forked states are only traced.
+// index. It then schedules the notification of watches. A state that the simulator has corrupted (tampered) or
+// restored from a lost history (forked) is expected to differ, so it is only traced.
 func (o *oracle) checkPublished(n *node) {
 	view := n.machine.View()
 	if n.tampered || n.forkedState {

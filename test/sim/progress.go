@@ -19,7 +19,8 @@ import (
 // timeout, so recovery usually takes three or four timeouts.
 const livenessTimeouts = 30
 
-// heal starts the liveness phase: it ends all faults, shortens the delays and starts all nodes.
+// heal starts the liveness phase, in which the cluster must recover. It ends all faults, shortens the delays and
+// starts all nodes.
 func (w *world) heal() {
 	w.healed = true
 	w.links = [maxNodes][maxNodes]link{}
@@ -100,10 +101,10 @@ func (w *world) settled(leader *node) bool {
 
 // probe sends a member one write and then a read of every key. It retries each until it succeeds.
 type probe struct {
-	client *client
-	node   *node
-	wrote  bool
-	read   int
+	client   *client
+	node     *node
+	wrote    bool
+	keysRead int
 	// seen is how many of the client's operations step has examined.
 	seen int
 }
@@ -124,11 +125,11 @@ func (p *probe) step() bool {
 		case answered && last.Kind == history.Put:
 			p.wrote = true
 		case answered:
-			p.read++
+			p.keysRead++
 		}
 	}
 	switch {
-	case p.wrote && p.read == w.options.Keys:
+	case p.wrote && p.keysRead == w.options.Keys:
 		return true
 	case c.current != nil:
 	case !p.wrote:
@@ -143,7 +144,7 @@ func (p *probe) step() bool {
 		})
 	default:
 		c.startOperation(p.node, &request{
-			Operation: history.Operation{Worker: c.number, Kind: history.Get, Key: fmt.Sprintf("k%d", p.read+1)},
+			Operation: history.Operation{Worker: c.number, Kind: history.Get, Key: fmt.Sprintf("k%d", p.keysRead+1)},
 		})
 	}
 	return false
@@ -162,7 +163,7 @@ func (w *world) describeNodes(probes map[raft.MemberID]*probe) string {
 			s.Role, s.Term, memberText(s.Leader), s.Base, s.Last, s.Durable,
 			s.Committed, s.Applied, membershipText(&s.Membership))
 		if p := probes[n.id]; p != nil {
-			fmt.Fprintf(&text, "; took a write: %t, reads: %d", p.wrote, p.read)
+			fmt.Fprintf(&text, "; took a write: %t, reads: %d", p.wrote, p.keysRead)
 		}
 		for _, f := range s.Followers {
 			fmt.Fprintf(&text, "\n    %s: %s, match %d, next %d, heard %d ticks ago",

@@ -10,6 +10,10 @@ import (
 	"github.com/conclave-dev/conclave/test/e2e/history"
 )
 
+// This file simulates releases. A release is a named, immutable copy of the keys under a prefix, which stays
+// readable after the history was pruned. Clients create and delete releases at random, and each node's releases
+// must match the model, the simulator's reference store.
+
 // These kinds create and delete the release named in Key. Value is its prefix. The history checker doesn't see
 // them.
 const (
@@ -24,12 +28,14 @@ type release struct {
 	content              map[string]change
 }
 
-// needsLevel reports whether a kind of request is unknown at feature level 1.
-func needsLevel(kind history.Kind) bool {
+// needsFeatureLevel reports whether a store accepts a kind of request only after its feature level was raised
+// above 1.
+func needsFeatureLevel(kind history.Kind) bool {
 	return kind == kindAccess || kind == kindMakeRelease || kind == kindDeleteRelease || kind == kindSetChannel ||
 		kind == kindPurge || kind == kindFlood
 }
 
+// drawRelease returns a random request that creates or deletes a release, or changes a channel.
 func (c *client) drawRelease() *request {
 	random := c.w.random
 	if random.IntN(3) == 0 {
@@ -48,6 +54,7 @@ func (r *request) writeRelease(ctx context.Context, s *config.Store) (config.Res
 	return s.DeleteRelease(ctx, config.DeleteRelease{Namespace: namespace, Name: r.Key, Within: r.Value})
 }
 
+// releasesAt returns the releases that exist at a revision, by name.
 func (m *model) releasesAt(revision uint64) map[string]*release {
 	found := map[string]*release{}
 	for _, r := range m.releases {
@@ -58,6 +65,8 @@ func (m *model) releasesAt(revision uint64) map[string]*release {
 	return found
 }
 
+// makeRelease copies the keys under the prefix r.Value into a new release. The name must be free, and the prefix
+// must have a key.
 func (m *model) makeRelease(r *request) config.Result {
 	if m.releasesAt(m.revision)[r.Key] != nil {
 		return config.Result{Outcome: config.OutcomeReleaseExists, Revision: m.revision}
@@ -71,7 +80,7 @@ func (m *model) makeRelease(r *request) config.Result {
 	if len(content) == 0 {
 		return config.Result{Outcome: config.OutcomeNotFound, Revision: m.revision}
 	}
-	m.commit()
+	m.addRevision()
 	m.releases = append(m.releases, &release{
 		name:    r.Key,
 		prefix:  r.Value,
@@ -82,6 +91,7 @@ func (m *model) makeRelease(r *request) config.Result {
 	return config.Result{Outcome: config.OutcomeApplied, Revision: m.revision}
 }
 
+// deleteRelease deletes a release, if its prefix lies within r.Value and no channel serves it.
 func (m *model) deleteRelease(r *request) config.Result {
 	old := m.releasesAt(m.revision)[r.Key]
 	if old == nil || !strings.HasPrefix(old.prefix, r.Value) {
@@ -90,7 +100,7 @@ func (m *model) deleteRelease(r *request) config.Result {
 	if m.serves(r.Key) {
 		return config.Result{Outcome: config.OutcomeReleaseInUse, Revision: m.revision}
 	}
-	m.commit()
+	m.addRevision()
 	old.deleted = m.revision
 	return config.Result{Outcome: config.OutcomeApplied, Revision: m.revision}
 }
@@ -112,6 +122,7 @@ func (o *oracle) checkReleases(n *node, view *config.View) {
 	}
 }
 
+// readRelease returns a release's keys as the real store reads them, in the model's form.
 func readRelease(view *config.View, r *config.Release) (map[string]change, error) {
 	pinned, err := view.AtRelease(namespace, r.Name)
 	if err != nil {

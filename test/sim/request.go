@@ -12,8 +12,8 @@ import (
 const (
 	// kindSettings changes the store's settings. The history checker doesn't see it.
 	kindSettings history.Kind = "settings"
-	// misused is the outcome of a request that reuses another request's idempotency key.
-	misused history.Outcome = "misused"
+	// outcomeKeyMisused is the outcome of a request that reuses another request's idempotency key.
+	outcomeKeyMisused history.Outcome = "misused"
 )
 
 // request is a client's read or write. A request with an idempotency key may be resent to any node. Each attempt
@@ -53,6 +53,7 @@ const maxRemembered = 16
 // drawRequest returns a new random request.
 func (c *client) drawRequest() *request {
 	w, o := c.w, &c.w.options
+	// The first client's first request sets the run's history limit.
 	if c.number == 1 && o.HistoryRevisions > 0 && len(c.operations) == 0 {
 		return &request{Operation: history.Operation{Worker: c.number, Kind: kindSettings}}
 	}
@@ -63,7 +64,7 @@ func (c *client) drawRequest() *request {
 	case o.Releases > 0 && w.chance(o.Releases):
 		return c.drawRelease()
 	case o.Floors > 0 && w.chance(o.Floors):
-		return c.drawFloor()
+		return c.drawPurgeOrFlood()
 	case w.chance(o.Reads):
 		r.Kind = history.Get
 		return r
@@ -165,6 +166,7 @@ func (c *client) drawResend() *request {
 func (r *request) write(ctx context.Context, s *config.Store, o *Options) (err error) {
 	switch r.Kind {
 	case kindSettings:
+		// With an age of 1 ms, the number of revisions decides what the store prunes.
 		command := config.PutSettings{Settings: config.Settings{HistoryRevisions: o.HistoryRevisions, HistoryAgeMillis: 1}}
 		if o.AccessChanges > 0 {
 			command.FeatureLevel = config.AccessLevel
@@ -184,7 +186,7 @@ func (r *request) write(ctx context.Context, s *config.Store, o *Options) (err e
 	case kindMakeRelease, kindDeleteRelease:
 		_, err = r.writeRelease(ctx, s)
 	case kindPurge, kindFlood:
-		_, err = r.writeFloor(ctx, s)
+		_, err = r.writePurgeOrFlood(ctx, s)
 	case kindSetChannel:
 		_, err = r.writeChannel(ctx, s)
 	case history.Txn:
@@ -230,17 +232,19 @@ func operations(steps []history.Step) (all []config.Operation) {
 func (r *request) outcome(w *world) (o history.Operation, ok bool) {
 	first := r.attempts[0]
 	o = first.record
+	// The loop sets o to the attempt whose result arrived first, and applied to the attempt that took effect
+	// first. An attempt that lost a race with an access change had no effect.
 	applied := first
 	for _, op := range r.attempts {
 		hasResult := op.ended && op.record.Outcome != history.Unknown && op.record.Outcome != history.Rejected
-		if (hasResult && op.record.Outcome == misused) || r.Kind == kindSettings || needsLevel(r.Kind) {
+		if (hasResult && op.record.Outcome == outcomeKeyMisused) || r.Kind == kindSettings || needsFeatureLevel(r.Kind) {
 			return o, false
 		}
 		if hasResult && (!ok || op.record.End < o.End) {
 			o, ok = op.record, true
 		}
-		if op.appliedAt != 0 && !op.lostRace() &&
-			(applied.appliedAt == 0 || applied.lostRace() || op.appliedAt < applied.appliedAt) {
+		if op.appliedAt != 0 && !op.lostAccessRace() &&
+			(applied.appliedAt == 0 || applied.lostAccessRace() || op.appliedAt < applied.appliedAt) {
 			applied = op
 		}
 	}
@@ -261,6 +265,7 @@ func (w *world) checkHistory() {
 	var all history.History
 	for _, c := range w.clients {
 		for _, op := range c.operations {
+			// Add each request only once, at its first attempt.
 			if op != op.request.attempts[0] {
 				continue
 			}

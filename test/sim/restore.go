@@ -10,12 +10,14 @@ import (
 	"github.com/conclave-dev/conclave/test/e2e/history"
 )
 
-// The restore phase restores all disks from copies of different moments. A second world replays the
-// seed, and runs on. A minority of the voters gets its disks from the end of that world, and the other
-// nodes keep their old ones. Those start first and commit, so the oracles still follow one history.
+// This file simulates restoring all disks from backups of different moments. A second world replays the seed,
+// and then commits more entries. A minority of the voters gets its disks from the end of that world, and the
+// other nodes keep their older disks. The older majority starts first and commits different entries. So the
+// second world's extra entries are lost, and the newer disks are "forked".
 //
-// A node with a newer disk is exempt from the ordinary oracles until it installs a snapshot. Until then
-// it must not acknowledge entries, campaign, or answer a client. Its whole state must be saved first.
+// The ordinary checks follow the majority's history, and exempt a forked node until it installs a snapshot.
+// Until then the node must not acknowledge entries, campaign, or answer a client. It must save a copy of its
+// whole state before the snapshot replaces that state.
 
 // forkedDisk describes a disk from the history that the restore has lost.
 type forkedDisk struct {
@@ -29,7 +31,7 @@ type forkedDisk struct {
 // after 100 ticks.
 const idleTicks = 150
 
-// drawHistoryChecks draws which nodes check histories, and whether the run has a restore phase.
+// drawHistoryChecks draws which nodes check for forked histories, and whether the run has a restore phase.
 func (o *Options) drawHistoryChecks() {
 	r := rand.New(rand.NewPCG(o.Seed, 0xf04c))
 	// The history check finds the index at which two logs agree. So the leader's probing for that index is
@@ -47,13 +49,14 @@ func (w *world) restoreDisks() {
 	lost := w.lostHistory()
 	w.trace.logf(traceFault, nil, "all disks are restored")
 	w.crashAll()
+	// Don't reuse a boot number of the second world.
 	w.boots = lost.boots
 	var newer []*node
 	count := 1 + w.random.IntN((len(voters)-1)/2)
 	for _, i := range w.random.Perm(len(voters))[:count] {
 		n := w.node(voters[i])
 		n.disk = lost.node(n.id).disk
-		n.forked = &forkedDisk{last: lost.oracle.commit()}
+		n.forked = &forkedDisk{last: lost.oracle.commitIndex()}
 		newer = append(newer, n)
 	}
 	for range pick(w.random, 1, 1, 2) {
@@ -81,8 +84,8 @@ func (w *world) lostHistory() *world {
 	lost.await("equal logs", func() bool { return lost.leader() != nil && lost.settled(lost.leader()) })
 	lost.runUntil(lost.now + idleTicks*lost.options.Tick)
 	for _, member := range lost.leader().loop.Membership().Membership.Members {
-		if saved := lost.oracle.disks[member.ID].hard.Commit; saved != lost.oracle.commit() {
-			w.fail("the idle %v has saved commit index %d, want %d", lost.node(member.ID), saved, lost.oracle.commit())
+		if saved := lost.oracle.disks[member.ID].hardState.Commit; saved != lost.oracle.commitIndex() {
+			w.fail("the idle %v has saved commit index %d, want %d", lost.node(member.ID), saved, lost.oracle.commitIndex())
 		}
 	}
 	lost.crashAll()
@@ -102,13 +105,13 @@ func (w *world) crashAll() {
 // restartAllExcept crashes all nodes, starts some, and waits until they have committed an entry.
 func (w *world) restartAllExcept(absent []*node) {
 	w.crashAll()
-	before := w.oracle.commit()
+	before := w.oracle.commitIndex()
 	for _, n := range w.nodes {
 		if !slices.Contains(absent, n) {
 			n.start()
 		}
 	}
-	w.await("a commit after the restart", func() bool { return w.oracle.commit() > before })
+	w.await("a commit after the restart", func() bool { return w.oracle.commitIndex() > before })
 }
 
 // writeAtLeader makes a number of writes, one after the other.
@@ -169,7 +172,7 @@ func (n *node) saveFork() {
 	if index := raft.Index(n.machine.View().Index); index != n.forked.last {
 		n.w.fail("%v saves its forked state at index %d, want %d", n, index, n.forked.last)
 	}
-	n.after(n.w.upTo(n.w.options.Timeout()), func() {
+	n.after(n.w.randomUpTo(n.w.options.Timeout()), func() {
 		n.w.count(ForksSaved)
 		n.forked.saved = true
 		n.handle(replica.ForkSaved{})

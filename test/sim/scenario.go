@@ -49,13 +49,13 @@ var scenarioNames = [scenarioKinds]string{
 	"echo", "rivals", "audience", "newcomer",
 }
 
-// scenarioHooks defines a scenario. configure adjusts the options. The other hooks inject faults, and may be
-// nil.
+// scenarioHooks defines a scenario. configure overrides the run's random options, so that the scenario's
+// situation is likely to arise. The other hooks inject faults, and may be nil.
 type scenarioHooks struct {
 	configure          func(o *Options, r *rand.Rand)
-	onElected          func(p *scenarioRunner, leader *node)
-	onFirstCommit      func(p *scenarioRunner, leader *node)
-	onMembershipChange func(p *scenarioRunner, leader *node)
+	onElected          func(sr *scenarioRunner, leader *node)
+	onFirstCommit      func(sr *scenarioRunner, leader *node)
+	onMembershipChange func(sr *scenarioRunner, leader *node)
 }
 
 func (s scenario) hooks() scenarioHooks {
@@ -87,48 +87,48 @@ func (s scenario) hooks() scenarioHooks {
 // String is the scenario's name.
 func (s scenario) String() string { return scenarioNames[s] }
 
-// scenarioRunner calls the hooks of a run's scenario during the safety phase.
+// scenarioRunner calls the hooks of a run's scenario, from begin until the faults end (world.healed).
 type scenarioRunner struct {
 	w     *world
 	hooks scenarioHooks
 }
 
-func (p *scenarioRunner) begin(w *world) { p.w, p.hooks = w, w.options.Scenario.hooks() }
+func (sr *scenarioRunner) begin(w *world) { sr.w, sr.hooks = w, w.options.Scenario.hooks() }
 
 // onElected is called for every new leader, in the middle of its first step. A hook that stops the node must
 // schedule that for later.
-func (p *scenarioRunner) onElected(n *node) {
-	if p.w != nil && !p.w.healed && p.hooks.onElected != nil {
-		p.hooks.onElected(p, n)
+func (sr *scenarioRunner) onElected(n *node) {
+	if sr.w != nil && !sr.w.healed && sr.hooks.onElected != nil {
+		sr.hooks.onElected(sr, n)
 	}
 }
 
 // onFirstCommit is called at a leader's first commit, before any other node learns of it.
-func (p *scenarioRunner) onFirstCommit(n *node) {
-	if p.w != nil && !p.w.healed && p.hooks.onFirstCommit != nil {
-		p.hooks.onFirstCommit(p, n)
+func (sr *scenarioRunner) onFirstCommit(n *node) {
+	if sr.w != nil && !sr.w.healed && sr.hooks.onFirstCommit != nil {
+		sr.hooks.onFirstCommit(sr, n)
 	}
 }
 
 // onMembershipChange is called after a node has received a request to change the membership.
-func (p *scenarioRunner) onMembershipChange(n *node) {
-	if p.w != nil && !p.w.healed && p.hooks.onMembershipChange != nil {
-		p.hooks.onMembershipChange(p, n)
+func (sr *scenarioRunner) onMembershipChange(n *node) {
+	if sr.w != nil && !sr.w.healed && sr.hooks.onMembershipChange != nil {
+		sr.hooks.onMembershipChange(sr, n)
 	}
 }
 
-// later calls do after d, unless the node has exited or is paused by then, or the safety phase has ended.
-func (p *scenarioRunner) later(n *node, d time.Duration, do func()) {
+// later calls do after d, unless the node has exited or is paused by then, or the faults have ended.
+func (sr *scenarioRunner) later(n *node, d time.Duration, do func()) {
 	incarnation := n.incarnation
-	p.w.after(d, func() {
-		if n.incarnation == incarnation && !n.paused && !p.w.healed {
+	sr.w.after(d, func() {
+		if n.incarnation == incarnation && !n.paused && !sr.w.healed {
 			do()
 		}
 	})
 }
 
 // timeout returns the longest election timeout.
-func (p *scenarioRunner) timeout() time.Duration { return p.w.options.Timeout() }
+func (sr *scenarioRunner) timeout() time.Duration { return sr.w.options.Timeout() }
 
 func configureChurn(o *Options, r *rand.Rand) {
 	o.Voters = pick(r, 3, 4, 5, 5)
@@ -139,17 +139,18 @@ func configureChurn(o *Options, r *rand.Rand) {
 }
 
 // failNewLeader usually crashes, pauses or isolates a new leader after a few messages.
-func (p *scenarioRunner) failNewLeader(n *node) {
-	w := p.w
+func (sr *scenarioRunner) failNewLeader(n *node) {
+	w := sr.w
 	if w.chance(0.2) {
 		return
 	}
-	p.later(n, w.upTo(w.options.Delay*time.Duration(1+w.random.IntN(8))+w.options.DiskDelay), func() {
+	sr.later(n, w.randomUpTo(w.options.Delay*time.Duration(1+w.random.IntN(8))+w.options.DiskDelay), func() {
 		kind := pick(w.random, faultCrash, faultCrash, faultPause, faultIsolate)
-		w.injectFault(kind, n, w.about(p.timeout()*2))
+		w.injectFault(kind, n, w.randomAround(sr.timeout()*2))
 	})
 }
 
+// configureFigure8 makes leaders send one entry at a time, and turns off the random faults.
 func configureFigure8(o *Options, r *rand.Rand) {
 	o.Voters, o.Spares, o.ChangeEvery = 5, 0, 0
 	o.MaxAppendBytes, o.MaxInflightAppends = 1, 1
@@ -162,9 +163,9 @@ func configureFigure8(o *Options, r *rand.Rand) {
 
 // crashAfterPartialReplication crashes a new leader within three timeouts, and restarts it soon. Usually the
 // leader can first send only a few messages, to at most two followers.
-func (p *scenarioRunner) crashAfterPartialReplication(n *node) {
-	w := p.w
-	maxDelay := p.timeout() * 3
+func (sr *scenarioRunner) crashAfterPartialReplication(n *node) {
+	w := sr.w
+	maxDelay := sr.timeout() * 3
 	if w.chance(0.8) {
 		keep := [maxNodes]bool{}
 		for range w.random.IntN(3) {
@@ -172,33 +173,33 @@ func (p *scenarioRunner) crashAfterPartialReplication(n *node) {
 		}
 		for _, other := range w.nodes {
 			if other != n && !keep[other.slot] {
-				w.cutLink(n, other, p.timeout()*2)
+				w.cutLink(n, other, sr.timeout()*2)
 			}
 		}
 		maxDelay = (w.options.Delay*2 + w.options.DiskDelay) * time.Duration(1+w.random.IntN(6))
 	}
-	p.later(n, w.upTo(maxDelay), func() { p.crashAndDropMessages(n) })
+	sr.later(n, w.randomUpTo(maxDelay), func() { sr.crashAndDropMessages(n) })
 }
 
 // crashAndDropMessages crashes a leader briefly, and drops the messages that it has just sent.
-func (p *scenarioRunner) crashAndDropMessages(n *node) {
-	w := p.w
+func (sr *scenarioRunner) crashAndDropMessages(n *node) {
+	w := sr.w
 	for _, other := range w.nodes {
 		// Overwrite any longer cut, so that the node reaches all peers after its restart.
 		w.link(n, other).cutUntil = w.now + w.options.Delay
 	}
-	w.injectFault(faultCrash, n, w.about(p.timeout()))
+	w.injectFault(faultCrash, n, w.randomAround(sr.timeout()))
 }
 
 // crashAfterCommit usually crashes a leader that has just committed, and drops its messages in flight, so that
 // no other node learns of the commit.
-func (p *scenarioRunner) crashAfterCommit(n *node) {
-	w := p.w
+func (sr *scenarioRunner) crashAfterCommit(n *node) {
+	w := sr.w
 	if w.chance(0.3) {
 		return
 	}
 	w.isolate(n, w.options.Delay*2)
-	p.later(n, 1, func() { p.crashAndDropMessages(n) })
+	sr.later(n, 1, func() { sr.crashAndDropMessages(n) })
 }
 
 func configureDeposed(o *Options, r *rand.Rand) {
@@ -208,12 +209,16 @@ func configureDeposed(o *Options, r *rand.Rand) {
 	o.Clients = max(o.Clients, 4)
 }
 
-func (p *scenarioRunner) isolateLater(n *node) {
-	p.later(n, p.w.about(p.timeout()), func() { p.w.injectFault(faultIsolate, n, p.w.about(p.timeout()*3)) })
+func (sr *scenarioRunner) isolateLater(n *node) {
+	sr.later(n, sr.w.randomAround(sr.timeout()), func() {
+		sr.w.injectFault(faultIsolate, n, sr.w.randomAround(sr.timeout()*3))
+	})
 }
 
-func (p *scenarioRunner) freezeLater(n *node) {
-	p.later(n, p.w.about(p.timeout()), func() { p.w.injectFault(faultPause, n, p.timeout()+p.w.about(p.timeout())) })
+func (sr *scenarioRunner) freezeLater(n *node) {
+	sr.later(n, sr.w.randomAround(sr.timeout()), func() {
+		sr.w.injectFault(faultPause, n, sr.timeout()+sr.w.randomAround(sr.timeout()))
+	})
 }
 
 func configureLonely(o *Options, r *rand.Rand) {
@@ -231,13 +236,13 @@ func configureReshape(o *Options, r *rand.Rand) {
 }
 
 // interrupt disconnects or crashes, half of the time, a leader that has just begun a membership change.
-func (p *scenarioRunner) interrupt(n *node) {
-	w := p.w
+func (sr *scenarioRunner) interrupt(n *node) {
+	w := sr.w
 	if w.chance(0.5) {
 		return
 	}
-	p.later(n, w.upTo(w.options.Delay*2+w.options.DiskDelay), func() {
-		w.injectFault(pick(w.random, faultIsolate, faultOneWay, faultSplit, faultCrash), n, w.about(p.timeout()*3))
+	sr.later(n, w.randomUpTo(w.options.Delay*2+w.options.DiskDelay), func() {
+		w.injectFault(pick(w.random, faultIsolate, faultOneWay, faultSplit, faultCrash), n, w.randomAround(sr.timeout()*3))
 	})
 }
 
@@ -247,9 +252,11 @@ func configureSlowLeader(o *Options, r *rand.Rand) {
 	o.DiskDelay = min(o.DiskDelay, o.Timeout()/15)
 }
 
-func (p *scenarioRunner) slowThenCrash(n *node) {
-	p.w.injectFault(faultSlowDisk, n, p.timeout()*4)
-	p.later(n, p.w.about(p.timeout()*2), func() { p.w.injectFault(faultCrash, n, p.w.about(p.timeout())) })
+func (sr *scenarioRunner) slowThenCrash(n *node) {
+	sr.w.injectFault(faultSlowDisk, n, sr.timeout()*4)
+	sr.later(n, sr.w.randomAround(sr.timeout()*2), func() {
+		sr.w.injectFault(faultCrash, n, sr.w.randomAround(sr.timeout()))
+	})
 }
 
 func configureLaggard(o *Options, r *rand.Rand) {
@@ -261,15 +268,15 @@ func configureLaggard(o *Options, r *rand.Rand) {
 }
 
 // isolateFollower picks a random node and, unless it is the leader n, isolates it for a long time.
-func (p *scenarioRunner) isolateFollower(n *node) {
-	w := p.w
+func (sr *scenarioRunner) isolateFollower(n *node) {
+	w := sr.w
 	other := w.nodes[w.random.IntN(len(w.nodes))]
 	if other == n {
 		return
 	}
 	w.trace.logf(traceFault, other, "scenario: left behind")
 	w.count(FaultIsolate)
-	w.isolate(other, w.about(p.timeout()*10))
+	w.isolate(other, w.randomAround(sr.timeout()*10))
 }
 
 func configureLate(o *Options, r *rand.Rand) {
@@ -280,6 +287,7 @@ func configureLate(o *Options, r *rand.Rand) {
 	o.Spares = max(1, min(o.Spares, maxNodes-o.Voters))
 }
 
+// configureNewcomer makes the log long and replication slow, so that a new member takes long to catch up.
 func configureNewcomer(o *Options, r *rand.Rand) {
 	o.Voters, o.Spares = pick(r, 2, 3), 2
 	o.ChangeEvery = o.Timeout()

@@ -12,6 +12,8 @@ import (
 // tolerates delays up to the longest timeout, so followers have time to elect another leader.
 const echoTimeoutRatio = 4
 
+// configureEcho sets up scenarioEcho: a fast network without random faults, and many reads of one key. A deposed
+// leader that counts late replies then serves a stale read.
 func configureEcho(o *Options, r *rand.Rand) {
 	o.Voters = pick(r, 3, 3, 5)
 	o.Spares = min(o.Spares, maxNodes-o.Voters)
@@ -30,20 +32,20 @@ func configureEcho(o *Options, r *rand.Rand) {
 // delayRepliesThenCut delays all messages to a leader by almost the time after which it would step down, and
 // later cuts its outbound links. The followers elect a new leader while the old one still receives their
 // replies.
-func (p *scenarioRunner) delayRepliesThenCut(n *node) {
-	w := p.w
-	late := p.timeout() * 3 / echoTimeoutRatio
-	p.later(n, w.about(p.timeout()), func() {
+func (sr *scenarioRunner) delayRepliesThenCut(n *node) {
+	w := sr.w
+	late := sr.timeout() * 3 / echoTimeoutRatio
+	sr.later(n, w.randomAround(sr.timeout()), func() {
 		w.trace.logf(traceFault, n, "scenario: hears everything late")
 		for _, other := range w.nodes {
 			l := w.link(other, n)
-			l.extraDelay, l.slowUntil = late, w.now+p.timeout()*4
+			l.extraDelay, l.slowUntil = late, w.now+sr.timeout()*4
 		}
-		p.later(n, late+w.upTo(p.timeout()), func() {
+		sr.later(n, late+w.randomUpTo(sr.timeout()), func() {
 			w.trace.logf(traceFault, n, "scenario: is heard no more")
 			w.count(FaultOneWay)
 			for _, other := range w.nodes {
-				w.cutLink(n, other, p.timeout()*3)
+				w.cutLink(n, other, sr.timeout()*3)
 			}
 		})
 	})
@@ -63,6 +65,8 @@ func configureRivals(o *Options, r *rand.Rand) {
 	o.Drop = pick(r, 0, 0.1)
 }
 
+// configureAudience sets up scenarioAudience. It is like configureEcho, with spare nodes that soon become
+// learners.
 func configureAudience(o *Options, r *rand.Rand) {
 	configureEcho(o, r)
 	o.Voters, o.Spares = 3, pick(r, 2, 3, 4)
@@ -72,9 +76,9 @@ func configureAudience(o *Options, r *rand.Rand) {
 
 // isolateWithLearners partitions a leader and all learners from the other voters, which elect a new leader. The
 // learners keep replying to the old leader, and may outnumber the voters.
-func (p *scenarioRunner) isolateWithLearners(n *node) {
-	w := p.w
-	p.later(n, w.about(p.timeout()*3), func() {
+func (sr *scenarioRunner) isolateWithLearners(n *node) {
+	w := sr.w
+	sr.later(n, w.randomAround(sr.timeout()*3), func() {
 		active := n.loop.Membership().Membership
 		w.trace.logf(traceFault, n, "scenario: alone with its learners")
 		w.count(FaultSplit)
@@ -84,8 +88,8 @@ func (p *scenarioRunner) isolateWithLearners(n *node) {
 			}
 			for _, other := range w.nodes {
 				if other == n || !active.IsVoter(other.id) {
-					w.cutLink(voter, other, p.timeout()*3)
-					w.cutLink(other, voter, p.timeout()*3)
+					w.cutLink(voter, other, sr.timeout()*3)
+					w.cutLink(other, voter, sr.timeout()*3)
 				}
 			}
 		}

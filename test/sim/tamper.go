@@ -31,8 +31,10 @@ import (
 func (o *Options) drawComparison() {
 	r := rand.New(rand.NewPCG(o.Seed, 0x5ca1e))
 	switch r.IntN(6) {
+	// A sixth of the runs only compare hashes.
 	case 0:
 		o.HashEvery = pick[raft.Index](r, 1, 4, 16)
+	// Another sixth also tamper, with a fixed membership and disks that lose nothing.
 	case 1:
 		o.HashEvery = pick[raft.Index](r, 1, 4, 16)
 		o.Voters, o.Spares = pick(r, 3, 3, 5), 0
@@ -53,7 +55,7 @@ func (w *world) anyTampered() bool {
 // anyParked reports whether any node is parked, in memory or on disk.
 func (w *world) anyParked() bool {
 	return slices.ContainsFunc(w.nodes, func(n *node) bool {
-		return w.oracle.disks[n.id].hard.Parked || (n.loop != nil && n.loop.Parked() != raft.ParkNone)
+		return w.oracle.disks[n.id].hardState.Parked || (n.loop != nil && n.loop.Parked() != raft.ParkNone)
 	})
 }
 
@@ -69,17 +71,19 @@ func (n *node) commandOf(e *raft.Entry) []byte {
 	if e.Kind != raft.EntryCommand {
 		return nil
 	}
-	// A member that missed the level raise would stop with a fault, which is not simulated.
+	// Don't replace the command that raises the feature level. A member that missed it would stop with a fatal
+	// error, which is not simulated.
 	if !n.tampering || (n.w.options.AccessChanges > 0 && n.machine.View().Settings.FeatureLevel < config.AccessLevel) {
 		return e.Data
 	}
 	n.tampering, n.tampered = false, true
 	n.w.count(StatesTampered)
-	n.w.trace.logf(traceFault, n, "applies another command than that of %s", at(e.Index, e.Term))
+	n.w.trace.logf(traceFault, n, "applies another command than that of %s", positionText(e.Index, e.Term))
 	n.w.sequence++
 	command := config.Put{Namespace: namespace, Key: "k1", Value: fmt.Appendf(nil, "wrong %d", n.w.sequence)}
 	data, err := command.Encode()
 	n.must(err)
+	// Without this mark, an access document would make the store refuse the wrong command.
 	data, err = n.machine.View().Exempt(data)
 	n.must(err)
 	return data
@@ -153,7 +157,7 @@ func (o *oracle) checkAdoption(n *node, s *shadowDisk, meta *raft.SnapshotMeta) 
 	o.w.count(Adoptions)
 	o.checkSnapshotMeta(n, meta)
 	if !s.holds(o, meta.Index, meta.Term) {
-		o.w.fail("%v adopts a snapshot at %s, which its log does not hold", n, at(meta.Index, meta.Term))
+		o.w.fail("%v adopts a snapshot at %s, which its log does not hold", n, positionText(meta.Index, meta.Term))
 	}
 }
 

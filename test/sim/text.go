@@ -35,17 +35,17 @@ func membershipText(m *raft.Membership) string {
 	return text + "}"
 }
 
-// at formats a log position as index/term.
-func at(i raft.Index, t raft.Term) string { return fmt.Sprintf("%d/t%d", i, t) }
+// positionText formats a log position as index/term.
+func positionText(i raft.Index, t raft.Term) string { return fmt.Sprintf("%d/t%d", i, t) }
 
 func entryText(e *raft.Entry) string {
 	switch e.Kind {
 	case raft.EntryNoOp:
-		return at(e.Index, e.Term) + " no-op"
+		return positionText(e.Index, e.Term) + " no-op"
 	case raft.EntryMembership:
-		return at(e.Index, e.Term) + " " + membershipText(e.Membership)
+		return positionText(e.Index, e.Term) + " " + membershipText(e.Membership)
 	default:
-		return at(e.Index, e.Term)
+		return positionText(e.Index, e.Term)
 	}
 }
 
@@ -74,7 +74,7 @@ func writeText(w *raft.Write) string {
 		text += ", adds " + entriesText(w.Entries)
 	}
 	if w.Snapshot != nil {
-		text += ", installs the snapshot at " + at(w.Snapshot.Index, w.Snapshot.Term)
+		text += ", installs the snapshot at " + positionText(w.Snapshot.Index, w.Snapshot.Term)
 	}
 	return text
 }
@@ -98,20 +98,21 @@ func messageText(m *raft.Message) string {
 	}
 	switch m.Kind {
 	case raft.KindAppendEntries:
-		text += fmt.Sprintf(", after %s: %s, commit %d", at(m.LogIndex, m.LogTerm), entriesText(m.Entries), m.Commit)
+		text += fmt.Sprintf(", after %s: %s, commit %d",
+			positionText(m.LogIndex, m.LogTerm), entriesText(m.Entries), m.Commit)
 	case raft.KindAppendEntriesReply:
 		text += fmt.Sprintf(", index %d, hint term %d, of %d", m.LogIndex, m.LogTerm, m.RejectedIndex)
 	case raft.KindPreVote, raft.KindRequestVote:
-		text += fmt.Sprintf(", log ends with %s, transfer %t", at(m.LogIndex, m.LogTerm), m.Transfer)
+		text += fmt.Sprintf(", log ends with %s, transfer %t", positionText(m.LogIndex, m.LogTerm), m.Transfer)
 	case raft.KindHeartbeat, raft.KindHeartbeatReply:
 		text += fmt.Sprintf(", commit %d, round %d", m.Commit, m.Round)
 	case raft.KindInstallSnapshot:
-		text += ", snapshot " + at(m.Snapshot.Index, m.Snapshot.Term)
+		text += ", snapshot " + positionText(m.Snapshot.Index, m.Snapshot.Term)
 	case raft.KindPropose:
 		text += fmt.Sprintf(", %d commands", len(m.Proposals))
 	case raft.KindProposeReply:
 		for _, r := range m.Results {
-			text += fmt.Sprintf(", %s %s", at(r.Index, r.Term), r.Reason.String())
+			text += fmt.Sprintf(", %s %s", positionText(r.Index, r.Term), r.Reason.String())
 		}
 	case raft.KindReadIndex, raft.KindReadIndexReply:
 		text += fmt.Sprintf(", %d reads, index %d", len(m.Reads), m.LogIndex)

@@ -35,10 +35,12 @@ const (
 
 // record is one event of a run. Which fields are used depends on the kind.
 type record struct {
-	at      time.Duration
-	kind    traceKind
-	node    *node
-	id      raft.MemberID
+	at   time.Duration
+	kind traceKind
+	node *node
+	// id is the node's member ID at the time of the event.
+	id raft.MemberID
+	// a, b and c are the event's numbers. description shows their meaning for each kind.
 	a, b, c uint64
 	message *raft.Message
 	write   *raft.Write
@@ -48,13 +50,16 @@ type record struct {
 // maxRecentRecords is how many of the last events a failure shows.
 const maxRecentRecords = 80
 
-// trace keeps the most recent events of a run, and a hash of all its events.
+// trace keeps the most recent events of a run, and a hash of all its events. Two runs of one seed must have the
+// same hash.
 type trace struct {
-	world  *world
+	world *world
+	// writer, unless nil, gets every event as a line of text.
 	writer io.Writer
 	hash   uint64
+	// recent is a ring buffer.
 	recent [maxRecentRecords]record
-	n      int
+	total  int
 }
 
 func (t *trace) add(r record) {
@@ -63,8 +68,8 @@ func (t *trace) add(r record) {
 		r.id = r.node.id
 	}
 	t.mix(uint64(r.at), uint64(r.kind), uint64(r.id), r.a, r.b, r.c)
-	t.recent[t.n%maxRecentRecords] = r
-	t.n++
+	t.recent[t.total%maxRecentRecords] = r
+	t.total++
 	if t.writer != nil {
 		fmt.Fprintln(t.writer, r.String())
 	}
@@ -109,7 +114,7 @@ func (t *trace) write(n *node, w *raft.Write) {
 // last formats the most recent events, one on each line.
 func (t *trace) last() string {
 	var text strings.Builder
-	for i := max(0, t.n-maxRecentRecords); i < t.n; i++ {
+	for i := max(0, t.total-maxRecentRecords); i < t.total; i++ {
 		fmt.Fprintln(&text, t.recent[i%maxRecentRecords].String())
 	}
 	return text.String()

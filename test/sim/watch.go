@@ -22,8 +22,8 @@ type watcher struct {
 	// node and incarnation identify the process that serves the watch.
 	node        *node
 	incarnation int
-	// follower is the open watch, or nil.
-	follower *config.Follower
+	// watch is the open watch, or nil. A config.Follower is unrelated to the Raft role.
+	watch *config.Follower
 	// waiting is set if the last read reached the end of the available revisions.
 	waiting bool
 }
@@ -37,101 +37,101 @@ func newWatcher(w *world) *watcher {
 	return one
 }
 
-// scheduleNext calls step at random intervals until the safety phase ends.
-func (t *watcher) scheduleNext() {
-	t.w.after(t.w.about(t.w.options.WatchEvery), func() {
-		if !t.w.healed {
-			t.step()
-			t.scheduleNext()
+// scheduleNext calls step at random intervals, until the faults end.
+func (wt *watcher) scheduleNext() {
+	wt.w.after(wt.w.randomAround(wt.w.options.WatchEvery), func() {
+		if !wt.w.healed {
+			wt.step()
+			wt.scheduleNext()
 		}
 	})
 }
 
 // step reads a few revisions, or reconnects to a random node.
-func (t *watcher) step() {
-	w := t.w
+func (wt *watcher) step() {
+	w := wt.w
 	switch {
-	case !t.connected() || w.chance(0.05):
-		t.disconnect()
+	case !wt.connected() || w.chance(0.05):
+		wt.disconnect()
 		if n := w.randomRunningNode(); n != nil && !n.paused {
-			t.follow(n)
+			wt.follow(n)
 		}
-	case !t.node.paused:
-		t.read(1 + w.random.IntN(8))
+	case !wt.node.paused:
+		wt.read(1 + w.random.IntN(8))
 	}
 }
 
 // connected reports whether the watch is open on a process that still runs.
-func (t *watcher) connected() bool { return t.follower != nil && t.node.incarnation == t.incarnation }
+func (wt *watcher) connected() bool { return wt.watch != nil && wt.node.incarnation == wt.incarnation }
 
 // disconnect closes the watch.
-func (t *watcher) disconnect() {
-	if t.connected() {
-		t.follower.Close()
+func (wt *watcher) disconnect() {
+	if wt.connected() {
+		wt.watch.Close()
 	}
-	t.follower = nil
+	wt.watch = nil
 }
 
 // follow opens a watch on a node at the cursor. A watcher without an initial state first reads the node's state.
-func (t *watcher) follow(n *node) {
-	w := t.w
-	if !t.synced {
-		t.sync(n)
+func (wt *watcher) follow(n *node) {
+	w := wt.w
+	if !wt.synced {
+		wt.sync(n)
 	}
 	var err error
-	t.follower, err = n.store.Follow(namespace, t.prefix, t.cursor)
+	wt.watch, err = n.store.Follow(namespace, wt.prefix, wt.cursor)
 	n.must(err)
-	t.node, t.incarnation, t.waiting = n, n.incarnation, false
+	wt.node, wt.incarnation, wt.waiting = n, n.incarnation, false
 	w.count(WatchesFollowed)
-	w.trace.logf(traceWatch, n, "watcher %d of %q follows after %d", t.number, t.prefix, t.cursor)
+	w.trace.logf(traceWatch, n, "watcher %d of %q follows after %d", wt.number, wt.prefix, wt.cursor)
 }
 
 // sync compares every key of a node's state with the model, and moves the cursor to the state's revision.
-func (t *watcher) sync(n *node) {
-	view, model := n.machine.View(), &t.w.oracle.model
+func (wt *watcher) sync(n *node) {
+	view, model := n.machine.View(), &wt.w.oracle.model
 	for _, key := range slices.Sorted(maps.Keys(model.keys)) {
 		want, got := model.at(key, view.Revision), view.Get(namespace, key)
 		if (got == nil) != (want.version == 0) || (got != nil && !want.matches(got)) {
-			t.w.fail("watcher %d begins at %v with revision %d, where %s is %+v; the model has %+v",
-				t.number, n, view.Revision, key, got, want)
+			wt.w.fail("watcher %d begins at %v with revision %d, where %s is %+v; the model has %+v",
+				wt.number, n, view.Revision, key, got, want)
 		}
 	}
-	t.cursor, t.synced = view.Revision, true
-	t.w.count(WatchesSynced)
+	wt.cursor, wt.synced = view.Revision, true
+	wt.w.count(WatchesSynced)
 }
 
 // read reads and checks up to limit revisions.
-func (t *watcher) read(limit int) {
-	w := t.w
-	if t.waiting {
-		t.requireWakeup()
-		if !t.woken() && w.chance(0.7) {
+func (wt *watcher) read(limit int) {
+	w := wt.w
+	if wt.waiting {
+		wt.requireWakeup()
+		if !wt.woken() && w.chance(0.7) {
 			return // Otherwise, read without a wakeup, to get a bookmark.
 		}
 	}
 	for range limit {
-		got, _, err := t.follower.Next()
+		got, _, err := wt.watch.Next()
 		var pruned *config.PrunedError
 		switch {
 		case errors.As(err, &pruned):
-			t.checkPruned(pruned)
+			wt.checkPruned(pruned)
 			return
 		case err != nil:
-			w.fail("watcher %d is told at %v: %v", t.number, t.node, err)
+			w.fail("watcher %d is told at %v: %v", wt.number, wt.node, err)
 		case got == nil:
-			t.checkBookmark(t.follower.Cursor())
-			t.waiting = true
+			wt.checkBookmark(wt.watch.Cursor())
+			wt.waiting = true
 			return
 		}
-		t.checkRevision(got)
+		wt.checkRevision(got)
 	}
-	t.waiting = false
+	wt.waiting = false
 }
 
 // woken reports whether the watch has signalled that more revisions may be available.
-func (t *watcher) woken() bool {
+func (wt *watcher) woken() bool {
 	select {
-	case <-t.follower.Changed():
+	case <-wt.watch.Changed():
 		return true
 	default:
 		return false
@@ -139,76 +139,80 @@ func (t *watcher) woken() bool {
 }
 
 // requireWakeup fails the run if the node has delivered a matching revision without waking the watcher.
-func (t *watcher) requireWakeup() {
-	if missed, changes := t.w.oracle.model.next(t.prefix, t.cursor, t.node.delivered); missed != 0 && !t.woken() {
-		t.w.fail("watcher %d of %q sleeps at %v after revision %d, where %d was delivered: %+v",
-			t.number, t.prefix, t.node, t.cursor, missed, changes)
+func (wt *watcher) requireWakeup() {
+	if missed, changes := wt.w.oracle.model.next(wt.prefix, wt.cursor, wt.node.delivered); missed != 0 && !wt.woken() {
+		wt.w.fail("watcher %d of %q sleeps at %v after revision %d, where %d was delivered: %+v",
+			wt.number, wt.prefix, wt.node, wt.cursor, missed, changes)
 	}
 }
 
 // checkRevision checks that a received revision is the next one in the model, and advances the cursor.
-func (t *watcher) checkRevision(got *config.Revision) {
-	w := t.w
-	revision, changes := w.oracle.model.next(t.prefix, t.cursor, w.oracle.model.revision)
+func (wt *watcher) checkRevision(got *config.Revision) {
+	w := wt.w
+	revision, changes := w.oracle.model.next(wt.prefix, wt.cursor, w.oracle.model.revision)
 	gotChanges := slices.Collect(got.Changes())
 	ok := revision == got.Number && slices.EqualFunc(changes, gotChanges, func(want change, c config.Change) bool {
 		return c.Namespace == namespace && want.matches(c.Entry)
 	})
 	if !ok {
 		w.fail("watcher %d of %q is told revision %d after %d by %v with %d changes; what comes is %d with %+v",
-			t.number, t.prefix, got.Number, t.cursor, t.node, len(gotChanges), revision, changes)
+			wt.number, wt.prefix, got.Number, wt.cursor, wt.node, len(gotChanges), revision, changes)
 	}
-	t.cursor = revision
+	wt.cursor = revision
 	w.count(RevisionsDelivered)
-	w.trace.note(traceWatchEvent, t.node, uint64(t.number), revision, uint64(len(changes)))
+	w.trace.note(traceWatchEvent, wt.node, uint64(wt.number), revision, uint64(len(changes)))
 }
 
-// checkBookmark checks that a bookmark neither goes back nor skips a matching revision, and advances the cursor.
-func (t *watcher) checkBookmark(cursor uint64) {
-	w := t.w
-	if missed, changes := w.oracle.model.next(t.prefix, t.cursor, cursor); missed != 0 || cursor < t.cursor {
+// checkBookmark checks a bookmark, the revision up to which the watch says that it has no more events. The
+// bookmark must neither go back nor skip a matching revision. checkBookmark then advances the cursor.
+func (wt *watcher) checkBookmark(cursor uint64) {
+	w := wt.w
+	if missed, changes := w.oracle.model.next(wt.prefix, wt.cursor, cursor); missed != 0 || cursor < wt.cursor {
 		w.fail("watcher %d of %q is told by %v to be at revision %d after %d; in between is %d: %+v",
-			t.number, t.prefix, t.node, cursor, t.cursor, missed, changes)
+			wt.number, wt.prefix, wt.node, cursor, wt.cursor, missed, changes)
 	}
-	if cursor > t.cursor {
+	if cursor > wt.cursor {
 		w.count(Bookmarks)
 	}
-	t.cursor = cursor
+	wt.cursor = cursor
 }
 
 // checkPruned checks that a purge or the history limit justifies a PrunedError, and makes the watcher resync.
-func (t *watcher) checkPruned(err *config.PrunedError) {
-	w, now := t.w, t.node.machine.View().Revision
+func (wt *watcher) checkPruned(err *config.PrunedError) {
+	w, now := wt.w, wt.node.machine.View().Revision
 	kept := w.options.HistoryRevisions
-	if t.cursor < err.Oldest && err.Oldest < w.oracle.model.lastPurge(namespace, now).revision {
+	// The cursor must precede the oldest readable revision. Unless a purge explains that revision, the store
+	// must also have kept as many revisions as its settings require.
+	if wt.cursor < err.Oldest && err.Oldest < w.oracle.model.lastPurge(namespace, now).revision {
 		w.count(ResyncsAfterPurges)
-	} else if kept == 0 || t.cursor+kept >= now || err.Oldest <= t.cursor || err.Oldest+kept > now {
+	} else if kept == 0 || wt.cursor+kept >= now || err.Oldest <= wt.cursor || err.Oldest+kept > now {
 		w.fail("watcher %d after revision %d is told by %v, which is at %d and keeps %d: %v",
-			t.number, t.cursor, t.node, now, kept, err)
+			wt.number, wt.cursor, wt.node, now, kept, err)
 	}
 	w.count(Resyncs)
-	t.disconnect()
-	t.synced = false
+	wt.disconnect()
+	wt.synced = false
 }
 
 // drainWatchers resumes each watcher on a random member, and checks that it receives all remaining revisions.
 func (w *world) drainWatchers() {
 	leader := w.leader()
-	for _, t := range w.watchers {
+	for _, wt := range w.watchers {
 		members := leader.loop.Membership().Membership.Members
-		t.disconnect()
-		t.follow(w.node(members[w.random.IntN(len(members))].ID))
-		for t.waiting = false; !t.waiting; {
-			if t.follower == nil {
-				t.follow(leader)
+		wt.disconnect()
+		wt.follow(w.node(members[w.random.IntN(len(members))].ID))
+		for wt.waiting = false; !wt.waiting; {
+			// read closes the watch if the cursor's revision was pruned.
+			if wt.watch == nil {
+				wt.follow(leader)
 			}
-			t.read(100)
+			wt.read(100)
 		}
-		if missed, changes := w.oracle.model.next(t.prefix, t.cursor, w.oracle.model.revision); missed != 0 {
+		if missed, changes := w.oracle.model.next(wt.prefix, wt.cursor, w.oracle.model.revision); missed != 0 {
 			w.fail("watcher %d of %q has nothing more to be told by %v after revision %d, and misses %d: %+v",
-				t.number, t.prefix, t.node, t.cursor, missed, changes)
+				wt.number, wt.prefix, wt.node, wt.cursor, missed, changes)
 		}
-		t.disconnect()
+		wt.disconnect()
 	}
 }
 
@@ -218,7 +222,7 @@ func (n *node) deliver() {
 		return
 	}
 	n.delivering = true
-	n.after(n.w.upTo(n.w.options.Delay), func() {
+	n.after(n.w.randomUpTo(n.w.options.Delay), func() {
 		n.delivering = false
 		n.store.Deliver()
 		n.delivered = n.machine.View().Revision

@@ -11,13 +11,17 @@ import (
 	"github.com/conclave-dev/conclave/pkg/raft/replica"
 )
 
+// This file simulates the slow work that a node's replica.Loop asks for: disk writes, applying entries,
+// snapshots and trimming the log. Each job takes some virtual time, and then reports its result to the loop as
+// an event.
+
 // write starts a disk write. The loop is notified once the write is durable.
 func (n *node) write(w *raft.Write) {
 	if !w.NeedsDisk() {
 		n.after(1, func() { n.reportSaved(w) })
 		return
 	}
-	d := n.w.upTo(n.w.options.DiskDelay) + n.diskSlow
+	d := n.w.randomUpTo(n.w.options.DiskDelay) + n.diskSlow
 	d = max(d, n.stalledUntil-n.w.now)
 	n.after(d, func() { n.finishWrite(w) })
 }
@@ -27,7 +31,7 @@ func (n *node) finishWrite(w *raft.Write) {
 	switch {
 	case n.stalledUntil > n.w.now:
 		n.after(n.stalledUntil-n.w.now, func() { n.finishWrite(w) })
-	case n.blocked(w):
+	case n.lacksSpaceFor(w):
 		n.after(100*time.Millisecond, func() { n.finishWrite(w) })
 	default:
 		n.persist(w)
@@ -35,9 +39,9 @@ func (n *node) finishWrite(w *raft.Write) {
 	}
 }
 
-// blocked reports whether a write must wait for disk space. The no-op entry that starts a term fits even on a
+// lacksSpaceFor reports whether a write must wait for disk space. The no-op entry that starts a term fits even on a
 // full disk.
-func (n *node) blocked(w *raft.Write) bool {
+func (n *node) lacksSpaceFor(w *raft.Write) bool {
 	return n.space == raft.SpaceFull &&
 		slices.ContainsFunc(w.Entries, func(e raft.Entry) bool { return e.Kind != raft.EntryNoOp })
 }
@@ -50,6 +54,7 @@ func (n *node) persist(w *raft.Write) {
 	if w.Snapshot != nil {
 		n.base = w.Snapshot.Index
 	}
+	// A disk that was restored from a lost history (restore.go) is unchecked until a snapshot replaces its log.
 	if n.forked != nil && w.Snapshot != nil {
 		n.endFork()
 	}
@@ -69,7 +74,7 @@ func (n *node) scheduleApply() {
 		return
 	}
 	n.applying = true
-	n.after(n.w.upTo(n.w.options.ApplyDelay)+n.applySlow, func() {
+	n.after(n.w.randomUpTo(n.w.options.ApplyDelay)+n.applySlow, func() {
 		n.applying = false
 		step := n.applyQueue[0]
 		n.applyQueue = n.applyQueue[1:]
@@ -80,7 +85,7 @@ func (n *node) scheduleApply() {
 // runApplyStep freezes a view, restores a snapshot or applies entries, and reports the result to the loop.
 func (n *node) runApplyStep(step applyStep) {
 	switch {
-	case step.view:
+	case step.freezeView:
 		n.scheduleApply()
 		n.handle(replica.Viewed{Index: raft.Index(n.machine.View().Index), Write: n.freeze()})
 	case step.Restore != nil:
@@ -104,6 +109,7 @@ func (n *node) apply(entries []raft.Entry) []any {
 		e := &entries[i]
 		result := n.machine.Apply(uint64(e.Index), stamp(e), origin(e), n.commandOf(e))
 		results[i] = result
+		// A state that the simulator has corrupted or forked is expected to give other results.
 		if !n.tampered && !n.forkedState {
 			n.w.oracle.checkApplied(n, e, result)
 		}
@@ -126,31 +132,32 @@ func origin(e *raft.Entry) config.Origin {
 }
 
 // saveSnapshot writes a snapshot in the background. The write may fail if a newer snapshot is installed first.
-func (n *node) saveSnapshot(order *replica.SaveSnapshot) {
+func (n *node) saveSnapshot(job *replica.SaveSnapshot) {
 	if !n.forkedState {
-		n.w.oracle.checkSnapshotMeta(n, &order.Meta)
+		n.w.oracle.checkSnapshotMeta(n, &job.Meta)
 	}
-	d := n.w.upTo(n.w.options.DiskDelay)*3 + n.diskSlow
+	d := n.w.randomUpTo(n.w.options.DiskDelay)*3 + n.diskSlow
 	n.after(max(d, n.stalledUntil-n.w.now), func() {
 		var size int64
-		first, err := n.storage.SaveSnapshot(order.Meta, func(out io.Writer) error {
+		first, err := n.storage.SaveSnapshot(job.Meta, func(out io.Writer) error {
+			// A corrupt snapshot could spread to other members, so the simulator fails its write.
 			if n.tampered {
 				return errTampered
 			}
 			var whole bytes.Buffer
-			if err := order.Write(&whole); err != nil {
+			if err := job.Write(&whole); err != nil {
 				return err
 			}
 			size = int64(whole.Len())
 			_, err := whole.WriteTo(out)
 			return err
 		})
-		done := replica.SnapshotSaved{Meta: order.Meta, SizeBytes: size, Err: err}
+		done := replica.SnapshotSaved{Meta: job.Meta, SizeBytes: size, Err: err}
 		if err == nil {
 			done.Base, n.base = first-1, first-1
 			n.w.count(Snapshots)
 		}
-		n.w.trace.note(traceSnapshot, n, uint64(order.Meta.Index), uint64(done.Base), boolToUint(err == nil))
+		n.w.trace.note(traceSnapshot, n, uint64(job.Meta.Index), uint64(done.Base), boolToUint(err == nil))
 		n.handle(done)
 	})
 }
@@ -158,11 +165,11 @@ func (n *node) saveSnapshot(order *replica.SaveSnapshot) {
 // trim cuts the log at the newest snapshot. The loop learns of it a little later.
 func (n *node) trim() {
 	storage, _ := n.storage.Storage.(interface{ Trim() (raft.Index, error) })
-	n.after(n.w.upTo(n.w.options.DiskDelay)+n.diskSlow, func() {
+	n.after(n.w.randomUpTo(n.w.options.DiskDelay)+n.diskSlow, func() {
 		base, err := storage.Trim()
 		n.must(err)
 		n.base = base
-		n.after(n.w.upTo(n.w.options.DiskDelay), func() { n.handle(replica.Trimmed{Base: base}) })
+		n.after(n.w.randomUpTo(n.w.options.DiskDelay), func() { n.handle(replica.Trimmed{Base: base}) })
 	})
 }
 

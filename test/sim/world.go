@@ -46,7 +46,8 @@ func Run(seed uint64, trace io.Writer) (report Report) {
 	return report
 }
 
-// runSafetyAndLiveness runs the two phases that every seed has.
+// runSafetyAndLiveness runs the two phases that every seed has. The safety phase injects faults while clients
+// run. The liveness phase ends all faults, and requires the cluster to recover.
 func (w *world) runSafetyAndLiveness() {
 	w.start()
 	w.runUntil(w.options.Duration)
@@ -76,14 +77,18 @@ func (w *world) describeFailure(cause any) string {
 
 // world holds the whole state of one run.
 type world struct {
-	options      Options
-	random       *rand.Rand
-	now          time.Duration
-	queue        queue
-	nodes        []*node
-	links        [maxNodes][maxNodes]link
-	oracle       oracle
-	clients      []*client
+	options Options
+	random  *rand.Rand
+	// now is the virtual time since the start.
+	now   time.Duration
+	queue queue
+	nodes []*node
+	// links is indexed by the slots of the sender and the receiver.
+	links [maxNodes][maxNodes]link
+	// oracle checks the invariants at every step.
+	oracle  oracle
+	clients []*client
+	// repairClient keeps the log growing until a corrupt state is repaired. It is nil until it is needed.
 	repairClient *client
 	watchers     []*watcher
 	scenario     scenarioRunner
@@ -170,13 +175,13 @@ func (w *world) after(d time.Duration, run func()) { w.queue.push(event{at: w.no
 // chance returns true with probability p.
 func (w *world) chance(p float64) bool { return p > 0 && w.random.Float64() < p }
 
-// upTo returns a random time up to a limit, but never 0.
-func (w *world) upTo(limit time.Duration) time.Duration {
+// randomUpTo returns a random time up to a limit, but never 0.
+func (w *world) randomUpTo(limit time.Duration) time.Duration {
 	return 1 + time.Duration(w.random.Int64N(int64(max(limit, 1))))
 }
 
-// about returns an exponentially distributed duration with the given average.
-func (w *world) about(average time.Duration) time.Duration {
+// randomAround returns an exponentially distributed duration with the given average.
+func (w *world) randomAround(average time.Duration) time.Duration {
 	return 1 + time.Duration(w.random.ExpFloat64()*float64(average))
 }
 

@@ -5,8 +5,8 @@ import (
 	"testing"
 )
 
-// AboveShort keeps a test out of the short tier only. It is for a test with a costly
-// setup, whose subtests each name their own tier.
+// AboveShort skips a test in the short tier (make test, or go test -short), and runs it in all others. It is for
+// a test with a costly setup, whose subtests each choose their own tier with CI, Long or Release.
 func AboveShort(t testing.TB) {
 	t.Helper()
 	if isShort(Name(os.Getenv(Variable)), testing.Short()) {

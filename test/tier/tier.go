@@ -9,7 +9,7 @@ import (
 // Variable is the environment variable that names the tier of a run.
 const Variable = "CONCLAVE_TIER"
 
-// Name is the name of a tier.
+// Name is the name of a tier: a group of tests that one make target runs.
 type Name string
 
 // The tiers, from the quickest to the slowest.
@@ -24,7 +24,8 @@ const (
 // a test as skipped.
 const OtherTierPrefix = "runs in another tier: "
 
-// CI puts the test into make ci.
+// CI puts the test into make ci. Like Long and Release, it skips the test if the current run doesn't include its
+// tier, so call it first.
 func CI(t testing.TB) {
 	t.Helper()
 	skipUnlessIncluded(t, NameCI)
@@ -56,26 +57,26 @@ func Size[T any](usual, full T) T {
 	return usual
 }
 
-// skipUnlessIncluded skips the test unless the current run includes the tier own.
-func skipUnlessIncluded(t testing.TB, own Name) {
+// skipUnlessIncluded skips the test unless the current run includes testTier.
+func skipUnlessIncluded(t testing.TB, testTier Name) {
 	t.Helper()
-	included, err := includes(Name(os.Getenv(Variable)), testing.Short(), own)
+	included, err := includes(Name(os.Getenv(Variable)), testing.Short(), testTier)
 	if err != nil {
 		t.Fatal(err)
 	}
 	if !included {
-		t.Skipf("%s%s=%s", OtherTierPrefix, Variable, own)
+		t.Skipf("%s%s=%s", OtherTierPrefix, Variable, testTier)
 	}
 }
 
-// includes reports whether a run includes the tests of the tier own.
-// The run's name is empty for a plain go test, where -short decides.
-func includes(run Name, short bool, own Name) (bool, error) {
+// includes reports whether a run includes the tests of testTier. The run's name is empty for a plain go test,
+// where -short decides.
+func includes(run Name, short bool, testTier Name) (bool, error) {
 	switch run {
 	case "":
-		return !short && own != NameRelease, nil
+		return !short && testTier != NameRelease, nil
 	case NameShort, NameCI, NameLong:
-		return run == own, nil
+		return run == testTier, nil
 	case NameRelease:
 		return true, nil
 	}

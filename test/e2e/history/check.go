@@ -38,6 +38,7 @@ func (h *History) Check() error { return h.checkWithin(checkTimeout) }
 
 // checkWithin is Check with another limit for each key's search.
 func (h *History) checkWithin(limit time.Duration) error {
+	// resolve marks a write of unknown outcome as Done if a read has returned its value.
 	operations := resolve(h.Operations)
 	problems := slices.Concat(repeatedValues(operations), checkOrder(operations), contentsOf(operations).check(operations))
 	var undecided error
@@ -118,6 +119,7 @@ func checkOrder(operations []Operation) []error {
 			timed = append(timed, o)
 		}
 	}
+	// Go through the operations by freshAsOf. Each must reflect all operations that had ended by that time.
 	ended := slices.SortedFunc(slices.Values(timed), func(a, b Operation) int { return cmp.Compare(a.End, b.End) })
 	slices.SortFunc(timed, func(a, b Operation) int { return cmp.Compare(a.freshAsOf(), b.freshAsOf()) })
 	var newest Operation // the highest observed revision among the operations that have ended
@@ -129,6 +131,7 @@ func checkOrder(operations []Operation) []error {
 			ended = ended[1:]
 		}
 		minRevision := newest.observedRevision()
+		// A read must be served at minRevision or later, and a write must get a higher revision.
 		if (!o.Acknowledged() && o.StoreRevision != 0 && o.StoreRevision < minRevision) ||
 			(o.Acknowledged() && o.Revision <= minRevision) {
 			problems = append(problems, fmt.Errorf("revisions go back:\n%v\n%v", newest, o))
@@ -157,6 +160,7 @@ func (o Operation) observedRevision() uint64 {
 // such limit.
 func (o Operation) freshAsOf() time.Duration {
 	switch {
+	// A negative Age means that the response reported none.
 	case o.Level == Bounded && (o.Age < 0 || o.Bound < o.Age):
 		return o.Start - o.Bound
 	case o.Level != "" && o.Age < 0:

@@ -24,7 +24,8 @@ type contents struct {
 	unknownWrites map[string][]Operation
 }
 
-// contentsOf collects the writes among operations, which must have been through resolve.
+// contentsOf collects the writes among operations. Pass the result of resolve, so that every write whose value
+// was read has a revision.
 func contentsOf(operations []Operation) *contents {
 	c := &contents{map[string][]version{}, map[string][]Operation{}}
 	for _, o := range splitByKey(operations) {
@@ -86,6 +87,7 @@ func (c *contents) check(operations []Operation) []error {
 func (c *contents) checkRead(o Operation) (problem string) {
 	want := c.at(o.Key, o.StoreRevision)
 	switch {
+	// A delete of unknown outcome would explain a missing key.
 	case o.absent() && want.exists && !c.mayHaveChanged(o.Key, o, true):
 		return fmt.Sprintf("a read misses what revision %d wrote", want.revision)
 	case !o.absent() && (!want.exists || want.revision != o.Revision || want.value != o.Value):
@@ -97,16 +99,20 @@ func (c *contents) checkRead(o Operation) (problem string) {
 // checkConditions checks that a transaction took the branch that its conditions select. It returns "" if it did,
 // or if that can't be determined.
 func (c *contents) checkConditions(o Operation) (problem string) {
-	before := o.StoreRevision
+	// The conditions were evaluated just before the transaction's own revision, or at StoreRevision if it
+	// changed nothing.
+	evaluatedAt := o.StoreRevision
 	if o.Revision != 0 {
-		before = o.Revision - 1
+		evaluatedAt = o.Revision - 1
 	}
-	if (o.Outcome != Done && o.Outcome != Conflict) || (before == 0 && o.Revision == 0) {
+	if (o.Outcome != Done && o.Outcome != Conflict) || (evaluatedAt == 0 && o.Revision == 0) {
 		return ""
 	}
 	allCertainlyHold := true
 	for _, condition := range o.Txn.If {
-		found := c.at(condition.Key, before)
+		found := c.at(condition.Key, evaluatedAt)
+		// holds says that the known writes meet the condition, and mayHold that a write of unknown outcome could
+		// have met it. A condition with revision 0 requires a missing key, so only a delete can help it.
 		holds, mayHold := !found.exists, c.mayHaveChanged(condition.Key, o, true)
 		if condition.Revision != 0 {
 			holds = found.exists && found.revision == condition.Revision

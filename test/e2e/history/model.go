@@ -61,6 +61,7 @@ func step(s keyState, o Operation) (bool, any) {
 		return stepUnknown(s, o)
 	case o.absent():
 		return !s.exists, s
+	// A failed swap reports the revision that it found, or 0 for no key. That must differ from the expected one.
 	case o.Outcome == Conflict && o.Revision == 0:
 		return !s.exists && o.ExpectedRevision != 0, s
 	case o.Outcome == Conflict && o.Revision == o.ExpectedRevision:
@@ -82,9 +83,11 @@ func step(s keyState, o Operation) (bool, any) {
 // stepUnknown applies a write of unknown outcome. The case that it never happened needs no handling: the checker
 // can then order it after all other operations.
 func stepUnknown(s keyState, o Operation) (bool, any) {
+	// A delete of a missing key, and a swap whose condition fails, change nothing.
 	if (o.deletes() && !s.exists) || (o.Kind == Swap && !s.satisfies(o)) {
 		return true, s
 	}
+	// The swap's condition held, which reveals the revision before it.
 	if o.Kind == Swap && o.ExpectedRevision != 0 {
 		s.revision, s.exact = o.ExpectedRevision, true
 	}

@@ -112,6 +112,7 @@ func (c changes) position(o Operation, earliest int) (place int, ok bool) {
 	case o.Outcome == Unknown:
 		return 2*len(c) + 1, true
 	case o.absent(), o.Outcome == Conflict && o.Revision == 0:
+		// Position 2n follows n writes. The key is absent there if n is 0, or if the n-th write is a delete.
 		for n := (earliest + 1) / 2; n <= len(c); n++ {
 			if n == 0 || c[n-1].deletes() {
 				return 2 * n, true
@@ -119,6 +120,7 @@ func (c changes) position(o Operation, earliest int) (place int, ok bool) {
 		}
 		return 0, false
 	}
+	// before is the number of writes that precede the write which o made or observed.
 	before, ok := slices.BinarySearchFunc(c, o, compareRevisions)
 	if o.Acknowledged() {
 		return 2*before + 1, ok

@@ -75,11 +75,11 @@ func (o Operation) splitByKey() []Operation {
 	if o.Kind != Txn {
 		return []Operation{o}
 	}
-	steps, saw := o.Txn.Branch(), o.Txn.Results
+	steps, results := o.Txn.Branch(), o.Txn.Results
 	switch o.Outcome {
 	case Done:
 	case Unknown:
-		steps, saw = slices.Concat(o.Txn.Then, o.Txn.Else), nil
+		steps, results = slices.Concat(o.Txn.Then, o.Txn.Else), nil
 	default:
 		return nil
 	}
@@ -90,11 +90,12 @@ func (o Operation) splitByKey() []Operation {
 		switch {
 		case s.Kind == Delete:
 			part.Kind = txnDelete
-		case s.Kind == Get && saw == nil:
+		case s.Kind == Get && results == nil:
 			continue
 		case s.Kind == Get:
-			part.Revision, part.Value, part.StoreRevision = saw[i].Revision, saw[i].Value, o.readRevision()
+			part.Revision, part.Value, part.StoreRevision = results[i].Revision, results[i].Value, o.readRevision()
 		}
+		// If a finished transaction has no revision, its writes changed nothing.
 		if s.Kind == Get || o.Outcome == Unknown || o.Revision != 0 {
 			parts = append(parts, part)
 		}

@@ -11,7 +11,8 @@ import (
 // maxMarks bounds the marks of a history.
 const maxMarks = 1000
 
-// handler returns the control API.
+// handler returns the API with which a test controls the writer. The test sets marks (named points in time),
+// counts the writes since the last mark, and finally stops the workers to get their history.
 func (w *writer) handler() http.Handler {
 	mux := http.NewServeMux()
 	mux.HandleFunc("POST /mark", func(reply http.ResponseWriter, r *http.Request) {

@@ -15,7 +15,8 @@ var (
 	savedMaxProcs  int // GOMAXPROCS before the first of the running bubbles started
 )
 
-// Test calls synctest.Test. With -race, it sets GOMAXPROCS to 1 until the bubble ends.
+// Test calls synctest.Test. With -race, it sets GOMAXPROCS to 1 until the bubble ends, because the race detector
+// can crash if two threads fire a bubble's timers at once.
 func Test(t *testing.T, test func(*testing.T)) {
 	t.Helper()
 	if tier.HasRaceDetector() {

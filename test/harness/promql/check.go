@@ -23,12 +23,17 @@ var (
 	// trafficLabels get their values only as requests arrive, so those values aren't checked.
 	trafficLabels = []string{"route", "method", "status"}
 
-	matcher  = regexp.MustCompile(`(\w+) *(?:=|!=|=~|!~) *"([^"]*)"`)
+	// matcher captures the label and the value of job="a" or job=~"a|b".
+	matcher = regexp.MustCompile(`(\w+) *(?:=|!=|=~|!~) *"([^"]*)"`)
+	// grouping captures the labels of "by (job, pod)".
 	grouping = regexp.MustCompile(`\bby *\(([^)]*)\)`)
+	// ignoring captures the labels of "ignoring (pod) group_left".
 	ignoring = regexp.MustCompile(`\bignoring *\(([^)]*)\) *group_left`)
 	// noMetric matches ranges, function calls and operators.
-	noMetric      = regexp.MustCompile(`\[[^\]]*\]|\w+ *\(|\b(and|or|unless|bool)\b`)
-	selector      = regexp.MustCompile(`\b([a-zA-Z_]\w*)(\{[^}]*\})?`)
+	noMetric = regexp.MustCompile(`\[[^\]]*\]|\w+ *\(|\b(and|or|unless|bool)\b`)
+	// selector captures the name and the optional braces of up{job="a"}.
+	selector = regexp.MustCompile(`\b([a-zA-Z_]\w*)(\{[^}]*\})?`)
+	// templateLabel captures the label of {{pod}} or {{ $labels.pod }}.
 	templateLabel = regexp.MustCompile(`\{\{ *(?:\$labels\.)?(\w+) *\}\}`)
 )
 
@@ -68,6 +73,7 @@ func (m metrics) check(q query) error {
 	if match := ignoring.FindStringSubmatch(q.Expr); match != nil {
 		leftOnly = strings.Fields(strings.ReplaceAll(match[1], ",", " "))
 	}
+	// Remove all other words, so that each remaining name is a metric.
 	expr := grouping.ReplaceAllString(q.Expr, "")
 	expr = ignoring.ReplaceAllString(expr, "")
 	selectors := selector.FindAllStringSubmatch(noMetric.ReplaceAllString(expr, " "), -1)

@@ -34,7 +34,8 @@ func exporterOf(expr string) Exporter {
 	return Node
 }
 
-// CheckShipped checks an exporter's queries in the dashboard and the alerts of dir.
+// CheckShipped checks that an exporter's queries, in the dashboard and the alerts of dir, use only metrics and
+// labels that occur in scrape. scrape is that exporter's /metrics page.
 func CheckShipped(dir string, exporter Exporter, scrape string) error {
 	var problems []error
 	exported := parseScrape(scrape)
@@ -67,6 +68,7 @@ func CheckShipped(dir string, exporter Exporter, scrape string) error {
 	return errors.Join(problems...)
 }
 
+// panel is a Grafana panel, or a row or dashboard that contains panels.
 type panel struct {
 	Targets []query
 	Panels  []panel
@@ -80,6 +82,8 @@ func (p panel) queries() []query {
 	return all
 }
 
+// labelValues matches Grafana's label_values(SELECTOR, LABEL), which isn't PromQL. dashboardQueries rewrites it
+// as "group by (LABEL) (SELECTOR)".
 var labelValues = regexp.MustCompile(`^label_values\((.*), *(\w+)\)$`)
 
 func dashboardQueries(text []byte) ([]query, error) {

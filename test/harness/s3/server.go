@@ -103,6 +103,7 @@ func Start(tb testing.TB, o Options) *Server {
 func (s *Server) listens(o Options, address string) bool {
 	if len(o.Wrap) > 0 {
 		sockets, _ := os.ReadFile(fmt.Sprintf("/proc/%d/net/tcp", s.process.Pid))
+		// Each row has the local port in hex, the remote address, and the state. 0A is LISTEN.
 		return strings.Contains(string(sockets), fmt.Sprintf(":%04X 00000000:0000 0A", o.Port))
 	}
 	conn, err := (&net.Dialer{Timeout: time.Second}).Dial("tcp", address)

@@ -24,7 +24,7 @@ type Catch struct {
 	Took   time.Duration
 }
 
-var failure = regexp.MustCompile(`FAILED seed=(\d+): ([^\n]*)`)
+var failureLine = regexp.MustCompile(`FAILED seed=(\d+): ([^\n]*)`)
 
 // Hunt builds the simulator with the bug, and runs seeds 1 to budget until one fails. root is the module's
 // directory, and dir is for temporary files.
@@ -54,7 +54,7 @@ func Hunt(ctx context.Context, root, dir string, bug Bug, budget int) (Catch, er
 	}
 	// Seeds run in parallel, so several may fail. All seeds below a failing one ran to completion, so the lowest
 	// reported seed is the first that fails.
-	for _, found := range failure.FindAllSubmatch(out, -1) {
+	for _, found := range failureLine.FindAllSubmatch(out, -1) {
 		seed, err := strconv.Atoi(string(found[1]))
 		if err != nil {
 			return Catch{}, err

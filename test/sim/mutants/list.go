@@ -22,11 +22,13 @@ type Bug struct {
 }
 
 var (
+	// bugRow matches a table row "| number | name | files | rule | source |".
 	bugRow    = regexp.MustCompile(`(?m)^\| (\d\d) \| ([a-z-]+) \| ([^|]+) \| ([^|]+) \| ([^|]+) \|$`)
 	budgetRow = regexp.MustCompile(`(?m)^Seed budget: (\d+) seeds each`)
 )
 
-// List returns the bugs that README.md in dir lists, with their patches, and the seed budget.
+// List returns the bugs that README.md in dir lists, with their patches. It also returns the seed budget: the
+// number of seeds within which the simulator must catch each bug.
 func List(dir string) ([]Bug, int, error) {
 	text, err := os.ReadFile(filepath.Join(dir, "README.md"))
 	if err != nil {

@@ -80,6 +80,7 @@ func (p patch) apply(root string) (map[string]string, error) {
 		if err != nil {
 			return nil, err
 		}
+		// The added newline lets a hunk match at the file's first line too.
 		text := "\n" + string(source)
 		for i, h := range f.hunks {
 			before := "\n" + strings.Join(h.old, "\n") + "\n"

@@ -10,7 +10,7 @@ import (
 	"github.com/conclave-dev/conclave/test/tier"
 )
 
-// eventsVariable names the file to which a phase appends its events.
+// eventsVariable is the environment variable that names the file to which a make target appends its events.
 const eventsVariable = "TEST_EVENTS"
 
 // modulePrefix is trimmed from package names in the output.
@@ -51,7 +51,8 @@ type timing struct {
 	took time.Duration
 }
 
-// tally counts the results of tests. It leaves out the tests of other tiers.
+// tally counts the results of tests. A test that skips itself because it belongs to another tier, such as a long
+// test in make test, doesn't count as skipped.
 type tally struct {
 	passed  int
 	failed  []testID
@@ -84,6 +85,7 @@ func (t *tally) add(e event) (printed []string) {
 	return printed
 }
 
+// count records the result of a test that has ended. Subtests count too, but get no timing.
 func (t *tally) count(e event, printed []string) {
 	id := testID{e.Package, e.Test}
 	switch e.Action {
@@ -103,7 +105,7 @@ func (t *tally) count(e event, printed []string) {
 	}
 }
 
-// logLine matches the first line of a message that a test has logged.
+// logLine matches the first line of a message that a test has logged, such as "a_test.go:12: needs root".
 var logLine = regexp.MustCompile(`^\s*[\w.-]+\.(?:go|js):\d+: (.*)`)
 
 // skipReason returns the last message of a skipped test.

@@ -29,6 +29,7 @@ func runFuzz(ctx context.Context, duration string, packages []string, out io.Wri
 			return err
 		}
 		if inputs < minInputs {
+			// For -fuzztime, "10000x" means 10,000 inputs.
 			more, err := fuzz(ctx, test, strconv.Itoa(minInputs)+"x")
 			if err != nil {
 				return err
@@ -58,6 +59,7 @@ func fuzz(ctx context.Context, test function, duration string) (int, error) {
 	return triedInputs(string(printed)), nil
 }
 
+// progressLine matches a line such as "fuzz: elapsed: 3s, execs: 1234 (411/sec)".
 var progressLine = regexp.MustCompile(`(?m)^fuzz: elapsed: \S+ execs: (\d+)`)
 
 // triedInputs returns the count in the fuzzer's last line of progress.

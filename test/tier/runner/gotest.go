@@ -75,7 +75,8 @@ func selectCITests(ctx context.Context, packages []string) ([]string, error) {
 	return append([]string{"-run", pattern}, slices.Compact(selected)...), nil
 }
 
-// openEvents opens the file for the events of this phase. Outside a phase, events are dropped.
+// openEvents opens the file in which the outer "runner phases" collects the test events of the current make
+// target. Without such a runner, the events are dropped.
 func openEvents() (*os.File, error) {
 	path := os.Getenv(eventsVariable)
 	if path == "" {
@@ -119,8 +120,8 @@ func (p *progress) showUnfinished(pkg string) {
 	}
 }
 
-// isEvidence reports whether a line holds a measurement for the manual. Only measurements of the release tier
-// count.
+// isEvidence reports whether a test has marked a line as a measurement for the manual. Only measurements of the
+// release tier count, in which tests run at full size.
 func isEvidence(line string) bool {
 	return tier.Full() && strings.Contains(line, "EVIDENCE")
 }

@@ -44,13 +44,13 @@ type phase struct {
 // one would starve the other's test clusters of CPU.
 func runPhases(ctx context.Context, args []string, out io.Writer) error {
 	flags := flag.NewFlagSet("phases", flag.ContinueOnError)
-	done := flags.String("done", "", "note each passed target in this `folder`, and don't run those noted there")
+	doneDir := flags.String("done", "", "note each passed target in this `folder`, and don't run those noted there")
 	if err := flags.Parse(args); err != nil {
 		return err
 	}
 	var phases []phase
 	for _, target := range flags.Args() {
-		p, err := resumePhase(ctx, target, *done, out)
+		p, err := resumePhase(ctx, target, *doneDir, out)
 		if err != nil {
 			return err
 		}
@@ -72,13 +72,13 @@ func runPhases(ctx context.Context, args []string, out io.Writer) error {
 	return nil
 }
 
-// resumePhase runs a target, unless the folder done has a marker file for it. It writes the marker only if the
+// resumePhase runs a target, unless doneDir has a marker file for it. It writes the marker only if the
 // phase passed without a skip.
-func resumePhase(ctx context.Context, target, done string, out io.Writer) (phase, error) {
-	if done == "" {
+func resumePhase(ctx context.Context, target, doneDir string, out io.Writer) (phase, error) {
+	if doneDir == "" {
 		return runPhase(ctx, target, out)
 	}
-	marker := filepath.Join(done, target)
+	marker := filepath.Join(doneDir, target)
 	if _, err := os.Stat(marker); err == nil {
 		return phase{target: target, state: passedBefore}, nil
 	}
@@ -86,7 +86,7 @@ func resumePhase(ctx context.Context, target, done string, out io.Writer) (phase
 	if err != nil || p.state != passed {
 		return p, err
 	}
-	if err := os.MkdirAll(done, 0o755); err != nil {
+	if err := os.MkdirAll(doneDir, 0o755); err != nil {
 		return p, err
 	}
 	return p, os.WriteFile(marker, nil, 0o644)

@@ -11,7 +11,8 @@ import (
 // slowestShown is the number of tests in the list of the slowest.
 const slowestShown = 10
 
-// printSummary prints the slowest tests, the phases, each failure and skip, and the counts.
+// printSummary prints the slowest tests, the result of each phase (make target), each failure and skip, and the
+// counts.
 func printSummary(out io.Writer, phases []phase) {
 	var all tally
 	var took time.Duration

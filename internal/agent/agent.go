@@ -27,50 +27,57 @@ const settleRoundsMax = 10
 
 // Agent delivers one rendered document, and keeps it up to date. Call Run only once.
 type Agent struct {
-	options  Options
-	log      *slog.Logger
-	request  request
+	options Options
+	log     *slog.Logger
+	request request
+	// template is nil without --template.
 	template *templateFile
-	check    []string
-	action   action
+	// check is the command of --check, split into words, or nil.
+	check  []string
+	action action
 	// destination is nil if the document becomes the program's variables.
 	destination destination
 	copies      copies
 	status      status
-	warned      struct {
+	// warned has the warnings that Warn has logged.
+	warned struct {
 		sync.Mutex
 		texts map[string]bool
 	}
 
-	// lastResponse is the last error of a node after which the client tried again.
-	lastResponse atomic.Pointer[client.Error]
+	// lastRetriedError is the last error of a node after which the client tried again.
+	lastRetriedError atomic.Pointer[client.Error]
 
 	processes processes
 	terminal  terminal
-	program   atomic.Pointer[process]
+	// program is the supervised program, or nil if none has been started.
+	program atomic.Pointer[process]
 
 	// current is the accepted content, or nil before the first document.
 	// startedWith is the content with which the program was last started.
 	current, startedWith *content
 	// accepted is the document of current.
 	accepted version
-	// lastLayers describes the last accepted document that wasn't a candidate. Before the first document, it
-	// describes the newest copy.
+	// lastLayers describes the last accepted document that wasn't a rollout's candidate. Before the first
+	// document, it describes the newest copy. prepare rejects a document that has lost one of these layers.
 	lastLayers layerSummary
 	// pending is the newest document, until it is applied and saved.
 	pending version
 	// settleBy is when --settle stops waiting. It is zero outside a burst of changes.
-	settleBy              time.Time
+	settleBy time.Time
+	// nextApply schedules applyPending, and nextNotify schedules --on-change.
 	nextApply, nextNotify schedule
 	nextMaintenance       <-chan time.Time
 
-	// unsignalled is set while --pid-file has named no process since the last change.
-	unsignalled bool
+	// awaitsProcess is set while --pid-file has named no process since the last change.
+	awaitsProcess bool
 	// announced is set once the agent has announced its readiness.
 	announced bool
 	health    health
-	tracker   verdict.Tracker
-	verdicts  sharedVerdict
+	// tracker decides the verdict that the agent reports to the store, such as accepted or rejected. Only the
+	// loop uses it. Other goroutines get copies from verdicts.
+	tracker  verdict.Tracker
+	verdicts sharedVerdict
 }
 
 // New validates the options and reads the template. It changes no file.
@@ -171,7 +178,7 @@ func (a *Agent) Run(ctx context.Context, c *client.Client, signals <-chan os.Sig
 	}
 	a.resetHealth()
 	// The last run may have found no process to signal.
-	a.unsignalled = a.options.PIDFile != "" && a.nextNotify.due == nil
+	a.awaitsProcess = a.options.PIDFile != "" && a.nextNotify.due == nil
 	a.detectProgramStart()
 	if a.destination != nil {
 		a.nextMaintenance = time.After(maintenanceIntervalMin)
@@ -184,6 +191,7 @@ func (a *Agent) loop(ctx context.Context, results <-chan readResult) int {
 	for ctx.Err() == nil {
 		a.observe()
 		a.announceReady()
+		// observationDue and exited stay nil, and so never fire, while there is nothing to wait for.
 		var observationDue <-chan time.Time
 		if at := a.tracker.NextObservation(); !at.IsZero() {
 			observationDue = time.After(time.Until(at))
@@ -221,11 +229,12 @@ func (a *Agent) loop(ctx context.Context, results <-chan readResult) int {
 		}
 	}
 	a.tracker.Leave()
-	a.publish()
+	a.publishVerdict()
 	return a.stopProgram(ctx)
 }
 
-// receive handles one result of reading the store.
+// receive handles one result of reading the store. It applies a new document at once, or schedules that for
+// after --settle. It returns the error of the read, or why the document was rejected.
 func (a *Agent) receive(ctx context.Context, r readResult) error {
 	if isDenial(r.err) {
 		a.pending, a.nextApply, a.settleBy = version{}, schedule{}, time.Time{}
@@ -245,7 +254,7 @@ func (a *Agent) receive(ctx context.Context, r readResult) error {
 	document := version{r.document, origin, r.etag, r.candidate}
 	if !a.tracker.Offer(document.verdictDocument()) {
 		a.pending, a.nextApply, a.settleBy = version{}, schedule{}, time.Time{}
-		a.publish()
+		a.publishVerdict()
 		a.status.report("document", errCrashed)
 		return errCrashed
 	}
@@ -273,7 +282,7 @@ func (a *Agent) applyPending(ctx context.Context) error {
 	fromMember := a.pending.origin == fromStore || a.pending.origin == fromLocal
 	if err != nil && ctx.Err() == nil && fromMember {
 		a.tracker.Refuse(a.pending.etag)
-		a.publish()
+		a.publishVerdict()
 	}
 	a.nextApply.retryIf(err != nil || saveErr != nil)
 	if a.nextApply.due == nil {
@@ -284,7 +293,8 @@ func (a *Agent) applyPending(ctx context.Context) error {
 
 // A schedule says when a step runs next. The zero value means never.
 type schedule struct {
-	due     <-chan time.Time
+	due <-chan time.Time
+	// backoff is the last retry delay. It is 0 unless the last attempt failed.
 	backoff time.Duration
 }
 

@@ -31,15 +31,16 @@ func (a *Agent) apply(ctx context.Context, document version, save func()) error 
 	if err != nil {
 		return fmt.Errorf("revision %d was not applied: %w", document.Revision, err)
 	}
-	mistakes := a.syntaxWarnings(document.Source, next)
+	syntaxWarnings := a.syntaxWarnings(document.Source, next)
 	if changed || a.current == nil {
 		a.log.Info("applied", "revision", document.Revision, "from", document.origin)
-		for _, mistake := range mistakes {
-			a.log.Warn(mistake, "revision", document.Revision)
+		for _, warning := range syntaxWarnings {
+			a.log.Warn(warning, "revision", document.Revision)
 		}
 	}
 	a.logWarnings(document.Copy)
-	if changed || (a.notifiesOthers() && exists(a.destination.marker())) {
+	// The marker file means that an earlier change, perhaps of the last run, still awaits its --on-change.
+	if changed || (a.notifiesExternalProgram() && exists(a.destination.marker())) {
 		a.scheduleNotify()
 	}
 	if changed {
@@ -55,7 +56,7 @@ func (a *Agent) apply(ctx context.Context, document version, save func()) error 
 	a.status.update(func() {
 		a.status.From, a.status.Revision, a.status.ReadAt = document.origin, document.Revision, document.Time
 		a.status.Candidate = document.candidate
-		a.status.Sources, a.status.Warnings = document.Sources, slices.Concat(document.Warnings, mistakes)
+		a.status.Sources, a.status.Warnings = document.Sources, slices.Concat(document.Warnings, syntaxWarnings)
 	})
 	return nil
 }
@@ -84,7 +85,8 @@ func (a *Agent) logWarnings(document *client.Copy) {
 	}
 }
 
-// deliver checks content and writes it. It reports whether the program has something new to read.
+// deliver runs --check on the content, calls save if it passes, and then writes the content to the destination,
+// if there is one. It reports whether the program has something new to read.
 func (a *Agent) deliver(ctx context.Context, next *content, save func()) (changed bool, err error) {
 	isNew := a.current == nil || !bytes.Equal(a.current.data, next.data)
 	var check func(path string) error
@@ -121,7 +123,7 @@ func (a *Agent) deliver(ctx context.Context, next *content, save func()) (change
 
 // markChange creates the marker file for a pending --on-change, if the notified program outlives the agent.
 func (a *Agent) markChange() error {
-	if !a.notifiesOthers() {
+	if !a.notifiesExternalProgram() {
 		return nil
 	}
 	return createMarker(a.destination.marker())

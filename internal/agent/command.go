@@ -49,15 +49,19 @@ func parseCommand(line string) ([]string, error) {
 }
 
 var (
+	// assignment matches a word such as NAME=value.
 	assignment = regexp.MustCompile(`^\w+=`)
 	quoted     = regexp.MustCompile(`'[^']*'|"[^"]*"`)
 	// A shell expands these also within double quotes.
 	expansion = regexp.MustCompile("\\$[A-Za-z_{(]|`")
 	// A shell interprets these outside quotes: patterns, a home directory, a comment, a second line, an escaped space.
 	unquotedSyntax = regexp.MustCompile(`[*?]|(^|\s)[~#]|\n|\\ `)
-	operator       = regexp.MustCompile(`^(&&?|\|\|?|;|<|[12]?>>?|2>&1)$`)
-	scriptFlag     = regexp.MustCompile(`^-[a-z]*c$`)
-	shellName      = regexp.MustCompile(`(?i)(^|[/\\])((a|ba|da|k|z|fi|pw)?sh|su|powershell)(\.exe)?$`)
+	// operator matches a whole word that is a shell operator, such as && or 2>&1.
+	operator = regexp.MustCompile(`^(&&?|\|\|?|;|<|[12]?>>?|2>&1)$`)
+	// scriptFlag matches -c, also after other letters, as in -ec.
+	scriptFlag = regexp.MustCompile(`^-[a-z]*c$`)
+	// shellName matches the name or path of a shell, such as /bin/bash or pwsh.exe.
+	shellName = regexp.MustCompile(`(?i)(^|[/\\])((a|ba|da|k|z|fi|pw)?sh|su|powershell)(\.exe)?$`)
 )
 
 // runsShell reports whether a command passes a script to a shell, as sh -c does.
@@ -71,6 +75,7 @@ func shellSyntax(line string, words []string) string {
 	if runsShell(words) {
 		return ""
 	}
+	// Blank out single-quoted text, in which a shell expands nothing.
 	expanded := quoted.ReplaceAllStringFunc(line, func(text string) string {
 		if text[0] == '\'' {
 			return "_"

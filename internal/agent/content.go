@@ -12,6 +12,9 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config/document"
 )
 
+// A document is merged from layers: the keys under --prefix (the base), and then those under each --overlay.
+// With --key, only the files of that name are merged, and the stored keys that supply them are the sources.
+
 // These limits keep a restart from failing in execve, after the old program has stopped.
 const (
 	variableBytesMax    = 128<<10 - 1
@@ -53,7 +56,7 @@ func (a *Agent) prepare(v version) (*content, error) {
 	case format == client.FormatDotenv, format == client.FormatEnvFile:
 		err = checkNames(format, d.Document)
 	}
-	if err == nil && previous.variables && len(d.Source.Keys) > 0 && !hasVariables(d) {
+	if err == nil && previous.hasVariables && len(d.Source.Keys) > 0 && !hasVariables(d) {
 		err = errors.New("the files of --key no longer have any field; restore them, or restart the agent without its copies to go on without variables")
 	}
 	if name := LoaderVariable(d.Source.Format, d.Document); err == nil && name != "" {
@@ -65,12 +68,12 @@ func (a *Agent) prepare(v version) (*content, error) {
 // layerSummary describes the inputs of an accepted document, so that the agent can detect their loss in the
 // next.
 type layerSummary struct {
-	// keys counts the keys in each layer.
-	keys []int
+	// keyCounts counts the keys in each layer.
+	keyCounts []int
 	// sources has the keys that --key found.
 	sources []string
-	// variables is set if the document had any variables.
-	variables bool
+	// hasVariables is set if the document had any variables.
+	hasVariables bool
 }
 
 func layersOf(d *client.Copy) layerSummary { return layerSummary{d.Keys, d.Sources, hasVariables(d)} }
@@ -109,13 +112,15 @@ func (previous layerSummary) check(d *client.Copy) error {
 		return fmt.Errorf("prefix %q is empty; write a key, or correct --prefix", d.Source.Prefix)
 	}
 	for i, overlay := range d.Source.Overlays {
-		if layer := i + 1; layer < min(len(previous.keys), len(d.Keys)) && previous.keys[layer] > 0 && d.Keys[layer] == 0 {
+		if layer := i + 1; layer < min(len(previous.keyCounts), len(d.Keys)) &&
+			previous.keyCounts[layer] > 0 && d.Keys[layer] == 0 {
 			return fmt.Errorf("overlay %q was emptied; restore a key, or remove its --overlay", overlay)
 		}
 	}
 	return nil
 }
 
+// parseVariables converts a document in the format env to NAME=value pairs, and checks their size limits.
 func parseVariables(env []byte) ([]string, error) {
 	variables, err := document.ParseEnv(env)
 	if err != nil {
@@ -169,6 +174,7 @@ func variableNames(format client.Format, rendered []byte) iter.Seq[string] {
 			if !yield(name) {
 				return
 			}
+			// Skip a quoted value, which may have several parts: env writes it's as 'it'\''s'.
 			for format != client.FormatEnvFile && rest != "" && (rest[0] == '\'' || rest[0] == '"') {
 				_, rest, _ = strings.Cut(rest[1:], rest[:1])
 				rest = strings.TrimPrefix(rest, `\'`)

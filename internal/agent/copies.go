@@ -23,13 +23,15 @@ const maxClockSkew = time.Minute
 // deniedSuffix names the marker file that records across restarts that the store denied access.
 const deniedSuffix = ".denied"
 
-// These suffixes name the marker files that hold the fields of verdict.SavedState.
+// These suffixes name the marker files that hold verdict.SavedState: the ETag of a rollout's candidate that the
+// program is running, and the ETag of a stable document on which the program failed.
 const candidateSuffix, failedSuffix = ".trial", ".failed"
 
 // copies manages the saved documents from which the agent can start without the store: its own copy (--copy) and
 // the fallback (--fallback). Either path may be empty.
 type copies struct {
-	log           *slog.Logger
+	log *slog.Logger
+	// source identifies the render. A copy of another render is not used.
 	source        client.CopySource
 	own, fallback string
 	// denial is the store's last 401 or 403. It forbids a start from either file until a read succeeds again.
@@ -46,11 +48,11 @@ type loadedCopy struct {
 func newCopies(o Options, source client.CopySource, log *slog.Logger) copies {
 	c := copies{log: log, source: source, fallback: o.Fallback}
 	if o.Copy != "" { // Several agents can share the directory.
-		user := o.destination()
-		if user == "" {
-			user = filepath.Base(o.Program[0])
+		consumer := o.destination()
+		if consumer == "" {
+			consumer = filepath.Base(o.Program[0])
 		}
-		sum := sha256.Sum256([]byte(c.source.String() + user))
+		sum := sha256.Sum256([]byte(c.source.String() + consumer))
 		c.own = filepath.Join(o.Copy, fmt.Sprintf("%x.copy", sum[:8]))
 	}
 	return c
@@ -65,9 +67,9 @@ func (c *copies) open() error {
 		c.denial = fmt.Errorf("%w: the store denied the last read (%s); the agent uses no copy until a read succeeds",
 			client.CodeForbidden, c.own+deniedSuffix)
 	}
-	trial, _ := os.ReadFile(c.own + candidateSuffix) // A missing marker is empty.
+	candidate, _ := os.ReadFile(c.own + candidateSuffix) // A missing marker is empty.
 	failed, _ := os.ReadFile(c.own + failedSuffix)
-	c.savedState = verdict.SavedState{CandidateETag: string(trial), FailedETag: string(failed)}
+	c.savedState = verdict.SavedState{CandidateETag: string(candidate), FailedETag: string(failed)}
 	return os.MkdirAll(filepath.Dir(c.own), 0o700)
 }
 
@@ -108,11 +110,12 @@ func (c *copies) save(document *client.Copy) error {
 	return document.WriteFile(c.own)
 }
 
-// saveState writes the marker files. It writes FailedETag first: after a crash between the two writes, an
-// outdated FailedETag would make the next run ignore a crash with the candidate.
-func (c *copies) saveState(m verdict.SavedState) error {
-	return cmp.Or(c.writeMarker(failedSuffix, &c.savedState.FailedETag, m.FailedETag),
-		c.writeMarker(candidateSuffix, &c.savedState.CandidateETag, m.CandidateETag))
+// saveState writes the marker files, FailedETag first. The next run ignores CandidateETag while FailedETag is
+// set. In the other order, a kill between the two writes could leave an outdated FailedETag next to the new
+// CandidateETag, and so hide a crash with the candidate.
+func (c *copies) saveState(state verdict.SavedState) error {
+	return cmp.Or(c.writeMarker(failedSuffix, &c.savedState.FailedETag, state.FailedETag),
+		c.writeMarker(candidateSuffix, &c.savedState.CandidateETag, state.CandidateETag))
 }
 
 // writeMarker writes text to a marker file, or removes the file if text is empty. cached holds the file's

@@ -27,9 +27,10 @@ type destination interface {
 	path() string
 	// hasContent reports whether a reader of the path gets exactly this content.
 	hasContent(c *content) bool
-	// replace stages the content, calls check with the staged path unless check is nil, calls commit, and makes
-	// the content visible atomically. If check or commit fails, the visible content stays unchanged.
-	replace(c *content, check func(path string) error, commit func() error) error
+	// replace writes the content under a hidden name, calls check with that path unless check is nil, calls
+	// beforePublish, and makes the content visible atomically. If a callback fails, the visible content stays
+	// unchanged.
+	replace(c *content, check func(path string) error, beforePublish func() error) error
 	// ensureMode applies --mode to content that the destination already has.
 	ensureMode(c *content) error
 	// removeStaged removes the staged files that a killed agent left. It ignores errors; replace reports an
@@ -43,6 +44,7 @@ type destination interface {
 // newDestination returns the destination of --to or --to-dir, or nil if the document becomes the program's
 // variables.
 func newDestination(o Options) (destination, error) {
+	// The mode is octal, and has the 9 permission bits. It is 0 without --mode.
 	bits, err := strconv.ParseUint(strings.TrimSpace(o.Mode), 8, 9)
 	switch {
 	case o.Mode != "" && (err != nil || bits&0o400 == 0):
@@ -133,6 +135,7 @@ func exists(name string) bool {
 	return err == nil
 }
 
+// createMarker creates an empty file, unless it exists.
 func createMarker(name string) error {
 	file, err := os.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if errors.Is(err, fs.ErrExist) {

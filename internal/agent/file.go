@@ -9,7 +9,7 @@ import (
 	"regexp"
 )
 
-// linksMax limits the symlinks that resolve follows, so that it ends in a loop of links.
+// linksMax limits the symlinks that resolve follows, so that a cycle of links can't make it run forever.
 const linksMax = 40
 
 // file is the destination of --to.
@@ -75,7 +75,9 @@ func resolve(name string, linksLeft *int) string {
 
 func (f *file) hasContent(c *content) bool { return fileHasContent(f.path(), c.data) }
 
-func (f *file) replace(c *content, check func(string) error, commit func() error) error {
+// replace writes the content to a temporary file in the same directory, and renames that over the destination.
+// check, which may be nil, and beforePublish run before the rename, and either can prevent it with an error.
+func (f *file) replace(c *content, check func(string) error, beforePublish func() error) error {
 	path := f.path()
 	if info, err := os.Lstat(path); err == nil && info.IsDir() {
 		return fmt.Errorf("%s has become a directory; remove it", path)
@@ -95,7 +97,7 @@ func (f *file) replace(c *content, check func(string) error, commit func() error
 			return err
 		}
 	}
-	if err := commit(); err != nil {
+	if err := beforePublish(); err != nil {
 		return err
 	}
 	defer syncDirectoryOf(path)
@@ -104,6 +106,7 @@ func (f *file) replace(c *content, check func(string) error, commit func() error
 
 func (f *file) ensureMode(*content) error { return applyMode(f.path(), f.mode) }
 
+// stagedPrefix matches the start of the temporary names that replace uses.
 var stagedPrefix = regexp.MustCompile(`^\.conclave-[0-9a-f]{8}-`)
 
 func (f *file) removeStaged() {
@@ -116,6 +119,7 @@ func (f *file) removeStaged() {
 	}
 }
 
+// marker returns the path of a hidden file that exists while a change awaits its --on-change.
 func (f *file) marker() string {
 	dir, name := filepath.Split(f.path())
 	return dir + "." + name + ".conclave-pending"

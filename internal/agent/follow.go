@@ -13,6 +13,10 @@ import (
 	"github.com/conclave-dev/conclave/pkg/client"
 )
 
+// This file long-polls the store for the document. Each poll also carries the agent's verdict on the last
+// document, such as accepted or rejected. A channel serves a stable release, and during a rollout gives some
+// readers a candidate release, which the leader withdraws if they reject it.
+
 const (
 	readBackoffMin   = 200 * time.Millisecond
 	readBackoffMax   = 5 * time.Second
@@ -32,7 +36,9 @@ const filesSeparator = "\x00"
 type request struct {
 	namespace string
 	render    client.RenderOptions
+	// withFiles is set if the template also needs the stored files; see formatWithFiles.
 	withFiles bool
+	// firstRead has the consistency of the first read. Later reads are linearizable.
 	firstRead client.ReadOptions
 }
 
@@ -55,6 +61,7 @@ func (q request) poll(ctx context.Context, c *client.Client, v client.Verdict, w
 	if err != nil || !q.withFiles || files.ETag == v.ETag {
 		return files, err
 	}
+	// The files have changed. The reports below concern the new files, which the agent has yet to apply.
 	v.Reason = ""
 	if v.State != "" && v.State != client.ReaderLeaving {
 		v.State = client.ReaderApplying
@@ -71,10 +78,10 @@ func (q request) poll(ctx context.Context, c *client.Client, v client.Verdict, w
 		switch {
 		case err != nil:
 			return nil, err
-		case again.ETag != files.ETag:
+		case again.ETag != files.ETag: // The channel serves other files now.
 		case again.Release == files.Release:
 			return document, nil
-		default:
+		default: // Another release has the same files, and the response may omit them.
 			again.Bytes = files.Bytes
 		}
 		files = again
@@ -128,7 +135,7 @@ func follow(ctx context.Context, c *client.Client, q request, verdicts *sharedVe
 	var unconfirmed bool // last comes from a local read
 	defer func() { q.leave(ctx, c, verdicts.get(nil), last.ETag, backoff > 0) }()
 	for ctx.Err() == nil {
-		poll, interrupt := context.WithCancel(ctx)
+		pollCtx, interrupt := context.WithCancel(ctx)
 		// A node may record the verdict of an interrupted poll after the verdict of the next poll. So that next
 		// poll doesn't wait, and the poll after it repeats the new verdict.
 		tracker := verdicts.get(interrupt)
@@ -136,15 +143,15 @@ func follow(ctx context.Context, c *client.Client, q request, verdicts *sharedVe
 		var meta client.Standing
 		var err error
 		if last.ETag == "" {
-			got, meta, err = q.readFirst(poll, c, tracker.VerdictOn(""))
+			got, meta, err = q.readFirst(pollCtx, c, tracker.VerdictOn(""))
 		} else {
 			wait := backoff == 0 && !interrupted && !unconfirmed
-			got, err = q.poll(poll, c, tracker.VerdictOn(last.ETag), wait)
+			got, err = q.poll(pollCtx, c, tracker.VerdictOn(last.ETag), wait)
 		}
 		if err == nil && last.ETag == "" {
-			got = q.awaitRescue(poll, c, tracker, got)
+			got = q.awaitRescue(pollCtx, c, tracker, got)
 		}
-		interrupted = err != nil && poll.Err() != nil
+		interrupted = err != nil && pollCtx.Err() != nil
 		interrupt()
 		if interrupted {
 			continue
@@ -155,9 +162,9 @@ func follow(ctx context.Context, c *client.Client, q request, verdicts *sharedVe
 			backoff = min(max(2*backoff, readBackoffMin), readBackoffMax)
 		case got.ETag != last.ETag:
 			last = *got
-		case got.Release != "" && got.Candidate != last.Candidate:
+		case got.Release != "" && got.Candidate != last.Candidate: // The same content has changed its role.
 			last.Candidate, last.Revision = got.Candidate, got.Revision
-		case backoff > 0, unconfirmed:
+		case backoff > 0, unconfirmed: // Send the unchanged document again.
 			last.Revision = cmp.Or(got.Revision, last.Revision)
 		default:
 			continue
@@ -200,7 +207,8 @@ func (q request) awaitRescue(
 	}
 }
 
-// leave sends the agent's last report: the rejection that made the agent exit, or else the state leaving.
+// leave sends the agent's last report: the rejection that made the agent exit, or else the state leaving. outage
+// says that the last read failed. An agent without a channel then skips a report of leaving.
 func (q request) leave(ctx context.Context, c *client.Client, tracker *verdict.Tracker, etag string, outage bool) {
 	if _, stopped := errors.AsType[stopError](context.Cause(ctx)); stopped ||
 		tracker.VerdictOn(etag).State != client.ReaderRejected {
@@ -234,6 +242,7 @@ func isDenial(err error) bool {
 	return errors.Is(err, client.CodeForbidden) || errors.Is(err, client.CodeUnauthenticated)
 }
 
+// isOutage reports whether a read failed because no node responded, or with a temporary or server error.
 func isOutage(err error) bool {
 	failure, ok := errors.AsType[*client.Error](err)
 	return ok && (failure.Code == "" || failure.Retryable || failure.Status >= http.StatusInternalServerError)

@@ -8,6 +8,9 @@ import (
 	"github.com/conclave-dev/conclave/pkg/client"
 )
 
+// A local read returns one cluster member's own state, which may be stale. It lets the agent start while the
+// store has no quorum. It must not take the agent back behind its copy, the document that it saved on disk.
+
 // fromLocal is the origin of a document that a member served without a quorum's confirmation.
 const fromLocal = "local"
 
@@ -50,11 +53,11 @@ func (a *Agent) checkLocal(document *client.Copy) error {
 	if a.accepted.Copy != nil {
 		saved = append(saved, loadedCopy{version: a.accepted})
 	}
-	for _, one := range saved {
-		otherCluster := one.ClusterID != "" && document.ClusterID != "" && one.ClusterID != document.ClusterID
-		if !otherCluster && document.Revision < one.Revision {
+	for _, loaded := range saved {
+		otherCluster := loaded.ClusterID != "" && document.ClusterID != "" && loaded.ClusterID != document.ClusterID
+		if !otherCluster && document.Revision < loaded.Revision {
 			return fmt.Errorf("%w: revision %d is below %d; the agent waits for a quorum",
-				errBehindCopy, document.Revision, one.Revision)
+				errBehindCopy, document.Revision, loaded.Revision)
 		}
 	}
 	return nil

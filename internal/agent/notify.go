@@ -25,6 +25,7 @@ type action struct {
 	command []string
 }
 
+// parseAction parses --on-change, and checks it against the other options.
 func parseAction(o Options) (a action, err error) {
 	kind, argument, hasArgument := strings.Cut(strings.TrimSpace(o.OnChange), ":")
 	kind = strings.ToLower(kind)
@@ -46,7 +47,7 @@ func parseAction(o Options) (a action, err error) {
 		err = errors.New("a running program's variables can't change; use restart, or --to FILE")
 	case kind == "run":
 		a.command, err = parseCommand(argument)
-	case (len(o.Program) == 0) == (o.PIDFile == ""):
+	case (len(o.Program) == 0) == (o.PIDFile == ""): // A signal needs exactly one recipient.
 		err = errors.New("pass either a program after --, or --pid-file")
 	default:
 		a.signal = signalsByName[strings.TrimPrefix(strings.ToUpper(strings.TrimSpace(argument)), "SIG")]
@@ -58,8 +59,8 @@ func parseAction(o Options) (a action, err error) {
 	return a, err
 }
 
-// notifiesOthers reports whether the action is for a program that outlives the agent.
-func (a *Agent) notifiesOthers() bool {
+// notifiesExternalProgram reports whether the action is for a program that outlives the agent.
+func (a *Agent) notifiesExternalProgram() bool {
 	return len(a.options.Program) == 0 && (a.action.signal != nil || a.action.command != nil)
 }
 
@@ -67,7 +68,8 @@ func (a *Agent) notifiesOthers() bool {
 // first attempt, so frequent changes can't starve it.
 func (a *Agent) scheduleNotify() {
 	program := a.program.Load()
-	if (program == nil && !a.notifiesOthers()) || (a.nextNotify.due != nil && a.nextNotify.backoff == 0) {
+	// Do nothing if there is no program to notify, or if a first attempt (one without backoff) is scheduled.
+	if (program == nil && !a.notifiesExternalProgram()) || (a.nextNotify.due != nil && a.nextNotify.backoff == 0) {
 		return
 	}
 	delay := rand.N(max(a.options.Spread, 1))
@@ -89,7 +91,7 @@ func (a *Agent) notify(ctx context.Context) (err error) {
 	case a.action.signal != nil:
 		err = a.program.Load().Signal(a.action.signal)
 	}
-	if err == nil && a.notifiesOthers() {
+	if err == nil && a.notifiesExternalProgram() {
 		_ = os.Remove(a.destination.marker()) // If it stays, the program is notified once more.
 	}
 	return err
@@ -101,18 +103,18 @@ var errNoProcess = errors.New("no signal sent: the PID file is missing or empty;
 
 // reportAction shows the result of --on-change in the status.
 func (a *Agent) reportAction(err error) {
-	if err == nil && a.unsignalled {
+	if err == nil && a.awaitsProcess {
 		err = errNoProcess
 	}
 	a.status.report("on-change", err)
 }
 
 // signalPIDFile sends a signal to the process in --pid-file. If the file is missing or empty, the program hasn't
-// started, and it sets unsignalled instead. "nginx -t" creates an empty PID file.
+// started, and it sets awaitsProcess instead. "nginx -t" creates an empty PID file.
 func (a *Agent) signalPIDFile(s os.Signal) error {
 	text, err := os.ReadFile(a.options.PIDFile)
-	a.unsignalled = errors.Is(err, fs.ErrNotExist) || (err == nil && len(text) == 0)
-	if a.unsignalled {
+	a.awaitsProcess = errors.Is(err, fs.ErrNotExist) || (err == nil && len(text) == 0)
+	if a.awaitsProcess {
 		return nil
 	}
 	if err != nil {
@@ -133,13 +135,13 @@ func (a *Agent) signalPIDFile(s os.Signal) error {
 	return nil
 }
 
-// detectProgramStart clears unsignalled once --pid-file names a running process. That program started after the
+// detectProgramStart clears awaitsProcess once --pid-file names a running process. That program started after the
 // last change, and so has read it.
 func (a *Agent) detectProgramStart() {
-	if !a.unsignalled {
+	if !a.awaitsProcess {
 		return
 	}
 	err := a.signalPIDFile(syscall.Signal(0)) // It only checks that the process exists.
-	a.unsignalled = a.unsignalled || err != nil
+	a.awaitsProcess = a.awaitsProcess || err != nil
 	a.reportAction(err)
 }

@@ -99,7 +99,7 @@ func (o *Options) completeFormat() error {
 	switch {
 	case r.Format != "" && !slices.Contains(formats, r.Format):
 		return fmt.Errorf("--format %q: expected one of %v", r.Format, formats)
-	case r.Format != "":
+	case r.Format != "": // Keep a valid --format.
 	case o.ToDir != "":
 		r.Format = client.FormatTree
 	case o.To == "":
@@ -141,7 +141,8 @@ func (o *Options) checkRender() error {
 	return nil
 }
 
-// completeReader names the reader after the host, unless it has a name or never reports.
+// completeReader sets the reader name, under which the agent reports to the store, to the host name. It doesn't
+// if --reader gave a name, or with --once, which never reports.
 func (o *Options) completeReader() error {
 	r := &o.Render
 	switch {

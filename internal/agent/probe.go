@@ -11,13 +11,15 @@ import (
 	"github.com/conclave-dev/conclave/internal/httpserver"
 )
 
-// probeFailures is the number of consecutive failed probes that reject a document.
-const probeFailures = 3
+// probeFailuresMax is the number of consecutive failed probes that reject a document.
+const probeFailuresMax = 3
 
 // health holds the probe results since the program last got a document.
 type health struct {
-	since    time.Time
-	passed   bool
+	since time.Time
+	// passed is set once a probe has succeeded.
+	passed bool
+	// failures counts the consecutive failed probes.
 	failures int
 	// due fires when the next probe should start.
 	due <-chan time.Time
@@ -36,8 +38,8 @@ func (a *Agent) resetHealth() {
 
 // announceReady signals readiness to systemd and on /readyz, once, so that dependent services can start.
 //
-// The agent's own program must first be healthy, as for the verdict accepted. Any other
-// program may be waiting for the agent, so it needs only the file.
+// A program that the agent runs must first be healthy. Any other program may be waiting for the agent, so then
+// the agent is ready as soon as it has written the file.
 func (a *Agent) announceReady() {
 	ownProgram := len(a.options.Program) > 0
 	if a.announced || (ownProgram && !a.health.passed) {
@@ -48,6 +50,7 @@ func (a *Agent) announceReady() {
 	httpserver.NotifyReady(a.log)
 }
 
+// startProbe runs one probe in the background. The main loop passes its result to finishProbe.
 func (a *Agent) startProbe(ctx context.Context) {
 	if a.options.Probe == "" {
 		a.health = health{passed: true}
@@ -68,7 +71,7 @@ func (a *Agent) finishProbe(err error) {
 	case h.passed || time.Since(h.since) >= a.options.ProbeGrace:
 		h.failures++
 	}
-	if err == nil || h.failures >= probeFailures {
+	if err == nil || h.failures >= probeFailuresMax {
 		a.status.report("probe", err)
 	}
 }

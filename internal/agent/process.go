@@ -21,6 +21,7 @@ type process struct {
 	code   int
 }
 
+// finish records the exit code. As in a shell, a process that a signal killed gets 128 plus the signal's number.
 func (p *process) finish(status syscall.WaitStatus) {
 	p.code = status.ExitStatus()
 	if status.Signaled() {

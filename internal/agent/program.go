@@ -49,6 +49,7 @@ func (a *Agent) forwardSignals(signals <-chan os.Signal, stop context.CancelCaus
 	}
 }
 
+// startProgram starts the supervised program, if there is one, with the current content's variables.
 func (a *Agent) startProgram() error {
 	if len(a.options.Program) == 0 {
 		return nil
@@ -92,6 +93,7 @@ func (a *Agent) stopProgram(ctx context.Context) int {
 	if program == nil {
 		return 0
 	}
+	// Send the signal that stopped the agent, if there was one, and otherwise SIGTERM.
 	stop := stopError{syscall.SIGTERM}
 	errors.As(context.Cause(ctx), &stop)
 	if program.signalGroup(stop.signal) {
@@ -110,7 +112,7 @@ func (a *Agent) awaitGroup(ctx context.Context, program *process) {
 	for {
 		select {
 		case <-exited:
-			exited = nil
+			exited = nil // From now on, nil means that the program has exited. Its children may still run.
 		case <-poll:
 		case <-grace:
 			stop, outside := errors.AsType[stopError](context.Cause(ctx))

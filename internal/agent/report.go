@@ -9,11 +9,16 @@ import (
 	"github.com/conclave-dev/conclave/internal/agent/verdict"
 )
 
+// This file feeds the tracker that decides the agent's verdict: its report to the store on whether the program
+// works with a document (applying, accepted, rejected or leaving). Rollouts advance or are withdrawn by these
+// verdicts.
+
 // sharedVerdict passes copies of the main loop's verdict tracker to the goroutine that polls the store.
 type sharedVerdict struct {
 	mu      sync.Mutex
 	tracker verdict.Tracker
-	// draining is set by leave, which can't wait for the loop.
+	// draining is set once PUT /leave has announced that the pod is about to stop. It takes effect here at once,
+	// because the main loop may be busy.
 	draining bool
 	// interrupt ends the poll that carries an older verdict.
 	interrupt context.CancelFunc
@@ -65,12 +70,12 @@ func (a *Agent) observe() {
 		a.tracker.Leave()
 	}
 	a.tracker.Observe(a.condition(), time.Now())
-	a.publish()
+	a.publishVerdict()
 }
 
-// publish saves the tracker's state, and then passes its verdict to the polling goroutine. The verdict is
+// publishVerdict saves the tracker's state, and then passes its verdict to the polling goroutine. The verdict is
 // reported even if the agent exits next.
-func (a *Agent) publish() {
+func (a *Agent) publishVerdict() {
 	if state := a.tracker.SavedState(); state != a.copies.savedState {
 		// Don't clear the error of a pending document that failed to save.
 		if err := a.copies.saveState(state); err != nil || a.pending.Copy == nil {
@@ -80,14 +85,15 @@ func (a *Agent) publish() {
 	a.verdicts.set(a.tracker)
 }
 
+// condition returns the program's health with the current document.
 func (a *Agent) condition() verdict.Condition {
 	switch {
 	case a.nextNotify.backoff > 0:
 		return verdict.ActionFails
-	case a.nextNotify.due != nil, a.programIsBehind():
-	case a.health.failures >= probeFailures:
+	case a.nextNotify.due != nil, a.programIsBehind(): // The program doesn't have the document yet.
+	case a.health.failures >= probeFailuresMax:
 		return verdict.ProbeFails
-	case a.health.passed && a.health.failures == 0 && !a.unsignalled:
+	case a.health.passed && a.health.failures == 0 && !a.awaitsProcess:
 		return verdict.Works
 	}
 	return verdict.Starting
@@ -106,13 +112,13 @@ func (a *Agent) programEnded(ctx context.Context, code int) {
 		a.tracker.Leave()
 	}
 	a.tracker.Exit(code)
-	a.publish()
+	a.publishVerdict()
 }
 
 // failToStart rejects the document with which the program can't be started.
 func (a *Agent) failToStart() {
 	a.tracker.Observe(verdict.ActionFails, time.Now())
-	a.publish()
+	a.publishVerdict()
 }
 
 // saveDocument saves a document as the agent's copy before it takes effect. A rollout's candidate may still be
@@ -123,6 +129,7 @@ func (a *Agent) saveDocument(document version) error {
 			return err
 		}
 	}
+	// Save the state that the tracker will have once the document is in use. a.tracker itself stays unchanged.
 	next := a.tracker
 	next.Use(document.verdictDocument())
 	return a.copies.saveState(next.SavedState())

@@ -59,7 +59,7 @@ func TestACandidateIsSavedOnlyOnceItIsStable(t *testing.T) {
 	expectCopy("old")
 
 	a.tracker.Leave() // A graceful shutdown.
-	a.publish()
+	a.publishVerdict()
 	a = onChannel(t, o)
 	must(t, offerTagged(t, a, "new", true))
 
@@ -69,7 +69,7 @@ func TestACandidateIsSavedOnlyOnceItIsStable(t *testing.T) {
 	}
 	expectVerdict(t, a, "new", client.ReaderRejected, client.ReasonCrash)
 	a.tracker.Leave()
-	a.publish()
+	a.publishVerdict()
 	if a = onChannel(t, o); a.copies.savedState.CandidateETag != "new" {
 		t.Error("a start from the copy removed the marker")
 	}
@@ -93,7 +93,7 @@ func TestVerdictFollowsCheckActionAndProbe(t *testing.T) {
 	expectVerdict(t, a, "good", client.ReaderRejected, client.ReasonAction)
 	a.nextNotify.retryIf(false)
 	failProbes := func() {
-		for range probeFailures {
+		for range probeFailuresMax {
 			a.finishProbe(errors.New("refused"))
 		}
 	}

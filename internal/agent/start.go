@@ -10,13 +10,20 @@ import (
 	"github.com/conclave-dev/conclave/pkg/client"
 )
 
-// awaitFirst applies the first document: the store's, or a copy after Options.Wait.
-// It returns nil if ctx ends first.
+// This file gets the agent's first document (its rendered configuration). If the store gives none in time, the
+// agent starts from a copy: a document on disk, which an earlier run saved (--copy) or the user provided
+// (--fallback).
+
+// awaitFirst applies the first document: the store's, or a copy after Options.Wait. It returns an error if
+// neither is usable by then, or if the store has denied access. It returns nil if ctx ends first.
 func (a *Agent) awaitFirst(ctx context.Context, results <-chan readResult) error {
+	// Compare the first document with the newest copy, so that a layer that was emptied while the agent was down
+	// is still noticed and rejected.
 	if saved, _ := a.copies.load(); len(saved) > 0 {
 		a.lastLayers = layersOf(saved[0].Copy)
 	}
 	deadline := time.After(a.options.Wait)
+	// failure is why the last attempt gave no usable document. It is returned only at the deadline.
 	var failure error
 	for a.current == nil {
 		select {
@@ -27,14 +34,17 @@ func (a *Agent) awaitFirst(ctx context.Context, results <-chan readResult) error
 			if isOutage(r.err) || errors.Is(failure, errBehindCopy) {
 				failure = fmt.Errorf("%w: %w", ErrUnavailable, failure)
 			}
+			// Try a copy before the deadline if the store offers a rollout's candidate with which the last run
+			// crashed (errCrashed), or if a node without a quorum offers an older revision than the copy
+			// (errBehindCopy).
 			prefersCopy := errors.Is(failure, errCrashed) || errors.Is(failure, errBehindCopy)
 			if prefersCopy && a.applyCopy(ctx) {
 				return nil
 			}
-		case <-a.nextApply.due:
+		case <-a.nextApply.due: // Retry a document that failed, for example in --check.
 			failure = a.applyPending(ctx)
 		case <-deadline:
-			if a.copies.denial != nil {
+			if a.copies.denial != nil { // A copy must not bypass the store's 401 or 403.
 				return a.copies.denial
 			}
 			if !a.applyCopy(ctx) && !errors.Is(ctx.Err(), context.Canceled) {
@@ -47,15 +57,15 @@ func (a *Agent) awaitFirst(ctx context.Context, results <-chan readResult) error
 
 // NoteRetry is the client's OnRetry. It keeps a node's error, in case Options.Wait ends before the read does.
 func (a *Agent) NoteRetry(failure *client.Error, _ time.Duration) {
-	if failure.Code != "" {
-		a.lastResponse.Store(new(*failure))
+	if failure.Code != "" { // Only a node's response has a code.
+		a.lastRetriedError.Store(new(*failure))
 	}
 }
 
 // timeoutError returns the error for a first read that is still running after Options.Wait.
 func (a *Agent) timeoutError() error {
-	if response := a.lastResponse.Load(); response != nil {
-		return fmt.Errorf("%w: %w", ErrUnavailable, response)
+	if nodeErr := a.lastRetriedError.Load(); nodeErr != nil {
+		return fmt.Errorf("%w: %w", ErrUnavailable, nodeErr)
 	}
 	return fmt.Errorf("%w: no answer within %v; check --endpoint, or raise --wait", ErrUnavailable, a.options.Wait)
 }
@@ -65,7 +75,7 @@ func (a *Agent) finishOnce(ctx context.Context) error {
 	if a.current == nil {
 		return fmt.Errorf("stopped before the first document: %w", context.Cause(ctx))
 	}
-	if a.nextNotify.due == nil {
+	if a.nextNotify.due == nil { // No --on-change is scheduled.
 		return nil
 	}
 	select {
@@ -76,7 +86,7 @@ func (a *Agent) finishOnce(ctx context.Context) error {
 	if err := a.notify(ctx); err != nil {
 		return fmt.Errorf("--on-change: %w", err)
 	}
-	if a.unsignalled {
+	if a.awaitsProcess {
 		a.log.Warn("no signal sent: the PID file is missing or empty", "file", a.options.PIDFile)
 	}
 	return nil
@@ -88,14 +98,16 @@ func (a *Agent) applyCopy(ctx context.Context) bool {
 	for _, err := range problems {
 		a.log.Warn("ignoring a copy", "error", err)
 	}
-	for _, one := range saved {
-		a.lastLayers = layersOf(one.Copy)
-		err := a.apply(ctx, one.version, func() { a.status.report("copy", a.saveDocument(one.version)) })
+	for _, loaded := range saved {
+		a.lastLayers = layersOf(loaded.Copy)
+		// apply calls the function just before the document takes effect. A failed save only shows in the
+		// status.
+		err := a.apply(ctx, loaded.version, func() { a.status.report("copy", a.saveDocument(loaded.version)) })
 		if err == nil {
-			a.log.Warn("starting from a copy", "file", one.path, "age", time.Since(one.Time).Round(time.Second))
+			a.log.Warn("starting from a copy", "file", loaded.path, "age", time.Since(loaded.Time).Round(time.Second))
 			return true
 		}
-		a.log.Warn("ignoring a copy", "error", fmt.Errorf("%s: %w", one.path, err))
+		a.log.Warn("ignoring a copy", "error", fmt.Errorf("%s: %w", loaded.path, err))
 	}
 	return false
 }

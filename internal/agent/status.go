@@ -27,7 +27,8 @@ type status struct {
 	leave   func()
 	Leaving bool `json:"leaving,omitempty"`
 	// Ready stays true after the start: an outage of the store must not take pods out of service.
-	Ready    bool      `json:"ready"`
+	Ready bool `json:"ready"`
+	// From, Revision and ReadAt describe the document in use. From is store, local, copy or fallback.
 	From     string    `json:"from,omitempty"`
 	Revision uint64    `json:"revision,omitempty"`
 	ReadAt   time.Time `json:"readAt,omitzero"`
@@ -38,7 +39,7 @@ type status struct {
 	// Sources and Warnings describe the document in use.
 	Sources  []string `json:"sources,omitempty"`
 	Warnings []string `json:"warnings,omitempty"`
-	// Problems has the current error of each of the parts.
+	// Problems has the current error of each failing part of the agent, such as "store" or "on-change".
 	Problems map[string]string `json:"problems,omitempty"`
 }
 
@@ -64,7 +65,8 @@ func (s *status) report(part string, err error) {
 	s.trackStaleness()
 }
 
-// trackStaleness updates StaleSince. The caller holds the lock.
+// trackStaleness updates StaleSince. The agent is current if its document came from a linearizable read and none
+// of parts fails, except for saving the copy. The caller holds the lock.
 func (s *status) trackStaleness() {
 	failing := slices.ContainsFunc(parts, func(part string) bool {
 		delivers := part != "copy" && part != "probe" // The document stays current while these two fail.

@@ -34,17 +34,17 @@ func (a *Agent) unparsedFiles(source client.CopySource, c *content) (files []doc
 	}
 	written := document.Part{Key: a.options.To, Value: c.data}
 	switch {
-	case a.options.To == "":
+	case a.options.To == "": // --to-dir, or variables.
 		return files
 	case a.template != nil:
 		return []document.Part{written}
-	case len(source.Keys) == 0:
+	case len(source.Keys) == 0: // Without --key, the node generated the document.
 		return nil
 	}
 	stored := document.Part{Key: source.Keys[0], Value: c.data}
 	format := document.FileFormat(stored)
 	switch {
-	case format == "" && source.Format == "":
+	case format == "" && source.Format == "": // The key's name implies no format, but the name of --to may.
 		return []document.Part{written}
 	case source.Format == "" || document.Format(source.Format) == format:
 		return []document.Part{stored}

@@ -53,6 +53,7 @@ func (s *processes) reapOrphans() (stop func()) {
 	exits := make(chan os.Signal, 1)
 	signal.Notify(exits, syscall.SIGCHLD)
 	go func() {
+		// Reap once now, and then after each SIGCHLD until stop closes the channel.
 		for open := true; open; _, open = <-exits {
 			s.reap()
 		}

@@ -160,6 +160,7 @@ func fileText(files []client.TreeFile, name string) (string, error) {
 	return string(files[i].Bytes), nil
 }
 
+// errorPosition matches the start of an execution error, such as `template: a:1:2: executing "a" at <.db>: `.
 var errorPosition = regexp.MustCompile(`(?s)^template: .*? at <.*?>: `)
 
 // withoutValues redacts a template error. It keeps the position, and replaces the reason, in which text/template
@@ -200,6 +201,7 @@ func toTemplateValue(value any) any {
 	return value
 }
 
+// limitedBuffer collects a template's output, up to outputBytesMax.
 type limitedBuffer []byte
 
 // Write implements io.Writer.

@@ -19,7 +19,7 @@ const indentMax = 1024
 // safeError is an error of a template function. It contains no configuration values, so it can be logged.
 type safeError string
 
-func (a safeError) Error() string { return string(a) }
+func (e safeError) Error() string { return string(e) }
 
 const (
 	errMissing safeError = "no such key; write it, test for it with has, or use default"
@@ -29,7 +29,8 @@ const (
 )
 
 // functions has the template functions that the agent implements itself. They include the Helm functions that
-// Sprig would run differently, and replace each built-in function that could print Go's debug text.
+// Helm's library Sprig would run differently, and replace each built-in function that could print Go's debug
+// text, such as map[a:1].
 var functions = template.FuncMap{
 	"index": index, "has": has, "json": toJSON, "toJson": toJSON, "toYaml": toYAML,
 	"default": defaultTo, "required": required, "join": join, "split": split, "splitList": splitList,

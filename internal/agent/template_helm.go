@@ -97,10 +97,10 @@ func tooLarge(name string, in []reflect.Value) bool {
 	case "until":
 		return in[0].Int() > itemsMax || in[0].Int() < -itemsMax
 	case "repeat":
-		return in[0].Int() > int64(outputBytesMax/max(1, in[1].Len()))
-	case "replace":
+		return in[0].Int() > int64(outputBytesMax/max(1, in[1].Len())) // repeat COUNT TEXT
+	case "replace": // replace OLD NEW TEXT
 		return strings.Count(in[2].String(), in[0].String())*in[1].Len() > outputBytesMax
-	case "regexReplaceAll", "regexReplaceAllLiteral":
+	case "regexReplaceAll", "regexReplaceAllLiteral": // regexReplaceAll PATTERN TEXT NEW
 		return in[1].Len()*in[2].Len() > 16*outputBytesMax
 	}
 	return false

@@ -19,9 +19,11 @@ const (
 //	{{.a | default 1}}     {{optional . "a" | default 1}}  allows a missing key; also for required, coalesce and empty
 //	{{.Files.Get "a"}}     {{filesGet "a"}}                leaves the name Files free for a key
 type rewriter struct {
+	// readsFiles is set once the rewriter has found a call of .Files.Get.
 	readsFiles bool
 }
 
+// list rewrites a sequence of nodes in place, recursively.
 func (r *rewriter) list(list *parse.ListNode) {
 	if list == nil {
 		return
@@ -30,7 +32,7 @@ func (r *rewriter) list(list *parse.ListNode) {
 		switch n := node.(type) {
 		case *parse.ActionNode:
 			r.pipe(n.Pipe)
-			if len(n.Pipe.Decl) == 0 {
+			if len(n.Pipe.Decl) == 0 { // An assignment, such as {{$x := .a}}, prints nothing.
 				n.Pipe.Cmds = append(n.Pipe.Cmds, call(printFunction, n.Pos))
 			}
 		case *parse.IfNode:
@@ -51,6 +53,8 @@ func (r *rewriter) branch(n *parse.BranchNode) {
 	r.list(n.ElseList)
 }
 
+// pipe rewrites the calls of .Files.Get and of the functions that allow a missing key, in a pipeline and in the
+// pipelines nested in it.
 func (r *rewriter) pipe(pipe *parse.PipeNode) {
 	if pipe == nil {
 		return
@@ -66,17 +70,17 @@ func (r *rewriter) pipe(pipe *parse.PipeNode) {
 		}
 		_, path := fieldPath(command.Args[0])
 		switch last := len(command.Args) - 1; {
-		case slices.Equal(path, []string{"Files", "Get"}) && (i > 0 || last > 0):
+		case slices.Equal(path, []string{"Files", "Get"}) && (i > 0 || last > 0): // Only a call has an argument.
 			command.Args[0], r.readsFiles = parse.NewIdentifier(fileFunction).SetPos(command.Pos), true
 		case calls(command, "coalesce"), calls(command, "empty"):
 			allowMissingIn(command.Args[1:])
 			if i > 0 {
 				allowMissing(pipe.Cmds[i-1])
 			}
-		case !calls(command, "default") && !calls(command, "required"):
-		case i > 0:
+		case !calls(command, "default") && !calls(command, "required"): // Other commands stay as they are.
+		case i > 0: // .a | default 1
 			allowMissing(pipe.Cmds[i-1])
-		case last == 2:
+		case last == 2: // default 1 .a
 			allowMissingIn(command.Args[last:])
 		}
 	}

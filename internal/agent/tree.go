@@ -13,6 +13,10 @@ import (
 	"github.com/conclave-dev/conclave/pkg/client"
 )
 
+// This file implements --to-dir, which writes each key as a file. A version is a hidden directory with one
+// complete set of these files. A preview is a temporary version for the command of --check. tree_links.go makes
+// a version visible (publish), and removes the others (prune).
+
 // currentLink names the link to the current version, as in a Kubernetes volume.
 const currentLink = "..data"
 
@@ -32,8 +36,8 @@ type tree struct {
 	dir string
 	// mode is 0 without --mode.
 	mode fs.FileMode
-	// step is called before each change to the directory. Tests stop the agent there.
-	step func()
+	// testHook is called before each change to the directory, so that tests can simulate a crash there.
+	testHook func()
 }
 
 func newTree(name string, mode fs.FileMode) (*tree, error) {
@@ -47,19 +51,21 @@ func newTree(name string, mode fs.FileMode) (*tree, error) {
 	if info, err := os.Stat(dir); err == nil && !info.IsDir() {
 		return nil, fmt.Errorf("--to-dir %s: expected a directory; for a file, use --to", name)
 	}
-	return &tree{dir: dir, mode: mode, step: func() {}}, nil
+	return &tree{dir: dir, mode: mode, testHook: func() {}}, nil
 }
 
 func (t *tree) path() string { return resolve(t.dir, new(linksMax)) }
 
+// marker returns the path of a file that exists while a change awaits its --on-change.
 func (t *tree) marker() string { return filepath.Join(t.path(), "..conclave-pending") }
 
 // open resolves the directory's path for one operation, and locks the directory against concurrent agents.
 func (t *tree) open() (r root, unlock func()) {
-	r = root{t.path(), t.step}
+	r = root{t.path(), t.testHook}
 	return r, lockDirectory(r.dir)
 }
 
+// hasContent reports whether the current version has exactly the files of c, each with its link.
 func (t *tree) hasContent(c *content) bool {
 	r := root{dir: t.path()}
 	for _, f := range c.files {
@@ -70,7 +76,10 @@ func (t *tree) hasContent(c *content) bool {
 	return len(r.filesOf(currentLink)) == len(c.files)
 }
 
-func (t *tree) replace(c *content, check func(string) error, commit func() error) error {
+// replace writes the files as a new version, and switches ..data to it. First it calls check, unless that is
+// nil, with a preview of the resulting directory. It calls beforePublish just before the switch. If either
+// callback fails, the visible files stay unchanged.
+func (t *tree) replace(c *content, check func(string) error, beforePublish func() error) error {
 	if err := makeDirectories(t.path()); err != nil {
 		return withRemedy(t.dir, err)
 	}
@@ -79,7 +88,7 @@ func (t *tree) replace(c *content, check func(string) error, commit func() error
 	if err := r.checkConflicts(c.files); err != nil {
 		return err
 	}
-	defer r.prune()
+	defer r.prune() // Remove the preview, and the new version if it wasn't published.
 	if check != nil {
 		preview, err := r.preview(c.files, t.mode)
 		if err != nil {
@@ -93,7 +102,7 @@ func (t *tree) replace(c *content, check func(string) error, commit func() error
 	if err != nil {
 		return withRemedy(r.join(currentLink), err)
 	}
-	if err := commit(); err != nil {
+	if err := beforePublish(); err != nil {
 		return err
 	}
 	return r.publish(version, c.files)
@@ -109,16 +118,18 @@ func (t *tree) ensureMode(c *content) error {
 	return nil
 }
 
+// removeStaged removes the unpublished versions and previews that a killed agent left.
 func (t *tree) removeStaged() {
 	r, unlock := t.open()
 	defer unlock()
 	r.prune()
 }
 
-// root is a tree's directory during one operation. Its methods take paths relative to it.
+// root is a tree's directory, with its symlinks resolved once for one operation. Its methods take paths relative
+// to it.
 type root struct {
-	dir  string
-	step func()
+	dir      string
+	testHook func()
 }
 
 func (r root) join(paths ...string) string {
@@ -145,11 +156,13 @@ func (r root) writeVersion(files []client.TreeFile, mode fs.FileMode) (string, e
 		return "", err
 	}
 	for _, f := range files {
-		r.step()
+		r.testHook()
 		name := r.join(version, f.Path)
 		if err := makeDirectories(filepath.Dir(name)); err != nil {
 			return "", err
 		}
+		// The new file inherits the owner of the visible file that it replaces, and without --mode its
+		// permissions.
 		if err := stage(name, f.Bytes, r.join(f.Path), mode); err != nil {
 			return "", err
 		}
@@ -187,13 +200,17 @@ func (r root) linkForeign(preview, dir string) error {
 	}
 	for _, entry := range entries {
 		path := filepath.Join(dir, entry.Name())
-		switch shown := r.join(preview, path); {
+		switch previewPath := r.join(preview, path); {
 		case path == currentLink || temporaryName.MatchString(path) || r.hasLink(path):
-		case entry.IsDir() && (isDirectory(shown) || isDirectory(r.join(currentLink, path))):
+			// Skip the agent's own entries.
+		case entry.IsDir() && (isDirectory(previewPath) || isDirectory(r.join(currentLink, path))):
+			// The new or current version has this directory too, so it may mix the agent's files with foreign
+			// ones.
 			err = r.linkForeign(preview, path)
-		case !exists(shown):
-			if err = makeDirectories(filepath.Dir(shown)); err == nil {
-				err = os.Symlink(r.join(path), shown)
+		case !exists(previewPath):
+			// Link a foreign file or a wholly foreign directory, unless a new file takes its name.
+			if err = makeDirectories(filepath.Dir(previewPath)); err == nil {
+				err = os.Symlink(r.join(path), previewPath)
 			}
 		}
 		if err != nil {

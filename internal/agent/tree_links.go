@@ -10,6 +10,10 @@ import (
 	"github.com/conclave-dev/conclave/pkg/client"
 )
 
+// This file manages the symlinks of --to-dir. A version is a hidden directory with one complete set of files,
+// and the link ..data names the current version. Each visible file is a link through it, such as app.conf ->
+// ..data/app.conf. So replacing ..data changes all files at once.
+
 // linkTarget returns the target of a file's symlink. It is relative, so the directory can be mounted anywhere.
 func linkTarget(path string) string {
 	return strings.Repeat("../", strings.Count(path, "/")) + currentLink + "/" + path
@@ -37,6 +41,7 @@ func (r root) checkConflicts(files []client.TreeFile) error {
 		if !isDirectory(r.join(f.Path)) {
 			continue
 		}
+		// A directory may become a file only if it holds the agent's links and nothing else.
 		below := r.filesOf(f.Path)
 		if len(below) == 0 || slices.ContainsFunc(below, func(name string) bool { return !r.hasLink(f.Path + "/" + name) }) {
 			return fmt.Errorf("%s is a directory, but the key of that name needs a file there; remove it, or rename the key", r.join(f.Path))
@@ -47,10 +52,10 @@ func (r root) checkConflicts(files []client.TreeFile) error {
 
 // publish links a version's files, switches ..data to that version, and removes the other versions.
 func (r root) publish(version string, files []client.TreeFile) error {
-	var late []string
+	var linkAfterSwitch []string
 	for _, f := range files {
 		if r.changesKind(f.Path) {
-			late = append(late, f.Path)
+			linkAfterSwitch = append(linkAfterSwitch, f.Path)
 		} else if err := r.link(f.Path); err != nil {
 			return withRemedy(r.join(f.Path), err)
 		}
@@ -61,7 +66,7 @@ func (r root) publish(version string, files []client.TreeFile) error {
 	}
 	syncDirectoryOf(r.join(currentLink))
 	r.prune()
-	for _, path := range late {
+	for _, path := range linkAfterSwitch {
 		if err := r.link(path); err != nil {
 			return withRemedy(r.join(path), err)
 		}
@@ -99,7 +104,7 @@ func (r root) link(path string) error {
 // adopt copies a file that the agent didn't write into the current version. Its content
 // then changes together with the other files.
 func (r root) adopt(path string) error {
-	if _, err := os.Stat(r.join(currentLink)); err != nil {
+	if _, err := os.Stat(r.join(currentLink)); err != nil { // There is no current version yet, so create an empty one.
 		version, err := r.writeVersion(nil, 0)
 		if err != nil {
 			return err
@@ -112,7 +117,7 @@ func (r root) adopt(path string) error {
 	if err != nil {
 		return err
 	}
-	r.step()
+	r.testHook()
 	name := r.join(currentLink, path)
 	if err := makeDirectories(filepath.Dir(name)); err != nil {
 		return err
@@ -123,7 +128,7 @@ func (r root) adopt(path string) error {
 
 // setLink creates or replaces a symlink atomically.
 func (r root) setLink(path, text string) error {
-	r.step()
+	r.testHook()
 	if !exists(r.join(path)) { // A rename would fail if the path is on another volume.
 		return os.Symlink(text, r.join(path))
 	}
@@ -131,7 +136,7 @@ func (r root) setLink(path, text string) error {
 	if err := os.Symlink(text, staged); err != nil {
 		return err
 	}
-	r.step()
+	r.testHook()
 	return os.Rename(staged, r.join(path))
 }
 
@@ -149,7 +154,7 @@ func (r root) prune() {
 				r.unlinkIfDead(path)
 			}
 		}
-		r.step()
+		r.testHook()
 		_ = os.RemoveAll(r.join(entry.Name()))
 	}
 }
@@ -159,7 +164,8 @@ func (r root) unlinkIfDead(path string) {
 	if info, err := os.Stat(r.join(path)); !r.hasLink(path) || (err == nil && !info.IsDir()) {
 		return
 	}
-	r.step()
+	r.testHook()
+	// Remove the link, and then each parent directory, until os.Remove fails on one that isn't empty.
 	for err := os.Remove(r.join(path)); err == nil && filepath.Dir(path) != "."; err = os.Remove(r.join(path)) {
 		path = filepath.Dir(path)
 		if !isDirectory(r.join(path)) {

@@ -95,7 +95,7 @@ func TestTreeStaysCompleteAfterKillAtEveryStep(t *testing.T) {
 			must(t, offer(t, a, archive(t, old)))
 		}
 		var kills []string
-		a.destination.(*tree).step = func() {
+		a.destination.(*tree).testHook = func() {
 			kills = append(kills, t.TempDir())
 			must(t, os.CopyFS(kills[len(kills)-1], os.DirFS(dir)))
 		}

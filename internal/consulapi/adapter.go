@@ -34,6 +34,7 @@ func jsonReply(value any) *reply {
 	return &reply{status: http.StatusOK, mediaType: "application/json", body: body}
 }
 
+// handle serves one request of a Consul client, and sends any error as a plain-text reply.
 func (a *Adapter) handle(w http.ResponseWriter, r *http.Request) {
 	ctx, cancel := context.WithCancelCause(r.Context())
 	defer cancel(nil)
@@ -55,7 +56,7 @@ func (a *Adapter) handle(w http.ResponseWriter, r *http.Request) {
 }
 
 func (r *reply) send(w http.ResponseWriter) {
-	// A wait outlasts the server's deadline.
+	// Set a new deadline, because a blocking query may have waited beyond the server's write timeout.
 	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(sendTimeout))
 	header := w.Header()
 	header.Set("Content-Type", r.mediaType)
@@ -92,7 +93,9 @@ func (a *Adapter) route(ctx context.Context, from *caller, r *http.Request) (*re
 	case http.MethodGet:
 		result, err := a.get(ctx, q)
 		if err == nil && q.firstReadFailed {
-			result.index = 1 // Spring ignores this reply's keys. Its next poll then finds them new, and refreshes.
+			// Spring Cloud Consul ignores the keys of the reply that follows a failed first read. With the
+			// lowest index, its next poll finds them new, and refreshes.
+			result.index = 1
 		}
 		return result, err
 	case http.MethodPut, http.MethodDelete:
@@ -141,7 +144,8 @@ func (a *Adapter) serveInfo(ctx context.Context, r *http.Request, q *request) (*
 }
 
 // cluster returns the cluster's status. Health checks send no token, because Consul needs none for them. A store
-// in enforced mode refuses such a caller, but its 401 still says whether the member knows a leader.
+// that enforces access rules refuses such a caller, but its 401 still says whether the member knows a leader. If
+// it does, cluster returns a status with only a placeholder for the leader's name.
 func (a *Adapter) cluster(ctx context.Context) (*client.Cluster, error) {
 	ctx, cancel := context.WithTimeout(ctx, a.options.Timeout)
 	defer cancel()

@@ -11,6 +11,10 @@ import (
 	"github.com/conclave-dev/conclave/pkg/client"
 )
 
+// This file serves reads with --channel. A channel names a stable release, an immutable copy of a prefix's keys.
+// The channel moves to another release when a rollout completes or is undone. Its Consul index is StableSince,
+// the revision of that move, plus one.
+
 const (
 	// channelPoll is how often a blocking query reads its channel, which has no long poll.
 	channelPoll = time.Second
@@ -25,6 +29,7 @@ var errNoChannels = refuse(http.StatusServiceUnavailable, "--channel needs featu
 // which that release became stable, so clients also see an undo as a change.
 func (a *Adapter) getStable(ctx context.Context, q *request) (*reply, error) {
 	var meta client.Standing
+	// With ?stale, find uses the member's local state, unless that is older than the client's index.
 	find := func() (*client.Channel, error) {
 		if q.stale {
 			channel, err := a.findChannel(ctx, q, client.ReadOptions{Consistency: client.Local, Standing: &meta})
@@ -35,6 +40,7 @@ func (a *Adapter) getStable(ctx context.Context, q *request) (*reply, error) {
 		return a.findChannel(ctx, q, client.ReadOptions{Standing: &meta})
 	}
 	channel, err := find()
+	// Block while the client already has the stable release.
 	for err == nil && channel.StableSince+1 == q.index && time.Now().Before(q.deadline) {
 		waitErr := a.wait(ctx, q, func(ctx context.Context) error { return a.awaitStable(ctx, q, channel) })
 		if _, refused := errors.AsType[*httpError](waitErr); refused {
@@ -50,9 +56,9 @@ func (a *Adapter) getStable(ctx context.Context, q *request) (*reply, error) {
 	moved := errors.Is(err, client.CodeNoRelease)
 	if err == nil && len(channel.Policy.Approvers) > 0 {
 		// Once the channel has moved on, unapproved content can take the release's name.
-		var now *client.Channel
-		now, err = a.findChannel(ctx, q, client.ReadOptions{MinRevision: channel.Revision})
-		moved = err == nil && now.StableSince != channel.StableSince
+		var latest *client.Channel
+		latest, err = a.findChannel(ctx, q, client.ReadOptions{MinRevision: channel.Revision})
+		moved = err == nil && latest.StableSince != channel.StableSince
 	}
 	if moved {
 		return nil, refuse(http.StatusServiceUnavailable, "channel %s has just moved; retry", channel.Name)
@@ -73,6 +79,7 @@ func (a *Adapter) findChannel(ctx context.Context, q *request, readOpts client.R
 	if q.isList && !q.isFolder() && !strings.HasSuffix(folder, ".") {
 		folder += "/"
 	}
+	// mayRead is set once the caller was allowed to read a deeper folder.
 	for mayRead := false; ; mayRead = true {
 		folder = folder[:strings.LastIndexByte(folder, '/')+1]
 		channel, err := a.readChannel(ctx, q, folder, readOpts)
@@ -125,6 +132,7 @@ func (a *Adapter) pollStable(ctx context.Context, q *request, lastSeen *client.C
 		if err != nil || channel == nil || channel.StableSince != lastSeen.StableSince {
 			return err
 		}
+		// Release the memory that this poll's response was charged for.
 		if err := q.reserve(0); err != nil {
 			return err
 		}

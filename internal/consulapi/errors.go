@@ -13,13 +13,14 @@ import (
 	"github.com/conclave-dev/conclave/pkg/client"
 )
 
-// httpError is an error reply. Its text is never empty, because Spring takes an empty body for "no keys".
+// httpError is an error reply. Its text is never empty, because Spring Cloud Consul takes an empty body for "no
+// keys".
 type httpError struct {
 	status int
 	text   string
 }
 
-func (r *httpError) Error() string { return r.text }
+func (e *httpError) Error() string { return e.text }
 
 func refuse(status int, format string, args ...any) error {
 	return &httpError{status, fmt.Sprintf(format, args...)}
@@ -35,6 +36,7 @@ func toHTTPError(ctx context.Context, err error) *httpError {
 			http.StatusGatewayTimeout, "the write may have been applied or may still be; read the key before you retry: " + err.Error(),
 		}
 	}
+	// The context's cause comes first: a request over the memory limit is cancelled with its reply as the cause.
 	if refused, ok := errors.AsType[*httpError](errors.Join(context.Cause(ctx), err)); ok {
 		return refused
 	}
@@ -61,12 +63,12 @@ var springAgents = regexp.MustCompile(`^(Java-http-client/|Java/|Apache-HttpClie
 
 // statusFor turns 503 into 429 for a read that may come from Spring Cloud Consul 5. That client takes
 // every 5xx for "no keys", and would start or refresh without its configuration. A 4xx with a text is an error to it.
-func (r *httpError) statusFor(request *http.Request) int {
+func (e *httpError) statusFor(request *http.Request) int {
 	readsKeys := request.Method == http.MethodGet && strings.HasPrefix(request.URL.Path, "/v1/kv/")
-	if r.status == http.StatusServiceUnavailable && readsKeys && springAgents.MatchString(request.UserAgent()) {
+	if e.status == http.StatusServiceUnavailable && readsKeys && springAgents.MatchString(request.UserAgent()) {
 		return http.StatusTooManyRequests
 	}
-	return r.status
+	return e.status
 }
 
 // adapterRemedies replaces the nodes' remedies, which name routes and headers that a Consul client can't use.
@@ -77,6 +79,7 @@ var adapterRemedies = map[client.Code]string{
 	client.CodeSchema:          "Fix the value, or change the schema with conclave schema set.",
 }
 
+// detailOf returns the text of a node's error, with the adapter's remedy if it has one.
 func detailOf(failure *client.Error) string {
 	detail := cmp.Or(failure.Detail, failure.Title, string(failure.Code))
 	if own, ok := adapterRemedies[failure.Code]; ok {

@@ -26,15 +26,17 @@ type pair struct {
 
 // snapshot is a key or prefix at one revision.
 type snapshot struct {
+	// standing has the read's metadata: the store's revision, the staleness, and whether a leader was known.
 	standing client.Standing
-	// newest is the highest revision of the keys, or 0 without any.
-	newest uint64
+	// newestRevision is the highest revision of the keys, or 0 without any.
+	newestRevision uint64
 	// immutable is set if no write can change the result.
 	immutable bool
 	// body is nil if no key matches.
 	body []byte
 }
 
+// reply returns the snapshot as a response with this X-Consul-Index. Its status is 404 if no key matches.
 func (s *snapshot) reply(q *request, index uint64) *reply {
 	result := &reply{
 		status:    http.StatusOK,
@@ -43,7 +45,7 @@ func (s *snapshot) reply(q *request, index uint64) *reply {
 		index:     index,
 		standing:  s.standing,
 	}
-	if s.newest == 0 {
+	if s.newestRevision == 0 {
 		result.status = http.StatusNotFound
 	} else if !q.isList && q.query.Has("raw") {
 		result.mediaType = "text/plain"
@@ -68,6 +70,8 @@ func (a *Adapter) read(ctx context.Context, q *request, o client.ReadOptions) (*
 	return found, q.reserve(len(found.body))
 }
 
+// readKeys reads the key or prefix, and encodes it as the request asks: as names (?keys), as one bare value
+// (?raw), or as pairs.
 func (a *Adapter) readKeys(ctx context.Context, q *request, o client.ReadOptions) (*snapshot, error) {
 	found := &snapshot{immutable: q.release != ""}
 	o.Release, o.Standing = q.release, &found.standing
@@ -75,6 +79,7 @@ func (a *Adapter) readKeys(ctx context.Context, q *request, o client.ReadOptions
 	case q.namesOnly:
 		return found, a.readNames(ctx, q, o, found)
 	case !q.isList && q.isFolder():
+		// No key can have a folder's name, so the reply is always 404. It needs only the store's revision.
 		cluster, err := a.cluster(ctx)
 		if err != nil {
 			return nil, err
@@ -90,7 +95,8 @@ func (a *Adapter) readKeys(ctx context.Context, q *request, o client.ReadOptions
 	}
 	pairs := make([]pair, len(entries))
 	for i, entry := range entries {
-		found.newest = max(found.newest, entry.Revision)
+		found.newestRevision = max(found.newestRevision, entry.Revision)
+		// A Consul index is a revision plus one, because clients don't block on index 0.
 		pairs[i] = pair{Key: q.nameOf(entry.Key), CreateIndex: entry.CreateRevision + 1, ModifyIndex: entry.Revision + 1}
 		if q.stableIndex != 0 {
 			pairs[i].CreateIndex, pairs[i].ModifyIndex = q.stableIndex, q.stableIndex
@@ -132,7 +138,7 @@ func (a *Adapter) readNames(ctx context.Context, q *request, o client.ReadOption
 		if err != nil {
 			return err
 		}
-		found.newest = max(found.newest, entry.Revision)
+		found.newestRevision = max(found.newestRevision, entry.Revision)
 		name := q.nameOf(entry.Key)
 		if at := strings.Index(strings.TrimPrefix(name, q.path), separator); separator != "" && at >= 0 {
 			name = name[:len(q.path)+at+len(separator)]

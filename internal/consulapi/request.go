@@ -24,6 +24,7 @@ const (
 // useRoot ends the errors of clients whose paths don't start with a namespace.
 const useRoot = "To serve one namespace as Consul's root, start the adapter with --root NAMESPACE."
 
+// namespaceName matches a DNS label in lower case.
 var namespaceName = regexp.MustCompile(`^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$`)
 
 // request is a parsed request. If root and path together are pay.v42/db/url, segment is
@@ -32,6 +33,7 @@ type request struct {
 	*caller
 	query url.Values
 
+	// root is --root, and path is the URL's path after /v1/kv/.
 	root, path, segment, namespace, release string
 	// key is a prefix if isList is set.
 	key string
@@ -137,6 +139,7 @@ func (q *request) setPath(path string) error {
 	segments := strings.Split(q.key, "/")
 	for i, segment := range segments {
 		last := i == len(segments)-1
+		// The last segment may be empty, as in db/. In a list, it may also be "." or "..", the start of a name.
 		if (segment == "" && !last) || ((segment == "." || segment == "..") && (!last || !q.isList)) ||
 			!utf8.ValidString(segment) {
 			return invalid(`path %.100q: a key is UTF-8, and has no empty, "." or ".." segment`, path)
@@ -151,11 +154,12 @@ func (q *request) isFolder() bool { return q.key == "" || strings.HasSuffix(q.ke
 // nameOf returns a key as the caller names it.
 func (q *request) nameOf(key string) string { return strings.TrimPrefix(q.segment+"/"+key, q.root) }
 
-// narrowToFolder appends a slash to the prefix if the store refused it with err, and reports whether it did.
-// Clients list pay/db without a slash. But a rule or release for db/ doesn't cover the prefix db, and a
-// sensitive db-secrets/ overlaps it.
+// narrowToFolder appends a slash to a list's prefix if the store refused the prefix with err, and reports
+// whether it did, so that the caller can retry. Clients list pay/db without a slash. But an access rule or
+// release for db/ doesn't cover the prefix db, which also matches keys under a sensitive db-secrets/.
 func (q *request) narrowToFolder(err error) bool {
 	denied := errors.Is(err, client.CodeForbidden) || errors.Is(err, client.CodeUnauthenticated)
+	// Only two errors qualify: a denial, and CodeInvalid in a read of a release.
 	if !q.isList || q.isFolder() || (!denied && (q.release == "" || !errors.Is(err, client.CodeInvalid))) {
 		return false
 	}

@@ -18,6 +18,7 @@ import (
 )
 
 const (
+	// connectionsMax leaves room for other requests when the most blocking queries (waitingMax) are waiting.
 	connectionsMax       = waitingMax + 1024
 	statusConnectionsMax = 32
 )
@@ -73,7 +74,7 @@ func New(o Options, log *slog.Logger) (*Adapter, error) {
 		return nil, fmt.Errorf("--timeout %v: expected a positive duration, such as 10s", o.Timeout)
 	case (o.TLSCert == "") != (o.TLSKey == ""):
 		return nil, errors.New("pass both --tls-cert and --tls-key, or neither")
-	case address.IP.IsLoopback():
+	case address.IP.IsLoopback(): // The remaining checks protect only addresses that other hosts can reach.
 	case !o.ForwardTokens:
 		return nil, fmt.Errorf("--listen %s is not a loopback address, and every caller would get the adapter's rights; "+
 			"listen on 127.0.0.1, or add --forward-tokens", o.Listen)
@@ -133,6 +134,8 @@ func (a *Adapter) Run(ctx context.Context, store *client.Client) error {
 	return cmp.Or(err, server.Shutdown(grace))
 }
 
+// serve starts a server in the background, with a limit on its connections and with TLS if secure is set. It
+// sends the server's final error to ended.
 func (a *Adapter) serve(
 	listener net.Listener, handler http.Handler, connections int, secure bool, ended chan<- error,
 ) *http.Server {

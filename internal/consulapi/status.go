@@ -20,10 +20,12 @@ const warnInterval = 10 * time.Second
 var statuses = [...]int{200, 400, 403, 404, 405, 413, 421, 429, 501, 503, 504, 507}
 
 type counters struct {
+	// waiting counts the blocking queries that wait, and buffered the bytes that all requests hold.
 	waiting, buffered atomic.Int64
-	replies           [len(statuses)]atomic.Uint64
-	// warned is the Unix time of the last warning, in nanoseconds.
-	warned atomic.Int64
+	// replies counts the replies for each of statuses.
+	replies [len(statuses)]atomic.Uint64
+	// lastWarningNanos is the Unix time of the last warning, in nanoseconds.
+	lastWarningNanos atomic.Int64
 }
 
 func (c *counters) countReply(status int) {
@@ -34,9 +36,10 @@ func (c *counters) countReply(status int) {
 	}
 }
 
+// warn logs a warning, unless any warning was logged within warnInterval.
 func (a *Adapter) warn(message string, err error) {
-	last, now := a.warned.Load(), time.Now().UnixNano()
-	if time.Duration(now-last).Abs() >= warnInterval && a.warned.CompareAndSwap(last, now) {
+	last, now := a.lastWarningNanos.Load(), time.Now().UnixNano()
+	if time.Duration(now-last).Abs() >= warnInterval && a.lastWarningNanos.CompareAndSwap(last, now) {
 		a.log.Warn(message, "error", err)
 	}
 }

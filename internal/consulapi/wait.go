@@ -9,7 +9,11 @@ import (
 	"github.com/conclave-dev/conclave/pkg/client"
 )
 
+// This file serves Consul's blocking queries. The client sends the X-Consul-Index of its last reply, and the
+// request waits until the result changes or its time is up. An index is a store revision plus one.
+
 const (
+	// waitingMax limits the blocking queries that wait at the same time.
 	waitingMax = 4096
 	// replayMax is the number of revisions that a blocking query searches for a deletion.
 	replayMax = 10_000
@@ -63,8 +67,8 @@ func (a *Adapter) readAtLeast(ctx context.Context, q *request, revision uint64) 
 // index returns the reply's X-Consul-Index. That is a single key's own index if it is newer than the client's
 // index, and otherwise the store's index.
 func (s *snapshot) index(q *request) uint64 {
-	if !q.isList && s.newest != 0 && s.newest >= q.index {
-		return s.newest + 1
+	if !q.isList && s.newestRevision != 0 && s.newestRevision >= q.index {
+		return s.newestRevision + 1
 	}
 	return s.standing.Revision + 1
 }
@@ -77,10 +81,11 @@ func (s *snapshot) index(q *request) uint64 {
 //  3. seen is recent: wait from seen, which also finds deletions.
 //  4. Otherwise, as after a restore: wait briefly, then answer with the store's index.
 func (a *Adapter) block(ctx context.Context, q *request, found *snapshot) (*reply, error) {
+	// verified is cleared under rule 4, when history can't show whether a key was deleted after seen.
 	seen, verified := q.index-1, true
-	for seen <= found.standing.Revision && found.newest <= seen {
+	for seen <= found.standing.Revision && found.newestRevision <= seen {
 		before, since := found, seen
-		if found.immutable || (!q.isList && found.newest == seen && seen != 0) {
+		if found.immutable || (!q.isList && found.newestRevision == seen && seen != 0) {
 			since = found.standing.Revision
 		} else if !verified || found.standing.Revision-seen > replayMax {
 			since, verified = found.standing.Revision, false
@@ -88,7 +93,7 @@ func (a *Adapter) block(ctx context.Context, q *request, found *snapshot) (*repl
 				q.deadline = soon
 			}
 		}
-		before.body = nil
+		before.body = nil // Don't hold the values during the wait.
 		waitErr := a.wait(ctx, q, func(ctx context.Context) error { return a.awaitChange(ctx, q, before, since) })
 		if _, refused := errors.AsType[*httpError](waitErr); refused {
 			return nil, waitErr
@@ -104,7 +109,8 @@ func (a *Adapter) block(ctx context.Context, q *request, found *snapshot) (*repl
 			return nil, err
 		}
 		timedOut := errors.Is(waitErr, errTimeout)
-		if timedOut && verified && found.newest <= seen && seen <= found.standing.Revision {
+		// Nothing has changed, so the client keeps its index.
+		if timedOut && verified && found.newestRevision <= seen && seen <= found.standing.Revision {
 			return found.reply(q, q.index), nil
 		}
 		if timedOut || waitErr == nil {
@@ -124,21 +130,21 @@ func (a *Adapter) wait(ctx context.Context, q *request, await func(context.Conte
 	if a.waiting.Add(1) > waitingMax {
 		return errTooManyWaiting
 	}
-	if err := q.reserve(0); err != nil {
+	if err := q.reserve(0); err != nil { // A waiting request holds no part of the memory budget.
 		return err
 	}
-	waiting, cancel := context.WithDeadline(ctx, q.deadline)
+	waitCtx, cancel := context.WithDeadline(ctx, q.deadline)
 	defer cancel()
 	defer context.AfterFunc(a.stopping, cancel)()
-	err := await(waiting)
-	if failure, ok := errors.AsType[*client.Error](err); ok && waiting.Err() == nil {
+	err := await(waitCtx)
+	if failure, ok := errors.AsType[*client.Error](err); ok && waitCtx.Err() == nil {
 		recovers := failure.Retryable || failure.Code == client.CodePruned || failure.Code == client.CodeForbidden
 		if !recovers || failure.Code == client.CodeTooManyWatchers {
 			return toHTTPError(ctx, err)
 		}
 		select {
 		case <-time.After(retryDelay):
-		case <-waiting.Done():
+		case <-waitCtx.Done():
 		}
 	}
 	switch {
@@ -148,7 +154,7 @@ func (a *Adapter) wait(ctx context.Context, q *request, await func(context.Conte
 		return nil
 	case a.stopping.Err() != nil:
 		return errStopping
-	case waiting.Err() != nil && !errors.Is(err, client.CodePruned):
+	case waitCtx.Err() != nil && !errors.Is(err, client.CodePruned):
 		return errTimeout
 	}
 	return err
@@ -163,7 +169,7 @@ func (a *Adapter) awaitChange(ctx context.Context, q *request, found *snapshot, 
 		return ctx.Err()
 	case q.isList:
 		return a.awaitPrefix(ctx, q, since)
-	case found.newest == 0 && since != 0 && since < found.standing.Revision:
+	case found.newestRevision == 0 && since != 0 && since < found.standing.Revision:
 		// The key is absent. It was deleted if it existed at the client's revision.
 		if entries, err := a.readEntries(ctx, q,
 			client.ReadOptions{MinRevision: found.standing.Revision, Revision: since}); err != nil || len(entries) > 0 {
@@ -172,7 +178,7 @@ func (a *Adapter) awaitChange(ctx context.Context, q *request, found *snapshot, 
 	}
 	// Use a long poll, because a watch would need the read permission on a whole prefix.
 	return q.poll(ctx, found.standing.Revision, func(ctx context.Context, o client.ReadOptions) error {
-		return a.store.WaitKey(ctx, q.namespace, q.key, found.newest, o)
+		return a.store.WaitKey(ctx, q.namespace, q.key, found.newestRevision, o)
 	})
 }
 
@@ -193,7 +199,7 @@ func (a *Adapter) awaitPrefix(ctx context.Context, q *request, since uint64) err
 		if err != nil || event.Kind == client.EventChange {
 			return err
 		}
-		if err := q.reserve(0); err != nil {
+		if err := q.reserve(0); err != nil { // Release the memory that this event was charged for.
 			return err
 		}
 	}

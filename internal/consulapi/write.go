@@ -13,6 +13,9 @@ import (
 	"github.com/conclave-dev/conclave/pkg/client"
 )
 
+// Consul's parameter cas (check-and-set) makes a write conditional. It is the key's expected ModifyIndex, which
+// is the key's revision plus one, or 0 if the key must not exist.
+
 const (
 	valueBytesMax = 2 << 20
 	// deleteKeysMax limits a recursive delete to the keys that fit one transaction.
@@ -95,6 +98,7 @@ func (a *Adapter) put(ctx context.Context, q *request, value []byte, cas uint64)
 
 // deleteKey deletes one key. It succeeds for a missing key, even with cas.
 func (a *Adapter) deleteKey(ctx context.Context, q *request, cas uint64) error {
+	// The cas values 0 and 1 match no existing key. Without cas, IfRevision is 0, which sets no condition.
 	if !q.query.Has("cas") || cas > 1 {
 		o := client.DeleteOptions{IfRevision: max(cas, 1) - 1, IdempotencyKey: client.NewIdempotencyKey()}
 		_, err := a.store.Delete(ctx, q.namespace, q.key, o)

@@ -7,6 +7,10 @@ import (
 	"github.com/conclave-dev/conclave/pkg/client"
 )
 
+// A channel serves its readers a stable release. During a rollout, some readers get a candidate release instead,
+// and their verdicts decide whether it becomes stable. A reader whose program fails on the stable release can
+// get the candidate early, which is called a rescue.
+
 // RescueWait is how long a starting agent waits for a rollout's candidate if its program has failed on the
 // stable release; see Tracker.AwaitsRescue.
 const RescueWait = 3 * time.Second
@@ -50,9 +54,11 @@ const (
 	ActionFails
 	// ProbeFails means that --probe failed too often.
 	ProbeFails
+	// crashed means that the program exited with a status other than 0. Only Exit sets it.
 	crashed
 )
 
+// reasons has the reason that is reported for each failing condition. It is "" for the other conditions.
 var reasons = [...]client.RejectReason{
 	ActionFails: client.ReasonAction,
 	ProbeFails:  client.ReasonProbe,
@@ -79,7 +85,9 @@ type Tracker struct {
 	// worked is set if the program has worked on that document, and hasn't failed on it since.
 	worked bool
 	// past holds the failures that are already known. SavedState adds those that a kill would imply now.
-	past            SavedState
+	past SavedState
+	// leaving is set once the agent shuts down or its pod drains. exited is set, along with leaving, if the
+	// program ended by itself with status 0.
 	leaving, exited bool
 	// exitStatus is the program's exit status, if condition is crashed.
 	exitStatus int
@@ -189,8 +197,10 @@ func (t *Tracker) Exit(code int) {
 // Leave records that the agent is shutting down, or that its pod drains.
 func (t *Tracker) Leave() { t.leaving = true }
 
+// onStable reports whether the program has the newest stable document.
 func (t *Tracker) onStable() bool { return t.inUse && !t.used.Candidate && t.used.ETag == t.stable }
 
+// failOnStable records that the stable document was refused, or that the program failed with it.
 func (t *Tracker) failOnStable() {
 	if t.setup.Channel {
 		t.past.FailedETag = cmp.Or(t.stable, t.past.FailedETag, unknownETag)
@@ -231,10 +241,10 @@ func (t *Tracker) VerdictOn(etag string) client.Verdict {
 		v.State = client.ReaderLeaving
 	case etag == "" && t.past.CandidateETag != "":
 		v.State = "" // "applying" would announce a restart. The more exact rejection follows.
-	case etag == "" || etag != t.newest.ETag:
+	case etag == "" || etag != t.newest.ETag: // The document hasn't been offered yet.
 	case t.rejection != "":
 		v.State, v.Reason = client.ReaderRejected, t.rejection
-	case etag != t.used.ETag:
+	case etag != t.used.ETag: // The program doesn't have the document yet.
 	case t.condition == crashed:
 		v.State, v.Reason = client.ReaderRejected, client.ReasonCrash
 		v.Facts.ExitStatus = t.exitStatus

@@ -24,16 +24,19 @@ function takeTokenFromURL() {
   const token = new URLSearchParams(location.hash.slice(1)).get('token');
   if (!location.hash.startsWith('#token=')) return;
   history.replaceState(null, '', '#/');
+  /** URLSearchParams has decoded each + of the token as a space. */
   setToken(token?.replaceAll(' ', '+') ?? '');
 }
 
 /** @param {Route} route */
 const namespaceOf = (route) => (inWorkspace(route) ? route.namespace : '');
 
+/** Handles a change of the URL. */
 function navigate() {
   takeTokenFromURL();
   const route = currentRoute();
   if (namespaceOf(route) !== session.namespace) restartHeartbeat(namespaceOf(route));
+  /** The tour reads the URL only when it mounts, so force a new mount. */
   if (route.view === 'tour') page.id = '';
   render();
   restoreScroll();

@@ -4,7 +4,7 @@ import { covers } from './rights.js';
 import { base64url } from './value.js';
 /** @import {Caller} from './rights.js' */
 
-/** @typedef {{who: string[], may: string[], keys: string[]}} Rule */
+/** Gives the subjects in `who` the permissions in `may` on the keys and prefixes in `keys`. @typedef {{who: string[], may: string[], keys: string[]}} Rule */
 /** @typedef {{name: string, sha256: string, issued: string, expires: string}} Token */
 /**
  * An access document. Every list is present, because a write that omits a list may leave the stored list unchanged.
@@ -48,6 +48,7 @@ export async function readStoreRules(signal) {
 
 /** Replaces a document if it still has the ETag. @param {string} namespace @param {Rules} rules @param {string} etag */
 export function writeRules(namespace, rules, etag, dryRun = false) {
+  /** The ETag "0" means that no document is stored yet. */
   const headers = { 'Content-Type': 'application/json', ...(etag === '"0"' ? { 'If-None-Match': '*' } : { 'If-Match': etag }) };
   return request(pathOf(namespace), { method: 'PUT', headers, query: dryRun ? { 'dry-run': 1 } : {}, body: JSON.stringify(rules) });
 }
@@ -56,6 +57,7 @@ export function writeRules(namespace, rules, etag, dryRun = false) {
 export async function keepsAccess(namespace, policy) {
   const { allowed, who } = await post('can-i', { right: 'access', namespace, policy });
   if (namespace || !who.startsWith('token:')) return allowed;
+  /** The store's document also lists the tokens, so the caller's own token must still be in it. */
   const { tokenID } = await get('whoami');
   return allowed && policy.tokens.some((token) => idOfToken(token) === tokenID);
 }

@@ -6,6 +6,9 @@ import { may } from './rights.js';
 /** @import {Caller} from './rights.js' */
 /** @import {ViewScope} from './releases.js' */
 
+/** A channel serves its readers a stable release, an immutable copy of some keys. */
+/** A rollout gives them a candidate release in steps. It ends by making that release stable, or by withdrawing it. */
+
 /**
  * @typedef {{prefix: string, layers?: string[], steps: string[], bakeMillis: number, checks: string[], approvers: string[]}} Policy
  * @typedef {{waiting: string, accepted: number, pending: number, failed: number, bakeLeftMillis: number, notes?: string[]}} Progress
@@ -80,6 +83,7 @@ export async function poll(signal, interval, task) {
 /** @type {[string, number][]} */
 const UNITS = [['h', 3_600_000], ['m', 60_000], ['s', 1000]];
 
+/** Matches a duration such as 30s or 1h30m. */
 export const DURATION_PATTERN = '([0-9]+(\\.[0-9]+)?[hms])+';
 
 /** Returns "1m30s". @param {number} ms */

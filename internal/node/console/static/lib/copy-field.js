@@ -3,6 +3,10 @@ import { lineEnd, lineStart, namesOf, outline, parentOf } from './outline.js';
 import { fromEditor, toEditor } from './value.js';
 /** @import {Outline, Span, Syntax} from './outline.js' */
 
+/** A field is named by a JSON pointer such as /db/host, or in properties and dotenv files by a name such as db.host. */
+/** Its span has offsets in the text: `start` for its name, and `from` and `to` for its value. */
+/** A span's `last` is the value's last member, and `flow` means that the field stands between brackets. */
+
 /** @typedef {{text: string, spans: Outline}} File */
 
 /** Matches a document separator. In a file with several documents, the user must decide where a field belongs. @type {Partial<Record<Syntax, RegExp>>} */
@@ -11,6 +15,7 @@ const SEPARATORS = { yaml: /\S\s*\n---(\s|$)/, properties: /^[#!]---/m };
 const BLOCK = /^\s*(?:[!&]\S*\s+)*[|>]\d?(\+?)/;
 /** The first line of a YAML value whose content starts below it, and that line's comment. */
 const HEAD = /^((?:[ \t]*(?:[!&]\S*|[|>][\d+-]*))*)([ \t]+#.*)?(?=\n)/;
+/** Matches a YAML value that defines an anchor, such as "&defaults", and captures the name. */
 const ANCHOR = /^\s*(?:!\S*\s+)?&([^\s,[\]{}]+)/;
 const EXPORT = /^[ \t]*export[ \t]/;
 
@@ -32,6 +37,7 @@ export function copyField(pointer, source, target, syntax) {
   const field = flat ? namesOf(pointer).join('.') : pointer;
   const isCopied = (/** @type {string} */ name) => name === field || name.startsWith(field + (flat ? '[' : '/'));
   if (![...from.spans.keys()].some(flat ? isCopied : (name) => name === field)) return undefined;
+  /** The test for several documents ignores comments and YAML directives. */
   if ([from, into].some(({ text }) => SEPARATORS[syntax]?.test(text.replace(/^(#(?!---)|%).*/gm, '')))) return undefined;
   const isAncestor = (/** @type {string} */ name) => !flat && field.startsWith(`${name}/`);
   const repeats = [from, into].some(({ spans }) => [...spans].some(([name, { repeated }]) => repeated && (name === field || isAncestor(name))));
@@ -70,6 +76,7 @@ function normalizedValue(file, field) {
   if (!span) return undefined;
   const value = valueText(file, span);
   const block = BLOCK.exec(value);
+  /** A block marked with + keeps all trailing blank lines. Other blocks end at their last line with any characters. */
   const after = block ? (block[1] ? /^(?:\s*\n)?/ : /^(?:\s*[ \t](?:\n|$)|\n?)/).exec(file.text.slice(span.to))?.[0] : '';
   return (block ? value.replace(HEAD, '$1') : value).replace(/^ +/gm, '') + after;
 }
@@ -83,6 +90,7 @@ function commentOf(file, span) {
 /** Returns the comment lines right above a field, unless they start the file. @param {File} file @param {Span} span */
 function commentsAbove({ text }, { start }) {
   const lines = text.slice(0, lineStart(text, start)).split('\n').slice(0, -1);
+  /** The nearest line above that isn't a comment with the field's indentation. */
   const first = lines.findLastIndex((line) => !/^[ \t]*#/.test(line) || columnOf(text, { start }) + text.slice(start).search(/\S/) !== line.search(/\S/));
   return first < 0 ? [] : lines.slice(first + 1).map((line) => line.trim());
 }
@@ -96,6 +104,7 @@ function copyIntoLines(field, source, { text, spans }, syntax) {
     .map((all) => [...all].flatMap(([name, span]) => (name === field || name.startsWith(`${field}[`) ? [span] : [])).sort((a, b) => a.start - b.start));
   let lines = copied.map(({ start, to }) => source.text.slice(start, lineEnd(source.text, to))).join('\n');
   if (syntax === 'dotenv' && mostlyExports({ text, spans }) && !EXPORT.test(lines)) lines = `export ${lines.trimStart()}`;
+  /** Whether the target has a parent or child of the field, such as db or db.host.port for db.host. */
   const nested = [...spans.keys()].some((name) => name.startsWith(`${field}.`) || field.startsWith(`${name.split('[')[0]}.`));
   if (old.length === 0) return nested && syntax === 'properties' ? undefined : appendLines(text, [...commentsAbove(source, copied[0]), lines].join('\n'));
   if (syntax === 'dotenv') return splice(text, old[0].from, old[0].to, valueText(source, copied[0]));
@@ -108,7 +117,7 @@ function mostlyExports({ text, spans }) {
   return exported.length > 0 && 2 * exported.length >= spans.size;
 }
 
-/** @param {Span} span in TOML */
+/** Reports whether a span is a table header, such as [db], or the root. @param {Span} span in TOML */
 const isHeader = ({ flow, table }) => !flow && table === undefined;
 
 /** Copies a field into a TOML file. It handles arrays of tables, and leaves other fields to copyIntoTable. @param {string} field @param {File} source @param {File} target */
@@ -154,6 +163,7 @@ function copyIntoTable(field, source, { text, spans }) {
   if (!isHeader(owner)) return addFlowMember(text, owner, `${dotted(field.slice(above.length))} = ${value}`);
   const lines = (/** @type {string} */ table, indent = '') =>
     [...span.flow ? [] : commentsAbove(source, span), `${dotted(field.slice(table.length))} = ${value}${commentOf(source, span)}`].map((line) => indent + line).join('\n');
+  /** The last line that already assigns a field under the same parent. The new line goes after it. */
   const [, sibling] = [...spans].findLast(([other, { table }]) => other.startsWith(`${parent}/`) && table !== undefined && table.length <= parent.length) ?? [];
   if (!sibling && above !== parent) return appendLines(text, `${text && '\n'}[${dotted(parent)}]\n${lines(parent)}`);
   if (!sibling && !parent) return `${lines('')}\n${text}`;
@@ -166,45 +176,49 @@ function copyIntoTree(field, source, target, syntax) {
   const { text, spans } = target;
   const span = /** @type {Span} */ (source.spans.get(field));
   const value = valueText(source, span).replace(HEAD, '$1').replace(/^[ \t]*/, '');
+  /** The names that the target lacks, from its nearest existing ancestor down to the field. Empty if the field exists. */
   const names = [];
   let pointer = field;
   for (; !spans.has(pointer); pointer = parentOf(pointer)) names.unshift(source.spans.get(pointer)?.name);
-  const at = /** @type {Span} */ (spans.get(pointer));
-  const old = valueText(target, at).trim();
+  const targetSpan = /** @type {Span} */ (spans.get(pointer));
+  const old = valueText(target, targetSpan).trim();
   // A new parent object would shadow an object that the merge key (<<) provides.
   if (names.length > 1 && syntax === 'yaml' && spans.has(`${pointer}/<<`)) return undefined;
-  if (at.flow || (names.length > 0 && old.startsWith('{'))) {
+  if (targetSpan.flow || (names.length > 0 && old.startsWith('{'))) {
+    /** Between braces, a YAML value must be quoted, bracketed, or one line without special characters. */
     if (syntax !== 'json' && !/^["'[{]/.test(value) && !/^[^\n,?[\]{}|>]+$/.test(value)) return undefined;
-    if (names.length > 0) return addFlowMember(text, at, `${names.join(': {')}: ${value}${'}'.repeat(names.length - 1)}`);
-    return text.slice(at.start, at.from).includes(':') ? splice(text, at.from, at.to, value) : undefined;
+    if (names.length > 0) return addFlowMember(text, targetSpan, `${names.join(': {')}: ${value}${'}'.repeat(names.length - 1)}`);
+    return text.slice(targetSpan.start, targetSpan.from).includes(':') ? splice(text, targetSpan.from, targetSpan.to, value) : undefined;
   }
   // Only a block object, or a name without a value, can take a member.
-  if (names.length > 0 && (syntax === 'json' || (at.last ? !at.last.name || at.last.flow : old !== ''))) return undefined;
-  const own = pointer ? columnOf(text, at) : -2;
-  const first = at.last ? columnOf(text, at.last) : own + 2;
-  const step = pointer ? first - own : 2;
+  if (names.length > 0 && (syntax === 'json' || (targetSpan.last ? !targetSpan.last.name || targetSpan.last.flow : old !== ''))) return undefined;
+  /** The columns of the existing field's name and of its members. The root's members default to column 0. */
+  const nameColumn = pointer ? columnOf(text, targetSpan) : -2;
+  const first = targetSpan.last ? columnOf(text, targetSpan.last) : nameColumn + 2;
+  const step = pointer ? first - nameColumn : 2;
   const indent = (/** @type {number} */ depth) => ' '.repeat(first + step * depth);
-  const shift = (names.length > 0 ? first + step * (names.length - 1) : own) - columnOf(source.text, span);
+  /** How far the value's later lines move to the right. */
+  const shift = (names.length > 0 ? first + step * (names.length - 1) : nameColumn) - columnOf(source.text, span);
   const moved = (/^(\n|$)/.test(value) ? '' : ' ') + value.replace(/\n( *)(?=.)/g, (_, blanks) => `\n${' '.repeat(Math.max(0, blanks.length + shift))}`);
   // An existing field keeps the target's comment, and a new field gets the source's. A block's comment goes on its
   // first line, because after the block it would become part of the value.
-  const comment = names.length > 0 ? commentOf(source, span) : commentOf(target, at);
+  const comment = names.length > 0 ? commentOf(source, span) : commentOf(target, targetSpan);
   const commented = HEAD.test(moved) ? moved.replace('\n', () => `${comment}\n`) : moved + comment;
-  const end = lineEnd(text, at.to);
+  const end = lineEnd(text, targetSpan.to);
   const withFinalNewline = (/** @type {string} */ result) => (value.includes('\n') && !result.endsWith('\n') ? `${result}\n` : result);
-  if (names.length === 0) return withFinalNewline(splice(text, at.from, end, commented));
+  if (names.length === 0) return withFinalNewline(splice(text, targetSpan.from, end, commented));
   const above = span.flow ? [] : commentsAbove(source, span).map((line) => `${indent(names.length - 1)}${line}\n`);
   const lines = names.map((name, depth) => `${depth === names.length - 1 ? above.join('') : ''}${indent(depth)}${name}:`).join('\n') + commented;
-  return pointer || at.last ? withFinalNewline(splice(text, end, end, `\n${lines}`)) : appendLines(text, lines);
+  return pointer || targetSpan.last ? withFinalNewline(splice(text, end, end, `\n${lines}`)) : appendLines(text, lines);
 }
 
-/** Adds a member to an object between braces. @param {string} text @param {Span} at @param {string} member */
-function addFlowMember(text, at, member) {
-  if (!text.slice(at.from, at.to).trim().startsWith('{')) return undefined;
-  if (!at.last) return splice(text, at.to - 1, at.to - 1, member);
-  const before = text.slice(lineStart(text, at.last.start), at.last.start);
-  if (before.trim()) return splice(text, at.last.to, at.last.to, `, ${member}`);
+/** Adds a member to an object between braces. @param {string} text @param {Span} targetSpan @param {string} member */
+function addFlowMember(text, targetSpan, member) {
+  if (!text.slice(targetSpan.from, targetSpan.to).trim().startsWith('{')) return undefined;
+  if (!targetSpan.last) return splice(text, targetSpan.to - 1, targetSpan.to - 1, member);
+  const before = text.slice(lineStart(text, targetSpan.last.start), targetSpan.last.start);
+  if (before.trim()) return splice(text, targetSpan.last.to, targetSpan.last.to, `, ${member}`);
   // The comment after the last member stays on its line, and a trailing comma is repeated.
-  const [tail, comma = '', comment = ''] = /^([ \t]*,)?((?:[ \t]*\/\*.*?\*\/)*(?:[ \t]*(?:\/\/|#).*)?)/.exec(text.slice(at.last.to)) ?? [''];
-  return splice(text, at.last.to, at.last.to + tail.length, `${comma || ','}${comment}\n${before}${member}${comma}`);
+  const [tail, comma = '', comment = ''] = /^([ \t]*,)?((?:[ \t]*\/\*.*?\*\/)*(?:[ \t]*(?:\/\/|#).*)?)/.exec(text.slice(targetSpan.last.to)) ?? [''];
+  return splice(text, targetSpan.last.to, targetSpan.last.to + tail.length, `${comma || ','}${comment}\n${before}${member}${comma}`);
 }

@@ -25,7 +25,7 @@ export function align(a, b, maxEdits = MAX_EDITS) {
   const rows = [];
   let x = 0;
   let y = 0;
-  /** @param {number} toX @param {number} toY */
+  /** Adds rows up to line toX of a and line toY of b, pairing the lines by position. @param {number} toX @param {number} toY */
   function advance(toX, toY) {
     while (x < toX || y < toY) {
       const left = x < toX ? x++ : -1;
@@ -52,7 +52,7 @@ export function compareWords(line, other) {
   return parts;
 }
 
-/** @typedef {{x: number, y: number, previous?: Run}} Run */
+/** The start of a run of equal lines, at index x of one text and y of the other. @typedef {{x: number, y: number, previous?: Run}} Run */
 
 /** Finds where the runs of equal lines start, by Myers's algorithm. @param {string[]} a @param {string[]} b @param {number} maxEdits */
 function commonRuns(a, b, maxEdits) {
@@ -100,6 +100,7 @@ function movesLines(lines, edit) {
   const positions = new Map();
   for (const [i, line] of lines.map(withoutPosition).entries()) positions.set(line, positions.has(line) ? -1 : i);
   positions.delete('');
+  /** For each line, the hunk that replaces it, if any. */
   const removers = Array(lines.length);
   for (const hunk of edit) removers.fill(hunk, hunk.start, hunk.end);
   return edit.some((hunk) => splitLines(hunk.text).some((line) => {

@@ -18,7 +18,7 @@ export function setDraft(address, draft) {
   return save() && !(draft && isSecret(address, draft));
 }
 
-/** @param {string} address @param {Draft} draft */
+/** Reports whether a draft's key is sensitive. An address is #/edit/NAMESPACE/PATH. @param {string} address @param {Draft} draft */
 const isSecret = (address, { key }) => isSensitive(address.split('/')[2], key);
 
 const save = () => writeStorage('drafts', [...drafts].filter(([address, draft]) => !isSecret(address, draft)));

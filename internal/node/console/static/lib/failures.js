@@ -2,6 +2,8 @@
 import { get } from './http.js';
 /** @import {Channel} from './channels.js' */
 
+/** A page of a channel's readers (agents and other clients). */
+/** `counts` is by state, and `readers` names some that rejected. */
 /** @typedef {{counts: Record<string, number>, readers: {name: string, reason?: string, exitStatus?: number}[], documents?: {failing: number}[]}} Rejections */
 
 const MAX_NAMED_READERS = 3;

@@ -7,26 +7,31 @@ import { readDocument, readSources } from './render.js';
 import { isText, toEditor } from './value.js';
 /** @import {Row, Stack} from './layers.js' */
 
+/** A layer is a folder, and an environment is a stack of layers in merge order, such as ['base/', 'prod/']. Each environment is one column of the comparison. */
+/** A Row is one file name, such as app.yaml, with its stored entry in each layer that has the file. */
+
 /** A merged field. `json` is absent if the field was deleted. `key` is the key that set or deleted it. @typedef {{json?: string, key: string}} Field */
-/** @typedef {{pointer: string, cells: (Field | undefined)[]}} FieldRow */
+/** One field, such as /db/host, with a cell for each environment. @typedef {{pointer: string, cells: (Field | undefined)[]}} FieldRow */
 
 /** Reports whether the node merges a row's values field by field. @param {Row} row */
 export function hasFields({ entries }) {
   const all = Object.values(entries);
+  /** Every layer must hold text in a known syntax, and at least one must look like fields rather than a single value. */
+  /** JSON must start with an object or a comment. Other text needs ": " or "=", except in a properties file. */
   return all.every((entry) => isText(entry) && syntaxOf(entry.key, entry.type)) &&
     all.some(({ key, type, text = '' }) => (syntaxOf(key, type) === 'json' ? /^\s*[{/]/.test(text) : /:\s|=/.test(text) || syntaxOf(key) === 'properties'));
 }
 
 /** Returns JSON on one line, with a space after each comma and colon. @param {string} json */
-const compact = (json) => json.replace(/("[^"\\]*(?:\\.[^"\\]*)*")|([,:])|\s+/g, (_, string, mark) => string ?? (mark ? `${mark} ` : ''));
+const compact = (json) => json.replace(/("[^"\\]*(?:\\.[^"\\]*)*")|([,:])|\s+/g, (_, string, separator) => string ?? (separator ? `${separator} ` : ''));
 
 /** Renders the file `name` from the layers, and returns its fields by JSON pointer. @param {string} namespace @param {Stack} layers @param {string} name @param {string} [release] @returns {Promise<Map<string, Field>>} */
 export async function fieldsOf(namespace, layers, name, release) {
-  const recipe = { namespace, layers, keys: [name], format: 'json', release };
-  const { bytes, revision } = await readDocument(recipe);
+  const renderRequest = { namespace, layers, keys: [name], format: 'json', release };
+  const { bytes, revision } = await readDocument(renderRequest);
   const text = toEditor(new TextDecoder().decode(bytes));
   const spans = outline(text, 'json');
-  return new Map((await readSources(recipe, revision)).map(({ field, key, deleted }) => {
+  return new Map((await readSources(renderRequest, revision)).map(({ field, key, deleted }) => {
     const span = deleted ? undefined : spans.get(field);
     return [field, { key, json: span && compact(text.slice(span.from, span.to)) }];
   }));
@@ -42,10 +47,11 @@ export async function compareFields(namespace, stacks, { name, entries }) {
     // Sort by first appearance at each level, so that a field that only a later column has appears next to its
     // siblings.
     const order = new Map();
+    /** Numbers the pointers as they first appear. The fixed width lets the numbers sort as text. */
     const rank = (/** @type {string} */ pointer) => order.get(pointer) ?? order.set(pointer, order.size.toString(36).padStart(4, '0')).get(pointer);
-    /** @type {(pointer: string) => string} */
-    const path = (pointer) => (pointer ? path(parentOf(pointer)) + rank(pointer) : '');
-    return [...new Set(columns.flatMap((fields) => [...fields?.keys() ?? []]))].map((pointer) => [path(pointer), pointer])
+    /** Joins the ranks of a field's ancestors and its own rank. @type {(pointer: string) => string} */
+    const sortKey = (pointer) => (pointer ? sortKey(parentOf(pointer)) + rank(pointer) : '');
+    return [...new Set(columns.flatMap((fields) => [...fields?.keys() ?? []]))].map((pointer) => [sortKey(pointer), pointer])
       .sort(([a], [b]) => (a < b ? -1 : 1)).map(([, pointer]) => ({ pointer, cells: columns.map((fields) => fields?.get(pointer)) }));
   } catch (error) {
     return renderErrorMessage(error);
@@ -55,6 +61,7 @@ export async function compareFields(namespace, stacks, { name, entries }) {
 /** Returns the message of an error that the file itself causes. It rethrows any other error. @param {unknown} error */
 export function renderErrorMessage(error) {
   const problem = Problem.from(error);
+  /** 404: something to render is missing. 409: the layers can't be merged. 413: the result is too large. */
   if (![404, 409, 413].includes(problem.status)) throw problem;
   return problem.message;
 }
@@ -62,16 +69,17 @@ export function renderErrorMessage(error) {
 /** Returns the node's warnings from merging a file's layers in their own format. @param {string} namespace @param {Stack[]} stacks @param {Row} row */
 export async function mergeWarnings(namespace, stacks, { name, entries }) {
   // The node warns of each layer that lacks the file, but an environment may inherit a file or add one.
-  const merged = stacks.filter((stack) => stack.length > 1)
+  const presentLayers = stacks.filter((stack) => stack.length > 1)
     .map((stack) => stack.filter((layer) => entries[layer]))
     .filter((layers) => layers.length > 0);
-  const lists = await Promise.all(merged.map((layers) => readDocument({ namespace, layers, keys: [name] }).then(({ warnings }) => warnings, renderErrorMessage)));
+  const lists = await Promise.all(presentLayers.map((layers) => readDocument({ namespace, layers, keys: [name] }).then(({ warnings }) => warnings, renderErrorMessage)));
   return [...new Set(lists.flat())];
 }
 
 /** Returns the indexes of the columns to compare. Base layers are left out if at least two other columns remain. @param {Stack[]} stacks */
 export function comparedColumns(stacks) {
   const all = stacks.map((_, column) => column);
+  /** A column is a base if it has one layer, and another column's stack starts with that layer. */
   const environments = all.filter((column) => stacks[column].length > 1 || !stacks.some((stack) => stack.length > 1 && stack[0] === ownLayer(stacks[column])));
   return environments.length > 1 ? environments : all;
 }

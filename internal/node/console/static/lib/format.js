@@ -1,6 +1,6 @@
 // Formats numbers and times.
 
-/** @param {number} bytes */
+/** Formats a number of bytes, such as "1.5 KiB". @param {number} bytes */
 export function size(bytes) {
   const units = ['B', 'KiB', 'MiB', 'GiB', 'TiB'];
   const unit = Math.min(Math.floor(Math.log2(bytes || 1) / 10), units.length - 1);

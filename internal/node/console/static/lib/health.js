@@ -9,6 +9,7 @@
  * @typedef {{tone: 'ok' | 'warn' | 'danger', title: string, advice: string, command?: string}} Finding
  */
 
+/** The share of a limit from which the console warns. */
 export const NEARLY_FULL = 0.85;
 
 /** Returns the cluster's problems, or one finding with the tone 'ok'. @param {Cluster} cluster @returns {Finding[]} */
@@ -79,7 +80,7 @@ function shortageFinding({ name }, resource, remedy) {
   return { tone: 'warn', title: `${name} is short of ${resource}`, advice: `${remedy}, or keep less history.`, command: 'conclave settings set --help' };
 }
 
-/** @param {Member} member @returns {Finding} */
+/** Describes a member whose data may be behind the leader's. @param {Member} member @returns {Finding} */
 function staleFinding({ name, staleCause }) {
   const cause = staleCause ? `Likely cause: ${staleCause}.` : 'Check its disk and network.';
   const advice = `It can't confirm that its data is current. ${cause}`;

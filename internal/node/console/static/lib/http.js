@@ -41,7 +41,7 @@ export class Problem extends Error {
     this.violations = body.errors ?? [];
   }
 
-  /** @param {unknown} error */
+  /** Returns a Problem unchanged, and wraps any other error. @param {unknown} error */
   static from(error) {
     return error instanceof Problem ? error : new Problem({ status: 0, title: 'The console failed', detail: `${error}. Reload the page.` });
   }
@@ -84,6 +84,7 @@ export async function stream(path, { query = {}, reveal, ...options }) {
 export async function streamOrStale(path, options) {
   const reads = STORE_READS.test(path) && (path === 'batch' || (options.method ?? 'GET') === 'GET');
   if (!reads || options.query?.consistency) return stream(path, options);
+  /** The reply of a linearizable read, or a falsy value if only a local read can succeed. */
   const current = connection.hasLeader && await stream(path, options).catch((error) => {
     if (!['no_leader', 'not_caught_up'].includes(error.code)) throw error;
   });

@@ -16,14 +16,15 @@ const MAX_PROBES = 12;
 /** Limits the listing of one layer. A page holds up to 2 MiB of values. */
 const MAX_PAGES = 4;
 const BASE = /^(base|common|defaults?|global|shared)\/$/i;
+/** Matches a folder that only groups environments, as overlays/ does in overlays/prod/. */
 const GROUP = /^(overlays|envs?|environments)\/$/i;
 /** Patterns for the folder names of environments, in the usual order of promotion. */
 const STAGES = ['local', 'dev|development', 'test|testing|qa|uat', 'stage|staging|stg', 'preprod|canary', 'prod|production|prd|live']
   .map((names) => RegExp(`^(${names})([-_.].*|\\d+)?/$`, 'i'));
 
-/** @param {string} folder */
+/** Returns a folder's last segment: prod/ for app/prod/. @param {string} folder */
 const nameOf = (folder) => folder.slice(folderOf(folder.slice(0, -1)).length);
-/** @param {string} folder */
+/** Returns a folder's index in STAGES, or -1. @param {string} folder */
 const stageOf = (folder) => STAGES.findIndex((stage) => stage.test(nameOf(folder)));
 /** @param {string} folder */
 export const isBase = (folder) => BASE.test(nameOf(folder));
@@ -58,9 +59,11 @@ export async function candidateLayers(namespace, root) {
 export function guessStacks(folders, used = []) {
   const base = folders.filter(isBase).slice(0, 1);
   const inUse = (/** @type {string} */ folder) => used.find((layers) => layers.length > 1 && ownLayer(layers) === folder);
-  const staged = folders.filter((folder) => stageOf(folder) >= 0 || inUse(folder)).sort((a, b) => stageOf(a) - stageOf(b) || a.length - b.length);
-  const others = staged.length > 0 || base.length === 0 ? staged : folders.filter((folder) => folder !== base[0]);
+  const recognized = folders.filter((folder) => stageOf(folder) >= 0 || inUse(folder)).sort((a, b) => stageOf(a) - stageOf(b) || a.length - b.length);
+  /** If there is a base but no recognized environment, every other folder counts as an environment. */
+  const others = recognized.length > 0 || base.length === 0 ? recognized : folders.filter((folder) => folder !== base[0]);
   const stacks = others.map((folder) => inUse(folder) ?? [...base, folder]);
+  /** Each base gets a column of its own, before the environments. */
   const bases = new Set(stacks.filter((stack) => stack.length > 1 && !others.includes(stack[0])).map(([first]) => first));
   return [...[...bases].map((first) => [first]), ...stacks].slice(0, MAX_COLUMNS);
 }
@@ -95,7 +98,7 @@ function byBytes(a, b) {
   return (a.codePointAt(at) ?? -1) - (b.codePointAt(at) ?? -1);
 }
 
-/** @param {string} namespace @param {string} prefix @param {number} wanted */
+/** Lists up to `wanted` entries. `more` says that the prefix has others. @param {string} namespace @param {string} prefix @param {number} wanted */
 async function firstEntries(namespace, prefix, wanted) {
   /** @type {Entry[]} */
   const entries = [];
@@ -117,6 +120,7 @@ export async function readRows(namespace, layers, start, wanted) {
   const lists = await Promise.all(layers.map((layer) => firstEntries(namespace, layer + start, wanted)));
   /** @type {Map<string, Row>} */
   const rows = new Map();
+  /** Fills `rows`, and collects the last name of each truncated listing. */
   const ends = lists.flatMap(({ entries, more }, i) => {
     const names = entries.map((entry) => {
       const name = entry.key.slice(layers[i].length);

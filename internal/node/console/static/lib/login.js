@@ -11,6 +11,7 @@ import { base64url } from './value.js';
 
 const TIMEOUT_MS = 10_000;
 const RETRY_MS = 4000;
+/** How long before its expiry a token is renewed, at most. */
 const MARGIN_MS = 90_000;
 const ENDED = 'the sign-in has ended';
 const REDIRECT = new URL('./', location.href).href;
@@ -105,18 +106,19 @@ export async function renewIfDue() {
  * @param {Renewal} renewal @param {number} stamp
  */
 async function renew({ provider, refreshToken }, stamp) {
-  const current = () => credential.stamp === stamp;
+  /** A credential's stamp changes whenever any tab renews it, signs in or signs out. */
+  const isStillCurrent = () => credential.stamp === stamp;
   let failed = false;
   navigator.locks.request(`conclave.renew.${stamp}`, { ifAvailable: true }, async (lock) => {
     if (!lock) return;
     try {
       const next = await redeem(provider, { grant_type: 'refresh_token', refresh_token: refreshToken });
-      if (current()) shareCredential({ ...next, since: credential.since });
+      if (isStillCurrent()) shareCredential({ ...next, since: credential.since });
       await sleep(MARGIN_MS);
     } catch (error) {
       failed = true; // The node says when the token has expired, and the page then offers a new sign-in.
-      if (current() && error instanceof Error && error.cause === ENDED) shareCredential({ ...credential, renewal: undefined });
+      if (isStillCurrent() && error instanceof Error && error.cause === ENDED) shareCredential({ ...credential, renewal: undefined });
     }
   });
-  for (const end = Date.now() + TIMEOUT_MS; current() && !failed && Date.now() < end;) await sleep(50);
+  for (const end = Date.now() + TIMEOUT_MS; isStillCurrent() && !failed && Date.now() < end;) await sleep(50);
 }

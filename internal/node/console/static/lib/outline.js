@@ -17,13 +17,17 @@
 /** Spans by JSON pointer. In properties and dotenv files, the keys are plain names. @typedef {Map<string, Span>} Outline */
 
 const MAX_DEPTH = 64;
+/** A string in double quotes with backslash escapes, or in single quotes with '' for a quote. */
 const QUOTED = String.raw`"[^"\\]*(?:\\[^][^"\\]*)*"|'[^']*(?:''[^']*)*'`;
 const TRIPLE_QUOTED = String.raw`"""(?:[^\\]|\\[^])*?"{3,5}|'''[^]*?'{3,5}`;
+/** Each of these three patterns matches one token. Group 1 is set for white space and comments. */
 const JSON_TOKEN = RegExp(String.raw`(\s+|//.*|/\*[^]*?\*/)|${QUOTED}|[^\s{}[\],:/]+|.`, 'y');
 const FLOW_TOKEN = RegExp(String.raw`(\s+|#.*)|${TRIPLE_QUOTED}|${QUOTED}|[{}[\],:]|(?:[^\s{}[\],:]+|:(?![\s{}[\],])| +(?![\s#{}[\],:]))+`, 'y');
 const TOML_TOKEN = RegExp(String.raw`(\s+|#.*)|${TRIPLE_QUOTED}|[{}[\],=]|(?:${QUOTED}|[ \t]*\.[ \t]*|[^\s{}[\],=#"'.]+|(?<=\d) (?=\d))+`, 'y');
 const TOML_NAME = RegExp(String.raw`${QUOTED}|[\w-]+`, 'g');
+/** Matches "name:" at the start of a text, and captures the quoted or plain name. */
 const YAML_NAME = RegExp(String.raw`^(${QUOTED}|[^\s"'{[#|>&!](?:(?! #).){0,1024}?) *:(?=\s|$)`);
+/** Matches a quoted YAML value, or a plain value up to a comment or the end of its line. */
 const SCALAR = RegExp(String.raw`${TRIPLE_QUOTED}|${QUOTED}|.*?(?=[ \t]#|$)`, 'my');
 /** @type {[RegExp, Syntax][]} */
 const FILE_NAMES = [[/\.jsonc?$/i, 'json'], [/\.ya?ml$/i, 'yaml'], [/\.toml$/i, 'toml'], [/\.properties$/i, 'properties'], [/\.env$|(^|\/)\.env\.[^/]*$/i, 'dotenv']];
@@ -106,7 +110,7 @@ function matchAt(sticky, text, at) {
  * @param {string} text @param {number} at @param {string} pointer @param {Span} owner @param {Outline} spans
  */
 function readFlow(text, at, pointer, owner, spans, tokens = FLOW_TOKEN) {
-  /** @type {{pointer: string, span: Span, items?: number}[]} */
+  /** The enclosing brackets. `items` counts a list's items, and is undefined for an object. @type {{pointer: string, span: Span, items?: number}[]} */
   const open = [];
   /** The field whose value comes next. @type {{pointer: string, span: Span} | undefined} */
   let next = { pointer, span: owner };
@@ -142,17 +146,17 @@ function readFlow(text, at, pointer, owner, spans, tokens = FLOW_TOKEN) {
 
 /** Adds the spans of a YAML text, using indentation to find each field's parent. @param {string} text @param {Span} root @param {Outline} spans */
 function readYAML(text, root, spans) {
-  /** The stack of enclosing fields. `valued` is non-empty if more deeply indented lines continue the field's value. */
-  const open = [{ pointer: '', span: root, column: -1, items: 0, valued: '' }];
+  /** The stack of enclosing fields. `valueStart` is non-empty if more deeply indented lines continue the field's value. */
+  const open = [{ pointer: '', span: root, column: -1, items: 0, valueStart: '' }];
   const top = () => open[open.length - 1];
-  /** @param {string} name empty for an item @param {number} column @param {number} start @param {number} from */
+  /** Closes the fields that end before this column, and opens a new field. @param {string} name empty for an item @param {number} column @param {number} start @param {number} from */
   function enter(name, column, start, from) {
     // A list's dashes may have the same indentation as the name of its parent.
     while (top().column > column || (top().column === column && (name || !top().span.name))) open.pop();
     const pointer = pointerTo(top().pointer, name || String(top().items++));
     const span = top().span.last = { name, start, from, to: from };
     addSpan(spans, pointer, span);
-    open.push({ pointer, span, column, items: 0, valued: open.length > MAX_DEPTH ? 'deep' : '' });
+    open.push({ pointer, span, column, items: 0, valueStart: open.length > MAX_DEPTH ? 'deep' : '' });
   }
   for (let start = 0, end; start < text.length; start = end + 1) {
     end = lineEnd(text, start);
@@ -162,19 +166,21 @@ function readYAML(text, root, spans) {
       open.length = 1;
       continue;
     }
-    const continues = top().valued && column > top().column;
-    if (column < 0 || (line[column] === '#' && !(continues && /[|>]/.test(top().valued)))) continue;
+    const continues = top().valueStart && column > top().column;
+    /** Skip blank lines and comments. Within a block of text (| or >), a # is content. */
+    if (column < 0 || (line[column] === '#' && !(continues && /[|>]/.test(top().valueStart)))) continue;
     let to = end;
     if (!continues) {
-      for (let dash; !top().valued.startsWith('deep') && (dash = /^-( +|$)/.exec(line.slice(column))); column += dash[0].length) {
+      for (let dash; !top().valueStart.startsWith('deep') && (dash = /^-( +|$)/.exec(line.slice(column))); column += dash[0].length) {
         enter('', column, start + column, start + column + 1);
       }
       const name = YAML_NAME.exec(line.slice(column));
       if (name) enter(name[1], column, start + column, start + (column += name[0].length));
+      /** Skip anchors and tags, such as &a or !!str, to find the value's first character. */
       const [before, tags = ''] = /^((?:\s*[&!]\S*)*)\s*/.exec(line.slice(column)) ?? [''];
       const at = start + column + before.length;
       const first = at < end && text[at] !== '#' ? text[at] : '';
-      top().valued = first;
+      top().valueStart = first;
       if (first === '{' || first === '[') to = readFlow(text, at, top().pointer, top().span, spans);
       else to = first ? at + (matchAt(SCALAR, text, at)?.[0].replace(/(?<![ \t])[ \t]+$/, '').length ?? 0) : start + column + tags.length;
       end = lineEnd(text, to);
@@ -183,8 +189,9 @@ function readYAML(text, root, spans) {
   }
 }
 
-/** @param {string} text @param {Span} root @param {Outline} spans */
+/** Adds the spans of a TOML text. @param {string} text @param {Span} root @param {Outline} spans */
 function readTOML(text, root, spans) {
+  /** Matches [table], [[array]] or "name =". It captures the second bracket, the header's name, and the field's name. */
   const statement = /^[ \t]*(?:\[(\[)?(.+?)\]\]?|([\w"'-][^=\n]*)=[ \t]*)/gm;
   /** @type {Map<string, number>} */
   const lengths = new Map();
@@ -239,6 +246,7 @@ function openTable(span, isItem, lengths, spans) {
 
 /** Adds the spans of a properties or dotenv text. @param {string} text @param {Syntax} syntax @param {Outline} spans */
 function readAssignments(text, syntax, spans) {
+  /** Both patterns capture a name and its value. A value can span lines: in quotes (dotenv), or after a backslash. */
   const assignment = syntax === 'dotenv'
     ? RegExp(String.raw`^[ \t]*(?:export[ \t]+)?([^\s#=]+)[ \t]*=([ \t]*(?:${QUOTED}|\x60[^\x60]*\x60)(?:\\'|${QUOTED})*|.*?(?=[ \t]#|$))`, 'gm')
     : /^[ \t]*(?![#!])((?:\\.|[^\s\\=:])+)[ \t]*[=:]?[ \t]*((?:[^\\\n]+|\\[^])*)/gm;

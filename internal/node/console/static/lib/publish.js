@@ -60,7 +60,7 @@ function isStrictJSON(text) {
   }
 }
 
-/** @param {Item[]} items @param {AbortSignal} signal @returns {Promise<{accepted: boolean, findings?: Finding[], more?: boolean}>} */
+/** Sends the transaction to the node's check. `accepted` says that the store would take it. @param {Item[]} items @param {AbortSignal} signal @returns {Promise<{accepted: boolean, findings?: Finding[], more?: boolean}>} */
 function check(items, signal) {
   return postWithMessage('check', transaction(items), '', signal).catch(async (error) => {
     const { warnings } = await createSingleKey(items, error, { dryRun: true, signal });

@@ -6,6 +6,9 @@ import { folderOf, isPrefix } from './route.js';
 /** @import {Caller} from './rights.js' */
 /** @import {Entry} from './store.js' */
 
+/** A release is a named, immutable copy of the keys under a prefix, or under several folders (its layers). */
+/** The live keys are the keys as they are stored now. */
+
 /** @typedef {{name: string, prefix: string, layers?: string[], revision: number, createRevision: number, time: string, by?: string, keys: number, bytes: number}} Release */
 /** The namespace and path that a view shows, its caller, and a signal that aborts when the view closes. @typedef {{namespace: string, path: string, caller: Caller, signal: AbortSignal}} ViewScope */
 
@@ -91,6 +94,7 @@ async function readPrefixChanges(namespace, { prefix, key, from, to, revision },
     : get(`keys/${namespace}`, { ...query, release: to, revision, values: 1 }, signal));
   /** @type {{key: string, before?: Entry, after?: Entry}[]} */
   const items = page.changes ?? page.entries.map((/** @type {Entry} */ after) => ({ key: after.key, after }));
+  /** A hidden entry is sensitive, and came without its value. Note the release from which to fetch the value later. */
   for (const { before, after } of items) {
     if (before?.hidden) before.release = from;
     if (after?.hidden) after.release = to;

@@ -4,19 +4,19 @@ import { request } from './http.js';
 /** The parameters of a render. `keys` names files; if it is empty, the document has all keys. @typedef {{namespace: string, layers: string[], keys: string[], format?: string, profile?: string, channel?: string, release?: string}} RenderRequest */
 /** @typedef {{field: string, key: string, revision: number, by?: string, deleted?: boolean}} Source */
 
-/** Returns a render's query parameters. The command's flags have the same names. @param {RenderRequest} recipe */
+/** Returns a render's query parameters. The command's flags have the same names. @param {RenderRequest} renderRequest */
 export function parametersOf({ layers: [prefix, ...overlays], keys, format, profile, channel, release }) {
   const all = [['prefix', prefix], ...overlays.map((layer) => ['overlay', layer]), ...keys.map((key) => ['key', key]), ['format', format], ['profile', profile],
     ['channel', channel], ['release', release]];
   return /** @type {[string, string][]} */ (all.filter(([, value]) => value));
 }
 
-/** @param {RenderRequest} recipe */
-const pathOf = (recipe) => `render/${recipe.namespace}?${String(new URLSearchParams(parametersOf(recipe))).replaceAll('%2F', '/')}`.replace(/\?$/, '');
+/** @param {RenderRequest} renderRequest */
+const pathOf = (renderRequest) => `render/${renderRequest.namespace}?${String(new URLSearchParams(parametersOf(renderRequest))).replaceAll('%2F', '/')}`.replace(/\?$/, '');
 
-/** @param {RenderRequest} recipe */
-export async function readDocument(recipe) {
-  const { body, revision, headers, warnings } = await request(pathOf(recipe), { raw: true });
+/** Fetches a merged document. `keyCounts` has the number of keys from each layer, such as "3,0". @param {RenderRequest} renderRequest */
+export async function readDocument(renderRequest) {
+  const { body, revision, headers, warnings } = await request(pathOf(renderRequest), { raw: true });
   return {
     bytes: /** @type {Uint8Array<ArrayBuffer>} */ (body), revision, warnings,
     etag: headers.get('ETag'), type: headers.get('Content-Type') ?? '',
@@ -27,34 +27,35 @@ export async function readDocument(recipe) {
 /**
  * Returns a document's warnings, except for layers that merely lack the chosen files. An environment may inherit a
  * file or add one.
- * @param {RenderRequest} recipe @param {{warnings: string[], keyCounts: string}} rendered
+ * @param {RenderRequest} renderRequest @param {{warnings: string[], keyCounts: string}} rendered
  * @param {string[]} emptyLayers have no key at all. They may be misspelled, so they keep their warnings.
  */
-export async function relevantWarnings(recipe, { warnings, keyCounts }, emptyLayers) {
+export async function relevantWarnings(renderRequest, { warnings, keyCounts }, emptyLayers) {
   const counts = keyCounts.split(',');
-  const layers = recipe.layers.filter((layer, i) => counts[i] !== '0' || emptyLayers.includes(layer));
-  const someLackTheFiles = recipe.keys.length > 0 && layers.length > 0 && layers.length < recipe.layers.length;
-  return someLackTheFiles ? (await readDocument({ ...recipe, layers })).warnings : warnings;
+  const layers = renderRequest.layers.filter((layer, i) => counts[i] !== '0' || emptyLayers.includes(layer));
+  const someLackTheFiles = renderRequest.keys.length > 0 && layers.length > 0 && layers.length < renderRequest.layers.length;
+  return someLackTheFiles ? (await readDocument({ ...renderRequest, layers })).warnings : warnings;
 }
 
-/** Returns, for each field of a document, the key that set or deleted it. @param {RenderRequest} recipe @param {number} revision the document's @returns {Promise<Source[]>} */
-export async function readSources(recipe, revision) {
-  return (await request(pathOf(recipe), { query: { explain: 'true', revision: (!recipe.release && revision) || undefined } })).body.fields;
+/** Returns, for each field of a document, the key that set or deleted it. @param {RenderRequest} renderRequest @param {number} revision the document's @returns {Promise<Source[]>} */
+export async function readSources(renderRequest, revision) {
+  return (await request(pathOf(renderRequest), { query: { explain: 'true', revision: (!renderRequest.release && revision) || undefined } })).body.fields;
 }
 
 /** Quotes a word for a POSIX shell. @param {string} word */
 export const shellWord = (word) => (/^[\w@%+:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`);
 
+/** Returns the shell commands that fetch the same document. */
 /**
- * @param {RenderRequest} recipe @param {string} endpoint @param {boolean} signedIn @param {string} file the name to keep the document under
+ * @param {RenderRequest} renderRequest @param {string} endpoint @param {boolean} signedIn @param {string} file the name to keep the document under
  * @returns {[string, string][]} what each command is for, and the command
  */
-export function commandsFor(recipe, endpoint, signedIn, file) {
-  const words = [recipe.namespace, ...parametersOf(recipe).flatMap(([name, value]) => [`--${name}`, value]), '--endpoint', endpoint].map(shellWord).join(' ');
+export function commandsFor(renderRequest, endpoint, signedIn, file) {
+  const words = [renderRequest.namespace, ...parametersOf(renderRequest).flatMap(([name, value]) => [`--${name}`, value]), '--endpoint', endpoint].map(shellWord).join(' ');
   const authorization = signedIn ? '-H "Authorization: Bearer $CONCLAVE_CLIENT_TOKEN" ' : '';
   return [
     ['Print it', `conclave render ${words}`],
     ['Keep a file up to date', `conclave agent ${words} --to ${shellWord(file)}`],
-    ['Fetch it over HTTP', `curl -fsS ${authorization}${shellWord(`${endpoint}/v1/${pathOf(recipe)}`)}`],
+    ['Fetch it over HTTP', `curl -fsS ${authorization}${shellWord(`${endpoint}/v1/${pathOf(renderRequest)}`)}`],
   ];
 }

@@ -1,7 +1,7 @@
 // Evaluates the caller's permissions, to decide which controls to show. Only the node enforces permissions.
 import { isPrefix } from './route.js';
 
-/** @typedef {{who: string, groups?: string[], expires?: string, warning?: string, mode: string, grants: {may: string[], keys: string[]}[]}} Caller */
+/** The signed-in identity and its grants. Unless `mode` is "enforced", the console assumes every permission. @typedef {{who: string, groups?: string[], expires?: string, warning?: string, mode: string, grants: {may: string[], keys: string[]}[]}} Caller */
 
 /** Reports whether a scope includes a path. @param {string} scope a rule's key or prefix @param {string} path */
 export const covers = (scope, path) => (isPrefix(scope) ? path.startsWith(scope) : path === scope);

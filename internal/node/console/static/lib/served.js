@@ -10,6 +10,9 @@ import { layersInUse, usedChannels } from './usage.js';
 /** @import {Entry} from './store.js' */
 /** @import {UsedChannel} from './usage.js' */
 
+/** A channel serves its readers a release, an immutable copy of some keys, so later writes don't reach them. */
+/** An environment is a stack of layers (folders), such as ['base/', 'prod/']. A channel's usages say which layers its readers merge. */
+
 /**
  * A release that readers get. `entries` has the keys that differ from the store; undefined means that the release
  * lacks the key. `more` says that further keys differ.
@@ -30,7 +33,7 @@ export async function readServed(viewScope, prefixes) {
   return Promise.all(channels.flatMap((channel) => servedReleases(channel).map((release) => readRelease(viewScope, channel, release, prefixes))));
 }
 
-/** @param {ViewScope} viewScope @param {UsedChannel} channel @param {string} release @param {string[]} prefixes */
+/** Diffs one release against the stored keys, within the prefixes that the channel's readers use. @param {ViewScope} viewScope @param {UsedChannel} channel @param {string} release @param {string[]} prefixes */
 async function readRelease({ namespace, signal }, channel, release, prefixes) {
   const { name, policy, usages } = channel;
   /** @type {Served} */
@@ -68,9 +71,11 @@ export async function runningIn(namespace, releases, stack, { name, entries: sto
     const current = layers.flatMap((layer) => stored[layer] ?? []);
     const released = layers.flatMap((layer) => (entries.has(layer + name) ? entries.get(layer + name) : stored[layer]) ?? []);
     const last = released.at(-1);
+    /** Every layer contributes to a file with fields. For any other key, only the last layer that has it counts. */
     const differs = merges ? layers.some((layer) => entries.has(layer + name)) : last !== current.at(-1);
     if (!differs) continue;
     const entry = last && reveal ? await revealEntry(namespace, last.key, last) : last;
+    /** Compare fields only if the user has expanded the file (`open`), and both sides have it. */
     const comparable = open && released.length > 0 && current.length > 0;
     const fields = comparable ? await differingFields(namespace, layers, name, release).catch((error) => void renderErrorMessage(error)) : undefined;
     if (!fields || Object.keys(fields).length > 0) found.push({ channel, release, role, entry, fields });

@@ -5,8 +5,8 @@ import { bytesOf } from './value.js';
 /** @import {Value} from './value.js' */
 
 /** A stored key. For a hidden (sensitive) value, `release` names the release to fetch it from. @typedef {Value & {key: string, revision: number, version?: number, by?: string, time?: string, reason?: string, release?: string}} Entry */
-/** @typedef {Omit<Entry, 'key'> & {op: 'put' | 'delete', time: string, reason?: string}} Version */
-/** @typedef {Value & {revision?: number, release?: string}} Side */
+/** One write or deletion in a key's history. @typedef {Omit<Entry, 'key'> & {op: 'put' | 'delete', time: string, reason?: string}} Version */
+/** One side of a diff. @typedef {Value & {revision?: number, release?: string}} Side */
 /** @typedef {{namespace?: string, key: string, before?: Side | null, after?: Side | null}} Change */
 
 const BATCH_ITEMS = 256;
@@ -20,7 +20,7 @@ function keyPath(namespace, key) {
   return `${namespace}/${encodePath(key)}`;
 }
 
-/** @param {string} namespace @param {string} key @param {{revision?: string, release?: string}} [at] @returns {Promise<Entry | null>} */
+/** Reads a key, or null if it is absent. Without `reveal`, a sensitive value stays hidden. @param {string} namespace @param {string} key @param {{revision?: string, release?: string}} [at] @returns {Promise<Entry | null>} */
 export async function readKey(namespace, key, at, reveal = true) {
   return (await post('batch', { items: [{ namespace, key }] }, at, reveal)).results[0].entry;
 }

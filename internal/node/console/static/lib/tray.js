@@ -50,6 +50,7 @@ export function stage(...proposals) {
     const { namespace, key, base, value } = proposal;
     /** @type {Item} */
     const item = { ...proposal, value: value && { type: value.type, text: value.text, base64: value.base64 }, read: Boolean(base) };
+    /** A change back to the stored value cancels the key's pending change. */
     if (sameValue(base, value)) items.delete(`${namespace}/${key}`);
     else items.set(`${namespace}/${key}`, item);
   }
@@ -101,7 +102,7 @@ async function readNewKeys() {
   if (unread.length > 0) save();
 }
 
-/** @param {Item} item @returns {Item} */
+/** Returns an item without its values, for storage. A deletion keeps its null. @param {Item} item @returns {Item} */
 function withoutContents(item) {
   const { base, value } = item;
   return { ...item, stripped: true, value: value && undefined, base: base && { key: base.key, type: base.type, revision: base.revision, by: base.by } };

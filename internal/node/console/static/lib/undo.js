@@ -6,7 +6,7 @@ const MAX_CHARACTERS = 16 * 2 ** 20;
 
 /** One edit: the text `added` replaced the text `removed` at the offset `at`. @typedef {{at: number, removed: string, added: string}} Step */
 
-/** @param {string} before @param {string} after @returns {Step} */
+/** Returns the one replacement that turns `before` into `after`. @param {string} before @param {string} after @returns {Step} */
 function stepBetween(before, after) {
   const limit = Math.min(before.length, after.length);
   let at = 0;
@@ -39,8 +39,9 @@ export class UndoHistory {
     else this.done.push(step);
     Object.assign(this, { text, typing: typed, undone: [] });
     let size = 0;
-    const full = this.done.findLastIndex(({ removed, added }) => (size += removed.length + added.length) > MAX_CHARACTERS);
-    this.done.splice(0, Math.max(full + 1, this.done.length - MAX_STEPS));
+    /** The newest step that no longer fits MAX_CHARACTERS, or -1. */
+    const lastDropped = this.done.findLastIndex(({ removed, added }) => (size += removed.length + added.length) > MAX_CHARACTERS);
+    this.done.splice(0, Math.max(lastDropped + 1, this.done.length - MAX_STEPS));
   }
 
   /** Returns the step that undoes or redoes a change, for the caller to apply. @param {boolean} back */

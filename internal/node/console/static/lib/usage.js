@@ -7,6 +7,9 @@ import { folderOf } from './route.js';
 /** @import {Channel} from './channels.js' */
 /** @import {ViewScope} from './releases.js' */
 
+/** A channel serves a release, an immutable copy of some keys. */
+/** Each reader merges layers (folders) of that release, such as base/ and then prod/. */
+
 /** The layers and keys that a group of readers merges. Without `keys`, they read every key of the layers. @typedef {{layers: string[], keys?: string[]}} Usage */
 /** A channel with the usages of its readers. `usages` is empty if they are unknown. @typedef {Channel & {usages: Usage[]}} UsedChannel */
 

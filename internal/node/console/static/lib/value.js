@@ -54,7 +54,7 @@ export const hexDump = (value) => Array.from(bytesOf(value), (byte, i) => byte.t
 /** Normalizes text for a text area: no BOM, and LF line endings. @param {string} text */
 export const toEditor = (text) => text.replace(/^\uFEFF/, '').replace(/\r\n?/g, '\n');
 
-/** @param {string} line */
+/** Returns a line's CRLF, LF or CR, or ''. @param {string} line */
 export const endingOf = (line) => /\r?\n$|\r$/.exec(line.slice(-2))?.[0] ?? '';
 
 /** @param {string} line */

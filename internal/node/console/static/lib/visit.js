@@ -10,6 +10,7 @@ export function setVisitState(name, value) {
   history.replaceState({ ...history.state, [name]: value }, '');
 }
 
+/** Active only while restoreScroll is at work. During that time, scrolling must not overwrite the saved position. */
 let restoring = new AbortController();
 
 /** Records the scroll position of each entry. */

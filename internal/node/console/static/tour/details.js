@@ -23,8 +23,8 @@ export function tally(member, { members }) {
     return n < needed ? `${noun}: ${n} of ${needed} needed` : `${noun}: ${n}, a majority`;
   };
   if (member.role === 'Candidate') return count('votes', ({ term, vote }) => term === member.term && vote === member.name);
-  const open = member.role === 'Leader' && member.log.find(({ command, committed }) => command && !committed);
-  return open ? count('copies', ({ log }) => log.some(({ index, term, saved }) => saved && index === open.index && term === open.term)) : '';
+  const pendingWrite = member.role === 'Leader' && member.log.find(({ command, committed }) => command && !committed);
+  return pendingWrite ? count('copies', ({ log }) => log.some(({ index, term, saved }) => saved && index === pendingWrite.index && term === pendingWrite.term)) : '';
 }
 
 /** Returns the number of a term's colour. Terms cycle through 1 to 5, and term 0 gets 0. @param {number} term */

@@ -108,7 +108,7 @@ export class Player {
     frame();
   }
 
-  /** @param {number} progress */
+  /** Draws the transition into the current moment, at a progress from 0 to 1. @param {number} progress */
   #draw(progress) {
     const moment = drawStage(this.#stage, this.#moments, this.#index, progress);
     if (moment === this.#drawn) return;

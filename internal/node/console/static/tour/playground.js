@@ -5,7 +5,7 @@ import { getPlay } from './data.js';
 /** @import {Moment} from './data.js' */
 /** @import {Player} from './player.js' */
 
-/** @param {Player} player @param {Moment} opening @param {number} maxActions */
+/** Returns the controls with which the visitor acts on a simulated cluster. `opening` is its initial state. @param {Player} player @param {Moment} opening @param {number} maxActions */
 export function playground(player, opening, maxActions) {
   /** @type {string[]} */
   let actions = [];
@@ -13,14 +13,15 @@ export function playground(player, opening, maxActions) {
   const member = () => latest.members[chosen];
   const down = () => member().role === 'Down';
   const split = () => latest.members.some(({ side }) => side);
+  /** Whether the chosen member is on a minority side of a network partition. */
   const cutOff = () => 2 * latest.members.filter(({ side }) => side === member().side).length < latest.members.length;
   const problem = h('p', { class: 'tour-problem', role: 'alert' });
   const autoWait = h('input', { type: 'checkbox', checked: true });
-  /** @type {(() => void)[]} */
+  /** Each function refreshes one button's label and state. @type {(() => void)[]} */
   const updates = [];
   const update = () => updates.forEach((one) => one());
 
-  /** @param {string} action */
+  /** Runs an action, such as "heal", on the node, and plays the resulting moments. @param {string} action */
   async function act(action) {
     const next = autoWait.checked && !action.startsWith('wait') ? [action, 'wait 400'] : [action];
     if (actions.length + next.length > maxActions) throw new Error(`A session has at most ${maxActions} actions and waits. Start over to go on.`);

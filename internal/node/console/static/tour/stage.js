@@ -5,6 +5,7 @@ import { tally, termColour } from './details.js';
 /** @import {Client, Member, Message, Moment} from './data.js' */
 /** @typedef {{x: number, y: number}} Point */
 
+/** ORBIT is the radius of the circle of members, BODY of one member, and RING of its election timer. */
 const WIDTH = 540, HEIGHT = 480, ORBIT = 160, BODY = 32, RING = 40;
 const CLIENT_SEATS = [{ x: WIDTH - 62, y: 24 }, { x: 62, y: 24 }];
 
@@ -19,7 +20,7 @@ export function createStage() {
   return svg('svg', { class: 'tour-stage', viewBox: `0 0 ${WIDTH} ${HEIGHT}`, role: 'img' });
 }
 
-/** @param {number} seat @param {number} seats @returns {Point} */
+/** Returns the position of member number `seat` of `seats`, on a slightly widened circle. @param {number} seat @param {number} seats @returns {Point} */
 function onCircle(seat, seats, radius = ORBIT) {
   const angle = 2 * Math.PI * (seats % 2 ? seat : seat - .5) / seats;
   const middle = HEIGHT / 2 + (seats % 2 ? ORBIT * (1 - Math.cos(Math.PI / seats)) / 2 : 0);
@@ -47,11 +48,13 @@ function computePositions(moments, index) {
 export function drawStage(stage, moments, index, progress) {
   const now = moments[index], before = moments[index - 1] ?? now;
   const has = (/** @type {Moment} */ moment, /** @type {Message} */ { id }) => moment.messages?.some((m) => m.id === id);
+  /** The share of the transition in which old messages arrive, if any do. */
   const arrivalEnd = before.messages?.some((message) => !has(now, message)) ? .4 : 0;
   const arriving = progress < arrivalEnd, shown = arriving ? before : now;
   const t = ease((progress - arrivalEnd) / (1 - arrivalEnd));
   const seats = computePositions(moments, index);
   const seat = (/** @type {string} */ name) => /** @type {Point} */ (seats.get(name));
+  /** Returns how far along its path a message is, from 0 to 1. Between moments, messages rest halfway. */
   const travelled = (/** @type {Message} */ message) => {
     if (!has(before, message)) return t / 2;
     return has(now, message) || message.lost ? .5 : .5 + ease(progress / arrivalEnd) / 2;
@@ -114,7 +117,7 @@ function drawPartition(moment, seat) {
   });
 }
 
-/** @param {Message} message @param {Point} from @param {Point} to @param {number} share of the way @param {number} lane */
+/** Draws a message and its trail. `lane` separates messages between the same two members. @param {Message} message @param {Point} from @param {Point} to @param {number} share of the way @param {number} lane */
 function drawMessage(message, from, to, share, lane) {
   // Diagonals cross at the centre, so their messages stop short of it to avoid overlapping.
   const diagonal = Math.hypot(from.x + to.x - WIDTH, from.y + to.y - HEIGHT) < 1;

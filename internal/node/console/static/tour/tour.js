@@ -5,6 +5,9 @@ import { Player } from './player.js';
 import { playground } from './playground.js';
 
 /** @import {Contents, Recording} from './data.js' */
+/** Chapters tell one story about Raft. Scenes are recordings of the Raft tests, grouped into parts. */
+/** In a Stop, `mark` is the label in the list, and `place` the line above the title. Only a scene has a `part`. */
+
 /**
  * A page of the tour: a chapter, a scene or the playground. Its URL is #/tour/ID.
  * @typedef {{id: string, mark: string, place: string, title: string, part?: string, load: () => Promise<Recording | undefined>}} Stop

@@ -19,7 +19,9 @@ const CONTEXT_LINES = 2;
 const ROWS_AT_ONCE = 300;
 /** A changed line shows this many characters on each side of a change, if it has many more. */
 const CONTEXT_CHARACTERS = 60;
+/** In a line with more equal and changed parts than this, the rest is marked as one change. */
 const MAX_PARTS = 500;
+/** Matches a Latin letter next to a Cyrillic or Greek one, which may be a lookalike. */
 const MIXED_SCRIPTS = /\p{sc=Latin}[\p{sc=Cyrillic}\p{sc=Greek}]|[\p{sc=Cyrillic}\p{sc=Greek}]\p{sc=Latin}/u;
 /** @type {Record<string, string>} */
 const ENDINGS = { '\n': 'LF', '\r\n': 'CRLF', '\r': 'CR', '': 'no newline' };
@@ -57,6 +59,7 @@ function drawDiff(before, after, labels) {
   const type = binary ? '' : (after ?? before)?.type ?? '';
   /** @param {Row} row */
   function draw({ left, right, same }) {
+    /** Strip line endings, and a byte order mark in the first row. drawSide labels those instead. */
     const [line, other] = [a[left], b[right]].map((text) => text && withoutEnding(text).replace(/^\uFEFF/, left > 0 || right > 0 ? BOM : ''));
     const parts = same || left < 0 || right < 0 ? undefined : compareWords(line, other);
     const content = (/** @type {number} */ at) => (parts ? drawChangedWords(parts, at, type) : highlight(escapeInvisible([line, other][at] ?? ''), type));
@@ -87,12 +90,12 @@ function drawRows(rows, draw, fold) {
     }, hidden.every((row) => row.same) ? 'fold' : 'fold unseen');
     return control;
   }
-  const far = (/** @type {number} */ i) => rows.slice(Math.max(0, i - CONTEXT_LINES), i + CONTEXT_LINES + 1).every((row) => row.same);
+  const isFarFromChange = (/** @type {number} */ i) => rows.slice(Math.max(0, i - CONTEXT_LINES), i + CONTEXT_LINES + 1).every((row) => row.same);
   const drawn = [];
   let at = 0;
   while (at < rows.length && drawn.length < ROWS_AT_ONCE) {
     let end = at;
-    while (fold && end < rows.length && far(end)) end++;
+    while (fold && end < rows.length && isFarFromChange(end)) end++;
     drawn.push(end > at + 1 ? expander(rows.slice(at, end), 'unchanged line', false) : draw(rows[at]));
     at = Math.max(end, at + 1);
   }
@@ -111,9 +114,10 @@ function drawSide(tag, index, line, other, content) {
 /** Draws one side of a changed line, with its different words marked. @param {string[][]} parts @param {number} at the side @param {string} type */
 function drawChangedWords(parts, at, type) {
   const rest = parts.slice(MAX_PARTS - 1);
-  const shown = rest.length > 1 ? [...parts.slice(0, MAX_PARTS - 1), [0, 1].map((one) => rest.map((part) => part[one]).join(''))] : parts;
-  return shown.flatMap((part, i) => {
+  const limitedParts = rest.length > 1 ? [...parts.slice(0, MAX_PARTS - 1), [0, 1].map((one) => rest.map((part) => part[one]).join(''))] : parts;
+  return limitedParts.flatMap((part, i) => {
     const text = part[at];
+    /** Parts at odd indexes differ. If both sides look alike, spell out white space and all characters beyond ASCII. */
     if (i % 2 === 1) return text && h('mark', {}, looksAlike(part) ? escapeInvisible(text, /[^\t -~]/gu).replaceAll(' ', '␣').replaceAll('\t', '⇥') : escapeInvisible(text));
     if (text.length <= 4 * CONTEXT_CHARACTERS) return i === 0 ? highlight(escapeInvisible(text), type) : escapeInvisible(text);
     const [head, middle, tail] = [[0, CONTEXT_CHARACTERS], [CONTEXT_CHARACTERS, -CONTEXT_CHARACTERS], [-CONTEXT_CHARACTERS]].map((range) => escapeInvisible(text.slice(...range)));

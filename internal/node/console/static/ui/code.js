@@ -18,18 +18,18 @@ export function setHangingIndent(element, line) {
   return element;
 }
 
-/** @param {string} text @param {string} type @param {{line?: number}} [options] a line to mark and scroll to */
+/** Returns a block that shows text, highlighted for its media type. @param {string} text @param {string} type @param {{line?: number}} [options] a line to mark and scroll to */
 export function codeBlock(text, type, { line = 0 } = {}) {
-  const shown = toEditor(text).replace(/\n$/, '');
-  const lines = shown.split('\n', Math.max(MAX_LINES, line) + 1);
+  const displayText = toEditor(text).replace(/\n$/, '');
+  const lines = displayText.split('\n', Math.max(MAX_LINES, line) + 1);
   const draw = (/** @type {string} */ one) => setHangingIndent(h('span', { class: 'line' }, highlight(one, type), '\n'), one);
-  const plain = shown.length > MAX_LENGTH || lines.length > MAX_LINES;
-  const block = h('pre', { class: 'code' }, plain ? shown : lines.map(draw));
+  const plain = displayText.length > MAX_LENGTH || lines.length > MAX_LINES;
+  const block = h('pre', { class: 'code' }, plain ? displayText : lines.map(draw));
   if (!(line >= 1 && line <= lines.length)) return block;
   let marked = block.children[line - 1];
   if (plain) {
     const start = lines.slice(0, line - 1).reduce((sum, one) => sum + one.length + 1, 0);
-    block.replaceChildren(shown.slice(0, start), marked = h('span', {}, lines[line - 1]), shown.slice(start + lines[line - 1].length));
+    block.replaceChildren(displayText.slice(0, start), marked = h('span', {}, lines[line - 1]), displayText.slice(start + lines[line - 1].length));
   }
   marked.classList.add('sought');
   requestAnimationFrame(() => marked.scrollIntoView({ block: 'center' }));

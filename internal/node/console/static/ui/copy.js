@@ -5,6 +5,7 @@ import { icon } from './icons.js';
 import { button, toast } from './parts.js';
 /** @import {Value} from '../lib/value.js' */
 
+/** How long a download's blob URL stays valid. */
 const DOWNLOAD_MS = 10_000;
 
 /** Copies text to the clipboard. @param {string} text @param {string} remedy what to do if the browser refuses */

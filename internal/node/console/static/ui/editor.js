@@ -82,7 +82,7 @@ export class CodeEditor {
     this.changed(false);
   }
 
-  /** @param {boolean} typed */
+  /** Records an edit of the text area. Typed letters may join the last undo step. @param {boolean} typed */
   changed(typed) {
     this.history.record(this.input.value, typed);
     this.indexLines();
@@ -123,15 +123,16 @@ export class CodeEditor {
     return parseFloat(getComputedStyle(this.pane).lineHeight) || 22;
   }
 
+  /** Redraws the status bar, and the gutter and highlighted copy of the visible lines. */
   draw() {
     const { input, starts, text, lineHeight } = this;
     const current = this.lineOf(input.selectionDirection === 'backward' ? input.selectionStart : input.selectionEnd);
     fill(this.position, [`Line ${current + 1} of ${starts.length}`, ...this.encodingNotes].join(' · '));
     const first = Math.max(0, Math.floor(input.scrollTop / lineHeight) - OVERSCAN_LINES);
-    const shown = input.wrap === 'off' ? starts.slice(first, first + Math.ceil(input.clientHeight / lineHeight) + 2 * OVERSCAN_LINES) : [];
-    const styles = shown.map((_, i) => this.findings.find(({ line }) => line === first + i + 1)?.tone ?? (first + i === current && 'current'));
+    const visibleStarts = input.wrap === 'off' ? starts.slice(first, first + Math.ceil(input.clientHeight / lineHeight) + 2 * OVERSCAN_LINES) : [];
+    const styles = visibleStarts.map((_, i) => this.findings.find(({ line }) => line === first + i + 1)?.tone ?? (first + i === current && 'current'));
     fill(this.gutter, styles.map((style, i) => h('div', { class: style }, first + i + 1)));
-    fill(this.copy, shown.map((start, i) => {
+    fill(this.copy, visibleStarts.map((start, i) => {
       const line = text.slice(start, lineEnd(text, start));
       return h('div', { class: styles[i] }, this.find.markMatches(line, start) ?? highlight(line, this.type));
     }));
@@ -201,6 +202,7 @@ export class CodeEditor {
     if (event.ctrlKey || event.metaKey) {
       if (/^[zy]$/i.test(key)) this.undoOrRedo(/z/i.test(key) && !shiftKey, event);
     } else if (key !== 'Tab') {
+      /** Escape releases Tab, and any other key captures it. The test skips the call if nothing would change. */
       if (this.tabIndents === (key === 'Escape')) this.captureTab(key !== 'Escape');
       if (key === 'Enter') this.breakLine(event);
     } else if (this.tabIndents) {

@@ -24,14 +24,16 @@ const MIN_ROWS = 20;
 class List {
   /** @type {Map<string | number, {element: HTMLElement, lifetime: AbortController}>} */
   rows = new Map();
-  /** @type {unknown} */
+  /** The cursor of the next page, if there is one. @type {unknown} */
   next;
   loaded = false;
+  /** How many rows a refresh loads, so that the list keeps its length. */
   wanted = MIN_ROWS;
   queue = Promise.resolve(true);
   status = h('div', { role: 'status' }, loading());
   end = h('div');
   more = button('Show more', () => this.enqueue(() => this.extend()), 'quiet more');
+  /** Presses "Show more" when the button comes near the viewport. */
   observer = new IntersectionObserver((seen) => seen.at(-1)?.isIntersecting && this.more.click(), { rootMargin: '400px' });
 
   /** @param {AbortSignal} signal @param {Source<T>} source */
@@ -49,7 +51,7 @@ class List {
     return this.queue = this.queue.then(() => runWithStatus(this.status, task));
   }
 
-  /** @param {unknown} cursor @param {number} wanted */
+  /** Loads pages until it has `wanted` items or the list ends. @param {unknown} cursor @param {number} wanted */
   async read(cursor, wanted) {
     const items = [];
     do {
@@ -114,7 +116,7 @@ class List {
   }
 }
 
-/** @template T @param {AbortSignal} signal @param {Source<T>} source */
+/** Returns a list of the source's items, which stays current until the signal aborts. @template T @param {AbortSignal} signal @param {Source<T>} source */
 export function pagedList(signal, source) {
   const { status, list, more, end } = new List(signal, source);
   return h('div', { class: 'paged' }, status, list, more, end);

@@ -33,12 +33,12 @@ export async function runWithStatus(status, task) {
 export function liveView(signal, load, render, schedule) {
   const status = h('div', { role: 'status' }, loading());
   const content = h('div', { class: 'stack' });
-  let shown = '';
+  let drawnState = '';
   const refresh = keepFresh(signal, () => runWithStatus(status, async () => {
     const data = await load();
     const current = JSON.stringify(data);
-    if (current !== shown && !signal.aborted) refill(content, render(data));
-    shown = current;
+    if (current !== drawnState && !signal.aborted) refill(content, render(data));
+    drawnState = current;
   }));
   schedule?.(signal, refresh);
   return h('div', { class: 'stack' }, status, content);

@@ -26,6 +26,7 @@ export function revealOnClick(label, draw) {
     const dots = h('span', { 'class': 'dots', 'role': 'img', 'aria-label': 'Sensitive value' }, '••••••••••');
     fill(content, dots);
     const drawn = open && await Promise.resolve(draw()).catch((error) => problemNotice(Problem.from(error)));
+    /** If these dots are gone, the user has pressed the button again during the fetch. */
     if (open && content.contains(dots)) fill(content, drawn);
   }
   toggle.addEventListener('click', () => show(!element.classList.contains('revealed')));

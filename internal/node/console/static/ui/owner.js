@@ -2,6 +2,8 @@
 import { h } from '../lib/dom.js';
 import { notice } from './parts.js';
 
+/** A ConfigSet is a Kubernetes resource whose keys the operator keeps writing to the store. */
+
 /** Returns NAMESPACE/NAME of the ConfigSet that wrote an entry. @param {{by?: string} | null | undefined} entry */
 export const ownerOf = (entry) => /^configset:(.+)/.exec(entry?.by ?? '')?.[1];
 

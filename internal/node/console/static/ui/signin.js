@@ -19,7 +19,7 @@ export async function finishSignIn() {
   openDialog('Stay signed in?', h('p', {}, text), { label: 'Stay signed in', run: () => startLogin(provider, true) });
 }
 
-/** @param {string} failure */
+/** Opens the sign-in dialog, with the error of an earlier attempt unless that is empty. @param {string} failure */
 function openSignIn(failure) {
   const input = h('input', { type: 'password', required: true, autocomplete: 'off', class: 'mono' });
   const hint = h('p', { class: 'muted' }, 'Paste a store, ServiceAccount or admin token. The open tabs of this console share it.');

@@ -20,7 +20,7 @@ function grammarOf(type) {
   return /properties|toml|dotenv/i.test(type) ? GRAMMARS.properties : undefined;
 }
 
-/** @param {string} line @param {string} type */
+/** Splits a line into plain strings and coloured elements. @param {string} line @param {string} type */
 export function highlight(line, type) {
   const grammar = grammarOf(type);
   if (!grammar || line.length > MAX_LINE) return [line];

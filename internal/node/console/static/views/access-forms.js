@@ -9,6 +9,9 @@ import { button, command, field, notice } from '../ui/parts.js';
 import { openForm } from './access-review.js';
 /** @import {Rule, Rules} from '../lib/access.js' */
 
+/** An access document holds the rules of a namespace, or of the whole cluster if the namespace is ''. Each form gives openForm a function that runs when the user presses Review. */
+/** Its result has `apply`, which changes a copy of the newest document, and may have `effect`, a warning to show. */
+
 /** @type {Record<string, string>} */
 export const MODES = {
   open: 'Requests without a rule are served.',
@@ -43,7 +46,7 @@ const chosen = (choices) => choices.filter(({ input }) => input.checked).map(({ 
 /** @param {string} detail */
 const incomplete = (detail) => new Problem({ status: 400, title: 'The form is incomplete', detail });
 
-/** @param {string} namespace @param {Rules} rules @param {string} effective */
+/** Opens the form for the mode. `effective` is the mode in force, which may be inherited. @param {string} namespace @param {Rules} rules @param {string} effective */
 export function modeForm(namespace, rules, effective) {
   const modes = Object.entries(MODES).map(([mode, text]) => choice('radio', mode, mode === (rules.mode ?? effective), text));
   const audit = choice('checkbox', 'Audit reads', Boolean(rules.auditReads), 'Log allowed reads too.');
@@ -100,6 +103,7 @@ export function groupForm(oldName, oldMembers) {
   openForm('', oldName ? 'Edit the group' : 'Add a group', [field('Name', name), field('Members, one on each line', members.input)], () => ({
     apply({ groups }) {
       const current = Object.hasOwn(groups, name.value) ? groups[name.value] : undefined;
+      /** Refuse to overwrite a concurrent change, unless it gave the same members. */
       if (!sameJSON(current, oldMembers) && !sameJSON(current, members.read())) {
         throw oldName ? conflictError('group') : new Problem({ status: 409, title: 'The group exists', detail: 'Choose another name, or edit that group.' });
       }

@@ -67,6 +67,7 @@ function review(namespace, title, edit, first, back) {
     try {
       await writeRules(namespace, plan.after, plan.etag);
     } catch (error) {
+      /** 412 means that the document has changed since the review. */
       if (Problem.from(error).status !== 412) throw error;
       const next = await prepare(namespace, edit); // null means that the change is already stored, as after a lost response.
       if (next) {

@@ -17,7 +17,7 @@ import { openReview } from './access-review.js';
 /** @type {Record<string, string>} */
 const TONES = { enforced: 'ok', report: 'warn', open: 'warn', valid: 'ok', revoked: 'danger' };
 
-/** @param {Context} context */
+/** Returns a namespace's Access page. @param {Context} context */
 export function accessView({ namespace, path, caller, signal }) {
   if (!managesAccess(caller)) return noAccess('access');
   watchChanges(signal); // The workspace's watch reports only key changes.
@@ -28,9 +28,10 @@ export function accessView({ namespace, path, caller, signal }) {
   }
   return liveView(signal, load, ({ rules, store, anyone }) => {
     const unguarded = caller.mode !== 'enforced' && !rules.sensitive.some((prefix) => path.startsWith(prefix));
-    const everyone = anyone.allowed ? 'A rule names anonymous.'
+    /** Why anonymous callers may read the path, or false if they may not. */
+    const anonymousReason = anyone.allowed ? 'A rule names anonymous.'
       : unguarded && `The mode is ${caller.mode}, so no rule is needed${anyone.mode === 'enforced' ? ', except for the sensitive keys' : ''}.`;
-    const readers = readersCard(namespace, path, readersOf(namespace, path, rules, store), everyone, store === null);
+    const readers = readersCard(namespace, path, readersOf(namespace, path, rules, store), anonymousReason, store === null);
     return h('div', { class: 'access stack' },
       path && readers,
       h('div', { class: 'pair' }, modeCard(namespace, rules, caller.mode), sensitiveCard(namespace, path, rules, caller.mode)),
@@ -39,7 +40,7 @@ export function accessView({ namespace, path, caller, signal }) {
   });
 }
 
-/** @param {StoreContext} context */
+/** Returns the cluster's Access page. @param {StoreContext} context */
 export function storeAccessView({ caller, signal }) {
   const heading = h('div', { class: 'stack tight' }, h('h1', {}, 'Access'),
     h('p', { class: 'muted' }, 'Rules, groups and tokens of the whole cluster. Each namespace has its own rules on its Access tab.'));
@@ -107,14 +108,15 @@ function rulesCard(namespace, path, { rules }) {
   'No rules yet. A rule gives rights on keys to people, teams, ServiceAccounts or tokens.'));
 }
 
+/** Lists who may read a path. `partial` means that the caller can't see the cluster's rules. */
 /**
  * @param {string} namespace @param {string} path @param {Reader[]} readers
- * @param {string | false} everyone why callers without credentials may read @param {boolean} partial
+ * @param {string | false} anonymousReason why callers without credentials may read @param {boolean} partial
  */
-function readersCard(namespace, path, readers, everyone, partial) {
+function readersCard(namespace, path, readers, anonymousReason, partial) {
   const builtIn = ['admin', ...['configsets', 'configexports', 'configchannels'].map((kind) => `${kind}:${namespace}`)];
   return card(['Who may read ', h('code', {}, isolated(`${namespace}/${path}`))], null,
-    everyone && notice('warn', 'Anyone who reaches the cluster', h('p', {}, everyone)),
+    anonymousReason && notice('warn', 'Anyone who reaches the cluster', h('p', {}, anonymousReason)),
     h('ul', { class: 'rows' },
       readers.map(({ who, source, only, members }) => h('li', {},
         h('span', { class: 'row' }, subject(who), members && h('span', { class: 'muted small' }, isolated(members.join(', ') || 'no members')),

@@ -16,6 +16,7 @@ on('signout', () => {
   clearTray();
 });
 
+/** Returns the top bar's button: the caller's name, or "Sign in". */
 export function accountButton() {
   const { caller, problem } = session;
   const who = problem?.status !== 401 && caller?.who !== 'anonymous' && caller?.who;

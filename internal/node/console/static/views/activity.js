@@ -31,7 +31,7 @@ const TONES = { waiting: 'warn', completed: 'ok', withdrawn: 'danger', undone: '
 /** The authors that the feed has shown, for the filter's suggestions. @type {Set<string>} */
 const authors = new Set();
 
-/** @param {StoreContext} context */
+/** Returns the feed, filtered by the URL's parameters. @param {StoreContext} context */
 export function activityFeed({ query, caller, signal }) {
   const [namespace, by, prefix, hours, kind] = ['namespace', 'author', 'prefix', 'hours', 'kind'].map((name) => query.get(name) ?? '');
   const suggestions = h('datalist', { id: 'authors' });
@@ -85,6 +85,7 @@ function filters(query, signal) {
   form.addEventListener('submit', (event) => event.preventDefault());
   form.addEventListener('change', () => {
     if (signal.aborted) return;
+    /** Expand a short name, such as ci, to the full identity token:ci. */
     by.value = [...authors].find((name) => shortName(name) === by.value) ?? by.value;
     const parameters = new URLSearchParams([...new FormData(form)].filter(([, value]) => value).map(([name, value]) => [name, String(value)]));
     location.assign(parameters.size > 0 ? `#/?${parameters}` : '#/');
@@ -92,7 +93,7 @@ function filters(query, signal) {
   return form;
 }
 
-/** @param {Activity} item @param {Caller} [caller] with its rights in the item's namespace */
+/** Draws one revision: its author, its event or first changed keys, and Revert. @param {Activity} item @param {Caller} [caller] with its rights in the item's namespace */
 function row({ revision, namespace = '', time, by, reason, changed, changes, event }, caller) {
   const diff = link('history', namespace, '', { revision: String(revision) });
   const revertible = caller && changed > 0 && changes.every(({ key }) => may(caller, 'write', key) || may(caller, 'rollback', key));

@@ -14,6 +14,7 @@ import { highlight } from '../ui/syntax.js';
 
 const MAX_LINES = 2000;
 const MAX_LINE = 2000;
+/** Limits the list of fields below the document. */
 const MAX_UNPLACED = 100;
 
 /** Indents one-line JSON, with each object member on its own line. Values aren't reformatted. @param {string} json */
@@ -45,6 +46,7 @@ export function annotatedDocument(document, sources, { namespace, layers, keys, 
 
   /** @type {Source[]} */
   const unplaced = [];
+  /** The range of text that each source set, in order. A source without a field covers the whole document. */
   const located = sources.flatMap((source) => {
     const at = source.deleted ? undefined : spans.get(source.field) ?? (source.field && nested ? nearestSpan(spans, source.field) : undefined);
     if (at || !source.field) return [{ source, from: at?.start ?? 0, to: at?.to ?? text.length }];
@@ -53,10 +55,12 @@ export function annotatedDocument(document, sources, { namespace, layers, keys, 
   }).sort((a, b) => a.from - b.from);
 
   const lines = text.split('\n');
+  /** The offset of the current line, and the index of the next range in `located`. */
   let [start, next] = [0, 0];
   /** @type {typeof located[number] | undefined} */
   let last;
   const rows = lines.slice(0, MAX_LINES).map((line, i) => {
+    /** The sources whose ranges start on this line, by key. */
     const here = new Map();
     for (; located[next]?.from <= start + line.length; next++) here.set((last = located[next]).source.key, last.source);
     const owner = last && (here.size > 0 || start < last.to) ? last.source : undefined;

@@ -42,7 +42,7 @@ async function revisionFor({ namespace, signal }, text) {
   return String((await get(`revision-at/${namespace}`, { time: time.toISOString() }, signal)).revision);
 }
 
-/** @param {Context} context @param {string} from @param {string} to empty for the current revision */
+/** Shows the diff of the context's key or prefix. Sensitive values stay hidden. @param {Context} context @param {string} from @param {string} to empty for the current revision */
 export function changesBetween(context, from, to) {
   const { namespace, path, signal } = context;
   if (!isPrefix(path)) {

@@ -7,18 +7,18 @@ import { button, isolated, notice } from '../ui/parts.js';
 /** @import {Draft} from '../lib/drafts.js' */
 /** @import {Entry} from '../lib/store.js' */
 
-/** @param {Draft} mine @param {Entry | null} theirs @param {(draft: Draft) => void} resolve @param {() => void} discard */
+/** Returns the panel. `theirs` is null after a deletion. `resolve` gets the draft with which to continue. @param {Draft} mine @param {Entry | null} theirs @param {(draft: Draft) => void} resolve @param {() => void} discard */
 export function conflictPanel(mine, theirs, resolve, discard) {
   const { key, base } = mine;
-  const both = mergeDraft(mine, theirs);
+  const mergedDraft = mergeDraft(mine, theirs);
   const source = theirs && h('span', { class: 'muted small' }, ` · revision ${theirs.revision}`, theirs.by && [' by ', isolated(theirs.by)]);
   return h('section', { 'class': 'stack', 'aria-label': 'Conflict' },
     notice('warn', `Someone else ${theirs ? 'wrote' : 'deleted'} this key first`,
-      h('p', {}, both
+      h('p', {}, mergedDraft
         ? 'You changed different lines. Merge both changes, and review the result.'
         : 'Copy what you need from their change into the editor. Then keep your version.'),
       h('div', { class: 'row' },
-        both && button('Merge both', () => resolve(both), 'primary'),
+        mergedDraft && button('Merge both', () => resolve(mergedDraft), 'primary'),
         button('Keep my version', () => resolve({ ...mine, base: theirs })),
         button('Discard my edit', discard))),
     h('div', { class: 'pair' },

@@ -27,6 +27,9 @@ import { valueCard } from './value.js';
 /** @import {Finding} from '../ui/editor.js' */
 /** @import {Context} from './workspace.js' */
 
+/** A draft is text that exists only in this tab's editor. Adding it stages it in the tray of unpublished changes. */
+/** A key's owner is the ConfigSet, a Kubernetes resource, that manages the key and overwrites other writes. */
+
 const CHECK_DELAY_MS = 350;
 /** A draft up to this length is stored at each keystroke. A longer draft is stored when typing pauses. */
 const MAX_EAGER_LENGTH = 64 * 1024;
@@ -36,10 +39,10 @@ const TITLES = {
   syntax: 'Syntax', schema: 'Schema', render: 'Breaks a render', conflict: 'The stored key differs', store: 'The store refuses this', unchecked: 'Not fully checked',
 };
 
-/** @param {string} key */
+/** Reports whether a key has an empty, "." or ".." segment. @param {string} key */
 const isMalformed = (key) => key.split('/').some((segment) => /^\.{0,2}$/.test(segment));
 
-/** @param {Context} context */
+/** Opens the editor with the key's draft, or else its staged value, or else its stored value. @param {Context} context */
 export function editView(context) {
   const { namespace, path, caller, signal } = context;
   const draft = drafts.get(link('edit', namespace, path));
@@ -52,10 +55,10 @@ export function editView(context) {
   function open(base, value, key = path) {
     if (!value?.hidden && !(value?.text && isSensitive(namespace, key))) return draw(base, value, key);
     const reveal = () => revealEntry(namespace, key, base)
-      .then((entry) => fill(holder, draw(entry, value?.hidden ? entry : value, key)), (error) => toast(Problem.from(error).message));
+      .then((entry) => fill(container, draw(entry, value?.hidden ? entry : value, key)), (error) => toast(Problem.from(error).message));
     /** @type {HTMLElement} */
-    const holder = h('div', {}, emptyState('lock', 'This value is sensitive', 'The editor shows it in full.', button('Reveal and edit', reveal, 'primary')));
-    return holder;
+    const container = h('div', {}, emptyState('lock', 'This value is sensitive', 'The editor shows it in full.', button('Reveal and edit', reveal, 'primary')));
+    return container;
   }
   if (draft) return open(draft.base, draft, draft.key);
   if (isPrefix(path) ? scopes(caller, 'write', path).length === 0 : !may(caller, 'write', path)) return noAccess('write');
@@ -114,6 +117,7 @@ class Editor {
     addEventListener('beforeunload', () => this.needsSave && this.saveDraft(), { signal, capture: true });
     signal.addEventListener('abort', () => this.needsSave && this.saveDraft());
     this.load(draft);
+    /** The task's result is false, which asks for a retry, only after a temporary error. */
     keepFresh(signal, () => this.syncWithStore().then(() => true, (error) => !Problem.from(error).retryable));
     on('session', () => this.needsRecheck && !session.problem && session.hasLeader && this.changed(), signal);
     queueMicrotask(() => this.placeCursor());
@@ -191,6 +195,8 @@ class Editor {
     const result = await checkItems([{ namespace: this.context.namespace, key, base, value: { type, text }, kind: 'edit' }], signal).catch(Problem.from);
     if (signal.aborted) return;
     if (result instanceof Problem) {
+      /** An invalid, forbidden or oversized write would also fail when published. */
+      /** Other errors say nothing about the draft. */
       const refused = [400, 403, 413].includes(result.status);
       this.needsRecheck = result.retryable || result.status === 401;
       return this.code.report([{ tone: refused ? 'danger' : 'warn', title: refused ? result.title : 'Not checked', message: isolated(result.message) }]);
@@ -200,11 +206,11 @@ class Editor {
     const owner = ownerOf(base) ?? (owned && (owned.configSet ?? 'of unknown name'));
     this.showOwner(owner);
     /** @type {Finding[]} */
-    const shown = findings.filter(({ kind }) => kind !== 'owner').map(({ kind, severity, message, line }) =>
+    const editorFindings = findings.filter(({ kind }) => kind !== 'owner').map(({ kind, severity, message, line }) =>
       ({ tone: severity === 'error' ? 'danger' : 'warn', title: TITLES[kind] ?? kind, message: isolated(message), line }));
-    if (more) shown.push({ tone: 'warn', title: 'There are more findings', message: 'Correct these to see them.' });
+    if (more) editorFindings.push({ tone: 'warn', title: 'There are more findings', message: 'Correct these to see them.' });
     const unchanged = sameValue({ type, text }, base);
-    this.code.report(shown, !unchanged && !connection.stale && (owner ? notice('warn', 'Valid, but the ConfigSet will revert it.') : notice('ok', 'Ready to publish: the node found no problem.')));
+    this.code.report(editorFindings, !unchanged && !connection.stale && (owner ? notice('warn', 'Valid, but the ConfigSet will revert it.') : notice('ok', 'Ready to publish: the node found no problem.')));
     if (findings.some(({ kind }) => kind === 'conflict')) await this.syncWithStore().catch(() => {}); // The finding already reports the conflict.
   }
 
@@ -241,7 +247,7 @@ class Editor {
     }
   }
 
-  /** @param {Draft} draft */
+  /** Continues with the draft that resolves a conflict, and drops the key's staged change. @param {Draft} draft */
   resolve(draft) {
     const { namespace } = this.context;
     unstage(namespace, draft.key);

@@ -26,7 +26,7 @@ export class EditorSidebar {
     this.show(context.path);
   }
 
-  /** @param {string} key or the prefix of a key that has no name yet */
+  /** Shows the schemas and readers of a key, unless they are already shown. @param {string} key or the prefix of a key that has no name yet */
   show(key) {
     if (key === this.key) return;
     this.key = key;

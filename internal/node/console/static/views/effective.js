@@ -30,6 +30,8 @@ import { runningCard } from './running.js';
 /** @import {UsedChannel} from '../lib/usage.js' */
 /** @import {Context} from './workspace.js' */
 
+/** An environment is a stack of layers (folders) that are merged in order, such as ['base/', 'prod/']. A channel serves its readers a release, an immutable copy of the layers, which may differ from the stored keys. */
+
 /** Each format, with the extension of its files. @type {Record<string, string>} */
 const FORMATS = { 'yaml': 'yaml', 'json': 'json', 'toml': 'toml', 'properties': 'properties', 'env': 'sh', 'dotenv': 'env', 'env-file': 'env' };
 /** Matches files without fields, such as keystores. Other dotted names, such as db.pool, are single values. */
@@ -47,6 +49,7 @@ export function effectiveView(context) {
   async function load() {
     const found = query.has('env') ? stacksOf(query) : (await discoverEnvironments(context, root)).stacks;
     const stacks = found.length > 0 ? found : [[scopes(context.caller, 'read', folderOf(path)).find(isPrefix) ?? folderOf(path)]];
+    /** The environment to show: the one that the URL's `of` names, or else the one with the path, or else the last. */
     const layers = stacks.find((stack) => ownLayer(stack) === query.get('of')) ?? stacks.find((stack) => path.startsWith(ownLayer(stack))) ?? stacks[stacks.length - 1];
     const names = await Promise.all(layers.map(async (prefix) =>
       /** @type {Entry[]} */ ((await get(`keys/${namespace}`, { prefix })).entries).map(({ key }) => key.slice(prefix.length))));
@@ -54,11 +57,13 @@ export function effectiveView(context) {
     return { stacks, layers, emptyLayers, names: [...new Set(names.flat())].sort() };
   }
   return liveView(opening.signal, load, ({ stacks, layers, ...contents }) => {
+    /** Load only once, so that later changes don't replace the page's controls. */
     opening.abort();
     return page(context, root, stacks, layers, contents);
   });
 }
 
+/** Draws the page for the environment `layers`: the controls, the document and the commands. */
 /**
  * @param {Context} context @param {string} root @param {Stack[]} stacks @param {Stack} layers
  * @param {{names: string[], emptyLayers: string[]}} contents the layers' first keys, and the layers without any
@@ -73,10 +78,12 @@ function page(context, root, stacks, layers, { names, emptyLayers }) {
   const format = formats.find((name) => name === query.get('format')) ?? (keys.length > 0 ? syntaxOf(keys[0]) : 'yaml');
   const profile = (keys.length > 0 && query.get('profile')) || undefined;
   const recipe = { namespace, layers, keys, format, profile };
+  /** Returns this page's URL with some parameters changed. */
   const address = (/** @type {Record<string, string | string[] | undefined>} */ change) => {
     const options = { of: ownLayer(layers), key: keys, format: query.get('format') ?? undefined, profile, ...change };
     return layersLink('effective', namespace, root, stacks, { ...options, all: options.key.length === 0 ? '1' : undefined });
   };
+  /** Each choice is a list of files: none for "All keys", the URL's selection if it isn't listed, and each single file. */
   const choices = [[], ...(keys.length > 1 || (keys.length === 1 && !files.includes(keys[0])) ? [keys] : []), ...files.map((name) => [name])];
   /** @type {HTMLSelectElement} */
   const chooser = h('select', { id: 'effective-file', onchange: () => goTo(address({ key: choices[chooser.selectedIndex], format: undefined }), chooser.id) },
@@ -165,7 +172,7 @@ function runningDocuments(recipe, signal, channels, revealed) {
   return element;
 }
 
-/** @param {RenderRequest} recipe @param {AbortSignal} signal @param {{root: string, stacks: Stack[], emptyLayers: string[], file: string, here: string}} place @param {boolean} revealed */
+/** Shows the merged document and keeps it current. `revealed` means that the user asked for sensitive values. @param {RenderRequest} recipe @param {AbortSignal} signal @param {{root: string, stacks: Stack[], emptyLayers: string[], file: string, here: string}} place @param {boolean} revealed */
 function documentCard(recipe, signal, place, revealed) {
   let bytes = new Uint8Array();
   /** @type {Problem | undefined} */
@@ -189,6 +196,7 @@ function documentCard(recipe, signal, place, revealed) {
   return liveView(signal, load, (loaded) => {
     if (typeof loaded === 'string') return renderProblem && problemNotice(renderProblem);
     const { text, type, sources, warnings, sensitive, keyCounts } = loaded;
+    /** keyCounts has a number for each layer, such as "0,0". */
     if (/^[0,]+$/.test(keyCounts)) return emptyState('layers', 'These layers have no keys', 'Choose other layers, or create a key.');
     const readable = text !== undefined && !/[\0\uFFFD]/.test(text);
     const knownSources = typeof sources === 'string' ? [] : sources;

@@ -20,6 +20,10 @@ import { Matrix } from './matrix.js';
 /** @import {Running} from '../lib/served.js' */
 /** @import {Context} from './workspace.js' */
 
+/** A layer is a folder. */
+/** An environment is a stack of layers that are merged in order, such as ['base/', 'prod/']. The table has a column for each environment, and a row for each key name. */
+/** A value is "running" if a channel serves it to readers from a release, whatever is stored now. */
+
 const PAGE_ROWS = 100;
 const MAX_ROWS = 500;
 /** This many files start expanded, if they are small. Each costs three renders per column. */
@@ -27,7 +31,7 @@ const OPEN_FILES = 3;
 const OPEN_LENGTH = 64 * 1024;
 const FILTER_DELAY_MS = 200;
 
-/** @param {Context} context */
+/** Returns the table. With fewer than two environments, it lists the subfolders that have some. @param {Context} context */
 export function environmentsView(context) {
   const { namespace, path, query, signal, actions } = context;
   const root = rootOf(path);
@@ -67,11 +71,13 @@ class Comparison {
   files = new Map();
   /** For each row and column, the served values that differ from the stored value. @type {Map<string, Running[][]>} */
   running = new Map();
+  /** Whether too many served keys differ to mark them all. */
   runningIsPartial = false;
   /** The view's settings. `open` lists the files that the user expanded or collapsed. @type {{wanted: number, start: string, differing: boolean, open: [string, boolean][]}} */
   state = visitState('environments') ?? { wanted: PAGE_ROWS, start: '', differing: false, open: [] };
+  /** Chains the loads, so that they never overlap. */
   queue = Promise.resolve(true);
-  shown = '';
+  drawnState = '';
 
   /** @param {Context} context @param {string} root @param {Stack[]} stacks */
   constructor(context, root, stacks) {
@@ -112,6 +118,7 @@ class Comparison {
     return this.queue = this.queue.then(() => runWithStatus(this.status, () => this.load()));
   }
 
+  /** Reads the rows, the fields of expanded files and the served values, and redraws if any have changed. */
   async load() {
     const { namespace, signal } = this.context;
     const { start, wanted } = this.state;
@@ -138,10 +145,10 @@ class Comparison {
     }
     Object.assign(this, { rows, more, files, running, runningIsPartial: releases.some((release) => release.more) });
     // Redraw only after a change, because a redraw loses the user's text selection.
-    const shown = JSON.stringify([this.state, [...this.matrix.revealed], more, [...running], this.runningIsPartial,
+    const drawnState = JSON.stringify([this.state, [...this.matrix.revealed], more, [...running], this.runningIsPartial,
       rows.flatMap(({ entries }) => Object.values(entries).map((entry) => [entry, isSensitive(namespace, entry.key)]))]);
-    if (shown !== this.shown && !signal.aborted) this.draw();
-    this.shown = shown;
+    if (drawnState !== this.drawnState && !signal.aborted) this.draw();
+    this.drawnState = drawnState;
   }
 
   /** @param {Row} row */

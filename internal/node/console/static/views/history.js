@@ -36,6 +36,7 @@ export function historyView(context) {
   fill(actions, !mayRestore(context) && permissionBadge(isPrefix(path) ? 'rollback' : 'write'), linkButton('Compare revisions', link('compare', namespace, path)));
   // If the URL has a revision, the list starts there.
   const start = Number(query.get('revision'));
+  /** A prefix's cursor is exclusive, and a key's cursor is inclusive. */
   const cursorAtStart = start > 0 ? String(isPrefix(path) ? start + 1 : start) : undefined;
   const hint = start > 0 && h('p', { class: 'muted' }, `Revision ${start} and earlier. `, h('a', { href: link('history', namespace, path) }, 'Show the latest'));
   return [hint, h('div', { class: 'card table' }, pagedList(signal, {
@@ -59,7 +60,7 @@ async function loadPage({ namespace, path, signal }, cursor) {
   return { items, next };
 }
 
-/** @param {Context} context @param {Revision} item */
+/** Draws one revision. Its diff and buttons load when the user expands it. @param {Context} context @param {Revision} item */
 function row(context, { revision, time, by, reason, version, changes, changed }) {
   const { namespace, path, query, caller, signal } = context;
   const [first] = changes;

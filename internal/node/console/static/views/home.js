@@ -23,12 +23,12 @@ export function homeView(context) {
 /** Returns an element that shows the cluster's health problems. @param {AbortSignal} signal */
 function findings(signal) {
   const element = h('div', { class: 'stack tight' });
-  let shown = '';
+  let drawnState = '';
   function draw() {
     // The banner reports a missing leader.
     const problems = cluster.current?.leader ? diagnose(cluster.current).filter(({ tone }) => tone !== 'ok') : [];
-    if (shown !== JSON.stringify(problems)) refill(element, problems.map(({ tone, title, advice }) => notice(tone, title, h('p', {}, advice))));
-    shown = JSON.stringify(problems);
+    if (drawnState !== JSON.stringify(problems)) refill(element, problems.map(({ tone, title, advice }) => notice(tone, title, h('p', {}, advice))));
+    drawnState = JSON.stringify(problems);
   }
   on('health', draw, signal);
   draw();
@@ -39,11 +39,11 @@ function findings(signal) {
 function rollouts(signal) {
   const element = h('div', { class: 'home-rollouts' });
   let lifetime = childController(signal);
-  let shown = '';
+  let drawnState = '';
   async function update() {
     const namespaces = (await listNamespaces(signal)).map(({ namespace }) => namespace);
-    if (shown === namespaces.join()) return;
-    shown = namespaces.join();
+    if (drawnState === namespaces.join()) return;
+    drawnState = namespaces.join();
     lifetime.abort();
     lifetime = childController(signal);
     fill(element, runningRollouts({ namespaces, signal: lifetime.signal }));

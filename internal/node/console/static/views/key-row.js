@@ -17,9 +17,10 @@ import { highlight } from '../ui/syntax.js';
 /** @import {Value} from '../lib/value.js' */
 
 const PREVIEW_LENGTH = 240;
+/** How many characters a preview shows before a search match. */
 const BEFORE_MATCH = 24;
 
-/** @typedef {{namespace: string, name: string, search: string, writable: boolean, signal: AbortSignal}} RowOptions */
+/** `name` is the key as it is displayed. `search` is the text to mark, or empty. @typedef {{namespace: string, name: string, search: string, writable: boolean, signal: AbortSignal}} RowOptions */
 
 /** @param {Entry} entry @param {RowOptions} rowOptions */
 export function keyRow(entry, rowOptions) {
@@ -33,6 +34,7 @@ export function keyRow(entry, rowOptions) {
       keyName(name, search), /\s$/.test(key) && badge('trailing space'), ownerOf(entry) && [' ', badge('ConfigSet', 'warn')]),
     cell, last);
 
+  /** The key's unpublished change in the tray, if any. */
   let item = staged(namespace, key);
   function draw() {
     item = staged(namespace, key);
@@ -44,14 +46,14 @@ export function keyRow(entry, rowOptions) {
   /** Returns the value's preview, as a button if it can be edited in place. @param {Entry} stored */
   function control(stored) {
     const value = item?.value ?? stored;
-    const shown = h('code', { class: 'preview' }, preview(value, search));
+    const previewElement = h('code', { class: 'preview' }, preview(value, search));
     const edit = () => inlineEditor(cell, value, `Value of ${key}`, signal, (text) => {
       if (text !== undefined && text !== value.text) stage({ namespace, key, base: item ? item.base : stored, value: { type: value.type, text }, kind: 'edit' });
       draw();
     });
     return writable && isShortLine(value)
-      ? h('button', { type: 'button', class: 'inline-value', onclick: edit }, h('span', { class: 'visually-hidden' }, `Edit ${key}: `), shown, icon('edit'))
-      : shown;
+      ? h('button', { type: 'button', class: 'inline-value', onclick: edit }, h('span', { class: 'visually-hidden' }, `Edit ${key}: `), previewElement, icon('edit'))
+      : previewElement;
   }
   on('tray', () => staged(namespace, key) !== item && draw(), signal);
   draw();

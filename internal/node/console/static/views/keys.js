@@ -14,7 +14,7 @@ import { valueView } from './value.js';
 /** @param {Context} context */
 export const keysView = (context) => (isPrefix(context.path) ? folderView : valueView)(context);
 
-/** @param {Context} context */
+/** Lists the keys under a prefix that the caller may read. @param {Context} context */
 function folderView({ namespace, path, query, caller, signal, actions }) {
   const [writable] = scopes(caller, 'write', path);
   fill(actions, writable === undefined ? permissionBadge('write') : [

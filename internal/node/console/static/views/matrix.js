@@ -28,6 +28,10 @@ import { channelLink } from './rollout-summary.js';
 /** @import {Value} from '../lib/value.js' */
 /** @import {Context} from './workspace.js' */
 
+/** Each column is an environment: a stack of layers (folders), such as ['base/', 'prod/']. Its own layer is the last. */
+/** A pending value is staged in the tray of unpublished changes. */
+/** A running value is one that a channel serves to readers, and that differs from the stored value. */
+
 /**
  * One environment's value of a key or field. `from` is the entry that supplies it. Equal values have the same `id`.
  * @typedef {{from: Entry, id: string, content: Child, pending?: boolean}} Cell
@@ -105,27 +109,28 @@ export class Matrix {
 
   /**
    * Returns the table rows of one key. Only an open file has `fields` and `warnings`.
-   * @param {Row} row @param {{fields?: FieldRow[] | string, warnings?: string[], running: Running[][]}} details @param {boolean} differing
+   * @param {Row} row @param {{fields?: FieldRow[] | string, warnings?: string[], running: Running[][]}} details @param {boolean} onlyDifferences
    */
-  lines(row, { fields, warnings = [], running }, differing) {
+  lines(row, { fields, warnings = [], running }, onlyDifferences) {
     const { name, entries } = row;
     const file = hasFields(row);
     const sensitive = this.stacks.flat().some((layer) => isSensitive(this.context.namespace, layer + name));
     const hidden = sensitive && !this.revealed.has(name);
     const cells = this.stacks.map((stack, column) => this.keyCell(stack.flatMap((layer) => entries[layer] ?? []), this.layers[column] + name, file));
     const open = fields !== undefined;
-    const comparable = Array.isArray(fields) ? this.fieldLines(row, fields, running, hidden, differing) : undefined;
+    const fieldElements = Array.isArray(fields) ? this.fieldLines(row, fields, running, hidden, onlyDifferences) : undefined;
+    /** Sensitive values that haven't been fetched can't be compared. */
     const unknown = Object.values(entries).some((entry) => entry.hidden);
-    const differs = comparable ? comparable.length > 0 : cells.some((_, column) => this.differs(cells, column));
+    const differs = fieldElements ? fieldElements.length > 0 : cells.some((_, column) => this.differs(cells, column));
     const notable = unknown || differs || warnings.length > 0 || running.flat().length > 0;
-    if (differing && !notable) return [];
+    if (onlyDifferences && !notable) return [];
     const opener = file && h('button', { 'type': 'button', 'class': 'opener', 'aria-expanded': String(open), 'onclick': () => this.page.toggle(name, !open) }, icon('chevron'), isolated(name));
     const reveal = sensitive && h('button', { 'type': 'button', 'class': 'quiet', 'aria-label': `Reveal ${name}`, 'aria-pressed': String(!hidden), 'onclick': () => this.reveal(name) }, icon('eye'));
     return [
       h('tr', { class: file && 'file' }, h('th', { scope: 'row' }, h('div', { class: 'cell' }, opener || [icon('file'), isolated(name)], reveal)),
-        cells.map((_, column) => this.cell(row, cells, column, { hidden: hidden && !file, marked: !comparable && !unknown, running: running[column] }))),
+        cells.map((_, column) => this.cell(row, cells, column, { hidden: hidden && !file, marked: !fieldElements && !unknown, running: running[column] }))),
       ...warnings.map((warning) => this.note(`Warning: ${warning}`)),
-      ...comparable ?? [],
+      ...fieldElements ?? [],
       typeof fields === 'string' && this.note(`The fields can't be compared: ${fields}`),
     ].filter((line) => line !== false);
   }
@@ -152,8 +157,8 @@ export class Matrix {
     return { from: from ?? { ...value, key, revision: 0 }, id, content: pending === null ? remark('Deleted') : content, pending: pending !== undefined };
   }
 
-  /** Returns a table row for each field of a file, including fields that only a served release has. @param {Row} row @param {FieldRow[]} fields @param {Running[][]} running @param {boolean} hidden @param {boolean} differing */
-  fieldLines(row, fields, running, hidden, differing) {
+  /** Returns a table row for each field of a file, including fields that only a served release has. @param {Row} row @param {FieldRow[]} fields @param {Running[][]} running @param {boolean} hidden @param {boolean} onlyDifferences */
+  fieldLines(row, fields, running, hidden, onlyDifferences) {
     const cache = new Map();
     const byKey = new Map(Object.values(row.entries).map((entry) => [entry.key, entry]));
     const removed = new Set(running.flat().flatMap((one) => Object.keys(one.fields ?? {})));
@@ -168,7 +173,7 @@ export class Matrix {
         const text = pending ?? (field?.json && plain(field.json));
         return from && { from, id: field?.json ?? '', content: text === undefined ? remark('Deleted') : truncatedText(text), pending: pending !== undefined };
       }),
-    })).filter(({ cells, runs }) => !differing || runs.flat().length > 0 || cells.some((_, column) => this.differs(cells, column)));
+    })).filter(({ cells, runs }) => !onlyDifferences || runs.flat().length > 0 || cells.some((_, column) => this.differs(cells, column)));
     const lines = rows.slice(0, MAX_FIELDS).map(({ pointer, cells, runs }) => h('tr', { class: 'member' },
       h('th', { scope: 'row' }, isolated(namesOf(pointer).join('.') || 'The value')),
       cells.map((_, column) => this.cell(row, cells, column, { hidden, marked: true, running: runs[column], choice: { pointer, fields } }))));
@@ -190,7 +195,7 @@ export class Matrix {
     return before !== undefined && (cells[column]?.id ?? '') !== (cells[before]?.id ?? '');
   }
 
-  /** @param {Row} row @param {(Cell | undefined)[]} cells @param {number} column @param {{hidden: boolean, marked: boolean, running: Running[], choice?: FieldSelection}} options */
+  /** Draws one cell with its buttons. `hidden` masks the value, and `marked` allows highlighting a difference. @param {Row} row @param {(Cell | undefined)[]} cells @param {number} column @param {{hidden: boolean, marked: boolean, running: Running[], choice?: FieldSelection}} options */
   cell(row, cells, column, { hidden, marked, running, choice }) {
     const pointer = choice?.pointer;
     const { namespace, caller } = this.context;
@@ -221,6 +226,7 @@ export class Matrix {
     const pointer = choice?.pointer;
     const next = this.compared.includes(column) ? this.compared[this.compared.indexOf(column) + 1] : undefined;
     const source = row.entries[this.layers[column]];
+    /** Offer only a stored value of the column's own layer that differs from the next column, in a row with nothing hidden. */
     if (next === undefined || !source || Object.values(row.entries).some(({ hidden }) => hidden) || cells[column]?.from !== source || cells[column].pending || !this.differs(cells, next)) return undefined;
     const key = this.layers[next] + row.name;
     const base = row.entries[this.layers[next]] ?? null;
@@ -308,7 +314,7 @@ export class Matrix {
 /** @param {string} text */
 const unquoted = (text) => text.replace(/^(["'])(.*)\1$/s, '$2');
 
-/** @param {FieldRow[]} fields @param {number} column @returns {Map<string, string>} */
+/** Returns one column's field values by JSON pointer. @param {FieldRow[]} fields @param {number} column @returns {Map<string, string>} */
 function storedValues(fields, column) {
   return new Map(fields.flatMap(({ pointer, cells }) => {
     const json = cells[column]?.json;

@@ -40,7 +40,7 @@ function openByDefault(signal) {
   return get('whoami', { namespace: `unused-${Date.now()}` }, signal).then(({ mode }) => mode !== 'enforced', () => false);
 }
 
-/** @param {Usage} usage */
+/** Draws a namespace's link. `keys` is undefined unless the caller may read all of the namespace. @param {Usage} usage */
 function row({ namespace, keys, bytes = 0, quotaBytes }) {
   const share = quotaBytes ? bytes / quotaBytes : 0;
   return h('li', {}, h('a', { href: link('keys', namespace), title: keys !== undefined && `${size(bytes)}${quotaBytes ? ` of ${size(quotaBytes)}` : ''}` },

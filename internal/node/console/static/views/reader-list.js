@@ -10,6 +10,9 @@ import { badge, button, isolated, loading } from '../ui/parts.js';
 /** @import {Channel} from '../lib/channels.js' */
 /** @import {ViewScope, Release} from '../lib/releases.js' */
 
+/** A reader is an agent, program or export that reports whether it accepted its configuration. */
+/** A channel serves its readers a stable release, and during a rollout gives some of them a candidate release. */
+
 /**
  * @typedef {{name: string, identity?: string, state: string, reason?: string, exitStatus?: number, revision?: number, ageMillis: number,
  *   channel?: string, candidate?: boolean, layers?: string[], keys?: string[], pods?: string[], kind?: string, failsOnStable?: boolean}} Reader
@@ -46,24 +49,26 @@ export function readerList(viewScope, selection) {
   const status = h('div', { role: 'status' }, loading());
   const content = h('div', { class: 'paged' });
   const query = { ...selection, state: '', limit: PAGE_SIZE };
-  let shown = '';
+  let drawnState = '';
   const load = () => runWithStatus(status, async () => {
     const sentQuery = JSON.stringify(query);
     /** @type {Readers} */
     const page = await get(`readers/${namespace}`, query, signal).catch((error) => {
-      refill(content, shown = ''); // Clear the list, so that old states aren't mistaken for current ones.
+      refill(content, drawnState = ''); // Clear the list, so that old states aren't mistaken for current ones.
       throw error;
     });
+    /** Compare ages in whole minutes, so that not every poll redraws the list. */
     const current = sentQuery + JSON.stringify(page, (name, value) => (name === 'ageMillis' ? Math.floor(value / 60_000) : value));
-    if (sentQuery !== JSON.stringify(query) || current === shown) return;
+    /** Drop the response if the user has changed the filter in the meantime. */
+    if (sentQuery !== JSON.stringify(query) || current === drawnState) return;
     const around = { ...viewScope, path: selection.prefix };
     const [channels, releases] = page.readers.some(({ channel }) => channel) ? await Promise.all([listChannels(around), listReleases(around)]) : [[], []];
     if (sentQuery !== JSON.stringify(query)) return;
-    shown = current;
+    drawnState = current;
     refill(content, draw(page, (reader) => groupOf(reader, channels, releases, short)));
   });
 
-  /** @param {Partial<typeof query>} change */
+  /** Returns a click handler that changes the query and reloads. @param {Partial<typeof query>} change */
   const narrow = (change) => () => Object.assign(query, change) && load();
 
   /** @param {Readers} page @param {(reader: Reader) => string} group */
@@ -99,6 +104,7 @@ export function readerList(viewScope, selection) {
 function groupOf({ channel: name, state, revision, candidate }, channels, releases, short) {
   if (!name) return 'Without a channel: the stored keys, or a named release';
   const { stable, stableSince = Infinity, previous, rollout } = channels.find((channel) => channel.name === name) ?? {};
+  /** Several releases can have the same revision, so try the likeliest first. */
   const releaseNames = [candidate && rollout?.release, stable, rollout?.release, previous, ...releases.map((one) => one.name).filter((one) => one.startsWith(`${name}-r`))];
   const release = releaseNames.find((one) => releases.some((other) => other.name === one && other.revision === revision))
     || (revision && (revision >= stableSince ? stable : `revision ${revision}`));

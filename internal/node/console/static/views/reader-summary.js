@@ -22,22 +22,22 @@ export function readersOfKey({ namespace, key, caller, signal }) {
   const element = h('div');
   const folder = folderOf(key);
   if (!may(caller, 'read', folder)) return element;
-  let shown = '';
+  let drawnState = '';
   poll(signal, POLL_MS, async () => {
     /** @type {Readers | undefined} */
     const page = await get(`readers/${namespace}`, { prefix: key || folder }, signal).catch(() => undefined);
     const readers = sortByUrgency(page?.readers.filter((reader) => readsKey(reader, key)) ?? []);
-    const more = page && (page.incomplete || page.matching > page.readers.length) ? 'At least ' : '';
-    const current = more + JSON.stringify(readers, ['name', 'state', 'reason', 'exitStatus', 'channel']);
-    if (current === shown) return;
-    shown = current;
+    const countPrefix = page && (page.incomplete || page.matching > page.readers.length) ? 'At least ' : '';
+    const current = countPrefix + JSON.stringify(readers, ['name', 'state', 'reason', 'exitStatus', 'channel']);
+    if (current === drawnState) return;
+    drawnState = current;
     if (readers.length > 0) await useStyle('rollouts');
     const channelReaders = readers.filter(({ channel }) => channel);
     const channels = [...new Set(channelReaders.map(({ channel }) => channel))].join(', ');
     refill(element, readers.length > 0 && h('section', { class: 'card padded stack tight' },
       h('div', { class: 'row spread' }, h('h3', {}, 'Readers'), h('a', { class: 'small', href: link('readers', namespace, folder) }, 'All readers')),
-      channelReaders.length < readers.length && h('p', { class: 'small' }, `${more}${count(readers.length - channelReaders.length, 'reader')} without a channel. They get a change at once, unless they read a release.`),
-      channelReaders.length > 0 && h('p', { class: 'small' }, `${more}${count(channelReaders.length, 'reader')} on channel ${channels}. They get a change only in a rollout.`),
+      channelReaders.length < readers.length && h('p', { class: 'small' }, `${countPrefix}${count(readers.length - channelReaders.length, 'reader')} without a channel. They get a change at once, unless they read a release.`),
+      channelReaders.length > 0 && h('p', { class: 'small' }, `${countPrefix}${count(channelReaders.length, 'reader')} on channel ${channels}. They get a change only in a rollout.`),
       ...readers.slice(0, MAX_NAMED_READERS).map((reader) => h('p', { class: 'row spread' }, h('span', { class: 'mono' }, reader.name), readerBadge(reader)))));
   });
   return element;

@@ -15,6 +15,9 @@ import { announceWrite } from './running.js';
 /** @import {ViewScope, Sides} from '../lib/releases.js' */
 /** @import {Change} from '../lib/store.js' */
 
+/** A release is an immutable copy of some keys. The live keys are the keys as they are stored now. */
+/** The tray holds the user's unpublished changes. */
+
 /** Reports whether to use the rollback API. That takes a prefix, so for the key db/url it would also restore db/url2. @param {ViewScope} viewScope @param {Sides} part */
 const usesRollback = ({ caller }, { prefix, key }) => !key && may(caller, 'rollback', prefix);
 
@@ -80,6 +83,7 @@ async function stageRestore({ namespace, signal }, release, part) {
     cursor = page.next;
   } while (cursor && changes.length <= MAX_ITEMS); // Above the limit, stage rejects all changes, so no restore is partial.
   if (changes.length === 0) return false;
+  /** The diff leads from the release (`before`) to the live keys (`after`), so the restore reverses it. */
   stage(...changes.map(({ key, before, after }) =>
     ({ namespace, key, base: after ?? null, value: before ?? null, kind: /** @type {const} */ ('restore'), note: `from release ${release}` })));
   openTray(namespace, { message: `restore release ${release}`, only: changes.map(({ key }) => key) });

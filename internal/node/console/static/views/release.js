@@ -24,7 +24,7 @@ import { startDialog } from './rollout-dialogs.js';
 /** @import {Entry} from '../lib/store.js' */
 /** @import {Context} from './workspace.js' */
 
-/** @param {Context} context */
+/** Returns the page of the release that the URL's `name` gives. A release is an immutable copy of some keys. @param {Context} context */
 export function releaseView(context) {
   const { path, query, caller, signal } = context;
   if (scopes(caller, 'read', path).length === 0) return noAccess('read');
@@ -56,7 +56,7 @@ function mayStart({ caller }, channel, release) {
   return fits && isPermitted && isNew;
 }
 
-/** @param {Context} context @param {Release} release @param {Channel[]} channels */
+/** Returns the card with a release's details and actions. @param {Context} context @param {Release} release @param {Channel[]} channels */
 function summary(context, release, channels) {
   const { namespace, path, query, caller } = context;
   const { name, prefix, layers, revision, keys, bytes, time, by } = release;
@@ -79,7 +79,7 @@ function summary(context, release, channels) {
       h('a', { href: link('release', namespace, folderOf(prefix), Object.fromEntries(query)) }, 'Show the whole release')));
 }
 
-/** @param {Context} context @param {Release} release @param {Release[]} releases */
+/** Returns the diff to the release that the URL's `to` names, or else to the live (currently stored) keys. @param {Context} context @param {Release} release @param {Release[]} releases */
 function comparison(context, release, releases) {
   const { namespace, path, query } = context;
   const others = releases.filter((one) => intersect(prefixesOf(one), prefixesOf(release)).length > 0);
@@ -100,7 +100,7 @@ function comparison(context, release, releases) {
       : releaseChanges(context, { ...partOf(path, release, other ?? release), from: release.name, to: other?.name }));
 }
 
-/** @param {Context} context @param {Release} release */
+/** Lists the release's keys under the path, with their values. @param {Context} context @param {Release} release */
 function content({ namespace, path, signal }, release) {
   return pagedList(signal, {
     style: 'stack',

@@ -19,13 +19,13 @@ import { announceWrite } from './running.js';
  * @typedef {{changes: Change[], all?: string, takesReason: boolean, apply: (reason: string) => Promise<unknown>}} Plan
  */
 
-/** @param {Context} context */
+/** Reports whether the caller may use the rollback API on the path's folder. @param {Context} context */
 const mayRollBack = ({ caller, path }) => ['rollback', 'read'].every((right) => may(caller, right, folderOf(path)));
 
-/** @param {Context} context */
+/** Like mayRollBack, but for a single key the write permission is enough. @param {Context} context */
 export const mayRestore = (context) => mayRollBack(context) || (!isPrefix(context.path) && may(context.caller, 'write', context.path));
 
-/** @param {Context} context @param {number} to @returns {Promise<Plan>} */
+/** Plans a prefix's rollback with a dry run. Applying it sends the previewed revision as the condition `from`. @param {Context} context @param {number} to @returns {Promise<Plan>} */
 async function planRollback({ namespace, path: prefix }, to) {
   const { from, changes, next } = await post(`rollback/${namespace}`, { to, prefix }, { 'dry-run': 1 });
   return {
@@ -49,7 +49,7 @@ async function planKey(context, to) {
   return { changes: sameValue(before, after) ? [] : [{ key, before, after }], takesReason: false, apply: () => write(false) };
 }
 
-/** @param {Context} context @param {number} to */
+/** Opens the dialog that previews and confirms a rollback to the revision `to`. @param {Context} context @param {number} to */
 export async function confirmRestore(context, to) {
   const title = `Roll back to revision ${to}`;
   const plan = await (isPrefix(context.path) ? planRollback : planKey)(context, to).catch(Problem.from);

@@ -21,6 +21,7 @@ import { announceWrite } from './running.js';
  * @typedef {{reason?: string, changed: number, conflicts?: number, changes: {key: string, conflict?: boolean, refusal?: string, before?: Entry, after?: Entry, merged?: Entry}[]}} Preview
  */
 
+/** How many characters of the original message a revert's message quotes. */
 const MAX_QUOTED = 200;
 const MAX_CARDS = 20;
 
@@ -31,7 +32,7 @@ export function revertButton(namespace, revision, style) {
   return h('button', { 'type': 'button', 'class': style, 'aria-label': `Revert revision ${revision}`, onclick }, icon('undo'), 'Revert');
 }
 
-/** @param {string} namespace @param {number} revision */
+/** Previews the revert, and stages it in the tray of unpublished changes if it fits there. @param {string} namespace @param {number} revision */
 async function revert(namespace, revision) {
   const [preview, caller] = await Promise.all([
     /** @type {Promise<Preview>} */ (post(`revert/${namespace}`, { revision }, { 'dry-run': 1 })), get('whoami', { namespace }),
@@ -50,6 +51,7 @@ async function revert(namespace, revision) {
     namespace, key, base: before ?? null, value: merged ?? after ?? null, kind: /** @type {const} */ ('revert'), note: `of revision ${revision}${merged ? ', keeping later changes' : ''}`,
     source: after && !merged ? { key, revision: revision - 1 } : undefined, overwrites: conflict && !merged, refusal,
   })));
+  /** Preselect only the keys whose revert loses no later change. */
   const only = changes.filter(({ conflict, merged }) => !conflict || merged).map(({ key }) => key);
   if (changes.some(({ key }) => staged(namespace, key))) openTray(namespace, { message, only });
   else toast(`Nothing to revert: the keys have their values from before revision ${revision}`);

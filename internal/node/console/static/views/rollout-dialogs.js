@@ -13,6 +13,9 @@ import { channelLink } from './rollout-summary.js';
 /** @import {Child} from '../lib/dom.js' */
 /** @import {ViewScope, Release} from '../lib/releases.js' */
 
+/** A channel serves its readers a stable release. A rollout gives them a new release in steps. */
+/** Each step lasts at least the bake time. The live keys are the keys as they are stored now. */
+
 /** Options of a dialog that opens automatically. `lead` explains why, and `reason` prefills the Reason field. @typedef {{lead?: Child, reason?: string}} Offer */
 
 /** @param {string} text */
@@ -53,6 +56,7 @@ export function channelDialog(namespace, folder, old) {
       const body = JSON.stringify({ ...channel.policy, steps: splitCommas(steps.value), bakeMillis: parseDuration(bake.value), approvers: splitCommas(approvers.value) });
       const headers = { 'Content-Type': 'application/json', ...(old ? ifUnchanged(old) : { 'If-None-Match': '*' }) };
       await request(`channels/${namespace}/${channel.name}`, { method: 'PUT', headers, body }).catch((error) => {
+        /** For a new channel, 412 means that If-None-Match found the name taken. */
         throw old || error.status !== 412 ? error : new Problem({ status: 409, title: 'The channel exists', detail: 'Choose another name.' });
       });
       emit('change');
@@ -69,6 +73,7 @@ export async function startDialog({ namespace, signal }, channel, source, offer 
   const release = source?.name;
   const { name, policy, stable } = channel;
   const title = `Roll out ${release ?? 'the live keys'} to channel ${name}`;
+  /** This request only fetches the store's revision, so that the preview and the rollout use the same live keys. */
   const reply = await request(`channels/${namespace}`, { query: { prefix: policy.prefix }, signal }).catch(Problem.from);
   const revision = release || reply instanceof Problem ? undefined : reply.revision;
   const withdrawn = !(reply instanceof Problem) && await withdrawnNotice({ namespace, signal }, channel, { release, revision, prefix: source?.prefix });

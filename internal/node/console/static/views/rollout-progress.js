@@ -11,6 +11,9 @@ import { withdrawalDetails } from './withdrawal.js';
 /** @import {Child} from '../lib/dom.js' */
 /** @import {ViewScope} from '../lib/releases.js' */
 
+/** A rollout gives a release to a growing share of a channel's readers, such as 1, 10% and 100%. `step` counts from 1, and `first` names the first reader. */
+/** The bake is the time for which a step is observed. */
+
 /** @param {ViewScope} viewScope @param {Channel} channel @param {Rollout} rollout */
 export function progressCard({ namespace, path }, channel, rollout) {
   const { release, by, started, message, state, endedBy, reason = '' } = rollout;

@@ -24,6 +24,7 @@ import { badge, byline, isolated, relativeTime } from '../ui/parts.js';
  */
 
 const MAX_NAMESPACES = 30;
+/** How long the home page lists a rollout after its end. */
 const END_SHOWN_MS = 3_600_000;
 const KEYS_SHOWN = 3;
 const MAX_VALUE_LENGTH = 40;
@@ -31,7 +32,7 @@ const MAX_VALUE_LENGTH = 40;
 /** @param {string} namespace @param {{name: string, policy: {prefix: string}}} channel */
 export const channelLink = (namespace, { name, policy }) => link('rollouts', namespace, folderOf(policy.prefix), { channel: name });
 
-/** @param {Channel} channel */
+/** Returns a badge with the state of a channel's running or last rollout. @param {Channel} channel */
 export function stateBadge({ rollout, policy }) {
   if (!rollout) return badge('No release yet');
   if (rollout.awaitsApproval) return badge('Needs approval', 'warn dot');
@@ -65,7 +66,7 @@ export async function withDrift(viewScope, channel) {
   return { ...channel, drift, others: (more && 'More keys may differ.') || (items.length > KEYS_SHOWN && `And ${count(items.length - KEYS_SHOWN, 'more key')}.`) || '' };
 }
 
-/** @param {string} namespace @param {Summary} channel @param {string} [title] */
+/** Draws a channel's row: its rollout, its failing readers, and the stored keys that it doesn't serve yet. @param {string} namespace @param {Summary} channel @param {string} [title] */
 export function channelRow(namespace, channel, title = channel.name) {
   const { policy, stable, rollout, drift = [], others, failures } = channel;
   const folders = prefixesOf(policy).join(' + ');
@@ -85,6 +86,8 @@ export function channelRow(namespace, channel, title = channel.name) {
     !runningRollout(channel) && others && h('span', { class: 'drift small' }, others)));
 }
 
+/** Reports whether readers fail, or a rollout runs or has just ended. */
+/** A completed rollout counts only if it replaced a release. */
 /** @param {Summary} channel */
 const needsAttention = ({ rollout, previous, failures }) => Boolean(failures) || rollout?.state === 'running'
   || ((rollout?.state !== 'completed' || previous) && Date.now() - Date.parse(rollout?.ended ?? '') < END_SHOWN_MS);
@@ -105,12 +108,12 @@ export function runningRollouts({ namespaces, signal }) {
     const viewScope = { namespace, path: '', caller, signal };
     return Promise.all((await listWithFailures(viewScope)).filter(needsAttention).map(async (channel) => ({ namespace, channel: await withDrift(viewScope, channel) })));
   }
-  let shown = '[]';
+  let drawnState = '[]';
   const refresh = keepFresh(signal, async () => {
     const results = await Promise.allSettled(namespaces.slice(0, MAX_NAMESPACES).map(read));
     const found = results.flatMap((result) => (result.status === 'fulfilled' ? result.value : []));
-    if (JSON.stringify(found) !== shown) {
-      shown = JSON.stringify(found);
+    if (JSON.stringify(found) !== drawnState) {
+      drawnState = JSON.stringify(found);
       await useStyle('rollouts');
       refill(element, found.length > 0 && [
         h('h2', {}, 'Rollouts'),

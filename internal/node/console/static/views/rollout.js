@@ -21,16 +21,16 @@ const POLL_MS = 1000;
 /** Returns an element and a function that draws it again when its data differs. @param {string} [style] */
 function region(style = 'stack') {
   const element = h('div', { class: style });
-  let shown = '';
+  let drawnState = '';
   /** @param {unknown} data @param {() => Child} draw */
   function update(data, draw) {
-    if (JSON.stringify([data]) !== shown) refill(element, draw());
-    shown = JSON.stringify([data]);
+    if (JSON.stringify([data]) !== drawnState) refill(element, draw());
+    drawnState = JSON.stringify([data]);
   }
   return { element, update };
 }
 
-/** @param {Context} context */
+/** Polls the channel that the URL names. It builds a new page if the channel's prefix or layers change. @param {Context} context */
 export function channelView(context) {
   const { namespace, query, signal } = context;
   const status = h('div', { role: 'status' }, loading());
@@ -41,6 +41,7 @@ export function channelView(context) {
   /** @type {Channel | undefined} */
   let channel;
   poll(signal, POLL_MS, () => runWithStatus(status, async () => {
+    /** The list gives the channel's prefix. Reading the channel itself then adds the rollout's progress. */
     channel ??= (await listChannels(context)).find(({ name }) => name === query.get('channel'));
     const found = channel &&= await get(`channels/${namespace}/${channel.name}`, { prefix: channel.policy.prefix }, signal).catch((error) => {
       if (error.code !== 'no_channel') throw error;
@@ -71,6 +72,7 @@ class ChannelPage {
     this.context = context;
     this.channel = channel;
     this.diffLifetime = childController(context.signal);
+    /** Expanding a part of the diff may enable Approve. */
     new MutationObserver(() => this.show()).observe(this.changes.element, { childList: true, subtree: true });
     this.element = h('div', { class: 'stack' }, this.head.element,
       h('div', { class: 'review' }, h('div', { class: 'stack' }, this.progress.element, this.changes.element),
@@ -79,7 +81,7 @@ class ChannelPage {
             readerList(context, { prefix: channel.policy.prefix, channel: channel.name })))));
   }
 
-  /** @param {Channel} channel */
+  /** Redraws the regions whose data has changed. @param {Channel} channel */
   show(channel = this.channel) {
     const { policy, stable, previous, rollout } = this.channel = channel;
     const candidate = runningRollout(channel);
@@ -90,12 +92,12 @@ class ChannelPage {
     this.head.update([policy, stable, previous], () => this.drawHead());
     this.progress.update([policy, rollout], () => rollout && progressCard(this.context, channel, rollout));
     this.changes.update([stable, candidate?.id, outdated], () => this.drawChanges(outdated));
-    this.decision.update([stable, previous, rollout?.id, rollout?.state, this.reviewedRevision, rollout?.cannotApprove, this.unseen, outdated],
+    this.decision.update([stable, previous, rollout?.id, rollout?.state, this.reviewedRevision, rollout?.cannotApprove, this.unseenHint, outdated],
       () => !outdated && h('section', { 'class': 'card padded stack tight decision', 'aria-label': 'Decision' }, candidate ? this.rolloutActions() : this.idleActions()));
   }
 
   /** An instruction for seeing the rest of the diff, or '' if all changes are shown. Approve is disabled until then. */
-  get unseen() {
+  get unseenHint() {
     if (!this.diffLoaded) return 'Scroll to the end of the changes first. For more than 2,000 keys, use conclave rollout approve.';
     return this.changes.element.querySelector('.unseen') ? 'A long diff hides changed lines. Show them first, or use conclave rollout approve.' : '';
   }
@@ -115,7 +117,7 @@ class ChannelPage {
     ];
   }
 
-  /** @param {boolean} outdated */
+  /** Draws the diff from the stable release to the candidate or the stored keys, or a notice if the review is outdated. @param {boolean} outdated */
   drawChanges(outdated) {
     this.diffLifetime.abort();
     const { signal } = this.diffLifetime = childController(this.context.signal);
@@ -146,7 +148,7 @@ class ChannelPage {
     ];
   }
 
-  /** @returns {Child} */
+  /** Returns the actions of a running rollout. @returns {Child} */
   rolloutActions() {
     const { caller } = this.context;
     const { policy, rollout } = this.channel;
@@ -161,8 +163,9 @@ class ChannelPage {
     ];
   }
 
+  /** Returns the Approve button with its explanation, or why the caller can't approve. */
   approval() {
-    const { channel, unseen } = this; // The approval is conditional on this revision, even after later polls.
+    const { channel, unseenHint } = this; // The approval is conditional on this revision, even after later polls.
     const { cannotApprove, now, release } = channel.rollout ?? {};
     if (cannotApprove) return [h('p', { class: 'muted small' }, "You can't approve: ", isolated(cannotApprove), '.')];
     const failure = h('div', { role: 'alert' });
@@ -179,9 +182,9 @@ class ChannelPage {
         approve.ariaDisabled = null;
       }
     }, 'primary');
-    approve.ariaDisabled = unseen ? 'true' : null;
+    approve.ariaDisabled = unseenHint ? 'true' : null;
     const effect = now || !channel.stable ? 'Every reader gets these changes at once.' : 'Readers get these changes step by step.';
-    return [h('p', { class: 'muted small' }, unseen || effect), failure, approve];
+    return [h('p', { class: 'muted small' }, unseenHint || effect), failure, approve];
   }
 
   /** Returns the actions of a channel without a running rollout. @returns {Child} */

@@ -19,6 +19,9 @@ import { channelLink } from './rollout-summary.js';
 /** @import {ViewScope} from '../lib/releases.js' */
 /** @import {Change} from '../lib/store.js' */
 
+/** A channel serves its readers a stable release, an immutable copy of some keys, so a write doesn't reach them. */
+/** During a rollout, some readers get a candidate release instead. */
+
 /** Shows the diff between a served value and the stored value. @param {string} namespace @param {Channel} channel @param {string} release @param {Change} change */
 export function runningCard(namespace, channel, release, change, sensitive = false) {
   const card = changeCard({ ...change, namespace }, h('strong', {}, release === channel.stable && !runningRollout(channel) ? 'Readers of ' : 'Some readers of ',
@@ -86,6 +89,7 @@ async function offerRolloutAction(namespace, changes, done, reason) {
     const found = release && await diffFromRelease(viewScope, channel, release, changes.length === 1 ? changes[0].key : undefined).catch(() => undefined);
     return Boolean(found && !found.more && !found.items.some(({ key }) => changes.some((change) => change.key === key)));
   }
+  /** The channels with a served release that lacks the write. `stable` is true if only the candidate lacks it. */
   const behind = [];
   for (const channel of channels) {
     const [stable, candidate] = [await containsWrite(channel, channel.stable), !runningRollout(channel) || await containsWrite(channel, runningRollout(channel)?.release)];
@@ -95,6 +99,7 @@ async function offerRolloutAction(namespace, changes, done, reason) {
   const names = behind.map(({ channel }) => channel.name).join(', ');
   toast(`${done}. Readers of channel ${names} don't have it yet.`);
   const [{ channel, stable }] = behind;
+  /** Whether the previous release has the written values, so that undoing the last rollout delivers them. */
   const undoes = reason !== undefined && !stable && channel.rollout?.state === 'completed' && !channel.held && await containsWrite(channel, channel.previous);
   if (reason === undefined || !channel.stable || page !== location.hash || document.querySelector('dialog[open]')) return;
   const lead = notice('warn', `Readers of channel ${names} don't have this yet`, h('p', {}, `${done}, but that changed only the stored keys.`));

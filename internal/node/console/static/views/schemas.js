@@ -30,7 +30,7 @@ const STARTER = '{\n  "type": "object",\n  "properties": {}\n}\n';
 /** @param {string} prefix */
 const scopeOf = (prefix) => (prefix ? h('code', {}, isolated(prefix)) : 'all keys');
 
-/** @param {Context} context */
+/** Returns the list of schemas, or the editor if the URL has `new` or `edit`. @param {Context} context */
 export function schemasView(context) {
   const { namespace, path, query, caller, signal, actions } = context;
   if (!may(caller, 'read', path)) return noAccess('read');
@@ -152,6 +152,7 @@ class SchemaEditor {
   findingsOf({ status, title, message, violations, retryable }) {
     const { namespace } = this.context;
     const { text } = this.code;
+    /** 412 means that the stored schema is no longer at the revision that the edit started from. */
     if (status === 412) {
       const theirs = h('a', { href: link('schemas', namespace, this.prefix.value), target: '_blank' }, 'Open the stored schema in a new tab');
       return [{ tone: 'warn', title: this.revision ? 'Someone else changed this schema' : 'This prefix has a schema', message: [theirs, ', and edit that one.'] }];
@@ -159,6 +160,7 @@ class SchemaEditor {
     const spans = outline(text, 'json');
     const lineOf = (/** @type {string} */ pointer) => lineAt(text, nearestSpan(spans, pointer)?.start ?? 0);
     if (violations.length === 0) {
+      /** The message may locate the error in the schema, as in: line 3, or: at "/properties/port". */
       const [, line, pointer] = /\bline (\d+)|\bat "(\/[^"]*)"/.exec(message) ?? [];
       return [{ tone: retryable ? 'warn' : 'danger', title, message, line: pointer ? lineOf(pointer) : Number(line) }];
     }

@@ -43,7 +43,7 @@ export function searchView({ query, signal }) {
   ];
 }
 
-/** @param {string} namespace @param {AbortSignal} signal */
+/** Returns the keys and prefixes of a namespace that rules let the caller read. @param {string} namespace @param {AbortSignal} signal */
 async function readableScopes(namespace, signal) {
   try {
     // The node withheld the namespace's usage, so the caller can't read all of it, whatever the mode. Count only

@@ -38,8 +38,9 @@ const review = button('', () => openTray(session.namespace), 'primary');
 const unsaved = button('', showDrafts, 'quiet drafts');
 
 /** The state that each part of the bar last showed, by element id. @type {Map<string, string>} */
-const shown = new Map();
+const drawnStates = new Map();
 
+/** Fills the top bar of index.html and keeps it current. Call it once. */
 export function startShell() {
   fill(byID('switcher'), switcher.element);
   fill(byID('sections'), Object.entries(STORE_PAGES).map(([name, { nav }]) => nav && h('a', { href: `#/${name}` }, nav)));
@@ -67,6 +68,7 @@ export function showRouteInBar({ view, query }, namespace) {
   if (document.activeElement !== search) search.value = query.get('search') ?? '';
 }
 
+/** Makes typing in the search field open the results, and the key / focus the field. */
 function startSearch() {
   let timer = 0;
   search.addEventListener('input', () => {
@@ -103,10 +105,11 @@ function helpItems() {
 /** Draws a part again if its state differs. @param {HTMLElement} element @param {unknown} state @param {() => Child} draw */
 function redraw(element, state, draw) {
   const text = JSON.stringify(state);
-  if (shown.get(element.id) !== text) refill(element, draw());
-  shown.set(element.id, text);
+  if (drawnStates.get(element.id) !== text) refill(element, draw());
+  drawnStates.set(element.id, text);
 }
 
+/** Redraws the pending changes, the health, the identity and the banner. */
 function update() {
   const { caller, problem } = session;
   const changes = trayItems().length;
@@ -122,6 +125,7 @@ function update() {
   redraw(byID('banner'), [problem?.message, connection, Boolean(token), cluster.last?.name], banner);
 }
 
+/** Returns the notice for a rejected token, a lost connection or stale data, if any applies. */
 function banner() {
   const { problem } = session;
   if (problem?.status === 401) return rejectedTokenNotice();

@@ -10,6 +10,7 @@ import { PAGES } from './pages.js';
 
 const MAX_SHOWN = 50;
 
+/** Returns the switcher's element, and `show`, which the top bar calls with each route. */
 export function namespaceSwitcher() {
   const label = h('bdi');
   const trigger = h('button', { type: 'button' }, icon('layers'), h('span', { class: 'visually-hidden' }, 'Namespace: '), label, icon('selector'));

@@ -12,12 +12,16 @@ import { author, button, isolated, notice } from '../ui/parts.js';
 /** @import {Entry} from '../lib/store.js' */
 /** @import {Item} from '../lib/tray.js' */
 
+/** The tray holds unpublished changes. An item's `base` is the stored entry that the change started from. */
+/** A finding is an error or warning from the node's check of the change. */
+
 /** @type {Record<string, string>} */
 const TITLES = { syntax: 'Invalid syntax', schema: 'Schema violation', render: 'This breaks a render', unchecked: 'Not fully checked' };
 
 /** Returns an item's card, and a function that shows check results on it. @param {Item} item @param {() => void} leave closes the drawer */
 export function itemCard(item, leave) {
   const { namespace, key, base, value, kind, note, skipped } = item;
+  /** A reload drops a value that may be sensitive. A deletion has null instead. */
   const lost = value === undefined;
   const box = h('input', { type: 'checkbox', checked: !skipped && !lost, disabled: lost });
   box.addEventListener('change', () => setTicked([item], () => box.checked));
@@ -32,13 +36,13 @@ export function itemCard(item, leave) {
     h('button', { 'type': 'button', 'class': 'quiet', 'aria-label': `Discard ${key}`, 'onclick': () => unstage(namespace, key) }, icon('trash'))));
   element.children[0].after(notes);
 
-  let shown = '';
+  let drawnState = '';
   /** @param {Finding[]} findings @param {Entry | null | undefined} theirs the current entry, if it isn't the item's base */
   function annotate(findings, theirs) {
     element.classList.toggle('skipped', !box.checked);
     const state = JSON.stringify([findings, theirs === undefined, theirs?.revision]);
-    if (state === shown) return;
-    shown = state;
+    if (state === drawnState) return;
+    drawnState = state;
     const owner = findings.find((finding) => finding.kind === 'owner');
     const configSet = owner?.configSet ?? ownerOf(base);
     refill(notes,

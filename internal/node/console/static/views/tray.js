@@ -28,16 +28,18 @@ import { itemCard } from './tray-item.js';
  * @typedef {{accepted: boolean, findings: Finding[], theirs: Map<string, Entry | null>, channels: Channel[]}} CheckResult
  */
 
-/** @param {string} namespace @param {Review} review */
+/** Opens the drawer for a namespace, or for another one if this one has no changes. `only` lists the keys to tick. @param {string} namespace @param {Review} review */
 export function showTray(namespace, { message, only }) {
-  const shown = trayItems(namespace)[0]?.namespace ?? trayItems()[0]?.namespace;
-  if (!shown || document.querySelector('dialog.drawer')) return;
-  if (only) setTicked(trayItems(shown), ({ key }) => only.includes(key));
-  new Drawer(shown).open(message);
+  const openedNamespace = trayItems(namespace)[0]?.namespace ?? trayItems()[0]?.namespace;
+  if (!openedNamespace || document.querySelector('dialog.drawer')) return;
+  if (only) setTicked(trayItems(openedNamespace), ({ key }) => only.includes(key));
+  new Drawer(openedNamespace).open(message);
 }
 
 class Drawer {
+  /** Aborts when the drawer closes. */
   lifetime = new AbortController();
+  /** Aborts when the items change, which makes a running check obsolete. */
   checking = new AbortController();
   /** @type {WeakMap<Item, ReturnType<typeof itemCard>>} */
   cards = new WeakMap();
@@ -95,6 +97,7 @@ class Drawer {
     writeStorage(`message.${this.namespace}`, this.message.value);
   }
 
+  /** The items to publish: those whose checkbox is ticked, and whose value no reload has dropped. */
   get ticked() {
     return trayItems(this.namespace).filter(({ skipped, value }) => !skipped && value !== undefined);
   }
@@ -119,6 +122,7 @@ class Drawer {
     this.checking.abort();
     const { signal } = this.checking = childController(this.lifetime.signal);
     this.checkResult = undefined;
+    /** A stripped item was saved without its possibly sensitive contents, so fetch them again. */
     for (const item of items.filter(({ stripped }) => stripped)) {
       // Ignore a pruned version, which affects only its own item.
       const problem = await restoreContents(item).catch(Problem.from);
@@ -185,7 +189,7 @@ class Drawer {
       reloadLosesValues() && h('p', { class: 'muted small' }, 'A reload drops values that are sensitive, or too large for the browser to store.'));
   }
 
-  /** @param {unknown} error @param {string} [advice] */
+  /** Shows an error, with a button to sign in or to check again. @param {unknown} error @param {string} [advice] */
   fail(error, advice) {
     const problem = Problem.from(error);
     const remedy = problem.status === 401 ? button('Sign in', signIn) : button('Check again', () => this.update());
@@ -221,6 +225,7 @@ class Drawer {
     fill(this.status, h('p', { class: 'muted' }, 'Publishing…'));
     const result = await publishItems(ticked, this.message.value).catch(Problem.from);
     if (result instanceof Problem) {
+      /** 412 means that a key has changed since the check. A new check shows the conflict. */
       if (result.status === 412) this.update();
       else this.fail(result, result.outcome === 'unknown' ? 'The write may have been applied. Publishing again is safe.' : 'Nothing was published. The tray keeps your changes.');
       return;

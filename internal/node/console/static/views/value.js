@@ -69,7 +69,7 @@ export function valueCard(entry, line) {
   return h('div', { class: 'card' }, maskIfSensitive(currentRoute().namespace, entry, draw));
 }
 
-/** @param {Context} context */
+/** Returns an element that shows the key's unpublished change, while it has one. @param {Context} context */
 function pendingChange({ namespace, path: key, signal }) {
   const element = h('div');
   function draw() {
@@ -86,7 +86,7 @@ function pendingChange({ namespace, path: key, signal }) {
   return element;
 }
 
-/** @param {Context} context @param {Entry | null} entry */
+/** Returns the buttons Delete, Upload and Edit, as far as they apply. @param {Context} context @param {Entry | null} entry */
 function writeActions({ namespace, path: key }, entry) {
   const editor = link('edit', namespace, key);
   const label = (drafts.has(editor) && 'Resume editing') || (entry ? 'Edit' : 'Create');

@@ -4,6 +4,9 @@ import { timestamp } from '../ui/parts.js';
 /** @import {Channel, Rollout} from '../lib/channels.js' */
 /** @import {Child} from '../lib/dom.js' */
 
+/** A withdrawal returns a channel's readers to the stable release. */
+/** The operator may retry a rollout that it started for a ConfigChannel, the Kubernetes resource of a channel. */
+
 /** @type {Record<string, string>} */
 const CAUSES = {
   'never-worked': 'the trial pod never worked, and may lack something that arrives later',
@@ -24,7 +27,7 @@ export function withdrawalDetails(channel, rollout) {
     h('p', {}, 'Next retry: ', nextRetry(channel, rollout)));
 }
 
-/** @param {Channel} channel @param {Rollout} rollout @returns {Child} */
+/** Returns the rest of the sentence "Next retry: ". @param {Channel} channel @param {Rollout} rollout @returns {Child} */
 function nextRetry({ policy }, { cause, by = '', ended = '', scheduledRetries = 0 }) {
   if (cause === 'person') return 'none. Start a rollout to try again.';
   if (!by.startsWith('configchannel:')) return 'none, unless a ConfigChannel manages this channel. Start a rollout to try again.';

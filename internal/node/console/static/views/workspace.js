@@ -19,7 +19,7 @@ import { keyTree } from './tree.js';
  * @typedef {Route & {caller: Caller, signal: AbortSignal, actions: HTMLElement}} Context
  */
 
-/** @param {Route} route */
+/** Reports whether a route names a page of a namespace, which this layout shows. @param {Route} route */
 export const inWorkspace = ({ view, namespace }) => Object.hasOwn(PAGES, view) && namespace !== '';
 
 /**
@@ -27,38 +27,44 @@ export const inWorkspace = ({ view, namespace }) => Object.hasOwn(PAGES, view) &
  * @param {HTMLElement} parent @param {string} namespace @param {Caller} caller @param {AbortSignal} signal
  */
 export function workspace(parent, namespace, caller, signal) {
+  /** The keys and prefixes that the caller may read. The prefix '' is the whole namespace. */
   const readable = scopes(caller, 'read');
+  /** A watch covers one prefix. For any other set of permissions, watchChanges polls the store's revision. */
   watchChanges(signal, readable.length === 1 && isPrefix(readable[0]) ? { namespace, prefix: readable[0] } : undefined);
   const tree = keyTree(namespace, readable, signal);
-  const toggle = button([icon('folder'), 'Tree'], () => { toggle.ariaExpanded = String(toggle.ariaExpanded !== 'true'); }, 'tree-toggle');
+  const treeToggle = button([icon('folder'), 'Tree'], () => { treeToggle.ariaExpanded = String(treeToggle.ariaExpanded !== 'true'); }, 'tree-toggle');
   const content = h('div', { id: 'content', class: 'stack', tabindex: -1 });
-  const unknown = readable.length > 0 && unknownNamespace(namespace, signal);
-  fill(parent, h('div', { class: 'workspace' }, h('div', { class: 'sidebar' }, toggle, tree.element), content));
+  const missingNotice = readable.length > 0 && missingNamespaceNotice(namespace, signal);
+  fill(parent, h('div', { class: 'workspace' }, h('div', { class: 'sidebar' }, treeToggle, tree.element), content));
 
+  /** Aborted at each navigation, which stops the previous page's requests and listeners. */
   let lifetime = childController(signal);
-  let address = '';
+  let drawnHash = '';
   return (/** @type {Route} */ route) => {
-    if (address === location.hash) return;
-    address = location.hash;
+    /** This function also runs after each heartbeat, which must not rebuild the page. */
+    if (drawnHash === location.hash) return;
+    drawnHash = location.hash;
     lifetime.abort();
     lifetime = childController(signal);
-    toggle.ariaExpanded = 'false';
+    treeToggle.ariaExpanded = 'false';
     tree.select(route.path);
     const actions = h('div', { class: 'row' });
     const nav = tabs(route);
-    fill(content, h('div', { class: 'row spread heading' }, heading(route), actions), nav, route.view !== 'edit' && unknown);
+    fill(content, h('div', { class: 'row spread heading' }, heading(route), actions), nav, route.view !== 'edit' && missingNotice);
     const current = nav.querySelector('[aria-current]');
+    /** Centre the current tab if the tabs don't all fit. */
     if (current instanceof HTMLElement) nav.scrollLeft = current.offsetLeft - nav.clientWidth / 2;
     showPage(content, PAGES[route.view], { ...route, caller, signal: lifetime.signal, actions });
   };
 }
 
 /** Returns an element that shows a warning while the namespace doesn't exist. @param {string} namespace @param {AbortSignal} signal */
-function unknownNamespace(namespace, signal) {
+function missingNamespaceNotice(namespace, signal) {
   const element = h('div');
   const lifetime = childController(signal);
   async function check() {
     if (await namespaceExists(namespace, signal)) {
+      /** The namespace exists, so stop checking and remove the warning. */
       lifetime.abort();
       fill(element);
     } else if (!element.firstChild) {
@@ -67,12 +73,13 @@ function unknownNamespace(namespace, signal) {
         h('p', {}, suggestion && ['Did you mean ', h('a', { href: link('keys', suggestion) }, suggestion), '? '], 'Publishing a key here creates the namespace.')));
     }
   }
+  /** keepFresh runs the check now and after each change in the store. The result true means that no retry is needed. */
   // Ignore errors here, because the page reports its own failed reads.
   keepFresh(lifetime.signal, () => check().then(() => true, () => true));
   return element;
 }
 
-/** @param {Route} route */
+/** Returns the path as breadcrumbs, with a link to each parent folder. @param {Route} route */
 function heading({ view, namespace, path }) {
   const segments = path.split('/').filter(Boolean);
   const names = [namespace, ...segments];
@@ -83,8 +90,9 @@ function heading({ view, namespace, path }) {
   return h('h1', { class: path.length > 80 && 'long' }, parents, isolated(names.at(-1)));
 }
 
-/** @param {Route} route */
+/** Returns the tabs. A folder gets all of them, and a key those whose page supports single keys. @param {Route} route */
 function tabs({ view, namespace, path }) {
+  /** A page without a tab, such as the editor, appears `under` another page's tab. */
   const current = PAGES[view].under ?? view;
   return h('nav', { 'class': 'tabs', 'aria-label': 'Views' }, Object.entries(PAGES).map(([name, { tab, keys }]) =>
     tab && (keys || isPrefix(path) || name === current) &&

@@ -10,12 +10,13 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation/field"
 )
 
-// Patterns of the schema.
+// These patterns repeat those of the CRD's schema. memberName and clusterID also match "", an unset field.
 var (
 	noWhiteSpace = regexp.MustCompile(`^\S*$`)
 	memberName   = regexp.MustCompile(`^([a-z]([-a-z0-9]*[a-z0-9])?)?$`)
 	clusterID    = regexp.MustCompile(`^([0-9a-f]{32})?$`)
-	hostName     = regexp.MustCompile(`^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*(\.\*)?$`)
+	// hostName matches a lowercase DNS name whose last label may be "*", such as cfg.example.*.
+	hostName = regexp.MustCompile(`^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*(\.\*)?$`)
 )
 
 // The functions below repeat the schema's validation rules in Go.

@@ -120,6 +120,7 @@ func (b *IPBlock) validate(path *field.Path) field.ErrorList {
 		return append(errs, field.Invalid(path.Child("cidr"), b.CIDR, "must be a block of addresses, such as 10.0.0.0/8"))
 	}
 	for i, except := range b.Except {
+		// An exception must be a strictly smaller block inside the CIDR.
 		if part, ok := parseBlock(except); !ok || part.Bits() <= block.Bits() || !block.Contains(part.Addr()) {
 			errs = append(errs, field.Invalid(path.Child("except").Index(i), except, "must be a part of "+b.CIDR))
 		}

@@ -51,7 +51,9 @@ type OIDCSpec struct {
 }
 
 var (
-	issuerURL         = regexp.MustCompile(`^https://[-._:a-zA-Z0-9\[\]]+(/[!$->@-~]*)?$`)
+	// issuerURL matches an HTTPS URL whose path is printable ASCII without a space, double quote, "#" or "?".
+	issuerURL = regexp.MustCompile(`^https://[-._:a-zA-Z0-9\[\]]+(/[!$->@-~]*)?$`)
+	// oidcWord matches printable ASCII without spaces, double quotes or backslashes.
 	oidcWord          = regexp.MustCompile(`^[!#-\[\]-~]+$`)
 	optionalConfigMap = regexp.MustCompile(`^([a-z0-9]([-a-z0-9.]*[a-z0-9])?)?$`)
 )

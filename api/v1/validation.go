@@ -36,7 +36,7 @@ func (c *RaftCluster) Validate() field.ErrorList {
 		c.Spec.Raft.validate(spec.Child("raft")),
 		c.Spec.Client.validate(spec.Child("client")),
 		c.Spec.TLS.validate(spec.Child("tls")),
-		c.Spec.validateAccess(spec.Child("client", "plaintext")),
+		c.Spec.validateClientPorts(spec.Child("client", "plaintext")),
 		c.Spec.Access.validate(spec.Child("access")),
 		c.Spec.ConfigFrom.validate(spec.Child("configFrom")),
 		c.Spec.Backup.validate(spec.Child("backup")),
@@ -138,8 +138,8 @@ func (r *RaftSpec) validate(path *field.Path) field.ErrorList {
 	return errs
 }
 
-// validateAccess requires at least one client port.
-func (s *RaftClusterSpec) validateAccess(path *field.Path) field.ErrorList {
+// validateClientPorts requires at least one client port.
+func (s *RaftClusterSpec) validateClientPorts(path *field.Path) field.ErrorList {
 	if s.TLS.Mode == TLSDisabled && s.Client.Plaintext == PlaintextDisabled {
 		return field.ErrorList{field.Forbidden(path, "can't be Disabled together with tls.mode, or no client gets in; enable one of them")}
 	}

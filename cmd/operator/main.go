@@ -42,6 +42,8 @@ func run(ctx context.Context, args []string) error {
 		return nil
 	}
 	err = serve(ctx, options)
+	// A running cache can't gain or lose a namespace, so a change of the permitted namespaces needs a new
+	// process.
 	if !errors.Is(err, errScopeChanged) {
 		return err
 	}

@@ -22,24 +22,24 @@ const envFinalizerRole = "CONCLAVE_FINALIZER_ROLE"
 
 // options holds the parsed flags.
 type options struct {
-	nodeImage       string
-	namespaces      []string
-	metricsAddress  string
-	healthAddress   string
-	leaderElection  bool
-	leaderNamespace string
-	ownNamespace    string
-	ownLabels       map[string]string
-	concurrency     int
-	maxUpgrades     int
-	finalizerRole   string
-	restarts        bool
-	jwksURL         string
-	prometheusURL   string
-	prometheusDir   string
-	logFormat       string
-	logLevel        slog.Level
-	showVersion     bool
+	nodeImage        string
+	namespaces       []string
+	metricsAddress   string
+	healthAddress    string
+	leaderElection   bool
+	leaderNamespace  string
+	ownNamespace     string
+	ownLabels        map[string]string
+	concurrency      int
+	maxUpgrades      int
+	finalizerRole    string
+	restartWorkloads bool
+	jwksURL          string
+	prometheusURL    string
+	prometheusDir    string
+	logFormat        string
+	logLevel         slog.Level
+	showVersion      bool
 }
 
 // parseOptions reads the command line. Usage goes to output.
@@ -66,7 +66,7 @@ func parseOptions(args []string, getenv func(string) string, output io.Writer) (
 	flags.StringVar(&o.finalizerRole, "finalizer-role", getenv(envFinalizerRole),
 		"Role and RoleBinding in each of --watch-namespaces that allow removing finalizers when it is deleted (default $"+
 			envFinalizerRole+")")
-	flags.BoolVar(&o.restarts, "restart-workloads", false,
+	flags.BoolVar(&o.restartWorkloads, "restart-workloads", false,
 		"let ConfigExports restart workloads of their namespace, and run trial pods")
 	flags.StringVar(&o.jwksURL, "jwks-url", "", "https URL of the keys that sign ServiceAccount tokens; empty to ask the API server, then the issuer")
 	flags.StringVar(&o.prometheusURL, "prometheus-url", "",

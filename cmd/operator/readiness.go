@@ -37,6 +37,7 @@ func (r *cacheReadiness) Start(ctx context.Context) error {
 // NeedLeaderElection returns false, because a standby must become ready too.
 func (*cacheReadiness) NeedLeaderElection() bool { return false }
 
+// check is the readiness probe.
 func (r *cacheReadiness) check(*http.Request) error {
 	if !r.synced.Load() {
 		return errors.New("the caches have not synced; check the CRDs and the operator's roles")

@@ -16,6 +16,9 @@ import (
 	"github.com/conclave-dev/conclave/internal/controller/namespaces"
 )
 
+// The scope is the part of --watch-namespaces in which the operator has its permissions. A cache that included
+// any other namespace would never sync. So the operator probes the scope first, and restarts when it changes.
+
 const (
 	// probeInterval is the time between checks of the permissions in --watch-namespaces.
 	probeInterval = 10 * time.Second
@@ -61,6 +64,7 @@ func runInScope(ctx context.Context, mgr manager.Manager, prober *namespaces.Pro
 		cancel()
 	}()
 	if err := prober.AwaitChange(ctx, scope, probeInterval); err != nil {
+		// ctx has ended, because of a signal or because the manager stopped.
 		return <-stopped
 	}
 	klog.Background().Info("Restarting, because the permitted namespaces have changed")

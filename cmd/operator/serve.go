@@ -135,6 +135,7 @@ func newManager(
 	return mgr, addControllers(mgr, o, scope)
 }
 
+// addControllers registers the controllers of all four resource kinds, and the RaftClusters' metrics.
 func addControllers(mgr manager.Manager, o options, scope namespaces.Scope) error {
 	reconciler := &controller.Reconciler{
 		Client:       mgr.GetClient(),
@@ -156,7 +157,7 @@ func addControllers(mgr manager.Manager, o options, scope namespaces.Scope) erro
 		shared.Namespaces = scope.Clusters // Each controller then waits for the permissions of its own kind.
 	}
 	checks := configchannel.PrometheusOptions{URL: o.prometheusURL, SecretDir: o.prometheusDir}
-	if err := errors.Join(configset.Setup(mgr, shared), configexport.Setup(mgr, shared, o.restarts),
+	if err := errors.Join(configset.Setup(mgr, shared), configexport.Setup(mgr, shared, o.restartWorkloads),
 		configchannel.Setup(mgr, shared, checks)); err != nil {
 		return fmt.Errorf("set up the configuration controllers: %w", err)
 	}

@@ -52,6 +52,7 @@ func (c *Client) Backup(ctx context.Context, local bool) (io.ReadCloser, error) 
 			return response.Body, nil
 		}
 		defer response.Body.Close()
+		// Decode only to get the node's error, if the response has one.
 		if err = decodeResponse(response, new(any)); err == nil {
 			err = errors.New("the reply is not a backup: this is not the operations port of a node")
 		}
@@ -88,6 +89,7 @@ func (c *Client) stream(ctx context.Context, method, path string, body io.Reader
 	}
 	if body != nil {
 		request.Header.Set("Content-Type", BackupType)
+		// Let the node refuse the request before the large body is sent.
 		request.Header.Set("Expect", "100-continue")
 	}
 	return c.client().Do(request)

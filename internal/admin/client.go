@@ -142,6 +142,7 @@ func decodeResponse(response *http.Response, result any) error {
 		}
 		problem.Status = response.StatusCode
 		return problem
+	// Go's HTTP server sends this text when a TLS port gets plain HTTP.
 	case response.StatusCode == http.StatusBadRequest &&
 		bytes.HasPrefix(body, []byte("Client sent an HTTP request to an HTTPS server")):
 		return errors.New("the operations port uses TLS; use https://")

@@ -2,7 +2,8 @@
 // /admin/v1/ on the operations port.
 //
 // internal/node/opsapi, the operator and the command line share it, so it imports only the standard
-// library. Fields may be added but never changed, because an operator manages nodes of other versions.
+// library and internal/bounded. Fields may be added but never changed, because an operator
+// manages nodes of other versions.
 //
 // The client keeps no state, starts no goroutine and never retries. The caller decides what to do
 // after a refused or lost request.

@@ -47,7 +47,9 @@ const (
 )
 
 var (
+	// validWord matches printable ASCII without spaces, double quotes or backslashes, as in an OAuth scope.
 	validWord = regexp.MustCompile(`^[!#-\[\]-~]{1,253}$`)
+	// validHost matches a host name, an IPv4 address or a bracketed IPv6 address, with an optional port.
 	validHost = regexp.MustCompile(`^([A-Za-z0-9][-A-Za-z0-9._]*|\[[0-9A-Fa-f:]+\])(:[0-9]+)?$`)
 )
 

@@ -15,8 +15,9 @@ type Store struct {
 	HistoryRevisions uint64 `json:"historyRevisions"`
 	// SettingsRevision is the revision that last changed the settings, or 0.
 	SettingsRevision uint64 `json:"settingsRevision"`
-	LiveBytes        int64  `json:"liveBytes"`
-	HistoryUsedBytes int64  `json:"historyUsedBytes"`
+	// LiveBytes is the used part of QuotaBytes, and HistoryUsedBytes the used part of HistoryBytes.
+	LiveBytes        int64 `json:"liveBytes"`
+	HistoryUsedBytes int64 `json:"historyUsedBytes"`
 	// FeatureLevel is the store's level. MaxFeatureLevel is the newest level that
 	// the node's program knows.
 	FeatureLevel    uint64 `json:"featureLevel"`

@@ -22,6 +22,7 @@ var ErrKey = errors.New("the backup is encrypted")
 // Pack writes the backup compressed, and encrypted if there are recipients.
 func (r *Reader) Pack(w io.Writer, recipients Recipients) error {
 	buffered := bufio.NewWriterSize(w, maxChunkBytes)
+	// The data flows through gzip, then age, then the buffer. seal ends the encryption, if there is any.
 	w, seal := buffered, func() error { return nil }
 	if len(recipients) > 0 {
 		encrypted, err := age.Encrypt(buffered, recipients...)

@@ -14,6 +14,10 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
+// An uncompressed backup has a prelude (magic, format and header length), a JSON header, and a CRC-32 of both.
+// The store's snapshot follows in chunks, each after its 4-byte length. An empty chunk and the SHA-256 of all
+// earlier bytes end the file.
+
 var (
 	// ErrDamaged means that the file is corrupt: truncated, altered or not a backup.
 	ErrDamaged = errors.New("the backup is damaged")
@@ -33,13 +37,15 @@ type Reader struct {
 	Encrypted bool
 
 	from io.Reader
-	sum  hash.Hash
+	// sum is the SHA-256 of the offset bytes read so far.
+	sum hash.Hash
 	// head holds the bytes before the first chunk.
 	head   []byte
 	offset int64
 	// chunkLeft counts the unread bytes of the current chunk.
 	chunkLeft int
-	err       error
+	// err is the first error, which every later Read repeats. It is io.EOF after a verified end.
+	err error
 }
 
 // snapshotMagic starts the snapshots and fork files in a member's data directory.
@@ -57,6 +63,7 @@ func NewReader(from io.Reader) (*Reader, error) {
 	if !bytes.HasPrefix(r.head, []byte(magic)) {
 		return nil, Damaged("it is not a Conclave backup, which starts with %s", magic)
 	}
+	// The prelude's last two bytes are the length of the JSON header. end is the offset of the CRC-32 after it.
 	end := preludeBytes + int(binary.BigEndian.Uint16(r.head[preludeBytes-2:]))
 	r.head = append(r.head, make([]byte, end+crc32.Size-preludeBytes)...)
 	if err := r.readFull(r.head[preludeBytes:]); err != nil {
@@ -115,6 +122,7 @@ func (r *Reader) nextChunk() error {
 	if !bytes.Equal(got, want) {
 		return Damaged("its SHA-256 doesn't match its content")
 	}
+	// Nothing may follow the checksum, so this read must return io.EOF.
 	_, err := io.ReadFull(r.from, field[:1])
 	if err == nil {
 		return Damaged("data follows its end at byte %d", r.offset)
@@ -158,6 +166,7 @@ func (r *Reader) Load(maxLevel uint64) (*config.State, error) {
 	}
 	state := config.NewStateUpTo(maxLevel)
 	err := state.Restore(r)
+	// Read to the end, where the checksum is verified.
 	if err == nil {
 		_, err = io.Copy(io.Discard, r)
 	}

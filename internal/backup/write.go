@@ -10,6 +10,9 @@ import (
 	"time"
 )
 
+// The layout is: magic, format, header length, JSON header, a CRC-32 of those, the snapshot in chunks, an empty
+// chunk, and the SHA-256 of all earlier bytes. Numbers are big-endian.
+
 const (
 	magic  = "CNCLBACK"
 	format = 1

@@ -14,6 +14,9 @@ import (
 	"github.com/conclave-dev/conclave/internal/controller/plan"
 )
 
+// This file executes the one step that package plan has chosen for a reconcile. Observations normally come from
+// the controller's cache, which may lag. A live read goes to the API server instead.
+
 // FieldManager is the name under which the operator owns fields.
 const FieldManager = "conclave-operator"
 

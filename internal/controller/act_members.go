@@ -15,6 +15,10 @@ import (
 	"github.com/conclave-dev/conclave/internal/controller/plan"
 )
 
+// This file executes the steps that call a Raft member, and writes status.operation. That field records a change
+// of several steps, such as a member's replacement, so that a restarted operator can resume it. errOutdated
+// means that nothing was changed, and the next reconcile decides again.
+
 // changeTimeout limits a change request to the leader. After a timeout, the members' next status shows whether
 // the change took effect.
 const changeTimeout = 5 * time.Second
@@ -47,6 +51,7 @@ func (r *Reconciler) writeOperation(ctx context.Context, o *plan.Observed, opera
 			operation.StartedTime = metav1.Now().Rfc3339Copy()
 		}
 	}
+	// Clearing a quorum recovery completes it. The same patch records it in status.recovery.
 	if ended := plan.ActiveRecovery(live); ended != nil && operation == nil {
 		after.Status.Recovery = &v1.RecoveryStatus{
 			Survivor:      ended.Target,
@@ -83,6 +88,8 @@ func (r *Reconciler) transferLeadership(ctx context.Context, o *plan.Observed, s
 func (r *Reconciler) changeStore(ctx context.Context, o *plan.Observed, step plan.ChangeStore) error {
 	return r.askLeader(ctx, o, step.Leader, func(ctx context.Context, baseURL string, access Access) error {
 		err := r.Members.ChangeStore(ctx, baseURL, access, step.StoreChange)
+		// failure is for this reconcile's status, and failures for later reconciles. The access mode has its own
+		// pair, because another condition reports it.
 		failure, failures := &o.StoreFailure, &r.state.storeFailures
 		if step.AccessMode != "" {
 			failure, failures = &o.AccessFailure, &r.state.accessFailures

@@ -38,6 +38,8 @@ func (r *Reconciler) createSecrets(ctx context.Context, step plan.CreateSecrets)
 	return nil
 }
 
+// applyObjects applies the step's objects in order, and stops at the first error. It marks a rejection of the
+// client Service as a serviceApplyError, so that later steps can go on without that Service.
 func (r *Reconciler) applyObjects(ctx context.Context, o *plan.Observed, step plan.ApplyObjects) error {
 	for _, object := range step.Objects {
 		err := r.apply(ctx, o, object, o.Owned[plan.OwnedKey(object, object.GetName())])
@@ -78,6 +80,7 @@ func (r *Reconciler) apply(ctx context.Context, o *plan.Observed, object, live c
 		client.FieldOwner(FieldManager), client.ForceOwnership); err != nil {
 		return err
 	}
+	// Apply has replaced the content of request with the stored object.
 	if !plan.IsUpToDate(object, request) {
 		result := plan.ApplyResult{Hash: plan.AppliedHash(object), Version: request.GetResourceVersion()}
 		r.state.applyResults.set(client.ObjectKeyFromObject(o.Cluster), request.GetUID(), result)

@@ -17,6 +17,10 @@ import (
 	"github.com/conclave-dev/conclave/internal/controller/resources"
 )
 
+// Clients need the cluster's CA bundle to verify its members, but a pod can mount only ConfigMaps of its own
+// namespace. This file keeps a copy in the other namespaces. Where the cache shows no current copy, it checks
+// live, at the API server, and limits the rate of those checks.
+
 const (
 	// bundleChecksMax limits the namespaces that one reconcile checks live, within bundlesTimeout.
 	bundleChecksMax = 20
@@ -31,7 +35,8 @@ var errBundlePending = errors.New("the copy is not written yet")
 
 // bundleCheck is the last live result for one namespace.
 type bundleCheck struct {
-	at              time.Time
+	at time.Time
+	// bundle is the CA bundle that the check was for. problem says why its copy can't be written, or is empty.
 	bundle, problem string
 }
 
@@ -55,6 +60,7 @@ func (r *Reconciler) copyBundles(ctx context.Context, o *plan.Observed) bool {
 			continue
 		}
 		check := last[namespace]
+		// Check live if the last result is for another bundle or too old, as long as checks and time remain.
 		if (check.bundle != bundle || o.Now.Sub(check.at) >= recheck) && checksLeft > 0 && ctx.Err() == nil {
 			checksLeft--
 			check = bundleCheck{}
@@ -78,6 +84,7 @@ func bundleKey(o *plan.Observed, namespace string) client.ObjectKey {
 	return client.ObjectKey{Namespace: namespace, Name: resources.CAConfigMapName(o.Cluster.Name)}
 }
 
+// hasCachedBundle reports whether the cache shows that a namespace's copy is current.
 func (r *Reconciler) hasCachedBundle(ctx context.Context, o *plan.Observed, namespace string) bool {
 	cached := &corev1.ConfigMap{}
 	if r.Client.Get(ctx, bundleKey(o, namespace), cached) != nil {
@@ -87,8 +94,10 @@ func (r *Reconciler) hasCachedBundle(ctx context.Context, o *plan.Observed, name
 	return write == nil && problem == ""
 }
 
-// copyBundle writes one copy. It creates only where nothing exists and patches only
-// the version that it read, so it never overwrites another owner's ConfigMap.
+// copyBundle writes one copy. It creates only where nothing exists and patches only the version that it read, so
+// it never overwrites another owner's ConfigMap.
+//
+// problem describes a failure that a user must fix. pending is not nil if a later reconcile should try again.
 func (r *Reconciler) copyBundle(
 	ctx context.Context, o *plan.Observed, namespace string,
 ) (problem string, pending error) {

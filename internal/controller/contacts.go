@@ -105,6 +105,7 @@ func (c *contactWatchers) findOrStart(key types.NamespacedName) *clusterWatcher 
 		}
 		return c.poller.AwaitContacts(ctx, endpoint.baseURL, endpoint.access, after)
 	}
+	// The callback runs when the watcher finds or loses a leader, and when the leader's contacts change.
 	watcher.Watcher = silence.NewWatcher(poll, func() {
 		c.serviceQueue.add(key)
 		// A cut-off member stays Ready, so no Kubernetes event would update the PDB.

@@ -56,11 +56,13 @@ type Reconciler struct {
 	// Now returns the time that decisions use, such as certificate renewal. The default is time.Now.
 	Now func() time.Time
 
-	state    reconcileState
-	keys     keySource
-	zones    zoneSource
-	watchers contactWatchers
-	upgrades upgradeLimiter
+	// state holds results for later reconciles.
+	state reconcileState
+	// signingKeys and zones cache the token signing keys and the nodes' zones, for all clusters.
+	signingKeys keySource
+	zones       zoneSource
+	watchers    contactWatchers
+	upgrades    upgradeLimiter
 }
 
 // Options tune the controller. The zero value works.
@@ -96,8 +98,8 @@ func (r *Reconciler) SetupWithManager(mgr ctrl.Manager, options Options) error {
 	if err != nil {
 		return fmt.Errorf("make the client for signing keys: %w", err)
 	}
-	r.keys.api, r.keys.jwksURL = api.RESTClient(), options.JWKSURL
-	r.keys.token, r.keys.tokenFile = mgr.GetConfig().BearerToken, mgr.GetConfig().BearerTokenFile
+	r.signingKeys.api, r.signingKeys.jwksURL = api.RESTClient(), options.JWKSURL
+	r.signingKeys.token, r.signingKeys.tokenFile = mgr.GetConfig().BearerToken, mgr.GetConfig().BearerTokenFile
 	if err := r.setUpService(mgr, options); err != nil {
 		return fmt.Errorf("set up the controller of the client Service: %w", err)
 	}
@@ -211,17 +213,20 @@ func (r *Reconciler) Reconcile(ctx context.Context, request ctrl.Request) (ctrl.
 		r.state.leaders.markSeen(request.NamespacedName, observed.Now)
 	}
 	r.watchers.setFallback(request.NamespacedName, next.LeaderContacts())
-	guarded := r.updateEvictionGuard(ctx, observed, next)
-	delivered := r.deliverKeys(ctx, observed, next)
-	scheduled := r.changeJob(ctx, observed, plan.BackupChange(observed, next), &observed.Backups)
-	restoring := r.changeJob(ctx, observed, plan.RestoreChange(observed, next), &observed.Restore)
-	copying := r.copyBundles(ctx, observed)
+	// This work is independent of the step, so neither can stall the other. A true result asks for an early
+	// requeue.
+	guardsEvictions := r.updateEvictionGuard(ctx, observed, next)
+	keysChanged := r.deliverKeys(ctx, observed, next)
+	backupChanged := r.changeJob(ctx, observed, plan.BackupChange(observed, next), &observed.Backups)
+	restoreChanged := r.changeJob(ctx, observed, plan.RestoreChange(observed, next), &observed.Restore)
+	bundlesPending := r.copyBundles(ctx, observed)
 	r.releaseReaders(ctx, observed, next)
 	r.inheritMetadata(ctx, observed, next)
 	actErr := r.act(ctx, observed, next)
 	r.reportStep(ctx, observed, next, actErr)
 	next, actErr = r.handleRejection(observed, next, actErr)
-	if guarded || copying || delivered || scheduled || restoring || next.HoldsReaders(observed) {
+	if guardsEvictions || bundlesPending || keysChanged || backupChanged || restoreChanged ||
+		next.HoldsReaders(observed) {
 		next.RequeueAfter = min(next.RequeueAfter, plan.RequeueInProgress)
 	}
 	return requeueResult(next, errors.Join(actErr, r.updateStatus(ctx, observed, next)))

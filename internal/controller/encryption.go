@@ -13,7 +13,8 @@ import (
 	"github.com/conclave-dev/conclave/pkg/diskkey"
 )
 
-// observeKeySecret reads the user's Secret of encryption keys, and keeps only their fingerprints.
+// observeKeySecret reads the user's Secret of disk encryption keys into o.KeySecret, and keeps only their
+// fingerprints. A missing or invalid Secret is no error: it is recorded as a problem for the status.
 func (r *Reconciler) observeKeySecret(ctx context.Context, o *plan.Observed) error {
 	spec := o.Cluster.Spec.Encryption
 	if spec == nil {

@@ -30,6 +30,7 @@ func (r *Reconciler) inheritMetadata(ctx context.Context, o *plan.Observed, next
 	})
 }
 
+// patchMetadata patches the labels and annotations of existing Secrets and PVCs. It continues after an error.
 func (r *Reconciler) patchMetadata(ctx context.Context, o *plan.Observed, next plan.Plan) error {
 	var errs []error
 	for _, change := range plan.MetadataPatches(o, next) {

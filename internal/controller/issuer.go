@@ -17,10 +17,15 @@ import (
 	"github.com/conclave-dev/conclave/internal/pki"
 )
 
+// This file maintains the identity Secret. Members mount it to verify clients' tokens. It holds the issuer and
+// the public signing keys of ServiceAccount tokens, and the settings of the OIDC provider at which people sign
+// in.
+
 // providerCABytesMax limits the OIDC provider's CA bundle, so that the signing keys still fit in the identity
 // Secret.
 const providerCABytesMax = 512 << 10
 
+// observeIdentitySecret reads the OIDC provider's CA bundle and the identity Secret into o.Issuer.
 func (r *Reconciler) observeIdentitySecret(ctx context.Context, o *plan.Observed) (err error) {
 	if access := o.Cluster.Spec.Access; access != nil && access.OIDC != nil && access.OIDC.CAConfigMap != "" {
 		o.Issuer.ProviderCA, o.Issuer.CAProblem = r.readProviderCA(ctx, client.ObjectKey{

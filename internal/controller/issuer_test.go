@@ -48,12 +48,12 @@ func (p *tokenPath) sync() {
 	eventually(p.t, func() string {
 		r := p.reconciler()
 		r.Now = func() time.Time { return time.Now().Add(p.ahead) }
-		r.keys.api = discovery.NewDiscoveryClientForConfigOrDie(p.operatorConfig(operatorAccount)).RESTClient()
+		r.signingKeys.api = discovery.NewDiscoveryClientForConfigOrDie(p.operatorConfig(operatorAccount)).RESTClient()
 		if _, err := r.Reconcile(p.t.Context(),
 			ctrl.Request{NamespacedName: client.ObjectKey{Namespace: p.namespace, Name: p.name}}); err != nil {
 			return err.Error()
 		}
-		return r.keys.last.ReadError
+		return r.signingKeys.last.ReadError
 	})
 	secret := &corev1.Secret{}
 	p.must(p.get(secret, "cfg-issuer"))

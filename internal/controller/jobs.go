@@ -37,6 +37,7 @@ func (r *Reconciler) observeJobs(ctx context.Context, o *plan.Observed) error {
 	return nil
 }
 
+// observeCronJob reads the backup CronJob and, if it exists, its Jobs.
 func (r *Reconciler) observeCronJob(ctx context.Context, o *plan.Observed) error {
 	cron := named(&batchv1.CronJob{}, o.Cluster, resources.Backup.Name(o.Cluster.Name))
 	if err := r.Live.Get(ctx, client.ObjectKeyFromObject(cron), cron); err != nil {
@@ -63,6 +64,8 @@ func (r *Reconciler) observeRestoreJob(ctx context.Context, o *plan.Observed) er
 	return nil
 }
 
+// observeJobPods reads the pods of one kind of Job into jobs, with the warning event of a Job or pod that is
+// stuck.
 func (r *Reconciler) observeJobPods(
 	ctx context.Context, o *plan.Observed, kind resources.JobKind, jobs *plan.Jobs,
 ) error {

@@ -19,6 +19,9 @@ import (
 	"github.com/conclave-dev/conclave/internal/controller/plan"
 )
 
+// Members verify ServiceAccount tokens without calling the API server. This file fetches what they need for
+// that: the issuer's name and its public signing keys, the key set.
+
 // Limits of one read of the issuer and its keys.
 const (
 	keySetTimeout      = 3 * time.Second
@@ -112,6 +115,7 @@ func (s *keySource) read(ctx context.Context, own ownToken, now time.Time) (plan
 		}
 		return s.readURL(ctx, s.jwksURL, issuer.Issuer, own, now)
 	}
+	// Both documents decode into api: the first gives the issuer, and the second the keys.
 	var api issuerDocument
 	for _, path := range []string{discoveryPath, "/openid/v1/jwks"} {
 		if err := s.getFromAPI(ctx, path, &api); err != nil {
@@ -128,6 +132,7 @@ func (s *keySource) read(ctx context.Context, own ownToken, now time.Time) (plan
 	return set, nil
 }
 
+// discover fetches the key set from the issuer of the operator's own token, by OIDC discovery.
 func (s *keySource) discover(ctx context.Context, own ownToken, now time.Time) (plan.KeySet, error) {
 	var document issuerDocument
 	if err := s.getURL(ctx, strings.TrimSuffix(own.issuer, "/")+discoveryPath, &document); err != nil {
@@ -140,6 +145,7 @@ func (s *keySource) discover(ctx context.Context, own ownToken, now time.Time) (
 	return s.readURL(ctx, document.JWKSURI, own.issuer, own, now)
 }
 
+// readURL fetches the key set at url. If the operator has a token, the set must include that token's key.
 func (s *keySource) readURL(ctx context.Context, url, issuer string, own ownToken, now time.Time) (plan.KeySet, error) {
 	var document issuerDocument
 	if err := s.getURL(ctx, url, &document); err != nil {
@@ -170,7 +176,7 @@ func (s *keySource) getFromAPI(ctx context.Context, path string, into *issuerDoc
 // getURL fetches and decodes a JSON document. It accepts only HTTPS, because anyone who can alter the keys can
 // forge tokens.
 func (s *keySource) getURL(ctx context.Context, url string, into *issuerDocument) error {
-	allowed := func(request *http.Request, via []*http.Request) error {
+	checkRequest := func(request *http.Request, via []*http.Request) error {
 		if request.URL.Scheme != "https" || len(via) > keySetRedirectsMax {
 			return errors.New("signing keys need an https URL and at most 3 redirects")
 		}
@@ -178,12 +184,12 @@ func (s *keySource) getURL(ctx context.Context, url string, into *issuerDocument
 	}
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
 	if err == nil {
-		err = allowed(request, nil)
+		err = checkRequest(request, nil)
 	}
 	if err != nil {
 		return fmt.Errorf("GET %.200q: %w", url, err)
 	}
-	response, err := (&http.Client{Transport: s.transport, CheckRedirect: allowed}).Do(request)
+	response, err := (&http.Client{Transport: s.transport, CheckRedirect: checkRequest}).Do(request)
 	if err != nil {
 		return err
 	}

@@ -140,7 +140,7 @@ func (r *Reconciler) observeThrough(
 	observed.Reports = r.pollMembers(ctx, observed, access)
 	r.observeConfigSets(ctx, observed)
 	if observed.UsesIdentity() {
-		observed.Issuer.KeySetRead = r.keys.current(ctx, observed)
+		observed.Issuer.KeySetRead = r.signingKeys.current(ctx, observed)
 	}
 	return observed, nil
 }
@@ -293,7 +293,8 @@ func (r *Reconciler) readUserSecret(ctx context.Context, cluster *v1.RaftCluster
 	return secret, nil
 }
 
-// observeSecret notes that a Secret exists, and returns it if it is the cluster's own.
+// observeSecret adds a Secret to o.Owned, without its data. It returns the whole Secret if this RaftCluster
+// controls it, and nil if it is missing or has no such owner.
 func (r *Reconciler) observeSecret(ctx context.Context, o *plan.Observed, name string) (*corev1.Secret, error) {
 	secret := named(&corev1.Secret{}, o.Cluster, name)
 	err := r.Live.Get(ctx, client.ObjectKeyFromObject(secret), secret)

@@ -16,6 +16,10 @@ import (
 	"github.com/conclave-dev/conclave/internal/controller/plan"
 )
 
+// A restored backup may hold older values than the ConfigSets and ConfigChannels now ask for. So the members
+// refuse clients' reads until those resources have synced again, for a minute at most. This file lists the
+// resources, and tells the members when to serve readers.
+
 // configSetPage bounds the ConfigSets whose values are in memory, at up to 1 MiB each.
 const configSetPage = 16
 
@@ -25,6 +29,7 @@ func (r *Reconciler) observeConfigSets(ctx context.Context, o *plan.Observed) {
 	if !o.AwaitsConfigSets() {
 		return
 	}
+	// Without spec.configFrom, only the cluster's own namespace may use it. Otherwise search all watched ones.
 	namespaces := r.Namespaces
 	if len(o.Cluster.Spec.ConfigFrom.Namespaces) == 0 {
 		namespaces = []string{o.Cluster.Namespace}
@@ -57,13 +62,13 @@ func ignoreUnmanaged(err error) error {
 	return err
 }
 
-// mayUse reports whether a reference from a namespace names a cluster that allows it.
-func mayUse(cluster *v1.RaftCluster, namespace string, to v1.ClusterReference) bool {
-	return to.Name == cluster.Name && cmp.Or(to.Namespace, namespace) == cluster.Namespace &&
+// mayUse reports whether a resource in namespace refers to this cluster, and the cluster allows that namespace.
+func mayUse(cluster *v1.RaftCluster, namespace string, reference v1.ClusterReference) bool {
+	return reference.Name == cluster.Name && cmp.Or(reference.Namespace, namespace) == cluster.Namespace &&
 		cluster.AllowsConfigFrom(namespace)
 }
 
-// listConfigSets returns the ConfigSets that may write to a cluster.
+// listConfigSets returns the ConfigSets that may write to a cluster, without their values.
 func (r *Reconciler) listConfigSets(
 	ctx context.Context, cluster *v1.RaftCluster, namespace string,
 ) (sets []v1.ConfigSet, err error) {
@@ -75,6 +80,8 @@ func (r *Reconciler) listConfigSets(
 		}
 		for _, set := range page.Items {
 			if mayUse(cluster, set.Namespace, set.Spec.Cluster) {
+				// Drop the large fields to save memory. kubectl apply keeps a copy of the values in an
+				// annotation.
 				set.Annotations, set.ManagedFields = nil, nil
 				set.Spec = v1.ConfigSetSpec{ReconcilePolicy: set.Spec.ReconcilePolicy}
 				sets = append(sets, set)
@@ -92,6 +99,7 @@ func (r *Reconciler) listConfigSets(
 func (r *Reconciler) releaseReaders(ctx context.Context, o *plan.Observed, next plan.Plan) {
 	r.recordEvents(o.Cluster, next.HoldEvents(o)...)
 	for _, member := range plan.ReadersToRelease(o, next) {
+		// Each member releases its own readers. askLeader works for any member.
 		err := r.askLeader(ctx, o, member, func(ctx context.Context, baseURL string, access Access) error {
 			return r.Members.ChangeStore(ctx, baseURL, access, admin.StoreChange{ReleaseReaders: true})
 		})

@@ -26,26 +26,26 @@ type reconcileState struct {
 }
 
 // addTo copies the remembered results for the observed objects into the observation.
-func (m *reconcileState) addTo(o *plan.Observed) {
+func (s *reconcileState) addTo(o *plan.Observed) {
 	key, uid := client.ObjectKeyFromObject(o.Cluster), o.Cluster.UID
 	clusterUID := slices.Values([]types.UID{uid})
-	o.LeaderSeenLately = m.leaders.seenRecently(key, o.Now)
-	o.RefusedExpansions = m.refusedExpansions.retain(key, uids(o.Claims))
-	o.ApplyResults = m.applyResults.retain(key, uids(o.Owned))
-	o.RefusedService = m.refusedServices.retain(key, clusterUID)[uid]
-	o.StoreFailure = m.storeFailures.retain(key, clusterUID)[uid]
-	o.AccessFailure = m.accessFailures.retain(key, clusterUID)[uid]
+	o.LeaderSeenLately = s.leaders.seenRecently(key, o.Now)
+	o.RefusedExpansions = s.refusedExpansions.retain(key, uids(o.Claims))
+	o.ApplyResults = s.applyResults.retain(key, uids(o.Owned))
+	o.RefusedService = s.refusedServices.retain(key, clusterUID)[uid]
+	o.StoreFailure = s.storeFailures.retain(key, clusterUID)[uid]
+	o.AccessFailure = s.accessFailures.retain(key, clusterUID)[uid]
 }
 
 // forget drops a deleted cluster.
-func (m *reconcileState) forget(cluster types.NamespacedName) {
-	m.leaders.forget(cluster)
-	m.refusedExpansions.forget(cluster)
-	m.applyResults.forget(cluster)
-	m.refusedServices.forget(cluster)
-	m.storeFailures.forget(cluster)
-	m.accessFailures.forget(cluster)
-	m.bundleChecks.forget(cluster)
+func (s *reconcileState) forget(cluster types.NamespacedName) {
+	s.leaders.forget(cluster)
+	s.refusedExpansions.forget(cluster)
+	s.applyResults.forget(cluster)
+	s.refusedServices.forget(cluster)
+	s.storeFailures.forget(cluster)
+	s.accessFailures.forget(cluster)
+	s.bundleChecks.forget(cluster)
 }
 
 // objectResults holds one value for each object of each cluster, by the object's UID.
@@ -55,40 +55,40 @@ type objectResults[T any] struct {
 }
 
 // set stores the value for an object.
-func (n *objectResults[T]) set(cluster types.NamespacedName, uid types.UID, value T) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	if n.byCluster == nil {
-		n.byCluster = map[types.NamespacedName]map[types.UID]T{}
+func (r *objectResults[T]) set(cluster types.NamespacedName, uid types.UID, value T) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.byCluster == nil {
+		r.byCluster = map[types.NamespacedName]map[types.UID]T{}
 	}
-	if n.byCluster[cluster] == nil {
-		n.byCluster[cluster] = map[types.UID]T{}
+	if r.byCluster[cluster] == nil {
+		r.byCluster[cluster] = map[types.UID]T{}
 	}
-	n.byCluster[cluster][uid] = value
+	r.byCluster[cluster][uid] = value
 }
 
 // retain drops the values of objects that no longer exist, and returns a copy of the rest.
-func (n *objectResults[T]) retain(cluster types.NamespacedName, existing iter.Seq[types.UID]) map[types.UID]T {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	if n.byCluster[cluster] == nil {
+func (r *objectResults[T]) retain(cluster types.NamespacedName, existing iter.Seq[types.UID]) map[types.UID]T {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.byCluster[cluster] == nil {
 		return nil
 	}
 	retained := map[types.UID]T{}
 	for uid := range existing {
-		if value, ok := n.byCluster[cluster][uid]; ok {
+		if value, ok := r.byCluster[cluster][uid]; ok {
 			retained[uid] = value
 		}
 	}
-	n.byCluster[cluster] = retained
+	r.byCluster[cluster] = retained
 	return maps.Clone(retained)
 }
 
 // forget drops a cluster that is gone.
-func (n *objectResults[T]) forget(cluster types.NamespacedName) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	delete(n.byCluster, cluster)
+func (r *objectResults[T]) forget(cluster types.NamespacedName) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	delete(r.byCluster, cluster)
 }
 
 // uids iterates over the objects' UIDs.

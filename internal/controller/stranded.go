@@ -13,6 +13,9 @@ import (
 	"github.com/conclave-dev/conclave/internal/controller/plan"
 )
 
+// A volume is stranded if every Kubernetes node that could mount it is gone or unreachable. Package plan uses
+// that to decide whether an unschedulable member needs a new volume.
+
 // maxVolumeNodes limits a list of the nodes that can use a volume. A volume with more isn't stranded.
 const maxVolumeNodes = 100
 
@@ -52,6 +55,7 @@ func (r *Reconciler) isStranded(ctx context.Context, name string) (bool, error) 
 		if err := r.Live.List(ctx, &nodes, options); err != nil {
 			return false, err
 		}
+		// A continue token means that more than maxVolumeNodes nodes match.
 		if nodes.Continue != "" || slices.ContainsFunc(nodes.Items, isReachable) {
 			return false, nil
 		}

@@ -33,7 +33,8 @@ func (r *Reconciler) observeUpgradeSlots(ctx context.Context, reader client.Read
 	return err
 }
 
-// takeUpgradeSlot counts the slots past the cache, and returns errOutdated if none is free any more.
+// takeUpgradeSlot labels the cluster's StatefulSet as a slot holder. It first counts the holders with live
+// reads, and returns errOutdated if no slot is free any more.
 func (r *Reconciler) takeUpgradeSlot(ctx context.Context, o *plan.Observed, step plan.TakeUpgradeSlot) error {
 	r.upgrades.mu.Lock()
 	defer r.upgrades.mu.Unlock()

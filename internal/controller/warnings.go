@@ -84,6 +84,7 @@ func (r *Reconciler) observeCreationFailures(ctx context.Context, o *plan.Observ
 				return err
 			}
 		}
+		// The events are on the StatefulSet, and read "create Pod NAME in StatefulSet SET failed error: REASON".
 		note := activeWarning(events, func(event eventsv1.Event) bool {
 			return strings.Contains(event.Note, " Pod "+name+" in ")
 		})

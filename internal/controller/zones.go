@@ -25,9 +25,9 @@ const (
 // zoneSource reads the nodes' zones, once for all clusters. It doesn't watch nodes:
 // a watch would keep an operator with only namespaced permissions from starting.
 type zoneSource struct {
-	mu    sync.Mutex
-	last  plan.Zones
-	tried time.Time
+	mu          sync.Mutex
+	last        plan.Zones
+	lastAttempt time.Time
 }
 
 // current returns the cached zones, and first refreshes them if that is due. A failed refresh keeps the last
@@ -35,7 +35,8 @@ type zoneSource struct {
 func (s *zoneSource) current(ctx context.Context, reader client.Reader, o *plan.Observed) plan.Zones {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	due, age := false, o.Now.Sub(s.tried)
+	// Only a cluster with a scheduled pod causes a refresh.
+	due, age := false, o.Now.Sub(s.lastAttempt)
 	for _, pod := range o.Pods {
 		_, known := s.last.OfNode[pod.Spec.NodeName]
 		due = due || (pod.Spec.NodeName != "" && (age >= zonesInterval || (!known && age >= zonesIntervalMin)))
@@ -43,7 +44,7 @@ func (s *zoneSource) current(ctx context.Context, reader client.Reader, o *plan.
 	if !due {
 		return s.last
 	}
-	s.tried = o.Now
+	s.lastAttempt = o.Now
 	zones, err := listZones(ctx, reader)
 	if err != nil {
 		ctrl.LoggerFrom(ctx).V(1).Info("Could not list the nodes' zones", "error", err.Error())
@@ -54,6 +55,7 @@ func (s *zoneSource) current(ctx context.Context, reader client.Reader, o *plan.
 	return zones
 }
 
+// listZones reads the zone label of every node. It requests only the nodes' metadata.
 func listZones(ctx context.Context, reader client.Reader) (plan.Zones, error) {
 	ctx, cancel := context.WithTimeout(ctx, zonesTimeout)
 	defer cancel()

@@ -23,10 +23,12 @@ type limitedConnection struct {
 	permit atomic.Pointer[func()]
 	// readNow starts the pending read of a detached connection, so that the read notices a Close or its
 	// deadline.
-	readNow       atomic.Pointer[func()]
+	readNow atomic.Pointer[func()]
+	// reads and writes apply the deadlines lazily, and track the operations in flight.
 	reads, writes deadline
 	// busy is set while a request is in progress.
-	busy  atomic.Bool
+	busy atomic.Bool
+	// reply tracks the current reply, so that ShedSlow can find slow clients.
 	reply replyProgress
 
 	// Connections.mu guards the remaining fields.

@@ -9,6 +9,9 @@ import (
 	"time"
 )
 
+// A detached connection has been taken out of net/http while its request waits, as in a long poll, to save
+// memory. It returns to the server for its next request. A served connection is one that net/http holds.
+
 // DefaultMaxConnections is the default limit on a node's client connections. It covers the maximum number of
 // waiting requests, plus some other clients.
 const DefaultMaxConnections = 24_000
@@ -271,6 +274,7 @@ func (c *Connections) admit(lc *limitedConnection) (
 		evicted = append(evicted, victim)
 	}
 	lc.returned = lc.detached
+	// A returning connection is still counted as detached, so remove it before counting it again.
 	c.removeLocked(lc)
 	lc.counted, lc.admitted = true, time.Now()
 	lc.busy.Store(false)

@@ -63,7 +63,7 @@ func Detach(w http.ResponseWriter, r *http.Request) *Detached {
 		_ = conn.SetReadDeadline(time.Time{})
 	}
 	if len(d.unread) > 0 {
-		d.pending.Add(-1)
+		d.pending.Add(-1) // The input has already arrived.
 	} else {
 		lc.readNow.Store(new(whenReadable(lc.Conn, d.awaitInput)))
 	}
@@ -117,6 +117,8 @@ func (d *Detached) Finish() {
 		d.Abort()
 		return
 	}
+	// A deadline affects only a running read. The timer starts the read, which then fails and closes the
+	// connection.
 	d.idleTimer = time.AfterFunc(idleTimeout, d.limited.startRead)
 	if d.pending.Add(-1) == 0 {
 		go d.resume()

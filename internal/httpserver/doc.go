@@ -15,7 +15,8 @@
 //	connections  the limits on connections, and which one is replaced
 //	listener     accepting within those limits
 //	connection   one connection; deadline, unsent_*: its system calls
-//	park, reply  a request outside net/http, and its reply
+//	detach       a request outside net/http
+//	reply        the reply to such a request
 //	readable_*   noticing input on a detached connection
 //	resume       returning a detached connection to its server
 //	semaphore    pacing of handshakes and of bursts

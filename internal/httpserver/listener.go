@@ -88,6 +88,7 @@ func (l *limitedListener) awaitSlot(lc *limitedConnection) error {
 		if wait == nil {
 			return nil
 		}
+		// Without retryAfter, retry stays nil and never fires.
 		var retry <-chan time.Time
 		if retryAfter > 0 {
 			retry = time.After(retryAfter)

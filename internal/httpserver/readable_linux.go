@@ -28,9 +28,10 @@ type socketSet struct {
 }
 
 var (
-	sockets = socketSet{reads: map[int32]func(){}}
-	reading = make(semaphore, burstPermits)
-	epoll   = sync.OnceValues(func() (int, error) { return unix.EpollCreate1(unix.EPOLL_CLOEXEC) })
+	// sockets is shared by all servers of the process, as is the epoll instance.
+	sockets     = socketSet{reads: map[int32]func(){}}
+	readPermits = make(semaphore, burstPermits)
+	epoll       = sync.OnceValues(func() (int, error) { return unix.EpollCreate1(unix.EPOLL_CLOEXEC) })
 )
 
 // add registers a read under an unused ID, and returns the ID.
@@ -62,7 +63,7 @@ func (s *socketSet) start(id int32) {
 // arm registers a socket with epoll for one input event, and starts the polling goroutine if needed. The kernel
 // unregisters the socket when it is closed.
 func (s *socketSet) arm(conn *net.TCPConn, id int32) error {
-	set, err := epoll()
+	epollFD, err := epoll()
 	if err != nil {
 		return err
 	}
@@ -72,31 +73,33 @@ func (s *socketSet) arm(conn *net.TCPConn, id int32) error {
 	}
 	var armErr error
 	err = raw.Control(func(fd uintptr) {
+		// The kernel returns Fd unchanged, so it carries the read's ID. A one-shot socket stays registered after
+		// its event, so try to rearm it first, and add it only if epoll doesn't know it.
 		event := unix.EpollEvent{Events: unix.EPOLLIN | unix.EPOLLONESHOT, Fd: id}
-		armErr = unix.EpollCtl(set, unix.EPOLL_CTL_MOD, int(fd), &event)
+		armErr = unix.EpollCtl(epollFD, unix.EPOLL_CTL_MOD, int(fd), &event)
 		if errors.Is(armErr, unix.ENOENT) {
-			armErr = unix.EpollCtl(set, unix.EPOLL_CTL_ADD, int(fd), &event)
+			armErr = unix.EpollCtl(epollFD, unix.EPOLL_CTL_ADD, int(fd), &event)
 		}
 	})
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if !s.running {
 		s.running = true
-		go s.run(set)
+		go s.run(epollFD)
 	}
 	return errors.Join(err, armErr)
 }
 
 // run starts the read of each socket that becomes readable, until no read is pending.
-func (s *socketSet) run(set int) {
+func (s *socketSet) run(epollFD int) {
 	const checkMillis = 200
 	var events [64]unix.EpollEvent
 	for running := true; running; {
-		n, _ := unix.EpollWait(set, events[:], checkMillis) // Only a signal makes it fail.
+		n, _ := unix.EpollWait(epollFD, events[:], checkMillis) // Only a signal makes it fail.
 		for _, event := range events[:max(n, 0)] {
 			if read := s.take(event.Fd); read != nil {
 				// Limit concurrent reads. In a burst, further requests wait in the kernel and need no goroutine.
-				release := reading.acquire()
+				release := readPermits.acquire()
 				go func() {
 					defer release()
 					read()

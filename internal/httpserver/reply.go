@@ -17,13 +17,15 @@ type reply struct {
 	conn   net.Conn
 	header http.Header
 	// out is taken from replyBuffers at the first write, and returned at the next flush.
-	out     *bufio.Writer
+	out *bufio.Writer
+	// observe, if not nil, is called once with the status, before the header is written.
 	observe func(status int)
 	// remaining is the number of body bytes still to write, or negative without a Content-Length.
 	remaining int64
 	// head is set for a HEAD request, and http10 for HTTP/1.0. closeAfter is set if the connection closes after
 	// the reply.
-	head, http10, closeAfter       bool
+	head, http10, closeAfter bool
+	// bodiless is set if the method or status allows no body, and chunked if the body is sent in chunks.
 	wroteHeader, bodiless, chunked bool
 }
 
@@ -74,6 +76,7 @@ func (r *reply) chooseFraming(status int) {
 	case err == nil:
 		r.remaining = length
 	case r.http10:
+		// HTTP/1.0 has no chunks, so closing the connection ends the body.
 		r.closeAfter = true
 	default:
 		r.chunked = true
@@ -108,6 +111,7 @@ func (r *reply) Write(data []byte) (int, error) {
 	return n, err
 }
 
+// flush sends the buffered bytes, and returns the buffer to the pool.
 func (r *reply) flush() error {
 	r.WriteHeader(http.StatusOK)
 	if r.out == nil {

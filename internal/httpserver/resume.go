@@ -6,6 +6,10 @@ import (
 	"time"
 )
 
+// Detach takes a connection out of net/http while its request waits, to save memory. This file gives it back
+// when the next request arrives. It then needs a permit, which paces a burst of returns, and a slot within the
+// limits on connections.
+
 // resume returns a detached connection to its server. unread is the start of the next request. If it is empty,
 // the client has disconnected or timed out, and resume closes the connection.
 func (l *limitedListener) resume(lc *limitedConnection, conn net.Conn, unread []byte) {
@@ -69,6 +73,7 @@ func (c *resumedConn) CloseWrite() error { return closeWrite(c.Conn) }
 // NetConn returns the connection below TLS, as tls.Conn does.
 func (c *resumedConn) NetConn() net.Conn { return c.limited }
 
+// unwrap returns the inner connection and its unread bytes, for the next Detach.
 func (c *resumedConn) unwrap() (net.Conn, []byte) { return c.Conn, c.unread }
 
 // resumedTLS makes net/http set Request.TLS.

@@ -18,6 +18,7 @@ func (s semaphore) acquire() (release func()) {
 	s <- struct{}{}
 	lease := time.AfterFunc(permitLease, func() { <-s })
 	return func() {
+		// Stop succeeds at most once, and only if the timer hasn't released the permit.
 		if lease.Stop() {
 			<-s
 		}

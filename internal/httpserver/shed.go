@@ -8,6 +8,9 @@ import (
 	"time"
 )
 
+// This file sheds load: it closes connections to free memory. A detached connection is one that Detach has taken
+// out of net/http while its request waits. One change can make all of those write at once.
+
 // sendBufferBytes estimates the kernel memory of a connection whose client
 // doesn't keep up; see limitUnsent.
 const sendBufferBytes = 64 << 10
@@ -57,8 +60,11 @@ func (c *Connections) ShedSlow() int {
 // the memory limit. The caller decrements sendingDetached after the write.
 func (c *Connections) beginDetachedWrite() {
 	const interval = slowAfter / 5
+	// budget/DetachedPerServed is the number of connections that net/http may hold. Half as many writes may
+	// block.
 	for waited := time.Duration(0); c.sendingDetached.Load() > int64(c.budget/DetachedPerServed/2) &&
 		waited < 8*slowAfter; waited += interval {
+		// The timer unlocks, so all waiting writes together shed at most once per interval.
 		if c.shedding.TryLock() {
 			c.ShedSlow()
 			time.AfterFunc(interval, c.shedding.Unlock)

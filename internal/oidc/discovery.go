@@ -23,6 +23,7 @@ const (
 
 // Discovery is the part of a provider's discovery document that Conclave uses.
 type Discovery struct {
+	// Issuer is the provider's name. Authorization, Token, Keys, Device and Revocation are URLs.
 	Issuer        string `json:"issuer"`
 	Authorization string `json:"authorization_endpoint"`
 	Token         string `json:"token_endpoint"`
@@ -58,6 +59,7 @@ func Discover(ctx context.Context, client *http.Client, issuer string) (*Discove
 	if d.Issuer != issuer {
 		return nil, fmt.Errorf("the provider calls itself %.200q, not %q; configure exactly that issuer", d.Issuer, issuer)
 	}
+	// Check each pair of field name and URL. The issuer stands in for an optional endpoint that is absent.
 	for _, endpoint := range [][2]string{
 		{"authorization_endpoint", d.Authorization}, {"token_endpoint", d.Token}, {"jwks_uri", d.Keys},
 		{"device_authorization_endpoint", cmp.Or(d.Device, issuer)}, {"revocation_endpoint", cmp.Or(d.Revocation, issuer)},

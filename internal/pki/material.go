@@ -103,8 +103,9 @@ func parseMaterial(dir string, raw [3][]byte, now time.Time, usages ...x509.ExtK
 // checkUsage returns an error if the certificate's extended key usage excludes usage (RFC 5280, section
 // 4.2.1.12). The other side of a handshake would refuse such a certificate.
 func checkUsage(leaf *x509.Certificate, usage x509.ExtKeyUsage) error {
-	named := len(leaf.ExtKeyUsage) + len(leaf.UnknownExtKeyUsage)
-	if named == 0 || slices.Contains(leaf.ExtKeyUsage, usage) || slices.Contains(leaf.ExtKeyUsage, x509.ExtKeyUsageAny) {
+	usageCount := len(leaf.ExtKeyUsage) + len(leaf.UnknownExtKeyUsage)
+	if usageCount == 0 || slices.Contains(leaf.ExtKeyUsage, usage) ||
+		slices.Contains(leaf.ExtKeyUsage, x509.ExtKeyUsageAny) {
 		return nil
 	}
 	side := "server (serverAuth)"

@@ -114,6 +114,7 @@ func (p Policy) Next(now time.Time, state State, wanted map[string]Request) (Sta
 	lastIssued := now // When the newest leaf was issued.
 	for _, name := range slices.Sorted(maps.Keys(wanted)) {
 		leaf := parseLeaf(state.Leaves[name])
+		// Keep a leaf that needs no renewal, comes from the current signer and still matches its request.
 		if leaf != nil && !isPostdated(now, leaf, p.LeafLifetime) && !p.needsRenewal(now, leaf, p.RenewLeavesBefore) &&
 			leaf.CheckSignatureFrom(signer.certificate) == nil && matchesRequest(leaf, wanted[name]) {
 			leaves[name] = state.Leaves[name]

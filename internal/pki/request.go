@@ -6,8 +6,8 @@ import (
 	"sync/atomic"
 )
 
-// maxHintBytes limits the CA files that a certificate request lists. Clients
-// refuse large handshake messages.
+// maxHintBytes limits the CA bundles whose names the server lists when it requests a client certificate. Above
+// it the server lists none, because clients refuse large handshake messages.
 const maxHintBytes = 64 << 10
 
 // CAs returns the current CAs, or nil if s is nil or has none.
@@ -30,21 +30,22 @@ func (s *Store) RequestingConfig(other *Store) *tls.Config {
 	}
 	var last atomic.Pointer[cachedConfig]
 	outer := s.ServerConfig(tls.NoClientCert)
-	plain := outer.GetConfigForClient
+	baseConfigFor := outer.GetConfigForClient
 	outer.GetConfigForClient = func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
 		next := cachedConfig{own: s.Current()}
 		next.other = next.own
 		if other != nil {
 			next.other = other.Current()
 		}
-		if b := last.Load(); b != nil && b.own == next.own && b.other == next.other {
-			return b.config, nil
+		if cached := last.Load(); cached != nil && cached.own == next.own && cached.other == next.other {
+			return cached.config, nil
 		}
 		var err error
-		if next.config, err = plain(hello); err != nil {
+		if next.config, err = baseConfigFor(hello); err != nil {
 			return nil, err
 		}
 		next.config.ClientCAs = x509.NewCertPool()
+		// raw[2] is the PEM of a store's CA bundle.
 		size := len(next.own.raw[2]) + len(next.other.raw[2])
 		if size > 0 {
 			next.config.ClientAuth = tls.RequestClientCert

@@ -45,6 +45,7 @@ func (p Policy) Follow(now time.Time, supplied Pair, state State, wanted map[str
 	if known := slices.ContainsFunc(trusted, ca.certificate.Equal); !known {
 		trusted, next.Trust.Since = append(trusted[max(0, len(trusted)-maxTrustedCAs+1):], ca.certificate), time.Time{}
 	}
+	// Start the overlap now if the CA is new, or if the recorded start lies in the future.
 	if next.Trust.Since.IsZero() || next.Trust.Since.After(now.Add(p.Skew)) {
 		next.Trust.Since = now.UTC().Truncate(time.Second)
 	}
@@ -105,7 +106,7 @@ func (p Policy) staysInUse(
 	switch {
 	case isPostdated(now, leaf, p.LeafLifetime), p.isForcedBeforeValid(now, leaf, p.RenewLeavesBefore):
 		return false
-	case !signedBy(ca.certificate):
+	case !signedBy(ca.certificate): // It is from an earlier CA; see Follow.
 		return slices.ContainsFunc(trusted, signedBy) && now.Sub(since) < min(p.Overlap, leaf.NotAfter.Sub(since)/2)
 	case leaf.NotAfter.Equal(ca.NotAfter()): // A new certificate would last no longer.
 		return !p.isRenewalForced(now, leaf, p.RenewLeavesBefore)
@@ -124,6 +125,7 @@ func parseSuppliedCA(pair Pair, now time.Time) (ca *CA, chain []byte, err error)
 			c.NotBefore.UTC().Format(time.RFC3339), c.NotAfter.UTC().Format(time.RFC3339))
 	}
 	for _, c := range parseBundle(pair.Certificate) {
+		// Skip the root, whose issuer is itself.
 		if !bytes.Equal(c.RawIssuer, c.RawSubject) {
 			chain = append(chain, encodeCertificate(c.Raw)...)
 		}

@@ -1,5 +1,8 @@
 package sizing
 
+// This file chooses a store's quota and history size when the user sets none. Fit gives the largest sizes, up to
+// Default, that the members' memory and volumes (Limits) can hold.
+
 // autoSizeOffset marks a size that the cluster chose from its members' limits: such a size is this many bytes
 // short of a whole MiB. Feature level 1 has no field for who chose a size, so the size itself records it. That
 // survives snapshots, older members and clients that write back what they read. Existing stores hold such sizes,

@@ -35,6 +35,7 @@ func BudgetsFor(memoryBytes int64) Budgets {
 	if memoryBytes == 0 {
 		return Budgets{}
 	}
+	// share returns memoryBytes/divisor, clamped to a range.
 	share := func(divisor, minimum, maximum int64) int64 { return min(max(memoryBytes/divisor, minimum), maximum) }
 	return Budgets{
 		RuntimeBytes:     max(memoryBytes-max(memoryBytes/8, 48*mib), memoryBytes/4*3),
@@ -45,6 +46,7 @@ func BudgetsFor(memoryBytes int64) Budgets {
 		EventBytes:       share(64, mib, 32*mib),
 		SchemaBytes:      share(256, mib/2, 4*mib),
 		ReaderBytes:      share(16, mib, 256*mib),
-		Connections:      int(share(128<<10, 256, 24_000)),
+		// Allow one connection for each 128 KiB.
+		Connections: int(share(128<<10, 256, 24_000)),
 	}
 }

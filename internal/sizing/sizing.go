@@ -54,6 +54,7 @@ func (l Limits) Fit() Store {
 // Holds reports whether the store fits when it is full.
 func (l Limits) Holds(s Store) bool {
 	needs := Needs(s)
+	// Min ignores unknown limits, so this is true unless a known limit is below its need.
 	return l.Min(needs) == needs
 }
 

@@ -1,8 +1,8 @@
 package sizing
 
 const (
-	// reservedBytes is badgerlog's default reserve plus its margin. With less free space than this plus one
-	// snapshot, a node refuses writes that add data.
+	// reservedBytes is the free space that the Raft log (package badgerlog) reserves by default, plus its
+	// margin. With less free space than this plus one snapshot, a node refuses writes that add data.
 	reservedBytes = (242 + 64) * mib
 	// logBytes is one log segment and its write-ahead files.
 	logBytes = 80 * mib

@@ -27,6 +27,7 @@ type Assertion struct {
 	Local bool
 }
 
+// validAssertion matches KIND:NAMESPACE, then optionally /NAME and "; local". Group 3 is inside labelPattern.
 var validAssertion = regexp.MustCompile(`^(configsets|configexports|configchannels):(` +
 	labelPattern + `)(?:/([a-z0-9][-a-z0-9.]{0,252}))?(; local)?$`)
 
@@ -49,7 +50,8 @@ func (a Assertion) String() string {
 	return text
 }
 
-// Caller returns the asserted identity.
+// Caller returns the asserted identity. A resource outside the RaftCluster's Kubernetes namespace is Confined:
+// the rules are enforced for it in every mode.
 func (a Assertion) Caller() Caller {
 	caller := Caller{Name: a.Kind + ":" + a.Namespace, Confined: !a.Local}
 	if a.Name != "" {
@@ -61,8 +63,8 @@ func (a Assertion) Caller() Caller {
 // builtInRights returns the permissions that a Kubernetes resource has without any rule. It has them only in the
 // store namespace that is named like its Kubernetes namespace.
 func builtInRights(who, namespace string) []Right {
-	switch kind, own, _ := strings.Cut(who, ":"); {
-	case own != namespace || own == "":
+	switch kind, ownNamespace, _ := strings.Cut(who, ":"); {
+	case ownNamespace != namespace || ownNamespace == "":
 		return nil
 	case kind == ConfigSets || kind == ConfigChannels:
 		return []Right{Read, Write}

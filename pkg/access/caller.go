@@ -36,12 +36,15 @@ type Caller struct {
 }
 
 const (
+	// labelPattern matches a DNS label, such as a Kubernetes namespace.
 	labelPattern = `[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?`
-	namePattern  = `[A-Za-z0-9][-A-Za-z0-9._@+]{0,252}`
+	// namePattern matches the name of a token, user or group.
+	namePattern = `[A-Za-z0-9][-A-Za-z0-9._@+]{0,252}`
 )
 
 var (
-	validName    = regexp.MustCompile(`^` + namePattern + `$`)
+	validName = regexp.MustCompile(`^` + namePattern + `$`)
+	// validSubject matches all subjects but people and teams, such as token:ci or serviceaccount:pay/api.
 	validSubject = regexp.MustCompile(`^(anonymous|(token|user|group):` + namePattern +
 		`|(serviceaccounts|configsets|configexports|configchannels):` + labelPattern +
 		`|serviceaccount:` + labelPattern + `/[a-z0-9][-a-z0-9.]{0,252})$`)

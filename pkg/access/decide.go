@@ -79,6 +79,7 @@ func (p *Policy) DecideFor(caller Caller, need Need) Decision {
 	if decision.Allowed {
 		return decision
 	}
+	// These name the documents in the order of rulesFor: the namespace's, then the store's.
 	namespaces := [...]string{need.Namespace, ""}
 	for at, rules := range p.rulesFor(need.Namespace) {
 		for i := range rules {

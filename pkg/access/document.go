@@ -114,7 +114,7 @@ func Parse(namespace string, data []byte) (*Document, error) {
 // checkDuplicateFields reads one value and refuses a repeated field. The decoder ignores letter
 // case and keeps the last one, which would hide a rule from a reviewer. The names of
 // groups are not fields, so their case counts. The value must have decoded as a Document.
-func checkDuplicateFields(decoder *json.Decoder, groups bool) error {
+func checkDuplicateFields(decoder *json.Decoder, inGroups bool) error {
 	open, err := decoder.Token()
 	if _, nested := open.(json.Delim); !nested {
 		return err
@@ -129,7 +129,8 @@ func checkDuplicateFields(decoder *json.Decoder, groups bool) error {
 			}
 			name, _ := token.(string)
 			field = name
-			if !groups {
+			if !inGroups {
+				// Converting twice also folds letters such as the long s, which the decoder treats as "s".
 				field = strings.ToLower(strings.ToUpper(name))
 			}
 			if first, repeated := seen[field]; repeated {

@@ -101,6 +101,7 @@ func checkTeam(name string) error {
 	return nil
 }
 
+// isProviderName reports whether a name has a valid length, and only allowed characters that aren't invisible.
 func isProviderName(name string, allowed func(rune) bool) bool {
 	refused := func(r rune) bool {
 		// JSON decoders turn different invalid bytes into the same RuneError.

@@ -13,10 +13,13 @@ import (
 type Policy struct {
 	documents map[string]*Document
 	// store is documents[""], or empty. The fields below are derived.
-	store     Document
+	store Document
+	// strictest is the strictest mode in any document.
 	strictest Mode
-	tokens    map[[32]byte]Caller
-	members   map[membership]bool
+	// tokens maps each token's SHA-256 to its holder.
+	tokens map[[32]byte]Caller
+	// members is the set of all groups' entries.
+	members map[membership]bool
 }
 
 // NewPolicy returns a policy that takes ownership of the documents, which must have passed Check. They are keyed
@@ -96,6 +99,7 @@ func (p *Policy) Revoked(c Caller) bool {
 	person := strings.HasPrefix(c.Name, PersonPrefix)
 	for i := range p.store.Revocations {
 		r := &p.store.Revocations[i]
+		// An unset field of a revocation matches every credential.
 		if (r.Who == "" || subjectMatches(r.Who, &c) || (person && subjectMatchesFold(r.Who, &c))) &&
 			(r.PodUID == "" || r.PodUID == c.PodUID) &&
 			(r.IssuedBefore.IsZero() || c.Issued.Before(r.IssuedBefore)) {
@@ -115,6 +119,8 @@ func (p *Policy) GroupsOf(caller Caller) []string {
 	})
 }
 
+// inGroup reports whether a group lists the caller itself, all ServiceAccounts of its namespace, or one of its
+// teams.
 func (p *Policy) inGroup(group string, caller *Caller) bool {
 	if p.members[membership{group, caller.Name, false}] ||
 		p.members[membership{group, accountNamespace(caller.Name), true}] {

@@ -7,6 +7,9 @@ import (
 	"strings"
 )
 
+// A sensitive prefix marks keys that hold secrets. Their access rules are enforced in every mode, and a header
+// tells clients to hide their values.
+
 // MaxSensitive limits the sensitive prefixes of one namespace.
 const MaxSensitive = 16
 
@@ -28,6 +31,7 @@ func (p *Policy) Sensitive(need Need) (prefixes []string) {
 		return nil
 	}
 	for _, prefix := range d.Sensitive {
+		// Either the need lies inside the sensitive prefix, or it is a wider prefix that contains it.
 		if strings.HasPrefix(need.Name, prefix) ||
 			((need.Prefix || need.Name == "") && strings.HasPrefix(prefix, need.Name)) {
 			prefixes = append(prefixes, prefix)
@@ -70,6 +74,7 @@ func percentEncode(text string) string {
 	return string(out)
 }
 
+// percentDecode is the inverse of percentEncode. After an invalid escape it returns "" and false.
 func percentDecode(text string) (decoded string, ok bool) {
 	parts := strings.Split(text, "%")
 	for i := 1; i < len(parts); i++ {

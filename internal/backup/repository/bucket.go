@@ -40,6 +40,7 @@ type bucket struct {
 	name, prefix string
 }
 
+// newBucket checks the options and builds the S3 client. It sends no request.
 func newBucket(name, prefix string, o S3Options) (*bucket, error) {
 	if err := s3utils.CheckValidBucketName(name); err != nil {
 		return nil, fmt.Errorf("bucket %q: %w; use s3://BUCKET/PREFIX", name, err)
@@ -108,6 +109,7 @@ func (b *bucket) findRegion(ctx context.Context) error {
 		_, err := b.client.GetBucketLocation(ctx, b.name)
 		return err
 	}, func(err error) bool {
+		// Status 0 means that no response arrived. That is worth a retry, unless the certificate is untrusted.
 		status := minio.ToErrorResponse(err).StatusCode
 		return (status == 0 && !errors.As(err, new(*tls.CertificateVerificationError))) ||
 			status >= http.StatusInternalServerError || status == http.StatusTooManyRequests ||

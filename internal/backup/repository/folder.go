@@ -45,6 +45,7 @@ func (f folder) commit(temporary, name string) error {
 
 // commitNew renames a staged file like commit, but fails if name exists. The staged file then remains.
 func (f folder) commitNew(temporary, name string) error {
+	// Unlike a rename, a hard link fails if its target exists.
 	from, to := f.locate(temporary), f.locate(name)
 	err := os.Link(from, to)
 	if err == nil {

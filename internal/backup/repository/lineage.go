@@ -9,6 +9,10 @@ import (
 	"strings"
 )
 
+// Two clusters that were formed with the same flags have the same ID, and so save to the same subfolder. This
+// file separates their backups by the Raft members' random IDs, so that retention doesn't delete, and a restore
+// doesn't pick, the other cluster's backup. A lineage is the backups that are linked by shared members.
+
 const (
 	// membersPrefix starts the second line of a marker, the .sha256 file of a backup. sha256sum treats the line
 	// as a comment. The marker repeats backup.Header.Members, because the backup may be encrypted.
@@ -61,6 +65,7 @@ func (r *Repository) splitByLineage(ctx context.Context, name string, all []Entr
 			continue
 		}
 		own = append(own, entry)
+		// Members get replaced over time, so an older backup may share members only with this one.
 		known = append(known, slices.DeleteFunc(members, isKnown)...)
 	}
 	slices.Reverse(own)

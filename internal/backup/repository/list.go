@@ -18,7 +18,8 @@ const (
 	markerSuffix = ".sha256"
 )
 
-// fileNamePattern matches the names of a backup, its marker (the .sha256 file) and their temporary files.
+// fileNamePattern matches the names of a backup, its marker (the .sha256 file) and their temporary files. It
+// captures the time and the revision, as in 20260102T030405.000Z-42.backup.gz.
 var fileNamePattern = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`^(\d{8}T\d{6}\.\d{3}Z)-(\d+)\.backup\.gz(\.age)?(\.sha256)?(\.\d+\.tmp)?$`)
 })
@@ -76,6 +77,8 @@ func (r *Repository) scan(ctx context.Context, clusterID string) (backups, lefto
 			files[name] = Entry{clusterID + "/" + name, clusterID, taken, revision, size}
 		}
 	})
+	// A file with a marker is a backup. Any other file is a leftover, unless it is the marker of an existing
+	// file.
 	for name, entry := range files {
 		subject, isMarker := strings.CutSuffix(name, markerSuffix)
 		if _, marked := files[name+markerSuffix]; marked {
@@ -135,6 +138,7 @@ func (r *Repository) ExplainEmpty(folder string) string {
 // chooseNewest returns the name of the last backup. It fails if the backups are from several clusters, or if an
 // earlier backup has a higher revision.
 func chooseNewest(backups []Entry) (string, error) {
+	// names gets the last backup of each cluster. backups is sorted by cluster, then by time.
 	var names []string
 	for i, b := range backups {
 		if i+1 == len(backups) || backups[i+1].ClusterID != b.ClusterID {

@@ -46,6 +46,7 @@ func (r *Repository) Open(ctx context.Context, name string) (*File, error) {
 	return r.open(ctx, name, string(want))
 }
 
+// open opens a file whose SHA-256 must be want, in hexadecimal. An empty want disables the check.
 func (r *Repository) open(ctx context.Context, name, want string) (*File, error) {
 	content, size, err := r.storage.get(ctx, name)
 	if err != nil {
@@ -84,6 +85,7 @@ func (r *Repository) Check(ctx context.Context, name string) error {
 	return errUnmarked
 }
 
+// drain reads the file to its end, which verifies it, and closes it.
 func (f *File) drain() error {
 	defer func() { _ = f.Close() }()
 	_, err := io.Copy(io.Discard, f)

@@ -47,7 +47,8 @@ func (r *Repository) Prune(ctx context.Context, saved Entry, maxAge time.Duratio
 		}
 	}
 	for _, file := range leftovers {
-		// A file without a .sha256 marker may be an intact backup that was copied here.
+		// Delete leftovers, the files of interrupted saves, only if enough backups remain: a file without a
+		// .sha256 marker may be an intact backup that was copied here.
 		if intact >= minIntactBackups && expired(file) {
 			if err := r.storage.remove(ctx, file.Name); err != nil {
 				return deleted, errors.Join(checkErr, err)
@@ -57,6 +58,7 @@ func (r *Repository) Prune(ctx context.Context, saved Entry, maxAge time.Duratio
 	return deleted, checkErr
 }
 
+// delete removes the .sha256 marker first, so that an interruption never leaves a listed backup without content.
 func (r *Repository) delete(ctx context.Context, name string) error {
 	if err := r.storage.remove(ctx, name+markerSuffix); err != nil {
 		return err

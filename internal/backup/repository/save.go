@@ -20,21 +20,24 @@ const cleanupTimeout = 10 * time.Second
 
 // Save stores a backup and reads it back, except from a stream. After an error, nothing new is listed.
 func (r *Repository) Save(ctx context.Context, from *backup.Reader, recipients backup.Recipients) (Entry, error) {
-	h := from.Header
-	if !isClusterID(h.ClusterID) {
-		return Entry{}, backup.Damaged("its cluster ID %.40q is invalid", h.ClusterID)
+	header := from.Header
+	if !isClusterID(header.ClusterID) {
+		return Entry{}, backup.Damaged("its cluster ID %.40q is invalid", header.ClusterID)
 	}
-	entry := Entry{Name: r.file, ClusterID: h.ClusterID, Time: h.Time, Revision: h.Revision}
+	entry := Entry{Name: r.file, ClusterID: header.ClusterID, Time: header.Time, Revision: header.Revision}
 	save := r.saveFile
 	if !r.IsFile() {
 		save = func(ctx context.Context, name string, content io.Reader, sum func() string) error {
-			return r.saveMarked(ctx, name, content, sum, h.Members)
+			return r.saveMarked(ctx, name, content, sum, header.Members)
 		}
-		entry.Name = fmt.Sprintf("%s/%s-%d.backup.gz", h.ClusterID, h.Time.UTC().Format(timeLayout), h.Revision)
+		entry.Name = fmt.Sprintf("%s/%s-%d.backup.gz",
+			header.ClusterID, header.Time.UTC().Format(timeLayout), header.Revision)
 		if len(recipients) > 0 {
 			entry.Name += ".age"
 		}
 	}
+	// Compress and encrypt while storing. The checksum is passed as a function, because it is known only after
+	// save has read all of the content.
 	packed, packer := io.Pipe()
 	done := make(chan struct{})
 	go func() {
@@ -44,8 +47,10 @@ func (r *Repository) Save(ctx context.Context, from *backup.Reader, recipients b
 	sum := sha256.New()
 	content := &backup.Source{From: io.TeeReader(packed, sum)}
 	err := save(ctx, entry.Name, content, func() string { return hex.EncodeToString(sum.Sum(nil)) })
+	// Unblock Pack if save has stopped reading.
 	packed.CloseWithError(err)
 	<-done
+	// A failure to read or pack the backup is the real cause of save's error.
 	if content.Err != nil {
 		err = content.Err
 	}

@@ -10,7 +10,8 @@ import (
 
 // pipe implements storage for a stream with one backup, which can be written or read once.
 type pipe struct {
-	name  string
+	name string
+	// read and write are nil if the stream doesn't support that direction.
 	read  func() (io.ReadCloser, error)
 	write func(content io.Reader) error
 	used  bool

@@ -34,6 +34,8 @@ func (p *part) checksums() (md5Base64, sha256Hex string) {
 // which would send Google Cloud Storage a stream of unknown size as one chunked request, without retries.
 func (b *bucket) put(ctx context.Context, name string, content io.Reader, size int64) error {
 	var p part
+	// Content of unknown size may be large, so allocate a whole part at once. ReadFrom needs MinRead spare
+	// bytes.
 	if size < 0 {
 		p.Grow(partBytes + bytes.MinRead)
 	}

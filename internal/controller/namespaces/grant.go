@@ -11,6 +11,10 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/controller/controllerutil"
 )
 
+// Deleting a namespace also deletes the Roles that let the operator remove its finalizers there. FinalizerGuard
+// (the guard) therefore has its own Role and RoleBinding. This file keeps those two alive with a finalizer, and
+// releases them when the guard no longer needs them.
+
 // grantFinalizer retains the guard's Role and RoleBinding. RBAC honors both while they are terminating.
 const grantFinalizer = "conclave.dev/remove-finalizers"
 

@@ -87,6 +87,7 @@ func (g *FinalizerGuard) run(ctx context.Context, namespace string, changed <-ch
 		case <-changed:
 		case <-time.After(maxSyncInterval - minSyncInterval):
 		}
+		// This second wait limits the rate of syncs during a burst of changes.
 		select {
 		case <-ctx.Done():
 		case <-time.After(minSyncInterval):
@@ -145,6 +146,8 @@ func (g *FinalizerGuard) listWithFinalizer(ctx context.Context, namespace string
 			}
 			for _, resource := range page.Items {
 				if controllerutil.ContainsFinalizer(&resource, finalizer) {
+					// removeFinalizers needs the kind. It doesn't need the large fields, so drop them to save
+					// memory.
 					resource.SetGroupVersionKind(v1.GroupVersion.WithKind(kind))
 					resource.Annotations = nil
 					resource.ManagedFields = nil

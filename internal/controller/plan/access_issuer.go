@@ -16,6 +16,10 @@ import (
 	"github.com/conclave-dev/conclave/internal/controller/resources"
 )
 
+// This file decides the content of the identity Secret, with which members verify ServiceAccount tokens. The key
+// set is the public signing keys that the issuer lists now. The keyring is the keys that members trust: it also
+// keeps withdrawn keys, which the issuer no longer lists, for a grace period.
+
 const (
 	// The operator reads the key set every keySetInterval. It reads sooner on demand, but never
 	// within keySetIntervalMin.
@@ -51,7 +55,8 @@ func (o *Observed) UsesIdentity() bool {
 	return o.Cluster.Spec.Access != nil || recordedAnnotation(o, v1.AnnotationIdentity) != ""
 }
 
-// KeySetDue reports whether a cluster needs a newer read than the last one.
+// KeySetDue reports whether to read the key set again. A read is due early if a member has seen a token with an
+// unknown key, if the last read failed, or if an admin has asked to drop the withdrawn keys.
 func KeySetDue(o *Observed, last KeySetRead) bool {
 	age := o.Now.Sub(last.Tried)
 	if age < keySetIntervalMin {
@@ -91,7 +96,8 @@ func wantedKeyring(o *Observed) keyring {
 		return ring
 	}
 	grace := withdrawnKeyGrace
-	// An older key set may still list the key that the admin wants gone.
+	// Drop the withdrawn keys only on a fresh key set that was read after the request. An older set may still
+	// list the key that the admin wants gone.
 	if at := pendingKeyDropTime(o, ring); !at.IsZero() && !set.At.Before(at) && o.Now.Sub(set.At) < keySetIntervalMin {
 		grace, ring.Dropped = 0, at
 	}
@@ -111,6 +117,7 @@ func isAudienceUnsafe(o *Observed, ring keyring) bool {
 // AnnotationIdentity: a kubelet refreshes a changed pod's volumes at once.
 func IdentityUpdate(o *Observed, plan Plan) (secret *corev1.Secret, stalePods []string, version string) {
 	ring, live := wantedKeyring(o), o.Issuer.Secret
+	// foreign means that a Secret with this name exists, but isn't this RaftCluster's.
 	foreign := live == nil && o.Owned[OwnedKey(&corev1.Secret{}, resources.IdentitySecretName(o.Cluster.Name))] != nil
 	provider, _ := wantedProvider(o, ring)
 	if !o.UsesIdentity() || foreign || (len(ring.keys) == 0 && provider == nil && ring.provider == nil) ||
@@ -151,6 +158,7 @@ func mustMarshal(value any) []byte {
 	return text
 }
 
+// identityReady derives [v1.ConditionIdentityReady].
 func identityReady(o *Observed, plan Plan) metav1.Condition {
 	why := explainIdentity(o, plan)
 	ready := condition(v1.ConditionIdentityReady, why, v1.ReasonKeysCurrent)

@@ -12,6 +12,10 @@ import (
 	"github.com/conclave-dev/conclave/internal/admin"
 )
 
+// This file applies spec.access.mode as the store's minimum access mode. A mode says what happens to a request
+// that no rule allows: open serves it, report also logs it, and enforced refuses it. Namespaces here are the
+// store's, not those of Kubernetes.
+
 // accessLevel is the feature level that adds access documents.
 const accessLevel = 3
 
@@ -50,11 +54,11 @@ func initialAccessMode(o *Observed, id identity) string {
 // reason and message of AccessGuarded.
 func planAccess(o *Observed, plan Plan) (Step, explanation) {
 	leader, mode := plan.view.leader, wantedMode(o)
-	raises := mode != "" && mode != modeOpen
+	restricts := mode != "" && mode != modeOpen
 	switch {
 	case leader == nil:
 		return nil, explainf(v1.ReasonAccessUnknown, "no leader reports the access modes")
-	case (leader.Access == nil || leader.Store == nil) && raises:
+	case (leader.Access == nil || leader.Store == nil) && restricts:
 		return nil, explainf(v1.ReasonAccessUnsupported, "the store is open: the leader runs version %q, which has no access control. Upgrade spec.image",
 			leader.Version)
 	case leader.Access == nil || leader.Store == nil:
@@ -62,7 +66,7 @@ func planAccess(o *Observed, plan Plan) (Step, explanation) {
 	}
 	if mode == "" || mode == cmp.Or(leader.Access.MinimumMode, leader.Access.InitialMode, modeOpen) {
 		why := describeModes(o, leader.Access)
-		if raises && leader.Store.FeatureLevel < accessLevel {
+		if restricts && leader.Store.FeatureLevel < accessLevel {
 			why.Message += ". To store rules, set spec.store.featureLevel to 3"
 		}
 		return nil, why
@@ -72,11 +76,12 @@ func planAccess(o *Observed, plan Plan) (Step, explanation) {
 	case leader.Store.FeatureLevel < accessLevel:
 		return nil, explainf(v1.ReasonFeatureLevelTooLow, "spec.access.mode has no effect at feature level %d. Set spec.store.featureLevel to %d; older releases then can't run the store",
 			leader.Store.FeatureLevel, accessLevel)
-	case raises && !plan.update.done && slices.ContainsFunc(runningMembers(o, plan), lacksKeys):
+	case restricts && !plan.update.done && slices.ContainsFunc(runningMembers(o, plan), lacksKeys):
 		return nil, explainf(v1.ReasonAccessPending, "spec.access.mode waits for the rollout that gives every member the signing keys")
 	}
 	change := admin.StoreChange{AccessMode: mode}
 	why := explainf(v1.ReasonAccessPending, "setting the minimum access mode to %s", mode)
+	// If this same change has failed before, report its refusal, and delay the retry.
 	if failure := o.AccessFailure; failure.Change == change {
 		if failure.Refusal != "" {
 			why = explainf(v1.ReasonAccessRefused, "the leader refuses to set the minimum access mode to %s: %s",
@@ -123,6 +128,7 @@ func (p Plan) configureAccess(o *Observed) Plan {
 	return p
 }
 
+// accessGuarded derives [v1.ConditionAccessGuarded].
 func accessGuarded(o *Observed, plan Plan) metav1.Condition {
 	_, why := planAccess(o, plan)
 	guarded := condition(v1.ConditionAccessGuarded, why, v1.ReasonAccessEnforced)

@@ -9,6 +9,10 @@ import (
 	"github.com/conclave-dev/conclave/internal/controller/resources"
 )
 
+// This file passes spec.access.oidc, the provider at which people sign in, to the members. It travels in the
+// identity file, together with the signing keys of ServiceAccount tokens. A keyring holds that file's issuers,
+// keys and last stored provider.
+
 // wantedProvider returns spec.access.oidc for the identity file, and why it is unusable, if it is.
 // It never returns what a node would refuse, because that node would also miss new signing keys.
 func wantedProvider(o *Observed, ring keyring) (provider *admin.OIDC, problem string) {
@@ -57,7 +61,7 @@ func signInProblem(o *Observed, ring keyring, members []*admin.Status) explanati
 		case lacksProvider(member, provider):
 			return explainf(v1.ReasonKeysPending, "%s hasn't loaded the current spec.access.oidc from Secret %s",
 				member.Name, resources.IdentitySecretName(o.Cluster.Name))
-		case provider == nil:
+		case provider == nil: // Sign-in is off, and the member agrees.
 		case loaded == nil:
 			return explainf(v1.ReasonIdentityUnsupported, "%s runs version %q, which ignores spec.access.oidc. Upgrade spec.image to 0.3.0 or later, or remove the field with: "+
 				`kubectl -n %s patch raftcluster %s --type merge -p '{"spec":{"access":{"oidc":null}}}'`,

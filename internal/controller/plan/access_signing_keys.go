@@ -39,6 +39,8 @@ func NewKeySet(issuer string, keys []json.RawMessage, at time.Time) (KeySet, err
 	return set, nil
 }
 
+// keysByID indexes JSON Web Keys by their ID. It skips keys that are malformed, have no ID or aren't for
+// signing.
 func keysByID(keys []json.RawMessage) map[string]json.RawMessage {
 	byID := map[string]json.RawMessage{}
 	for _, raw := range keys {
@@ -86,8 +88,9 @@ func readKeyring(secret *corev1.Secret) keyring {
 	return ring
 }
 
-// withKeySet returns the keyring updated with a new key set. It takes the time from the set, so nothing
-// expires while reads of the key set fail.
+// withKeySet returns the keyring updated with a new key set. A key that has left the set stays for keyGrace, and
+// a former issuer for issuerGrace. It takes the time from the set, so nothing expires while reads of the key set
+// fail.
 func (r keyring) withKeySet(set KeySet, keyGrace, issuerGrace time.Duration) keyring {
 	at := set.At.UTC().Truncate(time.Second)
 	next := keyring{
@@ -120,9 +123,11 @@ func (r keyring) withKeySet(set KeySet, keyGrace, issuerGrace time.Duration) key
 // can't sign for a former issuer, nor a former issuer's key for a new one.
 func (r keyring) assignKeysToIssuers(before []admin.Issuer, set KeySet) {
 	for i, issuer := range r.issuers {
-		at := slices.IndexFunc(before, func(old admin.Issuer) bool { return old.Name == issuer.Name })
+		oldIndex := slices.IndexFunc(before, func(old admin.Issuer) bool { return old.Name == issuer.Name })
+		// Keep a key if the new set lists it for this issuer, or if the issuer had it before.
 		r.issuers[i].KeyIDs = slices.DeleteFunc(sortedNames(r.keys), func(id string) bool {
-			return (issuer.Name != set.Issuer || set.Keys[id] == nil) && (at < 0 || !slices.Contains(before[at].KeyIDs, id))
+			return (issuer.Name != set.Issuer || set.Keys[id] == nil) &&
+				(oldIndex < 0 || !slices.Contains(before[oldIndex].KeyIDs, id))
 		})
 	}
 }

@@ -36,6 +36,7 @@ func (o *Observed) cronJob() (own *batchv1.CronJob, foreign bool) {
 func BackupChange(o *Observed, plan Plan) JobChange {
 	live, foreign := o.cronJob()
 	switch leader := plan.view.leader; {
+	// plan.input is zero while the plan is paused or blocked.
 	case plan.input.Cluster == nil || foreign || o.Backups.Error != "":
 		return JobChange{}
 	case o.Cluster.Spec.Backup == nil && live != nil:
@@ -61,6 +62,7 @@ func backupStatus(o *Observed) *v1.BackupStatus {
 	return o.Backups.newest(o, o.Cluster.Status.Backup)
 }
 
+// backupsCurrent derives [v1.ConditionBackupsCurrent].
 func backupsCurrent(o *Observed, plan Plan) metav1.Condition {
 	why := backupBlocker(o, plan)
 	if why.Reason == "" {
@@ -107,8 +109,8 @@ func explainBackups(o *Observed) explanation {
 		}
 	}
 	timestamp := since.UTC().Format(time.RFC3339)
-	switch second := nextRun(schedule, nextRun(schedule, since.Time)); {
-	case o.Now.After(second.Add(backupGrace)):
+	switch secondRun := nextRun(schedule, nextRun(schedule, since.Time)); {
+	case o.Now.After(secondRun.Add(backupGrace)):
 		return explainf(v1.ReasonBackupOverdue, "no backup has succeeded since %s, although two were due. See `kubectl describe cronjob %s`",
 			timestamp, live.Name)
 	case last.Name == "":

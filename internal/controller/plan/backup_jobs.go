@@ -51,7 +51,8 @@ func jobContainer(pod *corev1.Pod) corev1.ContainerState {
 	return corev1.ContainerState{}
 }
 
-// newest returns the newest backup that a pod reports, or known if that is newer.
+// newest returns the newest backup that a successful pod reports in its termination message, or known if that is
+// newer. It ignores pods that are older than the RaftCluster. The result is never nil.
 func (j Jobs) newest(o *Observed, known *v1.BackupStatus) *v1.BackupStatus {
 	newest := cmp.Or(known.DeepCopy(), &v1.BackupStatus{})
 	for i := range j.Pods {
@@ -94,6 +95,7 @@ func (j Jobs) failure(job *batchv1.Job) string {
 	return "Job " + job.Name + ": " + why
 }
 
+// podFailure returns the most specific known reason why a Job's pod failed or can't start, or "".
 func (j Jobs) podFailure(pod *corev1.Pod) string {
 	state := jobContainer(pod)
 	if ended := state.Terminated; ended != nil {

@@ -19,6 +19,10 @@ import (
 	"github.com/conclave-dev/conclave/internal/controller/resources"
 )
 
+// This file decides which Raft cluster the existing objects and PVCs belong to, and whether this RaftCluster may
+// use them. It stops the operator where going on could mix two clusters' data, or form an empty cluster in place
+// of an existing one.
+
 // identity says which Raft cluster a RaftCluster resource manages.
 type identity struct {
 	// clusterID is 32 hexadecimal digits.
@@ -64,6 +68,8 @@ func checkOwners(o *Observed) *blocker {
 			continue // BackupsCurrent reports a conflict
 		}
 		switch controller := metav1.GetControllerOf(object); {
+		// The cases are: owned as it should be; adoptable; ours or a predecessor's, but about to disappear;
+		// foreign.
 		case controller != nil && controller.UID == o.Cluster.UID && object.GetDeletionTimestamp() == nil:
 		case isOrphan(o.Cluster, object) && object.GetDeletionTimestamp() == nil:
 			orphans = append(orphans, object)
@@ -121,6 +127,7 @@ func identify(o *Observed) (identity, *blocker) {
 			"objects carry different cluster IDs: %s. %s", describeIDs(idSources), conflictAdvice)
 	}
 	id := identity{clusterID: strings.ReplaceAll(string(o.Cluster.UID), "-", ""), members: impliedMembers(o)}
+	// At most one ID is left.
 	for known := range idSources {
 		id.clusterID = known
 	}
@@ -132,6 +139,7 @@ func identify(o *Observed) (identity, *blocker) {
 		id.members = members
 	}
 	if o.AwaitsRestore() {
+		// A restore starts with one member, and scales out once that member leads.
 		id.members = 1
 	}
 	return id, nil

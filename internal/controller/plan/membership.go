@@ -11,6 +11,11 @@ import (
 	"github.com/conclave-dev/conclave/internal/controller/resources"
 )
 
+// This file chooses the next change of the Raft membership. An operation (scale-out, scale-in or replacement)
+// takes several steps, one per reconcile. A member's name is its pod's name, but its ID belongs to its volume,
+// so a pod with a new volume runs another member under the same name. A member is lost if it must be replaced. A
+// node here is the Conclave process in a pod.
+
 // memberAction is the next action on the membership: an operation to record in the status, and at most one step.
 type memberAction struct {
 	// The embedded reason and message are for MembershipStable, which is True if stable is set.
@@ -23,8 +28,8 @@ type memberAction struct {
 	operation *v1.Operation
 	// step is nil if the operator can only wait.
 	step Step
-	// leaving is the number of voters that the step removes.
-	leaving int32
+	// removedVoters is the number of voters that the step removes.
+	removedVoters int32
 	// waitsForCleanup is set if the operation only waits for a removed member's pod or PVC to
 	// disappear. That may not happen until its Kubernetes node is back.
 	waitsForCleanup bool
@@ -42,9 +47,9 @@ func (m memberAction) nextStep(recordedOp *v1.Operation) Step {
 // membershipPlanner chooses the next action. It may abandon an operation between any two steps,
 // because begin can continue from every state that a step leaves behind.
 type membershipPlanner struct {
-	o  *Observed
-	id identity
-	v  raftView
+	o    *Observed
+	id   identity
+	view raftView
 	// replicas is spec.replicas.
 	replicas int32
 	// skipped names the removed members whose cleanup is overdue. begin ignores their PVCs, so
@@ -59,14 +64,14 @@ func planMembership(o *Observed, id identity, v raftView) memberAction {
 	if next, ok := planRecovery(o, id, v); ok {
 		return next
 	}
-	p := membershipPlanner{o: o, id: id, v: v, replicas: o.Cluster.Spec.Replicas}
+	p := membershipPlanner{o: o, id: id, view: v, replicas: o.Cluster.Spec.Replicas}
 	operation := o.Cluster.Status.Operation
 	if why := v.changeBlockedReason(); why != "" {
 		return memberAction{explanation: explainf(v1.ReasonMembershipUnknown, "%s", why), operation: operation}
 	}
 	next := p.next(operation)
 	if change, ok := next.step.(ChangeMembership); ok && change.Kind == admin.Remove && v.isVoter(change.Member.MemberID) {
-		next.leaving = 1
+		next.removedVoters = 1
 	}
 	return next
 }
@@ -141,6 +146,7 @@ func (p membershipPlanner) begin() memberAction {
 	if lost, ordinal, ok := p.firstLost(); ok {
 		op := p.newOperation(v1.OperationReplace, lost.Name)
 		op.TargetMemberID = lost.MemberID
+		// Recreating a learner counts as one attempt to join. isAtStep avoids counting the same removal twice.
 		if lost.Role == roleLearner && !p.podRunsOtherMember(lost) && !p.isAtStep(v1.StepRemoveMember, lost.MemberID) {
 			op.Attempts++
 		}
@@ -181,7 +187,7 @@ func (p membershipPlanner) joinNextPod() (memberAction, bool) {
 // highestOrdinal returns the highest ordinal of any pod, member, or PVC with member data.
 func (p membershipPlanner) highestOrdinal() int32 {
 	top := p.id.members - 1
-	for _, member := range p.v.leader.Members {
+	for _, member := range p.view.leader.Members {
 		if ordinal, ok := resources.PodOrdinal(p.o.Cluster.Name, member.Name); ok {
 			top = max(top, ordinal)
 		}
@@ -225,12 +231,12 @@ func (p membershipPlanner) withUIDs(op v1.Operation) v1.Operation {
 // pod runs, and then the voter.
 func (p membershipPlanner) member(name string) (admin.Member, bool) {
 	var found admin.Member
-	runs := p.reportOf(name)
-	for _, member := range p.v.leader.Members {
+	podStatus := p.reportOf(name)
+	for _, member := range p.view.leader.Members {
 		if member.Name != name {
 			continue
 		}
-		if runs != nil && runs.MemberID == member.MemberID {
+		if podStatus != nil && podStatus.MemberID == member.MemberID {
 			return member, true
 		}
 		if found.MemberID == "" || member.Role == roleVoter {
@@ -255,7 +261,7 @@ func (p membershipPlanner) reportOf(name string) *admin.Status {
 func (p membershipPlanner) awaitsAdd(name string) (*admin.Status, bool) {
 	status, pod := p.reportOf(name), p.o.Pods[name]
 	waits := status != nil && pod != nil && pod.DeletionTimestamp == nil &&
-		status.State == admin.StateAwaitingAdd && !status.Faulty && !p.v.isMember(status.MemberID)
+		status.State == admin.StateAwaitingAdd && !status.Faulty && !p.view.isMember(status.MemberID)
 	return status, waits
 }
 
@@ -268,17 +274,17 @@ func (p membershipPlanner) awaitsAdd(name string) (*admin.Status, bool) {
 // A forked member, whose history differs from the leader's, is never lost: its volume holds the only copy of
 // some writes.
 func (p membershipPlanner) lostMember(name string) (admin.Member, bool) {
-	for _, member := range p.v.leader.Members {
+	for _, member := range p.view.leader.Members {
 		if member.Name != name || p.o.isForked(name, member.MemberID) {
 			continue
 		}
-		gone := p.podRunsOtherMember(member) || p.isSilentTooLong(member) || p.hasBadData(member)
+		lost := p.podRunsOtherMember(member) || p.isSilentTooLong(member) || p.hasBadData(member)
 		if member.Role == roleLearner {
-			gone = p.podRunsOtherMember(member) ||
+			lost = p.podRunsOtherMember(member) ||
 				(!member.Promotable && p.mayRetry(name) &&
 					(p.isSilentTooLong(member) || p.hasBadData(member) || p.isJoinOverdue(name)))
 		}
-		if gone {
+		if lost {
 			return member, true
 		}
 	}
@@ -289,7 +295,7 @@ func (p membershipPlanner) lostMember(name string) (admin.Member, bool) {
 // waits to be added or is already a member.
 func (p membershipPlanner) podRunsOtherMember(member admin.Member) bool {
 	status, waits := p.awaitsAdd(member.Name)
-	return status != nil && status.MemberID != member.MemberID && (waits || p.v.isMember(status.MemberID))
+	return status != nil && status.MemberID != member.MemberID && (waits || p.view.isMember(status.MemberID))
 }
 
 // isSilentTooLong reports whether automatic replacement is on, and the leader hasn't heard from a member for
@@ -298,7 +304,7 @@ func (p membershipPlanner) podRunsOtherMember(member admin.Member) bool {
 func (p membershipPlanner) isSilentTooLong(member admin.Member) bool {
 	automatic := p.o.Cluster.Spec.Recovery.MemberReplacement.Mode == v1.ReplacementAutomatic
 	status := p.reportOf(member.Name)
-	responds := member.MemberID == p.v.leader.MemberID || (status != nil && status.MemberID == member.MemberID)
+	responds := member.MemberID == p.view.leader.MemberID || (status != nil && status.MemberID == member.MemberID)
 	timedOut := member.SinceContactMillis != nil && *member.SinceContactMillis >= p.replacementTimeout().Milliseconds()
 	return automatic && !responds && timedOut && p.newVolumeMayHelp(member.Name)
 }
@@ -356,7 +362,9 @@ var operationReasons = map[v1.OperationType]string{
 // change returns a membership change that the leader applies only if its membership is still the
 // observed one.
 func (p membershipPlanner) change(kind admin.ChangeKind, member admin.NewMember) ChangeMembership {
-	return ChangeMembership{p.v.leader.Name, admin.Change{Kind: kind, Member: member, IfIndex: p.v.leader.MembershipIndex}}
+	return ChangeMembership{
+		p.view.leader.Name, admin.Change{Kind: kind, Member: member, IfIndex: p.view.leader.MembershipIndex},
+	}
 }
 
 // successor chooses the next leader before the current one is removed. Among the healthy voters, it
@@ -373,8 +381,8 @@ func (p membershipPlanner) successor(leaving string) (admin.Member, bool) {
 		return cmp.Or(cmp.Compare(stays(a), stays(b)), cmp.Compare(a.MatchIndex, b.MatchIndex),
 			cmp.Compare(b.Name, a.Name)) > 0
 	}
-	for _, voter := range p.v.voters() {
-		if voter.MemberID != leaving && p.v.healthy[voter.MemberID] && (!found || better(voter, best)) {
+	for _, voter := range p.view.voters() {
+		if voter.MemberID != leaving && p.view.healthy[voter.MemberID] && (!found || better(voter, best)) {
 			best, found = voter, true
 		}
 	}
@@ -383,10 +391,10 @@ func (p membershipPlanner) successor(leaving string) (admin.Member, bool) {
 
 // safeWithout reports whether the healthy voters would still be a quorum after one voter is removed.
 func (p membershipPlanner) safeWithout(leaving string) bool {
-	voters := p.v.voters()
+	voters := p.view.voters()
 	var healthy int32
 	for _, voter := range voters {
-		if voter.MemberID != leaving && p.v.healthy[voter.MemberID] {
+		if voter.MemberID != leaving && p.view.healthy[voter.MemberID] {
 			healthy++
 		}
 	}

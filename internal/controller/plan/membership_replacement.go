@@ -29,7 +29,7 @@ func (p membershipPlanner) newVolumeMayHelp(name string) bool {
 	case p.lacksResources(pod) || p.hasUnprovenTemplate(pod) || holdsForeignData(pod):
 		return false
 	case checkEncryptionKeys(p.o, sortedNames(p.o.Reports)...).Reason != "":
-		return false
+		return false // The Secret of the encryption keys is unusable or lacks a key.
 	case p.isRecent(latest(pod.CreationTimestamp.Time, startedAt(pod))):
 		// The leader's silence includes the time before the cause was corrected.
 		return false
@@ -80,7 +80,7 @@ func (p membershipPlanner) hasUnprovenTemplate(pod *corev1.Pod) bool {
 // hasUnprovenImage reports whether a pod has a new image that the leader doesn't run yet. That image
 // may mistake valid data for corrupt data.
 func (p membershipPlanner) hasUnprovenImage(pod *corev1.Pod) bool {
-	leader := p.o.Pods[p.v.leader.Name]
+	leader := p.o.Pods[p.view.leader.Name]
 	return leader != nil && podImage(leader) != podImage(pod) && p.hasUnprovenTemplate(pod)
 }
 
@@ -109,6 +109,7 @@ func (p membershipPlanner) isPinnedByVolume(pod *corev1.Pod) bool {
 		switch {
 		case containsAny(rejection, volumeRejections):
 			pinned = true
+		// These two cases neither prove nor disprove that the volume is the cause.
 		case containsAny(rejection, lostNodeRejections):
 		case ignoresPlacement && containsAny(rejection, placementRejections):
 		default:

@@ -62,6 +62,7 @@ func (p membershipPlanner) isJoinOverdue(name string) bool {
 		began = claim.CreationTimestamp.Time
 	}
 	return (ContainerRuns(pod) || isCrashing(pod)) &&
+		// The shift doubles the timeout with each attempt.
 		p.o.Now.Sub(latest(began, startedAt(pod))) >= p.replacementTimeout()<<op.Attempts
 }
 
@@ -75,7 +76,7 @@ func (p membershipPlanner) replacementTimeout() time.Duration {
 // replacementTimeout while fetching them.
 func (p membershipPlanner) hasBadData(member admin.Member) bool {
 	pod, status := p.o.Pods[member.Name], p.reportOf(member.Name)
-	if pod == nil || pod.DeletionTimestamp != nil || member.MemberID == p.v.leader.MemberID ||
+	if pod == nil || pod.DeletionTimestamp != nil || member.MemberID == p.view.leader.MemberID ||
 		p.o.Cluster.Spec.Recovery.MemberReplacement.Mode != v1.ReplacementAutomatic {
 		return false
 	}
@@ -102,7 +103,7 @@ func latest(a, b time.Time) time.Time {
 
 // otherLearner returns a learner in one of the cluster's other pods.
 func (p membershipPlanner) otherLearner(name string) (admin.Member, bool) {
-	for _, member := range p.v.leader.Members {
+	for _, member := range p.view.leader.Members {
 		_, ours := resources.PodOrdinal(p.o.Cluster.Name, member.Name)
 		if ours && member.Role == roleLearner && member.Name != name {
 			return member, true

@@ -12,8 +12,15 @@ import (
 	"github.com/conclave-dev/conclave/internal/controller/resources"
 )
 
-// This file holds the steps of the operations, in their order. Each function returns the action for
-// its step. If that step's effect is already there, it calls the next step's function.
+// This file holds the steps of the membership operations:
+//
+//	scale-out    addPod, join, promote
+//	scale-in     removeMember, removePod, deleteClaim
+//	replacement  removeMember, deleteClaim, deletePod, join, promote
+//
+// Each function returns the action for its step. If that step's effect is already there, it calls the next
+// step's function. p.begin() ends or abandons the operation, and chooses the next one. p.id.members is the
+// StatefulSet's current number of pods, and p.replicas the wanted number.
 
 // addPod grows the StatefulSet by one pod. If the pod's PVC already exists:
 //
@@ -30,9 +37,9 @@ func (p membershipPlanner) addPod(op v1.Operation, ordinal int32) memberAction {
 		return p.begin() // Lower ordinals are added first.
 	}
 	claim := p.o.claimOf(op.Target)
-	_, known := p.member(op.Target)
+	_, isMember := p.member(op.Target)
 	switch {
-	case claim == nil || known:
+	case claim == nil || isMember:
 	case claim.DeletionTimestamp != nil:
 		return p.wait(op, "%s is waiting for the deletion of its old volume claim %s", op.Target, claim.Name)
 	case heldMemberData(claim): // A scale-in was abandoned before it deleted the PVC.
@@ -57,11 +64,11 @@ func (p membershipPlanner) join(op v1.Operation) memberAction {
 		return p.begin()
 	}
 	status, waits := p.awaitsAdd(op.Target)
-	member, known := p.member(op.Target)
+	member, isMember := p.member(op.Target)
 	switch {
-	case known && member.Role == roleVoter:
+	case isMember && member.Role == roleVoter:
 		return p.begin() // done
-	case known:
+	case isMember:
 		return p.promote(op, member)
 	case waits && isMissingOrDeleting(p.o.claimOf(op.Target)):
 		return p.deleteClaim(p.newOperation(v1.OperationReplace, op.Target)) // It is about to lose its volume.
@@ -114,7 +121,7 @@ func (p membershipPlanner) promote(op v1.Operation, learner admin.Member) member
 // status.operation. A scale-in removes every member with the target's name.
 func (p membershipPlanner) removeMember(op v1.Operation, ordinal int32) memberAction {
 	var leaving admin.Member
-	for _, member := range p.v.leader.Members {
+	for _, member := range p.view.leader.Members {
 		if member.Name == op.Target && (op.Type == v1.OperationScaleIn || member.MemberID == op.TargetMemberID) {
 			leaving = member
 			break
@@ -131,13 +138,13 @@ func (p membershipPlanner) removeMember(op v1.Operation, ordinal int32) memberAc
 	}
 	// A replacement stops if its member is no longer lost. A learner that has timed out is still
 	// removed, unless it has caught up since or is forked.
-	wanted := leaving.Role == roleVoter || leaving.Promotable || p.o.isForked(leaving.Name, leaving.MemberID)
+	worthKeeping := leaving.Role == roleVoter || leaving.Promotable || p.o.isForked(leaving.Name, leaving.MemberID)
 	if lost, ok := p.lostMember(op.Target); op.Type == v1.OperationReplace &&
-		wanted && (!ok || lost.MemberID != leaving.MemberID) {
+		worthKeeping && (!ok || lost.MemberID != leaving.MemberID) {
 		return p.begin() // The member has recovered.
 	}
 	op.TargetMemberID = leaving.MemberID
-	if leaving.MemberID == p.v.leader.MemberID {
+	if leaving.MemberID == p.view.leader.MemberID {
 		return p.transfer(op)
 	}
 	op.Step = v1.StepRemoveMember
@@ -161,7 +168,7 @@ func (p membershipPlanner) transfer(op v1.Operation) memberAction {
 	if !ok {
 		return p.waitUntilSafe(op, "the operator can't remove leader %s until another voter has caught up", op.Target)
 	}
-	return p.do(op, TransferLeadership{p.v.leader.Name, successor.MemberID}, "transferring leadership from %s to %s",
+	return p.do(op, TransferLeadership{p.view.leader.Name, successor.MemberID}, "transferring leadership from %s to %s",
 		op.Target, successor.Name)
 }
 
@@ -228,7 +235,7 @@ func (p membershipPlanner) afterRemoval(op v1.Operation, ordinal int32) memberAc
 // replacement needs a new volume, so it stalls on such an unlabelled PVC until a person acts.
 func (p membershipPlanner) deleteClaim(op v1.Operation) memberAction {
 	op.Step = v1.StepDeleteClaim
-	if _, known := p.member(op.Target); known {
+	if _, isMember := p.member(op.Target); isMember {
 		return p.begin() // A member has this name again, and the PVC may be its own.
 	}
 	claim := p.o.claimOf(op.Target)
@@ -256,10 +263,10 @@ func (p membershipPlanner) deleteClaim(op v1.Operation) memberAction {
 // deletePod deletes the pod, so that the StatefulSet recreates it with a new PVC.
 func (p membershipPlanner) deletePod(op v1.Operation) memberAction {
 	op.Step = v1.StepDeletePod
-	_, known := p.member(op.Target)
+	_, isMember := p.member(op.Target)
 	pod := p.o.Pods[op.Target]
 	switch {
-	case known, pod == nil || string(pod.UID) != op.PodUID:
+	case isMember, pod == nil || string(pod.UID) != op.PodUID:
 		return p.join(op)
 	case pod.DeletionTimestamp != nil:
 		return p.wait(op, "waiting for the pod of %s to stop", op.Target)

@@ -54,7 +54,7 @@ func votersToProtect(o *Observed, plan Plan) int32 {
 		change, _ := plan.membership.step.(ChangeMembership)
 		switch {
 		case voters > 2:
-			voters -= plan.membership.leaving
+			voters -= plan.membership.removedVoters
 		case voters == 1 && change.Kind == admin.Promote:
 			voters = 2
 		}
@@ -110,16 +110,17 @@ func changedObjects(o *Observed, wanted []Object) []Object {
 	return changed
 }
 
-// getsResizePolicy reports whether the pod template should have the resize policy. An
-// older StatefulSet gets it with the next change that restarts the pods anyway.
-func getsResizePolicy(o *Observed, without resources.Input) bool {
+// getsResizePolicy reports whether the pod template should have the policy that restarts a container when its
+// memory is resized in place. An older StatefulSet gets it with the next change that restarts the pods anyway.
+// withoutPolicy is the input with that policy off.
+func getsResizePolicy(o *Observed, withoutPolicy resources.Input) bool {
 	live := o.StatefulSet()
 	if live == nil || resources.RestartsOnResize(live) {
 		return true
 	}
-	wanted := resources.StatefulSet(without)
+	wanted := resources.StatefulSet(withoutPolicy)
 	if live.GetAnnotations()[annotationImage] != "" {
-		wanted = recordedImage(o).statefulSet(without)
+		wanted = recordedImage(o).statefulSet(withoutPolicy)
 	}
 	setAppliedHash(wanted)
 	if AppliedHash(wanted) == AppliedHash(live) {

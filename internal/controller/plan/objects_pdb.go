@@ -48,7 +48,8 @@ func GuardedPDB(o *Observed, plan Plan) *policyv1.PodDisruptionBudget {
 	return wanted
 }
 
-// evictionGuard returns the guard that allows only the evictions which the quorum survives.
+// evictionGuard returns the guard that allows only the evictions which the quorum survives. A Closed guard
+// blocks all evictions, and the zero guard leaves the PDB to count Ready pods.
 func evictionGuard(o *Observed, plan Plan) resources.EvictionGuard {
 	v := plan.view
 	switch {
@@ -64,6 +65,7 @@ func evictionGuard(o *Observed, plan Plan) resources.EvictionGuard {
 		// The operator may be on the minority's side of a partition, and can't tell which pods the quorum needs.
 		return resources.EvictionGuard{Closed: true}
 	case o.LeaderSeenLately:
+		// The leader may only be slow, so keep the current guard.
 		return resources.GuardOf(o.disruptionBudget())
 	default:
 		// An operator that is cut off from the members must not block drains forever.
@@ -79,7 +81,8 @@ func guardOfLeader(v raftView) resources.EvictionGuard {
 	if (len(unhealthy) > 0 && v.quorumUnknownReason() != "") || healthy < resources.Quorum(int32(len(v.voters()))) {
 		return resources.EvictionGuard{Closed: true}
 	}
-	// During a replacement, the pod of a lost voter may already run its successor.
+	// Don't exclude a name that a healthy voter also has: during a replacement, the pod of a lost voter may
+	// already run its successor.
 	unhealthy = slices.DeleteFunc(unhealthy, func(name string) bool { return v.countHealthyVoters(name) < healthy })
 	slices.Sort(unhealthy)
 	return resources.EvictionGuard{Excluded: slices.Compact(unhealthy)}

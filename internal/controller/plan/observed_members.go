@@ -157,7 +157,7 @@ func hasCaughtUp(o *Observed, leader *admin.Status, member admin.Member) bool {
 	case member.MatchIndex == 0: // A new leader reports 0 for every follower, until that follower replies.
 		return false
 	case status != nil && status.StalenessMillis != nil:
-		return true
+		return true // It measures its staleness, and isn't stale.
 	default:
 		return member.MatchIndex+participationLagEntries >= leader.CommitIndex
 	}
@@ -250,7 +250,7 @@ func (v raftView) isReadyAndHealthy(o *Observed, name string) bool {
 	})
 }
 
-// countHealthyVoters counts the healthy voters, except those with the given name.
+// countHealthyVoters counts the healthy voters, except those with the given name. With "", it counts all.
 func (v raftView) countHealthyVoters(without string) int32 {
 	var count int32
 	for _, member := range v.voters() {
@@ -310,6 +310,8 @@ func (v raftView) mayServe(o *Observed, memberID string) bool {
 	})
 }
 
+// membersOf converts the leader's membership to status entries. It carries over Version and StaleBeforeUpdate,
+// which the leader doesn't report.
 func membersOf(leader *admin.Status, previous []v1.MemberStatus) []v1.MemberStatus {
 	members := make([]v1.MemberStatus, 0, len(leader.Members))
 	for _, reported := range leader.Members {

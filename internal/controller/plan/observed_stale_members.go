@@ -44,8 +44,9 @@ func (v raftView) slowVoters(o *Observed) []string {
 	return names
 }
 
-// recordStaleBeforeUpdate sets each member's StaleBeforeUpdate. The value is frozen from the deletion of
-// the member's pod to the end of the rolling update.
+// recordStaleBeforeUpdate sets each member's StaleBeforeUpdate. The value is frozen from the deletion of the
+// member's pod to the end of the rolling update. The update can thus distinguish a member that was already stale
+// from one that the new template made stale.
 func recordStaleBeforeUpdate(o *Observed, id identity, members []v1.MemberStatus) {
 	set := o.StatefulSet()
 	if set == nil {

@@ -189,7 +189,8 @@ func decideOnObjects(o *Observed, plan Plan) Plan {
 			explainf(v1.ReasonRenewingCertificates, "issuing certificates that are missing or due for renewal"))
 	}
 	if why, waits := awaitsCA(o, in); waits {
-		return plan.stall(why).wait(why, RequeueDegraded) // The operator doesn't watch Secrets.
+		// Stall, but poll sooner than usual, because the operator doesn't watch Secrets.
+		return plan.stall(why).wait(why, RequeueDegraded)
 	}
 	static := staticObjects(in)
 	plan, changed := plan.skipRefusedService(o, changedObjects(o, static))
@@ -217,6 +218,7 @@ func decideOnObjects(o *Observed, plan Plan) Plan {
 			explainf(v1.ReasonApplyingObjects, "adding %s back to the client Service because it remains a member",
 				rejoin.Name))
 	}
+	// Each call adds its step only if the plan has none yet, so this is the order of priority.
 	return decideOnMembers(o, plan, in).expand(o).ownNextClaim(o).configureStore(o).configureAccess(o).takeUpgradeSlot(o)
 }
 
@@ -237,14 +239,15 @@ func decideOnMembers(o *Observed, plan Plan, in resources.Input) Plan {
 	}
 	next := plan.membership
 	needsUpdate := next.Reason == v1.ReasonRemovalUnsafe || plan.waitsForBlockedPod(o, next.operation)
-	waits := next.step == nil && (next.operation == nil || next.waitsForCleanup || needsUpdate)
-	if waits && plan.update.leaderTransfer.operation != nil {
+	allowsRestart := next.step == nil && (next.operation == nil || next.waitsForCleanup || needsUpdate)
+	if allowsRestart && plan.update.leaderTransfer.operation != nil {
 		next = plan.update.leaderTransfer
 	}
 	if step := next.nextStep(o.Cluster.Status.Operation); step != nil {
 		return plan.do(step, next.explanation)
 	}
-	if next.operation != nil && !next.stalled && (restart == nil || !waits) {
+	// Wait for the operation in progress, unless it lets a due restart go first.
+	if next.operation != nil && !next.stalled && (restart == nil || !allowsRestart) {
 		return plan.wait(next.explanation, RequeueStarting)
 	}
 	if restart != nil {

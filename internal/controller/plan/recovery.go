@@ -53,7 +53,7 @@ func newClusterID(from, claimUID string) string {
 // none is in progress or requested. A request is ignored while the cluster has a leader.
 func planRecovery(o *Observed, id identity, v raftView) (memberAction, bool) {
 	if op := ActiveRecovery(o.Cluster); op != nil {
-		p := membershipPlanner{o: o, id: id, v: v, replicas: o.Cluster.Spec.Replicas}
+		p := membershipPlanner{o: o, id: id, view: v, replicas: o.Cluster.Spec.Replicas}
 		return p.resumeRecovery(*op), true
 	}
 	asked := o.Cluster.Spec.Recovery.QuorumLoss
@@ -64,7 +64,7 @@ func planRecovery(o *Observed, id identity, v raftView) (memberAction, bool) {
 		return memberAction{operation: o.Cluster.Status.Operation, stalled: true,
 			explanation: explainf(v1.ReasonRecoveryBlocked, "the operator can't recover from %s: %s", asked.Survivor, why)}, true
 	}
-	p := membershipPlanner{o: o, id: id, v: v, replicas: o.Cluster.Spec.Replicas}
+	p := membershipPlanner{o: o, id: id, view: v, replicas: o.Cluster.Spec.Replicas}
 	op := p.newOperation(v1.OperationRecoverQuorum, asked.Survivor)
 	op.Step, op.FromClusterID = v1.StepRecoverSurvivor, id.clusterID
 	op.ClusterID = newClusterID(id.clusterID, op.PVCUID)
@@ -79,7 +79,7 @@ func planRecovery(o *Observed, id identity, v raftView) (memberAction, bool) {
 func (p membershipPlanner) resumeRecovery(op v1.Operation) memberAction {
 	claim, set := p.o.claimOf(op.Target), p.o.StatefulSet()
 	claimExists := claim != nil && string(claim.UID) == op.PVCUID
-	leads := p.v.leader != nil && p.v.leader.Name == op.Target
+	leads := p.view.leader != nil && p.view.leader.Name == op.Target
 	switch {
 	case !leads && !claimExists:
 		return p.blocked(op, v1.ReasonRecoveryBlocked, "the recovery can't continue because the volume claim of survivor %s is gone",
@@ -101,15 +101,16 @@ func (p membershipPlanner) resumeRecovery(op v1.Operation) memberAction {
 
 // recoverSurvivor restarts the survivor's pod, so that it starts with the recovery settings.
 func (p membershipPlanner) recoverSurvivor(op v1.Operation) memberAction {
-	pod, lacking := p.o.Pods[op.Target], checkEncryptionKeys(p.o, op.Target)
+	pod, keyProblem := p.o.Pods[op.Target], checkEncryptionKeys(p.o, op.Target)
 	switch {
 	case pod == nil || pod.DeletionTimestamp != nil:
 		return p.wait(op, "waiting for a new pod of %s", op.Target)
 	case !slices.Contains(outdatedPods(p.o, p.id, p.o.StatefulSet()), pod):
 		return p.wait(op, "waiting for %s to lead cluster %s: %s",
 			op.Target, op.ClusterID, cmp.Or(memberProblem(p.o, op.Target).Message, "it is ready"))
-	case lacking.Reason != "" && ContainerRuns(pod): // It may hold the last copy of a key.
-		return p.blocked(op, v1.ReasonRecoveryBlocked, "the recovery must restart %s, but %s", op.Target, lacking.Message)
+	case keyProblem.Reason != "" && ContainerRuns(pod): // It may hold the last copy of a key.
+		return p.blocked(op, v1.ReasonRecoveryBlocked, "the recovery must restart %s, but %s",
+			op.Target, keyProblem.Message)
 	}
 	return p.do(op, DeletePod{pod.Name, string(pod.UID)}, "restarting pod %s to recover its volume", op.Target)
 }
@@ -176,12 +177,12 @@ func recoveryBlocker(o *Observed, id identity, v raftView) string {
 	case !reportsLastTerm(status):
 		return fmt.Sprintf("it runs version %q, which doesn't report the term of its last entry and doesn't support this recovery", status.Version)
 	}
-	if lacking := checkEncryptionKeys(o, name); lacking.Reason != "" {
-		return "it must restart, but " + lacking.Message
+	if keyProblem := checkEncryptionKeys(o, name); keyProblem.Reason != "" {
+		return "it must restart, but " + keyProblem.Message
 	}
 	for _, other := range survivorCandidates(o, id.clusterID) {
 		switch {
-		case other.Faulty || other.Parked != "":
+		case other.Faulty || other.Parked != "": // It can't be the survivor, so its log doesn't count.
 		case !reportsLastTerm(other):
 			return fmt.Sprintf("%s runs version %q, which doesn't report the term of its last entry, so its log may be newer",
 				other.Name, other.Version)
@@ -209,20 +210,21 @@ func oldVotersBlocker(o *Observed, id identity, survivor *admin.Status) string {
 		}
 	}
 	for _, voters := range [][]admin.Member{logVoters, statusVoters} {
-		var left, silent []string
+		var mayComeBack, silent []string
 		for _, voter := range voters {
 			if !mayReturn(o, id, voter) {
 				continue
 			}
-			left = append(left, voter.Name)
+			mayComeBack = append(mayComeBack, voter.Name)
 			if o.Reports[voter.Name].Status == nil {
 				silent = append(silent, voter.Name)
 			}
 		}
 		// The members of a copy dial the original's addresses and never form a quorum.
-		if len(voters) > 0 && int32(len(left)) >= resources.Quorum(int32(len(voters))) && copiedFrom(o, id.clusterID) == "" {
+		if len(voters) > 0 && int32(len(mayComeBack)) >= resources.Quorum(int32(len(voters))) &&
+			copiedFrom(o, id.clusterID) == "" {
 			return fmt.Sprintf("%s may come back with their data and form a quorum. Repair them, or delete the pods and volume claims of permanently lost members",
-				strings.Join(left, ", "))
+				strings.Join(mayComeBack, ", "))
 		}
 		if len(silent) > 0 {
 			return fmt.Sprintf("%s doesn't answer and may have a newer log. Repair it, or delete its pod and volume claim if it is permanently lost",

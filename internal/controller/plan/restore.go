@@ -26,6 +26,7 @@ func (o *Observed) FromBackup() bool {
 // AwaitsRestore reports whether the cluster starts from a backup and hasn't recorded a leader yet.
 func (o *Observed) AwaitsRestore() bool { return o.FromBackup() && !wasBootstrapped(o) }
 
+// restorePhase returns how far the restore has come, or "" for a cluster that doesn't start from a backup.
 func restorePhase(o *Observed, plan Plan) resources.RestorePhase {
 	switch {
 	case !o.FromBackup():
@@ -56,6 +57,7 @@ func RestoreChange(o *Observed, plan Plan) JobChange {
 		}
 		return JobChange{}
 	}
+	// Create the Job only when the objects and the pod are up to date, and the member waits for the backup.
 	member := o.Reports[resources.PodName(o.Cluster.Name, 0)].Status
 	if plan.Step != nil || !plan.update.done || member == nil || member.State != admin.StateAwaitingRestore {
 		return JobChange{}
@@ -75,6 +77,7 @@ func explainRestore(o *Observed, plan Plan) explanation {
 	case checkEncryptionKeys(o).Reason != "":
 		return explainf(v1.ReasonRestoreFailed, "%s can't start without the keys of spec.encryption. A new key will do, because it doesn't encrypt the backup. %s",
 			member, checkEncryptionKeys(o).Message)
+	// An image without restores exits with an error that names the unknown setting restore-member.
 	case alarmingReasons[problem.Reason] && strings.Contains(problem.Message, "restore-member"):
 		return explainf(v1.ReasonRestoreFailed, "%s can't accept a backup; check that spec.image supports restores: %s",
 			member, problem.Message)
@@ -97,6 +100,7 @@ func explainRestore(o *Observed, plan Plan) explanation {
 func (p Plan) awaitRestore(o *Observed) Plan {
 	why := explainRestore(o, p)
 	if why.Reason == v1.ReasonRestoreFailed {
+		// wait only shortens the delay. The plan stays stalled.
 		return p.stall(why).wait(why, RequeueDegraded)
 	}
 	return p.wait(why, RequeueStarting)

@@ -14,8 +14,8 @@ import (
 	"github.com/conclave-dev/conclave/internal/controller/resources"
 )
 
-// A backup may hold values that git has since replaced. So until the restore is done, the ConfigMap
-// tells each member to refuse readers from its start. This is the hold.
+// A backup may hold values that have since been replaced in the ConfigSets, which users apply from git. So until
+// the restore is done, the ConfigMap tells each member to refuse readers from its start. This is the hold.
 //
 // The restore is done once every ConfigSet has caught up, or once any member has stopped holding:
 // after its one-minute limit, or because its version has no hold. The operator then ends the hold on
@@ -55,7 +55,8 @@ func configSetsBehind(o *Observed, clusterID string) (names []string) {
 		}
 	}
 	for i := range o.ConfigSets.Channels {
-		// Only a recorded rollout can be newer than the backup. A paused ConfigChannel may have to hold its channel.
+		// A ConfigChannel can correct the backup only if its status records a rollout. A paused one counts too,
+		// because it may have to stop its channel from serving.
 		if c := &o.ConfigSets.Channels[i]; c.Status.Rollout != nil &&
 			c.Status.CaughtUpClusterID != clusterID && c.DeletionTimestamp == nil {
 			names = append(names, c.Namespace+"/"+c.Name+" (a ConfigChannel)")
@@ -76,7 +77,7 @@ func isBehind(set *v1.ConfigSet, clusterID string) bool {
 	ready := meta.FindStatusCondition(set.Status.Conditions, v1.ConditionReady)
 	return ready == nil || ready.ObservedGeneration != set.Generation || set.Status.ObservedClusterID != clusterID ||
 		ready.Reason == v1.ReasonSyncing || ready.Reason == v1.ReasonStoreUnavailable ||
-		// Git may be applying it just now.
+		// The missing ConfigMap or Secret may be about to be applied.
 		ready.Reason == v1.ReasonConfigMapMissing || ready.Reason == v1.ReasonSecretMissing
 }
 

@@ -73,9 +73,9 @@ func planRollingUpdate(o *Observed, id identity, v raftView) rollingUpdate {
 			explanation: explainf(v1.ReasonRollingOut, "outdated pods: %d; the recovery replaces them", len(outdated)),
 		}
 	}
-	lacking := checkEncryptionKeys(o, sortedNames(o.Reports)...) // A running member may hold the last copy of a key.
+	keyProblem := checkEncryptionKeys(o, sortedNames(o.Reports)...) // A running member may hold the last copy of a key.
 	for _, pod := range outdated {
-		if lacking.Reason != "" && ContainerRuns(pod) {
+		if keyProblem.Reason != "" && ContainerRuns(pod) {
 			continue
 		}
 		if pod.DeletionTimestamp == nil && !o.losesVolume(pod.Name) && isIdle(o, id, v, pod) &&
@@ -86,14 +86,15 @@ func planRollingUpdate(o *Observed, id identity, v raftView) rollingUpdate {
 		}
 	}
 	progress := explainf(v1.ReasonRolloutBlocked, "%d of %d pods are outdated", len(outdated), id.members)
-	if lacking.Reason != "" {
-		progress.Message += "; the rollout is waiting because " + lacking.Message
+	if keyProblem.Reason != "" {
+		progress.Message += "; the rollout is waiting because " + keyProblem.Message
 		return rollingUpdate{explanation: progress}
 	}
 	if blockers := updateBlockers(o, id, v, outdated); len(blockers) > 0 {
 		return rollingUpdate{explanation: describeBlockers(o, blockers, progress)}
 	}
 	if id.members == 1 && !o.losesVolume(outdated[0].Name) {
+		// A single member has no quorum to preserve, so its update always means downtime.
 		return restartNext(outdated[0], outdated)
 	}
 	if why := v.changeBlockedReason(); why != "" {
@@ -298,7 +299,7 @@ func restartOrder(o *Observed, v raftView, outdated []*corev1.Pod) []*corev1.Pod
 	return order
 }
 
-// leaderTransfer transfers leadership before the leader's pod restarts. Deleting a leader's pod would cut
+// planLeaderTransfer transfers leadership before the leader's pod restarts. Deleting a leader's pod would cut
 // off its requests in flight, and may force an election.
 //
 // The pod stays until another member reports that it leads with a quorum. status.operation records when

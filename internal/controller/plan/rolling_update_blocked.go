@@ -9,7 +9,8 @@ import (
 	"github.com/conclave-dev/conclave/internal/controller/resources"
 )
 
-// This file handles pods that can't start.
+// This file recognizes pods that can't start, such as for lack of quota, capacity or an image. The rolling
+// update uses it to avoid waiting for a new pod that the outdated pods may be blocking.
 
 // cannotStart reports whether something is known to keep a member's pod from running. It is false
 // for a pod that is only starting or stopping.

@@ -109,8 +109,8 @@ func targetVersion(o *Observed, id identity) string {
 	return newest
 }
 
-// isNewerThan020 reports whether a member supports encryption and sign-in. It goes by the
-// feature levels that the member knows, because a build may have any version text.
+// isNewerThan020 reports whether a member runs a release after 0.2.0, and so supports encryption and sign-in. A
+// build may have any version text, so it goes by feature levels: 0.2.0 knows them up to 4.
 func isNewerThan020(member *admin.Status) bool {
 	return member.Store != nil && member.Store.MaxFeatureLevel > 4
 }

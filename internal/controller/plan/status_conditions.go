@@ -15,12 +15,16 @@ import (
 	"github.com/conclave-dev/conclave/internal/controller/resources"
 )
 
+// This file derives the RaftCluster's conditions. An explanation is a condition's reason and message. A reason
+// is alarming if it won't go away by itself, and the operator is stalled if a person must act.
+
 // messageBytesMax bounds a condition's message. An API server's refusal can quote
 // a whole object.
 const messageBytesMax = 1024
 
 // conditionsOf derives all conditions from an observation and its plan.
 func conditionsOf(o *Observed, plan Plan) []metav1.Condition {
+	// While the leader is briefly unreachable, keep preserves a condition's previous value instead of Unknown.
 	keep := func(now metav1.Condition) metav1.Condition { return now }
 	if isBrieflyUnreachable(o, plan) {
 		keep = func(now metav1.Condition) metav1.Condition { return keepPrevious(o, now) }
@@ -34,6 +38,7 @@ func conditionsOf(o *Observed, plan Plan) []metav1.Condition {
 		updated, stable = whilePaused(updated, v1.ReasonRolloutPaused), whilePaused(stable, v1.ReasonMembershipPaused)
 	}
 	secured := tlsReady(o, plan.identity)
+	// Ready summarizes these parts. The first that isn't True gives its reason.
 	parts := []metav1.Condition{available, keysPresent(o), readersServed(o, plan), ready, updated, stable}
 	if !alarmingReasons[ready.Reason] { // Unready pods are normal during a change, so name the change first.
 		parts = []metav1.Condition{available, keysPresent(o), readersServed(o, plan), updated, stable, ready}
@@ -331,7 +336,7 @@ func volumesReady(o *Observed, id identity) explanation {
 			pending = append(pending, name)
 		}
 	}
-	late := classUnchangeable(o, id)
+	classProblem := classUnchangeable(o, id)
 	switch {
 	case len(lost) > 0:
 		return explainf(v1.ReasonVolumeLost, "claim %s lost its volume. Restore the PersistentVolume if its disk still exists. Otherwise, if the other members have a quorum, delete the claim and its pod to replace the member",
@@ -341,8 +346,8 @@ func volumesReady(o *Observed, id identity) explanation {
 	case len(deleting) > 0:
 		return explainf(v1.ReasonVolumeMissing, "claim %s is being deleted and stays until its pod has stopped",
 			strings.Join(deleting, ", "))
-	case late.Reason != "":
-		return late
+	case classProblem.Reason != "":
+		return classProblem
 	case len(pending) > 0:
 		return explainf(v1.ReasonVolumePending, "claim %s is waiting for a volume%s%s",
 			strings.Join(pending, ", "), ofClass(o.Cluster.Spec.Storage.StorageClassName), warnings(o, pending))

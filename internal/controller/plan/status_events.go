@@ -110,19 +110,26 @@ type Event struct {
 	Related                       runtime.Object
 }
 
-// StepEvents returns the event, if any, to record after the plan's step was taken.
+// StepEvents returns the event, if any, to record after the plan's step was taken. A step without an action has
+// no event. A step with warnOn has one only for that reason, and it is a warning.
 func (p Plan) StepEvents(o *Observed) []Event {
-	t := p.Step.info(o)
+	info := p.Step.info(o)
 	reason, message := p.DescribeStep(o)
-	if t.action == "" || (t.warnOn != "" && t.warnOn != reason) {
+	if info.action == "" || (info.warnOn != "" && info.warnOn != reason) {
 		return nil
 	}
 	severity := corev1.EventTypeNormal
-	if t.warnOn != "" {
+	if info.warnOn != "" {
 		severity = corev1.EventTypeWarning
 	}
 	return []Event{
-		{Type: severity, Reason: cmp.Or(t.eventReason, reason), Action: t.action, Message: message, Related: t.related},
+		{
+			Type:    severity,
+			Reason:  cmp.Or(info.eventReason, reason),
+			Action:  info.action,
+			Message: message,
+			Related: info.related,
+		},
 	}
 }
 
@@ -184,23 +191,24 @@ func StatusEvents(before, after v1.RaftClusterStatus) []Event {
 // deservesEvent reports whether a condition's change causes an event. It does when the condition
 // becomes alarming or recovers from that, when Available changes, and when a rolling update
 // finishes.
-func deservesEvent(then *metav1.Condition, now metav1.Condition) bool {
+func deservesEvent(before *metav1.Condition, now metav1.Condition) bool {
 	if isAlarming(now) {
-		return then == nil || then.Reason != now.Reason
+		return before == nil || before.Reason != now.Reason
 	}
-	if then == nil || then.Status == now.Status {
+	if before == nil || before.Status == now.Status {
 		return false
 	}
 	switch now.Type {
 	case v1.ConditionAvailable:
 		return true
 	case v1.ConditionMembersUpdated:
-		return now.Status == metav1.ConditionTrue && then.Status == metav1.ConditionFalse
+		return now.Status == metav1.ConditionTrue && before.Status == metav1.ConditionFalse
 	default:
-		return isAlarming(*then) && now.Status == goodStatus[now.Type]
+		return isAlarming(*before) && now.Status == goodStatus[now.Type]
 	}
 }
 
+// isAlarming reports whether a condition shows a problem that needs attention.
 func isAlarming(condition metav1.Condition) bool {
 	if condition.Type == v1.ConditionMembersUpdated && condition.Reason == v1.ReasonUpdatedMemberNotReady {
 		return true // In MembersReady, the same reason is normal at every start.

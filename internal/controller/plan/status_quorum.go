@@ -106,6 +106,7 @@ func singlePointOfFailureStatus(o *Observed, plan Plan, status *v1.RaftClusterSt
 	return o.Cluster.Status.SinglePointOfFailure // The leader missed a poll, and the condition is unchanged.
 }
 
+// quorumAtRisk derives [v1.ConditionQuorumAtRisk], which is False only if writes survive one more failure.
 func quorumAtRisk(o *Observed, plan Plan) metav1.Condition {
 	if plan.view.leader != nil {
 		why := explainQuorum(o, plan.view)
@@ -128,6 +129,7 @@ func explainQuorum(o *Observed, v raftView) explanation {
 		health += " (unhealthy: " + strings.Join(unhealthy, ", ") + ")"
 	}
 	quorum := resources.Quorum(voters)
+	// spare is the number of healthy voters that may still fail.
 	spare := int(healthy - quorum)
 	switch {
 	case voters == 1:

@@ -48,22 +48,24 @@ func awaitsAutoSizing(store *admin.Store) bool {
 		sizing.Store{QuotaBytes: store.QuotaBytes, HistoryBytes: store.HistoryBytes} == sizing.Default
 }
 
+// capacityRisks returns the risks, most urgent first: a member's memory, the quota, and settings that don't fit
+// the smallest member.
 func capacityRisks(store *admin.Store, members []*admin.Status) []explanation {
 	var smallest sizing.Limits
-	var short []string
+	var lowOnMemory []string
 	for _, member := range members {
 		if capacity := member.Capacity; capacity != nil {
 			smallest = smallest.Min(sizing.Limits{MemoryBytes: capacity.MemoryLimitBytes, VolumeBytes: capacity.VolumeBytes})
 			if nearlyFull(capacity.StateBytes, capacity.StateLimitBytes) {
-				short = append(short, member.Name)
+				lowOnMemory = append(lowOnMemory, member.Name)
 			}
 		}
 	}
 	var risks []explanation
-	if len(short) > 0 {
+	if len(lowOnMemory) > 0 {
 		risks = append(risks, explainf(v1.ReasonMemoryNearlyFull, "the store uses at least %d%% of its memory on %s. "+
 			"Raise spec.pod.resources.limits.memory, lower spec.store.history.size or delete keys",
-			nearlyFullPercent, strings.Join(short, ", ")))
+			nearlyFullPercent, strings.Join(lowOnMemory, ", ")))
 	}
 	if nearlyFull(store.LiveBytes, store.QuotaBytes) {
 		risks = append(risks, explainf(v1.ReasonQuotaNearlyUsed,

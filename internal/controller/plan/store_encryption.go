@@ -13,6 +13,10 @@ import (
 	"github.com/conclave-dev/conclave/internal/controller/resources"
 )
 
+// This file decides when pods get the keys that encrypt their volumes, and reports the progress. The user's
+// Secret lists the keys. The first encrypts new files, and the others are needed until no file uses them.
+// Members name keys by fingerprint.
+
 // KeySecret is the content of the Secret that spec.encryption names.
 type KeySecret struct {
 	// Fingerprints identifies the Secret's keys, in order. If there are none, Problem says why.
@@ -98,22 +102,24 @@ func keysPresent(o *Observed) metav1.Condition {
 // encryptionCurrent derives EncryptionCurrent. It is True only if every member reports that the Secret's first
 // key encrypts all its files. Users rely on that to delete the other keys.
 func encryptionCurrent(o *Observed, plan Plan) metav1.Condition {
-	is := func(why explanation) metav1.Condition {
+	conditionFor := func(why explanation) metav1.Condition {
 		return condition(v1.ConditionEncryptionCurrent, why, v1.ReasonVolumesEncrypted)
 	}
 	if plan.keysWithheldReason != "" {
-		return is(explainf(v1.ReasonEncryptionNotStarted, "encryption hasn't started, because %s, or remove the field with: "+
-			`kubectl -n %s patch raftcluster %s --type merge -p '{"spec":{"encryption":null}}'`,
+		return conditionFor(explainf(v1.ReasonEncryptionNotStarted,
+			"encryption hasn't started, because %s, or remove the field with: "+
+				`kubectl -n %s patch raftcluster %s --type merge -p '{"spec":{"encryption":null}}'`,
 			plan.keysWithheldReason, o.Cluster.Namespace, o.Cluster.Name))
 	}
 	if why := checkEncryptionKeys(o, sortedNames(o.Reports)...); why.Reason != "" {
-		return is(why)
+		return conditionFor(why)
 	}
 	first := o.KeySecret.Fingerprints[0]
 	var silent, pending, leftovers []string
 	for ordinal := range int32(v1.MaxReplicas) {
 		name := resources.PodName(o.Cluster.Name, ordinal)
 		switch status := o.Reports[name].Status; {
+		// The first case skips an ordinal that has neither a member nor a pod.
 		case ordinal >= max(plan.identity.members, 1) && o.Pods[name] == nil:
 		case status == nil || status.Name != name:
 			silent = append(silent, name)
@@ -129,10 +135,12 @@ func encryptionCurrent(o *Observed, plan Plan) metav1.Condition {
 	}
 	switch {
 	case len(pending) > 0:
-		return is(explainf(v1.ReasonEncryptionPending, "key %s doesn't encrypt all files yet, so keep every key: %s",
+		return conditionFor(explainf(v1.ReasonEncryptionPending,
+			"key %s doesn't encrypt all files yet, so keep every key: %s",
 			first, strings.Join(pending, "; ")))
 	case len(leftovers) > 0:
-		return is(explainf(v1.ReasonLeftoversRemain, "set-aside directories are plain or have another key; save what you need, then delete them from the volumes: %s",
+		return conditionFor(explainf(v1.ReasonLeftoversRemain,
+			"set-aside directories are plain or have another key; save what you need, then delete them from the volumes: %s",
 			strings.Join(leftovers, "; ")))
 	case len(silent) > 0:
 		why := explainf(v1.ReasonEncryptionUnknown, "no status from %s, so keep every key", strings.Join(silent, ", "))
@@ -141,6 +149,7 @@ func encryptionCurrent(o *Observed, plan Plan) metav1.Condition {
 		}
 		return withStatus(v1.ConditionEncryptionCurrent, why, metav1.ConditionUnknown)
 	}
-	return is(explainf(v1.ReasonVolumesEncrypted, "key %s encrypts all files of every member; no member needs another key",
+	return conditionFor(explainf(v1.ReasonVolumesEncrypted,
+		"key %s encrypts all files of every member; no member needs another key",
 		first))
 }

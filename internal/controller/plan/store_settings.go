@@ -13,6 +13,10 @@ import (
 	"github.com/conclave-dev/conclave/internal/admin"
 )
 
+// This file applies spec.store: the quota, the history limits and the feature level, which enables newer
+// features and never falls. These settings are replicated state, so the operator changes them through the
+// leader.
+
 // storeRetryAfter is the delay after a failed change of the store's settings.
 const storeRetryAfter = 10 * time.Second
 
@@ -117,6 +121,7 @@ func planStore(o *Observed, plan Plan) (Step, explanation) {
 			what)
 	}
 	why := explainf(v1.ReasonSettingsPending, "setting %s", what)
+	// If this same change has failed before, report its refusal, and delay the retry.
 	if failure := o.StoreFailure; failure.Change == change {
 		if failure.Refusal != "" {
 			why = explainf(v1.ReasonSettingsRefused, "the leader refuses to set %s: %s", what, failure.Refusal)
@@ -145,6 +150,7 @@ func (p Plan) configureStore(o *Observed) Plan {
 	return p
 }
 
+// storeConfigured derives [v1.ConditionStoreConfigured].
 func storeConfigured(o *Observed, plan Plan) metav1.Condition {
 	_, why := planStore(o, plan)
 	if why.Reason == v1.ReasonSettingsUnknown {
@@ -185,13 +191,13 @@ func storeStatus(o *Observed, plan Plan) *v1.StoreStatus {
 	if store == nil {
 		return nil
 	}
-	kib := func(bytes int64) resource.Quantity {
+	roundUpToKiB := func(bytes int64) resource.Quantity {
 		return *resource.NewQuantity((bytes+1023)/1024*1024, resource.BinarySI)
 	}
 	return &v1.StoreStatus{
-		Quota: kib(store.QuotaBytes),
+		Quota: roundUpToKiB(store.QuotaBytes),
 		History: v1.HistoryStatus{
-			Size: kib(store.HistoryBytes), AgeSeconds: int64((store.HistoryAgeMillis + 999) / 1000),
+			Size: roundUpToKiB(store.HistoryBytes), AgeSeconds: int64((store.HistoryAgeMillis + 999) / 1000),
 			Revisions: int64(store.HistoryRevisions),
 		},
 		FeatureLevel: int64(store.FeatureLevel),

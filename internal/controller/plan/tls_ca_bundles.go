@@ -40,6 +40,7 @@ func BundleUpdate(o *Observed, namespace string, live *corev1.ConfigMap) (write 
 	switch {
 	case live == nil:
 		return wanted, ""
+	// The ConfigMap is the operator's own copy for this cluster.
 	case live.Annotations[v1.AnnotationCAOf] == wanted.Annotations[v1.AnnotationCAOf] && len(live.OwnerReferences) == 0:
 		write = live.DeepCopy()
 		resources.Inherit(write, o.Cluster.Spec.InheritedMetadata)
@@ -54,6 +55,7 @@ func BundleUpdate(o *Observed, namespace string, live *corev1.ConfigMap) (write 
 	return nil, fmt.Sprintf("ConfigMap %s lacks the CA and is not the operator's copy. Delete it if nothing else uses it, or add the CA to it", live.Name)
 }
 
+// bundlesCurrent derives [v1.ConditionCABundlesCurrent].
 func bundlesCurrent(o *Observed) metav1.Condition {
 	name := resources.CAConfigMapName(o.Cluster.Name)
 	why := explainf(v1.ReasonBundlesCurrent, "ConfigMap %s is current in each existing namespace that spec.configFrom names", name)

@@ -17,6 +17,8 @@ import (
 // Certificates holds the Secrets with a cluster's CAs and member certificates. Each is nil if it
 // doesn't exist or has another owner.
 type Certificates struct {
+	// Authorities holds the operator's CAs with their keys, and Leaves the members' certificates and the CA
+	// bundle.
 	Authorities, Leaves *corev1.Secret
 	// Supplied is the user's Secret of spec.tls.caSecretName, or nil.
 	Supplied *corev1.Secret
@@ -66,21 +68,21 @@ func policyOf(cluster *v1.RaftCluster) pki.Policy {
 // nextCertificates returns the CAs and certificates that the cluster should have now.
 func nextCertificates(o *Observed, in resources.Input) (pki.State, error) {
 	policy, current, requests := policyOf(o.Cluster), o.Certificates.state(), resources.CertificateRequests(in)
-	switch own, secret := o.Cluster.Spec.TLS.CASecretName != "", o.Certificates.Supplied; {
-	case own && secret == nil:
+	switch usesSuppliedCA, secret := o.Cluster.Spec.TLS.CASecretName != "", o.Certificates.Supplied; {
+	case usesSuppliedCA && secret == nil:
 		return pki.State{}, fmt.Errorf("%w: the Secret doesn't exist", pki.ErrCAUnusable)
-	case own:
+	case usesSuppliedCA:
 		current.Trust.Bundle = o.Certificates.Bundle() // At first, this is the operator's CA.
 		return policy.Follow(o.Now, pki.Pair{Certificate: secret.Data[pki.FileCertificate], Key: secret.Data[pki.FileKey]},
 			current, requests)
-	case !current.Trust.Since.IsZero():
+	case !current.Trust.Since.IsZero(): // The cluster is returning from the user's CA to the operator's.
 		return policy.Resume(o.Now, current, requests)
 	}
 	return policy.Next(o.Now, current, requests)
 }
 
-// NextSecrets returns the CA Secret and the certificates' Secret as they should be now,
-// and whether each differs from the live one. It ignores keys that others have added.
+// NextSecrets returns the CA Secret (index 0) and the certificates' Secret (index 1) as they should be now, and
+// whether each differs from the live one. It ignores entries that others have added.
 // A cluster with spec.tls.caSecretName needs no CA Secret of the operator.
 func NextSecrets(o *Observed, in resources.Input) (wanted [2]*corev1.Secret, differs [2]bool, err error) {
 	current := o.Certificates.state()
@@ -98,6 +100,7 @@ func NextSecrets(o *Observed, in resources.Input) (wanted [2]*corev1.Secret, dif
 			differs[i] = differs[i] || !bytes.Equal(live.Data[key], value)
 		}
 	}
+	// The loop compares only wanted entries, so it misses a CA that was dropped. The count shows that.
 	differs[0] = o.Cluster.Spec.TLS.CASecretName == "" && (differs[0] || len(next.CAs) != len(current.CAs))
 	return wanted, differs, nil
 }
@@ -158,9 +161,9 @@ func tlsReady(o *Observed, id identity) metav1.Condition {
 	current := o.Certificates.state()
 	in := resources.Input{Cluster: o.Cluster, ClusterID: id.clusterID, Secured: true}
 	_, differs, err := NextSecrets(o, in)
-	end, ok := current.Expires(resources.CertificateRequests(in))
+	expiry, ok := current.Expires(resources.CertificateRequests(in))
 	serverErr := checkServerSecret(o)
-	until := end.UTC().Format(time.RFC3339)
+	until := expiry.UTC().Format(time.RFC3339)
 	switch {
 	case errors.Is(err, pki.ErrCAUnusable):
 		return withStatus(v1.ConditionTLSReady, unusableCA(o, err), metav1.ConditionFalse)
@@ -174,7 +177,7 @@ func tlsReady(o *Observed, id identity) metav1.Condition {
 	case !ok:
 		return conditionf(metav1.ConditionFalse, v1.ReasonCertificatesMissing, "Secret %s lacks certificates",
 			resources.CertificatesSecretName(o.Cluster.Name))
-	case o.Now.After(end):
+	case o.Now.After(expiry):
 		return conditionf(metav1.ConditionFalse, v1.ReasonCertificatesExpired,
 			"a certificate in Secret %s expired at %s, so members reject each other. The operator renews it when the RaftCluster is neither Paused nor Stalled",
 			resources.CertificatesSecretName(o.Cluster.Name), until)

@@ -14,8 +14,12 @@ import (
 	"github.com/conclave-dev/conclave/internal/controller/resources"
 )
 
-// This file chooses the members' image. The choice is recorded on the StatefulSet, so it changes
-// atomically with the pod template, and an older operator's first apply removes it.
+// This file chooses the members' image. Two things can delay the wanted image. A new default image needs one of
+// a limited number of upgrade slots, so that not all clusters restart at once. And a downgrade is held back if
+// the image doesn't support the store's feature level, the version of its replicated features.
+//
+// The choice is recorded on the StatefulSet, so it changes atomically with the pod template, and an older
+// operator's first apply removes it.
 
 // LabelUpgrading is "true" on the StatefulSet of each cluster that holds an upgrade slot.
 const LabelUpgrading = "conclave.dev/upgrading"

@@ -58,12 +58,14 @@ type existingClaims struct {
 	byID map[string][]string
 }
 
+// classifyClaims sorts the observed PVCs into the groups of existingClaims. An empty PVC from a failed install
+// is in no group.
 func classifyClaims(o *Observed) existingClaims {
 	claims := existingClaims{byID: map[string][]string{}}
 	for _, name := range sortedNames(o.Claims) {
 		claim := o.Claims[name]
 		id := claim.Annotations[v1.AnnotationClusterID]
-		_, numbered := resources.ClaimOrdinal(o.Cluster.Name, name)
+		_, hasOrdinal := resources.ClaimOrdinal(o.Cluster.Name, name)
 		inUse := o.Cluster.Status.ClusterID != "" && o.isInUse(claim)
 		switch {
 		case awaitsGarbageCollection(o.Cluster, claim):
@@ -72,10 +74,10 @@ func classifyClaims(o *Observed) existingClaims {
 			claims.retained = append(claims.retained, name)
 		case claim.DeletionTimestamp != nil && !inUse:
 			claims.leaving = append(claims.leaving, name)
-		case numbered && id != "":
+		case hasOrdinal && id != "":
 			claims.identified = append(claims.identified, name)
 			claims.byID[id] = append(claims.byID[id], Describe(claim))
-		case numbered && wasNeverBound(o.Cluster, claim):
+		case hasOrdinal && wasNeverBound(o.Cluster, claim):
 			// A failed install left it. correctClass replaces it if its class or size is wrong.
 		default:
 			claims.unknown = append(claims.unknown, name)

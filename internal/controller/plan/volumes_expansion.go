@@ -24,9 +24,9 @@ func (o *Observed) claimTemplate() *corev1.PersistentVolumeClaim {
 type expansion struct {
 	size resource.Quantity
 	// small names the PVCs that request less than size. growing names those whose volume is still
-	// smaller than their request. onNode is the part of growing that only waits for the kubelet to
+	// smaller than their request. awaitingKubelet is the part of growing that only waits for the kubelet to
 	// resize the file system.
-	small, growing, onNode []string
+	small, growing, awaitingKubelet []string
 	// next is the PVC whose request to set to size now, or nil. It is a small PVC, or one whose
 	// larger request the provisioner refused.
 	next *corev1.PersistentVolumeClaim
@@ -49,6 +49,7 @@ func planExpansion(o *Observed, members int32) expansion {
 		}
 		asked := claim.Spec.Resources.Requests[corev1.ResourceStorage]
 		refusal, ok := o.RefusedExpansions[claim.UID]
+		// A request is due unless the API server has recently refused this same size.
 		due := !ok || refusal.Size != e.size.String() || o.Now.Sub(refusal.At) >= RequeueStalled
 		switch {
 		case IsExpanding(claim) && claim.Status.Capacity.Storage().Cmp(e.size) >= 0:
@@ -60,7 +61,7 @@ func planExpansion(o *Observed, members int32) expansion {
 			}
 			e.growing = append(e.growing, claim.Name)
 			if waitsForNode(claim) {
-				e.onNode = append(e.onNode, claim.Name)
+				e.awaitingKubelet = append(e.awaitingKubelet, claim.Name)
 			}
 		case asked.Cmp(e.size) < 0:
 			e.small = append(e.small, claim.Name)
@@ -69,7 +70,8 @@ func planExpansion(o *Observed, members int32) expansion {
 			}
 		}
 	}
-	if len(e.growing) > len(e.onNode) {
+	// While a volume still grows, start no other. Only lower a request that the provisioner refused.
+	if len(e.growing) > len(e.awaitingKubelet) {
 		e.next = excessive
 	}
 	return e
@@ -136,7 +138,7 @@ func volumesGrowing(o *Observed, members int32) explanation {
 	case len(refused) > 0:
 		return explainf(v1.ReasonVolumeExpansionRefused, "the API server refused to expand claim %s to %s%s",
 			strings.Join(e.small, ", "), e.size.String(), detailsOf(messages, refused))
-	case len(e.growing) > len(e.onNode):
+	case len(e.growing) > len(e.awaitingKubelet):
 		return explainf(v1.ReasonVolumeExpanding, "the volume of claim %s is expanding%s%s",
 			strings.Join(e.growing, ", "), detailsOf(resizeErrors(o), e.growing), warnings(o, e.growing))
 	case len(e.growing) > 0:

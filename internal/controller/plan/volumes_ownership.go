@@ -81,15 +81,14 @@ func isSetOf(cluster *v1.RaftCluster, owner *metav1.OwnerReference) bool {
 // that are being deleted.
 func memberClaims(o *Observed) []string {
 	return slices.DeleteFunc(sortedNames(o.Claims), func(name string) bool {
-		_, numbered := resources.ClaimOrdinal(o.Cluster.Name, name)
-		return !numbered || o.Claims[name].DeletionTimestamp != nil
+		_, hasOrdinal := resources.ClaimOrdinal(o.Cluster.Name, name)
+		return !hasOrdinal || o.Claims[name].DeletionTimestamp != nil
 	})
 }
 
-// freeClaim returns the step that frees the next PVC with a wrong owner: this RaftCluster although
-// the PVC should stay, an earlier RaftCluster of the same name, or the StatefulSet. It comes
-// before all other work, because the owner's deletion could destroy the data at any moment. An
-// earlier RaftCluster's PVCs are left to the garbage collector if this one doesn't use them yet.
+// freeClaim returns the step that frees the next PVC from a wrong owner: this RaftCluster although the PVC
+// should stay, an earlier RaftCluster of the same name, or the StatefulSet. It comes before all other work,
+// because the owner's deletion could destroy the data at any moment.
 //
 // PVCs are freed from the highest ordinal down, and owned from the lowest up. If the RaftCluster is
 // deleted halfway, the remaining PVCs lack ordinal 0, so hasAllClaims can't mistake a minority for a
@@ -97,11 +96,13 @@ func memberClaims(o *Observed) []string {
 func freeClaim(o *Observed) (Step, explanation) {
 	for _, name := range slices.Backward(memberClaims(o)) {
 		claim := o.Claims[name]
-		announced := claim.Annotations[v1.AnnotationGoesWith]
-		held := isOwnedByCluster(o.Cluster, claim) || announced != ""
+		announcedOwner := claim.Annotations[v1.AnnotationGoesWith]
+		ownedOrAnnounced := isOwnedByCluster(o.Cluster, claim) || announcedOwner != ""
 		switch {
+		// Leave an earlier RaftCluster's PVC to the garbage collector if this one doesn't use it yet.
 		case belongsToEarlier(o.Cluster, claim) && len(identityHolders(o)) == 0:
-		case held && !shouldDeleteWithCluster(o.Cluster, claim), announced != "" && announced != string(o.Cluster.UID),
+		case ownedOrAnnounced && !shouldDeleteWithCluster(o.Cluster, claim),
+			announcedOwner != "" && announcedOwner != string(o.Cluster.UID),
 			belongsToEarlier(o.Cluster, claim), hasStaleSetOwner(o, claim):
 			step := OwnClaim{name, string(claim.UID), ClaimFree}
 			return step, step.info(o).why

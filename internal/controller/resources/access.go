@@ -7,7 +7,8 @@ import (
 	v1 "github.com/conclave-dev/conclave/api/v1"
 )
 
-// Keys of the identity Secret. Pods mount only the file.
+// These are the entries of the identity Secret, with which nodes verify clients' tokens. Pods mount only
+// IdentityFileKey. IdentityStateKey holds the operator's own state.
 const (
 	IdentityFileKey  = "identity.json"
 	IdentityStateKey = "state.json"
@@ -16,8 +17,8 @@ const (
 // IdentitySecretName names the Secret with the token issuer and its public keys.
 func IdentitySecretName(cluster string) string { return cluster + "-issuer" }
 
-// IdentitySecret holds the nodes' identity file and the operator's record of
-// withdrawn keys. It is a Secret because anyone who can edit it can impersonate any pod.
+// IdentitySecret returns the Secret with the nodes' identity file and the operator's record of signing keys that
+// the issuer no longer lists. It is a Secret because anyone who can edit it can impersonate any pod.
 func IdentitySecret(in Input, file, state []byte) *corev1.Secret {
 	return opaqueSecret(in, IdentitySecretName(in.Cluster.Name), map[string][]byte{
 		IdentityFileKey:  file,

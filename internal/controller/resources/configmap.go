@@ -108,9 +108,10 @@ func nodeConfigFile(in Input) string {
 		RecoverMember:     in.Recovery.Survivor,
 	}
 	if in.Secured {
-		own := configDir + "/" + certificatesPath + "/{name}"
+		// Each node replaces {name} with its own name.
+		certificateDir := configDir + "/" + certificatesPath + "/{name}"
 		config.HTTPS = fmt.Sprintf(":%d", PortClientTLS)
-		config.PeerTLS, config.ClientTLS, config.OpsTLS = own, own, own
+		config.PeerTLS, config.ClientTLS, config.OpsTLS = certificateDir, certificateDir, certificateDir
 	}
 	if !in.Plaintext() {
 		config.HTTP = "off"

@@ -119,7 +119,8 @@ func RestoreJob(in Input) *batchv1.Job {
 		Spec:       c.jobSpec(in),
 	}
 	job.Labels = merged(job.Labels, in.Cluster.Spec.Jobs.Labels, Restore.labels(in.Cluster.Name))
-	// Any edit may be the fix for a failed restore, such as more memory for the member.
+	// The generation changes the Job's hash, so every edit of the spec replaces the Job. Any edit may be the fix
+	// for a failed restore, such as more memory for the member.
 	generation := map[string]string{v1.AnnotationGeneration: strconv.FormatInt(in.Cluster.Generation, 10)}
 	job.Annotations = merged(job.Annotations, in.Cluster.Spec.Jobs.Annotations, generation)
 	job.Spec.TTLSecondsAfterFinished = ptr.To[int32](restoreRetrySeconds)
@@ -140,13 +141,15 @@ func merged(layers ...map[string]string) map[string]string {
 
 // jobCommand is a `conclave backup` command with what it needs from its pod.
 type jobCommand struct {
-	kind           JobKind
-	args           []string
-	env            []corev1.EnvVar
-	files          []corev1.VolumeProjection
+	kind  JobKind
+	args  []string
+	env   []corev1.EnvVar
+	files []corev1.VolumeProjection
+	// account names the pod's ServiceAccount, and claim the PVC with the backups. Each may be empty.
 	account, claim string
 }
 
+// newJobCommand returns `conclave backup VERB LOCATION`, with the flags and files to reach the members.
 func newJobCommand(in Input, kind JobKind, verb string, location v1.BackupLocation) *jobCommand {
 	name := in.Cluster.Name
 	c := &jobCommand{kind: kind, args: []string{"backup", verb}, claim: location.ClaimName}
@@ -168,6 +171,7 @@ func newJobCommand(in Input, kind JobKind, verb string, location v1.BackupLocati
 	return c
 }
 
+// useS3 adds the bucket's URL, flags and credentials. Without a Secret, the command uses the pod's cloud role.
 func (c *jobCommand) useS3(s3 *v1.S3Location) {
 	c.account = s3.ServiceAccountName
 	c.arg(strings.TrimSuffix("s3://"+s3.Bucket+"/"+strings.Trim(s3.Prefix, "/"), "/"))

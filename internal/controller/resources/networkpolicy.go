@@ -35,6 +35,7 @@ func NetworkPolicy(in Input) *networkingv1.NetworkPolicy {
 		}
 	}
 	members := metav1.LabelSelector{MatchLabels: SelectorLabels(in.Cluster.Name)}
+	// An empty pod selector matches all pods of the policy's namespace.
 	namespace := []networkingv1.NetworkPolicyPeer{{PodSelector: &metav1.LabelSelector{}}}
 	return &networkingv1.NetworkPolicy{
 		TypeMeta:   metav1.TypeMeta{APIVersion: "networking.k8s.io/v1", Kind: "NetworkPolicy"},

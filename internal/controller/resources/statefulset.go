@@ -40,6 +40,8 @@ func StatefulSet(in Input) *appsv1.StatefulSet {
 	}
 }
 
+// claimTemplate returns the PVC template. An existing StatefulSet keeps its values, because the template is
+// immutable.
 func claimTemplate(in Input) corev1.PersistentVolumeClaim {
 	class, size := in.Cluster.Spec.Storage.StorageClassName, in.Cluster.Spec.Storage.Size
 	inherited := in.Cluster.Spec.InheritedMetadata

@@ -6,6 +6,10 @@ import (
 	store "github.com/conclave-dev/conclave/pkg/client"
 )
 
+// A configuration change is withdrawn (rolled back) when it fails on its first readers, the clients that use it.
+// They return to the stable release, the last accepted content. This file decides when to try the change again.
+// An export is a ConfigExport, which delivers the content to a workload.
+
 const (
 	// DefaultLimit is the default number of scheduled retries.
 	DefaultLimit = 3
@@ -32,7 +36,8 @@ const (
 	Schedule
 )
 
-// Withdrawal describes the last failed try of a change, and what has happened since.
+// Withdrawal describes the last failed try of a change, and what has happened since. Cause and Time say why and
+// when the change was withdrawn.
 type Withdrawal struct {
 	Cause store.WithdrawalCause
 	Time  time.Time

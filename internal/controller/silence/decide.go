@@ -45,6 +45,7 @@ func Decide(report Report, pods []Pod) []string {
 	if report.SinceLeader >= LeaderTimeout {
 		return nil
 	}
+	// limit is the largest minority, such as 2 of 5 pods.
 	limit := (len(pods) - 1) / 2
 	var stillExcluded, newlySilent, unready []string
 	for _, pod := range pods {

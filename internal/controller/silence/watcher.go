@@ -12,6 +12,9 @@ import (
 	"github.com/conclave-dev/conclave/internal/bounded"
 )
 
+// A leader's contacts say, for each Raft member, whether the leader has recently heard from it. A long poll
+// returns when they differ from the version that the caller passes as after.
+
 const (
 	// pollDelay separates two polls of one member. It limits the cost of a member that flaps.
 	pollDelay = 100 * time.Millisecond

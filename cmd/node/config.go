@@ -91,6 +91,7 @@ func parseConfig(data []byte) ([]setting, error) {
 	} else if err != nil {
 		return nil, err
 	}
+	// Refuse further YAML documents, except empty ones such as that after a trailing "---".
 	for next := new(yaml.Node); decoder.Decode(next) == nil; {
 		if !isNull(next.Content[0]) {
 			return nil, fmt.Errorf("line %d: expected one YAML document; remove the ---", next.Line)
@@ -105,6 +106,7 @@ func parseConfig(data []byte) ([]setting, error) {
 	}
 	var settings []setting
 	lines := map[string]int{}
+	// A mapping's Content alternates between names and values.
 	for i := 0; i < len(top.Content); i += 2 {
 		name, value := top.Content[i], top.Content[i+1]
 		if name.Kind != yaml.ScalarNode {

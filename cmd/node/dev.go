@@ -56,7 +56,10 @@ certificates generated in the directory. A restart on the same directory keeps t
 	return c
 }
 
+// run runs the three nodes until the command's context ends or a node fails. It prints example commands once all
+// are ready.
 func (s *devSettings) run(c *cobra.Command) error {
+	// The highest port is basePort+22, the operations port of the third node.
 	if s.basePort < 1 || s.basePort > 65535-22 {
 		return fmt.Errorf("base-port: %d is outside 1 to %d", s.basePort, 65535-22)
 	}
@@ -78,7 +81,8 @@ func (s *devSettings) run(c *cobra.Command) error {
 		fmt.Fprintln(stderr, "The nodes finish their requests and stop.")
 	})()
 	g, ctx := errgroup.WithContext(c.Context())
-	// The last requests of one node, such as waiting reads, need the votes of the others.
+	// Each stopping node lingers until all three have finished their requests. The last requests of one node,
+	// such as waiting reads, need the others for a quorum.
 	var serving sync.WaitGroup
 	serving.Add(len(devNames))
 	for i, name := range devNames {

@@ -28,8 +28,8 @@ const (
 )
 
 // certificateDir returns the directory that holds the named certificate.
-func (s *devSettings) certificateDir(holder string) string {
-	return filepath.Join(s.dir, "tls", holder)
+func (s *devSettings) certificateDir(name string) string {
+	return filepath.Join(s.dir, "tls", name)
 }
 
 // prepareTLS sets s.client. With --tls, it also issues certificates for the nodes and the admin. The CA is
@@ -81,8 +81,8 @@ func (s *devSettings) loadCA(now time.Time) (*pki.CA, error) {
 	return pki.ParseCA(pki.Pair{Certificate: certificate, Key: key})
 }
 
-// issue issues a certificate for an identity on localhost, and writes it to the holder's directory.
-func (s *devSettings) issue(ca *pki.CA, holder string, now time.Time, identity pki.Identity) error {
+// issue issues a certificate for an identity on localhost, and writes it to certificateDir(name).
+func (s *devSettings) issue(ca *pki.CA, name string, now time.Time, identity pki.Identity) error {
 	pair, err := ca.Issue(pki.Request{
 		Identities: []pki.Identity{identity},
 		DNSNames:   []string{"localhost"}, IPs: []net.IP{net.IPv4(127, 0, 0, 1), net.IPv6loopback},
@@ -91,7 +91,7 @@ func (s *devSettings) issue(ca *pki.CA, holder string, now time.Time, identity p
 	if err != nil {
 		return err
 	}
-	return writePair(s.certificateDir(holder), pair, ca.Pair.Certificate)
+	return writePair(s.certificateDir(name), pair, ca.Pair.Certificate)
 }
 
 // writePair writes a key, its certificate and an optional CA bundle to dir. It writes the certificate last,

@@ -54,6 +54,7 @@ needs space for both copies. Repeating the same command changes nothing.`,
 	return c
 }
 
+// run recovers the data directory and prints the next steps. Without --cluster-id, it only prints the plan.
 func (s *recoverSettings) run(c *cobra.Command) error {
 	o := &s.options
 	logger, err := s.log.logger(c.ErrOrStderr())
@@ -70,6 +71,7 @@ func (s *recoverSettings) run(c *cobra.Command) error {
 	if err := node.Recover(c.Context(), *o); err != nil {
 		return err
 	}
+	// Read the directory again, to get the new member ID.
 	plan, err := node.PlanRecovery(*o)
 	if err != nil {
 		return err

@@ -54,7 +54,8 @@ file before it writes. For a backup in S3, see "conclave backup bootstrap".`,
 	return c
 }
 
-func (s *restoreSettings) run(c *cobra.Command, name string) (err error) {
+// run restores the backup file at path into the data directory, and prints how to start the node.
+func (s *restoreSettings) run(c *cobra.Command, path string) (err error) {
 	o := &s.options
 	if o.Name == "" || o.DataDir == "" || o.Address == "" {
 		return errors.New("--name, --data-dir and --address are required; see node restore --help")
@@ -70,21 +71,21 @@ func (s *restoreSettings) run(c *cobra.Command, name string) (err error) {
 	if err != nil {
 		return err
 	}
-	if info, err := os.Stat(name); err == nil && info.IsDir() {
-		return fmt.Errorf("%s is a directory; name one backup file in it. List them with: conclave backup list %[1]q", name)
+	if info, err := os.Stat(path); err == nil && info.IsDir() {
+		return fmt.Errorf("%s is a directory; name one backup file in it. List them with: conclave backup list %[1]q", path)
 	}
-	file, err := os.Open(name)
+	file, err := os.Open(path)
 	if err != nil {
 		return fmt.Errorf("%w; name a local backup file", err)
 	}
 	defer file.Close()
-	from, err := backup.Unpack(file, identities)
+	backupReader, err := backup.Unpack(file, identities)
 	if err != nil {
-		return fmt.Errorf("%s: %w", name, err)
+		return fmt.Errorf("%s: %w", path, err)
 	}
-	restored, err := node.Restore(c.Context(), *o, from)
+	restored, err := node.Restore(c.Context(), *o, backupReader)
 	if err != nil {
-		return fmt.Errorf("restore %s: %w", name, err)
+		return fmt.Errorf("restore %s: %w", path, err)
 	}
 	if restored.Warning != "" {
 		fmt.Fprintln(c.ErrOrStderr(), "node: warning:", restored.Warning)
@@ -101,6 +102,6 @@ func (s *restoreSettings) run(c *cobra.Command, name string) (err error) {
 Start each other node with an empty data directory, its --address and:
   %[6]s
 Then add it: conclave members add --node URL --promote
-`, from.Header.Revision, restored.Keys, o.Name, o.DataDir, o.Address, flags)
+`, backupReader.Header.Revision, restored.Keys, o.Name, o.DataDir, o.Address, flags)
 	return err
 }

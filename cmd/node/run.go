@@ -17,12 +17,13 @@ import (
 	"github.com/conclave-dev/conclave/internal/sizing"
 )
 
-// settings are the flags of one node.
+// settings are the flags of one node. Most flags set a field of options directly. The other fields hold the
+// flags that run has to parse or convert first.
 type settings struct {
 	options      node.Options
 	initialState string
 	initialPeers string
-	config       string
+	configFile   string
 	memoryLimit  string
 	console      bool
 	log          logSettings
@@ -70,7 +71,7 @@ func noArguments(c *cobra.Command, args []string) error {
 // addFlags declares the flags. Defaults that node.Options applies appear only in the help texts.
 func (s *settings) addFlags(c *cobra.Command) {
 	f, o := c.Flags(), &s.options
-	f.StringVar(&s.config, "config", "", "YAML file with any of these settings")
+	f.StringVar(&s.configFile, "config", "", "YAML file with any of these settings")
 	f.StringSlice(optionalSettings, nil, "settings in --config that a version without them ignores instead of refusing the file")
 	f.StringVar(&o.Name, "name", "", "name of this node in the cluster (default: the host's name)")
 	f.StringVar(&o.DataDir, "data-dir", "", "data directory, created if missing (required)")
@@ -120,12 +121,13 @@ func (s *settings) addFlags(c *cobra.Command) {
 	s.log.addFlags(c)
 }
 
+// run completes the options from the flags and the configuration file, and runs the node until it stops.
 func (s *settings) run(c *cobra.Command) error {
-	levelFromFile := s.config != "" && !c.Flags().Changed(logLevelFlag)
+	levelFromFile := s.configFile != "" && !c.Flags().Changed(logLevelFlag)
 	var ignored []string
-	if s.config != "" {
+	if s.configFile != "" {
 		var err error
-		if ignored, err = readConfig(s.config, c.Flags()); err != nil {
+		if ignored, err = readConfig(s.configFile, c.Flags()); err != nil {
 			return err
 		}
 	}
@@ -162,10 +164,10 @@ func (s *settings) run(c *cobra.Command) error {
 	// A closed log pipe must not stop the node, nor must a reload hook: the node rereads its files by itself.
 	signal.Ignore(syscall.SIGPIPE, syscall.SIGHUP)
 	for _, name := range ignored {
-		o.Logger.Warn("this version doesn't know an optional setting", "setting", name, "config", s.config)
+		o.Logger.Warn("this version doesn't know an optional setting", "setting", name, "config", s.configFile)
 	}
 	if levelFromFile {
-		go s.log.followLevel(c.Context(), s.config, o.Logger)
+		go s.log.followLevel(c.Context(), s.configFile, o.Logger)
 	}
 	return node.Run(c.Context(), *o, func(a node.Addresses) {
 		o.Logger.Info("node started", "version", version, "http", a.HTTP, "https", a.HTTPS, "peer", a.Peer, "ops", a.Ops,

@@ -76,7 +76,8 @@ func (m lockedMachine) Restore(r io.Reader) error {
 	return m.machine.Restore(r)
 }
 
-// Backup implements opsapi.Backups. It streams an in-memory snapshot of the state and uses no disk.
+// Backup implements opsapi.Backups. It streams an in-memory snapshot of the state and uses no disk. If local is
+// set, it needs no quorum, and may miss recent writes. abort interrupts a blocked write to w.
 func (o operations) Backup(ctx context.Context, local bool, w io.Writer, abort func()) error {
 	if !o.backups.running.TryLock() {
 		return &admin.Problem{
@@ -92,6 +93,8 @@ func (o operations) Backup(ctx context.Context, local bool, w io.Writer, abort f
 	snapshot, replaced := o.state.Snapshot(), o.backups.replaced.Load()
 	o.backups.applying.Unlock()
 	view := snapshot.View()
+	// checkValid fails once the snapshot can't be trusted: the state was replaced, or the member is parked
+	// (quarantined, because its state may be wrong).
 	checkValid := func() error {
 		if o.backups.replaced.Load() != replaced {
 			return errors.New("a snapshot from the leader replaced this member's state; retry")
@@ -116,7 +119,8 @@ func (o operations) Backup(ctx context.Context, local bool, w io.Writer, abort f
 // backupHeader returns the header for a backup of view, with the current time.
 func (n *node) backupHeader(view *config.View) backup.Header {
 	var members []string
-	// Member IDs distinguish clusters that have the same ID. The operator's cluster IDs are unique anyway.
+	// Member IDs distinguish clusters that have the same cluster ID. A cluster with an operator doesn't need
+	// them, because the operator assigns unique cluster IDs.
 	if n.options.OperatorTokenFile == "" {
 		for _, member := range n.replicator.members() {
 			members = append(members, member.ID.String())
@@ -151,13 +155,15 @@ func (n *node) awaitBackupPoint(ctx context.Context, local bool) error {
 func (n *node) watchBackup(ctx context.Context, view *config.View, checkValid func() error) error {
 	// The guard detects pressure only after a garbage collection, so the backup's view and the current state
 	// also share a fixed budget. It is enough for two full stores of the automatically chosen size.
-	guard, budget, applied := n.options.MemoryGuard, n.options.budgets().RuntimeBytes/4*3, n.backups.appliedBytes.Load()
+	guard, budget, appliedAtStart :=
+		n.options.MemoryGuard, n.options.budgets().RuntimeBytes/4*3, n.backups.appliedBytes.Load()
 	for lastWithoutPressure := time.Now(); bounded.Sleep(ctx, backupCheckInterval); {
 		if err := checkValid(); err != nil {
 			return err
 		}
 		current := n.state.View()
-		retainedBytes := view.StateBytes() + min(n.backups.appliedBytes.Load()-applied, current.StateBytes())
+		// Estimate the memory of both states: the backup's view, plus the data that was written since.
+		retainedBytes := view.StateBytes() + min(n.backups.appliedBytes.Load()-appliedAtStart, current.StateBytes())
 		// The view shares its memory with the current state, so it causes no pressure before the next write.
 		if !guard.Pressure() || current.Revision == view.Revision {
 			lastWithoutPressure = time.Now()

@@ -86,28 +86,30 @@ func (b *bootstrap) membersLocked() []raft.Member {
 
 // handleAnnouncement records a peer's announcement, and finishes the bootstrap if it can. It ignores nodes that
 // aren't initial peers of this cluster.
-func (b *bootstrap) handleAnnouncement(p wire.Bootstrap) {
+func (b *bootstrap) handleAnnouncement(peer wire.Bootstrap) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.decided || p.Name == b.self.Name || p.ClusterID != b.clusterID || !slices.Contains(b.names, p.Name) {
+	if b.decided || peer.Name == b.self.Name || peer.ClusterID != b.clusterID || !slices.Contains(b.names, peer.Name) {
 		return
 	}
-	if p.Initialized {
+	// The peer has finished its bootstrap, so the cluster exists. Adopt its first membership if that includes
+	// this member.
+	if peer.Initialized {
 		b.decided = true
-		if p.FirstMembership != nil {
-			if _, ok := p.FirstMembership.Member(b.self.ID); ok {
-				b.first, b.firstLevel = p.FirstMembership, p.FirstFeatureLevel
+		if peer.FirstMembership != nil {
+			if _, ok := peer.FirstMembership.Member(b.self.ID); ok {
+				b.first, b.firstLevel = peer.FirstMembership, peer.FirstFeatureLevel
 			}
 		}
 		return
 	}
-	if b.replacedIDs[p.MemberID] {
+	if b.replacedIDs[peer.MemberID] {
 		return
 	}
-	if old, ok := b.announcements[p.Name]; ok && old.MemberID != p.MemberID {
+	if old, ok := b.announcements[peer.Name]; ok && old.MemberID != peer.MemberID {
 		b.replacedIDs[old.MemberID] = true
 	}
-	b.announcements[p.Name] = p
+	b.announcements[peer.Name] = peer
 	b.decideLocked()
 }
 

@@ -31,7 +31,9 @@ func (n *node) stopIfDuplicate(hello wire.Hello) {
 	n.reportFatal(errors.Join(fmt.Errorf("%s: %w", evidence, duplicateError(n.options.DataDir, n.identity)), err))
 }
 
-// revealsDuplicate reports whether a handshake with this cluster's ID comes from another cluster.
+// revealsDuplicate reports whether a handshake with this cluster's ID comes from another cluster: neither its
+// sender nor the member that it expects here is in the membership. isNew is true within newClusterPeriod of the
+// bootstrap.
 func revealsDuplicate(hello wire.Hello, current raft.MembershipAt, isNew bool) bool {
 	members := current.Membership.Members
 	// After a change of the membership, the sender may be a member that missed its removal.

@@ -21,6 +21,10 @@ import (
 	"github.com/conclave-dev/conclave/pkg/raft/wire"
 )
 
+// Each member periodically polls the others for their version, limits and health. The reports size the store,
+// gate a raise of its feature level, and fill /v1/cluster. A report travels in wire.Bootstrap, the same frame
+// with which nodes form a cluster.
+
 const (
 	// statusPollInterval is the time between two polls. A poll asks all members for their status reports.
 	statusPollInterval = 5 * time.Second
@@ -42,14 +46,19 @@ type memberReport struct {
 	version                          string
 	appliedIndex                     uint64
 	memoryUsedBytes, volumeUsedBytes int64
-	purgedRevision                   uint64
-	purgeDetail                      string
-	staleCause                       string
-	stalenessMillis                  uint64
-	forked                           bool
-	forkBackups                      []string
+	// purgedRevision and purgeDetail are the results of diskPurger.report.
+	purgedRevision uint64
+	purgeDetail    string
+	// staleCause says why the member can't keep up with the cluster. It is empty unless the member is stale.
+	staleCause      string
+	stalenessMillis uint64
+	// forked is set if the member's committed log contradicts the leader's. forkBackups lists the files in which
+	// it has saved such a state.
+	forked      bool
+	forkBackups []string
 }
 
+// reportOf extracts the report from a frame. An old release sends no feature level, and supports only level 1.
 func reportOf(b *wire.Bootstrap) memberReport {
 	return memberReport{
 		maxLevel: max(b.MaxFeatureLevel, 1), firstLevel: b.FirstFeatureLevel, legacy: b.MaxFeatureLevel == 0,
@@ -85,6 +94,7 @@ type statusPoller struct {
 	onDemand singleflight.Group
 }
 
+// ownReport returns the part of this node's report that the bootstrap needs.
 func (s *statusPoller) ownReport() memberReport {
 	return memberReport{maxLevel: s.options.maxLevel(), limits: s.options.limits()}
 }
@@ -165,7 +175,8 @@ func (s *statusPoller) poll(parent context.Context, members []raft.Member) map[r
 	return responded
 }
 
-// pollNow implements httpapi.Options.Survey. Concurrent callers share one poll.
+// pollNow polls all members and updates the cached reports. Concurrent callers share one poll. It implements
+// httpapi.Options.Survey.
 func (s *statusPoller) pollNow(ctx context.Context) {
 	_, _, _ = s.onDemand.Do("", func() (any, error) {
 		return s.poll(context.WithoutCancel(ctx), s.replicator.members()), nil
@@ -235,7 +246,8 @@ func (s *statusPoller) ownFrame() wire.Bootstrap {
 	return b
 }
 
-// handleAnnouncement implements transport.Options.Bootstrap.
+// handleAnnouncement passes a peer's frame to the bootstrap, and returns this node's frame as the reply. It
+// implements transport.Options.Bootstrap.
 func (s *statusPoller) handleAnnouncement(_ context.Context, b wire.Bootstrap) wire.Bootstrap {
 	s.bootstrap.handleAnnouncement(b)
 	return s.ownFrame()

@@ -13,6 +13,10 @@ import (
 	"github.com/conclave-dev/conclave/pkg/raft/wire"
 )
 
+// A status poll (cluster_poll.go) fetches a member's report, a wire.Bootstrap frame, in one of two ways.
+// Transport.Exchange uses the established connection. It is shared with the rollout driver, so a request's first
+// byte names the call. Transport.Announce dials a new connection.
+
 const (
 	// redialInterval is how often a status poll opens a new connection to a member.
 	// An established connection outlives an expired certificate or a new firewall rule, so only a dial shows
@@ -28,6 +32,7 @@ type dialTimes struct {
 	succeeded map[raft.MemberID]time.Time
 }
 
+// isRecent reports whether the member's last dial succeeded, less than redialInterval ago.
 func (d *dialTimes) isRecent(id raft.MemberID) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -69,6 +74,7 @@ func (s *statusPoller) requestReport(ctx context.Context, m raft.Member, own wir
 		s.dials.recordSuccess(m.ID)
 		return frame, nil
 	}
+	// Warn once, when a periodic dial starts to fail.
 	isFirstFailure := s.dials.recordFailure(m.ID)
 	if err != nil && isFirstFailure && isDialDue && !errors.Is(ctx.Err(), context.Canceled) {
 		s.options.Logger.Warn("can't open a new connection to a member; check the peer certificates, DNS and the peer port",

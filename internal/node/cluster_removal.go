@@ -38,7 +38,7 @@ func (n *node) observeMembership(m *raft.Membership) {
 
 // watchRemoval keeps n.removal up to date and logs this member's removal, until ctx ends.
 func (n *node) watchRemoval(ctx context.Context, running *replica.Replica) {
-	waitingSince, before := time.Now(), admin.StateRunning
+	waitingSince, previousState := time.Now(), admin.StateRunning
 	for {
 		at := running.Membership()
 		n.observeMembership(&at.Membership)
@@ -50,11 +50,11 @@ func (n *node) watchRemoval(ctx context.Context, running *replica.Replica) {
 			waitingSince = time.Now()
 		}
 		lifecycle := n.lifecycleState()
-		if lifecycle == admin.StateRemoved && before != lifecycle {
+		if lifecycle == admin.StateRemoved && previousState != lifecycle {
 			n.options.Logger.Warn("this member was removed from the cluster; it no longer serves clients",
 				"member", n.self.ID.String())
 		}
-		before = lifecycle
+		previousState = lifecycle
 		if !bounded.SleepAligned(ctx, removalCheckInterval) {
 			return
 		}

@@ -38,7 +38,8 @@ type guardedLog struct {
 	stopping <-chan struct{}
 }
 
-// Save implements replica.Storage.
+// Save implements replica.Storage. While the data directory is missing, it blocks until the node stops or the
+// directory is back.
 func (g guardedLog) Save(w *raft.Write) error {
 	if g.deleted.Load() && !g.awaitDirectory() {
 		return errStopped

@@ -85,20 +85,25 @@ func (e *diskEncryption) refresh() (needsRewrite bool) {
 		}
 	}
 	use, useErr := e.log.KeyUse()
-	r := &admin.Encryption{Key: e.keys[0].Fingerprint(), InUse: use.Fingerprints, Leftovers: use.Leftovers}
-	for _, f := range r.InUse {
-		needsRewrite = needsRewrite || f != r.Key
-		if f != badgerlog.Plain && f != badgerlog.Unknown && !slices.Contains(diskkey.Fingerprints(keys), f) {
-			r.Missing = append(r.Missing, f)
+	report := &admin.Encryption{Key: e.keys[0].Fingerprint(), InUse: use.Fingerprints, Leftovers: use.Leftovers}
+	// InUse holds the fingerprint of each key that a file needs. Plain (unencrypted) and Unknown (corrupt label)
+	// name no key, so they can't be missing.
+	for _, fingerprint := range report.InUse {
+		needsRewrite = needsRewrite || fingerprint != report.Key
+		if fingerprint != badgerlog.Plain && fingerprint != badgerlog.Unknown &&
+			!slices.Contains(diskkey.Fingerprints(keys), fingerprint) {
+			report.Missing = append(report.Missing, fingerprint)
 		}
 	}
 	if err := cmp.Or(fileErr, useErr, e.failure); err != nil {
-		r.Error = err.Error()
+		report.Error = err.Error()
 	}
-	r.Current = !needsRewrite && len(r.Leftovers) == 0 && r.Error == ""
-	if old := e.report.Swap(r); len(r.Missing) > 0 && (old == nil || !slices.Equal(old.Missing, r.Missing)) {
+	// Leftovers, such as a corrupt log that was moved aside, stay until the user deletes them.
+	report.Current = !needsRewrite && len(report.Leftovers) == 0 && report.Error == ""
+	if old := e.report.Swap(report); len(report.Missing) > 0 &&
+		(old == nil || !slices.Equal(old.Missing, report.Missing)) {
 		e.logger.Error("the key file lacks keys that this node needs at its next start; put them back",
-			"file", e.file, "fingerprints", r.Missing, "error", fileErr)
+			"file", e.file, "fingerprints", report.Missing, "error", fileErr)
 	}
 	return needsRewrite
 }
@@ -111,27 +116,30 @@ func (e *diskEncryption) watch(ctx context.Context) {
 }
 
 // runRewrites calls rewrite whenever a file isn't encrypted with the first key, until ctx ends. It decides from
-// the files alone, so a rewrite that a crash interrupts starts again.
+// the files alone, so a rewrite that a crash interrupts starts again. rewrite retries by itself, passes each
+// failure to onError, and returns false only if ctx ends.
 func (e *diskEncryption) runRewrites(ctx context.Context, rewrite func(onError func(error)) bool) {
 	for delay := keyFileInterval; e.file != "" && bounded.Sleep(ctx, delay); {
-		r := e.report.Load()
+		report := e.report.Load()
 		delay = keyFileInterval
-		if !slices.ContainsFunc(r.InUse, func(f string) bool { return f != r.Key }) {
+		if !slices.ContainsFunc(report.InUse, func(fingerprint string) bool { return fingerprint != report.Key }) {
 			continue
 		}
-		e.logger.Info("rewriting the disk with the first encryption key", "fingerprint", r.Key, "in_use", r.InUse)
+		e.logger.Info("rewriting the disk with the first encryption key",
+			"fingerprint", report.Key, "in_use", report.InUse)
 		if !rewrite(e.setFailure) {
 			return
 		}
 		e.setFailure(nil)
 		if !e.refresh() {
 			e.logger.Info("the disk is rewritten", "fingerprint", e.report.Load().Key)
-		} else if e.report.Load().Key == r.Key {
+		} else if e.report.Load().Key == report.Key {
 			delay = rewriteBackoffMax // A file that outlasts a rewrite must not cause a snapshot every second.
 		}
 	}
 }
 
+// setFailure logs a rewrite's error and saves it for the next report. A nil error clears it.
 func (e *diskEncryption) setFailure(err error) {
 	if err != nil {
 		e.logger.Warn("the disk can't be rewritten yet; retrying", "error", err)
@@ -143,7 +151,7 @@ func (e *diskEncryption) setFailure(err error) {
 }
 
 func (e *diskEncryption) collect(ch chan<- prometheus.Metric) {
-	r := cmp.Or(e.report.Load(), &admin.Encryption{})
-	encryptionCurrentSample.Emit(ch, metric.Bool(r.Current))
-	keysMissingSample.Emit(ch, float64(len(r.Missing)))
+	report := cmp.Or(e.report.Load(), &admin.Encryption{})
+	encryptionCurrentSample.Emit(ch, metric.Bool(report.Current))
+	keysMissingSample.Emit(ch, float64(len(report.Missing)))
 }

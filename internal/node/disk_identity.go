@@ -29,6 +29,7 @@ func (o *Options) clusterID() string {
 	}
 	h := sha256.New()
 	for _, part := range parts {
+		// The length prefix keeps the parts "ab", "c" distinct from "a", "bc".
 		fmt.Fprintf(h, "%d:%s,", len(part), part)
 	}
 	return hex.EncodeToString(h.Sum(nil)[:16])

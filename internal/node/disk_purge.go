@@ -15,6 +15,10 @@ import (
 	"github.com/conclave-dev/conclave/pkg/raft"
 )
 
+// A purge removes a namespace's history, for example after a secret was written by mistake. The log and the
+// snapshots still hold those values, so each member then rewrites its files. Fork backups may hold them too:
+// those are copies of the state that a member saves when its committed log contradicts the leader's.
+
 const (
 	// purgeInterval is how often a member checks for a new purge.
 	purgeInterval = 250 * time.Millisecond
@@ -25,7 +29,9 @@ const (
 
 // purgedLog is the part of the log that reports whether its files may still contain purged values.
 type purgedLog interface {
+	// Forgot returns nil if no file holds the log entries up to the index, or a snapshot from before it.
 	Forgot(raft.Index) error
+	// Leftovers lists the old logs and fork backups in the data directory. No rewrite erases their values.
 	Leftovers() ([]string, error)
 }
 
@@ -43,7 +49,8 @@ type diskPurger struct {
 	pollSemaphore chan struct{}
 	// checked is the last purge whose values were verified to be gone from the files.
 	checked atomic.Pointer[purgeID]
-	// inherited is the last purge that the current generation of the state already had when it was first seen.
+	// inherited is the purge that the state already contained when this generation was first seen. Any later
+	// purge of the same generation was applied from this member's log.
 	inherited atomic.Pointer[purgeID]
 	// failure is the last error of the running rewrite, or nil.
 	failure atomic.Pointer[error]
@@ -63,7 +70,8 @@ func (p *diskPurger) lastPurge() (purge purgeID, clean bool) {
 	return purge, checked != nil && *checked == purge
 }
 
-// needsRewrite reports whether a rewrite would remove purged values.
+// needsRewrite reports whether a rewrite would remove purged values. A purge's Index is 0 until the state in
+// memory has dropped those values, and a rewrite before that would only save them again.
 func (p *diskPurger) needsRewrite() bool {
 	purge, clean := p.lastPurge()
 	return !clean && purge.Index != 0 && !p.checkErased(purge)
@@ -96,7 +104,7 @@ func (p *diskPurger) appliedLocally(purge purgeID) bool {
 	return inherited != nil && inherited.generation == purge.generation && inherited.Revision < purge.Revision
 }
 
-// runRewrites rewrites the disk whenever it may hold purged values, until ctx ends.
+// runRewrites rewrites the disk whenever it may hold purged values, until ctx ends. rewrite is node.rewrite.
 func (p *diskPurger) runRewrites(ctx context.Context, rewrite func(needed func() bool, onError func(error)) bool) {
 	onError := func(err error) {
 		p.logger.Warn("the disk can't be rewritten after a purge yet; retrying", "error", err)
@@ -147,7 +155,9 @@ func (p *diskPurger) report() (revision uint64, detail string) {
 	case *checked == purge:
 		return checked.Revision, fmt.Sprintf("delete %.300s from its data directory", strings.Join(names, " and "))
 	}
-	return 0, "" // For the newer purge, a detail would read as the rewrite's error.
+	// A newer purge is still being erased. Omit the leftovers, because they would be mistaken for an error of
+	// that rewrite.
+	return 0, ""
 }
 
 // disks implements httpapi.Options.Disks. It asks every member whether it has erased the purge at revision.

@@ -11,6 +11,9 @@ import (
 	"github.com/conclave-dev/conclave/pkg/raft/replica"
 )
 
+// A rewrite replaces the log and snapshot files with new ones. It erases purged values (disk_purge.go), and
+// moves the data to a new encryption key (disk_encryption.go).
+
 const (
 	// The backoff after a failed step of a rewrite doubles between these bounds.
 	rewriteBackoffMin = 250 * time.Millisecond
@@ -24,6 +27,7 @@ const (
 // passes each failure to onError, and retries while needed reports true. It returns false if ctx ends first. The
 // member serves throughout.
 func (n *node) rewrite(ctx context.Context, running *replica.Replica, needed func() bool, onError func(error)) bool {
+	// retry repeats one step until it succeeds or the rewrite is no longer needed. It returns false if ctx ends.
 	retry := func(step func() error) bool {
 		for backoff := (bounded.Backoff{Min: rewriteBackoffMin, Max: rewriteBackoffMax}); needed(); {
 			n.rewriting.Lock()
@@ -39,6 +43,8 @@ func (n *node) rewrite(ctx context.Context, running *replica.Replica, needed fun
 		}
 		return true
 	}
+	// The steps: start a new log segment, delete the older files, and encrypt the saved states of a forked
+	// member (see saveFork) with the current key.
 	var pending badgerlog.Rewrite
 	return retry(func() (err error) { pending, err = n.log.BeginRewrite(); return err }) &&
 		retry(func() error { return n.finishRewrite(ctx, running, pending) }) &&

@@ -27,6 +27,7 @@ type loggedLine struct {
 	at   time.Time
 }
 
+// info logs a line, unless the topic's last line had the same args and is younger than repeatInterval.
 func (l *throttledLog) info(topic, message string, args ...any) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -22,7 +22,8 @@ const (
 	shedLogInterval = 10 * time.Second
 )
 
-// memoryBudget reserves memory for documents, and sheds clients under pressure.
+// memoryBudget applies the node's memory limit. It reserves memory for parsing and rendering documents. Under
+// pressure, when live memory is near the limit, it drops caches and closes client connections.
 type memoryBudget struct {
 	options *Options
 	state   *config.State
@@ -73,7 +74,8 @@ func fitsTwoStates(budgets sizing.Budgets, v *config.View) bool {
 // KernelBytes implements memory.Load.
 func (m *memoryBudget) KernelBytes() int64 { return m.ports.Connections.KernelBytes() }
 
-// Shed implements memory.Load. It drops caches and slow clients first.
+// Shed implements memory.Load. It drops the caches and closes slow connections. It also closes healthy ones if
+// memory is critical, or if none was slow and the pressure has lasted for shedAnyAfter.
 func (m *memoryBudget) Shed(lasted time.Duration, critical bool) {
 	m.ports.API.DropCaches()
 	closed := m.ports.Connections.ShedSlow()

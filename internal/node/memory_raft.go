@@ -13,6 +13,7 @@ func withRaftBudgets(memoryLimit int64, o replica.Options) replica.Options {
 		o.Core.CacheBytes = logCacheMiB << 20
 		return o
 	}
+	// share returns memoryLimit/divisor in bytes, clamped to the range from minMiB to maxMiB.
 	share := func(divisor, minMiB, maxMiB int64) int {
 		return int(min(max(memoryLimit/divisor, minMiB<<20), maxMiB<<20))
 	}

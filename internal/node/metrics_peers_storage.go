@@ -46,8 +46,8 @@ var (
 )
 
 // collectPeers reports the transport's statistics. It omits former members, which limits the label values.
-func collectPeers(ch chan<- prometheus.Metric, w *peers.Network, membership *raft.Membership) {
-	s := w.Transport.Stats()
+func collectPeers(ch chan<- prometheus.Metric, network *peers.Network, membership *raft.Membership) {
+	s := network.Transport.Stats()
 	acceptedSample.Emit(ch, float64(s.Connections))
 	refusedSample.Emit(ch, float64(s.Refused), "handshake")
 	refusedSample.Emit(ch, float64(s.TurnedAway), "limit")

@@ -10,6 +10,10 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
+// A channel serves its readers a stable release, which is a named, immutable copy of some keys. A rollout moves
+// the readers to a candidate release in steps. It is withdrawn if they were moved back, and halted while only
+// readers that fail on the stable release get the candidate. A held channel serves no release at all.
+
 // maxConditions limits the series of conclave_channel_condition.
 const maxConditions = 100
 
@@ -30,6 +34,7 @@ func collectRollouts(ch chan<- prometheus.Metric, view *config.View, now time.Ti
 	var running, overdue, withdrawn float64
 	series := 0
 	for namespace, c := range view.AllChannels {
+		// emitCondition emits the channel's series if the condition is true. It returns 1 or 0, for the totals.
 		emitCondition := func(condition string, isTrue bool) float64 {
 			if isTrue && series < maxConditions {
 				series++

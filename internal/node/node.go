@@ -37,9 +37,10 @@ type node struct {
 	identity badgerlog.Identity
 	self     raft.Member
 	log      *badgerlog.Log
-	state    *config.State
-	store    *config.Store
-	hashes   stateHashes
+	// state is the replicated state machine. store reads it, and writes to it through the Raft log.
+	state  *config.State
+	store  *config.Store
+	hashes stateHashes
 	// encryption is idle without a key file.
 	encryption diskEncryption
 	purger     *diskPurger
@@ -66,7 +67,8 @@ type node struct {
 	backups   backupState
 	// restore is nil unless the node started empty as the restore member.
 	restore *pendingRestore
-	hold    readerHold
+	// hold blocks readers after a restore from a backup.
+	hold readerHold
 	// failure receives the first error that is passed to reportFatal.
 	failure chan error
 }
@@ -196,6 +198,7 @@ func (n *node) run(ctx context.Context) error {
 		return err
 	}
 	defer n.network.Transport.Close()
+	// This starts the audit log now, and flushes it on return.
 	defer n.ports.StartAudit(ctx)()
 
 	// The ports use the context serving, which ends one drain period after ctx. Everything that their last
@@ -219,6 +222,7 @@ func (n *node) run(ctx context.Context) error {
 	g.Go(func() error { n.encryption.watch(alive); return nil })
 	g.Go(func() error { n.ports.Reload(alive); return nil })
 	g.Go(func() error { n.notifyReady(serving); return nil })
+	// Stop the node after reportFatal, unless its data directory was deleted.
 	g.Go(func() error {
 		select {
 		case err := <-n.failure:
@@ -230,6 +234,7 @@ func (n *node) run(ctx context.Context) error {
 			return nil
 		}
 	})
+	// When a stop is requested, drain and then end Serve. Serve returns errStopped, which ends alive.
 	g.Go(func() error {
 		select {
 		case <-ctx.Done():
@@ -272,6 +277,7 @@ func (n *node) transferBeforeStop(serving context.Context) {
 	}
 	ctx, cancel := context.WithTimeout(serving, transferTimeout)
 	defer cancel()
+	// NoMember lets Raft choose the new leader.
 	if err := running.TransferLeadership(ctx, raft.NoMember); err != nil {
 		n.options.Logger.Info("leadership transfer before the stop failed", "error", err)
 	}

@@ -15,7 +15,8 @@ import (
 	"github.com/conclave-dev/conclave/pkg/raft/replica"
 )
 
-// ChangeMembership implements opsapi.Admin.
+// ChangeMembership implements opsapi.Admin. Only the leader accepts it. It refuses a removal that would lose the
+// quorum, and a new member that is too old for the store's feature level.
 func (o operations) ChangeMembership(ctx context.Context, request admin.Change) (admin.Membership, error) {
 	change, err := parseChange(request)
 	if err != nil {
@@ -92,6 +93,7 @@ func checkQuorumAfterRemoval(
 			responded++
 		}
 	}
+	// If no voter stays, Raft refuses the change itself, with a more specific reason.
 	if staying == 0 || responded > staying/2 {
 		return nil
 	}
@@ -113,7 +115,8 @@ func respondedWithin(core *raft.Status, id raft.MemberID, timeout time.Duration)
 	return false
 }
 
-// TransferLeadership implements opsapi.Admin.
+// TransferLeadership implements opsapi.Admin. target is a member's name or ID, or empty to let Raft choose. The
+// result is empty if this node has stepped down, but hasn't learned the new leader in time.
 func (o operations) TransferLeadership(ctx context.Context, target string) (admin.Transfer, error) {
 	running, err := o.requireLeader()
 	if err != nil {
@@ -183,7 +186,7 @@ func (o operations) TakeSnapshot(ctx context.Context) (admin.Snapshot, error) {
 	return admin.Snapshot{Index: uint64(index)}, nil
 }
 
-// Verify implements opsapi.Admin.
+// Verify implements opsapi.Admin. It checks the log and the newest snapshot on disk for corruption.
 func (o operations) Verify(ctx context.Context) (admin.Verification, error) {
 	if !o.verifying.TryLock() {
 		return admin.Verification{}, &admin.Problem{
@@ -228,6 +231,8 @@ func (o operations) requireLeader() (*replica.Replica, error) {
 	return running, nil
 }
 
+// notLeader returns the error for a request that needs the leader: 409 with the leader's name, or 503 if no
+// other member is known to lead.
 func (o operations) notLeader(running *replica.Replica) *admin.Problem {
 	name, id := o.leaderName(running)
 	if id == "" || id == o.self.ID.String() {
@@ -352,7 +357,8 @@ func errNoClusterYet() *admin.Problem {
 	}
 }
 
-// ChangeStore implements opsapi.Admin.
+// ChangeStore implements opsapi.Admin. One request does one of three things: it unblocks the readers after a
+// restore, sets the minimum access mode, or changes the store's settings.
 func (o operations) ChangeStore(ctx context.Context, change admin.StoreChange) (admin.Store, error) {
 	if change.ReleaseReaders {
 		err := o.releaseReaders(ctx, change)

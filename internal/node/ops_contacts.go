@@ -7,8 +7,8 @@ import (
 	"github.com/conclave-dev/conclave/pkg/raft/replica"
 )
 
-// Contacts implements opsapi.Node. A long poll calls it ten times a second, so it builds only the
-// part of the status that admin.ContactsOf reads.
+// Contacts implements opsapi.Node. It returns which members the leader hears from, and is empty on other nodes.
+// A long poll calls it ten times a second, so it builds only the part of the status that admin.ContactsOf reads.
 func (o operations) Contacts(ctx context.Context) (admin.Contacts, error) {
 	if o.lifecycleState() == admin.StateStopping {
 		// An open long poll would delay the shutdown of the operations port.

@@ -20,12 +20,17 @@ import (
 	"github.com/conclave-dev/conclave/pkg/raft/wire"
 )
 
+// A starting node becomes ready in one of two ways. Normally it passes a read barrier, which needs a quorum. If
+// the quorum is lost, it becomes ready without one, so that clients can still make local reads, which return
+// this member's possibly outdated state.
+
 // readiness holds the state behind /readyz.
 type readiness struct {
 	// servesLocalReads is set once the node may serve local reads, even without a leader. passedBarrier is set
 	// once it has passed a read barrier.
 	servesLocalReads, passedBarrier atomic.Bool
-	// isolationReason holds the latest result of the function isolationReason.
+	// isolationReason holds the latest result of the function isolationReason. It is nil before the first
+	// probes. An empty string means that the quorum appears lost, which makes the node ready.
 	isolationReason atomic.Pointer[string]
 	stopped         atomic.Bool
 }
@@ -104,6 +109,7 @@ func (n *node) serveWithoutLeader(ctx context.Context, running *replica.Replica)
 		if !n.ready.servesLocalReads.Swap(true) {
 			n.options.Logger.Warn("no leader is reachable; serving local reads without one")
 		}
+		// A node on a copied data directory must stay unready.
 		if n.network.CheckNoCopy() == nil {
 			replies := n.network.Probe(ctx, status.Membership.Members)
 			reason := isolationReason(n.self.ID, &status.Membership, replies, time.Since(began))
@@ -123,13 +129,16 @@ func isolationReason(
 		switch {
 		case reply.HasLeader:
 			return fmt.Sprintf("out of touch: %s has a leader, but that leader doesn't reach this member; check DNS and the peer port", peer.Name)
-		// Skip this member, learners, and voters that have reported that they have no leader.
+		// Skip this member, learners, and voters that have reported that they have no leader. Process is 0
+		// unless the reply has such a report.
 		case peer.ID == self, !slices.Contains(m.Voters, peer.ID), reply.Process != 0:
-		// The peer runs an older release, or its DNS record may be stale.
+		// The voter may have a leader: it runs an older release that doesn't report that, or a stale DNS record
+		// hides it.
 		case answered, peers.MayHaveMoved(peer.Address):
 			unknown = append(unknown, peer.Name)
 		}
 	}
+	// A working quorum is possible only if those voters are a majority.
 	if len(unknown) > len(m.Voters)/2 && waited < staleDNSTimeout {
 		return fmt.Sprintf("out of touch: %s may have a leader; waiting up to %v for DNS caches to expire",
 			strings.Join(unknown, ", "), staleDNSTimeout)

@@ -21,7 +21,8 @@ const statusTimeout = 2 * time.Second
 // stuckAfter is how long the Raft loop, which wakes at every tick, may fail to run before /livez fails.
 const stuckAfter = 10 * time.Second
 
-// Status implements opsapi.Node.
+// Status implements opsapi.Node. The Raft fields stay empty if the node has no cluster yet, or if the Raft loop
+// doesn't respond within statusTimeout.
 func (o operations) Status() admin.Status {
 	n := o.node
 	s := admin.Status{
@@ -105,13 +106,13 @@ func memberStatus(core *raft.Status, m raft.Member) admin.Member {
 		}
 	}
 	if core.Role == raft.Leader && m.ID == core.ID {
-		none := int64(0)
-		member.MatchIndex, member.SinceContactMillis = uint64(core.Durable), &none
+		zeroMillis := int64(0)
+		member.MatchIndex, member.SinceContactMillis = uint64(core.Durable), &zeroMillis
 	}
 	return member
 }
 
-// Alive implements opsapi.Node.
+// Alive implements opsapi.Node, for /livez. It fails only if the Raft loop is stuck.
 func (o operations) Alive() error {
 	running := o.replicator.replica.Load()
 	if running == nil {
@@ -123,7 +124,7 @@ func (o operations) Alive() error {
 	return nil
 }
 
-// Ready implements opsapi.Node.
+// Ready implements opsapi.Node, for /readyz. If several reasons apply, it returns the first.
 func (o operations) Ready() (ready bool, reason string) {
 	n := o.node
 	switch lifecycle := n.lifecycleState(); {
@@ -133,6 +134,8 @@ func (o operations) Ready() (ready bool, reason string) {
 		return false, n.restore.reason()
 	case lifecycle == admin.StateInitial:
 		return false, n.poller.bootstrap.notReadyReason()
+	// A faulty member has lost log entries. If those included its membership, it looks like a node that waits to
+	// be added.
 	case lifecycle == admin.StateAwaitingAdd && n.log.State().Faulty:
 		return false, lostLogReason(n.log.State(), n.self.ID)
 	case !n.ready.servesLocalReads.Load() && isFaultySoleVoter(n.log.State(), n.self.ID):
@@ -141,6 +144,7 @@ func (o operations) Ready() (ready bool, reason string) {
 		return false, "the cluster exists without this member; waiting to be added"
 	case lifecycle == admin.StateRemoved:
 		return false, "this member was removed from the cluster; stop the node, and empty its data directory before it is used again"
+	// A parked member is quarantined: it can't apply the log, or its state differs from the other members'.
 	case n.state.Fault() != nil:
 		return false, fmt.Sprintf("parked: %v", n.state.Fault())
 	case n.replicator.checkParked() != nil:
@@ -153,7 +157,7 @@ func (o operations) Ready() (ready bool, reason string) {
 // LeaderKnown implements opsapi.Node.
 func (o operations) LeaderKnown() bool { return o.store.LeaderKnown() }
 
-// Probe implements opsapi.Node.
+// Probe implements opsapi.Node, for /quorumz. It passes a read barrier, and checks the connections for writes.
 func (o operations) Probe(ctx context.Context) error {
 	if err := o.replicator.ReadBarrier(ctx); err != nil {
 		return err

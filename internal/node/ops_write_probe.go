@@ -43,6 +43,8 @@ func (n *node) awaitWritePath(ctx context.Context) error {
 // missingForWrites names the disconnected members that block this member's writes. A follower
 // needs its leader, and a leader needs a majority of the voters.
 func missingForWrites(self, leader raft.MemberID, m *raft.Membership, connected map[raft.MemberID]bool) []string {
+	// A write needs a majority of each group. Outgoing holds the old voters during joint consensus, and is
+	// otherwise empty.
 	groups := [][]raft.MemberID{{leader}}
 	if self == leader {
 		groups = [][]raft.MemberID{m.Voters, m.Outgoing}

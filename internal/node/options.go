@@ -102,8 +102,9 @@ type Options struct {
 	RestoreTokenFile string
 	// RestoreMember names the node that waits for a backup while its log is empty.
 	RestoreMember string
-	// HoldReaders is how long, after it starts to serve, the node refuses readers other
-	// than admins and ConfigSets. An admin request ends the hold sooner. Default 0.
+	// HoldReaders blocks reads after a restore, so that ConfigSets can first replace the backup's old values. It
+	// is the longest duration of that block, counted from when the node starts to serve. Admins and ConfigSets
+	// are exempt, and an admin request ends the block sooner. Default 0.
 	HoldReaders time.Duration
 
 	// IdentityFile holds an admin.IdentityFile. It may be missing.
@@ -305,6 +306,7 @@ func (o Options) validatePeers() []error {
 			errs = append(errs, fmt.Errorf("initial-peers: %s: %q is not host:port", p.Name, p.Address))
 		}
 	}
+	// Only a node that joins an existing cluster with its own Address may be missing from the list.
 	if !names[o.Name] && (o.InitialState != InitialExisting || o.Address == "") {
 		errs = append(errs, fmt.Errorf("initial-peers: must include this node, %q", o.Name))
 	}

@@ -59,10 +59,10 @@ func (n *node) newOperationsAPI() (http.Handler, error) {
 	})
 }
 
-// clusterView answers GET /v1/cluster.
+// clusterView provides the data of GET /v1/cluster.
 type clusterView struct{ *node }
 
-// Cluster implements httpapi.Cluster.
+// Cluster implements httpapi.Cluster. It combines this node's status with the other members' cached reports.
 func (c clusterView) Cluster(context.Context) (httpapi.ClusterStatus, error) {
 	s := operations(c).Status()
 	view := httpapi.ClusterStatus{

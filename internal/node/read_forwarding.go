@@ -12,6 +12,9 @@ import (
 	"github.com/conclave-dev/conclave/pkg/raft/wire"
 )
 
+// A member that can't serve a linearizable read in time forwards it to a peer that is current (up to date). This
+// file connects both ends of package forward to the peer transport.
+
 // This fails to compile unless a forwarded response fits one frame.
 const _ uint = wire.MaxExchangeBytes - forward.MaxResponseBytes
 
@@ -36,7 +39,8 @@ func (n *node) newForwardHandler() func(context.Context, raft.MemberID, []byte) 
 	}
 }
 
-// checkForwardingMember implements forward.Server.CheckSender. The transport also admits removed members.
+// checkForwardingMember implements forward.Server.CheckSender. It checks the membership, because the transport
+// also accepts connections from removed members.
 func (n *node) checkForwardingMember(id uint64) error {
 	if !containsMember(n.replicator.members(), raft.MemberID(id)) {
 		return errors.New("the sender is not a member")

@@ -14,6 +14,10 @@ import (
 	"github.com/conclave-dev/conclave/pkg/raft/wire"
 )
 
+// This file connects the node to package staleness. A member is current if it has recently passed a read
+// barrier, which proves that it is up to date. Otherwise it is stale. Its staleness is the age of that barrier.
+// A stale member reports not ready while a peer is current, so that clients move to the peer.
+
 const (
 	// diagnosisTimeout limits the wait for the replica's status, which delays the monitor's next decision.
 	diagnosisTimeout = 200 * time.Millisecond
@@ -40,7 +44,8 @@ func (m monitoredMember) ProbePeers(ctx context.Context, record func(staleness.P
 	})
 }
 
-// Diagnose implements staleness.Member.
+// Diagnose implements staleness.Member. It returns the likely cause of this member's staleness. peerCurrent is
+// set if a peer has recently proved that it is current.
 func (m monitoredMember) Diagnose(ctx context.Context, peerCurrent bool) string {
 	if m.replicator.dataDirDeleted.Load() {
 		return dataDirDeletedCause

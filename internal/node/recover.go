@@ -110,6 +110,8 @@ func Recover(ctx context.Context, o RecoverOptions) error {
 		return nil
 	}
 	self := raft.Member{ID: badgerlog.NewMemberID(), Address: o.Address}
+	// Take the name and the address from the directory. If an interrupted recovery has already removed the old
+	// identity, Recovering still knows the name.
 	if err == nil {
 		plan, err := PlanRecovery(o)
 		if err != nil {
@@ -125,6 +127,7 @@ func Recover(ctx context.Context, o RecoverOptions) error {
 	} else if self.Name, err = badgerlog.Recovering(o.DataDir); err != nil {
 		return err
 	}
+	// This command moves the store's revision far ahead, so that no lost revision is issued again.
 	command := config.Recover{TimeMicros: uint64(time.Now().UnixMicro())}
 	data, err := command.Encode()
 	if err != nil {
@@ -135,6 +138,8 @@ func Recover(ctx context.Context, o RecoverOptions) error {
 		return err
 	}
 	to := badgerlog.Identity{Member: self.ID, ClusterID: o.ClusterID, Name: self.Name}
+	// The callback returns the entries to append to the survivor's log: the one-member membership, and the
+	// command.
 	err = badgerlog.Recover(ctx, o.DataDir, to, badgerlog.Options{Logger: o.logger(), Keys: keys},
 		func(state raft.State, term raft.Term) []raft.Entry {
 			alone := raft.NewMembership(self)

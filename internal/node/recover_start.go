@@ -36,6 +36,7 @@ func (o *Options) recoverAtStart(ctx context.Context) error {
 		DataDir: o.DataDir, ClusterID: o.ClusterID, Address: o.ownAddress(),
 		Confirm: o.DataDir, AcceptDataLoss: true, Logger: o.Logger, EncryptionKeyFile: o.EncryptionKeyFile,
 	}
+	// An unreadable identity may come from an interrupted recovery. Recover finishes that, or returns the error.
 	if err == nil {
 		// The user who chose the survivor may not know that it is parked or has lost entries.
 		plan, err := PlanRecovery(recovery)

@@ -58,6 +58,7 @@ func (n *node) runReplica(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	// Record whether this member was ever in the cluster, to tell a removal from a wait to be added.
 	for i := range state.Memberships {
 		n.observeMembership(&state.Memberships[i].Membership)
 	}
@@ -109,6 +110,7 @@ func (n *node) newBootstrap() *bootstrap {
 	if state.Last == 0 && !state.Faulty && n.options.InitialState == InitialNew {
 		return newBootstrap(n.self, n.identity.ClusterID)
 	}
+	// The first membership is entry 1, so the log has it only until its first compaction.
 	var first *raft.Membership
 	if state.Base == 0 && len(state.Memberships) > 0 {
 		first = &state.Memberships[0].Membership

@@ -23,13 +23,15 @@ import (
 // Restore creates a new one-member cluster from a backup, in an empty data directory. The options need Name,
 // DataDir and Address. After an error or a crash the directory holds no store, and the call may be repeated.
 func Restore(ctx context.Context, o Options, from *backup.Reader) (restored admin.Restored, err error) {
-	// A failed attempt may have formatted the directory.
+	// A failed attempt may have formatted the directory. Reuse its cluster ID, so that the retry accepts the
+	// directory.
 	earlier, _ := badgerlog.ReadIdentity(o.DataDir)
 	o.InitialState, o.ClusterID = InitialExisting, cmp.Or(o.ClusterID, earlier.ClusterID, NewClusterID())
 	if earlier.ClusterID == from.Header.ClusterID {
 		return restored, fmt.Errorf("data directory %s belongs to the cluster that was saved; restore into an empty directory", o.DataDir)
 	}
-	o.AdminTokenFile = os.DevNull // The enforced mode needs an admin only once the node starts.
+	// Validate requires a token file in enforced mode, but a restore serves no request. So name a placeholder.
+	o.AdminTokenFile = os.DevNull
 	if err := o.Validate(); err != nil {
 		return restored, err
 	}
@@ -60,6 +62,7 @@ func Restore(ctx context.Context, o Options, from *backup.Reader) (restored admi
 	return n.describeRestore(state.View()), nil
 }
 
+// startedEmpty reports whether the log was empty when it was opened, other than by losing its entries.
 func (n *node) startedEmpty() bool {
 	state := n.log.State()
 	return state.Last == 0 && !state.Faulty
@@ -71,6 +74,7 @@ func (n *node) loadBackup(from *backup.Reader) (*config.State, error) {
 		return nil, invalidChange("the backup is from cluster %s; give the new cluster another --cluster-id",
 			n.options.ClusterID)
 	}
+	// Check the size twice: the header's figure before loading, and the actual size afterwards.
 	if err := n.checkBackupMemory(from.Header.StateBytes); err != nil {
 		return nil, err
 	}
@@ -82,12 +86,14 @@ func (n *node) loadBackup(from *backup.Reader) (*config.State, error) {
 		return nil, err
 	}
 	now := time.Now()
+	// Reopen moves the revision far ahead, past any that the old cluster issued after the backup.
 	if err := state.Reopen(uint64(now.UnixMicro())); err != nil {
 		return nil, err
 	}
 	return state, raiseMinimumMode(state, n.options.InitialAccessMode, now)
 }
 
+// checkBackupMemory returns an error if a state of that size exceeds the node's memory budget.
 func (n *node) checkBackupMemory(stateBytes int64) error {
 	if limit := n.options.budgets().StateBytes; limit != 0 && stateBytes > limit {
 		return backupTooLarge("its store takes %s, and a memory limit of %s holds %s; raise the memory limit to %s",
@@ -123,8 +129,9 @@ func raiseMinimumMode(state *config.State, minimum access.Mode, now time.Time) e
 	return result.Err()
 }
 
-// installBackup stores a state as the empty log's first snapshot, with this node
-// as the only member. One write of the log commits it.
+// installBackup stores a state as the empty log's first snapshot, with this node as the only member. It returns
+// the log's new state. The snapshot takes effect only with the final Save, so a crash before that leaves the log
+// empty.
 func (n *node) installBackup(ctx context.Context, state *config.State, sizeBytes int64) (raft.State, error) {
 	n.log.Space() // Updates the headroom.
 	// A node accepts writes only while it has disk space for a second snapshot.
@@ -158,6 +165,7 @@ func (n *node) installBackup(ctx context.Context, state *config.State, sizeBytes
 	}, nil
 }
 
+// describeRestore returns the summary of a restore, with warnings for the user.
 func (n *node) describeRestore(view *config.View) admin.Restored {
 	var warnings []string
 	if view.AccessRevision != 0 {

@@ -10,9 +10,10 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
-// readerHold blocks the readers of a restored store until ConfigSets have replaced its old values. The hold
-// comes from Options.HoldReaders and not from the log. So it applies before the node's first request, after each
-// restart, and at every feature level.
+// readerHold blocks the readers of a restored store until ConfigSets (Kubernetes resources whose values the
+// operator writes to the store) have replaced the backup's old values. The hold comes from Options.HoldReaders
+// and not from the log. So it applies before the node's first request, after each restart, and at every feature
+// level.
 type readerHold struct{ ended atomic.Bool }
 
 var errReadersHeld = fmt.Errorf("%w: the store was restored from a backup, and readers wait until its ConfigSets have caught up; retry shortly",

@@ -19,7 +19,8 @@ import (
 // larger than its state's accounted size.
 const restoreSlackBytes = 32 << 20
 
-// pendingRestore is the state of a node that started empty as the restore member.
+// pendingRestore is the state of a node that waits for a backup to be uploaded, because Options.RestoreMember
+// names it and its log is empty. Its replica starts only after a backup is installed.
 type pendingRestore struct {
 	// running is held during an attempt, and guards done.
 	running sync.Mutex
@@ -76,7 +77,8 @@ func (p *pendingRestore) reason() string {
 	return "waiting for a backup"
 }
 
-// Restore implements opsapi.Backups.
+// Restore implements opsapi.Backups. It installs an uploaded backup, and lets the replica start. It may be
+// retried until it has succeeded once.
 func (o operations) Restore(ctx context.Context, body io.Reader) (admin.Restored, error) {
 	notEmpty := &admin.Problem{
 		Status: http.StatusConflict, Code: "not_empty", Title: "This node doesn't wait for a backup",

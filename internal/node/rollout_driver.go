@@ -10,7 +10,8 @@ import (
 	"github.com/conclave-dev/conclave/pkg/raft"
 )
 
-// newRolloutDriver connects a rollout driver to the node. The store must exist.
+// newRolloutDriver returns the driver that advances rollouts, which move a channel's readers to a new release in
+// steps. n.store must already be set.
 func (n *node) newRolloutDriver() *driver.Driver {
 	return driver.New(driver.Options{
 		Member:       rolloutMember{n},

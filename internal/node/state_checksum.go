@@ -10,8 +10,10 @@ import (
 	"github.com/conclave-dev/conclave/pkg/raft"
 )
 
-// The checksum is the SHA-256 of the state in the snapshot format. It finds contents that changed
-// in memory, which the chained hash sees only after thousands of entries.
+// Members compare two digests of their states (see state_hashes.go). The chained hash is updated with each
+// entry, and notices corrupted memory only after thousands of entries. The checksum finds it without any writes:
+// it is the SHA-256 of the whole state in the snapshot format. It is computed in the background, from an
+// in-memory snapshot.
 
 const (
 	// checksumPeriod is the period of the checksum. At most two periods lie between two checksums.
@@ -41,15 +43,15 @@ func (h *stateHashes) requestChecksum(state *config.State) {
 	}
 }
 
-// pendingChecksum returns the frozen state whose checksum is wanted, or nil.
+// pendingChecksum returns the snapshot whose checksum is wanted, or nil.
 func (h *stateHashes) pendingChecksum() *config.Snapshot {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return h.checksumOf
 }
 
-// finishChecksum releases a frozen state and records its checksum, which is nil after a failure.
-// It ignores a canceled request.
+// finishChecksum releases a snapshot and records its checksum, which is nil after a failure. It ignores a
+// canceled request.
 func (h *stateHashes) finishChecksum(snapshot *config.Snapshot, checksum *raft.StateHash) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -88,7 +90,7 @@ func (n *node) computeChecksum(ctx context.Context, snapshot *config.Snapshot) (
 		if n.hashes.pendingChecksum() != snapshot {
 			return errChecksumObsolete
 		}
-		// The frozen state retains the values that later writes replace.
+		// The snapshot retains the values that later writes replace.
 		retained := min(n.backups.appliedBytes.Load()-appliedBefore, snapshot.View().StateBytes())
 		overBudget := budget > 0 && retained > budget
 		if overBudget || (retained > 0 && n.options.MemoryGuard.Pressure()) {

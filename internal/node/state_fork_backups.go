@@ -42,8 +42,9 @@ func (n *node) forkBackupPaths() []string {
 	return paths
 }
 
-// purgeForkBackups deletes the fork backups that predate the purge at purgeRevision. Revisions of two diverged
-// histories aren't always comparable, so a purge reports every remaining fork backup as a leftover.
+// purgeForkBackups deletes the fork backups that predate the purge at purgeRevision, because they may hold the
+// history that the purge must erase. Revisions of two diverged histories aren't always comparable, so the
+// purge's status asks the user to delete every fork backup that remains.
 func (n *node) purgeForkBackups(purgeRevision uint64) {
 	for _, file := range n.log.ForkBackups() {
 		var revision, savedPurgeRevision uint64

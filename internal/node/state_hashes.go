@@ -13,14 +13,14 @@ import (
 	"github.com/conclave-dev/conclave/pkg/raft"
 )
 
-// Members can compare their states only at equal indexes. They pick the same ones without
-// a message or a log entry:
+// Members compare hashes of their states to detect one that has diverged. They can compare only at equal log
+// indexes, and pick the same ones without a message or a log entry:
 //
 //   - the first entry of each period, by the time that the leader stamped on the entries;
 //   - the last entry, once the log has been idle for a period.
 //
-// The chained hash is free, and has a short period. The checksum reads the whole state
-// (state_checksum.go), and has a long one.
+// There are two kinds of hash. The state updates its chained hash with every entry, so that hash costs nothing
+// extra, and has a short period. The checksum reads the whole state (state_checksum.go), and has a long one.
 
 const (
 	// hashInterval is the most entries between two compared hashes. At its multiples, the hash
@@ -48,7 +48,7 @@ type stateHashes struct {
 	last []admin.StateHash
 	// unreported holds the chained hashes that the replica hasn't taken yet.
 	unreported []raft.StateHash
-	// checksumOf is the frozen state whose checksum is due or being computed, or nil.
+	// checksumOf is the snapshot whose checksum is due or being computed, or nil.
 	checksumOf *config.Snapshot
 	// checksum is a result that the replica hasn't taken yet, or nil.
 	checksum *raft.StateHash
@@ -67,11 +67,13 @@ func isComparable(v *config.View) bool { return v.Index > 0 && v.HashVersion != 
 func (h *stateHashes) afterEntry(state *config.State, e *raft.Entry) {
 	previousMillis := h.lastEntryMillis
 	if previousMillis == 0 {
-		// An estimate: the two fields come from different clocks.
+		// After a start or restore, estimate the previous entry's time. The result is inexact, because the two
+		// fields come from different clocks.
 		previousMillis = e.TimeMillis - min(e.ElapsedMillis, e.TimeMillis)
 	}
 	h.lastEntryMillis = e.TimeMillis
 	if e.Index%hashInterval == 0 || !samePeriod(previousMillis, e.TimeMillis, h.hashPeriod) {
+		// Publish first, so that View includes this entry.
 		state.Publish()
 		h.add(state.View())
 	}

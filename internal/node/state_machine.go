@@ -43,7 +43,7 @@ func (n *node) machine() machine {
 // compressed commands can expand to gigabytes.
 const applyChunkBytes = 1 << 20
 
-// Apply implements replica.StateMachine.
+// Apply implements replica.StateMachine. It applies the entries in chunks, and slows down under memory pressure.
 func (m machine) Apply(entries []raft.Entry) []any {
 	results := make([]any, 0, len(entries))
 	for len(entries) > 0 {
@@ -86,7 +86,8 @@ func originOf(e *raft.Entry) config.Origin {
 	return config.Origin{Member: uint64(o.Member), Boot: o.Boot, Sequence: o.Sequence, Answered: o.Answered}
 }
 
-// Snapshot implements replica.StateMachine.
+// Snapshot implements replica.StateMachine. It captures the state at once, and returns a function that writes it
+// while further entries are applied.
 func (m machine) Snapshot() func(io.Writer) error {
 	snapshot := m.state.Snapshot()
 	return func(w io.Writer) error {
@@ -97,11 +98,13 @@ func (m machine) Snapshot() func(io.Writer) error {
 	}
 }
 
-// Restore implements replica.StateMachine.
+// Restore implements replica.StateMachine. It replaces the state with a snapshot.
 func (m machine) Restore(r io.Reader) error {
 	m.hashes.reset()
 	if m.state.View().Index > 0 {
 		if !m.fitsTwoStates() {
+			// Free the old state first. Wait for a snapshot that is being written, which would keep that state
+			// in memory.
 			m.saving.Lock()
 			m.state.Discard()
 			m.saving.Unlock()
@@ -110,6 +113,7 @@ func (m machine) Restore(r io.Reader) error {
 		r = m.guard.ThrottleReader(r)
 	}
 	if m.parked() {
+		// Correct also makes open watches start over, because they may have seen wrong data.
 		return m.state.Correct(r)
 	}
 	if m.state.View().Index > 0 {
@@ -127,7 +131,8 @@ func (m machine) Restore(r io.Reader) error {
 // may share a process.
 var gcPercentMu sync.Mutex
 
-// Check implements replica.SelfCheck.
+// Check implements replica.SelfCheck. It returns the new hashes to compare with the other members. stuck is true
+// if the state can't apply the log, as after an unknown command.
 func (m machine) Check() (hashes []raft.StateHash, stuck bool) {
 	return m.hashes.takeUnreported(), m.state.Fault() != nil
 }

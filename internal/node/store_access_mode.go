@@ -19,6 +19,10 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
+// The access mode says how the rules apply: open ignores them, report serves a violation but audits it, and
+// enforced denies it. Each namespace may set its mode in its access document. The store-wide document, under the
+// namespace "", may set a minimum mode for all of them.
+
 var accessModes = []access.Mode{access.Open, access.Report, access.Enforced}
 
 // minimumAccessMode manages the store's minimum access mode.
@@ -32,30 +36,30 @@ type minimumAccessMode struct {
 }
 
 // initialMode returns Options.InitialAccessMode, or "" once the store has its own minimum mode.
-func (f *minimumAccessMode) initialMode(policy *access.Policy) access.Mode {
+func (m *minimumAccessMode) initialMode(policy *access.Policy) access.Mode {
 	if policy.MinimumMode() != "" {
 		return ""
 	}
-	return f.options.InitialAccessMode
+	return m.options.InitialAccessMode
 }
 
 // storeInitial writes InitialAccessMode to a store without a minimum mode, so that the mode outlasts the flag.
 // It does nothing on a follower.
-func (f *minimumAccessMode) storeInitial(ctx context.Context) {
-	view := f.state.View()
-	mode := f.initialMode(view.Access())
-	if mode == "" || !f.replicator.isLeader() || view.Settings.FeatureLevel < config.AccessLevel {
+func (m *minimumAccessMode) storeInitial(ctx context.Context) {
+	view := m.state.View()
+	mode := m.initialMode(view.Access())
+	if mode == "" || !m.replicator.isLeader() || view.Settings.FeatureLevel < config.AccessLevel {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, internalWriteTimeout)
 	defer cancel()
-	if err := f.write(ctx, view, mode); err != nil {
-		f.options.Logger.Debug("storing the initial access mode failed; the next survey retries", "error", err)
+	if err := m.write(ctx, view, mode); err != nil {
+		m.options.Logger.Debug("storing the initial access mode failed; the next survey retries", "error", err)
 	}
 }
 
 // change applies StoreChange.AccessMode. It retries after a conflict until ctx ends.
-func (f *minimumAccessMode) change(ctx context.Context, change admin.StoreChange) error {
+func (m *minimumAccessMode) change(ctx context.Context, change admin.StoreChange) error {
 	mode := access.Mode(change.AccessMode)
 	if !slices.Contains(accessModes, mode) {
 		return invalidChange("accessMode is %.40q; use open, report or enforced", mode)
@@ -64,7 +68,7 @@ func (f *minimumAccessMode) change(ctx context.Context, change admin.StoreChange
 		return invalidChange("accessMode takes its own revision; send the other fields in a separate request")
 	}
 	for {
-		view, err := f.settings.currentView(ctx)
+		view, err := m.settings.currentView(ctx)
 		if err != nil || view.Access().MinimumMode() == mode {
 			return storeProblem(err)
 		}
@@ -74,14 +78,15 @@ func (f *minimumAccessMode) change(ctx context.Context, change admin.StoreChange
 				Detail: fmt.Sprintf("the store is at feature level %d; raise it to %d first", level, config.AccessLevel),
 			}
 		}
-		if err := f.write(ctx, view, mode); !errors.Is(err, config.ErrConflict) {
+		if err := m.write(ctx, view, mode); !errors.Is(err, config.ErrConflict) {
 			return storeProblem(err)
 		}
 	}
 }
 
-// write sets minimumMode, unless the store's document has changed since view.
-func (f *minimumAccessMode) write(ctx context.Context, view *config.View, mode access.Mode) error {
+// write sets minimumMode in the store-wide access document, and audits that. It fails with config.ErrConflict if
+// the document has changed since view.
+func (m *minimumAccessMode) write(ctx context.Context, view *config.View, mode access.Mode) error {
 	set := config.SetAccess{Document: new(access.Document), If: config.IfAbsent()}
 	if current, revision := view.AccessDocument(""); current != nil {
 		*set.Document, set.If = *current, config.IfRevision(revision)
@@ -89,22 +94,22 @@ func (f *minimumAccessMode) write(ctx context.Context, view *config.View, mode a
 	set.Document.MinimumMode = mode
 	entry := audit.For(access.Caller{Name: access.Admin}, access.Need{Right: access.Access})
 	entry.Decision, entry.Outcome = audit.Allowed, "ok"
-	_, err := f.store.SetAccess(ctx, set)
+	_, err := m.store.SetAccess(ctx, set)
 	switch {
 	case err == nil:
-		f.options.Logger.Info("set the minimum access mode", "mode", mode)
+		m.options.Logger.Info("set the minimum access mode", "mode", mode)
 	case errors.Is(err, config.ErrOutcomeUnknown):
 		entry.Outcome = admin.CodeOutcomeUnknown
 	default:
 		return err
 	}
-	f.ports.Audit.Record(entry)
+	m.ports.Audit.Record(entry)
 	return err
 }
 
 // effectiveModes returns the default mode, and the namespaces that have an access document, grouped by mode.
-func (f *minimumAccessMode) effectiveModes(policy *access.Policy) (access.Mode, map[access.Mode][]string) {
-	minimum, namespaces := f.initialMode(policy), make(map[access.Mode][]string)
+func (m *minimumAccessMode) effectiveModes(policy *access.Policy) (access.Mode, map[access.Mode][]string) {
+	minimum, namespaces := m.initialMode(policy), make(map[access.Mode][]string)
 	for _, name := range policy.Namespaces() {
 		mode := access.Stricter(minimum, policy.Mode(name))
 		namespaces[mode] = append(namespaces[mode], name)
@@ -112,24 +117,28 @@ func (f *minimumAccessMode) effectiveModes(policy *access.Policy) (access.Mode, 
 	return access.Stricter(minimum, policy.DefaultMode()), namespaces
 }
 
-func (f *minimumAccessMode) status() *admin.Access {
-	policy, keys := f.state.View().Access(), f.ports.Callers.Status()
-	defaultMode, namespaces := f.effectiveModes(policy)
-	first := func(names []string) []string { return names[:min(len(names), admin.MaxListedNamespaces)] }
+// status returns the access modes and the signing keys in use, for the node's admin status.
+func (m *minimumAccessMode) status() *admin.Access {
+	policy, identityStatus := m.state.View().Access(), m.ports.Callers.Status()
+	defaultMode, namespaces := m.effectiveModes(policy)
+	truncate := func(names []string) []string { return names[:min(len(names), admin.MaxListedNamespaces)] }
 	return &admin.Access{
-		MinimumMode: string(policy.MinimumMode()), InitialMode: string(f.initialMode(policy)),
+		MinimumMode: string(policy.MinimumMode()), InitialMode: string(m.initialMode(policy)),
 		DefaultMode:    string(defaultMode),
-		OpenNamespaces: first(namespaces[access.Open]), ReportNamespaces: first(namespaces[access.Report]),
-		KeyIDs: keys.KeyIDs, IdentityError: keys.FileError, UnknownKeyTime: keys.UnknownKeyTime, SignIn: keys.SignIn,
+		OpenNamespaces: truncate(namespaces[access.Open]), ReportNamespaces: truncate(namespaces[access.Report]),
+		KeyIDs: identityStatus.KeyIDs, IdentityError: identityStatus.FileError,
+		UnknownKeyTime: identityStatus.UnknownKeyTime, SignIn: identityStatus.SignIn,
 	}
 }
 
+// validateAccess checks the options for access control.
 func (o Options) validateAccess() []error {
 	var errs []error
 	if o.InitialAccessMode != "" && !slices.Contains(accessModes, o.InitialAccessMode) {
 		errs = append(errs, fmt.Errorf("initial-access-mode: %q is unknown; use open, report or enforced",
 			o.InitialAccessMode))
 	}
+	// An admin needs a token, or else a client certificate, which takes both OpsTLS and ClientTLS.
 	if o.InitialAccessMode == access.Enforced && o.AdminTokenFile == "" && (o.OpsTLS == "" || o.ClientTLS == "") {
 		errs = append(errs, fmt.Errorf("initial-access-mode: %s needs an admin to write the first rule; set admin-token-file", access.Enforced))
 	}
@@ -147,9 +156,9 @@ var (
 	expiringTokensSample = metric.Gauge("conclave_tokens_expiring", "Valid store tokens that expire soon.")
 )
 
-func (f *minimumAccessMode) collect(ch chan<- prometheus.Metric, policy *access.Policy) {
+func (m *minimumAccessMode) collect(ch chan<- prometheus.Metric, policy *access.Policy) {
 	expiringTokensSample.Emit(ch, float64(identity.CountExpiringTokens(policy)))
-	defaultMode, namespaces := f.effectiveModes(policy)
+	defaultMode, namespaces := m.effectiveModes(policy)
 	for _, mode := range accessModes {
 		defaultModeSample.Emit(ch, metric.Bool(mode == defaultMode), string(mode))
 		namespaceModesSample.Emit(ch, float64(len(namespaces[mode])), string(mode))

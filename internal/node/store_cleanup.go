@@ -20,13 +20,14 @@ func runCleanup(
 	isLeader func() bool,
 	propose func(context.Context, internalCommand) (bool, error),
 ) {
-	index, since := uint64(0), time.Now()
+	lastIndex, idleSince := uint64(0), time.Now()
+	// due passes the time since the last applied entry, during which history and records have aged.
 	due := func() bool {
 		view := state.View()
-		if view.Index != index {
-			index, since = view.Index, time.Now()
+		if view.Index != lastIndex {
+			lastIndex, idleSince = view.Index, time.Now()
 		}
-		return view.NeedsCleanup(time.Since(since))
+		return view.NeedsCleanup(time.Since(idleSince))
 	}
 	for bounded.SleepAligned(ctx, cleanupInterval) {
 		for isLeader() && due() {

@@ -10,6 +10,10 @@ import (
 	"github.com/conclave-dev/conclave/pkg/raft"
 )
 
+// The store's feature level selects which commands its log may contain. It can only rise. A member whose release
+// doesn't support the level can't apply the log, so this file checks the members before the level is raised, and
+// before a member is added or promoted.
+
 // levelError lists the members that block a feature level, because they are too old or unreachable.
 type levelError struct {
 	level               uint64
@@ -62,6 +66,7 @@ func (s *storeSettings) checkRaise(ctx context.Context, level uint64) error {
 // may be added before it runs. If it turns out to be too old, it parks (quarantines itself) and can't be
 // promoted.
 func (s *storeSettings) checkNewMember(ctx context.Context, change raft.Change) error {
+	// Every release supports level 1.
 	if s.options.maxLevel() == 1 {
 		return nil
 	}

@@ -17,7 +17,7 @@ type replicator struct {
 	replica atomic.Pointer[replica.Replica]
 	// self is set before the replica.
 	self *raft.Member
-	// dataDirDeleted is set by guardedLog.
+	// dataDirDeleted is set by guardedLog while the data directory is missing. Propose then refuses writes.
 	dataDirDeleted atomic.Bool
 }
 
@@ -40,7 +40,8 @@ func (r *replicator) requireCluster() (*replica.Replica, error) {
 	return running, nil
 }
 
-// Propose implements config.Replicator.
+// Propose implements config.Replicator. It returns a command's result once this member has applied it.
+// freesSpace marks a command, such as a delete, that is accepted even when disk space is low.
 func (r *replicator) Propose(ctx context.Context, command []byte, freesSpace bool) (config.Result, error) {
 	running, err := r.requireCluster()
 	if err != nil {

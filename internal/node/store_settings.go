@@ -36,6 +36,8 @@ func (s *storeSettings) PutSettings(ctx context.Context, put config.PutSettings)
 	if err != nil {
 		return config.Result{}, err
 	}
+	// defaults computes the omitted sizes from the current settings and usage. A put without any field is a
+	// reset, which has its own rule.
 	defaults := s.poller.smallestLimits().Omitted
 	if put.Settings == (config.Settings{}) {
 		defaults = s.poller.smallestLimits().Reset

@@ -28,6 +28,8 @@ func (s *storeSettings) setUpStore(ctx context.Context) (err error) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, internalWriteTimeout)
 	defer cancel()
+	// Poll for the members' feature levels and limits. That is unnecessary only if this node supports just level
+	// 1, and the bootstrap has a report from every peer.
 	if s.options.maxLevel() > 1 || len(s.poller.bootstrap.initialReports())+1 < len(s.replicator.members()) {
 		s.poller.poll(ctx, s.replicator.members())
 	}
@@ -35,6 +37,7 @@ func (s *storeSettings) setUpStore(ctx context.Context) (err error) {
 		return firstLevel(s.replicator.members(), s.poller.reports.merge(s.replicator.members(), nil))
 	}
 	sizes := s.poller.smallestLimits().AutoSize()
+	// If the store's defaults already fit, there is nothing to write.
 	if level() <= 1 && sizes == sizing.Default {
 		return nil
 	}
@@ -97,6 +100,7 @@ func (s *storeSettings) resize(ctx context.Context, view *config.View, sizes siz
 		return nil
 	}
 	put := &config.PutSettings{Settings: view.Settings, If: config.IfRevision(view.SettingsRevision)}
+	// Feature level 0 keeps the current level.
 	put.QuotaBytes, put.HistoryBytes, put.FeatureLevel = sizes.QuotaBytes, sizes.HistoryBytes, 0
 	applied, err := s.replicator.proposeInternal(ctx, exemptCommand{put, view})
 	if applied {

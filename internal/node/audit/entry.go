@@ -7,7 +7,8 @@ import (
 	"github.com/conclave-dev/conclave/pkg/access"
 )
 
-// The values of Entry.Decision.
+// The values of Entry.Decision. WouldRefuse means that report mode served a request that enforced mode would
+// deny.
 const (
 	Allowed     = "allowed"
 	Refused     = "refused"
@@ -17,11 +18,12 @@ const (
 // maxFieldBytes limits each field. Every valid key and name fits.
 const maxFieldBytes = 512
 
-// Entry is one decision.
+// Entry is one access decision: who asked for which permission on which keys, and the result.
 type Entry struct {
 	RequestID string `json:"requestID,omitempty"`
 	Who       string `json:"who"`
 	TokenID   string `json:"tokenID,omitempty"`
+	// UID, Pod and PodUID come from a ServiceAccount token.
 	UID       string `json:"uid,omitempty"`
 	Pod       string `json:"pod,omitempty"`
 	PodUID    string `json:"podUID,omitempty"`
@@ -31,7 +33,8 @@ type Entry struct {
 	// Prefix is nil for a key, and empty for a whole namespace.
 	Prefix   *string `json:"prefix,omitempty"`
 	Decision string  `json:"decision"`
-	Rule     string  `json:"rule,omitempty"`
+	// Rule names the access rule that granted the permission, if any.
+	Rule string `json:"rule,omitempty"`
 	// Release names the release that Method makes (PUT) or deletes (DELETE).
 	Release string `json:"release,omitempty"`
 	// Channel names the channel that Method sets (PUT), deletes (DELETE) or moves (start, promote, withdraw, undo).
@@ -39,7 +42,8 @@ type Entry struct {
 	// Method is "purge" for a purge.
 	Method string `json:"method,omitempty"`
 	// Cause says why the credential was not accepted.
-	Cause   string `json:"cause,omitempty"`
+	Cause string `json:"cause,omitempty"`
+	// Outcome is "ok", or the code of the request's error.
 	Outcome string `json:"outcome,omitempty"`
 }
 

@@ -43,7 +43,8 @@ func New(out io.Writer, node string) *Log {
 	return &Log{out: out, node: node, queue: make(chan *Line, linesPerSecond), repeats: make(map[repeatKey]*uint64)}
 }
 
-// Record queues an entry without waiting for the output. A nil log discards it.
+// Record queues an entry without waiting for the output. A nil log discards it. Repeats of a refused request are
+// only counted, and written later as one summary line.
 func (l *Log) Record(e Entry) {
 	if l == nil {
 		return
@@ -55,6 +56,8 @@ func (l *Log) Record(e Entry) {
 		return
 	}
 	e = e.truncatedCopy()
+	// unwritten is 1 if a limit kept this entry out of the queue. It then counts in the next summary, or as
+	// dropped.
 	var unwritten uint64
 	if !l.enqueue(&e) {
 		unwritten = 1

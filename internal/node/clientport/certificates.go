@@ -17,7 +17,7 @@ import (
 // certificates holds each port's certificate. A port without TLS has a nil Store.
 type certificates struct {
 	peer, client, ops certificate
-	// server is nil without Options.ServerTLS.
+	// server is the HTTPS port's second certificate. It is nil without Options.ServerTLS.
 	server *serverCertificate
 }
 
@@ -97,6 +97,7 @@ func (c *certificates) clientTLS() *tls.Config {
 	if c.client.Store == nil {
 		return nil
 	}
+	// Admins' client certificates come from the operations port's CAs, and are valid on this port too.
 	config := c.client.RequestingConfig(c.ops.Store)
 	if c.server != nil {
 		c.server.addTo(config)

@@ -27,6 +27,7 @@ func maxClients(files uint64) int {
 // MaxWatches returns how many clients may wait for a change. The other connections stay free for requests.
 func (p *Ports) MaxWatches() int { return maxWatches(p.maxClients) }
 
+// maxWatches scales the default limit on watches in proportion to the limit on client connections.
 func maxWatches(clients int) int {
 	return clients * config.DefaultMaxWatches / httpserver.DefaultMaxConnections
 }

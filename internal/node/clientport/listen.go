@@ -23,6 +23,7 @@ type listeners struct {
 	ops   net.Listener
 }
 
+// listen opens every port that has an address. If one fails, it closes the others.
 func (p *Ports) listen() error {
 	o, all := p.options.Listen, &p.listeners
 	for _, port := range []struct {

@@ -37,7 +37,7 @@ var (
 
 // Collect sends the metrics of the ports to a scrape.
 func (p *Ports) Collect(ch chan<- prometheus.Metric) {
-	p.requests.Collect(ch)
+	p.requestDurations.Collect(ch)
 	p.certificates.collect(ch)
 	p.collectCallers(ch)
 	for port, connections := range map[string]*httpserver.Connections{"client": p.Connections, "ops": p.opsConnections} {
@@ -102,7 +102,7 @@ func (p *Ports) withMetrics(next http.Handler) http.Handler {
 		recorder := &statusWriter{
 			ResponseWriter: w,
 			status:         http.StatusOK,
-			timing:         timing{p.requests, routeOf(r), methodOf(r), time.Now()},
+			timing:         timing{p.requestDurations, routeOf(r), methodOf(r), time.Now()},
 		}
 		next.ServeHTTP(recorder, r)
 		if !recorder.detached {
@@ -113,13 +113,13 @@ func (p *Ports) withMetrics(next http.Handler) http.Handler {
 
 // timing measures one request.
 type timing struct {
-	requests      *prometheus.HistogramVec
+	durations     *prometheus.HistogramVec
 	route, method string
 	start         time.Time
 }
 
 func (t timing) observe(status int) {
-	t.requests.WithLabelValues(t.route, t.method, strconv.Itoa(status)).Observe(time.Since(t.start).Seconds())
+	t.durations.WithLabelValues(t.route, t.method, strconv.Itoa(status)).Observe(time.Since(t.start).Seconds())
 }
 
 // routes are the values of the route label: the path segment after "/v1/".
@@ -153,12 +153,14 @@ func methodOf(r *http.Request) string {
 // statusWriter records a response's status.
 type statusWriter struct {
 	http.ResponseWriter
-	status            int
+	status int
+	// written is set once status is final. detached is set once ObserveLater has taken over the measurement.
 	written, detached bool
 	timing
 }
 
-// ObserveLater implements httpserver.Observer.
+// ObserveLater implements httpserver.Observer. A long poll or watch that outlives its handler calls the returned
+// function when it ends.
 func (w *statusWriter) ObserveLater() func(status int) {
 	w.detached = true
 	return w.timing.observe //nolint:staticcheck // a copy of timing, so that w and the server's buffers are freed

@@ -39,21 +39,23 @@ type Ports struct {
 	Callers *identity.Authenticator
 	Audit   *audit.Log
 
-	options        Options
-	maxClients     int
-	certificates   certificates
-	listeners      listeners
-	ops            http.Handler
-	opsConnections *httpserver.Connections
-	requests       *prometheus.HistogramVec
+	options          Options
+	maxClients       int
+	certificates     certificates
+	listeners        listeners
+	ops              http.Handler
+	opsConnections   *httpserver.Connections
+	requestDurations *prometheus.HistogramVec
 }
 
 // New reads the certificates. It opens no port yet.
 func New(o Options) (_ *Ports, err error) {
+	// served is how many connections fit the memory budget inside net/http. Waiting clients are detached from
+	// net/http and need less memory, so the total may be higher.
 	served := cmp.Or(sizing.BudgetsFor(o.MemoryLimit).Connections, httpserver.DefaultMaxConnections)
 	clients := min(maxClients(openFileLimit()), served*httpserver.DetachedPerServed)
 	p := &Ports{
-		options: o, maxClients: clients, requests: newRequestHistogram(),
+		options: o, maxClients: clients, requestDurations: newRequestHistogram(),
 		Connections:    httpserver.NewConnectionsWithin(clients, served),
 		opsConnections: httpserver.NewConnections(MaxOpsConnections),
 	}

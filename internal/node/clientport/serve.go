@@ -23,6 +23,7 @@ func (p *Ports) Serve(ctx context.Context) error {
 	g, serving := errgroup.WithContext(ctx)
 	graceCtx, endGrace := context.WithCancel(context.WithoutCancel(ctx))
 	defer endGrace()
+	// When the stop begins, send waiting clients away and start the grace period.
 	defer context.AfterFunc(serving, func() {
 		p.API.Drain()
 		time.AfterFunc(shutdownGrace, endGrace)
@@ -37,6 +38,7 @@ func (p *Ports) Serve(ctx context.Context) error {
 	serve(p.listeners.https, p.Connections, clients, p.certificates.clientTLS())
 	serve(p.listeners.ops, p.opsConnections, p.ops, p.certificates.ops.serverTLS(tls.VerifyClientCertIfGiven))
 	err := g.Wait()
+	// Wait for the long polls and watches that have taken over their connections. Shutdown doesn't track those.
 	p.API.End(graceCtx)
 	return err
 }
@@ -51,24 +53,24 @@ func (p *Ports) serveListener(
 	server.TLSConfig, server.ConnContext = tlsConfig, identity.ConnContext
 	server.Protocols = new(http.Protocols)
 	server.Protocols.SetHTTP1(true)
-	failed := make(chan error, 1)
-	bounded := connections.Listen(server, l)
+	serveErr := make(chan error, 1)
+	limited := connections.Listen(server, l)
 	go func() {
 		if tlsConfig == nil {
-			failed <- server.Serve(bounded)
+			serveErr <- server.Serve(limited)
 		} else {
-			failed <- server.ServeTLS(bounded, "", "")
+			serveErr <- server.ServeTLS(limited, "", "")
 		}
 	}()
 	select {
-	case err := <-failed:
+	case err := <-serveErr:
 		return fmt.Errorf("serving %s: %w", l.Addr(), err)
 	case <-ctx.Done():
 	}
 	if err := server.Shutdown(graceCtx); err != nil {
 		_ = server.Close() // The grace period is over.
 	}
-	if err := <-failed; !errors.Is(err, http.ErrServerClosed) {
+	if err := <-serveErr; !errors.Is(err, http.ErrServerClosed) {
 		return err
 	}
 	return context.Cause(ctx)

@@ -44,6 +44,7 @@ func newServerCertificate(o *Options) *serverCertificate {
 	return s
 }
 
+// open tries to load the certificate. It logs a failure only if the error has changed.
 func (s *serverCertificate) open() {
 	store, err := pki.Open(s.options)
 	if err == nil {

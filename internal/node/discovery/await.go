@@ -63,6 +63,7 @@ func (r *Resolver) filterInitialPods(peers []Peer, n int) []Peer {
 	if _, err := strconv.ParseUint(r.options.Name[dash+1:], 10, 31); err != nil {
 		return peers
 	}
+	// For the name cfg-1 and n = 3, keep exactly cfg-0, cfg-1 and cfg-2. The last test rejects cfg-01.
 	stem := strings.ToLower(r.options.Name[:dash+1])
 	return slices.DeleteFunc(peers, func(p Peer) bool {
 		number, found := strings.CutPrefix(p.Name, stem)

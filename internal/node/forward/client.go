@@ -13,6 +13,9 @@ import (
 	"github.com/conclave-dev/conclave/internal/node/staleness"
 )
 
+// A member whose read barrier is slow sends the read to a peer as well, and uses the first result. A member is
+// current if it has recently passed a read barrier, which proves that it is up to date. Otherwise it is stale.
+
 const (
 	// maxPending limits the reads that a member forwards or queues for forwarding.
 	maxPending = 1024
@@ -68,7 +71,8 @@ func (c *Client) Counts() Counts {
 // HasCurrentPeer reports whether a peer has recently proved that it is current.
 func (c *Client) HasCurrentPeer() bool { return len(c.Monitor.CurrentPeers()) > 0 }
 
-// Forward returns a current peer's response to a read. It waits for such a peer until ctx ends.
+// Forward returns a current peer's response to a read. It waits for such a peer until ctx ends, and sends the
+// read up to maxAttempts times.
 func (c *Client) Forward(ctx context.Context, request *Request) (*Response, error) {
 	if request.Credentials.NeedTLS() && !c.PeerTLS {
 		return nil, errNeedsPeerTLS
@@ -116,9 +120,9 @@ func (c *Client) awaitPeer(ctx context.Context) (staleness.Peer, error) {
 	}
 }
 
-// isBackingOff reports whether forwarding would probably only add load. When all members are slow,
-// the local barrier wins the race and cancels the attempt. A stale member never backs off, because
-// its reads have no other chance.
+// isBackingOff reports whether forwarding pauses after a failed attempt. When all members are slow, the local
+// read barrier finishes first and cancels the attempt, so forwarding only adds load. A stale member never backs
+// off, because its reads have no other chance.
 func (c *Client) isBackingOff() bool {
 	until := c.backoffUntil.Load()
 	return until != nil && time.Now().Before(*until) && c.Monitor.IsCurrent()

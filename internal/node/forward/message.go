@@ -19,7 +19,8 @@ type Request struct {
 	// Head is the result of EncodeHead.
 	Head        []byte
 	Credentials identity.ForwardedCredentials
-	// Reported is set if the leader already has the reader's report, from the start of a long poll.
+	// Reported is set if the sender has already passed the client's Conclave-Reader header on to the leader, at
+	// the start of a long poll. The peer must not treat it as a new report.
 	Reported bool
 }
 
@@ -134,6 +135,7 @@ func decodeReply(reply []byte) (*Response, error) {
 	if err != nil {
 		return nil, fmt.Errorf("parse the peer's headers: %w", err)
 	}
+	// The body is whatever the header parser hasn't consumed.
 	bodyBytes := buffered.Buffered() + unread.Len()
 	return &Response{Status: status, Header: http.Header(header), Body: rest[len(rest)-bodyBytes:]}, nil
 }

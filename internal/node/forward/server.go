@@ -42,6 +42,8 @@ func (s *Server) Serve(ctx context.Context, from uint64, encoded []byte) []byte 
 	return w.reply.Bytes()
 }
 
+// serve checks the sender, the concurrency limit and the need for TLS, and then handles the read. An error
+// refuses it.
 func (s *Server) serve(ctx context.Context, w *replyWriter, from uint64, encoded []byte) error {
 	if err := s.CheckSender(from); err != nil {
 		return err

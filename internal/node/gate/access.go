@@ -12,6 +12,10 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
+// An access document holds the access mode and the rules of a namespace, or of the whole store under the
+// namespace "". The access mode says how the rules apply: open ignores them, report serves a violation but
+// audits it, and enforced denies it.
+
 // maxAccessAttempts limits the retries of a change while others replace the document.
 const maxAccessAttempts = 8
 
@@ -46,10 +50,11 @@ func (c *Call) setAccessOnce(ctx context.Context, set config.SetAccess, dryRun b
 		}
 		set.Document = set.Document.Inherit(current)
 	} else if view.Settings.FeatureLevel < config.AccessLevel {
+		// Below that feature level, no access document exists that could be removed.
 		return config.Result{Revision: view.Revision}, config.ErrNotFound
 	}
 	ctx, cancel := c.authorize(ctx, func(view *config.View) error {
-		if _, now := view.AccessDocument(set.Namespace); now != revision {
+		if _, currentRevision := view.AccessDocument(set.Namespace); currentRevision != revision {
 			return config.ErrAccessRace
 		}
 		return c.checkModes(view, &set)
@@ -84,6 +89,7 @@ func (c *Call) VisibleNamespaces(view *config.View, from string, count int) []st
 	hasPermission := func(name string) bool { return c.authErr == nil && len(c.policy.GrantsFor(c.caller, name)) > 0 }
 	everywhere := hasPermission("")
 	var names []string
+	// First, the namespaces without an access document, which have the default mode.
 	if everywhere || c.policy.DefaultMode() != access.Enforced {
 		for n := range view.NamespacesFrom(from) {
 			onlyHistory := n.Bytes == 0 && n.Schemas == 0 && n.SettingsRevision == 0
@@ -96,6 +102,7 @@ func (c *Call) VisibleNamespaces(view *config.View, from string, count int) []st
 			}
 		}
 	}
+	// Then, the namespaces with one.
 	for _, name := range c.policy.Namespaces() {
 		if name >= from && (everywhere || c.policy.Mode(name) != access.Enforced || hasPermission(name)) {
 			names = append(names, name)
@@ -121,6 +128,7 @@ func (c *Call) AdmitQuestion(ctx context.Context, namespace string, needs []acce
 		return config.Standing{}, err
 	}
 	_, meta, err := c.View(ctx, config.ReadOptions{Level: config.Local})
+	// A token that was sent without TLS is invalid only in enforced mode.
 	if err == nil && c.authErr != nil &&
 		(c.authFailureCause() != identity.Plaintext || c.policy.Mode(namespace) == access.Enforced) {
 		c.decision = denied

@@ -9,6 +9,9 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
+// The activity feed lists recent revisions, filtered to the keys that the caller may read. So a request's
+// permissions are known only after the read, and Admit checks them then.
+
 // viewIfAnyReadable returns a view if the client may read at least one key of a namespace. The calling code must
 // then pass the keys that it uses to Admit.
 func (c *Call) viewIfAnyReadable(
@@ -27,13 +30,16 @@ func (c *Call) viewIfAnyReadable(
 		if c.caller.Name == access.Anonymous && len(c.VisibleNamespaces(view, "", 1)) == 0 {
 			err = c.RequireIdentity(ctx)
 		}
+	// A caller that may read everything is admitted for the whole namespace, and one that may read nothing gets
+	// the denial. For any other caller, the keys are checked later.
 	case c.May(readAll) || !c.mayReadPart(namespace):
 		err = c.Admit(ctx, []access.Need{readAll})
 	}
 	return view, meta, err
 }
 
-// mayReadPart reports whether the caller may read any key of a namespace.
+// mayReadPart reports whether the caller may read any key of a namespace: either the rules aren't enforced for
+// it, or a rule grants it the read permission.
 func (c *Call) mayReadPart(namespace string) bool {
 	reads := func(g access.Grant) bool { return slices.Contains(g.May, access.Read) }
 	return (c.policy.Mode(namespace) != access.Enforced && !c.caller.Confined) ||
@@ -98,10 +104,10 @@ type ChangeSummary struct {
 	Sensitive bool
 }
 
-// Summarize returns a summary for each change of each revision. Without values, it only
-// marks the sensitive ones.
-func (c *Call) Summarize(ctx context.Context, page ActivityPage, values bool) ([][]ChangeSummary, error) {
-	if values && len(page.Revisions) > 0 {
+// Summarize returns a summary for each change of each revision. Unless withValues is set, it only marks the
+// sensitive changes.
+func (c *Call) Summarize(ctx context.Context, page ActivityPage, withValues bool) ([][]ChangeSummary, error) {
+	if withValues && len(page.Revisions) > 0 {
 		ctx, cancel := context.WithTimeout(ctx, c.gate.options.ReadTimeout)
 		defer cancel()
 		if err := c.gate.EnterParser(ctx); err != nil {
@@ -114,7 +120,7 @@ func (c *Call) Summarize(ctx context.Context, page ActivityPage, values bool) ([
 	for i, r := range page.Revisions {
 		for _, change := range r.Changes {
 			summary := ChangeSummary{Sensitive: c.IsSensitive(r.Namespace, change.Key)}
-			if values && !summary.Sensitive {
+			if withValues && !summary.Sensitive {
 				summary.Summary = summarize(r.Number, change)
 			}
 			summaries[i] = append(summaries[i], summary)

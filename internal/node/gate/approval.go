@@ -12,6 +12,10 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
+// A rollout moves a channel's readers to a new release. If the channel's policy lists approvers
+// (Channel.Guarded), the rollout waits until one of them approves it. This file ensures that the approver is a
+// second person, and that a writer can't simply remove the approvers.
+
 // ActionApprove is the rollout action that approves a release. It is audited although it needs only the read
 // permission.
 const ActionApprove = "approve"
@@ -28,6 +32,7 @@ func (c *Call) Approve(view *config.View, namespace string, channel *config.Chan
 	if err := c.checkApprover(namespace, channel); err != nil {
 		return nil, err
 	}
+	// An approver must not have contributed to the rollout. involvement is a phrase such as "changed app/pool".
 	involvement, err := rollout.Involvement(view, namespace, channel, c.author())
 	if err != nil {
 		return nil, err
@@ -68,7 +73,10 @@ func (c *Call) RequireNamedAuthors(namespace string, channel *config.Channel) er
 	return nil
 }
 
+// checkNoAnonymousWriter returns an error if a rule lets anonymous callers write or roll back keys under prefix.
 func (c *Call) checkNoAnonymousWriter(namespace, prefix string) error {
+	// A rule's key overlaps the prefix app/db/ if it lies under it (app/db/url), or is a folder above it (app/
+	// or "").
 	overlaps := func(key string) bool {
 		return strings.HasPrefix(key, prefix) ||
 			((key == "" || strings.HasSuffix(key, "/")) && strings.HasPrefix(prefix, key))
@@ -87,6 +95,8 @@ func (c *Call) checkNoAnonymousWriter(namespace, prefix string) error {
 // channel with approvers or changes its policy.
 func (c *Call) admitApprovalPolicyChange(ctx context.Context, old *config.Channel, change *config.SetChannel) error {
 	next, need := change.Channel, access.Need{Right: access.Access, Namespace: change.Namespace, Prefix: true}
+	// Nothing more is needed if neither version has approvers, the policy stays the same, or the call already
+	// requires the permission.
 	if (!old.Guarded() && !next.Guarded()) || (old != nil && next != nil && old.Policy.Equal(&next.Policy)) ||
 		slices.Contains(c.needs, need) {
 		return nil

@@ -13,6 +13,9 @@ import (
 	"github.com/conclave-dev/conclave/pkg/access"
 )
 
+// A call's needs are the permissions that it requires. Its decision is, in rising order: unchecked (open mode
+// ignores the rules), allowed, wouldRefuse (report mode serves it despite the rules) or denied.
+
 // Decisions counts requests by their access decision. Open mode decides nothing.
 // A watch or wait counts again when its decision changes.
 type Decisions struct {
@@ -21,6 +24,7 @@ type Decisions struct {
 	Unauthenticated map[string]uint64
 }
 
+// decisionCounts holds the counters behind Decisions. mu guards causes.
 type decisionCounts struct {
 	decisions [denied + 1]atomic.Uint64
 	mu        sync.Mutex
@@ -39,9 +43,9 @@ func (g *Gate) Decisions() Decisions {
 	}
 }
 
-func (c *decisionCounts) add(v decision, cause identity.Cause) {
-	if v != unchecked {
-		c.decisions[v].Add(1)
+func (c *decisionCounts) add(decided decision, cause identity.Cause) {
+	if decided != unchecked {
+		c.decisions[decided].Add(1)
 	}
 	if cause != "" {
 		c.mu.Lock()
@@ -83,6 +87,7 @@ func (c *Call) record(err error) error {
 	}
 	c.recorded = c.decision
 	c.gate.decisions.add(c.decision, c.authFailureCause())
+	// A request that needs no permission can still be refused for its credentials.
 	if len(c.needs) == 0 && c.decision >= wouldRefuse {
 		c.audit(access.Need{}, c.decision, "", err)
 	}
@@ -94,10 +99,10 @@ func (c *Call) record(err error) error {
 		d := c.policy.DecideFor(c.caller, need)
 		// In report mode, each missing permission gets a line, because rules are suggested from those lines. A
 		// denied request gets a line for only its first denied permission.
-		if v := c.decisionOf(d); v == wouldRefuse || (v == denied && !denialAudited) ||
+		if decided := c.decisionOf(d); decided == wouldRefuse || (decided == denied && !denialAudited) ||
 			(c.decision != denied && c.shouldAudit(need)) {
-			denialAudited = denialAudited || v == denied
-			c.audit(need, v, d.Rule(), err)
+			denialAudited = denialAudited || decided == denied
+			c.audit(need, decided, d.Rule(), err)
 		}
 	}
 	if err != nil && c.requestID != "" {
@@ -106,8 +111,9 @@ func (c *Call) record(err error) error {
 	return err
 }
 
-// shouldAudit reports whether the use of a granted permission goes to the audit log. Writes of keys don't,
-// because history has their author.
+// shouldAudit reports whether the use of a granted permission goes to the audit log. Reads do if the namespace's
+// rules ask for it, or if they approve a rollout. All changes do, except writes of keys, because history has
+// their author.
 func (c *Call) shouldAudit(need access.Need) bool {
 	if need.Right == access.Read {
 		return c.policy.AuditsReads(need.Namespace) || c.request.Method == ActionApprove
@@ -123,17 +129,18 @@ var auditDecisions = [...]string{
 }
 
 // audit writes one line to the audit log.
-func (c *Call) audit(need access.Need, v decision, rule string, err error) {
+func (c *Call) audit(need access.Need, decided decision, rule string, err error) {
 	if c.requestID == "" {
 		c.requestID = c.gate.requestIDs.next()
 	}
 	caller := c.caller
+	// An expired or revoked credential counts as anonymous, but the line should name its holder.
 	if invalid, ok := errors.AsType[*identity.Error](c.authErr); ok && invalid.Caller.Name != "" {
 		caller = invalid.Caller
 	}
 	entry := audit.For(caller, need)
 	entry.RequestID, entry.Decision, entry.Rule, entry.Cause, entry.Outcome =
-		c.requestID, auditDecisions[v], rule, string(c.authFailureCause()), "ok"
+		c.requestID, auditDecisions[decided], rule, string(c.authFailureCause()), "ok"
 	if c.request.Release != "" || c.request.Channel != "" || c.request.Method == ActionPurge {
 		entry.Release, entry.Channel, entry.Method = c.request.Release, c.request.Channel, c.request.Method
 	}

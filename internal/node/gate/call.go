@@ -21,7 +21,7 @@ type Request struct {
 	Namespace string
 	// AllowAnonymous accepts a request without credentials, if it needs no permission.
 	AllowAnonymous bool
-	// Changes is false for reads and dry runs.
+	// Changes is set if the request may change the store. It is false for reads and dry runs.
 	Changes bool
 	// Reason goes into the history of a write.
 	Reason string
@@ -45,7 +45,7 @@ type Call struct {
 	authErr error
 	// trustChanged is closed when signing keys, CAs or the admin token change.
 	trustChanged <-chan struct{}
-	// caughtUp is set once catchUp has run.
+	// caughtUp is set once catchUp has tried to fetch the newest access rules. That happens at most once.
 	caughtUp bool
 	// writing is set once WriteTimeout applies instead of ReadTimeout.
 	writing bool
@@ -54,7 +54,8 @@ type Call struct {
 
 	// decision is the latest access decision, and recorded the last decision that was counted and audited.
 	decision, recorded decision
-	requestID          string
+	// requestID is shared by the call's audit lines and its error response. It is empty until the first line.
+	requestID string
 	// sensitive is the value of Conclave-Sensitive under the latest decision.
 	sensitive string
 }
@@ -69,7 +70,8 @@ func (g *Gate) Begin(ctx context.Context, r Request) *Call {
 	c.identify(g.policy(g.store.Current()))
 	if c.authFailureCause() == identity.UnknownToken && (r.Changes || c.policy.Mode(r.Namespace) != access.Open) &&
 		r.Credentials.HasStoreToken() {
-		// The token may be new. Its first write must have an author, in open mode too.
+		// The token may be so new that this member lacks it, so fetch the newest rules. A write does that even
+		// in open mode, because history must record its author.
 		c.catchUp(ctx)
 	}
 	c.promptRenewal()
@@ -117,7 +119,9 @@ func (c *Call) identify(policy *access.Policy) {
 		c.caller, c.authErr = authenticator.Identify(c.request.Credentials, policy)
 	}
 	if c.request.Credentials.Asserts() && (c.authErr != nil || authenticator == nil) {
-		// The operator passes the NetworkPolicy, so an open namespace must not serve it as anonymous.
+		// The request claims to come from the operator, on behalf of a Kubernetes resource, but isn't verified.
+		// Enforce the rules for it in every mode. The operator passes the NetworkPolicy, so an open namespace
+		// must not serve it as anonymous.
 		c.caller.Confined = true
 	}
 }

@@ -23,7 +23,7 @@ type catchUps struct {
 	waiting atomic.Int64
 	// started is the sequence number of the last barrier that started.
 	started atomic.Uint64
-	// lock guards the fields below.
+	// lock is a mutex that guards the fields below. It is a channel, so that a wait for it can time out.
 	lock chan struct{}
 	// finished is the sequence number of the last barrier that ended.
 	finished uint64
@@ -47,6 +47,7 @@ func (c *catchUps) await(ctx context.Context, store *config.Store) {
 	case <-ctx.Done():
 		return
 	}
+	// Another request's barrier started after this call began, and has ended. It serves this request too.
 	if c.finished > earlier {
 		return
 	}
@@ -57,7 +58,8 @@ func (c *catchUps) await(ctx context.Context, store *config.Store) {
 	}
 	c.next = time.Now().Add(catchUpInterval)
 	number := c.started.Add(1)
-	// If only this request gave up, the next one in line tries again.
+	// A barrier that succeeded or failed counts for all waiting requests. If it ended only because this
+	// request's ctx did, the next request in line tries again.
 	if store.Refresh(ctx) == nil || ctx.Err() == nil {
 		c.finished = number
 	}

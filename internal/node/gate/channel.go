@@ -16,6 +16,10 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
+// A channel serves its readers a stable release, which is a named, immutable copy of some keys. A rollout moves
+// the readers to a candidate release in steps. A held channel serves no release at all. Readers get a document,
+// which is rendered from their release's keys.
+
 // Rollouts gives access to the leader's in-memory state of running rollouts. A rollout's ID is its start
 // revision.
 type Rollouts interface {
@@ -25,8 +29,10 @@ type Rollouts interface {
 	Pass(context.Context, CheckResult) error
 }
 
-// CheckResult says that a check passed during a step or, if Pending is set, has no result yet.
+// CheckResult says that a check passed during a step or, if Pending is set, has no result yet. A check is an
+// external test that the channel's policy names.
 type CheckResult struct {
+	// Start is the rollout's ID, and Step the step during which the check ran.
 	Start, Step uint64
 	Check       string
 	Pending     bool `json:"-"`
@@ -112,18 +118,19 @@ func (c *Call) RenderChannel(
 			return nil, meta, served, fmt.Errorf("%w: channel %s has none yet; its first rollout must start and complete",
 				config.ErrNoRelease, name)
 		}
-		stable := ""
+		stableETag := ""
 		if served.Rollout != 0 { // After an error, the document counts as changed.
-			stable, _, _ = c.gate.releaseETag(ctx, deadline, key, view, channel.Stable.Name)
+			stableETag, _, _ = c.gate.releaseETag(ctx, deadline, key, view, channel.Stable.Name)
 		}
 		doc, err := c.gate.renderRelease(ctx, deadline, key, view, served.Release)
 		if errors.Is(err, rendercache.ErrAbandoned) {
+			// Another request was rendering this document, and ended early. Start over.
 			continue
 		}
 		if err != nil {
 			return nil, meta, served, c.reauthorize(err)
 		}
-		served.Candidate = served.Rollout != 0 && (doc.Absent || doc.Plain.Tag[0] != stable)
+		served.Candidate = served.Rollout != 0 && (doc.Absent || doc.Plain.Tag[0] != stableETag)
 		return doc, meta, served, nil
 	}
 }
@@ -133,7 +140,8 @@ func (c *Call) IsReporter(channel *config.Channel) bool {
 	return len(channel.Policy.Reporters) == 0 || c.policy.Matches(channel.Policy.Reporters, c.caller)
 }
 
-// releaseETag returns the ETag of a release's document, or "" if it doesn't render. Errors are temporary.
+// releaseETag returns the ETag of a release's document, or "" if the document is absent or can't be rendered. It
+// returns an error only for a temporary failure, such as overload.
 func (g *Gate) releaseETag(
 	ctx context.Context, deadline time.Time, key rendercache.Key, view *config.View, release string,
 ) (tag string, breaksSchema bool, err error) {
@@ -161,6 +169,7 @@ func coversLayers(channel *config.Channel, layers string) bool {
 	return true
 }
 
+// renderRelease returns the document with a release's values. The caller must call its Release method.
 func (g *Gate) renderRelease(
 	ctx context.Context, deadline time.Time, key rendercache.Key, view *config.View, release string,
 ) (*rendercache.Document, error) {
@@ -181,6 +190,7 @@ func (g *Gate) Compare(
 		return rollout.Unchanged, nil
 	}
 	key := renderKeyOf(r)
+	// Index 0 is the stable release, and index 1 the candidate.
 	var tags [2]string
 	var breaksSchema [2]bool
 	for i, release := range []string{channel.Stable.Name, channel.Rollout.Release.Name} {
@@ -193,6 +203,7 @@ func (g *Gate) Compare(
 	switch {
 	case tags[0] == tags[1]:
 		return rollout.Unchanged, nil
+	// The candidate doesn't render, or it violates a schema that the stable document satisfies.
 	case tags[1] == "", tags[0] != "" && !breaksSchema[0] && breaksSchema[1]:
 		return rollout.Broken, nil
 	}
@@ -235,8 +246,9 @@ func (g *Gate) RenderFailure(
 	return ""
 }
 
-// ChannelWait returns the maximum duration of a long poll by a channel's named readers, according to the local
-// state.
+// ChannelWait returns the maximum duration of a long poll by a channel's named readers (those that send
+// Conclave-Reader), according to the local state. A reader reports only when it polls, so a longer wait would
+// make it look silent.
 func (c *Call) ChannelWait(namespace, name string) time.Duration {
 	if channel := c.gate.store.Current().Channel(namespace, name); channel != nil {
 		return rollout.Choose(channel, nil).MaxWait

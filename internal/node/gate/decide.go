@@ -11,6 +11,10 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
+// A call's needs are the permissions that it requires, each on a key or prefix. The access mode says how the
+// rules apply: open ignores them, report serves a violation but audits it, and enforced denies it. For a
+// confined caller, the rules are enforced in every mode.
+
 // decision is the result of an access check, in rising severity.
 type decision uint8
 
@@ -33,6 +37,7 @@ var (
 // it checks only the credentials. Before it denies a request, it fetches the newest rules, because this member
 // may lack a recent grant.
 func (c *Call) Admit(ctx context.Context, needs []access.Need) error {
+	// Copy needs into the call's own array, which avoids an allocation for short lists.
 	c.needs = append(c.inlineNeeds[:0], needs...)
 	c.decide()
 	if c.decision == denied {
@@ -58,7 +63,8 @@ func (c *Call) May(need access.Need) bool {
 // Recheck checks and audits a long request under the newest rules.
 func (c *Call) Recheck() error { return c.record(c.reauthorize(nil)) }
 
-// decide computes the access decision and sets its response headers. Every route uses it. It reads no key.
+// decide sets c.decision to the most severe decision on any of c.needs, and sets the matching response headers.
+// Every route uses it. It reads no key.
 func (c *Call) decide() {
 	c.decision = unchecked
 	if len(c.needs) == 0 {

@@ -16,7 +16,8 @@ import (
 // maxListedItems limits each list in a denial's message.
 const maxListedItems = 10
 
-// denialError returns the error for a denied call. It uses only the request and the rules, so it reveals no
+// denialError returns the error for a denied call: 401 if the credentials are missing or invalid, 503 if the
+// node was too busy to verify them, and otherwise 403. It uses only the request and the rules, so it reveals no
 // stored key.
 func (c *Call) denialError() error {
 	switch cause := c.authFailureCause(); {
@@ -71,24 +72,26 @@ func joinTruncated[T any](list []T, name func(T) string) string {
 	return strings.Join(names, ", ")
 }
 
-// redact removes revisions, key names and schema contents from the error of a
-// write, unless the caller may read everything that the write names. It also calls hideNames.
+// redact removes revisions, key names and schema contents from the error of a write, unless the caller may read
+// everything that the write names. For every caller, it removes the field names of sensitive values.
 func (c *Call) redact(err error) error {
 	if err == nil || c.decision == denied {
 		return err
 	}
 	err = c.hideNames(err)
-	k := problem.KindOf(err)
+	kind := problem.KindOf(err)
 	for _, need := range c.needs {
-		// A rollback validates stored values, so a lack of memory can name their keys too.
-		revealing := ((k == problem.SchemaViolation || k == problem.RevisionMismatch) && need.Right == access.Write) ||
-			((k == problem.SchemaViolation || k == problem.MemoryFull || k == problem.Overloaded) &&
+		// A write's error may reveal a schema or a key's revision. A rollback validates stored values, so even
+		// its error for a lack of memory can name their keys.
+		revealing := ((kind == problem.SchemaViolation || kind == problem.RevisionMismatch) &&
+			need.Right == access.Write) ||
+			((kind == problem.SchemaViolation || kind == problem.MemoryFull || kind == problem.Overloaded) &&
 				need.Right == access.Rollback)
 		need.Right = access.Read
 		if !revealing || c.May(need) {
 			continue
 		}
-		redacted := k.Because("%s; the details need %s", k.Title, need)
+		redacted := kind.Because("%s; the details need %s", kind.Title, need)
 		if refused, ok := errors.AsType[*problem.RefusedError](err); ok {
 			return &problem.RefusedError{Err: redacted, Result: refused.Result}
 		}

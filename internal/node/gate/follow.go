@@ -27,8 +27,10 @@ type Follower struct {
 	*config.Follower
 	// Call is the follower's own copy, which needs no End.
 	Call *Call
+	// slot is the watch's share of the member's limit on watches.
 	slot *config.Place
-	// announced is the value of Conclave-Sensitive that the client got.
+	// announced is the list of sensitive prefixes that the client got in the header Conclave-Sensitive. If the
+	// list changes, the watch ends, because only a new response can carry the new header.
 	announced string
 }
 
@@ -54,7 +56,7 @@ func (e *AccessLostError) Error() string { return "the watch lost its access: " 
 func (c *Call) Follow(ctx context.Context, o FollowOptions) (*Follower, *config.View, config.Standing, error) {
 	view, meta, err := c.View(ctx, o.ReadOptions)
 	if err == nil && o.Resumes && o.From > view.Revision {
-		// Either this member lags, or the cursor belongs to another store.
+		// Either this member lags, or the cursor belongs to another store. A linearizable read tells which.
 		if c.gate.options.Staleness.Phase() == staleness.Stale {
 			return nil, nil, meta, problem.TooStale.Because("this member is stale, and lacks revision %d", o.From)
 		}
@@ -77,16 +79,18 @@ func (c *Call) Follow(ctx context.Context, o FollowOptions) (*Follower, *config.
 			o.Namespace, o.Prefix, config.ErrParked)
 	}
 	if o.Resumes {
+		// If the cursor belongs to another store, this makes Next fail, so that the client starts over.
 		follower.Verify(view, o.FromTime)
 	}
-	_ = c.record(nil) // It returns its argument.
+	_ = c.record(nil) // Audit the watch now. record(nil) returns nil.
 	// Copy the call, because End recycles the original while the watch still runs.
 	callCopy := *c
 	callCopy.request.ReplyHeader, callCopy.needs = nil, append(callCopy.inlineNeeds[:0], c.needs...)
 	return &Follower{follower, &callCopy, slot, c.sensitive}, view, meta, nil
 }
 
-// Next is config.Follower.Next, followed by Recheck. So the rules are at least as new as the revision.
+// Next returns the next revision, or nil if there is none yet. whole is true if the prefix filtered out none of
+// its changes. Next checks the caller's access afterwards, so the rules are at least as new as the revision.
 func (f *Follower) Next() (revision *config.Revision, whole bool, err error) {
 	revision, whole, err = f.Follower.Next()
 	if lost := f.Recheck(); lost != nil {
@@ -100,7 +104,8 @@ func (f *Follower) Next() (revision *config.Revision, whole bool, err error) {
 func (f *Follower) Recheck() *AccessLostError {
 	switch err := f.Call.Recheck(); {
 	case err == nil && f.Call.sensitive != f.announced:
-		return &AccessLostError{"draining"} // Released clients know no other reason to just reconnect.
+		// The client must reconnect. "draining" is the only reason that released clients take to mean just that.
+		return &AccessLostError{"draining"}
 	case err == nil:
 		return nil
 	case f.Call.authFailureCause() == identity.Expired || f.Call.authFailureCause() == identity.UnknownKey:

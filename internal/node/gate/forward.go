@@ -10,7 +10,8 @@ import (
 // ErrForwarded is the error with which a hedge ends a read after a peer has served it.
 var ErrForwarded = errors.New("a peer served the read")
 
-// SetHedge sets config.ReadOptions.Hedge for the call's reads.
+// SetHedge gives the call's linearizable reads an alternative to a slow read barrier, such as asking a peer. See
+// config.ReadOptions.Hedge.
 func (c *Call) SetHedge(hedge config.Hedge) { c.hedge = hedge }
 
 // ForwardedCredentials returns the request's credentials for a peer to verify.

@@ -22,8 +22,8 @@ import (
 // can't read or write through it.
 type Store interface{ LeaderKnown() bool }
 
-// Options configure a Gate. httpapi.Options describes the fields and sets their defaults.
-// Identity, Audit, InitialAccessMode, Hold, Readers, Staleness and PutSettings are optional.
+// Options configure a Gate. httpapi.Options describes the fields and sets their defaults. Identity, Audit,
+// InitialAccessMode, Hold, Readers, Rollouts, Staleness and PutSettings are optional.
 type Options struct {
 	Store             Store
 	Identity          *identity.Authenticator
@@ -41,12 +41,14 @@ type Options struct {
 	MaxBodyBytes, MaxReplyBytes, MaxRenderedBytes int64
 }
 
-// Gate guards one member's store. It is safe for concurrent use.
+// Gate is the only way from a client's request to one member's store. It checks access and applies limits. A
+// request starts with Begin. A Gate is safe for concurrent use.
 type Gate struct {
 	options Options
 	store   *config.Store
 	renders *rendercache.Cache
 
+	// requests and streams count the requests and the streamed listings in progress.
 	requests, streams atomic.Int64
 	// bodies and replies count bytes. parsers counts the requests that parse stored values.
 	bodies, replies, parsers *semaphore.Weighted
@@ -55,6 +57,7 @@ type Gate struct {
 	// largeReads counts the requests between EnterLargeRead and LeaveLargeRead.
 	largeReads *semaphore.Weighted
 
+	// cachedPolicy caches the result of the method policy.
 	cachedPolicy atomic.Pointer[effectivePolicy]
 	catchUps     catchUps
 	decisions    decisionCounts

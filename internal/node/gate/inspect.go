@@ -11,6 +11,10 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
+// A dry run checks a write without applying it. Its findings are the errors and warnings that the write would
+// cause, such as a schema violation, or a change to a key that a ConfigSet (a Kubernetes resource that the
+// operator syncs to the store) would revert.
+
 // FindingOwner is the kind of the warning for a key that a ConfigSet manages.
 const FindingOwner config.FindingKind = "owner"
 
@@ -30,10 +34,12 @@ func (c *Call) Inspect(ctx context.Context, txn config.Txn) (Inspection, config.
 	if err != nil {
 		return Inspection{}, meta, err
 	}
-	found, err := c.inspect(ctx, view, txn)
-	return found, meta, err
+	inspection, err := c.inspect(ctx, view, txn)
+	return inspection, meta, err
 }
 
+// inspect does the dry run against a view. It redacts the store's findings for the caller, and adds warnings for
+// emptied files and for keys that a ConfigSet manages.
 func (c *Call) inspect(ctx context.Context, view *config.View, txn config.Txn) (Inspection, error) {
 	ctx, cancel := context.WithTimeout(config.WithAuthority(ctx, config.Authority{Reason: c.request.Reason}),
 		c.gate.options.WriteTimeout)
@@ -46,34 +52,38 @@ func (c *Call) inspect(ctx context.Context, view *config.View, txn config.Txn) (
 	if err != nil {
 		return Inspection{}, err
 	}
-	found := Inspection{Inspection: all, Owners: map[string]string{}}
-	found.Findings = nil
+	inspection := Inspection{Inspection: all, Owners: map[string]string{}}
+	inspection.Findings = nil
 	for _, f := range all.Findings {
-		f, shown := c.redactFinding(txn.Namespace, f)
-		if n := len(found.Findings); shown && (n == 0 || found.Findings[n-1] != f) {
-			found.Add(f)
+		f, isVisible := c.redactFinding(txn.Namespace, f)
+		// Redaction can make consecutive findings equal. Keep only one of them.
+		if n := len(inspection.Findings); isVisible && (n == 0 || inspection.Findings[n-1] != f) {
+			inspection.Add(f)
 		}
 	}
-	c.findEmptied(view, txn, &found)
+	c.findEmptied(view, txn, &inspection)
 	if !c.needsOwnerWarnings() {
-		return found, nil
+		return inspection, nil
 	}
 	search := ownerSearch{view: view, before: view.Revision, unowned: map[string]bool{}}
 	for _, key := range all.Changed {
 		if name, ok := search.ownerOf(txn.Namespace, key); ok {
 			name = c.visibleOwner(txn.Namespace, key, name)
-			found.Owners[key] = name
-			found.Add(config.Finding{Kind: FindingOwner, Warning: true, Key: key, Message: "the key is " + managedBy(name)})
+			inspection.Owners[key] = name
+			inspection.Add(config.Finding{
+				Kind: FindingOwner, Warning: true, Key: key, Message: "the key is " + managedBy(name),
+			})
 		}
 		if search.lookups >= maxOwnerLookups {
 			break
 		}
 	}
-	return found, nil
+	return inspection, nil
 }
 
-// redactFinding hides schemas and other keys from a caller that may not read them.
-func (c *Call) redactFinding(namespace string, f config.Finding) (_ config.Finding, shown bool) {
+// redactFinding hides schemas and other keys from a caller that may not read them. isVisible is false if the
+// whole finding must be dropped.
+func (c *Call) redactFinding(namespace string, f config.Finding) (_ config.Finding, isVisible bool) {
 	read := access.Need{Right: access.Read, Namespace: namespace, Name: f.Key}
 	if f.Kind == config.FindingSchema && !c.May(read) {
 		return config.Finding{Kind: f.Kind, Key: f.Key,
@@ -83,12 +93,13 @@ func (c *Call) redactFinding(namespace string, f config.Finding) (_ config.Findi
 	if f.OtherKey == "" || c.May(read) {
 		return f, true
 	}
-	// A caller that may write the other key could learn that it exists from a conditional write. An overlay
-	// finding would also reveal something about its value.
-	shown = !strings.HasPrefix(f.Message, config.OverlayFinding) &&
+	// The finding involves a key that the caller may not read. Show it without that key's name if the caller may
+	// write the key, because a conditional write would reveal its existence anyway. Never show an overlay
+	// finding, which also reveals something about the value.
+	isVisible = !strings.HasPrefix(f.Message, config.OverlayFinding) &&
 		c.May(access.Need{Right: access.Write, Namespace: namespace, Name: f.OtherKey})
 	f.OtherKey, f.Message = "", "the key collides with one that you may not read; rename it (renders of their folder would fail)"
-	return f, shown
+	return f, isVisible
 }
 
 // warnOfFindings adds a Conclave-Warning for each finding of a put whose dry run returned err.
@@ -98,11 +109,12 @@ func (c *Call) warnOfFindings(ctx context.Context, put config.Put, err error) {
 		return
 	}
 	operation := config.Operation{Kind: config.OperationPut, Key: put.Key, Value: put.Value, MediaType: put.MediaType}
-	found, failure := c.inspect(ctx, view, config.Txn{Namespace: put.Namespace, Then: []config.Operation{operation}})
+	inspection, failure := c.inspect(ctx, view,
+		config.Txn{Namespace: put.Namespace, Then: []config.Operation{operation}})
 	if failure != nil {
 		header.Add("Conclave-Warning", asciiLine("the syntax and the renders were not checked: "+failure.Error()))
 	}
-	for _, f := range found.Findings[:min(len(found.Findings), maxWarnings)] {
+	for _, f := range inspection.Findings[:min(len(inspection.Findings), maxWarnings)] {
 		location := fmt.Sprintf("key %.200q", put.Key)
 		switch {
 		case f.Column > 0:

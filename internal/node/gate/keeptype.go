@@ -25,6 +25,7 @@ func (c *Call) ResolveMediaType(ctx context.Context, put config.Put) (string, er
 	defer c.gate.LeaveParser()
 	err := c.gate.store.Workspace().CheckSyntax(document.Part{MediaType: old.MediaType, Value: put.Value})
 	if _, invalid := errors.AsType[*document.DecodeError](err); !invalid {
+		// The value parses (err is nil), or the check itself failed.
 		return old.MediaType, err
 	}
 	if header := c.request.ReplyHeader; header != nil {

@@ -11,9 +11,10 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
-// A request to channels or releases needs permissions on its query's prefix (queryPrefix). A channel or release
-// may have layers: an ordered list of prefixes, such as base/ and prod/. Permissions on the layers suffice too.
-// A denial always names the query's prefix, so it reveals neither the layers nor whether the item exists.
+// A release is a named, immutable copy of some keys, and a channel serves one to its readers. A request to
+// either needs permissions on its query's prefix (queryPrefix). A channel or release may have layers: an ordered
+// list of prefixes, such as base/ and prod/. Permissions on the layers suffice too. A denial always names the
+// query's prefix, so it reveals neither the layers nor whether the item exists.
 
 // Extent is the prefix and the layers of a channel or release.
 type Extent struct {
@@ -107,6 +108,8 @@ func (c *Call) Channel(
 	needs := layerNeeds(namespace, right, queryPrefix)
 	found := channel != nil && strings.HasPrefix(channel.Policy.Prefix, queryPrefix)
 	prefixSuffices := found && c.worstDecision(needs) == allowed
+	// Fall back on the layers if queryPrefix doesn't cover the whole channel, or the caller lacks permissions on
+	// it.
 	if !prefixSuffices && channel != nil && ChannelExtent(channel).hasLayerIn(queryPrefix) {
 		onLayers := layerNeeds(namespace, right, channel.Policy.Layers...)
 		if c.worstDecision(onLayers) != denied {
@@ -123,9 +126,12 @@ func (c *Call) Channel(
 	return channel, nil
 }
 
-// MayReport reports whether a channel accepts the caller's reports about the rendered layers. Every environment
-// may read a shared layer, so that permission alone must not let a caller influence another environment's
-// rollout.
+// MayReport reports whether the caller's reports count in a channel's rollouts. rendered holds the prefixes of
+// its render, joined by rendercache.LayerSeparator.
+//
+// Every environment may read a shared layer such as base/, so that permission alone must not let a caller
+// influence another environment's rollout. The caller must render or be allowed to read the last layer, such as
+// prod/, or be one of the channel's reporters.
 func (c *Call) MayReport(channel *config.Channel, rendered string) bool {
 	policy := &channel.Policy
 	if len(policy.Layers) == 0 {

@@ -128,6 +128,7 @@ func (b *Body) Grow(bytes int64) error {
 // Release frees the body's reservation. Further calls do nothing.
 func (b *Body) Release() { b.shrink(0) }
 
+// shrink lowers the body's reservation to at most bytes.
 func (b *Body) shrink(bytes int64) {
 	if bytes < b.reserved {
 		b.gate.bodies.Release(b.reserved - bytes)

@@ -17,18 +17,19 @@ const (
 	maxNeighbors = 8
 )
 
-// warnOfOwner adds a Conclave-Warning if a revision changed a key that a ConfigSet manages.
+// warnOfOwner adds a Conclave-Warning if a revision changed a key that a ConfigSet manages. A ConfigSet is a
+// Kubernetes resource whose values the operator keeps in the store, so the operator would revert the change.
 //
 // The store doesn't know the ConfigSets, only the authors of its keys. So a key counts as
 // managed if a ConfigSet wrote its previous value, or a key directly in a directory above it.
 // A ConfigSet's prefix ends in "/", so it covers all of such a directory.
-func (c *Call) warnOfOwner(number uint64) {
+func (c *Call) warnOfOwner(revisionNumber uint64) {
 	header := c.request.ReplyHeader
 	if header == nil || !c.needsOwnerWarnings() {
 		return
 	}
-	search := ownerSearch{view: c.gate.store.Current(), before: number - 1, unowned: map[string]bool{}}
-	revision := search.view.RevisionAt(number)
+	search := ownerSearch{view: c.gate.store.Current(), before: revisionNumber - 1, unowned: map[string]bool{}}
+	revision := search.view.RevisionAt(revisionNumber)
 	if revision == nil {
 		return
 	}
@@ -70,10 +71,12 @@ func managedBy(configSet string) string {
 
 // ownerSearch finds the owners of one revision's keys, which share a namespace.
 type ownerSearch struct {
-	view   *config.View
+	view *config.View
+	// before is the last revision before the write.
 	before uint64
 	// unowned holds the directories in which no owner was found.
 	unowned map[string]bool
+	// lookups counts against maxOwnerLookups.
 	lookups int
 }
 
@@ -85,6 +88,7 @@ func (s *ownerSearch) ownerOf(namespace, key string) (name string, ok bool) {
 			return name, true
 		}
 	}
+	// Walk up the key's directories: for a/b/c, check a/b/ and then a/. Stop at one that was already searched.
 	for end := strings.LastIndexByte(key, '/'); end >= 0 &&
 		!s.unowned[key[:end+1]]; end = strings.LastIndexByte(key[:end], '/') {
 		if name, ok = s.ownerOfDirectory(namespace, key[:end+1]); ok {
@@ -95,6 +99,8 @@ func (s *ownerSearch) ownerOf(namespace, key string) (name string, ok bool) {
 	return "", false
 }
 
+// ownerOfDirectory returns the ConfigSet that wrote a key directly in a directory. It looks at only the first
+// maxNeighbors keys under it.
 func (s *ownerSearch) ownerOfDirectory(namespace, directory string) (name string, ok bool) {
 	s.lookups++
 	entries, err := s.view.Scan(namespace, directory, s.view.Revision)

@@ -7,12 +7,15 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
+// A channel's readers get a release, an immutable copy of the keys, instead of the live keys. So a write reaches
+// them only after a rollout of a new release. The header Conclave-Pending tells the writer so.
+
 // maxPendingBytes keeps the headers within the buffers of proxies.
 const maxPendingBytes = 2 << 10
 
 // addPendingHeaders adds a Conclave-Pending header for each channel that needs a rollout before all its readers
 // get a revision's changes. It names only the channels that the caller may read.
-func (c *Call) addPendingHeaders(number uint64) {
+func (c *Call) addPendingHeaders(revisionNumber uint64) {
 	view, namespace := c.gate.store.Current(), c.request.Namespace
 	if len(c.needs) > 0 { // A transaction names its namespace in its body.
 		namespace = c.needs[0].Namespace
@@ -20,7 +23,7 @@ func (c *Call) addPendingHeaders(number uint64) {
 	if c.request.ReplyHeader == nil || len(view.Channels(namespace)) == 0 {
 		return
 	}
-	revision, size := view.RevisionAt(number), 0
+	revision, size := view.RevisionAt(revisionNumber), 0
 	for _, channel := range view.Channels(namespace) {
 		policy := &channel.Policy
 		if revision == nil || !c.mayReadAll(namespace, policy.Prefixes()...) {
@@ -29,6 +32,7 @@ func (c *Call) addPendingHeaders(number uint64) {
 		isRunning := channel.Rollout.State == config.RolloutRunning
 		if releaseLacksChange(view, revision, policy, channel.Stable.Name) ||
 			(isRunning && releaseLacksChange(view, revision, policy, channel.Rollout.Release.Name)) {
+			// For example, shop/prod/app%2F is the channel prod with the prefix app/.
 			value := namespace + "/" + channel.Name + "/" + url.PathEscape(policy.Prefix)
 			size += len("Conclave-Pending: \r\n") + len(value)
 			if size <= maxPendingBytes {
@@ -50,10 +54,11 @@ func releaseLacksChange(
 		if err != nil {
 			return true
 		}
-		running, _ := pinned.GetAt(change.Namespace, change.Entry.Key, pinned.Revision) // A release is never pruned.
-		if (running == nil) != change.Entry.Deleted() ||
-			(running != nil &&
-				(running.MediaType != change.Entry.MediaType || !bytes.Equal(running.Value, change.Entry.Value))) {
+		released, _ := pinned.GetAt(change.Namespace, change.Entry.Key, pinned.Revision) // A release is never pruned.
+		// They differ if the key exists in only one of them, or has another media type or value.
+		if (released == nil) != change.Entry.Deleted() ||
+			(released != nil &&
+				(released.MediaType != change.Entry.MediaType || !bytes.Equal(released.Value, change.Entry.Value))) {
 			return true
 		}
 	}

@@ -15,7 +15,7 @@ import (
 // error names the cause.
 const listGrace = 250 * time.Millisecond
 
-// withLimits adds the call's timeout and hedge to a read's options.
+// withLimits adds the read timeout and the call's hedge (see SetHedge) to a read's options.
 func (c *Call) withLimits(o config.ReadOptions) config.ReadOptions {
 	o.Timeout = c.gate.options.ReadTimeout
 	o.Hedge = c.hedge
@@ -25,6 +25,7 @@ func (c *Call) withLimits(o config.ReadOptions) config.ReadOptions {
 // View returns a view with the requested consistency, if the view's access rules allow the call. The handler may
 // use only the keys that it passed to Admit.
 func (c *Call) View(ctx context.Context, readOpts config.ReadOptions) (*config.View, config.Standing, error) {
+	// A read that is part of a write runs under the write's timeout, which is already in ctx.
 	if !c.writing {
 		readOpts = c.withLimits(readOpts)
 	}
@@ -85,11 +86,13 @@ func (c *Call) Render(ctx context.Context, key rendercache.Key, readOpts config.
 		}
 		doc, err := c.gate.renders.Get(ctx, deadline, key, view, meta.Revision)
 		if errors.Is(err, rendercache.ErrAbandoned) {
+			// Another request was rendering this document, and ended early. Start over.
 			continue
 		}
 		if err != nil {
 			return nil, meta, c.reauthorize(err)
 		}
+		// The cache may return a document that is newer than the view.
 		if doc.Revision > meta.Revision {
 			meta.Revision = doc.Revision
 			if err := c.reauthorize(nil); err != nil { // Newer keys need the newer rules.

@@ -8,6 +8,10 @@ import (
 	"github.com/conclave-dev/conclave/pkg/access"
 )
 
+// A reader is a client that names itself in the header Conclave-Reader of its renders. That header is its
+// report: it says whether the reader has accepted or rejected its document. The leader keeps the reports in a
+// table, and decides on rollouts from them.
+
 // Readers gives access to the leader's table of readers.
 type Readers interface {
 	// Report queues a report for the leader, and returns at once.
@@ -18,7 +22,8 @@ type Readers interface {
 
 // Report sends a reader's report to the leader under the caller's identity. It drops the report unless the
 // newest rules allow the call. If the reader reads a release, the report gets the release's revision instead of
-// the store's, but at least stableThrough.
+// the store's. stableThrough, unless 0, replaces that with a later revision at which the keys had the same
+// values.
 func (c *Call) Report(r readertable.Report, release string, stableThrough uint64) {
 	if c.gate.options.Readers == nil || c.reauthorize(nil) != nil {
 		return

@@ -37,6 +37,8 @@ func (c *Call) admitRevert(ctx context.Context, r config.Revert) (
 	return view, meta, plan, c.Admit(ctx, c.revertNeeds(r.Namespace, plan.Keys))
 }
 
+// revertNeeds returns the permissions that a revert of keys needs. For very many keys, it returns permissions on
+// the whole namespace instead, if the caller has those.
 func (c *Call) revertNeeds(namespace string, keys []string) (needs []access.Need) {
 	readAll := access.Need{Right: access.Read, Namespace: namespace, Prefix: true}
 	writeAll := access.Need{Right: access.Write, Namespace: namespace, Prefix: true}
@@ -67,8 +69,9 @@ func (c *Call) Revert(ctx context.Context, r config.Revert) (config.Result, erro
 		return config.Result{}, err
 	}
 	defer c.gate.reverts.Release(1)
-	// A retry may continue unchecked if the revision is pruned. The store can then only repeat the caller's
-	// earlier result, or refuse.
+	// If the revision is pruned, its keys are unknown, so their permissions can't be checked. A request with an
+	// idempotency key may continue anyway: the store can then only repeat the caller's earlier result, or
+	// refuse.
 	if _, _, _, err := c.admitRevert(ctx, r); err != nil && (r.Idempotency == "" || !errors.Is(err, config.ErrPruned)) {
 		return config.Result{}, problem.NotApplied(err)
 	}

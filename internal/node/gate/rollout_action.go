@@ -13,8 +13,15 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
+// A channel serves its readers a stable release, which is a named, immutable copy of some keys. A rollout moves
+// the readers to a candidate release in steps. The action promote skips the remaining steps, and withdraw moves
+// the readers back. undo returns to the previous stable release, and hold makes the channel serve nothing.
+// queryPrefix is the request's parameter prefix, on which the caller's permissions are checked.
+
 // RolloutAction is a request to a channel's rollout.
 type RolloutAction struct {
+	// Action is start, approve, promote, withdraw, retry, undo or hold, or a check's result: pass, pending or
+	// fail.
 	Action string `json:"action"`
 	// Release or Revision selects the content that a start rolls out. The default is the live keys.
 	Release  string `json:"release"`
@@ -44,12 +51,15 @@ func (c *Call) Act(
 		return next, err
 	}
 	level := view.Settings.FeatureLevel
-	changesEnd := next.Rollout.State != channel.Rollout.State || next.Attempt.Cause != channel.Attempt.Cause
-	endsOnRequest := changesEnd && next.Rollout.State > config.RolloutRunning &&
+	// Record the caller if its action ended the rollout, or changed how it ended. The states after
+	// RolloutRunning are completed, withdrawn and undone.
+	changesOutcome := next.Rollout.State != channel.Rollout.State || next.Attempt.Cause != channel.Attempt.Cause
+	endsOnRequest := changesOutcome && next.Rollout.State > config.RolloutRunning &&
 		a.Action != "start" && a.Action != ActionApprove
 	if endsOnRequest && level >= config.FleetLevel {
 		next.Fleet.EndedBy = c.author()
 	}
+	// Drop the fields that the store's feature level can't hold.
 	return rollout.AtLevel(next, level), nil
 }
 
@@ -71,6 +81,7 @@ func (c *Call) applyAction(
 		return rollout.Undo(channel, view.Releases(namespace))
 	case a.Action == "retry":
 		return rollout.Retry(channel, a.Retry)
+	// The rollout is already withdrawn, but may be retried. This second withdrawal makes it final.
 	case a.Action == "withdraw" && !a.Cause.AllowsRetry() && rollout.AllowsRetry(channel):
 		return rollout.EndRetries(channel), nil
 	case r.State == config.RolloutCompleted && a.Action == "withdraw" && channel.Previous != config.ReleaseRef{}:
@@ -124,6 +135,7 @@ func (c *Call) startRollout(
 	}
 	next := rollout.Start(channel, release, a.Now)
 	next.Rollout.Message = a.Reason
+	// The requested keys have the stable release's values. Record up to which revision that is true.
 	if release == channel.Stable && a.Release == "" && view.Settings.FeatureLevel >= config.FleetLevel {
 		next.StableThrough = max(next.StableThrough, cmp.Or(a.Revision, view.Revision))
 	}

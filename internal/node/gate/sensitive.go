@@ -10,6 +10,9 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
+// An access document may mark prefixes as sensitive, such as secrets/. A request that overlaps one needs a
+// matching rule in every access mode, and its errors must not reveal the values' field names.
+
 // setSensitiveHeader lists in Conclave-Sensitive the sensitive prefixes that the request overlaps. It runs after
 // each access decision, so the header is at least as new as the response's data.
 func (c *Call) setSensitiveHeader() {
@@ -49,12 +52,14 @@ func (c *Call) hideNames(err error) error {
 		return err
 	}
 	sensitive := func(key string) bool { return c.IsSensitive(c.needs[0].Namespace, key) }
-	if cause, ok := errors.AsType[*config.SchemaError](err); ok { // It doesn't say which key.
+	// A SchemaError doesn't name its key, so treat the key as sensitive.
+	if cause, ok := errors.AsType[*config.SchemaError](err); ok {
 		return replaceCause(err, cause, cause.WithoutNames())
 	}
 	if cause, ok := errors.AsType[*config.RenderError](err); ok && slices.ContainsFunc(cause.Keys, sensitive) {
 		return replaceCause(err, cause, cause.WithoutNames())
 	}
+	// An OffendingError lists stored keys that violate a schema.
 	if cause, ok := errors.AsType[*config.OffendingError](err); ok {
 		hidden := &config.OffendingError{Keys: slices.Clone(cause.Keys), More: cause.More}
 		for i, offender := range hidden.Keys {

@@ -10,25 +10,27 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config/document"
 )
 
-// warnOfSyntax adds a Conclave-Warning for each file of a revision that doesn't parse or was
-// emptied. The write has succeeded, so a node that is short of parsers or memory leaves the check out.
-func (c *Call) warnOfSyntax(ctx context.Context, number uint64) {
+// warnOfSyntax adds a Conclave-Warning for each file of a revision that doesn't parse or was emptied. A file is
+// a value in a structured format, such as JSON or YAML. The write has already succeeded, so a node that is short
+// of parsers or memory skips the check.
+func (c *Call) warnOfSyntax(ctx context.Context, revisionNumber uint64) {
 	header := c.request.ReplyHeader
 	view := c.gate.store.Current()
-	revision := view.RevisionAt(number)
+	revision := view.RevisionAt(revisionNumber)
 	if header == nil || revision == nil {
 		return
 	}
 	warnings := 0
 	for change := range revision.Changes() {
 		file := document.Part{Key: change.Entry.Key, MediaType: change.Entry.MediaType, Value: change.Entry.Value}
+		// PlainlyParses cheaply accepts valid JSON, and values without a structured format.
 		if change.Entry.Deleted() || document.PlainlyParses(file) {
 			continue
 		}
 		if warnings == maxWarnings {
 			return
 		}
-		if c.becameEmpty(view, change.Namespace, file, number) {
+		if c.becameEmpty(view, change.Namespace, file, revisionNumber) {
 			warnings++
 			header.Add("Conclave-Warning",
 				fmt.Sprintf("key %+.100q had fields, and is empty now; %s", file.Key, document.EmptiedRemedy))

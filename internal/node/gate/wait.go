@@ -36,14 +36,17 @@ type WaitOptions struct {
 // promises a maximum staleness, so it keeps its options. The read after a timeout uses the requested consistency
 // again, so that a partitioned member doesn't respond "unchanged". On a stale member, the wait times out early.
 type Wait struct {
-	call    *Call
+	call *Call
+	// slot is the wait's share of the member's limit on watches.
 	slot    *config.Place
 	options WaitOptions
 	// watch is nil before the first Poll.
 	watch   *config.Watch
 	timeout *time.Timer
-	// draining is nil once it has shortened the wait.
-	draining  <-chan struct{}
+	// draining is closed when the node starts to stop. Sleep then shortens the wait and sets draining to nil, so
+	// that its select case fires only once.
+	draining <-chan struct{}
+	// expired is set when the wait must end, even without a change. The next Poll is the last.
 	expired   bool
 	startedAt time.Time
 }
@@ -91,7 +94,7 @@ func (w *Wait) Sleep(ctx context.Context) {
 			continue
 		case <-w.staleTimeout(phase):
 			w.expired = true
-		case <-w.watch.Changed(): // A change of the rules fires it too.
+		case <-w.watch.Changed(): // A change of the access rules fires it too.
 		case <-w.call.TrustChanged():
 		case <-w.call.Expiry():
 		case <-w.draining:

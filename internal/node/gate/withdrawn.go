@@ -12,6 +12,11 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
+// A channel serves its readers a stable release, which is a named, immutable copy of some keys. A rollout moves
+// the readers to a candidate release in steps. A withdrawal moves them back during the rollout, and an undo does
+// so after it has completed. The bad change stays in the live keys, so this file warns before the next rollout
+// ships it again.
+
 // parserTimeout limits the wait for a parser that only a warning needs. It leaves the request most of its time.
 const parserTimeout = 500 * time.Millisecond
 
@@ -68,6 +73,7 @@ func (c *Call) Withdrawn(
 	}
 	defer c.gate.LeaveParser()
 
+	// Check each key in which the new content differs from the stable release.
 	options := config.DiffOptions{FromRelease: channel.Stable.Name, ToRelease: release, Limit: config.MaxListLimit}
 	if release == "" {
 		options.To = cmp.Or(revision, view.Revision)
@@ -117,6 +123,7 @@ func (c *Call) WithdrawnWarning(
 	return found.Warning
 }
 
+// describe returns the text of Warning.
 func (w *Withdrawn) describe(channel string) string {
 	if len(w.Changes) == 0 {
 		return ""
@@ -145,6 +152,8 @@ func reversalsOf(view *config.View, namespace string, channel *config.Channel) (
 	if stable == nil {
 		return nil
 	}
+	// The loop goes back in time. So knownGood holds the releases that completed after the current end, and
+	// weren't undone since.
 	var knownGood []*config.View
 	undone := map[string]bool{}
 	for _, end := range rolloutEnds(view, namespace, channel) {

@@ -10,6 +10,11 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
+// This file decides whether a new release repeats a change that was withdrawn or undone (a reversal).
+// Throughout, bad is a key's entry in the reversed release, and good its entry in the release to which readers
+// returned. For example, if good has "pool: 8" and bad has "pool: 0", a new version with that line repeats the
+// change, whatever else was edited.
+
 // maxSearchBytes limits the text that one search splits. After that, it compares only whole values.
 const maxSearchBytes = 8 << 20
 
@@ -18,7 +23,8 @@ const maxSearchBytes = 8 << 20
 // for a file that doesn't parse.
 type changeSearch struct {
 	namespace string
-	bytes     int
+	// bytes counts the text that was split, against maxSearchBytes.
+	bytes int
 }
 
 func (s *changeSearch) exhausted() bool { return s.bytes > maxSearchBytes }
@@ -34,6 +40,7 @@ func (s *changeSearch) reintroduces(r reversal, d config.Difference) bool {
 	if sameEntry(good, bad) {
 		return false
 	}
+	// The change is harmless if the stable release (d.Before) has it, or a release that completed later.
 	knownGood := []*config.Entry{d.Before}
 	for _, release := range r.completedSince {
 		knownGood = append(knownGood, s.entry(release, d.Key))
@@ -53,6 +60,7 @@ func (s *changeSearch) reintroduces(r reversal, d config.Difference) bool {
 	if len(change) == 0 {
 		return s.keepsOrder(bad, d.After, append(knownGood, good))
 	}
+	// Find the parts of the change that the new version has, and no known good version does.
 	returning := s.presentIn(change, d.After)
 	for _, entry := range knownGood {
 		for token := range s.presentIn(returning, entry) {

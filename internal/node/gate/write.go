@@ -31,7 +31,8 @@ func (c *Call) authorize(
 			if err := c.checkAccess(view); err != nil {
 				return err
 			}
-			if now := c.author(); now != "" && now != author {
+			if currentAuthor := c.author(); currentAuthor != "" && currentAuthor != author {
+				// The write would be recorded under the wrong author. ErrOverloaded makes the client retry.
 				return fmt.Errorf("%w: this member learned of the credential during the write", config.ErrOverloaded)
 			}
 			if extraCheck != nil {
@@ -114,7 +115,7 @@ func (c *Call) Txn(ctx context.Context, txn config.Txn) (result config.Result, e
 	return result, entries, err
 }
 
-// AttachSchema attaches a schema. It takes a parser, because it validates the stored values.
+// AttachSchema attaches a schema. It validates the stored values, so it counts against the limit on parsers.
 func (c *Call) AttachSchema(ctx context.Context, change config.AttachSchema) (config.Result, error) {
 	ctx, cancel := c.StartWrite(ctx)
 	defer cancel()

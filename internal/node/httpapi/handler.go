@@ -114,7 +114,7 @@ func (h *Handler) closesConnections() bool {
 	return h.isDraining() || h.Staleness.Phase() == staleness.Stale
 }
 
-// isBehindPeer reports whether this member is stale while a peer is current.
+// isBehindPeer reports whether this member is stale (can't keep up with the cluster) while a peer is up to date.
 func (h *Handler) isBehindPeer() bool {
 	return h.Staleness.Phase() == staleness.Stale && h.Forwarder != nil && h.Forwarder.HasCurrentPeer()
 }
@@ -132,7 +132,8 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// serve responds to a request. If it returns an error, it has written nothing.
+// serve responds to a request. If it returns an error, it has written nothing. errDetached is no failure: it
+// means that another goroutine will respond.
 func (h *Handler) serve(w http.ResponseWriter, r *http.Request) error {
 	if !h.hosts.allow(r.Host) {
 		return problem.UnknownHost.Because("%q is not a host name of this server", r.Host)

@@ -29,6 +29,7 @@ func (h *Handler) authorizeAndServe(row *route, w http.ResponseWriter, r *http.R
 		AllowAnonymous: row.needs.scope == anyCaller,
 		Changes:        !slices.Contains(readMethods, r.Method) && !to.query.Has("dry-run"),
 	}
+	// /v1/check is always a dry run.
 	request.Changes = request.Changes && row.path != "/v1/check"
 	if !slices.Contains(readMethods, r.Method) {
 		var err error
@@ -36,6 +37,7 @@ func (h *Handler) authorizeAndServe(row *route, w http.ResponseWriter, r *http.R
 			return err
 		}
 	}
+	// Tell the audit log what the request changes.
 	if request.Changes && strings.HasPrefix(row.path, "/v1/releases/") {
 		request.Release = to.name
 	} else if request.Changes && strings.HasSuffix(row.path, "{channel}") {
@@ -44,20 +46,24 @@ func (h *Handler) authorizeAndServe(row *route, w http.ResponseWriter, r *http.R
 		request.Method = gate.ActionPurge
 	}
 	to.call = h.gate.Begin(r.Context(), request)
+	// These two routes use POST, but only read.
 	isWrite := request.Changes && row.path != "/v1/batch" && row.path != "/v1/can-i"
 	var err error
 	switch {
+	// A hedged read may be forwarded to a peer if this member is slow.
 	case row.hedged && isLinearizable(to.query):
 		err = h.serveHedged(row, w, r, to)
 	case isWrite && h.isBehindPeer():
-		// The write might commit, but this member wouldn't learn that in time.
+		// Refuse the write: it might commit, but this stale member wouldn't learn that in time.
 		err = cmp.Or(h.gate.Ready(r.Context()), errStaleWrite)
 	default:
 		err = h.admitAndServe(row, w, r, to)
 	}
 	if errors.Is(err, errDetached) {
+		// A long poll's goroutine now owns the call, and will end it.
 		return err
 	}
+	// The routes with the parameter consistency are reads.
 	if err != nil && slices.Contains(row.query, "consistency") && h.isBehindPeer() {
 		err = explainStaleness(err)
 	}
@@ -107,14 +113,14 @@ func wantsLargePage(to target) bool {
 
 // admit checks that the caller has the required permissions. If the request's body names the keys, admit does
 // nothing, and the route's handler must check them.
-func (n routePermissions) admit(ctx context.Context, to target) error {
-	if n.scope == inBody {
+func (p routePermissions) admit(ctx context.Context, to target) error {
+	if p.scope == inBody {
 		return nil
 	}
-	if n.scope == prefixOrChannel || n.scope == prefixOrChannels || n.scope == prefixOrReleases {
-		return n.scope.admitByLayers(ctx, to, n.rights[0])
+	if p.scope == prefixOrChannel || p.scope == prefixOrChannels || p.scope == prefixOrReleases {
+		return p.scope.admitByLayers(ctx, to, p.rights[0])
 	}
-	list, err := n.appendTo(make([]access.Need, 0, 2), to)
+	list, err := p.appendTo(make([]access.Need, 0, 2), to)
 	if err != nil {
 		return err
 	}

@@ -59,7 +59,7 @@ func (h *Handler) writeForwarded(w http.ResponseWriter, response *forward.Respon
 	}
 	defer h.gate.ReleaseReply(len(response.Body))
 	header := w.Header()
-	// This member set its headers under access rules that may be older than the peer's.
+	// Drop this member's headers. It set them under access rules that may be older than the peer's.
 	maps.DeleteFunc(header, func(name string, _ []string) bool { return name != "Connection" })
 	maps.Copy(header, response.Header)
 	header.Set("Conclave-Served-By", response.Peer)

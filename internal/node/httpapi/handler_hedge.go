@@ -14,6 +14,10 @@ import (
 	"github.com/conclave-dev/conclave/internal/node/staleness"
 )
 
+// A linearizable read waits for a read barrier, which needs the leader and a quorum. If that is slow, the read
+// is hedged: it also goes to a peer. With the header Cache-Control: stale-if-error=SECONDS, the client accepts
+// this member's local value too, if the member was up to date within that time.
+
 const (
 	// forwardAfter is how long a read waits for its barrier before a current member also asks a peer.
 	forwardAfter = 250 * time.Millisecond
@@ -87,19 +91,20 @@ func isAccessDenied(err error) bool {
 
 // releaseRequest drops the reference to the http.Request, so that a long poll doesn't keep it in memory. It also
 // disables stale-if-error, because a long poll's client already has a value.
-func (e *hedge) releaseRequest() {
-	e.head = forward.EncodeHead(e.request)
-	e.request = nil
-	e.maxStaleness = 0
+func (hg *hedge) releaseRequest() {
+	hg.head = forward.EncodeHead(hg.request)
+	hg.request = nil
+	hg.maxStaleness = 0
 }
 
-// Await implements config.Hedge. Whichever answer comes first wins. If no alternative answers, the
-// read waits for its barrier's timeout, so a long election only slows it down.
-func (e *hedge) Await(ctx context.Context, barrierDone <-chan struct{}) error {
+// Await implements config.Hedge. It returns nil if the barrier finishes first, gate.ErrForwarded if a peer
+// responds first, and errUseLocal if stale-if-error applies. Without an alternative, the read waits for its
+// barrier's timeout, so a long election only slows it down.
+func (hg *hedge) Await(ctx context.Context, barrierDone <-chan struct{}) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	responses := make(chan *forward.Response, 1)
-	forwardDue := time.After(e.forwardDelay())
+	forwardDue := time.After(hg.forwardDelay())
 	fallbackDue := time.After(staleFallbackAfter)
 	for {
 		select {
@@ -108,37 +113,38 @@ func (e *hedge) Await(ctx context.Context, barrierDone <-chan struct{}) error {
 		case <-ctx.Done():
 			return context.Cause(ctx)
 		case <-forwardDue:
-			e.startForward(ctx, responses)
+			hg.startForward(ctx, responses)
 		case response := <-responses:
-			e.response = response
+			hg.response = response
 			return gate.ErrForwarded
 		case <-fallbackDue:
-			if e.maxStaleness == 0 {
+			if hg.maxStaleness == 0 {
 				continue
 			}
-			e.fallbackErr = checkFallback(e.handler.gate.Standing().Staleness, e.maxStaleness)
-			if e.fallbackErr == nil {
+			hg.fallbackErr = checkFallback(hg.handler.gate.Standing().Staleness, hg.maxStaleness)
+			if hg.fallbackErr == nil {
 				return errUseLocal
 			}
 		}
 	}
 }
 
-func (e *hedge) forwardDelay() time.Duration {
-	if e.handler.Staleness.Phase() == staleness.Current {
+// forwardDelay returns how long a read waits before it asks a peer. A stale member asks at once.
+func (hg *hedge) forwardDelay() time.Duration {
+	if hg.handler.Staleness.Phase() == staleness.Current {
 		return forwardAfter
 	}
 	return 0
 }
 
 // startForward asks a peer in the background. It sends nothing on responses if that fails.
-func (e *hedge) startForward(ctx context.Context, responses chan<- *forward.Response) {
-	h := e.handler
+func (hg *hedge) startForward(ctx context.Context, responses chan<- *forward.Response) {
+	h := hg.handler
 	if h.Forwarder == nil {
 		return
 	}
-	request := e.forwardRequest() // The goroutine may outlive the call, so it must not use it.
-	isPoll := e.request == nil
+	request := hg.forwardRequest() // The goroutine may outlive the call, so it must not use it.
+	isPoll := hg.request == nil
 	go func() {
 		if isPoll {
 			if err := h.forwardedPolls.Acquire(ctx, 1); err != nil {
@@ -157,10 +163,10 @@ func (e *hedge) startForward(ctx context.Context, responses chan<- *forward.Resp
 
 // forwardDenied asks a peer about a read that this member's rules deny. It returns gate.ErrForwarded,
 // or denial if no peer responds.
-func (e *hedge) forwardDenied(ctx context.Context, denial error) error {
-	ctx, cancel := context.WithTimeout(ctx, e.handler.ReadTimeout)
+func (hg *hedge) forwardDenied(ctx context.Context, denial error) error {
+	ctx, cancel := context.WithTimeout(ctx, hg.handler.ReadTimeout)
 	defer cancel()
-	response, err := e.handler.Forwarder.Forward(ctx, e.forwardRequest())
+	response, err := hg.handler.Forwarder.Forward(ctx, hg.forwardRequest())
 	if err != nil {
 		return denial
 	}
@@ -168,20 +174,20 @@ func (e *hedge) forwardDenied(ctx context.Context, denial error) error {
 		// The read may be a long poll, whose client would otherwise poll in a tight loop.
 		bounded.Sleep(ctx, gate.MinWait)
 	}
-	e.response = response
+	hg.response = response
 	return gate.ErrForwarded
 }
 
-func (e *hedge) forwardRequest() *forward.Request {
-	head := e.head
-	if e.request != nil {
-		head = forward.EncodeHead(e.request)
+func (hg *hedge) forwardRequest() *forward.Request {
+	head := hg.head
+	if hg.request != nil {
+		head = forward.EncodeHead(hg.request)
 	}
-	return &forward.Request{Head: head, Credentials: e.call.ForwardedCredentials(), Reported: e.reported}
+	return &forward.Request{Head: head, Credentials: hg.call.ForwardedCredentials(), Reported: hg.reported}
 }
 
 // relay sends the peer's response to the client, or returns an error and has written nothing.
-func (e *hedge) relay(w http.ResponseWriter) error {
-	e.call.SkipAudit()
-	return e.handler.writeForwarded(w, e.response)
+func (hg *hedge) relay(w http.ResponseWriter) error {
+	hg.call.SkipAudit()
+	return hg.handler.writeForwarded(w, hg.response)
 }

@@ -40,13 +40,13 @@ func (h *Handler) detach(w http.ResponseWriter, r *http.Request) *detachedConn {
 
 // release ends a detached request. cause is the result of recover. After a panic, release closes the connection,
 // as net/http does.
-func (p *detachedConn) release(cause any) {
+func (c *detachedConn) release(cause any) {
 	if cause != nil {
-		p.Abort()
-		p.handler.Logger.Error("a waiting request panicked", "cause", cause, "stack", string(debug.Stack()))
+		c.Abort()
+		c.handler.Logger.Error("a waiting request panicked", "cause", cause, "stack", string(debug.Stack()))
 	}
-	p.stopAbort()
-	p.handler.detached.Done()
+	c.stopAbort()
+	c.handler.detached.Done()
 }
 
 // poller is a read that may wait for a change. It must not refer to its http.Request.
@@ -86,12 +86,14 @@ func (h *Handler) poll(w http.ResponseWriter, r *http.Request, to target, o gate
 			wait = nil
 			h.gate.Rejoin()
 			if done {
+				// Respond with the result that was just read, instead of reading again.
 				go p.respondOrSleep(func(context.Context) (bool, error) { return true, err })
 			} else {
 				go p.sleep()
 			}
 			return errDetached
 		}
+		// The connection can't be detached, so respond or wait in this goroutine.
 		if err != nil {
 			p.delayUnchanged(r.Context(), err)
 			return err
@@ -106,10 +108,12 @@ func (h *Handler) poll(w http.ResponseWriter, r *http.Request, to target, o gate
 
 // longPoll is the state of a waiting read.
 type longPoll struct {
+	// detachedConn is nil while net/http owns the connection.
 	*detachedConn
-	call         *gate.Call
-	wait         *gate.Wait
-	read         poller
+	call *gate.Call
+	wait *gate.Wait
+	read poller
+	// method and path stand in for the http.Request in an error response.
 	method, path string
 	// hedge is nil unless the read is linearizable.
 	hedge *hedge
@@ -137,7 +141,9 @@ func (p *longPoll) delayUnchanged(ctx context.Context, err error) {
 // goroutine that has done a read keeps its grown stack.
 func (p *longPoll) sleep() {
 	p.wait.Sleep(p.Context())
-	p.handler.gate.Leave() // Many polls that queue to wake would exceed MaxRequests, and new polls would get 503.
+	// Wake limits how many polls work at once. Don't count against MaxRequests while queued there, or many
+	// waking polls would make new requests fail with 503.
+	p.handler.gate.Leave()
 	releasePermit := p.Wake()
 	defer releasePermit()
 	p.handler.gate.Rejoin()

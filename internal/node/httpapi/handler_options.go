@@ -26,7 +26,7 @@ type Options struct {
 	Cluster Cluster
 	// ClusterID is sent with every response, unless it is empty.
 	ClusterID string
-	// Survey asks every member for the report that Cluster returns. By default it does nothing.
+	// Survey polls all members, to refresh the reports that Cluster returns. By default it does nothing.
 	Survey func(ctx context.Context)
 	// Settings writes the store's settings. By default they go to Store unchecked.
 	Settings Settings
@@ -47,8 +47,8 @@ type Options struct {
 	Staleness *staleness.Signal
 	// Forwarder sends slow linearizable reads to peers. By default no read is forwarded.
 	Forwarder Forwarder
-	// Disks asks every member whether its disk is rewritten for the purge of a revision. By
-	// default no member is known.
+	// Disks asks every member whether its files are free of the history that the purge at revision removed. By
+	// default it lists no member.
 	Disks func(ctx context.Context, revision uint64) ([]PurgedDisk, error)
 	// Console serves the paths under /console/, which it gets unchanged. It must set
 	// its own Content-Security-Policy. Default none.
@@ -110,6 +110,7 @@ func (o *Options) Validate() error {
 		return errors.New("no Cluster is given")
 	case o.WriteTimeout < 0 || o.ReadTimeout < 0 || o.WatchWriteTimeout < 0 || o.BookmarkInterval < 0:
 		return errors.New("a timeout is negative")
+	// Every valid mode is at least as strict as open, so this rejects unknown modes.
 	case o.InitialAccessMode != "" && access.Stricter(o.InitialAccessMode, access.Open) != o.InitialAccessMode:
 		return fmt.Errorf("InitialAccessMode is %q; use open, report or enforced", o.InitialAccessMode)
 	case o.MaxRequests < 0:

@@ -41,6 +41,7 @@ func (h hostAllowlist) allow(host string) bool {
 		}
 	}
 	name = strings.TrimSuffix(strings.TrimPrefix(name, "["), "]")
+	// Try the name as it was sent, before the cost of normalizing it.
 	if h.names[name] {
 		return true
 	}

@@ -26,11 +26,12 @@ func (h *Handler) serveIfMatch(row *route, w http.ResponseWriter, r *http.Reques
 		return problem.Unsupported.Because("If-Match is not supported with wait; use If-None-Match")
 	}
 	r = r.Clone(r.Context())
-	r.Header.Del("Prefer") // Prefer may ask for a wait too.
+	r.Header.Del("Prefer") // Prefer: wait=N would start a long poll too.
 	reply := &matchedReply{ResponseWriter: w, match: match}
 	if err := row.serve(h, reply, r, to); err != nil || reply.matches() {
 		return err
 	}
+	// The condition failed, and the body was discarded. Remove its headers before the error is sent.
 	current := w.Header().Get("Etag")
 	for _, name := range []string{
 		"Etag", "Vary", "Content-Encoding", "Conclave-Keys", "Conclave-Release",
@@ -56,7 +57,8 @@ type matchedReply struct {
 	match *tagList
 }
 
-// matches uses the strong comparison (RFC 9110, section 13.1.1), across encodings.
+// matches reports whether the response's ETag satisfies If-Match. A weak tag never does (RFC 9110, section
+// 13.1.1), but the tags of a document's plain and gzip forms count as equal.
 func (m *matchedReply) matches() bool {
 	return m.match.any || slices.ContainsFunc(m.match.tags, func(t entityTag) bool {
 		return !t.weak && rendercache.SameContent(t.opaque, m.Header().Get("Etag"))
@@ -126,6 +128,7 @@ func describeFailedCondition(r *http.Request, current uint64) string {
 		subject = "the key"
 	}
 	found := fmt.Sprintf("%s is at revision %d", subject, current)
+	// Revision 0 means absent, except for the store's settings, which always exist.
 	if current == 0 && r.URL.Path != "/v1/settings" {
 		found = subject + " does not exist"
 	}

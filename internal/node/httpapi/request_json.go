@@ -81,6 +81,7 @@ func checkShape(data []byte) error {
 			return fmt.Errorf("it is nested more than %d deep, at byte %d", maxJSONDepth, d.InputOffset())
 		case within == jsontext.KindBeginArray && length > maxJSONItems:
 			return fmt.Errorf("an array has more than %d items, at byte %d", maxJSONItems, d.InputOffset())
+		// The top-level value is complete, so the input must end here.
 		case depth == 0:
 			if _, err := d.ReadToken(); !errors.Is(err, io.EOF) {
 				return fmt.Errorf("extra data after the JSON value, near byte %d", d.InputOffset())
@@ -99,6 +100,7 @@ func jsonError(data []byte, err error) error {
 		if errors.Is(err, jsontext.ErrDuplicateName) {
 			return fmt.Errorf("duplicate field %.80q at byte %d", jsonErr.JSONPointer.LastToken(), jsonErr.ByteOffset)
 		}
+		// Name the offending character, unless the decoder's message already starts with "invalid".
 		if at := jsonErr.ByteOffset; !strings.HasPrefix(jsonErr.Err.Error(), "invalid") && at < int64(len(data)) {
 			return fmt.Errorf("invalid character %q at byte %d: %w", data[at], at, jsonErr.Err)
 		}
@@ -114,6 +116,7 @@ func jsonError(data []byte, err error) error {
 	if corrupt, ok := errors.AsType[base64.CorruptInputError](err); ok {
 		return fmt.Errorf("field %.200q, near byte %d: %w", jsonErr.JSONPointer, jsonErr.ByteOffset, corrupt)
 	}
+	// A number didn't fit an integer field. The kinds from Int to Uint64 are Go's integer types.
 	if t := jsonErr.GoType; jsonErr.JSONKind == jsontext.KindNumber && t != nil &&
 		t.Kind() >= reflect.Int && t.Kind() <= reflect.Uint64 {
 		return fmt.Errorf("field %.200q, near byte %d: unexpected number; write a whole number in the field's range, without a point or an exponent",
@@ -142,6 +145,7 @@ func checkSurrogates(data []byte) error {
 		case half == 0:
 			i++ // Skip the escaped character, which may be another backslash.
 		case half == 'h' && escapedSurrogate(data[i+6:]) == 'l':
+			// Skip both escapes of 6 bytes each. The loop's i++ skips the last byte.
 			i += 11
 		default:
 			return fmt.Errorf("%q at byte %d is an unpaired surrogate", data[i:i+6], i)
@@ -153,6 +157,7 @@ func checkSurrogates(data []byte) error {
 // escapedSurrogate returns 'h' if data starts with an escaped high surrogate, 'l' for a low surrogate, and 0
 // otherwise.
 func escapedSurrogate(data []byte) byte {
+	// High surrogates are \uD800 to \uDBFF, and low ones \uDC00 to \uDFFF. |0x20 lowers an ASCII letter's case.
 	if len(data) < 6 || data[1] != 'u' || data[0] != '\\' || data[2]|0x20 != 'd' {
 		return 0
 	}

@@ -51,28 +51,31 @@ const (
 	inBody
 )
 
-// on returns the requirement of some permissions on a scope.
-func on(s scope, rights ...access.Right) routePermissions { return routePermissions{s, rights} }
+// permissionsOn returns the requirement that the caller has all of rights on the keys of a scope.
+func permissionsOn(s scope, rights ...access.Right) routePermissions {
+	return routePermissions{s, rights}
+}
 
-// isDeclared reports whether the scope is set, with permissions if and only if the scope has keys.
-func (n routePermissions) isDeclared() bool {
-	return n.scope != 0 && (n.scope >= pathKey) == (len(n.rights) > 0)
+// isDeclared reports whether the scope is set, with permissions if and only if the scope has keys. The scopes
+// from pathKey on have keys.
+func (p routePermissions) isDeclared() bool {
+	return p.scope != 0 && (p.scope >= pathKey) == (len(p.rights) > 0)
 }
 
 // appendTo appends the permissions that a request needs on the keys in its path and query.
-func (n routePermissions) appendTo(list []access.Need, to target) ([]access.Need, error) {
+func (p routePermissions) appendTo(list []access.Need, to target) ([]access.Need, error) {
 	name := to.name
-	if n.scope == queryPrefix || n.scope == queryLayers {
+	if p.scope == queryPrefix || p.scope == queryLayers {
 		name = to.query.Get("prefix")
 		if err := config.CheckPrefix(name); err != nil {
 			return nil, err
 		}
 	}
-	if n.scope == queryLayers && to.query.Has("key") {
+	if p.scope == queryLayers && to.query.Has("key") {
 		return appendSources(list, to)
 	}
-	for _, right := range n.rights {
-		list = append(list, access.Need{Right: right, Namespace: to.namespace, Name: name, Prefix: n.scope != pathKey})
+	for _, right := range p.rights {
+		list = append(list, access.Need{Right: right, Namespace: to.namespace, Name: name, Prefix: p.scope != pathKey})
 	}
 	return appendOverlays(list, to)
 }
@@ -98,6 +101,7 @@ func appendOverlays(list []access.Need, to target) ([]access.Need, error) {
 // appendSources appends the read permission on each named key in each layer of a render, whether or not the key
 // exists.
 func appendSources(list []access.Need, to target) ([]access.Need, error) {
+	// Only validate the overlays. The caller needs no permission on their whole prefixes.
 	if _, err := appendOverlays(nil, to); err != nil {
 		return nil, err
 	}
@@ -160,6 +164,7 @@ func txnNeeds(txn *config.Txn) (list []access.Need, err error) {
 		// Invalid names must not reach the audit log. EncodeAt returns the validation error.
 		_, err = txn.EncodeAt(config.FeatureLevel)
 	}
+	// An empty transaction needs the write permission on its whole namespace.
 	if len(list) == 0 {
 		list = append(list, access.Need{Right: access.Write, Namespace: txn.Namespace, Prefix: true})
 	}

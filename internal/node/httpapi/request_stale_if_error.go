@@ -14,6 +14,10 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
+// With Cache-Control: stale-if-error=SECONDS, a linearizable read that can't finish in time falls back on this
+// member's local value. The member's staleness, the time since it last proved to be up to date, must be within
+// that limit.
+
 // readStaleIfError returns the staleness that a request's Cache-Control accepts (RFC 5861), or 0.
 func readStaleIfError(header http.Header) (time.Duration, error) {
 	for _, line := range header["Cache-Control"] {

@@ -29,7 +29,8 @@ type waitRequest struct {
 // Without that, there is no change to wait for.
 func readWait(r *http.Request, to target, conditional bool) (waitRequest, error) {
 	if to.forwarded != nil {
-		return waitRequest{}, nil // A forwarded read must free its connection at once.
+		// A read that a peer has forwarded never waits, because it must free the peer connection at once.
+		return waitRequest{}, nil
 	}
 	query := to.query
 	if query.Has("wait") {

@@ -81,9 +81,9 @@ func qValue(parameters string) float64 {
 // write sends the entry in the form that was asked for.
 func (k *keyRead) write(w http.ResponseWriter, entry *config.Entry, meta config.Standing) {
 	if k.form(entry) == formEntry {
-		d := newJSONWriter(w, meta, entryMediaType)
-		d.entry(k.namespace, entry)
-		d.end()
+		out := newJSONWriter(w, meta, entryMediaType)
+		out.entry(k.namespace, entry)
+		out.end()
 		return
 	}
 	w.Header()["Content-Type"] = []string{entry.MediaType}

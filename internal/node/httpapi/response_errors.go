@@ -29,8 +29,9 @@ func methodNotAllowed(r *http.Request, allowed ...string) error {
 // absentError is the error for a read of a missing resource. It carries the response's read metadata and ETag,
 // so that a client can wait for the resource's creation.
 type absentError struct {
-	standing config.Standing
-	etag     string
+	// meta holds the revision, consistency and staleness of the read.
+	meta config.Standing
+	etag string
 	// cause defaults to config.ErrNotFound.
 	cause error
 }
@@ -67,59 +68,62 @@ type problemBody struct {
 
 // writeError logs a request's error, and sends it as application/problem+json.
 func (h *Handler) writeError(w http.ResponseWriter, r *http.Request, err error) {
-	k := problem.KindOf(err)
-	p := problemBody{
-		Title: k.Title, Status: k.Status, Detail: err.Error(), Code: k.Code, Outcome: "rejected",
-		Retryable: k.Retryable, RequestID: h.gate.RequestID(err), Errors: violations(err),
+	kind := problem.KindOf(err)
+	body := problemBody{
+		Title: kind.Title, Status: kind.Status, Detail: err.Error(), Code: kind.Code, Outcome: "rejected",
+		Retryable: kind.Retryable, RequestID: h.gate.RequestID(err), Errors: violations(err),
 	}
-	if k.MayBeApplied && r.Method != http.MethodGet && r.Method != http.MethodHead && !problem.IsNotApplied(err) {
-		p.Outcome = "unknown"
+	// The outcome "rejected" promises that nothing changed. "unknown" means that the write may have been
+	// applied.
+	if kind.MayBeApplied && r.Method != http.MethodGet && r.Method != http.MethodHead && !problem.IsNotApplied(err) {
+		body.Outcome = "unknown"
 	}
+	// Report this member's current revision, unless the error has the revision at which it arose.
 	meta := h.gate.Standing()
 	header := w.Header()
 	if absent := (*absentError)(nil); errors.As(err, &absent) {
-		meta = absent.standing
+		meta = absent.meta
 		header.Set("ETag", absent.etag)
 	}
 	if refused := (*problem.RefusedError)(nil); errors.As(err, &refused) {
 		meta = metaOfWrite(refused.Result)
 	}
 	if conflict := (*config.ConflictError)(nil); errors.As(err, &conflict) {
-		p.CurrentETag = etag(conflict.Current, formRaw)
+		body.CurrentETag = etag(conflict.Current, formRaw)
 	}
-	p.describeMismatch(r, err)
-	p.addChallenge(header, err)
+	body.describeMismatch(r, err)
+	body.addChallenge(header, err)
 	if pruned := (*config.PrunedError)(nil); errors.As(err, &pruned) {
-		p.OldestRevision = pruned.Oldest
+		body.OldestRevision = pruned.Oldest
 	}
 	if errors.Is(err, config.ErrSessionLost) {
-		p.Cause = "session_lost"
+		body.Cause = "session_lost"
 	}
-	if invalid := (*config.InvalidError)(nil); k == problem.Invalid && errors.As(err, &invalid) {
-		p.Code = "invalid_" + strings.ReplaceAll(invalid.What, " ", "_")
+	if invalid := (*config.InvalidError)(nil); kind == problem.Invalid && errors.As(err, &invalid) {
+		body.Code = "invalid_" + strings.ReplaceAll(invalid.What, " ", "_")
 	}
-	p.addRemedy(k, err)
-	p.Type = "/problems/" + strings.ReplaceAll(p.Code, "_", "-")
-	p.Revision = meta.Revision
+	body.addRemedy(kind, err)
+	body.Type = "/problems/" + strings.ReplaceAll(body.Code, "_", "-")
+	body.Revision = meta.Revision
 	setMetaHeaders(header, meta)
 	if problemErr := (*problem.Error)(nil); errors.As(err, &problemErr) && problemErr.Allow != "" {
 		header.Set("Allow", problemErr.Allow)
 	}
-	if k.Status == http.StatusServiceUnavailable || k.Status == http.StatusTooManyRequests {
+	if kind.Status == http.StatusServiceUnavailable || kind.Status == http.StatusTooManyRequests {
 		header.Set("Retry-After", strconv.Itoa(retryAfterSeconds()))
 	}
-	timedOutWhileStale := k.Status == http.StatusGatewayTimeout && h.Staleness.Phase() != staleness.Current
-	if k.TryOtherMember || timedOutWhileStale {
+	timedOutWhileStale := kind.Status == http.StatusGatewayTimeout && h.Staleness.Phase() != staleness.Current
+	if kind.TryOtherMember || timedOutWhileStale {
 		// Behind a Service or load balancer, only a new connection can reach another member.
 		header["Connection"] = closeConnection
 	}
-	if k.Status == http.StatusUnauthorized {
+	if kind.Status == http.StatusUnauthorized {
 		// Only a new connection can present a renewed client certificate.
 		header["Connection"] = closeConnection
 	}
-	h.logError(r, k, p.RequestID, err)
+	h.logError(r, kind, body.RequestID, err)
 	discardBody(r)
-	h.writeProblem(w, &p)
+	h.writeProblem(w, &body)
 }
 
 // retryAfterSeconds returns a random Retry-After value, so that refused clients don't all retry at once.
@@ -144,7 +148,8 @@ func (h *Handler) logError(r *http.Request, k *problem.Kind, requestID string, e
 	if k == problem.Internal {
 		level = slog.LevelError
 	}
-	text := k.Code // The text of a caller's error may quote a body, header or query.
+	// Below status 500, log only the code, because the error's text may quote a body, header or query.
+	text := k.Code
 	if k.Status >= http.StatusInternalServerError {
 		text = err.Error()
 	}
@@ -196,6 +201,7 @@ func (p *problemBody) addRemedy(k *problem.Kind, err error) {
 		// The cause goes only to the log.
 		p.Detail = remedies[k.Code]
 	default:
+		// The code's general remedy doesn't fit these two errors.
 		if weak := (*weakTagError)(nil); !errors.As(err, &weak) && !errors.Is(err, config.ErrAccessFull) {
 			p.Detail += ". " + remedies[k.Code]
 		}

@@ -36,12 +36,14 @@ type eventKey struct {
 
 // cachedEvent holds a revision's changes as JSON objects, separated by commas.
 type cachedEvent struct {
-	key  eventKey
+	key eventKey
+	// once lets the first watch encode the revision, while the others wait.
 	once sync.Once
 	// bytes may be read once acquire has returned.
 	bytes []byte
 
-	// eventCache.mu guards the remaining fields.
+	// eventCache.mu guards the remaining fields. weight is the entry's memory in bytes, and users counts the
+	// watches between acquire and release.
 	weight int64
 	users  int
 	// cached is true while the entry is in byKey.
@@ -97,6 +99,7 @@ func (c *eventCache) acquire(s *watchStream, revision *config.Revision, whole bo
 func estimateWeight(revision *config.Revision) int64 {
 	weight := int64(encodingOverhead)
 	for c := range revision.Changes() {
+		// Allow 200 bytes for the JSON fields, and 4/3 of the value's size for base64.
 		weight += 200 + int64(len(c.Entry.Key)+len(c.Entry.Author)+len(c.Entry.Value)*4/3)
 	}
 	return weight
@@ -148,6 +151,7 @@ func (c *eventCache) setWeight(e *cachedEvent, weight int64) {
 	e.weight = weight
 }
 
+// release undoes acquire. An evicted entry stops counting against the limit when its last user releases it.
 func (c *eventCache) release(e *cachedEvent) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -90,6 +90,7 @@ func writeText(w io.Writer, value []byte) error {
 	}
 	for len(value) > 0 {
 		n := min(len(value), eventChunkBytes)
+		// End the chunk between two characters.
 		for n < len(value) && !utf8.RuneStart(value[n]) {
 			n--
 		}
@@ -170,6 +171,7 @@ func (e *eventWriter) Write(data []byte) (int, error) {
 	return len(data), e.err
 }
 
+// text buffers short strings verbatim.
 func (e *eventWriter) text(parts ...string) {
 	size := 0
 	for _, part := range parts {
@@ -249,9 +251,9 @@ func (e *eventWriter) beginChanges(revision uint64) {
 	}
 }
 
-// change adds a change to the event that beginChanges started.
-func (e *eventWriter) change(entry *config.Entry, comma bool) {
-	if comma {
+// change adds a change to the event that beginChanges started. needsComma is false for the event's first change.
+func (e *eventWriter) change(entry *config.Entry, needsComma bool) {
+	if needsComma {
 		e.text(",")
 	}
 	if err := writeChange(e, entry); err != nil && e.err == nil {
@@ -268,7 +270,7 @@ func (e *eventWriter) endChanges() {
 }
 
 // progress writes a sync or bookmark event. Both mean that all changes up to the revision were sent, so the
-// client can resume from there.
+// client can resume from there. A staleness of config.NeverFresh is omitted.
 func (e *eventWriter) progress(event string, revision uint64, staleness time.Duration) {
 	number := strconv.FormatUint(revision, 10)
 	extra := ""

@@ -19,6 +19,7 @@ var (
 // acceptsGzip reports whether a request ranks gzip above 0 and at least as high as
 // identity (RFC 9110, section 12.5.3).
 func acceptsGzip(r *http.Request) bool {
+	// These are q values. -1 means that the header doesn't name the coding, which then gets the value of "*".
 	gzip, identity, others := -1.0, -1.0, 0.0
 	for _, line := range r.Header["Accept-Encoding"] {
 		for coding := range strings.SplitSeq(line, ",") {
@@ -70,6 +71,7 @@ func (l *listingReply) begin(large bool) {
 	}
 }
 
+// Write implements io.Writer. The first call chooses the encoding, unless begin already has.
 func (l *listingReply) Write(data []byte) (int, error) {
 	_, hasLength := l.Header()["Content-Length"]
 	if !l.started {
@@ -83,6 +85,7 @@ func (l *listingReply) Write(data []byte) (int, error) {
 		_, err := l.stream.WriteTo(l.ResponseWriter)
 		return len(data), err
 	}
+	// data is the whole body, so finish the stream and replace Content-Length with the compressed size.
 	body := l.stream.End()
 	l.stream = nil
 	setLength(l.Header(), len(body))

@@ -15,7 +15,8 @@ const jsonMediaType = "application/json"
 const jsonChunkBytes = 32 << 10
 
 // jsonWriter sends a JSON response in chunks, so that a slow client keeps only one chunk in memory, however
-// large the values are. A response that fits one chunk gets a Content-Length.
+// large the values are. A response that fits one chunk gets a Content-Length. Its methods return no errors,
+// except Write: the first one stays in err.
 type jsonWriter struct {
 	to    http.ResponseWriter
 	chunk []byte
@@ -49,51 +50,51 @@ func newJSONWriter(w http.ResponseWriter, meta config.Standing, mediaType string
 }
 
 // withFilter makes the writer omit the values that hides selects.
-func (d *jsonWriter) withFilter(hides hideFunc) *jsonWriter {
-	d.hides = hides
-	return d
+func (out *jsonWriter) withFilter(hides hideFunc) *jsonWriter {
+	out.hides = hides
+	return out
 }
 
 // Write implements io.Writer. An error means that the client has disconnected, so callers may ignore it.
-func (d *jsonWriter) Write(data []byte) (int, error) {
-	if d.err != nil {
-		return 0, d.err
+func (out *jsonWriter) Write(data []byte) (int, error) {
+	if out.err != nil {
+		return 0, out.err
 	}
-	if len(d.chunk)+len(data) > jsonChunkBytes {
-		d.send()
+	if len(out.chunk)+len(data) > jsonChunkBytes {
+		out.send()
 	}
-	d.chunk = append(d.chunk, data...)
-	return len(data), d.err
+	out.chunk = append(out.chunk, data...)
+	return len(data), out.err
 }
 
-func (d *jsonWriter) send() {
-	if len(d.chunk) == 0 || d.err != nil {
+func (out *jsonWriter) send() {
+	if len(out.chunk) == 0 || out.err != nil {
 		return
 	}
-	d.started = true
-	_, d.err = d.to.Write(d.chunk)
-	d.chunk = d.chunk[:0]
+	out.started = true
+	_, out.err = out.to.Write(out.chunk)
+	out.chunk = out.chunk[:0]
 }
 
 // end sends the rest of the response.
-func (d *jsonWriter) end() {
-	if !d.started {
-		setLength(d.to.Header(), len(d.chunk))
+func (out *jsonWriter) end() {
+	if !out.started {
+		setLength(out.to.Header(), len(out.chunk))
 	}
-	d.send()
+	out.send()
 }
 
-func (d *jsonWriter) text(s string) { _, _ = d.Write([]byte(s)) } // d.err keeps the error.
+func (out *jsonWriter) text(s string) { _, _ = out.Write([]byte(s)) } // out.err keeps the error.
 
 // value writes v as JSON. It panics if v can't be encoded.
-func (d *jsonWriter) value(v any) {
-	_, _ = d.Write(mustEncode(v)) // d.err keeps the error.
+func (out *jsonWriter) value(v any) {
+	_, _ = out.Write(mustEncode(v)) // out.err keeps the error.
 }
 
 // openObject adds an object without its closing brace.
-func (d *jsonWriter) openObject(v any) {
+func (out *jsonWriter) openObject(v any) {
 	encoded := mustEncode(v)
-	_, _ = d.Write(encoded[:len(encoded)-1]) // d.err keeps the error.
+	_, _ = out.Write(encoded[:len(encoded)-1]) // out.err keeps the error.
 }
 
 // mustEncode returns v as JSON, or panics. Use it only for response types made of strings and numbers.
@@ -106,61 +107,61 @@ func mustEncode(v any) []byte {
 }
 
 // field writes a comma and a field.
-func (d *jsonWriter) field(name string, v any) {
-	d.text(`,"` + name + `":`)
-	d.value(v)
+func (out *jsonWriter) field(name string, v any) {
+	out.text(`,"` + name + `":`)
+	out.value(v)
 }
 
 // revision writes a comma and a field whose value is a revision.
-func (d *jsonWriter) revision(name string, revision uint64) {
-	d.text(`,"` + name + `":` + strconv.FormatUint(revision, 10))
+func (out *jsonWriter) revision(name string, revision uint64) {
+	out.text(`,"` + name + `":` + strconv.FormatUint(revision, 10))
 }
 
 // next adds the cursor of the next page, if there is one.
-func (d *jsonWriter) next(cursor string) {
+func (out *jsonWriter) next(cursor string) {
 	if cursor != "" {
-		d.field("next", cursor)
+		out.field("next", cursor)
 	}
 }
 
 // objectWithValue writes an object with head's fields and an entry's value. The value is text if it is UTF-8,
 // and otherwise base64.
-func (d *jsonWriter) objectWithValue(head any, namespace string, e *config.Entry) {
-	d.openObject(head)
-	if d.hides != nil && d.hides(namespace, e.Key) {
-		d.text(hiddenValue)
+func (out *jsonWriter) objectWithValue(head any, namespace string, e *config.Entry) {
+	out.openObject(head)
+	if out.hides != nil && out.hides(namespace, e.Key) {
+		out.text(hiddenValue)
 		return
 	}
-	_ = writeValue(d, e.Value) // d.err keeps the error.
+	_ = writeValue(out, e.Value) // out.err keeps the error.
 }
 
 // entry adds an entry with its value.
-func (d *jsonWriter) entry(namespace string, e *config.Entry) {
-	d.objectWithValue(newEntryBody(namespace, e), namespace, e)
+func (out *jsonWriter) entry(namespace string, e *config.Entry) {
+	out.objectWithValue(newEntryBody(namespace, e), namespace, e)
 }
 
 // beforeAndAfter adds the entries before and after a change, unless they are nil.
-func (d *jsonWriter) beforeAndAfter(namespace string, before, after *config.Entry) {
+func (out *jsonWriter) beforeAndAfter(namespace string, before, after *config.Entry) {
 	if before != nil {
-		d.text(`,"before":`)
-		d.entry(namespace, before)
+		out.text(`,"before":`)
+		out.entry(namespace, before)
 	}
 	if after != nil {
-		d.text(`,"after":`)
-		d.entry(namespace, after)
+		out.text(`,"after":`)
+		out.entry(namespace, after)
 	}
 }
 
 // array writes a comma and an array field. It calls item to write each of the n items.
-func (d *jsonWriter) array(name string, n int, item func(i int)) {
-	d.text(`,"` + name + `":[`)
+func (out *jsonWriter) array(name string, n int, item func(i int)) {
+	out.text(`,"` + name + `":[`)
 	for i := range n {
 		if i > 0 {
-			d.text(",")
+			out.text(",")
 		}
 		item(i)
 	}
-	d.text("]")
+	out.text("]")
 }
 
 // writeList responds with a namespace's items in an array field. It encodes one item at a time, because together
@@ -168,9 +169,9 @@ func (d *jsonWriter) array(name string, n int, item func(i int)) {
 func writeList[Item, Body any](
 	w http.ResponseWriter, meta config.Standing, namespace, name string, items []Item, describe func(Item) Body,
 ) {
-	d := newJSONWriter(w, meta, jsonMediaType)
-	d.openObject(map[string]string{"namespace": namespace})
-	d.array(name, len(items), func(i int) { d.value(describe(items[i])) })
-	d.text("}")
-	d.end()
+	out := newJSONWriter(w, meta, jsonMediaType)
+	out.openObject(map[string]string{"namespace": namespace})
+	out.array(name, len(items), func(i int) { out.value(describe(items[i])) })
+	out.text("}")
+	out.end()
 }

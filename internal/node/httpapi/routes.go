@@ -26,9 +26,10 @@ type route struct {
 	// headers lists the supported semanticHeaders.
 	headers []string
 	body    bodyKind
-	needs   routePermissions
-	serve   func(*Handler, http.ResponseWriter, *http.Request, target) error
-	// hedged is set if a linearizable read may be forwarded, and honors stale-if-error.
+	// needs holds the permissions that the caller must have.
+	needs routePermissions
+	serve func(*Handler, http.ResponseWriter, *http.Request, target) error
+	// hedged is set if a slow linearizable read may be forwarded to a peer, and honors stale-if-error.
 	hedged bool
 }
 
@@ -70,259 +71,259 @@ var (
 var routes = []route{
 	{
 		methods: readMethods, path: "/v1/kv/{namespace}/{key}", query: keyParameters, headers: conditionalHeaders,
-		needs: on(pathKey, access.Read), serve: (*Handler).getKey, hedged: true,
+		needs: permissionsOn(pathKey, access.Read), serve: (*Handler).getKey, hedged: true,
 	},
 	{
 		methods: []string{http.MethodPut}, path: "/v1/kv/{namespace}/{key}", query: []string{"dry-run"},
 		headers: idempotentWriteHeaders, body: valueBody,
-		needs: on(pathKey, access.Write), serve: (*Handler).putKey,
+		needs: permissionsOn(pathKey, access.Write), serve: (*Handler).putKey,
 	},
 	{
 		methods: []string{http.MethodPatch}, path: "/v1/kv/{namespace}/{key}", query: []string{"dry-run"},
 		headers: []string{"If-Match", "Idempotency-Key"}, body: valueBody,
 		// The result of a patch depends on the stored value, and so reveals it.
-		needs: on(pathKey, access.Write, access.Read), serve: (*Handler).patchKey,
+		needs: permissionsOn(pathKey, access.Write, access.Read), serve: (*Handler).patchKey,
 	},
 	{
 		methods: []string{http.MethodDelete}, path: "/v1/kv/{namespace}/{key}", headers: idempotentWriteHeaders,
-		needs: on(pathKey, access.Write), serve: (*Handler).deleteKey,
+		needs: permissionsOn(pathKey, access.Write), serve: (*Handler).deleteKey,
 	},
 	{
 		methods: readMethods, path: "/v1/keys/{namespace}", query: listParameters,
-		needs: on(queryPrefix, access.Read), serve: (*Handler).listKeys, hedged: true,
+		needs: permissionsOn(queryPrefix, access.Read), serve: (*Handler).listKeys, hedged: true,
 	},
 	{
 		methods: []string{http.MethodPost}, path: "/v1/batch", query: batchParameters, body: jsonBody,
-		needs: on(inBody, access.Read), serve: (*Handler).readBatch,
+		needs: permissionsOn(inBody, access.Read), serve: (*Handler).readBatch,
 	},
 	{
 		methods: readMethods, path: "/v1/render/{namespace}", query: renderParameters, headers: conditionalHeaders,
-		needs: on(queryLayers, access.Read), serve: (*Handler).getRender, hedged: true,
+		needs: permissionsOn(queryLayers, access.Read), serve: (*Handler).getRender, hedged: true,
 	},
 	{
 		methods: readMethods, path: "/v1/readers/{namespace}", query: readersParameters,
-		needs: on(prefixOrChannel, access.Read), serve: (*Handler).listReaders,
+		needs: permissionsOn(prefixOrChannel, access.Read), serve: (*Handler).listReaders,
 	},
 	{
 		methods: readMethods,
 		path:    watchPath,
 		query:   watchParameters,
-		needs:   on(queryPrefix, access.Read),
+		needs:   permissionsOn(queryPrefix, access.Read),
 		serve:   (*Handler).watch,
 	},
 	{
 		methods: readMethods, path: "/v1/history/{namespace}/{key}", query: historyParameters,
-		needs: on(pathKey, access.Read), serve: (*Handler).getHistory,
+		needs: permissionsOn(pathKey, access.Read), serve: (*Handler).getHistory,
 	},
 	{
 		methods: readMethods, path: "/v1/revisions/{namespace}", query: revisionsParameters,
-		needs: on(queryPrefix, access.Read), serve: (*Handler).listRevisions,
+		needs: permissionsOn(queryPrefix, access.Read), serve: (*Handler).listRevisions,
 	},
 	{
 		methods: readMethods,
 		path:    "/v1/activity",
 		query:   activityParameters,
-		needs:   on(anyCaller),
+		needs:   permissionsOn(anyCaller),
 		serve:   (*Handler).getActivity,
 	},
 	{
 		methods: readMethods,
 		path:    "/v1/revision-at/{namespace}",
 		query:   revisionAtParameters,
-		needs:   on(anyCaller),
+		needs:   permissionsOn(anyCaller),
 		serve:   (*Handler).getRevisionAt,
 	},
 	{
 		methods: []string{http.MethodPost},
 		path:    "/v1/check",
 		body:    jsonBody,
-		needs:   on(inBody, access.Read, access.Write),
+		needs:   permissionsOn(inBody, access.Read, access.Write),
 		serve:   (*Handler).postCheck,
 	},
 	{
 		methods: []string{http.MethodPost}, path: "/v1/revert/{namespace}", query: []string{"dry-run"},
 		headers: []string{"Idempotency-Key"}, body: jsonBody,
-		needs: on(inBody, access.Write, access.Read), serve: (*Handler).postRevert,
+		needs: permissionsOn(inBody, access.Write, access.Read), serve: (*Handler).postRevert,
 	},
 	{
 		methods: readMethods,
 		path:    "/v1/diff/{namespace}",
 		query:   diffParameters,
-		needs:   on(queryPrefix, access.Read),
+		needs:   permissionsOn(queryPrefix, access.Read),
 		serve:   (*Handler).getDiff,
 	},
 	{
 		methods: []string{http.MethodPost}, path: "/v1/txn", headers: []string{"Idempotency-Key"}, body: jsonBody,
-		needs: on(inBody, access.Read, access.Write), serve: (*Handler).postTxn,
+		needs: permissionsOn(inBody, access.Read, access.Write), serve: (*Handler).postTxn,
 	},
 	{
 		methods: []string{http.MethodPost}, path: "/v1/rollback/{namespace}", query: []string{"dry-run"},
 		headers: []string{"Idempotency-Key"}, body: jsonBody,
-		needs: on(inBody, access.Rollback, access.Read), serve: (*Handler).postRollback,
+		needs: permissionsOn(inBody, access.Rollback, access.Read), serve: (*Handler).postRollback,
 	},
 	{
 		methods: readMethods, path: "/v1/releases/{namespace}", query: releaseParameters,
-		needs: on(prefixOrReleases, access.Read), serve: (*Handler).listReleases,
+		needs: permissionsOn(prefixOrReleases, access.Read), serve: (*Handler).listReleases,
 	},
 	{
 		methods: readMethods, path: "/v1/releases/{namespace}/{name}", query: releaseParameters,
-		needs: on(prefixOrReleases, access.Read), serve: (*Handler).getRelease,
+		needs: permissionsOn(prefixOrReleases, access.Read), serve: (*Handler).getRelease,
 	},
 	{
 		methods: []string{http.MethodPut}, path: "/v1/releases/{namespace}/{name}",
 		headers: []string{"Idempotency-Key"}, body: jsonBody,
-		needs: on(inBody, access.Write, access.Read), serve: (*Handler).putRelease,
+		needs: permissionsOn(inBody, access.Write, access.Read), serve: (*Handler).putRelease,
 	},
 	{
 		methods: []string{http.MethodDelete}, path: "/v1/releases/{namespace}/{name}",
 		query: []string{"prefix"}, headers: []string{"Idempotency-Key"},
-		needs: on(queryPrefix, access.Write, access.Read), serve: (*Handler).deleteRelease,
+		needs: permissionsOn(queryPrefix, access.Write, access.Read), serve: (*Handler).deleteRelease,
 	},
 	{
 		methods: readMethods, path: "/v1/channels/{namespace}", query: releaseParameters,
-		needs: on(prefixOrChannels, access.Read), serve: (*Handler).listChannels,
+		needs: permissionsOn(prefixOrChannels, access.Read), serve: (*Handler).listChannels,
 	},
 	{
 		methods: readMethods, path: "/v1/channels/{namespace}/{channel}", query: channelParameters,
-		needs: on(prefixOrChannel, access.Read), serve: (*Handler).getChannel,
+		needs: permissionsOn(prefixOrChannel, access.Read), serve: (*Handler).getChannel,
 	},
 	{
 		methods: []string{http.MethodPut}, path: "/v1/channels/{namespace}/{channel}",
 		query: []string{"prefix"}, headers: conditionalHeaders, body: jsonBody,
-		needs: on(inBody, access.Write, access.Read), serve: (*Handler).putChannel,
+		needs: permissionsOn(inBody, access.Write, access.Read), serve: (*Handler).putChannel,
 	},
 	{
 		methods: []string{http.MethodDelete}, path: "/v1/channels/{namespace}/{channel}",
 		query: []string{"prefix"}, headers: conditionalHeaders,
-		needs: on(queryPrefix, access.Write, access.Read), serve: (*Handler).deleteChannel,
+		needs: permissionsOn(queryPrefix, access.Write, access.Read), serve: (*Handler).deleteChannel,
 	},
 	{
 		methods: []string{http.MethodPost}, path: "/v1/rollouts/{namespace}/{channel}",
 		query: []string{"prefix"}, headers: conditionalHeaders, body: jsonBody,
-		needs: on(inBody, access.Write, access.Read), serve: (*Handler).postRollout,
+		needs: permissionsOn(inBody, access.Write, access.Read), serve: (*Handler).postRollout,
 	},
 	{
 		methods: readMethods, path: "/v1/schemas/{namespace}", query: readParameters,
-		needs: on(wholeNamespace, access.Read), serve: (*Handler).listSchemas,
+		needs: permissionsOn(wholeNamespace, access.Read), serve: (*Handler).listSchemas,
 	},
 	{
 		methods: readMethods, path: "/v1/schemas/{namespace}/{prefix}", query: readParameters, headers: conditionalHeaders,
-		needs: on(pathPrefix, access.Read), serve: (*Handler).getSchema,
+		needs: permissionsOn(pathPrefix, access.Read), serve: (*Handler).getSchema,
 	},
 	{
 		methods: []string{http.MethodPut}, path: "/v1/schemas/{namespace}/{prefix}",
 		query: []string{"dry-run"}, headers: idempotentWriteHeaders, body: jsonBody,
-		needs: on(pathPrefix, access.Schemas, access.Read), serve: (*Handler).putSchema,
+		needs: permissionsOn(pathPrefix, access.Schemas, access.Read), serve: (*Handler).putSchema,
 	},
 	{
 		methods: []string{http.MethodDelete}, path: "/v1/schemas/{namespace}/{prefix}", headers: idempotentWriteHeaders,
-		needs: on(pathPrefix, access.Schemas, access.Read), serve: (*Handler).deleteSchema,
+		needs: permissionsOn(pathPrefix, access.Schemas, access.Read), serve: (*Handler).deleteSchema,
 	},
 	{
 		methods: readMethods, path: "/v1/settings", query: readParameters, headers: conditionalHeaders,
-		needs: on(wholeNamespace, access.Settings), serve: (*Handler).getSettings,
+		needs: permissionsOn(wholeNamespace, access.Settings), serve: (*Handler).getSettings,
 	},
 	{
 		methods: []string{http.MethodPut}, path: "/v1/settings", headers: conditionalHeaders, body: jsonBody,
-		needs: on(wholeNamespace, access.Settings), serve: (*Handler).putSettings,
+		needs: permissionsOn(wholeNamespace, access.Settings), serve: (*Handler).putSettings,
 	},
 	{
 		methods: []string{http.MethodDelete}, path: "/v1/settings", headers: conditionalHeaders,
-		needs: on(wholeNamespace, access.Settings), serve: (*Handler).deleteSettings,
+		needs: permissionsOn(wholeNamespace, access.Settings), serve: (*Handler).deleteSettings,
 	},
 	{
 		methods: readMethods, path: "/v1/settings/{namespace}", query: readParameters, headers: conditionalHeaders,
-		needs: on(wholeNamespace, access.Settings), serve: (*Handler).getNamespaceSettings,
+		needs: permissionsOn(wholeNamespace, access.Settings), serve: (*Handler).getNamespaceSettings,
 	},
 	{
 		methods: []string{http.MethodPut}, path: "/v1/settings/{namespace}", headers: conditionalHeaders, body: jsonBody,
-		needs: on(wholeNamespace, access.Settings), serve: (*Handler).putNamespaceSettings,
+		needs: permissionsOn(wholeNamespace, access.Settings), serve: (*Handler).putNamespaceSettings,
 	},
 	{
 		methods: []string{http.MethodDelete}, path: "/v1/settings/{namespace}", headers: conditionalHeaders,
-		needs: on(wholeNamespace, access.Settings), serve: (*Handler).deleteNamespaceSettings,
+		needs: permissionsOn(wholeNamespace, access.Settings), serve: (*Handler).deleteNamespaceSettings,
 	},
 	{
 		methods: readMethods,
 		path:    "/v1/namespaces",
 		query:   namespacesParameters,
-		needs:   on(anyCaller),
+		needs:   permissionsOn(anyCaller),
 		serve:   (*Handler).listNamespaces,
 	},
 	{
 		methods: readMethods,
 		path:    "/v1/usage",
 		query:   usageParameters,
-		needs:   on(wholeNamespace, access.Read),
+		needs:   permissionsOn(wholeNamespace, access.Read),
 		serve:   (*Handler).getUsage,
 	},
 	{
 		methods: readMethods, path: "/v1/usage/{namespace}", query: usageParameters,
-		needs: on(wholeNamespace, access.Read), serve: (*Handler).getNamespaceUsage,
+		needs: permissionsOn(wholeNamespace, access.Read), serve: (*Handler).getNamespaceUsage,
 	},
 	{
 		methods: []string{http.MethodPost},
 		path:    "/v1/purge/{namespace}",
-		needs:   on(wholeNamespace, access.Access),
+		needs:   permissionsOn(wholeNamespace, access.Access),
 		serve:   (*Handler).postPurge,
 	},
 	{
 		methods: readMethods,
 		path:    "/v1/purge/{namespace}",
 		query:   readParameters,
-		needs:   on(wholeNamespace, access.Access),
+		needs:   permissionsOn(wholeNamespace, access.Access),
 		serve:   (*Handler).getPurge,
 	},
 	{
 		methods: readMethods, path: "/v1/access", query: readParameters, headers: conditionalHeaders,
-		needs: on(wholeNamespace, access.Access), serve: (*Handler).getAccess,
+		needs: permissionsOn(wholeNamespace, access.Access), serve: (*Handler).getAccess,
 	},
 	{
 		methods: []string{http.MethodPut}, path: "/v1/access", query: []string{"dry-run"},
 		headers: conditionalHeaders, body: jsonBody,
-		needs: on(wholeNamespace, access.Access), serve: (*Handler).putAccess,
+		needs: permissionsOn(wholeNamespace, access.Access), serve: (*Handler).putAccess,
 	},
 	{
 		methods: readMethods, path: "/v1/access/{namespace}", query: readParameters, headers: conditionalHeaders,
-		needs: on(wholeNamespace, access.Access), serve: (*Handler).getAccess,
+		needs: permissionsOn(wholeNamespace, access.Access), serve: (*Handler).getAccess,
 	},
 	{
 		methods: []string{http.MethodPut}, path: "/v1/access/{namespace}",
 		query: []string{"dry-run"}, headers: conditionalHeaders, body: jsonBody,
-		needs: on(wholeNamespace, access.Access), serve: (*Handler).putAccess,
+		needs: permissionsOn(wholeNamespace, access.Access), serve: (*Handler).putAccess,
 	},
 	{
 		methods: []string{http.MethodDelete}, path: "/v1/access/{namespace}",
 		query: []string{"dry-run"}, headers: conditionalHeaders,
-		needs: on(wholeNamespace, access.Access), serve: (*Handler).deleteAccess,
+		needs: permissionsOn(wholeNamespace, access.Access), serve: (*Handler).deleteAccess,
 	},
 	{
 		methods: readMethods,
 		path:    "/v1/whoami",
 		query:   []string{"namespace"},
-		needs:   on(anyIdentity),
+		needs:   permissionsOn(anyIdentity),
 		serve:   (*Handler).getWhoami,
 	},
 	{
 		methods: []string{http.MethodPost},
 		path:    "/v1/can-i",
 		body:    jsonBody,
-		needs:   on(anyIdentity),
+		needs:   permissionsOn(anyIdentity),
 		serve:   (*Handler).postCanI,
 	},
 	{
 		methods: readMethods,
 		path:    "/v1/cluster",
 		query:   []string{"survey"},
-		needs:   on(anyIdentity),
+		needs:   permissionsOn(anyIdentity),
 		serve:   (*Handler).getCluster,
 	},
-	{methods: readMethods, path: "/v1/login", needs: on(public), serve: (*Handler).getLogin},
+	{methods: readMethods, path: "/v1/login", needs: permissionsOn(public), serve: (*Handler).getLogin},
 	{
 		methods: readMethods,
 		path:    "/openapi.json",
 		headers: conditionalHeaders,
-		needs:   on(public),
+		needs:   permissionsOn(public),
 		serve:   (*Handler).getOpenAPI,
 	},
 }
@@ -345,6 +346,7 @@ type resource struct {
 // resources holds the route table, grouped by path pattern.
 var resources = newResources(routes)
 
+// newResources groups routes by path pattern. It panics if a route doesn't declare its permissions.
 func newResources(table []route) (list []*resource) {
 	byPath := map[string]*resource{}
 	for i := range table {
@@ -356,12 +358,14 @@ func newResources(table []route) (list []*resource) {
 		if res == nil {
 			res = &resource{}
 			var variables string
+			// "/v1/kv/{namespace}/{key}" has the prefix "/v1/kv/", and the names namespace and key.
 			res.pathPrefix, variables, _ = strings.Cut(row.path, "{")
 			if variables != "" {
 				res.names = strings.Split(strings.TrimSuffix(variables, "}"), "}/{")
 			}
 			byPath[row.path] = res
 			for _, other := range list {
+				// The product is positive if both patterns have variables.
 				if len(res.names)*len(other.names) > 0 && other.pathPrefix == res.pathPrefix {
 					res.sharesPrefix, other.sharesPrefix = true, true
 				}
@@ -375,31 +379,31 @@ func newResources(table []route) (list []*resource) {
 }
 
 // match reports whether a path matches the pattern. If so, it extracts and validates the variables.
-func (o *resource) match(path string) (to target, ok bool, err error) {
-	if len(o.names) == 0 {
-		return to, path == o.pathPrefix, nil
+func (res *resource) match(path string) (to target, ok bool, err error) {
+	if len(res.names) == 0 {
+		return to, path == res.pathPrefix, nil
 	}
-	rest, ok := strings.CutPrefix(path, o.pathPrefix)
+	rest, ok := strings.CutPrefix(path, res.pathPrefix)
 	if !ok {
 		return to, false, nil
 	}
-	if o.sharesPrefix && strings.Contains(rest, "/") != (len(o.names) > 1) {
+	if res.sharesPrefix && strings.Contains(rest, "/") != (len(res.names) > 1) {
 		return to, false, nil
 	}
 	to.namespace = rest
-	if len(o.names) > 1 {
+	if len(res.names) > 1 {
 		to.namespace, to.name, _ = strings.Cut(rest, "/")
 	}
 	if err := config.CheckNamespace(to.namespace); err != nil {
 		return to, true, err
 	}
-	if len(o.names) > 1 && o.names[1] == "key" {
+	if len(res.names) > 1 && res.names[1] == "key" {
 		return to, true, config.CheckKey(to.name)
 	}
-	if len(o.names) > 1 && o.names[1] == "name" {
+	if len(res.names) > 1 && res.names[1] == "name" {
 		return to, true, config.CheckReleaseName(to.name)
 	}
-	if len(o.names) > 1 && o.names[1] == "channel" {
+	if len(res.names) > 1 && res.names[1] == "channel" {
 		return to, true, config.CheckChannelName(to.name)
 	}
 	return to, true, config.CheckPrefix(to.name)

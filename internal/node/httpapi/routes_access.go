@@ -15,7 +15,8 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
-// getAccess serves the access document of a namespace or of the store.
+// getAccess serves the access document (the mode and the rules) of a namespace, or of the store if the path has
+// no namespace.
 func (h *Handler) getAccess(w http.ResponseWriter, r *http.Request, to target) error {
 	ifNoneMatch, err := readTags(r.Header, "If-None-Match")
 	if err != nil {
@@ -26,20 +27,22 @@ func (h *Handler) getAccess(w http.ResponseWriter, r *http.Request, to target) e
 		return fmt.Errorf("get the access document: %w", err)
 	}
 	document, revision := view.AccessDocument(to.namespace)
-	shown := *cmp.Or(document, &access.Document{})
-	shown.Groups = maps.Clone(shown.Groups)
-	for name, members := range shown.Groups {
+	body := *cmp.Or(document, &access.Document{})
+	body.Groups = maps.Clone(body.Groups)
+	for name, members := range body.Groups {
 		if members == nil {
-			shown.Groups[name] = []string{} // not null
+			body.Groups[name] = []string{} // Encode an empty group as [], not null.
 		}
 	}
-	return writeSettings(w, meta, ifNoneMatch, revision, shown)
+	return writeSettings(w, meta, ifNoneMatch, revision, body)
 }
 
+// parseAccess parses and validates an access document.
 func parseAccess(namespace string, data []byte) (*access.Document, error) {
 	document, err := access.Parse(namespace, data)
 	if err == nil {
-		// Parse replaces invalid UTF-8, which would change a key.
+		// Scan the text again with a strict decoder. Parse silently replaces invalid UTF-8, which would change a
+		// key.
 		err = jsonError(data, jsontext.NewDecoder(bytes.NewBuffer(data)).SkipValue())
 	}
 	if err != nil {
@@ -93,6 +96,7 @@ func (h *Handler) changeAccess(w http.ResponseWriter, r *http.Request, to target
 	if document == nil {
 		w.WriteHeader(http.StatusNoContent)
 	} else if result.Current == 0 && to.namespace != "" {
+		// The namespace had no document before.
 		w.WriteHeader(http.StatusCreated)
 	}
 	return nil

@@ -23,6 +23,7 @@ var (
 	revisionAtParameters = append([]string{"time"}, readParameters...)
 )
 
+// activityBody is one revision in the feed. Changed counts its changed keys, and Changes lists the first ones.
 type activityBody struct {
 	Revision  uint64                `json:"revision"`
 	Namespace string                `json:"namespace,omitempty"`
@@ -36,13 +37,14 @@ type activityBody struct {
 
 // activityRead is a read of the activity feed, with its latest result. It implements poller.
 type activityRead struct {
-	options        config.ActivityOptions
+	options config.ActivityOptions
+	// values adds summaries of the changed values. events adds changes of rollouts, schemas and access rules.
 	values, events bool
 	// bodies refer to no value, so a slow client keeps none in memory.
 	bodies []activityBody
 	// next is the next page's cursor. floor, unless 0, is the revision at which history was pruned.
 	next, floor uint64
-	standing    config.Standing
+	meta        config.Standing
 }
 
 // getActivity serves /v1/activity. With the parameter wait, it waits for a page that isn't empty.
@@ -82,6 +84,7 @@ func (h *Handler) getActivity(w http.ResponseWriter, r *http.Request, to target)
 	return h.poll(w, r, to, gate.WaitOptions{Scopes: scopes, Timeout: wait.timeout, ReadOptions: readOpts}, read)
 }
 
+// readOnce implements poller. It reads one page, and reports whether the page is worth sending.
 func (a *activityRead) readOnce(
 	ctx context.Context, call *gate.Call, readOpts config.ReadOptions,
 ) (found bool, err error) {
@@ -94,28 +97,31 @@ func (a *activityRead) readOnce(
 		return false, err
 	}
 	a.options.After = max(a.options.After, meta.Revision) // The next read skips what this one saw.
-	a.bodies, a.next, a.floor, a.standing = make([]activityBody, len(page.Revisions)), page.Next, page.Floor, meta
+	a.bodies, a.next, a.floor, a.meta = make([]activityBody, len(page.Revisions)), page.Next, page.Floor, meta
 	for i := range a.bodies {
 		a.bodies[i] = newActivityBody(&page.Revisions[i], summaries[i])
 	}
-	return len(a.bodies) > 0 || a.next != 0 || (a.events && a.floor != 0), nil // The next read wouldn't report the gap.
+	// A page without revisions is still sent if more pages follow, or if events were pruned. The next read
+	// starts after that gap, and wouldn't report it.
+	return len(a.bodies) > 0 || a.next != 0 || (a.events && a.floor != 0), nil
 }
 
 func (a *activityRead) reply(w http.ResponseWriter) error {
-	d := newJSONWriter(w, a.standing, jsonMediaType)
-	d.text(fmt.Sprintf(`{"revision":%d`, a.standing.Revision))
-	d.array("revisions", len(a.bodies), func(i int) { d.value(a.bodies[i]) })
+	out := newJSONWriter(w, a.meta, jsonMediaType)
+	out.text(fmt.Sprintf(`{"revision":%d`, a.meta.Revision))
+	out.array("revisions", len(a.bodies), func(i int) { out.value(a.bodies[i]) })
 	if a.next != 0 {
-		d.revision("next", a.next)
+		out.revision("next", a.next)
 	}
 	if a.floor != 0 {
-		d.revision("floor", a.floor)
+		out.revision("floor", a.floor)
 	}
-	d.text("}")
-	d.end()
+	out.text("}")
+	out.end()
 	return nil
 }
 
+// readActivity parses the feed's filters and paging parameters.
 func readActivity(query url.Values) (o config.ActivityOptions, err error) {
 	o = config.ActivityOptions{Namespace: query.Get("namespace"), Prefix: query.Get("prefix"), Author: query.Get("author")}
 	if query.Has("namespace") {

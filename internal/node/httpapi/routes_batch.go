@@ -79,9 +79,11 @@ func (h *Handler) readBatch(w http.ResponseWriter, r *http.Request, to target) e
 	if err := to.call.Admit(r.Context(), batch.needs()); err != nil {
 		return err
 	}
+	// The parameter release names a release in the first item's namespace.
 	readOpts.ReleaseNamespace = batch.Items[0].Namespace
 	view, meta, err := to.call.View(r.Context(), readOpts)
 	if err != nil {
+		// A batch uses POST, so its errors must say that nothing was written.
 		return problem.NotApplied(fmt.Errorf("read a batch: %w", err))
 	}
 	reply := replyBuffer{gate: h.gate, hides: sensitiveFilter(r, to)}
@@ -109,6 +111,7 @@ func (b *replyBuffer) batch(batch *batchBody, view *config.View, revision uint64
 	return b.err
 }
 
+// result writes one item's result: {"entry":...} for a key, or {"entries":[...]} for a prefix.
 func (b *replyBuffer) result(item *batchItem, view *config.View, revision uint64) {
 	if item.Key != nil {
 		entry, err := view.GetAt(item.Namespace, *item.Key, revision)

@@ -16,6 +16,9 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
+// A channel serves its readers a stable release, which is a named, immutable copy of some keys. A rollout moves
+// the readers to a candidate release in steps, and a withdrawal moves them back.
+//
 // A request to a channel needs its permissions on the query's prefix. A channel outside that prefix counts as
 // absent. For reads and rollouts, permissions on the channel's layers (the prefixes that it serves) suffice too;
 // see gate/layers.go.
@@ -42,6 +45,7 @@ type policyBody struct {
 	Layers []string `json:"layers,omitempty"`
 }
 
+// channelBody is a channel in a response. client.Channel documents the fields.
 type channelBody struct {
 	Name     string     `json:"name"`
 	Revision uint64     `json:"revision"`
@@ -57,6 +61,7 @@ type channelBody struct {
 	Withdrawn *gate.Withdrawn `json:"withdrawn,omitempty"`
 }
 
+// rolloutBody is a channel's running or last rollout. client.Rollout documents the fields.
 type rolloutBody struct {
 	ID      uint64 `json:"id"`
 	State   string `json:"state"`
@@ -89,6 +94,7 @@ type rolloutBody struct {
 	Progress      *rollout.Progress `json:"progress,omitempty"`
 }
 
+// policy converts the body to a validated policy, with defaults for the omitted fields.
 func (b *policyBody) policy() (config.ChannelPolicy, error) {
 	p := config.DefaultChannelPolicy(b.Prefix)
 	p.Checks, p.Reporters, p.Approvers = b.Checks, b.Reporters, b.Approvers
@@ -109,6 +115,7 @@ func (b *policyBody) policy() (config.ChannelPolicy, error) {
 		&p.Silence: b.SilenceMillis,
 	} {
 		if millis != nil {
+			// Cap the value, so that the conversion to nanoseconds can't overflow.
 			*to = time.Duration(min(*millis, math.MaxInt64/1_000_000)) * time.Millisecond
 		}
 	}
@@ -118,6 +125,8 @@ func (b *policyBody) policy() (config.ChannelPolicy, error) {
 	return p, p.Check()
 }
 
+// describeChannel converts a channel to its response body. It copies lists onto empty slices, so that they are
+// encoded as [] and not as null.
 func describeChannel(view *config.View, namespace string, c *config.Channel) channelBody {
 	p, r := &c.Policy, &c.Rollout
 	millis := func(d time.Duration) *uint64 { return new(uint64(d.Milliseconds())) }
@@ -181,6 +190,7 @@ func noChannel(to target) error {
 	return fmt.Errorf("%w: %s in %s/%s", config.ErrNoChannel, to.name, to.namespace, to.query.Get("prefix"))
 }
 
+// listChannels serves GET of /v1/channels/{namespace}.
 func (h *Handler) listChannels(w http.ResponseWriter, r *http.Request, to target) error {
 	view, meta, err := viewFor(r, to)
 	if err != nil {
@@ -198,6 +208,7 @@ func (h *Handler) listChannels(w http.ResponseWriter, r *http.Request, to target
 	return nil
 }
 
+// getChannel serves GET of /v1/channels/{namespace}/{channel}.
 func (h *Handler) getChannel(w http.ResponseWriter, r *http.Request, to target) error {
 	view, meta, err := viewFor(r, to)
 	if err != nil {
@@ -217,6 +228,7 @@ func (h *Handler) getChannel(w http.ResponseWriter, r *http.Request, to target) 
 		}
 	}
 	if c.AwaitsApproval() {
+		// Approve writes nothing. It is called only to learn whether this caller could approve.
 		if _, err := to.call.Approve(view, to.namespace, c); err != nil {
 			body.Rollout.CannotApprove = err.Error()
 		}
@@ -305,7 +317,7 @@ func (h *Handler) putChannel(w http.ResponseWriter, r *http.Request, to target) 
 		return problem.Malformed.Because("the body's prefix %.200q must start with the query's prefix %.200q",
 			policy.Prefix, within)
 	}
-	if err := on(queryPrefix, access.Write, access.Read).admit(r.Context(), to); err != nil {
+	if err := permissionsOn(queryPrefix, access.Write, access.Read).admit(r.Context(), to); err != nil {
 		return err
 	}
 	removesLayers := false
@@ -339,6 +351,7 @@ func (h *Handler) putChannel(w http.ResponseWriter, r *http.Request, to target) 
 	return replyChannel(w, r, to, result)
 }
 
+// deleteChannel serves DELETE of /v1/channels/{namespace}/{channel}.
 func (h *Handler) deleteChannel(w http.ResponseWriter, r *http.Request, to target) error {
 	remove := func(_ context.Context, view *config.View, _ *config.Channel) (*config.Channel, error) {
 		_, err := findChannel(view, to)

@@ -8,7 +8,8 @@ import (
 	"github.com/conclave-dev/conclave/pkg/client"
 )
 
-// postCheck serves /v1/check, the dry run of a transaction.
+// postCheck serves /v1/check, the dry run of a transaction. It responds with the findings: the errors and
+// warnings that the write would cause. It writes nothing, so every error is marked as not applied.
 func (h *Handler) postCheck(w http.ResponseWriter, r *http.Request, to target) error {
 	rawBody, err := h.gate.ReadBody(r.Body, r.ContentLength, min(maxTxnBytes, h.MaxBodyBytes))
 	if err != nil {
@@ -16,6 +17,7 @@ func (h *Handler) postCheck(w http.ResponseWriter, r *http.Request, to target) e
 	}
 	defer rawBody.Release()
 	_, txn, err := admitTxn(r.Context(), to.call, rawBody.Bytes)
+	// Free the raw bytes, but keep their memory reservation for the decoded values until Inspect returns.
 	rawBody.Bytes = nil
 	if err != nil {
 		return problem.NotApplied(err)

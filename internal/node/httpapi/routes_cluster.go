@@ -49,11 +49,13 @@ type ClusterMember struct {
 	MemoryLimitBytes int64  `json:"memoryLimitBytes,omitempty"`
 	DiskBytes        int64  `json:"diskBytes,omitempty"`
 	DiskLimitBytes   int64  `json:"diskLimitBytes,omitempty"`
-	// StalenessMillis and StaleCause are set only together with Stale.
+	// Stale is set if the member can't keep up with the cluster. StalenessMillis and StaleCause are set only
+	// with it.
 	Stale           bool   `json:"stale,omitempty"`
 	StalenessMillis uint64 `json:"stalenessMillis,omitempty"`
 	StaleCause      string `json:"staleCause,omitempty"`
-	// Forked and ForkBackups repeat the fields of the member's admin status.
+	// Forked is set if the member's committed log contradicts the leader's. ForkBackups lists the files in which
+	// it has saved such a state.
 	Forked      bool     `json:"forked,omitempty"`
 	ForkBackups []string `json:"forkBackups,omitempty"`
 }

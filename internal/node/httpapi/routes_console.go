@@ -24,6 +24,7 @@ func (h *Handler) serveConsole(w http.ResponseWriter, r *http.Request) bool {
 	if (r.URL.Path != "/" && r.URL.Path != "/console") || !slices.Contains(readMethods, r.Method) {
 		return false
 	}
+	// Redirect "/" only for browsers. API clients get the usual 404.
 	if r.URL.Path == "/" && !prefers(r.Header["Accept"], "text/html", jsonMediaType) {
 		return false
 	}

@@ -21,6 +21,7 @@ type differenceHead struct {
 
 func newDifferenceHead(view *config.View, namespace string, d config.Difference, to uint64) differenceHead {
 	head := differenceHead{Key: d.Key, Change: changeName(d.Before, d.After)}
+	// History yields the newest version first, and only that one is needed.
 	for e := range view.History(namespace, d.Key, to) {
 		head.Reason = view.ReasonAt(e.ModRevision)
 		break
@@ -108,22 +109,22 @@ func writeDiff(
 		return fmt.Errorf("diff of %s/%s: %w", namespace, o.Prefix, err)
 	}
 	o.From, o.To = page.From, page.To
-	d := newJSONWriter(w, meta, jsonMediaType).withFilter(hides)
-	d.text(`{"namespace":`)
-	d.value(namespace)
-	d.revision("from", o.From)
-	d.revision("to", o.To)
-	d.array("changes", len(page.Differences), func(i int) {
+	out := newJSONWriter(w, meta, jsonMediaType).withFilter(hides)
+	out.text(`{"namespace":`)
+	out.value(namespace)
+	out.revision("from", o.From)
+	out.revision("to", o.To)
+	out.array("changes", len(page.Differences), func(i int) {
 		difference := page.Differences[i]
-		d.openObject(newDifferenceHead(view, namespace, difference, o.To))
-		d.beforeAndAfter(namespace, difference.Before, difference.After)
-		d.text("}")
+		out.openObject(newDifferenceHead(view, namespace, difference, o.To))
+		out.beforeAndAfter(namespace, difference.Before, difference.After)
+		out.text("}")
 	})
 	if page.Next != "" {
-		d.next(diffCursor(o, page.Next))
+		out.next(diffCursor(o, page.Next))
 	}
-	d.text("}")
-	d.end()
+	out.text("}")
+	out.end()
 	return nil
 }
 
@@ -151,6 +152,7 @@ func readDiffCursor(cursor string, o *config.DiffOptions) error {
 	if fromErr != nil || toErr != nil || config.CheckKey(parts[2]) != nil {
 		return errBadCursor("not a cursor of this store; pass next from the previous page unchanged")
 	}
+	// The cursor must agree with the revisions that the query names, and its key must lie under the prefix.
 	if (o.FromRelease == "" && from != o.From) || (o.To != 0 && to != o.To) || !strings.HasPrefix(parts[2], o.Prefix) {
 		return errBadCursor(fmt.Sprintf("it belongs to another diff, from %d to %d", from, to))
 	}

@@ -60,7 +60,7 @@ func (h *Handler) getHistory(w http.ResponseWriter, r *http.Request, to target) 
 	}
 	entries, next := historyPage(view, to, upTo, limit)
 	if len(entries) == 0 && cursor == "" {
-		return &absentError{standing: meta, etag: etag(0, formRaw)}
+		return &absentError{meta: meta, etag: etag(0, formRaw)}
 	}
 	writeHistory(newJSONWriter(w, meta, jsonMediaType).withFilter(sensitiveFilter(r, to)), view, to, entries, next)
 	return nil
@@ -86,22 +86,22 @@ func historyPage(view *config.View, to target, upTo uint64, limit int) (entries 
 }
 
 // writeHistory sends a page of a key's versions, newest first.
-func writeHistory(d *jsonWriter, view *config.View, to target, entries []*config.Entry, next string) {
-	d.text(`{"namespace":`)
-	d.value(to.namespace)
-	d.field("key", to.name)
-	d.revision("revision", view.Revision)
-	d.array("entries", len(entries), func(i int) {
+func writeHistory(out *jsonWriter, view *config.View, to target, entries []*config.Entry, next string) {
+	out.text(`{"namespace":`)
+	out.value(to.namespace)
+	out.field("key", to.name)
+	out.revision("revision", view.Revision)
+	out.array("entries", len(entries), func(i int) {
 		head := newHistoricEntry(view, entries[i])
 		if entries[i].Deleted() {
-			d.value(head)
+			out.value(head)
 		} else {
-			d.objectWithValue(head, to.namespace, entries[i])
+			out.objectWithValue(head, to.namespace, entries[i])
 		}
 	})
-	d.next(next)
-	d.text("}")
-	d.end()
+	out.next(next)
+	out.text("}")
+	out.end()
 }
 
 func errBadLimit(limit int) error {

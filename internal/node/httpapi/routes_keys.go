@@ -45,6 +45,7 @@ func (h *Handler) listKeys(w http.ResponseWriter, r *http.Request, to target) er
 	if err != nil {
 		return err
 	}
+	// times=1 adds the time and the writer's message of each key's last change.
 	var reasons []string
 	if times {
 		view, _, err := to.call.View(r.Context(), config.ReadOptions{Level: config.Local})
@@ -74,26 +75,26 @@ func checkSearch(text string, list config.ListOptions) error {
 
 // writePage sends one page of a listing. All pages have the same revision, and the last page has no next cursor.
 // If reasons is not nil, each entry also gets its time and reason.
-func writePage(d *jsonWriter, namespace string, page *config.Page, revision uint64, values bool, reasons []string) {
-	d.text(`{"namespace":`)
-	d.value(namespace)
-	d.revision("revision", revision)
-	d.array("entries", len(page.Entries), func(i int) {
+func writePage(out *jsonWriter, namespace string, page *config.Page, revision uint64, values bool, reasons []string) {
+	out.text(`{"namespace":`)
+	out.value(namespace)
+	out.revision("revision", revision)
+	out.array("entries", len(page.Entries), func(i int) {
 		e := page.Entries[i]
 		body := newEntryBody(namespace, e)
 		if reasons != nil {
 			body.Time, body.Reason = formatMillis(e.TimeMillis), reasons[i]
 		}
 		if values {
-			d.objectWithValue(body, namespace, e)
+			out.objectWithValue(body, namespace, e)
 		} else {
-			d.value(body)
+			out.value(body)
 		}
 	})
-	d.field("prefixes", append([]string{}, page.Prefixes...))
-	d.next(page.Next)
-	d.text("}")
-	d.end()
+	out.field("prefixes", append([]string{}, page.Prefixes...))
+	out.next(page.Next)
+	out.text("}")
+	out.end()
 }
 
 func listOptions(query url.Values) (config.ListOptions, error) {
@@ -123,8 +124,8 @@ func readLimit(query url.Values) (int, error) {
 
 // writeJSON sends a small JSON document.
 func writeJSON(w http.ResponseWriter, meta config.Standing, document any) error {
-	d := newJSONWriter(w, meta, jsonMediaType)
-	d.value(document)
-	d.end()
+	out := newJSONWriter(w, meta, jsonMediaType)
+	out.value(document)
+	out.end()
 	return nil
 }

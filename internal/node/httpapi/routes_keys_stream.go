@@ -74,6 +74,7 @@ func (h *Handler) streamKeys(
 	count := 0
 	for entry := range entries {
 		count++
+		// The status is already sent, so a lost permission or a failed write can only abort the response.
 		if to.call.Recheck() != nil || lines.entry(to.namespace, entry, list.Values) != nil {
 			lines.abort()
 		}

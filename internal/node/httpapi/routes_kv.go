@@ -23,8 +23,8 @@ type keyRead struct {
 	wait        waitRequest
 	// entry is the latest result, or nil if the key is absent.
 	entry *config.Entry
-	// standing holds that result's revision, consistency and staleness.
-	standing config.Standing
+	// meta holds that result's revision, consistency and staleness.
+	meta config.Standing
 }
 
 // keyParameters are the query parameters of a read of one key.
@@ -41,16 +41,17 @@ func (h *Handler) getKey(w http.ResponseWriter, r *http.Request, to target) erro
 		return h.poll(w, r, to,
 			gate.WaitOptions{Scopes: scopes, Timeout: read.wait.timeout, ReadOptions: read.readOpts}, read)
 	}
-	if read.entry, read.standing, err = to.call.Get(r.Context(), to.namespace, to.name, read.readOpts); err != nil {
+	if read.entry, read.meta, err = to.call.Get(r.Context(), to.namespace, to.name, read.readOpts); err != nil {
 		return err
 	}
 	return read.reply(w)
 }
 
+// readOnce implements poller. It reads the key, and reports whether the result is new to the client.
 func (k *keyRead) readOnce(
 	ctx context.Context, call *gate.Call, readOpts config.ReadOptions,
 ) (changed bool, err error) {
-	k.entry, k.standing, err = call.Get(ctx, k.namespace, k.key, readOpts)
+	k.entry, k.meta, err = call.Get(ctx, k.namespace, k.key, readOpts)
 	_, changed = k.changed(k.entry)
 	return changed, err
 }
@@ -68,6 +69,7 @@ func parseKeyRead(r *http.Request, to target) (*keyRead, error) {
 	if read.ifNoneMatch, err = readTags(r.Header, "If-None-Match"); err != nil {
 		return nil, err
 	}
+	// A past revision or a release never changes, so there is nothing to wait for.
 	if fixed, err := readAsOf(to, &read.readOpts); fixed || err != nil {
 		return read, err
 	}
@@ -88,13 +90,15 @@ func (k *keyRead) changed(entry *config.Entry) (tag string, changed bool) {
 // reply sends the entry, or 304 if the client is up to date. Otherwise the key is absent, and reply returns an
 // absentError.
 func (k *keyRead) reply(w http.ResponseWriter) error {
-	entry, meta := k.entry, k.standing
-	meta.Level = k.readOpts.Level // A wait keeps the requested level; see gate.Wait.
+	entry, meta := k.entry, k.meta
+	// Report the requested consistency, although a long poll rereads locally. gate.Wait explains why that is
+	// correct.
+	meta.Level = k.readOpts.Level
 	tag, changed := k.changed(entry)
 	header := w.Header()
 	header["Vary"] = varyAccept
 	if changed && entry == nil {
-		return &absentError{standing: meta, etag: tag}
+		return &absentError{meta: meta, etag: tag}
 	}
 	setMetaHeaders(header, meta)
 	header["Etag"] = []string{tag}

@@ -47,6 +47,7 @@ func (h *Handler) patchKey(w http.ResponseWriter, r *http.Request, to target) er
 	defer body.Release()
 	ctx, cancel := to.call.StartWrite(r.Context())
 	defer cancel()
+	// Read the value, patch it, and write the result on condition that the value hasn't changed meanwhile.
 	for attempt := 1; ; attempt++ {
 		put, err := p.apply(ctx, body.Bytes)
 		if errors.Is(err, config.ErrOutcomeUnknown) {
@@ -139,6 +140,7 @@ func (p *keyPatch) base(ctx context.Context) (*config.Entry, error) {
 	switch {
 	case current != nil && (p.any || p.revision == revision):
 		return current, nil
+	// If-Match: "0" matches the absent key, but there is no value to patch.
 	case !p.any && p.revision == revision:
 		return nil, config.ErrNotFound
 	}

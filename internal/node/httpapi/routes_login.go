@@ -6,7 +6,7 @@ import (
 	"github.com/conclave-dev/conclave/internal/node/identity"
 )
 
-// getLogin serves /v1/login.
+// getLogin serves /v1/login, which tells a client at which OpenID Connect provider people sign in.
 func (h *Handler) getLogin(w http.ResponseWriter, _ *http.Request, _ target) error {
 	var login identity.Login
 	if h.Identity != nil {

@@ -45,6 +45,7 @@ func (h *Handler) listNamespaces(w http.ResponseWriter, r *http.Request, to targ
 	if err != nil {
 		return fmt.Errorf("list namespaces: %w", err)
 	}
+	// Ask for one extra name, which becomes the next page's cursor.
 	names := to.call.VisibleNamespaces(view, cursor, limit+1)
 	if len(names) == 0 && cursor == "" {
 		// A missing token must not look like an empty store.

@@ -9,6 +9,10 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
+// A purge removes a namespace's history, for example after a secret was written by mistake. Reads lose that
+// history at once, and the floor, the oldest readable revision, rises. Each member then rewrites its files in
+// the background to erase the values from its disk.
+
 // The states of a member's disk after a purge.
 const (
 	DiskRewritten   = client.DiskRewritten
@@ -21,7 +25,7 @@ const (
 // PurgedDisk is the state of one member's disk after a purge.
 type PurgedDisk = client.PurgedDisk
 
-// postPurge serves POST of /v1/purge/{namespace}.
+// postPurge serves POST of /v1/purge/{namespace}. It starts a purge, and doesn't wait for the disks.
 func (h *Handler) postPurge(w http.ResponseWriter, r *http.Request, to target) error {
 	result, err := to.call.Purge(r.Context(), config.Purge{Namespace: to.namespace})
 	if err != nil {
@@ -30,7 +34,8 @@ func (h *Handler) postPurge(w http.ResponseWriter, r *http.Request, to target) e
 	return writeJSON(w, metaOfWrite(result), client.PurgeResult{Revision: result.Revision, Floor: result.Current})
 }
 
-// getPurge serves GET of /v1/purge/{namespace}.
+// getPurge serves GET of /v1/purge/{namespace}. It reports each member's progress with the namespace's last
+// purge.
 func (h *Handler) getPurge(w http.ResponseWriter, r *http.Request, to target) error {
 	view, meta, err := viewFor(r, to)
 	body := client.PurgeStatus{Members: []PurgedDisk{}}
@@ -45,6 +50,8 @@ func (h *Handler) getPurge(w http.ResponseWriter, r *http.Request, to target) er
 		var disks []PurgedDisk
 		disks, err = h.Disks(r.Context(), body.Revision)
 		for _, d := range disks {
+			// The namespace has removed more data since, such as a release, which the files may still hold. That
+			// takes another purge.
 			if d.State == DiskRewritten && removal > body.Revision {
 				d.State = DiskOutdated
 			}

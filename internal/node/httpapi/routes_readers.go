@@ -22,6 +22,11 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
+// A reader is a client that names itself in the header Conclave-Reader of its renders. That header is its
+// report: it says whether the reader has accepted or rejected its document. The leader keeps the reports in a
+// table, and decides on rollouts from them. A rollout gives a channel's readers a new release, the candidate, in
+// steps.
+
 // parseReaderHeaders reads the headers Conclave-Reader and Conclave-Reader-Facts of a render, if it has them.
 func (q *renderRead) parseReaderHeaders(header http.Header) error {
 	lines, facts := header["Conclave-Reader"], header["Conclave-Reader-Facts"]
@@ -42,6 +47,7 @@ func (q *renderRead) parseReaderHeaders(header http.Header) error {
 			return problem.Malformed.Because("Conclave-Reader-Facts: %v", err)
 		}
 	}
+	// A reader that sends an ETag already has a document, so it isn't starting.
 	report.Started = report.Started && q.ifNoneMatch == nil
 	report.Request = readertable.Request{
 		Namespace: q.Namespace, Layers: q.Layers, Keys: q.Files,
@@ -51,6 +57,7 @@ func (q *renderRead) parseReaderHeaders(header http.Header) error {
 	if q.channel != nil {
 		report.Request.Channel = q.channel.name
 	}
+	// A reader reports only at the start of a poll. Cap the wait, so that it doesn't look silent.
 	if q.wait.timeout > readertable.MaxPoll {
 		q.wait.timeout = readertable.MaxPoll
 		if q.wait.preferenceApplied != "" {
@@ -69,7 +76,7 @@ func (q *renderRead) report(ctx context.Context, call *gate.Call, result *render
 	if q.reader == nil || q.Explain || (err != nil && !unrenderable) {
 		return
 	}
-	r, current, release, choice := *q.reader, false, q.readOpts.Release, rollout.Choice{}
+	r, hasCurrentDocument, release, choice := *q.reader, false, q.readOpts.Release, rollout.Choice{}
 	if q.channel != nil {
 		if !call.MayReport(q.channel.served.Channel, q.Layers) {
 			return
@@ -79,18 +86,20 @@ func (q *renderRead) report(ctx context.Context, call *gate.Call, result *render
 	}
 	switch {
 	case ctx.Err() != nil && (alreadyReported || r.State != readertable.Rejected):
-		return // The reader has moved on to a newer verdict.
+		return // The reader has disconnected, so its verdict may be outdated. Only a new rejection is still sent.
+	// A later render matters only if it sends a candidate's document to a reader that isn't leaving.
 	case alreadyReported && (choice.Rollout == 0 || result.doc == nil || r.State == readertable.Leaving):
 		return
 	case alreadyReported:
 		r.Sent = true
+	// The reader can't get this document at all, so report a rejection on its behalf.
 	case unrenderable && r.State != readertable.Leaving:
-		r.State, r.Reason, current = readertable.Rejected, "check", true
+		r.State, r.Reason, hasCurrentDocument = readertable.Rejected, "check", true
 	case err == nil && result.doc == nil && !result.missing && q.ifNoneMatch != nil && len(q.ifNoneMatch.tags) == 1:
 		// The reader's only ETag matches, so its verdict is about the current document.
-		current = true
+		hasCurrentDocument = true
 	}
-	call.Report(choice.Annotate(r, current, result.standing.Revision), release, choice.StableThrough())
+	call.Report(choice.Annotate(r, hasCurrentDocument, result.meta.Revision), release, choice.StableThrough())
 }
 
 // readersParameters are the query parameters of /v1/readers.
@@ -101,6 +110,7 @@ var readerStates = []readertable.State{
 	readertable.Applying, readertable.Accepted, readertable.Rejected, readertable.Leaving, readertable.Silent,
 }
 
+// readersBody is a page of readers. Incomplete, unless empty, says why readers may be missing.
 type readersBody struct {
 	Complete   bool                      `json:"complete"`
 	Incomplete string                    `json:"incomplete,omitempty"`
@@ -111,6 +121,7 @@ type readersBody struct {
 	Documents  []client.DocumentReaders  `json:"documents,omitempty"`
 }
 
+// readerBody is one reader in a listing. client.Reader documents the fields.
 type readerBody struct {
 	Name          string            `json:"name"`
 	Identity      string            `json:"identity,omitempty"`
@@ -150,8 +161,9 @@ func (h *Handler) listReaders(w http.ResponseWriter, r *http.Request, to target)
 			query.Stable = c.StableSince
 		}
 		if c == nil || !to.call.CanSee(query.Prefix, gate.ChannelExtent(c)) {
-			// The request may have been admitted by layers that the channel no longer has.
-			if err := on(queryPrefix, access.Read).admit(r.Context(), to); err != nil {
+			// Require the permission on the query's prefix. The request may have been admitted through its
+			// permissions on layers that the channel no longer has.
+			if err := permissionsOn(queryPrefix, access.Read).admit(r.Context(), to); err != nil {
 				return err
 			}
 		}
@@ -216,6 +228,7 @@ func mayRead(call *gate.Call, request *readertable.Request) bool {
 	})
 }
 
+// readReadersQuery parses the filters and paging parameters of /v1/readers.
 func readReadersQuery(namespace string, query url.Values) (q readertable.Query, err error) {
 	q = readertable.Query{
 		Namespace: namespace,
@@ -245,10 +258,10 @@ func readReadersQuery(namespace string, query url.Values) (q readertable.Query, 
 		}
 	}
 	if cursor := query.Get("cursor"); cursor != "" {
-		number, text, cut := strings.Cut(cursor, ".")
+		number, text, hasDot := strings.Cut(cursor, ".")
 		request, numberErr := strconv.ParseUint(number, 10, 64)
 		who, textErr := base64.RawURLEncoding.DecodeString(text)
-		if !cut || numberErr != nil || textErr != nil {
+		if !hasDot || numberErr != nil || textErr != nil {
 			return q, &config.InvalidError{
 				What:   "cursor",
 				Reason: fmt.Sprintf("%.80q is not a cursor; pass next from the previous page unchanged", cursor),

@@ -18,6 +18,8 @@ const maxReleaseBodyBytes = 4 << 10
 // counts as absent; see gate/layers.go.
 var releaseParameters = append([]string{"prefix"}, readParameters...)
 
+// releaseBody describes a release: a named, immutable copy of the keys under Prefix as they were at Revision.
+// CreateRevision is the revision that created the release.
 type releaseBody struct {
 	Name           string   `json:"name"`
 	Prefix         string   `json:"prefix"`
@@ -53,6 +55,7 @@ func visibleReleases(r *http.Request, to target) ([]*config.Release, config.Stan
 	return list, meta, nil
 }
 
+// listReleases serves GET of /v1/releases/{namespace}.
 func (h *Handler) listReleases(w http.ResponseWriter, r *http.Request, to target) error {
 	list, meta, err := visibleReleases(r, to)
 	if err != nil {
@@ -62,6 +65,7 @@ func (h *Handler) listReleases(w http.ResponseWriter, r *http.Request, to target
 	return nil
 }
 
+// getRelease serves GET of /v1/releases/{namespace}/{name}.
 func (h *Handler) getRelease(w http.ResponseWriter, r *http.Request, to target) error {
 	list, meta, err := visibleReleases(r, to)
 	if err != nil {
@@ -75,6 +79,7 @@ func (h *Handler) getRelease(w http.ResponseWriter, r *http.Request, to target) 
 	return fmt.Errorf("%w: %s in %s/%s", config.ErrNoRelease, to.name, to.namespace, to.query.Get("prefix"))
 }
 
+// putRelease creates a release from the keys under a prefix, at the body's revision or else the current one.
 func (h *Handler) putRelease(w http.ResponseWriter, r *http.Request, to target) error {
 	idempotency, err := readIdempotencyKey(r.Header)
 	if err != nil {
@@ -111,6 +116,7 @@ func (h *Handler) putRelease(w http.ResponseWriter, r *http.Request, to target) 
 	return nil
 }
 
+// deleteRelease removes a release, if it lies within the query's prefix.
 func (h *Handler) deleteRelease(w http.ResponseWriter, r *http.Request, to target) error {
 	idempotency, err := readIdempotencyKey(r.Header)
 	if err != nil {

@@ -16,6 +16,10 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config/document"
 )
 
+// A render merges the keys of one or more layers (a prefix and its overlays, such as base/ and prod/) into one
+// document. With the parameter key, it merges only the named files, and each file in each layer is a source:
+// ?prefix=base/&overlay=prod/&key=app.yaml has the sources base/app.yaml and prod/app.yaml.
+
 // renderParameters are the query parameters of a rendered prefix.
 var renderParameters = append([]string{
 	"prefix", "overlay", "key", "profile", "separator", "format", "names",
@@ -35,7 +39,7 @@ type renderRead struct {
 	channel *channelRead
 	// reader is the report in the Conclave-Reader header, or nil.
 	reader *readertable.Report
-	// reported is set after the first render.
+	// reported is set after the first render, which sends the reader's report to the leader.
 	reported bool
 	// result is the latest result.
 	result renderResult
@@ -59,6 +63,8 @@ func (h *Handler) getRender(w http.ResponseWriter, r *http.Request, to target) e
 	return read.reply(w)
 }
 
+// readOnce implements poller. It renders the document, passes on the reader's report, and returns true if a long
+// poll should end.
 func (q *renderRead) readOnce(
 	ctx context.Context, call *gate.Call, readOpts config.ReadOptions,
 ) (changed bool, err error) {
@@ -67,9 +73,10 @@ func (q *renderRead) readOnce(
 	return changed || q.channel.endsWait(), err
 }
 
+// reply implements poller. It sends the last result, or returns a 404 error if no layer has the requested files.
 func (q *renderRead) reply(w http.ResponseWriter) error {
 	if q.result.missing {
-		return &absentError{standing: q.result.standing, etag: absentTag[0], cause: fmt.Errorf(
+		return &absentError{meta: q.result.meta, etag: absentTag[0], cause: fmt.Errorf(
 			"%w: no layer has the file (looked for %.1024q); write it, or correct key, prefix and overlay",
 			config.ErrNotFound, clipKeys(q.Sources()))}
 	}
@@ -83,6 +90,7 @@ func readRender(r *http.Request, to target) (*renderRead, error) {
 	read := &renderRead{gzip: acceptsGzip(r)}
 	read.reported = to.forwarded != nil && to.forwarded.Reported
 	read.Key = renderKey(to)
+	// A prefix defaults to JSON. For files, the renderer chooses the default.
 	if read.Files == "" {
 		read.Format = document.JSON
 	}
@@ -113,6 +121,7 @@ func readRender(r *http.Request, to target) (*renderRead, error) {
 	if read.ifNoneMatch, err = readTags(r.Header, "If-None-Match"); err != nil {
 		return nil, err
 	}
+	// A past revision or a release never changes, so there is nothing to wait for.
 	if fixed, err := readAsOf(to, &read.readOpts); fixed || err != nil {
 		return read, err
 	}
@@ -183,12 +192,13 @@ var absentTag = []string{`"0"`}
 // renderResult is the result of a render.
 type renderResult struct {
 	// doc must be released. It is nil if the client has the document, whose ETag is then tag.
-	doc                     *rendercache.Document
+	doc *rendercache.Document
+	// These are the values of the headers ETag, Conclave-Keys and Conclave-Sources.
 	tag, keyCounts, sources []string
 	// missing is set if no source exists, and the client doesn't know that yet.
 	missing  bool
 	compress bool
-	standing config.Standing
+	meta     config.Standing
 }
 
 // renderAndCompare renders the document, and reports whether it is new to the client.
@@ -197,16 +207,18 @@ func (q *renderRead) renderAndCompare(ctx context.Context, call *gate.Call, read
 ) {
 	doc, meta, err := q.render(ctx, call, readOpts)
 	if err != nil {
-		return renderResult{standing: meta}, false, err
+		return renderResult{meta: meta}, false, err
 	}
-	meta.Level = q.readOpts.Level // A wait keeps the requested level; see gate.Wait.
+	// Report the requested consistency, although a long poll rereads locally. gate.Wait explains why that is
+	// correct.
+	meta.Level = q.readOpts.Level
 	if doc.Absent {
 		defer doc.Release()
 		result = renderResult{
 			tag:       absentTag,
 			keyCounts: doc.KeyCounts,
 			missing:   !q.ifNoneMatch.includes(absentTag[0], false),
-			standing:  meta,
+			meta:      meta,
 		}
 		return result, result.missing, nil
 	}
@@ -215,7 +227,7 @@ func (q *renderRead) renderAndCompare(ctx context.Context, call *gate.Call, read
 		keyCounts: doc.KeyCounts,
 		sources:   doc.Sources,
 		compress:  q.gzip && len(doc.Plain.Body) >= minGzipBytes,
-		standing:  meta,
+		meta:      meta,
 	}
 	result.tag = q.matchingTag(doc.Plain.Tag, result.compress)
 	if result.tag != nil {
@@ -228,7 +240,7 @@ func (q *renderRead) renderAndCompare(ctx context.Context, call *gate.Call, read
 // send sends and releases the document, or answers 304.
 func (q *renderRead) send(w http.ResponseWriter, result renderResult) {
 	header := w.Header()
-	setMetaHeaders(header, result.standing)
+	setMetaHeaders(header, result.meta)
 	header["Etag"], header["Conclave-Keys"], header["Vary"] = result.tag, result.keyCounts, varyEncoding
 	q.channel.setHeaders(header)
 	if result.sources != nil {
@@ -254,7 +266,8 @@ func (q *renderRead) send(w http.ResponseWriter, result renderResult) {
 		header["Content-Encoding"] = encoded.Encoding
 	}
 	result.doc.Send(w, encoded.Body, func() {
-		// The blocked write fails, and the server closes the connection short of Content-Length.
+		// The cache calls this if the client stalls while its memory is needed. A deadline in the past fails the
+		// blocked write, and the server closes the connection short of Content-Length.
 		_ = http.NewResponseController(w).SetWriteDeadline(time.Unix(1, 0))
 	})
 }

@@ -13,6 +13,10 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
+// A channel serves its readers a stable release, which is a named, immutable copy of some keys. A rollout moves
+// the readers to a candidate release in steps. So a render with ?channel= depends on who asks. A named reader
+// sends the header Conclave-Reader, which also reports whether it has accepted its last document.
+
 var varyReader = []string{"Accept-Encoding, Conclave-Reader, Conclave-Reader-Facts"}
 
 // channelRead holds the state of a render whose release is chosen by a channel.
@@ -44,6 +48,7 @@ func (q *renderRead) waitOptions(call *gate.Call) gate.WaitOptions {
 	if q.channel == nil {
 		return gate.WaitOptions{Scopes: q.Scopes(), Timeout: q.wait.timeout, ReadOptions: q.readOpts}
 	}
+	// Cap a named reader's wait, so that its reports come often enough for the channel's policy.
 	if limit := call.ChannelWait(q.Namespace, q.channel.name); q.reader != nil && limit < q.wait.timeout {
 		q.wait = waitRequest{timeout: limit}
 	}
@@ -63,7 +68,9 @@ func (q *renderRead) render(ctx context.Context, call *gate.Call, readOpts confi
 		return call.Render(ctx, q.Key, readOpts)
 	}
 	doc, meta, served, err := call.RenderChannel(ctx, q.Key, readOpts, c.name, q.reader)
-	// A reader reports only at the start of a poll, and must learn that its candidate became stable.
+	// End the poll if the channel's choice has changed since the last render, or if the channel now allows only
+	// a shorter wait. A reader reports only at the start of a poll, and must learn that its candidate became
+	// stable.
 	c.mustRepoll = q.reader != nil &&
 		((c.served.Release != "" && served.Choice != c.served.Choice) || served.MaxWait < q.wait.timeout)
 	c.served = served
@@ -94,7 +101,12 @@ func (c *channelRead) setHeaders(header http.Header) {
 }
 
 // advice returns the Conclave-Channel header, which gives a reader the channel's policy and its own role in the
-// rollout.
+// rollout. The flags mean:
+//   - last: the rollout is in its last step.
+//   - rescue: the reader gets the candidate, and reports that it fails on the stable release.
+//   - revert: the candidate has the values of the previous release.
+//   - needs-trial: the reader must first try the candidate in a trial (canary) pod.
+//   - uncounted: the channel ignores the reader's reports.
 func (c *channelRead) advice() string {
 	s, p := &c.served, &c.served.Channel.Policy
 	advice := fmt.Appendf(nil, "level=%d; bake-ms=%d; timeout-ms=%d; silence-ms=%d; tolerance=%d",

@@ -14,7 +14,8 @@ const (
 	maxPreviewBytes = 2 * config.MaxValueBytes
 )
 
-// previewHead is a revert's preview without its changes.
+// previewHead is a revert's preview without its changes. Reverts is the revision to undo, which Time, By and
+// Reason describe. Revision is the store's current revision.
 type previewHead struct {
 	Namespace string `json:"namespace"`
 	Reverts   uint64 `json:"reverts"`
@@ -26,7 +27,8 @@ type previewHead struct {
 	Conflicts int    `json:"conflicts"`
 }
 
-// undoHead is a key of a preview without its entries.
+// undoHead is a key of a preview without its entries. Conflict is set if the key has changed again since the
+// revision. Refusal then says why the two changes can't be merged, if they can't.
 type undoHead struct {
 	Key      string `json:"key"`
 	Change   string `json:"change"`
@@ -34,7 +36,8 @@ type undoHead struct {
 	Refusal  string `json:"refusal,omitempty"`
 }
 
-// postRevert serves /v1/revert/{namespace}.
+// postRevert serves /v1/revert/{namespace}. It undoes one revision's changes with a new revision. With dry-run,
+// it responds with a preview instead.
 func (h *Handler) postRevert(w http.ResponseWriter, r *http.Request, to target) error {
 	dryRun, err := readFlag(to.query, "dry-run")
 	if err != nil {
@@ -81,9 +84,11 @@ func (h *Handler) postRevert(w http.ResponseWriter, r *http.Request, to target) 
 
 // writePreview responds to a revert's dry run with the changes that the revert would make.
 func writePreview(w http.ResponseWriter, meta config.Standing, revert config.Revert, plan config.RevertPlan) {
-	var shown []config.Undo
+	var listed []config.Undo
 	size := 0
 	for _, u := range plan.Undos[:min(len(plan.Undos), maxPreviewKeys)] {
+		// Now is the live entry, and Then the entry to restore. After a conflict, Merged is Now without the
+		// revision's change.
 		for _, e := range []*config.Entry{u.Now, u.Then, u.Merged} {
 			if e != nil {
 				size += len(e.Value)
@@ -92,25 +97,25 @@ func writePreview(w http.ResponseWriter, meta config.Standing, revert config.Rev
 		if size > maxPreviewBytes {
 			break
 		}
-		shown = append(shown, u)
+		listed = append(listed, u)
 	}
 	w.Header()["Conclave-Dry-Run"] = dryRunOn
-	d := newJSONWriter(w, meta, jsonMediaType)
-	d.openObject(previewHead{
+	out := newJSONWriter(w, meta, jsonMediaType)
+	out.openObject(previewHead{
 		Namespace: revert.Namespace, Reverts: revert.Revision, Revision: meta.Revision,
 		Time: formatMillis(plan.TimeMillis), By: plan.Author, Reason: plan.Reason,
 		Changed: len(plan.Undos), Conflicts: plan.Conflicts,
 	})
-	d.array("changes", len(shown), func(i int) {
-		u := shown[i]
-		d.openObject(undoHead{Key: u.Key, Change: changeName(u.Now, u.Then), Conflict: u.Conflict, Refusal: u.Refusal})
-		d.beforeAndAfter(revert.Namespace, u.Now, u.Then)
+	out.array("changes", len(listed), func(i int) {
+		u := listed[i]
+		out.openObject(undoHead{Key: u.Key, Change: changeName(u.Now, u.Then), Conflict: u.Conflict, Refusal: u.Refusal})
+		out.beforeAndAfter(revert.Namespace, u.Now, u.Then)
 		if u.Merged != nil {
-			d.text(`,"merged":`)
-			d.entry(revert.Namespace, u.Merged)
+			out.text(`,"merged":`)
+			out.entry(revert.Namespace, u.Merged)
 		}
-		d.text("}")
+		out.text("}")
 	})
-	d.text("}")
-	d.end()
+	out.text("}")
+	out.end()
 }

@@ -20,7 +20,7 @@ type revisionBody struct {
 	Changed  int                 `json:"changed"`
 }
 
-// listRevisions serves /v1/revisions/{namespace}.
+// listRevisions serves /v1/revisions/{namespace}: a page of the revisions that changed keys under a prefix.
 func (h *Handler) listRevisions(w http.ResponseWriter, r *http.Request, to target) error {
 	limit, err := readLimit(to.query)
 	if err != nil {
@@ -43,20 +43,20 @@ func (h *Handler) listRevisions(w http.ResponseWriter, r *http.Request, to targe
 	if err != nil {
 		return err
 	}
-	d := newJSONWriter(w, meta, jsonMediaType)
-	d.text(`{"revisions":[`)
+	out := newJSONWriter(w, meta, jsonMediaType)
+	out.text(`{"revisions":[`)
 	for i := range page.Revisions {
 		if i > 0 {
-			d.text(",")
+			out.text(",")
 		}
-		d.value(newRevisionBody(&page.Revisions[i]))
+		out.value(newRevisionBody(&page.Revisions[i]))
 	}
-	d.text("]")
+	out.text("]")
 	if page.Next != 0 {
-		d.revision("next", page.Next)
+		out.revision("next", page.Next)
 	}
-	d.text("}")
-	d.end()
+	out.text("}")
+	out.end()
 	return nil
 }
 

@@ -15,7 +15,9 @@ const maxRollbackBytes = 16 << 10
 
 // rollbackBody is the body of a rollback.
 type rollbackBody struct {
-	From      *uint64 `json:"from"`
+	// From, if set, makes the rollback fail if a key under Prefix has changed after that revision.
+	From *uint64 `json:"from"`
+	// To or ToRelease names the revision or release to go back to.
 	To        *uint64 `json:"to"`
 	ToRelease *string `json:"toRelease"`
 	Prefix    string  `json:"prefix"`
@@ -38,7 +40,8 @@ func (b *rollbackBody) setTarget(rollback *config.Rollback) error {
 	return config.CheckReleaseName(rollback.ToRelease)
 }
 
-// postRollback serves /v1/rollback/{namespace}.
+// postRollback serves /v1/rollback/{namespace}. It writes a new revision that gives the keys under a prefix
+// their values from an earlier revision or a release.
 func (h *Handler) postRollback(w http.ResponseWriter, r *http.Request, to target) error {
 	dryRun, err := readFlag(to.query, "dry-run")
 	if err != nil {
@@ -84,6 +87,7 @@ func (h *Handler) postRollback(w http.ResponseWriter, r *http.Request, to target
 		return err
 	}
 	if rollback.ToRelease != "" {
+		// After a rollback to a release, Current holds the release's revision.
 		rollback.To = result.Current
 	}
 	return writeJSON(w, metaOfWrite(result), client.RollbackResult{

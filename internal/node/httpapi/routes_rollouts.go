@@ -15,11 +15,17 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
+// A channel serves its readers a stable release, which is a named, immutable copy of some keys. A rollout moves
+// the readers to a candidate release in steps. Users start, approve and promote (complete) it, withdraw it while
+// it runs, or undo it afterwards. External checks report pass, pending or fail.
+
 // actionBody is a request to a rollout.
 type actionBody gate.RolloutAction
 
 // check validates the action, and refuses fields that the action would ignore.
 func (b *actionBody) check() error {
+	// Copy the fields that the action uses into used. If the copy differs from b, the request has an extra
+	// field. fields names the allowed ones, for the error.
 	used := actionBody{Action: b.Action, Rollout: b.Rollout}
 	fields := "rollout"
 	switch b.Action {
@@ -88,11 +94,14 @@ func (h *Handler) postRollout(w http.ResponseWriter, r *http.Request, to target)
 		return to.call.Channel(r.Context(), view, to.name, to.query.Get("prefix"), body.permission())
 	}
 	warning := ""
+	// changeChannel calls act with the newest record, and again after each conflicting write.
 	act := func(ctx context.Context, view *config.View, c *config.Channel) (*config.Channel, error) {
 		if c == nil {
 			return nil, noChannel(to)
 		}
 		if err := body.checkUndo(c, r.Header.Get("If-Match") != ""); err != nil {
+			// The error suggests starting the previous release. Say so if that would bring back withdrawn
+			// changes.
 			advised := &gate.RolloutAction{Action: "start", Release: c.Previous.Name}
 			if caveat := to.call.WithdrawnWarning(ctx, view, c, advised); caveat != "" {
 				return nil, fmt.Errorf("%w; but %s", err, caveat)
@@ -126,8 +135,10 @@ func (b *actionBody) permission() access.Right {
 	return access.Write
 }
 
-// admit checks the action's permission. An approver must name the channel's reviewed revision.
+// admit checks the action's permission. An approval also needs If-Match with the channel's revision, so that it
+// applies only to the rollout that the approver has reviewed.
 func (b *actionBody) admit(r *http.Request, to target) error {
+	// pass and pending only notify the leader, and write nothing to the store.
 	to.call.SetAction(b.Action, b.Action != "pass" && b.Action != "pending")
 	err := prefixOrChannel.admitByLayers(r.Context(), to, b.permission())
 	if err != nil || b.Action != gate.ActionApprove {

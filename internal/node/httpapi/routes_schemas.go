@@ -66,7 +66,7 @@ func (h *Handler) getSchema(w http.ResponseWriter, r *http.Request, to target) e
 	}
 	attached := view.Schema(to.namespace, to.name)
 	if attached == nil {
-		return &absentError{standing: meta, etag: etag(0, formRaw), cause: noSchema(to)}
+		return &absentError{meta: meta, etag: etag(0, formRaw), cause: noSchema(to)}
 	}
 	return writeWithETag(w, meta, ifNoneMatch, etag(attached.Revision, formRaw), schemaMediaType, attached.Document)
 }
@@ -135,6 +135,7 @@ func trySchema(ctx context.Context, w http.ResponseWriter, call *gate.Call, atta
 	setMetaHeaders(w.Header(), metaOfWrite(result))
 	w.Header()["Conclave-Dry-Run"] = dryRunOn
 	setLength(w.Header(), 0)
+	// Current is the revision of the previous schema, or 0 if there is none.
 	if result.Current == 0 {
 		w.WriteHeader(http.StatusCreated)
 	}

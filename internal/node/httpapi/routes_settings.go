@@ -85,8 +85,8 @@ func (h *Handler) putSettings(w http.ResponseWriter, r *http.Request, to target)
 	if err := h.readJSON(r, maxSettingsBytes, &body); err != nil {
 		return err
 	}
-	// Settings saved from a store at level 1 stay valid for a new cluster, which
-	// starts at a higher level.
+	// Treat feature level 1 as 0, which keeps the current level. So settings that were saved from a store at
+	// level 1 stay valid for a new cluster, which starts at a higher level that can't be lowered.
 	levelOne := body.FeatureLevel == 1
 	if levelOne {
 		body.FeatureLevel = 0
@@ -133,7 +133,7 @@ func (h *Handler) getNamespaceSettings(w http.ResponseWriter, r *http.Request, t
 	}
 	namespace := view.Namespace(to.namespace)
 	if namespace.SettingsRevision == 0 {
-		return &absentError{standing: meta, etag: etag(0, formRaw), cause: noSettings(to)}
+		return &absentError{meta: meta, etag: etag(0, formRaw), cause: noSettings(to)}
 	}
 	return writeSettings(w, meta, ifNoneMatch, namespace.SettingsRevision, namespaceSettingsBody(namespace.Settings))
 }

@@ -19,7 +19,8 @@ const (
 	maxTxnReplyBytes = config.MaxValueBytes
 )
 
-// txnBody is the body of a transaction.
+// txnBody is the body of a transaction. The store atomically runs Then if all conditions in If are true, and
+// otherwise Else.
 type txnBody struct {
 	Namespace string         `json:"namespace"`
 	If        []txnCondition `json:"if"`
@@ -149,6 +150,7 @@ func (h *Handler) postTxn(w http.ResponseWriter, r *http.Request, to target) err
 	// The decoded values count against MaxBodyBytes until the store returns.
 	defer rawBody.Release()
 	body, txn, err := admitTxn(r.Context(), to.call, rawBody.Bytes)
+	// Let the garbage collector free the raw bytes during the write.
 	rawBody.Bytes = nil
 	if err != nil {
 		return err
@@ -168,12 +170,12 @@ func (h *Handler) postTxn(w http.ResponseWriter, r *http.Request, to target) err
 		executed[i].Text, executed[i].Base64 = nil, nil
 	}
 	namespace, size := txn.Namespace, 0
-	d := newJSONWriter(w, metaOfWrite(result), jsonMediaType)
-	d.text(`{"succeeded":`)
-	d.value(result.Txn.Succeeded)
-	d.revision("revision", result.Revision)
-	d.array("results", len(executed), func(i int) {
-		d.openObject(client.OperationResult{
+	out := newJSONWriter(w, metaOfWrite(result), jsonMediaType)
+	out.text(`{"succeeded":`)
+	out.value(result.Txn.Succeeded)
+	out.revision("revision", result.Revision)
+	out.array("results", len(executed), func(i int) {
+		out.openObject(client.OperationResult{
 			Op:       executed[i].Op,
 			Key:      executed[i].Key,
 			Revision: result.Txn.Operations[i].Revision,
@@ -182,13 +184,13 @@ func (h *Handler) postTxn(w http.ResponseWriter, r *http.Request, to target) err
 		if e := entries[i]; e != nil && executed[i].Op == "get" {
 			size += len(e.Value)
 			if size <= maxTxnReplyBytes {
-				d.text(`,"entry":`)
-				d.entry(namespace, e)
+				out.text(`,"entry":`)
+				out.entry(namespace, e)
 			}
 		}
-		d.text("}")
+		out.text("}")
 	})
-	d.text("}")
-	d.end()
+	out.text("}")
+	out.end()
 	return nil
 }

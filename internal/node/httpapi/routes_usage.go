@@ -81,7 +81,7 @@ const maxShares = 100
 // a response includes each namespace's history usage only on request.
 var usageParameters = append([]string{"history"}, readParameters...)
 
-// shareOf returns a namespace's history usage.
+// shareOf returns a namespace's history usage: its size, and the oldest readable revision (Floor).
 func shareOf(view *config.View, namespace string) client.HistoryShare {
 	return client.HistoryShare{Namespace: namespace, Bytes: view.HistoryBytesOf(namespace), Floor: view.Floor(namespace)}
 }
@@ -90,6 +90,7 @@ func shareOf(view *config.View, namespace string) client.HistoryShare {
 func largestShares(view *config.View, to target) []client.HistoryShare {
 	shares := []client.HistoryShare{}
 	for namespace, bytes := range view.HistoryShares() {
+		// Insert in order of size. A full list drops its smallest entry.
 		at := sort.Search(len(shares), func(i int) bool { return shares[i].Bytes < bytes })
 		if at < maxShares && to.call.May(access.Need{Right: access.Read, Namespace: namespace, Prefix: true}) {
 			shares = slices.Insert(shares[:min(len(shares), maxShares-1)], at, shareOf(view, namespace))

@@ -14,6 +14,11 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
+// A watch streams five kinds of event. change carries a revision's changes, or a part of the initial state. sync
+// ends the initial state. bookmark is a heartbeat with the revision reached. resync says that the watch can't
+// continue from its revision, so the client must read the state again. bye ends the stream, and asks the client
+// to reconnect.
+
 const (
 	watchPath = "/v1/watch/{namespace}"
 	// watchBurst is how many revisions a watch sends before it checks its timers and other signals.
@@ -45,7 +50,8 @@ type watchRequest struct {
 	initial bool
 	// ndjson selects newline-delimited JSON instead of server-sent events.
 	ndjson bool
-	// resyncID is the id of the event resync: empty or restartID.
+	// resyncID is the event ID that a resync event sets, and that a browser sends when it reconnects: empty or
+	// restartID.
 	resyncID string
 }
 
@@ -71,8 +77,8 @@ func readWatch(r *http.Request, to target) (q watchRequest, err error) {
 			return q, err
 		}
 		q.Resumes = true
-		// An EventSource reconnects to the same URL. After an empty id it would ask
-		// for the pruned revision again.
+		// After a resync, an EventSource reconnects to the same URL. Without an event ID, it would ask for the
+		// pruned revision again, so give it restartID.
 		if _, eventSource := acceptWeight(r.Header["Accept"], eventsMediaType); eventSource {
 			q.resyncID = restartID
 		}
@@ -189,8 +195,8 @@ type watchStream struct {
 	out      *eventWriter
 }
 
-// run sends events until the stream ends. An error usually means that the client has disconnected or is too
-// slow. Nothing more can be sent then.
+// run sends events until the stream ends. It starts with the keys of initial, unless that is nil. An error
+// usually means that the client has disconnected or is too slow. Nothing more can be sent then.
 func (s *watchStream) run(ctx context.Context, initial *config.View) error {
 	s.out.retryHint(minReconnectDelay + rand.N(reconnectSpread))
 	if initial != nil {
@@ -214,6 +220,7 @@ func (s *watchStream) sendState(view *config.View) (ended bool, err error) {
 	if err != nil {
 		return false, err
 	}
+	// size counts the bytes of the open change event. It is 0 while none is open.
 	size := 0
 	for entry := range entries {
 		if size >= initialEventBytes {
@@ -248,16 +255,17 @@ func (s *watchStream) follow(ctx context.Context) error {
 	tick := time.NewTimer(interval/2 + rand.N(interval/2+1))
 	defer tick.Stop()
 	var drainDeadline <-chan time.Time
+	// expiry fires at expiresAt, when the caller's credential expires.
 	var expiry <-chan time.Time
-	var expires time.Time
+	var expiresAt time.Time
 	stale := staleTimer{signal: s.handler.Staleness, openedAt: time.Now()}
 	stale.update()
 	for {
 		if ended, err := s.sendRevisions(); ended || err != nil {
 			return err
 		}
-		if end := s.follower.Call.Caller().Expires; expiry == nil || !end.Equal(expires) {
-			expiry, expires = s.follower.Call.Expiry(), end
+		if end := s.follower.Call.Caller().Expires; expiry == nil || !end.Equal(expiresAt) {
+			expiry, expiresAt = s.follower.Call.Expiry(), end
 		}
 		// The first three cases only wake the loop. sendRevisions then checks the caller's access again.
 		select {
@@ -271,6 +279,8 @@ func (s *watchStream) follow(ctx context.Context) error {
 				return err
 			}
 		case <-draining:
+			// The node is stopping. End the watch after a random delay. The nil channel keeps this case from
+			// firing again.
 			draining = nil
 			spread := time.NewTimer(rand.N(gate.DrainSpread))
 			defer spread.Stop()
@@ -280,6 +290,7 @@ func (s *watchStream) follow(ctx context.Context) error {
 		case <-stale.expired:
 			return s.endStale(ctx)
 		case <-s.follower.Displaced():
+			// Another namespace needs this watch's slot.
 			return s.bye(problem.Overloaded.Code)
 		case <-drainDeadline:
 			return s.bye("draining")
@@ -320,7 +331,8 @@ func (s *watchStream) sendRevisions() (ended bool, err error) {
 	return false, s.out.flush()
 }
 
-// send sends one revision as a change event. It uses the shared event cache if the revision fits.
+// send sends one revision as a change event. It uses the shared event cache if the revision fits. whole is true
+// if the watch's prefix filtered out none of the revision's changes.
 func (s *watchStream) send(revision *config.Revision, whole bool) error {
 	s.sendTime(revision.TimeMillis)
 	s.out.beginChanges(revision.Number)
@@ -361,7 +373,8 @@ func (s *watchStream) progress(event string, revision uint64) {
 }
 
 // stalenessAt returns the staleness to put in an event, or config.NeverFresh to omit it. Released OpenAPI
-// schemas forbid new fields. So a current member sends it only to the Go client, which ignores unknown fields.
+// schemas forbid new fields. So a member that isn't stale sends it only to the Go client, which ignores unknown
+// fields, and is recognized by wantsTimes.
 func (s *watchStream) stalenessAt(event string, revision uint64) time.Duration {
 	wanted := s.request.wantsTimes || s.handler.Staleness.Phase() != staleness.Current
 	if event != "bookmark" || !wanted {

@@ -10,6 +10,10 @@ import (
 	"github.com/conclave-dev/conclave/internal/node/staleness"
 )
 
+// A stale member can't keep up with the cluster, so its watches would silently lag. It ends them with the event
+// bye, which makes their clients reconnect, possibly to another member. In the phase QuorumLost, no peer is
+// known to be better off, so watches stay open much longer.
+
 const (
 	// staleByeSpread is the time over which a stale member ends its watches.
 	staleByeSpread = 2 * time.Second
@@ -27,7 +31,7 @@ type staleTimer struct {
 	openedAt time.Time
 	// phaseChanged is closed when update must be called again.
 	phaseChanged <-chan struct{}
-	// expired is nil while the member is current.
+	// expired fires when the watch must end. It is nil while the member is current.
 	expired <-chan time.Time
 }
 

@@ -18,7 +18,7 @@ import (
 // maxCanIBytes limits the body of /v1/can-i. It fits a draft access document and the other fields.
 const maxCanIBytes = access.MaxDocumentBytes + 16<<10
 
-// getWhoami serves /v1/whoami.
+// getWhoami serves /v1/whoami. It returns the caller's identity, groups and permissions.
 func (h *Handler) getWhoami(w http.ResponseWriter, r *http.Request, to target) error {
 	namespace := to.query.Get("namespace")
 	if namespace != "" {
@@ -44,12 +44,14 @@ func (h *Handler) getWhoami(w http.ResponseWriter, r *http.Request, to target) e
 
 // canIRequest is the body of /v1/can-i.
 type canIRequest struct {
-	Right     access.Right   `json:"right"`
-	Namespace string         `json:"namespace"`
-	Key       *string        `json:"key"`
-	Prefix    *string        `json:"prefix"`
-	As        string         `json:"as"`
-	Policy    jsontext.Value `json:"policy"`
+	Right     access.Right `json:"right"`
+	Namespace string       `json:"namespace"`
+	Key       *string      `json:"key"`
+	Prefix    *string      `json:"prefix"`
+	// As asks about another subject instead of the caller.
+	As string `json:"as"`
+	// Policy is a draft access document, which is evaluated in place of the stored one.
+	Policy jsontext.Value `json:"policy"`
 }
 
 // need validates the request, and returns the permission that it asks about. Without a key or prefix, that
@@ -73,7 +75,8 @@ func (q *canIRequest) need() (access.Need, error) {
 	return item.need(q.Right), item.check()
 }
 
-// postCanI serves /v1/can-i.
+// postCanI serves /v1/can-i. It says whether the caller has a permission. A question about another subject or a
+// draft needs the permission to manage access.
 func (h *Handler) postCanI(w http.ResponseWriter, r *http.Request, to target) error {
 	body, err := h.gate.ReadBody(r.Body, r.ContentLength, maxCanIBytes)
 	if err != nil {

@@ -10,8 +10,9 @@ import (
 // HasOperator reports whether the node accepts an operator's token.
 func (a *Authenticator) HasOperator() bool { return len(a.trust.Load().operators) > 0 }
 
-// identifyAssertion checks the operator's token, and returns the Kubernetes resource for which the operator
-// acts.
+// identifyAssertion authenticates a request in which the operator asserts, in access.AssertionHeader, that it
+// acts for a Kubernetes resource such as a ConfigSet. It checks the operator's token, and returns that resource
+// as the caller.
 func (t *trust) identifyAssertion(c *Credentials) (access.Caller, *Error) {
 	token, ok := strings.CutPrefix(c.authorization, "Bearer ")
 	if !ok || !t.operators[sha256.Sum256([]byte(token))] {

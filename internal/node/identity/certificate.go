@@ -34,18 +34,19 @@ func (a *Authenticator) identifyCertificate(
 	if c == nil {
 		return a.verifyCertificate(t, chain, now)
 	}
-	v := c.certificate.Load()
-	if v == nil || v.userCAs != t.userCAs || v.adminCAs != t.adminCAs ||
-		(!v.validUntil.IsZero() && !now.Before(v.validUntil)) {
-		v = &certificateResult{userCAs: t.userCAs, adminCAs: t.adminCAs}
-		v.caller, v.err = a.verifyCertificate(t, chain, now)
-		v.validUntil = v.caller.Expires
-		if v.err != nil {
-			v.validUntil = now.Add(failureTTL)
+	result := c.certificate.Load()
+	// Verify again if there is no cached result, the CAs have changed, or the result has expired.
+	if result == nil || result.userCAs != t.userCAs || result.adminCAs != t.adminCAs ||
+		(!result.validUntil.IsZero() && !now.Before(result.validUntil)) {
+		result = &certificateResult{userCAs: t.userCAs, adminCAs: t.adminCAs}
+		result.caller, result.err = a.verifyCertificate(t, chain, now)
+		result.validUntil = result.caller.Expires
+		if result.err != nil {
+			result.validUntil = now.Add(failureTTL)
 		}
-		c.certificate.Store(v)
+		c.certificate.Store(result)
 	}
-	return v.caller, v.err
+	return result.caller, result.err
 }
 
 // verifyCertificate verifies a chain and returns its holder. A certificate that names no user or admin of this
@@ -68,6 +69,7 @@ func (a *Authenticator) verifyCertificate(t *trust, chain []*x509.Certificate, n
 		TokenID: fmt.Sprintf("certificate:%.64s:%.40s", id.Name, leaf.SerialNumber.Text(16)),
 		Issued:  leaf.NotBefore,
 	}
+	// Only the admin CAs may issue an admin's certificate. A user's may come from either set.
 	roots, flag := []*x509.CertPool{t.adminCAs}, "--ops-tls"
 	if id.Role == pki.RoleUser {
 		caller.Name, roots, flag = "user:"+id.Name, append(roots, t.userCAs), "--client-tls"

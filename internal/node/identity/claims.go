@@ -6,6 +6,9 @@ import (
 	"github.com/conclave-dev/conclave/pkg/access"
 )
 
+// This file reads a person's name and teams from the claims of an OpenID Connect ID token. A team is a group at
+// the provider, which access rules can name.
+
 const (
 	maxTeams = 200
 	// addClaim is the remedy for a missing claim. Nodes don't read UserInfo, because they get no access token.
@@ -61,6 +64,8 @@ func teamsOf(claims map[string]any, claim string) (access.Teams, *Error) {
 	value := claimAt(claims, claim)
 	list, isList := value.([]any)
 	switch {
+	// For a person with many groups, a provider may omit the list and only point to it, with _claim_names or
+	// hasgroups.
 	case value == nil && (sources[claim] != nil || (claim == "groups" && claims["hasgroups"] != nil)):
 		return access.Teams{}, fail(Groups, "the ID token names a source instead of listing the claim %s; filter the groups at the provider", claim)
 	case len(list) > maxTeams:

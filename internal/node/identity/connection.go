@@ -18,8 +18,9 @@ type connection struct {
 }
 
 type hashedToken struct {
-	// tag is a seeded hash that is compared before token. Callers may share a proxy's connection, and the
-	// duration of a string comparison would reveal a common prefix.
+	// tag is a seeded hash of token, and is compared first to prevent a timing attack. Callers may share a
+	// proxy's connection, and the duration of a string comparison would reveal a prefix of another caller's
+	// token.
 	tag   uint64
 	token string
 	sum   [32]byte
@@ -36,7 +37,8 @@ func ConnContext(ctx context.Context, _ net.Conn) context.Context {
 	return context.WithValue(ctx, connectionKey{}, new(connection))
 }
 
-// hash returns the SHA-256 of the token in a header.
+// hash returns the SHA-256 of token, and caches it for the connection's next request. c may be nil. token is a
+// substring of header and keeps it in memory, so the header's size decides whether it is cached.
 func (c *connection) hash(header, token string) [32]byte {
 	if c == nil || len(header) > maxCachedHeaderBytes {
 		return sha256.Sum256([]byte(token))

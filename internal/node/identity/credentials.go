@@ -13,7 +13,8 @@ import (
 // the request, so a watch can keep them. The zero value is anonymous.
 type Credentials struct {
 	authorization string
-	// assertion is nil without access.AssertionHeader.
+	// assertion holds access.AssertionHeader, in which the operator names the resource that it acts for. It is
+	// nil without that header.
 	assertion    []string
 	tls          bool
 	certificates []*x509.Certificate

@@ -14,8 +14,8 @@ const (
 	temporaryLifetime = 24 * time.Hour
 )
 
-// TokenExpiresSoon reports whether the caller has a store token that is in the last quarter of its
-// lifetime, and expires within 14 days.
+// TokenExpiresSoon reports whether the caller has a store token (one listed in the store's access document) that
+// is in the last quarter of its lifetime, and expires within 14 days.
 func TokenExpiresSoon(caller *access.Caller) bool {
 	if !strings.HasPrefix(caller.Name, "token:") {
 		return false

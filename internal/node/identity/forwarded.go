@@ -24,6 +24,7 @@ func (f *ForwardedCredentials) NeedTLS() bool { return f.Secure || len(f.Certifi
 // Forwarded returns credentials in the form for a peer. The authenticator may be nil.
 func (a *Authenticator) Forwarded(c Credentials) ForwardedCredentials {
 	refusesPlaintext := a != nil && a.refusesPlaintext(a.trust.Load())
+	// The peer can't see that the client came over loopback, and would refuse its token as sent without TLS.
 	needsLoopback := c.authorization != "" && refusesPlaintext && c.fromLoopback()
 	forwarded := ForwardedCredentials{
 		Authorization: []byte(c.authorization),

@@ -21,12 +21,14 @@ const (
 	MaxCachedTokens = 20_000
 )
 
-// Options configure an Authenticator. The zero value accepts only store tokens.
+// Options configure an Authenticator. The zero value accepts only store tokens, which the store's access
+// document lists.
 type Options struct {
 	// File holds an admin.IdentityFile. It may be missing.
 	File           string
 	AdminTokenFile string
-	// OperatorTokenFile holds tokens that count only with access.AssertionHeader.
+	// OperatorTokenFile holds the operator's tokens. They are valid only with access.AssertionHeader, which
+	// names the Kubernetes resource that the operator acts for.
 	OperatorTokenFile string
 	// ClusterID is the cluster that certificates must name.
 	ClusterID string
@@ -46,7 +48,8 @@ type Options struct {
 
 // Authenticator identifies callers. It is safe for concurrent use.
 type Authenticator struct {
-	options  Options
+	options Options
+	// trust holds the current keys, tokens and CAs. reloadMu serializes its replacements.
 	trust    atomic.Pointer[trust]
 	reloadMu sync.Mutex
 
@@ -128,6 +131,7 @@ func (a *Authenticator) identifyBearer(
 			len(token), MaxTokenBytes)
 	}
 	sum := c.hash(header, token)
+	// Try the caches of verified ServiceAccount tokens and ID tokens first.
 	if caller := t.keys.cache.get(sum); caller != nil && now.Before(caller.Expires) {
 		return *caller, nil
 	}
@@ -139,8 +143,8 @@ func (a *Authenticator) identifyBearer(
 	if t.admins[sum] {
 		return access.Caller{Name: access.Admin}, nil
 	}
-	// Check JWTs before the store's tokens, so that a record in the store can't give a pod's token another
-	// identity.
+	// A token with two dots is a JWT. Check JWTs before the store's tokens, so that a record in the store can't
+	// give a pod's token another identity.
 	if strings.Count(token, ".") == 2 {
 		return a.identifyJWT(t, token, sum, now)
 	}
@@ -153,6 +157,7 @@ func (a *Authenticator) identifyBearer(
 	return anonymous, fail(UnknownToken, "the token is unknown or was removed; create one with conclave access token create, or read the current admin token")
 }
 
+// refusesPlaintext reports whether tokens need TLS or loopback. See Options.PlaintextTokens.
 func (a *Authenticator) refusesPlaintext(t *trust) bool {
 	if setting := cmp.Or(a.options.PlaintextTokens, t.keys.file.PlaintextTokens); setting != "" {
 		return !strings.EqualFold(setting, admin.PlaintextAllowed)

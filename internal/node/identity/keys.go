@@ -19,15 +19,17 @@ import (
 )
 
 const (
-	maxFileBytes           = 1 << 20
-	maxKeys                = 64
-	maxIssuers             = 16
-	minRSABits             = 2048
+	maxFileBytes = 1 << 20
+	maxKeys      = 64
+	maxIssuers   = 16
+	minRSABits   = 2048
+	// defaultLifetimeSeconds, 25 hours, is the default limit on a token's lifetime.
 	defaultLifetimeSeconds = 90_000
 )
 
-// keySet is a checked identity file. It owns the cache, so a verification that
-// overlaps a reload can't add a token of a withdrawn key to the new cache.
+// keySet is a validated identity file: the JSON file with the audience, issuers and public keys of
+// ServiceAccount tokens. It owns the cache of verified tokens, so a verification that overlaps a reload can't
+// add a removed key's token to the new cache.
 type keySet struct {
 	raw   []byte
 	file  admin.IdentityFile
@@ -51,6 +53,7 @@ func readKeys(path string, current *keySet) (*keySet, error) {
 	}
 	file, err := os.Open(path)
 	if err != nil {
+		// Drop the path from the error, because the caller adds it.
 		return nil, errors.Unwrap(err)
 	}
 	defer file.Close()
@@ -73,6 +76,7 @@ func parseKeys(raw []byte) (*keySet, error) {
 		return nil, describeDecodeError(raw, err)
 	}
 	s.unknown = unknownFields(raw)
+	// An unknown field may be a misspelling that explains the error, so name the first one.
 	if err := checkFile(&s.file); err != nil && len(s.unknown) > 0 {
 		return nil, fmt.Errorf("%w; the field %s", err, s.unknown[0])
 	} else if err != nil {
@@ -103,7 +107,8 @@ func indexKeys(keys []json.RawMessage) (byID map[string]publicKey, skipped []str
 	return byID, skipped, nil
 }
 
-// signsFor reports whether a key may sign for an issuer. See admin.Issuer.KeyIDs.
+// signsFor reports whether a key may sign for an issuer. An issuer that lists key IDs accepts only those. Any
+// other issuer accepts the keys that no issuer lists.
 func (s *keySet) signsFor(id, issuer string) bool {
 	claimed, takesUnclaimed := false, false
 	for _, i := range s.file.Issuers {
@@ -127,6 +132,7 @@ func (s *keySet) sharingIssuers() (count int) {
 	return count
 }
 
+// checkFile returns an error for the first invalid setting of an identity file.
 func checkFile(f *admin.IdentityFile) error {
 	if f.OIDC != nil {
 		if err := f.OIDC.Check(); err != nil {

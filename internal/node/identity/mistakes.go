@@ -14,6 +14,9 @@ import (
 	"github.com/conclave-dev/conclave/internal/admin"
 )
 
+// This file explains mistakes in the identity file, the JSON file (admin.IdentityFile) that tells a node which
+// ServiceAccount tokens and ID tokens to accept.
+
 // maxUnknownFields limits the unknown fields that are named.
 const maxUnknownFields = 10
 
@@ -76,6 +79,7 @@ func findUnknownFields(value any, t reflect.Type, path string) (found []string) 
 	return found
 }
 
+// logUnusable logs that the identity file can't be loaded. current is the version that stays in use.
 func logUnusable(logger *slog.Logger, problem string, current *keySet) {
 	if current.raw == nil {
 		logger.Warn("the identity file is unusable; nobody can sign in or use a ServiceAccount token until it is fixed", "error", problem)
@@ -84,6 +88,7 @@ func logUnusable(logger *slog.Logger, problem string, current *keySet) {
 	}
 }
 
+// logLoaded logs a newly loaded identity file, with a warning for each likely mistake.
 func logLoaded(logger *slog.Logger, keys *keySet) {
 	logger.Info("loaded the identity file", "audience", keys.file.Audience, "keys", len(keys.byID),
 		"skipped", len(keys.skipped), "signIn", keys.file.OIDC != nil)

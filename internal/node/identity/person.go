@@ -22,7 +22,8 @@ const (
 	signInAgain  = "sign in again with conclave login"
 )
 
-// identifyPerson verifies and caches an ID token. The costly steps come last.
+// identifyPerson verifies and caches an OpenID Connect ID token, with which people sign in. The costly steps,
+// fetching an unknown key and checking the signature, come last.
 func (a *Authenticator) identifyPerson(p *provider, token *signedToken, now time.Time) (access.Caller, *Error) {
 	caller, authErr := checkIDToken(token, &p.config, now)
 	if authErr != nil {
@@ -46,25 +47,30 @@ func (a *Authenticator) identifyPerson(p *provider, token *signedToken, now time
 	return caller, nil
 }
 
-// checkIDToken returns the caller that the claims describe. Clients renew an ID token, so its expiry has no leeway.
+// checkIDToken validates a token's claims, but not its signature, and returns the caller that they describe.
+// Clients renew an ID token, so its expiry has no leeway for clock skew.
 func checkIDToken(token *signedToken, config *admin.OIDC, now time.Time) (access.Caller, *Error) {
 	c := &token.claims
-	var all map[string]any
-	err := token.parsed.UnsafeClaimsWithoutVerification(&all)
+	var allClaims map[string]any
+	err := token.parsed.UnsafeClaimsWithoutVerification(&allClaims)
 	kind, _ := token.parsed.Headers[0].ExtraHeaders[jose.HeaderType].(string)
-	party, named := all["azp"]
+	party, hasParty := allClaims["azp"]
 	switch {
 	case !c.Audience.Contains(config.ClientID):
 		return anonymous, fail(Audience, "the token's audience is %.200q; send an ID token for the client %q",
 			strings.Join(c.Audience, ","), config.ClientID)
-	case (named || len(c.Audience) > 1) && party != config.ClientID:
+	// azp names the client to which the token was issued. It is required if there are several audiences.
+	case (hasParty || len(c.Audience) > 1) && party != config.ClientID:
 		return anonymous, fail(Audience, "the token's claim azp doesn't name the client %q; %s", config.ClientID, signInAgain)
+	// Refuse the provider's other JWTs: a logout token has the claim events, and an access token may have a type
+	// such as at+jwt.
 	case err != nil || c.Subject == "" || c.Expiry == nil || c.IssuedAt == nil ||
-		all["events"] != nil || strings.HasSuffix(strings.ToLower(kind), "+jwt"):
+		allClaims["events"] != nil || strings.HasSuffix(strings.ToLower(kind), "+jwt"):
 		return anonymous, fail(Malformed, "the token is not an ID token with sub, exp and iat; send the provider's id_token, not its access token")
 	}
 	issued, expires := c.IssuedAt.Time().UTC(), c.Expiry.Time().UTC()
-	// A future iat would escape revocations and the lifetime limit.
+	// The token is valid from the later of iat and nbf. A future iat would otherwise escape revocations and the
+	// lifetime limit.
 	start := slices.MaxFunc([]time.Time{issued, c.NotBefore.Time()}, time.Time.Compare)
 	switch {
 	case expires.Sub(issued) > maxIDTokenSeconds*time.Second:
@@ -76,9 +82,9 @@ func checkIDToken(token *signedToken, config *admin.OIDC, now time.Time) (access
 		return anonymous, fail(Expired, "the ID token expired at %s and the node's time is %s; %s",
 			formatTime(expires), formatTime(now), signInAgain)
 	}
-	name, badName := personName(all, cmp.Or(config.NameClaim, "email"))
+	name, badName := personName(allClaims, cmp.Or(config.NameClaim, "email"))
 	groupsClaim := cmp.Or(config.GroupsClaim, "groups")
-	teams, badTeams := teamsOf(all, groupsClaim)
+	teams, badTeams := teamsOf(allClaims, groupsClaim)
 	caller := access.Caller{
 		Name:    name,
 		Teams:   teams,
@@ -86,7 +92,7 @@ func checkIDToken(token *signedToken, config *admin.OIDC, now time.Time) (access
 		Issued:  issued,
 		Expires: expires,
 	}
-	if claimAt(all, groupsClaim) == nil {
+	if claimAt(allClaims, groupsClaim) == nil {
 		caller.MissingClaim = groupsClaim
 	}
 	return caller, cmp.Or(badName, badTeams)

@@ -196,7 +196,8 @@ func (a *Authenticator) Login() Login {
 	scopes := slices.Clone(p.config.Scopes)
 	if len(scopes) == 0 {
 		scopes = slices.DeleteFunc([]string{"email", "profile", "groups", "offline_access"}, func(scope string) bool {
-			// groups is not a standard scope
+			// Drop the scopes that the provider doesn't list. If it lists none, drop only groups, which isn't a
+			// standard scope.
 			return !slices.Contains(d.Scopes, scope) && (len(d.Scopes) > 0 || scope == "groups")
 		})
 	}

@@ -16,6 +16,7 @@ import (
 // maxClaimBytes limits each claim that the cache keeps.
 const maxClaimBytes = 253
 
+// claims holds a JWT's standard claims, and those that Kubernetes adds to a ServiceAccount token.
 type claims struct {
 	jwt.Claims
 	Kubernetes struct {
@@ -94,11 +95,14 @@ func (c *claims) check(f *admin.IdentityFile, now time.Time) (access.Caller, *Er
 	return caller, nil
 }
 
+// checkTimes returns an error if the token isn't valid now, with leeway for clock skew, or if its lifetime
+// exceeds maxSeconds.
 func (c *claims) checkTimes(maxSeconds int64, now time.Time) *Error {
 	if c.Expiry == nil || c.IssuedAt == nil || c.NotBefore == nil {
 		return fail(Malformed, "the token lacks exp, iat or nbf; send a projected ServiceAccount token")
 	}
-	// A future iat would escape revocations and the lifetime limit.
+	// The token is valid from the later of nbf and iat. A future iat would otherwise escape revocations and the
+	// lifetime limit.
 	start := max(*c.NotBefore, *c.IssuedAt)
 	switch lifetime := int64(*c.Expiry - *c.IssuedAt); {
 	case lifetime > maxSeconds:

@@ -23,12 +23,14 @@ var algorithms = []jose.SignatureAlgorithm{jose.RS256, jose.ES256, jose.ES384, j
 type signedToken struct {
 	parsed *jwt.JSONWebToken
 	claims claims
-	sum    [32]byte
+	// sum is the token's SHA-256, its key in the cache.
+	sum [32]byte
 }
 
 func (t *signedToken) keyID() string { return t.parsed.Headers[0].KeyID }
 
-// identifyJWT passes a JWT to the verifier of its issuer.
+// identifyJWT parses a JWT, and verifies it as a person's ID token if the OpenID Connect provider issued it, and
+// otherwise as a ServiceAccount token.
 func (a *Authenticator) identifyJWT(t *trust, text string, sum [32]byte, now time.Time) (access.Caller, *Error) {
 	if len(t.keys.byID) == 0 && t.provider == nil {
 		return anonymous, noAccountKeys()
@@ -39,20 +41,23 @@ func (a *Authenticator) identifyJWT(t *trust, text string, sum [32]byte, now tim
 	}
 	token := &signedToken{sum: sum}
 	var err error
+	// verifySlots is a semaphore that limits the CPUs that parse or verify tokens.
 	a.verifySlots <- struct{}{}
 	if token.parsed, err = jwt.ParseSigned(text, algorithms); err == nil {
 		err = token.parsed.UnsafeClaimsWithoutVerification(&token.claims)
 	}
 	<-a.verifySlots
 	switch p := t.provider; {
-	case err != nil: // The library's errors can quote the token.
+	case err != nil: // Don't pass err on, because the library's errors can quote the token.
 		return anonymous, fail(Malformed, "the token is not a JWT signed with RS256, ES256, ES384 or ES512; send a projected ServiceAccount token or an ID token")
+	// Without a provider, it can only be a ServiceAccount token.
 	case p == nil:
 	case token.claims.Issuer == p.config.Issuer:
 		return a.identifyPerson(p, token, now)
 	case token.claims.Kubernetes.Namespace == "":
 		return anonymous, fail(Issuer, "the issuer %.200q is not accepted; sign in at %s with conclave login",
 			token.claims.Issuer, p.config.Issuer)
+	// The token claims to be a ServiceAccount's, but names one of the provider's keys.
 	case t.keys.byID[token.keyID()] == nil && p.state.Load().keys.byID[token.keyID()] != nil:
 		return anonymous, wrongIssuerKeyError(token)
 	}

@@ -18,11 +18,13 @@ const reloadInterval = time.Second
 // trust is a snapshot of the keys, tokens and CAs that the node trusts. It is immutable, except for the cache in
 // keys and the provider's state.
 type trust struct {
-	// provider is nil unless keys.file names one.
+	// provider is the OpenID Connect provider at which people sign in. It is nil unless keys.file names one.
 	provider *provider
-	keys     *keySet
+	// keys is the last valid identity file, with the keys that sign ServiceAccount tokens.
+	keys *keySet
 	// admins and operators hold the SHA-256 of each accepted token.
-	admins, operators     map[[32]byte]bool
+	admins, operators map[[32]byte]bool
+	// keysError and adminError say why the identity file and the admin token file are unusable, or are empty.
 	keysError, adminError string
 	userCAs, adminCAs     *x509.CertPool
 	// changed is closed when another snapshot replaces this one.

@@ -34,6 +34,8 @@ func CgroupLimit(root fs.FS) int64 {
 			continue
 		}
 		group, found := ownGroup(string(groups), controller)
+		// A mount may show only a subtree of the cgroups. mount[3] is that subtree's root, and mount[4] the
+		// mount point. With the root /pods, the group /pods/a is the directory a/ below the mount point.
 		below, visible := strings.CutPrefix(group+"/", strings.TrimSuffix(unescape.Replace(mount[3]), "/")+"/")
 		if found && visible {
 			limit = min(limit, lowestLimit(root, unescape.Replace(mount[4]), below, files))
@@ -54,6 +56,7 @@ func listContains(list, name string) bool { return slices.Contains(strings.Split
 // selects cgroup v2.
 func ownGroup(groups, controller string) (group string, found bool) {
 	for line := range strings.Lines(groups) {
+		// A line of /proc/self/cgroup is ID:controllers:path, such as "4:memory:/pods/a", or "0::/pods/a" in v2.
 		if fields := strings.SplitN(strings.TrimSpace(line), ":", 3); len(fields) == 3 &&
 			listContains(fields[1], controller) {
 			return fields[2], true

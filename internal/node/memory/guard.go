@@ -42,6 +42,7 @@ type Guard struct {
 	ceiling int64
 
 	pressure atomic.Bool
+	// reserved is the total of the current reservations, in bytes.
 	reserved atomic.Int64
 
 	mu sync.Mutex
@@ -55,6 +56,7 @@ func NewGuard(budget int64) *Guard {
 	if budget == 0 {
 		return nil
 	}
+	// SetMemoryLimit(-1) only reads the current limit.
 	g := &Guard{budget: budget, ceiling: debug.SetMemoryLimit(-1)}
 	g.setLimit(budget)
 	return g
@@ -76,7 +78,8 @@ type Load interface {
 	Shed(lasted time.Duration, critical bool)
 }
 
-// Run measures memory until ctx ends.
+// Run measures memory until ctx ends. It keeps the runtime's limit and Pressure up to date, and makes load shed
+// memory under pressure.
 func (g *Guard) Run(ctx context.Context, load Load) {
 	if g == nil {
 		return
@@ -84,19 +87,21 @@ func (g *Guard) Run(ctx context.Context, load Load) {
 	defer g.pressure.Store(false)
 	collected := make(chan struct{}, 1)
 	notifyCollections(ctx, collected)
-	lastWithoutPressure, shedAt := time.Now(), uint64(0)
+	lastWithoutPressure, lastShedCollection := time.Now(), uint64(0)
 	for g.awaitSample(ctx, collected) {
+		// The runtime gets the budget minus the socket buffers, but at least half of it.
 		g.setLimit(g.budget - min(load.KernelBytes()/kernelStep*kernelStep, g.budget/2))
-		now := measure()
-		pressure := now.live > g.percentOfLimit(pressurePercent)
+		sample := measure()
+		pressure := sample.live > g.percentOfLimit(pressurePercent)
 		g.pressure.Store(pressure)
 		if !pressure {
 			lastWithoutPressure = time.Now()
 			continue
 		}
-		if now.collections != shedAt {
-			shedAt = now.collections
-			load.Shed(time.Since(lastWithoutPressure), now.live > g.percentOfLimit(reservePercent))
+		// Shed once for each collection, because only a collection shows what the last call has freed.
+		if sample.collections != lastShedCollection {
+			lastShedCollection = sample.collections
+			load.Shed(time.Since(lastWithoutPressure), sample.live > g.percentOfLimit(reservePercent))
 		}
 		// An idle process would not collect, and the pressure would never end.
 		g.collect()
@@ -110,7 +115,7 @@ func (g *Guard) awaitSample(ctx context.Context, collected <-chan struct{}) bool
 	if isFarFromLimit {
 		interval = idleInterval
 	} else {
-		collected = nil // Otherwise each forced collection would shed load at once.
+		collected = nil // Wait for the timer only. Otherwise each forced collection would shed load at once.
 	}
 	select {
 	case <-collected:
@@ -161,12 +166,12 @@ func (g *Guard) Throttle(bytes int64) {
 	}
 }
 
-// Pause blocks while live memory is nearly at the limit and holder is locked. Use it if the task that has locked
-// holder frees memory when it ends, but may take longer than Throttle's bounded delay.
-func (g *Guard) Pause(holder *sync.Mutex) {
+// Pause blocks while live memory is nearly at the limit and taskLock is locked. Use it if the task that holds
+// taskLock frees memory when it ends, but may take longer than Throttle's bounded delay.
+func (g *Guard) Pause(taskLock *sync.Mutex) {
 	for g.Pressure() && measure().live > g.percentOfLimit(reservePercent) {
-		if holder.TryLock() {
-			holder.Unlock()
+		if taskLock.TryLock() {
+			taskLock.Unlock()
 			return
 		}
 		time.Sleep(sampleInterval)

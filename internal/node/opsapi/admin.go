@@ -56,6 +56,7 @@ func (a *api) authorized(next http.HandlerFunc) http.HandlerFunc {
 				Title:  "The admin endpoints need a valid token or certificate",
 				Detail: a.unauthorizedDetail(r),
 			})
+		// A backup or restore token is valid for only one route.
 		case onlyPath[callerRole] != "" && onlyPath[callerRole] != r.URL.Path:
 			log.Warn("admin request refused: the token is for another route", "role", callerRole)
 			writeProblem(w, admin.Problem{

@@ -36,6 +36,7 @@ func (a *api) registerBackups(mux *http.ServeMux) {
 	mux.HandleFunc(restorePath, a.authorized(allowMethods([]string{http.MethodPost}, a.restore)))
 }
 
+// backup streams a backup of the store to the client.
 func (a *api) backup(w http.ResponseWriter, r *http.Request) {
 	query := r.URL.RawQuery
 	if query != "" && query != "consistency=linear" && query != "consistency=local" {
@@ -56,9 +57,11 @@ func (a *api) backup(w http.ResponseWriter, r *http.Request) {
 	writeProblem(w, problemOf(err))
 }
 
+// restore passes an uploaded backup to a node that waits for one.
 func (a *api) restore(w http.ResponseWriter, r *http.Request) {
 	in := newTransfer(w, r)
-	// A ResponseWriter without these features needs neither.
+	// Full duplex lets the node send an error while the upload continues. Ignore the errors: a ResponseWriter
+	// without these features needs neither.
 	_ = in.control.EnableFullDuplex()
 	_ = in.control.SetWriteDeadline(in.end)
 	restored, err := a.backups.Restore(r.Context(), in)
@@ -88,7 +91,8 @@ type transfer struct {
 	control *http.ResponseController
 	sent    int64
 
-	mu  sync.Mutex
+	mu sync.Mutex
+	// end is the deadline of the whole transfer. mu guards it.
 	end time.Time
 }
 
@@ -96,6 +100,7 @@ func newTransfer(w http.ResponseWriter, r *http.Request) *transfer {
 	return &transfer{reply: w, body: r.Body, control: http.NewResponseController(w), end: time.Now().Add(transferTimeout)}
 }
 
+// extend moves a deadline to stallTimeout from now, but not past t.end.
 func (t *transfer) extend(setDeadline func(time.Time) error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

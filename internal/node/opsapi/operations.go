@@ -88,6 +88,7 @@ func (a *api) remove(ctx context.Context, r *http.Request) (any, error) {
 func (a *api) changeMembership(ctx context.Context, r *http.Request, change admin.Change) (any, error) {
 	if header := r.Header.Get("If-Match"); header != "" {
 		index, err := strconv.ParseUint(strings.Trim(header, `"`), 10, 64)
+		// Accept only the canonical form: "17" with its quotes, and without leading zeros.
 		if err != nil || index == 0 || header != `"`+strconv.FormatUint(index, 10)+`"` {
 			return nil, malformed(`If-Match: want the membershipIndex of a status in quotes, such as "17", not %.40q`, header)
 		}
@@ -175,7 +176,8 @@ func decodeBody(r *http.Request, value any) error {
 	if _, err := decoder.Token(); !errors.Is(err, io.EOF) {
 		return malformed("remove the data after the body's JSON object")
 	}
-	// The decoder keeps the last of two fields with one name, in any letter case.
+	// Decode again with the strict package, only to find duplicates. The first decoder silently keeps the last
+	// of two fields with one name, in any letter case.
 	err = strict.Unmarshal(body.Bytes(), value, strict.MatchCaseInsensitiveNames(true))
 	if repeated, ok := errors.AsType[*jsontext.SyntacticError](err); ok && errors.Is(err, jsontext.ErrDuplicateName) {
 		return malformed("invalid body: duplicate field %.80q; remove one", repeated.JSONPointer.LastToken())

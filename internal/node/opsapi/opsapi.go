@@ -101,14 +101,16 @@ func (o Options) credentials() credentials {
 
 // api is the handler behind New.
 type api struct {
-	node             Node
-	admin            Admin
-	backups          Backups
-	credentials      credentials
-	clusterID        string
-	managed          bool
-	crossOrigin      *http.CrossOriginProtection
-	probeTimeout     time.Duration
+	node        Node
+	admin       Admin
+	backups     Backups
+	credentials credentials
+	clusterID   string
+	// managed is set if the Kubernetes operator runs the cluster. Only it may then change the membership.
+	managed      bool
+	crossOrigin  *http.CrossOriginProtection
+	probeTimeout time.Duration
+	// probes lets concurrent requests to /quorumz share one probe.
 	probes           singleflight.Group
 	operationTimeout time.Duration
 	// operationSlots is the semaphore of the admin operations in progress.

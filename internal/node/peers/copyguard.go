@@ -64,9 +64,10 @@ func (g *copyGuard) err() error {
 }
 
 // CheckNoCopy explains why the node must not connect to peers, or returns nil.
-func (w *Network) CheckNoCopy() error { return w.guard.err() }
+func (n *Network) CheckNoCopy() error { return n.guard.err() }
 
-// admit implements transport.Options.Admit. A known copy accepts only probes.
+// admit implements transport.Options.Admit. It reports whether to accept an inbound connection. A known copy
+// accepts only probes.
 func (g *copyGuard) admit(h wire.Hello) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -74,56 +75,61 @@ func (g *copyGuard) admit(h wire.Hello) bool {
 	return !g.isDuplicate || h.Purpose == wire.PurposeProbe
 }
 
-// mayDial implements transport.Options.MayDial.
-func (w *Network) mayDial(ctx context.Context) error {
-	if w.Replica.Load() == nil {
+// mayDial implements transport.Options.MayDial. It waits for the first self-probe, and fails if the node may be
+// a copy.
+func (n *Network) mayDial(ctx context.Context) error {
+	if n.Replica.Load() == nil {
 		return nil // a node without a log dials only the peers in its settings
 	}
 	select {
-	case <-w.guard.checked:
-		return w.guard.err()
+	case <-n.guard.checked:
+		return n.guard.err()
 	case <-ctx.Done():
 		return context.Cause(ctx)
 	}
 }
 
-// CheckAddress probes this member's recorded address until this process answers there.
-func (w *Network) CheckAddress(ctx context.Context, running *replica.Replica) {
-	g := &w.guard
-	release := sync.OnceFunc(func() { close(g.checked) })
-	defer release()
-	self, isMember := w.Resolve(w.Self.ID)
-	ip, actualAddress := findHost(w.gossip.hosts, hostOf(self.Address))
-	if self.Address != w.Self.Address {
-		actualAddress = w.Self.Address
+// CheckAddress probes this member's recorded address (a self-probe) until this process responds there, or ctx
+// ends. Meanwhile it updates the copyGuard, which may block connections to peers.
+func (n *Network) CheckAddress(ctx context.Context, running *replica.Replica) {
+	g := &n.guard
+	unblockDials := sync.OnceFunc(func() { close(g.checked) })
+	defer unblockDials()
+	self, isMember := n.Resolve(n.Self.ID)
+	ip, actualAddress := findHost(n.gossip.hosts, hostOf(self.Address))
+	if self.Address != n.Self.Address {
+		actualAddress = n.Self.Address
 	}
 	if !isMember || (ip != "" && actualAddress == "") {
-		return // nothing is recorded, or the hosts file confirms it
+		// The membership has no address to check, or the hosts file confirms that the address is this node's.
+		return
 	}
 	g.mu.Lock()
 	g.recordedAddress, g.actualAddress = self.Address, actualAddress
 	g.mu.Unlock()
-	defer time.AfterFunc(selfProbeWait, release).Stop()
+	defer time.AfterFunc(selfProbeWait, unblockDials).Stop()
 	logged := ""
 	for backoff := (bounded.Backoff{Min: selfProbeBackoffMin, Max: selfProbeBackoffMax}); ; {
-		reply, err := w.Transport.Probe(ctx, self)
-		isSelf := reply.Process == w.gossip.process
+		reply, err := n.Transport.Probe(ctx, self)
+		isSelf := reply.Process == n.gossip.process
 		g.mu.Lock()
+		// A reply from another process proves a duplicate. A failed probe proves nothing, and keeps the last
+		// result.
 		g.isDuplicate = !isSelf && (g.isDuplicate || err == nil)
 		isDuplicate := g.isDuplicate
 		g.mu.Unlock()
 		if isSelf {
 			return
 		}
-		release()
+		unblockDials()
 		if err := g.err(); err != nil && err.Error() != logged {
 			logged = err.Error()
-			w.Logger.Warn("not connecting to peers", "error", err)
+			n.Logger.Warn("not connecting to peers", "error", err)
 		}
 		if !isDuplicate && actualAddress != "" {
 			// Behind NAT a node may be unable to reach itself. If that holds for all
 			// members, these probes are the only connections that can confirm them.
-			w.Probe(ctx, running.Membership().Membership.Members)
+			n.Probe(ctx, running.Membership().Membership.Members)
 		}
 		if !backoff.Wait(ctx) {
 			return

@@ -216,14 +216,14 @@ func (d *dialer) forgetOthers(hosts []string) {
 
 // keepOpen keeps connections to all other members open until ctx ends, so that followers can hold an election
 // without dialing first.
-func (w *Network) keepOpen(ctx context.Context) {
+func (n *Network) keepOpen(ctx context.Context) {
 	for {
-		if running := w.Replica.Load(); running != nil {
+		if running := n.Replica.Load(); running != nil {
 			var others []raft.MemberID
 			for _, member := range running.Membership().Membership.Members {
 				others = append(others, member.ID)
 			}
-			w.Transport.KeepOpen(others)
+			n.Transport.KeepOpen(others)
 		}
 		if !bounded.SleepAligned(ctx, keepOpenInterval) {
 			return
@@ -232,15 +232,15 @@ func (w *Network) keepOpen(ctx context.Context) {
 }
 
 // peerHosts returns the host names of the other members.
-func (w *Network) peerHosts() []string {
-	running := w.Replica.Load()
+func (n *Network) peerHosts() []string {
+	running := n.Replica.Load()
 	if running == nil {
 		return nil
 	}
 	var hosts []string
 	for _, member := range running.Membership().Membership.Members {
 		host, _, err := net.SplitHostPort(member.Address)
-		if err == nil && member.ID != w.Self.ID && !isIPAddress(host) {
+		if err == nil && member.ID != n.Self.ID && !isIPAddress(host) {
 			hosts = append(hosts, host)
 		}
 	}

@@ -38,22 +38,22 @@ type gossip struct {
 // address only if its hosts file has one for its name. The source address of a
 // connection would be wrong behind NAT or a mesh, and would let a copy of the data
 // directory attract the original's traffic.
-func (w *Network) shareGossip(o *transport.Options) {
+func (n *Network) shareGossip(o *transport.Options) {
 	hosts, _ := os.ReadFile(hostsFile) // without it, peers rely on DNS
-	host := hostOf(w.Self.Address)
+	host := hostOf(n.Self.Address)
 	ip, _ := findHost(string(hosts), host)
 	locations := newLocationTable(host, ip)
-	if err := locations.load(filepath.Join(w.DataDir, locationsFile)); err != nil {
-		w.Logger.Warn("ignoring the cached IP addresses of peers; using DNS", "error", err)
+	if err := locations.load(filepath.Join(n.DataDir, locationsFile)); err != nil {
+		n.Logger.Warn("ignoring the cached IP addresses of peers; using DNS", "error", err)
 	}
-	w.gossip = gossip{process: max(rand.Uint64(), 1), locations: locations, hosts: string(hosts)}
+	n.gossip = gossip{process: max(rand.Uint64(), 1), locations: locations, hosts: string(hosts)}
 	o.Locate = locations.locate
 	o.ReceiveGossip = func(g wire.Gossip) { locations.merge(g.Locations) }
 	o.Gossip = func() wire.Gossip {
-		running := w.Replica.Load()
-		current, ready := w.Health()
+		running := n.Replica.Load()
+		current, ready := n.Health()
 		return wire.Gossip{
-			Process: w.gossip.process, HasLeader: running != nil && running.Leader() != raft.NoMember,
+			Process: n.gossip.process, HasLeader: running != nil && running.Leader() != raft.NoMember,
 			Locations: locations.all(),
 			Current:   current, Ready: ready,
 		}
@@ -61,20 +61,21 @@ func (w *Network) shareGossip(o *transport.Options) {
 }
 
 // saveLocations keeps locationsFile current until ctx ends.
-func (w *Network) saveLocations(ctx context.Context) {
+func (n *Network) saveLocations(ctx context.Context) {
+	// The loop saves once more after ctx has ended.
 	for running := true; running; {
 		running = bounded.SleepAligned(ctx, locationsInterval)
-		if err := w.gossip.locations.save(filepath.Join(w.DataDir, locationsFile)); err != nil {
-			w.Logger.Warn("can't cache the IP addresses of peers; the next start may have to wait for DNS", "error", err)
+		if err := n.gossip.locations.save(filepath.Join(n.DataDir, locationsFile)); err != nil {
+			n.Logger.Warn("can't cache the IP addresses of peers; the next start may have to wait for DNS", "error", err)
 		}
 	}
 }
 
 // Probe probes the other members in parallel and returns their replies.
-func (w *Network) Probe(ctx context.Context, members []raft.Member) map[raft.MemberID]wire.Gossip {
+func (n *Network) Probe(ctx context.Context, members []raft.Member) map[raft.MemberID]wire.Gossip {
 	replies := make(map[raft.MemberID]wire.Gossip)
 	var mu sync.Mutex
-	w.ProbeEach(ctx, members, func(m raft.Member, reply wire.Gossip) {
+	n.ProbeEach(ctx, members, func(m raft.Member, reply wire.Gossip) {
 		mu.Lock()
 		defer mu.Unlock()
 		replies[m.ID] = reply
@@ -83,16 +84,16 @@ func (w *Network) Probe(ctx context.Context, members []raft.Member) map[raft.Mem
 }
 
 // ProbeEach probes the other members in parallel, and calls record concurrently as the replies arrive.
-func (w *Network) ProbeEach(ctx context.Context, members []raft.Member, record func(raft.Member, wire.Gossip)) {
+func (n *Network) ProbeEach(ctx context.Context, members []raft.Member, record func(raft.Member, wire.Gossip)) {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	var probes sync.WaitGroup
 	for _, m := range members {
-		if m.ID == w.Self.ID {
+		if m.ID == n.Self.ID {
 			continue
 		}
 		probes.Go(func() {
-			if reply, err := w.Transport.Probe(ctx, m); err == nil {
+			if reply, err := n.Transport.Probe(ctx, m); err == nil {
 				record(m, reply)
 			}
 		})

@@ -31,12 +31,13 @@ type locationTable struct {
 	mu  sync.Mutex
 	own wire.Location
 	// others is sorted, newest first.
-	others  []wire.Location
+	others []wire.Location
+	// unsaved is set if the table has changed since the last save.
 	unsaved bool
 }
 
-// newLocationTable returns the table of the node on host. With an empty ip the node
-// announces no location of its own.
+// newLocationTable returns the table of the node on host. With an empty ip the node announces no location of its
+// own. The location's version is the current time, so it supersedes the location from an earlier start.
 func newLocationTable(host, ip string) *locationTable {
 	return &locationTable{own: wire.Location{Host: host, IP: ip, Version: uint64(time.Now().UnixMilli())}}
 }
@@ -55,16 +56,16 @@ func (l *locationTable) all() []wire.Location {
 func (l *locationTable) merge(received []wire.Location) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for _, h := range received {
-		switch at := l.index(h.Host); {
-		case h == l.own, len(h.Host) > maxHostBytes, !isRoutable(h.IP):
-		case h.Host == l.own.Host:
+	for _, location := range received {
+		switch at := l.index(location.Host); {
+		case location == l.own, len(location.Host) > maxHostBytes, !isRoutable(location.IP):
+		case location.Host == l.own.Host:
 			// Supersede this member's old location. The clock of its previous machine may have been ahead.
-			l.own.Version, l.unsaved = max(l.own.Version, h.Version+1), true
+			l.own.Version, l.unsaved = max(l.own.Version, location.Version+1), true
 		case at < 0:
-			l.others, l.unsaved = append(l.others, h), true
-		case h.Version > l.others[at].Version:
-			l.others[at], l.unsaved = h, true
+			l.others, l.unsaved = append(l.others, location), true
+		case location.Version > l.others[at].Version:
+			l.others[at], l.unsaved = location, true
 		}
 	}
 	slices.SortStableFunc(l.others, func(a, b wire.Location) int { return cmp.Compare(b.Version, a.Version) })

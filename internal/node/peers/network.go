@@ -20,40 +20,42 @@ type Network struct {
 	// MemoryLimit is the node's limit in bytes, or 0.
 	MemoryLimit int64
 	Logger      *slog.Logger
-	// Health returns wire.Gossip.Current and Ready. It must return at once.
+	// Health returns whether this member is up to date and whether it is ready, for its handshakes with peers.
+	// It must return at once.
 	Health func() (current, ready bool)
 
 	// Transport is set by Listen. The caller closes it.
 	Transport *transport.Transport
 	dialer    *dialer
 	gossip    gossip
-	guard     copyGuard
+	// guard blocks connections if the node runs on a copy of another node's data directory.
+	guard copyGuard
 }
 
 // Listen fills in the identity, callbacks and limits of o, and starts the transport.
-func (w *Network) Listen(ctx context.Context, o transport.Options) (err error) {
-	w.dialer, w.guard.checked = newDialer(), make(chan struct{})
-	o.Member, o.Name, o.Address = w.Self.ID, w.Self.Name, w.Self.Address
-	o.Dial, o.Resolve, o.Receive = w.dialer.dial, w.Resolve, w.receive
-	o.MayDial, o.Admit = w.mayDial, w.guard.admit
-	w.shareGossip(&o)
-	limitPeerMemory(&o, w.MemoryLimit)
-	w.Transport, err = transport.Listen(context.WithoutCancel(ctx), o)
+func (n *Network) Listen(ctx context.Context, o transport.Options) (err error) {
+	n.dialer, n.guard.checked = newDialer(), make(chan struct{})
+	o.Member, o.Name, o.Address = n.Self.ID, n.Self.Name, n.Self.Address
+	o.Dial, o.Resolve, o.Receive = n.dialer.dial, n.Resolve, n.receive
+	o.MayDial, o.Admit = n.mayDial, n.guard.admit
+	n.shareGossip(&o)
+	limitPeerMemory(&o, n.MemoryLimit)
+	n.Transport, err = transport.Listen(context.WithoutCancel(ctx), o)
 	return err
 }
 
 // Run keeps the peers' addresses fresh and their connections open until ctx ends.
-func (w *Network) Run(ctx context.Context) {
+func (n *Network) Run(ctx context.Context) {
 	var tasks sync.WaitGroup
-	tasks.Go(func() { w.dialer.refresh(ctx, w.peerHosts) })
-	tasks.Go(func() { w.saveLocations(ctx) })
-	tasks.Go(func() { w.keepOpen(ctx) })
+	tasks.Go(func() { n.dialer.refresh(ctx, n.peerHosts) })
+	tasks.Go(func() { n.saveLocations(ctx) })
+	tasks.Go(func() { n.keepOpen(ctx) })
 	tasks.Wait()
 }
 
 // Resolve finds a member in the active configuration.
-func (w *Network) Resolve(id raft.MemberID) (raft.Member, bool) {
-	running := w.Replica.Load()
+func (n *Network) Resolve(id raft.MemberID) (raft.Member, bool) {
+	running := n.Replica.Load()
 	if running == nil {
 		return raft.Member{}, false
 	}
@@ -63,8 +65,8 @@ func (w *Network) Resolve(id raft.MemberID) (raft.Member, bool) {
 
 // receive passes a peer's message to the replica. Without a replica it drops the
 // message, which Raft tolerates.
-func (w *Network) receive(m raft.Message) {
-	if running := w.Replica.Load(); running != nil {
+func (n *Network) receive(m raft.Message) {
+	if running := n.Replica.Load(); running != nil {
 		running.Receive(m)
 	}
 }
@@ -77,5 +79,6 @@ func limitPeerMemory(o *transport.Options, limit int64) {
 		return
 	}
 	o.SendBytes = int(min(max(limit/32, raft.DefaultMaxCommandBytes), 1<<30))
+	// One connection for each 8 MiB of the limit, from 64 to 256.
 	o.MaxConnections = int(min(max(limit/(8<<20), 64), 256))
 }

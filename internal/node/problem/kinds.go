@@ -168,6 +168,7 @@ var declared []*Kind
 // Kinds returns all kinds.
 func Kinds() []*Kind { return slices.Clone(declared) }
 
+// declare registers a kind for Kinds. Kinds are compared by the returned pointer.
 func declare(k Kind) *Kind {
 	declared = append(declared, &k)
 	return &k

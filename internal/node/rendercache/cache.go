@@ -75,16 +75,20 @@ func (c *Cache) Stats() (bytes, renders, compressions int64) {
 	return c.used, c.renderCount.Load(), c.compressionCount.Load()
 }
 
-// Get returns the document at a revision of the view, or a newer one. The caller must release it. Get fails with
+// Get returns the document at a revision of the view, or a newer one. The first request for a document renders
+// it, and the others wait for that result until deadline. The caller must release the document. Get fails with
 // the render's error, config.ErrOverloaded or ErrAbandoned.
 func (c *Cache) Get(
 	ctx context.Context, deadline time.Time, key Key, view *config.View, revision uint64,
 ) (*Document, error) {
 	key.featureLevel = view.Settings.FeatureLevel
+	// Only files and overlays merge values, and the merged values are validated. So only those documents depend
+	// on the schemas.
 	if key.Files != "" || strings.Contains(key.Layers, LayerSeparator) {
 		key.schemaRevision = view.SchemaRevision(key.Namespace)
 	}
 	doc, isNew, err := c.acquireOrShed(ctx, key, view.Generation(), revision)
+	// Replace the cached document if its keys have changed.
 	for err == nil && !isNew && !doc.isCurrentAt(view, revision) {
 		c.drop(doc)
 		doc.Release()
@@ -97,11 +101,11 @@ func (c *Cache) Get(
 	case <-doc.done:
 		err = doc.err
 	default:
-		caller := ctx
+		requestCtx := ctx
 		ctx, cancel := context.WithDeadline(ctx, deadline)
 		defer cancel()
 		if isNew {
-			c.build(ctx, doc, renderJob{view, caller.Done()})
+			c.build(ctx, doc, renderJob{view, requestCtx.Done()})
 		} else {
 			select {
 			case <-doc.done:
@@ -110,6 +114,7 @@ func (c *Cache) Get(
 				return nil, ErrBusy
 			}
 		}
+		// ErrAbandoned asks for a retry, but this request has no time left for one.
 		if err = doc.err; errors.Is(err, ErrAbandoned) && ctx.Err() != nil {
 			err = ErrBusy
 		}
@@ -131,7 +136,7 @@ func (c *Cache) acquire(key Key, generation, revision uint64) (doc *Document, is
 		c.lru.MoveToBack(doc.element)
 		return doc, false, nil
 	}
-	// These strings would keep the whole request line in memory.
+	// Copy the strings. As substrings, they would keep the whole request line in memory.
 	key.Namespace, key.Layers = strings.Clone(key.Namespace), strings.Clone(key.Layers)
 	key.Files, key.Profile, key.Separator =
 		strings.Clone(key.Files), strings.Clone(key.Profile), strings.Clone(key.Separator)

@@ -22,9 +22,11 @@ import (
 // Key identifies a document in the cache.
 type Key struct {
 	Namespace string
-	// Layers are the prefixes, joined by LayerSeparator.
+	// Layers are the prefixes to merge, such as base/ and prod/, joined by LayerSeparator. Later layers override
+	// earlier ones.
 	Layers string
-	// Files are keys relative to each layer, joined by LayerSeparator. Format may then be empty.
+	// Files, unless empty, restricts the render to these keys, relative to each layer and joined by
+	// LayerSeparator. Format may then be empty. Profile and Separator are as in document.FileOptions.
 	Files, Profile, Separator string
 	Format                    config.RenderFormat
 	KeepCase, Explain         bool
@@ -60,7 +62,9 @@ type Document struct {
 	key      Key
 	prefixes []string
 	// sources are the full keys of Key.Files.
-	sources    []string
+	sources []string
+	// generation is the view's Generation. It changes when a snapshot replaces the state, which outdates the
+	// document.
 	generation uint64
 	// checked is the newest revision at which the document is known to be current.
 	checked atomic.Uint64
@@ -77,10 +81,12 @@ type Document struct {
 	done chan struct{}
 	err  error
 
+	// compressing lets one request compute gzipped on behalf of all.
 	compressing sync.Mutex
 	gzipped     atomic.Pointer[Encoded]
 
-	// Cache.mu guards these. element is nil outside the cache.
+	// Cache.mu guards these. bytes is the document's accounted memory, and users counts the requests that have
+	// yet to release it. element is its entry in Cache.lru, or nil outside the cache.
 	bytes   int64
 	users   int
 	element *list.Element
@@ -127,7 +133,8 @@ type renderJob struct {
 }
 
 // build lists the keys of a new document and renders it. Temporary errors aren't cached.
-func (c *Cache) build(ctx context.Context, doc *Document, j renderJob) {
+func (c *Cache) build(ctx context.Context, doc *Document, job renderJob) {
+	// If the render panics, the waiting requests get this error and retry.
 	doc.err = ErrAbandoned
 	defer func() {
 		if errors.Is(doc.err, ErrAbandoned) || errors.Is(doc.err, config.ErrOverloaded) ||
@@ -137,17 +144,18 @@ func (c *Cache) build(ctx context.Context, doc *Document, j renderJob) {
 		close(doc.done)
 	}()
 	if doc.sources != nil {
-		doc.err = c.buildFiles(ctx, doc, j)
+		doc.err = c.buildFiles(ctx, doc, job)
 		return
 	}
-	references, listBytes, err := c.listEntries(ctx, doc, j.view)
+	references, listBytes, err := c.listEntries(ctx, doc, job.view)
 	if err == nil {
-		err = c.render(ctx, doc, j, func() (layers []document.Layer) {
+		err = c.render(ctx, doc, job, func() (layers []document.Layer) {
 			for i, entries := range references {
 				layers = append(layers, config.LayerOf(doc.prefixes[i], entries))
 			}
 			return layers
 		})
+		// Free the memory that listEntries has reserved.
 		c.reserve(doc, -listBytes)
 	}
 	doc.err = err
@@ -193,15 +201,15 @@ func (c *Cache) listEntries(ctx context.Context, doc *Document, view *config.Vie
 
 // render renders the layers, and sets the document's body and headers. It waits for a parser before it calls
 // layers, whose result may be large.
-func (c *Cache) render(ctx context.Context, doc *Document, j renderJob, layers func() []document.Layer) error {
+func (c *Cache) render(ctx context.Context, doc *Document, job renderJob, layers func() []document.Layer) error {
 	if c.parsers.Acquire(ctx, 1) != nil {
 		return ErrAbandoned
 	}
 	defer c.parsers.Release(1)
 	c.renderCount.Add(1)
-	workspace := &document.Workspace{Reserve: c.reserveUntil(j.canceled)}
+	workspace := &document.Workspace{Reserve: c.reserveUntil(job.canceled)}
 	if c.Schemas != nil && doc.key.schemaRevision != 0 {
-		workspace.Schemas = c.Schemas(j.view, doc.key.Namespace)
+		workspace.Schemas = c.Schemas(job.view, doc.key.Namespace)
 	}
 	found := layers()
 	result, err := doc.key.render(workspace, found)
@@ -216,13 +224,14 @@ func (c *Cache) render(ctx context.Context, doc *Document, j renderJob, layers f
 	if result.BreaksSchema {
 		index = 1
 	}
-	result.Warnings = slices.Insert(result.Warnings, index, doc.layerWarnings(j.view, found)...)
+	result.Warnings = slices.Insert(result.Warnings, index, doc.layerWarnings(job.view, found)...)
 	size := cap(result.Bytes) + len(strings.Join(doc.Sources, "")) + len(strings.Join(result.Warnings, ""))
 	if err := c.reserveOrShed(ctx, doc, int64(size)); err != nil {
 		return err
 	}
 	doc.Type, doc.BreaksSchema = []string{strings.Clone(result.MediaType)}, result.BreaksSchema
 	doc.Warnings = truncateWarnings(result.Warnings, maxListedBytes-len(strings.Join(doc.Sources, "")))
+	// The ETag is the first 16 bytes of a SHA-256.
 	sum := sha256.New()
 	if doc.Sources != nil { // A reader must learn that a source is gone, even if the bytes stay.
 		_, _ = fmt.Fprintf(sum, "%q%q", doc.Sources, doc.Type) // A hash never fails.
@@ -252,6 +261,7 @@ func (c *Cache) reserveUntil(canceled <-chan struct{}) document.Reserve {
 	}
 }
 
+// render calls the renderer for the key's kind of document: a tree, the keys under a prefix, or a merged file.
 func (k Key) render(w *document.Workspace, layers []document.Layer) (document.Result, error) {
 	if k.Format == document.Tree {
 		return w.RenderTree(layers, k.FileOptions())
@@ -271,15 +281,16 @@ func (k Key) render(w *document.Workspace, layers []document.Layer) (document.Re
 // Gzipped returns the compressed body, or Plain if memory is short.
 func (doc *Document) Gzipped() *Encoded {
 	c := doc.cache
-	if done := doc.gzipped.Load(); done != nil {
-		return done
+	if encoded := doc.gzipped.Load(); encoded != nil {
+		return encoded
 	}
 	doc.compressing.Lock()
 	defer doc.compressing.Unlock()
-	if done := doc.gzipped.Load(); done != nil {
-		return done
+	if encoded := doc.gzipped.Load(); encoded != nil {
+		return encoded
 	}
-	maxBytes := int64(len(doc.Plain.Body) + len(doc.Plain.Body)/256 + 64) // Random bytes grow a little.
+	// Reserve for the worst case: incompressible data grows a little.
+	maxBytes := int64(len(doc.Plain.Body) + len(doc.Plain.Body)/256 + 64)
 	if !c.reserve(doc, maxBytes) {
 		return &doc.Plain
 	}
@@ -288,12 +299,13 @@ func (doc *Document) Gzipped() *Encoded {
 		body = bytes.Clone(c.Compressors.compress(doc.Plain.Body))
 		return nil
 	})
+	// Return the unused part of the reservation.
 	c.reserve(doc, int64(len(body))-maxBytes)
 	if err != nil {
 		return &doc.Plain
 	}
 	c.compressionCount.Add(1)
-	done := newEncoded(body, GzipTag(doc.Plain.Tag[0]), []string{"gzip"})
-	doc.gzipped.Store(&done)
-	return &done
+	encoded := newEncoded(body, GzipTag(doc.Plain.Tag[0]), []string{"gzip"})
+	doc.gzipped.Store(&encoded)
+	return &encoded
 }

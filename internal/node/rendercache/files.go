@@ -11,6 +11,10 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config/document"
 )
 
+// A render merges the keys of one or more layers (a prefix and its overlays, such as base/ and prod/) into one
+// document. With Key.Files, it merges only the named keys. Each file in each layer is a source: the file
+// app.yaml has the sources base/app.yaml and prod/app.yaml. A source need not exist.
+
 // Sources returns each layer's Files as full keys, in the order of merging. The prefixes
 // "app" and "app/" give the same keys. The result is nil without Files.
 func (k Key) Sources() (sources []string) {
@@ -71,6 +75,7 @@ func truncateWarnings(warnings []string, maxBytes int) []string {
 // CheckSources refuses sources whose list would be too long if all of them existed. So a
 // request that works today keeps working when a further source is written.
 func CheckSources(sources []string) error {
+	// Start with the commas between the sources.
 	size := len(sources) - 1
 	for _, source := range sources {
 		size += len(escapeSource(source))
@@ -118,6 +123,7 @@ func (doc *Document) unchanged(view *config.View, since, revision uint64) bool {
 	}
 	for i, source := range doc.sources {
 		entry, err := view.GetAt(doc.key.Namespace, source, revision)
+		// The source was deleted, created or modified. Revision 0 stands for a source that was missing.
 		if err != nil || (entry == nil && doc.sourceRevisions[i] != 0) ||
 			(entry != nil && entry.ModRevision != doc.sourceRevisions[i]) {
 			return false
@@ -127,17 +133,18 @@ func (doc *Document) unchanged(view *config.View, since, revision uint64) bool {
 }
 
 // buildFiles reads the sources and renders those that exist.
-func (c *Cache) buildFiles(ctx context.Context, doc *Document, j renderJob) error {
+func (c *Cache) buildFiles(ctx context.Context, doc *Document, job renderJob) error {
 	layers, revisions := make([]document.Layer, len(doc.prefixes)), make([]uint64, len(doc.sources))
 	var found, counts []string
 	size := 0
 	for i, source := range doc.sources {
-		entry, err := j.view.GetAt(doc.key.Namespace, source, doc.Revision)
+		entry, err := job.view.GetAt(doc.key.Namespace, source, doc.Revision)
 		if err != nil {
 			return err
 		} else if entry == nil {
 			continue
 		}
+		// sources is ordered by layer, and each layer has the same number of them.
 		layer := &layers[i/(len(doc.sources)/len(layers))]
 		layer.Parts = append(layer.Parts, document.Part{
 			Key: source, MediaType: entry.MediaType, Value: entry.Value, Revision: entry.ModRevision, Author: entry.Author,
@@ -158,7 +165,7 @@ func (c *Cache) buildFiles(ctx context.Context, doc *Document, j renderJob) erro
 			config.MaxRenderBytes)
 	}
 	doc.Sources = []string{strings.Join(found, ",")}
-	return c.render(ctx, doc, j, func() []document.Layer { return layers })
+	return c.render(ctx, doc, job, func() []document.Layer { return layers })
 }
 
 // escapeSource percent-encodes the bytes of a key that a comma-separated header can't contain.

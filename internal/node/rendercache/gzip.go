@@ -50,7 +50,8 @@ func (c Compressors) deflate(out *bytes.Buffer, chunk []byte) {
 	w.Reset(nil) // An idle compressor must not keep the buffer.
 }
 
-// GzipStream builds one gzip member chunk by chunk.
+// GzipStream builds a gzip stream chunk by chunk. It writes the header and trailer itself, because a gzip.Writer
+// would hold a compressor for the whole response.
 type GzipStream struct {
 	compressors    Compressors
 	out            bytes.Buffer
@@ -76,7 +77,7 @@ func (s *GzipStream) Add(data []byte) {
 // WriteTo writes what has been compressed since the last call.
 func (s *GzipStream) WriteTo(w io.Writer) (int64, error) { return s.out.WriteTo(w) }
 
-// End returns the rest of the stream.
+// End returns the rest of the stream, with gzip's trailer: the CRC-32 and the size of the uncompressed data.
 func (s *GzipStream) End() []byte {
 	s.out.WriteString(lastBlock)
 	return binary.LittleEndian.AppendUint32(binary.LittleEndian.AppendUint32(s.out.Bytes(), s.checksum), s.size)

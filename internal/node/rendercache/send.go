@@ -10,6 +10,9 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
+// A document stays in memory while it is being sent, so clients that stop reading could fill the cache. When a
+// render needs that memory, the cache sheds those stalled readers: it aborts their responses.
+
 const (
 	// A reader is stalled once the write of one chunk of sendChunkBytes has taken stallAfter.
 	sendChunkBytes = 128 << 10
@@ -112,6 +115,8 @@ func (c *Cache) shed(bytes int64) (sending bool) {
 	var stalled []*sender
 	byDocument, now := map[*Document][]*sender{}, time.Now()
 	for s := range c.senders {
+		// Include the readers that are already aborted. Their memory is about to be freed, and counts toward
+		// bytes.
 		if s.abort == nil || now.Sub(s.since) >= stallAfter {
 			stalled, byDocument[s.doc] = append(stalled, s), append(byDocument[s.doc], s)
 		}

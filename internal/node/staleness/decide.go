@@ -2,6 +2,10 @@ package staleness
 
 import "time"
 
+// A member is current if it has recently passed a read barrier, which proves that it is up to date. Otherwise it
+// is stale. This file decides from that, and from the peers' states, whether the member keeps its clients and
+// stays in the Kubernetes Service.
+
 // Phase says how a member treats its clients.
 type Phase uint8
 
@@ -44,7 +48,8 @@ type observation struct {
 
 // state is the result of decide. The zero value is a current member.
 type state struct {
-	phase   Phase
+	phase Phase
+	// unready is set while the member must fail its readiness probe.
 	unready bool
 	// aloneSince is when a stale member last had a current peer, or else when it became stale.
 	aloneSince time.Time
@@ -64,6 +69,8 @@ func decide(s state, o observation) state {
 	return decideCurrent(s, o)
 }
 
+// decideStale handles a member that is stale now. It turns unready only while a peer is current, so that a lost
+// quorum doesn't take all members out of the Service.
 func decideStale(s state, o observation) state {
 	if s.phase == Current || o.peerCurrent {
 		s.aloneSince = o.now
@@ -80,6 +87,8 @@ func decideStale(s state, o observation) state {
 	return s
 }
 
+// decideCurrent handles a member that is current now. If it was unready, it stays so for readyDelay, which
+// prevents flapping.
 func decideCurrent(s state, o observation) state {
 	if s.phase != Current {
 		s.phase = Current

@@ -11,6 +11,10 @@ import (
 	"github.com/conclave-dev/conclave/internal/bounded"
 )
 
+// A member's staleness is the age of its last successful read barrier. Up to a threshold the member is current,
+// and above it stale. A Monitor runs three loops: one passes barriers, one probes the peers on demand, and one
+// decides on the member's Phase and readiness.
+
 const (
 	// barrierInterval is the time between the starts of two read barriers.
 	barrierInterval = 500 * time.Millisecond
@@ -148,6 +152,7 @@ func (m *Monitor) runProbes(ctx context.Context) {
 	}
 }
 
+// runDecisions periodically observes the member, and publishes its phase and readiness, until ctx ends.
 func (m *Monitor) runDecisions(ctx context.Context) {
 	var current state
 	decidedAt := time.Now()
@@ -198,6 +203,7 @@ func (m *Monitor) publish(ctx context.Context, s state, o observation) {
 	m.status.Store(&status)
 }
 
+// logChange logs a change of the phase or the readiness at once, and a new cause at most every causeLogInterval.
 func (m *Monitor) logChange(before, after state) {
 	cause := m.Status().Cause
 	stateChanged := before.phase != after.phase || before.unready != after.unready

@@ -11,10 +11,12 @@ const replyLifetime = 3 * time.Second
 
 // Peer is another member, as it described itself in its reply to a probe.
 type Peer struct {
-	ID      uint64
-	Name    string
+	ID   uint64
+	Name string
+	// Current is set if the peer has recently passed a read barrier, and so is up to date.
 	Current bool
-	Ready   bool
+	// Ready is set if the peer is also ready for clients.
+	Ready bool
 }
 
 // peerTable holds each peer's latest reply. It is safe for concurrent use.

@@ -2,7 +2,8 @@ package staleness
 
 import "sync/atomic"
 
-// Signal publishes a member's phase to its requests. One goroutine calls Set, and any may read.
+// Signal publishes a member's phase (Current, Stale or QuorumLost) to its requests. One goroutine calls Set, and
+// any may read.
 type Signal struct {
 	latest atomic.Pointer[publishedPhase]
 }

@@ -10,7 +10,8 @@ import (
 	"sync"
 )
 
-// Handler serves these routes below /console/tour-api/:
+// Handler serves the data of the console's animated tour of Raft. A moment is one frame of an animation. The
+// routes are below /console/tour-api/:
 //
 //	GET story                    the chapters, with their moments
 //	GET scenes                   the list of scenes
@@ -57,6 +58,7 @@ func serveOnce[T any](record func() (T, error)) http.HandlerFunc {
 	}
 }
 
+// serveSession replays the actions in the query on a new simulated cluster, and responds with their moments.
 func serveSession(w http.ResponseWriter, r *http.Request) {
 	query := r.URL.Query()
 	seen, err := strconv.Atoi(cmp.Or(query.Get("seen"), "0"))

@@ -9,6 +9,9 @@ import (
 	"github.com/conclave-dev/conclave/internal/raftscript"
 )
 
+// The playground lets a visitor of the tour act on a simulated Raft cluster, and returns moments, the frames of
+// the animation. The server keeps no session: each request repeats all actions so far.
+
 // maxActions bounds a session, and so its virtual time to 40 seconds.
 const maxActions = 100
 
@@ -51,7 +54,8 @@ func (r *recorder) runAll(commands ...string) error {
 
 var errUnknownAction = errors.New("use heal, wait 100, wait 400, or one of write, crash, restart, cut, slow and fast with a member from A to E")
 
-// commandFor translates an action. Only known words reach the script runner.
+// commandFor translates a visitor's action, such as "restart B", into a raftscript command. Only known words
+// reach the script runner.
 func (r *recorder) commandFor(action string) (string, error) {
 	verb, object, _ := strings.Cut(action, " ")
 	switch action {
@@ -83,6 +87,7 @@ func (r *recorder) commandFor(action string) (string, error) {
 func moveAcross(members []raftscript.MemberView, name string) string {
 	var near, far []string
 	for _, m := range members {
+		// near is side 0. Every member keeps its side, except the named one.
 		if (m.Side == 0) != (m.Name == name) {
 			near = append(near, m.Name)
 		} else {

@@ -46,10 +46,11 @@ type client struct {
 	Name    string `json:"name"`
 	Command string `json:"command"`
 	State   string `json:"state"`
-	member  string
+	// member is the member that received the write.
+	member string
 }
 
-// recorder runs commands and turns each round of events into moments.
+// recorder runs raftscript commands on a simulated cluster, and turns each round of events into moments.
 type recorder struct {
 	runner  raftscript.Runner
 	moments []moment
@@ -57,10 +58,12 @@ type recorder struct {
 	round    []raftscript.Event
 	view     raftscript.View
 	inFlight []message
-	sent     int
-	clients  []client
-	dropped  []droppedWrite
-	err      error
+	// sent counts the messages, to give each an ID.
+	sent    int
+	clients []client
+	dropped []droppedWrite
+	// err is the first error of observe, which can't return one. run reports it.
+	err error
 }
 
 func newRecorder() *recorder {
@@ -82,6 +85,8 @@ func (r *recorder) run(command string) (string, error) {
 	return out, nil
 }
 
+// observe is the runner's callback for each event. It collects events until a round ends or messages are
+// delivered. Then it adds a moment for each sentence that describes them.
 func (r *recorder) observe(e raftscript.Event) {
 	if e.Kind != raftscript.RoundEnded && e.Kind != raftscript.Delivered {
 		r.round = append(r.round, e)
@@ -99,8 +104,8 @@ func (r *recorder) observe(e raftscript.Event) {
 	r.findDropped(before)
 	for _, s := range narrate(r.round, before) {
 		// A client's message arrives within one moment.
-		r.inFlight = slices.DeleteFunc(r.inFlight, func(f message) bool {
-			return r.client(f.From) != nil || r.client(f.To) != nil
+		r.inFlight = slices.DeleteFunc(r.inFlight, func(m message) bool {
+			return r.client(m.From) != nil || r.client(m.To) != nil
 		})
 		for _, e := range s.events {
 			r.track(e)
@@ -125,6 +130,7 @@ func (r *recorder) findDropped(before raftscript.View) {
 	}
 }
 
+// timedOut reports whether the event is the expiry of a member's election timeout.
 func timedOut(e raftscript.Event) bool {
 	return e.Kind == raftscript.RoleChanged && e.Role == raft.PreCandidate
 }
@@ -169,10 +175,10 @@ func (r *recorder) client(name string) *client {
 	return nil
 }
 
-func (r *recorder) send(f message) {
+func (r *recorder) send(m message) {
 	r.sent++
-	f.ID = r.sent
-	r.inFlight = append(r.inFlight, f)
+	m.ID = r.sent
+	r.inFlight = append(r.inFlight, m)
 }
 
 func (r *recorder) addMoment(text string, actors []string, detail bool) {

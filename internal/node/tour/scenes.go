@@ -7,7 +7,8 @@ import (
 	"github.com/conclave-dev/conclave/pkg/raft/testdata/scenes"
 )
 
-// scene is a tested transcript of pkg/raft, and its line in the table of contents.
+// scene is one animation of the console's tour of Raft. It replays a transcript, which is a test script of
+// pkg/raft with its expected output. Part and Title are its line in the table of contents.
 type scene struct {
 	Part  string `json:"part"`
 	Title string `json:"title"`
@@ -51,7 +52,8 @@ var allScenes = []scene{
 	{partition, "The minority rolls back", "25-rolls-back", "heal"},
 }
 
-// recording is a chapter, a scene or a visitor's session. Playback starts at moment Start.
+// recording holds the moments (frames) of a chapter, a scene or a visitor's session. Playback starts at moment
+// Start.
 type recording struct {
 	Title   string   `json:"title,omitempty"`
 	Summary string   `json:"summary,omitempty"`
@@ -62,6 +64,8 @@ type recording struct {
 // block is a command of a transcript, with the comment above it and its output.
 type block struct{ comment, command, output string }
 
+// parseTranscript splits a transcript at blank lines. A block has optional "#" comments, a command, a line
+// "----" and the command's output.
 func parseTranscript(text string) []block {
 	var blocks []block
 	for paragraph := range strings.SplitSeq(strings.TrimSpace(text), "\n\n") {
@@ -89,10 +93,10 @@ func (c scene) load() (recording, error) {
 
 // record runs a transcript. It fails if the run differs from the tested output.
 func (c scene) record(blocks []block) (recording, error) {
-	r, s := newRecorder(), recording{Summary: blocks[0].comment}
+	r, result := newRecorder(), recording{Summary: blocks[0].comment}
 	for _, b := range blocks {
-		if b.command == c.from && s.Start == 0 {
-			s.Start = len(r.moments) - 1
+		if b.command == c.from && result.Start == 0 {
+			result.Start = len(r.moments) - 1
 		}
 		out, err := r.run(b.command)
 		if err != nil {
@@ -102,6 +106,6 @@ func (c scene) record(blocks []block) (recording, error) {
 			return recording{}, fmt.Errorf("scene %s: %q differs from its transcript", c.file, b.command)
 		}
 	}
-	s.Moments = r.moments
-	return s, nil
+	result.Moments = r.moments
+	return result, nil
 }

@@ -9,15 +9,17 @@ import (
 	"github.com/conclave-dev/conclave/internal/raftscript"
 )
 
-// sentence describes the events of a round that share a template. In a template,
-// $who stands for the actors and $whom for their peers. [one|many] agrees with $who.
+// sentence describes the events of one round of the simulation that share a template. In a template, $who stands
+// for the actors and $whom for their peers. [one|many] agrees with $who. For example, "$who [votes|vote] for
+// $whom" becomes "B and C vote for A."
 type sentence struct {
 	template string
 	actors   []string
 	events   []raftscript.Event
 }
 
-// narrate groups the events of a round into sentences, causes first.
+// narrate groups the events of a round into sentences. It sorts them by kind, which puts causes before their
+// effects.
 func narrate(round []raftscript.Event, before raftscript.View) []sentence {
 	slices.SortStableFunc(round, func(a, b raftscript.Event) int { return cmp.Compare(a.Kind, b.Kind) })
 	var all []sentence
@@ -38,6 +40,7 @@ func narrate(round []raftscript.Event, before raftscript.View) []sentence {
 	return all
 }
 
+// pluralForms matches [one|many]. $1 is the singular, and $2 the plural.
 var pluralForms = regexp.MustCompile(`\[([^|]*)\|([^\]]*)\]`)
 
 // String fills in the template.

@@ -13,7 +13,9 @@ import (
 //go:embed story.txt
 var storyScript string
 
-// recordStory records the tour's chapters.
+// recordStory records the tour's chapters as moments, the frames of an animation. In story.txt, a chapter starts
+// with the line "= Title", followed by a line of summary and its script. Those chapters share one simulated
+// cluster.
 func recordStory() ([]recording, error) {
 	problem, err := recordProblem()
 	if err != nil {
@@ -35,6 +37,7 @@ func recordStory() ([]recording, error) {
 // Other lines are commands, whose generated sentences are marked as details.
 func (r *recorder) recordChapter(lines []string) ([]moment, error) {
 	r.moments = nil
+	// Only the clients that are still waiting carry over from the previous chapter.
 	r.clients = slices.DeleteFunc(r.clients, func(c client) bool { return c.State != "waiting" })
 	for _, line := range lines {
 		first := len(r.moments)
@@ -57,7 +60,8 @@ func (r *recorder) recordChapter(lines []string) ([]moment, error) {
 func recordProblem() (recording, error) {
 	const first, second = "SET 3", "SET 8"
 	steps := []struct {
-		text     string
+		text string
+		// a and b are the commands for the replicas A and B.
 		a, b     []string
 		messages []message
 	}{

@@ -8,6 +8,10 @@ import (
 	"github.com/conclave-dev/conclave/pkg/raft"
 )
 
+// This file words the events of a simulated Raft cluster for the console's tour. In a template, $who stands for
+// the acting members and $whom for their peers. [one|many] gives the singular and the plural, to agree with
+// $who. sentence.String fills them in.
+
 // describe returns the template of an event's sentence, or "" if it needs none.
 // before is the state at the start of the round.
 func describe(e raftscript.Event, before raftscript.View) string {
@@ -99,6 +103,7 @@ func describeCommit(e *raft.Entry, previous raftscript.MemberView) string {
 	return text
 }
 
+// describeOutcome converts the simulator's result of a write to the client's state and a phrase.
 func describeOutcome(outcome string) (state, words string) {
 	if reason, refused := strings.CutPrefix(outcome, "refused, "); refused {
 		return "failed", "its write is refused: " + reason
@@ -113,6 +118,8 @@ func describeOutcome(outcome string) (state, words string) {
 	}
 }
 
+// describeWait returns the sentence for time that has passed. It names the members whose election timeouts
+// expire at the next tick, or else the leaders.
 func describeWait(millis int, v raftscript.View) string {
 	text := fmt.Sprintf("%d ms pass", millis)
 	if millis >= 2000 {
@@ -149,7 +156,7 @@ func describeEntries(all []raft.Entry) string {
 	}
 }
 
-// messageWords describes a message. A request's template omits the sender.
+// messageWords describes a message. kind and label are for its animation. A request's template omits the sender.
 type messageWords struct {
 	kind, label, template string
 	reply                 bool

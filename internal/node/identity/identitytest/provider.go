@@ -65,6 +65,7 @@ func (p *Provider) Trust(file *admin.IdentityFile) { file.OIDC = &p.Config }
 
 // Token returns a one-hour ID token for a verified address and its groups.
 func (p *Provider) Token(email string, groups []string, edits ...func(claims map[string]any)) string {
+	// Start from a ServiceAccount token. The first edit turns its claims into an ID token's.
 	return p.Signer.Load().Token("", append([]func(map[string]any){func(c map[string]any) {
 		delete(c, "kubernetes.io")
 		delete(c, "nbf")

@@ -6,6 +6,10 @@ import (
 	"github.com/conclave-dev/conclave/internal/node/rollout/readertable"
 )
 
+// An app is one simulated program with its pods. It reads a document, its part of the channel's configuration,
+// either through a reader in each pod, or through a ConfigExport (it then "is an export"). An export first tests
+// a change in a trial pod, an extra pod next to the workload's own.
+
 // readerKind is how an app's pods get their configuration.
 type readerKind string
 
@@ -105,6 +109,7 @@ func (s *source) versionIn(release version) version {
 	return release
 }
 
+// addSource adds a document that consists of a common base and the named overlay. A NUL separates the layers.
 func (w *world) addSource(name string, changed bool) source {
 	request := readertable.Request{Namespace: "pay", Channel: "live", Layers: "app/base/\x00app/" + name + "/"}
 	w.changedLayers[request.Layers] = changed

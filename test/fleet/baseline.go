@@ -9,11 +9,11 @@ import "github.com/conclave-dev/conclave/pkg/config"
 // floorGrace is how many seconds a workload may have too few working pods; see checkFloor.
 const floorGrace = 90
 
-// commitToBaseline applies a commit to the baseline workload.
+// commitToBaseline applies a git commit to the baseline workload.
 func (a *app) commitToBaseline(keys version) {
 	next := a.source.versionIn(keys)
-	if a.baseline != nil && a.baseline.shared != next {
-		a.baseline.shared = next
+	if a.baseline != nil && a.baseline.configMapVersion != next {
+		a.baseline.configMapVersion = next
 		a.baseline.restart()
 	}
 }
@@ -38,7 +38,7 @@ func (l *workload) isHealthyOn(keys version) bool {
 	healthyPods := l.count(func(p *pod) bool {
 		return p.isCurrent() && p.isUp() && p.version == wanted && p.faultOn(wanted).symptom == healthy
 	})
-	return l.shared == wanted && healthyPods == l.app.replicas && len(l.pods) == healthyPods
+	return l.configMapVersion == wanted && healthyPods == l.app.replicas && len(l.pods) == healthyPods
 }
 
 // checkFloor checks the promise Floor: the protected workload must not have fewer working pods than both the
@@ -61,33 +61,35 @@ func (a *app) checkFloor() {
 		w.fail("floor: for %d s, %s has had fewer working pods than its baseline workload and its minimum; now %d of %d",
 			a.belowFloor, a.name, working, floor)
 	} else if a.belowFloor > floorGrace {
+		// The baseline workload did better only by luck, which is counted, but isn't a failure.
 		w.luckyBaseline = true
 	}
 }
 
 // promisesFloor reports whether the last rollout had the feature level that Floor and Arrival need.
-func (w *world) promisesFloor() bool { return w.attempt().level >= config.RetryLevel }
+func (w *world) promisesFloor() bool { return w.lastAttempt().level >= config.RetryLevel }
 
 // checkArrival checks the promise Arrival at the end of a run: if the baseline workload is healthy on git's
 // keys, the protected workload must be too. A channel has one stable release, so the promise covers only keys
 // that work for all its readers.
 func (w *world) checkArrival() {
-	baselineFails := w.anyApp(func(a *app) bool { return a.baseline != nil && !a.baseline.isHealthyOn(w.keys) })
-	if baselineFails || w.isBad(w.keys) || !w.promisesFloor() || w.personBlocksChange() {
+	baselineFails := w.anyApp(func(a *app) bool { return a.baseline != nil && !a.baseline.isHealthyOn(w.gitVersion) })
+	if baselineFails || w.isBad(w.gitVersion) || !w.promisesFloor() || w.personBlocksChange() {
 		return
 	}
+	// A withdrawn or halted change needn't arrive if a documented limit applies.
 	stopped := w.channel.Rollout.State == config.RolloutWithdrawn || w.channel.Fleet.Halted != ""
 	if stopped && w.mayStayStopped() {
 		return
 	}
 	for _, a := range w.apps {
 		switch {
-		case a.baseline == nil, a.protected.isHealthyOn(w.keys):
+		case a.baseline == nil, a.protected.isHealthyOn(w.gitVersion):
 		case w.anyApp((*app).lacksCapacityToUpdate):
 			w.luckyBaseline = true
 		default:
 			w.fail("arrival: the baseline workload of %s is healthy on %s, but the protected workload isn't: %s",
-				a.name, w.keys, w.ready.Message)
+				a.name, w.gitVersion, w.ready.Message)
 		}
 	}
 }

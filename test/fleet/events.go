@@ -2,6 +2,11 @@ package fleet
 
 import "github.com/conclave-dev/conclave/pkg/config"
 
+// This file schedules the random disturbances of a simulated run. Times are seconds since its start, and
+// w.at(second, name, f) calls f at that second. commitAt is when the change under test is committed to git. An
+// app with a ConfigExport has two workloads, which get the same events: the one that Conclave protects, and a
+// baseline workload without Conclave.
+
 // planFleetEvent schedules one random event that can happen to any fleet.
 func (w *world) planFleetEvent(at int) {
 	a := oneOf(w, w.apps...)
@@ -95,6 +100,7 @@ func (w *world) planOutage(at, length int, service string, until *int) {
 }
 
 func (w *world) planScaling(at int, a *app, replicas int) {
+	// Only one pod of such an app can run.
 	if a.locksVolume {
 		replicas = min(replicas, 1)
 	}

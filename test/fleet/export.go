@@ -9,6 +9,10 @@ import (
 	"github.com/conclave-dev/conclave/pkg/client"
 )
 
+// This file simulates the ConfigExport controller around the real trial.Decide. An export tests the candidate
+// (the version being rolled out) in a trial, a ReplicaSet of extra pods. It then shares the candidate with the
+// workload's own pods, by writing it to their ConfigMap or Secret.
+
 // These are the seconds between two reconciles.
 const (
 	idleReconcileInterval = 10
@@ -42,7 +46,8 @@ type groupMember struct {
 	restartAnnotation string
 	// verdict is the export's last report. An outage of the operator or the store resets it.
 	verdict client.Verdict
-	poll    poll
+	// poll is the export's last request to the store.
+	poll poll
 }
 
 func newExportGroup(a *app) *exportGroup {
@@ -72,7 +77,7 @@ func (g *exportGroup) addMember(name string, target v1.ExportTarget, s source) {
 
 func (g *exportGroup) tick() {
 	w := g.w
-	if !w.serves() || w.now < w.operatorDownUntil {
+	if !w.storeServes() || w.now < w.operatorDownUntil {
 		for _, m := range g.members {
 			m.verdict = client.Verdict{}
 		}
@@ -182,7 +187,7 @@ func (g *exportGroup) deliver(in *trial.Input, share bool) {
 		g.w.log("%s writes %s", a.name, shared)
 		a.checkUpdate(shared)
 		a.sharedAt = g.w.now
-		a.protected.shared = shared
+		a.protected.configMapVersion = shared
 		a.protected.revision++
 		g.requeueSoon()
 		return
@@ -249,6 +254,7 @@ func (g *exportGroup) runTrials(in *trial.Input, plan *trial.Plan) {
 	}
 }
 
+// ensureTrial returns the named trial's ReplicaSet. It creates a missing one without pods.
 func (l *workload) ensureTrial(name string, trialVersion version) *replicaSet {
 	for _, set := range l.trials {
 		if set.name == name {

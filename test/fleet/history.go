@@ -6,8 +6,10 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
-// This file records the ground truth of a run, against which the checks compare Conclave's decisions. A baseline
-// exit is an exit that a program has on every version.
+// This file records the ground truth of a run, against which the checks compare Conclave's decisions. Times are
+// seconds since the run's start. The candidate is the version being rolled out, and a trial pod is an extra pod
+// in which an export tests it. The protected workload is the one that Conclave serves. A baseline exit is an
+// exit that a program has on every version.
 
 const (
 	// provenAfter is how many seconds a pod must be ready to count as having worked.
@@ -20,7 +22,8 @@ const (
 
 // attempt is the history of one rollout.
 type attempt struct {
-	version            version
+	version version
+	// level is the store's feature level at the start.
 	level              uint64
 	startedAt, endedAt int
 	// retry is set if the rollout before had the same version, and was withdrawn.
@@ -34,9 +37,10 @@ type appHistory struct {
 	// longestRun has, for each version, the most seconds for which a program worked with it in this rollout.
 	// longestTrial is the same for trial pods. An entry is 0 if no pod was ready.
 	longestRun, longestTrial [len(versionNames)]int
-	// present is set if the app had a working reader when the rollout began.
-	present         bool
-	hadUnhealthyPod bool
+	// hadWorkingReader is set if the app had a working reader when the rollout began, and the leader could know
+	// that.
+	hadWorkingReader bool
+	hadUnhealthyPod  bool
 	// failedOnStable is set once one of its programs has failed on the stable release.
 	failedOnStable bool
 	// These are the last times at which a program worked, a pod was deleted, and the replicas changed.
@@ -86,19 +90,19 @@ type podHistory struct {
 	countedAt int
 }
 
-// attempt returns the running or last rollout.
-func (w *world) attempt() *attempt { return w.attempts[len(w.attempts)-1] }
+// lastAttempt returns the running or last rollout.
+func (w *world) lastAttempt() *attempt { return w.attempts[len(w.attempts)-1] }
 
 // recordStart checks the start of a rollout, adds its attempt, and resets the apps' counters.
 func (w *world) recordStart(r *config.Rollout) {
 	next := &attempt{version: versionNamed(r.Release.Name), level: w.level, startedAt: w.now}
 	if len(w.attempts) > 0 {
-		next.retry = w.attempt().withdrawn && w.attempt().version == next.version
+		next.retry = w.lastAttempt().withdrawn && w.lastAttempt().version == next.version
 		w.checkStart(next)
 	}
 	w.attempts = append(w.attempts, next)
 	for _, a := range w.apps {
-		a.present = a.workedAt >= w.now-1 && w.now-w.electedAt > refillTime
+		a.hadWorkingReader = a.workedAt >= w.now-1 && w.now-w.electedAt > refillTime
 		a.secondsWithoutCapacity = 0
 		a.failedTrial = a.failedTrial && next.retry
 		a.needsCandidateSince = 0
@@ -109,7 +113,7 @@ func (w *world) recordStart(r *config.Rollout) {
 
 // recordEnd records how the last rollout ended.
 func (w *world) recordEnd(r *config.Rollout) {
-	last := w.attempt()
+	last := w.lastAttempt()
 	last.endedAt = w.now
 	last.withdrawn = r.State == config.RolloutWithdrawn
 	for _, a := range w.apps {
@@ -138,7 +142,7 @@ func (p *pod) recordWork() {
 	run := now - p.cleanSince
 	if p.isTrial() {
 		a.longestTrial[p.version] = max(a.longestTrial[p.version], run)
-	} else if a.kind == export && p.version == a.protected.shared {
+	} else if a.kind == export && p.version == a.protected.configMapVersion {
 		run = max(run, now-a.sharedAt) // An export's pods together count as one reader.
 	}
 	if !p.servesErrors() {
@@ -168,6 +172,7 @@ func (p *pod) recordFailure(cause externalCause) {
 	p.inBaselineExit = false
 	p.cleanSince = now
 	p.failedOnStable = p.failedOnStable || !p.candidate
+	// A failure counts as new if it is a stray crash, the first on this version, or has lasted another interval.
 	if cause == strayCrash || p.countedAt < p.receivedAt || now-p.countedAt >= failureInterval {
 		p.countedAt = now
 		p.recordExternalCause(cause)

@@ -6,8 +6,17 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
-// This file has the exemptions from the promises Blame, Floor and Arrival (see doc.go). "Limit N" refers to the
-// numbered list under "Limits of the promises" in docs/reference/rollouts.md.
+// The simulator fails a run that breaks one of Conclave's promises. This file has the documented exceptions to
+// three of them ("Limits of the promises" in docs/reference/rollouts.md):
+//
+//   - Blame: a good change isn't withdrawn, unless an external cause, such as an outage, made it look bad.
+//   - Floor: a workload that Conclave protects doesn't stay below both its minimum of working pods and the
+//     baseline workload, a copy that runs without Conclave.
+//   - Arrival: if the baseline workload ends healthy on a change, so does the protected workload.
+//
+// The candidate is the version being rolled out, and the stable version is the one before. A ConfigExport first
+// runs the candidate in an extra trial pod. A baseline exit, which has nothing to do with the baseline workload,
+// is a container exit that a program has on every version.
 
 // externalCause is an event other than the candidate that can make a rollout fail. It is recorded for the
 // rollout in which it hit a reader of the candidate, so it excuses that rollout's withdrawal and no later one.
@@ -43,11 +52,13 @@ type interference struct {
 	departures map[string]int
 }
 
+// recordExternalCause excuses a withdrawal of the running rollout, if there is one. Pass true for
+// looksLikeEvidence if Conclave can't tell the cause from a bad candidate, and so needn't retry.
 func (w *world) recordExternalCause(cause externalCause, looksLikeEvidence bool) {
-	if !w.running() {
+	if !w.rolloutIsRunning() {
 		return
 	}
-	current := &w.attempt().interference
+	current := &w.lastAttempt().interference
 	current.externalCause = cause
 	current.looksLikeEvidence = current.looksLikeEvidence || looksLikeEvidence
 }
@@ -56,25 +67,29 @@ func (w *world) recordExternalCause(cause externalCause, looksLikeEvidence bool)
 // withdrawal.
 func (p *pod) recordExternalCause(cause externalCause) {
 	w, a := p.w, p.app
-	if cause == noExternalCause || p.workload != a.protected || p.version != w.attempt().version {
+	if cause == noExternalCause || p.workload != a.protected || p.version != w.lastAttempt().version {
 		return
 	}
 	switch {
 	case p.isTrial() && cause == badImage:
 		// The stable pods with this image fail too, so the operator can tell that the candidate isn't the cause.
 	case p.isTrial():
+		// Conclave retries after a trial pod that never worked, but blames the candidate if the pod worked
+		// first.
 		w.recordExternalCause(cause, p.worked)
 	case a.kind == export:
-		w.attempt().failuresAfterTrial++
-		// After the trial, the second failure withdraws. A pod in a long back-off can reach that alone, because
-		// it counts again after each failureInterval.
-		if w.attempt().failuresAfterTrial >= 2 || 2*max(p.init.backOff, p.main.backOff) >= failureInterval {
+		w.lastAttempt().failuresAfterTrial++
+		// After the trial, the second failure withdraws. A pod whose next back-off (twice the last) is long can
+		// reach that alone, because it counts again after each failureInterval.
+		if w.lastAttempt().failuresAfterTrial >= 2 || 2*max(p.init.backOff, p.main.backOff) >= failureInterval {
 			w.recordExternalCause(cause, true)
 		}
 	case cause == outage:
+		// The pod has its own reader, which reports the crash as a failure on the candidate.
 		w.recordExternalCause(cause, true)
 	case cause == badImage && (a.kind == follow || a.kind == script):
-		w.recordExternalCause(cause, true) // It dies before it can report on either release.
+		// Such a reader dies with its program, before it can report on either release.
+		w.recordExternalCause(cause, true)
 	}
 }
 
@@ -88,10 +103,10 @@ func (p *pod) recordBaselineExit() {
 
 func (p *pod) exits() int { return p.init.exits + p.main.exits + p.helper.exits }
 
-// trackBaselineExits updates baselineExitsSeen from the live pods. The value stays unchanged during an update to
-// the candidate.
+// trackBaselineExits sets baselineExitsSeen to the most baseline exits that the operator can see in a live pod.
+// The value stays unchanged while the workload's ConfigMap holds the candidate.
 func (a *app) trackBaselineExits() {
-	if a.exitPattern == noExitPattern || a.protected.shared != a.w.stable() {
+	if a.exitPattern == noExitPattern || a.protected.configMapVersion != a.w.stable() {
 		return
 	}
 	a.baselineExitsSeen = 0
@@ -102,9 +117,11 @@ func (a *app) trackBaselineExits() {
 	}
 }
 
-// recordVanishing records that a pod disappears without a last report.
+// recordVanishing records that a pod disappears without a last report. If it had the candidate, the leader can't
+// rule out that the candidate killed it.
 func (p *pod) recordVanishing() {
 	p.w.seemedFailing = true
+	// The pod ran the candidate, had received it, or was assigned it by the store.
 	hadCandidate := p.candidate || p.offered.Candidate || p.poll.choice.Rollout != 0
 	// A StatefulSet's next pod has the same name, so the leader attributes this pod's failures to it.
 	inheritsBlame := p.set.image == brokenImage && p.app.strategy == statefulSet
@@ -113,8 +130,10 @@ func (p *pod) recordVanishing() {
 	}
 }
 
-// recordLeaving records that a reader shuts down gracefully.
+// recordLeaving records that a reader shuts down gracefully, in the cases that the leader counts against the
+// candidate.
 func (p *pod) recordLeaving() {
+	// A StatefulSet's pod returns under the same name, so it looks like one reader that keeps restarting.
 	if p.app.strategy == statefulSet && p.poll.choice.Rollout != 0 {
 		p.w.recordDeparture(p.name)
 	}
@@ -123,8 +142,9 @@ func (p *pod) recordLeaving() {
 	}
 }
 
+// recordDeparture counts a reader's departure with the candidate. The third under one name excuses a withdrawal.
 func (w *world) recordDeparture(name string) {
-	current := &w.attempt().interference
+	current := &w.lastAttempt().interference
 	if current.departures == nil {
 		current.departures = map[string]int{}
 	}
@@ -134,23 +154,25 @@ func (w *world) recordDeparture(name string) {
 	}
 }
 
-// mayStayStopped reports whether the last withdrawal or halt is exempt from the promise Arrival.
+// mayStayStopped reports whether a good change may stay withdrawn or halted, as an exception to Arrival.
 func (w *world) mayStayStopped() bool {
-	last := w.attempt()
+	last := w.lastAttempt()
 	switch {
 	case last.externalCause == person:
-		return true // Limit 3.
+		return true // The operator never retries a change that a person withdrew.
 	case last.withdrawn && w.keysBreakAnotherReader():
-		return true // Limit 1.
+		return true // The change does harm another reader of the channel.
 	case last.externalCause == noExternalCause, w.anyApp((*app).needsChange):
+		// Nothing excuses the withdrawal, or an app is down without the change, which must cause a retry.
 		return false
 	case last.looksLikeEvidence && w.channel.Attempt.Cause == config.CauseEvidence:
-		return true // Limit 1 and, without a trial, limit 2.
+		return true // A chance failure counted as evidence against the change, so no retry is scheduled.
 	}
-	return w.retries() >= scheduledRetries // Limit 2.
+	return w.retries() >= scheduledRetries // The external cause has outlasted all retries.
 }
 
-// needsChange reports whether the stable version has stopped working for an app.
+// needsChange reports whether the stable version has stopped working for an app, because its password was
+// revoked or its new image needs the change. Scenarios do that only to the first app.
 func (a *app) needsChange() bool {
 	w := a.w
 	return a == w.apps[0] && w.stable() == oldVersion && (w.now >= w.revokedAt || a.image == needsNewVersion)
@@ -167,26 +189,27 @@ func (w *world) retries() (n int) {
 	return n
 }
 
-// personBlocksChange reports whether a person has withdrawn the change, or requires a trial for which capacity
-// is lacking (limit 3).
+// personBlocksChange reports whether a person has withdrawn the change that git holds, or requires a trial for
+// which capacity is lacking. Neither Floor nor Arrival applies then.
 func (w *world) personBlocksChange() bool {
-	if !w.running() {
-		return w.attempt().externalCause == person && w.attempt().version == w.keys
+	if !w.rolloutIsRunning() {
+		return w.lastAttempt().externalCause == person && w.lastAttempt().version == w.gitVersion
 	}
 	return w.anyApp(func(a *app) bool { return a.requireTrial && a.trialPods > 0 && a.secondsWithoutCapacity > 0 })
 }
 
-// serviceIsDown reports whether the store, the operator or Prometheus is down (limit 4).
+// serviceIsDown reports whether the store, the operator or Prometheus is down. Changes may wait meanwhile, so
+// Floor doesn't apply.
 func (w *world) serviceIsDown() bool {
-	return !w.serves() || w.now < w.operatorDownUntil || w.now < w.prometheusDownUntil
+	return !w.storeServes() || w.now < w.operatorDownUntil || w.now < w.prometheusDownUntil
 }
 
 // blocksRetry reports whether the retry of a good change waits for the app's replicas, or for capacity for its
-// trial pod (limit 4). Run then supplies both, and the change must arrive.
+// trial pod. That wait is allowed. Run then calls allowRetry, after which the change must arrive.
 func (a *app) blocksRetry() bool {
 	w := a.w
-	awaitsRetry := w.attempt().withdrawn || (w.attempt().retry && w.running())
-	if a.kind != export || w.isBad(w.keys) || !awaitsRetry {
+	awaitsRetry := w.lastAttempt().withdrawn || (w.lastAttempt().retry && w.rolloutIsRunning())
+	if a.kind != export || w.isBad(w.gitVersion) || !awaitsRetry {
 		return false
 	}
 	return a.replicas == 0 || (a.failedTrial && a.protected.lacksCapacity(a.protected.trials))
@@ -203,20 +226,21 @@ func (w *world) allowRetry() {
 }
 
 // awaitsRestart reports whether the pod is down only because it wasn't restarted at the same moment as the
-// baseline workload (limit 6). The baseline workload's content wouldn't fix it.
+// baseline workload. By luck, such a restart can replace an unhealthy pod or end a back-off. The baseline
+// workload's content wouldn't fix the pod, so it doesn't count against Floor.
 func (p *pod) awaitsRestart() bool {
 	backsOffAfterOutage := !p.main.up && p.lastCause == outage
-	baselineVersion := p.app.baseline.shared
-	failsLikeBaseline := p.failing && p.version == baselineVersion && p.workload.shared == baselineVersion &&
+	baselineVersion := p.app.baseline.configMapVersion
+	failsLikeBaseline := p.failing && p.version == baselineVersion && p.workload.configMapVersion == baselineVersion &&
 		p.faultOn(baselineVersion).symptom != healthy
 	return !p.isTrial() && !p.works() &&
 		(p.unhealthy || p.set.image == brokenImage || backsOffAfterOutage || failsLikeBaseline)
 }
 
 // missedItsDependency reports whether the last retry came before the change's dependency arrived, while the
-// workload as a whole still works on the stable content (limit 2).
+// workload as a whole still works on the stable content. No further retry is owed, so Floor doesn't apply.
 func (a *app) missedItsDependency() bool {
-	last := a.w.attempt()
+	last := a.w.lastAttempt()
 	return last.withdrawn && last.externalCause == missingDependency &&
 		a.w.retries() >= scheduledRetries && !a.protected.fails()
 }

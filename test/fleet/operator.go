@@ -14,17 +14,22 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
+// This file simulates the ConfigChannel controller around the real decision.Decide. The controller starts a
+// rollout for each git commit, and runs the Prometheus checks. A version stands for the content of all keys, and
+// times of type int are seconds since the run's start.
+
 const operatorName = "configchannel:pay/live"
 
 // operator holds the state of the ConfigChannel, its controller, and the keys in git.
 type operator struct {
 	resource *v1.ConfigChannel
 	status   v1.ConfigChannelStatus
-	round    *decision.Round
+	// round is the last finished run of the Prometheus checks, or nil.
+	round *decision.Round
 	// ready is the condition Ready.
 	ready decision.ConditionReason
-	// keys is the version in git.
-	keys version
+	// gitVersion is the version in git.
+	gitVersion version
 	// keysRevision is the store revision of the last commit.
 	keysRevision uint64
 	// changedAt is when the operator saw the keys change.
@@ -67,7 +72,7 @@ func (w *world) setUpOperator(p config.ChannelPolicy) {
 // commit simulates a git commit that changes the keys to a version.
 func (w *world) commit(keys version) {
 	w.revision++
-	w.keys = keys
+	w.gitVersion = keys
 	w.keysRevision = w.revision
 	w.changedAt = w.time()
 	w.nextReconcile = w.now
@@ -82,14 +87,14 @@ func (w *world) observe() *decision.Observed {
 	o := &decision.Observed{
 		Resource: w.resource, Status: w.status, ClusterID: w.clusterID, Level: int64(w.level), Round: w.round,
 		Keys: decision.Keys{
-			Revision:  w.revision,
-			Newest:    w.keysRevision,
-			Count:     1,
-			Digest:    w.keys.String(),
-			Changed:   w.changedAt,
-			Committed: true,
+			Revision:       w.revision,
+			Newest:         w.keysRevision,
+			Count:          1,
+			Digest:         w.gitVersion.String(),
+			Changed:        w.changedAt,
+			FromConfigSets: true,
 		},
-		Matches: r.Release.Name == w.keys.String(), MatchesStable: c.Stable.Name == w.keys.String(),
+		Matches: r.Release.Name == w.gitVersion.String(), MatchesStable: c.Stable.Name == w.gitVersion.String(),
 		Now: w.time(), Quiet: 10 * time.Second, HasPrometheus: true,
 	}
 	o.Channel = &client.Channel{
@@ -154,6 +159,7 @@ func (w *world) runOperator() {
 		w.changedAt = w.time()
 		return
 	}
+	// Like the real controller, react at once to each step of a running rollout.
 	sawStep := w.watchesRollout && w.channel.Revision != w.wokeExportsFor
 	if (w.now < w.nextReconcile && !sawStep) || w.now < w.downUntil {
 		return
@@ -183,7 +189,7 @@ func (w *world) runOperator() {
 // wakeExports triggers a reconcile of each export if the channel has changed. A change of their pods triggers
 // none, as if the operator lacked the permission to watch workloads.
 func (w *world) wakeExports() {
-	w.watchesRollout = w.running()
+	w.watchesRollout = w.rolloutIsRunning()
 	if w.wokeExportsFor == w.channel.Revision {
 		return
 	}
@@ -213,7 +219,7 @@ func (w *world) execute(n *decision.Next) {
 			return
 		}
 		w.status.ClusterID = w.clusterID
-		w.request(next, "")
+		w.writeRequested(next, "")
 	case decision.Start, decision.StartNow:
 		w.start(operatorName, n.Action == decision.StartNow)
 	case decision.Retry:
@@ -222,16 +228,16 @@ func (w *world) execute(n *decision.Next) {
 			w.fail("the operator asked for a retry that the store refuses: %v", err)
 			return
 		}
-		w.request(next, operatorName)
+		w.writeRequested(next, operatorName)
 	case decision.Promote:
-		w.request(rollout.Complete(c, "it was promoted on request"), "")
+		w.writeRequested(rollout.Complete(c, "it was promoted on request"), "")
 	case decision.Withdraw:
-		w.request(rollout.Withdraw(c, n.Reason, cause), "")
+		w.writeRequested(rollout.Withdraw(c, n.Reason, cause), "")
 	case decision.FailCheck:
-		w.request(rollout.Fail(c, n.Reason, cause), "")
+		w.writeRequested(rollout.Fail(c, n.Reason, cause), "")
 		w.checkEnd()
 	case decision.Hold:
-		w.request(rollout.Hold(c, n.Reason), "")
+		w.writeRequested(rollout.Hold(c, n.Reason), "")
 		w.at(w.now+60, "a person ends the hold", w.startByHand)
 	default:
 		w.fail("the operator took the unexpected action %d", n.Action)

@@ -35,7 +35,7 @@ type Keys string
 const (
 	// GoodKeys work for all readers in the end.
 	GoodKeys Keys = "good"
-	// BadKeys harm a reader within a bake.
+	// BadKeys harm a reader within a bake, the time for which a rollout's step watches its readers.
 	BadKeys Keys = "bad"
 	// SlowlyBadKeys harm a reader only after minutes.
 	SlowlyBadKeys Keys = "bad after minutes"
@@ -62,6 +62,7 @@ type Outcome struct {
 	Cause string
 }
 
+// outcome classifies the run's current state, for the statistics over all seeds.
 func (w *world) outcome() Outcome {
 	o := Outcome{Family: w.family, OldLevel: !w.promisesFloor(), Keys: GoodKeys}
 	if w.showsWithinBake() {
@@ -70,10 +71,10 @@ func (w *world) outcome() Outcome {
 		o.Keys = SlowlyBadKeys
 	}
 	switch {
-	case w.running():
+	case w.rolloutIsRunning():
 		o.End = Waits
 		o.Cause = cmp.Or(w.causeOfWait(), "unexplained")
-	case w.stable() == w.keys:
+	case w.stable() == w.gitVersion:
 		o.End = Completed
 		o.Cause = w.causeOfCompletion()
 	default:
@@ -83,6 +84,8 @@ func (w *world) outcome() Outcome {
 	return o
 }
 
+// causeOfCompletion explains a rollout that completed untested, with a bad change, or only in a retry. It
+// returns "" for a normal completion. A document is the configuration that one app reads.
 func (w *world) causeOfCompletion() string {
 	result := w.result()
 	switch {
@@ -94,16 +97,17 @@ func (w *world) causeOfCompletion() string {
 		return "documents weren't told apart"
 	case w.showsWithinBake():
 		return "the readers that it harms were away"
-	case w.attempt().retry:
+	case w.lastAttempt().retry:
 		return "a retry"
 	}
 	return ""
 }
 
+// causeOfWithdrawal explains why a good change was withdrawn. It returns "" for a bad change.
 func (w *world) causeOfWithdrawal() string {
-	last := w.attempt()
+	last := w.lastAttempt()
 	switch {
-	case w.isBad(w.keys):
+	case w.isBad(w.gitVersion):
 		return ""
 	case last.externalCause != noExternalCause:
 		return string(last.externalCause)

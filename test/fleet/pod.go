@@ -2,6 +2,10 @@ package fleet
 
 import "github.com/conclave-dev/conclave/internal/agent/verdict"
 
+// Times in this file are seconds since the run's start. Each change that Kubernetes would show increments
+// workload.revision, which makes the simulated controllers look again. The pods of an export read a ConfigMap
+// when they start; every other pod has its own reader of the store.
+
 const (
 	// The kubelet doubles a container's back-off from shortestBackOff to longestBackOff, and
 	// forgets it after a run of backOffResetAfter.
@@ -74,6 +78,7 @@ func (l *workload) addPod(set *replicaSet, name string) {
 	l.revision++
 }
 
+// isTrial reports whether the pod is an extra pod in which an export tests a new version.
 func (p *pod) isTrial() bool { return p.set.trialVersion != noVersion }
 
 func (p *pod) isCurrent() bool { return p.set == p.workload.current() }
@@ -89,6 +94,7 @@ func (p *pod) bind() {
 	p.workload.revision++
 }
 
+// tick simulates one second of the pod.
 func (p *pod) tick() {
 	if p.removed && p.w.now >= p.stopsAt {
 		p.gone = true
@@ -137,7 +143,7 @@ func (p *pod) readContent() {
 	case p.isTrial():
 		p.use(p.set.trialVersion)
 	case p.app.kind == export:
-		p.use(p.workload.shared)
+		p.use(p.workload.configMapVersion)
 	default:
 		p.startReader()
 	}
@@ -189,6 +195,7 @@ func (p *pod) runProgram() {
 	case symptom == freezes:
 		p.frozen = true
 	case symptom == failsProbe:
+		// The program fails on the stable release, so check that a rollout with the fix reaches it in time.
 		if !p.candidate && age > 10 {
 			p.checkRescueDelay()
 		}
@@ -251,7 +258,7 @@ func (p *pod) remove() {
 		p.stopIn(p.app.drain)
 	case p.app.kind == export:
 		p.stopIn(0)
-	case !p.main.up, p.frozen, p.app.kind == script, !p.w.serves():
+	case !p.main.up, p.frozen, p.app.kind == script, !p.w.storeServes():
 		p.vanish()
 	default:
 		p.stopIn(p.app.drain)

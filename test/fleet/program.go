@@ -110,6 +110,7 @@ func (p *pod) programFaultOn(v version) fault {
 		return fault{symptom: crashes, cause: outage}
 	case image == brokenImage:
 		return fault{symptom: crashes, cause: badImage}
+	// The program's exports disagree, its image needs the new version, or an older pod has locked its volume.
 	case v == mixedVersion, v == oldVersion && image == needsNewVersion, a.locksVolume && p != p.workload.pods[0]:
 		return fault{symptom: crashes}
 	case isFirstApp && v == oldVersion && w.now >= w.revokedAt:
@@ -154,6 +155,7 @@ func (s symptom) exitCode() int {
 	case exits:
 		return 0
 	case failsLiveness:
+		// This is 128 + SIGTERM, with which the kubelet stops the container.
 		return 143
 	default:
 		return 1

@@ -7,19 +7,24 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
+// This file checks Conclave's promises against what really happened in a simulated run; each check states its
+// promise. The candidate is the version being rolled out, and a bake is how long a step watches the readers that
+// have it. An external cause is a disturbance, such as an outage, that can make a good change look bad. Times
+// are seconds since the run's start, and 0 means never.
+
 // maxRescueDelay is how many seconds pods may keep failing while the leader knows that they need the candidate.
 const maxRescueDelay = 100
 
 // coversEachGroup reports whether the promises hold for each reader group, which here is an app. With several
 // apps, that needs config.FleetLevel and at most rollout.MaxCompared groups.
 func (w *world) coversEachGroup() bool {
-	return len(w.apps) == 1 || (w.attempt().level >= config.FleetLevel && len(w.apps) <= rollout.MaxCompared)
+	return len(w.apps) == 1 || (w.lastAttempt().level >= config.FleetLevel && len(w.apps) <= rollout.MaxCompared)
 }
 
 // checkBlast checks the promise Small blast: at most one reader at a time runs a bad change.
 func (w *world) checkBlast() {
 	promised := w.change == badForAll || (w.change == badForOne && w.coversEachGroup())
-	if !promised || !w.running() || w.channel.Steps()[0] != config.StepOne {
+	if !promised || !w.rolloutIsRunning() || w.channel.Steps()[0] != config.StepOne {
 		return
 	}
 	exposed := 0
@@ -37,7 +42,7 @@ func (w *world) checkBlast() {
 // scaled or unhealthy and, as an export, could run a trial pod.
 func (a *app) couldBeTried() bool {
 	lacksTrial := a.kind == export && (!a.allowsTrial() || a.secondsWithoutCapacity > 0)
-	return a.present && a.scaledAt == 0 && !a.hadUnhealthyPod && !lacksTrial
+	return a.hadWorkingReader && a.scaledAt == 0 && !a.hadUnhealthyPod && !lacksTrial
 }
 
 // isExposed reports whether the running rollout gives the new version to a pod that didn't need it.
@@ -46,7 +51,7 @@ func (p *pod) isExposed() bool {
 	case p.version != newVersion:
 		return false
 	case p.app.kind == export:
-		return p.isTrial() || p.workload.shared == newVersion
+		return p.isTrial() || p.workload.configMapVersion == newVersion
 	}
 	return !p.failedOnStable && rollout.Choose(p.w.channel, &p.poll.report).Rollout != 0
 }
@@ -57,7 +62,7 @@ func (w *world) checkEnd() {
 	if state == config.RolloutCompleted && w.change != reverted {
 		w.checkEvidence()
 	}
-	if state == config.RolloutWithdrawn && !w.isBad(w.attempt().version) {
+	if state == config.RolloutWithdrawn && !w.isBad(w.lastAttempt().version) {
 		w.checkBlame()
 	}
 }
@@ -65,7 +70,7 @@ func (w *world) checkEnd() {
 // checkBlame checks the withdrawal of a version that isn't bad. The withdrawal needs an external cause (the
 // promise Blame), and must not take a fix from readers that need it (No harm).
 func (w *world) checkBlame() {
-	last, result, reason := w.attempt(), w.result(), w.channel.Rollout.Reason
+	last, result, reason := w.lastAttempt(), w.result(), w.channel.Rollout.Reason
 	// Below level 6, the leader can't give a failed reader the stable release to compare.
 	cannotCompare := last.level < config.FleetLevel &&
 		(w.change != good || w.anyApp(func(a *app) bool { return a.hadUnhealthyPod }))
@@ -73,6 +78,7 @@ func (w *world) checkBlame() {
 	case result.blamesSilence && !result.inconclusive:
 		w.fail("blame: silence counted as evidence: %s", reason)
 	case last.externalCause != noExternalCause, cannotCompare && result.inconclusive:
+		// The withdrawal is excused.
 	case !w.comesWithImage():
 		w.fail("blame: a good change was withdrawn without an external cause: %s", reason)
 	case !w.mayBeUnaware():
@@ -104,9 +110,9 @@ func (w *world) checkEvidence() {
 	}
 	for _, a := range w.apps {
 		a.checkLastBake()
-		ran := a.longestRun[w.attempt().version]
+		ran := a.longestRun[w.lastAttempt().version]
 		exempt := (result.droppedGroup && a.mayBeDropped()) || (a.kind == export && a.lacksReplicas())
-		if a.changed && a.present && !exempt && ran < seconds(w.channel.Policy.Bake) {
+		if a.changed && a.hadWorkingReader && !exempt && ran < seconds(w.channel.Policy.Bake) {
 			w.fail("evidence: no reader of %s ran the change for more than %d s, but: %s", a.name, ran, reason)
 		}
 	}
@@ -130,9 +136,9 @@ func (a *app) lacksReplicas() bool {
 // the pod needs the candidate, it must get it within maxRescueDelay.
 func (p *pod) checkRescueDelay() {
 	a, w := p.app, p.w
-	needsRevert := w.change == reverted && w.keys == oldVersion && w.attempt().level >= config.FleetLevel
+	needsRevert := w.change == reverted && w.gitVersion == oldVersion && w.lastAttempt().level >= config.FleetLevel
 	needsCandidate := needsRevert || p.set.image == needsNewVersion
-	if !needsCandidate || !w.running() || a.kind == export {
+	if !needsCandidate || !w.rolloutIsRunning() || a.kind == export {
 		return
 	}
 	lastDisruption := max(w.electedAt, w.downUntil, w.lateUntil, a.podDeletedAt-maxRescueDelay)
@@ -147,7 +153,7 @@ func (p *pod) checkRescueDelay() {
 // checkStatus checks the promise Truth: the ConfigChannel must not stay Synced while none of its readers works.
 func (w *world) checkStatus() {
 	a := w.apps[0]
-	stableIsBad := w.change == reverted && w.keys == newVersion
+	stableIsBad := w.change == reverted && w.gitVersion == newVersion
 	if w.ready.Reason != v1.ReasonSynced || !stableIsBad || a.scaledAt > 0 || w.leaderIsNew() {
 		return
 	}
@@ -168,20 +174,21 @@ func (w *world) checkEndlessWait() {
 	}
 }
 
+// checkRemedy checks that some status tells a person how to end a running rollout's wait.
 func (w *world) checkRemedy() {
-	if w.running() && !w.statusNamesRemedy() {
+	if w.rolloutIsRunning() && !w.statusNamesRemedy() {
 		w.fail("truth: the rollout waits for a person, and no status names a remedy: %s", w.ready.Message)
 	}
 }
 
 // causeOfWait returns the allowed cause for which the rollout waits for a person, or "" if there is none.
 func (w *world) causeOfWait() string {
-	ambiguous := w.attempt().externalCause != noExternalCause
+	ambiguous := w.lastAttempt().externalCause != noExternalCause
 	isDown := func(a *app) bool { return a.changed && w.now-a.workedAt > 60 }
 	switch {
-	case !w.running() && w.restored && ambiguous:
+	case !w.rolloutIsRunning() && w.restored && ambiguous:
 		return "a restore lost the withdrawal"
-	case !w.running():
+	case !w.rolloutIsRunning():
 		return ""
 	case w.level < config.FleetLevel && w.outageUntil > 0:
 		return "an outage at level 5"
@@ -195,7 +202,7 @@ func (w *world) causeOfWait() string {
 		return "no replicas"
 	case w.anyApp(func(a *app) bool { return isDown(a) && a.hadUnhealthyPod }):
 		return "a document's only reader is unhealthy"
-	case w.anyApp(func(a *app) bool { return isDown(a) && a.harmed && w.isBad(w.keys) }):
+	case w.anyApp(func(a *app) bool { return isDown(a) && a.harmed && w.isBad(w.gitVersion) }):
 		return "a document's readers died"
 	}
 	return ""

@@ -5,6 +5,10 @@ import (
 	"github.com/conclave-dev/conclave/pkg/client"
 )
 
+// This file simulates a pod's reader around the agent's real verdict.Tracker. The reader long-polls the store.
+// Each request carries its verdict on whether the program works, and the response is the document to run: the
+// stable one, or a rollout's candidate.
+
 // requestsPerSecond limits a reader's requests within one tick.
 const requestsPerSecond = 3
 
@@ -21,6 +25,7 @@ type reader struct {
 	poll poll
 }
 
+// startReader starts the reader with its container. Only its saved state and copy survive from the last run.
 func (p *pod) startReader() {
 	p.etag = ""
 	p.poll = poll{}
@@ -34,7 +39,7 @@ func (p *pod) startReader() {
 // runReader simulates one second of the reader and its program.
 func (p *pod) runReader() {
 	w := p.w
-	serves := w.serves()
+	serves := w.storeServes()
 	if serves && w.changedDuringPoll(&p.poll) {
 		d, ended := w.wake(&p.app.source, &p.poll)
 		if ended {
@@ -52,11 +57,13 @@ func (p *pod) runReader() {
 		if !p.main.up || p.frozen || !serves {
 			return
 		}
+		// The long poll stays open until it times out, or the verdict changes.
 		if w.now < p.poll.ends && p.verdict() == p.poll.verdict {
 			return
 		}
 		d := p.report()
 		if d.ETag != p.etag {
+			// A new document ends the poll at once.
 			p.poll.ends = 0
 		}
 		p.receive(d)
@@ -67,6 +74,7 @@ func (p *pod) report() client.Document {
 	return p.w.serveRequest(&p.app.source, p.name, &p.poll, p.verdict())
 }
 
+// verdict returns the tracker's verdict, reduced to what this kind of reader can report.
 func (p *pod) verdict() client.Verdict {
 	v := p.tracker.VerdictOn(p.etag)
 	switch p.app.kind {
@@ -86,6 +94,7 @@ func (p *pod) receive(d client.Document) {
 	p.offered = d
 	offer := verdict.Document{ETag: d.ETag, Candidate: d.Candidate}
 	justStarted := p.w.now-p.main.started < seconds(verdict.RescueWait)
+	// An agent whose program failed on the stable document waits briefly for a running rollout's candidate.
 	if p.removed || (d.Channel.Rollout != 0 && justStarted && p.tracker.AwaitsRescue(offer)) {
 		return
 	}
@@ -108,6 +117,7 @@ func (p *pod) receive(d client.Document) {
 // endReader ends the reader together with its program. Only an agent reports the exit, and saves state for its
 // next run.
 func (p *pod) endReader(how symptom) {
+	// The program keeps failing on the stable release, so check that a rollout with the fix reaches it in time.
 	if p.savedState.FailedETag != "" && !p.candidate {
 		p.checkRescueDelay()
 	}
@@ -119,7 +129,7 @@ func (p *pod) endReader(how symptom) {
 	if p.app.kind != supervisor && p.app.kind != oldAgent {
 		return
 	}
-	if p.w.serves() {
+	if p.w.storeServes() {
 		p.report()
 	}
 	p.savedState = p.tracker.SavedState()

@@ -9,8 +9,10 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
-// This file checks the rules for exports and retries that the promises in doc.go don't imply. A trial pod is the
-// extra pod in which an export tests the candidate before it updates its workload.
+// This file checks the rules for exports and retries that the promises in doc.go don't imply. The candidate is
+// the version being rolled out. An export tests it in an extra trial pod, which must work for a set time (a
+// bake), and then shares it with the real pods through their ConfigMap. A baseline exit is a container exit that
+// a program has on every version. Times are seconds since the run's start.
 
 const (
 	// reactionTime is how many seconds the operator may take to react: two idle reconcile intervals.
@@ -54,7 +56,7 @@ func (a *app) checkTrialPods() {
 		return
 	}
 	readyPods := l.count(func(p *pod) bool { return !p.isTrial() && p.ready })
-	a.trialUnwanted = streak(a.trialUnwanted, a.replicas == 0 || !a.allowsTrial() || !w.running() || running > 1)
+	a.trialUnwanted = streak(a.trialUnwanted, a.replicas == 0 || !a.allowsTrial() || !w.rolloutIsRunning() || running > 1)
 	a.trialInTheWay = streak(a.trialInTheWay, l.lacksCapacity(l.sets) && readyPods > 0)
 	switch {
 	case a.locksVolume:
@@ -78,14 +80,14 @@ func streak(before int, isTrue bool) int {
 func (w *world) checkStart(next *attempt) {
 	retryIsJustified := w.retryIsDue() || w.anyApp((*app).hasFailedOnStable) || w.anyApp((*app).hasNewSetup)
 	switch {
-	case next.retry && w.attempt().externalCause == person:
+	case next.retry && w.lastAttempt().externalCause == person:
 		w.fail("retry: the operator retried what a person withdrew")
 	case next.retry && !w.restored && !retryIsJustified:
 		w.fail("retry: try %d came %d s after the withdrawal, although the stable release works",
-			w.retries()+2, w.now-w.attempt().endedAt)
+			w.retries()+2, w.now-w.lastAttempt().endedAt)
 	case len(w.attempts) >= maxAttempts:
 		w.fail("retry: the channel has had %d rollouts", len(w.attempts))
-	case w.running() && next.version == nextVersion && w.anyApp((*app).sharesCandidate) &&
+	case w.rolloutIsRunning() && next.version == nextVersion && w.anyApp((*app).sharesCandidate) &&
 		!w.anyApp((*app).updateMayBeBlocked):
 		w.fail("next commit: new keys replaced a rollout whose candidate works in real pods")
 	}
@@ -96,12 +98,12 @@ func (w *world) retryIsDue() bool {
 	delays := [scheduledRetries]int{60, 180, 540}
 	done := w.retries()
 	return w.channel.Attempt.Cause != config.CauseEvidence && done < len(delays) &&
-		w.now-w.attempt().endedAt >= delays[done]
+		w.now-w.lastAttempt().endedAt >= delays[done]
 }
 
 // hasNewSetup reports whether an export that rejected the last rollout has had its workload edited since.
 func (a *app) hasNewSetup() bool {
-	return min(a.rejectedAt, a.setupChangedAt) > a.w.attempt().startedAt
+	return min(a.rejectedAt, a.setupChangedAt) > a.w.lastAttempt().startedAt
 }
 
 // hasFailedOnStable reports whether the app may have given cause for a retry outside the schedule.
@@ -111,8 +113,9 @@ func (a *app) hasFailedOnStable() bool {
 
 // checkRetryStatus checks that Ready doesn't flap during a retry that no reader has accepted.
 func (w *world) checkRetryStatus() {
-	last := w.attempt()
-	if !w.running() || !last.retry || w.restored || w.keys != last.version || w.ready.Reason != v1.ReasonProgressing {
+	last := w.lastAttempt()
+	if !w.rolloutIsRunning() || !last.retry || w.restored || w.gitVersion != last.version ||
+		w.ready.Reason != v1.ReasonProgressing {
 		return
 	}
 	if !w.anyApp(func(a *app) bool { return a.longestRun[last.version] > 0 || w.fault.symptom == servesErrors }) {
@@ -123,11 +126,12 @@ func (w *world) checkRetryStatus() {
 // checkRevertTrial checks that the trial of a revert is short, if nothing else could have delayed it.
 func (a *app) checkRevertTrial(v version) {
 	w := a.w
-	undisturbed := len(w.apps) == 1 && w.lastEventAt < w.attempt().startedAt && !w.leaderIsNew() && w.now > w.lateUntil
-	isRevert := w.change == goodButReverted && v == oldVersion && !w.attempt().retry
+	undisturbed := len(w.apps) == 1 && w.lastEventAt < w.lastAttempt().startedAt && !w.leaderIsNew() && w.now > w.lateUntil
+	isRevert := w.change == goodButReverted && v == oldVersion && !w.lastAttempt().retry
 	if !isRevert || !undisturbed || len(w.channel.Policy.Checks) > 0 || a.exitPattern != noExitPattern {
 		return
 	}
+	// A step can have two bakes.
 	if a.longestTrial[v] > len(w.channel.Steps())*2*revertBake+reactionTime {
 		w.fail("revert: the trial of %s took %d s", a.name, a.longestTrial[v])
 	}
@@ -136,14 +140,14 @@ func (a *app) checkRevertTrial(v version) {
 // sharesCandidate reports whether an export's real pods get the candidate, and the operator has had time to say so.
 func (a *app) sharesCandidate() bool {
 	w := a.w
-	return a.kind == export && a.protected.shared == w.attempt().version &&
+	return a.kind == export && a.protected.configMapVersion == w.lastAttempt().version &&
 		a.replicas > 0 && w.now-a.sharedAt > reactionTime
 }
 
 // updateMayBeBlocked reports whether the app updates to the candidate, and its pods have lacked capacity or
 // failed. New keys don't wait for a blocked update.
 func (a *app) updateMayBeBlocked() bool {
-	return a.sharesCandidate() && (a.secondsWithoutCapacity > 0 || a.failedAt >= a.w.attempt().startedAt)
+	return a.sharesCandidate() && (a.secondsWithoutCapacity > 0 || a.failedAt >= a.w.lastAttempt().startedAt)
 }
 
 // checkPlan checks an export's planned pod deletions, trials, status and verdict.
@@ -186,6 +190,7 @@ func (a *app) checkTrialEnd() {
 // checkLastBake checks that a crash in the update has restarted the bake of a rollout that completes now.
 func (a *app) checkLastBake() {
 	w, policy := a.w, &a.w.channel.Policy
+	// The crash may not count if the app failed anyway, or the tolerance covers at least one pod.
 	mayBeExcused := a.failedOnStable || a.replicas*int(policy.TolerancePercent) >= 100
 	crashedInBake := func(p *pod) bool {
 		last := &p.main.last

@@ -7,6 +7,10 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
+// This file makes a seed's random choices. oneOf picks one of its arguments, so repeating an argument makes it
+// more likely, and chance takes a percentage. Times are in seconds. A document is the configuration that one app
+// reads, and a bake is how long a rollout's step watches its readers.
+
 // change is the kind of configuration change that a run tests.
 type change string
 
@@ -95,6 +99,7 @@ func (w *world) choosePolicy() config.ChannelPolicy {
 	if w.chance(96) {
 		policy.Bake = time.Duration(w.between(40, 80)) * time.Second
 		policy.Timeout = time.Duration(w.between(60, 120)) * time.Second
+		// A step is a percentage of the readers, and 0 stands for a single reader.
 		policy.Steps = oneOf(w, [][]config.Step{policy.Steps, {0, 100}, {0, 100}, {0, 50}, {0}, {20, 100}, {100}}...)
 		policy.TolerancePercent = oneOf[uint64](w, 0, 1, 1, 30)
 	}

@@ -17,8 +17,8 @@ type Pods struct{ init, gate, minReady, start int }
 var (
 	// PlainPods have no init containers, readiness gates or minReadySeconds.
 	PlainPods = Pods{}
-	// QuickPods start fast enough for the 90 s of the promise Floor. The rescue of a failing workload takes
-	// about 35 s, plus three pod starts in a row.
+	// QuickPods start fast enough for the promise Floor, by which a workload may lack working pods for at most
+	// 90 s. Delivering a fix to a failing workload takes about 35 s, plus three pod starts in a row.
 	QuickPods = Pods{init: 8, gate: 8, minReady: 8, start: 18}
 	// SlowPods take up to 43 s to get ready, and 30 s more to be available.
 	SlowPods = Pods{init: 20, gate: 15, minReady: 30, start: 43}

@@ -11,9 +11,14 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
+// This file simulates the store around the real packages rollout and readertable. A member (a store node)
+// answers each reader's long poll with a release, and forwards the reader's report to the leader. The leader
+// collects the reports, and advances the rollout by writing the channel's record. Times of type int are seconds.
+
 // store simulates the Conclave cluster: a channel's replicated record, the members and the leader.
 type store struct {
 	channel, backup *config.Channel
+	// level is the feature level, and revision counts the store's writes.
 	level, revision uint64
 	clusterID       string
 	// downUntil is when a lost quorum returns, and lateUntil when reports stop being late.
@@ -27,6 +32,7 @@ type store struct {
 	queue []delivery
 	sent  uint64
 
+	// The remaining fields are the leader's in-memory state.
 	table    *readertable.Table
 	timers   rollout.Timers
 	passes   map[string]rollout.Pass
@@ -46,20 +52,21 @@ func (w *world) setUpStore(policy config.ChannelPolicy) {
 	w.clusterID = "1"
 	w.revision = w.random.Uint64N(1 << 20)
 	w.changedLayers = map[string]bool{}
-	w.keys = oldVersion
+	w.gitVersion = oldVersion
 	w.start(operatorName, false)
 	w.elect()
 }
 
-func (w *world) running() bool { return w.channel.Rollout.State == config.RolloutRunning }
+func (w *world) rolloutIsRunning() bool { return w.channel.Rollout.State == config.RolloutRunning }
 
 func (w *world) stable() version { return versionNamed(w.channel.Stable.Name) }
 
-// levelOfLayout is the feature level that each layout of the command SetChannel needs.
+// levelOfLayout is the feature level that each layout of the command SetChannel needs. The layout is the version
+// of the encoding, in the command's second byte.
 var levelOfLayout = map[byte]uint64{2: config.FleetLevel, 3: config.RetryLevel}
 
-// request writes a change that a person or the operator requested, as package gate does.
-func (w *world) request(next *config.Channel, by string) {
+// writeRequested writes a change that a person or the operator requested, as package gate does.
+func (w *world) writeRequested(next *config.Channel, by string) {
 	if next != w.channel {
 		w.write(rollout.AtLevel(next, w.level), by)
 	}
@@ -94,17 +101,18 @@ func (w *world) write(next *config.Channel, by string) {
 		r.State, r.Release.Name, r.Step, r.First, r.Cut, r.Reason, next.Held, next.Attempt, next.Fleet)
 }
 
-func (w *world) start(by string, now bool) {
-	release := config.ReleaseRef{Name: w.keys.String(), CreateRevision: 1}
-	w.request(rollout.Start(w.channel, release, now), by)
+// start starts a rollout of git's keys. With skipSteps, all readers get them at once.
+func (w *world) start(by string, skipSteps bool) {
+	release := config.ReleaseRef{Name: w.gitVersion.String(), CreateRevision: 1}
+	w.writeRequested(rollout.Start(w.channel, release, skipSteps), by)
 }
 
 func (w *world) startByHand() { w.start("admin", true) }
 
 func (w *world) withdrawByHand() {
-	if w.running() && w.serves() {
+	if w.rolloutIsRunning() && w.storeServes() {
 		w.recordExternalCause(person, true)
-		w.request(rollout.Withdraw(w.channel, "it was withdrawn on request", config.CausePerson), "admin")
+		w.writeRequested(rollout.Withdraw(w.channel, "it was withdrawn on request", config.CausePerson), "admin")
 	}
 }
 
@@ -131,9 +139,9 @@ func (w *world) restore() {
 	w.elect()
 }
 
-// serves reports whether the store responds to readers. After a restore, they wait until the ConfigChannel has
+// storeServes reports whether the store responds to readers. After a restore, they wait until the ConfigChannel has
 // caught up.
-func (w *world) serves() bool {
+func (w *world) storeServes() bool {
 	return w.now >= w.downUntil && w.channel.Held == "" && w.status.CaughtUpClusterID == w.clusterID
 }
 
@@ -205,6 +213,7 @@ func (w *world) wake(s *source, p *poll) (d client.Document, ended bool) {
 	}
 	d = w.document(s, choice)
 	p.ends = 0
+	// Tell the leader that the reader was sent the candidate, in case it dies before its next report.
 	if choice.Rollout != 0 && d.ETag != p.verdict.ETag && p.report.State != readertable.Leaving {
 		sent := choice.Annotate(p.report, false, 0)
 		sent.Sent = true
@@ -257,6 +266,7 @@ func (w *world) deliver() {
 	w.queue = append(waiting, repeats...)
 }
 
+// runLeader simulates one second of the leader. The return of a lost quorum causes an election.
 func (w *world) runLeader() {
 	if w.now < w.downUntil {
 		return
@@ -267,11 +277,12 @@ func (w *world) runLeader() {
 	if w.now%10 == 0 {
 		w.table.Forget(w.time())
 	}
-	if w.running() {
+	if w.rolloutIsRunning() {
 		w.decide()
 	}
 }
 
+// decide runs the leader's real rollout decision, and writes the record that it returns.
 func (w *world) decide() {
 	c := w.channel
 	in := rollout.Input{

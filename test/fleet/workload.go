@@ -13,12 +13,12 @@ type workload struct {
 	name string
 	// sets has the templates that still have pods, oldest first. The last is the current one.
 	sets []*replicaSet
-	// trials are the ReplicaSets in which the app's exports test a candidate.
+	// trials are the ReplicaSets of extra pods in which the app's ConfigExports test a new version.
 	trials []*replicaSet
 	// pods includes trial pods, oldest first.
 	pods []*pod
-	// shared is the version in the ConfigMap and Secret, which a container reads at its start.
-	shared version
+	// configMapVersion is the version in the ConfigMap and Secret, which a container reads at its start.
+	configMapVersion version
 
 	// generation counts the templates, and podsCreated counts the pods.
 	generation, podsCreated int
@@ -44,7 +44,7 @@ type replicaSet struct {
 }
 
 func (a *app) addWorkload(name string) *workload {
-	l := &workload{app: a, name: name, shared: oldVersion}
+	l := &workload{app: a, name: name, configMapVersion: oldVersion}
 	l.restart()
 	a.workloads = append(a.workloads, l)
 	return l
@@ -78,6 +78,8 @@ func (l *workload) scale() {
 	}
 }
 
+// tick simulates one second. The controllers run only after a change, or while a StatefulSet's update may need a
+// person to delete a stuck pod.
 func (l *workload) tick() {
 	waitsForPerson := l.app.strategy == statefulSet && len(l.sets) > 1
 	if l.reconciledRevision != l.revision || waitsForPerson {

@@ -11,7 +11,7 @@ import (
 
 // All times of the simulator are whole seconds since the start of the run.
 const (
-	// commitAt is when the change is committed. The fleet has settled by then.
+	// commitAt is when the change under test is committed to git. The fleet has settled by then.
 	commitAt = 130
 	// never is later than the end of any run.
 	never = 1 << 30
@@ -43,18 +43,20 @@ type world struct {
 	// seemedFailing is set once a pod has become unhealthy or vanished. The leader may then give the candidate
 	// early to a replacement that doesn't need it.
 	seemedFailing bool
-	// luckyBaseline becomes Report.LuckyBaseline.
+	// luckyBaseline is set if a workload's copy without Conclave did better only by the timing of its restarts.
 	luckyBaseline bool
 	// failure is the first broken promise.
 	failure string
 }
 
-// Run simulates one seed. trace may be nil.
+// Run simulates the rollout of one configuration change, with all choices drawn from seed, and checks Conclave's
+// promises (see the package comment). It writes the events to trace, which may be nil.
 func Run(seed uint64, pods Pods, trace io.Writer) Report {
 	w := &world{random: rand.New(rand.NewPCG(seed, 7)), trace: trace, events: map[int][]func(){}}
 	w.setUp(rand.New(rand.NewPCG(seed, 8)), pods)
 	w.simulate()
 	outcome := w.outcome()
+	// A retry may wait for replicas or capacity. Supply both, and check that the change then arrives.
 	if w.anyApp((*app).blocksRetry) {
 		w.checkRemedy()
 		w.at(w.now, "replicas and room return", w.allowRetry)
@@ -94,7 +96,8 @@ func (w *world) isOver() bool {
 	longestRollout := (len(w.channel.Steps()) + 2) * seconds(policy.Bake+policy.Timeout)
 	lastStart := w.attempts[min(len(w.attempts), maxAttempts)-1].startedAt
 	deadline := max(w.lastEventAt, lastStart) + longestRollout
-	if !w.running() || !w.apps[0].lacksCapacityToUpdate() {
+	// A rollout that lacks the capacity to ever finish needs no extra time.
+	if !w.rolloutIsRunning() || !w.apps[0].lacksCapacityToUpdate() {
 		deadline += extraRunTime
 	}
 	return w.hasConverged() || w.now >= deadline
@@ -106,12 +109,12 @@ func (w *world) hasConverged() bool {
 	if !w.keysAreSettled() || w.status.Rollout.NextRetryTime != nil {
 		return false
 	}
-	quietFor := w.now - max(w.attempt().endedAt, w.lastEventAt)
+	quietFor := w.now - max(w.lastAttempt().endedAt, w.lastEventAt)
 	withdrawn := w.channel.Rollout.State == config.RolloutWithdrawn
 	switch {
 	case quietFor > settlingTime:
 		return true
-	case withdrawn && (quietFor <= reactionTime || !w.isBad(w.keys)):
+	case withdrawn && (quietFor <= reactionTime || !w.isBad(w.gitVersion)):
 		return false // A retry may still come.
 	}
 	return !w.anyApp(func(a *app) bool { return a.kind == export && !a.protected.isHealthyOn(w.stable()) })
@@ -119,8 +122,9 @@ func (w *world) hasConverged() bool {
 
 // keysAreSettled reports whether the last rollout had git's keys, and has ended.
 func (w *world) keysAreSettled() bool {
-	name := w.keys.String()
-	return !w.running() && w.status.Digest == name && w.channel.Rollout.Release.Name == name && w.channel.Held == ""
+	name := w.gitVersion.String()
+	return !w.rolloutIsRunning() && w.status.Digest == name &&
+		w.channel.Rollout.Release.Name == name && w.channel.Held == ""
 }
 
 // at schedules an event. The trace shows its name.

@@ -21,6 +21,10 @@ import (
 	store "github.com/conclave-dev/conclave/pkg/client"
 )
 
+// A channel in the store gives its readers a release, which is a snapshot of some keys. A rollout moves them in
+// steps from the stable release to a new one. "The keys" are the store's current keys under the channel's
+// prefix; this controller starts a rollout when they change. Package decision chooses each action.
+
 // channelLevel is the feature level that ConfigChannels need.
 const channelLevel = 5
 
@@ -88,45 +92,45 @@ func (c *controller) reconcile(ctx context.Context, d *configsync.Driver, key cl
 		resource.Spec.Retention.WhenDeleted == v1.RetentionDelete); err != nil {
 		return "", err
 	}
-	p, err := c.observe(ctx, d, resource, state)
+	r, err := c.observe(ctx, d, resource, state)
 	if err != nil {
 		return "", err
 	}
-	next := decision.Decide(&p.Observed)
+	next := decision.Decide(&r.Observed)
 	for i := 0; i < decision.MaxActions && next.Action != decision.None; i++ {
-		p.Status = next.Status
-		err := p.act(ctx, next)
-		if err == nil && !slices.Equal(p.readPrefixes, p.prefixes()) {
-			err = p.read(ctx, state) // The channel has other layers now, and so other keys.
+		r.Status = next.Status
+		err := r.act(ctx, next)
+		if err == nil && !slices.Equal(r.readPrefixes, r.prefixes()) {
+			err = r.read(ctx, state) // The channel has other layers now, and so other keys.
 		}
 		if errors.Is(err, store.ErrChanged) {
 			d.Enqueue(key, 0) // Another client changed the channel.
 			return v1.ReasonProgressing, nil
 		} else if err != nil {
-			p.Failure = decision.ConditionReason(configsync.Explain(err))
+			r.Failure = decision.ConditionReason(configsync.Explain(err))
 		}
-		next = decision.Decide(&p.Observed)
+		next = decision.Decide(&r.Observed)
 	}
 	if next.Query != nil {
-		state.checks.start(ctx, c.prometheus, next.Query, p.Round, func() { d.Enqueue(key, 0) })
+		state.checks.start(ctx, c.prometheus, next.Query, r.Round, func() { d.Enqueue(key, 0) })
 	}
-	if len(next.Passed)+len(next.Pending) > 0 && p.postChecks(ctx, next) == nil {
-		state.checks.markPosted(p.Round)
+	if len(next.Passed)+len(next.Pending) > 0 && r.postChecks(ctx, next) == nil {
+		state.checks.markPosted(r.Round)
 	}
-	p.wakeOthers(ctx, state)
+	r.wakeExportsAndSets(ctx, state)
 	after := resource.DeepCopy()
 	after.Status = next.Status
 	if err = d.Report(ctx, resource, after, &after.Status.SyncStatus, truncateMessage(next.Ready)); err == nil {
-		p.recordEvents(next)
+		r.recordEvents(next)
 	}
-	c.schedule(p, state, after, next)
+	c.scheduleNextReconcile(r, state, after, next)
 	return next.Ready.Reason, err
 }
 
 // observe reads the cache and the store. It records an error from the store in Failure, instead of returning it.
 func (c *controller) observe(
 	ctx context.Context, d *configsync.Driver, resource *v1.ConfigChannel, state *channelState,
-) (p *reconciler, err error) {
+) (r *reconciler, err error) {
 	var all v1.ConfigChannelList
 	if err := d.Cache.List(ctx, &all, client.UnsafeDisableDeepCopy); err != nil {
 		return nil, err
@@ -135,7 +139,7 @@ func (c *controller) observe(
 	if err := d.Cache.List(ctx, &sets, client.InNamespace(resource.Namespace), client.UnsafeDisableDeepCopy); err != nil {
 		return nil, err
 	}
-	p = &reconciler{
+	r = &reconciler{
 		driver: d,
 		Observed: decision.Observed{
 			Resource:      resource,
@@ -145,17 +149,17 @@ func (c *controller) observe(
 			HasPrometheus: c.prometheus != nil,
 		},
 	}
-	p.Status.Awaited = isAwaited(resource, sets.Items)
-	p.Status.Conditions = conditionsWithStalled(resource, sets.Items)
-	if p.store, err = d.Open(ctx, resource, resource.Spec.Namespace, resource.Spec.Prefix); err == nil {
-		err = p.read(ctx, state)
+	r.Status.Awaited = isAwaited(resource, sets.Items)
+	r.Status.Conditions = conditionsWithStalled(resource, sets.Items)
+	if r.store, err = d.Open(ctx, resource, resource.Spec.Namespace, resource.Spec.Prefix); err == nil {
+		err = r.read(ctx, state)
 	}
-	p.Failure = decision.ConditionReason(configsync.Explain(err))
+	r.Failure = decision.ConditionReason(configsync.Explain(err))
 	if record := resource.Status.Rollout; record != nil && record.State == string(store.RolloutWithdrawn) {
-		p.Exports, err = listExports(ctx, d.ListCached, resource)
-		return p, err
+		r.Exports, err = listExports(ctx, d.ListCached, resource)
+		return r, err
 	}
-	return p, nil
+	return r, nil
 }
 
 // reconciler holds the state of one reconcile of a resource.
@@ -169,10 +173,10 @@ type reconciler struct {
 
 // prefixes returns the sorted prefixes that the channel rolls out. An existing channel's layers count until the
 // spec's layers have been applied to it.
-func (p *reconciler) prefixes() []string {
-	policy := store.ChannelPolicy{Prefix: p.Resource.Spec.Prefix, Layers: p.Resource.Spec.Layers}
-	if p.Channel != nil {
-		policy.Layers = p.Channel.Policy.Layers
+func (r *reconciler) prefixes() []string {
+	policy := store.ChannelPolicy{Prefix: r.Resource.Spec.Prefix, Layers: r.Resource.Spec.Layers}
+	if r.Channel != nil {
+		policy.Layers = r.Channel.Policy.Layers
 	}
 	return slices.Sorted(slices.Values(policy.Prefixes()))
 }
@@ -182,50 +186,51 @@ func truncateMessage(condition decision.ConditionReason) configsync.ConditionRea
 }
 
 // recordEvents emits a decision's events.
-func (p *reconciler) recordEvents(next decision.Next) {
+func (r *reconciler) recordEvents(next decision.Next) {
 	for _, condition := range next.Notices {
-		p.driver.Record(p.Resource, nil, corev1.EventTypeNormal, truncateMessage(condition))
+		r.driver.Record(r.Resource, nil, corev1.EventTypeNormal, truncateMessage(condition))
 	}
 	for _, condition := range next.Warnings {
-		p.driver.Record(p.Resource, nil, corev1.EventTypeWarning, truncateMessage(condition))
+		r.driver.Record(r.Resource, nil, corev1.EventTypeWarning, truncateMessage(condition))
 	}
 }
 
 // act executes a decision's action, unless the channel has changed since it was read.
-func (p *reconciler) act(ctx context.Context, next decision.Next) (err error) {
-	s, name, channel, write := p.store, p.Resource.Name, p.Channel,
-		store.ChannelWriteOptions{Prefix: p.Resource.Spec.Prefix}
+func (r *reconciler) act(ctx context.Context, next decision.Next) (err error) {
+	s, name, channel, writeOptions := r.store, r.Resource.Name, r.Channel,
+		store.ChannelWriteOptions{Prefix: r.Resource.Spec.Prefix}
 	if channel != nil {
-		write.IfRevision = channel.Revision
+		writeOptions.IfRevision = channel.Revision
 	}
-	running := store.RolloutOptions{ChannelWriteOptions: write, Cause: next.Cause}
+	rolloutOptions := store.RolloutOptions{ChannelWriteOptions: writeOptions, Cause: next.Cause}
 	switch next.Action {
 	case decision.SetPolicy:
-		if channel, err = s.SetChannel(ctx, s.Namespace, name, next.Policy, write); err == nil {
-			p.Status.ClusterID = p.ClusterID
+		if channel, err = s.SetChannel(ctx, s.Namespace, name, next.Policy, writeOptions); err == nil {
+			r.Status.ClusterID = r.ClusterID
 		} else if errors.Is(err, store.CodeTooMany) {
-			err = p.namespaceFull("channel", err)
+			err = r.namespaceFull("channel", err)
 		} else if errors.Is(err, store.CodeForbidden) && len(next.Policy.Approvers) > 0 {
 			err = configsync.Reasonf(v1.ReasonForbidden, "The channel has approvers, so only the access permission changes its policy. No rollout starts until the spec and the channel agree: "+
 				"revert the spec, or make the same change with conclave channel set %s. The store says: %s",
-				p.CommandArgs(), configsync.Explain(err).Message)
+				r.CommandArgs(), configsync.Explain(err).Message)
 		}
 	case decision.Start, decision.StartNow:
-		next.Warnings = append(next.Warnings, p.withdrawnWarnings(ctx)...)
-		channel, err = p.start(ctx, store.StartOptions{
-			ChannelWriteOptions: write,
-			Revision:            p.Keys.Revision,
+		next.Warnings = append(next.Warnings, r.withdrawnWarnings(ctx)...)
+		channel, err = r.start(ctx, store.StartOptions{
+			ChannelWriteOptions: writeOptions,
+			Revision:            r.Keys.Revision,
 			Now:                 next.Action == decision.StartNow,
 		})
 		if err == nil {
-			p.Matches = true
+			// The new rollout's release was made from the keys.
+			r.Matches = true
 			next.Notices = append(next.Notices, decision.ConditionReason{
 				Reason:  "RolloutStarted",
 				Message: fmt.Sprintf("Rollout %d of release %s started.", channel.Rollout.ID, channel.Rollout.Release),
 			})
 		}
 	case decision.Retry:
-		channel, err = s.RetryRollout(ctx, s.Namespace, name, next.Retry, running)
+		channel, err = s.RetryRollout(ctx, s.Namespace, name, next.Retry, rolloutOptions)
 		if err == nil {
 			next.Notices = append(next.Notices, decision.ConditionReason{
 				Reason:  "RolloutRetried",
@@ -233,104 +238,106 @@ func (p *reconciler) act(ctx context.Context, next decision.Next) (err error) {
 			})
 		}
 	case decision.Promote:
-		channel, err = s.PromoteRollout(ctx, s.Namespace, name, running)
+		channel, err = s.PromoteRollout(ctx, s.Namespace, name, rolloutOptions)
 	case decision.Withdraw:
-		channel, err = s.WithdrawRollout(ctx, s.Namespace, name, next.Reason, running)
+		channel, err = s.WithdrawRollout(ctx, s.Namespace, name, next.Reason, rolloutOptions)
 	case decision.FailCheck:
-		channel, err = s.FailCheck(ctx, s.Namespace, name, next.Reason, running)
+		channel, err = s.FailCheck(ctx, s.Namespace, name, next.Reason, rolloutOptions)
 	case decision.Undo:
-		channel, err = s.UndoRollout(ctx, s.Namespace, name, running)
+		channel, err = s.UndoRollout(ctx, s.Namespace, name, rolloutOptions)
 	case decision.Hold:
-		channel, err = s.HoldChannel(ctx, s.Namespace, name, next.Reason, write)
+		channel, err = s.HoldChannel(ctx, s.Namespace, name, next.Reason, writeOptions)
 	case decision.None:
 	}
 	if err != nil {
 		return err
 	}
 	// The stable release has changed, so the observations about the old one no longer apply.
-	if p.Channel != nil && channel.Stable != p.Channel.Stable {
-		p.MatchesStable, p.Readers = p.Matches && channel.Stable == channel.Rollout.Release, store.ReaderPage{}
+	if r.Channel != nil && channel.Stable != r.Channel.Stable {
+		r.MatchesStable, r.Readers = r.Matches && channel.Stable == channel.Rollout.Release, store.ReaderPage{}
 	}
-	p.Channel = channel
-	p.recordEvents(next)
+	r.Channel = channel
+	r.recordEvents(next)
 	return nil
 }
 
 // postChecks reports to the leader which checks passed, and which need more time. The next reconcile repeats it
 // after an error.
-func (p *reconciler) postChecks(ctx context.Context, next decision.Next) (err error) {
-	s, options := p.store, store.RolloutOptions{
-		ChannelWriteOptions: store.ChannelWriteOptions{Prefix: p.Resource.Spec.Prefix},
-		ID:                  p.Round.Rollout,
+func (r *reconciler) postChecks(ctx context.Context, next decision.Next) (err error) {
+	s, options := r.store, store.RolloutOptions{
+		ChannelWriteOptions: store.ChannelWriteOptions{Prefix: r.Resource.Spec.Prefix},
+		ID:                  r.Round.Rollout,
 	}
 	for _, check := range next.Passed {
-		err = cmp.Or(err, s.PassCheck(ctx, s.Namespace, p.Resource.Name, check, p.Round.Step, options))
+		err = cmp.Or(err, s.PassCheck(ctx, s.Namespace, r.Resource.Name, check, r.Round.Step, options))
 	}
 	for _, check := range next.Pending {
-		if pendErr := s.PendCheck(ctx, s.Namespace, p.Resource.Name, check, p.Round.Step,
+		if pendErr := s.PendCheck(ctx, s.Namespace, r.Resource.Name, check, r.Round.Step,
 			options); !errors.Is(pendErr, store.CodeMalformed) {
-			err = cmp.Or(err, pendErr) // A member of 0.3.0 doesn't know the action.
+			err = cmp.Or(err, pendErr) // A store node of 0.3.0 doesn't know the action, and calls it malformed.
 		}
 	}
 	return err
 }
 
 // read observes the store. It reads the channel before the keys, so they are never older than its rollout.
-func (p *reconciler) read(ctx context.Context, state *channelState) (err error) {
-	s, prefix := p.store, p.Resource.Spec.Prefix
-	p.ClusterID, p.Level, p.Round = s.ClusterID, s.Level, state.checks.last()
-	p.Channel, err = s.Channel(ctx, s.Namespace, p.Resource.Name, store.ChannelOptions{Prefix: prefix})
+func (r *reconciler) read(ctx context.Context, state *channelState) (err error) {
+	s, prefix := r.store, r.Resource.Spec.Prefix
+	r.ClusterID, r.Level, r.Round = s.ClusterID, s.Level, state.checks.last()
+	r.Channel, err = s.Channel(ctx, s.Namespace, r.Resource.Name, store.ChannelOptions{Prefix: prefix})
 	if err != nil && !errors.Is(err, store.CodeNoChannel) {
 		return err
 	}
-	p.readPrefixes = p.prefixes()
-	if state.keys, err = readKeys(ctx, s, p.readPrefixes, state.keys, p.Quiet); err != nil {
+	r.readPrefixes = r.prefixes()
+	if state.keys, err = readKeys(ctx, s, r.readPrefixes, state.keys, r.Quiet); err != nil {
 		return err
 	}
-	p.Keys, p.Now = state.keys.Keys, time.Now()
-	if p.Channel == nil || p.Channel.Rollout == nil || p.Channel.Policy.Prefix != prefix {
+	r.Keys, r.Now = state.keys.Keys, time.Now()
+	if r.Channel == nil || r.Channel.Rollout == nil || r.Channel.Policy.Prefix != prefix {
 		return nil
 	}
-	p.readReaders(ctx, state)
-	if r := p.Channel.Rollout; r.ReleaseRevision != 0 {
-		if p.Matches, err = p.hasKeys(ctx, r.Release); err != nil || r.Release == p.Channel.Stable {
-			p.MatchesStable = p.Matches
+	r.readReaders(ctx, state)
+	// Compare the keys with the last rollout's release, unless that is deleted, and with the stable release.
+	if rollout := r.Channel.Rollout; rollout.ReleaseRevision != 0 {
+		if r.Matches, err = r.releaseMatchesKeys(ctx, rollout.Release); err != nil || rollout.Release == r.Channel.Stable {
+			r.MatchesStable = r.Matches
 			return err
 		}
 	}
-	if p.Channel.Stable != "" {
-		p.MatchesStable, err = p.hasKeys(ctx, p.Channel.Stable)
+	if r.Channel.Stable != "" {
+		r.MatchesStable, err = r.releaseMatchesKeys(ctx, r.Channel.Stable)
 	}
 	return err
 }
 
 // readReaders lists the readers once a period, after each change of the channel, and always after a withdrawal.
-// An error leaves them unknown, so that it can't stop the checks or the hold.
-func (p *reconciler) readReaders(ctx context.Context, state *channelState) {
-	mayNeedRetry := p.Channel.Rollout.State == store.RolloutWithdrawn
-	if mayNeedRetry || state.readersRevision != p.Channel.Revision || p.Now.Sub(state.readersAt) >= p.Quiet*9/10 {
+// An error only leaves them unknown, so that it can't stop the checks, or the protection of readers after a
+// restore.
+func (r *reconciler) readReaders(ctx context.Context, state *channelState) {
+	mayNeedRetry := r.Channel.Rollout.State == store.RolloutWithdrawn
+	if mayNeedRetry || state.readersRevision != r.Channel.Revision || r.Now.Sub(state.readersAt) >= r.Quiet*9/10 {
 		options := store.ReadersOptions{
-			Prefix:  p.Resource.Spec.Prefix,
-			Channel: p.Resource.Name,
+			Prefix:  r.Resource.Spec.Prefix,
+			Channel: r.Resource.Name,
 			State:   store.ReaderAccepted,
 			Limit:   decision.MaxReaders,
 		}
-		page, err := p.store.Readers(ctx, p.store.Namespace, options)
+		page, err := r.store.Readers(ctx, r.store.Namespace, options)
 		if err != nil {
 			log.FromContext(ctx).Error(err, "Could not list the channel's readers")
 			page = new(store.ReaderPage)
 		}
-		state.readers, state.readersAt, state.readersRevision = *page, p.Now, p.Channel.Revision
+		state.readers, state.readersAt, state.readersRevision = *page, r.Now, r.Channel.Revision
 	}
-	p.Readers = state.readers
+	r.Readers = state.readers
 }
 
-// hasKeys reports whether a release has the keys' content.
-func (p *reconciler) hasKeys(ctx context.Context, release string) (bool, error) {
-	for _, prefix := range p.readPrefixes {
-		options := store.DiffOptions{Prefix: prefix, FromRelease: release, To: p.Keys.Revision}
+// releaseMatchesKeys reports whether a release has the content of the current keys.
+func (r *reconciler) releaseMatchesKeys(ctx context.Context, release string) (bool, error) {
+	for _, prefix := range r.readPrefixes {
+		options := store.DiffOptions{Prefix: prefix, FromRelease: release, To: r.Keys.Revision}
 		// The first difference or error decides.
-		for _, err := range p.store.Diff(ctx, p.store.Namespace, options) {
+		for _, err := range r.store.Diff(ctx, r.store.Namespace, options) {
 			if configsync.IsOutsideRelease(err) {
 				return false, nil
 			}

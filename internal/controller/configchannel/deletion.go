@@ -35,17 +35,18 @@ func setFinalizer(ctx context.Context, c client.Client, resource *v1.ConfigChann
 	return c.Patch(ctx, resource, configsync.OptimisticPatch(before))
 }
 
-// finalize reconciles a resource that is gone or being deleted.
+// finalize reconciles a ConfigChannel that is gone or being deleted. It deletes the store's channel if that is
+// wanted and safe, and removes the finalizer once the outcome is decided.
 func finalize(ctx context.Context, d *configsync.Driver, resource *v1.ConfigChannel) (string, error) {
 	if !controllerutil.ContainsFinalizer(resource, v1.FinalizerChannel) {
 		return "", nil
 	}
-	p := &deletionReconciler{driver: d, Deletion: decision.Deletion{Resource: resource, Now: time.Now()}}
-	err := p.deleteIfDue(ctx)
-	p.Failure = decision.ConditionReason(configsync.Explain(err))
-	outcome, condition := p.Outcome()
+	r := &deletionReconciler{driver: d, Deletion: decision.Deletion{Resource: resource, Now: time.Now()}}
+	err := r.deleteIfDue(ctx)
+	r.Failure = decision.ConditionReason(configsync.Explain(err))
+	outcome, condition := r.Outcome()
 	if outcome == decision.Undecided {
-		d.Enqueue(client.ObjectKeyFromObject(resource), min(d.Period/2, time.Until(p.Deadline())))
+		d.Enqueue(client.ObjectKeyFromObject(resource), min(d.Period/2, time.Until(r.Deadline())))
 		after := resource.DeepCopy()
 		return condition.Reason, d.Report(ctx, resource, after, &after.Status.SyncStatus, truncateMessage(condition))
 	}
@@ -57,6 +58,7 @@ func finalize(ctx context.Context, d *configsync.Driver, resource *v1.ConfigChan
 	return "", client.IgnoreNotFound(setFinalizer(ctx, d.Client, resource, false))
 }
 
+// deletionReconciler holds the state of one call of finalize.
 type deletionReconciler struct {
 	decision.Deletion
 	driver *configsync.Driver
@@ -65,68 +67,69 @@ type deletionReconciler struct {
 
 // deleteIfDue reads the current state, and deletes the channel and its releases if the outcome is
 // decision.Deleted.
-func (p *deletionReconciler) deleteIfDue(ctx context.Context) error {
+func (r *deletionReconciler) deleteIfDue(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, deletionTimeout)
 	defer cancel()
 	// The cache may lack a new user of the channel, so confirm a deletion with the API server.
-	for _, list := range []configsync.Lister{p.driver.ListCached, p.driver.ListLive} {
-		if err := p.observe(ctx, list); err != nil {
+	for _, list := range []configsync.Lister{r.driver.ListCached, r.driver.ListLive} {
+		if err := r.observe(ctx, list); err != nil {
 			return err
 		}
-		if outcome, _ := p.Outcome(); outcome != decision.Deleted {
+		if outcome, _ := r.Outcome(); outcome != decision.Deleted {
 			return nil
 		}
 	}
-	s, prefix := p.store, p.Resource.Spec.Prefix
-	if p.Channel != nil {
-		unchanged := store.ChannelWriteOptions{Prefix: prefix, IfRevision: p.Channel.Revision}
-		if _, err := s.DeleteChannel(ctx, s.Namespace, p.Resource.Name, unchanged); err != nil {
+	s, prefix := r.store, r.Resource.Spec.Prefix
+	if r.Channel != nil {
+		unchanged := store.ChannelWriteOptions{Prefix: prefix, IfRevision: r.Channel.Revision}
+		if _, err := s.DeleteChannel(ctx, s.Namespace, r.Resource.Name, unchanged); err != nil {
 			return err
 		}
 	}
-	releases, err := readReleases(ctx, s, prefix, p.Exports)
+	releases, err := readReleases(ctx, s, prefix, r.Exports)
 	if err != nil {
 		return err
 	}
-	return deleteReleases(ctx, s, releases.LeftBy(p.Resource))
+	return deleteReleases(ctx, s, releases.LeftBy(r.Resource))
 }
 
-func (p *deletionReconciler) observe(ctx context.Context, list configsync.Lister) error {
-	s, err := p.driver.Open(ctx, p.Resource, p.Resource.Spec.Namespace)
+// observe reads the channel, and the resources and readers that may still use it.
+func (r *deletionReconciler) observe(ctx context.Context, list configsync.Lister) error {
+	s, err := r.driver.Open(ctx, r.Resource, r.Resource.Spec.Namespace)
 	if err != nil {
 		return err
 	}
-	p.store, p.ClusterID = s, s.ClusterID
+	r.store, r.ClusterID = s, s.ClusterID
 	var all v1.ConfigChannelList
 	if err := list(ctx, &all); err != nil {
 		return err
 	}
-	p.Others = all.Items
-	if p.Exports, err = listExports(ctx, list, p.Resource); err != nil {
+	r.Others = all.Items
+	if r.Exports, err = listExports(ctx, list, r.Resource); err != nil {
 		return err
 	}
-	p.Channel, err = s.Channel(ctx, s.Namespace, p.Resource.Name, store.ChannelOptions{Prefix: p.Resource.Spec.Prefix})
+	r.Channel, err = s.Channel(ctx, s.Namespace, r.Resource.Name, store.ChannelOptions{Prefix: r.Resource.Spec.Prefix})
 	if errors.Is(err, store.CodeNoChannel) {
 		return nil
 	}
 	if err != nil {
 		return err
 	}
-	return p.findReader(ctx)
+	return r.findReader(ctx)
 }
 
 // findReader lists the channel's readers up to the first that still reports.
-func (p *deletionReconciler) findReader(ctx context.Context) error {
-	options := store.ReadersOptions{Prefix: p.Resource.Spec.Prefix, Channel: p.Resource.Name, Limit: readersPerPage}
+func (r *deletionReconciler) findReader(ctx context.Context) error {
+	options := store.ReadersOptions{Prefix: r.Resource.Spec.Prefix, Channel: r.Resource.Name, Limit: readersPerPage}
 	for {
-		page, err := p.store.Readers(ctx, p.store.Namespace, options)
+		page, err := r.store.Readers(ctx, r.store.Namespace, options)
 		if err != nil {
 			return err
 		}
-		p.Incomplete = page.Incomplete
+		r.Incomplete = page.Incomplete
 		for _, reader := range page.Readers {
-			if p.IsActiveReader(&reader) {
-				p.Reader = reader.Name
+			if r.IsActiveReader(&reader) {
+				r.Reader = reader.Name
 				return nil
 			}
 		}

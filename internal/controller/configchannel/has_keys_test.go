@@ -23,7 +23,7 @@ func TestHasKeysOutsideRelease(t *testing.T) {
 			t.Fatal(err)
 		}
 		p := &reconciler{store: &configsync.Store{Client: c, Namespace: "shop"}, readPrefixes: []string{"app/"}}
-		got, err := p.hasKeys(t.Context(), "prod-r8")
+		got, err := p.releaseMatchesKeys(t.Context(), "prod-r8")
 		if got || (err != nil) != wantError {
 			t.Errorf("%s: got %v and error %v, want false and an error: %v", code, got, err, wantError)
 		}

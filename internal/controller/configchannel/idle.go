@@ -14,85 +14,106 @@ import (
 	store "github.com/conclave-dev/conclave/pkg/client"
 )
 
+// This file decides when a ConfigChannel is reconciled next, and wakes the resources that depend on it.
+// Driver.Idle replaces polling with a cheap check: after the reconcile, the driver calls Unchanged in the
+// background at the interval Every, and reconciles again once it returns false, or the resource is enqueued.
+
 // stepInterval is the polling interval for a running rollout. No watch of the store reports its steps.
 const stepInterval = 250 * time.Millisecond
 
+// watchedKinds lists the Kubernetes objects that an idle ConfigChannel needn't poll, because they are watched.
 var watchedKinds = []configsync.WatchedKind{{Kind: v1.GroupVersion.WithKind(v1.KindConfigChannel), Cached: true}}
 
-// schedule arranges the next reconcile. reported is the resource with the status that this reconcile produced.
-func (c *controller) schedule(p *reconciler, state *channelState, reported *v1.ConfigChannel, last decision.Next) {
-	d, condition := p.driver, last.Ready
-	if p.Failure.Reason == "" && isIdle(&last, d.Period) {
-		reported.ManagedFields = nil
-		d.Idle(configsync.IdleCheck{
-			Every:     d.Period,
-			Unchanged: func(ctx context.Context) bool { return c.staysIdle(ctx, d, state, reported, condition) },
+// scheduleNextReconcile arranges the next reconcile. resource has the status that this reconcile produced, and
+// lastDecision is the decision on which it ended.
+func (c *controller) scheduleNextReconcile(
+	r *reconciler, state *channelState, resource *v1.ConfigChannel, lastDecision decision.Next,
+) {
+	driver, ready := r.driver, lastDecision.Ready
+	// If there is nothing to do, reconcile only once the decision would change.
+	if r.Failure.Reason == "" && isIdle(&lastDecision, driver.Period) {
+		// The check keeps the resource in memory, and doesn't need this bulky field.
+		resource.ManagedFields = nil
+		driver.Idle(configsync.IdleCheck{
+			Every:     driver.Period,
+			Unchanged: func(ctx context.Context) bool { return c.staysIdle(ctx, driver, state, resource, ready) },
 		})
 		return
 	}
-	d.Enqueue(client.ObjectKeyFromObject(reported), last.Wait)
-	if p.Failure.Reason != "" || p.Channel == nil || p.Channel.Rollout == nil ||
-		p.Channel.Rollout.State != store.RolloutRunning {
+	// Something is pending or has failed, so reconcile when the decision asks for it.
+	driver.Enqueue(client.ObjectKeyFromObject(resource), lastDecision.Wait)
+	if r.Failure.Reason != "" || r.Channel == nil || r.Channel.Rollout == nil ||
+		r.Channel.Rollout.State != store.RolloutRunning {
 		return
 	}
-	s, revision := p.store, p.Channel.Revision
-	d.Idle(configsync.IdleCheck{Every: stepInterval, Unchanged: func(ctx context.Context) bool {
-		current, err := s.Channel(ctx, s.Namespace, reported.Name, store.ChannelOptions{Prefix: reported.Spec.Prefix})
+	// A rollout is running. Each of its steps changes the channel's revision, so poll that too, and reconcile
+	// early when it changes.
+	storeClient, revision := r.store, r.Channel.Revision
+	driver.Idle(configsync.IdleCheck{Every: stepInterval, Unchanged: func(ctx context.Context) bool {
+		current, err := storeClient.Channel(ctx, storeClient.Namespace, resource.Name,
+			store.ChannelOptions{Prefix: resource.Spec.Prefix})
 		return err == nil && current.Revision == revision
 	}})
 }
 
-// isIdle reports whether a decision has no action or checks, and needs no reconcile within period.
+// isIdle reports whether a decision has no action, has no Prometheus checks to run or to report, and needs no
+// reconcile within period.
 func isIdle(next *decision.Next, period time.Duration) bool {
 	hasChecks := next.Query != nil || len(next.Passed)+len(next.Pending) > 0
 	return next.Action == decision.None && !hasChecks && next.Wait >= period
 }
 
-// staysIdle observes and decides without acting, and reports whether a reconcile would still change nothing.
+// staysIdle observes and decides without acting. It reports whether there is still nothing to do, and the status
+// and the Ready condition would stay the same.
 func (c *controller) staysIdle(
 	ctx context.Context,
-	d *configsync.Driver,
+	driver *configsync.Driver,
 	state *channelState,
 	resource *v1.ConfigChannel,
-	condition decision.ConditionReason,
+	ready decision.ConditionReason,
 ) bool {
-	p, err := c.observe(ctx, d, resource, state)
+	r, err := c.observe(ctx, driver, resource, state)
 	if err != nil {
 		return false
 	}
-	next := decision.Decide(&p.Observed)
-	return isIdle(&next, d.Period) && next.Ready == condition && equality.Semantic.DeepEqual(next.Status, resource.Status)
+	next := decision.Decide(&r.Observed)
+	return isIdle(&next, driver.Period) && next.Ready == ready && equality.Semantic.DeepEqual(next.Status, resource.Status)
 }
 
-// wakeOthers enqueues the channel's exports after a change of the channel. After a ConfigSet's write, it also
-// enqueues all ConfigSets of the prefix: the same commit may have changed their Secrets, which no watch reports.
-func (p *reconciler) wakeOthers(ctx context.Context, state *channelState) {
-	if p.Failure.Reason != "" || p.Channel == nil {
+// wakeExportsAndSets enqueues the ConfigExports that read the channel, once for each change of the channel.
+//
+// After a ConfigSet has written keys, it also enqueues all ConfigSets that write the channel's keys. The same
+// deployment may have changed their Secrets, which no watch reports, and those values should be part of the same
+// rollout.
+func (r *reconciler) wakeExportsAndSets(ctx context.Context, state *channelState) {
+	if r.Failure.Reason != "" || r.Channel == nil {
 		return
 	}
-	if p.Channel.Revision != state.wokeExportsFor {
-		state.wokeExportsFor = p.Channel.Revision
-		p.driver.Wake(ctx, access.ConfigExports, p.isReadBy)
+	if r.Channel.Revision != state.wokeExportsFor {
+		state.wokeExportsFor = r.Channel.Revision
+		r.driver.Wake(ctx, access.ConfigExports, r.isReadBy)
 	}
-	if p.Keys.Committed && p.Keys.Newest != state.wokeSetsFor {
-		state.wokeSetsFor = p.Keys.Newest
-		p.driver.Wake(ctx, access.ConfigSets, p.isWrittenBy)
+	if r.Keys.FromConfigSets && r.Keys.Newest != state.wokeSetsFor {
+		state.wokeSetsFor = r.Keys.Newest
+		r.driver.Wake(ctx, access.ConfigSets, r.isWrittenBy)
 	}
 }
 
-func (p *reconciler) isReadBy(object client.Object) bool {
+// isReadBy reports whether object is a ConfigExport that reads this channel.
+func (r *reconciler) isReadBy(object client.Object) bool {
 	export, ok := object.(*v1.ConfigExport)
-	return ok && export.Spec.Source.Channel == p.Resource.Name &&
-		p.sharesStore(export, export.Spec.Cluster, export.Spec.Source.Namespace)
+	return ok && export.Spec.Source.Channel == r.Resource.Name &&
+		r.sharesStore(export, export.Spec.Cluster, export.Spec.Source.Namespace)
 }
 
-func (p *reconciler) isWrittenBy(object client.Object) bool {
+// isWrittenBy reports whether object is a ConfigSet that writes keys that this channel rolls out.
+func (r *reconciler) isWrittenBy(object client.Object) bool {
 	set, ok := object.(*v1.ConfigSet)
-	return ok && writesKeysOf(set, p.Resource)
+	return ok && writesKeysOf(set, r.Resource)
 }
 
 // sharesStore reports whether another resource names the channel's cluster and store namespace.
-func (p *reconciler) sharesStore(other client.Object, cluster v1.ClusterReference, namespace string) bool {
-	return locationOf(other, cluster, namespace) == locationOf(p.Resource,
-		p.Resource.Spec.Cluster, p.Resource.Spec.Namespace)
+func (r *reconciler) sharesStore(other client.Object, cluster v1.ClusterReference, namespace string) bool {
+	return locationOf(other, cluster, namespace) == locationOf(r.Resource,
+		r.Resource.Spec.Cluster, r.Resource.Spec.Namespace)
 }

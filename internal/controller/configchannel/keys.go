@@ -13,12 +13,16 @@ import (
 	store "github.com/conclave-dev/conclave/pkg/client"
 )
 
+// A rollout starts only once a channel's keys have been quiet (unchanged) for a while, so that it doesn't carry
+// half of a change. This file notes when the keys changed, and whether ConfigSets made all the writes. A
+// ConfigSet writes its keys in one transaction, so the wait is shorter then.
+
 // keySummary describes a channel's keys, without their values. For a sensitive key, Digest
 // covers the revision, because a hash of the value could confirm a guess.
 type keySummary struct {
 	decision.Keys
-	// writes is a hash of the keys' revisions.
-	writes string
+	// revisionsHash is a hash of the keys' names and revisions. It changes with every write or deletion.
+	revisionsHash string
 	// clusterID identifies the store that the keys were read from.
 	clusterID string
 	// newestByOthers is the highest revision of an existing key that a ConfigSet didn't write.
@@ -33,7 +37,7 @@ const configSetAuthor = "configset:"
 // operator's start, when ConfigSets catch up one by one.
 func (k *keySummary) onlyConfigSetsWrote(previous *keySummary, quiet time.Duration) bool {
 	onlySetsWrote := k.Newest > previous.Revision && k.newestByOthers <= previous.Revision
-	wereComplete := previous.Committed || k.Changed.Sub(previous.Changed) >= quiet
+	wereComplete := previous.FromConfigSets || k.Changed.Sub(previous.Changed) >= quiet
 	return k.clusterID == previous.clusterID && onlySetsWrote && wereComplete
 }
 
@@ -46,7 +50,7 @@ func readKeys(
 	if err != nil {
 		return previous, err
 	}
-	if current.writes == previous.writes {
+	if current.revisionsHash == previous.revisionsHash {
 		previous.Revision = current.Revision
 		return previous, nil
 	}
@@ -54,11 +58,12 @@ func readKeys(
 		return previous, err
 	}
 	current.Changed = time.Now()
-	current.Committed = current.onlyConfigSetsWrote(&previous, quiet)
+	current.FromConfigSets = current.onlyConfigSetsWrote(&previous, quiet)
 	return current, nil
 }
 
-// listAtOneRevision yields the entries under several prefixes. o.Standing receives their revision.
+// listAtOneRevision yields the entries under several prefixes, all at the revision of the first listing.
+// o.Standing, which must not be nil, receives that revision.
 func listAtOneRevision(
 	ctx context.Context, s *configsync.Store, prefixes []string, o store.ListOptions,
 ) iter.Seq2[*store.Entry, error] {
@@ -75,11 +80,12 @@ func listAtOneRevision(
 	}
 }
 
-func scanKeys(ctx context.Context, s *configsync.Store, prefixes []string, values bool) (k keySummary, _ error) {
+// scanKeys lists and summarizes the keys. The summary's Digest is valid only with withValues.
+func scanKeys(ctx context.Context, s *configsync.Store, prefixes []string, withValues bool) (k keySummary, _ error) {
 	var readMeta store.Standing
 	var seen store.Sensitive
 	writes, content := sha256.New(), sha256.New()
-	options := store.ListOptions{Values: values, ReadOptions: store.ReadOptions{Standing: &readMeta}}
+	options := store.ListOptions{Values: withValues, ReadOptions: store.ReadOptions{Standing: &readMeta}}
 	for entry, err := range listAtOneRevision(store.WithSensitive(ctx, &seen), s, prefixes, options) {
 		if err != nil {
 			return k, err
@@ -98,6 +104,6 @@ func scanKeys(ctx context.Context, s *configsync.Store, prefixes []string, value
 	}
 	k.Revision, k.Digest = readMeta.Revision, fmt.Sprintf("%x", content.Sum(nil))
 	k.clusterID = s.ClusterID
-	k.writes = fmt.Sprintf("%s %s %x", s.ClusterID, s.Namespace, writes.Sum(nil))
+	k.revisionsHash = fmt.Sprintf("%s %s %x", s.ClusterID, s.Namespace, writes.Sum(nil))
 	return k, nil
 }

@@ -19,7 +19,7 @@ func TestOnlyWritesOfConfigSetsAreACommit(t *testing.T) {
 		{"a key is deleted", func(_, now *keySummary) { now.Newest = 9 }, false},
 		{"a person has just written", func(known, now *keySummary) { known.Changed = now.Changed }, false},
 		{"a ConfigSet has just written", func(known, now *keySummary) {
-			known.Changed, known.Committed = now.Changed, true
+			known.Changed, known.FromConfigSets = now.Changed, true
 		}, true},
 		{"the store was restored", func(_, now *keySummary) { now.clusterID = "2" }, false},
 		{"the operator has started", func(known, now *keySummary) { *known, now.newestByOthers = keySummary{}, 0 }, false},

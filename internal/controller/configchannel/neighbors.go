@@ -17,6 +17,8 @@ type storeLocation struct {
 	namespace string
 }
 
+// locationOf resolves a resource's references to a cluster and a store namespace. Both namespaces default to the
+// resource's own.
 func locationOf(resource client.Object, cluster v1.ClusterReference, namespace string) storeLocation {
 	return storeLocation{configsync.ClusterKey(resource, cluster), cmp.Or(namespace, resource.GetNamespace())}
 }

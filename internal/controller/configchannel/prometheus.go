@@ -17,6 +17,9 @@ import (
 	"github.com/conclave-dev/conclave/internal/controller/configchannel/decision"
 )
 
+// A check is a PromQL query that must return 1 for a rollout to go on, and returns 0 for a failure. Its
+// placeholder $readers stands for the names of the readers (such as pods) under test.
+
 const (
 	maxQueryBytes = 256 << 10
 	maxReplyBytes = 1 << 20
@@ -57,8 +60,8 @@ func (p *prometheus) prepare(request *http.Request) (*http.Client, error) {
 	return client, err
 }
 
-// expandReaders replaces $readers by a regular expression that matches exactly these names. It
-// has no backslash or quote, so it means the same in each kind of PromQL string.
+// expandReaders replaces $readers by a regular expression that matches exactly these names, such as
+// (web-1|db[.]eu). It has no backslash or quote, so it means the same in each kind of PromQL string.
 func expandReaders(query string, readers []string) string {
 	if len(readers) == 0 {
 		readers = []string{"none"} // An empty expression would match every series without the label.
@@ -72,7 +75,7 @@ func expandReaders(query string, readers []string) string {
 				quoted.WriteRune(c)
 			case c == '.':
 				quoted.WriteString("[.]")
-			default: // Nodes accept no such name.
+			default: // The store accepts no reader name with such a character.
 				quoted.WriteString("[^[:alnum:]]")
 			}
 		}
@@ -133,6 +136,7 @@ func causeOf(err error) string {
 	return err.Error()
 }
 
+// sample is one series of a query's result: its labels, and a pair of a timestamp and a value as a string.
 type sample struct {
 	Metric map[string]string
 	Value  [2]any
@@ -197,6 +201,7 @@ func byReader(samples []sample, readers []string) (answer decision.QueryResult) 
 	lacking := slices.Clone(readers)
 	for _, sample := range samples {
 		name := ""
+		// If several labels name readers, take the greatest name, so that the map's order doesn't matter.
 		for _, value := range sample.Metric {
 			if value > name && slices.Contains(readers, value) {
 				name = value

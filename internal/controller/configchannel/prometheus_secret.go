@@ -24,7 +24,8 @@ const (
 // secret holds those keys, without the line break that often ends a file.
 type secret map[string]string
 
-// readSecret reads a mounted Secret. Its errors go into a status, so they quote no value.
+// readSecret reads a mounted Secret. Its errors go into a status, after the words "the Secret", so they quote no
+// value.
 func readSecret(dir string) (secret, error) {
 	entries, err := os.ReadDir(dir)
 	if err != nil {
@@ -42,6 +43,7 @@ func readSecret(dir string) (secret, error) {
 		if err != nil {
 			return nil, fmt.Errorf("has a key %s that can't be read (%s)", key, causeOf(err))
 		}
+		// An editor may have added a byte order mark.
 		s[key] = strings.TrimRight(strings.TrimPrefix(string(value), "\ufeff"), "\r\n")
 		if s[key] == "" {
 			return nil, fmt.Errorf("has an empty key %s; fill or remove it", key)

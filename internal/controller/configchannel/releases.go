@@ -14,45 +14,49 @@ import (
 	store "github.com/conclave-dev/conclave/pkg/client"
 )
 
+// Each rollout of the keys generates a release, a named snapshot of them. A store namespace is full when it has
+// its limit of releases, so this file deletes generated releases that nothing uses any more.
+
 // start starts a rollout of the keys. In a full namespace, it first makes room for their release.
-func (p *reconciler) start(ctx context.Context, options store.StartOptions) (*store.Channel, error) {
-	s := p.store
-	channel, err := s.StartRollout(ctx, s.Namespace, p.Resource.Name, options)
+func (r *reconciler) start(ctx context.Context, options store.StartOptions) (*store.Channel, error) {
+	s := r.store
+	channel, err := s.StartRollout(ctx, s.Namespace, r.Resource.Name, options)
 	if !errors.Is(err, store.CodeTooMany) {
 		return channel, err
 	}
-	if err := p.dropReleases(ctx); err != nil {
+	if err := r.dropReleases(ctx); err != nil {
 		return nil, err
 	}
-	channel, err = s.StartRollout(ctx, s.Namespace, p.Resource.Name, options)
+	channel, err = s.StartRollout(ctx, s.Namespace, r.Resource.Name, options)
 	if errors.Is(err, store.CodeTooMany) {
-		return nil, p.namespaceFull("release", err)
+		return nil, r.namespaceFull("release", err)
 	}
 	return channel, err
 }
 
 // namespaceFull adds the remedy to the store's refusal of another "channel" or "release".
-func (p *reconciler) namespaceFull(item string, err error) configsync.ConditionReason {
+func (r *reconciler) namespaceFull(item string, err error) configsync.ConditionReason {
 	return configsync.Reasonf(v1.ReasonStoreRefused, "Delete an unused %[1]s with conclave %[1]s delete %[2]s NAME. The store says: %[3]s",
-		item, p.store.Namespace, configsync.Explain(err).Message)
+		item, r.store.Namespace, configsync.Explain(err).Message)
 }
 
 // dropReleases deletes unused generated releases, with the resource's permissions. If those don't cover the
 // namespace, it stays within the resource's prefix.
-func (p *reconciler) dropReleases(ctx context.Context) error {
-	err := p.dropReleasesUnder(ctx, "")
+func (r *reconciler) dropReleases(ctx context.Context) error {
+	err := r.dropReleasesUnder(ctx, "")
 	if errors.Is(err, store.CodeForbidden) {
-		return p.dropReleasesUnder(ctx, p.Resource.Spec.Prefix)
+		return r.dropReleasesUnder(ctx, r.Resource.Spec.Prefix)
 	}
 	return err
 }
 
-func (p *reconciler) dropReleasesUnder(ctx context.Context, prefix string) error {
-	exports, err := listExports(ctx, p.driver.ListCached, p.Resource)
+// dropReleasesUnder is like dropReleases, for the releases under one prefix.
+func (r *reconciler) dropReleasesUnder(ctx context.Context, prefix string) error {
+	exports, err := listExports(ctx, r.driver.ListCached, r.Resource)
 	if err != nil {
 		return err
 	}
-	releases, err := readReleases(ctx, p.store, prefix, exports)
+	releases, err := readReleases(ctx, r.store, prefix, exports)
 	if err != nil {
 		return err
 	}
@@ -60,21 +64,21 @@ func (p *reconciler) dropReleasesUnder(ctx context.Context, prefix string) error
 		return nil
 	}
 	// The cache may lack a new export that reads one of these releases.
-	if releases.Exports, err = listExports(ctx, p.driver.ListLive, p.Resource); err != nil {
+	if releases.Exports, err = listExports(ctx, r.driver.ListLive, r.Resource); err != nil {
 		return err
 	}
 	dropped := releases.Droppable()
 	if len(dropped) == 0 {
 		return nil
 	}
-	if err := deleteReleases(ctx, p.store, dropped); err != nil {
+	if err := deleteReleases(ctx, r.store, dropped); err != nil {
 		return err
 	}
 	var names []string
 	for _, release := range dropped {
 		names = append(names, release.Name)
 	}
-	p.driver.Record(p.Resource, nil, corev1.EventTypeNormal, configsync.Reasonf("ReleasesDeleted",
+	r.driver.Record(r.Resource, nil, corev1.EventTypeNormal, configsync.Reasonf("ReleasesDeleted",
 		"The store namespace had its limit of releases, so the operator deleted the unused %s.", configsync.QuoteSome(names)))
 	return nil
 }

@@ -9,17 +9,18 @@ import (
 	store "github.com/conclave-dev/conclave/pkg/client"
 )
 
-// withdrawnWarnings names the withdrawn or undone changes that a rollout of the keys brings
-// back. An error doesn't stop the rollout, which may be the way out of an outage.
-func (p *reconciler) withdrawnWarnings(ctx context.Context) []decision.ConditionReason {
-	if p.Matches { // The last rollout had the same keys, so no withdrawn change returns unnoticed.
+// withdrawnWarnings returns a warning if a rollout of the current keys would bring back changes that were
+// withdrawn or undone. That happens because neither reverts the keys. An error is only logged, since the rollout
+// may be the way out of an outage.
+func (r *reconciler) withdrawnWarnings(ctx context.Context) []decision.ConditionReason {
+	if r.Matches { // The last rollout had the same keys, so no withdrawn change returns unnoticed.
 		return nil
 	}
-	keys := store.StartOptions{
-		ChannelWriteOptions: store.ChannelWriteOptions{Prefix: p.Resource.Spec.Prefix},
-		Revision:            p.Keys.Revision,
+	options := store.StartOptions{
+		ChannelWriteOptions: store.ChannelWriteOptions{Prefix: r.Resource.Spec.Prefix},
+		Revision:            r.Keys.Revision,
 	}
-	found, err := p.store.Withdrawn(ctx, p.store.Namespace, p.Resource.Name, keys)
+	found, err := r.store.Withdrawn(ctx, r.store.Namespace, r.Resource.Name, options)
 	if err != nil {
 		log.FromContext(ctx).Info("Could not check the rollout for withdrawn changes", "cause", err.Error())
 		return nil

@@ -12,30 +12,34 @@ import (
 	"github.com/conclave-dev/conclave/internal/controller/configsync"
 )
 
+// This file makes the writes of a reconcile. A group is a set of ConfigExports, its members, that roll out
+// changes together, and next[i] is the decision for g.members[i]. A trial runs new content in extra (canary)
+// pods, and a verdict tells the store whether an export's pods work.
+
 // act executes a group's decisions. It writes all statuses before it sends verdicts or changes trials, so an
 // operator that dies in between resumes the same plan. It returns the first member's Ready reason, and the time
 // until the next reconcile.
-func (p *reconciler) act(ctx context.Context, g *group, next []decision) (reason string, wait time.Duration, _ error) {
+func (r *reconciler) act(ctx context.Context, g *group, next []decision) (reason string, wait time.Duration, _ error) {
 	for i, o := range g.members {
 		if next[i].rollout.leave {
-			p.readers.leave(ctx, o.key())
+			r.readers.leave(ctx, o.key())
 		}
 	}
-	if err := p.saveOldContents(ctx, g, next); err != nil {
+	if err := r.saveOldContents(ctx, g, next); err != nil {
 		return "", never, err
 	}
-	if err := p.writeObjects(ctx, g, next); err != nil {
+	if err := r.writeObjects(ctx, g, next); err != nil {
 		return "", never, err
 	}
-	p.labelWorkloads(ctx, g, next)
-	p.restartWorkloads(ctx, g, next)
+	r.labelWorkloads(ctx, g, next)
+	r.restartWorkloads(ctx, g, next)
 
 	wait = never
 	for i, o := range g.members {
 		report := buildReport(g, o, &next[i].delivery, &next[i].rollout)
 		after := o.export.DeepCopy()
 		after.Status = report.status
-		if err := p.driver.Report(ctx, o.export, after, &after.Status.SyncStatus, report.ready); err != nil {
+		if err := r.driver.Report(ctx, o.export, after, &after.Status.SyncStatus, report.ready); err != nil {
 			return "", never, err
 		}
 		if i == 0 {
@@ -44,13 +48,13 @@ func (p *reconciler) act(ctx context.Context, g *group, next []decision) (reason
 		wait = min(wait, report.wait, next[i].rollout.wait)
 	}
 
-	outdated := p.sendVerdicts(ctx, g, next)
+	outdated := r.sendVerdicts(ctx, g, next)
 	var failures error
 	for i, o := range g.members {
-		failures = errors.Join(failures, p.cleanUp(ctx, g, o, &next[i].rollout))
+		failures = errors.Join(failures, r.cleanUp(ctx, g, o, &next[i].rollout))
 	}
-	requeueSoon, err := p.followPlan(ctx, g, next, outdated)
-	p.warnOfUnlistedUsers(ctx, g, next)
+	requeueSoon, err := r.followPlan(ctx, g, next, outdated)
+	r.warnOfUnlistedUsers(ctx, g, next)
 	if requeueSoon {
 		wait = min(wait, settleTime)
 	}
@@ -59,9 +63,9 @@ func (p *reconciler) act(ctx context.Context, g *group, next []decision) (reason
 
 // saveOldContents saves the old content of each member that may need it for a rollback. If a save fails, no
 // member's content changes.
-func (p *reconciler) saveOldContents(ctx context.Context, g *group, next []decision) error {
+func (r *reconciler) saveOldContents(ctx context.Context, g *group, next []decision) error {
 	for i, o := range g.members {
-		err := p.savePrevious(ctx, o, &next[i].delivery)
+		err := r.savePrevious(ctx, o, &next[i].delivery)
 		if apierrors.IsConflict(err) || apierrors.IsAlreadyExists(err) {
 			return err
 		}
@@ -79,9 +83,9 @@ func (p *reconciler) saveOldContents(ctx context.Context, g *group, next []decis
 
 // writeObjects writes each member's ConfigMap or Secret, and then drops saved content that is no longer needed.
 // If a write fails, it replaces that member's delivery with one that reports the error.
-func (p *reconciler) writeObjects(ctx context.Context, g *group, next []decision) error {
+func (r *reconciler) writeObjects(ctx context.Context, g *group, next []decision) error {
 	for i, o := range g.members {
-		err := p.writeObject(ctx, o.object, next[i].delivery.object)
+		err := r.writeObject(ctx, o.object, next[i].delivery.object)
 		if apierrors.IsConflict(err) || apierrors.IsAlreadyExists(err) {
 			return err // Another client wrote the object. The next reconcile reads it again.
 		}
@@ -90,7 +94,7 @@ func (p *reconciler) writeObjects(ctx context.Context, g *group, next []decision
 		}
 	}
 	for i, o := range g.members {
-		if err := p.emptyPrevious(ctx, o, &next[i].delivery); err != nil {
+		if err := r.emptyPrevious(ctx, o, &next[i].delivery); err != nil {
 			return fmt.Errorf("empty %s: %w", o.previousName(), err)
 		}
 	}
@@ -99,12 +103,12 @@ func (p *reconciler) writeObjects(ctx context.Context, g *group, next []decision
 
 // writeObject creates desired if current is nil, and otherwise patches current. It does nothing if desired is
 // nil.
-func (p *reconciler) writeObject(ctx context.Context, current, desired client.Object) error {
+func (r *reconciler) writeObject(ctx context.Context, current, desired client.Object) error {
 	switch {
 	case desired == nil:
 		return nil
 	case current == nil:
-		return p.driver.Client.Create(ctx, desired)
+		return r.driver.Client.Create(ctx, desired)
 	}
-	return p.driver.Client.Patch(ctx, desired, configsync.OptimisticPatch(current))
+	return r.driver.Client.Patch(ctx, desired, configsync.OptimisticPatch(current))
 }

@@ -14,6 +14,10 @@ import (
 	"github.com/conclave-dev/conclave/internal/controller/configsync"
 )
 
+// This file patches the workloads of a group's members, which are ConfigExports that roll out changes together.
+// A new annotation on the pod template restarts a workload, and a label records the digest of the content that
+// it runs. next[i] is the decision for g.members[i].
+
 // watchedField is the JSON fragment for the label by which the operator watches a workload.
 const watchedField = `"` + v1.LabelWatched + `":"true"`
 
@@ -23,11 +27,11 @@ func labelField(o *observed, d *delivery) string {
 }
 
 // labelWorkloads labels the workloads that need no restart. An error becomes the member's Ready condition.
-func (p *reconciler) labelWorkloads(ctx context.Context, g *group, next []decision) {
+func (r *reconciler) labelWorkloads(ctx context.Context, g *group, next []decision) {
 	for i, o := range g.members {
 		d := &next[i].delivery
 		for _, name := range d.label {
-			if err := o.workloads[name].patch(ctx, p.driver.Client,
+			if err := o.workloads[name].patch(ctx, r.driver.Client,
 				`{"metadata":{"labels":{`+watchedField+`,`+labelField(o, d)+`}}}`); err != nil {
 				d.ready = o.restartFailed(name, err)
 			}
@@ -36,14 +40,14 @@ func (p *reconciler) labelWorkloads(ctx context.Context, g *group, next []decisi
 }
 
 // restartWorkloads restarts each workload once for all members. A failed restart stays pending.
-func (p *reconciler) restartWorkloads(ctx context.Context, g *group, next []decision) {
+func (r *reconciler) restartWorkloads(ctx context.Context, g *group, next []decision) {
 	results := map[v1.Workload]error{}
 	for i, o := range g.members {
 		d := &next[i].delivery
 		for _, name := range d.restart {
 			w := o.workloads[name]
 			if _, done := results[name]; !done {
-				results[name] = w.patch(ctx, p.driver.Client, restartPatch(g, next, name))
+				results[name] = w.patch(ctx, r.driver.Client, restartPatch(g, next, name))
 			}
 			if err := results[name]; err != nil {
 				d.status.PendingRestarts = append(d.status.PendingRestarts, name)
@@ -51,7 +55,7 @@ func (p *reconciler) restartWorkloads(ctx context.Context, g *group, next []deci
 				continue
 			}
 			d.status.RestartedTime = &metav1.Time{Time: o.now}
-			p.driver.Record(o.export, w.object, corev1.EventTypeNormal,
+			r.driver.Record(o.export, w.object, corev1.EventTypeNormal,
 				configsync.Reasonf("Restarted", "Restarted %s %s for revision %d.", name.Kind, name.Name, d.status.Revision))
 		}
 	}
@@ -72,7 +76,9 @@ func restartPatch(g *group, next []decision, name v1.Workload) string {
 	annotations := fmt.Sprintf(`"annotations":{%s}`, strings.Join(restartAnnotations, ","))
 	metadata := fmt.Sprintf(`"labels":{%s}`, strings.Join(labels, ","))
 	if name.Kind == "Deployment" {
-		metadata += "," + annotations // For stamp.StateOf. Only a Deployment's undo reverts this copy.
+		// Only a Deployment's undo reverts this second copy. stamp.StateOf uses it to tell an undo from an apply
+		// that dropped the template's annotation.
+		metadata += "," + annotations
 	}
 	return fmt.Sprintf(`{"metadata":{%s},"spec":{"template":{"metadata":{%s}}}}`, metadata, annotations)
 }

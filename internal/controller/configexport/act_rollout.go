@@ -18,17 +18,21 @@ import (
 	"github.com/conclave-dev/conclave/internal/controller/configsync"
 )
 
+// This file carries out the plan of package trial for a group's members, which are ConfigExports that roll out
+// changes together. A trial is a ReplicaSet of extra (canary) pods that read a copy of the candidate, the new
+// content. A verdict is an export's report to its channel in the store on whether the pods work.
+
 // sendVerdicts records an event for each active member's new phase, and reports its verdict to the channel.
 // outdated is set if a reply differs from the reply on which the plan was based.
-func (p *reconciler) sendVerdicts(ctx context.Context, g *group, next []decision) (outdated bool) {
+func (r *reconciler) sendVerdicts(ctx context.Context, g *group, next []decision) (outdated bool) {
 	for i, o := range g.members {
 		d := &next[i].rollout
 		if d.mode != rolloutOn {
 			continue
 		}
-		p.recordPhaseEvent(o, new(o.recordedRollout()), &d.memberPlan.Memory)
+		r.recordPhaseEvent(o, new(o.recordedRollout()), &d.memberPlan.Memory)
 		if !d.leave {
-			differs := p.link(o).sendVerdict(ctx, o, d)
+			differs := r.link(o).sendVerdict(ctx, o, d)
 			outdated = outdated || differs
 		}
 	}
@@ -37,15 +41,15 @@ func (p *reconciler) sendVerdicts(ctx context.Context, g *group, next []decision
 
 // cleanUp removes the trials and kept pods that an export no longer needs. It deletes a trial even if keeping
 // its failed pod fails.
-func (p *reconciler) cleanUp(ctx context.Context, g *group, o *observed, d *rolloutDecision) error {
-	keepErr := p.keepFailedPod(ctx, o, g.pods, &d.plan)
-	removeErr := p.removeTrials(ctx, d.remove)
-	return errors.Join(keepErr, removeErr, p.endKeptPods(ctx, o, d))
+func (r *reconciler) cleanUp(ctx context.Context, g *group, o *observed, d *rolloutDecision) error {
+	keepErr := r.keepFailedPod(ctx, o, g.pods, &d.plan)
+	removeErr := r.removeTrials(ctx, d.remove)
+	return errors.Join(keepErr, removeErr, r.endKeptPods(ctx, o, d))
 }
 
 // followPlan deletes stuck pods, and creates or scales the trials, if the group has a plan. requeueSoon is set
 // if the next reconcile already has work to do.
-func (p *reconciler) followPlan(
+func (r *reconciler) followPlan(
 	ctx context.Context, g *group, next []decision, outdated bool,
 ) (requeueSoon bool, _ error) {
 	first := slices.IndexFunc(next, func(d decision) bool { return d.rollout.mode == rolloutOn })
@@ -53,25 +57,27 @@ func (p *reconciler) followPlan(
 		return false, nil
 	}
 	owner, d := g.members[first], &next[first].rollout
-	err := p.deleteStuck(ctx, owner, g.pods, d.plan.Stuck)
+	err := r.deleteStuck(ctx, owner, g.pods, d.plan.Stuck)
 	if !d.leave && !outdated {
-		p.link(owner).reader.trialErrors = p.runTrials(ctx, g, &d.plan)
+		r.link(owner).reader.trialErrors = r.runTrials(ctx, g, &d.plan)
 	}
 	before, after := owner.recordedRollout(), d.memberPlan.Memory
 	return outdated || after.Phase != before.Phase || after.Retries != before.Retries, err
 }
 
-func (p *reconciler) recordPhaseEvent(o *observed, before, after *v1.ExportRolloutStatus) {
+// recordPhaseEvent records a Kubernetes event if status.rollout has entered a new phase, and counts rejections.
+func (r *reconciler) recordPhaseEvent(o *observed, before, after *v1.ExportRolloutStatus) {
 	eventType, condition := phaseEvent(before, after)
 	if condition.Reason == eventRejected {
 		RejectionsMetric.WithLabelValues(o.export.Namespace, o.export.Name).Inc()
 	}
 	if condition.Reason != "" {
-		p.driver.Record(o.export, nil, eventType, condition)
+		r.driver.Record(o.export, nil, eventType, condition)
 	}
 }
 
-// sendVerdict reports a changed verdict at once, and saves the verdict for the next reconcile to repeat.
+// sendVerdict reports a changed verdict at once, and saves the verdict for the next reconcile to repeat. That
+// also retries a failed report. outdated is set if the channel's reply is no longer the one that the plan used.
 func (l *storeLink) sendVerdict(ctx context.Context, o *observed, d *rolloutDecision) (outdated bool) {
 	l.reader.remember(d.memberPlan.Verdict, o.now.Add(d.wait))
 	if d.memberPlan.Verdict == o.rollout.sent {
@@ -86,10 +92,10 @@ func (l *storeLink) sendVerdict(ctx context.Context, o *observed, d *rolloutDeci
 }
 
 // removeTrials deletes ReplicaSets. Kubernetes then deletes their pods and copies.
-func (p *reconciler) removeTrials(ctx context.Context, sets []appsv1.ReplicaSet) error {
+func (r *reconciler) removeTrials(ctx context.Context, sets []appsv1.ReplicaSet) error {
 	var failures error
 	for i := range sets {
-		err := p.driver.Client.Delete(ctx, &sets[i], client.PropagationPolicy(metav1.DeletePropagationBackground))
+		err := r.driver.Client.Delete(ctx, &sets[i], client.PropagationPolicy(metav1.DeletePropagationBackground))
 		failures = errors.Join(failures, client.IgnoreNotFound(err))
 	}
 	return failures
@@ -97,17 +103,17 @@ func (p *reconciler) removeTrials(ctx context.Context, sets []appsv1.ReplicaSet)
 
 // deleteStuck deletes the named pods, which block an update. The preconditions protect a pod that has changed
 // since it was seen unready.
-func (p *reconciler) deleteStuck(ctx context.Context, o *observed, pods []corev1.Pod, names []string) error {
+func (r *reconciler) deleteStuck(ctx context.Context, o *observed, pods []corev1.Pod, names []string) error {
 	for i := range pods {
 		pod := &pods[i]
 		if !slices.Contains(names, pod.Name) {
 			continue
 		}
-		if err := p.driver.Client.Delete(ctx, pod,
+		if err := r.driver.Client.Delete(ctx, pod,
 			client.Preconditions{UID: &pod.UID, ResourceVersion: &pod.ResourceVersion}); err != nil {
 			return client.IgnoreNotFound(err)
 		}
-		p.driver.Record(o.export, pod, corev1.EventTypeNormal,
+		r.driver.Record(o.export, pod, corev1.EventTypeNormal,
 			configsync.Reasonf("PodDeleted", "Deleted the unready pod %s, which held up the update of its workload.", pod.Name))
 	}
 	return nil
@@ -115,10 +121,10 @@ func (p *reconciler) deleteStuck(ctx context.Context, o *observed, pods []corev1
 
 // runTrials creates or scales the plan's trials, and returns the errors by trial name. The next reconcile
 // reports them, and tries again.
-func (p *reconciler) runTrials(ctx context.Context, g *group, plan *trial.Plan) (trialErrors map[string]string) {
+func (r *reconciler) runTrials(ctx context.Context, g *group, plan *trial.Plan) (trialErrors map[string]string) {
 	trialErrors = map[string]string{}
 	for name := range plan.Trials {
-		err := p.runTrial(ctx, g, plan, name)
+		err := r.runTrial(ctx, g, plan, name)
 		if err != nil && !apierrors.IsConflict(err) {
 			trialErrors[name] = fmt.Sprintf("%.400v", err)
 		}
@@ -128,10 +134,10 @@ func (p *reconciler) runTrials(ctx context.Context, g *group, plan *trial.Plan) 
 
 // runTrial creates the ReplicaSet, then the copies that it owns, and only then its pods.
 // A pod with an optional reference would otherwise start without the candidate.
-func (p *reconciler) runTrial(ctx context.Context, g *group, plan *trial.Plan, name string) error {
+func (r *reconciler) runTrial(ctx context.Context, g *group, plan *trial.Plan, name string) error {
 	active, wanted := g.active(), plan.Trials[name]
 	owner := active[0]
-	set, err := p.ensureReplicaSet(ctx, g, plan, name)
+	set, err := r.ensureReplicaSet(ctx, g, plan, name)
 	if err != nil {
 		return err
 	}
@@ -140,7 +146,7 @@ func (p *reconciler) runTrial(ctx context.Context, g *group, plan *trial.Plan, n
 			continue
 		}
 		candidate := o.candidateOf(&plan.Members[i].Memory).content.files
-		if err := p.ensureCopy(ctx, o, set, trial.CopyName(name, owner.export, o.export), candidate); err != nil {
+		if err := r.ensureCopy(ctx, o, set, trial.CopyName(name, owner.export, o.export), candidate); err != nil {
 			return err
 		}
 	}
@@ -149,7 +155,7 @@ func (p *reconciler) runTrial(ctx context.Context, g *group, plan *trial.Plan, n
 	}
 	scaled := set.DeepCopy()
 	scaled.Spec.Replicas = new(int32(wanted.Pods))
-	if err := p.driver.Client.Patch(ctx, scaled, client.MergeFrom(set)); err != nil {
+	if err := r.driver.Client.Patch(ctx, scaled, client.MergeFrom(set)); err != nil {
 		return err
 	}
 	event := configsync.Reasonf("TrialStarted", "ReplicaSet %s tries release %s for Deployment %s.",
@@ -158,18 +164,18 @@ func (p *reconciler) runTrial(ctx context.Context, g *group, plan *trial.Plan, n
 		event = configsync.Reasonf("TrialYielded", "ReplicaSet %s was scaled to zero, because the pods of Deployment %s need the capacity.",
 			name, wanted.Deployment)
 	}
-	p.driver.Record(owner.export, scaled, corev1.EventTypeNormal, event)
+	r.driver.Record(owner.export, scaled, corev1.EventTypeNormal, event)
 	return nil
 }
 
 // ensureReplicaSet returns a trial's ReplicaSet. It creates a missing one without pods.
-func (p *reconciler) ensureReplicaSet(
+func (r *reconciler) ensureReplicaSet(
 	ctx context.Context, g *group, plan *trial.Plan, name string,
 ) (*appsv1.ReplicaSet, error) {
 	active := g.active()
 	owner := active[0]
-	for i := range owner.rollout.sets {
-		if set := &owner.rollout.sets[i]; set.Name == name {
+	for i := range owner.rollout.trialSets {
+		if set := &owner.rollout.trialSets[i]; set.Name == name {
 			return set, nil
 		}
 	}
@@ -183,16 +189,17 @@ func (p *reconciler) ensureReplicaSet(
 		object.(*appsv1.Deployment)
 	set := trial.ReplicaSet(name, original, owner.export, changed)
 	owner.takeControl(set)
-	return set, p.driver.Client.Create(ctx, set)
+	return set, r.driver.Client.Create(ctx, set)
 }
 
-// ensureCopy creates the ConfigMap or Secret that holds an export's candidate for a trial, unless it exists.
-func (p *reconciler) ensureCopy(
+// ensureCopy creates the immutable ConfigMap or Secret that holds an export's candidate for a trial, unless it
+// exists.
+func (r *reconciler) ensureCopy(
 	ctx context.Context, o *observed, set *appsv1.ReplicaSet, name string, candidate files,
 ) error {
 	kind := o.target().kind
 	existing := &metav1.PartialObjectMetadata{TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: string(kind)}}
-	err := p.driver.Live.Get(ctx, client.ObjectKey{Namespace: set.Namespace, Name: name}, existing)
+	err := r.driver.Live.Get(ctx, client.ObjectKey{Namespace: set.Namespace, Name: name}, existing)
 	if err == nil && !metav1.IsControlledBy(existing, set) {
 		return fmt.Errorf("%s %s doesn't belong to the trial", kind, name)
 	}
@@ -205,5 +212,5 @@ func (p *reconciler) ensureCopy(
 	object.SetLabels(o.copyLabels(v1.LabelTrial, set.Labels[v1.LabelTrial]))
 	object.SetOwnerReferences(ownedBy(set, appsv1.SchemeGroupVersion.WithKind("ReplicaSet")))
 	candidate.fill(object, true)
-	return p.driver.Client.Create(ctx, object)
+	return r.driver.Client.Create(ctx, object)
 }

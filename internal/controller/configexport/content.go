@@ -15,6 +15,10 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config/document"
 )
 
+// This file reads an export's source from the store, and converts it into the entries of a ConfigMap or Secret.
+// The source consists of layers: a base prefix, and overlay prefixes whose keys override it. A render is the
+// document into which a store node merges those layers.
+
 // maxMergeBytes bounds what the operator allocates to merge one export's files.
 const maxMergeBytes = 32 << 20
 
@@ -26,13 +30,15 @@ const maxVariableBytes = 128<<10 - 1
 type content struct {
 	files    files
 	revision uint64
-	// keys counts the keys of each layer, base first.
-	keys []int
+	// keyCounts holds the number of keys in each layer, base first.
+	keyCounts []int
 	// sources are the stored keys that source.keys found.
 	sources  []string
 	warnings []string
 }
 
+// documentFormats maps spec.format to the format of the render, and to the default name of its entry. Formats
+// without a name yield one entry for each file or variable.
 var documentFormats = map[v1.ExportFormat]struct {
 	format   store.Format
 	fileName string
@@ -60,7 +66,7 @@ func renderOptions(spec *v1.ConfigExportSpec) store.RenderOptions {
 		Separator: spec.Source.Separator, Channel: spec.Source.Channel,
 	}
 	if spec.Fallback && spec.Format == v1.ExportFiles {
-		options.Format = "" // That of the first source, as for an agent without --format.
+		options.Format = "" // The node then uses the first source file's format, as for an agent without --format.
 	}
 	return options
 }
@@ -78,16 +84,17 @@ func readContent(ctx context.Context, s *configsync.Store, spec *v1.ConfigExport
 	options := renderOptions(spec)
 	rendered, err := render(ctx, s, options)
 	if errors.Is(err, store.CodeNotFound) && len(spec.Source.Keys) > 0 {
-		return content{keys: make([]int, 1+len(spec.Source.Overlays))}, nil
+		// None of the named keys exists. missingSource reports that, from the empty content.
+		return content{keyCounts: make([]int, 1+len(spec.Source.Overlays))}, nil
 	} else if err != nil {
 		return content{}, err
 	}
 	c := content{
-		files:    files{},
-		revision: rendered.Revision,
-		keys:     rendered.Keys,
-		sources:  rendered.Sources,
-		warnings: renderWarnings(&spec.Source, rendered),
+		files:     files{},
+		revision:  rendered.Revision,
+		keyCounts: rendered.Keys,
+		sources:   rendered.Sources,
+		warnings:  renderWarnings(&spec.Source, rendered),
 	}
 	switch {
 	case spec.Fallback:
@@ -137,6 +144,7 @@ func filesOfTree(archive []byte) (files, error) {
 	return all, nil
 }
 
+// variablesOf converts a render in the format env into one entry for each variable.
 func variablesOf(env []byte) (files, error) {
 	variables, err := document.ParseEnv(env)
 	if err != nil {
@@ -216,14 +224,15 @@ func readFiles(ctx context.Context, s *configsync.Store, source *v1.ExportSource
 			configsync.Reasonf(v1.ReasonSyncing, "Channel %s moved during the read. The operator reads it again.",
 				source.Channel))
 	}
-	c, layers := content{files: files{}, revision: batch.Revision, keys: make([]int, len(items))},
+	c, layers := content{files: files{}, revision: batch.Revision, keyCounts: make([]int, len(items))},
 		make([]document.Layer, len(items))
 	for i, result := range batch.Results {
-		layers[i].Prefix, c.keys[i] = items[i].Prefix, len(result.Entries)
+		layers[i].Prefix, c.keyCounts[i] = items[i].Prefix, len(result.Entries)
 		for _, entry := range result.Entries {
 			layers[i].Parts = append(layers[i].Parts, document.Part{Key: entry.Key, MediaType: entry.Type, Value: entry.Value})
 		}
 	}
+	// Reservations are never released, so the limit applies to the sum of the merge's allocations.
 	var reserved int64
 	workspace := document.Workspace{Reserve: func(bytes int64) (func(), error) {
 		reserved += bytes

@@ -19,6 +19,9 @@ import (
 	store "github.com/conclave-dev/conclave/pkg/client"
 )
 
+// ConfigExports with spec.rollout that share a channel and a workload form a group, and are its members. Any
+// other export is a group of one. The reconcile of the first member, by name, handles the whole group.
+
 // settleTime lets a burst of writes end, or a ConfigSet revert a manual change,
 // before the export reads. Either would otherwise cause extra restarts.
 const settleTime = 250 * time.Millisecond
@@ -28,6 +31,7 @@ func Setup(mgr manager.Manager, options configsync.Options, mayRestart bool) err
 	if err := registerMetrics(); err != nil {
 		return err
 	}
+	// Cache only the metadata of the exports' own ConfigMaps and trial pods.
 	cached := map[client.Object]cache.ByObject{}
 	for kind, label := range map[string]string{"ConfigMap": v1.LabelExport, "Pod": v1.LabelTrial} {
 		labeled, err := labels.Parse(label)
@@ -47,7 +51,9 @@ func Setup(mgr manager.Manager, options configsync.Options, mayRestart bool) err
 	})
 }
 
+// controller holds the state that outlives a reconcile.
 type controller struct {
+	// mayRestart enables spec.restart and spec.rollout.
 	mayRestart bool
 	readers    readers
 	locks      exportLocks
@@ -76,7 +82,7 @@ type storeLink struct {
 	sensitive store.Sensitive
 }
 
-func (p *reconciler) link(o *observed) *storeLink { return p.links[o.export.Name] }
+func (r *reconciler) link(o *observed) *storeLink { return r.links[o.export.Name] }
 
 // never is the time until the next reconcile if only an event needs one.
 const never = time.Duration(1<<63 - 1)
@@ -118,19 +124,20 @@ func (c *controller) reconcile(ctx context.Context, d *configsync.Driver, key cl
 	if err != nil {
 		return "", err
 	}
-	p := &reconciler{driver: d, readers: &c.readers, links: map[string]*storeLink{}}
+	r := &reconciler{driver: d, readers: &c.readers, links: map[string]*storeLink{}}
 	now := time.Now()
 	for i := range exports {
 		o := &observed{export: &exports[i], now: now, mayRestart: c.mayRestart, period: d.Period}
-		p.links[o.export.Name] = &storeLink{source: p.openStore(ctx, o)}
+		r.links[o.export.Name] = &storeLink{source: r.openStore(ctx, o)}
 		g.members = append(g.members, o)
 	}
-	reason, wait, err := p.sync(ctx, g)
+	reason, wait, err := r.sync(ctx, g)
+	// An idle group replaces its polling with a cheaper check; see idle.go.
 	switch {
-	case p.idle && d.WroteStatus(): // The next decision starts from that status, and may differ.
+	case r.idle && d.WroteStatus(): // The next decision starts from that status, and may differ.
 		d.Enqueue(key, d.Period/10)
-	case p.idle:
-		c.idleGroup(p, g, wait)
+	case r.idle:
+		c.idleGroup(r, g, wait)
 	case wait != never:
 		d.Enqueue(key, wait)
 	}
@@ -158,6 +165,7 @@ func groupReconcileDelay(export *v1.ConfigExport, period time.Duration) time.Dur
 	return period
 }
 
+// recordedReason returns the reason of the export's stored Ready condition, or Syncing if it has none.
 func recordedReason(export *v1.ConfigExport) string {
 	if ready := meta.FindStatusCondition(export.Status.Conditions, v1.ConditionReady); ready != nil {
 		return ready.Reason
@@ -167,17 +175,17 @@ func recordedReason(export *v1.ConfigExport) string {
 
 // sync observes, decides and acts for a group. It returns the first member's Ready reason, and the time until
 // the next reconcile.
-func (p *reconciler) sync(ctx context.Context, g *group) (reason string, wait time.Duration, _ error) {
-	if err := p.observe(ctx, g); err != nil {
+func (r *reconciler) sync(ctx context.Context, g *group) (reason string, wait time.Duration, _ error) {
+	if err := r.observe(ctx, g); err != nil {
 		return "", never, err
 	}
 	next := decide(g)
-	reason, wait, err := p.act(ctx, g, next)
+	reason, wait, err := r.act(ctx, g, next)
 	if wroteStatuses := reason != ""; wroteStatuses {
-		p.warnOfWithdrawal(ctx, g, next)
-		err = errors.Join(err, p.updateOwners(ctx, g, next))
+		r.warnOfWithdrawal(ctx, g, next)
+		err = errors.Join(err, r.updateOwners(ctx, g, next))
 	}
 	requeuesSoon := wait <= settleTime && wait < g.members[0].period
-	p.idle = err == nil && reason == v1.ReasonSynced && !requeuesSoon && canIdle(g, next)
+	r.idle = err == nil && reason == v1.ReasonSynced && !requeuesSoon && canIdle(g, next)
 	return reason, wait, err
 }

@@ -14,7 +14,11 @@ import (
 	"github.com/conclave-dev/conclave/internal/controller/configsync"
 )
 
-// rolloutLevel is the feature level at which the leader knows exports.
+// This file decides what each ConfigExport of a group (a member) writes to its ConfigMap or Secret (its object).
+// The stable content is what the export's spec selects, and the candidate is the content of a release that its
+// channel is rolling out. A trial runs the candidate in extra (canary) pods before the workloads get it.
+
+// rolloutLevel is the store's feature level from which exports can take part in rollouts.
 const rolloutLevel = 6
 
 // rbacRemedy is the remedy if the operator may not restart workloads or run trials.
@@ -49,6 +53,7 @@ func decide(g *group) []decision {
 // contentChoice is the content for an export's object, and the rules for restarting its workloads.
 type contentChoice struct {
 	readResult
+	// hold says how stable content that no pod has run yet is kept from the pods.
 	hold holdKind
 	// noRestart is set if the pods must stay as they are.
 	noRestart bool
@@ -107,9 +112,9 @@ const (
 	storeDown
 	// storeRefuses: the store can't be used for any other cause, such as missing access.
 	storeRefuses
-	// storeRefuses: the store can't be used for another reason, such as a missing permission.
-	levelTooLow
 	// levelTooLow: the store's feature level is below rolloutLevel.
+	levelTooLow
+	// uncounted: the channel ignores the export's reports.
 	uncounted
 	// sensitiveSource: a ConfigMap would get sensitive keys.
 	sensitiveSource
@@ -217,7 +222,7 @@ func decideRollout(g *group, o *observed, plan *trial.Plan) rolloutDecision {
 			d.memberPlan = plan.Members[slices.Index(g.active(), o)]
 		}
 	}
-	for _, set := range o.rollout.sets {
+	for _, set := range o.rollout.trialSets {
 		if _, planned := d.plan.Trials[set.Name]; d.mode != rolloutFrozen && !planned {
 			d.remove = append(d.remove, set)
 		}
@@ -230,7 +235,7 @@ func decideRollout(g *group, o *observed, plan *trial.Plan) rolloutDecision {
 func (o *observed) rolloutWait(d *rolloutDecision) time.Duration {
 	soon, advice := o.period/5, o.rollout.reply.Channel
 	switch {
-	case d.mode == rolloutOff && len(d.remove) == 0 && len(o.rollout.kept) == 0:
+	case d.mode == rolloutOff && len(d.remove) == 0 && len(o.rollout.keptPods) == 0:
 		return never
 	case d.mode != rolloutOn || d.plan.Busy:
 		return soon

@@ -38,7 +38,7 @@ type edit func(*singleExport)
 type given []edit
 
 func readingOf(value string) readResult {
-	return readResult{content: content{files: files{"mode": value}, keys: []int{1}}}
+	return readResult{content: content{files: files{"mode": value}, keyCounts: []int{1}}}
 }
 
 // observed starts from an export with spec.rollout, whose Deployment works on the stable content "old".
@@ -107,7 +107,9 @@ func trialExists(o *singleExport) {
 	offered(o)
 	recorded(v1.ExportTrial)(o)
 	for name := range decide(&o.group)[0].rollout.plan.Trials {
-		o.rollout.sets = append(o.rollout.sets, appsv1.ReplicaSet{ObjectMeta: metav1.ObjectMeta{Name: name, UID: "set"}})
+		o.rollout.trialSets = append(o.rollout.trialSets, appsv1.ReplicaSet{
+			ObjectMeta: metav1.ObjectMeta{Name: name, UID: "set"},
+		})
 	}
 }
 
@@ -116,7 +118,7 @@ func trialPod(ready time.Duration, crashed bool) edit {
 	return func(o *singleExport) {
 		var pod corev1.Pod
 		pod.Name, pod.OwnerReferences =
-			"trial-pod", ownedBy(&o.rollout.sets[0], appsv1.SchemeGroupVersion.WithKind("ReplicaSet"))
+			"trial-pod", ownedBy(&o.rollout.trialSets[0], appsv1.SchemeGroupVersion.WithKind("ReplicaSet"))
 		pod.Status.Conditions = []corev1.PodCondition{
 			{Type: corev1.PodReady, Status: corev1.ConditionTrue, LastTransitionTime: metav1.NewTime(o.now.Add(-ready))},
 		}
@@ -130,7 +132,7 @@ func trialPod(ready time.Duration, crashed bool) edit {
 func plain(o *singleExport)          { o.export.Spec.Rollout = nil }
 func pause(o *singleExport)          { o.export.Spec.ReconcilePolicy = v1.ReconcilePaused }
 func restartPending(o *singleExport) { o.export.Status.PendingRestarts = []v1.Workload{web} }
-func trialsGone(o *singleExport)     { o.rollout.sets = nil }
+func trialsGone(o *singleExport)     { o.rollout.trialSets = nil }
 
 func restartedAgo(d time.Duration) edit {
 	return func(o *singleExport) { o.export.Status.RestartedTime = &metav1.Time{Time: o.now.Add(-d)} }
@@ -236,7 +238,7 @@ func TestDecideDelivery(t *testing.T) {
 			outcome{"leave", "Synced", "Deployment web is not fully available", "", period}},
 		{"an old Secret is named", given{func(o *singleExport) { o.oldTargetRemains = true }},
 			outcome{"leave", "OldTargetRemains", "kubectl -n pay delete secret web", "", period}},
-		{"an empty source changes nothing", given{func(o *singleExport) { o.stable.content = content{keys: []int{0}} }},
+		{"an empty source changes nothing", given{func(o *singleExport) { o.stable.content = content{keyCounts: []int{0}} }},
 			outcome{"leave", "SourceEmpty", "", "", period}},
 	}
 	for i := range rows {
@@ -268,7 +270,9 @@ func TestDecideCandidate(t *testing.T) {
 		{"a failed trial is removed", given{trialExists, trialPod(0, true)},
 			outcome{"remove the trial, announce Rejected", "Progressing", "rejected release new", "Rejected", soon}},
 		{"a refused trial is no evidence", given{
-			trialExists, func(o *singleExport) { o.rollout.trialErrors = map[string]string{o.rollout.sets[0].Name: "no quota"} },
+			trialExists, func(o *singleExport) {
+				o.rollout.trialErrors = map[string]string{o.rollout.trialSets[0].Name: "no quota"}
+			},
 		},
 			outcome{"run a trial", "CandidateBlocked", "can't run: no quota", "Trial", soon}},
 		{"a candidate that the object can't hold is rejected",

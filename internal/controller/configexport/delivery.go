@@ -12,6 +12,10 @@ import (
 	"github.com/conclave-dev/conclave/internal/controller/configsync"
 )
 
+// This file decides how content reaches an export's ConfigMap or Secret (the object) and the workloads in
+// spec.restart. A candidate is content that a rollout is still testing. Old content is what the object had
+// before the export was edited or took it over; it stays until the new content has passed a trial.
+
 // delivery is the part of a decision that brings content to the export's ConfigMap or Secret, and to the
 // workloads. status and ready are valid once the writes have succeeded.
 type delivery struct {
@@ -21,6 +25,7 @@ type delivery struct {
 	delivers bool
 	// changed is set if the status records new content.
 	changed bool
+	// restart lists the workloads to restart now.
 	restart []v1.Workload
 	// label lists the workloads that get their labels, without a restart.
 	label  []v1.Workload
@@ -141,7 +146,8 @@ func recordChange(o *observed, status *v1.ConfigExportStatus, c content, digest 
 	if status.Digest != "" || o.objectDiffers(c.files) {
 		status.PendingRestarts = slices.Clone(o.export.Spec.Restart)
 	}
-	// A Secret's status must not keep the plain digest of its former ConfigMap.
+	// A Secret's status must not keep the plain digest of its former ConfigMap, which could confirm a guessed
+	// value. Keyed digests start with their key's ID.
 	mayKeepDigest := !o.toSecret() || strings.HasPrefix(status.Digest, digest[:keyIDLength])
 	status.PreviousDigest = ""
 	if o.export.Spec.Source.Channel != "" && mayKeepDigest {

@@ -16,7 +16,9 @@ func TestSyncedNamesEmptyOverlays(t *testing.T) {
 		`ConfigMap app is current.`:                                      {1, 1, 1},
 		`ConfigMap app is current. The overlays ["prod/"] have no keys.`: {1, 0, 1},
 	} {
-		d := decideAlone(&observed{export: export, stable: readResult{content: content{files: files{"a": "b"}, keys: keys}}}).
+		d := decideAlone(&observed{
+			export: export, stable: readResult{content: content{files: files{"a": "b"}, keyCounts: keys}},
+		}).
 			delivery
 		if d.ready.Reason != v1.ReasonSynced || d.ready.Message != want {
 			t.Errorf("keys %v: got %#v, want Synced with %q", keys, d.ready, want)
@@ -29,7 +31,7 @@ func TestAnEmptiedFileIsNotExportedAsNoVariables(t *testing.T) {
 	export.Spec.Format, export.Spec.Source.Keys = v1.ExportEnv, []string{"a.yaml"}
 	d := decideAlone(&observed{
 		export: export,
-		stable: readResult{content: content{files: files{}, keys: []int{1}, sources: []string{"a.yaml"}}},
+		stable: readResult{content: content{files: files{}, keyCounts: []int{1}, sources: []string{"a.yaml"}}},
 	}).delivery
 	if d.ready.Reason != v1.ReasonSourceEmpty {
 		t.Errorf("got %#v, want SourceEmpty", d.ready)
@@ -40,7 +42,7 @@ func TestResumeRestartsPodsThatMayRunManualChanges(t *testing.T) {
 	app := v1.Workload{Kind: "Deployment", Name: "app"}
 	o := &observed{
 		mayRestart: true,
-		stable:     readResult{content: content{files: files{"a": "stored"}, keys: []int{1}}},
+		stable:     readResult{content: content{files: files{"a": "stored"}, keyCounts: []int{1}}},
 		export: &v1.ConfigExport{
 			ObjectMeta: metav1.ObjectMeta{Name: "app", UID: "1"}, Spec: v1.ConfigExportSpec{Restart: []v1.Workload{app}},
 		},
@@ -65,7 +67,7 @@ func TestASecretsDigestIsKeyedAndOutlivesItsKey(t *testing.T) {
 	o := &observed{
 		mayRestart: true,
 		digestKey:  []byte("one"),
-		stable:     readResult{content: content{files: files{"a": "stored"}, keys: []int{1}}},
+		stable:     readResult{content: content{files: files{"a": "stored"}, keyCounts: []int{1}}},
 		export: &v1.ConfigExport{
 			ObjectMeta: metav1.ObjectMeta{Name: "app", UID: "1"},
 			Spec:       v1.ConfigExportSpec{Target: v1.TargetSecret, Restart: []v1.Workload{app}},
@@ -96,9 +98,9 @@ func TestASecretsDigestIsKeyedAndOutlivesItsKey(t *testing.T) {
 }
 
 func TestAChannelMayGoBackToContentWithFewerFiles(t *testing.T) {
-	one := content{files: files{"a": "1"}, keys: []int{1}, sources: []string{"a"}}
-	two := content{files: files{"a": "1", "b": "2"}, keys: []int{2}, sources: []string{"a", "b"}}
-	other := content{files: files{"a": "3"}, keys: []int{1}, sources: []string{"a"}}
+	one := content{files: files{"a": "1"}, keyCounts: []int{1}, sources: []string{"a"}}
+	two := content{files: files{"a": "1", "b": "2"}, keyCounts: []int{2}, sources: []string{"a", "b"}}
+	other := content{files: files{"a": "3"}, keyCounts: []int{1}, sources: []string{"a"}}
 	for _, c := range []struct {
 		name, channel string
 		contents      []content
@@ -130,7 +132,7 @@ func TestAChannelMayGoBackToContentWithFewerFiles(t *testing.T) {
 func TestASecretKeepsNoPlainDigestOfItsConfigMap(t *testing.T) {
 	o := &observed{
 		digestKey: []byte("key"),
-		stable:    readResult{content: content{files: files{"a": "1"}, keys: []int{1}}},
+		stable:    readResult{content: content{files: files{"a": "1"}, keyCounts: []int{1}}},
 		export:    new(v1.ConfigExport),
 	}
 	o.export.Spec.Source.Channel = "live"

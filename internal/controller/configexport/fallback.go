@@ -7,7 +7,8 @@ import (
 	store "github.com/conclave-dev/conclave/pkg/client"
 )
 
-// encodeFallback encodes a document for conclave agent --fallback.
+// encodeFallback encodes a document as a fallback: the file from which conclave agent --fallback starts if it
+// can't reach the store.
 func encodeFallback(s *configsync.Store, o store.RenderOptions, rendered *store.Document) (string, error) {
 	encoded, err := store.NewCopy(o.Source(s.Namespace), s.ClusterID, rendered).Encode()
 	return string(encoded), err

@@ -19,6 +19,7 @@ import (
 // files maps the keys of a ConfigMap or Secret to text or binary values.
 type files map[string]string
 
+// filesOf returns the data of a ConfigMap or Secret. The result is empty if object is nil.
 func filesOf(object client.Object) files {
 	all, binary := files{}, map[string][]byte(nil)
 	switch object := object.(type) {
@@ -53,6 +54,7 @@ func (f files) fill(object client.Object, immutable bool) {
 	}
 }
 
+// split separates the UTF-8 values from the others, as a ConfigMap requires.
 func (f files) split() (data map[string]string, binaryData map[string][]byte) {
 	data, binaryData = map[string]string{}, map[string][]byte{}
 	for name, value := range f {
@@ -65,6 +67,8 @@ func (f files) split() (data map[string]string, binaryData map[string][]byte) {
 	return data, binaryData
 }
 
+// digest returns a SHA-256 hash of the names and values. It ignores the parts of an agent's fallback file that
+// differ between reads of the same document.
 func (f files) digest() string {
 	hash := sha256.New()
 	for _, name := range slices.Sorted(maps.Keys(f)) {

@@ -29,7 +29,8 @@ type group struct {
 	pods []corev1.Pod
 }
 
-// active returns the members that can follow a rollout. The first owns the trials.
+// active returns the members that can follow a rollout. The first owns the trials, which are ReplicaSets of
+// canary pods.
 func (g *group) active() []*observed {
 	return slices.DeleteFunc(slices.Clone(g.members), func(o *observed) bool { return o.rolloutBlocker() != notBlocked })
 }
@@ -38,14 +39,14 @@ func (g *group) active() []*observed {
 // on without it.
 func (g *group) unreadMember() *observed {
 	for _, o := range g.members {
-		if h := o.rolloutBlocker(); h == storeDown || h == readFailed {
+		if blocker := o.rolloutBlocker(); blocker == storeDown || blocker == readFailed {
 			return o
 		}
 	}
 	return nil
 }
 
-// shouldReport reports whether a member sends verdicts to its channel.
+// shouldReport reports whether a member sends verdicts, which say whether its pods work, to its channel.
 func (g *group) shouldReport(o *observed) bool {
 	return trial.ShouldReport(g.workloads, int(o.level)) || g.copyAwaitsManualUpdate()
 }
@@ -121,26 +122,26 @@ type exportLocks struct {
 }
 
 // tryLock locks all of the named exports or none, and reports whether it succeeded.
-func (c *exportLocks) tryLock(namespace string, names []string) bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
+func (l *exportLocks) tryLock(namespace string, names []string) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
 	if slices.ContainsFunc(names,
-		func(name string) bool { return c.held[client.ObjectKey{Namespace: namespace, Name: name}] }) {
+		func(name string) bool { return l.held[client.ObjectKey{Namespace: namespace, Name: name}] }) {
 		return false
 	}
-	if c.held == nil {
-		c.held = map[client.ObjectKey]bool{}
+	if l.held == nil {
+		l.held = map[client.ObjectKey]bool{}
 	}
 	for _, name := range names {
-		c.held[client.ObjectKey{Namespace: namespace, Name: name}] = true
+		l.held[client.ObjectKey{Namespace: namespace, Name: name}] = true
 	}
 	return true
 }
 
-func (c *exportLocks) unlock(namespace string, names []string) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
+func (l *exportLocks) unlock(namespace string, names []string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
 	for _, name := range names {
-		delete(c.held, client.ObjectKey{Namespace: namespace, Name: name})
+		delete(l.held, client.ObjectKey{Namespace: namespace, Name: name})
 	}
 }

@@ -16,6 +16,11 @@ import (
 	store "github.com/conclave-dev/conclave/pkg/client"
 )
 
+// A group is a set of ConfigExports, its members, that are reconciled together. It is idle while it is synced,
+// no rollout runs, and its pods work. Instead of full reconciles, it then runs a cheap check: each member
+// repeats its last verdict (its health report to the channel) and its read of the store. A different response,
+// or a change of a watched object, causes a full reconcile.
+
 // watchedKinds lists the objects whose changes wake an idle export. Pods aren't needed, because a workload's
 // status changes with their readiness.
 var watchedKinds = []configsync.WatchedKind{
@@ -42,13 +47,14 @@ func canIdle(g *group, next []decision) bool {
 	return true
 }
 
+// canIdle reports whether one export is synced, and has nothing in progress.
 func (o *observed) canIdle(d *decision) bool {
 	for _, w := range o.workloads {
 		if w.lacksPods() {
 			return false
 		}
 	}
-	hasTrial := len(o.rollout.sets)+len(o.rollout.kept) > 0 || o.export.Status.Untried != nil
+	hasTrial := len(o.rollout.trialSets)+len(o.rollout.keptPods) > 0 || o.export.Status.Untried != nil
 	if d.delivery.ready.Reason != v1.ReasonSynced || hasTrial {
 		return false
 	}
@@ -56,7 +62,8 @@ func (o *observed) canIdle(d *decision) bool {
 		return true
 	}
 	// An idle export repeats its verdict without looking at the pods. That is safe only for accepting the stable
-	// release, which can't advance a rollout. "No replicas" would complete one untried.
+	// release, which can't advance a rollout. After a scale-up, a repeated "no replicas" would let a rollout
+	// complete although no pod has tried it.
 	acceptsStable := d.rollout.memberPlan.Verdict.State == store.ReaderAccepted && !o.rollout.reply.Candidate
 	isIdle := !d.rollout.plan.Busy && d.rollout.plan.Reason == ""
 	return d.rollout.mode == rolloutOn && acceptsStable && isIdle &&
@@ -67,8 +74,9 @@ func (o *observed) canIdle(d *decision) bool {
 type idleExport struct {
 	export *v1.ConfigExport
 	// reader is nil without spec.rollout.
-	reader      *reader
-	verdict     store.Verdict
+	reader  *reader
+	verdict store.Verdict
+	// fingerprint is the storeFingerprint of the last full reconcile.
 	fingerprint string
 }
 
@@ -76,25 +84,25 @@ type idleExport struct {
 func (o *observed) storeFingerprint() string {
 	reply, c := &o.rollout.reply, &o.stable.content
 	return fmt.Sprintln(o.level, reply.ETag, reply.Candidate, reply.Channel, o.sensitive,
-		o.stable.failure.Reason, c.files.digest(), c.keys, c.sources, c.warnings)
+		o.stable.failure.Reason, c.files.digest(), c.keyCounts, c.sources, c.warnings)
 }
 
 // idleGroup replaces a group's polling with a cheaper check of its members and their store. wait is the time
 // after which the group would have polled.
-func (c *controller) idleGroup(p *reconciler, g *group, wait time.Duration) {
+func (c *controller) idleGroup(r *reconciler, g *group, wait time.Duration) {
 	var members []idleExport
 	var names []string
 	for _, o := range g.members {
 		configsync.DropValues(o.export)
-		member := idleExport{export: o.export, reader: p.link(o).reader, fingerprint: o.storeFingerprint()}
+		member := idleExport{export: o.export, reader: r.link(o).reader, fingerprint: o.storeFingerprint()}
 		if member.reader != nil {
 			member.verdict = member.reader.verdict
 		}
 		members = append(members, member)
 		names = append(names, o.export.Name)
 	}
-	d, first := p.driver, members[0].export
-	r := configsync.IdleCheck{Unchanged: func(ctx context.Context) bool {
+	d, first := r.driver, members[0].export
+	check := configsync.IdleCheck{Unchanged: func(ctx context.Context) bool {
 		locked := c.locks.tryLock(first.Namespace, names)
 		if !locked {
 			return false
@@ -106,34 +114,36 @@ func (c *controller) idleGroup(p *reconciler, g *group, wait time.Duration) {
 		}
 		return unchanged
 	}}
+	// No watch reports a change of a channel, so the check must run as often as the polling did.
 	if first.Spec.Source.Channel != "" {
-		r.Every = wait
+		check.Every = wait
 	}
-	d.Idle(r)
+	d.Idle(check)
 }
 
 // storeUnchanged repeats an export's report and its read, and reports whether the responses are the same.
-func (r *idleExport) storeUnchanged(ctx context.Context, d *configsync.Driver) bool {
-	p := &reconciler{driver: d}
-	o := &observed{export: r.export}
-	l := &storeLink{source: p.openStore(ctx, o)}
+func (member *idleExport) storeUnchanged(ctx context.Context, d *configsync.Driver) bool {
+	r := &reconciler{driver: d}
+	o := &observed{export: member.export}
+	l := &storeLink{source: r.openStore(ctx, o)}
 	if o.storeErr != nil {
 		return false
 	}
-	if r.reader != nil {
-		reply, err := l.source.report(store.WithSensitive(ctx, &l.sensitive), r.verdict)
+	if member.reader != nil {
+		reply, err := l.source.report(store.WithSensitive(ctx, &l.sensitive), member.verdict)
 		if err != nil {
 			return false
 		}
 		o.rollout.reply = *reply
-		r.reader.remember(r.verdict, time.Now().Add(d.Period))
+		member.reader.remember(member.verdict, time.Now().Add(d.Period))
 	}
 	o.stable = l.readRelease(ctx, o, "")
 	o.sensitive = l.sensitive.Prefixes()
-	return o.storeFingerprint() == r.fingerprint
+	return o.storeFingerprint() == member.fingerprint
 }
 
-// idleMember leaves an export idle while its group stays the same. The group's first member reconciles it.
+// idleMember makes an export idle that isn't the first of its group, until the group changes. The first member's
+// reconcile does this export's work.
 func (c *controller) idleMember(d *configsync.Driver, export *v1.ConfigExport, names []string) {
 	configsync.DropValues(export)
 	d.Idle(configsync.IdleCheck{
@@ -165,6 +175,7 @@ func (c *controller) recordCacheLag(
 	}
 }
 
+// cacheLags reports whether the cache has missed an edit of any export in a namespace.
 func (c *controller) cacheLags(namespace string) bool {
 	for _, lagging := range c.lagging.Range {
 		if lagging == namespace {

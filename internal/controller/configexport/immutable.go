@@ -7,7 +7,7 @@ import (
 	"github.com/conclave-dev/conclave/internal/controller/configsync"
 )
 
-// isImmutable reports whether the API server refuses every change of the object's content.
+// isImmutable reports whether the export's ConfigMap or Secret has immutable: true.
 func (o *observed) isImmutable() bool {
 	switch object := o.object.(type) {
 	case *corev1.ConfigMap:

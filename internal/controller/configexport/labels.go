@@ -45,14 +45,15 @@ func inheritedLabels(from ...client.Object) labels.Set {
 	return inherited
 }
 
-// objectLabels returns the labels for a write of the export's object.
+// objectLabels returns the labels for a write of the export's ConfigMap or Secret, given its current labels.
+// Inherited values replace current ones only if there is an original, the ConfigMap of spec.copyOf.
 func (o *observed) objectLabels(current labels.Set) labels.Set {
 	inherited := inheritedLabels(o.export, o.original)
 	if !o.export.Spec.Retention.OwnedByWorkloads {
 		delete(inherited, instanceLabel)
 	}
 	merged := labels.Merge(current, inherited)
-	if o.original == nil { // The current values may be those of an adopted object's owner.
+	if o.original == nil { // The export may have adopted the object, so keep the values that its creator chose.
 		merged = labels.Merge(inherited, current)
 	}
 	merged[v1.LabelExport] = o.export.Name

@@ -38,7 +38,7 @@ func (w *world) require(ok bool, rule string) {
 }
 
 func (w *world) store(f files) {
-	w.stable.content = content{files: f, keys: []int{len(f)}, revision: w.stable.content.revision + 1}
+	w.stable.content = content{files: f, keyCounts: []int{len(f)}, revision: w.stable.content.revision + 1}
 }
 
 // reconcile runs only the first steps of its three steps, as if the operator crashed.

@@ -19,8 +19,12 @@ import (
 	store "github.com/conclave-dev/conclave/pkg/client"
 )
 
+// This file makes the reads of a reconcile, from Kubernetes and from the store, for each ConfigExport of a group
+// (a member). A member is active if it can follow its channel's rollouts. The stable content is what its spec
+// selects, and the candidate is the content of the release that is being rolled out.
+
 // openStore returns an export's source, or sets o.storeErr. An export of live keys also gets a watch of them.
-func (p *reconciler) openStore(ctx context.Context, o *observed) source {
+func (r *reconciler) openStore(ctx context.Context, o *observed) source {
 	spec := &o.export.Spec
 	var watched []string
 	readsLiveKeys := spec.Source.Release == "" && spec.Source.Channel == ""
@@ -28,10 +32,10 @@ func (p *reconciler) openStore(ctx context.Context, o *observed) source {
 	if !o.paused() && (readsLiveKeys || mayNeedSeed) {
 		watched = layersOf(&spec.Source)
 	}
-	s, err := p.driver.Open(ctx, o.export, spec.Source.Namespace, watched...)
+	s, err := r.driver.Open(ctx, o.export, spec.Source.Namespace, watched...)
 	if o.toSecret() {
 		var keyErr error
-		o.digestKey, keyErr = p.driver.DigestKey(ctx, o.export)
+		o.digestKey, keyErr = r.driver.DigestKey(ctx, o.export)
 		err = cmp.Or(err, keyErr)
 	}
 	if err != nil {
@@ -44,22 +48,22 @@ func (p *reconciler) openStore(ctx context.Context, o *observed) source {
 }
 
 // observe fills g. It returns errors from Kubernetes, and records errors from the store in the members.
-func (p *reconciler) observe(ctx context.Context, g *group) error {
+func (r *reconciler) observe(ctx context.Context, g *group) error {
 	for _, o := range g.members {
-		if err := p.readObjects(ctx, o); err != nil {
+		if err := r.readObjects(ctx, o); err != nil {
 			return err
 		}
-		if err := p.readPrevious(ctx, o); err != nil {
+		if err := r.readPrevious(ctx, o); err != nil {
 			return err
 		}
 		if !o.paused() && o.storeErr == nil && o.mayRestart {
-			o.workloads = readWorkloads(ctx, p.driver.Live, o.export)
+			o.workloads = readWorkloads(ctx, r.driver.Live, o.export)
 		}
-		if err := p.readTrials(ctx, o); err != nil {
+		if err := r.readTrials(ctx, o); err != nil {
 			return err
 		}
 	}
-	if err := p.readPods(ctx, g); err != nil {
+	if err := r.readPods(ctx, g); err != nil {
 		return err
 	}
 	// Ask the channel before reading the stable release, so that the stable content is never older than the
@@ -67,32 +71,33 @@ func (p *reconciler) observe(ctx context.Context, g *group) error {
 	if active := g.active(); len(active) > 0 && g.shouldReport(active[0]) {
 		initialVerdict := trial.InitialVerdict(g.trialSetup())
 		for _, o := range active {
-			p.askChannel(ctx, g, o, initialVerdict)
+			r.askChannel(ctx, g, o, initialVerdict)
 		}
 	}
-	p.readContents(ctx, g)
+	r.readContents(ctx, g)
 	for _, o := range g.members {
-		if err := p.observeOriginal(ctx, g, o); err != nil {
+		if err := r.observeOriginal(ctx, g, o); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// readContents reads each member's stable content. For active members, it also reads the candidate, or else the
-// live keys while a failed pod is kept.
-func (p *reconciler) readContents(ctx context.Context, g *group) {
+// readContents reads each member's stable content. For active members, it also reads the candidate. Without a
+// candidate, it reads the live keys while a failed trial pod is kept for its log, because reverting the keys
+// deletes that pod.
+func (r *reconciler) readContents(ctx context.Context, g *group) {
 	active, release := g.active(), g.offeredRelease()
 	for _, o := range g.members {
-		l := p.link(o)
+		l := r.link(o)
 		o.stable = l.readStable(ctx, o)
 		switch {
 		case !slices.Contains(active, o):
 		case release != "":
 			o.rollout.candidate = l.readRelease(ctx, o, release)
 		case o.recordedRollout().FailedPod != "":
-			keys, err := l.source.readKeys(ctx)
-			o.rollout.keys = &readResult{content: keys, failure: configsync.Explain(err)}
+			live, err := l.source.readLiveKeys(ctx)
+			o.rollout.liveContent = &readResult{content: live, failure: configsync.Explain(err)}
 		}
 		o.sensitive = l.sensitive.Prefixes()
 	}
@@ -100,41 +105,41 @@ func (p *reconciler) readContents(ctx context.Context, g *group) {
 
 // readObjects reads the export's ConfigMap or Secret. It also looks for a leftover object of the other kind,
 // from before spec.target changed.
-func (p *reconciler) readObjects(ctx context.Context, o *observed) (err error) {
+func (r *reconciler) readObjects(ctx context.Context, o *observed) (err error) {
 	if _, known := targets[o.target().kind]; !known {
 		return fmt.Errorf("this operator doesn't know target %s; upgrade it", o.export.Spec.Target)
 	}
-	o.object, err = p.readObject(ctx, o.key(), o.target().kind)
+	o.object, err = r.readObject(ctx, o.key(), o.target().kind)
 	if err != nil {
 		return err
 	}
 	if !o.toSecret() && o.export.Status.SecretName == "" {
 		return nil // The export has no Secret, and the operator may lack the permission to read one.
 	}
-	other, err := p.readObject(ctx, o.key(), o.target().other)
+	other, err := r.readObject(ctx, o.key(), o.target().other)
 	o.oldTargetRemains = o.hasWritten(other)
 	return err
 }
 
 // readObject returns a ConfigMap or Secret, or nil if it doesn't exist.
-func (p *reconciler) readObject(
+func (r *reconciler) readObject(
 	ctx context.Context, key client.ObjectKey, kind v1.ExportTarget,
 ) (client.Object, error) {
 	object := targets[kind].newObject()
-	if err := p.driver.Live.Get(ctx, key, object); err != nil {
+	if err := r.driver.Live.Get(ctx, key, object); err != nil {
 		return nil, client.IgnoreNotFound(err)
 	}
 	return object, nil
 }
 
 // readTrials lists the export's ReplicaSets and kept pods, if it may have any.
-func (p *reconciler) readTrials(ctx context.Context, o *observed) error {
+func (r *reconciler) readTrials(ctx context.Context, o *observed) error {
 	wanted := o.export.Spec.Rollout != nil && o.mayRestart
 	if !wanted && o.export.Status.Rollout == nil {
 		return nil
 	}
 	var sets appsv1.ReplicaSetList
-	err := p.driver.Live.List(ctx, &sets, client.InNamespace(o.export.Namespace),
+	err := r.driver.Live.List(ctx, &sets, client.InNamespace(o.export.Namespace),
 		client.MatchingLabels{v1.LabelTrial: o.export.Name})
 	if apierrors.IsForbidden(err) {
 		o.rollout.forbidden = true
@@ -146,18 +151,18 @@ func (p *reconciler) readTrials(ctx context.Context, o *observed) error {
 	isOwn := func(object client.Object) bool {
 		return (o.owns(object) || o.isRestored(object)) && object.GetDeletionTimestamp() == nil
 	}
-	o.rollout.sets = slices.DeleteFunc(sets.Items, func(set appsv1.ReplicaSet) bool { return !isOwn(&set) })
+	o.rollout.trialSets = slices.DeleteFunc(sets.Items, func(set appsv1.ReplicaSet) bool { return !isOwn(&set) })
 
 	var kept corev1.PodList
-	err = p.driver.Live.List(ctx, &kept, client.InNamespace(o.export.Namespace),
+	err = r.driver.Live.List(ctx, &kept, client.InNamespace(o.export.Namespace),
 		client.MatchingLabels{v1.LabelFailedTrial: o.export.Name})
-	o.rollout.kept = slices.DeleteFunc(kept.Items, func(pod corev1.Pod) bool { return !isOwn(&pod) })
+	o.rollout.keptPods = slices.DeleteFunc(kept.Items, func(pod corev1.Pod) bool { return !isOwn(&pod) })
 	return err
 }
 
 // readPods observes the workloads of the active members, with their pods. It fails if a workload couldn't be
 // read, which would otherwise look absent.
-func (p *reconciler) readPods(ctx context.Context, g *group) error {
+func (r *reconciler) readPods(ctx context.Context, g *group) error {
 	var exports []*v1.ConfigExport
 	var names []v1.Workload
 	for _, o := range g.active() {
@@ -178,11 +183,11 @@ func (p *reconciler) readPods(ctx context.Context, g *group) error {
 		if w.missing || w.err != nil {
 			continue // The Ready condition reports this workload.
 		}
-		sets, pods, err := p.listPods(ctx, exports[0].Namespace, name, w)
+		sets, pods, err := r.listPods(ctx, exports[0].Namespace, name, w)
 		if err != nil {
 			return fmt.Errorf("list the pods of %s %s: %w", name.Kind, name.Name, err)
 		}
-		pvcs, err := p.readPVCs(ctx, w)
+		pvcs, err := r.readPVCs(ctx, w)
 		if err != nil {
 			return fmt.Errorf("read the volume claims of %s %s: %w", name.Kind, name.Name, err)
 		}
@@ -199,7 +204,7 @@ func (p *reconciler) readPods(ctx context.Context, g *group) error {
 }
 
 // readPVCs returns the existing PVCs of a Deployment. Their access modes may rule out a trial.
-func (p *reconciler) readPVCs(ctx context.Context, w workload) (pvcs []corev1.PersistentVolumeClaim, _ error) {
+func (r *reconciler) readPVCs(ctx context.Context, w workload) (pvcs []corev1.PersistentVolumeClaim, _ error) {
 	deployment, ok := w.object.(*appsv1.Deployment)
 	if !ok {
 		return nil, nil
@@ -209,7 +214,7 @@ func (p *reconciler) readPVCs(ctx context.Context, w workload) (pvcs []corev1.Pe
 			continue
 		}
 		var pvc corev1.PersistentVolumeClaim
-		err := p.driver.Live.Get(ctx,
+		err := r.driver.Live.Get(ctx,
 			client.ObjectKey{Namespace: deployment.Namespace, Name: volume.PersistentVolumeClaim.ClaimName}, &pvc)
 		if client.IgnoreNotFound(err) != nil {
 			return nil, err
@@ -222,7 +227,7 @@ func (p *reconciler) readPVCs(ctx context.Context, w workload) (pvcs []corev1.Pe
 }
 
 // listPods returns the pods that a workload's selector matches, and for a Deployment the ReplicaSets too.
-func (p *reconciler) listPods(
+func (r *reconciler) listPods(
 	ctx context.Context, namespace string, name v1.Workload, w workload,
 ) ([]appsv1.ReplicaSet, []corev1.Pod, error) {
 	labels, _ := w.selectorAndTemplate()
@@ -236,12 +241,12 @@ func (p *reconciler) listPods(
 	matching := &client.ListOptions{Namespace: namespace, LabelSelector: selector}
 	var sets appsv1.ReplicaSetList
 	if name.Kind == "Deployment" {
-		if err := p.driver.Live.List(ctx, &sets, matching); err != nil {
+		if err := r.driver.Live.List(ctx, &sets, matching); err != nil {
 			return nil, nil, err
 		}
 	}
 	var pods corev1.PodList
-	err = p.driver.Live.List(ctx, &pods, matching)
+	err = r.driver.Live.List(ctx, &pods, matching)
 	return sets.Items, pods.Items, err
 }
 
@@ -260,6 +265,7 @@ func (l *storeLink) readStable(ctx context.Context, o *observed) readResult {
 	return stable
 }
 
+// readRelease reads the export's content in a release. If release is "", it reads what the spec selects.
 func (l *storeLink) readRelease(ctx context.Context, o *observed, release string) readResult {
 	c, err := l.source.read(store.WithSensitive(ctx, &l.sensitive), release)
 	return readResult{content: c, failure: explainReadError(err, &o.export.Spec.Source, l.sensitive.Any())}

@@ -21,7 +21,8 @@ type observed struct {
 	// previous is the object that status.untried names for the old content, or nil.
 	previous client.Object
 	// original is the ConfigMap of spec.copyOf. It is nil if that is missing, or needsOriginal is false.
-	original  client.Object
+	original client.Object
+	// copyState says where the stable content of an export with spec.copyOf comes from.
 	copyState copyState
 	// oldTargetRemains is set if the export also owns an object of the other kind.
 	oldTargetRemains bool
@@ -43,7 +44,8 @@ type observed struct {
 	stable  readResult
 	rollout observedRollout
 
-	now        time.Time
+	now time.Time
+	// mayRestart is set if the operator's settings allow it to restart workloads.
 	mayRestart bool
 	// period is the polling interval, and the minimum time between the restarts of an export without
 	// spec.rollout.
@@ -61,17 +63,17 @@ type readResult struct {
 	old bool
 }
 
-// observedRollout holds the state that is read for spec.rollout. With a rolloutBlocker, all fields but sets and
-// kept may be unset.
+// observedRollout holds the state that is read for spec.rollout. With a rolloutBlocker, all fields but
+// trialSets and keptPods may be unset.
 type observedRollout struct {
-	// sets are the ReplicaSets of the export's trial (canary) pods.
-	sets []appsv1.ReplicaSet
+	// trialSets are the ReplicaSets of the export's trial (canary) pods.
+	trialSets []appsv1.ReplicaSet
 	// forbidden is set if the operator may not list ReplicaSets.
 	forbidden bool
 	// podsListed is set if the group's pods include those of the export's workloads.
 	podsListed bool
-	// kept are the failed trial pods that the export owns.
-	kept []corev1.Pod
+	// keptPods are the failed trial pods that the export owns.
+	keptPods []corev1.Pod
 	// trialErrors holds, by trial name, why the last reconcile couldn't write one of the trial's objects.
 	trialErrors map[string]string
 
@@ -81,18 +83,19 @@ type observedRollout struct {
 	reply store.Document
 	// uncounted is set, instead of reply, if the channel ignores the export's reports.
 	uncounted bool
-	// candidate is read only if the channel offers one to a member of the group.
+	// candidate is the content of the release that is being rolled out. It is read only if the channel offers
+	// that release to an export of the group.
 	candidate readResult
-	// keys is the content of the current keys. It is read only while a failed pod is kept.
-	keys *readResult
+	// liveContent is the content of the store's current keys. It is read only while a failed pod is kept.
+	liveContent *readResult
 }
 
 func (o *observed) paused() bool { return o.export.Spec.ReconcilePolicy == v1.ReconcilePaused }
 
 func (o *observed) key() client.ObjectKey { return client.ObjectKeyFromObject(o.export) }
 
-// candidateOf returns the content under test in a status.rollout: the stable content in the group's own trial,
-// and otherwise the channel's candidate.
+// candidateOf returns the content under test in a status.rollout. That is normally the channel's candidate.
+// After an edit or a takeover, the group tests the stable content instead, in its own trial.
 func (o *observed) candidateOf(memory *v1.ExportRolloutStatus) readResult {
 	if trial.IsOwn(memory) {
 		return o.stable

@@ -16,9 +16,12 @@ import (
 	store "github.com/conclave-dev/conclave/pkg/client"
 )
 
-// With spec.copyOf, a ConfigSet writes an original ConfigMap to the store, and the export's object is a copy
-// that follows the channel's releases. A release has no keys under the export's prefix if the original is empty,
-// but also if the original was added later or deleted. Only the first case empties the copy.
+// With spec.copyOf, a ConfigSet writes a user's ConfigMap (the original) to the store's live keys, and the
+// export's object is a copy that follows the channel's releases. To seed the copy is to give it its first
+// content straight from the live keys, without a rollout.
+//
+// A release has no keys under the export's prefix if the original is empty, but also if the original was added
+// later or deleted. Only the first case empties the copy.
 
 // copyState says where the object's stable content comes from.
 type copyState int
@@ -37,25 +40,26 @@ const deployDuration = 10 * time.Second
 
 // observeOriginal reads the original if needed, and sets o.copyState. It replaces stable or candidate content
 // that must not reach the copy.
-func (p *reconciler) observeOriginal(ctx context.Context, g *group, o *observed) error {
+func (r *reconciler) observeOriginal(ctx context.Context, g *group, o *observed) error {
 	hasCandidate := g.offeredRelease() != ""
 	if !o.needsOriginal(hasCandidate) {
 		return nil
 	}
 	key := client.ObjectKey{Namespace: o.export.Namespace, Name: o.export.Spec.CopyOf}
-	original, err := p.readObject(ctx, key, v1.TargetConfigMap)
+	original, err := r.readObject(ctx, key, v1.TargetConfigMap)
 	if err != nil {
 		return fmt.Errorf("read ConfigMap %s of spec.copyOf: %w", key.Name, err)
 	}
 	o.original = original
+	// stableIsBehind must know whether an undo has made the release empty again.
 	if o.stable.isEmpty() && o.wasFilledLast() {
-		o.stable.undone = p.link(o).source.lastRollout(ctx).State == store.RolloutUndone
+		o.stable.undone = r.link(o).source.lastRollout(ctx).State == store.RolloutUndone
 	}
 
 	switch {
 	case g.needsSeed(o):
 		o.copyState = unseeded
-		o.stable = p.link(o).readSeed(ctx, o)
+		o.stable = r.link(o).readSeed(ctx, o)
 	case o.stableIsBehind():
 		o.copyState = awaitingRelease
 		if o.stable.failure.Reason == "" {
@@ -91,7 +95,7 @@ func (g *group) needsSeed(o *observed) bool {
 	isFirstUse := o.export.Status.Digest == "" && !g.podsPredateExport(o)
 	if o.object == nil {
 		// At a first use, any stable keys are those of an earlier installation.
-		return isFirstUse || (o.stableIsBehind() && !o.keepsPrevious())
+		return isFirstUse || (o.stableIsBehind() && !o.hasSavedPrevious())
 	}
 	// A copy outlives the removal of its export or its original, and may be months old when it is used again.
 	isLeftover := isFirstUse && o.rollout.podsListed && o.hasWritten(o.object)
@@ -110,7 +114,8 @@ func (g *group) podsPredateExport(o *observed) bool {
 	})
 }
 
-// stableIsBehind reports whether the stable release is older than the object, or lacks the original's keys.
+// stableIsBehind reports whether the stable release is older than the object, or lacks the original's keys. The
+// copy then keeps its content.
 func (o *observed) stableIsBehind() bool {
 	status, stable := &o.export.Status, o.stable.content.files
 	isUnreleased := status.AwaitsRelease || o.hasNewSource()
@@ -153,7 +158,7 @@ func (o *observed) wantsEmptyCopy() bool {
 // readSeed reads the live keys. It fails until the ConfigSet has written the original's content there.
 func (l *storeLink) readSeed(ctx context.Context, o *observed) readResult {
 	spec := &o.export.Spec
-	live, err := l.source.readKeys(store.WithSensitive(ctx, &l.sensitive))
+	live, err := l.source.readLiveKeys(store.WithSensitive(ctx, &l.sensitive))
 	o.sensitive = l.sensitive.Prefixes()
 	switch {
 	case err != nil:
@@ -170,9 +175,10 @@ func (l *storeLink) readSeed(ctx context.Context, o *observed) readResult {
 	return readResult{content: live}
 }
 
-// recordCopyState adds o.copyState to a delivery.
+// recordCopyState sets a delivery's status.awaitsRelease and Ready condition from o.copyState.
 func (o *observed) recordCopyState(d *delivery) {
 	if !d.delivers {
+		// A missing original is no error once the workloads have stopped using its copy.
 		isObsolete := o.copyState == unseeded && o.original == nil && o.isUnused() && len(o.existingWorkloads()) > 0
 		if isObsolete && d.ready.Reason == v1.ReasonSourceEmpty {
 			d.ready.Reason = v1.ReasonSynced

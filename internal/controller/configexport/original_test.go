@@ -59,10 +59,10 @@ func newCopyFixture(t *testing.T) *copyFixture {
 
 func (f *copyFixture) read(_ context.Context, release string) (content, error) {
 	all := filesOfMode(cmp.Or(release, f.stable))
-	return content{files: all, keys: []int{len(all)}}, nil
+	return content{files: all, keyCounts: []int{len(all)}}, nil
 }
 
-func (f *copyFixture) readKeys(ctx context.Context) (content, error) { return f.read(ctx, f.keys) }
+func (f *copyFixture) readLiveKeys(ctx context.Context) (content, error) { return f.read(ctx, f.keys) }
 
 // commit writes the original and the live keys.
 func (f *copyFixture) commit(mode string) {

@@ -57,7 +57,8 @@ func (o *observed) annotateOwner(object client.Object) {
 	}
 }
 
-// withOwners returns a copy of the export's object with the owners that it should have.
+// withOwners returns a copy of the export's ConfigMap or Secret with the owners that it should have. With
+// retention.ownedByWorkloads, those are the workloads and the export, so it stays until all are deleted.
 func (o *observed) withOwners(object client.Object) client.Object {
 	workloads := o.existingWorkloads()
 	if o.export.Spec.Retention.OwnedByWorkloads && len(workloads) > 0 {
@@ -72,7 +73,7 @@ func (o *observed) withOwners(object client.Object) client.Object {
 		addOwner(object, v1.GroupVersion.WithKind(v1.KindConfigExport), o.export)
 		return object
 	}
-	object = copyOf(object)
+	object = cloneObject(object)
 	hasAdoptLabel := object.GetLabels()[v1.LabelAdopt] == o.export.Name
 	switch {
 	case o.owns(object):
@@ -107,7 +108,7 @@ func addOwner(object client.Object, kind schema.GroupVersionKind, owner client.O
 
 // updateOwners corrects the owners of a group's objects. It is separate from the write of the content,
 // which must go on if the admission plugin OwnerReferencesPermissionEnforcement forbids this change.
-func (p *reconciler) updateOwners(ctx context.Context, g *group, next []decision) error {
+func (r *reconciler) updateOwners(ctx context.Context, g *group, next []decision) error {
 	for i, o := range g.members {
 		current := o.object
 		if written := next[i].delivery.object; written != nil {
@@ -120,9 +121,9 @@ func (p *reconciler) updateOwners(ctx context.Context, g *group, next []decision
 		if equality.Semantic.DeepEqual(current, desired) {
 			continue
 		}
-		err := p.writeObject(ctx, current, desired)
+		err := r.writeObject(ctx, current, desired)
 		if apierrors.IsForbidden(err) || apierrors.IsInvalid(err) {
-			p.driver.Record(o.export, nil, corev1.EventTypeWarning, configsync.Reasonf("OwnersRefused",
+			r.driver.Record(o.export, nil, corev1.EventTypeWarning, configsync.Reasonf("OwnersRefused",
 				"The operator can't set the owners of %s %s: %v. On OpenShift, grant it delete on that object.",
 				o.target().kind, o.export.Name, err))
 		} else if client.IgnoreNotFound(err) != nil {

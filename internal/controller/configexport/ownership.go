@@ -12,6 +12,9 @@ import (
 	"github.com/conclave-dev/conclave/internal/controller/configsync"
 )
 
+// These rules say which ConfigMaps and Secrets (objects) an export may write: those that it controls, those that
+// a restore from a backup has left without its owner reference, and those that v1.LabelAdopt hands to it.
+
 // owns reports whether the export is an object's controller. It accepts nil.
 func (o *observed) owns(object client.Object) bool {
 	return object != nil && metav1.IsControlledBy(object, o.export)
@@ -62,7 +65,7 @@ func (o *observed) mustRetain(object client.Object) bool {
 // withoutExportOwner returns a copy of an object that outlives the export. It has v1.LabelAdopt instead of the
 // export's owner reference.
 func (o *observed) withoutExportOwner(object client.Object) client.Object {
-	object = copyOf(object)
+	object = cloneObject(object)
 	object.SetOwnerReferences(slices.DeleteFunc(object.GetOwnerReferences(), func(r metav1.OwnerReference) bool {
 		return r.UID == o.export.UID
 	}))
@@ -71,7 +74,7 @@ func (o *observed) withoutExportOwner(object client.Object) client.Object {
 	return object
 }
 
-func copyOf(object client.Object) client.Object {
+func cloneObject(object client.Object) client.Object {
 	copied, _ := object.DeepCopyObject().(client.Object)
 	return copied
 }

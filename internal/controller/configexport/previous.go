@@ -9,10 +9,15 @@ import (
 	v1 "github.com/conclave-dev/conclave/api/v1"
 )
 
-// While an export holds back content that no pod has run (see holdContent), a second ConfigMap or Secret saves
-// the old content for a rollback. The order of writes survives a crash: the status names that object first, the
-// object is filled before the export's own object changes, and it is emptied before the status forgets it. The
-// operator has no permission to delete it, so the empty object stays until its export is deleted.
+// After an export is edited, or takes over an existing ConfigMap or Secret, no release may have its old content.
+// So a second object, the previous object, saves that content for a rollback. The order of writes survives a
+// crash:
+//
+//   - status.untried names the previous object before it is filled, so saved content is always found again.
+//   - It is filled before the export's own object changes, so the old content is never lost.
+//   - It is emptied before the status forgets it, so no values are left behind.
+//
+// The operator has no permission to delete it, so the empty object stays until its export is deleted.
 
 // previousName returns the name of the object with the old content. It includes the UID, so that a re-created
 // export doesn't find its predecessor's object.
@@ -20,23 +25,24 @@ func (o *observed) previousName() string {
 	return fmt.Sprintf("%s-previous-%.8s", o.export.Name, o.export.UID)
 }
 
-func (p *reconciler) readPrevious(ctx context.Context, o *observed) (err error) {
+// readPrevious sets o.previous, if the status names a previous object.
+func (r *reconciler) readPrevious(ctx context.Context, o *observed) (err error) {
 	record := o.export.Status.Untried
 	if record == nil || record.PreviousKind == "" {
 		return nil
 	}
-	o.previous, err = p.readObject(ctx, client.ObjectKey{Namespace: o.export.Namespace, Name: o.previousName()},
+	o.previous, err = r.readObject(ctx, client.ObjectKey{Namespace: o.export.Namespace, Name: o.previousName()},
 		record.PreviousKind)
 	return err
 }
 
-// keepsPrevious reports whether old content is saved. It checks the label, because the old content may have no
+// hasSavedPrevious reports whether old content is saved. It checks the label, because the old content may have no
 // keys.
-func (o *observed) keepsPrevious() bool {
+func (o *observed) hasSavedPrevious() bool {
 	return o.owns(o.previous) && o.previous.GetLabels()[v1.LabelPrevious] != ""
 }
 
-// needsPrevious reports whether the recorded status and the next one both name the same copy.
+// needsPrevious reports whether the stored status and the next one both name the same previous object.
 func (o *observed) needsPrevious(next *v1.ConfigExportStatus) bool {
 	record := o.export.Status.Untried
 	return record != nil && next.Untried != nil && record.PreviousKind != "" &&
@@ -45,8 +51,8 @@ func (o *observed) needsPrevious(next *v1.ConfigExportStatus) bool {
 
 // savePrevious saves the current content of the export's object, if the status asks for that and it isn't saved
 // yet.
-func (p *reconciler) savePrevious(ctx context.Context, o *observed, d *delivery) error {
-	if !d.delivers || !o.needsPrevious(&d.status) || o.keepsPrevious() {
+func (r *reconciler) savePrevious(ctx context.Context, o *observed, d *delivery) error {
+	if !d.delivers || !o.needsPrevious(&d.status) || o.hasSavedPrevious() {
 		return nil
 	}
 	object := o.target().newObject()
@@ -56,22 +62,22 @@ func (p *reconciler) savePrevious(ctx context.Context, o *observed, d *delivery)
 		object.SetNamespace(o.export.Namespace)
 		object.SetOwnerReferences(ownedBy(o.export, v1.GroupVersion.WithKind(v1.KindConfigExport)))
 	case o.owns(o.previous):
-		object = copyOf(o.previous)
+		object = cloneObject(o.previous)
 	default:
 		return fmt.Errorf("it doesn't belong to ConfigExport %s; delete it", o.export.Name)
 	}
 	object.SetLabels(o.copyLabels(v1.LabelPrevious, o.export.Name))
 	filesOf(o.object).fill(object, false)
-	return p.writeObject(ctx, o.previous, object)
+	return r.writeObject(ctx, o.previous, object)
 }
 
 // emptyPrevious drops old content that the export no longer needs.
-func (p *reconciler) emptyPrevious(ctx context.Context, o *observed, d *delivery) error {
-	if !o.keepsPrevious() || o.needsPrevious(&d.status) {
+func (r *reconciler) emptyPrevious(ctx context.Context, o *observed, d *delivery) error {
+	if !o.hasSavedPrevious() || o.needsPrevious(&d.status) {
 		return nil
 	}
-	object := copyOf(o.previous)
+	object := cloneObject(o.previous)
 	delete(object.GetLabels(), v1.LabelPrevious)
 	files{}.fill(object, false)
-	return p.writeObject(ctx, o.previous, object)
+	return r.writeObject(ctx, o.previous, object)
 }

@@ -13,6 +13,10 @@ import (
 	store "github.com/conclave-dev/conclave/pkg/client"
 )
 
+// An export with spec.rollout is a reader of its channel: it sends the store's leader a verdict, which says
+// whether its pods work, and the reply names the release that it should run. That is the stable release, or the
+// candidate of a running rollout.
+
 const (
 	// verdictGrace is how late a reconcile may run and still repeat the previous verdict.
 	verdictGrace = 10 * time.Second
@@ -36,9 +40,9 @@ type reader struct {
 }
 
 // remember keeps a verdict for the reconcile that is planned for the given time.
-func (r *reader) remember(verdict store.Verdict, nextPass time.Time) {
+func (r *reader) remember(verdict store.Verdict, nextReconcile time.Time) {
 	r.verdict = verdict
-	r.expires = nextPass.Add(verdictGrace)
+	r.expires = nextReconcile.Add(verdictGrace)
 }
 
 func (r *reader) leavingVerdict() store.Verdict {
@@ -79,6 +83,7 @@ func (all *readers) leaveDeleted(ctx context.Context, export client.ObjectKey) {
 	all.sendLastReport(ctx, export, store.ReaderFacts{Kind: store.KindExport, Deleted: true})
 }
 
+// sendLastReport forgets an export's reader, if it has one, and reports that it is leaving.
 func (all *readers) sendLastReport(ctx context.Context, export client.ObjectKey, facts store.ReaderFacts) {
 	stored, _ := all.byExport.LoadAndDelete(export)
 	r, known := stored.(*reader)
@@ -94,11 +99,11 @@ func (all *readers) sendLastReport(ctx context.Context, export client.ObjectKey,
 
 // askChannel finds out which release the channel assigns to the export. The only way to ask is a report, so it
 // repeats the last verdict, or sends initialVerdict if the last one is outdated.
-func (p *reconciler) askChannel(ctx context.Context, g *group, o *observed, initialVerdict store.Verdict) {
-	l := p.link(o)
+func (r *reconciler) askChannel(ctx context.Context, g *group, o *observed, initialVerdict store.Verdict) {
+	l := r.link(o)
 	spec := &o.export.Spec
 	request := fmt.Sprint(spec.Cluster, spec.Source.Namespace, renderOptions(spec))
-	l.reader = p.readers.join(ctx, o.key(), request, l.source)
+	l.reader = r.readers.join(ctx, o.key(), request, l.source)
 	l.reader.level = int(o.level)
 	o.rollout.trialErrors = l.reader.trialErrors
 	if o.now.Before(l.reader.expires) && trial.MayRepeat(l.reader.verdict, o.export.Name, g.workloads) {

@@ -14,6 +14,10 @@ import (
 	"github.com/conclave-dev/conclave/internal/controller/configsync"
 )
 
+// This file builds an export's status from the two parts of a decision. The delivery writes the ConfigMap or
+// Secret, and restarts workloads. The rollout decision tests a candidate (new content) in trial pods, and then
+// in the workloads; status.rollout.sharedTime is set once the workloads get it.
+
 // startupGrace is how long a restarted workload may be unavailable before Ready warns of it.
 const startupGrace = 30 * time.Second
 
@@ -32,6 +36,7 @@ func buildReport(g *group, o *observed, done *delivery, rollout *rolloutDecision
 	condition := g.readyWithRollout(rollout, done.ready)
 
 	sentences := []string{condition.Message}
+	// Without a PreviousKind, there was no old content to save and to return to.
 	if untried := r.status.Untried; untried != nil && untried.PreviousKind == "" &&
 		condition.Reason == v1.ReasonContentRejected {
 		sentences = append(sentences, fmt.Sprintf("Warning: the %s was missing, so it has the failed content, and any pod that starts gets that.",
@@ -49,6 +54,7 @@ func buildReport(g *group, o *observed, done *delivery, rollout *rolloutDecision
 	return r
 }
 
+// deliveryWait returns how soon a delivery needs another reconcile, or never if a watch will trigger it.
 func (o *observed) deliveryWait(done *delivery) time.Duration {
 	if done.ready.Reason == v1.ReasonSyncing {
 		return done.wait
@@ -91,7 +97,7 @@ func (o *observed) rolloutStatus(
 		return &rollout.memberPlan.Memory
 	}
 	ended := o.export.Spec.Rollout == nil || rollout.noEffect != "" || delivered.Reason == v1.ReasonSensitiveKeys
-	if rollout.mode == rolloutOff && ended && len(o.rollout.sets) == 0 && len(o.rollout.kept) == 0 {
+	if rollout.mode == rolloutOff && ended && len(o.rollout.trialSets) == 0 && len(o.rollout.keptPods) == 0 {
 		return nil
 	}
 	return o.export.Status.Rollout.DeepCopy()

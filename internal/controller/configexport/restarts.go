@@ -13,6 +13,10 @@ import (
 	"github.com/conclave-dev/conclave/internal/controller/configsync"
 )
 
+// This file decides which workloads of an export need a restart. A restart sets an annotation on the pod
+// template (see package stamp), and a label on the workload with the digest of the content. A candidate is
+// content that a rollout is still testing, and an undo is a kubectl rollout undo.
+
 // workloadNeeds lists the workloads that need a restart, or only labels, to match the content in a status.
 type workloadNeeds struct {
 	restart, label []v1.Workload
@@ -20,6 +24,7 @@ type workloadNeeds struct {
 	problem configsync.ConditionReason
 }
 
+// workloadNeeds compares each workload of spec.restart with the content in status.
 func (o *observed) workloadNeeds(status *v1.ConfigExportStatus) (needs workloadNeeds) {
 	var missing []string
 	for _, name := range o.export.Spec.Restart {

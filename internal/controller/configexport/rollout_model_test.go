@@ -180,12 +180,12 @@ func (s *fixture) end(result string) {
 
 func (s *fixture) read(_ context.Context, release string) (content, error) {
 	if cmp.Or(release, s.stable) == "invalid" {
-		return content{files: files{"a/b": release}, keys: []int{1}}, nil
+		return content{files: files{"a/b": release}, keyCounts: []int{1}}, nil
 	}
-	return content{files: files{"mode": cmp.Or(release, s.stable)}, keys: []int{1}}, nil
+	return content{files: files{"mode": cmp.Or(release, s.stable)}, keyCounts: []int{1}}, nil
 }
 
-func (s *fixture) readKeys(ctx context.Context) (content, error) { return s.read(ctx, s.keys) }
+func (s *fixture) readLiveKeys(ctx context.Context) (content, error) { return s.read(ctx, s.keys) }
 
 func (s *fixture) report(_ context.Context, v store.Verdict) (*store.Document, error) {
 	if s.storeDown || s.now.Before(s.downUntil) || (v != s.verdict && s.write() != nil) {

@@ -8,6 +8,9 @@ import (
 	"github.com/conclave-dev/conclave/internal/controller/configsync"
 )
 
+// An export's source consists of layers: a base prefix, and overlay prefixes whose keys override it. This file
+// detects content that has lost a layer or a file, which the export then refuses to deliver.
+
 // missingSource returns why the content is incomplete, or the zero value. Losing an
 // overlay must not start production on the base's values.
 func (o *observed) missingSource(r readResult) configsync.ConditionReason {
@@ -18,7 +21,7 @@ func (o *observed) missingSource(r readResult) configsync.ConditionReason {
 	if len(source.Keys) > 0 {
 		return o.missingFile(r)
 	}
-	if r.content.keys[0] == 0 || len(r.content.files) == 0 {
+	if r.content.keyCounts[0] == 0 || len(r.content.files) == 0 {
 		return configsync.Reasonf(v1.ReasonSourceEmpty, "Prefix %q has no keys to export. Write some, or correct spec.source.",
 			source.Prefix)
 	}
@@ -75,7 +78,7 @@ func (o *observed) missingFile(r readResult) configsync.ConditionReason {
 // overlays lists the overlays that contribute keys, and those that don't.
 func (o *observed) overlays(c content) (filled, empty []string) {
 	for i, overlay := range o.export.Spec.Source.Overlays {
-		if c.keys[i+1] > 0 {
+		if c.keyCounts[i+1] > 0 {
 			filled = append(filled, overlay)
 		} else {
 			empty = append(empty, overlay)

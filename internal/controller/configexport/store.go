@@ -12,9 +12,10 @@ import (
 type source interface {
 	// read returns the export's content in a release. If release is "", it reads whatever spec.source selects.
 	read(ctx context.Context, release string) (content, error)
-	// readKeys returns the export's content in the current keys.
-	readKeys(ctx context.Context) (content, error)
-	// report sends a verdict to the channel, and returns the document that the channel assigns to the export.
+	// readLiveKeys returns the export's content in the store's current keys, bypassing its channel.
+	readLiveKeys(ctx context.Context) (content, error)
+	// report sends the export's verdict on its pods' health to the channel, and returns the document that the
+	// channel assigns to the export.
 	report(ctx context.Context, v store.Verdict) (*store.Document, error)
 	// lastRollout returns the channel's running or last rollout, or the zero value if that is unknown.
 	lastRollout(ctx context.Context) store.Rollout
@@ -22,8 +23,9 @@ type source interface {
 
 // storeSource is the source of one version of an export's spec.
 type storeSource struct {
-	store  *configsync.Store
-	spec   v1.ConfigExportSpec
+	store *configsync.Store
+	spec  v1.ConfigExportSpec
+	// reader is the export's name among the channel's readers.
 	reader string
 }
 
@@ -35,7 +37,7 @@ func (s *storeSource) read(ctx context.Context, release string) (content, error)
 	return readContent(ctx, s.store, &spec)
 }
 
-func (s *storeSource) readKeys(ctx context.Context) (content, error) {
+func (s *storeSource) readLiveKeys(ctx context.Context) (content, error) {
 	spec := s.spec
 	spec.Source.Channel = ""
 	return readContent(ctx, s.store, &spec)

@@ -19,6 +19,7 @@ import (
 
 // target describes a kind of object that holds an export's content.
 type target struct {
+	// kind is ConfigMap or Secret, and other is the opposite.
 	kind, other v1.ExportTarget
 	// takenReason is Ready's reason if the object has another owner, and refusedReason if its write fails.
 	takenReason, refusedReason string
@@ -63,6 +64,7 @@ func (o *observed) digest(f files) string {
 	case o.digestKey == nil: // Only a paused export goes on without the key.
 		return o.export.Status.Digest
 	case isDigest(recorded) && !strings.HasPrefix(recorded, keyID) && filesOf(o.object).digest() == plain:
+		// The key has changed, but the content hasn't.
 		return recorded
 	}
 	return keyID + keyed(plain)[keyIDLength:]
@@ -92,7 +94,7 @@ func (o *observed) objectDiffers(f files) bool {
 func (o *observed) desiredObject(f files, digest string) client.Object {
 	object := o.target().newObject()
 	if o.object != nil {
-		object = copyOf(o.object)
+		object = cloneObject(o.object)
 	} else {
 		object.SetName(o.export.Name)
 		object.SetNamespace(o.export.Namespace)
@@ -110,6 +112,7 @@ func (o *observed) desiredObject(f files, digest string) client.Object {
 	return object
 }
 
+// ownedBy returns owner references that make owner an object's controller.
 func ownedBy(owner client.Object, kind schema.GroupVersionKind) []metav1.OwnerReference {
 	reference := metav1.NewControllerRef(owner, kind)
 	reference.BlockOwnerDeletion = nil // It would need a permission on the owner's finalizers.
@@ -123,12 +126,12 @@ func (o *observed) deleteCommand(kind v1.ExportTarget) string {
 
 // sensitiveKeysProblem explains why no ConfigMap may get the content.
 func (o *observed) sensitiveKeysProblem() configsync.ConditionReason {
-	old := ""
+	deleteAdvice := ""
 	if o.hasWritten(o.object) {
-		old = " The ConfigMap keeps its old values, so then delete it: " + o.deleteCommand(v1.TargetConfigMap)
+		deleteAdvice = " The ConfigMap keeps its old values, so then delete it: " + o.deleteCommand(v1.TargetConfigMap)
 	}
 	return configsync.Reasonf(v1.ReasonSensitiveKeys, "The source overlaps the sensitive prefixes %s, which no ConfigMap may hold. "+
-		"Set spec.target to Secret, or narrow spec.source.%s", configsync.QuoteSome(o.sensitive), old)
+		"Set spec.target to Secret, or narrow spec.source.%s", configsync.QuoteSome(o.sensitive), deleteAdvice)
 }
 
 // oldTargetProblem returns the Ready condition if the export still owns an object of the other kind, or the zero

@@ -11,6 +11,10 @@ import (
 	"github.com/conclave-dev/conclave/internal/controller/configexport/trial"
 )
 
+// This file builds the input of package trial, which decides how a group of ConfigExports (its members) tests a
+// candidate: the content of a release that their channel is rolling out. Only active members, which can follow a
+// rollout, take part. The describe methods each fill some fields of a trial.Member.
+
 // trialSetup returns the part of trialInput that is known before the channel has answered.
 // The group must have an active member.
 func (g *group) trialSetup() *trial.Input {
@@ -40,13 +44,14 @@ func (g *group) trialInput() *trial.Input {
 		o.describeContent(&in.Members[i], offered)
 		o.describeObject(&in.Members[i])
 		o.describeHold(&in.Members[i], g.holdOf(o))
-		for _, set := range o.rollout.sets {
+		for _, set := range o.rollout.trialSets {
 			in.Trials[set.Name] = trial.ObserveTrial(&set, g.pods)
 		}
+		// A trial whose objects the last reconcile couldn't write counts as blocked.
 		for name, message := range o.rollout.trialErrors {
 			in.Trials[name] = trial.Trial{Blocked: trial.Refusal(message), Pods: in.Trials[name].Pods}
 		}
-		for _, pod := range o.rollout.kept {
+		for _, pod := range o.rollout.keptPods {
 			in.Kept = append(in.Kept, trial.ObservePod(&pod))
 		}
 	}
@@ -75,8 +80,8 @@ func (o *observed) describeContent(m *trial.Member, offered bool) {
 	m.Document = o.rollout.reply
 	m.Delivered = o.deliveredDigest()
 	m.Stable = o.wantedDigest()
-	if keys := o.rollout.keys; keys != nil && keys.failure.Reason == "" {
-		m.KeysAreStable = maps.Equal(keys.content.files, o.stable.content.files)
+	if live := o.rollout.liveContent; live != nil && live.failure.Reason == "" {
+		m.KeysAreStable = maps.Equal(live.content.files, o.stable.content.files)
 	}
 	if !offered {
 		return
@@ -86,8 +91,8 @@ func (o *observed) describeContent(m *trial.Member, offered bool) {
 	case condition.Reason == "":
 		m.Candidate = o.digest(o.rollout.candidate.content.files)
 		m.Keys = slices.Collect(maps.Keys(o.rollout.candidate.content.files))
-		// It has no content in either release, which isn't the candidate's fault.
 	case m.Stable == "" && !m.Document.Candidate:
+		// The export has no content in either release, which isn't the candidate's fault.
 	default:
 		m.Invalid = strings.TrimSuffix(condition.Message, ".")
 	}

@@ -26,20 +26,20 @@ type objectUser struct {
 	pod  *corev1.PodSpec
 }
 
-// warnOfUnlistedUsers records a warning for each member with a new candidate, if workloads outside its
-// spec.restart use its object. Those get the change without a trial or a restart.
-func (p *reconciler) warnOfUnlistedUsers(ctx context.Context, g *group, next []decision) {
+// warnOfUnlistedUsers records a warning for each export of a group that has just joined a rollout, if workloads
+// outside its spec.restart use its ConfigMap or Secret. Those get the change without a trial or a restart.
+func (r *reconciler) warnOfUnlistedUsers(ctx context.Context, g *group, next []decision) {
 	var starting []*observed
 	for i, o := range g.members {
-		own := &next[i].rollout.memberPlan
-		if own.Changed && own.Memory.ID != 0 && own.Memory.ID != o.recordedRollout().ID {
+		plan := &next[i].rollout.memberPlan
+		if plan.Changed && plan.Memory.ID != 0 && plan.Memory.ID != o.recordedRollout().ID {
 			starting = append(starting, o)
 		}
 	}
 	if len(starting) == 0 {
 		return
 	}
-	users := p.listUsers(ctx, starting[0].export.Namespace)
+	users := r.listUsers(ctx, starting[0].export.Namespace)
 	for _, o := range starting {
 		var names []string
 		for _, u := range users {
@@ -48,7 +48,7 @@ func (p *reconciler) warnOfUnlistedUsers(ctx context.Context, g *group, next []d
 			}
 		}
 		if len(names) > 0 {
-			p.driver.Record(o.export, nil, corev1.EventTypeWarning, configsync.Reasonf("UnlistedUsers",
+			r.driver.Record(o.export, nil, corev1.EventTypeWarning, configsync.Reasonf("UnlistedUsers",
 				"The workloads %s use %s %s, but aren't in spec.restart, so they get this change untried. "+
 					"Add them there, except CronJobs, which you must check yourself.",
 				configsync.QuoteSome(names), o.target().kind, o.export.Name))
@@ -58,7 +58,7 @@ func (p *reconciler) warnOfUnlistedUsers(ctx context.Context, g *group, next []d
 
 // listUsers returns a namespace's workloads and CronJobs. It skips a kind that it can't list, as with the role
 // of 0.4.0. No rollout depends on the result.
-func (p *reconciler) listUsers(ctx context.Context, namespace string) (users []objectUser) {
+func (r *reconciler) listUsers(ctx context.Context, namespace string) (users []objectUser) {
 	add := func(item runtime.Object) error {
 		switch o := item.(type) {
 		case *appsv1.Deployment:
@@ -75,7 +75,7 @@ func (p *reconciler) listUsers(ctx context.Context, namespace string) (users []o
 	for _, list := range []client.ObjectList{
 		new(appsv1.DeploymentList), new(appsv1.StatefulSetList), new(appsv1.DaemonSetList), new(batchv1.CronJobList),
 	} {
-		err := p.driver.Live.List(ctx, list, client.InNamespace(namespace), client.Limit(maxSearched))
+		err := r.driver.Live.List(ctx, list, client.InNamespace(namespace), client.Limit(maxSearched))
 		if err == nil {
 			err = meta.EachListItem(list, add)
 		}

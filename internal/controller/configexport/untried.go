@@ -12,9 +12,12 @@ import (
 	"github.com/conclave-dev/conclave/internal/controller/configexport/trial"
 )
 
-// holdKind says how an export holds back untried content. After an edit of the export, or its takeover of an
-// existing object, the stable release can yield content that no pod has run. That content waits until it has
-// passed a trial.
+// Content normally reaches pods through a rollout, which tests it. But if an export is edited (say, to another
+// prefix), or takes over an existing ConfigMap or Secret (its object), the channel's stable release can yield
+// content that no pod has run. The export then holds this untried content back until it has passed a trial, and
+// records the hold in status.untried. A member is one export of a group that rolls out changes together.
+
+// holdKind says how an export keeps untried content from its pods.
 type holdKind int
 
 const (
@@ -33,7 +36,7 @@ const unknownDigest = "unknown"
 // sourceHash identifies the fields of the spec that choose the content. It must be the same in every version.
 func (o *observed) sourceHash() string {
 	spec := &o.export.Spec
-	// They came from JSON.
+	// Marshal can't fail, because the values came from JSON.
 	encoded, _ := json.Marshal([]any{spec.Cluster, spec.Source, o.target().kind, spec.Format, spec.FileName, spec.Names})
 	return fmt.Sprintf("%.8x", sha256.Sum256(encoded))
 }
@@ -57,27 +60,32 @@ func (o *observed) wantedDigest() string {
 
 // holdOf returns how an active member holds back its stable content.
 func (g *group) holdOf(o *observed) holdKind {
-	record, isNew := o.export.Status.Untried, o.hasNewSource()
+	untried, hasNewSource := o.export.Status.Untried, o.hasNewSource()
 	switch {
-	case record == nil && (!isNew || o.podsRunNewSource() || o.inheritsCandidate()):
+	case untried == nil && (!hasNewSource || o.podsRunNewSource() || o.inheritsCandidate()):
+		// No hold is in progress, and there is no untried content to start one.
 		return noHold
-	case isNew && !g.anyWorkloadOf(o, (*trial.Workload).GivesVerdict):
+	case hasNewSource && !g.anyWorkloadOf(o, (*trial.Workload).GivesVerdict):
+		// No workload could test the content, so a hold would never end.
 		return noHold
-	case !isNew && g.holdHasEnded(o):
+	case !hasNewSource && g.holdHasEnded(o):
 		return noHold
 	}
 
 	old, known := o.oldFiles()
 	differs := known && o.digest(old) != o.wantedDigest()
 	// A record without saved old content means that the last reconcile chose holdRestarts.
-	heldRestarts := record != nil && record.PreviousKind == ""
+	heldRestarts := untried != nil && untried.PreviousKind == ""
 	updating := trial.IsShared(new(o.recordedRollout()))
 	switch {
-	case heldRestarts && updating && !isNew:
+	case heldRestarts && updating && !hasNewSource:
+		// The workloads are being updated, and the hold lasts until that has passed.
 		return holdRestarts
 	case g.podsPredateObject(o) && (!differs || (heldRestarts && !updating)):
+		// Running pods may have older content, which no object holds any more.
 		return holdRestarts
-	case differs && (isNew || !heldRestarts):
+	case differs && (hasNewSource || !heldRestarts):
+		// The old content still exists, so the object can keep it.
 		return holdContent
 	}
 	return noHold
@@ -111,6 +119,7 @@ func (o *observed) workloadsRun(digest string) bool {
 	return digest != ""
 }
 
+// anyWorkloadOf reports whether a workload in o's spec.restart matches.
 func (g *group) anyWorkloadOf(o *observed, match func(*trial.Workload) bool) bool {
 	return slices.ContainsFunc(g.workloads, func(w trial.Workload) bool {
 		_, linked := w.Links[o.export.Name]
@@ -135,6 +144,7 @@ func (o *observed) channelHasMoved() bool {
 	if !isDigest(before) || !isDigest(current) {
 		return false
 	}
+	// A Secret's digests are HMACs, which are comparable only under the same key.
 	sameKey := !o.toSecret() || before[:keyIDLength] == current[:keyIDLength]
 	return sameKey && before != current
 }
@@ -150,6 +160,7 @@ func (g *group) updateHasPassed() (passed bool) {
 		case trial.IsOwn(&record):
 			passed = passed || record.OwnTrial.Passed
 		default:
+			// The candidate is now the stable content, so its rollout has passed once it no longer runs.
 			passed = passed || o.rollout.reply.Channel.Rollout != uint64(record.ID)
 		}
 	}
@@ -159,7 +170,7 @@ func (g *group) updateHasPassed() (passed bool) {
 // oldFiles returns the saved old content, or else the object's current content. known is false if neither
 // exists.
 func (o *observed) oldFiles() (_ files, known bool) {
-	if o.keepsPrevious() && o.export.Status.Untried.PreviousKind == o.target().kind {
+	if o.hasSavedPrevious() && o.export.Status.Untried.PreviousKind == o.target().kind {
 		return filesOf(o.previous), true
 	}
 	return filesOf(o.object), o.object != nil

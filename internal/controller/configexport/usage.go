@@ -17,7 +17,8 @@ func (o *observed) existingWorkloads() []v1.Workload {
 	})
 }
 
-// workloadsThat returns the existing workloads whose pod template uses the object in the given way.
+// workloadsThat returns the existing workloads whose pod template uses the export's ConfigMap or Secret in the
+// given way, such as trial.UsesOptionally.
 func (o *observed) workloadsThat(use func(*corev1.PodSpec, *v1.ConfigExport) bool) (names []v1.Workload) {
 	for _, name := range o.existingWorkloads() {
 		_, template := o.workloads[name].selectorAndTemplate()

@@ -13,11 +13,14 @@ import (
 	store "github.com/conclave-dev/conclave/pkg/client"
 )
 
+// A candidate is the content of a release that is being rolled out. An export rejects it if its own pods fail,
+// and the channel withdraws it by ending the rollout. This file announces both with events on the workloads.
+
 // warnOfWithdrawal records one event on each workload whose candidate was just rejected or withdrawn.
-func (p *reconciler) warnOfWithdrawal(ctx context.Context, g *group, next []decision) {
+func (r *reconciler) warnOfWithdrawal(ctx context.Context, g *group, next []decision) {
 	warned := map[v1.Workload]bool{}
 	for i, o := range g.members {
-		release, cause := p.link(o).readWithdrawal(ctx, o, &next[i].rollout)
+		release, cause := r.link(o).readWithdrawal(ctx, o, &next[i].rollout)
 		if cause == "" {
 			continue
 		}
@@ -27,7 +30,7 @@ func (p *reconciler) warnOfWithdrawal(ctx context.Context, g *group, next []deci
 		for _, name := range o.existingWorkloads() {
 			if !warned[name] {
 				warned[name] = true
-				p.driver.Record(o.workloads[name].object, o.export, corev1.EventTypeWarning, event)
+				r.driver.Record(o.workloads[name].object, o.export, corev1.EventTypeWarning, event)
 			}
 		}
 	}
@@ -44,6 +47,8 @@ func (l *storeLink) readWithdrawal(ctx context.Context, o *observed, d *rolloutD
 	if isNewPhase && after.Phase == v1.ExportRejected && d.memberPlan.Changed {
 		return after.Release, after.Failure
 	}
+	// Go on only if the export has just left a rollout of the channel whose candidate it hadn't rejected, and
+	// which didn't become stable.
 	hadCandidate := before.Phase != "" && before.Phase != v1.ExportRejected && before.Digest != o.wantedDigest()
 	if !hadCandidate || after.ID == before.ID || trial.IsOwn(&before) {
 		return "", ""

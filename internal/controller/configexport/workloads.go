@@ -36,6 +36,7 @@ type workload struct {
 	readFailed bool
 }
 
+// emptyWorkload returns an object to read a workload into. Any kind outside apps/v1 is taken as Argo's Rollout.
 func emptyWorkload(kind string) client.Object {
 	switch kind {
 	case "Deployment":
@@ -48,6 +49,7 @@ func emptyWorkload(kind string) client.Object {
 	return &unstructured.Unstructured{Object: map[string]any{"apiVersion": "argoproj.io/v1alpha1", "kind": kind}}
 }
 
+// hasWorkloadRef reports whether object is an Argo Rollout that takes its pod template from another workload.
 func hasWorkloadRef(object client.Object) bool {
 	rollout, ok := object.(*unstructured.Unstructured)
 	if ok {
@@ -84,6 +86,7 @@ func (w workload) lacksPods() bool {
 	return false
 }
 
+// readWorkloads reads each entry of an export's spec.restart. It records errors in the entries.
 func readWorkloads(ctx context.Context, live client.Reader, export *v1.ConfigExport) map[v1.Workload]workload {
 	all := map[v1.Workload]workload{}
 	for _, name := range export.Spec.Restart {

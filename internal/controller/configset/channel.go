@@ -13,7 +13,9 @@ import (
 	store "github.com/conclave-dev/conclave/pkg/client"
 )
 
-// readDelivery observes the ConfigChannel of spec.waitFor. The store must have the declared keys at o.revision.
+// readDelivery observes how far the ConfigChannel of spec.waitFor has rolled out the ConfigSet's keys: whether
+// it has seen them, and whether its stable release or its last rollout has them. The store must have the
+// declared keys at o.revision.
 func (o *observed) readDelivery(ctx context.Context, live, cache client.Reader, s *configsync.Store) delivery {
 	channel := new(v1.ConfigChannel)
 	if err := live.Get(ctx, client.ObjectKey{Namespace: o.set.Namespace, Name: o.set.Spec.WaitFor}, channel); err != nil {
@@ -23,7 +25,8 @@ func (o *observed) readDelivery(ctx context.Context, live, cache client.Reader, 
 	d := delivery{channel: channel}
 	prefixes := configsync.RolledOutPrefixes(channel, o.set)
 	keys := o.declaredUnder(prefixes)
-	// A ConfigSet whose whole prefix is within one layer may be empty.
+	// Having no key in the channel's layers (the sub-prefixes that it rolls out) is a mistake, unless the
+	// ConfigSet's whole prefix is within one layer, and so is merely empty.
 	d.missesLayers = len(channel.Spec.Layers) > 0 && len(keys) == 0 && !slices.Contains(prefixes, o.set.Spec.Prefix)
 	d.seen = status.ClusterID == o.clusterID && status.Revision >= int64(o.lastWrite(keys))
 	d.exports, d.err = o.listExports(ctx, cache)
@@ -65,6 +68,7 @@ func (o *observed) isInRelease(
 		return false, nil
 	}
 	for _, prefix := range prefixes {
+		// Diff yields nothing for equal content, so the first difference or error decides.
 		for _, err := range s.Diff(ctx, s.Namespace, store.DiffOptions{
 			Prefix:      prefix,
 			FromRelease: release,

@@ -15,6 +15,9 @@ import (
 	store "github.com/conclave-dev/conclave/pkg/client"
 )
 
+// With spec.waitFor, a ConfigSet tells deploy tools such as Helm whether a ConfigChannel has rolled out its
+// keys. They wait while the condition Reconciling is true, and fail once Stalled is true.
+
 // permanentFailures are the Ready reasons that last until a person acts. Other reasons, such as a missing
 // ConfigMap or a taken prefix, may end as the deploy tool applies its other resources.
 var permanentFailures = []string{
@@ -112,6 +115,7 @@ func isFinalWithdrawal(status *v1.ConfigChannelStatus) bool {
 	}
 }
 
+// awaitsFirstRetry reports whether the current keys were withdrawn once, and a retry is scheduled.
 func awaitsFirstRetry(status *v1.ConfigChannelStatus) bool {
 	r := status.Rollout
 	return r != nil && r.Digest == status.Digest && r.Retry == 0 && r.NextRetryTime != nil
@@ -149,6 +153,7 @@ func setDeliveryConditions(set *v1.ConfigSet, condition configsync.ConditionReas
 		return
 	}
 	status.ObservedDigest = digest
+	// FirstDigest is the first digest that was seen in this generation.
 	if status.ObservedGeneration != set.Generation || status.FirstDigest == "" {
 		status.FirstDigest = digest
 	}

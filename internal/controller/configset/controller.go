@@ -19,6 +19,9 @@ import (
 	store "github.com/conclave-dev/conclave/pkg/client"
 )
 
+// A ConfigSet writes only while it owns its prefix, which status.clusterID records. Ownership passes to a
+// successor, which names the owner in spec.replaces, or to a next owner, which waits for the owner's deletion.
+
 // Setup adds the ConfigSet controller to a manager.
 func Setup(mgr manager.Manager, options configsync.Options) error {
 	return configsync.Setup(mgr, options, configsync.Kind{
@@ -40,6 +43,8 @@ type controller struct {
 	ownershipMu sync.Mutex
 }
 
+// reconcile reads a ConfigSet and its prefix, decides, and acts. It returns Ready's reason, or "" if the
+// ConfigSet is gone.
 func (c *controller) reconcile(ctx context.Context, d *configsync.Driver, key client.ObjectKey) (string, error) {
 	set := new(v1.ConfigSet)
 	if err := d.Live.Get(ctx, key, set); err != nil || isFinalized(set) {
@@ -77,6 +82,7 @@ func (c *controller) reconcile(ctx context.Context, d *configsync.Driver, key cl
 		err = awaitCache(ctx, d.Cache, set, func(cached *v1.ConfigSet) bool {
 			return cached.Status.ClusterID == next.ownedClusterID
 		})
+		// The replaced ConfigSet can give up its ownership now.
 		if set.Spec.Replaces != "" && reason == v1.ReasonSyncing {
 			d.Enqueue(client.ObjectKey{Namespace: set.Namespace, Name: set.Spec.Replaces}, 0)
 		}
@@ -124,8 +130,8 @@ func (o *observed) findNextOwners(ctx context.Context, d *configsync.Driver) err
 	return nil
 }
 
-// keysOnly returns a ConfigSet with all its keys in spec.data and no values, to save memory. Its sources remain
-// only if they couldn't be read.
+// keysOnly returns a ConfigSet with all its keys in spec.data and no values, to save memory. Its dataFrom and
+// secretData remain only if they couldn't be read, as a sign that it may have more keys.
 func keysOnly(ctx context.Context, live client.Reader, set *v1.ConfigSet) *v1.ConfigSet {
 	o := newObserved(set)
 	o.readSources(ctx, live)
@@ -160,6 +166,7 @@ func (o *observed) checkAccess(ctx context.Context, s *configsync.Store) error {
 	if err != nil {
 		return err
 	}
+	// Unless access rules are enforced, they don't bind a ConfigSet in the RaftCluster's own namespace.
 	if !permission.Allowed && (permission.Mode == access.Enforced || !s.Local()) {
 		return configsync.Reasonf(v1.ReasonForbidden, "%s needs read and write on prefix %q. An admin can add a rule with: conclave access edit %s",
 			permission.Who, prefix, s.Namespace)
@@ -198,6 +205,7 @@ func act(ctx context.Context, d *configsync.Driver, s *configsync.Store, o *obse
 		result, err := s.Txn(store.WithReason(ctx, o.writeMessage(s.Level)), next.txn)
 		switch {
 		case errors.Is(err, store.ErrChanged):
+			// A key has changed since the read. This reason causes another reconcile at once.
 			return v1.ReasonSyncing, nil
 		case err != nil:
 			o.failure = o.explainTxnError(err)
@@ -210,8 +218,8 @@ func act(ctx context.Context, d *configsync.Driver, s *configsync.Store, o *obse
 			recordWrite(d, o, next.txn, result.Revision)
 		}
 	}
-	if err := setFinalizer(ctx, d.Client, set, next.finalizer); err != nil ||
-		(set.DeletionTimestamp != nil && !next.finalizer) {
+	if err := setFinalizer(ctx, d.Client, set, next.needsFinalizer); err != nil ||
+		(set.DeletionTimestamp != nil && !next.needsFinalizer) {
 		return "", err
 	}
 	after := set.DeepCopy()
@@ -259,6 +267,7 @@ func (o *observed) writeMessage(level int64) string {
 	return o.set.Spec.Message
 }
 
+// recordWrite records an event for a transaction. It is a warning if the write only reverted a manual change.
 func recordWrite(d *configsync.Driver, o *observed, txn store.Txn, revision uint64) {
 	var keys []string
 	for _, operation := range txn.Then {

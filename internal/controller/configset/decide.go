@@ -15,6 +15,10 @@ import (
 	store "github.com/conclave-dev/conclave/pkg/client"
 )
 
+// A ConfigSet declares all keys under its prefix, and deletes any others. So it must first own the prefix, which
+// status.clusterID records. It can't take ownership while another ConfigSet has it, or while the prefix has
+// undeclared keys that it may not delete. A successor is a ConfigSet that names this one in spec.replaces.
+
 const (
 	// maxOperations is the limit of a transaction. It fits replacing 500 keys by 500 others.
 	maxOperations = 1000
@@ -131,25 +135,27 @@ type decision struct {
 	ready configsync.ConditionReason
 	// ownedClusterID is the next status.clusterID: the cluster in which the ConfigSet owns its prefix, or "".
 	ownedClusterID string
-	finalizer      bool
+	// needsFinalizer is set if the keys must still be deleted together with the ConfigSet.
+	needsFinalizer bool
 }
 
 // decide returns the next step, and whether the ConfigSet needs its finalizer. It does no I/O.
 func decide(o *observed) decision {
 	set := o.set
 	d := decideKeys(o)
-	d.finalizer = set.Spec.Retention.WhenDeleted == v1.RetentionDelete &&
+	d.needsFinalizer = set.Spec.Retention.WhenDeleted == v1.RetentionDelete &&
 		d.ownedClusterID != "" && d.ready.Reason != v1.ReasonReplaced
 	if set.DeletionTimestamp == nil {
 		return d
 	}
 	// A deleted ConfigSet declares no keys, so d.txn deletes the stored keys. Drop the transaction and the
 	// finalizer if the keys should stay, aren't its own, or have no cluster any more.
-	if !d.finalizer || d.ownedClusterID != set.Status.ClusterID || set.Spec.ReconcilePolicy == v1.ReconcilePaused ||
+	if !d.needsFinalizer || d.ownedClusterID != set.Status.ClusterID || set.Spec.ReconcilePolicy == v1.ReconcilePaused ||
 		d.ready.Reason == v1.ReasonClusterMissing {
 		return decision{ready: d.ready}
 	}
-	d.finalizer = d.ready.Reason != v1.ReasonSynced
+	// Once the transaction has deleted the last keys, the ConfigSet may go.
+	d.needsFinalizer = d.ready.Reason != v1.ReasonSynced
 	return d
 }
 
@@ -248,6 +254,7 @@ func (o *observed) otherOwner() (owner *v1.ConfigSet) {
 	return owner
 }
 
+// overlap reports whether two ConfigSets use the same store namespace, and one's prefix contains the other's.
 func overlap(a, b *v1.ConfigSet) bool {
 	return configsync.ClusterKey(a, a.Spec.Cluster) == configsync.ClusterKey(b, b.Spec.Cluster) &&
 		storeNamespace(a) == storeNamespace(b) &&

@@ -14,6 +14,10 @@ import (
 	store "github.com/conclave-dev/conclave/pkg/client"
 )
 
+// A ConfigSet with spec.waitFor reports when its keys have reached the pods. The channel's status alone can't
+// tell that, so this file also reads the ConfigExports that deliver the keys and test them on pods. With
+// spec.copyOf, an export writes a copy of a ConfigMap (the original) from the ConfigSet's spec.dataFrom.
+
 // unreadReasons are the Ready reasons of an export that hasn't read its channel's stable release.
 var unreadReasons = []string{v1.ReasonSourceEmpty, v1.ReasonStoreRefused, v1.ReasonStoreUnavailable}
 
@@ -40,7 +44,7 @@ func (o *observed) isTriedBy(export *v1.ConfigExport) bool {
 		!sharesStore(o.set, export, spec.Cluster, spec.Source.Namespace) {
 		return false
 	}
-	// An empty or missing ConfigMap declares no key.
+	// Match the original by name, because an empty or missing ConfigMap declares no key.
 	isOriginal := func(source v1.DataSource) bool { return source.ConfigMapName == spec.CopyOf }
 	if slices.ContainsFunc(o.set.Spec.DataFrom, isOriginal) {
 		return true
@@ -102,13 +106,15 @@ func (d delivery) exportBlocker() configsync.ConditionReason {
 	return blocker
 }
 
-// isFinalRejection is like isFinalWithdrawal, but for a release that an export tries by itself.
+// isFinalRejection reports whether a deploy tool should give up on a release that an export tests without a
+// rollout. It should once the first retry has failed too, or if no retry is scheduled.
 func isFinalRejection(r *v1.ExportRolloutStatus, release string) bool {
 	if r == nil || r.OwnTrial == nil || r.OwnTrial.Release != release {
 		return false
 	}
 	attempt := r.OwnTrial
 	if attempt.RejectedTime == nil {
+		// A retry is running.
 		return attempt.Retries > 1
 	}
 	isRetried := attempt.Cause == string(store.CauseNeverWorked) || attempt.Cause == string(store.CauseInconclusive)
@@ -124,8 +130,8 @@ func (d delivery) failedPodMessage() string {
 		ready := meta.FindStatusCondition(d.exports[i].Status.Conditions, v1.ConditionReady)
 		hasRejected := ready != nil && r != nil && r.Failure != ""
 		if hasRejected && r.Release == d.channel.Status.Rollout.Release {
-			cause := max(strings.Index(ready.Message, r.Failure), 0)
-			return fmt.Sprintf("ConfigExport %s: %s", d.exports[i].Name, ready.Message[cause:])
+			causeStart := max(strings.Index(ready.Message, r.Failure), 0)
+			return fmt.Sprintf("ConfigExport %s: %s", d.exports[i].Name, ready.Message[causeStart:])
 		}
 	}
 	return ""

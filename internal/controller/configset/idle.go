@@ -19,10 +19,11 @@ var watchedKinds = []configsync.WatchedKind{
 	{Kind: corev1.SchemeGroupVersion.WithKind("ConfigMap")},
 }
 
-// idleWhileSynced stops polling a synced ConfigSet for as long as it owns its prefix, may write there, and no
-// key changes.
+// idleWhileSynced replaces the polling of a synced ConfigSet with a cheaper periodic check. The check causes a
+// reconcile once the ConfigSet loses its prefix or its permission to write there, or a key changes.
 func idleWhileSynced(d *configsync.Driver, synced *observed) {
 	set, clusterID, revisions := synced.set, synced.clusterID, synced.revisions
+	// The check keeps set in memory, so drop its configuration values.
 	configsync.DropValues(set)
 	d.Idle(configsync.IdleCheck{Unchanged: func(ctx context.Context) bool {
 		s, err := d.Open(ctx, set, set.Spec.Namespace, set.Spec.Prefix)

@@ -84,7 +84,8 @@ func (w *world) reconcile(i int, failure string, race bool) decision {
 			w.require(set.Spec.Data[name] != "", "undeclared keys prevent ownership")
 		}
 	}
-	w.require(failure != v1.ReasonForbidden || (d.ownedClusterID == "" && !d.finalizer), "a refused set blocks nothing")
+	w.require(failure != v1.ReasonForbidden || (d.ownedClusterID == "" && !d.needsFinalizer),
+		"a refused set blocks nothing")
 	w.require(len(d.txn.If) <= maxOperations && len(d.txn.Then) <= maxOperations, "a transaction fits")
 	if race {
 		w.put(set.Spec.Prefix+w.digit(), "race", "")
@@ -99,7 +100,7 @@ func (w *world) reconcile(i int, failure string, race bool) decision {
 	if !race && d.ready.Reason == v1.ReasonSynced && set.DeletionTimestamp == nil {
 		w.require(maps.Equal(w.under(set.Spec.Prefix), set.Spec.Data), "one transaction makes the prefix equal to the spec")
 	}
-	if set.Status.ClusterID, set.Finalizers = d.ownedClusterID, nil; d.finalizer {
+	if set.Status.ClusterID, set.Finalizers = d.ownedClusterID, nil; d.needsFinalizer {
 		set.Finalizers = []string{v1.FinalizerKeys}
 	}
 	return d

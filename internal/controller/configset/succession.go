@@ -50,6 +50,7 @@ func yieldToSuccessors(set *v1.ConfigSet, successors []*v1.ConfigSet) decision {
 		ready: configsync.Reasonf(v1.ReasonReplaced, "ConfigSet %s replaces this one, which writes and deletes nothing. Delete this one.",
 			first.Name),
 	}
+	// An empty status.clusterID means that a ConfigSet doesn't own its prefix.
 	if slices.ContainsFunc(successors, func(next *v1.ConfigSet) bool { return next.Status.ClusterID == "" }) {
 		d.ownedClusterID = set.Status.ClusterID
 	}
@@ -62,6 +63,7 @@ func (o *observed) competesWith(other *v1.ConfigSet) bool {
 	if other.UID == o.set.UID || isFinalized(other) || !overlap(o.set, other) {
 		return false
 	}
+	// They compete, unless o.set is a successor and other has been replaced.
 	return o.set.Spec.Replaces == "" || !canTakeOver(o.set, other) || len(o.successorsOf(other)) == 0
 }
 

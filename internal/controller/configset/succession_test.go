@@ -148,8 +148,8 @@ func TestSuccession(t *testing.T) {
 		for _, operation := range d.txn.Then {
 			got = append(got, fmt.Sprint(operation.Op, ":", operation.Key))
 		}
-		if strings.Join(got, " ") != c.want || (d.finalizer && d.ready.Reason == v1.ReasonReplaced) {
-			t.Errorf("%s: got %q and finalizer %v, want %s", name, got, d.finalizer, c.want)
+		if strings.Join(got, " ") != c.want || (d.needsFinalizer && d.ready.Reason == v1.ReasonReplaced) {
+			t.Errorf("%s: got %q and finalizer %v, want %s", name, got, d.needsFinalizer, c.want)
 		}
 	}
 }

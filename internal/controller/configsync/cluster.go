@@ -18,8 +18,8 @@ import (
 	store "github.com/conclave-dev/conclave/pkg/client"
 )
 
-// requiredLevel is the minimum feature level. Older members would ignore a resource's asserted identity, and
-// serve the operator as anonymous.
+// requiredLevel is the minimum feature level. Each request names the resource for which the operator acts (the
+// assertion). Older store nodes would ignore that, and serve the operator as anonymous.
 const requiredLevel = 4
 
 // Store is one resource's client of a store namespace.
@@ -49,6 +49,7 @@ func (d *Driver) Open(
 ) (*Store, error) {
 	s, err := d.open(ctx, resource, cmp.Or(namespace, resource.GetNamespace()))
 	if err != nil {
+		// Without a store, end the resource's watches.
 		prefixes = nil
 	}
 	d.watches.subscribe(client.ObjectKeyFromObject(resource), s, prefixes)

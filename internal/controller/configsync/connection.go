@@ -35,8 +35,8 @@ type connection struct {
 	transport *http.Transport
 	// token is nil before the first request and after a 401.
 	token atomic.Pointer[string]
-	// timedOut is when a dial last timed out, unless one has succeeded since.
-	timedOut atomic.Pointer[time.Time]
+	// timedOutAt is when a dial last timed out, unless one has succeeded since.
+	timedOutAt atomic.Pointer[time.Time]
 }
 
 // connect returns the shared connection to a cluster. A re-created cluster gets a new connection.
@@ -63,6 +63,8 @@ func (d *Driver) disconnect(key any) {
 	}
 }
 
+// client returns a store client that acts for the resource in assertion. It uses TLS unless the cluster's
+// endpoint is plain HTTP.
 func (c *connection) client(assertion access.Assertion) (*store.Client, error) {
 	endpoint := resources.ClientURL(c.cluster.Name, c.cluster.Namespace,
 		!strings.HasPrefix(c.cluster.Status.Endpoint, "http:"))
@@ -75,7 +77,7 @@ func (c *connection) client(assertion access.Assertion) (*store.Client, error) {
 // dial opens a connection. After a timeout, it fails at once for one Period. Otherwise the resources of one
 // unreachable cluster would occupy every worker.
 func (c *connection) dial(ctx context.Context, network, address string) (net.Conn, error) {
-	if at := c.timedOut.Load(); at != nil && time.Since(*at) < c.driver.Period {
+	if at := c.timedOutAt.Load(); at != nil && time.Since(*at) < c.driver.Period {
 		return nil, fmt.Errorf("connecting to %s timed out", address)
 	}
 	bounded, cancel := context.WithTimeout(ctx, dialTimeout)
@@ -83,9 +85,9 @@ func (c *connection) dial(ctx context.Context, network, address string) (net.Con
 	began := time.Now()
 	conn, err := c.driver.Dial(bounded, network, address)
 	if err == nil {
-		c.timedOut.Store(nil)
+		c.timedOutAt.Store(nil)
 	} else if time.Since(began) >= dialTimeout-time.Millisecond {
-		c.timedOut.Store(new(time.Now()))
+		c.timedOutAt.Store(new(time.Now()))
 	}
 	return conn, err
 }
@@ -110,8 +112,9 @@ func (c *connection) dialTLS(ctx context.Context, network, address string) (net.
 	conn := tls.Client(plain, &tls.Config{
 		MinVersion: tls.VersionTLS13,
 		RootCAs:    trusted,
-		// The Service's name may select spec.tls.serverSecretName. For localhost, a member always presents
-		// the operator's certificate, which must cover the Service's name too.
+		// For the Service's name, a store node may present the user's certificate of spec.tls.serverSecretName.
+		// For localhost, it always presents the one that the operator issued. So ask for localhost, and verify
+		// the Service's name separately.
 		ServerName:       "localhost",
 		VerifyConnection: func(state tls.ConnectionState) error { return state.PeerCertificates[0].VerifyHostname(host) },
 	})
@@ -122,6 +125,7 @@ func (c *connection) dialTLS(ctx context.Context, network, address string) (net.
 	return conn, nil
 }
 
+// readOwned reads an object of the cluster's namespace, and fails unless the RaftCluster controls it.
 func (c *connection) readOwned(ctx context.Context, name string, into client.Object) error {
 	err := c.driver.Client.Get(ctx, client.ObjectKey{Namespace: c.cluster.Namespace, Name: name}, into)
 	if err == nil && !metav1.IsControlledBy(into, c.cluster) {
@@ -130,6 +134,7 @@ func (c *connection) readOwned(ctx context.Context, name string, into client.Obj
 	return err
 }
 
+// readToken returns the operator's token for the cluster, which is the first line of its Secret's entry.
 func (c *connection) readToken(ctx context.Context) (string, error) {
 	if token := c.token.Load(); token != nil {
 		return *token, nil

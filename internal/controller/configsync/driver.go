@@ -26,6 +26,10 @@ import (
 	v1 "github.com/conclave-dev/conclave/api/v1"
 )
 
+// This file runs the controller of one kind of resource: ConfigSet, ConfigExport or ConfigChannel. A resource is
+// polled once a Period, unless its reconcile has declared it idle. A cheaper check then runs instead; see
+// IdleCheck.
+
 const (
 	// workers limits the concurrent reconciles of one kind, and so the values in memory. The same number of idle
 	// checks may run too.
@@ -102,8 +106,9 @@ type Driver struct {
 
 // sharedState is common to all reconciles of a controller.
 type sharedState struct {
-	kind    Kind
-	queue   workqueue.TypedRateLimitingInterface[reconcile.Request]
+	kind  Kind
+	queue workqueue.TypedRateLimitingInterface[reconcile.Request]
+	// watches watches keys in the stores, and inputs watches the Kubernetes objects that reconciles have read.
 	watches *watches
 	inputs  *inputIndex
 	idle    idleRunner
@@ -124,16 +129,17 @@ func Setup(mgr manager.Manager, o Options, kind Kind) error {
 		return err
 	}
 	return mgr.Add(manager.RunnableFunc(func(ctx context.Context) error {
-		logged := ""
+		lastLoggedError := ""
 		wait.UntilWithContext(ctx, func(ctx context.Context) {
 			d := &Driver{
 				Options: o, Client: client.WithFieldOwner(mgr.GetClient(), fieldManager), Live: mgr.GetAPIReader(),
 				Events:      mgr.GetEventRecorder("conclave-operator"),
 				sharedState: &sharedState{kind: kind, idle: idleRunner{semaphore: make(chan struct{}, workers)}},
 			}
-			if err := d.run(ctx, mgr); err != nil && ctx.Err() == nil && err.Error() != logged {
-				logged = err.Error()
-				mgr.GetLogger().Info("Not managing "+kind.Plural+" yet; install the chart's CRDs and roles", "cause", logged)
+			if err := d.run(ctx, mgr); err != nil && ctx.Err() == nil && err.Error() != lastLoggedError {
+				lastLoggedError = err.Error()
+				mgr.GetLogger().Info("Not managing "+kind.Plural+" yet; install the chart's CRDs and roles",
+					"cause", lastLoggedError)
 			}
 		}, o.Period)
 		return nil
@@ -202,6 +208,7 @@ func (d *Driver) run(ctx context.Context, mgr manager.Manager) error {
 		return err
 	}
 	sources := []source.Source{
+		// This source sends no events. It only captures the controller's queue for Enqueue.
 		source.Func(func(_ context.Context, queue workqueue.TypedRateLimitingInterface[reconcile.Request]) error {
 			d.queue = queue
 			d.Controllers.byPlural.Store(d.kind.Plural, d)
@@ -231,6 +238,7 @@ func (d *Driver) run(ctx context.Context, mgr manager.Manager) error {
 	return cmp.Or(err, <-stopped)
 }
 
+// requestsForCached maps an object of Kind.Cached to the resource that it triggers.
 func (d *Driver) requestsForCached(_ context.Context, object client.Object) []reconcile.Request {
 	key := client.ObjectKey{
 		Namespace: object.GetNamespace(),
@@ -259,6 +267,7 @@ func (d *Driver) clusterChanged(ctx context.Context, cluster *v1.RaftCluster) []
 	})
 }
 
+// requestsForAwaited returns the mapping from an object of Kind.Awaited to the resources that it triggers.
 func (d *Driver) requestsForAwaited(nameOf func(client.Object) string) handler.MapFunc {
 	return func(ctx context.Context, awaited client.Object) []reconcile.Request {
 		name := nameOf(awaited)
@@ -313,6 +322,7 @@ func (d *Driver) reconcile(ctx context.Context, request reconcile.Request) (reco
 	case err != nil:
 		return reconcile.Result{}, err
 	case reason == "":
+		// The resource is gone.
 		d.watches.subscribe(key, nil, nil)
 		d.inputs.forget(key)
 		d.reconcileTimes.Delete(key)

@@ -46,13 +46,14 @@ type feed struct {
 	last listing
 }
 
-// listing holds the resource versions of a feed's objects, read at the time at or later.
+// listing holds the resource versions of a feed's objects. They are no older than readAt.
 type listing struct {
 	versions map[client.ObjectKey]string
-	at       time.Time
+	readAt   time.Time
 	err      error
 }
 
+// isWatching reports whether changes are being reported, by the controller's cache or by the feed's own watch.
 func (f *feed) isWatching() bool { return f.Cached || f.open.Load() }
 
 // isListable reports whether listing the feed's objects is worthwhile. It isn't if most of them have nothing to
@@ -70,14 +71,16 @@ func (f *feed) emptyList() *metav1.PartialObjectMetadataList {
 	return list
 }
 
-func (f *feed) readPage(ctx context.Context, limit int64, from string) (*metav1.PartialObjectMetadataList, error) {
+func (f *feed) readPage(
+	ctx context.Context, limit int64, continueToken string,
+) (*metav1.PartialObjectMetadataList, error) {
 	ctx, cancel := context.WithTimeout(ctx, confirmTimeout)
 	defer cancel()
 	page := f.emptyList()
 	options := &client.ListOptions{
 		Namespace: f.namespace,
 		Limit:     limit,
-		Continue:  from,
+		Continue:  continueToken,
 		Raw:       &metav1.ListOptions{LabelSelector: f.Label},
 	}
 	return page, f.api.List(ctx, page, options)
@@ -87,36 +90,37 @@ func (f *feed) readPage(ctx context.Context, limit int64, from string) (*metav1.
 func (f *feed) list(ctx context.Context, maxAge time.Duration) listing {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if time.Since(f.last.at) < maxAge {
+	if time.Since(f.last.readAt) < maxAge {
 		return f.last
 	}
-	f.last.at = time.Now()
+	f.last.readAt = time.Now()
 	f.last.versions, f.last.err = f.readVersions(context.WithoutCancel(ctx))
 	if f.last.err != nil {
-		f.last.at = time.Now() // Otherwise each waiting resource could run into the same timeout.
+		f.last.readAt = time.Now() // Otherwise each waiting resource could run into the same timeout.
 	}
 	return f.last
 }
 
 func (f *feed) readVersions(ctx context.Context) (map[client.ObjectKey]string, error) {
 	versions := map[client.ObjectKey]string{}
-	from := ""
+	continueToken := ""
 	for {
-		page, err := f.readPage(ctx, pageSize, from)
+		page, err := f.readPage(ctx, pageSize, continueToken)
 		if err != nil {
 			return nil, err
 		}
 		for i := range page.Items {
 			versions[client.ObjectKeyFromObject(&page.Items[i])] = page.Items[i].ResourceVersion
 		}
-		from = page.Continue
-		if from == "" {
+		continueToken = page.Continue
+		if continueToken == "" {
 			return versions, nil
 		}
 	}
 }
 
-// run watches until ctx ends. It calls opened after each gap, in which it may have missed changes.
+// run watches until ctx ends, and calls changed for each changed object. It calls opened when the first watch
+// starts, and after each gap, in which it may have missed changes.
 func (f *feed) run(ctx context.Context, retry time.Duration, opened func(), changed func(client.ObjectKey)) {
 	version, logged := "", false
 	wait.NonSlidingUntilWithContext(ctx, func(ctx context.Context) {
@@ -140,6 +144,7 @@ func (f *feed) stream(
 	ctx context.Context, version string, opened func(), changed func(client.ObjectKey),
 ) (string, error) {
 	if version == "" {
+		// A minimal list yields the current resource version.
 		page, err := f.readPage(ctx, 1, "")
 		if err != nil {
 			return "", err

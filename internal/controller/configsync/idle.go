@@ -29,7 +29,7 @@ type IdleCheck struct {
 }
 
 // Idle makes the resource idle once this reconcile has succeeded.
-func (d *Driver) Idle(r IdleCheck) { d.idleCheck = &r }
+func (d *Driver) Idle(check IdleCheck) { d.idleCheck = &check }
 
 // WroteStatus reports whether this reconcile has changed a status.
 func (d *Driver) WroteStatus() bool { return d.wroteStatus }
@@ -91,8 +91,9 @@ func (d *Driver) idleUntilChange(ctx context.Context, key client.ObjectKey) {
 	}
 }
 
-// stillIdle reports whether a resource's inputs are unchanged. It checks Kubernetes first, so that an export
-// repeats no report while the API server doesn't respond.
+// stillIdle reports whether the Kubernetes objects that a resource has read are unchanged and, with withStore,
+// whether IdleCheck.Unchanged holds. It checks Kubernetes first: a ConfigExport's Unchanged tells the store that
+// its pods still work, which is unknown while the API server doesn't respond.
 func (d *Driver) stillIdle(ctx context.Context, key client.ObjectKey, withStore bool) bool {
 	select {
 	case d.idle.semaphore <- struct{}{}:

@@ -10,6 +10,9 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 )
 
+// An idle resource isn't polled. It is reconciled again when one of its inputs changes: the Kubernetes objects
+// that its last reconcile read by name. This file records those inputs, and checks their resource versions.
+
 // A watch can hang unnoticed, so it is trusted only for these multiples of Options.Period. After that, the API
 // server must confirm an object's version: by a listing that all resources share, or by a read by name. A
 // workload's failure takes three more periods to reach its ConfigChannel, and the total must fit into a minute.
@@ -27,8 +30,9 @@ type objectRef struct {
 // input is an object that a reconcile has read by name.
 type input struct {
 	// version is empty if the object didn't exist, or the read failed.
-	version   string
-	confirmed time.Time
+	version string
+	// confirmedAt is when the API server last showed that version.
+	confirmedAt time.Time
 	// feed is nil if no watch reports the object's changes.
 	feed *feed
 }
@@ -78,10 +82,11 @@ func newInputIndex(
 func (index *inputIndex) subscribe(resource client.ObjectKey, object objectRef) *feed {
 	for _, namespace := range []string{object.key.Namespace, metav1.NamespaceAll} {
 		feedRef := objectRef{object.kind, client.ObjectKey{Namespace: namespace}}
-		if started := index.feeds[feedRef]; started != nil {
+		if startFeed := index.feeds[feedRef]; startFeed != nil {
 			index.addReader(resource, object)
+			// The feed wakes all its readers after a gap in its watch.
 			index.addReader(resource, feedRef)
-			return started()
+			return startFeed()
 		}
 	}
 	return nil
@@ -128,12 +133,12 @@ func (index *inputIndex) confirm(ctx context.Context, object objectRef, in *inpu
 	case watched:
 		maxAge *= namedPeriods
 	}
-	if time.Since(in.confirmed) < maxAge {
+	if time.Since(in.confirmedAt) < maxAge {
 		return true, nil
 	}
 	if listed {
 		current := in.feed.list(ctx, maxAge)
-		in.confirmed = current.at
+		in.confirmedAt = current.readAt
 		return current.versions[object.key] == in.version, current.err
 	}
 
@@ -141,7 +146,7 @@ func (index *inputIndex) confirm(ctx context.Context, object objectRef, in *inpu
 	defer cancel()
 	current := new(metav1.PartialObjectMetadata)
 	current.SetGroupVersionKind(object.kind)
-	in.confirmed = time.Now()
+	in.confirmedAt = time.Now()
 	err := index.api.Get(ctx, object.key, current)
 	return current.ResourceVersion == in.version, client.IgnoreNotFound(err)
 }
@@ -169,7 +174,7 @@ func (t *trackingReader) Get(
 		return err
 	}
 	object := objectRef{kind, key}
-	in := &input{confirmed: time.Now()}
+	in := &input{confirmedAt: time.Now()}
 	in.feed = t.index.subscribe(t.resource, object)
 	if t.inputs[object] == nil { // Of two reads, the older counts.
 		t.inputs[object] = in
@@ -178,6 +183,7 @@ func (t *trackingReader) Get(
 		return err
 	}
 	in.version = into.GetResourceVersion()
+	// The object lacks the feed's label, so the watch won't report it.
 	if in.feed != nil && !in.feed.selects(into) {
 		in.feed = nil
 	}
@@ -190,7 +196,7 @@ func (t *trackingReader) recordWrite(object client.Object) {
 	in := t.inputs[objectRef{kind, client.ObjectKeyFromObject(object)}]
 	if err == nil && in != nil {
 		in.version = object.GetResourceVersion()
-		in.confirmed = time.Now()
+		in.confirmedAt = time.Now()
 	}
 }
 

@@ -8,8 +8,9 @@ import (
 	store "github.com/conclave-dev/conclave/pkg/client"
 )
 
-// RolledOutPrefixes returns the parts of a ConfigSet's prefix that a ConfigChannel of the same store
-// namespace rolls out. A channel without layers must contain the whole prefix.
+// RolledOutPrefixes returns the parts of a ConfigSet's prefix that a ConfigChannel of the same store namespace
+// rolls out. A channel with layers rolls out only those sub-prefixes: for the prefix app/ and the layer app/eu/,
+// the result is app/eu/. A channel without layers must contain the whole prefix.
 func RolledOutPrefixes(channel *v1.ConfigChannel, set *v1.ConfigSet) (prefixes []string) {
 	whole := set.Spec.Prefix
 	if len(channel.Spec.Layers) == 0 && strings.HasPrefix(whole, channel.Spec.Prefix) {

@@ -30,7 +30,8 @@ func (k Kind) measure(key client.ObjectKey, reason string, err error) {
 	MeasureSynced(k.singular(), key, reason, err)
 }
 
-// MeasureSynced records the result of a reconcile in SyncedMetric.
+// MeasureSynced records the result of a reconcile in SyncedMetric. An empty reason without an error means that
+// the resource is gone.
 func MeasureSynced(kind string, key client.ObjectKey, reason string, err error) {
 	labels := []string{kind, key.Namespace, key.Name}
 	switch {

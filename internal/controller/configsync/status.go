@@ -28,7 +28,7 @@ const (
 // ConditionReason is the reason and message of a condition or an event. It can be returned as an error.
 type ConditionReason struct{ Reason, Message string } // it also describes success
 
-func (w ConditionReason) Error() string { return w.Message }
+func (c ConditionReason) Error() string { return c.Message }
 
 // Reasonf returns a ConditionReason with a formatted message of bounded length.
 func Reasonf(reason, format string, args ...any) ConditionReason {

@@ -12,7 +12,8 @@ import (
 const (
 	// minWakeDelay lets one reconcile see a burst of changes.
 	minWakeDelay = 250 * time.Millisecond
-	// wakeDelayFactor keeps a large workload whose status changes all the time from occupying a worker.
+	// wakeDelayFactor is the delay of a reconcile, as a multiple of the last one's duration. It keeps a large
+	// workload whose status changes all the time from occupying a worker.
 	wakeDelayFactor = 10
 )
 

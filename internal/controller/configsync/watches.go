@@ -21,7 +21,8 @@ const (
 	maxNamespaceWatches = 64
 )
 
-// topic identifies a watch. Only resources with the same identity share one.
+// topic identifies a watch. Only resources with the same assertion, the identity under which the store checks
+// their access, share one.
 type topic struct {
 	connection        *connection
 	assertion         access.Assertion
@@ -42,16 +43,19 @@ type watches struct {
 
 	mu      sync.Mutex
 	byTopic map[topic]*watch
-	wanted  map[client.ObjectKey][]topic
+	// wanted maps a resource to its topics, including those that have no watch because of the limits.
+	wanted map[client.ObjectKey][]topic
 }
 
 func newWatches(enqueue func(client.ObjectKey), retry time.Duration) *watches {
 	return &watches{enqueue: enqueue, retry: retry, byTopic: map[topic]*watch{}, wanted: map[client.ObjectKey][]topic{}}
 }
 
+// topics returns the topic for each of a resource's prefixes.
 func (s *Store) topics(prefixes []string) (topics []topic) {
 	for _, prefix := range prefixes {
 		t := topic{s.connection, s.assertion, s.Namespace, prefix}
+		// Without the name, the resources of one kind and namespace share the watch.
 		t.assertion.Name = ""
 		if s.Namespace == s.assertion.Namespace {
 			t.prefix = "" // Resources may read all of their own namespace, so one watch serves them.
@@ -91,13 +95,13 @@ func (w *watches) subscribe(key client.ObjectKey, s *Store, prefixes []string) {
 }
 
 func (w *watches) hasRoom(namespace string) bool {
-	own := 0
+	inNamespace := 0
 	for t := range w.byTopic {
 		if t.assertion.Namespace == namespace {
-			own++
+			inNamespace++
 		}
 	}
-	return len(w.byTopic) < maxWatches && own < maxNamespaceWatches
+	return len(w.byTopic) < maxWatches && inNamespace < maxNamespaceWatches
 }
 
 // covers reports whether each prefix of a resource has a watch.
@@ -109,6 +113,7 @@ func (w *watches) covers(key client.ObjectKey) bool {
 	})
 }
 
+// start runs a watch in the background, and restarts it after errors until it is stopped.
 func (w *watches) start(t topic) *watch {
 	ctx, stop := context.WithCancel(context.Background())
 	started := &watch{stop: stop, subscribers: map[client.ObjectKey][]string{}}
@@ -124,6 +129,7 @@ func (w *watches) stream(ctx context.Context, t topic, own *watch) {
 	if err != nil {
 		return
 	}
+	// A minimal list yields the revision to watch from.
 	page, err := c.List(ctx, t.namespace, store.ListOptions{Prefix: t.prefix, Limit: 1})
 	if err != nil {
 		return
@@ -147,6 +153,7 @@ func (w *watches) stream(ctx context.Context, t topic, own *watch) {
 	}
 }
 
+// notify enqueues the watch's subscribers that have a changed prefix.
 func (w *watches) notify(own *watch, changed func(prefix string) bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()

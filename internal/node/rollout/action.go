@@ -9,8 +9,9 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
-// This file has a channel's state transitions, which both API requests and Decide use. No function modifies the
-// channel that it is given: a change is returned as a copy.
+// This file has a channel's state transitions, which both API requests and Decide use. A channel serves its
+// stable release, and a rollout moves its readers in steps to another release, the candidate. No function
+// modifies the channel that it is given: a change is returned as a copy.
 
 // ErrState means that the channel's state doesn't allow an action.
 var ErrState = errors.New("not possible in the channel's state")
@@ -119,6 +120,7 @@ func Undo(c *config.Channel, releases []*config.Release) (*config.Channel, error
 	next.Stable = c.Previous
 	next.Previous = config.ReleaseRef{}
 	next.StableThrough = 0
+	// The state machine then records the time of the undo as the end.
 	next.Rollout.EndMillis = 0
 	return next, nil
 }
@@ -130,6 +132,7 @@ func Overdue(c *config.Channel, now time.Time) bool {
 		return false
 	}
 	bakes := len(c.Steps())
+	// Step "1" had a second half, with its own bake.
 	if c.Fleet.Wide {
 		bakes++
 	}

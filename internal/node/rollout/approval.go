@@ -9,7 +9,8 @@ import (
 )
 
 // This file has the approval rules that need no credentials. A channel with approvers (Channel.Guarded) serves
-// only approved releases, and the release that was stable when the approvers were added.
+// only approved releases, and the release that was stable when the approvers were added. The candidate is the
+// release of the running rollout.
 
 // SetPolicy returns the channel with a new policy. It creates the channel if c is nil, and returns c itself if
 // the policy is unchanged. A running rollout keeps the steps that it began with.
@@ -44,6 +45,7 @@ func SetPolicy(c *config.Channel, policy config.ChannelPolicy, level uint64) (*c
 		return nil, fmt.Errorf("%w: its approvals cover only the prefix %q; create another channel for %q",
 			ErrState, c.Policy.Prefix, policy.Prefix)
 	}
+	// If the new policy has no approvers, a rollout that only awaited approval may complete now.
 	return skipSteps(&next), nil
 }
 
@@ -54,8 +56,8 @@ func Approve(c *config.Channel, approver string) *config.Channel {
 	return skipSteps(&next)
 }
 
-// Involvement describes an author's contribution to a running rollout, such as "changed app/pool". It returns ""
-// if there is none. c must come from view.
+// Involvement describes an author's contribution to a running rollout, such as "changed app/pool", so that
+// nobody approves their own change. It returns "" if there is none. c must come from view.
 //
 // The candidate records the last author of each value, even after history is compacted. Deletions and earlier
 // edits are found only while history still has them.
@@ -129,6 +131,7 @@ func visitCandidateKeys(
 
 // wroteBetween reports whether history shows that author wrote or deleted key at a revision in (after, upTo].
 func wroteBetween(view *config.View, namespace, key, author string, after, upTo uint64) bool {
+	// History yields the newest write first.
 	for e := range view.History(namespace, key, upTo) {
 		if e.ModRevision <= after || e.Author == author {
 			return e.ModRevision > after

@@ -6,6 +6,10 @@ import (
 	"github.com/conclave-dev/conclave/internal/node/rollout/readertable"
 )
 
+// config.Attempt is the part of a channel's replicated record that describes this try of the candidate, the
+// release being rolled out. A bake is the time for which readers must run the candidate before a step ends. An
+// export is a ConfigExport: one reader that reports for all pods of its workloads.
+
 const (
 	// revertBake limits each bake of a revert, except in the last step. A revert's values have run before.
 	revertBake = 10 * time.Second

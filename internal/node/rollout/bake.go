@@ -8,6 +8,12 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
+// This file decides when a rollout's step has passed. The selected readers get the candidate (the new release),
+// and accept it by reporting that they work. A reader group is all readers of one document; it is in the phase
+// due if the step needs an acceptance from it. An export is one reader that reports for many pods, and a check
+// is an external test, such as a Prometheus query. Times are durations since the leader's reader table was
+// created.
+
 // fastDecisionWindow is how long after a bake's end the leader decides more often, because it expects reports.
 const fastDecisionWindow = 2 * time.Second
 
@@ -118,6 +124,7 @@ func (r *reader) blocksStep(joinCutoff time.Duration) bool {
 func (d *decider) awaitedAcceptance(needed stepEvidence) string {
 	const action = "accept the candidate"
 	if needed.missing == "" {
+		// With the time 0, a reader is late only if this leader has no acceptance from it.
 		return d.beyondTolerance(d.lateReadersAt(0)).describe(action)
 	}
 	// A required acceptance is missing, so the tolerance doesn't apply. Include new readers, which may supply

@@ -2,9 +2,13 @@ package rollout
 
 import "cmp"
 
-// A canary is a reader that the channel's record selects by name to try the candidate, regardless of the step's
-// percentage. The step gets a canary (Rollout.First) if no other reader tries the candidate. Each reader group
-// that the step waits for gets a canary (RolloutDocument.Trier) if none of its readers tries it.
+// A canary is a reader that the channel's replicated record selects by name to try the candidate (the new
+// release), regardless of the step's percentage. The step gets a canary (Rollout.First) if no other reader tries
+// the candidate. Likewise, each reader group (all readers of one document) that the step waits for gets a canary
+// (RolloutDocument.Trier, the hash of its name).
+//
+// An export is a ConfigExport, which tries the candidate in an extra trial pod. A rescue gives the candidate
+// early to readers that fail on the stable release.
 
 // updateCanaries removes the canaries that can no longer test the candidate. If it removes none, it picks the
 // missing canaries. It reports whether it changed the record.
@@ -116,6 +120,7 @@ func (d *decider) bestCanary(group *readerGroup, picked map[string]bool) *reader
 		return r.isAvailable() || replacesRescue
 	}
 	worksNow := func(r *reader) bool { return r.stable == works && r.acceptsItsDocument() }
+	// The first criterion on which two readers differ decides.
 	return d.bestReader(eligible, func(a, b *reader) int {
 		return cmp.Or(
 			prefer(picked[a.selectionName()], picked[b.selectionName()]), // It gets the candidate anyway.

@@ -9,6 +9,11 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
+// Every Raft member runs this code to give a reader either the stable release or the candidate of a running
+// rollout. It needs only the reader's report and the channel's replicated record, which the leader writes. An
+// export is a ConfigExport: one reader for all pods of its workloads, which first tests the candidate in an
+// extra trial pod. A rescue gives the candidate early to readers that fail on the stable release.
+
 // Choice is the release that a channel serves to one reader, with the rollout's details. The reader's long poll
 // ends when its Choice changes.
 type Choice struct {
@@ -26,10 +31,12 @@ type Choice struct {
 	// MaxWait is the longest poll that keeps the reader from looking silent.
 	MaxWait time.Duration
 
+	// These copy fields of the record. They are part of the Choice, so that their change ends the poll too.
 	step, round, stableSince, stableThrough uint64
 }
 
-// longestPoll returns the longest wait of a poll. Two such polls end within the policy's silence.
+// longestPoll returns the longest wait of a poll. Two such polls end within the policy's silence, the time
+// without a report after which a reader counts as missing.
 func longestPoll(p *config.ChannelPolicy) time.Duration { return p.Silence * 2 / 5 }
 
 // refillTime returns how long a new reader table takes to hear from every reader of a channel: a poll and a
@@ -54,7 +61,7 @@ func Choose(c *config.Channel, report *readertable.Report) Choice {
 	choice.Release = c.Rollout.Release.Name
 	choice.Rollout = c.Rollout.Start
 	choice.Last = inLastStep(c)
-	choice.Rescue = input.traits.NeedsRescue
+	choice.Rescue = input.facts.NeedsRescue
 	choice.Revert = c.Attempt.Reverts
 	if failed := &c.Attempt.Failed; failed.InTrial && !choice.Rescue {
 		choice.NeedsTrial = failed.ID == overflowGroupID || failed.ID == groupID(&report.Request)
@@ -72,11 +79,12 @@ func (c Choice) StableThrough() uint64 {
 	return c.stableThrough
 }
 
-// Annotate returns the report with the choice added. current says whether the reader has the document that the
-// member rendered at revision. If not, the reader's verdict is about an outdated document, and becomes Applying.
-func (c Choice) Annotate(r readertable.Report, current bool, revision uint64) readertable.Report {
+// Annotate returns the report with the choice added. hasCurrentDocument says whether the reader has the
+// document that the member rendered at revision. If not, the reader's verdict is about an outdated
+// document, and becomes Applying.
+func (c Choice) Annotate(r readertable.Report, hasCurrentDocument bool, revision uint64) readertable.Report {
 	r.Rollout, r.Step, r.Stable = c.Rollout, uint8(c.step), c.stableSince
-	if current {
+	if hasCurrentDocument {
 		r.Revision = revision
 	} else if r.State != readertable.Leaving {
 		r.State, r.Reason = readertable.Applying, ""
@@ -88,10 +96,10 @@ func (c Choice) Annotate(r readertable.Report, current bool, revision uint64) re
 // report, and the leader from a row of its reader table, so that both reach the same result.
 type selectionInput struct {
 	// name is the reader's name, or the name of its export group (exports that share a workload).
-	name   string
-	hash   uint64
-	traits readertable.PackedFacts
-	roles  roles
+	name  string
+	hash  uint64
+	facts readertable.PackedFacts
+	roles roles
 	// groupRescued is set if the candidate has fixed a failing reader of the same reader group; see also
 	// exportGroupIsRescued.
 	groupRescued bool
@@ -128,9 +136,9 @@ func allRoles(fleet *config.Fleet) rolesByHash {
 
 func selectionInputOf(c *config.Channel, report *readertable.Report) selectionInput {
 	name := cmp.Or(report.Facts.Group, report.Name)
-	input := selectionInput{name: name, hash: c.Rollout.Hash(name), traits: report.Facts.Pack()}
+	input := selectionInput{name: name, hash: c.Rollout.Hash(name), facts: report.Facts.Pack()}
 	input.roles = rolesOf(&c.Fleet, input.hash)
-	if input.traits.NeedsRescue { // Only these readers need groupRescued.
+	if input.facts.NeedsRescue { // Only these readers need groupRescued.
 		entry := entryFor(&c.Fleet, groupID(&report.Request))
 		input.groupRescued = (entry != nil && entry.Rescued) || exportGroupIsRescued(&c.Fleet, report.Facts.Group)
 	}
@@ -147,12 +155,12 @@ func exportGroupIsRescued(fleet *config.Fleet, exportGroup string) bool {
 
 // isSelected reports whether a reader gets the candidate of a running rollout. The first case that applies decides.
 func (in *selectionInput) isSelected(c *config.Channel) bool {
-	fleet, isExport := &c.Fleet, in.traits.Kind == readertable.Export
+	fleet, isExport := &c.Fleet, in.facts.Kind == readertable.Export
 	switch {
 	case slices.Contains(fleet.Suspects, in.hash), slices.Contains(fleet.Retries, in.hash):
 		// The reader failed on the candidate, and is pinned to the stable release.
 		return false
-	case in.roles.rescueReader, in.groupRescued && in.traits.NeedsRescue:
+	case in.roles.rescueReader, in.groupRescued && in.facts.NeedsRescue:
 		// A rescue continues during a halt, so this case precedes the next.
 		return true
 	case fleet.Halted != "":
@@ -160,12 +168,14 @@ func (in *selectionInput) isSelected(c *config.Channel) bool {
 	case isExport && inLastStep(c):
 		// All exports update their workloads in the last step, whatever its percentage.
 		return true
-	case in.traits.NoTrial:
+	case in.facts.NoTrial:
 		// Without a trial pod, the export would give an untested candidate to all its pods.
 		return false
 	case isExport && fleet.Wide: // Before the last step, only the export's trial pod gets the candidate.
 		return true
 	}
+	// Otherwise a reader is selected by name, as a canary, or by the step's percentage, for which Cut is the
+	// limit of the hashes.
 	return in.roles.canary || in.name == c.Rollout.First || in.hash < c.Rollout.Cut
 }
 

@@ -7,6 +7,10 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
+// The leader calls Decide for each running rollout, which moves a channel's readers from the stable release to
+// the candidate. The record is the channel's replicated state. The reader table holds the readers' reports in
+// the leader's memory, so it starts empty after an election. A request names the document that a reader renders.
+
 const (
 	// decideInterval is the longest time between two decisions.
 	decideInterval = time.Second
@@ -80,7 +84,8 @@ func Decide(in Input, timers Timers) Decision {
 
 // decider holds the state of one decision. All its times are durations since the reader table was created.
 type decider struct {
-	in  Input
+	in Input
+	// can holds the behaviors that the feature level allows.
 	can features
 	now time.Duration
 

@@ -2,11 +2,11 @@ package rollout
 
 import "github.com/conclave-dev/conclave/pkg/config"
 
-// features lists the behaviors that the store's feature level allows. Each needs fields of the channel's record
-// that members of a lower level can't read.
+// features lists the behaviors that the store's feature level allows in a rollout of a new release, the
+// candidate. Each needs fields of the channel's replicated record that Raft members of a lower level can't read.
 type features struct {
-	// tryEachGroup records the reader groups, and picks a canary for each. Without it, only Rollout.First and
-	// the hashes of their names select readers.
+	// tryEachGroup records the reader groups (the readers of each document), and picks a canary for each.
+	// Without it, only the single canary Rollout.First and the hashes of their names select readers.
 	tryEachGroup bool
 	// rescue gives the candidate to readers that fail on the stable release, and halts for them.
 	rescue bool

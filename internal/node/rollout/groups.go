@@ -10,6 +10,11 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
+// A change may break only one of a channel's documents, such as that of one region. So a rollout needs evidence
+// from the readers of each document that its candidate (the new release) changes. This file tracks those groups
+// in the channel's replicated record, which survives an election, unlike the leader's table of reports. An
+// export is a ConfigExport: one reader that reports for all pods of its workloads.
+
 const (
 	// MaxCompared limits the reader groups for which the leader renders and compares both releases.
 	MaxCompared = readertable.MaxDocuments

@@ -7,6 +7,11 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
+// A failure normally withdraws the candidate (the release being rolled out), and all readers return to the
+// stable release. But some readers may work only on the candidate: after a key is renamed, new pods need the new
+// name, and old pods the old one. The rollout then halts, so that both keep the release that they need. A reader
+// is rescued if it fails on the stable release, and works on the candidate.
+
 const (
 	// maxRescueAttempts is how many readers of a group must fail on both releases before the leader stops
 	// expecting the candidate to fix the others.
@@ -16,7 +21,7 @@ const (
 	// maxHaltRetries limits how many halts of a rollout one leader ends in that way.
 	maxHaltRetries = 3
 
-	awaitsOldReaders = "the readers that need the stable release to leave; the rollout is halted"
+	haltWaitText = "the readers that need the stable release to leave; the rollout is halted"
 )
 
 // stop withdraws the candidate or, if a reader may need it, halts the rollout. During a halt,
@@ -32,7 +37,7 @@ func (d *decider) stop(f *stopReason) *config.Channel {
 	d.fleet.Halted = truncate(f.reason(), config.MaxRolloutReasonBytes)
 	d.attempt.Cause = d.causeOf(f)
 	d.timers.unhealthyAt = d.now
-	return d.wait(awaitsOldReaders)
+	return d.wait(haltWaitText)
 }
 
 // candidateIsNeeded reports whether a withdrawal could take the candidate from a reader that fails without it.
@@ -65,7 +70,7 @@ func (d *decider) planHalted() *config.Channel {
 	case d.all.rescued == 0:
 		return d.wait("a reader that fails on the stable release to accept the candidate; the rollout is halted")
 	case d.stableIsNeeded() && !d.causeMayHavePassed(), !d.heardFromAll():
-		return d.wait(awaitsOldReaders)
+		return d.wait(haltWaitText)
 	}
 	if check := d.checkWithoutRecentPass(); check != "" {
 		return d.wait(checkToPass(check) + "; the rollout is halted")

@@ -8,6 +8,9 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
+// A channel's layers are the sub-prefixes that it rolls out, such as app/base/ and app/eu/. A channel without
+// layers rolls out its whole prefix.
+
 // checkLayerChange returns an ErrState unless a channel can take the layers of a new policy.
 // The store also refuses a policy that the stable release can't serve.
 func checkLayerChange(c *config.Channel, next *config.ChannelPolicy) error {

@@ -6,6 +6,11 @@ import (
 	"github.com/conclave-dev/conclave/internal/node/rollout/readertable"
 )
 
+// This file interprets the readers' reports: does each reader work on the stable release and on the candidate
+// (the release being rolled out), and is it still there? A reader is silent once it hasn't reported for
+// policy.Silence. A suspect failed on the candidate before it was seen on the stable release, and gets that
+// release to compare. An export is a ConfigExport, for whose pods the operator reports.
+
 // maxSuspectWait limits how long the leader expects a suspect back after it fell silent.
 const maxSuspectWait = readertable.ForgetAfter - readertable.MaxBackOff
 
@@ -80,10 +85,10 @@ func (d *decider) observeReader(row *readertable.Row, group *readerGroup, reader
 	r := reader{row: row, group: group, lastSeen: d.tableTime(row.Seen)}
 	r.hash = d.rollout.Hash(r.selectionName())
 	input := selectionInput{
-		name:   r.selectionName(),
-		hash:   r.hash,
-		traits: row.History.PackedFacts,
-		roles:  readerRoles[r.hash],
+		name:  r.selectionName(),
+		hash:  r.hash,
+		facts: row.History.PackedFacts,
+		roles: readerRoles[r.hash],
 	}
 	input.groupRescued = group.Rescued || exportGroupIsRescued(d.fleet, row.Group)
 	r.selected = input.isSelected(d.channel)

@@ -6,7 +6,8 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
-// Two lists in the channel's record pin readers that failed on the candidate to the stable release:
+// Two lists in the channel's replicated record pin readers to the stable release after they failed on the
+// candidate, the release being rolled out. The lists hold hashes of the readers' names:
 //
 //   - Fleet.Suspects has readers whose health on the stable release was unknown. If they work there, their
 //     failure counts against the candidate.
@@ -64,7 +65,8 @@ func (d *decider) belongsToSuspects(r *reader) bool {
 	return r.class == suspect || (d.isListedSuspect(r) && r.stable != fails)
 }
 
-// belongsToRetries reports whether a reader that fails on both releases should have the stable one again.
+// belongsToRetries reports whether a reader that fails on both releases should have the stable one again. Such a
+// reader alternates between them, because either may be the first to work again.
 func (d *decider) belongsToRetries(r *reader) bool {
 	if r.class != failedOnBoth || !r.failed() {
 		return false

@@ -2,6 +2,11 @@ package rollout
 
 import "github.com/conclave-dev/conclave/pkg/config"
 
+// This file orders the leader's rules for a running rollout. Their result is the record, the channel's
+// replicated state, which says who gets the candidate (the new release). A canary is a reader that is picked to
+// go first, and a bake is the time for which a step's readers must work. A halt pauses a failed rollout that
+// can't be withdrawn, because some readers work only on the candidate.
+
 // plan returns the channel's next record, or nil to keep it.
 //
 // It first updates which readers get which release. That happens in every decision, also during a halt. Then it

@@ -6,6 +6,9 @@ import (
 	"strings"
 )
 
+// The candidate is the release being rolled out, and a bake is the time for which a step's readers must work on
+// it. A check is an external test, such as a Prometheus query, of the readers that Progress names.
+
 const (
 	// MaxNamedReaders limits Progress.Readers.
 	MaxNamedReaders = 100
@@ -47,6 +50,8 @@ func (d *decider) describeProgress() Progress {
 		case r.isPending(), r.class == suspect:
 			p.Pending++
 		}
+		// A ConfigExport is one reader for many pods. Checks query pods, so list those instead, also while the
+		// export is still updating them.
 		namesPods := r.hasCandidate && r.isExport() && r.row.Pods != ""
 		updatesPods := lastStep && r.isPending()
 		switch {

@@ -7,12 +7,18 @@ import (
 	"github.com/conclave-dev/conclave/internal/node/rollout/readertable"
 )
 
+// This file has the leader's view of one reader during a rollout from the stable release to the candidate. A
+// reader accepts a release by reporting that it works, and is silent once it hasn't reported for policy.Silence.
+// An export is a ConfigExport: one reader for all pods of its workloads. Times are durations since the leader's
+// table of reports was created.
+
 const (
 	// earlyExit is how soon after its acceptance a program's exit still counts as caused by the candidate.
 	earlyExit = 10 * time.Second
 	// drainTime is how long a reader must keep reporting Leaving to count as draining, not restarting.
 	drainTime = 5 * time.Second
-	// scaleUpLag is how long after a rollout's start an export may not yet have seen a scale-up from the same commit.
+	// scaleUpLag is how long after a rollout's start an export may not yet have seen a scale-up from the same
+	// git commit.
 	scaleUpLag = 5 * time.Second
 )
 
@@ -109,7 +115,7 @@ func (r *reader) hasNoReplicas() bool { return r.row.History.NoReplicas && r.cla
 
 // staysWithoutReplicas reports whether an export has reported zero replicas recently, and at least scaleUpLag
 // after the rollout began. Trusting an earlier report would give an untested candidate to a workload that the
-// same commit scales up.
+// same git commit scales up.
 func (d *decider) staysWithoutReplicas(r *reader) bool {
 	return r.hasNoReplicas() && !d.isSilent(r) && r.lastSeen >= d.timers.rolloutSince+scaleUpLag
 }

@@ -17,16 +17,16 @@ func GeneratedName(channel string, revision uint64) string {
 	return channel + "-r" + strconv.FormatUint(revision, 10)
 }
 
-// Surplus returns the generated releases to delete before c generates another. If the namespace has reached
-// limit, its maximum number of releases, that includes releases of other channels under the prefix within.
-// Surplus never returns a release that a channel serves or can return to.
+// Surplus returns the generated releases to delete before c generates another. releases must be sorted oldest
+// first. If the namespace has reached limit, its maximum number of releases, the result includes releases of
+// other channels under allowedPrefix. Surplus never returns a release that a channel serves or can return to.
 func Surplus(
-	c *config.Channel, within string, releases []*config.Release, channels []*config.Channel, limit int,
+	c *config.Channel, allowedPrefix string, releases []*config.Release, channels []*config.Channel, limit int,
 ) (surplus []*config.Release) {
 	kept := min(KeptReleases, limit/max(1, len(channels)))
 	full := len(releases) >= limit
 	for _, owner := range channels {
-		if owner.Name != c.Name && (!full || !strings.HasPrefix(owner.Policy.Prefix, within)) {
+		if owner.Name != c.Name && (!full || !strings.HasPrefix(owner.Policy.Prefix, allowedPrefix)) {
 			continue
 		}
 		generated := slices.DeleteFunc(slices.Clone(releases), func(r *config.Release) bool {

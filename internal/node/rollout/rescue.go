@@ -7,10 +7,10 @@ import (
 	"github.com/conclave-dev/conclave/internal/node/rollout/readertable"
 )
 
-// A rescue gives the candidate early to readers that fail on the stable release, such as a new image that needs
-// a new key. The leader picks one failing reader of each reader group: the rescue reader
-// (RolloutDocument.Rescuer). Once the candidate has fixed a reader, the group is Rescued, and all its failing
-// readers get the candidate.
+// A rescue gives the candidate (the release being rolled out) early to readers that fail on the stable release,
+// such as a new image that needs a new key. The leader picks one failing reader of each reader group (all
+// readers of one document): the rescue reader, whose hash is RolloutDocument.Rescuer. Once the candidate has
+// fixed a reader, the group is Rescued, and all its failing readers get the candidate.
 
 // alternateAfter is how long a reader that fails on both releases stays with one of them.
 const alternateAfter = 2 * time.Minute
@@ -75,6 +75,7 @@ func (d *decider) keepsRescueReader(current, best *reader) bool {
 	case !current.isFailing():
 		return false
 	case current.class != failedOnBoth && current.hasCandidate:
+		// current is trying the candidate, or works on it.
 		return true
 	case current.class != failedOnBoth:
 		// current hasn't fetched the candidate, and may be in a crash back-off. Switch if best can try it

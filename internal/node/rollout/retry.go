@@ -57,6 +57,7 @@ func (d *decider) isRetry() bool { return d.attempt.Retry != "" }
 // that group, even if its readers are gone.
 func (d *decider) addFailedGroup() {
 	failed := &d.attempt.Failed
+	// The ID is 0 if no group failed, and overflowGroupID stands for many groups together.
 	hasOwnEntry := failed.ID > overflowGroupID
 	if !hasOwnEntry || len(d.groups) > 0 || d.channel.AwaitsApproval() {
 		return

@@ -2,9 +2,11 @@ package rollout
 
 import "strings"
 
-// This file handles missing reports that don't count against the candidate. The operator reports for exports and
+// A reader that falls silent may have been killed by the candidate, the release being rolled out. This file
+// handles the missing reports that can't be blamed on it. The Kubernetes operator reports for ConfigExports and
 // for a ConfigChannel's checks, and the candidate can't have stopped the operator. Likewise, a new leader can't
-// know why a reader group has no readers. Such silence blocks the step, and the bake restarts afterwards.
+// know why a document has lost its readers. Such silence only blocks the step, whose waiting time (the bake)
+// restarts afterwards.
 
 // operatorSubjectPrefix is the prefix of the subject under which the operator acts for a ConfigChannel.
 const operatorSubjectPrefix = "configchannel:"

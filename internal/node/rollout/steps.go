@@ -8,6 +8,11 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
+// A rollout gives its candidate (the new release) to more readers in each step, such as "1", "25%" and "100%". A
+// step passes once they have worked for a set time, the bake. A reader group is all readers of one document. An
+// export is a ConfigExport: before the last step, it can try the candidate only in an extra trial pod, which
+// some workloads don't allow.
+
 // beginRollout begins the first step, completes a rollout that needs none, or waits for a reader that can try
 // the candidate.
 func (d *decider) beginRollout() *config.Channel {

@@ -7,6 +7,11 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
+// This file finds the failures that stop the rollout of a candidate (the new release). A reader has regressed if
+// it fails on the candidate, and works on the stable release. It is a suspect while its health on the stable
+// release is unknown, and lost if it never returns to show that. A reader group is all readers of one document,
+// and an export is a ConfigExport, which reports for many pods.
+
 // maxExits is the highest count of exits on the candidate that a reader group tolerates. In step 1, both
 // updateGroups and countExit count the first exit, so the second exit stops the rollout.
 const maxExits = 2

@@ -6,6 +6,10 @@ import (
 	"github.com/conclave-dev/conclave/internal/node/rollout/readertable"
 )
 
+// The rules of a rollout read these counts instead of single readers. The candidate is the release being rolled
+// out, and a bake is the time for which a step's readers must work on it. A reader group is all readers of one
+// document. An export is a ConfigExport: one reader for all pods of its workloads.
+
 // tally counts the readers of one reader group, or of all groups. classify.go defines their classes.
 type tally struct {
 	// readers counts all readers.

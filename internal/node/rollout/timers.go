@@ -8,6 +8,9 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
+// A bake is the time for which the readers of a rollout's step must work. A halt pauses a failed rollout whose
+// release some readers need. The reader table holds the readers' reports; each new leader starts an empty one.
+
 // Timers is the state that the leader keeps in memory between two decisions on a rollout. The zero value
 // restarts the step's bake. All times are durations since the reader table was created.
 type Timers struct {

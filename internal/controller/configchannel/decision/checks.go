@@ -9,6 +9,10 @@ import (
 	store "github.com/conclave-dev/conclave/pkg/client"
 )
 
+// A check is a Prometheus query about the readers that have the candidate, the release being rolled out. A round
+// runs each check once. The operator posts the passes to the store's leader, which ends a step's bake (its
+// waiting time) only after a new pass from each check.
+
 // maxFailures is the number of failures in a row that withdraw a rollout.
 const maxFailures = 2
 
@@ -19,6 +23,7 @@ func (o *Observed) runChecks(n *Next) {
 	if r == nil || r.AwaitsApproval {
 		return
 	}
+	// Poll five times as often as usual while a rollout runs.
 	n.Wait = min(n.Wait, o.Quiet/5)
 	if len(o.Resource.Spec.Checks) == 0 || !o.HasPrometheus {
 		return
@@ -67,6 +72,7 @@ func (o *Observed) reportRound(n *Next, r *store.Rollout, round *Round) {
 	}
 }
 
+// failCheck chooses the action FailCheck. The cause says whether the failure is evidence against the candidate.
 func (o *Observed) failCheck(n *Next, failed checkResult) {
 	n.Action = FailCheck
 	n.Passed, n.Pending = nil, nil

@@ -1,5 +1,8 @@
 package decision
 
+// A ConfigChannel's status.rollout is a copy of the store's last rollout. After a restore from a backup, that
+// copy can be newer than the store. Most situations below handle this case; restore.go has their steps.
+
 // situation says which step a channel needs. If several apply, the first in this list counts.
 type situation int
 

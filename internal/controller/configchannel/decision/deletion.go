@@ -72,7 +72,8 @@ func (d *Deletion) IsActiveReader(reader *store.Reader) bool {
 	return reader.Kind != store.KindExport && reader.State != store.ReaderLeaving && age < d.silence()
 }
 
-// silence returns spec.silence. The field is never nil, because the API server sets a default.
+// silence returns spec.silence, the time without a report after which a reader no longer counts. The field is
+// never nil, because the API server sets a default.
 func (d *Deletion) silence() time.Duration {
 	return d.Resource.Spec.Silence.Duration
 }
@@ -85,6 +86,7 @@ func (d *Deletion) permanentBlocker() string {
 	case d.Failure.Reason == v1.ReasonClusterMissing:
 		return "The operator doesn't find the RaftCluster."
 	case d.Failure.Reason != "":
+		// The store wasn't read, so the remaining cases can't be checked.
 		return ""
 	case d.Resource.Status.ClusterID != d.ClusterID:
 		return "The store was replaced or restored since the ConfigChannel last set the channel."

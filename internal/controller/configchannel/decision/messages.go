@@ -9,6 +9,9 @@ import (
 	store "github.com/conclave-dev/conclave/pkg/client"
 )
 
+// This file words a ConfigChannel's Ready condition. "The keys" are the store's current keys under the channel's
+// prefix. The record is status.rollout, a copy of the last rollout that outlives a restore of the store.
+
 // ConditionReason is the reason and message of the condition Ready, or of an event.
 type ConditionReason struct{ Reason, Message string }
 

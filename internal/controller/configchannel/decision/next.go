@@ -7,6 +7,10 @@ import (
 	store "github.com/conclave-dev/conclave/pkg/client"
 )
 
+// A channel gives its readers a stable release. A rollout moves them in steps to a new release, the candidate,
+// which is made from the store's current keys. After a restore from a backup, the operator repairs the channel
+// by repeating the actions that the backup lacks.
+
 // MaxActions limits the actions in one reconcile. The longest sequence is SetPolicy, Withdraw, Hold, StartNow
 // and SetPolicy.
 const MaxActions = 5

@@ -50,8 +50,8 @@ type Keys struct {
 	Digest string
 	// Changed is when the operator first saw these writes.
 	Changed time.Time
-	// Committed is set if those writes all came from ConfigSets.
-	Committed bool
+	// FromConfigSets is set if those writes all came from ConfigSets.
+	FromConfigSets bool
 }
 
 func (o *Observed) paused() bool {
@@ -81,11 +81,11 @@ func (o *Observed) needsApproval() bool {
 }
 
 // quietTime returns how long the keys must stay unchanged before a start. It is shorter after a ConfigSet's
-// write, which applies a whole commit at once. A first release and the end of a hold always wait in full,
-// because they have no steps that would catch a partial commit.
+// write, which applies a whole git commit at once. A first release and the end of a hold (in which a restored
+// channel serves nothing) always wait in full, because they have no steps that would catch a partial change.
 func (o *Observed) quietTime() time.Duration {
 	hasSteps := o.Channel.Stable != "" && o.Channel.Held == ""
-	if o.Keys.Committed && hasSteps {
+	if o.Keys.FromConfigSets && hasSteps {
 		return o.Quiet / 5
 	}
 	return o.Quiet
@@ -96,7 +96,8 @@ func (o *Observed) untilQuiet() time.Duration {
 	return o.Keys.Changed.Add(o.quietTime()).Sub(o.Now)
 }
 
-// failingDocuments names the reader groups in which a reader fails on the stable release, and none works.
+// failingDocuments names the reader groups (documents, in the API) in which a reader fails on the stable
+// release, and none works.
 func (o *Observed) failingDocuments() (names []string) {
 	for _, document := range o.Readers.Documents {
 		if document.Failing > 0 && document.Working == 0 {

@@ -42,6 +42,7 @@ func (o *Observed) hasPolicy() bool {
 	return o.Channel != nil && o.claimsChannel(&o.Status) && samePolicy(o.Channel.Policy, o.wantedPolicy())
 }
 
+// setPolicy chooses the action SetPolicy, unless the store is too old for the spec.
 func (o *Observed) setPolicy(n *Next) {
 	if len(o.wantedLayers()) > 0 && o.Level < store.LayersLevel {
 		n.Ready = reasonf(v1.ReasonClusterTooOld, "spec.layers needs feature level %d. Upgrade the RaftCluster and set spec.store.featureLevel.",
@@ -80,8 +81,8 @@ func (o *Observed) wantedPolicy() store.ChannelPolicy {
 	return policy
 }
 
-// wantedLayers returns the layers to send. It is nil for a channel that neither has nor gets any,
-// because older members refuse the field.
+// wantedLayers returns the layers (the sub-prefixes that the channel rolls out) to send. It is nil for a channel
+// that neither has nor gets any, because older store nodes refuse the field.
 func (o *Observed) wantedLayers() []string {
 	switch {
 	case o.runningRollout() != nil:

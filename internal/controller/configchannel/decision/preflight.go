@@ -7,7 +7,10 @@ import (
 	store "github.com/conclave-dev/conclave/pkg/client"
 )
 
-// MaxReaders limits the readers in a preflight, which is a test run of the checks before a rollout starts.
+// A check is a Prometheus query that returns 1 for a healthy reader and 0 for a failing one, and a round runs
+// each check once. The preflight is a round before a rollout starts, about the readers of the stable release.
+
+// MaxReaders limits the readers in a preflight.
 const MaxReaders = 100
 
 // startAfterPreflight starts a rollout once Prometheus has evaluated each query, with data for the

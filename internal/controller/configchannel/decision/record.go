@@ -10,6 +10,10 @@ import (
 	store "github.com/conclave-dev/conclave/pkg/client"
 )
 
+// The record is a ConfigChannel's status.rollout: a copy of the store's last rollout, plus the digest of the
+// keys that this rollout covers. Covered keys get no new rollout. That keeps the operator from starting a
+// withdrawn change again, or from replacing a release that a person chose.
+
 // operatorSubject is the prefix of the subject under which the operator acts for a ConfigChannel.
 const operatorSubject = "configchannel:"
 
@@ -61,6 +65,7 @@ func (o *Observed) triesBefore(r *store.Rollout) (tries int32, reason string) {
 	case r.Retry == "":
 		return 0, ""
 	case record == nil || record.Release != r.Release:
+		// The record doesn't know this release, so only a lower bound is known.
 		return int32(max(1, r.ScheduledRetries)), ""
 	case o.isRecorded(r):
 		return record.Retry, record.EarlierReason

@@ -41,6 +41,7 @@ func (r *Releases) Droppable() []store.Release {
 	return orphans[:min(len(orphans), maxDropped)]
 }
 
+// hasChannel reports whether the channel for which a release was generated still exists.
 func (r *Releases) hasChannel(release store.Release) bool {
 	name := generatorOf(release)
 	return slices.ContainsFunc(r.Channels, func(c store.Channel) bool { return c.Name == name })

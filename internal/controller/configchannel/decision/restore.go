@@ -116,6 +116,7 @@ func (o *Observed) dueRepair() repair {
 	return repair{}
 }
 
+// repair chooses the action of dueRepair.
 func (o *Observed) repair(n *Next) {
 	due := o.dueRepair()
 	n.Action = due.action
@@ -136,6 +137,7 @@ func (o *Observed) mustHold() bool {
 	return !repairComesFirst
 }
 
+// hold chooses the action Hold.
 func (o *Observed) hold(n *Next) {
 	n.Action = Hold
 	n.Reason = "the restored store lacks release " + o.Status.Rollout.Stable + ", which was stable"
@@ -179,6 +181,7 @@ func (o *Observed) catchUp(n *Next) {
 		n.Status.Rollout.Stable = o.Channel.Stable // An undo starts no rollout, so the store stays behind.
 	}
 
+	// covered means that the recorded rollout has already delivered, tried or overridden the current keys.
 	covered := o.coversKeys(record)
 	stableInBackup := o.Matches && r.State == store.RolloutCompleted
 	wasRollingOut := stateOf(record) == store.RolloutRunning && !record.Overrides

@@ -13,6 +13,11 @@ import (
 	store "github.com/conclave-dev/conclave/pkg/client"
 )
 
+// A withdrawn rollout may have failed by chance, so the operator tries it again: on a schedule, after a workload
+// gets a new pod template, or in an outage, when readers fail on the stable release and the change may be the
+// fix. Package retry has that policy, and this file gathers its input. The record is status.rollout, a copy of
+// the last rollout. A document is the API's name for a group of readers that request the same keys.
+
 func causeOf(record *v1.ChannelRollout) store.WithdrawalCause {
 	return store.WithdrawalCause(record.Cause)
 }
@@ -146,6 +151,7 @@ func (o *Observed) retryBlocker(status *v1.ConfigChannelStatus, w *retry.Withdra
 	return ""
 }
 
+// retry chooses the action that tries the withdrawn change again.
 func (o *Observed) retry(n *Next, kind store.RetryKind) {
 	if o.storeLacksRollout() { // A restore has lost the withdrawn release.
 		o.startWhenReady(n)
@@ -208,7 +214,8 @@ func (o *Observed) outageHasEnded(name string) bool {
 	return ended && o.Readers.Complete
 }
 
-// causeToSend returns a cause, or "" if a member may not know causes.
+// causeToSend returns a withdrawal's cause, or "" if the feature level allows store nodes that don't know
+// causes.
 func (o *Observed) causeToSend(cause store.WithdrawalCause) store.WithdrawalCause {
 	if o.Level < store.RetryLevel {
 		return ""

@@ -10,6 +10,10 @@ import (
 	v1 "github.com/conclave-dev/conclave/api/v1"
 )
 
+// A check is a Prometheus query about the readers that have the candidate, the release being rolled out. Each
+// sample must be 1 (healthy) or 0 (failing). This file turns the samples into a verdict on each check. A bake is
+// the waiting time at the end of a rollout's step.
+
 const (
 	// beforeStart is Round.Rollout in a preflight, the test run of the checks before a rollout.
 	beforeStart = 0
@@ -36,7 +40,8 @@ type Round struct {
 	sampleTimeout time.Duration
 	// bakeBegun is set once the step's bake has begun.
 	bakeBegun bool
-	joined    map[string]joinTime
+	// joined holds each reader's joinTime, by name.
+	joined map[string]joinTime
 	// results has an entry for each check, once the round is finished.
 	results []checkResult
 }
@@ -134,32 +139,32 @@ func (r *Round) Finish(queries []QueryResult, previous *Round) {
 // conclusive. A reader without a sample has sampleTimeout to get one. So has a reader whose sample was already
 // 0, because a query's window keeps old errors after their fix has arrived.
 func (r *Round) evaluateCheck(check string, query QueryResult) checkResult {
-	found := checkResult{check: check, query: query}
+	result := checkResult{check: check, query: query}
 	if query.BadSample {
-		found.failure = query.Problem
+		result.failure = query.Problem
 	}
 	for _, name := range query.Failing {
 		if !slices.Contains(query.FailedBefore, name) {
-			found.failure = "the query returned 0" + forReader(name)
-			found.conclusive = true
-			return found
+			result.failure = "the query returned 0" + forReader(name)
+			result.conclusive = true
+			return result
 		}
 		if r.isOverdue(name) {
-			found.failure = "the query returned 0" + forReader(name)
+			result.failure = "the query returned 0" + forReader(name)
 		}
-		found.awaits = "a result of 1" + forReader(name) + ", as it was 0 before the rollout"
+		result.awaits = "a result of 1" + forReader(name) + ", as it was 0 before the rollout"
 	}
 	for _, name := range query.Lacking {
 		switch {
 		case r.isOverdue(name):
-			found.failure = fmt.Sprintf("the query returned no data%s within %v", forReader(name), r.sampleTimeout)
+			result.failure = fmt.Sprintf("the query returned no data%s within %v", forReader(name), r.sampleTimeout)
 		case r.joined[name].inBakeOfStep == r.Step:
 			// A reader that joined during the bake doesn't hold up that step.
 		default:
-			found.awaits = "the first data" + forReader(name)
+			result.awaits = "the first data" + forReader(name)
 		}
 	}
-	return found
+	return result
 }
 
 // isOverdue reports whether a reader's sampleTimeout has run out.

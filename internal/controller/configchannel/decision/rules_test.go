@@ -72,7 +72,7 @@ func keys(name string) edit {
 	}
 }
 
-func committed(o *decision.Observed) { o.Keys.Committed = true }
+func committed(o *decision.Observed) { o.Keys.FromConfigSets = true }
 
 func changedAgo(d time.Duration) edit {
 	return func(o *decision.Observed) { o.Keys.Changed = o.Now.Add(-d) }

@@ -7,6 +7,10 @@ import (
 	store "github.com/conclave-dev/conclave/pkg/client"
 )
 
+// This file decides when the keys (the store's current keys under the channel's prefix) get a rollout. They must
+// first be quiet, that is, unchanged for a while. A new rollout replaces a running one, whose release is the
+// candidate. An outage is a failure of readers on the stable release.
+
 // followKeys is the normal step. It records the store's last rollout, and starts a new rollout unless the last
 // one has tried or overridden the current keys.
 func (o *Observed) followKeys(n *Next) {

@@ -40,7 +40,7 @@ func (o *Observed) setPrinterColumns(n *Next) {
 	}
 }
 
-// stepCount returns the number of a rollout's steps. It falls back on the policy, because a member of 0.3.0
+// stepCount returns the number of a rollout's steps. It falls back on the policy, because a store node of 0.3.0
 // omits them.
 func (o *Observed) stepCount(r *store.Rollout) int {
 	return cmp.Or(len(r.Steps.List()), len(o.Channel.Policy.Steps))

@@ -9,6 +9,9 @@ import (
 	v1 "github.com/conclave-dev/conclave/api/v1"
 )
 
+// A ConfigExport restarts a workload by setting an annotation on its pod template. The value has the form
+// CHANGES-DIGEST-UID, such as 3-9f86d081884c7d65-6ba7b810.
+
 // Key returns the name of an export's annotation.
 func Key(export *v1.ConfigExport) string {
 	return v1.AnnotationExportPrefix + export.Name

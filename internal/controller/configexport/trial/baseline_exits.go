@@ -7,6 +7,11 @@ import (
 	v1 "github.com/conclave-dev/conclave/api/v1"
 )
 
+// Some containers exit even on the stable content (the current configuration): for example, once at startup
+// while a proxy isn't up yet, or every hour by design. This file records such baseline exits, so that a similar
+// exit on the candidate (the configuration under test) doesn't reject it. A run is long, and a ready pod is
+// steady, after confirmTime.
+
 const (
 	// maxBaselineExits limits the length of status.rollout.habits.
 	maxBaselineExits = 32
@@ -17,15 +22,14 @@ const (
 	reportLag = 3 * time.Second
 )
 
-// baselineExits lists container exits from which pods recover on the stable content, such as one crash at
-// startup while a proxy isn't up yet. A similar exit on the candidate isn't a failure. The API calls a baseline
+// baselineExits lists container exits from which pods recover on the stable content. The API calls a baseline
 // exit a habit.
 type baselineExits []v1.ExportHabit
 
 // baselineExitsOf returns the exits of p that qualify as baseline exits: the pod was ready before or after them.
 // A crash after which the container has been down for grace doesn't qualify through the earlier readiness,
 // because it may be the start of an outage.
-func baselineExitsOf(w *Workload, p *Pod, now time.Time, grace time.Duration) (shown baselineExits) {
+func baselineExitsOf(w *Workload, p *Pod, now time.Time, grace time.Duration) (found baselineExits) {
 	for i := range p.Exits {
 		e := &p.Exits[i]
 		longRun := e.runTime() >= confirmTime
@@ -39,33 +43,33 @@ func baselineExitsOf(w *Workload, p *Pod, now time.Time, grace time.Duration) (s
 		// happened before or has code 0. A worker that exits by design keeps doing so, even after this pod is
 		// gone.
 		looksPeriodic := longRun && (e.Down || now.Sub(p.Started) <= 2*e.runTime())
-		shown = append(shown, v1.ExportHabit{
+		found = append(found, v1.ExportHabit{
 			Workload: w.String(), Container: e.Container, ExitCode: e.Code, RunSeconds: int64(e.runTime().Seconds()),
 			Exits: e.Count, Recurs: looksPeriodic && (e.Code == 0 || e.Count > 1),
 		})
 	}
-	return shown
+	return found
 }
 
-// merge returns a copy of h with more added, up to maxBaselineExits. Similar entries are combined.
-func (h baselineExits) merge(more baselineExits) baselineExits {
-	h = slices.Clone(h)
+// merge returns a copy of the list with more added, up to maxBaselineExits. Similar entries are combined.
+func (b baselineExits) merge(more baselineExits) baselineExits {
+	b = slices.Clone(b)
 	for _, next := range more {
-		i := h.indexOf(next)
+		i := b.indexOf(next)
 		switch {
 		case i >= 0:
-			h[i].Exits = max(h[i].Exits, next.Exits)
-			h[i].Recurs = h[i].Recurs || next.Recurs
-		case len(h) < maxBaselineExits:
-			h = append(h, next)
+			b[i].Exits = max(b[i].Exits, next.Exits)
+			b[i].Recurs = b[i].Recurs || next.Recurs
+		case len(b) < maxBaselineExits:
+			b = append(b, next)
 		}
 	}
-	return h
+	return b
 }
 
 // indexOf returns the index of an entry that is similar to other, or -1.
-func (h baselineExits) indexOf(other v1.ExportHabit) int {
-	return slices.IndexFunc(h, func(recorded v1.ExportHabit) bool {
+func (b baselineExits) indexOf(other v1.ExportHabit) int {
+	return slices.IndexFunc(b, func(recorded v1.ExportHabit) bool {
 		return recorded.Workload == other.Workload &&
 			isSimilarExit(&recorded, other.Container, other.ExitCode, other.RunSeconds)
 	})
@@ -84,24 +88,25 @@ func isSimilarExit(baseline *v1.ExportHabit, container string, code int32, runSe
 }
 
 // forWorkload returns the baseline exits of w.
-func (h baselineExits) forWorkload(w *Workload) baselineExits {
-	return slices.DeleteFunc(slices.Clone(h), func(baseline v1.ExportHabit) bool {
+func (b baselineExits) forWorkload(w *Workload) baselineExits {
+	return slices.DeleteFunc(slices.Clone(b), func(baseline v1.ExportHabit) bool {
 		return baseline.Workload != w.String()
 	})
 }
 
-// recurring returns the baseline exits that keep happening. These don't restart a bake.
-func (h baselineExits) recurring() baselineExits {
-	return slices.DeleteFunc(slices.Clone(h), func(baseline v1.ExportHabit) bool { return !baseline.Recurs })
+// recurring returns the baseline exits that keep happening. These don't restart a bake, the time for which pods
+// must work on a candidate.
+func (b baselineExits) recurring() baselineExits {
+	return slices.DeleteFunc(slices.Clone(b), func(baseline v1.ExportHabit) bool { return !baseline.Recurs })
 }
 
 // cover reports whether e matches a baseline exit, and so isn't a failure.
-func (h baselineExits) cover(p *Pod, e *Exit) bool {
+func (b baselineExits) cover(p *Pod, e *Exit) bool {
 	// A pod that keeps exiting without getting ready is in a crash loop, whatever the baseline is.
 	if e.Count > maxIgnoredExits && !p.Ready && !p.wasReadyUntil(e) {
 		return false
 	}
-	return slices.ContainsFunc(h, func(baseline v1.ExportHabit) bool {
+	return slices.ContainsFunc(b, func(baseline v1.ExportHabit) bool {
 		countIsCovered := baseline.Recurs || e.Count <= min(baseline.Exits, maxIgnoredExits)
 		runSeconds := int64(e.runTime().Seconds())
 		if baseline.Recurs && e.Code == 0 {
@@ -113,11 +118,11 @@ func (h baselineExits) cover(p *Pod, e *Exit) bool {
 
 // lastCrash returns an exit of p that no baseline exit covers, or nil. It prefers a container that is still
 // down, and otherwise returns the latest exit.
-func (h baselineExits) lastCrash(p *Pod) (last *Exit) {
+func (b baselineExits) lastCrash(p *Pod) (last *Exit) {
 	for i := range p.Exits {
 		e := &p.Exits[i]
 		switch {
-		case h.cover(p, e):
+		case b.cover(p, e):
 		case e.Down:
 			return e
 		case last == nil || e.Finished.After(last.Finished):
@@ -128,18 +133,18 @@ func (h baselineExits) lastCrash(p *Pod) (last *Exit) {
 }
 
 // explainUnready reports whether a pod that worked is unready only because of a baseline exit.
-func (h baselineExits) explainUnready(p *Pod) bool {
+func (b baselineExits) explainUnready(p *Pod) bool {
 	last := p.lastExit()
 	if last == nil {
 		return false
 	}
 	wasReadyAgain := p.WasReady && !last.Down && p.Since.Sub(p.Started) > reportLag
 	otherIsUnready := slices.ContainsFunc(p.Unready, func(container string) bool { return container != last.Container })
-	return h.cover(p, last) && p.wasReadyUntil(last) && !wasReadyAgain && !otherIsUnready
+	return b.cover(p, last) && p.wasReadyUntil(last) && !wasReadyAgain && !otherIsUnready
 }
 
-func (h baselineExits) hasContainer(container string) bool {
-	return slices.ContainsFunc(h, func(baseline v1.ExportHabit) bool { return baseline.Container == container })
+func (b baselineExits) hasContainer(container string) bool {
+	return slices.ContainsFunc(b, func(baseline v1.ExportHabit) bool { return baseline.Container == container })
 }
 
 // refreshBaselineExits records the baseline exits while there is no candidate. That can't wait for a trial,
@@ -168,7 +173,7 @@ func (d *decider) refreshBaselineExits() {
 }
 
 // expireRecurrences clears Recurs on the baseline exits that w's pods have stopped repeating during a trial.
-// Otherwise, an incident just before the commit would hide the candidate's crash loop.
+// Otherwise, an incident just before the rollout would hide the candidate's crash loop.
 func (d *decider) expireRecurrences(w *Workload) {
 	pods := d.stablePods(w)
 	if slices.ContainsFunc(pods, func(p *Pod) bool { return !p.isSteady(d.now) }) {
@@ -187,29 +192,30 @@ func mayStillRecur(baseline *v1.ExportHabit, pods []*Pod, now time.Time) bool {
 	return baseline.Recurs && !slices.ContainsFunc(pods, func(p *Pod) bool { return now.Sub(p.Started) > longestRun })
 }
 
-// learnExitsInRescue takes baseline exits from pods on the candidate, while no pod works on the stable content.
-// It accepts a crash at startup and an exit with code 0. It accepts a later crash only after a rollback to the
-// stable content has failed too: a pod that works between its crashes is then the better choice.
+// learnExitsInRescue takes baseline exits from pods on the candidate during a rescue, when no pod works on the
+// stable content, and so none can show them. It accepts a crash at startup and an exit with code 0. It accepts a
+// later crash only after a rollback to the stable content has failed too: a pod that works between its crashes
+// is then the better choice.
 func (d *decider) learnExitsInRescue(w *Workload, pods []Pod) {
 	if !d.memory.FailsOnStable || d.memory.FailingTime == nil || d.stable[w].works {
 		return
 	}
-	var shown baselineExits
+	var found baselineExits
 	for _, p := range pods {
 		if p.Ready {
 			p.Since = p.Started // A rescue may begin before the pod is steady.
 		}
 		if p.Current {
-			shown = append(shown, baselineExitsOf(w, &p, d.now, recoveryTime)...)
+			found = append(found, baselineExitsOf(w, &p, d.now, recoveryTime)...)
 		}
 	}
 	if !d.memory.RescueFailed {
-		shown = slices.DeleteFunc(shown, isLateCrash)
+		found = slices.DeleteFunc(found, isLateCrash)
 	}
-	d.memory.Habits = baselineExits(d.memory.Habits).merge(shown)
+	d.memory.Habits = baselineExits(d.memory.Habits).merge(found)
 }
 
 // isLateCrash reports whether an exit has a nonzero code, and ended a run of at least confirmTime.
-func isLateCrash(h v1.ExportHabit) bool {
-	return h.ExitCode != 0 && h.RunSeconds >= int64(confirmTime.Seconds())
+func isLateCrash(exit v1.ExportHabit) bool {
+	return exit.ExitCode != 0 && exit.RunSeconds >= int64(confirmTime.Seconds())
 }

@@ -7,6 +7,10 @@ import (
 	v1 "github.com/conclave-dev/conclave/api/v1"
 )
 
+// A trial runs the candidate (new configuration) in extra pods, before the update gives it to a Deployment's own
+// pods. This file handles a cluster without room for the extra pods. The trial yields, by scaling to zero, if
+// the Deployment needs the room, and may be waived (skipped) if the shortage lasts.
+
 // planCapacity sets the number of a trial's pods, and records since when they have lacked a node, quota or
 // volume. If that lasts too long, it waives the trial: the update may begin without those pods.
 func (d *decider) planCapacity(r *trialRun) {
@@ -18,21 +22,22 @@ func (d *decider) planCapacity(r *trialRun) {
 		r.blocker = Blocker{shortage.Lacks, fmt.Sprintf("the pods of %s go first, and %s", w, shortage.Text)}
 	}
 
-	m := &d.memory
+	memory := &d.memory
 	i := d.shortageIndex(w)
 	// A pod that was just created may still turn out to have no node.
 	hasCapacity := len(r.pods) >= d.trialPods &&
 		!slices.ContainsFunc(r.pods, func(t trackedPod) bool { return !t.hasRun() })
 	switch {
 	case r.blocker.Lacks != "" && i < 0:
-		m.Shortages = append(m.Shortages, v1.ExportShortage{Deployment: w.Name, Time: *statusTime(d.now)})
+		memory.Shortages = append(memory.Shortages, v1.ExportShortage{Deployment: w.Name, Time: *statusTime(d.now)})
 	case r.blocker.Lacks != "":
-		r.waived = d.mayWaive(w, &m.Shortages[i])
+		r.waived = d.mayWaive(w, &memory.Shortages[i])
 	case hasCapacity && i >= 0:
-		m.Shortages = slices.Delete(m.Shortages, i, i+1)
+		memory.Shortages = slices.Delete(memory.Shortages, i, i+1)
 	}
 }
 
+// shortageIndex returns the index of w's entry in status.rollout.shortages, or -1.
 func (d *decider) shortageIndex(w *Workload) int {
 	return slices.IndexFunc(d.memory.Shortages, func(s v1.ExportShortage) bool {
 		return w.Kind == "Deployment" && s.Deployment == w.Name

@@ -9,6 +9,11 @@ import (
 	store "github.com/conclave-dev/conclave/pkg/client"
 )
 
+// This file is the entry to the decision for a group of ConfigExports, its members. The stable content is their
+// current configuration, and the candidate is the new one that their channel offers. A trial runs the candidate
+// in extra pods. Sharing it means writing it to the ConfigMaps and Secrets that the workloads read, which starts
+// their update. The verdict tells the channel whether the pods work.
+
 // decider holds the working state of one call of Decide.
 type decider struct {
 	in  *Input
@@ -77,6 +82,7 @@ func Decide(in *Input) Plan {
 	}
 	d.planKeptPods()
 	d.plan.Notes = d.notes()
+	// A failure on the stable content counts only once it has lasted, so look again soon.
 	confirmsFailure := d.memory.FailingTime != nil && !d.memory.FailsOnStable
 	d.plan.Busy = d.plan.Busy || confirmsFailure || d.advice.Rollout != 0 || d.memory.SharedTime != nil
 	for i := range in.Members {
@@ -141,6 +147,7 @@ func (d *decider) invalidContent() string {
 	return ""
 }
 
+// criteriaFor returns the parameters for classifying w's pods.
 func (d *decider) criteriaFor(w *Workload) podCriteria {
 	return podCriteria{now: d.now, timeout: d.advice.Timeout, baselineExits: baselineExits(d.memory.Habits).forWorkload(w)}
 }
@@ -171,8 +178,9 @@ func (d *decider) decideWithoutCandidate() {
 	d.recordSetupChange()
 }
 
-// recordSetupChange asks for a retry once the workloads work with different templates or trial settings than at
-// the rejection. By then, keys that were committed with the new template have replaced the rejected keys.
+// recordSetupChange sets SetupChanged, which asks for a retry of a rejected candidate, if the pod templates or
+// trial settings have changed since the rejection. It waits until the workloads have worked for confirmTime, so
+// that keys that were deployed with the new template can replace the rejected keys first.
 func (d *decider) recordSetupChange() {
 	m := &d.memory
 	differs := m.RejectedSetup != "" && m.RejectedSetup != d.in.setupHash()
@@ -231,9 +239,9 @@ func (d *decider) repeatRejection() {
 	d.setReady(v1.ReasonProgressing, "The export waits for the channel to withdraw the candidate.")
 }
 
-// wait reports that there is no verdict yet, and sets Ready's message. Any kind but WaitPods restarts the
-// leader's bake.
-func (d *decider) wait(kind store.ReaderWait, format string, args ...any) {
+// reportWaiting reports that there is no verdict yet, and sets Ready's message. Any kind but WaitPods makes the
+// store's leader restart the bake, the time for which all readers must accept the candidate.
+func (d *decider) reportWaiting(kind store.ReaderWait, format string, args ...any) {
 	d.verdict.State = store.ReaderApplying
 	d.verdict.Facts.Waiting = kind
 	d.setReady(v1.ReasonProgressing, format, args...)

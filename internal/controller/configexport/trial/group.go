@@ -25,6 +25,7 @@ func Group(export *v1.ConfigExport, all []v1.ConfigExport) []string {
 	return names
 }
 
+// areLinked reports whether two exports follow the rollouts of the same channel, and restart a common workload.
 func areLinked(a, b *v1.ConfigExport) bool {
 	if !triesChanges(a) || !triesChanges(b) || channelOf(a) != channelOf(b) {
 		return false

@@ -12,6 +12,11 @@ import (
 	store "github.com/conclave-dev/conclave/pkg/client"
 )
 
+// A pod's status shows only each container's last exit. So status.rollout.pods keeps a history for pods on the
+// candidate (the configuration under test): how often each has failed, and since when it has worked. A bake is
+// the time for which a pod must work without a break. A baseline exit also occurs on the stable (current)
+// configuration, and isn't a failure. A pod is blocked if Kubernetes can't run it.
+
 const (
 	// failureInterval is how often a pod that keeps failing counts as another failure.
 	failureInterval = 30 * time.Second
@@ -34,50 +39,53 @@ func (d *decider) trackPod(w *Workload, owner string, p *Pod) trackedPod {
 	if i := d.historyIndex(p); i >= 0 {
 		*h = *d.memory.Pods[i].DeepCopy()
 	}
-	s := d.criteriaFor(w)
+	criteria := d.criteriaFor(w)
 	// No timeout runs while a pod is blocked, so it starts again from now.
 	if h.Blocked {
 		h.StartTime = statusTime(d.now)
 	}
 	if h.StartTime != nil {
-		s.notBefore = h.StartTime.Time
+		criteria.notBefore = h.StartTime.Time
 	}
-	t.state, t.failure = p.classify(s)
+	t.state, t.failure = p.classify(criteria)
 	h.Blocked = t.state == podBlocked
 
-	t.trackBake(s)
-	t.trackDeadline(s, d.advice.Bake)
-	t.countFailures(s)
+	t.trackBake(criteria)
+	t.trackDeadline(criteria, d.advice.Bake)
+	t.countFailures(criteria)
 	return t
 }
 
 // trackBake updates since when the pod has worked, whether it has ever worked, and how often it has lost its
 // readiness. A recurring baseline exit (one that keeps happening on the stable content too) doesn't interrupt
 // the working time.
-func (t *trackedPod) trackBake(s podCriteria) {
+func (t *trackedPod) trackBake(criteria podCriteria) {
 	h := &t.history
 	last := t.lastExit()
 	workedUntilNow := h.WorkingTime != nil && !t.Ready && t.Since.Sub(h.WorkingTime.Time) >= confirmTime
 	if workedUntilNow && last != nil && last.Started.After(h.WorkingTime.Time) {
 		workedUntilNow = false // WorkingTime spans a baseline exit, so the pod wasn't ready all that time.
 	}
-	h.Worked = h.Worked || workedUntilNow || t.isSteady(s.now)
+	h.Worked = h.Worked || workedUntilNow || t.isSteady(criteria.now)
+	// A lapse is a loss of readiness. The switch below clears WorkingTime, so each lapse counts once.
 	justLapsed := t.state == podStarting && t.WasReady && (h.WorkingTime != nil || h.Lapses == 0)
-	if justLapsed && !s.baselineExits.explainUnready(t.Pod) {
+	if justLapsed && !criteria.baselineExits.explainUnready(t.Pod) {
 		h.Lapses++
 	}
 
-	if t.exitedUnwatched(s.now) {
+	if t.exitedUnwatched(criteria.now) {
 		h.WorkingTime = nil // Nothing shows whether the pod worked until that exit.
 	}
-	recurring := s.baselineExits.recurring()
+	recurring := criteria.baselineExits.recurring()
 	afterBaselineExit := last != nil && recurring.cover(t.Pod, last) && last.runTime() >= confirmTime
 	switch {
 	case h.WorkingTime != nil && t.state != podBlocked && recurring.explainUnready(t.Pod):
+		// The pod is restarting after a recurring baseline exit, so WorkingTime stays.
 	case t.state != podWorking:
 		h.WorkingTime = nil
 	case !t.Ready:
-		h.WorkingTime = statusTime(s.now)
+		// The pod is restarting after a baseline exit that doesn't recur, so its bake starts again.
+		h.WorkingTime = statusTime(criteria.now)
 	case h.WorkingTime == nil || !afterBaselineExit:
 		h.WorkingTime = statusTime(t.readySince())
 	}
@@ -85,13 +93,13 @@ func (t *trackedPod) trackBake(s podCriteria) {
 
 // restartsBake reports whether a pod that worked has just had a baseline exit that isn't known to recur. Only a
 // whole bake after that exit can rule out a crash loop.
-func (t *trackedPod) restartsBake(s podCriteria) bool {
+func (t *trackedPod) restartsBake(criteria podCriteria) bool {
 	last := t.lastExit()
 	if last == nil || last.runTime() < confirmTime || t.state == podBlocked {
 		return false
 	}
-	isRecent := last.Down || s.now.Sub(last.Finished) < confirmTime
-	return isRecent && s.baselineExits.cover(t.Pod, last) && !s.baselineExits.recurring().cover(t.Pod, last)
+	isRecent := last.Down || criteria.now.Sub(last.Finished) < confirmTime
+	return isRecent && criteria.baselineExits.cover(t.Pod, last) && !criteria.baselineExits.recurring().cover(t.Pod, last)
 }
 
 // exitedUnwatched reports whether a container exited while the operator wasn't watching: its history lacks
@@ -105,24 +113,24 @@ func (t *trackedPod) exitedUnwatched(now time.Time) bool {
 
 // trackDeadline fails a pod that hasn't worked for a whole bake within the timeout plus a bake, as when its
 // readiness flaps.
-func (t *trackedPod) trackDeadline(s podCriteria, bake time.Duration) {
+func (t *trackedPod) trackDeadline(criteria podCriteria, bake time.Duration) {
 	h := &t.history
 	switch {
-	case t.state == podBlocked || t.workingFor(s.now) > bake:
+	case t.state == podBlocked || t.workingFor(criteria.now) > bake:
 		h.StartTime = nil
 		h.Lapses = 0
 	case h.StartTime == nil:
 		h.StartTime = statusTime(t.Since)
-	case t.state == podStarting && h.WorkingTime == nil && s.now.Sub(h.StartTime.Time)-bake >= s.timeout:
+	case t.state == podStarting && h.WorkingTime == nil && criteria.now.Sub(h.StartTime.Time)-bake >= criteria.timeout:
 		t.state = podFailing
 		t.failure = t.Pod.newFailure(store.ReasonProbe,
-			fmt.Sprintf("didn't stay ready for %v within %v", bake, s.timeout+bake))
+			fmt.Sprintf("didn't stay ready for %v within %v", bake, criteria.timeout+bake))
 	}
 }
 
 // countFailures adds a failure for each crash since the last decision, and for each failureInterval that the pod
 // keeps failing.
-func (t *trackedPod) countFailures(s podCriteria) {
+func (t *trackedPod) countFailures(criteria podCriteria) {
 	h := &t.history
 	before := h.Failures
 	for i := range t.Exits {
@@ -135,21 +143,22 @@ func (t *trackedPod) countFailures(s podCriteria) {
 			h.Exits = map[string]int32{}
 		}
 		h.Exits[e.Container] = e.Count
-		if s.baselineExits.hasContainer(e.Container) {
+		if criteria.baselineExits.hasContainer(e.Container) {
 			unseen = 1 // Only the last exit is visible. The earlier ones may have been baseline exits.
 		}
-		if !s.baselineExits.cover(t.Pod, e) && t.Ended == "" {
+		if !criteria.baselineExits.cover(t.Pod, e) && t.Ended == "" {
 			t.addFailures(unseen, t.exitFailure(e))
 		}
 	}
+	// CountedTime is when the current spell of failing last added a failure.
 	switch {
 	case t.state != podFailing:
 		h.CountedTime = nil
 	case h.Failures > before:
-		h.CountedTime = statusTime(s.now)
-	case h.CountedTime == nil, t.Ended == "" && s.now.Sub(h.CountedTime.Time) >= failureInterval:
+		h.CountedTime = statusTime(criteria.now)
+	case h.CountedTime == nil, t.Ended == "" && criteria.now.Sub(h.CountedTime.Time) >= failureInterval:
 		t.addFailures(1, t.failure)
-		h.CountedTime = statusTime(s.now)
+		h.CountedTime = statusTime(criteria.now)
 	}
 }
 

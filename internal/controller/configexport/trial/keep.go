@@ -6,27 +6,33 @@ import (
 	"time"
 )
 
+// A trial is a ReplicaSet of extra pods that test new configuration. A failed trial is deleted, but one of its
+// pods is detached, stopped and kept, so that the user can read its log. status.rollout.failedPod names that
+// pod.
+
 // firstRestartDelay is how long the kubelet may take for a container's first restart, which has no back-off.
 const firstRestartDelay = 5 * time.Second
 
 // planKeptPods plans to keep the last failed trial pod, so that the user can read its log, and to delete all
 // other kept pods. That pod is deleted too once the change is reverted, or another pod lacks quota.
 func (d *decider) planKeptPods() {
-	m := &d.memory
+	memory := &d.memory
+	// The change is reverted if no rollout runs, and the live keys give every export its stable content.
 	keysReverted := d.advice.Rollout == 0 && !d.anyMember(func(member *Member) bool { return !member.KeysAreStable })
 	if keysReverted || d.somePodLacksQuota() || d.failedPod() == nil {
-		m.FailedPod = ""
-		m.FailedContainer = ""
+		memory.FailedPod = ""
+		memory.FailedContainer = ""
 	}
 	for i := range d.in.Kept {
 		p := &d.in.Kept[i]
 		switch {
-		case p.Name != m.FailedPod:
+		case p.Name != memory.FailedPod:
 			d.plan.Discard = append(d.plan.Discard, p.Name)
 		case p.Ended != "":
 		case d.shouldStop(p):
 			d.plan.Stop = p.Name
 		default:
+			// Look again soon, to stop the pod while its container is down.
 			d.plan.Busy = true
 		}
 	}
@@ -61,6 +67,7 @@ func (d *decider) shouldStop(p *Pod) bool {
 	if mustNotRun || last == nil || len(d.plan.Trials) > 0 {
 		return true
 	}
+	// A first exit is followed by an immediate restart, so wait until that would have happened.
 	return last.Down && (last.Count > 1 || d.now.Sub(last.Finished) >= firstRestartDelay)
 }
 
@@ -72,6 +79,7 @@ func (d *decider) failedPod() *Pod {
 	return d.failedPodInTrial()
 }
 
+// failedPodInTrial returns the failed pod if it still belongs to its trial, or nil.
 func (d *decider) failedPodInTrial() *Pod {
 	for _, trial := range d.in.Trials {
 		if p := podNamed(trial.Pods, d.memory.FailedPod); p != nil {
@@ -107,7 +115,7 @@ func (d *decider) logCommand(p *Pod) string {
 // recordFailedPod records a trial's failed pod for planKeptPods, unless the pod has no log.
 func (d *decider) recordFailedPod(r *trialRun, name string) {
 	p := podNamed(d.in.Trials[r.name].Pods, name)
-	if p == nil || d.withMissingKey(r.workload, *p).LacksKey != "" {
+	if p == nil || d.withMissingKey(r.workload, *p).MissingKeyMessage != "" {
 		return
 	}
 	d.memory.FailedPod = name

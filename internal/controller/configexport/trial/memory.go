@@ -8,9 +8,12 @@ import (
 	store "github.com/conclave-dev/conclave/pkg/client"
 )
 
-// The memory is the state that one decision leaves for the next. Each member's status.rollout holds a copy, with
-// the member's own digest. The copies differ if the operator died between their writes, or if the group has a
-// new member.
+// The memory is the state that one decision about a group of exports leaves for the next. Each export (member)
+// holds a copy in status.rollout, with its own digest. The copies differ if the operator died between their
+// writes, or if the group has a new member.
+//
+// The candidate is the content that a rollout offers. An attempt runs it first in extra pods (the trial), and
+// then shares it with the workloads' own pods (the update). A rollout ID of 0 means that no rollout runs.
 
 // isShared reports whether the ConfigMaps and Secrets that the workloads read should hold the candidate in a
 // phase.
@@ -34,46 +37,49 @@ func groupMemory(members []Member) v1.ExportRolloutStatus {
 
 // refreshMemory drops the state of an earlier candidate, or of an attempt that has ended.
 func (d *decider) refreshMemory() {
-	m, id := &d.memory, int64(d.advice.Rollout)
-	m.SharedTime = d.sharedTime()
-	if completed := isShared(m.Phase) && m.SharedTime == nil; completed {
+	memory, rolloutID := &d.memory, int64(d.advice.Rollout)
+	memory.SharedTime = d.sharedTime()
+	// In these phases, sharedTime returns nil once the candidate has become stable.
+	if completed := isShared(memory.Phase) && memory.SharedTime == nil; completed {
 		d.forgetStableFailure()
 	}
-	if d.release != "" && d.release != m.Release {
-		m.FailedPod = ""
+	if d.release != "" && d.release != memory.Release {
+		memory.FailedPod = ""
 	}
 
 	contentChanged := d.release != "" && d.anyMember(func(member *Member) bool {
-		return member.Memory.ID == id && member.Memory.Digest != member.Candidate
+		return member.Memory.ID == rolloutID && member.Memory.Digest != member.Candidate
 	})
+	// The channel allows the update in the rollout's last step, or earlier for workloads that fail anyway.
 	mayShare := d.advice.Last || d.advice.Rescue
 	// The shared objects may change only once each changed member's status records the update. Otherwise, that
 	// member wouldn't know to roll back after a crash of the operator.
 	someMemberLags := d.anyMember(func(member *Member) bool {
-		return member.isChanged() && (member.Memory.ID != id || !isShared(member.Memory.Phase))
+		return member.isChanged() && (member.Memory.ID != rolloutID || !isShared(member.Memory.Phase))
 	})
 	switch {
-	case id != 0 && id != m.ID, contentChanged:
+	case rolloutID != 0 && rolloutID != memory.ID, contentChanged:
 		d.forgetRollout()
 	case d.getsAnotherTry():
-		retries := m.Retries
+		retries := memory.Retries
 		d.forgetRollout()
-		m.Retries = retries + 1
-	case m.Phase == v1.ExportRejected: // Ready names the failure until the next rollout.
-		m.SetAside = id != 0 && d.release == ""
-	case id == 0:
+		memory.Retries = retries + 1
+	case memory.Phase == v1.ExportRejected: // Ready names the failure until the next rollout.
+		// SetAside records that the rollout goes on, but no longer offers the group its candidate.
+		memory.SetAside = rolloutID != 0 && d.release == ""
+	case rolloutID == 0:
 		d.forgetRollout()
-	case len(d.affected) == 0, isShared(m.Phase) && !mayShare:
-		if m.Phase == v1.ExportTrial && !m.NoTrial {
-			m.Shortages = nil // No trial waits for capacity until the next offer, so that time doesn't count.
+	case len(d.affected) == 0, isShared(memory.Phase) && !mayShare:
+		if memory.Phase == v1.ExportTrial && !memory.NoTrial {
+			memory.Shortages = nil // No trial waits for capacity until the next offer, so that time doesn't count.
 		}
 		d.forgetAttempt()
-	case isShared(m.Phase) && someMemberLags:
-		m.Phase = v1.ExportTrial
+	case isShared(memory.Phase) && someMemberLags:
+		memory.Phase = v1.ExportTrial
 	}
 	if len(d.affected) > 0 {
-		m.ID = id
-		m.Release = d.release
+		memory.ID = rolloutID
+		memory.Release = d.release
 	}
 }
 

@@ -5,10 +5,17 @@ import (
 	"slices"
 )
 
-// A pod that can't start is blocked, unless it lacks a key of one of the group's objects: then it fails.
-// A missing key of a mounted volume doesn't show in the pod's status, so this file compares the keys.
+// This file classifies pods that can't start because a ConfigMap or Secret lacks a key.
+//
+// Such a pod fails if one of the group's exports writes that object: the content is at fault, so a candidate
+// (new content under test) that drops a required key is rejected. If the object is unrelated, the pod is only
+// blocked, as by a missing image: the rollout waits, and nothing counts against the content.
+//
+// The kubelet reports a variable's missing key in the pod's status, but not a volume's. So the keys that volumes
+// require are compared with the content here.
 
-// withMissingKey returns a copy of a pod on the candidate, marked if it mounts a key that the candidate lacks.
+// withMissingKey returns a copy of p, a pod on the candidate. It sets MissingKeyMessage if w's volumes require a
+// key that the candidate lacks.
 func (d *decider) withMissingKey(w *Workload, p Pod) *Pod {
 	for i := range d.in.Members {
 		if m := &d.in.Members[i]; m.isChanged() {
@@ -18,9 +25,10 @@ func (d *decider) withMissingKey(w *Workload, p Pod) *Pod {
 	return &p
 }
 
-// withMissingStableKey returns a pod on the stable content, marked (in a copy) if it mounts a key that a shared
-// object lacks. A new template may need a key that only the candidate has.
+// withMissingStableKey is like withMissingKey for a pod on the stable (current) content. It checks the keys that
+// the exports' objects have now, because a new pod template may need a key that only the candidate has.
 func (d *decider) withMissingStableKey(w *Workload, p *Pod) *Pod {
+	// The required keys are known only for the current template, and a pod that has run has mounted its volumes.
 	if !p.Current || p.hasRun() {
 		return p
 	}
@@ -32,22 +40,24 @@ func (d *decider) withMissingStableKey(w *Workload, p *Pod) *Pod {
 	return &marked
 }
 
-func (p *Pod) markMissingKey(w *Workload, export string, keys []string) {
+// markMissingKey marks p as failing, instead of blocked, if w's volumes require a key of the export's object
+// that isn't in availableKeys.
+func (p *Pod) markMissingKey(w *Workload, export string, availableKeys []string) {
 	for _, key := range w.Links[export].MountedKeys {
-		if !slices.Contains(keys, key) {
+		if !slices.Contains(availableKeys, key) {
 			p.Blocked = Blocker{}
-			p.LacksKey = fmt.Sprintf("can't mount key %s of export %s", key, export)
+			p.MissingKeyMessage = fmt.Sprintf("can't mount key %s of export %s", key, export)
 		}
 	}
 }
 
-// blockOnForeignKeys marks a pod as blocked, instead of failing, if its missing key belongs to an object outside
-// the group.
+// blockOnForeignKeys marks each pod as blocked, instead of failing, whose missing key belongs to an unrelated
+// object. isOwn reports whether the group writes the named ConfigMap or Secret.
 func blockOnForeignKeys(pods []Pod, isOwn func(kind, name string) bool) {
 	for i := range pods {
 		if p := &pods[i]; p.KeySourceName != "" && !isOwn(p.KeySourceKind, p.KeySourceName) {
-			p.Blocked = Blocker{Text: p.LacksKey}
-			p.LacksKey = ""
+			p.Blocked = Blocker{Text: p.MissingKeyMessage}
+			p.MissingKeyMessage = ""
 		}
 	}
 }

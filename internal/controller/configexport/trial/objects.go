@@ -15,6 +15,10 @@ import (
 	v1 "github.com/conclave-dev/conclave/api/v1"
 )
 
+// A trial is a ReplicaSet of extra (canary) pods for a Deployment. They read the candidate, an export's new
+// content, from a copy of the export's ConfigMap or Secret. This file builds that ReplicaSet, and finds the
+// references in a pod spec that must point to the copy.
+
 // ReplicaSet returns the ReplicaSet of a trial, scaled to zero. Its template is the Deployment's, with two more
 // labels, and refers to a copy instead of each changed export's ConfigMap or Secret.
 //
@@ -54,6 +58,7 @@ func replicaSetName(deployment string, identity ...any) string {
 	return strings.TrimRight(fmt.Sprintf("%.40s", deployment), ".-") + "-trial-" + hash(deployment, identity)
 }
 
+// hash returns eight hex digits that identify parts.
 func hash(parts ...any) string {
 	return fmt.Sprintf("%.4x", sha256.Sum256(fmt.Appendln(nil, parts...)))
 }

@@ -19,6 +19,10 @@ import (
 	"github.com/conclave-dev/conclave/internal/controller/configexport/stamp"
 )
 
+// This file converts Kubernetes workloads into the Workloads that Decide reads. It determines whether each
+// allows a trial, in which an extra pod runs new configuration next to the others, and whether it gives a
+// verdict, meaning that its pods' health counts in a rollout. NoTrial and NoVerdict hold the reason if not.
+
 const noExtraPod = "it allows no extra pod"
 
 // Objects holds the ReplicaSets and pods that a workload's selector matches, and the PVCs that its template
@@ -91,6 +95,7 @@ func observeDeployment(exports []*v1.ConfigExport, o *appsv1.Deployment, related
 	}
 
 	update := ptr.Deref(o.Spec.Strategy.RollingUpdate, appsv1.RollingUpdateDeployment{})
+	// This is Kubernetes' default for maxUnavailable, which rounds down, and for maxSurge, which rounds up.
 	quarter := intstr.FromString("25%")
 	w.MaxUnavailable = podCount(ptr.Deref(update.MaxUnavailable, quarter), w.Replicas, false)
 	isUsed := func(export *v1.ConfigExport) bool { return len(references(&o.Spec.Template.Spec, export)) > 0 }
@@ -112,6 +117,7 @@ func observeDeployment(exports []*v1.ConfigExport, o *appsv1.Deployment, related
 	return w
 }
 
+// hasSharedCandidate reports whether an export's workloads got content that hasn't become stable.
 func hasSharedCandidate(export *v1.ConfigExport) bool {
 	return export.Status.Rollout != nil && export.Status.Rollout.SharedTime != nil
 }
@@ -174,6 +180,7 @@ func observeStatefulSet(o *appsv1.StatefulSet, pods []corev1.Pod) Workload {
 
 func observeDaemonSet(exports []*v1.ConfigExport, o *appsv1.DaemonSet, pods []corev1.Pod) Workload {
 	w := Workload{Kind: "DaemonSet", Replicas: int(o.Status.DesiredNumberScheduled), NoTrial: noExtraPod}
+	// A pod counts as current if it has the template's restart annotation of every export.
 	w.Pods = podsOf(o, pods, func(p *corev1.Pod) bool {
 		return !slices.ContainsFunc(exports, func(export *v1.ConfigExport) bool {
 			return p.Annotations[stamp.Key(export)] != o.Spec.Template.Annotations[stamp.Key(export)]

@@ -10,6 +10,10 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
+// This file converts a Kubernetes pod's status into a Pod. It separates problems that configuration can cause,
+// such as exits and missing keys, from blockers, such as a missing node or image. Only the former can reject a
+// change.
+
 const onLostNode = "is on a node that doesn't answer"
 
 // podsOf converts the pods that owner controls, except terminating and disrupted pods. current reports whether a
@@ -83,7 +87,7 @@ func ObservePod(pod *corev1.Pod) Pod {
 		p.Blocked = podBlocker(pod)
 	}
 	// A container that is down, unready or without its key explains the wait by itself.
-	isExplained := p.Blocked.exists() || p.isDown() || len(p.Unready) > 0 || p.LacksKey != ""
+	isExplained := p.Blocked.exists() || p.isDown() || len(p.Unready) > 0 || p.MissingKeyMessage != ""
 	if pod.Status.Phase == corev1.PodPending && !isExplained {
 		p.Blocked = creationBlocker(pod)
 		p.Creating = p.Blocked.exists()
@@ -113,10 +117,11 @@ func (p *Pod) addContainer(c *corev1.ContainerStatus, runsOnce bool) {
 	waiting := c.State.Waiting
 	if waiting != nil && waiting.Reason == "CreateContainerConfigError" &&
 		strings.HasPrefix(waiting.Message, "couldn't find key") {
-		p.LacksKey = fmt.Sprintf("can't start container %s: %.300s", c.Name, waiting.Message)
+		p.MissingKeyMessage = fmt.Sprintf("can't start container %s: %.300s", c.Name, waiting.Message)
 		p.KeySourceKind, p.KeySourceName = parseKeySource(waiting.Message)
 	}
 
+	// Record the container's last exit. For an init container that has succeeded, that is the failed run before.
 	end := cmp.Or(c.State.Terminated, c.LastTerminationState.Terminated)
 	completed := runsOnce && end != nil && end.ExitCode == 0
 	if completed {

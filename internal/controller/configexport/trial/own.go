@@ -11,12 +11,15 @@ import (
 	store "github.com/conclave-dev/conclave/pkg/client"
 )
 
-// After an edit of an export, or its takeover of an existing object, the channel's stable release can give it
-// content that no pod has run. No rollout tests that content, so the group runs its own trial, with the old
-// content as Member.Stable. This file simulates the channel: it offers the new content to Decide, times the last
-// bake, and retries.
+// After an edit of an export, or its takeover of an existing ConfigMap or Secret, the channel's stable release
+// can give it content that no pod has run. No rollout tests this wanted content, so the group of exports (its
+// members) runs its own trial, with the old content as Member.Stable.
+//
+// This file plays the channel's part: it offers the wanted content to Decide as a candidate, times the last bake
+// (how long the updated workloads must work), and begins another attempt after a rejection.
 
-// rolloutGracePeriod is how long the update waits for a rollout of the keys that were committed with an edit.
+// rolloutGracePeriod is how long the workloads' update waits for a rollout to start, in case new keys were
+// deployed together with the edit.
 const rolloutGracePeriod = 20 * time.Second
 
 // Wanted is a member's content in the channel's stable release.
@@ -49,19 +52,19 @@ func DecideWithOwnTrial(in *Input, wanted []Wanted) Plan {
 	stableHash := hash(digests)
 	in = withoutOutdatedResults(in, stableHash)
 
-	p := ownTrialDecider{in: in, wanted: wanted, memory: groupMemory(in.Members)}
+	d := ownTrialDecider{in: in, wanted: wanted, memory: groupMemory(in.Members)}
 	var plan Plan
 	if untried && exportable {
-		plan = p.decide()
+		plan = d.decide()
 	} else {
 		plan = Decide(in)
 	}
 	if untried {
-		p.setUntriedReason(&plan)
+		d.setUntriedReason(&plan)
 	}
 	for i := range plan.Members {
 		m := &plan.Members[i].Memory
-		m.OwnTrial = p.attempt.DeepCopy()
+		m.OwnTrial = d.attempt.DeepCopy()
 		m.StableHash = ""
 		if m.OwnTrial != nil || m.Failure != "" {
 			m.StableHash = stableHash
@@ -108,28 +111,29 @@ type ownTrialDecider struct {
 
 // decide advances the own trial. A rollout of the channel takes precedence, since its candidate includes the
 // edit. The exception is an own trial that is already updating the workloads, and isn't blocked.
-func (p *ownTrialDecider) decide() Plan {
-	for i := range p.in.Members {
-		p.attempt = cmp.Or(p.attempt, p.in.Members[i].Memory.OwnTrial.DeepCopy())
+func (d *ownTrialDecider) decide() Plan {
+	for i := range d.in.Members {
+		d.attempt = cmp.Or(d.attempt, d.in.Members[i].Memory.OwnTrial.DeepCopy())
 	}
-	if p.attempt != nil && !p.memory.FailsOnStable {
-		p.attempt.TriedInOutage = false
-		p.attempt.OutageRetries = 0
+	// An outage is a failure of the workloads on the old content. Each outage gets its own retries.
+	if d.attempt != nil && !d.memory.FailsOnStable {
+		d.attempt.TriedInOutage = false
+		d.attempt.OutageRetries = 0
 	}
-	updating := IsOwn(&p.memory) && isShared(p.memory.Phase)
-	if !p.canTry() || (p.isInRollout() && !updating) {
-		return p.followChannel()
+	updating := IsOwn(&d.memory) && isShared(d.memory.Phase)
+	if !d.canTry() || (d.isInRollout() && !updating) {
+		return d.followChannel()
 	}
-	p.beginDueAttempt()
-	if p.attempt.RejectedTime != nil {
-		return p.followChannel()
+	d.beginDueAttempt()
+	if d.attempt.RejectedTime != nil {
+		return d.followChannel()
 	}
-	plan := Decide(p.simulateOffer())
+	plan := Decide(d.simulateOffer())
 	isBlocked := plan.Reason == v1.ReasonCandidateBlocked || groupVerdict(&plan).Facts.Update == store.UpdateBlocked
-	if isBlocked && p.isInRollout() {
-		return p.followChannel()
+	if isBlocked && d.isInRollout() {
+		return d.followChannel()
 	}
-	p.recordAttempt(&plan)
+	d.recordAttempt(&plan)
 	for i := range plan.Members {
 		plan.Members[i].Verdict = stillApplying(plan.Members[i].Verdict)
 	}
@@ -137,17 +141,17 @@ func (p *ownTrialDecider) decide() Plan {
 }
 
 // followChannel decides on the channel's real replies. The attempt's last bake must then start again.
-func (p *ownTrialDecider) followChannel() Plan {
-	if p.attempt != nil {
-		p.attempt.AcceptedTime = nil
+func (d *ownTrialDecider) followChannel() Plan {
+	if d.attempt != nil {
+		d.attempt.AcceptedTime = nil
 	}
-	return Decide(p.in)
+	return Decide(d.in)
 }
 
 // policyReply returns the first reply that has the channel's policy, or the zero value.
-func (p *ownTrialDecider) policyReply() store.Document {
-	for i := range p.in.Members {
-		if reply := p.in.Members[i].Document; reply.Channel.Level > 0 {
+func (d *ownTrialDecider) policyReply() store.Document {
+	for i := range d.in.Members {
+		if reply := d.in.Members[i].Document; reply.Channel.Level > 0 {
 			return reply
 		}
 	}
@@ -155,94 +159,95 @@ func (p *ownTrialDecider) policyReply() store.Document {
 }
 
 // canTry reports whether the policy is known, and a workload that would get the new content gives a verdict.
-func (p *ownTrialDecider) canTry() bool {
-	for i := range p.in.Members {
-		m := &p.in.Members[i]
-		givesVerdict := slices.ContainsFunc(p.in.Workloads, func(w Workload) bool {
+func (d *ownTrialDecider) canTry() bool {
+	for i := range d.in.Members {
+		m := &d.in.Members[i]
+		givesVerdict := slices.ContainsFunc(d.in.Workloads, func(w Workload) bool {
 			return w.GivesVerdict() && m.restarts(&w)
 		})
-		if givesVerdict && m.Stable != p.wanted[i].Digest {
-			return p.policyReply().Channel.Level > 0
+		if givesVerdict && m.Stable != d.wanted[i].Digest {
+			return d.policyReply().Channel.Level > 0
 		}
 	}
 	return false
 }
 
 // isInRollout reports whether the running rollout offers the group its candidate, or has done so.
-func (p *ownTrialDecider) isInRollout() bool {
-	id := p.policyReply().Channel.Rollout
-	offered := slices.ContainsFunc(p.in.Members, func(m Member) bool { return m.Document.Candidate })
-	return offered || (id != 0 && id == uint64(p.memory.ID))
+func (d *ownTrialDecider) isInRollout() bool {
+	id := d.policyReply().Channel.Rollout
+	offered := slices.ContainsFunc(d.in.Members, func(m Member) bool { return m.Document.Candidate })
+	return offered || (id != 0 && id == uint64(d.memory.ID))
 }
 
 // beginDueAttempt begins the first attempt, or a retry.
-func (p *ownTrialDecider) beginDueAttempt() {
-	a, id := p.attempt, p.in.Now.UnixMilli()
+func (d *ownTrialDecider) beginDueAttempt() {
+	attempt, id := d.attempt, d.in.Now.UnixMilli()
 	// The ID doubles as the attempt's start time, which mayUpdate reads.
-	if a == nil {
-		p.attempt = &v1.ExportOwnTrial{ID: id, Release: p.policyReply().Release}
+	if attempt == nil {
+		d.attempt = &v1.ExportOwnTrial{ID: id, Release: d.policyReply().Release}
 		return
 	}
-	if a.RejectedTime == nil {
+	if attempt.RejectedTime == nil {
 		return
 	}
-	w := p.lastWithdrawal()
+	w := d.lastWithdrawal()
 	switch occasion := w.Next(); {
 	case occasion == retry.Outage:
-		a.OutageRetries++
-	case occasion == retry.NewTemplate, occasion == retry.Schedule && p.retryIsDue(w):
-		a.Retries++
+		attempt.OutageRetries++
+	case occasion == retry.NewTemplate, occasion == retry.Schedule && d.retryIsDue(w):
+		attempt.Retries++
 	default:
 		return
 	}
-	a.ID = id
-	a.RejectedTime = nil
+	attempt.ID = id
+	attempt.RejectedTime = nil
 }
 
 // lastWithdrawal describes a rejected attempt for the retry policy.
-func (p *ownTrialDecider) lastWithdrawal() *retry.Withdrawal {
-	a := p.attempt
+func (d *ownTrialDecider) lastWithdrawal() *retry.Withdrawal {
+	attempt := d.attempt
 	return &retry.Withdrawal{
-		Cause:         store.WithdrawalCause(a.Cause),
-		Time:          a.RejectedTime.Time,
-		Retries:       a.Retries,
+		Cause:         store.WithdrawalCause(attempt.Cause),
+		Time:          attempt.RejectedTime.Time,
+		Retries:       attempt.Retries,
 		Limit:         retry.DefaultLimit,
-		NewOutage:     p.memory.FailsOnStable && !a.TriedInOutage,
-		WorkloadFails: p.memory.FailsOnStable,
-		OutageRetries: a.OutageRetries,
-		NewTemplate:   a.Setup != p.in.setupHash(),
+		NewOutage:     d.memory.FailsOnStable && !attempt.TriedInOutage,
+		WorkloadFails: d.memory.FailsOnStable,
+		OutageRetries: attempt.OutageRetries,
+		NewTemplate:   attempt.Setup != d.in.setupHash(),
 	}
 }
 
-func (p *ownTrialDecider) retryIsDue(w *retry.Withdrawal) bool {
+// retryIsDue reports whether the time for a scheduled retry has come, and it needn't wait for the rollback.
+func (d *ownTrialDecider) retryIsDue(w *retry.Withdrawal) bool {
 	// Workloads that failed before the last attempt have nothing to recover from.
-	recovering := p.memory.SharedTime != nil && !p.attempt.TriedInOutage
-	if recovering && w.NeedsRecovery(p.in.Now) {
+	recovering := d.memory.SharedTime != nil && !d.attempt.TriedInOutage
+	if recovering && w.NeedsRecovery(d.in.Now) {
 		return false
 	}
-	return !p.in.Now.Before(w.DueTime())
+	return !d.in.Now.Before(w.DueTime())
 }
 
 // mayUpdate reports whether the workloads may get the content. They wait while a rollout may still bring keys
 // that belong with the edit.
-func (p *ownTrialDecider) mayUpdate() bool {
-	return p.policyReply().Channel.Rollout == 0 && p.in.Now.Sub(time.UnixMilli(p.attempt.ID)) >= rolloutGracePeriod
+func (d *ownTrialDecider) mayUpdate() bool {
+	return d.policyReply().Channel.Rollout == 0 && d.in.Now.Sub(time.UnixMilli(d.attempt.ID)) >= rolloutGracePeriod
 }
 
 // simulateOffer returns the input as if the channel offered the wanted content.
-func (p *ownTrialDecider) simulateOffer() *Input {
-	advice := p.policyReply().Channel
-	advice.Rollout = uint64(p.attempt.ID)
-	advice.Last = p.mayUpdate()
+func (d *ownTrialDecider) simulateOffer() *Input {
+	advice := d.policyReply().Channel
+	advice.Rollout = uint64(d.attempt.ID)
+	advice.Last = d.mayUpdate()
 	advice.Rescue = true
 	advice.Revert = false
-	advice.NeedsTrial = p.attempt.FailedInTrial
-	in := p.in.clone()
+	advice.NeedsTrial = d.attempt.FailedInTrial
+	in := d.in.clone()
 	for i := range in.Members {
 		m := &in.Members[i]
-		m.Document = store.Document{ETag: m.Document.ETag, Release: p.attempt.Release, Candidate: true, Channel: advice}
-		m.Candidate = p.wanted[i].Digest
-		m.Keys = p.wanted[i].Keys
+		m.Document = store.Document{ETag: m.Document.ETag, Release: d.attempt.Release, Candidate: true, Channel: advice}
+		m.Candidate = d.wanted[i].Digest
+		m.Keys = d.wanted[i].Keys
 		m.Invalid = ""
 	}
 	return in
@@ -260,28 +265,28 @@ func groupVerdict(plan *Plan) store.Verdict {
 }
 
 // recordAttempt records the attempt's rejection, or the progress of its last bake.
-func (p *ownTrialDecider) recordAttempt(plan *Plan) {
-	a, m, verdict, now := p.attempt, &plan.Members[0].Memory, groupVerdict(plan), p.in.Now
-	a.Setup = p.in.setupHash()
-	a.TriedInOutage = m.FailsOnStable
+func (d *ownTrialDecider) recordAttempt(plan *Plan) {
+	attempt, m, verdict, now := d.attempt, &plan.Members[0].Memory, groupVerdict(plan), d.in.Now
+	attempt.Setup = d.in.setupHash()
+	attempt.TriedInOutage = m.FailsOnStable
 	switch {
 	case m.Phase == v1.ExportRejected:
-		a.RejectedTime = statusTime(now)
-		a.AcceptedTime = nil
-		a.Failure = m.Failure
-		a.Cause = m.Cause
-		a.FailedInTrial = m.FailedInTrial
+		attempt.RejectedTime = statusTime(now)
+		attempt.AcceptedTime = nil
+		attempt.Failure = m.Failure
+		attempt.Cause = m.Cause
+		attempt.FailedInTrial = m.FailedInTrial
 	case m.Phase == v1.ExportUpdated && verdict.State == store.ReaderAccepted:
-		a.AcceptedTime = cmp.Or(a.AcceptedTime, statusTime(now))
-		a.Passed = now.Sub(a.AcceptedTime.Time) >= p.policyReply().Channel.Bake
-		plan.Message = fmt.Sprintf("The workloads run release %s, which is in its last bake.", a.Release)
+		attempt.AcceptedTime = cmp.Or(attempt.AcceptedTime, statusTime(now))
+		attempt.Passed = now.Sub(attempt.AcceptedTime.Time) >= d.policyReply().Channel.Bake
+		plan.Message = fmt.Sprintf("The workloads run release %s, which is in its last bake.", attempt.Release)
 	case verdict.Facts.Waiting != store.WaitPods:
-		a.AcceptedTime = nil
+		attempt.AcceptedTime = nil
 	}
-	onlyWaits := m.NoTrial || (verdict.State == store.ReaderAccepted && p.policyReply().Channel.Rollout != 0)
-	if m.Phase == v1.ExportTrial && onlyWaits && !p.mayUpdate() {
+	onlyWaits := m.NoTrial || (verdict.State == store.ReaderAccepted && d.policyReply().Channel.Rollout != 0)
+	if m.Phase == v1.ExportTrial && onlyWaits && !d.mayUpdate() {
 		plan.Message = fmt.Sprintf("The update to release %s waits for %v, and for the end of any rollout of the channel.",
-			a.Release, rolloutGracePeriod)
+			attempt.Release, rolloutGracePeriod)
 	}
 }
 
@@ -299,26 +304,26 @@ func stillApplying(v store.Verdict) store.Verdict {
 
 // setUntriedReason sets Ready's reason and message while content is untried. After a rejection, the reason stays
 // ContentRejected until a retry has passed its trial.
-func (p *ownTrialDecider) setUntriedReason(plan *Plan) {
-	a, m := p.attempt, &plan.Members[0].Memory
-	rejected := a != nil && a.Failure != "" && !isShared(m.Phase) && !p.isInRollout()
+func (d *ownTrialDecider) setUntriedReason(plan *Plan) {
+	attempt, m := d.attempt, &plan.Members[0].Memory
+	rejected := attempt != nil && attempt.Failure != "" && !isShared(m.Phase) && !d.isInRollout()
 	switch {
-	case rejected && a.RejectedTime == nil:
+	case rejected && attempt.RejectedTime == nil:
 		plan.Reason = v1.ReasonContentRejected
-		plan.Message = fmt.Sprintf("The export tries the new content again, after %s. %s", a.Failure, plan.Message)
+		plan.Message = fmt.Sprintf("The export tries the new content again, after %s. %s", attempt.Failure, plan.Message)
 	case rejected && plan.Reason != v1.ReasonWorkloadFailing:
 		plan.Reason = v1.ReasonContentRejected
 		plan.Message = "The content after an edit or a takeover failed, so the pods stay on the old content. Correct the keys or the export."
 		if m.Failure == "" { // Otherwise a note names it.
-			plan.Message += fmt.Sprintf(" In the last attempt, %s.", a.Failure)
+			plan.Message += fmt.Sprintf(" In the last attempt, %s.", attempt.Failure)
 		}
-		if w := p.lastWithdrawal(); w.Next() == retry.Schedule {
+		if w := d.lastWithdrawal(); w.Next() == retry.Schedule {
 			plan.Message += fmt.Sprintf(" The next try is due at %s.", w.DueTime().UTC().Format(time.RFC3339))
 		}
 	case plan.Reason == "":
 		plan.Reason = v1.ReasonProgressing
 		plan.Message = "The pods keep the old content until the new content can be tried."
-	case a != nil && a.ID == m.ID:
+	case attempt != nil && attempt.ID == m.ID:
 		plan.Notes = slices.Insert(plan.Notes, 0, "This content comes from an edit or a takeover, so the export tests it without a rollout.")
 	}
 }

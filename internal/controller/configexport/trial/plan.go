@@ -7,6 +7,11 @@ import (
 	store "github.com/conclave-dev/conclave/pkg/client"
 )
 
+// These are the input and the result of Decide, for a group of ConfigExports that roll out changes together. The
+// stable content is their current configuration, and the candidate is the new one. A trial is a ReplicaSet of
+// extra pods that read a copy of the candidate. The shared objects are the ConfigMaps and Secrets that the
+// workloads' own pods read.
+
 // Input is everything that a decision depends on.
 type Input struct {
 	// Members are the exports of one group, sorted by name. The first owns the trials.
@@ -38,7 +43,8 @@ func (in *Input) setupHash() string {
 
 // Member is one export of a group.
 type Member struct {
-	Name, UID    string
+	Name, UID string
+	// TrialPods and RequireTrial come from spec.rollout.
 	TrialPods    int
 	RequireTrial bool
 	// Memory is the status that the last decision recorded.

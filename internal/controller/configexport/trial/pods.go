@@ -8,6 +8,10 @@ import (
 	store "github.com/conclave-dev/conclave/pkg/client"
 )
 
+// This file classifies a pod as starting, working, failing or blocked. A failing pod counts against the
+// configuration that it runs. A blocked pod doesn't, because Kubernetes can't run it at all. Nor does a baseline
+// exit: a container exit that also occurs on the stable content, the configuration from before the change.
+
 const (
 	// confirmTime is how long a state must last before it counts: a pod's readiness after an exit, a workload's
 	// failure on the stable content, and the shortened trial for such a workload.
@@ -47,8 +51,8 @@ type Pod struct {
 	Unready []string
 	// UnreadyStarted is when the first of them started.
 	UnreadyStarted time.Time
-	// LacksKey describes a container that can't start without a key.
-	LacksKey string
+	// MissingKeyMessage says which missing key of a ConfigMap or Secret keeps the pod from starting, or is "".
+	MissingKeyMessage string
 	// KeySourceKind and KeySourceName identify the object that lacks the key, if the kubelet names it.
 	KeySourceKind, KeySourceName string
 	// Ended says why the pod has stopped permanently, such as an eviction for its storage limit.
@@ -88,7 +92,7 @@ const (
 	Volume Resource = "volume"
 )
 
-func (o Blocker) exists() bool { return o.Text != "" }
+func (b Blocker) exists() bool { return b.Text != "" }
 
 // podState is a pod's health, as defined under "Pod states" in docs/reference/rollouts.md.
 type podState int
@@ -110,7 +114,8 @@ func (f failure) exists() bool { return f.text != "" }
 
 // podCriteria holds the parameters for classifying a pod.
 type podCriteria struct {
-	now     time.Time
+	now time.Time
+	// timeout is how long a pod may take to become ready.
 	timeout time.Duration
 	// baselineExits also occur on the stable content, so they aren't failures.
 	baselineExits baselineExits
@@ -120,32 +125,32 @@ type podCriteria struct {
 
 // classify returns the pod's state; the first matching case wins. The failure says why the pod fails, or after
 // which crash it is starting again.
-func (p *Pod) classify(s podCriteria) (podState, failure) {
-	crash := s.baselineExits.lastCrash(p)
-	unreadyFor := s.now.Sub(p.Since)
-	startingFor := s.now.Sub(latest(p.Started, s.notBefore))
+func (p *Pod) classify(criteria podCriteria) (podState, failure) {
+	crash := criteria.baselineExits.lastCrash(p)
+	unreadyFor := criteria.now.Sub(p.Since)
+	startingFor := criteria.now.Sub(latest(p.Started, criteria.notBefore))
 	switch {
-	case p.isBlocked(s.now):
+	case p.isBlocked(criteria.now):
 		return podBlocked, failure{}
 	case p.Ended != "":
 		return podFailing, p.newFailure(store.ReasonCrash, p.Ended)
 	case crash != nil && crash.Down:
 		return podFailing, p.exitFailure(crash)
-	case p.Ready && crash != nil && s.now.Sub(latest(crash.Finished, crash.Restarted)) < confirmTime:
+	case p.Ready && crash != nil && criteria.now.Sub(latest(crash.Finished, crash.Restarted)) < confirmTime:
 		return podStarting, p.exitFailure(crash) // Without a probe, a crash loop is ready after each back-off.
-	case p.Ready && !p.restartedRecently(s.now):
+	case p.Ready && !p.restartedRecently(criteria.now):
 		return podWorking, failure{}
-	case p.LacksKey != "":
-		return podFailing, p.newFailure(store.ReasonCrash, p.LacksKey)
+	case p.MissingKeyMessage != "":
+		return podFailing, p.newFailure(store.ReasonCrash, p.MissingKeyMessage)
 	case p.Creating && crash == nil:
 		return podStarting, failure{} // It counts as blocked soon, so even a short timeout must not fail it.
-	case s.baselineExits.explainUnready(p) && (p.isDown() || startingFor < unreadyLimit):
+	case criteria.baselineExits.explainUnready(p) && (p.isDown() || startingFor < unreadyLimit):
 		// The pod is restarting after a baseline exit, as it would on the stable content.
 		return podWorking, failure{}
 	case p.WasReady && !p.isDown() && min(unreadyFor, startingFor) >= unreadyLimit:
 		return podFailing, p.newFailure(store.ReasonProbe, fmt.Sprintf("was ready, and then unready for %v", unreadyLimit))
-	case !p.WasReady && startingFor >= s.timeout:
-		return podFailing, p.newFailure(store.ReasonProbe, fmt.Sprintf("didn't become ready within %v", s.timeout))
+	case !p.WasReady && startingFor >= criteria.timeout:
+		return podFailing, p.newFailure(store.ReasonProbe, fmt.Sprintf("didn't become ready within %v", criteria.timeout))
 	case crash != nil && !p.WasReady:
 		return podStarting, p.exitFailure(crash)
 	}

@@ -7,6 +7,9 @@ import (
 	v1 "github.com/conclave-dev/conclave/api/v1"
 )
 
+// An idle export stops polling its pods, and relies on watches. This file finds the cases in which that is
+// unsafe, because the mere passing of time would change a decision.
+
 // longRunTime is the run time from which a recurring exit needs no polling. The full reconcile at the end of
 // each idle period notices soon enough that such an exit has stopped.
 const longRunTime = 30 * time.Minute

@@ -9,7 +9,9 @@ import (
 )
 
 // A pod that never gets ready normally fails only at the channel's timeout. The rules in this file detect such a
-// pod on the stable content sooner, so that a candidate that fixes it doesn't wait that long.
+// pod on the stable (current) content sooner, so that a candidate (new content) that fixes it doesn't wait that
+// long. They compare the pod with a trial pod, an extra pod that runs the candidate, or with earlier startup
+// times.
 
 // startingSince returns when an unready pod began to start. A sidecar's restart doesn't reset that time for the
 // other containers.
@@ -34,8 +36,8 @@ func (d *decider) slowerThanTrial(w *Workload) failure {
 // downAfterRollback returns a failure if, after a rejection or a failure on the stable content, w has no ready
 // pod and a pod has exceeded startLimit.
 func (d *decider) downAfterRollback(w *Workload) failure {
-	returned := d.memory.FailsOnStable || d.memory.Failure != ""
-	if !returned || w.hasReadyPod() {
+	hasFailedBefore := d.memory.FailsOnStable || d.memory.Failure != ""
+	if !hasFailedBefore || w.hasReadyPod() {
 		return failure{}
 	}
 	for _, p := range d.stablePods(w) {
@@ -83,6 +85,7 @@ func (d *decider) slowestStart() (seconds int64) {
 			case len(p.Exits) > 0:
 				seconds = max(seconds, d.memory.StartSeconds)
 			case p.Ready:
+				// Record at least one second, because 0 means unknown.
 				seconds = max(seconds, int64(p.startDuration().Seconds()), 1)
 			}
 		}

@@ -9,6 +9,11 @@ import (
 	store "github.com/conclave-dev/conclave/pkg/client"
 )
 
+// This file evaluates the workloads on the stable content, their current configuration. A candidate (new
+// configuration) is blamed for a failure only in comparison with that. A baseline exit is a container exit from
+// which pods recover on the stable content. SharedTime is when the workloads' own ConfigMaps and Secrets got a
+// candidate.
+
 // stableHealth is a workload's health on the stable content.
 type stableHealth struct {
 	// working counts the pods that work. unhealthy counts the pods that fail or have lost their readiness.
@@ -76,11 +81,11 @@ func (d *decider) likelyBaselineExits(w *Workload) (likely baselineExits) {
 // evaluateStable fills d.stable, and records whether the group fails on the stable content. FailingTime marks
 // the start of a failure, and FailsOnStable is set once it has lasted for confirmTime.
 func (d *decider) evaluateStable() {
-	m := &d.memory
+	memory := &d.memory
 	if !d.hasStableContent() {
-		m.FailingTime = nil
+		memory.FailingTime = nil
 		// During the rollback of a candidate, an earlier failure on the stable content still counts.
-		m.FailsOnStable = m.FailsOnStable && m.SharedTime != nil
+		memory.FailsOnStable = memory.FailsOnStable && memory.SharedTime != nil
 		return
 	}
 	d.stable = map[*Workload]stableHealth{}
@@ -93,19 +98,20 @@ func (d *decider) evaluateStable() {
 	}
 	switch {
 	case someFails:
-		m.FailingTime = cmp.Or(m.FailingTime, statusTime(d.now))
-		m.FailsOnStable = m.FailsOnStable || d.now.Sub(m.FailingTime.Time) >= confirmTime
+		memory.FailingTime = cmp.Or(memory.FailingTime, statusTime(d.now))
+		memory.FailsOnStable = memory.FailsOnStable || d.now.Sub(memory.FailingTime.Time) >= confirmTime
 	case allWork:
-		if m.RescueFailed {
-			// learnExitsInRescue may have taken them from the candidate.
-			m.Habits = slices.DeleteFunc(m.Habits, isLateCrash)
+		if memory.RescueFailed {
+			// Drop the late crashes from the baseline exits, since learnExitsInRescue may have seen them only on
+			// the candidate.
+			memory.Habits = slices.DeleteFunc(memory.Habits, isLateCrash)
 		}
-		m.StartSeconds = d.slowestStart()
+		memory.StartSeconds = d.slowestStart()
 		d.forgetStableFailure()
 		d.verdict.Facts.Stable = store.StableWorked
 	default:
 		// FailsOnStable stays set until pods work, so that one outage doesn't count as several.
-		m.FailingTime = nil
+		memory.FailingTime = nil
 	}
 }
 
@@ -135,13 +141,13 @@ func (d *decider) failsOnStable(w *Workload) bool {
 // stableHealthOf evaluates w's pods on the stable content. One unhealthy pod among working pods doesn't fail the
 // workload.
 func (d *decider) stableHealthOf(w *Workload) stableHealth {
-	s := d.criteriaFor(w)
-	s.baselineExits = s.baselineExits.merge(d.likelyBaselineExits(w))
+	criteria := d.criteriaFor(w)
+	criteria.baselineExits = criteria.baselineExits.merge(d.likelyBaselineExits(w))
 	health := stableHealth{workingSince: d.now}
 	var failing []failure
 	var templateFailure, readinessFailure failure
 	for _, p := range d.stablePods(w) {
-		state, f := p.classify(s)
+		state, f := p.classify(criteria)
 		switch {
 		case state == podBlocked:
 		case state == podWorking:
@@ -159,6 +165,8 @@ func (d *decider) stableHealthOf(w *Workload) stableHealth {
 			readinessFailure = cmp.Or(readinessFailure, f, p.newFailure(store.ReasonProbe, "was ready, and now no pod is"))
 		}
 	}
+	// The workload fails if its current template has a failing pod and no working one, if several pods fail and
+	// too few work, if it has lost its last ready pod, or if its pods are far too slow to start.
 	switch {
 	case templateFailure.exists() && !health.works:
 		health.failure = templateFailure

@@ -10,6 +10,11 @@ import (
 	store "github.com/conclave-dev/conclave/pkg/client"
 )
 
+// This file decides the phase Trial, in which extra pods run the candidate (new configuration) while the
+// workloads keep the stable (current) content. A trial passes once its pods have worked for the bake time, and
+// the update of the workloads follows. A failed trial rejects the candidate only if the stable content works.
+// Otherwise it is inconclusive, and listed in status.rollout.excused.
+
 const (
 	// maxBackOff is how long a trial pod may stay in crash back-off while its workload is down too. The trial is
 	// then replaced, because a new pod starts at once.
@@ -63,11 +68,11 @@ func (d *decider) decideTrial() {
 	d.planRollback()
 	if d.anyMember(func(m *Member) bool { return m.isChanged() && m.Immutable }) {
 		d.verdict.Facts.Update = store.UpdateBlocked
-		d.wait(store.WaitRoom, "Release %s can't reach an immutable object of the group. See the status of that object's ConfigExport.", d.release)
+		d.reportWaiting(store.WaitRoom, "Release %s can't reach an immutable object of the group. See the status of that object's ConfigExport.", d.release)
 		return
 	}
 	if !d.readyForTrial() {
-		d.wait(store.WaitProgress, "The workloads must return to the stable content before release %s is tried.%s",
+		d.reportWaiting(store.WaitProgress, "The workloads must return to the stable content before release %s is tried.%s",
 			d.release, d.rollbackBlockedNote())
 		return
 	}
@@ -81,13 +86,14 @@ func (d *decider) decideTrial() {
 	case byOutcome[trialWorse] != nil:
 		d.rejectTrial(byOutcome[trialWorse])
 	case byOutcome[trialNeedsRestart] != nil:
+		// Retries is part of trialName, so the next decision creates new trials.
 		d.memory.Retries++
 		d.plan.Trials = nil
-		d.wait(store.WaitProgress, "The trial of release %s starts again.%s", d.release, d.outageRemedy())
+		d.reportWaiting(store.WaitProgress, "The trial of release %s starts again.%s", d.release, d.outageRemedy())
 	case byOutcome[trialInconclusive] != nil:
 		d.markInconclusive(runs)
 		r := byOutcome[trialInconclusive]
-		d.wait(store.WaitRoom, "Trial %s. That is no verdict on release %s, because %s doesn't work on the stable content either. "+
+		d.reportWaiting(store.WaitRoom, "Trial %s. That is no verdict on release %s, because %s doesn't work on the stable content either. "+
 			"Correct its template, the keys or what it depends on.", d.failedPods(r.name)[0].Failure, d.release, r.workload)
 	default:
 		d.bakeTrials(runs)
@@ -102,7 +108,7 @@ func (d *decider) outageRemedy() string {
 	return " Its last pod failed, and so do those on the stable content. Correct the template, the keys or what they depend on."
 }
 
-// readyForTrial reports whether the shared objects have the stable content, and the rollback of an earlier
+// readyForTrial reports whether the exports' objects have the stable content, and the rollback of an earlier
 // candidate has ended or can't end. If the workloads fail on the stable content and all allow a trial, it
 // doesn't wait for the pods' rollback.
 func (d *decider) readyForTrial() bool {
@@ -219,12 +225,13 @@ func (d *decider) rejectTrial(r *trialRun) {
 // bakeTrials handles trials that haven't failed. It begins the update once they have worked for long enough, and
 // the channel allows it.
 func (d *decider) bakeTrials(runs []*trialRun) {
+	// In a rescue, a workload fails on the stable content, so it may get the candidate before the last step.
 	rescue := d.stableFailure(d.affected).exists()
 	var working []string
 	allWork, allPassed := true, true
 	for _, r := range runs {
 		if r.blocker.exists() && !r.waived {
-			d.wait(store.WaitRoom, "The trial of release %s can't run: %s. %s",
+			d.reportWaiting(store.WaitRoom, "The trial of release %s can't run: %s. %s",
 				d.release, r.blocker.Text, d.blockedTrialRemedy(r))
 			return
 		}
@@ -234,23 +241,24 @@ func (d *decider) bakeTrials(runs []*trialRun) {
 	}
 	slices.Sort(working)
 	d.verdict.Facts.Pods = store.JoinPods(working)
+	// No trial pod runs, because every trial was waived, or no workload allows one.
 	if allWork && len(working) == 0 {
 		d.memory.NoTrial = true
 		d.verdict.Facts.Trial = false
 	}
 	switch {
 	case !allWork:
-		d.wait(store.WaitProgress, "The trial of release %s waits for its pods to be ready, for up to %v.%s",
+		d.reportWaiting(store.WaitProgress, "The trial of release %s waits for its pods to be ready, for up to %v.%s",
 			d.release, d.advice.Timeout, d.outageRemedy())
 	case d.triesStableAgain():
-		d.wait(store.WaitRoom, "The workloads failed on release %s too, so they try it and the stable content in turn. "+
+		d.reportWaiting(store.WaitRoom, "The workloads failed on release %s too, so they try it and the stable content in turn. "+
 			"Correct their templates, the keys or what they depend on.", d.release)
 	case !rescue && slices.ContainsFunc(d.affected, d.awaitsStableHealth):
-		d.wait(store.WaitProgress, "Release %s waits until the pods show whether they work on the stable content.", d.release)
+		d.reportWaiting(store.WaitProgress, "Release %s waits until the pods show whether they work on the stable content.", d.release)
 	case allPassed && (d.advice.Last || (rescue && d.advice.Rescue)):
 		d.beginUpdate(runs)
 	case len(working) == 0:
-		d.wait(store.WaitProgress, "The workloads get release %s in the rollout's last step.", d.release)
+		d.reportWaiting(store.WaitProgress, "The workloads get release %s in the rollout's last step.", d.release)
 	default:
 		d.verdict.State = store.ReaderAccepted
 		d.setReady(v1.ReasonProgressing, "Release %s is on trial in %s.",
@@ -317,7 +325,7 @@ func (d *decider) beginUpdate(runs []*trialRun) {
 	})
 	d.verdict.Facts.Trial = false
 	d.verdict.Facts.Pods = ""
-	d.wait(store.WaitProgress, "The workloads are getting release %s.", d.release)
+	d.reportWaiting(store.WaitProgress, "The workloads are getting release %s.", d.release)
 }
 
 // workingPods names the trial's pods that work.

@@ -11,6 +11,11 @@ import (
 	store "github.com/conclave-dev/conclave/pkg/client"
 )
 
+// This file decides the phases Updating and Updated, in which the workloads' own pods move from the stable
+// (current) content to the candidate. Once all are replaced, they must work for a set time, the last bake. The
+// tolerance is the share of pods that the channel allows to fail. Beyond it, the first failure restarts the
+// bake, and the second rejects the candidate. A trial is the earlier test in extra pods.
+
 const (
 	// maxFailures is how many failures beyond the tolerance an update survives.
 	maxFailures = 1
@@ -27,7 +32,8 @@ type updateSummary struct {
 	// working names the new pods that work.
 	working []string
 	// wanted is the sum of the workloads' replicas.
-	wanted   int
+	wanted int
+	// starting counts the new pods that neither work nor fail yet.
 	starting int
 	// young counts the pods whose first start hasn't yet taken confirmTime longer than usual.
 	young int
@@ -46,8 +52,10 @@ type updateSummary struct {
 	// outdated is set if any workload has pods of an old template, belowMinimum if it has too few working new
 	// pods, and down if it has too few ready pods of any template.
 	outdated, belowMinimum, down bool
-	blocker                      Blocker
-	templates                    []string
+	// blocker says why Kubernetes can't run a new pod.
+	blocker Blocker
+	// templates holds the hash of each workload's pod template.
+	templates []string
 }
 
 // decideUpdate evaluates the workloads' rolling update to the candidate, and then their last bake.
@@ -60,7 +68,7 @@ func (d *decider) decideUpdate() {
 		return
 	}
 	if d.anyMember(func(m *Member) bool { return m.isChanged() && m.Delivered != m.Candidate }) {
-		d.wait(store.WaitProgress, "The workloads are getting release %s.", d.release)
+		d.reportWaiting(store.WaitProgress, "The workloads are getting release %s.", d.release)
 		if d.anyMember(func(m *Member) bool { return m.isChanged() && m.Refused }) {
 			d.verdict.Facts.Update = store.UpdateBlocked
 		}
@@ -149,7 +157,7 @@ func (d *decider) newPods(w *Workload) (pods []trackedPod) {
 }
 
 // addPods adds a workload and its new pods to the summary.
-func (u *updateSummary) addPods(w *Workload, pods []trackedPod, s podCriteria, usualStart time.Duration) {
+func (u *updateSummary) addPods(w *Workload, pods []trackedPod, criteria podCriteria, usualStart time.Duration) {
 	working := 0
 	for i := range pods {
 		t := &pods[i]
@@ -160,22 +168,22 @@ func (u *updateSummary) addPods(w *Workload, pods []trackedPod, s podCriteria, u
 		case podStarting:
 			u.starting++
 		}
-		if t.state == podStarting && len(t.Exits) == 0 && s.now.Sub(t.Started) < confirmTime+usualStart {
+		if t.state == podStarting && len(t.Exits) == 0 && criteria.now.Sub(t.Started) < confirmTime+usualStart {
 			u.young++
 		}
 		if t.history.Lapses > 1 && t.history.Failures == 0 {
 			u.flapping++
 		}
-		if t.restartsBake(s) {
+		if t.restartsBake(criteria) {
 			u.ignoredExit = t.exitFailure(t.lastExit())
 		}
 	}
 	u.wanted += w.Replicas
 	u.templates = append(u.templates, w.Template)
-	u.outdated = u.outdated || w.hasOutdatedPod(s.now)
+	u.outdated = u.outdated || w.hasOutdatedPod(criteria.now)
 	u.belowMinimum = u.belowMinimum || working < w.minAvailable()
 	u.down = u.down || w.readyPods() < w.minAvailable()
-	u.blocker = cmp.Or(u.blocker, w.blocker(s.now))
+	u.blocker = cmp.Or(u.blocker, w.blocker(criteria.now))
 }
 
 // stuckPods returns the names of the outdated pods that hold up a workload's update.
@@ -305,7 +313,7 @@ func (d *decider) causeInUpdate() store.WithdrawalCause {
 // works again.
 func (d *decider) alternateContents(f failure) {
 	d.verdict.Facts.Update = store.UpdateBlocked
-	d.wait(store.WaitRoom, "The workloads fail on release %s as on the stable content: %s. They return to the stable content after %v. "+
+	d.reportWaiting(store.WaitRoom, "The workloads fail on release %s as on the stable content: %s. They return to the stable content after %v. "+
 		"Correct their templates, the keys or what they depend on.", d.release, f.text, candidateTurn)
 	if d.now.Sub(d.memory.Progress.Time.Time) >= candidateTurn {
 		d.forgetAttempt()
@@ -334,17 +342,18 @@ func (d *decider) awaitUpdate(u *updateSummary) {
 	switch {
 	case idle && u.blocker.exists() && stalledFor >= stallTime:
 		d.verdict.Facts.Update = store.UpdateBlocked
-		d.wait(store.WaitRoom, "The update to release %s can't go on: %s. Remove that cause, or commit other keys.",
+		d.reportWaiting(store.WaitRoom, "The update to release %s can't go on: %s. Remove that cause, or commit other keys.",
 			d.release, u.blocker.Text)
 	case idle && stalledFor > d.advice.Timeout:
 		d.verdict.Facts.Update = store.UpdateBlocked
-		d.wait(store.WaitRoom, "The update to release %s makes no progress, but no new pod fails. "+
+		d.reportWaiting(store.WaitRoom, "The update to release %s makes no progress, but no new pod fails. "+
 			"Look for an old pod that is unready or slow to stop, and delete it.", d.release)
 	default:
-		d.wait(store.WaitProgress, "The workloads are getting release %s: %d of %d new pods are ready.",
+		d.reportWaiting(store.WaitProgress, "The workloads are getting release %s: %d of %d new pods are ready.",
 			d.release, d.memory.Progress.Ready, u.wanted)
 	}
-	// An update without a new pod only waits for an old one to stop.
+	// An update without a new pod only waits for an old one to stop. So it looks broken only if new pods are
+	// overdue, or the workloads were failing before.
 	looksBroken := u.young == 0 && (!idle || d.memory.FailsOnStable)
 	if u.down && len(u.working) == 0 && looksBroken && stalledFor >= stallTime {
 		// No working pod would lose the candidate, and the next keys may be the fix.
@@ -361,23 +370,23 @@ func (d *decider) lastBake(u *updateSummary) {
 	canDelay := d.in.Level >= store.RetryLevel
 	switch {
 	case u.failures > 0 && (justFailed || u.recovering > 0):
-		d.wait(store.WaitProgress, "The last bake of release %s starts again, because %s. One more failure rejects it.",
+		d.reportWaiting(store.WaitProgress, "The last bake of release %s starts again, because %s. One more failure rejects it.",
 			d.release, u.failure.text)
 	case u.ignoredExit.exists():
-		d.wait(store.WaitProgress, "The last bake of release %s starts again, because %s.",
+		d.reportWaiting(store.WaitProgress, "The last bake of release %s starts again, because %s.",
 			d.release, u.ignoredExit.text)
 	case u.belowMinimum && u.starting == 0 && u.blocker.exists():
 		if !strings.HasSuffix(u.blocker.Text, onLostNode) { // Kubernetes replaces such a pod by itself.
 			d.verdict.Facts.Update = store.UpdateBlocked
 		}
-		d.wait(store.WaitPods, "The last bake of release %s can't end, because only %d of %d pods work: %s. Remove that cause, or lower the replicas.",
+		d.reportWaiting(store.WaitPods, "The last bake of release %s can't end, because only %d of %d pods work: %s. Remove that cause, or lower the replicas.",
 			d.release, len(u.working), u.wanted, u.blocker.Text)
 		d.plan.Reason = v1.ReasonCandidateBlocked
 	case u.belowMinimum || (u.starting > 0 && canDelay):
-		d.wait(store.WaitPods, "The last bake of release %s waits for pods to be ready: %d of %d work.",
+		d.reportWaiting(store.WaitPods, "The last bake of release %s waits for pods to be ready: %d of %d work.",
 			d.release, len(u.working), u.wanted)
 	case u.flapping*2 > u.wanted:
-		d.wait(store.WaitPods, "The last bake of release %s waits for %d pods to stay ready for %v.",
+		d.reportWaiting(store.WaitPods, "The last bake of release %s waits for %d pods to stay ready for %v.",
 			d.release, u.flapping, d.advice.Bake)
 	default:
 		d.verdict.State = store.ReaderAccepted

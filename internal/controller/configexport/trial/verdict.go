@@ -11,6 +11,10 @@ import (
 	store "github.com/conclave-dev/conclave/pkg/client"
 )
 
+// This file builds a decision's output for a group of ConfigExports, its members. Each member sends its channel
+// a verdict on the release that it was given: accepted, rejected, still applying, or leaving (it has no pods to
+// judge by). The candidate is the release under test. Notes go into the Ready condition, for users.
+
 // ShouldReport reports whether a group with these workloads sends verdicts to its channel. It does if a workload
 // gives a verdict or, from store.RetryLevel on, to say that none has replicas.
 func ShouldReport(workloads []Workload, level int) bool {
@@ -18,6 +22,7 @@ func ShouldReport(workloads []Workload, level int) bool {
 	return givesVerdict || (level >= store.RetryLevel && haveNoReplicas(workloads))
 }
 
+// haveNoReplicas reports whether there are workloads, and all are scaled to zero.
 func haveNoReplicas(workloads []Workload) bool {
 	return len(workloads) > 0 && !slices.ContainsFunc(workloads, func(w Workload) bool { return !w.hasNoReplicas() })
 }
@@ -65,6 +70,7 @@ func (d *decider) verdictOf(m *Member) store.Verdict {
 	hasCandidate := m.Document.Candidate && m.Document.Channel.Rollout == d.advice.Rollout
 	switch {
 	case hasCandidate && d.rejectsCandidate():
+		// Report the rejection, even if this member's own workloads give no verdict.
 	case !slices.ContainsFunc(d.monitored, m.restarts):
 		v = leavingVerdict(m.ownWorkloads(d.in.Workloads))
 	case d.release != "" && !hasCandidate: // The group's verdict isn't about this member's document.
@@ -140,9 +146,9 @@ func (d *decider) notes() (notes []string) {
 func (d *decider) workingPodsNote() string {
 	working, restarting, wanted := 0, 0, 0
 	for _, w := range d.monitored {
-		b := d.stableHealthOf(w)
-		working += min(b.working, w.Replicas)
-		restarting += b.restarting
+		health := d.stableHealthOf(w)
+		working += min(health.working, w.Replicas)
+		restarting += health.restarting
 		wanted += w.Replicas
 	}
 	note := fmt.Sprintf("%d of %d pods work.", working, wanted)

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// Workload is one entry of spec.restart.
+// Workload is the observed state of one entry of a ConfigExport's spec.restart, such as a Deployment.
 type Workload struct {
 	Kind, Name string
 	Replicas   int
@@ -20,8 +20,9 @@ type Workload struct {
 	Stale bool
 	// Links has an entry for each export that restarts the workload, by the export's name.
 	Links map[string]Link
-	// NoTrial says why the workload allows no trial pod. NoVerdict says why its pods give no verdict, such as an
-	// update that can't finish by itself. Both are normally empty.
+	// NoTrial says why the workload allows no trial pod, an extra pod that tests new configuration. NoVerdict
+	// says why its pods' health doesn't count in a rollout, such as an update that can't finish by itself. Both
+	// are normally empty.
 	NoTrial, NoVerdict string
 	// NoProbe is set if no container has a readiness probe.
 	NoProbe bool

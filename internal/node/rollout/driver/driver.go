@@ -77,7 +77,7 @@ func (d *Driver) Answer(ctx context.Context, from raft.MemberID, request []byte)
 	return d.calls.serve(ctx, from, request)
 }
 
-// Readers returns the gate's access to the leader's table of readers.
+// Readers returns the leader's table of readers, for package gate, which serves the clients' requests.
 func (d *Driver) Readers() gate.Readers { return d.readers }
 
 // Rollouts returns the gate's access to the progress and checks of running rollouts.

@@ -18,7 +18,8 @@ import (
 type callKind byte
 
 const (
-	// A follower serves only callPing and CallSurvey.
+	// A follower serves only callPing and CallSurvey. callReports delivers a batch of readers' reports, and
+	// callReaders lists the readers.
 	callPing    callKind = 1
 	callReports callKind = 2
 	callReaders callKind = 3

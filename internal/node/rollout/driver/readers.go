@@ -27,7 +27,8 @@ const (
 	stallLimit = 10 * time.Second
 )
 
-// readers sends this member's reports to the leader, and keeps the table while it leads.
+// readers forwards the reports in which this Raft member's clients say whether their configuration works. It
+// sends them to the leader and, while this member leads, keeps all members' reports in a table.
 type readers struct {
 	calls    *leaderCalls
 	maxBytes int64
@@ -139,7 +140,7 @@ func (r *readers) flush(ctx context.Context) error {
 // readers move to other members.
 func (r *readers) pingMembers(ctx context.Context) {
 	self := r.calls.member
-	for old := map[raft.MemberID]bool{}; bounded.SleepAligned(ctx, pingInterval); {
+	for tooOld := map[raft.MemberID]bool{}; bounded.SleepAligned(ctx, pingInterval); {
 		if !r.calls.isLeader() {
 			continue
 		}
@@ -152,14 +153,14 @@ func (r *readers) pingMembers(ctx context.Context) {
 			}
 		}
 		pings.Wait()
-		stillOld := map[raft.MemberID]bool{}
+		stillTooOld := map[raft.MemberID]bool{}
 		for i, m := range members {
-			if errors.Is(errs[i], transport.ErrNotServed) || (errs[i] != nil && old[m.ID]) {
-				stillOld[m.ID] = true
+			if errors.Is(errs[i], transport.ErrNotServed) || (errs[i] != nil && tooOld[m.ID]) {
+				stillTooOld[m.ID] = true
 				cause := fmt.Sprintf("member %s runs a version that forwards no reports, so upgrade it", m.Name)
 				_ = r.withTable(func(t *readertable.Table, now time.Time) { t.MarkIncomplete(cause, now) })
 			}
 		}
-		old = stillOld
+		tooOld = stillTooOld
 	}
 }

@@ -18,6 +18,8 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
+// These calls ask the leader for a rollout's progress, or tell it that an external check has passed, or has run
+// without a result yet.
 const (
 	callProgress callKind = 16
 	callPass     callKind = 17
@@ -48,7 +50,8 @@ type rollouts struct {
 // runningRollout is the leader's in-memory state of a rollout.
 type runningRollout struct {
 	// Only the goroutine of rollouts.run uses timers, effects, due and reverts.
-	timers  rollout.Timers
+	timers rollout.Timers
+	// effects caches how the new release changes each document that readers request.
 	effects map[readertable.Request]rollout.Effect
 	// due is the time of the next decision.
 	due time.Time
@@ -71,6 +74,7 @@ func newRollouts(o *Options, calls *leaderCalls, readers *readers) *rollouts {
 	})
 	handleCall(calls, callPass, func(_ context.Context, p gate.CheckResult) (struct{}, error) {
 		r.withRollout(p.Start, func(state *runningRollout) {
+			// A late pass from an earlier step must not replace a newer one.
 			if p.Step >= state.passes[p.Check].Step {
 				state.passes[p.Check] = rollout.Pass{Step: p.Step, At: time.Now()}
 			}
@@ -215,6 +219,7 @@ func (r *rollouts) addEffects(
 func (r *rollouts) propose(ctx context.Context, namespace string, old, next *config.Channel) bool {
 	ctx, cancel := context.WithTimeout(ctx, r.writeTimeout)
 	defer cancel()
+	// This linearizable read is the barrier.
 	if _, _, err := r.store.View(ctx, config.ReadOptions{}); err != nil || !r.calls.isLeader() {
 		return false
 	}

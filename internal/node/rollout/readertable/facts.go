@@ -12,19 +12,23 @@ import (
 // maxPods limits the names in Facts.Pods.
 const maxPods = 20
 
-// Facts are the attributes that a reader reports in the header Conclave-Reader-Facts. docs/reference/api.md
-// describes them.
+// Facts are the attributes that a reader reports in the header Conclave-Reader-Facts, such as "kind=agent;
+// stable=failed". PackedFacts explains the flags, and docs/reference/api.md has the syntax.
 type Facts struct {
-	Kind       string `json:",omitempty"`
-	Stable     string `json:",omitempty"`
-	Waiting    string `json:",omitempty"`
+	Kind string `json:",omitempty"`
+	// Stable is "worked" or "failed" if the reader knows how it does on the stable release.
+	Stable  string `json:",omitempty"`
+	Waiting string `json:",omitempty"`
+	// Pods names the pods that an export's verdict covers, separated by commas.
 	Pods       string `json:",omitempty"`
 	Exited     bool   `json:",omitempty"`
 	ExitStatus uint8  `json:",omitempty"`
 	Unverified bool   `json:",omitempty"`
 	NoTrial    bool   `json:",omitempty"`
 	Trial      bool   `json:",omitempty"`
-	Cause      string `json:",omitempty"`
+	// Cause classifies an export's rejection, for the decision about a retry.
+	Cause string `json:",omitempty"`
+	// Group is the common name of exports that share a workload, and so must get the same release.
 	Group      string `json:",omitempty"`
 	Update     string `json:",omitempty"`
 	NoReplicas bool   `json:",omitempty"`
@@ -59,7 +63,7 @@ const (
 	WaitPods
 )
 
-// Update says whether an export has given the candidate to its workloads.
+// Update says whether an export has given the candidate, the release being rolled out, to its workloads.
 type Update uint8
 
 const (
@@ -186,11 +190,11 @@ func (f *Facts) Pack() PackedFacts {
 }
 
 // unpack returns the facts that a list of readers shows.
-func (t PackedFacts) unpack(with rowTexts) Facts {
+func (p PackedFacts) unpack(texts rowTexts) Facts {
 	return Facts{
-		Kind: kinds[t.Kind], Waiting: waits[t.Waits], Pods: with.pods, Group: with.group, NoReplicas: t.NoReplicas,
-		Exited: t.Exited, Unverified: t.Unverified, NoTrial: t.NoTrial, Trial: t.Trial,
-		ExitStatus: t.ExitStatus,
+		Kind: kinds[p.Kind], Waiting: waits[p.Waits], Pods: texts.pods, Group: texts.group, NoReplicas: p.NoReplicas,
+		Exited: p.Exited, Unverified: p.Unverified, NoTrial: p.NoTrial, Trial: p.Trial,
+		ExitStatus: p.ExitStatus,
 	}
 }
 

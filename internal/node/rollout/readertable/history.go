@@ -2,6 +2,11 @@ package readertable
 
 import "time"
 
+// A single report can't show that a reader has crashed and restarted, or how long it has worked. This file
+// derives that from the sequence of its reports. A report's Rollout is the ID of the rollout whose candidate
+// (new release) the reader is given, or 0 for the stable release. Its Revision is 0 if the reader doesn't have
+// that document yet. seen is the report's time, and a member is the Raft member that forwarded it.
+
 const (
 	// MinHealthyTime is how long a program must run after a failure to count as working again.
 	MinHealthyTime = 30 * time.Second
@@ -292,6 +297,7 @@ func (r *row) recordFailure(f failure, seen time.Duration) {
 		if r.StableAtFailure == Unknown {
 			r.StableAtFailure = Fails
 		}
+	// This is the first failure in a newer rollout, or it repeats one that didn't count against the candidate.
 	case f.rollout > r.failed, repeated && r.StableAtFailure != Works:
 		r.failed = f.rollout
 		r.failure = indexOrZero(reasons, f.reason)

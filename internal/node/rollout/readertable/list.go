@@ -19,7 +19,7 @@ type Query struct {
 	Prefix string
 	// Channel, unless empty, selects the readers of one channel.
 	Channel string
-	// Stable is that channel's StableSince.
+	// Stable is the revision at which that channel's stable release became stable (Channel.StableSince).
 	Stable uint64
 
 	// State, unless empty, selects the readers in one state. It and the fields below narrow Page.Rows, but not
@@ -33,7 +33,9 @@ type Query struct {
 
 // Cursor is a position in the order of rows: by name, identity and request.
 type Cursor struct {
-	Who     string
+	// Who is the reader's name, a zero byte and its identity.
+	Who string
+	// Request is the table's ID of the reader's request.
 	Request uint64
 }
 
@@ -72,7 +74,8 @@ type Listed struct {
 
 // DocumentReaders counts the readers of a document that report, or are in a crash back-off.
 type DocumentReaders struct {
-	Request                   *Request
+	Request *Request
+	// Working counts the readers that accept their document, and Failing those that fail on the stable release.
 	Readers, Working, Failing int
 	// FailingExports counts the failing readers that are exports.
 	// Rescued counts the failing readers that work on a candidate, or are updating to it.
@@ -81,6 +84,7 @@ type DocumentReaders struct {
 
 type documentCounts map[*request]*DocumentReaders
 
+// add counts a row for its document. failing says whether the reader fails on the stable release.
 func (c documentCounts) add(r *row, state State, failing bool) {
 	if state == Leaving || (state == Silent && !failing) {
 		return
@@ -195,6 +199,7 @@ func (q *Query) stateOf(r *row, silentCutoff time.Duration) State {
 	return Silent
 }
 
+// selects reports whether a request matches the query's Channel and Prefix.
 func (q *Query) selects(r *Request) bool {
 	if q.Channel != "" && q.Channel != r.Channel {
 		return false

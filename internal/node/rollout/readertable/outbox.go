@@ -34,7 +34,8 @@ type Outbox struct {
 	queue           []queuedReport
 	// added counts all reports that were ever added, and drops counts the evictions.
 	added, drops uint64
-	lost         map[string]bool
+	// lost has the namespaces whose dropped reports the leader doesn't know of yet.
+	lost map[string]bool
 }
 
 type queuedReport struct {
@@ -79,6 +80,7 @@ func (o *Outbox) evict() {
 		}
 		sizes[namespace] -= q.bytes()
 		o.bytes -= q.bytes()
+		// One entry beyond maxLost is enough for Next to set LostAll.
 		if len(o.lost) <= maxLost {
 			o.lost[namespace] = true
 		}

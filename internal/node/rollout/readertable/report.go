@@ -28,7 +28,7 @@ var (
 )
 
 // Report is one reader's verdict on its document, with the details that the serving node adds. Row describes the
-// fields.
+// fields that have no comment here.
 type Report struct {
 	Identity string `json:",omitempty"`
 	Teams    string `json:",omitempty"`
@@ -36,9 +36,11 @@ type Report struct {
 	Request  Request
 	State    State
 	Reason   string `json:",omitempty"`
+	// Revision is that of the document that the verdict is about, or 0 if the reader's document is outdated.
 	Revision uint64 `json:",omitempty"`
-	Rollout  uint64 `json:",omitempty"`
-	Facts    Facts  `json:",omitzero"`
+	// Rollout is the ID of the rollout whose candidate (new release) the reader is given, or 0.
+	Rollout uint64 `json:",omitempty"`
+	Facts   Facts  `json:",omitzero"`
 	// Step is the rollout's step, and Stable is the channel's StableSince. Members of 0.3.0 omit them.
 	Step   uint8  `json:",omitempty"`
 	Stable uint64 `json:",omitempty"`
@@ -53,8 +55,8 @@ type Report struct {
 	Number uint64
 }
 
-// ParseReport reads a Conclave-Reader header into a report's Name, State, Reason and
-// Started. The caller clears Started if the request names a document.
+// ParseReport reads a Conclave-Reader header, such as "web-0; state=rejected; reason=crash", into a report's
+// Name, State, Reason and Started. The caller clears Started if the request names a document.
 func ParseReport(header string) (Report, error) {
 	name, parameters, _ := strings.Cut(header, ";")
 	r := Report{Name: strings.TrimSpace(name), State: Applying}
@@ -74,6 +76,7 @@ func ParseReport(header string) (Report, error) {
 			r.State, r.Started = State(value), State(value) == Applying
 		case key == "state":
 			return r, fmt.Errorf("state %.80q is unknown; use applying, accepted, rejected or leaving", value)
+		// A reader can give neither the empty reason nor ReasonRestarted, which only the leader infers.
 		case key == "reason" && slices.Contains(reasons[1:len(reasons)-1], value):
 			r.Reason = value
 		case key == "reason":
@@ -102,8 +105,8 @@ func (r *Request) textBytes() int64 {
 		len(r.Format) + len(r.Profile) + len(r.Separator))
 }
 
-// fairShare returns the largest share such that the sizes, each cut to it, fit the budget.
-// It sorts sizes.
+// fairShare returns the largest share such that the sizes, each cut to it, fit the budget. For the sizes 1, 8
+// and 9 and a budget of 11, that is 5. It sorts sizes, which must not be empty.
 func fairShare(sizes []int64, budget int64) int64 {
 	slices.Sort(sizes)
 	for i, size := range sizes {

@@ -33,8 +33,8 @@ type Request struct {
 	Namespace string
 	// Channel is empty for a reader of the live keys.
 	Channel string
-	// Layers are the prefix and its overlays, and Keys are the selected keys, both as in
-	// rendercache.Key.
+	// Layers are the prefix and its overlays, and Keys are the selected keys. Both lists are separated by zero
+	// bytes, as in rendercache.Key.
 	Layers, Keys               string
 	Format, Profile, Separator string
 	KeepCase                   bool
@@ -59,7 +59,8 @@ func (r *Request) Name() string {
 
 // Row is the leader's state for one reader and request.
 //
-// A rollout is identified by its starting revision, config.Rollout.Start.
+// A rollout is identified by its starting revision, config.Rollout.Start. Its candidate is the release that it
+// rolls out.
 type Row struct {
 	// Identity is the caller's subject, or empty for an anonymous caller.
 	Identity, Name string
@@ -91,7 +92,8 @@ type Row struct {
 	Group   string  `json:"-"`
 	// FailedInTrial is set if Failure happened in an export's trial (canary) pod.
 	FailedInTrial bool `json:"-"`
-	cause         uint8
+	// cause is an index into causes.
+	cause uint8
 }
 
 // Cause returns the cause that an export gave for Failure, or "".

@@ -52,15 +52,19 @@ type row struct {
 	revision, rollout, failed uint64
 	History
 	// from and number identify the last report: its outbox, and the low bits of its Report.Number.
-	from, number           uint32
+	from, number uint32
+	// state is an index into states, and reason and failure are indexes into reasons.
 	state, reason, failure uint8
 	// cause and failedInTrial belong to failure.
 	cause         uint8
 	failedInTrial bool
-	nameBytes     uint8
-	hasTexts      bool
+	// nameBytes is the length of the name in readerID.
+	nameBytes uint8
+	// hasTexts is set if Table.texts has an entry for the row.
+	hasTexts bool
 }
 
+// request is a Request that its rows share, with their count.
 type request struct {
 	Request
 	id   uint64
@@ -71,8 +75,8 @@ type namespace struct {
 	// ring is the sentinel of a circular list of the rows, in the order in which their last reports arrived.
 	ring  row
 	bytes int64
-	// lost is when the namespace last lost a row or report.
-	lost time.Time
+	// lostAt is when the namespace last lost a row or report.
+	lostAt time.Time
 }
 
 // NewTable returns an empty table of at most maxBytes.
@@ -90,7 +94,7 @@ func (t *Table) Size() (rows int, bytes int64) { return len(t.rows), t.bytes }
 // MarkIncomplete records that reports of any namespace may be missing up to now.
 func (t *Table) MarkIncomplete(cause string, now time.Time) { t.since, t.gapCause = now, cause }
 
-const gapMemory = "reports were dropped for lack of memory; raise the members' memory limit"
+const gapCauseMemory = "reports were dropped for lack of memory; raise the members' memory limit"
 
 // Add records a node's batch.
 func (t *Table) Add(b *Batch, now time.Time) {
@@ -103,16 +107,17 @@ func (t *Table) Add(b *Batch, now time.Time) {
 	lostAll := b.LostAll
 	for _, name := range b.Lost {
 		if n := t.namespaces[name]; n != nil {
-			n.lost = now
+			n.lostAt = now
 		} else {
 			lostAll = true
 		}
 	}
 	if lostAll {
-		t.MarkIncomplete(gapMemory, now)
+		t.MarkIncomplete(gapCauseMemory, now)
 	}
 }
 
+// add applies one report to its row. from identifies the outbox that sent it.
 func (t *Table) add(from uint32, report *Report, now time.Time) {
 	if len(report.Name) > MaxNameBytes {
 		return
@@ -126,7 +131,7 @@ func (t *Table) add(from uint32, report *Report, now time.Time) {
 	case !existed:
 		r.JoinedAt, r.Since = seen, seen
 	case sameNode && int32(uint32(report.Number)-r.number) <= 0:
-		return // The node has repeated a batch.
+		return // The node has repeated a batch. The signed difference allows for numbers that wrap around.
 	case !sameNode && seen < r.seen:
 		r.recordLate(report, seen)
 		return
@@ -194,14 +199,15 @@ func (t *Table) setTexts(n *namespace, r *row, next rowTexts) {
 	}
 }
 
+// charge adds bytes, which may be negative, to the memory of a namespace and of the table.
 func (t *Table) charge(n *namespace, bytes int64) {
 	n.bytes += bytes
 	t.bytes += bytes
 }
 
-// drop removes a namespace's oldest rows while a condition holds, and the namespace
+// dropOldestRows removes a namespace's oldest rows while a condition holds, and the namespace
 // with its last row.
-func (t *Table) drop(name string, while func(*row) bool) (gone bool) {
+func (t *Table) dropOldestRows(name string, while func(*row) bool) (gone bool) {
 	n := t.namespaces[name]
 	for r := n.ring.newer; r != &n.ring; r = n.ring.newer {
 		if !while(r) {
@@ -233,10 +239,10 @@ func (t *Table) evict(now time.Time) {
 		if n.bytes <= share {
 			continue
 		}
-		n.lost = now
-		gone := t.drop(name, func(*row) bool { return n.bytes > share })
+		n.lostAt = now
+		gone := t.dropOldestRows(name, func(*row) bool { return n.bytes > share })
 		if gone { // The namespace's entry is gone, so record the loss for the whole table.
-			t.MarkIncomplete(gapMemory, now)
+			t.MarkIncomplete(gapCauseMemory, now)
 		}
 	}
 }
@@ -245,9 +251,10 @@ func (t *Table) evict(now time.Time) {
 func (t *Table) Forget(now time.Time) {
 	oldest := now.Sub(t.start) - ForgetAfter
 	for name, n := range t.namespaces {
-		gone := t.drop(name, func(r *row) bool { return r.seen <= oldest })
-		if gone && now.Sub(n.lost) < RefillTime {
-			t.MarkIncomplete(gapMemory, n.lost)
+		gone := t.dropOldestRows(name, func(r *row) bool { return r.seen <= oldest })
+		// The namespace's recent loss must outlive its entry.
+		if gone && now.Sub(n.lostAt) < RefillTime {
+			t.MarkIncomplete(gapCauseMemory, n.lostAt)
 		}
 	}
 }
@@ -263,8 +270,8 @@ func (n *namespace) each(yield func(*row) bool) {
 
 // gapOf returns the last time at which a namespace's reports may have been lost, and why.
 func (t *Table) gapOf(n *namespace) (time.Time, string) {
-	if n != nil && n.lost.After(t.since) {
-		return n.lost, gapMemory
+	if n != nil && n.lostAt.After(t.since) {
+		return n.lostAt, gapCauseMemory
 	}
 	return t.since, t.gapCause
 }

@@ -38,6 +38,7 @@ func Stage(name string, content io.Reader, prepare func(*os.File) error) error {
 	if err == nil {
 		_, err = io.Copy(file, content)
 	}
+	// Sync and Close always run. cmp.Or picks the first error.
 	if err = cmp.Or(err, file.Sync(), file.Close()); err != nil {
 		_ = os.Remove(name)
 	}

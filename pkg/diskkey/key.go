@@ -48,6 +48,7 @@ func Parse(data []byte) ([]Key, error) {
 		return nil, fmt.Errorf("it exceeds %d bytes; keep only the keys, one on each line", maxFileBytes)
 	}
 	var keys []Key
+	// Some editors start a file with a byte order mark.
 	for n, line := range strings.Split(strings.TrimPrefix(string(data), "\ufeff"), "\n") {
 		line = strings.TrimSpace(line)
 		if line == "" || line[0] == '#' {

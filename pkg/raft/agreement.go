@@ -141,8 +141,9 @@ func (r *Raft) StateHashed(s StateHash) {
 	r.compareAt(s.key())
 }
 
-// knowsStateIsWrong reports whether this member must stay out of comparisons. A forked member must
-// not park for its hash too: it would stop applying, and its backup would lack the newest writes.
+// knowsStateIsWrong reports whether this member must stay out of comparisons: it has stopped applying entries,
+// or it is forked (its log has another history than the leader's). A forked member must not park for its hash
+// too: it would stop applying, and the backup that it saves before its repair would lack the newest writes.
 func (r *Raft) knowsStateIsWrong() bool { return r.park.blocksApply() || r.park.forked() }
 
 // broadcastHash sends a hash to all other members. The zero hash only retracts the hashes of an earlier state.
@@ -181,7 +182,7 @@ func (r *Raft) tickHashResend() {
 // handleStateHash stores a peer's hash and compares the hashes at its index.
 func (r *Raft) handleStateHash(m *Message) {
 	membership := r.membership()
-	if _, member := membership.Member(m.From); !member {
+	if _, isMember := membership.Member(m.From); !isMember {
 		return
 	}
 	a := &r.agreement
@@ -189,12 +190,13 @@ func (r *Raft) handleStateHash(m *Message) {
 	if i < 0 {
 		// Forget removed members before adding a new one, so that the list stays bounded.
 		a.others = slices.DeleteFunc(a.others, func(o memberHashes) bool {
-			_, member := membership.Member(o.member)
-			return !member
+			_, isMember := membership.Member(o.member)
+			return !isMember
 		})
 		i = len(a.others)
 		a.others = append(a.others, memberHashes{member: m.From})
 	}
+	// A hash with index 0 is only a retraction, which update has handled.
 	if !a.others[i].update(m) || m.State.Index == 0 {
 		return
 	}
@@ -238,7 +240,7 @@ func (r *Raft) reportedHash(id MemberID, key hashKey) (StateHash, bool) {
 // that contradicts the member's own.
 func (r *Raft) compareAt(key hashKey) {
 	membership := r.membership()
-	if _, member := membership.Member(r.id); !member {
+	if _, isMember := membership.Member(r.id); !isMember {
 		return
 	}
 	r.updateDisagreement(key)
@@ -267,13 +269,13 @@ func (r *Raft) majorityAt(key hashKey) (StateHash, bool) {
 		if !known {
 			continue
 		}
-		won := tally(membership, func(id MemberID) ballot {
+		result := tally(membership, func(id MemberID) ballot {
 			if s, known := r.reportedHash(id, key); known && s == candidate {
 				return ballotGranted
 			}
 			return ballotRefused
 		})
-		if won == outcomeWon {
+		if result == outcomeWon {
 			return candidate, true
 		}
 	}

@@ -47,6 +47,8 @@ const (
 // uncommitted, and a truncation reverts it.
 func (r *Raft) ChangeMembership(id RequestID, change Change) {
 	next, reason := r.planChange(change)
+	// A majority of the new voters must be unparked (not quarantined for a wrong state). Otherwise they could
+	// not agree on the correct state.
 	if reason == ReasonNone && next.IsJoint() && !r.majorityUnparked(next.Voters) {
 		reason = ReasonParked
 	}
@@ -72,6 +74,7 @@ func (r *Raft) planChange(change Change) (Membership, Reason) {
 	if t, _ := r.log.term(r.log.committed); t != r.term {
 		return Membership{}, ReasonNotReady
 	}
+	// Like an entry that frees space, a change is still allowed at SpaceLow.
 	if !r.hasSpace(true) {
 		return Membership{}, ReasonDiskFull
 	}
@@ -141,6 +144,7 @@ func (r *Raft) planPromote(m *Membership, id MemberID) (Membership, Reason) {
 // instead requires recent contact, a small lag and at least one acknowledgement.
 func (r *Raft) checkPromotion(p *progress) Reason {
 	switch {
+	// boot is 0 until the learner's first reply.
 	case p == nil || p.boot == 0 || p.contactTicks >= r.config.ElectionTicksMin:
 		return ReasonNoContact
 	case p.diskFull:

@@ -56,6 +56,7 @@ func (r *Raft) tickDelivery() (stepDown bool) {
 		p := r.follower(id)
 		return id == r.id || (isActive(p) && p.undeliveredTicks < undeliveredTimeouts*r.config.ElectionTicksMax)
 	})
+	// The others can elect a leader if a quorum of them is reachable, has disk space and isn't quarantined.
 	return !canCommit && r.isQuorum(func(id MemberID) bool {
 		p := r.follower(id)
 		return isActive(p) && !p.diskFull && !p.parked

@@ -122,6 +122,7 @@ func (r *Raft) needsAppend(p *progress) bool {
 	if p.next > r.log.last {
 		return p.state == stateProbe
 	}
+	// A full disk accepts only no-ops, and only the first entry of a term can be a no-op.
 	return !p.diskFull || r.log.isFirstOfTerm(p.next)
 }
 
@@ -168,9 +169,9 @@ type transferBackoff struct {
 	stallTicks int
 }
 
-func (h *transferBackoff) tick() {
-	h.fullTicks = max(h.fullTicks-1, 0)
-	h.stallTicks = max(h.stallTicks-1, 0)
+func (b *transferBackoff) tick() {
+	b.fullTicks = max(b.fullTicks-1, 0)
+	b.stallTicks = max(b.stallTicks-1, 0)
 }
 
 // transferIfDiskUnhealthy starts a leadership transfer if this leader's disk is full or stalled. It then backs

@@ -36,10 +36,9 @@
 //
 // # Contract
 //
-// Inputs are Tick, Step, Propose, ReadIndex, ChangeMembership,
-// TransferLeadership, Saved, StateHashed, StateStuck, Applied, SnapshotSaved,
-// SnapshotSent, ForkBackupSaved, SetTime and SetSpace. After one or many of them the driver calls
-// Ready and does, in this order:
+// Inputs are Tick, Step, Propose, ReadIndex, ChangeMembership, TransferLeadership, Saved, StateHashed,
+// StateStuck, Applied, SnapshotSaved, SnapshotSent, Compacted, ForkBackupSaved, SetTime, SetSpace and
+// SetReclaiming. After one or many of them the driver calls Ready and does, in this order:
 //
 //  1. send Messages;
 //  2. hand Write to the storage, which makes Writes durable one after the other;

@@ -135,6 +135,8 @@ func (r *Raft) handlePreVote(m *Message) {
 		// ask about a later term anyway.
 		reason = ReasonOldTerm
 	case r.park.forked():
+		// This member's log has another history than the cluster's, so it can't judge the candidate's. See
+		// fork.go.
 		reason = r.forkedVote(m.From)
 	default:
 		reason = r.checkCandidateLog(m)
@@ -154,6 +156,7 @@ func (r *Raft) handleRequestVote(m *Message) {
 	case r.vote != NoMember && r.vote != m.From:
 		reason = ReasonVoted
 	case r.vote == NoMember && r.leader != NoMember:
+		// This term already has a leader, which won without this member's vote.
 		reason = ReasonLeaderAlive
 	case r.park.forked():
 		reason = r.forkedVote(m.From)
@@ -234,6 +237,7 @@ func (r *Raft) advanceElection() {
 
 // becomeLeader makes this member the leader of its term, and starts replication (section 5.3).
 func (r *Raft) becomeLeader() {
+	// A leader's log is the reference for all history checks. See history.go.
 	r.historyAccepted = true
 	r.counts.Won++
 	r.role = Leader
@@ -267,6 +271,7 @@ func (r *Raft) tickLeader() {
 		return
 	}
 	if r.tickDelivery() {
+		// Heartbeats reach the followers but entries don't, so let another member lead. See delivery.go.
 		r.abstain()
 		return
 	}

@@ -62,6 +62,7 @@ func (r *Raft) detectFork(m *Message) {
 		return
 	}
 	r.park.fork = fork{leader: m.From, foundAt: r.ticks}
+	// Drop the pending repair snapshot and the unsent votes and acknowledgements. They rely on the forked log.
 	r.out.adopt = nil
 	r.out.messagesAfterSync = nil
 	r.counts.Parked++
@@ -74,7 +75,8 @@ func (r *Raft) detectFork(m *Message) {
 // provesFork reports whether a message shows that this member has another history than a leader.
 func (r *Raft) provesFork(m *Message) bool {
 	if isLeaderKind(m.Kind) && m.History.State == HistoryForked {
-		// A delayed result names an entry that the repair has removed.
+		// The leader's verdict counts only while the log has the entry that it names. A verdict that arrives
+		// after the repair must not park the member again.
 		entry := m.History.Entry
 		return entry.Index != 0 && r.hasEntry(entry) && r.chainHash(entry.Index) == m.History.Chain
 	}
@@ -111,8 +113,9 @@ func (r *Raft) mustOfferHistory(m *Message) bool {
 	return m.History.State != HistoryShared || m.Boot != r.config.Boot
 }
 
-// offerHistory replies with the last entry that the leader may share, or with the last committed one
-// if that comes later. The reply confirms no read round.
+// offerHistory replies with an entry for the leader to compare: the last entry that the leader may share, or the
+// last committed entry if that comes later. The reply omits Round, so an unchecked member doesn't help to
+// confirm the leader's reads.
 func (r *Raft) offerHistory(m *Message) {
 	index := r.log.last
 	if limit := m.History.Entry; m.History.State == HistoryUnchecked && limit.Index != 0 {

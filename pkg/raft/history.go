@@ -57,7 +57,8 @@ type historyCheck struct {
 	sharedBefore bool
 	// repairIndex is the lowest index of a snapshot for the member, once it is known to be forked.
 	repairIndex Index
-	// suspect is a committed entry that the member reported from a later term, and that this leader lacks.
+	// suspect is a committed entry that this leader lacks, and that the member reported in a reply from a later
+	// term. See stepSuspectedFork.
 	suspect History
 	// suspectRound is the first read round after the member reported suspect.
 	suspectRound uint64
@@ -186,14 +187,17 @@ func (r *Raft) compareHistory(p *progress, m *Message) {
 	case r.contradictsOffer(m):
 		r.failHistoryCheck(p, m.History)
 	case r.hasEntry(entry):
-		// Without its own chain hash, the leader waits for the next reply. A member that passed before
-		// got the entry from this leader, and must not wait for a disk that is full or hangs.
+		// The terms match, and the first case has compared the chain hashes if both are known. If the leader's
+		// entry isn't durable yet, it has no chain hash, and the check waits for the member's next reply. The
+		// exception is a member that passed before: it got the entry from this leader, and must not wait for a
+		// leader's disk that is full or hangs.
 		compared := m.History.Chain == 0 || r.chainHash(entry.Index) != 0
 		if compared || p.history.sharedBefore {
 			r.startReplication(p, entry.Index+1)
 		}
 	case entry.Index <= r.log.base:
-		// Nothing is left to compare. The snapshot replaces whatever the member has.
+		// The leader has compacted the entry, so it can't compare. Starting at the base makes it send a
+		// snapshot, which replaces the member's log.
 		r.startReplication(p, r.log.base)
 	default:
 		// The leader lacks the entry, which is uncommitted. Ask for an earlier one.
@@ -243,8 +247,9 @@ func (r *Raft) isLateVoteReply(m *Message) bool {
 // stepSuspectedFork handles a reply from a later term whose committed entry this leader lacks, and
 // reports whether m is one. If the leader stepped down now, a forked member could win the election.
 //
-// Either a later leader committed that entry, or the member is forked. A read round decides: after
-// such a commit, no quorum confirms this leader, and it steps down like any that has lost its quorum.
+// Either a later leader committed that entry, or the member is forked. A new round of heartbeats decides, as it
+// does for a read (see read.go). If a quorum still follows this leader, no later leader can have committed the
+// entry, so the member is forked. Otherwise the leader has lost its quorum, and steps down for that reason.
 func (r *Raft) stepSuspectedFork(m *Message) (consumed bool) {
 	p := r.follower(m.From)
 	if p == nil || !r.checksHistory() || m.History.State != HistoryUnchecked || !r.contradictsOffer(m) {

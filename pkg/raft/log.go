@@ -11,7 +11,8 @@ import "slices"
 // Entries that are not durable, or that a pending Write may still change, are in memory. Reads from the storage
 // therefore never race with a Write.
 type raftLog struct {
-	reader     LogReader
+	reader LogReader
+	// cacheBytes is Config.CacheBytes.
 	cacheBytes int
 
 	// base is the last compacted index.
@@ -38,6 +39,7 @@ type raftLog struct {
 	truncateFrom Index
 }
 
+// newLog returns the log that a stored state describes, with no entries in memory.
 func newLog(reader LogReader, cacheBytes int, s State) raftLog {
 	l := raftLog{
 		reader:     reader,

@@ -65,12 +65,12 @@ func (m *Membership) Validate() error {
 			return fmt.Errorf("membership: member %s (%s) has no role", member.ID, member.Name)
 		}
 	}
-	for _, half := range [][]MemberID{m.Voters, m.Outgoing, m.Learners} {
-		for i, id := range half {
+	for _, ids := range [][]MemberID{m.Voters, m.Outgoing, m.Learners} {
+		for i, id := range ids {
 			if _, ok := m.Member(id); !ok {
 				return fmt.Errorf("membership: %s has a role but is no member", id)
 			}
-			if i > 0 && half[i-1] >= id {
+			if i > 0 && ids[i-1] >= id {
 				return fmt.Errorf("membership: roles are not sorted by ID at %s", id)
 			}
 		}

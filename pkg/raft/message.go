@@ -66,6 +66,7 @@ type Message struct {
 	To   MemberID
 	Term Term
 
+	// The comments on the MessageKind constants say what the fields from LogIndex to Reads mean for each kind.
 	LogIndex      Index
 	LogTerm       Term
 	RejectedIndex Index
@@ -229,6 +230,8 @@ func (m *Message) wellFormed() bool {
 			return false
 		}
 	}
+	// Term 0 has no leader or candidate. A member that is still in that term can only send a rejection, or a
+	// kind that is exempt from the rules for terms.
 	return m.Term > 0 || isClientKind(m.Kind) || m.Reject
 }
 

@@ -200,7 +200,8 @@ func (r *Raft) scheduleAdoption(meta *SnapshotMeta) {
 	r.out.adopt = meta
 }
 
-// adoptDue reports whether the next Write adopts a snapshot.
+// adoptDue reports whether the next Write adopts a snapshot. The stored log must hold the snapshot's last entry,
+// and no truncation or other snapshot may be waiting.
 func (r *Raft) adoptDue() bool {
 	return r.out.adopt != nil && r.out.install == nil && r.log.truncateFrom == 0 && r.log.durable >= r.out.adopt.Index
 }

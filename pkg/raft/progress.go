@@ -20,9 +20,10 @@ func (s followerState) String() string {
 // progress is a leader's replication state for one member (figure 2, nextIndex and matchIndex).
 type progress struct {
 	id MemberID
-	// session identifies the current replication session. See Raft.sessions.
+	// session identifies the current replication session. A new session starts when the member restarts, and the
+	// leader then ignores replies from the old one.
 	session uint64
-	// boot is the member's boot number in this session, or 0 before its first reply.
+	// boot is the member's Config.Boot, which numbers its starts, or 0 before its first reply.
 	boot uint64
 	// leavingTicks, unless 0, is how much longer the leader replicates to a removed member, so that the member
 	// learns of its removal.
@@ -129,6 +130,7 @@ func (p *progress) recordSent(last Index, bytes int) {
 		p.probePaused = true
 	case stateReplicate:
 		if bytes == 0 {
+			// A message without entries doesn't count towards the in-flight limits.
 			return
 		}
 		p.next = last + 1

@@ -51,6 +51,7 @@ func (r *Raft) appendProposals(proposals []Proposal) []ProposalResult {
 		case len(p.Data) > r.config.MaxCommandBytes:
 			results[i].Reason = ReasonTooLarge
 		case r.reclaiming && !r.hasSpace(p.FreesSpace):
+			// The driver is freeing disk space, so the proposer should retry.
 			results[i].Reason = ReasonNotReady
 		case !r.hasSpace(p.FreesSpace):
 			results[i].Reason = ReasonDiskFull

@@ -5,6 +5,11 @@ import (
 	"slices"
 )
 
+// This file holds a member's state, and dispatches ticks and messages. Two conditions are not in the paper. A
+// member is parked (quarantined) if its state may be wrong: it serves nothing and never campaigns. It is forked
+// if its log has another history than the leader's, as after a restore of disks from different moments: it is
+// then parked, and also accepts no entries.
+
 // Role is a member's role in its term (figure 4). A PreCandidate checks that it could win
 // before it raises the term (thesis, section 9.6).
 type Role uint8
@@ -46,13 +51,15 @@ type Raft struct {
 	agreement hashComparison
 	// park records whether this member is parked (quarantined). See parking.go.
 	park parkState
-	// historyAccepted is set once this member has led, or passed a leader's check, since its start.
+	// historyAccepted is set once this member has led, or a leader has found that their logs have the same
+	// history, since this member's start. See history.go.
 	historyAccepted bool
 	// ticks counts ticks since the start.
 	ticks uint64
 	// abstainUntil is the tick before which no timeout starts an election. See delivery.go.
 	abstainUntil uint64
 
+	// snapshot describes the newest snapshot.
 	snapshot SnapshotMeta
 	// memberships lists the configurations, starting with the one that was active at the log's base. The last is
 	// active. A truncation removes the configurations of the truncated entries.
@@ -61,7 +68,8 @@ type Raft struct {
 	// electionTicks counts the ticks since the leader's last message, or since the election timer was reset.
 	electionTicks int
 	// timeoutTicks is the current, randomized election timeout.
-	timeoutTicks   int
+	timeoutTicks int
+	// heartbeatTicks counts the ticks since a leader's last heartbeats.
 	heartbeatTicks int
 
 	// refusedStaleLog is set if this member has refused a candidate for an outdated log since it last heard from
@@ -78,15 +86,18 @@ type Raft struct {
 	// uncommittedBytes is the size of the uncommitted entries from termStart on.
 	uncommittedBytes int
 	reads            readQueue
-	transfer         *transfer
-	clock            clock
-	forwarders       []forwarder
+	// transfer is the leadership transfer in progress, or nil.
+	transfer *transfer
+	clock    clock
+	// forwarders lets a leader detect duplicates of forwarded proposals.
+	forwarders []forwarder
 	// sessions is the number of the newest replication session. The leader starts a session when it begins to
 	// track a member, and when the member restarts. It ignores replies from earlier sessions, because a member
 	// that has restarted, or was removed and added again, may have lost its log.
 	sessions uint64
 	counts   Counts
 
+	// out collects the work for the next Ready.
 	out outbox
 	// failure is the fatal error that Ready returns.
 	failure error
@@ -217,6 +228,7 @@ func (r *Raft) stepClient(m *Message) {
 // candidate whose term ran ahead of a leader that it can't depose: the reply makes that leader step down.
 func (r *Raft) rejectOldTerm(m *Message) {
 	if r.hidesTerm() {
+		// This member has just found that it is forked. Its term must not depose the leader yet.
 		return
 	}
 	reply := Message{To: m.From, Reject: true, Reason: ReasonOldTerm, Session: m.Session, Boot: r.config.Boot}
@@ -233,6 +245,7 @@ func (r *Raft) rejectOldTerm(m *Message) {
 		return
 	}
 	if r.checksHistory() && m.History.State != HistoryNone && !r.park.forked() {
+		// Let the leader check for a fork before it steps down for this term. See stepSuspectedFork.
 		r.addHistoryOffer(&reply, r.log.committed)
 	}
 	r.sendWhenDurable(reply)
@@ -285,6 +298,7 @@ func (r *Raft) stepFromLeader(m *Message) {
 		r.stepForked(m)
 		return
 	}
+	// Accept nothing from a leader until it has checked that both logs have the same history.
 	if r.mustOfferHistory(m) {
 		r.offerHistory(m)
 		return
@@ -292,6 +306,7 @@ func (r *Raft) stepFromLeader(m *Message) {
 	r.historyAccepted = true
 	switch m.Kind {
 	case KindAppendEntries:
+		// A follower that is freeing disk space may drop the entries. The leader sends them again.
 		if !r.shouldPostpone(m.Entries) {
 			r.handleAppendEntries(m)
 		}
@@ -313,6 +328,7 @@ func (r *Raft) becomeFollower(term Term, leader MemberID) {
 	}
 	if r.role == Leader {
 		r.dropReads()
+		// A transfer counts as successful if a later term ends this leadership.
 		r.endTransfer(term > before)
 	}
 	r.role = Follower

@@ -54,7 +54,8 @@ func (r *Raft) handleReadIndex(m *Message) {
 	case !r.isMember(m.From):
 		r.resolveReads(read, ReasonNotMember) // a removed member may never reach the read index
 	case r.awaitsHistoryCheck(m):
-		r.resolveReads(read, ReasonNotReady) // the index may name another entry in its log
+		// The member's log may have another history (see history.go), with a different entry at the read index.
+		r.resolveReads(read, ReasonNotReady)
 	default:
 		r.registerReads(m.Reads, m.From)
 	}
@@ -64,6 +65,7 @@ func (r *Raft) handleReadIndex(m *Message) {
 func (r *Raft) handleReadIndexReply(m *Message) {
 	reason := m.Reason
 	if r.park.forked() {
+		// This member's log has another history than the leader's, so the read index means nothing in it.
 		reason = ReasonParked
 	}
 	for _, id := range m.Reads {

@@ -2,6 +2,10 @@ package raft
 
 import "slices"
 
+// This file is the interface to the driver, the code that does this package's I/O. Ready hands out work:
+// messages to send, a Write to make durable, and entries to apply. The driver reports back with Saved, Applied
+// and SnapshotSaved.
+
 // Ready is one batch of work for the driver. The package comment gives the order of the
 // steps.
 type Ready struct {
@@ -47,7 +51,8 @@ type outbox struct {
 	announceCommit bool
 
 	// saved is the hard state of the last Write that needed the disk.
-	saved   HardState
+	saved HardState
+	// writeID is the ID of the last Write.
 	writeID WriteID
 	// unsavedCommitTicks is how long the commit index has been ahead of saved.
 	unsavedCommitTicks int
@@ -289,6 +294,7 @@ func (r *Raft) SnapshotSaved(meta SnapshotMeta, base Index) {
 func (r *Raft) Compacted(base Index) {
 	r.compactLog(min(base, r.snapshot.Index))
 	if r.out.adopt != nil && r.out.adopt.Index < r.log.base {
+		// The repair snapshot is older than the log's new start, so the entries after it can't be applied again.
 		r.out.adopt = nil
 	}
 }

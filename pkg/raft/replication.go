@@ -6,6 +6,10 @@ import (
 	"slices"
 )
 
+// This file replicates the log (section 5.3), on both the leader and the follower. Session and Boot in a message
+// are not in the paper. Boot numbers a member's starts. When it changes, the leader begins a new session and
+// ignores replies from the old one, because the member's disk may have lost entries.
+
 // appendEntry gives a new entry its index, term and timestamps, appends it to the leader's log, and returns it.
 func (r *Raft) appendEntry(e Entry) Entry {
 	e.Index, e.Term = r.log.last+1, r.term
@@ -104,6 +108,7 @@ func (r *Raft) newSession(p *progress, boot uint64) {
 	p.match, p.ackedRound, p.sentCommit = 0, 0, 0
 	p.diskFull = false
 	p.history = historyCheck{sharedBefore: p.history.sharedBefore}
+	// An empty reply clears the member's quarantine status and its request for a repair.
 	p.recordParkStatus(&Message{})
 	p.becomeProbe()
 	p.next = r.log.last + 1
@@ -334,6 +339,7 @@ func (r *Raft) installSnapshot(m *Message) {
 		// Nothing of the old log counts as durable any more.
 		r.out.pending[w].last = 0
 	}
+	// Drop the unsent messages that promise entries of the old log.
 	r.out.messagesAfterSync = slices.DeleteFunc(r.out.messagesAfterSync, func(m Message) bool {
 		return m.promisedIndex() > 0
 	})

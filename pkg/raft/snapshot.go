@@ -22,6 +22,7 @@ func (r *Raft) sendSnapshot(p *progress) {
 func (r *Raft) SnapshotSent(to MemberID, ok bool) {
 	p := r.follower(to)
 	if p != nil && p.repairInFlight {
+		// The snapshot was meant to repair a quarantined member's state. Replication didn't pause for it.
 		p.repairInFlight, p.repairBackoffTicks = false, repairBackoffTimeouts*r.config.ElectionTicksMax
 		return
 	}

@@ -10,9 +10,11 @@ type Status struct {
 	Vote   MemberID
 	Leader MemberID
 
-	Base          Index
-	Last          Index
-	LastTerm      Term
+	// The log holds the entries after Base up to Last.
+	Base     Index
+	Last     Index
+	LastTerm Term
+	// Durable is the last index that is on this member's disk.
 	Durable       Index
 	Committed     Index
 	Applied       Index

@@ -4,8 +4,9 @@ package raft
 // so that the target can reach the end of the log.
 type transfer struct {
 	// id identifies the caller's request. It is zero if the leader started the transfer by itself.
-	id             RequestID
-	target         MemberID
+	id     RequestID
+	target MemberID
+	// ticks is the age of the transfer.
 	ticks          int
 	timeoutNowSent bool
 }

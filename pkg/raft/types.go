@@ -132,7 +132,8 @@ type HardState struct {
 // Member is one member of a Raft configuration.
 type Member struct {
 	ID MemberID
-	// Name is the node's name, unique within a membership.
+	// Name is the node's name, unique among Membership.Voters. A learner may have the name of the voter that it
+	// will replace.
 	Name string
 	// Address is host:port of the peer listener. The host is a name that is
 	// resolved at each dial.

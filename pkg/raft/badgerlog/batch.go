@@ -14,10 +14,12 @@ const recordOverhead = 12
 // batch builds one Badger transaction. It mirrors Badger's size accounting, so that callers know in advance
 // whether more records or deletions fit.
 type batch struct {
-	txn    *badger.Txn
+	txn *badger.Txn
+	// sealer encrypts the values. It is nil without encryption.
 	sealer *sealer
-	bytes  int64
-	count  int64
+	// bytes and count are the size and number of the records so far.
+	bytes int64
+	count int64
 	// maxBytes and maxCount are Badger's limits for a transaction. Both are exclusive.
 	maxBytes int64
 	maxCount int64
@@ -80,8 +82,8 @@ func (b *batch) account(bytes int, err error) error {
 // to twice as many records as it adds, so that obsolete records can't outgrow live ones.
 const minSweepRecords = 256
 
-// sweep adds deletions of obsolete records to the batch, as far as they fit. added is the number of records that
-// the batch writes.
+// sweep adds deletions of obsolete records to the batch, as far as they fit. Those records belong to entries
+// that were truncated or compacted. added is the number of records that the batch writes.
 func (b *batch) sweep(obsolete *obsoleteRanges, added int) error {
 	for budget := max(2*added, minSweepRecords); budget > 0; {
 		i, parts, ok := obsolete.peek()

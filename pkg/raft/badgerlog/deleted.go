@@ -14,6 +14,7 @@ import (
 // Save still succeeds then, because it writes to open files, but a restart loses the writes.
 // CheckDirectory costs four system calls. It doesn't check every file.
 func (l *Log) CheckDirectory() error {
+	// The log keeps the watermark file open, so a different file at its path shows a replacement.
 	watermark := filepath.Join(l.dir, watermarkName)
 	info, err := os.Stat(watermark)
 	isReplaced := err == nil && !os.SameFile(info, l.watermark.opened)

@@ -31,7 +31,8 @@ func (l *Log) Entries(lo, hi raft.Index, maxBytes int) ([]raft.Entry, error) {
 	return entries, nil
 }
 
-// read makes one attempt of Entries, on the current view.
+// read makes one attempt of Entries. It uses the current view: the log's bounds and its segments (Badger
+// databases) after the last durable write.
 func (l *Log) read(lo, hi raft.Index, maxBytes int) ([]raft.Entry, error) {
 	v, release := l.pinView()
 	defer release()
@@ -43,8 +44,10 @@ func (l *Log) read(lo, hi raft.Index, maxBytes int) ([]raft.Entry, error) {
 	}
 	r := rangeReader{view: v, next: lo, bytesLeft: maxBytes}
 	for r.next < hi && !r.full {
-		p, last := v.rangeAt(r.next)
-		if err := p.viewRecords(func(txn *badger.Txn) error { return r.read(txn, p.sealer, min(hi, last+1)) }); err != nil {
+		span, last := v.rangeAt(r.next)
+		if err := span.viewRecords(func(txn *badger.Txn) error {
+			return r.read(txn, span.sealer, min(hi, last+1))
+		}); err != nil {
 			return r.entries, err
 		}
 	}
@@ -90,8 +93,8 @@ func (r *rangeReader) read(txn *badger.Txn, s *sealer, hi raft.Index) error {
 	return nil
 }
 
-// readItem passes one record of entry i to the reader, and reports whether the entry is complete. It checks a
-// complete entry's term against the view.
+// readItem passes one record of entry i to the reader, and reports whether the entry is complete, because a
+// large entry has several records. It checks a complete entry's term against the view.
 func (v *view) readItem(reader *entryReader, s *sealer, i raft.Index, item *badger.Item) (complete bool, err error) {
 	at, part, _ := parseEntryKey(item.Key())
 	if at != i {

@@ -139,6 +139,7 @@ func diskBytes(dir string) (int64, error) {
 		if err != nil {
 			return 0, fmt.Errorf("size of %s: %w", filepath.Join(dir, e.Name()), err)
 		}
+		// Blocks counts units of 512 bytes, whatever the file system's block size.
 		sum += st.Blocks * 512
 	}
 	return sum, nil

@@ -59,6 +59,7 @@ func (l *Log) SaveForkBackup(tag string, write func(io.Writer) error) (path stri
 	defer l.forkMu.Unlock()
 	older := l.ForkBackups()
 	if i := slices.IndexFunc(older, func(b ForkBackup) bool { return b.Tag == tag }); i >= 0 {
+		// The earlier attempt may have ended before the file's name was durable.
 		return older[i].Path, syncDirectory(l.dir)
 	}
 	path = filepath.Join(l.dir, forkPrefix+time.Now().UTC().Format(forkTimeLayout)+"-"+tag+forkSuffix)
@@ -100,7 +101,8 @@ func (l *Log) RemoveForkBackup(backup ForkBackup) error {
 	return syncDirectory(l.dir)
 }
 
-// ResealForkBackups encrypts every fork backup with the first key, unless it already is.
+// ResealForkBackups encrypts every fork backup with the current encryption key, the first of Options.Keys or
+// SetKeys, unless it already is.
 func (l *Log) ResealForkBackups() error {
 	if err := l.beginCall(); err != nil {
 		return err

@@ -11,6 +11,10 @@ import (
 	"github.com/conclave-dev/conclave/pkg/raft/wire"
 )
 
+// This file encodes the three records that describe the log's bounds: the head (its end), the base (its start),
+// and the first index of a segment (one of the Badger databases that the log is split into). Each record starts
+// with a 4-byte checksum and a 2-byte format. docs/contribute/formats.md has the layouts.
+
 var (
 	headKey = []byte{'h'}
 	baseKey = []byte{'b'}
@@ -21,8 +25,10 @@ var (
 const (
 	// recordFormat is the format version of the head, base and first-index records, and of a segment's label.
 	recordFormat = 1
-	headBytes    = 56
-	baseHeader   = 8
+	// headBytes is the size of a head record without a proof.
+	headBytes = 56
+	// baseHeader is the size of a base record's checksum, format and snapshot count.
+	baseHeader = 8
 	// headParked is the head's flag for a parked (quarantined) member.
 	headParked = 1
 	// headProof is set if the head ends with a parked member's raft.HardState.Proof: index, version and sum.
@@ -198,6 +204,7 @@ func decodeBase(v []byte) (base, error) {
 	count := int(binary.BigEndian.Uint16(v[6:]))
 	v = v[baseHeader:]
 	var metas []raft.SnapshotMeta
+	// The first item is base.at, and the snapshots follow. Each item starts with its 4-byte length.
 	for range count + 1 {
 		if len(v) < 4 || uint64(len(v)-4) < uint64(binary.BigEndian.Uint32(v)) {
 			return base{}, corruptf("the base record ends early")

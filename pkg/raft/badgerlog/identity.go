@@ -62,7 +62,7 @@ func (id Identity) Validate() error {
 func NewMemberID() raft.MemberID {
 	for {
 		var b [8]byte
-		rand.Read(b[:]) // Never returns an error.
+		rand.Read(b[:]) // Never returns an error: a failure ends the program.
 		if id := raft.MemberID(binary.BigEndian.Uint64(b[:])); id != raft.NoMember {
 			return id
 		}

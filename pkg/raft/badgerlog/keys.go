@@ -11,6 +11,10 @@ import (
 	"github.com/conclave-dev/conclave/pkg/diskkey"
 )
 
+// This file manages the encryption keys. To seal means to encrypt. The first key seals new data, and all keys
+// decrypt. A segment (one of the Badger databases that the log is split into) keeps its key, so a new first key
+// needs a new segment. The small watermark file is simply written again.
+
 // keyring returns every key that this process was given, the current one first.
 func (l *Log) keyring() keyring {
 	if k := l.keys.Load(); k != nil {
@@ -67,8 +71,8 @@ func (l *Log) useFirstKey() error {
 	return l.failure.get()
 }
 
-// checkKeys returns ErrKeyMissing unless the keys open the directory. It writes nothing.
-// It ignores files that it can't read, because opening the log reports those.
+// checkKeys returns ErrKeyMissing unless the keys can decrypt the directory. It writes nothing. It ignores files
+// that it can't read, because opening the log reports those.
 func checkKeys(dir string, id Identity, keys []diskkey.Key) error {
 	found := keyScan{neededOnly: true}
 	found.scanDataDirectory(dir)

@@ -10,6 +10,10 @@ import (
 	"strings"
 )
 
+// This file finds out which encryption keys the files on disk still need, so that an operator knows when an old
+// key can be discarded. Each sealed (encrypted) file has an unencrypted label with its key's fingerprint. The
+// first key is the key that seals new data.
+
 // Plain and Unknown stand in KeyUse for files without a fingerprint.
 const (
 	// Plain means that a file is not encrypted.
@@ -22,8 +26,8 @@ const (
 type KeyUse struct {
 	// Fingerprints lists the keys that the log, the snapshots, the fork backups and the watermark use, sorted.
 	Fingerprints []string
-	// Leftovers names the set-aside directories that hold files which are not sealed
-	// with the first key. No rewrite changes them, and Open needs none of their keys.
+	// Leftovers names the directories of earlier logs (corrupt, or from before a recovery) that hold files which
+	// are not sealed with the first key. No rewrite changes them, and Open needs none of their keys.
 	Leftovers []string
 }
 
@@ -35,24 +39,24 @@ func (l *Log) KeyUse() (KeyUse, error) {
 	defer l.endCall()
 	l.maintenanceMu.Lock()
 	defer l.maintenanceMu.Unlock()
-	var own keyScan
+	var scan keyScan
 	// A scan misses a file that is renamed meanwhile, so retry if a file has vanished.
 	for range 5 {
-		own = keyScan{}
-		own.scanDataDirectory(l.dir)
+		scan = keyScan{}
+		scan.scanDataDirectory(l.dir)
 		for _, backup := range l.ForkBackups() {
-			own.scanSnapshot(backup.Path)
+			scan.scanSnapshot(backup.Path)
 		}
-		if !errors.Is(own.err, os.ErrNotExist) {
+		if !errors.Is(scan.err, os.ErrNotExist) {
 			break
 		}
 	}
-	use := KeyUse{Fingerprints: own.sorted()}
+	use := KeyUse{Fingerprints: scan.sorted()}
 	// The user may discard any key that isn't reported. Sync the removals first, so that a power cut can't bring
 	// back a file that needs such a key.
-	if own.err == nil && !slices.Equal(use.Fingerprints, l.syncedFingerprints) {
-		own.err = l.syncRemovals()
-		if own.err == nil {
+	if scan.err == nil && !slices.Equal(use.Fingerprints, l.syncedFingerprints) {
+		scan.err = l.syncRemovals()
+		if scan.err == nil {
 			l.syncedFingerprints = slices.Clone(use.Fingerprints)
 		}
 	}
@@ -60,7 +64,7 @@ func (l *Log) KeyUse() (KeyUse, error) {
 	if keys := l.keyring(); len(keys) > 0 {
 		first = keys[0].Fingerprint()
 	}
-	for _, name := range own.list(l.dir) {
+	for _, name := range scan.list(l.dir) {
 		var aside keyScan
 		path := filepath.Join(l.dir, name)
 		switch {
@@ -79,8 +83,8 @@ func (l *Log) KeyUse() (KeyUse, error) {
 			use.Leftovers = append(use.Leftovers, name)
 		}
 	}
-	if own.err != nil {
-		return use, fmt.Errorf("read the labels in %s: %w", l.dir, own.err)
+	if scan.err != nil {
+		return use, fmt.Errorf("read the labels in %s: %w", l.dir, scan.err)
 	}
 	return use, nil
 }
@@ -89,8 +93,9 @@ func (l *Log) KeyUse() (KeyUse, error) {
 type keyScan struct {
 	// neededOnly skips the files that Open removes unread.
 	neededOnly bool
-	found      map[string]bool
-	err        error
+	// found is the set of fingerprints, which may include Plain and Unknown.
+	found map[string]bool
+	err   error
 }
 
 func (s *keyScan) sorted() []string { return slices.Sorted(maps.Keys(s.found)) }
@@ -131,8 +136,8 @@ func (s *keyScan) scanDataDirectory(dir string) {
 	}
 }
 
-// scanWatermark records the keys of both watermark slots. It skips a slot that is corrupt, or torn by a
-// concurrent write, because the next write replaces that slot.
+// scanWatermark records the keys of the two copies (slots) in the watermark file. It skips a slot that is
+// corrupt, or torn by a concurrent write, because the next write replaces that slot.
 func (s *keyScan) scanWatermark(path string) {
 	data, err := os.ReadFile(path)
 	s.err = errors.Join(s.err, err)

@@ -8,6 +8,11 @@ import (
 	"github.com/conclave-dev/conclave/pkg/raft"
 )
 
+// This file reads the log during Open. The log is split into segments, each a Badger database. The newest holds
+// the base record (where the log starts) and the head record (where it ends). Each entry stores a chain hash of
+// all earlier entries. The watermark is a separate file that records what the member has acknowledged, so it
+// reveals a log that has lost its end.
+
 // load reads the records and snapshot files, verifies them against each other and against the watermark, and
 // fills in l.state. ErrDamaged means that the whole log is unusable.
 func (l *Log) load() error {
@@ -55,6 +60,7 @@ func (l *Log) readNewestBounds() (found bool, err error) {
 		}
 		unused := l.segment
 		l.segment, l.segments = l.segments[older-1], l.segments[:older]
+		// The previous segment receives the writes again, so it must not stay read-only.
 		if err := errors.Join(unused.remove(), l.reopen(false)); err != nil {
 			return false, err
 		}
@@ -104,6 +110,7 @@ func (l *Log) scanValidPrefix() error {
 // reports whether it did. The snapshot replaces the lost entries, and the entries after it may be intact.
 func (l *Log) skipCorruptPrefix() (skipped bool, err error) {
 	newest, last := l.base.newest(), l.view.Load().last
+	// Skipping helps only if the verified log ends before both the snapshot and the end in the head record.
 	if newest.Index <= last || l.recordedEnd.index <= last {
 		return false, nil
 	}
@@ -127,13 +134,13 @@ func (l *Log) scan(last raft.Index) (lastVerified raft.Index, err error) {
 	if at.Index > 0 {
 		l.state.Memberships = []raft.MembershipAt{{Index: at.MembershipIndex, Membership: at.Membership}}
 	}
-	for n, p := range ranges {
-		p.obsolete, s.sealer = newObsoleteRanges(), p.sealer
-		s.obsolete, s.first, s.until = p.obsolete, max(p.first, at.Index+1), last
+	for n, span := range ranges {
+		span.obsolete, s.sealer = newObsoleteRanges(), span.sealer
+		s.obsolete, s.first, s.until = span.obsolete, max(span.first, at.Index+1), last
 		if n+1 < len(ranges) {
 			s.until = min(last, ranges[n+1].first-1)
 		}
-		if err := p.db.View(s.read); err != nil {
+		if err := span.db.View(s.read); err != nil {
 			return s.lastVerified(), err
 		}
 	}

@@ -16,11 +16,13 @@ import (
 // Log is a member's durable storage. It implements replica.Storage. Only one goroutine may
 // call Save; all other methods are safe for concurrent use.
 type Log struct {
-	dir       string
-	identity  Identity
-	options   Options
-	failure   *failure
-	lock      *os.File
+	dir      string
+	identity Identity
+	options  Options
+	failure  *failure
+	// lock is the open LOCK file, which keeps other processes out of dir.
+	lock *os.File
+	// watermark records what this member has acknowledged, so that Open can detect lost writes.
 	watermark *watermarkFile
 	// badgerOptions makes the options of each segment.
 	badgerOptions func(dir string, logger badger.Logger) badger.Options
@@ -33,8 +35,9 @@ type Log struct {
 
 	// closeMu is read-locked by every call that uses Badger or files. Close write-locks it to wait for those
 	// calls.
-	closeMu   sync.RWMutex
-	closed    bool
+	closeMu sync.RWMutex
+	closed  bool
+	// closing is closed when Close begins.
 	closing   chan struct{}
 	closeOnce sync.Once
 	// background counts the goroutines that end when closing is closed.
@@ -46,15 +49,18 @@ type Log struct {
 
 	// mu serializes writes to Badger. It guards the fields from segment to recordedEnd.
 	mu sync.Mutex
-	// The embedded segment is the newest, which receives all writes.
+	// A segment is one of the Badger databases that the log is split into. The embedded segment is the newest,
+	// which receives all writes.
 	*segment
 	// segments lists the open segments, newest last. It includes obsolete segments that await removal.
 	segments []*segment
 	// needsRotation is set when a new segment is due.
 	needsRotation bool
-	head          head
-	base          base
-	hasher        *chainHasher
+	// head holds the log's end and the hard state, as last written.
+	head head
+	// base holds the log's start and its snapshots, as last written.
+	base   base
+	hasher *chainHasher
 	// installs counts the received snapshots that Save has installed or adopted. SaveSnapshot uses it to detect
 	// that its own snapshot was superseded.
 	installs uint64
@@ -74,7 +80,8 @@ type Log struct {
 	afterReads *time.Timer
 	// maintenanceMu is held while segments are added, reopened or removed. Lock it before mu.
 	maintenanceMu sync.Mutex
-	// syncedFingerprints holds the fingerprints in use when KeyUse last synced. maintenanceMu guards it.
+	// syncedFingerprints identifies the encryption keys that were in use when KeyUse last synced. maintenanceMu
+	// guards it.
 	syncedFingerprints []string
 
 	// space is the last result of Space.
@@ -88,13 +95,13 @@ type Log struct {
 	// headroom is the byte count that Headroom returns.
 	headroom atomic.Int64
 
-	// snapshotting is held by SaveSnapshot and Trim.
-	snapshotting sync.Mutex
-	// receiving is held by ReceiveSnapshot.
-	receiving sync.Mutex
+	// snapshotMu is held by SaveSnapshot and Trim.
+	snapshotMu sync.Mutex
+	// receiveMu is held by ReceiveSnapshot.
+	receiveMu sync.Mutex
 	// snapshotReaders counts the open snapshot readers.
 	snapshotReaders atomic.Int64
-	// receivedPaths lists the files of received snapshots in order of arrival. receiving guards it.
+	// receivedPaths lists the files of received snapshots in order of arrival. receiveMu guards it.
 	receivedPaths []string
 
 	stats counters
@@ -115,8 +122,8 @@ func (l *Log) Boot() uint64 { return l.boot }
 func (l *Log) publish(v *view) {
 	l.view.Store(v)
 	var obsolete uint64
-	for _, p := range v.ranges {
-		obsolete += p.obsolete.count()
+	for _, span := range v.ranges {
+		obsolete += span.obsolete.count()
 	}
 	l.obsoleteCount.Store(obsolete)
 	if l.needsRotation || len(v.ranges) < len(l.segments) {

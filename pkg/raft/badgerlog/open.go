@@ -65,9 +65,11 @@ func open(dir string, options Options, badgerOptions func(string, badger.Logger)
 	}
 	// The timer never fires until a read resets it.
 	l.afterReads = time.AfterFunc(math.MaxInt64, l.scheduleMaintenance)
+	// Free disk space counts as unlimited until Space has measured it.
 	l.headroom.Store(math.MaxInt64)
 	l.keys.Store(new(keyring(slices.Clone(options.Keys))))
 	l.boot, err = countStart(dir, options.StartTime)
+	// A recovery runs no member on this log, so it tolerates a corrupt start counter.
 	if err == nil || (options.ForRecovery && errors.Is(err, ErrDamaged)) {
 		err = l.removeRecovery()
 	}
@@ -87,8 +89,8 @@ func open(dir string, options Options, badgerOptions func(string, badger.Logger)
 	return l, nil
 }
 
-// start opens the watermark and the log, and starts the background goroutines. It replaces an unusable log with
-// an empty one.
+// start opens the log and the watermark file, which records what the member has acknowledged. It replaces an
+// unusable log with an empty one, and starts the background goroutines.
 func (l *Log) start() (err error) {
 	if err := makeDirectory(filepath.Join(l.dir, snapshotDirectory)); err != nil {
 		return err
@@ -119,8 +121,8 @@ func (l *Log) start() (err error) {
 	return nil
 }
 
-// openBadger opens all segments and loads the log. ErrDamaged means that the whole log is unusable. System
-// errors, such as a full disk, don't wrap ErrDamaged.
+// openBadger opens all segments, the Badger databases that the log is split into, and loads the log. ErrDamaged
+// means that the whole log is unusable. System errors, such as a full disk, don't wrap ErrDamaged.
 func (l *Log) openBadger() error {
 	dir := filepath.Join(l.dir, logDirectory)
 	if err := makeDirectory(dir); err != nil {

@@ -8,9 +8,9 @@ import (
 	"github.com/dgraph-io/badger/v4/options"
 )
 
-// A writable Badger holds a memtable of up to 8 MiB, even when idle. A read-only one
-// holds only its table indexes. With Options.LowMemory, older segments are therefore
-// reopened read-only.
+// The log is split into segments, each a Badger database, and only the newest is written. A writable Badger
+// holds a memtable of up to 8 MiB, even when idle. A read-only one holds only its table indexes. With
+// Options.LowMemory, older segments are therefore reopened read-only.
 
 // readIdleTime is how long a segment must go unread before it is reopened or paged out. Reopening blocks
 // readers, and the Raft loop reads old segments while a follower catches up.
@@ -18,8 +18,8 @@ const readIdleTime = 250 * time.Millisecond
 
 // viewRecords runs read in a read-only transaction.
 func (s *segment) viewRecords(read func(*badger.Txn) error) error {
-	s.reopening.RLock()
-	defer s.reopening.RUnlock()
+	s.reopenMu.RLock()
+	defer s.reopenMu.RUnlock()
 	now := time.Now()
 	s.lastRead.Store(&now)
 	return s.db.View(read)
@@ -68,15 +68,15 @@ func (l *Log) releaseMemtables() error {
 		return nil
 	}
 	ranges := l.view.Load().ranges
-	for _, p := range ranges[:len(ranges)-1] {
+	for _, span := range ranges[:len(ranges)-1] {
 		// Closing a writable Badger flushes its memtable, which needs disk space.
-		if p.readOnly || p.wasReadRecently() || l.checkReserve() != nil || !p.reopening.TryLock() {
+		if span.readOnly || span.wasReadRecently() || l.checkReserve() != nil || !span.reopenMu.TryLock() {
 			continue
 		}
-		err := p.reopen(true)
-		p.reopening.Unlock()
+		err := span.reopen(true)
+		span.reopenMu.Unlock()
 		if err != nil {
-			return l.failure.set(fmt.Errorf("reopen segment %d: %w", p.number, err))
+			return l.failure.set(fmt.Errorf("reopen segment %d: %w", span.number, err))
 		}
 	}
 	return nil
@@ -88,9 +88,9 @@ func (l *Log) releaseTables() error {
 	if !l.options.LowMemory {
 		return nil
 	}
-	for _, p := range l.view.Load().ranges {
-		if !p.wasReadRecently() {
-			pageOutTables(p.dir)
+	for _, span := range l.view.Load().ranges {
+		if !span.wasReadRecently() {
+			pageOutTables(span.dir)
 		}
 	}
 	return nil

@@ -26,10 +26,14 @@ const (
 	partBytesMax = 512 << 10
 	partsMax     = (EntryBytesMax + partBytesMax - 1) / partBytesMax
 
+	// firstPartHeader and nextPartHeader are the header sizes of an entry's first record and of its later
+	// records.
 	firstPartHeader = 84
 	nextPartHeader  = 24
-	nextPartMark    = 0xffff
+	// nextPartMark identifies a later record. It stands where the first record has the entry's kind.
+	nextPartMark = 0xffff
 
+	// A record's key is entryKeyPrefix, the 8-byte index and the 2-byte part number.
 	entryKeyBytes  = 11
 	entryKeyPrefix = 'e'
 )

@@ -88,6 +88,7 @@ func (l *Log) rebuild(ctx context.Context, identity Identity, final func(raft.St
 		return err
 	}
 	if err = to.copyFrom(ctx, l); err == nil {
+		// Choose a term above all that the member knew, including the term of entries that its disk has lost.
 		term := max(l.state.HardState.Term, l.view.Load().term(l.state.Last), l.state.Watermark.Term) + 1
 		err = to.Save(&raft.Write{
 			HardState:        raft.HardState{Term: term, Vote: identity.Member, Commit: l.state.HardState.Commit},
@@ -186,6 +187,8 @@ func swap(dir, oldCluster string) error {
 		}
 		moving = []string{name}
 	}
+	// Dropping movingSuffix records that all old files are out. A resumed swap then skips this loop, and can't
+	// mistake new files for old ones.
 	for _, name := range moving {
 		aside := filepath.Join(dir, name)
 		if err := moveDataFiles(dir, aside, ""); err != nil {

@@ -10,6 +10,11 @@ import (
 	"github.com/conclave-dev/conclave/pkg/raft"
 )
 
+// This file detects lost writes. The head record, in Badger, holds the log's end, the term and the vote. The
+// watermark is a copy of them in a separate file, written once the head is durable. So if the watermark names
+// entry 10 and the log ends at entry 7 of the same term, acknowledged entries are lost. The member is then
+// faulty until a leader has resent them.
+
 // recoverState runs during Open. It compares the log with the watermark, determines the hard state and whether
 // the member is faulty (has lost acknowledged data), and makes the result durable. found says that the log had
 // records. skipped says that skipCorruptPrefix moved the base.
@@ -73,6 +78,7 @@ func (l *Log) mergeHardState(w watermark) (hard raft.HardState, conflictingVotes
 	case w.term > hard.Term:
 		hard.Term, hard.Vote = w.term, w.vote
 	case w.term < hard.Term || w.vote == raft.NoMember || w.vote == hard.Vote:
+	// Only the watermark has a vote in this term.
 	case hard.Vote == raft.NoMember:
 		hard.Vote = w.vote
 	default:

@@ -10,7 +10,9 @@ import (
 	"github.com/conclave-dev/conclave/pkg/raft"
 )
 
-// Rewrite marks the start of a rewrite, which replaces every segment and snapshot.
+// Rewrite marks the start of a rewrite, which replaces every snapshot and every segment (one of the Badger
+// databases that the log is split into). That removes old data from the disk, such as purged values or files
+// that a former key encrypted.
 type Rewrite struct {
 	// segment is the first segment that the rewrite keeps.
 	segment int
@@ -45,6 +47,7 @@ func (l *Log) Rewritten(r Rewrite, snapshot raft.Index) error {
 	}
 	for _, name := range s.list(filepath.Join(l.dir, snapshotDirectory)) {
 		var meta raft.SnapshotMeta
+		// A snapshot's file name starts with <term>-<index>.
 		if n, _ := fmt.Sscanf(name, "%d-%d", &meta.Term, &meta.Index); n == 2 && meta.Index < snapshot {
 			return errors.New(filepath.Join(snapshotDirectory, name) + " remains")
 		}
@@ -64,6 +67,7 @@ func (l *Log) Forgot(index raft.Index) error {
 	oldest := l.view.Load().ranges[0]
 	r := Rewrite{segment: oldest.number}
 	if oldest.first <= index {
+		// The oldest live segment may hold such an entry, so it must go too.
 		r.segment++
 	}
 	return l.Rewritten(r, index)
@@ -82,7 +86,7 @@ func (l *Log) Leftovers() (names []string, err error) {
 }
 
 // removeAbandoned removes the segments and snapshots whose removal failed earlier. The
-// caller holds l.snapshotting.
+// caller holds l.snapshotMu.
 func (l *Log) removeAbandoned() error {
 	l.maintenanceMu.Lock()
 	defer l.maintenanceMu.Unlock()

@@ -7,6 +7,10 @@ import (
 	"github.com/conclave-dev/conclave/pkg/raft"
 )
 
+// This file writes entries. The log is split into segments, each a Badger database, and only the newest is
+// written. Every transaction includes the head record, which holds the log's end and the hard state. The
+// watermark is a separate file that repeats that end. Open reports lost entries if the log ends before it.
+
 // Save makes one write durable. It writes the entries, truncation and hard state in one
 // synced transaction, and then the watermark. A large write takes several transactions, so a
 // crash may leave a prefix of its entries. A write with nothing to store does no I/O. After
@@ -30,6 +34,7 @@ func (l *Log) Save(w *raft.Write) error {
 	}
 	switch {
 	case err != nil:
+	// With KeepLog, the snapshot replaces only the other snapshots. Without it, it also replaces the log.
 	case w.Snapshot != nil && w.KeepLog:
 		err = l.adopt(w)
 	case w.Snapshot != nil:
@@ -99,10 +104,13 @@ func (l *Log) append(w *raft.Write) error {
 	if err := l.raiseWatermark(); err != nil {
 		return err
 	}
+	// Ask for a new segment once this one has reached its size limit.
 	l.bytes += int64(report.Bytes)
 	l.needsRotation = l.needsRotation || l.bytes >= l.options.segmentBytes || (l.small && l.bytes >= smallSegmentBytes)
 	l.publish(next)
-	if l.bytes%l.dbOptions.BaseTableSize < int64(report.Bytes) { // Badger writes a table about this often.
+	// The segment's size has just crossed a multiple of the table size. Badger writes a table about this often,
+	// and maintenance may page it out.
+	if l.bytes%l.dbOptions.BaseTableSize < int64(report.Bytes) {
 		l.scheduleMaintenance()
 	}
 	l.stats.recordSave(report)

@@ -50,7 +50,7 @@ func (k keyring) newSealer() (*sealer, error) {
 	if _, err := hex.Decode(l[:], []byte(k[0].Fingerprint())); err != nil {
 		return nil, err
 	}
-	rand.Read(l[fingerprintBytes:]) // Never returns an error.
+	rand.Read(l[fingerprintBytes:]) // Never returns an error: a failure ends the program.
 	return k.sealer(l)
 }
 
@@ -181,7 +181,8 @@ const (
 	slotsPerSalt = 1 << 24
 )
 
-// sealSlot turns a plain slot into a sealed one, in place.
+// sealSlot encrypts the chain hash of a slot, in place. A slot is one of the two copies of the record in the
+// watermark file. Its other fields stay readable.
 func (s *sealer) sealSlot(v []byte) []byte {
 	if s == nil {
 		return v

@@ -36,11 +36,12 @@ type segment struct {
 	small, hadLargeWrite bool
 	// inUse is read-locked by readers. close write-locks it to wait for them.
 	inUse sync.RWMutex
-	// reopening guards db against reopen, which uses dbOptions and sets readOnly.
-	reopening sync.RWMutex
+	// reopenMu guards db against reopen, which uses dbOptions and sets readOnly.
+	reopenMu  sync.RWMutex
 	dbOptions badger.Options
 	readOnly  bool
-	lastRead  atomic.Pointer[time.Time]
+	// lastRead is when the last read of records began, or nil before the first.
+	lastRead atomic.Pointer[time.Time]
 }
 
 // segmentRange is a segment with the indexes that it covers: from first until the next segmentRange begins. The
@@ -163,9 +164,10 @@ func (l *Log) pinView() (v *view, release func()) {
 			pinned++
 		}
 		release := func() {
-			for _, p := range v.ranges[:pinned] {
-				p.inUse.RUnlock()
+			for _, span := range v.ranges[:pinned] {
+				span.inUse.RUnlock()
 			}
+			// Schedule maintenance for when reads have ended, so that it can page the tables out again.
 			l.afterReads.Reset(2 * readIdleTime)
 		}
 		if pinned == len(v.ranges) {
@@ -177,7 +179,7 @@ func (l *Log) pinView() (v *view, release func()) {
 }
 
 // rangeAt returns the segment range that covers index i, and the last index of that range.
-func (v *view) rangeAt(i raft.Index) (p segmentRange, last raft.Index) {
+func (v *view) rangeAt(i raft.Index) (span segmentRange, last raft.Index) {
 	n := len(v.ranges) - 1
 	last = v.last
 	for ; n > 0 && v.ranges[n].first > i; n-- {
@@ -189,12 +191,12 @@ func (v *view) rangeAt(i raft.Index) (p segmentRange, last raft.Index) {
 // markObsolete marks the entries from first to last as obsolete in the segments that cover them. None of them
 // may be obsolete already.
 func (v *view) markObsolete(first, last raft.Index) {
-	for n, p := range v.ranges {
+	for n, span := range v.ranges {
 		end := last
 		if n+1 < len(v.ranges) {
 			end = min(last, v.ranges[n+1].first-1)
 		}
-		p.obsolete.markObsolete(max(first, p.first), end)
+		span.obsolete.markObsolete(max(first, span.first), end)
 	}
 }
 
@@ -204,11 +206,11 @@ func (v *view) markObsolete(first, last raft.Index) {
 func liveRanges(ranges []segmentRange, base raft.Index) []segmentRange {
 	var live []segmentRange
 	end := raft.Index(math.MaxUint64)
-	for _, p := range slices.Backward(ranges) {
-		if len(live) == 0 || max(p.first, base+1) < end {
-			live = append(live, p)
+	for _, span := range slices.Backward(ranges) {
+		if len(live) == 0 || max(span.first, base+1) < end {
+			live = append(live, span)
 		}
-		end = min(end, p.first)
+		end = min(end, span.first)
 	}
 	slices.Reverse(live)
 	return live
@@ -245,6 +247,7 @@ func (l *Log) addSegment(number int) error {
 			return err
 		}
 	}
+	// If the segment doesn't exist yet, it may start with small memtables.
 	s, err := l.openSegment(number, true)
 	if err == nil {
 		l.segment, l.segments = s, append(l.segments, s)
@@ -299,7 +302,7 @@ func (l *Log) removeObsoleteSegments() error {
 	ranges := l.view.Load().ranges
 	var obsolete []*segment
 	l.segments = slices.DeleteFunc(l.segments, func(s *segment) bool {
-		isLive := slices.ContainsFunc(ranges, func(p segmentRange) bool { return p.segment == s })
+		isLive := slices.ContainsFunc(ranges, func(span segmentRange) bool { return span.segment == s })
 		if !isLive {
 			obsolete = append(obsolete, s)
 		}

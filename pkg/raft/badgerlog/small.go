@@ -29,12 +29,14 @@ const (
 	smallSegmentsMax = 16
 )
 
+// withSmallTables returns o with the sizes of a small segment.
 func withSmallTables(o badger.Options, member raft.MemberID) badger.Options {
 	return o.WithMemTableSize(jitteredMemTableBytes(member, smallTableBytes)).WithBaseTableSize(smallTableBytes).
 		WithBlockSize(2 * smallEntryBytes).WithValueThreshold(smallTableBytes * 15 / 100)
 }
 
-func fitSmallSegment(entries []raft.Entry) bool {
+// fitsSmallSegment reports whether a small segment can take the entries as one write.
+func fitsSmallSegment(entries []raft.Entry) bool {
 	total := 0
 	for i := range entries {
 		size := entries[i].SizeBytes()
@@ -49,7 +51,7 @@ func fitSmallSegment(entries []raft.Entry) bool {
 // makeRoomFor begins a normal segment if the newest is too small for the entries. The caller
 // holds mu, which is released meanwhile.
 func (l *Log) makeRoomFor(entries []raft.Entry) error {
-	if fitSmallSegment(entries) {
+	if fitsSmallSegment(entries) {
 		return nil
 	}
 	// A concurrent rotation may add another small segment while mu is released. So flag whichever segment is the

@@ -15,6 +15,11 @@ import (
 	"github.com/conclave-dev/conclave/pkg/raft"
 )
 
+// A snapshot takes effect when the base record, which also says where the log starts, lists its file. The member
+// either takes a snapshot itself (SaveSnapshot) or receives one (ReceiveSnapshot). Save then installs a received
+// snapshot, which replaces the log, or adopts it, which keeps the later entries. The watermark file records the
+// log's acknowledged end, and Open reports lost entries if the log ends before it.
+
 // ErrNoSnapshot means that there is no snapshot yet.
 var ErrNoSnapshot = errors.New("there is no snapshot")
 
@@ -40,10 +45,10 @@ func (l *Log) SaveSnapshot(meta raft.SnapshotMeta, write func(io.Writer) error) 
 		return 0, err
 	}
 	defer l.endCall()
-	if !l.snapshotting.TryLock() {
+	if !l.snapshotMu.TryLock() {
 		return 0, ErrSnapshotRunning
 	}
-	defer l.snapshotting.Unlock()
+	defer l.snapshotMu.Unlock()
 	start := time.Now()
 	chain, installs, err := l.beginSnapshot(meta)
 	if err != nil {
@@ -91,6 +96,7 @@ func (l *Log) writeSnapshot(
 	if err != nil {
 		return 0, err
 	}
+	// olderBytes and writtenBytes tell Space how much disk space the next snapshot still needs.
 	defer func() {
 		w.abandon()
 		if err == nil && suffix == snapshotSuffix {
@@ -98,6 +104,7 @@ func (l *Log) writeSnapshot(
 		}
 		l.writtenBytes.Add(-int64(w.bytes))
 	}()
+	// While disk space is tight, the writer syncs less often to finish sooner.
 	w.onChunk = func(bytes int) bool {
 		l.writtenBytes.Add(int64(bytes))
 		_, tight := l.Headroom()
@@ -328,10 +335,10 @@ func (l *Log) ReceiveSnapshot(ctx context.Context, meta raft.SnapshotMeta, r io.
 		return err
 	}
 	defer l.endCall()
-	if !l.receiving.TryLock() {
+	if !l.receiveMu.TryLock() {
 		return ErrSnapshotRunning
 	}
-	defer l.receiving.Unlock()
+	defer l.receiveMu.Unlock()
 	if meta.Index == 0 {
 		return errors.New("receive snapshot: it has no index")
 	}

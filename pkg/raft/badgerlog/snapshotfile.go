@@ -13,21 +13,27 @@ import (
 	"github.com/conclave-dev/conclave/pkg/raft/wire"
 )
 
+// A snapshot file consists of a header (see snapshotheader.go), chunks of data, and a trailer. Each chunk starts
+// with its length and checksum. A length of 0 marks the trailer, without which the file is incomplete.
+
 const (
 	// maxChunkBytes is the largest chunk that a reader accepts.
 	maxChunkBytes = 256 << 10
 	// chunkBytes is the amount of data that a writer puts into a chunk. It is small because chunks are synced
 	// one by one, and a concurrent sync of the log has to wait for that.
-	chunkBytes    = 128 << 10
-	chunkHeader   = 8
-	trailerBytes  = 20
+	chunkBytes = 128 << 10
+	// chunkHeader is the size of a chunk's length and checksum.
+	chunkHeader = 8
+	// trailerBytes is the size of the trailer: a chunk header with length 0, then trailerFields.
+	trailerBytes = 20
+	// trailerFields is the size of the chunk count and the total data size.
 	trailerFields = 12
 )
 
 // snapshotWriter is an io.Writer that stores its input in a snapshot file, as checksummed chunks.
 type snapshotWriter struct {
 	file *os.File
-	// sealer is nil for a plain file. sealed is its buffer.
+	// sealer encrypts the chunks, and is nil without encryption. sealed is the buffer for an encrypted chunk.
 	sealer *sealer
 	sealed []byte
 	// chunk buffers the current chunk. Its first chunkHeader bytes are reserved for the header.

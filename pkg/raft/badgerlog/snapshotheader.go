@@ -12,7 +12,8 @@ import (
 const (
 	snapshotMagic  = "CNCLSNAP"
 	snapshotFormat = 1
-	// sealedSnapshotFormat has a label, a sealed description and sealed chunks.
+	// sealedSnapshotFormat is the format of an encrypted snapshot. Its header has a label, which identifies the
+	// key, and its description and chunks are encrypted.
 	sealedSnapshotFormat = 2
 	// snapshotFixedBytes is the size of the header's fixed part, which precedes the cluster ID.
 	snapshotFixedBytes = 16
@@ -32,6 +33,10 @@ type snapshotHeader struct {
 	description []byte
 }
 
+// encodeSnapshotHeader returns a snapshot file's header. s is nil without encryption. The header consists of:
+//   - the fixed part: magic (8 bytes), format (2), zeros (2) and the body's length (4);
+//   - the body: the cluster ID's length (1), the cluster ID, the label if encrypted, and the description;
+//   - a CRC-32C of both (4).
 func encodeSnapshotHeader(clusterID string, meta raft.SnapshotMeta, s *sealer) ([]byte, error) {
 	description, err := wire.EncodeSnapshotMeta(&meta)
 	if err != nil {
@@ -48,6 +53,7 @@ func encodeSnapshotHeader(clusterID string, meta raft.SnapshotMeta, s *sealer) (
 	return binary.BigEndian.AppendUint32(h, crc32.Checksum(h, castagnoli)), nil
 }
 
+// readSnapshotHeader reads and verifies the output of encodeSnapshotHeader. It doesn't decrypt the description.
 func readSnapshotHeader(r io.Reader) (header snapshotHeader, err error) {
 	var fixed [snapshotFixedBytes]byte
 	if _, err := io.ReadFull(r, fixed[:]); err != nil {

@@ -27,11 +27,10 @@ const (
 	hysteresisDivisor = 16
 )
 
-// Space returns the level of free disk space. The disk is full below SpaceReserveBytes. It
-// is low below the sum of that reserve, SpaceMarginBytes and the size of the newest
-// snapshot; that leaves space for a snapshot, which lets the log be compacted. Space costs
-// one system call. Unless the disk is full, it also allocates the space for Badger's newest
-// table.
+// Space returns the level of free disk space. The disk is full below SpaceReserveBytes. It is low below the sum
+// of that reserve, SpaceMarginBytes and the size of the newest snapshot; that leaves space for a snapshot, which
+// lets the log be compacted. Space costs one system call. Unless the disk is full, it also preallocates Badger's
+// newest write-ahead log file.
 func (l *Log) Space() raft.Space {
 	free, err := l.options.freeBytes(l.dir)
 	if err != nil {
@@ -41,25 +40,25 @@ func (l *Log) Space() raft.Space {
 		}
 		return raft.Space(l.space.Load())
 	}
-	full := l.options.SpaceReserveBytes
+	fullBelow := l.options.SpaceReserveBytes
 	// Assume that the next snapshot is as large as the newest, and subtract the part that is already written.
-	next := max(l.snapshotBytes.Load()-l.writtenBytes.Load(), 0)
-	low := full + l.options.SpaceMarginBytes + next
-	l.headroom.Store(free - low)
+	nextSnapshotBytes := max(l.snapshotBytes.Load()-l.writtenBytes.Load(), 0)
+	lowBelow := fullBelow + l.options.SpaceMarginBytes + nextSnapshotBytes
+	l.headroom.Store(free - lowBelow)
 	// Trim can delete the older snapshot to make room for the next, so count its size as available.
-	low -= min(next, l.olderBytes.Load())
+	lowBelow -= min(nextSnapshotBytes, l.olderBytes.Load())
 	last := raft.Space(l.space.Load())
 	if last == raft.SpaceFull {
-		full += full / hysteresisDivisor
+		fullBelow += fullBelow / hysteresisDivisor
 	}
 	if last != raft.SpacePlenty {
-		low += low / hysteresisDivisor
+		lowBelow += lowBelow / hysteresisDivisor
 	}
 	level := raft.SpacePlenty
 	switch {
-	case free < full:
+	case free < fullBelow:
 		level = raft.SpaceFull
-	case free < low:
+	case free < lowBelow:
 		level = raft.SpaceLow
 	}
 	l.space.Store(uint32(level))

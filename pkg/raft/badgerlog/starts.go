@@ -38,7 +38,7 @@ func countStart(dir string, now time.Time) (boot uint64, err error) {
 		return 0, fmt.Errorf("start counter %s: %w", path, err)
 	}
 	var b [4]byte
-	rand.Read(b[:]) // Never returns an error.
+	rand.Read(b[:]) // Never returns an error: a failure ends the program.
 	return starts<<32 | uint64(binary.BigEndian.Uint32(b[:])), nil
 }
 

@@ -51,8 +51,8 @@ func (l *Log) Stats() (Stats, error) {
 		s.SnapshotIndex = v.snapshots[n-1].Index
 	}
 	s.Dead = l.obsoleteCount.Load()
-	for _, p := range v.ranges {
-		bytes, err := diskBytes(p.dir)
+	for _, span := range v.ranges {
+		bytes, err := diskBytes(span.dir)
 		if err != nil {
 			return s, err
 		}

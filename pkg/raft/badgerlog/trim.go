@@ -24,11 +24,12 @@ func (l *Log) trim() error {
 		return err
 	}
 	defer l.endCall()
-	if !l.snapshotting.TryLock() {
+	if !l.snapshotMu.TryLock() {
 		return ErrSnapshotRunning
 	}
-	defer l.snapshotting.Unlock()
-	// Badger writes a table when it closes a segment.
+	defer l.snapshotMu.Unlock()
+	// Even a trim needs some disk space, because Badger writes a table when it closes a segment (one of the
+	// databases that the log is split into).
 	if err := l.checkReserve(); err != nil {
 		return err
 	}
@@ -37,6 +38,7 @@ func (l *Log) trim() error {
 		return nil
 	}
 	newest := v.snapshots[len(v.snapshots)-1]
+	// The newest snapshot is about to become the only source of the state up to its index, so it must be intact.
 	if newest.Index > v.base {
 		if _, _, err := verifySnapshot(l.snapshotPath(newest, snapshotSuffix),
 			l.identity.ClusterID, l.keyring()); err != nil {
@@ -53,7 +55,7 @@ func (l *Log) trim() error {
 	return l.maintainSegments()
 }
 
-// trimTo moves the base to the newest snapshot, unless Save has installed another.
+// trimTo moves the log's start (its base) to the newest snapshot, unless Save has installed another.
 func (l *Log) trimTo(newest raft.SnapshotMeta) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -77,6 +79,7 @@ func (l *Log) removeOutdated() error {
 	names, err := globNames(dir, "*"+receivedSuffix)
 	for _, name := range names {
 		var meta raft.SnapshotMeta
+		// A snapshot's file name starts with <term>-<index>.
 		if n, _ := fmt.Sscanf(name, "%d-%d", &meta.Term, &meta.Index); n == 2 && meta.Index < l.view.Load().base {
 			err = errors.Join(err, os.RemoveAll(filepath.Join(dir, name)))
 		}

@@ -12,6 +12,10 @@ import (
 	"github.com/conclave-dev/conclave/pkg/raft"
 )
 
+// This file checks an open log for corruption. The log is split into segments, each a Badger database. The
+// newest holds the base record (where the log starts) and the head record (where it ends). Each entry stores a
+// chain hash of all earlier entries, and the head stores the hash of the whole log.
+
 // Verification describes the data that Verify found intact.
 type Verification struct {
 	// First and Last are the log's first and last indexes.
@@ -92,13 +96,13 @@ func (v *view) verify(ctx context.Context, txn *badger.Txn, result *Verification
 		chain:  b.at.ChainHash,
 		hasher: newChainHasher(),
 	}
-	for n, p := range ranges {
-		c.sealer = p.sealer
+	for n, span := range ranges {
+		c.sealer = span.sealer
 		if n == len(ranges)-1 {
 			err = c.read(ctx, txn, h.end.index)
 		} else {
 			until := min(h.end.index, ranges[n+1].first-1)
-			err = p.viewRecords(func(txn *badger.Txn) error { return c.read(ctx, txn, until) })
+			err = span.viewRecords(func(txn *badger.Txn) error { return c.read(ctx, txn, until) })
 		}
 		if err != nil {
 			return err

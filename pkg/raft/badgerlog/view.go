@@ -14,8 +14,9 @@ type view struct {
 	last raft.Index
 	// terms covers base to last, both included; the first run begins at base.
 	terms []raft.TermRun
-	// chains holds the chain hash of each index from base to last. They are in memory because the
-	// Raft loop asks for them, and a read from Badger would wait for a sync that hangs.
+	// chains holds the chain hash of each index from base to last, which covers all entries up to that index.
+	// The hashes are in memory because the Raft loop asks for them, and a read from Badger would wait for a sync
+	// that hangs.
 	chains []uint64
 	// snapshots lists the snapshots in effect, oldest first.
 	snapshots []raft.SnapshotMeta

@@ -47,6 +47,7 @@ func openWAL(dir string) (*wal, error) {
 	}
 	slices.Sort(numbers)
 	w := &wal{dir: dir}
+	// The loop assigns each number to w.next, so that advance opens that file.
 	for _, w.next = range numbers {
 		found, err := w.advance()
 		if found && err == nil {

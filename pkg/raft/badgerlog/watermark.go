@@ -50,6 +50,7 @@ const (
 
 // encodeSlot encodes a watermark as a slot. The sequence number shows which of the two slots is newer.
 func encodeSlot(id Identity, sequence uint64, w watermark) []byte {
+	// The first four bytes are left for the checksum.
 	v := make([]byte, 4, slotBytes)
 	v = binary.BigEndian.AppendUint16(v, watermarkFormat)
 	v = binary.BigEndian.AppendUint16(v, uint16(len(id.ClusterID)))

@@ -10,6 +10,9 @@ import (
 	"time"
 )
 
+// The watermark records what this member has acknowledged: the end of its log, its term and its vote. It has its
+// own file outside Badger, so that Open can detect writes that Badger has lost. A slot is one copy of it.
+
 const (
 	watermarkName = "watermark"
 	// watermarkSyncInterval is the delay before a written watermark is synced in the background.
@@ -140,6 +143,7 @@ func (f *watermarkFile) write(w watermark) error {
 
 // writeSlot writes the slot that was not synced last. The caller holds mu.
 func (f *watermarkFile) writeSlot(w watermark) (err error) {
+	// A new sealer has a new salt. That limits how many slots one derived key encrypts.
 	if len(f.keys) > 0 && (f.sealer == nil || f.sequence%slotsPerSalt == 0) {
 		if f.sealer, err = f.keys.newSealer(); err != nil {
 			return fmt.Errorf("write watermark: %w", err)
@@ -165,7 +169,7 @@ func (f *watermarkFile) sync() error {
 	return f.syncSlots()
 }
 
-// reseal writes both slots with the first key. It syncs each before it touches the other.
+// reseal encrypts both slots with the first key. It syncs each before it touches the other.
 func (f *watermarkFile) reseal(keys keyring) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -181,6 +185,7 @@ func (f *watermarkFile) reseal(keys keyring) error {
 	return nil
 }
 
+// syncSlots is sync for a caller that holds mu.
 func (f *watermarkFile) syncSlots() error {
 	if !f.dirty {
 		return nil

@@ -13,6 +13,7 @@ const TickMillis = raftscript.TickMillis
 // It writes one event a line to its field Out, an io.Writer.
 type Cluster raftscript.Cluster
 
+// node is one simulated member of a Cluster.
 type node raftscript.Node
 
 // NewCluster returns a cluster of voters with the given names.

@@ -30,8 +30,8 @@ type ForgetfulDisk interface {
 	StorageDisk
 	// Keep saves a copy of the current log.
 	Keep() error
-	// Forget rolls the log back to the copy that Keep saved. The watermark, term and vote are stored separately
-	// and don't change.
+	// Forget rolls the log back to the copy that Keep saved. The term, the vote and the watermark (the record of
+	// the last acknowledged entry) are stored separately and don't change.
 	Forget() error
 }
 

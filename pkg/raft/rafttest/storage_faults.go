@@ -35,7 +35,7 @@ func (d *MemoryDisk) SetFaults(f StorageFaults) {
 	d.faults = f
 }
 
-// FailSave returns a fault that lets n writes pass and fails the next.
+// FailSave returns a fault that lets n writes pass and fails all later ones.
 func FailSave(n int, err error) func(*raft.Write) error {
 	return func(*raft.Write) error {
 		n--

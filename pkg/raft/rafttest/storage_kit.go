@@ -145,6 +145,7 @@ func (k *storageKit) wantEntries(want ...raft.Entry) {
 	}
 }
 
+// sameEntry compares two entries, apart from their origins and timestamps.
 func sameEntry(a, b *raft.Entry) bool {
 	return a.Index == b.Index && a.Term == b.Term && a.Kind == b.Kind &&
 		bytes.Equal(a.Data, b.Data) && reflect.DeepEqual(a.Membership, b.Membership)

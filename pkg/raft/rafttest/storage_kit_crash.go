@@ -6,6 +6,8 @@ import (
 	"github.com/conclave-dev/conclave/pkg/raft"
 )
 
+// crashTests are the cases of TestStorage that crash the storage and open it again. k.append and commands take a
+// term, a first index and a last index. snapshotAt takes an index and a term.
 var crashTests = []storageTest{
 	{"saved writes survive a crash", func(k *storageKit) {
 		k.append(1, 1, 10)

@@ -7,6 +7,8 @@ import (
 	"github.com/conclave-dev/conclave/pkg/raft"
 )
 
+// logTests are the cases of TestStorage for entries and the hard state. k.append and commands take a term, a
+// first index and a last index. The empty TermRun in an expected state stands for index 0, of term 0.
 var logTests = []storageTest{
 	{"a new storage is empty", func(k *storageKit) {
 		k.wantState(raft.State{Terms: []raft.TermRun{{}}})
@@ -211,6 +213,7 @@ func testRefusals(k *storageKit) {
 		}},
 	} {
 		good := raft.HardState{Term: 5, Vote: 1}
+		// Only the first round has to fill the log.
 		if k.State.Last == 0 {
 			k.saveHardState(good)
 			k.append(5, 1, 10)

@@ -7,6 +7,7 @@ import (
 	"github.com/conclave-dev/conclave/pkg/raft"
 )
 
+// randomTests are the cases of TestStorage that compare the storage with a storageModel.
 var randomTests = []storageTest{
 	{"random operations agree with a plain model", func(k *storageKit) {
 		seed := rand.Uint64()
@@ -24,12 +25,14 @@ var randomTests = []storageTest{
 // storageModel is a simple reference model of a storage. It never deletes entries: base and last only limit the
 // readable range.
 type storageModel struct {
-	hard      raft.HardState
+	hard raft.HardState
+	// base describes the last compacted entry.
 	base      raft.SnapshotMeta
 	entries   map[raft.Index]raft.Entry
 	last      raft.Index
 	snapshots []raft.SnapshotMeta
-	data      map[raft.Index]string
+	// data holds each snapshot's content, by its index.
+	data map[raft.Index]string
 }
 
 func (m *storageModel) term(i raft.Index) raft.Term {
@@ -126,6 +129,7 @@ func (k *storageKit) newModel() *storageModel {
 	return m
 }
 
+// storageWalk is one run of walkStorage. Its methods apply an operation to both the storage and the model.
 type storageWalk struct {
 	*storageKit
 	rand  *rand.Rand
@@ -145,8 +149,9 @@ func (w *storageWalk) write() {
 		write.HardStateChanged = true
 	}
 	keep := m.last
-	if floor := max(m.base.Index, m.newest().Index); w.rand.IntN(5) == 0 && m.last > floor {
-		keep = m.last - raft.Index(w.rand.Uint64N(uint64(m.last-floor))) - 1
+	// One write in five truncates, but never an entry that a snapshot covers.
+	if snapshotIndex := max(m.base.Index, m.newest().Index); w.rand.IntN(5) == 0 && m.last > snapshotIndex {
+		keep = m.last - raft.Index(w.rand.Uint64N(uint64(m.last-snapshotIndex))) - 1
 		write.TruncateFrom = keep + 1
 	}
 	m.last = keep
@@ -211,11 +216,11 @@ func (w *storageWalk) check() {
 func (w *storageWalk) takeSnapshot() {
 	w.t.Helper()
 	m := w.model
-	floor := max(m.base.Index, m.newest().Index)
-	if m.last <= floor {
+	snapshotIndex := max(m.base.Index, m.newest().Index)
+	if m.last <= snapshotIndex {
 		return
 	}
-	at := floor + 1 + raft.Index(w.rand.Uint64N(uint64(m.last-floor)))
+	at := snapshotIndex + 1 + raft.Index(w.rand.Uint64N(uint64(m.last-snapshotIndex)))
 	meta := raft.SnapshotMeta{Index: at, Term: m.term(at)}
 	meta.MembershipIndex, meta.Membership = m.membership(at)
 	m.data[at] = string(pattern(w.rand.IntN(1 << 19)))

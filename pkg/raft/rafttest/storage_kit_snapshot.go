@@ -10,6 +10,9 @@ import (
 	"github.com/conclave-dev/conclave/pkg/raft"
 )
 
+// snapshotTests are the cases of TestStorage for snapshots. A received snapshot is installed if it replaces the
+// whole log, and adopted (Write.KeepLog) if the entries after it stay. k.append and commands take a term, a
+// first index and a last index.
 var snapshotTests = []storageTest{
 	{"the log is kept back to the older of two snapshots", testCompaction},
 	{"a large snapshot comes back as it was", func(k *storageKit) {
@@ -267,6 +270,8 @@ func testInstall(k *storageKit) {
 	}
 }
 
+// testAdoption plays the repair of a parked (quarantined) member. A received snapshot replaces the member's own
+// wrong snapshots, even a newer one.
 func testAdoption(k *storageKit) {
 	k.append(1, 1, 100)
 	k.snapshot(snapshotAt(60, 1), "wrong at 60")
@@ -301,6 +306,8 @@ func testAdoption(k *storageKit) {
 }
 
 func testChainHash(k *storageKit) {
+	// hash appends entries, and returns the chain hash (the hash of the whole log) from a snapshot at the last
+	// one.
 	hash := func(entries []raft.Entry, reopen bool) uint64 {
 		k.t.Helper()
 		k.save(raft.Write{TruncateFrom: k.end() + 1, Entries: entries})
@@ -311,10 +318,10 @@ func testChainHash(k *storageKit) {
 		k.snapshot(snapshotAt(at.Index, at.Term), "")
 		return k.wantSnapshot(at.Index, "").ChainHash
 	}
-	one := hash(commands(1, 1, 5), false)
-	two := hash(commands(1, 6, 10), false)
-	if one == 0 || one == two {
-		k.t.Fatalf("the chain hashes at 5 and 10 are %x and %x", one, two)
+	hashAt5 := hash(commands(1, 1, 5), false)
+	hashAt10 := hash(commands(1, 6, 10), false)
+	if hashAt5 == 0 || hashAt5 == hashAt10 {
+		k.t.Fatalf("the chain hashes at 5 and 10 are %x and %x", hashAt5, hashAt10)
 	}
 	// A member that received the log up to 5 as a snapshot, and the rest as entries, must have the same hash at
 	// 10. A change to an entry's data, timestamps or origin must change the hash.
@@ -329,15 +336,15 @@ func testChainHash(k *storageKit) {
 		func(e *raft.Entry) { e.Origin.Answered++ },
 	} {
 		meta := snapshotAt(5, 1)
-		meta.ChainHash = one
+		meta.ChainHash = hashAt5
 		k.receive(meta, "")
 		k.save(raft.Write{Snapshot: &meta})
 		entries := commands(1, 6, 10)
 		if change != nil {
 			change(&entries[2])
 		}
-		if got := hash(entries, true); (got == two) != (change == nil) {
-			k.t.Fatalf("log %d: the chain hash at 10 is %x, that of log 0 is %x", n, got, two)
+		if got := hash(entries, true); (got == hashAt10) != (change == nil) {
+			k.t.Fatalf("log %d: the chain hash at 10 is %x, that of log 0 is %x", n, got, hashAt10)
 		}
 	}
 }

@@ -75,11 +75,13 @@ func (d *MemoryDisk) Crash() error {
 // original.
 type memoryLog struct {
 	hard raft.HardState
+	// base describes the last compacted entry.
 	base raft.SnapshotMeta
 	// entries is the log after base.
 	entries   []memoryEntry
 	snapshots []memorySnapshot
-	received  []memorySnapshot
+	// received holds the latest snapshots from a leader, which a write may install.
+	received []memorySnapshot
 	// faulty is set if the log has lost entries. It once reached watermark.
 	faulty    bool
 	watermark raft.LogPosition
@@ -364,7 +366,7 @@ func (s *memoryStorage) SaveSnapshot(
 	if err != nil {
 		return 0, err
 	}
-	var before uint64
+	var installsBefore uint64
 	err = s.withLog(func(l *memoryLog) error {
 		newest, _ := l.newest()
 		if s.snapshotting || meta.Index <= newest.meta.Index || meta.Index > l.last() {
@@ -375,7 +377,7 @@ func (s *memoryStorage) SaveSnapshot(
 		if term != meta.Term {
 			return fmt.Errorf("a snapshot at %d of term %d, where the log has term %d", meta.Index, meta.Term, term)
 		}
-		meta.ChainHash, before, s.snapshotting = chain, l.installs, true
+		meta.ChainHash, installsBefore, s.snapshotting = chain, l.installs, true
 		return nil
 	})
 	if err != nil {
@@ -389,7 +391,7 @@ func (s *memoryStorage) SaveSnapshot(
 	storeErr := s.withLog(func(l *memoryLog) error {
 		s.snapshotting = false
 		// Drop this snapshot if a received snapshot was installed while it was being written.
-		if err == nil && l.installs == before {
+		if err == nil && l.installs == installsBefore {
 			*l = l.withSnapshot(memorySnapshot{meta, data.Bytes()})
 		}
 		first = l.base.Index + 1
@@ -429,6 +431,7 @@ func (s *memoryStorage) ReceiveSnapshot(ctx context.Context, meta raft.SnapshotM
 		return err
 	}
 	return s.withLog(func(l *memoryLog) error {
+		// Keep the last four, as badgerlog does.
 		l.received = append(slices.Clip(l.received[max(0, len(l.received)-3):]), memorySnapshot{meta, data})
 		return nil
 	})

@@ -65,6 +65,7 @@ func (l *Loop) resolveAppliedChange(entries []raft.Entry) {
 		switch {
 		case req == nil || e.Index < req.index:
 		case e.Index == req.index && e.Term != req.term:
+			// Another leader's entry was committed at the change's index.
 			l.finishAdminRequest(req, Answer{Err: &RefusedError{Reason: raft.ReasonNotLeader}})
 		case e.Membership != nil && !e.Membership.IsJoint():
 			l.finishAdminRequest(req, Answer{Index: e.Index})

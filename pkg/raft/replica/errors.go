@@ -23,8 +23,8 @@ var (
 	// ErrNotCaughtUp: the leader confirmed a read index, but this member did not apply the log up to
 	// it in time.
 	ErrNotCaughtUp = errors.New("not caught up")
-	// ErrParked: this member serves nothing, because its state differs from the majority's or its
-	// state machine can't apply the log.
+	// ErrParked: this member is quarantined and serves nothing, for example because its state differs from the
+	// majority's. raft.ParkCause lists the causes.
 	ErrParked = errors.New("parked")
 	// ErrOutcomeUnknown: the proposal may have taken effect, or may still.
 	ErrOutcomeUnknown = errors.New("outcome unknown")

@@ -48,8 +48,8 @@ type TransferAsked struct {
 // follows, with the index of a durable snapshot that includes it.
 type SnapshotAsked struct{ ID raft.RequestID }
 
-// TrimAsked requests a trim up to the newest snapshot, however much space is free. An Answer
-// with the same ID follows at once. The trim starts when no snapshot is being written.
+// TrimAsked requests a trim, which removes the log up to the newest snapshot, however much space is free. An
+// Answer with the same ID follows at once. The trim starts when no snapshot is being written.
 type TrimAsked struct{ ID raft.RequestID }
 
 // Cancelled reports that a request's caller has stopped waiting. The loop answers the
@@ -148,7 +148,8 @@ type Effects struct {
 	// takes a frozen view and returns it in a Viewed event.
 	Apply        []ApplyWork
 	TakeSnapshot bool
-	// SaveFork asks the driver to save the state of a forked member. A ForkSaved event follows.
+	// SaveFork asks the driver to save the state of a forked member, whose log has another history than the
+	// leader's. A ForkSaved event follows.
 	SaveFork bool
 	// SaveSnapshot, unless nil, goes to the storage, concurrently with Writes.
 	SaveSnapshot *SaveSnapshot

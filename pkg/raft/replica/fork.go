@@ -34,7 +34,8 @@ func (l *Loop) handleForkSaved(e ForkSaved) {
 		return
 	}
 	l.core.ForkBackupSaved()
-	// These are indexes of the forked log, which may be longer than the leader's.
+	// Forget these indexes. They refer to the forked log, which may be longer than the leader's, and could delay
+	// later snapshots and trims.
 	l.snapshots.replayEnd = 0
 	l.reclaim.trimmedIndex = 0
 	l.reclaim.startIndex = 0

@@ -33,6 +33,7 @@ func (r *Replica) ReportHashes(ctx context.Context, take func() []raft.StateHash
 	defer endProcessOnPanic()
 	// During a restore, the core would attribute a hash of the old state to the new state.
 	if r.failure == nil && !r.loop.isReplacingState() {
+		// The core may broadcast the hashes or quarantine this member. runPass performs those effects.
 		r.loop.forwardSelfCheck(Applied{Hashes: take()})
 		r.runPass()
 	}

@@ -16,8 +16,9 @@ type Loop struct {
 	readers       readers
 	adminRequests adminRequests
 	snapshots     snapshots
-	reclaim       reclaim
-	forkBackup    forkBackup
+	// reclaim decides when to free disk space.
+	reclaim    reclaim
+	forkBackup forkBackup
 
 	// sequence is the number of the last request ID that newID made.
 	sequence uint64
@@ -37,6 +38,7 @@ type Loop struct {
 	// While it is set, new proposals, reads and snapshot requests fail at once.
 	parked bool
 
+	// effects collects the work for the next call of Effects.
 	effects Effects
 }
 
@@ -118,6 +120,7 @@ func (l *Loop) Handle(event Event) {
 
 // cancel answers the request of a caller that has stopped waiting.
 func (l *Loop) cancel(id raft.RequestID) {
+	// A postponed proposal did reach a leader, which wasn't ready for it, so ErrNoLeader would be wrong.
 	if p := l.proposals.byID[id]; p != nil && p.postponed {
 		p.giveUp(l, ErrOverloaded)
 	} else if p != nil {
@@ -126,8 +129,8 @@ func (l *Loop) cancel(id raft.RequestID) {
 	if caller := l.readers.byID[id]; caller != nil {
 		l.cancelRead(caller)
 	}
-	if o := l.adminRequests.byID[id]; o != nil {
-		l.cancelAdminRequest(o)
+	if req := l.adminRequests.byID[id]; req != nil {
+		l.cancelAdminRequest(req)
 	}
 	l.cancelSnapshot(id)
 }

@@ -39,8 +39,8 @@ func (l *Loop) failRequestsIfParked() {
 		for _, id := range sortedIDs(l.readers.byID) {
 			l.finishRead(l.readers.byID[id], Answer{Err: ErrParked})
 		}
-		if o := l.adminRequests.changing; o != nil {
-			l.finishAdminRequest(o, Answer{Err: ErrOutcomeUnknown})
+		if req := l.adminRequests.changing; req != nil {
+			l.finishAdminRequest(req, Answer{Err: ErrOutcomeUnknown})
 		}
 		l.failSnapshots(ErrParked)
 	}

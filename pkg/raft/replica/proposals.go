@@ -211,6 +211,7 @@ func (l *Loop) tickProposals() {
 	}
 	clear(p.refused[len(paused):])
 	p.refused = paused
+	// Scan the open proposals only ten times per resendTicks, not at every tick.
 	if p.ticks%(resendTicks/10) == 0 {
 		for _, prop := range p.open {
 			if prop.state == proposalSent && p.ticks-prop.attemptTick >= resendTicks {
@@ -309,6 +310,8 @@ func (l *Loop) resolveAppliedProposals(entries []raft.Entry, results []any) {
 			continue
 		}
 		if prop.uncertainTerm < term {
+			// The log is applied past that term without this proposal, so the earlier attempts can't be
+			// committed.
 			prop.uncertainTerm = 0
 		}
 		if prop.state != proposalQueued && prop.term < term {
@@ -332,9 +335,11 @@ func (l *Loop) retryAfterRestore(meta *raft.SnapshotMeta) {
 		switch {
 		case prop.state == proposalDone:
 		case prop.state == proposalAppended && prop.index > meta.Index && !prop.mayBeInLog():
+			// The only copy lies after the snapshot.
 			if prop.term < meta.Term {
 				retries = append(retries, p.endAttempt(prop))
 			}
+		// No attempt has reached the log, so the snapshot can't include the proposal.
 		case prop.state == proposalQueued && !prop.mayBeInLog():
 		default:
 			prop.maybeInSnapshot = true

@@ -13,8 +13,11 @@ import (
 
 // work is one task for the state machine's goroutine.
 type work struct {
-	apply    ApplyWork
+	// apply is the task if neither flag is set.
+	apply ApplyWork
+	// snapshot asks for a frozen view of the state.
 	snapshot bool
+	// saveFork asks for a call of Options.SaveFork.
 	saveFork bool
 }
 
@@ -85,6 +88,7 @@ func (r *Replica) tryRun() {
 func endProcessOnPanic() {
 	if cause := recover(); cause != nil {
 		go panic(fmt.Sprintf("%v\n\n%s", cause, debug.Stack()))
+		// Block until that panic has ended the process.
 		select {}
 	}
 }

@@ -37,6 +37,7 @@ type readGroup struct {
 	readers []*reader
 	// ticks is the age of the request.
 	ticks int
+	// index is the read index, once the core has answered.
 	index raft.Index
 }
 

@@ -26,11 +26,12 @@ func (l *Loop) Effects() (Effects, error) {
 	for {
 		l.flushProposals()
 		l.flushReads()
-		idle := l.writing == nil && !(l.restoreInFlight && l.core.InstallPending())
-		if !l.core.HasReady(idle) {
+		// These are the two conditions for taking a Write, from the top of this file.
+		canWrite := l.writing == nil && !(l.restoreInFlight && l.core.InstallPending())
+		if !l.core.HasReady(canWrite) {
 			break
 		}
-		ready, err := l.core.Ready(idle)
+		ready, err := l.core.Ready(canWrite)
 		if err != nil {
 			return Effects{}, err
 		}
@@ -40,6 +41,7 @@ func (l *Loop) Effects() (Effects, error) {
 	l.releaseReads()
 	l.planSnapshot()
 	l.planForkBackup()
+	// Tell the core whether proposals should wait while this member frees disk space.
 	l.core.SetReclaiming(l.shouldDelayWrites())
 	effects := l.effects
 	l.effects = Effects{}

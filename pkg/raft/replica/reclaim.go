@@ -2,7 +2,9 @@ package replica
 
 import "github.com/conclave-dev/conclave/pkg/raft"
 
-// reclaim frees disk space on a storage that is a Trimmer. It has three stages:
+// reclaim frees disk space on a storage that is a Trimmer. It takes snapshots and trims, that is, removes what
+// the newest snapshot replaces. Headroom is the free space above the threshold of raft.SpaceLow. There are three
+// stages:
 //
 //  1. Space is tight: snapshots start earlier and run at full speed, and a trim
 //     follows each.
@@ -12,6 +14,7 @@ import "github.com/conclave-dev/conclave/pkg/raft"
 type reclaim struct {
 	// measured is false if the storage is not a Trimmer.
 	measured bool
+	// headroom is the storage's last report.
 	headroom HeadroomMeasured
 	// trimmedIndex is the index of the newest snapshot when the last trim started.
 	trimmedIndex raft.Index
@@ -40,19 +43,19 @@ const (
 	// settleTicks is how long writes still wait after a snapshot or trim, so that the file system
 	// can count removed files as free space.
 	settleTicks = 50
-	// In stage 3, the backoff is reclaimPauseTicks plus reclaimPauseFactor the duration of
-	// the last attempt.
+	// In stage 3, the backoff is reclaimPauseTicks plus reclaimPauseFactor times the duration of the last
+	// attempt.
 	reclaimPauseTicks  = 200
 	reclaimPauseFactor = 4
 	// reclaimRetryTicks is the backoff after a failure if nothing changes: 5 min at 10 ms.
 	reclaimRetryTicks = 30_000
 )
 
-func (c *reclaim) tick(busy bool) {
+func (r *reclaim) tick(busy bool) {
 	if busy {
-		c.busyTicks++
+		r.busyTicks++
 	} else {
-		c.idleTicks++
+		r.idleTicks++
 	}
 }
 
@@ -63,45 +66,49 @@ func (l *Loop) shortOfSpace() bool {
 
 // shouldDelayWrites reports whether the member is in stage 2, in which writes wait for space.
 func (l *Loop) shouldDelayWrites() bool {
-	c, s := &l.reclaim, &l.snapshots
-	if !l.shortOfSpace() || l.parked || c.failed || c.attempts > waitedAttempts {
+	r, s := &l.reclaim, &l.snapshots
+	if !l.shortOfSpace() || l.parked || r.failed || r.attempts > waitedAttempts {
 		return false
 	}
-	return s.busy || c.idleTicks < settleTicks || s.index > c.trimmedIndex ||
-		(c.attempts < waitedAttempts && l.applied > s.index)
+	// Wait while space may still appear: a snapshot or trim is running or has just ended, the newest snapshot
+	// has had no trim yet, or another attempt is allowed and has new entries to cover.
+	return s.busy || r.idleTicks < settleTicks || s.index > r.trimmedIndex ||
+		(r.attempts < waitedAttempts && l.applied > s.index)
 }
 
 // startSnapshotOrTrim starts a snapshot or a trim if one is due. The caller ensures that neither is
 // running.
 func (l *Loop) startSnapshotOrTrim() {
-	c, s := &l.reclaim, &l.snapshots
+	r, s := &l.reclaim, &l.snapshots
 	short := l.shortOfSpace()
 	// After a failure, start over once there is clearly more space, or after a long wait.
-	if c.failed && (c.headroom.Bytes >= c.startBytes+2*headroomStep || c.idleTicks >= reclaimRetryTicks) {
-		c.failed, c.trimmedIndex, c.startIndex = false, 0, 0
+	if r.failed && (r.headroom.Bytes >= r.startBytes+2*headroomStep || r.idleTicks >= reclaimRetryTicks) {
+		r.failed, r.trimmedIndex, r.startIndex = false, 0, 0
 	}
 	due := s.due(&l.options, l.core, l.applied)
+	// In stages 2 and 3, a failure suspends routine snapshots, unless a caller waits for one.
 	if short && len(s.requests) == 0 {
-		due = (due && !c.failed) || l.snapshotMayFree()
+		due = (due && !r.failed) || l.snapshotMayFree()
 	}
 	switch {
-	case c.trimRequested && c.measured:
-		c.trimRequested = false
-		c.trimmedIndex, s.saving, l.effects.Trim = s.index, true, true
-	case (short || c.headroom.Tight) && s.index > c.trimmedIndex:
+	case r.trimRequested && r.measured:
+		r.trimRequested = false
+		r.trimmedIndex, s.saving, l.effects.Trim = s.index, true, true
+	case (short || r.headroom.Tight) && s.index > r.trimmedIndex:
+		// Space is needed, and the newest snapshot has had no trim yet.
 		if !short && !due && l.core.CatchingUp() {
 			return // A follower still needs that part of the log.
 		}
-		c.trimmedIndex, s.saving, l.effects.Trim = s.index, true, true
+		r.trimmedIndex, s.saving, l.effects.Trim = s.index, true, true
 	case due || (!short && l.halfOfHeadroomUsed()):
 		if short {
-			c.attempts++
+			r.attempts++
 		}
-		c.startIndex, c.busyTicks, l.effects.TakeSnapshot = l.applied, 0, true
+		r.startIndex, r.busyTicks, l.effects.TakeSnapshot = l.applied, 0, true
 	default:
 		return
 	}
-	s.busy, c.idleTicks, c.startBytes = true, 0, c.headroom.Bytes
+	s.busy, r.idleTicks, r.startBytes = true, 0, r.headroom.Bytes
 }
 
 func (l *Loop) requestTrim(e TrimAsked) {
@@ -113,18 +120,21 @@ func (l *Loop) requestTrim(e TrimAsked) {
 // is as large as the remaining headroom. That remainder holds the entries that arrive while the
 // snapshot is written.
 func (l *Loop) halfOfHeadroomUsed() bool {
-	c, s := &l.reclaim, &l.snapshots
-	return c.headroom.Tight && s.backoffTicks == 0 && l.replayed() && s.bytes >= max(c.headroom.Bytes, headroomStep)
+	r, s := &l.reclaim, &l.snapshots
+	return r.headroom.Tight && s.backoffTicks == 0 && l.replayed() && s.bytes >= max(r.headroom.Bytes, headroomStep)
 }
 
 // snapshotMayFree reports whether a snapshot is due in stages 2 and 3. One new entry is enough,
 // because it may have deleted most of the state.
 func (l *Loop) snapshotMayFree() bool {
-	c := &l.reclaim
-	if l.applied <= l.snapshots.index || (c.failed && l.applied <= c.startIndex) || !l.replayed() {
+	r := &l.reclaim
+	// A snapshot is useless without new entries since the last snapshot or failed attempt. It also waits for the
+	// replay at startup.
+	if l.applied <= l.snapshots.index || (r.failed && l.applied <= r.startIndex) || !l.replayed() {
 		return false
 	}
-	return (c.attempts < waitedAttempts && !c.failed) || c.idleTicks >= reclaimPauseTicks+reclaimPauseFactor*c.busyTicks
+	// Stage 2 starts at once. Stage 3, and a retry after a failure, wait for the backoff.
+	return (r.attempts < waitedAttempts && !r.failed) || r.idleTicks >= reclaimPauseTicks+reclaimPauseFactor*r.busyTicks
 }
 
 // replayed reports whether the member has applied the committed part of the log that it found at

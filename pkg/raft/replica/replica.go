@@ -23,7 +23,8 @@ type Replica struct {
 	// passPending is true while a goroutine in tryRun is about to run the loop.
 	passPending atomic.Bool
 	loop        *Loop
-	waiters     map[raft.RequestID]chan<- Answer
+	// waiters holds the reply channel of each unanswered request.
+	waiters map[raft.RequestID]chan<- Answer
 	// failure is the loop's fatal error. Once it is set, the loop never runs again.
 	failure error
 	// sequence numbers the requests of callers.
@@ -32,14 +33,18 @@ type Replica struct {
 	// receivedBytes is the payload of the messages in received.
 	receivedBytes atomic.Int64
 
+	// These four channels lead to the loop. They carry peers' messages, callers' requests, the results of
+	// background work, and calls of Status.
 	received chan raft.Message
 	requests chan request
 	feedback chan Event
 	statuses chan chan raft.Status
-	writes   chan *raft.Write
-	works    chan work
-	saves    chan SaveSnapshot
-	trims    chan struct{}
+	// These four lead from the loop to the background goroutines: writes to runStorage, works to
+	// runStateMachine, and saves and trims to runSnapshots.
+	writes chan *raft.Write
+	works  chan work
+	saves  chan SaveSnapshot
+	trims  chan struct{}
 	// wake signals to runLoop that another goroutine left events in the queues.
 	wake chan struct{}
 	// stopping is closed when Run starts to shut down.
@@ -48,13 +53,15 @@ type Replica struct {
 	done chan struct{}
 
 	// Any goroutine may read the following atomic fields.
-	membership    atomic.Pointer[raft.MembershipAt]
-	leader        atomic.Uint64
-	applied       atomic.Uint64
-	dropped       atomic.Uint64
+	membership atomic.Pointer[raft.MembershipAt]
+	leader     atomic.Uint64
+	applied    atomic.Uint64
+	dropped    atomic.Uint64
+	// lastWakeUp is when the loop last ran, in nanoseconds since started.
 	lastWakeUp    atomic.Int64
 	leaderChanges atomic.Uint64
-	parked        atomic.Uint32
+	// parked holds a raft.ParkCause.
+	parked atomic.Uint32
 	// snapshotWanted is true while a quarantined member waits for a snapshot from this one.
 	snapshotWanted atomic.Bool
 	load           struct{ proposals, proposalBytes, reads atomic.Int64 }
@@ -103,6 +110,7 @@ func New(o Options) (*Replica, error) {
 
 		clockStart: o.Now(),
 	}
+	// runLoop takes over this lock. Until then, no caller can run the loop.
 	r.loopMu.Lock()
 	r.publish()
 	return r, nil
@@ -124,6 +132,7 @@ func (r *Replica) Run(parent context.Context) error {
 	g.Go(func() error { return r.runLoop(ctx) })
 	err := g.Wait()
 	r.abandon()
+	// Only a clean shutdown, caused by parent, may write to the storage once more.
 	if parent.Err() == nil || !errors.Is(err, context.Cause(parent)) {
 		return err
 	}
@@ -281,6 +290,7 @@ func lastAnswer(reply <-chan Answer) Answer {
 // before it returns.
 func (r *Replica) Receive(m raft.Message) {
 	size := payloadBytes(&m)
+	// The byte limit doesn't apply to a message without a payload, or to the only queued message that has one.
 	if total := r.receivedBytes.Add(size); size == 0 || total == size || total <= int64(r.options.MaxReceivedBytes) {
 		select {
 		case r.received <- m:

@@ -11,6 +11,7 @@ import (
 
 // runSnapshots writes snapshots and trims the log, one task at a time.
 func (r *Replica) runSnapshots(ctx context.Context) error {
+	// trimmer may be nil. The loop requests trims only from a storage that is a Trimmer.
 	trimmer, _ := r.options.Storage.(Trimmer)
 	for {
 		select {
@@ -74,23 +75,23 @@ type throttledWriter struct {
 }
 
 // Write writes p, and pauses if that completes a chunk.
-func (g *throttledWriter) Write(p []byte) (int, error) {
-	if g.replica.Parked() != raft.ParkNone {
+func (w *throttledWriter) Write(p []byte) (int, error) {
+	if w.replica.Parked() != raft.ParkNone {
 		return 0, ErrParked
 	}
 	select {
-	case <-g.replica.stopping:
+	case <-w.replica.stopping:
 		return 0, ErrStopping
 	default:
 	}
-	n, err := g.to.Write(p)
-	g.bytes += int64(n)
-	g.bytesSincePause += n
-	if g.bytesSincePause >= chunkBytes && err == nil {
-		if !g.replica.snapshotWanted.Load() && !g.replica.reported.tight.Load() {
-			time.Sleep(min(pauseFactor*time.Since(g.resumedAt), maxThrottlePause))
+	n, err := w.to.Write(p)
+	w.bytes += int64(n)
+	w.bytesSincePause += n
+	if w.bytesSincePause >= chunkBytes && err == nil {
+		if !w.replica.snapshotWanted.Load() && !w.replica.reported.tight.Load() {
+			time.Sleep(min(pauseFactor*time.Since(w.resumedAt), maxThrottlePause))
 		}
-		g.bytesSincePause, g.resumedAt = 0, time.Now()
+		w.bytesSincePause, w.resumedAt = 0, time.Now()
 	}
 	return n, err
 }

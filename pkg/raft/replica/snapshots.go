@@ -26,7 +26,7 @@ type snapshots struct {
 	bytes         int64
 	savingEntries int
 	savingBytes   int64
-	// busy is true during all three steps, and during a trim.
+	// busy is true during all three steps, and during a trim, which removes the log up to the newest snapshot.
 	busy bool
 	// saving is true during step 3, and during a trim.
 	saving bool
@@ -66,6 +66,7 @@ func (s *snapshots) countApplied(entries []raft.Entry, commandBytes func([]byte)
 		e := &entries[i]
 		s.bytes += int64(e.SizeBytes())
 		if commandBytes != nil && e.Kind == raft.EntryCommand {
+			// Count the command with the size that commandBytes gives, instead of its stored size.
 			s.bytes += int64(commandBytes(e.Data) - len(e.Data))
 		}
 	}
@@ -81,8 +82,8 @@ func (s *snapshots) resetAfterRestore(index raft.Index) {
 	}
 }
 
-// due reports whether to start a snapshot: a caller or a parked member needs one, or the log has
-// grown enough.
+// due reports whether to start a snapshot: a caller needs one, a parked (quarantined) member needs one for its
+// repair, or the log has grown enough.
 //
 // The log must pass a limit of the options, and also a quarter of the last snapshot's size. That
 // share is small because replaying the log at startup is slower than loading a snapshot. While a

@@ -11,7 +11,8 @@ import (
 const (
 	// spaceInterval is how often the free disk space is measured, in addition to after each write.
 	spaceInterval = 100 * time.Millisecond
-	// slowSpaceInterval replaces spaceInterval while the headroom is at least ampleHeadroomBytes.
+	// slowSpaceInterval replaces spaceInterval while the headroom, the free space above the threshold of
+	// raft.SpaceLow, is at least ampleHeadroomBytes.
 	slowSpaceInterval  = time.Second
 	ampleHeadroomBytes = 256 << 20
 )
@@ -39,6 +40,8 @@ func (r *Replica) measureSpace() {
 	space := gauge.Space()
 	if trimmer, ok := gauge.(Trimmer); ok {
 		bytes, tight := trimmer.Headroom()
+		// Report the first measurement, a change of tight, and a change of at least headroomStep in either
+		// direction.
 		if h := last.headroom; h == nil || h.Tight != tight || max(h.Bytes-bytes, bytes-h.Bytes) >= headroomStep {
 			last.headroom = &HeadroomMeasured{Bytes: bytes, Tight: tight}
 			last.tight.Store(tight)
@@ -64,7 +67,8 @@ func (r *Replica) nextSpaceInterval() time.Duration {
 	return spaceInterval
 }
 
-// trim executes Effects.Trim.
+// trim executes Effects.Trim: it has the storage remove what the newest snapshot replaces, and reports the
+// result.
 func (r *Replica) trim(storage Trimmer) {
 	base, err := storage.Trim()
 	if err != nil {

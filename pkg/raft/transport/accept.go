@@ -183,8 +183,10 @@ func (t *Transport) checkHello(h *wire.Hello) wire.Refusal {
 	case h.ClusterID != t.options.ClusterID:
 		return wire.RefusedCluster
 	case h.From == raft.NoMember || (h.From == t.options.Member && h.Purpose != wire.PurposeProbe):
+		// The sender needs an ID, and only a probe may come from this node's own ID.
 		return wire.RefusedMember
 	case h.To != t.options.Member && (h.To != raft.NoMember || h.Purpose != wire.PurposeBootstrap):
+		// The sender must name this member. Only a bootstrap, which knows just an address, may name none.
 		return wire.RefusedMember
 	}
 	switch h.Purpose {
@@ -235,6 +237,7 @@ func (t *Transport) register(s *session, h *wire.Hello) (*peer, error) {
 	}
 	p.control.notePeerSeen()
 	p.log.notePeerSeen()
+	// Allow twice the idle timeout, so that the dialing side closes an idle connection first.
 	if err := s.finishHandshake(&p.traffic, wire.MaxFrameBytes, 2*t.options.IdleTimeout,
 		t.options.WriteTimeout); err != nil {
 		t.unregister(s, p, h.Purpose)

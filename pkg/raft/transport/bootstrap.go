@@ -99,6 +99,7 @@ func (t *Transport) answerBootstrap(s *session, p *peer, name string) error {
 	ctx, cancel := context.WithTimeout(t.ctx, t.options.HandshakeTimeout)
 	defer cancel()
 	s.reader.SetLimit(wire.MaxBootstrapBytes)
+	// Replace the timeouts for each read and write by one deadline for the whole exchange.
 	s.stream.readTimeout, s.stream.writeTimeout = 0, 0
 	if err := s.stream.SetDeadline(time.Now().Add(t.options.HandshakeTimeout)); err != nil {
 		return err

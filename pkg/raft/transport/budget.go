@@ -6,11 +6,12 @@ import (
 	"github.com/conclave-dev/conclave/pkg/raft/wire"
 )
 
-// budget divides Options.SendBytes equally among the log connections in use, so that a stalled peer can't use up
-// the others' shares.
+// budget divides Options.SendBytes equally among the log connections in use, which carry entries and proposals.
+// A stalled peer thus can't use up the others' shares.
 type budget struct {
 	// bytes is the total; 0 means no limit.
 	bytes int
+	// users counts the connections that have a share.
 	users atomic.Int64
 }
 

@@ -37,6 +37,7 @@ func (t *Transport) dialAddress(
 	release := context.AfterFunc(ctx, func() { _ = conn.Close() })
 	s, welcome, err := t.clientHandshake(ctx, conn, to, purpose)
 	if !release() && err == nil {
+		// ctx ended just as the handshake succeeded, and is closing the connection.
 		s.close()
 		err = context.Cause(ctx)
 	}
@@ -76,6 +77,8 @@ func (t *Transport) clientHandshake(
 	return s, welcome, nil
 }
 
+// exchangeHello sends this node's Hello and returns the peer's Welcome. A refusal is an error, unless it shows
+// that a probe has reached the right member.
 func (t *Transport) exchangeHello(s *session, to destination, purpose wire.Purpose) (wire.Welcome, error) {
 	hello := wire.Hello{
 		MinProtocol: wire.MinProtocol,

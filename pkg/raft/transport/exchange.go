@@ -34,8 +34,8 @@ func (c *exchangeConn) close() {
 // Exchange sends a request to a member's Options.Exchange and returns the reply. Each may
 // have wire.MaxExchangeBytes. Calls to one member run one at a time, on one connection.
 //
-// It returns ErrNotServed if the member doesn't accept exchanges, as 0.2.0 doesn't. After
-// any other error, the member may have received the request. Exchange never resends it.
+// It returns ErrNotServed if the member doesn't accept exchanges, for example because it runs release 0.2.0.
+// After any other error, the member may have received the request. Exchange never resends it.
 func (t *Transport) Exchange(ctx context.Context, to raft.MemberID, request []byte) ([]byte, error) {
 	p := t.peer(to)
 	if p == nil {
@@ -71,6 +71,7 @@ func (t *Transport) exchange(
 			return nil, err
 		}
 		c.open.Store(true)
+		// Set no timeouts for each read and write, because deadline covers the whole exchange.
 		if err := c.session.finishHandshake(&p.traffic, wire.MaxExchangeBytes, 0, 0); err != nil {
 			return nil, err
 		}
@@ -83,6 +84,7 @@ func (t *Transport) exchange(
 	stop := context.AfterFunc(ctx, s.close)
 	defer func() {
 		if !stop() {
+			// ctx has ended and closed the session, so the next call must dial again.
 			c.close()
 		}
 	}()

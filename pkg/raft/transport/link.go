@@ -36,6 +36,7 @@ type link struct {
 	// oversizeLog limits the log lines about an oversized message that Raft keeps retrying.
 	oversizeLog logLimiter
 
+	// These counters are reported in PeerStats.
 	sent               atomic.Uint64
 	droppedFull        atomic.Uint64
 	droppedUnreachable atomic.Uint64
@@ -44,6 +45,7 @@ type link struct {
 
 	// Only the owning goroutine uses the remaining fields.
 	outbound *outbound
+	// failures counts the consecutive failed dials.
 	failures int
 	nextDial time.Time
 	// loggedState is the state that was last logged.
@@ -95,12 +97,15 @@ func (l *link) run() {
 	lastMessage := time.Now()
 	for {
 		batch := l.queue.take(ctx, l.transport.options.IdleTimeout)
+		// A batch without messages comes from keepOpen. It keeps the connection, but not the share of the send
+		// budget.
 		if countMessages(batch) > 0 {
 			lastMessage = time.Now()
 		} else if time.Since(lastMessage) >= l.transport.options.IdleTimeout {
 			l.leaveBudget()
 		}
 		if len(batch) == 0 {
+			// The link is idle, or the transport was closed.
 			l.disconnect(nil)
 			if ctx.Err() != nil {
 				l.abandon()
@@ -151,6 +156,7 @@ func (l *link) connect(ctx context.Context) error {
 		return err
 	}
 	l.failures = 0
+	// Set a backoff after a success too, in case the connection breaks at once.
 	l.nextDial = time.Now().Add(l.backoff())
 	l.outbound = newOutbound(s, l)
 	if !l.transport.start(l.outbound.readPongs) {
@@ -193,6 +199,7 @@ func (l *link) notePeerSeen() {
 	}
 }
 
+// dial opens a session with the peer. It records the attempt, so that notePeerSeen can cancel it.
 func (l *link) dial(ctx context.Context) (*session, error) {
 	to, err := l.transport.destination(l.peer)
 	if err != nil {
@@ -205,6 +212,7 @@ func (l *link) dial(ctx context.Context) (*session, error) {
 	if err != nil {
 		return nil, err
 	}
+	// The peer sends only pongs here, so a small frame limit is enough. Each ping sets its own read deadline.
 	if err := s.finishHandshake(&l.peer.traffic, wire.MaxHelloBytes, 0, l.transport.options.WriteTimeout); err != nil {
 		s.close()
 		return nil, err

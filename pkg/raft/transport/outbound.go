@@ -28,7 +28,7 @@ type outbound struct {
 
 func newOutbound(s *session, l *link) *outbound { return &outbound{session: s, link: l} }
 
-// ping writes a ping if one is due.
+// ping writes a ping if one is due. It sets a read deadline, so that readPongs fails if no pong arrives in time.
 func (o *outbound) ping() error {
 	o.mu.Lock()
 	defer o.mu.Unlock()

@@ -10,11 +10,15 @@ import (
 
 // peer holds the connections and counters for one other member.
 type peer struct {
-	id       raft.MemberID
-	control  *link
-	log      *link
-	traffic  traffic
+	id raft.MemberID
+	// control sends heartbeats, votes and reads.
+	control *link
+	// log sends appends, proposals and their replies.
+	log     *link
+	traffic traffic
+	// exchange is the connection for Transport.Exchange.
 	exchange exchangeConn
+	// forwards holds the connections for Transport.Forward.
 	forwards *forwardPool
 
 	// advertised holds the name and address from the member's last inbound handshake.

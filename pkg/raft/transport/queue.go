@@ -51,7 +51,8 @@ type queue struct {
 	maxMessages int
 	maxBytes    int
 	overflow    overflowPolicy
-	budget      *budget
+	// budget limits the bytes of entries and proposals in the queues of all peers together.
+	budget *budget
 	// wake holds a token when something was pushed.
 	wake chan struct{}
 

@@ -7,6 +7,9 @@ import (
 	"github.com/conclave-dev/conclave/pkg/raft/wire"
 )
 
+// A peer has an address, such as node-1:8401, whose host name DNS resolves. It may also have a location: an
+// ip:port from Options.Locate, which can be known before DNS has caught up with a move.
+
 // errMoved ends an attempt to connect to a peer's previous location.
 var errMoved = errors.New("the peer has moved")
 
@@ -34,6 +37,8 @@ func (t *Transport) dial(ctx context.Context, to destination, purpose wire.Purpo
 		}
 	}
 	s, welcome, err := t.dialAddress(ctx, to, purpose)
+	// If only the address worked, skip this location in later dials. If the address failed, try the location
+	// again.
 	if err != nil {
 		location = ""
 	}

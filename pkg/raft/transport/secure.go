@@ -47,6 +47,7 @@ func explainTLS(err error) error {
 	switch {
 	case errors.As(err, &header):
 		return fmt.Errorf("the peer doesn't speak TLS, and this node does: %w", err)
+	// crypto/tls reports an alert from the peer with this Op.
 	case errors.As(err, &remote) && remote.Op == "remote error":
 		return fmt.Errorf("the peer refuses this node's certificate: %w", err)
 	}

@@ -13,6 +13,7 @@ import (
 
 // receiveSnapshot receives one snapshot, and sends the result to the peer.
 func (t *Transport) receiveSnapshot(s *session, p *peer) error {
+	// WriteTimeout also limits how long the sender of a snapshot may be silent.
 	s.stream.readTimeout = t.options.WriteTimeout
 	err := t.storeSnapshot(s, p)
 	result := wire.SnapshotResult{Stored: err == nil}
@@ -48,7 +49,8 @@ func (t *Transport) storeSnapshot(s *session, p *peer) error {
 	if m.Kind != raft.KindInstallSnapshot || m.Snapshot == nil {
 		return fmt.Errorf("%w: message of kind %d before a snapshot", ErrProtocol, m.Kind)
 	}
-	// Wait briefly for the slot. The sender may have reconnected before its previous attempt was cleaned up.
+	// Only one snapshot is received at a time. Wait briefly for that slot, because the sender may have
+	// reconnected before its previous attempt was cleaned up.
 	waitCtx, cancel := context.WithTimeout(t.ctx, t.options.HandshakeTimeout)
 	defer cancel()
 	select {
@@ -73,10 +75,13 @@ func (t *Transport) storeSnapshot(s *session, p *peer) error {
 // the snapshot is complete.
 type chunkReader struct {
 	session *session
-	limit   uint64
-	rest    []byte
-	offset  uint64
-	err     error
+	// limit is the maximum size of the snapshot.
+	limit uint64
+	// rest is the unread part of the current chunk.
+	rest []byte
+	// offset is the number of bytes received so far.
+	offset uint64
+	err    error
 }
 
 func (c *chunkReader) Read(p []byte) (int, error) {

@@ -14,7 +14,8 @@ import (
 // chunkBytes is the amount of snapshot data in one chunk.
 const chunkBytes = 256 << 10
 
-// errUnreadable marks a failure to read the local snapshot. The receiver's result can't explain it.
+// errUnreadable marks a failure to read the local snapshot. The sender then doesn't wait for the receiver's
+// result, which couldn't explain the failure.
 var errUnreadable = errors.New("can't read snapshot")
 
 // SendSnapshot streams the snapshot that open returns to m.To. It then delivers m, with m.Snapshot replaced by
@@ -74,6 +75,8 @@ func (t *Transport) streamSnapshot(
 		return 0, err
 	}
 	defer s.close()
+	// The receiver sends only its result, so a small frame limit is enough. The read deadline is set after the
+	// last chunk.
 	if err := s.finishHandshake(&p.traffic, wire.MaxHelloBytes, 0, t.options.SnapshotTimeout); err != nil {
 		return 0, err
 	}

@@ -34,13 +34,16 @@ type Transport struct {
 	sendSlots   chan struct{}
 	receiveSlot chan struct{}
 
+	// connections counts the open inbound connections, and handshaking those still in their handshake.
 	connections atomic.Int64
 	handshaking atomic.Int64
+	// Stats describes these three counters.
 	refused     atomic.Uint64
 	turnedAway  atomic.Uint64
 	undelivered atomic.Uint64
 	refusalLog  logLimiter
 
+	// mu guards closed, peers and announcing.
 	mu     sync.Mutex
 	closed bool
 	group  sync.WaitGroup

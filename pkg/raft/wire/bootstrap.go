@@ -19,8 +19,8 @@ type Bootstrap struct {
 	// FirstMembership is the configuration that the cluster began with, known
 	// to initialised nodes.
 	FirstMembership *raft.Membership
-	// MaxFeatureLevel is the newest feature level that the node's program supports. It is 0 if the program is
-	// too old to send this field and the later ones.
+	// MaxFeatureLevel is the newest feature level (version of the state machine's rules) that the node's program
+	// supports. It is 0 if the program is too old to send this field and the later ones.
 	MaxFeatureLevel uint64
 	// FirstFeatureLevel is the newest level that all members knew when the cluster
 	// formed. It is 0 if the node has started since then.

@@ -39,7 +39,8 @@ type origin struct {
 type Entries struct {
 	entries []raft.Entry
 
-	once      sync.Once
+	once sync.Once
+	// headBytes is the size of the encoded entry heads at the start of payload.
 	headBytes int
 	payload   payload
 	err       error
@@ -59,6 +60,8 @@ func (e *Entries) encodeOnce() error {
 	return e.err
 }
 
+// encode fills e.payload: first all entry heads as one msgpack array, then each entry's data, which isn't
+// copied.
 func (e *Entries) encode() error {
 	if len(e.entries) == 0 {
 		return nil

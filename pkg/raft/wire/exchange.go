@@ -2,7 +2,8 @@ package wire
 
 import "fmt"
 
-// WriteExchange writes a request or reply of at most MaxExchangeBytes.
+// WriteExchange writes a request or reply of at most MaxExchangeBytes. The bytes are opaque to this package, and
+// form the frame's payload.
 func (w *Writer) WriteExchange(data []byte) error {
 	if len(data) > MaxExchangeBytes {
 		return fmt.Errorf("write exchange: %w: %d bytes, limit %d", ErrTooLarge, len(data), MaxExchangeBytes)

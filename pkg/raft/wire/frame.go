@@ -9,6 +9,10 @@ import (
 	"math"
 )
 
+// A frame consists of a header, a control part (one msgpack value) and a payload (raw bytes). The header has one
+// byte each for the magic, version, kind and features. The two lengths and a checksum follow, with four bytes
+// each.
+
 // Size limits of frames. Larger frames are neither written nor read.
 const (
 	// MaxFrameBytes bounds control and payload of one frame together. A
@@ -82,9 +86,10 @@ func (p *payload) add(buf []byte) {
 // which is found before the first byte is written. A Writer is not safe for
 // concurrent use.
 type Writer struct {
-	w       io.Writer
-	enc     encoder
-	header  [HeaderBytes]byte
+	w      io.Writer
+	enc    encoder
+	header [HeaderBytes]byte
+	// message is reused by each WriteMessage.
 	message message
 }
 
@@ -142,10 +147,11 @@ func (w *Writer) write(kind Kind, control []byte, p *payload) error {
 // Reader reads frames from one stream. After an error, the stream must be closed. A Reader is not safe for
 // concurrent use.
 type Reader struct {
-	r       io.Reader
-	limit   int
-	dec     decoder
-	header  [HeaderBytes]byte
+	r      io.Reader
+	limit  int
+	dec    decoder
+	header [HeaderBytes]byte
+	// control, chunk and message are reused from frame to frame.
 	control []byte
 	chunk   []byte
 	message message

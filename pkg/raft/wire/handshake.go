@@ -82,7 +82,8 @@ const (
 	RefusedVersion Refusal = 1
 	// RefusedCluster: the peer belongs to another cluster.
 	RefusedCluster Refusal = 2
-	// RefusedMember: Hello.To names another member than the receiver, or Hello.From is the receiver's own ID.
+	// RefusedMember: Hello.To names another member than the receiver, or Hello.From is missing or the receiver's
+	// own ID.
 	RefusedMember Refusal = 3
 	// RefusedBusy: a limit on connections or streams is reached. Retry later.
 	RefusedBusy Refusal = 4

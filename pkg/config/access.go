@@ -9,6 +9,9 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config/internal/model"
 )
 
+// An access document holds the access rules of one namespace or of the whole store. This file writes and reads
+// them. Constants such as AccessLevel are feature levels, which the store must have reached.
+
 // SetAccess replaces an access document as one revision, which changes no key.
 // It needs AccessLevel, or SensitiveLevel if the document has sensitive prefixes.
 type SetAccess struct {
@@ -21,8 +24,8 @@ type SetAccess struct {
 	If Precondition
 }
 
-// Encode checks the change and returns it as a command that is exempt from
-// access races, like the result of View.Exempt.
+// Encode checks the change and returns it as a command that no access rules apply to, like the result of
+// View.Exempt. So a concurrent change of the rules can't make it fail.
 func (a *SetAccess) Encode() ([]byte, error) {
 	command, _, err := a.command()
 	if err != nil {
@@ -31,6 +34,7 @@ func (a *SetAccess) Encode() ([]byte, error) {
 	return logcmd.Permit{Exempt: true}.Wrap(command)
 }
 
+// command checks the change, and returns it both encoded and as the fields of its log format.
 func (a *SetAccess) command() ([]byte, *logcmd.SetAccess, error) {
 	fields := &logcmd.SetAccess{Namespace: a.Namespace, IfKind: model.KindOf(a.If), IfRevision: model.OperandOf(a.If)}
 	if a.Document != nil {
@@ -124,7 +128,8 @@ func (s *Store) Current() *View { return s.state.View() }
 // To miss no change, call it before Current.
 func (s *Store) AccessChanged() <-chan struct{} { return *s.state.accessChanged.Load() }
 
-// checkPeopleLevel returns ErrFeatureLevel if the document needs a higher level than the store's. d may be nil.
+// checkPeopleLevel returns ErrFeatureLevel if the document names a person or team, and the store is below
+// PeopleLevel. d may be nil.
 func (s *Store) checkPeopleLevel(ctx context.Context, d *access.Document) error {
 	reached := func() bool { return s.state.View().Settings.FeatureLevel >= PeopleLevel }
 	if d == nil || reached() || !d.NamesPeople() {

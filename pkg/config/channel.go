@@ -11,7 +11,12 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config/internal/mvcc"
 )
 
-// Limits of channels. Apply depends on them.
+// A release is a named, immutable copy of the keys under a prefix, and a channel says which release each reader
+// (a client that reads through the channel) gets. A rollout moves a channel's readers, step by step, from its
+// stable release to a new one, the candidate. A document is one render of those keys, and stands for the readers
+// that request it. This file only stores channels; it makes no rollout decisions.
+
+// Limits of channels. Every member enforces them when it applies the log, so they must be the same on all.
 const (
 	// MaxChannels is the number of channels in one namespace below ManyChannelsLevel; see ChannelLimit.
 	MaxChannels = model.MaxChannels // 32
@@ -65,11 +70,13 @@ const CutAll = channel.CutAll // 9223372036854775808
 
 // Rollout moves the readers of a channel to a release.
 //
-// Release is the candidate. Start is the revision that began the rollout, with StartMillis, Starter
-// and Message. State, EndMillis and Reason say how it ended. Step counts from 1, and began with
-// Expected readers. The method Selects reports whether a reader gets the candidate: it is First, or
-// its Hash is below Cut. Replaced counts First's predecessors. ApprovedBy and ApprovedMillis record
-// the approval, after which Now skips the steps.
+// Release is the candidate. Start is the revision that began the rollout, with StartMillis, Starter and Message.
+// State, EndMillis and Reason say how it ended. Step counts from 1, and Expected is the number of readers that
+// it selected when it began.
+//
+// The method Selects reports whether a reader gets the candidate: it is the canary named First, or its Hash is
+// below the threshold Cut. Replaced counts the earlier canaries. ApprovedBy and ApprovedMillis record the
+// approval, after which the flag Now skips the steps.
 type Rollout = channel.Rollout
 
 // Channels returns the channels of a namespace, sorted by name. The list is read-only.
@@ -117,7 +124,9 @@ func (s *SetChannel) Encode() ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	switch channel.RequiredLevel(s.Channel) { // Older members can read the oldest layout that holds the record.
+	// Byte 1 is the layout's version. Use the oldest layout that holds the record, so that older members can
+	// read it.
+	switch channel.RequiredLevel(s.Channel) {
 	case ChannelLevel:
 		command[1] = 1
 	case FleetLevel:
@@ -197,10 +206,11 @@ const (
 // Fleet is a rollout's progress for each document and for individual readers. A reader is identified by its
 // Rollout.Hash, and 0 means no reader.
 //
-// Documents are those that the candidate changes, and Wide is set once each is tried. Steps replace
-// an edited policy's steps. Round rises to end polls. Halted and HaltedBy say why and by which
-// document the rollout halted, and EndedBy who ended it. Suspects and Retries failed on the
-// candidate and get the stable release. The method Equal compares two.
+// Documents lists the documents that the candidate changes, and Wide is set once the rollout tries each of them.
+// Steps override the policy's steps if the policy was edited during the rollout. Raising Round ends the long
+// polls of the candidate's readers, so that they report again. Halted and HaltedBy say why and by which document
+// the rollout halted, and EndedBy who ended it. Suspects and Retries are readers that failed on the candidate
+// and get the stable release. The method Equal compares two.
 type Fleet = channel.Fleet
 
 // RolloutDocument is the progress of one document that the candidate changes.
@@ -241,9 +251,9 @@ const (
 
 // Attempt holds a rollout's retry state, and how the rollout relates to earlier ones.
 //
-// Retry and ScheduledRetries say whether it tries a withdrawn release again, and Accepted whether a
-// reader then worked. Reverts marks a return to the previous values, and Shared a candidate that an
-// export's workloads have. Cause and Failed say why, and by which document, it stopped.
+// Retry and ScheduledRetries say whether it tries a withdrawn release again, and Accepted whether a reader then
+// worked. Reverts marks a return to the previous values. Shared is set while the workloads of a ConfigExport
+// have the candidate. Cause and Failed say why, and by which document, it stopped.
 type Attempt = channel.Attempt
 
 // FailedDocument names a RolloutDocument. The zero value means no document.

@@ -40,6 +40,7 @@ type Delete struct {
 // InvalidError or ErrTooLarge when the put can never succeed.
 func (p *Put) Encode() ([]byte, error) { return logcmd.EncodeWithMeta(p.command()) }
 
+// command checks the put, and returns it encoded, with its idempotency metadata kept separate.
 func (p *Put) command() ([]byte, logcmd.WriteMeta, error) {
 	fields, err := p.fields()
 	if err != nil {

@@ -10,6 +10,9 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config/internal/mvcc"
 )
 
+// This file holds the commands that maintain history instead of changing keys. A namespace's floor is its oldest
+// readable revision, and its share is its part of history, from revision First to Last.
+
 // Purge removes a namespace's history: its replaced and deleted values, and the reasons of
 // its revisions. It takes a revision, and changes no key and no release. It needs FloorLevel.
 //
@@ -42,7 +45,8 @@ func (v *View) PurgeOf(namespace string) uint64 {
 	switch share, ok := v.shares.Get(namespace); {
 	case !ok || floor == 0:
 		return min(v.Purged.Revision, floor)
-	case share.First > floor: // A purge leaves no earlier revision of its namespace.
+	// A purge removes all earlier revisions of its namespace, so the oldest remaining one can't precede it.
+	case share.First > floor:
 		return min(v.Purged.Revision, share.First)
 	}
 	return v.Purged.Revision
@@ -62,6 +66,8 @@ func (v *View) LastRemoval(namespace string) uint64 {
 		if r.Number > share.Last {
 			break
 		}
+		// A revision without key changes may have replaced such text, unless it created a release that still
+		// exists.
 		createdHere := func(release *Release) bool { return release.CreateRevision == r.Number }
 		if r.Changes == 0 && r.Namespace() == namespace && !slices.ContainsFunc(releases, createdHere) {
 			last = max(last, r.Number)
@@ -85,6 +91,7 @@ func (s *Store) Purge(ctx context.Context, p Purge) (Result, error) {
 	// Each log entry prunes only a bounded amount, so propose no-ops until the purge is complete.
 	cleanup, err := Cleanup{}.Encode()
 	for err == nil && s.state.View().Purged.Pending() {
+		// true marks the command as freeing space, so that it is accepted when disks are low.
 		if _, err = s.replicator.Propose(ctx, cleanup, true); err == nil {
 			err = s.state.Fault()
 		}

@@ -113,6 +113,7 @@ func (s *Store) Revert(ctx context.Context, r Revert) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
+	// submit calls the function before each proposal, to validate the values that the revert restores.
 	result, err := s.submit(ctx, meta, command, addsData, func(v *View) (uint64, error) {
 		if v.Revision < r.Revision { // This member may lag.
 			if err := s.catchUp(ctx); err != nil {
@@ -121,7 +122,9 @@ func (s *Store) Revert(ctx context.Context, r Revert) (Result, error) {
 			v = s.Current()
 		}
 		plan, err := v.PlanRevert(r)
-		if err != nil && !errors.Is(err, ErrPruned) { // A retry may still get its stored result.
+		// Propose even a pruned revision, because a retry with an idempotency key may still get its stored
+		// result.
+		if err != nil && !errors.Is(err, ErrPruned) {
 			return 0, err
 		}
 		return s.validate(ctx, v, r.Namespace, plan.values())

@@ -75,8 +75,7 @@ func (r *Rollback) Check() error {
 	}
 }
 
-// valuesToRestore yields the entries under a prefix that differ from the live
-// ones. r may be nil.
+// valuesToRestore yields the release's entries under a prefix that differ from the live ones. r may be nil.
 func valuesToRestore(r *Release, v *View, prefix string) iter.Seq[*Entry] {
 	return func(yield func(*Entry) bool) {
 		if r == nil {
@@ -91,6 +90,7 @@ func valuesToRestore(r *Release, v *View, prefix string) iter.Seq[*Entry] {
 	}
 }
 
+// rollbackToRelease implements Store.Rollback for a request with ToRelease.
 func (s *Store) rollbackToRelease(ctx context.Context, r Rollback) (Result, error) {
 	if err := r.Check(); err != nil {
 		return Result{}, err

@@ -70,6 +70,8 @@ type OperationResult = model.OperationResult
 // every feature level, so MaxTxnOperations applies.
 func (t *Txn) Encode() ([]byte, error) { return t.EncodeAt(model.FirstFeatureLevel) }
 
+// command checks the transaction against the limits of a feature level, and returns it encoded, with its
+// idempotency metadata kept separate.
 func (t *Txn) command(level uint64) ([]byte, logcmd.WriteMeta, error) {
 	fields := logcmd.Txn{Namespace: t.Namespace}
 	for _, c := range t.If {
@@ -108,11 +110,13 @@ func (t *Txn) command(level uint64) ([]byte, logcmd.WriteMeta, error) {
 			return nil, logcmd.WriteMeta{}, err
 		}
 	}
+	// The size is only a hint for the buffer: 64 bytes for a condition, and 16 for an operation's framing.
 	command, err := logcmd.Encode(logcmd.KindTxn, &fields,
 		payloadBytes+len(fields.If)*64+(len(fields.Then)+len(fields.Else))*16)
 	if err != nil {
 		return nil, logcmd.WriteMeta{}, err
 	}
+	// Byte 1 is the layout's version. A small transaction uses the first, which older members can read.
 	command[1] = fields.Layout()
 	return command, logcmd.NewWriteMeta(t.Namespace, t.Idempotency, logcmd.KindTxn, &fields), nil
 }

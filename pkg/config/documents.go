@@ -2,6 +2,9 @@ package config
 
 import "github.com/conclave-dev/conclave/pkg/config/document"
 
+// This file connects the store to package document, which parses, validates, patches and renders values. A
+// render combines many keys into one file.
+
 // Limits of package document.
 const (
 	MaxDocumentDepth = document.MaxDepth
@@ -93,6 +96,7 @@ const emptyVersionsMax = 100
 // HadFields reports whether a key had fields in its last version up to a revision that
 // was neither empty nor deleted. It is false once history has lost that version.
 func (v *View) HadFields(namespace, key string, revision uint64) bool {
+	// A view of a release has no history, so ask the view that it was made from.
 	if v.unpinned != nil {
 		return v.unpinned.HadFields(namespace, key, revision)
 	}

@@ -75,6 +75,7 @@ func (s *Store) TryRollback(ctx context.Context, r Rollback) (*View, Standing, R
 			return nil, Standing{}, Result{}, errBulkWritesBusy
 		}
 		defer s.bulkWrites.release()
+		// Only the error matters: it says whether the target revision or release can be read.
 		_, _, err = view.diffSide(r.Namespace, r.Prefix, r.ToRelease, r.To)
 	}
 	if err == nil && r.From != 0 {
@@ -107,6 +108,7 @@ func (v *View) tryRollback(f *logcmd.Rollback, release *Release) Result {
 	if result.Outcome != OutcomeApplied {
 		return result
 	}
+	// The function builds each new entry. Only its size matters here. An entry without a version is a tombstone.
 	writes, ok := machine.RollbackWrites(ns, f, release, &v.journal, v.Revision, func(now, then *Entry) *Entry {
 		if then == nil {
 			return &Entry{Key: now.Key}

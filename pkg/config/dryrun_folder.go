@@ -10,6 +10,10 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config/internal/mvcc"
 )
 
+// This file is the part of a dry run that looks beyond the written keys. A folder is a key up to its last slash,
+// and a render combines a folder's keys into one file. A valid write can break that render: the keys db and
+// db/pool can't both appear in JSON, and a-b and a_b become the same variable.
+
 // maxInspectedKeys limits the stored keys that a dry run visits for its folders' sizes and
 // variable names.
 const maxInspectedKeys = 2000
@@ -21,10 +25,12 @@ type folderInspection struct {
 	workspace *document.Workspace
 	writes    []mvcc.Write
 	// next holds the written entries and tombstones, by key.
-	next    map[string]*Entry
+	next map[string]*Entry
+	// visited counts the stored keys that were read, against maxInspectedKeys.
 	visited int
 }
 
+// inspectFolders adds to in the findings about the folders of the written keys.
 func (s *Store) inspectFolders(v *View, namespace string, writes []mvcc.Write, in *Inspection) {
 	f := folderInspection{
 		view:      v,
@@ -76,6 +82,7 @@ func (f *folderInspection) checkNesting(key string, in *Inspection) {
 			break
 		}
 	}
+	// Find the first stored key under key that the writes don't delete.
 	f.view.ascend(f.namespace, key+"/", f.view.Revision, func(below string, _ mvcc.PackedEntry) bool {
 		if !strings.HasPrefix(below, key+"/") {
 			return false
@@ -101,6 +108,7 @@ func (f *folderInspection) checkFolder(key string, created bool, in *Inspection)
 		}
 		return
 	}
+	// after lists the folder's keys after the writes: the untouched keys, and then those that the loop adds.
 	after, growth := slices.DeleteFunc(slices.Clone(before), func(p document.Part) bool { return f.next[p.Key] != nil }), 0
 	for _, w := range f.writes {
 		if !strings.HasPrefix(w.Next.Key, folder) {
@@ -121,6 +129,7 @@ func (f *folderInspection) checkFolder(key string, created bool, in *Inspection)
 	}
 	if failure := f.renderNames(after, folder); failure != nil && f.renderNames(before, folder) == nil {
 		keys := slices.Clone(failure.Keys)
+		// Of two colliding keys, the finding belongs to the written one.
 		if f.next[keys[0]] == nil {
 			slices.Reverse(keys)
 		}
@@ -151,6 +160,7 @@ func (f *folderInspection) storedNames(folder string) (parts []document.Part, si
 	return parts, size, complete
 }
 
+// renderNames renders keys without values as variables, and returns the error that their names cause, or nil.
 func (f *folderInspection) renderNames(parts []document.Part, folder string) *RenderError {
 	_, err := f.workspace.Render(parts, document.RenderOptions{Prefix: folder, Format: document.Env})
 	failure, _ := errors.AsType[*RenderError](err)

@@ -72,6 +72,7 @@ func (in *Inspection) Add(f Finding) {
 	}
 }
 
+// refuse adds a finding for which the store would refuse the write.
 func (in *Inspection) refuse(f Finding) {
 	in.Accepted = false
 	in.Add(f)
@@ -89,6 +90,7 @@ func (s *Store) Inspect(ctx context.Context, v *View, t Txn, sensitive func(key 
 		return Inspection{}, err
 	}
 	in, ns := Inspection{Accepted: true}, v.namespace(t.Namespace)
+	// Choose the branch that would run. A failed condition without Else is a conflict; Then is still inspected.
 	operations, other := t.Then, t.Else
 	if at := slices.IndexFunc(t.If, func(c Condition) bool { return !model.Holds(c.Is, ns.Get(c.Key)) }); at >= 0 &&
 		len(t.Else) > 0 {

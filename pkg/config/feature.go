@@ -56,7 +56,7 @@ const PolicyEventLevel = model.PolicyEventLevel // 7
 // LayersLevel is the feature level that adds the layers of channels and releases.
 const LayersLevel = model.LayersLevel // 8
 
-// awaitSetup returns once a new store has its first level and settings.
+// awaitSetup waits until a new store, which is at revision 0, has its first feature level and settings.
 func (s *Store) awaitSetup(ctx context.Context) error {
 	if v := s.state.View(); s.beforeFirstWrite == nil || v.Revision != 0 || v.fault != nil {
 		return nil
@@ -64,7 +64,8 @@ func (s *Store) awaitSetup(ctx context.Context) error {
 	return s.beforeFirstWrite(ctx)
 }
 
-// checkDialect returns ErrFeatureLevel if the schema needs a higher level than the store's.
+// checkDialect returns ErrFeatureLevel if the schema uses a JSON Schema draft other than 2020-12, and the
+// store's feature level doesn't allow that yet.
 func (s *Store) checkDialect(ctx context.Context, schema *Schema) error {
 	allowed := func() bool {
 		return !schema.OtherDialect() || s.state.View().Settings.FeatureLevel >= model.DialectsLevel

@@ -10,6 +10,9 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config/internal/mvcc"
 )
 
+// This file reads past revisions. The journal lists them, each with the entries that it replaced. Pruning
+// removes old revisions, so each namespace has a floor: the oldest revision at which it can be read.
+
 // Change is the change of one key in a revision.
 type Change struct {
 	Namespace string
@@ -138,6 +141,7 @@ func (v *View) References(namespace, prefix string, revision uint64) (iter.Seq[R
 	}
 	return func(yield func(Reference) bool) {
 		v.ascend(namespace, prefix, revision, func(key string, p mvcc.PackedEntry) bool {
+			// p is nil for a key that was absent at the revision. Skip it, and stop at the end of the prefix.
 			return strings.HasPrefix(key, prefix) && (p == nil || yield(Reference{key, p, v.journal.Authors}))
 		})
 	}, nil
@@ -195,6 +199,7 @@ func (v *View) History(namespace, key string, upTo uint64) iter.Seq[*Entry] {
 		floor := v.Floor(namespace)
 		for p := ns.LastVersion(&v.journal, key, max(upTo, floor)); p != nil; p = v.journal.Before(p) {
 			e := p.Entry(key, v.journal.Authors)
+			// The first entry at or below the floor is the last to yield. If it is a tombstone, it is omitted.
 			if e.ModRevision > upTo || (e.Deleted() && e.ModRevision <= floor) || !yield(e) || e.ModRevision <= floor {
 				return
 			}
@@ -240,6 +245,7 @@ func (v *View) HistoryBytesOf(namespace string) int64 {
 func (v *View) HistoryShares() iter.Seq2[string, int64] {
 	return func(yield func(string, int64) bool) {
 		v.shares.Scan(func(namespace string, share mvcc.HistoryShare) bool {
+			// Skip the empty name, which holds the revisions that belong to no namespace.
 			return namespace == "" || yield(namespace, share.Bytes)
 		})
 	}

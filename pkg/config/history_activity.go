@@ -54,7 +54,7 @@ type Activity struct {
 	Floor uint64
 }
 
-// ActiveRevision is the part of a revision that the options select.
+// ActiveRevision is one entry of an Activity: the part of a revision that the options select.
 type ActiveRevision struct {
 	Number, TimeMillis        uint64
 	Namespace, Author, Reason string
@@ -99,8 +99,8 @@ func (v *View) Activity(o ActivityOptions) (page Activity, err error) {
 			page.Next = r.Number + 1
 			break
 		}
-		active, shown := scan.visit(r)
-		if !shown {
+		active, selected := scan.visit(r)
+		if !selected {
 			continue
 		}
 		if len(page.Revisions) == cmp.Or(o.Limit, defaultTimelineLimit) || size >= timelineBytes {
@@ -118,14 +118,15 @@ func (v *View) Activity(o ActivityOptions) (page Activity, err error) {
 // activityScan is the state of one page.
 type activityScan struct {
 	ActivityOptions
-	view  *View
+	view *View
+	// steps counts the work so far. The page ends at timelineSteps.
 	steps int
 	// canReadAll records for each namespace whether the caller may read all of it.
 	canReadAll map[string]bool
 }
 
 // visit returns the part of r that the options select, and whether r appears on the page.
-func (s *activityScan) visit(r mvcc.Revision) (active ActiveRevision, shown bool) {
+func (s *activityScan) visit(r mvcc.Revision) (active ActiveRevision, selected bool) {
 	s.steps++
 	namespace := r.Namespace()
 	if (s.Namespace != "" && namespace != s.Namespace) || r.Number <= s.view.Floor(namespace) {
@@ -148,6 +149,8 @@ func (s *activityScan) visit(r mvcc.Revision) (active ActiveRevision, shown bool
 			active.Event = e
 			return active, true
 		}
+		// Without keys or an event, only the reason is left to show. No filter by prefix or kind selects it, and
+		// only its author and readers of the whole namespace may see it.
 		return active, active.Reason != "" && s.Prefix == "" && len(s.Kinds) == 0 &&
 			(canReadAll || (s.Caller != "" && active.Author == s.Caller))
 	}

@@ -62,7 +62,8 @@ func (v *View) Diff(namespace string, o DiffOptions) (DiffPage, error) {
 		o.Limit = DefaultListLimit
 	}
 	page := DiffPage{From: from, To: to}
-	size, same, last := 0, 0, o.After
+	// Count the page's value bytes and the keys that didn't differ. last is the last key that was compared.
+	size, equalKeys, last := 0, 0, o.After
 	var keys iter.Seq[string]
 	if o.FromRelease == "" && o.ToRelease == "" {
 		keys = left.DiffCandidates(&v.journal, o.Prefix, model.NextKey(o.After), min(from, to), max(from, to),
@@ -74,7 +75,7 @@ func (v *View) Diff(namespace string, o DiffOptions) (DiffPage, error) {
 	for key := range keys {
 		d := Difference{Key: key, Before: left.At(&v.journal, key, from), After: right.At(&v.journal, key, to)}
 		if model.SameContent(d.Before, d.After) {
-			same++
+			equalKeys++
 		} else {
 			size += valueBytes(d.Before) + valueBytes(d.After)
 			if n := len(page.Differences); n == o.Limit || (n > 0 && size > maxPageValueBytes) {
@@ -84,7 +85,7 @@ func (v *View) Diff(namespace string, o DiffOptions) (DiffPage, error) {
 			page.Differences = append(page.Differences, d)
 		}
 		last = key
-		if same == maxPageSteps {
+		if equalKeys == maxPageSteps {
 			page.Next = last
 			break
 		}
@@ -129,6 +130,7 @@ func (v *View) Unchanged(namespace string, prefixes []string, keys []int, since 
 	if changed, known := v.journalChanges(namespace, prefixes, since, steps); known {
 		return !changed
 	}
+	// The journal couldn't tell. A put leaves a newer entry, and a delete alone lowers the number of keys.
 	for i, n := range keys {
 		if !v.hasOnlyOlder(namespace, prefixes[i], n, since) {
 			return false

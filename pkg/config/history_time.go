@@ -46,6 +46,7 @@ func (v *View) lastRevisionBy(t time.Time) uint64 {
 		} else {
 			surplus--
 		}
+		// Move the split to r if most revisions since best are not later than t.
 		if surplus < 0 || (surplus == 0 && -offset < firstOffset) {
 			best = r.Number
 			surplus, firstOffset = 0, 0
@@ -61,11 +62,13 @@ func (v *View) lastRevisionBy(t time.Time) uint64 {
 // binary search, so it then walks back until earlier times clearly prevail.
 func (v *View) scanStart(millis int64) uint64 {
 	estimate := sort.Search(int(v.Revision), func(n int) bool { // at most model.MaxRevision
+		// The loop only fetches the first revision after n. The journal may lack n+1 itself.
 		for r := range v.journal.From(uint64(n) + 1) {
 			return int64(r.TimeMillis) > millis
 		}
 		return true
 	})
+	// earlier counts the consecutive revisions that are not later than the time.
 	earlier := 0
 	for r := range v.journal.Between(0, uint64(estimate)+1) {
 		earlier++

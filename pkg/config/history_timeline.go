@@ -15,7 +15,7 @@ const (
 	MaxTimelineKeys = 100
 
 	defaultTimelineLimit = 50
-	// A page ends once it has examined timelineSteps revisions and changes, or holds timelineBytes of keys.
+	// A page ends once it has examined timelineSteps revisions and changes, or its keys have timelineBytes.
 	timelineSteps = 1 << 16
 	timelineBytes = 1 << 20
 )
@@ -69,6 +69,7 @@ func (v *View) Timeline(namespace string, o TimelineOptions) (Timeline, error) {
 			summary = v.summarize(r, o.Prefix)
 			steps += r.Changes
 		}
+		// A full page ends only at the next matching revision, so the last page usually has no Next.
 		if steps > timelineSteps || (summary.Changed > 0 && (len(page.Revisions) == limit || size >= timelineBytes)) {
 			page.Next = r.Number + 1
 			break

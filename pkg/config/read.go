@@ -10,6 +10,10 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config/internal/mvcc"
 )
 
+// This file serves reads at each consistency level. A read barrier is a call that returns once this member has
+// applied every write that was acknowledged before the call. A Standing is a read's metadata: its revision,
+// consistency level and staleness. A parked member is quarantined, and serves nothing.
+
 // Get reads one key. An absent key gives a nil entry and no error.
 //
 // Errors: ErrInvalid, ErrNoLeader, ErrOverloaded, ErrStopping, ErrParked and
@@ -234,6 +238,7 @@ func (s *Store) barrier(ctx context.Context) error {
 	if err := s.replicator.ReadBarrier(ctx); err != nil {
 		return wrapReadTimeout(err)
 	}
+	// Barriers may overlap, so store the time only if it is the latest.
 	for {
 		newest := s.lastBarrierNanos.Load()
 		if began <= newest || s.lastBarrierNanos.CompareAndSwap(newest, began) {
@@ -305,14 +310,14 @@ func (s *Store) awaitChange(ctx context.Context, revision uint64) (reached bool,
 func (s *Store) viewWithMeta(level Level) (*View, Standing) {
 	// Load this before the view: a barrier that ended after the view was loaded would make the view look fresher
 	// than it is.
-	fresh := s.lastBarrierNanos.Load()
+	barrierNanos := s.lastBarrierNanos.Load()
 	view := s.state.View()
 	meta := Standing{Revision: view.Revision, Level: level, LeaderKnown: s.LeaderKnown(), Staleness: NeverFresh}
 	// A linear read is fresh by definition and needs no clock.
 	if level == Linear {
 		meta.Staleness = 0
-	} else if fresh >= 0 {
-		meta.Staleness = s.now().Sub(s.createdAt) - time.Duration(fresh)
+	} else if barrierNanos >= 0 {
+		meta.Staleness = s.now().Sub(s.createdAt) - time.Duration(barrierNanos)
 	}
 	return view, meta
 }
@@ -348,8 +353,8 @@ func (s *Store) awaitFreshness(ctx context.Context, bound time.Duration) error {
 
 // freshSince reports whether a successful barrier started at or after nanos, which counts from s.createdAt.
 func (s *Store) freshSince(nanos int64) bool {
-	fresh := s.lastBarrierNanos.Load()
-	return fresh >= 0 && fresh >= nanos
+	barrierNanos := s.lastBarrierNanos.Load()
+	return barrierNanos >= 0 && barrierNanos >= nanos
 }
 
 // shareBarrier runs a read barrier, or waits for the barrier in flight.

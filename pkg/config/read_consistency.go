@@ -121,8 +121,8 @@ type Standing struct {
 // NeverFresh is the Staleness of a member that has passed no read barrier yet.
 const NeverFresh time.Duration = -1
 
-// checkSkipped returns a PrunedError for a revision that Reopen skipped. The old
-// cluster may have issued it for a write that the backup lacks.
+// checkSkipped returns a PrunedError for a revision that State.Reopen skipped when a backup was restored. The
+// old cluster may have issued it for a write that the backup lacks.
 func (v *View) checkSkipped(revision uint64) error {
 	return v.journal.CheckSkipped(v.oldest, v.Revision, revision)
 }
@@ -130,9 +130,9 @@ func (v *View) checkSkipped(revision uint64) error {
 // ErrSessionLost accompanies the PrunedError of a session's minimum revision.
 var ErrSessionLost = errors.New("the store was restored or recovered")
 
-// checkSession returns a PrunedError if a restore or recovery may have lost the
-// revision that a session has seen. That is a skipped revision, or one so far before
-// history that such a jump lies between them.
+// checkSession returns a PrunedError if a restore or recovery may have lost the revision that a session has
+// seen. Both make the revision jump by at least mvcc.RevisionGap. So the session's revision is suspect if it was
+// skipped, or lies at least half such a jump before the start of history.
 func (v *View) checkSession(seen uint64) error {
 	err := v.checkSkipped(seen)
 	if seen != 0 && seen+mvcc.RevisionGap/2 <= v.oldest {

@@ -74,14 +74,14 @@ func (v *View) list(namespace string, o ListOptions, from string, revision uint6
 	}
 	c := lister{options: o, page: Page{Revision: revision}}
 	// The scan restarts after each common prefix, so o.Limit bounds the iterations.
-	for again := true; again; {
-		again = false
+	for restart := true; restart; {
+		restart = false
 		v.ascend(namespace, from, revision, func(key string, p mvcc.PackedEntry) bool {
 			more := c.visit(key, p.Entry(key, v.journal.Authors))
 			if c.skipTo != "" {
-				from, c.skipTo, again = c.skipTo, "", true
+				from, c.skipTo, restart = c.skipTo, "", true
 			}
-			return more && !again
+			return more && !restart
 		})
 	}
 	if !c.full {
@@ -94,7 +94,8 @@ func (v *View) list(namespace string, o ListOptions, from string, revision uint6
 type lister struct {
 	options ListOptions
 	page    Page
-	bytes   int
+	// bytes is the size of the page's values. It is counted only with options.Values.
+	bytes int
 	// absent counts the skipped keys, which didn't exist at the listed revision.
 	absent int
 	// last is the last item that was listed or skipped.

@@ -47,10 +47,12 @@ func (s *Store) Search(
 	}
 	defer s.searches.release()
 	if meta.Revision == 0 {
+		// The store is empty, and an At of 0 below would mean the newest revision.
 		return Page{}, meta, nil
 	}
-	same := ReadOptions{Level: Session, At: meta.Revision, Release: o.Release}
-	page, err := s.searchPages(ctx, namespace, newMatcher(text), limit, list, same)
+	// Read all pages at that revision. The level Session avoids a read barrier for each page.
+	atRevision := ReadOptions{Level: Session, At: meta.Revision, Release: o.Release}
+	page, err := s.searchPages(ctx, namespace, newMatcher(text), limit, list, atRevision)
 	return page, meta, err
 }
 
@@ -99,6 +101,7 @@ func (s *Store) searchPages(
 
 // matcher finds one text in values of any size, ignoring case, in constant memory.
 type matcher struct {
+	// wanted is the case-folded text. window is a reused buffer for the case-folded part of a value.
 	wanted, window []byte
 }
 

@@ -97,6 +97,7 @@ type releaseCommandFields interface {
 	logcmd.Fingerprinted
 }
 
+// releaseCommand checks and encodes a command about a release, and returns its idempotency metadata.
 func releaseCommand(
 	kind logcmd.Kind, idempotency string, fields releaseCommandFields,
 ) ([]byte, logcmd.WriteMeta, error) {
@@ -179,6 +180,8 @@ func (v *View) AtRelease(namespace, name string) (*View, error) {
 	if err != nil {
 		return nil, err
 	}
+	// The copy can be read only at the release's revision. It has no history, and the release is its only
+	// namespace.
 	pinned := *v
 	pinned.unpinned = v
 	pinned.pinned, pinned.Revision, pinned.oldest = r, r.Revision, r.Revision
@@ -192,7 +195,7 @@ func (v *View) AtRelease(namespace, name string) (*View, error) {
 // Pinned returns the release of a view from AtRelease, and otherwise nil.
 func (v *View) Pinned() *Release { return v.pinned }
 
-// forRead applies ReadOptions.Release.
+// forRead returns the view of the release that o names, or v if o names none.
 func (v *View) forRead(o ReadOptions) (*View, error) {
 	if o.Release == "" {
 		return v, nil
@@ -204,7 +207,8 @@ func (v *View) forRead(o ReadOptions) (*View, error) {
 	return v, checkReleaseRevision(v.pinned, o.At)
 }
 
-// checkReleaseRevision refuses a later page of a release that was deleted and made again.
+// checkReleaseRevision returns an error unless expected is 0 or the release's revision. They differ if the
+// release was deleted and made again between two pages of a listing.
 func checkReleaseRevision(r *Release, expected uint64) error {
 	if expected != 0 && expected != r.Revision {
 		return model.Invalidf("release", "%s is of revision %d, not %d; read it again from the start", r.Name,

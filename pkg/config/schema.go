@@ -141,6 +141,8 @@ func (s *Store) AttachSchema(ctx context.Context, a AttachSchema) (Result, error
 	if err != nil {
 		return Result{}, err
 	}
+	// submit calls the function before each proposal. If a value is written in between, it calls the function
+	// again, which then checks only the values that changed since the view validated.
 	var validated *View
 	result, err := s.submit(ctx, meta, command, addsData, func(v *View) (uint64, error) {
 		if err := s.checkDialect(ctx, schema); err != nil {
@@ -326,7 +328,8 @@ func (s *Store) SchemasOf(v *View, namespace string) document.SchemasOf {
 // OverlayFinding starts the message of a finding that depends on the value of its OtherKey.
 const OverlayFinding = "with this overlay, "
 
-// inspectOverlay warns if a value would break the schema of its base; see document.BaseKey.
+// inspectOverlay warns if an overlay's value, such as prod/a, would violate the schema of its base, base/a, once
+// a render merges the two; see document.BaseKey.
 func (s *Store) inspectOverlay(v *View, namespace string, e *Entry, in *Inspection) {
 	for _, a := range v.Schemas(namespace) {
 		base := v.Get(namespace, document.BaseKey(e.Key, a.Prefix))

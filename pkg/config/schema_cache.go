@@ -10,7 +10,7 @@ import (
 const (
 	maxCachedSchemas     = 256
 	maxCachedSchemaBytes = 4 << 20
-	// instructionBytes is how many document bytes a pattern's instruction counts as.
+	// instructionBytes is charged for each instruction of a schema's compiled regular expressions.
 	instructionBytes = 4
 )
 
@@ -28,8 +28,8 @@ type SchemaID struct {
 type SchemaCache struct {
 	// maxBytes replaces maxCachedSchemaBytes unless it is 0.
 	maxBytes int
-	// compiling bounds the memory of concurrent cache misses to one schema.
-	compiling sync.Mutex
+	// compileMu bounds the memory of concurrent cache misses to one schema.
+	compileMu sync.Mutex
 
 	mu      sync.Mutex
 	schemas map[SchemaID]*cachedSchema
@@ -51,8 +51,9 @@ func (c *SchemaCache) Get(id SchemaID, document []byte) (*Schema, error) {
 	if schema := c.lookUp(id); schema != nil {
 		return schema, nil
 	}
-	c.compiling.Lock()
-	defer c.compiling.Unlock()
+	c.compileMu.Lock()
+	defer c.compileMu.Unlock()
+	// Another caller may have compiled the schema while this one waited for the lock.
 	if schema := c.lookUp(id); schema != nil {
 		return schema, nil
 	}

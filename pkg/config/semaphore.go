@@ -27,9 +27,9 @@ type semaphore chan struct{}
 // acquire waits for a permit, and reports whether it got one. It waits for at most half of the time that ctx has
 // left. Otherwise, under overload, each write would start just before its deadline, and release its permit while
 // its command is still in the log.
-func (t semaphore) acquire(ctx context.Context) bool {
+func (s semaphore) acquire(ctx context.Context) bool {
 	select {
-	case t <- struct{}{}:
+	case s <- struct{}{}:
 		return true
 	default:
 	}
@@ -39,11 +39,11 @@ func (t semaphore) acquire(ctx context.Context) bool {
 		defer cancel()
 	}
 	select {
-	case t <- struct{}{}:
+	case s <- struct{}{}:
 		return true
 	case <-ctx.Done():
 		return false
 	}
 }
 
-func (t semaphore) release() { <-t }
+func (s semaphore) release() { <-s }

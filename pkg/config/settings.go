@@ -46,21 +46,24 @@ type PutNamespaceSettings struct {
 // InvalidError when one is out of bounds.
 func (p *PutSettings) Encode() ([]byte, error) { return p.encode(FeatureLevel) }
 
+// encode fills in the defaults, and encodes the settings. It refuses a feature level above maxLevel.
 func (p *PutSettings) encode(maxLevel uint64) ([]byte, error) {
-	set := p.Settings
-	model.SetDefault(&set.QuotaBytes, model.DefaultQuotaBytes)
-	model.SetDefault(&set.HistoryAgeMillis, model.DefaultHistoryAgeMillis)
-	model.SetDefault(&set.HistoryRevisions, model.DefaultHistoryRevisions)
-	model.SetDefault(&set.HistoryBytes, model.DefaultHistoryBytes)
-	model.SetDefault(&set.IdempotencyWindowMillis, model.DefaultIdempotencyWindowMillis)
-	if set.FeatureLevel > maxLevel {
+	settings := p.Settings
+	model.SetDefault(&settings.QuotaBytes, model.DefaultQuotaBytes)
+	model.SetDefault(&settings.HistoryAgeMillis, model.DefaultHistoryAgeMillis)
+	model.SetDefault(&settings.HistoryRevisions, model.DefaultHistoryRevisions)
+	model.SetDefault(&settings.HistoryBytes, model.DefaultHistoryBytes)
+	model.SetDefault(&settings.IdempotencyWindowMillis, model.DefaultIdempotencyWindowMillis)
+	if settings.FeatureLevel > maxLevel {
 		return nil, model.Invalidf("settings", "feature level %d is unknown; this version supports up to %d",
-			set.FeatureLevel, maxLevel)
+			settings.FeatureLevel, maxLevel)
 	}
 	fields := logcmd.PutSettings{
-		QuotaBytes: set.QuotaBytes, HistoryAgeMillis: set.HistoryAgeMillis, HistoryRevisions: set.HistoryRevisions,
-		HistoryBytes: set.HistoryBytes, IdempotencyWindowMillis: set.IdempotencyWindowMillis, FeatureLevel: set.FeatureLevel,
-		IfKind: model.KindOf(p.If), IfRevision: model.OperandOf(p.If),
+		QuotaBytes: settings.QuotaBytes, HistoryAgeMillis: settings.HistoryAgeMillis,
+		HistoryRevisions: settings.HistoryRevisions,
+		HistoryBytes:     settings.HistoryBytes, IdempotencyWindowMillis: settings.IdempotencyWindowMillis,
+		FeatureLevel: settings.FeatureLevel,
+		IfKind:       model.KindOf(p.If), IfRevision: model.OperandOf(p.If),
 	}
 	if err := fields.Check(); err != nil {
 		return nil, err
@@ -87,6 +90,7 @@ func (s *Store) PutSettings(ctx context.Context, p PutSettings) (Result, error) 
 	if err != nil {
 		return Result{}, err
 	}
+	// freesSpace exempts the write from the disk and memory limits: new settings are a way out of a full store.
 	result, err := s.submit(ctx, logcmd.WriteMeta{}, command, freesSpace, nil)
 	if err != nil {
 		return result, fmt.Errorf("put settings: %w", err)

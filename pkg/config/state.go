@@ -88,6 +88,7 @@ func (s *State) restore(r io.Reader, diverged bool) error {
 		return err
 	}
 	if diverged || rewound {
+		// Revisions that watches have already seen may be announced again.
 		s.hub.ResetProgress()
 	}
 	s.publish()

@@ -70,8 +70,10 @@ type Store struct {
 	// plainWatches counts the watches without a Place.
 	plainWatches atomic.Int64
 
+	// beforeFirstWrite is StoreOptions.BeforeFirstWrite.
 	beforeFirstWrite func(context.Context) error
-	memory           admission
+	// memory refuses the writes that don't fit StoreOptions.Memory.
+	memory admission
 }
 
 // NewStore returns a store that reads state and writes through replicator,
@@ -154,6 +156,8 @@ func (s *Store) Delete(ctx context.Context, d Delete) (Result, error) {
 // validated. Errors: ErrConflict if a condition fails and there is no Else, and the errors of
 // Put.
 func (s *Store) Txn(ctx context.Context, t Txn) (Result, []*Entry, error) {
+	// Encode with the newest level's limits, because this member may lag behind a raised level. submit checks
+	// it.
 	command, meta, err := t.command(FeatureLevel)
 	if err != nil {
 		_, err = t.EncodeAt(s.Current().Settings.FeatureLevel) // Report the limit of the store's feature level.

@@ -50,12 +50,14 @@ type View struct {
 
 	access     *machine.AccessView
 	namespaces *btree.Map[string, *mvcc.Namespace]
-	journal    mvcc.Journal
+	// journal lists the revisions in history, with the entries that they replaced.
+	journal mvcc.Journal
 	// oldest is the floor (oldest readable revision) that applies to all namespaces. floors holds the higher
 	// floors of single namespaces, and may be nil. highestFloor is the maximum of them all.
 	oldest, highestFloor uint64
 	floors               *btree.Map[string, uint64]
-	shares               *btree.Map[string, mvcc.HistoryShare]
+	// shares is each namespace's part of history.
+	shares *btree.Map[string, mvcc.HistoryShare]
 	// idempotencyShares is each namespace's part of KeptBytes.
 	idempotencyShares *btree.Map[string, int64]
 	// pinned is the release of a view from AtRelease.

@@ -28,10 +28,10 @@ func WatchPrefix(namespace, prefix string) Scope { return notify.WatchPrefix(nam
 type Watch struct {
 	store   *Store
 	changed chan struct{}
-	// first starts the list of scopes. A watch with one scope uses its topic's channel.
-	// With more, it has a channel of its own, which the hub closes under topicsMu.
+	// first starts the linked list of subscriptions, one for each scope. With one scope, changed is the channel
+	// that all watches of that scope share. With more, it is the watch's own, and the hub closes it.
 	first notify.Subscription
-	// hasSlot is set if a Place counts the watch against the limit.
+	// hasSlot is set if a Place, a reservation of watch slots, already counts the watch against the limit.
 	hasSlot bool
 }
 
@@ -54,6 +54,7 @@ func (s *Store) WatchAny(scope Scope, others ...Scope) (*Watch, error) {
 	return s.openWatch(scope, others), nil
 }
 
+// openWatch subscribes to the scopes. The caller has counted the watch against the limit.
 func (s *Store) openWatch(scope Scope, others []Scope) *Watch {
 	hub, w := &s.state.hub, &Watch{store: s}
 	hub.Watches.Add(watchesFor(1 + len(others)))

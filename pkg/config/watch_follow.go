@@ -25,15 +25,16 @@ type Follower struct {
 	scope Scope
 	// cursor is the last revision that Next has returned or skipped.
 	cursor uint64
-	// corrections is View.corrections at the follower's creation. Next rejects views with another count.
+	// corrections counts how often a diverged state had been replaced when the follower was created. After
+	// another replacement Next fails, because the follower may have returned wrong data.
 	corrections uint64
-	// topic wakes the follower. It is nil before the first Next.
+	// topic is the subscription that fires at the next change in scope. It is nil before the first Next.
 	topic *notify.Topic
 	// atEnd is true if Next reached the end of the journal while subscribed to topic.
 	atEnd bool
 	// foreign is set if the cursor belongs to another store.
 	foreign bool
-	// hasSlot is set if a Place counts the follower against the limit.
+	// hasSlot is set if a Place, a reservation of watch slots, already counts the follower against the limit.
 	hasSlot bool
 }
 
@@ -100,6 +101,7 @@ func (f *Follower) Next() (r *Revision, whole bool, err error) {
 	// Load Delivered before checking the topic. The hub fires topics before it advances Delivered, so a topic
 	// that hasn't fired has no change up to this revision.
 	delivered := hub.Delivered.Load()
+	// A follower that was at the end skips the revisions that the hub knows to be outside its scope.
 	switch {
 	case f.topic == nil:
 		f.topic = hub.Subscribe(f.scope)
@@ -132,6 +134,7 @@ func (f *Follower) read(view *View) (found *Revision, whole bool, err error) {
 	steps := 0
 	for r := range view.journal.From(from + 1) {
 		if steps >= followSteps {
+			// atEnd stays false, so Changed is closed and the caller calls Next again at once.
 			return nil, false, nil
 		}
 		if r.Number-f.cursor >= mvcc.RevisionGap && r.EndsGap() { // The store was restored here; see Reopen.

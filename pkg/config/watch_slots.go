@@ -67,6 +67,7 @@ func (table *slotTable) makeRoom(limit, slots, threshold int64) bool {
 		largest := table.largest()
 		// Evicted slots are limited too, because a stalled client keeps its connection until it releases them.
 		if largest == nil || largest.slots <= threshold || table.evicted > limit/10 {
+			// Undo the evictions. Their clients haven't been notified yet.
 			for _, p := range slices.Backward(displaced) {
 				p.element = p.share.places.PushFront(p)
 				table.addSlots(p.share, p.slots)

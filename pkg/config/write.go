@@ -8,6 +8,10 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config/internal/logcmd"
 )
 
+// This file is the path of every write. The proposing member authorizes and validates the write against its own
+// view. State.Apply later only checks that the access rules and schemas are still the same. If they aren't,
+// which is called an access race or a schema race, nothing is applied and the write is tried again.
+
 // spaceEffect says whether a write is still accepted when disk or memory is low.
 type spaceEffect bool
 
@@ -65,7 +69,7 @@ func (s *Store) submitOnce(
 		caughtUp := attempt > 1
 
 		// 1. Authorize.
-		view, p, err := s.authorize(ctx, meta.Namespace, command)
+		view, permit, err := s.authorize(ctx, meta.Namespace, command)
 		if err != nil {
 			return Result{}, err
 		}
@@ -74,7 +78,7 @@ func (s *Store) submitOnce(
 		if attempt == 1 && meta.Idempotency != "" {
 			recordBytes = s.memory.reserveRecord(view, meta, command)
 			if recordBytes == 0 {
-				return s.lookUpStoredResult(ctx, p, meta, command, effect)
+				return s.lookUpStoredResult(ctx, permit, meta, command, effect)
 			}
 		}
 		if attempt == 1 && effect == addsData {
@@ -92,6 +96,7 @@ func (s *Store) submitOnce(
 		}
 		switch {
 		case validationErr == nil:
+		// The error is final unless it is a schema violation that catching up or a stored result could overturn.
 		case !errors.Is(validationErr, ErrSchema), caughtUp && meta.Idempotency == "":
 			return Result{}, validationErr
 		case meta.Idempotency == "":
@@ -106,7 +111,8 @@ func (s *Store) submitOnce(
 		}
 
 		// 4. Propose. After a schema race, the local state has the new schemas for the next attempt.
-		result, err := s.propose(ctx, p, meta, command, effect)
+		result, err := s.propose(ctx, permit, meta, command, effect)
+		// The invalid write was no retry, or it would have got its stored result. So report the violation.
 		if errors.Is(err, ErrSchemaRace) && validationErr != nil && caughtUp {
 			return Result{}, validationErr
 		}
@@ -119,10 +125,11 @@ func (s *Store) submitOnce(
 // lookUpStoredResult handles a write with an idempotency key when there is no memory for a new record. A retry
 // gets its stored result, and a new write fails with ErrIdempotencyFull.
 func (s *Store) lookUpStoredResult(
-	ctx context.Context, p logcmd.Permit, meta logcmd.WriteMeta, command []byte, effect spaceEffect,
+	ctx context.Context, permit logcmd.Permit, meta logcmd.WriteMeta, command []byte, effect spaceEffect,
 ) (Result, error) {
+	// With NeverValidated, Apply only looks the result up, and reports a schema race if there is none.
 	meta.Validated = logcmd.NeverValidated
-	result, err := s.propose(ctx, p, meta, command, effect)
+	result, err := s.propose(ctx, permit, meta, command, effect)
 	if errors.Is(err, ErrSchemaRace) {
 		return Result{}, s.memory.refuseKey(s.state.View(), meta.Namespace)
 	}
@@ -144,7 +151,7 @@ var notApplied = []error{ErrNoLeader, ErrOverloaded, ErrStopping, ErrTooLarge, E
 
 // propose wraps a command with its metadata, reason and permit, compresses it and replicates it.
 func (s *Store) propose(
-	ctx context.Context, p logcmd.Permit, meta logcmd.WriteMeta, command []byte, effect spaceEffect,
+	ctx context.Context, permit logcmd.Permit, meta logcmd.WriteMeta, command []byte, effect spaceEffect,
 ) (Result, error) {
 	if err := s.state.Fault(); err != nil {
 		return Result{}, fmt.Errorf("%w: %w", ErrParked, err)
@@ -154,7 +161,7 @@ func (s *Store) propose(
 		command, err = Because(authorityOf(ctx).Reason, command)
 	}
 	if err == nil {
-		command, err = p.Wrap(command)
+		command, err = permit.Wrap(command)
 	}
 	if err == nil {
 		command, err = logcmd.Compress(command, s.state.View().Settings.FeatureLevel)

@@ -11,6 +11,10 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config/internal/model"
 )
 
+// This file refuses writes that this member's memory can't hold, before they are proposed. An idempotency record
+// is the stored result of a write with an idempotency key, which a retry gets instead of running again. Names
+// with "Kept" refer to these records.
+
 // MemoryOptions fit a Store to its member's memory. They are local: a Store
 // checks them before it proposes a write, and Apply never does. The zero value
 // leaves only Apply's limits.
@@ -105,6 +109,8 @@ func (a *admission) reserveRecord(v *View, meta logcmd.WriteMeta, command []byte
 	defer pending.mu.Unlock()
 	full := a.MaxKeptBytes != 0 && v.KeptBytes >= a.MaxKeptBytes
 	if v.Settings.FeatureLevel >= model.IdempotencyShareLevel {
+		// The namespace is full once its records, stored and pending, take three times the memory that is still
+		// free.
 		full = used+
 			pending.byNamespace[meta.Namespace] >= recordBytesPerFreeByte*(a.idempotencyLimit()-v.KeptBytes-pending.bytes)
 	}

@@ -26,7 +26,8 @@ type Authority struct {
 	Reason string
 	// Allow is called before each proposal and dry run, and its error refuses the write. It may rely on the
 	// access documents of the store and of the write's namespace. For the store's settings it may also rely on
-	// the strictest mode. Nil allows everything.
+	// the strictest access mode of any document. If these change before the write is applied, Allow is called
+	// again. Nil allows everything.
 	Allow func(*View) error
 }
 
@@ -76,6 +77,9 @@ func (s *Store) authorize(ctx context.Context, namespace string, command []byte)
 	}
 }
 
+// permit returns what the log records about a write's authorization: its author, and the version of the rules in
+// v that allowed it. Apply refuses the write if those rules have changed. Without Allow, the write is exempt
+// from the rules.
 func (a Authority) permit(v *View, kind logcmd.Kind, namespace string) logcmd.Permit {
 	switch {
 	case v.Settings.FeatureLevel < AccessLevel:

@@ -37,7 +37,8 @@ type manifest struct {
 	Data       map[string]strictString `json:"data,omitempty" yaml:"data"`
 	BinaryData map[string]base64Value  `json:"binaryData,omitempty" yaml:"binaryData"`
 	Items      []manifest              `json:"items,omitempty" yaml:"items"`
-	Other      map[string]yaml.Node    `json:"-" yaml:",inline"`
+	// Other collects the unknown fields, for warnings.
+	Other map[string]yaml.Node `json:"-" yaml:",inline"`
 }
 
 type metadata struct {
@@ -122,6 +123,8 @@ func (c *configMapWriter) Close() error {
 
 // readConfigMaps reads YAML or JSON documents, each a ConfigMap or a list of them.
 func (s *Source) readConfigMaps(data []byte, name string) error {
+	// The YAML parser reads JSON too, once its escapes are adapted. check only locates and explains a syntax
+	// error.
 	check := textfile.DecodeYAML
 	if json.Valid(data) {
 		data, _ = flatfile.SimplifyEscapes(escapeForYAML(data)) // The parser reports an unpaired surrogate, with its line.

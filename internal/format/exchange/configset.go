@@ -8,6 +8,9 @@ import (
 	"unicode/utf8"
 )
 
+// A ConfigSet is a Kubernetes resource that declares the keys under a prefix, which the operator writes to the
+// store. This file exports keys as such a manifest.
+
 // ConfigSet is the manifest of a conclave.dev/v1 ConfigSet. Import doesn't read it.
 const ConfigSet Format = "configset"
 

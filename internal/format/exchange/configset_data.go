@@ -37,7 +37,8 @@ const SecretOrigin = "spec.secretData"
 func MergeConfigData(origins []ConfigData, types map[string]string) (items []Item, err error) {
 	declaredIn := map[string]string{}
 	for n, origin := range origins {
-		// A pattern that matches no file yields an empty ConfigMap, which must not delete keys.
+		// A generator's file pattern that matches nothing yields an empty ConfigMap. Accepting it would delete
+		// its keys.
 		if n > 0 && len(origin.Data)+len(origin.BinaryData) == 0 {
 			return nil, fmt.Errorf("%s is empty; add its files, or remove it from spec.dataFrom", origin.Origin)
 		}

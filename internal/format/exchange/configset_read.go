@@ -16,6 +16,10 @@ import (
 	"github.com/conclave-dev/conclave/internal/format/textfile"
 )
 
+// This file reads ConfigSets from manifests, so that conclave check can find mistakes without a cluster. A
+// ConfigSet is a Kubernetes resource that declares the keys under a prefix: inline, or from ConfigMaps and
+// Secrets.
+
 // DeclaredSet is a ConfigSet with the keys of its ConfigMaps.
 type DeclaredSet struct {
 	Name string
@@ -101,6 +105,7 @@ func ReadResources(data []byte, name string) (found Resources, err error) {
 	return found, nil
 }
 
+// subdomain matches a DNS subdomain (RFC 1123), such as my-app.v2.
 var subdomain = regexp.MustCompile(`^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$`)
 
 // checkName validates metadata.name as the API server does.
@@ -157,6 +162,7 @@ func (spec *declaredSpec) items(namespace string, configMaps map[string][]*kubeO
 	if err != nil {
 		return nil, err
 	}
+	// Reuse the checks of an import, and adapt their message to the manifest.
 	checked := newSource(spec.Prefix)
 	for _, item := range items {
 		if err := checked.add(item); err != nil {

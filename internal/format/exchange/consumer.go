@@ -23,6 +23,7 @@ func (o *kubeObject) isConsumer() bool {
 	return hasKind && strings.HasPrefix(o.APIVersion, "conclave.dev")
 }
 
+// readConsumer reads a ConfigChannel, which has spec.layers, or a ConfigExport, which has spec.source.
 func readConsumer(o *kubeObject) Consumer {
 	var spec struct {
 		Namespace string

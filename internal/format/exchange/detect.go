@@ -15,14 +15,19 @@ import (
 )
 
 var (
-	jsonStart     = regexp.MustCompile(`^(\{|\[\s*([{\]]|$))`)
+	// jsonStart matches the start of an object, or of an array that is empty or holds objects, but not
+	// [section].
+	jsonStart = regexp.MustCompile(`^(\{|\[\s*([{\]]|$))`)
+	// manifestField matches the field apiVersion in YAML or JSON.
 	manifestField = regexp.MustCompile(`(?m)(^|[{,]) *["']?apiVersion["']? *:`)
-	assignment    = regexp.MustCompile(`^[\pL\pN_.-]+[ \t]*=`)
+	// assignment matches name=, which may be dotenv or properties.
+	assignment = regexp.MustCompile(`^[\pL\pN_.-]+[ \t]*=`)
+	// envAssignment matches "export name=" and UPPER_CASE=, which count as dotenv.
 	envAssignment = regexp.MustCompile(`^(export[ \t]+\w+|[A-Z_][A-Z0-9_]*)[ \t]*=`)
 )
 
-// formatByName returns the format that a file name implies, or Auto. JSON lines
-// may have any name.
+// formatByName returns the format that a file name implies, or Auto. It also returns Auto if head, the start of
+// the content, looks like JSON, because JSON lines may have any name.
 func formatByName(name string, head []byte) Format {
 	base := strings.TrimSuffix(strings.ToLower(filepath.Base(name)), ".txt") // Notepad appends it
 	_, isDocument := TypeByExtension(base)

@@ -60,7 +60,7 @@ func (d *directoryWriter) write(name string, value []byte) error {
 	return errors.Join(err, file.Close())
 }
 
-// Close writes typesFile if any key needs it.
+// Close writes typesFile, which records the media types that an import couldn't guess, if there are any.
 func (d *directoryWriter) Close() error {
 	err := error(nil)
 	if len(d.types) > 0 {

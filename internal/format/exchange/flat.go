@@ -8,6 +8,9 @@ import (
 	"github.com/conclave-dev/conclave/internal/format/flatfile"
 )
 
+// This file imports the formats with one assignment for each key: .env files, Docker's env-files and Java
+// properties. name is always the file's name, for messages.
+
 func (s *Source) readDotenv(text []byte, name string) error {
 	s.warnIfEncrypted(text, name)
 	return withFileName(s.flatReader(name).Dotenv(text), name)

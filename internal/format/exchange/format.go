@@ -53,8 +53,8 @@ var parsers = map[Format]func(s *Source, text []byte, name string) error{
 	Nested:     (*Source).readNested,
 }
 
-// ReadPath reads a file or directory of keys that will be stored under prefix.
-// profiles select the documents of a file in the format Nested.
+// ReadPath reads a file or directory of keys that will be stored under prefix. profiles are Spring profiles,
+// which select the documents of a file in the format Nested.
 func ReadPath(path string, format Format, prefix string, profiles ...string) (*Source, error) {
 	file, err := os.Open(path)
 	if err != nil {

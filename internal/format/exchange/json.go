@@ -18,6 +18,7 @@ import (
 // with its "name:line". jsontext refuses duplicate names and unpaired surrogates, which
 // encoding/json accepts silently. It limits the depth to 10,000.
 func eachRecord(text []byte, name string, visit func(record []byte, origin string) error) error {
+	// line is the line number at the offset counted.
 	line, counted := 1, 0
 	var decoder jsontext.Decoder
 	for start := 0; ; start += int(decoder.InputOffset()) {
@@ -26,6 +27,7 @@ func eachRecord(text []byte, name string, visit func(record []byte, origin strin
 			return nil
 		}
 		decoder.Reset(bytes.NewBuffer(text[start:]))
+		// Read one top-level value. For an array, skip its brackets and read each element.
 		for first := true; first || decoder.StackDepth() > 0; first = false {
 			if kind := decoder.PeekKind(); (first && kind == '[') || kind == ']' {
 				if _, err := decoder.ReadToken(); err != nil {

@@ -13,8 +13,8 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config/document"
 )
 
-// readNested splits a JSON or YAML object into one key per leaf. It uses the nodes'
-// decoder and its limits, so rendering the keys gives the document back.
+// readNested splits a JSON or YAML object into one key per leaf: {"db":{"pool":8}} gives the key db/pool. It
+// uses the server's decoder and its limits, so rendering the keys gives the document back.
 func (s *Source) readNested(text []byte, name string) error {
 	mediaType := documentType(text, name)
 	root, err := s.decodeNested(text, mediaType)
@@ -115,7 +115,8 @@ func (s *Source) addField(key string, value any, name string) error {
 	case nil:
 		s.warn(name, fmt.Sprintf(`key %q is null, which deletes the field in an overlay, and is otherwise rendered as null; write "" for an empty value, or remove the field`, shorten(key)))
 	case string:
-		// In a text value, a render would drop this character as a byte order mark.
+		// A string that starts with U+FEFF is stored as JSON. In a text value, a render would drop that
+		// character as a byte order mark.
 		if !strings.HasPrefix(value, "\ufeff") {
 			return s.add(Item{Key: key, Value: []byte(value), Type: plainText, Origin: name})
 		}

@@ -32,6 +32,7 @@ func (s *Source) note(action, subject string) {
 	s.Notes = append(s.Notes, Note{action, shorten(subject), 1})
 }
 
+// warn records a probable mistake at origin, a file and position, up to maxWarnings.
 func (s *Source) warn(origin, message string) {
 	if len(s.Warnings) == maxWarnings-1 {
 		message += " (further warnings are omitted)"

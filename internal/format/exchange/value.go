@@ -29,6 +29,7 @@ func CheckKey(key string, value []byte, mediaType string) (warnings []textfile.W
 	if !found {
 		return warnings
 	}
+	// A key that is named like a file is read in that format. Any other key is read by a render of its folder.
 	effect := "render as JSON or YAML will refuse this value"
 	if HasSyntax(key, "") {
 		effect = fmt.Sprintf("can't be read as %s", document.FileFormat(file))

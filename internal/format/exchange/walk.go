@@ -20,6 +20,8 @@ const maxDirectoryLinks = 1000
 // The volume's visible files are links through it.
 const volumeLink = "..data"
 
+// volumeInternal matches the kubelet's own entries: ..data, ..data_tmp and versions such as
+// ..2024_01_02_03_04_05.6.
 var volumeInternal = regexp.MustCompile(`^\.\.(data|data_tmp|\d[\d_.]*)$`)
 
 // walker reads a directory tree. Its paths use slashes and are relative to the root.

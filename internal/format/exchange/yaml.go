@@ -41,7 +41,8 @@ func escapeForYAML(text []byte) []byte {
 	return out.Bytes()
 }
 
-// plainLines matches multi-line text that every YAML reader keeps intact in a literal block.
+// plainLines matches multi-line text that every YAML reader keeps intact in a literal block: two or more
+// complete lines of printable ASCII, none empty or with a trailing space, and the first not indented.
 var plainLines = regexp.MustCompile(`^[!-~]([ -~]*[!-~])?\n([ -~]*[!-~]\n)+$`)
 
 // yaml11Bool matches the booleans that only YAML 1.1 has. Kubernetes reads YAML 1.1.
@@ -90,6 +91,7 @@ func prepareMappings(node *yaml.Node) error {
 	if node.Kind != yaml.MappingNode {
 		return nil
 	}
+	// own holds the mapping's keys and values, alternating. inherited holds the mappings of its merge key (<<).
 	var own, inherited []*yaml.Node
 	seen := map[string]bool{}
 	for pair := range slices.Chunk(node.Content, 2) {
@@ -113,6 +115,7 @@ func prepareMappings(node *yaml.Node) error {
 	if len(own) <= 2*mappingChunk {
 		return nil
 	}
+	// A quoted "<<" is an ordinary key, and would collide with the merge key that is added below.
 	if seen["<<"] && inherited == nil {
 		return fmt.Errorf(`line %d: "<<" is not a valid ConfigMap key; rename it`, node.Line)
 	}

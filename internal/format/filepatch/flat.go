@@ -23,12 +23,14 @@ var (
 	// variableLine captures the white space after a variable's "=", and a quoted value.
 	variableLine = regexp.MustCompile(`(?s)^[^=\n]*=([ \t]*)` +
 		`("(?:[^"\\]|\\.)*"|'(?:'\\''|[^'])*'|\x60[^\x60]*\x60|)`)
+	// plainVariable matches a value that needs no quotes.
 	plainVariable = regexp.MustCompile(`^[\w./:@%+,=-]+$`)
 	// nextAssignment matches what a shell reads as another variable, as in export A=1 B=2.
 	nextAssignment = regexp.MustCompile(`[ \t][A-Za-z_]\w*=`)
 )
 
-// patchFlat patches a properties or dotenv file.
+// patchFlat replaces values in a properties or dotenv file. It parses the result again, and returns it only if
+// exactly the requested values have changed.
 func patchFlat(text []byte, format document.Format, changes []change) ([]byte, error) {
 	assignments, err := parseFlat(text, format)
 	if err != nil {

@@ -35,6 +35,8 @@ type yamlFile struct {
 	aliased map[*yaml.Node]bool
 }
 
+// patchYAML replaces the text of each changed scalar. It parses the result again, and returns it only if exactly
+// the requested values have changed.
 func patchYAML(text []byte, changes []change) ([]byte, error) {
 	file, err := parseYAML(text)
 	if err != nil {

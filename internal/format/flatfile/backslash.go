@@ -9,7 +9,8 @@ import (
 )
 
 var (
-	// escapedPath matches a Windows path whose first separator is read as an escape, as in C:\new.
+	// escapedPath matches a Windows path whose first separator is read as an escape, as in C:\new. The path
+	// starts with a drive, one or two dots, %NAME% or \\server.
 	escapedPath = regexp.MustCompile(`[\s=:;,"']([A-Za-z]\\?:|\.\.?|%\w+%|\\\\[\w.-]+)\\([tnrf]|$)`)
 	// needlessEscape matches a backslash that Java drops before a character with no special meaning.
 	needlessEscape = regexp.MustCompile(`\\[^tnrfu\s=:#!"'/]`)
@@ -30,7 +31,8 @@ func dotenvLosesBackslash(raw string) bool {
 
 var (
 	// ErrSurrogate is the error of SimplifyEscapes.
-	ErrSurrogate   = errors.New(`a \u escape is half of a surrogate pair; complete or remove it`)
+	ErrSurrogate = errors.New(`a \u escape is half of a surrogate pair; complete or remove it`)
+	// escapeSequence matches an escaped surrogate pair, the start of a lone surrogate, or any other escape.
 	escapeSequence = regexp.MustCompile(`\\u(?i:d[89ab][0-9a-f]{2})\\u(?i:d[c-f][0-9a-f]{2})|\\u(?i:d[89a-f])|\\.`)
 )
 
@@ -38,6 +40,7 @@ var (
 // YAML library refuses the pairs, and the properties library turns them into U+FFFD.
 func SimplifyEscapes(text []byte) (simple []byte, err error) {
 	simple = escapeSequence.ReplaceAllFunc(text, func(escape []byte) []byte {
+		// Keep all other escapes. An ordinary \uXXXX matches only as the two bytes \u.
 		if escape[1] != '/' && (escape[1] != 'u' || len(escape) == 2) {
 			return escape
 		}

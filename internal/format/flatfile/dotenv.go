@@ -7,12 +7,16 @@ import (
 )
 
 var (
-	variableName   = regexp.MustCompile(`^[\pL\pM\pN_./:-]+$`)
-	variableUse    = regexp.MustCompile(`(^|[^\\])\$[A-Za-z_{(]`)
-	inlineComment  = regexp.MustCompile(`[ \t]#`)
-	shellWords     = regexp.MustCompile(`^(?:[^\\$]|\\.|\$[^( ]|\$\([^)]*\))*\$? `)
+	variableName = regexp.MustCompile(`^[\pL\pM\pN_./:-]+$`)
+	// variableUse matches an unescaped $NAME, ${ or $(.
+	variableUse   = regexp.MustCompile(`(^|[^\\])\$[A-Za-z_{(]`)
+	inlineComment = regexp.MustCompile(`[ \t]#`)
+	// shellWords matches a value with a space that isn't escaped or inside $(...). A shell ends the value there.
+	shellWords = regexp.MustCompile(`^(?:[^\\$]|\\.|\$[^( ]|\$\([^)]*\))*\$? `)
+	// composeEscapes decodes a double-quoted value as Docker Compose does.
 	composeEscapes = strings.NewReplacer(`\n`, "\n", `\r`, "\r", `\t`, "\t", `\"`, `"`, `\\`, `\`, `\$`, `$`)
-	commonEscapes  = strings.NewReplacer(`\n`, "\n", `\"`, `"`)
+	// commonEscapes decodes only the escapes that need no warning.
+	commonEscapes = strings.NewReplacer(`\n`, "\n", `\"`, `"`)
 )
 
 // These are causes of an Error from Reader.Dotenv. Reader.EnvFile accepts the same text, because it doesn't
@@ -73,6 +77,8 @@ func (r Reader) readVariables(
 		}
 		raw := strings.TrimRight(text[len(left)+1:len(text)-len(rest)], " \t\n")
 		spaced := strings.HasSuffix(left, " ")
+		// Readers disagree on an unquoted value in two cases. A shell ends it at a space, as in "export A=b c"
+		// and "export A= b". Node.js keeps a trailing tab.
 		ambiguousSpace := (exported && !spaced &&
 			((strings.HasPrefix(raw, value) && shellWords.MatchString(value)) || raw == " "+value)) ||
 			(strings.TrimSpace(raw) == value && strings.HasSuffix(line, "\t"))

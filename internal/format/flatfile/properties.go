@@ -11,8 +11,10 @@ import (
 // Properties reads a file as java.util.Properties does. The library gets one logical
 // line at a time, because it hides duplicates and line numbers, and can't continue a key.
 func (r Reader) Properties(text []byte) error {
+	// logical collects the lines that trailing backslashes join. It began at startLine.
 	var logical []byte
 	var startLine int
+	// separator describes any "#---" since the last assignment, with which Spring Boot starts a document.
 	var separator Separator
 	var comment byte // This is the # or ! that starts the previous line, or 0.
 	number := 0
@@ -58,6 +60,7 @@ func (r Reader) Properties(text []byte) error {
 func (s *Separator) observeComment(rawLine, line []byte, number int, previous byte) byte {
 	dashes := string(bytes.TrimRight(line[1:], " \t\f")) == "---"
 	s.Spring = dashes && len(rawLine) == len(line) && previous != line[0]
+	// A line of four bytes is exactly "#---" or "!---", without trailing white space.
 	if s.Spring || (dashes && len(line) == 4) {
 		s.Line, s.Exact = number, s.Exact || len(line) == 4
 	}
@@ -103,6 +106,7 @@ func FromLatin1(data []byte) (text []byte, converted bool) {
 		return data, false
 	}
 	for i, b := range data {
+		// The signs are a multi-byte character, a NUL, and the bytes that are control characters in ISO 8859-1.
 		if _, size := utf8.DecodeRune(data[i:]); size > 1 || b == 0 || (b >= 0x80 && b < 0xa0) {
 			return data, false
 		}

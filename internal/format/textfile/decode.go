@@ -68,6 +68,7 @@ func Line(text []byte, offset int) int {
 	return 1 + bytes.Count(text[:max(0, min(offset, len(text)))], end)
 }
 
+// unixLines converts CRLF to LF. It converts a lone CR only in a text without LF.
 func unixLines(text []byte) []byte {
 	switch {
 	case !bytes.Contains(text, []byte("\r")):
@@ -104,6 +105,7 @@ func transcode(data []byte) (text []byte, cause string) {
 // WideEncoding returns a name such as UTF-16LE, or "" for a text of single bytes.
 func WideEncoding(data []byte) string {
 	if width, order := detectEncoding(data); width > 1 {
+		// The order's name starts with L or B.
 		return fmt.Sprintf("UTF-%d%cE", 8*width, order.String()[0])
 	}
 	return ""

@@ -15,7 +15,8 @@ import (
 // ambiguous lists the plain scalars that YAML 1.1 (https://yaml.org/type/) and the core
 // schema of YAML 1.2 read differently. The first match counts.
 var ambiguous = []struct {
-	pattern              *regexp.Regexp
+	pattern *regexp.Regexp
+	// what describes the scalar. The others say how YAML 1.1, YAML 1.2 and Conclave read it.
 	what, v11, v12, ours string
 }{
 	{regexp.MustCompile(`^(y|Y|yes|Yes|YES|on|On|ON)$`), "yes, y or on", "true", "a string", "a string"},
@@ -59,6 +60,7 @@ func AmbiguousScalars(text []byte) []Warning { return findScalars(text, IsAmbigu
 // numbers.
 func AmbiguousNumbers(text []byte) []Warning { return findScalars(text, octal.MatchString) }
 
+// findScalars returns an ambiguity warning for each unquoted scalar that matches, up to MaxWarnings.
 func findScalars(text []byte, matches func(scalar string) bool) (warnings []Warning) {
 	var visit func(n *yaml.Node)
 	visit = func(n *yaml.Node) {
@@ -74,6 +76,7 @@ func findScalars(text []byte, matches func(scalar string) bool) (warnings []Warn
 	return warnings
 }
 
+// checkYAML returns the text's syntax error, or else its duplicate names.
 func checkYAML(text []byte) []Warning {
 	var warnings []Warning
 	err := eachDocument(text, func(root *yaml.Node) { warnings = checkNode(warnings, root, false) })
@@ -140,8 +143,8 @@ func locateYAMLError(text []byte, err error) Warning {
 	return Warning{i + 1, "invalid YAML: " + cause}
 }
 
-// checkNode appends the warnings for n and its children. It doesn't follow aliases, and
-// the library limits the depth to 10,000.
+// checkNode appends a warning for each duplicate name under n. duplicate says that n itself is one. It doesn't
+// follow aliases, and the library limits the depth to 10,000.
 func checkNode(warnings []Warning, n *yaml.Node, duplicate bool) []Warning {
 	switch {
 	case len(warnings) == MaxWarnings:

@@ -27,6 +27,7 @@ func HasFields(p Part) bool {
 	case YAML:
 		return hasLine(p.Value, "#", func(line []byte) bool {
 			content, _, _ := bytes.Cut(line, []byte("#"))
+			// Ignore {} and the document markers --- and ... too.
 			return len(bytes.Trim(content, blanks+"{}-.")) > 0
 		})
 	}

@@ -54,6 +54,7 @@ func (w *Workspace) CheckFile(source Part) error {
 	return asRenderError(&source, w.checkAsFile(source))
 }
 
+// newFile returns a fileMerge that serves only to parse.
 func (w *Workspace) newFile() *fileMerge { return &fileMerge{workspace: w, warnings: new(warnings)} }
 
 // locateJSONError returns a JSON syntax error with the line and column of the first invalid character. It
@@ -85,6 +86,7 @@ func yamlColumn(text []byte, start, end int) int {
 	if errors.Is(whole, io.EOF) {
 		return 0
 	}
+	// ends holds the end offset of each character in the line.
 	var ends []int
 	for at := start + 1; at <= end; at++ {
 		if at == end || utf8.RuneStart(text[at]) {
@@ -128,7 +130,7 @@ func (n *node) child(token string) *node {
 	return nil
 }
 
-// WrittenBroken is part of the warning that a node sends if a written value doesn't parse (see
+// WrittenBroken is part of the warning that a server sends if a written value doesn't parse (see
 // Workspace.Mistake). A client that has checked the value itself can recognize the warning by this text.
 const WrittenBroken = "was written, but doesn't parse as"
 

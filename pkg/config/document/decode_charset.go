@@ -43,6 +43,7 @@ func encodingOf(value []byte, mediaType string) (encoding.Encoding, []byte) {
 	}
 	// Distrust some labels if the value is valid UTF-8: some HTTP libraries label everything Latin-1, and JSON
 	// is UTF-8 by definition.
+	// NUL and ESC bytes suggest UTF-16 or ISO 2022, whose texts can pass as valid UTF-8.
 	mayBeMislabelled := declared == charmap.Windows1252 || (structured && !bytes.ContainsAny(value, "\x00\x1b"))
 	if declared == unicode.UTF8 || (mayBeMislabelled && utf8.Valid(value)) {
 		return nil, value

@@ -49,6 +49,7 @@ func (d *yamlDecoder) documents(value []byte) (documents []any, count int, err e
 	err = eachYAMLDocument(value, func(root *yaml.Node) error {
 		document, err := d.value(root.Content[0], 0)
 		count++
+		// An explicit null has a text, such as "null" or "~". An empty document has none.
 		if document != nil || root.Content[0].Value != "" {
 			documents = append(documents, document)
 		}
@@ -89,6 +90,7 @@ func eachYAMLDocument(value []byte, visit func(root *yaml.Node) error) error {
 func locateYAMLError(read []byte, err error) error {
 	low, high := 0, len(read)
 	for budget := 2 * MaxYAMLBytes; ; {
+		// start becomes the start of a line near the middle: the last before it, or else the first after it.
 		middle := (low + high) / 2
 		start := low + bytes.LastIndexByte(read[low:middle], '\n') + 1
 		if start == low {

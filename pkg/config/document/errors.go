@@ -63,8 +63,8 @@ func badLine(line int, reason string, args ...any) error {
 // become a name: a wrapped line of a properties file does, and so does {hunter2} in YAML.
 // The methods here are for the errors about sensitive keys.
 
-// WithoutNames returns the violation with * for each step of InstancePointer that
-// SchemaPointer doesn't name as a property.
+// WithoutNames returns the violation with * for each step of InstancePointer that SchemaPointer doesn't name as
+// a property. For example, /db/hunter2 becomes /db/* if the schema names only db.
 func (v Violation) WithoutNames() Violation {
 	steps := strings.Split(v.InstancePointer, "/")
 	for i := 1; i < len(steps); i++ {
@@ -101,6 +101,7 @@ var namesInReasons = []struct {
 	{regexp.MustCompile(`(?s)^(line \d+: this field and the one at line \d+) are both .*`),
 		"$1 get the same name; rename one"},
 	{regexp.MustCompile(noEquals), noEqualsUnquoted},
+	// This masks the first quoted text after a line number.
 	{regexp.MustCompile(`(line \d+: [^"]*)"(?:[^"\\]|\\.)+"`), `$1"*"`},
 }
 

@@ -14,6 +14,11 @@ import (
 	"github.com/conclave-dev/conclave/internal/format/textfile"
 )
 
+// This file merges several files into one. A source is one input file, and a section is one document in it. A
+// later section has a higher rank, and wins. A tree is an archive of such merged files. A value such as
+// fixEncrypted is a correction that changes the output, so it applies only from its feature level on; below that
+// level, correctsOrWarns warns and returns false.
+
 // MaxFileKeys is the number of keys that one render may name.
 const MaxFileKeys = 8
 
@@ -98,6 +103,7 @@ type fileMerge struct {
 	// framework is the guessed reader of the result.
 	framework framework
 	// sourceValues has the positions of the sources' values, by relaxed name; see recordValues.
+	// sourceNameBytes counts the names that recordValues has seen, to bound the memory of sourceValues.
 	sourceValues    map[string]sourcePosition
 	sourceNameBytes int
 	// noShell is set if no shell can be the reader, because a source has CRLF or a space before "=".
@@ -126,10 +132,12 @@ func (f *fileMerge) render(sources []Part) (Result, error) {
 		return f.storedResult(last)
 	}
 	sourceFormat := formatOf(sources[0])
-	// A reader that asks for JSON can't take comments or a byte order mark.
+	// asStored means that a single source needs no conversion. JSON must also be strictly valid, because a
+	// reader that asks for JSON can't take comments or a byte order mark.
 	asStored := len(sources) == 1 && !o.Explain &&
 		(o.Format == "" ||
 			(o.Format == sourceFormat && (sourceFormat != JSON || (json.Valid(last.Value) && utf8.Valid(last.Value)))))
+	// A profile can select documents only in YAML and properties, so other formats needn't be parsed.
 	if asStored && (o.Profile == "" || (sourceFormat != YAML && sourceFormat != Properties)) {
 		return f.storedResult(last)
 	}
@@ -142,6 +150,8 @@ func (f *fileMerge) render(sources []Part) (Result, error) {
 		}
 	}
 	f.checkConditions()
+	// No document depends on a profile, and there is nothing to merge: the file has one document, or is part of
+	// a tree, where it keeps all of them.
 	if asStored && !slices.ContainsFunc(f.sections, isConditional) &&
 		(len(f.sections) <= 1 || (f.inTree && f.correctsOrWarns(f.sections[1].root, fixDocuments))) {
 		return f.storedResult(last)
@@ -164,6 +174,7 @@ func (f *fileMerge) combine(sources []Part) (_ []byte, err error) {
 	}) {
 		f.warn(n, warnSpace)
 	}
+	// From .env files to a .env file, the order of lines matters, because variables may refer to each other.
 	if o.Format == Dotenv && o.Separator == "" && !o.Explain &&
 		!slices.ContainsFunc(f.sections, func(s *section) bool { return s.format != Dotenv }) {
 		if lines := f.orderVariables(); lines != nil {
@@ -261,10 +272,12 @@ func (f *fileMerge) merge(first *Part) (root *node, err error) {
 		return nil, err
 	}
 	for i, s := range active {
+		// Spring Boot ranks an imported file by the place of the import, which a merge or conversion can change.
 		if imports := s.root.property("spring.config.import"); len(imports) > 0 &&
 			(i < len(active)-1 || f.options.Format.HasVariables()) {
 			f.warn(imports[0], warnImport)
 		}
+		// Properties and dotenv have flat names, such as a.b, which must become a tree first.
 		if lineFormats[s.format] != nil {
 			err = f.nest(s, root)
 		}

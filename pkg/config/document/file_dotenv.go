@@ -8,6 +8,11 @@ import (
 	"github.com/conclave-dev/conclave/internal/format/flatfile"
 )
 
+// This file handles what is special about .env files in a merge: variables can refer to each other, and parsers
+// disagree on quoting. A node's text is its parsed value, and its spelling is the raw text after "=". A section
+// is one input file. A value such as fixReference is a correction that changes the output, so it applies only
+// from its feature level on; below that level, correctsOrWarns warns and returns false.
+
 const (
 	warnEarlyUse = "this uses a variable that a later line overrides, and gets the new value; repeat this line in the later source"
 	warnExport   = "the result has no export; run set -a before a shell reads it"
@@ -17,9 +22,11 @@ const (
 )
 
 var (
-	// ambiguousValue matches quoted values on which Node.js and python-dotenv disagree.
+	// ambiguousValue matches quoted values on which Node.js and python-dotenv disagree: any value in backticks,
+	// '${A}' or 'a\\b' in single quotes, and a backslash in double quotes.
 	ambiguousValue = regexp.MustCompile("^[ \t]*(?:`|'[^']*(?:\\$\\{|\\\\[\\\\']|'\\\\)|\"[^\"]*\\\\)")
-	// shellValue matches double-quoted and unquoted values that a shell would expand or unescape.
+	// shellValue matches double-quoted and unquoted values that a shell would expand or unescape, such as ~/a,
+	// "$A", a\b and a"b".
 	shellValue = regexp.MustCompile("^[ \t]*(?:~|\"[^\"]*(?:`|\\$[^ \"])|(?:[^ \t'\"#][^#]*)?(?:[\\\\`]|\\$[^ ]|:~)|[^ \t'\"#][^#]*['\"])")
 )
 
@@ -27,6 +34,7 @@ var (
 // whose index becomes a name.
 func (f *fileMerge) checkVariables(n *node) {
 	if n.from.format == Dotenv && len(n.children) == 0 && strings.ContainsAny(n.spelling, "\"#$'\\`~") {
+		// Parse the value again under a dummy name, to get the parser's own warnings. They are more specific.
 		warned := false
 		reader := flatfile.Reader{Assign: func(flatfile.Assignment) error { return nil }, Warn: func(_ int, cause string) {
 			f.warn(n, cause)
@@ -48,7 +56,7 @@ func (f *fileMerge) checkVariables(n *node) {
 // references reports whether the value of an assignment expands a variable whose name satisfies matches.
 func (n *node) references(matches func(name string) bool) bool {
 	_, text, found := strings.Cut(n.text, "$")
-	// python-dotenv ignores the quotes.
+	// Single quotes prevent expansion, except that python-dotenv expands ${NAME} within them too.
 	if !found || (strings.HasPrefix(strings.TrimSpace(n.spelling), "'") && !strings.Contains(n.text, "${")) {
 		return false
 	}

@@ -8,8 +8,13 @@ import (
 	"strings"
 )
 
+// This file writes a merged tree as properties or variables, with one line for each scalar. A node's from is the
+// input document that it came from, and a later document has a higher rank. An object's ownValue is the value of
+// the property a, if a.b exists too.
+
 // flatNames builds flat names: a field's whole path as one property (a.b[0]) or variable (A_B_0).
 type flatNames struct {
+	// variables selects variables instead of properties. keepCase and separator apply only to variables.
 	variables, keepCase bool
 	separator           string
 }
@@ -26,11 +31,13 @@ func (s flatNames) member(parent string, n *node) string {
 		return parent + name
 	case !s.variables:
 		return parent + "." + name
+	// A name from a .env file keeps its spelling.
 	case n.variable:
 	case name != "":
 		if len(name) > 2 && name[0] == '[' && name[len(name)-1] == ']' {
 			name = name[1 : len(name)-1]
 		}
+		// The temporary "_" keeps variableName from prefixing a leading digit.
 		name = variableName("_"+name, s.keepCase)[1:]
 	}
 	if parent == "" {
@@ -129,6 +136,8 @@ func (f *fileMerge) flatten(root *node) ([]flatField, error) {
 			return nil, errRenderTooLarge
 		}
 		for i, field := range list.fields {
+			// Make the whole name a valid variable: always for a shell, and otherwise if it starts with a digit
+			// and doesn't come from a .env file.
 			if expand && format.HasVariables() && field.name != "" &&
 				(format == Env || (field.name[0] <= '9' && !field.variable)) {
 				list.fields[i].name = variableName(field.name, true)
@@ -211,7 +220,8 @@ func (f flatField) assignment(format Format) (string, error) {
 		return "", nil
 	case f.name == "":
 		return "", f.errorf("the field has an empty name, which %s can't carry; name it", format)
-	case format == Dotenv && f.from.format == Dotenv: // Its quotes decide whether a reader expands ${NAME}.
+	// Keep the source's spelling: its quotes decide whether a reader expands ${NAME}.
+	case format == Dotenv && f.from.format == Dotenv:
 		return fmt.Sprintf("%s=%s\n", f.name, f.spelling), nil
 	}
 	line, err := formatAssignment(namedPart{Part{Value: []byte(f.flatValue())}, f.name}, format)

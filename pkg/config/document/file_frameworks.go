@@ -9,6 +9,12 @@ import (
 	"unicode"
 )
 
+// Frameworks such as Spring Boot merge configuration files by their own rules. This file finds the places where
+// a program would read the merged file differently from its sources, the separate input files. A node's from is
+// the document that it came from, and a later document has a higher rank. A value such as fixSpelling is a
+// correction that changes the output, so it applies only from its feature level on; below that level,
+// correctsOrWarns warns and returns false.
+
 // These warnings say that a framework would read the merged file differently from the separate sources.
 // test/frameworks checks them against the real frameworks.
 const (
@@ -118,6 +124,8 @@ var listItem = regexp.MustCompile(`\[[0-9]{0,2}\].*`)
 // spelling gives its value to the others. Other frameworks get a warning. It also warns of values that the merge
 // lost.
 func (f *fileMerge) reconcileSpellings(fields []flatField) error {
+	// settings holds each field's relaxed name. latest holds, for each such name, the field from the latest
+	// source.
 	settings, latest := make([]string, len(fields)), make(map[string]flatField, len(fields))
 	for i, field := range fields {
 		if f.framework == spring {
@@ -142,12 +150,14 @@ func (f *fileMerge) reconcileSpellings(fields []flatField) error {
 			if f.budget.nodes > maxRenderNodes {
 				return errRenderTooLarge
 			}
-			// Both spellings stay, because a placeholder or a map key needs the exact spelling.
+			// Copy the latest value to the earlier spelling. Both spellings stay, because a placeholder or a map
+			// key needs the exact spelling.
 			from, extra := *last.from, field.extra
 			from.rank = field.from.rank
 			field.replace(last.node)
 			field.from, field.extra = &from, extra
 		}
+		// The setting is in the result, so its value isn't lost.
 		if latest[settings[i]].kind != kindDeleted {
 			delete(f.sourceValues, settings[i])
 			delete(f.sourceValues, relaxedName(field.name))
@@ -193,30 +203,32 @@ func (f *fileMerge) checkLostValues() {
 // checkProfileLines warns of %prod.a in one source and a, or %prod,eu.a, in a later one.
 // Quarkus prefers the later source, but within one file the more specific name.
 func (f *fileMerge) checkProfileLines(fields []flatField) {
-	cut := func(name string) (profiles []string, rest string) {
+	// This splits %prod,eu.a into the profiles prod and eu, and the name a.
+	splitProfiles := func(name string) (profiles []string, rest string) {
 		name = listItem.ReplaceAllString(clip(name), "")
 		if prefix, rest, _ := strings.Cut(name, "."); strings.HasPrefix(prefix, "%") {
 			return strings.SplitN(prefix[1:], ",", 8), rest
 		}
 		return nil, name
 	}
+	// named holds the latest of the less specific fields: those without a profile, and those with several.
 	named, active := map[string]*node{}, listedNames(&node{text: f.options.Profile})
-	note := func(name string, n *node) {
+	keepLatest := func(name string, n *node) {
 		if named[name] == nil || named[name].from.rank < n.from.rank {
 			named[name] = n
 		}
 	}
 	for _, field := range fields {
-		profiles, rest := cut(field.name)
+		profiles, rest := splitProfiles(field.name)
 		if profiles == nil {
-			note(rest, field.node)
+			keepLatest(rest, field.node)
 		}
 		for i := 0; len(profiles) > 1 && i < len(profiles); i++ {
-			note("%"+profiles[i]+"."+rest, field.node)
+			keepLatest("%"+profiles[i]+"."+rest, field.node)
 		}
 	}
 	for _, field := range fields {
-		profiles, rest := cut(field.name)
+		profiles, rest := splitProfiles(field.name)
 		for _, profile := range profiles {
 			for _, later := range []*node{named[rest], named["%"+profile+"."+rest]} {
 				if later != nil && later.from.rank > field.from.rank &&
@@ -233,7 +245,7 @@ var (
 	// respelledByJava matches YAML 1.1's numbers and booleans.
 	respelledByJava = regexp.MustCompile(`^([-+]?(0[xb][0-9a-fA-F_]+|[0-9][0-9_]*(:[0-5]?[0-9])*(\.[0-9_]*)?([eE][-+]?[0-9]+)?|\.[0-9]+)|` +
 		`[Yy]es|YES|[Nn]o|NO|[Oo]n|ON|[Oo]ff|OFF|True|TRUE|False|FALSE)$`)
-	// keptByJava matches the exceptions, which Java prints as written.
+	// keptByJava matches the exceptions, which Java prints as written, such as 0, 42, 1.5 and 089.
 	keptByJava = regexp.MustCompile(`^(0|0[0-9]*[89][0-9]*|-?[1-9][0-9_]*|-?[1-9][0-9]{0,6}\.(0|[0-9]*[1-9])|-?0\.(0|0{0,2}[1-9]([0-9]*[1-9])?))$`)
 )
 
@@ -253,13 +265,15 @@ func (f *fileMerge) checkSpringValues(name string, n *node) {
 	format := f.options.Format
 	switch text := cmp.Or(n.spelling, n.text); {
 	case n.kind == kindDeleted:
-		// an item of a list
+	// The name doesn't survive the conversion. Lists aren't flattened here, so an object is within a list's
+	// item.
 	case format.HasVariables() && !n.variable &&
 		(isUnbindable(name) || (n.kind == kindObject && strings.ContainsAny(name, "-_"))),
 		format != Properties && strings.HasSuffix(name, "[]"):
 		f.warn(n, warnUnbound)
 	case n.from.rawUTF8 && strings.ContainsFunc(text, func(r rune) bool { return r > unicode.MaxASCII }):
 		f.warn(n, warnLatin1)
+	// An unquoted YAML scalar becomes a property or variable, or another format's number becomes YAML.
 	case n.from.format == YAML && lineFormats[format] != nil && n.style == 0,
 		n.from.format != YAML && format == YAML && n.kind == kindNumber:
 		if respelledByJava.MatchString(text) && !keptByJava.MatchString(text) {

@@ -11,6 +11,9 @@ import (
 	"strings"
 )
 
+// This file converts between JSON and the tree of nodes in which files are merged. Unlike encoding/json, it
+// keeps the order of members and the line of each value.
+
 // StrictJSON returns a copy of text with spaces in place of comments and trailing
 // commas. Offsets and line numbers stay the same.
 func StrictJSON(text []byte) []byte {
@@ -66,6 +69,7 @@ func commentBytes(text []byte) int {
 	return 0
 }
 
+// parseJSON parses the source as one JSON document, which may have comments and trailing commas.
 func (p *parser) parseJSON() error {
 	text := StrictJSON(p.text)
 	if len(bytes.TrimSpace(text)) == 0 {
@@ -99,6 +103,7 @@ func (p *parser) jsonToken(tokens *json.Decoder) (token json.Token, line int, er
 	return token, p.lineAt(offset), nil
 }
 
+// jsonValue parses the next value. depth counts the enclosing objects and lists.
 func (p *parser) jsonValue(tokens *json.Decoder, depth int) (*node, error) {
 	token, line, err := p.jsonToken(tokens)
 	if err != nil {

@@ -11,6 +11,10 @@ import (
 	"github.com/conclave-dev/conclave/internal/format/flatfile"
 )
 
+// This file turns the flat names of properties and dotenv files into a tree, so that they can merge with other
+// files: a.b[0]=x becomes {a: {b: [x]}}. A source is one input file, and a section is one document in it. A step
+// of a path is indexed if it is written like [0], and a variable if it comes from a .env file.
+
 const (
 	// maxFlatNameBytes limits the name of a property or variable in a source.
 	maxFlatNameBytes = 1024
@@ -64,7 +68,9 @@ func (p *parser) parseFlat() error {
 	return err
 }
 
-// splitsAt reports whether a separator starts a document at the render's feature level.
+// splitsAt reports whether a "#---" line starts a document. Older feature levels split where Spring Boot
+// doesn't, and missed a separator with trailing white space. From the level of each fix, Spring Boot's rule
+// applies; the second fix also needs a profile.
 func (p *parser) splitsAt(s flatfile.Separator) bool {
 	at := &node{from: p.section, line: int32(s.Line)} // The line fits, because a value has at most 2 MiB.
 	switch {
@@ -116,6 +122,7 @@ func (f *fileMerge) nest(s *section, base *node) error {
 		names:      FileOptions{Separator: f.options.Separator}.flatNames(s.format),
 		byFlatName: map[string]*locatedNode{},
 	}
+	// Estimate the memory: one node for each level of each name.
 	size, assignments := int64(0), s.root.children
 	for _, a := range assignments {
 		size += nodeBytes * int64(1+strings.Count(a.name, ".")+strings.Count(a.name,
@@ -139,6 +146,7 @@ func (f *fileMerge) nest(s *section, base *node) error {
 			if old != nil {
 				f.keepType(a, old)
 			} else if base != nil && path[0].variable && len(path) == 1 && base.hasFields() && !f.options.Format.HasVariables() {
+				// The variable overrides nothing, and lands at the top of a structured file.
 				f.warn(a, warnNoField)
 			}
 			if err := t.insert(root, path, a); err != nil {
@@ -188,6 +196,7 @@ func (t *nester) key(name string) string { return strings.ReplaceAll(name, ".[",
 func (t *nester) find(name string) *locatedNode {
 	at := t.byFlatName[t.key(name)]
 	if at == nil && t.names.variables {
+		// Try the name in upper case. The temporary "_" keeps variableName from prefixing a leading digit.
 		at = t.byFlatName[variableName("_"+name, false)[1:]]
 		if at != nil && at.variable {
 			return nil
@@ -198,6 +207,7 @@ func (t *nester) find(name string) *locatedNode {
 
 // resolve returns the path of a name, and the earlier value whose type it should keep.
 func (t *nester) resolve(name string) ([]pathStep, *node) {
+	// A variable doesn't match an object that only has members: DB=1 must not land on the parent of db.pool.
 	if at := t.find(name); at != nil &&
 		(!t.names.variables || at.node.kind != kindObject || at.node.isEmpty() || at.node.ownValue != nil) {
 		return at.path(), at.node
@@ -284,6 +294,7 @@ func splitProperty(name string, attached bool) (path []pathStep) {
 			end = len(rest)
 		}
 		if end == 0 || (end < len(rest) && rest[end] != '.' && rest[end] != '[') {
+			// The name is malformed, as in a..b or a[0]b.
 			return []pathStep{{name: name, indexed: (len(path) == 0 && attached) || (len(path) > 0 && path[0].indexed)}}
 		}
 		path = append(path, pathStep{name: rest[:end], indexed: attached})
@@ -342,10 +353,12 @@ func (t *nester) insert(at *node, path []pathStep, value *node) error {
 			}
 			at.add(s.name, next)
 		case last && next.kind == kindObject:
+			// a=1 follows a.b=2, so the object a gets a value of its own.
 			next.ownValue = value
 		case last:
 			next.replace(value)
 		case next.kind != kindObject:
+			// a.b=2 follows a=1, so the scalar a becomes an object that keeps its value.
 			own := *next
 			next.replace(&node{kind: kindObject, line: own.line, from: own.from, ownValue: &own})
 		}

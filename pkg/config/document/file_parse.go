@@ -4,10 +4,12 @@ import "bytes"
 
 // parser parses one source, and appends a section for each of its documents to file.
 type parser struct {
-	file    *fileMerge
-	source  *Part
-	format  Format
+	file   *fileMerge
+	source *Part
+	format Format
+	// section is the document that is being parsed.
 	section *section
+	// rawUTF8 is set for properties with unescaped characters beyond ASCII.
 	rawUTF8 bool
 	// line is the number of the line at offset in text.
 	text         []byte
@@ -72,6 +74,7 @@ func parseBytes(text []byte, format Format) int64 {
 		}
 		return n
 	}
+	// Allow for eight copies of the text, and for one node for each mark that can start a value.
 	copies := 8 * int64(len(text))
 	switch format {
 	case JSON:

@@ -7,6 +7,11 @@ import (
 	"strings"
 )
 
+// This file selects documents by Spring profile, as Spring Boot does. A source is one input file, and a section
+// is one document in it. A condition is a field such as spring.config.activate.on-profile: prod, which limits
+// its document to some profiles. A value such as fixCondition is a correction that changes the output, so it
+// applies only from its feature level on; below that level, correctsOrWarns warns and returns false.
+
 // The properties with which Spring Boot selects documents. Versions before 2.4 use oldOnProfile.
 const (
 	activate     = "spring.config.activate."
@@ -48,7 +53,8 @@ func (s *section) conditions() []*node {
 	return slices.Concat(s.activation(onProfile), s.root.property(oldOnProfile))
 }
 
-// activation returns the values of onProfile or onPlatform.
+// activation returns the values of the property onProfile or onPlatform. With springRules, it accepts every
+// spelling that Spring Boot does, such as onProfile for on-profile.
 func (s *section) activation(name string) (values []*node) {
 	if !s.springRules {
 		return s.root.property(name)
@@ -81,6 +87,7 @@ func (f *fileMerge) checkConditions() {
 		if s.format != YAML && s.format != Properties {
 			continue
 		}
+		// Read the conditions under both sets of rules, and compare.
 		before, platforms := s.effectiveConditions(), len(s.activation(onPlatform))
 		s.springRules = true
 		found := slices.Concat(s.conditions(), s.activation(onPlatform))
@@ -183,6 +190,7 @@ func (f *fileMerge) secondPlainDocument() *node {
 // maxConditionBytes limits the profile names in all sources together.
 const maxConditionBytes = 64 << 10
 
+// checkProfileBytes returns an error if the profile properties of all sources exceed maxConditionBytes.
 func (f *fileMerge) checkProfileBytes() (err error) {
 	var size documentSize
 	for _, s := range f.sections {
@@ -206,6 +214,7 @@ func (f *fileMerge) activeProfiles() (active map[string]bool, added []*node) {
 			continue
 		}
 		added = append(added, s.root.property("spring.profiles.include")...)
+		// A later document's definition of a group replaces an earlier one.
 		own := map[string][]*node{}
 		s.root.visitProperty("spring.profiles.group.", func(rest string, value *node) {
 			name, _, _ := strings.Cut(rest, "[")
@@ -219,6 +228,7 @@ func (f *fileMerge) activeProfiles() (active map[string]bool, added []*node) {
 		added = own
 	}
 	active = map[string]bool{}
+	// Activate each profile, and queue the members of the group with its name.
 	for pending := append(named, listedNames(added...)...); len(pending) > 0; pending = pending[1:] {
 		if name := pending[0]; !active[name] {
 			active[name], pending, added = true, append(pending, listedNames(groups[name]...)...), append(added, groups[name]...)
@@ -291,6 +301,7 @@ func (n *node) remove(nodes []*node) {
 	n.removeSet(set)
 }
 
+// removeSet implements remove, and reports whether it deleted anything under n.
 func (n *node) removeSet(set map[*node]bool) (removed bool) {
 	n.children = slices.DeleteFunc(n.children, func(member *node) bool {
 		inner := member.kind == kindObject && member.removeSet(set)
@@ -306,7 +317,7 @@ func (n *node) removeSet(set map[*node]bool) (removed bool) {
 
 var profileToken = regexp.MustCompile(`[()!&|]|[^()!&|\s]+`)
 
-// matchProfiles evaluates an expression such as "prod & !(eu | us)".
+// matchProfiles evaluates an expression such as "prod & !(eu | us)". ok is false if it is invalid.
 func matchProfiles(expression string, active map[string]bool) (match, ok bool) {
 	if len(expression) > maxProfileBytes {
 		return false, false

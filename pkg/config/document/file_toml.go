@@ -14,6 +14,9 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
+// This file converts between TOML and the tree of nodes in which files are merged. unstable is the TOML
+// library's package for syntax trees. Each depth counts the enclosing tables and lists, against MaxDepth.
+
 // tomlNodeBytes is the TOML parser's memory for each value of one expression, including the growth of its array.
 const tomlNodeBytes = 200
 
@@ -78,6 +81,7 @@ func (p *parser) tomlParent(
 ) (_ *node, name string, _ int, err error) {
 	for key := e.Key(); key.Next(); {
 		name = string(key.Node().Data)
+		// This advances p.line to the key, for new nodes and errors.
 		p.lineAt(int(key.Node().Raw.Offset))
 		if key.IsLast() {
 			break
@@ -86,6 +90,7 @@ func (p *parser) tomlParent(
 			return nil, "", 0, err
 		}
 		depth++
+		// A path through [[a]] continues in the list's last table.
 		if table.kind == kindList {
 			table, depth = table.children[len(table.children)-1], depth+1
 		}
@@ -107,7 +112,10 @@ func (p *parser) tomlOpen(table *node, name string, by tableOrigin, depth int) (
 			member.kind = kindList
 		}
 		table.add(name, member)
+	// A longer header may pass through any table that can be extended. [[a]] and dotted keys may repeat; [a] may
+	// not.
 	case member.openedBy != 0 && by == byLongerHeader, member.openedBy == by && by != byHeader:
+	// [a] may follow [a.b], once.
 	case member.openedBy == byLongerHeader && by == byHeader:
 		member.openedBy = by
 	default:
@@ -135,6 +143,7 @@ func (p *parser) tomlTable(root *node, e *unstable.Node) (*node, int, error) {
 	return item, depth + 2, err
 }
 
+// tomlPair adds the expression key = value to a table.
 func (p *parser) tomlPair(table *node, e *unstable.Node, depth int) error {
 	parent, name, depth, err := p.tomlParent(table, e, byDottedKey, depth)
 	if err != nil {
@@ -209,6 +218,7 @@ func writeTOML(out *limitedBuffer, root *node) error {
 
 // writeTOMLTable writes the values of a table and then its tables, as TOML requires.
 func writeTOMLTable(out *limitedBuffer, table *node, path string) error {
+	// below collects the members that need a header: objects, and lists that hold only objects.
 	var below []*node
 	for member := range table.liveChildren() {
 		isOther := func(item *node) bool { return item.kind != kindObject }
@@ -274,6 +284,7 @@ func writeTOMLValue(out *limitedBuffer, n *node) error {
 	return nil
 }
 
+// fitsTOML reports whether a number fits TOML's 64-bit integers or floats.
 func fitsTOML(number string) bool {
 	_, err := strconv.ParseInt(number, 10, 64)
 	if strings.ContainsAny(number, ".eE") {

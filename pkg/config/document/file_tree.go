@@ -7,6 +7,9 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
+// This file defines the tree into which files of all formats are parsed, and merges two such trees. A source is
+// one input file. It is flat if it is properties or dotenv; lineFormats lists such formats.
+
 // nodeKind is the type of a node.
 type nodeKind uint8
 
@@ -174,6 +177,7 @@ var standardTags = map[string]bool{
 
 // measure checks all nodes against a format, and adds up their size.
 func (n *node) measure(format Format, size *documentSize, depth int) error {
+	// Allow for a name and two brackets.
 	size.events += 3
 	size.addText(n.name)
 	size.addText(n.text)
@@ -197,7 +201,8 @@ func (n *node) measure(format Format, size *documentSize, depth int) error {
 func mergeNodes(base, over *node) error {
 	flat := lineFormats[over.from.format] != nil
 	switch {
-	// An overlay that repeats the base changes nothing.
+	// The null stays as a value. Over another null, this ensures that an overlay that repeats the base changes
+	// nothing.
 	case over.kind == kindNull && (base.kind == kindNull || over.keepsNull):
 		base.replace(over)
 	case over.kind == kindNull:
@@ -219,6 +224,7 @@ func mergeNodes(base, over *node) error {
 func mergeObject(base, over *node, flat bool) error {
 	if old := *base; old.kind != kindObject {
 		base.replace(&node{kind: kindObject, line: over.line})
+		// The kinds below kindList are scalars. In properties, a=1 remains when a.b=2 is added.
 		if flat && old.kind != kindNull && old.kind < kindList {
 			base.ownValue = &old
 		}
@@ -233,6 +239,7 @@ func mergeObject(base, over *node, flat bool) error {
 	for member := range over.liveChildren() {
 		old := base.member(member.name)
 		if old == nil {
+			// Merge a new member into a placeholder, so that the nulls within it are handled too.
 			old = &node{kind: kindDeleted, indexed: member.indexed, variable: member.variable, order: member.order}
 			base.add(member.name, old)
 		}

@@ -12,6 +12,10 @@ import (
 	"github.com/conclave-dev/conclave/internal/format/textfile"
 )
 
+// This file finds likely mistakes in the sources (input files) of a merge. A node's spelling is its text as
+// written, and style 0 means unquoted YAML. A value such as fixEmpty is a correction that changes the output, so
+// it applies only from its feature level on; below that level, correctsOrWarns warns and returns false.
+
 // Warnings of files that are valid, but probably don't say what their author meant.
 const (
 	warnEmptyValue      = `a name without a value deletes the earlier field and all in it; remove the name, or write null to delete or "" for an empty text`
@@ -75,16 +79,21 @@ func (f *fileMerge) checkNulls(base, over *node) {
 			f.warn(member, warnMissingSpace)
 		case member.kind != kindNull:
 			f.checkNulls(old, member)
+		// The earlier field is already null or deleted.
 		case old != nil && (old.kind == kindNull || (old.kind == kindDeleted && !followsSpring)):
+		// A new name has nothing to delete. It stays as a null here, and is dropped in the next case.
 		case old == nil && (followsSpring || (bare && (format == YAML || format == JSON))):
 			member.keepsNull = f.correctsOrWarns(member, fixNewName)
 		case old == nil && (bare || format == YAML || format == JSON):
 			f.warn(member, warnDropped)
 		case f.framework == helm:
 			f.warn(member, warnChartDefault)
+		// An explicit null deletes the field, as intended.
 		case !bare:
 		case !followsSpring:
 			f.warn(member, warnEmptyValue)
+		// In Spring Boot a bare null deletes nothing: it leaves an object alone, and empties any other value.
+		// Below the feature level of fixEmpty, it still deletes.
 		case !f.correctsOrWarns(member, fixEmpty):
 		case old.kind == kindObject:
 			member.kind = kindDeleted // The merge skips it.
@@ -105,6 +114,7 @@ func (f *fileMerge) checkProfiles(active map[string]bool, added []*node) {
 	}
 	for i, s := range f.sections {
 		name := path.Base(s.part.Key)
+		// A file's name mentions each suffix after a dash. Do this once for each file.
 		for rest, more := strings.TrimSuffix(name, path.Ext(name)), i == 0 || s.part != f.sections[i-1].part; more; {
 			_, rest, more = strings.Cut(rest, "-") // application-prod.yml
 			mentioned[rest] = true

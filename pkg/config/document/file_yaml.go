@@ -12,6 +12,9 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
+// This file converts between the YAML library's nodes and the tree of nodes in which files are merged. It keeps
+// order, quoting and comments. A node's extra holds its comments and its key as written.
+
 func (p *parser) parseYAML() error {
 	return eachYAMLDocument(p.text, func(document *yaml.Node) error {
 		root, err := p.yamlValue(document.Content[0], 0, true)
@@ -26,6 +29,7 @@ func (p *parser) parseYAML() error {
 // yamlValue converts a node of the YAML library, and expands aliases and merge keys. It keeps comments if
 // comments is set, but doesn't copy an anchor's comments to its aliases.
 func (p *parser) yamlValue(y *yaml.Node, depth int, comments bool) (*node, error) {
+	// A revert compares aliases by name, so the alias becomes a tagged string.
 	if y.Kind == yaml.AliasNode && p.file.keepsAliases {
 		y = &yaml.Node{Kind: yaml.ScalarNode, Style: yaml.TaggedStyle, Tag: aliasTag, Value: y.Value, Line: y.Line}
 	}
@@ -71,6 +75,8 @@ func (p *parser) yamlValue(y *yaml.Node, depth int, comments bool) (*node, error
 	return n, nil
 }
 
+// setYAMLScalar sets the node's kind and text. A scalar that JSON can't represent stays a string, except for
+// .inf and .nan.
 func (n *node) setYAMLScalar(y *yaml.Node) {
 	n.text, n.spelling = y.Value, y.Value
 	value, err := decodeScalar(y)
@@ -211,6 +217,7 @@ func writeYAML(out *limitedBuffer, root *node) error {
 	return root.errorf("a value of the merged file can't be written as YAML; use the format json")
 }
 
+// sameYAML compares two trees without their styles and comments.
 func sameYAML(a, b *yaml.Node) bool {
 	return a.Kind == b.Kind && a.Value == b.Value && a.ShortTag() == b.ShortTag() &&
 		slices.EqualFunc(a.Content, b.Content, sameYAML)
@@ -225,24 +232,27 @@ func (n *node) toYAML(styled bool) *yaml.Node {
 	if n.kind == kindObject {
 		y.Kind = yaml.MappingNode
 	}
+	// A list keeps the style [a, b] only if all its items are scalars other than null, without comments.
 	flow := styled && n.kind == kindList && n.style&yaml.FlowStyle != 0
 	for child := range n.liveChildren() {
 		value := child.toYAML(styled)
-		above := value
+		// Comments attach to a member's key or to a list's item. A line comment follows the value if it is on
+		// that line.
+		commented := value
 		if n.kind == kindObject {
-			above = child.toYAMLKey(styled)
-			y.Content = append(y.Content, above)
+			commented = child.toYAMLKey(styled)
+			y.Content = append(y.Content, commented)
 		}
 		y.Content = append(y.Content, value)
 		flow = flow && value.Kind == yaml.ScalarNode && child.kind != kindNull && child.extra == nil
 		if !styled || child.extra == nil {
 			continue
 		}
-		above.HeadComment, above.FootComment = child.extra.head, child.extra.foot
+		commented.HeadComment, commented.FootComment = child.extra.head, child.extra.foot
 		if (value.Kind == yaml.ScalarNode && value.Value != "") || value.Style&yaml.FlowStyle != 0 {
-			above = value
+			commented = value
 		}
-		above.LineComment = child.extra.line
+		commented.LineComment = child.extra.line
 	}
 	if flow || len(y.Content) == 0 {
 		y.Style |= yaml.FlowStyle
@@ -261,6 +271,7 @@ func (n *node) toYAMLKey(styled bool) *yaml.Node {
 	return &yaml.Node{Kind: yaml.ScalarNode, Tag: key.ShortTag(), Value: key.Value, Style: key.Style}
 }
 
+// toYAMLScalar converts a scalar. A scalar from YAML keeps its spelling and tag.
 func (n *node) toYAMLScalar(styled bool) *yaml.Node {
 	y := &yaml.Node{Kind: yaml.ScalarNode, Value: n.text}
 	switch {
@@ -268,6 +279,8 @@ func (n *node) toYAMLScalar(styled bool) *yaml.Node {
 		y.Value, y.Tag, y.Style = n.spelling, n.tag, n.style
 		block := y.Style&(yaml.LiteralStyle|yaml.FoldedStyle) != 0 || strings.Contains(y.Value, "\n")
 		switch quoted := y.Style&(yaml.SingleQuotedStyle|yaml.DoubleQuotedStyle) != 0; {
+		// Double quotes can hold any text. Use them for a multi-line text that was quoted or starts with white
+		// space, and instead of any style if styled is false.
 		case block && (quoted || !styled || strings.TrimLeft(y.Value, " \t\n") != y.Value), quoted && !styled:
 			y.Style = y.Style&yaml.TaggedStyle | yaml.DoubleQuotedStyle
 		case block: // The library changes the line breaks of some folded scalars.

@@ -9,6 +9,9 @@ import (
 	"strings"
 )
 
+// A layer is the keys under one prefix, such as base/ or prod/. The first layer is the base, and the others are
+// overlays. A name is a key without its layer's prefix, so prod/db overrides base/db.
+
 // Merge merges layers key by key, the base first. The result is sorted, and its
 // keys have no prefix. It returns the same errors as Render.
 //
@@ -62,6 +65,7 @@ type mergedValue struct {
 	layers uint
 }
 
+// mergeKeys merges the layers by name, the base first; see Merge.
 func (w *Workspace) mergeKeys(layers [][]namedPart) (*keyMerge, error) {
 	m := &keyMerge{workspace: w, values: map[string]*mergedValue{}, deleted: map[string]*Part{}}
 	for layer, parts := range layers {
@@ -80,6 +84,7 @@ func (m *keyMerge) addLayer(layer int, parts []namedPart) error {
 		if i > 0 && parts[i-1].name == part.name {
 			return sameNameError(parts[i-1].Key, part.Key)
 		}
+		// Only an overlay can delete or patch, so the base's values needn't be decoded.
 		var change any = undecoded{}
 		var err error
 		if layer > 0 {
@@ -102,6 +107,7 @@ func (m *keyMerge) addLayer(layer int, parts []namedPart) error {
 // undecoded is the placeholder for a value that is not decoded. It differs from nil, which means null.
 type undecoded struct{}
 
+// decode decodes a JSON or YAML value within the render's limits. It returns undecoded for any other value.
 func (m *keyMerge) decode(part Part) (value any, err error) {
 	valueSyntax := syntaxOf(part.MediaType)
 	if valueSyntax == syntaxOther {
@@ -125,6 +131,7 @@ func (m *keyMerge) decode(part Part) (value any, err error) {
 // names.
 func (m *keyMerge) remove(null *namedPart, names []string) {
 	first, _ := slices.BinarySearch(names, null.name+"/")
+	// The character after '/' ends the range of names under the null.
 	end, _ := slices.BinarySearch(names, null.name+string('/'+1))
 	for _, name := range append([]string{null.name}, names[first:end]...) {
 		if m.values[name] != nil {
@@ -164,6 +171,7 @@ func (m *keyMerge) applyPatch(old, next *mergedValue, change any) (err error) {
 	if old != nil && isObject(target) {
 		next.MediaType, next.sources = old.MediaType, slices.Concat(old.sources, next.sources)
 	} else if !hasNull(change) {
+		// There is no object to patch and no null to remove, so next keeps its bytes.
 		return nil
 	}
 	for _, source := range next.sources {
@@ -225,6 +233,7 @@ func (m *keyMerge) checkShapes() error {
 // overrideNames drops each value whose variable or property a later layer sets too.
 func (m *keyMerge) overrideNames(o RenderOptions) {
 	_, rename := o.naming()
+	// The highest bit of value.layers is the last layer that has the name.
 	last := make(map[string]int, len(m.values))
 	for name, value := range m.values {
 		name = rename(name)

@@ -142,6 +142,8 @@ func (w *Workspace) RenderKeys(entries []Part, o RenderOptions) (Result, error) 
 	return newResult(body, o.Format, o.Explain, warns), err
 }
 
+// render implements Render. JSON and YAML merge the layers as trees. The formats with one line for each key
+// (lineFormats) merge them key by key.
 func (w *Workspace) render(entries []Part, o RenderOptions, warns *warnings) (document []byte, err error) {
 	format := o.Format
 	if format != JSON && format != YAML && lineFormats[format] == nil {
@@ -288,6 +290,7 @@ func (w *Workspace) nest(entries []namedPart, nodes *int, warns *warnings) (map[
 		if *nodes > maxRenderNodes {
 			return nil, errRenderTooLarge
 		}
+		// Descend to the entry's parent, and create an object for each folder on the way.
 		object := root
 		for end := range e.name {
 			if e.name[end] != '/' {

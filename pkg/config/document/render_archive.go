@@ -131,6 +131,8 @@ func checkFileName(name string, sources map[string][]Part) error {
 	return nil
 }
 
+// archive returns the files as a tar archive. size is their total length. Modes and times are fixed, so that
+// equal files give equal bytes.
 func (w *Workspace) archive(names []string, files [][]byte, size int) ([]byte, error) {
 	out := &limitedBuffer{}
 	size = min(size+(len(names)+1)*tarFileBytes, MaxRenderBytes)

@@ -8,6 +8,9 @@ import (
 	"strings"
 )
 
+// This file builds the explanation of a render: for each field of the result, the key that set or deleted it. A
+// render merges layers, each the keys under one prefix: first the base, and then its overlays.
+
 // explainedField says which key set or deleted a field of a document.
 type explainedField struct {
 	Field    string `json:"field"`
@@ -85,6 +88,8 @@ func treeFields(root any, layers []layerCursor) iter.Seq[explainedField] {
 	return func(yield func(explainedField) bool) { walkFields(nil, root, layers, yield) }
 }
 
+// walkFields yields the fields under value, which is the merged document at path. layers holds each layer's
+// value at that path. It returns false once yield does.
 func walkFields(path []byte, value any, layers []layerCursor, yield func(explainedField) bool) bool {
 	object, ok := value.(map[string]any)
 	if !ok {
@@ -104,6 +109,7 @@ func walkFields(path []byte, value any, layers []layerCursor, yield func(explain
 		}
 		pointer := append(append(path, '/'), pointerEscapes.Replace(name)...)
 		inner, _ := member.(map[string]any)
+		// Yield the member if it is a leaf, and then descend into it.
 		if (len(inner) == 0 && !yield(fieldOf(string(pointer), last.from, !present))) ||
 			!walkFields(pointer, member, below, yield) {
 			return false

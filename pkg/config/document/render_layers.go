@@ -64,6 +64,7 @@ func isBlankYAML(part namedPart) bool {
 func (w *Workspace) renderNested(layers [][]namedPart, o RenderOptions, validator *mergeValidator) ([]byte, error) {
 	var root any
 	var origins []layerCursor
+	// overlaid maps each name that an overlay changes to the key whose schemas must accept the merged value.
 	nodes, overlaid := 0, map[string]string{}
 	for i, parts := range layers {
 		if err := w.convertParts(parts); err != nil {
@@ -131,8 +132,8 @@ type Coverage struct {
 	Sources []string
 }
 
-// Warnings names each layer and file that adds nothing to the render. Nodes of 0.4.0 and
-// earlier don't send these warnings, so a client derives the same lines from the reply.
+// Warnings names each layer and file that adds nothing to the render. Servers of 0.4.0 and earlier don't send
+// these warnings, so a client derives the same lines from the response.
 func (c Coverage) Warnings() (lines []string) {
 	lack := "matches no key"
 	if len(c.Files) > 0 {

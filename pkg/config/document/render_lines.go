@@ -127,6 +127,7 @@ func dotenvLine(name, value string) (string, error) {
 	switch {
 	case strings.Contains(value, "\r"):
 		return "", errors.New("has a carriage return, which dotenv can't carry")
+	// Try single quotes, then double quotes, then none.
 	case !strings.Contains(value, "'") && !strings.HasSuffix(value, `\`):
 		return name + "='" + value + "'\n", nil
 	case !strings.ContainsAny(value, `"\$`):

@@ -9,7 +9,8 @@ import (
 	"strings"
 )
 
-// The causes of warnings. Each completes a sentence that starts with the key.
+// The causes of warnings. Each completes a sentence that starts with the key. "use key" refers to the render's
+// parameter key, which renders the named files and merges them field by field.
 const (
 	warnBinary    = `is binary, so it becomes {"base64": ...}; for its bytes, use key or the format tree`
 	warnDocuments = "has several YAML documents, so it becomes a list, which an overlay replaces whole; use key, and for Spring Boot also profile"
@@ -35,6 +36,7 @@ const warningKeyBytes = 120
 type warnings []warning
 
 type warning struct {
+	// lastKey is the key that was added last. It keeps repeats of one key from counting in moreKeys.
 	cause, firstKey, lastKey string
 	moreKeys                 int
 }
@@ -97,10 +99,12 @@ func (w *warnings) checkVariable(key, name string, format Format) {
 	}
 }
 
+// slashInBrackets matches a name such as routes[/api].
 var slashInBrackets = regexp.MustCompile(`\[[^\]]*/`)
 
 // checkLayers adds the warnings that need no parsing of the values.
 func (w *warnings) checkLayers(layers [][]namedPart, format Format) {
+	// files holds the names in earlier layers that look like files.
 	files := map[string]bool{}
 	for layer, parts := range layers {
 		for _, part := range parts {
@@ -140,6 +144,8 @@ func (w *Workspace) checkOverlayNames(layers [][]namedPart, o RenderOptions, war
 		}
 	}
 	return w.Run(size, func() error {
+		// Go from the last layer to the base. later holds the later layers' keys by normalized name, and lists
+		// holds the lists whose item [0] a later layer sets.
 		later, lists := map[string]*namedPart{}, map[string]bool{}
 		for layer, parts := range slices.Backward(layers) {
 			for _, part := range parts {

@@ -47,6 +47,7 @@ func (w *Workspace) Revert(before, after, current Part) (merged []byte) {
 func (w *Workspace) MergeRevert(before, after, current Part) (Part, error) {
 	parts := threeway.Versions[Part]{Before: before, After: after, Current: current}
 	result := current
+	// Revert the media type too, unless it has changed again since.
 	if after.MediaType == current.MediaType {
 		result.MediaType = before.MediaType
 	}
@@ -135,8 +136,8 @@ func (r *fileRevert) parseVersions() (threeway.Versions[*node], error) {
 		errors.Join(beforeErr, afterErr, currentErr)
 }
 
-// parse returns a text's documents as a list, or nil if it has no format or a syntax error.
-// Any other error must end the revert: a node that lacks memory must not merge by lines instead.
+// parse returns a text's documents as a list, or nil if it has no format or a syntax error. Any other error must
+// end the revert: a server that lacks memory must not merge by lines instead.
 func (r *fileRevert) parse(text []byte) (*node, error) {
 	part := r.readAs
 	part.Value = text
@@ -159,6 +160,7 @@ func (r *fileRevert) parse(text []byte) (*node, error) {
 	return list, nil
 }
 
+// mergeByLines merges the texts line by line. With mustParse, it refuses a result that doesn't parse.
 func (r *fileRevert) mergeByLines(mustParse bool) ([]byte, error) {
 	if slices.ContainsFunc(r.texts.All(), func(text string) bool { return strings.Contains(text, "\x00") }) {
 		return nil, errRevertBinary

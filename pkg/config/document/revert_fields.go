@@ -74,6 +74,7 @@ func allOfKind(v threeway.Versions[*node], kind nodeKind) bool {
 	return true
 }
 
+// revertObject reverts each member that any version of an object has.
 func (f fieldRevert) revertObject(path string, v threeway.Versions[*node]) (*node, error) {
 	before, after, current := v.Before.members(), v.After.members(), v.Current.members()
 	var members []*node
@@ -150,9 +151,10 @@ func lineMapOf(after, current *node) threeway.LineMap {
 	return lineMap
 }
 
-func mapLines(p threeway.LineMap, after, current *node) {
+// mapLines records the lines of a field and its descendants. Nodes count lines from 1, and a LineMap from 0.
+func mapLines(lineMap threeway.LineMap, after, current *node) {
 	if after.line > 0 {
-		p[int(after.line)-1] = int(current.line) - 1
+		lineMap[int(after.line)-1] = int(current.line) - 1
 	}
 	switch {
 	case after.kind != current.kind:
@@ -160,13 +162,13 @@ func mapLines(p threeway.LineMap, after, current *node) {
 		members := current.members()
 		for _, member := range after.children {
 			if partner := members[member.name]; partner != nil {
-				mapLines(p, member, partner)
+				mapLines(lineMap, member, partner)
 			}
 		}
 	case after.kind == kindList:
 		for i, j := range pairItems(after.children, current.children).toUpdated {
 			if j != threeway.NoMatch {
-				mapLines(p, after.children[i], current.children[j])
+				mapLines(lineMap, after.children[i], current.children[j])
 			}
 		}
 	}

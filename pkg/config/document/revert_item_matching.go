@@ -11,6 +11,10 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config/document/internal/threeway"
 )
 
+// To undo one revision of a list, a revert must find the revision's items in the current list. Their positions
+// may have changed, so this file matches items by what they contain. i indexes the old list, and j the updated
+// one.
+
 // pairing says which items of two versions of a list are the same item.
 type pairing struct {
 	old, updated []*node
@@ -159,12 +163,14 @@ func nameOf(item *node) string {
 		return ""
 	}
 	fields := item.children
+	// A Kubernetes object has its name under metadata.
 	if metadata := item.member("metadata"); metadata != nil && metadata.kind == kindObject {
 		fields = slices.Concat(fields, metadata.children)
 	}
 	var names, scopes []string
 	for i, field := range fields {
 		switch {
+		// Only a scalar can name an item.
 		case field.kind >= kindList:
 		case namingField.MatchString(field.name), i == 0 && leadingName.MatchString(field.name):
 			names = append(names, fmt.Sprintf("%q=%q", field.name, field.text))
@@ -172,6 +178,7 @@ func nameOf(item *node) string {
 			scopes = append(scopes, fmt.Sprintf("%q=%q", field.name, field.text))
 		}
 	}
+	// The item is a whole document of its file.
 	if item.from != nil && item.from.root == item {
 		profiles := slices.DeleteFunc(item.from.conditions(), func(n *node) bool { return n.kind == kindObject })
 		names = append(names, fmt.Sprintf("profiles=%q", describeEach(profiles, digestOf)))

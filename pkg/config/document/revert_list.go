@@ -110,6 +110,7 @@ func (l *listRevert) removedAny() bool { return slices.Contains(l.back.toOld, th
 // arrange returns the kept items in their current order, with each restored item next to its former neighbour.
 func (l *listRevert) arrange() (items []*node) {
 	behind, ahead := l.gaps()
+	// inGap[i] holds the restored items that go before item i of Current.
 	inGap := make([][]*node, len(l.kept)+1)
 	passed := 0 // This counts the items of After that precede the position being restored.
 	for beforeIndex, item := range l.restored {
@@ -234,7 +235,7 @@ func (f fieldRevert) checkNumberedItems(path string, v threeway.Versions[*node],
 	before, after, current := numberedListsOf(v.Before), numberedListsOf(v.After), numberedListsOf(v.Current)
 	reverted := numberedListsOf(result)
 	for _, prefix := range slices.Sorted(maps.Keys(current)) {
-		// The numbers are names, as in ERROR_404_PAGE.
+		// Numbers with gaps are part of a name, as in ERROR_404_PAGE, and spell no list.
 		if !after[prefix].isConsecutive() || !current[prefix].isConsecutive() {
 			continue
 		}

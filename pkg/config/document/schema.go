@@ -294,6 +294,7 @@ const equalSteps = 4
 
 // stepCost is the cost of evaluating a schema, without the cost of its subschemas.
 type stepCost struct {
+	// fixed applies to any value, and perChild to each member or item. unique is set for uniqueItems.
 	fixed    int
 	perChild int
 	unique   bool
@@ -392,6 +393,7 @@ func patternError(err error) error {
 	return err
 }
 
+// pattern is a regular expression whose matches count against a validation's steps.
 type pattern struct {
 	*regexp.Regexp
 	instructions int
@@ -435,7 +437,8 @@ var dialects = regexp.MustCompile(`^https?://json-schema\.org/(draft-0[467]/|dra
 // OtherDialect reports whether a $schema in s differs from the URL of draft 2020-12.
 func (s *Schema) OtherDialect() bool { return s.otherDialect }
 
-// checkDialect refuses an unknown $schema in the subschema at the pointer.
+// checkDialect refuses an unknown $schema in the subschema at the pointer. other reports that it differs from
+// defaultDialect.
 func checkDialect(keywords map[string]any, pointer string) (other bool, err error) {
 	dialect, has := keywords["$schema"]
 	if !has || dialect == defaultDialect || dialect == defaultDialect+"#" {

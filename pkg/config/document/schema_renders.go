@@ -21,31 +21,35 @@ const maxRenderValidationSteps = 2 * maxSchemaSteps
 type mergeValidator struct {
 	workspace *Workspace
 	warnings  *warnings
-	steps     int
+	// steps counts the validation steps so far, against maxRenderValidationSteps.
+	steps int
 }
 
-func (j *mergeValidator) hasSchema(key string) bool {
-	return j.workspace.Schemas != nil && len(j.workspace.Schemas(key)) > 0
+func (v *mergeValidator) hasSchema(key string) bool {
+	return v.workspace.Schemas != nil && len(v.workspace.Schemas(key)) > 0
 }
 
 // check warns if a merged value violates a schema of key. The warning masks field names that the schema doesn't
 // mention.
-func (j *mergeValidator) check(key string, merged any) error {
-	for _, s := range j.workspace.Schemas(key) {
-		if j.steps > maxRenderValidationSteps {
-			j.warnings.add(key, "was not checked against its schema after the merge, because the render has too many such values; render fewer keys")
+func (v *mergeValidator) check(key string, merged any) error {
+	for _, s := range v.workspace.Schemas(key) {
+		if v.steps > maxRenderValidationSteps {
+			v.warnings.add(key, "was not checked against its schema after the merge, because the render has too many such values; render fewer keys")
 			return nil
 		}
-		err := j.workspace.validateDecoded(s, merged, &j.steps)
-		if schemaErr, ok := errors.AsType[*SchemaError](err); ok && !j.warnings.breaksSchema() {
+		err := v.workspace.validateDecoded(s, merged, &v.steps)
+		if schemaErr, ok := errors.AsType[*SchemaError](err); ok && !v.warnings.breaksSchema() {
+			// Only the render's first violation is described: by its place in the value, and the violated
+			// keyword.
 			first := schemaErr.Violations[0].WithoutNames()
 			cause := fmt.Sprintf("%s at %.100s (%.30s); correct the overlay, or set the field that it replaces to null", warnSchema,
 				strconv.QuoteToASCII(first.InstancePointer),
 				cmp.Or(first.SchemaPointer[strings.LastIndexByte(first.SchemaPointer, '/')+1:], "schema"))
 			// It goes first, because headers may omit later warnings.
-			*j.warnings = slices.Insert(*j.warnings, 0, warning{cause: cause, firstKey: key, lastKey: key})
+			*v.warnings = slices.Insert(*v.warnings, 0, warning{cause: cause, firstKey: key, lastKey: key})
 		} else if ok {
-			j.warnings.add(key, (*j.warnings)[0].cause)
+			// Count this key under the first violation's warning.
+			v.warnings.add(key, (*v.warnings)[0].cause)
 		} else if err != nil {
 			return err
 		}
@@ -60,28 +64,29 @@ func (w *warnings) breaksSchema() bool {
 }
 
 // checkPart decodes a merged value and checks it.
-func (j *mergeValidator) checkPart(key string, merged Part) error {
+func (v *mergeValidator) checkPart(key string, merged Part) error {
 	valueSyntax := syntaxOf(TypeOf(merged.Key, merged.MediaType))
 	var value any
-	if err := j.workspace.Run(decodeBytes(merged.Value, valueSyntax), func() error {
+	if err := v.workspace.Run(decodeBytes(merged.Value, valueSyntax), func() error {
 		value, _ = decodePart(merged, valueSyntax, new(warnings)) // A value that doesn't parse is validated as null.
 		return nil
 	}); err != nil {
 		return err
 	}
-	return j.check(key, value)
+	return v.check(key, value)
 }
 
 // checkKeys checks each merged value that a later layer changed.
-func (j *mergeValidator) checkKeys(layers [][]namedPart, merged *keyMerge) error {
+func (v *mergeValidator) checkKeys(layers [][]namedPart, merged *keyMerge) error {
 	for layer, parts := range layers[:len(layers)-1] {
 		for _, part := range parts {
 			value := merged.values[part.name]
 			// Check a name only at the first layer that has it, and only if a later layer has it too.
-			if value == nil || bits.TrailingZeros(value.layers) != layer || value.layers == 1<<layer || !j.hasSchema(part.Key) {
+			// value.layers has a bit for each layer with the name.
+			if value == nil || bits.TrailingZeros(value.layers) != layer || value.layers == 1<<layer || !v.hasSchema(part.Key) {
 				continue
 			}
-			if err := j.checkPart(part.Key, value.Part); err != nil {
+			if err := v.checkPart(part.Key, value.Part); err != nil {
 				return err
 			}
 		}
@@ -91,10 +96,10 @@ func (j *mergeValidator) checkKeys(layers [][]namedPart, merged *keyMerge) error
 
 // collectOverlaid finds the JSON and YAML keys of earlier layers that have a schema and that the overlay tree
 // changes. It adds them to keys, which maps each name to its earliest such key.
-func (j *mergeValidator) collectOverlaid(earlier [][]namedPart, tree any, keys map[string]string) {
+func (v *mergeValidator) collectOverlaid(earlier [][]namedPart, tree any, keys map[string]string) {
 	for _, parts := range earlier {
 		for _, part := range parts {
-			if _, changed := lookUp(tree, part.name); changed && keys[part.name] == "" && j.hasSchema(part.Key) &&
+			if _, changed := lookUp(tree, part.name); changed && keys[part.name] == "" && v.hasSchema(part.Key) &&
 				syntaxOf(part.MediaType) != syntaxOther {
 				keys[part.name] = part.Key
 			}
@@ -115,19 +120,19 @@ func lookUp(value any, name string) (_ any, found bool) {
 }
 
 // checkFile converts a merged file to JSON and checks it.
-func (j *mergeValidator) checkFile(key string, root *node) error {
+func (v *mergeValidator) checkFile(key string, root *node) error {
 	var size documentSize
-	if !j.hasSchema(key) || root.measure(JSON, &size, 0) != nil {
+	if !v.hasSchema(key) || root.measure(JSON, &size, 0) != nil {
 		return nil // There is no schema, or JSON can't represent the file.
 	}
 	out := &limitedBuffer{}
-	if err := j.workspace.Run(size.encodeBytes(JSON), func() error {
+	if err := v.workspace.Run(size.encodeBytes(JSON), func() error {
 		writeJSON(out, root, 0)
 		return nil
 	}); err != nil || out.overflowed {
 		return err
 	}
-	return j.checkPart(key, Part{MediaType: JSON.MediaType(), Value: out.Bytes()})
+	return v.checkPart(key, Part{MediaType: JSON.MediaType(), Value: out.Bytes()})
 }
 
 // BaseKey returns the key that an overlay's key overrides, or "" if there is none under prefix. By convention, a

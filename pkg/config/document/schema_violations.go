@@ -117,6 +117,7 @@ func schemaPointer(location string) string {
 	return clip(fragment)
 }
 
+// keywordPointer returns the JSON pointer of the violated keyword within the schema.
 func keywordPointer(e *jsonschema.ValidationError) string {
 	if k, ok := e.ErrorKind.(*kind.Dependency); ok { // The library calls the keyword "dependency".
 		return clip(schemaPointer(e.SchemaURL) + jsonPointer([]string{"dependencies", k.Prop}))

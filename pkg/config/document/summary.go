@@ -69,6 +69,7 @@ func (s *Summarizer) Summarize(before, after *Part) (summary Summary) {
 			summary.compare("", old[i].root, next[i].root)
 		}
 	}
+	// An empty path means that the whole value changed, which the fallbacks below show better.
 	if summary.ChangedFields > 0 && summary.Fields[0].Path != "" {
 		return summary
 	}
@@ -160,6 +161,7 @@ func (s *Summarizer) documents(p *Part) []*section {
 		s.bytes+len(p.Value) > summaryBytes || s.nodes >= summaryNodes {
 		return nil
 	}
+	// The parser stops at MaxNodes. Start its count so high that only the rest of summaryNodes is left.
 	file, start := s.Workspace.newFile(), MaxNodes-summaryNodes+s.nodes
 	file.budget.nodes = start
 	err := file.parse(p)
@@ -449,6 +451,7 @@ const absent = -1
 // align calls pair with the indexes of the items that correspond in two lists. It takes linear time. Lists of
 // the same length correspond by index, because their items were most likely edited.
 func align[T comparable](old, next []T, pair func(i, j int)) {
+	// These count the occurrences of each item that are still ahead.
 	oldRest, nextRest := map[T]int{}, map[T]int{}
 	for _, item := range old {
 		oldRest[item]++
@@ -461,6 +464,8 @@ func align[T comparable](old, next []T, pair func(i, j int)) {
 		surplus := (len(old) - i) - (len(next) - j)
 		same := i < len(old) && j < len(next) && old[i] == next[j]
 		switch {
+		// The longer side skips an item if the other side has ended, or if that side's next item still lies
+		// ahead.
 		case surplus > 0 && !same && (j == len(next) || oldRest[next[j]] > 0):
 			pair(i, absent)
 			oldRest[old[i]]--

@@ -24,7 +24,8 @@ type Workspace struct {
 	unreserved int64
 }
 
-// Run runs a step that allocates up to size bytes.
+// Run runs a step that allocates up to size bytes. Small steps run without a reservation, until their sizes add
+// up to unreservedBytes.
 func (w *Workspace) Run(size int64, step func() error) error {
 	w.unreserved += size
 	if w.Reserve == nil || w.unreserved < unreservedBytes {
@@ -85,47 +86,47 @@ type documentSize struct {
 }
 
 // add adds the size of a document. It stops once the text exceeds MaxRenderBytes.
-func (e *documentSize) add(document any) {
-	e.events++
-	if e.textBytes > MaxRenderBytes {
+func (size *documentSize) add(document any) {
+	size.events++
+	if size.textBytes > MaxRenderBytes {
 		return
 	}
 	switch v := document.(type) {
 	case map[string]any:
-		e.events += 1 + int64(len(v))
+		size.events += 1 + int64(len(v))
 		for name, member := range v {
-			e.addText(name)
-			e.add(member)
+			size.addText(name)
+			size.add(member)
 		}
 	case []any:
-		e.events++
+		size.events++
 		for _, item := range v {
-			e.add(item)
+			size.add(item)
 		}
 	case string:
-		e.addText(v)
+		size.addText(v)
 	case json.Number:
-		e.textBytes += int64(len(v))
+		size.textBytes += int64(len(v))
 	}
 }
 
-func (e *documentSize) addText(s string) {
-	e.textBytes += int64(len(s))
+func (size *documentSize) addText(s string) {
+	size.textBytes += int64(len(s))
 	for i := range len(s) {
 		switch c := s[i]; {
 		case c == '"', c == '\\', c == '\n':
-			e.escapedBytes++
+			size.escapedBytes++
 		case c < ' ', c == 0xe2: // U+2028 and U+2029 begin with 0xe2.
-			e.escapedBytes += 5
+			size.escapedBytes += 5
 		}
 	}
 }
 
 // encodeBytes estimates the peak memory of encoding the document.
-func (e *documentSize) encodeBytes(format Format) int64 {
-	buffers := 4 * (e.textBytes + e.escapedBytes)
+func (size *documentSize) encodeBytes(format Format) int64 {
+	buffers := 4 * (size.textBytes + size.escapedBytes)
 	if format == YAML {
-		return buffers + e.events*yamlEventBytes
+		return buffers + size.events*yamlEventBytes
 	}
-	return buffers + e.events*itemBytes/2
+	return buffers + size.events*itemBytes/2
 }

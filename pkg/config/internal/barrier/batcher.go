@@ -22,6 +22,8 @@ const (
 // Batcher lets linear reads share barriers. Reads that arrive during one barrier
 // form a batch and share the next, which starts after each of them did.
 type Batcher struct {
+	// Barrier runs one read barrier: it returns once this member has applied all writes committed before the
+	// call.
 	Barrier func(context.Context) error
 
 	mu sync.Mutex
@@ -66,49 +68,50 @@ func (b *Batch) Await(ctx context.Context, hedge Hedge) error {
 
 // Join returns a batch whose barrier starts after the call. It returns nil if the open
 // batch has another timeout.
-func (r *Batcher) Join(timeout time.Duration) *Batch {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.next == nil {
-		r.next = &Batch{Pending: Pending{Done: make(chan struct{})}, timeout: timeout, doneOrSlow: make(chan struct{})}
+func (b *Batcher) Join(timeout time.Duration) *Batch {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.next == nil {
+		b.next = &Batch{Pending: Pending{Done: make(chan struct{})}, timeout: timeout, doneOrSlow: make(chan struct{})}
 	}
-	if r.next.timeout != timeout {
+	if b.next.timeout != timeout {
 		return nil
 	}
-	if !r.running {
-		r.running = true
-		go r.run()
+	if !b.running {
+		b.running = true
+		go b.run()
 	}
-	r.next.readers++
-	return r.next
+	b.next.readers++
+	return b.next
 }
 
 // run runs one barrier after another until no read is waiting.
-func (r *Batcher) run() {
+func (b *Batcher) run() {
 	for delay, more := time.Duration(0), true; more; {
 		time.Sleep(delay)
-		delay, more = r.runNext()
+		delay, more = b.runNext()
 	}
 }
 
 // runNext runs the next batch's barrier. It reports whether the caller should continue, and after what delay.
-func (r *Batcher) runNext() (delay time.Duration, more bool) {
+func (b *Batcher) runNext() (delay time.Duration, more bool) {
 	runtime.Gosched() // Let runnable reads join first.
-	r.mu.Lock()
-	batch := r.next
-	r.next, r.running = nil, batch != nil
-	r.mu.Unlock()
+	b.mu.Lock()
+	batch := b.next
+	b.next, b.running = nil, batch != nil
+	b.mu.Unlock()
 	if batch == nil {
 		return 0, false
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), batch.timeout)
 	defer cancel()
+	// If this barrier is slow, let its readers watch their contexts, and start the next batch without waiting.
 	slowTimer := time.AfterFunc(maxBarrierWait, func() {
 		close(batch.doneOrSlow)
-		r.run()
+		b.run()
 	})
 	began := time.Now()
-	batch.Err = r.Barrier(ctx)
+	batch.Err = b.Barrier(ctx)
 	close(batch.Done)
 	if !slowTimer.Stop() {
 		return 0, false // The timer has fired, and its goroutine runs the following batches.

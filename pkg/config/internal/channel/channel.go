@@ -7,7 +7,12 @@ import (
 	"slices"
 )
 
-// Limits of channels. Apply depends on them.
+// A release is a named, immutable copy of the keys under a prefix, and a reader is a client that reads them
+// through a channel. A rollout moves a channel's readers, step by step, from its stable release to a new one,
+// the candidate. Apply is the state machine's step that stores the record. Constants such as FleetLevel are
+// feature levels, which the store must have reached.
+
+// Limits of channels. Every member enforces them when it applies the log, so they must be the same on all.
 const (
 	// MaxChannelNameBytes also limits the name of a check.
 	MaxChannelNameBytes = 63
@@ -86,7 +91,8 @@ type Rollout struct {
 	EndMillis uint64
 	// Step counts from 1. At 0, no reader has the candidate yet.
 	Step uint64
-	// First names a reader that gets the candidate, and Replaced counts its predecessors.
+	// First names the canary: the first reader to get the candidate. Replaced counts the earlier canaries, which
+	// are gone.
 	First    string
 	Replaced uint64
 	// Cut is a threshold: readers whose Hash is below it also get the candidate.

@@ -52,6 +52,7 @@ func RolloutEvent(old, next *Channel, revision uint64) Event {
 		Stable:  next.Stable.Name,
 		Rollout: cmp.Or(r.Start, revision),
 	}
+	// One change can have several kinds. The event keeps the first cause that isn't empty.
 	add := func(happened bool, kind, cause string) {
 		if happened {
 			e.Kinds, e.Cause = append(e.Kinds, kind), cmp.Or(e.Cause, cause)
@@ -61,6 +62,7 @@ func RolloutEvent(old, next *Channel, revision uint64) Event {
 	add(started && next.Attempt.Retry != "", "retried", "")
 	add(started && next.AwaitsApproval(), "waiting", "")
 	add(!started && r.ApprovedBy != oldRollout.ApprovedBy, "approved", "")
+	// The states above RolloutRunning are the ends: completed, withdrawn and undone.
 	add(r.State > RolloutRunning && (started || r.State != oldRollout.State), r.State.String(), r.Reason)
 	add(next.Fleet.Halted != "" && old.Fleet.Halted == "", "halted", next.Fleet.Halted)
 	add(next.Held != "" && old.Held == "", "held", next.Held)
@@ -106,7 +108,8 @@ func newValue(_, next string) string { return next }
 
 func bothValues(old, next string) string { return old + " -> " + next }
 
-// policyChanges returns a phrase for each field that differs. The order of names means nothing.
+// policyChanges returns a phrase for each field that differs. show formats the field's two values. Reordering
+// checks, reporters or approvers is no change.
 func policyChanges(old, next *Policy, show func(old, next string) string) (changes []string) {
 	value := func(field, old, next string) {
 		if old != next {

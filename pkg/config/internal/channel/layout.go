@@ -10,6 +10,10 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config/internal/model"
 )
 
+// This file defines how the log and snapshots store a channel: as varints and length-prefixed strings in a fixed
+// order. Later feature levels append groups of fields: the fleet, the attempt, then the layers. A record ends
+// after the last group that it uses, so older members can read any record without newer fields.
+
 func appendSteps(out []byte, steps []Step) []byte {
 	return codec.AppendList(out, steps, func(out []byte, s Step) []byte { return codec.AppendUvarints(out, uint64(s)) })
 }
@@ -78,6 +82,7 @@ func Decode(data []byte) (*Channel, error) {
 		return nil, err
 	}
 	switch {
+	// Re-encoding detects truncated input, extra bytes, and numbers that overflowed their fields.
 	case !bytes.Equal(Encode(c), data):
 		return nil, model.Invalidf("channel", "its %d bytes don't match the stored layout", len(data))
 	case r.State > RolloutUndone || r.Cut > CutAll || (r.State == RolloutNone) != (r.Release.Name == ""):
@@ -94,10 +99,12 @@ func Decode(data []byte) (*Channel, error) {
 	return c, nil
 }
 
+// flags lists the booleans in the order of their stored bits.
 func (d *RolloutDocument) flags() []*bool {
 	return []*bool{&d.Several, &d.Passed, &d.Ended, &d.Dropped, &d.Rescued, &d.Awaited}
 }
 
+// packFlags returns a number in which bit i is flag i.
 func packFlags(flags ...*bool) (bits uint64) {
 	for i, flag := range flags {
 		if *flag {

@@ -12,6 +12,9 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config/internal/model"
 )
 
+// A rollout moves a channel's readers, step by step, from its stable release to a new one, the candidate. Each
+// reader reports whether it accepts the candidate. A subject is an identity as access rules name it.
+
 // Step is the share of readers that get the candidate, in percent, or StepOne.
 type Step uint8
 
@@ -40,7 +43,7 @@ func (s Step) String() string {
 
 // Policy says how a channel's rollouts proceed. It stores durations in whole milliseconds.
 type Policy struct {
-	// Prefix contains all layers that readers of the channel may render.
+	// Prefix selects the keys. Readers of the channel may render only folders within it.
 	Prefix string
 	// Steps are the growing shares of readers that get the candidate.
 	Steps []Step
@@ -101,7 +104,7 @@ func (p *Policy) Check() error {
 	return p.checkLimits()
 }
 
-// checkLimits is the part of Check that Apply repeats.
+// checkLimits is the part of Check that every member repeats when it applies the log.
 func (p *Policy) checkLimits() error {
 	switch {
 	case len(p.Steps) == 0 || max(len(p.Steps), len(p.Checks), len(p.Reporters), len(p.Approvers)) > MaxChannelItems:

@@ -2,7 +2,12 @@ package channel
 
 import "slices"
 
-// Limits of a Fleet. Apply depends on them.
+// A rollout moves a channel's readers, step by step, from its stable release to a new one, the candidate. This
+// file holds the part of its progress that is stored, and so survives a change of leader. A document is one
+// render of the keys, and stands for the readers that request it. A bake is the time for which a step lasts
+// after its readers have accepted. A withdrawal returns all readers to the stable release.
+
+// Limits of a Fleet. Every member enforces them when it applies the log, so they must be the same on all.
 const (
 	// MaxRolloutDocuments is 64 documents, and one entry for all others.
 	MaxRolloutDocuments = 65
@@ -17,18 +22,19 @@ const (
 type Fleet struct {
 	// Steps replace the policy's steps, if the policy's steps were edited during the rollout.
 	Steps []Step
-	// Wide is set from the second half of step "1", which tries each document.
+	// Wide is set once the rollout tries each document, and no longer just one reader. That starts with the
+	// second half of step "1".
 	Wide bool
-	// Round rises to end the polls of the candidate's readers.
+	// Round is raised to end the long polls of the candidate's readers, so that they report again.
 	Round uint64
-	// Halted says why only readers that fail on the stable release get the candidate.
-	// HaltedBy is the document whose reader failed, or 0 for a check.
+	// Halted, unless empty, says why the rollout halted. Only readers that fail on the stable release then get
+	// the candidate. HaltedBy is the ID of the document whose reader failed, or 0 for a check.
 	Halted   string
 	HaltedBy uint64
 	// EndedBy is who ended the rollout by a request.
 	EndedBy string
-	// Suspects and Retries failed on the candidate, and get the stable release to show
-	// whether they work there. Suspects are new. Retries failed on the stable release before.
+	// Suspects and Retries are readers that failed on the candidate, and get the stable release to show whether
+	// they work there. For Suspects, that is unknown so far. Retries failed on the stable release before.
 	Suspects, Retries []uint64
 	Documents         []RolloutDocument
 }
@@ -41,21 +47,21 @@ type RolloutDocument struct {
 	// Trier is the document's canary reader. Rescuer is a reader that fails on the stable release. Both get the
 	// candidate regardless of the step's percentage.
 	Trier, Rescuer uint64
-	// Exits counts the readers that ended right after they got the candidate.
+	// Exits counts the readers that exited right after they got the candidate.
 	Exits uint64
 	// Several is set once the document had two readers.
 	Several bool
 	// Passed is set once a reader has accepted the candidate for a whole bake.
 	Passed bool
-	// Ended is set once a reader has ended on the candidate. The document is then never dropped.
+	// Ended is set once a reader has exited on the candidate. The document is then never dropped.
 	Ended bool
 	// Dropped is set while the rollout continues without the document, which has no working reader.
 	Dropped bool
 	// Rescued gives the candidate to every reader that says that it fails on the stable release.
 	Rescued bool
-	// Awaited is set while an export, or a reader with the candidate, hasn't said that it leaves.
-	// The rollout then waits for the document, also under a leader that never heard from it.
-	// It needs RetryLevel.
+	// Awaited is set while a ConfigExport, or a reader with the candidate, hasn't announced that it leaves. The
+	// rollout then waits for the document, also under a new leader that never heard from it. It needs
+	// RetryLevel.
 	Awaited bool
 }
 
@@ -120,7 +126,7 @@ type Attempt struct {
 	Accepted bool
 	// Reverts is set if the candidate has the values of the previous release, and gets short bakes.
 	Reverts bool
-	// Shared is set while an export's workloads have the candidate, and no update is blocked.
+	// Shared is set while a ConfigExport's workloads have the candidate, and no update is blocked.
 	Shared bool
 	// Cause classifies the rollout's withdrawal or halt.
 	Cause WithdrawalCause

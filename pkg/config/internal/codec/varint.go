@@ -11,30 +11,30 @@ type Reader struct {
 }
 
 // Uvarint reads an unsigned varint. On bad input it returns 0 and sets Malformed.
-func (f *Reader) Uvarint() uint64 {
-	if len(f.Rest) > 0 && f.Rest[0] < 0x80 { // Fast path: most numbers take one byte.
-		n := f.Rest[0]
-		f.Rest = f.Rest[1:]
+func (r *Reader) Uvarint() uint64 {
+	if len(r.Rest) > 0 && r.Rest[0] < 0x80 { // Fast path: most numbers take one byte.
+		n := r.Rest[0]
+		r.Rest = r.Rest[1:]
 		return uint64(n)
 	}
-	n, length := binary.Uvarint(f.Rest)
+	n, length := binary.Uvarint(r.Rest)
 	if length <= 0 {
-		f.Rest, f.Malformed = nil, true
+		r.Rest, r.Malformed = nil, true
 		return 0
 	}
-	f.Rest = f.Rest[length:]
+	r.Rest = r.Rest[length:]
 	return n
 }
 
 // Bytes reads a length and that many bytes, without copying them. On bad input it sets Malformed.
-func (f *Reader) Bytes() []byte {
-	length := f.Uvarint()
-	if length > uint64(len(f.Rest)) {
-		f.Rest, f.Malformed = nil, true
+func (r *Reader) Bytes() []byte {
+	length := r.Uvarint()
+	if length > uint64(len(r.Rest)) {
+		r.Rest, r.Malformed = nil, true
 		return nil
 	}
-	b := f.Rest[:length]
-	f.Rest = f.Rest[length:]
+	b := r.Rest[:length]
+	r.Rest = r.Rest[length:]
 	return b
 }
 

@@ -34,6 +34,7 @@ var storedModes = []access.Mode{"", access.Open, access.Report, access.Enforced}
 
 // EncodeAccess returns the stored form of a checked document.
 func EncodeAccess(d *access.Document) []byte {
+	// The first three bytes are Mode, MinimumMode and AuditReads.
 	out := []byte{byte(slices.Index(storedModes, d.Mode)), byte(slices.Index(storedModes, d.MinimumMode)), 0}
 	if d.AuditReads {
 		out[2] = 1
@@ -80,6 +81,7 @@ func DecodeAccess(data []byte, level uint64) (*StoredAccess, error) {
 	}
 	// The allocator rounds the text up by as much as a quarter.
 	in := &accessReader{codec.Reader{Rest: data}, string(data), accessDocumentBytes + int64(len(data)+len(data)/4)}
+	// 3 is the last index of storedModes.
 	mode, minimum := in.upTo(3), in.upTo(3)
 	d := &access.Document{Mode: storedModes[mode], MinimumMode: storedModes[minimum], AuditReads: in.upTo(1) == 1}
 	d.Rules = readList(in, accessRuleBytes, func() access.Rule {
@@ -113,6 +115,7 @@ type accessReader struct {
 	charge int64
 }
 
+// upTo reads a number, and marks the input as malformed if the number exceeds limit.
 func (r *accessReader) upTo(limit uint64) uint64 {
 	n := r.Uvarint()
 	if n > limit {
@@ -122,13 +125,15 @@ func (r *accessReader) upTo(limit uint64) uint64 {
 	return n
 }
 
-// count reads the length of a list. Each element takes at least one byte.
+// count reads the length of a list, and charges elementBytes for each element. An element takes at least one
+// byte of input, which bounds the length.
 func (r *accessReader) count(elementBytes int64) uint64 {
 	n := r.upTo(uint64(len(r.Rest)))
 	r.charge += int64(n) * elementBytes
 	return n
 }
 
+// text reads a string that shares the memory of r.input.
 func (r *accessReader) text() string {
 	length := len(r.Bytes())
 	end := len(r.input) - len(r.Rest)

@@ -9,7 +9,7 @@ import (
 type SetChannel struct {
 	Namespace, Name string
 	IfRevision      uint64
-	// Record is empty to remove the channel.
+	// Record is the output of channel.Encode, or empty to remove the channel.
 	Record []byte
 }
 
@@ -44,7 +44,8 @@ func (f *SetChannel) Channel() (*channel.Channel, error) {
 	return c, nil
 }
 
-// checkLayout refuses the fields of a later level than the command's, as that level's members do.
+// checkLayout refuses a record with fields of a higher feature level than the command's layout. Members that
+// know only the layout's level refuse it too, and all members must agree.
 func (f *SetChannel) checkLayout(level uint64) error {
 	if c, _ := f.Channel(); level < channel.RequiredLevel(c) {
 		return model.Invalidf("channel", "its record needs feature level %d", channel.RequiredLevel(c))

@@ -37,7 +37,8 @@ func Compress(command []byte, level uint64) ([]byte, error) {
 // PlainBytes returns the size of a command after decompression. Use it to limit the work or
 // memory of applying a log.
 func PlainBytes(command []byte) int {
-	// The block follows the header, an array of one element, and a bin 8, 16 or 32.
+	// The block follows the command's header, the marker of an array, and a msgpack marker for binary data:
+	// bin8, bin8+1 or bin8+2, followed by a length of 1, 2 or 4 bytes. bin is the offset of that marker.
 	const bin, bin8 = commandHeaderBytes + 1, 0xc4
 	if len(command) <= bin || Kind(command[0]) != KindCompressed || command[bin]-bin8 > 2 {
 		return len(command)

@@ -7,6 +7,10 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config/internal/model"
 )
 
+// An encoded command is a byte for its kind, a byte for the version of its layout (its list of fields), and a
+// msgpack array. Table lists the layouts of each kind. A feature level is a store-wide version that gates new
+// commands, so that old and new members can run together.
+
 // Encode encodes fields in the newest layout of their kind. sizeHint is the total size of the long fields, and
 // is used to preallocate the buffer.
 func Encode(kind Kind, fields any, sizeHint int) ([]byte, error) {
@@ -39,6 +43,7 @@ func Decode(data, valueBuffer []byte, level, maxLevel uint64) (Command, error) {
 	}
 	kind, version := Kind(data[0]), int(data[1])
 	row := &Table[kind]
+	// KindFirstLevel is valid in a store at level 1, but a program that knows only that level lacks it.
 	if version == 0 || version > len(row.Layouts) || (kind == KindFirstLevel && maxLevel == model.FirstFeatureLevel) ||
 		row.Layouts[version-1].Level > level {
 		return nil, fmt.Errorf("%w: kind %d, version %d", model.ErrUnknownCommand, kind, version)
@@ -48,6 +53,7 @@ func Decode(data, valueBuffer []byte, level, maxLevel uint64) (Command, error) {
 		put.Value = valueBuffer[:0]
 	}
 	var err error
+	// A transaction has its own decoder, which limits the lengths of its lists.
 	if txn, ok := fields.(*Txn); ok {
 		err = txn.decode(array, layout.length, layout.Level)
 	} else {

@@ -41,7 +41,7 @@ func (f *Put) AccessScope() (string, bool) { return f.Namespace, true }
 // Check implements Command.
 func (f *Delete) Check() error { return checkTarget(f.Namespace, f.Key, f.IfKind) }
 
-// AccessScope implements Command.
+// AccessScope implements Command. No access rules apply to Cleanup.
 func (f *Delete) AccessScope() (string, bool) { return f.Namespace, *f != Cleanup }
 
 func checkTarget(namespace, key string, condition model.PreconditionKind) error {
@@ -61,7 +61,8 @@ func checkCondition(condition model.PreconditionKind) error {
 	return nil
 }
 
-// Cleanup is a delete whose precondition never holds. Applying it only prunes.
+// Cleanup is a delete whose precondition never holds. It changes no key, but like every log entry it lets the
+// state machine prune some history.
 var Cleanup = Delete{
 	Namespace: "conclave", Key: "cleanup", IfKind: model.ConditionAtRevision, IfRevision: math.MaxUint64,
 }

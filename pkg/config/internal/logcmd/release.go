@@ -46,7 +46,8 @@ func (f *MakeRelease) hashFields(sum fingerprint) {
 	sum.text(f.Name)
 	sum.text(f.Prefix)
 	sum.number(f.Revision)
-	if f.Layers != "" { // A release without layers keeps its fingerprint.
+	// Hash Layers only if set, so that a retry of an older version's request is still recognized.
+	if f.Layers != "" {
 		sum.text(string(f.Layers))
 	}
 }
@@ -82,6 +83,7 @@ func (f *ReleaseRollback) Check() error {
 // AccessScope implements Command.
 func (f *ReleaseRollback) AccessScope() (string, bool) { return f.Namespace, true }
 
+// hashFields omits CreateRevision, which comes from the state and not from the client's request.
 func (f *ReleaseRollback) hashFields(sum fingerprint) {
 	sum.text(f.Release)
 	f.AsRollback().hashFields(sum)

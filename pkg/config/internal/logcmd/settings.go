@@ -4,13 +4,14 @@ import "github.com/conclave-dev/conclave/pkg/config/internal/model"
 
 // Bounds of the settings. Apply enforces them too, so changing one needs a new feature level.
 const (
-	minSettingBytes       = 1 << 20
-	maxSettingBytes       = 64 << 30
-	maxHistoryAgeMillis   = 10 * 365 * 24 * 60 * 60 * 1000
-	maxHistoryRevisions   = 10_000_000
-	minIdempotencyMillis  = model.DefaultIdempotencyWindowMillis
-	maxIdempotencyMillis  = 24 * 60 * 60 * 1000
-	minNamespaceQuota     = model.NamespaceOverheadBytes
+	minSettingBytes      = 1 << 20
+	maxSettingBytes      = 64 << 30
+	maxHistoryAgeMillis  = 10 * 365 * 24 * 60 * 60 * 1000
+	maxHistoryRevisions  = 10_000_000
+	minIdempotencyMillis = model.DefaultIdempotencyWindowMillis
+	maxIdempotencyMillis = 24 * 60 * 60 * 1000
+	minNamespaceQuota    = model.NamespaceOverheadBytes
+	// UnchangedFeatureLevel is the PutSettings.FeatureLevel that keeps the store's level.
 	UnchangedFeatureLevel = 0
 )
 

@@ -63,8 +63,8 @@ type Layout struct {
 	growth int64
 }
 
-// Table has a row for each kind of command. A new command needs a kind, a row, and the
-// methods of Command.
+// Table has a row for each kind of command. A layout is written as {array length, feature level, growth}. A new
+// command needs a kind, a row, and the methods of Command.
 var Table = [256]Row{
 	KindPut:     {New: empty[Put], Layouts: []Layout{{6, 1, 0}}},
 	KindDelete:  {New: empty[Delete], Layouts: []Layout{{4, 1, 0}}},
@@ -86,7 +86,7 @@ var Table = [256]Row{
 	KindDetachSchema:         {New: empty[DetachSchema], Layouts: []Layout{{4, 1, 0}}},
 	KindFirstLevel:           {New: empty[FirstLevel], Layouts: []Layout{{1, 1, 0}}},
 	KindWithPermit:           {New: empty[WithPermit], Layouts: []Layout{{5, model.AccessLevel, 0}}},
-	// 2 has sensitive prefixes
+	// Version 2 has the same fields, but its document may have sensitive prefixes.
 	KindSetAccess:     {New: empty[SetAccess], Layouts: []Layout{{4, model.AccessLevel, 0}, {4, model.SensitiveLevel, 0}}},
 	KindMakeRelease:   {New: empty[MakeRelease], Layouts: makeReleaseLayouts, Bulk: true},
 	KindDeleteRelease: {New: empty[DeleteRelease], Layouts: []Layout{{3, model.ReleaseLevel, 0}}},
@@ -123,6 +123,7 @@ type Command interface {
 	AccessScope() (namespace string, ruled bool)
 }
 
+// empty returns a pointer to a zero F, as a Command.
 func empty[F any, P interface {
 	*F
 	Command

@@ -29,8 +29,9 @@ type Txn struct {
 
 // Condition is one comparison of a Txn.
 type Condition struct {
-	Key    string
-	Kind   model.PreconditionKind
+	Key  string
+	Kind model.PreconditionKind
+	// Number is the revision or version to compare with.
 	Number uint64
 }
 
@@ -52,6 +53,7 @@ func (f *Txn) decode(data []byte, fields int, level uint64) error {
 	if err != nil {
 		return err
 	}
+	// 3 and 4 are the numbers of fields in Condition and Operation.
 	if f.If, rest, err = codec.DecodeList[Condition](rest, model.TxnLimit(level), 3); err != nil {
 		return err
 	}

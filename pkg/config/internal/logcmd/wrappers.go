@@ -7,6 +7,9 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config/internal/model"
 )
 
+// A wrapper is a command that holds another encoded command, and adds data to it. Each is optional. From the
+// outside in, they nest as Compressed, WithPermit, WithReason, WithMeta.
+
 // WriteMeta holds a write's idempotency key, and the revision at which the write was validated.
 type WriteMeta struct {
 	Namespace string
@@ -86,6 +89,7 @@ func (f *WithMeta) Check() error {
 	if len(f.Command) < commandHeaderBytes {
 		return model.Invalidf("command", "it has %d bytes", len(f.Command))
 	}
+	// These kinds can't be nested inside a WithMeta.
 	switch kind := Kind(f.Command[0]); kind {
 	case KindWithMeta, KindWithReason, KindRecover, KindPutSettings, KindPutNamespaceSettings:
 		return model.Invalidf("command", "one of kind %d has no guard", kind)

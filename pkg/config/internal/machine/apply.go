@@ -10,10 +10,15 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config/internal/model"
 )
 
+// This file decodes a log entry's command and routes it. A wrapper, such as WithReason, holds another command:
+// it records its own data in m.current, and calls execute again. A permit names a write's author, and the
+// version of the access rules that allowed it.
+
 // maxReusedBufferBytes limits the capacity of Machine.valueBuffer and Machine.decompressBuffer.
 const maxReusedBufferBytes = 256 << 10
 
-// execute decodes a command and applies it.
+// execute decodes a command and applies it. An unknown command stops the machine, because newer members may
+// apply it. A malformed command is skipped, as on every member.
 func (m *Machine) execute(index uint64, command []byte) model.Result {
 	fields, err := logcmd.Decode(command, m.valueBuffer, m.settings.FeatureLevel, m.maxLevel)
 	if errors.Is(err, model.ErrUnknownCommand) {
@@ -100,6 +105,7 @@ func (m *Machine) applyCompressed(index uint64, f *logcmd.Compressed) model.Resu
 // applyWithReason applies a command. Its revision gets the reason, unless the command has its own.
 func (m *Machine) applyWithReason(index uint64, f *logcmd.WithReason) model.Result {
 	if m.current.reason != "" {
+		// The command is nested inside another WithReason.
 		return model.Result{Outcome: model.OutcomeMalformed, Revision: m.revision}
 	}
 	m.current.reason, m.current.wrapped = f.Reason, true
@@ -119,6 +125,7 @@ func (m *Machine) applyWithPermit(index uint64, f *logcmd.WithPermit) model.Resu
 
 // isPermitStale reports whether the access rules for a command have changed since it was authorized.
 func (m *Machine) isPermitStale(kind logcmd.Kind, fields logcmd.Command) bool {
+	// The revision is 0 if the store has never had access rules.
 	if m.access.revision == 0 || m.current.Exempt {
 		return false
 	}

@@ -17,7 +17,7 @@ type AccessSet struct {
 	bytes    int64
 }
 
-// AccessView is a published AccessSet.
+// AccessView is an immutable copy of an AccessSet for readers, with its compiled policy.
 type AccessView struct {
 	AccessSet
 	Policy *access.Policy
@@ -47,6 +47,7 @@ func (a *AccessSet) fits(namespace string, d *logcmd.StoredAccess) bool {
 	if namespace == "" || d == nil {
 		return true
 	}
+	// Leave out the store's document, which no limit counts, and the document that d replaces.
 	others, bytes := a.Documents.Len(), a.bytes
 	for _, excluded := range [...]logcmd.StoredAccess{a.Get(""), a.Get(namespace)} {
 		if excluded.Revision != 0 {
@@ -56,7 +57,8 @@ func (a *AccessSet) fits(namespace string, d *logcmd.StoredAccess) bool {
 	return others < model.MaxAccessDocuments && bytes+d.Bytes <= model.MaxAccessBytes
 }
 
-// Evaluate returns the result of a change at a revision, without making it.
+// Evaluate returns the result that f would have in a store at revision, and the decoded document, which is nil
+// for a removal. It changes nothing.
 func (a *AccessSet) Evaluate(f *logcmd.SetAccess, revision, level uint64) (model.Result, *logcmd.StoredAccess) {
 	result := model.Result{Outcome: model.OutcomeApplied, Revision: revision, Current: a.Get(f.Namespace).Revision}
 	var next *logcmd.StoredAccess
@@ -77,6 +79,7 @@ func (a *AccessSet) Evaluate(f *logcmd.SetAccess, revision, level uint64) (model
 	return result, next
 }
 
+// applySetAccess replaces or removes an access document, as a revision that changes no key.
 func (m *Machine) applySetAccess(f *logcmd.SetAccess) model.Result {
 	result, next := m.access.Evaluate(f, m.revision, m.settings.FeatureLevel)
 	if result.Outcome != model.OutcomeApplied {
@@ -88,6 +91,7 @@ func (m *Machine) applySetAccess(f *logcmd.SetAccess) model.Result {
 		next.Revision = m.revision
 	}
 	m.access.set(f.Namespace, next)
+	// Clearing frozenAccess makes the next Freeze compile a new policy.
 	m.access.revision, m.frozenAccess = m.revision, nil
 	result.Revision = m.revision
 	return result
@@ -103,7 +107,9 @@ func (a *AccessSet) freeze() *AccessView {
 	return &AccessView{AccessSet{*a.Documents.Copy(), a.revision, a.bytes}, access.NewPolicy(documents)}
 }
 
-// Basis returns the current basis for a kind of write in a namespace.
+// Basis returns the current version of the access rules that cover a kind of write in a namespace. A write
+// carries the basis under which it was authorized, and is refused if the basis has changed. The store's settings
+// depend on the strictest mode of any document, instead of on one namespace's document.
 func (a *AccessSet) Basis(kind logcmd.Kind, namespace string) logcmd.AccessBasis {
 	b := logcmd.AccessBasis{Store: a.Get("").Revision}
 	if kind == logcmd.KindPutSettings {

@@ -19,10 +19,13 @@ func hasReleases(c *channel.Channel, releases []*mvcc.Release) bool {
 		(c.Rollout.State != channel.RolloutRunning || covers(c.Rollout.Release))
 }
 
+// applySetChannel creates, replaces or removes a channel, as a revision that changes no key. It decides nothing
+// about the rollout: the proposer sends the whole new record.
 func (m *Machine) applySetChannel(f *logcmd.SetChannel) model.Result {
 	next, _ := f.Channel() // logcmd.Decode has checked it.
 	ns := m.namespace(f.Namespace)
 	at, old := ns.Channel(f.Name)
+	// rest holds the channels that sort after this one.
 	result, rest := model.Result{Revision: m.revision}, ns.AllChannels()[at:]
 	if old != nil {
 		result.Current, rest = old.Revision, rest[1:]
@@ -41,11 +44,13 @@ func (m *Machine) applySetChannel(f *logcmd.SetChannel) model.Result {
 	if result.Outcome != model.OutcomeApplied {
 		return result
 	}
+	// Unlike commitEmptyRevision, this doesn't wake the watchers of keys.
 	m.revision++
 	m.attachChannelEvent(old, next)
 	m.recordRevision(&mvcc.PackedRevision{})
 	m.changes.Add(channel.WatchNamespace(f.Namespace), f.Name)
 	ns = m.mutableNamespace(f.Namespace)
+	// Build a new slice, because published views share the old one.
 	ns.Channels = slices.Concat(ns.Channels[:at], rest)
 	if next != nil {
 		m.stampChannel(next, old)
@@ -67,13 +72,16 @@ func (m *Machine) stampChannel(c, old *channel.Channel) {
 		c.StableSince = m.revision
 	}
 	r := &c.Rollout
+	// A Start of 0 marks a new rollout.
 	if r.State != channel.RolloutNone && r.Start == 0 {
 		r.Start, r.StartMillis, r.Starter = m.revision, m.current.stamp.TimeMillis, m.current.Author
 	}
+	// The same rollout has stopped waiting for approval, and not because it was withdrawn.
 	if old.AwaitsApproval() && old.Rollout.Start == r.Start && !c.AwaitsApproval() &&
 		r.State != channel.RolloutWithdrawn {
 		r.ApprovedMillis = m.current.stamp.TimeMillis
 	}
+	// The states above RolloutRunning are the ends: completed, withdrawn and undone.
 	if r.State > channel.RolloutRunning && r.EndMillis == 0 {
 		r.EndMillis = m.current.stamp.TimeMillis
 	}

@@ -6,7 +6,9 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config/internal/mvcc"
 )
 
+// applyPut writes a value as a new revision, if the precondition holds and tryCommit accepts it.
 func (m *Machine) applyPut(f *logcmd.Put) model.Result {
+	// Reuse the value's buffer to decode the next put. That is safe, because a commit copies the value.
 	if capacity := cap(f.Value); capacity > cap(m.valueBuffer) && capacity <= maxReusedBufferBytes {
 		m.valueBuffer = f.Value
 	}
@@ -25,6 +27,7 @@ func (m *Machine) applyPut(f *logcmd.Put) model.Result {
 	return result
 }
 
+// applyDelete deletes a key as a new revision, if the precondition holds and the key exists.
 func (m *Machine) applyDelete(f *logcmd.Delete) model.Result {
 	old := m.namespace(f.Namespace).Get(f.Key)
 	result := model.Result{Revision: m.revision, Current: model.ModRevisionOf(old)}
@@ -36,6 +39,7 @@ func (m *Machine) applyDelete(f *logcmd.Delete) model.Result {
 		result.Outcome = model.OutcomeNotFound
 		return result
 	}
+	// This can't fail: a delete needs neither validation nor quota.
 	result.Outcome = m.tryCommit(f.Namespace, "", mvcc.Write{Old: old, Next: m.tombstone(old)})
 	result.Revision, result.Changes = m.revision, 1
 	return result
@@ -65,6 +69,7 @@ func (m *Machine) applyTxn(f *logcmd.Txn) model.Result {
 	var writes []mvcc.Write
 	for i := range operations {
 		o := &operations[i]
+		// e ends up as the entry to report: the one that a put wrote or a get found, or nil after a delete.
 		e := ns.Get(o.Key)
 		switch {
 		case o.Kind == logcmd.OperationPut:

@@ -25,6 +25,7 @@ func (m *Machine) checkRevision(namespace string, revision uint64) model.Result 
 	return result
 }
 
+// applyMakeRelease creates a release: a named copy of the keys under a prefix at one revision.
 func (m *Machine) applyMakeRelease(f *logcmd.MakeRelease) model.Result {
 	ns := m.namespace(f.Namespace)
 	r := mvcc.NewRelease(f.Namespace, mvcc.Release{
@@ -49,6 +50,7 @@ func (m *Machine) applyMakeRelease(f *logcmd.MakeRelease) model.Result {
 	if result.Outcome != model.OutcomeApplied {
 		return result
 	}
+	// Authors' names are reference-counted, and the release may outlive the entries in history.
 	for _, p := range mvcc.ReleaseContent(r).Entries.Scan {
 		m.authors.Retain(p.Author())
 	}
@@ -64,6 +66,8 @@ func (m *Machine) fillRelease(r *mvcc.Release, ns *mvcc.Namespace) bool {
 	}
 	steps := 0
 	for key := range mvcc.CoveredKeys(r, trees) {
+		// Walk back from the key's newest version to the one at r.Revision. later is the version that replaced
+		// p.
 		p, later := ns.LastVersion(&m.history.Journal, key, m.revision), mvcc.PackedEntry(nil)
 		for steps++; p != nil && p.ModRevision() > r.Revision && steps <= model.MaxChangeSteps; steps++ {
 			p, later = m.history.Journal.BeforeHead(p), p
@@ -72,7 +76,8 @@ func (m *Machine) fillRelease(r *mvcc.Release, ns *mvcc.Namespace) bool {
 			return false
 		}
 		if later != nil {
-			// Without a copy, the release would pin a whole journal block.
+			// The walk may omit values, so fetch the whole entry. Copy it, or the release would pin a whole
+			// journal block.
 			p = bytes.Clone(m.history.Journal.Before(later))
 		}
 		if p != nil && !p.Deleted() && !mvcc.AddToRelease(r, key, p) {
@@ -82,6 +87,8 @@ func (m *Machine) fillRelease(r *mvcc.Release, ns *mvcc.Namespace) bool {
 	return true
 }
 
+// applyDeleteRelease deletes a release that no channel serves. A release outside f.Within, the prefix that the
+// caller may write, counts as absent.
 func (m *Machine) applyDeleteRelease(f *logcmd.DeleteRelease) model.Result {
 	ns := m.namespace(f.Namespace)
 	r := mvcc.FindRelease(ns.AllReleases(), f.Name)

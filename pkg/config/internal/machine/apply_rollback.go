@@ -56,18 +56,18 @@ func (m *Machine) writeBack(f *logcmd.Rollback, release *mvcc.Release) model.Res
 // content that they had at f.From. Otherwise it returns OutcomeConflict with the first changed key's revision,
 // or OutcomeTooLarge if there are too many keys to compare.
 func CheckRollbackBase(
-	s *mvcc.Namespace, f *logcmd.Rollback, j *mvcc.Journal, revision uint64,
+	ns *mvcc.Namespace, f *logcmd.Rollback, j *mvcc.Journal, revision uint64,
 ) (outcome model.Outcome, current uint64) {
 	if f.From == 0 {
 		return model.OutcomeApplied, 0
 	}
 	steps := 0
-	for key := range s.DiffCandidates(j, f.Prefix, f.Prefix, f.From, revision, model.MaxChangeSteps) {
+	for key := range ns.DiffCandidates(j, f.Prefix, f.Prefix, f.From, revision, model.MaxChangeSteps) {
 		steps++
 		if steps > model.MaxChangeSteps {
 			return model.OutcomeTooLarge, 0
 		}
-		if now := s.Get(key); !model.SameContent(now, s.At(j, key, f.From)) {
+		if now := ns.Get(key); !model.SameContent(now, ns.At(j, key, f.From)) {
 			return model.OutcomeConflict, model.ModRevisionOf(now)
 		}
 	}
@@ -77,17 +77,17 @@ func CheckRollbackBase(
 // RollbackWrites returns the writes of a rollback. next builds each new entry from the live entry and the entry
 // to restore; nil means an absent key. ok is false if the rollback exceeds the limits of one revision.
 func RollbackWrites(
-	s *mvcc.Namespace,
+	ns *mvcc.Namespace,
 	f *logcmd.Rollback, release *mvcc.Release, j *mvcc.Journal, revision uint64,
 	next func(now, then *model.Entry) *model.Entry,
 ) (writes []mvcc.Write, ok bool) {
 	var keys iter.Seq[string]
-	source, to := s, f.To
+	source, to := ns, f.To
 	if release == nil {
-		keys = s.DiffCandidates(j, f.Prefix, f.Prefix, to, revision, model.MaxChangeSteps)
+		keys = ns.DiffCandidates(j, f.Prefix, f.Prefix, to, revision, model.MaxChangeSteps)
 	} else {
 		source, to = mvcc.ReleaseContent(release), release.Revision
-		keys = mvcc.UnionOfKeys(f.Prefix, "", &s.Entries, &source.Entries)
+		keys = mvcc.UnionOfKeys(f.Prefix, "", &ns.Entries, &source.Entries)
 	}
 	steps, size := 0, int64(0)
 	for key := range keys {
@@ -95,7 +95,7 @@ func RollbackWrites(
 		if steps > model.MaxChangeSteps {
 			return nil, false
 		}
-		now, then := s.Get(key), source.At(j, key, to)
+		now, then := ns.Get(key), source.At(j, key, to)
 		if model.SameContent(now, then) {
 			continue
 		}
@@ -109,6 +109,8 @@ func RollbackWrites(
 	return writes, true
 }
 
+// applyRollbackToRelease restores a prefix from a release. A newer release of the same name counts as absent,
+// because the proposer validated other values. On success, Result.Current is the release's revision.
 func (m *Machine) applyRollbackToRelease(f *logcmd.ReleaseRollback) model.Result {
 	r := mvcc.FindRelease(m.namespace(f.Namespace).AllReleases(), f.Release)
 	if r == nil || r.CreateRevision != f.CreateRevision || mvcc.CheckReleasePrefix(r, f.Namespace, f.Prefix) != nil {

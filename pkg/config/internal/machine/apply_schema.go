@@ -64,6 +64,7 @@ func (m *Machine) applyAttachSchema(f *logcmd.AttachSchema) model.Result {
 	return result
 }
 
+// applyDetachSchema removes the schema of a prefix, as a revision that changes no key.
 func (m *Machine) applyDetachSchema(f *logcmd.DetachSchema) model.Result {
 	at, old := m.namespace(f.Namespace).Schema(f.Prefix)
 	result := model.Result{Revision: m.revision}
@@ -84,7 +85,8 @@ func (m *Machine) applyDetachSchema(f *logcmd.DetachSchema) model.Result {
 	ns.Schemas = slices.Delete(slices.Clone(ns.Schemas), at, at+1)
 	ns.SchemaRevision = m.revision
 	if len(ns.Schemas) == 0 {
-		// A writer that finds no schema sends Validated 0, even if the namespace had schemas before.
+		// A writer that finds no schema reports schema revision 0, so SchemaRevision must return to 0 to match
+		// it.
 		ns.Schemas, ns.SchemaRevision = nil, 0
 	}
 	m.schemaBytes -= schemaQuotaBytes(old)

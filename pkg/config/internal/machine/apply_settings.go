@@ -23,6 +23,7 @@ func (m *Machine) applyPutSettings(f *logcmd.PutSettings) model.Result {
 		level = m.settings.FeatureLevel
 	}
 	if level > m.maxLevel {
+		// Newer members accept the level. Refusing it here would diverge from them, so this machine stops.
 		m.fault = m.unknownLevelError(level)
 		result.Outcome = model.OutcomeUnknownCommand
 		return result

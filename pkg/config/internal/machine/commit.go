@@ -7,6 +7,9 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config/internal/mvcc"
 )
 
+// In this file, to commit means to turn writes into a new revision of the store. Raft has already committed
+// their log entry. m.current describes that entry.
+
 // nextEntry returns the entry that a put creates at the next revision. old is the live entry, or nil if the key
 // is absent.
 func (m *Machine) nextEntry(old *model.Entry, key string, value []byte, mediaType string) *model.Entry {
@@ -51,6 +54,7 @@ func (m *Machine) commit(namespace, reason string, growth int64, writes ...mvcc.
 	ns := m.mutableNamespace(namespace)
 	m.bytes += growth
 	ns.Bytes += growth
+	// The namespace's new number of keys is added back after the loop.
 	m.keys -= ns.Entries.Len()
 	revision := &mvcc.PackedRevision{
 		Namespace: ns.Name, Reason: reason, Changes: make([]mvcc.PackedChange, len(writes)),
@@ -72,6 +76,7 @@ func (m *Machine) commit(namespace, reason string, growth int64, writes ...mvcc.
 		m.authors.RetainChange(c)
 		m.changes.Add(ns.Name, c.Key)
 		revision.Bytes += c.QuotaBytes()
+		// History may keep a large replaced value as a delta. It was charged at its full size above.
 		version := m.history.Compact(ns.Name, c.Before)
 		c.Before, c.Delta = version.Head, version.Delta
 	}
@@ -101,6 +106,7 @@ func (m *Machine) deleteIfEmpty(ns *mvcc.Namespace) {
 // changes.
 func (m *Machine) recordRevision(r *mvcc.PackedRevision) {
 	r.Number, r.TimeMillis, r.AgeMillis = m.revision, m.current.stamp.TimeMillis, m.history.AgeMillis
+	// From FloorLevel on, a revision without keys belongs to its command's namespace, and is pruned with it.
 	if len(r.Changes) == 0 && m.settings.FeatureLevel >= model.FloorLevel {
 		r.Namespace = m.current.namespace
 	}
@@ -130,7 +136,8 @@ func (c *contents) removeTombstone(ns *mvcc.Namespace, key string) mvcc.PackedEn
 	return tombstone
 }
 
-// authorID returns the ID of the current command's author. The caller must retain it.
+// authorID returns the ID of the current command's author, and assigns one to a new name. An anonymous author
+// has ID 0. IDs are reference-counted, so the caller must call Retain.
 func (m *Machine) authorID() uint64 {
 	id := m.authors.Ids[m.current.Author]
 	if id == 0 && m.current.Author != "" {

@@ -10,6 +10,9 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config/internal/model"
 )
 
+// An event describes a change to a channel, a schema or access rules, for the activity log. It has no storage of
+// its own: its fields are appended to the revision's reason (the writer's comment), and are pruned with it.
+
 const (
 	// eventSeparator precedes each stored field of an event. No reason, name or prefix has it.
 	eventSeparator = "\x00"
@@ -51,6 +54,7 @@ func DecodeReason(stored string) string {
 
 // DecodeEvent returns the event of a stored reason.
 func DecodeEvent(stored string) channel.Event {
+	// The fields are in attachEvent's order, and f[0] is the reason. f[7] holds the cause and any policy text.
 	f := strings.SplitN(stored, eventSeparator, 8)
 	if len(f) < 8 {
 		return channel.Event{}

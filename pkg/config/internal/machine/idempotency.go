@@ -41,10 +41,10 @@ type idempotencyRecord struct {
 // idempotencyKey is a client's key in a namespace.
 type idempotencyKey struct{ namespace, key string }
 
-func (k *idempotencyRecord) chargeBytes() int64 {
-	bytes := IdempotencyOverheadBytes + int64(len(k.name.namespace)+len(k.name.key))
-	if k.result.Txn != nil {
-		bytes += IdempotencyOperationBytes * int64(len(k.result.Txn.Operations))
+func (record *idempotencyRecord) chargeBytes() int64 {
+	bytes := IdempotencyOverheadBytes + int64(len(record.name.namespace)+len(record.name.key))
+	if record.result.Txn != nil {
+		bytes += IdempotencyOperationBytes * int64(len(record.result.Txn.Operations))
 	}
 	return bytes
 }
@@ -68,48 +68,48 @@ func newIdempotencyTable() idempotencyTable {
 }
 
 // isFull reports whether the limits forbid another record in a namespace.
-func (r *idempotencyTable) isFull(namespace string) bool {
-	return r.counts[namespace] >= MaxKeptResults || r.bytes >= MaxIdempotencyBytes
+func (t *idempotencyTable) isFull(namespace string) bool {
+	return t.counts[namespace] >= MaxKeptResults || t.bytes >= MaxIdempotencyBytes
 }
 
-func (r *idempotencyTable) add(k *idempotencyRecord) {
-	r.byIndex.Set(k.index, k)
-	r.byName[k.name] = k
-	r.counts[k.name.namespace]++
-	r.charge(k.name.namespace, k.chargeBytes())
+func (t *idempotencyTable) add(record *idempotencyRecord) {
+	t.byIndex.Set(record.index, record)
+	t.byName[record.name] = record
+	t.counts[record.name.namespace]++
+	t.charge(record.name.namespace, record.chargeBytes())
 }
 
 // charge adds bytes, which may be negative, to the total and to a namespace's share.
-func (r *idempotencyTable) charge(namespace string, bytes int64) {
-	r.bytes += bytes
-	r.frozenShares = nil
-	if share, _ := r.shares.Get(namespace); share+bytes == 0 {
-		r.shares.Delete(namespace)
+func (t *idempotencyTable) charge(namespace string, bytes int64) {
+	t.bytes += bytes
+	t.frozenShares = nil
+	if share, _ := t.shares.Get(namespace); share+bytes == 0 {
+		t.shares.Delete(namespace)
 	} else {
-		r.shares.Set(namespace, share+bytes)
+		t.shares.Set(namespace, share+bytes)
 	}
 }
 
-func (r *idempotencyTable) freezeShares() *btree.Map[string, int64] {
-	if r.frozenShares == nil {
-		r.frozenShares = r.shares.Copy()
+func (t *idempotencyTable) freezeShares() *btree.Map[string, int64] {
+	if t.frozenShares == nil {
+		t.frozenShares = t.shares.Copy()
 	}
-	return r.frozenShares
+	return t.frozenShares
 }
 
 // expire removes up to expirySteps records that are older than the idempotency window.
-func (r *idempotencyTable) expire(ageMillis, windowMillis uint64) {
+func (t *idempotencyTable) expire(ageMillis, windowMillis uint64) {
 	for range expirySteps {
-		index, oldest, ok := r.byIndex.Min()
+		index, oldest, ok := t.byIndex.Min()
 		if !ok || ageMillis-oldest.ageMillis <= windowMillis {
 			return
 		}
-		r.byIndex.Delete(index)
-		delete(r.byName, oldest.name)
-		r.charge(oldest.name.namespace, -oldest.chargeBytes())
-		r.counts[oldest.name.namespace]--
-		if r.counts[oldest.name.namespace] == 0 {
-			delete(r.counts, oldest.name.namespace)
+		t.byIndex.Delete(index)
+		delete(t.byName, oldest.name)
+		t.charge(oldest.name.namespace, -oldest.chargeBytes())
+		t.counts[oldest.name.namespace]--
+		if t.counts[oldest.name.namespace] == 0 {
+			delete(t.counts, oldest.name.namespace)
 		}
 	}
 }
@@ -131,7 +131,8 @@ func (m *Machine) applyWithMeta(index uint64, f *logcmd.WithMeta) model.Result {
 		return first.result
 	}
 	if f.Validated == logcmd.NeverValidated {
-		// The command only looks up a record. It must not run, even if it would write no value.
+		// The command only looks up a record, and there is none. It must not run, even if it would write no
+		// value. The proposer takes this outcome to mean that the write is not a retry.
 		return model.Result{Outcome: model.OutcomeSchemaRace, Revision: m.revision}
 	}
 	if m.idempotency.isFull(f.Namespace) {

@@ -49,9 +49,10 @@ type contents struct {
 	hash     Hash
 	// hashVersion is the HashVersion of the programs that computed hash, or 0 if they differed.
 	hashVersion uint32
-	bytes       int64
-	keys        int
-	settings    model.Settings
+	// bytes is the live size that the quota counts, and keys is the number of live keys.
+	bytes    int64
+	keys     int
+	settings model.Settings
 	// settingsRevision is the revision that last changed settings, or 0.
 	settingsRevision uint64
 	// configured counts the namespaces that have settings.
@@ -61,7 +62,8 @@ type contents struct {
 	// namespaces holds the namespaces that have anything, now or within history.
 	namespaces btree.Map[string, *mvcc.Namespace]
 	history    mvcc.History
-	scrub      scrubCursor
+	// scrub is the position of the scrub, which hashes the state slice by slice to detect corrupt memory.
+	scrub scrubCursor
 	// sessions holds the recent results of each proposing member, by member ID.
 	sessions map[uint64]*session
 	// idempotency holds the results of writes with an idempotency key.
@@ -98,7 +100,7 @@ type applyContext struct {
 	namespace string
 	// added counts the bytes that the entry has added to history.
 	added int64
-	// validated is the command's WriteMeta.Validated, or 0.
+	// validated is the revision against which the proposer validated the values (WriteMeta.Validated), or 0.
 	validated uint64
 	logcmd.Permit
 	// reason is stored with the revision: the writer's reason, followed by any event.

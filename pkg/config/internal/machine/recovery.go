@@ -6,8 +6,12 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config/internal/mvcc"
 )
 
+// After a forced recovery or the restore of a backup, clients may have seen revisions that this state lacks. The
+// store must not reuse their numbers for other content, so both operations make the revision jump far ahead.
+
 // applyRecover skips all revisions that lost members may have issued, and makes earlier history unreadable.
 func (m *Machine) applyRecover(f *logcmd.Recover) model.Result {
+	// The revision is at least the time in microseconds, which grows faster than any cluster writes.
 	next := max(m.revision+mvcc.RevisionGap, f.TimeMicros)
 	if next > model.MaxRevision {
 		// Only millions of recoveries can exhaust the revision numbers.
@@ -25,6 +29,7 @@ func (m *Machine) Reopen(timeMicros uint64) error {
 	if err := (&logcmd.Recover{TimeMicros: timeMicros}).Check(); err != nil {
 		return err
 	}
+	// Adding the idle time makes two restores of one backup start at different revisions.
 	next := max(m.revision+mvcc.RevisionGap+m.idleMicros(timeMicros), timeMicros)
 	if next > model.MaxRevision {
 		return model.Invalidf("revision", "%d leaves no room for a new cluster's revisions", m.revision)
@@ -33,6 +38,7 @@ func (m *Machine) Reopen(timeMicros uint64) error {
 	m.index++
 	m.current = applyContext{stamp: Stamp{TimeMillis: timeMicros / 1000}}
 	m.recordRevision(&mvcc.PackedRevision{Reason: mvcc.ReopenReason})
+	// The sessions deduplicated the proposals of the old cluster's members.
 	clear(m.sessions)
 	m.changes.Overflow()
 	return nil

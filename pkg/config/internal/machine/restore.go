@@ -14,10 +14,14 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config/internal/mvcc"
 )
 
+// This file reads a snapshot, which is a sequence of checksummed frames; snapshot.go describes the format. It
+// builds a new state, and replaces the old one only if the whole snapshot is valid.
+
 // errDiscarded is the fault of a state between Discard and the next restore.
 var errDiscarded = errors.New("this member is loading a snapshot; retry, or ask another member")
 
-// Discard frees the machine's contents. The machine has a fault until the next Restore.
+// Discard frees the machine's contents, for a member whose memory can't hold two states during a restore. The
+// machine has a fault, and so applies nothing, until the next Restore.
 func (m *Machine) Discard() {
 	m.contents = contents{
 		index: m.index, revision: m.revision, hash: m.hash, hashVersion: m.hashVersion,
@@ -45,6 +49,7 @@ func (m *Machine) Restore(r io.Reader, diverged bool) (rewound bool, err error) 
 	m.restores++
 	m.contents = *restored
 	m.fault = nil
+	// Make the next Freeze publish every namespace, and wake all watchers.
 	clear(m.dirty)
 	m.namespaces.Scan(func(name string, _ *mvcc.Namespace) bool {
 		m.dirty[name] = struct{}{}
@@ -56,7 +61,8 @@ func (m *Machine) Restore(r io.Reader, diverged bool) (rewound bool, err error) 
 
 // frameReader reads and validates a snapshot.
 type frameReader struct {
-	from     *bufio.Reader
+	from *bufio.Reader
+	// checksum is the CRC-32C of all bytes read so far.
 	checksum uint32
 	maxLevel uint64
 	// prelude and payload are buffers that each frame reuses.
@@ -86,24 +92,25 @@ func (r *frameReader) readContents() (*contents, error) {
 	if err := r.readSections(c); err != nil {
 		return nil, err
 	}
-	// Each iteration consumes a frame, so the loop ends. The cases enforce the order of the frames.
-	for previous, member := "", uint64(0); ; {
-		before := r.checksum
+	// Each iteration consumes a frame, so the loop ends. The cases enforce the order of the frames: sessions,
+	// idempotency records, namespaces, revisions. Sessions and namespaces must each be sorted.
+	for lastNamespace, lastMember := "", uint64(0); ; {
+		checksumBefore := r.checksum
 		kind, fields, err := r.readFrame()
 		if err != nil {
 			return nil, err
 		}
-		switch journal := len(r.revisions); {
-		case kind == frameSession && previous == "" && journal == 0 && c.idempotency.byIndex.Len() == 0:
-			if member, err = r.readSession(c, member, fields); err != nil {
+		switch revisions := len(r.revisions); {
+		case kind == frameSession && lastNamespace == "" && revisions == 0 && c.idempotency.byIndex.Len() == 0:
+			if lastMember, err = r.readSession(c, lastMember, fields); err != nil {
 				return nil, err
 			}
-		case kind == frameIdempotency && previous == "" && journal == 0:
+		case kind == frameIdempotency && lastNamespace == "" && revisions == 0:
 			if err := r.readIdempotencyRecord(c, fields); err != nil {
 				return nil, err
 			}
-		case kind == frameNamespace && journal == 0:
-			if previous, err = r.readNamespace(c, previous, fields); err != nil {
+		case kind == frameNamespace && revisions == 0:
+			if lastNamespace, err = r.readNamespace(c, lastNamespace, fields); err != nil {
 				return nil, err
 			}
 		case kind == frameRevision:
@@ -111,13 +118,14 @@ func (r *frameReader) readContents() (*contents, error) {
 				return nil, err
 			}
 		case kind == frameEnd:
-			return c, r.readEnd(c, before, fields)
+			return c, r.readEnd(c, checksumBefore, fields)
 		default:
 			return nil, fmt.Errorf("%w: a frame of kind %q where another belongs", model.ErrBadSnapshot, kind)
 		}
 	}
 }
 
+// readHeader reads and checks the header and the settings.
 func (r *frameReader) readHeader(c *contents) error {
 	var header headerFields
 	if err := r.expect(frameHeader, &header); err != nil {
@@ -138,6 +146,7 @@ func (r *frameReader) readHeader(c *contents) error {
 	c.history.AgeMillis, c.history.Oldest = header.AgeMillis, header.Oldest
 	c.scrub = scrubCursor{header.ScrubPart, header.ScrubNamespace, header.ScrubKey, header.ScrubAt}
 	copy(c.hash[:], header.Hash)
+	// The hash of another version can't be compared with other members' hashes, so hashVersion then stays 0.
 	if header.HashVersion == HashVersion {
 		c.hashVersion = HashVersion
 	}

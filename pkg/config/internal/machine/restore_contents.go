@@ -11,6 +11,10 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config/internal/mvcc"
 )
 
+// This file reads a snapshot's namespaces and its end frame. A namespace's frame announces how many frames of
+// schemas and entries follow. Its releases and channels come earlier in the snapshot, and are pending until
+// then.
+
 // readNamespace reads the entries of the namespace that fields announces and returns
 // its name, which must come after previous.
 func (r *frameReader) readNamespace(c *contents, previous string, fields []byte) (string, error) {
@@ -21,15 +25,15 @@ func (r *frameReader) readNamespace(c *contents, previous string, fields []byte)
 	if err := model.CheckNamespace(announced.Name); err != nil {
 		return "", fmt.Errorf("%w: %w", model.ErrBadSnapshot, err)
 	}
-	set := announced.SettingsRevision != 0
-	if announced.Name <= previous || announced.SettingsRevision > c.revision || set != (announced.QuotaBytes > 0) {
+	hasSettings := announced.SettingsRevision != 0
+	if announced.Name <= previous || announced.SettingsRevision > c.revision || hasSettings != (announced.QuotaBytes > 0) {
 		return "", fmt.Errorf("%w: namespace %q with %d keys and settings of revision %d follows %q",
 			model.ErrBadSnapshot, announced.Name, announced.Keys, announced.SettingsRevision, previous)
 	}
 	ns := mvcc.NewNamespace(announced.Name)
 	ns.Settings, ns.SettingsRevision =
 		model.NamespaceSettings{QuotaBytes: announced.QuotaBytes}, announced.SettingsRevision
-	if set {
+	if hasSettings {
 		c.configured++
 	}
 	if err := r.readSchemas(c, ns, announced.Schemas, announced.SchemaRevision); err != nil {
@@ -99,6 +103,7 @@ func readEntry(fields []byte, revision uint64) (key string, entry mvcc.PackedEnt
 	u, ok := entry.Unpack()
 	switch {
 	case !ok:
+	// Version 0 is a tombstone, which has no content.
 	case u.Version == 0:
 		ok = u.CreateRevision == 0 && u.ModRevision > 0 && len(u.Value) == 0 && len(u.MediaType) == 0
 	default:

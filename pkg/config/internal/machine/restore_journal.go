@@ -11,6 +11,10 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config/internal/mvcc"
 )
 
+// This file restores the journal, the list of past revisions. A snapshot stores a change with only the entry
+// that it replaced (Before). The entry that it wrote (After) is stored as a live entry, or as the Before of the
+// key's next change. Linking finds each After again, and so checks that history is consistent.
+
 // readRevision reads a revision of the journal with its changes.
 func (r *frameReader) readRevision(c *contents, fields []byte) error {
 	in := codec.Reader{Rest: fields}
@@ -20,12 +24,14 @@ func (r *frameReader) readRevision(c *contents, fields []byte) error {
 	if ns != nil {
 		namespace = ns.Name // One copy of a name is enough.
 	}
+	// A revision that changes keys needs an existing namespace. Any other may name one only from FloorLevel on.
 	validNamespace := ns != nil
 	if changes == 0 {
 		validNamespace = namespace == "" || (c.settings.FeatureLevel >= model.FloorLevel &&
 			model.CheckNamespace(namespace) == nil)
 	}
 	var author, last uint64
+	// The author's ID is optional, and is never written as 0.
 	if len(in.Rest) > 0 {
 		author = in.Uvarint()
 		in.Malformed = in.Malformed || author == 0
@@ -158,6 +164,7 @@ func (l *linker) link(ns *mvcc.Namespace, key string, p mvcc.PackedEntry) error 
 	}
 	u, _ := p.Unpack()
 	at, found := findRevision(l.revisions, u.ModRevision)
+	// A revision up to the namespace's floor (its oldest readable revision) may have been pruned.
 	if !found && u.ModRevision <= l.history.Floors.Get(ns.Name) {
 		return nil
 	}
@@ -169,6 +176,8 @@ func (l *linker) link(ns *mvcc.Namespace, key string, p mvcc.PackedEntry) error 
 	change := &l.revisions[at].Changes[u.ChangeIndex]
 	_, replaced := l.replaced[change]
 	switch {
+	// The change must have p's key, and no other entry may have been linked to it. A tombstone (version 0) must
+	// equal the one that readChange rebuilt.
 	case change.Key != key, replaced, u.Version > 0 && change.After != nil, u.Version == 0 &&
 		!bytes.Equal(change.After, p):
 		return fmt.Errorf("%w: change %d of revision %d, of key %q, didn't make an entry of key %q",

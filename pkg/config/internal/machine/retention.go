@@ -6,6 +6,10 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config/internal/mvcc"
 )
 
+// This file prunes history after each log entry. A floor is the oldest readable revision: History.Oldest for all
+// namespaces, and History.Floors for single ones. A share is a namespace's part of history. A purge is a user's
+// request to remove all history of one namespace.
+
 // PurgeSteps replaces mvcc.PruneSteps during a purge. It is larger, because a user is waiting.
 const PurgeSteps = 4096
 
@@ -23,6 +27,8 @@ func (m *Machine) prune() {
 		if !ok {
 			break
 		}
+		// Raise the floor of all namespaces, or of only r's. The revision of a restored backup (EndsGap) counts
+		// for all, because only that revision marks the numbers before it as skipped.
 		if !namespaceOnly || r.EndsGap() {
 			h.Oldest = max(h.Oldest, r.Number)
 		} else if r.Number > h.Floors.Get(r.Namespace()) {
@@ -40,18 +46,21 @@ func (m *Machine) prune() {
 // nextToPrune returns the revision to prune next, which is the oldest of its namespace. namespaceOnly reports
 // that only this namespace's floor (its oldest readable revision) rises.
 func (m *Machine) nextToPrune() (r mvcc.Revision, namespaceOnly, ok bool) {
-	h, set := &m.history, &m.settings
+	h, settings := &m.history, &m.settings
 	first, ok := h.Journal.First()
 	if !ok {
 		return first, false, false
 	}
-	full := h.Bytes > set.HistoryBytes
-	aged := uint64(h.Journal.Length) > set.HistoryRevisions && h.AgeMillis-first.AgeMillis > set.HistoryAgeMillis
+	full := h.Bytes > settings.HistoryBytes
+	aged := uint64(h.Journal.Length) > settings.HistoryRevisions && h.AgeMillis-first.AgeMillis > settings.HistoryAgeMillis
 	var share mvcc.HistoryShare
+	// A pending purge goes first. Next is the journal's first revision, if it is unreadable or too old. Above
+	// the size limit, the namespace with the most history loses a revision; below FloorLevel, the store's oldest
+	// goes.
 	switch namespace, purging := h.Purge.Namespaces.Min(); {
 	case purging:
 		share, _ = h.Shares.ByName.Get(namespace)
-	case first.Number <= h.Oldest, aged, full && set.FeatureLevel < model.FloorLevel:
+	case first.Number <= h.Oldest, aged, full && settings.FeatureLevel < model.FloorLevel:
 		return first, false, true
 	case full:
 		share, _ = h.Shares.BySize.Max()
@@ -85,8 +94,9 @@ func (m *Machine) dropTombstones(first mvcc.Revision) {
 	m.deleteIfEmpty(ns)
 }
 
-// applyPurge raises the floor to the namespace's last revision rather than the store's. So a
-// reader who has seen that revision is not disturbed.
+// applyPurge makes a namespace's history unreadable at once, and leaves its removal to prune. It raises the
+// floor to the namespace's last revision rather than the store's, so a reader who has seen that revision is not
+// disturbed.
 func (m *Machine) applyPurge(f *logcmd.Purge) model.Result {
 	h := &m.history
 	if share, ok := h.Shares.ByName.Get(f.Namespace); ok {
@@ -98,8 +108,9 @@ func (m *Machine) applyPurge(f *logcmd.Purge) model.Result {
 	return model.Result{Outcome: model.OutcomeApplied, Revision: m.revision, Current: h.Floor(f.Namespace)}
 }
 
-// endPurge records that the state lacks all purged history. Snapshots hold the scrub's cursor,
-// which may name a purged key. Without it, the scrub repeats its namespace, revision or release.
+// endPurge records that the state lacks all purged history. It also clears the key in the cursor of the scrub
+// (the periodic hashing of the state), because snapshots hold that cursor, and it may name a purged key. The
+// scrub then repeats its current namespace, revision or release.
 func (m *Machine) endPurge() {
 	m.history.Purge.Index = m.index
 	if m.settings.FeatureLevel >= model.ScrubResetLevel {

@@ -6,6 +6,10 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config/internal/mvcc"
 )
 
+// The scrub detects corrupt memory. At fixed log indexes, every member adds the same slice of its state to the
+// state hash, so a member whose state differs gets another hash. A round covers the whole state, part by part.
+// Each hash method resumes at the cursor, and stops when the slice is full.
+
 const (
 	// ScrubInterval is the number of log indexes between scrub steps. Each step adds a slice
 	// of the state's contents to the hash.
@@ -64,23 +68,23 @@ type scrubber struct {
 // A full store of 256 MiB takes 256 slices, or 512 with the smallest entries. History of that size takes as many
 // again. Sessions are skipped: their results were already hashed, and are soon replaced.
 func (m *Machine) scrubSlice() {
-	b := scrubber{Machine: m}
+	s := scrubber{Machine: m}
 	m.scratch = m.scratch[:0]
 	for {
 		switch m.scrub.part {
 		case scrubLive:
-			b.hashLive()
+			s.hashLive()
 		case scrubRules:
-			b.hashRules()
+			s.hashRules()
 		case scrubJournal:
-			b.hashJournal()
+			s.hashJournal()
 		case scrubIdempotency:
-			b.hashIdempotencyRecords()
+			s.hashIdempotencyRecords()
 		default:
-			sections[m.scrub.part-scrubSections].scrub(&b)
+			sections[m.scrub.part-scrubSections].scrub(&s)
 		}
-		b.flush()
-		if !b.hasBudget() {
+		s.flush()
+		if !s.hasBudget() {
 			return
 		}
 		m.scrub.part++
@@ -93,147 +97,150 @@ func (m *Machine) scrubSlice() {
 }
 
 // hasBudget reports whether the slice is still below its limits.
-func (b *scrubber) hasBudget() bool { return b.items < scrubItems && b.size < scrubBytes }
+func (s *scrubber) hasBudget() bool { return s.items < scrubItems && s.size < scrubBytes }
 
 // advance counts a hashed item and moves the cursor to it. It reports whether the slice may continue.
-func (b *scrubber) advance(to scrubCursor, bytes int) bool {
-	b.flush()
-	to.part = b.scrub.part
-	b.scrub = to
-	b.items++
-	b.size += bytes
-	return b.hasBudget()
+func (s *scrubber) advance(to scrubCursor, bytes int) bool {
+	s.flush()
+	to.part = s.scrub.part
+	s.scrub = to
+	s.items++
+	s.size += bytes
+	return s.hasBudget()
 }
 
-func (b *scrubber) hashLive() {
-	from := b.scrub
-	b.namespaces.Ascend(from.namespace, func(name string, ns *mvcc.Namespace) bool {
+func (s *scrubber) hashLive() {
+	from := s.scrub
+	s.namespaces.Ascend(from.namespace, func(name string, ns *mvcc.Namespace) bool {
 		if ns.Entries.Len() == 0 {
-			return b.advance(scrubCursor{namespace: name}, 0)
+			return s.advance(scrubCursor{namespace: name}, 0)
 		}
 		start := ""
 		if name == from.namespace && from.key != "" {
 			start = from.key + "\x00"
 		}
 		ns.Entries.Ascend(start, func(key string, p mvcc.PackedEntry) bool {
-			b.addTexts(name, key)
-			b.addBytes(p)
-			return b.advance(scrubCursor{namespace: name, key: key}, len(p))
+			s.addTexts(name, key)
+			s.addBytes(p)
+			return s.advance(scrubCursor{namespace: name, key: key}, len(p))
 		})
-		return b.hasBudget()
+		return s.hasBudget()
 	})
 }
 
-func (b *scrubber) hashRules() {
-	from := b.scrub
+func (s *scrubber) hashRules() {
+	from := s.scrub
 	if from.namespace == "" {
-		set := &b.settings
-		b.addNumbers(uint64(set.QuotaBytes), set.HistoryAgeMillis, set.HistoryRevisions, uint64(set.HistoryBytes),
-			set.IdempotencyWindowMillis, set.FeatureLevel, b.settingsRevision)
+		settings := &s.settings
+		s.addNumbers(uint64(settings.QuotaBytes), settings.HistoryAgeMillis,
+			settings.HistoryRevisions, uint64(settings.HistoryBytes),
+			settings.IdempotencyWindowMillis, settings.FeatureLevel, s.settingsRevision)
 	}
-	b.namespaces.Ascend(from.namespace, func(name string, ns *mvcc.Namespace) bool {
+	s.namespaces.Ascend(from.namespace, func(name string, ns *mvcc.Namespace) bool {
+		// done counts the namespace's hashed items: its settings, and then each schema.
 		done := uint64(0)
 		if name == from.namespace {
 			done = from.at
 		}
 		if done == 0 {
-			b.addNumbers(uint64(ns.Settings.QuotaBytes), ns.SettingsRevision, ns.SchemaRevision, uint64(len(ns.Schemas)))
-			b.addTexts(name)
+			s.addNumbers(uint64(ns.Settings.QuotaBytes), ns.SettingsRevision, ns.SchemaRevision, uint64(len(ns.Schemas)))
+			s.addTexts(name)
 			done++
-			b.advance(scrubCursor{namespace: name, at: done}, 0)
+			s.advance(scrubCursor{namespace: name, at: done}, 0)
 		}
-		for b.hasBudget() && done <= uint64(len(ns.Schemas)) {
+		for s.hasBudget() && done <= uint64(len(ns.Schemas)) {
 			a := ns.Schemas[done-1]
-			b.addNumbers(a.Revision, a.TimeMillis)
-			b.addTexts(a.Prefix)
-			b.addBytes(a.Document)
+			s.addNumbers(a.Revision, a.TimeMillis)
+			s.addTexts(a.Prefix)
+			s.addBytes(a.Document)
 			done++
-			b.advance(scrubCursor{namespace: name, at: done}, len(a.Document))
+			s.advance(scrubCursor{namespace: name, at: done}, len(a.Document))
 		}
-		return b.hasBudget()
+		return s.hasBudget()
 	})
 }
 
-func (b *scrubber) hashJournal() {
-	from := b.scrub
-	for r := range b.history.Journal.From(from.at) {
+func (s *scrubber) hashJournal() {
+	from := s.scrub
+	for r := range s.history.Journal.From(from.at) {
 		done := 0
 		if r.Number == from.at && from.key != "" {
 			done = 1 + r.IndexOf(from.key)
 		} else {
-			b.addNumbers(r.Number, r.TimeMillis, r.AgeMillis, uint64(r.Changes))
-			b.addTexts(r.Reason(), r.Namespace())
+			s.addNumbers(r.Number, r.TimeMillis, r.AgeMillis, uint64(r.Changes))
+			s.addTexts(r.Reason(), r.Namespace())
 			if r.Author != 0 {
-				b.addNumbers(r.Author)
+				s.addNumbers(r.Author)
 			}
 		}
+		// The last change is hashed after the loop, because it moves the cursor to the next revision.
 		for ; done < r.Changes-1; done++ {
-			if !b.advance(scrubCursor{at: r.Number, key: r.Key(done)}, b.hashChange(r, done)) {
+			if !s.advance(scrubCursor{at: r.Number, key: r.Key(done)}, s.hashChange(r, done)) {
 				return
 			}
 		}
 		size := 0
 		if done < r.Changes {
-			size = b.hashChange(r, done)
+			size = s.hashChange(r, done)
 		}
-		if !b.advance(scrubCursor{at: r.Number + 1}, size) {
+		if !s.advance(scrubCursor{at: r.Number + 1}, size) {
 			return
 		}
 	}
 }
 
 // hashChange hashes a change and the entry that it replaced. It returns that entry's size.
-func (b *scrubber) hashChange(r mvcc.Revision, changeIndex int) int {
+func (s *scrubber) hashChange(r mvcc.Revision, changeIndex int) int {
 	before := r.Before(changeIndex)
-	b.addTexts(r.Key(changeIndex))
-	b.addBytes(before)
+	s.addTexts(r.Key(changeIndex))
+	s.addBytes(before)
 	if r.Deleted(changeIndex) {
-		b.addBytes(b.namespace(r.Namespace()).Written(&b.history.Journal, r, changeIndex))
+		s.addBytes(s.namespace(r.Namespace()).Written(&s.history.Journal, r, changeIndex))
 	} else {
-		b.addNumbers(r.Number) // The written entry is hashed as a live entry, or with the change that replaced it.
+		s.addNumbers(r.Number) // The written entry is hashed as a live entry, or with the change that replaced it.
 	}
 	return len(before)
 }
 
-func (b *scrubber) hashIdempotencyRecords() {
-	b.contents.idempotency.byIndex.Ascend(b.scrub.at+1, func(index uint64, k *idempotencyRecord) bool {
+func (s *scrubber) hashIdempotencyRecords() {
+	s.contents.idempotency.byIndex.Ascend(s.scrub.at+1, func(index uint64, k *idempotencyRecord) bool {
 		r := &k.result
-		b.addNumbers(k.index, k.ageMillis, packOutcome(*r), r.Revision, r.Current, r.CreateRevision, r.Version)
-		b.addTexts(k.name.namespace, k.name.key)
-		b.addBytes(k.fingerprint[:])
+		s.addNumbers(k.index, k.ageMillis, packOutcome(*r), r.Revision, r.Current, r.CreateRevision, r.Version)
+		s.addTexts(k.name.namespace, k.name.key)
+		s.addBytes(k.fingerprint[:])
 		if r.Txn != nil {
-			b.addBytes(encodeTxnResult(r.Txn, nil))
+			s.addBytes(encodeTxnResult(r.Txn, nil))
 		}
-		return b.advance(scrubCursor{at: index}, int(k.chargeBytes()))
+		return s.advance(scrubCursor{at: index}, int(k.chargeBytes()))
 	})
 }
 
 // addNumbers adds numbers to the hash.
-func (b *scrubber) addNumbers(numbers ...uint64) {
+func (s *scrubber) addNumbers(numbers ...uint64) {
 	for _, n := range numbers {
-		b.scratch = binary.BigEndian.AppendUint64(b.scratch, n)
+		s.scratch = binary.BigEndian.AppendUint64(s.scratch, n)
 	}
 }
 
 // addTexts adds texts, each with its length in front.
-func (b *scrubber) addTexts(texts ...string) {
+func (s *scrubber) addTexts(texts ...string) {
 	for _, t := range texts {
-		b.addNumbers(uint64(len(t)))
-		b.scratch = append(b.scratch, t...)
+		s.addNumbers(uint64(len(t)))
+		s.scratch = append(s.scratch, t...)
 	}
 }
 
 // addBytes adds bytes, with their length in front.
-func (b *scrubber) addBytes(bytes []byte) {
-	b.addNumbers(uint64(len(bytes)))
-	b.flush()
+func (s *scrubber) addBytes(bytes []byte) {
+	s.addNumbers(uint64(len(bytes)))
+	s.flush()
 	if len(bytes) > 0 {
-		b.hasher.Write(bytes)
+		s.hasher.Write(bytes)
 	}
 }
 
 // flush writes the buffered bytes to the hasher.
-func (b *scrubber) flush() {
-	b.hasher.Write(b.scratch)
-	b.scratch = b.scratch[:0]
+func (s *scrubber) flush() {
+	s.hasher.Write(s.scratch)
+	s.scratch = s.scratch[:0]
 }

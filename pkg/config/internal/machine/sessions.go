@@ -39,6 +39,7 @@ func (o Origin) valid() bool {
 // their number and size are bounded. A session takes 48 bytes for each concurrent proposal, so at most 384 KiB,
 // plus 24 bytes for each operation of a transaction.
 type session struct {
+	// boot is the member's latest Origin.Boot, and answered is the highest Origin.Answered since then.
 	boot     uint64
 	answered uint64
 	// lastIndex is the index of the last entry that came from the member.
@@ -57,6 +58,8 @@ func (m *Machine) executeOnce(index uint64, from Origin, command []byte) model.R
 		return model.Result{Outcome: model.OutcomeMalformed, Revision: m.revision}
 	}
 	sess := m.session(from)
+	// No caller waits for this proposal: its member has restarted, or has answered it. It may be a duplicate
+	// whose result is gone, so it must not run.
 	if from.Boot < sess.boot || (from.Boot == sess.boot && from.Sequence <= sess.answered) {
 		sess.lastIndex = index
 		return model.Result{Outcome: model.OutcomeForgotten, Revision: m.revision}
@@ -100,49 +103,49 @@ func (m *Machine) session(from Origin) *session {
 }
 
 // result returns the result of a sequence above answered, or the zero Result if there is none.
-func (o *session) result(sequence uint64) model.Result {
-	if sequence-o.answered > uint64(len(o.results)) {
+func (s *session) result(sequence uint64) model.Result {
+	if sequence-s.answered > uint64(len(s.results)) {
 		return model.Result{}
 	}
-	return o.results[sequence%uint64(len(o.results))]
+	return s.results[sequence%uint64(len(s.results))]
 }
 
 // storeResult stores the result of a sequence above answered.
-func (o *session) storeResult(sequence uint64, result model.Result) {
-	o.reserve(sequence)
-	o.results[sequence%uint64(len(o.results))] = result
+func (s *session) storeResult(sequence uint64, result model.Result) {
+	s.reserve(sequence)
+	s.results[sequence%uint64(len(s.results))] = result
 }
 
 // reserve makes room for the results up to a sequence.
-func (o *session) reserve(sequence uint64) {
-	length := max(uint64(len(o.results)), 8)
-	for sequence-o.answered > length {
+func (s *session) reserve(sequence uint64) {
+	length := max(uint64(len(s.results)), 8)
+	for sequence-s.answered > length {
 		length *= 2
 	}
-	if length == uint64(len(o.results)) {
+	if length == uint64(len(s.results)) {
 		return
 	}
-	old := o.results
-	o.results = make([]model.Result, length)
+	old := s.results
+	s.results = make([]model.Result, length)
 	for i := range uint64(len(old)) {
-		at := o.answered + 1 + i
-		o.results[at%length] = old[at%uint64(len(old))]
+		at := s.answered + 1 + i
+		s.results[at%length] = old[at%uint64(len(old))]
 	}
 }
 
 // forget drops the results up to answered.
-func (o *session) forget(answered uint64) {
-	if answered <= o.answered {
+func (s *session) forget(answered uint64) {
+	if answered <= s.answered {
 		return
 	}
-	if answered-o.answered >= uint64(len(o.results)) {
-		clear(o.results)
+	if answered-s.answered >= uint64(len(s.results)) {
+		clear(s.results)
 	} else {
-		for at := o.answered + 1; at <= answered; at++ {
-			o.results[at%uint64(len(o.results))] = model.Result{}
+		for at := s.answered + 1; at <= answered; at++ {
+			s.results[at%uint64(len(s.results))] = model.Result{}
 		}
 	}
-	o.answered = answered
+	s.answered = answered
 }
 
 // frozenSession is a copy of a session for a snapshot.

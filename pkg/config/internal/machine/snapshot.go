@@ -99,7 +99,8 @@ type (
 		Member   uint64
 		Boot     uint64
 		Answered uint64
-		Used     uint64
+		// Used is the index of the member's last log entry.
+		Used uint64
 		// Results is the output of encodeResults.
 		Results []byte
 		// Txns is the number of results of transactions that follow.
@@ -122,7 +123,8 @@ type (
 		SchemaRevision uint64
 	}
 	endFields struct {
-		Sessions   uint64
+		Sessions uint64
+		// Kept is the number of idempotency records.
 		Kept       uint64
 		Namespaces uint64
 		Keys       uint64
@@ -192,11 +194,11 @@ func (s *Snapshot) write(out *frameWriter) error {
 	}); err != nil {
 		return err
 	}
-	set := &s.view.Settings
+	settings := &s.view.Settings
 	if err := out.writeFrame(frameSettings, &settingsFrameFields{
-		Revision: s.view.SettingsRevision, QuotaBytes: set.QuotaBytes, HistoryAgeMillis: set.HistoryAgeMillis,
-		HistoryRevisions: set.HistoryRevisions, HistoryBytes: set.HistoryBytes,
-		IdempotencyWindowMillis: set.IdempotencyWindowMillis,
+		Revision: s.view.SettingsRevision, QuotaBytes: settings.QuotaBytes, HistoryAgeMillis: settings.HistoryAgeMillis,
+		HistoryRevisions: settings.HistoryRevisions, HistoryBytes: settings.HistoryBytes,
+		IdempotencyWindowMillis: settings.IdempotencyWindowMillis,
 	}); err != nil {
 		return err
 	}

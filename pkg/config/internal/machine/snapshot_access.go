@@ -7,6 +7,9 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config/internal/model"
 )
 
+// This file writes and reads the access documents in a snapshot. It also hashes them for the scrub, which adds
+// the state to the state hash slice by slice, to detect corrupt memory. Each slice resumes at a cursor.
+
 // accessFrameFields is the frame of an access document.
 type accessFrameFields struct {
 	Namespace string
@@ -41,8 +44,8 @@ func (r *frameReader) readAccess(c *contents, section sectionFields) error {
 		if err != nil {
 			return fmt.Errorf("%w: %w", model.ErrBadSnapshot, err)
 		}
-		last, _, follows := c.access.Documents.Max()
-		if (follows && f.Namespace <= last) || f.Revision == 0 ||
+		last, _, hasPrevious := c.access.Documents.Max()
+		if (hasPrevious && f.Namespace <= last) || f.Revision == 0 ||
 			f.Revision > section.Revision || !c.access.fits(f.Namespace, d) {
 			return fmt.Errorf("%w: the access document of %q, revision %d of %d, is out of order or over the limits",
 				model.ErrBadSnapshot, f.Namespace, f.Revision, section.Revision)
@@ -53,16 +56,17 @@ func (r *frameReader) readAccess(c *contents, section sectionFields) error {
 	return nil
 }
 
-// hashAccessDocuments hashes the documents. The cursor's at is 1 after the first.
-func (b *scrubber) hashAccessDocuments() {
-	from := b.scrub.namespace
-	if b.scrub.at != 0 {
+// hashAccessDocuments hashes the documents after the cursor. The store's document has the empty name, so the
+// cursor's at tells "not started" (0) from "resume after this name" (1).
+func (s *scrubber) hashAccessDocuments() {
+	from := s.scrub.namespace
+	if s.scrub.at != 0 {
 		from += "\x00"
 	}
-	b.addNumbers(b.access.revision, uint64(b.access.bytes))
-	b.access.Documents.Ascend(from, func(namespace string, d *logcmd.StoredAccess) bool {
-		b.addNumbers(d.Revision)
-		b.addTexts(namespace, d.Encoded)
-		return b.advance(scrubCursor{namespace: namespace, at: 1}, len(d.Encoded))
+	s.addNumbers(s.access.revision, uint64(s.access.bytes))
+	s.access.Documents.Ascend(from, func(namespace string, d *logcmd.StoredAccess) bool {
+		s.addNumbers(d.Revision)
+		s.addTexts(namespace, d.Encoded)
+		return s.advance(scrubCursor{namespace: namespace, at: 1}, len(d.Encoded))
 	})
 }

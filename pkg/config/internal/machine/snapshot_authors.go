@@ -7,6 +7,10 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config/internal/mvcc"
 )
 
+// This file writes and reads the authors in a snapshot: the writers' names, to which entries refer by ID. It
+// also hashes them for the scrub, which adds the state to the state hash slice by slice, to detect corrupt
+// memory. Each slice resumes at a cursor.
+
 // authorFields is the frame of an author.
 type authorFields struct {
 	ID   uint64
@@ -38,6 +42,7 @@ func (r *frameReader) readAuthors(c *contents, section sectionFields) error {
 		if err := r.expect(frameAuthor, &f); err != nil {
 			return err
 		}
+		// IDs must ascend, and names must be unique.
 		last, _, _ := c.authors.Names.Max()
 		if f.ID <= last || f.ID > mvcc.MaxAuthorID || f.Name == "" || len(f.Name) > model.MaxAuthorBytes ||
 			c.authors.Ids[f.Name] != 0 {
@@ -48,10 +53,10 @@ func (r *frameReader) readAuthors(c *contents, section sectionFields) error {
 	return nil
 }
 
-func (b *scrubber) hashAuthorNames() {
-	b.authors.Names.Ascend(b.scrub.at+1, func(id uint64, a *mvcc.Author) bool {
-		b.addNumbers(id, a.Uses)
-		b.addTexts(a.Name)
-		return b.advance(scrubCursor{at: id}, len(a.Name))
+func (s *scrubber) hashAuthorNames() {
+	s.authors.Names.Ascend(s.scrub.at+1, func(id uint64, a *mvcc.Author) bool {
+		s.addNumbers(id, a.Uses)
+		s.addTexts(a.Name)
+		return s.advance(scrubCursor{at: id}, len(a.Name))
 	})
 }

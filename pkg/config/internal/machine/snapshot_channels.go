@@ -9,6 +9,9 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config/internal/mvcc"
 )
 
+// This file writes and reads the channels in a snapshot. It also hashes them for the scrub, which adds the state
+// to the state hash slice by slice, to detect corrupt memory. Each slice resumes at a cursor.
+
 func (s *Snapshot) writeChannels(out *frameWriter) error {
 	count := uint64(0)
 	for range s.view.allChannels {
@@ -18,6 +21,7 @@ func (s *Snapshot) writeChannels(out *frameWriter) error {
 		return err
 	}
 	for namespace, c := range s.view.allChannels {
+		// The frame reuses the command's layout. IfRevision holds the channel's own revision.
 		if err := out.writeFrame(frameChannel, &logcmd.SetChannel{
 			Namespace: namespace, Name: c.Name, IfRevision: c.Revision, Record: channel.Encode(c),
 		}); err != nil {
@@ -57,6 +61,7 @@ func (r *frameReader) readChannels(c *contents, section sectionFields) error {
 	return nil
 }
 
+// attachChannels moves a namespace's pending channels into it, and charges them to its quota.
 func (r *frameReader) attachChannels(ns *mvcc.Namespace) {
 	ns.Channels = r.pendingChannels[ns.Name]
 	delete(r.pendingChannels, ns.Name)
@@ -66,16 +71,16 @@ func (r *frameReader) attachChannels(ns *mvcc.Namespace) {
 }
 
 // hashChannels hashes the channels, a whole namespace at a time.
-func (b *scrubber) hashChannels() {
-	b.namespaces.Ascend(model.NextKey(b.scrub.namespace), func(name string, ns *mvcc.Namespace) bool {
+func (s *scrubber) hashChannels() {
+	s.namespaces.Ascend(model.NextKey(s.scrub.namespace), func(name string, ns *mvcc.Namespace) bool {
 		size := 0
 		for _, c := range ns.Channels {
 			record := channel.Encode(c)
-			b.addNumbers(c.Revision)
-			b.addTexts(name, c.Name)
-			b.addBytes(record)
+			s.addNumbers(c.Revision)
+			s.addTexts(name, c.Name)
+			s.addBytes(record)
 			size += len(record)
 		}
-		return b.advance(scrubCursor{namespace: name}, size)
+		return s.advance(scrubCursor{namespace: name}, size)
 	})
 }

@@ -7,6 +7,10 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config/internal/mvcc"
 )
 
+// This file writes and reads the namespaces' floors and the last purge of history in a snapshot. It also hashes
+// them for the scrub, which adds the state to the state hash slice by slice, to detect corrupt memory. Each
+// slice resumes at a cursor.
+
 // floorFields is the frame of a namespace's floor, its oldest readable revision.
 type floorFields struct {
 	Namespace string
@@ -15,7 +19,8 @@ type floorFields struct {
 
 // purgeFrameFields is the first frame of the floors' section.
 type purgeFrameFields struct {
-	// Index is Purged.Index.
+	// Index is the log index at which the last purge ended, or 0. The section's frame holds the purge's
+	// revision.
 	Index uint64
 }
 
@@ -53,10 +58,11 @@ func (r *frameReader) readFloors(c *contents, section sectionFields) error {
 		if err := r.expect(frameFloor, &f); err != nil {
 			return err
 		}
-		last, _, follows := h.Floors.ByName.Max()
+		// Names must ascend. Each floor is a revision of its own namespace, so no two floors are equal.
+		last, _, hasPrevious := h.Floors.ByName.Max()
 		_, taken := h.Floors.ByRevision.Get(f.Revision)
-		if (follows && f.Namespace <= last) || (f.Namespace != "" && model.CheckNamespace(f.Namespace) != nil) || taken ||
-			f.Revision == 0 || f.Revision > c.revision {
+		if (hasPrevious && f.Namespace <= last) || (f.Namespace != "" && model.CheckNamespace(f.Namespace) != nil) ||
+			taken || f.Revision == 0 || f.Revision > c.revision {
 			return fmt.Errorf("%w: floor %d of %.80q follows that of %q in a store of revision %d",
 				model.ErrBadSnapshot, f.Revision, f.Namespace, last, c.revision)
 		}
@@ -65,14 +71,16 @@ func (r *frameReader) readFloors(c *contents, section sectionFields) error {
 	return nil
 }
 
-func (b *scrubber) hashFloors() {
-	h := &b.history
-	if b.scrub.at == 0 {
-		b.addNumbers(h.Purge.Revision, h.Purge.Index)
+// hashFloors hashes the last purge, and then the floors in ascending order. The cursor's at is the last hashed
+// floor.
+func (s *scrubber) hashFloors() {
+	h := &s.history
+	if s.scrub.at == 0 {
+		s.addNumbers(h.Purge.Revision, h.Purge.Index)
 	}
-	h.Floors.ByRevision.Ascend(b.scrub.at+1, func(floor uint64, namespace string) bool {
-		b.addNumbers(floor, h.Floors.Get(namespace))
-		b.addTexts(namespace)
-		return b.advance(scrubCursor{at: floor}, len(namespace))
+	h.Floors.ByRevision.Ascend(s.scrub.at+1, func(floor uint64, namespace string) bool {
+		s.addNumbers(floor, h.Floors.Get(namespace))
+		s.addTexts(namespace)
+		return s.advance(scrubCursor{at: floor}, len(namespace))
 	})
 }

@@ -9,6 +9,10 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config/internal/mvcc"
 )
 
+// This file writes and reads the releases (named copies of a prefix) in a snapshot. It also hashes them for the
+// scrub, which adds the state to the state hash slice by slice, to detect corrupt memory. Each slice resumes at
+// a cursor.
+
 // releaseFrameFields is the frame of a release. Its entries follow.
 type releaseFrameFields struct {
 	Namespace, Name, Prefix              string
@@ -120,6 +124,7 @@ func (r *frameReader) readReleaseEntries(c *contents, release *mvcc.Release, key
 	})
 }
 
+// attachReleases moves a namespace's pending releases into it, and charges them to its quota.
 func (r *frameReader) attachReleases(ns *mvcc.Namespace) {
 	ns.Releases = r.pendingReleases[ns.Name]
 	delete(r.pendingReleases, ns.Name)
@@ -128,35 +133,35 @@ func (r *frameReader) attachReleases(ns *mvcc.Namespace) {
 	}
 }
 
-// hashReleases hashes the releases. The cursor's at is the CreateRevision of the
-// release that holds its key, or the highest number after a whole namespace.
-func (b *scrubber) hashReleases() {
-	from := b.scrub
-	b.namespaces.Ascend(from.namespace, func(name string, ns *mvcc.Namespace) bool {
+// hashReleases hashes the releases after the cursor. The cursor's at is the CreateRevision of the release in
+// progress, and its key is the last hashed key. After a whole namespace, at is MaxUint64.
+func (s *scrubber) hashReleases() {
+	from := s.scrub
+	s.namespaces.Ascend(from.namespace, func(name string, ns *mvcc.Namespace) bool {
 		for _, r := range ns.Releases {
 			switch {
 			case name != from.namespace || r.CreateRevision > from.at:
-				b.addNumbers(r.Revision, r.CreateRevision, r.TimeMillis, uint64(r.Bytes()))
-				b.addTexts(name, r.Name, r.Prefix, r.Author)
+				s.addNumbers(r.Revision, r.CreateRevision, r.TimeMillis, uint64(r.Bytes()))
+				s.addTexts(name, r.Name, r.Prefix, r.Author)
 				if r.Layers != "" {
-					b.addTexts(string(r.Layers))
+					s.addTexts(string(r.Layers))
 				}
-				b.hashReleaseEntries(r, "")
+				s.hashReleaseEntries(r, "")
 			case r.CreateRevision == from.at:
-				b.hashReleaseEntries(r, model.NextKey(from.key))
+				s.hashReleaseEntries(r, model.NextKey(from.key))
 			}
-			if !b.hasBudget() {
+			if !s.hasBudget() {
 				return false
 			}
 		}
-		return b.advance(scrubCursor{namespace: name, at: math.MaxUint64}, 0)
+		return s.advance(scrubCursor{namespace: name, at: math.MaxUint64}, 0)
 	})
 }
 
-func (b *scrubber) hashReleaseEntries(r *mvcc.Release, from string) {
+func (s *scrubber) hashReleaseEntries(r *mvcc.Release, from string) {
 	mvcc.ReleaseContent(r).Entries.Ascend(from, func(key string, p mvcc.PackedEntry) bool {
-		b.addTexts(key)
-		b.addBytes(p)
-		return b.advance(scrubCursor{namespace: mvcc.ReleaseContent(r).Name, key: key, at: r.CreateRevision}, len(p))
+		s.addTexts(key)
+		s.addBytes(p)
+		return s.advance(scrubCursor{namespace: mvcc.ReleaseContent(r).Name, key: key, at: r.CreateRevision}, len(p))
 	})
 }

@@ -10,16 +10,20 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config/internal/model"
 )
 
+// This file writes and reads the two kinds of stored results in a snapshot. A session holds the results of one
+// member's proposals by sequence number, above the last that the member has answered; it deduplicates copies in
+// the log. An idempotency record holds the result for a client's idempotency key; it deduplicates retries.
+
 // sessionResultBytes is the size of one result in a snapshot: its sequence, its packed outcome and four more
 // numbers of Result, eight bytes each.
 const sessionResultBytes = 48
 
 // encodeResults encodes the session's results in order of sequence. It returns each Result.Txn separately, in
 // txns.
-func (o *session) encodeResults() (out []byte, txns []txnResultFields) {
-	for i := range uint64(len(o.results)) {
-		at := o.answered + 1 + i
-		r := o.result(at)
+func (s *session) encodeResults() (out []byte, txns []txnResultFields) {
+	for i := range uint64(len(s.results)) {
+		at := s.answered + 1 + i
+		r := s.result(at)
 		if r.Outcome == model.OutcomeNothing {
 			continue
 		}
@@ -34,12 +38,13 @@ func (o *session) encodeResults() (out []byte, txns []txnResultFields) {
 }
 
 // decodeResults reads what encodeResults wrote, and accepts nothing else.
-func (o *session) decodeResults(data []byte) error {
+func (s *session) decodeResults(data []byte) error {
 	if len(data)%sessionResultBytes != 0 || len(data) > MaxUnanswered*sessionResultBytes {
 		return fmt.Errorf("%w: %d bytes of results", model.ErrBadSnapshot, len(data))
 	}
-	last := o.answered
+	last := s.answered
 	for ; len(data) > 0; data = data[sessionResultBytes:] {
+		// n[0] is the sequence, and n[1] is the output of packOutcome.
 		var n [6]uint64
 		for i := range n {
 			n[i] = binary.BigEndian.Uint64(data[8*i:])
@@ -48,11 +53,11 @@ func (o *session) decodeResults(data []byte) error {
 			Outcome: model.Outcome(n[1]), Changes: uint32(n[1] >> 8), Revision: n[2], Current: n[3],
 			CreateRevision: n[4], Version: n[5],
 		}
-		if n[0] <= last || n[0]-o.answered > MaxUnanswered || packOutcome(r) != n[1] || !isStorable(r.Outcome) {
+		if n[0] <= last || n[0]-s.answered > MaxUnanswered || packOutcome(r) != n[1] || !isStorable(r.Outcome) {
 			return fmt.Errorf("%w: a result %d of sequence %d after %d", model.ErrBadSnapshot, n[1], n[0], last)
 		}
 		last = n[0]
-		o.storeResult(n[0], r)
+		s.storeResult(n[0], r)
 	}
 	return nil
 }
@@ -63,9 +68,9 @@ func isStorable(o model.Outcome) bool {
 		o != model.OutcomeForgotten
 }
 
-// encodeTxnResult appends whether the transaction succeeded and which condition failed,
-// in two bytes, and then the numbers of each operation, eight bytes each. The high
-// bits of the condition are above the flag in the first byte.
+// encodeTxnResult appends a transaction's result to out. Bit 0 of the first byte is Succeeded, and its other
+// bits are the high bits of Failed. The second byte is the low byte of Failed. Three numbers of eight bytes
+// follow for each operation.
 func encodeTxnResult(t *model.TxnResult, out []byte) []byte {
 	succeeded := byte(0)
 	if t.Succeeded {
@@ -90,7 +95,8 @@ func decodeTxnResult(data []byte, level uint64) (*model.TxnResult, error) {
 	if t.Failed >= model.TxnLimit(level) || (t.Succeeded && t.Failed != 0) {
 		return nil, fmt.Errorf("%w: a transaction's result names condition %d", model.ErrBadSnapshot, t.Failed)
 	}
-	t.Operations = slices.Grow(t.Operations, len(data)/each) // Spare capacity would not be charged.
+	// Allocate once: repeated appends would leave spare capacity that no limit counts.
+	t.Operations = slices.Grow(t.Operations, len(data)/each)
 	for data = data[head:]; len(data) > 0; data = data[each:] {
 		t.Operations = append(t.Operations, model.OperationResult{
 			Revision: binary.BigEndian.Uint64(data), CreateRevision: binary.BigEndian.Uint64(data[8:]),
@@ -101,14 +107,14 @@ func decodeTxnResult(data []byte, level uint64) (*model.TxnResult, error) {
 }
 
 // readTxnResults reads the results of a session's transactions.
-func (r *frameReader) readTxnResults(o *session, count, level uint64) error {
-	last := o.answered
+func (r *frameReader) readTxnResults(sess *session, count, level uint64) error {
+	last := sess.answered
 	for range count {
 		var f txnResultFields
 		if err := r.expect(frameTxnResult, &f); err != nil {
 			return err
 		}
-		if f.Sequence <= last || o.result(f.Sequence).Outcome == model.OutcomeNothing {
+		if f.Sequence <= last || sess.result(f.Sequence).Outcome == model.OutcomeNothing {
 			return fmt.Errorf("%w: a transaction's result of sequence %d after %d", model.ErrBadSnapshot, f.Sequence,
 				last)
 		}
@@ -117,7 +123,7 @@ func (r *frameReader) readTxnResults(o *session, count, level uint64) error {
 		if err != nil {
 			return err
 		}
-		o.results[f.Sequence%uint64(len(o.results))].Txn = txn
+		sess.results[f.Sequence%uint64(len(sess.results))].Txn = txn
 	}
 	return nil
 }
@@ -125,8 +131,8 @@ func (r *frameReader) readTxnResults(o *session, count, level uint64) error {
 // packOutcome packs a result's outcome and number of changes into one number, for the hash and for snapshots.
 func packOutcome(r model.Result) uint64 { return uint64(r.Outcome) | uint64(r.Changes)<<8 }
 
-// keptFields is the frame of an idempotency record.
-type keptFields struct {
+// idempotencyFrameFields is the frame of an idempotency record.
+type idempotencyFrameFields struct {
 	Index       uint64
 	AgeMillis   uint64
 	Namespace   string
@@ -144,10 +150,11 @@ type keptFields struct {
 
 // writeIdempotencyRecords writes the records in order of their log indexes.
 func (s *Snapshot) writeIdempotencyRecords(out *frameWriter) (err error) {
-	s.idempotency.Scan(func(index uint64, k *idempotencyRecord) bool {
-		r := &k.result
-		fields := keptFields{
-			Index: index, AgeMillis: k.ageMillis, Namespace: k.name.namespace, Key: k.name.key, Fingerprint: k.fingerprint[:],
+	s.idempotency.Scan(func(index uint64, record *idempotencyRecord) bool {
+		r := &record.result
+		fields := idempotencyFrameFields{
+			Index: index, AgeMillis: record.ageMillis, Namespace: record.name.namespace,
+			Key: record.name.key, Fingerprint: record.fingerprint[:],
 			Verdict: packOutcome(*r), Revision: r.Revision, Current: r.Current, CreateRevision: r.CreateRevision,
 			Version: r.Version,
 		}
@@ -162,14 +169,14 @@ func (s *Snapshot) writeIdempotencyRecords(out *frameWriter) (err error) {
 
 // readIdempotencyRecord decodes and checks one record, and adds it to c.
 func (r *frameReader) readIdempotencyRecord(c *contents, fields []byte) error {
-	var f keptFields
+	var f idempotencyFrameFields
 	if err := decodeFrame(frameIdempotency, fields, &f); err != nil {
 		return err
 	}
 	if err := errors.Join(model.CheckNamespace(f.Namespace), model.CheckIdempotencyKey(f.Key)); err != nil {
 		return fmt.Errorf("%w: %w", model.ErrBadSnapshot, err)
 	}
-	k := &idempotencyRecord{
+	record := &idempotencyRecord{
 		index:     f.Index,
 		ageMillis: f.AgeMillis,
 		name:      idempotencyKey{f.Namespace, f.Key},
@@ -182,20 +189,21 @@ func (r *frameReader) readIdempotencyRecord(c *contents, fields []byte) error {
 	if _, before, ok := c.idempotency.byIndex.Max(); ok {
 		last = *before
 	}
+	// Records must ascend by index and age, have unique keys, and fit the table's limits.
 	if f.Index <= last.index || f.Index > c.index || f.AgeMillis < last.ageMillis ||
 		f.AgeMillis > c.history.AgeMillis ||
-		len(f.Fingerprint) != sha256.Size || packOutcome(k.result) != f.Verdict || !isFinal(k.result.Outcome) ||
-		c.idempotency.byName[k.name] != nil || c.idempotency.isFull(f.Namespace) {
+		len(f.Fingerprint) != sha256.Size || packOutcome(record.result) != f.Verdict || !isFinal(record.result.Outcome) ||
+		c.idempotency.byName[record.name] != nil || c.idempotency.isFull(f.Namespace) {
 		return fmt.Errorf("%w: a result %d of index %d and age %d, kept for a key of %q, follows index %d and age %d",
 			model.ErrBadSnapshot, f.Verdict, f.Index, f.AgeMillis, f.Namespace, last.index, last.ageMillis)
 	}
-	copy(k.fingerprint[:], f.Fingerprint)
+	copy(record.fingerprint[:], f.Fingerprint)
 	if f.Txn != nil {
 		var err error
-		if k.result.Txn, err = decodeTxnResult(f.Txn, c.settings.FeatureLevel); err != nil {
+		if record.result.Txn, err = decodeTxnResult(f.Txn, c.settings.FeatureLevel); err != nil {
 			return err
 		}
 	}
-	c.idempotency.add(k)
+	c.idempotency.add(record)
 	return nil
 }

@@ -6,8 +6,8 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config/internal/model"
 )
 
-// section is a part of the state that a feature level adds. From that level on,
-// snapshots hold it after the settings, and each scrub round ends with it.
+// section is a part of the state that a feature level adds. From that level on, snapshots hold it after the
+// settings, and the scrub (the periodic hashing of the state) covers it after the other parts.
 type section struct {
 	level uint64
 	// write writes a section frame and the frames that it announces.
@@ -27,6 +27,7 @@ var sections = []section{
 
 // sectionFields is the frame that starts a section.
 type sectionFields struct {
+	// Frames is the number of items that follow, such as access documents or releases.
 	Frames uint64
 	// Revision is the section's last change, or 0 if the section doesn't record it.
 	Revision uint64

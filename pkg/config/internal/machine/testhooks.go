@@ -31,10 +31,12 @@ func SetHasherForTest(m *Machine, hasher hash.Hash, version uint32) {
 
 // Counters holds the totals that a machine maintains incrementally.
 type Counters struct {
-	AccessBytes, AuthorBytes                        int64
-	AuthorUses                                      []uint64
-	Keys, Configured, KeptResults                   int
-	Bytes, SchemaBytes, HistoryBytes, KeptBytes     int64
+	AccessBytes, AuthorBytes int64
+	AuthorUses               []uint64
+	// Configured counts the namespaces with settings, and KeptResults the idempotency records.
+	Keys, Configured, KeptResults               int
+	Bytes, SchemaBytes, HistoryBytes, KeptBytes int64
+	// These count each namespace's live keys, idempotency records and tombstones.
 	NamespaceKeys, NamespaceResults, NamespaceOlder map[string]int
 	NamespaceBytes                                  map[string]int64
 }

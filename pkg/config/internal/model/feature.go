@@ -21,7 +21,7 @@ const ReleaseLevel = 4
 // ChannelLevel is the feature level that adds channels.
 const ChannelLevel = 5
 
-// FloorLevel is the feature level that adds history floors and purges.
+// FloorLevel is the feature level that adds purges, and a floor (oldest readable revision) for each namespace.
 const FloorLevel = 5
 
 // SensitiveLevel is the feature level that adds sensitive prefixes.
@@ -47,7 +47,8 @@ const CompressionLevel = 6
 // EventLevel is the feature level from which history keeps events.
 const EventLevel = 6
 
-// ScrubResetLevel is the feature level from which a purge also clears the scrub's cursor.
+// ScrubResetLevel is the feature level from which a purge also clears the cursor of the periodic state hashing
+// (the scrub), which could name a purged key.
 const ScrubResetLevel = 6
 
 // RetryLevel is the feature level that adds Channel.Attempt and RolloutDocument.Awaited.

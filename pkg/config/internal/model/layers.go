@@ -5,7 +5,10 @@ import (
 	"strings"
 )
 
-// MaxLayers limits the layers of a channel or release. Apply depends on it.
+// Layers are the folders that a render merges, such as app/base/ and app/prod/. A channel or release with layers
+// covers only those folders, instead of its whole prefix.
+
+// MaxLayers limits the layers of a channel or release. It must be the same on all members.
 const MaxLayers = 16
 
 // LayerSeparator is a control character, so no prefix contains it.

@@ -51,7 +51,7 @@ const MaxChannels = 32
 // The limits of one namespace from ManyChannelsLevel on. Apply depends on them.
 const (
 	manyChannels = 256
-	// manyReleases holds five for each channel, and leaves room for those that people name.
+	// manyReleases allows five releases for each channel, and leaves room for those that users create.
 	manyReleases = 1500
 )
 

@@ -61,7 +61,7 @@ func CheckPrefix(s string) error {
 // checkText rejects invalid UTF-8 and control characters.
 func checkText(what, s string) error {
 	for i, r := range s {
-		// An ASCII letter is by far the most common case.
+		// Printable ASCII is by far the most common case.
 		if r >= ' ' && r < unicode.MaxASCII {
 			continue
 		}

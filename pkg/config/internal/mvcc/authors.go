@@ -21,8 +21,8 @@ type AuthorNames = btree.Map[uint64, *Author]
 // Author is a name and its reference count.
 type Author struct {
 	Name string
-	// Uses counts the live, replaced and released entries and the revisions with this
-	// author. Only the goroutine that calls Apply may access it.
+	// Uses counts the revisions with this author, and the entries that are live, in history or in a release.
+	// Only the goroutine that applies the log may access it.
 	Uses uint64
 }
 

@@ -38,7 +38,8 @@ type Delta struct {
 	materialized weak.Pointer[byte]
 }
 
-// deltaRun describes a base and its deltas so far. versions and bytes include the base.
+// deltaRun describes a base and the deltas that share it so far. versions counts them, and bytes is their stored
+// size. Both include the base.
 type deltaRun struct {
 	base            []byte
 	versions, bytes int
@@ -64,12 +65,13 @@ func (p PackedEntry) AsDelta(previous Version) (Version, bool) {
 		return Version{}, false
 	}
 	u, _ := p.Unpack()
-	share := len(u.Value) / deltaDivisor
-	if len(r.base) > len(u.Value)+share {
+	maxDeltaBytes := len(u.Value) / deltaDivisor
+	if len(r.base) > len(u.Value)+maxDeltaBytes {
 		return Version{}, false
 	}
-	// Edits add up. Once they cost more than the run's average, a new base is cheaper.
-	edits, ok := findEdits(r.base, u.Value, min(share, r.bytes/r.versions))
+	// Each version differs more from the base. Once its edits exceed the run's average size, a new base is
+	// cheaper.
+	edits, ok := findEdits(r.base, u.Value, min(maxDeltaBytes, r.bytes/r.versions))
 	if !ok {
 		return Version{}, false
 	}
@@ -113,6 +115,7 @@ func (v Version) Materialize() PackedEntry {
 	size := len(v.Head) + d.valueBytes
 	d.mu.Lock()
 	defer d.mu.Unlock()
+	// The weak pointer points to the first byte of an earlier result, which has the same size.
 	if first := d.materialized.Value(); first != nil {
 		return unsafe.Slice(first, size)
 	}

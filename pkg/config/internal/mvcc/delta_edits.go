@@ -19,7 +19,7 @@ import (
 const (
 	// matchBytes is the length of the shortest part that an edit copies.
 	matchBytes = 32
-	// sampleBytes of a value are searched in the base, up to sampleReach from their expected place.
+	// sharesSample searches the base for samples of sampleBytes, up to sampleReach from their expected offset.
 	sampleBytes, sampleReach = 128, 2 << 10
 )
 
@@ -28,7 +28,8 @@ func appendEdited(out, base, edits []byte) []byte {
 	in := codec.Reader{Rest: edits}
 	for len(in.Rest) > 0 {
 		out = append(out, in.Bytes()...)
-		// Corrupt memory must give a wrong value, which the scrub finds, and no panic.
+		// Clamp the numbers, so that corrupt memory causes no panic, but a wrong value that the state hash
+		// reveals.
 		part := base[min(in.Uvarint(), uint64(len(base))):]
 		out = append(out, part[:min(in.Uvarint(), uint64(len(part)))]...)
 	}
@@ -101,6 +102,7 @@ func (f *editFinder) index(base []byte) {
 
 // slot returns the index in offsets for the first matchBytes of a text.
 func (f *editFinder) slot(text []byte) uint64 {
+	// This is a multiplicative hash. The high half of the final product scales it to the table's size.
 	const mix = 0x9e3779b97f4a7c15
 	var hash uint64
 	for at := 0; at < matchBytes; at += 8 {
@@ -110,8 +112,8 @@ func (f *editFinder) slot(text []byte) uint64 {
 	return slot
 }
 
-// nextMatch returns where the next common part starts in value and in base. The last one
-// ended at copied. It returns the value's end if it finds none within reach.
+// nextMatch returns where the next common part starts in value (at) and in base (offset). The previous part
+// ended at copied in base. It returns the value's end if it finds none in about the first reach bytes.
 func (f *editFinder) nextMatch(base, value []byte, copied, reach int) (at, offset int) {
 	last := min(len(value)-matchBytes, reach+matchBytes)
 	for ; at <= last; at++ {
@@ -123,6 +125,7 @@ func (f *editFinder) nextMatch(base, value []byte, copied, reach int) (at, offse
 		if !bytes.HasPrefix(base[offset:], wanted) {
 			continue
 		}
+		// The table has only aligned parts, so the match may start earlier.
 		for at > 0 && offset > 0 && value[at-1] == base[offset-1] {
 			at--
 			offset--

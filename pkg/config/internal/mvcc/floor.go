@@ -2,8 +2,8 @@ package mvcc
 
 import "github.com/tidwall/btree"
 
-// PruneSteps is the number of changes after which a log index that added no history stops pruning. A revision is
-// always pruned completely.
+// PruneSteps bounds the pruning for a log entry that added no history, in changed keys. A revision is always
+// pruned completely.
 const PruneSteps = 256
 
 // MaxFloors limits the namespaces with their own floor (oldest readable revision). Above the limit, the lowest
@@ -44,7 +44,9 @@ func (h *History) HighestFloor() uint64 {
 // it raises Oldest to the lowest of them.
 func (h *History) ForgetFloors() {
 	if first, ok := h.Journal.First(); ok && first.Number <= h.Oldest {
-		return // A purge may still need its floor to find its end.
+		// Revisions up to Oldest still await pruning. A purge among them needs its namespace's floor to know
+		// when it is done.
+		return
 	}
 	for range PruneSteps {
 		floor, namespace, ok := h.Floors.ByRevision.Min()

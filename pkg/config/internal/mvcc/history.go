@@ -16,6 +16,7 @@ type History struct {
 	// Oldest is the floor of all namespaces, and Floors holds those that are higher.
 	Oldest uint64
 	Floors FloorTable
+	// Bytes is the size that the history limit counts, and Shares holds each namespace's part of the journal.
 	Bytes  int64
 	Shares ShareTable
 	Purge  PurgeProgress
@@ -38,6 +39,7 @@ func (h *History) Push(r *PackedRevision) {
 func (h *History) Remove(r Revision) {
 	h.Bytes -= r.bytes
 	h.Shares.remove(r)
+	// A purge of the namespace is done once no revision up to its floor is left.
 	if r.nextInNamespace == 0 || r.nextInNamespace > h.Floors.Get(r.Namespace()) {
 		h.Purge.Namespaces.Delete(r.Namespace())
 	}
@@ -79,6 +81,7 @@ func (t *ShareTable) remove(r Revision) {
 	t.replace(old, HistoryShare{old.namespace, old.Bytes - r.bytes, r.nextInNamespace, old.Last})
 }
 
+// replace updates a share in both indexes, and drops it if it has no revision left.
 func (t *ShareTable) replace(old, next HistoryShare) {
 	if t.BySize == nil {
 		t.BySize = btree.NewBTreeGOptions(smallerShare, btree.Options{NoLocks: true})

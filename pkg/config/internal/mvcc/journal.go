@@ -80,6 +80,7 @@ func (j *Journal) remove(r Revision) {
 		}
 		return
 	}
+	// The tree's key is the block's first revision, which may have changed.
 	full, first := j.mutableBlocks(), r.block.revisions[0].Number
 	if len(rest.revisions) == 0 || rest.revisions[0].Number != first {
 		full.Delete(first)
@@ -98,6 +99,7 @@ func (j *Journal) First() (r Revision, ok bool) {
 	if !ok {
 		b = &j.tail
 	}
+	// The lowest clear bit of removed is the first revision that the block still holds.
 	return b.at(bits.TrailingZeros64(^b.removed)), true
 }
 

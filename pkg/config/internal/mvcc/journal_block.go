@@ -155,6 +155,7 @@ func (b *block) compact() block {
 			rest.copyRevision(b.at(at))
 		}
 	}
+	// Keep the form of b: a full block has no after, and may have joined its before.
 	if b.after == nil {
 		rest.after = nil
 	}

@@ -2,6 +2,9 @@ package mvcc
 
 import "github.com/conclave-dev/conclave/pkg/config/internal/model"
 
+// A forced recovery, or the restore of a backup (Reopen), makes the revision jump ahead, so that the store
+// reuses no number that clients may have seen. The skipped numbers form a gap, and count as pruned.
+
 // RevisionGap is the minimum number of revisions that a recovery skips. No lost member can have been that far
 // ahead.
 const RevisionGap = 1_000_000_000
@@ -9,8 +12,8 @@ const RevisionGap = 1_000_000_000
 // ReopenReason is the reason of the revision that Reopen makes.
 const ReopenReason = "restored from a backup"
 
-// EndsGap reports whether Reopen made the revision. The numbers that the journal lacks
-// before any other revision were pruned from single namespaces.
+// EndsGap reports whether the revision records the restore of a backup, and so follows a gap of skipped numbers.
+// Numbers that the journal lacks before any other revision were pruned from single namespaces.
 func (r Revision) EndsGap() bool {
 	return r.Changes == 0 && r.Number >= RevisionGap && r.Namespace() == "" && r.Reason() == ReopenReason
 }
@@ -21,6 +24,7 @@ func (j *Journal) CheckSkipped(oldest, newest, revision uint64) error {
 	if newest-oldest < RevisionGap || revision <= oldest || revision >= newest {
 		return nil
 	}
+	// Only the first revision at or after the number matters. If it ends a gap, the number lies in that gap.
 	for r := range j.From(revision) {
 		if r.Number == revision || !r.EndsGap() {
 			break

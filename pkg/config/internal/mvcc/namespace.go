@@ -115,6 +115,8 @@ func (s *Namespace) WrittenVersion(j *Journal, r Revision, changeIndex int) Vers
 	if s == nil {
 		return Version{}
 	}
+	// Only the journal's last block keeps written entries. Otherwise the entry is the one that the key's next
+	// change replaced or, without such a change, the key's current entry.
 	if r.block.after != nil {
 		return Version{Head: r.block.after[r.first+changeIndex]}
 	}
@@ -240,8 +242,8 @@ func (s *Namespace) Serves(release string) bool {
 }
 
 // ScanChannels yields the channels of all namespaces, sorted by namespace and name.
-func ScanChannels(spaces *btree.Map[string, *Namespace], yield func(namespace string, c *channel.Channel) bool) {
-	for name, ns := range spaces.Scan {
+func ScanChannels(namespaces *btree.Map[string, *Namespace], yield func(namespace string, c *channel.Channel) bool) {
+	for name, ns := range namespaces.Scan {
 		for _, c := range ns.Channels {
 			if !yield(name, c) {
 				return

@@ -21,11 +21,13 @@ type Hub struct {
 	// Delivered is the revision up to which all open watches have been notified.
 	Delivered atomic.Uint64
 
+	// pendingMu guards pending, the changes that await delivery, and pendingUpTo.
 	pendingMu sync.Mutex
 	pending   model.ChangeList
 	// pendingUpTo is the revision of the last announcement.
 	pendingUpTo uint64
 
+	// topicsMu guards the topics that haven't fired: of single keys, of prefixes, and of the whole store (all).
 	topicsMu sync.Mutex
 	keys     map[model.ChangedKey]*Topic
 	prefixes map[string]*prefixTopics // by namespace
@@ -237,6 +239,8 @@ func (h *Hub) Unlisten(s Subscription, changed chan struct{}) {
 	h.Unsubscribe(s.Scope, s.Topic)
 }
 
+// wakeListeners closes the channels of watches with several scopes. Another of a watch's topics may have closed
+// its channel already.
 func (h *Hub) wakeListeners(fired []*Topic) {
 	h.topicsMu.Lock()
 	defer h.topicsMu.Unlock()
@@ -260,6 +264,7 @@ func (h *Hub) Resubscribe(scope Scope, fired *Topic) *Topic {
 	return h.subscribeLocked(scope)
 }
 
+// lookUp returns the topic of a scope, and creates it if needed. The caller holds topicsMu.
 func (h *Hub) lookUp(scope Scope) *Topic {
 	switch scope.kind {
 	case scopeAll:

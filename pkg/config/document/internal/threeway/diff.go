@@ -46,6 +46,7 @@ func alignGap(aligned []int, a, b []string, offset int) {
 		diffs = lcs.DiffLines(a, b)
 	}
 	i, j := 0, 0
+	// The extra, empty diff aligns the tokens after the last real one.
 	for _, d := range append(diffs, lcs.Diff{Start: len(a)}) {
 		for ; i < d.Start; i++ {
 			aligned[i] = offset + j
@@ -67,6 +68,7 @@ func PositionsOf(texts []string) map[string][]int {
 // InOrder marks a longest increasing subsequence of partners. It skips NoMatch.
 func InOrder(partners []int) []bool {
 	var ends []int // ends[n] is the index of the smallest partner that ends a subsequence of length n+1.
+	// before[i] is the previous index in the subsequence that ends at i.
 	before := make([]int, len(partners))
 	for i, partner := range partners {
 		if partner == NoMatch {
@@ -94,6 +96,7 @@ func InOrder(partners []int) []bool {
 // editsBetween returns the edits that turn a into b, in order.
 func editsBetween(a, b []string) (edits []edit) {
 	startA, startB := 0, 0
+	// The extra pair of both ends yields the edit after the last common token.
 	for i, j := range append(Align(a, b), len(b)) {
 		if j == NoMatch {
 			continue

@@ -8,9 +8,14 @@ import (
 	"strings"
 )
 
+// This file offers ways to undo one revision of a text and keep later changes. Before and After are the text
+// around that revision, and Current is the latest text.
+
 // These patterns split a text into tokens: lines, members of objects and lists, or words. The end of a string or
 // comment is optional, so matching takes linear time.
 var (
+	// A member runs up to the next comma, opening bracket or newline outside a string. A word is a string, a
+	// comment, a name or number, or any other single character.
 	lineTokens   = regexp.MustCompile(`.*\n`)
 	memberTokens = regexp.MustCompile(`(?:"(?:[^"\\\n]|\\.)*"?|[^,{\[\n])*[,{\[\n]`)
 	wordTokens   = regexp.MustCompile(`"(?:[^"\\\n]|\\.)*"?|//.*|/\*(?s:.*?)(?:\*/|\z)|[\w.+-]+|(?s:.)`)
@@ -74,22 +79,23 @@ type LineMap map[int]int
 // followMoves returns a strategy for files whose fields have moved, for example by sorting. It applies each edit
 // that undoes the revision at the current position of its lines. An edit keeps its distance from the field above
 // it. If below is set, an insertion keeps its distance from the field below instead.
-func (p LineMap) followMoves(below bool) Strategy {
+func (m LineMap) followMoves(below bool) Strategy {
 	return func(texts Versions[string]) (string, bool) {
 		after, current := linesOf(texts.After), linesOf(texts.Current)
-		fieldLines := slices.Sorted(maps.Keys(p))
+		fieldLines := slices.Sorted(maps.Keys(m))
 		edits := editsBetween(after, linesOf(texts.Before))
 		var moved []edit
 		for _, e := range slideDown(after, edits) {
 			at, startsField := slices.BinarySearch(fieldLines, e.start)
 			inserts := e.start == e.end
+			// at is the first field at or below the edit. Step back if the edit is anchored to the field above.
 			if (inserts && !below) || (!inserts && !startsField) || at == len(fieldLines) {
 				at--
 			}
 			if at < 0 {
 				return "", false
 			}
-			shift := p[fieldLines[at]] - fieldLines[at]
+			shift := m[fieldLines[at]] - fieldLines[at]
 			start, end := e.start+shift, e.end+shift
 			if start < 0 || end > len(current) || !slices.Equal(after[e.start:e.end], current[start:end]) {
 				return "", false
@@ -117,6 +123,7 @@ func withTrailingCommas(merge Strategy) Strategy {
 
 // setTrailingCommas adds or removes the comma after the last member of each JSON object and list.
 func setTrailingCommas(text string, wanted bool) string {
+	// last is the index of the previous word that is neither white space nor a comment.
 	words, last := wordTokens.FindAllString(text, -1), 0
 	for i, word := range words {
 		switch {

@@ -26,7 +26,8 @@ func (r *frameReader) readNamespace(c *contents, previous string, fields []byte)
 		return "", fmt.Errorf("%w: %w", model.ErrBadSnapshot, err)
 	}
 	hasSettings := announced.SettingsRevision != 0
-	if announced.Name <= previous || announced.SettingsRevision > c.revision || hasSettings != (announced.QuotaBytes > 0) {
+	if announced.Name <= previous || announced.SettingsRevision > c.revision ||
+		hasSettings != (announced.QuotaBytes > 0) {
 		return "", fmt.Errorf("%w: namespace %q with %d keys and settings of revision %d follows %q",
 			model.ErrBadSnapshot, announced.Name, announced.Keys, announced.SettingsRevision, previous)
 	}

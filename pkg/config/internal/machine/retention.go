@@ -52,7 +52,8 @@ func (m *Machine) nextToPrune() (r mvcc.Revision, namespaceOnly, ok bool) {
 		return first, false, false
 	}
 	full := h.Bytes > settings.HistoryBytes
-	aged := uint64(h.Journal.Length) > settings.HistoryRevisions && h.AgeMillis-first.AgeMillis > settings.HistoryAgeMillis
+	aged := uint64(h.Journal.Length) > settings.HistoryRevisions &&
+		h.AgeMillis-first.AgeMillis > settings.HistoryAgeMillis
 	var share mvcc.HistoryShare
 	// A pending purge goes first. Next is the journal's first revision, if it is unreadable or too old. Above
 	// the size limit, the namespace with the most history loses a revision; below FloorLevel, the store's oldest

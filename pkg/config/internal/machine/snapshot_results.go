@@ -192,7 +192,8 @@ func (r *frameReader) readIdempotencyRecord(c *contents, fields []byte) error {
 	// Records must ascend by index and age, have unique keys, and fit the table's limits.
 	if f.Index <= last.index || f.Index > c.index || f.AgeMillis < last.ageMillis ||
 		f.AgeMillis > c.history.AgeMillis ||
-		len(f.Fingerprint) != sha256.Size || packOutcome(record.result) != f.Verdict || !isFinal(record.result.Outcome) ||
+		len(f.Fingerprint) != sha256.Size || packOutcome(record.result) != f.Verdict ||
+		!isFinal(record.result.Outcome) ||
 		c.idempotency.byName[record.name] != nil || c.idempotency.isFull(f.Namespace) {
 		return fmt.Errorf("%w: a result %d of index %d and age %d, kept for a key of %q, follows index %d and age %d",
 			model.ErrBadSnapshot, f.Verdict, f.Index, f.AgeMillis, f.Namespace, last.index, last.ageMillis)
